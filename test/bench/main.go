@@ -4,8 +4,8 @@
 //	go run ./test/bench -name spd -only run,scale -rounds 100
 //	go run ./test/bench -name spd -only scale -profile /tmp/scale   # perf record of all nodes while it runs
 //	go run ./test/bench -only supervisor,oci,crowd -rounds 60 -crun /tmp/crun-new
-//	go run ./test/bench c1m                                         # a million simulated containers: package test/c1m, flags of its own
-//	go run ./test/bench net                                         # the overlay network: package test/netbench, flags of its own
+//	go run ./test/bench c1m                                         # a million simulated containers: package test/bench/c1m, flags of its own
+//	go run ./test/bench net                                         # the overlay network: package test/bench/netbench, flags of its own
 //
 // The steps supervisor, oci and crowd measure the runtime alone: containers like an engine makes them (all namespaces, default mounts, masks,
 // devices, filter, limits) of a static program that ends at once. What is compared takes turns in one run, once warm, once after 100 ms
@@ -38,8 +38,8 @@ import (
 	"strings"
 	"syscall"
 
-	"skein/test/c1m"
-	"skein/test/netbench"
+	"skein/test/bench/c1m"
+	"skein/test/bench/netbench"
 )
 
 // options of a run.
