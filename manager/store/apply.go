@@ -63,7 +63,7 @@ func (s *Store) Apply(index uint64, entry []byte) []error {
 		return []error{api.Errorf(errDataLoss, "log entry %d is not above entry %d, which was applied already", index, s.state.version)}
 	}
 	results, dirty := s.state.apply(index, &e)
-	tasks := s.state.tasks.count
+	tasks := s.state.tasks.Len()
 	s.mu.Unlock()
 	s.publish(dirty, tasks)
 	return results
@@ -103,13 +103,13 @@ func (s *state) applyTxn(t *api.Txn) error {
 // rollback takes back what the transaction under way did.
 func (s *state) rollback() {
 	s.j.Rollback(0)
-	s.tasks.rollback()
+	s.tasks.Rollback()
 	clear(s.requests)
 }
 
 func (s *state) commit() {
 	s.j.Commit()
-	s.tasks.settle()
+	s.tasks.Commit()
 }
 
 func (s *state) applyChange(c *api.Change) ([]ItemError, error) {
@@ -212,8 +212,8 @@ func (s *state) expect(e *api.Expect) error {
 			version, name = d.GetMeta().GetVersion(), d.GetName()
 		}
 	case "task":
-		if t := s.tasks.findText(e.Id); t != 0 {
-			version = s.tasks.row(t).version
+		if t := s.tasks.Lookup(e.Id); t != 0 {
+			version = s.tasks.Ref(t).Version()
 		}
 	default:
 		return api.Errorf(errInvalid, "expectation of an object of unknown kind %q", e.Kind)

@@ -110,8 +110,8 @@ func (s *state) deleteNode(id string) error {
 	if n == nil {
 		return api.Errorf(errNotFound, "node %s not found", id)
 	}
-	for _, t := range s.tasks.ofNode(id) {
-		if !api.TaskState(s.tasks.row(t).state).Terminal() { // what has ended stays as it ended: a job must not run again
+	for _, t := range s.tasks.OfNode(id) {
+		if !s.tasks.Ref(t).State().Terminal() { // what has ended stays as it ended: a job must not run again
 			s.orphan(t, "node "+either(n.Hostname, id)+" was removed from the cluster")
 		}
 	}
@@ -143,7 +143,7 @@ func (s *state) applyService(rec *api.ServiceRecord) error {
 		return api.Errorf(errInvalid, "service %s: name must be provided", rec.Id)
 	case old != nil && old.Name != rec.Name:
 		return api.Errorf(errInvalid, "service %s: renaming services is not supported: create service %s and remove this one", old.Name, rec.Name)
-	case old == nil && s.tasks.lists.hasTasks(rec.Id):
+	case old == nil && s.tasks.HasService(rec.Id):
 		return api.Errorf(errPrecondition, "service %s: id %s was that of a service whose tasks still exist: choose a new id", rec.Name, rec.Id)
 	case taken && holder != rec.Id:
 		return api.Errorf(errExists, "name conflicts with an existing object: service %s already exists", rec.Name)
@@ -230,7 +230,7 @@ func (s *state) revise(rec *api.ServiceRecord, old *Service, job bool) error {
 		rec.Previous, rec.PreviousSpecJson = 0, nil
 	}
 	for _, r := range old.Revisions {
-		if r.Number == rec.Revision || r.Number == rec.Previous || s.tasks.lists.used(rec.Id, r.Number) > 0 {
+		if r.Number == rec.Revision || r.Number == rec.Previous || s.tasks.CountRevision(rec.Id, r.Number) > 0 {
 			rec.Revisions = append(rec.Revisions, r)
 		}
 	}
@@ -253,16 +253,11 @@ func (s *state) deleteService(id string) error {
 	s.removeService(v)
 	s.forgetPast(id)
 	s.alloc.RemoveService(id, v.Vips, v.Ports, s.time)
-	var tasks []rowID
-	s.tasks.ofService(id, func(t rowID) bool {
-		tasks = append(tasks, t)
-		return true
-	})
-	for _, t := range tasks {
-		if r := s.tasks.row(t); api.TaskState(r.state) < api.TaskAssigned {
+	for _, t := range s.tasks.OfService(id) {
+		if r := s.tasks.Ref(t); r.State() < api.TaskAssigned {
 			s.removeTask(t)
-		} else if api.TaskState(r.desired) < api.TaskRemove {
-			s.touch(t).desired = uint32(api.TaskRemove)
+		} else if r.Desired() < api.TaskRemove {
+			s.tasks.SetDesired(t, api.TaskRemove, s.stamp())
 			s.changed(t)
 		}
 	}
@@ -332,12 +327,15 @@ func (s *state) addNetwork(n *api.NetworkRecord) error {
 
 // attached finds the living task with the lowest id on a network that is wanted at most as much as desired, looking at all.
 func (s *state) attached(network string, desired api.TaskState) (task string) {
-	on := s.formsOf(network)
-	if len(on) == 0 {
+	count, possible := s.tasks.AddressCounter(network)
+	if !possible {
 		return ""
 	}
-	a := attachment{s: s, on: on, desired: desired}
-	s.tasks.each(func(id rowID, _ *taskPage, _ *taskRow) { a.look(id) })
+	a := attachment{count: count, desired: desired}
+	s.tasks.Each(func(t TaskRef) bool {
+		a.look(t)
+		return true
+	})
 	return a.task()
 }
 
@@ -348,11 +346,12 @@ func (s *state) holder(network string, desired api.TaskState) (task string) {
 	if held == 0 {
 		return ""
 	}
-	a := attachment{s: s, on: s.formsOf(network), desired: desired}
-	for _, service := range s.tasks.lists.services.id {
-		if service != "" && s.services.get(service) == nil {
-			s.tasks.ofService(service, func(id rowID) bool {
-				a.look(id)
+	count, _ := s.tasks.AddressCounter(network)
+	a := attachment{count: count, desired: desired}
+	for service := range s.tasks.Services() {
+		if s.services.get(service) == nil {
+			s.tasks.EachOfService(service, func(t TaskRef) bool {
+				a.look(t)
 				return a.seen < held
 			})
 		}
@@ -363,41 +362,23 @@ func (s *state) holder(network string, desired api.TaskState) (task string) {
 	return a.task()
 }
 
-// formsOf are the numbers of the forms with addresses of a network.
-func (s *state) formsOf(network string) map[uint32]bool {
-	on := map[uint32]bool{}
-	for n, f := range s.tasks.forms.list {
-		if network != "" && f != nil && f.network == network {
-			on[uint32(n)] = true
-		}
-	}
-	return on
-}
-
-// attachment looks for tasks with addresses of some forms.
+// attachment looks for tasks with addresses on one network.
 type attachment struct {
-	s       *state
-	on      map[uint32]bool
+	count   func(TaskRef) int
 	desired api.TaskState
 	seen    int // such addresses of living tasks
 	found   bool
 	least   api.ID // of those wanted at most as much as desired
 }
 
-func (a *attachment) look(id rowID) {
-	r := a.s.tasks.row(id)
-	if !r.live() {
+func (a *attachment) look(r TaskRef) {
+	if !r.Live() {
 		return
 	}
 	before := a.seen
-	d := readSide(a.s.tasks.sideOf(id))
-	d.eachAddress(func(form, _ uint32) {
-		if a.on[form] {
-			a.seen++
-		}
-	})
-	if a.seen > before && api.TaskState(r.desired) <= a.desired && (!a.found || r.id().Compare(a.least) < 0) {
-		a.found, a.least = true, r.id()
+	a.seen += a.count(r)
+	if a.seen > before && r.Desired() <= a.desired && (!a.found || r.Num().Compare(a.least) < 0) {
+		a.found, a.least = true, r.Num()
 	}
 }
 

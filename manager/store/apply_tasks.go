@@ -1,19 +1,15 @@
 package store
 
 import (
+	"encoding/hex"
+
 	"skein/manager/allocator"
 	"skein/manager/api"
+	"skein/manager/store/tasktable"
 )
 
-// What the Docker API shows of a task that waits.
-const pendingMessage = "pending task scheduling"
-
-// touch is a task's row to change, with the version and time of the entry.
-func (s *state) touch(id rowID) *taskRow {
-	r := s.tasks.mut(id)
-	r.version, r.updated = s.version, s.time
-	return r
-}
+// stamp is the version and time of the entry being applied.
+func (s *state) stamp() tasktable.Stamp { return tasktable.Stamp{Version: s.version, Time: s.time} }
 
 // createTasks makes the tasks of one revision. Tasks that name a node (global services) are placed at once, unless the placement controller
 // has to see first whether what they reserve is there; one for which that node has no room waits there with the reason.
@@ -54,45 +50,28 @@ func (s *state) createTask(svc *Service, revision uint64, it *api.TaskCreate_Ite
 	if slot != 0 {
 		idNode = ""
 	}
-	if t := s.tasks.lists.newest(svc.Id, slot, node); t != 0 && s.tasks.row(t).generation >= generation {
-		return api.Errorf(errConflict, "service %s: slot %d%s has generation %d already", svc.Name, slot, idNode, s.tasks.row(t).generation)
+	if t := s.tasks.Newest(svc.Id, slot, node); t != 0 && s.tasks.Ref(t).Generation() >= generation {
+		return api.Errorf(errConflict, "service %s: slot %d%s has generation %d already", svc.Name, slot, idNode, s.tasks.Ref(t).Generation())
 	}
 	if desired == uint32(api.TaskNew) {
 		desired = uint32(api.TaskRunning)
 	}
-	id := api.TaskIDOf(svc.Id, slot, idNode, generation)
-	t := s.tasks.create(taskRow{
-		idTop: id.Top, idHi: id.Hi, idLo: id.Lo, slot: slot, generation: generation, revision: uint32(revision), state: uint16(api.TaskPending),
-		desired: desired, version: s.version, created: s.time, updated: s.time,
-	}, svc.Id, s.tasks.lists.node(node))
-	if it.StartAfter != 0 || it.Restarts != nil {
-		s.side = s.tasks.forms.appendFixed(s.side[:0], it.StartAfter, extraOf(&api.TaskRecord{Restarts: it.Restarts}), nil)
-		s.tasks.setSide(t, s.side)
-	}
+	t := s.tasks.Create(&tasktable.NewTask{
+		ServiceID: svc.Id, Slot: slot, NodeID: node, Generation: generation, Revision: revision, Desired: api.TaskState(desired),
+		StartAfter: it.StartAfter, Restarts: it.Restarts,
+	}, s.stamp())
 	if node != "" && !(later && s.level() >= api.LevelPlacement) {
 		if err := s.place(t, node); err != nil {
-			s.setStatus(t, s.waiting(t, err.Error()), nil)
+			s.tasks.SetStatus(t, s.waiting(t, err.Error()), nil, s.stamp())
 		}
 	}
 	s.changed(t)
 	return nil
 }
 
-func (s *state) waiting(id rowID, reason string) *api.TaskReport {
-	r := s.tasks.row(id)
-	return &api.TaskReport{TaskId: r.id().String(), State: uint32(r.state), Time: s.time, Message: pendingMessage, Err: reason}
-}
-
-// setStatus replaces what was said of a task; its state is set before. container, if there is one, stands for the report's container id.
-func (s *state) setStatus(id rowID, r *api.TaskReport, container []byte) {
-	row := s.tasks.row(id)
-	d := readSide(s.tasks.sideOf(id))
-	s.side = append(append(s.side[:0], d.flags&^(sideStatus|sideRaw)), d.fixed...)
-	s.side = appendStatus(s.side, row, s.tasks.lists.nodes.id[row.node], r, container)
-	if len(s.side) == 1 {
-		s.side = s.side[:0]
-	}
-	s.tasks.setSide(id, s.side)
+func (s *state) waiting(id tasktable.Row, reason string) *api.TaskReport {
+	r := s.tasks.Ref(id)
+	return &api.TaskReport{TaskId: r.ID(), State: uint32(r.State()), Time: s.time, Message: tasktable.PendingMessage, Err: reason}
 }
 
 // request is what tasks of a revision need; nil if the revision is gone.
@@ -111,17 +90,17 @@ func (s *state) request(service string, revision uint64) *allocator.TaskRequest 
 }
 
 // place gives a task its node and all it needs there.
-func (s *state) place(t rowID, node string) error {
-	r := s.tasks.row(t)
-	service := s.tasks.lists.services.id[r.service]
-	known := s.request(service, uint64(r.revision))
+func (s *state) place(t tasktable.Row, node string) error {
+	r := s.tasks.Ref(t)
+	service := r.ServiceID()
+	known := s.request(service, r.Revision())
 	if known == nil {
-		return api.Errorf(errNotFound, "service %s or its revision %d is gone", service, r.revision)
+		return api.Errorf(errNotFound, "service %s or its revision %d is gone", service, r.Revision())
 	}
 	req := *known
 	req.NodeID = node
 	if len(req.HostPorts) > 0 {
-		req.TaskID = r.id().String()
+		req.TaskID = r.ID()
 	}
 	mark := s.j.Mark()
 	if err := s.claimSpecial(t, service, node, known); err != nil {
@@ -132,16 +111,7 @@ func (s *state) place(t rowID, node string) error {
 		s.j.Rollback(mark)
 		return err
 	}
-	number := s.tasks.lists.node(node)
-	r = s.touch(t)
-	r.state = uint16(api.TaskAssigned)
-	s.tasks.place(t, number)
-	d := readSide(s.tasks.sideOf(t))
-	s.side = s.tasks.forms.appendFixed(s.side[:0], d.startAfter, d.extra, &s.grant)
-	if len(s.side) == 1 {
-		s.side = s.side[:0]
-	}
-	s.tasks.setSide(t, s.side)
+	s.tasks.Assign(t, node, &s.grant, s.stamp())
 	return nil
 }
 
@@ -156,7 +126,7 @@ func (s *state) placeTasks(p *api.TaskPlacement) ([]ItemError, error) {
 		if len(p.Refused) > 0 {
 			reason = p.Refused[i]
 		}
-		t := s.tasks.findText(id)
+		t := s.tasks.Lookup(id)
 		if t == 0 {
 			refused = append(refused, ItemError{id, api.Errorf(errNotFound, "task %s not found", id)})
 		} else if err := s.placeItem(t, p.NodeIds[i], reason); err != nil {
@@ -166,18 +136,18 @@ func (s *state) placeTasks(p *api.TaskPlacement) ([]ItemError, error) {
 	return refused, nil
 }
 
-func (s *state) placeItem(t rowID, node, reason string) error {
-	r := s.tasks.row(t)
-	switch own := s.tasks.lists.nodes.id[r.node]; {
-	case api.TaskState(r.state) >= api.TaskAssigned:
-		return api.Errorf(errConflict, "task %s is placed on node %s already", r.id(), own)
-	case api.TaskState(r.desired) > api.TaskRunning:
-		return api.Errorf(errConflict, "task %s is not wanted any more", r.id())
+func (s *state) placeItem(t tasktable.Row, node, reason string) error {
+	r := s.tasks.Ref(t)
+	switch own := r.NodeID(); {
+	case r.State() >= api.TaskAssigned:
+		return api.Errorf(errConflict, "task %s is placed on node %s already", r.Num(), own)
+	case r.Desired() > api.TaskRunning:
+		return api.Errorf(errConflict, "task %s is not wanted any more", r.Num())
 	case reason != "":
 		s.explain(t, reason)
 		return nil
 	case own != "" && own != node:
-		return api.Errorf(errConflict, "task %s belongs to node %s", r.id(), own)
+		return api.Errorf(errConflict, "task %s belongs to node %s", r.Num(), own)
 	case !s.alloc.HasNode(node):
 		return api.Errorf(errNotFound, "node %s not found", node)
 	}
@@ -190,31 +160,17 @@ func (s *state) placeItem(t rowID, node, reason string) error {
 }
 
 // explain says on a waiting task why it waits; the same reason twice changes nothing.
-func (s *state) explain(t rowID, reason string) {
-	if s.status(t).GetErr() == reason {
+func (s *state) explain(t tasktable.Row, reason string) {
+	if s.tasks.Ref(t).Status().GetErr() == reason {
 		return
 	}
-	s.touch(t)
-	s.setStatus(t, s.waiting(t, reason), nil)
+	s.tasks.SetStatus(t, s.waiting(t, reason), nil, s.stamp())
 	s.changed(t)
-}
-
-// status is what was said of a task, nil if nothing.
-func (s *state) status(t rowID) *api.TaskReport {
-	d := readSide(s.tasks.sideOf(t))
-	if d.flags&sideStatus == 0 {
-		return nil
-	}
-	r, row := &api.TaskReport{}, s.tasks.row(t)
-	if err := readStatus(r, d, row, row.id().String(), s.tasks.lists.nodes.id[row.node], plainText); err != nil {
-		panic(err) // it was encoded here
-	}
-	return r
 }
 
 // reportTask takes an observation in. The state never goes back; an ended task frees what it held.
 func (s *state) reportTask(r *api.TaskReport) error {
-	t := s.tasks.findText(r.TaskId)
+	t := s.tasks.Lookup(r.TaskId)
 	if t == 0 {
 		return api.Errorf(errNotFound, "task %s not found", r.TaskId)
 	}
@@ -222,17 +178,17 @@ func (s *state) reportTask(r *api.TaskReport) error {
 }
 
 // report takes what was said of a task. container, if there is one, stands for the report's container id.
-func (s *state) report(t rowID, r *api.TaskReport, container []byte) error {
-	row := s.tasks.row(t)
-	state, before := api.TaskState(r.State), api.TaskState(row.state)
-	switch own := s.tasks.lists.nodes.id[row.node]; {
+func (s *state) report(t tasktable.Row, r *api.TaskReport, container []byte) error {
+	row := s.tasks.Ref(t)
+	state, before := api.TaskState(r.State), row.State()
+	switch own := row.NodeID(); {
 	case state.String() == "unknown":
-		return api.Errorf(errInvalid, "task %s: state %d is not known", row.id(), r.State)
+		return api.Errorf(errInvalid, "task %s: state %d is not known", row.Num(), r.State)
 	case before < api.TaskAssigned:
-		return api.Errorf(errDenied, "task %s is not placed on any node: report of node %s refused", row.id(), r.NodeId)
+		return api.Errorf(errDenied, "task %s is not placed on any node: report of node %s refused", row.Num(), r.NodeId)
 	case own != r.NodeId:
-		return api.Errorf(errDenied, "task %s belongs to node %s: report of node %s refused", row.id(), own, r.NodeId)
-	case state < before || (state == before && sameReport(s.status(t), r, container)):
+		return api.Errorf(errDenied, "task %s belongs to node %s: report of node %s refused", row.Num(), own, r.NodeId)
+	case state < before || (state == before && sameReport(s.tasks.Ref(t).Status(), r, container)):
 		return nil
 	}
 	s.observe(t, r, container)
@@ -240,15 +196,10 @@ func (s *state) report(t rowID, r *api.TaskReport, container []byte) error {
 }
 
 // observe stores what was said of a task, and with it its state.
-func (s *state) observe(t rowID, r *api.TaskReport, container []byte) {
-	row := s.touch(t)
-	held := row.live()
-	row.state = uint16(r.State)
-	if api.TaskState(r.State) == api.TaskRunning && row.started == 0 {
-		row.started = s.time
-	}
-	s.setStatus(t, r, container)
-	if held && !row.live() {
+func (s *state) observe(t tasktable.Row, r *api.TaskReport, container []byte) {
+	held := s.tasks.Ref(t).Live()
+	s.tasks.SetStatus(t, r, container, s.stamp())
+	if held && !s.tasks.Ref(t).Live() {
 		s.release(t, s.time)
 	}
 	s.changed(t)
@@ -266,15 +217,15 @@ func sameReport(a, b *api.TaskReport, container []byte) bool {
 	}
 	id := b.ContainerId
 	if len(container) > 0 {
-		id = plainText(container, nil)
+		id = hex.EncodeToString(container)
 	}
 	return a.State == b.State && a.Message == b.Message && a.Err == b.Err && a.ContainerId == id && a.Pid == b.Pid && a.ExitCode == b.ExitCode
 }
 
-func (s *state) orphan(t rowID, why string) {
-	row := s.tasks.row(t)
-	s.observe(t, &api.TaskReport{TaskId: row.id().String(), State: uint32(api.TaskOrphaned), Time: s.time, Message: why,
-		NodeId: s.tasks.lists.nodes.id[row.node]}, nil)
+func (s *state) orphan(t tasktable.Row, why string) {
+	row := s.tasks.Ref(t)
+	s.observe(t, &api.TaskReport{TaskId: row.ID(), State: uint32(api.TaskOrphaned), Time: s.time, Message: why,
+		NodeId: row.NodeID()}, nil)
 }
 
 // desireTasks raises what tasks shall reach. A task that is gone, or wanted no longer anyway, needs nothing.
@@ -283,8 +234,8 @@ func (s *state) desireTasks(d *api.TaskDesire) error {
 		return err
 	}
 	for _, id := range d.TaskIds {
-		if t := s.tasks.findText(id); t != 0 {
-			if d.Reason != "" && s.level() >= api.LevelPlacement && d.Desired > s.tasks.row(t).desired {
+		if t := s.tasks.Lookup(id); t != 0 {
+			if d.Reason != "" && s.level() >= api.LevelPlacement && d.Desired > uint32(s.tasks.Ref(t).Desired()) {
 				s.changeExtra(id, func(x *api.TaskExtra) { x.Reason = d.Reason })
 			}
 			s.desire(t, d.Desired)
@@ -300,9 +251,9 @@ func checkDesired(desired uint32) error {
 	return nil
 }
 
-func (s *state) desire(t rowID, desired uint32) {
-	if desired > s.tasks.row(t).desired {
-		s.touch(t).desired = desired
+func (s *state) desire(t tasktable.Row, desired uint32) {
+	if desired > uint32(s.tasks.Ref(t).Desired()) {
+		s.tasks.SetDesired(t, api.TaskState(desired), s.stamp())
 		s.changed(t)
 	}
 }
@@ -311,7 +262,7 @@ func (s *state) desire(t rowID, desired uint32) {
 func (s *state) deleteTasks(d *api.TaskDelete) ([]ItemError, error) {
 	var refused []ItemError
 	for _, id := range d.TaskIds {
-		if t := s.tasks.findText(id); t != 0 {
+		if t := s.tasks.Lookup(id); t != 0 {
 			if err := s.deleteTask(t); err != nil {
 				refused = append(refused, ItemError{id, err})
 			}
@@ -320,10 +271,10 @@ func (s *state) deleteTasks(d *api.TaskDelete) ([]ItemError, error) {
 	return refused, nil
 }
 
-func (s *state) deleteTask(t rowID) error {
-	if r := s.tasks.row(t); r.live() {
-		return api.Errorf(errPrecondition, "task %s is %s on node %s: it must end before it can be deleted", r.id(), api.TaskState(r.state),
-			s.tasks.lists.nodes.id[r.node])
+func (s *state) deleteTask(t tasktable.Row) error {
+	if r := s.tasks.Ref(t); r.Live() {
+		return api.Errorf(errPrecondition, "task %s is %s on node %s: it must end before it can be deleted", r.Num(), r.State(),
+			r.NodeID())
 	}
 	s.removeTask(t)
 	return nil

@@ -8,6 +8,7 @@ import (
 
 	"skein/manager/allocator"
 	"skein/manager/api"
+	"skein/manager/store/tasktable"
 )
 
 // extra is the table of what only few tasks have: generic resources, that they are to move, why they were told to end. An entry goes with
@@ -73,11 +74,11 @@ func GenericOffer(n *Node) []*api.GenericResource {
 }
 
 // claimSpecial gives a task what only few ask for: generic resources, a home for its volumes. Refused, the caller goes back to where it was.
-func (s *state) claimSpecial(t rowID, service, node string, req *allocator.TaskRequest) error {
+func (s *state) claimSpecial(t tasktable.Row, service, node string, req *allocator.TaskRequest) error {
 	if len(req.Generic)+len(req.Volumes) == 0 || s.level() < api.LevelPlacement {
 		return nil
 	}
-	id, slot := s.tasks.row(t).id().String(), s.tasks.row(t).slot
+	id, slot := s.tasks.Ref(t).ID(), s.tasks.Ref(t).Slot()
 	held, err := s.alloc.ClaimGeneric(id, node, GenericOffer(s.nodes.get(node)), req.Generic)
 	if err != nil {
 		return err
@@ -92,22 +93,22 @@ func (s *state) claimSpecial(t rowID, service, node string, req *allocator.TaskR
 }
 
 // freeGeneric takes back what a task holds of its node's generic resources.
-func (s *state) freeGeneric(t rowID) {
+func (s *state) freeGeneric(t tasktable.Row) {
 	if s.extra.tree.Len() == 0 {
 		return
 	}
-	row := s.tasks.row(t)
-	id := row.id().String()
+	row := s.tasks.Ref(t)
+	id := row.ID()
 	if x := s.extra.get(id); len(x.GetGeneric()) > 0 {
-		s.alloc.ReleaseGeneric(s.tasks.lists.nodes.id[row.node], x.Generic)
+		s.alloc.ReleaseGeneric(row.NodeID(), x.Generic)
 		s.changeExtra(id, func(x *api.TaskExtra) { x.Generic = nil })
 	}
 }
 
 // dropExtra forgets the entry of a task that goes.
-func (s *state) dropExtra(r *taskRow) {
+func (s *state) dropExtra(r TaskRef) {
 	if s.extra.tree.Len() > 0 {
-		s.extra.del(r.id().String())
+		s.extra.del(r.ID())
 	}
 }
 
@@ -117,15 +118,15 @@ func (s *state) moveTasks(m *api.TaskMove) error {
 		return api.Errorf(errPrecondition, "tasks cannot move yet: the cluster is at feature level %d, this needs %d: "+api.LevelAdvice, s.level(), api.LevelPlacement)
 	}
 	for _, id := range m.TaskIds {
-		t := s.tasks.findText(id)
+		t := s.tasks.Lookup(id)
 		if t == 0 {
 			continue
 		}
-		if r := s.tasks.row(t); !r.live() || api.TaskState(r.desired) > api.TaskRunning || s.extra.get(id).GetMoving() {
+		if r := s.tasks.Ref(t); !r.Live() || r.Desired() > api.TaskRunning || s.extra.get(id).GetMoving() {
 			continue
 		}
 		s.changeExtra(id, func(x *api.TaskExtra) { x.Moving, x.Reason = true, m.Reason })
-		s.touch(t)
+		s.tasks.Touch(t, s.stamp())
 		s.changed(t)
 	}
 	return nil
@@ -133,14 +134,14 @@ func (s *state) moveTasks(m *api.TaskMove) error {
 
 // loadExtra takes an entry of a snapshot, whose task was there before it.
 func (s *state) loadExtra(x *api.TaskExtra) error {
-	t := s.tasks.findText(x.TaskId)
+	t := s.tasks.Lookup(x.TaskId)
 	if t == 0 {
 		return damaged("generic resources of task %s, which is not there", x.TaskId)
 	}
 	s.extra.put(x.TaskId, x)
-	r := s.tasks.row(t)
-	if !r.live() {
+	r := s.tasks.Ref(t)
+	if !r.Live() {
 		return nil
 	}
-	return s.alloc.RestoreGeneric(x.TaskId, s.tasks.lists.nodes.id[r.node], x.Generic)
+	return s.alloc.RestoreGeneric(x.TaskId, r.NodeID(), x.Generic)
 }

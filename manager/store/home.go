@@ -172,10 +172,10 @@ func (s *state) movable(m *api.VolumeMove) ([]homeKey, error) {
 			}
 		}
 	}
-	for _, t := range s.tasks.ofNode(m.FromNode) {
-		r := s.tasks.row(t)
-		k := homeKey{service: s.tasks.lists.services.id[r.service], slot: r.slot}
-		if r.live() && slots[k] {
+	for _, t := range s.tasks.OfNode(m.FromNode) {
+		r := s.tasks.Ref(t)
+		k := homeKey{service: r.ServiceID(), slot: r.Slot()}
+		if r.Live() && slots[k] {
 			name := s.services.get(k.service).Name
 			return nil, api.Errorf(errConflict, "%s.%d has the volume and has not ended: stop it with \"docker service scale %s=0\", and scale it up again when the volume has moved", name, k.slot, name)
 		}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"skein/manager/api"
+	"skein/manager/store/tasktable"
 )
 
 // packer turns plain changes into packed ones, when the cluster has agreed on them. Results come back in the form of what was given.
@@ -154,7 +155,7 @@ func (k *packer) placement(c *api.TaskPlacement) *api.PackedPlacement {
 	r := runs{}
 	texts := map[string]uint32{}
 	for i, id := range c.TaskIds {
-		t := k.s.tasks.findText(id)
+		t := k.s.tasks.Lookup(id)
 		if t == 0 || !r.task(k.s, t) {
 			return nil
 		}
@@ -182,7 +183,7 @@ func (k *packer) placement(c *api.TaskPlacement) *api.PackedPlacement {
 func (k *packer) tasks(ids []string) (out []*api.TaskRuns) {
 	var r runs
 	for _, id := range ids {
-		t := k.s.tasks.findText(id)
+		t := k.s.tasks.Lookup(id)
 		if t == 0 {
 			return nil
 		}
@@ -207,17 +208,17 @@ type runs struct {
 }
 
 // task adds a stored task; false if it is one of another service, or cannot be named in runs.
-func (r *runs) task(s *state, id rowID) bool {
-	row := s.tasks.row(id)
-	service := s.tasks.lists.services.id[row.service]
+func (r *runs) task(s *state, id tasktable.Row) bool {
+	row := s.tasks.Ref(id)
+	service := row.ServiceID()
 	if r.out == nil {
 		r.out = &api.TaskRuns{ServiceId: service}
 	}
 	node := ""
-	if row.slot == 0 {
-		node = s.tasks.lists.nodes.id[row.node]
+	if row.Slot() == 0 {
+		node = row.NodeID()
 	}
-	return r.out.ServiceId == service && r.add(s, row.slot, node, row.generation)
+	return r.out.ServiceId == service && r.add(s, row.Slot(), node, row.Generation())
 }
 
 func (r *runs) add(s *state, slot uint64, node string, generation uint32) bool {

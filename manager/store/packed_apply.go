@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"skein/manager/api"
+	"skein/manager/store/tasktable"
 )
 
 // Packed kinds of changes say what plain ones say in a few bytes a task. Each is a kind of its own, from api.LevelPacked.
@@ -53,16 +54,6 @@ func (s *state) slots(r *api.TaskRuns, f func(slot uint64, node string, generati
 // maxRun bounds what a few damaged bytes can ask for.
 const maxRun = 1 << 20
 
-// at finds a task by its place.
-func (s *state) at(service string, slot uint64, node string, generation uint32) (found rowID) {
-	for id := s.tasks.lists.newest(service, slot, node); id != 0; id = s.tasks.row(id).older {
-		if s.tasks.row(id).generation == generation {
-			return id
-		}
-	}
-	return 0
-}
-
 func (s *state) createPacked(c *api.PackedCreate) error {
 	if err := s.needs(api.LevelPacked); err != nil {
 		return err
@@ -110,7 +101,7 @@ func (s *state) placePacked(p *api.PackedPlacement) ([]ItemError, error) {
 }
 
 func (s *state) placeAt(service string, slot uint64, own string, generation uint32, node, reason string) error {
-	t := s.at(service, slot, own, generation)
+	t := s.tasks.At(service, slot, own, generation)
 	if t == 0 {
 		return api.Errorf(errNotFound, "task %s not found", api.TaskID(service, slot, own, generation))
 	}
@@ -118,10 +109,10 @@ func (s *state) placeAt(service string, slot uint64, own string, generation uint
 }
 
 // named calls f for the tasks that are there of those that runs name.
-func (s *state) named(all []*api.TaskRuns, f func(rowID)) error {
+func (s *state) named(all []*api.TaskRuns, f func(tasktable.Row)) error {
 	for _, runs := range all {
 		err := s.slots(runs, func(slot uint64, node string, generation uint32) error {
-			if t := s.at(runs.GetServiceId(), slot, node, generation); t != 0 {
+			if t := s.tasks.At(runs.GetServiceId(), slot, node, generation); t != 0 {
 				f(t)
 			}
 			return nil
@@ -138,8 +129,8 @@ func (s *state) deletePacked(d *api.PackedDelete) ([]ItemError, error) {
 		return nil, err
 	}
 	var refused []ItemError
-	err := s.named(d.Tasks, func(t rowID) {
-		id := s.tasks.row(t).id()
+	err := s.named(d.Tasks, func(t tasktable.Row) {
+		id := s.tasks.Ref(t).Num()
 		if err := s.deleteTask(t); err != nil {
 			refused = append(refused, ItemError{id.String(), err})
 		}
@@ -154,7 +145,7 @@ func (s *state) desirePacked(d *api.PackedDesire) error {
 	if err := checkDesired(d.Desired); err != nil {
 		return err
 	}
-	return s.named(d.Tasks, func(t rowID) { s.desire(t, d.Desired) })
+	return s.named(d.Tasks, func(t tasktable.Row) { s.desire(t, d.Desired) })
 }
 
 // reportPacked takes many observations in; each may be refused alone.
@@ -169,7 +160,7 @@ func (s *state) reportPacked(p *api.PackedReports) ([]ItemError, error) {
 	var refused []ItemError
 	for i := range c.n {
 		id, r, container := c.next(i)
-		t := s.tasks.find(id)
+		t := s.tasks.Find(id)
 		r.NodeId = s.alloc.NodeAt(c.node)
 		if t == 0 {
 			err = api.Errorf(errNotFound, "task %s not found", id)

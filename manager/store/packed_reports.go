@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"skein/manager/api"
+	"skein/manager/store/tasktable"
 )
 
 // idBytes is the length of a task's id in a packed change.
@@ -111,7 +112,7 @@ func (k *reportPacker) text(s string) uint32 {
 func (k *reportPacker) add(r *api.TaskReport, node uint32) bool {
 	var container [32]byte
 	id, ok := api.ParseID(r.TaskId)
-	named := unhex(&container, r.ContainerId)
+	named := tasktable.ParseContainerID(&container, r.ContainerId)
 	if !ok || node == 0 || len(r.Ports) > 0 || r.Reason != "" || (r.ContainerId != "" && !named) || len(r.ProtoReflect().GetUnknown()) > 0 {
 		return false
 	}

@@ -8,12 +8,11 @@ import (
 	"errors"
 	"hash"
 	"io"
-	"math"
-	"net/netip"
 
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
+	"skein/manager/store/tasktable"
 )
 
 // A snapshot is a stream of chunks, each a length (4 bytes, big endian) and a SnapshotChunk: header, cluster, nodes, networks,
@@ -29,7 +28,7 @@ func (s *Store) Snapshot() func(io.Writer) error {
 	st := s.state
 	c := &frozen{
 		header: &api.SnapshotHeader{Format: api.FormatV1, Level: st.level(), Index: st.version, TimeUnixNano: st.time, NextVni: st.alloc.NextVNI()},
-		nodes:  st.nodes.clone(), services: st.services.clone(), networks: st.networks.clone(), tasks: st.tasks.freeze(),
+		nodes:  st.nodes.clone(), services: st.services.clone(), networks: st.networks.clone(), tasks: st.tasks.Snapshot(),
 		deps: st.deps.clone(), past: st.past.clone(), extra: st.extra.clone(), homes: st.homes.clone(), attachments: st.attachments.clone(),
 		imageNames: st.imageNames.clone(),
 		registries: st.registries.clone(),
@@ -53,7 +52,7 @@ type frozen struct {
 	nodes       table[string, *Node]
 	services    table[string, *Service]
 	networks    table[string, *Network]
-	tasks       *taskTable
+	tasks       tasktable.Snapshot
 	deps        table[string, *Dependency]
 	past        table[revKey, *api.PastRevision]
 	extra       table[string, *api.TaskExtra]
@@ -84,11 +83,9 @@ func (f *frozen) write(w io.Writer) error {
 		})
 	})
 	if f.header.Level >= api.LevelPacked {
-		f.tasks.writeTasks(cw.put)
+		f.tasks.WriteColumns(cw.put)
 	} else {
-		for _, id := range f.tasks.sorted() {
-			cw.put(&api.SnapshotChunk{Kind: &api.SnapshotChunk_Task{Task: recordOf(f.tasks.task(id))}})
-		}
+		f.tasks.WriteRecords(cw.put)
 	}
 	each(f.extra, func(x *api.TaskExtra) { cw.put(&api.SnapshotChunk{Kind: &api.SnapshotChunk_TaskExtra{TaskExtra: x}}) })
 	f.homes.from(homeKey{}, func(k homeKey, node string) bool {
@@ -160,6 +157,7 @@ func (s *Store) Restore(r io.Reader) error {
 func readSnapshot(r io.Reader, highest uint32) (*state, error) {
 	cr := &chunkReader{r: bufio.NewReaderSize(r, 1<<16), sum: sha256.New()}
 	l := &loader{s: newState(), highest: highest}
+	l.tasks = tasktable.NewLoader(l.s.tasks, l.s.restoreGrant)
 	for n := uint64(0); ; n++ {
 		before := cr.sum.Sum(nil)
 		m, err := cr.next()
@@ -214,7 +212,7 @@ func (c *chunkReader) next() (*api.SnapshotChunk, error) {
 type loader struct {
 	s       *state
 	highest uint32 // feature level
-	columns columnReader
+	tasks   *tasktable.Loader
 }
 
 func (l *loader) load(n uint64, m *api.SnapshotChunk) error {
@@ -256,11 +254,11 @@ func (l *loader) load(n uint64, m *api.SnapshotChunk) error {
 		}
 		s.putPast(k.Revision)
 	case *api.SnapshotChunk_Task:
-		return l.loadTask(k.Task)
+		return l.tasks.Record(k.Task)
 	case *api.SnapshotChunk_TaskNames:
-		return l.loadNames(k.TaskNames)
+		return l.tasks.Names(k.TaskNames)
 	case *api.SnapshotChunk_TaskColumns:
-		return l.loadColumns(k.TaskColumns)
+		return l.tasks.Columns(k.TaskColumns)
 	case *api.SnapshotChunk_TaskExtra:
 		return s.loadExtra(k.TaskExtra)
 	case *api.SnapshotChunk_Attachment:
@@ -280,80 +278,22 @@ func (l *loader) load(n uint64, m *api.SnapshotChunk) error {
 	return nil
 }
 
-func (l *loader) loadTask(r *api.TaskRecord) error {
-	id, ok := api.ParseID(r.Id)
-	if !ok || r.Revision > math.MaxUint32 || r.State > math.MaxUint16 {
-		return damaged("task %q: id, revision %d or state %d is out of bounds", r.Id, r.Revision, r.State)
-	}
-	g, err := grantOf(r)
-	if err != nil {
-		return damaged("task %s: %v", r.Id, err)
-	}
-	row := taskRow{
-		idTop: id.Top, idHi: id.Hi, idLo: id.Lo, slot: r.Slot, generation: r.Generation, revision: uint32(r.Revision), state: uint16(r.State),
-		desired: r.Desired, version: r.Version, created: r.Created, updated: r.Updated, started: r.Started,
-	}
-	l.s.side = l.s.tasks.forms.appendFixed(l.s.side[:0], r.StartAfter, extraOf(r), &g)
-	return l.loadRow(&row, r.ServiceId, r.NodeId, r.Status, nil)
-}
-
-// loadRow stores a task; what it waits for and holds is in l.s.side.
-func (l *loader) loadRow(row *taskRow, service, node string, status *api.TaskReport, container []byte) error {
-	s, id, idNode := l.s, row.id(), node
-	if row.slot != 0 {
-		idNode = ""
-	}
-	switch {
-	case id != api.TaskIDOf(service, row.slot, idNode, row.generation):
-		return damaged("task %s: its id is not that of generation %d of slot %d%s of service %s", id, row.generation, row.slot, idNode, service)
-	case row.slot == 0 && node == "":
-		return damaged("task %s has no slot and no node", id)
-	case s.tasks.find(id) != 0:
-		return damaged("task %s is there twice", id)
-	}
-	t := s.tasks.create(*row, service, s.tasks.lists.node(node))
-	s.side = appendStatus(s.side, s.tasks.row(t), node, status, container)
-	if len(s.side) > 1 {
-		s.tasks.setSide(t, s.side)
-	}
-	live := s.tasks.row(t).live()
-	s.commit()
-	if !live {
+// restoreGrant marks the addresses and ports of a task from a snapshot as taken.
+func (s *state) restoreGrant(t TaskRef) error {
+	s.j.Commit()
+	if !t.Live() {
 		return nil
 	}
-	s.tasks.forms.grant(readSide(s.tasks.sideOf(t)), &s.grant)
-	text := ""
+	t.Grant(&s.grant)
+	id := ""
 	if len(s.grant.HostPorts) > 0 {
-		text = id.String()
+		id = t.ID()
 	}
-	return s.alloc.RestoreTask(text, node, &s.grant)
+	return s.alloc.RestoreTask(id, t.NodeID(), &s.grant)
 }
 
 func (l *loader) finish() (*state, error) {
 	l.s.commit()
 	l.s.dirty = nil
 	return l.s, nil
-}
-
-func recordOf(t *Task) *api.TaskRecord {
-	return &api.TaskRecord{
-		Id: t.ID, ServiceId: t.ServiceID, Slot: t.Slot, Generation: t.Generation, Revision: t.Revision, NodeId: t.NodeID,
-		State: uint32(t.State), Desired: uint32(t.Desired), Version: t.Version, Created: t.Created, Updated: t.Updated,
-		StartAfter: t.StartAfter, Started: t.Started, Restarts: t.Restarts, Status: t.Status, Attachments: t.Attachments, HostPorts: t.HostPorts,
-		Gateway4: addrText(t.Gateway4), Gateway6: addrText(t.Gateway6),
-	}
-}
-
-func addrText(a netip.Addr) string {
-	if !a.IsValid() {
-		return ""
-	}
-	return a.String()
-}
-
-func parseAddr(s string) (netip.Addr, error) {
-	if s == "" {
-		return netip.Addr{}, nil
-	}
-	return netip.ParseAddr(s)
 }

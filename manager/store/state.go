@@ -7,6 +7,7 @@ import (
 
 	"skein/manager/allocator"
 	"skein/manager/api"
+	"skein/manager/store/tasktable"
 )
 
 // state is everything that is replicated, with its indexes. It is changed by Apply and Restore only; every change is journaled, so that
@@ -21,7 +22,7 @@ type state struct {
 	nodes       table[string, *Node]
 	services    table[string, *Service]
 	networks    table[string, *Network]
-	tasks       *taskTable
+	tasks       *tasktable.Table
 	deps        table[string, *Dependency]
 	past        table[revKey, *api.PastRevision] // of the services, oldest first
 	extra       table[string, *api.TaskExtra]    // by task
@@ -41,7 +42,6 @@ type state struct {
 
 	requests map[revKey]*allocator.TaskRequest // what tasks of a revision need; forgotten when services or networks change
 	grant    allocator.TaskGrant               // scratch
-	side     []byte                            // scratch
 
 	dirty []dirtyKey // what the entry being applied changed
 }
@@ -53,7 +53,7 @@ func newState() *state {
 		nodes:        newTable[string, *Node](j, strings.Compare),
 		services:     newTable[string, *Service](j, strings.Compare),
 		networks:     newTable[string, *Network](j, strings.Compare),
-		tasks:        newTaskTable(),
+		tasks:        tasktable.New(),
 		deps:         newTable[string, *Dependency](j, strings.Compare),
 		past:         newTable[revKey, *api.PastRevision](j, compareRevision),
 		pastSize:     map[string]int{},
@@ -94,10 +94,10 @@ func (s *state) growNode(id string, index uint32) {
 }
 
 // changed notes that a task changed, or goes.
-func (s *state) changed(id rowID) {
-	r := s.tasks.row(id)
-	s.dirty = append(s.dirty, dirtyKey{task: r.id(), Key: Key{Kind: KindTask, ServiceID: s.tasks.lists.services.id[r.service],
-		Slot: r.slot, NodeID: s.tasks.lists.nodes.id[r.node]}})
+func (s *state) changed(id tasktable.Row) {
+	r := s.tasks.Ref(id)
+	s.dirty = append(s.dirty, dirtyKey{task: r.Num(), Key: Key{Kind: KindTask, ServiceID: r.ServiceID(),
+		Slot: r.Slot(), NodeID: r.NodeID()}})
 }
 
 func (s *state) changedObject(kind Kind, id string) {
@@ -109,13 +109,13 @@ func (s *state) changedObject(kind Kind, id string) {
 }
 
 // removeTask takes a task out of all indexes and drops its revision when nothing refers to it any more.
-func (s *state) removeTask(id rowID) {
+func (s *state) removeTask(id tasktable.Row) {
 	s.changed(id)
-	r := s.tasks.row(id)
-	service, revision := s.tasks.lists.services.id[r.service], uint64(r.revision)
+	r := s.tasks.Ref(id)
+	service, revision := r.ServiceID(), r.Revision()
 	s.dropExtra(r)
-	s.tasks.remove(id)
-	if s.tasks.lists.used(service, revision) > 0 {
+	s.tasks.Remove(id)
+	if s.tasks.CountRevision(service, revision) > 0 {
 		return
 	}
 	if svc := s.services.get(service); svc != nil && revision != svc.Revision && revision != svc.ServiceRecord.Previous {
@@ -124,10 +124,10 @@ func (s *state) removeTask(id rowID) {
 }
 
 // release frees what a task that ended held.
-func (s *state) release(id rowID, now int64) {
-	r := s.tasks.row(id)
-	s.tasks.forms.grant(readSide(s.tasks.sideOf(id)), &s.grant)
-	s.alloc.ReleaseTask(s.tasks.lists.nodes.id[r.node], &s.grant, now)
+func (s *state) release(id tasktable.Row, now int64) {
+	r := s.tasks.Ref(id)
+	r.Grant(&s.grant)
+	s.alloc.ReleaseTask(r.NodeID(), &s.grant, now)
 	s.freeGeneric(id)
 }
 

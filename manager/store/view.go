@@ -22,80 +22,49 @@ func (v view) Network(id string) *Network         { return v.s.networks.get(id) 
 func (v view) NetworkByName(name string) *Network { return v.s.networks.get(v.s.networkNames[name]) }
 func (v view) Networks() []*Network               { return v.s.networks.all() }
 func (v view) Dependency(id string) *Dependency   { return v.s.deps.get(id) }
-func (v view) Task(id string) *Task               { return v.s.tasks.task(v.s.tasks.findText(id)) }
-func (v view) TasksByNode(id string) []*Task      { return v.s.tasks.all(v.s.tasks.ofNode(id)) }
+func (v view) Task(id string) *Task               { return v.s.tasks.Task(v.s.tasks.Lookup(id)) }
+func (v view) TasksByNode(id string) []*Task      { return v.s.tasks.Tasks(v.s.tasks.OfNode(id)) }
 
 // Tasks lists all tasks, in order of their ids.
-func (v view) Tasks() []*Task { return v.s.tasks.all(v.s.tasks.byID("0", "z", v.s.tasks.count)) }
+func (v view) Tasks() []*Task { return v.s.tasks.Tasks(v.s.tasks.ByID("0", "z", v.s.tasks.Len())) }
 
 // TasksByService lists a service's tasks by slot, or node, and generation.
-func (v view) TasksByService(id string) []*Task {
-	var ids []rowID
-	v.s.tasks.ofService(id, func(t rowID) bool {
-		ids = append(ids, t)
-		return true
-	})
-	return v.s.tasks.all(ids)
-}
+func (v view) TasksByService(id string) []*Task { return v.s.tasks.Tasks(v.s.tasks.OfService(id)) }
 
 // TasksBySlot lists the generations of a slot, oldest first.
 func (v view) TasksBySlot(service string, slot uint64, node string) []*Task {
-	var ids []rowID
-	v.s.tasks.chain(v.s.tasks.lists.newest(service, slot, node), func(t rowID) bool {
-		ids = append(ids, t)
-		return true
-	})
-	return v.s.tasks.all(ids)
+	return v.s.tasks.Tasks(v.s.tasks.OfSlot(service, slot, node))
 }
 
 // EachTask calls f for every task, in no useful order, until it returns false.
-func (v view) EachTask(f func(TaskRef) bool) {
-	more := true
-	v.s.tasks.each(func(id rowID, _ *taskPage, _ *taskRow) {
-		if more {
-			more = f(v.s.tasks.ref(id))
-		}
-	})
-}
+func (v view) EachTask(f func(TaskRef) bool) { v.s.tasks.Each(f) }
 
 // EachTaskOfService calls f for a service's tasks by slot, or node, and generation, until it returns false.
-func (v view) EachTaskOfService(id string, f func(TaskRef) bool) {
-	v.s.tasks.ofService(id, func(t rowID) bool { return f(v.s.tasks.ref(t)) })
-}
+func (v view) EachTaskOfService(id string, f func(TaskRef) bool) { v.s.tasks.EachOfService(id, f) }
 
 // EachTaskOfNode calls f for a node's tasks, in no useful order, until it returns false.
-func (v view) EachTaskOfNode(id string, f func(TaskRef) bool) {
-	n := v.s.tasks.lists.nodes.number[id]
-	if n == 0 {
-		return
-	}
-	for _, t := range v.s.tasks.lists.nodes.val[n].rows {
-		if !f(v.s.tasks.ref(t)) {
-			return
-		}
-	}
-}
+func (v view) EachTaskOfNode(id string, f func(TaskRef) bool) { v.s.tasks.EachOfNode(id, f) }
 
 // TaskRef is a task without making one.
 func (v view) TaskRef(id string) (TaskRef, bool) {
-	t := v.s.tasks.findText(id)
+	t := v.s.tasks.Lookup(id)
 	if t == 0 {
 		return TaskRef{}, false
 	}
-	return v.s.tasks.ref(t), true
+	return v.s.tasks.Ref(t), true
 }
 
 // NewestTask is the newest task of a slot.
 func (v view) NewestTask(service string, slot uint64, node string) (TaskRef, bool) {
-	t := v.s.tasks.lists.newest(service, slot, node)
+	t := v.s.tasks.Newest(service, slot, node)
 	if t == 0 {
 		return TaskRef{}, false
 	}
-	return v.s.tasks.ref(t), true
+	return v.s.tasks.Ref(t), true
 }
 
 // CountTasks counts all tasks.
-func (v view) CountTasks() int { return v.s.tasks.count }
+func (v view) CountTasks() int { return v.s.tasks.Len() }
 
 func (v view) ServicesUsing(networkID string) []*Service {
 	var out []*Service
@@ -168,7 +137,7 @@ func (v view) FindTask(ref string) (*Task, error) {
 	if t := v.taskByName(ref); t != nil {
 		return t, nil
 	}
-	return one("task", ref, v.s.tasks.all(v.s.tasks.byID(ref, ref, enough)))
+	return one("task", ref, v.s.tasks.Tasks(v.s.tasks.ByID(ref, ref, enough)))
 }
 
 func (v view) taskByName(ref string) *Task {

@@ -1,4 +1,4 @@
-package store
+package tasktable
 
 import (
 	"cmp"
@@ -33,7 +33,7 @@ const (
 
 // columnWriter writes tasks as columns.
 type columnWriter struct {
-	t        *taskTable
+	t        *Table
 	put      func(*api.SnapshotChunk)
 	services []uint32 // by this process's number: that in the snapshot
 	nodes    []uint32
@@ -49,8 +49,9 @@ type columnWriter struct {
 	hexed   []byte
 }
 
-// writeTasks writes all tasks. What is equal is written equally: numbers of this process do not show.
-func (t *taskTable) writeTasks(put func(*api.SnapshotChunk)) {
+// WriteColumns writes all tasks in the format of api.LevelPacked. What is equal is written equally: numbers of this process do not show.
+func (s Snapshot) WriteColumns(put func(*api.SnapshotChunk)) {
+	t := s.t
 	w := &columnWriter{t: t, put: put, offsets: map[uint32]int64{}}
 	order := t.canonical()
 	w.names(order)
@@ -69,11 +70,11 @@ func (t *taskTable) writeTasks(put func(*api.SnapshotChunk)) {
 }
 
 // canonical lists all tasks by service, slot or node, and generation.
-func (t *taskTable) canonical() [][]rowID {
-	of := make([][]rowID, len(t.lists.services.id))
-	t.each(func(id rowID, _ *taskPage, r *taskRow) { of[r.service] = append(of[r.service], id) })
+func (t *Table) canonical() [][]Row {
+	of := make([][]Row, len(t.lists.services.id))
+	t.each(func(id Row, _ *taskPage, r *taskRow) { of[r.service] = append(of[r.service], id) })
 	for _, ids := range of {
-		slices.SortFunc(ids, func(a, b rowID) int {
+		slices.SortFunc(ids, func(a, b Row) int {
 			x, y := t.row(a), t.row(b)
 			if c := cmp.Compare(x.slot, y.slot); c != 0 {
 				return c
@@ -84,7 +85,7 @@ func (t *taskTable) canonical() [][]rowID {
 			return cmp.Compare(x.generation, y.generation)
 		})
 	}
-	slices.SortFunc(of, func(a, b []rowID) int {
+	slices.SortFunc(of, func(a, b []Row) int {
 		if len(a) == 0 || len(b) == 0 {
 			return cmp.Compare(len(a), len(b))
 		}
@@ -94,7 +95,7 @@ func (t *taskTable) canonical() [][]rowID {
 }
 
 // names writes the names that tasks have, numbered anew.
-func (w *columnWriter) names(order [][]rowID) {
+func (w *columnWriter) names(order [][]Row) {
 	t := w.t
 	used := make([]bool, len(t.lists.nodes.id))
 	serves := make([]bool, len(t.lists.services.id))
@@ -164,7 +165,7 @@ func (w *columnWriter) flush() {
 	w.c = nil
 }
 
-func (w *columnWriter) add(id rowID) {
+func (w *columnWriter) add(id Row) {
 	c, r, last := w.c, w.t.row(id), &w.last
 	if n := len(c.Services); n > 0 && c.Services[n-2] == w.services[r.service] {
 		c.Services[n-1]++

@@ -1,4 +1,4 @@
-package store
+package tasktable
 
 import (
 	"encoding/binary"
@@ -181,8 +181,11 @@ const (
 	saidReason
 )
 
+// PendingMessage is what the Docker API shows of a task that waits.
+const PendingMessage = "pending task scheduling"
+
 // knownMessages are what agents say most. In memory only; the order may change.
-var knownMessages = [...]string{"", "started", pendingMessage, "preparing", "starting", "finished", "shutdown", "stopped", "assigned", "ready", "accepted"}
+var knownMessages = [...]string{"", "started", PendingMessage, "preparing", "starting", "finished", "shutdown", "stopped", "assigned", "ready", "accepted"}
 
 // appendStatus adds what was said of a task, which the report may leave unnamed, to a side. container, if there is one, stands for the report's container id.
 func appendStatus(b []byte, row *taskRow, node string, r *api.TaskReport, container []byte) []byte {
@@ -224,7 +227,7 @@ func appendStatus(b []byte, row *taskRow, node string, r *api.TaskReport, contai
 	case len(container) == len(raw):
 		b[at] |= saidContainer
 		b = append(b, container...)
-	case unhex(&raw, r.ContainerId):
+	case ParseContainerID(&raw, r.ContainerId):
 		b[at] |= saidContainer
 		b = append(b, raw[:]...)
 	case r.ContainerId != "":
@@ -246,8 +249,8 @@ func appendText(b []byte, s string) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(s))), s...)
 }
 
-// unhex reads 64 lower-case hexadecimal digits.
-func unhex(out *[32]byte, s string) bool {
+// ParseContainerID reads 64 lower-case hexadecimal digits, and reports whether s is just that.
+func ParseContainerID(out *[32]byte, s string) bool {
 	if len(s) != 64 {
 		return false
 	}

@@ -1,4 +1,4 @@
-package store
+package tasktable
 
 import (
 	"encoding/binary"
@@ -67,10 +67,10 @@ func (x *formTable) of(f form, entry func() *formEntry) uint32 {
 func (x *formTable) full() bool { return len(x.number) > x.limit }
 
 // sweepForms frees the forms that no task has any more.
-func (t *taskTable) sweepForms() {
+func (t *Table) sweepForms() {
 	x := t.forms
 	used := make([]bool, len(x.list))
-	t.each(func(_ rowID, p *taskPage, r *taskRow) {
+	t.each(func(_ Row, p *taskPage, r *taskRow) {
 		readSide(p.arena[r.side : r.side+r.sideLen]).forms(func(n uint32) { used[n] = true })
 	})
 	for f, n := range x.number {

@@ -1,4 +1,4 @@
-package store
+package tasktable
 
 import (
 	"slices"
@@ -34,7 +34,7 @@ func (s *indexShard) home(tag uint32) int {
 	return int(uint64(tag) * s.homes() >> 32)
 }
 
-func (x *taskIndex) find(t *taskTable, id api.ID) rowID {
+func (x *taskIndex) find(t *Table, id api.ID) Row {
 	at, tag := rankParts(id.Rank())
 	s := &x.shards[at]
 	if s.n == 0 {
@@ -42,7 +42,7 @@ func (x *taskIndex) find(t *taskTable, id api.ID) rowID {
 	}
 	for i := s.home(tag); i < len(s.slots) && s.slots[i] != 0; i++ {
 		if uint32(s.slots[i]>>32) == tag {
-			if row := rowID(s.slots[i]); t.row(row).id() == id {
+			if row := Row(s.slots[i]); t.row(row).id() == id {
 				return row
 			}
 		}
@@ -50,7 +50,7 @@ func (x *taskIndex) find(t *taskTable, id api.ID) rowID {
 	return 0
 }
 
-func (x *taskIndex) add(_ *taskTable, id api.ID, row rowID) {
+func (x *taskIndex) add(_ *Table, id api.ID, row Row) {
 	at, tag := rankParts(id.Rank())
 	s := &x.shards[at]
 	if s.n++; s.slots == nil || uint64(s.n)*5 > s.homes()*4 {
@@ -91,7 +91,7 @@ again:
 	}
 }
 
-func (x *taskIndex) del(t *taskTable, id api.ID, row rowID) {
+func (x *taskIndex) del(t *Table, id api.ID, row Row) {
 	at, tag := rankParts(id.Rank())
 	s := &x.shards[at]
 	i := s.home(tag)
@@ -126,10 +126,10 @@ func (s *indexShard) shrink() {
 }
 
 // between calls f for the rows of all tasks whose ids are from lo to hi, in order of their ids, until it returns false.
-func (x *taskIndex) between(t *taskTable, lo, hi api.ID, f func(rowID) bool) {
+func (x *taskIndex) between(t *Table, lo, hi api.ID, f func(Row) bool) {
 	first, lowTag := rankParts(lo.Rank())
 	last, _ := rankParts(hi.Rank())
-	var run []rowID
+	var run []Row
 	for at := first; at <= last; at++ {
 		s := &x.shards[at]
 		if s.n == 0 {
@@ -141,11 +141,11 @@ func (x *taskIndex) between(t *taskTable, lo, hi api.ID, f func(rowID) bool) {
 		}
 		for i := begin; i <= len(s.slots); i++ {
 			if i < len(s.slots) && s.slots[i] != 0 {
-				run = append(run, rowID(s.slots[i]))
+				run = append(run, Row(s.slots[i]))
 				continue
 			}
 			// What stands together is in order with what is elsewhere, but not in itself.
-			slices.SortFunc(run, func(a, b rowID) int { return t.row(a).id().Compare(t.row(b).id()) })
+			slices.SortFunc(run, func(a, b Row) int { return t.row(a).id().Compare(t.row(b).id()) })
 			for _, row := range run {
 				id := t.row(row).id()
 				if id.Compare(lo) < 0 {
@@ -171,15 +171,15 @@ func prefixRange(prefix string) (lo, hi api.ID, ok bool) {
 	return lo, hi, ok
 }
 
-// byID lists at most so many tasks whose ids begin so, or are between the two beginnings, in order of their ids.
-func (t *taskTable) byID(from, to string, most int) []rowID {
+// ByID lists at most so many tasks whose ids begin so, or are between the two beginnings, in order of their ids.
+func (t *Table) ByID(from, to string, most int) []Row {
 	lo, _, ok := prefixRange(from)
 	_, hi, ok2 := prefixRange(to)
 	if !ok || !ok2 {
 		return nil
 	}
-	var out []rowID
-	t.index.between(t, lo, hi, func(id rowID) bool {
+	var out []Row
+	t.index.between(t, lo, hi, func(id Row) bool {
 		out = append(out, id)
 		return len(out) < most
 	})

@@ -1,4 +1,4 @@
-package store
+package tasktable
 
 import (
 	"errors"
@@ -19,9 +19,9 @@ type columnReader struct {
 
 var errShort = errors.New("a column ends early")
 
-// loadNames takes over the names of the columns that follow.
-func (l *loader) loadNames(n *api.TaskNames) error {
-	l.s.tasks.forms.limit = max(firstForms, 2*len(n.Forms)) // nothing has these yet: do not sweep them
+// Names takes over the names of the columns that follow.
+func (l *Loader) Names(n *api.TaskNames) error {
+	l.t.forms.limit = max(firstForms, 2*len(n.Forms)) // nothing has these yet: do not sweep them
 	c := columnReader{names: n, forms: make([]uint32, len(n.Forms)), offsets: make([]int64, len(n.Forms))}
 	for i, f := range n.Forms {
 		if !validForm(f) {
@@ -35,7 +35,7 @@ func (l *loader) loadNames(n *api.TaskNames) error {
 		if len(f.Ports) > 0 {
 			e.ports = string(marshalPorts(nil, f.Ports))
 		}
-		c.forms[i] = l.s.tasks.forms.of(e.form, func() *formEntry { return e })
+		c.forms[i] = l.t.forms.of(e.form, func() *formEntry { return e })
 	}
 	l.columns = c
 	return nil
@@ -74,7 +74,8 @@ func take[T any](k *cursor, list []T, at *int) (v T) {
 	return v
 }
 
-func (l *loader) loadColumns(c *api.TaskColumns) error {
+// Columns loads the tasks of a chunk that WriteColumns wrote. It decodes c in place.
+func (l *Loader) Columns(c *api.TaskColumns) error {
 	n := int(c.Count)
 	for _, list := range runColumns(c) {
 		var ok bool
@@ -111,7 +112,7 @@ func (l *loader) loadColumns(c *api.TaskColumns) error {
 }
 
 // loadColumn loads task i; row is the one before.
-func (l *loader) loadColumn(k *cursor, i int, row *taskRow, service string) error {
+func (l *Loader) loadColumn(k *cursor, i int, row *taskRow, service string) error {
 	c := k.c
 	row.slot += uint64(c.Slots[i])
 	generation, revision := int64(row.generation)+c.Generations[i], int64(row.revision)+c.Revisions[i]
@@ -150,9 +151,9 @@ func (l *loader) loadColumn(k *cursor, i int, row *taskRow, service string) erro
 	return l.loadRow(row, service, node, status, container)
 }
 
-// heldColumns encodes what a task waits for and holds into l.s.side.
-func (l *loader) heldColumns(k *cursor, flags uint32, row *taskRow) error {
-	c, x := k.c, l.s.tasks.forms
+// heldColumns encodes what a task waits for and holds into l.t.scratch.
+func (l *Loader) heldColumns(k *cursor, flags uint32, row *taskRow) error {
+	c, x := k.c, l.t.forms
 	startAfter, extra := int64(0), []byte(nil)
 	if flags&colStartAfter != 0 {
 		startAfter = take(k, c.StartAfter, &k.startAfter) + row.created
@@ -162,7 +163,7 @@ func (l *loader) heldColumns(k *cursor, flags uint32, row *taskRow) error {
 			return errors.New("its extra fields are no message")
 		}
 	}
-	g := &l.s.grant
+	g := &l.grant
 	*g = allocator.TaskGrant{Addresses: g.Addresses[:0], HostPorts: g.HostPorts[:0]}
 	form := func() (uint32, error) {
 		n := take(k, c.Forms, &k.forms)
@@ -202,7 +203,7 @@ func (l *loader) heldColumns(k *cursor, flags uint32, row *taskRow) error {
 		}
 		g.HostPorts = append(g.HostPorts, x.list[l.columns.forms[n]].portList...)
 	}
-	l.s.side = x.appendFixed(l.s.side[:0], startAfter, extra, g)
+	l.t.scratch = x.appendFixed(l.t.scratch[:0], startAfter, extra, g)
 	return nil
 }
 

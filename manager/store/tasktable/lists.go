@@ -1,4 +1,4 @@
-package store
+package tasktable
 
 import (
 	"cmp"
@@ -27,21 +27,21 @@ type names[V any] struct {
 // serviceTasks are the tasks of a service, by slot: the newest of each, from which rows lead to the older ones.
 type serviceTasks struct {
 	n      int
-	heads  []slotHead       // by slot
-	far    map[uint64]rowID // slots beyond 32 bits
-	byNode []slotHead       // of global services: slot is the node's number, sorted by the node's id
+	heads  []slotHead     // by slot
+	far    map[uint64]Row // slots beyond 32 bits
+	byNode []slotHead     // of global services: slot is the node's number, sorted by the node's id
 	revs   []revisionUse
 }
 
 type slotHead struct {
 	slot uint32
-	row  rowID
+	row  Row
 }
 
 type revisionUse struct{ number, tasks uint32 }
 
 type nodeTasks struct {
-	rows []rowID
+	rows []Row
 }
 
 func newTaskLists() taskLists {
@@ -98,14 +98,14 @@ func (l *taskLists) settle() {
 	l.nodes.drop(func(v *nodeTasks) bool { return len(v.rows) == 0 })
 }
 
-func (l *taskLists) addToNode(node uint32, id rowID) (at uint32) {
+func (l *taskLists) addToNode(node uint32, id Row) (at uint32) {
 	v := &l.nodes.val[node]
 	v.rows = append(v.rows, id)
 	return uint32(len(v.rows) - 1)
 }
 
 // delFromNode takes out what stands at a place and returns the row that took it.
-func (l *taskLists) delFromNode(node, at uint32) (moved rowID) {
+func (l *taskLists) delFromNode(node, at uint32) (moved Row) {
 	v := &l.nodes.val[node]
 	last := len(v.rows) - 1
 	if int(at) != last {
@@ -140,8 +140,9 @@ func (l *taskLists) head(v *serviceTasks, slot uint64, node uint32) (list *[]slo
 	return &v.heads, at, found
 }
 
-// newest is the newest task of a slot, 0 if it has none.
-func (l *taskLists) newest(service string, slot uint64, node string) rowID {
+// Newest is the newest task of a slot, 0 if it has none. Slot 0, of a global service, is named by its node.
+func (t *Table) Newest(service string, slot uint64, node string) Row {
+	l := &t.lists
 	n := l.services.number[service]
 	if n == 0 {
 		return 0
@@ -162,14 +163,14 @@ func (l *taskLists) newest(service string, slot uint64, node string) rowID {
 	return 0
 }
 
-func (l *taskLists) addToSlot(t *taskTable, id rowID) {
+func (l *taskLists) addToSlot(t *Table, id Row) {
 	r := t.row(id)
 	v := &l.services.val[r.service]
 	v.n++
 	v.use(r.revision)
 	if r.slot > math.MaxUint32 {
 		if v.far == nil {
-			v.far = map[uint64]rowID{}
+			v.far = map[uint64]Row{}
 		}
 		v.far[r.slot] = chainIn(t, v.far[r.slot], id)
 		return
@@ -187,9 +188,9 @@ func (l *taskLists) addToSlot(t *taskTable, id rowID) {
 }
 
 // chainIn puts a task into its slot's chain, newest first, and returns the chain's first.
-func chainIn(t *taskTable, head, id rowID) rowID {
+func chainIn(t *Table, head, id Row) Row {
 	gen := t.row(id).generation
-	before, after := rowID(0), head
+	before, after := Row(0), head
 	for after != 0 && t.row(after).generation > gen {
 		before, after = after, t.row(after).older
 	}
@@ -201,7 +202,7 @@ func chainIn(t *taskTable, head, id rowID) rowID {
 	return head
 }
 
-func chainOut(t *taskTable, head, id rowID) rowID {
+func chainOut(t *Table, head, id Row) Row {
 	next := t.row(id).older
 	if head == id {
 		return next
@@ -215,13 +216,13 @@ func chainOut(t *taskTable, head, id rowID) rowID {
 	return head
 }
 
-func (t *taskTable) setOlder(id, older rowID) {
+func (t *Table) setOlder(id, older Row) {
 	if t.row(id).older != older {
 		t.page(uint32(id-1) / pageRows).rows[(id-1)%pageRows].older = older
 	}
 }
 
-func (l *taskLists) delFromSlot(t *taskTable, id rowID) {
+func (l *taskLists) delFromSlot(t *Table, id Row) {
 	r := t.row(id)
 	v := &l.services.val[r.service]
 	if v.n--; v.n == 0 {
@@ -265,14 +266,16 @@ func (v *serviceTasks) unuse(rev uint32) {
 	}
 }
 
-// hasTasks reports whether there are tasks of a service.
-func (l *taskLists) hasTasks(service string) bool {
+// HasService reports whether there are tasks of a service.
+func (t *Table) HasService(service string) bool {
+	l := &t.lists
 	n := l.services.number[service]
 	return n != 0 && l.services.val[n].n > 0
 }
 
-// used is the number of tasks of a revision.
-func (l *taskLists) used(service string, rev uint64) int {
+// CountRevision is the number of tasks of a revision.
+func (t *Table) CountRevision(service string, rev uint64) int {
+	l := &t.lists
 	if n := l.services.number[service]; n != 0 {
 		for _, u := range l.services.val[n].revs {
 			if uint64(u.number) == rev {
@@ -284,7 +287,7 @@ func (l *taskLists) used(service string, rev uint64) int {
 }
 
 // ofService calls f for a service's tasks by slot (or node id) and generation until it returns false.
-func (t *taskTable) ofService(service string, f func(rowID) bool) {
+func (t *Table) ofService(service string, f func(Row) bool) {
 	n := t.lists.services.number[service]
 	if n == 0 {
 		return
@@ -305,14 +308,14 @@ func (t *taskTable) ofService(service string, f func(rowID) bool) {
 }
 
 // chain calls f for the tasks of a slot, oldest first.
-func (t *taskTable) chain(head rowID, f func(rowID) bool) bool {
+func (t *Table) chain(head Row, f func(Row) bool) bool {
 	if head == 0 {
 		return true
 	}
 	if t.row(head).older == 0 {
 		return f(head)
 	}
-	var room [8]rowID
+	var room [8]Row
 	all := room[:0]
 	for ; head != 0; head = t.row(head).older {
 		all = append(all, head)
@@ -325,13 +328,13 @@ func (t *taskTable) chain(head rowID, f func(rowID) bool) bool {
 	return true
 }
 
-// ofNode lists a node's tasks in order of their ids.
-func (t *taskTable) ofNode(node string) []rowID {
+// OfNode lists a node's tasks in order of their ids.
+func (t *Table) OfNode(node string) []Row {
 	n := t.lists.nodes.number[node]
 	if n == 0 {
 		return nil
 	}
 	out := slices.Clone(t.lists.nodes.val[n].rows)
-	slices.SortFunc(out, func(a, b rowID) int { return t.row(a).id().Compare(t.row(b).id()) })
+	slices.SortFunc(out, func(a, b Row) int { return t.row(a).id().Compare(t.row(b).id()) })
 	return out
 }

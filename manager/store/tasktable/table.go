@@ -1,4 +1,4 @@
-package store
+package tasktable
 
 import (
 	"math/bits"
@@ -8,11 +8,11 @@ import (
 )
 
 // A task is a row of fixed size without pointers, plus a few bytes aside for what varies: what it waits for, holds, and was said of it
-// (see taskside.go). Rows live in pages; a snapshot takes the list of pages, and a page is copied when it is written for the first time
+// (see side.go). Rows live in pages; a snapshot takes the list of pages, and a page is copied when it is written for the first time
 // after that. Services and nodes are numbers of this process's own; nothing here but the tasks themselves is replicated.
 
-// rowID numbers rows from 1; 0 is none.
-type rowID uint32
+// Row names a task in its table until the task is removed; 0 is none.
+type Row uint32
 
 // pageRows is chosen so that copying a page costs a microsecond and an empty one wastes little.
 const pageRows = 128
@@ -26,7 +26,7 @@ type taskRow struct {
 	service, node    uint32 // numbers; node 0: none
 	revision         uint32
 	generation       uint32
-	older            rowID  // in its slot
+	older            Row    // in its slot
 	onNode           uint32 // where it stands in its node's list
 	side, sideLen    uint32 // in the page's arena
 	desired          uint32
@@ -50,8 +50,8 @@ type taskPage struct {
 	rows    [pageRows]taskRow
 }
 
-// taskTable holds all tasks. It is not safe for concurrent writing; reading changes nothing.
-type taskTable struct {
+// Table holds all tasks. It is not safe for concurrent writing; reading changes nothing.
+type Table struct {
 	pages []*taskPage
 	epoch uint64
 	room  []uint64 // one bit per page: has a free row
@@ -63,13 +63,14 @@ type taskTable struct {
 	forms *formTable
 
 	undo    []rowUndo
-	gone    []rowID  // removed by the transaction under way
+	gone    []Row    // removed by the transaction under way
 	compact []uint32 // pages with much garbage
+	scratch []byte   // a side being encoded
 }
 
 // rowUndo takes back what was done to one row.
 type rowUndo struct {
-	id  rowID
+	id  Row
 	op  uint8
 	old taskRow
 }
@@ -80,22 +81,23 @@ const (
 	rowRemoved
 )
 
-func newTaskTable() *taskTable {
-	return &taskTable{lists: newTaskLists(), forms: newFormTable()}
+// New returns an empty table.
+func New() *Table {
+	return &Table{lists: newTaskLists(), forms: newFormTable()}
 }
 
-func (t *taskTable) row(id rowID) *taskRow {
+func (t *Table) row(id Row) *taskRow {
 	return &t.pages[(id-1)/pageRows].rows[(id-1)%pageRows]
 }
 
-func (t *taskTable) sideOf(id rowID) []byte {
+func (t *Table) sideOf(id Row) []byte {
 	p := t.pages[(id-1)/pageRows]
 	r := &p.rows[(id-1)%pageRows]
 	return p.arena[r.side : r.side+r.sideLen]
 }
 
 // page is a page to write to.
-func (t *taskTable) page(n uint32) *taskPage {
+func (t *Table) page(n uint32) *taskPage {
 	p := t.pages[n]
 	if p.epoch != t.epoch {
 		c := *p // its arena is shared: what is behind its end is only ours
@@ -106,19 +108,20 @@ func (t *taskTable) page(n uint32) *taskPage {
 	return p
 }
 
-// find returns the row of a task, 0 if there is none.
-func (t *taskTable) find(id api.ID) rowID { return t.index.find(t, id) }
+// Find returns the row of a task, 0 if there is none.
+func (t *Table) Find(id api.ID) Row { return t.index.find(t, id) }
 
-func (t *taskTable) findText(id string) rowID {
+// Lookup is Find for an id in text form.
+func (t *Table) Lookup(id string) Row {
 	v, ok := api.ParseID(id)
 	if !ok {
 		return 0
 	}
-	return t.find(v)
+	return t.Find(v)
 }
 
 // mut is a row to change, except what names and places it in lists. Its former state comes back if the transaction is refused.
-func (t *taskTable) mut(id rowID) *taskRow {
+func (t *Table) mut(id Row) *taskRow {
 	p := t.page(uint32(id-1) / pageRows)
 	r := &p.rows[(id-1)%pageRows]
 	t.undo = append(t.undo, rowUndo{id: id, op: rowChanged, old: *r})
@@ -126,7 +129,7 @@ func (t *taskTable) mut(id rowID) *taskRow {
 }
 
 // create stores a new task, whose node, if it has one, is set afterwards with place.
-func (t *taskTable) create(r taskRow, service string, node uint32) rowID {
+func (t *Table) create(r taskRow, service string, node uint32) Row {
 	r.service = t.lists.service(service)
 	id := t.freeRow()
 	p := t.page(uint32(id-1) / pageRows)
@@ -138,7 +141,7 @@ func (t *taskTable) create(r taskRow, service string, node uint32) rowID {
 }
 
 // place gives a task its node. The row was taken with mut.
-func (t *taskTable) place(id rowID, node uint32) {
+func (t *Table) place(id Row, node uint32) {
 	r := t.row(id)
 	if r.node == node {
 		return
@@ -147,14 +150,14 @@ func (t *taskTable) place(id rowID, node uint32) {
 	r.onNode = t.lists.addToNode(node, id)
 }
 
-// remove takes a task out of everything; its row is free once the transaction is done.
-func (t *taskTable) remove(id rowID) {
+// Remove takes a task out of everything; its row is free once the transaction is done.
+func (t *Table) Remove(id Row) {
 	t.undo = append(t.undo, rowUndo{id: id, op: rowRemoved})
 	t.unlink(id)
 	t.gone = append(t.gone, id)
 }
 
-func (t *taskTable) link(id rowID) {
+func (t *Table) link(id Row) {
 	r := t.row(id)
 	t.index.add(t, r.id(), id)
 	t.lists.addToSlot(t, id)
@@ -164,7 +167,7 @@ func (t *taskTable) link(id rowID) {
 	t.count++
 }
 
-func (t *taskTable) unlink(id rowID) {
+func (t *Table) unlink(id Row) {
 	p := t.page(uint32(id-1) / pageRows)
 	r := &p.rows[(id-1)%pageRows]
 	t.index.del(t, r.id(), id)
@@ -176,7 +179,7 @@ func (t *taskTable) unlink(id rowID) {
 }
 
 // delFromNode fills the gap in the node's list with its last task.
-func (t *taskTable) delFromNode(r *taskRow) {
+func (t *Table) delFromNode(r *taskRow) {
 	if moved := t.lists.delFromNode(r.node, r.onNode); moved != 0 {
 		p := t.page(uint32(moved-1) / pageRows)
 		p.rows[(moved-1)%pageRows].onNode = r.onNode
@@ -184,7 +187,7 @@ func (t *taskTable) delFromNode(r *taskRow) {
 }
 
 // freeRow takes the lowest free row, so that pages at the end become empty.
-func (t *taskTable) freeRow() rowID {
+func (t *Table) freeRow() Row {
 	for ; t.low < len(t.room); t.low++ {
 		w, word := t.low, t.room[t.low]
 		if word == 0 {
@@ -202,7 +205,7 @@ func (t *taskTable) freeRow() rowID {
 				if p.n++; p.n == pageRows {
 					t.room[w] &^= 1 << (n % 64)
 				}
-				return rowID(n*pageRows + k + 1)
+				return Row(n*pageRows + k + 1)
 			}
 		}
 	}
@@ -216,7 +219,7 @@ func (t *taskTable) freeRow() rowID {
 	return t.freeRow()
 }
 
-func (t *taskTable) giveRow(id rowID) {
+func (t *Table) giveRow(id Row) {
 	n, k := uint32(id-1)/pageRows, (id-1)%pageRows
 	p := t.page(n)
 	p.used[k/64] &^= 1 << (k % 64)
@@ -230,7 +233,7 @@ func (t *taskTable) giveRow(id rowID) {
 }
 
 // setSide replaces what is kept aside of a row that was taken with mut or made just now.
-func (t *taskTable) setSide(id rowID, b []byte) {
+func (t *Table) setSide(id Row, b []byte) {
 	n := uint32(id-1) / pageRows
 	p := t.page(n)
 	r := &p.rows[(id-1)%pageRows]
@@ -249,8 +252,8 @@ func (t *taskTable) setSide(id rowID, b []byte) {
 	}
 }
 
-// rollback takes back everything since the last settle.
-func (t *taskTable) rollback() {
+// Rollback takes back everything since the last Commit.
+func (t *Table) Rollback() {
 	t.gone = t.gone[:0]
 	for i := len(t.undo) - 1; i >= 0; i-- {
 		u := &t.undo[i]
@@ -279,8 +282,8 @@ func (t *taskTable) rollback() {
 	t.lists.settle()
 }
 
-// settle ends a transaction: nothing is taken back any more.
-func (t *taskTable) settle() {
+// Commit ends a transaction: nothing is taken back any more.
+func (t *Table) Commit() {
 	t.undo = t.undo[:0]
 	for _, id := range t.gone {
 		t.giveRow(id)
@@ -297,7 +300,7 @@ func (t *taskTable) settle() {
 }
 
 // tidy writes a page's arena anew, without what no row refers to.
-func (t *taskTable) tidy(n uint32) {
+func (t *Table) tidy(n uint32) {
 	if t.pages[n] == nil {
 		return
 	}
@@ -318,11 +321,11 @@ func (t *taskTable) tidy(n uint32) {
 }
 
 // each calls f for every row, in no useful order.
-func (t *taskTable) each(f func(id rowID, p *taskPage, r *taskRow)) {
+func (t *Table) each(f func(id Row, p *taskPage, r *taskRow)) {
 	eachRow(t.pages, f)
 }
 
-func eachRow(pages []*taskPage, f func(id rowID, p *taskPage, r *taskRow)) {
+func eachRow(pages []*taskPage, f func(id Row, p *taskPage, r *taskRow)) {
 	for n, p := range pages {
 		if p == nil {
 			continue
@@ -330,24 +333,16 @@ func eachRow(pages []*taskPage, f func(id rowID, p *taskPage, r *taskRow)) {
 		for w, word := range p.used {
 			for ; word != 0; word &= word - 1 {
 				k := w*64 + bits.TrailingZeros64(word)
-				f(rowID(n*pageRows+k+1), p, &p.rows[k])
+				f(Row(n*pageRows+k+1), p, &p.rows[k])
 			}
 		}
 	}
 }
 
-// freeze returns a copy to read from while this one goes on: pages are shared until they are written to.
-func (t *taskTable) freeze() *taskTable {
-	t.epoch++
-	f := &taskTable{pages: slices.Clone(t.pages), count: t.count, forms: &formTable{list: slices.Clone(t.forms.list)}}
-	f.lists.services.id, f.lists.nodes.id = slices.Clone(t.lists.services.id), slices.Clone(t.lists.nodes.id)
-	return f
-}
-
 // sorted lists all rows in order of their ids, without the index.
-func (t *taskTable) sorted() []rowID {
-	out := make([]rowID, 0, t.count)
-	t.each(func(id rowID, _ *taskPage, _ *taskRow) { out = append(out, id) })
-	slices.SortFunc(out, func(a, b rowID) int { return t.row(a).id().Compare(t.row(b).id()) })
+func (t *Table) sorted() []Row {
+	out := make([]Row, 0, t.count)
+	t.each(func(id Row, _ *taskPage, _ *taskRow) { out = append(out, id) })
+	slices.SortFunc(out, func(a, b Row) int { return t.row(a).id().Compare(t.row(b).id()) })
 	return out
 }

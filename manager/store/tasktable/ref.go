@@ -1,8 +1,7 @@
-package store
+package tasktable
 
 import (
 	"encoding/hex"
-	"fmt"
 	"net/netip"
 	"strings"
 
@@ -10,87 +9,105 @@ import (
 	"skein/manager/api"
 )
 
-// TaskRef is a task in a view, as it is stored: reading it allocates nothing. It is valid as long as its view.
-type TaskRef struct {
-	t  *taskTable
-	id rowID
+// Ref reads a task where it is stored, without building a Task. It is valid until the table changes.
+type Ref struct {
+	t  *Table
+	id Row
 	r  *taskRow
 }
 
-func (t *taskTable) ref(id rowID) TaskRef { return TaskRef{t, id, t.row(id)} }
+// Ref returns a reference to the task of a row, which must not be 0.
+func (t *Table) Ref(id Row) Ref { return Ref{t, id, t.row(id)} }
 
-// Valid reports whether there is a task: the zero TaskRef stands for none.
-func (r TaskRef) Valid() bool { return r.t != nil }
+// Valid reports whether there is a task: the zero Ref stands for none.
+func (r Ref) Valid() bool { return r.t != nil }
 
 // ID is the task's id; it is made anew by each call.
-func (r TaskRef) ID() string { return r.r.id().String() }
+func (r Ref) ID() string { return r.r.id().String() }
 
 // Num is the task's id in compact form.
-func (r TaskRef) Num() api.ID { return r.r.id() }
+func (r Ref) Num() api.ID { return r.r.id() }
 
 // ServiceID is the id of its service, which may be gone.
-func (r TaskRef) ServiceID() string { return r.t.lists.services.id[r.r.service] }
+func (r Ref) ServiceID() string { return r.t.lists.services.id[r.r.service] }
 
 // NodeID is empty until the task is placed.
-func (r TaskRef) NodeID() string { return r.t.lists.nodes.id[r.r.node] }
+func (r Ref) NodeID() string { return r.t.lists.nodes.id[r.r.node] }
 
 // Slot is 0 for global services.
-func (r TaskRef) Slot() uint64 { return r.r.slot }
+func (r Ref) Slot() uint64 { return r.r.slot }
 
 // Generation grows within a slot.
-func (r TaskRef) Generation() uint32 { return r.r.generation }
+func (r Ref) Generation() uint32 { return r.r.generation }
 
 // Revision is that of its service's spec.
-func (r TaskRef) Revision() uint64 { return uint64(r.r.revision) }
+func (r Ref) Revision() uint64 { return uint64(r.r.revision) }
 
 // State is the observed state.
-func (r TaskRef) State() api.TaskState { return api.TaskState(r.r.state) }
+func (r Ref) State() api.TaskState { return api.TaskState(r.r.state) }
 
 // Desired is the state it shall reach.
-func (r TaskRef) Desired() api.TaskState { return api.TaskState(r.r.desired) }
+func (r Ref) Desired() api.TaskState { return api.TaskState(r.r.desired) }
 
 // Version is the Raft index of its last change.
-func (r TaskRef) Version() uint64 { return r.r.version }
+func (r Ref) Version() uint64 { return r.r.version }
 
 // Created, Updated and Started are entry times in nanoseconds; Started is 0 before the first RUNNING report.
-func (r TaskRef) Created() int64 { return r.r.created }
+func (r Ref) Created() int64 { return r.r.created }
 
 // Updated is the time of its last change.
-func (r TaskRef) Updated() int64 { return r.r.updated }
+func (r Ref) Updated() int64 { return r.r.updated }
 
 // Started is the time of its first RUNNING report.
-func (r TaskRef) Started() int64 { return r.r.started }
+func (r Ref) Started() int64 { return r.r.started }
 
 // Live is as Task's.
-func (r TaskRef) Live() bool { return r.r.live() }
+func (r Ref) Live() bool { return r.r.live() }
 
 // StartAfter is as Task's.
-func (r TaskRef) StartAfter() int64 { return readSide(r.t.sideOf(r.id)).startAfter }
+func (r Ref) StartAfter() int64 { return readSide(r.t.sideOf(r.id)).startAfter }
 
 // HasStatus reports whether anything was said of the task.
-func (r TaskRef) HasStatus() bool { return readSide(r.t.sideOf(r.id)).flags&sideStatus != 0 }
+func (r Ref) HasStatus() bool { return readSide(r.t.sideOf(r.id)).flags&sideStatus != 0 }
 
 // Attached reports whether the task has, or had before it ended, an address on any network, or a gateway.
-func (r TaskRef) Attached() bool {
+func (r Ref) Attached() bool {
 	return readSide(r.t.sideOf(r.id)).flags&(sideAddresses|sideGateway) != 0
 }
 
+// Status is the last report on the task, nil if there is none.
+func (r Ref) Status() *api.TaskReport {
+	d := readSide(r.t.sideOf(r.id))
+	if d.flags&sideStatus == 0 {
+		return nil
+	}
+	report := &api.TaskReport{}
+	if err := readStatus(report, d, r.r, r.ID(), r.NodeID(), plainText); err != nil {
+		panic(err) // it was encoded here
+	}
+	return report
+}
+
+// Grant fills g with the addresses and ports that the task was assigned. It reuses the slices of g.
+func (r Ref) Grant(g *allocator.TaskGrant) { r.t.forms.grant(readSide(r.t.sideOf(r.id)), g) }
+
 // Task is the whole task; it may be kept.
-func (r TaskRef) Task() *Task { return r.t.task(r.id) }
+func (r Ref) Task() *Task { return r.t.Task(r.id) }
 
 // slabRows bounds how many tasks share memory: whoever keeps one keeps them all.
 const slabRows = 16
 
 // slab makes tasks out of rows, with few allocations for many of them.
 type slab struct {
-	t       *taskTable
+	t       *Table
 	tasks   []Task
 	reports []api.TaskReport
 	text    strings.Builder
 	hex     [64]byte
 }
 
-func (t *taskTable) task(id rowID) *Task {
+// Task builds the task of a row; nil for row 0.
+func (t *Table) Task(id Row) *Task {
 	if id == 0 {
 		return nil
 	}
@@ -99,8 +116,8 @@ func (t *taskTable) task(id rowID) *Task {
 	return s.add(id)
 }
 
-// all makes tasks of rows.
-func (t *taskTable) all(ids []rowID) []*Task {
+// Tasks builds the tasks of many rows with few allocations.
+func (t *Table) Tasks(ids []Row) []*Task {
 	if len(ids) == 0 {
 		return nil
 	}
@@ -117,7 +134,7 @@ func (t *taskTable) all(ids []rowID) []*Task {
 }
 
 // begin makes room for n tasks like the given one.
-func (s *slab) begin(n int, like rowID) {
+func (s *slab) begin(n int, like Row) {
 	s.tasks = make([]Task, 0, n)
 	size := 26
 	if s.t.row(like).sideLen > 40 {
@@ -126,7 +143,7 @@ func (s *slab) begin(n int, like rowID) {
 	s.text.Grow(n * size)
 }
 
-func (s *slab) add(id rowID) *Task {
+func (s *slab) add(id Row) *Task {
 	r := s.t.row(id)
 	b := s.t.sideOf(id)
 	at := s.text.Len()
@@ -201,28 +218,4 @@ func attachmentOf(a *allocator.Address) *api.Attachment {
 		out.Addr6 = a.V6.String()
 	}
 	return out
-}
-
-// grantOf is what a record says that its task holds.
-func grantOf(r *api.TaskRecord) (g allocator.TaskGrant, err error) {
-	for _, a := range r.Attachments {
-		c := allocator.Address{NetworkID: a.NetworkId, Aliases: a.Aliases}
-		if c.V4, err = netip.ParsePrefix(a.Addr4); err != nil || !c.V4.Addr().Is4() {
-			return g, fmt.Errorf("address %q on network %s is not one of IPv4", a.Addr4, a.NetworkId)
-		}
-		if a.Addr6 != "" {
-			if c.V6, err = netip.ParsePrefix(a.Addr6); err != nil || c.V6.Addr().Is4() {
-				return g, fmt.Errorf("address %q on network %s is not one of IPv6", a.Addr6, a.NetworkId)
-			}
-		}
-		g.Addresses = append(g.Addresses, c)
-	}
-	if g.Gateway4, err = parseAddr(r.Gateway4); err == nil {
-		g.Gateway6, err = parseAddr(r.Gateway6)
-	}
-	if err == nil && (g.Gateway4.Is6() || g.Gateway6.Is4()) {
-		err = fmt.Errorf("addresses %s and %s of the gateway are in each other's place", g.Gateway4, g.Gateway6)
-	}
-	g.HostPorts = r.HostPorts
-	return g, err
 }
