@@ -19,6 +19,7 @@ import (
 
 	"skein/agent/statefile"
 	"skein/manager/api"
+	"skein/runtime/atomicfile"
 )
 
 const (
@@ -204,37 +205,14 @@ func (t *Tokens) save(list []Token) error {
 	}
 	b, err := json.Marshal(records)
 	if err == nil {
-		err = replaceFile(t.file, b)
+		err = os.MkdirAll(filepath.Dir(t.file), 0o700)
+	}
+	if err == nil {
+		err = atomicfile.Write(t.file, b)
 	}
 	if err != nil {
 		return fmt.Errorf("write the registry's tokens: %w", err)
 	}
 	t.list = list
 	return nil
-}
-
-func replaceFile(path string, b []byte) (err error) {
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return err
-	}
-	f, err := os.OpenFile(path+".new", os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(b)
-	if err == nil {
-		err = f.Sync()
-	}
-	if err = errors.Join(err, f.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(f.Name(), path); err != nil {
-		return err
-	}
-	d, err := os.Open(filepath.Dir(path))
-	if err != nil {
-		return err
-	}
-	defer d.Close()
-	return d.Sync()
 }

@@ -3,6 +3,7 @@
 package statefile
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -10,6 +11,8 @@ import (
 	"path/filepath"
 
 	"golang.org/x/sys/unix"
+
+	"skein/runtime/atomicfile"
 )
 
 // beforeSuffix is added to the name of a file for the version before.
@@ -25,19 +28,12 @@ func Write(path string, content []byte) error {
 
 // Update is Write for half the price: after a power loss there may be the version before.
 func Update(path string, content []byte) error {
-	tmp, err := os.CreateTemp(filepath.Dir(path), ".tmp-*") // mode 0600
+	tmp, _, err := atomicfile.Stage(filepath.Dir(path), ".tmp-", bytes.NewReader(content))
 	if err != nil {
 		return err
 	}
-	_, err = tmp.Write(content)
-	if err == nil {
-		err = tmp.Sync()
-	}
-	if err = errors.Join(err, tmp.Close()); err == nil {
-		err = swap(tmp.Name(), path)
-	}
-	if err != nil {
-		_ = os.Remove(tmp.Name())
+	if err := swap(tmp, path); err != nil {
+		_ = os.Remove(tmp)
 		return err
 	}
 	keepCopy(path, content)

@@ -16,6 +16,8 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+
+	"skein/runtime/atomicfile"
 )
 
 const (
@@ -175,11 +177,7 @@ func (c *Cluster) save() error {
 	if err != nil {
 		return err
 	}
-	tmp := filepath.Join(c.dir(), ".cluster.json")
-	if err := os.WriteFile(tmp, b, 0o600); err != nil {
-		return err
-	}
-	return os.Rename(tmp, filepath.Join(c.dir(), "cluster.json"))
+	return atomicfile.WriteVolatile(filepath.Join(c.dir(), "cluster.json"), b, 0o600)
 }
 
 // Node finds a node by name.

@@ -27,6 +27,7 @@ import (
 	"github.com/containerd/errdefs"
 
 	"skein/manager/api"
+	"skein/runtime/atomicfile"
 )
 
 const (
@@ -209,14 +210,14 @@ func (k *Keyring) save(raw [][]byte, unlock []byte) error {
 	if len(b) >= maxFile {
 		return fmt.Errorf("%s: %d bytes are more than it may have", k.path, len(b))
 	}
-	if err := replace(k.path, b); err != nil {
+	if err := atomicfile.Write(k.path, b); err != nil {
 		return err
 	}
 	k.unlock = slices.Clone(unlock)
 	return k.use(raw)
 }
 
-// tempPrefix begins the names of files that replace has not finished.
+// tempPrefix begins the names of files that atomicfile.Write has not finished.
 const tempPrefix = "." + fileName + "-"
 
 // sweep removes what a crash left of replace: it may hold the keys in another state than the file, even in plain.
@@ -233,35 +234,6 @@ func sweep(dir string) error {
 		}
 	}
 	return nil
-}
-
-// replace writes a file durably: after a crash there is the old content or the new.
-func replace(path string, b []byte) (err error) {
-	dir := filepath.Dir(path)
-	f, err := os.CreateTemp(dir, tempPrefix+"*") // mode 0600
-	if err != nil {
-		return err
-	}
-	defer func() {
-		if err != nil {
-			_ = os.Remove(f.Name())
-		}
-	}()
-	_, err = f.Write(b)
-	if err == nil {
-		err = f.Sync()
-	}
-	if err = errors.Join(err, f.Close()); err != nil {
-		return err
-	}
-	if err = os.Rename(f.Name(), path); err != nil {
-		return err
-	}
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
 }
 
 // Seal encrypts plain with the newest key, bound to bound: Unseal wants the same. The result is Overhead bytes longer.

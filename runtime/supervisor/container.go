@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skein/runtime"
+	"skein/runtime/atomicfile"
 	"skein/runtime/cgroup"
 	"skein/runtime/logs"
 	"skein/runtime/sandbox"
@@ -138,7 +139,7 @@ func (c *container) save() error {
 	}
 	if len(b) >= recordPage {
 		c.inPlace = false
-		return replaceFile(filepath.Join(c.dir, "state.json"), b)
+		return atomicfile.WriteVolatile(filepath.Join(c.dir, "state.json"), b, 0o600)
 	}
 	return c.overwrite(filepath.Join(c.dir, "state.json"), b)
 }
@@ -152,7 +153,7 @@ func (c *container) overwrite(path string, b []byte) error {
 	full := append(bytes.Repeat([]byte{' '}, recordPage-1), '\n')
 	copy(full, b)
 	if !c.inPlace {
-		if err := replaceFile(path, full); err != nil {
+		if err := atomicfile.WriteVolatile(path, full, 0o600); err != nil {
 			return err
 		}
 		c.inPlace = true
@@ -164,15 +165,6 @@ func (c *container) overwrite(path string, b []byte) error {
 	}
 	_, err = f.WriteAt(full, 0)
 	return errors.Join(err, f.Close())
-}
-
-// replaceFile survives the end of this process, not of the machine, after which containers are gone anyway.
-func replaceFile(path string, b []byte) error {
-	tmp := path + ".new"
-	if err := os.WriteFile(tmp, b, 0o600); err != nil {
-		return err
-	}
-	return os.Rename(tmp, path)
 }
 
 // watch waits for the process's end and records it.

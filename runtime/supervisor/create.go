@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skein/runtime"
+	"skein/runtime/atomicfile"
 	"skein/runtime/initproc"
 	"skein/runtime/rootfs"
 	"skein/runtime/sandbox"
@@ -79,7 +80,7 @@ func (s *server) create(cfg *runtime.Config, trees []int) (err error) {
 		*runtime.Config
 	}{recordFormat, cfg})
 	if err == nil {
-		err = replaceFile(filepath.Join(c.dir, "config.json"), b)
+		err = atomicfile.WriteVolatile(filepath.Join(c.dir, "config.json"), b, 0o600)
 	}
 	if err != nil {
 		return c.wrap("create", err)

@@ -11,13 +11,13 @@ import (
 	"io"
 	"log/slog"
 	"os"
-	"path/filepath"
 	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"skein/runtime"
+	"skein/runtime/atomicfile"
 )
 
 // journal is the durable list of exits: one line {checksum event} each, consecutive numbers. An exit is told only after its record is
@@ -230,14 +230,7 @@ func (j *journal) replace(events []runtime.Event) error {
 		}
 		buf = append(buf, b...)
 	}
-	tmp := j.path + ".new"
-	if err := writeDurably(tmp, buf); err != nil {
-		return err
-	}
-	if err := os.Rename(tmp, j.path); err != nil {
-		return err
-	}
-	if err := syncDir(filepath.Dir(j.path)); err != nil {
+	if err := atomicfile.Write(j.path, buf); err != nil {
 		return err
 	}
 	f, err := os.OpenFile(j.path, os.O_RDWR|os.O_APPEND, 0o600)
@@ -248,24 +241,6 @@ func (j *journal) replace(events []runtime.Event) error {
 	j.f, j.size = f, int64(len(buf))
 	j.epoch++
 	return nil
-}
-
-func writeDurably(path string, b []byte) error {
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	return writeSync(f, b)
-}
-
-func syncDir(path string) error {
-	d, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	defer d.Close()
-	return d.Sync()
 }
 
 func readEvents(path string, after uint64) ([]runtime.Event, error) {

@@ -28,10 +28,15 @@ type rule struct {
 	why    string
 }
 
+// leaves import nothing of ours and have no words of containers or clusters: every part but the scheduler may use them.
+var leaves = []string{"skein/runtime/atomicfile", "skein/runtime/errkind"}
+
 var rules = []rule{
 	{pkg: "scheduler/...", deny: []string{"ours", "os", "net", "net/...", "io/ioutil"}, allow: []string{"skein/scheduler/...", "net/netip"},
 		why: "a pure library: fuzzed, benchmarked and read alone"},
 	{pkg: "runtime/...", deny: []string{"ours"}, allow: []string{"skein/runtime/..."}, why: "one node's containers, no cluster words"},
+	{pkg: "runtime/atomicfile", deny: []string{"ours"}, why: "every part may import it"},
+	{pkg: "runtime/errkind", deny: []string{"ours"}, why: "every part may import it"},
 	{pkg: "overlay/...", deny: []string{"ours"}, allow: []string{"skein/overlay/..."}, why: "one node's networks, no orchestration"},
 	{pkg: "manager/...", deny: []string{"skein/agent/...", "skein/runtime/...", "skein/overlay/...", "skein/cmd/..."}, why: "decides; never touches a kernel"},
 	{pkg: "manager/api", deny: []string{"ours"}, why: "what both sides say to each other depends on neither"},
@@ -82,6 +87,9 @@ func match(pattern, path string) bool {
 }
 
 func (r rule) denies(imp string) bool {
+	if slices.Contains(leaves, imp) && r.pkg != "scheduler/..." {
+		return false
+	}
 	if slices.ContainsFunc(r.allow, func(p string) bool { return match(p, imp) }) {
 		return false
 	}
@@ -120,7 +128,8 @@ func TestImports(t *testing.T) {
 
 func TestRulesBite(t *testing.T) {
 	for _, c := range []struct{ pkg, imp string }{
-		{"scheduler", "os"}, {"scheduler", "skein/manager/api"}, {"runtime/cgroup", "skein/overlay"}, {"overlay/dns", "skein/runtime"},
+		{"scheduler", "os"}, {"scheduler", "skein/runtime/atomicfile"}, {"runtime/atomicfile", "skein/runtime"},
+		{"scheduler", "skein/manager/api"}, {"runtime/cgroup", "skein/overlay"}, {"overlay/dns", "skein/runtime"},
 		{"manager/control", "skein/agent"}, {"agent", "skein/manager/store"}, {"agent/task", "skein/runtime"}, {"cmd/daemon", "skein/test/lab"},
 		{"agent/engine", "github.com/docker/cli/cli/command"},
 	} {

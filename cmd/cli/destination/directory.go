@@ -6,7 +6,6 @@ package destination
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -14,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"skein/agent/statefile"
+	"skein/runtime/atomicfile"
 )
 
 const (
@@ -31,19 +30,11 @@ func (d Directory) Path(name string) string { return filepath.Join(string(d), na
 // Save writes a file, in place of one that has the name, and returns its size in bytes.
 func (d Directory) Save(_ context.Context, name string, content io.Reader) (n int64, err error) {
 	d.removeParts()
-	f, err := os.CreateTemp(string(d), partPrefix+"*") // mode 0600
-	if err != nil {
-		return 0, fmt.Errorf("save the backup: %w", err)
-	}
-	n, err = io.Copy(f, content)
-	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
-		err = os.Rename(f.Name(), d.Path(name))
-	}
+	part, n, err := atomicfile.Stage(string(d), partPrefix, content)
 	if err == nil {
-		err = statefile.SyncDir(string(d))
+		err = atomicfile.Commit(part, d.Path(name))
 	}
 	if err != nil {
-		_ = os.Remove(f.Name())
 		return 0, fmt.Errorf("save the backup: %w", err)
 	}
 	return n, nil
