@@ -140,7 +140,7 @@ func (j *journal) write(change func() ([]frame, bool), all func() []frame, log *
 		err = j.rewrite(all())
 	}
 	if err != nil && !j.failed {
-		log.Error("write the agent's journal: a restart without managers would know less", "path", j.path, "err", err)
+		log.Error("cannot write the agent's journal; a restart while the managers are unreachable loses recent assignments", "path", j.path, "err", err)
 	}
 	j.failed = err != nil
 }

@@ -242,7 +242,7 @@ func (m *Manager) keepLocked(ctx context.Context) {
 		})
 		if known {
 			if err := m.cfg.Keys.Lock(key); err != nil {
-				m.log.Error("cannot change how the keys of this manager's data are locked; trying again", "retry_in", lockRetry, "err", err)
+				m.log.Error("cannot apply the autolock setting to this manager's keys; trying again", "retry_in", lockRetry, "err", err)
 			}
 		}
 		select {

@@ -94,7 +94,7 @@ func (m *Manager) depose(ctx context.Context, node *consensus.Node, id, addr str
 			term, pause = known+1, 0
 		default:
 			if !follows {
-				m.log.Info("a manager of the time before the cluster was recovered is back, and stands down", "peer", id, "addr", addr)
+				m.log.Info("a manager from before the recovery returned and stands down", "peer", id, "addr", addr)
 			}
 			follows, pause = true, recallStep
 		}

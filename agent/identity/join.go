@@ -137,7 +137,7 @@ func fetchRoot(ctx context.Context, addr string, tok api.JoinToken, dial dialFun
 		return nil, errors.New("root certificate: not exactly one PEM certificate")
 	}
 	if !tok.MatchesRoot(root.Raw) {
-		return nil, api.Errorf(errdefs.ErrPermissionDenied, "remote CA does not match the join token's digest: the address is of another cluster, or the token is old (the secret was not sent); compare the address, or get the token anew with \"docker swarm join-token worker\" on a manager")
+		return nil, api.Errorf(errdefs.ErrPermissionDenied, "remote CA does not match the join token's digest: the address is of another cluster, or the token is old (the secret was not sent); compare the address, or get the current token with \"docker swarm join-token worker\" on a manager")
 	}
 	return root, nil
 }

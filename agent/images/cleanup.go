@@ -112,7 +112,7 @@ func (c *Cleanup) clean(ctx context.Context, now time.Time) (enough bool, err er
 	}
 	enough = used < float64(c.Percent)
 	if !enough {
-		c.Logger.Warn("the disk of the images fills up, and no further image can be removed: remove images, containers or volumes that are not needed",
+		c.Logger.Warn("the image disk is filling up and clean-up can free no more: remove unused images, containers or volumes",
 			"disk in use", fmt.Sprintf("%.0f%%", used), "mark", fmt.Sprintf("%d%%", c.Percent))
 	}
 	return enough, nil

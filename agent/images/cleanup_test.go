@@ -104,7 +104,7 @@ func TestCleanup(t *testing.T) {
 	check("until there is space", strings.Replace(all, "web:v1 ", "", 1), later, true)
 	used = 95
 	check("all that can go", "web:v2 web:v3 web:v4 tool:gone tool:renamed my-tool:1 made:2 mine:1", later, false)
-	for _, want := range []string{"web:v1", "tool:old", "still at", "no further image can be removed"} {
+	for _, want := range []string{"web:v1", "tool:old", "still at", "clean-up can free no more"} {
 		if !strings.Contains(log.String(), want) {
 			t.Errorf("the log lacks %q:\n%s", want, &log)
 		}

@@ -46,7 +46,7 @@ func (b *Backend) ImageCommit(ctx context.Context, ref string, o dockerapi.Commi
 		if err == nil {
 			defer func() {
 				if err := b.Containers.ContainerUnpause(context.WithoutCancel(ctx), c.ID); err != nil && !errdefs.IsNotFound(err) {
-					b.Logger.Error("let a container go on after its commit", "container", c.Name, "err", err)
+					b.Logger.Error("cannot unpause the container after its commit", "container", c.Name, "err", err)
 				}
 			}()
 		} else if !errdefs.IsConflict(err) { // ended or paused meanwhile

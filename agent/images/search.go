@@ -61,7 +61,7 @@ func (b *Backend) ImageSearch(ctx context.Context, term string, limit int, f doc
 	}
 	var found registry.SearchResults
 	if err := json.NewDecoder(io.LimitReader(resp.Body, maxSearchAnswer)).Decode(&found); err != nil {
-		return nil, api.Errorf(errdefs.ErrUnavailable, "search registry %s: its answer is no list of images: %v", host, err)
+		return nil, api.Errorf(errdefs.ErrUnavailable, "search registry %s: its answer is not a list of images: %v", host, err)
 	}
 	out := slices.DeleteFunc(found.Results, func(r registry.SearchResult) bool { return !keep(r) })
 	return out[:min(len(out), limit)], nil

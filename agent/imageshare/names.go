@@ -46,7 +46,7 @@ func (s *Share) SetName(ctx context.Context, name string, target ocispec.Descrip
 	case err != nil:
 		s.log.Warn("the cluster does not know this image's name: services find the image on this node only", "image", name, "err", err)
 	case reply.Kept != nil:
-		s.log.Info("this image has its name on this node only: a manager gave the name to another", "image", name, "cluster", reply.Kept.Digest)
+		s.log.Info("image name applies to this node only: a manager gave it to another image", "image", name, "cluster", reply.Kept.Digest)
 	}
 }
 

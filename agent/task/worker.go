@@ -196,7 +196,7 @@ func (w *worker) drain(ctx context.Context) stage {
 	bounded, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	if err := w.ctl.Quiet(bounded, all); err != nil && bounded.Err() == nil {
-		w.log.Warn("whether the task still has clients is not known: it is stopped", "err", err)
+		w.log.Warn("cannot check the task's connections; stopping it", "err", err)
 	}
 	if ctx.Err() != nil {
 		return nil

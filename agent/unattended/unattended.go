@@ -79,7 +79,7 @@ func (t *Teller) look(ctx context.Context) {
 			told[r.ContainerId] = want
 		case errdefs.IsNotFound(err), errdefs.IsFailedPrecondition(err), ctx.Err() != nil: // it has ended, or is being made
 		default:
-			t.cfg.Logger.Warn("tell the supervisor when to end a task without a daemon", "task", r.TaskId, "err", err)
+			t.cfg.Logger.Warn("cannot pass the task's end-after time to the supervisor", "task", r.TaskId, "err", err)
 		}
 	}
 	t.told = told

@@ -59,7 +59,7 @@ func New(cfg Config) *Guard {
 	g := &Guard{cfg: cfg, wake: make(chan struct{}, 1), suspects: map[string]time.Time{}, dead: map[string]bool{}}
 	damage, err := statefile.Read(cfg.File, func(b []byte) error { return json.Unmarshal(b, &g.dead) })
 	if err = errors.Join(damage, err); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		cfg.Logger.Warn("read which nodes are dead: they are found anew", "err", err)
+		cfg.Logger.Warn("cannot read the list of unreachable nodes; probing them again", "err", err)
 	}
 	if g.dead == nil { // the file says null
 		g.dead = map[string]bool{}
@@ -76,7 +76,7 @@ func (g *Guard) keep() {
 		err = statefile.Update(g.cfg.File, b)
 	}
 	if err != nil {
-		g.cfg.Logger.Warn("note which nodes are dead: the next daemon has to find them anew", "err", err)
+		g.cfg.Logger.Warn("cannot save the list of unreachable nodes; a restarted daemon probes them again", "err", err)
 	}
 }
 
@@ -185,7 +185,7 @@ func (g *Guard) note(ids map[uint32]string, silent []uint32) (changed bool) {
 	for index, id := range ids {
 		switch dead := slices.Contains(silent, index); {
 		case dead && !g.dead[id]:
-			g.cfg.Logger.Warn("a node is dead and nobody leads: it gets no new connections from here", "node", id)
+			g.cfg.Logger.Warn("node is unreachable and there is no leader; sending it no new connections", "node", id)
 			g.dead[id], changed = true, true
 		case !dead && g.dead[id]:
 			g.cfg.Logger.Info("a node answers again", "node", id)

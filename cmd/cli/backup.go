@@ -62,7 +62,7 @@ func (a *app) backup() *cobra.Command {
 				return err
 			}
 			if (every != 0 || keep != 0) && name != "" {
-				return fmt.Errorf("--every and --keep need a directory, or s3://BUCKET/PREFIX/ with a slash at its end, and %s is none", args[0])
+				return fmt.Errorf("--every and --keep need a directory, or s3://BUCKET/PREFIX/ with a slash at its end, and %s is neither", args[0])
 			}
 			if every < 0 || keep < 0 || (every > 0 && every < time.Minute) {
 				return fmt.Errorf("--every must be 1m or more, --keep 1 or more")
@@ -87,7 +87,7 @@ func (a *app) backup() *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.StringVar(&key, "recovery-key", "", "Public recovery key (age1…), or a file with it")
-	f.DurationVar(&every, "every", 0, "Go on, and make a backup every so often, as 24h")
+	f.DurationVar(&every, "every", 0, "Keep running and make a backup at this interval, such as 24h")
 	f.IntVar(&keep, "keep", 0, "Keep the newest so many backups of this cluster in the directory or below the prefix; 0: all")
 	return cmd
 }
@@ -160,8 +160,8 @@ func (a *app) clusterID(cmd *cobra.Command) (string, error) {
 func (a *app) restore() *cobra.Command {
 	var key, advertise, listen, dataPath string
 	cmd := &cobra.Command{
-		Use: "restore --recovery-key FILE BACKUP", Short: "Make this node the manager of a cluster that was lost, from a backup", Args: cobra.ExactArgs(1),
-		Long: "Make this node the manager of a cluster that was lost, from a backup: a file, s3://BUCKET/KEY, or the newest one in a directory or below s3://BUCKET/PREFIX/.\n" + textBuckets,
+		Use: "restore --recovery-key FILE BACKUP", Short: "Restore a lost cluster on this node from a backup", Args: cobra.ExactArgs(1),
+		Long: "Restore a lost cluster on this node from a backup: a file, s3://BUCKET/KEY, or the newest one in a directory or below s3://BUCKET/PREFIX/.\n" + textBuckets,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if key == "" {
 				return errors.New("name the file of the recovery key that the backup was made for with --recovery-key")

@@ -33,7 +33,7 @@ func (a *app) registryLogin() *cobra.Command {
 	}
 	var stdin bool
 	cmd := &cobra.Command{
-		Use: "login HOST", Short: "Give the cluster a credential for a registry, for services", Args: cobra.ExactArgs(1),
+		Use: "login HOST", Short: "Store a registry credential that the cluster's services pull with", Args: cobra.ExactArgs(1),
 		Long: `The cluster keeps the credential encrypted. A node asks the managers for it each time that it pulls the image of a task that it has; other nodes
 do not get it. "skein login" is for this machine's own pulls and pushes.
 
@@ -67,7 +67,7 @@ Registries of Amazon, Google and Azure take passwords that last for hours. With 
 	f.StringVarP(&req.Username, "username", "u", "", "User name")
 	f.BoolVar(&stdin, "password-stdin", false, "Read the password from standard input")
 	f.StringVar(&req.Helper, "helper", "", "Have managers ask the program docker-credential-HELPER, which must be on each of them")
-	f.BoolVar(&req.CloudIdentity, "cloud-identity", false, "Let the managers, or the helper, ask the cloud's metadata address who their machine is")
+	f.BoolVar(&req.CloudIdentity, "cloud-identity", false, "Let the managers, or the helper, use the machine's identity from the cloud's metadata service")
 	return cmd
 }
 
@@ -101,7 +101,7 @@ func readPassword(cmd *cobra.Command, stdin bool) (string, error) {
 
 func (a *app) registryLogout() *cobra.Command {
 	return &cobra.Command{
-		Use: "logout HOST", Short: "Have the cluster forget its credential for a registry", Args: cobra.ExactArgs(1),
+		Use: "logout HOST", Short: "Remove the cluster's credential for a registry", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.ask(cmd, http.MethodDelete, registriesPath+"/"+url.PathEscape(args[0]), nil, nil)
 		},

@@ -24,10 +24,10 @@ const registryTokensPath = "/skein/registry/tokens"
 
 // registryCommand is `skein registry`: the registry that every node has, and the cluster's credentials for others.
 func (a *app) registryCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "registry", Short: "Let clients into this node's image registry, and services into others"}
+	cmd := &cobra.Command{Use: "registry", Short: "Manage this node's image registry and the cluster's logins to other registries"}
 	token := &cobra.Command{Use: "token", Short: "Make, list and remove the tokens that clients log in with"}
 	token.AddCommand(a.registryTokenCreate(), listCommand(a, "List the tokens, without their secrets", registryTokensPath, printRegistryTokens),
-		removeCommand(a, "rm TOKEN-ID [TOKEN-ID...]", "Remove tokens: who logged in with them is refused from then on", registryTokensPath))
+		removeCommand(a, "rm TOKEN-ID [TOKEN-ID...]", "Revoke tokens, and the logins made with them", registryTokensPath))
 	cmd.AddCommand(token, a.registryLogin(), a.registryLogout(),
 		listCommand(a, "List the registries that the cluster has a credential for", registriesPath, printRegistries), a.registryPrune())
 	return cmd

@@ -27,9 +27,9 @@ func (a *app) upgradeCommand() *cobra.Command {
 		After  time.Duration
 	}
 	cmd := &cobra.Command{
-		Use: "upgrade [--finish | --after DURATION]", Short: "Show how far the cluster is with a new version of Skein, or finish it", Args: cobra.NoArgs,
+		Use: "upgrade [--finish | --after DURATION]", Short: "Show the progress of an upgrade, or finish it", Args: cobra.NoArgs,
 		Long: "Show the cluster's feature level and the versions of its managers. After an upgrade the level stays for a day, so that the former version can return.\n" +
-			"What needs the new level is refused until then. Once it has risen, managers of the former version stop.",
+			"Features that need the new level are refused until then. Once it has risen, managers of the former version stop.",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			method, body := http.MethodGet, any(nil)
 			if req.Finish || cmd.Flags().Changed("after") {

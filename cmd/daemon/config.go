@@ -62,7 +62,7 @@ const (
 
 func (c *Config) flags(f *pflag.FlagSet) {
 	host, _ := os.Hostname()
-	f.StringVar(&c.StateDir, "state-dir", "/var/lib/skein", "directory of everything that lasts: cluster state, certificates, images, containers")
+	f.StringVar(&c.StateDir, "state-dir", "/var/lib/skein", "directory of persistent data: cluster state, certificates, images, containers")
 	f.StringVar(&c.RunDir, "run-dir", "/run/skein", "directory of sockets and namespaces; emptied by a reboot")
 	f.StringVar(&c.Socket, "socket", "", "unix socket of the Docker Engine API (default RUN-DIR/skein.sock)")
 	f.StringVar(&c.SocketGroup, "socket-group", "docker", "group that may use the socket, when it exists")
@@ -72,18 +72,18 @@ func (c *Config) flags(f *pflag.FlagSet) {
 	f.StringVar(&c.Hostname, "hostname", host, "name of this node")
 	f.StringVar(&c.CgroupParent, "cgroup-parent", "/skein", "cgroup below which all of this node's groups are made")
 	f.StringVar(&c.UsernsRemap, "userns-remap", "", "run containers in user namespaces with the ranges of USER[:GROUP] (or \"default\": dockremap) in /etc/subuid and /etc/subgid")
-	f.StringSliceVar(&c.Insecure, "insecure-registry", nil, "registry (host:port or CIDR) that may be spoken to without TLS; loopback always may")
+	f.StringSliceVar(&c.Insecure, "insecure-registry", nil, "registry (host:port or CIDR) to reach without TLS; loopback is always allowed")
 	f.StringSliceVar(&c.Mirrors, "registry-mirror", nil, "mirror of Docker Hub to ask first (URL)")
 	f.StringSliceVar(&c.Labels, "label", nil, "engine label key=value, for placement constraints engine.labels.KEY")
 	f.StringSliceVar(&c.Generic, "node-generic-resource", nil, "resource that services may reserve: KIND=ID once for each, or KIND=NUMBER (gpu=GPU-1, ssd=3)")
 	f.StringVar(&c.LogLevel, "log-level", "info", "debug, info, warn or error")
-	f.StringVar(&c.LogDriver, "log-driver", "json-file", "how the output of containers is kept that do not say it: json-file, local or none")
+	f.StringVar(&c.LogDriver, "log-driver", "json-file", "default log driver of containers: json-file, local or none")
 	f.StringArrayVar(&c.LogOptions, "log-opt", nil, "option of that log driver, as max-size=20m (in the config file an object, log-opts, as docker has it); without max-size and max-file, json-file keeps 5 files of 20 MB")
-	f.StringVar(&c.BuildCache, "build-cache", "", "most that the build cache may take, as 20g; what was unused for longest goes first (default: a tenth of the disk)")
+	f.StringVar(&c.BuildCache, "build-cache", "", "size limit of the build cache, such as 20g; the least recently used parts go first (default: a tenth of the disk)")
 	f.StringVar(&c.DiskReserve, "disk-reserve", "64m", "free space below which a manager takes no writes, so that a full disk cannot damage the log")
 	f.BoolVar(&c.NoCopies, "no-registry-copies", false, "keep no copies here of images that were pushed to the registries of other nodes")
 	f.IntVar(&c.RegistryPort, "registry-port", defaultRegistryPort, "port of this node's image registry, on loopback; 0: none")
-	f.IntVar(&c.ImageCleanup, "image-cleanup", 85, "percentage of the disk in use at which unused images are removed that their registry still has; 0: never")
+	f.IntVar(&c.ImageCleanup, "image-cleanup", 85, "disk usage in percent at which to remove unused images that can be pulled again; 0: never")
 }
 
 // load fills flags that were not given from the environment, then from the config file.
@@ -256,7 +256,7 @@ func Command(version string) *cobra.Command {
 		Short: "Run this node",
 		Long: `Run this node's daemon: containers, images and networks of this machine behind a Docker Engine API socket and, once it is in a
 cluster (skein swarm init, skein swarm join), its agent and manager. Containers are children of a second process, the supervisor, and
-go on when the daemon ends, is killed, or is replaced by a newer one.
+keep running when the daemon ends, is killed, or is replaced by a newer one.
 
 Each flag can also be given in the environment (--state-dir as SKEIN_STATE_DIR) or in the config file, a JSON object whose keys are
 flag names: {"insecure-registry": ["10.0.0.5:5000"], "log-level": "debug"}.`,

@@ -135,7 +135,7 @@ func (c *imageCluster) Images(context.Context) (string, api.ImagesClient, error)
 type workersImages struct{ api.ImagesClient }
 
 func (workersImages) GetImageName(context.Context, *api.ImageNameRequest, ...grpc.CallOption) (*api.ImageNameReply, error) {
-	return nil, api.Errorf(errdefs.ErrPermissionDenied, "only managers are told what names of images mean in the cluster")
+	return nil, api.Errorf(errdefs.ErrPermissionDenied, "only managers may resolve the cluster's image names")
 }
 
 // Dial opens a connection for images to another node's port.

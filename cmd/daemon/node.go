@@ -170,7 +170,7 @@ func (n *clusterNode) build(m *membership) error {
 func (n *clusterNode) roleOf(_ context.Context, id api.NodeIdentity) (string, error) {
 	list := n.agent.Managers()
 	if len(list) == 0 {
-		return "", api.Errorf(errdefs.ErrUnavailable, "this node has not heard yet who the managers are; try again")
+		return "", api.Errorf(errdefs.ErrUnavailable, "this node does not know the managers yet; try again")
 	}
 	if slices.ContainsFunc(list, func(p *api.ManagerPeer) bool { return p.NodeId == id.NodeID }) {
 		return api.RoleManager, nil
@@ -376,7 +376,7 @@ func (n *clusterNode) leave(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, goodbyeWait)
 	defer cancel()
 	if err := n.agent.Leave(ctx); err != nil {
-		n.log.Warn("leaving without a goodbye: the managers notice when the lease of this node ends", "err", err)
+		n.log.Warn("cannot notify the managers that this node is leaving; they mark it down when its lease expires", "err", err)
 	}
 }
 

@@ -88,7 +88,7 @@ func (m *membership) takeState(ctx context.Context, id *identity.Identity, s set
 		return errLives(addr)
 	}
 	if state.Damage != nil {
-		m.log.Warn("the log is damaged: the cluster is recovered as it was before", "err", state.Damage)
+		m.log.Warn("the log is damaged: recovering the state from before the damage", "err", state.Damage)
 	}
 	generation, err := state.Take(recovery.Self{NodeID: id.NodeID(), Hostname: m.cfg.Hostname, RPCAddr: s.RPCAddr, UnderlayAddr: s.Underlay}, time.Now())
 	if err != nil {

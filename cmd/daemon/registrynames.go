@@ -25,7 +25,7 @@ func (r *nodeRegistry) changed(ctx context.Context, n registry.Name) {
 	ref := r.host + "/" + n.Repository + ":" + n.Tag
 	if n.Target.Digest == "" {
 		if _, _, err := r.images.Remove(ctx, ref, true); err != nil && !errdefs.IsNotFound(err) {
-			r.log.Warn("an image that was deleted from the registry is still among the node's", "image", ref, "err", err)
+			r.log.Warn("image was deleted from the registry but is still in the node's image list", "image", ref, "err", err)
 		}
 		r.unname(ctx, ref)
 		return
@@ -52,7 +52,7 @@ func (r *nodeRegistry) take(ref string, d digest.Digest) {
 	}
 	if err != nil {
 		if r.ctx.Err() == nil {
-			r.log.Debug("what was pushed is not among the node's images", "image", ref, "err", err)
+			r.log.Debug("cannot add the pushed image to the node's image list", "image", ref, "err", err)
 		}
 		return
 	}
@@ -89,7 +89,7 @@ func (r *nodeRegistry) unname(ctx context.Context, ref string) {
 	}
 	for _, name := range r.callings(ref) {
 		if _, err := client.RemoveImageName(ctx, &api.ImageNameRequest{Name: name}); err != nil && !errdefs.IsNotFound(api.FromGRPC(err)) {
-			r.log.Info("a deleted image has its name in the cluster still", "image", name, "err", err)
+			r.log.Info("cannot remove a deleted image's name from the cluster", "image", name, "err", err)
 		}
 	}
 }

@@ -59,7 +59,7 @@ func (m *membership) expel(n *clusterNode, why error) {
 	if m.current() != n {
 		return
 	}
-	m.log.Warn("this node was removed from its cluster: removing its tasks and what the cluster had here", "err", why)
+	m.log.Warn("this node was removed from its cluster: removing its tasks and cluster state", "err", why)
 	ctx, cancel := context.WithTimeout(context.Background(), cleanWait)
 	defer cancel()
 	note := fmt.Sprintf("this node was removed from cluster %s; join again with \"docker swarm join\"", n.id.ClusterID())

@@ -125,7 +125,7 @@ func (m *membership) loadSettings() (settings, error) {
 		return s, fmt.Errorf("cluster settings: %w: %s", err, fix)
 	}
 	if damage != nil {
-		m.log.Warn("took the version before of the cluster settings", "reason", damage)
+		m.log.Warn("using the previous version of the cluster settings", "reason", damage)
 	}
 	return s, nil
 }

@@ -39,9 +39,9 @@ func uninstallCommand() *cobra.Command {
 	var file string
 	var deleteData, yes bool
 	cmd := &cobra.Command{
-		Use: "uninstall", Short: "Take Skein off this machine, but for its data", Args: cobra.NoArgs,
+		Use: "uninstall", Short: "Remove Skein from this machine and keep its data", Args: cobra.NoArgs,
 		Long: `Stop the service, all containers and their networks, and remove every process, mount, device, rule and kernel setting of this node. Volumes,
-images, containers' records and the node's place in its cluster stay in the state directory: after an installation all goes on as it was.
+images, containers' records and the cluster membership stay in the state directory, ready for a new installation.
 
 The flags are those of "skein daemon"; the config file is read, too.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -69,7 +69,7 @@ The flags are those of "skein daemon"; the config file is read, too.`,
 	}
 	c.flags(cmd.Flags())
 	cmd.Flags().StringVar(&file, "config", "/etc/skein/daemon.json", "config file")
-	cmd.Flags().BoolVar(&deleteData, "delete-data", false, "also delete the state directory: volumes, images, and this node's place in its cluster")
+	cmd.Flags().BoolVar(&deleteData, "delete-data", false, "also delete the state directory: volumes, images, and this node's cluster membership")
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask before data are deleted")
 	return cmd
 }

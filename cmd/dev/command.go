@@ -67,7 +67,7 @@ func PrintHints(w io.Writer, c *Cluster) {
 
 func downCommand(name *string) *cobra.Command {
 	return &cobra.Command{
-		Use: "down", Short: "Remove a cluster and everything of it", Args: cobra.NoArgs,
+		Use: "down", Short: "Remove a cluster and all its data", Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error { return Down(*name) },
 	}
 }

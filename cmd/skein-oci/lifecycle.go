@@ -109,7 +109,7 @@ func parseSignal(name string) (unix.Signal, error) {
 }
 
 func killCommand() command {
-	return command{"kill", "ID [SIGNAL]", "send a signal, TERM unless told otherwise", func(s *session, f *flag.FlagSet) func([]string) error {
+	return command{"kill", "ID [SIGNAL]", "send a signal (default TERM)", func(s *session, f *flag.FlagSet) func([]string) error {
 		var all bool
 		for _, n := range []string{"all", "a"} {
 			f.BoolVar(&all, n, false, "to all processes of the container")
@@ -167,7 +167,7 @@ func pauseCommand() command {
 }
 
 func resumeCommand() command {
-	return command{"resume", "ID", "let a paused container go on", func(s *session, _ *flag.FlagSet) func([]string) error {
+	return command{"resume", "ID", "cannot unpause the container", func(s *session, _ *flag.FlagSet) func([]string) error {
 		return func(args []string) error {
 			id, err := one(args)
 			if err != nil {

@@ -103,7 +103,7 @@ func (s *State) RestoreAttachment(rec *api.AttachmentRecord) error {
 		}
 		six, err := netip.ParsePrefix(n.Addr6)
 		if err != nil {
-			return dataLoss("container %s: address %q on network %s is none", rec.Id, n.Addr6, n.NetworkId)
+			return dataLoss("container %s: address %q on network %s is invalid", rec.Id, n.Addr6, n.NetworkId)
 		}
 		switch off, ok := p.offset6(six.Addr()); {
 		case !ok:

@@ -20,10 +20,10 @@ func (s *State) AddNode(n *api.NodeRecord, most uint32) error {
 		return s.RestoreNode(n)
 	}
 	if limit < s.maxIndex() {
-		return exhausted("add node %q: all %d node indexes that older versions of Skein know are taken, %d of them rest for %s after their node was removed: "+api.LevelAdvice,
+		return exhausted("add node %q: all %d node indexes that older versions of Skein know are taken, %d of them are quarantined for %s after their node was removed: "+api.LevelAdvice,
 			n.Hostname, limit, len(resting), IndexRest)
 	}
-	return exhausted("add node %q: all %d blocks of mesh pool %s are taken, %d of them rest for %s after their node was removed: a larger cluster needs a larger mesh pool at init",
+	return exhausted("add node %q: all %d blocks of mesh pool %s are taken, %d of them are quarantined for %s after their node was removed: a larger cluster needs a larger mesh pool at init",
 		n.Hostname, limit, s.mesh, len(resting), IndexRest)
 }
 

@@ -219,7 +219,7 @@ func (s *Server) crossSign(ctx context.Context, c *store.Cluster, old, next *Roo
 		return nil, fmt.Errorf("cross-sign the new root certificate with the current one, whose key the external certificate authority has (profile %q): %w", crossProfile, err)
 	}
 	if !cert.IsCA || !bytes.Equal(cert.RawSubject, next.cert.RawSubject) || !bytes.Equal(cert.RawSubjectPublicKeyInfo, next.cert.RawSubjectPublicKeyInfo) || cert.CheckSignatureFrom(old.cert) != nil {
-		return nil, api.Errorf(errdefs.ErrUnavailable, "cross-sign the new root certificate: what the external certificate authority signed is not that of an authority with the new root's name and key: its profile %q must allow that", crossProfile)
+		return nil, api.Errorf(errdefs.ErrUnavailable, "cross-sign the new root certificate: the external certificate authority did not return a CA certificate with the new root's name and key: its profile %q must allow that", crossProfile)
 	}
 	return certPEM(cert.Raw), nil
 }

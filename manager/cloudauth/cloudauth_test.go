@@ -131,7 +131,7 @@ func TestKey(t *testing.T) {
 		{ecrHost, "AKIAOTHER", awsSecret, registry.AuthConfig{}, "get a token for registry " + ecrHost + `: the cloud refuses the key AKIAOTHER: 403 Forbidden: "{\"message\": \"no\"}": check its rights`},
 		{googleHost, "_json_key", file, registry.AuthConfig{Username: "oauth2accesstoken", Password: "hour"}, ""},
 		{googleHost, "_json_key_base64", base64.StdEncoding.EncodeToString([]byte(file)), registry.AuthConfig{Username: "oauth2accesstoken", Password: "hour"}, ""},
-		{googleHost, "_json_key", "hunter2", registry.AuthConfig{}, "is the JSON key file of a service account"},
+		{googleHost, "_json_key", "hunter2", registry.AuthConfig{}, "must be the JSON key file of a service account"},
 		{googleHost, "_json_key", strings.Replace(file, "puller", "other", 1), registry.AuthConfig{}, "the cloud refuses the key _json_key"},
 		{azureHost, principal, "good", registry.AuthConfig{Username: azureUser, Password: "three hours"}, ""},
 		{azureHost, principal, "hunter2", registry.AuthConfig{}, "the cloud refuses the key " + principal},

@@ -36,7 +36,7 @@ func (c *Client) googleKey(ctx context.Context, user, file string) (registry.Aut
 		err = json.Unmarshal(b, &key)
 	}
 	if block, _ := pem.Decode([]byte(key.Key)); err != nil || key.Email == "" || block == nil {
-		return registry.AuthConfig{}, api.Errorf(errdefs.ErrInvalidArgument, "the password for user %s is the JSON key file of a service account: this is none", user)
+		return registry.AuthConfig{}, api.Errorf(errdefs.ErrInvalidArgument, "the password for user %s must be the JSON key file of a service account", user)
 	}
 	conf := jwt.Config{Email: key.Email, PrivateKeyID: key.ID, PrivateKey: []byte(key.Key), Scopes: []string{googleScope}, TokenURL: googleTokens}
 	t, err := conf.TokenSource(c.oauth(ctx)).Token()

@@ -194,7 +194,7 @@ func (n *Node) handOver(full error) error {
 	}
 	if now := time.Now(); n.handed.IsZero() || now.Sub(n.handed) >= handOverPause {
 		n.handed, n.handing = now, n.raft.LeadershipTransfer()
-		n.log.Warn("the leadership is handed to another manager: this one has no room for writes", "err", full)
+		n.log.Warn("handing leadership to another manager: this one's disk is full", "err", full)
 	}
 	const most = 2 * time.Second // raft gives up after an election timeout
 	ctx, cancel := context.WithTimeout(context.Background(), most)

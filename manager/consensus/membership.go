@@ -105,7 +105,7 @@ func (n *Node) catchUp(ctx context.Context, doing, id, addr string) error {
 		case <-n.closed:
 			return unavailable("%s: this manager is stopping", doing)
 		case <-ctx.Done():
-			return unavailable("%s: it is not a voter yet, its log has %d of %d entries: it goes on catching up; try again (%v)", doing, last, target, ctx.Err())
+			return unavailable("%s: it is not a voter yet, its log has %d of %d entries: it is still catching up; try again (%v)", doing, last, target, ctx.Err())
 		}
 	}
 }

@@ -90,7 +90,7 @@ func (r *reserve) check() error {
 			r.log.Error("disk nearly full: writes are refused", "path", r.dir, "free_bytes", free, "reserve_bytes", need)
 		}
 		r.refused = true
-		return api.Errorf(errdefs.ErrResourceExhausted, "raft log on %s: %d MiB free, below the reserve of %d MiB: free space; reads go on",
+		return api.Errorf(errdefs.ErrResourceExhausted, "raft log on %s: %d MiB free, below the reserve of %d MiB: free some space; reads still work",
 			r.dir, free>>20, need>>20)
 	}
 	if !r.held {

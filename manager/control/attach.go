@@ -81,7 +81,7 @@ func (s *Server) attachEach(ctx context.Context, wishes []*api.AttachmentWish) e
 		switch {
 		case err == nil:
 		case errdefs.IsNotFound(err), errdefs.IsInvalidArgument(err), errdefs.IsPermissionDenied(err), errdefs.IsConflict(err), errdefs.IsResourceExhausted(err):
-			s.log.Warn("a container keeps no place on its networks", "container", w.Id, "node", w.NodeId, "err", err)
+			s.log.Warn("container lost its cluster network addresses", "container", w.Id, "node", w.NodeId, "err", err)
 		default:
 			return err
 		}

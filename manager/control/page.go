@@ -93,7 +93,7 @@ func parsePlace(s string) (p place, err error) {
 		return p, nil
 	}
 	if err := json.Unmarshal([]byte(s), &p); err != nil {
-		return p, api.Errorf(errdefs.ErrInvalidArgument, "invalid place in a list of tasks %s: want the one that the page before named", shorten(s))
+		return p, api.Errorf(errdefs.ErrInvalidArgument, "invalid position in a list of tasks %s: use the one that the previous page returned", shorten(s))
 	}
 	return p, nil
 }

@@ -30,7 +30,7 @@ func checkPreferences(tx store.ReadTx, spec *swarm.ServiceSpec) (warnings []stri
 				word, api.LevelPreferences, level)
 		}
 		if attribute == "" {
-			warnings = append(warnings, fmt.Sprintf("placement preference %q has no effect: it is no attribute of nodes, such as node.hostname or node.labels.NAME", word))
+			warnings = append(warnings, fmt.Sprintf("placement preference %q has no effect: it is not a node attribute, such as node.hostname or node.labels.NAME", word))
 		}
 	}
 	return warnings, nil

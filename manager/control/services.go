@@ -207,7 +207,7 @@ func (s *Server) updated(tx store.ReadTx, old *store.Service, spec *swarm.Servic
 		return nil, api.Errorf(errdefs.ErrNotImplemented, "renaming services is not supported: create service %s and remove %s", spec.Name, old.Name)
 	}
 	if modeOf(spec) != modeOf(old.Spec) {
-		return nil, api.Errorf(errdefs.ErrNotImplemented, "service mode change is not allowed: service %s is %s; remove it and create it anew", old.Name, modeOf(old.Spec))
+		return nil, api.Errorf(errdefs.ErrNotImplemented, "service mode change is not allowed: service %s is %s; remove it and create it again", old.Name, modeOf(old.Spec))
 	}
 	if err := resolveNetworks(tx, spec); err != nil {
 		return nil, err

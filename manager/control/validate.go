@@ -83,7 +83,7 @@ func validateMode(root at, spec *swarm.ServiceSpec) error {
 func validateJob(root at, spec *swarm.ServiceSpec) error {
 	for field, c := range map[string]*swarm.UpdateConfig{"UpdateConfig": spec.UpdateConfig, "RollbackConfig": spec.RollbackConfig} {
 		if c != nil {
-			return root.field(field).bad(*c, "update and rollback configuration is not supported for jobs: a changed job is executed anew; leave it out")
+			return root.field(field).bad(*c, "update and rollback configuration is not supported for jobs: a changed job runs again; leave it out")
 		}
 	}
 	j := spec.Mode.ReplicatedJob

@@ -136,7 +136,7 @@ func newStep(ctx context.Context, id string, root executor.Mount, mounts []execu
 	for _, h := range meta.ExtraHosts {
 		addr, ok := netip.AddrFromSlice(h.IP)
 		if !ok {
-			return Step{}, nil, fmt.Errorf("address of the further host %s: %v is none", h.Host, h.IP)
+			return Step{}, nil, fmt.Errorf("extra host %s: %v is not an address", h.Host, h.IP)
 		}
 		s.ExtraHosts = append(s.ExtraHosts, Host{Name: h.Host, Addr: addr.Unmap()})
 	}

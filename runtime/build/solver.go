@@ -138,7 +138,7 @@ func openRecords(ctx context.Context, b *Builder) (*metadata.Store, error) {
 	if !errors.Is(err, bolterrors.ErrInvalid) && !errors.Is(err, bolterrors.ErrChecksum) {
 		return records, err
 	}
-	b.log.Warn("the build cache is damaged and starts anew", "file", file, "err", err)
+	b.log.Warn("the build cache is damaged; starting an empty one", "file", file, "err", err)
 	if err := os.Remove(file); err != nil {
 		return nil, err
 	}

@@ -107,7 +107,7 @@ func readAll(ctx context.Context, f remotes.Fetcher, d ocispec.Descriptor) ([]by
 		return nil, err
 	}
 	if d.Digest.Algorithm().FromBytes(b) != d.Digest {
-		return nil, kind(errdefs.ErrDataLoss, "document %s has other bytes than its digest says", d.Digest)
+		return nil, kind(errdefs.ErrDataLoss, "document %s does not match its digest", d.Digest)
 	}
 	return b, nil
 }

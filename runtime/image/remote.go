@@ -103,7 +103,7 @@ func (r *Remote) authorized(req *http.Request) (*http.Request, error) {
 func (r *Remote) Follow(resp *http.Response, location string) (*url.URL, error) {
 	u, err := resp.Request.URL.Parse(location)
 	if err != nil || location == "" || (u.Scheme != "https" && u.Scheme != "http") {
-		return nil, kind(errdefs.ErrInvalidArgument, "registry %s names no usable address to go on with: %.300q", r.Name, location)
+		return nil, kind(errdefs.ErrInvalidArgument, "registry %s returned no usable upload location: %.300q", r.Name, location)
 	}
 	if u.Host == resp.Request.URL.Host {
 		u.Scheme = resp.Request.URL.Scheme // a registry behind a proxy may not know that it is reached by HTTPS

@@ -165,7 +165,7 @@ func checkMapped(s *specs.Spec) error {
 	u := s.Process.User
 	switch {
 	case !has(s.Linux.UIDMappings, 0), !has(s.Linux.GIDMappings, 0):
-		return invalid("linux.uidMappings, linux.gidMappings", "the namespace has no root, who sets it up")
+		return invalid("linux.uidMappings, linux.gidMappings", "the namespace maps no root user, which its set-up needs")
 	case !has(s.Linux.UIDMappings, u.UID):
 		return invalid("process.user.uid", "linux.uidMappings have no %d", u.UID)
 	case !has(s.Linux.GIDMappings, u.GID):

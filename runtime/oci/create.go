@@ -111,7 +111,7 @@ func (r *Runtime) Create(o CreateOptions) (_ *Container, err error) {
 		return nil, fmt.Errorf("config: linux.resources.%w", err)
 	}
 	if list := sandbox.Unavailable(spec.Process.Capabilities); len(list) > 0 {
-		r.Log.Warn("this process has not all configured capabilities to give: the container goes without", "container", o.ID, "capabilities", list)
+		r.Log.Warn("this process lacks some configured capabilities; the container runs without them", "container", o.ID, "capabilities", list)
 	}
 	if err := c.claim(); err != nil {
 		return nil, err

@@ -46,7 +46,7 @@ func (c *Container) Start() error {
 	}
 	for i := range h.Poststart {
 		if err := c.runHooks("poststart", h.Poststart[i:i+1], c.hookState(specs.StateRunning)); err != nil {
-			c.rt.Log.Warn("a hook failed, the container goes on", "err", err)
+			c.rt.Log.Warn("a hook failed; the container keeps running", "err", err)
 		}
 	}
 	return nil
@@ -238,7 +238,7 @@ func (c *Container) remove() error {
 	case c.rec.PID > 0:
 		for i := range h.Poststop {
 			if err := c.runHooks("poststop", h.Poststop[i:i+1], c.hookState(specs.StateStopped)); err != nil {
-				c.rt.Log.Warn("a hook failed, the removal goes on", "err", err)
+				c.rt.Log.Warn("a hook failed; the removal continues", "err", err)
 			}
 		}
 	}

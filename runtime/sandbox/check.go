@@ -99,11 +99,11 @@ func CheckProcess(proc *specs.Process) error {
 	u := proc.User
 	switch {
 	case u.UID == noID:
-		return fmt.Errorf("process.user.uid: %d is nobody's: %w", u.UID, errdefs.ErrInvalidArgument)
+		return fmt.Errorf("process.user.uid: %d is not a valid id: %w", u.UID, errdefs.ErrInvalidArgument)
 	case u.GID == noID:
-		return fmt.Errorf("process.user.gid: %d is nobody's: %w", u.GID, errdefs.ErrInvalidArgument)
+		return fmt.Errorf("process.user.gid: %d is not a valid id: %w", u.GID, errdefs.ErrInvalidArgument)
 	case slices.Contains(u.AdditionalGids, noID):
-		return fmt.Errorf("process.user.additionalGids: %d is nobody's: %w", uint32(noID), errdefs.ErrInvalidArgument)
+		return fmt.Errorf("process.user.additionalGids: %d is not a valid id: %w", uint32(noID), errdefs.ErrInvalidArgument)
 	case len(u.AdditionalGids) > maxGroups:
 		return fmt.Errorf("process.user.additionalGids: %d, at most %d: %w", len(u.AdditionalGids), maxGroups, errdefs.ErrInvalidArgument)
 	case u.Umask != nil && *u.Umask > 0o777:

@@ -44,7 +44,7 @@ func (s *server) adopt(events []runtime.Event, given *state) {
 			s.log.Error("a container is left alone", "container", c.id, "err", err)
 			continue
 		} else if err != nil {
-			s.log.Error("a container's record is unusable, its groups and record are removed", "container", c.id, "err", err)
+			s.log.Error("container record is unusable; removing it and its cgroups", "container", c.id, "err", err)
 			c.discard()
 			continue
 		}
@@ -53,7 +53,7 @@ func (s *server) adopt(events []runtime.Event, given *state) {
 			if err := c.takeOver(cs); err == nil {
 				continue
 			} else {
-				s.log.Error("a container could not be taken over as it was, it is adopted", "container", c.id, "err", err)
+				s.log.Error("container handover failed; adopting it instead", "container", c.id, "err", err)
 			}
 		}
 		ev, ended := last[c.id+"/"]
@@ -144,7 +144,7 @@ func (c *container) readopt(last map[string]runtime.Event, cs *containerState, e
 	}
 	c.init = c.readoptProcess(cs, execRecord{PID: st.Pid, Ticks: c.rec.Ticks, Pipes: c.rec.Pipes})
 	if c.cfg.Spec.Process.Terminal && c.init.console == nil {
-		c.srv.log.Error("a container's terminal was lost with the supervisor, and nobody kept it: the container is hung up", "container", c.id)
+		c.srv.log.Error("container lost its terminal when the supervisor died; it gets a hangup", "container", c.id)
 	}
 	for _, e := range c.rec.Execs {
 		ev, ok := last[c.id+"/"+e.ID]
@@ -272,7 +272,7 @@ func (c *container) findPipe(pid int, inode uint64, name string) *os.File {
 		}
 	}
 	if c.group.Populated() {
-		c.srv.log.Error("a container's output pipe cannot be found: what is written to it is lost", "container", c.id, "pid", pid, "stream", name)
+		c.srv.log.Error("cannot find the container's output pipe; its output is lost", "container", c.id, "pid", pid, "stream", name)
 	}
 	return nil
 }

@@ -281,7 +281,7 @@ func (c *container) ended(p *process, exit runtime.Exit) {
 	exit.OOMKilled = exit.Err == "" && c.group.OOMKills() > 0
 	p.drain()
 	if c.log != nil && !c.log.Flush(time.Now().Add(drainLimit)) {
-		c.srv.log.Error("a container's log is not complete when its end is told: the disk is slow", "container", c.id)
+		c.srv.log.Error("container exited before its log was fully written: the disk is slow", "container", c.id)
 	}
 	c.endExecs()
 	stopped := func() { // who is told must find it so

@@ -46,7 +46,7 @@ func Ensure(ctx context.Context, exe string, cfg Config) (runtime.Supervisor, er
 		return nil, err
 	}
 	if err := c.matchBuild(ctx, exe); err != nil {
-		cfg.Logger.Warn("the supervisor goes on with another build than this one", "socket", cfg.SocketPath, "err", err)
+		cfg.Logger.Warn("the supervisor keeps running a different build than the daemon", "socket", cfg.SocketPath, "err", err)
 	}
 	revived := make(chan struct{}, 1)
 	c.revive = func(ctx context.Context) (err error) {
@@ -157,7 +157,7 @@ func launch(ctx context.Context, exe string, cfg Config, from *client) error {
 			return c.Close()
 		}
 		if from != nil && errors.Is(err, io.EOF) {
-			cfg.Logger.Error("a supervisor did not start with what was kept of its containers: trying without", "see", logPath)
+			cfg.Logger.Error("supervisor did not start with the saved descriptors; trying without them", "see", logPath)
 			return launch(ctx, exe, cfg, nil)
 		}
 		return fmt.Errorf("start supervisor: it did not open %s: see %s: %w", cfg.SocketPath, logPath, errdefs.ErrUnavailable)

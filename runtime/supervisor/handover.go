@@ -421,7 +421,7 @@ func (s *server) tookOver(st *state) {
 	}
 	conn, err := unixConn(st.Client)
 	if err != nil {
-		s.log.Error("cannot answer who asked for the upgrade", "err", err)
+		s.log.Error("cannot answer the upgrade request", "err", err)
 		return
 	}
 	w := newWire(conn)

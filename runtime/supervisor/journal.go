@@ -273,7 +273,7 @@ func (j *journal) follow(ctx context.Context, seq uint64, each func(runtime.Even
 		j.mu.Lock()
 		changed, size := j.changed, j.size // what is beyond may not be on the disk yet
 		if seq >= j.next {
-			j.log.Warn("exit journal: it ends before what a reader has seen; telling all of it", "path", j.path, "reader", seq, "next", j.next)
+			j.log.Warn("exit journal is behind its reader; replaying all of it", "path", j.path, "reader", seq, "next", j.next)
 			seq = 0
 		}
 		if j.epoch != epoch {
@@ -300,7 +300,7 @@ func (j *journal) follow(ctx context.Context, seq uint64, each func(runtime.Even
 			return fmt.Errorf("read exit journal: %w", err)
 		}
 		if damaged > 0 {
-			j.log.Error("exit journal: damaged records are passed over", "path", j.path, "records", damaged)
+			j.log.Error("exit journal: skipping damaged records", "path", j.path, "records", damaged)
 		}
 		if n, err := part.Seek(0, io.SeekCurrent); err == nil {
 			read += n

@@ -132,7 +132,7 @@ func TestKilledAlone(t *testing.T) {
 	if x := e.wait("tty"); x.Code == 0 {
 		t.Errorf("a terminal without its master: %+v", x)
 	}
-	if b, err := os.ReadFile(filepath.Join(e.cfg.StateDir, "supervisor.log")); err != nil || !strings.Contains(string(b), "terminal was lost") {
+	if b, err := os.ReadFile(filepath.Join(e.cfg.StateDir, "supervisor.log")); err != nil || !strings.Contains(string(b), "lost its terminal") {
 		t.Errorf("the loss of a terminal is not told: %s %v", b, err)
 	}
 	before := len(e.log(log))

@@ -136,7 +136,7 @@ func (c *container) endsIn(alone time.Duration) (left time.Duration, due bool) {
 	if left = c.rec.EndAfter - alone; left > 0 {
 		return left, false
 	}
-	c.srv.log.Warn("no daemon has been connected for too long: a container that can run on another node is ended", "container", c.id, "after", c.rec.EndAfter)
+	c.srv.log.Warn("the daemon has been gone too long; stopping a task that can run on another node", "container", c.id, "after", c.rec.EndAfter)
 	c.rec.Ending = true
 	if err := c.save(); err != nil {
 		c.srv.log.Error("cannot save a container's state", "container", c.id, "err", err)

@@ -33,7 +33,7 @@ func connect() (*client, error) {
 	endpoint := cmp.Or(os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"), profile["endpoint_url"], amazon)
 	u, err := url.Parse(endpoint)
 	if err != nil || u.Host == "" || (u.Scheme != "https" && u.Scheme != "http") || strings.Trim(u.Path, "/") != "" {
-		return nil, fmt.Errorf("the endpoint %q is no address of an S3 service: set AWS_ENDPOINT_URL to one such as https://s3.example.com", endpoint)
+		return nil, fmt.Errorf("the endpoint %q is not the address of an S3 service: set AWS_ENDPOINT_URL to one such as https://s3.example.com", endpoint)
 	}
 	var provider credentials.Provider = &credentials.FileAWSCredentials{}
 	if os.Getenv("AWS_ACCESS_KEY_ID") != "" {

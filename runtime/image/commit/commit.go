@@ -47,7 +47,7 @@ func Container(ctx context.Context, parts image.Parts, id string, parent image.I
 		return "", fmt.Errorf("manifest of image %s: %w", parent.ID, err)
 	}
 	if len(m.Layers) >= maxLayers {
-		return "", fmt.Errorf("image %s has %d layers already, %d are allowed: build it anew with fewer instructions: %w", parent.ID, len(m.Layers), maxLayers, errdefs.ErrFailedPrecondition)
+		return "", fmt.Errorf("image %s has %d layers already, %d are allowed: rebuild it with fewer instructions: %w", parent.ID, len(m.Layers), maxLayers, errdefs.ErrFailedPrecondition)
 	}
 	mounts, err := parts.Snapshots.Mounts(ctx, id)
 	if err != nil {
