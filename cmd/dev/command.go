@@ -23,7 +23,7 @@ func Command() *cobra.Command {
 joined by a bridge. It needs root and touches nothing of the machine outside its own names.`,
 	}
 	root.PersistentFlags().StringVar(&name, "name", "c1", "name of the cluster")
-	root.AddCommand(upCommand(&name), downCommand(&name), listCommand(), shellCommand(&name), addCommand(&name),
+	root.AddCommand(upCommand(&name), downCommand(&name), listCommand(), envCommand(&name), shellCommand(&name), addCommand(&name),
 		nodeCommand(&name, "kill", "Kill everything of a node (daemon, supervisor, containers) and take its link down, as a power failure does", func(_ *cobra.Command, c *Cluster, n *Node) error { return c.Kill(n) }),
 		nodeCommand(&name, "start", "Start a node's daemon again", func(cmd *cobra.Command, c *Cluster, n *Node) error { return c.Start(cmd.Context(), n) }),
 		nodeCommand(&name, "cut", "Cut a node's network link", func(_ *cobra.Command, c *Cluster, n *Node) error { return c.Cut(n) }),

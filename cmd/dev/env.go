@@ -1,0 +1,31 @@
+package dev
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+)
+
+func envCommand(name *string) *cobra.Command {
+	return &cobra.Command{
+		Use: "env [NODE]", Short: "Print shell variables that point clients at a node (default n1)", Args: cobra.MaximumNArgs(1),
+		Example: `  eval "$(skein dev env n2)"`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			c, err := Load(*name)
+			if err != nil {
+				return err
+			}
+			node := "n1"
+			if len(args) == 1 {
+				node = args[0]
+			}
+			n, err := c.Node(node)
+			if err != nil {
+				return err
+			}
+			_, err = fmt.Fprintf(cmd.OutOrStdout(), "export DOCKER_HOST='unix://%s' NODE_ADDRESS=%s\n", strings.ReplaceAll(n.Socket, "'", `'\''`), n.Address)
+			return err
+		},
+	}
+}
