@@ -60,17 +60,17 @@ func TestArchive(t *testing.T) {
 	for name, want := range map[string]struct {
 		base, link string
 	}{"/etc/deep/f": {"f", ""}, "rel": {"rel", "/etc/deep"}, "/rel/f": {"f", ""}, "/up/deep/f": {"f", ""}, "/../../etc/deep/f": {"f", ""}} {
-		st, err := b.e.ArchiveStat(t.Context(), id, name)
+		st, err := b.e.Archives.ArchiveStat(t.Context(), id, name)
 		if err != nil || st.Name != want.base || st.LinkTarget != want.link {
 			t.Errorf("stat %s: %+v %v", name, st, err)
 		}
 	}
-	if _, err := b.e.ArchiveStat(t.Context(), id, "/out/x"); !cerrdefs.IsNotFound(err) {
+	if _, err := b.e.Archives.ArchiveStat(t.Context(), id, "/out/x"); !cerrdefs.IsNotFound(err) {
 		t.Errorf("a link out of the container: %v, want not found", err)
 	}
 
 	var buf bytes.Buffer
-	if err := b.e.ArchiveGet(t.Context(), id, "/etc", func(container.PathStat) (io.Writer, error) { return &buf, nil }); err != nil {
+	if err := b.e.Archives.ArchiveGet(t.Context(), id, "/etc", func(container.PathStat) (io.Writer, error) { return &buf, nil }); err != nil {
 		t.Fatal(err)
 	}
 	var names []string
@@ -88,7 +88,7 @@ func TestArchive(t *testing.T) {
 		t.Errorf("archive has %v", names)
 	}
 
-	if err := b.e.ArchivePut(t.Context(), id, "/etc", dockerapi.ArchiveOptions{}, tarOf(t,
+	if err := b.e.Archives.ArchivePut(t.Context(), id, "/etc", dockerapi.ArchiveOptions{}, tarOf(t,
 		tar.Header{Typeflag: tar.TypeDir, Name: "new/", Mode: 0o750}, tar.Header{Typeflag: tar.TypeReg, Name: "new/f", Mode: 0o4755},
 		tar.Header{Typeflag: tar.TypeLink, Name: "hard", Linkname: "new/f"}, tar.Header{Typeflag: tar.TypeSymlink, Name: "soft", Linkname: "/etc/x"})); err != nil {
 		t.Fatal(err)
@@ -102,7 +102,7 @@ func TestArchive(t *testing.T) {
 		"a hard link out":    {{Typeflag: tar.TypeLink, Name: "h", Linkname: "../../../../../../etc/passwd"}},
 		"a device":           {{Typeflag: tar.TypeBlock, Name: "sda", Devmajor: 8, Mode: 0o666}},
 	} {
-		if err := b.e.ArchivePut(t.Context(), id, "/etc", dockerapi.ArchiveOptions{}, tarOf(t, bad...)); err == nil {
+		if err := b.e.Archives.ArchivePut(t.Context(), id, "/etc", dockerapi.ArchiveOptions{}, tarOf(t, bad...)); err == nil {
 			t.Errorf("%s was extracted", what)
 		}
 	}
@@ -113,14 +113,14 @@ func TestArchive(t *testing.T) {
 		name string
 		h    tar.Header
 	}{{"a directory over a file", tar.Header{Typeflag: tar.TypeDir, Name: "f", Mode: 0o755}}, {"a file over a directory", tar.Header{Typeflag: tar.TypeReg, Name: "../etc/deep", Mode: 0o644}}} {
-		if err := b.e.ArchivePut(t.Context(), id, "/etc/deep", dockerapi.ArchiveOptions{NoOverwriteDirNonDir: true}, tarOf(t, c.h)); err == nil {
+		if err := b.e.Archives.ArchivePut(t.Context(), id, "/etc/deep", dockerapi.ArchiveOptions{NoOverwriteDirNonDir: true}, tarOf(t, c.h)); err == nil {
 			t.Errorf("%s was extracted", c.name)
 		}
 	}
-	if err := b.e.ArchivePut(t.Context(), id, "/etc/deep/f", dockerapi.ArchiveOptions{}, tarOf(t)); !cerrdefs.IsInvalidArgument(err) {
+	if err := b.e.Archives.ArchivePut(t.Context(), id, "/etc/deep/f", dockerapi.ArchiveOptions{}, tarOf(t)); !cerrdefs.IsInvalidArgument(err) {
 		t.Errorf("into a file: %v", err)
 	}
-	if err := b.e.ArchivePut(t.Context(), id, "/nowhere", dockerapi.ArchiveOptions{}, tarOf(t)); !cerrdefs.IsNotFound(err) {
+	if err := b.e.Archives.ArchivePut(t.Context(), id, "/nowhere", dockerapi.ArchiveOptions{}, tarOf(t)); !cerrdefs.IsNotFound(err) {
 		t.Errorf("into nothing: %v", err)
 	}
 }
@@ -138,30 +138,30 @@ func TestVolumes(t *testing.T) {
 	if _, err := os.Stat(b.e.volumes.Path("data") + "/seed"); err != nil {
 		t.Errorf("the volume was not filled: %v", err)
 	}
-	in, _ := b.e.ContainerInspect(t.Context(), id, false)
+	in, _ := b.e.inspector.ContainerInspect(t.Context(), id, false)
 	if len(in.Mounts) != 2 || in.Mounts[0].Name != "data" || in.Mounts[1].Destination != "/auto" {
 		t.Fatalf("mounts %+v", in.Mounts)
 	}
-	if err := b.e.VolumeRemove(t.Context(), "data", false); !cerrdefs.IsConflict(err) {
+	if err := b.e.Volumes.VolumeRemove(t.Context(), "data", false); !cerrdefs.IsConflict(err) {
 		t.Errorf("rm of a used volume: %v", err)
 	}
 	b.restart()
-	if err := b.e.VolumeRemove(t.Context(), "data", true); !cerrdefs.IsConflict(err) {
+	if err := b.e.Volumes.VolumeRemove(t.Context(), "data", true); !cerrdefs.IsConflict(err) {
 		t.Errorf("rm of a used volume after a restart: %v", err)
 	}
 	if err := b.e.ContainerRemove(t.Context(), id, true, true); err != nil {
 		t.Fatal(err)
 	}
-	if l, _ := b.e.VolumeList(t.Context(), nil); len(l) != 1 || l[0].Name != "data" {
+	if l, _ := b.e.Volumes.VolumeList(t.Context(), nil); len(l) != 1 || l[0].Name != "data" {
 		t.Errorf("after rm -v: %+v", l)
 	}
-	if rep, err := b.e.VolumesPrune(t.Context(), nil); err != nil || len(rep.VolumesDeleted) != 0 {
+	if rep, err := b.e.Volumes.VolumesPrune(t.Context(), nil); err != nil || len(rep.VolumesDeleted) != 0 {
 		t.Errorf("prune took %v %v", rep, err)
 	}
-	if err := b.e.VolumeRemove(t.Context(), "data", false); err != nil {
+	if err := b.e.Volumes.VolumeRemove(t.Context(), "data", false); err != nil {
 		t.Error(err)
 	}
-	if err := b.e.VolumeRemove(t.Context(), "data", false); !cerrdefs.IsNotFound(err) {
+	if err := b.e.Volumes.VolumeRemove(t.Context(), "data", false); !cerrdefs.IsNotFound(err) {
 		t.Errorf("second rm: %v", err)
 	}
 	// A container that is refused leaves no volume behind.
@@ -173,16 +173,16 @@ func TestVolumes(t *testing.T) {
 	if _, err := b.e.ContainerCreate(t.Context(), "three", container.CreateRequest{Config: &container.Config{Image: "busybox"}}, ""); !cerrdefs.IsConflict(err) {
 		t.Errorf("taken name: %v", err)
 	}
-	if l, _ := b.e.VolumeList(t.Context(), nil); len(l) != 1 {
+	if l, _ := b.e.Volumes.VolumeList(t.Context(), nil); len(l) != 1 {
 		t.Errorf("volumes left: %+v", l)
 	}
 	rm := container.HostConfig{AutoRemove: true}
 	id = b.run("four", rm)
-	c, _ := b.e.find(id)
+	c, _ := b.e.containers.Find(id)
 	ch, _ := b.e.ContainerWait(t.Context(), id, container.WaitConditionRemoved)
-	b.sup.exit(c.rec.ID, b.sup.states[id].Exit)
+	b.sup.exit(c.Record().ID, b.sup.states[id].Exit)
 	<-ch
-	if l, _ := b.e.VolumeList(t.Context(), nil); len(l) != 1 {
+	if l, _ := b.e.Volumes.VolumeList(t.Context(), nil); len(l) != 1 {
 		t.Errorf("volumes left after --rm: %+v", l)
 	}
 }
@@ -190,31 +190,31 @@ func TestVolumes(t *testing.T) {
 func TestConnect(t *testing.T) {
 	b := newBench(t)
 	ctx := t.Context()
-	made, err := b.e.NetworkCreate(ctx, network.CreateRequest{Name: "back"})
+	made, err := b.e.Networks.NetworkCreate(ctx, network.CreateRequest{Name: "back"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	hc := publish("8080")
 	id := b.run("one", hc)
 	req := network.ConnectRequest{Container: "one", EndpointConfig: &network.EndpointSettings{Aliases: []string{"db"}}}
-	if err := b.e.NetworkConnect(ctx, "back", req); err != nil {
+	if err := b.e.Networks.NetworkConnect(ctx, "back", req); err != nil {
 		t.Fatal(err)
 	}
-	if err := b.e.NetworkConnect(ctx, "back", req); err == nil {
+	if err := b.e.Networks.NetworkConnect(ctx, "back", req); err == nil {
 		t.Error("connected twice")
 	}
 	box := b.net.boxes[id]
 	if len(box.Bridges) != 2 || box.Bridges[1].BridgeID != made.ID || !box.DNS || len(box.Bridges[1].Ports) != 1 {
 		t.Errorf("sandbox %+v", box)
 	}
-	if f, _ := os.ReadFile(b.e.containerDir(id) + "/resolv.conf"); !bytes.Contains(f, []byte("127.0.0.11")) {
+	if f, _ := os.ReadFile(b.e.containers.Dir(id) + "/resolv.conf"); !bytes.Contains(f, []byte("127.0.0.11")) {
 		t.Errorf("resolv.conf is %q", f)
 	}
-	if err := b.e.NetworkRemove(ctx, "back"); !errors.Is(err, cerrdefs.ErrPermissionDenied) {
+	if err := b.e.Networks.NetworkRemove(ctx, "back"); !errors.Is(err, cerrdefs.ErrPermissionDenied) {
 		t.Errorf("rm of a used network: %v", err)
 	}
 	// Ports move to the network that is left.
-	if err := b.e.NetworkDisconnect(ctx, "bridge", network.DisconnectRequest{Container: "one"}); err != nil {
+	if err := b.e.Networks.NetworkDisconnect(ctx, "bridge", network.DisconnectRequest{Container: "one"}); err != nil {
 		t.Fatal(err)
 	}
 	if box := b.net.boxes[id]; len(box.Bridges) != 1 || len(box.Bridges[0].Ports) != 1 {
@@ -227,26 +227,26 @@ func TestConnect(t *testing.T) {
 	if r := b.record(id); len(r.Networks) != 1 || r.Networks["back"] == nil || r.Networks["back"].Aliases[0] != "db" {
 		t.Errorf("after a restart: %+v", r.Networks)
 	}
-	if err := b.e.NetworkConnect(ctx, "bridge", network.ConnectRequest{Container: "one"}); err != nil {
+	if err := b.e.Networks.NetworkConnect(ctx, "bridge", network.ConnectRequest{Container: "one"}); err != nil {
 		t.Fatal(err)
 	}
-	if err := b.e.NetworkDisconnect(ctx, "back", network.DisconnectRequest{Container: "one"}); err != nil {
+	if err := b.e.Networks.NetworkDisconnect(ctx, "back", network.DisconnectRequest{Container: "one"}); err != nil {
 		t.Fatal(err)
 	}
 	if box := b.net.boxes[id]; len(box.Bridges) != 1 || !box.DNS {
 		t.Errorf("a running container lost its resolver: %+v", box)
 	}
-	if err := b.e.NetworkConnect(ctx, "back", network.ConnectRequest{Container: "one"}); err != nil {
+	if err := b.e.Networks.NetworkConnect(ctx, "back", network.ConnectRequest{Container: "one"}); err != nil {
 		t.Fatal(err)
 	}
-	if err := b.e.NetworkDisconnect(ctx, "bridge", network.DisconnectRequest{Container: "one"}); err != nil {
+	if err := b.e.Networks.NetworkDisconnect(ctx, "bridge", network.DisconnectRequest{Container: "one"}); err != nil {
 		t.Fatal(err)
 	}
 	// What the kernel refuses changes nothing.
 	b.net.mu.Lock()
 	b.net.err = errors.New("no")
 	b.net.mu.Unlock()
-	if err := b.e.NetworkConnect(ctx, "bridge", network.ConnectRequest{Container: "one"}); err == nil {
+	if err := b.e.Networks.NetworkConnect(ctx, "bridge", network.ConnectRequest{Container: "one"}); err == nil {
 		t.Error("connected")
 	}
 	b.net.mu.Lock()
@@ -255,10 +255,10 @@ func TestConnect(t *testing.T) {
 	if n := b.addresses(); n != 1 {
 		t.Errorf("%d addresses are in use, want 1", n)
 	}
-	if err := b.e.NetworkDisconnect(ctx, "back", network.DisconnectRequest{Container: "one"}); err != nil {
+	if err := b.e.Networks.NetworkDisconnect(ctx, "back", network.DisconnectRequest{Container: "one"}); err != nil {
 		t.Fatal(err)
 	}
-	if err := b.e.NetworkRemove(ctx, "back"); err != nil {
+	if err := b.e.Networks.NetworkRemove(ctx, "back"); err != nil {
 		t.Error(err)
 	}
 }

@@ -3,6 +3,9 @@ package engine
 import (
 	"os"
 
+	"github.com/opencontainers/runtime-spec/specs-go"
+
+	"skein/agent/engine/containers"
 	"skein/agent/engine/record"
 	"skein/agent/engine/spec"
 	"skein/runtime"
@@ -11,17 +14,17 @@ import (
 // node is what package spec needs of this engine.
 func (e *Engine) node() spec.Node {
 	return spec.Node{Hostname: e.cfg.Hostname, StateDir: e.cfg.StateDir, UserNS: e.cfg.UserNS, Log: e.cfg.Log, Find: func(ref string) (record.Container, error) {
-		c, err := e.find(ref)
+		c, err := e.containers.Find(ref)
 		if err != nil {
 			return record.Container{}, err
 		}
-		return c.snapshot(), nil
+		return c.Record(), nil
 	}}
 }
 
 // runtimeConfig is the configuration that the runtime starts a container with. It makes the directory of its root filesystem.
 func (e *Engine) runtimeConfig(r record.Container, rootfs []runtime.Mount, netns string) (runtime.Config, error) {
-	cfg, err := e.node().Build(r, spec.Parts{Rootfs: rootfs, Dir: e.containerDir(r.ID), NetworkFiles: e.networkFilesDir(r), Files: fileMounts(r), NetNS: netns, Volume: e.volumes.Path})
+	cfg, err := e.node().Build(r, spec.Parts{Rootfs: rootfs, Dir: e.containers.Dir(r.ID), NetworkFiles: e.Networks.FilesDir(r), Files: fileMounts(r), NetNS: netns, Volume: e.volumes.Path})
 	if err != nil {
 		return runtime.Config{}, err
 	}
@@ -29,13 +32,22 @@ func (e *Engine) runtimeConfig(r record.Container, rootfs []runtime.Mount, netns
 }
 
 // identifyJoins puts ids in the place of names where the record, of an older version, says whose namespaces the container shares.
-func (e *Engine) identifyJoins(c *entry) {
-	r := c.snapshot()
+func (e *Engine) identifyJoins(c *containers.Entry) {
+	r := c.Record()
 	hc := *r.HostConfig
 	if e.node().IdentifyJoins(&hc) != nil || hc.PidMode == r.HostConfig.PidMode && hc.IpcMode == r.HostConfig.IpcMode && hc.NetworkMode == r.HostConfig.NetworkMode {
 		return // a start says what is missing
 	}
-	if err := e.update(c, func(r *record.Container) { r.HostConfig = &hc }); err != nil {
-		e.log.Error("record whose namespaces a container shares", "container", r.Name, "err", err)
+	if err := c.Update(func(r *record.Container) { r.HostConfig = &hc }); err != nil {
+		e.log.Error("record the ids of containers whose namespaces are shared", "container", r.Name, "err", err)
 	}
+}
+
+// fileMounts binds a container's secrets and configs.
+func fileMounts(r record.Container) []specs.Mount {
+	var out []specs.Mount
+	for _, f := range r.Files {
+		out = append(out, specs.Mount{Destination: f.Target, Type: "bind", Source: f.Source, Options: []string{"bind", "rprivate", "ro", "nosuid", "nodev", "noexec"}})
+	}
+	return out
 }

@@ -2,10 +2,7 @@ package engine
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"maps"
-	"math/rand/v2"
 	"os"
 	"regexp"
 	"runtime"
@@ -16,6 +13,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/events"
 
+	"skein/agent/engine/containers"
 	"skein/agent/engine/record"
 	"skein/agent/engine/tasks"
 	"skein/agent/errkind"
@@ -43,17 +41,17 @@ func (e *Engine) ContainerCreate(ctx context.Context, name string, req container
 	if err != nil {
 		return container.CreateResponse{}, err
 	}
-	return container.CreateResponse{ID: c.rec.ID, Warnings: warnings}, nil
+	return container.CreateResponse{ID: c.Record().ID, Warnings: warnings}, nil
 }
 
 // create validates, merges the image's configuration, and writes the record. given is nil but for a cluster's task.
-func (e *Engine) create(name string, req container.CreateRequest, img image.Image, given *tasks.Given) (*entry, []string, error) {
+func (e *Engine) create(name string, req container.CreateRequest, img image.Image, given *tasks.Given) (*containers.Entry, []string, error) {
 	if req.HostConfig == nil {
 		req.HostConfig = &container.HostConfig{}
 	}
-	id := newContainerID()
+	id := record.NewID()
 	if name == "" {
-		name = e.freeName()
+		name = e.containers.FreeName()
 	}
 	if !validName.MatchString(name) {
 		return nil, nil, errkind.Invalid("Invalid container name (%s), only [a-zA-Z0-9][a-zA-Z0-9_.-] are allowed", name)
@@ -69,55 +67,24 @@ func (e *Engine) create(name string, req container.CreateRequest, img image.Imag
 	if given != nil {
 		rec.Task, rec.Sandbox, rec.Networks, rec.Files, rec.HostPorts = given.Task, given.Sandbox, given.Networks, given.Files, given.HostPorts
 		rec.Sandbox.ID = id
-	} else if rec.Networks, err = e.endpointSettings(rec.HostConfig, req.NetworkingConfig); err != nil {
+	} else if rec.Networks, err = e.Networks.CheckEndpoints(rec.HostConfig, req.NetworkingConfig); err != nil {
 		return nil, nil, err
-	} else if rec.Links, err = e.links(rec.HostConfig); err != nil {
-		return nil, nil, err
-	}
-	c := &entry{rec: rec, changed: make(chan struct{})}
-	if err := e.registerWithVolumes(c); err != nil {
+	} else if rec.Links, err = e.Networks.CheckLinks(rec.HostConfig); err != nil {
 		return nil, nil, err
 	}
-	if err = os.MkdirAll(e.containerDir(id), 0o700); err == nil {
-		err = e.update(c, func(*record.Container) {})
+	c, err := e.Volumes.Register(rec)
+	if err != nil {
+		return nil, nil, err
+	}
+	if err = os.MkdirAll(e.containers.Dir(id), 0o700); err == nil {
+		err = c.Update(func(*record.Container) {})
 	}
 	if err != nil {
-		e.unregister(c)
-		_ = os.RemoveAll(e.containerDir(id))
-		e.dropAnonymous(c.rec)
+		e.containers.Remove(c)
+		_ = os.RemoveAll(e.containers.Dir(id))
+		e.Volumes.RemoveAnonymous(c.Record())
 		return nil, nil, fmt.Errorf("create container %s: %w", rec.Name, err)
 	}
-	e.emit(rec, events.ActionCreate, nil)
+	e.Bus.EmitContainer(rec, events.ActionCreate, nil)
 	return c, warnings, nil
 }
-
-var adjectives = []string{"brisk", "calm", "dawn", "eager", "fleet", "grey", "high", "keen", "light", "north", "quiet", "swift", "tidal", "vivid", "wild", "young"}
-var birds = []string{"avocet", "brent", "curlew", "dunlin", "eider", "gadwall", "heron", "knot", "lapwing", "merlin", "plover", "ruff", "skua", "teal", "whimbrel", "wigeon"}
-
-// freeName invents a name that no container has.
-func (e *Engine) freeName() string {
-	e.mu.RLock()
-	defer e.mu.RUnlock()
-	for {
-		n := adjectives[rand.IntN(len(adjectives))] + "_" + birds[rand.IntN(len(birds))]
-		if _, taken := e.names[n]; taken {
-			n = fmt.Sprintf("%s%d", n, rand.IntN(10000))
-		}
-		if _, taken := e.names[n]; !taken {
-			return n
-		}
-	}
-}
-
-// emit publishes a container event with docker's attributes.
-func (e *Engine) emit(r record.Container, action events.Action, extra map[string]string) {
-	attrs := maps.Clone(r.Config.Labels)
-	if attrs == nil {
-		attrs = map[string]string{}
-	}
-	attrs["image"], attrs["name"] = r.Config.Image, r.Name
-	maps.Copy(attrs, extra)
-	e.events.publish(events.Message{Type: events.ContainerEventType, Action: action, Actor: events.Actor{ID: r.ID, Attributes: attrs}})
-}
-
-var errGone = errors.New("container was removed")

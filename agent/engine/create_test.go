@@ -22,7 +22,7 @@ func TestCreateWithoutRecord(t *testing.T) {
 	if got, err := b.e.ContainerCreate(t.Context(), "web", req, ""); err == nil {
 		t.Errorf("created %s without a record", got.ID)
 	}
-	if n := len(b.e.all()); n != 0 {
+	if n := len(b.e.containers.All()); n != 0 {
 		t.Errorf("%d containers are left", n)
 	}
 	if l := b.e.volumes.List(); len(l) != 0 {

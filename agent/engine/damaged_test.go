@@ -44,7 +44,7 @@ func TestDamagedRecord(t *testing.T) {
 			b := newBench(t)
 			runs := b.run("web", container.HostConfig{RestartPolicy: container.RestartPolicy{Name: "always"}})
 			other := b.run("other", container.HostConfig{})
-			dir := b.e.containerDir(runs)
+			dir := b.e.containers.Dir(runs)
 			b.stop()
 			if err := c.spoil(dir); err != nil {
 				t.Fatal(err)
@@ -60,10 +60,10 @@ func TestDamagedRecord(t *testing.T) {
 			if c.whole {
 				return
 			}
-			if in, err := b.e.ContainerInspect(t.Context(), runs, true); err != nil || !strings.Contains(in.State.Error, record.FileName) {
+			if in, err := b.e.inspector.ContainerInspect(t.Context(), runs, true); err != nil || !strings.Contains(in.State.Error, record.FileName) {
 				t.Errorf("inspect: %+v, %v", in.State, err)
 			}
-			list, err := b.e.ContainerList(t.Context(), dockerapi.ListOptions{})
+			list, err := b.e.inspector.ContainerList(t.Context(), dockerapi.ListOptions{})
 			if err != nil || len(list) != 2 {
 				t.Errorf("%d containers, %v", len(list), err)
 			}
@@ -82,7 +82,7 @@ func TestDamagedRecord(t *testing.T) {
 				t.Error("its files are left")
 			}
 			b.restart()
-			if _, err := b.e.find(runs); err == nil {
+			if _, err := b.e.containers.Find(runs); err == nil {
 				t.Error("it is back after its removal")
 			}
 		})
@@ -94,8 +94,8 @@ func TestForeignDirectories(t *testing.T) {
 	b := newBench(t)
 	id := b.run("web", container.HostConfig{})
 	b.stop()
-	parent := filepath.Dir(b.e.containerDir(id))
-	if err := os.CopyFS(filepath.Join(parent, "copy-of-web"), os.DirFS(b.e.containerDir(id))); err != nil {
+	parent := filepath.Dir(b.e.containers.Dir(id))
+	if err := os.CopyFS(filepath.Join(parent, "copy-of-web"), os.DirFS(b.e.containers.Dir(id))); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.WriteFile(filepath.Join(parent, "notes.txt"), []byte("mine"), 0o600); err != nil {
@@ -106,7 +106,7 @@ func TestForeignDirectories(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.up()
-	if all := b.e.all(); len(all) != 1 {
+	if all := b.e.containers.All(); len(all) != 1 {
 		t.Errorf("%d containers", len(all))
 	}
 	for name, stays := range map[string]bool{"copy-of-web/" + record.FileName: true, "notes.txt": true, filepath.Base(rest): false} {

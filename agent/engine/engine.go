@@ -1,31 +1,49 @@
-// Package engine is this node's containers, images and single-host networks: the only composer of runtime and overlay.
+// Package engine runs the lifecycle of this node's containers, and composes the packages below it, runtime and overlay.
 //
-// It keeps one record per container on disk, reconciles records with the supervisor's processes, the image store's snapshots and
-// the kernel's sandboxes when it starts, and removes what has no record. It serves the Docker API's node part
-// (agent/dockerapi), keeps the containers of the cluster's tasks (package tasks) and applies the cluster's tables (agent.Network).
+// When it starts, it reconciles the records with the supervisor's processes, the image store's snapshots and the kernel's network
+// namespaces, and removes what has no record. DESIGN.md says which package has which duty.
 package engine
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
-	"sync"
+	"strconv"
+	"strings"
 
 	"github.com/moby/moby/api/types/swarm"
 	"golang.org/x/sync/errgroup"
 
+	"skein/agent/engine/archives"
+	"skein/agent/engine/clusternet"
+	"skein/agent/engine/containers"
+	"skein/agent/engine/eventbus"
+	"skein/agent/engine/execs"
+	"skein/agent/engine/inspect"
 	"skein/agent/engine/localnet"
 	"skein/agent/engine/logopts"
+	"skein/agent/engine/networking"
+	"skein/agent/engine/pull"
+	"skein/agent/engine/record"
 	"skein/agent/engine/secretfiles"
 	"skein/agent/engine/spec"
+	"skein/agent/engine/streams"
+	"skein/agent/engine/transient"
+	"skein/agent/engine/volumeservice"
+	"skein/agent/statefile"
 	"skein/agent/volumes"
 	"skein/overlay"
 	"skein/runtime"
 	"skein/runtime/image"
 	"skein/runtime/logs"
 )
+
+// positionFile, in the state directory, has the number of the last handled event of the supervisor's journal.
+const positionFile = "last-event"
 
 // Network is what the engine needs of the overlay driver.
 type Network interface {
@@ -56,23 +74,26 @@ type Config struct {
 
 // Engine is a node's engine. Methods are safe for concurrent use.
 type Engine struct {
+	// The parts that are used on their own. New sets them.
+	Archives    *archives.Service
+	Attachments *clusternet.Attachments
+	Bus         *eventbus.Bus
+	Networks    *networking.Service
+	Puller      *pull.Puller
+	Transients  *transient.Preparer
+	Volumes     *volumeservice.Service
+
 	cfg        Config
 	log        *slog.Logger
 	id         string // engine id, kept in the state directory
-	events     *bus
-	execs      *execTable
+	containers *containers.Table
+	execs      *execs.Runner
+	inspector  *inspect.Inspector
+	streams    *streams.Service
 	nets       *localnet.Networks
-	attach     *attachments
 	volumes    *volumes.Store
-	volumeUse  sync.Mutex // held from a volume's creation until its container is registered, and over removals
-	filling    volumeLocks
 	logWatcher *logs.Watcher
-
-	mu         sync.RWMutex
-	containers map[string]*entry // by id
-	names      map[string]string // name → id
-	tasks      map[string]*entry // by the cluster task they carry out
-	lastEvent  uint64
+	lastEvent  uint64 // position in the supervisor's journal
 
 	background context.Context // ends with Run
 	work       errgroup.Group  // follow-ups of exits; waited for by Run
@@ -86,11 +107,7 @@ func New(cfg Config) (*Engine, error) {
 			return nil, fmt.Errorf("engine state directory: %w", err)
 		}
 	}
-	e := &Engine{
-		cfg: cfg, log: cfg.Logger, events: newBus(),
-		containers: map[string]*entry{}, names: map[string]string{}, tasks: map[string]*entry{}, ready: make(chan struct{}),
-	}
-	e.execs, e.attach = newExecTable(), newAttachments()
+	e := &Engine{cfg: cfg, log: cfg.Logger, Bus: eventbus.New(), ready: make(chan struct{})}
 	var err error
 	if e.logWatcher, err = logs.NewWatcher(); err != nil {
 		return nil, fmt.Errorf("watch log files: %w", err)
@@ -98,16 +115,20 @@ func New(cfg Config) (*Engine, error) {
 	if e.id, err = loadID(filepath.Join(cfg.StateDir, "engine-id")); err != nil {
 		return nil, err
 	}
-	nets := localnet.Config{Dir: cfg.StateDir, NodeID: e.id, Driver: cfg.Network, Log: cfg.Logger, ContainerName: e.containerName, Changed: e.emitNetwork}
+	if e.containers, err = containers.Load(cfg.StateDir, cfg.Logger); err != nil {
+		return nil, err
+	}
+	nets := localnet.Config{Dir: cfg.StateDir, NodeID: e.id, Driver: cfg.Network, Log: cfg.Logger, ContainerName: e.containers.Name, Changed: e.Bus.EmitNetwork}
 	if e.nets, err = localnet.Load(nets); err != nil {
 		return nil, err
 	}
 	if e.volumes, err = volumes.New(filepath.Join(cfg.StateDir, "volumes"), cfg.Logger); err != nil {
 		return nil, err
 	}
-	if err := e.loadContainers(); err != nil {
-		return nil, err
+	if b, err := os.ReadFile(filepath.Join(cfg.StateDir, positionFile)); err == nil {
+		e.lastEvent, _ = strconv.ParseUint(strings.TrimSpace(string(b)), 10, 64)
 	}
+	e.wire()
 	return e, nil
 }
 
@@ -125,7 +146,7 @@ func (e *Engine) Run(ctx context.Context) error {
 		return fmt.Errorf("follow the supervisor's journal: %w", err)
 	}
 	close(e.ready)
-	e.work.Go(func() error { return e.keepAttachments(e.background) })
+	e.work.Go(func() error { return e.Attachments.Run(e.background, e.Networks.Readdress) })
 	e.work.Go(func() error {
 		e.volumes.DeleteLeft(e.background)
 		return nil
@@ -145,6 +166,17 @@ func (e *Engine) Run(ctx context.Context) error {
 // Ready is closed once the records agree with the kernel; API and agent wait for it.
 func (e *Engine) Ready() <-chan struct{} { return e.ready }
 
-func (e *Engine) containerDir(id string) string {
-	return filepath.Join(e.cfg.StateDir, "containers", id)
+func loadID(path string) (string, error) {
+	b, err := os.ReadFile(path)
+	if err == nil {
+		return strings.TrimSpace(string(b)), nil
+	}
+	if !errors.Is(err, fs.ErrNotExist) {
+		return "", fmt.Errorf("engine id: %w", err)
+	}
+	id := record.NewID()[:32]
+	if err := statefile.Write(path, []byte(id+"\n")); err != nil {
+		return "", fmt.Errorf("engine id: %w", err)
+	}
+	return id, nil
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/events"
 
+	"skein/agent/engine/containers"
 	"skein/agent/engine/record"
 	"skein/agent/errkind"
 	"skein/runtime"
@@ -19,29 +20,23 @@ import (
 // handleExit takes one record of the supervisor's journal. It is called in order by Run.
 func (e *Engine) handleExit(ev runtime.Event) {
 	if ev.ExecID != "" {
-		e.execEnded(ev)
-	} else if c := e.byID(ev.ContainerID); c != nil {
+		e.execs.HandleExit(ev)
+	} else if c := e.containers.ByID(ev.ContainerID); c != nil {
 		if e.current(c, ev.Exit) {
 			e.ended(c, ev.Exit)
 		}
 	}
 	e.lastEvent = ev.Seq
 	// Losing this write, or a part of it, is harmless: records older than a container's run are ignored when they are replayed.
-	if err := os.WriteFile(filepath.Join(e.cfg.StateDir, "last-event"), []byte(strconv.FormatUint(ev.Seq, 10)), 0o600); err != nil {
-		e.log.Warn("remember the journal position", "err", err)
+	if err := os.WriteFile(filepath.Join(e.cfg.StateDir, positionFile), []byte(strconv.FormatUint(ev.Seq, 10)), 0o600); err != nil {
+		e.log.Warn("save the journal position", "err", err)
 	}
-}
-
-func (e *Engine) byID(id string) *entry {
-	e.mu.RLock()
-	defer e.mu.RUnlock()
-	return e.containers[id]
 }
 
 // current tells whether a journaled end can be of the run that the record knows. The journal is replayed after a crash, so that an end
 // that looks older than the run is checked against the supervisor's word, not against clocks alone.
-func (e *Engine) current(c *entry, exit runtime.Exit) bool {
-	r := c.snapshot()
+func (e *Engine) current(c *containers.Entry, exit runtime.Exit) bool {
+	r := c.Record()
 	if !r.State.Active() || !exit.At.Before(r.State.StartedAt) {
 		return true
 	}
@@ -51,9 +46,9 @@ func (e *Engine) current(c *entry, exit runtime.Exit) bool {
 
 // ended records the end of the current run and follows it up: clean-up, removal, restart. Of a container that does not run only what is
 // left over is cleaned up.
-func (e *Engine) ended(c *entry, exit runtime.Exit) {
+func (e *Engine) ended(c *containers.Entry, exit runtime.Exit) {
 	if !e.markEnded(c, exit) {
-		if r, _, removed, _ := c.watch(); removed || r.State.Clean {
+		if r, _, removed, _ := c.Watch(); removed || r.State.Clean {
 			return // replayed, or told twice
 		}
 		e.work.Go(func() error {
@@ -69,17 +64,17 @@ func (e *Engine) ended(c *entry, exit runtime.Exit) {
 }
 
 // cleanUp is clean for what nobody waits for.
-func (e *Engine) cleanUp(c *entry, attempt int) {
-	c.op.Lock()
-	defer c.op.Unlock()
+func (e *Engine) cleanUp(c *containers.Entry, attempt int) {
+	c.Op.Lock()
+	defer c.Op.Unlock()
 	if err := e.clean(context.WithoutCancel(e.background), c); err != nil {
-		e.log.Error("clean up after a container", "container", c.snapshot().Name, "err", err)
-		e.tryAgain(c, attempt, e.cleanUp)
+		e.log.Error("clean up after a container", "container", c.Record().Name, "err", err)
+		e.retryLater(c, attempt, e.cleanUp)
 	}
 }
 
-// tryAgain repeats what could not be done after a run, later each time: a supervisor that died is started again, a full disk is emptied.
-func (e *Engine) tryAgain(c *entry, attempt int, do func(*entry, int)) {
+// retryLater repeats what could not be done after a run, later each time: a supervisor that died is started again, a full disk is emptied.
+func (e *Engine) retryLater(c *containers.Entry, attempt int, do func(*containers.Entry, int)) {
 	e.work.Go(func() error {
 		t := time.NewTimer(min(tryAgainFirst<<min(attempt, 10), tryAgainMax))
 		defer t.Stop()
@@ -88,7 +83,7 @@ func (e *Engine) tryAgain(c *entry, attempt int, do func(*entry, int)) {
 		case <-e.background.Done():
 			return nil
 		}
-		if r, _, removed, _ := c.watch(); !removed && (!r.State.Clean || r.HostConfig.AutoRemove) {
+		if r, _, removed, _ := c.Watch(); !removed && (!r.State.Clean || r.HostConfig.AutoRemove) {
 			do(c, attempt+1)
 		}
 		return nil
@@ -96,7 +91,7 @@ func (e *Engine) tryAgain(c *entry, attempt int, do func(*entry, int)) {
 }
 
 // markEnded writes the end of a run into the record and tells everybody who waits. It reports whether there was a run to end.
-func (e *Engine) markEnded(c *entry, exit runtime.Exit) bool {
+func (e *Engine) markEnded(c *containers.Entry, exit runtime.Exit) bool {
 	code, text := exit.Code, exit.Err
 	if code == runtime.UnknownExit {
 		code, text = 255, "exit code unknown: nobody saw the process end"
@@ -108,47 +103,39 @@ func (e *Engine) markEnded(c *entry, exit runtime.Exit) bool {
 	if exit.At.IsZero() {
 		at = time.Now().UTC()
 	}
-	marked := false
-	err := e.update(c, func(r *record.Container) {
-		if !r.State.Active() {
-			return
-		}
-		marked = true
-		c.exits++
+	marked, err := c.EndRun(func(r *record.Container) {
 		r.State.Status, r.State.Pid, r.State.ExitCode = container.StateExited, 0, code
 		r.State.OOMKilled, r.State.Error, r.State.FinishedAt = exit.OOMKilled, text, at
-		if e.wantsRestart(*r) && !r.HostConfig.AutoRemove {
+		if wantsRestart(*r) && !r.HostConfig.AutoRemove {
 			r.State.Status = container.StateRestarting // at once: who waits for the end does not take this for it
 		}
 		if r.Damage != "" {
 			r.State.Status, r.State.Error = container.StateDead, r.Damage
 		}
-		c.lastEnd = r.State
 	})
 	if err != nil {
-		e.log.Error("record the end of a container", "container", c.snapshot().Name, "err", err)
+		e.log.Error("record the end of a container", "container", c.Record().Name, "err", err)
 	}
 	if !marked {
 		return false
 	}
-	e.stopHealth(c)
-	r := c.snapshot()
+	c.StopHealth()
+	r := c.Record()
 	if exit.OOMKilled {
-		e.emit(r, events.ActionOOM, nil)
+		e.Bus.EmitContainer(r, events.ActionOOM, nil)
 	}
-	e.emit(r, events.ActionDie, map[string]string{"exitCode": strconv.Itoa(code), "execDuration": strconv.Itoa(int(at.Sub(r.State.StartedAt).Seconds()))})
+	e.Bus.EmitContainer(r, events.ActionDie, map[string]string{"exitCode": strconv.Itoa(code), "execDuration": strconv.Itoa(int(at.Sub(r.State.StartedAt).Seconds()))})
 	return true
 }
 
 // markFailed writes why a start did not become a run. A container that never ran stays "created", as docker shows it.
-func (e *Engine) markFailed(c *entry, cause error) {
+func (e *Engine) markFailed(c *containers.Entry, cause error) {
 	code := 128
 	var failed errkind.NotExecuted
 	if errors.As(cause, &failed) {
 		code = failed.Code
 	}
-	err := e.update(c, func(r *record.Container) {
-		c.failures++
+	err := c.FailStart(func(r *record.Container) {
 		r.State.Pid, r.State.ExitCode, r.State.OOMKilled, r.State.Error = 0, code, false, cause.Error()
 		r.State.Status = container.StateCreated
 		if !r.State.StartedAt.IsZero() || r.Task != "" {
@@ -156,16 +143,16 @@ func (e *Engine) markFailed(c *entry, cause error) {
 		}
 	})
 	if err != nil {
-		e.log.Error("record a failed start", "container", c.snapshot().Name, "err", err)
+		e.log.Error("record a failed start", "container", c.Record().Name, "err", err)
 	}
 }
 
 // followUp cleans up after a run and applies --rm and the restart policy.
-func (e *Engine) followUp(c *entry, attempt int) {
+func (e *Engine) followUp(c *containers.Entry, attempt int) {
 	ctx := e.background
-	c.op.Lock()
-	defer c.op.Unlock()
-	r, _, removed, _ := c.watch()
+	c.Op.Lock()
+	defer c.Op.Unlock()
+	r, _, removed, _ := c.Watch()
 	if removed || r.State.Active() {
 		return
 	}
@@ -175,24 +162,24 @@ func (e *Engine) followUp(c *entry, attempt int) {
 			if err := e.clean(context.WithoutCancel(ctx), c); err != nil { // what it holds others may need
 				e.log.Error("clean up after a container", "container", r.Name, "err", err)
 			}
-			e.tryAgain(c, attempt, e.followUp)
+			e.retryLater(c, attempt, e.followUp)
 		}
 		return
 	}
 	if err := e.clean(context.WithoutCancel(ctx), c); err != nil {
 		e.log.Error("clean up after a container", "container", r.Name, "err", err)
-		e.tryAgain(c, attempt, e.cleanUp)
+		e.retryLater(c, attempt, e.cleanUp)
 	}
-	if r, _, _, _ = c.watch(); e.wantsRestart(r) {
+	if r, _, _, _ = c.Watch(); wantsRestart(r) {
 		e.scheduleRestart(ctx, c, r)
 	} else if r.State.Status == container.StateRestarting { // its policy was changed meanwhile
-		if err := e.update(c, func(r *record.Container) { r.State.Status = container.StateExited }); err != nil {
+		if err := c.Update(func(r *record.Container) { r.State.Status = container.StateExited }); err != nil {
 			e.log.Error("record the end of a container", "container", r.Name, "err", err)
 		}
 	}
 }
 
-func (e *Engine) wantsRestart(r record.Container) bool {
+func wantsRestart(r record.Container) bool {
 	if r.State.StoppedByUser || r.Task != "" {
 		return false
 	}
@@ -207,14 +194,14 @@ func (e *Engine) wantsRestart(r record.Container) bool {
 }
 
 // scheduleRestart starts the container again after a delay that doubles with each short run.
-func (e *Engine) scheduleRestart(ctx context.Context, c *entry, r record.Container) {
+func (e *Engine) scheduleRestart(ctx context.Context, c *containers.Entry, r record.Container) {
 	backoff := r.State.Backoff
 	if r.State.FinishedAt.Sub(r.State.StartedAt) >= restartReset {
 		backoff = 0
 	}
 	delay := min(restartDelayFirst<<min(backoff, 10), restartDelayMax)
 	count := r.State.RestartCount + 1
-	if err := e.update(c, func(r *record.Container) {
+	if err := c.Update(func(r *record.Container) {
 		r.State.Status, r.State.RestartCount, r.State.Backoff = container.StateRestarting, count, backoff+1
 	}); err != nil {
 		e.log.Error("record a restart", "container", r.Name, "err", err)
@@ -228,15 +215,15 @@ func (e *Engine) scheduleRestart(ctx context.Context, c *entry, r record.Contain
 		case <-ctx.Done():
 			return nil
 		}
-		c.op.Lock()
-		defer c.op.Unlock()
-		now, _, removed, _ := c.watch()
+		c.Op.Lock()
+		defer c.Op.Unlock()
+		now, _, removed, _ := c.Watch()
 		if removed || now.State.Status != container.StateRestarting || now.State.RestartCount != count {
 			return nil // stopped, started or removed meanwhile
 		}
 		if err := e.start(ctx, c); err != nil && ctx.Err() == nil {
 			e.log.Warn("restart a container", "container", r.Name, "err", err)
-			if now, _, removed, _ := c.watch(); !removed && e.wantsRestart(now) {
+			if now, _, removed, _ := c.Watch(); !removed && wantsRestart(now) {
 				e.scheduleRestart(ctx, c, now)
 			}
 		}
@@ -247,20 +234,20 @@ func (e *Engine) scheduleRestart(ctx context.Context, c *entry, r record.Contain
 // ContainerWait yields once when the condition holds; the end of a run ends it also when the container is started again. The wait is registered
 // when it returns.
 func (e *Engine) ContainerWait(ctx context.Context, ref string, condition container.WaitCondition) (<-chan container.WaitResponse, error) {
-	c, err := e.find(ref)
+	c, err := e.containers.Find(ref)
 	if err != nil {
 		return nil, err
 	}
-	_, exitsBefore, _, _ := c.watch()
+	_, exitsBefore, _, _ := c.Watch()
 	out := make(chan container.WaitResponse, 1)
 	go func() { // ends with ctx or the condition
 		for {
-			r, exits, removed, changed := c.watch()
+			r, exits, removed, changed := c.Watch()
 			end, done := r.State, removed
 			switch {
 			case removed || condition == container.WaitConditionRemoved:
 			case exits > exitsBefore:
-				end, done = c.end(), true // the next run may be there already
+				end, done = c.LastExit(), true // the next run may be there already
 			case condition != container.WaitConditionNextExit:
 				done = !r.State.Active() && r.State.Status != container.StateRestarting
 			}

@@ -392,6 +392,11 @@ func (n *fakeNetwork) HostRoutes() ([]netip.Prefix, error) {
 	return []netip.Prefix{netip.MustParsePrefix("172.18.5.0/24")}, nil
 }
 
+type portKey struct {
+	proto string
+	port  uint16
+}
+
 // bench is one node: fakes that stay, and an engine that can be started anew over them.
 type bench struct {
 	t      *testing.T
@@ -425,7 +430,7 @@ func (b *bench) up() {
 		b.t.Fatal(err)
 	}
 	if b.cluster != nil {
-		e.SetCluster(b.cluster)
+		e.Attachments.SetCluster(b.cluster)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
@@ -441,7 +446,7 @@ func (b *bench) up() {
 
 // tasks is what runs the cluster's tasks on the engine.
 func (b *bench) tasks() *tasks.Executor {
-	return tasks.New(tasks.Config{Engine: b.e, Hostname: "node1", Images: b.e.cfg.Images, Network: b.net, Secrets: b.secrets, Logger: b.e.log})
+	return tasks.New(tasks.Config{Engine: b.e.API(), Hostname: "node1", Images: b.e.cfg.Images, Network: b.net, Secrets: b.secrets, Logger: b.e.log})
 }
 
 // restart ends the engine and starts another, as after a crash of the daemon.
@@ -471,23 +476,23 @@ func (b *bench) run(name string, hc container.HostConfig) string {
 
 func (b *bench) record(id string) record.Container {
 	b.t.Helper()
-	c, err := b.e.find(id)
+	c, err := b.e.containers.Find(id)
 	if err != nil {
 		b.t.Fatal(err)
 	}
-	return c.snapshot()
+	return c.Record()
 }
 
 // until waits for a change of the container that makes ok true.
 func (b *bench) until(id, what string, ok func(record.Container) bool) {
 	b.t.Helper()
-	c, err := b.e.find(id)
+	c, err := b.e.containers.Find(id)
 	if err != nil {
 		b.t.Fatal(err)
 	}
 	limit := time.After(10 * time.Second)
 	for {
-		r, _, _, changed := c.watch()
+		r, _, _, changed := c.Watch()
 		if ok(r) {
 			return
 		}

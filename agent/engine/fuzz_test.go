@@ -29,7 +29,7 @@ func FuzzCreate(f *testing.F) {
 		if err != nil {
 			return
 		}
-		in, err := x.e.ContainerInspect(t.Context(), out.ID, false)
+		in, err := x.e.inspector.ContainerInspect(t.Context(), out.ID, false)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -39,7 +39,7 @@ func FuzzCreate(f *testing.F) {
 		if err := x.e.ContainerRemove(t.Context(), out.ID, true, true); err != nil {
 			t.Fatal(err)
 		}
-		if l, err := x.e.ContainerList(t.Context(), dockerapi.ListOptions{All: true}); err != nil || len(l) != 0 {
+		if l, err := x.e.inspector.ContainerList(t.Context(), dockerapi.ListOptions{All: true}); err != nil || len(l) != 0 {
 			t.Errorf("left: %v %v", l, err)
 		}
 	})

@@ -6,6 +6,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/network"
 
+	"skein/agent/engine/containers"
 	"skein/agent/engine/record"
 	"skein/manager/api"
 	"skein/overlay"
@@ -29,7 +30,7 @@ func TestTaskOnHostNetwork(t *testing.T) {
 	if box, ok := b.net.boxes[id]; ok {
 		t.Errorf("a sandbox was made: %+v", box)
 	}
-	c, err := b.e.ContainerInspect(t.Context(), id, false)
+	c, err := b.e.inspector.ContainerInspect(t.Context(), id, false)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -44,7 +45,7 @@ func TestSummaryPorts(t *testing.T) {
 	r := record.Container{ID: "abcdefabcdefabcdef", Name: "x", Config: &container.Config{ExposedPorts: network.PortSet{
 		network.MustParsePort("80/tcp"): {}, network.MustParsePort("81/tcp"): {},
 	}}, HostConfig: &container.HostConfig{}, Sandbox: overlay.Sandbox{Bridges: []overlay.BridgeLeg{{Ports: []overlay.HostPort{{Published: 8080, Target: 80, Protocol: "tcp"}}}}}}
-	got := b.e.summary(t.Context(), &entry{}, r).Ports
+	got := b.e.inspector.Summary(&containers.Entry{}, r).Ports
 	if len(got) != 2 || got[0].PublicPort != 8080 || got[1].PrivatePort != 81 || got[1].PublicPort != 0 {
 		t.Errorf("ports %+v", got)
 	}

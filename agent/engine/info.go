@@ -3,20 +3,21 @@ package engine
 import (
 	"bufio"
 	"context"
+	"encoding/json"
 	"net/netip"
 	"os"
 	"runtime"
 	"strings"
 	"time"
 
-	"skein/agent/engine/kernel"
-	"skein/agent/engine/logopts"
-
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/registry"
 	"github.com/moby/moby/api/types/swarm"
 	"github.com/moby/moby/api/types/system"
 	"golang.org/x/sys/unix"
+
+	"skein/agent/engine/kernel"
+	"skein/agent/engine/logopts"
 )
 
 // Info describes node and engine; the Swarm part is the router's.
@@ -24,7 +25,7 @@ func (e *Engine) Info(ctx context.Context) (system.Info, error) {
 	in := system.Info{
 		ID: e.id, Name: e.cfg.Hostname, ServerVersion: e.cfg.Version, Driver: "overlayfs", LoggingDriver: e.cfg.Log.Fill(container.LogConfig{}).Type, CgroupDriver: "cgroupfs",
 		CgroupVersion: kernel.CgroupVersion(), MemoryLimit: true, SwapLimit: true, CPUCfsPeriod: true, CPUCfsQuota: true, CPUShares: true, CPUSet: true, PidsLimit: true,
-		IPv4Forwarding: true, OomKillDisable: kernel.CgroupVersion() == "1", NGoroutines: runtime.NumGoroutine(), NFd: openFiles(), SystemTime: time.Now().Format(time.RFC3339Nano), NEventsListener: e.events.listeners(),
+		IPv4Forwarding: true, OomKillDisable: kernel.CgroupVersion() == "1", NGoroutines: runtime.NumGoroutine(), NFd: openFiles(), SystemTime: time.Now().Format(time.RFC3339Nano), NEventsListener: e.Bus.Listeners(),
 		KernelVersion: kernelVersion(), OperatingSystem: osRelease("PRETTY_NAME"), OSVersion: osRelease("VERSION_ID"), OSType: "linux", Architecture: kernel.Machine(),
 		IndexServerAddress: "https://index.docker.io/v1/", NCPU: runtime.NumCPU(), MemTotal: kernel.Memory(), DockerRootDir: e.cfg.StateDir, Labels: orEmpty(e.cfg.Labels),
 		DefaultRuntime: "skein", InitBinary: "docker-init", Runtimes: map[string]system.RuntimeWithStatus{"skein": {}}, LiveRestoreEnabled: true,
@@ -45,9 +46,9 @@ func (e *Engine) Info(ctx context.Context) (system.Info, error) {
 	if problem := e.nets.Problem(); problem != "" {
 		in.Warnings = append(in.Warnings, problem)
 	}
-	for _, c := range e.all() {
+	for _, c := range e.containers.All() {
 		in.Containers++
-		r := c.snapshot()
+		r := c.Record()
 		if r.Damage != "" {
 			in.Warnings = append(in.Warnings, "WARNING: container "+r.Name+": "+r.Damage)
 		}
@@ -119,4 +120,20 @@ func openFiles() int {
 		return 0
 	}
 	return len(d)
+}
+
+// mustJSON encodes our own plain types, which cannot fail.
+func mustJSON(v any) []byte {
+	b, err := json.Marshal(v)
+	if err != nil {
+		panic(err)
+	}
+	return b
+}
+
+func orEmpty(s []string) []string {
+	if s == nil {
+		return []string{}
+	}
+	return s
 }

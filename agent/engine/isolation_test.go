@@ -138,7 +138,7 @@ func (b *bench) refused(t *testing.T, hc container.HostConfig, want string) {
 	} else if !cerrdefs.IsInvalidArgument(err) && !cerrdefs.IsNotImplemented(err) && !cerrdefs.IsNotFound(err) {
 		t.Errorf("%v is of no kind", err)
 	}
-	if n := len(b.e.all()); n != 0 {
+	if n := len(b.e.containers.All()); n != 0 {
 		t.Errorf("%d containers were made", n)
 	}
 }
@@ -298,7 +298,7 @@ func TestMountsSpec(t *testing.T) {
 	if _, err := os.Stat(dir + "/made"); err != nil {
 		t.Errorf("the source of -v was not made: %v", err)
 	}
-	info, err := b.e.ContainerInspect(t.Context(), id, false)
+	info, err := b.e.inspector.ContainerInspect(t.Context(), id, false)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
-	"strings"
 	"syscall"
 	"time"
 
@@ -16,6 +15,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skein/agent/dockerapi"
+	"skein/agent/engine/containers"
+	"skein/agent/engine/execs"
+	"skein/agent/engine/health"
 	"skein/agent/engine/record"
 	"skein/agent/engine/spec"
 	"skein/agent/errkind"
@@ -35,12 +37,12 @@ const (
 
 // ContainerStart starts a created or ended container.
 func (e *Engine) ContainerStart(ctx context.Context, ref string) error {
-	c, err := e.acquire(ref)
+	c, err := e.containers.Acquire(ref)
 	if err != nil {
 		return err
 	}
-	defer c.op.Unlock()
-	r := c.snapshot()
+	defer c.Op.Unlock()
+	r := c.Record()
 	if r.State.Status == container.StatePaused {
 		return errkind.Conflict("cannot start a paused container, try unpause instead")
 	}
@@ -50,17 +52,17 @@ func (e *Engine) ContainerStart(ctx context.Context, ref string) error {
 	if r.Damage != "" {
 		return errkind.Conflict("%s", r.Damage)
 	}
-	if err := e.update(c, func(r *record.Container) { r.State.StoppedByUser, r.State.RestartCount, r.State.Backoff = false, 0, 0 }); err != nil {
+	if err := c.Update(func(r *record.Container) { r.State.StoppedByUser, r.State.RestartCount, r.State.Backoff = false, 0, 0 }); err != nil {
 		e.startFailed(ctx, c, err)
 		return err
 	}
 	return e.start(ctx, c)
 }
 
-// start prepares root filesystem, sandbox and process, and executes it. The caller holds c.op.
-func (e *Engine) start(ctx context.Context, c *entry) error {
+// start prepares root filesystem, sandbox and process, and executes it. The caller holds c.Op.
+func (e *Engine) start(ctx context.Context, c *containers.Entry) error {
 	err := e.clean(ctx, c)
-	r := c.snapshot()
+	r := c.Record()
 	if err == nil && !r.State.Active() {
 		err = e.launch(ctx, c, r)
 	}
@@ -71,11 +73,11 @@ func (e *Engine) start(ctx context.Context, c *entry) error {
 }
 
 // startFailed removes at once what was half made. The container stays, with the reason, unless it was to go at its end: then somebody may
-// wait for that. The caller holds c.op.
-func (e *Engine) startFailed(ctx context.Context, c *entry, reason error) {
+// wait for that. The caller holds c.Op.
+func (e *Engine) startFailed(ctx context.Context, c *containers.Entry, reason error) {
 	e.markFailed(c, reason)
 	ctx = context.WithoutCancel(ctx)
-	r := c.snapshot()
+	r := c.Record()
 	var err error
 	again := e.cleanUp
 	if r.HostConfig.AutoRemove {
@@ -86,12 +88,12 @@ func (e *Engine) startFailed(ctx context.Context, c *entry, reason error) {
 	}
 	if err != nil {
 		e.log.Warn("cleaning up after a failed start", "container", r.Name, "err", err)
-		e.tryAgain(c, 0, again)
+		e.retryLater(c, 0, again)
 	}
 }
 
-// surroundings makes root filesystem and network at the same time: the one writes to disk, the other waits for the kernel.
-func (e *Engine) surroundings(ctx context.Context, c *entry, r record.Container, img image.Image) (rootfs []runtime.Mount, netns string, err error) {
+// prepareRootAndNetwork makes root filesystem and network at the same time: the one writes to disk, the other waits for the kernel.
+func (e *Engine) prepareRootAndNetwork(ctx context.Context, c *containers.Entry, r record.Container, img image.Image) (rootfs []runtime.Mount, netns string, err error) {
 	var both errgroup.Group
 	both.Go(func() (err error) {
 		if rootfs, err = e.cfg.Images.Prepare(ctx, r.ID, img); err != nil {
@@ -99,14 +101,14 @@ func (e *Engine) surroundings(ctx context.Context, c *entry, r record.Container,
 		}
 		return err
 	})
-	netns, err = e.connect(ctx, c)
+	netns, err = e.Networks.SetUp(ctx, c)
 	if err != nil {
 		err = fmt.Errorf("network: %w", err)
 	}
 	return rootfs, netns, errors.Join(err, both.Wait())
 }
 
-func (e *Engine) launch(ctx context.Context, c *entry, r record.Container) error {
+func (e *Engine) launch(ctx context.Context, c *containers.Entry, r record.Container) error {
 	img, err := e.cfg.Images.Get(ctx, r.Image)
 	if err != nil {
 		return fmt.Errorf("start container %s: its image: %w", r.Name, err)
@@ -114,16 +116,16 @@ func (e *Engine) launch(ctx context.Context, c *entry, r record.Container) error
 	if _, err := e.cfg.Images.Mounts(ctx, r.ID); cerrdefs.IsNotFound(err) && !r.State.StartedAt.IsZero() {
 		return errkind.Conflict("start container %s: the files that it wrote are gone: its image store was damaged and replaced, see \"docker info\". Remove the container and create it again", r.Name)
 	}
-	rootfs, netns, err := e.surroundings(ctx, c, r, img)
+	rootfs, netns, err := e.prepareRootAndNetwork(ctx, c, r, img)
 	if err != nil {
 		return fmt.Errorf("start container %s: %w", r.Name, err)
 	}
-	r = c.snapshot()
-	if err := e.writeNetworkFiles(r); err != nil {
+	r = c.Record()
+	if err := e.Networks.WriteFiles(r); err != nil {
 		return fmt.Errorf("start container %s: %w", r.Name, err)
 	}
-	defer e.releaseVolumes(c) // from here on its record says whether it runs
-	if err := e.populateVolumes(ctx, c, rootfs); err != nil {
+	defer e.Volumes.Release(c) // from here on its record says whether it runs
+	if err := e.Volumes.Prepare(ctx, c, rootfs); err != nil {
 		return fmt.Errorf("start container %s: %w", r.Name, err)
 	}
 	cfg, err := e.runtimeConfig(r, rootfs, netns)
@@ -133,7 +135,7 @@ func (e *Engine) launch(ctx context.Context, c *entry, r record.Container) error
 	if err := e.cfg.Supervisor.Create(ctx, cfg); err != nil {
 		return fmt.Errorf("start container %s: %w", r.Name, err)
 	}
-	e.letAttach(ctx, c)
+	e.streams.AwaitClients(ctx, c)
 	begun := time.Now().UTC() // before the process can end: the order of the two tells an old run's end from this one's
 	if err := ctx.Err(); err != nil {
 		return fmt.Errorf("start container %s: %w", r.Name, err)
@@ -151,7 +153,7 @@ func (e *Engine) launch(ctx context.Context, c *entry, r record.Container) error
 		if st, serr := e.cfg.Supervisor.State(ctx, r.ID); serr == nil && st.Status == runtime.Stopped && st.Exit.Code > 0 {
 			code = st.Exit.Code
 		}
-		return errkind.NotExecuted{Code: code, Text: reason(err, r.ID, ""), Err: err}
+		return errkind.NotExecuted{Code: code, Text: execs.Reason(err, r.ID, ""), Err: err}
 	}
 	if err := e.markStarted(ctx, c, pid, begun); err != nil {
 		// A run that no record knows would be nobody's: its end is journaled, and handleExit cleans up.
@@ -170,18 +172,18 @@ func (e *Engine) startedAnyway(ctx context.Context, id string) (pid int, done bo
 }
 
 // markStarted records the run, and its end if it is over already.
-func (e *Engine) markStarted(ctx context.Context, c *entry, pid int, begun time.Time) error {
-	err := e.update(c, func(r *record.Container) {
+func (e *Engine) markStarted(ctx context.Context, c *containers.Entry, pid int, begun time.Time) error {
+	err := c.Update(func(r *record.Container) {
 		r.State.Status, r.State.Pid, r.State.StartedAt = container.StateRunning, pid, begun
 		r.State.FinishedAt, r.State.ExitCode, r.State.OOMKilled, r.State.Error = time.Time{}, 0, false, ""
 	})
 	if err != nil {
 		return err
 	}
-	e.emit(c.snapshot(), events.ActionStart, nil)
+	e.Bus.EmitContainer(c.Record(), events.ActionStart, nil)
 	e.startHealth(c)
 	// Its end may have been journaled before the record said "running", when handleExit had nothing to end.
-	if st, err := e.cfg.Supervisor.State(ctx, c.snapshot().ID); err == nil && st.Status == runtime.Stopped {
+	if st, err := e.cfg.Supervisor.State(ctx, c.Record().ID); err == nil && st.Status == runtime.Stopped {
 		e.ended(c, st.Exit)
 	}
 	return nil
@@ -189,27 +191,27 @@ func (e *Engine) markStarted(ctx context.Context, c *entry, pid int, begun time.
 
 // ContainerStop sends the stop signal, waits, and kills.
 func (e *Engine) ContainerStop(ctx context.Context, ref string, o dockerapi.StopOptions) error {
-	c, err := e.acquire(ref)
+	c, err := e.containers.Acquire(ref)
 	if err != nil {
 		return err
 	}
-	defer c.op.Unlock()
+	defer c.Op.Unlock()
 	ctx, done := e.untilShutdown(ctx)
 	defer done()
-	r := c.snapshot()
-	if err := e.update(c, func(r *record.Container) { r.State.StoppedByUser = true }); err != nil {
+	r := c.Record()
+	if err := c.Update(func(r *record.Container) { r.State.StoppedByUser = true }); err != nil {
 		return err
 	}
 	if !r.State.Active() {
 		if r.State.Status == container.StateRestarting {
-			return e.update(c, func(r *record.Container) { r.State.Status = container.StateExited })
+			return c.Update(func(r *record.Container) { r.State.Status = container.StateExited })
 		}
 		return dockerapi.ErrNotModified
 	}
 	if err := e.stop(ctx, c, o); err != nil {
 		return err
 	}
-	e.emit(r, events.ActionStop, nil)
+	e.Bus.EmitContainer(r, events.ActionStop, nil)
 	return nil
 }
 
@@ -223,9 +225,9 @@ func (e *Engine) untilShutdown(ctx context.Context) (context.Context, context.Ca
 	return ctx, func() { stop(); cancel() }
 }
 
-// stop ends the container's process. The caller holds c.op.
-func (e *Engine) stop(ctx context.Context, c *entry, o dockerapi.StopOptions) error {
-	r := c.snapshot()
+// stop ends the container's process. The caller holds c.Op.
+func (e *Engine) stop(ctx context.Context, c *containers.Entry, o dockerapi.StopOptions) error {
+	r := c.Record()
 	sig := o.Signal
 	if sig == "" {
 		sig = r.Config.StopSignal
@@ -253,8 +255,8 @@ func (e *Engine) stop(ctx context.Context, c *entry, o dockerapi.StopOptions) er
 		if err := e.signal(ctx, c, n); err != nil {
 			return err
 		}
-		e.emit(r, events.ActionKill, map[string]string{"signal": strconv.Itoa(int(n))})
-		if e.awaitEnd(ctx, c, timeout) {
+		e.Bus.EmitContainer(r, events.ActionKill, map[string]string{"signal": strconv.Itoa(int(n))})
+		if c.AwaitEnd(ctx, timeout) {
 			return e.clean(ctx, c)
 		}
 	}
@@ -264,19 +266,19 @@ func (e *Engine) stop(ctx context.Context, c *entry, o dockerapi.StopOptions) er
 	if err := e.signal(ctx, c, unix.SIGKILL); err != nil {
 		return err
 	}
-	if !e.awaitEnd(ctx, c, killWait) {
+	if !c.AwaitEnd(ctx, killWait) {
 		return fmt.Errorf("cannot stop container %s: its process %d did not end within %v of SIGKILL: it is stuck in the kernel", r.Name, r.State.Pid, killWait)
 	}
 	return e.clean(ctx, c)
 }
 
 // thaw lets a paused container's processes run, so that signals reach them.
-func (e *Engine) thaw(ctx context.Context, c *entry) error {
-	r := c.snapshot()
+func (e *Engine) thaw(ctx context.Context, c *containers.Entry) error {
+	r := c.Record()
 	if err := e.cfg.Supervisor.Resume(ctx, r.ID); err != nil && !cerrdefs.IsNotFound(err) && !cerrdefs.IsFailedPrecondition(err) {
 		return fmt.Errorf("unpause container %s: %w", r.Name, err)
 	}
-	return e.update(c, func(r *record.Container) {
+	return c.Update(func(r *record.Container) {
 		if r.State.Status == container.StatePaused {
 			r.State.Status = container.StateRunning
 		}
@@ -284,8 +286,8 @@ func (e *Engine) thaw(ctx context.Context, c *entry) error {
 }
 
 // signal sends n; a process that is already gone is no error.
-func (e *Engine) signal(ctx context.Context, c *entry, n syscall.Signal) error {
-	r := c.snapshot()
+func (e *Engine) signal(ctx context.Context, c *containers.Entry, n syscall.Signal) error {
+	r := c.Record()
 	err := e.cfg.Supervisor.Signal(ctx, r.ID, int(n))
 	if err != nil && !cerrdefs.IsNotFound(err) && !cerrdefs.IsFailedPrecondition(err) {
 		return fmt.Errorf("signal container %s: %w", r.Name, err)
@@ -293,59 +295,36 @@ func (e *Engine) signal(ctx context.Context, c *entry, n syscall.Signal) error {
 	return nil
 }
 
-// awaitEnd waits until the container runs no more; timeout below 0 waits for ever.
-func (e *Engine) awaitEnd(ctx context.Context, c *entry, timeout time.Duration) bool {
-	var limit <-chan time.Time
-	if timeout >= 0 {
-		t := time.NewTimer(timeout)
-		defer t.Stop()
-		limit = t.C
-	}
-	for {
-		r, _, removed, changed := c.watch()
-		if removed || !r.State.Active() {
-			return true
-		}
-		select {
-		case <-changed:
-		case <-limit:
-			return false
-		case <-ctx.Done():
-			return false
-		}
-	}
-}
-
 // ContainerRestart stops a running container and starts it.
 func (e *Engine) ContainerRestart(ctx context.Context, ref string, o dockerapi.StopOptions) error {
-	c, err := e.acquire(ref)
+	c, err := e.containers.Acquire(ref)
 	if err != nil {
 		return err
 	}
-	defer c.op.Unlock()
+	defer c.Op.Unlock()
 	ctx, done := e.untilShutdown(ctx)
 	defer done()
-	if c.snapshot().State.Active() {
-		if err := e.update(c, func(r *record.Container) { r.State.StoppedByUser = true }); err != nil {
+	if c.Record().State.Active() {
+		if err := c.Update(func(r *record.Container) { r.State.StoppedByUser = true }); err != nil {
 			return err
 		}
 		if err := e.stop(ctx, c, o); err != nil {
 			return err
 		}
 	}
-	if err := e.update(c, func(r *record.Container) { r.State.StoppedByUser = false }); err != nil {
+	if err := c.Update(func(r *record.Container) { r.State.StoppedByUser = false }); err != nil {
 		return err
 	}
 	if err := e.start(ctx, c); err != nil {
 		return err
 	}
-	e.emit(c.snapshot(), events.ActionRestart, nil)
+	e.Bus.EmitContainer(c.Record(), events.ActionRestart, nil)
 	return nil
 }
 
 // ContainerKill sends a signal, SIGKILL by default.
 func (e *Engine) ContainerKill(ctx context.Context, ref, signal string) error {
-	c, err := e.find(ref)
+	c, err := e.containers.Find(ref)
 	if err != nil {
 		return err
 	}
@@ -356,15 +335,15 @@ func (e *Engine) ContainerKill(ctx context.Context, ref, signal string) error {
 	if err != nil {
 		return err
 	}
-	r := c.snapshot()
+	r := c.Record()
 	if r.State.Status == container.StateRestarting {
-		return e.cancelRestart(c)
+		return cancelRestart(c)
 	}
 	if !r.State.Active() {
 		return errkind.Conflict("cannot kill container: %s: container %s is not running", ref, r.ID)
 	}
 	if stop, _ := spec.ParseSignal(r.Config.StopSignal); n == unix.SIGKILL || n == stop || stop == 0 && n == unix.SIGTERM {
-		if err := e.update(c, func(r *record.Container) { r.State.StoppedByUser = true }); err != nil {
+		if err := c.Update(func(r *record.Container) { r.State.StoppedByUser = true }); err != nil {
 			return err
 		}
 	}
@@ -376,16 +355,16 @@ func (e *Engine) ContainerKill(ctx context.Context, ref, signal string) error {
 			return err
 		}
 	}
-	e.emit(r, events.ActionKill, map[string]string{"signal": strconv.Itoa(int(n))})
-	if n == unix.SIGKILL && !e.awaitEnd(ctx, c, killWait) {
+	e.Bus.EmitContainer(r, events.ActionKill, map[string]string{"signal": strconv.Itoa(int(n))})
+	if n == unix.SIGKILL && !c.AwaitEnd(ctx, killWait) {
 		return fmt.Errorf("container %s did not end within %v of SIGKILL", r.Name, killWait)
 	}
 	return nil
 }
 
 // cancelRestart is what a signal means to a container that waits for its restart.
-func (e *Engine) cancelRestart(c *entry) error {
-	return e.update(c, func(r *record.Container) {
+func cancelRestart(c *containers.Entry) error {
+	return c.Update(func(r *record.Container) {
 		r.State.StoppedByUser = true
 		if r.State.Status == container.StateRestarting {
 			r.State.Status = container.StateExited
@@ -404,12 +383,12 @@ func (e *Engine) ContainerUnpause(ctx context.Context, ref string) error {
 }
 
 func (e *Engine) freeze(ctx context.Context, ref string, from, to container.ContainerState, do func(context.Context, string) error, action events.Action) error {
-	c, err := e.acquire(ref)
+	c, err := e.containers.Acquire(ref)
 	if err != nil {
 		return err
 	}
-	defer c.op.Unlock()
-	r := c.snapshot()
+	defer c.Op.Unlock()
+	r := c.Record()
 	if r.State.Status != from {
 		if from == container.StateRunning && r.State.Status == container.StatePaused {
 			return errkind.Conflict("Container %s is already paused", r.ID)
@@ -419,53 +398,34 @@ func (e *Engine) freeze(ctx context.Context, ref string, from, to container.Cont
 	if err := do(ctx, r.ID); err != nil {
 		return err
 	}
-	if err := e.update(c, func(r *record.Container) {
+	if err := c.Update(func(r *record.Container) {
 		if r.State.Active() {
 			r.State.Status = to
 		}
 	}); err != nil {
 		return err
 	}
-	e.emit(r, action, nil)
+	e.Bus.EmitContainer(r, action, nil)
 	return nil
 }
 
-// ContainerRename changes the name.
-func (e *Engine) ContainerRename(ctx context.Context, ref, name string) error {
-	c, err := e.find(ref)
-	if err != nil {
-		return err
+// startHealth begins probing the current run.
+func (e *Engine) startHealth(c *containers.Entry) {
+	r := c.Record()
+	if r.HealthCheck() == nil {
+		return
 	}
-	name = strings.TrimPrefix(name, "/")
-	if !validName.MatchString(name) {
-		return errkind.Invalid("Invalid container name (%s), only [a-zA-Z0-9][a-zA-Z0-9_.-] are allowed", name)
-	}
-	if err := c.lock(); err != nil {
-		return err
-	}
-	defer c.op.Unlock()
-	old := c.snapshot().Name
-	if name == old {
-		return errkind.Invalid("Renaming a container with the same name as its current name")
-	}
-	e.mu.Lock()
-	if id, taken := e.names[name]; taken {
-		e.mu.Unlock()
-		return errkind.Conflict("Conflict. The container name %q is already in use by container %q. You have to remove (or rename) that container to be able to reuse that name.", "/"+name, id)
-	}
-	e.names[name] = c.rec.ID
-	delete(e.names, old)
-	e.mu.Unlock()
-	if err := e.update(c, func(r *record.Container) { r.Name = name }); err != nil {
-		e.mu.Lock()
-		delete(e.names, name)
-		e.names[old] = c.rec.ID
-		e.mu.Unlock()
-		return err
-	}
-	e.emit(c.snapshot(), events.ActionRename, map[string]string{"oldName": "/" + old})
-	if err := e.renameInDNS(ctx, c, old); err != nil {
-		return fmt.Errorf("container %s has its new name %s, but not in DNS until it is started again: %w", old, name, err)
-	}
-	return nil
+	m, run := health.New(e.background, health.Config{
+		Container: r, Prober: e.execs,
+		Paused: func() bool { return c.Record().State.Status == container.StatePaused },
+		Changed: func(status container.HealthStatus) {
+			e.Bus.EmitContainer(r, events.Action("health_status: "+string(status)), nil)
+			_ = c.Update(func(*record.Container) {}) // wakes the watchers
+		},
+	})
+	c.SetHealth(m)
+	e.work.Go(func() error {
+		run()
+		return nil
+	})
 }

@@ -46,7 +46,7 @@ func TestStartStop(t *testing.T) {
 	if err := b.e.ContainerRemove(t.Context(), id, false, false); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := b.e.ContainerInspect(t.Context(), id, false); !cerrdefs.IsNotFound(err) {
+	if _, err := b.e.inspector.ContainerInspect(t.Context(), id, false); !cerrdefs.IsNotFound(err) {
 		t.Errorf("inspect after rm: %v", err)
 	}
 	if len(b.images.snapshots)+len(b.net.boxes)+len(b.sup.states)+b.addresses() != 0 {
@@ -233,8 +233,8 @@ func TestExitDuringStart(t *testing.T) {
 	b.sup.started = func(id string) { b.sup.exit(id, runtime.Exit{Code: 5}) }
 	id := b.run("quick", container.HostConfig{})
 	b.until(id, "exited", exited)
-	c, _ := b.e.find(id)
-	if r, exits, _, _ := c.watch(); exits != 1 || r.State.ExitCode != 5 || r.State.RestartCount != 0 {
+	c, _ := b.e.containers.Find(id)
+	if r, exits, _, _ := c.Watch(); exits != 1 || r.State.ExitCode != 5 || r.State.RestartCount != 0 {
 		t.Errorf("%d ends, %+v", exits, r.State)
 	}
 }
@@ -268,10 +268,10 @@ func TestRestartPolicies(t *testing.T) {
 	b.until(id, "running again", func(r record.Container) bool { return r.State.Active() && r.State.RestartCount == 1 })
 	b.sup.exit(id, runtime.Exit{})
 	b.until(id, "restarting", func(r record.Container) bool { return r.State.Status == container.StateRestarting })
-	if in, err := b.e.ContainerInspect(t.Context(), id, false); err != nil || !in.State.Running || !in.State.Restarting {
+	if in, err := b.e.inspector.ContainerInspect(t.Context(), id, false); err != nil || !in.State.Running || !in.State.Restarting {
 		t.Errorf("inspect while restarting: %+v %v", in.State, err)
 	}
-	if _, err := b.e.ExecCreate(t.Context(), id, container.ExecCreateRequest{Cmd: []string{"true"}}); !cerrdefs.IsConflict(err) || !strings.Contains(err.Error(), "is restarting") {
+	if _, err := b.e.execs.ExecCreate(t.Context(), id, container.ExecCreateRequest{Cmd: []string{"true"}}); !cerrdefs.IsConflict(err) || !strings.Contains(err.Error(), "is restarting") {
 		t.Errorf("exec while restarting: %v", err)
 	}
 	if err := b.e.ContainerKill(t.Context(), id, ""); err != nil {
@@ -412,14 +412,14 @@ func TestCleanUpIsRepeated(t *testing.T) {
 	b.sup.exit(plain, runtime.Exit{Code: 9})
 	b.sup.exit(rm, runtime.Exit{Code: 9})
 	b.until(rm, "ended", func(r record.Container) bool { return !r.State.Active() })
-	entry, err := b.e.find(rm)
+	entry, err := b.e.containers.Find(rm)
 	if err != nil {
 		t.Fatal(err)
 	}
 	b.sup.set("delete", nil)
 	b.until(plain, "clean", exited)
 	for {
-		_, _, removed, changed := entry.watch()
+		_, _, removed, changed := entry.Watch()
 		if removed {
 			return
 		}
@@ -468,14 +468,14 @@ func TestRename(t *testing.T) {
 func TestOperationsAfterRemoval(t *testing.T) {
 	b := newBench(t)
 	id := b.create("one", container.HostConfig{})
-	c, _ := b.e.find(id)
-	c.op.Lock()
+	c, _ := b.e.containers.Find(id)
+	c.Op.Lock()
 	done := make(chan error, 1)
 	go func() { done <- b.e.ContainerStart(t.Context(), id) }()
 	if err := b.e.remove(t.Context(), c, removal{}); err != nil {
 		t.Fatal(err)
 	}
-	c.op.Unlock()
+	c.Op.Unlock()
 	if err := <-done; !cerrdefs.IsNotFound(err) {
 		t.Errorf("start after rm: %v, want not found", err)
 	}
@@ -547,7 +547,7 @@ func TestSharedNetworks(t *testing.T) {
 	}
 	cfg := b.sup.configs[two]
 	for _, m := range cfg.Spec.Mounts {
-		if m.Destination == "/etc/hosts" && m.Source != b.e.containerDir(one)+"/hosts" {
+		if m.Destination == "/etc/hosts" && m.Source != b.e.containers.Dir(one)+"/hosts" {
 			t.Errorf("hosts is %s, want the other's", m.Source)
 		}
 	}
@@ -565,7 +565,7 @@ func TestSharedNetworks(t *testing.T) {
 		t.Errorf("start after the other one was renamed: %v", err)
 	}
 	for _, m := range b.sup.configs[two].Spec.Mounts {
-		if m.Destination == "/etc/hosts" && m.Source != b.e.containerDir(one)+"/hosts" {
+		if m.Destination == "/etc/hosts" && m.Source != b.e.containers.Dir(one)+"/hosts" {
 			t.Errorf("after a rename hosts is %s, want the other's", m.Source)
 		}
 	}
@@ -586,8 +586,8 @@ func TestSharedNetworkOfOldRecord(t *testing.T) {
 	b := newBench(t)
 	one := b.create("one", container.HostConfig{})
 	two := b.create("two", container.HostConfig{NetworkMode: "container:one"})
-	c, _ := b.e.find(two)
-	if err := b.e.update(c, func(r *record.Container) { hc := *r.HostConfig; hc.NetworkMode = "container:one"; r.HostConfig = &hc }); err != nil {
+	c, _ := b.e.containers.Find(two)
+	if err := c.Update(func(r *record.Container) { hc := *r.HostConfig; hc.NetworkMode = "container:one"; r.HostConfig = &hc }); err != nil {
 		t.Fatal(err)
 	}
 	b.restart()
@@ -608,10 +608,10 @@ func TestHealth(t *testing.T) {
 	if err := b.e.ContainerStart(t.Context(), out.ID); err != nil {
 		t.Fatal(err)
 	}
-	c, _ := b.e.find(out.ID)
+	c, _ := b.e.containers.Find(out.ID)
 	status := func(want container.HealthStatus) {
 		t.Helper()
-		b.until(out.ID, string(want), func(record.Container) bool { h := c.healthReport(); return h != nil && h.Status == want })
+		b.until(out.ID, string(want), func(record.Container) bool { h := c.Health(); return h != nil && h.Status == want })
 	}
 	status(container.Unhealthy)
 	b.sup.set("exec-exit", nil)
@@ -664,7 +664,7 @@ func TestAttachBeforeStart(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	registered, done := make(chan struct{}), make(chan error, 1)
 	go func() {
-		done <- b.e.ContainerAttach(ctx, id, dockerapi.AttachOptions{Stream: true, Stdout: true, Attached: func() { close(registered) }}, dockerapi.Streams{})
+		done <- b.e.streams.ContainerAttach(ctx, id, dockerapi.AttachOptions{Stream: true, Stdout: true, Attached: func() { close(registered) }}, dockerapi.Streams{})
 	}()
 	<-registered
 	if err := b.e.ContainerStart(t.Context(), id); err != nil {
@@ -679,11 +679,11 @@ func TestAttachBeforeStart(t *testing.T) {
 // TestUnchangedRecord: a record is written when it changed, and only then.
 func TestUnchangedRecord(t *testing.T) {
 	b := newBench(t)
-	c, err := b.e.find(b.run("one", container.HostConfig{}))
+	c, err := b.e.containers.Find(b.run("one", container.HostConfig{}))
 	if err != nil {
 		t.Fatal(err)
 	}
-	file := filepath.Join(b.e.containerDir(c.rec.ID), "container.json")
+	file := filepath.Join(b.e.containers.Dir(c.Record().ID), "container.json")
 	inode := func() os.FileInfo {
 		st, err := os.Stat(file)
 		if err != nil {
@@ -692,24 +692,24 @@ func TestUnchangedRecord(t *testing.T) {
 		return st
 	}
 	was := inode()
-	if err := b.e.update(c, func(*record.Container) {}); err != nil || !os.SameFile(was, inode()) {
+	if err := c.Update(func(*record.Container) {}); err != nil || !os.SameFile(was, inode()) {
 		t.Errorf("an unchanged record was written: %v", err)
 	}
-	if err := b.e.update(c, func(r *record.Container) { r.State.RestartCount++ }); err != nil || os.SameFile(was, inode()) {
+	if err := c.Update(func(r *record.Container) { r.State.RestartCount++ }); err != nil || os.SameFile(was, inode()) {
 		t.Errorf("a changed record was not written: %v", err)
 	}
 	// What a failed write left out is written next time, changed again or not.
 	if err := os.Rename(filepath.Dir(file), filepath.Dir(file)+".away"); err != nil {
 		t.Fatal(err)
 	}
-	if err := b.e.update(c, func(r *record.Container) { r.State.RestartCount++ }); err == nil {
+	if err := c.Update(func(r *record.Container) { r.State.RestartCount++ }); err == nil {
 		t.Error("writing without a directory succeeded")
 	}
 	if err := os.Rename(filepath.Dir(file)+".away", filepath.Dir(file)); err != nil {
 		t.Fatal(err)
 	}
 	was = inode()
-	if err := b.e.update(c, func(*record.Container) {}); err != nil || os.SameFile(was, inode()) {
+	if err := c.Update(func(*record.Container) {}); err != nil || os.SameFile(was, inode()) {
 		t.Errorf("a change whose write had failed was never written: %v", err)
 	}
 }
@@ -774,7 +774,7 @@ func TestStartOutlivesItsClient(t *testing.T) {
 	if err := b.e.ContainerStart(ctx, id); err != nil {
 		t.Errorf("start: %v", err)
 	}
-	if in, err := b.e.ContainerInspect(t.Context(), id, false); err != nil || !in.State.Running {
+	if in, err := b.e.inspector.ContainerInspect(t.Context(), id, false); err != nil || !in.State.Running {
 		t.Errorf("state %+v, %v; want running", in.State, err)
 	}
 }

@@ -24,7 +24,7 @@ func TestMountedVolume(t *testing.T) {
 		t.Fatal(err)
 	}
 	opts := map[string]string{"type": "none", "o": "bind", "device": device}
-	v, err := b.e.VolumeCreate(t.Context(), volume.CreateRequest{Name: "shared", DriverOpts: opts})
+	v, err := b.e.Volumes.VolumeCreate(t.Context(), volume.CreateRequest{Name: "shared", DriverOpts: opts})
 	if err != nil || v.Options["device"] != device {
 		t.Fatalf("created %+v, %v", v, err)
 	}

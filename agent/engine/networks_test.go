@@ -24,7 +24,7 @@ func ip(s string) netip.Addr       { return netip.MustParseAddr(s) }
 
 func (b *bench) network(req network.CreateRequest) *localnet.Network {
 	b.t.Helper()
-	made, err := b.e.NetworkCreate(b.t.Context(), req)
+	made, err := b.e.Networks.NetworkCreate(b.t.Context(), req)
 	if err != nil {
 		b.t.Fatal(err)
 	}
@@ -77,7 +77,7 @@ func TestEndpointSettings(t *testing.T) {
 		if len(legs[0].Ports) != 1 || legs[0].Ports[0] != want6 || len(legs[1].Ports) != 1 || legs[1].Ports[0] != want4 {
 			t.Errorf("ports %+v and %+v: a has priority, b alone has IPv6", legs[1].Ports, legs[0].Ports)
 		}
-		in, err := b.e.ContainerInspect(t.Context(), made.ID, false)
+		in, err := b.e.inspector.ContainerInspect(t.Context(), made.ID, false)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -89,13 +89,13 @@ func TestEndpointSettings(t *testing.T) {
 			t.Error("no MAC address is shown")
 		}
 		// Without a, IPv4 goes out by b; the port stays.
-		if err := b.e.NetworkDisconnect(t.Context(), "a", network.DisconnectRequest{Container: "one"}); err != nil {
+		if err := b.e.Networks.NetworkDisconnect(t.Context(), "a", network.DisconnectRequest{Container: "one"}); err != nil {
 			t.Fatal(err)
 		}
 		if legs := b.net.boxes[made.ID].Bridges; len(legs) != 1 || len(legs[0].Ports) != 2 || legs[0].Ports[0] != want4 || legs[0].Ports[1] != want6 {
 			t.Errorf("after disconnect: %+v", legs)
 		}
-		if err := b.e.NetworkConnect(t.Context(), "a", network.ConnectRequest{Container: "one", EndpointConfig: nc.EndpointsConfig["a"]}); err != nil {
+		if err := b.e.Networks.NetworkConnect(t.Context(), "a", network.ConnectRequest{Container: "one", EndpointConfig: nc.EndpointsConfig["a"]}); err != nil {
 			t.Fatal(err)
 		}
 		if err := b.e.ContainerStop(t.Context(), made.ID, dockerapi.StopOptions{}); err != nil {
@@ -111,7 +111,7 @@ func TestEndpointSettings(t *testing.T) {
 		{MacAddress: network.HardwareAddr{1, 2, 3, 4, 5, 6}}, {DriverOpts: map[string]string{"x": "y"}}, {DriverOpts: map[string]string{"com.docker.network.endpoint.sysctls": "net.ipv4.ip_forward=1"}},
 		{DriverOpts: map[string]string{"com.docker.network.endpoint.ifname": "a/b"}}, {Links: []string{"a:b:c"}},
 	} {
-		if err := b.e.NetworkConnect(t.Context(), "bridge", network.ConnectRequest{Container: "one", EndpointConfig: bad}); err == nil {
+		if err := b.e.Networks.NetworkConnect(t.Context(), "bridge", network.ConnectRequest{Container: "one", EndpointConfig: bad}); err == nil {
 			t.Errorf("accepted: %+v", bad)
 		}
 	}
@@ -150,7 +150,7 @@ func TestLegacyLinks(t *testing.T) {
 	db := b.run("db", container.HostConfig{})
 	web := b.run("web", container.HostConfig{Links: []string{"db:store"}})
 	line := func() string {
-		f, err := os.ReadFile(b.e.containerDir(web) + "/hosts")
+		f, err := os.ReadFile(b.e.containers.Dir(web) + "/hosts")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -164,7 +164,7 @@ func TestLegacyLinks(t *testing.T) {
 	if want := "172.17.0.2\tstore " + db[:12] + " db"; line() != want {
 		t.Errorf("hosts has %q, want %q", line(), want)
 	}
-	if in, err := b.e.ContainerInspect(t.Context(), web, false); err != nil || len(in.HostConfig.Links) != 1 || in.HostConfig.Links[0] != "/db:/web/store" {
+	if in, err := b.e.inspector.ContainerInspect(t.Context(), web, false); err != nil || len(in.HostConfig.Links) != 1 || in.HostConfig.Links[0] != "/db:/web/store" {
 		t.Errorf("inspect: %v %v", in.HostConfig.Links, err)
 	}
 	if err := b.e.ContainerRestart(t.Context(), db, dockerapi.StopOptions{}); err != nil {

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"io"
 	"os"
 	"path/filepath"
 	"sync"
@@ -56,7 +57,15 @@ func TestPopulateTogether(t *testing.T) {
 func TestPopulateLarge(t *testing.T) {
 	b := newBench(t)
 	b.images.fill(t)
-	unlock := b.e.filling.lock([]record.Volume{{Name: "large"}}) // as if its data took long
+	backup, feed := io.Pipe()
+	restored := make(chan error, 1)
+	go func() {
+		defer backup.Close()
+		restored <- b.e.Volumes.RestoreVolume(t.Context(), "large", backup)
+	}()
+	if _, err := feed.Write([]byte{0}); err != nil { // once this is read, the restore holds the volume and waits for more
+		t.Fatal(err, <-restored)
+	}
 	id := b.create("slow", container.HostConfig{Binds: []string{"large:/data", "other:/data2"}})
 	started := make(chan error)
 	go func() { started <- b.e.ContainerStart(t.Context(), id) }()
@@ -66,12 +75,10 @@ func TestPopulateLarge(t *testing.T) {
 		t.Errorf("started while its volume is being filled: %v", err)
 	default:
 	}
-	unlock()
+	feed.CloseWithError(io.ErrClosedPipe)
+	<-restored
 	if err := <-started; err != nil {
 		t.Error(err)
-	}
-	if len(b.e.filling.held) != 0 {
-		t.Errorf("locks are left: %v", b.e.filling.held)
 	}
 }
 
@@ -110,9 +117,9 @@ func TestPopulateAfterCrash(t *testing.T) {
 	b := newBench(t)
 	b.images.fill(t)
 	first := b.create("first", container.HostConfig{Binds: []string{"new:/data"}})
-	c, err := b.e.find(first)
+	c, err := b.e.containers.Find(first)
 	if err == nil {
-		err = b.e.update(c, func(r *record.Container) { r.State.Clean = false })
+		err = c.Update(func(r *record.Container) { r.State.Clean = false })
 	}
 	half := filepath.Join(filepath.Dir(b.e.volumes.Path("new")), "_new")
 	if err == nil {

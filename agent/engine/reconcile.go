@@ -8,6 +8,7 @@ import (
 	cerrdefs "github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/container"
 
+	"skein/agent/engine/containers"
 	"skein/agent/engine/record"
 	"skein/agent/errkind"
 	"skein/runtime"
@@ -21,31 +22,32 @@ func (e *Engine) reconcile(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := enlistLost(ctx, e, states); err != nil {
+	ids, err := e.cfg.Images.Snapshots(ctx)
+	if err != nil {
 		return err
 	}
+	for _, s := range states {
+		ids = append(ids, s.ID)
+	}
+	e.containers.AddLost(ids)
 	alive := map[string]runtime.State{}
 	for _, s := range states {
 		alive[s.ID] = s
-		if e.byID(s.ID) == nil {
+		if e.containers.ByID(s.ID) == nil {
 			e.removeOrphan(ctx, s)
 		}
 	}
-	for _, c := range e.all() {
+	for _, c := range e.containers.All() {
 		e.adopt(ctx, c, alive)
 		e.identifyJoins(c)
 	}
-	for _, v := range e.volumes.List() {
-		if v.Mounted() {
-			e.unmountUnused(v.Name)
-		}
-	}
+	e.Volumes.UnmountIdle()
 	return e.removeLeftovers(ctx)
 }
 
 // adopt makes one record agree with the supervisor's word.
-func (e *Engine) adopt(ctx context.Context, c *entry, alive map[string]runtime.State) {
-	r := c.snapshot()
+func (e *Engine) adopt(ctx context.Context, c *containers.Entry, alive map[string]runtime.State) {
+	r := c.Record()
 	e.nets.Adopt(r)
 	st, known := alive[r.ID]
 	running := known && (st.Status == runtime.Running || st.Status == runtime.Paused)
@@ -60,19 +62,19 @@ func (e *Engine) adopt(ctx context.Context, c *entry, alive map[string]runtime.S
 	case known && st.Status == runtime.Stopped && !st.StartedAt.IsZero() && r.State.StartedAt.Before(st.CreatedAt):
 		e.markMissed(c, st)
 	case known && st.Status == runtime.Created: // crashed between create and start
-		if err := e.update(c, func(r *record.Container) { r.State.Clean = false }); err != nil {
+		if err := c.Update(func(r *record.Container) { r.State.Clean = false }); err != nil {
 			e.log.Error("adopt container", "container", r.Name, "err", err)
 		}
 	}
 }
 
-func (e *Engine) adoptRunning(ctx context.Context, c *entry, r record.Container, st runtime.State) {
+func (e *Engine) adoptRunning(ctx context.Context, c *containers.Entry, r record.Container, st runtime.State) {
 	if r.HostConfig.NetworkMode != "host" && r.Sandbox.ID != "" {
 		if _, err := e.cfg.Network.AddSandbox(ctx, r.Sandbox); err != nil {
-			e.log.Error("mend the network of a running container", "container", r.Name, "err", err)
+			e.log.Error("repair the network of a running container", "container", r.Name, "err", err)
 		}
 	}
-	err := e.update(c, func(r *record.Container) {
+	err := c.Update(func(r *record.Container) {
 		r.State.Pid, r.State.Clean = st.Pid, false
 		if !r.State.Active() {
 			r.State.StartedAt, r.State.FinishedAt, r.State.ExitCode = st.StartedAt, st.FinishedAt, 0
@@ -89,17 +91,17 @@ func (e *Engine) adoptRunning(ctx context.Context, c *entry, r record.Container,
 }
 
 // markMissed records a run, from start to end, whose start the last daemon did not live to record.
-func (e *Engine) markMissed(c *entry, st runtime.State) {
+func (e *Engine) markMissed(c *containers.Entry, st runtime.State) {
 	if st.Exit.Err != "" {
 		e.markFailed(c, errkind.NotExecuted{Code: st.Exit.Code, Text: st.Exit.Err, Err: errors.New(st.Exit.Err)})
 		return
 	}
-	err := e.update(c, func(r *record.Container) {
+	err := c.Update(func(r *record.Container) {
 		r.State.Status, r.State.StartedAt, r.State.Clean = container.StateRunning, st.StartedAt, false
 		r.State.FinishedAt, r.State.ExitCode, r.State.OOMKilled, r.State.Error = time.Time{}, 0, false, ""
 	})
 	if err != nil {
-		e.log.Error("record a run", "container", c.snapshot().Name, "err", err)
+		e.log.Error("record a run", "container", c.Record().Name, "err", err)
 	}
 	e.markEnded(c, st.Exit)
 }
@@ -132,21 +134,21 @@ func (e *Engine) removeOrphan(ctx context.Context, s runtime.State) {
 	}
 }
 
-// removeLeftovers deletes sandboxes and snapshots without a record, and sandboxes whose container's record says that its last run is
+// removeLeftovers deletes sandsandboxes and snapshots without a record, and sandsandboxes whose container's record says that its last run is
 // cleaned up: devices and namespaces go after their removal was acknowledged.
 func (e *Engine) removeLeftovers(ctx context.Context) error {
-	boxes, err := e.cfg.Network.Sandboxes()
+	sandboxes, err := e.cfg.Network.Sandboxes()
 	if err != nil {
 		return err
 	}
-	for _, id := range boxes {
-		if c := e.byID(id); c == nil || c.snapshot().State.Clean {
+	for _, id := range sandboxes {
+		if c := e.containers.ByID(id); c == nil || c.Record().State.Clean {
 			if err := e.cfg.Network.RemoveSandbox(ctx, id); err != nil {
 				e.log.Error("remove orphan sandbox", "id", id, "err", err)
 			}
 		}
 	}
-	if err := removeDirectories(e); err != nil {
+	if err := e.containers.RemoveOrphanDirs(); err != nil {
 		e.log.Error("remove orphan directories of containers", "err", err)
 	}
 	if err := e.cfg.Secrets.RemoveOrphans(func(task string) bool { return e.TaskContainer(task) != nil }); err != nil {
@@ -157,7 +159,7 @@ func (e *Engine) removeLeftovers(ctx context.Context) error {
 		return err
 	}
 	for _, key := range keys {
-		if e.byID(key) == nil {
+		if e.containers.ByID(key) == nil {
 			if err := e.cfg.Images.RemoveSnapshot(ctx, key); err != nil {
 				e.log.Error("remove orphan root filesystem", "id", key, "err", err)
 			}
@@ -168,14 +170,14 @@ func (e *Engine) removeLeftovers(ctx context.Context) error {
 
 // resume follows up what the last daemon could not: ended containers are cleaned, removed, restarted.
 func (e *Engine) resume() {
-	for _, c := range e.all() {
-		r := c.snapshot()
+	for _, c := range e.containers.All() {
+		r := c.Record()
 		if r.State.Active() {
 			continue
 		}
 		if r.HostConfig.RestartPolicy.IsAlways() && r.State.StoppedByUser && !r.State.StartedAt.IsZero() {
 			// "always" means after a stop too, once the daemon starts anew; "unless-stopped" is for the others.
-			if err := e.update(c, func(r *record.Container) { r.State.StoppedByUser = false }); err != nil {
+			if err := c.Update(func(r *record.Container) { r.State.StoppedByUser = false }); err != nil {
 				e.log.Error("restart a container", "container", r.Name, "err", err)
 			}
 		}

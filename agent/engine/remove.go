@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
-	"path/filepath"
 
 	cerrdefs "github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/container"
@@ -14,14 +12,15 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skein/agent/dockerapi"
+	"skein/agent/engine/containers"
+	"skein/agent/engine/networking"
 	"skein/agent/engine/record"
 	"skein/agent/errkind"
-	"skein/agent/statefile"
 )
 
 // ContainerRemove deletes a container; force kills it first.
 func (e *Engine) ContainerRemove(ctx context.Context, ref string, force, volumes bool) error {
-	c, err := e.find(ref)
+	c, err := e.containers.Find(ref)
 	if err != nil {
 		return err
 	}
@@ -30,20 +29,20 @@ func (e *Engine) ContainerRemove(ctx context.Context, ref string, force, volumes
 			return err
 		}
 	}
-	if err := c.lock(); err != nil {
+	if err := c.Acquire(); err != nil {
 		return err
 	}
-	defer c.op.Unlock()
+	defer c.Op.Unlock()
 	return e.remove(ctx, c, removal{force: force, volumes: volumes})
 }
 
 // killNow ends a running container without waiting for its other operations.
-func (e *Engine) killNow(ctx context.Context, c *entry) error {
-	r, _, removed, _ := c.watch()
+func (e *Engine) killNow(ctx context.Context, c *containers.Entry) error {
+	r, _, removed, _ := c.Watch()
 	if removed || !r.State.Active() {
 		return nil
 	}
-	if err := e.update(c, func(r *record.Container) { r.State.StoppedByUser = true }); err != nil {
+	if err := c.Update(func(r *record.Container) { r.State.StoppedByUser = true }); err != nil {
 		return err
 	}
 	if err := e.signal(ctx, c, unix.SIGKILL); err != nil {
@@ -61,9 +60,9 @@ type removal struct {
 	volumes bool // and its anonymous volumes
 }
 
-// remove deletes everything of the container; its record goes last, so that a crash leaves something to mend. The caller holds c.op.
-func (e *Engine) remove(ctx context.Context, c *entry, o removal) error {
-	r, _, removed, _ := c.watch()
+// remove deletes everything of the container; its record goes last, so that a crash leaves something to mend. The caller holds c.Op.
+func (e *Engine) remove(ctx context.Context, c *containers.Entry, o removal) error {
+	r, _, removed, _ := c.Watch()
 	if removed {
 		return nil
 	}
@@ -74,7 +73,7 @@ func (e *Engine) remove(ctx context.Context, c *entry, o removal) error {
 		if !o.force {
 			return errkind.Conflict("cannot remove container %q: container is %s: stop the container before removing or force remove", "/"+r.Name, r.State.Status)
 		}
-		if err := e.update(c, func(r *record.Container) { r.State.StoppedByUser = true }); err != nil {
+		if err := c.Update(func(r *record.Container) { r.State.StoppedByUser = true }); err != nil {
 			return err
 		}
 		zero := 0
@@ -92,43 +91,32 @@ func (e *Engine) remove(ctx context.Context, c *entry, o removal) error {
 	if err := e.cfg.Secrets.Remove(r.Task); err != nil {
 		return fmt.Errorf("remove container %s: secrets: %w", r.Name, err)
 	}
-	c.mu.Lock()
-	err := statefile.Remove(filepath.Join(e.containerDir(r.ID), record.FileName))
-	if errors.Is(err, fs.ErrNotExist) {
-		err = nil
-	}
-	c.gone = err == nil
-	c.mu.Unlock()
-	if err != nil {
+	if err := c.DeleteRecord(); err != nil {
 		return fmt.Errorf("remove container %s: %w", r.Name, err)
 	}
 	e.work.Go(func() error { // without its record the directory is nobody's; what a crash leaves of it goes at the next start
-		if err := os.RemoveAll(e.containerDir(r.ID)); err != nil {
+		if err := os.RemoveAll(e.containers.Dir(r.ID)); err != nil {
 			e.log.Error("remove the files of a container", "container", r.Name, "err", err)
 		}
 		return nil
 	})
-	e.unregister(c)
+	e.containers.Remove(c)
 	if r.Attached {
-		e.attachmentsChanged()
+		e.Attachments.Changed()
 	}
-	e.execs.forget(r.ID)
+	e.execs.Forget(r.ID)
 	if o.volumes {
-		e.dropAnonymous(r)
+		e.Volumes.RemoveAnonymous(r)
 	}
-	c.mu.Lock()
-	c.removed = true
-	close(c.changed)
-	c.changed = make(chan struct{})
-	c.mu.Unlock()
-	e.emit(r, events.ActionDestroy, nil)
+	c.MarkRemoved()
+	e.Bus.EmitContainer(r, events.ActionDestroy, nil)
 	return nil
 }
 
 // clean removes what the last run left in the runtime and the network, and records that. Idempotent; nothing happens while the container
-// runs. The caller holds c.op.
-func (e *Engine) clean(ctx context.Context, c *entry) error {
-	r := c.snapshot()
+// runs. The caller holds c.Op.
+func (e *Engine) clean(ctx context.Context, c *containers.Entry) error {
+	r := c.Record()
 	if r.State.Active() || r.State.Clean {
 		return nil
 	}
@@ -136,17 +124,17 @@ func (e *Engine) clean(ctx context.Context, c *entry) error {
 		return err
 	}
 	if r.Attached {
-		defer e.attachmentsChanged()
+		defer e.Attachments.Changed()
 	}
-	return e.update(c, func(r *record.Container) {
+	return c.Update(func(r *record.Container) {
 		r.State.Clean = true
-		disconnected(r)
+		networking.ClearAddresses(r)
 	})
 }
 
 // release is clean without its record, for a container whose record goes next.
-func (e *Engine) release(ctx context.Context, c *entry) error {
-	r := c.snapshot()
+func (e *Engine) release(ctx context.Context, c *containers.Entry) error {
+	r := c.Record()
 	if r.State.Active() || r.State.Clean {
 		return nil
 	}
@@ -159,9 +147,9 @@ func (e *Engine) release(ctx context.Context, c *entry) error {
 	if err != nil && !cerrdefs.IsNotFound(err) {
 		return fmt.Errorf("clean up container %s: %w", r.Name, err)
 	}
-	if err := e.disconnect(ctx, c); err != nil {
+	if err := e.Networks.TearDown(ctx, c); err != nil {
 		return fmt.Errorf("clean up container %s: network: %w", r.Name, err)
 	}
-	e.releaseVolumes(c)
+	e.Volumes.Release(c)
 	return nil
 }

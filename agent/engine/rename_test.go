@@ -11,7 +11,7 @@ import (
 // TestRenameInDNS: a running container answers to its new name, and to its aliases as before.
 func TestRenameInDNS(t *testing.T) {
 	b := newBench(t)
-	if _, err := b.e.NetworkCreate(t.Context(), network.CreateRequest{Name: "nn"}); err != nil {
+	if _, err := b.e.Networks.NetworkCreate(t.Context(), network.CreateRequest{Name: "nn"}); err != nil {
 		t.Fatal(err)
 	}
 	id := b.run("one", container.HostConfig{NetworkMode: "nn"})

@@ -35,20 +35,20 @@ func TestArchiveOnMounts(t *testing.T) {
 	for to, at := range map[string]string{
 		"/link": b.e.volumes.Path("data"), "/data/deep/er": b.e.volumes.Path("inner"), "/host": host, "/part": filepath.Join(b.e.volumes.Path("part"), "sub"),
 	} {
-		if err := b.e.ArchivePut(t.Context(), id, to, dockerapi.ArchiveOptions{}, file()); err != nil {
+		if err := b.e.Archives.ArchivePut(t.Context(), id, to, dockerapi.ArchiveOptions{}, file()); err != nil {
 			t.Errorf("into %s: %v", to, err)
 		} else if _, err := os.Stat(filepath.Join(at, "f")); err != nil {
 			t.Errorf("into %s: %v", to, err)
 		}
 	}
-	if err := b.e.ArchivePut(t.Context(), id, "/fixed", dockerapi.ArchiveOptions{}, file()); err == nil || !strings.Contains(err.Error(), "read-only") {
+	if err := b.e.Archives.ArchivePut(t.Context(), id, "/fixed", dockerapi.ArchiveOptions{}, file()); err == nil || !strings.Contains(err.Error(), "read-only") {
 		t.Errorf("into a read-only volume: %v", err)
 	}
 	if !b.filled("data") {
 		t.Error("the volume has not got what the image has there")
 	}
 	var out bytes.Buffer
-	if err := b.e.ArchiveGet(t.Context(), id, "/data", func(container.PathStat) (io.Writer, error) { return &out, nil }); err != nil {
+	if err := b.e.Archives.ArchiveGet(t.Context(), id, "/data", func(container.PathStat) (io.Writer, error) { return &out, nil }); err != nil {
 		t.Fatal(err)
 	}
 	found := map[string]bool{}
@@ -69,7 +69,7 @@ func TestArchiveOnMounts(t *testing.T) {
 			t.Errorf("%s is in the container's own files", name)
 		}
 	}
-	if c, _ := b.e.find(id); c.mounts("data") {
+	if c, _ := b.e.containers.Find(id); c.Mounts("data") {
 		t.Error("the volume counts as mounted after the copy")
 	}
 }
@@ -90,7 +90,7 @@ func TestExtractPaths(t *testing.T) {
 	for name, want := range map[string]string{
 		"run/secrets/token": "/run/secrets/token", "/etc/app/conf.d/x": "/etc/app/conf.d/x", "abs/f": "/real/f", "up/new/f": "/real/new/f", "dangling/f": "", "dangling/a/f": "", "../f": "",
 	} {
-		err := b.e.ArchivePut(t.Context(), id, "/", dockerapi.ArchiveOptions{}, tarOf(t, tar.Header{Typeflag: tar.TypeReg, Name: name, Mode: 0o400}))
+		err := b.e.Archives.ArchivePut(t.Context(), id, "/", dockerapi.ArchiveOptions{}, tarOf(t, tar.Header{Typeflag: tar.TypeReg, Name: name, Mode: 0o400}))
 		if want == "" {
 			if err == nil {
 				t.Errorf("%s was extracted", name)

@@ -32,7 +32,7 @@ func TestVolumeBackup(t *testing.T) {
 		t.Fatal(err)
 	}
 	var whole bytes.Buffer
-	if err := SaveVolume(t.Context(), b.e, "data", true, &whole); err != nil {
+	if err := b.e.Volumes.SaveVolume(t.Context(), "data", true, &whole); err != nil {
 		t.Fatal(err)
 	}
 	b.sup.mu.Lock()
@@ -41,7 +41,7 @@ func TestVolumeBackup(t *testing.T) {
 	if !strings.HasSuffix(calls, "pause resume") || b.record(id).State.Status != container.StateRunning {
 		t.Errorf("the container was not paused, or is still: %s", calls)
 	}
-	if err := RestoreVolume(t.Context(), b.e, "copy", bytes.NewReader(whole.Bytes())); err != nil {
+	if err := b.e.Volumes.RestoreVolume(t.Context(), "copy", bytes.NewReader(whole.Bytes())); err != nil {
 		t.Fatal(err)
 	}
 	got := b.e.volumes.Path("copy")
@@ -61,11 +61,11 @@ func TestVolumeBackup(t *testing.T) {
 		t.Errorf("sparse file: %+v, %v", st.Sys(), err)
 	}
 
-	if err := RestoreVolume(t.Context(), b.e, "data", bytes.NewReader(whole.Bytes())); !cerrdefs.IsConflict(err) {
+	if err := b.e.Volumes.RestoreVolume(t.Context(), "data", bytes.NewReader(whole.Bytes())); !cerrdefs.IsConflict(err) {
 		t.Errorf("into a volume with files: %v", err)
 	}
 	for name, bad := range map[string][]byte{"cut": whole.Bytes()[:whole.Len()/2], "text": []byte("no backup")} {
-		if err := RestoreVolume(t.Context(), b.e, name, bytes.NewReader(bad)); err == nil {
+		if err := b.e.Volumes.RestoreVolume(t.Context(), name, bytes.NewReader(bad)); err == nil {
 			t.Errorf("%s: no error", name)
 		}
 		if left, err := os.ReadDir(b.e.volumes.Path(name)); err != nil || len(left) != 0 {

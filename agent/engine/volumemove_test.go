@@ -30,13 +30,13 @@ func TestVolumeMove(t *testing.T) {
 		t.Error("a volume in use was sent")
 		return true, nil
 	}
-	if err := SendVolume(t.Context(), b.e, "data", never); !cerrdefs.IsConflict(err) {
+	if err := b.e.Volumes.SendVolume(t.Context(), "data", never); !cerrdefs.IsConflict(err) {
 		t.Errorf("while a container runs: %v", err)
 	}
 	if err := b.e.ContainerStop(t.Context(), id, dockerapi.StopOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	if err := SendVolume(t.Context(), b.e, "data", never); !cerrdefs.IsConflict(err) {
+	if err := b.e.Volumes.SendVolume(t.Context(), "data", never); !cerrdefs.IsConflict(err) {
 		t.Errorf("while a container has it that may start again: %v", err)
 	}
 	if err := b.e.ContainerRemove(t.Context(), id, false, false); err != nil {
@@ -50,7 +50,7 @@ func TestVolumeMove(t *testing.T) {
 		err    error
 	}{{"data", true, failed}, {"data", false, nil}, {"labelled", true, nil}, {"data", true, nil}} {
 		var got bytes.Buffer
-		err := SendVolume(t.Context(), b.e, c.name, func(l map[string]string, save func(io.Writer) error) (bool, error) {
+		err := b.e.Volumes.SendVolume(t.Context(), c.name, func(l map[string]string, save func(io.Writer) error) (bool, error) {
 			if c.name == "labelled" && !maps.Equal(l, labels) {
 				t.Errorf("labels %v", l)
 			}
@@ -65,19 +65,19 @@ func TestVolumeMove(t *testing.T) {
 		if c.name != "data" {
 			continue
 		}
-		if err := ReceiveVolume(t.Context(), b.e, "cut", nil, bytes.NewReader(got.Bytes()[:got.Len()/2])); err == nil {
+		if err := b.e.Volumes.ReceiveVolume(t.Context(), "cut", nil, bytes.NewReader(got.Bytes()[:got.Len()/2])); err == nil {
 			t.Error("half a volume was taken")
 		}
 		if _, err := b.e.volumes.Get("cut"); !cerrdefs.IsNotFound(err) {
 			t.Errorf("half a volume left: %v", err)
 		}
 		if !c.remove || c.err != nil {
-			if err := ReceiveVolume(t.Context(), b.e, "data", nil, &got); !cerrdefs.IsConflict(err) {
+			if err := b.e.Volumes.ReceiveVolume(t.Context(), "data", nil, &got); !cerrdefs.IsConflict(err) {
 				t.Errorf("over a volume that is there: %v", err)
 			}
 			continue
 		}
-		if err := ReceiveVolume(t.Context(), b.e, "data", labels, &got); err != nil {
+		if err := b.e.Volumes.ReceiveVolume(t.Context(), "data", labels, &got); err != nil {
 			t.Fatal(err)
 		}
 		v, err := b.e.volumes.Get("data")

@@ -32,7 +32,7 @@ func TestVolumesFrom(t *testing.T) {
 	three := b.create("three", container.HostConfig{VolumesFrom: []string{"two", "one:rw"}, Binds: []string{"mine:/data"}})
 	show := func(id string) string {
 		var out []string
-		for _, m := range b.e.mountPoints(b.record(id)) {
+		for _, m := range b.e.inspector.MountPoints(b.record(id)) {
 			s := string(m.Type) + ":" + m.Destination
 			if m.Name == "data" || m.Name == "mine" {
 				s += "=" + m.Name
@@ -57,7 +57,7 @@ func TestVolumesFrom(t *testing.T) {
 	if b.record(two).Volumes[1].Name != anon {
 		t.Error("the anonymous volume is another one")
 	}
-	exists := func() bool { return len(b.e.volumeUsers(anon)) > 0 }
+	exists := func() bool { return len(b.e.Volumes.Users(anon)) > 0 }
 	for _, id := range []string{one, three} {
 		if err := b.e.ContainerRemove(t.Context(), id, false, true); err != nil {
 			t.Fatal(err)

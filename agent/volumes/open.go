@@ -88,7 +88,7 @@ func (s *Store) adopt(name string, found Volume, recordErr error) (Volume, error
 func (s *Store) takeOver(v Volume) (Volume, error) {
 	dir := filepath.Join(s.dir, v.Name)
 	if st, err := os.Stat(filepath.Join(dir, dataDir)); err != nil || !st.IsDir() {
-		return v, fmt.Errorf("%s is there and is no volume, for it has no directory %s: move it away to use its name: %w", dir, dataDir, errdefs.ErrConflict)
+		return v, fmt.Errorf("%s exists but is not a volume (it has no directory %s): move it away to use its name: %w", dir, dataDir, errdefs.ErrConflict)
 	}
 	found, err := dockerOptions(filepath.Join(dir, optionsFile))
 	if err != nil {

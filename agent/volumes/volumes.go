@@ -179,7 +179,7 @@ func (s *Store) Remove(name string) (deleteData func() error, err error) {
 			err = deleteTree(rest)
 		}
 		if err != nil {
-			return fmt.Errorf("volume %s is removed, its data is not deleted yet: %w: the rest is %s and is deleted when the daemon starts", name, err, rest)
+			return fmt.Errorf("volume %s is removed, but deleting its data failed: %w: %s is deleted when the daemon next starts", name, err, rest)
 		}
 		return nil
 	}, nil

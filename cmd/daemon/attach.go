@@ -12,7 +12,7 @@ import (
 	"skein/manager/api"
 )
 
-// What the engine asks of the cluster (engine.Cluster): on a manager in this process, on a worker any manager, with the node's certificate.
+// What the engine asks of the cluster (clusternet.Cluster): on a manager in this process, on a worker any manager, with the node's certificate.
 
 // askAgain is the pause before another manager is asked; an election, or a daemon that is just starting, has time until the caller's ctx ends.
 const askAgain = 200 * time.Millisecond

@@ -31,7 +31,7 @@ func newBuilder(cfg Config, images image.Store, eng *engine.Engine, sup runtime.
 	}
 	log = log.With("component", "builder")
 	b, err := build.New(build.Config{
-		Root: buildDir(cfg.StateDir), Images: parts, Runner: buildstep.New(eng, sup, log), MaxCacheBytes: cfg.buildCache, Logger: log,
+		Root: buildDir(cfg.StateDir), Images: parts, Runner: buildstep.New(eng.Transients, sup, log), MaxCacheBytes: cfg.buildCache, Logger: log,
 		Named: func(ctx context.Context, name string, target ocispec.Descriptor) {
 			share.SetName(ctx, name, target, "build")
 		},

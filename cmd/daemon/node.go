@@ -132,10 +132,10 @@ func (n *clusterNode) build(m *membership) error {
 	}
 	srv := agent.NewServer(logSource{m.tasks}, netChecker{m.network})
 	srv.Called = func(r *api.ManagersCall) error { return n.agent.FollowManagers(r) }
-	srv.Volumes = volumeBackups{m.eng}
+	srv.Volumes = m.eng.Volumes
 	api.RegisterAgentServer(n.server, imagePuller{srv, m.store})
 	n.guard = unreachable.New(unreachable.Config{
-		Network: m.eng, Led: func() bool { return n.agent.Status().Connected }, Silent: func(ctx context.Context, nodes []uint32) (out []uint32, err error) {
+		Network: m.eng.Networks, Led: func() bool { return n.agent.Status().Connected }, Silent: func(ctx context.Context, nodes []uint32) (out []uint32, err error) {
 			blocked, err := overlay.BlockedPaths(ctx, m.network, nodes...)
 			for _, b := range blocked {
 				out = append(out, b.Peer.Index)
@@ -148,7 +148,7 @@ func (n *clusterNode) build(m *membership) error {
 		NodeID: n.id.NodeID(), Hostname: m.cfg.Hostname, UnderlayAddr: n.settings.Underlay, RPCAddr: n.settings.RPCAddr, Role: n.role,
 		StateDir: filepath.Join(m.clusterDir(), "agent"), Seeds: n.seeds(), Executor: m.tasks, Network: n.guard,
 		Dial:   func(_ context.Context, addr string) (*grpc.ClientConn, error) { return n.dialManager(addr) },
-		OnNode: func(r *api.NodeRecord) { n.noteRecord(r); m.eng.SyncAttachments(); n.images.Connected() }, OnRefused: n.noteRefusal, OnCredentials: n.noteCredentials, TLS: n.id.TLS, ProvesGeneration: n.id.ProvesGeneration,
+		OnNode: func(r *api.NodeRecord) { n.noteRecord(r); m.eng.Attachments.Resync(); n.images.Connected() }, OnRefused: n.noteRefusal, OnCredentials: n.noteCredentials, TLS: n.id.TLS, ProvesGeneration: n.id.ProvesGeneration,
 		Addrs: m.addresses, Crypt: m.cryptKeys, Facts: m.hostInfo,
 		Log: n.log.With("component", "agent"),
 	})
@@ -158,7 +158,7 @@ func (n *clusterNode) build(m *membership) error {
 	n.teller = unattended.New(unattended.Config{
 		Assignments: n.agent.Assignments, Reports: n.agent.Reports, Led: func() bool { return n.agent.Status().Connected }, EndAfter: m.sup.EndAfter, Logger: n.log.With("component", "agent"),
 		HasVolume: func(ctx context.Context, id string) (bool, error) {
-			c, err := m.eng.ContainerInspect(ctx, id, false)
+			c, err := m.eng.API().ContainerInspect(ctx, id, false)
 			return slices.ContainsFunc(c.Mounts, func(p container.MountPoint) bool { return p.Type == mount.TypeVolume }), err
 		},
 	})
@@ -192,7 +192,7 @@ func (n *clusterNode) managerConfig(m *membership) manager.Config {
 		DialRaft:     func(ctx context.Context, addr string) (net.Conn, error) { return n.mux.Dial(ctx, addr, api.ALPNRaft) },
 		DialManager:  n.dialManager, DialNode: n.dialNode, Join: n.settings.Seeds, Known: n.managers, Disconnect: n.mux.Disconnect,
 		Reserve: m.cfg.reserve, Keys: m.keys, Certificate: n.id.Certificate,
-		Events: m.eng.ClusterEvent,
+		Events: m.eng.Bus.ClusterEvent,
 		Fatal:  m.endManager,
 		Logger: n.log.With("component", "manager"),
 	}

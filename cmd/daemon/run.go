@@ -97,22 +97,22 @@ func Run(ctx context.Context, cfg Config, version string) error {
 	defer builder.Close() // before the image store
 	member := newMembership(cfg, eng, sup, network, log)
 	own.join(member)
-	eng.SetCluster(member)
+	eng.Attachments.SetCluster(member)
 	auth := &taskAuth{member}
-	member.tasks = tasks.New(tasks.Config{Engine: eng, Hostname: cfg.Hostname, Images: images, Network: network, Secrets: secrets, Auth: auth.forTask, Logger: log.With("component", "engine")})
+	member.tasks = tasks.New(tasks.Config{Engine: eng.API(), Hostname: cfg.Hostname, Images: images, Network: network, Secrets: secrets, Auth: auth.forTask, Logger: log.With("component", "engine")})
 	if err := member.shareImages(share, images); err != nil {
 		return err
 	}
-	imageWork, err := nodeimages.New(nodeimages.Config{Puller: eng, Store: images, Containers: eng, Emit: eng.ClusterEvent, Announce: share.SetName, MountPoint: files.IsMountPoint, Logger: log.With("component", "images")})
+	imageWork, err := nodeimages.New(nodeimages.Config{Puller: eng.Puller, Store: images, Containers: eng.API(), Emit: eng.Bus.ClusterEvent, Announce: share.SetName, MountPoint: files.IsMountPoint, Logger: log.With("component", "images")})
 	if err != nil {
 		return err
 	}
 	asked := clusterlogin.Images{Images: imageWork, Credential: auth.get}
 	handler := dockerapi.New(dockerapi.Config{
-		Containers: eng, Images: workerpull.Images{Images: share.Named(asked), Host: own.host, Managers: own.managers}, ImageMaker: imageWork, Networks: eng, Volumes: eng, Archives: eng, Limits: eng, System: eng, Logger: log.With("component", "api"), Version: version,
-		Registries:   registries{images, eng.ClusterEvent},
+		Containers: eng.API(), Images: workerpull.Images{Images: share.Named(asked), Host: own.host, Managers: own.managers}, ImageMaker: imageWork, Networks: eng.Networks, Volumes: eng.Volumes, Archives: eng.Archives, Limits: eng.API(), System: eng.API(), Logger: log.With("component", "api"), Version: version,
+		Registries:   registries{images, eng.Bus.ClusterEvent},
 		Builder:      builder,
-		NodeRegistry: own, VolumeBackups: volumeBackups{eng}, VolumeMover: member,
+		NodeRegistry: own, VolumeBackups: eng.Volumes, VolumeMover: member,
 		Warnings: func() []string { return damagedStores(imagesDir) },
 		Swarm:    share.Verifying(member, origin{asked, images}), ClusterImages: clusterlogin.Fleet{ClusterImages: share.Fleet(asked, member), Credential: auth.get},
 	})

@@ -11,24 +11,8 @@ import (
 	"google.golang.org/grpc"
 
 	"skein/agent/dockerapi"
-	"skein/agent/engine"
 	"skein/manager/api"
 )
-
-// SendVolume implements agent.VolumeMover.
-func (v volumeBackups) SendVolume(ctx context.Context, name string, send func(map[string]string, func(io.Writer) error) (bool, error)) error {
-	return engine.SendVolume(ctx, v.eng, name, send)
-}
-
-// ReceiveVolume implements agent.VolumeMover.
-func (v volumeBackups) ReceiveVolume(ctx context.Context, name string, labels map[string]string, content io.Reader) error {
-	return engine.ReceiveVolume(ctx, v.eng, name, labels, content)
-}
-
-// RemoveVolume implements agent.VolumeMover.
-func (v volumeBackups) RemoveVolume(ctx context.Context, name string) error {
-	return v.eng.VolumeRemove(ctx, name, false)
-}
 
 // MoveVolumes implements dockerapi.VolumeMover. The files go through this manager, since nodes take volumes from managers only. The order keeps
 // them safe: all volumes are on the target's disk, then the tasks follow, then the source deletes its own.

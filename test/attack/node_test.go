@@ -112,12 +112,12 @@ func (n *node) serve() {
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	work, err := images.New(images.Config{Puller: n.eng, Store: n.images, Containers: n.eng, Emit: func(events.Message) {}, MountPoint: files.IsMountPoint,
+	work, err := images.New(images.Config{Puller: n.eng.Puller, Store: n.images, Containers: n.eng.API(), Emit: func(events.Message) {}, MountPoint: files.IsMountPoint,
 		Announce: func(context.Context, string, ocispec.Descriptor, string) {}, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	h := dockerapi.New(dockerapi.Config{Containers: n.eng, Images: work, Networks: n.eng, Volumes: n.eng, Archives: n.eng, Limits: n.eng, System: n.eng,
+	h := dockerapi.New(dockerapi.Config{Containers: n.eng.API(), Images: work, Networks: n.eng.Networks, Volumes: n.eng.Volumes, Archives: n.eng.Archives, Limits: n.eng.API(), System: n.eng.API(),
 		Swarm: dockerapitest.NewCluster()})
 	go func() { ended <- dockerapi.Serve(ctx, l, h, nil) }()
 	n.http = &http.Client{Transport: &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {

@@ -191,7 +191,7 @@ func TestDaemonKilled(t *testing.T) {
 	s := w.step("spawn", "echo", "ready", "sleep")
 	out := &awaited{word: "ready", seen: make(chan struct{})}
 	s.Process.Stdout = out
-	spec, err := transient(s)
+	spec, err := containerOf(s)
 	w.must(err)
 	_, err = (&step{runner: w.runner, spec: spec}).start(context.Background(), s) // who would end it is dead
 	w.must(err)

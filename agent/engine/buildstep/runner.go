@@ -19,7 +19,7 @@ import (
 	"github.com/opencontainers/runtime-spec/specs-go"
 	"golang.org/x/sys/unix"
 
-	"skein/agent/engine"
+	"skein/agent/engine/transient"
 	"skein/runtime"
 	"skein/runtime/build"
 )
@@ -27,21 +27,29 @@ import (
 // defaultHostname is what steps find in the field's builders, too.
 const defaultHostname = "buildkitsandbox"
 
+// Containers prepares the network, files and configuration of a step's container.
+type Containers interface {
+	Prepare(ctx context.Context, c transient.Container) (runtime.Config, error)
+	Process(c transient.Container, id string) (runtime.Process, error)
+	Release(ctx context.Context, c transient.Container) error
+	Events(ctx context.Context) (<-chan runtime.Event, error)
+}
+
 // Runner is a build.Runner.
 type Runner struct {
-	containers engine.Transients
+	containers Containers
 	supervisor runtime.Supervisor
 	log        *slog.Logger
 }
 
 // New returns a Runner for an engine that is Ready by the time of the first step.
-func New(e *engine.Engine, s runtime.Supervisor, log *slog.Logger) *Runner {
-	return &Runner{containers: engine.TransientsOf(e), supervisor: s, log: log}
+func New(containers Containers, s runtime.Supervisor, log *slog.Logger) *Runner {
+	return &Runner{containers: containers, supervisor: s, log: log}
 }
 
 // Start makes the step's container and executes its first process.
 func (r *Runner) Start(ctx context.Context, s build.Step) (build.Container, error) {
-	t, err := transient(s)
+	t, err := containerOf(s)
 	if err != nil {
 		return nil, fmt.Errorf("build step %s: %w", s.ID, err)
 	}
@@ -68,12 +76,12 @@ func (r *Runner) Start(ctx context.Context, s build.Step) (build.Container, erro
 	return c, nil
 }
 
-// transient says what the step is in the engine's words.
-func transient(s build.Step) (engine.Transient, error) {
+// containerOf says what the step is in the engine's words.
+func containerOf(s build.Step) (transient.Container, error) {
 	if s.ID == "" || s.Root == "" || len(s.Process.Args) == 0 {
-		return engine.Transient{}, fmt.Errorf("it needs an id, a root filesystem and a command: %w", errdefs.ErrInvalidArgument)
+		return transient.Container{}, fmt.Errorf("it needs an id, a root filesystem and a command: %w", errdefs.ErrInvalidArgument)
 	}
-	t := engine.Transient{ID: s.ID, Root: s.Root, Config: processConfig(s.Process)}
+	t := transient.Container{ID: s.ID, Root: s.Root, Config: processConfig(s.Process)}
 	if t.Config.Hostname = s.Hostname; s.Hostname == "" {
 		t.Config.Hostname = defaultHostname
 	}
@@ -87,7 +95,7 @@ func transient(s build.Step) (engine.Transient, error) {
 	case "none", "host":
 		hc.NetworkMode = container.NetworkMode(s.Network)
 	default:
-		return t, fmt.Errorf("network %q: a step has default, none or host: %w", s.Network, errdefs.ErrInvalidArgument)
+		return t, fmt.Errorf("network %q: build steps support default, none and host: %w", s.Network, errdefs.ErrInvalidArgument)
 	}
 	l := s.Resources
 	hc.Memory, hc.MemorySwap, hc.CPUShares, hc.CPUPeriod, hc.CPUQuota = l.MemoryBytes, l.MemorySwapBytes, int64(l.CPUShares), int64(l.CPUPeriod), l.CPUQuota
@@ -151,7 +159,7 @@ func (c *step) config(ctx context.Context, s build.Step) (runtime.Config, error)
 				sm.Options = append(sm.Options, "rro")
 			}
 		default:
-			return cfg, fmt.Errorf("mount on %s: type %q: a step has bind and tmpfs: %w", m.Target, m.Type, errdefs.ErrInvalidArgument)
+			return cfg, fmt.Errorf("mount on %s: type %q: build steps support bind and tmpfs: %w", m.Target, m.Type, errdefs.ErrInvalidArgument)
 		}
 		cfg.Spec.Mounts = append(cfg.Spec.Mounts, sm)
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/containerd/errdefs"
 	"golang.org/x/sys/unix"
 
-	"skein/agent/engine"
+	"skein/agent/engine/transient"
 	"skein/runtime"
 	"skein/runtime/build"
 )
@@ -21,7 +21,7 @@ import (
 // step is a running container of a build.
 type step struct {
 	runner  *Runner
-	spec    engine.Transient
+	spec    transient.Container
 	process build.Process // the first
 
 	mu    sync.Mutex

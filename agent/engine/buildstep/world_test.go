@@ -174,7 +174,7 @@ func (w *world) up() {
 		}
 		images.Close()
 	}
-	w.runner = New(eng, w.sup, log)
+	w.runner = New(eng.Transients, w.sup, log)
 }
 
 // end checks that nothing is left of any step.

@@ -36,7 +36,7 @@ func (n *Networks) Create(ctx context.Context, req network.CreateRequest) (strin
 	if err := n.cfg.Driver.SetBridges(ctx, n.bridges()); err != nil {
 		err = errors.Join(err, n.drop(l.ID))
 		if back := n.cfg.Driver.SetBridges(context.WithoutCancel(ctx), n.bridges()); back != nil {
-			n.cfg.Log.Error("take back a network that could not be made", "network", l.Name, "err", back)
+			n.cfg.Log.Error("roll back a failed network creation", "network", l.Name, "err", back)
 		}
 		return "", fmt.Errorf("create network %s: %w", l.Name, err)
 	}
@@ -73,7 +73,7 @@ func (n *Networks) plannedNetwork(req *network.CreateRequest) (*Network, error) 
 	case req.Name == DefaultBridge || req.Name == "host" || req.Name == "none":
 		return nil, errkind.Denied("operation is not permitted on predefined %s network", req.Name)
 	case req.Ingress:
-		return nil, errkind.Invalid("the routing mesh's network is the cluster's: create it with driver overlay")
+		return nil, errkind.Invalid("an ingress network must be a cluster network: create it with driver overlay")
 	}
 	l := &Network{ID: newNetworkID(), Name: req.Name, Driver: req.Driver, Created: time.Now().UTC(), Labels: req.Labels, Attachable: req.Attachable, ConfigOnly: req.ConfigOnly}
 	if l.Driver == "" {

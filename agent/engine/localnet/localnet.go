@@ -113,7 +113,7 @@ func Load(cfg Config) (*Networks, error) {
 		return nil, fmt.Errorf("read local networks: %w", newer)
 	}
 	if damage != nil {
-		cfg.Log.Warn("took the version before of the local networks", "reason", damage)
+		cfg.Log.Warn("local networks file is damaged; using its previous version", "reason", damage)
 	}
 	if err == nil {
 		for _, l := range list {
@@ -130,7 +130,7 @@ func Load(cfg Config) (*Networks, error) {
 		if rerr := os.Rename(n.path, kept); rerr != nil && !errors.Is(rerr, fs.ErrNotExist) {
 			return nil, fmt.Errorf("read local networks: %w", errors.Join(err, rerr))
 		}
-		cfg.Log.Error("the local networks are lost but for the predefined ones: create them again", "reason", err, "kept", kept)
+		cfg.Log.Error("the user-defined local networks are lost: create them again", "reason", err, "kept", kept)
 	}
 	now := time.Now().UTC()
 	for _, l := range []*Network{

@@ -97,7 +97,7 @@ func (n *Networks) publishOne(r record.Container, sb *overlay.Sandbox, ways [2]w
 				continue
 			}
 			if w.endpoint < 0 && slices.ContainsFunc(ways[:], func(w way) bool { return w.endpoint >= 0 }) {
-				return errkind.Invalid("cannot publish %s on host address %s: container %s has no IPv%d address to be reached at", p, host, r.Name, version(host))
+				return errkind.Invalid("cannot publish %s on host address %s: container %s has no IPv%d address", p, host, r.Name, version(host))
 			}
 		}
 		if w.endpoint < 0 || !host.IsValid() {

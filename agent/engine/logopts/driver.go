@@ -55,7 +55,7 @@ func Parse(lc container.LogConfig) (Plan, error) {
 	}
 	known, ok := logOptions[p.driver]
 	if !ok {
-		return p, errkind.Invalid("logger: no log driver named '%s' is registered: json-file, local and none are", lc.Type)
+		return p, errkind.Invalid("logger: no log driver named '%s' is registered: use json-file, local or none", lc.Type)
 	}
 	for k, v := range lc.Config {
 		if !slices.Contains(known, k) {

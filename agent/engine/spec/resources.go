@@ -248,7 +248,7 @@ func checkUlimits(r *container.Resources) error {
 		}
 		var own unix.Rlimit
 		if err := unix.Getrlimit(n, &own); err == nil && !mayRaise && uint64(u.Hard) > own.Max {
-			return errkind.Invalid("ulimit %s: the hard limit %d is above this node's %d: raising it needs CAP_SYS_RESOURCE, which the daemon has not: "+
+			return errkind.Invalid("ulimit %s: the hard limit %d is above this node's %d: raising it needs CAP_SYS_RESOURCE, which the daemon lacks: "+
 				"start the daemon with a higher limit", u.Name, u.Hard, own.Max)
 		}
 	}

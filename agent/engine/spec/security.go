@@ -54,11 +54,11 @@ func (s *securityOptions) set(key, value, whole string) error {
 	switch key {
 	case "label":
 		if value != "disable" {
-			return errkind.Invalid("invalid --security-opt: %q: this node's engine sets no SELinux labels: leave the option away or say label=disable", whole)
+			return errkind.Invalid("invalid --security-opt: %q: this node's engine sets no SELinux labels: omit the option or use label=disable", whole)
 		}
 	case "apparmor":
 		if value != "unconfined" && value != "" {
-			return errkind.Invalid("invalid --security-opt: %q: this node's engine loads no AppArmor profiles: leave the option away or say apparmor=unconfined", whole)
+			return errkind.Invalid("invalid --security-opt: %q: this node's engine loads no AppArmor profiles: omit the option or use apparmor=unconfined", whole)
 		}
 	case "seccomp":
 		s.seccomp = value

@@ -1,0 +1,238 @@
+package containers
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	cerrdefs "github.com/containerd/errdefs"
+	"github.com/moby/moby/api/types/container"
+	"golang.org/x/sys/unix"
+
+	"skein/agent/engine/health"
+	"skein/agent/engine/record"
+	"skein/agent/errkind"
+	"skein/agent/statefile"
+	"skein/manager/api"
+)
+
+// Entry is a container in memory.
+type Entry struct {
+	// Op serialises start, stop, removal and other operations, and may be held over I/O.
+	Op sync.Mutex
+
+	table *Table
+
+	mu       sync.Mutex // guards the rest; never held across I/O other than the record's file
+	rec      record.Container
+	saved    [sha256.Size]byte // of the record's file as written last
+	changed  chan struct{}     // closed and replaced at each change of state
+	exits    int               // ends of runs seen since the daemon started
+	lastEnd  record.State      // how the last of them ended
+	failures int               // starts that did not become a run
+	gone     bool              // its record is deleted and not written again
+	removed  bool              // and everything of it is gone
+	health   *health.Monitor   // probes of the current run, nil without
+	mounting bool              // a start is past the filling of its volumes, and its run is not recorded yet
+}
+
+// Record returns a copy of the record; maps and pointers in it are not changed after creation except through update.
+func (c *Entry) Record() record.Container {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.rec
+}
+
+// Watch returns the record and a channel that is closed at its next change.
+func (c *Entry) Watch() (r record.Container, exits int, removed bool, changed <-chan struct{}) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.rec, c.exits, c.removed, c.changed
+}
+
+// LastExit is the state after the last exit that this daemon saw.
+func (c *Entry) LastExit() record.State {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.lastEnd
+}
+
+// Attempts counts starts that have come to an end, one way or the other.
+func (c *Entry) Attempts() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.exits + c.failures
+}
+
+// Acquire locks c.Op. It fails with "not found" if the container was removed meanwhile.
+func (c *Entry) Acquire() error {
+	c.Op.Lock()
+	if r, _, removed, _ := c.Watch(); removed {
+		c.Op.Unlock()
+		return errkind.NotFound("No such container: %s", r.ID)
+	}
+	return nil
+}
+
+// Update changes the record, writes it if that changed anything, and wakes the watchers.
+func (c *Entry) Update(f func(*record.Container)) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.gone {
+		return nil
+	}
+	f(&c.rec)
+	var err error
+	if c.rec.Damage == "" {
+		err = c.save()
+	}
+	close(c.changed)
+	c.changed = make(chan struct{})
+	if err != nil {
+		return c.table.diskError("write the record of container "+c.rec.Name, err)
+	}
+	return nil
+}
+
+// save writes the record if it differs from the file. Only the first write is synced: after a power loss an older version is good enough,
+// since it is compared with the processes. The caller holds c.mu.
+func (c *Entry) save() error {
+	b, err := c.rec.Marshal()
+	sum := sha256.Sum256(b)
+	if err != nil || sum == c.saved {
+		return err
+	}
+	path := filepath.Join(c.table.Dir(c.rec.ID), record.FileName)
+	if c.saved == [sha256.Size]byte{} {
+		err = errors.Join(statefile.Write(path, b), statefile.SyncDir(filepath.Dir(filepath.Dir(path))))
+	} else {
+		err = statefile.Update(path, b)
+	}
+	if err == nil {
+		c.saved = sum
+	}
+	return err
+}
+
+// diskError names the disk and the way out when it is full.
+func (t *Table) diskError(what string, err error) error {
+	if errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) {
+		return api.Errorf(cerrdefs.ErrResourceExhausted, "%s: disk of %s is full: free some space, or remove containers and images that are not needed", what, t.stateDir)
+	}
+	return fmt.Errorf("%s: %w", what, err)
+}
+
+// AwaitEnd waits until the container runs no more; timeout below 0 waits for ever.
+func (c *Entry) AwaitEnd(ctx context.Context, timeout time.Duration) bool {
+	var limit <-chan time.Time
+	if timeout >= 0 {
+		t := time.NewTimer(timeout)
+		defer t.Stop()
+		limit = t.C
+	}
+	for {
+		r, _, removed, changed := c.Watch()
+		if removed || !r.State.Active() {
+			return true
+		}
+		select {
+		case <-changed:
+		case <-limit:
+			return false
+		case <-ctx.Done():
+			return false
+		}
+	}
+}
+
+// Mounts reports whether a run of the container has the volume mounted or is about to. The record alone does not say: it is not clean from
+// the beginning of a start, when the volume may still have to be filled, until after the end of the run.
+func (c *Entry) Mounts(volume string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return (c.mounting || c.rec.State.Active()) && slices.ContainsFunc(c.rec.Volumes, func(v record.Volume) bool { return v.Name == volume })
+}
+
+// SetMounting marks a start that has filled its volumes but is not recorded as running yet.
+func (c *Entry) SetMounting(on bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.mounting = on
+}
+
+// Health returns the results of the last run's health check, or nil if it has none.
+func (c *Entry) Health() *container.Health {
+	c.mu.Lock()
+	h := c.health
+	c.mu.Unlock()
+	if h == nil {
+		return nil
+	}
+	return h.Report()
+}
+
+// StopHealth ends the probes. Their results stay.
+func (c *Entry) StopHealth() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.health != nil {
+		c.health.Stop()
+	}
+}
+
+// SetHealth replaces the health monitor and stops the previous one.
+func (c *Entry) SetHealth(m *health.Monitor) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.health != nil {
+		c.health.Stop()
+	}
+	c.health = m
+}
+
+// EndRun is Update for an exit. It calls f only if the container is running, and reports whether it was: a run ends once.
+func (c *Entry) EndRun(f func(*record.Container)) (ended bool, err error) {
+	err = c.Update(func(r *record.Container) {
+		if ended = r.State.Active(); ended {
+			f(r)
+			c.exits++
+			c.lastEnd = r.State
+		}
+	})
+	return ended, err
+}
+
+// FailStart is Update for a start that did not become a run.
+func (c *Entry) FailStart(f func(*record.Container)) error {
+	return c.Update(func(r *record.Container) {
+		c.failures++
+		f(r)
+	})
+}
+
+// DeleteRecord deletes the record's file. Later updates do nothing.
+func (c *Entry) DeleteRecord() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	err := statefile.Remove(filepath.Join(c.table.Dir(c.rec.ID), record.FileName))
+	if errors.Is(err, fs.ErrNotExist) {
+		err = nil
+	}
+	c.gone = err == nil
+	return err
+}
+
+// MarkRemoved notifies the watchers that the removal is complete.
+func (c *Entry) MarkRemoved() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.removed = true
+	close(c.changed)
+	c.changed = make(chan struct{})
+}

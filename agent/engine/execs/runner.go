@@ -1,0 +1,256 @@
+// Package execs runs additional processes in containers: docker exec and the commands of health checks.
+package execs
+
+import (
+	"context"
+	"strconv"
+	"strings"
+
+	cerrdefs "github.com/containerd/errdefs"
+	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/api/types/events"
+	"github.com/opencontainers/runtime-spec/specs-go"
+
+	"skein/agent/dockerapi"
+	"skein/agent/engine/accounts"
+	"skein/agent/engine/containers"
+	"skein/agent/engine/files"
+	"skein/agent/engine/record"
+	"skein/agent/engine/spec"
+	"skein/agent/engine/streams"
+	"skein/agent/errkind"
+	"skein/runtime"
+)
+
+// Containers is the table of the node's containers.
+type Containers interface {
+	ByID(id string) *containers.Entry
+	Find(ref string) (*containers.Entry, error)
+}
+
+// Events publishes events.
+type Events interface {
+	EmitContainer(r record.Container, action events.Action, extra map[string]string)
+}
+
+// Images is the image store.
+type Images interface {
+	Mounts(ctx context.Context, key string) ([]runtime.Mount, error)
+}
+
+// Streams connects a client to a process.
+type Streams interface {
+	AttachProcess(ctx context.Context, id, execID string, tty bool, keys string, st runtime.Streams) (detached bool, err error)
+}
+
+// Supervisor is the parent of the containers' processes.
+type Supervisor interface {
+	Attach(ctx context.Context, id, execID string, s runtime.Streams) error
+	Exec(ctx context.Context, id string, p runtime.Process) (pid int, err error)
+	Resize(ctx context.Context, id, execID string, rows, cols uint16) error
+	SignalExec(ctx context.Context, id, execID string, sig int) error
+}
+
+// Config is what New needs. All members are required.
+type Config struct {
+	Containers Containers
+	Events     Events
+	Images     Images
+	Streams    Streams
+	Supervisor Supervisor
+}
+
+// Runner runs execs and keeps their state in memory until their container is removed.
+type Runner struct {
+	cfg   Config
+	table *execTable
+}
+
+// New returns the Runner of one engine.
+func New(cfg Config) *Runner {
+	return &Runner{cfg: cfg, table: newExecTable()}
+}
+
+// ExecCreate prepares an additional process.
+func (xs *Runner) ExecCreate(ctx context.Context, ref string, req container.ExecCreateRequest) (string, error) {
+	c, err := xs.cfg.Containers.Find(ref)
+	if err != nil {
+		return "", err
+	}
+	if len(req.Cmd) == 0 {
+		return "", errkind.Invalid("No exec command specified")
+	}
+	r := c.Record()
+	if r.State.Status == container.StatePaused {
+		return "", errkind.Conflict("container %s is paused, unpause the container before exec", r.ID)
+	}
+	if r.State.Status == container.StateRestarting {
+		return "", errkind.Conflict("Container %s is restarting, wait until the container is running", r.ID)
+	}
+	if !r.State.Active() {
+		return "", errkind.Conflict("container %s is not running", r.ID)
+	}
+	if _, err := streams.ParseKeys(req.DetachKeys); err != nil {
+		return "", err
+	}
+	x := &execEntry{id: record.NewID(), container: r.ID, req: req, done: make(chan struct{})}
+	if err := xs.table.add(x); err != nil {
+		return "", err
+	}
+	xs.emitExec(r, events.ActionExecCreate, x, true, nil)
+	return x.id, nil
+}
+
+// emitExec publishes an event of an additional process; docker puts the command into the names of some.
+func (xs *Runner) emitExec(r record.Container, action events.Action, x *execEntry, named bool, extra map[string]string) {
+	if named {
+		action += events.Action(": " + strings.Join(x.req.Cmd, " "))
+	}
+	attrs := map[string]string{"execID": x.id}
+	for k, v := range extra {
+		attrs[k] = v
+	}
+	xs.cfg.Events.EmitContainer(r, action, attrs)
+}
+
+// HandleExit records the exit of an exec, from the supervisor's journal.
+func (xs *Runner) HandleExit(ev runtime.Event) {
+	if !xs.table.ended(ev.ExecID, ev.Exit) {
+		return
+	}
+	x, err := xs.table.get(ev.ExecID)
+	if c := xs.cfg.Containers.ByID(ev.ContainerID); c != nil && err == nil {
+		xs.emitExec(c.Record(), events.ActionExecDie, x, false, map[string]string{"exitCode": strconv.Itoa(ev.Exit.Code)})
+	}
+}
+
+// ExecStart runs an exec. With streams it returns when the process has ended and its output is drained, or the client has detached.
+func (xs *Runner) ExecStart(ctx context.Context, id string, req container.ExecStartRequest, s dockerapi.Streams) error {
+	x, err := xs.table.get(id)
+	if err != nil {
+		return err
+	}
+	c, err := xs.cfg.Containers.Find(x.container)
+	if err != nil {
+		return err
+	}
+	r := c.Record()
+	xs.table.mu.Lock()
+	if x.started {
+		xs.table.mu.Unlock()
+		return errkind.Conflict("exec command %s has already run", id)
+	}
+	x.started, x.running = true, true
+	xs.table.mu.Unlock()
+	if err := xs.execRun(ctx, r, x, req); err != nil {
+		xs.table.ended(id, runtime.Exit{Code: execCode(err)})
+		return err
+	}
+	xs.emitExec(r, events.ActionExecStart, x, true, nil)
+	if req.Detach {
+		return nil
+	}
+	st := runtime.Streams{Stdout: s.Stdout, Stderr: s.Stderr, CloseStdin: true}
+	if x.req.AttachStdin {
+		st.Stdin = s.Stdin
+	}
+	detached, err := xs.cfg.Streams.AttachProcess(ctx, r.ID, id, x.req.Tty, x.req.DetachKeys, st)
+	if detached {
+		xs.emitExec(r, events.ActionExecDetach, x, false, nil)
+		return nil
+	}
+	if err != nil && !cerrdefs.IsNotFound(err) {
+		return err
+	}
+	select {
+	case <-x.done:
+	case <-ctx.Done():
+	}
+	return nil
+}
+
+// execRun executes the process.
+func (xs *Runner) execRun(ctx context.Context, r record.Container, x *execEntry, req container.ExecStartRequest) error {
+	p, err := xs.execProcess(ctx, r, x)
+	if err != nil {
+		return err
+	}
+	p.Detach = req.Detach
+	p.ConsoleSize = spec.Box(x.req.ConsoleSize)
+	if req.ConsoleSize != nil {
+		p.ConsoleSize = spec.Box(req.ConsoleSize)
+	}
+	pid, err := xs.cfg.Supervisor.Exec(ctx, r.ID, p)
+	if err != nil {
+		return processError{"OCI runtime exec failed: exec failed: unable to start container process: " + Reason(err, r.ID, x.id), err}
+	}
+	xs.table.mu.Lock()
+	defer xs.table.mu.Unlock()
+	if x.running {
+		x.pid = pid
+	}
+	return nil
+}
+
+func (xs *Runner) execProcess(ctx context.Context, r record.Container, x *execEntry) (runtime.Process, error) {
+	cwd := x.req.WorkingDir
+	if cwd == "" {
+		cwd = r.Config.WorkingDir
+	}
+	if cwd == "" {
+		cwd = "/"
+	}
+	var user specs.User
+	home := "/"
+	mounts, err := files.RootMounts(ctx, xs.cfg.Images, r)
+	if err != nil {
+		return runtime.Process{}, err
+	}
+	name := x.req.User
+	if name == "" {
+		name = r.Config.User
+	}
+	if user, home, err = accounts.Resolve(mounts, name, r.HostConfig.GroupAdd); err != nil {
+		return runtime.Process{}, err
+	}
+	cfg := *r.Config
+	cfg.Tty = x.req.Tty
+	return runtime.Process{
+		ID: x.id, Args: x.req.Cmd, Env: spec.Env(&cfg, home, x.req.Env), Cwd: cwd, User: user, Terminal: x.req.Tty, OpenStdin: x.req.AttachStdin, Privileged: x.req.Privileged,
+	}, nil
+}
+
+// ExecInspect returns the state of an exec.
+func (xs *Runner) ExecInspect(ctx context.Context, id string) (container.ExecInspectResponse, error) {
+	x, err := xs.table.get(id)
+	if err != nil {
+		return container.ExecInspectResponse{}, err
+	}
+	xs.table.mu.Lock()
+	defer xs.table.mu.Unlock()
+	out := container.ExecInspectResponse{
+		ID: x.id, Running: x.running, OpenStdin: x.req.AttachStdin, OpenStdout: x.req.AttachStdout, OpenStderr: x.req.AttachStderr,
+		ContainerID: x.container, Pid: x.pid,
+		ProcessConfig: &container.ExecProcessConfig{Tty: x.req.Tty, Entrypoint: x.req.Cmd[0], Arguments: x.req.Cmd[1:], User: x.req.User, Privileged: &x.req.Privileged},
+	}
+	if x.started && !x.running {
+		code := x.exit
+		out.ExitCode = &code
+	}
+	return out, nil
+}
+
+// ExecResize sets the terminal's size.
+func (xs *Runner) ExecResize(ctx context.Context, id string, rows, cols uint16) error {
+	x, err := xs.table.get(id)
+	if err != nil {
+		return err
+	}
+	return xs.cfg.Supervisor.Resize(ctx, x.container, id, rows, cols)
+}
+
+// Running lists the ids of a container's running execs.
+func (xs *Runner) Running(containerID string) []string { return xs.table.ids(containerID) }
+
+// Forget drops the execs of a removed container.
+func (xs *Runner) Forget(containerID string) { xs.table.forget(containerID) }

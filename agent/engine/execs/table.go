@@ -1,0 +1,95 @@
+package execs
+
+import (
+	"sync"
+
+	cerrdefs "github.com/containerd/errdefs"
+	"github.com/moby/moby/api/types/container"
+
+	"skein/agent/errkind"
+	"skein/manager/api"
+	"skein/runtime"
+)
+
+// execTable remembers additional processes; they are gone with the daemon's memory once their container is.
+type execTable struct {
+	mu sync.Mutex
+	m  map[string]*execEntry
+}
+
+type execEntry struct {
+	id, container string
+	req           container.ExecCreateRequest
+	pid           int
+	started       bool
+	running       bool
+	exit          int
+	done          chan struct{}
+}
+
+// maxExecs bounds what a client that never starts its execs can make us remember, per node.
+const maxExecs = 10000
+
+func newExecTable() *execTable { return &execTable{m: map[string]*execEntry{}} }
+
+func (t *execTable) add(x *execEntry) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if len(t.m) >= maxExecs {
+		for id, old := range t.m {
+			if old.started && !old.running {
+				delete(t.m, id)
+			}
+		}
+		if len(t.m) >= maxExecs {
+			return api.Errorf(cerrdefs.ErrResourceExhausted, "too many exec instances (%d) on this node: start or drop some", maxExecs)
+		}
+	}
+	t.m[x.id] = x
+	return nil
+}
+
+func (t *execTable) get(id string) (*execEntry, error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	x, ok := t.m[id]
+	if !ok {
+		return nil, errkind.NotFound("No such exec instance: %s", id)
+	}
+	return x, nil
+}
+
+// ended marks the end of a process; false when it had ended before.
+func (t *execTable) ended(id string, exit runtime.Exit) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	x, ok := t.m[id]
+	if !ok || !x.running {
+		return false
+	}
+	x.running, x.exit, x.pid = false, exit.Code, 0
+	close(x.done)
+	return true
+}
+
+func (t *execTable) forget(containerID string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for id, x := range t.m {
+		if x.container == containerID {
+			delete(t.m, id)
+		}
+	}
+}
+
+func (t *execTable) ids(containerID string) []string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	var out []string
+	for id, x := range t.m {
+		if x.container == containerID && x.running {
+			out = append(out, id)
+		}
+	}
+	return out
+}

@@ -1,0 +1,131 @@
+// Package health schedules a container's health check and derives its status from the results.
+package health
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/moby/moby/api/types/container"
+
+	"skein/agent/engine/record"
+)
+
+const (
+	defaultProbe        = 30 * time.Second // interval and timeout, docker's defaults
+	defaultProbeRetries = 3
+	probeLogEntries     = 5
+)
+
+// Prober runs a command in a container.
+type Prober interface {
+	Probe(ctx context.Context, r record.Container, cmd []string, timeout time.Duration) *container.HealthcheckResult
+}
+
+// Config is what a Monitor needs. All members are required.
+type Config struct {
+	Container record.Container // must have a health check
+	Prober    Prober
+	Paused    func() bool
+	Changed   func(container.HealthStatus)
+}
+
+// Monitor checks one run of a container.
+type Monitor struct {
+	cfg  Config
+	stop context.CancelFunc
+
+	mu     sync.Mutex
+	report container.Health
+}
+
+// New returns a monitor in status "starting", and a function that probes until ctx is done or Stop is called.
+func New(ctx context.Context, cfg Config) (h *Monitor, run func()) {
+	ctx, stop := context.WithCancel(ctx)
+	h = &Monitor{cfg: cfg, stop: stop, report: container.Health{Status: container.Starting}}
+	return h, func() { h.run(ctx) }
+}
+
+// Stop ends the probes.
+func (h *Monitor) Stop() { h.stop() }
+
+// Report returns the status and the latest results.
+func (h *Monitor) Report() *container.Health {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	rep := h.report
+	rep.Log = slices.Clone(rep.Log)
+	return &rep
+}
+
+func (h *Monitor) run(ctx context.Context) {
+	r := h.cfg.Container
+	cfg := r.HealthCheck()
+	interval, timeout := cmp.Or(cfg.Interval, defaultProbe), cmp.Or(cfg.Timeout, defaultProbe)
+	retries := cmp.Or(cfg.Retries, defaultProbeRetries)
+	begun := time.Now()
+	for {
+		wait := interval
+		if inStart := time.Since(begun) < cfg.StartPeriod; inStart && h.status() == container.Starting {
+			wait = min(wait, cmp.Or(cfg.StartInterval, 5*time.Second))
+		}
+		t := time.NewTimer(wait)
+		select {
+		case <-t.C:
+		case <-ctx.Done():
+			t.Stop()
+			return
+		}
+		if h.cfg.Paused() {
+			continue // a frozen container cannot answer, and is not to blame
+		}
+		res := h.cfg.Prober.Probe(ctx, r, command(r, cfg), timeout)
+		if ctx.Err() != nil {
+			return
+		}
+		if h.record(res, retries, time.Since(begun) < cfg.StartPeriod) {
+			h.cfg.Changed(h.status())
+		}
+	}
+}
+
+func (h *Monitor) status() container.HealthStatus {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.report.Status
+}
+
+// record takes a probe's result and reports whether the status changed.
+func (h *Monitor) record(res *container.HealthcheckResult, retries int, inStart bool) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	old := h.report.Status
+	h.report.Log = append(h.report.Log, res)
+	if len(h.report.Log) > probeLogEntries {
+		h.report.Log = h.report.Log[1:]
+	}
+	if res.ExitCode == 0 {
+		h.report.FailingStreak, h.report.Status = 0, container.Healthy
+	} else if !inStart || old != container.Starting {
+		h.report.FailingStreak++
+		if h.report.FailingStreak >= retries {
+			h.report.Status = container.Unhealthy
+		}
+	}
+	return h.report.Status != old
+}
+
+// command is the command line of a check.
+func command(r record.Container, cfg *container.HealthConfig) []string {
+	cmd := cfg.Test[1:]
+	if cfg.Test[0] == "CMD-SHELL" {
+		shell := r.Config.Shell
+		if len(shell) == 0 {
+			shell = []string{"/bin/sh", "-c"}
+		}
+		cmd = append(append([]string{}, shell...), cfg.Test[1])
+	}
+	return cmd
+}

@@ -1,0 +1,47 @@
+package engine
+
+import (
+	"path/filepath"
+
+	"skein/agent/engine/archives"
+	"skein/agent/engine/clusternet"
+	"skein/agent/engine/eventbus"
+	"skein/agent/engine/execs"
+	"skein/agent/engine/inspect"
+	"skein/agent/engine/networking"
+	"skein/agent/engine/pull"
+	"skein/agent/engine/streams"
+	"skein/agent/engine/transient"
+	"skein/agent/engine/volumeservice"
+)
+
+// wire builds the parts of the engine, each after those that it uses.
+func (e *Engine) wire() {
+	e.Puller = pull.New(pull.Config{Events: e.Bus, Images: e.cfg.Images})
+	e.Volumes = volumeservice.New(volumeservice.Config{Containers: e.containers, Events: e.Bus, Lifecycle: e, Node: e.node, Logger: e.log, Store: e.volumes})
+	e.Attachments = clusternet.New(clusternet.Config{Containers: e.containers, Local: e.nets, Logger: e.log})
+	e.Networks = networking.New(networking.Config{Attachments: e.Attachments, Containers: e.containers, Driver: e.cfg.Network, Events: e.Bus, Logger: e.log, Local: e.nets})
+	e.streams = streams.New(streams.Config{Containers: e.containers, Events: e.Bus, Supervisor: e.cfg.Supervisor, Watcher: e.logWatcher})
+	e.execs = execs.New(execs.Config{Containers: e.containers, Events: e.Bus, Images: e.cfg.Images, Streams: e.streams, Supervisor: e.cfg.Supervisor})
+	e.inspector = inspect.New(inspect.Config{Containers: e.containers, Execs: e.execs, Images: e.cfg.Images, Networks: e.Networks, VolumeStore: e.volumes, Logger: e.log})
+	e.Archives = archives.New(archives.Config{
+		Containers: e.containers, Images: e.cfg.Images, Inspector: e.inspector, Supervisor: e.cfg.Supervisor, VolumeStore: e.volumes,
+		Volumes: e.Volumes, Node: e.node, Clean: e.clean,
+	})
+	e.Transients = transient.New(transient.Config{
+		Containers: e.containers, Driver: e.cfg.Network, Local: e.nets, Networks: e.Networks, Supervisor: e.cfg.Supervisor,
+		Node: e.node, RuntimeConfig: e.runtimeConfig, PositionFile: filepath.Join(e.cfg.StateDir, positionFile),
+	})
+}
+
+// API joins the parts that serve dockerapi.Containers, dockerapi.Limits, dockerapi.System and tasks.Engine. It has no code of its own.
+type API struct {
+	*Engine
+	*eventbus.Bus
+	*execs.Runner
+	*inspect.Inspector
+	*streams.Service
+}
+
+// API returns the backend for Docker's container and system routes.
+func (e *Engine) API() API { return API{e, e.Bus, e.execs, e.inspector, e.streams} }

@@ -1,0 +1,173 @@
+package streams
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	cerrdefs "github.com/containerd/errdefs"
+	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/api/types/events"
+
+	"skein/agent/dockerapi"
+	"skein/agent/engine/containers"
+	"skein/agent/errkind"
+	"skein/runtime"
+)
+
+var errGone = errors.New("container was removed")
+
+// ContainerAttach connects to the container's streams.
+func (ss *Service) ContainerAttach(ctx context.Context, ref string, o dockerapi.AttachOptions, s dockerapi.Streams) error {
+	c, err := ss.cfg.Containers.Find(ref)
+	if err != nil {
+		return err
+	}
+	r := c.Record()
+	if r.State.Status == container.StatePaused {
+		return errkind.Conflict("container %s is paused, unpause the container before attach", r.ID)
+	}
+	if _, err := ParseKeys(o.DetachKeys); err != nil {
+		return err
+	}
+	if o.Logs {
+		err := ss.readLogs(ctx, c, dockerapi.LogOptions{Stdout: o.Stdout, Stderr: o.Stderr, Tail: -1}, func(l dockerapi.LogLine) error {
+			w := s.Stdout
+			if l.Stderr {
+				w = s.Stderr
+			}
+			_, err := w.Write(l.Line)
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	if !o.Stream {
+		return nil
+	}
+	st := runtime.Streams{CloseStdin: r.Config.StdinOnce}
+	if o.Stdin && r.Config.OpenStdin {
+		st.Stdin = s.Stdin
+	}
+	if o.Stdout {
+		st.Stdout = s.Stdout
+	}
+	if o.Stderr {
+		st.Stderr = s.Stderr
+	}
+	registered := func() {
+		if o.Attached != nil {
+			o.Attached()
+		}
+	}
+	running := r.State.Active()
+	if running {
+		st.Attached = registered
+	} else { // docker run attaches before it starts
+		var ok bool
+		if ok, err = ss.awaitCreated(ctx, c, &st, registered); !ok {
+			return err
+		}
+	}
+	ss.cfg.Events.EmitContainer(r, events.ActionAttach, nil)
+	detached, err := ss.AttachProcess(ctx, r.ID, "", r.Config.Tty, o.DetachKeys, st)
+	if detached {
+		ss.cfg.Events.EmitContainer(r, events.ActionDetach, nil)
+	}
+	if !running {
+		st.Attached() // also when it failed: start must not wait for it
+	}
+	if cerrdefs.IsNotFound(err) {
+		return nil
+	}
+	return err
+}
+
+// awaitCreated waits until the next run's process exists but has not executed yet; start goes on once st.Attached was called. registered
+// is called as soon as the next start will wait.
+func (ss *Service) awaitCreated(ctx context.Context, c *containers.Entry, st *runtime.Streams, registered func()) (bool, error) {
+	a := &attacher{created: make(chan struct{}), attached: make(chan struct{})}
+	st.Attached = sync.OnceFunc(func() { close(a.attached) })
+	_, _, removed, _ := c.Watch()
+	ss.mu.Lock()
+	ss.waiting[c] = append(ss.waiting[c], a)
+	ss.mu.Unlock()
+	defer func() {
+		ss.mu.Lock()
+		ss.waiting[c] = slices.DeleteFunc(ss.waiting[c], func(o *attacher) bool { return o == a })
+		if len(ss.waiting[c]) == 0 {
+			delete(ss.waiting, c)
+		}
+		ss.mu.Unlock()
+	}()
+	if removed {
+		return false, errGone
+	}
+	before := c.Attempts()
+	registered()
+	for {
+		r, _, removed, changed := c.Watch()
+		if removed || c.Attempts() > before { // the start failed
+			st.Attached()
+			return false, nil
+		}
+		if r.State.Active() { // it was started between the caller's look and ours
+			st.Attached()
+			return true, nil
+		}
+		select {
+		case <-a.created:
+			return true, nil
+		case <-changed:
+		case <-ctx.Done():
+			st.Attached()
+			return false, ctx.Err()
+		}
+	}
+}
+
+// attacher waits for a container to be created, and start waits for it to be attached.
+type attacher struct {
+	created, attached chan struct{}
+}
+
+// attachWait bounds how long a start waits for a client that asked to attach first.
+const attachWait = 5 * time.Second
+
+// AwaitClients wakes the attachers of a created process and waits until they are connected.
+func (ss *Service) AwaitClients(ctx context.Context, c *containers.Entry) {
+	ss.mu.Lock()
+	list := ss.waiting[c]
+	delete(ss.waiting, c)
+	ss.mu.Unlock()
+	limit := time.NewTimer(attachWait)
+	defer limit.Stop()
+	for _, a := range list {
+		close(a.created)
+	}
+	for _, a := range list {
+		select {
+		case <-a.attached:
+		case <-limit.C:
+			return
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// ContainerResize sets the terminal's size.
+func (ss *Service) ContainerResize(ctx context.Context, ref string, rows, cols uint16) error {
+	c, err := ss.cfg.Containers.Find(ref)
+	if err != nil {
+		return err
+	}
+	r := c.Record()
+	if !r.State.Active() {
+		return errkind.Conflict("container %s is not running", r.ID)
+	}
+	return ss.cfg.Supervisor.Resize(ctx, r.ID, "", rows, cols)
+}

@@ -1,0 +1,41 @@
+package engine
+
+import (
+	"github.com/moby/moby/api/types/container"
+
+	"skein/agent/engine/containers"
+	"skein/agent/engine/record"
+	"skein/agent/engine/tasks"
+	"skein/overlay"
+	"skein/runtime/image"
+)
+
+// Tasks lists the ids of the cluster's tasks that have a container.
+func (e *Engine) Tasks() []string { return e.containers.Tasks() }
+
+// TaskContainer returns the container of a task, nil when it has none.
+func (e *Engine) TaskContainer(id string) tasks.Container {
+	if c := e.containers.ByTask(id); c != nil {
+		return taskContainer{c}
+	}
+	return nil
+}
+
+// taskContainer is an entry as package tasks sees it.
+type taskContainer struct{ c *containers.Entry }
+
+func (t taskContainer) Watch() (r record.Container, removed bool, changed <-chan struct{}) {
+	r, _, removed, changed = t.c.Watch()
+	return r, removed, changed
+}
+
+func (t taskContainer) Health() *container.Health { return t.c.Health() }
+
+// CreateTask makes the container of a task.
+func (e *Engine) CreateTask(name string, req container.CreateRequest, img image.Image, given tasks.Given) error {
+	_, _, err := e.create(name, req, img, &given)
+	return err
+}
+
+// HostPortsFree returns an error that names who has one of the ports in mode host.
+func (e *Engine) HostPortsFree(ports []overlay.HostPort) error { return e.nets.CheckHostMode(ports) }

@@ -1,0 +1,91 @@
+package volumeservice
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"syscall"
+
+	"skein/agent/engine/containers"
+	"skein/agent/engine/files"
+	"skein/agent/engine/record"
+	"skein/runtime"
+)
+
+// Prepare mounts volumes with options, and copies what the image has at a volume's target into a volume that is empty and that nobody has mounted. Of containers
+// that start together the first one fills it, the others wait. Containers with other volumes do not.
+func (vs *Service) Prepare(ctx context.Context, c *containers.Entry, rootfs []runtime.Mount) error {
+	r := c.Record()
+	if len(r.Volumes) == 0 {
+		return nil
+	}
+	defer vs.filling.lock(r.Volumes)()
+	var root *os.File
+	for _, v := range r.Volumes {
+		if err := vs.cfg.Store.Mount(ctx, v.Name); err != nil {
+			return err
+		}
+		empty, err := vs.cfg.Store.Empty(v.Name)
+		if err != nil {
+			return err
+		}
+		inUse := slices.ContainsFunc(vs.cfg.Containers.All(), func(o *containers.Entry) bool { return o != c && o.Mounts(v.Name) })
+		if v.NoCopy || v.Subpath != "" || !empty || inUse {
+			continue
+		}
+		if root == nil {
+			if root, err = files.OpenImage(rootfs); err != nil {
+				return fmt.Errorf("volume %s: open the image: %w", v.Name, err)
+			}
+			defer root.Close()
+		}
+		if err := vs.populate(v, root); err != nil {
+			return err
+		}
+	}
+	c.SetMounting(true)
+	return nil
+}
+
+func (vs *Service) populate(v record.Volume, root *os.File) error {
+	src, err := files.OpenIn(root, v.Target, os.O_RDONLY|syscall.O_DIRECTORY)
+	if errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
+		return nil // nothing to copy
+	}
+	if err != nil {
+		return fmt.Errorf("volume %s: open %s of the image: %w", v.Name, v.Target, err)
+	}
+	defer src.Close()
+	return vs.cfg.Store.Populate(v.Name, src)
+}
+
+// Release is called when a start of the container, or a run, is over. It unmounts the volumes with options that no container runs with.
+func (vs *Service) Release(c *containers.Entry) {
+	c.SetMounting(false)
+	for _, v := range c.Record().Volumes {
+		if known, err := vs.cfg.Store.Get(v.Name); err == nil && known.Mounted() {
+			vs.unmountUnused(v.Name)
+		}
+	}
+}
+
+func (vs *Service) unmountUnused(volume string) {
+	defer vs.filling.lock([]record.Volume{{Name: volume}})()
+	if slices.ContainsFunc(vs.cfg.Containers.All(), func(c *containers.Entry) bool { return c.Mounts(volume) }) {
+		return
+	}
+	if err := vs.cfg.Store.Unmount(volume); err != nil {
+		vs.cfg.Logger.Error("release a volume", "volume", volume, "err", err)
+	}
+}
+
+// UnmountIdle unmounts every volume with options that no container runs with.
+func (vs *Service) UnmountIdle() {
+	for _, v := range vs.cfg.Store.List() {
+		if v.Mounted() {
+			vs.unmountUnused(v.Name)
+		}
+	}
+}

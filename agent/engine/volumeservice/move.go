@@ -1,0 +1,77 @@
+package volumeservice
+
+import (
+	"context"
+	"errors"
+	"io"
+
+	"github.com/moby/moby/api/types/events"
+
+	"skein/agent/engine/record"
+	"skein/agent/errkind"
+	"skein/agent/volumes"
+)
+
+// SendVolume calls send with a volume's labels and a function that writes its files, as SaveVolume does. No container starts with the volume
+// meanwhile, and none may run with it. When send says so, the volume is deleted. Containers of ended tasks are not in the way: they never start again.
+func (vs *Service) SendVolume(ctx context.Context, name string, send func(labels map[string]string, save func(io.Writer) error) (remove bool, err error)) error {
+	defer vs.filling.lock([]record.Volume{{Name: name}})()
+	v, err := vs.cfg.Store.Get(name)
+	if err != nil {
+		return errkind.NotFound("get %s: no such volume", name)
+	}
+	if err := errors.Join(ownData(v), vs.movable(name)); err != nil {
+		return err
+	}
+	remove, err := send(v.Labels, func(w io.Writer) error { return vs.SaveVolume(ctx, name, false, w) })
+	if err != nil || !remove {
+		return err
+	}
+	vs.use.Lock()
+	err = vs.movable(name)
+	var del func() error
+	if err == nil {
+		del, err = vs.cfg.Store.Remove(name)
+	}
+	vs.use.Unlock()
+	if err != nil {
+		return err
+	}
+	vs.cfg.Events.EmitVolume(name, events.ActionDestroy)
+	return del()
+}
+
+func (vs *Service) movable(volume string) error {
+	for _, c := range vs.cfg.Containers.All() {
+		if c.Mounts(volume) {
+			return errkind.Conflict("volume %s: container %s runs with it: stop it first", volume, c.Record().Name)
+		}
+	}
+	for _, r := range vs.Users(volume) {
+		if _, task := r.Config.Labels["com.docker.swarm.task.id"]; !task {
+			return errkind.Conflict("volume %s: container %s uses it: remove the container first", volume, r.Name)
+		}
+	}
+	return nil
+}
+
+// ReceiveVolume makes a volume of what SendVolume wrote. A failure leaves none.
+func (vs *Service) ReceiveVolume(ctx context.Context, name string, labels map[string]string, content io.Reader) error {
+	_, created, err := vs.cfg.Store.Create(volumes.Volume{Name: name, Labels: labels})
+	if err != nil {
+		return err
+	}
+	if !created {
+		return errkind.Conflict("there is a volume %s on this node already: remove it, if it is not needed, with \"docker volume rm %s\"", name, name)
+	}
+	vs.cfg.Events.EmitVolume(name, events.ActionCreate)
+	if err := vs.RestoreVolume(ctx, name, content); err != nil {
+		return errors.Join(err, vs.VolumeRemove(context.WithoutCancel(ctx), name, true))
+	}
+	return nil
+}
+
+// RemoveVolume deletes a volume that no container uses (agent.VolumeMover).
+func (vs *Service) RemoveVolume(ctx context.Context, name string) error {
+	return vs.VolumeRemove(ctx, name, false)
+}
