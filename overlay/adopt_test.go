@@ -94,7 +94,7 @@ func TestAdoption(t *testing.T) {
 	all := func() map[string]string {
 		out := map[string]string{}
 		l.identities("node", h.ns, out)
-		l.identities("router", openNS(t, h.routerFile(networks[0].ID)), out)
+		l.identities("router", openNS(t, h.dir.Router(networks[0].ID)), out)
 		l.identities("container", t1, out)
 		return out
 	}

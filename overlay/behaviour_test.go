@@ -20,7 +20,9 @@ import (
 	mdns "github.com/miekg/dns"
 	"golang.org/x/sys/unix"
 
+	"skein/overlay/ident"
 	"skein/overlay/link"
+	"skein/overlay/netns"
 	"skein/overlay/nft"
 )
 
@@ -41,7 +43,7 @@ func webLab(t *testing.T, hosts int) (*lab, []func()) {
 }
 
 func (l *lab) box(i int) *link.NS {
-	return openNS(l.t, l.hosts[i-1].sandboxFile(fmt.Sprintf("task%d", i)))
+	return openNS(l.t, l.hosts[i-1].dir.Sandbox(fmt.Sprintf("task%d", i)))
 }
 
 func refusedFast(t *testing.T, ns *link.NS, at string) {
@@ -81,14 +83,14 @@ func TestRefusalAndIsolation(t *testing.T) {
 	gw1, gw2 := gatewayOf(1).String(), gatewayOf(2).String()
 	l.serve(l.box(2), "hidden", 9999)
 	c := l.conn(t1)
-	toNode := link.Route{Dev: mustLink(t, c, "eth1"), Via: gatewayVia}
+	toNode := link.Route{Dev: mustLink(t, c, "eth1"), Via: ident.GatewayVia}
 	l.must(t1.Sysctl(map[string]string{"ipv4/conf/eth1/route_localnet": "1"}))
 	l.must(c.Do([]link.Message{link.SetRoute(link.RouteKey{Dst: netip.MustParsePrefix("127.0.0.1/32"), Table: unix.RT_TABLE_LOCAL}, toNode)}))
 	cl := l.conn(l.cl)
-	pool := link.SetRoute(link.RouteKey{Dst: nodeBlock(labPool, 1)}, link.Route{Dev: mustLink(t, cl, "eth0"), Via: addr("198.51.100.1")})
+	pool := link.SetRoute(link.RouteKey{Dst: ident.NodeBlock(labPool, 1)}, link.Route{Dev: mustLink(t, cl, "eth0"), Via: addr("198.51.100.1")})
 	l.must(cl.Do([]link.Message{pool}))
 	sw := l.conn(l.sw)
-	l.must(sw.Do([]link.Message{link.SetRoute(link.RouteKey{Dst: nodeBlock(labPool, 1)}, link.Route{Dev: mustLink(t, sw, "br0"), Via: addr("192.0.2.1")})}))
+	l.must(sw.Do([]link.Message{link.SetRoute(link.RouteKey{Dst: ident.NodeBlock(labPool, 1)}, link.Route{Dev: mustLink(t, sw, "br0"), Via: addr("192.0.2.1")})}))
 	backDoors := []struct {
 		what string
 		from *link.NS
@@ -100,7 +102,7 @@ func TestRefusalAndIsolation(t *testing.T) {
 	}
 	// Without the rules every one is open, so each is closed by a rule and not by chance.
 	for _, h := range l.hosts {
-		l.must(h.nft.Delete(nft.IPv4, "skein_mesh"))
+		l.must(h.host.NFT.Delete(nft.IPv4, "skein_mesh"))
 	}
 	for _, d := range backDoors {
 		if f, err := open(d.from, "tcp4", d.at); err != nil {
@@ -222,38 +224,38 @@ func TestDraining(t *testing.T) {
 func TestMending(t *testing.T) {
 	l, _ := webLab(t, 2)
 	t1, h := l.box(1), l.hosts[0]
-	router := h.routers["netwebidnetwebidnetwebid1"]
+	router := h.networks.routers["netwebidnetwebidnetwebid1"]
 	damage := []struct {
 		name string
 		do   func() error
 	}{
 		{"route to a remote endpoint", func() error {
-			return router.conn.Do([]link.Message{link.DelRoute(link.RouteKey{Dst: host(addr("10.10.0.12"))}, router.routes[link.RouteKey{Dst: host(addr("10.10.0.12"))}])})
+			return router.conn.Do([]link.Message{link.DelRoute(link.RouteKey{Dst: ident.Single(addr("10.10.0.12"))}, router.routes[link.RouteKey{Dst: ident.Single(addr("10.10.0.12"))}])})
 		}},
 		{"route of a local endpoint", func() error {
-			return router.conn.Do([]link.Message{link.DelRoute(link.RouteKey{Dst: host(addr("10.10.0.11"))}, link.Route{Dev: mustLink(t, router.conn, legPrefix+tag("task1"))})})
+			return router.conn.Do([]link.Message{link.DelRoute(link.RouteKey{Dst: ident.Single(addr("10.10.0.11"))}, link.Route{Dev: mustLink(t, router.conn, ident.OverlayPrefix+ident.Tag("task1"))})})
 		}},
 		{"forwarding entry", func() error {
 			return router.conn.Do(link.Diff(nil, router.fdb, link.SetFDB, link.DelFDB))
 		}},
-		{"VXLAN device", func() error { return router.conn.DelLink(vxlanDevice) }},
+		{"VXLAN device", func() error { return router.conn.DelLink(ident.VXLANDevice) }},
 		{"table of VIPs", func() error { return router.nft.Delete(nft.IPv4, "skein_vip") }},
-		{"table of the mesh", func() error { return h.nft.Delete(nft.IPv4, "skein_mesh") }},
-		{"mesh device", func() error { return h.conn.DelLink(meshDevice) }},
+		{"table of the mesh", func() error { return h.host.NFT.Delete(nft.IPv4, "skein_mesh") }},
+		{"mesh device", func() error { return h.host.Conn.DelLink(ident.MeshDevice) }},
 		{"policy rules", func() error {
-			return h.conn.Do(link.Diff(nil, h.mesh.rules, link.SetRule, link.DelRule))
+			return h.host.Conn.Do(link.Diff(nil, h.mesh.rules, link.SetRule, link.DelRule))
 		}},
-		{"gateway leg", func() error { return h.conn.DelLink(gatewayPrefix + tag("task1")) }},
-		{"overlay leg", func() error { return router.conn.DelLink(legPrefix + tag("task1")) }},
+		{"gateway leg", func() error { return h.host.Conn.DelLink(ident.GatewayPrefix + ident.Tag("task1")) }},
+		{"overlay leg", func() error { return router.conn.DelLink(ident.OverlayPrefix + ident.Tag("task1")) }},
 		{"router namespace", func() error {
-			_ = router.conn.DelLink(vxlanDevice)
+			_ = router.conn.DelLink(ident.VXLANDevice)
 			return link.RemoveNS(router.file)
 		}},
 	}
 	for _, d := range damage {
 		t.Run(d.name, func(t *testing.T) {
 			l := l.in(t)
-			router = h.routers["netwebidnetwebidnetwebid1"]
+			router = h.networks.routers["netwebidnetwebidnetwebid1"]
 			l.must(d.do())
 			l.must(h.Check(context.Background()))
 			l.spread(t1, "tcp4", "10.10.0.12:80", 1, "10.10.0.11")
@@ -353,7 +355,7 @@ func query(ns *link.NS, network, name string, typ uint16) (*mdns.Msg, error) {
 	m.SetQuestion(mdns.Fqdn(name), typ)
 	var conn net.Conn
 	err := ns.Do(func() (err error) {
-		conn, err = net.Dial(network, dnsResolver+":53")
+		conn, err = net.Dial(network, netns.Resolver+":53")
 		return err
 	})
 	if err != nil {
@@ -467,8 +469,8 @@ func TestDaemonRestart(t *testing.T) {
 	}
 	h.cfg = l.baseConfig(h)
 	slots := func() map[string]string {
-		t := nft.MeshTable(false, h.meshParams(false))
-		l.must(h.nft.Load(t))
+		t := nft.MeshTable(false, h.mesh.params(false))
+		l.must(h.host.NFT.Load(t))
 		return maps.Collect(t.Set("slots").All())
 	}
 	before := slots()
@@ -533,7 +535,7 @@ func TestSandboxBeforeTables(t *testing.T) {
 	if got := <-asked; got != "10.10.0.2" {
 		t.Errorf("query asked before the tables came: %s", got)
 	}
-	if len(h.waiting) != 0 || h.boxes["task1"] == nil {
+	if len(h.waiting) != 0 || h.sandboxes["task1"] == nil {
 		t.Errorf("not taken over: %v", h.waiting)
 	}
 	closeFDs(store.fds) // the supervisor died, and what it kept
@@ -604,13 +606,13 @@ func TestTeardownLeavesNothing(t *testing.T) {
 	l.must(err)
 	routes, err := c.Routes()
 	l.must(err)
-	files, err := os.ReadDir(h.netnsDir())
+	files, err := os.ReadDir(string(h.dir))
 	l.must(err)
 	if len(rules)+len(routes)+len(files) != 0 {
 		t.Errorf("left: rules %v, routes %v, files %v", rules, routes, files)
 	}
-	for _, table := range []*nft.Table{nft.MeshTable(false, h.meshParams(false)), nft.BridgeTable(false, false, nil)} {
-		if there, err := fresh.nft.Exists(table); err != nil || there {
+	for _, table := range []*nft.Table{nft.MeshTable(false, h.mesh.params(false)), nft.BridgeTable(false, false, nil)} {
+		if there, err := fresh.host.NFT.Exists(table); err != nil || there {
 			t.Errorf("table %s left: %v, %v", table.Name, there, err)
 		}
 	}
@@ -642,19 +644,19 @@ func TestNetworkChanges(t *testing.T) {
 	c := l.conn(t1)
 	links, err := c.Links()
 	l.must(err)
-	for name, mac := range map[string]link.MAC{"eth0": legMAC(overlayLeg, addr("10.10.0.11")), "eth1": legMAC(gatewayLeg, gatewayOf(1)), "eth2": legMAC(overlayLeg, addr("10.11.0.2"))} {
+	for name, mac := range map[string]link.MAC{"eth0": ident.EndpointMAC(ident.OverlayEndpoint, addr("10.10.0.11")), "eth1": ident.EndpointMAC(ident.GatewayEndpoint, gatewayOf(1)), "eth2": ident.EndpointMAC(ident.OverlayEndpoint, addr("10.11.0.2"))} {
 		if links[name].MAC != mac {
 			t.Errorf("%s has MAC %s, want %s", name, links[name].MAC, mac)
 		}
 	}
 	// disconnect: the leg goes, and the network with it once nothing hangs on it
 	l.set(h, []Network{webNetwork(Ready, Ready)}, Mesh{})
-	if _, err := os.Stat(h.routerFile("other")); err != nil {
+	if _, err := os.Stat(h.dir.Router("other")); err != nil {
 		t.Errorf("a network with a leg was removed: %v", err)
 	}
 	l.sandbox(h, webSandbox(1))
 	l.set(h, []Network{webNetwork(Ready, Ready)}, Mesh{})
-	if _, err := os.Stat(h.routerFile("other")); !errors.Is(err, os.ErrNotExist) {
+	if _, err := os.Stat(h.dir.Router("other")); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("the network was not removed: %v", err)
 	}
 	// the VNI is free at once for another network
@@ -815,7 +817,7 @@ func noLeaks(l *lab, h *labHost, open, shut BridgeLeg) {
 		legs   []BridgeLeg
 		leaves bool
 	}{{"cont-shut", []BridgeLeg{shut}, false}, {"cont-both", []BridgeLeg{shut, open}, true}} {
-		h.resolvers = func() []netip.AddrPort { return []netip.AddrPort{netip.MustParseAddrPort(resolver)} }
+		h.resolver.hostResolvers = func() []netip.AddrPort { return []netip.AddrPort{netip.MustParseAddrPort(resolver)} }
 		ns := l.sandbox(h, Sandbox{ID: c.id, DNS: true, Bridges: c.legs})
 		m, err := query(ns, "udp", "secret.example.com", mdns.TypeA)
 		if err != nil || (m.Rcode == mdns.RcodeRefused) == c.leaves || (len(asked) > 0) != c.leaves {

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"skein/overlay/ident"
 )
 
 // bigNetwork has 1,000 services with five endpoints each, spread over ten nodes of which the first is here.
@@ -21,7 +23,7 @@ func bigNetwork() (Network, Mesh) {
 			n := s*5 + e
 			a := netip.AddrFrom4([4]byte{10, 20, byte(1 + n>>8), byte(n)})
 			nw.Endpoints = append(nw.Endpoints, Endpoint{ID: fmt.Sprint(n), ServiceID: id, Node: uint32(1 + n%10), Addr4: a, State: Ready, Names: []string{fmt.Sprintf("%s.%d", id, e)}})
-			g := nodeBlock(labPool, uint32(1+n%10)).Addr().As4()
+			g := ident.NodeBlock(labPool, uint32(1+n%10)).Addr().As4()
 			g[2], g[3] = g[2]+byte(n/10>>8), byte(n/10)
 			port.Backends = append(port.Backends, Backend{EndpointID: fmt.Sprint(n), Node: uint32(1 + n%10), Addr4: netip.AddrFrom4(g)})
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/containerd/errdefs"
 	mdns "github.com/miekg/dns"
 
+	"skein/overlay/ident"
 	"skein/overlay/link"
 )
 
@@ -179,7 +180,7 @@ func TestBridgeOptions(t *testing.T) {
 	for _, filter := range []string{"1", "0"} {
 		l.must(h.ns.Sysctl(map[string]string{"bridge/bridge-nf-call-iptables?": filter}))
 		l.must(h.Check(ctx))
-		around := link.RouteKey{Dst: host(addr("172.31.1.2"))}
+		around := link.RouteKey{Dst: ident.Single(addr("172.31.1.2"))}
 		unreachable(t, b, "172.31.1.2:80")
 		via := link.Route{Dev: mustLink(t, c, "eth0"), Via: addr("172.31.1.1")}
 		l.must(c.Do([]link.Message{link.SetRoute(around, via)}))
@@ -284,7 +285,7 @@ func TestMacvlan(t *testing.T) {
 	for _, id := range []string{"a", "b", "c"} {
 		l.must(h.RemoveSandbox(ctx, id))
 	}
-	l.must(h.awaitAllDeparted(ctx))
+	l.must(h.reaper.WaitAll(ctx))
 	unreachable(t, l.cl, "192.0.2.100:80")
 	missing := outer
 	missing.Name = "nothere"

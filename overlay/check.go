@@ -5,19 +5,19 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"path/filepath"
 	"slices"
 	"syscall"
 
 	"skein/overlay/link"
+	"skein/overlay/netns"
 )
 
 // Comparing means to apply the record once more while an audit watches every write (link.Audit): what would be written is a difference. So
 // all that Set, SetBridges and AddSandbox write is compared, whatever it is, and nothing has to be told to the comparison but the few
 // things that are made by no write: namespaces and sockets.
 
-// boxesPerStep bounds how many containers are compared before others may have their turn.
-const boxesPerStep = 128
+// sandboxesPerStep bounds how many containers are compared before others may have their turn.
+const sandboxesPerStep = 128
 
 // Report is what a comparison found.
 type Report struct {
@@ -50,21 +50,21 @@ const maxLogged = 50
 // be mended or not be compared.
 func (d *Driver) Compare(ctx context.Context, repair bool) (Report, error) {
 	a := link.NewAudit(!repair)
-	errs := []error{d.awaitAllDeparted(ctx),
+	errs := []error{d.reaper.WaitAll(ctx),
 		d.audited(a, "mesh", func() error { return d.checkMesh(a) })}
 	d.mu.Lock()
 	networks := slices.Clone(d.cfg.Networks)
 	d.mu.Unlock()
 	for i := range networks {
 		if ctx.Err() == nil {
-			errs = append(errs, d.audited(a, "network "+networks[i].Name, func() error { return d.checkNetwork(a, networks[i].ID) }))
+			errs = append(errs, d.audited(a, "network "+networks[i].Name, func() error { return d.networks.check(a, networks[i].ID) }))
 		}
 	}
 	errs = append(errs, d.audited(a, "bridges", func() error {
-		if len(d.bridges) == 0 {
+		if d.bridges.Len() == 0 {
 			return nil
 		}
-		return d.setBridges(d.bridges, true)
+		return errors.Join(d.bridges.Repair(), d.bridgesChanged())
 	}), d.audited(a, "firewall", func() error { return d.passFirewalls(true) }), d.checkSandboxes(ctx, a), ctx.Err())
 	var r Report
 	r.Findings, r.More = a.Findings()
@@ -85,9 +85,7 @@ func (d *Driver) audited(a *link.Audit, table string, f func() error) error {
 	first := a.Count()
 	a.Enter(table)
 	d.watch(a)
-	d.dry = a.Dry()
 	err := f()
-	d.dry = false
 	d.watch(nil)
 	switch {
 	case err == nil:
@@ -103,120 +101,57 @@ func (d *Driver) audited(a *link.Audit, table string, f func() error) error {
 }
 
 func (d *Driver) watch(a *link.Audit) {
-	d.auditing = a
-	d.conn.Watch(a)
 	d.host.Watch(a)
-	d.nft.Watch(a)
-	for _, r := range d.routers {
-		r.watch(a)
-	}
-}
-
-func (r *router) watch(a *link.Audit) {
-	r.conn.Watch(a)
-	r.ns.Watch(a)
-	r.nft.Watch(a)
+	d.networks.watch(a)
 }
 
 func (d *Driver) checkMesh(a *link.Audit) error {
 	if !d.have {
 		return nil
 	}
-	left, err := d.leftRouters()
+	left, err := d.networks.leftRouters()
 	for _, f := range left {
 		a.Add("namespace", f, "surplus")
 	}
 	if a.Dry() {
 		defer d.mesh.forget() // nothing of it was written
 	} else {
-		d.removeRouters(true)
+		d.networks.removeRouters(true)
 	}
-	return errors.Join(err, d.applyMesh(true), d.guardEncrypted(true))
+	return errors.Join(err, d.mesh.apply(true, false), d.encryption.guard(true))
 }
 
-// leftRouters are files of router namespaces that no network has.
-func (d *Driver) leftRouters() ([]string, error) {
-	_, files, err := d.netnsFiles()
-	for i := range d.cfg.Networks {
-		name := filepath.Base(d.routerFile(d.cfg.Networks[i].ID))
-		files = slices.DeleteFunc(files, func(f string) bool { return f == name })
-	}
-	return slices.DeleteFunc(files, func(f string) bool { return d.routerOfFile(f) != nil }), err
-}
-
-func (d *Driver) checkNetwork(a *link.Audit, id string) error {
-	i := slices.IndexFunc(d.cfg.Networks, func(nw Network) bool { return nw.ID == id })
-	if i < 0 {
-		return nil // it went meanwhile
-	}
-	nw := &d.cfg.Networks[i]
-	r := d.routers[id]
-	if !d.keepRouter(a, r, d.routerFile(id)) {
-		return nil
-	}
-	err := d.applyNetwork(nw, true)
-	if a.Dry() {
-		r.forget()
-	}
-	return err
-}
-
-// keepRouter sees to it that the file of a router's namespace leads to it: somebody may have unmounted it, and the next daemon would find
-// none. The namespace lives on while this one has it open. It returns false when there is nothing to compare.
-func (d *Driver) keepRouter(a *link.Audit, r *router, file string) bool {
-	if r == nil {
-		a.Add("namespace", filepath.Base(file), "missing")
-		return !a.Dry()
-	}
-	cur, err := link.OpenNS(file)
-	if err == nil {
-		same := cur.Same(r.ns)
-		cur.Close()
-		if same {
-			return true
-		}
-	}
-	a.Add("namespace", filepath.Base(file), "missing: its file leads elsewhere")
-	if a.Dry() {
-		return false
-	}
-	if err := errors.Join(link.RemoveNS(file), r.ns.Mount(file)); err != nil {
-		d.log.Warn("a router's namespace has no file any more and is made anew", "file", file, "err", err)
-	}
-	return true
-}
-
-// checkSandboxes looks at the outer ends of all legs, and at what answers names inside. The inner ends belong to the containers.
+// checkSandboxes looks at the outer ends of all endpoints, and at what answers names inside. The inner ends belong to the containers.
 func (d *Driver) checkSandboxes(ctx context.Context, a *link.Audit) error {
 	d.mu.Lock()
 	if d.have && !a.Dry() {
-		d.tellSandboxes(ctx)
+		d.updateSandboxes(ctx)
 		d.takeWaiting(ctx)
 	}
-	ids := slices.Sorted(maps.Keys(d.boxes))
+	ids := slices.Sorted(maps.Keys(d.sandboxes))
 	d.mu.Unlock()
 	var err error
-	for part := range slices.Chunk(ids, boxesPerStep) {
+	for part := range slices.Chunk(ids, sandboxesPerStep) {
 		if ctx.Err() != nil {
 			break
 		}
-		err = errors.Join(err, d.checkBoxes(ctx, a, part))
+		err = errors.Join(err, d.checkBatch(ctx, a, part))
 	}
 	return err
 }
 
-func (d *Driver) checkBoxes(ctx context.Context, a *link.Audit, ids []string) error {
+func (d *Driver) checkBatch(ctx context.Context, a *link.Audit, ids []string) error {
 	var damaged []string
 	err := d.audited(a, "containers", func() error {
 		links := map[*link.Conn]map[string]link.Link{}
 		var errs []error
 		for _, id := range ids {
-			b := d.boxes[id]
+			b := d.sandboxes[id]
 			if b == nil { // it went meanwhile
 				continue
 			}
 			a.Enter("container " + id[:min(len(id), 12)])
-			ok, err := d.checkBox(a, b.spec, links)
+			ok, err := d.checkSandbox(a, b.spec, links)
 			if !ok {
 				damaged = append(damaged, id)
 			} else if err != nil {
@@ -230,7 +165,7 @@ func (d *Driver) checkBoxes(ctx context.Context, a *link.Audit, ids []string) er
 	}
 	for _, id := range damaged {
 		e := d.step(func() error {
-			if b := d.boxes[id]; b != nil {
+			if b := d.sandboxes[id]; b != nil {
 				return d.mendSandbox(ctx, b.spec)
 			}
 			return nil
@@ -244,7 +179,7 @@ func (d *Driver) checkBoxes(ctx context.Context, a *link.Audit, ids []string) er
 
 // remount gives a container's namespace its file back, which somebody removed. The socket of its names is in it.
 func (d *Driver) remount(id string) error {
-	conn, ok := d.dns.Socket(id).(syscall.Conn)
+	conn, ok := d.resolver.server.Socket(id).(syscall.Conn)
 	if !ok {
 		return errors.New("nothing leads to its namespace any more: restart the container")
 	}
@@ -253,12 +188,12 @@ func (d *Driver) remount(id string) error {
 		return err
 	}
 	defer ns.Close()
-	return errors.Join(link.RemoveNS(d.sandboxFile(id)), ns.Mount(d.sandboxFile(id)))
+	return errors.Join(link.RemoveNS(d.dir.Sandbox(id)), ns.Mount(d.dir.Sandbox(id)))
 }
 
-// checkBox compares one container's legs. It returns false for one that must be mended from the inside, too, because an end is gone.
-func (d *Driver) checkBox(a *link.Audit, s Sandbox, links map[*link.Conn]map[string]link.Link) (ok bool, err error) {
-	if ns, err := link.OpenNS(d.sandboxFile(s.ID)); err != nil {
+// checkSandbox compares one container's endpoints. It returns false for one that must be mended from the inside, too, because an end is gone.
+func (d *Driver) checkSandbox(a *link.Audit, s Sandbox, links map[*link.Conn]map[string]link.Link) (ok bool, err error) {
+	if ns, err := link.OpenNS(d.dir.Sandbox(s.ID)); err != nil {
 		a.Add("namespace", s.ID, "missing: "+err.Error())
 		if a.Dry() {
 			return false, nil
@@ -269,38 +204,38 @@ func (d *Driver) checkBox(a *link.Audit, s Sandbox, links map[*link.Conn]map[str
 	} else {
 		ns.Close()
 	}
-	plans, err := d.plans(s)
+	specs, err := d.endpointSpecs(s)
 	if err != nil {
 		return true, err
 	}
 	ok = true
-	if !d.hasStations(s.ID, s) {
+	if !d.bridges.HasMacvlans(s.ID) {
 		a.Add("device", "macvlan", "missing")
 		ok = false
 	}
-	for _, p := range plans {
-		if p.own != nil && p.own.macvlan != nil {
+	for _, p := range specs {
+		if p.Macvlan != nil {
 			continue // has no outer end
 		}
-		if links[p.outer] == nil {
-			if links[p.outer], err = p.outer.Links(); err != nil {
+		if links[p.Outer] == nil {
+			if links[p.Outer], err = p.Outer.Links(); err != nil {
 				return true, err
 			}
 		}
-		l, there := links[p.outer][p.outerName]
+		l, there := links[p.Outer][p.OuterName]
 		switch {
 		case !there:
-			a.Add("device", p.outerName, "missing")
+			a.Add("device", p.OuterName, "missing")
 			ok = false
 		case !l.Up:
-			a.Add("device", p.outerName, "differs: it is down")
+			a.Add("device", p.OuterName, "differs: it is down")
 			ok = false
 		default:
-			err = errors.Join(err, p.settle(l, false), p.attach(l.Index))
+			err = errors.Join(err, p.RepairOuter(l))
 		}
 	}
-	if s.DNS && !d.dns.Serves(s.ID) {
-		a.Add("DNS", dnsResolver, "missing: nothing answers")
+	if s.DNS && !d.resolver.server.Serves(s.ID) {
+		a.Add("DNS", netns.Resolver, "missing: nothing answers")
 		ok = false
 	}
 	return ok, err

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"skein/overlay/ident"
 	"skein/overlay/link"
 	"skein/overlay/nft"
 )
@@ -74,7 +75,7 @@ func TestEverythingIsCompared(t *testing.T) {
 	l.nothingFound(h, "before any damage")
 	var all []damage
 	all = append(all, l.entriesOf(h.ns)...)
-	for id, r := range h.routers {
+	for id, r := range h.networks.routers {
 		gw, gw6 := addr("10.10.0.1"), addr("fd00:10::1")
 		if id == "secret" {
 			gw, gw6 = addr("10.77.0.1"), addr("fd77::1")
@@ -82,21 +83,21 @@ func TestEverythingIsCompared(t *testing.T) {
 		ns := openNS(t, r.file)
 		all = append(all, l.entriesOf(ns)...)
 		all = append(all, l.sysctlsOf(ns, map[string]string{"ipv4/ip_forward": "0", "ipv4/conf/all/rp_filter": "1", "ipv6/conf/all/forwarding": "0",
-			"ipv4/conf/" + vxlanDevice + "/rp_filter": "1", "ipv4/conf/" + legPrefix + tag("task1") + "/proxy_arp": "0"})...)
-		all = append(all, l.tablesOf(ns, nft.VIPTable(false, legPrefix+"*", gw), "vips", "slots", "self")...)
+			"ipv4/conf/" + ident.VXLANDevice + "/rp_filter": "1", "ipv4/conf/" + ident.OverlayPrefix + ident.Tag("task1") + "/proxy_arp": "0"})...)
+		all = append(all, l.tablesOf(ns, nft.VIPTable(false, ident.OverlayPrefix+"*", gw), "vips", "slots", "self")...)
 		if id != "secret" { // its VIP is of IPv4 alone
-			all = append(all, l.tablesOf(ns, nft.VIPTable(true, legPrefix+"*", gw6), "vips", "slots", "self")...)
+			all = append(all, l.tablesOf(ns, nft.VIPTable(true, ident.OverlayPrefix+"*", gw6), "vips", "slots", "self")...)
 		}
 	}
-	all = append(all, l.sysctlsOf(h.ns, map[string]string{"ipv4/ip_forward": "0", forwarding6: "0", "ipv4/conf/" + meshDevice + "/route_localnet": "0",
-		"ipv4/conf/" + gatewayPrefix + tag("task1") + "/rp_filter": "0", "ipv4/conf/all/rp_filter": "1"})...)
-	all = append(all, l.tablesOf(h.ns, nft.MeshTable(false, h.meshParams(false)), "peer_mark", "peer_zone", "pubs", "slots", "published", "targets", "self", "nodes")...)
-	all = append(all, l.tablesOf(h.ns, nft.MeshTable(true, h.meshParams(true)), "peer_mark", "peer_zone", "pubs", "slots", "published", "targets", "self", "nodes")...)
-	all = append(all, l.tablesOf(h.ns, nft.BridgeTable(false, false, h.bridgeParams(false)), "ports")...)
-	all = append(all, damage{"namespace", filepath.Base(h.routerFile("netwebidnetwebidnetwebid1")), func() error {
-		return link.RemoveNS(h.routerFile("netwebidnetwebidnetwebid1"))
+	all = append(all, l.sysctlsOf(h.ns, map[string]string{"ipv4/ip_forward": "0", forwarding6: "0", "ipv4/conf/" + ident.MeshDevice + "/route_localnet": "0",
+		"ipv4/conf/" + ident.GatewayPrefix + ident.Tag("task1") + "/rp_filter": "0", "ipv4/conf/all/rp_filter": "1"})...)
+	all = append(all, l.tablesOf(h.ns, nft.MeshTable(false, h.mesh.params(false)), "peer_mark", "peer_zone", "pubs", "slots", "published", "targets", "self", "nodes")...)
+	all = append(all, l.tablesOf(h.ns, nft.MeshTable(true, h.mesh.params(true)), "peer_mark", "peer_zone", "pubs", "slots", "published", "targets", "self", "nodes")...)
+	all = append(all, l.tablesOf(h.ns, nft.BridgeTable(false, false, h.bridges.Params(false)), "ports")...)
+	all = append(all, damage{"namespace", filepath.Base(h.dir.Router("netwebidnetwebidnetwebid1")), func() error {
+		return link.RemoveNS(h.dir.Router("netwebidnetwebidnetwebid1"))
 	}})
-	all = append(all, damage{"namespace", "task1", func() error { return link.RemoveNS(h.sandboxFile("task1")) }})
+	all = append(all, damage{"namespace", "task1", func() error { return link.RemoveNS(h.dir.Sandbox("task1")) }})
 	kinds := map[string]int{}
 	for _, dm := range all {
 		kinds[dm.kind]++
@@ -188,7 +189,7 @@ func (l *lab) entriesOf(ns *link.NS) (out []damage) {
 	addrs, err := c.Addrs()
 	l.must(err)
 	for _, a := range addrs {
-		if name := ours[a.Dev]; (name != "" || a.Dev == loopback) && !a.Prefix.Addr().IsLoopback() && !a.Prefix.Addr().IsLinkLocalUnicast() {
+		if name := ours[a.Dev]; (name != "" || a.Dev == ident.Loopback) && !a.Prefix.Addr().IsLoopback() && !a.Prefix.Addr().IsLinkLocalUnicast() {
 			if name == "" {
 				name = "lo"
 			}
@@ -263,7 +264,7 @@ func TestRunMends(t *testing.T) {
 	done := make(chan error, 1)
 	go func() { done <- h.Run(ctx) }()
 	defer func() { cancel(); <-done }()
-	l.must(h.step(func() error { return h.conn.DelLink(meshDevice) }))
+	l.must(h.step(func() error { return h.host.Conn.DelLink(ident.MeshDevice) }))
 	for end := time.Now().Add(20 * time.Second); ; time.Sleep(20 * time.Millisecond) {
 		found := l.compare(h, false)
 		if len(found) == 0 {

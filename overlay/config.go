@@ -10,6 +10,7 @@ import (
 
 	"skein/overlay/crypt"
 	"skein/overlay/dns"
+	"skein/overlay/ident"
 )
 
 // Config is the whole desired state of this node's networks.
@@ -31,12 +32,8 @@ type Config struct {
 	Keys map[uint32][]crypt.Key
 }
 
-// Node is a cluster member as the network sees it. Index is 1..16382 and names its mesh block, MAC addresses and marks.
-type Node struct {
-	Index    uint32
-	Hostname string
-	Underlay netip.Addr // where its VXLAN packets go
-}
+// Node is a cluster member as the network sees it.
+type Node = ident.Node
 
 // Network is one VXLAN network that has an endpoint on this node.
 type Network struct {
@@ -139,14 +136,6 @@ type Leg struct {
 	NetworkID string
 	Addr4     netip.Prefix
 	Addr6     netip.Prefix
-}
-
-// HostPort publishes a container's port on a host address. 0.0.0.0 and the invalid address are all IPv4 addresses, :: is all IPv6 addresses.
-type HostPort struct {
-	HostIP    netip.Addr
-	Published uint16
-	Target    uint16
-	Protocol  string // tcp, udp, sctp
 }
 
 // Applied reports the outcome of Set per network id, and "mesh".

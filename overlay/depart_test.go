@@ -8,7 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"skein/overlay/ident"
 	"skein/overlay/link"
+	"skein/overlay/netns"
 )
 
 func testBridge() Bridge {
@@ -24,10 +26,10 @@ func (l *lab) nothingOf(h *labHost, id string) {
 	l.t.Helper()
 	links, err := l.conn(h.ns).Links()
 	l.must(err)
-	if _, ok := links[bridgeLegName(id, "brid1")]; ok {
+	if _, ok := links[ident.BridgePort(id, "brid1")]; ok {
 		l.t.Errorf("the leg of %s is left", id)
 	}
-	if _, err := os.Stat(h.sandboxFile(id)); !os.IsNotExist(err) {
+	if _, err := os.Stat(h.dir.Sandbox(id)); !os.IsNotExist(err) {
 		l.t.Errorf("the namespace of %s is left: %v", id, err)
 	}
 }
@@ -95,7 +97,7 @@ func TestDepartureFails(t *testing.T) {
 	h, ctx := l.hosts[0], context.Background()
 	l.must(h.SetBridges(ctx, []Bridge{testBridge()}))
 	l.sandbox(h, onBridge("stuck", 2))
-	path := h.sandboxFile("stuck")
+	path := h.dir.Sandbox("stuck")
 	l.must(link.RemoveNS(path))
 	l.must(os.MkdirAll(path+"/in/the/way", 0o755)) // its file cannot be removed
 	l.must(h.RemoveSandbox(ctx, "stuck"))
@@ -116,20 +118,16 @@ func TestReadyNamespaces(t *testing.T) {
 	l := newLab(t, 1)
 	h, ctx := l.hosts[0], context.Background()
 	l.must(h.SetBridges(ctx, []Bridge{testBridge()}))
-	ready := func() int {
-		h.rooms.mu.Lock()
-		defer h.rooms.mu.Unlock()
-		return len(h.rooms.ready[onBridge("any", 2).kind()])
-	}
+	ready := func() int { return h.pool.Ready(onBridge("any", 2).kind()) }
 	if ready() != 0 {
 		t.Error("namespaces are made before anybody asked")
 	}
 	l.sandbox(h, onBridge("first", 2))
-	for limit := time.Now().Add(10 * time.Second); ready() < readyNamespaces && time.Now().Before(limit); {
+	for limit := time.Now().Add(10 * time.Second); ready() < netns.PoolSize && time.Now().Before(limit); {
 		time.Sleep(time.Millisecond)
 	}
-	if ready() != readyNamespaces {
-		t.Fatalf("%d ready, want %d", ready(), readyNamespaces)
+	if ready() != netns.PoolSize {
+		t.Fatalf("%d ready, want %d", ready(), netns.PoolSize)
 	}
 	a := l.sandbox(h, onBridge("second", 3))
 	for _, key := range []string{"ipv4/conf/default/accept_redirects", "ipv4/conf/eth0/accept_redirects"} {

@@ -4,21 +4,23 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/containerd/errdefs"
 
-	"skein/overlay/crypt"
+	"skein/overlay/bridge"
 	"skein/overlay/dns"
-	"skein/overlay/link"
-	"skein/overlay/nft"
+	"skein/overlay/host"
+	"skein/overlay/ident"
+	"skein/overlay/netns"
+	"skein/overlay/probe"
 )
 
 // FDStore keeps descriptors while the daemon is away. The supervisor's client is one.
@@ -36,7 +38,7 @@ type Options struct {
 	NetNS string
 	// Underlay is the local address of tunnels; invalid: Config.Self.Underlay.
 	Underlay netip.Addr
-	// FDStore keeps DNS sockets over restarts; nil: they are opened anew.
+	// FDStore keeps DNS sockets over restarts; nil: they are opened again.
 	FDStore FDStore
 	// CheckEvery is the interval of full comparisons in Run; zero: five seconds.
 	CheckEvery time.Duration
@@ -50,51 +52,37 @@ type Options struct {
 }
 
 // Driver programs the networks of one node. Its methods are safe for concurrent use; they are carried out one after the other.
+//
+// It holds the config and the sandboxes, and calls its parts in the right order. Each part has its own state and only reads the config.
 type Driver struct {
-	opts Options
-	log  *slog.Logger
-	host *link.NS
-	conn *link.Conn
-	nft  *nft.Syncer
-	dns  *dns.Server
-	six  bool // the kernel has IPv6
-	// passed are the devices that foreign firewalls were told to accept, nil: unknown; oldDrops the old ones that drop what containers send.
-	passed, oldDrops []string
-	// resolvers are the node's for foreign names, as they are now.
-	resolvers func() []netip.AddrPort
+	opts   Options
+	log    *slog.Logger
+	host   *host.Host
+	dir    netns.Dir
+	pool   netns.Pool
+	reaper *netns.Reaper
+	paths  *probe.Paths
 
-	crypt       *crypt.Tunnel
-	keysChanged chan struct{}
+	lostWake chan struct{} // something may have been lost
+	leaving  atomic.Int32  // sandboxes that wait to be removed
+	mended   atomic.Uint64 // differences that Check mended
 
 	ids idLocks // taken before mu
 
-	lostWake  chan struct{} // something may have been lost
-	leaving   atomic.Int32  // sandboxes that wait to be removed
-	mended    atomic.Uint64 // differences that Check mended
-	departing departures
-	rooms     roomPool
+	mu        sync.Mutex // guards all below
+	cfg       Config
+	have      bool // cfg was set
+	sandboxes map[string]*sandbox
+	waiting   map[string]Sandbox // of an earlier daemon, until the tables of their networks are there
 
-	mu   sync.Mutex
-	cfg  Config
-	have bool // cfg was set
-	dry  bool // a comparison runs that changes nothing
-	// peersChanged is true while Set applies a config with other nodes or another place of this one.
-	peersChanged bool
-	routers      map[string]*router
-	boxes        map[string]*box
-	waiting      map[string]Sandbox // of an earlier daemon, until the tables of their networks are there
-	mesh         mesh
-	held         held
-	owners       socketOwners // has its own lock
-	paths        paths        // has its own lock
-	bridges      map[string]Bridge
-	bridgeTables [2]bridgeTable // skein_bridge of IPv4 and IPv6
-	stored       map[string]int // descriptors from the store that nobody took yet
-	zoneCache    map[string]cachedZone
-	guards       [2]*nft.Table // against plain packets of encrypted networks, of IPv4 and IPv6; nil: not there
-	guardPort    uint16
-	tunnelErr    error       // why encrypted networks cannot be applied
-	auditing     *link.Audit // watches what is written now; nil: nothing does
+	settings   *host.Settings
+	firewall   *host.Firewall
+	bridges    *bridge.Networks
+	underlay   *underlay
+	mesh       *mesh
+	encryption *encryption
+	networks   *networks
+	resolver   *resolver
 }
 
 // New probes the kernel and reads what an earlier driver left. It changes and starts nothing.
@@ -108,109 +96,78 @@ func New(opts Options) (*Driver, error) {
 	if opts.CheckEvery <= 0 {
 		opts.CheckEvery = 5 * time.Second
 	}
-	d := &Driver{lostWake: make(chan struct{}, 1), opts: opts, log: opts.Logger.With("component", "overlay"), routers: map[string]*router{}, boxes: map[string]*box{},
-		waiting: map[string]Sandbox{}, bridges: map[string]Bridge{}, stored: map[string]int{},
-		resolvers: func() []netip.AddrPort { return dns.HostResolvers() }}
+	h, err := host.Open(opts.NetNS)
+	if err != nil {
+		return nil, fmt.Errorf("overlay driver: %w", err)
+	}
+	d := assemble(opts, h)
 	if err := d.open(); err != nil {
 		d.Close()
 		return nil, fmt.Errorf("overlay driver: %w", err)
 	}
-	d.dns = dns.NewServer(d.host.Do, d.log)
 	return d, nil
 }
 
-func (d *Driver) open() (err error) {
-	if d.opts.NetNS == "" {
-		d.host, err = link.Current()
-	} else {
-		d.host, err = link.OpenNS(d.opts.NetNS)
-	}
-	if err != nil {
+// assemble connects the parts of a driver, each to those before it.
+func assemble(opts Options, h *host.Host) *Driver {
+	log, dir := opts.Logger.With("component", "overlay"), netns.Dir(filepath.Join(opts.RunDir, "netns"))
+	d := &Driver{opts: opts, log: log, host: h, dir: dir, lostWake: make(chan struct{}, 1),
+		sandboxes: map[string]*sandbox{}, waiting: map[string]Sandbox{}}
+	cfg, flows := &d.cfg, host.NewPortFlows(h)
+	d.paths = probe.NewPaths(h.NS, log)
+	d.settings = host.NewSettings(h, filepath.Join(opts.RunDir, "kernel-settings"), log)
+	d.firewall = host.NewFirewall(h, log)
+	d.bridges = bridge.New(h, d.settings, flows, dir)
+	d.underlay = &underlay{cfg: cfg, host: h, paths: d.paths, override: opts.Underlay}
+	d.mesh = &mesh{cfg: cfg, host: h, underlay: d.underlay, settings: d.settings, flows: flows, bridges: d.bridges, log: log,
+		held: heldPorts{host: h, bridges: d.bridges, log: log}}
+	d.encryption = &encryption{cfg: cfg, host: h, underlay: d.underlay}
+	d.networks = &networks{cfg: cfg, underlay: d.underlay, encryption: d.encryption, dir: dir, log: log, routers: map[string]*router{}}
+	d.resolver = &resolver{cfg: cfg, bridges: d.bridges, sandboxes: maps.Values(d.sandboxes), dir: dir, store: opts.FDStore, log: log,
+		hostResolvers: func() []netip.AddrPort { return dns.HostResolvers() }, server: dns.NewServer(h.NS.Do, log)}
+	d.reaper = netns.NewReaper(dir, log, func() { // a router may have waited for its last endpoint
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		d.networks.removeRouters(false)
+	})
+	return d
+}
+
+// open reads what an earlier driver left.
+func (d *Driver) open() error {
+	if err := os.MkdirAll(string(d.dir), 0o755); err != nil {
 		return err
 	}
-	if d.conn, err = link.Dial(d.host); err != nil {
+	if err := d.resolver.load(); err != nil {
 		return err
 	}
-	if d.nft, err = nft.NewSyncer(d.host); err != nil {
+	if err := d.encryption.open(d.opts, d.log); err != nil {
 		return err
 	}
-	_, err = d.host.ReadSysctl(forwarding6)
-	d.six = err == nil
-	if err := os.MkdirAll(d.netnsDir(), 0o755); err != nil {
-		return err
-	}
-	if d.opts.FDStore != nil {
-		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
-		defer cancel()
-		if d.stored, err = d.opts.FDStore.LoadFDs(ctx, dnsStorePrefix); err != nil {
-			return fmt.Errorf("load DNS sockets: %w", err)
-		}
-	}
-	if err := d.openTunnel(); err != nil {
-		return err
-	}
-	return d.adoptGateways()
+	return d.mesh.adoptGateways()
 }
 
 // Close ends DNS serving and releases descriptors. The kernel keeps all networks as they are.
 func (d *Driver) Close() error {
-	d.departing.work.Wait()
-	d.paths.hearOn(nil)
-	d.rooms.close()
+	d.reaper.Close()
+	d.paths.Close()
+	d.pool.Close()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.dns != nil {
-		d.dns.Close()
+	d.resolver.close()
+	d.networks.close()
+	if d.encryption.tunnel != nil {
+		d.encryption.tunnel.Close()
 	}
-	for _, r := range d.routers {
-		r.close()
-	}
-	clear(d.routers)
-	closeFDs(d.stored)
-	if d.crypt != nil {
-		d.crypt.Close()
-	}
-	if d.nft != nil {
-		d.nft.Close()
-	}
-	if d.conn != nil {
-		d.conn.Close()
-	}
-	if d.host != nil {
-		d.host.Close()
-	}
+	d.host.Close()
 	return nil
-}
-
-func (d *Driver) netnsDir() string { return filepath.Join(d.opts.RunDir, "netns") }
-
-func (d *Driver) sandboxFile(id string) string { return filepath.Join(d.netnsDir(), id) }
-
-func (d *Driver) routerFile(network string) string {
-	return filepath.Join(d.netnsDir(), routerPrefix+tag(network))
-}
-
-// netnsFiles lists the files of our namespaces.
-func (d *Driver) netnsFiles() (sandboxes, routers []string, err error) {
-	entries, err := os.ReadDir(d.netnsDir())
-	if err != nil {
-		return nil, nil, fmt.Errorf("list network namespaces: %w", err)
-	}
-	for _, e := range entries {
-		if strings.HasPrefix(e.Name(), routerPrefix) {
-			routers = append(routers, e.Name())
-		} else {
-			sandboxes = append(sandboxes, e.Name())
-		}
-	}
-	return sandboxes, routers, nil
 }
 
 // Sandboxes lists the ids of all sandboxes found in the kernel but those that are on their way out.
 func (d *Driver) Sandboxes() ([]string, error) {
-	before := d.departing.ids() // one that goes while the list is made is known from here
-	boxes, _, err := d.netnsFiles()
-	return slices.DeleteFunc(boxes, func(id string) bool { return before[id] || d.departs(id) }), err
+	before := d.reaper.PendingIDs() // one that goes while the list is made is known from here
+	ids, _, err := d.dir.List()
+	return slices.DeleteFunc(ids, func(id string) bool { return before[id] || d.reaper.Pending(id) }), err
 }
 
 // Set makes the kernel agree with cfg, which must not be changed afterwards. The result has, per network id and for "mesh", the reason why it could not be applied or nil;
@@ -224,33 +181,31 @@ func (d *Driver) Set(ctx context.Context, cfg Config) (Applied, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	full := !d.have
-	d.peersChanged = !full && (cfg.Self != d.cfg.Self || cfg.DataPort != d.cfg.DataPort || cfg.MeshPool != d.cfg.MeshPool ||
+	peersChanged := !full && (cfg.Self != d.cfg.Self || cfg.DataPort != d.cfg.DataPort || cfg.MeshPool != d.cfg.MeshPool ||
 		cfg.MeshPool6 != d.cfg.MeshPool6 || !slices.Equal(cfg.Peers, d.cfg.Peers))
 	d.cfg, d.have = cfg, true
-	defer func() { d.peersChanged = false }()
-	return d.apply(ctx, full), nil
+	return d.apply(ctx, full, peersChanged), nil
 }
 
-// apply brings everything of d.cfg into the kernel; with full it trusts nothing that it remembers.
-func (d *Driver) apply(ctx context.Context, full bool) Applied {
+// apply brings everything of d.cfg into the kernel; with full it trusts nothing that it remembers. peersChanged is true if the
+// nodes, the data port or the mesh pools differ from the last config.
+func (d *Driver) apply(ctx context.Context, full, peersChanged bool) Applied {
 	out := Applied{}
-	out["mesh"] = d.applyMesh(full)
-	d.removeRouters(full)
-	if d.tunnelErr = d.guardEncrypted(full); d.tunnelErr == nil {
-		d.tunnelErr = d.applyTunnel()
-	}
+	out["mesh"] = d.mesh.apply(full, peersChanged)
+	d.networks.removeRouters(full)
+	d.encryption.apply(full, d.networks.hasRouter)
 	for i := range d.cfg.Networks {
 		nw := &d.cfg.Networks[i]
 		if out[nw.ID] = ctx.Err(); out[nw.ID] == nil {
-			out[nw.ID] = d.applyNetwork(nw, full)
+			out[nw.ID] = d.networks.apply(nw, full, peersChanged)
 		}
 	}
 	if err := d.passFirewalls(full); err != nil {
 		d.log.Error("foreign firewalls", "err", err)
 	}
-	d.updateDNS()
+	d.resolver.update()
 	d.pokeLost()
-	d.tellSandboxes(ctx)
+	d.updateSandboxes(ctx)
 	d.takeWaiting(ctx)
 	for table, err := range out {
 		if err != nil {
@@ -260,6 +215,15 @@ func (d *Driver) apply(ctx context.Context, full bool) Applied {
 	return out
 }
 
+// passFirewalls lets the traffic of the mesh and the bridges through foreign firewalls.
+func (d *Driver) passFirewalls(full bool) error {
+	devices := d.bridges.Devices()
+	if d.have {
+		devices = append(devices, ident.MeshDevice, ident.GatewayPrefix+"*")
+	}
+	return d.firewall.Pass(devices, full)
+}
+
 // mendWithin is the promise: what somebody deletes is back in this time.
 const mendWithin = 10 * time.Second
 
@@ -267,7 +231,7 @@ const mendWithin = 10 * time.Second
 // time, so large nodes are compared less often than CheckEvery says, but often enough for the promise.
 func (d *Driver) Run(ctx context.Context) error {
 	var tunnel sync.WaitGroup
-	tunnel.Go(func() { _ = d.crypt.Run(ctx) }) // returns nothing but nil, when ctx is done
+	tunnel.Go(func() { _ = d.encryption.tunnel.Run(ctx) }) // returns nothing but nil, when ctx is done
 	tunnel.Go(func() { d.watchLost(ctx) })
 	tunnel.Go(func() { d.measurePaths(ctx) })
 	defer tunnel.Wait()
@@ -292,8 +256,8 @@ func validate(cfg Config) error {
 	bad := func(format string, a ...any) error {
 		return fmt.Errorf("network config: "+format+": %w", append(a, errdefs.ErrInvalidArgument)...)
 	}
-	if cfg.Self.Index < 1 || cfg.Self.Index > maxNode {
-		return bad("own node index %d is not in 1..%d", cfg.Self.Index, maxNode)
+	if cfg.Self.Index < 1 || cfg.Self.Index > ident.MaxNode {
+		return bad("own node index %d is not in 1..%d", cfg.Self.Index, ident.MaxNode)
 	}
 	if !cfg.MeshPool.IsValid() || !cfg.MeshPool.Addr().Is4() || cfg.MeshPool.Bits() > 21 {
 		return bad("mesh pool %s must be an IPv4 prefix of at most 21 bits", cfg.MeshPool)
@@ -306,8 +270,8 @@ func validate(cfg Config) error {
 	}
 	seen := map[uint32]string{cfg.Self.Index: cfg.Self.Hostname}
 	for _, p := range cfg.Peers {
-		if p.Index < 1 || p.Index > maxNode || !p.Underlay.IsValid() {
-			return bad("node %q: index %d is not in 1..%d or address %q is none", p.Hostname, p.Index, maxNode, p.Underlay)
+		if p.Index < 1 || p.Index > ident.MaxNode || !p.Underlay.IsValid() {
+			return bad("node %q: index %d is not in 1..%d or address %q is none", p.Hostname, p.Index, ident.MaxNode, p.Underlay)
 		}
 		if other, ok := seen[p.Index]; ok {
 			return bad("nodes %q and %q share index %d", other, p.Hostname, p.Index)
@@ -315,7 +279,7 @@ func validate(cfg Config) error {
 		seen[p.Index] = p.Hostname
 	}
 	for _, n := range cfg.Networks {
-		if n.VNI == 0 || n.VNI >= 1<<24 || n.VNI == meshVNI {
+		if n.VNI == 0 || n.VNI >= 1<<24 || n.VNI == ident.MeshVNI {
 			return bad("network %q: VNI %d is not in 1..16777215 or is the mesh's", n.Name, n.VNI)
 		}
 		if !n.Subnet4.IsValid() || !n.Subnet4.Addr().Is4() {

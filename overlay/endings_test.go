@@ -1,7 +1,6 @@
 package overlay
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -174,38 +173,6 @@ func TestClientsOfADeadNode(t *testing.T) {
 	}
 }
 
-// The packet that makes a client tell where it stands: its checksum is right, as everything else is the kernel's to check.
-func TestProbe(t *testing.T) {
-	for _, f := range []nft.Flow{
-		{Client: netip.MustParseAddrPort("198.51.100.7:50000"), Server: netip.MustParseAddrPort("192.0.2.1:8080")},
-		{Client: netip.MustParseAddrPort("[2001:db8::7]:50000"), Server: netip.MustParseAddrPort("[2001:db8::1]:8080")},
-	} {
-		p := probe(f)
-		src, dst := f.Server.Addr().AsSlice(), f.Client.Addr().AsSlice()
-		seg := p.data[len(p.data)-20:]
-		if checksum(src, dst, seg) != 0 {
-			t.Errorf("%v: checksum of the segment is wrong", f)
-		}
-		if p.to != f.Client.Addr() || !bytes.Contains(p.data, append(bytes.Clone(src), dst...)) || seg[13] != 0x10 {
-			t.Errorf("%v: packet % x", f, p.data)
-		}
-	}
-	if got := internetSum(0, []byte{0x45, 0, 0, 0x73, 0, 0, 0x40, 0, 0x40, 0x11, 0, 0, 0xc0, 0xa8, 0, 1, 0xc0, 0xa8, 0, 0xc7}); got != 0xb861 {
-		t.Errorf("checksum %#x, want 0xb861", got)
-	}
-}
-
-// An unconnected namespace has nobody to tell.
-func TestResetWithoutFlows(t *testing.T) {
-	if err := reset(failing{}, []nft.Flow{{Protocol: unix.IPPROTO_UDP, Answered: true, Client: netip.MustParseAddrPort("192.0.2.1:1")}}); err != nil {
-		t.Error(err)
-	}
-}
-
-type failing struct{}
-
-func (failing) Do(func() error) error { return net.ErrClosed }
-
 // A sender of UDP that goes on from one port while nobody serves it is heard by who comes next, whatever way it takes.
 func TestSendersAreHeardByTheNext(t *testing.T) {
 	l := newLab(t, 2)
@@ -287,7 +254,7 @@ func TestSendersAreHeardByTheNext(t *testing.T) {
 		l.setAll([]Network{webNetwork(Starting, Starting)}, idle)
 	}
 	kept := false
-	_, err := h.nft.EndAnyFlows(func(f nft.Flow) bool {
+	_, err := h.host.NFT.EndAnyFlows(func(f nft.Flow) bool {
 		kept = kept || f.Server == netip.MustParseAddrPort(clientAddr+":9001")
 		return false
 	})

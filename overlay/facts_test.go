@@ -6,6 +6,8 @@ import (
 	"os"
 	"slices"
 	"testing"
+
+	"skein/overlay/host"
 )
 
 // A port that a process on one node had before it was published is left to that process there, and served everywhere else; once the process
@@ -54,7 +56,7 @@ func TestFacts(t *testing.T) {
 	l.setAll([]Network{webNetwork(Ready)}, webMesh(1))
 	f, err := h.Facts()
 	l.must(err)
-	if want := (FactRoute{netip.MustParsePrefix("192.0.2.0/24"), "eth0"}); !slices.Contains(f.Routes, want) || slices.ContainsFunc(f.Routes, func(r FactRoute) bool { return r.Device != "eth0" }) {
+	if want := (FactRoute{Prefix: netip.MustParsePrefix("192.0.2.0/24"), Device: "eth0"}); !slices.Contains(f.Routes, want) || slices.ContainsFunc(f.Routes, func(r FactRoute) bool { return r.Device != "eth0" }) {
 		t.Errorf("routes %v, want %v, and none but eth0's", f.Routes, want)
 	}
 	if f.UnderlayMTU != 1500 {
@@ -66,7 +68,7 @@ func TestFacts(t *testing.T) {
 			t.Errorf("%s 7777 is not among %v", proto, f.Ports)
 		}
 	}
-	if i := slices.IndexFunc(f.Ports, func(p PortUse) bool { return p.Port == dataPort }); i < 0 || f.Ports[i].Holder != unseen {
+	if i := slices.IndexFunc(f.Ports, func(p PortUse) bool { return p.Port == dataPort }); i < 0 || f.Ports[i].Holder != host.UnknownHolder {
 		t.Errorf("the data port is not the kernel's among %v", f.Ports)
 	}
 }

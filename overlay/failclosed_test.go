@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skein/overlay/crypt"
+	"skein/overlay/ident"
 	"skein/overlay/link"
 	"skein/overlay/nft"
 )
@@ -119,7 +120,7 @@ func TestEncryptedFailsClosed(t *testing.T) {
 	l.reaches(0, 1, 5*time.Second)
 	keys := l.keys()
 	h, ctx := l.hosts[0], context.Background()
-	router := h.routers[l.nw.ID]
+	router := h.networks.routers[l.nw.ID]
 	cases := []struct {
 		name        string
 		do, restore func()
@@ -130,23 +131,23 @@ func TestEncryptedFailsClosed(t *testing.T) {
 			wrong.Public[0] ^= 1
 			l.setKeys(h, map[uint32][]crypt.Key{2: {wrong}}, l.nw)
 		}, func() { l.setKeys(h, keys, l.nw) }},
-		{"the device is deleted", func() { l.must(router.conn.DelLink(vxlanDevice)) }, func() { l.must(h.Check(ctx)) }},
+		{"the device is deleted", func() { l.must(router.conn.DelLink(ident.VXLANDevice)) }, func() { l.must(h.Check(ctx)) }},
 		{"the device is replaced by a plain one", func() {
-			l.must(router.conn.DelLink(vxlanDevice))
-			plain := link.VXLAN{End: link.End{NS: router.ns, Name: vxlanDevice, MAC: nodeMAC(l.nw.VNI, 1), MTU: 1400}, VNI: l.nw.VNI, Local: h.addr, Port: dataPort}
-			l.must(h.conn.AddVXLAN(plain))
-			dev := mustLink(t, router.conn, vxlanDevice)
+			l.must(router.conn.DelLink(ident.VXLANDevice))
+			plain := link.VXLAN{End: link.End{NS: router.ns, Name: ident.VXLANDevice, MAC: ident.NodeMAC(l.nw.VNI, 1), MTU: 1400}, VNI: l.nw.VNI, Local: h.addr, Port: dataPort}
+			l.must(h.host.Conn.AddVXLAN(plain))
+			dev := mustLink(t, router.conn, ident.VXLANDevice)
 			l.must(router.conn.Do([]link.Message{
-				link.SetFDB(link.FDBKey{Dev: dev, MAC: nodeMAC(l.nw.VNI, 2)}, l.hosts[1].addr),
-				link.SetNeigh(link.NeighKey{Dev: dev, IP: nodeVia(2, false)}, nodeMAC(l.nw.VNI, 2)),
-				link.SetRoute(link.RouteKey{Dst: host(l.nw.Endpoints[1].Addr4)}, link.Route{Dev: dev, Via: nodeVia(2, false)}),
+				link.SetFDB(link.FDBKey{Dev: dev, MAC: ident.NodeMAC(l.nw.VNI, 2)}, l.hosts[1].addr),
+				link.SetNeigh(link.NeighKey{Dev: dev, IP: ident.NodeVia(2, false)}, ident.NodeMAC(l.nw.VNI, 2)),
+				link.SetRoute(link.RouteKey{Dst: ident.Single(l.nw.Endpoints[1].Addr4)}, link.Route{Dev: dev, Via: ident.NodeVia(2, false)}),
 			}))
 		}, func() { l.must(h.Check(ctx)) }},
-		{"the tunnel is closed", func() { h.crypt.Close() }, func() {
+		{"the tunnel is closed", func() { h.encryption.tunnel.Close() }, func() {
 			l.end(0)
 			l.start(0)
 			l.setKeys(h, keys, l.nw)
-			router = h.routers[l.nw.ID]
+			router = h.networks.routers[l.nw.ID]
 		}},
 	}
 	for _, c := range cases {
@@ -181,7 +182,7 @@ func TestEncryptedRestart(t *testing.T) {
 		t.Fatal(err)
 	}
 	keys, h := l.keys(), l.hosts[0]
-	device := mustLink(t, h.routers[l.nw.ID].conn, vxlanDevice)
+	device := mustLink(t, h.networks.routers[l.nw.ID].conn, ident.VXLANDevice)
 	l.end(0)
 	l.silent(0, 1, "without a daemon")
 	began := time.Now()
@@ -190,7 +191,7 @@ func TestEncryptedRestart(t *testing.T) {
 		t.Errorf("the key is another: %v, before %v", got[1], keys[1])
 	}
 	l.setKeys(h, keys, l.nw)
-	if got := mustLink(t, h.routers[l.nw.ID].conn, vxlanDevice); got != device {
+	if got := mustLink(t, h.networks.routers[l.nw.ID].conn, ident.VXLANDevice); got != device {
 		t.Errorf("the device was made anew: index %d, before %d", got, device)
 	}
 	l.reaches(1, 0, 5*time.Second)
@@ -222,9 +223,9 @@ func TestEncryptedGuard(t *testing.T) {
 	l.reaches(0, 1, 5*time.Second)
 	inbox := make([]int, 2)
 	for i, h := range l.hosts {
-		l.must(h.conn.AddVXLAN(link.VXLAN{End: link.End{Name: "plain", MAC: nodeMAC(7, uint32(i+1)), MTU: 1400}, VNI: l.nw.VNI, Local: h.addr, Port: dataPort}))
-		dev := mustLink(t, h.conn, "plain")
-		l.must(h.conn.Do([]link.Message{link.SetFDB(link.FDBKey{Dev: dev, MAC: nodeMAC(7, uint32(2-i))}, l.hosts[1-i].addr)}))
+		l.must(h.host.Conn.AddVXLAN(link.VXLAN{End: link.End{Name: "plain", MAC: ident.NodeMAC(7, uint32(i+1)), MTU: 1400}, VNI: l.nw.VNI, Local: h.addr, Port: dataPort}))
+		dev := mustLink(t, h.host.Conn, "plain")
+		l.must(h.host.Conn.Do([]link.Message{link.SetFDB(link.FDBKey{Dev: dev, MAC: ident.NodeMAC(7, uint32(2-i))}, l.hosts[1-i].addr)}))
 		l.must(h.ns.Do(func() (err error) {
 			protocol := binary.NativeEndian.Uint16([]byte{0x88, 0xb5})
 			if inbox[i], err = unix.Socket(unix.AF_PACKET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, int(protocol)); err != nil {
@@ -236,8 +237,8 @@ func TestEncryptedGuard(t *testing.T) {
 	}
 	// crosses tells whether a frame from host 2 arrives at host 1.
 	crosses := func() bool {
-		mac := nodeMAC(7, 1)
-		to := &unix.SockaddrLinklayer{Protocol: binary.NativeEndian.Uint16([]byte{0x88, 0xb5}), Ifindex: mustLink(t, l.hosts[1].conn, "plain"), Halen: 6}
+		mac := ident.NodeMAC(7, 1)
+		to := &unix.SockaddrLinklayer{Protocol: binary.NativeEndian.Uint16([]byte{0x88, 0xb5}), Ifindex: mustLink(t, l.hosts[1].host.Conn, "plain"), Halen: 6}
 		copy(to.Addr[:], mac[:])
 		buf := make([]byte, 100)
 		for range 5 {
@@ -257,11 +258,11 @@ func TestEncryptedGuard(t *testing.T) {
 	for _, w := range l.wires {
 		w.check("plaintext")
 	}
-	l.must(l.hosts[1].nft.Delete(nft.IPv4, nft.CryptTableName))
+	l.must(l.hosts[1].host.NFT.Delete(nft.IPv4, nft.CryptTableName))
 	if crosses() {
 		t.Error("a plain packet of an encrypted network was taken")
 	}
-	l.must(l.hosts[0].nft.Delete(nft.IPv4, nft.CryptTableName))
+	l.must(l.hosts[0].host.NFT.Delete(nft.IPv4, nft.CryptTableName))
 	if !crosses() {
 		t.Error("without guards nothing crosses either: this test shows nothing")
 	}
@@ -362,7 +363,7 @@ func TestEncryptedOverIPv6(t *testing.T) {
 			return err
 		})
 	}
-	if dev, err := l.conn(l.hosts[0].routers[nw.ID].ns).Link(vxlanDevice); err != nil || dev.MTU != 1500-80-50 {
+	if dev, err := l.conn(l.hosts[0].networks.routers[nw.ID].ns).Link(ident.VXLANDevice); err != nil || dev.MTU != 1500-80-50 {
 		t.Errorf("MTU over IPv6: %d, %v, want 1370", dev.MTU, err)
 	}
 	w.check("plaintext")
@@ -385,7 +386,7 @@ func TestEncryptedPortTaken(t *testing.T) {
 	if err := applied[nw.ID]; !errors.Is(err, unix.EADDRINUSE) {
 		t.Errorf("with its port taken the network was applied: %v", err)
 	}
-	if _, err := h.routers[nw.ID].conn.Link(vxlanDevice); !errors.Is(err, unix.ENODEV) {
+	if _, err := h.networks.routers[nw.ID].conn.Link(ident.VXLANDevice); !errors.Is(err, unix.ENODEV) {
 		t.Errorf("there is a device all the same: %v", err)
 	}
 	other.Close()

@@ -97,7 +97,7 @@ func TestForeignFirewalls(t *testing.T) {
 				t.Errorf("after that: %v, %v", r.Findings, err)
 			}
 			l.must(h.Leave(ctx))
-			if changed, err := h.nft.PassForward(nil); err != nil || changed {
+			if changed, err := h.host.NFT.PassForward(nil); err != nil || changed {
 				t.Errorf("rules were left in the foreign chain after leaving (%v), %v", changed, err)
 			}
 		})
@@ -109,9 +109,8 @@ func TestOldFirewalls(t *testing.T) {
 	l := newLab(t, 1)
 	h := l.hosts[0]
 	l.setAll(nil, Mesh{})
-	f := oldFamilies()[0]
 	l.must(h.ns.Do(func() error {
-		if err := setOldPolicy(f, verdictDrop); err != nil {
+		if err := setOldPolicy(verdictDrop); err != nil {
 			t.Skipf("this kernel has no packet filter of the old kind: %v", err)
 		}
 		return nil
@@ -121,34 +120,42 @@ func TestOldFirewalls(t *testing.T) {
 	if len(r.Findings) != 1 || !strings.Contains(r.Findings[0].String(), "iptables -I FORWARD") {
 		t.Errorf("found: %v", r.Findings)
 	}
-	l.must(h.ns.Do(func() error { return setOldPolicy(f, -2) }))
+	l.must(h.ns.Do(func() error { return setOldPolicy(-2) }))
 	if r, err = h.Compare(t.Context(), false); err != nil || len(r.Findings) != 0 {
 		t.Errorf("with the policy to accept: %v, %v", r.Findings, err)
 	}
 }
 
+// From linux/netfilter_ipv4/ip_tables.h.
+const (
+	oldGetInfo, oldGetEntries         = 64, 65
+	oldNameLen, oldInfoLen, oldHeader = 32, 84, 40
+	targetOffset, verdictOffset       = 88, 32
+	verdictDrop                       = -1
+)
+
 // setOldPolicy gives FORWARD another policy by writing the table back with one word changed.
-func setOldPolicy(f oldFamily, verdict int32) error {
-	fd, err := unix.Socket(f.family, unix.SOCK_RAW|unix.SOCK_CLOEXEC, unix.IPPROTO_RAW)
+func setOldPolicy(verdict int32) error {
+	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_RAW|unix.SOCK_CLOEXEC, unix.IPPROTO_RAW)
 	if err != nil {
 		return err
 	}
 	defer unix.Close(fd)
 	info := make([]byte, oldInfoLen)
 	copy(info, "filter")
-	if err := getsockopt(fd, f.level, oldGetInfo, info); err != nil {
+	if err := getsockopt(fd, unix.SOL_IP, oldGetInfo, info); err != nil {
 		return err
 	}
 	size, count := binary.NativeEndian.Uint32(info[80:]), binary.NativeEndian.Uint32(info[76:])
 	all := make([]byte, oldHeader+int(size))
 	copy(all, "filter")
 	binary.NativeEndian.PutUint32(all[oldNameLen:], size)
-	if err := getsockopt(fd, f.level, oldGetEntries, all); err != nil {
+	if err := getsockopt(fd, unix.SOL_IP, oldGetEntries, all); err != nil {
 		return err
 	}
 	entries := all[oldHeader:]
 	policy := entries[binary.NativeEndian.Uint32(info[64:]):]
-	binary.NativeEndian.PutUint32(policy[int(binary.NativeEndian.Uint16(policy[f.target:]))+verdictOffset:], uint32(verdict))
+	binary.NativeEndian.PutUint32(policy[int(binary.NativeEndian.Uint16(policy[targetOffset:]))+verdictOffset:], uint32(verdict))
 	counters := make([]byte, 16*count)
 	b := make([]byte, 0, 96+len(entries)) // struct ipt_replace
 	b = append(b, all[:oldNameLen]...)
@@ -159,7 +166,16 @@ func setOldPolicy(f oldFamily, verdict int32) error {
 	b = binary.NativeEndian.AppendUint32(b, count)
 	b = binary.NativeEndian.AppendUint64(b, uint64(uintptr(unsafe.Pointer(&counters[0]))))
 	b = append(b, entries...)
-	_, _, errno := unix.Syscall6(unix.SYS_SETSOCKOPT, uintptr(fd), uintptr(f.level), 64, uintptr(unsafe.Pointer(&b[0])), uintptr(len(b)), 0)
+	_, _, errno := unix.Syscall6(unix.SYS_SETSOCKOPT, uintptr(fd), uintptr(unix.SOL_IP), 64, uintptr(unsafe.Pointer(&b[0])), uintptr(len(b)), 0)
+	if errno != 0 {
+		return errno
+	}
+	return nil
+}
+
+func getsockopt(fd, level, name int, b []byte) error {
+	n := uint32(len(b))
+	_, _, errno := unix.Syscall6(unix.SYS_GETSOCKOPT, uintptr(fd), uintptr(level), uintptr(name), uintptr(unsafe.Pointer(&b[0])), uintptr(unsafe.Pointer(&n)), 0)
 	if errno != 0 {
 		return errno
 	}

@@ -3,14 +3,16 @@ package overlay
 import (
 	"net/netip"
 	"testing"
+
+	"skein/overlay/ident"
 )
 
 // A node with more containers than its block of the mesh pool holds has some in further blocks: they are backends as the others are, on their own
 // node and through another, keep their clients while they leave rotation, and find their way out.
 func TestBackendInAFurtherBlock(t *testing.T) {
 	l := newLab(t, 2)
-	far4 := nodeBlock(labPool, 4000).Addr().Next()
-	far6 := nodeAddr6(labPool6, 4000)
+	far4 := ident.NodeBlock(labPool, 4000).Addr().Next()
+	far6 := ident.NodeAddr6(labPool6, 4000)
 	b := Backend{EndpointID: "far", Node: 2, Addr4: far4, Addr6: far6}
 	mesh := Mesh{Ports: []PublishedPort{{ServiceID: "svc", Protocol: "tcp", Published: 8080, Target: 80, Backends: []Backend{b}}}}
 	l.setAll(nil, mesh)

@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"skein/overlay/ident"
 	"skein/overlay/link"
 	"skein/overlay/nft"
 )
@@ -142,11 +143,11 @@ func TestIsolationIPv6(t *testing.T) {
 	l.serve(l.box(2), "hidden", 9999)
 	gw1, gw2 := gateway6Of(1).String(), gateway6Of(2).String()
 	cl, sw := l.conn(l.cl), l.conn(l.sw)
-	block := link.RouteKey{Dst: nodeBlock6(labPool6, 1)}
+	block := link.RouteKey{Dst: ident.NodeBlock6(labPool6, 1)}
 	l.must(cl.Do([]link.Message{link.SetRoute(block, link.Route{Dev: mustLink(t, cl, "eth0"), Via: addr("2001:db8:9::1")})}))
 	l.must(sw.Do([]link.Message{link.SetRoute(block, link.Route{Dev: mustLink(t, sw, "br0"), Via: addr("2001:db8:1::1")})}))
 	c := l.conn(t1)
-	l.must(c.Do([]link.Message{link.AddAddr(mustLink(t, c, "eth1"), host(addr("2001:db8:77::1")))}))
+	l.must(c.Do([]link.Message{link.AddAddr(mustLink(t, c, "eth1"), ident.Single(addr("2001:db8:77::1")))}))
 	spoof := func() bool { // a datagram from an address that is not the container's
 		var in, out net.PacketConn
 		l.must(l.cl.Do(func() (err error) { in, err = net.ListenPacket("udp6", "["+client6+"]:9998"); return err }))
@@ -169,7 +170,7 @@ func TestIsolationIPv6(t *testing.T) {
 		{"a container from outside, the pool being routed to the node", l.cl, "[" + gw1 + "]:9999"},
 	}
 	for _, h := range l.hosts {
-		l.must(h.nft.Delete(nft.IPv6, nft.MeshTableName))
+		l.must(h.host.NFT.Delete(nft.IPv6, nft.MeshTableName))
 	}
 	for _, d := range doors {
 		if f, err := open(d.from, "tcp6", d.at); err != nil {
@@ -206,7 +207,7 @@ func TestAdvertisedRoutesSurvive(t *testing.T) {
 	}
 	l.setAll(nil, Mesh{})
 	for key, want := range map[string]string{forwarding6: "1", "ipv6/conf/eth0/accept_ra": "2", "ipv6/conf/default/accept_ra": "2",
-		"ipv6/conf/" + meshDevice + "/accept_ra": "0"} {
+		"ipv6/conf/" + ident.MeshDevice + "/accept_ra": "0"} {
 		if got := read(key); got != want {
 			t.Errorf("%s: %s, want %s", key, got, want)
 		}
@@ -252,7 +253,7 @@ func TestTunnelsOverIPv6(t *testing.T) {
 			t.Errorf("%s from node 1 reached %v", at, got)
 		}
 	}
-	if dev, err := l.conn(l.hosts[0].ns).Link(meshDevice); err != nil || dev.MTU != 1430 {
+	if dev, err := l.conn(l.hosts[0].ns).Link(ident.MeshDevice); err != nil || dev.MTU != 1430 {
 		t.Errorf("MTU of tunnels over IPv6: %d, %v, want 1430", dev.MTU, err)
 	}
 	l.strangersTunnel("2001:db8:1::1")

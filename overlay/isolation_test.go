@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"skein/overlay/ident"
 	"skein/overlay/link"
 	"skein/overlay/nft"
 )
@@ -24,7 +25,7 @@ func (l *lab) strangersTunnel(node string) {
 	l.t.Helper()
 	h, nw := l.hosts[0], webNetwork(Ready, Ready)
 	inner := ipv4UDP(addr("10.10.0.12"), addr("10.10.0.11"), 9997)
-	to, from := nodeMAC(nw.VNI, 1), nodeMAC(nw.VNI, 2)
+	to, from := ident.NodeMAC(nw.VNI, 1), ident.NodeMAC(nw.VNI, 2)
 	p := []byte{8, 0, 0, 0, byte(nw.VNI >> 16), byte(nw.VNI >> 8), byte(nw.VNI), 0}
 	p = append(append(append(p, to[:]...), from[:]...), 0x08, 0x00)
 	p = append(p, inner...)
@@ -41,7 +42,7 @@ func (l *lab) strangersTunnel(node string) {
 		return err == nil
 	}
 	for _, f := range []byte{nft.IPv4, nft.IPv6} {
-		l.must(h.nft.Delete(f, nft.MeshTableName))
+		l.must(h.host.NFT.Delete(f, nft.MeshTableName))
 	}
 	if !arrives() {
 		l.t.Error("control: a forged tunnel packet does not arrive without rules")

@@ -17,6 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"skein/overlay/ident"
 	"skein/overlay/link"
 )
 
@@ -40,6 +41,8 @@ const (
 	clientAddr = "198.51.100.7"
 	client6    = "2001:db8:9::7"
 	dataPort   = 4799
+
+	forwarding6 = "ipv6/conf/all/forwarding"
 )
 
 var (
@@ -95,7 +98,7 @@ func (l *lab) driver(i int, store FDStore, with ...func(*Options)) *Driver {
 	l.must(err)
 	l.t.Cleanup(func() {
 		ctx := context.Background()
-		if d.conn != nil {
+		if d.host.Conn != nil {
 			if err := d.Teardown(ctx); err != nil && !errors.Is(err, os.ErrClosed) && !strings.Contains(err.Error(), "closed") {
 				l.t.Errorf("teardown of host %d: %v", i, err)
 			}
@@ -134,7 +137,7 @@ func (l *lab) namespace(name string) *link.NS {
 		}
 	})
 	c := l.conn(ns)
-	l.must(c.SetUp(loopback, true))
+	l.must(c.SetUp(ident.Loopback, true))
 	return ns
 }
 
@@ -170,9 +173,9 @@ func (l *lab) defaultRoute(ns *link.NS, dev, via string) {
 	c := l.conn(ns)
 	i, err := c.Link(dev)
 	l.must(err)
-	to := anywhere4
+	to := ident.Anywhere4
 	if strings.Contains(via, ":") {
-		to = anywhere6
+		to = ident.Anywhere6
 	}
 	m := link.SetRoute(link.RouteKey{Dst: to}, link.Route{Dev: i.Index, Via: netip.MustParseAddr(via)})
 	m.Body[5] = 4 // static: not one of ours

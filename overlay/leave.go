@@ -5,16 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"path/filepath"
-	"strings"
 
-	"skein/overlay/link"
-	"skein/overlay/nft"
+	"skein/overlay/netns"
 )
 
-// Leave removes what belongs to the cluster: overlay networks, the mesh, its rules and table. Sandboxes lose those legs; bridges stay.
+// Leave removes what belongs to the cluster: overlay networks, the mesh, its rules and table. Sandboxes lose those endpoints; bridges stay.
 func (d *Driver) Leave(ctx context.Context) error {
-	err := d.awaitAllDeparted(ctx)
+	err := d.reaper.WaitAll(ctx)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if err := errors.Join(err, d.leave()); err != nil {
@@ -24,63 +21,18 @@ func (d *Driver) Leave(ctx context.Context) error {
 }
 
 func (d *Driver) leave() error {
-	for id, r := range d.routers {
-		if d.removeRouter(r, true) {
-			delete(d.routers, id)
-		}
+	err := errors.Join(d.networks.removeAll(), d.mesh.remove())
+	if d.host.IPv6 && !d.bridges.ForwardsIPv6() {
+		err = errors.Join(err, d.settings.Restore6())
 	}
-	_, routers, err := d.netnsFiles()
-	for _, f := range routers {
-		path := filepath.Join(d.netnsDir(), f)
-		if r, e := openRouter(path, false); e != nil {
-			err = errors.Join(err, link.RemoveNS(path))
-		} else {
-			d.removeRouter(r, true)
-		}
-	}
-	err = errors.Join(err, d.deleteLinks(func(name string, _ link.Link) bool {
-		return name == meshDevice || strings.HasPrefix(name, gatewayPrefix)
-	}))
-	rules, e := d.conn.Rules()
-	err = errors.Join(err, e, d.conn.Do(link.Diff(nil, rules, link.SetRule, link.DelRule)))
-	routes, e := d.conn.Routes()
-	err = errors.Join(err, e, d.conn.Do(link.Diff(nil, routes, link.SetRoute, link.DelRoute)))
-	err = errors.Join(err, d.nft.Delete(nft.IPv4, nft.MeshTableName))
-	if d.six {
-		err = errors.Join(err, d.nft.Delete(nft.IPv6, nft.MeshTableName))
-		if !d.bridgesForward6() {
-			err = errors.Join(err, d.unforward6())
-		}
-	}
-	err = errors.Join(err, d.giveBackCluster(len(d.bridges)))
-	for _, b := range d.boxes {
+	err = errors.Join(err, d.settings.Restore4(d.bridges.Len() > 0), d.encryption.remove())
+	for _, b := range d.sandboxes {
 		b.spec.Legs, b.spec.Gateway4, b.spec.Gateway6 = nil, netip.Addr{}, netip.Addr{}
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), storeBound)
-	defer cancel()
-	err = errors.Join(err, d.crypt.Forget(ctx), d.nft.Delete(nft.IPv4, nft.CryptTableName))
-	if d.six {
-		err = errors.Join(err, d.nft.Delete(nft.IPv6, nft.CryptTableName))
-	}
-	d.guards = [2]*nft.Table{}
 	clear(d.waiting)
-	clear(d.mesh.gateways)
-	d.mesh.device, d.have, d.cfg = 0, false, Config{}
-	d.held = held{}
-	d.mesh.tables = [2]*meshTable{}
+	d.have, d.cfg = false, Config{}
 	err = errors.Join(err, d.passFirewalls(true))
-	d.mesh.forget()
-	d.updateDNS()
-	return err
-}
-
-func (d *Driver) deleteLinks(ours func(string, link.Link) bool) error {
-	links, err := d.conn.Links()
-	for name, l := range links {
-		if ours(name, l) {
-			err = errors.Join(err, d.conn.DelLink(name))
-		}
-	}
+	d.resolver.update()
 	return err
 }
 
@@ -89,20 +41,16 @@ func (d *Driver) deleteLinks(ours func(string, link.Link) bool) error {
 func (d *Driver) Teardown(ctx context.Context) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	boxes, _, err := d.netnsFiles()
-	var all []*departure
-	for _, id := range boxes {
+	ids, _, err := d.dir.List()
+	var all []*netns.Removal
+	for _, id := range ids {
 		p, e := d.dismiss(ctx, id)
 		err = errors.Join(err, e)
 		all = append(all, p)
 	}
-	_, e := d.finish(all)
-	err = errors.Join(err, e)
-	d.bridges, d.bridgeTables = map[string]Bridge{}, [2]bridgeTable{}
-	err = errors.Join(err, d.leave(), d.deleteLinks(func(name string, l link.Link) bool {
-		return strings.HasPrefix(name, bridgePrefix) || strings.HasPrefix(l.Alias, bridgeAlias)
-	}), d.nft.Delete(nft.IPv4, "skein_bridge"), d.nft.Delete(nft.IPv6, "skein_bridge"))
-	clear(d.boxes)
+	_, e := d.reaper.DeleteNow(all)
+	err = errors.Join(err, e, d.bridges.Teardown(), d.leave()) // bridges first, or leave keeps the settings that they need
+	clear(d.sandboxes)
 	if err != nil {
 		return fmt.Errorf("remove networks of this node: %w", err)
 	}

@@ -2,25 +2,19 @@ package overlay
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
-	"net"
 	"net/netip"
-	"os"
 	"slices"
 	"time"
 
-	"golang.org/x/sys/unix"
+	"skein/overlay/probe"
 )
 
 // A node that the managers call down may be dead, cut off, or merely without a daemon while its containers go on. Established flows are ended only
 // when it does not answer here: its kernel is asked by echo requests to its own mesh address, the way that packets to its containers take.
 
-const (
-	echoTries = 4
-	echoWait  = 150 * time.Millisecond // after each try
-	lostEvery = 2 * time.Second        // as long as there are lost endpoints
-)
+// lostEvery is how often nodes with lost endpoints are pinged.
+const lostEvery = 2 * time.Second
 
 // watchLost ends flows to endpoints of dead nodes until ctx is done.
 func (d *Driver) watchLost(ctx context.Context) {
@@ -48,14 +42,12 @@ func (d *Driver) pokeLost() {
 }
 
 // lostNodes are the nodes that have lost endpoints.
-func (d *Driver) lostNodes() []uint32 {
-	d.mu.Lock()
-	defer d.mu.Unlock()
+func (c *Config) lostNodes() []uint32 {
 	var out []uint32
-	for _, b := range d.cfg.Mesh.Lost {
+	for _, b := range c.Mesh.Lost {
 		out = append(out, b.Node)
 	}
-	for _, n := range d.cfg.Networks {
+	for _, n := range c.Networks {
 		for i := range n.Endpoints {
 			if n.Endpoints[i].State == Lost {
 				out = append(out, n.Endpoints[i].Node)
@@ -68,23 +60,15 @@ func (d *Driver) lostNodes() []uint32 {
 
 // endLost asks the nodes that have lost endpoints, and ends the flows to those of the ones that do not answer.
 func (d *Driver) endLost(ctx context.Context) error {
-	nodes := d.lostNodes()
+	d.mu.Lock()
+	nodes, pool := d.cfg.lostNodes(), d.cfg.MeshPool
+	d.mu.Unlock()
 	if len(nodes) == 0 {
 		return nil
 	}
-	d.mu.Lock()
-	pool := d.cfg.MeshPool
-	d.mu.Unlock()
-	ask := map[netip.Addr]uint32{}
-	for _, n := range nodes {
-		ask[nodeAddr(pool, n)] = n
-	}
-	if err := d.echo(ctx, ask); err != nil {
+	dead, err := probe.Dead(ctx, d.host.NS, pool, nodes)
+	if err != nil {
 		return err
-	}
-	dead := map[uint32]bool{}
-	for _, n := range ask {
-		dead[n] = true
 	}
 	return d.step(func() error { return d.endFlowsTo(dead) })
 }
@@ -97,7 +81,7 @@ func (d *Driver) endFlowsTo(dead map[uint32]bool) error {
 			addrs = append(addrs, b.Addr4, b.Addr6)
 		}
 	}
-	err := end(d.host, d.nft, addrs...)
+	err := end(d.host.NS, d.host.NFT, addrs...)
 	for i := range d.cfg.Networks {
 		nw := &d.cfg.Networks[i]
 		addrs = addrs[:0]
@@ -106,58 +90,9 @@ func (d *Driver) endFlowsTo(dead map[uint32]bool) error {
 				addrs = append(addrs, e.Addr4, e.Addr6)
 			}
 		}
-		if r := d.routers[nw.ID]; r != nil && r.nft != nil {
+		if r := d.networks.routers[nw.ID]; r != nil && r.nft != nil {
 			err = errors.Join(err, end(r.ns, r.nft, addrs...))
 		}
 	}
 	return err
-}
-
-// echo asks all addresses and takes those out that answer.
-func (d *Driver) echo(ctx context.Context, ask map[netip.Addr]uint32) error {
-	var c net.PacketConn
-	err := d.host.Do(func() (err error) {
-		c, err = (&net.ListenConfig{}).ListenPacket(ctx, "ip4:icmp", "0.0.0.0")
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	request := make([]byte, 8) // type 8, code 0
-	request[0] = 8
-	binary.BigEndian.PutUint16(request[4:], uint16(os.Getpid()))
-	binary.BigEndian.PutUint16(request[2:], internetSum(0, request))
-	answer := make([]byte, 1500)
-	for range echoTries {
-		for a := range ask {
-			if _, err := c.WriteTo(request, &net.IPAddr{IP: a.AsSlice()}); err != nil && !noWay(err) {
-				return err
-			}
-		}
-		if err := c.SetReadDeadline(time.Now().Add(echoWait)); err != nil {
-			return err
-		}
-		for len(ask) > 0 && ctx.Err() == nil {
-			n, from, err := c.ReadFrom(answer)
-			if errors.Is(err, os.ErrDeadlineExceeded) {
-				break
-			}
-			if err != nil {
-				return err
-			}
-			if a, ok := netip.AddrFromSlice(from.(*net.IPAddr).IP.To4()); ok && n > 0 && answer[0] == 0 { // an echo reply, whoever asked for it
-				delete(ask, a)
-			}
-		}
-		if len(ask) == 0 || ctx.Err() != nil {
-			break
-		}
-	}
-	return ctx.Err()
-}
-
-// noWay is an error of a node that is in no table any more, or whose neighbours know that it is gone.
-func noWay(err error) bool {
-	return errors.Is(err, unix.EHOSTUNREACH) || errors.Is(err, unix.ENETUNREACH) || errors.Is(err, unix.EHOSTDOWN)
 }

@@ -3,92 +3,79 @@ package overlay
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/netip"
 	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
 
+	"skein/overlay/host"
+	"skein/overlay/ident"
 	"skein/overlay/link"
 	"skein/overlay/nft"
 )
 
-// mesh is what is remembered of the node's own namespace; nil maps are unknown.
+// mesh programs the routing mesh in the node's own namespace.
 type mesh struct {
+	cfg      *Config
+	host     *host.Host
+	underlay *underlay
+	settings *host.Settings
+	flows    *host.PortFlows
+	bridges  bridgePorts
+	log      *slog.Logger
+
 	device int
 	mtu    int
+	peerEntries
+	// tables are skein_mesh by family, 0 IPv4 and 1 IPv6; nil: not looked at yet, or no IPv6.
+	tables [2]*meshTable
+	ends   endings
+	// gateways are the addresses of local gateway endpoints by the tag of their sandbox.
+	gateways map[string]gateway
+	// gone are gateway addresses whose flows are still to be forgotten.
+	gone []netip.Addr
+	held heldPorts
+}
+
+// peerEntries are the kernel entries that lead to other nodes, as last written; nil maps are unknown.
+type peerEntries struct {
 	routes map[link.RouteKey]link.Route
 	neighs map[link.NeighKey]link.MAC
 	fdb    map[link.FDBKey]netip.Addr
 	rules  map[link.RuleKey]link.Rule
-	// tables are skein_mesh by family, 0 IPv4 and 1 IPv6; nil: not looked at yet, or no IPv6.
-	tables [2]*meshTable
-	ends   endings
-	// gateways are the addresses of local gateway legs by the tag of their sandbox.
-	gateways map[string]gateway
-	// gone are gateway addresses whose flows are still to be forgotten.
-	gone     []netip.Addr
-	rpWarned bool
 }
 
-// gateway is what a gateway leg has of each family.
-type gateway struct{ v4, v6 netip.Addr }
+// bridgePorts is what the mesh needs to know of single-host networks, which publish ports on the same node.
+type bridgePorts interface {
+	Published() []host.PortUse
+	Stale(nft.Flow) bool
+}
 
 // meshTable is skein_mesh of one family.
 type meshTable struct {
 	*nft.Table
 	params nft.MeshParams
 	dealer *dealer
-	// targets may be reached through the mesh. One stays as long as its gateway leg, since a packet may be under way to a backend that
+	// targets may be reached through the mesh. One stays as long as its gateway endpoint, since a packet may be under way to a backend that
 	// has just been taken out.
 	targets map[string]netip.Addr
 }
 
-func (m *mesh) forget() { m.routes, m.neighs, m.fdb, m.rules = nil, nil, nil, nil }
+func (m *mesh) forget() { m.peerEntries = peerEntries{} }
 
-// adoptGateways finds the gateway legs that exist.
-func (d *Driver) adoptGateways() error {
-	d.mesh.gateways = map[string]gateway{}
-	links, err := d.conn.Links()
-	if err != nil {
-		return err
-	}
-	legs := map[int]string{}
-	for name, l := range links {
-		if rest, ok := strings.CutPrefix(name, gatewayPrefix); ok {
-			legs[l.Index] = rest
-		}
-	}
-	routes, err := d.conn.Routes()
-	if err != nil {
-		return err
-	}
-	for k, r := range routes {
-		if t, ok := legs[r.Dev]; ok && k.Dst.IsSingleIP() && k.Table == 0 {
-			g := d.mesh.gateways[t]
-			if a := k.Dst.Addr(); a.Is4() {
-				g.v4 = a
-			} else {
-				g.v6 = a
-			}
-			d.mesh.gateways[t] = g
-		}
-	}
-	return nil
-}
-
-func (d *Driver) applyMesh(full bool) error {
-	m := &d.mesh
-	if full || m.device == 0 || d.peersChanged {
+func (m *mesh) apply(full, peersChanged bool) error {
+	if full || m.device == 0 || peersChanged {
 		m.forget()
-		if err := d.setUpMesh(); err != nil {
+		if err := m.setUp(); err != nil {
 			return fmt.Errorf("mesh: %w", err)
 		}
 		full = true
 	}
-	err := d.applyPeers() // first the ways to backends, then who is sent there
+	err := m.applyPeers() // first the ways to backends, then who is sent there
 	if err == nil {
-		err = d.applyMeshRules(full)
+		err = m.applyTables(full)
 	}
 	if err != nil {
 		m.forget()
@@ -97,90 +84,58 @@ func (d *Driver) applyMesh(full bool) error {
 	return nil
 }
 
-// setUpMesh makes what depends on this node alone.
-func (d *Driver) setUpMesh() error {
-	if err := d.changeHost(map[string]string{forwarding4: "1"}); err != nil {
+// setUp makes what depends on this node alone.
+func (m *mesh) setUp() error {
+	if err := m.settings.Forward4(); err != nil {
 		return err
 	}
-	if err := d.relaxReversePath(); err != nil {
+	if err := m.settings.RelaxReversePath(); err != nil {
 		return err
 	}
-	dev, mtu, err := d.ensureVXLAN(d.conn, meshDevice, meshVNI, d.cfg.Mesh.MTU)
+	dev, mtu, err := m.underlay.ensureVXLAN(m.host.Conn, ident.MeshDevice, ident.MeshVNI, m.cfg.Mesh.MTU)
 	if err != nil {
 		return err
 	}
-	d.mesh.device, d.mesh.mtu = dev, mtu
-	own := host(nodeAddr(d.cfg.MeshPool, d.cfg.Self.Index))
-	if err := d.conn.Do([]link.Message{link.AddAddr(dev, own)}); err != nil {
+	m.device, m.mtu = dev, mtu
+	own := ident.Single(ident.NodeAddr(m.cfg.MeshPool, m.cfg.Self.Index))
+	if err := m.host.Conn.Do([]link.Message{link.AddAddr(dev, own)}); err != nil {
 		return fmt.Errorf("set the node's mesh address %s: %w", own, err)
 	}
-	if err := d.setUpMesh6(dev); err != nil {
+	if err := m.setUp6(dev); err != nil {
 		return err
 	}
-	return d.host.Sysctl(map[string]string{
-		"ipv4/conf/" + meshDevice + "/rp_filter":      "0",
-		"ipv4/conf/" + meshDevice + "/route_localnet": "1", // localhost:port on this node; table skein_mesh guards it
-		"ipv4/conf/" + meshDevice + "/send_redirects": "0",
+	return m.host.NS.Sysctl(map[string]string{
+		"ipv4/conf/" + ident.MeshDevice + "/rp_filter":      "0",
+		"ipv4/conf/" + ident.MeshDevice + "/route_localnet": "1", // localhost:port on this node; table skein_mesh guards it
+		"ipv4/conf/" + ident.MeshDevice + "/send_redirects": "0",
 	})
 }
 
-// relaxReversePath: the kernel uses the greater of conf.all and the device's rp_filter, and clients' addresses arrive on the mesh device
-// although their way back is another. So the value of conf.all moves to every other device, where it means the same.
-func (d *Driver) relaxReversePath() error {
-	all, err := d.host.ReadSysctl("ipv4/conf/all/rp_filter")
-	if err != nil || all == "0" {
-		return err
-	}
-	links, err := d.conn.Links()
-	if err != nil {
-		return err
-	}
-	set := map[string]string{"ipv4/conf/default/rp_filter": all}
-	for name := range links {
-		if name == meshDevice || strings.HasPrefix(name, gatewayPrefix) {
-			continue
-		}
-		own, err := d.host.ReadSysctl("ipv4/conf/" + name + "/rp_filter")
-		if err == nil && own < all { // one digit each
-			set["ipv4/conf/"+name+"/rp_filter?"] = all
-		}
-	}
-	if !d.mesh.rpWarned {
-		d.mesh.rpWarned = true
-		d.log.Warn("moved net.ipv4.conf.all.rp_filter to the single devices, because it would drop clients' packets on the mesh device", "value", all)
-	}
-	if err := d.changeHost(set); err != nil {
-		return err
-	}
-	return d.changeHost(map[string]string{"ipv4/conf/all/rp_filter": "0"})
-}
-
 // applyPeers writes where the other nodes' blocks are and how answers find the entry node.
-func (d *Driver) applyPeers() error {
-	m := &d.mesh
-	own := nodeAddr(d.cfg.MeshPool, d.cfg.Self.Index)
+func (m *mesh) applyPeers() error {
+	own := ident.NodeAddr(m.cfg.MeshPool, m.cfg.Self.Index)
 	routes := map[link.RouteKey]link.Route{}
 	neighs := map[link.NeighKey]link.MAC{}
 	fdb := map[link.FDBKey]netip.Addr{}
 	rules := commonRules()
-	for _, p := range d.cfg.Peers {
-		via, mac := nodeAddr(d.cfg.MeshPool, p.Index), nodeMAC(meshVNI, p.Index)
+	for _, p := range m.cfg.Peers {
+		via, mac := ident.NodeAddr(m.cfg.MeshPool, p.Index), ident.NodeMAC(ident.MeshVNI, p.Index)
 		neighs[link.NeighKey{Dev: m.device, IP: via}] = mac
 		fdb[link.FDBKey{Dev: m.device, MAC: mac}] = p.Underlay
-		routes[link.RouteKey{Dst: nodeBlock(d.cfg.MeshPool, p.Index)}] = link.Route{Dev: m.device, Via: via, Src: own}
-		routes[link.RouteKey{Dst: netip.PrefixFrom(netip.IPv4Unspecified(), 0), Table: tableBase + p.Index}] = link.Route{Dev: m.device, Via: via}
+		routes[link.RouteKey{Dst: ident.NodeBlock(m.cfg.MeshPool, p.Index)}] = link.Route{Dev: m.device, Via: via, Src: own}
+		routes[link.RouteKey{Dst: netip.PrefixFrom(netip.IPv4Unspecified(), 0), Table: ident.TableBase + p.Index}] = link.Route{Dev: m.device, Via: via}
 		addPeerRule(rules, p.Index)
 	}
-	d.addPeers6(routes, neighs, rules)
-	d.addFurther(routes)
-	if err := d.readPeers(); err != nil {
+	m.addPeers6(routes, neighs, rules)
+	m.addFurther(routes)
+	if err := m.readPeers(); err != nil {
 		return err
 	}
 	err := errors.Join(
-		d.conn.Do(link.Diff(fdb, m.fdb, link.SetFDB, link.DelFDB), unix.ENOENT),
-		d.conn.Do(link.Diff(neighs, m.neighs, link.SetNeigh, link.DelNeigh), unix.ENOENT),
-		d.conn.Do(link.Diff(routes, m.routes, link.SetRoute, link.DelRoute), unix.ESRCH),
-		d.conn.Do(link.Diff(rules, m.rules, link.SetRule, link.DelRule), unix.EEXIST, unix.ENOENT))
+		m.host.Conn.Do(link.Diff(fdb, m.fdb, link.SetFDB, link.DelFDB), unix.ENOENT),
+		m.host.Conn.Do(link.Diff(neighs, m.neighs, link.SetNeigh, link.DelNeigh), unix.ENOENT),
+		m.host.Conn.Do(link.Diff(routes, m.routes, link.SetRoute, link.DelRoute), unix.ESRCH),
+		m.host.Conn.Do(link.Diff(rules, m.rules, link.SetRule, link.DelRule), unix.EEXIST, unix.ENOENT))
 	if err != nil {
 		return fmt.Errorf("write routes to peers: %w", err)
 	}
@@ -189,38 +144,37 @@ func (d *Driver) applyPeers() error {
 }
 
 // addFurther adds the ways to other nodes' backends that are not in the block of their node, because that was full.
-func (d *Driver) addFurther(routes map[link.RouteKey]link.Route) {
-	peers := make(map[uint32]bool, len(d.cfg.Peers))
-	for _, p := range d.cfg.Peers {
+func (m *mesh) addFurther(routes map[link.RouteKey]link.Route) {
+	peers := make(map[uint32]bool, len(m.cfg.Peers))
+	for _, p := range m.cfg.Peers {
 		peers[p.Index] = true
 	}
-	pool, pool6, self := d.cfg.MeshPool, d.cfg.MeshPool6, d.cfg.Self.Index
+	pool, pool6, self := m.cfg.MeshPool, m.cfg.MeshPool6, m.cfg.Self.Index
 	add := func(all []Backend) {
 		for _, b := range all {
 			if !peers[b.Node] {
 				continue
 			}
-			if b.Addr4.IsValid() && !nodeBlock(pool, b.Node).Contains(b.Addr4) {
-				routes[link.RouteKey{Dst: host(b.Addr4)}] = link.Route{Dev: d.mesh.device, Via: nodeAddr(pool, b.Node), Src: nodeAddr(pool, self)}
+			if b.Addr4.IsValid() && !ident.NodeBlock(pool, b.Node).Contains(b.Addr4) {
+				routes[link.RouteKey{Dst: ident.Single(b.Addr4)}] = link.Route{Dev: m.device, Via: ident.NodeAddr(pool, b.Node), Src: ident.NodeAddr(pool, self)}
 			}
-			if b.Addr6.IsValid() && pool6.IsValid() && !nodeBlock6(pool6, b.Node).Contains(b.Addr6) {
-				routes[link.RouteKey{Dst: host(b.Addr6)}] = link.Route{Dev: d.mesh.device, Via: nodeVia(b.Node, true), Src: nodeAddr6(pool6, self)}
+			if b.Addr6.IsValid() && pool6.IsValid() && !ident.NodeBlock6(pool6, b.Node).Contains(b.Addr6) {
+				routes[link.RouteKey{Dst: ident.Single(b.Addr6)}] = link.Route{Dev: m.device, Via: ident.NodeVia(b.Node, true), Src: ident.NodeAddr6(pool6, self)}
 			}
 		}
 	}
-	for _, p := range d.cfg.Mesh.Ports {
+	for _, p := range m.cfg.Mesh.Ports {
 		add(p.Backends)
 	}
-	add(d.cfg.Mesh.Leaving)
-	add(d.cfg.Mesh.Lost)
+	add(m.cfg.Mesh.Leaving)
+	add(m.cfg.Mesh.Lost)
 }
 
-func (d *Driver) readPeers() (err error) {
-	m := &d.mesh
+func (m *mesh) readPeers() (err error) {
 	if m.routes != nil {
 		return nil
 	}
-	if m.routes, err = d.conn.Routes(); err != nil {
+	if m.routes, err = m.host.Conn.Routes(); err != nil {
 		return err
 	}
 	for k, r := range m.routes {
@@ -228,43 +182,43 @@ func (d *Driver) readPeers() (err error) {
 			delete(m.routes, k)
 		}
 	}
-	if m.neighs, err = d.conn.Neighs(m.device); err != nil {
+	if m.neighs, err = m.host.Conn.Neighs(m.device); err != nil {
 		return err
 	}
-	if m.fdb, err = d.conn.FDB(m.device); err != nil {
+	if m.fdb, err = m.host.Conn.FDB(m.device); err != nil {
 		return err
 	}
-	m.rules, err = d.conn.Rules()
+	m.rules, err = m.host.Conn.Rules()
 	return err
 }
 
-func (d *Driver) meshParams(v6 bool) nft.MeshParams {
-	self := d.cfg.Self.Index
-	p := nft.MeshParams{Device: meshDevice, Gateways: gatewayPrefix + "*", DataPort: d.cfg.DataPort, MarkBase: markBase, MarkMask: markMask}
+func (m *mesh) params(v6 bool) nft.MeshParams {
+	self := m.cfg.Self.Index
+	p := nft.MeshParams{Device: ident.MeshDevice, Gateways: ident.GatewayPrefix + "*", DataPort: m.cfg.DataPort, MarkBase: ident.MarkBase, MarkMask: ident.MarkMask}
 	if v6 {
-		p.Node, p.Pool = nodeAddr6(d.cfg.MeshPool6, self), nodesPool6(d.cfg.MeshPool6)
+		p.Node, p.Pool = ident.NodeAddr6(m.cfg.MeshPool6, self), ident.NodesPool6(m.cfg.MeshPool6)
 	} else {
-		p.Node, p.Pool = nodeAddr(d.cfg.MeshPool, self), d.cfg.MeshPool.Masked()
+		p.Node, p.Pool = ident.NodeAddr(m.cfg.MeshPool, self), m.cfg.MeshPool.Masked()
 	}
 	return p
 }
 
-// loadMesh starts the tables from what an earlier driver left in the kernel.
-func (d *Driver) loadMesh() error {
+// load starts the tables from what an earlier driver left in the kernel.
+func (m *mesh) load() error {
 	for i, v6 := range []bool{false, true} {
-		if v6 && !d.cfg.MeshPool6.IsValid() {
-			if d.mesh.tables[i] != nil {
-				d.mesh.tables[i] = nil
-				return d.nft.Delete(nft.IPv6, nft.MeshTableName)
+		if v6 && !m.cfg.MeshPool6.IsValid() {
+			if m.tables[i] != nil {
+				m.tables[i] = nil
+				return m.host.NFT.Delete(nft.IPv6, nft.MeshTableName)
 			}
 			continue
 		}
-		params := d.meshParams(v6)
-		if t := d.mesh.tables[i]; t != nil && t.params == params {
+		params := m.params(v6)
+		if t := m.tables[i]; t != nil && t.params == params {
 			continue
 		}
 		t := &meshTable{Table: nft.MeshTable(v6, params), params: params, targets: map[string]netip.Addr{}}
-		if err := d.nft.Load(t.Table); err != nil {
+		if err := m.host.NFT.Load(t.Table); err != nil {
 			return err
 		}
 		t.dealer = newDealer(t.Table, "pubs")
@@ -273,33 +227,33 @@ func (d *Driver) loadMesh() error {
 				t.targets[k] = a
 			}
 		}
-		d.mesh.tables[i] = t
+		m.tables[i] = t
 	}
 	return nil
 }
 
-// applyMeshRules writes table skein_mesh.
-func (d *Driver) applyMeshRules(full bool) error {
-	if err := d.loadMesh(); err != nil {
+// applyTables writes table skein_mesh.
+func (m *mesh) applyTables(full bool) error {
+	if err := m.load(); err != nil {
 		return err
 	}
-	if err := d.findHeld(); err != nil {
+	if err := m.held.update(m.cfg.Mesh.Ports, m.tables[0]); err != nil {
 		return err
 	}
 	peerMark, peerZone := map[string]string{}, map[string]string{}
 	nodes := [2]map[string]string{{}, {}}
-	for _, p := range append([]Node{{Index: d.cfg.Self.Index, Underlay: d.underlay()}}, d.cfg.Peers...) {
-		nodes[familyIndex(p.Underlay)][nft.AddrKey(p.Underlay)] = ""
-		if p.Index != d.cfg.Self.Index {
-			mac := nodeMAC(meshVNI, p.Index)
-			peerMark[string(mac[:])] = nft.MarkValue(markBase + p.Index)
+	for _, p := range append([]Node{{Index: m.cfg.Self.Index, Underlay: m.underlay.addr()}}, m.cfg.Peers...) {
+		nodes[ident.FamilyIndex(p.Underlay)][nft.AddrKey(p.Underlay)] = ""
+		if p.Index != m.cfg.Self.Index {
+			mac := ident.NodeMAC(ident.MeshVNI, p.Index)
+			peerMark[string(mac[:])] = nft.MarkValue(ident.MarkBase + p.Index)
 			peerZone[string(mac[:])] = nft.ZoneValue(uint16(p.Index))
 		}
 	}
-	for _, a := range d.cfg.NodeAddrs {
-		nodes[familyIndex(a)][nft.AddrKey(a)] = ""
+	for _, a := range m.cfg.NodeAddrs {
+		nodes[ident.FamilyIndex(a)][nft.AddrKey(a)] = ""
 	}
-	for i, t := range d.mesh.tables {
+	for i, t := range m.tables {
 		if t == nil {
 			continue
 		}
@@ -307,68 +261,68 @@ func (d *Driver) applyMeshRules(full bool) error {
 		t.Set("peer_zone").Replace(peerZone)
 		t.Set("nodes").Replace(nodes[i])
 	}
-	d.fillPorts()
-	d.fillGateways()
-	if err := d.syncMesh(full); err != nil {
+	m.fillPorts()
+	m.fillGateways()
+	if err := m.sync(full); err != nil {
 		return err
 	}
-	return d.endMeshFlows()
+	return m.endFlows()
 }
 
-// syncMesh writes what changed of the tables.
-func (d *Driver) syncMesh(full bool) error {
+// sync writes what changed of the tables.
+func (m *mesh) sync(full bool) error {
 	var errs []error
-	for _, t := range d.mesh.tables {
+	for _, t := range m.tables {
 		if t != nil {
-			_, err := d.nft.Sync(t.Table, full)
+			_, err := m.host.NFT.Sync(t.Table, full)
 			errs = append(errs, err)
-			d.notePorts(t.Set("pubs"))
+			m.flows.Note(t.Set("pubs"))
 		}
 	}
-	return errors.Join(append(errs, d.endStale())...)
+	return errors.Join(append(errs, m.endStale())...)
 }
 
 // fillPorts fills what follows from published ports.
-func (d *Driver) fillPorts() {
+func (m *mesh) fillPorts() {
 	live := map[netip.Addr]bool{}
-	for i, t := range d.mesh.tables {
+	for i, t := range m.tables {
 		if t != nil {
-			d.fillPortsOf(t, i == 1, live)
+			m.fillPortsOf(t, i == 1, live)
 		}
 	}
-	d.mesh.ends.backends = live
+	m.ends.backends = live
 }
 
 // fillPortsOf does so for one family, and adds its backends to live.
-func (d *Driver) fillPortsOf(t *meshTable, v6 bool, live map[netip.Addr]bool) {
+func (m *mesh) fillPortsOf(t *meshTable, v6 bool, live map[netip.Addr]bool) {
 	current := map[string]netip.Addr{}
-	published := make(map[string]string, len(d.cfg.Mesh.Ports))
-	want := make(map[string]share, len(d.cfg.Mesh.Ports))
-	for _, p := range d.portsByPrecedence() {
-		proto, ok := hostProtocol(p.Protocol)
-		if !ok || proto == unix.IPPROTO_SCTP && !d.SCTP() {
-			d.log.Error("published port not served: this node's kernel cannot", "port", p.Published, "protocol", p.Protocol)
+	published := make(map[string]string, len(m.cfg.Mesh.Ports))
+	want := make(map[string]share, len(m.cfg.Mesh.Ports))
+	for _, p := range m.portsByPrecedence() {
+		proto, ok := host.Protocol(p.Protocol)
+		if !ok || proto == unix.IPPROTO_SCTP && !m.host.SCTP() {
+			m.log.Error("published port not served: this node's kernel cannot", "port", p.Published, "protocol", p.Protocol)
 			continue
 		}
 		key := nft.PortKey(proto, p.Published)
-		if _, taken := published[key]; taken || p.Local && !d.hasBackendHere(p) {
+		if _, taken := published[key]; taken || p.Local && !m.hasBackendHere(p) {
 			continue
 		}
 		published[key] = ""
 		var backends []string
 		for _, b := range p.Backends {
 			a := pick(v6, b.Addr4, b.Addr6)
-			if !a.IsValid() || p.Local && b.Node != d.cfg.Self.Index {
+			if !a.IsValid() || p.Local && b.Node != m.cfg.Self.Index {
 				continue
 			}
 			backends = append(backends, nft.AddrPort(a, p.Target))
 			live[a] = true
-			if b.Node == d.cfg.Self.Index {
+			if b.Node == m.cfg.Self.Index {
 				current[nft.TargetKey(a, proto, p.Target)] = a
 			}
 		}
 		for _, b := range p.Soon {
-			if a := pick(v6, b.Addr4, b.Addr6); a.IsValid() && b.Node == d.cfg.Self.Index {
+			if a := pick(v6, b.Addr4, b.Addr6); a.IsValid() && b.Node == m.cfg.Self.Index {
 				current[nft.TargetKey(a, proto, p.Target)] = a
 			}
 		}
@@ -379,49 +333,20 @@ func (d *Driver) fillPortsOf(t *meshTable, v6 bool, live map[netip.Addr]bool) {
 	t.dealer.update(want)
 	t.Set("published").Replace(published)
 	for k, a := range t.targets { // see meshTable.targets
-		if _, ok := current[k]; !ok && d.isLocalGateway(a) {
+		if _, ok := current[k]; !ok && m.isLocalGateway(a) {
 			current[k] = a
 		}
 	}
 	t.targets = current
 }
 
-func (d *Driver) hasBackendHere(p PublishedPort) bool {
-	return slices.ContainsFunc(p.Backends, func(b Backend) bool { return b.Node == d.cfg.Self.Index })
-}
-
-func (d *Driver) isLocalGateway(a netip.Addr) bool {
-	for _, g := range d.mesh.gateways {
-		if g.v4 == a || g.v6 == a {
-			return true
-		}
-	}
-	return false
-}
-
-// fillGateways fills what follows from local gateway legs.
-func (d *Driver) fillGateways() {
-	for i, t := range d.mesh.tables {
-		if t == nil {
-			continue
-		}
-		self, targets := map[string]string{}, make(map[string]string, len(t.targets))
-		for _, g := range d.mesh.gateways {
-			if a := pick(i == 1, g.v4, g.v6); a.IsValid() {
-				self[nft.SelfKey(a)] = ""
-			}
-		}
-		for k := range t.targets {
-			targets[k] = ""
-		}
-		t.Set("self").Replace(self)
-		t.Set("targets").Replace(targets)
-	}
+func (m *mesh) hasBackendHere(p PublishedPort) bool {
+	return slices.ContainsFunc(p.Backends, func(b Backend) bool { return b.Node == m.cfg.Self.Index })
 }
 
 // portsByPrecedence puts ports of this node alone before the cluster's, so that they win. Those that somebody here had before are left out.
-func (d *Driver) portsByPrecedence() []PublishedPort {
-	ports := d.notHeld(d.cfg.Mesh.Ports)
+func (m *mesh) portsByPrecedence() []PublishedPort {
+	ports := m.held.without(m.cfg.Mesh.Ports)
 	slices.SortStableFunc(ports, func(a, b PublishedPort) int {
 		switch {
 		case a.Local == b.Local:
@@ -434,12 +359,34 @@ func (d *Driver) portsByPrecedence() []PublishedPort {
 	return ports
 }
 
-func protocolNumber(name string) (byte, bool) {
-	switch name {
-	case "tcp", "":
-		return unix.IPPROTO_TCP, true
-	case "udp":
-		return unix.IPPROTO_UDP, true
+// holder finds the service that is published on the port of all addresses.
+func (m *mesh) holder(proto string, port uint16) (string, bool) {
+	want, _ := host.Protocol(proto)
+	for _, p := range m.cfg.Mesh.Ports {
+		if n, _ := host.Protocol(p.Protocol); n == want && p.Published == port && (!p.Local || m.hasBackendHere(p)) {
+			return "service " + p.ServiceID, true
+		}
 	}
-	return 0, false
+	return "", false
+}
+
+// remove deletes the mesh's devices, rules, routes and tables, including those of an earlier daemon.
+func (m *mesh) remove() error {
+	conn := m.host.Conn
+	err := m.host.DeleteLinks(func(name string, _ link.Link) bool {
+		return name == ident.MeshDevice || strings.HasPrefix(name, ident.GatewayPrefix)
+	})
+	rules, e := conn.Rules()
+	err = errors.Join(err, e, conn.Do(link.Diff(nil, rules, link.SetRule, link.DelRule)))
+	routes, e := conn.Routes()
+	err = errors.Join(err, e, conn.Do(link.Diff(nil, routes, link.SetRoute, link.DelRoute)))
+	err = errors.Join(err, m.host.NFT.Delete(nft.IPv4, nft.MeshTableName))
+	if m.host.IPv6 {
+		err = errors.Join(err, m.host.NFT.Delete(nft.IPv6, nft.MeshTableName))
+	}
+	clear(m.gateways)
+	m.device, m.tables = 0, [2]*meshTable{}
+	m.held.forget()
+	m.forget()
+	return err
 }

@@ -13,6 +13,8 @@ import (
 
 	"github.com/containerd/errdefs"
 	"golang.org/x/sys/unix"
+
+	"skein/overlay/ident"
 )
 
 func addr(s string) netip.Addr { return netip.MustParseAddr(s) }
@@ -33,12 +35,12 @@ func webNetwork(states ...EndpointState) Network {
 }
 
 func gatewayOf(node int) netip.Addr {
-	b := nodeBlock(labPool, uint32(node)).Addr().As4()
+	b := ident.NodeBlock(labPool, uint32(node)).Addr().As4()
 	b[3] = 2
 	return netip.AddrFrom4(b)
 }
 
-func gateway6Of(node int) netip.Addr { return nodeAddr6(labPool6, uint32(node)).Next() }
+func gateway6Of(node int) netip.Addr { return ident.NodeAddr6(labPool6, uint32(node)).Next() }
 
 // webPort publishes 8080 → 80 on the given hosts' tasks.
 func webMesh(hosts ...int) Mesh {
@@ -68,7 +70,7 @@ func TestClusterPaths(t *testing.T) {
 		l.serve(ns, fmt.Sprintf("task%d", i+1), 80)
 		defer func() { _ = h.RemoveSandbox(context.Background(), fmt.Sprintf("task%d", i+1)) }()
 	}
-	box := func(i int) string { return l.hosts[i-1].sandboxFile(fmt.Sprintf("task%d", i)) }
+	box := func(i int) string { return l.hosts[i-1].dir.Sandbox(fmt.Sprintf("task%d", i)) }
 	t1 := openNS(t, box(1))
 	t.Run("container to container", func(t *testing.T) {
 		l := l.in(t)
@@ -160,7 +162,7 @@ func TestRefusedConfigs(t *testing.T) {
 		"peer's address": func(c *Config) { c.Peers = []Node{{Index: 2}} },
 		"index twice":    func(c *Config) { c.Peers = []Node{{Index: 1, Underlay: addr("192.0.2.9")}} },
 		"VNI of the mesh": func(c *Config) {
-			c.Networks = []Network{{ID: "x", VNI: meshVNI, Subnet4: netip.MustParsePrefix("10.0.0.0/24")}}
+			c.Networks = []Network{{ID: "x", VNI: ident.MeshVNI, Subnet4: netip.MustParsePrefix("10.0.0.0/24")}}
 		},
 		"subnet": func(c *Config) { c.Networks = []Network{{ID: "x", VNI: 5}} },
 	} {
@@ -202,7 +204,7 @@ func TestLeave(t *testing.T) {
 	}
 	l.spread(l.cl, "tcp4", "192.0.2.1:9090", 1, clientAddr)
 	refusedFast(t, l.cl, "192.0.2.1:8080")
-	links, err := h.conn.Links()
+	links, err := h.host.Conn.Links()
 	l.must(err)
 	if len(links) != 4 { // lo, eth0, bridge, its leg
 		t.Errorf("links after leaving: %v", links)

@@ -12,6 +12,7 @@ import (
 
 	mdns "github.com/miekg/dns"
 
+	"skein/overlay/ident"
 	"skein/overlay/link"
 )
 
@@ -45,7 +46,7 @@ func ownNamespace(t *testing.T) {
 	if err := c.AddBridge(link.End{Name: "under"}); err != nil {
 		t.Fatal(err)
 	}
-	err = c.Do([]link.Message{link.Up(loopback), link.AddAddr(mustLink(t, c, "under"), netip.MustParsePrefix("192.0.2.1/24"))})
+	err = c.Do([]link.Message{link.Up(ident.Loopback), link.AddAddr(mustLink(t, c, "under"), netip.MustParsePrefix("192.0.2.1/24"))})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"skein/overlay/ident"
 	"skein/overlay/link"
 )
 
@@ -26,7 +27,7 @@ func TestPathThatCarriesLess(t *testing.T) {
 	if changed, err := h.pathRound(ctx); err != nil || changed {
 		t.Fatalf("all is well: changed %v, %v", changed, err)
 	}
-	if least, _ := h.leastPath(); least != 1500 {
+	if least, _ := h.paths.MTU(); least != 1500 {
 		t.Fatalf("all is well: %d", least)
 	}
 	before := l.tunnelOf(h, networks[0].ID)
@@ -37,7 +38,7 @@ func TestPathThatCarriesLess(t *testing.T) {
 	if changed, err := h.pathRound(ctx); err != nil || !changed {
 		t.Fatalf("changed %v, %v", changed, err)
 	}
-	if least, peer := h.leastPath(); least != 1400 || peer != 2 {
+	if least, peer := h.paths.MTU(); least != 1400 || peer != 2 {
 		t.Errorf("%d bytes to node %d, want 1400 to node 2", least, peer)
 	}
 	f, err := h.Facts()
@@ -50,7 +51,7 @@ func TestPathThatCarriesLess(t *testing.T) {
 	if after.MTU != 1350 || after.Index != before.Index {
 		t.Errorf("the tunnel is %+v, was %+v", after, before)
 	}
-	inner := openNS(t, h.sandboxFile("task1"))
+	inner := openNS(t, h.dir.Sandbox("task1"))
 	links, err := l.conn(inner).Links()
 	l.must(err)
 	for name, k := range links {
@@ -74,27 +75,15 @@ func TestPathThatCarriesLess(t *testing.T) {
 
 func (l *lab) tunnelOf(h *labHost, network string) (out link.Link) {
 	l.t.Helper()
-	out, err := h.routers[network].conn.Link(vxlanDevice)
+	out, err := h.networks.routers[network].conn.Link(ident.VXLANDevice)
 	l.must(err)
 	return out
 }
 
-// What a probe looks like to the other side is an echo request of its own size.
-func TestProbePacket(t *testing.T) {
-	p := &prober{self: 1, pool: labPool, local: netip.MustParseAddr("192.0.2.1"), id: 7}
-	b := p.packet(Node{Index: 2, Underlay: netip.MustParseAddr("192.0.2.2")}, 9, 1500)
-	if len(b) != 1500-20-8 {
-		t.Fatalf("%d bytes", len(b))
-	}
-	ip := b[vxlanHeader+ethHeader:]
-	if internetSum(0, ip[:20]) != 0 || internetSum(0, ip[20:echoSize]) != 0 || ip[9] != unix.IPPROTO_ICMP {
-		t.Errorf("checksums of % x", ip[:echoSize])
-	}
-}
-
 // isProbe tells a probe of a path, or the answer to one, by a tunnel packet's content: an echo between nodes and nothing but zeros behind it.
 func isProbe(b []byte) bool {
-	if len(b) < vxlanHeader+ethHeader+echoSize || binary.BigEndian.Uint32(b[4:])>>8 != meshVNI {
+	const vxlanHeader, ethHeader, echoSize = 8, 14, 36
+	if len(b) < vxlanHeader+ethHeader+echoSize || binary.BigEndian.Uint32(b[4:])>>8 != ident.MeshVNI {
 		return false
 	}
 	ip := b[vxlanHeader+ethHeader:]

@@ -8,10 +8,12 @@ import (
 	"net/netip"
 	"slices"
 
+	"skein/overlay/endpoint"
+	"skein/overlay/ident"
 	"skein/overlay/link"
 )
 
-// A network may have several ranges, and gets more while containers run on it. To a container each is the link that its leg is on; the routers
+// A network may have several ranges, and gets more while containers run on it. To a container each is the link that its endpoint is on; the routers
 // know each address for itself and need no ranges.
 
 // subnets are all ranges of a network.
@@ -26,17 +28,17 @@ func (nw *Network) subnets() []netip.Prefix {
 }
 
 // network is one of the config's networks, nil if there is none.
-func (d *Driver) network(id string) *Network {
-	i := slices.IndexFunc(d.cfg.Networks, func(nw Network) bool { return nw.ID == id })
+func (c *Config) network(id string) *Network {
+	i := slices.IndexFunc(c.Networks, func(nw Network) bool { return nw.ID == id })
 	if i < 0 {
 		return nil
 	}
-	return &d.cfg.Networks[i]
+	return &c.Networks[i]
 }
 
 // rangeRoutes lead from a container to the ranges of a network that its own addresses are not in.
-func (d *Driver) rangeRoutes(l Leg, dev int) []link.Message {
-	nw := d.network(l.NetworkID)
+func (n *networks) rangeRoutes(l Leg, dev int) []link.Message {
+	nw := n.cfg.network(l.NetworkID)
 	if nw == nil {
 		return nil
 	}
@@ -47,100 +49,69 @@ func (d *Driver) rangeRoutes(l Leg, dev int) []link.Message {
 		case p.Addr().Is4():
 			out = append(out, link.SetRoute(link.RouteKey{Dst: p}, link.Route{Dev: dev, Src: l.Addr4.Addr()}))
 		case l.Addr6.IsValid():
-			out = append(out, link.SetRoute(link.RouteKey{Dst: p}, link.Route{Dev: dev, Via: routerVia6}))
+			out = append(out, link.SetRoute(link.RouteKey{Dst: p}, link.Route{Dev: dev, Via: ident.RouterVia6}))
 		}
 	}
 	return out
 }
 
-// told is what a container knows of a leg's network.
-type told struct {
+// linkState is what an endpoint's device must follow when its network changes.
+type linkState struct {
 	ranges int // how many; they only become more
 	mtu    int
 }
 
-// toTell is what a container should know of its legs.
-func (d *Driver) toTell(s Sandbox) map[string]told {
-	out := make(map[string]told, len(s.Legs)+1)
+// linkStates returns the desired state of a sandbox's devices, by network.
+func (d *Driver) linkStates(s Sandbox) map[string]linkState {
+	out := make(map[string]linkState, len(s.Legs)+1)
 	for _, l := range s.Legs {
-		nw, r := d.network(l.NetworkID), d.routers[l.NetworkID]
+		nw, r := d.cfg.network(l.NetworkID), d.networks.routers[l.NetworkID]
 		if nw != nil && r != nil {
-			out[l.NetworkID] = told{len(nw.subnets()), r.mtu}
+			out[l.NetworkID] = linkState{len(nw.subnets()), r.mtu}
 		}
 	}
 	if s.Gateway4.IsValid() && d.mesh.device != 0 {
-		out[meshLeg] = told{mtu: d.mesh.mtu}
+		out[meshKey] = linkState{mtu: d.mesh.mtu}
 	}
 	return out
 }
 
-// meshLeg names the gateway leg among networks.
-const meshLeg = "mesh"
+// meshKey names the gateway endpoint among networks.
+const meshKey = "mesh"
 
-// tellSandboxes leads running containers to ranges that their networks got since they were made, and has their legs carry what the networks do.
-func (d *Driver) tellSandboxes(ctx context.Context) {
-	for id, b := range d.boxes {
+// updateSandboxes gives running containers routes to the new ranges of their networks, and lowers their MTUs.
+func (d *Driver) updateSandboxes(ctx context.Context) {
+	for id, b := range d.sandboxes {
 		if ctx.Err() != nil {
 			return // the next Set or Check goes on
 		}
-		want := d.toTell(b.spec)
-		if maps.Equal(want, b.told) {
+		want := d.linkStates(b.spec)
+		if maps.Equal(want, b.applied) {
 			continue
 		}
-		if err := d.tellSandbox(id, b); err != nil {
+		if err := d.updateSandbox(id, b); err != nil {
 			d.log.Warn("a running container was not told yet what its networks are now", "container", id, "err", err)
 			continue
 		}
-		b.told = want
+		b.applied = want
 	}
 }
 
-func (d *Driver) tellSandbox(id string, b *box) error {
-	return d.devicesOf(id, func(conn *link.Conn, links map[string]link.Link) error {
+func (d *Driver) updateSandbox(id string, b *sandbox) error {
+	return d.dir.WithDevices(id, func(conn *link.Conn, links map[string]link.Link) error {
 		var errs []error
 		for _, l := range b.spec.Legs {
-			inner, ok := byMAC(links, legMAC(overlayLeg, l.Addr4.Addr()))
-			r := d.routers[l.NetworkID]
+			inner, ok := endpoint.ByMAC(links, ident.EndpointMAC(ident.OverlayEndpoint, l.Addr4.Addr()))
+			r := d.networks.routers[l.NetworkID]
 			if !ok || r == nil {
 				errs = append(errs, fmt.Errorf("its leg on network %s is gone", l.NetworkID))
 				continue
 			}
-			errs = append(errs, conn.Do(d.rangeRoutes(l, inner.Index)), fitLeg(conn, inner, r.conn, legPrefix+tag(id), r.mtu))
+			errs = append(errs, conn.Do(d.networks.rangeRoutes(l, inner.Index)), endpoint.LowerMTU(conn, inner, r.conn, ident.OverlayPrefix+ident.Tag(id), r.mtu))
 		}
-		if inner, ok := byMAC(links, legMAC(gatewayLeg, b.spec.Gateway4)); ok && b.spec.Gateway4.IsValid() {
-			errs = append(errs, fitLeg(conn, inner, d.conn, gatewayPrefix+tag(id), d.mesh.mtu))
+		if inner, ok := endpoint.ByMAC(links, ident.EndpointMAC(ident.GatewayEndpoint, b.spec.Gateway4)); ok && b.spec.Gateway4.IsValid() {
+			errs = append(errs, endpoint.LowerMTU(conn, inner, d.host.Conn, ident.GatewayPrefix+ident.Tag(id), d.mesh.mtu))
 		}
 		return errors.Join(errs...)
 	})
-}
-
-// devicesOf gives f the devices in a sandbox's namespace. One that is gone is fs.ErrNotExist.
-func (d *Driver) devicesOf(id string, f func(conn *link.Conn, links map[string]link.Link) error) error {
-	ns, err := link.OpenNS(d.sandboxFile(id))
-	if err != nil {
-		return err
-	}
-	defer ns.Close()
-	conn, err := link.Dial(ns)
-	if err != nil {
-		return err
-	}
-	defer conn.Close()
-	links, err := conn.Links()
-	if err != nil {
-		return err
-	}
-	return f(conn, links)
-}
-
-// fitLeg has both ends of a leg carry no more than so much. What is less stays: the container may have wished so.
-func fitLeg(conn *link.Conn, inner link.Link, outside *link.Conn, outerName string, mtu int) error {
-	var errs []error
-	if inner.MTU > mtu {
-		errs = append(errs, conn.SetMTU(inner.Index, mtu))
-	}
-	if outer, err := outside.Link(outerName); err == nil && outer.MTU > mtu {
-		errs = append(errs, outside.SetMTU(outer.Index, mtu))
-	}
-	return errors.Join(errs...)
 }

@@ -62,7 +62,7 @@ func TestSameSubnetSideBySide(t *testing.T) {
 	}
 	l.serve(l.sandbox(l.hosts[1], box(1, "only", networks[0], "10.10.0.99")), "only", 80)
 	for _, name := range []string{"left", "right"} {
-		ns := openNS(t, l.hosts[0].sandboxFile(name+"1"))
+		ns := openNS(t, l.hosts[0].dir.Sandbox(name+"1"))
 		if got, _, err := get(ns, "tcp4", "10.10.0.12:80"); err != nil || got != name+"2" {
 			t.Errorf("%s reached %s: %v", name, got, err)
 		}
@@ -73,10 +73,10 @@ func TestSameSubnetSideBySide(t *testing.T) {
 			}
 		}
 	}
-	if got, _, err := get(openNS(t, l.hosts[0].sandboxFile("left1")), "tcp4", "10.10.0.99:80"); err != nil || got != "only" {
+	if got, _, err := get(openNS(t, l.hosts[0].dir.Sandbox("left1")), "tcp4", "10.10.0.99:80"); err != nil || got != "only" {
 		t.Errorf("left reached %s: %v", got, err)
 	}
-	if got, _, err := get(openNS(t, l.hosts[0].sandboxFile("right1")), "tcp4", "10.10.0.99:80"); err == nil {
+	if got, _, err := get(openNS(t, l.hosts[0].dir.Sandbox("right1")), "tcp4", "10.10.0.99:80"); err == nil {
 		t.Errorf("right reached %s of the network left", got)
 	}
 }

@@ -87,7 +87,7 @@ func TestForeignNames(t *testing.T) {
 		{"shut in, its own inside", Sandbox{Bridges: []BridgeLeg{{BridgeID: shut.ID, Addr4: netip.MustParsePrefix("172.29.0.7/24")}}, Upstreams: at("172.29.0.9")}, nil, "192.0.2.99", inside, "172.29.0.7"},
 		{"none", Sandbox{Gateway4: addr("10.192.4.77")}, nil, "REFUSED", nil, ""},
 	} {
-		h.resolvers = func() []netip.AddrPort { return c.host }
+		h.resolver.hostResolvers = func() []netip.AddrPort { return c.host }
 		c.box.ID, c.box.DNS = "asker", true
 		ns := l.sandbox(h, c.box)
 		m, err := query(ns, "udp", "example.com", mdns.TypeA)

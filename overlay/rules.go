@@ -1,6 +1,9 @@
 package overlay
 
-import "skein/overlay/link"
+import (
+	"skein/overlay/ident"
+	"skein/overlay/link"
+)
 
 // Policy rules lead answers of marked connections to the table of the node that they came through. Rules are tried one after the other, so a
 // list of all nodes would cost each such packet 10 ns a node: they form a tree over the bits of the mark, of at most 64, 16 and 16 branches.
@@ -17,22 +20,22 @@ const (
 	treePref   = 0x5ce1 // far behind what people number by hand, before the main table
 	treeTop    = treePref + 1
 	treeGroups = treeTop + 1
-	treeNodes  = treeGroups + (maxNode+2)>>8
-	treeEnd    = treeNodes + (maxNode+2)>>4
+	treeNodes  = treeGroups + (ident.MaxNode+2)>>8
+	treeEnd    = treeNodes + (ident.MaxNode+2)>>4
 )
 
 // addPeerRule adds what leads to one node's table.
 func addPeerRule(rules map[link.RuleKey]link.Rule, node uint32) {
-	rules[link.RuleKey{Pref: treeTop, Mark: markBase | node&^0xff, Mask: 0xffffff00}] = link.Rule{Goto: treeGroups + node>>8}
-	rules[link.RuleKey{Pref: treeGroups + node>>8, Mark: markBase | node&^0xf, Mask: 0xfffffff0}] = link.Rule{Goto: treeNodes + node>>4}
-	rules[link.RuleKey{Pref: treeNodes + node>>4, Mark: markBase | node, Mask: 0xffffffff}] = link.Rule{Table: tableBase + node}
+	rules[link.RuleKey{Pref: treeTop, Mark: ident.MarkBase | node&^0xff, Mask: 0xffffff00}] = link.Rule{Goto: treeGroups + node>>8}
+	rules[link.RuleKey{Pref: treeGroups + node>>8, Mark: ident.MarkBase | node&^0xf, Mask: 0xfffffff0}] = link.Rule{Goto: treeNodes + node>>4}
+	rules[link.RuleKey{Pref: treeNodes + node>>4, Mark: ident.MarkBase | node, Mask: 0xffffffff}] = link.Rule{Table: ident.TableBase + node}
 }
 
 // commonRules are those that need no node.
 func commonRules() map[link.RuleKey]link.Rule {
 	return map[link.RuleKey]link.Rule{
-		{Pref: rulePref, Mark: markBase, Mask: markMask}:            {Goto: treePref},
-		{Pref: treePref, Mark: markBase, Mask: markMask, Not: true}: {Goto: treeEnd},
+		{Pref: rulePref, Mark: ident.MarkBase, Mask: ident.MarkMask}:            {Goto: treePref},
+		{Pref: treePref, Mark: ident.MarkBase, Mask: ident.MarkMask, Not: true}: {Goto: treeEnd},
 		{Pref: treeEnd}: {},
 	}
 }

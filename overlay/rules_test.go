@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"skein/overlay/ident"
 	"skein/overlay/link"
 )
 
@@ -42,9 +43,9 @@ func TestPeerRules(t *testing.T) {
 	for i := uint32(1); i <= 4096; i++ {
 		addPeerRule(rules, i)
 	}
-	addPeerRule(rules, maxNode)
-	for _, node := range []uint32{1, 15, 16, 255, 256, 1000, 4095, 4096, maxNode} {
-		if table, tried := walk(rules, markBase+node); table != tableBase+node || tried > 55 {
+	addPeerRule(rules, ident.MaxNode)
+	for _, node := range []uint32{1, 15, 16, 255, 256, 1000, 4095, 4096, ident.MaxNode} {
+		if table, tried := walk(rules, ident.MarkBase+node); table != ident.TableBase+node || tried > 55 {
 			t.Errorf("node %d: table %#x after %d rules", node, table, tried)
 		}
 	}
@@ -74,7 +75,7 @@ func TestManyPeers(t *testing.T) {
 	to := func(node uint32) {
 		t.Helper()
 		for _, dst := range []netip.Addr{addr(clientAddr), addr(client6)} {
-			if via, want := routeOf(t, c, dst, markBase+node), pick(dst.Is6(), nodeAddr(labPool, node), nodeVia(node, true)); via != want {
+			if via, want := routeOf(t, c, dst, ident.MarkBase+node), pick(dst.Is6(), ident.NodeAddr(labPool, node), ident.NodeVia(node, true)); via != want {
 				t.Errorf("%s marked for node %d goes via %s, want %s", dst, node, via, want)
 			}
 			if via, want := routeOf(t, c, dst, 0), pick(dst.Is6(), addr("192.0.2.254"), addr("2001:db8:1::fe")); via != want {

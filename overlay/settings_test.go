@@ -70,7 +70,7 @@ func TestSettingsAreGivenBack(t *testing.T) {
 	}
 	l.must(h.Teardown(ctx))
 	same("after everything is gone")
-	if _, err := os.Stat(h.sysctlFile()); !os.IsNotExist(err) {
+	if _, err := os.Stat(filepath.Join(h.opts.RunDir, "kernel-settings")); !os.IsNotExist(err) {
 		t.Errorf("a file is left: %v", err)
 	}
 }

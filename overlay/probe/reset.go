@@ -1,4 +1,4 @@
-package overlay
+package probe
 
 import (
 	"encoding/binary"
@@ -9,26 +9,27 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"skein/overlay/ident"
 	"skein/overlay/nft"
 )
 
-// namespace is where packets are sent from.
-type namespace interface{ Do(func() error) error }
+// Namespace is where packets are sent from.
+type Namespace interface{ Do(func() error) error }
 
-// maxResets bounds how many clients are told at one time; what is more finds out with its next packet.
+// maxResets bounds the clients of one Reset. The others find out with their next packet.
 const maxResets = 4096
 
-// reset has clients of ended TCP flows learn that. What the connection's next bytes are is not known here, so nothing that a client would take
-// for a reset can be made up. Instead it is sent an empty segment that cannot be of its connection: it answers with where it stands (RFC 9293,
-// section 3.10.7.4), and its answer, whose flow is known no more, is refused by whoever it reaches now with a reset that fits.
-func reset(ns namespace, flows []nft.Flow) error {
+// Reset makes the clients of ended TCP flows receive a reset. The sequence numbers are unknown here, so it sends each client a segment
+// outside its window. The client replies with a challenge ACK (RFC 9293, section 3.10.7.4), and as the flow is gone, the receiver of
+// that ACK answers with a valid reset.
+func Reset(ns Namespace, flows []nft.Flow) error {
 	var packets [2][]packet
 	for _, f := range flows {
 		if f.Protocol != unix.IPPROTO_TCP || !f.Open || !f.Dealt() || len(packets[0])+len(packets[1]) >= maxResets {
 			continue
 		}
-		i := familyIndex(f.Client.Addr())
-		packets[i] = append(packets[i], probe(f))
+		i := ident.FamilyIndex(f.Client.Addr())
+		packets[i] = append(packets[i], challenge(f))
 	}
 	return errors.Join(sendRaw(ns, unix.AF_INET, packets[0]), sendRaw(ns, unix.AF_INET6, packets[1]))
 }
@@ -39,8 +40,8 @@ type packet struct {
 	data []byte
 }
 
-// probe is a segment to a flow's client from the server that it knows.
-func probe(f nft.Flow) packet {
+// challenge is a segment to a flow's client from the server that it knows.
+func challenge(f nft.Flow) packet {
 	seg := make([]byte, 20)
 	binary.BigEndian.PutUint16(seg[0:], f.Server.Port())
 	binary.BigEndian.PutUint16(seg[2:], f.Client.Port())
@@ -83,7 +84,7 @@ func internetSum(sum uint32, parts ...[]byte) uint16 {
 }
 
 // sendRaw sends packets of one family. A client that cannot be reached is none that waits.
-func sendRaw(ns namespace, family int, packets []packet) error {
+func sendRaw(ns Namespace, family int, packets []packet) error {
 	if len(packets) == 0 {
 		return nil
 	}

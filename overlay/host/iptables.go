@@ -1,4 +1,4 @@
-package overlay
+package host
 
 import (
 	"bytes"
@@ -10,6 +10,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"skein/overlay/ident"
 )
 
 // oldFamily is the kernel's packet filter from before nftables, of one family: what linux/netfilter_ipv4/ip_tables.h and its IPv6 twin say
@@ -41,7 +43,7 @@ const (
 	verdictDrop   = -1
 )
 
-// dropsForward tells that the policy of FORWARD is DROP and no rule there speaks of gateway legs. A table that nobody uses is not made by
+// dropsForward reports whether the policy of FORWARD is DROP and no rule there speaks of gateway endpoints. A table that nobody uses is not made by
 // asking. The caller is in the namespace.
 func (f oldFamily) dropsForward() (bool, error) {
 	used, err := os.ReadFile("/proc/thread-self/net/" + f.names)
@@ -87,7 +89,7 @@ func (f oldFamily) reads(entries []byte, first, policy int) (drops bool, err err
 			}
 			return int32(binary.NativeEndian.Uint32(e[target+verdictOffset:])) == verdictDrop, nil
 		}
-		if bytes.HasPrefix(e[f.iface:], []byte(gatewayPrefix)) {
+		if bytes.HasPrefix(e[f.iface:], []byte(ident.GatewayPrefix)) {
 			return false, nil // somebody has seen to it
 		}
 		if next <= 0 {

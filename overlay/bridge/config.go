@@ -1,15 +1,18 @@
-package overlay
+package bridge
 
 import (
 	"fmt"
 	"net"
 	"net/netip"
+	"strings"
 
+	"skein/overlay/host"
+	"skein/overlay/ident"
 	"skein/overlay/link"
 )
 
-// Bridge is a single-host network: a bridge of this node, or with Macvlan a device of it that containers share.
-type Bridge struct {
+// Network is a single-host network: a bridge of this node, or with Macvlan a device of it that containers share.
+type Network struct {
 	ID      string
 	Network string // the network's name, under which its containers' names are known too; empty: the device's
 	Name    string // device name, at most 15 bytes
@@ -22,7 +25,7 @@ type Bridge struct {
 	More     []netip.Prefix
 	Internal bool // nothing goes in or out
 	MTU      int  // 0: 1500, with Macvlan the parent's
-	// External tells that the device may be somebody else's: it is used as it is and not deleted.
+	// External means that the device may be somebody else's: it is used as it is and not deleted.
 	External bool
 	// Bare4 and Bare6 leave the gateway address of the family off the device.
 	Bare4, Bare6 bool
@@ -32,15 +35,15 @@ type Bridge struct {
 	Plain bool
 	// Host4 and Host6 are the source addresses of what containers send out; invalid: the outgoing device's.
 	Host4, Host6 netip.Addr
-	// Mode4 and Mode6 tell how the network is reached from outside.
+	// Mode4 and Mode6 say how the network is reached from outside.
 	Mode4, Mode6 GatewayMode
 	// Trusted lists devices of this node, separated by colons, from which all ports of the containers may be reached.
 	Trusted string
-	// Macvlan makes the network one whose containers have stations of their own on a device; Name is that device.
+	// Macvlan makes the network one whose containers have devices of their own on a device; Name is that device.
 	Macvlan *Macvlan `json:",omitempty"`
 }
 
-// GatewayMode tells how the containers of a bridge are reached.
+// GatewayMode says how the containers of a bridge are reached.
 type GatewayMode string
 
 // Modes of a gateway.
@@ -50,7 +53,7 @@ const (
 	ModeUnprotected GatewayMode = "nat-unprotected" // as ModeNAT, and all ports are reached at the containers' addresses
 )
 
-// Macvlan is what is special to such a network.
+// Macvlan holds the options of a macvlan network.
 type Macvlan struct {
 	Mode string // bridge, private, vepa, passthru
 	// VLAN and On make the device, if it is missing, a VLAN of another device. The one who made it deletes it.
@@ -58,8 +61,8 @@ type Macvlan struct {
 	On   string
 }
 
-// BridgeLeg attaches a sandbox to a Bridge. At least one of the addresses is valid.
-type BridgeLeg struct {
+// Endpoint attaches a sandbox to a Network. At least one of the addresses is valid.
+type Endpoint struct {
 	BridgeID     string
 	Addr4        netip.Prefix
 	Addr6        netip.Prefix
@@ -76,13 +79,39 @@ type BridgeLeg struct {
 	Links        []DNSLink `json:",omitempty"`
 }
 
+// HostPort publishes a container's port on a host address. 0.0.0.0 and the invalid address are all IPv4 addresses, :: is all IPv6 addresses.
+type HostPort struct {
+	HostIP    netip.Addr
+	Published uint16
+	Target    uint16
+	Protocol  string // tcp, udp, sctp
+}
+
 // DNSLink is a name that only one container knows: another of the same network, by one of its names.
 type DNSLink struct {
 	Alias  string
 	Target string
 }
 
-func (l BridgeLeg) validate() error {
+// Validate checks the device name, the subnets and the macvlan options.
+func (b Network) Validate() error {
+	if b.Name == "" || len(b.Name) > 15 || strings.ContainsAny(b.Name, "/ :*%") {
+		return fmt.Errorf("device name %q is not valid", b.Name)
+	}
+	if b.Macvlan != nil {
+		return b.Macvlan.validate()
+	}
+	bad := func(p netip.Prefix, gw netip.Addr, is func(netip.Addr) bool) bool {
+		return p.IsValid() && (!is(p.Addr()) || gw.IsValid() && !p.Contains(gw))
+	}
+	if !b.Subnet4.IsValid() && !b.Subnet6.IsValid() || bad(b.Subnet4, b.Gateway4, netip.Addr.Is4) || bad(b.Subnet6, b.Gateway6, netip.Addr.Is6) {
+		return fmt.Errorf("subnets %s, %s or gateways %s, %s are not valid", b.Subnet4, b.Subnet6, b.Gateway4, b.Gateway6)
+	}
+	return nil
+}
+
+// Validate checks the addresses, the device name and the ports.
+func (l Endpoint) Validate() error {
 	switch {
 	case l.Addr4.IsValid() && !l.Addr4.Addr().Is4(), l.Addr6.IsValid() && !l.Addr6.Addr().Is6(), !l.Addr4.IsValid() && !l.Addr6.IsValid():
 		return fmt.Errorf("leg on bridge %s has no address or one of the wrong family: %s, %s", l.BridgeID, l.Addr4, l.Addr6)
@@ -96,7 +125,7 @@ func (l BridgeLeg) validate() error {
 		return fmt.Errorf("leg on bridge %s: device name %q is too long", l.BridgeID, l.Device+l.DevicePrefix)
 	}
 	for _, p := range l.Ports {
-		if _, ok := hostProtocol(p.Protocol); !ok {
+		if _, ok := host.Protocol(p.Protocol); !ok {
 			return fmt.Errorf("published port %d: protocol %q is not built yet", p.Published, p.Protocol)
 		}
 		if p.HostIP.Is6() && !l.Addr6.IsValid() || !p.HostIP.Is6() && !l.Addr4.IsValid() {
@@ -106,96 +135,44 @@ func (l BridgeLeg) validate() error {
 	return nil
 }
 
-// keys are the addresses that must be free before the leg is made.
-func (l BridgeLeg) keys() []legKey {
-	var out []legKey
-	for _, p := range []netip.Prefix{l.Addr4, l.Addr6} {
-		if p.IsValid() {
-			out = append(out, legKey{l.BridgeID, p.Addr()})
-		}
-	}
-	return out
-}
-
-// mac is the station address of the container's end.
-func (l BridgeLeg) mac() link.MAC {
-	if m, err := net.ParseMAC(l.MAC); err == nil && len(m) == 6 {
-		return link.MAC(m)
-	}
-	if l.Addr4.IsValid() {
-		return legMAC(bridgeLeg, l.Addr4.Addr())
-	}
-	return legMAC(bridgeLeg, l.Addr6.Addr())
-}
-
-// SandboxPath is the file of a sandbox's namespace.
-func (d *Driver) SandboxPath(id string) string { return d.sandboxFile(id) }
-
-// StationOf tells the MAC address that a leg gets.
-func StationOf(l BridgeLeg) net.HardwareAddr {
+// HardwareAddr is the MAC address that the endpoint gets.
+func (l Endpoint) HardwareAddr() net.HardwareAddr {
 	m := l.mac()
 	return m[:]
 }
 
-// addr is the leg's address of one family.
-func (l BridgeLeg) addr(six bool) netip.Addr {
+// mac is the MAC address of the container's end.
+func (l Endpoint) mac() link.MAC {
+	if m, err := net.ParseMAC(l.MAC); err == nil && len(m) == 6 {
+		return link.MAC(m)
+	}
+	if l.Addr4.IsValid() {
+		return ident.EndpointMAC(ident.BridgeEndpoint, l.Addr4.Addr())
+	}
+	return ident.EndpointMAC(ident.BridgeEndpoint, l.Addr6.Addr())
+}
+
+// addr is the endpoint's address of one family.
+func (l Endpoint) addr(six bool) netip.Addr {
 	if six {
 		return l.Addr6.Addr()
 	}
 	return l.Addr4.Addr()
 }
 
-// gateway is the next hop of what a leg's container sends out; invalid: it sends nothing out in that family.
-func (b Bridge) gateway(l BridgeLeg, six bool) netip.Addr {
-	own, shared, has := l.Gateway4, b.Gateway4, l.Addr4
-	if six {
-		own, shared, has = l.Gateway6, b.Gateway6, l.Addr6
+// addresses are this node's on the bridge.
+func (b Network) addresses() []netip.Prefix {
+	var out []netip.Prefix
+	if b.Gateway4.IsValid() && !b.Bare4 {
+		out = append(out, netip.PrefixFrom(b.Gateway4, b.Subnet4.Bits()))
 	}
-	switch {
-	case b.Internal || !has.IsValid():
-		return netip.Addr{}
-	case own.IsValid():
-		return own
+	if b.Gateway6.IsValid() && !b.Bare6 {
+		out = append(out, netip.PrefixFrom(b.Gateway6, b.Subnet6.Bits()))
 	}
-	return shared
+	return out
 }
 
-// WayOut finds the leg that gives the default route of a family, -1 if none does.
-func WayOut(bridges map[string]Bridge, legs []BridgeLeg, six bool) int {
-	best := -1
-	for i, l := range legs {
-		if bridges[l.BridgeID].gateway(l, six).IsValid() && (best < 0 || before(bridges, l, legs[best])) {
-			best = i
-		}
-	}
-	return best
-}
-
-func (d *Driver) wayOut(legs []BridgeLeg, six bool) int { return WayOut(d.bridges, legs, six) }
-
-// before is docker's order of gateways: the higher priority, then more families, then the network's name.
-func before(bridges map[string]Bridge, a, b BridgeLeg) bool {
-	x, y := bridges[a.BridgeID], bridges[b.BridgeID]
-	families := func(n Bridge, l BridgeLeg) int {
-		return btoi(n.gateway(l, false).IsValid()) + btoi(n.gateway(l, true).IsValid())
-	}
-	switch {
-	case a.Priority != b.Priority:
-		return a.Priority > b.Priority
-	case families(x, a) != families(y, b):
-		return families(x, a) > families(y, b)
-	}
-	return x.zoneName() < y.zoneName()
-}
-
-func btoi(b bool) int {
-	if b {
-		return 1
-	}
-	return 0
-}
-
-func (b Bridge) zoneName() string {
+func (b Network) zoneName() string {
 	if b.Network != "" {
 		return b.Network
 	}

@@ -1,14 +1,13 @@
-package overlay
+package host
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/hex"
 	"errors"
 	"fmt"
 	"net/netip"
 	"os"
-	"path/filepath"
-	"strconv"
 	"strings"
 
 	"github.com/containerd/errdefs"
@@ -17,45 +16,57 @@ import (
 	"skein/overlay/link"
 )
 
-// hostProtocol is protocolNumber for ports of this node's containers, which may also be of SCTP.
-func hostProtocol(name string) (byte, bool) {
-	if name == "sctp" {
-		return unix.IPPROTO_SCTP, true
-	}
-	return protocolNumber(name)
+// PortUse is a port of the node that a process listens on, or that a container publishes through a bridge.
+type PortUse struct {
+	Protocol string
+	Port     uint16
+	Holder   string // name of the process, or what else it is
+	PID      int    // 0: no process, or not to be seen
 }
 
-// SCTP tells whether this node's kernel can publish ports of SCTP.
-func (d *Driver) SCTP() bool {
-	_, err := d.host.ReadSysctl("netfilter/nf_conntrack_sctp_timeout_established")
+// Protocol returns the IP protocol number of tcp (the default), udp or sctp.
+func Protocol(name string) (byte, bool) {
+	switch name {
+	case "tcp", "":
+		return unix.IPPROTO_TCP, true
+	case "udp":
+		return unix.IPPROTO_UDP, true
+	case "sctp":
+		return unix.IPPROTO_SCTP, true
+	}
+	return 0, false
+}
+
+// SCTP reports whether the kernel can publish SCTP ports.
+func (h *Host) SCTP() bool {
+	_, err := h.NS.ReadSysctl("netfilter/nf_conntrack_sctp_timeout_established")
 	return err == nil
 }
 
-// meshHolder finds the service that is published on the port of all addresses.
-func (d *Driver) meshHolder(proto string, port uint16) (string, bool) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	want, _ := hostProtocol(proto)
-	for _, p := range d.cfg.Mesh.Ports {
-		if n, _ := hostProtocol(p.Protocol); n == want && p.Published == port && (!p.Local || d.hasBackendHere(p)) {
-			return "service " + p.ServiceID, true
+// Listeners lists the listening ports that match, with their processes. It walks /proc if one of the sockets is new.
+func (h *Host) Listeners(match func(protocol string, port uint16) bool) ([]PortUse, error) {
+	listeners, err := link.Listeners(h.NS)
+	if err != nil {
+		return nil, err
+	}
+	var out []PortUse
+	var inodes []uint32
+	for _, l := range listeners {
+		if match(l.Protocol, l.Port) {
+			out = append(out, PortUse{Protocol: l.Protocol, Port: l.Port})
+			inodes = append(inodes, l.Inode)
 		}
 	}
-	return "", false
-}
-
-// PortFree tells whether a container may be published on a port at an address of this node (0.0.0.0 or ::: at all of the family). The
-// error, a conflict or an invalid argument, names who holds it. Ports of other containers are for the caller to keep apart.
-func (d *Driver) PortFree(proto string, at netip.Addr, port uint16) error {
-	if name, ok := d.meshHolder(proto, port); ok {
-		return fmt.Errorf("%s publishes it in the cluster: %w", name, errdefs.ErrConflict)
+	owners := h.owners.of(inodes)
+	for i, inode := range inodes {
+		out[i].Holder, out[i].PID = cmp.Or(owners[inode].name, UnknownHolder), owners[inode].pid
 	}
-	return d.PortUnbound(proto, at, port)
+	return out, nil
 }
 
-// PortUnbound tells, as PortFree does, whether no process of this node holds a port.
-func (d *Driver) PortUnbound(proto string, at netip.Addr, port uint16) error {
-	err := d.host.Do(func() error { return tryBind(proto, at, port) })
+// PortUnbound returns nil if no process holds the port at an address. Otherwise the error names the process.
+func (h *Host) PortUnbound(proto string, at netip.Addr, port uint16) error {
+	err := h.NS.Do(func() error { return tryBind(proto, at, port) })
 	switch {
 	case err == nil || errors.Is(err, unix.EPROTONOSUPPORT): // no process of this node speaks the protocol
 		return nil
@@ -64,7 +75,7 @@ func (d *Driver) PortUnbound(proto string, at netip.Addr, port uint16) error {
 	case !errors.Is(err, unix.EADDRINUSE):
 		return fmt.Errorf("look at the port: %w", err)
 	}
-	if inode, ok := listenInode(d.host, proto, at, port); ok {
+	if inode, ok := listenInode(h.NS, proto, at, port); ok {
 		if name, pid := socketOwner(inode); pid != 0 {
 			return fmt.Errorf("address already in use: %s (pid %d) of this host listens on it: %w", name, pid, errdefs.ErrConflict)
 		}
@@ -139,7 +150,7 @@ func listenInode(ns *link.NS, proto string, at netip.Addr, port uint16) (inode s
 	return inode, found
 }
 
-// meets tells that sockets bound to the two addresses would get in each other's way.
+// meets reports whether sockets bound to the two addresses would get in each other's way.
 func meets(a, b netip.Addr) bool {
 	if !a.IsValid() || !b.IsValid() || a == b {
 		return true
@@ -162,25 +173,4 @@ func procAddr(s string) netip.Addr {
 	}
 	a, _ := netip.AddrFromSlice(b)
 	return a.Unmap()
-}
-
-// socketOwner looks for the process that has the socket open.
-func socketOwner(inode string) (name string, pid int) {
-	target := "socket:[" + inode + "]"
-	procs, _ := filepath.Glob("/proc/[0-9]*")
-	for _, p := range procs {
-		fds, err := os.ReadDir(p + "/fd")
-		if err != nil {
-			continue
-		}
-		for _, fd := range fds {
-			if l, err := os.Readlink(p + "/fd/" + fd.Name()); err != nil || l != target {
-				continue
-			}
-			comm, _ := os.ReadFile(p + "/comm")
-			pid, _ := strconv.Atoi(filepath.Base(p))
-			return strings.TrimSpace(string(comm)), pid
-		}
-	}
-	return "", 0
 }

@@ -1,0 +1,212 @@
+// Package bridge programs single-host networks: bridges and macvlan parents, their published ports, and their DNS names. It knows nothing
+// of the cluster. Used by overlay.
+package bridge
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"strings"
+
+	"github.com/containerd/errdefs"
+	"golang.org/x/sys/unix"
+
+	"skein/overlay/host"
+	"skein/overlay/ident"
+	"skein/overlay/link"
+	"skein/overlay/netns"
+	"skein/overlay/nft"
+)
+
+const defaultMTU = 1500
+
+// Networks holds a node's single-host networks and the endpoints on them. Not safe for concurrent use.
+type Networks struct {
+	host     *host.Host
+	settings *host.Settings
+	flows    *host.PortFlows
+	dir      netns.Dir
+
+	byID      map[string]Network
+	endpoints map[string][]Endpoint // by sandbox id
+	tables    [2]familyTable        // IPv4 and IPv6
+}
+
+// New returns an empty set of networks. It records changed ports in flows.
+func New(h *host.Host, settings *host.Settings, flows *host.PortFlows, dir netns.Dir) *Networks {
+	return &Networks{host: h, settings: settings, flows: flows, dir: dir, endpoints: map[string][]Endpoint{}}
+}
+
+// Set makes the node have exactly these networks, by id, and keeps the map.
+func (n *Networks) Set(want map[string]Network) error { return n.apply(want, false) }
+
+// Repair applies the networks again without trusting what it remembers of the kernel.
+func (n *Networks) Repair() error { return n.apply(n.byID, true) }
+
+func (n *Networks) apply(want map[string]Network, full bool) error {
+	links, err := n.host.Conn.Links()
+	if err != nil {
+		return fmt.Errorf("bridge networks: %w", err)
+	}
+	keep := map[string]bool{}
+	for _, b := range want {
+		keep[b.Name] = true
+	}
+	for name, l := range links {
+		if strings.HasPrefix(l.Alias, ident.BridgeAlias) && !keep[name] {
+			err = errors.Join(err, n.host.Conn.DelLink(name))
+		}
+	}
+	for id, b := range n.byID {
+		if _, stays := want[id]; !stays {
+			err = errors.Join(err, n.releaseExternal(links, b))
+		}
+	}
+	n.byID = want // before the rest: what fails is tried again by the next Repair
+	four := false
+	for _, b := range want {
+		if e := n.ensureDevice(links, b); e != nil {
+			err = errors.Join(err, fmt.Errorf("local network %s (%s): %w", b.zoneName(), b.ID, e))
+		}
+		four = four || b.Macvlan == nil && b.Subnet4.IsValid()
+	}
+	if four {
+		err = errors.Join(err, n.settings.Forward4())
+	}
+	if n.ForwardsIPv6() {
+		err = errors.Join(err, n.settings.Forward6())
+	}
+	return errors.Join(err, n.applyTables(full))
+}
+
+// Teardown deletes all of Skein's bridges with their ports and tables, including those of an earlier daemon.
+func (n *Networks) Teardown() error {
+	n.byID, n.tables = nil, [2]familyTable{}
+	clear(n.endpoints)
+	err := n.host.DeleteLinks(func(name string, l link.Link) bool {
+		return strings.HasPrefix(name, ident.BridgePrefix) || strings.HasPrefix(l.Alias, ident.BridgeAlias)
+	})
+	return errors.Join(err, n.host.NFT.Delete(nft.IPv4, tableName), n.host.NFT.Delete(nft.IPv6, tableName))
+}
+
+// Len counts the networks.
+func (n *Networks) Len() int { return len(n.byID) }
+
+// Devices lists the bridges, whose packets the node forwards.
+func (n *Networks) Devices() []string {
+	var out []string
+	for _, b := range n.byID {
+		if b.Macvlan == nil {
+			out = append(out, b.Name)
+		}
+	}
+	return out
+}
+
+// ForwardsIPv6 reports whether a bridge needs IPv6 forwarding.
+func (n *Networks) ForwardsIPv6() bool {
+	for _, b := range n.byID {
+		if b.Macvlan == nil && b.Subnet6.IsValid() {
+			return true
+		}
+	}
+	return false
+}
+
+// releaseExternal takes our addresses off a device that is somebody else's.
+func (n *Networks) releaseExternal(links map[string]link.Link, b Network) error {
+	l, ok := links[b.Name]
+	if !ok || b.Macvlan != nil || strings.HasPrefix(l.Alias, ident.BridgeAlias) {
+		return nil
+	}
+	var msgs []link.Message
+	for _, a := range b.addresses() {
+		msgs = append(msgs, link.DelAddr(l.Index, a))
+	}
+	if err := n.host.Conn.Do(msgs, link.NoAddr); err != nil {
+		return fmt.Errorf("take addresses off %s: %w", b.Name, err)
+	}
+	return nil
+}
+
+func (n *Networks) ensureDevice(links map[string]link.Link, b Network) error {
+	if b.Macvlan != nil {
+		return n.ensureParent(links, b)
+	}
+	return n.ensureBridge(links, b)
+}
+
+func (n *Networks) ensureBridge(links map[string]link.Link, b Network) error {
+	l, ok := links[b.Name]
+	alias := ident.BridgeAlias + b.ID
+	external := ok && l.Alias != alias && b.External && l.Kind == "bridge" && !strings.HasPrefix(l.Alias, ident.BridgeAlias)
+	if ok && l.Alias != alias && !external {
+		return fmt.Errorf("device %s exists and belongs to someone else: choose another name: %w", b.Name, errdefs.ErrAlreadyExists)
+	}
+	mtu := b.MTU
+	if mtu == 0 {
+		mtu = defaultMTU
+	}
+	if !ok {
+		end := link.End{Name: b.Name, MTU: mtu}
+		if b.Gateway4.IsValid() || b.Gateway6.IsValid() {
+			end.MAC = Endpoint{Addr4: netip.PrefixFrom(b.Gateway4, 32), Addr6: netip.PrefixFrom(b.Gateway6, 128)}.mac()
+		}
+		if err := n.host.Conn.AddBridge(end); err != nil {
+			return err
+		}
+		var err error
+		if l, err = n.host.Conn.Link(b.Name); err != nil {
+			return err
+		}
+	}
+	if err := n.bridgeSysctls(b); err != nil {
+		return err
+	}
+	msgs := []link.Message{link.Up(l.Index)}
+	if !external {
+		msgs = append(msgs, link.SetAlias(l.Index, alias))
+	}
+	for _, a := range b.addresses() {
+		msgs = append(msgs, link.AddAddr(l.Index, a))
+	}
+	if b.Subnet6.IsValid() {
+		msgs = append(msgs, link.AddLoopback(l.Index))
+	}
+	if err := n.host.Conn.Do(msgs, unix.EEXIST); err != nil {
+		return fmt.Errorf("configure %s: %w", b.Name, err)
+	}
+	if ok && b.Separate {
+		return n.separate(links, b)
+	}
+	return nil
+}
+
+// isolates reports whether a bridge's ports are kept apart by the bridge itself. Where the kernel shows frames to our table, that does it; a bridge
+// would then also keep back what the table sends on from a published port.
+func (n *Networks) isolates(b Network) bool {
+	return b.Separate && !((!b.Subnet4.IsValid() || n.filtersBridges(false)) && (!b.Subnet6.IsValid() || n.filtersBridges(true)))
+}
+
+// separate sets or clears the isolation of a bridge's ports, as isolates decides.
+func (n *Networks) separate(links map[string]link.Link, b Network) error {
+	var msgs []link.Message
+	isolated := n.isolates(b)
+	for id := range n.endpoints {
+		if l, ok := links[ident.BridgePort(id, b.ID)]; ok && l.Master == links[b.Name].Index {
+			msgs = append(msgs, link.SetIsolated(l.Index, isolated))
+		}
+	}
+	return n.host.Conn.Do(msgs)
+}
+
+func (n *Networks) bridgeSysctls(b Network) error {
+	set := map[string]string{"ipv6/conf/" + b.Name + "/accept_ra?": "0"}
+	if b.Subnet4.IsValid() {
+		set["ipv4/conf/"+b.Name+"/route_localnet"] = "1"
+	}
+	if b.Subnet6.IsValid() {
+		set["ipv6/conf/"+b.Name+"/disable_ipv6"] = "0"
+	}
+	return n.host.NS.Sysctl(set)
+}

@@ -1,0 +1,74 @@
+package host
+
+import (
+	"fmt"
+	"log/slog"
+	"slices"
+
+	"skein/overlay/ident"
+)
+
+// Firewall gets container traffic through foreign firewalls that drop forwarded packets by default. Not safe for concurrent use.
+type Firewall struct {
+	host        *Host
+	log         *slog.Logger
+	passed      []string // devices that have accept rules; nil: unknown
+	legacyDrops []string // legacy firewalls that were logged already
+}
+
+// NewFirewall returns a Firewall that has not read the kernel yet.
+func NewFirewall(h *Host, log *slog.Logger) *Firewall { return &Firewall{host: h, log: log} }
+
+// Pass makes the firewalls accept exactly these devices, and keeps the slice. Without full it does nothing if the devices are unchanged.
+// Legacy firewalls (ip_tables without nftables) are reported, not changed.
+func (w *Firewall) Pass(devices []string, full bool) error {
+	slices.Sort(devices)
+	if !full && slices.Equal(devices, w.passed) {
+		return nil
+	}
+	changed, err := w.host.NFT.PassForward(devices)
+	if err != nil {
+		w.passed = nil
+		return err
+	}
+	w.passed = devices
+	switch {
+	case changed && len(devices) > 0:
+		w.log.Warn("a firewall of this host drops forwarded packets by default: it was given rules that accept containers' packets", "devices", devices)
+	case changed:
+		w.log.Info("rules for containers' packets were taken out of this host's firewall")
+	}
+	if len(devices) == 0 {
+		return nil
+	}
+	return w.reportLegacy()
+}
+
+// reportLegacy reports legacy firewalls that drop container traffic.
+func (w *Firewall) reportLegacy() error {
+	var found []string
+	err := w.host.NS.Do(func() error {
+		for _, f := range oldFamilies() {
+			drops, err := f.dropsForward()
+			if err != nil {
+				return fmt.Errorf("read table filter of %s: %w", f.program, err)
+			}
+			if drops {
+				found = append(found, f.program)
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	for _, program := range found {
+		w.host.NFT.Note("firewall rule", program+" filter FORWARD", fmt.Sprintf("drops containers' packets by its policy, and is not ours to change: run \"%s -I FORWARD -i '%s+' -j ACCEPT\" and the same with -o, also for %s and bridges",
+			program, ident.GatewayPrefix, ident.MeshDevice))
+		if !slices.Contains(w.legacyDrops, program) {
+			w.log.Warn("this host's firewall drops containers' packets: let them pass", "table", program+" filter FORWARD", "policy", "DROP", "devices", w.passed)
+		}
+	}
+	w.legacyDrops = found
+	return nil
+}

@@ -1,0 +1,97 @@
+package host
+
+import (
+	"maps"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
+)
+
+// socketOwners caches the process of each socket by inode, so that /proc is walked for new sockets only.
+type socketOwners struct {
+	mu    sync.Mutex
+	known map[uint32]owner
+}
+
+// UnknownHolder is the holder of a socket that no visible process has open: a tunnel's, or one in another PID namespace.
+const UnknownHolder = "the kernel, or a process that cannot be seen"
+
+// maxOwners is how many are remembered before all are forgotten.
+const maxOwners = 4096
+
+type owner struct {
+	name string
+	pid  int
+}
+
+// of finds the processes that have the sockets open.
+func (o *socketOwners) of(inodes []uint32) map[uint32]owner {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	found, missing := map[uint32]owner{}, map[string]uint32{}
+	for _, n := range inodes {
+		if n == 0 {
+			continue
+		}
+		if k, ok := o.known[n]; ok && k.lives() {
+			found[n] = k
+		} else {
+			missing["socket:["+strconv.FormatUint(uint64(n), 10)+"]"] = n
+		}
+	}
+	if len(missing) > 0 {
+		procs, _ := filepath.Glob("/proc/[0-9]*")
+		for _, p := range procs {
+			fds, err := os.ReadDir(p + "/fd")
+			if err != nil {
+				continue
+			}
+			for _, fd := range fds {
+				target, err := os.Readlink(p + "/fd/" + fd.Name())
+				if n, ok := missing[target]; err == nil && ok && found[n].pid == 0 {
+					found[n] = ownerOf(p)
+				}
+			}
+		}
+	}
+	if o.known == nil || len(o.known) > maxOwners {
+		o.known = map[uint32]owner{}
+	}
+	maps.Copy(o.known, found)
+	return found
+}
+
+func ownerOf(proc string) owner {
+	comm, _ := os.ReadFile(proc + "/comm")
+	pid, _ := strconv.Atoi(filepath.Base(proc))
+	return owner{strings.TrimSpace(string(comm)), pid}
+}
+
+// lives reports whether the process is still there, under its name.
+func (o owner) lives() bool {
+	comm, err := os.ReadFile("/proc/" + strconv.Itoa(o.pid) + "/comm")
+	return err == nil && strings.TrimSpace(string(comm)) == o.name
+}
+
+// socketOwner looks for the process that has the socket open.
+func socketOwner(inode string) (name string, pid int) {
+	target := "socket:[" + inode + "]"
+	procs, _ := filepath.Glob("/proc/[0-9]*")
+	for _, p := range procs {
+		fds, err := os.ReadDir(p + "/fd")
+		if err != nil {
+			continue
+		}
+		for _, fd := range fds {
+			if l, err := os.Readlink(p + "/fd/" + fd.Name()); err != nil || l != target {
+				continue
+			}
+			comm, _ := os.ReadFile(p + "/comm")
+			pid, _ := strconv.Atoi(filepath.Base(p))
+			return strings.TrimSpace(string(comm)), pid
+		}
+	}
+	return "", 0
+}
