@@ -32,10 +32,10 @@ func (d *Driver) Check(ctx context.Context) error {
 	d.mended.Add(uint64(len(report.Findings) + report.More))
 	for i, f := range report.Findings {
 		if i == maxLogged {
-			d.log.Warn("mended more", "differences", len(report.Findings)+report.More-i)
+			d.log.Warn("more network differences were found than logged", "differences", len(report.Findings)+report.More-i)
 			break
 		}
-		d.log.Warn("mended a difference from the record", "table", f.Table, "kind", f.Kind, "object", f.Object, "state", f.State, "err", f.Err)
+		d.log.Warn("network state differed from the desired state; repairing it", "table", f.Table, "kind", f.Kind, "object", f.Object, "state", f.State, "err", f.Err)
 	}
 	return err
 }
@@ -181,7 +181,7 @@ func (d *Driver) checkBatch(ctx context.Context, a *link.Audit, ids []string) er
 func (d *Driver) remount(id string) error {
 	conn, ok := d.resolver.server.Socket(id).(syscall.Conn)
 	if !ok {
-		return errors.New("nothing leads to its namespace any more: restart the container")
+		return errors.New("its network namespace cannot be found: restart the container")
 	}
 	ns, err := link.NSOfSocket(conn)
 	if err != nil {

@@ -201,7 +201,7 @@ func (d *Driver) apply(ctx context.Context, full, peersChanged bool) Applied {
 		}
 	}
 	if err := d.passFirewalls(full); err != nil {
-		d.log.Error("foreign firewalls", "err", err)
+		d.log.Error("cannot allow container traffic in the host firewall", "err", err)
 	}
 	d.resolver.update()
 	d.pokeLost()
@@ -271,7 +271,7 @@ func validate(cfg Config) error {
 	seen := map[uint32]string{cfg.Self.Index: cfg.Self.Hostname}
 	for _, p := range cfg.Peers {
 		if p.Index < 1 || p.Index > ident.MaxNode || !p.Underlay.IsValid() {
-			return bad("node %q: index %d is not in 1..%d or address %q is none", p.Hostname, p.Index, ident.MaxNode, p.Underlay)
+			return bad("node %q: index %d is not in 1..%d or address %q is not valid", p.Hostname, p.Index, ident.MaxNode, p.Underlay)
 		}
 		if other, ok := seen[p.Index]; ok {
 			return bad("nodes %q and %q share index %d", other, p.Hostname, p.Index)
@@ -280,7 +280,7 @@ func validate(cfg Config) error {
 	}
 	for _, n := range cfg.Networks {
 		if n.VNI == 0 || n.VNI >= 1<<24 || n.VNI == ident.MeshVNI {
-			return bad("network %q: VNI %d is not in 1..16777215 or is the mesh's", n.Name, n.VNI)
+			return bad("network %q: VNI %d is not in 1..16777215 or is reserved for the mesh", n.Name, n.VNI)
 		}
 		if !n.Subnet4.IsValid() || !n.Subnet4.Addr().Is4() {
 			return bad("network %q: subnet %q is not IPv4", n.Name, n.Subnet4)

@@ -67,7 +67,7 @@ func (h *heldPorts) update(ports []PublishedPort, t *meshTable) error {
 		case taken:
 			now[key] = u
 			if !before {
-				h.log.Warn("published port not served on this node: it was in use here before", "port", p.Published, "protocol", p.Protocol, "holder", u.Holder, "pid", u.PID, "service", p.ServiceID)
+				h.log.Warn("published port not served on this node: it was already in use", "port", p.Published, "protocol", p.Protocol, "holder", u.Holder, "pid", u.PID, "service", p.ServiceID)
 			}
 		default:
 			h.served[key] = true

@@ -46,7 +46,7 @@ func (d *Driver) sameFamily(cfg Config) []Node {
 	var out []Node
 	for _, p := range cfg.Peers {
 		if other(p) {
-			d.log.Error("no tunnel to a node, because its address is of another family than this node's: have it join again with another --data-path-addr",
+			d.log.Error("no tunnel to a node that uses the other IP version; rejoin it with a matching --data-path-addr",
 				"node", p.Hostname, "address", p.Underlay, "own", own)
 			continue
 		}

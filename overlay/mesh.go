@@ -301,7 +301,7 @@ func (m *mesh) fillPortsOf(t *meshTable, v6 bool, live map[netip.Addr]bool) {
 	for _, p := range m.portsByPrecedence() {
 		proto, ok := host.Protocol(p.Protocol)
 		if !ok || proto == unix.IPPROTO_SCTP && !m.host.SCTP() {
-			m.log.Error("published port not served: this node's kernel cannot", "port", p.Published, "protocol", p.Protocol)
+			m.log.Error("published port not served: this node's kernel does not support the protocol", "port", p.Published, "protocol", p.Protocol)
 			continue
 		}
 		key := nft.PortKey(proto, p.Published)

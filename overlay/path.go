@@ -25,10 +25,10 @@ func (d *Driver) measurePaths(ctx context.Context) {
 		case <-timer.C:
 		}
 		if changed, err := d.pathRound(ctx); err != nil && ctx.Err() == nil {
-			d.log.Warn("measure what paths to other nodes carry", "err", err)
+			d.log.Warn("cannot measure the path MTU to other nodes", "err", err)
 		} else if changed {
 			if err := d.Check(ctx); err != nil && ctx.Err() == nil {
-				d.log.Error("set what paths carry", "err", err)
+				d.log.Error("cannot apply the new path MTU", "err", err)
 			}
 		}
 		timer.Reset(probe.RoundEvery)

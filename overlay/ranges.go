@@ -90,7 +90,7 @@ func (d *Driver) updateSandboxes(ctx context.Context) {
 			continue
 		}
 		if err := d.updateSandbox(id, b); err != nil {
-			d.log.Warn("a running container was not told yet what its networks are now", "container", id, "err", err)
+			d.log.Warn("cannot update the routes and MTU of a running container; will retry", "container", id, "err", err)
 			continue
 		}
 		b.applied = want
@@ -104,7 +104,7 @@ func (d *Driver) updateSandbox(id string, b *sandbox) error {
 			inner, ok := endpoint.ByMAC(links, ident.EndpointMAC(ident.OverlayEndpoint, l.Addr4.Addr()))
 			r := d.networks.routers[l.NetworkID]
 			if !ok || r == nil {
-				errs = append(errs, fmt.Errorf("its leg on network %s is gone", l.NetworkID))
+				errs = append(errs, fmt.Errorf("endpoint on network %s is gone", l.NetworkID))
 				continue
 			}
 			errs = append(errs, conn.Do(d.networks.rangeRoutes(l, inner.Index)), endpoint.LowerMTU(conn, inner, r.conn, ident.OverlayPrefix+ident.Tag(id), r.mtu))

@@ -232,7 +232,7 @@ func (n *networks) keepRouter(a *link.Audit, r *router, file string) bool {
 		return false
 	}
 	if err := errors.Join(link.RemoveNS(file), r.ns.Mount(file)); err != nil {
-		n.log.Warn("a router's namespace has no file any more and is made anew", "file", file, "err", err)
+		n.log.Warn("cannot remount a router's network namespace; recreating it", "file", file, "err", err)
 	}
 	return true
 }

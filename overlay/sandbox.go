@@ -73,7 +73,7 @@ func (d *Driver) takeWaiting(ctx context.Context) {
 	for id, s := range d.waiting {
 		err := d.mendSandbox(ctx, s)
 		if err != nil { // tried again after the next Set and at the next Check
-			d.log.Warn("the network of a running container is not taken over yet", "container", id, "err", err)
+			d.log.Warn("cannot adopt the network of a running container; will retry", "container", id, "err", err)
 			continue
 		}
 		delete(d.waiting, id)
@@ -85,24 +85,24 @@ func validateSandbox(s Sandbox) error {
 		return fmt.Errorf("network of container %q: "+format+": %w", append(append([]any{s.ID}, a...), errdefs.ErrInvalidArgument)...)
 	}
 	if s.ID == "" || len(s.ID) > 128 || strings.ContainsAny(s.ID, "/\x00") || strings.HasPrefix(s.ID, ".") || strings.HasPrefix(s.ID, ident.RouterPrefix) {
-		return bad("the id cannot name a namespace")
+		return bad("the id is not a valid name for a network namespace")
 	}
 	if s.Gateway6.IsValid() && !s.Gateway4.IsValid() {
-		return bad("a gateway leg with IPv6 alone is not built yet")
+		return bad("an IPv6-only gateway endpoint is not built yet")
 	}
 	seen := map[string]bool{}
 	for _, l := range s.Legs {
 		if !l.Addr4.IsValid() || !l.Addr4.Addr().Is4() {
-			return bad("leg on network %s has no IPv4 address", l.NetworkID)
+			return bad("endpoint on network %s has no IPv4 address", l.NetworkID)
 		}
 		if seen[l.NetworkID] {
-			return bad("two legs on network %s", l.NetworkID)
+			return bad("two endpoints on network %s", l.NetworkID)
 		}
 		seen[l.NetworkID] = true
 	}
 	for _, b := range s.Bridges {
 		if seen[b.BridgeID] {
-			return bad("two legs on bridge %s", b.BridgeID)
+			return bad("two endpoints on bridge %s", b.BridgeID)
 		}
 		seen[b.BridgeID] = true
 		if err := b.Validate(); err != nil {

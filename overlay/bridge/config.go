@@ -114,15 +114,15 @@ func (b Network) Validate() error {
 func (l Endpoint) Validate() error {
 	switch {
 	case l.Addr4.IsValid() && !l.Addr4.Addr().Is4(), l.Addr6.IsValid() && !l.Addr6.Addr().Is6(), !l.Addr4.IsValid() && !l.Addr6.IsValid():
-		return fmt.Errorf("leg on bridge %s has no address or one of the wrong family: %s, %s", l.BridgeID, l.Addr4, l.Addr6)
+		return fmt.Errorf("endpoint on bridge %s has no address or one of the wrong family: %s, %s", l.BridgeID, l.Addr4, l.Addr6)
 	}
 	if l.MAC != "" {
 		if m, err := net.ParseMAC(l.MAC); err != nil || len(m) != 6 {
-			return fmt.Errorf("leg on bridge %s: MAC address %q is not one of Ethernet", l.BridgeID, l.MAC)
+			return fmt.Errorf("endpoint on bridge %s: %q is not an Ethernet MAC address", l.BridgeID, l.MAC)
 		}
 	}
 	if len(l.Device) > 15 || len(l.DevicePrefix) > 11 {
-		return fmt.Errorf("leg on bridge %s: device name %q is too long", l.BridgeID, l.Device+l.DevicePrefix)
+		return fmt.Errorf("endpoint on bridge %s: device name %q is too long", l.BridgeID, l.Device+l.DevicePrefix)
 	}
 	for _, p := range l.Ports {
 		if _, ok := host.Protocol(p.Protocol); !ok {

@@ -30,7 +30,7 @@ func macvlanMode(name string) (uint32, bool) {
 
 func (m Macvlan) validate() error {
 	if _, ok := macvlanMode(m.Mode); !ok {
-		return fmt.Errorf("macvlan mode %q is none of bridge, private, vepa, passthru", m.Mode)
+		return fmt.Errorf("macvlan mode %q is not valid: use bridge, private, vepa or passthru", m.Mode)
 	}
 	if m.VLAN > 4094 {
 		return fmt.Errorf("VLAN %d is not in 1..4094", m.VLAN)
@@ -51,7 +51,7 @@ func (n *Networks) ensureParent(links map[string]link.Link, b Network) error {
 			return err
 		}
 		if err := n.host.Conn.Do([]link.Message{link.SetAlias(l.Index, ident.BridgeAlias+b.ID)}); err != nil {
-			return fmt.Errorf("name %s: %w", b.Name, err)
+			return fmt.Errorf("set the alias of %s: %w", b.Name, err)
 		}
 		if b.Macvlan.On == "" {
 			return n.host.NS.Sysctl(map[string]string{"ipv6/conf/" + b.Name + "/disable_ipv6?": "1"})
@@ -68,7 +68,7 @@ func (n *Networks) makeParent(links map[string]link.Link, b Network) error {
 	case b.Macvlan.On != "":
 		on, ok := links[b.Macvlan.On]
 		if !ok {
-			return fmt.Errorf("device %s, which VLAN %d is to be of, does not exist on this node: %w", b.Macvlan.On, b.Macvlan.VLAN, errdefs.ErrNotFound)
+			return fmt.Errorf("parent device %s of VLAN %d does not exist on this node: %w", b.Macvlan.On, b.Macvlan.VLAN, errdefs.ErrNotFound)
 		}
 		err := n.host.Conn.AddVLAN(b.Name, on.Index, b.Macvlan.VLAN)
 		if errors.Is(err, unix.EOPNOTSUPP) {

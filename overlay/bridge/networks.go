@@ -124,7 +124,7 @@ func (n *Networks) releaseExternal(links map[string]link.Link, b Network) error 
 		msgs = append(msgs, link.DelAddr(l.Index, a))
 	}
 	if err := n.host.Conn.Do(msgs, link.NoAddr); err != nil {
-		return fmt.Errorf("take addresses off %s: %w", b.Name, err)
+		return fmt.Errorf("remove addresses from %s: %w", b.Name, err)
 	}
 	return nil
 }

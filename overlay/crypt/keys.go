@@ -64,7 +64,7 @@ func loadKeys(fd int) ([]ownKey, error) {
 		return nil, fmt.Errorf("read keys: %w", err)
 	}
 	if len(keys) == 0 || len(keys) > Slots || len(keys) == Slots && keys[0].Slot == keys[1].Slot {
-		return nil, fmt.Errorf("read keys: %d of them are no set of this node", len(keys))
+		return nil, fmt.Errorf("read keys: the %d stored keys are not a valid set for this node", len(keys))
 	}
 	for _, k := range keys {
 		if _, err := k.public(); err != nil {

@@ -127,7 +127,7 @@ func New(ctx context.Context, opts Options) (*Tunnel, error) {
 		delete(t.stored, keysName)
 		keys, err := loadKeys(fd)
 		if err != nil {
-			t.log.Warn("the node's keys of encrypted networks are made anew", "err", err)
+			t.log.Warn("generating new keys for encrypted networks", "err", err)
 		} else {
 			t.keys, t.greetAll = keys, time.Now().Add(greetAllFor)
 		}

@@ -74,7 +74,7 @@ func (s Spec) prepare(ns *link.NS, conn *link.Conn, inner link.Link) error {
 	}
 	if inner.Alias != s.Custom.alias() {
 		if err := conn.Do([]link.Message{link.SetAlias(inner.Index, s.Custom.alias())}); err != nil {
-			return fmt.Errorf("name %s: %w", inner.Name, err)
+			return fmt.Errorf("set the alias of %s: %w", inner.Name, err)
 		}
 	}
 	set := map[string]string{}

@@ -34,9 +34,9 @@ func (w *Firewall) Pass(devices []string, full bool) error {
 	w.passed = devices
 	switch {
 	case changed && len(devices) > 0:
-		w.log.Warn("a firewall of this host drops forwarded packets by default: it was given rules that accept containers' packets", "devices", devices)
+		w.log.Warn("host firewall drops forwarded packets by default; added rules that accept container traffic", "devices", devices)
 	case changed:
-		w.log.Info("rules for containers' packets were taken out of this host's firewall")
+		w.log.Info("removed the rules for container traffic from the host firewall")
 	}
 	if len(devices) == 0 {
 		return nil
@@ -63,10 +63,10 @@ func (w *Firewall) reportLegacy() error {
 		return err
 	}
 	for _, program := range found {
-		w.host.NFT.Note("firewall rule", program+" filter FORWARD", fmt.Sprintf("drops containers' packets by its policy, and is not ours to change: run \"%s -I FORWARD -i '%s+' -j ACCEPT\" and the same with -o, also for %s and bridges",
+		w.host.NFT.Note("firewall rule", program+" filter FORWARD", fmt.Sprintf("its policy drops container traffic, and Skein does not change legacy tables: run \"%s -I FORWARD -i '%s+' -j ACCEPT\" and the same with -o, also for %s and bridges",
 			program, ident.GatewayPrefix, ident.MeshDevice))
 		if !slices.Contains(w.legacyDrops, program) {
-			w.log.Warn("this host's firewall drops containers' packets: let them pass", "table", program+" filter FORWARD", "policy", "DROP", "devices", w.passed)
+			w.log.Warn("legacy host firewall drops container traffic; add rules that accept these devices", "table", program+" filter FORWARD", "policy", "DROP", "devices", w.passed)
 		}
 	}
 	w.legacyDrops = found

@@ -73,7 +73,7 @@ func (h *Host) PortUnbound(proto string, at netip.Addr, port uint16) error {
 	case errors.Is(err, unix.EADDRNOTAVAIL):
 		return fmt.Errorf("cannot assign requested address: %s is not an address of this node: %w", at, errdefs.ErrInvalidArgument)
 	case !errors.Is(err, unix.EADDRINUSE):
-		return fmt.Errorf("look at the port: %w", err)
+		return fmt.Errorf("check the port: %w", err)
 	}
 	if inode, ok := listenInode(h.NS, proto, at, port); ok {
 		if name, pid := socketOwner(inode); pid != 0 {

@@ -94,7 +94,7 @@ func (s *Settings) RelaxReversePath() error {
 	}
 	if !s.rpWarned {
 		s.rpWarned = true
-		s.log.Warn("moved net.ipv4.conf.all.rp_filter to the single devices, because it would drop clients' packets on the mesh device", "value", all)
+		s.log.Warn("moved net.ipv4.conf.all.rp_filter to the individual devices, because it would drop client traffic on the mesh device", "value", all)
 	}
 	if err := s.change(set); err != nil {
 		return err
@@ -189,10 +189,10 @@ func (s *Settings) write(all map[string]string) error {
 	}
 	tmp := s.file + ".new"
 	if err := os.WriteFile(tmp, b, 0o600); err != nil {
-		return fmt.Errorf("keep the node's kernel settings: %w", err)
+		return fmt.Errorf("save the node's original kernel settings: %w", err)
 	}
 	if err := os.Rename(tmp, s.file); err != nil {
-		return fmt.Errorf("keep the node's kernel settings: %w", err)
+		return fmt.Errorf("save the node's original kernel settings: %w", err)
 	}
 	return nil
 }

@@ -92,7 +92,7 @@ func (q *Reaper) run() {
 			q.deleted()
 		}
 		if err != nil {
-			q.log.Warn("the network of a removed container is not deleted yet", "err", err)
+			q.log.Warn("cannot delete the network of a removed container; will retry", "err", err)
 		}
 		q.mu.Lock()
 		for _, p := range gone {
@@ -155,7 +155,7 @@ func (q *Reaper) wait(ctx context.Context, want func(*Removal) bool) error {
 		if tried && q.round == nil {
 			err := q.err
 			q.mu.Unlock()
-			return fmt.Errorf("what a removed container left is still there: %w", err)
+			return fmt.Errorf("cannot delete the network of a removed container: %w", err)
 		}
 		q.start()
 		round := q.round

@@ -68,7 +68,7 @@ func (s *Syncer) PassForward(devices []string) (changed bool, err error) {
 		}
 	}
 	if errs != nil {
-		return changed, fmt.Errorf("let containers pass foreign firewalls: %s", strings.Join(errs, "; "))
+		return changed, fmt.Errorf("allow container traffic in the host firewall: %s", strings.Join(errs, "; "))
 	}
 	return changed, nil
 }

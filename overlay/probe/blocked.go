@@ -36,7 +36,7 @@ func (p *Paths) Blocked(ctx context.Context, t Tunnels) ([]BlockedPath, error) {
 	}
 	pr, err := openProber(p.ns, t)
 	if err != nil {
-		return nil, fmt.Errorf("try the tunnels to other nodes: %w", err)
+		return nil, fmt.Errorf("probe the tunnels to other nodes: %w", err)
 	}
 	defer pr.close()
 	peers := t.Peers[:min(len(t.Peers), pathPeers)]
@@ -102,7 +102,7 @@ func (p *Paths) noteBlocked(b BlockedPath, carries bool) {
 	case carries && was.failures >= silentAfter:
 		p.log.Info("the tunnel to a node carries packets again", "node", b.Peer.Hostname)
 	case !carries && was.failures == silentAfter-1:
-		p.log.Warn("the tunnel to a node carries nothing", "node", b.Peer.Hostname, "address", b.Peer.Underlay, "port", b.Port, "reason", b.State())
+		p.log.Warn("no packets pass through the tunnel to a node", "node", b.Peer.Hostname, "address", b.Peer.Underlay, "port", b.Port, "reason", b.State())
 	}
 }
 

@@ -96,7 +96,7 @@ func (p *Paths) Measure(ctx context.Context, t Tunnels, full int) (changed bool,
 	wg.Wait()
 	least, was, of := p.settle(t.Peers)
 	if least != was && least > 0 && (was > 0 || least < full) {
-		p.log.Warn("what paths to other nodes carry has changed", "bytes", least, "before", was, "device", full, "node", of)
+		p.log.Warn("path MTU to other nodes changed", "bytes", least, "before", was, "device", full, "node", of)
 		return true, nil
 	}
 	return false, nil
