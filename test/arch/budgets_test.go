@@ -37,7 +37,6 @@ var (
 		"agent/dockerapi":    5857, // the routes
 		"agent/engine":       6401, // see its type Engine
 		"manager/control":    5598,
-		"manager/store":      6381, // the table of tasks can move
 		"overlay":            6699, // see its type Driver
 		"runtime/supervisor": 6557, // one protocol, both sides
 	}
