@@ -7,7 +7,7 @@ import (
 	"io"
 	"net/http"
 
-	"skein/agent/errkind"
+	"skein/runtime/errkind"
 
 	"github.com/moby/moby/api/types/container"
 )

@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"strings"
 
-	"skein/agent/errkind"
+	"skein/runtime/errkind"
 
 	"github.com/distribution/reference"
 	"github.com/moby/moby/api/types/build"

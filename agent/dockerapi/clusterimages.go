@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"skein/agent/errkind"
+	"skein/runtime/errkind"
 
 	"github.com/moby/moby/api/types/jsonstream"
 	"github.com/moby/moby/api/types/registry"

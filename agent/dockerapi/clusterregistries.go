@@ -7,8 +7,8 @@ import (
 
 	"github.com/moby/moby/api/types/registry"
 
-	"skein/agent/errkind"
 	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 // ClusterRegistry is a registry that the cluster has a credential for. The secret is in no answer.

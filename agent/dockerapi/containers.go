@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"strings"
 
-	"skein/agent/errkind"
+	"skein/runtime/errkind"
 
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/network"

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"slices"
 
-	"skein/agent/errkind"
+	"skein/runtime/errkind"
 
 	"github.com/moby/moby/api/types/build"
 	"github.com/moby/moby/api/types/container"

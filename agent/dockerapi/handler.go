@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"skein/agent/errkind"
+	"skein/runtime/errkind"
 
 	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/common"

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"sync"
 
-	"skein/agent/errkind"
+	"skein/runtime/errkind"
 )
 
 // isGRPC reports whether a request is for BuildKit's services: newer clients call them on the socket itself, older ones by POST /grpc.

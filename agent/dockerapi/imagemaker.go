@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"skein/agent/errkind"
+	"skein/runtime/errkind"
 
 	"github.com/distribution/reference"
 	"github.com/moby/moby/api/types/container"

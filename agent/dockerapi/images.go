@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"strings"
 
-	"skein/agent/errkind"
+	"skein/runtime/errkind"
 
 	"github.com/containerd/platforms"
 	"github.com/distribution/reference"

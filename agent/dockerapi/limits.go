@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"net/http"
 
-	"skein/agent/errkind"
+	"skein/runtime/errkind"
 
 	"github.com/moby/moby/api/types/container"
 )

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"skein/agent/errkind"
+	"skein/runtime/errkind"
 
 	"github.com/moby/moby/api/pkg/stdcopy"
 )

@@ -3,7 +3,7 @@ package dockerapi
 import (
 	"net/http"
 
-	"skein/agent/errkind"
+	"skein/runtime/errkind"
 
 	"github.com/moby/moby/api/types/build"
 	"github.com/moby/moby/api/types/volume"

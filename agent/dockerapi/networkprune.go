@@ -10,8 +10,8 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/network"
 
-	"skein/agent/errkind"
 	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 // networkPrune removes the networks that nothing uses: the node's own and, on a manager, the cluster's. One that is in use is left in

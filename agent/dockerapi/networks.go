@@ -10,8 +10,8 @@ import (
 	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/api/types/swarm"
 
-	"skein/agent/errkind"
 	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 // scopeSwarm and the others are docker's words for how far a network reaches.

@@ -8,8 +8,8 @@ import (
 	"github.com/containerd/platforms"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
-	"skein/agent/errkind"
 	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 // hasPlatforms refuses a request whose query key asks for variants of an image that are not on this node, which keeps one of each image.

@@ -5,8 +5,8 @@ import (
 	"net/http"
 	"time"
 
-	"skein/agent/errkind"
 	"skein/agent/registry"
+	"skein/runtime/errkind"
 )
 
 // NodeRegistry is this node's registry: the tokens that its clients log in with, and how it fares.

@@ -9,8 +9,8 @@ import (
 
 	"github.com/moby/moby/api/types/swarm"
 
-	"skein/agent/errkind"
 	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 // RollbackRequest asks for a revision of a service to be the current one again.

@@ -7,8 +7,8 @@ import (
 	"github.com/moby/moby/api/types/registry"
 	"github.com/moby/moby/api/types/swarm"
 
-	"skein/agent/errkind"
 	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 func (h *handlers) serviceRoutes() []route {

@@ -16,7 +16,7 @@ import (
 	"skein/agent/engine/containers"
 	"skein/agent/engine/record"
 	"skein/agent/engine/tasks"
-	"skein/agent/errkind"
+	"skein/runtime/errkind"
 	"skein/runtime/image"
 )
 

@@ -13,8 +13,8 @@ import (
 
 	"skein/agent/engine/containers"
 	"skein/agent/engine/record"
-	"skein/agent/errkind"
 	"skein/runtime"
+	"skein/runtime/errkind"
 )
 
 // handleExit takes one record of the supervisor's journal. It is called in order by Run.

@@ -20,8 +20,8 @@ import (
 	"skein/agent/engine/health"
 	"skein/agent/engine/record"
 	"skein/agent/engine/spec"
-	"skein/agent/errkind"
 	"skein/runtime"
+	"skein/runtime/errkind"
 	"skein/runtime/image"
 )
 

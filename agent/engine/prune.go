@@ -8,7 +8,7 @@ import (
 
 	"skein/agent/dockerapi"
 	"skein/agent/engine/prune"
-	"skein/agent/errkind"
+	"skein/runtime/errkind"
 )
 
 // ContainerPrune removes containers that do not run, but for tasks.

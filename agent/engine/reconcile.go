@@ -10,8 +10,8 @@ import (
 
 	"skein/agent/engine/containers"
 	"skein/agent/engine/record"
-	"skein/agent/errkind"
 	"skein/runtime"
+	"skein/runtime/errkind"
 )
 
 // reconcile compares the records with processes, sandboxes and snapshots, mends records, and removes what has none. Running

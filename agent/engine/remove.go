@@ -15,7 +15,7 @@ import (
 	"skein/agent/engine/containers"
 	"skein/agent/engine/networking"
 	"skein/agent/engine/record"
-	"skein/agent/errkind"
+	"skein/runtime/errkind"
 )
 
 // ContainerRemove deletes a container; force kills it first.

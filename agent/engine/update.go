@@ -11,7 +11,7 @@ import (
 
 	"skein/agent/engine/record"
 	"skein/agent/engine/spec"
-	"skein/agent/errkind"
+	"skein/runtime/errkind"
 )
 
 // ContainerUpdate changes limits and the restart policy; what is not named stays.

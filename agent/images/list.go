@@ -12,8 +12,8 @@ import (
 	"github.com/moby/moby/api/types/image"
 
 	"skein/agent/dockerapi"
-	"skein/agent/errkind"
 	"skein/manager/api"
+	"skein/runtime/errkind"
 	store "skein/runtime/image"
 )
 

@@ -19,8 +19,8 @@ import (
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"skein/agent/dockerapi"
-	"skein/agent/errkind"
 	"skein/manager/api"
+	"skein/runtime/errkind"
 	"skein/runtime/image/commit"
 )
 

@@ -14,8 +14,8 @@ import (
 	"github.com/moby/moby/api/types/registry"
 
 	"skein/agent/dockerapi"
-	"skein/agent/errkind"
 	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 const (

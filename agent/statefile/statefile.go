@@ -23,7 +23,7 @@ func Write(path string, content []byte) error {
 	if err := Update(path, content); err != nil {
 		return err
 	}
-	return SyncDir(filepath.Dir(path))
+	return atomicfile.SyncDir(filepath.Dir(path))
 }
 
 // Update is Write for half the price: after a power loss there may be the version before.
@@ -104,13 +104,4 @@ func Remove(path string) error {
 		return err
 	}
 	return os.Remove(path)
-}
-
-// SyncDir makes the names in dir last.
-func SyncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
 }

@@ -27,6 +27,8 @@ import (
 
 	"github.com/containerd/errdefs"
 	"golang.org/x/sys/unix"
+
+	"skein/runtime/atomicfile"
 )
 
 // Volume is one volume's record.
@@ -119,7 +121,7 @@ func (s *Store) add(v Volume) error {
 	if err != nil {
 		return errors.Join(err, os.RemoveAll(tmp))
 	}
-	return statefile.SyncDir(s.dir)
+	return atomicfile.SyncDir(s.dir)
 }
 
 // writeRecord replaces the record in dir durably.
@@ -174,7 +176,7 @@ func (s *Store) Remove(name string) (deleteData func() error, err error) {
 	}
 	delete(s.m, name)
 	return func() error {
-		err := statefile.SyncDir(s.dir) // the volume is gone for good before its data is
+		err := atomicfile.SyncDir(s.dir) // the volume is gone for good before its data is
 		if err == nil {
 			err = deleteTree(rest)
 		}
@@ -259,7 +261,7 @@ func (s *Store) fill(name string, write func(tmp string) (data string, err error
 		}
 	}
 	if err == nil {
-		err = statefile.SyncDir(dir)
+		err = atomicfile.SyncDir(dir)
 	}
 	return errors.Join(err, os.RemoveAll(tmp))
 }

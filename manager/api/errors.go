@@ -3,20 +3,17 @@ package api
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/containerd/errdefs"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"skein/runtime/errkind"
 )
 
 // Errorf returns an error of the given errdefs kind whose text is exactly the message: docker's texts are part of the contract.
 func Errorf(kind error, format string, args ...any) error {
-	msg := fmt.Sprintf(format, args...)
-	if k, ok := kind.(interface{ WithMessage(string) error }); ok {
-		return k.WithMessage(msg)
-	}
-	return fmt.Errorf("%s: %w", msg, kind)
+	return errkind.New(kind, format, args...)
 }
 
 // kinds maps error kinds to codes; the first match wins in both directions.

@@ -18,6 +18,8 @@ import (
 	remoteerrors "github.com/containerd/containerd/v2/core/remotes/errors"
 	"github.com/containerd/errdefs"
 	"github.com/distribution/reference"
+
+	"skein/runtime/errkind"
 )
 
 var (
@@ -26,17 +28,9 @@ var (
 	errStalled   = errors.New("no data for too long")
 )
 
-// kindError has a kind for programs without a word of it for people.
-type kindError struct {
-	error
-	kind error
-}
-
-func (e kindError) Unwrap() []error { return []error{e.error, e.kind} }
-
 // kind makes an error of a kind of errdefs.
 func kind(k error, format string, a ...any) error {
-	return kindError{fmt.Errorf(format, a...), k}
+	return errkind.New(k, format, a...)
 }
 
 // diskError gives a full disk its kind, and names the directory.

@@ -17,6 +17,7 @@ import (
 	"skein/runtime"
 	"skein/runtime/atomicfile"
 	"skein/runtime/cgroup"
+	"skein/runtime/errkind"
 	"skein/runtime/logs"
 	"skein/runtime/sandbox"
 	"skein/runtime/zygote"
@@ -102,7 +103,7 @@ func (p *pendingStart) release() {
 }
 
 func (c *container) errf(kind error, format string, args ...any) error {
-	return &kindError{fmt.Sprintf("container %s: %s", c.id, fmt.Sprintf(format, args...)), kind}
+	return errkind.New(kind, "container %s: %s", c.id, fmt.Sprintf(format, args...))
 }
 
 func (c *container) wrap(op string, err error) error {

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skein/runtime"
+	"skein/runtime/errkind"
 )
 
 // A connection carries one request, {kind, length, payload} frames both ways. Descriptors travel with the frame's first byte.
@@ -81,15 +82,6 @@ func kinds() map[string]error {
 	}
 }
 
-// kindError is an error of a kind of errdefs that does not repeat the kind in its text.
-type kindError struct {
-	text string
-	kind error
-}
-
-func (e *kindError) Error() string { return e.text }
-func (e *kindError) Unwrap() error { return e.kind }
-
 func toResponse(err error) response {
 	r := response{Kind: "unknown", Error: err.Error()}
 	for name, k := range kinds() {
@@ -105,7 +97,7 @@ func (r *response) err() error {
 		return nil
 	}
 	if k, ok := kinds()[r.Kind]; ok {
-		return &kindError{r.Error, k}
+		return errkind.New(k, "%s", r.Error)
 	}
 	return errors.New(r.Error)
 }

@@ -46,6 +46,7 @@ var rules = []rule{
 	{pkg: "agent/...", deny: []string{"skein/manager/..."}, allow: []string{"skein/manager/api"}, why: "agents and managers meet only through the API"},
 	{pkg: "agent/...", except: []string{"agent/engine/...", "agent/images"}, deny: []string{"skein/runtime/...", "skein/overlay/..."},
 		why: "the container engine and the images of the node compose them; the rest can be simulated"},
+	{pkg: "agent/engine/...", deny: []string{"skein/agent/engine"}, why: "the engine composes its parts; each declares what it needs"},
 	{pkg: "agent/...", deny: []string{"skein/cmd/...", "skein/scheduler/..."}, why: "a node carries out; it is composed above and decides nothing"},
 	{pkg: "...", except: []string{"test/..."}, deny: []string{"skein/test/..."}, why: "tests know the product, never the reverse"},
 	{pkg: "...", except: []string{"cmd/cli", "test/..."}, deny: []string{"github.com/docker/cli/..."}, why: "the command line's packages cost start-up time and memory: only the CLI pays"},

@@ -22,7 +22,6 @@ const (
 var (
 	methodExceptions = map[string]int{
 		"agent/dockerapi.handlers":      149, // one for each route of Docker's API
-		"agent/engine.Engine":           187, // of these 70 are Docker's API; standalone containers on cluster networks and the readings of stats can move
 		"manager.Manager":               62,  // what the API's methods need of the manager, one line each
 		"manager/allocator.State":       72,  // one table, changed by one entry of the log at a time
 		"manager/control.Server":        61,  // one for each call of the service
@@ -35,7 +34,6 @@ var (
 	}
 	lineExceptions = map[string]int{
 		"agent/dockerapi":    5857, // the routes
-		"agent/engine":       6401, // see its type Engine
 		"manager/control":    5598,
 		"overlay":            6699, // see its type Driver
 		"runtime/supervisor": 6557, // one protocol, both sides

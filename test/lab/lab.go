@@ -54,7 +54,7 @@ var build = sync.OnceValues(func() (dir string, err error) {
 		return "", err
 	}
 	for out, args := range map[string][]string{
-		"skein":     {"skein/cmd/skein"},
+		"skein":     {"-ldflags", "-s -w", "skein/cmd/skein"},
 		"webapp-v1": {"-ldflags", "-s -w -X main.version=v1", "skein/cmd/demo/webapp"},
 		"webapp-v2": {"-ldflags", "-s -w -X main.version=v2", "skein/cmd/demo/webapp"},
 	} {

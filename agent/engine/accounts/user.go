@@ -20,8 +20,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skein/agent/engine/files"
-	"skein/agent/errkind"
 	"skein/runtime"
+	"skein/runtime/errkind"
 )
 
 // maxAccountFile bounds what is read of an image's passwd and group files, which are the image's word only.

@@ -13,7 +13,7 @@ import (
 	"skein/agent/engine/accounts"
 	"skein/agent/engine/files"
 	"skein/agent/engine/record"
-	"skein/agent/errkind"
+	"skein/runtime/errkind"
 )
 
 // mountOver finds a mount of the container that holds the path.

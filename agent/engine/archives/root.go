@@ -14,8 +14,8 @@ import (
 	"skein/agent/engine/files"
 	"skein/agent/engine/record"
 	"skein/agent/engine/spec"
-	"skein/agent/errkind"
 	"skein/runtime"
+	"skein/runtime/errkind"
 	"skein/runtime/rootfs"
 )
 

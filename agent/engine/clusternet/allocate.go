@@ -13,9 +13,9 @@ import (
 
 	"skein/agent/engine/overlayconfig"
 	"skein/agent/engine/record"
-	"skein/agent/errkind"
 	"skein/manager/api"
 	"skein/overlay"
+	"skein/runtime/errkind"
 )
 
 // Allocate requests next's addresses on cluster networks, waits until this node's tables have them, and completes sb and nets.

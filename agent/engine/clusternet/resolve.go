@@ -9,7 +9,7 @@ import (
 	cerrdefs "github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/network"
 
-	"skein/agent/errkind"
+	"skein/runtime/errkind"
 )
 
 // lookupWait bounds the question to the managers which network a name means.

@@ -17,9 +17,10 @@ import (
 
 	"skein/agent/engine/health"
 	"skein/agent/engine/record"
-	"skein/agent/errkind"
 	"skein/agent/statefile"
 	"skein/manager/api"
+	"skein/runtime/atomicfile"
+	"skein/runtime/errkind"
 )
 
 // Entry is a container in memory.
@@ -110,7 +111,7 @@ func (c *Entry) save() error {
 	}
 	path := filepath.Join(c.table.Dir(c.rec.ID), record.FileName)
 	if c.saved == [sha256.Size]byte{} {
-		err = errors.Join(statefile.Write(path, b), statefile.SyncDir(filepath.Dir(filepath.Dir(path))))
+		err = errors.Join(statefile.Write(path, b), atomicfile.SyncDir(filepath.Dir(filepath.Dir(path))))
 	} else {
 		err = statefile.Update(path, b)
 	}

@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 
 	"skein/agent/engine/record"
-	"skein/agent/errkind"
+	"skein/runtime/errkind"
 )
 
 // Name is what users call a container, empty if there is none.

@@ -9,7 +9,7 @@ import (
 	"sync"
 
 	"skein/agent/engine/record"
-	"skein/agent/errkind"
+	"skein/runtime/errkind"
 )
 
 // Table holds every container of the node. Methods are safe for concurrent use.

@@ -18,8 +18,8 @@ import (
 	"skein/agent/engine/record"
 	"skein/agent/engine/spec"
 	"skein/agent/engine/streams"
-	"skein/agent/errkind"
 	"skein/runtime"
+	"skein/runtime/errkind"
 )
 
 // Containers is the table of the node's containers.

@@ -6,9 +6,9 @@ import (
 	cerrdefs "github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/container"
 
-	"skein/agent/errkind"
 	"skein/manager/api"
 	"skein/runtime"
+	"skein/runtime/errkind"
 )
 
 // execTable remembers additional processes; they are gone with the daemon's memory once their container is.

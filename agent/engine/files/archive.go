@@ -14,7 +14,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"golang.org/x/sys/unix"
 
-	"skein/agent/errkind"
+	"skein/runtime/errkind"
 )
 
 // maxTreeDepth bounds the nesting of a copied tree: one descriptor per level.

@@ -15,8 +15,8 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"golang.org/x/sys/unix"
 
-	"skein/agent/errkind"
 	"skein/runtime"
+	"skein/runtime/errkind"
 )
 
 // Layers are the directories of a container's root filesystem, opened: its own and what is below.

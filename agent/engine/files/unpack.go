@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"skein/agent/errkind"
+	"skein/runtime/errkind"
 	"skein/runtime/handle"
 	"skein/runtime/layer"
 )

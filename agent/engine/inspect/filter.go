@@ -12,7 +12,7 @@ import (
 	"skein/agent/dockerapi"
 	"skein/agent/engine/containers"
 	"skein/agent/engine/record"
-	"skein/agent/errkind"
+	"skein/runtime/errkind"
 )
 
 // listFilter compiles docker's container filters; an unknown key is an error.

@@ -6,7 +6,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 
 	"skein/agent/engine/top"
-	"skein/agent/errkind"
+	"skein/runtime/errkind"
 )
 
 // ContainerTop lists the container's processes as the host sees them, in the columns that options of ps choose.

@@ -10,8 +10,8 @@ import (
 	"github.com/moby/moby/api/types/network"
 
 	"skein/agent/engine/record"
-	"skein/agent/errkind"
 	"skein/overlay"
+	"skein/runtime/errkind"
 )
 
 // Allocate reserves addresses and ports for a container that starts, and returns its sandbox and the settings of its endpoints. What it has

@@ -16,7 +16,7 @@ import (
 	"github.com/moby/moby/api/types/events"
 	"github.com/moby/moby/api/types/network"
 
-	"skein/agent/errkind"
+	"skein/runtime/errkind"
 )
 
 // Create makes a network as a request says and returns its id.

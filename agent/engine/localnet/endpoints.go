@@ -8,8 +8,8 @@ import (
 
 	"github.com/moby/moby/api/types/network"
 
-	"skein/agent/errkind"
 	"skein/overlay"
+	"skein/runtime/errkind"
 )
 
 // Driver options of a container on a network.

@@ -25,9 +25,9 @@ import (
 	"github.com/moby/moby/api/types/events"
 	"github.com/moby/moby/api/types/network"
 
-	"skein/agent/errkind"
 	"skein/agent/statefile"
 	"skein/overlay"
+	"skein/runtime/errkind"
 )
 
 // Network is a single-host network.

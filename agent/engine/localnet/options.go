@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"strings"
 
-	"skein/agent/errkind"
 	"skein/overlay"
+	"skein/runtime/errkind"
 )
 
 // Names of drivers of single-host networks.

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"skein/agent/errkind"
+	"skein/runtime/errkind"
 
 	"github.com/moby/moby/api/types/network"
 )

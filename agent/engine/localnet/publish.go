@@ -12,8 +12,8 @@ import (
 	"github.com/moby/moby/api/types/network"
 
 	"skein/agent/engine/record"
-	"skein/agent/errkind"
 	"skein/overlay"
+	"skein/runtime/errkind"
 )
 
 const (

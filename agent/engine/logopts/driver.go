@@ -14,8 +14,8 @@ import (
 	"github.com/moby/moby/api/types/container"
 
 	"skein/agent/engine/record"
-	"skein/agent/errkind"
 	"skein/runtime"
+	"skein/runtime/errkind"
 	"skein/runtime/logs"
 )
 

@@ -15,8 +15,8 @@ import (
 	"skein/agent/engine/localnet"
 	"skein/agent/engine/overlayconfig"
 	"skein/agent/engine/record"
-	"skein/agent/errkind"
 	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 // SetTables turns the cluster's tables into the overlay's configuration and applies it (agent.Network).

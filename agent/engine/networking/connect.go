@@ -13,7 +13,7 @@ import (
 	"skein/agent/engine/containers"
 	"skein/agent/engine/localnet"
 	"skein/agent/engine/record"
-	"skein/agent/errkind"
+	"skein/runtime/errkind"
 )
 
 // NetworkConnect attaches a container, running or not, to a further bridge network.

@@ -8,7 +8,7 @@ import (
 	"github.com/moby/moby/api/types/network"
 
 	"skein/agent/engine/localnet"
-	"skein/agent/errkind"
+	"skein/runtime/errkind"
 )
 
 // CheckEndpoints checks the requested networks when a container is created.

@@ -13,8 +13,8 @@ import (
 	"skein/agent/engine/localnet"
 	"skein/agent/engine/record"
 	"skein/agent/engine/spec"
-	"skein/agent/errkind"
 	"skein/overlay"
+	"skein/runtime/errkind"
 )
 
 // FilesDir is where the container's hosts, hostname and resolv.conf are: with the container whose network it shares.

@@ -12,7 +12,7 @@ import (
 	"skein/agent/engine/containers"
 	"skein/agent/engine/localnet"
 	"skein/agent/engine/record"
-	"skein/agent/errkind"
+	"skein/runtime/errkind"
 )
 
 // CheckLinks checks the links of a new container.

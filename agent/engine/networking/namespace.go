@@ -12,8 +12,8 @@ import (
 	"skein/agent/engine/containers"
 	"skein/agent/engine/localnet"
 	"skein/agent/engine/record"
-	"skein/agent/errkind"
 	"skein/overlay"
+	"skein/runtime/errkind"
 )
 
 // SetUp makes the container's network namespace and returns its path; empty means the node's own. Before it makes anything it records

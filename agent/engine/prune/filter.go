@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"skein/agent/dockerapi"
-	"skein/agent/errkind"
+	"skein/runtime/errkind"
 )
 
 // Filter says what a prune leaves alone.

@@ -17,7 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skein/agent/engine/record"
-	"skein/agent/errkind"
+	"skein/runtime/errkind"
 )
 
 // defaultMode is that of files whose spec names none.

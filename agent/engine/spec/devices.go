@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"strings"
 
-	"skein/agent/errkind"
+	"skein/runtime/errkind"
 
 	"github.com/moby/moby/api/types/container"
 	"github.com/opencontainers/runtime-spec/specs-go"

@@ -11,7 +11,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/network"
 
-	"skein/agent/errkind"
+	"skein/runtime/errkind"
 	"skein/runtime/image"
 )
 

@@ -13,8 +13,8 @@ import (
 
 	"skein/agent/engine/kernel"
 	"skein/agent/engine/record"
-	"skein/agent/errkind"
 	"skein/runtime"
+	"skein/runtime/errkind"
 	"skein/runtime/sandbox"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"skein/agent/engine/logopts"
 	"skein/agent/engine/record"
-	"skein/agent/errkind"
+	"skein/runtime/errkind"
 	"skein/runtime/image"
 )
 

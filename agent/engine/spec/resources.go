@@ -17,7 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skein/agent/engine/kernel"
-	"skein/agent/errkind"
+	"skein/runtime/errkind"
 	"skein/runtime/sandbox"
 )
 

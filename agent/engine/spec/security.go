@@ -10,7 +10,7 @@ import (
 	"github.com/opencontainers/runtime-spec/specs-go"
 
 	"skein/agent/engine/kernel"
-	"skein/agent/errkind"
+	"skein/runtime/errkind"
 	"skein/runtime/sandbox"
 )
 

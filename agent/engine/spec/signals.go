@@ -5,7 +5,7 @@ import (
 	"strings"
 	"syscall"
 
-	"skein/agent/errkind"
+	"skein/runtime/errkind"
 
 	"golang.org/x/sys/unix"
 )

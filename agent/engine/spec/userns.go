@@ -7,8 +7,8 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/opencontainers/runtime-spec/specs-go"
 
-	"skein/agent/errkind"
 	"skein/runtime"
+	"skein/runtime/errkind"
 )
 
 // IDMaps are the host's user and group numbers that containers have, from their 0 on.

@@ -11,9 +11,9 @@ import (
 	"github.com/moby/moby/api/types/mount"
 
 	"skein/agent/engine/record"
-	"skein/agent/errkind"
 	"skein/agent/volumes"
 	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 // checkVolumeMount refuses what the local driver does not know.

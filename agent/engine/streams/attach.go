@@ -13,8 +13,8 @@ import (
 
 	"skein/agent/dockerapi"
 	"skein/agent/engine/containers"
-	"skein/agent/errkind"
 	"skein/runtime"
+	"skein/runtime/errkind"
 )
 
 var errGone = errors.New("container was removed")

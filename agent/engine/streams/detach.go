@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"skein/agent/errkind"
 	"skein/runtime"
+	"skein/runtime/errkind"
 )
 
 // maxDetachKeys bounds the sequence that ends an attachment.

@@ -9,7 +9,7 @@ import (
 	"skein/agent/dockerapi"
 	"skein/agent/engine/containers"
 	"skein/agent/engine/logopts"
-	"skein/agent/errkind"
+	"skein/runtime/errkind"
 	"skein/runtime/logs"
 )
 

@@ -12,9 +12,9 @@ import (
 
 	"skein/agent/dockerapi"
 	"skein/agent/engine/record"
-	"skein/agent/errkind"
 	"skein/agent/task"
 	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 // controller carries out one task (task.Controller).

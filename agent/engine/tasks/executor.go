@@ -17,11 +17,11 @@ import (
 	"skein/agent/dockerapi"
 	"skein/agent/engine/record"
 	"skein/agent/engine/secretfiles"
-	"skein/agent/errkind"
 	"skein/agent/task"
 	"skein/manager/api"
 	"skein/overlay"
 	"skein/overlay/crypt"
+	"skein/runtime/errkind"
 	"skein/runtime/image"
 )
 

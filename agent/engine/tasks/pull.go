@@ -8,8 +8,8 @@ import (
 	cerrdefs "github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/registry"
 
-	"skein/agent/errkind"
 	"skein/agent/task"
+	"skein/runtime/errkind"
 	"skein/runtime/image"
 )
 

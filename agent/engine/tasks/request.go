@@ -12,8 +12,8 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/agent/engine/generic"
-	"skein/agent/errkind"
 	"skein/overlay"
+	"skein/runtime/errkind"
 )
 
 // request is the container that the spec asks for.

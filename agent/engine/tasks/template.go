@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"skein/agent/engine/kernel"
-	"skein/agent/errkind"
 	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 // expander fills in the templates that swarm allows in hostname, environment and mounts.

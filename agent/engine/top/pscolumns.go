@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"skein/agent/errkind"
+	"skein/runtime/errkind"
 )
 
 // psColumn is one column of a process list.

@@ -14,8 +14,8 @@ import (
 	"skein/agent/engine/prune"
 	"skein/agent/engine/record"
 	"skein/agent/engine/spec"
-	"skein/agent/errkind"
 	"skein/agent/volumes"
+	"skein/runtime/errkind"
 )
 
 const anonymousLabel = "com.docker.volume.anonymous"

@@ -15,8 +15,8 @@ import (
 
 	"skein/agent/engine/containers"
 	"skein/agent/engine/record"
-	"skein/agent/errkind"
 	"skein/agent/volumes"
+	"skein/runtime/errkind"
 	"skein/runtime/layer"
 )
 

@@ -8,8 +8,8 @@ import (
 	"github.com/moby/moby/api/types/events"
 
 	"skein/agent/engine/record"
-	"skein/agent/errkind"
 	"skein/agent/volumes"
+	"skein/runtime/errkind"
 )
 
 // SendVolume calls send with a volume's labels and a function that writes its files, as SaveVolume does. No container starts with the volume

@@ -1,38 +1,48 @@
-// Package errkind makes errors for the clients of a node's API: the text is exactly the message, because Docker's clients match some
-// of them, and the kind of errdefs decides the HTTP status.
+// Package errkind makes errors of the kinds of errdefs: the text is exactly the message, because Docker's clients match some
+// of them, and the kind decides the HTTP and gRPC status. It imports nothing of Skein, so that every part may use it.
 package errkind
 
 import (
 	"fmt"
 
 	"github.com/containerd/errdefs"
-
-	"skein/manager/api"
 )
+
+// New returns an error of the kind, with the message as its whole text. The format may wrap causes with %w.
+func New(kind error, format string, args ...any) error {
+	return kindError{fmt.Errorf(format, args...), kind}
+}
+
+type kindError struct {
+	error
+	kind error
+}
+
+func (e kindError) Unwrap() []error { return []error{e.error, e.kind} }
 
 // Invalid returns an error for a request that cannot be carried out as it is written: status 400.
 func Invalid(format string, args ...any) error {
-	return api.Errorf(errdefs.ErrInvalidArgument, format, args...)
+	return New(errdefs.ErrInvalidArgument, format, args...)
 }
 
 // Denied returns an error for what is not allowed: status 403.
 func Denied(format string, args ...any) error {
-	return api.Errorf(errdefs.ErrPermissionDenied, format, args...)
+	return New(errdefs.ErrPermissionDenied, format, args...)
 }
 
 // NotFound returns an error for an object that does not exist: status 404.
 func NotFound(format string, args ...any) error {
-	return api.Errorf(errdefs.ErrNotFound, format, args...)
+	return New(errdefs.ErrNotFound, format, args...)
 }
 
 // Conflict returns an error for a request that the object's state does not allow: status 409.
 func Conflict(format string, args ...any) error {
-	return api.Errorf(errdefs.ErrConflict, format, args...)
+	return New(errdefs.ErrConflict, format, args...)
 }
 
 // NotBuilt returns an error that names what Skein does not have: status 501.
 func NotBuilt(format string, args ...any) error {
-	return api.Errorf(errdefs.ErrNotImplemented, format, args...)
+	return New(errdefs.ErrNotImplemented, format, args...)
 }
 
 type reworded struct {
