@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"skein/overlay/ident"
+	"skein/runtime/atomicfile"
 )
 
 const (
@@ -187,11 +188,7 @@ func (s *Settings) write(all map[string]string) error {
 	if err != nil {
 		return err
 	}
-	tmp := s.file + ".new"
-	if err := os.WriteFile(tmp, b, 0o600); err != nil {
-		return fmt.Errorf("save the node's original kernel settings: %w", err)
-	}
-	if err := os.Rename(tmp, s.file); err != nil {
+	if err := atomicfile.WriteVolatile(s.file, b, 0o600); err != nil {
 		return fmt.Errorf("save the node's original kernel settings: %w", err)
 	}
 	return nil

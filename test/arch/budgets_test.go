@@ -25,17 +25,15 @@ var (
 		"manager.Manager":               62,  // what the API's methods need of the manager, one line each
 		"manager/allocator.State":       72,  // one table, changed by one entry of the log at a time
 		"manager/control.Server":        61,  // one for each call of the service
-		"manager/dispatcher.Dispatcher": 84,
+		"manager/dispatcher.Dispatcher": 84,  // sessions, leases and endpoint tables change together, in one round
 		"manager/orchestrator.pass":     86,  // one pass over a service: short steps that share what they found
 		"manager/store.state":           102, // one for each kind of entry
-		"overlay.Driver":                178, // bridges, probes and facts of the host can move
-		"runtime/image.store":           64,
-		"runtime/supervisor.container":  66,
+		"runtime/image.store":           64,  // the steps of pull, unpack and removal share the leases of one database
+		"runtime/supervisor.container":  66,  // one process from creation to removal, under one lock
 	}
 	lineExceptions = map[string]int{
 		"agent/dockerapi":    5857, // the routes
-		"manager/control":    5598,
-		"overlay":            6699, // see its type Driver
+		"manager/control":    5598, // checks each field of Docker's specs
 		"runtime/supervisor": 6557, // one protocol, both sides
 	}
 )
