@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"strings"
 
+	"skein/agent/dockerapi/legacy"
 	"skein/runtime/errkind"
 
 	"github.com/moby/moby/api/types/container"
@@ -115,14 +116,11 @@ func (h *handlers) containerInspect(w http.ResponseWriter, r *http.Request) erro
 	if err != nil {
 		return err
 	}
-	if apiMinor(r) < endpointsMinor {
-		return writeJSON(w, http.StatusOK, toLegacy(c))
-	}
-	return writeJSON(w, http.StatusOK, c)
+	return writeJSON(w, http.StatusOK, legacy.Inspect(apiMinor(r), c))
 }
 
 // onContainer does one thing to the container in the path and answers 204.
-func (h *handlers) onContainer(w http.ResponseWriter, r *http.Request, do func(ref string) error) error {
+func onContainer(w http.ResponseWriter, r *http.Request, do func(ref string) error) error {
 	ref, err := pathRef(r, "id")
 	if err != nil {
 		return err
@@ -138,7 +136,7 @@ func (h *handlers) containerStart(w http.ResponseWriter, r *http.Request) error 
 	if r.URL.Query().Get("checkpoint") != "" {
 		return errkind.NotBuilt("starting from a checkpoint is not supported by Skein")
 	}
-	return h.onContainer(w, r, func(ref string) error { return h.Containers.ContainerStart(r.Context(), ref) })
+	return onContainer(w, r, func(ref string) error { return h.Containers.ContainerStart(r.Context(), ref) })
 }
 
 func stopOptions(r *http.Request) (StopOptions, error) {
@@ -151,7 +149,7 @@ func (h *handlers) containerStop(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	return h.onContainer(w, r, func(ref string) error { return h.Containers.ContainerStop(r.Context(), ref, o) })
+	return onContainer(w, r, func(ref string) error { return h.Containers.ContainerStop(r.Context(), ref, o) })
 }
 
 func (h *handlers) containerRestart(w http.ResponseWriter, r *http.Request) error {
@@ -159,21 +157,21 @@ func (h *handlers) containerRestart(w http.ResponseWriter, r *http.Request) erro
 	if err != nil {
 		return err
 	}
-	return h.onContainer(w, r, func(ref string) error { return h.Containers.ContainerRestart(r.Context(), ref, o) })
+	return onContainer(w, r, func(ref string) error { return h.Containers.ContainerRestart(r.Context(), ref, o) })
 }
 
 func (h *handlers) containerKill(w http.ResponseWriter, r *http.Request) error {
-	return h.onContainer(w, r, func(ref string) error {
+	return onContainer(w, r, func(ref string) error {
 		return h.Containers.ContainerKill(r.Context(), ref, r.URL.Query().Get("signal"))
 	})
 }
 
 func (h *handlers) containerPause(w http.ResponseWriter, r *http.Request) error {
-	return h.onContainer(w, r, func(ref string) error { return h.Containers.ContainerPause(r.Context(), ref) })
+	return onContainer(w, r, func(ref string) error { return h.Containers.ContainerPause(r.Context(), ref) })
 }
 
 func (h *handlers) containerUnpause(w http.ResponseWriter, r *http.Request) error {
-	return h.onContainer(w, r, func(ref string) error { return h.Containers.ContainerUnpause(r.Context(), ref) })
+	return onContainer(w, r, func(ref string) error { return h.Containers.ContainerUnpause(r.Context(), ref) })
 }
 
 func (h *handlers) containerRename(w http.ResponseWriter, r *http.Request) error {
@@ -181,7 +179,7 @@ func (h *handlers) containerRename(w http.ResponseWriter, r *http.Request) error
 	if name == "" || len(name) > maxNameBytes {
 		return errkind.Invalid("Neither old nor new names may be empty")
 	}
-	return h.onContainer(w, r, func(ref string) error { return h.Containers.ContainerRename(r.Context(), ref, name) })
+	return onContainer(w, r, func(ref string) error { return h.Containers.ContainerRename(r.Context(), ref, name) })
 }
 
 func (h *handlers) containerRemove(w http.ResponseWriter, r *http.Request) error {
@@ -189,7 +187,7 @@ func (h *handlers) containerRemove(w http.ResponseWriter, r *http.Request) error
 	if boolQuery(q, "link") {
 		return errkind.NotBuilt("links between containers are not supported by Skein: put the containers on one network instead")
 	}
-	return h.onContainer(w, r, func(ref string) error {
+	return onContainer(w, r, func(ref string) error {
 		return h.Containers.ContainerRemove(r.Context(), ref, boolQuery(q, "force"), boolQuery(q, "v"))
 	})
 }

@@ -20,10 +20,10 @@ func (h *handlers) imageRoutes() []route {
 		{"GET /images/get", h.imageSave},
 		{"POST /images/prune", h.imagePrune},
 		// Names of images have slashes, and net/http's patterns match a rest only at the end.
-		{"GET /images/{rest...}", h.byVerb(verbs{"json": h.imageInspect, "history": h.imageHistory, "get": h.imageSave, "attestations": unbuilt("image attestations")})},
-		{"POST /images/{rest...}", h.byVerb(verbs{"tag": h.imageTag, "push": h.imagePush})},
+		{"GET /images/{rest...}", byVerb(verbs{"json": h.imageInspect, "history": h.imageHistory, "get": h.imageSave, "attestations": unbuilt("image attestations")})},
+		{"POST /images/{rest...}", byVerb(verbs{"tag": h.imageTag, "push": h.imagePush})},
 		{"DELETE /images/{name...}", h.imageRemove},
-		{"GET /distribution/{rest...}", h.byVerb(verbs{"json": h.distribution})},
+		{"GET /distribution/{rest...}", byVerb(verbs{"json": h.distribution})},
 	}
 }
 
@@ -31,7 +31,7 @@ func (h *handlers) imageRoutes() []route {
 type verbs map[string]handler
 
 // byVerb splits {rest...} into {name} and a verb.
-func (h *handlers) byVerb(v verbs) handler {
+func byVerb(v verbs) handler {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		rest := r.PathValue("rest")
 		i := strings.LastIndexByte(rest, '/')

@@ -20,22 +20,26 @@ type Volumes interface {
 // pruneAllMinor is the first API version in which a prune leaves named volumes alone unless asked for all.
 const pruneAllMinor = 42
 
+// volumeHandlers serve docker volume.
+type volumeHandlers struct{ Volumes Volumes }
+
 // volumeRoutes take the place of the refusals in missingRoutes where the node has volumes.
 func (h *handlers) volumeRoutes() []route {
 	if h.Volumes == nil {
 		return nil
 	}
+	v := volumeHandlers{h.Volumes}
 	return []route{
-		{"GET /volumes", h.volumeList},
-		{"POST /volumes/create", h.volumeCreate},
-		{"POST /volumes/prune", h.volumesPrune},
-		{"GET /volumes/{id}", h.volumeInspect},
-		{"DELETE /volumes/{id}", h.volumeRemove},
+		{"GET /volumes", v.volumeList},
+		{"POST /volumes/create", v.volumeCreate},
+		{"POST /volumes/prune", v.volumesPrune},
+		{"GET /volumes/{id}", v.volumeInspect},
+		{"DELETE /volumes/{id}", v.volumeRemove},
 		{"PUT /volumes/{id}", unbuilt("updating a cluster volume")},
 	}
 }
 
-func (h *handlers) volumeList(w http.ResponseWriter, r *http.Request) error {
+func (h volumeHandlers) volumeList(w http.ResponseWriter, r *http.Request) error {
 	f, err := filtersQuery(r.URL.Query(), "dangling", "driver", "label", "name")
 	if err != nil {
 		return err
@@ -47,7 +51,7 @@ func (h *handlers) volumeList(w http.ResponseWriter, r *http.Request) error {
 	return writeJSON(w, http.StatusOK, volume.ListResponse{Volumes: list, Warnings: []string{}})
 }
 
-func (h *handlers) volumeCreate(w http.ResponseWriter, r *http.Request) error {
+func (h volumeHandlers) volumeCreate(w http.ResponseWriter, r *http.Request) error {
 	var req volume.CreateRequest
 	if err := readOptionalJSON(w, r, &req); err != nil {
 		return err
@@ -59,7 +63,7 @@ func (h *handlers) volumeCreate(w http.ResponseWriter, r *http.Request) error {
 	return writeJSON(w, http.StatusCreated, v)
 }
 
-func (h *handlers) volumeInspect(w http.ResponseWriter, r *http.Request) error {
+func (h volumeHandlers) volumeInspect(w http.ResponseWriter, r *http.Request) error {
 	name, err := pathRef(r, "id")
 	if err != nil {
 		return err
@@ -71,7 +75,7 @@ func (h *handlers) volumeInspect(w http.ResponseWriter, r *http.Request) error {
 	return writeJSON(w, http.StatusOK, v)
 }
 
-func (h *handlers) volumeRemove(w http.ResponseWriter, r *http.Request) error {
+func (h volumeHandlers) volumeRemove(w http.ResponseWriter, r *http.Request) error {
 	name, err := pathRef(r, "id")
 	if err != nil {
 		return err
@@ -83,7 +87,7 @@ func (h *handlers) volumeRemove(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-func (h *handlers) volumesPrune(w http.ResponseWriter, r *http.Request) error {
+func (h volumeHandlers) volumesPrune(w http.ResponseWriter, r *http.Request) error {
 	f, err := filtersQuery(r.URL.Query(), "all", "label", "label!")
 	if err != nil {
 		return err

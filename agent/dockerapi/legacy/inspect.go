@@ -1,4 +1,6 @@
-package dockerapi
+// Package legacy translates between moby's current types and the fields that only older API versions have. Versions are given by their
+// minor number.
+package legacy
 
 import (
 	"net/netip"
@@ -11,13 +13,13 @@ import (
 // of the default bridge stood beside, and scripts still read it there.
 const endpointsMinor = 52
 
-// legacyInspect is the inspection for clients of older versions.
-type legacyInspect struct {
+// inspection is the inspection for clients of older versions.
+type inspection struct {
 	container.InspectResponse
-	NetworkSettings *legacyNetwork
+	NetworkSettings *networkSettings
 }
 
-type legacyNetwork struct {
+type networkSettings struct {
 	Bridge                 string
 	SandboxID              string
 	SandboxKey             string
@@ -38,15 +40,16 @@ type legacyNetwork struct {
 	Networks               map[string]*network.EndpointSettings
 }
 
-func toLegacy(c container.InspectResponse) any {
+// Inspect returns the inspection of a container as a client of that version reads it.
+func Inspect(minor int, c container.InspectResponse) any {
 	n := c.NetworkSettings
-	if n == nil {
+	if n == nil || minor >= endpointsMinor {
 		return c
 	}
-	l := &legacyNetwork{SandboxID: n.SandboxID, SandboxKey: n.SandboxKey, Ports: n.Ports, Networks: n.Networks}
+	l := &networkSettings{SandboxID: n.SandboxID, SandboxKey: n.SandboxKey, Ports: n.Ports, Networks: n.Networks}
 	if e := n.Networks[network.NetworkBridge]; e != nil {
 		l.EndpointID, l.Gateway, l.IPAddress, l.IPPrefixLen, l.MacAddress = e.EndpointID, e.Gateway, e.IPAddress, e.IPPrefixLen, e.MacAddress
 		l.IPv6Gateway, l.GlobalIPv6Address, l.GlobalIPv6PrefixLen = e.IPv6Gateway, e.GlobalIPv6Address, e.GlobalIPv6PrefixLen
 	}
-	return legacyInspect{c, l}
+	return inspection{c, l}
 }
