@@ -15,8 +15,6 @@ import (
 const (
 	// optionGrow has a network that is full get a further range by itself, or not. Without it, it does unless an --ip-range says what to use.
 	optionGrow = "skein.network.grow"
-	// optionOverlap allows a subnet to which nodes have other routes: containers of the network do not reach what is there.
-	optionOverlap = "skein.network.overlap"
 )
 
 // networkPools takes from a request which addresses a network is to have.

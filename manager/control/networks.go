@@ -9,6 +9,7 @@ import (
 	"github.com/moby/moby/api/types/network"
 
 	"skein/manager/api"
+	"skein/manager/control/hostcheck"
 	"skein/manager/dispatcher"
 	"skein/manager/store"
 )
@@ -54,7 +55,7 @@ func (s *Server) CreateNetwork(ctx context.Context, r *api.CreateRequest) (*api.
 		if err := mayHave(tx, rec); err != nil {
 			return err
 		}
-		if err := checkRoutes(tx.Cluster(), rec, facts); err != nil {
+		if err := hostcheck.Routes(tx.Cluster(), rec, subnetsOf(rec), facts); err != nil {
 			return err
 		}
 		if tx.Cluster().GetFeatureLevel() >= api.LevelNetworks {

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
+	"skein/manager/control/hostcheck"
 	"skein/manager/images"
 	"skein/manager/store"
 )
@@ -26,7 +27,7 @@ func (s *Server) CreateService(ctx context.Context, r *api.CreateRequest) (*api.
 	}
 	named := spec.Name != ""
 	rec := &api.ServiceRecord{Id: api.NewID(), RegistryAuth: auth}
-	facts := s.portFacts(ctx, newPorts(spec, nil))
+	facts := s.portFacts(ctx, hostcheck.NewPorts(spec, nil))
 	var warnings, idle []string
 	err = s.write(ctx, func(tx store.WriteTx) error {
 		if !named {
@@ -41,7 +42,7 @@ func (s *Server) CreateService(ctx context.Context, r *api.CreateRequest) (*api.
 		if err := resolveNetworks(tx, spec); err != nil {
 			return err
 		}
-		if err := settlePorts(tx, rec, spec, nil, facts); err != nil {
+		if err := hostcheck.Ports(tx, rec, spec, nil, facts); err != nil {
 			return err
 		}
 		if warnings, err = pinImage(tx, spec, nil, r.CheckedImage); err != nil {
@@ -168,7 +169,7 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateRequest) (*api.
 		if err != nil {
 			return err
 		}
-		if err := settlePorts(tx, rec, spec, old, facts); err != nil {
+		if err := hostcheck.Ports(tx, rec, spec, old, facts); err != nil {
 			return err
 		}
 		rec.Author = author(ctx)
