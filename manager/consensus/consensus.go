@@ -126,6 +126,7 @@ type Node struct {
 	notify chan bool     // from raft
 	closed chan struct{} // closed first of all by Close
 	ended  chan struct{} // closed when raft has ended
+	reload sync.Mutex    // held from reading raft's configuration to replacing it
 	once   sync.Once
 	wg     sync.WaitGroup
 }
@@ -159,11 +160,11 @@ func Open(cfg Config) (*Node, error) {
 
 func (n *Node) start() error {
 	logger := newLogger(n.log)
-	files, err := raft.NewFileSnapshotStoreWithLogger(n.cfg.Dir, 2, logger)
+	files, err := raft.NewFileSnapshotStoreWithLogger(n.cfg.Dir, minSnapshots, logger)
 	if err != nil {
 		return fmt.Errorf("open raft snapshots in %s: %w", n.cfg.Dir, err)
 	}
-	n.snaps = &snapshots{files: files, cipher: n.cfg.Cipher}
+	n.snaps = &snapshots{files: files, cipher: n.cfg.Cipher, writer: n.snapshotFiles}
 	cache, err := raft.NewLogCache(512, n.logs)
 	if err != nil {
 		return fmt.Errorf("open raft log: %w", err)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"sync"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -58,13 +59,18 @@ func (g *growth) answered() {
 	g.asked = false
 }
 
-// snapshotLoop takes the snapshots that are asked for.
+// snapshotLoop takes the snapshots that are asked for, and follows the settings for those that raft takes.
 func (n *Node) snapshotLoop() {
 	defer n.wg.Done()
 	for {
 		select {
 		case <-n.closed:
 			return
+		case <-time.After(settingsEvery):
+			if err := n.applySettings(); err != nil {
+				n.log.Warn("apply the cluster's Raft settings", "err", err)
+			}
+			continue
 		case <-n.growth.ask:
 		}
 		err := n.raft.Snapshot().Error()

@@ -50,6 +50,8 @@ func (n *Node) pulse(now time.Time) time.Duration {
 		return max(wait, pulseMin)
 	}
 	// Raft looks when its timeout gets shorter.
+	n.reload.Lock()
+	defer n.reload.Unlock()
 	conf := n.raft.ReloadableConfig()
 	for _, d := range []time.Duration{heartbeat - time.Millisecond, heartbeat} {
 		conf.HeartbeatTimeout = d

@@ -24,11 +24,20 @@ const (
 type snapshots struct {
 	files  *raft.FileSnapshotStore
 	cipher Cipher // may be nil
+	// writer, if not nil, returns what takes the place of files for a new snapshot.
+	writer func() (*raft.FileSnapshotStore, error)
 }
 
 // Create implements raft.SnapshotStore.
 func (s *snapshots) Create(version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration, configurationIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
-	sink, err := s.files.Create(version, index, term, configuration, configurationIndex, trans)
+	files := s.files
+	if s.writer != nil {
+		var err error
+		if files, err = s.writer(); err != nil {
+			return nil, err
+		}
+	}
+	sink, err := files.Create(version, index, term, configuration, configurationIndex, trans)
 	if err != nil || s.cipher == nil {
 		return sink, err
 	}

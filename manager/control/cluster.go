@@ -21,8 +21,10 @@ import (
 )
 
 const (
-	minCertLife = time.Hour
-	maxHistory  = 1000
+	minCertLife     = time.Hour
+	maxHistory      = 1000
+	maxLogEntries   = 1_000_000
+	maxOldSnapshots = 100
 )
 
 // DefaultClusterSpec is the spec of a cluster that was given none: docker's defaults.
@@ -104,25 +106,20 @@ func validateCluster(want, have swarm.Spec) error {
 	return validateOptions(a.field("Labels"), onCluster, want.Labels)
 }
 
-// validateRaft refuses other settings than there are: elections and snapshots are tuned by measurement.
+// validateRaft bounds what managers keep on disk. Elections are not counted in ticks here, so those cannot be changed.
 func validateRaft(a at, want, have swarm.RaftConfig) error {
-	keep := func(n *uint64) uint64 {
-		if n == nil {
-			return 0
-		}
-		return *n
-	}
-	for _, f := range []struct {
-		name       string
-		want, have any
-	}{
-		{"SnapshotInterval", want.SnapshotInterval, have.SnapshotInterval}, {"KeepOldSnapshots", keep(want.KeepOldSnapshots), keep(have.KeepOldSnapshots)},
-		{"LogEntriesForSlowFollowers", want.LogEntriesForSlowFollowers, have.LogEntriesForSlowFollowers},
-		{"ElectionTick", want.ElectionTick, have.ElectionTick}, {"HeartbeatTick", want.HeartbeatTick, have.HeartbeatTick},
-	} {
-		if f.want != f.have {
-			return a.field(f.name).unbuilt(f.want, "other Raft settings than the defaults (here: %v)", f.have)
-		}
+	const ticks = "other Raft ticks than the defaults (here: %d)"
+	switch {
+	case want.SnapshotInterval > maxLogEntries:
+		return a.field("SnapshotInterval").bad(want.SnapshotInterval, "must be at most %d", maxLogEntries)
+	case want.LogEntriesForSlowFollowers > maxLogEntries:
+		return a.field("LogEntriesForSlowFollowers").bad(want.LogEntriesForSlowFollowers, "must be at most %d", maxLogEntries)
+	case want.KeepOldSnapshots != nil && *want.KeepOldSnapshots > maxOldSnapshots:
+		return a.field("KeepOldSnapshots").bad(want.KeepOldSnapshots, "must be at most %d", maxOldSnapshots)
+	case want.ElectionTick != have.ElectionTick:
+		return a.field("ElectionTick").unbuilt(want.ElectionTick, ticks, have.ElectionTick)
+	case want.HeartbeatTick != have.HeartbeatTick:
+		return a.field("HeartbeatTick").unbuilt(want.HeartbeatTick, ticks, have.HeartbeatTick)
 	}
 	return nil
 }
@@ -174,7 +171,7 @@ func (s *Server) UpdateCluster(ctx context.Context, r *api.UpdateRequest) (*api.
 	if err := decode("cluster spec", r.SpecJson, &want); err != nil {
 		return nil, err
 	}
-	plan, err := s.planUpdate(ctx, &want, r.Version)
+	plan, err := s.planUpdate(ctx, &want, r)
 	if err != nil {
 		return nil, err
 	}
@@ -200,13 +197,13 @@ func (s *Server) UpdateCluster(ctx context.Context, r *api.UpdateRequest) (*api.
 }
 
 // planUpdate completes and checks a spec, and works out what it means for the certificate authority, which may have to ask others.
-func (s *Server) planUpdate(ctx context.Context, want *swarm.Spec, version uint64) (*ca.Plan, error) {
+func (s *Server) planUpdate(ctx context.Context, want *swarm.Spec, r *api.UpdateRequest) (*ca.Plan, error) {
 	var old *store.Cluster
 	err := s.read(ctx, func(tx store.ReadTx) error {
 		if old = tx.Cluster(); old == nil {
 			return api.Errorf(errdefs.ErrUnavailable, "the cluster's state is not there yet; try again")
 		}
-		return checkVersion("the cluster", version, old.Meta.GetVersion())
+		return checkVersion("the cluster", r.Version, old.Meta.GetVersion())
 	})
 	if err != nil {
 		return nil, api.NotDone(err) // whatever it is, nothing was changed
@@ -214,6 +211,9 @@ func (s *Server) planUpdate(ctx context.Context, want *swarm.Spec, version uint6
 	var have swarm.Spec
 	if err := json.Unmarshal(old.SpecJson, &have); err != nil {
 		return nil, api.Errorf(errdefs.ErrDataLoss, "cluster %s: its spec is not JSON: %v", old.Id, err)
+	}
+	if string(bytes.TrimSpace(r.SpecJson)) == "{}" { // SDKs rotate keys so; that must not turn the lock off
+		*want = have
 	}
 	fillCluster(want, have)
 	if err := validateCluster(*want, have); err != nil {

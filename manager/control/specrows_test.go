@@ -309,10 +309,12 @@ func clusterRows() map[string][]row {
 		"TaskDefaults.LogDriver.Options{}":        {kept(`max-size:="10m"`), kept(`max-size:="-1"`), bad(`max-size:="huge"`, "want a positive size"), bad(`colour:="x"`, "unknown log opt 'colour'")},
 		"EncryptionConfig.AutoLockManagers":       {kept("true"), kept("false")},
 	}
-	for _, l := range []string{"SnapshotInterval", "KeepOldSnapshots", "LogEntriesForSlowFollowers", "ElectionTick", "HeartbeatTick"} {
-		all["Raft."+l] = []row{bad("7", "other Raft settings")}
+	for _, l := range []string{"SnapshotInterval", "KeepOldSnapshots", "LogEntriesForSlowFollowers"} {
+		all["Raft."+l] = []row{kept("7"), bad("1000001", "must be at most")}
 	}
-	all["Raft.SnapshotInterval"] = append(all["Raft.SnapshotInterval"], kept("10000"))
+	for _, l := range []string{"ElectionTick", "HeartbeatTick"} {
+		all["Raft."+l] = []row{bad("7", "other Raft ticks")}
+	}
 	for _, l := range []string{"Protocol", "URL", "CACert", "Options{}"} {
 		why := "want https://" // the first thing that is wrong
 		if l == "Protocol" {
