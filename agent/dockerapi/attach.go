@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"net/url"
 	"sync"
 	"time"
 
@@ -38,12 +39,8 @@ func (h *handlers) containerAttach(w http.ResponseWriter, r *http.Request) error
 	if err != nil {
 		return err
 	}
-	q := r.URL.Query()
 	tty := c.Config != nil && c.Config.Tty
-	o := AttachOptions{
-		Stdin: boolQuery(q, "stdin"), Stdout: boolQuery(q, "stdout"), Stderr: boolQuery(q, "stderr"),
-		Logs: boolQuery(q, "logs"), Stream: boolQuery(q, "stream"), DetachKeys: q.Get("detachKeys"),
-	}
+	o := attachOptions(r.URL.Query())
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	lc := &lazyConn{ready: make(chan struct{}), open: func() (*hijacked, error) {
@@ -71,6 +68,13 @@ func (h *handlers) containerAttach(w http.ResponseWriter, r *http.Request) error
 		h.Logger.Debug("attach ended", "container", c.ID, "err", err)
 	}
 	return nil
+}
+
+func attachOptions(q url.Values) AttachOptions {
+	return AttachOptions{
+		Stdin: boolQuery(q, "stdin"), Stdout: boolQuery(q, "stdout"), Stderr: boolQuery(q, "stderr"),
+		Logs: boolQuery(q, "logs"), Stream: boolQuery(q, "stream"), DetachKeys: q.Get("detachKeys"),
+	}
 }
 
 // lazyConn takes the connection over when the container's streams are joined or first written to. Readers wait for that.

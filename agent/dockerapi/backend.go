@@ -110,16 +110,20 @@ type Images interface {
 	ImageLoad(ctx context.Context, r io.Reader, emit func(jsonstream.Message)) error
 	ImageSave(ctx context.Context, refs []string, w io.Writer) error
 	ImagePrune(ctx context.Context, f Filters) (image.PruneReport, error)
+	// RemoteTags asks a repository's registry for its tags.
+	RemoteTags(ctx context.Context, repository string, auth *registry.AuthConfig) ([]string, error)
 	Distribution(ctx context.Context, ref string, auth *registry.AuthConfig) (registry.DistributionInspect, error)
 }
 
 // Networks is this node's single-host networks; the router merges the cluster's.
 type Networks interface {
-	NetworkList(ctx context.Context) ([]network.Inspect, error)
+	// NetworkList describes the networks that ref may mean, by name or by the beginning of the id: all if it is empty.
+	NetworkList(ctx context.Context, ref string) ([]network.Inspect, error)
 	NetworkCreate(ctx context.Context, req network.CreateRequest) (network.CreateResponse, error)
 	NetworkRemove(ctx context.Context, ref string) error
 	NetworkConnect(ctx context.Context, ref string, req network.ConnectRequest) error
 	NetworkDisconnect(ctx context.Context, ref string, req network.DisconnectRequest) error
+	LinkRemove(ctx context.Context, container, alias string) error
 }
 
 // System is what the node says of itself. Info lacks the Swarm part, which the router fills in from Swarm.

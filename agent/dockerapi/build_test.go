@@ -115,9 +115,9 @@ func TestBuildCacheAndOthers(t *testing.T) {
 		{"POST", "/build/cancel?id=b1", ``},
 		{"POST", "/build/cancel", `{"message":"build ID not provided"}`},
 		{"POST", "/grpc", `{"message":"protocol \"\" not supported: ask for an upgrade to h2c"}`},
-		{"GET", "/system/df?type=build-cache", `{"BuildCacheUsage":{"ActiveCount":1,"Reclaimable":5,"TotalCount":3,"TotalSize":23}}`},
+		{"GET", "/system/df?type=build-cache", `{"BuildCacheUsage":{"ActiveCount":1,"Reclaimable":5,"TotalCount":3,"TotalSize":23}`},
 	} {
-		if got := strings.TrimSpace(do(h, tc.method, tc.path, "").Body.String()); got != tc.want {
+		if got, _, _ := strings.Cut(strings.TrimSpace(do(h, tc.method, tc.path, "").Body.String()), `,"LayersSize"`); got != tc.want {
 			t.Errorf("%s %s: %s, want %s", tc.method, tc.path, got, tc.want)
 		}
 	}

@@ -111,3 +111,28 @@ func hungUp(fd uintptr) bool {
 	n, err := unix.Poll(p, 0)
 	return err == nil && n > 0 && p[0].Revents&(unix.POLLHUP|unix.POLLERR) != 0
 }
+
+// readWait bounds how long output waits for a client to read the header before it.
+const readWait = time.Second
+
+// AwaitRead returns when the peer of a unix socket has read all that was written. docker-py drops output that it reads together with the
+// header. The kernel has no event for this, so it is polled.
+func AwaitRead(c net.Conn) {
+	sc, ok := c.(syscall.Conn)
+	if !ok || c.LocalAddr().Network() != "unix" {
+		return
+	}
+	raw, err := sc.SyscallConn()
+	if err != nil {
+		return
+	}
+	end := time.Now().Add(readWait)
+	for pause := 50 * time.Microsecond; time.Now().Before(end); pause = min(2*pause, 5*time.Millisecond) {
+		unread := 0 // stays so on any error
+		_ = raw.Control(func(fd uintptr) { unread, _ = unix.IoctlGetInt(int(fd), unix.SIOCOUTQ) })
+		if unread == 0 {
+			return
+		}
+		time.Sleep(pause)
+	}
+}

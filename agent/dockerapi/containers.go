@@ -1,14 +1,16 @@
 package dockerapi
 
 import (
+	"errors"
+	"math"
 	"net/http"
+	"strconv"
 	"strings"
 
 	"skein/agent/dockerapi/legacy"
 	"skein/runtime/errkind"
 
 	"github.com/moby/moby/api/types/container"
-	"github.com/moby/moby/api/types/network"
 )
 
 var containerFilters = []string{
@@ -34,7 +36,9 @@ func (h *handlers) containerRoutes() []route {
 		{"POST /containers/{id}/resize", h.containerResize},
 		{"POST /containers/{id}/wait", h.containerWait},
 		{"POST /containers/{id}/attach", h.containerAttach},
+		{"GET /containers/{id}/attach/ws", h.containerAttachWebSocket},
 		{"DELETE /containers/{id}", h.containerRemove},
+		{"DELETE /containers/{id}/{alias}", h.linkRemove},
 	}
 }
 
@@ -64,18 +68,16 @@ func (h *handlers) containerList(w http.ResponseWriter, r *http.Request) error {
 
 func (h *handlers) containerCreate(w http.ResponseWriter, r *http.Request) error {
 	q := r.URL.Query()
-	var req container.CreateRequest
-	if err := readJSON(w, r, &req); err != nil {
+	var sent legacy.CreateRequest
+	if err := readJSON(w, r, &sent); err != nil {
+		return err
+	}
+	req, err := sent.Current()
+	if err != nil {
 		return err
 	}
 	if req.Config == nil {
 		return errkind.Invalid("config cannot be empty in order to create a container")
-	}
-	if req.HostConfig == nil {
-		req.HostConfig = &container.HostConfig{}
-	}
-	if req.NetworkingConfig == nil {
-		req.NetworkingConfig = &network.NetworkingConfig{}
 	}
 	name := strings.TrimPrefix(q.Get("name"), "/")
 	if len(name) > maxNameBytes {
@@ -185,22 +187,39 @@ func (h *handlers) containerRename(w http.ResponseWriter, r *http.Request) error
 func (h *handlers) containerRemove(w http.ResponseWriter, r *http.Request) error {
 	q := r.URL.Query()
 	if boolQuery(q, "link") {
-		return errkind.NotBuilt("links between containers are not supported by Skein: put the containers on one network instead")
+		return errkind.Conflict("Conflict, cannot remove the default link name of the container: name a link as CONTAINER/ALIAS")
 	}
 	return onContainer(w, r, func(ref string) error {
 		return h.Containers.ContainerRemove(r.Context(), ref, boolQuery(q, "force"), boolQuery(q, "v"))
 	})
 }
 
+func (h *handlers) linkRemove(w http.ResponseWriter, r *http.Request) error {
+	if !boolQuery(r.URL.Query(), "link") {
+		return errkind.NotFound("page not found")
+	}
+	return onContainer(w, r, func(ref string) error { return h.Networks.LinkRemove(r.Context(), ref, r.PathValue("alias")) })
+}
+
 // sizeQuery reads a terminal's size.
 func sizeQuery(r *http.Request) (rows, cols uint16, err error) {
 	q := r.URL.Query()
-	hh, err := uintQuery(q, "h", 16)
-	if err != nil {
-		return 0, 0, err
+	if rows, err = dimension("height", q.Get("h")); err == nil {
+		cols, err = dimension("width", q.Get("w"))
 	}
-	ww, err := uintQuery(q, "w", 16)
-	return uint16(hh), uint16(ww), err
+	return rows, cols, err
+}
+
+// dimension takes 32 bits, as Docker does; a terminal has 16.
+func dimension(name, text string) (uint16, error) {
+	n, err := strconv.ParseInt(text, 10, 64)
+	if err = errors.Unwrap(err); err == nil && (n < 0 || n > math.MaxUint32) {
+		err = strconv.ErrRange
+	}
+	if err != nil {
+		return 0, errkind.Invalid("invalid resize %s %q: %v", name, text, err)
+	}
+	return uint16(min(n, math.MaxUint16)), nil
 }
 
 func (h *handlers) containerResize(w http.ResponseWriter, r *http.Request) error {

@@ -34,7 +34,13 @@ func (h *handlers) diskUsage(w http.ResponseWriter, r *http.Request) error {
 	if apiMinor(r) < totalsMinor {
 		return writeJSON(w, http.StatusOK, u.Lists(want))
 	}
-	return writeJSON(w, http.StatusOK, u.Totals(want, boolQuery(q, "verbose")))
+	if boolQuery(q, "verbose") {
+		return writeJSON(w, http.StatusOK, u.Totals(want, true))
+	}
+	return writeJSON(w, http.StatusOK, struct { // SDKs negotiate the newest version and still read the lists
+		system.DiskUsage
+		diskusage.Lists
+	}{u.Totals(want, false), u.Lists(want)})
 }
 
 func (h *handlers) used(ctx context.Context, want func(system.DiskUsageObject) bool) (u diskusage.Usage, err error) {

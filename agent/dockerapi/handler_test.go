@@ -72,6 +72,12 @@ func TestAnswers(t *testing.T) {
 		{"POST", "/containers/web/exec", `{"Cmd":[]}`, 400, `{"message":"No exec command specified"}`},
 		{"GET", "/exec/nope/json", "", 404, `{"message":"No such exec instance: nope"}`},
 		{"POST", "/containers/web/resize?h=24&w=80", "", 200, ``},
+		{"POST", "/containers/web/resize?h=-1&w=80", "", 400, `{"message":"invalid resize height \"-1\": value out of range"}`},
+		{"POST", "/containers/web/resize?h=24", "", 400, `{"message":"invalid resize width \"\": invalid syntax"}`},
+		{"GET", "/containers/web/attach/ws", "", 400, `{"message":"attach/ws needs a WebSocket…`},
+		{"DELETE", "/containers/web/db?link=1", "", 404, `{"message":"No such container: web/db"}`},
+		{"GET", "/networks/", "", 200, `[{"Name":…`},
+		{"POST", "/images/create?fromImage=web", "", 200, `{"status":"Pulling web:1"}` + "\r\n" + `{"status":"Pulling web:2"}`},
 		{"POST", "/containers/web/update", "{}", 501, `{"message":"updating a container's limits is not built yet in Skein"}`},
 
 		{"GET", "/images/localhost:5000/a/b/missing/json", "", 404, `{"message":"No such image: localhost:5000/a/b/missing"}`},
@@ -102,7 +108,7 @@ func TestAnswers(t *testing.T) {
 
 		{"GET", "/v1.50/system/df", "", 200, `{"LayersSize":7,"Images":[{"Containers":0,"Created":1,"Id":"` + dockerapitest.Digest + `"…`},
 		{"GET", "/v1.50/system/df?type=volume", "", 200, `{"LayersSize":0,"Images":null,"Containers":null,"Volumes":[],"BuildCache":null}`},
-		{"GET", "/v1.55/system/df", "", 200, `{"ImageUsage":{"Reclaimable":7,"TotalCount":1,"TotalSize":7},"ContainerUsage":{"ActiveCount":1,"TotalCount":1},"VolumeUsage":{},"BuildCacheUsage":{}}`},
+		{"GET", "/v1.55/system/df", "", 200, `{"ImageUsage":{"Reclaimable":7,"TotalCount":1,"TotalSize":7},"ContainerUsage":{"ActiveCount":1,"TotalCount":1},"VolumeUsage":{},"BuildCacheUsage":{},"LayersSize":7,"Images":[{…`},
 		{"GET", "/system/df?type=images", "", 400, `{"message":"unknown object type: images"}`},
 		{"POST", "/build/prune", "", 200, `{"CachesDeleted":[],"SpaceReclaimed":0}`},
 

@@ -1,15 +1,19 @@
 package dockerapi
 
 import (
+	"context"
 	"io"
 	"net/http"
 	"strings"
 
+	"skein/agent/dockerapi/legacy"
 	"skein/runtime/errkind"
 
 	"github.com/containerd/platforms"
 	"github.com/distribution/reference"
 	"github.com/moby/moby/api/types/image"
+	"github.com/moby/moby/api/types/jsonstream"
+	"github.com/moby/moby/api/types/registry"
 )
 
 func (h *handlers) imageRoutes() []route {
@@ -60,7 +64,7 @@ func (h *handlers) imageList(w http.ResponseWriter, r *http.Request) error {
 	if list == nil {
 		list = []image.Summary{}
 	}
-	return writeJSON(w, http.StatusOK, list)
+	return writeJSON(w, http.StatusOK, legacy.Images(apiMinor(r), list))
 }
 
 // imageCreate pulls or, with fromSrc, imports.
@@ -78,7 +82,24 @@ func (h *handlers) imageCreate(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	p := &progress{w: w, hold: true}
-	return p.finish(h.Images.ImagePull(r.Context(), ref, registryAuth(r), platform, p.emit))
+	return p.finish(pull(r.Context(), h.Images, ref, registryAuth(r), platform, p.emit))
+}
+
+// pull fetches ref, or all tags of the repository if it has neither tag nor digest.
+func pull(ctx context.Context, images Images, ref string, auth *registry.AuthConfig, platform string, emit func(jsonstream.Message)) error {
+	if named, err := reference.ParseNormalizedNamed(ref); err != nil || !reference.IsNameOnly(named) {
+		return images.ImagePull(ctx, ref, auth, platform, emit)
+	}
+	tags, err := images.RemoteTags(ctx, ref, auth)
+	if err != nil {
+		return err
+	}
+	for _, tag := range tags {
+		if err := images.ImagePull(ctx, ref+":"+tag, auth, platform, emit); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // pullRef puts the name and the tag or digest of a pull together.
@@ -95,7 +116,7 @@ func pullRef(name, tag string) (string, error) {
 	}
 	switch {
 	case tag == "" && reference.IsNameOnly(named):
-		return "", errkind.NotBuilt("pulling all tags of %s is not built yet: name one tag", reference.FamiliarName(named))
+		return reference.FamiliarName(named), nil
 	case tag == "":
 		return name, nil
 	case strings.Contains(tag, ":"):
@@ -119,7 +140,9 @@ func (h *handlers) imageLoad(w http.ResponseWriter, r *http.Request) error {
 		}
 	}
 	p := &progress{w: w}
-	return p.finish(h.Images.ImageLoad(r.Context(), r.Body, p.emit))
+	err := h.Images.ImageLoad(r.Context(), r.Body, p.emit)
+	p.begin() // Docker reports a bad archive in the stream, and SDKs look for it there
+	return p.finish(err)
 }
 
 // imageSave streams a tar file. An error before its first byte has its own status, a later one cuts the connection.
@@ -175,7 +198,7 @@ func (h *handlers) imageInspect(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	return writeJSON(w, http.StatusOK, img)
+	return writeJSON(w, http.StatusOK, legacy.Image(apiMinor(r), img))
 }
 
 func (h *handlers) imageHistory(w http.ResponseWriter, r *http.Request) error {

@@ -42,9 +42,9 @@ func missingRoutes() []route {
 		{"GET /volumes/{id}", missing("get %s: no such volume")},
 		{"GET /plugins/{id}/json", missing("plugin \"%s\" not found")},
 		{"/plugins/{rest...}", unsupported("engine plugins")},
-		{"/containers/{id}/checkpoints", unsupported("checkpoints")},
+		{"GET /containers/{id}/checkpoints", unsupported("checkpoints")},
+		{"POST /containers/{id}/checkpoints", unsupported("checkpoints")},
 		{"/containers/{id}/checkpoints/{rest...}", unsupported("checkpoints")},
-		{"GET /containers/{id}/attach/ws", unsupported("attaches over WebSocket")},
 	}
 	for pattern, what := range map[string]string{
 		"/volumes/{rest...}":           "the volumes part of the API",
@@ -58,7 +58,8 @@ func missingRoutes() []route {
 		"GET /containers/{id}/stats":   "container statistics",
 		"GET /containers/{id}/changes": "the list of a container's changed files",
 		"GET /containers/{id}/export":  "exporting a container",
-		"/containers/{id}/archive":     "copying files from and to a container",
+		"GET /containers/{id}/archive": "copying files from and to a container",
+		"PUT /containers/{id}/archive": "copying files from and to a container",
 		"POST /containers/{id}/update": "updating a container's limits",
 	} {
 		routes = append(routes, route{pattern, unbuilt(what)})

@@ -29,7 +29,7 @@ func (h *handlers) networkPrune(w http.ResponseWriter, r *http.Request) error {
 			return err
 		}
 	}
-	all, clusterErr, err := h.networks(r.Context())
+	all, clusterErr, err := h.networks(r.Context(), "")
 	if err != nil {
 		return err
 	}

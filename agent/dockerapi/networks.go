@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/api/types/swarm"
 
@@ -25,6 +26,7 @@ var networkFilters = []string{"dangling", "driver", "id", "label", "name", "scop
 func (h *handlers) networkRoutes() []route {
 	return []route{
 		{"GET /networks", h.networkList},
+		{"GET /networks/{$}", h.networkList},
 		{"POST /networks/create", h.networkCreate},
 		{"POST /networks/prune", h.networkPrune},
 		{"GET /networks/{id}", h.networkInspect},
@@ -42,13 +44,18 @@ const workerTimeout = 2 * time.Second
 
 // networks returns this node's networks and, on a manager, the cluster's; on a worker those of the cluster that concern it. A network that the
 // node knows too is listed once. Without an answer of the managers the node's are returned all the same, and on a manager why in clusterErr.
-func (h *handlers) networks(ctx context.Context) (all []network.Inspect, clusterErr, err error) {
-	all, err = h.Networks.NetworkList(ctx)
+// A ref that is not empty lets it leave out the networks that ref cannot mean.
+func (h *handlers) networks(ctx context.Context, ref string) (all []network.Inspect, clusterErr, err error) {
+	all, err = h.Networks.NetworkList(ctx, ref)
 	info := h.Swarm.SwarmInfo(ctx)
+	if info.LocalNodeState == swarm.LocalNodeStateInactive {
+		all = withoutRemoved(all, nil)
+	}
 	if err != nil || info.LocalNodeState != swarm.LocalNodeStateActive {
 		return all, nil, err
 	}
-	ask, bound := h.clusterNetworks, networksTimeout
+	ask := func(ctx context.Context) ([]network.Inspect, error) { return h.clusterNetworks(ctx, ref) }
+	bound := networksTimeout
 	if !info.ControlAvailable {
 		ask, bound = h.Swarm.NodeNetworks, workerTimeout
 	}
@@ -60,6 +67,9 @@ func (h *handlers) networks(ctx context.Context) (all []network.Inspect, cluster
 	}
 	if err != nil {
 		return all, err, nil
+	}
+	if info.ControlAvailable {
+		all = withoutRemoved(all, cluster)
 	}
 	at := make(map[string]int, len(all))
 	for i, n := range all {
@@ -76,10 +86,31 @@ func (h *handlers) networks(ctx context.Context) (all []network.Inspect, cluster
 	return all, nil, nil
 }
 
-func (h *handlers) clusterNetworks(ctx context.Context) ([]network.Inspect, error) {
+// withoutRemoved drops the networks that the cluster has removed and the node still has, while their last tasks stop. A stack deploy that
+// saw one would not create it again.
+func withoutRemoved(node, cluster []network.Inspect) []network.Inspect {
+	exists := make(map[string]bool, len(cluster))
+	for _, n := range cluster {
+		exists[n.ID] = true
+	}
+	return slices.DeleteFunc(node, func(n network.Inspect) bool { return n.Scope == scopeSwarm && !exists[n.ID] })
+}
+
+func (h *handlers) clusterNetworks(ctx context.Context, ref string) ([]network.Inspect, error) {
 	ctl, err := h.control(ctx)
 	if err != nil {
 		return nil, err
+	}
+	if ref != "" {
+		obj, err := ctl.GetNetwork(ctx, &api.GetRequest{Ref: ref})
+		if errdefs.IsNotFound(api.FromGRPC(err)) {
+			return nil, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		one := make([]network.Inspect, 1)
+		return one, decodeObject(obj.GetJson(), &one[0], "network "+ref)
 	}
 	var list []network.Inspect
 	err = api.EachPage(ctx, &api.ListRequest{}, lists(ctl.ListNetworks), func(objects [][]byte) error {
@@ -100,7 +131,7 @@ func (h *handlers) networkList(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	all, clusterErr, err := h.networks(r.Context())
+	all, clusterErr, err := h.networks(r.Context(), "")
 	if err != nil {
 		return err
 	}
@@ -177,7 +208,7 @@ func predefined(ref string) (network.Inspect, bool) {
 
 // findNetwork resolves a name, id or unique id prefix; an exact id wins over a name, a name over a prefix.
 func (h *handlers) findNetwork(ctx context.Context, ref, scope string) (network.Inspect, error) {
-	all, clusterErr, err := h.networks(ctx)
+	all, clusterErr, err := h.networks(ctx, ref)
 	if err != nil {
 		return network.Inspect{}, err
 	}

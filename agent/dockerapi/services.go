@@ -7,6 +7,7 @@ import (
 	"github.com/moby/moby/api/types/registry"
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/agent/dockerapi/pintag"
 	"skein/manager/api"
 	"skein/runtime/errkind"
 )
@@ -106,13 +107,37 @@ func (h *handlers) serviceUpdate(w http.ResponseWriter, r *http.Request) error {
 	default:
 		return errkind.Invalid("invalid value for \"registryAuthFrom\": %q", string(from))
 	}
+	var warnings []string
+	if rollback == "" && pintag.Affected(r.UserAgent()) {
+		if raw, warnings, err = h.pinTag(r, ctl, ref, raw); err != nil {
+			return err
+		}
+	}
 	upd, err := ctl.UpdateService(r.Context(), &api.UpdateRequest{
 		Ref: ref, Version: version, SpecJson: withoutParameters(raw), RegistryAuth: auth, RegistryAuthFrom: authFrom, Rollback: rollback,
 	})
 	if err != nil {
 		return err
 	}
-	return writeJSON(w, http.StatusOK, swarm.ServiceUpdateResponse{Warnings: upd.GetWarnings()})
+	return writeJSON(w, http.StatusOK, swarm.ServiceUpdateResponse{Warnings: append(warnings, upd.GetWarnings()...)})
+}
+
+// pinTag resolves the image of an update as the client should have. A registry that does not answer is a warning there, too.
+func (h *handlers) pinTag(r *http.Request, ctl api.ControlClient, ref string, spec []byte) (pinned []byte, warnings []string, err error) {
+	old, err := ctl.GetService(r.Context(), &api.GetRequest{Ref: ref})
+	if err != nil {
+		return nil, nil, err
+	}
+	tag := pintag.Tag(old.GetJson(), spec)
+	if tag == "" {
+		return spec, nil, nil
+	}
+	found, err := h.Images.Distribution(r.Context(), tag, registryAuth(r))
+	if err != nil {
+		return spec, []string{"image " + tag + " could not be accessed on a registry to record its digest, so nodes may run different versions of it: " + err.Error()}, nil
+	}
+	pinned, err = pintag.WithImage(spec, tag+"@"+found.Descriptor.Digest.String())
+	return pinned, nil, err
 }
 
 func (h *handlers) serviceRemove(_ http.ResponseWriter, r *http.Request) error {

@@ -137,7 +137,11 @@ func hijack(w http.ResponseWriter, r *http.Request, contentType string) (*hijack
 	if r.Header.Get("Upgrade") != "" {
 		head = "HTTP/1.1 101 UPGRADED\r\nContent-Type: " + contentType + "\r\nConnection: Upgrade\r\nUpgrade: tcp\r\n\r\n"
 	}
-	return takeOver(w, head)
+	c, err := takeOver(w, head)
+	if err == nil {
+		AwaitRead(c.conn)
+	}
+	return c, err
 }
 
 // takeOver takes the connection from the server and answers with head.
@@ -229,15 +233,20 @@ func (p *progress) write(v any) {
 	p.send(v)
 }
 
-func (p *progress) send(v any) {
-	if p.err != nil {
-		return
-	}
+// begin sends the header, once.
+func (p *progress) begin() {
 	if !p.began {
 		p.began = true
 		p.w.Header().Set("Content-Type", "application/json")
 		p.w.WriteHeader(http.StatusOK)
 	}
+}
+
+func (p *progress) send(v any) {
+	if p.err != nil {
+		return
+	}
+	p.begin()
 	b, err := json.Marshal(v)
 	if err == nil {
 		_, err = p.w.Write(append(b, '\r', '\n'))
@@ -256,10 +265,7 @@ func (p *progress) finish(err error) error {
 		for _, m := range p.first {
 			p.send(m)
 		}
-		if !p.began {
-			p.w.Header().Set("Content-Type", "application/json")
-			p.w.WriteHeader(http.StatusOK)
-		}
+		p.begin()
 		return nil
 	}
 	if !p.began {

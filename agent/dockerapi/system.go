@@ -14,6 +14,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 	"github.com/moby/moby/api/types/system"
 
+	"skein/agent/dockerapi/legacy"
 	"skein/manager/api"
 	"skein/runtime/errkind"
 )
@@ -72,13 +73,19 @@ func (h *handlers) version(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	v.APIVersion, v.MinAPIVersion = MaxAPIVersion, MinAPIVersion
+	v.Components = append(v.Components, system.ComponentVersion{Name: "Skein", Version: v.Version})
+	v.Version = engineVersion(v.Version)
 	for i, c := range v.Components {
 		if c.Name == "Engine" {
-			v.Components[i].Details = engineDetails(v, c.Details)
+			v.Components[i].Version, v.Components[i].Details = v.Version, engineDetails(v, c.Details)
 		}
 	}
 	return writeJSON(w, http.StatusOK, v)
 }
+
+// engineVersion begins with the release of Docker whose API is served, because tools choose features by that number. Skein's own version
+// is build metadata, as distributions add theirs: a pre-release suffix would fail their comparisons.
+func engineVersion(own string) string { return "29.0.0+skein." + strings.ReplaceAll(own, "+", ".") }
 
 // engineDetails completes what clients print of the engine; what the backend said stands, except for the API's versions.
 func engineDetails(v system.VersionResponse, said map[string]string) map[string]string {
@@ -96,6 +103,7 @@ func (h *handlers) info(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	info.ServerVersion = engineVersion(info.ServerVersion)
 	if h.Builder != nil { // tells buildx that OCI outputs, several platforms and pushes work
 		info.DriverStatus = append(info.DriverStatus, [2]string{"driver-type", "io.containerd.snapshotter.v1"})
 	}
@@ -187,11 +195,11 @@ func (h *handlers) events(w http.ResponseWriter, r *http.Request) error {
 	}
 	w.Header().Set("Content-Type", eventsType(r))
 	w.WriteHeader(http.StatusOK)
-	return streamEvents(ctx, w, ch)
+	return streamEvents(ctx, w, apiMinor(r), ch)
 }
 
 // streamEvents writes events until the backend closes the channel: that is how it says that the time is up and all before it was told.
-func streamEvents(ctx context.Context, w http.ResponseWriter, ch <-chan events.Message) error {
+func streamEvents(ctx context.Context, w http.ResponseWriter, minor int, ch <-chan events.Message) error {
 	rc := http.NewResponseController(w)
 	if err := rc.Flush(); err != nil {
 		return err
@@ -204,7 +212,7 @@ func streamEvents(ctx context.Context, w http.ResponseWriter, ch <-chan events.M
 			if !ok {
 				return nil
 			}
-			if err := encodeJSON(w, e); err != nil {
+			if err := encodeJSON(w, legacy.Event(minor, e)); err != nil {
 				return err
 			}
 			if err := rc.Flush(); err != nil {

@@ -20,6 +20,7 @@ import (
 	"skein/agent/engine/health"
 	"skein/agent/engine/record"
 	"skein/agent/engine/spec"
+	"skein/agent/task"
 	"skein/runtime"
 	"skein/runtime/errkind"
 	"skein/runtime/image"
@@ -49,6 +50,9 @@ func (e *Engine) ContainerStart(ctx context.Context, ref string) error {
 	if r.State.Active() {
 		return dockerapi.ErrNotModified
 	}
+	if r.Task != "" && !r.State.StartedAt.IsZero() {
+		return errTaskEnded(r)
+	}
 	if r.Damage != "" {
 		return errkind.Conflict("%s", r.Damage)
 	}
@@ -57,6 +61,12 @@ func (e *Engine) ContainerStart(ctx context.Context, ref string) error {
 		return err
 	}
 	return e.start(ctx, c)
+}
+
+// errTaskEnded refuses a second run of a task: its addresses and secrets are given up, and its replacement would run beside it.
+func errTaskEnded(r record.Container) error {
+	err := errkind.Conflict("container %s is a task of a service, which starts it once: use \"docker service update --force\" for new tasks", r.Name)
+	return task.Fatal{Err: err}
 }
 
 // start prepares root filesystem, sandbox and process, and executes it. The caller holds c.Op.
@@ -295,7 +305,7 @@ func (e *Engine) signal(ctx context.Context, c *containers.Entry, n syscall.Sign
 	return nil
 }
 
-// ContainerRestart stops a running container and starts it.
+// ContainerRestart stops a running container and starts it. That of a task is only stopped: its service starts the next one.
 func (e *Engine) ContainerRestart(ctx context.Context, ref string, o dockerapi.StopOptions) error {
 	c, err := e.containers.Acquire(ref)
 	if err != nil {
@@ -304,6 +314,12 @@ func (e *Engine) ContainerRestart(ctx context.Context, ref string, o dockerapi.S
 	defer c.Op.Unlock()
 	ctx, done := e.untilShutdown(ctx)
 	defer done()
+	if r := c.Record(); r.Task != "" {
+		if !r.State.Active() {
+			return errTaskEnded(r)
+		}
+		return e.stop(ctx, c, o)
+	}
 	if c.Record().State.Active() {
 		if err := c.Update(func(r *record.Container) { r.State.StoppedByUser = true }); err != nil {
 			return err

@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"errors"
+	"os"
 	"slices"
 	"testing"
 
@@ -29,4 +31,20 @@ func TestRenameInDNS(t *testing.T) {
 	if got := b.record(id).Networks["nn"].DNSNames; !slices.Equal(got, want) {
 		t.Errorf("the record says %q", got)
 	}
+}
+
+func TestRenameThatCannotBeWritten(t *testing.T) {
+	b := newBench(t)
+	id := b.create("one", container.HostConfig{})
+	dir := b.e.containers.Dir(id)
+	if err := errors.Join(os.RemoveAll(dir), os.WriteFile(dir, nil, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	if err := b.e.ContainerRename(t.Context(), id, "two"); err == nil {
+		t.Fatal("renamed without a directory")
+	}
+	if _, err := b.e.containers.Find("one"); err != nil || b.record(id).Name != "one" {
+		t.Errorf("it is called %q; by its old name: %v", b.record(id).Name, err)
+	}
+	b.create("two", container.HostConfig{})
 }

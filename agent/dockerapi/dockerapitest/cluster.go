@@ -474,3 +474,18 @@ func (s *chunks) Recv() (*api.LogChunk, error) {
 	s.list = s.list[1:]
 	return c, nil
 }
+
+// GetNetwork finds one of ListNetworks by name or id.
+func (c *Cluster) GetNetwork(ctx context.Context, r *api.GetRequest, _ ...grpc.CallOption) (*api.Object, error) {
+	list, err := c.ListNetworks(ctx, &api.ListRequest{})
+	if err != nil {
+		return nil, err
+	}
+	for _, raw := range list.Json {
+		var n network.Inspect
+		if json.Unmarshal(raw, &n) == nil && (n.Name == r.Ref || n.ID == r.Ref) {
+			return &api.Object{Json: raw}, nil
+		}
+	}
+	return nil, api.Errorf(errdefs.ErrNotFound, "network %s not found", r.Ref)
+}

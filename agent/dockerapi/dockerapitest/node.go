@@ -416,8 +416,18 @@ func (n *Node) Distribution(_ context.Context, _ string, auth *registry.AuthConf
 	return d, nil
 }
 
+// RemoteTags are 1 and 2.
+func (n *Node) RemoteTags(context.Context, string, *registry.AuthConfig) ([]string, error) {
+	return []string{"1", "2"}, nil
+}
+
+// LinkRemove finds no link.
+func (n *Node) LinkRemove(_ context.Context, ref, alias string) error {
+	return api.Errorf(errdefs.ErrNotFound, "No such container: %s/%s", ref, alias)
+}
+
 // NetworkList is Nets.
-func (n *Node) NetworkList(context.Context) ([]network.Inspect, error) {
+func (n *Node) NetworkList(context.Context, string) ([]network.Inspect, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return append([]network.Inspect(nil), n.Nets...), nil

@@ -24,15 +24,15 @@ func (a *Attachments) NoteTables(t agent.Tables) {
 	a.mu.Unlock()
 }
 
-// List describes the cluster networks that this node has endpoint tables of, with its own containers on them.
-func (a *Attachments) List() []network.Inspect {
+// List describes the cluster networks that this node has endpoint tables of and that keep selects, with its own containers on them.
+func (a *Attachments) List(keep func(id, name string) bool) []network.Inspect {
 	a.mu.Lock()
 	t := a.tables
 	a.mu.Unlock()
 	var out []network.Inspect
 	for _, id := range slices.Sorted(maps.Keys(t.Networks)) {
 		tab := t.Networks[id]
-		if tab.Network == nil {
+		if tab.Network == nil || !keep(id, tab.Network.Name) {
 			continue
 		}
 		in := describeNetwork(tab.Network)
@@ -40,7 +40,7 @@ func (a *Attachments) List() []network.Inspect {
 		in.Peers, in.Services = peersOf(tab), servicesOf(tab, t)
 		out = append(out, in)
 	}
-	if n := t.Mesh.Network; n.GetId() != "" {
+	if n := t.Mesh.Network; n.GetId() != "" && keep(n.Id, n.Name) {
 		in := describeNetwork(n)
 		in.Peers, in.Containers = peersOf(t.Mesh), map[string]network.EndpointResource{}
 		for _, c := range a.cfg.Containers.All() {

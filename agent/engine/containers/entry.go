@@ -81,8 +81,14 @@ func (c *Entry) Acquire() error {
 	return nil
 }
 
-// Update changes the record, writes it if that changed anything, and wakes the watchers.
-func (c *Entry) Update(f func(*record.Container)) error {
+// Update changes the record, writes it if that changed anything, and wakes the watchers. The change stays in memory if the write fails: it
+// describes what has happened.
+func (c *Entry) Update(f func(*record.Container)) error { return c.update(f, nil) }
+
+// Commit is Update for a change that is taken back if the write fails. Nobody sees the record between f and undo.
+func (c *Entry) Commit(f, undo func(*record.Container)) error { return c.update(f, undo) }
+
+func (c *Entry) update(f, undo func(*record.Container)) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.gone {
@@ -92,6 +98,9 @@ func (c *Entry) Update(f func(*record.Container)) error {
 	var err error
 	if c.rec.Damage == "" {
 		err = c.save()
+	}
+	if err != nil && undo != nil {
+		undo(&c.rec)
 	}
 	close(c.changed)
 	c.changed = make(chan struct{})

@@ -43,16 +43,17 @@ func (t *Table) Rename(c *Entry, name string) error {
 		return nameInUse(name, id)
 	}
 	t.names[name] = c.rec.ID
-	delete(t.names, old)
 	t.mu.Unlock()
-	if err := c.Update(func(r *record.Container) { r.Name = name }); err != nil {
-		t.mu.Lock()
-		delete(t.names, name)
-		t.names[old] = c.rec.ID
-		t.mu.Unlock()
-		return err
+	// It has both names meanwhile, so that the old one is still its own if the write fails.
+	err := c.Commit(func(r *record.Container) { r.Name = name }, func(r *record.Container) { r.Name = old })
+	unused := old
+	if err != nil {
+		unused = name
 	}
-	return nil
+	t.mu.Lock()
+	delete(t.names, unused)
+	t.mu.Unlock()
+	return err
 }
 
 func nameInUse(name, id string) error {

@@ -54,6 +54,9 @@ func (xs *Runner) Probe(ctx context.Context, r record.Container, cmd []string, t
 		res.ExitCode = -1
 		if errors.Is(limit.Err(), context.DeadlineExceeded) {
 			res.Output = fmt.Sprintf("Health check exceeded timeout (%v)", timeout)
+			if said := out.String(); said != "" {
+				res.Output += ": " + said
+			}
 		}
 	}
 	return res

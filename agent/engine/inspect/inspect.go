@@ -9,7 +9,9 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/network"
+	"github.com/moby/moby/api/types/storage"
 
+	"skein/agent/engine/containers"
 	"skein/agent/engine/files"
 	"skein/agent/engine/localnet"
 	"skein/agent/engine/logopts"
@@ -34,7 +36,7 @@ func (in *Inspector) ContainerInspect(ctx context.Context, ref string, size bool
 		State: &container.State{
 			Status: r.State.Status, Running: r.State.Active() || r.State.Status == container.StateRestarting, Paused: r.State.Status == container.StatePaused,
 			Restarting: r.State.Status == container.StateRestarting, OOMKilled: r.State.OOMKilled, Pid: r.State.Pid, ExitCode: r.State.ExitCode,
-			Error: r.State.Error, StartedAt: stamp(r.State.StartedAt), FinishedAt: stamp(r.State.FinishedAt), Health: c.Health(),
+			Error: r.State.Error, StartedAt: stamp(r.State.StartedAt), FinishedAt: stamp(r.State.FinishedAt), Health: health(c, r),
 		},
 		NetworkSettings: &container.NetworkSettings{SandboxID: r.ID, SandboxKey: in.cfg.Networks.NamespacePath(r), Ports: portMap(r), Networks: r.Networks},
 	}
@@ -43,14 +45,36 @@ func (in *Inspector) ContainerInspect(ctx context.Context, ref string, size bool
 		hc.Links = in.cfg.Networks.Links(r)
 		out.HostConfig = &hc
 	}
-	if out.State.Health != nil && !r.State.Active() {
-		out.State.Health.Status = container.Unhealthy // docker's word for what is not probed any more
-	}
+	out.GraphDriver = in.graphDriver(ctx, r)
 	if size {
 		rw, all := in.sizes(ctx, r)
 		out.SizeRw, out.SizeRootFs = &rw, &all
 	}
 	return out, nil
+}
+
+func health(c *containers.Entry, r record.Container) *container.Health {
+	h := c.Health()
+	if h != nil && !r.State.Active() {
+		h.Status = container.Unhealthy // docker's word for what is not probed any more
+	}
+	return h
+}
+
+// graphDriver names the directories of a container's layers, once it was started. There is no MergedDir: the root is mounted in the
+// container's namespace only.
+func (in *Inspector) graphDriver(ctx context.Context, r record.Container) *storage.DriverData {
+	d := &storage.DriverData{Name: "overlayfs", Data: map[string]string{"ID": r.ID}}
+	keys := map[string]string{"lowerdir": "LowerDir", "upperdir": "UpperDir", "workdir": "WorkDir"}
+	mounts, _ := in.cfg.Images.Mounts(ctx, r.ID)
+	for _, m := range mounts {
+		for _, option := range m.Options {
+			if name, dir, _ := strings.Cut(option, "="); keys[name] != "" {
+				d.Data[keys[name]] = dir
+			}
+		}
+	}
+	return d
 }
 
 func stamp(t time.Time) string { return t.Format(time.RFC3339Nano) }

@@ -64,6 +64,11 @@ func (in *Inspector) Summary(c *containers.Entry, r record.Container) container.
 		s.Status += " (damaged)"
 	}
 	s.HostConfig.NetworkMode = string(r.HostConfig.NetworkMode)
+	s.HostConfig.Annotations = r.HostConfig.Annotations
+	s.Health = &container.HealthSummary{Status: container.NoHealthcheck}
+	if h := health(c, r); h != nil {
+		s.Health.Status, s.Health.FailingStreak = h.Status, h.FailingStreak
+	}
 	published := map[portKey]bool{}
 	for _, hp := range r.Published() {
 		published[portKey{hp.Protocol, hp.Target}] = true

@@ -1,6 +1,7 @@
 package networking
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -39,6 +40,26 @@ func (nw *Service) CheckLinks(hc *container.HostConfig) ([]record.Link, error) {
 		out = append(out, record.Link{ID: c.Record().ID, Alias: alias})
 	}
 	return out, nil
+}
+
+// LinkRemove deletes a container's link. As with Docker, a running container keeps the line in its hosts file until its next start.
+func (nw *Service) LinkRemove(_ context.Context, ref, alias string) error {
+	c, err := nw.cfg.Containers.Acquire(ref)
+	if err != nil {
+		return err
+	}
+	defer c.Op.Unlock()
+	old := c.Record()
+	next := old
+	i := slices.IndexFunc(next.Links, func(l record.Link) bool { return l.Alias == alias })
+	if i < 0 {
+		return errkind.NotFound("No such container: %s/%s", ref, alias)
+	}
+	next.Links = slices.Concat(next.Links[:i], next.Links[i+1:])
+	hc := *next.HostConfig
+	hc.Links = nw.Links(next)
+	return c.Commit(func(r *record.Container) { r.Links, r.HostConfig = next.Links, &hc },
+		func(r *record.Container) { r.Links, r.HostConfig = old.Links, old.HostConfig })
 }
 
 // linked lists the containers that r links to and that are still there.

@@ -2,6 +2,7 @@ package networking
 
 import (
 	"context"
+	"strings"
 
 	"github.com/moby/moby/api/types/network"
 
@@ -9,27 +10,27 @@ import (
 	"skein/overlay"
 )
 
-// NetworkList returns the networks of this node, and those of the cluster that it has tables of.
-func (nw *Service) NetworkList(context.Context) ([]network.Inspect, error) {
+// NetworkList returns the networks of this node, and those of the cluster that it has tables of, whose name is ref or whose id begins so.
+func (nw *Service) NetworkList(_ context.Context, ref string) ([]network.Inspect, error) {
+	meant := func(id, name string) bool { return name == ref || strings.HasPrefix(id, ref) }
 	out := []network.Inspect{}
+	endpoints := map[string]map[string]network.EndpointResource{} // by network and container
 	for _, l := range nw.cfg.Local.List() {
-		out = append(out, nw.inspectNetwork(l))
+		if meant(l.ID, l.Name) {
+			in := nw.cfg.Local.Inspect(l)
+			out, endpoints[l.ID] = append(out, in), in.Containers
+		}
 	}
-	return append(out, nw.cfg.Attachments.List()...), nil
-}
-
-func (nw *Service) inspectNetwork(l *localnet.Network) network.Inspect {
-	in := nw.cfg.Local.Inspect(l)
 	for _, c := range nw.cfg.Containers.All() {
 		r := c.Record()
 		for _, b := range r.Sandbox.Bridges {
-			if b.BridgeID == l.ID && !r.State.Clean {
-				in.Containers[r.ID] = network.EndpointResource{Name: r.Name, EndpointID: localnet.EndpointID(r.ID, l.ID), MacAddress: network.HardwareAddr(overlay.StationOf(b)),
+			if on := endpoints[b.BridgeID]; on != nil && !r.State.Clean {
+				on[r.ID] = network.EndpointResource{Name: r.Name, EndpointID: localnet.EndpointID(r.ID, b.BridgeID), MacAddress: network.HardwareAddr(overlay.StationOf(b)),
 					IPv4Address: b.Addr4, IPv6Address: b.Addr6}
 			}
 		}
 	}
-	return in
+	return append(out, nw.cfg.Attachments.List(meant)...), nil
 }
 
 // NetworkCreate makes a single-host network.

@@ -24,7 +24,7 @@ type Attachments interface {
 	Allocate(ctx context.Context, next record.Container, sb *overlay.Sandbox, nets map[string]*network.EndpointSettings) error
 	Changed()
 	Find(ctx context.Context, ref string) (*network.Inspect, error)
-	List() []network.Inspect
+	List(keep func(id, name string) bool) []network.Inspect
 	NoteTables(t agent.Tables)
 	Reassigned(ctx context.Context, old record.Container, rec *api.AttachmentRecord) (next record.Container, changed bool, err error)
 	Recorded(id string)
