@@ -28,9 +28,11 @@ type herald struct {
 
 // aspect is what events say of an object.
 type aspect struct {
-	name    string
-	version uint64
-	fields  map[string]string // an update tells those that changed, as NAME.old and NAME.new
+	name     string
+	version  uint64
+	revision uint64            // of a service
+	author   string            // of that revision
+	fields   map[string]string // an update tells those that changed, as NAME.old and NAME.new
 }
 
 // proclaim tells events until ctx is done.
@@ -116,6 +118,9 @@ func (h *herald) news(tx store.ReadTx, k store.Key) (e events.Message, ok bool) 
 	}
 	h.known[k] = now
 	e.Type, e.Action, e.Actor.Attributes = typ, events.ActionUpdate, map[string]string{"name": now.name}
+	if now.revision != old.revision && now.author != "" {
+		e.Actor.Attributes["author"] = now.author
+	}
 	if !had {
 		e.Action = events.ActionCreate
 	} else {
@@ -138,6 +143,10 @@ func look(tx store.ReadTx, k store.Key) (events.Type, *api.Meta, aspect) {
 		if o := tx.Service(k.ID); o != nil {
 			typ, meta, a.name = events.ServiceEventType, o.Meta, o.Name
 			serviceFields(o, a.fields)
+			tx.Revisions(o.Id, func(newest *api.Revision) bool {
+				a.revision, a.author = newest.Number, newest.Author
+				return false
+			})
 		}
 	case store.KindNode:
 		if o := tx.Node(k.ID); o != nil {

@@ -13,18 +13,18 @@ import (
 
 // Control is a client of the control service for this node's own API socket: without a network, but with the same checks and forwarding as
 // any request. Errors are of errdefs kinds.
-func (m *Manager) Control() api.ControlClient { return api.NewControlClient(m.local()) }
+func (m *Manager) Control() api.ControlClient { return api.NewControlClient(m.Local()) }
 
 // Images is a client of the images service, as Control is of the control service.
-func (m *Manager) Images() api.ImagesClient { return api.NewImagesClient(m.local()) }
+func (m *Manager) Images() api.ImagesClient { return api.NewImagesClient(m.Local()) }
 
-// local calls the services in this process as this node.
-func (m *Manager) local() *localConn {
+// Local calls the services in this process as this node.
+func (m *Manager) Local() grpc.ClientConnInterface {
 	return &localConn{
 		caller: authz.Caller{NodeIdentity: api.NodeIdentity{NodeID: m.cfg.NodeID, Role: api.RoleManager, ClusterID: m.cfg.ClusterID}, Addr: authz.LocalAddr},
 		outer:  m.authz.Unary(), inner: m.fwd.Unary(),
 		services: map[*grpc.ServiceDesc]any{&api.Control_ServiceDesc: m.srv.control, &api.Membership_ServiceDesc: m.srv.members,
-			&api.Images_ServiceDesc: m.srv.images},
+			&api.Images_ServiceDesc: m.srv.images, &api.Users_ServiceDesc: m.srv.users},
 	}
 }
 
@@ -37,7 +37,9 @@ type localConn struct {
 
 // Invoke runs a unary method's handler behind the same interceptors as on the server.
 func (c *localConn) Invoke(ctx context.Context, method string, args, reply any, _ ...grpc.CallOption) error {
-	ctx = authz.WithCaller(ctx, c.caller)
+	caller := c.caller
+	caller.User = api.AuthorFrom(ctx).User
+	ctx = authz.WithCaller(ctx, caller)
 	for desc, srv := range c.services {
 		for _, md := range desc.Methods {
 			if "/"+desc.ServiceName+"/"+md.MethodName != method {

@@ -34,6 +34,7 @@ import (
 	"skein/manager/keyring"
 	"skein/manager/placement"
 	"skein/manager/store"
+	"skein/manager/users"
 )
 
 // Config of a Manager. All but Join, Disconnect and Logger are required.
@@ -124,6 +125,7 @@ type services struct {
 	control *control.Server
 	members *membership
 	images  *images.Server
+	users   *users.Server
 }
 
 // New puts a manager together. It opens nothing.
@@ -142,6 +144,7 @@ func New(cfg Config) (*Manager, error) {
 	m.srv.ca.AskWith(ca.NewExternal(cfg.Certificate))
 	m.srv.members = &membership{m: m}
 	m.srv.images = images.New(images.Config{Store: m.store, Linearize: group{m}.Linearize, Logger: cfg.Logger})
+	m.srv.users = users.New(m.store, group{m}.Linearize)
 	m.srv.control = control.New(control.Config{
 		Store: m.store, Managers: group{m}, Observer: m.observer, Authority: m.srv.ca, Clouds: cloudauth.New(nil, nil), Logger: cfg.Logger,
 		Checks: []func(*swarm.ServiceSpec) error{
@@ -166,6 +169,7 @@ func (m *Manager) Register(s grpc.ServiceRegistrar) {
 	api.RegisterMembershipServer(s, m.srv.members)
 	api.RegisterDispatcherServer(s, sessions{m.front, m})
 	api.RegisterImagesServer(s, m.srv.images)
+	api.RegisterUsersServer(s, m.srv.users)
 }
 
 // Run opens the log, takes part in the group, joins it first if need be, and leads when it is elected, until ctx is done.

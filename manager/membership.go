@@ -78,7 +78,7 @@ func (m *Manager) Leave(ctx context.Context) error {
 	m.leaving = true
 	m.mu.Unlock()
 	m.HandOver(ctx) // so that nobody waits for an election
-	_, err := api.NewMembershipClient(m.local()).Leave(ctx, &api.MemberRequest{NodeId: m.cfg.NodeID})
+	_, err := api.NewMembershipClient(m.Local()).Leave(ctx, &api.MemberRequest{NodeId: m.cfg.NodeID})
 	if err != nil {
 		return fmt.Errorf("leave the raft group: %w", err)
 	}

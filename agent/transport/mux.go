@@ -4,6 +4,7 @@
 //	"skein-raft"   Raft streams, only with a certificate
 //	"skein-gossip" memberlist streams, only with a certificate
 //	"skein-images" blobs of images, only with a certificate
+//	"skein-api"    relayed requests of the Docker API, only with a certificate
 //
 // It guarantees that a connection it hands out has finished its handshake, that unfinished handshakes and strangers are bounded in number
 // and time, and that no connection waits for a protocol that nobody serves here. It does not decide what a peer may do: authz and the
@@ -78,7 +79,7 @@ func Listen(cfg Config) (*Mux, error) {
 		return nil, fmt.Errorf("listen for nodes on %s: %w", cfg.Addr, err)
 	}
 	server := cfg.Server.Clone()
-	server.NextProtos = []string{api.ALPNGRPC, api.ALPNRaft, api.ALPNGossip, api.ALPNImages}
+	server.NextProtos = []string{api.ALPNGRPC, api.ALPNRaft, api.ALPNGossip, api.ALPNImages, api.ALPNAPI}
 	m := &Mux{
 		ln: ln, server: server, client: cfg.Client, log: cfg.Logger.With("component", "transport"),
 		queues: map[string]*queue{}, done: make(chan struct{}),
@@ -104,6 +105,9 @@ func (m *Mux) Gossip() net.Listener { return m.queues[api.ALPNGossip] }
 
 // Images yields connections of nodes that want images. Accept returns *Conn.
 func (m *Mux) Images() net.Listener { return m.queues[api.ALPNImages] }
+
+// API yields connections of nodes that relay a request of the Docker API. Accept returns *Conn.
+func (m *Mux) API() net.Listener { return m.queues[api.ALPNAPI] }
 
 // Run accepts connections until ctx is done or Close is called, then waits for the handshakes under way.
 func (m *Mux) Run(ctx context.Context) error {

@@ -14,6 +14,7 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/agent"
 	"skein/agent/engine"
 	"skein/agent/engine/tasks"
 	"skein/agent/identity"
@@ -402,7 +403,7 @@ func (m *membership) SwarmLeave(ctx context.Context, force bool) error {
 		return api.Errorf(errdefs.ErrUnavailable, "%s Or leave all the same with \"docker swarm leave --force\".", textLocked)
 	}
 	if n != nil && n.manager != nil && !force {
-		return api.Errorf(errdefs.ErrFailedPrecondition, "You are attempting to leave the swarm on a node that is participating as a manager. Removing this node leaves the swarm with fewer managers; the only way to restore a swarm that has lost consensus is to reinitialize it with `--force-new-cluster`. Use `--force` to suppress this message.")
+		return api.Errorf(errdefs.ErrUnavailable, "You are attempting to leave the swarm on a node that is participating as a manager. Removing this node leaves the swarm with fewer managers; the only way to restore a swarm that has lost consensus is to reinitialize it with `--force-new-cluster`. Use `--force` to suppress this message.")
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanWait) // half-way is no place to stop because the client went
 	defer cancel()
@@ -428,6 +429,7 @@ func (m *membership) clean(ctx context.Context, n *clusterNode, note string) err
 		}
 	}
 	if err == nil {
+		m.eng.Attachments.NoteTables(agent.Tables{}) // or the cluster's networks stay in this node's list
 		err = m.forget()
 	}
 	if err != nil {

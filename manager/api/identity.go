@@ -23,6 +23,7 @@ const (
 	ALPNRaft   = "skein-raft"
 	ALPNGossip = "skein-gossip"
 	ALPNImages = "skein-images"
+	ALPNAPI    = "skein-api"
 )
 
 // ValidRole reports whether role is one of the two.

@@ -66,6 +66,8 @@ const (
 	LevelRecovery = 5
 	// LevelPreferences is the level from which placement preferences spread over other attributes than labels.
 	LevelPreferences = 5
+	// LevelUsers is the level from which the cluster has users and their tokens.
+	LevelUsers = 5
 )
 
 // LevelAdvice ends the errors of what needs a higher feature level than the cluster has.

@@ -29,7 +29,12 @@ type Caller struct {
 	Addr string
 	// Forwarded is set when another manager passed the request on: it must not be passed on again.
 	Forwarded bool
+	// User is the user for whom a manager's API asks, if any. It is recorded, and gives no rights here.
+	User string
 }
+
+// Author names the caller in the history of a service.
+func (c Caller) Author() string { return api.Author{User: c.User, Node: c.NodeID}.String() }
 
 type callerKey struct{}
 

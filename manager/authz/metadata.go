@@ -17,9 +17,12 @@ const (
 	mdAddr = "skein-forwarded-addr"
 )
 
+// mdUser may come with them; older managers do not send it.
+const mdUser = "skein-forwarded-user"
+
 // Outgoing puts the caller into the metadata of a request that this manager passes on. Nothing of the incoming metadata goes along.
 func Outgoing(ctx context.Context, c Caller) context.Context {
-	return metadata.NewOutgoingContext(ctx, metadata.Pairs(mdNode, c.NodeID, mdRole, c.Role, mdAddr, c.Addr))
+	return metadata.NewOutgoingContext(ctx, metadata.Pairs(mdNode, c.NodeID, mdRole, c.Role, mdAddr, c.Addr, mdUser, c.User))
 }
 
 // callerFromMetadata reads a forwarded caller, nil if the request carries none. Anything half is an error.
@@ -33,6 +36,9 @@ func callerFromMetadata(md metadata.MD) (*Caller, error) {
 		return nil, bad
 	}
 	c := &Caller{Forwarded: true}
+	if user := md.Get(mdUser); len(user) == 1 {
+		c.User = user[0]
+	}
 	if _, err := netip.ParseAddr(addr[0]); err == nil {
 		c.Addr = addr[0]
 	} else if addr[0] != "" && addr[0] != LocalAddr {

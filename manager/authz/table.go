@@ -81,6 +81,8 @@ func rules() map[string]rule {
 		api.Control_UpdateDependency_FullMethodName, api.Control_RemoveDependency_FullMethodName,
 		api.Images_GetImageName_FullMethodName, api.Images_ListImageNames_FullMethodName, api.Images_RemoveImageName_FullMethodName,
 		api.Images_PermitImage_FullMethodName, api.Images_GetImagePolicy_FullMethodName, api.Images_SetImagePolicy_FullMethodName,
+		api.Users_ListUsers_FullMethodName, api.Users_ChangeUser_FullMethodName, api.Users_RemoveUser_FullMethodName,
+		api.Users_AddToken_FullMethodName, api.Users_RemoveToken_FullMethodName, api.Users_Authenticate_FullMethodName,
 	} {
 		t[m] = rule{who: managers}
 	}

@@ -90,6 +90,13 @@ func methods() map[string]method {
 		api.Control_UpdateDependency_FullMethodName: write[api.Empty](),
 		api.Control_RemoveDependency_FullMethodName: write[api.Empty](),
 
+		api.Users_ListUsers_FullMethodName:    read[api.AccessRecord](),
+		api.Users_ChangeUser_FullMethodName:   write[api.Empty](),
+		api.Users_RemoveUser_FullMethodName:   write[api.Empty](),
+		api.Users_AddToken_FullMethodName:     write[api.AddTokenReply](),
+		api.Users_RemoveToken_FullMethodName:  write[api.Empty](),
+		api.Users_Authenticate_FullMethodName: read[api.User](),
+
 		api.Images_SetImageName_FullMethodName:    idempotent[api.SetImageNameReply](),
 		api.Images_GetImageName_FullMethodName:    read[api.ImageNameReply](),
 		api.Images_ListImageNames_FullMethodName:  read[api.ImageNames](),
