@@ -1,0 +1,211 @@
+package access
+
+import (
+	"cmp"
+	"encoding/json"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/moby/moby/api/types/network"
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+)
+
+// owned is a service, task, network, secret or config, with its stack.
+type owned struct {
+	id, name, stack string
+	json            []byte
+}
+
+// find looks an object up at the leader.
+func (q *request) find(kind, ref string) (owned, error) {
+	var reply *api.Object
+	var err error
+	switch get := (&api.GetRequest{Ref: ref}); kind {
+	case "service":
+		reply, err = q.Control.GetService(q.ctx, get)
+	case "task":
+		reply, err = q.Control.GetTask(q.ctx, get)
+	case "network":
+		if ref == network.NetworkHost || ref == network.NetworkBridge || ref == network.NetworkNone {
+			return owned{id: ref, name: ref}, nil
+		}
+		reply, err = q.Control.GetNetwork(q.ctx, get)
+	default:
+		reply, err = q.Control.GetDependency(q.ctx, &api.DependencyRequest{Kind: kind, Ref: ref})
+	}
+	if err != nil {
+		return owned{}, err
+	}
+	var o struct {
+		ID, ServiceID     string
+		swarm.Annotations // a network's
+		Spec              swarm.Annotations
+	}
+	if err := json.Unmarshal(reply.Json, &o); err != nil {
+		return owned{}, err
+	}
+	if kind == "task" {
+		return owned{id: o.ID, name: o.ID, stack: q.stackOf(o.ServiceID)}, nil
+	}
+	return owned{o.ID, cmp.Or(o.Spec.Name, o.Name), cmp.Or(o.Spec.Labels[api.StackLabel], o.Labels[api.StackLabel]), reply.Json}, nil
+}
+
+// maxRemembered bounds the ids that one stream of events keeps.
+const maxRemembered = 100_000
+
+// knownStacks maps ids to stacks, read once for a request.
+func (q *request) knownStacks() map[string]string {
+	if q.stacks == nil || len(q.stacks) > maxRemembered {
+		q.stacks = q.Stacks()
+	}
+	return q.stacks
+}
+
+// stackOf returns the stack of an object. It remembers objects that are gone, for the events of their removal.
+func (q *request) stackOf(id string) string {
+	if _, known := q.knownStacks()[id]; !known {
+		q.stacks[id] = ""
+		maps.Copy(q.stacks, q.Stacks())
+	}
+	return q.stacks[id]
+}
+
+// target finds the object of the path, checks the user's role for it, and puts its id into the path.
+func (q *request) target(kind, role string) (owned, error) {
+	o, err := q.find(kind, q.route.Ref)
+	if err != nil {
+		return o, err
+	}
+	q.route.Ref = o.id
+	if role == api.UserRead && q.shared(kind, o.name) {
+		return o, nil
+	}
+	return o, q.needRole(role, o.stack, kind+" "+o.name)
+}
+
+// shared reports whether the user may use an object whatever its stack is.
+func (q *request) shared(kind, name string) bool {
+	return q.user.Granted(kind, name) || kind == "network" && name == network.NetworkNone
+}
+
+func reads(kind string) func(*request) error {
+	return func(q *request) error {
+		_, err := q.target(kind, api.UserRead)
+		return err
+	}
+}
+
+func deploys(kind string) func(*request) error {
+	return func(q *request) error {
+		_, err := q.target(kind, api.UserDeploy)
+		return err
+	}
+}
+
+// ownsName reports whether a name is among those of a stack: it begins with "STACK_", and is not one of a stack "STACK_MORE". A template
+// is, if nothing that it may expand to is another stack's.
+func (q *request) ownsName(stack, name string) bool {
+	literal, template := literalPrefix(name)
+	if !strings.HasPrefix(literal, stack+"_") {
+		return false
+	}
+	for _, other := range q.knownStacks() {
+		if len(other) > len(stack) && (strings.HasPrefix(literal, other+"_") || template && strings.HasPrefix(other, literal)) {
+			return false
+		}
+	}
+	return true
+}
+
+// checkNew allows a new object in one of the user's stacks. Its name is confined, or it could take one that another stack is about to use.
+func (q *request) checkNew(kind, name string, labels map[string]string) error {
+	stack := labels[api.StackLabel]
+	if err := q.needRole(api.UserDeploy, stack, kind+" "+name); err != nil {
+		return err
+	}
+	if !q.ownsName(stack, name) {
+		return q.denied("name a %s %q: it must begin with %q, and not with the name of another stack", kind, name, stack+"_")
+	}
+	return nil
+}
+
+func (q *request) checkSameStack(o owned, labels map[string]string) error {
+	if labels[api.StackLabel] != o.stack {
+		return q.denied("move %s out of stack %s: keep its label %s", o.name, o.stack, api.StackLabel)
+	}
+	return nil
+}
+
+// harmlessOptions are the labels of Skein that affect only the object that has them.
+var harmlessOptions = []string{
+	"skein.comment", "skein.drain.order", "skein.drain.parallelism", "skein.drain.timeout", "skein.network.grow", "skein.node.down-grace",
+	"skein.node.end-after", "skein.placement.strategy", "skein.rebalance", "skein.replace.rate", "skein.volume.home",
+}
+
+// checkLabels wants a grant for every other label of Skein, so that a new one is refused until somebody decides.
+func (q *request) checkLabels(stack string, labels map[string]string) error {
+	for key, value := range labels {
+		if key == api.StackLabel && value != stack {
+			return q.denied("label a part of stack %s as one of stack %q", stack, value)
+		}
+		if strings.HasPrefix(key, "skein.") && !slices.Contains(harmlessOptions, key) {
+			if err := q.needGrant("label", key+"="+value); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// createData and updateData are for secrets and configs; a config's spec is a secret's without Driver.
+func createData(kind string) func(*request) error {
+	return func(q *request) error {
+		return withBody(q, func(s *swarm.SecretSpec) error {
+			if s.Driver != nil && s.Driver.Name != "" {
+				return q.denied("use a secret driver: that needs the role admin")
+			}
+			return q.checkNew(kind, s.Name, s.Labels)
+		})
+	}
+}
+
+func updateData(kind string) func(*request) error {
+	return func(q *request) error {
+		o, err := q.target(kind, api.UserDeploy)
+		if err != nil {
+			return err
+		}
+		return withBody(q, func(s *swarm.SecretSpec) error { return q.checkSameStack(o, s.Labels) })
+	}
+}
+
+func createNetwork(q *request) error {
+	type body struct {
+		network.CreateRequest
+		CheckDuplicate dropped `json:",omitzero"`
+	}
+	return withBody(q, func(n *body) error {
+		if err := q.checkNew("network", n.Name, n.Labels); err != nil {
+			return err
+		}
+		if n.Driver != "overlay" || n.Ingress || n.ConfigOnly || n.ConfigFrom != nil && n.ConfigFrom.Network != "" {
+			return q.denied("create other networks than plain overlay networks: that needs the role admin")
+		}
+		for key := range n.Options {
+			if key != "encrypted" && key != "com.docker.network.driver.mtu" {
+				return q.denied("set the network option %s: that needs the role admin", key)
+			}
+		}
+		if n.IPAM != nil {
+			for _, c := range n.IPAM.Config { // one subnet can take the cluster's whole pool
+				if err := q.needGrant("subnet", c.Subnet.String()); err != nil {
+					return err
+				}
+			}
+		}
+		return q.checkLabels(n.Labels[api.StackLabel], n.Labels)
+	})
+}

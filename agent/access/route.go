@@ -1,0 +1,55 @@
+package access
+
+import (
+	"net/http"
+	"path"
+	"regexp"
+	"strings"
+)
+
+var routePath = regexp.MustCompile(`^(/v[0-9]{1,3}\.[0-9]{1,4})?/((?:skein/)?[^/]+)(?:/([^/]+)(/.*)?)?$`)
+
+// Route is a request's path in parts: /v1.55/containers/web/logs has the Kind "containers", the Ref "web" and the Verb "/logs".
+type Route struct {
+	Version, Kind, Ref, Verb string
+}
+
+// RouteOf splits a request's path. A path that a router would clean first gives the zero Route, which no rule allows.
+func RouteOf(r *http.Request) Route {
+	p := r.URL.Path
+	if strings.HasSuffix(p, "/networks/") { // as some clients list them
+		p = p[:len(p)-1]
+	}
+	m := routePath.FindStringSubmatch(p)
+	if m == nil || path.Clean(p) != p {
+		return Route{}
+	}
+	rt := Route{Version: m[1], Kind: m[2], Ref: m[3], Verb: m[4]}
+	switch {
+	case rt.Verb == "" && (r.Method == http.MethodPost && rt.Ref != "" || rt.Ref == "json" && rt.Kind == "containers"):
+		rt.Ref, rt.Verb = "", "/"+rt.Ref // create, prune, json
+	case rt.Kind == "images" || rt.Kind == "distribution": // their names have slashes
+		if i := strings.LastIndexByte(rt.Verb, '/'); i > 0 {
+			rt.Ref, rt.Verb = rt.Ref+rt.Verb[:i], rt.Verb[i:]
+		}
+	}
+	return rt
+}
+
+// Pattern is the route without version, and with {id} for its Ref.
+func (rt Route) Pattern(method string) string {
+	if rt.Version = ""; rt.Ref != "" {
+		rt.Ref = "{id}"
+	}
+	return method + " " + rt.path()
+}
+
+// OnContainer reports whether the route is about one container, or an exec in one.
+func (rt Route) OnContainer() bool {
+	return rt.Ref != "" && (rt.Kind == "containers" || rt.Kind == "exec")
+}
+
+// Apply gives a request this route's path, in one spelling: what was checked is what the next router sees.
+func (rt Route) Apply(r *http.Request) { r.URL.Path, r.URL.RawPath = rt.path(), "" }
+
+func (rt Route) path() string { return path.Join("/", rt.Version, rt.Kind, rt.Ref, rt.Verb) }

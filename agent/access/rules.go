@@ -1,0 +1,153 @@
+package access
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/moby/moby/api/types/container"
+
+	"skein/manager/api"
+	"skein/runtime/errkind"
+)
+
+// rule says when a user who is no admin may use a route, and what of the answer's objects that user sees.
+type rule struct {
+	allow func(*request) error
+	show  func(*request, Object) bool // nil: all
+}
+
+// rules is the whole table. Every other route is for admins: standalone containers, volumes, builds and whatever names an image (other
+// stacks run those), nodes, the swarm with its join tokens, backups, users.
+var rules = map[string]rule{
+	"GET /_ping":        {allow: anyUser},
+	"HEAD /_ping":       {allow: anyUser},
+	"GET /version":      {allow: anyUser},
+	"GET /info":         {anyUser, showInfo},
+	"GET /events":       {followEvents, showEvent},
+	"GET /nodes":        {allow: anyUser},
+	"GET /nodes/{id}":   {allow: anyUser},
+	"GET /skein/whoami": {allow: anyUser},
+
+	"GET /distribution/{id}/json": {allow: anyDeployer},
+	"GET /images/{id}/json":       {allow: hidden},
+	"GET /volumes/{id}":           {allow: hidden},
+	"GET /plugins/{id}/json":      {allow: hidden},
+
+	"GET /services":                      {anyUser, showSpec("service")},
+	"GET /services/{id}":                 {reads("service"), showSpec("service")},
+	"GET /services/{id}/logs":            {allow: reads("service")},
+	"POST /services/create":              {allow: createService},
+	"POST /services/{id}/update":         {allow: updateService},
+	"DELETE /services/{id}":              {allow: deploys("service")},
+	"GET /skein/services/{id}/revisions": {allow: deploys("service")}, // their changes quote the environment
+	"POST /skein/services/{id}/rollback": {allow: rollBackService},
+
+	"GET /tasks":           {anyUser, showTask},
+	"GET /tasks/{id}":      {reads("task"), showTask},
+	"GET /tasks/{id}/logs": {allow: reads("task")},
+
+	"GET /networks":         {anyUser, showNetwork},
+	"GET /networks/{id}":    {reads("network"), showNetwork},
+	"POST /networks/create": {allow: createNetwork},
+	"DELETE /networks/{id}": {allow: deploys("network")},
+
+	"GET /secrets":              {anyUser, showSpec("secret")},
+	"GET /secrets/{id}":         {reads("secret"), showSpec("secret")},
+	"POST /secrets/create":      {allow: createData("secret")},
+	"POST /secrets/{id}/update": {allow: updateData("secret")},
+	"DELETE /secrets/{id}":      {allow: deploys("secret")},
+	"GET /configs":              {anyUser, showSpec("config")},
+	"GET /configs/{id}":         {reads("config"), showSpec("config")},
+	"POST /configs/create":      {allow: createData("config")},
+	"POST /configs/{id}/update": {allow: updateData("config")},
+	"DELETE /configs/{id}":      {allow: deploys("config")},
+
+	"GET /skein/containers":          {anyUser, showTask},
+	"GET /containers/json":           {anyUser, showListedContainer},
+	"GET /containers/{id}/json":      {readContainer, showContainer},
+	"GET /containers/{id}/logs":      {allow: readLogs},
+	"GET /containers/{id}/stats":     {allow: readContainer},
+	"GET /containers/{id}/top":       {allow: listProcesses},
+	"POST /containers/{id}/wait":     {allow: readContainer},
+	"POST /containers/{id}/stop":     {allow: controlContainer},
+	"POST /containers/{id}/restart":  {allow: controlContainer},
+	"POST /containers/{id}/kill":     {allow: controlContainer},
+	"POST /containers/{id}/attach":   {allow: enterContainer},
+	"GET /containers/{id}/attach/ws": {allow: enterContainer},
+	"POST /containers/{id}/resize":   {allow: enterContainer},
+	"GET /containers/{id}/changes":   {allow: enterContainer},
+	"HEAD /containers/{id}/archive":  {allow: enterContainer},
+	"GET /containers/{id}/archive":   {allow: enterContainer},
+	"PUT /containers/{id}/archive":   {allow: enterContainer},
+	"POST /containers/{id}/exec":     {allow: createExec},
+	"POST /exec/{id}/start":          {allow: enterContainer},
+	"POST /exec/{id}/resize":         {allow: enterContainer},
+	"GET /exec/{id}/json":            {allow: enterContainer},
+}
+
+func anyUser(*request) error { return nil }
+
+// followEvents notes the stacks of the objects there are: the event of a removal comes when its object is gone.
+func followEvents(q *request) error {
+	q.knownStacks()
+	return nil
+}
+
+func anyDeployer(q *request) error {
+	if slices.ContainsFunc(q.user.Roles, func(role string) bool { return strings.HasPrefix(role, api.UserDeploy) }) {
+		return nil
+	}
+	return q.denied("ask registries: that needs the role deploy")
+}
+
+// hidden refuses with "not found": docker inspect tries all kinds of objects, and stops at any other error.
+func hidden(q *request) error {
+	return errkind.NotFound("%.200s not found: only admins see %s", q.route.Ref, q.route.Kind)
+}
+
+func readContainer(q *request) error {
+	return q.needRole(api.UserRead, q.container.Stack, "container "+q.container.Name)
+}
+
+func readLogs(q *request) error {
+	if query := q.http.URL.Query(); !q.user.MayDeploy(q.container.Stack) {
+		query.Del("details") // log options put values of the environment there
+		q.http.URL.RawQuery = query.Encode()
+	}
+	return readContainer(q)
+}
+
+func controlContainer(q *request) error {
+	return q.needRole(api.UserDeploy, q.container.Stack, "container "+q.container.Name)
+}
+
+// enterContainer allows only containers that the user could have deployed: an admin may have given one of the stack the host's files.
+func enterContainer(q *request) error {
+	if err := controlContainer(q); err != nil {
+		return err
+	}
+	return q.checkStored(q.container.Spec, q.container.Stack)
+}
+
+func listProcesses(q *request) error {
+	if q.http.URL.Query().Get("ps_args") != "" { // ps can print the environment
+		return enterContainer(q)
+	}
+	return readContainer(q)
+}
+
+func createExec(q *request) error {
+	if err := enterContainer(q); err != nil {
+		return err
+	}
+	type body struct {
+		container.ExecCreateRequest
+		Container, Detach dropped `json:",omitzero"`
+	}
+	return withBody(q, func(b *body) error {
+		if b.Privileged {
+			return q.denied("exec with --privileged: that needs the role admin")
+		}
+		return nil
+	})
+}

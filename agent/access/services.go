@@ -1,0 +1,124 @@
+package access
+
+import (
+	"encoding/base64"
+	"encoding/json"
+	"strconv"
+
+	"github.com/distribution/reference"
+	"github.com/moby/moby/api/types/registry"
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/agent/dockerapi"
+	"skein/manager/api"
+	"skein/runtime/errkind"
+)
+
+// withSpec is withBody for the spec of a service.
+func withSpec(q *request, check func(*swarm.ServiceSpec) error) error {
+	type body struct {
+		swarm.ServiceSpec
+		Networks                            []swarm.NetworkAttachmentConfig `json:",omitempty"` // where old clients put them
+		Version, RegistryAuthFrom, Rollback dropped                         `json:",omitzero"`  // dockerode repeats the query
+	}
+	return withBody(q, func(b *body) error {
+		if len(b.TaskTemplate.Networks) == 0 {
+			b.TaskTemplate.Networks = b.Networks
+		}
+		b.Networks = nil
+		return check(&b.ServiceSpec)
+	})
+}
+
+func createService(q *request) error {
+	return withSpec(q, func(s *swarm.ServiceSpec) error {
+		if err := q.checkNew("service", s.Name, s.Labels); err != nil {
+			return err
+		}
+		return q.checkSpec(s, s.Labels[api.StackLabel])
+	})
+}
+
+// serviceToChange returns the service of the path, if the user could have deployed it as it is: a failed update returns to that spec.
+func (q *request) serviceToChange() (o owned, svc swarm.Service, err error) {
+	if o, err = q.target("service", api.UserDeploy); err != nil {
+		return o, svc, err
+	}
+	if err := json.Unmarshal(o.json, &svc); err != nil {
+		return o, svc, err
+	}
+	return o, svc, q.checkStored(&svc.Spec, o.stack)
+}
+
+func (q *request) checkNextSpec(o owned, s *swarm.ServiceSpec) error {
+	if err := q.checkSameStack(o, s.Labels); err != nil {
+		return err
+	}
+	return q.checkSpec(s, o.stack)
+}
+
+func updateService(q *request) error {
+	o, svc, err := q.serviceToChange()
+	if err != nil {
+		return err
+	}
+	query := q.http.URL.Query()
+	if query.Get("version") != strconv.FormatUint(svc.Version.Index, 10) {
+		return outOfSequence(svc)
+	}
+	if query.Get("rollback") == "previous" { // the body counts for nothing
+		if svc.PreviousSpec == nil {
+			return errkind.Invalid("service %s does not have a previous spec", o.name)
+		}
+		return q.checkNextSpec(o, svc.PreviousSpec)
+	}
+	authFrom := &svc.Spec
+	if query.Get("registryAuthFrom") == string(swarm.RegistryAuthFromPreviousSpec) {
+		authFrom = svc.PreviousSpec
+	}
+	return withSpec(q, func(s *swarm.ServiceSpec) error {
+		// An update keeps the service's registry credentials, which may be somebody else's. Nodes must not take them to another registry.
+		if q.http.Header.Get(registry.AuthHeader) == "" && registryOf(s) != registryOf(authFrom) {
+			q.http.Header.Set(registry.AuthHeader, base64.URLEncoding.EncodeToString([]byte("{}")))
+		}
+		return q.checkNextSpec(o, s)
+	})
+}
+
+func rollBackService(q *request) error {
+	o, svc, err := q.serviceToChange()
+	if err != nil {
+		return err
+	}
+	return withBody(q, func(b *dockerapi.RollbackRequest) error {
+		if b.Version != 0 && b.Version != svc.Version.Index {
+			return outOfSequence(svc)
+		}
+		b.Version = svc.Version.Index
+		list, err := q.Control.ListRevisions(q.ctx, &api.RevisionsRequest{Ref: o.id, Numbers: []uint64{b.To}})
+		if err != nil {
+			return err
+		}
+		var revision struct{ Spec swarm.ServiceSpec }
+		if len(list.Json) != 1 || json.Unmarshal(list.Json[0], &revision) != nil {
+			return errkind.NotFound("service %s has no revision %d", o.name, b.To)
+		}
+		return q.checkNextSpec(o, &revision.Spec)
+	})
+}
+
+// outOfSequence refuses a change of another version than the one that was checked, such as the next one.
+func outOfSequence(svc swarm.Service) error {
+	return errkind.Conflict("update out of sequence: service %s has version %d: inspect it and update again", svc.Spec.Name, svc.Version.Index)
+}
+
+func registryOf(s *swarm.ServiceSpec) string {
+	if s == nil || s.TaskTemplate.ContainerSpec == nil {
+		return ""
+	}
+	named, err := reference.ParseNormalizedNamed(s.TaskTemplate.ContainerSpec.Image)
+	if err != nil {
+		return ""
+	}
+	return reference.Domain(named)
+}

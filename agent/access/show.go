@@ -1,0 +1,123 @@
+package access
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"skein/manager/api"
+)
+
+const (
+	serviceLabel = "com.docker.swarm.service.id" // set by the node, whatever a spec says
+	redacted     = "<hidden>"
+)
+
+// show reports whether the user sees an object of a stack, and hides what is not for readers.
+func (q *request) show(stack string, o Object) bool {
+	if !q.user.MayDeploy(stack) {
+		redact(o)
+	}
+	return q.user.MayRead(stack)
+}
+
+func showSpec(kind string) func(*request, Object) bool {
+	return func(q *request, o Object) bool {
+		if kind != "service" && !q.user.MayDeploy(text(o, "Spec", "Labels", api.StackLabel)) {
+			delete(child(o, "Spec"), "Data")
+		}
+		return q.show(text(o, "Spec", "Labels", api.StackLabel), o) || q.shared(kind, text(o, "Spec", "Name"))
+	}
+}
+
+func showTask(q *request, o Object) bool { return q.show(q.stackOf(text(o, "ServiceID")), o) }
+
+func showContainer(q *request, o Object) bool { return q.show(q.container.Stack, o) }
+
+func showListedContainer(q *request, o Object) bool {
+	service := text(o, "Labels", serviceLabel)
+	return service != "" && q.show(q.stackOf(service), o)
+}
+
+func showNetwork(q *request, o Object) bool {
+	if text(o, "Scope") == "swarm" && q.user.MayRead(text(o, "Labels", api.StackLabel)) {
+		return true
+	}
+	delete(o, "Containers")
+	delete(o, "Services")
+	return q.shared("network", text(o, "Name"))
+}
+
+func showEvent(q *request, o Object) bool {
+	id := text(o, "Actor", "ID")
+	switch text(o, "Type") {
+	case "node":
+		return true
+	case "user":
+		return id == q.user.Name
+	case "service", "network", "secret", "config":
+		if text(o, "Action") == "update" { // an admin may have moved it to another stack
+			delete(q.stacks, id)
+		}
+		return q.user.MayRead(q.stackOf(id))
+	case "container":
+		service := text(o, "Actor", "Attributes", serviceLabel)
+		stack := q.stackOf(service)
+		for _, key := range []string{"Action", "status"} { // people type passwords into the commands of execs
+			if action, _, _ := strings.Cut(text(o, key), ":"); strings.HasPrefix(action, "exec_") && !q.user.MayDeploy(stack) {
+				o[key] = action
+			}
+		}
+		return service != "" && q.user.MayRead(stack)
+	}
+	return false
+}
+
+// showInfo leaves what clients need. The rest has addresses of proxies and mirrors, which may hold passwords, and the cluster's settings.
+func showInfo(_ *request, o Object) bool {
+	keep := []string{
+		"Architecture", "ID", "IndexServerAddress", "KernelVersion", "MemTotal", "NCPU", "Name", "OSType", "OperatingSystem", "ServerVersion",
+		"Swarm", "SystemTime",
+	}
+	maps.DeleteFunc(o, func(key string, _ any) bool { return !slices.Contains(keep, key) })
+	delete(child(o, "Swarm"), "Cluster")
+	return true
+}
+
+// redact hides the values of the environment and of drivers' options, at any depth: in a spec, a previous spec, a task, a container.
+func redact(v any) {
+	switch v := v.(type) {
+	case []any:
+		for _, item := range v {
+			redact(item)
+		}
+	case Object:
+		env, _ := v["Env"].([]any)
+		for i, item := range env {
+			pair, _ := item.(string)
+			name, _, _ := strings.Cut(pair, "=")
+			env[i] = name + "=" + redacted
+		}
+		for _, options := range []Object{child(v, "DriverConfig", "Options"), child(v, "LogDriver", "Options"), child(v, "LogConfig", "Config")} {
+			for key := range options {
+				options[key] = redacted
+			}
+		}
+		for _, item := range v {
+			redact(item)
+		}
+	}
+}
+
+func child(o Object, path ...string) Object {
+	for _, key := range path {
+		o, _ = o[key].(Object)
+	}
+	return o
+}
+
+func text(o Object, path ...string) string {
+	last := len(path) - 1
+	s, _ := child(o, path[:last]...)[path[last]].(string)
+	return s
+}
