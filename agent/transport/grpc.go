@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	keepaliveTime    = 5 * time.Second // a dead peer is noticed after time + timeout at the latest
+	keepaliveTime    = 5 * time.Second // a server notices a dead peer after time + timeout; for clients gRPC raises the time to 10 s
 	keepaliveTimeout = 3 * time.Second
 	maxHeaderBytes   = 32 << 10
 	maxStreams       = 4096 // per connection; a forwarding follower and its users share one

@@ -31,6 +31,9 @@ type Config struct {
 	RunDir        string
 	Socket        string
 	SocketGroup   string
+	DockerSocket  string
+	APIAddr       string
+	APINames      []string
 	ListenAddr    string
 	AdvertiseAddr string
 	DataPathAddr  string
@@ -65,7 +68,10 @@ func (c *Config) flags(f *pflag.FlagSet) {
 	f.StringVar(&c.StateDir, "state-dir", "/var/lib/skein", "directory of persistent data: cluster state, certificates, images, containers")
 	f.StringVar(&c.RunDir, "run-dir", "/run/skein", "directory of sockets and namespaces; emptied by a reboot")
 	f.StringVar(&c.Socket, "socket", "", "unix socket of the Docker Engine API (default RUN-DIR/skein.sock)")
-	f.StringVar(&c.SocketGroup, "socket-group", "docker", "group that may use the socket, when it exists")
+	f.StringVar(&c.SocketGroup, "socket-group", "docker", "group that may use the socket, when it exists; its members are as good as root")
+	f.StringVar(&c.DockerSocket, "docker-socket", "", "path to link to the socket if nothing is there, or none (default "+dockerSocket+" for the default socket)")
+	f.StringVar(&c.APIAddr, "api-addr", "", "ADDRESS:PORT at which a manager serves the API to users over mutual TLS, as 0.0.0.0:2376 (default: nowhere)")
+	f.StringSliceVar(&c.APINames, "api-name", nil, "further DNS name or address under which clients reach --api-addr")
 	f.StringVar(&c.ListenAddr, "listen-addr", "0.0.0.0:2377", "address for other nodes, used once the node is in a cluster: gRPC, Raft and gossip streams over TCP in mutual TLS, memberlist's encrypted packets over UDP")
 	f.StringVar(&c.AdvertiseAddr, "advertise-addr", "", "address or interface under which other nodes reach this one (default: chosen at init and join)")
 	f.StringVar(&c.DataPathAddr, "data-path-addr", "", "address for VXLAN packets (default: the advertised one)")
@@ -196,6 +202,9 @@ func (c *Config) validate() error {
 	if ap, err := netip.ParseAddrPort(c.ListenAddr); err != nil || ap.Port() == 0 {
 		return fmt.Errorf("--listen-addr %q: want ADDRESS:PORT", c.ListenAddr)
 	}
+	if err := c.validateAccess(); err != nil {
+		return err
+	}
 	if c.Hostname == "" || len(c.Hostname) > 63 || strings.ContainsFunc(c.Hostname, func(r rune) bool { return r <= ' ' || r > '~' }) {
 		return fmt.Errorf("--hostname %q: want 1 to 63 printable characters", c.Hostname)
 	}
@@ -227,6 +236,20 @@ func (c *Config) validate() error {
 	}
 	if !slices.Contains([]string{"debug", "info", "warn", "error"}, c.LogLevel) {
 		return fmt.Errorf("--log-level %q: want debug, info, warn or error", c.LogLevel)
+	}
+	return nil
+}
+
+// validateAccess checks the further ways to the API.
+func (c *Config) validateAccess() error {
+	if link := c.dockerLink(); link != "" && (!filepath.IsAbs(link) || filepath.Clean(link) == c.Socket) {
+		return fmt.Errorf("--docker-socket %q: want an absolute path other than the socket's, or none", link)
+	}
+	if ap, err := netip.ParseAddrPort(c.APIAddr); c.APIAddr != "" && (err != nil || ap.Port() == 0) {
+		return fmt.Errorf("--api-addr %q: want ADDRESS:PORT, as 0.0.0.0:2376", c.APIAddr)
+	}
+	if len(c.APINames) > 0 && c.APIAddr == "" {
+		return errors.New("--api-name needs --api-addr")
 	}
 	return nil
 }

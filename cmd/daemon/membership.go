@@ -17,6 +17,7 @@ import (
 	"skein/agent"
 	"skein/agent/engine"
 	"skein/agent/engine/tasks"
+	"skein/agent/gateway"
 	"skein/agent/identity"
 	"skein/agent/imageshare"
 	"skein/agent/statefile"
@@ -48,6 +49,7 @@ type membership struct {
 	store   image.Store
 
 	registry *nodeRegistry
+	gateway  *gateway.Gateway
 
 	op     sync.Mutex       // serialises init, join, leave, unlock, changes of the role
 	closed bool             // under op: the daemon ends

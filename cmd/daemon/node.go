@@ -20,6 +20,7 @@ import (
 	"google.golang.org/grpc"
 
 	"skein/agent"
+	"skein/agent/gateway"
 	"skein/agent/identity"
 	"skein/agent/imageshare"
 	"skein/agent/liveness"
@@ -56,6 +57,7 @@ type clusterNode struct {
 	manager  *manager.Manager // nil on workers
 	control  api.ControlClient
 	registry *nodeRegistry
+	gateway  *gateway.Gateway
 
 	cancel    context.CancelFunc
 	group     *errgroup.Group
@@ -90,7 +92,7 @@ func startNode(m *membership, id *identity.Identity, s settings, found *founding
 		id: id, role: id.Role(), settings: s, log: m.log, mux: mux, images: m.images, session: make(chan struct{}), failed: make(chan error, 1), done: make(chan struct{}),
 		switched: make(chan struct{}, 1), creds: make(chan *api.Credentials, 1), expelled: make(chan error, 1), conns: map[string]*grpc.ClientConn{},
 	}
-	n.registry = m.registry
+	n.registry, n.gateway = m.registry, m.gateway
 	n.cryptChanged = m.network.CryptKeysChanged()
 	n.connected = sync.OnceFunc(func() { close(n.session) })
 	if err := n.build(m); err != nil {
@@ -276,6 +278,7 @@ func (n *clusterNode) run(live *liveness.Liveness) {
 	})
 	part("images", func(ctx context.Context) error { return n.images.Serve(ctx, n.mux.Images()) })
 	part("reports of images", n.images.Run)
+	part("relayed API requests", n.serveRelayed)
 	part("registry", n.serveRegistry)
 	part("copies of pushed images", n.keepCopies)
 	part("credentials", func(ctx context.Context) error { return n.keepCredentials(ctx, live) })

@@ -32,7 +32,7 @@ const (
 type Revision struct {
 	Number    uint64
 	CreatedAt time.Time
-	Author    string           `json:",omitempty"` // the node whose API was used, or "skein" for what managers did by themselves
+	Author    string           `json:",omitempty"` // the user, the node whose API was used, or "skein" for what managers did by themselves
 	Comment   string           `json:",omitempty"` // the label skein.comment, where it is not that of the revision before
 	Note      string           `json:",omitempty"` // what the managers say of it
 	Current   bool             `json:",omitempty"`
@@ -49,11 +49,8 @@ type RevisionChange struct {
 
 // author names who makes a request.
 func author(ctx context.Context) string {
-	c, ok := authz.CallerFrom(ctx)
-	if !ok || c.NodeID == "" {
-		return ""
-	}
-	return "node " + c.NodeID
+	c, _ := authz.CallerFrom(ctx)
+	return c.Author()
 }
 
 // ListRevisions shows what a service was, the newest first.

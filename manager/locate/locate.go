@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
@@ -95,6 +96,26 @@ func (x Index) Stacks() map[string]string {
 		}
 	})
 	return stacks
+}
+
+// DriverVolumes lists the mounts that name a volume and have a DriverConfig, of all specs that a task or a rollback may use.
+func (x Index) DriverVolumes() (list []mount.Mount) {
+	x.Store.View(func(tx store.ReadTx) {
+		for _, s := range tx.Services() {
+			for _, spec := range s.Revs {
+				if spec.TaskTemplate.ContainerSpec == nil {
+					continue
+				}
+				for _, m := range spec.TaskTemplate.ContainerSpec.Mounts {
+					if m.Source != "" && m.VolumeOptions != nil && m.VolumeOptions.DriverConfig != nil {
+						m.Source = strings.ReplaceAll(m.Source, "{{.Service.Name}}", s.Name)
+						list = append(list, m)
+					}
+				}
+			}
+		}
+	})
+	return list
 }
 
 func appendTask(list []api.TaskContainer, tx store.ReadTx, t store.TaskRef) []api.TaskContainer {

@@ -2,6 +2,7 @@
 package execs
 
 import (
+	"cmp"
 	"context"
 	"strconv"
 	"strings"
@@ -18,6 +19,7 @@ import (
 	"skein/agent/engine/record"
 	"skein/agent/engine/spec"
 	"skein/agent/engine/streams"
+	"skein/manager/api"
 	"skein/runtime"
 	"skein/runtime/errkind"
 )
@@ -93,7 +95,7 @@ func (xs *Runner) ExecCreate(ctx context.Context, ref string, req container.Exec
 	if _, err := streams.ParseKeys(req.DetachKeys); err != nil {
 		return "", err
 	}
-	x := &execEntry{id: record.NewID(), container: r.ID, req: req, done: make(chan struct{})}
+	x := &execEntry{id: api.ExecID(r.Task, record.NewID()), author: api.AuthorFrom(ctx), container: r.ID, req: req, done: make(chan struct{})}
 	if err := xs.table.add(x); err != nil {
 		return "", err
 	}
@@ -101,12 +103,21 @@ func (xs *Runner) ExecCreate(ctx context.Context, ref string, req container.Exec
 	return x.id, nil
 }
 
+// ExecAuthor reports whether there is an exec with this id, and returns who created it.
+func (xs *Runner) ExecAuthor(id string) (api.Author, bool) {
+	x, err := xs.table.get(id)
+	if err != nil {
+		return api.Author{}, false
+	}
+	return x.author, true
+}
+
 // emitExec publishes an event of an additional process; docker puts the command into the names of some.
 func (xs *Runner) emitExec(r record.Container, action events.Action, x *execEntry, named bool, extra map[string]string) {
 	if named {
 		action += events.Action(": " + strings.Join(x.req.Cmd, " "))
 	}
-	attrs := map[string]string{"execID": x.id}
+	attrs := map[string]string{"execID": x.id, "author": cmp.Or(x.author.String(), "skein")} // always set: a label of the container must not pose as one
 	for k, v := range extra {
 		attrs[k] = v
 	}

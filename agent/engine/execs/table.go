@@ -19,6 +19,7 @@ type execTable struct {
 
 type execEntry struct {
 	id, container string
+	author        api.Author
 	req           container.ExecCreateRequest
 	pid           int
 	started       bool

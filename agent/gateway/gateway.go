@@ -1,0 +1,144 @@
+// Package gateway stands in front of a node's Docker API. It finds out who asks, has package access check users, and takes requests for
+// containers of other nodes there.
+//
+// Only managers decide. A worker passes on what it cannot answer, with the client's token, and is believed nothing but its certificate.
+// A node opens the containers of its tasks to managers, and nothing else. See DESIGN.md.
+package gateway
+
+import (
+	"context"
+	"net"
+	"net/http"
+
+	"github.com/moby/moby/api/types/events"
+	"github.com/moby/moby/api/types/mount"
+
+	"skein/agent/access"
+	"skein/agent/dockerapi"
+	"skein/manager/api"
+	"skein/runtime/errkind"
+)
+
+// TokenHeader carries a user's token on a node's socket.
+const TokenHeader = "X-Skein-Token"
+
+// Config is what New needs. All members are required.
+type Config struct {
+	// API is this node's Docker API.
+	API      http.Handler
+	Hostname string
+	// TaskOf reports whether this node has a container, and returns its task, "" for a standalone one.
+	TaskOf func(ref string) (task string, ok bool)
+	// ExecAuthor reports whether this node has an exec, and returns who created it.
+	ExecAuthor func(id string) (api.Author, bool)
+	// Cluster returns nil while this node is in none.
+	Cluster func() *Cluster
+	Emit    func(events.Message)
+}
+
+// Cluster is this node's place in a cluster.
+type Cluster struct {
+	NodeID string
+	// Manager is nil on a worker.
+	Manager *Manager
+	// Role is a node's role by now, whatever its certificate says.
+	Role func(context.Context, api.NodeIdentity) (string, error)
+	// DialManager connects to the gateway of a manager, and DialNode to that of exactly one node.
+	DialManager func(context.Context) (Conn, error)
+	DialNode    func(ctx context.Context, id, addr string) (Conn, error)
+}
+
+// Manager is what this node knows as a manager.
+type Manager struct {
+	Control api.ControlClient
+	Users   api.UsersClient
+	Index   Index
+}
+
+// Index finds containers of tasks; manager/locate implements it.
+type Index interface {
+	Container(ref string) (api.TaskContainer, error)
+	OfTask(id string) (api.TaskContainer, bool)
+	Containers(service string, all bool) ([]api.TaskContainer, error)
+	Stacks() map[string]string
+	DriverVolumes() []mount.Mount
+}
+
+// Conn is a TLS connection.
+type Conn interface {
+	net.Conn
+	CloseWrite() error
+	NetConn() net.Conn
+}
+
+// Gateway has a handler for each way into the API: Socket, Remote and Peers. Serve them with dockerapi.Serve.
+type Gateway struct{ cfg Config }
+
+// New returns a Gateway. It starts nothing.
+func New(cfg Config) *Gateway { return &Gateway{cfg: cfg} }
+
+// call is one request on its way through the gateway.
+type call struct {
+	*Config
+	w       http.ResponseWriter
+	r       *http.Request
+	route   access.Route
+	cluster *Cluster  // nil: none
+	user    *api.User // nil: whoever has the socket
+	via     string    // the worker that relayed it, if one did
+}
+
+// handler runs serve, which returns an error only if no answer has begun.
+func (g *Gateway) handler(serve func(*call) error) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		c := &call{Config: &g.cfg, w: w, r: r.Clone(r.Context()), route: access.RouteOf(r), cluster: g.cfg.Cluster()}
+		if err := serve(c); err != nil {
+			w.Header().Set("Api-Version", dockerapi.MaxAPIVersion)
+			dockerapi.WriteError(w, err)
+		}
+	})
+}
+
+func (c *call) setAuthor(a api.Author) { c.r = c.r.WithContext(api.WithAuthor(c.r.Context(), a)) }
+
+func (c *call) manager() (*Manager, error) {
+	switch {
+	case c.cluster == nil:
+		return nil, dockerapi.ErrNoSwarm
+	case c.cluster.Manager == nil:
+		return nil, dockerapi.ErrNotManager
+	}
+	return c.cluster.Manager, nil
+}
+
+// serveHere answers on this node.
+func (c *call) serveHere() error {
+	if own := ownRoutes[c.route.Pattern(c.r.Method)]; own != nil {
+		return c.serveOwn(own)
+	}
+	c.API.ServeHTTP(c.w, c.r)
+	return nil
+}
+
+// mayBeTask reports whether the route's container or exec is named as those of tasks are.
+func (c *call) mayBeTask() bool {
+	return c.route.OnContainer() && (api.IsContainerID(c.route.Ref) || api.TaskOfName(c.route.Ref) != "")
+}
+
+// isHere reports whether this node has the route's container or exec.
+func (c *call) isHere() (ok bool) {
+	if c.route.Kind == "exec" {
+		_, ok = c.ExecAuthor(c.route.Ref)
+	} else {
+		_, ok = c.TaskOf(c.route.Ref)
+	}
+	return ok
+}
+
+// notFound is Docker's answer for the route's container or exec.
+func (c *call) notFound() error {
+	if c.route.Kind == "exec" {
+		return errkind.NotFound("No such exec instance: %.200s", c.route.Ref)
+	}
+	return errkind.NotFound("No such container: %.200s", c.route.Ref)
+}

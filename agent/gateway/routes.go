@@ -1,0 +1,210 @@
+package gateway
+
+import (
+	"crypto/rand"
+	"crypto/x509"
+	"encoding/json"
+	"net/http"
+	"time"
+
+	"github.com/moby/moby/api/types/events"
+
+	"skein/manager/api"
+	"skein/runtime/errkind"
+)
+
+const (
+	maxBody = 256 << 10
+	maxTTL  = 20 * 365 * 24 * time.Hour
+	// secretPrefix lets people and scanners recognise a token.
+	secretPrefix = "skein_"
+)
+
+// User is a user with its rights.
+type User struct {
+	Name          string
+	Roles, Grants []string
+}
+
+// UserChange creates or updates a user.
+type UserChange struct {
+	Name                    string
+	AddRoles, RemoveRoles   []string
+	AddGrants, RemoveGrants []string
+}
+
+// TokenRequest asks for a token: a secret, unless it has a certificate or a node.
+type TokenRequest struct {
+	User        string
+	Description string
+	TTL         time.Duration // 0: until it is revoked
+	Certificate []byte        // DER; its key stays with the client
+	Node        string        // a worker whose socket is to act as the user
+}
+
+// NewToken is the answer to a TokenRequest.
+type NewToken struct {
+	ID        string
+	Secret    string `json:",omitempty"` // in this answer only
+	Authority []byte `json:",omitempty"` // DER; what a client with a certificate trusts
+}
+
+// Token describes a token.
+type Token struct {
+	ID, User, Kind string
+	Node           string `json:",omitempty"`
+	Description    string `json:",omitempty"`
+	CreatedAt      time.Time
+	ExpiresAt      time.Time `json:",omitzero"`
+}
+
+// ownRoute returns what to answer with in JSON.
+type ownRoute func(*call, *Manager) (any, error)
+
+// ownRoutes are answered by the gateway, after the same check as all others.
+var ownRoutes = map[string]ownRoute{
+	"GET /skein/containers":     listContainers,
+	"GET /skein/whoami":         whoAmI,
+	"GET /skein/users":          listUsers,
+	"POST /skein/users/create":  changeUser("create"),
+	"POST /skein/users/update":  changeUser("update"),
+	"DELETE /skein/users/{id}":  removeUser,
+	"GET /skein/tokens":         listTokens,
+	"POST /skein/tokens/create": createToken,
+	"DELETE /skein/tokens/{id}": removeToken,
+}
+
+func (c *call) serveOwn(serve ownRoute) error {
+	m, err := c.manager()
+	if err != nil {
+		return err
+	}
+	answer, err := serve(c, m)
+	if err != nil {
+		return err
+	}
+	c.w.Header().Set("Content-Type", "application/json")
+	_ = json.NewEncoder(c.w).Encode(answer) // fails when the client is gone
+	return nil
+}
+
+func (c *call) decode(into any) error {
+	dec := json.NewDecoder(http.MaxBytesReader(c.w, c.r.Body, maxBody))
+	dec.DisallowUnknownFields()
+	if err := dec.Decode(into); err != nil {
+		return errkind.Invalid("invalid JSON: %v", err)
+	}
+	return nil
+}
+
+func listContainers(c *call, m *Manager) (any, error) {
+	q := c.r.URL.Query()
+	list, err := m.Index.Containers(q.Get("service"), q.Get("all") == "true")
+	if list == nil {
+		list = []api.TaskContainer{}
+	}
+	return list, err
+}
+
+func whoAmI(c *call, _ *Manager) (any, error) {
+	if c.user == nil {
+		return User{Name: api.AuthorFrom(c.r.Context()).String(), Roles: []string{api.UserAdmin}}, nil
+	}
+	return User{c.user.Name, c.user.Roles, c.user.Grants}, nil
+}
+
+func listUsers(c *call, m *Manager) (any, error) {
+	rec, err := m.Users.ListUsers(c.r.Context(), &api.Empty{})
+	list := []User{}
+	for _, u := range rec.GetUsers() {
+		list = append(list, User{u.Name, u.Roles, u.Grants})
+	}
+	return list, err
+}
+
+func changeUser(action events.Action) ownRoute {
+	return func(c *call, m *Manager) (any, error) {
+		var u UserChange
+		if err := c.decode(&u); err != nil {
+			return nil, err
+		}
+		done, err := m.Users.ChangeUser(c.r.Context(), &api.UserChange{
+			Name: u.Name, Create: action == "create", AddRoles: u.AddRoles, RemoveRoles: u.RemoveRoles, AddGrants: u.AddGrants, RemoveGrants: u.RemoveGrants,
+		})
+		if err == nil {
+			c.emit(action, u.Name)
+		}
+		return done, err
+	}
+}
+
+func removeUser(c *call, m *Manager) (any, error) {
+	done, err := m.Users.RemoveUser(c.r.Context(), &api.GetRequest{Ref: c.route.Ref})
+	if err == nil {
+		c.emit("remove", c.route.Ref)
+	}
+	return done, err
+}
+
+func listTokens(c *call, m *Manager) (any, error) {
+	rec, err := m.Users.ListUsers(c.r.Context(), &api.Empty{})
+	list := []Token{}
+	for _, t := range rec.GetTokens() {
+		token := Token{ID: t.Id, User: t.User, Kind: t.Proof.Kind, Description: t.Description, CreatedAt: time.Unix(0, t.Created).UTC()}
+		if t.Proof.Kind == api.ProofNode {
+			token.Node = t.Proof.Value
+		}
+		if t.Expires != 0 {
+			token.ExpiresAt = time.Unix(0, t.Expires).UTC()
+		}
+		list = append(list, token)
+	}
+	return list, err
+}
+
+func createToken(c *call, m *Manager) (any, error) {
+	var req TokenRequest
+	if err := c.decode(&req); err != nil {
+		return nil, err
+	}
+	token, secret := &api.UserToken{User: req.User, Description: req.Description}, ""
+	switch {
+	case req.TTL < 0 || req.TTL > maxTTL:
+		return nil, errkind.Invalid("invalid lifetime %s of a token: want at most 20 years, or 0 for no end", req.TTL)
+	case req.Node != "" && req.Certificate != nil:
+		return nil, errkind.Invalid("a token is for a node or for a certificate, not both")
+	case req.Node != "":
+		token.Proof = &api.Proof{Kind: api.ProofNode, Value: req.Node}
+	case req.Certificate != nil:
+		if _, err := x509.ParseCertificate(req.Certificate); err != nil {
+			return nil, errkind.Invalid("invalid certificate: %v", err)
+		}
+		token.Proof = api.NewProof(api.ProofCertificate, req.Certificate)
+	default:
+		secret = secretPrefix + rand.Text()
+		token.Proof = api.NewProof(api.ProofSecret, []byte(secret))
+	}
+	if req.TTL != 0 {
+		token.Expires = time.Now().Add(req.TTL).UnixNano()
+	}
+	reply, err := m.Users.AddToken(c.r.Context(), token)
+	if err != nil {
+		return nil, err
+	}
+	c.emit("token_create", req.User)
+	return NewToken{ID: reply.Id, Secret: secret, Authority: reply.AuthorityCert}, nil
+}
+
+func removeToken(c *call, m *Manager) (any, error) {
+	before, err := m.Users.ListUsers(c.r.Context(), &api.Empty{})
+	if err != nil {
+		return nil, err
+	}
+	done, err := m.Users.RemoveToken(c.r.Context(), &api.GetRequest{Ref: c.route.Ref})
+	for _, t := range before.Tokens {
+		if err == nil && t.Id == c.route.Ref {
+			c.emit("token_remove", t.User)
+		}
+	}
+	return done, err
+}
