@@ -27,6 +27,7 @@ type app struct {
 	docker *command.DockerCli
 	opts   *cliflags.ClientOptions
 	own    map[*cobra.Command]bool // verbs that are not docker's
+	ready  bool                    // initDocker has run
 }
 
 // Main runs the command line of this process and returns its exit code. Extra are the verbs of the composition root; they get a context
@@ -75,6 +76,7 @@ func New(ver string, extra ...*cobra.Command) *cobra.Command {
 	commands.AddCommands(root, docker)
 	a.replaceBuild(root)
 	adaptDocker(root, docker)
+	a.addClusterVerbs(root)
 	if c := child(child(root, "swarm"), "join-token"); c != nil {
 		c.AddCommand(a.joinTokenCommands()...)
 	}
@@ -139,6 +141,13 @@ func (a *app) isOwn(cmd *cobra.Command) bool {
 
 // initDocker completes docker's client; it connects at its first use.
 func (a *app) initDocker(cmd *cobra.Command) error {
+	if a.ready {
+		return nil
+	}
+	a.ready = true
+	if err := passToken(); err != nil {
+		return err
+	}
 	host, err := chooseHost(a.opts.Hosts, a.opts.Context, os.Getenv)
 	if err != nil {
 		return err

@@ -12,6 +12,9 @@ import (
 
 	"github.com/moby/moby/api/types/common"
 	"github.com/spf13/cobra"
+
+	"skein/agent/gateway"
+	"skein/runtime/errkind"
 )
 
 // maxAnswer bounds what a daemon may send to our own verbs.
@@ -88,6 +91,9 @@ func (a *app) request(cmd *cobra.Command, method, path string, header http.Heade
 		req.Header[k] = v
 	}
 	req.Header.Set("Content-Type", kind)
+	if token, ok := a.userToken(); ok {
+		req.Header.Set(gateway.TokenHeader, token)
+	}
 	resp, err := hc.Do(req)
 	var unread inputError
 	if errors.As(err, &unread) {
@@ -106,6 +112,9 @@ func (a *app) request(cmd *cobra.Command, method, path string, header http.Heade
 	var e common.ErrorResponse
 	if err := json.NewDecoder(io.LimitReader(resp.Body, maxAnswer)).Decode(&e); err != nil || e.Message == "" {
 		return nil, fmt.Errorf("the daemon at %s answered %s", client.DaemonHost(), resp.Status)
+	}
+	if resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusForbidden {
+		return nil, errkind.Denied("Error response from daemon: %s", e.Message)
 	}
 	return nil, errors.New("Error response from daemon: " + e.Message)
 }

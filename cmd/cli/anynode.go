@@ -1,0 +1,156 @@
+package cli
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/containerd/errdefs"
+	dockercli "github.com/docker/cli/cli"
+	"github.com/docker/go-units"
+	"github.com/moby/moby/client"
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"skein/manager/api"
+)
+
+// addClusterVerbs extends docker's verbs for containers to services and the whole cluster.
+func (a *app) addClusterVerbs(root *cobra.Command) {
+	containers := child(root, "container")
+	for _, parent := range []*cobra.Command{root, containers} {
+		a.addServiceExec(child(parent, "exec"))
+		a.addRunLike(child(parent, "run"))
+	}
+	a.addAllNodes(child(root, "ps"))
+	a.addAllNodes(child(containers, "ls"))
+	a.addClusterTop(child(root, "top"))
+}
+
+// taskContainers lists the containers of a service, or with "" of the cluster.
+func (a *app) taskContainers(cmd *cobra.Command, service string, all bool) (list []api.TaskContainer, err error) {
+	err = a.get(cmd, "/skein/containers?"+url.Values{"service": {service}, "all": {strconv.FormatBool(all)}}.Encode(), &list)
+	return list, err
+}
+
+func (a *app) readyContainers(cmd *cobra.Command, service string) ([]api.TaskContainer, error) {
+	list, err := a.taskContainers(cmd, service, false)
+	return slices.DeleteFunc(list, func(c api.TaskContainer) bool { return !c.Ready }), err
+}
+
+// onlyFlags refuses the flags of docker's verb that mean nothing together with one of ours.
+func onlyFlags(cmd *cobra.Command, ours string, others ...string) (err error) {
+	cmd.Flags().Visit(func(f *pflag.Flag) {
+		if f.Name != ours && !slices.Contains(others, f.Name) {
+			err = fmt.Errorf("--%s does not go with --%s, which takes --%s", f.Name, ours, strings.Join(others, ", --"))
+		}
+	})
+	return err
+}
+
+// addServiceExec lets exec take a service where no container has that name.
+func (a *app) addServiceExec(c *cobra.Command) {
+	all := c.Flags().Bool("all", false, "Run in every healthy task of the service, one after the other")
+	c.Use, c.Short = "exec [OPTIONS] CONTAINER|SERVICE [--] COMMAND [ARG...]", "Execute a command in a container, or in a healthy task of a service"
+	exec := c.RunE
+	c.RunE = func(cmd *cobra.Command, args []string) error {
+		name, command := args[0], args[1:]
+		if command[0] == "--" {
+			command = command[1:]
+		}
+		in := func(container string) error { return exec(cmd, append([]string{container}, command...)) }
+		var noContainer error
+		switch {
+		case name == "":
+			return in(name)
+		case !*all:
+			if _, noContainer = a.docker.Client().ContainerInspect(cmd.Context(), name, client.ContainerInspectOptions{}); !errdefs.IsNotFound(noContainer) {
+				return in(name)
+			}
+		case cmd.Flags().Changed("interactive"):
+			return errors.New("--interactive does not go with --all: only one task could read the input")
+		}
+		tasks, err := a.readyContainers(cmd, name)
+		switch {
+		case noContainer != nil && err != nil && !errdefs.IsPermissionDenied(err):
+			return noContainer
+		case err != nil:
+			return errors.Join(noContainer, err)
+		case len(tasks) == 0:
+			return fmt.Errorf(`service %s has no healthy task that you may see: look at "skein service ps %[1]s"`, name)
+		case !*all:
+			return in(tasks[0].Name)
+		}
+		return execEach(cmd, tasks, in)
+	}
+}
+
+// execEach goes on after a failure, and ends with the exit code of the first.
+func execEach(cmd *cobra.Command, tasks []api.TaskContainer, in func(container string) error) error {
+	code := 0
+	for _, t := range tasks {
+		fmt.Fprintf(cmd.ErrOrStderr(), "==> %s on %s\n", t.Name, t.Node)
+		err := in(t.Name)
+		if cmd.Context().Err() != nil {
+			return cmd.Context().Err()
+		}
+		if err != nil {
+			status, _ := errors.AsType[dockercli.StatusError](err)
+			code = cmp.Or(code, status.StatusCode, 1)
+			fmt.Fprintln(cmd.ErrOrStderr(), cmp.Or(err.Error(), fmt.Sprint("exit code ", status.StatusCode)))
+		}
+	}
+	if code != 0 {
+		return dockercli.StatusError{StatusCode: code}
+	}
+	return nil
+}
+
+func (a *app) addAllNodes(c *cobra.Command) {
+	allNodes := c.Flags().Bool("all-nodes", false, "List the containers of tasks on all nodes")
+	local := c.RunE
+	c.RunE = func(cmd *cobra.Command, args []string) error {
+		if !*allNodes {
+			return local(cmd, args)
+		}
+		flag := func(name string) string { return cmd.Flags().Lookup(name).Value.String() }
+		if err := cmp.Or(onlyFlags(cmd, "all-nodes", "all", "quiet", "no-trunc", "format"), checkFormat(cmp.Or(flag("format"), "table"))); err != nil {
+			return err
+		}
+		list, err := a.taskContainers(cmd, "", flag("all") == "true")
+		if err != nil {
+			return err
+		}
+		if flag("format") == "json" {
+			return json.NewEncoder(cmd.OutOrStdout()).Encode(list)
+		}
+		return printTaskContainers(cmd.OutOrStdout(), list, flag("quiet") == "true", flag("no-trunc") == "true")
+	}
+}
+
+func printTaskContainers(w io.Writer, list []api.TaskContainer, quiet, whole bool) error {
+	tw := tabwriter.NewWriter(w, 0, 4, 3, ' ', 0)
+	if !quiet {
+		fmt.Fprintln(tw, "CONTAINER ID\tNODE\tIMAGE\tCREATED\tSTATE\tNAME")
+	}
+	for _, c := range list {
+		if !whole {
+			c.ID = c.ID[:min(len(c.ID), 12)]
+			c.Image, _, _ = strings.Cut(c.Image, "@")
+		}
+		if !quiet {
+			fmt.Fprintf(tw, "%s\t%s\t%s\t%s ago\t%s\t%s\n", c.ID, c.Node, c.Image, units.HumanDuration(time.Since(c.Created)), c.State, c.Name)
+		} else if c.ID != "" {
+			fmt.Fprintln(tw, c.ID)
+		}
+	}
+	return tw.Flush()
+}

@@ -1,0 +1,60 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+
+	"skein/agent/gateway"
+)
+
+const usersPath = "/skein/users"
+
+// userCommand is `skein user`.
+func (a *app) userCommand() *cobra.Command {
+	var change gateway.UserChange
+	send := func(cmd *cobra.Command, args []string) error {
+		change.Name = args[0]
+		if err := a.ask(cmd, http.MethodPost, usersPath+"/"+cmd.Name(), change, nil); err != nil {
+			return err
+		}
+		_, err := fmt.Fprintln(cmd.OutOrStdout(), change.Name)
+		return err
+	}
+	const roles, grants = "admin, deploy[:STACK] or read[:STACK]", "KIND:NAME that the user's services may use, as network:proxy or path:/srv/data"
+	create := &cobra.Command{Use: "create NAME --role ROLE", Short: "Create a user", Args: cobra.ExactArgs(1), RunE: send}
+	create.Flags().StringSliceVar(&change.AddRoles, "role", nil, "Role: "+roles)
+	create.Flags().StringArrayVar(&change.AddGrants, "grant", nil, "Grant: "+grants)
+	update := &cobra.Command{Use: "update NAME", Short: "Change a user's roles and grants", Args: cobra.ExactArgs(1), RunE: send}
+	update.Flags().StringSliceVar(&change.AddRoles, "role-add", nil, "Add a role: "+roles)
+	update.Flags().StringSliceVar(&change.RemoveRoles, "role-rm", nil, "Remove a role")
+	update.Flags().StringArrayVar(&change.AddGrants, "grant-add", nil, "Add a grant: "+grants)
+	update.Flags().StringArrayVar(&change.RemoveGrants, "grant-rm", nil, "Remove a grant")
+	whoami := &cobra.Command{
+		Use: "whoami", Short: "Show who the cluster takes you for", Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			var u gateway.User
+			if err := a.get(cmd, "/skein/whoami", &u); err != nil {
+				return err
+			}
+			return printUsers(cmd.OutOrStdout(), []gateway.User{u})
+		},
+	}
+	cmd := &cobra.Command{Use: "user", Short: "Manage the users of the cluster and their roles"}
+	cmd.AddCommand(create, update, whoami, listCommand(a, "List users", usersPath, printUsers),
+		removeCommand(a, "rm NAME [NAME...]", "Remove users and revoke their tokens", usersPath))
+	return cmd
+}
+
+func printUsers(w io.Writer, list []gateway.User) error {
+	tw := tabwriter.NewWriter(w, 0, 4, 3, ' ', 0)
+	fmt.Fprintln(tw, "NAME\tROLES\tGRANTS")
+	for _, u := range list {
+		fmt.Fprintf(tw, "%s\t%s\t%s\n", u.Name, strings.Join(u.Roles, ", "), strings.Join(u.Grants, ", "))
+	}
+	return tw.Flush()
+}

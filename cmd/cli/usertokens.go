@@ -1,0 +1,131 @@
+package cli
+
+import (
+	"cmp"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"skein/agent/gateway"
+)
+
+const (
+	tokensPath = "/skein/tokens"
+	tokenEnv   = "SKEIN_TOKEN"
+	headersEnv = "DOCKER_CUSTOM_HEADERS"
+)
+
+// userToken is the token of SKEIN_TOKEN, or else the one that docker is set to send.
+func (a *app) userToken() (token string, ok bool) {
+	if token, ok = os.LookupEnv(tokenEnv); ok {
+		return token, true
+	}
+	for pair := range strings.SplitSeq(os.Getenv(headersEnv), ",") {
+		if name, value, _ := strings.Cut(pair, "="); strings.EqualFold(strings.TrimSpace(name), gateway.TokenHeader) {
+			return value, true
+		}
+	}
+	token, ok = a.docker.ConfigFile().HTTPHeaders[gateway.TokenHeader]
+	return token, ok
+}
+
+// passToken has docker's verbs send SKEIN_TOKEN. Their configuration would be another way, but login writes that to disk.
+func passToken() error {
+	token, ok := os.LookupEnv(tokenEnv)
+	if !ok {
+		return nil
+	}
+	return os.Setenv(headersEnv, strings.TrimPrefix(os.Getenv(headersEnv)+","+gateway.TokenHeader+"="+token, ","))
+}
+
+// tokenCommand is `skein token`.
+func (a *app) tokenCommand() *cobra.Command {
+	var req gateway.TokenRequest
+	var dir string
+	create := &cobra.Command{
+		Use: "create USER [--cert-dir DIR | --node NODE]", Short: "Make a token and print its secret, or else its id", Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			var t gateway.NewToken
+			if req.User = args[0]; dir != "" {
+				t, err = a.createCertificate(cmd, req, dir)
+			} else {
+				err = a.ask(cmd, http.MethodPost, tokensPath+"/create", req, &t)
+			}
+			if err == nil {
+				_, err = fmt.Fprintln(cmd.OutOrStdout(), cmp.Or(t.Secret, t.ID))
+			}
+			return err
+		},
+	}
+	f := create.Flags()
+	f.StringVar(&dir, "cert-dir", "", "Make a client certificate for TCP, in this new directory (DOCKER_CERT_PATH)")
+	f.StringVar(&req.Node, "node", "", "Let everybody on this worker's socket act as the user, without a secret")
+	f.DurationVar(&req.TTL, "ttl", 0, "How long it is good, as 24h; 0: until it is removed")
+	f.StringVar(&req.Description, "description", "", "A word on what it is for")
+	cmd := &cobra.Command{Use: "token", Short: "Manage the tokens and client certificates of users"}
+	cmd.AddCommand(create, listCommand(a, "List tokens, without their secrets", tokensPath, printUserTokens),
+		removeCommand(a, "rm TOKEN-ID [TOKEN-ID...]", "Revoke tokens, and end their open streams", tokensPath))
+	return cmd
+}
+
+// createCertificate makes a key and a certificate here, and registers the certificate. The token decides how long it is good.
+func (a *app) createCertificate(cmd *cobra.Command, req gateway.TokenRequest, dir string) (t gateway.NewToken, err error) {
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		return t, err
+	}
+	keyDER, err := x509.MarshalPKCS8PrivateKey(key)
+	if err != nil {
+		return t, err
+	}
+	cert := &x509.Certificate{
+		Subject: pkix.Name{CommonName: req.User}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().AddDate(20, 0, 0),
+		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
+	}
+	if req.Certificate, err = x509.CreateCertificate(rand.Reader, cert, cert, key.Public(), key); err != nil {
+		return t, err
+	}
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		return t, fmt.Errorf("--cert-dir wants a new directory: %w", err)
+	}
+	if err := a.ask(cmd, http.MethodPost, tokensPath+"/create", req, &t); err != nil {
+		return t, errors.Join(err, os.Remove(dir))
+	}
+	for name, block := range map[string]*pem.Block{
+		"ca.pem":   {Type: "CERTIFICATE", Bytes: t.Authority},
+		"cert.pem": {Type: "CERTIFICATE", Bytes: req.Certificate},
+		"key.pem":  {Type: "PRIVATE KEY", Bytes: keyDER},
+	} {
+		if err := os.WriteFile(filepath.Join(dir, name), pem.EncodeToMemory(block), 0o600); err != nil {
+			return t, fmt.Errorf(`%w: revoke the certificate with "skein token rm %s"`, err, t.ID)
+		}
+	}
+	return t, nil
+}
+
+func printUserTokens(w io.Writer, list []gateway.Token) error {
+	tw := tabwriter.NewWriter(w, 0, 4, 3, ' ', 0)
+	fmt.Fprintln(tw, "ID\tUSER\tKIND\tCREATED\tEXPIRES\tDESCRIPTION")
+	for _, t := range list {
+		expires := "never"
+		if !t.ExpiresAt.IsZero() {
+			expires = t.ExpiresAt.Format(time.RFC3339)
+		}
+		fmt.Fprintf(tw, "%s\t%s\t%s %s\t%s\t%s\t%s\n", t.ID, t.User, t.Kind, t.Node, t.CreatedAt.Format(time.RFC3339), expires, t.Description)
+	}
+	return tw.Flush()
+}
