@@ -22,7 +22,7 @@ import (
 )
 
 // newGateway puts the gateway in front of this node's API.
-func (m *membership) newGateway(handler http.Handler) *gateway.Gateway {
+func newGateway(m *membership, handler http.Handler) *gateway.Gateway {
 	return gateway.New(gateway.Config{
 		API: handler, Hostname: m.cfg.Hostname, Emit: m.eng.Bus.ClusterEvent, ExecAuthor: m.eng.API().ExecAuthor, TaskOf: m.eng.API().TaskOf,
 		Cluster: func() *gateway.Cluster {
@@ -34,8 +34,12 @@ func (m *membership) newGateway(handler http.Handler) *gateway.Gateway {
 	})
 }
 
-// serveAPI serves the socket, and --api-addr if there is one.
-func (m *membership) serveAPI(ctx context.Context, socket net.Listener) error {
+// apiServer serves the API to clients.
+type apiServer struct{ member *membership }
+
+// serve serves the socket, and --api-addr if there is one.
+func (s apiServer) serve(ctx context.Context, socket net.Listener) error {
+	m := s.member
 	log := m.log.With("component", "api")
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return dockerapi.Serve(ctx, socket, m.gateway.Socket(), log) })
@@ -45,15 +49,16 @@ func (m *membership) serveAPI(ctx context.Context, socket net.Listener) error {
 			if err != nil {
 				return fmt.Errorf("--api-addr: %w", err)
 			}
-			l, handler := m.gateway.Remote(l, m.apiCertificate)
+			l, handler := m.gateway.Remote(l, s.certificate)
 			return dockerapi.Serve(ctx, l, handler, log)
 		})
 	}
 	return g.Wait()
 }
 
-// apiCertificate is what this node shows to a client over TCP. Only a manager has one.
-func (m *membership) apiCertificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+// certificate is what this node shows to a client over TCP. Only a manager has one.
+func (s apiServer) certificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+	m := s.member
 	n, err := m.managerNode()
 	if err != nil {
 		return nil, err

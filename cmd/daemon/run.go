@@ -116,11 +116,11 @@ func Run(ctx context.Context, cfg Config, version string) error {
 		Warnings: func() []string { return damagedStores(imagesDir) },
 		Swarm:    share.Verifying(member, origin{asked, images}), ClusterImages: clusterlogin.Fleet{ClusterImages: share.Fleet(asked, member), Credential: auth.get},
 	})
-	member.gateway = member.newGateway(handler)
+	member.gateway = newGateway(member, handler)
 	if err := offerDockerSocket(cfg); err != nil {
 		log.Warn("cannot offer the socket under Docker's path", "err", err)
 	}
-	return serve(ctx, cfg, log, sup, network, eng, member, cleaned(cfg, imageWork, own, log, member.serveAPI))
+	return serve(ctx, cfg, log, sup, network, eng, member, cleaned(cfg, imageWork, own, log, apiServer{member}.serve))
 }
 
 // serve runs all parts. The data plane starts first; the API opens once engine and membership are as they were before the restart.
