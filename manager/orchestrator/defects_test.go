@@ -262,13 +262,9 @@ func TestDrainHasABudget(t *testing.T) {
 	}
 }
 
-// A drain with nowhere to go keeps what runs for a while, and empties the node all the same.
+// A drain with nowhere to go empties the node, and the tasks wait for another.
 func TestDrainWithoutRoomEnds(t *testing.T) {
-	sc := play(t, "node a", "service web replicas=3", "agents", "node a drain", "advance 10s agents")
-	if n := sc.count("web", running); n != 3 {
-		t.Fatalf("%d tasks run, 3 could", n)
-	}
-	sc.play("advance 5m agents")
+	sc := play(t, "node a", "service web replicas=3", "agents", "node a drain", "agents")
 	if n := sc.count("web", func(t *store.Task) bool { return t.Live() }); n != 0 {
 		t.Errorf("%d tasks are left on the drained node", n)
 	}

@@ -1,16 +1,18 @@
 package orchestrator
 
 import (
+	"slices"
+
 	"skein/manager/api"
 	"skein/manager/store"
 	"skein/scheduler"
 )
 
 // giveWay ends a task whose successor was to run beside it, start-first, and finds no node because there may be only so many replicas on
-// each: the limit holds while a service is updated, too, so this slot goes on stop-first. What would not find room even then is left waiting.
+// each, or because both need the same host port. This slot goes on stop-first. What would not find room even then is left waiting.
 func (p *pass) giveWay() {
 	facts := p.o.facts(p.svc.Spec)
-	if facts.req == nil || facts.req.MaxPerNode == 0 {
+	if facts.req == nil || facts.req.MaxPerNode == 0 && len(facts.req.Ports) == 0 {
 		return
 	}
 	for _, s := range p.slots {
@@ -32,13 +34,13 @@ func (p *pass) giveWay() {
 	}
 }
 
-// standsInTheWay reports whether a task's node has as many replicas as it may, and room for one like req in the place of this one.
+// standsInTheWay reports whether a task keeps one like req off its node, by the limit of replicas or by a host port, and nothing else does.
 func (p *pass) standsInTheWay(t *store.Task, req *scheduler.Requirements) bool {
 	n := p.o.node(p.view, t.NodeID)
 	if n == nil || n.node.State != scheduler.Ready || !req.MatchesAll(&n.node) {
 		return false
 	}
-	replicas := 0
+	replicas, holdsPort := 0, false
 	used := req.Reserve
 	for _, other := range p.view.TasksByNode(t.NodeID) {
 		if !other.Live() || other.Desired > api.TaskRunning {
@@ -47,13 +49,25 @@ func (p *pass) standsInTheWay(t *store.Task, req *scheduler.Requirements) bool {
 		if other.ServiceID == p.svc.Id {
 			replicas++
 		}
-		if svc := p.view.Service(other.ServiceID); other.ID != t.ID && svc != nil && svc.Revs[other.Revision] != nil {
-			if r := p.o.facts(svc.Revs[other.Revision]).req; r != nil {
-				used.NanoCPUs += r.Reserve.NanoCPUs
-				used.MemoryBytes += r.Reserve.MemoryBytes
-			}
+		svc := p.view.Service(other.ServiceID)
+		if svc == nil || svc.Revs[other.Revision] == nil {
+			continue
+		}
+		r := p.o.facts(svc.Revs[other.Revision]).req
+		if r == nil {
+			continue
+		}
+		samePort := slices.ContainsFunc(r.Ports, func(port scheduler.Port) bool { return slices.Contains(req.Ports, port) })
+		switch {
+		case other.ID == t.ID:
+			holdsPort = samePort
+		case samePort:
+			return false
+		default:
+			used.NanoCPUs += r.Reserve.NanoCPUs
+			used.MemoryBytes += r.Reserve.MemoryBytes
 		}
 	}
-	return replicas >= req.MaxPerNode && (req.Reserve.NanoCPUs == 0 || used.NanoCPUs <= n.node.Total.NanoCPUs) &&
+	return (holdsPort || req.MaxPerNode > 0 && replicas >= req.MaxPerNode) && (req.Reserve.NanoCPUs == 0 || used.NanoCPUs <= n.node.Total.NanoCPUs) &&
 		(req.Reserve.MemoryBytes == 0 || used.MemoryBytes <= n.node.Total.MemoryBytes)
 }

@@ -14,7 +14,7 @@ import (
 // many slots of a service are on their way at once.
 
 const (
-	// movePatience is how long a slot that cannot be placed elsewhere, or whose new task fails before it runs, holds up the others. Then
+	// movePatience is how long a slot whose new task is not placed yet, or fails before it runs, holds up the others. Then
 	// its task is ended all the same: a drained node ends with no tasks.
 	movePatience = 30 * time.Second
 	// moveLimit bounds the wait for a new task that is being prepared.
@@ -223,6 +223,9 @@ func (p *pass) onItsWay(s *slot, next *store.Task) bool {
 	began := next.Restarts.GetMoved()
 	if began == 0 {
 		return false
+	}
+	if noRoom(next) && (len(s.leave) == 0 || !p.asked(s.leave[0])) {
+		return false // no node fits, and the drain would seem to hang
 	}
 	until := began + int64(movePatience)
 	if next.State >= api.TaskAssigned && !next.State.Terminal() {

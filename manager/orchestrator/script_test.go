@@ -26,7 +26,7 @@ var rewrite = flag.Bool("rewrite", false, "write the observed output into testda
 // virtual clock. Commands:
 //
 //	node NAME [ready|down|active|pause|drain|cpu=2|mem=1G|level=4|label.zone=x|remove]...
-//	service NAME [image=|secret=|replicas=|global|job=CONCURRENT/TOTAL|globaljob|restart=|delay=|attempts=|window=|constraint=|mem=|logsize=|u.NAME=|r.NAME=|force=|label=|priority=]...  create or change
+//	service NAME [image=|secret=|replicas=|global|job=CONCURRENT/TOTAL|globaljob|restart=|delay=|attempts=|window=|constraint=|mem=|hostport=|logsize=|u.NAME=|r.NAME=|force=|label=|priority=]...  create or change
 //	rollback NAME        as control does it by hand
 //	remove NAME
 //	secret NAME, rmsecret NAME
@@ -269,6 +269,8 @@ func setSpec(t testing.TB, spec *swarm.ServiceSpec, arg string) {
 		tt.LogDriver = &swarm.Driver{Name: "json-file", Options: map[string]string{"max-size": value}}
 	case "constraint":
 		tt.Placement.Constraints = slices.DeleteFunc([]string{value}, func(s string) bool { return s == "" })
+	case "hostport":
+		spec.EndpointSpec = &swarm.EndpointSpec{Ports: []swarm.PortConfig{{Protocol: "tcp", TargetPort: 80, PublishedPort: uint32(n), PublishMode: swarm.PortConfigPublishModeHost}}}
 	case "maxpernode":
 		tt.Placement.MaxReplicas = n
 	case "mem":

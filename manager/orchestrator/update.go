@@ -280,6 +280,9 @@ func (p *pass) startSlot(s *slot, order swarm.UpdateOrder) {
 	keep, inherited := (*store.Task)(nil), &api.Restarts{Updated: true}
 	if order == swarm.UpdateOrderStartFirst {
 		for _, t := range slices.Concat(s.wanted, s.leave) {
+			if noRoom(t) {
+				continue // it serves nobody, and could take the node that the new one needs
+			}
 			if keep == nil || (t.State == api.TaskRunning && keep.State != api.TaskRunning) {
 				keep = t
 			}
