@@ -79,6 +79,9 @@ func (h *handlers) containerCreate(w http.ResponseWriter, r *http.Request) error
 	if req.Config == nil {
 		return errkind.Invalid("config cannot be empty in order to create a container")
 	}
+	if i := req.HostConfig.Isolation; !i.IsDefault() {
+		return errkind.Invalid("invalid isolation %q: Linux only supports \"default\"", string(i))
+	}
 	name := strings.TrimPrefix(q.Get("name"), "/")
 	if len(name) > maxNameBytes {
 		return errkind.Invalid("invalid container name: longer than %d bytes", maxNameBytes)

@@ -58,6 +58,7 @@ func TestAnswers(t *testing.T) {
 		{"POST", "/containers/create?name=web", `{"Image":"busybox"}`, 409, `{"message":"Conflict. The container name \"/web\" is already in use by container \"` + web + `\"…`},
 		{"POST", "/containers/create", `{"HostConfig":{}}`, 400, `{"message":"config cannot be empty in order to create a container"}`},
 		{"POST", "/containers/create?name=b", `{"Image":"busybox","Unknown":1}`, 201, `{"Id":"0000000000000000000000000000000000000000000000000000000000000002","Warnings":[]}`},
+		{"POST", "/containers/create", `{"Image":"a","HostConfig":{"Isolation":"hyperv"}}`, 400, `{"message":"invalid isolation…`},
 		{"POST", "/containers/create", `{`, 400, `{"message":"invalid JSON: unexpected EOF"}`},
 		{"POST", "/containers/create", `{"Image":"a"} x`, 400, `{"message":"unexpected content after JSON"}`},
 		{"POST", "/containers/create", `{"Image":"a"}]`, 400, `{"message":"unexpected content after JSON"}`},

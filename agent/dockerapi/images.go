@@ -64,6 +64,11 @@ func (h *handlers) imageList(w http.ResponseWriter, r *http.Request) error {
 	if list == nil {
 		list = []image.Summary{}
 	}
+	if !boolQuery(q, "manifests") {
+		for i := range list {
+			list[i].Manifests = nil
+		}
+	}
 	return writeJSON(w, http.StatusOK, legacy.Images(apiMinor(r), list))
 }
 
@@ -197,6 +202,9 @@ func (h *handlers) imageInspect(w http.ResponseWriter, r *http.Request) error {
 	img, err := h.Images.ImageInspect(r.Context(), ref)
 	if err != nil {
 		return err
+	}
+	if !boolQuery(r.URL.Query(), "manifests") {
+		img.Manifests = nil
 	}
 	return writeJSON(w, http.StatusOK, legacy.Image(apiMinor(r), img))
 }

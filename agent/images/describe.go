@@ -26,7 +26,7 @@ func (b *Backend) ImageInspect(ctx context.Context, ref string) (image.InspectRe
 		Architecture: c.Architecture, Variant: c.Variant, Os: c.OS, OsVersion: c.OSVersion, Size: img.Size, Descriptor: &target,
 		Config: &dockerspec.DockerOCIImageConfig{ImageConfig: c.Config, DockerOCIImageConfigExt: img.Docker},
 		RootFS: image.RootFS{Type: c.RootFS.Type}, GraphDriver: &storage.DriverData{Name: b.parts.SnapshotterName, Data: map[string]string{}},
-		Metadata: image.Metadata{LastTagTime: b.lastTagTime(ctx, img)},
+		Metadata: image.Metadata{LastTagTime: b.lastTagTime(ctx, img)}, Manifests: manifests(img, nil),
 	}
 	if !img.Created.IsZero() {
 		out.Created = img.Created.Format(time.RFC3339Nano)

@@ -40,9 +40,21 @@ func (b *Backend) ImageList(ctx context.Context, _ bool, f dockerapi.Filters) ([
 		out = append(out, image.Summary{
 			ID: img.ID.String(), RepoTags: orEmpty(img.Tags), RepoDigests: orEmpty(img.Digests), Created: img.Created.Unix(), Size: img.Size,
 			SharedSize: -1, Labels: img.Labels, Containers: int64(len(uses[img.ID.String()])), Descriptor: &target,
+			Manifests: manifests(img, uses[img.ID.String()]),
 		})
 	}
 	return out, nil
+}
+
+// manifests describes the variant that is unpacked here. Docker's CLI 29 takes sizes and use of an image from it.
+func manifests(img store.Image, users []user) []image.ManifestSummary {
+	data := &image.ImageProperties{Platform: img.Config.Platform, Containers: []string{}}
+	for _, u := range users {
+		data.Containers = append(data.Containers, u.id)
+	}
+	m := image.ManifestSummary{ID: img.Manifest.Digest.String(), Descriptor: img.Manifest, Available: true, Kind: image.ManifestKindImage, ImageData: data}
+	data.Size.Unpacked, m.Size.Content, m.Size.Total = img.Size, img.ContentSize, img.Size+img.ContentSize
+	return []image.ManifestSummary{m}
 }
 
 func orEmpty(s []string) []string {

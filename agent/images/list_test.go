@@ -155,3 +155,15 @@ func TestPrune(t *testing.T) {
 		}
 	}
 }
+
+func TestListHasTheManifest(t *testing.T) {
+	w := newWorld(t)
+	w.importImage("web:1", nil, "f", "web")
+	list, err := w.ImageList(t.Context(), false, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if m := list[0].Manifests[0]; m.ID != list[0].Descriptor.Digest.String() || m.Size.Content <= m.Descriptor.Size || m.ImageData.Platform.OS != "linux" {
+		t.Errorf("got %+v", m)
+	}
+}

@@ -27,6 +27,9 @@ type Image struct {
 	// Docker holds what docker's config files say beyond the OCI specification: HEALTHCHECK, SHELL, ONBUILD.
 	Docker dockerspec.DockerOCIImageConfigExt
 	Labels map[string]string
+
+	Manifest    ocispec.Descriptor // of the variant that is unpacked
+	ContentSize int64              // bytes of that manifest, its config and its packed layers
 }
 
 // Auth is a registry credential.

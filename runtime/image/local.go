@@ -55,6 +55,10 @@ func (s *store) entries(ctx context.Context) ([]*entry, error) {
 
 func newEntry(r images.Image, d *details) *entry {
 	e := &entry{details: d, img: Image{ID: d.configD.Digest, Target: r.Target, Config: d.config, Docker: d.docker, Labels: d.config.Config.Labels, Size: d.size}}
+	e.img.Manifest, e.img.ContentSize = d.manifest, d.manifest.Size+d.configD.Size
+	for _, l := range d.layers {
+		e.img.ContentSize += l.Size
+	}
 	if d.config.Created != nil {
 		e.img.Created = *d.config.Created
 	}

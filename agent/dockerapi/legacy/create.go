@@ -25,6 +25,10 @@ func (r CreateRequest) Current() (container.CreateRequest, error) {
 	if req.NetworkingConfig == nil {
 		req.NetworkingConfig = &network.NetworkingConfig{}
 	}
+	if req.Config != nil && req.NetworkDisabled { // older than network modes, and stronger
+		req.HostConfig.NetworkMode, req.NetworkingConfig.EndpointsConfig = network.NetworkNone, nil
+		return req, nil
+	}
 	if len(r.MacAddress) == 0 {
 		return req, nil
 	}

@@ -3,6 +3,8 @@ package legacy
 import (
 	"encoding/json"
 	"testing"
+
+	"github.com/moby/moby/api/types/container"
 )
 
 func TestMacAddress(t *testing.T) {
@@ -22,5 +24,13 @@ func TestMacAddress(t *testing.T) {
 		if ep := req.NetworkingConfig.EndpointsConfig[endpoint]; (err != nil) != (endpoint == "") || err == nil && (ep == nil || ep.MacAddress.String() != mac) {
 			t.Errorf("%s: endpoint %q is %+v, error %v", more, endpoint, ep, err)
 		}
+	}
+}
+
+func TestNetworkDisabled(t *testing.T) {
+	var sent CreateRequest
+	sent.Config = &container.Config{NetworkDisabled: true}
+	if req, err := sent.Current(); err != nil || !req.HostConfig.NetworkMode.IsNone() {
+		t.Errorf("network mode %q, %v", req.HostConfig.NetworkMode, err)
 	}
 }
