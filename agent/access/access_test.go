@@ -199,6 +199,14 @@ func TestAdminRoutes(t *testing.T) {
 	}
 }
 
+func TestHTTP2IsForAdmins(t *testing.T) {
+	r := httptest.NewRequest(http.MethodGet, "/_ping", nil)
+	r.ProtoMajor = 2
+	if _, err := Check(r, &api.User{Roles: []string{"deploy"}}, Cluster{}, nil); !errdefs.IsPermissionDenied(err) {
+		t.Errorf("%v, want it denied", err)
+	}
+}
+
 // TestEveryRule: no route on an object is open to another stack, and none that changes or enters something is open to a reader.
 func TestEveryRule(t *testing.T) {
 	for pattern := range rules {

@@ -163,6 +163,8 @@ func (a *app) awaitTask(ctx context.Context, job string, reached func(swarm.Task
 		}
 		why := ""
 		switch {
+		case ctx.Err() != nil:
+			return swarm.Task{}, ctx.Err()
 		case errdefs.IsUnavailable(err) || client.IsErrConnectionFailed(err):
 			why = err.Error()
 		case err != nil:
