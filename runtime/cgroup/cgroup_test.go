@@ -321,7 +321,7 @@ func TestWeigh(t *testing.T) {
 	if mount, v1 := h.v1["cpu"]; v1 {
 		g.v1 = []Dir{{"cpu", filepath.Join(mount, parent)}}
 	} else {
-		g.v2, want = filepath.Join(h.v2, parent), "391"
+		g.v2, want = filepath.Join(h.v2, parent), "639"
 	}
 	if got := g.value(t, "cpu", "cpu.shares", "cpu.weight"); got != want {
 		t.Errorf("weight %s, want %s", got, want)

@@ -3,6 +3,7 @@ package cgroup
 import (
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -85,10 +86,7 @@ func (g *Group) cpu(r *specs.LinuxResources) error {
 		return err
 	}
 	if c.Shares != nil && *c.Shares > 0 {
-		// The customary mapping of 2…262144 to 1…10000.
-		s := min(*c.Shares, 262144)
-		s = 1 + (s-min(s, 2))*9999/262142
-		if err := files(dir, "cpu.weight", fmt.Sprint(s)); err != nil {
+		if err := files(dir, "cpu.weight", fmt.Sprint(cpuWeight(*c.Shares))); err != nil {
 			return err
 		}
 	}
@@ -206,6 +204,13 @@ func (g *Group) memoryV1(dir string, m *specs.LinuxMemory) error {
 		oom = map[bool]string{true: "1", false: "0"}[*m.DisableOOMKiller]
 	}
 	return files(dir, "memory.soft_limit_in_bytes", itoa(m.Reservation), "memory.swappiness", itoa(m.Swappiness), "memory.oom_control", oom)
+}
+
+// cpuWeight converts shares of cgroup v1 as runc and crun do: on a curve through the least (2 is 1), the default (1024 is 100) and the most
+// (262144 is 10000).
+func cpuWeight(shares uint64) uint64 {
+	l := math.Log2(float64(min(shares, 262144)))
+	return uint64(math.Ceil(math.Pow(10, (l-1)*(l+126)/612)))
 }
 
 func (g *Group) pids(r *specs.LinuxResources) error {

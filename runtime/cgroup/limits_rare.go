@@ -108,6 +108,13 @@ func (g *Group) hugepages(r *specs.LinuxResources) error {
 		if err := files(dir, name, fmt.Sprint(l.Limit)); err != nil {
 			return err
 		}
+		// With a limit on reservations mmap fails, instead of a later access.
+		reserved := strings.Replace(name, l.Pagesize, l.Pagesize+".rsvd", 1)
+		if _, err := os.Stat(filepath.Join(dir, reserved)); err == nil {
+			if err := files(dir, reserved, fmt.Sprint(l.Limit)); err != nil {
+				return err
+			}
+		}
 	}
 	return nil
 }

@@ -66,7 +66,7 @@ func TestValues(t *testing.T) {
 				"cpu.rt_runtime_us=5", "cpu.rt_period_us=9"}},
 		"cpu v2": {true, specs.LinuxResources{CPU: &specs.LinuxCPU{Shares: ptr(uint64(1024)), Quota: ptr(int64(2000)), Period: ptr(uint64(4000)), Burst: ptr(uint64(1000)),
 			Idle: ptr(int64(0)), Cpus: "1", Mems: "0"}},
-			[]string{"cpu.weight=39", "cpu.max=2000 4000", "cpu.max.burst=1000", "cpu.idle=0", "cpuset.cpus=1", "cpuset.mems=0"}},
+			[]string{"cpu.weight=100", "cpu.max=2000 4000", "cpu.max.burst=1000", "cpu.idle=0", "cpuset.cpus=1", "cpuset.mems=0"}},
 		"no quota v2": {true, specs.LinuxResources{CPU: &specs.LinuxCPU{Quota: ptr(int64(-1))}}, []string{"cpu.max=max 100000"}},
 		"burst v2":    {true, specs.LinuxResources{CPU: &specs.LinuxCPU{Burst: ptr(uint64(3))}}, []string{"cpu.max.burst=3"}},
 		"memory": {false, specs.LinuxResources{Memory: &specs.LinuxMemory{Limit: ptr(int64(4096)), Swap: ptr(int64(8192)), Reservation: ptr(int64(1024)),
@@ -87,7 +87,7 @@ func TestValues(t *testing.T) {
 		"io v2": {true, specs.LinuxResources{BlockIO: &specs.LinuxBlockIO{Weight: ptr(uint16(100)), ThrottleWriteIOPSDevice: device(8, 0, 4)}},
 			[]string{"io.bfq.weight=100", "io.max=8:0 wiops=4"}},
 		"hugetlb":    {false, specs.LinuxResources{HugepageLimits: []specs.LinuxHugepageLimit{{Pagesize: "2MB", Limit: 5}}}, []string{"hugetlb.2MB.limit_in_bytes=5"}},
-		"hugetlb v2": {true, specs.LinuxResources{HugepageLimits: []specs.LinuxHugepageLimit{{Pagesize: "1GB", Limit: 6}}}, []string{"hugetlb.1GB.max=6"}},
+		"hugetlb v2": {true, specs.LinuxResources{HugepageLimits: []specs.LinuxHugepageLimit{{Pagesize: "1GB", Limit: 6}}}, []string{"hugetlb.1GB.max=6", "hugetlb.1GB.rsvd.max=6"}},
 		"rdma":       {false, specs.LinuxResources{Rdma: map[string]specs.LinuxRdma{"mlx0": {HcaHandles: ptr(uint32(3)), HcaObjects: ptr(uint32(4))}}}, []string{"rdma.max=mlx0 hca_handle=3 hca_object=4"}},
 		"network": {false, specs.LinuxResources{Network: &specs.LinuxNetwork{ClassID: ptr(uint32(17)), Priorities: []specs.LinuxInterfacePriority{{Name: "eth0", Priority: 9}}}},
 			[]string{"net_cls.classid=17", "net_prio.ifpriomap=eth0 9"}},
@@ -163,6 +163,14 @@ func TestUnserved(t *testing.T) {
 			if (err == nil) != ok || !ok && !errdefs.IsFailedPrecondition(err) {
 				t.Errorf("v2 %v: limit %d with 5000 in use: %v", v2, limit, err)
 			}
+		}
+	}
+}
+
+func TestCPUWeight(t *testing.T) {
+	for shares, want := range map[uint64]uint64{1: 1, 2: 1, 512: 59, 1024: 100, 262144: 10000, 1 << 40: 10000} {
+		if got := cpuWeight(shares); got != want {
+			t.Errorf("%d shares: weight %d, want %d", shares, got, want)
 		}
 	}
 }

@@ -60,6 +60,9 @@ func complete(s *specs.Spec, bundle string) {
 		s.Linux.CgroupsPath = filepath.Join(cgroupParent, filepath.Join("/", p))
 	}
 	unlimited(s.Linux.Resources)
+	if r := s.Linux.Resources; since13(s) && r != nil && r.Pids != nil && r.Pids.Limit != nil && *r.Pids.Limit == 0 {
+		*r.Pids.Limit = 1 // both mean that the first process cannot fork, and 0 would keep it out of its group
+	}
 }
 
 // cgroupParent holds the groups of containers whose config names no absolute path.
@@ -370,4 +373,12 @@ func checkHooks(s *specs.Spec) error {
 		}
 	}
 	return nil
+}
+
+// since13 reports whether a config follows version 1.3 of the specification or later: there a failed poststart hook stops the container, and a
+// pids limit of 0 is a limit.
+func since13(s *specs.Spec) bool {
+	var minor int
+	_, err := fmt.Sscanf(s.Version, "1.%d", &minor)
+	return err == nil && minor >= 3
 }

@@ -327,6 +327,7 @@ func TestHooks(t *testing.T) {
 	hook := func(path, name, file string) []specs.Hook {
 		return []specs.Hook{{Path: path, Args: []string{"inside", "inside", "hook", name, file}, Timeout: &one}}
 	}
+	s.Version = "1.2.0"                                                    // goes on after a failed poststart hook
 	s.Annotations = map[string]string{"big": strings.Repeat("x", 200<<10)} // more than a pipe holds
 	s.Hooks = &specs.Hooks{Prestart: hook(exe, "prestart", log), CreateRuntime: hook(exe, "createRuntime", log), CreateContainer: hook(exe, "createContainer", log),
 		StartContainer: hook("/inside", "startContainer", "/out/log"), Poststart: append([]specs.Hook{{Path: exe, Args: []string{"inside", "inside", "exit", "1"}}}, hook(exe, "poststart", log)...),
@@ -555,4 +556,29 @@ func TestTerminal(t *testing.T) {
 		t.Error(err)
 	}
 	w.clean()
+}
+
+// TestVersion13: what version 1.3 of the specification changed.
+func TestVersion13(t *testing.T) {
+	w := newWorld(t)
+	s := w.spec("sleep")
+	s.Linux.Resources.Pids = &specs.LinuxPids{Limit: ptr(int64(0))}
+	s.Hooks = &specs.Hooks{Poststart: []specs.Hook{{Path: filepath.Join(w.bundle, "rootfs/inside"), Args: []string{"inside", "inside", "exit", "9"}}}}
+	c, err := w.create(s)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !slices.ContainsFunc(c.grp.Dirs(), func(d cgroup.Dir) bool {
+		limit, _ := os.ReadFile(filepath.Join(d.Path, "pids.max"))
+		return string(limit) == "1\n"
+	}) {
+		t.Error("a pids limit of 0 is no limit")
+	}
+	if err := c.Start(); err == nil || !strings.Contains(err.Error(), "exit status 9") || c.Status() != specs.StateStopped {
+		t.Errorf("start: %v, then %s", err, c.Status())
+	}
+	reap(c.PID())
+	if err := c.Delete(false); err != nil {
+		t.Error(err)
+	}
 }

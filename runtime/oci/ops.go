@@ -46,6 +46,9 @@ func (c *Container) Start() error {
 	}
 	for i := range h.Poststart {
 		if err := c.runHooks("poststart", h.Poststart[i:i+1], c.hookState(specs.StateRunning)); err != nil {
+			if since13(s) {
+				return errors.Join(err, c.stop())
+			}
 			c.rt.Log.Warn("a hook failed; the container keeps running", "err", err)
 		}
 	}
