@@ -57,7 +57,7 @@ func TestEndpointSettings(t *testing.T) {
 	hc.NetworkMode = "b"
 	mac := network.HardwareAddr{2, 0x11, 0x22, 0x33, 0x44, 0x55}
 	nc := &network.NetworkingConfig{EndpointsConfig: map[string]*network.EndpointSettings{
-		"a": {GwPriority: 1, DriverOpts: map[string]string{"com.docker.network.endpoint.ifname": "front0", "com.docker.network.endpoint.sysctls": "net.ipv4.conf.IFNAME.log_martians=1"}},
+		"a": {GwPriority: 1, DriverOpts: map[string]string{"x": "y", "com.docker.network.endpoint.ifname": "front0", "com.docker.network.endpoint.sysctls": "net.ipv4.conf.IFNAME.log_martians=1"}},
 		"b": {MacAddress: mac, Links: []string{"other:o"}, IPAMConfig: &network.EndpointIPAMConfig{IPv4Address: ip("10.2.0.9"), IPv6Address: ip("fd00:2::9"), LinkLocalIPs: []netip.Addr{ip("169.254.7.7")}}},
 	}}
 	made, err := b.e.ContainerCreate(t.Context(), "one", container.CreateRequest{Config: &container.Config{Image: "busybox"}, HostConfig: &hc, NetworkingConfig: nc}, "")
@@ -108,7 +108,7 @@ func TestEndpointSettings(t *testing.T) {
 	}
 	for _, bad := range []*network.EndpointSettings{
 		{IPAMConfig: &network.EndpointIPAMConfig{IPv4Address: ip("10.3.0.1")}}, {IPAMConfig: &network.EndpointIPAMConfig{LinkLocalIPs: []netip.Addr{ip("10.3.0.1")}}},
-		{MacAddress: network.HardwareAddr{1, 2, 3, 4, 5, 6}}, {DriverOpts: map[string]string{"x": "y"}}, {DriverOpts: map[string]string{"com.docker.network.endpoint.sysctls": "net.ipv4.ip_forward=1"}},
+		{MacAddress: network.HardwareAddr{1, 2, 3, 4, 5, 6}}, {DriverOpts: map[string]string{"com.docker.x": "y"}}, {DriverOpts: map[string]string{"com.docker.network.endpoint.sysctls": "net.ipv4.ip_forward=1"}},
 		{DriverOpts: map[string]string{"com.docker.network.endpoint.ifname": "a/b"}}, {Links: []string{"a:b:c"}},
 	} {
 		if err := b.e.Networks.NetworkConnect(t.Context(), "bridge", network.ConnectRequest{Container: "one", EndpointConfig: bad}); err == nil {

@@ -56,6 +56,8 @@ const (
 // Macvlan holds the options of a macvlan network.
 type Macvlan struct {
 	Mode string // bridge, private, vepa, passthru
+	// IPvlan, if set, makes it an ipvlan network of that mode: l2, l3 or l3s. Its containers share the parent's MAC address.
+	IPvlan string `json:",omitempty"`
 	// VLAN and On make the device, if it is missing, a VLAN of another device. The one who made it deletes it.
 	VLAN uint16
 	On   string

@@ -53,7 +53,7 @@ func (n *Networks) spec(id string, l Endpoint) (endpoint.Spec, error) {
 	}
 	if b.Macvlan != nil {
 		mode, _ := macvlanMode(b.Macvlan.Mode)
-		s.Macvlan = &endpoint.Macvlan{Parent: br.Index, Mode: mode, ParentMAC: mode == link.MacvlanPassthru && l.MAC == ""}
+		s.Macvlan = &endpoint.Macvlan{Parent: br.Index, Mode: mode, IPvlan: b.Macvlan.ipvlan(), ParentMAC: b.Macvlan.IPvlan != "" || mode == link.MacvlanPassthru && l.MAC == ""}
 	}
 	return s, nil
 }
@@ -72,6 +72,9 @@ func (b Network) inner(l Endpoint, dev int, default4, default6 bool) []link.Mess
 		msgs = append(msgs, link.AddAddr(dev, p))
 		if isDefault {
 			via := b.gateway(l, six)
+			if b.Macvlan.Routed() {
+				via = netip.Addr{}
+			}
 			msgs = append(msgs, link.SetRoute(link.RouteKey{Dst: anywhere(six)}, link.Route{Dev: dev, Via: via, Src: p.Addr()}))
 		}
 	}

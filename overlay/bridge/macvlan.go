@@ -1,9 +1,11 @@
 package bridge
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 
 	"github.com/containerd/errdefs"
 	"golang.org/x/sys/unix"
@@ -28,7 +30,22 @@ func macvlanMode(name string) (uint32, bool) {
 	return 0, false
 }
 
+// ipvlan returns the kernel's numbers for the options, nil if they are not an ipvlan's.
+func (m Macvlan) ipvlan() *endpoint.IPvlan {
+	mode, flags := slices.Index([]string{"l2", "l3", "l3s"}, m.IPvlan), slices.Index([]string{"bridge", "private", "vepa"}, cmp.Or(m.Mode, "bridge"))
+	if mode < 0 || flags < 0 {
+		return nil
+	}
+	return &endpoint.IPvlan{Mode: uint16(mode), Flags: uint16(flags)}
+}
+
+// Routed reports whether the parent routes for the containers, which then need no gateway. m may be nil.
+func (m *Macvlan) Routed() bool { return m != nil && (m.IPvlan == "l3" || m.IPvlan == "l3s") }
+
 func (m Macvlan) validate() error {
+	if m.IPvlan != "" && m.ipvlan() == nil {
+		return fmt.Errorf("ipvlan mode %q with flag %q is not valid: use l2, l3 or l3s with bridge, private or vepa", m.IPvlan, m.Mode)
+	}
 	if _, ok := macvlanMode(m.Mode); !ok {
 		return fmt.Errorf("macvlan mode %q is not valid: use bridge, private, vepa or passthru", m.Mode)
 	}

@@ -13,14 +13,18 @@ import (
 
 // Macvlan describes an endpoint that is a macvlan device.
 type Macvlan struct {
-	Parent    int    // index of a device in Spec.Outer
-	Mode      uint32 // such as link.MacvlanBridge
-	ParentMAC bool   // use the parent's MAC address, not Spec.MAC
+	Parent    int     // index of a device in Spec.Outer
+	Mode      uint32  // such as link.MacvlanBridge
+	ParentMAC bool    // use the parent's MAC address, not Spec.MAC
+	IPvlan    *IPvlan // makes it an ipvlan device, which is treated alike; needs ParentMAC
 }
 
-// IsMacvlan reports whether a device in a container is a macvlan that Skein created.
+// IPvlan holds the kernel's numbers for the options of an ipvlan device.
+type IPvlan struct{ Mode, Flags uint16 }
+
+// IsMacvlan reports whether a device in a container is a macvlan or ipvlan that Skein created.
 func IsMacvlan(l link.Link) bool {
-	return l.Kind == "macvlan" && strings.HasPrefix(l.Alias, aliasPrefix)
+	return (l.Kind == "macvlan" || l.Kind == "ipvlan") && strings.HasPrefix(l.Alias, aliasPrefix)
 }
 
 // ensureMacvlan creates the device unless it exists, and configures it.
@@ -35,10 +39,15 @@ func (s Spec) ensureMacvlan(ns *link.NS, conn *link.Conn, links map[string]link.
 		if s.Macvlan.ParentMAC {
 			e.MAC = link.MAC{}
 		}
-		err = s.Outer.AddMacvlan(e, s.Macvlan.Parent, s.Macvlan.Mode)
+		kind := "macvlan"
+		if ip := s.Macvlan.IPvlan; ip != nil {
+			kind, err = "ipvlan", s.Outer.AddIPvlan(e, s.Macvlan.Parent, ip.Mode, ip.Flags)
+		} else {
+			err = s.Outer.AddMacvlan(e, s.Macvlan.Parent, s.Macvlan.Mode)
+		}
 		switch {
 		case errors.Is(err, unix.EOPNOTSUPP):
-			return fmt.Errorf("this kernel has no macvlan devices: %w", errdefs.ErrNotImplemented)
+			return fmt.Errorf("this kernel has no %s devices: install its module, or use another network driver: %w", kind, errdefs.ErrNotImplemented)
 		case err != nil:
 			return err
 		}

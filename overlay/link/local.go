@@ -39,16 +39,28 @@ const (
 
 // AddMacvlan makes a station of its own on the device parent of the connection's namespace. The end is born in e.NS and is down.
 func (c *Conn) AddMacvlan(e End, parent int, mode uint32) error {
+	return c.addChild(e, parent, "macvlan", func(d *Attrs) { d.U32(unix.IFLA_MACVLAN_MODE, mode) })
+}
+
+// AddIPvlan is AddMacvlan for a device that shares the MAC address of its parent.
+func (c *Conn) AddIPvlan(e End, parent int, mode, flags uint16) error {
+	return c.addChild(e, parent, "ipvlan", func(d *Attrs) {
+		d.Bytes(unix.IFLA_IPVLAN_MODE, binary.NativeEndian.AppendUint16(nil, mode))
+		d.Bytes(unix.IFLA_IPVLAN_FLAGS, binary.NativeEndian.AppendUint16(nil, flags))
+	})
+}
+
+func (c *Conn) addChild(e End, parent int, kind string, data func(*Attrs)) error {
 	body := Attrs{b: ifinfo(0, 0, 0)}
 	e.attrs(&body)
 	body.U32(unix.IFLA_LINK, uint32(parent))
 	body.Nest(unix.IFLA_LINKINFO, nil, func(i *Attrs) {
-		i.Str(unix.IFLA_INFO_KIND, "macvlan")
-		i.Nest(unix.IFLA_INFO_DATA, nil, func(d *Attrs) { d.U32(unix.IFLA_MACVLAN_MODE, mode) })
+		i.Str(unix.IFLA_INFO_KIND, kind)
+		i.Nest(unix.IFLA_INFO_DATA, nil, data)
 	})
 	err := c.Do([]Message{{Type: unix.RTM_NEWLINK, Flags: unix.NLM_F_CREATE | unix.NLM_F_EXCL, Body: body.b}})
 	if err != nil {
-		return fmt.Errorf("create macvlan %s on device %d: %w", e.Name, parent, err)
+		return fmt.Errorf("create %s %s on device %d: %w", kind, e.Name, parent, err)
 	}
 	return nil
 }

@@ -155,6 +155,9 @@ func (n *Networks) allocateEndpoint(r record.Container, s network.EndpointSettin
 	if err != nil {
 		return ep, nil, err
 	}
+	if l.Driver == DriverIPvlan && len(s.MacAddress) > 0 {
+		return ep, nil, errkind.Invalid("network %s: ipvlan interfaces do not support custom mac address assignment", l.Name)
+	}
 	var want4, want6 netip.Addr
 	if c := s.IPAMConfig; c != nil {
 		want4, want6, ep.LinkLocal = c.IPv4Address, c.IPv6Address, c.LinkLocalIPs
@@ -183,6 +186,12 @@ func (n *Networks) allocateEndpoint(r record.Container, s network.EndpointSettin
 	if !l.Internal {
 		ep.Gateway4, ep.Gateway6 = got.via4, got.via6
 		s.Gateway, s.IPv6Gateway = got.via4, got.via6
+	}
+	if l.Driver == DriverIPvlan {
+		s.MacAddress = nil // it is the parent's
+		if l.bridge().Macvlan.Routed() {
+			s.Gateway, s.IPv6Gateway = netip.Addr{}, netip.Addr{}
+		}
 	}
 	return ep, &s, nil
 }

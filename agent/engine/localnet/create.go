@@ -50,7 +50,7 @@ func (n *Networks) Remove(ctx context.Context, ref string) error {
 	if err != nil {
 		return err
 	}
-	if l.Name == DefaultBridge || !l.ConfigOnly && l.Driver != DriverBridge && l.Driver != DriverMacvlan {
+	if l.Name == DefaultBridge || !l.ConfigOnly && l.Driver != DriverBridge && !l.hasParent() {
 		return errkind.Denied("%s is a pre-defined network and cannot be removed", l.Name)
 	}
 	n.apply.Lock()
@@ -97,14 +97,12 @@ func newNetworkID() string {
 
 func checkDriver(name string) error {
 	switch name {
-	case DriverBridge, DriverMacvlan:
+	case DriverBridge, DriverMacvlan, DriverIPvlan:
 		return nil
 	case DriverHost, DriverNull:
 		return errkind.Denied("only one instance of %q network is allowed", name)
-	case "ipvlan":
-		return errkind.NotBuilt("network driver ipvlan is not supported by this version of skein: use macvlan, or bridge")
 	}
-	return errkind.NotFound("could not find a network driver %q: skein has bridge and macvlan for one node and overlay for a cluster, and no plugins", name)
+	return errkind.NotFound("could not find a network driver %q: skein has bridge, macvlan and ipvlan for one node and overlay for a cluster, and no plugins", name)
 }
 
 // inheritConfig takes the settings of a configuration network.
@@ -142,6 +140,9 @@ func (l *Network) complete(req *network.CreateRequest) error {
 	if l.ConfigOnly && req.Driver == "" && (l.Options[optParent] != "" || l.Options[optMode] != "") {
 		driver = DriverMacvlan // for whom the settings are is said by the network that takes them
 	}
+	if l.ConfigOnly && (l.Options[optIPvlanMode] != "" || l.Options[optIPvlanFlag] != "") {
+		driver = DriverIPvlan
+	}
 	o, err := parseOptions(driver, l.Options)
 	if err != nil {
 		return err
@@ -173,7 +174,7 @@ func (l *Network) complete(req *network.CreateRequest) error {
 	switch {
 	case l.ConfigOnly:
 		l.Driver = DriverNull
-	case l.Driver == DriverMacvlan:
+	case l.hasParent():
 		if l.Device = o.parent; o.parent == "" { // nothing leaves it
 			l.Device, l.Internal = "dm-"+l.ID[:12], true
 		}
@@ -193,7 +194,7 @@ func (n *Networks) add(l *Network, ipam *network.IPAM, outside []netip.Prefix) e
 		case o.Name == l.Name:
 			return errkind.Conflict("network with name %s already exists", l.Name)
 		case l.Device == "" || o.Device != l.Device:
-		case l.Driver == DriverMacvlan && o.Driver == DriverMacvlan:
+		case l.hasParent() && o.hasParent():
 			return errkind.Denied("network %s is already using parent interface %s", o.Name, l.Device)
 		default:
 			return errkind.Denied("cannot create network %s (%s): conflicts with network %s (%s): networks have same bridge name", l.ID, l.Device, o.ID, o.Device)

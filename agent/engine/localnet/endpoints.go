@@ -116,7 +116,9 @@ func endpointOptions(opts map[string]string) (overlay.BridgeLeg, error) {
 				ep.Sysctls[key] = value
 			}
 		default:
-			return ep, errkind.NotBuilt("driver option %s of an endpoint is not supported by this version of skein", k)
+			if strings.HasPrefix(k, "com.docker.") { // other options are for other tools: they are kept and shown, as in Docker
+				return ep, errkind.NotBuilt("driver option %s of an endpoint is not supported by this version of skein", k)
+			}
 		}
 	}
 	return ep, nil

@@ -1,4 +1,4 @@
-// Package localnet keeps this node's own networks: bridge and macvlan networks with their file on disk, the addresses that containers have on
+// Package localnet keeps this node's own networks: bridge, macvlan and ipvlan networks with their file on disk, the addresses that containers have on
 // them, and the ports of the node that containers publish.
 //
 // It decides and remembers; the overlay driver changes the kernel. An address or port has one holder from Allocate or Adopt until it is released. The
@@ -7,6 +7,7 @@
 package localnet
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
@@ -34,7 +35,7 @@ import (
 type Network struct {
 	ID         string
 	Name       string
-	Driver     string // bridge, macvlan, host, null
+	Driver     string // bridge, macvlan, ipvlan, host, null
 	Created    time.Time
 	Pools      []pool `json:",omitempty"`
 	NoIPv4     bool   `json:",omitempty"`
@@ -231,12 +232,15 @@ func (n *Networks) bridges() []overlay.Bridge {
 	defer n.mu.Unlock()
 	var out []overlay.Bridge
 	for _, l := range n.list() {
-		if !l.ConfigOnly && (l.Driver == DriverBridge || l.Driver == DriverMacvlan) {
+		if !l.ConfigOnly && (l.Driver == DriverBridge || l.hasParent()) {
 			out = append(out, l.bridge())
 		}
 	}
 	return out
 }
+
+// hasParent reports whether containers have their devices on a device of the node, not on a bridge.
+func (l *Network) hasParent() bool { return l.Driver == DriverMacvlan || l.Driver == DriverIPvlan }
 
 // bridge is the network as the driver is told of it.
 func (l *Network) bridge() overlay.Bridge {
@@ -253,10 +257,13 @@ func (l *Network) bridge() overlay.Bridge {
 			b.More = append(b.More, p.Subnet)
 		}
 	}
-	if l.Driver == DriverMacvlan {
+	if l.hasParent() {
 		b.Macvlan = &overlay.Macvlan{Mode: o.mode}
 		b.Macvlan.On, b.Macvlan.VLAN = parentDevice(o.parent)
 		b.External = o.parent != ""
+		if l.Driver == DriverIPvlan {
+			b.Macvlan.IPvlan = cmp.Or(o.ipvlan, "l2")
+		}
 	}
 	return b
 }

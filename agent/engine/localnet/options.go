@@ -17,6 +17,7 @@ import (
 const (
 	DriverBridge  = "bridge"
 	DriverMacvlan = "macvlan"
+	DriverIPvlan  = "ipvlan"
 	DriverHost    = "host"
 	DriverNull    = "null"
 )
@@ -40,6 +41,8 @@ const (
 	optEnable6       = "com.docker.network.enable_ipv6"
 	optParent        = "parent"
 	optMode          = "macvlan_mode"
+	optIPvlanMode    = "ipvlan_mode"
+	optIPvlanFlag    = "ipvlan_flag"
 
 	modeIsolated = "isolated" // the gateway mode in which the node is not on the network itself
 )
@@ -53,7 +56,8 @@ type netOptions struct {
 	ifacePrefix  string
 	enable4      *bool
 	enable6      *bool
-	parent, mode string // macvlan
+	parent, mode string // macvlan and ipvlan
+	ipvlan       string
 }
 
 // parseOptions reads the options of a driver and refuses by name what would be ignored.
@@ -67,6 +71,8 @@ func parseOptions(driver string, opts map[string]string) (netOptions, error) {
 				known, err = o.ofBridge(k, opts[k])
 			case DriverMacvlan:
 				known, err = o.ofMacvlan(k, opts[k])
+			case DriverIPvlan:
+				known, err = o.ofIPvlan(k, opts[k])
 			}
 		}
 		if err != nil {
@@ -150,6 +156,24 @@ func (o *netOptions) ofMacvlan(k, v string) (known bool, err error) {
 		case "", "bridge", "private", "vepa", "passthru":
 		default:
 			err = fmt.Errorf("requested macvlan mode '%s' is not valid, 'bridge' mode is the macvlan driver default", v)
+		}
+	default:
+		return false, nil
+	}
+	return true, err
+}
+
+func (o *netOptions) ofIPvlan(k, v string) (known bool, err error) {
+	switch k {
+	case optParent:
+		return o.ofMacvlan(k, v)
+	case optIPvlanMode:
+		if o.ipvlan = v; !slices.Contains([]string{"", "l2", "l3", "l3s"}, v) {
+			err = errors.New("use l2, l3 or l3s")
+		}
+	case optIPvlanFlag:
+		if o.mode = v; !slices.Contains([]string{"", "bridge", "private", "vepa"}, v) {
+			err = errors.New("use bridge, private or vepa")
 		}
 	default:
 		return false, nil
