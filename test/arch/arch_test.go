@@ -43,7 +43,7 @@ var rules = []rule{
 	{pkg: "manager/store", deny: []string{"ours"}, allow: []string{"skein/manager/api", "skein/manager/allocator", "skein/manager/store/..."}, why: "state has no opinion"},
 	{pkg: "manager/store/tasktable", deny: []string{"ours"}, allow: []string{"skein/manager/api", "skein/manager/allocator"}, why: "a data structure: the rules are the store's"},
 	{pkg: "...", except: []string{"manager/store"}, deny: []string{"skein/manager/store/tasktable"}, why: "tasks are read and changed through the store, which locks and logs"},
-	{pkg: "agent/...", deny: []string{"skein/manager/..."}, allow: []string{"skein/manager/api"}, why: "agents and managers meet only through the API"},
+	{pkg: "agent/...", deny: []string{"skein/manager/..."}, allow: []string{"skein/manager/api/..."}, why: "agents and managers meet only through the API"},
 	{pkg: "agent/...", except: []string{"agent/engine/...", "agent/images"}, deny: []string{"skein/runtime/...", "skein/overlay/..."},
 		why: "the container engine and the images of the node compose them; the rest can be simulated"},
 	{pkg: "agent/engine/...", deny: []string{"skein/agent/engine"}, why: "the engine composes its parts; each declares what it needs"},
