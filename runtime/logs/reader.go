@@ -17,6 +17,9 @@ type Line struct {
 	Text []byte
 }
 
+// Continued reports whether the record is a part of a long line that goes on in the stream's next record.
+func (l Line) Continued() bool { return len(l.Text) >= maxLine && l.Text[len(l.Text)-1] != '\n' }
+
 // Options choose the lines. The zero value reads everything once.
 type Options struct {
 	// Since and Until bound the time of lines, inclusive; zero means no bound.

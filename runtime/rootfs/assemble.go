@@ -21,13 +21,7 @@ type Inner struct {
 // Assemble mounts a root filesystem, and in it what is inner, in this order. It is attached nowhere: only the returned descriptor reaches it, and it
 // is gone when that is closed. Mount points that are missing are made in the root filesystem and stay.
 func Assemble(m runtime.Mount, inner []Inner) (int, error) {
-	var root int
-	var err error
-	if m.Type == "bind" || m.Type == "rbind" {
-		root, err = Inner{Source: m.Source}.clone()
-	} else {
-		root, err = MountOverlay(m, Probe())
-	}
+	root, err := mountDetached(m)
 	if err != nil {
 		return -1, err
 	}
