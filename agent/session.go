@@ -205,6 +205,7 @@ func (a *Agent) session(ctx context.Context, addr string) (had bool, leader stri
 		received <- a.receiveAll(stream, func() { watchdog.Reset(lease) })
 		cancel(nil)
 	}()
+	go a.watchDescription(ctx, hello.DescriptionJson, cancel)
 	sendErr := a.send(ctx, stream, every)
 	cancel(nil)
 	recvErr := <-received

@@ -1,19 +1,22 @@
 package engine
 
 import (
+	"context"
 	"os"
 
 	"github.com/opencontainers/runtime-spec/specs-go"
 
 	"skein/agent/engine/containers"
 	"skein/agent/engine/record"
+	"skein/agent/engine/snapshots"
 	"skein/agent/engine/spec"
 	"skein/runtime"
+	"skein/runtime/hooks"
 )
 
 // node is what package spec needs of this engine.
 func (e *Engine) node() spec.Node {
-	return spec.Node{Hostname: e.cfg.Hostname, StateDir: e.cfg.StateDir, UserNS: e.cfg.UserNS, Log: e.cfg.Log, Find: func(ref string) (record.Container, error) {
+	return spec.Node{Hostname: e.cfg.Hostname, StateDir: e.cfg.StateDir, UserNS: e.cfg.UserNS, Log: e.cfg.Log, CDI: e.cfg.CDIDirs, Find: func(ref string) (record.Container, error) {
 		c, err := e.containers.Find(ref)
 		if err != nil {
 			return record.Container{}, err
@@ -29,6 +32,17 @@ func (e *Engine) runtimeConfig(r record.Container, rootfs []runtime.Mount, netns
 		return runtime.Config{}, err
 	}
 	return cfg, os.MkdirAll(cfg.Spec.Root.Path, 0o700)
+}
+
+// createProcess has the supervisor create a container with the images that it mounts, and runs the hooks of its devices.
+func createProcess(ctx context.Context, node Config, r record.Container, cfg runtime.Config) error {
+	trees, err := snapshots.Open(ctx, node.Images, r)
+	if err != nil {
+		return err
+	}
+	defer trees.Close()
+	cfg.Trees = trees
+	return hooks.Create(ctx, node.Supervisor, cfg)
 }
 
 // identifyJoins puts ids in the place of names where the record, of an older version, says whose namespaces the container shares.

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"regexp"
@@ -15,6 +16,7 @@ import (
 
 	"skein/agent/engine/containers"
 	"skein/agent/engine/record"
+	"skein/agent/engine/snapshots"
 	"skein/agent/engine/tasks"
 	"skein/runtime/errkind"
 	"skein/runtime/image"
@@ -76,10 +78,17 @@ func (e *Engine) create(name string, req container.CreateRequest, img image.Imag
 	if err != nil {
 		return nil, nil, err
 	}
+	c.Op.Lock() // it can be found by now, and must not start without its limit
+	defer c.Op.Unlock()
 	if err = os.MkdirAll(e.containers.Dir(id), 0o700); err == nil {
+		err = snapshots.Create(context.Background(), e.cfg.Images, rec, img)
+	}
+	if err == nil {
 		err = c.Update(func(*record.Container) {})
 	}
 	if err != nil {
+		err = errors.Join(err, snapshots.Remove(context.Background(), e.cfg.Images, rec))
+		c.MarkRemoved()
 		e.containers.Remove(c)
 		_ = os.RemoveAll(e.containers.Dir(id))
 		e.Volumes.RemoveAnonymous(c.Record())

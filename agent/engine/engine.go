@@ -26,6 +26,7 @@ import (
 	"skein/agent/engine/inspect"
 	"skein/agent/engine/localnet"
 	"skein/agent/engine/logopts"
+	"skein/agent/engine/logship"
 	"skein/agent/engine/networking"
 	"skein/agent/engine/pull"
 	"skein/agent/engine/record"
@@ -55,7 +56,7 @@ type Network interface {
 	SandboxPath(id string) string
 }
 
-// Config of an engine. All members are required but Labels and Generic.
+// Config of an engine. All members are required but Labels, Generic, CDIDirs and PluginDirs.
 type Config struct {
 	StateDir   string             // containers, networks; 0700
 	Secrets    *secretfiles.Store // of tasks
@@ -68,6 +69,8 @@ type Config struct {
 	Labels     []string                // engine labels, "k=v"
 	Generic    []swarm.GenericResource // what this node offers beside CPU and memory
 	Log        logopts.Defaults
+	CDIDirs    []string     // of files that describe devices
+	PluginDirs []string     // of the sockets of volume plugins
 	UserNS     *spec.IDMaps // when set, containers run in user namespaces unless they ask for the host's
 	Logger     *slog.Logger
 }
@@ -93,6 +96,7 @@ type Engine struct {
 	nets       *localnet.Networks
 	volumes    *volumes.Store
 	logWatcher *logs.Watcher
+	logShipper *logship.Shipper
 	lastEvent  uint64 // position in the supervisor's journal
 
 	background context.Context // ends with Run
@@ -125,6 +129,7 @@ func New(cfg Config) (*Engine, error) {
 	if e.volumes, err = volumes.New(filepath.Join(cfg.StateDir, "volumes"), cfg.Logger); err != nil {
 		return nil, err
 	}
+	e.volumes.Plugins = cfg.PluginDirs
 	if b, err := os.ReadFile(filepath.Join(cfg.StateDir, positionFile)); err == nil {
 		e.lastEvent, _ = strconv.ParseUint(strings.TrimSpace(string(b)), 10, 64)
 	}
@@ -144,6 +149,9 @@ func (e *Engine) Run(ctx context.Context) error {
 	ch, err := e.cfg.Supervisor.Events(ctx, e.lastEvent)
 	if err != nil {
 		return fmt.Errorf("follow the supervisor's journal: %w", err)
+	}
+	for _, c := range e.containers.All() {
+		e.logShipper.Resume(e.background, c)
 	}
 	close(e.ready)
 	e.work.Go(func() error { return e.Attachments.Run(e.background, e.Networks.Readdress) })

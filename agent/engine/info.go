@@ -16,8 +16,11 @@ import (
 	"github.com/moby/moby/api/types/system"
 	"golang.org/x/sys/unix"
 
+	"skein/agent/engine/cdi"
 	"skein/agent/engine/kernel"
 	"skein/agent/engine/logopts"
+	"skein/agent/engine/spec"
+	"skein/agent/volumes/plugin"
 )
 
 // Info describes node and engine; the Swarm part is the router's.
@@ -28,10 +31,16 @@ func (e *Engine) Info(ctx context.Context) (system.Info, error) {
 		IPv4Forwarding: true, OomKillDisable: kernel.CgroupVersion() == "1", NGoroutines: runtime.NumGoroutine(), NFd: openFiles(), SystemTime: time.Now().Format(time.RFC3339Nano), NEventsListener: e.Bus.Listeners(),
 		KernelVersion: kernelVersion(), OperatingSystem: osRelease("PRETTY_NAME"), OSVersion: osRelease("VERSION_ID"), OSType: "linux", Architecture: kernel.Machine(),
 		IndexServerAddress: "https://index.docker.io/v1/", NCPU: runtime.NumCPU(), MemTotal: kernel.Memory(), DockerRootDir: e.cfg.StateDir, Labels: orEmpty(e.cfg.Labels),
-		DefaultRuntime: "skein", InitBinary: "docker-init", Runtimes: map[string]system.RuntimeWithStatus{"skein": {}}, LiveRestoreEnabled: true,
+		DefaultRuntime: spec.Runtime, InitBinary: "docker-init", Runtimes: map[string]system.RuntimeWithStatus{}, CDISpecDirs: orEmpty(e.cfg.CDIDirs), LiveRestoreEnabled: true,
 		SecurityOptions: []string{"name=seccomp,profile=builtin", "name=cgroupns"},
-		Plugins:         system.PluginsInfo{Volume: []string{"local"}, Network: []string{"bridge", "host", "null", "overlay"}, Log: []string{logopts.JSONFile, logopts.Local}},
+		Plugins:         plugins(e.cfg),
 		RegistryConfig:  &registry.ServiceConfig{IndexConfigs: map[string]*registry.IndexInfo{}},
+	}
+	for _, name := range spec.Runtimes() {
+		in.Runtimes[name] = system.RuntimeWithStatus{}
+	}
+	for _, name := range cdi.Dirs(e.cfg.CDIDirs).Devices() {
+		in.DiscoveredDevices = append(in.DiscoveredDevices, system.DeviceInfo{Source: cdi.Driver, ID: name})
 	}
 	if e.cfg.UserNS != nil {
 		in.SecurityOptions = append(in.SecurityOptions, "name=userns")
@@ -85,10 +94,31 @@ func (e *Engine) Describe(context.Context) ([]byte, error) {
 		Hostname:  e.cfg.Hostname,
 		Platform:  swarm.Platform{Architecture: kernel.Machine(), OS: "linux"},
 		Resources: swarm.Resources{NanoCPUs: int64(runtime.NumCPU()) * 1e9, MemoryBytes: kernel.Memory(), GenericResources: e.cfg.Generic},
-		Engine: swarm.EngineDescription{EngineVersion: e.cfg.Version, Labels: labels, Plugins: []swarm.PluginDescription{
-			{Type: "Volume", Name: "local"}, {Type: "Network", Name: "overlay"}, {Type: "Network", Name: "bridge"}, {Type: "Log", Name: logopts.JSONFile}, {Type: "Log", Name: logopts.Local},
-		}},
+		Engine:    swarm.EngineDescription{EngineVersion: e.cfg.Version, Labels: labels, Plugins: describePlugins(plugins(e.cfg))},
 	}), nil
+}
+
+// plugins lists the node's drivers, built in or not.
+func plugins(cfg Config) system.PluginsInfo {
+	return system.PluginsInfo{
+		Volume:  append([]string{"local"}, plugin.Dirs(cfg.PluginDirs).Names()...),
+		Network: []string{"bridge", "host", "ipvlan", "macvlan", "null", "overlay"},
+		Log:     logopts.Drivers(),
+	}
+}
+
+// describePlugins lists those that decide where a task can run.
+func describePlugins(p system.PluginsInfo) []swarm.PluginDescription {
+	var out []swarm.PluginDescription
+	add := func(kind string, names ...string) {
+		for _, name := range names {
+			out = append(out, swarm.PluginDescription{Type: kind, Name: name})
+		}
+	}
+	add("Volume", p.Volume...)
+	add("Network", "overlay", "bridge")
+	add("Log", p.Log...)
+	return out
 }
 
 func kernelVersion() string {

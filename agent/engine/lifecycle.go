@@ -142,7 +142,12 @@ func (e *Engine) launch(ctx context.Context, c *containers.Entry, r record.Conta
 	if err != nil {
 		return err
 	}
-	if err := e.cfg.Supervisor.Create(ctx, cfg); err != nil {
+	follow, err := e.logShipper.Open(ctx, c)
+	if err != nil {
+		return fmt.Errorf("start container %s: %w", r.Name, err)
+	}
+	defer follow(e.background)
+	if err := createProcess(ctx, e.cfg, r, cfg); err != nil {
 		return fmt.Errorf("start container %s: %w", r.Name, err)
 	}
 	e.streams.AwaitClients(ctx, c)

@@ -8,6 +8,7 @@ import (
 	"skein/agent/engine/eventbus"
 	"skein/agent/engine/execs"
 	"skein/agent/engine/inspect"
+	"skein/agent/engine/logship"
 	"skein/agent/engine/networking"
 	"skein/agent/engine/pull"
 	"skein/agent/engine/streams"
@@ -22,6 +23,9 @@ func (e *Engine) wire() {
 	e.Attachments = clusternet.New(clusternet.Config{Containers: e.containers, Local: e.nets, Logger: e.log})
 	e.Networks = networking.New(networking.Config{Attachments: e.Attachments, Containers: e.containers, Driver: e.cfg.Network, Events: e.Bus, Logger: e.log, Local: e.nets})
 	e.streams = streams.New(streams.Config{Containers: e.containers, Events: e.Bus, Supervisor: e.cfg.Supervisor, Watcher: e.logWatcher})
+	e.logShipper = logship.New(logship.Config{
+		Dir: e.containers.Dir, Hostname: e.cfg.Hostname, SyslogSocket: logship.SyslogSocket, JournalSocket: logship.JournalSocket, Watcher: e.logWatcher, Logger: e.log, Go: e.work.Go,
+	})
 	e.execs = execs.New(execs.Config{Containers: e.containers, Events: e.Bus, Images: e.cfg.Images, Streams: e.streams, Supervisor: e.cfg.Supervisor})
 	e.inspector = inspect.New(inspect.Config{Containers: e.containers, Execs: e.execs, Images: e.cfg.Images, Networks: e.Networks, VolumeStore: e.volumes, Logger: e.log})
 	e.Archives = archives.New(archives.Config{

@@ -10,6 +10,7 @@ import (
 
 	"skein/agent/engine/containers"
 	"skein/agent/engine/record"
+	"skein/agent/engine/snapshots"
 	"skein/runtime"
 	"skein/runtime/errkind"
 )
@@ -159,7 +160,7 @@ func (e *Engine) removeLeftovers(ctx context.Context) error {
 		return err
 	}
 	for _, key := range keys {
-		if e.containers.ByID(key) == nil {
+		if e.containers.ByID(snapshots.Owner(key)) == nil {
 			if err := e.cfg.Images.RemoveSnapshot(ctx, key); err != nil {
 				e.log.Error("remove orphan root filesystem", "id", key, "err", err)
 			}

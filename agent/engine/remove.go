@@ -15,6 +15,7 @@ import (
 	"skein/agent/engine/containers"
 	"skein/agent/engine/networking"
 	"skein/agent/engine/record"
+	"skein/agent/engine/snapshots"
 	"skein/runtime/errkind"
 )
 
@@ -85,7 +86,7 @@ func (e *Engine) remove(ctx context.Context, c *containers.Entry, o removal) err
 	if err := e.release(ctx, c); err != nil {
 		return err
 	}
-	if err := e.cfg.Images.RemoveSnapshot(ctx, r.ID); err != nil {
+	if err := snapshots.Remove(ctx, e.cfg.Images, r); err != nil {
 		return fmt.Errorf("remove container %s: root filesystem: %w", r.Name, err)
 	}
 	if err := e.cfg.Secrets.Remove(r.Task); err != nil {
@@ -95,6 +96,7 @@ func (e *Engine) remove(ctx context.Context, c *containers.Entry, o removal) err
 		return fmt.Errorf("remove container %s: %w", r.Name, err)
 	}
 	e.work.Go(func() error { // without its record the directory is nobody's; what a crash leaves of it goes at the next start
+		e.logShipper.Drain(r.ID)
 		if err := os.RemoveAll(e.containers.Dir(r.ID)); err != nil {
 			e.log.Error("remove the files of a container", "container", r.Name, "err", err)
 		}

@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"time"
 
 	"skein/manager/api"
@@ -21,9 +22,9 @@ import (
 const resolveTimeout = 10 * time.Second
 
 // Mounted reports whether the volume's data is elsewhere, and is mounted while containers run with it.
-func (v Volume) Mounted() bool { return len(v.Options) > 0 }
+func (v Volume) Mounted() bool { return v.Driver != "" || v.Options[api.VolumeDevice] != "" }
 
-// Mount mounts the data of a volume with options, unless it is mounted. Callers do not mount and unmount one volume at the same time.
+// Mount mounts the data of a volume with a device or a plugin, unless it is mounted. Callers do not mount and unmount one volume at the same time.
 func (s *Store) Mount(ctx context.Context, name string) error {
 	v, err := s.Get(name)
 	if err != nil || !v.Mounted() {
@@ -33,9 +34,18 @@ func (s *Store) Mount(ctx context.Context, name string) error {
 	if there, err := mountinfo.Mounted(path); err != nil || there {
 		return err
 	}
+	if v.Driver != "" {
+		if err := s.mountPlugin(ctx, v); err != nil {
+			return fmt.Errorf("error while mounting volume '%s': %w", name, err)
+		}
+		return nil
+	}
 	device, flags, err := resolve(ctx, v.Options)
 	if err == nil {
 		err = mount.Mount(device, path, v.Options[api.VolumeType], flags)
+	}
+	if errno, ok := errors.AsType[syscall.Errno](err); ok { // the library's text has the options, and so the password
+		err = fmt.Errorf("mount %s: %w", device, errno)
 	}
 	if err != nil {
 		return fmt.Errorf("error while mounting volume '%s': failed to mount local volume %s: %w: check its options with \"docker volume inspect %s\"", path, name, err, name)
@@ -45,7 +55,11 @@ func (s *Store) Mount(ctx context.Context, name string) error {
 
 // Unmount undoes Mount. Containers that still run with the volume keep it.
 func (s *Store) Unmount(name string) error {
-	if err := unmountData(filepath.Join(s.dir, name)); err != nil {
+	err := unmountData(filepath.Join(s.dir, name))
+	if v, _ := s.Get(name); err == nil && v.Driver != "" {
+		err = s.unmountPlugin(context.Background(), v)
+	}
+	if err != nil {
 		return fmt.Errorf("unmount volume %s: %w", name, err)
 	}
 	return nil

@@ -18,7 +18,7 @@ func bindOptions(dir string) map[string]string {
 func TestCreateRefusesOptions(t *testing.T) {
 	s := open(t, t.TempDir())
 	for name, opts := range map[string]map[string]string{
-		"unknown": {"type": "nfs", "device": ":/a", "share": "x"}, "size": {"size": "1G"}, "no device": {"type": "nfs", "o": "addr=10.0.0.1"},
+		"unknown": {"type": "nfs", "device": ":/a", "share": "x"}, "size": {"size": "big"}, "size of a device": {"size": "1G", "type": "tmpfs", "device": "tmpfs"}, "no device": {"type": "nfs", "o": "addr=10.0.0.1"},
 		"no type": {"device": "/srv"},
 	} {
 		if _, _, err := s.Create(Volume{Name: "bad", Options: opts}); !errdefs.IsInvalidArgument(err) {

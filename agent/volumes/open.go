@@ -69,7 +69,7 @@ func (s *Store) adopt(name string, found Volume, recordErr error) (Volume, error
 	if err != nil {
 		return Volume{}, err
 	}
-	v := Volume{Name: name, Created: st.ModTime().UTC(), Labels: found.Labels, Options: found.Options}
+	v := Volume{Name: name, Created: st.ModTime().UTC(), Labels: found.Labels, Driver: found.Driver, Options: found.Options}
 	reason := "it has no record: it was copied here, or its creation or removal was cut short"
 	switch {
 	case recordErr == nil:

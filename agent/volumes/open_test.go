@@ -29,7 +29,7 @@ func TestOpen(t *testing.T) {
 			"a1 k=v, a2 k=v", `record is of volume \"a1\""`},
 		{"damaged record", map[string]string{"db/_data/f": "x", "db/volume.json": "{\x00"}, "db", "damaged"},
 		{"empty record", map[string]string{"db/_data/f": "x", "db/volume.json": ""}, "db", "damaged"},
-		{"of a newer version", map[string]string{"db/_data/f": "x", "db/volume.json": `{"Name":"db","Format":2}`}, "", "newer version of Skein (format 2"},
+		{"of a newer version", map[string]string{"db/_data/f": "x", "db/volume.json": `{"Name":"db","Format":3}`}, "", "newer version of Skein (format 3"},
 		{"made half by an earlier version", map[string]string{"db/_data/": "", "db/.tmp-123": "{"}, "db", "volume=db"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -109,8 +109,8 @@ func TestCreateOverDirectory(t *testing.T) {
 		}
 	}
 	write(t, filepath.Join(dir, "newer/_data/f"), "x", false)
-	write(t, filepath.Join(dir, "newer", recordFile), `{"Name":"newer","Format":2}`, false)
-	if _, _, err := s.Create(Volume{Name: "newer"}); !errdefs.IsConflict(err) || !strings.Contains(err.Error(), "format 2") {
+	write(t, filepath.Join(dir, "newer", recordFile), `{"Name":"newer","Format":3}`, false)
+	if _, _, err := s.Create(Volume{Name: "newer"}); !errdefs.IsConflict(err) || !strings.Contains(err.Error(), "format 3") {
 		t.Errorf("create over a volume of a newer version: %v, want a conflict", err)
 	}
 	for _, name := range []string{"backup", "file"} {

@@ -1,4 +1,4 @@
-// Package volumes keeps this node's local volumes: directories that outlive containers.
+// Package volumes keeps this node's volumes: directories that outlive containers. A device's or a plugin's data is mounted on such a directory.
 //
 // A volume is STATE/NAME with its record and its data, as Docker lays them out. It appears and disappears by a rename, so that a crash
 // leaves no half volume. Only what carries a mark of ours is ever deleted unasked: other directories are adopted as volumes or left alone
@@ -7,6 +7,7 @@
 package volumes
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/json"
 	"errors"
@@ -28,6 +29,10 @@ import (
 	"github.com/containerd/errdefs"
 	"golang.org/x/sys/unix"
 
+	"github.com/docker/go-units"
+
+	"skein/agent/volumes/plugin"
+	"skein/agent/volumes/quota"
 	"skein/runtime/atomicfile"
 )
 
@@ -37,12 +42,31 @@ type Volume struct {
 	Created   time.Time
 	Labels    map[string]string
 	Anonymous bool // made for one container, removed with it
-	// Options are those of Docker's local driver, if the data is on another filesystem or in another directory; see api.CheckVolumeOptions.
+	// Driver is the plugin that has the data; empty for a local volume.
+	Driver string `json:",omitempty"`
+	// Options are the plugin's, or those of Docker's local driver; see api.CheckVolumeOptions.
 	Options map[string]string `json:",omitempty"`
+}
+
+// Local is the name of the driver that is built in.
+const Local = "local"
+
+// DriverName is the driver as clients see it.
+func (v Volume) DriverName() string { return cmp.Or(v.Driver, Local) }
+
+// limit is the size of a local volume in bytes, 0 if it has none.
+func (v Volume) limit() int64 {
+	if size, err := units.RAMInBytes(v.Options[api.VolumeSize]); err == nil && v.Driver == "" {
+		return size
+	}
+	return 0
 }
 
 // Store is the volumes under one directory. Methods are safe for concurrent use.
 type Store struct {
+	// Plugins is where volume plugins are found. Set it before the first use.
+	Plugins plugin.Dirs
+
 	dir  string
 	log  *slog.Logger
 	left []string // marked directories that New found
@@ -53,7 +77,7 @@ type Store struct {
 
 const (
 	recordFile   = "volume.json"
-	recordFormat = 1 // see statefile.Decode
+	recordFormat = 2 // see statefile.Decode; only volumes with a plugin or a size need more than 1
 	dataDir      = "_data"
 	newDir       = "_new" // data being filled
 
@@ -77,7 +101,10 @@ func CheckName(name string) error {
 // Create makes the volume unless one of its name exists, which it returns, and reports whether it did. It sets the time of creation.
 func (s *Store) Create(want Volume) (v Volume, created bool, err error) {
 	name := want.Name
-	if err := errors.Join(CheckName(name), api.CheckVolumeOptions(want.Options)); err != nil {
+	if want.Driver == "" {
+		err = api.CheckVolumeOptions(want.Options)
+	}
+	if err := errors.Join(CheckName(name), err); err != nil {
 		return v, false, err
 	}
 	s.mu.Lock()
@@ -88,7 +115,7 @@ func (s *Store) Create(want Volume) (v Volume, created bool, err error) {
 	v = want
 	v.Created = time.Now().UTC()
 	err = s.add(v)
-	if errors.Is(err, fs.ErrExist) {
+	if errors.Is(err, fs.ErrExist) && v.Driver == "" && v.limit() == 0 {
 		v, err = s.takeOver(v) // put there while the daemon runs
 	}
 	if err != nil {
@@ -109,6 +136,9 @@ func (s *Store) add(v Volume) error {
 	if err == nil {
 		err = errors.Join(os.Chmod(data, 0o755), os.Chmod(tmp, 0o701)) // its data are for the containers' users, by their own modes
 	}
+	if err == nil && v.limit() > 0 {
+		err = quota.Set(tmp, v.limit())
+	}
 	if err == nil {
 		err = writeRecord(tmp, v)
 	}
@@ -126,10 +156,14 @@ func (s *Store) add(v Volume) error {
 
 // writeRecord replaces the record in dir durably.
 func writeRecord(dir string, v Volume) error {
+	format := 1
+	if v.Driver != "" || v.limit() > 0 {
+		format = recordFormat
+	}
 	b, err := json.Marshal(struct {
 		Format int
 		Volume
-	}{recordFormat, v})
+	}{format, v})
 	if err != nil {
 		return err
 	}

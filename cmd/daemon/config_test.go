@@ -72,7 +72,7 @@ func TestConfigRefused(t *testing.T) {
 		{`{"label": {"a": "b"}}`, "", `key "label": wants a list of strings`},
 		{`{"label": [1]}`, "", `wants a list of strings, not 1`},
 		{`{"log-level": "loud"}`, "", "--log-level"},
-		{`{"log-driver": "syslog"}`, "", "no log driver named 'syslog'"},
+		{`{"log-driver": "splunk"}`, "", "no log driver named 'splunk'"},
 		{`{"log-opts": {"max-size": "big"}}`, "", `max-size="big"`},
 		{"", "--state-dir=state", "--state-dir \"state\": want an absolute path"},
 		{"", "--cgroup-parent=/", "--cgroup-parent"},

@@ -85,7 +85,8 @@ func Run(ctx context.Context, cfg Config, version string) error {
 	secrets := secretfiles.New(filepath.Join(cfg.RunDir, secretsDir))
 	eng, err := engine.New(engine.Config{
 		StateDir: filepath.Join(cfg.StateDir, "engine"), Secrets: secrets, Hostname: cfg.Hostname, Version: version, Images: images, Supervisor: sup, Network: network,
-		Insecure: cfg.Insecure, Labels: cfg.Labels, Generic: cfg.generic, Log: cfg.logs(), UserNS: remap, Logger: log.With("component", "engine"),
+		Insecure: cfg.Insecure, Labels: cfg.Labels, Generic: cfg.generic, Log: cfg.logs(), CDIDirs: cfg.CDIDirs, PluginDirs: cfg.PluginDirs,
+		UserNS: remap, Logger: log.With("component", "engine"),
 	})
 	if err != nil {
 		return err

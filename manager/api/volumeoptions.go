@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/containerd/errdefs"
+	"github.com/docker/go-units"
 )
 
 // The options of Docker's local volume driver: what mount(8) is given for a volume whose data is elsewhere.
@@ -14,15 +15,21 @@ const (
 	VolumeFlags  = "o"      // as in mount -o
 )
 
+// VolumeSize is the option that limits a volume whose data is on the node.
+const VolumeSize = "size"
+
 // CheckVolumeOptions refuses options that no volume can be mounted with.
 func CheckVolumeOptions(opts map[string]string) error {
 	for _, name := range slices.Sorted(maps.Keys(opts)) {
 		switch name {
 		case VolumeType, VolumeDevice, VolumeFlags:
-		case "size":
-			return Errorf(errdefs.ErrInvalidArgument, "quota size requested but no quota support: a volume has no size limit of its own: use a filesystem of that size as its device")
+		case VolumeSize:
+			if n, err := units.RAMInBytes(opts[name]); err != nil || n < 1<<20 || len(opts) > 1 {
+				return Errorf(errdefs.ErrInvalidArgument, "invalid option size=%q: want 1m or more, and no other option: a device has its own size", opts[name])
+			}
+			return nil
 		default:
-			return Errorf(errdefs.ErrInvalidArgument, "invalid option: %q: the local volume driver has type, device and o", name)
+			return Errorf(errdefs.ErrInvalidArgument, "invalid option: %q: the local volume driver has type, device, o and size", name)
 		}
 	}
 	for _, name := range []string{VolumeDevice, VolumeType} {

@@ -15,6 +15,8 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 	"github.com/moby/sys/capability"
 	"github.com/moby/sys/signal"
+
+	"skein/manager/api/runflags"
 )
 
 const (
@@ -41,6 +43,9 @@ func validateContainer(a at, c *swarm.ContainerSpec) error {
 		if err := check(a, c); err != nil {
 			return err
 		}
+	}
+	if err := runflags.Check(c.Labels[runflags.Label]); err != nil {
+		return a.field("Labels").key(runflags.Label).bad(c.Labels[runflags.Label], "%v", err)
 	}
 	return validateLabels(a.field("Labels"), c.Labels)
 }

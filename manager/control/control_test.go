@@ -307,7 +307,7 @@ func TestBadServices(t *testing.T) {
 		{"invalid", task(`"RestartPolicy":{"Delay":-1}`), "restart-delay cannot be negative"},
 		{"invalid", task(`"Placement":{"Constraints":["node.colour==red"]}`), "node.colour"},
 		{"invalid", task(`"Placement":{"Preferences":[{"Spread":{"SpreadDescriptor":""}}]}`), "preference"},
-		{"unbuilt", task(`"LogDriver":{"Name":"fluentd"}`), "fluentd"},
+		{"unbuilt", task(`"LogDriver":{"Name":"splunk"}`), "splunk"},
 		{"missing", task(`"Networks":[{"Target":"nowhere"}]`), "network nowhere not found"},
 		{"missing", with("Networks", `[{"Target":"nowhere"}]`), "network nowhere not found"},
 		{"invalid", task(`"Networks":[{"Target":"ingress"}]`), "ingress network"},

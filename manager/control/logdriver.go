@@ -1,6 +1,7 @@
 package control
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strconv"
@@ -9,6 +10,8 @@ import (
 
 	"github.com/docker/go-units"
 	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api/remotelog"
 )
 
 // logOptions are the options of the log drivers that nodes have.
@@ -28,9 +31,16 @@ func validateLogDriver(a at, d *swarm.Driver) error {
 	if d == nil {
 		return nil
 	}
+	if remotelog.Is(d.Name) {
+		cache, details, err := remotelog.Split(d.Name, d.Options)
+		if err != nil {
+			return a.field("Options").bad(d.Options, "%v", err)
+		}
+		return cmp.Or(validateLogDriver(a, &swarm.Driver{Name: "local", Options: cache}), validateLogDriver(a, &swarm.Driver{Options: details}))
+	}
 	known, built := logOptions(d.Name)
 	if !built {
-		return a.field("Name").unbuilt(d.Name, "log drivers other than json-file, local and none")
+		return a.field("Name").unbuilt(d.Name, "log drivers other than json-file, local, syslog, journald, fluentd, gelf and none")
 	}
 	for _, k := range sortedKeys(d.Options) {
 		a, v := a.field("Options").key(k), d.Options[k]

@@ -9,6 +9,7 @@ import (
 
 	"skein/manager/api"
 
+	"github.com/distribution/reference"
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/swarm"
 )
@@ -44,11 +45,11 @@ func validateMounts(a at, c *swarm.ContainerSpec) error {
 
 func validateMount(a at, m mount.Mount) error {
 	switch m.Type {
-	case mount.TypeBind, mount.TypeVolume, mount.TypeTmpfs:
-	case mount.TypeCluster, mount.TypeImage, mount.TypeNamedPipe:
-		return a.field("Type").unbuilt(m.Type, "mounts of this type (bind, volume and tmpfs are)")
+	case mount.TypeBind, mount.TypeVolume, mount.TypeTmpfs, mount.TypeImage:
+	case mount.TypeCluster, mount.TypeNamedPipe:
+		return a.field("Type").unbuilt(m.Type, "mounts of this type (bind, volume, tmpfs and image are)")
 	default:
-		return a.field("Type").bad(m.Type, "invalid mount type: want bind, volume or tmpfs")
+		return a.field("Type").bad(m.Type, "invalid mount type: want bind, volume, tmpfs or image")
 	}
 	switch m.Consistency {
 	case "", mount.ConsistencyFull, mount.ConsistencyCached, mount.ConsistencyDelegated, mount.ConsistencyDefault:
@@ -70,8 +71,20 @@ func validateMount(a at, m mount.Mount) error {
 		return validateBind(a, m)
 	case mount.TypeVolume:
 		return validateVolume(a, m)
+	case mount.TypeImage:
+		return validateImageMount(a, m)
 	}
 	return validateTmpfs(a, m)
+}
+
+func validateImageMount(a at, m mount.Mount) error {
+	if _, err := reference.ParseNormalizedNamed(m.Source); err != nil {
+		return a.field("Source").bad(m.Source, "want the name of an image")
+	}
+	if o := m.ImageOptions; o != nil && o.Subpath != "" && !filepath.IsLocal(o.Subpath) {
+		return a.field("ImageOptions.Subpath").bad(o.Subpath, "must be a relative path within the image")
+	}
+	return nil
 }
 
 func validateBind(a at, m mount.Mount) error {
@@ -119,10 +132,7 @@ func validateVolume(a at, m mount.Mount) error {
 	if o.Subpath != "" && !filepath.IsLocal(o.Subpath) {
 		return a.field("Subpath").bad(o.Subpath, "must be a relative path within the volume")
 	}
-	if d := o.DriverConfig; d != nil {
-		if d.Name != "" && d.Name != "local" {
-			return a.field("DriverConfig.Name").unbuilt(d.Name, "volume drivers other than local")
-		}
+	if d := o.DriverConfig; d != nil && (d.Name == "" || d.Name == "local") { // a plugin checks its own options
 		if err := api.CheckVolumeOptions(d.Options); err != nil {
 			return a.field("DriverConfig.Options").bad(d.Options, "%v", err)
 		}

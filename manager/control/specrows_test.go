@@ -108,8 +108,8 @@ func taskRows() map[string][]row {
 		t + "Networks[].Target":                               {kept(`"host"`), bad(`""`, "is missing"), bad(`"ingress"`, "cannot be explicitly attached to the ingress network")},
 		t + "Networks":                                        {bad(`[{"Target":"host"},{"Target":"host"}]`, "listed twice").named("TaskTemplate.Networks[1].Target")},
 		t + "Networks[].Aliases[]":                            {kept(`"db"`), bad(`"a b"`, "invalid alias"), bad(`""`, "invalid alias"), bad(long, "1 to 253")},
-		t + "Networks[].DriverOpts{}":                         {bad(`"x"`, "not supported").named("TaskTemplate.Networks[0].DriverOpts")},
-		t + "LogDriver.Name":                                  {kept(`"local"`), kept(`"none"`), bad(`"fluentd"`, "log drivers other than json-file, local and none: not supported")},
+		t + "Networks[].DriverOpts{}":                         {kept(`"x"`), bad(`com.docker.x:="x"`, "not supported").named("TaskTemplate.Networks[0].DriverOpts")},
+		t + "LogDriver.Name":                                  {kept(`"local"`), kept(`"none"`), kept(`"fluentd"`), bad(`"splunk"`, "gelf and none: not supported")},
 		t + "LogDriver.Options{}": {kept(`max-size:="10m"`), bad(`max-size:="huge"`, "want a positive size"), bad(`max-file:="0"`, "want 1 to 1000"), bad(`colour:="x"`, "unknown log opt 'colour'"), bad(`mode:="x"`, "want blocking"),
 			bad(`compress:="x"`, "want true or false"), bad(`compress:="true"`, "max-file is less than 2"), bad(`tag:="{{"`, "want a template"), bad(`env-regex:="["`, "want a regular expression"), bad(`max-buffer-size:="1m"`, "only for mode=non-blocking"),
 			bad(`max-buffer-size:="1"`, "from 64k to 1g"), bad(`max-size:="10m"`, "unknown log opt", t+`LogDriver.Name="none"`)},
@@ -211,7 +211,7 @@ func mountRows() map[string][]row {
 	volume := []string{m + `Type="volume"`, m + `Source="vol"`}
 	tmpfs := []string{m + `Type="tmpfs"`, m + `Source=""`}
 	all := map[string][]row{
-		m + "Type": {kept(`"bind"`), bad(`"floppy"`, "want bind, volume or tmpfs"), bad(`"cluster"`, "not supported"), bad(`"image"`, "not supported"), bad(`"npipe"`, "not supported"), bad(`""`, "want bind, volume or tmpfs")},
+		m + "Type": {kept(`"bind"`), bad(`"floppy"`, "want bind, volume, tmpfs or image"), bad(`"cluster"`, "not supported"), kept(`"image"`, m+`Source="tools:1"`), bad(`"npipe"`, "not supported"), bad(`""`, "want bind, volume, tmpfs or image")},
 		m + "Source": {kept(`"/x"`), kept(`"vol"`, m+`Type="volume"`), kept(`""`, m+`Type="volume"`), kept(`"v-{{.Task.Slot}}"`, m+`Type="volume"`), bad(`""`, "source must not be empty"), bad(`"rel"`, "must be an absolute path"),
 			bad(`"/abs"`, "must not be an absolute path", m+`Type="volume"`), bad(`"a b"`, "invalid volume name", m+`Type="volume"`), bad(`"x"`, "source must be empty", m+`Type="tmpfs"`), bad(`"/{{.X}}"`, "invalid template")},
 		m + "Target":                               {kept(`"/data"`), bad(`"rel"`, "must be an absolute path"), bad(`"/"`, "below /"), bad(`"/x/.."`, "below /"), bad(`""`, "must be an absolute path")},
@@ -224,7 +224,7 @@ func mountRows() map[string][]row {
 		m + "BindOptions.ReadOnlyForceRecursive":   {kept("true", m+"ReadOnly=true"), bad("true", "needs ReadOnly"), bad("true", "excludes", m+"ReadOnly=true", m+"BindOptions.NonRecursive=true"), bad("true", "needs the propagation", m+"ReadOnly=true", m+`BindOptions.Propagation="shared"`)},
 		m + "VolumeOptions.NoCopy":                 {kept("true", volume...), bad("true", "must not be specified").named("TaskTemplate.ContainerSpec.Mounts[0].VolumeOptions")},
 		m + "VolumeOptions.Subpath":                {kept(`"a/b"`, volume...), bad(`"../x"`, "relative path within", volume...), bad(`"/x"`, "relative path within", volume...), bad(`"a"`, "anonymous volume", m+`Type="volume"`, m+`Source=""`)},
-		m + "VolumeOptions.DriverConfig.Name":      {kept(`"local"`, volume...), bad(`"nfs"`, "not supported", volume...)},
+		m + "VolumeOptions.DriverConfig.Name":      {kept(`"local"`, volume...), kept(`"nfs"`, volume...)},
 		m + "VolumeOptions.DriverConfig.Options{}": {bad(`"x"`, "invalid option", volume...).named("TaskTemplate.ContainerSpec.Mounts[0].VolumeOptions.DriverConfig.Options")},
 		m + "ImageOptions.Subpath":                 {bad(`"x"`, "must not be specified").named("TaskTemplate.ContainerSpec.Mounts[0].ImageOptions")},
 		m + "ClusterOptions":                       {bad(`{}`, "must not be specified")},
@@ -305,7 +305,7 @@ func clusterRows() map[string][]row {
 		"CAConfig.SigningCACert":                  {bad(`"x"`, "not exactly one PEM certificate")},
 		"CAConfig.SigningCAKey":                   {bad(`"x"`, "the signing CA cert must also be provided")},
 		"CAConfig.ForceRotate":                    {kept("1")},
-		"TaskDefaults.LogDriver.Name":             {kept(`"local"`), kept(`"none"`), bad(`"fluentd"`, "log drivers other than json-file, local and none: not supported")},
+		"TaskDefaults.LogDriver.Name":             {kept(`"local"`), kept(`"none"`), kept(`"fluentd"`), bad(`"splunk"`, "gelf and none: not supported")},
 		"TaskDefaults.LogDriver.Options{}":        {kept(`max-size:="10m"`), kept(`max-size:="-1"`), bad(`max-size:="huge"`, "want a positive size"), bad(`colour:="x"`, "unknown log opt 'colour'")},
 		"EncryptionConfig.AutoLockManagers":       {kept("true"), kept("false")},
 	}

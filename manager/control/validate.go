@@ -362,8 +362,9 @@ func validateServiceNetworks(root at, spec *swarm.ServiceSpec) error {
 		if n.Target == "" {
 			return a.field("Target").missing("name the network, or give its id")
 		}
-		if len(n.DriverOpts) > 0 {
-			return a.field("DriverOpts").unbuilt(n.DriverOpts, "driver options of a service's network")
+		// Other options are for other tools: they are kept and shown, as in Docker.
+		if slices.ContainsFunc(sortedKeys(n.DriverOpts), func(k string) bool { return strings.HasPrefix(k, "com.docker.") }) {
+			return a.field("DriverOpts").unbuilt(n.DriverOpts, "com.docker.* driver options of a service's network")
 		}
 		if len(n.Aliases) > maxNetworks {
 			return a.field("Aliases").bad(n.Aliases, "at most %d aliases are possible", maxNetworks)

@@ -10,6 +10,8 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
+	"skein/manager/api/remotelog"
+	"skein/manager/api/runflags"
 	"skein/manager/store"
 	"skein/scheduler"
 )
@@ -20,9 +22,9 @@ func (p *Placement) needing(view store.ReadTx, spec *swarm.ServiceSpec, req *sch
 	t := &spec.TaskTemplate
 	endless := p.endless
 	if t.LogDriver != nil {
-		endless = isEndless(t.LogDriver)
+		endless = newLogDriver(t.LogDriver)
 	}
-	if c := t.ContainerSpec; !endless && (c == nil || !onlyHere(view, c.Image) && !slices.ContainsFunc(templates(c), newTemplate) && !slices.ContainsFunc(c.Mounts, hasOptions)) {
+	if c := t.ContainerSpec; !endless && (c == nil || !onlyHere(view, c.Image) && !slices.ContainsFunc(templates(c), newTemplate) && !slices.ContainsFunc(c.Mounts, newMount) && c.Labels[runflags.Label] == "") {
 		return req
 	}
 	r := *req
@@ -39,21 +41,25 @@ func templates(c *swarm.ContainerSpec) []string {
 	return out
 }
 
-// hasOptions reports whether a mount is a volume with options of its driver.
-func hasOptions(m mount.Mount) bool {
-	o := m.VolumeOptions
-	return o != nil && o.DriverConfig != nil && len(o.DriverConfig.Options) > 0
+// newMount reports whether a mount is an image, or a volume with a plugin or with options of its driver.
+func newMount(m mount.Mount) bool {
+	if o := m.VolumeOptions; o != nil && o.DriverConfig != nil {
+		return len(o.DriverConfig.Options) > 0 || o.DriverConfig.Name != "" && o.DriverConfig.Name != "local"
+	}
+	return m.Type == mount.TypeImage
 }
 
 func newTemplate(text string) bool { return !api.OldNodesExpand(text) }
 
-// endlessLogs reports whether logs have no bound by default in this cluster.
+// endlessLogs reports whether logs have no bound by default in this cluster, or go to a collector.
 func endlessLogs(view store.ReadTx) bool {
 	var spec swarm.Spec
-	return json.Unmarshal(view.Cluster().GetSpecJson(), &spec) == nil && isEndless(spec.TaskDefaults.LogDriver)
+	return json.Unmarshal(view.Cluster().GetSpecJson(), &spec) == nil && newLogDriver(spec.TaskDefaults.LogDriver)
 }
 
-func isEndless(d *swarm.Driver) bool { return d != nil && d.Options["max-size"] == "-1" }
+func newLogDriver(d *swarm.Driver) bool {
+	return d != nil && (d.Options["max-size"] == "-1" || remotelog.Is(d.Name))
+}
 
 // officialImages is the repository of names without a registry or user. Nobody but their makers pushes there.
 const officialImages = "docker.io/library/"

@@ -7,6 +7,8 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/moby/moby/api/types/mount"
+
 	"skein/manager/api"
 	"skein/manager/store"
 )
@@ -22,6 +24,9 @@ func TestOlderNodes(t *testing.T) {
 		s.TaskTemplate.LogDriver = &swarm.Driver{Name: "json-file", Options: map[string]string{"max-size": size}}
 		return s
 	}
+	flags, mounts := image("nginx:1"), image("nginx:1")
+	flags.TaskTemplate.ContainerSpec.Labels = map[string]string{"skein.run": "--privileged"}
+	mounts.TaskTemplate.ContainerSpec.Mounts = []mount.Mount{{Type: mount.TypeImage, Source: "tools", Target: "/t"}}
 	const waits = "no suitable node (needs a newer Skein on 1 node: upgrade it)"
 	const endless = `{"TaskDefaults":{"LogDriver":{"Name":"local","Options":{"max-size":"-1"}}}}`
 	for _, c := range []struct {
@@ -35,6 +40,9 @@ func TestOlderNodes(t *testing.T) {
 		{"named here, and asked of its registry", image("web:1"), "old", "{}"},
 		{"of this cluster", image("web:1@" + digest), waits, "{}"},
 		{"pushed with a registry's name", image("reg.example/web:1@" + digest), "old", "{}"},
+		{"options of docker run", flags, waits, "{}"},
+		{"mounted image", mounts, waits, "{}"},
+		{"collector by default", image("nginx:1"), waits, `{"TaskDefaults":{"LogDriver":{"Name":"syslog"}}}`},
 		{"bounded log", log("10m"), "old", "{}"},
 		{"unbounded log", log("-1"), waits, "{}"},
 		{"unbounded log by default", image("nginx:1"), waits, endless},

@@ -47,7 +47,7 @@ func homeVolumes(spec *swarm.ServiceSpec) []string {
 		if m.Type != mount.TypeVolume || m.Source == "" || slices.Contains(out, m.Source) {
 			continue
 		}
-		if o := m.VolumeOptions; o != nil && o.DriverConfig != nil && (len(o.DriverConfig.Options) > 0 || (o.DriverConfig.Name != "" && o.DriverConfig.Name != "local")) {
+		if o := m.VolumeOptions; o != nil && o.DriverConfig != nil && (len(o.DriverConfig.Options) > 0 && o.DriverConfig.Options[api.VolumeSize] == "" || (o.DriverConfig.Name != "" && o.DriverConfig.Name != "local")) {
 			continue
 		}
 		out = append(out, m.Source)

@@ -179,8 +179,8 @@ func isolation() []step {
 		{"run --rm --mount type=bind,source=/nonexistent,target=/x inside:1", 125, "bind source path does not exist: /nonexistent"},
 		{"run --rm --memory 4m inside:1", 125, "Minimum memory limit allowed is 6MB"},
 		{"run --rm --cpuset-cpus 0-99 inside:1", 125, "Requested CPUs are not available - requested 0-99"},
-		{"run --rm --gpus all inside:1", 125, "could not select device driver"},
-		{"run --rm --storage-opt size=1g inside:1", 125, "has no quota"},
+		{"run --rm --gpus driver=none inside:1", 125, "could not select device driver"},
+		{"run --rm --storage-opt size=big inside:1", 125, "want a size"},
 		{"run --rm --pid container:nosuch --pull never inside:1", 125, "No such container: nosuch"},
 	}
 }
@@ -229,7 +229,7 @@ func logDrivers() []step {
 		{"logs none", 1, "configured logging driver does not support reading"},
 		{"run --name tag --log-opt tag={{.Name}} --log-opt env=FROM inside:1 inside say=hello", 0, ""},
 		{"logs --details tag", 0, "FROM=image,tag=tag hello"},
-		{"run --log-driver syslog inside:1", 125, "logger: no log driver named 'syslog' is registered"},
+		{"run --log-driver splunk inside:1", 125, "logger: no log driver named 'splunk' is registered"},
 		{"run --log-opt x=y inside:1", 125, "unknown log opt 'x' for json-file log driver"},
 		{"rm local none tag", 0, "tag"},
 	}

@@ -21,8 +21,8 @@ func (b *Bus) EmitContainer(r record.Container, action events.Action, extra map[
 }
 
 // EmitVolume publishes an event of a volume.
-func (b *Bus) EmitVolume(name string, action events.Action) {
-	b.publish(events.Message{Type: events.VolumeEventType, Action: action, Actor: events.Actor{ID: name, Attributes: map[string]string{"driver": "local"}}})
+func (b *Bus) EmitVolume(name, driver string, action events.Action) {
+	b.publish(events.Message{Type: events.VolumeEventType, Action: action, Actor: events.Actor{ID: name, Attributes: map[string]string{"driver": driver}}})
 }
 
 // EmitImage publishes an event of an image.

@@ -10,6 +10,8 @@ import (
 
 	"github.com/moby/moby/api/types/swarm"
 
+	"tags.cncf.io/container-device-interface/pkg/parser"
+
 	"skein/manager/api"
 )
 
@@ -61,4 +63,13 @@ func Env(held []*api.GenericResource) []string {
 		out = append(out, "DOCKER_RESOURCE_"+strings.ToUpper(g.Kind)+"="+value)
 	}
 	return out
+}
+
+// Devices lists the resources of a task whose ids are CDI names, as in gpu=nvidia.com/gpu=0. Its container gets those devices.
+func Devices(held []*api.GenericResource) []string {
+	var names []string
+	for _, g := range held {
+		names = append(names, g.Ids...)
+	}
+	return slices.DeleteFunc(names, func(id string) bool { return !parser.IsQualifiedName(id) })
 }

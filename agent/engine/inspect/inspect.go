@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"cmp"
 	"context"
 	"strconv"
 	"strings"
@@ -87,6 +88,9 @@ func (in *Inspector) MountPoints(r record.Container) []container.MountPoint {
 		if m.Type == mount.TypeBind {
 			mp.Propagation = spec.Propagation(m)
 		}
+		if m.Type == mount.TypeImage {
+			mp.Name, mp.RW = m.Source, false
+		}
 		out = append(out, mp)
 	}
 	for _, b := range r.HostConfig.Binds {
@@ -107,7 +111,7 @@ func (in *Inspector) MountPoints(r record.Container) []container.MountPoint {
 		add(m, "")
 	}
 	for _, v := range r.Volumes {
-		out = append(out, container.MountPoint{Type: mount.TypeVolume, Name: v.Name, Source: in.cfg.VolumeStore.Path(v.Name), Destination: v.Target, Driver: "local", RW: !v.ReadOnly})
+		out = append(out, container.MountPoint{Type: mount.TypeVolume, Name: v.Name, Source: in.cfg.VolumeStore.Path(v.Name), Destination: v.Target, Driver: cmp.Or(v.Driver, "local"), RW: !v.ReadOnly})
 	}
 	return out
 }

@@ -38,8 +38,8 @@ func TestLogDefaults(t *testing.T) {
 			t.Errorf("%s %v: %v", got.Type, got.Config, err)
 		}
 	}
-	if err := (Defaults{Driver: "syslog"}).Check(); err == nil || !strings.Contains(err.Error(), "syslog") {
-		t.Errorf("driver syslog: %v", err)
+	if err := (Defaults{Driver: "splunk"}).Check(); err == nil || !strings.Contains(err.Error(), "splunk") {
+		t.Errorf("driver splunk: %v", err)
 	}
 	if err := (Defaults{Options: options("colour=red")}).Check(); err == nil || !strings.Contains(err.Error(), "colour") {
 		t.Errorf("option colour: %v", err)

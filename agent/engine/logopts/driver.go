@@ -14,17 +14,21 @@ import (
 	"github.com/moby/moby/api/types/container"
 
 	"skein/agent/engine/record"
+	"skein/manager/api/remotelog"
 	"skein/runtime"
 	"skein/runtime/errkind"
 	"skein/runtime/logs"
 )
 
-// The log drivers that are built; "none" keeps nothing.
+// The log drivers that keep logs on the node; "none" keeps nothing. Package remotelog has the others.
 const (
 	JSONFile = "json-file"
 	Local    = "local"
 	None     = "none"
 )
+
+// Drivers lists all log drivers but none.
+func Drivers() []string { return append([]string{JSONFile, Local}, remotelog.Drivers()...) }
 
 // Plan is what a container's log options mean.
 type Plan struct {
@@ -46,6 +50,9 @@ var logOptions = map[string][]string{
 
 // Parse reads a container's log options; what it refuses is refused when the container is created.
 func Parse(lc container.LogConfig) (Plan, error) {
+	if remotelog.Is(lc.Type) {
+		return parseRemote(lc)
+	}
 	p := Plan{driver: lc.Type, maxFiles: 1}
 	switch lc.Type {
 	case "":
@@ -55,7 +62,7 @@ func Parse(lc container.LogConfig) (Plan, error) {
 	}
 	known, ok := logOptions[p.driver]
 	if !ok {
-		return p, errkind.Invalid("logger: no log driver named '%s' is registered: use json-file, local or none", lc.Type)
+		return p, errkind.Invalid("logger: no log driver named '%s' is registered", lc.Type)
 	}
 	for k, v := range lc.Config {
 		if !slices.Contains(known, k) {
@@ -72,6 +79,18 @@ func Parse(lc container.LogConfig) (Plan, error) {
 		return p, errkind.Invalid("compress cannot be true when max-file is less than 2 or max-size is not set")
 	}
 	return p, nil
+}
+
+// parseRemote returns the plan of the cache from which lines are sent to a collector.
+func parseRemote(lc container.LogConfig) (Plan, error) {
+	cache, details, err := remotelog.Split(lc.Type, lc.Config)
+	if err != nil {
+		return Plan{}, errkind.Invalid("%v", err)
+	}
+	if _, err := Parse(container.LogConfig{Type: JSONFile, Config: details}); err != nil {
+		return Plan{}, err
+	}
+	return Parse(container.LogConfig{Type: Local, Config: cache})
 }
 
 func (p *Plan) set(k, v string) (err error) {
@@ -123,8 +142,19 @@ func (p Plan) Apply(cfg *runtime.Config, path string) {
 	}
 }
 
-// Path returns where the log of a container is that has its files in dir; it is empty when none is kept.
+// Path returns the file that docker logs reads; it is empty when there is nothing to read.
 func Path(dir string, r record.Container) string {
+	if off, _ := strconv.ParseBool(r.HostConfig.LogConfig.Config["cache-disabled"]); off {
+		return ""
+	}
+	return File(dir, r)
+}
+
+// File returns where the log of a container is written that has its files in dir; it is empty when none is kept.
+func File(dir string, r record.Container) string {
+	if remotelog.Is(r.HostConfig.LogConfig.Type) {
+		return filepath.Join(dir, "container-cached.log")
+	}
 	switch r.HostConfig.LogConfig.Type {
 	case None:
 		return ""
@@ -179,6 +209,7 @@ func expandTag(tag string, r record.Container) (string, error) {
 	err = t.Execute(&b, map[string]any{
 		"ID": r.ID[:min(12, len(r.ID))], "FullID": r.ID, "Name": r.Name, "ImageID": image[:min(12, len(image))], "ImageFullID": r.Image,
 		"ImageName": r.Config.Image, "DaemonName": "skein",
+		"ContainerID": r.ID, "ContainerName": "/" + r.Name, "ContainerImageID": r.Image, "ContainerImageName": r.Config.Image, "ContainerLabels": r.Config.Labels,
 	})
 	return b.String(), err
 }

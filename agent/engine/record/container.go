@@ -102,8 +102,9 @@ type Volume struct {
 	NoCopy    bool              `json:",omitempty"`
 	Anonymous bool              `json:",omitempty"` // made for this container
 	Subpath   string            `json:",omitempty"`
-	Labels    map[string]string `json:"-"` // for a volume that is made with the container
-	Options   map[string]string `json:"-"` // likewise
+	Labels    map[string]string `json:"-"`          // for a volume that is made with the container
+	Options   map[string]string `json:"-"`          // likewise
+	Driver    string            `json:",omitempty"` // its plugin; before the container is registered, the driver that was asked for
 }
 
 // HealthCheck is the container's check, or nil: none, disabled, or empty.

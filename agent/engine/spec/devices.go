@@ -16,6 +16,8 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/opencontainers/runtime-spec/specs-go"
 	"golang.org/x/sys/unix"
+
+	"skein/agent/engine/cdi"
 )
 
 // maxDevices bounds the device nodes of one container.
@@ -25,10 +27,8 @@ var deviceRule = regexp.MustCompile(`^([acb]) ([0-9]+|\*):([0-9]+|\*) ([rwm]{1,3
 
 // checkDevices refuses what no state of the host could make right. That a device is there is asked at each start.
 func checkDevices(hc *container.HostConfig) error {
-	if len(hc.DeviceRequests) > 0 {
-		d := hc.DeviceRequests[0]
-		return errkind.Invalid("could not select device driver %q with capabilities: %v: this engine has no device drivers and no CDI: name the devices' nodes with --device",
-			d.Driver, d.Capabilities)
+	if err := cdi.Check(hc.DeviceRequests); err != nil {
+		return err
 	}
 	for _, d := range hc.Devices {
 		if d.PathOnHost == "" || !filepath.IsAbs(d.PathOnHost) || d.PathInContainer != "" && !filepath.IsAbs(d.PathInContainer) {

@@ -38,7 +38,13 @@ func mergeImage(cfg container.Config, img image.Image) (*container.Config, error
 	if cfg.WorkingDir != "" && !path.IsAbs(cfg.WorkingDir) {
 		return nil, errkind.Invalid("the working directory '%s' is invalid, it needs to be an absolute path", cfg.WorkingDir)
 	}
-	cfg.Env = mergeEnv(ic.Env, cfg.Env)
+	if cfg.WorkingDir != "" {
+		cfg.WorkingDir = path.Clean(cfg.WorkingDir)
+	}
+	var err error
+	if cfg.Env, err = containerEnv(ic.Env, cfg.Env); err != nil {
+		return nil, err
+	}
 	cfg.Healthcheck = mergeHealth(img.Docker.Healthcheck, cfg.Healthcheck)
 	if err := checkHealth(cfg.Healthcheck); err != nil {
 		return nil, err
@@ -109,6 +115,21 @@ func checkHealth(h *container.HealthConfig) error {
 		return errkind.Invalid("Retries in Healthcheck cannot be negative")
 	}
 	return nil
+}
+
+// containerEnv is what inspect shows. A name without a value stays in it, as in Docker, and is unset in processes.
+func containerEnv(image, user []string) ([]string, error) {
+	unset := map[string]bool{}
+	for _, kv := range user {
+		name, _, hasValue := strings.Cut(kv, "=")
+		if name == "" {
+			return nil, errkind.Invalid("invalid environment variable: %s", kv)
+		}
+		if unset[name] = true; hasValue {
+			delete(unset, name)
+		}
+	}
+	return append(mergeEnv(image, user), slices.Sorted(maps.Keys(unset))...), nil
 }
 
 // mergeEnv appends b's variables to a's, the later replacing the earlier; a bare name removes it.

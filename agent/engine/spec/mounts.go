@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"path"
 	"path/filepath"
@@ -24,9 +23,11 @@ import (
 
 // checkMounts refuses mounts that no state of the host could make right.
 func checkMounts(hc *container.HostConfig) error {
-	if len(hc.StorageOpt) > 0 {
-		return errkind.Invalid("invalid --storage-opt %v: the overlay root filesystem has no quota: limit what a container writes by a tmpfs with a size",
-			slices.Sorted(maps.Keys(hc.StorageOpt)))
+	if _, err := StorageSize(hc); err != nil {
+		return err
+	}
+	if n := len(ImageMounts(hc)); n > maxImageMounts {
+		return errkind.Invalid("%d mounts of type image: at most %d are possible", n, maxImageMounts)
 	}
 	for _, b := range hc.Binds {
 		if _, err := ParseBind(b); err != nil {
@@ -103,8 +104,10 @@ func checkMount(m mount.Mount) error {
 		return err
 	case mount.TypeVolume:
 		return checkVolumeMount(m)
+	case mount.TypeImage:
+		return checkImageMount(m, bad)
 	}
-	return errkind.NotBuilt("mounts of type %q are not supported by this version of skein: use volume, bind or tmpfs", m.Type)
+	return errkind.NotBuilt("mounts of type %q are not supported by this version of skein: use volume, bind, tmpfs or image", m.Type)
 }
 
 func checkBind(m mount.Mount, bad func(format string, args ...any) error) error {
@@ -193,7 +196,7 @@ func addMounts(spec *specs.Spec, r record.Container, parts Parts) error {
 	for _, f := range []string{"hosts", "hostname", "resolv.conf"} {
 		spec.Mounts = append(spec.Mounts, specs.Mount{Destination: "/etc/" + f, Type: "bind", Source: filepath.Join(parts.NetworkFiles, f), Options: []string{"bind", "rprivate"}})
 	}
-	user := slices.Clone(parts.Files)
+	user := slices.Concat(parts.Files, imageTrees(r.HostConfig))
 	add := func(m mount.Mount) error {
 		var sm specs.Mount
 		var err error
@@ -203,7 +206,7 @@ func addMounts(spec *specs.Spec, r record.Container, parts Parts) error {
 		case mount.TypeTmpfs:
 			sm, err = tmpfsMount(m)
 		default:
-			return nil // a volume
+			return nil // a volume or an image
 		}
 		user = append(user, sm)
 		return err

@@ -1,16 +1,24 @@
 package spec
 
 import (
-	"strconv"
+	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/moby/moby/api/types/container"
 
+	"skein/agent/engine/cdi"
 	"skein/agent/engine/logopts"
 	"skein/agent/engine/record"
 	"skein/runtime/errkind"
 	"skein/runtime/image"
 )
+
+// Runtime is the name of the one runtime.
+const Runtime = "skein"
+
+// Runtimes lists its names. Who asks for runc means the default.
+func Runtimes() []string { return []string{Runtime, "runc", "io.containerd.runc.v2"} }
 
 // Node is what the configuration of containers depends on beside their own records.
 type Node struct {
@@ -18,6 +26,7 @@ type Node struct {
 	StateDir string  // of the engine: user namespaces see what is below it through their maps
 	UserNS   *IDMaps // when set, containers run in user namespaces unless they ask for the host's
 	Log      logopts.Defaults
+	CDI      cdi.Dirs
 	// Find returns a container of this node by its name or id.
 	Find func(ref string) (record.Container, error)
 }
@@ -48,15 +57,8 @@ func (n Node) Complete(r *record.Container, img image.Image) (warnings []string,
 
 // Check refuses by name what this engine cannot do, so that no wish is dropped in silence.
 func (n Node) Check(hc *container.HostConfig) (warnings []string, err error) {
-	refuse := func(set bool, what string) {
-		if set && err == nil {
-			err = errkind.NotBuilt("%s is not supported by this version of skein", what)
-		}
-	}
-	refuse(hc.VolumeDriver != "", "--volume-driver")
-	refuse(hc.Runtime != "" && hc.Runtime != "skein", "runtime "+strconv.Quote(hc.Runtime))
-	if err != nil {
-		return nil, err
+	if hc.Runtime = cmp.Or(hc.Runtime, Runtime); !slices.Contains(Runtimes(), hc.Runtime) {
+		return nil, errkind.Invalid("unknown or invalid runtime name: %s: skein has one runtime, also called runc: leave the option out", hc.Runtime)
 	}
 	if err := checkSecurity(hc); err != nil {
 		return nil, err

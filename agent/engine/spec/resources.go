@@ -21,8 +21,8 @@ import (
 	"skein/runtime/sandbox"
 )
 
-// minMemory is docker's.
-const minMemory = 6 << 20
+// MinMemory is docker's.
+const MinMemory = 6 << 20
 
 // checkResources refuses limits that cannot hold, with docker's words, and fills in what follows from others. What only cgroup v1 has is
 // dropped on v2 with a warning, as docker does.
@@ -62,7 +62,7 @@ func checkResources(hc *container.HostConfig) (warnings []string, err error) {
 
 func checkMemory(r *container.Resources) error {
 	switch {
-	case r.Memory != 0 && r.Memory < minMemory:
+	case r.Memory != 0 && r.Memory < MinMemory:
 		return errkind.Invalid("Minimum memory limit allowed is 6MB")
 	case r.MemorySwap > 0 && r.Memory == 0:
 		return errkind.Invalid("You should always set the Memory limit when using Memoryswap limit, see usage")
@@ -72,7 +72,7 @@ func checkMemory(r *container.Resources) error {
 		return errkind.Invalid("invalid memoryswap limit %d: want -1 for none, or bytes", r.MemorySwap)
 	case r.MemorySwappiness != nil && (*r.MemorySwappiness < -1 || *r.MemorySwappiness > 100):
 		return errkind.Invalid("Invalid value: %d, valid memory swappiness range is 0-100", *r.MemorySwappiness)
-	case r.MemoryReservation != 0 && r.MemoryReservation < minMemory:
+	case r.MemoryReservation != 0 && r.MemoryReservation < MinMemory:
 		return errkind.Invalid("Minimum memory reservation allowed is 6MB")
 	case r.Memory > 0 && r.Memory < r.MemoryReservation:
 		return errkind.Invalid("Minimum memory limit can not be less than memory reservation limit, see usage")
@@ -384,7 +384,22 @@ func MergeLimits(to, from *container.Resources) error {
 	if from.BlkioWeight != 0 {
 		to.BlkioWeight = from.BlkioWeight
 	}
+	to.BlkioDeviceReadBps = mergeThrottles(to.BlkioDeviceReadBps, from.BlkioDeviceReadBps)
+	to.BlkioDeviceWriteBps = mergeThrottles(to.BlkioDeviceWriteBps, from.BlkioDeviceWriteBps)
+	to.BlkioDeviceReadIOps = mergeThrottles(to.BlkioDeviceReadIOps, from.BlkioDeviceReadIOps)
+	to.BlkioDeviceWriteIOps = mergeThrottles(to.BlkioDeviceWriteIOps, from.BlkioDeviceWriteIOps)
 	return nil
+}
+
+// mergeThrottles replaces the rates of the devices that changes names. Other devices keep theirs, as they do in the kernel.
+func mergeThrottles(old, changes []*blkiodev.ThrottleDevice) []*blkiodev.ThrottleDevice {
+	out := slices.Clone(old)
+	for _, d := range changes {
+		if d != nil {
+			out = append(slices.DeleteFunc(out, func(o *blkiodev.ThrottleDevice) bool { return o == nil || o.Path == d.Path }), d)
+		}
+	}
+	return out
 }
 
 func checkUpdate(to, from *container.Resources) error {
@@ -393,9 +408,7 @@ func checkUpdate(to, from *container.Resources) error {
 		name string
 	}{{len(from.Ulimits) > 0, "Ulimits"}, {len(from.Devices) > 0, "Devices"}, {len(from.DeviceRequests) > 0, "DeviceRequests"},
 		{len(from.DeviceCgroupRules) > 0, "DeviceCgroupRules"}, {from.CgroupParent != "", "CgroupParent"}, {from.OomKillDisable != nil, "OomKillDisable"},
-		{from.MemorySwappiness != nil, "MemorySwappiness"}, {len(from.BlkioWeightDevice) > 0, "BlkioWeightDevice"}, {len(from.BlkioDeviceReadBps) > 0, "BlkioDeviceReadBps"},
-		{len(from.BlkioDeviceWriteBps) > 0, "BlkioDeviceWriteBps"}, {len(from.BlkioDeviceReadIOps) > 0, "BlkioDeviceReadIOps"},
-		{len(from.BlkioDeviceWriteIOps) > 0, "BlkioDeviceWriteIOps"}}
+		{from.MemorySwappiness != nil, "MemorySwappiness"}, {len(from.BlkioWeightDevice) > 0, "BlkioWeightDevice"}}
 	for _, f := range fixed {
 		if f.set {
 			return errkind.Invalid("%s cannot be updated: make a new container", f.name)

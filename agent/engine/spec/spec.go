@@ -76,6 +76,10 @@ func (n Node) Build(r record.Container, parts Parts) (runtime.Config, error) {
 	if err := addMounts(spec, r, parts); err != nil {
 		return runtime.Config{}, err
 	}
+	if err := n.CDI.Inject(spec, hc.DeviceRequests, nodes); err != nil {
+		return runtime.Config{}, err
+	}
+	p.Env = mergeEnv(nil, p.Env) // a device's variables replace the container's
 	if err := n.setUserns(spec, hc, nodes); err != nil {
 		return runtime.Config{}, err
 	}
@@ -88,7 +92,7 @@ func (n Node) Build(r record.Container, parts Parts) (runtime.Config, error) {
 		return runtime.Config{}, err
 	}
 	cfg := runtime.Config{ID: r.ID, Spec: spec, Rootfs: parts.Rootfs, StopSignal: int(stop), StopTimeout: r.Config.StopTimeout, Subpaths: subpaths(r.Volumes), CgroupParent: cgroupParent(hc), OpenStdin: r.Config.OpenStdin, Init: hc.Init != nil && *hc.Init}
-	plan.Apply(&cfg, logopts.Path(parts.Dir, r))
+	plan.Apply(&cfg, logopts.File(parts.Dir, r))
 	return cfg, nil
 }
 

@@ -39,10 +39,10 @@ func checkVolumeMount(m mount.Mount) error {
 	return nil
 }
 
-// CheckVolumeDriver refuses drivers and options of volumes that there are none of here.
+// CheckVolumeDriver refuses wrong options of the local driver. A plugin checks its own.
 func CheckVolumeDriver(driver string, opts map[string]string) error {
 	if driver != "" && driver != "local" {
-		return errkind.NotFound("error looking up volume plugin %s: plugin \"%s\" not found", driver, driver)
+		return nil
 	}
 	return api.CheckVolumeOptions(opts)
 }
@@ -78,15 +78,15 @@ func (n Node) Volumes(r record.Container) (list []record.Volume, inherited []mou
 		return nil
 	}
 	var out []record.Volume
-	add := func(m mount.Mount) error {
+	add := func(m mount.Mount, driver string) error {
 		if err := claim(m.Target); err != nil || m.Type != mount.TypeVolume {
 			return err
 		}
-		v := record.Volume{Name: m.Source, Target: m.Target, ReadOnly: m.ReadOnly, Anonymous: m.Source == ""}
+		v := record.Volume{Name: m.Source, Target: m.Target, ReadOnly: m.ReadOnly, Anonymous: m.Source == "", Driver: driver}
 		if m.VolumeOptions != nil {
 			v.NoCopy, v.Labels, v.Subpath = m.VolumeOptions.NoCopy, m.VolumeOptions.Labels, m.VolumeOptions.Subpath
 			if d := m.VolumeOptions.DriverConfig; d != nil {
-				v.Options = d.Options
+				v.Driver, v.Options = d.Name, d.Options
 			}
 		}
 		out = append(out, v)
@@ -95,14 +95,14 @@ func (n Node) Volumes(r record.Container) (list []record.Volume, inherited []mou
 	for _, b := range r.HostConfig.Binds {
 		m, err := ParseBind(b)
 		if err == nil {
-			err = add(m)
+			err = add(m, r.HostConfig.VolumeDriver)
 		}
 		if err != nil {
 			return nil, nil, err
 		}
 	}
 	for _, m := range r.HostConfig.Mounts {
-		if err := add(m); err != nil {
+		if err := add(m, ""); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -129,7 +129,7 @@ func (n Node) Volumes(r record.Container) (list []record.Volume, inherited []mou
 		if err := checkMount(m); err != nil {
 			return nil, nil, err
 		}
-		if err := add(m); err != nil {
+		if err := add(m, r.HostConfig.VolumeDriver); err != nil {
 			return nil, nil, err
 		}
 	}

@@ -8,14 +8,36 @@ import (
 	cerrdefs "github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/registry"
 
+	"github.com/distribution/reference"
+	"github.com/moby/moby/api/types/mount"
+
 	"skein/agent/task"
 	"skein/runtime/errkind"
 	"skein/runtime/image"
 )
 
-// image finds the image locally first: a registry that is down must not stop a task whose image is here.
+// image returns the task's image, once the images that it mounts are here too.
 func (t *controller) image(ctx context.Context) (image.Image, error) {
-	ref := t.spec.ContainerSpec.Image
+	for _, m := range t.spec.ContainerSpec.Mounts {
+		if m.Type == mount.TypeImage {
+			if img, err := t.fetch(ctx, m.Source); err != nil {
+				return img, err
+			}
+		}
+	}
+	return t.fetch(ctx, t.spec.ContainerSpec.Image)
+}
+
+func registryOf(ref string) string {
+	name, err := reference.ParseNormalizedNamed(ref)
+	if err != nil {
+		return ""
+	}
+	return reference.Domain(name)
+}
+
+// fetch finds an image locally first: a registry that is down must not stop a task whose image is here.
+func (t *controller) fetch(ctx context.Context, ref string) (image.Image, error) {
 	img, err := t.Images.Get(ctx, ref)
 	if err == nil {
 		return img, nil
@@ -24,7 +46,7 @@ func (t *controller) image(ctx context.Context) (image.Image, error) {
 		return image.Image{}, err
 	}
 	var auth registry.AuthConfig
-	if len(t.a.RegistryAuth) > 0 {
+	if len(t.a.RegistryAuth) > 0 && registryOf(ref) == registryOf(t.spec.ContainerSpec.Image) { // no other registry may see it
 		if err := json.Unmarshal(t.a.RegistryAuth, &auth); err != nil {
 			return img, task.Fatal{Err: fmt.Errorf("task %s: its registry credentials cannot be read", t.a.TaskId)} // without them in the text
 		}

@@ -11,7 +11,10 @@ import (
 	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/agent/engine/cdi"
 	"skein/agent/engine/generic"
+	"skein/agent/engine/spec"
+	"skein/manager/api/runflags"
 	"skein/overlay"
 	"skein/runtime/errkind"
 )
@@ -66,6 +69,12 @@ func (t *controller) request() (container.CreateRequest, error) {
 	if hc.SecurityOpt, err = securityOptions(cs.Privileges); err != nil {
 		return container.CreateRequest{}, err
 	}
+	if err := runflags.Apply(cs.Labels[runflags.Label], cfg, hc); err != nil {
+		return container.CreateRequest{}, errkind.Invalid("label %s: %v", runflags.Label, err)
+	}
+	if names := generic.Devices(t.a.Generic); len(names) > 0 {
+		hc.DeviceRequests = append(hc.DeviceRequests, container.DeviceRequest{Driver: cdi.Driver, DeviceIDs: names})
+	}
 	if x.err != nil {
 		return container.CreateRequest{}, x.err
 	}
@@ -83,7 +92,7 @@ func setResources(hc *container.HostConfig, r *swarm.ResourceRequirements) {
 			hc.PidsLimit = &l.Pids
 		}
 	}
-	if r.Reservations != nil {
+	if r.Reservations != nil && r.Reservations.MemoryBytes >= spec.MinMemory { // managers accept less
 		hc.MemoryReservation = r.Reservations.MemoryBytes
 	}
 	if s := r.SwapBytes; s != nil {

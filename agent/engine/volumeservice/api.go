@@ -22,7 +22,10 @@ const anonymousLabel = "com.docker.volume.anonymous"
 
 func (vs *Service) apiVolume(v volumes.Volume) volume.Volume {
 	out := volume.Volume{
-		Name: v.Name, Driver: "local", Scope: "local", Mountpoint: vs.cfg.Store.Path(v.Name), CreatedAt: v.Created.Format(time.RFC3339), Labels: v.Labels, Options: v.Options,
+		Name: v.Name, Driver: v.DriverName(), Scope: "local", Mountpoint: vs.cfg.Store.Path(v.Name), CreatedAt: v.Created.Format(time.RFC3339), Labels: v.Labels, Options: v.Options,
+	}
+	if v.Driver != "" {
+		out.Mountpoint = "" // only the plugin knows
 	}
 	if v.Anonymous {
 		out.Labels = map[string]string{anonymousLabel: ""}
@@ -30,8 +33,8 @@ func (vs *Service) apiVolume(v volumes.Volume) volume.Volume {
 	return out
 }
 
-// VolumeCreate makes a local volume, or finds it.
-func (vs *Service) VolumeCreate(_ context.Context, req volume.CreateRequest) (volume.Volume, error) {
+// VolumeCreate makes a volume, or finds it.
+func (vs *Service) VolumeCreate(ctx context.Context, req volume.CreateRequest) (volume.Volume, error) {
 	if req.ClusterVolumeSpec != nil {
 		return volume.Volume{}, errkind.NotBuilt("cluster volumes are not supported by this version of skein")
 	}
@@ -42,38 +45,43 @@ func (vs *Service) VolumeCreate(_ context.Context, req volume.CreateRequest) (vo
 	if anonymous {
 		req.Name = record.NewID()
 	}
-	v, created, err := vs.cfg.Store.Create(volumes.Volume{Name: req.Name, Labels: req.Labels, Anonymous: anonymous, Options: req.DriverOpts})
+	defer vs.naming.lock([]record.Volume{{Name: req.Name}})()
+	want := volumes.Volume{Name: req.Name, Labels: req.Labels, Anonymous: anonymous, Options: req.DriverOpts}
+	var err error
+	if want.Driver, err = vs.provide(ctx, want, req.Driver); err != nil {
+		return volume.Volume{}, err
+	}
+	v, created, err := vs.cfg.Store.Create(want)
 	if err != nil {
 		return volume.Volume{}, err
 	}
 	if created {
-		vs.cfg.Events.EmitVolume(v.Name, events.ActionCreate)
+		vs.cfg.Events.EmitVolume(v.Name, v.DriverName(), events.ActionCreate)
 	}
-	return vs.apiVolume(v), nil
+	return vs.describe(ctx, v), nil
 }
 
 // VolumeInspect describes one volume.
-func (vs *Service) VolumeInspect(_ context.Context, name string) (volume.Volume, error) {
-	v, err := vs.cfg.Store.Get(name)
-	if err != nil {
+func (vs *Service) VolumeInspect(ctx context.Context, name string) (volume.Volume, error) {
+	v, ok := vs.find(ctx, name)
+	if !ok {
 		return volume.Volume{}, errkind.NotFound("get %s: no such volume", name)
 	}
-	return vs.apiVolume(v), nil
+	return vs.describe(ctx, v), nil
 }
 
 // VolumeList lists volumes.
-func (vs *Service) VolumeList(_ context.Context, f dockerapi.Filters) ([]volume.Volume, error) {
+func (vs *Service) VolumeList(ctx context.Context, f dockerapi.Filters) ([]volume.Volume, error) {
 	out := []volume.Volume{}
 	used, named := volumesInUse(vs.cfg.Containers.All()), f.Names("name")
-	for _, v := range vs.cfg.Store.List() {
-		a := vs.apiVolume(v)
-		ok, err := volumeMatches(a, used[v.Name] > 0, f)
+	for _, v := range vs.all(ctx) {
+		ok, err := volumeMatches(v, used[v.Name] > 0, f)
 		ok = ok && named(v.Name)
 		if err != nil {
 			return nil, err
 		}
 		if ok {
-			out = append(out, a)
+			out = append(out, v)
 		}
 	}
 	return out, nil
@@ -105,22 +113,17 @@ func volumeMatches(v volume.Volume, used bool, f dockerapi.Filters) (bool, error
 }
 
 // VolumeRemove deletes a volume that no container has. force forgives one that is not there.
-func (vs *Service) VolumeRemove(_ context.Context, name string, force bool) error {
+func (vs *Service) VolumeRemove(ctx context.Context, name string, force bool) error {
+	if v, _ := vs.find(ctx, name); v.Driver != "" {
+		return vs.removeFromPlugin(ctx, v, force)
+	}
 	vs.use.Lock()
-	users := vs.Users(name)
 	var del func() error
-	var err error
-	if len(users) == 0 {
+	err := vs.unused(name)
+	if err == nil {
 		del, err = vs.cfg.Store.Remove(name)
 	}
 	vs.use.Unlock()
-	if len(users) > 0 {
-		ids := make([]string, len(users))
-		for i, r := range users {
-			ids[i] = r.ID
-		}
-		return errkind.Conflict("remove %s: volume is in use - [%s]", name, strings.Join(ids, ", "))
-	}
 	if cerrdefs.IsNotFound(err) {
 		if force {
 			return nil
@@ -130,11 +133,23 @@ func (vs *Service) VolumeRemove(_ context.Context, name string, force bool) erro
 	if err != nil {
 		return err
 	}
-	vs.cfg.Events.EmitVolume(name, events.ActionDestroy)
+	vs.cfg.Events.EmitVolume(name, volumes.Local, events.ActionDestroy)
 	return del() // outside of the lock: it may take long
 }
 
-// VolumesPrune removes unused anonymous volumes, with the filter all also named ones.
+// unused refuses the removal of a volume that a container has.
+func (vs *Service) unused(name string) error {
+	var ids []string
+	for _, r := range vs.Users(name) {
+		ids = append(ids, r.ID)
+	}
+	if len(ids) > 0 {
+		return errkind.Conflict("remove %s: volume is in use - [%s]", name, strings.Join(ids, ", "))
+	}
+	return nil
+}
+
+// VolumesPrune removes unused anonymous volumes, with the filter all also named ones. Those of plugins stay: other nodes may use them.
 func (vs *Service) VolumesPrune(ctx context.Context, f dockerapi.Filters) (volume.PruneReport, error) {
 	all := false
 	for key, values := range f {
@@ -153,7 +168,7 @@ func (vs *Service) VolumesPrune(ctx context.Context, f dockerapi.Filters) (volum
 	rep := volume.PruneReport{VolumesDeleted: []string{}}
 	used := volumesInUse(vs.cfg.Containers.All())
 	for _, v := range vs.cfg.Store.List() {
-		if used[v.Name] > 0 || !all && !v.Anonymous || p.Keeps(vs.apiVolume(v).Labels, time.Time{}) {
+		if used[v.Name] > 0 || v.Driver != "" || !all && !v.Anonymous || p.Keeps(vs.apiVolume(v).Labels, time.Time{}) {
 			continue
 		}
 		size := vs.cfg.Store.Size(v.Name)

@@ -1,6 +1,7 @@
 package volumeservice
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -55,10 +56,10 @@ func (vs *Service) SaveVolume(ctx context.Context, name string, pause bool, w io
 	return z.Close()
 }
 
-// ownData refuses a volume with options: its data is not this node's to copy.
+// ownData refuses a volume with a device or a plugin: its data is not this node's to copy.
 func ownData(v volumes.Volume) error {
 	if v.Mounted() {
-		return errkind.Conflict("volume %s: its data is at %s: copy it there, with the tools for that filesystem", v.Name, v.Options["device"])
+		return errkind.Conflict("volume %s: its data is at %s: copy it there, with the tools for that filesystem", v.Name, cmp.Or(v.Driver, v.Options["device"]))
 	}
 	return nil
 }

@@ -4,13 +4,18 @@ import (
 	"context"
 	"errors"
 	"io"
+	"maps"
 
 	"github.com/moby/moby/api/types/events"
 
 	"skein/agent/engine/record"
 	"skein/agent/volumes"
+	"skein/manager/api"
 	"skein/runtime/errkind"
 )
+
+// sizeLabel carries the limit of a volume to the node that receives it.
+const sizeLabel = "skein.volume.size"
 
 // SendVolume calls send with a volume's labels and a function that writes its files, as SaveVolume does. No container starts with the volume
 // meanwhile, and none may run with it. When send says so, the volume is deleted. Containers of ended tasks are not in the way: they never start again.
@@ -23,7 +28,12 @@ func (vs *Service) SendVolume(ctx context.Context, name string, send func(labels
 	if err := errors.Join(ownData(v), vs.movable(name)); err != nil {
 		return err
 	}
-	remove, err := send(v.Labels, func(w io.Writer) error { return vs.SaveVolume(ctx, name, false, w) })
+	labels := v.Labels
+	if size := v.Options[api.VolumeSize]; size != "" {
+		labels = map[string]string{sizeLabel: size}
+		maps.Copy(labels, v.Labels)
+	}
+	remove, err := send(labels, func(w io.Writer) error { return vs.SaveVolume(ctx, name, false, w) })
 	if err != nil || !remove {
 		return err
 	}
@@ -37,7 +47,7 @@ func (vs *Service) SendVolume(ctx context.Context, name string, send func(labels
 	if err != nil {
 		return err
 	}
-	vs.cfg.Events.EmitVolume(name, events.ActionDestroy)
+	vs.cfg.Events.EmitVolume(name, volumes.Local, events.ActionDestroy)
 	return del()
 }
 
@@ -57,14 +67,19 @@ func (vs *Service) movable(volume string) error {
 
 // ReceiveVolume makes a volume of what SendVolume wrote. A failure leaves none.
 func (vs *Service) ReceiveVolume(ctx context.Context, name string, labels map[string]string, content io.Reader) error {
-	_, created, err := vs.cfg.Store.Create(volumes.Volume{Name: name, Labels: labels})
+	want := volumes.Volume{Name: name, Labels: maps.Clone(labels)}
+	if size := labels[sizeLabel]; size != "" {
+		want.Options = map[string]string{api.VolumeSize: size}
+		delete(want.Labels, sizeLabel)
+	}
+	_, created, err := vs.cfg.Store.Create(want)
 	if err != nil {
 		return err
 	}
 	if !created {
 		return errkind.Conflict("there is a volume %s on this node already: remove it, if it is not needed, with \"docker volume rm %s\"", name, name)
 	}
-	vs.cfg.Events.EmitVolume(name, events.ActionCreate)
+	vs.cfg.Events.EmitVolume(name, volumes.Local, events.ActionCreate)
 	if err := vs.RestoreVolume(ctx, name, content); err != nil {
 		return errors.Join(err, vs.VolumeRemove(context.WithoutCancel(ctx), name, true))
 	}

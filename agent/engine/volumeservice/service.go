@@ -3,7 +3,9 @@
 package volumeservice
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"log/slog"
 	"slices"
 	"sync"
@@ -25,7 +27,7 @@ type Containers interface {
 
 // Events publishes events.
 type Events interface {
-	EmitVolume(name string, action events.Action)
+	EmitVolume(name, driver string, action events.Action)
 }
 
 // Lifecycle pauses containers during a backup.
@@ -49,6 +51,7 @@ type Service struct {
 	cfg     Config
 	use     sync.Mutex // held from a volume's creation until its container is registered, and over removals
 	filling volumeLocks
+	naming  volumeLocks // as use, for the calls to plugins; taken before the other two
 }
 
 // New returns the Service of one engine.
@@ -57,34 +60,42 @@ func New(cfg Config) *Service {
 }
 
 // Register creates a new container's volumes and adds the container to the table. No volume can be removed in between.
-func (vs *Service) Register(r record.Container) (*containers.Entry, error) {
-	vs.use.Lock()
-	defer vs.use.Unlock()
-	list, binds, err := vs.cfg.Node().Volumes(r)
-	if err != nil {
+func (vs *Service) Register(r record.Container) (c *containers.Entry, err error) {
+	if r.Volumes, r.Inherited, err = vs.cfg.Node().Volumes(r); err != nil {
 		return nil, err
 	}
-	for i := range list {
-		v := &list[i]
-		if v.Name == "" {
-			v.Name = record.NewID()
+	for i, v := range r.Volumes {
+		r.Volumes[i].Name = cmp.Or(v.Name, record.NewID())
+	}
+	if c, err = vs.register(r); err != nil {
+		vs.RemoveAnonymous(r)
+	}
+	return c, err
+}
+
+func (vs *Service) register(r record.Container) (*containers.Entry, error) {
+	defer vs.naming.lock(r.Volumes)()
+	var wanted []volumes.Volume
+	for i, v := range r.Volumes {
+		want := volumes.Volume{Name: v.Name, Labels: v.Labels, Anonymous: v.Anonymous, Options: v.Options}
+		var err error
+		if want.Driver, err = vs.provide(context.Background(), want, v.Driver); err != nil {
+			return nil, fmt.Errorf("create %s: %w", v.Name, err)
 		}
-		made, created, err := vs.cfg.Store.Create(volumes.Volume{Name: v.Name, Labels: v.Labels, Anonymous: v.Anonymous, Options: v.Options})
+		r.Volumes[i].Driver, wanted = want.Driver, append(wanted, want)
+	}
+	vs.use.Lock()
+	defer vs.use.Unlock()
+	for _, want := range wanted {
+		made, created, err := vs.cfg.Store.Create(want)
 		if err != nil {
-			deleteData(vs.cfg.Logger, vs.removeAnonymousLocked(record.Container{Volumes: list[:i]}))
 			return nil, err
 		}
 		if created {
-			vs.cfg.Events.EmitVolume(made.Name, events.ActionCreate)
+			vs.cfg.Events.EmitVolume(made.Name, made.DriverName(), events.ActionCreate)
 		}
 	}
-	r.Volumes, r.Inherited = list, binds
-	c, err := vs.cfg.Containers.Add(r)
-	if err != nil {
-		deleteData(vs.cfg.Logger, vs.removeAnonymousLocked(r))
-		return nil, err
-	}
-	return c, nil
+	return vs.cfg.Containers.Add(r)
 }
 
 // RemoveAnonymous removes the volumes that were made for the container only.
@@ -101,6 +112,12 @@ func (vs *Service) removeAnonymousLocked(r record.Container) (removed []func() e
 		if !v.Anonymous || v.Name == "" || len(vs.Users(v.Name)) > 0 {
 			continue
 		}
+		if v.Driver != "" && v.Driver != volumes.Local {
+			removed = append(removed, func() error {
+				return vs.removeFromPlugin(context.Background(), volumes.Volume{Name: v.Name, Driver: v.Driver}, false)
+			})
+			continue
+		}
 		del, err := vs.cfg.Store.Remove(v.Name)
 		if err != nil {
 			if !cerrdefs.IsNotFound(err) {
@@ -109,7 +126,7 @@ func (vs *Service) removeAnonymousLocked(r record.Container) (removed []func() e
 			continue
 		}
 		removed = append(removed, del)
-		vs.cfg.Events.EmitVolume(v.Name, events.ActionDestroy)
+		vs.cfg.Events.EmitVolume(v.Name, volumes.Local, events.ActionDestroy)
 	}
 	return removed
 }
