@@ -9,12 +9,14 @@ import (
 	"os/exec"
 	"path"
 	"path/filepath"
+	"regexp"
 	"strings"
 )
 
 // moduleDirs are the parts of the kernel's modules that the guest gets; they are loaded by the kernel when something asks for them.
 func moduleDirs() []string {
-	return []string{"net", "fs/overlayfs", "fs/nls", "drivers/net/vxlan", "drivers/net/veth.ko", "drivers/net/dummy.ko", "drivers/net/tun.ko", "lib", "crypto", "arch/x86/crypto"}
+	return []string{"net", "fs/overlayfs", "fs/nls", "drivers/net/vxlan", "drivers/net/veth.ko", "drivers/net/dummy.ko", "drivers/net/tun.ko", "lib", "crypto", "arch/x86/crypto",
+		"drivers/net/ipvlan", "drivers/block/loop.ko", "fs/xfs", "fs/quota", "fs/nfs", "fs/nfsd", "fs/nfs_common", "fs/lockd", "fs/fscache", "fs/netfs", "fs/smb"}
 }
 
 // build makes the initramfs in file.
@@ -42,6 +44,9 @@ func build(ctx context.Context, c config, tmp, file, release string) error {
 	if err := modules(c, root, release); err != nil {
 		return err
 	}
+	if err := tools(ctx, root); err != nil {
+		return err
+	}
 	if err := units(ctx, c, root); err != nil {
 		return err
 	}
@@ -67,6 +72,26 @@ func compile(ctx context.Context, out, pkg string) error {
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if b, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("go build %s: %w\n%s", pkg, err, b)
+	}
+	return nil
+}
+
+// tools copies the host's programs that driverChecks run, with their libraries. One that is missing fails its check.
+func tools(ctx context.Context, root string) error {
+	for _, name := range []string{"smbd", "smbpasswd", "mkfs.xfs", "mkfs.ext4"} {
+		program, err := exec.LookPath(name)
+		if err != nil {
+			continue
+		}
+		libraries, err := exec.CommandContext(ctx, "ldd", program).Output()
+		if err != nil {
+			return fmt.Errorf("ldd %s: %w", program, err)
+		}
+		for _, file := range append(regexp.MustCompile(`/\S+`).FindAllString(string(libraries), -1), program) {
+			if err := copyFile(filepath.Join(root, file), file, 0o755); err != nil {
+				return err
+			}
+		}
 	}
 	return nil
 }

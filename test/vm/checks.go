@@ -17,8 +17,10 @@ const groupRoot = "/sys/fs/cgroup"
 func checks() []check {
 	list := []check{{"setup daemon", startPlain}}
 	list = append(list, layerChecks()...)
+	list = append(list, driverChecks()...)
 	list = append(list, nodeChecks("plain ")...)
 	list = append(list, check{"plain end", func(g *guest) error { return g.endDaemon("/skein") }})
+	list = append(list, sizeLimits("xfs", "mkfs.xfs -q"), sizeLimits("ext4", "mkfs.ext4 -q -O quota,project"))
 	list = append(list, clusterChecks()...)
 	list = append(list, check{"setup delegated daemon", startDelegated})
 	list = append(list, nodeChecks("delegated ")...)
@@ -105,7 +107,7 @@ func limits(g *guest) error {
 		g.note("%s weight %s", dir, weight)
 		return expect("memory.max", read(dir, "memory.max"), "67108864", "memory.low", read(dir, "memory.low"), "33554432", "cpu.max", read(dir, "cpu.max"), "50000 100000",
 			"pids.max", read(dir, "pids.max"), "50", "cpuset.cpus", read(dir, "cpuset.cpus"), "1", "cpuset.cpus.effective", read(dir, "cpuset.cpus.effective"), "1",
-			"cpu.weight", weight, "20", "events", read(dir, "cgroup.events"), "populated 1\nfrozen 0")
+			"cpu.weight", weight, "59", "events", read(dir, "cgroup.events"), "populated 1\nfrozen 0")
 	})
 }
 

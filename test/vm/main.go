@@ -1,9 +1,11 @@
 // Command vm boots a Linux kernel under QEMU and runs the node inside: on pure cgroup v2 and on a kernel that is not the host's.
 //
-//	apt-get install qemu-system-x86 busybox-static
+//	apt-get install qemu-system-x86 busybox-static samba xfsprogs e2fsprogs
 //	apt-get download linux-image-6.1.0-NN-cloud-amd64
 //	dpkg -x linux-image-*.deb DIR
 //	go run ./test/vm --root DIR [--run REGEXP] [--unit ./runtime/cgroup,...]
+//
+// CI has no time for the checks of NFS, CIFS, ipvlan and size limits: run them with --run '^drivers '.
 //
 // The kernel and its modules are used from DIR. So are qemu and its libraries when their packages were extracted there; otherwise the host's
 // is used. A busybox that is linked statically comes from the host. An initramfs is made of this program (init), the skein binary, busybox and the modules; the checks of checks.go run inside
