@@ -91,7 +91,11 @@ func (h *handlers) build(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	req.Context, req.Auths = r.Body, registryConfig(r)
+	req.Auths = registryConfig(r)
+	req.Context = struct {
+		io.Reader
+		io.Closer
+	}{withPlainHeader(r.Body), r.Body}
 	// The answer begins while the context still arrives.
 	if err := http.NewResponseController(w).EnableFullDuplex(); err != nil {
 		return err
