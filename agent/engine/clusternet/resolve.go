@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	cerrdefs "github.com/containerd/errdefs"
@@ -58,15 +59,18 @@ func CheckEndpoint(n *network.Inspect, s *network.EndpointSettings) (*network.En
 		return nil, errkind.NotBuilt("--mac-address on networks of the cluster is not supported by this version of skein")
 	case len(s.Links) > 0:
 		return nil, errkind.Invalid("legacy links are for networks of one node: use --network-alias on network %s", n.Name)
-	case len(s.DriverOpts) > 0:
-		return nil, errkind.NotBuilt("driver options of an endpoint on network %s are not supported by this version of skein", n.Name)
+	}
+	for name := range s.DriverOpts {
+		if strings.HasPrefix(name, "com.docker.") { // others mean nothing to Docker either, and are kept
+			return nil, errkind.NotBuilt("driver option %s of an endpoint on network %s is not supported by this version of skein", name, n.Name)
+		}
 	}
 	if c := s.IPAMConfig; c != nil {
 		if err := checkAddresses(n, c); err != nil {
 			return nil, err
 		}
 	}
-	return &network.EndpointSettings{NetworkID: n.ID, Aliases: s.Aliases, IPAMConfig: s.IPAMConfig, GwPriority: s.GwPriority}, nil
+	return &network.EndpointSettings{NetworkID: n.ID, Aliases: s.Aliases, IPAMConfig: s.IPAMConfig, GwPriority: s.GwPriority, DriverOpts: s.DriverOpts}, nil
 }
 
 // checkAddresses refuses addresses outside the network. The managers decide at the start whether one is free.
