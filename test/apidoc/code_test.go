@@ -1,0 +1,73 @@
+package apidoc
+
+import (
+	"io/fs"
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"skein/agent/dockerapi"
+)
+
+// hollow has every backend, and panics when one is called. The router answers that with 500: the request got through.
+type hollow struct {
+	dockerapi.Volumes
+	dockerapi.Archives
+	dockerapi.ImageMaker
+	dockerapi.Limits
+	dockerapi.Registries
+	dockerapi.Builder
+}
+
+func TestRouterAgrees(t *testing.T) {
+	var b hollow
+	router := dockerapi.New(dockerapi.Config{Volumes: b, Archives: b, ImageMaker: b, Limits: b, Registries: b, Builder: b})
+	for it, decision := range parse(read(t, page)) {
+		if it.name != itself {
+			continue
+		}
+		method, path, _ := strings.Cut(strings.NewReplacer("{", "", "}", "").Replace(it.of), " ")
+		w := httptest.NewRecorder()
+		router.ServeHTTP(w, httptest.NewRequest(method, path, nil))
+		if strings.Contains(w.Body.String(), "page not found") || (w.Code == http.StatusNotImplemented) != strings.HasPrefix(decision, "refused") {
+			t.Errorf("%s is %q, and answers %d %s", it.of, decision, w.Code, w.Body)
+		}
+	}
+}
+
+// TestHonouredIsRead finds names that no code mentions. What the code does with them is for other tests.
+func TestHonouredIsRead(t *testing.T) {
+	parameters := words(t, `"([\w-]+)"`, "agent/dockerapi")
+	selected := words(t, `\.([A-Z]\w*)`, "agent", "manager", "cmd/daemon")
+	for it, decision := range parse(read(t, page)) {
+		known := selected
+		if strings.Contains(it.of, "/") {
+			known = parameters
+		}
+		if decision == "honoured" && it.name != itself && !known[it.name] {
+			t.Errorf("%s of %s is called honoured, but no code reads it", it.name, it.of)
+		}
+	}
+}
+
+// words collects the pattern's group from the product's code in the folders.
+func words(t *testing.T, pattern string, folders ...string) map[string]bool {
+	found, re := map[string]bool{}, regexp.MustCompile(pattern)
+	for _, folder := range folders {
+		err := filepath.WalkDir("../../"+folder, func(file string, _ fs.DirEntry, err error) error {
+			if strings.HasSuffix(file, ".go") && !strings.HasSuffix(file, "_test.go") && !strings.HasSuffix(filepath.Dir(file), "test") {
+				for _, m := range re.FindAllStringSubmatch(read(t, file), -1) {
+					found[m[1]] = true
+				}
+			}
+			return err
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	return found
+}
