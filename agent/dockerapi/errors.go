@@ -34,10 +34,19 @@ func statusOf(err error) (int, string) {
 		GRPCStatus() *status.Status
 	}
 	if !errors.As(err, &g) {
-		return fromKind(err), err.Error()
+		return fromKind(err), sequenceLast(err.Error())
 	}
 	text := strings.Replace(err.Error(), g.Error(), g.GRPCStatus().Message(), 1)
-	return fromKind(api.FromGRPC(g)), text
+	return fromKind(api.FromGRPC(g)), sequenceLast(text)
+}
+
+// sequenceLast moves Docker's words for a stale version to the end of the text, where clients look before they retry.
+func sequenceLast(text string) string {
+	const stale = "update out of sequence"
+	if details, ok := strings.CutPrefix(text, stale+": "); ok {
+		return details + ": " + stale
+	}
+	return text
 }
 
 func fromKind(err error) int {
