@@ -48,6 +48,9 @@ func (s *Server) CreateService(ctx context.Context, r *api.CreateRequest) (*api.
 		if warnings, err = pinImage(tx, spec, nil, r.CheckedImage); err != nil {
 			return err
 		}
+		if err := checkLevel(tx, spec); err != nil {
+			return err
+		}
 		if idle, err = checkPreferences(tx, spec); err != nil {
 			return err
 		}
@@ -156,6 +159,9 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateRequest) (*api.
 		var rec *api.ServiceRecord
 		if r.Rollback == "" {
 			if warnings, err = pinImage(tx, spec, old.Spec, r.CheckedImage); err != nil {
+				return err
+			}
+			if err := checkLevel(tx, spec); err != nil {
 				return err
 			}
 			if idle, err = checkPreferences(tx, spec); err != nil {

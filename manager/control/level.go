@@ -1,0 +1,29 @@
+package control
+
+import (
+	"slices"
+
+	"github.com/containerd/errdefs"
+	"github.com/moby/moby/api/types/mount"
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/runflags"
+	"skein/manager/store"
+)
+
+// checkLevel refuses what an older manager would get wrong: it would place a task with run flags on a node that ignores them, and give a volume
+// with a size no home.
+func checkLevel(tx store.ReadTx, spec *swarm.ServiceSpec) error {
+	c, level := spec.TaskTemplate.ContainerSpec, tx.Cluster().GetFeatureLevel()
+	if level >= api.LevelTasks || c == nil || c.Labels[runflags.Label] == "" && !slices.ContainsFunc(c.Mounts, hasSize) {
+		return nil
+	}
+	return api.Errorf(errdefs.ErrFailedPrecondition, "service %s: the label %s and volumes with a size need feature level %d, the cluster has %d: "+api.LevelAdvice,
+		spec.Name, runflags.Label, api.LevelTasks, level)
+}
+
+func hasSize(m mount.Mount) bool {
+	o := m.VolumeOptions
+	return o != nil && o.DriverConfig != nil && o.DriverConfig.Options[api.VolumeSize] != ""
+}
