@@ -18,6 +18,10 @@ import (
 
 // buildDockerfile is the compiled-in frontend.
 func buildDockerfile(ctx context.Context, c client.Client) (*client.Result, error) {
+	c, err := hideIgnored(ctx, c)
+	if err != nil {
+		return nil, err
+	}
 	res, err := dockerfile.Build(ctx, c)
 	for _, s := range solvererrdefs.Sources(err) {
 		if data := s.GetInfo().GetData(); bytes.HasPrefix(data, []byte("\xff\xfe")) || bytes.HasPrefix(data, []byte("\xfe\xff")) {

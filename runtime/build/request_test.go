@@ -65,3 +65,20 @@ func TestRequest(t *testing.T) {
 		t.Errorf("%v, want the place and the exit code", err)
 	}
 }
+
+// TestIgnoredInTar: clients send the Dockerfile and .dockerignore even if the latter lists them.
+func TestIgnoredInTar(t *testing.T) {
+	n := withBase(t)
+	for _, c := range []struct{ head, ignore, want string }{
+		{"", "*.log", ".dockerignore a build.txt"},
+		{"", "\ufeff*.txt\r\n", ".dockerignore a"},
+		{"# syntax=docker/dockerfile:1\n", "*\n!a", "a"},
+	} {
+		var log strings.Builder
+		content := files{"build.txt": c.head + "FROM base\nCOPY . /x\nRUN cd /x; echo has $(for f in .d* *; do [ -e $f ] && echo $f; done)", ".dockerignore": c.ignore, "a": ""}
+		_, err := n.Build(t.Context(), build.Request{Context: archive(t, content), Dockerfile: "./build.txt"}, build.Progress{Text: &log})
+		if err != nil || !strings.Contains(log.String(), " has "+c.want+"\n") {
+			t.Errorf(".dockerignore %q: want the files %s: %v\n%s", c.ignore, c.want, err, &log)
+		}
+	}
+}
