@@ -103,6 +103,8 @@ func (b *Builder) Build(ctx context.Context, r Request, p Progress) (id string, 
 	if err != nil {
 		return "", err
 	}
+	// As with Docker's classic builder, these builds leave no history: recording it is a large part of a cached build's time.
+	req.Internal = p.Trace == nil
 	var resp *controlapi.SolveResponse
 	g, gctx := errgroup.WithContext(ctx)
 	g.Go(func() (err error) {

@@ -13,7 +13,7 @@ import (
 )
 
 // archive makes a tar of files by name.
-func archive(t *testing.T, files map[string]string) io.ReadCloser {
+func archive(t testing.TB, files map[string]string) io.ReadCloser {
 	t.Helper()
 	var b bytes.Buffer
 	w := tar.NewWriter(&b)
