@@ -116,6 +116,9 @@ func readUntil(t *testing.T, r *bufio.Reader, want string) {
 	}
 }
 
+// exactlyNow is for --until: docker rounds a relative time down to whole seconds.
+func exactlyNow() string { return time.Now().UTC().Format(time.RFC3339Nano) }
+
 func TestAccess(t *testing.T) {
 	a := &accessLab{Lab: lab.New(t, "eacc", 1, 2, "--api-addr", "0.0.0.0:2376"), dir: t.TempDir()}
 	a.Must(0, "version") // skips without docker
@@ -170,7 +173,7 @@ func (a *accessLab) verbs(t *testing.T) {
 	if got, want := piped.run(t, "docker exec -i "+a.far+" /tool sum", 7), fmt.Sprint(size, sum.Sum32()); got != want {
 		t.Errorf("size and checksum of the input: got %s, want %s", got, want)
 	}
-	events := a.Must(2, "events", "--since", "1h", "--until", "0s", "--filter", "event=exec_start")
+	events := a.Must(2, "events", "--since", "1h", "--until", exactlyNow(), "--filter", "event=exec_start")
 	if !strings.Contains(events, "author=user ann") || !strings.Contains(events, "author=uid 0 on node eacc-n1") {
 		t.Errorf("the execs' authors are missing:\n%s", events)
 	}
@@ -273,7 +276,7 @@ func (a *accessLab) fromLaptop(t *testing.T) {
 	a.admin.run(t, "docker service create -d --replicas 0 --name admins --mount src=shop_host,dst=/h,volume-opt=type=none,volume-opt=o=bind,volume-opt=device="+a.dir+" "+a.image, 0)
 	a.laptop.run(t, "docker service update -d --mount-add src=shop_host,dst=/host shop_web", 1, "volume-driver:local")
 	a.laptop.run(t, "docker swarm join-token manager", 1, "needs the role admin")
-	a.laptop.run(t, "docker events --since 1h --until 0s", 0, "user deny ann", "author=user ann, name=shop_web")
+	a.laptop.run(t, "docker events --since 1h --until "+exactlyNow(), 0, "user deny ann", "author=user ann, name=shop_web")
 
 	sh := a.admin.with("DOCKER_HOST=", "NO_PROXY=*", "PATH="+a.dir+"/bin:"+os.Getenv("PATH"))
 	sh.run(t, fmt.Sprintf("docker context create prod --docker host=tcp://%s:2376,ca=%s/ca.pem,cert=%[2]s/cert.pem,key=%[2]s/key.pem", a.Nodes[0].Address, a.dir+"/ann"), 0)

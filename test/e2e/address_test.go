@@ -12,6 +12,7 @@ import (
 // TestNewAddresses: every machine of a cluster gets another address, one after the other, and is told so by the daemon's --advertise-addr. The
 // nodes find each other again, and no container notices.
 func TestNewAddresses(t *testing.T) {
+	t.Parallel() // it mostly waits
 	for _, c := range []struct {
 		name              string
 		managers, workers int

@@ -17,6 +17,7 @@ import (
 
 // TestClosedFirewall: a firewall that drops what comes through the tunnels is named by the nodes' status, which stays "ready", until it is open.
 func TestClosedFirewall(t *testing.T) {
+	t.Parallel() // it mostly waits
 	l := lab.New(t, "ef", 1, 2)
 	const closed = 2
 	l.Must(0, "service", "create", "-d", "--name", "web", "--mode", "global", "-p", "8080:8080", l.Image("v1"))

@@ -160,7 +160,7 @@ func execs() []step {
 		{"top box -o pid,comm,etime", 0, "PID&COMMAND&ELAPSED&!STIME"},
 		{"top box -o comm", 1, "Couldn't find PID field in ps output"},
 		{"top box --forest", 1, `the ps option "--forest" is not supported`},
-		{"events --since 1m --until 0s --filter container=box --format {{.Action}}{{.Actor.Attributes.exitCode}}", 0,
+		{"events --since 1m --until=-1s --filter container=box --format {{.Action}}{{.Actor.Attributes.exitCode}}", 0,
 			"exec_create: inside exit=9&exec_start: inside exit=9&exec_die9"},
 	}
 }

@@ -40,6 +40,7 @@ func kept(t *testing.T, l *lab.Lab, before map[int]string, when string) {
 // TestQuorumLost: two of three managers die, and the third makes a cluster of what it has. Both come back at once and are managers of that
 // cluster. No container of the others notices.
 func TestQuorumLost(t *testing.T) {
+	t.Parallel() // it mostly waits
 	l := lab.New(t, "eq", 3, 1)
 	const survivor, worker = 2, 3
 	l.Must(0, "service", "create", "-d", "--name", "web", "--mode", "global", "-p", "8080:8080", l.Image("v1"))

@@ -18,6 +18,7 @@ import (
 
 // TestDaemonStaysAway: a replica that runs on another node by then ends on the one whose daemon is gone, and nothing else does.
 func TestDaemonStaysAway(t *testing.T) {
+	t.Parallel() // it mostly waits
 	l := lab.New(t, "eu", 1, 2)
 	const label = "skein.node.end-after=1s"
 	service := func(name string, flags ...string) {

@@ -22,7 +22,8 @@ import (
 
 // Build compiles a package without cgo into the file out.
 func Build(ctx context.Context, out, pkg string) error {
-	cmd := exec.CommandContext(ctx, "go", "build", "-ldflags", "-s -w", "-o", out, pkg)
+	// Unlike go build, go run keeps what it links in its cache: a dozen packages of tests need the same large program.
+	cmd := exec.CommandContext(ctx, "go", "run", "-exec", "install", pkg, out)
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if msg, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("build %s: %w: %s", pkg, err, msg)

@@ -22,7 +22,7 @@ import (
 	"skein/cmd/dev"
 	"skein/runtime/image"
 	"skein/runtime/image/registry"
-	_ "skein/test/programs"
+	"skein/test/images"
 )
 
 // Lab is a cluster and a registry. It is removed with the test, which fails if anything is left.
@@ -54,7 +54,6 @@ var build = sync.OnceValues(func() (dir string, err error) {
 		return "", err
 	}
 	for out, args := range map[string][]string{
-		"skein":     {"-ldflags", "-s -w", "skein/cmd/skein"},
 		"webapp-v1": {"-ldflags", "-s -w -X main.version=v1", "skein/cmd/demo/webapp"},
 		"webapp-v2": {"-ldflags", "-s -w -X main.version=v2", "skein/cmd/demo/webapp"},
 	} {
@@ -64,7 +63,7 @@ var build = sync.OnceValues(func() (dir string, err error) {
 			return "", fmt.Errorf("build %s: %w: %s", out, err, msg)
 		}
 	}
-	return dir, nil
+	return dir, images.Build(context.Background(), filepath.Join(dir, "skein"), "skein/cmd/skein")
 })
 
 // Main runs the tests and removes what build made.

@@ -102,7 +102,9 @@ func (w *world) build(ctx context.Context) error {
 		"webapp-v2": {"-ldflags", "-s -w -X main.version=v2", "skein/cmd/demo/webapp"},
 	}
 	if w.opts.binary == "" {
-		programs["skein"] = []string{"skein/cmd/skein"}
+		if err := images.Build(ctx, filepath.Join(w.dir, "skein"), "skein/cmd/skein"); err != nil {
+			return err
+		}
 	} else if err := os.Symlink(w.opts.binary, filepath.Join(w.dir, "skein")); err != nil {
 		return err
 	}
