@@ -2,6 +2,8 @@ package consensus
 
 import (
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -19,23 +21,35 @@ type Observer struct {
 
 	mu   sync.Mutex
 	lost map[string]bool
+
+	stateSince atomic.Pointer[time.Time] // when raft last changed its state
 }
 
 // Observe calls changed, which must not block, whenever the leader this manager knows of may be another one. Close it before the Node.
 func (n *Node) Observe(changed func()) *Observer {
 	// Not blocking raft: a notice that is dropped while 64 wait is followed by others, and every one makes the reader look anew.
 	o := &Observer{node: n, in: make(chan raft.Observation, 64), done: make(chan struct{}), fire: changed, lost: map[string]bool{}}
-	o.raft = raft.NewObserver(o.in, false, func(ob *raft.Observation) bool {
-		switch ob.Data.(type) {
-		case raft.LeaderObservation, raft.RaftState, raft.FailedHeartbeatObservation, raft.ResumedHeartbeatObservation:
-			return true
-		}
-		return false
-	})
+	o.raft = raft.NewObserver(o.in, false, o.wants)
 	n.raft.RegisterObserver(o.raft)
 	o.wg.Add(1)
 	go o.run()
 	return o
+}
+
+// wants selects observations. Raft calls it as they happen.
+func (o *Observer) wants(ob *raft.Observation) bool {
+	switch d := ob.Data.(type) {
+	case raft.RaftState:
+		o.stateSince.Store(new(time.Now()))
+		return true
+	case raft.FailedHeartbeatObservation:
+		// A heartbeat of an earlier term may time out in this one, and raft never reports that it resumed. A term begins with a fresh LastContact.
+		since := o.stateSince.Load()
+		return since == nil || !d.LastContact.Before(*since)
+	case raft.LeaderObservation, raft.ResumedHeartbeatObservation:
+		return true
+	}
+	return false
 }
 
 func (o *Observer) run() {
