@@ -22,6 +22,7 @@ func TestSaveSeveral(t *testing.T) {
 		b.config.Architecture = arch
 		cfg := marshal(t, b.config)
 		b.blobs[0], b.manifest.Config.Digest, b.manifest.Config.Size = cfg, digest.FromBytes(cfg), int64(len(cfg))
+		b.push(t, reg, "many:"+arch) // a repository serves only its own blobs
 		d := b.push(t, reg, "one:"+arch)
 		index.Manifests = append(index.Manifests, ocispec.Descriptor{MediaType: b.manifest.MediaType, Digest: d, Size: int64(len(marshal(t, b.manifest))),
 			Platform: &ocispec.Platform{OS: "linux", Architecture: arch}})

@@ -68,13 +68,11 @@ func workerIn(t *testing.T, mgr *node, name, dir string, handler http.Handler) *
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, err = mgr.mgr.Store().Update(within(t, 20*time.Second), func(tx store.WriteTx) error {
-		tx.Add(&api.Change{Kind: &api.Change_NodeStatus{NodeStatus: &api.NodeStatus{NodeId: id.NodeID(), State: "ready"}}})
-		return nil
+	open(t, mgr, id, &api.Hello{Hostname: name, RpcAddr: addr}) // without a session it is soon down, and no source of images
+	eventually(t, time.Minute, name+" is ready", func() (ready bool) {
+		mgr.mgr.Store().View(func(tx store.ReadTx) { ready = tx.Node(id.NodeID()).GetStatus().GetState() == "ready" })
+		return ready
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
 	m := &member{id: id, addr: addr, share: imageshare.New(logger())}
 	if m.conn, err = transport.DialGRPC(mgr.addr, id.ClientTLS(api.RoleManager)); err != nil {
 		t.Fatal(err)
