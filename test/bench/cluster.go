@@ -10,7 +10,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"strconv"
 	"strings"
 	"time"
@@ -48,17 +47,15 @@ func newBench(ctx context.Context, o options) (b *bench, err error) {
 }
 
 // up starts the cluster.
-func (b *bench) up(ctx context.Context) (err error) {
+func (b *bench) up(ctx context.Context, managers int) (err error) {
 	if err := dev.Down(b.opts.name); err != nil { // of a run that was killed
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, upTime)
 	defer cancel()
-	begun := time.Now()
-	if b.Cluster, err = dev.Up(ctx, dev.Options{Name: b.opts.name, Managers: 3, Binary: b.opts.binary}); err != nil {
+	if b.Cluster, err = dev.Up(ctx, dev.Options{Name: b.opts.name, Managers: managers, Binary: b.opts.binary}); err != nil {
 		return err
 	}
-	fmt.Printf("cluster of %d managers is up after %v; kernel objects and %d CPUs are shared with whatever else runs here\n", len(b.Nodes), time.Since(begun).Round(time.Millisecond), runtime.NumCPU())
 	for _, n := range b.Nodes {
 		api, err := n.Client()
 		if err != nil {
@@ -82,7 +79,10 @@ func (b *bench) serve() (err error) {
 func (b *bench) image(v string) string { return b.repo + "/noop:" + v }
 
 // close takes everything down.
-func (b *bench) close() error {
+func (b *bench) close() error { return errors.Join(b.down(), os.RemoveAll(b.dir)) }
+
+// down ends the cluster.
+func (b *bench) down() error {
 	var errs []error
 	for _, a := range b.apis {
 		errs = append(errs, a.Close())
@@ -96,7 +96,7 @@ func (b *bench) close() error {
 			errs = append(errs, errors.New("left behind: "+x))
 		}
 	}
-	return errors.Join(append(errs, os.RemoveAll(b.dir))...)
+	return errors.Join(errs...)
 }
 
 // group is the cluster's cgroup of a v1 controller, or of v2.
@@ -210,7 +210,7 @@ func (b *bench) roleCPU() (map[string]time.Duration, error) {
 
 // record starts a profile of the nodes' processes when one is wanted; the returned function ends it.
 func (b *bench) record(name string) (stop func(), err error) {
-	if b.opts.profile == "" {
+	if b.opts.profile == "" || b.Cluster == nil {
 		return func() {}, nil
 	}
 	cmd := exec.Command("perf", "record", "-q", "-a", "-g", "-e", "cpu-clock", "-F", "997", "-G", "skein-dev/"+b.Name, "-o", b.opts.profile+"-"+name+".perf")
@@ -221,7 +221,9 @@ func (b *bench) record(name string) (stop func(), err error) {
 		}
 		var pids []string
 		for _, p := range ps {
-			pids = append(pids, strconv.Itoa(p.pid))
+			if p.role != "container" {
+				pids = append(pids, strconv.Itoa(p.pid))
+			}
 		}
 		cmd = exec.Command("perf", "record", "-q", "-g", "-e", "cpu-clock", "-F", "997", "-p", strings.Join(pids, ","), "-o", b.opts.profile+"-"+name+".perf")
 	}

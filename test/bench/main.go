@@ -17,6 +17,8 @@
 // written by 500 as controllers write them and reported running with a container's id. Memory is the live heap after a collection; CPU is
 // that of the whole process, which for commit holds all three managers, their logs on the disk of $TMPDIR.
 //
+// growth runs each of its workloads on a new cluster, at the usual size and at ten times that, in turns with the build that -old names.
+//
 // The others start a development cluster of three managers, taken down at the end, and measure it through its API; CPU is that of
 // everything in the nodes' cgroups: daemons, supervisors, containers.
 //
@@ -25,7 +27,7 @@
 //
 // pull takes turns with a containerd that it starts on files of its own. The time of its ctr, which does little, is in the wall time and not in the CPU.
 //
-// Files: build.go, pull.go, runtime.go (supervisor, crowd), oci.go (commands), cluster.go (cluster, images, CPU and memory counters), container.go (one node),
+// Files: growth.go and workloads.go, build.go, pull.go, runtime.go (supervisor, crowd), oci.go (commands), cluster.go (cluster, images, CPU and memory counters), container.go (one node),
 // service.go (services), store.go (the managers' store), table.go.
 package main
 
@@ -37,6 +39,9 @@ import (
 	"os/signal"
 	"strings"
 	"syscall"
+	"time"
+
+	"runtime"
 
 	"skein/test/bench/c1m"
 	"skein/test/bench/netbench"
@@ -58,6 +63,8 @@ type options struct {
 
 	containerd string
 	million    int
+	old        string
+	workloads  string
 }
 
 // step is one measurement.
@@ -76,6 +83,7 @@ func steps() []step {
 		{"task-memory", "the store's memory, log and CPU per running task", true, (*bench).taskMemory},
 		{"task-snapshot", "a snapshot of all tasks: bytes, time, entries meanwhile; and back", true, (*bench).taskSnapshot},
 		{"commit", "tasks through three managers: raft over loopback TCP, fsync on", true, (*bench).commits},
+		{"growth", "costs at the usual size and at ten times that", true, (*bench).growth},
 		{"memory", "idle memory of daemons and supervisors", false, (*bench).idle},
 		{"run", "run --rm IMAGE true, networks none and bridge", false, (*bench).runs},
 		{"exec", "exec in a running container", false, (*bench).execs},
@@ -115,13 +123,15 @@ func byFlags() error {
 	flag.StringVar(&o.binary, "binary", "", "the skein executable (default: build it)")
 	flag.StringVar(&o.only, "only", "", "measurements to make, separated by commas (default: all)")
 	flag.IntVar(&o.rounds, "rounds", 40, "rounds of short measurements")
-	flag.IntVar(&o.tasks, "tasks", 100, "tasks of the scale measurement")
+	flag.IntVar(&o.tasks, "tasks", 100, "tasks of the scale measurement, and of growth at the usual size")
 	flag.IntVar(&o.crowd, "crowd", 1000, "containers of the crowd measurement")
 	flag.StringVar(&o.crun, "crun", "", "further crun executables, separated by commas")
 	flag.StringVar(&o.runc, "runc", "", "further runc executables, separated by commas")
 	flag.StringVar(&o.dockerd, "dockerd", "dockerd", "docker engine whose classic builder build is compared with, where it is installed")
 	flag.StringVar(&o.containerd, "containerd", "containerd", "containerd whose pull is compared with, where it is installed; its ctr is beside it")
 	flag.IntVar(&o.million, "million", 1_000_000, "tasks of task-memory, task-snapshot and commit, a multiple of 1,000")
+	flag.StringVar(&o.old, "old", "", "an older skein executable that growth measures too")
+	flag.StringVar(&o.workloads, "workloads", "", "workloads of growth, separated by commas (default: all)")
 	flag.BoolVar(&o.keep, "keep", false, "leave the cluster up")
 	flag.StringVar(&o.profile, "profile", "", "record profiles with perf to this path, one file per measurement")
 	flag.Parse()
@@ -146,9 +156,11 @@ func measure(ctx context.Context, o options) (err error) {
 			continue
 		}
 		if !s.alone && b.Cluster == nil {
-			if err := b.up(ctx); err != nil {
+			begun := time.Now()
+			if err := b.up(ctx, 3); err != nil {
 				return err
 			}
+			fmt.Printf("cluster of %d managers is up after %v; kernel objects and %d CPUs are shared with whatever else runs here\n", len(b.Nodes), time.Since(begun).Round(time.Millisecond), runtime.NumCPU())
 		}
 		fmt.Printf("\n%s: %s\n", s.name, s.what)
 		stop, err := b.record(s.name)

@@ -1,0 +1,137 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+)
+
+// cost is what one piece of work took. Its name is the same at every size.
+type cost struct {
+	name      string
+	cpu, wall time.Duration // wall is zero where it says nothing
+}
+
+// workload is measured on a new cluster, at its usual size and at ten times that.
+type workload struct {
+	name     string
+	sizes    string // empty: it has one size
+	managers int
+	run      func(b *bench, ctx context.Context, times int) ([]cost, error)
+}
+
+func (b *bench) workloads() []workload {
+	return []workload{
+		{"empty", "", 1, (*bench).growEmpty},
+		{"tasks", fmt.Sprintf("%d and %d tasks on an overlay network", b.opts.tasks, 10*b.opts.tasks), 1, (*bench).growTasks},
+		{"services", "50 and 500 services of two tasks, three managers", 3, (*bench).growServices},
+		{"networks", "30 and 300 containers, each with a network and a volume", 1, (*bench).growNetworks},
+		{"bridge", "100 and 1,000 containers on the default bridge", 1, (*bench).growBridge},
+	}
+}
+
+// growth prints a table for each workload, with an older build beside this one if -old names it.
+func (b *bench) growth(ctx context.Context) error {
+	binaries := []string{b.opts.binary}
+	if b.opts.old != "" {
+		binaries = append(binaries, b.opts.old)
+	}
+	for _, w := range b.workloads() {
+		if b.opts.workloads != "" && !slices.Contains(strings.Split(b.opts.workloads, ","), w.name) {
+			continue
+		}
+		sizes := []int{1, 10}
+		if w.sizes == "" {
+			sizes = sizes[:1]
+		}
+		results := make([][][]cost, len(binaries))
+		for _, times := range sizes {
+			for i, binary := range binaries {
+				costs, err := b.onNewCluster(ctx, w, binary, times)
+				if err != nil {
+					return fmt.Errorf("%s at %d× with %s: %w", w.name, times, binary, err)
+				}
+				results[i] = append(results[i], costs)
+			}
+		}
+		if err := printGrowth(w, results); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (b *bench) onNewCluster(ctx context.Context, w workload, binary string, times int) (costs []cost, err error) {
+	c := &bench{opts: b.opts, dir: b.dir}
+	c.opts.binary = binary
+	defer func() { err = errors.Join(err, c.down()) }()
+	if err := c.up(ctx, w.managers); err != nil {
+		return nil, err
+	}
+	if err := c.pull(ctx, c.image("v1")); err != nil {
+		return nil, err
+	}
+	return w.run(c, ctx, times)
+}
+
+// printGrowth prints results by build, size and piece of work.
+func printGrowth(w workload, results [][][]cost) error {
+	fmt.Printf("\n%s  %s\n", w.name, w.sizes)
+	out := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(out, "  CPU (wall time)\tbuild\t1×\t10×\tgrowth\told / new")
+	ratio := func(a, b cost) string { return fmt.Sprintf("%.1f", float64(a.cpu)/float64(b.cpu)) }
+	for i, first := range results[0][0] {
+		for build, sizes := range results {
+			last := len(sizes) - 1
+			cells := []string{"  " + first.name, "new", sizes[0][i].String(), "", "", ""}
+			if last > 0 {
+				cells[3], cells[4] = sizes[last][i].String(), ratio(sizes[last][i], sizes[0][i])
+			}
+			if build > 0 {
+				cells[0], cells[1], cells[5] = "", "old", ratio(sizes[last][i], results[0][last][i])
+			}
+			fmt.Fprintln(out, strings.Join(cells, "\t"))
+		}
+	}
+	return out.Flush()
+}
+
+// String gives the CPU time, and the wall time in parentheses.
+func (c cost) String() string {
+	if c.wall == 0 {
+		return ms(c.cpu)
+	}
+	return ms(c.cpu) + " (" + ms(c.wall) + ")"
+}
+
+// per divides a cost among n equal parts.
+func (c cost) per(n int) cost {
+	return cost{c.name, c.cpu / time.Duration(n), c.wall / time.Duration(n)}
+}
+
+// costOf measures work. With -profile it records a profile under the name, of which the last one stays.
+func (b *bench) costOf(name string, work func() error) (cost, error) {
+	stop, err := b.record(strings.ReplaceAll(name, " ", "_"))
+	if err != nil {
+		return cost{}, err
+	}
+	defer stop()
+	cpu, begun := b.cpu(), time.Now()
+	if err := work(); err != nil {
+		return cost{}, fmt.Errorf("%s: %w", name, err)
+	}
+	return cost{name, b.cpu() - cpu, time.Since(begun)}, nil
+}
+
+// idleCost measures 20 s in which nothing happens.
+func (b *bench) idleCost(name string) (cost, error) {
+	time.Sleep(11 * time.Second) // two comparisons of the network: they end the work that came before
+	c, err := b.costOf(name, func() error { time.Sleep(20 * time.Second); return nil })
+	c.wall = 0
+	return c, err
+}

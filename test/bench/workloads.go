@@ -1,0 +1,154 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"time"
+
+	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/api/types/network"
+	"github.com/moby/moby/api/types/swarm"
+	"github.com/moby/moby/client"
+)
+
+// growEmpty measures a node without containers, as a manager and outside a cluster.
+func (b *bench) growEmpty(ctx context.Context, _ int) ([]cost, error) {
+	manager, err := b.idleCost("idle 20 s, one manager")
+	if err != nil {
+		return nil, err
+	}
+	if _, err := b.apis[0].SwarmLeave(ctx, client.SwarmLeaveOptions{Force: true}); err != nil {
+		return nil, err
+	}
+	alone, err := b.idleCost("idle 20 s, no cluster")
+	if err != nil {
+		return nil, err
+	}
+	runs, err := b.runCosts(ctx, "none", "bridge")
+	return append([]cost{manager, alone}, runs...), err
+}
+
+// runCosts measures the mean of `run --rm` on each network.
+func (b *bench) runCosts(ctx context.Context, networks ...string) (costs []cost, err error) {
+	for _, name := range networks {
+		run := func(int) error {
+			_, err := b.runOnce(ctx, name, map[string][]time.Duration{})
+			return err
+		}
+		if err := repeat(5, run); err != nil { // warm
+			return nil, err
+		}
+		c, err := b.costOf("run --rm, "+name, func() error { return repeat(b.opts.rounds, run) })
+		if err != nil {
+			return nil, err
+		}
+		costs = append(costs, c.per(b.opts.rounds))
+	}
+	return costs, nil
+}
+
+func (b *bench) growTasks(ctx context.Context, times int) ([]cost, error) {
+	return b.startAndIdle(ctx, 1, b.opts.tasks*times)
+}
+
+func (b *bench) growServices(ctx context.Context, times int) ([]cost, error) {
+	return b.startAndIdle(ctx, 50*times, 2)
+}
+
+func (b *bench) startAndIdle(ctx context.Context, services, replicas int) ([]cost, error) {
+	if err := b.network(ctx); err != nil {
+		return nil, err
+	}
+	start, err := b.costOf("start of a task", func() error {
+		err := repeat(services, func(i int) error {
+			return b.create(ctx, fmt.Sprint("s", i), uint64(replicas), swarm.UpdateOrderStopFirst)
+		})
+		if err != nil {
+			return err
+		}
+		return b.awaitTasks(ctx, services*replicas)
+	})
+	if err != nil {
+		return nil, err
+	}
+	idle, err := b.idleCost("idle 20 s")
+	return []cost{start.per(services * replicas), idle}, err
+}
+
+// awaitTasks waits until n tasks run. It asks for counts, and seldom: a list of all tasks would cost more than their start.
+func (b *bench) awaitTasks(ctx context.Context, n int) error {
+	ctx, cancel := context.WithTimeout(ctx, 10*waitTime)
+	defer cancel()
+	for running := 0; running < n; {
+		time.Sleep(max(pollStep, time.Duration(n-running)*5*time.Millisecond))
+		res, err := b.apis[0].ServiceList(ctx, client.ServiceListOptions{Status: true})
+		if err != nil {
+			return fmt.Errorf("%d of %d tasks run: %w", running, n, err)
+		}
+		running = 0
+		for _, s := range res.Items {
+			running += int(s.ServiceStatus.RunningTasks)
+		}
+	}
+	return nil
+}
+
+func (b *bench) growBridge(ctx context.Context, times int) ([]cost, error) {
+	if err := repeat(100*times, func(int) error { return errOf(b.sleeper(ctx, "bridge")) }); err != nil {
+		return nil, err
+	}
+	return b.runCosts(ctx, "bridge")
+}
+
+func (b *bench) growNetworks(ctx context.Context, times int) (costs []cost, err error) {
+	api, n := b.apis[0], 30*times
+	name := func(i int) string { return fmt.Sprint("n", i) }
+	for _, s := range []struct {
+		name  string
+		calls int
+		call  func(i int) error
+	}{
+		{"network create, all", n, func(i int) error {
+			subnet := netip.PrefixFrom(netip.AddrFrom4([4]byte{172, byte(24 + i>>8), byte(i), 0}), 24)
+			return errOf(api.NetworkCreate(ctx, name(i), client.NetworkCreateOptions{IPAM: &network.IPAM{Config: []network.IPAMConfig{{Subnet: subnet}}}}))
+		}},
+		{"run -d, all", n, func(i int) error {
+			_, err := api.ContainerCreate(ctx, client.ContainerCreateOptions{Name: name(i), Config: &container.Config{Image: b.image("v1")},
+				HostConfig: &container.HostConfig{NetworkMode: container.NetworkMode(name(i)), Binds: []string{name(i) + ":/data"}}})
+			if err != nil {
+				return err
+			}
+			return errOf(api.ContainerStart(ctx, name(i), client.ContainerStartOptions{}))
+		}},
+		{"network inspect, all", n, func(i int) error { return errOf(api.NetworkInspect(ctx, name(i), client.NetworkInspectOptions{})) }},
+		{"volume ls --filter dangling, 10 times", 10, func(int) error {
+			return errOf(api.VolumeList(ctx, client.VolumeListOptions{Filters: client.Filters{}.Add("dangling", "true")}))
+		}},
+		{"volume prune, 10 times", 10, func(int) error { return errOf(api.VolumePrune(ctx, client.VolumePruneOptions{All: true})) }},
+		{"system df, 10 times", 10, func(int) error {
+			return errOf(api.DiskUsage(ctx, client.DiskUsageOptions{Containers: true, Images: true, Volumes: true}))
+		}},
+		{"rm -f, all", n, func(i int) error { return b.removeAll(ctx, []string{name(i)}) }},
+		{"network rm, all", n, func(i int) error { return errOf(api.NetworkRemove(ctx, name(i), client.NetworkRemoveOptions{})) }},
+	} {
+		c, err := b.costOf(s.name, func() error { return repeat(s.calls, s.call) })
+		if err != nil {
+			return nil, err
+		}
+		costs = append(costs, c)
+	}
+	return costs, nil
+}
+
+// repeat calls f with 0 to n-1, until it fails.
+func repeat(n int, f func(int) error) error {
+	for i := range n {
+		if err := f(i); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func errOf[T any](_ T, err error) error { return err }
