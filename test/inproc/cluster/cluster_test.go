@@ -11,9 +11,11 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/swarm"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -44,14 +46,16 @@ func logger() *slog.Logger {
 	return slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug}))
 }
 
-func freeAddr(t *testing.T) string {
-	t.Helper()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer ln.Close()
-	return ln.Addr().String()
+// patience bounds the wait for what must happen. Package raft tests how soon it does, in virtual time.
+const patience = time.Minute
+
+var portsUsed atomic.Int32
+
+// freeAddr is an address that stays free while its node is stopped: the host is this process's own, and the port is below those that the
+// kernel hands out.
+func freeAddr() string {
+	pid := os.Getpid()
+	return fmt.Sprintf("127.%d.%d.%d:%d", 1+pid>>16, byte(pid>>8), byte(pid), 20000+portsUsed.Add(1))
 }
 
 // start runs a manager with the identity in dir.
@@ -133,8 +137,8 @@ func first(t *testing.T) *node {
 	if _, err := identity.Install(dir, req, seed.CertPEM, seed.GossipKey); err != nil {
 		t.Fatal(err)
 	}
-	n := start(t, dir, freeAddr(t))
-	if err := n.mgr.InitCluster(within(t, 20*time.Second), manager.InitSpec{Seed: seed, Hostname: "m1", UnderlayAddr: "127.0.0.1"}); err != nil {
+	n := start(t, dir, freeAddr())
+	if err := n.mgr.InitCluster(within(t, patience), manager.InitSpec{Seed: seed, Hostname: "m1", UnderlayAddr: "127.0.0.1"}); err != nil {
 		t.Fatal(err)
 	}
 	return n
@@ -142,7 +146,7 @@ func first(t *testing.T) *node {
 
 func (n *node) cluster(t *testing.T) swarm.Swarm {
 	t.Helper()
-	o, err := n.mgr.Control().GetCluster(within(t, 20*time.Second), &api.GetRequest{})
+	o, err := n.mgr.Control().GetCluster(within(t, patience), &api.GetRequest{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -156,13 +160,13 @@ func (n *node) cluster(t *testing.T) swarm.Swarm {
 // joined runs one more manager.
 func joined(t *testing.T, through *node, name string) *node {
 	t.Helper()
-	dir, addr := t.TempDir(), freeAddr(t)
-	_, err := identity.Join(within(t, 20*time.Second), through.addr, through.cluster(t).JoinTokens.Manager, identity.JoinOptions{StateDir: dir, Hostname: name, RPCAddr: addr})
+	dir, addr := t.TempDir(), freeAddr()
+	_, err := identity.Join(within(t, patience), through.addr, through.cluster(t).JoinTokens.Manager, identity.JoinOptions{StateDir: dir, Hostname: name, RPCAddr: addr})
 	if err != nil {
 		t.Fatal(err)
 	}
 	n := start(t, dir, addr, through.addr)
-	eventually(t, 20*time.Second, name+" is a member", func() bool { return len(n.mgr.Managers()) > 1 && n.mgr.LeaderAddr() != "" })
+	eventually(t, patience, name+" is a member", func() bool { return len(n.mgr.Managers()) > 1 && n.mgr.LeaderAddr() != "" })
 	return n
 }
 
@@ -172,7 +176,7 @@ func three(t *testing.T) []*node {
 	b := joined(t, a, "m2")
 	c := joined(t, b, "m3") // through a follower
 	ns := []*node{a, b, c}
-	eventually(t, 20*time.Second, "three members everywhere", func() bool {
+	eventually(t, patience, "three members everywhere", func() bool {
 		for _, n := range ns {
 			if len(n.mgr.Managers()) != 3 {
 				return false
@@ -185,16 +189,16 @@ func three(t *testing.T) []*node {
 
 func (n *node) create(t *testing.T, name string) error {
 	t.Helper()
-	_, err := n.mgr.Control().CreateService(within(t, 20*time.Second),
+	_, err := n.mgr.Control().CreateService(within(t, patience),
 		&api.CreateRequest{SpecJson: fmt.Appendf(nil, `{"Name":%q,"TaskTemplate":{"ContainerSpec":{"Image":"i"}}}`, name)})
 	return err
 }
 
-// mustCreate does what a user does whose request was on the wire when the leader went: look, and try again.
+// mustCreate does what a user does whose request meets a change of the leader: try again.
 func (n *node) mustCreate(t *testing.T, name string) {
 	t.Helper()
 	err := n.create(t, name)
-	if err != nil && strings.Contains(err.Error(), "whether it was done is unknown") {
+	for end := time.Now().Add(patience); errdefs.IsUnavailable(err) && time.Now().Before(end); {
 		err = n.create(t, name)
 	}
 	if err != nil && !strings.Contains(err.Error(), "already exists") {
@@ -204,7 +208,7 @@ func (n *node) mustCreate(t *testing.T, name string) {
 
 func (n *node) services(t *testing.T) (names []string) {
 	t.Helper()
-	o, err := n.mgr.Control().ListServices(within(t, 20*time.Second), &api.ListRequest{})
+	o, err := n.mgr.Control().ListServices(within(t, patience), &api.ListRequest{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -219,13 +223,27 @@ func (n *node) services(t *testing.T) (names []string) {
 	return names
 }
 
+// leaderOf waits until one of the managers leads.
 func leaderOf(ns []*node) *node {
-	for _, n := range ns {
-		if n.mgr.IsLeader() {
-			return n
-		}
+	ns[0].t.Helper()
+	var at int
+	eventually(ns[0].t, patience, "a leader", func() bool {
+		at = slices.IndexFunc(ns, func(n *node) bool { return n.mgr.IsLeader() })
+		return at >= 0
+	})
+	return ns[at]
+}
+
+// haveMembers checks the size of the group after a change. The leader has it at once; followers hear of it later.
+func haveMembers(t *testing.T, ns []*node, want int) {
+	t.Helper()
+	has := func(n *node) bool { return len(n.mgr.Managers()) == want }
+	if !slices.ContainsFunc(ns, has) {
+		t.Errorf("no manager has a group of %d", want)
 	}
-	return nil
+	for _, n := range ns {
+		eventually(t, patience, fmt.Sprintf("%s has a group of %d", n.addr, want), func() bool { return has(n) })
+	}
 }
 
 func TestThreeManagers(t *testing.T) {
@@ -244,7 +262,7 @@ func TestThreeManagers(t *testing.T) {
 	if err := ns[2].create(t, "web0"); err == nil || !strings.Contains(err.Error(), "name conflicts with an existing object") {
 		t.Errorf("duplicate name through a follower: %v", err)
 	}
-	o, err := ns[1].mgr.Control().ListNodes(within(t, 10*time.Second), &api.ListRequest{})
+	o, err := ns[1].mgr.Control().ListNodes(within(t, patience), &api.ListRequest{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -275,8 +293,8 @@ func TestThreeManagers(t *testing.T) {
 	}
 	alive[0].mustCreate(t, "after")
 	t.Logf("first write %v after the leader's death", time.Since(began).Round(time.Millisecond))
-	eventually(t, 10*time.Second, "the dead manager shows as unreachable", func() bool {
-		o, err := alive[1].mgr.Control().GetNode(within(t, 10*time.Second), &api.GetRequest{Ref: dead.id.NodeID()})
+	eventually(t, patience, "the dead manager shows as unreachable", func() bool {
+		o, err := alive[1].mgr.Control().GetNode(within(t, patience), &api.GetRequest{Ref: dead.id.NodeID()})
 		return err == nil && strings.Contains(string(o.Json), `"Reachability":"unreachable"`)
 	})
 	for _, n := range alive {
@@ -285,6 +303,7 @@ func TestThreeManagers(t *testing.T) {
 	for i, n := range ns {
 		ns[i] = n.restart(t)
 	}
+	leaderOf(ns)
 	if got := ns[1].services(t); len(got) != 4 {
 		t.Errorf("after the restart of all: %v, want 4 services", got)
 	}
@@ -294,7 +313,7 @@ func TestTokens(t *testing.T) {
 	t.Parallel()
 	a := first(t)
 	join := func(token string) error {
-		_, err := identity.Join(within(t, 20*time.Second), a.addr, token, identity.JoinOptions{StateDir: t.TempDir(), Hostname: "w", RPCAddr: freeAddr(t)})
+		_, err := identity.Join(within(t, patience), a.addr, token, identity.JoinOptions{StateDir: t.TempDir(), Hostname: "w", RPCAddr: freeAddr()})
 		return err
 	}
 	c := a.cluster(t)
@@ -308,7 +327,7 @@ func TestTokens(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, err = a.mgr.Control().UpdateCluster(within(t, 10*time.Second), &api.UpdateRequest{Version: a.cluster(t).Version.Index, SpecJson: spec, RotateWorkerToken: true})
+	_, err = a.mgr.Control().UpdateCluster(within(t, patience), &api.UpdateRequest{Version: a.cluster(t).Version.Index, SpecJson: spec, RotateWorkerToken: true})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -330,12 +349,12 @@ func TestEvilWorker(t *testing.T) {
 	a := first(t)
 	b := joined(t, a, "m2")
 	dir := t.TempDir()
-	w, err := identity.Join(within(t, 20*time.Second), b.addr, a.cluster(t).JoinTokens.Worker, identity.JoinOptions{StateDir: dir, Hostname: "w", RPCAddr: freeAddr(t)})
+	w, err := identity.Join(within(t, patience), b.addr, a.cluster(t).JoinTokens.Worker, identity.JoinOptions{StateDir: dir, Hostname: "w", RPCAddr: freeAddr()})
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, n := range []*node{a, b} {
-		eventually(t, 10*time.Second, "the worker is known", func() (known bool) {
+		eventually(t, patience, "the worker is known", func() (known bool) {
 			n.mgr.Store().View(func(tx store.ReadTx) { known = tx.Node(w.NodeID()) != nil })
 			return known
 		})
@@ -349,27 +368,27 @@ func TestEvilWorker(t *testing.T) {
 				if m.MethodName == "NetStatus" || m.MethodName == "NetCheck" { // every node may look at the truth of the network
 					continue
 				}
-				err := conn.Invoke(within(t, 10*time.Second), "/"+d.ServiceName+"/"+m.MethodName, &api.Empty{}, &api.Empty{})
+				err := conn.Invoke(within(t, patience), "/"+d.ServiceName+"/"+m.MethodName, &api.Empty{}, &api.Empty{})
 				if status.Code(err) != codes.PermissionDenied {
 					t.Errorf("worker on %s: %s: %v, want denied", n.addr, m.MethodName, err)
 				}
 			}
 		}
-		c, err := transport.Dial(within(t, 10*time.Second), n.addr, api.ALPNRaft, w.ClientTLS(""))
+		c, err := transport.Dial(within(t, patience), n.addr, api.ALPNRaft, w.ClientTLS(""))
 		if err == nil {
-			_ = c.SetReadDeadline(time.Now().Add(5 * time.Second))
+			_ = c.SetReadDeadline(time.Now().Add(patience))
 			_, err = c.Read(make([]byte, 1))
 			if ne, ok := err.(net.Error); err == nil || (ok && ne.Timeout()) {
 				t.Errorf("worker's raft stream on %s is open", n.addr)
 			}
 			_ = c.Close()
 		}
-		if err := w.Renew(within(t, 10*time.Second), conn); err != nil {
+		if err := w.Renew(within(t, patience), conn); err != nil {
 			t.Errorf("worker renews through %s: %v", n.addr, err)
 		}
 	}
 	// Once removed, it can do nothing at all.
-	if _, err := b.mgr.Control().RemoveNode(within(t, 10*time.Second), &api.RemoveRequest{Ref: w.NodeID(), Force: true}); err != nil {
+	if _, err := b.mgr.Control().RemoveNode(within(t, patience), &api.RemoveRequest{Ref: w.NodeID(), Force: true}); err != nil {
 		t.Fatal(err)
 	}
 	for _, n := range []*node{a, b} {
@@ -378,8 +397,8 @@ func TestEvilWorker(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer conn.Close()
-		eventually(t, 10*time.Second, "the removed worker is denied", func() bool {
-			return strings.Contains(fmt.Sprint(w.Renew(within(t, 10*time.Second), conn)), "was removed from the cluster")
+		eventually(t, patience, "the removed worker is denied", func() bool {
+			return strings.Contains(fmt.Sprint(w.Renew(within(t, patience), conn)), "was removed from the cluster")
 		})
 	}
 }
@@ -394,24 +413,22 @@ func TestLeaveAndRemoveManagers(t *testing.T) {
 			rest = append(rest, n)
 		}
 	}
-	if err := leader.mgr.Leave(within(t, 20*time.Second)); err != nil {
+	if err := leader.mgr.Leave(within(t, patience)); err != nil {
 		t.Fatalf("the leader leaves: %v", err)
 	}
 	leader.stop()
 	rest[0].mustCreate(t, "web")
-	if got := len(rest[1].mgr.Managers()); got != 2 {
-		t.Errorf("%d members, want 2", got)
-	}
-	if err := rest[1].mgr.Leave(within(t, 20*time.Second)); err != nil {
+	haveMembers(t, rest, 2)
+	if err := rest[1].mgr.Leave(within(t, patience)); err != nil {
 		t.Fatalf("a second one leaves: %v", err)
 	}
 	rest[1].stop()
 	rest[0].mustCreate(t, "web2")
-	if err := rest[0].mgr.Leave(within(t, 20*time.Second)); err == nil || !strings.Contains(err.Error(), "last manager") {
+	if err := rest[0].mgr.Leave(within(t, patience)); err == nil || !strings.Contains(err.Error(), "last manager") {
 		t.Errorf("the last manager leaves: %v", err)
 	}
 	for _, n := range []*node{leader, rest[1]} {
-		if _, err := rest[0].mgr.Control().RemoveNode(within(t, 10*time.Second), &api.RemoveRequest{Ref: n.id.NodeID()}); err != nil {
+		if _, err := rest[0].mgr.Control().RemoveNode(within(t, patience), &api.RemoveRequest{Ref: n.id.NodeID()}); err != nil {
 			t.Errorf("remove a manager that left: %v", err)
 		}
 	}
@@ -426,11 +443,10 @@ func TestNoQuorum(t *testing.T) {
 	if err == nil || !(strings.Contains(err.Error(), "no leader") || strings.Contains(err.Error(), "lost the leadership")) {
 		t.Errorf("write without a majority: %v", err)
 	}
+	eventually(t, patience, "the leader steps down", func() bool { return !a.mgr.IsLeader() })
 	if err := a.create(t, "web"); err == nil || !strings.Contains(err.Error(), "no leader elected") {
 		t.Errorf("second write: %v, want no leader elected", err)
 	}
-	start(t, b.dir, b.addr)
-	if err := a.create(t, "web2"); err != nil {
-		t.Errorf("with the majority back: %v", err)
-	}
+	leaderOf([]*node{a, start(t, b.dir, b.addr)})
+	a.mustCreate(t, "web2")
 }

@@ -63,8 +63,8 @@ func worker(t *testing.T, mgr *node, name string, handler http.Handler) *member 
 // workerIn is worker with its state in a directory.
 func workerIn(t *testing.T, mgr *node, name, dir string, handler http.Handler) *member {
 	t.Helper()
-	addr := freeAddr(t)
-	id, err := identity.Join(within(t, 20*time.Second), mgr.addr, mgr.cluster(t).JoinTokens.Worker, identity.JoinOptions{StateDir: dir, Hostname: name, RPCAddr: addr})
+	addr := freeAddr()
+	id, err := identity.Join(within(t, patience), mgr.addr, mgr.cluster(t).JoinTokens.Worker, identity.JoinOptions{StateDir: dir, Hostname: name, RPCAddr: addr})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -92,7 +92,9 @@ func workerIn(t *testing.T, mgr *node, name, dir string, handler http.Handler) *
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	wg.Go(func() { _ = mux.Run(ctx) })
-	wg.Go(func() { _ = m.share.Run(ctx) })
+	if handler == nil { // its reports would replace what the test claims for it
+		wg.Go(func() { _ = m.share.Run(ctx) })
+	}
 	wg.Go(func() {
 		if handler != nil {
 			srv := &http.Server{Handler: handler}
@@ -202,7 +204,7 @@ func permit(t *testing.T, mgr *node, ref string, ms ...*member) {
 	for _, m := range ms {
 		r.NodeIds = append(r.NodeIds, m.id.NodeID())
 	}
-	if _, err := mgr.mgr.Images().PermitImage(within(t, 20*time.Second), r); err != nil {
+	if _, err := mgr.mgr.Images().PermitImage(within(t, patience), r); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -360,7 +362,7 @@ func (m *member) holds(t *testing.T, u *upstream, whole bool) {
 		}
 		return ""
 	}
-	ctx := within(t, 20*time.Second)
+	ctx := within(t, patience)
 	for w := wrong(); w != ""; w = wrong() { // the store tidies up after a pull has ended
 		select {
 		case <-ctx.Done():
@@ -382,7 +384,7 @@ func claim(t *testing.T, mgr *node, m *member, u *upstream) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	if _, err := api.NewImagesClient(conn).ReportContent(within(t, 20*time.Second), r); err != nil {
+	if _, err := api.NewImagesClient(conn).ReportContent(within(t, patience), r); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -402,7 +404,7 @@ func TestImageNamesOfWorkers(t *testing.T) {
 	w := worker(t, mgr, "w", nil)
 	set := func(client api.ImagesClient, node, digit string) *api.SetImageNameReply {
 		t.Helper()
-		reply, err := client.SetImageName(within(t, 20*time.Second), &api.SetImageNameRequest{NodeId: node, Name: &api.ImageNameRecord{
+		reply, err := client.SetImageName(within(t, patience), &api.SetImageNameRequest{NodeId: node, Name: &api.ImageNameRecord{
 			Name: "web:1", Digest: "sha256:" + strings.Repeat(digit, 64), How: "load"}})
 		if err != nil {
 			t.Fatal(err)
@@ -430,7 +432,7 @@ func TestImageNamesOfWorkers(t *testing.T) {
 	if got, want := image("b"), "web:1@sha256:"+strings.Repeat("2", 64); got != want {
 		t.Errorf("the service runs %s, want %s", got, want)
 	}
-	_, err := workers.SetImageName(within(t, 20*time.Second), &api.SetImageNameRequest{NodeId: mgr.id.NodeID(), Name: &api.ImageNameRecord{Name: "web:1"}})
+	_, err := workers.SetImageName(within(t, patience), &api.SetImageNameRequest{NodeId: mgr.id.NodeID(), Name: &api.ImageNameRecord{Name: "web:1"}})
 	if !errdefs.IsPermissionDenied(api.FromGRPC(err)) {
 		t.Errorf("a worker speaks for a manager: %v", err)
 	}
@@ -438,7 +440,7 @@ func TestImageNamesOfWorkers(t *testing.T) {
 
 func (n *node) createImage(t *testing.T, name, image string) error {
 	t.Helper()
-	_, err := n.mgr.Control().CreateService(within(t, 20*time.Second),
+	_, err := n.mgr.Control().CreateService(within(t, patience),
 		&api.CreateRequest{SpecJson: fmt.Appendf(nil, `{"Name":%q,"TaskTemplate":{"ContainerSpec":{"Image":%q}}}`, name, image)})
 	return err
 }

@@ -27,7 +27,7 @@ func (n *node) recovered(t *testing.T) *node {
 		t.Fatal(err)
 	}
 	again := start(t, n.dir, n.addr)
-	eventually(t, 10*time.Second, "the survivor leads", again.mgr.IsLeader)
+	eventually(t, patience, "the survivor leads", again.mgr.IsLeader)
 	return again
 }
 
@@ -38,7 +38,7 @@ func TestMajorityLost(t *testing.T) {
 	ns := three(t)
 	ns[0].mustCreate(t, "kept")
 	before := ns[0].cluster(t)
-	eventually(t, 10*time.Second, "all have it", func() bool { return ns[1].mgr.Store().Version() == ns[0].mgr.Store().Version() })
+	eventually(t, patience, "all have it", func() bool { return ns[1].mgr.Store().Version() == ns[0].mgr.Store().Version() })
 	a, b, c := ns[0], ns[1], ns[2]
 	a.stop()
 	b.mustCreate(t, "of-the-past") // the others go on for a while
@@ -59,7 +59,7 @@ func TestMajorityLost(t *testing.T) {
 	a.mustCreate(t, "new")
 
 	b, c = start(t, b.dir, b.addr), start(t, c.dir, c.addr)
-	eventually(t, 20*time.Second, "both follow the recovered manager", func() bool {
+	eventually(t, patience, "both follow the recovered manager", func() bool {
 		return b.mgr.LeaderAddr() == a.addr && c.mgr.LeaderAddr() == a.addr
 	})
 	for _, n := range []*node{b, c} {
@@ -87,7 +87,7 @@ func greeting(t *testing.T, id *identity.Identity, addr string, headers ...strin
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	stream, err := api.NewDispatcherClient(conn).Session(metadata.AppendToOutgoingContext(ctx, headers...))
 	if err != nil {
@@ -106,8 +106,8 @@ func TestNewsOfTheRecovery(t *testing.T) {
 	ns := three(t)
 	a, b, c := ns[0], ns[1], ns[2]
 	a.stop()
-	eventually(t, 10*time.Second, "the others have a leader", func() bool { return leaderOf(ns[1:]) != nil })
-	w, err := identity.Join(within(t, 20*time.Second), b.addr, b.cluster(t).JoinTokens.Worker, identity.JoinOptions{StateDir: t.TempDir(), Hostname: "w", RPCAddr: "127.0.0.1:1"})
+	leaderOf(ns[1:])
+	w, err := identity.Join(within(t, patience), b.addr, b.cluster(t).JoinTokens.Worker, identity.JoinOptions{StateDir: t.TempDir(), Hostname: "w", RPCAddr: "127.0.0.1:1"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -135,7 +135,7 @@ func TestNewsOfTheRecovery(t *testing.T) {
 		if _, err := greeting(t, w, n.addr, api.GenerationHeaders(welcome.Generation, welcome.GenerationProof)...); !strings.Contains(text(err), "before the cluster was recovered") {
 			t.Errorf("a session with a manager of the past: %v", err)
 		}
-		eventually(t, 10*time.Second, "the manager stands down", func() bool { return len(n.mgr.Managers()) == 0 && !n.mgr.IsLeader() })
+		eventually(t, patience, "the manager stands down", func() bool { return len(n.mgr.Managers()) == 0 && !n.mgr.IsLeader() })
 	}
 	if err := b.create(t, "too-late"); !strings.Contains(text(err), "before the cluster was recovered") {
 		t.Errorf("a write to a manager that stood down: %v", err)

@@ -19,7 +19,7 @@ func (n *node) setRole(t *testing.T, nodeID, role string) error {
 	t.Helper()
 	ctl := n.mgr.Control()
 	for {
-		o, err := ctl.GetNode(within(t, 20*time.Second), &api.GetRequest{Ref: nodeID})
+		o, err := ctl.GetNode(within(t, patience), &api.GetRequest{Ref: nodeID})
 		if err != nil {
 			return err
 		}
@@ -32,7 +32,7 @@ func (n *node) setRole(t *testing.T, nodeID, role string) error {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, err = ctl.UpdateNode(within(t, 20*time.Second), &api.UpdateRequest{Ref: nodeID, Version: sn.Version.Index, SpecJson: spec})
+		_, err = ctl.UpdateNode(within(t, patience), &api.UpdateRequest{Ref: nodeID, Version: sn.Version.Index, SpecJson: spec})
 		if err == nil || !strings.Contains(err.Error(), "out of sequence") {
 			return err
 		}
@@ -47,7 +47,7 @@ func (n *node) renew(t *testing.T, through *node) error {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	return n.id.Renew(within(t, 20*time.Second), conn)
+	return n.id.Renew(within(t, patience), conn)
 }
 
 func TestDemoteLeaderAndPromoteAgain(t *testing.T) {
@@ -71,11 +71,7 @@ func TestDemoteLeaderAndPromoteAgain(t *testing.T) {
 		t.Fatalf("certificate of a %s", leader.id.Role())
 	}
 	t.Logf("worker's certificate after %v", time.Since(began).Round(time.Millisecond))
-	for _, n := range rest {
-		if got := len(n.mgr.Managers()); got != 2 {
-			t.Errorf("%d members when the certificate was issued, want 2", got)
-		}
-	}
+	haveMembers(t, rest, 2) // it was out of the group when the certificate was issued
 	leader.stop()
 	rest[0].mustCreate(t, "without")
 	if err := rest[0].setRole(t, leader.id.NodeID(), api.RoleManager); err != nil {
@@ -86,7 +82,7 @@ func TestDemoteLeaderAndPromoteAgain(t *testing.T) {
 	}
 	// Its old log is still there: it was out of the group and must come back in.
 	back := start(t, leader.dir, leader.addr, rest[0].addr, rest[1].addr)
-	eventually(t, 15*time.Second, "three members again", func() bool {
+	eventually(t, patience, "three members again", func() bool {
 		return len(rest[0].mgr.Managers()) == 3 && len(back.mgr.Managers()) == 3 && back.mgr.LeaderAddr() != ""
 	})
 	if got := back.services(t); len(got) != 1 {
@@ -108,11 +104,11 @@ func TestDemotedAndPromotedAtOnce(t *testing.T) {
 	if err := leader.setRole(t, f.id.NodeID(), api.RoleWorker); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, 5*time.Second, "two members", func() bool { return len(leader.mgr.Managers()) == 2 })
+	eventually(t, patience, "two members", func() bool { return len(leader.mgr.Managers()) == 2 })
 	if err := leader.setRole(t, f.id.NodeID(), api.RoleManager); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, 20*time.Second, "three members again", func() bool { return len(leader.mgr.Managers()) == 3 && f.mgr.LeaderAddr() != "" })
+	eventually(t, patience, "three members again", func() bool { return len(leader.mgr.Managers()) == 3 && f.mgr.LeaderAddr() != "" })
 }
 
 func TestDemotionRefused(t *testing.T) {
@@ -126,8 +122,8 @@ func TestDemotionRefused(t *testing.T) {
 		}
 	}
 	rest[0].stop()
-	eventually(t, 10*time.Second, "the stopped manager shows as unreachable", func() bool {
-		o, err := leader.mgr.Control().GetNode(within(t, 10*time.Second), &api.GetRequest{Ref: rest[0].id.NodeID()})
+	eventually(t, patience, "the stopped manager shows as unreachable", func() bool {
+		o, err := leader.mgr.Control().GetNode(within(t, patience), &api.GetRequest{Ref: rest[0].id.NodeID()})
 		return err == nil && strings.Contains(string(o.Json), `"Reachability":"unreachable"`)
 	})
 	if err := leader.setRole(t, rest[1].id.NodeID(), api.RoleWorker); err == nil || !strings.Contains(err.Error(), "loss of quorum") {
@@ -136,20 +132,20 @@ func TestDemotionRefused(t *testing.T) {
 	if err := leader.setRole(t, rest[0].id.NodeID(), api.RoleWorker); err != nil {
 		t.Errorf("demote the one that is down: %v", err)
 	}
-	eventually(t, 5*time.Second, "two members", func() bool { return len(leader.mgr.Managers()) == 2 })
-	if _, err := leader.mgr.Control().RemoveNode(within(t, 10*time.Second), &api.RemoveRequest{Ref: rest[0].id.NodeID(), Force: true}); err != nil {
+	eventually(t, patience, "two members", func() bool { return len(leader.mgr.Managers()) == 2 })
+	if _, err := leader.mgr.Control().RemoveNode(within(t, patience), &api.RemoveRequest{Ref: rest[0].id.NodeID(), Force: true}); err != nil {
 		t.Errorf("remove the demoted one: %v", err)
 	}
 	if err := leader.setRole(t, rest[1].id.NodeID(), api.RoleWorker); err != nil {
 		t.Errorf("demote the second: %v", err)
 	}
-	eventually(t, 5*time.Second, "one member", func() bool { return len(leader.mgr.Managers()) == 1 })
+	eventually(t, patience, "one member", func() bool { return len(leader.mgr.Managers()) == 1 })
 	if err := leader.setRole(t, leader.id.NodeID(), api.RoleWorker); err == nil || !strings.Contains(err.Error(), "attempting to demote the last manager of the swarm") {
 		t.Errorf("demote the last: %v", err)
 	}
 }
 
-func TestPlannedStopIsQuick(t *testing.T) {
+func TestPlannedStopHandsOver(t *testing.T) {
 	t.Parallel()
 	ns := three(t)
 	leader := leaderOf(ns)
@@ -161,21 +157,19 @@ func TestPlannedStopIsQuick(t *testing.T) {
 	}
 	began := time.Now()
 	leader.mgr.HandOver(context.Background())
+	leaderOf(rest) // while the former one still runs: without the hand-over nobody would stand for election
 	handed := time.Since(began)
 	leader.stop()
 	rest[0].mustCreate(t, "after")
 	t.Logf("handed over after %v, first write after %v", handed.Round(time.Millisecond), time.Since(began).Round(time.Millisecond))
-	if time.Since(began) > 3*time.Second { // 0.5 s on a machine that is not busy with other tests
-		t.Errorf("first write %v after a planned stop", time.Since(began))
-	}
 }
 
 // A worker's certificate becomes a manager's when the store says so, and not before.
 func TestPromotedWorkerJoins(t *testing.T) {
 	t.Parallel()
 	a := first(t)
-	dir, addr := t.TempDir(), freeAddr(t)
-	w, err := identity.Join(within(t, 20*time.Second), a.addr, a.cluster(t).JoinTokens.Worker, identity.JoinOptions{StateDir: dir, Hostname: "w", RPCAddr: addr})
+	dir, addr := t.TempDir(), freeAddr()
+	w, err := identity.Join(within(t, patience), a.addr, a.cluster(t).JoinTokens.Worker, identity.JoinOptions{StateDir: dir, Hostname: "w", RPCAddr: addr})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -187,6 +181,6 @@ func TestPromotedWorkerJoins(t *testing.T) {
 		t.Fatalf("renew: %v, role %s", err, w.Role())
 	}
 	b := start(t, dir, addr, a.addr)
-	eventually(t, 15*time.Second, "two members", func() bool { return len(a.mgr.Managers()) == 2 && b.mgr.LeaderAddr() != "" })
+	eventually(t, patience, "two members", func() bool { return len(a.mgr.Managers()) == 2 && b.mgr.LeaderAddr() != "" })
 	b.mustCreate(t, "web")
 }

@@ -170,3 +170,20 @@ func (g *group) removeNode(m *member) {
 		}
 	})
 }
+
+// TestPlannedStopIsQuick: after a hand-over, writes go on sooner than followers could notice that the leader is gone.
+func TestPlannedStopIsQuick(t *testing.T) {
+	bubble(t, 3, func(g *group) {
+		g.same()
+		old := g.waitLeader()
+		other := g.all[(slices.Index(g.all, old)+1)%len(g.all)]
+		began := time.Now()
+		old.mgr.HandOver(g.within(time.Minute))
+		synctest.Wait() // for its vote
+		old.kill()
+		g.write(other, "after")
+		if took := time.Since(began); took > 600*time.Millisecond {
+			g.t.Errorf("first write %v after a planned stop", took)
+		}
+	})
+}
