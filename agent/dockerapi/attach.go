@@ -5,13 +5,13 @@ import (
 	"errors"
 	"io"
 	"net/http"
-	"net/url"
 	"sync"
 	"time"
 
 	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/container"
 
+	"skein/agent/dockerapi/conns"
 	"skein/manager/api"
 	"skein/runtime/errkind"
 )
@@ -31,16 +31,11 @@ const attachGrace = 50 * time.Millisecond
 // containerAttach joins a client to a container's streams. The client is told to go on when the streams are joined, not before: it may
 // start the container at once, and the first words must not be lost.
 func (h *handlers) containerAttach(w http.ResponseWriter, r *http.Request) error {
-	ref, err := pathRef(r, "id")
-	if err != nil {
-		return err
-	}
-	c, err := h.Containers.ContainerInspect(r.Context(), ref, false)
+	c, o, err := readAttach(r, h.Containers)
 	if err != nil {
 		return err
 	}
 	tty := c.Config != nil && c.Config.Tty
-	o := attachOptions(r.URL.Query())
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	lc := &lazyConn{ready: make(chan struct{}), open: func() (*hijacked, error) {
@@ -49,7 +44,7 @@ func (h *handlers) containerAttach(w http.ResponseWriter, r *http.Request) error
 			cancel() // the client is gone already: nobody else would tell the backend
 			return nil, err
 		}
-		go watchHangup(ctx, conn, o.Stdin, cancel)
+		go conns.WatchHangup(ctx, conn.conn, o.Stdin, conn.ended, cancel)
 		return conn, nil
 	}}
 	o.Attached = func() { _, _ = lc.get() }
@@ -70,11 +65,17 @@ func (h *handlers) containerAttach(w http.ResponseWriter, r *http.Request) error
 	return nil
 }
 
-func attachOptions(q url.Values) AttachOptions {
-	return AttachOptions{
+// readAttach returns the container and the streams that an attach asks for.
+func readAttach(r *http.Request, backend Containers) (c container.InspectResponse, o AttachOptions, err error) {
+	ref, err := pathRef(r, "id")
+	if err == nil {
+		c, err = backend.ContainerInspect(r.Context(), ref, false)
+	}
+	q := r.URL.Query()
+	return c, AttachOptions{
 		Stdin: boolQuery(q, "stdin"), Stdout: boolQuery(q, "stdout"), Stderr: boolQuery(q, "stderr"),
 		Logs: boolQuery(q, "logs"), Stream: boolQuery(q, "stream"), DetachKeys: q.Get("detachKeys"),
-	}
+	}, err
 }
 
 // lazyConn takes the connection over when the container's streams are joined or first written to. Readers wait for that.
@@ -178,7 +179,7 @@ func (h *handlers) execStart(w http.ResponseWriter, r *http.Request) error {
 	defer conn.close()
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
-	go watchHangup(ctx, conn, ex.OpenStdin, cancel)
+	go conns.WatchHangup(ctx, conn.conn, ex.OpenStdin, conn.ended, cancel)
 	s := streams(conn.in, conn.conn, req.Tty, ex.OpenStdin, ex.OpenStdout, ex.OpenStderr)
 	if err := h.Containers.ExecStart(ctx, id, req, s); err != nil {
 		// The exit code is in the exec's record; docker puts the text into the stream.

@@ -6,6 +6,8 @@ import (
 	"net"
 	"net/http"
 
+	"skein/agent/dockerapi/conns"
+
 	"github.com/moby/moby/api/types/common"
 )
 
@@ -15,12 +17,14 @@ type connKey struct{}
 
 // Conn returns the connection that Serve accepted a request on.
 func Conn(r *http.Request) net.Conn {
-	c, _ := r.Context().Value(connKey{}).(net.Conn)
-	return c
+	if c, ok := r.Context().Value(connKey{}).(*conns.Conn); ok {
+		return c.Conn
+	}
+	return nil
 }
 
 func withConn(ctx context.Context, c net.Conn) context.Context {
-	return context.WithValue(ctx, connKey{}, c.(*limitConn).Conn)
+	return context.WithValue(ctx, connKey{}, c)
 }
 
 // WriteError answers with the status of an error's kind, and its text.
@@ -41,14 +45,14 @@ func Splice(ctx context.Context, w http.ResponseWriter, head string, upstream Up
 	if err != nil {
 		return err
 	}
-	AwaitRead(client.conn)
+	conns.AwaitRead(client.conn)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	context.AfterFunc(ctx, func() {
 		upstream.Close()
 		client.conn.Close()
 	})
-	go watchHangup(ctx, client, true, cancel)
+	go conns.WatchHangup(ctx, client.conn, true, client.ended, cancel)
 	go func() { // ends with either connection
 		_, _ = io.Copy(upstream, client.in)
 		_ = upstream.CloseWrite()

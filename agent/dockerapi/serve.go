@@ -11,9 +11,12 @@ import (
 	"os"
 	"os/user"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"sync"
 	"time"
+
+	"skein/agent/dockerapi/conns"
 )
 
 const (
@@ -37,7 +40,7 @@ func Serve(ctx context.Context, l net.Listener, h http.Handler, logger *slog.Log
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			handlers.Add(1)
 			defer handlers.Done()
-			h.ServeHTTP(w, r)
+			serveRequest(h, w, r)
 		}),
 		ReadHeaderTimeout: headerTimeout,
 		IdleTimeout:       idleTimeout,
@@ -64,13 +67,32 @@ func Serve(ctx context.Context, l net.Listener, h http.Handler, logger *slog.Log
 			_ = srv.Close()
 		}
 	}()
-	err := srv.Serve(limit(l, maxConns))
+	err := srv.Serve(conns.Limit(l, maxConns))
 	if errors.Is(err, http.ErrServerClosed) {
 		err = nil
 	}
 	cancel()
 	<-ended
 	return errors.Join(err, waitFor(&handlers))
+}
+
+var streamPath = regexp.MustCompile(`/(containers/.+/attach|exec/.+/start)$`)
+
+// serveRequest runs the handler so that a stream survives an early half close, and the answer to an upload survives its unread rest.
+func serveRequest(h http.Handler, w http.ResponseWriter, r *http.Request) {
+	if r.ProtoMajor != 1 {
+		h.ServeHTTP(w, r)
+		return
+	}
+	conn := r.Context().Value(connKey{}).(*conns.Conn)
+	conn.SetLinger(false)
+	if r.Method == http.MethodPost && streamPath.MatchString(r.URL.Path) {
+		ctx, cancel := conn.AllowHalfClose(r.Context())
+		defer cancel()
+		r = r.WithContext(ctx)
+	}
+	h.ServeHTTP(w, r)
+	conn.SetLinger(r.ContentLength != 0 && w.Header().Get("Connection") != "close") // by that header a handler gets rid of a stranger
 }
 
 // waitFor waits for handlers whose context is done already, but not for ever: a backend that does not look must not keep the daemon.

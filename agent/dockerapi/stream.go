@@ -18,6 +18,7 @@ import (
 	"github.com/moby/moby/api/types/jsonstream"
 	"google.golang.org/grpc"
 
+	"skein/agent/dockerapi/conns"
 	"skein/manager/api"
 )
 
@@ -139,7 +140,7 @@ func hijack(w http.ResponseWriter, r *http.Request, contentType string) (*hijack
 	}
 	c, err := takeOver(w, head)
 	if err == nil {
-		AwaitRead(c.conn)
+		conns.AwaitRead(c.conn)
 	}
 	return c, err
 }

@@ -20,18 +20,13 @@ const chosenStreamsMinor = 42
 
 // containerAttachWebSocket is containerAttach in binary messages. Standard output and error are not distinguished.
 func (h *handlers) containerAttachWebSocket(w http.ResponseWriter, r *http.Request) error {
-	ref, err := pathRef(r, "id")
-	if err != nil {
-		return err
-	}
-	c, err := h.Containers.ContainerInspect(r.Context(), ref, false)
+	c, o, err := readAttach(r, h.Containers)
 	if err != nil {
 		return err
 	}
 	if err := checkWebSocket(r); err != nil {
 		return err
 	}
-	o := attachOptions(r.URL.Query())
 	if apiMinor(r) < chosenStreamsMinor {
 		o.Stdin, o.Stdout, o.Stderr = true, true, true
 	}

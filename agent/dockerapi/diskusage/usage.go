@@ -51,86 +51,64 @@ func (u Usage) Lists(want func(system.DiskUsageObject) bool) Lists {
 func (u Usage) Totals(want func(system.DiskUsageObject) bool, verbose bool) system.DiskUsage {
 	var d system.DiskUsage
 	if want(system.ImageObject) {
-		d.ImageUsage = u.imageTotals()
-		if verbose {
-			d.ImageUsage.Items = u.Images
-		}
+		d.ImageUsage = (*image.DiskUsage)(sum(u.Images, verbose, imageShare))
 	}
 	if want(system.ContainerObject) {
-		d.ContainerUsage = u.containerTotals()
-		if verbose {
-			d.ContainerUsage.Items = u.Containers
-		}
+		d.ContainerUsage = (*container.DiskUsage)(sum(u.Containers, verbose, containerShare))
 	}
 	if want(system.VolumeObject) {
-		d.VolumeUsage = u.volumeTotals()
-		if verbose {
-			d.VolumeUsage.Items = u.Volumes
-		}
+		d.VolumeUsage = (*volume.DiskUsage)(sum(u.Volumes, verbose, volumeShare))
 	}
 	if want(system.BuildCacheObject) {
-		d.BuildCacheUsage = u.cacheTotals()
-		if verbose {
-			d.BuildCacheUsage.Items = u.Cache
-		}
+		d.BuildCacheUsage = (*build.DiskUsage)(sum(u.Cache, verbose, cacheShare))
 	}
 	return d
 }
 
-func (u Usage) imageTotals() *image.DiskUsage {
-	d := &image.DiskUsage{TotalCount: int64(len(u.Images))}
-	for _, i := range u.Images {
-		d.TotalSize += i.Size
-		if i.Containers > 0 {
-			d.ActiveCount++
-		} else {
-			d.Reclaimable += i.Size
-		}
-	}
-	return d
+// totals converts to the DiskUsage type of each kind.
+type totals[T any] struct {
+	ActiveCount                        int64
+	Items                              []T
+	Reclaimable, TotalCount, TotalSize int64
 }
 
-// cacheTotals counts what images share with the cache as theirs: deleting the record frees nothing.
-func (u Usage) cacheTotals() *build.DiskUsage {
-	d := &build.DiskUsage{TotalCount: int64(len(u.Cache))}
-	for _, c := range u.Cache {
-		d.TotalSize += c.Size
-		switch {
-		case c.InUse:
-			d.ActiveCount++
-		case !c.Shared:
-			d.Reclaimable += c.Size
-		}
-	}
-	return d
+// share is what one object adds to the totals.
+type share struct {
+	size   int64
+	active bool
+	shared bool // with an image: deleting the object frees nothing
 }
 
-func (u Usage) containerTotals() *container.DiskUsage {
-	d := &container.DiskUsage{TotalCount: int64(len(u.Containers))}
-	for _, c := range u.Containers {
-		d.TotalSize += c.SizeRw
-		switch c.State {
-		case container.StateRunning, container.StatePaused, container.StateRestarting:
-			d.ActiveCount++
-		default:
-			d.Reclaimable += c.SizeRw
+func sum[T any](items []T, verbose bool, shareOf func(T) share) *totals[T] {
+	t := &totals[T]{TotalCount: int64(len(items))}
+	if verbose {
+		t.Items = items
+	}
+	for _, item := range items {
+		s := shareOf(item)
+		t.TotalSize += s.size
+		if s.active {
+			t.ActiveCount++
+		} else if !s.shared {
+			t.Reclaimable += s.size
 		}
 	}
-	return d
+	return t
 }
 
-func (u Usage) volumeTotals() *volume.DiskUsage {
-	d := &volume.DiskUsage{TotalCount: int64(len(u.Volumes))}
-	for _, v := range u.Volumes {
-		if v.UsageData == nil || v.UsageData.Size < 0 {
-			continue
-		}
-		d.TotalSize += v.UsageData.Size
-		if v.UsageData.RefCount > 0 {
-			d.ActiveCount++
-		} else {
-			d.Reclaimable += v.UsageData.Size
-		}
+func imageShare(i image.Summary) share { return share{size: i.Size, active: i.Containers > 0} }
+
+func cacheShare(c build.CacheRecord) share {
+	return share{size: c.Size, active: c.InUse, shared: c.Shared}
+}
+
+func containerShare(c container.Summary) share {
+	return share{size: c.SizeRw, active: c.State == container.StateRunning || c.State == container.StatePaused || c.State == container.StateRestarting}
+}
+
+func volumeShare(v volume.Volume) share {
+	if v.UsageData == nil || v.UsageData.Size < 0 {
+		return share{}
 	}
-	return d
+	return share{size: v.UsageData.Size, active: v.UsageData.RefCount > 0}
 }
