@@ -82,13 +82,9 @@ func (ar *Service) ContainerChanges(ctx context.Context, ref string, emit func(c
 		return err
 	}
 	r := c.Record()
-	img, err := ar.cfg.Images.Get(ctx, r.Image)
+	mounts, err := ar.layers(ctx, r)
 	if err != nil {
-		return fmt.Errorf("container %s: its image: %w", r.Name, err)
-	}
-	mounts, err := ar.cfg.Images.Prepare(ctx, r.ID, img)
-	if err != nil {
-		return fmt.Errorf("container %s: root filesystem: %w", r.Name, err)
+		return err
 	}
 	layers, err := files.OpenLayers(mounts)
 	if err != nil {

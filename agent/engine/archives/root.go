@@ -49,13 +49,9 @@ func (ar *Service) withRoot(ctx context.Context, ref, name string, f func(root *
 	if err := ar.cfg.Clean(ctx, c); err != nil { // one mount of the writable layer at a time
 		return err
 	}
-	img, err := ar.cfg.Images.Get(ctx, r.Image)
+	mounts, err := ar.layers(ctx, r)
 	if err != nil {
-		return fmt.Errorf("container %s: its image: %w", r.Name, err)
-	}
-	mounts, err := ar.cfg.Images.Prepare(ctx, r.ID, img)
-	if err != nil {
-		return fmt.Errorf("container %s: root filesystem: %w", r.Name, err)
+		return err
 	}
 	var root *os.File
 	if name == "" {
@@ -69,6 +65,19 @@ func (ar *Service) withRoot(ctx context.Context, ref, name string, f func(root *
 	}
 	defer root.Close()
 	return f(root, r)
+}
+
+// layers returns the mounts of a container's root filesystem. One that never ran gets its writable layer here.
+func (ar *Service) layers(ctx context.Context, r record.Container) ([]runtime.Mount, error) {
+	img, err := ar.cfg.Images.Get(ctx, r.Image)
+	if err != nil {
+		return nil, fmt.Errorf("container %s: its image: %w", r.Name, err)
+	}
+	mounts, err := ar.cfg.Images.Prepare(ctx, r.ID, img)
+	if err != nil {
+		return nil, fmt.Errorf("container %s: root filesystem: %w", r.Name, err)
+	}
+	return mounts, nil
 }
 
 // openRunning opens the root of a running container's process.

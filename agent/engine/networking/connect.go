@@ -63,16 +63,18 @@ func (nw *Service) NetworkDisconnect(ctx context.Context, ref string, req networ
 	if done, err := nw.disconnectCluster(ctx, ref, req); done {
 		return err
 	}
-	l, err := nw.cfg.Local.Find(ref)
-	if err != nil {
-		return err
-	}
 	c, err := nw.cfg.Containers.Acquire(req.Container)
 	if err != nil {
 		return err
 	}
 	defer c.Op.Unlock()
 	r := c.Record()
+	l, err := nw.cfg.Local.Find(ref)
+	if s := r.Networks[ref]; s != nil && err != nil { // the network is gone or never existed, and keeps the container from starting
+		l = &localnet.Network{ID: s.NetworkID, Name: ref}
+	} else if err != nil {
+		return err
+	}
 	if err := changeable(r, l); err != nil {
 		return err
 	}

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	cerrdefs "github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/network"
 
@@ -11,7 +12,8 @@ import (
 	"skein/runtime/errkind"
 )
 
-// CheckEndpoints checks the requested networks when a container is created.
+// CheckEndpoints checks the requested networks when a container is created. The endpoint on a network that does not exist yet has no
+// NetworkID: the start looks for the network again.
 func (nw *Service) CheckEndpoints(hc *container.HostConfig, nc *network.NetworkingConfig) (map[string]*network.EndpointSettings, error) {
 	mode := string(hc.NetworkMode)
 	if mode == "" || mode == "default" {
@@ -42,29 +44,53 @@ func (nw *Service) CheckEndpoints(hc *container.HostConfig, nc *network.Networki
 	}
 	out := map[string]*network.EndpointSettings{}
 	for i, name := range names {
-		s := requested[name]
-		if cluster, settings, err := nw.cfg.Attachments.ResolveEndpoint(name, s); err != nil {
+		found, s, err := nw.resolveEndpoint(name, requested[name])
+		switch {
+		case cerrdefs.IsNotFound(err):
+			out[name] = localnet.RequestedEndpoint("", requested[name])
+		case err != nil:
 			return nil, err
-		} else if cluster != "" {
-			out[cluster] = settings
+		case out[found] == nil || i < len(names)-1: // else the mode's network was named by its id
+			out[found] = s
+		}
+	}
+	for _, name := range []string{network.NetworkHost, network.NetworkNone} {
+		if out[name] != nil && len(out) > 1 {
+			return nil, errkind.Invalid("container cannot be connected to network %s and others at once", name)
+		}
+	}
+	return out, nil
+}
+
+// resolveEndpoint finds a network of the cluster or the node, checks the settings against it, and returns its name.
+func (nw *Service) resolveEndpoint(ref string, s *network.EndpointSettings) (string, *network.EndpointSettings, error) {
+	if name, settings, err := nw.cfg.Attachments.ResolveEndpoint(ref, s); err != nil || name != "" {
+		return name, settings, err
+	}
+	l, err := nw.cfg.Local.Find(ref)
+	if err != nil {
+		return "", nil, err
+	}
+	if l.ConfigOnly {
+		return "", nil, errkind.Denied("%s is a configuration only network", l.Name)
+	}
+	s, err = l.CheckEndpoint(s)
+	return l.Name, s, err
+}
+
+// resolvePending returns the endpoints with the networks that did not exist when the container was created.
+func (nw *Service) resolvePending(nets map[string]*network.EndpointSettings) (map[string]*network.EndpointSettings, error) {
+	out := maps.Clone(nets)
+	for ref, s := range nets {
+		if s.NetworkID != "" {
 			continue
 		}
-		l, err := nw.cfg.Local.Find(name)
+		name, s, err := nw.resolveEndpoint(ref, s)
 		if err != nil {
-			return nil, errkind.Invalid("%v", err) // not "not found": clients take that for the image's and pull it
-		}
-		if out[l.Name] != nil && i == len(names)-1 {
-			continue // the mode's network was named by its id
-		}
-		if l.ConfigOnly {
-			return nil, errkind.Denied("%s is a configuration only network", l.Name)
-		}
-		if (l.Driver == "host" || l.Driver == "null") && len(requested) > 1 {
-			return nil, errkind.Invalid("container cannot be connected to network %s and others at once", l.Name)
-		}
-		if out[l.Name], err = l.CheckEndpoint(s); err != nil {
 			return nil, err
 		}
+		delete(out, ref)
+		out[name] = s
 	}
 	return out, nil
 }

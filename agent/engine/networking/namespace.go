@@ -36,6 +36,9 @@ func (nw *Service) SetUp(ctx context.Context, c *containers.Entry) (string, erro
 	if err := nw.checkLinked(r); err != nil {
 		return "", err
 	}
+	if r.Networks, err = nw.resolvePending(r.Networks); err != nil {
+		return "", err
+	}
 	sb, nets, err := nw.cfg.Local.Allocate(clusternet.LocalPart(r))
 	if attached := len(clusternet.Names(r)) > 0; attached && err == nil {
 		defer nw.cfg.Attachments.Recorded(r.ID)

@@ -378,8 +378,11 @@ func MergeLimits(to, from *container.Resources) error {
 	if from.CpusetMems != "" {
 		to.CpusetMems = from.CpusetMems
 	}
-	if from.PidsLimit != nil && *from.PidsLimit != 0 { // 0 is what docker's command line sends without a wish
+	if from.PidsLimit != nil {
 		to.PidsLimit = from.PidsLimit
+		if *from.PidsLimit <= 0 {
+			to.PidsLimit = new(int64(-1)) // a stored 0 stands for the node's default
+		}
 	}
 	if from.BlkioWeight != 0 {
 		to.BlkioWeight = from.BlkioWeight
