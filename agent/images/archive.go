@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 
+	"github.com/distribution/reference"
 	"github.com/moby/moby/api/types/events"
 	"github.com/moby/moby/api/types/jsonstream"
 )
@@ -25,10 +26,32 @@ func (b *Backend) ImageLoad(ctx context.Context, r io.Reader, emit func(jsonstre
 
 // ImageSave implements dockerapi.Images: one archive that is an OCI layout and docker's own format at once.
 func (b *Backend) ImageSave(ctx context.Context, refs []string, w io.Writer) error {
-	for _, r := range refs {
-		if _, err := b.get(ctx, r); err != nil {
+	var names []string
+	for _, ref := range refs {
+		found, err := b.namesToSave(ctx, ref)
+		if err != nil {
 			return err
 		}
+		names = append(names, found...)
 	}
-	return b.Store.Save(ctx, w, refs)
+	return b.Store.Save(ctx, w, names)
+}
+
+// namesToSave is what ref means to a save: a repository without a tag stands for all its tags.
+func (b *Backend) namesToSave(ctx context.Context, ref string) ([]string, error) {
+	if n, err := reference.ParseNormalizedNamed(ref); err == nil && reference.IsNameOnly(n) {
+		list, err := b.Store.List(ctx)
+		if err != nil {
+			return nil, err
+		}
+		var tags []string
+		for _, img := range list {
+			tags = append(tags, tagsIn(n, img)...)
+		}
+		if len(tags) > 0 {
+			return tags, nil
+		}
+	}
+	_, err := b.get(ctx, ref)
+	return []string{ref}, err
 }

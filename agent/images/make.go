@@ -153,7 +153,7 @@ func (b *Backend) ImageImport(ctx context.Context, o dockerapi.ImportOptions, em
 	if o.Platform != "" {
 		var err error
 		if p, err = platforms.Parse(o.Platform); err != nil {
-			return errkind.Invalid("platform %q: want OS/ARCH, such as linux/amd64", o.Platform)
+			return errkind.Invalid("platform %v: want OS/ARCH, such as linux/amd64", err)
 		}
 	}
 	var cfg dockerspec.DockerOCIImageConfig

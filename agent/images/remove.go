@@ -2,6 +2,7 @@ package images
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -54,6 +55,9 @@ func (b *Backend) ImageRemove(ctx context.Context, ref string, force bool) ([]im
 	for _, name := range names {
 		gone, err := b.remove(ctx, img, name, force)
 		out = append(out, gone...)
+		if errdefs.IsConflict(err) { // clients match Docker's words
+			err = fmt.Errorf("conflict: unable to delete %s (must be forced) - %w", img.ID.Encoded()[:12], err)
+		}
 		if err != nil {
 			return out, err
 		}
@@ -74,14 +78,19 @@ func (b *Backend) namesOf(ctx context.Context, ref string, img store.Image) []st
 	if _, err := b.parts.Images.Get(b.parts.Context(ctx), n.Name()+"@"+d.Digest().String()); err == nil {
 		return []string{ref} // it was pulled so and has this name
 	}
-	tags := slices.DeleteFunc(slices.Clone(img.Tags), func(t string) bool {
-		tag, err := reference.ParseNormalizedNamed(t)
-		return err != nil || tag.Name() != n.Name()
-	})
+	tags := tagsIn(n, img)
 	if len(tags) == 0 {
 		return []string{ref}
 	}
 	return tags
+}
+
+// tagsIn returns an image's tags in the repository of n.
+func tagsIn(n reference.Named, img store.Image) []string {
+	return slices.DeleteFunc(slices.Clone(img.Tags), func(t string) bool {
+		tag, err := reference.ParseNormalizedNamed(t)
+		return err != nil || tag.Name() != n.Name()
+	})
 }
 
 // checkUnused refuses to delete the image of a container. With other names left nothing is deleted.
