@@ -32,7 +32,7 @@ func (vs *Service) Prepare(ctx context.Context, c *containers.Entry, rootfs []ru
 			return err
 		}
 		inUse := slices.ContainsFunc(vs.cfg.Containers.All(), func(o *containers.Entry) bool { return o != c && o.Mounts(v.Name) })
-		if v.NoCopy || v.Subpath != "" || !empty || inUse {
+		if v.NoCopy || v.Subpath == "" && !empty || inUse {
 			continue
 		}
 		if root == nil {
@@ -58,6 +58,9 @@ func (vs *Service) populate(v record.Volume, root *os.File) error {
 		return fmt.Errorf("volume %s: open %s of the image: %w", v.Name, v.Target, err)
 	}
 	defer src.Close()
+	if v.Subpath != "" {
+		return vs.cfg.Store.PopulateSubpath(v.Name, v.Subpath, src)
+	}
 	return vs.cfg.Store.Populate(v.Name, src)
 }
 
