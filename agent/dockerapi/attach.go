@@ -6,7 +6,6 @@ import (
 	"io"
 	"net/http"
 	"sync"
-	"time"
 
 	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/container"
@@ -24,9 +23,6 @@ func (h *handlers) execRoutes() []route {
 		{"POST /exec/{id}/resize", h.execResize},
 	}
 }
-
-// attachGrace is how long a client waits for a backend that does not call Attached.
-const attachGrace = 50 * time.Millisecond
 
 // containerAttach joins a client to a container's streams. The client is told to go on when the streams are joined, not before: it may
 // start the container at once, and the first words must not be lost.
@@ -48,9 +44,7 @@ func (h *handlers) containerAttach(w http.ResponseWriter, r *http.Request) error
 		return conn, nil
 	}}
 	o.Attached = func() { _, _ = lc.get() }
-	grace := time.AfterFunc(attachGrace, o.Attached)
 	err = h.Containers.ContainerAttach(ctx, c.ID, o, streams(lc, lc, tty, o.Stdin, o.Stdout, o.Stderr))
-	grace.Stop()
 	if err != nil && lc.refuse(err) {
 		return err
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 var containerFilters = []string{
-	"ancestor", "before", "exited", "expose", "health", "id", "is-task", "isolation", "label", "name", "network", "publish", "since", "status",
+	"annotation", "ancestor", "before", "exited", "expose", "health", "id", "is-task", "isolation", "label", "name", "network", "publish", "since", "status",
 	"volume",
 }
 
@@ -63,7 +63,7 @@ func (h *handlers) containerList(w http.ResponseWriter, r *http.Request) error {
 	if list == nil {
 		list = []container.Summary{}
 	}
-	return writeJSON(w, http.StatusOK, list)
+	return writeJSON(w, http.StatusOK, legacy.Containers(apiMinor(r), list))
 }
 
 func (h *handlers) containerCreate(w http.ResponseWriter, r *http.Request) error {

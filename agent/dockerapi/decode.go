@@ -73,7 +73,7 @@ func decodeJSON(raw []byte, v any) error {
 	dec := json.NewDecoder(bytes.NewReader(raw))
 	err := dec.Decode(v)
 	if errors.Is(err, io.EOF) {
-		return errkind.Invalid("invalid JSON: got EOF while reading request body")
+		return errkind.Invalid("invalid JSON: EOF while reading request body")
 	}
 	if err != nil {
 		return errkind.Invalid("invalid JSON: %v", err)

@@ -57,6 +57,9 @@ func (h *handlers) imageList(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	if boolQuery(q, "identity") && !boolQuery(q, "manifests") {
+		return errkind.Invalid("identity requires manifests=1")
+	}
 	list, err := h.Images.ImageList(r.Context(), boolQuery(q, "all"), f)
 	if err != nil {
 		return err

@@ -79,7 +79,7 @@ func platformQuery(r *http.Request, key string) (string, error) {
 	if !strings.HasPrefix(s, "{") {
 		p, err := platforms.Parse(s)
 		if err != nil {
-			return "", errkind.Invalid("invalid platform %q: want OS/ARCH[/VARIANT], as linux/amd64", s)
+			return "", errkind.Invalid("invalid platform %q: unknown operating system or architecture: want OS/ARCH[/VARIANT], as linux/amd64", s)
 		}
 		return platforms.Format(platforms.Normalize(p)), nil
 	}

@@ -120,7 +120,7 @@ func (h *handlers) info(w http.ResponseWriter, r *http.Request) error {
 	if info.Swarm.ControlAvailable {
 		h.addCluster(r.Context(), &info.Swarm)
 	}
-	return writeJSON(w, http.StatusOK, info)
+	return writeJSON(w, http.StatusOK, legacy.Info(apiMinor(r), info))
 }
 
 // addCluster completes a manager's swarm info with what only the cluster's store knows; trouble stands in Error, as in docker.

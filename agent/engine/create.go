@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"regexp"
-	"runtime"
 	"strings"
 	"time"
 
@@ -17,6 +16,7 @@ import (
 	"skein/agent/engine/containers"
 	"skein/agent/engine/record"
 	"skein/agent/engine/snapshots"
+	"skein/agent/engine/spec"
 	"skein/agent/engine/tasks"
 	"skein/runtime/errkind"
 	"skein/runtime/image"
@@ -29,9 +29,6 @@ func (e *Engine) ContainerCreate(ctx context.Context, name string, req container
 	if req.Config == nil {
 		return container.CreateResponse{}, errkind.Invalid("config cannot be empty in order to create a container")
 	}
-	if platform != "" && platform != "linux/"+runtime.GOARCH {
-		return container.CreateResponse{}, errkind.Invalid("platform %s cannot run on this linux/%s node", platform, runtime.GOARCH)
-	}
 	img, err := e.cfg.Images.Get(ctx, req.Config.Image)
 	if err != nil {
 		if cerrdefs.IsNotFound(err) {
@@ -39,11 +36,15 @@ func (e *Engine) ContainerCreate(ctx context.Context, name string, req container
 		}
 		return container.CreateResponse{}, err
 	}
+	foreign, err := spec.CheckPlatform(req.Config.Image, img, platform)
+	if err != nil {
+		return container.CreateResponse{}, err
+	}
 	c, warnings, err := e.create(name, req, img, nil)
 	if err != nil {
 		return container.CreateResponse{}, err
 	}
-	return container.CreateResponse{ID: c.Record().ID, Warnings: warnings}, nil
+	return container.CreateResponse{ID: c.Record().ID, Warnings: append(warnings, foreign...)}, nil
 }
 
 // create validates, merges the image's configuration, and writes the record. given is nil but for a cluster's task.

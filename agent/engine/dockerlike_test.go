@@ -1,8 +1,12 @@
 package engine
 
 import (
+	"errors"
 	"strings"
 	"testing"
+
+	"skein/agent/dockerapi"
+	"skein/agent/engine/record"
 
 	cerrdefs "github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/container"
@@ -42,5 +46,53 @@ func TestUpdatePidsLimitToZero(t *testing.T) {
 	_, err := b.e.ContainerUpdate(t.Context(), id, container.UpdateConfig{Resources: container.Resources{PidsLimit: new(int64)}})
 	if got := *b.record(id).HostConfig.PidsLimit; err != nil || got != -1 {
 		t.Errorf("limit %d, %v", got, err)
+	}
+}
+
+func TestCreateForAnotherPlatform(t *testing.T) {
+	b := newBench(t)
+	b.images.img.Config.OS, b.images.img.Config.Architecture = "linux", "s390x"
+	create := func(platform string) (container.CreateResponse, error) {
+		return b.e.ContainerCreate(t.Context(), "", container.CreateRequest{Config: &container.Config{Image: "busybox"}}, platform)
+	}
+	for platform, warnings := range map[string]int{"linux/s390x": 0, "": 1} {
+		if made, err := create(platform); err != nil || len(made.Warnings) != warnings {
+			t.Errorf("platform %q: %+v, %v", platform, made, err)
+		}
+	}
+	if _, err := create("linux/amd64"); !cerrdefs.IsNotFound(err) {
+		t.Errorf("a platform that the image is not for: %v", err)
+	}
+}
+
+func TestExecResizeInEndedContainer(t *testing.T) {
+	b := newBench(t)
+	id, api := b.run("", container.HostConfig{}), b.e.API()
+	exec, err := api.ExecCreate(t.Context(), id, container.ExecCreateRequest{Cmd: []string{"id"}})
+	if err := errors.Join(err, api.ContainerKill(t.Context(), id, "KILL")); err != nil {
+		t.Fatal(err)
+	}
+	b.until(id, "ended", func(r record.Container) bool { return !r.State.Active() })
+	if err := api.ExecResize(t.Context(), exec, 1, 1); !cerrdefs.IsConflict(err) {
+		t.Errorf("resize in an ended container: %v", err)
+	}
+}
+
+func TestListByAnnotation(t *testing.T) {
+	b := newBench(t)
+	b.refused(t, container.HostConfig{Annotations: map[string]string{"": "x"}}, "invalid Annotations")
+	b.create("", container.HostConfig{Annotations: map[string]string{"tier": "db"}})
+	id := b.create("", container.HostConfig{Annotations: map[string]string{"tier": "web"}})
+	list, err := b.e.API().ContainerList(t.Context(), dockerapi.ListOptions{All: true, Filters: dockerapi.Filters{"annotation": {"tier=web"}}})
+	if err != nil || len(list) != 1 || list[0].ID != id {
+		t.Errorf("%+v, %v", list, err)
+	}
+}
+
+func TestModesOfVolumes(t *testing.T) {
+	b := newBench(t)
+	m := b.e.inspector.MountPoints(b.record(b.create("", container.HostConfig{Binds: []string{"one:/a/", "two:/b:ro"}})))
+	if m[0].Destination != "/a" || m[0].Mode != "z" || m[1].Mode != "ro" {
+		t.Errorf("%+v", m)
 	}
 }

@@ -28,8 +28,8 @@ func (ar *Service) mountOver(r record.Container, name string) (string, bool) {
 
 // ArchiveStat describes a path of a container.
 func (ar *Service) ArchiveStat(ctx context.Context, ref, name string) (st container.PathStat, err error) {
-	err = ar.withRoot(ctx, ref, name, func(root *os.File, _ record.Container) error {
-		st, err = files.Stat(root, name)
+	err = ar.withRoot(ctx, ref, name, func(root *os.File, r record.Container) error {
+		st, err = files.Stat(root, r.ID, name)
 		return err
 	})
 	return st, err
@@ -37,8 +37,8 @@ func (ar *Service) ArchiveStat(ctx context.Context, ref, name string) (st contai
 
 // ArchiveGet writes a path of a container as a tar stream.
 func (ar *Service) ArchiveGet(ctx context.Context, ref, name string, begin func(container.PathStat) (io.Writer, error)) error {
-	return ar.withRoot(ctx, ref, name, func(root *os.File, _ record.Container) error {
-		return files.Pack(ctx, root, name, begin)
+	return ar.withRoot(ctx, ref, name, func(root *os.File, r record.Container) error {
+		return files.Pack(ctx, root, r.ID, name, begin)
 	})
 }
 

@@ -257,6 +257,9 @@ func (xs *Runner) ExecResize(ctx context.Context, id string, rows, cols uint16) 
 	if err != nil {
 		return err
 	}
+	if c := xs.cfg.Containers.ByID(x.container); c != nil && !c.Record().State.Active() {
+		return errkind.Conflict("container %s is not running", x.container)
+	}
 	return xs.cfg.Supervisor.Resize(ctx, x.container, id, rows, cols)
 }
 

@@ -21,8 +21,8 @@ import (
 const maxTreeDepth = 256
 
 // Stat describes the path name of a container whose root is given.
-func Stat(root *os.File, name string) (container.PathStat, error) {
-	f, st, err := openPath(root, name)
+func Stat(root *os.File, containerID, name string) (container.PathStat, error) {
+	f, st, err := openPath(root, containerID, name)
 	if err == nil {
 		f.Close()
 	}
@@ -30,8 +30,8 @@ func Stat(root *os.File, name string) (container.PathStat, error) {
 }
 
 // Pack writes the path name of a container as a tar stream to what begin returns; begin is called when the path is there, with its description.
-func Pack(ctx context.Context, root *os.File, name string, begin func(container.PathStat) (io.Writer, error)) error {
-	f, st, err := openPath(root, name)
+func Pack(ctx context.Context, root *os.File, containerID, name string, begin func(container.PathStat) (io.Writer, error)) error {
+	f, st, err := openPath(root, containerID, name)
 	if err != nil {
 		return err
 	}
@@ -41,6 +41,9 @@ func Pack(ctx context.Context, root *os.File, name string, begin func(container.
 		return err
 	}
 	_, base, _ := absPath(name)
+	if name == "/" {
+		base = "" // its entries begin with a slash, which clients replace with the name of the copy
+	}
 	p := &packer{ctx: ctx, tw: tar.NewWriter(w)}
 	if err := p.add(f, base, 0); err != nil {
 		return err
@@ -74,7 +77,7 @@ func absPath(name string) (clean, base string, wantDir bool) {
 
 // openPath opens the directory that holds name and describes what name is there. A link at the end is not followed unless a directory is
 // asked for.
-func openPath(root *os.File, name string) (f *os.File, st container.PathStat, err error) {
+func openPath(root *os.File, containerID, name string) (f *os.File, st container.PathStat, err error) {
 	clean, base, wantDir := absPath(name)
 	flags := unix.O_PATH
 	if wantDir {
@@ -85,7 +88,7 @@ func openPath(root *os.File, name string) (f *os.File, st container.PathStat, er
 	f, err = OpenIn(root, clean, flags)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
-		return nil, st, errkind.NotFound("Could not find the file %s in container", name)
+		return nil, st, errkind.NotFound("Could not find the file %s in container %s", name, containerID)
 	case errors.Is(err, unix.ENOTDIR):
 		return nil, st, errkind.Invalid("%s is not a directory", name)
 	case err != nil:
@@ -172,7 +175,7 @@ func (p *packer) add(f *os.File, name string, depth int) error {
 	switch {
 	case foreign, h.Typeflag == tar.TypeLink:
 	case info.IsDir():
-		return p.entries(f, name, depth)
+		return p.entries(f, h.Name, depth)
 	case info.Mode().IsRegular():
 		return p.content(f, h.Size)
 	}
@@ -232,7 +235,7 @@ func (zeros) Read(b []byte) (int, error) {
 	return len(b), nil
 }
 
-func (p *packer) entries(f *os.File, name string, depth int) error {
+func (p *packer) entries(f *os.File, prefix string, depth int) error {
 	dir, err := os.Open(fmt.Sprintf("/proc/self/fd/%d", f.Fd()))
 	if err != nil {
 		return err
@@ -246,10 +249,10 @@ func (p *packer) entries(f *os.File, name string, depth int) error {
 				continue // removed meanwhile
 			}
 			if err != nil {
-				return fmt.Errorf("%s/%s: %w", name, n, err)
+				return fmt.Errorf("%s%s: %w", prefix, n, err)
 			}
 			child := os.NewFile(uintptr(fd), n)
-			err = p.add(child, path.Join(name, n), depth+1)
+			err = p.add(child, prefix+n, depth+1) // not cleaned: clients replace a leading "." with the name of the copy
 			child.Close()
 			if err != nil {
 				return err

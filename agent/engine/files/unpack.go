@@ -141,8 +141,10 @@ func (u *unpacker) makeWay(at int, base string, isDir bool) (done bool, err erro
 	switch {
 	case wasDir && isDir:
 		return true, nil
-	case wasDir != isDir && u.o.NoOverwriteDirNonDir:
-		return false, errkind.Invalid("cannot overwrite a directory with a file or a file with a directory")
+	case isDir && u.o.NoOverwriteDirNonDir: // compose watch matches these words, and then copies through the link that is there
+		return false, errkind.Invalid("cannot overwrite non-directory %q with directory", base)
+	case wasDir && u.o.NoOverwriteDirNonDir:
+		return false, errkind.Invalid("cannot overwrite directory %q with non-directory", base)
 	case wasDir:
 		return false, unix.Unlinkat(at, base, unix.AT_REMOVEDIR) // an empty one only
 	}

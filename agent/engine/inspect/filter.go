@@ -37,6 +37,11 @@ func (in *Inspector) listFilter(ctx context.Context, f dockerapi.Filters) (func(
 			preds = append(preds, func(r record.Container, _ *containers.Entry) bool { return named(r.Name, "/"+r.Name) })
 		case "label":
 			preds = append(preds, func(r record.Container, _ *containers.Entry) bool { return f.MatchLabels(r.Config.Labels) })
+		case "annotation":
+			asLabels := dockerapi.Filters{"label": values}
+			preds = append(preds, func(r record.Container, _ *containers.Entry) bool {
+				return asLabels.MatchLabels(r.HostConfig.Annotations)
+			})
 		case "status":
 			for _, v := range values {
 				if err := container.ValidateContainerState(container.ContainerState(v)); err != nil {

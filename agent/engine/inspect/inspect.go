@@ -3,6 +3,8 @@ package inspect
 import (
 	"cmp"
 	"context"
+	"path"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -84,7 +86,7 @@ func stamp(t time.Time) string { return t.Format(time.RFC3339Nano) }
 func (in *Inspector) MountPoints(r record.Container) []container.MountPoint {
 	out := []container.MountPoint{}
 	add := func(m mount.Mount, mode string) {
-		mp := container.MountPoint{Type: m.Type, Source: m.Source, Destination: m.Target, Mode: mode, RW: !m.ReadOnly}
+		mp := container.MountPoint{Type: m.Type, Source: m.Source, Destination: path.Clean(m.Target), Mode: mode, RW: !m.ReadOnly}
 		if m.Type == mount.TypeBind {
 			mp.Propagation = spec.Propagation(m)
 		}
@@ -95,11 +97,7 @@ func (in *Inspector) MountPoints(r record.Container) []container.MountPoint {
 	}
 	for _, b := range r.HostConfig.Binds {
 		if m, err := spec.ParseBind(b); err == nil && m.Type == mount.TypeBind {
-			mode := ""
-			if f := strings.SplitN(b, ":", 3); len(f) == 3 {
-				mode = f[2]
-			}
-			add(m, mode)
+			add(m, bindMode(b))
 		}
 	}
 	for _, m := range r.HostConfig.Mounts {
@@ -111,7 +109,7 @@ func (in *Inspector) MountPoints(r record.Container) []container.MountPoint {
 		add(m, "")
 	}
 	for _, v := range r.Volumes {
-		out = append(out, container.MountPoint{Type: mount.TypeVolume, Name: v.Name, Source: in.cfg.VolumeStore.Path(v.Name), Destination: v.Target, Driver: cmp.Or(v.Driver, "local"), RW: !v.ReadOnly})
+		out = append(out, container.MountPoint{Type: mount.TypeVolume, Name: v.Name, Source: in.cfg.VolumeStore.Path(v.Name), Destination: path.Clean(v.Target), Mode: volumeMode(r.HostConfig, v), Driver: cmp.Or(v.Driver, "local"), RW: !v.ReadOnly})
 	}
 	return out
 }
@@ -153,4 +151,25 @@ func (in *Inspector) SizeRw(ctx context.Context, r record.Container) (sum int64)
 		in.cfg.Logger.Warn("measure a container's writable layer", "container", r.Name, "err", err)
 	}
 	return sum
+}
+
+// bindMode is the third part of SOURCE:TARGET:MODE.
+func bindMode(bind string) string {
+	if f := strings.SplitN(bind, ":", 3); len(f) == 3 {
+		return f[2]
+	}
+	return ""
+}
+
+// volumeMode is the mode that the request gave a volume. Docker shows "z", shared among containers, for one that was given none.
+func volumeMode(hc *container.HostConfig, v record.Volume) string {
+	for _, b := range hc.Binds {
+		if m, err := spec.ParseBind(b); err == nil && m.Target == v.Target {
+			return cmp.Or(bindMode(b), "z")
+		}
+	}
+	if slices.ContainsFunc(hc.Mounts, func(m mount.Mount) bool { return m.Target == v.Target }) {
+		return "z"
+	}
+	return "" // of the image or another container
 }

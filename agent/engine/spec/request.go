@@ -38,6 +38,9 @@ func (n Node) Complete(r *record.Container, img image.Image) (warnings []string,
 		return nil, err
 	}
 	hc := *r.HostConfig
+	if _, ok := hc.Annotations[""]; ok {
+		return nil, errkind.Invalid("invalid Annotations: the empty string is not permitted as an annotation key")
+	}
 	bindShortNames(cfg, &hc)
 	if warnings, err = n.Check(&hc); err != nil {
 		return nil, err

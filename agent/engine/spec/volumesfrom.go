@@ -44,7 +44,7 @@ func (n Node) inherit(hc *container.HostConfig) (inheritance, error) {
 		if err != nil {
 			return in, err
 		}
-		r, err := n.Find(ref)
+		r, err := n.findJoined(ref)
 		if err != nil {
 			return in, err
 		}

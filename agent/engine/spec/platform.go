@@ -1,0 +1,33 @@
+package spec
+
+import (
+	"fmt"
+
+	"github.com/containerd/platforms"
+
+	"skein/runtime/errkind"
+	"skein/runtime/image"
+)
+
+// CheckPlatform compares an image with the requested platform. A mismatch is "not found", so that clients pull the right variant. Without
+// a request, an image for another machine gets a warning: it runs only if the kernel has an emulator.
+func CheckPlatform(ref string, img image.Image, requested string) (warnings []string, err error) {
+	have, want := platforms.Normalize(img.Config.Platform), platforms.DefaultSpec()
+	if have.Architecture == "" {
+		have = want
+	}
+	if requested != "" {
+		if want, err = platforms.Parse(requested); err != nil {
+			return nil, errkind.Invalid("invalid platform: %v", err)
+		}
+	}
+	switch {
+	case platforms.Only(want).Match(have):
+		return nil, nil
+	case requested != "":
+		return nil, errkind.NotFound("image with reference %s was found but its platform (%s) does not match the specified platform (%s): pull it with --platform",
+			ref, platforms.Format(have), requested)
+	}
+	return []string{fmt.Sprintf("The requested image's platform (%s) does not match the detected host platform (%s) and no specific platform was requested",
+		platforms.Format(have), platforms.Format(want))}, nil
+}
