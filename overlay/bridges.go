@@ -49,9 +49,21 @@ func (d *Driver) SetBridges(ctx context.Context, bridges []Bridge) error {
 	if err := d.reaper.WaitAll(ctx); err != nil && ctx.Err() != nil {
 		return fmt.Errorf("bridge networks: %w", err)
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return errors.Join(d.bridges.Set(want), d.bridgesChanged())
+	return d.step(func() error { return errors.Join(d.bridges.Set(want), d.bridgesChanged()) })
+}
+
+// AddBridge adds a new single-host network to those of SetBridges. After an error, RemoveBridge deletes what there is of it.
+func (d *Driver) AddBridge(b Bridge) error {
+	if err := b.Validate(); err != nil {
+		return fmt.Errorf("local network %s: %w: %w", b.ID, err, errdefs.ErrInvalidArgument)
+	}
+	return d.step(func() error { return errors.Join(d.bridges.Add(b), d.passFirewalls(false)) })
+}
+
+// RemoveBridge deletes a single-host network that no sandbox uses.
+func (d *Driver) RemoveBridge(ctx context.Context, id string) error {
+	_ = d.reaper.WaitAll(ctx) // see SetBridges
+	return d.step(func() error { return errors.Join(d.bridges.Remove(id), d.passFirewalls(false)) })
 }
 
 // bridgesChanged updates what depends on the single-host networks: flows, firewalls and DNS.

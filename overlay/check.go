@@ -8,6 +8,8 @@ import (
 	"slices"
 	"syscall"
 
+	"time"
+
 	"skein/overlay/link"
 	"skein/overlay/netns"
 )
@@ -15,9 +17,6 @@ import (
 // Comparing means to apply the record once more while an audit watches every write (link.Audit): what would be written is a difference. So
 // all that Set, SetBridges and AddSandbox write is compared, whatever it is, and nothing has to be told to the comparison but the few
 // things that are made by no write: namespaces and sockets.
-
-// sandboxesPerStep bounds how many containers are compared before others may have their turn.
-const sandboxesPerStep = 128
 
 // Report is what a comparison found.
 type Report struct {
@@ -38,6 +37,17 @@ func (d *Driver) Check(ctx context.Context) error {
 		d.log.Warn("network state differed from the desired state; repairing it", "table", f.Table, "kind", f.Kind, "object", f.Object, "state", f.State, "err", f.Err)
 	}
 	return err
+}
+
+// checkIfChanged is Check if something may have changed since the last one, and reports whether it was so.
+func (d *Driver) checkIfChanged(ctx context.Context) (bool, error) {
+	d.mu.Lock()
+	suspect := d.drift.suspect(d)
+	d.mu.Unlock()
+	if !suspect {
+		return false, nil
+	}
+	return true, d.Check(ctx)
 }
 
 // Mended counts the differences that Check found since the driver was made.
@@ -62,18 +72,26 @@ func (d *Driver) Compare(ctx context.Context, repair bool) (Report, error) {
 	}
 	errs = append(errs, d.audited(a, "bridges", func() error {
 		if d.bridges.Len() == 0 {
+			d.resolver.update()
 			return nil
 		}
 		return errors.Join(d.bridges.Repair(), d.bridgesChanged())
 	}), d.audited(a, "firewall", func() error { return d.passFirewalls(true) }), d.checkSandboxes(ctx, a), ctx.Err())
 	var r Report
 	r.Findings, r.More = a.Findings()
-	return r, errors.Join(errs...)
+	err := errors.Join(errs...)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.drift.clean = nil; err == nil && a.Count() == 0 {
+		d.drift.clean, d.drift.cleanAt = a, time.Now()
+	}
+	return r, err
 }
 
 func (d *Driver) step(f func() error) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	d.operations++
 	return f()
 }
 
@@ -130,24 +148,13 @@ func (d *Driver) checkSandboxes(ctx context.Context, a *link.Audit) error {
 	}
 	ids := slices.Sorted(maps.Keys(d.sandboxes))
 	d.mu.Unlock()
-	var err error
-	for part := range slices.Chunk(ids, sandboxesPerStep) {
-		if ctx.Err() != nil {
-			break
-		}
-		err = errors.Join(err, d.checkBatch(ctx, a, part))
-	}
-	return err
-}
-
-func (d *Driver) checkBatch(ctx context.Context, a *link.Audit, ids []string) error {
 	var damaged []string
 	err := d.audited(a, "containers", func() error {
 		links := map[*link.Conn]map[string]link.Link{}
 		var errs []error
 		for _, id := range ids {
 			b := d.sandboxes[id]
-			if b == nil { // it went meanwhile
+			if b == nil || ctx.Err() != nil { // it went meanwhile
 				continue
 			}
 			a.Enter("container " + id[:min(len(id), 12)])

@@ -83,7 +83,9 @@ func TestEverythingIsCompared(t *testing.T) {
 		ns := openNS(t, r.file)
 		all = append(all, l.entriesOf(ns)...)
 		all = append(all, l.sysctlsOf(ns, map[string]string{"ipv4/ip_forward": "0", "ipv4/conf/all/rp_filter": "1", "ipv6/conf/all/forwarding": "0",
-			"ipv4/conf/" + ident.VXLANDevice + "/rp_filter": "1", "ipv4/conf/" + ident.OverlayPrefix + ident.Tag("task1") + "/proxy_arp": "0"})...)
+			"ipv4/conf/" + ident.VXLANDevice + "/rp_filter": "1", "ipv4/conf/" + ident.OverlayPrefix + ident.Tag("task1") + "/proxy_arp": "0",
+			"ipv4/conf/" + ident.OverlayPrefix + ident.Tag("task1") + "/rp_filter": "0", link.ProxyDelayKey(ident.OverlayPrefix + ident.Tag("task1")): "80",
+			"ipv4/conf/default/send_redirects": "1"})...)
 		all = append(all, l.tablesOf(ns, nft.VIPTable(false, ident.OverlayPrefix+"*", gw), "vips", "slots", "self")...)
 		if id != "secret" { // its VIP is of IPv4 alone
 			all = append(all, l.tablesOf(ns, nft.VIPTable(true, ident.OverlayPrefix+"*", gw6), "vips", "slots", "self")...)
@@ -91,9 +93,12 @@ func TestEverythingIsCompared(t *testing.T) {
 	}
 	all = append(all, l.sysctlsOf(h.ns, map[string]string{"ipv4/ip_forward": "0", forwarding6: "0", "ipv4/conf/" + ident.MeshDevice + "/route_localnet": "0",
 		"ipv4/conf/" + ident.GatewayPrefix + ident.Tag("task1") + "/rp_filter": "0", "ipv4/conf/all/rp_filter": "1"})...)
+	gateway := ident.GatewayPrefix + ident.Tag("task1") // the kernel announces none of these
+	all = append(all, l.sysctlsOf(h.ns, map[string]string{link.RouteLocalnet.Key(gateway): "0", link.SendRedirects.Key(gateway): "1",
+		"ipv6/conf/" + gateway + "/accept_ra": "1", link.RouteLocalnet.Key(testBridge().Name): "0"})...)
 	all = append(all, l.tablesOf(h.ns, nft.MeshTable(false, h.mesh.params(false)), "peer_mark", "peer_zone", "pubs", "slots", "published", "targets", "self", "nodes")...)
 	all = append(all, l.tablesOf(h.ns, nft.MeshTable(true, h.mesh.params(true)), "peer_mark", "peer_zone", "pubs", "slots", "published", "targets", "self", "nodes")...)
-	all = append(all, l.tablesOf(h.ns, nft.BridgeTable(false, false, h.bridges.Params(false)), "ports")...)
+	all = append(all, l.tablesOf(h.ns, nft.BridgeTable(false, false, h.bridges.Params(false)), "ports", "bridges", "open", "subnets_24", "egress_24")...)
 	all = append(all, damage{"namespace", filepath.Base(h.dir.Router("netwebidnetwebidnetwebid1")), func() error {
 		return link.RemoveNS(h.dir.Router("netwebidnetwebidnetwebid1"))
 	}})
@@ -110,9 +115,28 @@ func TestEverythingIsCompared(t *testing.T) {
 	}
 }
 
+// settle compares until the driver sees no more reason to.
+func (l *lab) settle(h *labHost) {
+	l.t.Helper()
+	for end := time.Now().Add(time.Minute); time.Now().Before(end); {
+		compared, err := h.checkIfChanged(context.Background())
+		l.must(err)
+		if !compared {
+			return
+		}
+	}
+	l.t.Fatal("a node on which nothing changes is compared again and again")
+}
+
 func (l *lab) damaged(h *labHost, dm damage) {
 	l.t.Helper()
+	l.settle(h)
 	l.must(dm.do())
+	h.mu.Lock()
+	if !h.drift.suspect(h.Driver) {
+		l.t.Error("the change is not noticed, so no comparison would run")
+	}
+	h.mu.Unlock()
 	names := func(list []link.Finding) bool {
 		return slices.ContainsFunc(list, func(f link.Finding) bool {
 			return f.Kind == dm.kind && strings.Contains(f.Object, dm.object) && f.Err == ""

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"maps"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -40,7 +39,7 @@ type Options struct {
 	Underlay netip.Addr
 	// FDStore keeps DNS sockets over restarts; nil: they are opened again.
 	FDStore FDStore
-	// CheckEvery is the interval of full comparisons in Run; zero: five seconds.
+	// CheckEvery is the interval at which Run looks for changes of the kernel; zero: five seconds.
 	CheckEvery time.Duration
 	// CryptPort is the first of two UDP ports of encrypted networks; zero: crypt.DefaultPort.
 	CryptPort uint16
@@ -69,11 +68,14 @@ type Driver struct {
 
 	ids idLocks // taken before mu
 
-	mu        sync.Mutex // guards all below
-	cfg       Config
-	have      bool // cfg was set
-	sandboxes map[string]*sandbox
-	waiting   map[string]Sandbox // of an earlier daemon, until the tables of their networks are there
+	mu         sync.Mutex // guards all below
+	cfg        Config
+	have       bool // cfg was set
+	sandboxes  map[string]*sandbox
+	waiting    map[string]Sandbox   // of an earlier daemon, until the tables of their networks are there
+	states     map[string]linkState // of the networks; shared with sandboxes and never changed
+	operations uint64               // counts what may have left the kernel behind the desired state
+	drift      drift
 
 	settings   *host.Settings
 	firewall   *host.Firewall
@@ -123,7 +125,7 @@ func assemble(opts Options, h *host.Host) *Driver {
 		held: heldPorts{host: h, bridges: d.bridges, log: log}}
 	d.encryption = &encryption{cfg: cfg, host: h, underlay: d.underlay}
 	d.networks = &networks{cfg: cfg, underlay: d.underlay, encryption: d.encryption, dir: dir, log: log, routers: map[string]*router{}}
-	d.resolver = &resolver{cfg: cfg, bridges: d.bridges, sandboxes: maps.Values(d.sandboxes), dir: dir, store: opts.FDStore, log: log,
+	d.resolver = &resolver{cfg: cfg, bridges: d.bridges, sandboxes: d.sandboxes, linked: map[string]bool{}, dir: dir, store: opts.FDStore, log: log,
 		hostResolvers: func() []netip.AddrPort { return dns.HostResolvers() }, server: dns.NewServer(h.NS.Do, log)}
 	d.reaper = netns.NewReaper(dir, log, func() { // a router may have waited for its last endpoint
 		d.mu.Lock()
@@ -154,6 +156,7 @@ func (d *Driver) Close() error {
 	d.pool.Close()
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	d.drift.close()
 	d.resolver.close()
 	d.networks.close()
 	if d.encryption.tunnel != nil {
@@ -180,6 +183,7 @@ func (d *Driver) Set(ctx context.Context, cfg Config) (Applied, error) {
 	cfg.Peers = d.sameFamily(cfg)
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	d.operations++
 	full := !d.have
 	peersChanged := !full && (cfg.Self != d.cfg.Self || cfg.DataPort != d.cfg.DataPort || cfg.MeshPool != d.cfg.MeshPool ||
 		cfg.MeshPool6 != d.cfg.MeshPool6 || !slices.Equal(cfg.Peers, d.cfg.Peers))
@@ -227,8 +231,8 @@ func (d *Driver) passFirewalls(full bool) error {
 // mendWithin is the promise: what somebody deletes is back in this time.
 const mendWithin = 10 * time.Second
 
-// Run compares everything with the kernel from time to time and mends it, until ctx is done. Comparing takes at most a fiftieth of the
-// time, so large nodes are compared less often than CheckEvery says, but often enough for the promise.
+// Run mends what changes in the kernel until ctx is done. Large nodes are looked at less often than CheckEvery says, but often enough
+// for the promise.
 func (d *Driver) Run(ctx context.Context) error {
 	var tunnel sync.WaitGroup
 	tunnel.Go(func() { _ = d.encryption.tunnel.Run(ctx) }) // returns nothing but nil, when ctx is done
@@ -237,6 +241,7 @@ func (d *Driver) Run(ctx context.Context) error {
 	defer tunnel.Wait()
 	timer := time.NewTimer(d.opts.CheckEvery)
 	defer timer.Stop()
+	var comparison time.Duration // how long the last one took
 	for {
 		select {
 		case <-ctx.Done():
@@ -244,11 +249,15 @@ func (d *Driver) Run(ctx context.Context) error {
 		case <-timer.C:
 		}
 		start := time.Now()
-		if err := d.Check(ctx); err != nil {
+		compared, err := d.checkIfChanged(ctx)
+		if err != nil {
 			d.log.Error("network check", "err", err)
 		}
 		took := time.Since(start)
-		timer.Reset(max(d.opts.CheckEvery, min(50*took, mendWithin-2*took)))
+		if compared {
+			comparison = took
+		}
+		timer.Reset(max(d.opts.CheckEvery, min(500*took, mendWithin-time.Second-2*comparison, 2*d.opts.CheckEvery)))
 	}
 }
 

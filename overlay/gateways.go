@@ -79,7 +79,7 @@ func (m *mesh) endpointSpec(s Sandbox) (endpoint.Spec, error) {
 					link.SetRoute(link.RouteKey{Dst: ident.Single(s.Gateway6)}, link.Route{Dev: dev, Src: ident.NodeAddr6(m.cfg.MeshPool6, m.cfg.Self.Index)}),
 					link.AddLoopback(dev))
 			}
-			if err := m.host.NS.Sysctl(set); err != nil {
+			if err := m.host.Conn.DeviceSysctl(dev, set); err != nil {
 				return err
 			}
 			return m.host.Conn.Do(msgs, unix.EEXIST)

@@ -109,3 +109,16 @@ func (h *heldPorts) uses(ports map[string]PublishedPort) (map[string]PortUse, er
 	}
 	return out, nil
 }
+
+// freed reports whether a held port may have become free.
+func (h *heldPorts) freed() bool {
+	if len(h.ports) == 0 {
+		return false
+	}
+	held := map[string]PublishedPort{}
+	for key := range h.ports {
+		held[key] = PublishedPort{}
+	}
+	uses, err := h.uses(held)
+	return err != nil || len(uses) < len(held)
+}

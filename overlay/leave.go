@@ -21,6 +21,7 @@ func (d *Driver) Leave(ctx context.Context) error {
 }
 
 func (d *Driver) leave() error {
+	d.operations++
 	err := errors.Join(d.networks.removeAll(), d.mesh.remove())
 	if d.host.IPv6 && !d.bridges.ForwardsIPv6() {
 		err = errors.Join(err, d.settings.Restore6())

@@ -61,19 +61,25 @@ type linkState struct {
 	mtu    int
 }
 
-// linkStates returns the desired state of a sandbox's devices, by network.
-func (d *Driver) linkStates(s Sandbox) map[string]linkState {
-	out := make(map[string]linkState, len(s.Legs)+1)
-	for _, l := range s.Legs {
-		nw, r := d.cfg.network(l.NetworkID), d.networks.routers[l.NetworkID]
-		if nw != nil && r != nil {
-			out[l.NetworkID] = linkState{len(nw.subnets()), r.mtu}
+// networkStates returns the desired state of devices, by network.
+func (d *Driver) networkStates() map[string]linkState {
+	out := make(map[string]linkState, len(d.cfg.Networks)+1)
+	for i := range d.cfg.Networks {
+		nw := &d.cfg.Networks[i]
+		if r := d.networks.routers[nw.ID]; r != nil {
+			out[nw.ID] = linkState{len(nw.subnets()), r.mtu}
 		}
 	}
-	if s.Gateway4.IsValid() && d.mesh.device != 0 {
+	if d.mesh.device != 0 {
 		out[meshKey] = linkState{mtu: d.mesh.mtu}
 	}
 	return out
+}
+
+// follows reports whether the sandbox's devices have the state of their networks.
+func (b *sandbox) follows(states map[string]linkState) bool {
+	behind := func(l Leg) bool { return b.applied[l.NetworkID] != states[l.NetworkID] }
+	return !slices.ContainsFunc(b.spec.Legs, behind) && (!b.spec.Gateway4.IsValid() || b.applied[meshKey] == states[meshKey])
 }
 
 // meshKey names the gateway endpoint among networks.
@@ -81,19 +87,22 @@ const meshKey = "mesh"
 
 // updateSandboxes gives running containers routes to the new ranges of their networks, and lowers their MTUs.
 func (d *Driver) updateSandboxes(ctx context.Context) {
+	if now := d.networkStates(); !maps.Equal(now, d.states) {
+		d.states = now
+	}
 	for id, b := range d.sandboxes {
 		if ctx.Err() != nil {
 			return // the next Set or Check goes on
 		}
-		want := d.linkStates(b.spec)
-		if maps.Equal(want, b.applied) {
+		if b.follows(d.states) {
 			continue
 		}
 		if err := d.updateSandbox(id, b); err != nil {
 			d.log.Warn("cannot update the routes and MTU of a running container; will retry", "container", id, "err", err)
+			d.operations++
 			continue
 		}
-		b.applied = want
+		b.applied = d.states
 	}
 }
 

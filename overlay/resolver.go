@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"iter"
 	"log/slog"
 	"net"
 	"net/netip"
@@ -26,15 +25,17 @@ const dnsStorePrefix = "dns/"
 type resolver struct {
 	cfg           *Config
 	bridges       *bridge.Networks
-	sandboxes     iter.Seq[*sandbox]
+	sandboxes     map[string]*sandbox
 	dir           netns.Dir
 	store         FDStore // may be nil
 	log           *slog.Logger
 	hostResolvers func() []netip.AddrPort // the node's current resolvers for foreign names
 
 	server    *dns.Server
-	stored    map[string]int // descriptors from the store that no sandbox took yet
-	zoneCache map[string]cachedZone
+	stored    map[string]int        // descriptors from the store that no sandbox took yet
+	zones     map[string]cachedZone // of overlay networks
+	linked    map[string]bool       // sandboxes with aliases of their own for other containers
+	resolvers []netip.AddrPort      // the node's, at the last update
 }
 
 // load fetches the sockets of an earlier daemon.
@@ -57,25 +58,28 @@ func (r *resolver) close() {
 
 // serve answers in the sandbox if it wants that. Sockets of an earlier daemon are taken from the store with what waits in them.
 func (r *resolver) serve(ctx context.Context, ns *netns.Namespace, s Sandbox) error {
+	if len(s.Bridges) > 0 || r.server.Serves(s.ID) { // its names may have changed
+		r.refreshLinks()
+	}
 	if !s.DNS {
 		return r.stop(ctx, s.ID)
 	}
-	zones := r.zones()
+	if slices.ContainsFunc(s.Bridges, func(l BridgeLeg) bool { return len(l.Links) > 0 }) {
+		r.linked[s.ID] = true
+	}
+	view := r.view(s, r.hostResolvers())
 	if r.server.Serves(s.ID) {
-		r.refreshViews(zones)
+		r.server.SetView(s.ID, view)
 		return nil
 	}
 	udp, tcp, err := r.sockets(ctx, ns, s.ID)
 	if err != nil {
 		return fmt.Errorf("open DNS sockets: %w", err)
 	}
-	if err := r.server.Add(s.ID, r.view(s, zones, r.hostResolvers()), udp, tcp, r.dir.Inside(s.ID)); err != nil {
+	if err := r.server.Add(s.ID, view, udp, tcp, r.dir.Inside(s.ID)); err != nil {
 		udp.Close()
 		tcp.Close()
 		return err
-	}
-	if len(s.Bridges) > 0 { // others on the bridge learn its names
-		r.refreshViews(zones)
 	}
 	return nil
 }
@@ -150,6 +154,7 @@ func (r *resolver) storedSockets(id string) (net.PacketConn, net.Listener, bool)
 func (r *resolver) stop(ctx context.Context, id string) error {
 	served := r.server.Serves(id)
 	r.server.Remove(id)
+	delete(r.linked, id)
 	var err error
 	for _, proto := range []string{"udp", "tcp"} {
 		name := dnsStorePrefix + id + "/" + proto
@@ -176,22 +181,35 @@ func closeFDs(fds map[string]int) {
 }
 
 // update gives every served sandbox the names of the present config.
-func (r *resolver) update() { r.refreshViews(r.zones()) }
-
-func (r *resolver) refreshViews(zones map[string]*dns.Zone) {
-	resolvers := r.hostResolvers()
-	for b := range r.sandboxes {
+func (r *resolver) update() {
+	r.updateZones()
+	r.resolvers = r.hostResolvers()
+	for id, b := range r.sandboxes {
 		if b.spec.DNS {
-			r.server.SetView(b.spec.ID, r.view(b.spec, zones, resolvers))
+			r.server.SetView(id, r.view(b.spec, r.resolvers))
 		}
 	}
 }
 
+// refreshLinks points aliases at the present addresses of their containers.
+func (r *resolver) refreshLinks() {
+	for id := range r.linked {
+		if b := r.sandboxes[id]; b != nil {
+			r.server.SetView(id, r.view(b.spec, r.hostResolvers()))
+		}
+	}
+}
+
+// hostChanged reports whether the node has other resolvers than at the last update.
+func (r *resolver) hostChanged() bool {
+	return len(r.sandboxes) > 0 && !slices.Equal(r.resolvers, r.hostResolvers())
+}
+
 // view is what a sandbox resolves.
-func (r *resolver) view(s Sandbox, zones map[string]*dns.Zone, resolvers []netip.AddrPort) *dns.View {
+func (r *resolver) view(s Sandbox, resolvers []netip.AddrPort) *dns.View {
 	v := &dns.View{Bare: slices.ContainsFunc(s.SearchDNS, func(n string) bool { return n != "." }) || len(s.Upstreams) > 0, Upstreams: r.upstreams(s, resolvers)}
 	for _, l := range s.Legs {
-		if z := zones[l.NetworkID]; z != nil {
+		if z := r.zones[l.NetworkID].zone; z != nil {
 			v.Zones = append(v.Zones, z)
 		}
 	}
@@ -199,7 +217,7 @@ func (r *resolver) view(s Sandbox, zones map[string]*dns.Zone, resolvers []netip
 		if z := r.bridges.LinkZone(b); z != nil {
 			v.Zones = append(v.Zones, z)
 		}
-		if z := zones[b.BridgeID]; z != nil {
+		if z := r.bridges.Zone(b.BridgeID); z != nil {
 			v.Zones = append(v.Zones, z)
 		}
 	}
@@ -253,22 +271,18 @@ type cachedZone struct {
 	zone *dns.Zone
 }
 
-// zones builds the names of all networks and bridges.
-func (r *resolver) zones() map[string]*dns.Zone {
-	out := map[string]*dns.Zone{}
-	old := r.zoneCache
-	r.zoneCache = make(map[string]cachedZone, len(r.cfg.Networks))
+// updateZones builds the names of the overlay networks that changed.
+func (r *resolver) updateZones() {
+	old := r.zones
+	r.zones = make(map[string]cachedZone, len(r.cfg.Networks))
 	for i := range r.cfg.Networks {
 		nw := &r.cfg.Networks[i]
 		c := old[nw.ID]
 		if c.zone == nil || c.of != nw && !sameNetwork(c.of, nw) {
-			c = cachedZone{of: nw, zone: networkZone(nw)}
+			c.zone = networkZone(nw)
 		}
-		r.zoneCache[nw.ID] = c
-		out[nw.ID] = c.zone
+		r.zones[nw.ID] = cachedZone{of: nw, zone: c.zone}
 	}
-	r.bridges.AddZones(out)
-	return out
 }
 
 func networkZone(nw *Network) *dns.Zone {

@@ -21,6 +21,8 @@ type router struct {
 	vx   int
 	mtu  int
 
+	drift *namespaceWatch // nil until it is watched
+
 	// What was last written; nil when unknown.
 	routes map[link.RouteKey]link.Route
 	neighs map[link.NeighKey]link.MAC
@@ -59,6 +61,9 @@ func openRouter(file string, create bool) (*router, error) {
 }
 
 func (r *router) close() {
+	if r.drift != nil {
+		r.drift.Close()
+	}
 	if r.nft != nil {
 		r.nft.Close()
 	}

@@ -139,7 +139,7 @@ func (d *Driver) addSandbox(ctx context.Context, s Sandbox, ns *netns.Namespace)
 	old := d.sandboxes[s.ID]
 	d.sandboxes[s.ID] = &sandbox{spec: s}
 	if fresh {
-		d.sandboxes[s.ID].applied = d.linkStates(s)
+		d.sandboxes[s.ID].applied = d.states
 	}
 	delete(d.waiting, s.ID)
 	if err := d.mesh.setGateway(s.ID, gateway{s.Gateway4, s.Gateway6}); err != nil {
@@ -226,7 +226,7 @@ func (d *Driver) dismiss(ctx context.Context, id string) (*netns.Removal, error)
 	if b != nil {
 		p.Addresses = b.spec.addresses()
 		if len(b.spec.Bridges) > 0 {
-			d.resolver.update() // its names on bridges are answered to others
+			d.resolver.refreshLinks()
 		}
 	}
 	err = errors.Join(err, d.mesh.setGateway(id, gateway{}), d.applyBridgePorts())

@@ -8,6 +8,10 @@ import (
 
 	"github.com/containerd/errdefs"
 
+	"errors"
+
+	"golang.org/x/sys/unix"
+
 	"skein/overlay/endpoint"
 	"skein/overlay/ident"
 	"skein/overlay/link"
@@ -45,7 +49,10 @@ func (n *Networks) spec(id string, l Endpoint) (endpoint.Spec, error) {
 		Outer: conn, OuterName: ident.BridgePort(id, l.BridgeID), MAC: l.mac(), MTU: cmp.Or(b.MTU, br.MTU),
 		Custom: &endpoint.Custom{NetworkID: l.BridgeID, Device: l.Device, DevicePrefix: l.DevicePrefix, Sysctls: l.Sysctls, IPv6: l.Addr6.IsValid()},
 		Attach: func(dev int) error {
-			if err := conn.SetMaster(dev, br.Index, true); err != nil {
+			if err := conn.SetMaster(dev, br.Index, true); errors.Is(err, unix.EXFULL) {
+				return fmt.Errorf("network %s is full: a Linux bridge has 1,023 ports. Put further containers on another network (\"docker network create\"): %w",
+					b.zoneName(), errdefs.ErrResourceExhausted)
+			} else if err != nil {
 				return err
 			}
 			return conn.Do([]link.Message{link.SetIsolated(dev, n.isolates(b))})
@@ -96,7 +103,15 @@ func anywhere(six bool) netip.Prefix {
 }
 
 // Attach records the endpoints of a sandbox whose devices exist. ApplyPorts publishes their ports.
-func (n *Networks) Attach(id string, endpoints []Endpoint) { n.endpoints[id] = endpoints }
+func (n *Networks) Attach(id string, endpoints []Endpoint) {
+	n.replaceNames(n.endpoints[id], endpoints)
+	n.portsChanged = n.portsChanged || publishes(n.endpoints[id]) || publishes(endpoints)
+	n.endpoints[id] = endpoints
+}
+
+func publishes(endpoints []Endpoint) bool {
+	return slices.ContainsFunc(endpoints, func(l Endpoint) bool { return len(l.Ports) > 0 })
+}
 
 // Detach forgets a sandbox and deletes its macvlans. It returns the bridge ports that the caller must delete: for an unknown sandbox,
 // one on each bridge.
@@ -115,6 +130,7 @@ func (n *Networks) Detach(id string) ([]netns.Device, error) {
 		}
 	}
 	err := n.deleteMacvlans(id)
+	n.Attach(id, nil)
 	delete(n.endpoints, id)
 	return ports, err
 }

@@ -125,6 +125,16 @@ func (n *Networks) deleteMacvlans(id string) error {
 	return err
 }
 
+// LacksMacvlans reports whether HasMacvlans is false for any sandbox.
+func (n *Networks) LacksMacvlans() bool {
+	for id, endpoints := range n.endpoints {
+		if len(endpoints) > 0 && !n.HasMacvlans(id) {
+			return true
+		}
+	}
+	return false
+}
+
 // HasMacvlans reports whether a sandbox has all its macvlans. It looks inside, because they have no outer end.
 func (n *Networks) HasMacvlans(id string) bool {
 	want := 0

@@ -7,28 +7,41 @@ import (
 	"skein/overlay/dns"
 )
 
-// AddZones adds the DNS zone of each network to out, by network id.
-func (n *Networks) AddZones(out map[string]*dns.Zone) {
-	for id, br := range n.byID {
-		z := dns.NewZone(br.zoneName())
-		for _, p := range append([]netip.Prefix{br.Subnet4, br.Subnet6}, br.More...) {
-			if p.IsValid() {
-				z.Subnets = append(z.Subnets, p)
-			}
+// Zone returns the names on a network, or nil. It follows the endpoints until the next Set.
+func (n *Networks) Zone(id string) *dns.Zone { return n.zones[id] }
+
+func (b Network) newZone() *dns.Zone {
+	subnets := append([]netip.Prefix{b.Subnet4, b.Subnet6}, b.More...)
+	return dns.NewZone(b.zoneName(), slices.DeleteFunc(subnets, func(p netip.Prefix) bool { return !p.IsValid() })...)
+}
+
+// replaceNames changes the names of a sandbox. It adds first, so that a name that stays is never missing.
+func (n *Networks) replaceNames(old, now []Endpoint) {
+	for _, l := range now {
+		z := n.zones[l.BridgeID]
+		if z == nil || len(l.Names) == 0 {
+			continue
 		}
-		out[id] = z
+		for _, name := range dns.Unique(l.Names) {
+			z.Add(name, false, l.Addr4.Addr(), l.Addr6.Addr())
+		}
+		z.Point(l.Addr4.Addr(), l.Names[0], false)
+		z.Point(l.Addr6.Addr(), l.Names[0], false)
 	}
-	for _, endpoints := range n.endpoints {
-		for _, l := range endpoints {
-			z := out[l.BridgeID]
-			if z == nil || len(l.Names) == 0 {
-				continue
+	for _, l := range old {
+		z := n.zones[l.BridgeID]
+		if z == nil {
+			continue
+		}
+		for _, name := range dns.Unique(l.Names) {
+			z.Remove(name, l.Addr4.Addr(), l.Addr6.Addr())
+		}
+		for _, six := range []bool{false, true} {
+			if !slices.ContainsFunc(now, func(o Endpoint) bool {
+				return o.BridgeID == l.BridgeID && len(o.Names) > 0 && o.addr(six) == l.addr(six)
+			}) {
+				z.Unpoint(l.addr(six))
 			}
-			for _, name := range dns.Unique(l.Names) {
-				z.Add(name, false, l.Addr4.Addr(), l.Addr6.Addr())
-			}
-			z.Point(l.Addr4.Addr(), l.Names[0], false)
-			z.Point(l.Addr6.Addr(), l.Names[0], false)
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/containerd/errdefs"
 	"golang.org/x/sys/unix"
 
+	"skein/overlay/dns"
 	"skein/overlay/host"
 	"skein/overlay/ident"
 	"skein/overlay/link"
@@ -30,15 +31,78 @@ type Networks struct {
 	byID      map[string]Network
 	endpoints map[string][]Endpoint // by sandbox id
 	tables    [2]familyTable        // IPv4 and IPv6
+	zones     map[string]*dns.Zone  // by network id
+	// portsChanged is true while the tables lack a change of published ports.
+	portsChanged bool
 }
 
 // New returns an empty set of networks. It records changed ports in flows.
 func New(h *host.Host, settings *host.Settings, flows *host.PortFlows, dir netns.Dir) *Networks {
-	return &Networks{host: h, settings: settings, flows: flows, dir: dir, endpoints: map[string][]Endpoint{}}
+	return &Networks{host: h, settings: settings, flows: flows, dir: dir, byID: map[string]Network{}, zones: map[string]*dns.Zone{}, endpoints: map[string][]Endpoint{}}
 }
 
 // Set makes the node have exactly these networks, by id, and keeps the map.
-func (n *Networks) Set(want map[string]Network) error { return n.apply(want, false) }
+func (n *Networks) Set(want map[string]Network) error {
+	err := n.apply(want, false)
+	clear(n.zones)
+	for id, b := range n.byID {
+		n.zones[id] = b.newZone()
+	}
+	for _, endpoints := range n.endpoints {
+		n.replaceNames(nil, endpoints)
+	}
+	return err
+}
+
+// Add sets up a new network and leaves the others alone. After an error Repair tries it again, unless it is removed.
+func (n *Networks) Add(b Network) error {
+	n.byID[b.ID], n.zones[b.ID] = b, b.newZone()
+	links, err := n.linksOf(b)
+	if err == nil {
+		err = n.ensureDevice(links, b)
+	}
+	if err != nil {
+		return fmt.Errorf("local network %s (%s): %w", b.zoneName(), b.ID, err)
+	}
+	if b.Macvlan == nil && b.Subnet4.IsValid() {
+		err = n.settings.Forward4()
+	}
+	if b.Macvlan == nil && b.Subnet6.IsValid() {
+		err = errors.Join(err, n.settings.Forward6())
+	}
+	return errors.Join(err, n.changeTables(b, nft.AddBridge))
+}
+
+// Remove deletes a network without endpoints and leaves the others alone. An unknown one is not an error.
+func (n *Networks) Remove(id string) error {
+	b, ok := n.byID[id]
+	if !ok {
+		return nil
+	}
+	delete(n.byID, id)
+	delete(n.zones, id)
+	links, err := n.linksOf(b)
+	if links[b.Name].Alias == ident.BridgeAlias+id {
+		err = errors.Join(err, n.host.Conn.DelLink(b.Name))
+	}
+	return errors.Join(err, n.releaseExternal(links, b), n.changeTables(b, nft.RemoveBridge))
+}
+
+// linksOf returns those of the devices that a network names which exist.
+func (n *Networks) linksOf(b Network) (map[string]link.Link, error) {
+	names, links := []string{b.Name}, map[string]link.Link{}
+	if b.Macvlan != nil && b.Macvlan.On != "" {
+		names = append(names, b.Macvlan.On)
+	}
+	for _, name := range names {
+		if l, err := n.host.Conn.Link(name); err == nil {
+			links[name] = l
+		} else if !errors.Is(err, unix.ENODEV) {
+			return nil, err
+		}
+	}
+	return links, nil
+}
 
 // Repair applies the networks again without trusting what it remembers of the kernel.
 func (n *Networks) Repair() error { return n.apply(n.byID, true) }
@@ -81,7 +145,8 @@ func (n *Networks) apply(want map[string]Network, full bool) error {
 
 // Teardown deletes all of Skein's bridges with their ports and tables, including those of an earlier daemon.
 func (n *Networks) Teardown() error {
-	n.byID, n.tables = nil, [2]familyTable{}
+	n.byID, n.tables = map[string]Network{}, [2]familyTable{}
+	clear(n.zones)
 	clear(n.endpoints)
 	err := n.host.DeleteLinks(func(name string, l link.Link) bool {
 		return strings.HasPrefix(name, ident.BridgePrefix) || strings.HasPrefix(l.Alias, ident.BridgeAlias)
@@ -160,7 +225,7 @@ func (n *Networks) ensureBridge(links map[string]link.Link, b Network) error {
 			return err
 		}
 	}
-	if err := n.bridgeSysctls(b); err != nil {
+	if err := n.bridgeSysctls(b, l.Index); err != nil {
 		return err
 	}
 	msgs := []link.Message{link.Up(l.Index)}
@@ -200,7 +265,7 @@ func (n *Networks) separate(links map[string]link.Link, b Network) error {
 	return n.host.Conn.Do(msgs)
 }
 
-func (n *Networks) bridgeSysctls(b Network) error {
+func (n *Networks) bridgeSysctls(b Network, device int) error {
 	set := map[string]string{"ipv6/conf/" + b.Name + "/accept_ra?": "0"}
 	if b.Subnet4.IsValid() {
 		set["ipv4/conf/"+b.Name+"/route_localnet"] = "1"
@@ -208,5 +273,5 @@ func (n *Networks) bridgeSysctls(b Network) error {
 	if b.Subnet6.IsValid() {
 		set["ipv6/conf/"+b.Name+"/disable_ipv6"] = "0"
 	}
-	return n.host.NS.Sysctl(set)
+	return n.host.Conn.DeviceSysctl(device, set)
 }

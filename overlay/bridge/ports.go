@@ -15,12 +15,42 @@ const tableName = "skein_bridge"
 // familyTable is one family of skein_bridge; no table: there is no bridge with that family.
 type familyTable struct {
 	table    *nft.Table
-	params   []nft.BridgeParams
+	params   []nft.BridgeParams // nil after single changes
 	filtered bool
 }
 
 // ApplyPorts publishes exactly the ports of the attached endpoints.
-func (n *Networks) ApplyPorts() error { return n.applyTables(false) }
+func (n *Networks) ApplyPorts() error {
+	if !n.portsChanged {
+		return nil
+	}
+	var err error
+	for i, t := range n.tables {
+		if t.table != nil {
+			n.fillPorts(t.table, i == 1)
+			err = errors.Join(err, n.sync(t.table, false))
+		}
+	}
+	n.portsChanged = err != nil
+	return err
+}
+
+// changeTables applies nft.AddBridge or nft.RemoveBridge, and builds a table anew where that is not enough.
+func (n *Networks) changeTables(b Network, change func(*nft.Table, nft.BridgeParams) bool) (err error) {
+	for _, six := range []bool{false, true} {
+		t := &n.tables[btoi(six)]
+		p, ok := b.params(six)
+		if !ok {
+			continue
+		}
+		if t.params = nil; t.table != nil && change(t.table, p) {
+			err = errors.Join(err, n.sync(t.table, false))
+		} else {
+			err = errors.Join(err, n.applyTable(six, false))
+		}
+	}
+	return err
+}
 
 // applyTables writes table skein_bridge of both families, or deletes it where there is no bridge.
 func (n *Networks) applyTables(full bool) error {
@@ -48,8 +78,12 @@ func (n *Networks) applyTable(six, full bool) error {
 		t.table, t.params, t.filtered = nft.BridgeTable(six, filtered, params), params, filtered
 	}
 	n.fillPorts(t.table, six)
-	_, err := n.host.NFT.Sync(t.table, full)
-	n.flows.Note(t.table.Set("ports"), t.table.Set("host_ports"))
+	return n.sync(t.table, full)
+}
+
+func (n *Networks) sync(t *nft.Table, full bool) error {
+	_, err := n.host.NFT.Sync(t, full)
+	n.flows.Note(t.Set("ports"), t.Set("host_ports"))
 	return err
 }
 
@@ -67,17 +101,22 @@ func (n *Networks) filtersBridges(six bool) bool {
 func (n *Networks) Params(six bool) []nft.BridgeParams {
 	var out []nft.BridgeParams
 	for _, b := range n.byID {
-		p := nft.BridgeParams{Device: b.Name, Subnet: b.Subnet4.Masked(), Internal: b.Internal, Separate: b.Separate, Plain: b.Plain,
-			Source: b.Host4, Routed: b.Mode4 == ModeRouted, Unprotected: b.Mode4 == ModeUnprotected, Trusted: b.Trusted}
-		if six {
-			p.Subnet, p.Source, p.Routed, p.Unprotected = b.Subnet6.Masked(), b.Host6, b.Mode6 == ModeRouted, b.Mode6 == ModeUnprotected
-		}
-		if p.Subnet.IsValid() && b.Macvlan == nil {
+		if p, ok := b.params(six); ok {
 			out = append(out, p)
 		}
 	}
 	slices.SortFunc(out, func(a, b nft.BridgeParams) int { return strings.Compare(a.Device, b.Device) })
 	return out
+}
+
+// params returns false for a network that has no rules in the family.
+func (b Network) params(six bool) (nft.BridgeParams, bool) {
+	p := nft.BridgeParams{Device: b.Name, Subnet: b.Subnet4.Masked(), Internal: b.Internal, Separate: b.Separate, Plain: b.Plain,
+		Source: b.Host4, Routed: b.Mode4 == ModeRouted, Unprotected: b.Mode4 == ModeUnprotected, Trusted: b.Trusted}
+	if six {
+		p.Subnet, p.Source, p.Routed, p.Unprotected = b.Subnet6.Masked(), b.Host6, b.Mode6 == ModeRouted, b.Mode6 == ModeUnprotected
+	}
+	return p, p.Subnet.IsValid() && b.Macvlan == nil
 }
 
 func (n *Networks) fillPorts(t *nft.Table, six bool) {

@@ -108,13 +108,13 @@ func answerService(m *dns.Msg, q dns.Question, z *Zone, r Record, port, proto, n
 		return
 	}
 	full := name
-	if short, cut := strings.CutSuffix(name, z.suffix); !cut || z.names[short].Addrs == nil {
+	if short, cut := strings.CutSuffix(name, z.suffix); !cut || !z.hasAddrs(short) {
 		full = name + z.suffix
 	}
 	listed := map[string]bool{}
 	for _, a := range r.Addrs {
 		target := full
-		if p := z.ptr[a]; !r.Stable && p.name != "" {
+		if p, _ := z.pointer(a); !r.Stable && p.name != "" {
 			target = p.name
 		}
 		target = dns.Fqdn(target)

@@ -1,22 +1,26 @@
 // Package dns answers containers' name queries from given tables and passes foreign names on.
 //
 // A Server owns the sockets handed to it and their goroutines until Remove or Close. What a client sees is a View: an ordered list of
-// zones, one per network of its container. Views and zones are immutable; a new one replaces the old at once and no query waits for it.
+// zones, one per network of its container. Views are immutable; a new one replaces the old at once and no query waits for it.
 // Names of a zone are never passed on to foreign resolvers. Used by package overlay.
 package dns
 
 import (
 	"net/netip"
+	"slices"
 	"strings"
+	"sync"
 )
 
-// Zone holds the names of one network.
+// Zone holds the names of one network. Safe for concurrent use.
 type Zone struct {
 	Subnets []netip.Prefix
 	name    string // canonical; every name of the zone is also known as NAME.name
 	suffix  string
-	names   map[string]Record
-	ptr     map[netip.Addr]pointer
+
+	mu    sync.RWMutex
+	names map[string]Record
+	ptr   map[netip.Addr]pointer
 }
 
 // Record is what a name stands for.
@@ -40,7 +44,7 @@ type pointer struct {
 	stable bool
 }
 
-// NewZone makes an empty zone; it must not be changed after it has been given to a Server.
+// NewZone makes an empty zone.
 func NewZone(name string, subnets ...netip.Prefix) *Zone {
 	z := &Zone{Subnets: subnets, name: canonical(name), names: map[string]Record{}, ptr: map[netip.Addr]pointer{}}
 	if z.name != "" {
@@ -51,6 +55,8 @@ func NewZone(name string, subnets ...netip.Prefix) *Zone {
 
 // Expect makes room for so many names and addresses before the first is added.
 func (z *Zone) Expect(names, addrs int) {
+	z.mu.Lock()
+	defer z.mu.Unlock()
 	if len(z.names)+len(z.ptr) == 0 {
 		z.names, z.ptr = make(map[string]Record, names), make(map[netip.Addr]pointer, addrs)
 	}
@@ -58,6 +64,8 @@ func (z *Zone) Expect(names, addrs int) {
 
 // Add gives a name addresses, beside those that it has. Invalid addresses are left out, but the name exists all the same.
 func (z *Zone) Add(name string, stable bool, addrs ...netip.Addr) {
+	z.mu.Lock()
+	defer z.mu.Unlock()
 	name = canonical(name)
 	if name == "" {
 		return
@@ -74,6 +82,8 @@ func (z *Zone) Add(name string, stable bool, addrs ...netip.Addr) {
 
 // Serve tells which ports a name that was added has, for SRV queries.
 func (z *Zone) Serve(name string, ports []Port) {
+	z.mu.Lock()
+	defer z.mu.Unlock()
 	name = canonical(name)
 	if r, ok := z.names[name]; ok && len(ports) > 0 {
 		r.Ports = ports
@@ -83,13 +93,53 @@ func (z *Zone) Serve(name string, ports []Port) {
 
 // Point sets the name that a reverse query for the address gets. Stable is like a Record's.
 func (z *Zone) Point(a netip.Addr, name string, stable bool) {
+	z.mu.Lock()
+	defer z.mu.Unlock()
 	if name = canonical(name); a.IsValid() && name != "" {
 		z.ptr[a] = pointer{name + z.suffix, stable}
 	}
 }
 
+// Remove undoes one Add. A name goes with its last address.
+func (z *Zone) Remove(name string, addrs ...netip.Addr) {
+	z.mu.Lock()
+	defer z.mu.Unlock()
+	name = canonical(name)
+	r := z.names[name]
+	for _, a := range addrs {
+		if i := slices.Index(r.Addrs, a); i >= 0 {
+			r.Addrs = slices.Concat(r.Addrs[:i], r.Addrs[i+1:]) // a copy: queries may hold the list
+		}
+	}
+	if z.names[name] = r; len(r.Addrs) == 0 {
+		delete(z.names, name)
+	}
+}
+
+// Unpoint undoes Point.
+func (z *Zone) Unpoint(a netip.Addr) {
+	z.mu.Lock()
+	defer z.mu.Unlock()
+	delete(z.ptr, a)
+}
+
+func (z *Zone) hasAddrs(name string) bool {
+	z.mu.RLock()
+	defer z.mu.RUnlock()
+	return z.names[name].Addrs != nil
+}
+
+func (z *Zone) pointer(a netip.Addr) (pointer, bool) {
+	z.mu.RLock()
+	defer z.mu.RUnlock()
+	p, ok := z.ptr[a]
+	return p, ok
+}
+
 // lookup finds a canonical name.
 func (z *Zone) lookup(name string) (Record, bool) {
+	z.mu.RLock()
+	defer z.mu.RUnlock()
 	if r, ok := z.names[name]; ok {
 		return r, true
 	}
@@ -145,7 +195,7 @@ func (v *View) find(name string) (*Zone, Record, bool) {
 // reverse finds an address's name; local tells that the address belongs to one of the networks even if it has no name.
 func (v *View) reverse(a netip.Addr) (p pointer, local bool) {
 	for _, z := range v.Zones {
-		if p, ok := z.ptr[a]; ok {
+		if p, ok := z.pointer(a); ok {
 			return p, true
 		}
 		local = local || z.contains(a)

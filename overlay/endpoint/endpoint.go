@@ -125,10 +125,7 @@ func (s Spec) configureOuter(outer link.Link, made bool) error {
 	if s.NoProxyDelay {
 		set[link.ProxyDelayKey(s.OuterName)] = "0"
 	}
-	if len(set) == 0 {
-		return nil
-	}
-	return s.Outer.NS.Sysctl(set)
+	return s.Outer.DeviceSysctl(outer.Index, set)
 }
 
 // pair makes both ends unless they are there, the outer one up, and returns the inner one.

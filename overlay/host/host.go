@@ -19,6 +19,7 @@ type Host struct {
 
 	audit  *link.Audit
 	owners socketOwners
+	view   view
 }
 
 // Open connects to the network namespace mounted at path, or to that of this process if path is empty.
@@ -36,6 +37,9 @@ func Open(path string) (*Host, error) {
 	if h.Conn, err = link.Dial(h.NS); err == nil {
 		h.NFT, err = nft.NewSyncer(h.NS)
 	}
+	if err == nil {
+		h.view.monitor, err = link.NewMonitor(h.Conn, nil)
+	}
 	if err != nil {
 		h.Close()
 		return nil, err
@@ -47,6 +51,11 @@ func Open(path string) (*Host, error) {
 
 // Close releases the connections.
 func (h *Host) Close() {
+	h.view.mu.Lock()
+	defer h.view.mu.Unlock()
+	if h.view.monitor != nil {
+		h.view.monitor.Close()
+	}
 	if h.NFT != nil {
 		h.NFT.Close()
 	}

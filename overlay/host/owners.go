@@ -35,10 +35,11 @@ func (o *socketOwners) of(inodes []uint32) map[uint32]owner {
 		if n == 0 {
 			continue
 		}
-		if k, ok := o.known[n]; ok && k.lives() {
+		if k, ok := o.known[n]; ok && (k.pid == 0 || k.lives()) {
 			found[n] = k
 		} else {
 			missing["socket:["+strconv.FormatUint(uint64(n), 10)+"]"] = n
+			found[n] = owner{} // a tunnel's socket has no process, and is not looked for again
 		}
 	}
 	if len(missing) > 0 {

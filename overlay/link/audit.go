@@ -7,6 +7,8 @@ import (
 	"strings"
 	"sync"
 
+	"slices"
+
 	"golang.org/x/sys/unix"
 )
 
@@ -24,6 +26,7 @@ type Audit struct {
 	table    string
 	findings []Finding
 	more     int
+	sysctls  map[*NS]map[string]string // as they were read
 }
 
 // Finding is one difference between the record and the kernel.
@@ -44,7 +47,7 @@ func (f Finding) String() string {
 }
 
 // NewAudit returns one that lets writes be done, or with dry one that does not.
-func NewAudit(dry bool) *Audit { return &Audit{dry: dry} }
+func NewAudit(dry bool) *Audit { return &Audit{dry: dry, sysctls: map[*NS]map[string]string{}} }
 
 // Dry tells that nothing may be written.
 func (a *Audit) Dry() bool { return a.dry }
@@ -99,6 +102,8 @@ type watch struct {
 	audit   *Audit
 	objects map[string]map[string][]object // dumps by what was asked for, by key
 	deleted map[string]bool                // devices that would be deleted, or were
+
+	proxyDelays map[int]uint64 // nil: not read yet
 }
 
 // Watch has an audit look at the connection's writes, until Watch(nil). Whoever writes meanwhile is watched: use it under a lock.
@@ -130,7 +135,11 @@ func (c *Conn) Do(msgs []Message, ignore ...unix.Errno) error {
 	if w.audit.dry || len(send) == 0 {
 		return nil
 	}
-	clear(w.objects)
+	// A new route or neighbour changes nothing else. Listing all anew after each would make the repair of many quadratic.
+	if slices.ContainsFunc(send, func(m Message) bool { return m.Type != unix.RTM_NEWROUTE && m.Type != unix.RTM_NEWNEIGH }) {
+		clear(w.objects)
+		w.proxyDelays = nil
+	}
 	err := c.Socket.Do(send, ignore...)
 	if err != nil {
 		w.audit.Failed(first, err)
@@ -267,11 +276,11 @@ func (w *watch) list(c *Conn, cl *class, want object) ([]object, error) {
 func (n *NS) Watch(a *Audit) { n.watch.Store(a) }
 
 // auditSysctl drops the parameters that are as they should be, and all if nothing may be written. It runs inside the namespace.
-func auditSysctl(a *Audit, kv map[string]string) (change map[string]string) {
+func (n *NS) auditSysctl(a *Audit, kv map[string]string) (change map[string]string) {
 	change = map[string]string{}
 	for k, v := range kv {
 		path := strings.TrimSuffix(k, "?")
-		b, err := os.ReadFile("/proc/sys/net/" + path)
+		is, err := n.readSysctl(path)
 		if err != nil {
 			if os.IsNotExist(err) && path != k {
 				continue
@@ -283,7 +292,7 @@ func auditSysctl(a *Audit, kv map[string]string) (change map[string]string) {
 			change[k] = v // which tells the error
 			continue
 		}
-		if is := string(bytes.TrimSpace(b)); is != v {
+		if is != v {
 			a.Add("sysctl", "net/"+path, fmt.Sprintf("differs: is %s, want %s", is, v))
 			change[k] = v
 		}

@@ -26,7 +26,7 @@ func (c Conf4) Key(device string) string {
 const inetConf = 1 // IFLA_INET_CONF
 
 // SetConf4 is the request that changes settings of a device. It costs a hundredth of writing the files under /proc, whose directory the
-// kernel makes when it is first looked at. Audits compare the files only.
+// kernel makes when it is first looked at. Audits compare DeviceSysctl only.
 func SetConf4(dev int, conf map[Conf4]uint32) Message {
 	body := Attrs{b: ifinfo(dev, 0, 0)}
 	body.Nest(unix.IFLA_AF_SPEC, nil, func(f *Attrs) {

@@ -171,7 +171,7 @@ func station(o object) string {
 // links lists devices by index and by name.
 func (w *watch) links(c *Conn) (map[string][]object, error) {
 	cl := &class{header: unix.SizeofIfInfomsg, typ: unix.RTM_NEWLINK,
-		list: func(object) Message { return Message{Type: unix.RTM_GETLINK, Body: ifinfo(0, 0, 0)} },
+		list: func(object) Message { return listLinks() },
 		key:  func(o object) string { return fmt.Sprint(u32(o.body[4:])) }}
 	if _, err := w.list(c, cl, object{body: ifinfo(0, 0, 0)}); err != nil {
 		return nil, err

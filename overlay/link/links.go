@@ -52,7 +52,7 @@ type Link struct {
 // Links lists all devices of the namespace by name.
 func (c *Conn) Links() (map[string]Link, error) {
 	out := map[string]Link{}
-	err := c.Dump(Message{Type: unix.RTM_GETLINK, Body: ifinfo(0, 0, 0)}, func(t uint16, b []byte) error {
+	err := c.Dump(listLinks(), func(t uint16, b []byte) error {
 		if t == unix.RTM_NEWLINK {
 			l := parseLink(b)
 			out[l.Name] = l
@@ -74,6 +74,23 @@ func (c *Conn) Link(name string) (Link, error) {
 		return Link{}, fmt.Errorf("find link %s: %w", name, err)
 	}
 	return parseLink(body), nil
+}
+
+// LinkByIndex finds one device; a missing one is unix.ENODEV.
+func (c *Conn) LinkByIndex(index int) (Link, error) {
+	_, body, err := c.Get(Message{Type: unix.RTM_GETLINK, Body: ifinfo(index, 0, 0)})
+	if err != nil {
+		return Link{}, fmt.Errorf("find link %d: %w", index, err)
+	}
+	return parseLink(body), nil
+}
+
+// listLinks is the request for all devices, without their statistics.
+func listLinks() Message {
+	const skipStats = 1 << 3 // RTEXT_FILTER_SKIP_STATS
+	b := Attrs{b: ifinfo(0, 0, 0)}
+	b.U32(unix.IFLA_EXT_MASK, skipStats)
+	return Message{Type: unix.RTM_GETLINK, Body: b.b}
 }
 
 func parseLink(b []byte) Link {

@@ -172,7 +172,7 @@ func onThread(fn func() error) error {
 func (n *NS) Sysctl(kv map[string]string) error {
 	return n.Do(func() error {
 		if a := n.watch.Load(); a != nil {
-			kv = auditSysctl(a, kv)
+			kv = n.auditSysctl(a, kv)
 		}
 		for k, v := range kv {
 			optional := k[len(k)-1] == '?'
@@ -202,15 +202,10 @@ func writeFile(path, v string) error {
 // ReadSysctl reads one value without its line end.
 func (n *NS) ReadSysctl(key string) (string, error) {
 	var v string
-	err := n.Do(func() error {
-		b, err := os.ReadFile("/proc/sys/net/" + key)
-		if err != nil {
+	err := n.Do(func() (err error) {
+		if v, err = n.readSysctl(key); err != nil {
 			return fmt.Errorf("read sysctl net/%s: %w", key, err)
 		}
-		for len(b) > 0 && b[len(b)-1] == '\n' {
-			b = b[:len(b)-1]
-		}
-		v = string(b)
 		return nil
 	})
 	return v, err

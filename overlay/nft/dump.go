@@ -10,6 +10,17 @@ import (
 	"skein/overlay/link"
 )
 
+// Generation is a number that the kernel raises with every change of a table of the namespace.
+func (s *Syncer) Generation() (uint32, error) {
+	_, b, err := s.sock.Get(message(unix.NFT_MSG_GETGEN, 0, unix.NFPROTO_UNSPEC, func(*link.Attrs) {}))
+	for typ, v := range link.Parse(b[min(4, len(b)):]) {
+		if typ == unix.NFTA_GEN_ID {
+			return be32(v), nil
+		}
+	}
+	return 0, errors.Join(errors.New("the kernel names no generation of nftables"), err)
+}
+
 // Exists tells whether the kernel has a table of this name.
 func (s *Syncer) Exists(t *Table) (bool, error) {
 	s.mu.Lock()

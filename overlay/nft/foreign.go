@@ -51,6 +51,9 @@ func (s *Syncer) PassForward(devices []string) (changed bool, err error) {
 	if err != nil {
 		return false, fmt.Errorf("read foreign firewalls: %w", err)
 	}
+	if len(chains) == 0 {
+		return false, nil
+	}
 	want := map[string]Rule{}
 	for _, d := range devices {
 		want["iifname "+d] = passRule(expr.MetaKeyIIFNAME, d)

@@ -132,6 +132,10 @@ func newSet(t *Table, s *Set, id uint32) link.Message {
 			a.BE32(unix.NFTA_SET_DATA_TYPE, magic(s.Value))
 			a.BE32(unix.NFTA_SET_DATA_LEN, uint32(s.valueLen()))
 		}
+		if len(s.Key) == 1 && s.Key[0] == TypeIfname { // or nft lists the names as empty
+			const keyByteOrder, hostEndian = 0, 1
+			a.Bytes(unix.NFTA_SET_USERDATA, append([]byte{keyByteOrder, 4}, native(hostEndian)...))
+		}
 		if len(s.Key) > 1 {
 			a.Nest(unix.NFTA_SET_DESC, nil, func(d *link.Attrs) {
 				d.Nest(setDescConcat, nil, func(c *link.Attrs) {

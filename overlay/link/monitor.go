@@ -1,0 +1,76 @@
+package link
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+
+	"golang.org/x/sys/unix"
+)
+
+// monitorBuffer bounds the notifications that wait for a Monitor, in bytes. More than that counts as a change.
+const monitorBuffer = 256 << 10
+
+// Monitor reports whether devices, addresses, routes, rules or announced settings of a namespace changed. The kernel's notifications wait
+// in a socket until Changed is called, so they wake nobody. Not safe for concurrent use.
+type Monitor struct {
+	conn       *Conn
+	events     *Socket
+	neighbours func(Link) bool
+	relevant   map[int]bool // answers of neighbours, by device
+}
+
+// NewMonitor watches the namespace of c. Neighbours and forwarding entries count on the devices for which neighbours returns true, and on
+// none if it is nil: where the kernel learns them, they change all the time.
+func NewMonitor(c *Conn, neighbours func(Link) bool) (*Monitor, error) {
+	s, err := OpenSocket(c.NS, unix.NETLINK_ROUTE)
+	if err != nil {
+		return nil, err
+	}
+	groups := []int{unix.RTNLGRP_LINK, unix.RTNLGRP_IPV4_IFADDR, unix.RTNLGRP_IPV6_IFADDR, unix.RTNLGRP_IPV4_ROUTE, unix.RTNLGRP_IPV6_ROUTE,
+		unix.RTNLGRP_IPV4_RULE, unix.RTNLGRP_IPV6_RULE, unix.RTNLGRP_IPV4_NETCONF, unix.RTNLGRP_IPV6_NETCONF}
+	if neighbours != nil {
+		groups = append(groups, unix.RTNLGRP_NEIGH)
+	}
+	err = unix.SetsockoptInt(s.fd, unix.SOL_SOCKET, unix.SO_RCVBUF, monitorBuffer)
+	for _, g := range groups {
+		err = errors.Join(err, unix.SetsockoptInt(s.fd, unix.SOL_NETLINK, unix.NETLINK_ADD_MEMBERSHIP, g))
+	}
+	if err != nil {
+		s.Close()
+		return nil, fmt.Errorf("subscribe to network changes: %w", err)
+	}
+	return &Monitor{conn: c, events: s, neighbours: neighbours, relevant: map[int]bool{}}, nil
+}
+
+// Close ends the subscription.
+func (m *Monitor) Close() { m.events.Close() }
+
+// Changed reports whether something may have changed since the last call.
+func (m *Monitor) Changed() (changed bool) {
+	b := m.events.buf[:unix.NLMSG_HDRLEN+sizeofNdMsg] // the rest of a notification is of no interest
+	for range monitorBuffer / 64 {                    // more than can wait: a flood does not hold the caller
+		_, _, err := unix.Recvfrom(m.events.fd, b, unix.MSG_DONTWAIT)
+		if errors.Is(err, unix.EAGAIN) {
+			return changed
+		}
+		switch typ := binary.NativeEndian.Uint16(b[4:]); {
+		case err == nil && (typ == unix.RTM_NEWNEIGH || typ == unix.RTM_DELNEIGH):
+			changed = changed || m.hasNeighbours(int(u32(b[unix.NLMSG_HDRLEN+4:])))
+		default:
+			changed = true
+			clear(m.relevant)
+		}
+	}
+	return true
+}
+
+func (m *Monitor) hasNeighbours(device int) bool {
+	relevant, known := m.relevant[device]
+	if !known {
+		l, err := m.conn.LinkByIndex(device)
+		relevant = err != nil || m.neighbours(l)
+		m.relevant[device] = relevant
+	}
+	return relevant
+}

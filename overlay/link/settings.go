@@ -1,0 +1,151 @@
+package link
+
+import (
+	"encoding/binary"
+	"fmt"
+	"hash/fnv"
+	"maps"
+	"strconv"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+// Settings of devices are read by netlink. A lookup below /proc/sys/net walks the entries of all namespaces.
+
+// confIndex is the place of a setting among those that the kernel lists with a device.
+var confIndex = map[[2]string]int{
+	{"ipv4", "proxy_arp"}: int(ProxyARP) - 1, {"ipv4", "send_redirects"}: int(SendRedirects) - 1, {"ipv4", "rp_filter"}: int(RPFilter) - 1,
+	{"ipv4", "route_localnet"}: int(RouteLocalnet) - 1, {"ipv6", "accept_ra"}: 3, {"ipv6", "disable_ipv6"}: 26,
+}
+
+// DeviceSysctl is NS.Sysctl for settings of the device with the index. An audit compares them by netlink, and opens only the files of
+// those that differ.
+func (c *Conn) DeviceSysctl(device int, kv map[string]string) error {
+	if w := c.watch.Load(); w != nil {
+		kv = maps.Clone(kv)
+		maps.DeleteFunc(kv, func(key, want string) bool { return w.setting(c, device, key) == want })
+	}
+	if len(kv) == 0 {
+		return nil
+	}
+	return c.NS.Sysctl(kv)
+}
+
+// setting returns the value of a key like "ipv4/conf/eth0/rp_filter", or nothing if netlink does not show it.
+func (w *watch) setting(c *Conn, device int, key string) string {
+	family, _, _ := strings.Cut(key, "/")
+	name := strings.TrimSuffix(key[strings.LastIndexByte(key, '/')+1:], "?")
+	if family == "ipv4" && name == "proxy_delay" {
+		if w.proxyDelays == nil {
+			w.proxyDelays, _ = c.ProxyDelays() // after an error the files are read
+		}
+		if ms, ok := w.proxyDelays[device]; ok {
+			return strconv.FormatUint((ms+9)/10, 10)
+		}
+		return ""
+	}
+	i, known := confIndex[[2]string{family, name}]
+	links, _ := w.links(c)
+	for _, l := range links[strconv.Itoa(device)] {
+		conf, conf6 := deviceConf(l.attrs[unix.IFLA_AF_SPEC])
+		if family == "ipv6" {
+			conf = conf6
+		}
+		if known && len(conf) >= 4*(i+1) {
+			return strconv.Itoa(int(int32(u32(conf[4*i:]))))
+		}
+	}
+	return ""
+}
+
+// deviceConf finds the arrays of settings in a device's IFLA_AF_SPEC.
+func deviceConf(spec []byte) (v4, v6 []byte) {
+	return attribute(attribute(spec, unix.AF_INET), inetConf), attribute(attribute(spec, unix.AF_INET6), unix.IFLA_INET6_CONF)
+}
+
+func attribute(list []byte, typ uint16) []byte {
+	for t, v := range Parse(list) {
+		if t == typ {
+			return v
+		}
+	}
+	return nil
+}
+
+// ConfDigest returns a number that changes with any of net.ipv4.conf.DEVICE.* and net.ipv6.conf.DEVICE.*. The kernel announces few of them.
+func (c *Conn) ConfDigest() (uint64, error) {
+	h := fnv.New64a()
+	err := c.Dump(listLinks(), func(_ uint16, b []byte) error {
+		v4, v6 := deviceConf(attribute(b[min(len(b), unix.SizeofIfInfomsg):], unix.IFLA_AF_SPEC))
+		h.Write(v4)
+		h.Write(v6)
+		return nil
+	})
+	if err != nil {
+		return 0, fmt.Errorf("list settings of devices: %w", err)
+	}
+	return h.Sum64(), nil
+}
+
+// ProxyDelays returns what SetProxyDelay changes, in milliseconds by device.
+func (c *Conn) ProxyDelays() (map[int]uint64, error) {
+	out := map[int]uint64{}
+	header := []byte{unix.AF_INET, 0, 0, 0}
+	err := c.Dump(Message{Type: unix.RTM_GETNEIGHTBL, Body: header}, func(_ uint16, b []byte) error {
+		parms := attribute(b[min(len(b), len(header)):], neighTableParms)
+		if delay := attribute(parms, neighParmsProxy); len(delay) == 8 {
+			out[int(u32(attribute(parms, neighParmsDevice)))] = binary.NativeEndian.Uint64(delay)
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, fmt.Errorf("list settings of neighbour tables: %w", err)
+	}
+	return out, nil
+}
+
+// readSysctl reads a file inside the namespace. An audit remembers the value.
+func (n *NS) readSysctl(key string) (string, error) {
+	v, err := readFile("/proc/sys/net/" + key)
+	if a := n.watch.Load(); a != nil {
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		if a.sysctls[n] == nil {
+			a.sysctls[n] = map[string]string{}
+		}
+		a.sysctls[n][key] = v
+	}
+	return v, err
+}
+
+// SysctlsChanged reports whether a file below /proc/sys/net that was read during the audit has another value now.
+func (a *Audit) SysctlsChanged() (changed bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for ns, values := range a.sysctls {
+		err := ns.Do(func() error {
+			for key, was := range values {
+				is, _ := readFile("/proc/sys/net/" + key) // a missing file was remembered as empty
+				changed = changed || is != was
+			}
+			return nil
+		})
+		if changed || err != nil {
+			return true
+		}
+	}
+	return false
+}
+
+// readFile reads a short file under /proc in one call, without the space around its content.
+func readFile(path string) (string, error) {
+	fd, err := unix.Open(path, unix.O_RDONLY|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return "", err
+	}
+	defer unix.Close(fd)
+	var b [256]byte
+	n, err := unix.Read(fd, b[:])
+	return strings.TrimSpace(string(b[:max(n, 0)])), err
+}
