@@ -212,7 +212,7 @@ func (d *Driver) RemoveSandbox(ctx context.Context, id string) error {
 func (d *Driver) dismiss(ctx context.Context, id string) (*netns.Removal, error) {
 	b := d.sandboxes[id]
 	t := ident.Tag(id)
-	p := &netns.Removal{ID: id, Devices: []netns.Device{{Conn: d.host.Conn, Name: ident.GatewayPrefix + t}}}
+	p := &netns.Removal{ID: id, Devices: []netns.Device{{Conn: d.host.Deletions, Name: ident.GatewayPrefix + t}}}
 	err := d.resolver.stop(ctx, id)
 	for network, r := range d.networks.routers {
 		if b == nil || slices.ContainsFunc(b.spec.Legs, func(l Leg) bool { return l.NetworkID == network }) {

@@ -118,7 +118,7 @@ func publishes(endpoints []Endpoint) bool {
 func (n *Networks) Detach(id string) ([]netns.Device, error) {
 	var ports []netns.Device
 	add := func(network string) {
-		ports = append(ports, netns.Device{Conn: n.host.Conn, Name: ident.BridgePort(id, network)})
+		ports = append(ports, netns.Device{Conn: n.host.Deletions, Name: ident.BridgePort(id, network)})
 	}
 	endpoints, known := n.endpoints[id]
 	for _, l := range endpoints {

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"time"
+
 	"github.com/miekg/dns"
 )
 
@@ -55,7 +57,8 @@ func (s *Server) Add(id string, v *View, udp net.PacketConn, tcp net.Listener, i
 	b := &box{inside: inside}
 	b.view.Store(v)
 	h := dns.HandlerFunc(func(w dns.ResponseWriter, q *dns.Msg) { s.answer(b, w, q) })
-	b.servers = []*dns.Server{{PacketConn: udp, Handler: h, UDPSize: udpSize}, {Listener: &limited{Listener: tcp, slots: make(chan struct{}, maxTCP)}, Handler: h}}
+	// Without a long timeout the UDP server of every container would wake every two seconds.
+	b.servers = []*dns.Server{{PacketConn: udp, Handler: h, UDPSize: udpSize, ReadTimeout: 24 * time.Hour}, {Listener: &limited{Listener: tcp, slots: make(chan struct{}, maxTCP)}, Handler: h}}
 	for _, srv := range b.servers {
 		started := make(chan struct{})
 		srv.NotifyStartedFunc = sync.OnceFunc(func() { close(started) })

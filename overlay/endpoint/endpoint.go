@@ -21,7 +21,7 @@ type Spec struct {
 	OuterName    string
 	MAC          link.MAC // of the inner end
 	MTU          int
-	IPv6         bool                         // keep IPv6 turned on for the inner end
+	IPv6         bool                         // keep IPv6 turned on for both ends
 	Inner        func(dev int) []link.Message // addresses and routes of the inner end
 	Attach       func(dev int) error          // connects the outer end to the network
 	Conf4        map[link.Conf4]uint32        // settings of the outer end
@@ -51,7 +51,7 @@ func Apply(n *netns.Namespace, links map[string]link.Link, specs []Spec) error {
 
 // RepairOuter configures an existing outer end again, in a way that an audit can compare.
 func (s Spec) RepairOuter(outer link.Link) error {
-	return errors.Join(s.configureOuter(outer, false), s.Attach(outer.Index))
+	return errors.Join(s.configureOuter(outer), s.Attach(outer.Index))
 }
 
 // removeSurplus deletes Skein's endpoints that specs does not list.
@@ -81,6 +81,11 @@ func ensure(n *netns.Namespace, links map[string]link.Link, s Spec) error {
 	if err != nil {
 		return err
 	}
+	if made {
+		if err := s.configureNewOuter(); err != nil {
+			return fmt.Errorf("configure outer end of %s: %w", inner.Name, err)
+		}
+	}
 	if err := s.prepare(n.NS, n.Conn, inner); err != nil {
 		return err
 	}
@@ -96,7 +101,9 @@ func ensure(n *netns.Namespace, links map[string]link.Link, s Spec) error {
 			return err
 		}
 	}
-	err = s.configureOuter(outer, made)
+	if !made {
+		err = s.configureOuter(outer)
+	}
 	if err == nil {
 		err = s.Attach(outer.Index)
 	}
@@ -106,19 +113,34 @@ func ensure(n *netns.Namespace, links map[string]link.Link, s Spec) error {
 	return nil
 }
 
-// configureOuter writes the settings of the outer end: of a new one by requests, which is much faster, else by files, which an audit compares.
-func (s Spec) configureOuter(outer link.Link, made bool) error {
-	if made {
-		var msgs []link.Message
-		if len(s.Conf4) > 0 {
-			msgs = append(msgs, link.SetConf4(outer.Index, s.Conf4))
+// configureNewOuter writes the settings of a new outer end and sets it up. Afterwards each change would make the kernel walk all IPv6
+// routes, and a device that needs no IPv6 would have added three to them.
+func (s Spec) configureNewOuter() error {
+	if !s.IPv6 {
+		if err := s.Outer.NS.Sysctl(map[string]string{"ipv6/conf/" + s.OuterName + "/disable_ipv6?": "1"}); err != nil {
+			return err
 		}
-		if s.NoProxyDelay {
-			msgs = append(msgs, link.SetProxyDelay(outer.Index, 0))
-		}
-		return s.Outer.Do(msgs)
 	}
+	outer, err := s.Outer.Link(s.OuterName)
+	if err != nil {
+		return err
+	}
+	var msgs []link.Message
+	if len(s.Conf4) > 0 {
+		msgs = append(msgs, link.SetConf4(outer.Index, s.Conf4))
+	}
+	if s.NoProxyDelay {
+		msgs = append(msgs, link.SetProxyDelay(outer.Index, 0))
+	}
+	return s.Outer.Do(append(msgs, link.Up(outer.Index)))
+}
+
+// configureOuter writes the settings of an existing outer end, in a way that an audit can compare.
+func (s Spec) configureOuter(outer link.Link) error {
 	set := map[string]string{}
+	if s.IPv6 {
+		set["ipv6/conf/"+s.OuterName+"/disable_ipv6"] = "0"
+	}
 	for c, v := range s.Conf4 {
 		set[c.Key(s.OuterName)] = strconv.FormatUint(uint64(v), 10)
 	}
@@ -128,7 +150,7 @@ func (s Spec) configureOuter(outer link.Link, made bool) error {
 	return s.Outer.DeviceSysctl(outer.Index, set)
 }
 
-// pair makes both ends unless they are there, the outer one up, and returns the inner one.
+// pair makes both ends unless they are there, and returns the inner one. A new outer end is down, an existing one up.
 func (s Spec) pair(n *netns.Namespace, links map[string]link.Link) (inner link.Link, made bool, err error) {
 	if n.Fresh { // nothing is there, unless an attempt before failed halfway
 		inner, err := s.newPair(n, links)
@@ -170,7 +192,7 @@ func (s Spec) newPair(n *netns.Namespace, links map[string]link.Link) (link.Link
 	if err != nil {
 		return link.Link{}, err
 	}
-	err = s.Outer.AddVeth(link.End{Name: s.OuterName, MAC: ident.OuterMAC, MTU: s.MTU}, link.End{NS: n.NS, Name: name, MAC: s.MAC, MTU: s.MTU})
+	err = s.Outer.AddVeth(link.End{Name: s.OuterName, MAC: ident.OuterMAC, MTU: s.MTU, Down: true}, link.End{NS: n.NS, Name: name, MAC: s.MAC, MTU: s.MTU})
 	if err != nil {
 		return link.Link{}, err
 	}

@@ -26,6 +26,7 @@ func (w *Firewall) Pass(devices []string, full bool) error {
 	if !full && slices.Equal(devices, w.passed) {
 		return nil
 	}
+	first := len(w.passed) == 0
 	changed, err := w.host.NFT.PassForward(devices)
 	if err != nil {
 		w.passed = nil
@@ -38,7 +39,7 @@ func (w *Firewall) Pass(devices []string, full bool) error {
 	case changed:
 		w.log.Info("removed the rules for container traffic from the host firewall")
 	}
-	if len(devices) == 0 {
+	if len(devices) == 0 || !full && !first {
 		return nil
 	}
 	return w.reportLegacy()

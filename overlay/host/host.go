@@ -14,8 +14,10 @@ import (
 type Host struct {
 	NS   *link.NS
 	Conn *link.Conn
-	NFT  *nft.Syncer
-	IPv6 bool // the kernel has IPv6
+	// Deletions is for deleting devices in the background, which holds a connection for 20 ms.
+	Deletions *link.Conn
+	NFT       *nft.Syncer
+	IPv6      bool // the kernel has IPv6
 
 	audit  *link.Audit
 	owners socketOwners
@@ -38,6 +40,9 @@ func Open(path string) (*Host, error) {
 		h.NFT, err = nft.NewSyncer(h.NS)
 	}
 	if err == nil {
+		h.Deletions, err = link.Dial(h.NS)
+	}
+	if err == nil {
 		h.view.monitor, err = link.NewMonitor(h.Conn, nil)
 	}
 	if err != nil {
@@ -58,6 +63,9 @@ func (h *Host) Close() {
 	}
 	if h.NFT != nil {
 		h.NFT.Close()
+	}
+	if h.Deletions != nil {
+		h.Deletions.Close()
 	}
 	if h.Conn != nil {
 		h.Conn.Close()

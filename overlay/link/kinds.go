@@ -39,6 +39,9 @@ func routeClass() *class {
 			if t, ok := o.attrs[unix.RTA_TABLE]; ok {
 				table = u32(t)
 			}
+			if o.body[5] == loopbackProtocol { // one for each device
+				return fmt.Sprintf("::1 %d %x", table, o.attrs[unix.RTA_OIF])
+			}
 			return fmt.Sprintf("%d %d/%d %x %d", o.body[0], o.body[5], o.body[1], o.attrs[unix.RTA_DST], table)
 		},
 		same: func(want, have object) bool { // IPv6 has no scopes

@@ -152,12 +152,16 @@ type End struct {
 	Name string
 	MAC  MAC
 	MTU  int
+	Down bool // AddVeth does not set it up
 }
 
 // AddVeth makes a pair whose ends are born and named in their namespaces. The end a is up; b must be set up by a connection into its
 // namespace, because the kernel refuses to open the peer before the pair is tied (ENOTCONN).
 func (c *Conn) AddVeth(a, b End) error {
 	body := Attrs{b: ifinfo(0, unix.IFF_UP, unix.IFF_UP)}
+	if a.Down {
+		body.b = ifinfo(0, 0, 0)
+	}
 	a.attrs(&body)
 	body.Nest(unix.IFLA_LINKINFO, nil, func(i *Attrs) {
 		i.Str(unix.IFLA_INFO_KIND, "veth")

@@ -174,23 +174,28 @@ func (n *NS) Sysctl(kv map[string]string) error {
 		if a := n.watch.Load(); a != nil {
 			kv = n.auditSysctl(a, kv)
 		}
-		for k, v := range kv {
-			optional := k[len(k)-1] == '?'
-			if optional {
-				k = k[:len(k)-1]
-			}
-			err := writeFile("/proc/sys/net/"+k, v)
-			if err != nil && !(optional && errors.Is(err, os.ErrNotExist)) {
-				return fmt.Errorf("set sysctl net/%s to %s: %w", k, v, err)
-			}
-		}
-		return nil
+		return writeSysctls(unix.AT_FDCWD, "/proc/sys/net/", kv)
 	})
 }
 
+// writeSysctls runs inside the namespace.
+func writeSysctls(dir int, prefix string, kv map[string]string) error {
+	for k, v := range kv {
+		optional := k[len(k)-1] == '?'
+		if optional {
+			k = k[:len(k)-1]
+		}
+		err := writeFile(dir, prefix+k, v)
+		if err != nil && !(optional && errors.Is(err, os.ErrNotExist)) {
+			return fmt.Errorf("set sysctl net/%s to %s: %w", k, v, err)
+		}
+	}
+	return nil
+}
+
 // writeFile writes a file under /proc in one call. The os package would ask the poller first, twice for each file.
-func writeFile(path, v string) error {
-	fd, err := unix.Open(path, unix.O_WRONLY|unix.O_CLOEXEC, 0)
+func writeFile(dir int, path, v string) error {
+	fd, err := unix.Openat(dir, path, unix.O_WRONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return err
 	}

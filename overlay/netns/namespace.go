@@ -77,7 +77,7 @@ func (n *Namespace) setUp(six bool) error {
 	if six {
 		set["ipv6/conf/default/disable_ipv6?"] = "0"
 	}
-	if err := n.NS.Sysctl(set); err != nil {
+	if err := n.NS.SysctlOnce(set); err != nil {
 		return err
 	}
 	return n.Conn.Do([]link.Message{link.Up(ident.Loopback)})
