@@ -339,6 +339,9 @@ func (b *builder) bind(index int, m specs.Mount, o options) error {
 	if o.idmap && b.plan.Trees == nil {
 		return fmt.Errorf("bind mount on %s: option idmap is not built here: %w", m.Destination, errdefs.ErrNotImplemented)
 	}
+	if _, given := b.plan.Trees[index]; given && o.prop == 0 { // cloned on the host, whose mount events it would share
+		o.prop, o.propRec = unix.MS_PRIVATE, true
+	}
 	b.propagate(src, m.Destination, o)
 	b.devBound = b.devBound || clean(m.Destination) == "dev"
 	if o.set|o.clr != 0 {

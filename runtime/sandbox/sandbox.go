@@ -64,6 +64,8 @@ type Input struct {
 	HasRoot bool
 	// Trees are prepared sources of bind mounts, whose descriptors come last.
 	Trees []Tree
+
+	template bool // see UseTemplate
 }
 
 // Tree is a detached mount for the bind mount of that index in Spec.Mounts.
@@ -211,7 +213,10 @@ func Compile(p *zygote.Program, in Input) (Output, error) {
 	}
 	plan := rootfs.Plan{Spec: s, Rootfs: in.Rootfs, Cgroups: in.Cgroups,
 		Shared: at.trees, Mounted: func(b rootfs.Built) error { return sysctls(p, s, b, !at.early) }}
-	in.prepared(&plan, at.fd)
+	if next := in.prepared(&plan, at.fd); in.template {
+		copyTemplate(p, next)
+		out.Flags, plan.AttachAt = out.Flags&^unix.CLONE_NEWNS, rootfs.TemplateRoot
+	}
 	if at.user {
 		in.Host, plan.BindDevices, plan.AttachAt = InUserNamespace(in.Host), true, "/usr" // where everybody may go; nothing of it is needed
 	}
@@ -237,8 +242,8 @@ func Compile(p *zygote.Program, in Input) (Output, error) {
 	return out, err
 }
 
-// prepared says which descriptors are mounts that the supervisor made.
-func (in Input) prepared(plan *rootfs.Plan, fd int) {
+// prepared says which descriptors are mounts that the supervisor made, and returns the one after them.
+func (in Input) prepared(plan *rootfs.Plan, fd int) int {
 	if in.Init {
 		fd++
 	}
@@ -247,12 +252,13 @@ func (in Input) prepared(plan *rootfs.Plan, fd int) {
 		fd++
 	}
 	if len(in.Trees) == 0 {
-		return
+		return fd
 	}
 	plan.Trees, plan.TreeDirs = map[int]int{}, map[int]bool{}
 	for i, t := range in.Trees {
 		plan.Trees[t.Mount], plan.TreeDirs[t.Mount] = fd+i, t.Dir
 	}
+	return fd + len(in.Trees)
 }
 
 // joinGroups moves the single-threaded child into its v1 groups through their tasks files, the cheap way, and closes all group handles.

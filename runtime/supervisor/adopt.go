@@ -92,7 +92,7 @@ func (c *container) load() error {
 	if c.rec.State.ID != c.id || c.cfg.ID != c.id || c.cfg.Spec == nil || c.cfg.Spec.Process == nil || c.cfg.Spec.Linux == nil {
 		return errors.New("incomplete")
 	}
-	f, err := c.srv.filter(c.cfg.Spec.Linux.Seccomp)
+	f, err := c.srv.filters.Compile(c.cfg.Spec.Linux.Seccomp)
 	if err != nil {
 		return err
 	}

@@ -288,7 +288,7 @@ func (c *container) compile(prog *zygote.Program, io *stdio, root *rootMount, st
 		}
 		opened = append(opened, fd)
 	}
-	if c.filter, err = c.srv.filter(spec.Linux.Seccomp); err != nil {
+	if c.filter, err = c.srv.filters.Compile(spec.Linux.Seccomp); err != nil {
 		return req, out, opened, err
 	}
 	var dirs []rootfs.CgroupDir
@@ -303,8 +303,10 @@ func (c *container) compile(prog *zygote.Program, io *stdio, root *rootMount, st
 	if err != nil {
 		return req, out, append(opened, treeFDs...), err
 	}
-	out, err = sandbox.Compile(prog, sandbox.Input{Host: c.srv.host, Spec: spec, Rootfs: c.cfg.Rootfs, Cgroups: dirs, Filter: c.filter,
-		Tasks: tasks, HasCgroup: cgroupAt >= 0, Init: c.cfg.Init, HasRoot: mounted >= 0, Trees: trees})
+	in := sandbox.Input{Host: c.srv.host, Spec: spec, Rootfs: c.cfg.Rootfs, Cgroups: dirs, Filter: c.filter,
+		Tasks: tasks, HasCgroup: cgroupAt >= 0, Init: c.cfg.Init, HasRoot: mounted >= 0, Trees: trees}
+	treeFDs = append(treeFDs, in.UseTemplate(c.srv.mounts)...)
+	out, err = sandbox.Compile(prog, in)
 	files := append(append([]int{}, io.child...), opened...)
 	if mounted >= 0 {
 		files = append(files, mounted)

@@ -2,8 +2,6 @@ package supervisor
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -17,7 +15,6 @@ import (
 	"time"
 
 	"github.com/containerd/errdefs"
-	"github.com/opencontainers/runtime-spec/specs-go"
 	"golang.org/x/sys/unix"
 
 	"skein/runtime"
@@ -68,8 +65,6 @@ const (
 	maxSessions = 1536
 	// maxContainers bounds the records of one node.
 	maxContainers = 4096
-	// maxFilters bounds the cache of compiled seccomp filters.
-	maxFilters = 64
 	// requestLimit bounds the wait for a client's request.
 	requestLimit = 10 * time.Second
 )
@@ -83,6 +78,8 @@ type server struct {
 	host    sandbox.Host
 	cgroups *cgroup.Host
 	nulls   *rootfs.Nulls
+	mounts  rootfs.Template
+	filters sandbox.Filters
 	groups  *cgroup.Pool
 	pool    *zygote.Pool
 	zygote  *zygote.Zygote
@@ -107,7 +104,6 @@ type server struct {
 	mu         sync.Mutex
 	attached   map[*session]bool
 	containers map[string]*container
-	filters    map[[32]byte]sandbox.Filter
 	stopping   bool
 
 	stop context.CancelFunc
@@ -164,7 +160,7 @@ func serve(cfg Config, given *os.File) error {
 func newServer(cfg Config) *server {
 	return &server{cfg: cfg, log: cfg.Logger, buffers: newPool(), boot: bootID(), slots: make(chan struct{}, maxConns),
 		flow:       flow{gate: newGate(), door: newHalt(), pumps: newHalt(), sessions: newHalt()},
-		containers: map[string]*container{}, attached: map[*session]bool{}, filters: map[[32]byte]sandbox.Filter{},
+		containers: map[string]*container{}, attached: map[*session]bool{},
 		store: fdStore{m: map[string]int{}}, orphans: newOrphans(), presence: newPresence()}
 }
 
@@ -189,6 +185,10 @@ func (s *server) run(st *state) error {
 		return err
 	}
 	defer s.nulls.Close()
+	if s.mounts, err = rootfs.NewTemplate(); err != nil {
+		s.log.Warn("containers will start more slowly the more there are", "err", err)
+	}
+	defer s.mounts.Close()
 	if s.cgroups, err = cgroup.Probe(); err != nil {
 		return err
 	}
@@ -347,32 +347,4 @@ func (s *server) events(ctx context.Context, w *wire, after uint64, free func())
 		s.log.Debug("event stream ended", "err", err)
 	}
 	return nil
-}
-
-// filter compiles a seccomp profile, once for equal ones.
-func (s *server) filter(p *specs.LinuxSeccomp) (sandbox.Filter, error) {
-	if p == nil {
-		return sandbox.Filter{}, nil
-	}
-	b, err := json.Marshal(p)
-	if err != nil {
-		return sandbox.Filter{}, err
-	}
-	key := sha256.Sum256(b)
-	s.mu.Lock()
-	f, ok := s.filters[key]
-	s.mu.Unlock()
-	if ok {
-		return f, nil
-	}
-	if f, err = sandbox.CompileSeccomp(p); err != nil {
-		return f, err
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if len(s.filters) >= maxFilters {
-		clear(s.filters)
-	}
-	s.filters[key] = f
-	return f, nil
 }
