@@ -28,10 +28,11 @@ import (
 )
 
 const (
-	namespace   = "skein"
-	snapshotter = "overlayfs"
-	lockWait    = 5 * time.Second // a daemon that just ended may still hold the database
-	unpackers   = 2               // layers extracted at once in the whole store: extraction is bound by the processor
+	namespace      = "skein"
+	snapshotter    = "overlayfs"
+	lockWait       = 5 * time.Second // a daemon that just ended may still hold the database
+	maxCollectRest = 2 * time.Second
+	unpackers      = 2 // layers extracted at once in the whole store: extraction is bound by the processor
 )
 
 // Config of a Store.
@@ -133,7 +134,7 @@ func open(cfg Config) (_ *store, err error) {
 		return nil, err
 	}
 	// Short: the directories of all layers must fit into the options of one mount.
-	s.overlay, err = overlay.NewSnapshotter(filepath.Join(cfg.Root, "o"))
+	s.overlay, err = overlay.NewSnapshotter(filepath.Join(cfg.Root, "o"), overlay.AsynchronousRemove) // files go once a collection, not once a snapshot
 	if err != nil {
 		return nil, err
 	}
@@ -216,7 +217,8 @@ func (s *store) removeLeftovers(ctx context.Context) error {
 	return s.collect(ctx)
 }
 
-// collectGarbage runs a collection after each removal; several removals share one.
+// collectGarbage runs a collection after each removal; several removals share one. A collection looks at everything in the store, so
+// it rests in proportion afterwards.
 func (s *store) collectGarbage() {
 	for {
 		select {
@@ -224,8 +226,13 @@ func (s *store) collectGarbage() {
 			return
 		case <-s.sweep:
 		}
+		began := time.Now()
 		if err := s.collect(s.ctx); err != nil && s.ctx.Err() == nil {
 			s.log.Warn("collect garbage", "err", err)
+		}
+		select {
+		case <-s.ctx.Done():
+		case <-time.After(min(20*time.Since(began), maxCollectRest)):
 		}
 	}
 }
