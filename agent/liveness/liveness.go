@@ -125,6 +125,9 @@ func (l *Liveness) Run(ctx context.Context) error {
 	defer cancel()
 	t := newTransport(ctx, l.cfg)
 	defer t.stop()
+	if err := l.awaitOthers(ctx, t); err != nil {
+		return err
+	}
 	list, err := memberlist.Create(l.config(t))
 	if err != nil {
 		cancel() // before stop waits
@@ -136,6 +139,24 @@ func (l *Liveness) Run(ctx context.Context) error {
 		return fmt.Errorf("liveness: shut down: %w", err)
 	}
 	return ctx.Err()
+}
+
+// awaitOthers returns when there is another node to watch. Memberlist wakes a dozen times a second even when it is alone.
+func (l *Liveness) awaitOthers(ctx context.Context, t *transport) error {
+	for !slices.ContainsFunc(l.cfg.Peers(), func(addr string) bool { return addr != l.cfg.Advertise.String() }) {
+		wait := rejoinEvery // the only manager: the others join it
+		if len(l.cfg.Peers()) == 0 {
+			wait = rejoinFirst
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-t.heard:
+			return nil
+		case <-time.After(wait):
+		}
+	}
+	return nil
 }
 
 func (l *Liveness) config(t *transport) *memberlist.Config {

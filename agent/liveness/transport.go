@@ -25,12 +25,16 @@ type transport struct {
 	ctx     context.Context
 	packets chan *memberlist.Packet
 	streams chan net.Conn
+	heard   chan struct{} // closed by hear, when another node has sent something
+	hear    func()
 	once    sync.Once
 	wg      sync.WaitGroup
 }
 
 func newTransport(ctx context.Context, cfg Config) *transport {
 	t := &transport{cfg: cfg, ctx: ctx, packets: make(chan *memberlist.Packet, packetsBound), streams: make(chan net.Conn, streamsBound)}
+	t.heard = make(chan struct{})
+	t.hear = sync.OnceFunc(func() { close(t.heard) })
 	t.wg.Go(t.readPackets)
 	t.wg.Go(t.accept)
 	return t
@@ -87,8 +91,8 @@ func (t *transport) stop() {
 }
 
 func (t *transport) readPackets() {
+	buf := make([]byte, maxPacket)
 	for {
-		buf := make([]byte, maxPacket)
 		n, from, err := t.cfg.Packets.ReadFrom(buf)
 		if errors.Is(err, net.ErrClosed) || t.ctx.Err() != nil {
 			return
@@ -96,6 +100,7 @@ func (t *transport) readPackets() {
 		if err != nil || n == 0 {
 			continue // an ICMP error of an earlier packet
 		}
+		t.hear()
 		select {
 		case t.packets <- &memberlist.Packet{Buf: append([]byte(nil), buf[:n]...), From: from, Timestamp: time.Now()}:
 		default:
@@ -118,6 +123,7 @@ func (t *transport) accept() {
 			timer.Stop()
 			continue
 		}
+		t.hear()
 		select {
 		case t.streams <- c:
 		case <-t.ctx.Done():

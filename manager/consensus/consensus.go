@@ -183,13 +183,14 @@ func (n *Node) start() error {
 	conf.NotifyCh = n.notify
 	conf.Logger = logger
 	conf.NoLegacyTelemetry = true
-	n.raft, err = raft.NewRaft(conf, &machine{n}, cache, n.logs, n.snaps, n.transport)
+	n.raft, err = raft.NewRaft(conf, &machine{n}, cache, n.logs, n.snaps, quietTransport{n.transport})
 	if err != nil {
 		return errors.Join(fmt.Errorf("start raft in %s: %w", n.cfg.Dir, err), n.transport.Close())
 	}
 	n.queue = newQueue()
 	n.leaders = newLeadership()
 	n.stalls.look(time.Now())
+	n.stalls.joined = make(chan struct{}, 1)
 	n.wg.Add(5)
 	go n.snapshotLoop()
 	go n.stallLoop()

@@ -170,12 +170,12 @@ func (n *Node) Linearizable(ctx context.Context) error {
 		return err
 	}
 	commit := n.raft.CommitIndex()
-	if !n.stalls.recent(time.Now()) {
+	if !n.stalled() {
 		if err := wait(ctx, n.raft.VerifyLeader()); err != nil {
 			return n.mapError(doing, err)
 		}
 	}
-	if n.stalls.recent(time.Now()) {
+	if n.stalled() {
 		return n.mapError(doing, wait(ctx, n.raft.Barrier(timeLeft(ctx))))
 	}
 	return n.progress.wait(ctx, commit)

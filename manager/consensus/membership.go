@@ -75,6 +75,7 @@ func (n *Node) AddVoter(ctx context.Context, id, addr string) error {
 		if err := wait(ctx, f); err != nil {
 			return n.mapError(doing, err)
 		}
+		n.endRest()
 		if err := n.catchUp(ctx, doing, id, addr); err != nil {
 			return err
 		}

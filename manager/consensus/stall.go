@@ -1,13 +1,15 @@
 package consensus
 
 import (
+	"slices"
 	"sync"
 	"time"
 )
 
 // Bounds of noticing that this process stood still.
 const (
-	stallTick   = 50 * time.Millisecond
+	stallTick   = 100 * time.Millisecond
+	stallRest   = 5 * time.Second        // between two looks of a manager that is alone
 	stallMax    = 300 * time.Millisecond // well below the heartbeat timeout, after which others may elect a leader
 	stallMemory = 2 * time.Second        // until every answer from before was read
 )
@@ -18,6 +20,8 @@ type stalls struct {
 	mu   sync.Mutex
 	last time.Time // looked
 	seen time.Time // the end of the last stall; zero: none
+
+	joined chan struct{} // ends the rest of a manager that was alone
 }
 
 // look notes that the process runs.
@@ -47,17 +51,44 @@ func (s *stalls) end(now time.Time) time.Time {
 	return s.seen
 }
 
+// alone reports whether this manager leads a group without others, in which no answer can be old.
+func (n *Node) alone() bool {
+	peers, err := n.Peers()
+	return err == nil && len(peers) == 1 && n.IsLeader()
+}
+
+// stalled reports whether answers of other managers may be from before a stall.
+func (n *Node) stalled() bool { return n.stalls.recent(time.Now()) && !n.alone() }
+
+// endRest is for a manager that was joined by another. Its rest was no stall, as long as nobody else has a vote.
+func (n *Node) endRest() {
+	now := time.Now()
+	peers, err := n.Peers()
+	if err == nil && !slices.ContainsFunc(peers, func(p Peer) bool { return p.Voter && p.ID != n.cfg.NodeID }) {
+		n.stalls.mu.Lock()
+		n.stalls.last, n.stalls.seen = now, time.Time{}
+		n.stalls.mu.Unlock()
+	}
+	select {
+	case n.stalls.joined <- struct{}{}:
+	default:
+	}
+}
+
 // stallLoop looks until closed.
 func (n *Node) stallLoop() {
 	defer n.wg.Done()
-	tick := time.NewTicker(stallTick)
-	defer tick.Stop()
 	for {
+		wait := stallTick
+		if n.alone() {
+			wait = stallRest
+		}
 		select {
-		case <-tick.C:
-			n.stalls.look(time.Now()) // not the tick's time: it may have waited in its channel
+		case <-time.After(wait):
+		case <-n.stalls.joined:
 		case <-n.closed:
 			return
 		}
+		n.stalls.look(time.Now())
 	}
 }

@@ -138,6 +138,9 @@ func (d *Dispatcher) await(n *node, at time.Time) {
 	if d.wheel.count == 0 {
 		d.turned = time.Now()
 		d.wheel.due(d.turned) // nothing: it takes the steps that it stood still for
+	}
+	if d.wheel.count == 0 || d.wheel.resting {
+		d.wheel.resting = false
 		d.turn.Reset(wheelStep)
 	}
 	d.wheel.add(n, at)
@@ -174,6 +177,8 @@ func (d *Dispatcher) expire() {
 	}
 	if d.wheel.count == 0 {
 		d.turn.Stop()
+	} else {
+		d.turn.Reset(d.wheel.rest())
 	}
 }
 

@@ -10,10 +10,11 @@ const (
 )
 
 type wheel struct {
-	began time.Time
-	at    int // step that was taken last
-	count int // nodes in it
-	slots [wheelSlots][]*node
+	began   time.Time
+	at      int  // step that was taken last
+	resting bool // the next turn is more than a step away
+	count   int  // nodes in it
+	slots   [wheelSlots][]*node
 }
 
 func newWheel(now time.Time) *wheel { return &wheel{began: now} }
@@ -40,4 +41,14 @@ func (w *wheel) due(now time.Time) (out []*node) {
 		*slot = (*slot)[:0]
 	}
 	return out
+}
+
+// rest returns the time until the next turn. It skips empty steps, but so few that a rest is not taken for a stall.
+func (w *wheel) rest() time.Duration {
+	steps := 1
+	for steps < int(heartbeat/2/wheelStep) && len(w.slots[(w.at+steps)%wheelSlots]) == 0 {
+		steps++
+	}
+	w.resting = steps > 1
+	return time.Duration(steps) * wheelStep
 }

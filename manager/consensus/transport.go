@@ -1,0 +1,42 @@
+package consensus
+
+import (
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// repeatEvery is how often an idle follower is sent the commit index that it has already. That is how a broken connection is noticed.
+const repeatEvery = 500 * time.Millisecond
+
+// quietTransport drops the empty requests that raft repeats after each Timing.Commit. That time is short so that followers learn of a
+// commit soon, and raft sends one whether or not there was any. Heartbeats take another way and are all sent.
+type quietTransport struct{ *raft.NetworkTransport }
+
+// AppendEntriesPipeline implements raft.Transport.
+func (t quietTransport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAddress) (raft.AppendPipeline, error) {
+	p, err := t.NetworkTransport.AppendEntriesPipeline(id, target)
+	if err != nil {
+		return nil, err
+	}
+	return &quietPipeline{AppendPipeline: p}, nil
+}
+
+type quietPipeline struct {
+	raft.AppendPipeline
+	last position
+	sent time.Time
+}
+
+// position is all that an empty request tells a follower.
+type position struct{ term, entry, commit uint64 }
+
+// AppendEntries implements raft.AppendPipeline. A dropped request has no future and no answer, so it never counts as contact.
+func (p *quietPipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
+	at := position{req.Term, req.PrevLogEntry, req.LeaderCommitIndex}
+	if len(req.Entries) == 0 && at == p.last && time.Since(p.sent) < repeatEvery {
+		return nil, nil
+	}
+	p.last, p.sent = at, time.Now()
+	return p.AppendPipeline.AppendEntries(req, resp)
+}

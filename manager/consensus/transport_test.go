@@ -1,0 +1,46 @@
+package consensus
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+type countingPipeline struct {
+	raft.AppendPipeline
+	sent int
+}
+
+func (p *countingPipeline) AppendEntries(*raft.AppendEntriesRequest, *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
+	p.sent++
+	return nil, nil
+}
+
+func TestOnlyRepeatsAreDropped(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		wire := &countingPipeline{}
+		p := quietPipeline{AppendPipeline: wire}
+		for _, c := range []struct {
+			name          string
+			after         time.Duration
+			entry, commit uint64
+			entries, sent int
+		}{
+			{"the first", 0, 7, 7, 0, 1},
+			{"a repeat", time.Millisecond, 7, 7, 0, 1},
+			{"an entry", 0, 7, 7, 1, 2},
+			{"after the entry", 0, 8, 7, 0, 3},
+			{"its commit", 0, 8, 8, 0, 4},
+			{"an early repeat", repeatEvery - 1, 8, 8, 0, 4},
+			{"a late repeat", 1, 8, 8, 0, 5},
+		} {
+			time.Sleep(c.after)
+			_, err := p.AppendEntries(&raft.AppendEntriesRequest{Term: 1, PrevLogEntry: c.entry, LeaderCommitIndex: c.commit, Entries: make([]*raft.Log, c.entries)}, nil)
+			if err != nil || wire.sent != c.sent {
+				t.Fatalf("%s: %d were sent, want %d: %v", c.name, wire.sent, c.sent, err)
+			}
+		}
+	})
+}
