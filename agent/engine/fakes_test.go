@@ -317,7 +317,6 @@ func (f *fakeImages) Snapshots(context.Context) ([]string, error) {
 type fakeNetwork struct {
 	mu       sync.Mutex
 	boxes    map[string]overlay.Sandbox
-	bridges  []overlay.Bridge
 	inUse    map[portKey]bool
 	err      error
 	cryptErr error
@@ -362,10 +361,15 @@ func (n *fakeNetwork) Sandboxes() ([]string, error) {
 	return slices.Collect(maps.Keys(n.boxes)), nil
 }
 
-func (n *fakeNetwork) SetBridges(_ context.Context, b []overlay.Bridge) error {
+func (n *fakeNetwork) AddBridge(overlay.Bridge) error { return n.SetBridges(context.Background(), nil) }
+
+func (n *fakeNetwork) RemoveBridge(ctx context.Context, _ string) error {
+	return n.SetBridges(ctx, nil)
+}
+
+func (n *fakeNetwork) SetBridges(context.Context, []overlay.Bridge) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.bridges = b
 	return n.err
 }
 

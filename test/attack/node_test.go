@@ -59,6 +59,8 @@ func (noNetwork) Set(context.Context, overlay.Config) (overlay.Applied, error) {
 func (noNetwork) AddSandbox(context.Context, overlay.Sandbox) (string, error) { return "", nil }
 func (noNetwork) RemoveSandbox(context.Context, string) error                 { return nil }
 func (noNetwork) Sandboxes() ([]string, error)                                { return nil, nil }
+func (noNetwork) AddBridge(overlay.Bridge) error                              { return nil }
+func (noNetwork) RemoveBridge(context.Context, string) error                  { return nil }
 func (noNetwork) SetBridges(context.Context, []overlay.Bridge) error          { return nil }
 func (noNetwork) HostRoutes() ([]netip.Prefix, error)                         { return nil, nil }
 func (noNetwork) PortFree(string, netip.Addr, uint16) error                   { return nil }

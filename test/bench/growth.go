@@ -128,9 +128,12 @@ func (b *bench) costOf(name string, work func() error) (cost, error) {
 	return cost{name, b.cpu() - cpu, time.Since(begun)}, nil
 }
 
+// settleTime is enough for the comparison of the network that ends each piece of work.
+const settleTime = 15 * time.Second
+
 // idleCost measures 20 s in which nothing happens.
 func (b *bench) idleCost(name string) (cost, error) {
-	time.Sleep(11 * time.Second) // two comparisons of the network: they end the work that came before
+	time.Sleep(settleTime)
 	c, err := b.costOf(name, func() error { time.Sleep(20 * time.Second); return nil })
 	c.wall = 0
 	return c, err

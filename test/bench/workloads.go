@@ -6,6 +6,8 @@ import (
 	"net/netip"
 	"time"
 
+	"strings"
+
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/api/types/swarm"
@@ -132,6 +134,9 @@ func (b *bench) growNetworks(ctx context.Context, times int) (costs []cost, err 
 		{"rm -f, all", n, func(i int) error { return b.removeAll(ctx, []string{name(i)}) }},
 		{"network rm, all", n, func(i int) error { return errOf(api.NetworkRemove(ctx, name(i), client.NetworkRemoveOptions{})) }},
 	} {
+		if strings.HasPrefix(s.name, "network inspect") { // or the comparison that follows the starts would count as its cost
+			time.Sleep(settleTime)
+		}
 		c, err := b.costOf(s.name, func() error { return repeat(s.calls, s.call) })
 		if err != nil {
 			return nil, err

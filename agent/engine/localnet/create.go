@@ -27,21 +27,33 @@ func (n *Networks) Create(ctx context.Context, req network.CreateRequest) (strin
 	}
 	n.apply.Lock()
 	defer n.apply.Unlock()
-	if err := n.add(l, req.IPAM, n.outsideRoutes()); err != nil {
+	var outside []netip.Prefix
+	if l.lacksSubnet(req.IPAM) {
+		outside = n.outsideRoutes()
+	}
+	if err := n.add(l, req.IPAM, outside); err != nil {
 		return "", err
 	}
 	if l.ConfigOnly {
 		return l.ID, nil
 	}
-	if err := n.cfg.Driver.SetBridges(ctx, n.bridges()); err != nil {
+	if err := n.cfg.Driver.AddBridge(l.bridge()); err != nil {
 		err = errors.Join(err, n.drop(l.ID))
-		if back := n.cfg.Driver.SetBridges(context.WithoutCancel(ctx), n.bridges()); back != nil {
+		if back := n.cfg.Driver.RemoveBridge(context.WithoutCancel(ctx), l.ID); back != nil {
 			n.cfg.Log.Error("roll back a failed network creation", "network", l.Name, "err", back)
 		}
 		return "", fmt.Errorf("create network %s: %w", l.Name, err)
 	}
 	n.cfg.Changed(l, events.ActionCreate)
 	return l.ID, nil
+}
+
+// lacksSubnet reports whether a subnet must be chosen for one of the network's families.
+func (l *Network) lacksSubnet(ipam *network.IPAM) bool {
+	given := func(six bool) bool {
+		return ipam != nil && slices.ContainsFunc(ipam.Config, func(c network.IPAMConfig) bool { return c.Subnet.IsValid() && c.Subnet.Addr().Is6() == six })
+	}
+	return !l.NoIPv4 && !given(false) || l.IPv6 && !given(true)
 }
 
 // Remove deletes a network that a user made and no container uses.
@@ -58,7 +70,7 @@ func (n *Networks) Remove(ctx context.Context, ref string) error {
 	if err := n.drop(l.ID); err != nil || l.ConfigOnly {
 		return err
 	}
-	if err := n.cfg.Driver.SetBridges(ctx, n.bridges()); err != nil {
+	if err := n.cfg.Driver.RemoveBridge(ctx, l.ID); err != nil {
 		return fmt.Errorf("remove network %s: %w", l.Name, err)
 	}
 	n.cfg.Changed(l, events.ActionDestroy)
@@ -207,9 +219,9 @@ func (n *Networks) add(l *Network, ipam *network.IPAM, outside []netip.Prefix) e
 	if err := n.addPools(l, configs, outside); err != nil {
 		return err
 	}
-	n.byID[l.ID] = l
+	n.insert(l)
 	if err := n.save(); err != nil {
-		delete(n.byID, l.ID)
+		n.delete(l)
 		return err
 	}
 	return nil
@@ -257,12 +269,12 @@ func (n *Networks) drop(id string) error {
 		}
 		return errkind.Denied("error while removing network: network %s has active endpoints (%s)", l.Name, strings.Join(list, ", "))
 	}
-	delete(n.byID, id)
+	n.delete(l)
 	delete(n.used, id)
 	delete(n.last, lastKey{id, false})
 	delete(n.last, lastKey{id, true})
 	if err := n.save(); err != nil {
-		n.byID[id] = l
+		n.insert(l)
 		return err
 	}
 	return nil

@@ -18,13 +18,15 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
-	"sort"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/moby/moby/api/types/events"
 	"github.com/moby/moby/api/types/network"
+
+	"maps"
+	"slices"
 
 	"skein/agent/statefile"
 	"skein/overlay"
@@ -51,11 +53,15 @@ type Network struct {
 	// Subnet and Gateway are the pool of networks that were made before there could be several.
 	Subnet  netip.Prefix `json:",omitzero"`
 	Gateway netip.Addr   `json:",omitzero"`
+
+	record []byte // as it is stored; a network never changes
 }
 
 // Driver is what the networks need of the overlay driver.
 type Driver interface {
 	SetBridges(ctx context.Context, bridges []overlay.Bridge) error
+	AddBridge(overlay.Bridge) error
+	RemoveBridge(ctx context.Context, id string) error
 	HostRoutes() ([]netip.Prefix, error)
 	PortFree(proto string, at netip.Addr, port uint16) error
 	PortUnbound(proto string, at netip.Addr, port uint16) error
@@ -77,15 +83,17 @@ type Config struct {
 // Networks is the node's single-host networks with the addresses in use on them, and the ports of the node that containers have. Methods are
 // safe for concurrent use.
 type Networks struct {
-	cfg   Config
-	path  string
-	apply sync.Mutex   // held over a change and its programming, so that an older list never replaces a newer one
-	ula   netip.Prefix // of which IPv6 subnets are chosen
-	mu    sync.Mutex
-	byID  map[string]*Network
-	used  map[string]map[netip.Addr]string // network id → address → container id
-	last  map[lastKey]netip.Addr           // address given last
-	ports *portTable
+	cfg    Config
+	path   string
+	apply  sync.Mutex   // held over a change and its programming, so that an older list never replaces a newer one
+	ula    netip.Prefix // of which IPv6 subnets are chosen
+	mu     sync.Mutex
+	byID   map[string]*Network
+	sorted []*Network                       // by name
+	file   []byte                           // buffer of save
+	used   map[string]map[netip.Addr]string // network id → address → container id
+	last   map[lastKey]netip.Addr           // address given last
+	ports  *portTable
 
 	problem string // see Problem
 }
@@ -122,7 +130,7 @@ func Load(cfg Config) (*Networks, error) {
 				l.Pools = []pool{{Subnet: l.Subnet, Gateway: l.Gateway}}
 			}
 			l.Subnet, l.Gateway = netip.Prefix{}, netip.Addr{}
-			n.byID[l.ID] = l
+			n.insert(l)
 		}
 		return n, nil
 	}
@@ -145,7 +153,7 @@ func Load(cfg Config) (*Networks, error) {
 				return nil, fmt.Errorf("default bridge network: %w", err)
 			}
 		}
-		n.byID[l.ID] = l
+		n.insert(l)
 	}
 	return n, n.save()
 }
@@ -204,27 +212,42 @@ func (n *Networks) save() error {
 		Format int
 		*Network
 	}
-	var records []stored
-	for _, l := range n.list() {
-		records = append(records, stored{networkFormat, l})
+	n.file = append(n.file[:0], '[')
+	for i, l := range n.sorted {
+		if l.record == nil {
+			var err error
+			if l.record, err = json.Marshal(stored{networkFormat, l}); err != nil {
+				return fmt.Errorf("write local network %s: %w", l.Name, err)
+			}
+		}
+		if i > 0 {
+			n.file = append(n.file, ',')
+		}
+		n.file = append(n.file, l.record...)
 	}
-	b, err := json.Marshal(records)
-	if err == nil {
-		err = statefile.Write(n.path, b)
-	}
-	if err != nil {
+	if err := statefile.Write(n.path, append(n.file, ']')); err != nil {
 		return fmt.Errorf("write local networks: %w", err)
 	}
 	return nil
 }
 
-func (n *Networks) list() []*Network {
-	out := make([]*Network, 0, len(n.byID))
-	for _, l := range n.byID {
-		out = append(out, l)
-	}
-	sort.Slice(out, func(i, j int) bool { return out[i].Name < out[j].Name })
-	return out
+func (n *Networks) list() []*Network { return slices.Clone(n.sorted) }
+
+func (n *Networks) insert(l *Network) {
+	i, _ := slices.BinarySearchFunc(n.sorted, l, func(a, b *Network) int { return cmp.Compare(a.Name, b.Name) })
+	n.byID[l.ID], n.sorted = l, slices.Insert(n.sorted, i, l)
+}
+
+// Holders returns the ids of the containers that have an address on a network.
+func (n *Networks) Holders(id string) []string {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return slices.Compact(slices.Sorted(maps.Values(n.used[id])))
+}
+
+func (n *Networks) delete(l *Network) {
+	delete(n.byID, l.ID)
+	n.sorted = slices.DeleteFunc(n.sorted, func(o *Network) bool { return o == l })
 }
 
 func (n *Networks) bridges() []overlay.Bridge {

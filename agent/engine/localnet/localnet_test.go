@@ -26,6 +26,8 @@ type fakeDriver struct {
 	changes []string
 }
 
+func (d *fakeDriver) AddBridge(overlay.Bridge) error                     { return d.err }
+func (d *fakeDriver) RemoveBridge(context.Context, string) error         { return d.err }
 func (d *fakeDriver) SetBridges(context.Context, []overlay.Bridge) error { return d.err }
 func (d *fakeDriver) HostRoutes() ([]netip.Prefix, error) {
 	return []netip.Prefix{prefix("172.18.5.0/24")}, nil

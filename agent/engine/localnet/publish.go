@@ -31,8 +31,10 @@ type way struct {
 // ways finds the endpoints that give a sandbox's default routes: ports are published there, so that answers go back as questions came.
 func (n *Networks) ways(sb overlay.Sandbox) (out [2]way) {
 	byID := map[string]overlay.Bridge{}
-	for _, b := range n.bridges() {
-		byID[b.ID] = b
+	for _, e := range sb.Bridges {
+		if l, err := n.Find(e.BridgeID); err == nil {
+			byID[l.ID] = l.bridge()
+		}
 	}
 	for i, six := range []bool{false, true} {
 		w := way{endpoint: overlay.WayOut(byID, sb.Bridges, six), host: netip.IPv4Unspecified()}

@@ -55,7 +55,9 @@ func (nw *Service) SetUp(ctx context.Context, c *containers.Entry) (string, erro
 	}
 	path, err := nw.cfg.Driver.AddSandbox(ctx, sb)
 	if err == nil {
-		nw.updateLinksTo(r.ID)
+		if !r.State.StartedAt.IsZero() { // nothing that runs links to a container that never ran
+			nw.updateLinksTo(r.ID)
+		}
 		nw.emitEndpoints(r, events.ActionConnect)
 	}
 	return path, err

@@ -14,23 +14,30 @@ import (
 func (nw *Service) NetworkList(_ context.Context, ref string) ([]network.Inspect, error) {
 	meant := func(id, name string) bool { return name == ref || strings.HasPrefix(id, ref) }
 	out := []network.Inspect{}
-	endpoints := map[string]map[string]network.EndpointResource{} // by network and container
 	for _, l := range nw.cfg.Local.List() {
 		if meant(l.ID, l.Name) {
-			in := nw.cfg.Local.Inspect(l)
-			out, endpoints[l.ID] = append(out, in), in.Containers
+			out = append(out, nw.inspectLocal(l))
 		}
 	}
-	for _, c := range nw.cfg.Containers.All() {
+	return append(out, nw.cfg.Attachments.List(meant)...), nil
+}
+
+func (nw *Service) inspectLocal(l *localnet.Network) network.Inspect {
+	in := nw.cfg.Local.Inspect(l)
+	for _, id := range nw.cfg.Local.Holders(l.ID) {
+		c := nw.cfg.Containers.ByID(id)
+		if c == nil { // a step of a build
+			continue
+		}
 		r := c.Record()
 		for _, b := range r.Sandbox.Bridges {
-			if on := endpoints[b.BridgeID]; on != nil && !r.State.Clean {
-				on[r.ID] = network.EndpointResource{Name: r.Name, EndpointID: localnet.EndpointID(r.ID, b.BridgeID), MacAddress: network.HardwareAddr(overlay.StationOf(b)),
+			if b.BridgeID == l.ID && !r.State.Clean {
+				in.Containers[id] = network.EndpointResource{Name: r.Name, EndpointID: localnet.EndpointID(id, l.ID), MacAddress: network.HardwareAddr(overlay.StationOf(b)),
 					IPv4Address: b.Addr4, IPv6Address: b.Addr6}
 			}
 		}
 	}
-	return append(out, nw.cfg.Attachments.List(meant)...), nil
+	return in
 }
 
 // NetworkCreate makes a single-host network.

@@ -89,12 +89,14 @@ func checkSecurity(hc *container.HostConfig) error {
 	if err != nil {
 		return err
 	}
-	filter, err := seccompFilter(so.seccomp, hc.Privileged, caps)
-	if err != nil {
-		return err
-	}
-	if _, err := sandbox.CompileSeccomp(filter); err != nil {
-		return errkind.Invalid("invalid --security-opt: seccomp: %v", err)
+	if so.seccomp != "" { // the default profile needs no check
+		filter, err := seccompFilter(so.seccomp, hc.Privileged, caps)
+		if err != nil {
+			return err
+		}
+		if _, err := sandbox.CompileSeccomp(filter); err != nil {
+			return errkind.Invalid("invalid --security-opt: seccomp: %v", err)
+		}
 	}
 	switch {
 	case hc.Privileged:
