@@ -26,7 +26,7 @@ func TestSingleBridgeChanges(t *testing.T) {
 	there, random := map[int]bool{}, rand.New(rand.NewPCG(1, 2))
 	for range 4 {
 		for _, i := range random.Perm(len(options)) {
-			b := dualBridge(strconv.Itoa(i))
+			b := dualBridge(strconv.Itoa(10+i))
 			options[i](&b)
 			if there[i] = !there[i]; there[i] {
 				l.must(h.AddBridge(b))
@@ -58,6 +58,6 @@ func TestNamesOnAnAddedBridge(t *testing.T) {
 	l.must(h.RemoveSandbox(t.Context(), "two"))
 	resolves("web", "172.31.1.3")
 	resolves("renamed", "172.31.1.3")
-	resolves("one", "")
-	resolves("two", "")
+	resolves("one", "NXDOMAIN")
+	resolves("two", "NXDOMAIN")
 }

@@ -40,10 +40,19 @@ func TestReadAfterStallIsAnEntry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newHub()
 		m := h.bootstrapped(t, "m1", func(c *Config) { c.Timing = Timing{} })
-		time.Sleep(time.Second)
+		time.Sleep(3 * time.Second)
 		before := m.raft.LastIndex()
 		if err := m.Linearizable(t.Context()); err != nil || m.raft.LastIndex() != before {
 			t.Errorf("a read wrote %d entries (%v)", m.raft.LastIndex()-before, err)
+		}
+		second := h.open(t, "m2", t.TempDir(), func(c *Config) { c.Timing = Timing{} })
+		if err := m.AddVoter(within(t), "m2", second.cfg.Advertise); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Second)
+		before = m.raft.LastIndex()
+		if err := m.Linearizable(t.Context()); err != nil || m.raft.LastIndex() != before {
+			t.Errorf("the rest of a manager that was alone counts as a stall: %d entries (%v)", m.raft.LastIndex()-before, err)
 		}
 		m.stalls.mu.Lock()
 		m.stalls.last = time.Now().Add(-time.Second)
@@ -55,7 +64,8 @@ func TestReadAfterStallIsAnEntry(t *testing.T) {
 		if err := m.Linearizable(t.Context()); err != nil || m.raft.LastIndex() != before+1 {
 			t.Errorf("later: %d entries (%v), want 1", m.raft.LastIndex()-before, err)
 		}
-		_ = m.Close()
+		_, _ = m.Close(), second.Close()
+		h.setCut(second.cfg.Advertise, true) // ends the connections that raft leaves open
 		time.Sleep(time.Minute)
 	})
 }
