@@ -14,6 +14,7 @@ import (
 	"github.com/moby/moby/api/types/mount"
 
 	"skein/manager/api"
+	"skein/manager/api/stackvolume"
 	"skein/runtime/errkind"
 )
 
@@ -27,6 +28,8 @@ type Cluster struct {
 	Stacks func() map[string]string
 	// DriverVolumes lists the mounts of services that name a volume and have a DriverConfig.
 	DriverVolumes func() []mount.Mount
+	// RequireOnNode gets what the node of the container must check before it answers.
+	RequireOnNode func(stackvolume.Condition)
 }
 
 // request is one request under check.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -11,6 +12,8 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
+	"skein/manager/api/runflags"
+	"skein/manager/api/stackvolume"
 )
 
 // owned is a service, task, network, secret or config, with its stack.
@@ -142,14 +145,23 @@ func (q *request) checkSameStack(o owned, labels map[string]string) error {
 // harmlessOptions are the labels of Skein that affect only the object that has them.
 var harmlessOptions = []string{
 	"skein.comment", "skein.drain.order", "skein.drain.parallelism", "skein.drain.timeout", "skein.network.grow", "skein.node.down-grace",
-	"skein.node.end-after", "skein.placement.strategy", "skein.rebalance", "skein.replace.rate", "skein.volume.home",
+	"skein.node.end-after", "skein.placement.strategy", "skein.rebalance", "skein.replace.rate", "skein.volume.home", stackvolume.Label,
 }
+
+// harmlessFlags are the options of docker run that stay within the container. Many Compose files have them.
+var harmlessFlags = regexp.MustCompile(`^(--(domainname|expose|shm-size)[= ]\w[\w./-]*( |$))+$`)
+
+// maxHarmlessFlags bounds their text: each range of exposed ports is work for the managers.
+const maxHarmlessFlags = 1024
 
 // checkLabels wants a grant for every other label of Skein, so that a new one is refused until somebody decides.
 func (q *request) checkLabels(stack string, labels map[string]string) error {
 	for key, value := range labels {
 		if key == api.StackLabel && value != stack {
 			return q.denied("label a part of stack %s as one of stack %q", stack, value)
+		}
+		if key == runflags.Label && len(value) <= maxHarmlessFlags && harmlessFlags.MatchString(value) {
+			continue
 		}
 		if strings.HasPrefix(key, "skein.") && !slices.Contains(harmlessOptions, key) {
 			if err := q.needGrant("label", key+"="+value); err != nil {

@@ -126,7 +126,11 @@ func enterContainer(q *request) error {
 	if err := controlContainer(q); err != nil {
 		return err
 	}
-	return q.checkStored(q.container.Spec, q.container.Stack)
+	if err := q.checkStored(q.container.Spec, q.container.Stack); err != nil {
+		return err
+	}
+	q.requireOwnVolumes()
+	return nil
 }
 
 func listProcesses(q *request) error {

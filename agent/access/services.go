@@ -26,7 +26,11 @@ func withSpec(q *request, check func(*swarm.ServiceSpec) error) error {
 			b.TaskTemplate.Networks = b.Networks
 		}
 		b.Networks = nil
-		return check(&b.ServiceSpec)
+		if err := check(&b.ServiceSpec); err != nil {
+			return err
+		}
+		q.confineVolumes(b.TaskTemplate.ContainerSpec.Mounts, b.Labels[api.StackLabel])
+		return nil
 	})
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/manager/api/stackvolume"
 	"skein/runtime/errkind"
 )
 
@@ -246,7 +247,7 @@ func (c *specCheck) volumeDriver(d *mount.Driver) {
 	case d == nil:
 	case d.Name != "" && d.Name != "local":
 		c.need("volume-driver", d.Name)
-	case len(d.Options) > 1, len(d.Options) == 1 && d.Options["size"] == "": // they can mount any path or device of the host
+	case stackvolume.ReachesHost(d.Options):
 		c.need("volume-driver", "local")
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"skein/agent/access"
 	"skein/agent/dockerapi"
 	"skein/manager/api"
+	"skein/manager/api/stackvolume"
 	"skein/runtime/errkind"
 )
 
@@ -29,6 +30,8 @@ type Config struct {
 	Hostname string
 	// TaskOf reports whether this node has a container, and returns its task, "" for a standalone one.
 	TaskOf func(ref string) (task string, ok bool)
+	// CheckVolumes returns an error unless the volumes of a container of this node meet the condition.
+	CheckVolumes func(ref string, cond stackvolume.Condition) error
 	// ExecAuthor reports whether this node has an exec, and returns who created it.
 	ExecAuthor func(id string) (api.Author, bool)
 	// Cluster returns nil while this node is in none.
@@ -86,6 +89,8 @@ type call struct {
 	cluster *Cluster  // nil: none
 	user    *api.User // nil: whoever has the socket
 	via     string    // the worker that relayed it, if one did
+
+	volumes *stackvolume.Condition // what is left to check on the container's node; nil: nothing
 }
 
 // handler runs serve, which returns an error only if no answer has begun.

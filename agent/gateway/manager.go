@@ -15,6 +15,7 @@ import (
 	"skein/agent/access"
 	"skein/agent/dockerapi"
 	"skein/manager/api"
+	"skein/manager/api/stackvolume"
 )
 
 const (
@@ -98,7 +99,10 @@ func (c *call) check(target *api.TaskContainer) (access.Filter, error) {
 		defer func() { _ = rc.SetReadDeadline(time.Time{}) }()
 	}
 	m := c.cluster.Manager
-	filter, err := access.Check(c.r, c.user, access.Cluster{Control: m.Control, Stacks: m.Index.Stacks, DriverVolumes: m.Index.DriverVolumes}, target)
+	filter, err := access.Check(c.r, c.user, access.Cluster{
+		Control: m.Control, Stacks: m.Index.Stacks, DriverVolumes: m.Index.DriverVolumes,
+		RequireOnNode: func(cond stackvolume.Condition) { c.volumes = &cond },
+	}, target)
 	reads := c.r.Method == http.MethodHead || c.r.Method == http.MethodGet && c.route.Verb != "/archive" && c.route.Verb != "/attach/ws"
 	switch {
 	case errdefs.IsPermissionDenied(err):
@@ -149,9 +153,13 @@ func (c *call) serveOnNode(t *api.TaskContainer) error {
 	if err != nil {
 		return err
 	}
+	volumes, err := json.Marshal(c.volumes)
+	if err != nil {
+		return err
+	}
 	conn, err := c.cluster.DialNode(c.r.Context(), t.NodeID, t.NodeAddr)
 	if err != nil {
 		return api.Errorf(errdefs.ErrUnavailable, "container %s is on node %s, which is down, cut off, or of an older version: %v", t.Name, t.Node, err)
 	}
-	return c.relay(conn, "node "+t.Node, http.Header{taskHeader: {t.Task}, authorHeader: {string(author)}})
+	return c.relay(conn, "node "+t.Node, http.Header{taskHeader: {t.Task}, authorHeader: {string(author)}, volumesHeader: {string(volumes)}})
 }

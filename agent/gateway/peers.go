@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"encoding/json"
 	"net"
 	"net/http"
@@ -15,8 +16,9 @@ import (
 
 // Headers of a request that a manager has allowed.
 const (
-	taskHeader   = "X-Skein-Task"
-	authorHeader = "X-Skein-Author" // JSON of api.Author
+	taskHeader    = "X-Skein-Task"
+	authorHeader  = "X-Skein-Author"  // JSON of api.Author
+	volumesHeader = "X-Skein-Volumes" // JSON of stackvolume.Condition
 )
 
 // Peers returns listener and handler for other nodes. The connections of l are a Conn with the method Peer() api.NodeIdentity.
@@ -47,6 +49,9 @@ func (c *call) fromPeer() error {
 	var author api.Author
 	if err := json.Unmarshal([]byte(c.r.Header.Get(authorHeader)), &author); err != nil {
 		return errkind.Invalid("header %s: %v", authorHeader, err)
+	}
+	if err := json.Unmarshal([]byte(cmp.Or(c.r.Header.Get(volumesHeader), "null")), &c.volumes); err != nil {
+		return errkind.Invalid("header %s: %v", volumesHeader, err)
 	}
 	c.setAuthor(author)
 	return c.serveTask(task)
@@ -94,6 +99,10 @@ func (c *call) serveTask(task string) error {
 		}
 	} else if has, _ := c.TaskOf(c.route.Ref); has != task {
 		return c.notFound()
+	} else if c.volumes != nil {
+		if err := c.CheckVolumes(c.route.Ref, *c.volumes); err != nil {
+			return err
+		}
 	}
 	c.route.Apply(c.r)
 	return c.serveHere()

@@ -25,6 +25,7 @@ import (
 func newGateway(m *membership, handler http.Handler) *gateway.Gateway {
 	return gateway.New(gateway.Config{
 		API: handler, Hostname: m.cfg.Hostname, Emit: m.eng.Bus.ClusterEvent, ExecAuthor: m.eng.API().ExecAuthor, TaskOf: m.eng.API().TaskOf,
+		CheckVolumes: m.eng.Volumes.CheckStack,
 		Cluster: func() *gateway.Cluster {
 			if n := m.current(); n != nil {
 				return n.forGateway()

@@ -12,6 +12,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/remotelog"
 	"skein/manager/api/runflags"
+	"skein/manager/api/stackvolume"
 	"skein/manager/store"
 	"skein/scheduler"
 )
@@ -41,8 +42,11 @@ func templates(c *swarm.ContainerSpec) []string {
 	return out
 }
 
-// newMount reports whether a mount is an image, or a volume with a plugin or with options of its driver.
+// newMount reports whether a mount is an image, or a volume with a plugin, with options of its driver, or whose stack the node must check.
 func newMount(m mount.Mount) bool {
+	if o := m.VolumeOptions; o != nil && o.Labels[stackvolume.Label] != "" {
+		return true
+	}
 	if o := m.VolumeOptions; o != nil && o.DriverConfig != nil {
 		return len(o.DriverConfig.Options) > 0 || o.DriverConfig.Name != "" && o.DriverConfig.Name != "local"
 	}

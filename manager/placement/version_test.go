@@ -27,6 +27,8 @@ func TestOlderNodes(t *testing.T) {
 	flags, mounts := image("nginx:1"), image("nginx:1")
 	flags.TaskTemplate.ContainerSpec.Labels = map[string]string{"skein.run": "--privileged"}
 	mounts.TaskTemplate.ContainerSpec.Mounts = []mount.Mount{{Type: mount.TypeImage, Source: "tools", Target: "/t"}}
+	checked := image("nginx:1")
+	checked.TaskTemplate.ContainerSpec.Mounts = []mount.Mount{{Type: mount.TypeVolume, VolumeOptions: &mount.VolumeOptions{Labels: map[string]string{"skein.volume.stack": "shop"}}}}
 	const waits = "no suitable node (needs a newer Skein on 1 node: upgrade it)"
 	const endless = `{"TaskDefaults":{"LogDriver":{"Name":"local","Options":{"max-size":"-1"}}}}`
 	for _, c := range []struct {
@@ -41,6 +43,7 @@ func TestOlderNodes(t *testing.T) {
 		{"of this cluster", image("web:1@" + digest), waits, "{}"},
 		{"pushed with a registry's name", image("reg.example/web:1@" + digest), "old", "{}"},
 		{"options of docker run", flags, waits, "{}"},
+		{"volume that the node must check", checked, waits, "{}"},
 		{"mounted image", mounts, waits, "{}"},
 		{"collector by default", image("nginx:1"), waits, `{"TaskDefaults":{"LogDriver":{"Name":"syslog"}}}`},
 		{"bounded log", log("10m"), "old", "{}"},

@@ -81,7 +81,7 @@ func (t *controller) Prepare(ctx context.Context) error {
 	}
 	if err != nil {
 		err = errors.Join(err, t.Secrets.Remove(t.a.TaskId))
-		if cerrdefs.IsInvalidArgument(err) || cerrdefs.IsNotImplemented(err) {
+		if cerrdefs.IsInvalidArgument(err) || cerrdefs.IsNotImplemented(err) || cerrdefs.IsPermissionDenied(err) {
 			return task.Fatal{Err: err}
 		}
 		return err

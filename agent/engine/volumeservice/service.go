@@ -22,6 +22,7 @@ import (
 // Containers is the table of the node's containers.
 type Containers interface {
 	Add(r record.Container) (*containers.Entry, error)
+	Find(ref string) (*containers.Entry, error)
 	All() []*containers.Entry
 }
 
@@ -76,7 +77,8 @@ func (vs *Service) Register(r record.Container) (c *containers.Entry, err error)
 func (vs *Service) register(r record.Container) (*containers.Entry, error) {
 	defer vs.naming.lock(r.Volumes)()
 	var wanted []volumes.Volume
-	for i, v := range r.Volumes {
+	mounts := slices.Clone(r.Volumes) // with the drivers that were asked for
+	for i, v := range mounts {
 		want := volumes.Volume{Name: v.Name, Labels: v.Labels, Anonymous: v.Anonymous, Options: v.Options}
 		var err error
 		if want.Driver, err = vs.provide(context.Background(), want, v.Driver); err != nil {
@@ -86,7 +88,11 @@ func (vs *Service) register(r record.Container) (*containers.Entry, error) {
 	}
 	vs.use.Lock()
 	defer vs.use.Unlock()
-	for _, want := range wanted {
+	for i, want := range wanted {
+		want, err := vs.admit(mounts[i], want)
+		if err != nil {
+			return nil, err
+		}
 		made, created, err := vs.cfg.Store.Create(want)
 		if err != nil {
 			return nil, err
