@@ -1,7 +1,6 @@
 package orchestrator
 
 import (
-	"encoding/json"
 	"time"
 
 	"github.com/moby/moby/api/types/swarm"
@@ -43,34 +42,6 @@ func (o *Orchestrator) facts(spec *swarm.ServiceSpec) *specFacts {
 	}
 	o.specs[spec] = f
 	return f
-}
-
-// fingerprint is equal for specs whose tasks are the same, except for placement constraints.
-func fingerprint(spec *swarm.ServiceSpec) string {
-	var parts struct {
-		Task     swarm.TaskSpec
-		Endpoint swarm.EndpointSpec
-	}
-	parts.Task = spec.TaskTemplate
-	if p := parts.Task.Placement; p != nil {
-		c := *p
-		c.Constraints = nil
-		parts.Task.Placement = &c
-		if c.MaxReplicas == 0 && len(c.Preferences) == 0 && len(c.Platforms) == 0 {
-			parts.Task.Placement = nil
-		}
-	}
-	if spec.EndpointSpec != nil {
-		parts.Endpoint = *spec.EndpointSpec
-	}
-	if parts.Endpoint.Mode == "" {
-		parts.Endpoint.Mode = swarm.ResolutionModeVIP
-	}
-	b, err := json.Marshal(parts)
-	if err != nil {
-		panic(err) // the types of the API are JSON types
-	}
-	return string(b)
 }
 
 // class says how a revision's tasks compare with the current spec.
