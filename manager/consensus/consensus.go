@@ -127,6 +127,7 @@ type Node struct {
 	closed chan struct{} // closed first of all by Close
 	ended  chan struct{} // closed when raft has ended
 	reload sync.Mutex    // held from reading raft's configuration to replacing it
+	ticks  ticks         // guarded by reload
 	once   sync.Once
 	wg     sync.WaitGroup
 }

@@ -36,11 +36,11 @@ func (n *Node) pulseLoop() {
 
 // pulse looks once, and returns when to look again.
 func (n *Node) pulse(now time.Time) time.Duration {
-	heartbeat := n.cfg.Timing.Heartbeat
+	heartbeat := n.applyTicks(n.raft.State())
 	leader, id := n.raft.LeaderWithID()
 	last := n.raft.LastContact()
 	if n.raft.State() != raft.Follower || leader == "" || last.IsZero() {
-		return heartbeat / 2
+		return n.cfg.Timing.Heartbeat / 2
 	}
 	due := last.Add(heartbeat + n.pulseDelay(id))
 	if woke := n.stalls.end(now); due.Before(woke.Add(heartbeat / 2)) {
@@ -59,7 +59,7 @@ func (n *Node) pulse(now time.Time) time.Duration {
 			n.log.Warn("the loss of a leader will be noticed late", "err", err)
 		}
 	}
-	return heartbeat / 2
+	return n.cfg.Timing.Heartbeat / 2
 }
 
 // pulseDelay is this follower's place in the order in which followers notice.

@@ -19,6 +19,7 @@ const (
 	// Docker's defaults are in every spec that nobody changed, and stand for those of Config.
 	defaultSpecInterval = 10000
 	defaultSpecTrailing = 500
+	defaultSpecElection = 10
 )
 
 // settings returns the Raft part of the cluster's spec, which is empty until the store has one.
@@ -40,11 +41,12 @@ func (n *Node) snapshotFiles() (*raft.FileSnapshotStore, error) {
 	return raft.NewFileSnapshotStoreWithLogger(n.cfg.Dir, keep, newLogger(n.log))
 }
 
-// applySettings has Raft take snapshots and cut its log as the spec says.
+// applySettings has Raft take snapshots and cut its log as the spec says, and notes the ticks for applyTicks.
 func (n *Node) applySettings() error {
 	spec := n.settings()
 	n.reload.Lock()
 	defer n.reload.Unlock()
+	n.ticks = ticks{election: spec.ElectionTick, heartbeat: spec.HeartbeatTick}
 	conf := n.raft.ReloadableConfig()
 	conf.SnapshotThreshold, conf.TrailingLogs = n.cfg.SnapshotThreshold, n.cfg.TrailingLogs
 	if v := spec.SnapshotInterval; v != 0 && v != defaultSpecInterval {
@@ -54,4 +56,29 @@ func (n *Node) applySettings() error {
 		conf.TrailingLogs = v
 	}
 	return n.raft.ReloadConfig(conf)
+}
+
+// ticks are the spec's times of elections, in tenths of Timing.Heartbeat. Zero is the default.
+type ticks struct{ election, heartbeat int }
+
+// applyTicks gives Raft the timeouts for its state, and returns the heartbeat timeout. Raft has that one setting for two things: a follower
+// waits so long for its leader, and a leader sends ten heartbeats in that time.
+func (n *Node) applyTicks(state raft.RaftState) time.Duration {
+	n.reload.Lock()
+	defer n.reload.Unlock()
+	election := time.Duration(max(n.ticks.election, defaultSpecElection))
+	old := n.raft.ReloadableConfig()
+	conf := old
+	conf.ElectionTimeout = n.cfg.Timing.Election * election / defaultSpecElection
+	conf.HeartbeatTimeout = n.cfg.Timing.Heartbeat * election / defaultSpecElection
+	if state == raft.Leader {
+		conf.HeartbeatTimeout = min(conf.HeartbeatTimeout, n.cfg.Timing.Heartbeat*time.Duration(max(n.ticks.heartbeat, 1)))
+	}
+	if conf != old {
+		if err := n.raft.ReloadConfig(conf); err != nil {
+			n.log.Warn("the Raft ticks of the cluster's spec are not applied", "err", err)
+			return old.HeartbeatTimeout
+		}
+	}
+	return conf.HeartbeatTimeout
 }

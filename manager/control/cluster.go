@@ -25,6 +25,10 @@ const (
 	maxHistory      = 1000
 	maxLogEntries   = 1_000_000
 	maxOldSnapshots = 100
+
+	// Heartbeats must fit into the leader's lease, which Raft cannot change while it runs. A new leader begins with a tenth of ElectionTick.
+	maxHeartbeatTick = 3
+	maxElectionTick  = 40
 )
 
 // DefaultClusterSpec is the spec of a cluster that was given none: docker's defaults.
@@ -97,7 +101,7 @@ func validateCluster(want, have swarm.Spec) error {
 	if err := validateLogDriver(a.field("TaskDefaults.LogDriver"), want.TaskDefaults.LogDriver); err != nil {
 		return err
 	}
-	if err := validateRaft(a.field("Raft"), want.Raft, have.Raft); err != nil {
+	if err := validateRaft(a.field("Raft"), want.Raft); err != nil {
 		return err
 	}
 	if h := want.Orchestration.TaskHistoryRetentionLimit; h != nil && *h > maxHistory {
@@ -106,9 +110,8 @@ func validateCluster(want, have swarm.Spec) error {
 	return validateOptions(a.field("Labels"), onCluster, want.Labels)
 }
 
-// validateRaft bounds what managers keep on disk. Elections are not counted in ticks here, so those cannot be changed.
-func validateRaft(a at, want, have swarm.RaftConfig) error {
-	const ticks = "other Raft ticks than the defaults (here: %d)"
+// validateRaft bounds what managers keep on disk, and the times of elections.
+func validateRaft(a at, want swarm.RaftConfig) error {
 	switch {
 	case want.SnapshotInterval > maxLogEntries:
 		return a.field("SnapshotInterval").bad(want.SnapshotInterval, "must be at most %d", maxLogEntries)
@@ -116,10 +119,10 @@ func validateRaft(a at, want, have swarm.RaftConfig) error {
 		return a.field("LogEntriesForSlowFollowers").bad(want.LogEntriesForSlowFollowers, "must be at most %d", maxLogEntries)
 	case want.KeepOldSnapshots != nil && *want.KeepOldSnapshots > maxOldSnapshots:
 		return a.field("KeepOldSnapshots").bad(want.KeepOldSnapshots, "must be at most %d", maxOldSnapshots)
-	case want.ElectionTick != have.ElectionTick:
-		return a.field("ElectionTick").unbuilt(want.ElectionTick, ticks, have.ElectionTick)
-	case want.HeartbeatTick != have.HeartbeatTick:
-		return a.field("HeartbeatTick").unbuilt(want.HeartbeatTick, ticks, have.HeartbeatTick)
+	case want.HeartbeatTick < 1 || want.HeartbeatTick > maxHeartbeatTick:
+		return a.field("HeartbeatTick").bad(want.HeartbeatTick, "want 1 to %d ticks of 80 ms", maxHeartbeatTick)
+	case want.ElectionTick < 10*want.HeartbeatTick || want.ElectionTick > maxElectionTick:
+		return a.field("ElectionTick").bad(want.ElectionTick, "want %d (ten heartbeats) to %d ticks of 80 ms", 10*want.HeartbeatTick, maxElectionTick)
 	}
 	return nil
 }

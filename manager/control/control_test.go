@@ -656,7 +656,6 @@ func TestCluster(t *testing.T) {
 	}
 	for name, change := range map[string]func(*swarm.Spec){
 		"heartbeat": func(s *swarm.Spec) { s.Dispatcher.HeartbeatPeriod = time.Second },
-		"raft":      func(s *swarm.Spec) { s.Raft.ElectionTick = 3 },
 	} {
 		if err := update(change, &api.UpdateRequest{}); !errdefs.IsNotImplemented(err) {
 			t.Errorf("%s: %v, want not implemented", name, err)

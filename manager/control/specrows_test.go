@@ -312,9 +312,8 @@ func clusterRows() map[string][]row {
 	for _, l := range []string{"SnapshotInterval", "KeepOldSnapshots", "LogEntriesForSlowFollowers"} {
 		all["Raft."+l] = []row{kept("7"), bad("1000001", "must be at most")}
 	}
-	for _, l := range []string{"ElectionTick", "HeartbeatTick"} {
-		all["Raft."+l] = []row{bad("7", "other Raft ticks")}
-	}
+	all["Raft.ElectionTick"] = []row{kept("40"), bad("9", "ten heartbeats"), bad("41", "to 40 ticks")}
+	all["Raft.HeartbeatTick"] = []row{kept("1"), bad("4", "want 1 to 3"), bad("-1", "want 1 to 3")}
 	for _, l := range []string{"Protocol", "URL", "CACert", "Options{}"} {
 		why := "want https://" // the first thing that is wrong
 		if l == "Protocol" {
