@@ -41,7 +41,6 @@ func adaptDocker(root *cobra.Command, docker *command.DockerCli) {
 	if c := child(child(root, "node"), "ls"); c != nil {
 		addNodeWarnings(c, docker)
 	}
-	checkStackFirst(child(child(root, "stack"), "deploy"), docker)
 	resolveImageOnUpdate(child(child(root, "service"), "update"), docker)
 	if c := child(root, "version"); c != nil {
 		addClientOnly(c)

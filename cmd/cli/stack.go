@@ -1,146 +1,69 @@
 package cli
 
 import (
-	"cmp"
-	"context"
 	"fmt"
+	"net/http"
 	"os"
-	"slices"
 	"strings"
 
-	"github.com/docker/cli/cli/command"
-	"github.com/docker/cli/cli/compose/convert"
-	"github.com/docker/cli/cli/compose/loader"
-	compose "github.com/docker/cli/cli/compose/types"
-	"github.com/docker/cli/cli/version"
-	"github.com/moby/moby/api/types/network"
-	"github.com/moby/moby/api/types/swarm"
-	"github.com/moby/moby/api/types/system"
-	"github.com/moby/moby/client"
+	"github.com/containerd/errdefs"
+	"github.com/sirupsen/logrus"
 	"github.com/spf13/cobra"
 
-	"skein/cmd/cli/stackfile"
-	"skein/manager/control"
+	"skein/cmd/cli/stack"
+	"skein/manager/api"
 )
 
-// checkStackFirst has stack deploy list what it ignores, and change nothing if a part of the stack would be refused.
-func checkStackFirst(c *cobra.Command, docker *command.DockerCli) {
-	deploy := c.RunE
-	c.RunE = func(cmd *cobra.Command, args []string) error {
-		names, _ := cmd.Flags().GetStringSlice("compose-file")
-		if len(names) == 0 || slices.ContainsFunc(names, readableOnce) {
-			return deploy(cmd, args)
-		}
-		source, err := readStack(docker, names)
-		if err != nil {
-			return err
-		}
-		for _, f := range source.files {
-			fmt.Fprint(docker.Err(), stackfile.Format(f.Ignored()))
-		}
-		refused, err := source.check(cmd.Context(), docker.Client(), convert.NewNamespace(args[0]))
-		if len(refused) > 0 {
-			return fmt.Errorf("%sstack %s was not deployed: nothing was changed", stackfile.Format(refused), args[0])
-		}
-		if err != nil {
-			return err
-		}
-		return deploy(cmd, args)
-	}
-}
-
-// readableOnce reports whether a file is a pipe, as of "-c <(envsubst <stack.yml)": the deploy would find it empty after a check.
-func readableOnce(name string) bool {
-	st, err := os.Stat(name)
-	return err == nil && !st.Mode().IsRegular()
-}
-
-func (s stackSource) check(ctx context.Context, api client.APIClient, ns convert.Namespace) ([]stackfile.Note, error) {
-	config, err := loader.Load(s.details)
-	if err != nil {
-		return s.unloadable(), err
-	}
-	// The managers' rules are linked into this program. Those of another version may differ.
-	server, err := api.ServerVersion(ctx, client.ServerVersionOptions{})
-	if err != nil || !slices.ContainsFunc(server.Components, func(c system.ComponentVersion) bool { return c.Name == "Skein" && c.Version == version.Version }) {
-		return nil, err
-	}
-	deployed, err := api.ServiceList(ctx, client.ServiceListOptions{})
-	if err != nil {
-		return nil, err
-	}
-	return append(s.checkNetworks(ns, config), s.checkServices(ns, config, deployed.Items)...), nil
-}
-
-func (s stackSource) checkNetworks(ns convert.Namespace, config *compose.Config) (notes []stackfile.Note) {
-	for key := range config.Networks {
-		if !slices.ContainsFunc(config.Services, func(service compose.ServiceConfig) bool {
-			_, uses := service.Networks[key]
-			return uses || key == "default" && len(service.Networks) == 0
-		}) {
-			continue
-		}
-		created, _ := convert.Networks(ns, config.Networks, map[string]struct{}{key: {}})
-		for name, o := range created {
-			req := network.CreateRequest{Name: name, Driver: o.Driver, IPAM: o.IPAM, Internal: o.Internal, Attachable: o.Attachable, Options: o.Options, Labels: o.Labels}
-			if err := control.CheckNetwork(&req); err != nil {
-				notes = append(notes, stackfile.At(s.files, err.Error(), "networks", key))
+// replaceStack keeps the flags of Docker's stack deploy and stack config, and has package stack do their work.
+func (a *app) replaceStack(root *cobra.Command) {
+	var in stack.Input
+	for name, run := range map[string]func(*cobra.Command, []string, *stack.Source) error{"deploy": a.deployStack, "config": a.printStack} {
+		c := child(child(root, "stack"), name)
+		c.Flags().StringArrayVar(&in.EnvFiles, "env-file", nil, `File with variables for the Compose files (default ".env" beside the first)`)
+		c.Flags().StringArrayVar(&in.Profiles, "profile", nil, "Enable a profile")
+		c.Flags().StringVar(&in.Reader, "reader", "", `Read the files as "compose" up or as "docker" stack deploy does (default: as at the stack's last deploy)`)
+		c.RunE = func(cmd *cobra.Command, args []string) error {
+			logrus.SetFormatter(loaderWarnings{})
+			in.Files, _ = cmd.Flags().GetStringSlice("compose-file")
+			in.Stdin, in.Env = a.docker.In(), os.Environ()
+			source, err := stack.Open(in)
+			if err != nil {
+				return err
 			}
+			return run(cmd, args, source)
 		}
 	}
-	return notes
 }
 
-func (s stackSource) checkServices(ns convert.Namespace, config *compose.Config, deployed []swarm.Service) (notes []stackfile.Note) {
-	publisher, modes := map[string]string{}, map[string]string{}
-	for _, other := range deployed {
-		modes[other.Spec.Name] = serviceMode(other.Spec.Mode)
-		if other.Spec.Labels[convert.LabelNamespace] != ns.Name() { // the stack's own may give their ports up
-			for _, port := range ingressPorts(other.Endpoint.Ports) {
-				publisher[port] = other.Spec.Name
-			}
-		}
-	}
-	slices.SortFunc(config.Services, func(a, b compose.ServiceConfig) int { return strings.Compare(a.Name, b.Name) })
-	for _, service := range config.Services {
-		spec, err := convert.Service(ns, service, config.Networks, config.Volumes, nil, nil) // the deploy resolves secrets before any service
-		if err == nil {
-			err = control.CheckService(&spec)
-		}
-		if err != nil {
-			notes = append(notes, stackfile.Refusal(s.files, service.Name, err))
-			continue
-		}
-		if mode, ok := modes[spec.Name]; ok && mode != serviceMode(spec.Mode) {
-			notes = append(notes, stackfile.At(s.files, "service "+spec.Name+" is "+mode+" and cannot change its mode: remove it first", "services", service.Name, "deploy", "mode"))
-		}
-		for _, port := range ingressPorts(spec.EndpointSpec.Ports) {
-			if other, taken := publisher[port]; taken {
-				notes = append(notes, stackfile.At(s.files, "port "+port+" is published by service "+other+": choose another", "services", service.Name, "ports"))
-			}
-			publisher[port] = spec.Name
-		}
-	}
-	return notes
+func (a *app) deployStack(cmd *cobra.Command, args []string, source *stack.Source) error {
+	f, o := cmd.Flags(), stack.Options{Name: args[0]}
+	o.ResolveImage, _ = f.GetString("resolve-image")
+	o.RegistryAuth, _ = f.GetBool("with-registry-auth")
+	o.Prune, _ = f.GetBool("prune")
+	o.Detach, _ = f.GetBool("detach")
+	o.Quiet, _ = f.GetBool("quiet")
+	var st upgradeStatus
+	err := a.ask(cmd, http.MethodGet, "/skein/upgrade", nil, &st)
+	o.RunFlags = st.Level >= api.LevelTasks || errdefs.IsPermissionDenied(err) // a cluster with users has the level
+	return stack.Deploy(cmd.Context(), a.docker, source, o)
 }
 
-func ingressPorts(ports []swarm.PortConfig) (names []string) {
-	for _, p := range ports {
-		if p.PublishedPort != 0 && p.PublishMode != swarm.PortConfigPublishModeHost {
-			names = append(names, fmt.Sprintf("%d/%s", p.PublishedPort, cmp.Or(p.Protocol, network.TCP)))
-		}
+func (a *app) printStack(cmd *cobra.Command, _ []string, source *stack.Source) error {
+	raw, _ := cmd.Flags().GetBool("skip-interpolation")
+	text, err := source.Config(cmd.Context(), raw)
+	if err == nil {
+		_, err = a.docker.Out().Write(text)
 	}
-	return names
+	return err
 }
 
-func serviceMode(m swarm.ServiceMode) string {
-	switch {
-	case m.Global != nil:
-		return "global"
-	case m.GlobalJob != nil:
-		return "global-job"
-	case m.ReplicatedJob != nil:
-		return "replicated-job"
+// loaderWarnings prints what the loaders log as plain lines, each once.
+type loaderWarnings map[string]bool
+
+func (seen loaderWarnings) Format(e *logrus.Entry) ([]byte, error) {
+	if seen[e.Message] || strings.Contains(e.Message, "`version` is obsolete") { // docker stack deploy still reads it
+		return nil, nil
 	}
-	return "replicated"
+	seen[e.Message] = true
+	return fmt.Appendln(nil, "warning:", e.Message), nil
 }

@@ -153,6 +153,7 @@ func TestAccess(t *testing.T) {
 	t.Run("services", a.services)
 	t.Run("laptop", a.fromLaptop)
 	t.Run("reader", a.reader)
+	t.Run("stacks", a.stacks)
 	t.Run("stop and remove", a.stopAndRemove)
 	t.Run("init and leave", a.initAndLeave)
 }

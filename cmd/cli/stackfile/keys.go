@@ -1,51 +1,10 @@
 package stackfile
 
-import "strings"
-
-// ignored are the keys of a service that Docker's loader takes and leaves out of the spec, with what to do instead.
-var ignored = map[string]string{
-	"build":          "build the image first, with \"skein build\" or \"docker compose build\"",
-	"cgroup_parent":  byLabel("--cgroup-parent"),
-	"cgroupns_mode":  byLabel("--cgroupns"),
-	"container_name": "containers are named after their tasks; other services use the service's name or an alias",
-	"depends_on":     "services start at once, and tasks that fail are started again",
-	"devices":        byLabel("--device"),
-	"domainname":     byLabel("--domainname"),
-	"external_links": "put the services on one external network",
-	"ipc":            byLabel("--ipc"),
-	"links":          "services on one network find each other by name or alias",
-	"mac_address":    "each task gets its own address",
-	"network_mode":   "list an external network named host or none under networks",
-	"pid":            byLabel("--pid"),
-	"privileged":     byLabel("--privileged"),
-	"security_opt":   byLabel("--security-opt"),
-	"shm_size":       byLabel("--shm-size"),
-	"tmpfs":          "list a mount with \"type: tmpfs\" under volumes",
-	"userns_mode":    byLabel("--userns"),
-}
-
-func byLabel(flag string) string { return "put " + flag + " into the label skein.run" }
-
-// Ignored lists the keys of the file that compose up honours and a stack does not.
-func (f File) Ignored() (notes []Note) {
-	add := func(advice string, path ...string) { notes = append(notes, At([]File{f}, "ignored: "+advice, path...)) }
-	for name, service := range members(members(f.root)["services"]) {
-		keys := members(service)
-		for key := range keys {
-			if advice, ok := ignored[key]; ok {
-				add(advice, "services", name, key)
-			}
-		}
-		for network, settings := range members(keys["networks"]) {
-			for key := range members(settings) {
-				if key == "ipv4_address" || key == "ipv6_address" {
-					add("each task gets its own address; use the service's name", "services", name, "networks", network, key)
-				}
-			}
-		}
-	}
-	return notes
-}
+import (
+	"fmt"
+	"regexp"
+	"strings"
+)
 
 // sources are the keys of a service that the fields of a spec come from.
 var sources = []struct{ field, key string }{
@@ -85,4 +44,26 @@ func Refusal(files []File, service string, err error) Note {
 		}
 	}
 	return At(files, text, path...)
+}
+
+// Locate puts file and line before a loader's error, if its text names a key or a service.
+func Locate(files []File, err error) error {
+	if err == nil {
+		return nil
+	}
+	find := func(pattern string) []string {
+		if m := regexp.MustCompile(pattern).FindStringSubmatch(err.Error()); m != nil {
+			return strings.FieldsFunc(m[1], func(r rune) bool { return strings.ContainsRune(".[]", r) })
+		}
+		return nil
+	}
+	path := find(`(?:^|[ '])((?:services|networks|volumes|secrets|configs)[.\[][\w.\[\]-]+)`)
+	if service := find(`service "([^"]+)"`); path == nil && service != nil {
+		path = append([]string{"services"}, service...)
+	}
+	if path = append(path, find(`(?i)additional propert(?:y |ies ')([\w-]+)`)...); len(path) == 0 {
+		return err
+	}
+	n := At(files, "", path...)
+	return fmt.Errorf("%s:%d: %s", n.file, n.line, strings.TrimPrefix(err.Error(), "validating "+n.file+": "))
 }

@@ -1,9 +1,10 @@
-// Package stackfile says where in the Compose files of a stack something stands, and which of their keys a stack ignores.
+// Package stackfile reads the text of Compose files, and says at which line something stands.
 package stackfile
 
 import (
 	"cmp"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 
@@ -12,17 +13,29 @@ import (
 
 // File is one Compose file.
 type File struct {
-	name string
+	Name string
+	Text []byte
 	root yaml.Node
 }
 
-// Parse reads the text of the file that the user calls name.
-func Parse(name string, text []byte) (File, error) {
-	f := File{name: name}
+// Read reads the file that the user calls name.
+func Read(name string, r io.Reader) (File, error) {
+	text, err := Text(name, r)
+	if err != nil {
+		return File{}, err
+	}
+	f := File{Name: name, Text: text}
 	if err := yaml.Unmarshal(text, &f.root); err != nil {
-		return f, fmt.Errorf("%s: %w", name, err)
+		return f, f.syntaxError(err)
 	}
 	return f, nil
+}
+
+// HasMergeTags reports whether the file has !reset or !override, which Docker's loader overlooks.
+func (f File) HasMergeTags() bool { return hasMergeTags(&f.root) }
+
+func hasMergeTags(n *yaml.Node) bool {
+	return n.Tag == "!reset" || n.Tag == "!override" || slices.ContainsFunc(n.Content, hasMergeTags)
 }
 
 // members returns the values of a mapping, with aliases and merge keys resolved. Other nodes have none.
@@ -31,12 +44,15 @@ func members(n yaml.Node) (m map[string]yaml.Node) {
 	return m
 }
 
-// find follows a path as far as the file has it.
+// find follows a path as far as the file has it. Each key adds two to depth, and one that may come from extends adds one.
 func (f File) find(path []string) (line, depth int) {
 	n := f.root
 	for _, key := range path {
 		next, ok := members(n)[key]
 		if !ok {
+			if base, extends := members(n)["extends"]; extends {
+				line, depth = base.Line, depth+1
+			}
 			break
 		}
 		line = next.Line // for a merged key: in the anchor
@@ -45,7 +61,7 @@ func (f File) find(path []string) (line, depth int) {
 				line = n.Content[i].Line
 			}
 		}
-		n, depth = next, depth+1
+		n, depth = next, depth+2
 	}
 	return line, depth
 }
@@ -63,7 +79,7 @@ func At(files []File, text string, path ...string) Note {
 	most := 0
 	for _, f := range files {
 		if line, depth := f.find(path); depth >= most {
-			note, most = Note{file: f.name, line: max(line, 1)}, depth
+			note, most = Note{file: f.Name, line: max(line, 1)}, depth
 		}
 	}
 	note.text = strings.Join(path, ".") + ": " + text
@@ -76,7 +92,7 @@ func Format(notes []Note) string {
 		return cmp.Or(cmp.Compare(a.file, b.file), cmp.Compare(a.line, b.line), cmp.Compare(a.text, b.text))
 	})
 	var b strings.Builder
-	for _, n := range notes {
+	for _, n := range slices.Compact(notes) {
 		fmt.Fprintf(&b, "%s:%d: %s\n", n.file, n.line, n.text)
 	}
 	return b.String()

@@ -1,0 +1,107 @@
+package stack
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"path/filepath"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/loader"
+	"github.com/compose-spec/compose-go/v2/types"
+	"github.com/docker/cli/cli/compose/convert"
+
+	"skein/cmd/cli/stackfile"
+)
+
+// model is the files as compose-go merges them, before it fills in names and implied keys.
+type model struct {
+	tree    map[string]any
+	details types.ConfigDetails
+	options *loader.Options
+}
+
+func (s *Source) loadModel(ctx context.Context, name string, raw bool) (m model, err error) {
+	m.details.WorkingDir = s.dir
+	if m.details.Environment, err = s.environment(true); err != nil {
+		return m, err
+	}
+	for _, f := range s.files {
+		m.details.ConfigFiles = append(m.details.ConfigFiles, types.ConfigFile{Filename: f.Name, Content: f.Text})
+	}
+	m.tree, err = loader.LoadModelWithContext(ctx, m.details, func(o *loader.Options) {
+		o.SetProjectName(cmp.Or(loader.NormalizeProjectName(cmp.Or(name, filepath.Base(s.dir))), "stack"), name != "")
+		o.SkipNormalization, o.SkipResolveEnvironment, o.SkipInterpolation = true, true, raw
+		if o.Profiles = s.in.Profiles; len(o.Profiles) == 0 {
+			o.Profiles = strings.Fields(strings.ReplaceAll(m.details.Environment["COMPOSE_PROFILES"], ",", " "))
+		}
+		m.options = o
+	})
+	return m, err
+}
+
+// project applies the profiles and reads the env files.
+func (m model) project() (*types.Project, error) {
+	p, err := loader.ModelToProject(m.tree, m.options, m.details)
+	if err != nil {
+		return nil, err
+	}
+	registerEnvFormats()
+	for _, service := range p.Services {
+		for i, f := range service.EnvFiles {
+			service.EnvFiles[i].Format = cmp.Or(f.Format, anyEncoding)
+		}
+	}
+	return p.WithServicesEnvironmentResolved(true)
+}
+
+// loadProject also returns the keys of the files that no stack honours.
+func (s *Source) loadProject(ctx context.Context, name string) (*types.Project, []ignoredKey, error) {
+	m, err := s.loadModel(ctx, name, false)
+	if err != nil {
+		return nil, nil, err
+	}
+	keys := findKeys(m.tree, ignored)
+	m.tree["name"] = name // for the names of volumes and networks: that of a project can have no capitals
+	if m.tree, err = loader.Normalize(m.tree, m.details.Environment); err != nil {
+		return nil, nil, err
+	}
+	p, err := m.project()
+	return p, keys, err
+}
+
+// ReadCompose makes a stack of the files as docker compose understands them.
+func (s *Source) ReadCompose(ctx context.Context, name string) (*Stack, error) {
+	p, keys, err := s.loadProject(ctx, name)
+	if err != nil {
+		return nil, stackfile.Locate(s.located, err)
+	}
+	stack := s.convert(name, p)
+	for _, k := range keys {
+		if _, off := p.DisabledServices[k.path[1]]; !off {
+			stack.ignore(k.advice, k.path...)
+		}
+	}
+	return stack, nil
+}
+
+func (s *Source) convert(name string, p *types.Project) *Stack {
+	stack := s.newStack(name)
+	for key, service := range sorted(p.Services) {
+		if service.Provider == nil {
+			stack.Services[key] = (&converter{stack: stack, project: p, ServiceConfig: service}).spec()
+		}
+	}
+	for key, secret := range p.Secrets {
+		stack.addData(stack.Secrets, "secrets", key, types.FileObjectConfig(secret))
+	}
+	for key, config := range p.Configs {
+		stack.addData(stack.Configs, "configs", key, types.FileObjectConfig(config))
+	}
+	return stack
+}
+
+// labels are an object's own and the stack's.
+func (s *Stack) labels(own map[string]string) map[string]string {
+	return convert.AddStackLabel(convert.NewNamespace(s.Name), maps.Clone(own))
+}

@@ -1,0 +1,81 @@
+package stack
+
+import (
+	"slices"
+	"strings"
+)
+
+const (
+	ownAddress = "each task gets its own address; use the service's name"
+	forWindows = "it is for Windows; use cpus"
+	noHooks    = "tasks have no hooks; use the entrypoint, or a service of mode replicated-job"
+	noOrder    = "a task's networks have no order, and its default route is its node"
+)
+
+// ignored are the keys of a service that no stack honours, with what to do instead. Where it depends on the value, the converter says so.
+var ignored = map[string]string{
+	"attach":             "a deploy shows no logs; use \"skein service logs\"",
+	"build":              "build the image first, with \"skein build\" or \"docker compose build\"",
+	"container_name":     "containers are named after their tasks",
+	"cpu_count":          forWindows,
+	"cpu_percent":        forWindows,
+	"depends_on":         "services start at once, and tasks that fail are started again",
+	"develop":            "it is for \"docker compose watch\"",
+	"external_links":     "put the services on one external network",
+	"mac_address":        ownAddress,
+	"models":             "run the model's server as a service",
+	"post_start":         noHooks,
+	"pre_start":          noHooks,
+	"pre_stop":           noHooks,
+	"provider":           "the service is left out: providers are plugins of docker compose",
+	"pull_policy":        "use --resolve-image",
+	"pull_refresh_after": "use --resolve-image",
+	"use_api_socket":     "mount /var/run/docker.sock under volumes",
+
+	"deploy.resources.reservations.devices.options": "devices come from CDI, which has no options",
+	"gpus.options":              "devices come from CDI, which has no options",
+	"networks.*.gw_priority":    noOrder,
+	"networks.*.interface_name": "the node names a task's interfaces",
+	"networks.*.ipv4_address":   ownAddress,
+	"networks.*.ipv6_address":   ownAddress,
+	"networks.*.link_local_ips": ownAddress,
+	"networks.*.mac_address":    ownAddress,
+	"networks.*.priority":       noOrder,
+	"ports.app_protocol":        "published ports carry any protocol",
+	"volumes.bind.selinux":      "label the path on the nodes",
+}
+
+type ignoredKey struct {
+	path   []string
+	advice string
+}
+
+// findKeys lists where the services of a file have keys of the table.
+func findKeys(tree map[string]any, table map[string]string) (found []ignoredKey) {
+	for pattern, advice := range table {
+		for _, path := range match(tree, strings.Split("services.*."+pattern, "."), nil) {
+			found = append(found, ignoredKey{path, advice})
+		}
+	}
+	return found
+}
+
+// match returns the paths that fit a pattern. It looks through lists; * is any key.
+func match(value any, pattern, path []string) (paths [][]string) {
+	if len(pattern) == 0 {
+		return [][]string{path}
+	}
+	switch value := value.(type) {
+	case []any:
+		for _, item := range value {
+			paths = append(paths, match(item, pattern, path)...)
+		}
+	case map[string]any:
+		for key, member := range value {
+			if pattern[0] == key || pattern[0] == "*" {
+				paths = append(paths, match(member, pattern[1:], append(slices.Clip(path), key))...)
+			}
+		}
+	}
+	return paths
+}

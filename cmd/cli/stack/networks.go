@@ -1,0 +1,137 @@
+package stack
+
+import (
+	"cmp"
+	"encoding"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/api/types/network"
+	"github.com/moby/moby/api/types/swarm"
+	"github.com/moby/moby/client"
+)
+
+// networks also adds the service's networks to the stack.
+func (c *converter) networks() (list []swarm.NetworkAttachmentConfig) {
+	switch c.NetworkMode {
+	case "":
+	case network.NetworkHost, network.NetworkNone, network.NetworkBridge:
+		return []swarm.NetworkAttachmentConfig{{Target: c.NetworkMode}}
+	default:
+		c.ignore("a task can have only host, none or bridge; it is on the stack's default network", "network_mode")
+		c.Networks = map[string]*types.ServiceNetworkConfig{"default": nil}
+	}
+	for key, settings := range c.Networks {
+		n, own := c.stack.addNetwork(key, c.project.Networks[key]), orZero(settings)
+		a := swarm.NetworkAttachmentConfig{Target: n.Name, Aliases: slices.Clone(own.Aliases), DriverOpts: own.DriverOpts}
+		if container.NetworkMode(n.Name).IsUserDefined() {
+			a.Aliases = append(a.Aliases, c.Name)
+		}
+		for _, name := range c.otherNames() {
+			if !n.External && name != "" && !slices.Contains(a.Aliases, name) { // on a shared network it could take another stack's clients
+				a.Aliases = append(a.Aliases, name)
+			}
+		}
+		list = append(list, a)
+	}
+	slices.SortFunc(list, func(a, b swarm.NetworkAttachmentConfig) int { return cmp.Compare(a.Target, b.Target) })
+	return list
+}
+
+// otherNames are those by which the project's other services reach this one under docker compose.
+func (c *converter) otherNames() []string {
+	names := []string{c.ContainerName}
+	for _, other := range c.project.Services {
+		for _, link := range other.Links {
+			if alias, ok := strings.CutPrefix(link, c.Name+":"); ok {
+				names = append(names, alias)
+			}
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+func (s *Stack) addNetwork(key string, from types.NetworkConfig) Network {
+	if n, ok := s.Networks[key]; ok {
+		return n
+	}
+	o := client.NetworkCreateOptions{
+		Driver: from.Driver, Options: from.DriverOpts, Internal: from.Internal, Attachable: from.Attachable, Labels: s.labels(from.Labels),
+		EnableIPv4: from.EnableIPv4, EnableIPv6: from.EnableIPv6,
+	}
+	if o.Driver == network.NetworkBridge {
+		s.ignore("a bridge ends at its node; the network is an overlay", "networks", key, "driver")
+		o.Driver = ""
+	}
+	var err error
+	if o.IPAM, err = ipam(from.Ipam); err != nil {
+		s.refuse(err.Error(), "networks", key, "ipam")
+	}
+	s.Networks[key] = Network{cmp.Or(from.Name, s.Name+"_"+key), bool(from.External), o}
+	return s.Networks[key]
+}
+
+func ipam(from types.IPAMConfig) (to *network.IPAM, err error) {
+	if from.Driver == "" && len(from.Config)+len(from.Options) == 0 {
+		return nil, nil
+	}
+	parse := func(into encoding.TextUnmarshaler, text string) { err = cmp.Or(err, into.UnmarshalText([]byte(text))) }
+	to = &network.IPAM{Driver: from.Driver, Options: from.Options}
+	for _, pool := range from.Config {
+		c := network.IPAMConfig{AuxAddress: map[string]netip.Addr{}}
+		parse(&c.Subnet, pool.Subnet)
+		parse(&c.IPRange, pool.IPRange)
+		parse(&c.Gateway, pool.Gateway)
+		for name, text := range pool.AuxiliaryAddresses {
+			var a netip.Addr
+			parse(&a, text)
+			c.AuxAddress[name] = a
+		}
+		to.Config = append(to.Config, c)
+	}
+	return to, err
+}
+
+func (c *converter) ports() (list []swarm.PortConfig) {
+	if len(c.Ports) > 0 && (c.NetworkMode == network.NetworkHost || c.NetworkMode == network.NetworkNone) {
+		c.ignore("network_mode "+c.NetworkMode+" publishes no ports", "ports")
+		return nil
+	}
+	for _, p := range c.Ports {
+		if a, _ := netip.ParseAddr(p.HostIP); p.HostIP != "" && !a.IsUnspecified() {
+			c.ignore(fmt.Sprintf("the address %s: port %d is published on ALL addresses; remove it if only other services need it", p.HostIP, p.Target), "ports")
+		}
+		published, err := network.ParsePortRange(cmp.Or(p.Published, "0"))
+		if err != nil {
+			c.refuse(err.Error(), "ports")
+			continue
+		}
+		for port := range published.All() {
+			list = append(list, swarm.PortConfig{
+				Name: p.Name, Protocol: network.IPProtocol(p.Protocol), TargetPort: p.Target, PublishedPort: uint32(port.Num()), PublishMode: swarm.PortConfigPublishMode(p.Mode),
+			})
+		}
+	}
+	slices.SortFunc(list, swarm.PortConfig.Compare)
+	return slices.Compact(list)
+}
+
+func (c *converter) dns() *swarm.DNSConfig {
+	if len(c.DNS)+len(c.DNSSearch)+len(c.DNSOpts) == 0 {
+		return nil
+	}
+	d := &swarm.DNSConfig{Search: c.DNSSearch, Options: c.DNSOpts}
+	for _, text := range c.DNS {
+		if a, err := netip.ParseAddr(text); err == nil {
+			d.Nameservers = append(d.Nameservers, a)
+		} else {
+			c.ignore(text+" is no IP address", "dns")
+		}
+	}
+	return d
+}

@@ -1,0 +1,53 @@
+package stack
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+
+	"skein/cmd/cli/stackfile"
+)
+
+// read chooses the reader, and returns a stack that has passed the check. It writes to log what the user must know about the choice.
+func (c *cluster) read(ctx context.Context, source *Source, name string, log io.Writer) (*Stack, error) {
+	checked := func(s *Stack, err error) (*Stack, error) {
+		if err != nil {
+			return nil, err
+		}
+		return s, c.check(ctx, s)
+	}
+	switch cmp.Or(source.in.Reader, c.readerOf(name)) {
+	case readerCompose:
+		return checked(source.ReadCompose(ctx, name))
+	case readerDocker:
+		s, err := source.ReadDocker(name)
+		if err == nil && len(source.envFiles()) > len(source.in.EnvFiles) {
+			fmt.Fprintln(log, ".env: ignored: "+useCompose)
+		}
+		if err == nil || source.in.Reader != "" {
+			return checked(s, err)
+		}
+		fmt.Fprintf(log, "docker stack deploy would not take the files, so they are read as by docker compose: %v\n", err)
+		return checked(source.ReadCompose(ctx, name))
+	}
+	s, refusal := checked(source.ReadCompose(ctx, name))
+	if refusal == nil {
+		fmt.Fprint(log, stackfile.Format(source.differences(s)))
+	} else if s, err := checked(source.ReadDocker(name)); err == nil {
+		fmt.Fprintf(log, "%v\nBecause of that, the files are read as by docker stack deploy.\n", refusal)
+		return s, nil
+	}
+	return s, refusal
+}
+
+// readerOf returns the reader that a stack was deployed with, "" for a new stack.
+func (c *cluster) readerOf(stack string) (reader string) {
+	for _, s := range c.deployed(stack) {
+		if s.Spec.Labels[readerLabel] == readerCompose {
+			return readerCompose
+		}
+		reader = readerDocker
+	}
+	return reader
+}

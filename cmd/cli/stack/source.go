@@ -1,0 +1,135 @@
+package stack
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+	"sync"
+
+	"github.com/compose-spec/compose-go/v2/dotenv"
+	"github.com/compose-spec/compose-go/v2/types"
+	"github.com/docker/cli/pkg/kvfile"
+
+	"skein/cmd/cli/stackfile"
+)
+
+// The readers of Compose files.
+const (
+	readerCompose = "compose"
+	readerDocker  = "docker"
+)
+
+// Input is what the user names.
+type Input struct {
+	Files    []string // "-" is Stdin
+	Stdin    io.Reader
+	Env      []string
+	EnvFiles []string
+	Profiles []string
+	Reader   string // "compose", "docker", or "" to choose
+}
+
+// Source is the Compose files of a stack. Each is read once: it may be a pipe.
+type Source struct {
+	in      Input
+	dir     string
+	files   []stackfile.File
+	located []stackfile.File // with those that they include
+	vars    types.Mapping    // of the env files, once they are read
+}
+
+// Open reads the files.
+func Open(in Input) (*Source, error) {
+	switch {
+	case len(in.Files) == 0:
+		return nil, errors.New("specify a Compose file (with --compose-file)")
+	case in.Reader != "" && in.Reader != readerCompose && in.Reader != readerDocker:
+		return nil, fmt.Errorf("invalid option %s for flag --reader: want compose or docker", in.Reader)
+	case in.Reader == readerDocker && len(in.Profiles) > 0:
+		return nil, errors.New("--profile needs --reader compose")
+	}
+	dir, err := filepath.Abs(filepath.Dir(in.Files[0]))
+	if err != nil {
+		return nil, err
+	}
+	s := &Source{in: in, dir: dir}
+	for _, name := range in.Files {
+		var f stackfile.File
+		if name == "-" {
+			f, err = stackfile.Read(name, in.Stdin)
+		} else {
+			f, err = stackfile.Open(name)
+		}
+		if err != nil {
+			return nil, err
+		}
+		s.files = append(s.files, f)
+	}
+	s.located = stackfile.WithIncluded(s.files)
+	return s, nil
+}
+
+// envFiles are those that the user named, or else .env if there is one.
+func (s *Source) envFiles() []string {
+	name := filepath.Join(s.dir, ".env")
+	if st, err := os.Stat(name); err == nil && !st.IsDir() && len(s.in.EnvFiles) == 0 {
+		return []string{name}
+	}
+	return s.in.EnvFiles
+}
+
+// environment is the variables of the process over those of the env files. dotEnv allows .env where the user named none.
+func (s *Source) environment(dotEnv bool) (types.Mapping, error) {
+	env := types.NewMapping(s.in.Env)
+	if !dotEnv && len(s.in.EnvFiles) == 0 {
+		return env, nil
+	}
+	if s.vars == nil {
+		vars := types.Mapping{}
+		for _, name := range s.envFiles() {
+			f, err := os.Open(name)
+			if err != nil {
+				return nil, err
+			}
+			if err := errors.Join(parseEnv(f, name, vars, env.Resolve), f.Close()); err != nil {
+				return nil, err
+			}
+		}
+		s.vars = vars
+	}
+	return env.Merge(s.vars), nil
+}
+
+// anyEncoding is the usual format of env files, in UTF-16 too.
+const anyEncoding = "dotenv-any-encoding"
+
+// registerEnvFormats adds that one and "raw", which compose-go leaves to its user.
+var registerEnvFormats = sync.OnceFunc(func() {
+	dotenv.RegisterFormat(anyEncoding, parseEnv)
+	dotenv.RegisterFormat("raw", parseRawEnv)
+})
+
+func parseEnv(r io.Reader, name string, vars map[string]string, lookup func(string) (string, bool)) error {
+	text, err := stackfile.Text(name, r)
+	if err != nil {
+		return err
+	}
+	return dotenv.ParseWithFormat(bytes.NewReader(text), name, vars, lookup, dotenv.DotEnv)
+}
+
+func parseRawEnv(r io.Reader, name string, vars map[string]string, lookup func(string) (string, bool)) error {
+	text, err := stackfile.Text(name, r)
+	if err != nil {
+		return err
+	}
+	pairs, err := kvfile.ParseFromReader(bytes.NewReader(text), lookup)
+	if err != nil {
+		return fmt.Errorf("%s: %w", name, err)
+	}
+	maps.Copy(vars, types.NewMapping(pairs))
+	return nil
+}

@@ -1,0 +1,72 @@
+// Package stack deploys Compose files as a stack. A Source is the files; one of two readers makes a Stack of it; Deploy checks and sends that.
+//
+// The reader "compose" is compose-go, as in docker compose. The reader "docker" is the loader of docker stack deploy. They differ in quoting,
+// merging and the keys they honour, so a deployed stack keeps its reader: the same files must not replace its tasks or give them privileges.
+package stack
+
+import (
+	"iter"
+	"maps"
+	"slices"
+
+	"github.com/moby/moby/api/types/swarm"
+	"github.com/moby/moby/client"
+
+	"skein/cmd/cli/stackfile"
+)
+
+// Stack is what a deploy sends. All paths are resolved and all files read. The maps have the keys of the Compose file.
+type Stack struct {
+	Name             string
+	Services         map[string]*swarm.ServiceSpec // secrets and configs are named, without ids
+	Networks         map[string]Network
+	Secrets, Configs map[string]Data
+
+	// Ignored is what the stack runs without; Refused is what keeps it from being deployed.
+	Ignored, Refused []stackfile.Note
+	files            []stackfile.File
+}
+
+// Network is one that a service of the stack is on.
+type Network struct {
+	Name     string
+	External bool
+	client.NetworkCreateOptions
+}
+
+// Data is a secret or config. A config's spec is a secret's without Driver.
+type Data struct {
+	External bool
+	swarm.SecretSpec
+}
+
+func (s *Source) newStack(name string) *Stack {
+	return &Stack{Name: name, files: s.located, Services: map[string]*swarm.ServiceSpec{}, Networks: map[string]Network{}, Secrets: map[string]Data{}, Configs: map[string]Data{}}
+}
+
+func (s *Stack) ignore(advice string, path ...string) {
+	s.Ignored = append(s.Ignored, stackfile.At(s.files, "ignored: "+advice, path...))
+}
+
+func (s *Stack) refuse(why string, path ...string) {
+	s.Refused = append(s.Refused, stackfile.At(s.files, why, path...))
+}
+
+// sorted ranges over a map in the order of its keys: the same files must give the same specs.
+func sorted[V any](m map[string]V) iter.Seq2[string, V] {
+	return func(yield func(string, V) bool) {
+		for _, key := range slices.Sorted(maps.Keys(m)) {
+			if !yield(key, m[key]) {
+				return
+			}
+		}
+	}
+}
+
+// orZero returns what p points to, if anything.
+func orZero[T any](p *T) (v T) {
+	if p != nil {
+		v = *p
+	}
+	return v
+}
