@@ -75,7 +75,7 @@ func New(ver string, extra ...*cobra.Command) *cobra.Command {
 	a.docker = docker
 	commands.AddCommands(root, docker)
 	a.replaceBuild(root)
-	a.replaceStack(root)
+	replaceStack(a, root)
 	adaptDocker(root, docker)
 	a.addClusterVerbs(root)
 	if c := child(child(root, "swarm"), "join-token"); c != nil {

@@ -15,9 +15,9 @@ import (
 )
 
 // replaceStack keeps the flags of Docker's stack deploy and stack config, and has package stack do their work.
-func (a *app) replaceStack(root *cobra.Command) {
+func replaceStack(a *app, root *cobra.Command) {
 	var in stack.Input
-	for name, run := range map[string]func(*cobra.Command, []string, *stack.Source) error{"deploy": a.deployStack, "config": a.printStack} {
+	for name, run := range map[string]func(*app, *cobra.Command, []string, *stack.Source) error{"deploy": deployStack, "config": printStack} {
 		c := child(child(root, "stack"), name)
 		c.Flags().StringArrayVar(&in.EnvFiles, "env-file", nil, `File with variables for the Compose files (default ".env" beside the first)`)
 		c.Flags().StringArrayVar(&in.Profiles, "profile", nil, "Enable a profile")
@@ -30,12 +30,12 @@ func (a *app) replaceStack(root *cobra.Command) {
 			if err != nil {
 				return err
 			}
-			return run(cmd, args, source)
+			return run(a, cmd, args, source)
 		}
 	}
 }
 
-func (a *app) deployStack(cmd *cobra.Command, args []string, source *stack.Source) error {
+func deployStack(a *app, cmd *cobra.Command, args []string, source *stack.Source) error {
 	f, o := cmd.Flags(), stack.Options{Name: args[0]}
 	o.ResolveImage, _ = f.GetString("resolve-image")
 	o.RegistryAuth, _ = f.GetBool("with-registry-auth")
@@ -48,7 +48,7 @@ func (a *app) deployStack(cmd *cobra.Command, args []string, source *stack.Sourc
 	return stack.Deploy(cmd.Context(), a.docker, source, o)
 }
 
-func (a *app) printStack(cmd *cobra.Command, _ []string, source *stack.Source) error {
+func printStack(a *app, cmd *cobra.Command, _ []string, source *stack.Source) error {
 	raw, _ := cmd.Flags().GetBool("skip-interpolation")
 	text, err := source.Config(cmd.Context(), raw)
 	if err == nil {

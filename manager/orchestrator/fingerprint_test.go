@@ -16,11 +16,11 @@ func TestDefaultsReplaceNoTask(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		before, print := string(mustJSON(spec)), fingerprint(&spec)
+		before, sum := string(mustJSON(spec)), fingerprint(&spec)
 		if string(mustJSON(spec)) != before {
 			t.Errorf("%s: the spec was written to", patch)
 		}
-		return print
+		return sum
 	}
 	task := func(s string) string { return `"TaskTemplate":{` + s + `}` }
 	container := func(s string) string { return task(`"ContainerSpec":{` + s + `}`) }
