@@ -28,7 +28,7 @@ func (a *accessLab) localOptions(t *testing.T) {
 	a.admin.run(t, "docker system df -v", 0, "memory", "shop_web", "/tool")
 
 	a.admin.run(t, "docker tag "+a.image+" kept", 0)
-	a.admin.run(t, "skein rmi -f --platform linux/s390x kept", 1, "s390x")
+	a.admin.run(t, "skein rmi -f --platform linux/s390x kept", 0, "nothing to remove") // with -f the client forgives what is not found
 	a.admin.run(t, "docker image inspect kept", 0)
 }
 
