@@ -15,16 +15,34 @@ import (
 const maxRecord = 8*maxLine + 256
 
 // jsonFormat is one JSON object per line, the format of Docker's json-file driver.
-type jsonFormat struct{}
+type jsonFormat struct {
+	last *timestamp // may be nil
+}
+
+// timestamp remembers the text of a time: all lines of a chunk have the same, and it costs more than the rest of a record.
+type timestamp struct {
+	time time.Time
+	text []byte
+}
+
+func (s *timestamp) append(out []byte, t time.Time) []byte {
+	if s == nil {
+		s = new(timestamp)
+	}
+	if s.text == nil || !t.Equal(s.time) {
+		s.time, s.text = t.UTC(), t.UTC().AppendFormat(s.text[:0], time.RFC3339Nano)
+	}
+	return append(out, s.text...)
+}
 
 // appendRecord encodes one line. The text is escaped as encoding/json does without HTML escaping; invalid UTF-8 becomes U+FFFD.
-func (jsonFormat) appendRecord(out, text []byte, stream string, t time.Time) []byte {
+func (f jsonFormat) appendRecord(out, text []byte, stream string, t time.Time) []byte {
 	out = append(out, `{"log":"`...)
 	out = appendEscaped(out, text)
 	out = append(out, `","stream":"`...)
 	out = append(out, stream...)
 	out = append(out, `","time":"`...)
-	out = t.UTC().AppendFormat(out, time.RFC3339Nano)
+	out = f.last.append(out, t)
 	return append(out, "\"}\n"...)
 }
 
@@ -53,7 +71,40 @@ func (jsonFormat) next(br *bufio.Reader) (l Line, n int, ok bool, err error) {
 	}
 }
 
+// parsePlain reads the most common record without encoding/json, which is several times slower: a whole line with nothing escaped in it.
+func parsePlain(b []byte) (l Line, ok bool) {
+	if b, ok = bytes.CutPrefix(b, []byte(`{"log":"`)); !ok {
+		return l, false
+	}
+	n := plainPrefix(b)
+	l.Stream = "stdout"
+	rest, ok := bytes.CutPrefix(b[n:], []byte(`\n","stream":"stdout","time":"`))
+	if !ok {
+		l.Stream = "stderr"
+		rest, ok = bytes.CutPrefix(rest, []byte(`\n","stream":"stderr","time":"`))
+	}
+	stamp, whole := bytes.CutSuffix(rest, []byte("\"}\n"))
+	if !ok || !whole || l.Time.UnmarshalText(stamp) != nil {
+		return l, false
+	}
+	l.Text = append(append(make([]byte, 0, n+1), b[:n]...), '\n')
+	return l, true
+}
+
+// plainPrefix counts the ASCII characters at the start of b that need no escape.
+func plainPrefix(b []byte) int {
+	for i, c := range b {
+		if c < 0x20 || c >= utf8.RuneSelf || c == '"' || c == '\\' {
+			return i
+		}
+	}
+	return len(b)
+}
+
 func parseJSON(b []byte) (Line, bool) {
+	if l, ok := parsePlain(b); ok {
+		return l, true
+	}
 	var rec struct {
 		Log    string    `json:"log"`
 		Stream string    `json:"stream"`
@@ -110,7 +161,10 @@ func appendEscaped(out, b []byte) []byte {
 		case c == '"' || c == '\\':
 			out = append(out, '\\', c)
 		case c >= 0x20 && c < utf8.RuneSelf:
-			out = append(out, c)
+			n := plainPrefix(b[i:])
+			out = append(out, b[i:i+n]...)
+			i += n
+			continue
 		case c == '\n':
 			out = append(out, '\\', 'n')
 		case c == '\r':

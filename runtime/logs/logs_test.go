@@ -261,9 +261,9 @@ func TestNonBlocking(t *testing.T) {
 	}
 	w.sink.f = stuck
 	w.mu.Lock() // the queue cannot be emptied
-	w.buf = append(w.buf[:0], strings.Repeat("x", 299)+"\n"...)
-	w.flush(1)
-	w.flush(1)
+	line := lines{data: []byte(strings.Repeat("x", 299) + "\n"), lines: 1}
+	w.flush(line)
+	w.flush(line)
 	w.mu.Unlock()
 	if n, err := w.Dropped(); n != 1 || err == nil {
 		t.Errorf("dropped %d, %v; want 1 and a reason", n, err)

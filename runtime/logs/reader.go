@@ -106,6 +106,13 @@ func (r *reader) history(ctx context.Context) error {
 			from = i + 1
 		}
 	}
+	if !r.opts.Since.IsZero() {
+		for _, f := range files[:from] { // all at once: a rotation renames their indexes
+			if err := f.seekTime(r.opts.Since); err != nil {
+				return fmt.Errorf("read log: %w", err)
+			}
+		}
+	}
 	for i := from - 1; i >= 0; i-- {
 		if err := r.drain(ctx, files[i]); err != nil {
 			return err

@@ -2,11 +2,13 @@ package logs
 
 import (
 	"compress/gzip"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"strconv"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -17,6 +19,7 @@ type sink struct {
 	format format
 	f      *os.File
 	size   int64
+	index  indexer
 	packer <-chan struct{} // closed when the last rotated file is compressed, nil when nothing is under way
 }
 
@@ -47,6 +50,7 @@ func (s *sink) open() error {
 		f.Close()
 		return err
 	}
+	s.index = resumeIndex(f, s.format, s.size)
 	return nil
 }
 
@@ -63,8 +67,8 @@ func (s *sink) packed() {
 	}
 }
 
-// write appends whole records, or none of them.
-func (s *sink) write(b []byte) error {
+// write appends whole records of time t, or none of them.
+func (s *sink) write(b []byte, t time.Time) error {
 	var rerr error
 	if s.cfg.MaxSize > 0 && s.size > 0 && s.size+int64(len(b)) > s.cfg.MaxSize {
 		rerr = s.rotate() // on failure it goes on in the old file
@@ -72,10 +76,12 @@ func (s *sink) write(b []byte) error {
 	n, err := s.f.Write(b)
 	if err == nil {
 		s.size += int64(n)
+		s.index.add(s.f, int64(n), t)
 		return nil
 	}
 	if n > 0 && s.f.Truncate(s.size) != nil {
 		s.size += int64(n)
+		s.index.add(s.f, int64(n), t)
 	}
 	return errors.Join(err, rerr)
 }
@@ -87,6 +93,7 @@ func (s *sink) rotate() error {
 		if err := os.Remove(s.cfg.Path); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return fmt.Errorf("rotate log: %w", err)
 		}
+		dropIndex(s.cfg.Path)
 		return s.begin()
 	}
 	top := 1
@@ -105,11 +112,13 @@ func (s *sink) rotate() error {
 	if err := os.Rename(s.cfg.Path, numbered(s.cfg.Path, 1)); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("rotate log: %w", err)
 	}
+	moveIndex(s.cfg.Path, numbered(s.cfg.Path, 1))
+	latest := time.Unix(0, s.index.latest)
 	if err := s.begin(); err != nil {
 		return err
 	}
 	if s.cfg.Compress {
-		s.packer = pack(s.cfg.Path, 1)
+		s.packer = pack(s.cfg.Path, 1, latest)
 	}
 	return nil
 }
@@ -133,6 +142,7 @@ func (s *sink) move(i int) error {
 		if err := s.drop(m.other); err != nil {
 			return err
 		}
+		moveIndex(numbered(p, i-1), numbered(p, i))
 		return os.Rename(m.from, m.to)
 	}
 	return nil
@@ -166,7 +176,7 @@ func (s *sink) resume() {
 		}
 	}
 	if _, err := os.Lstat(numbered(s.cfg.Path, 1)); err == nil {
-		s.packer = pack(s.cfg.Path, 1)
+		s.packer = pack(s.cfg.Path, 1, time.Time{})
 	}
 }
 
@@ -174,21 +184,27 @@ func numbered(path string, i int) string { return path + "." + strconv.Itoa(i) }
 func zipped(path string, i int) string   { return numbered(path, i) + ".gz" }
 
 // pack compresses a rotated file, and closes what it returns when it is done. When that fails the file stays as it is.
-func pack(path string, i int) <-chan struct{} {
+// No record in it is later than latest; zero means unknown.
+func pack(path string, i int, latest time.Time) <-chan struct{} {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		tmp := zipped(path, i) + ".new"
-		if compress(numbered(path, i), tmp) != nil || os.Rename(tmp, zipped(path, i)) != nil {
+		if compress(numbered(path, i), tmp, latest) != nil || os.Rename(tmp, zipped(path, i)) != nil {
 			_ = os.Remove(tmp)
 			return
 		}
+		dropIndex(numbered(path, i))
 		_ = os.Remove(numbered(path, i))
 	}()
 	return done
 }
 
-func compress(from, to string) error {
+// latestField begins the extra field of a gzip header (RFC 1952: two letters and a length) that holds the latest time of the file's
+// records, in nanoseconds since 1970.
+const latestField = "Sk\x08\x00"
+
+func compress(from, to string, latest time.Time) error {
 	in, err := os.Open(from)
 	if err != nil {
 		return err
@@ -208,6 +224,9 @@ func compress(from, to string) error {
 		return err
 	}
 	z.Comment = id // lets a reader that had the plain file open know it again
+	if !latest.IsZero() {
+		z.Extra = binary.LittleEndian.AppendUint64([]byte(latestField), uint64(latest.UnixNano()))
+	}
 	if _, err := io.Copy(z, in); err != nil {
 		return err
 	}

@@ -2,12 +2,15 @@ package logs
 
 import (
 	"bufio"
+	"bytes"
 	"compress/gzip"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"strings"
+	"time"
 )
 
 // source is one file of a log, open for reading.
@@ -18,6 +21,7 @@ type source struct {
 	format format       // nil while the file is empty
 	br     *bufio.Reader
 	at     int64 // after what was read, of a plain one
+	skip   bool  // a compressed one has nothing that is wanted
 }
 
 // readBuffer holds the longest record of the local format.
@@ -110,7 +114,7 @@ func (s *source) detect() (bool, error) {
 
 // each gives all complete records that are there now and have not been given yet.
 func (s *source) each(do func(Line) error) error {
-	if ok, err := s.detect(); err != nil || !ok {
+	if ok, err := s.detect(); err != nil || !ok || s.skip {
 		return err
 	}
 	if s.br == nil {
@@ -138,6 +142,21 @@ func (s *source) each(do func(Line) error) error {
 			return err
 		}
 	}
+}
+
+// seekTime passes over records that are known to be earlier than t. Some may remain.
+func (s *source) seekTime(t time.Time) error {
+	if s.z != nil {
+		b, ok := bytes.CutPrefix(s.z.Extra, []byte(latestField))
+		s.skip = ok && len(b) == 8 && time.Unix(0, int64(binary.LittleEndian.Uint64(b))).Before(t)
+		return nil
+	}
+	if ok, err := s.detect(); err != nil || !ok {
+		return err
+	}
+	m, _ := findMark(s.f, s.format, func(m mark) bool { return time.Unix(0, m.latest).Before(t) })
+	s.at = max(s.at, m.offset)
+	return nil
 }
 
 // seekTail positions the source so that its last n records follow, and returns how many are missing.

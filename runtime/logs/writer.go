@@ -5,6 +5,7 @@
 // line feed, as readers of the formats expect. A crash can leave a torn last line; a writer that continues the file ends it or cuts it
 // off, and readers skip it. A crash in the middle of a rotation leaves at most one number without a file, which readers pass over and
 // the next rotation fills. The writer never blocks the container for a full disk: lines that cannot be written are counted and dropped.
+// A file of more than 256 KiB has an index beside it, by which readers find a time (index.go).
 // Written by runtime/supervisor, read by the daemon straight from the files.
 package logs
 
@@ -73,7 +74,7 @@ type format interface {
 func formatOf(name string) (format, error) {
 	switch name {
 	case "", JSON:
-		return jsonFormat{}, nil
+		return jsonFormat{last: new(timestamp)}, nil
 	case Local:
 		return localFormat{}, nil
 	}
@@ -88,7 +89,6 @@ type Writer struct {
 	mu      sync.Mutex
 	sink    *sink // used with mu held, or by the queue alone
 	queue   *queue
-	buf     []byte
 	dropped uint64
 	lastErr error
 	closed  bool
@@ -181,14 +181,19 @@ func (w *Writer) Stream(name string, rest []byte) *Stream {
 // Rest is the beginning of a line whose end has not come yet. Whoever keeps it does not Close the stream.
 func (s *Stream) Rest() []byte { return s.rest }
 
+// buffers hold records on their way to a file. They are shared, so that an idle container keeps none and a busy one allocates none.
+var buffers = sync.Pool{New: func() any { return new([]byte) }}
+
 // Write takes a chunk of output; complete lines reach the file, or the queue, before it returns. It never fails.
 func (s *Stream) Write(b []byte) (int, error) {
 	n := len(b)
 	s.w.mu.Lock()
 	defer s.w.mu.Unlock()
 	now := s.w.now()
-	s.w.buf = s.w.buf[:0]
-	lines := uint64(0)
+	buf := buffers.Get().(*[]byte)
+	defer buffers.Put(buf)
+	*buf = (*buf)[:0]
+	count := uint64(0)
 	for len(b) > 0 {
 		i := bytes.IndexByte(b, '\n')
 		if i < 0 && len(s.rest)+len(b) < maxLine {
@@ -201,11 +206,11 @@ func (s *Stream) Write(b []byte) (int, error) {
 		}
 		s.rest = append(s.rest, b[:take]...)
 		b = b[take:]
-		s.w.buf = s.w.format.appendRecord(s.w.buf, s.rest, s.name, now)
+		*buf = s.w.format.appendRecord(*buf, s.rest, s.name, now)
 		s.rest = s.rest[:0]
-		lines++
+		count++
 	}
-	s.w.flush(lines)
+	s.w.flush(lines{*buf, count, now})
 	if cap(s.rest) > 4096 && len(s.rest) == 0 {
 		s.rest = nil
 	}
@@ -219,27 +224,20 @@ func (s *Stream) Close() {
 	if len(s.rest) == 0 {
 		return
 	}
-	s.w.buf = s.w.format.appendRecord(s.w.buf[:0], s.rest, s.name, s.w.now())
+	now := s.w.now()
+	s.w.flush(lines{s.w.format.appendRecord(nil, s.rest, s.name, now), 1, now})
 	s.rest = nil
-	s.w.flush(1)
 }
 
-func (w *Writer) flush(lines uint64) {
-	if lines == 0 {
-		return
-	}
-	defer func() {
-		if cap(w.buf) > 64<<10 {
-			w.buf = nil
-		}
-	}()
+func (w *Writer) flush(c lines) {
 	switch {
+	case c.lines == 0:
 	case w.closed:
-		w.dropped += lines
+		w.dropped += c.lines
 	case w.queue == nil:
-		w.account(lines, w.sink.write(w.buf))
-	case !w.queue.put(w.buf, lines):
-		w.account(lines, fmt.Errorf("the disk is slow and the buffer of %d bytes full", w.queue.limit))
+		w.account(c.lines, w.sink.write(c.data, c.time))
+	case !w.queue.put(c):
+		w.account(c.lines, fmt.Errorf("the disk is slow and the buffer of %d bytes full", w.queue.limit))
 	}
 }
 
@@ -269,7 +267,7 @@ func (w *Writer) drain() {
 			if !ok {
 				break
 			}
-			err := w.sink.write(c.data)
+			err := w.sink.write(c.data, c.time)
 			w.mu.Lock()
 			q.wrote(len(c.data))
 			w.account(c.lines, err)
@@ -295,6 +293,7 @@ type queue struct {
 type lines struct {
 	data  []byte
 	lines uint64
+	time  time.Time
 }
 
 func newQueue(limit int64) *queue {
@@ -302,12 +301,12 @@ func newQueue(limit int64) *queue {
 }
 
 // put takes a copy of whole records; false: there is no room. One that is larger than the whole queue finds room in an empty one.
-func (q *queue) put(b []byte, n uint64) bool {
-	if q.size > 0 && q.size+int64(len(b)) > q.limit {
+func (q *queue) put(c lines) bool {
+	if q.size > 0 && q.size+int64(len(c.data)) > q.limit {
 		return false
 	}
-	q.size += int64(len(b))
-	q.chunks = append(q.chunks, lines{append([]byte(nil), b...), n})
+	q.size += int64(len(c.data))
+	q.chunks = append(q.chunks, lines{bytes.Clone(c.data), c.lines, c.time})
 	select {
 	case q.wake <- struct{}{}:
 	default:
