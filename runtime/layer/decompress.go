@@ -5,15 +5,19 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"os"
+	"sync/atomic"
+	"weak"
 
 	"github.com/containerd/errdefs"
-	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
+
+	"skein/runtime/layer/gunzip"
 )
 
 const (
-	zstdWindow = 128 << 20 // what zstd --long=27 writes; a decoder must hold one window
+	zstdWindow = 128 << 20 // what zstd --long=27 writes; a decoder holds two windows
 	peekBytes  = 512
 )
 
@@ -27,21 +31,41 @@ func Decompress(r io.Reader) (io.ReadCloser, error) {
 	}
 	switch {
 	case bytes.HasPrefix(head, []byte{0x1f, 0x8b}):
-		z, err := gzip.NewReader(br)
+		z, err := gunzip.NewReader(br)
 		if err != nil {
 			return nil, fmt.Errorf("gzip: %v: %w", err, errdefs.ErrInvalidArgument)
 		}
-		return &ratio{in: raw, r: z, close: func() { z.Close() }}, nil
+		return &ratio{in: raw, r: z}, nil
 	case bytes.HasPrefix(head, []byte{0x28, 0xb5, 0x2f, 0xfd}), isSkippable(head):
-		z, err := zstd.NewReader(br, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true), zstd.WithDecoderMaxWindow(zstdWindow))
+		z, err := openZstd(br)
 		if err != nil {
 			return nil, fmt.Errorf("zstd: %v: %w", err, errdefs.ErrInvalidArgument)
 		}
-		return &ratio{in: raw, r: z, close: z.Close}, nil
+		return &ratio{in: raw, r: z, close: func() { closeZstd(z) }}, nil
 	case bytes.HasPrefix(head, []byte("BZh")), bytes.HasPrefix(head, []byte{0xfd, '7', 'z', 'X', 'Z'}):
 		return nil, fmt.Errorf("layer is compressed with bzip2 or xz; gzip, zstd and none are understood: %w", errdefs.ErrNotImplemented)
 	}
 	return io.NopCloser(br), nil
+}
+
+// spareZstd lets the layers of an image use one decoder in turn. A sync.Pool would keep one for each processor, and over a collection.
+var spareZstd atomic.Pointer[weak.Pointer[zstd.Decoder]]
+
+func openZstd(r io.Reader) (*zstd.Decoder, error) {
+	if spare := spareZstd.Swap(nil); spare != nil {
+		if z := spare.Value(); z != nil {
+			return z, z.Reset(r)
+		}
+	}
+	// With Lowmem the decoder moves its whole window after each megabyte. Without concurrency it has no goroutine to be ended.
+	return zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(false), zstd.WithDecoderMaxWindow(zstdWindow))
+}
+
+func closeZstd(z *zstd.Decoder) {
+	if z.Reset(nil) == nil {
+		spare := weak.Make(z)
+		spareZstd.Store(&spare)
+	}
 }
 
 // isSkippable recognises the zstd skippable frame that some builders put first.
@@ -65,10 +89,13 @@ type ratio struct {
 	in    *counter
 	r     io.Reader
 	n     int64
-	close func()
+	close func() // may be nil
 }
 
 func (d *ratio) Read(p []byte) (int, error) {
+	if d.r == nil {
+		return 0, os.ErrClosed
+	}
 	n, err := d.r.Read(p)
 	d.n += int64(n)
 	if d.n > ratioFloor && d.n/maxRatio > d.in.n {
@@ -78,7 +105,10 @@ func (d *ratio) Read(p []byte) (int, error) {
 }
 
 func (d *ratio) Close() error {
-	d.close()
+	if d.close != nil {
+		d.close()
+	}
+	d.r, d.close = nil, nil // the decoder may serve another layer
 	return nil
 }
 

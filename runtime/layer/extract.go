@@ -3,6 +3,7 @@ package layer
 import (
 	"archive/tar"
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -98,6 +99,9 @@ func (x *extractor) entry(tr *tar.Reader, h *tar.Header) error {
 	if strings.HasPrefix(base, whiteoutPrefix) {
 		return x.whiteout(parent, base)
 	}
+	if h.Typeflag == tar.TypeReg || h.Typeflag == tar.TypeGNUSparse {
+		return x.file(tr, parent, dir, base, h)
+	}
 	hidden, err := x.clear(parent, dir, base, h.Typeflag == tar.TypeDir)
 	if err != nil {
 		return err
@@ -105,8 +109,6 @@ func (x *extractor) entry(tr *tar.Reader, h *tar.Header) error {
 	switch h.Typeflag {
 	case tar.TypeDir:
 		return x.directory(parent, name, base, h, hidden)
-	case tar.TypeReg, tar.TypeGNUSparse:
-		return x.file(tr, parent, base, h)
 	case tar.TypeSymlink:
 		return x.symlink(parent, base, h)
 	case tar.TypeLink:
@@ -218,62 +220,93 @@ func (x *extractor) directoryMeta(fd int, name string, h *tar.Header) error {
 	return nil
 }
 
-func (x *extractor) file(tr *tar.Reader, parent int, base string, h *tar.Header) error {
-	fd, err := unix.Openat(parent, base, unix.O_WRONLY|unix.O_CREAT|unix.O_EXCL|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0o600)
+// file makes as few calls as it can: they are the cost of a small file.
+func (x *extractor) file(tr *tar.Reader, parent int, dir, base string, h *tar.Header) (err error) {
+	const flags = unix.O_WRONLY | unix.O_CREAT | unix.O_EXCL | unix.O_NOFOLLOW | unix.O_CLOEXEC
+	mode := uint32(h.Mode) & 0o755 // the rest when it is complete and has its owner
+	fd, err := unix.Openat(parent, base, flags, mode)
+	if err == unix.EEXIST {
+		if _, err = x.clear(parent, dir, base, false); err == nil {
+			fd, err = unix.Openat(parent, base, flags, mode)
+		}
+	}
 	if err != nil {
 		return err
 	}
-	f := os.NewFile(uintptr(fd), base)
-	defer f.Close()
-	for {
-		n, err := tr.Read(x.buf)
-		if n > 0 {
-			// Sparse entries expand to more than was read from the stream.
-			if e := x.written.add(int64(n)); e != nil {
-				return e
-			}
-			if e := x.write(f, x.buf[:n]); e != nil {
-				return e
-			}
-		}
-		if err == io.EOF {
-			break
-		}
-		if err != nil {
-			return err
-		}
-	}
-	if x.holes {
-		if err := f.Truncate(h.Size); err != nil { // it may end in one
-			return err
-		}
+	defer func() { err = cmp.Or(err, unix.Close(fd)) }()
+	if err := x.content(fd, tr, h.Size); err != nil {
+		return err
 	}
 	if err := setMeta(fd, h); err != nil {
 		return err
 	}
 	ts := timesOf(h)
-	if err := unix.UtimesNanoAt(fd, "", ts[:], unix.AT_EMPTY_PATH); err != nil {
-		return err
-	}
-	return f.Close()
+	return unix.UtimesNanoAt(fd, "", ts[:], unix.AT_EMPTY_PATH)
 }
 
-func (x *extractor) write(f *os.File, p []byte) error {
-	if x.holes && p[0] == 0 && bytes.Equal(p[1:], p[:len(p)-1]) {
-		_, err := f.Seek(int64(len(p)), io.SeekCurrent)
-		return err
+// content writes whole buffers, so that the kernel fills each page once.
+func (x *extractor) content(fd int, r io.Reader, size int64) error {
+	for at := int64(0); at < size; at += int64(len(x.buf)) {
+		p := x.buf[:min(int64(len(x.buf)), size-at)]
+		if err := readFull(r, p); err != nil {
+			return err
+		}
+		// Sparse entries expand to more than was read from the stream.
+		if err := x.written.add(int64(len(p))); err != nil {
+			return err
+		}
+		if x.holes && p[0] == 0 && bytes.Equal(p[1:], p[:len(p)-1]) {
+			continue
+		}
+		if err := writeAt(fd, p, at); err != nil {
+			return err
+		}
 	}
-	_, err := f.Write(p)
-	return err
+	if x.holes {
+		return unix.Ftruncate(fd, size) // it may end in one
+	}
+	return nil
 }
 
-// setMeta sets owner, mode, and extended attributes, in the order in which the kernel keeps them.
+// readFull is io.ReadFull, but keeps an error that comes with the last bytes, as those of a meter do.
+func readFull(r io.Reader, p []byte) error {
+	for len(p) > 0 {
+		n, err := r.Read(p)
+		if p = p[n:]; err != nil && (err != io.EOF || len(p) > 0) {
+			return err
+		}
+	}
+	return nil
+}
+
+func writeAt(fd int, p []byte, at int64) error {
+	for len(p) > 0 {
+		switch n, err := unix.Pwrite(fd, p, at); {
+		case n > 0:
+			p, at = p[n:], at+int64(n)
+		case err != unix.EINTR:
+			return cmp.Or(err, io.ErrShortWrite)
+		}
+	}
+	return nil
+}
+
+// setMeta sets owner, mode, and extended attributes, in the order in which the kernel keeps them. It looks first: most files are right
+// as they were made, and each change goes through the file system's journal.
 func setMeta(fd int, h *tar.Header) error {
-	if err := unix.Fchown(fd, h.Uid, h.Gid); err != nil {
-		return fmt.Errorf("owner %d:%d: %w", h.Uid, h.Gid, err)
-	}
-	if err := unix.Fchmod(fd, uint32(h.Mode)&0o7777); err != nil {
+	var st unix.Stat_t
+	if err := unix.Fstat(fd, &st); err != nil {
 		return err
+	}
+	if int(st.Uid) != h.Uid || int(st.Gid) != h.Gid {
+		if err := unix.Fchown(fd, h.Uid, h.Gid); err != nil {
+			return fmt.Errorf("owner %d:%d: %w", h.Uid, h.Gid, err)
+		}
+	}
+	if mode := uint32(h.Mode) & 0o7777; st.Mode&0o7777 != mode {
+		if err := unix.Fchmod(fd, mode); err != nil {
+			return err
+		}
 	}
 	for k, v := range h.PAXRecords {
 		attr, ok := strings.CutPrefix(k, "SCHILY.xattr.")

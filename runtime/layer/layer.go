@@ -68,7 +68,7 @@ func Apply(ctx context.Context, dst string, r io.Reader, o Options) (Result, err
 
 	digester := digest.Canonical.Digester()
 	in := &meter{ctx: ctx, r: io.TeeReader(r, digester.Hash()), max: o.MaxBytes, check: o.Check}
-	x := &extractor{root: root, lowers: low, dirs: map[string]int{}, buf: make([]byte, 256<<10), holes: o.Holes, written: &meter{ctx: ctx, max: o.MaxBytes, check: o.Check}}
+	x := &extractor{root: root, lowers: low, dirs: map[string]int{}, buf: make([]byte, 128<<10), holes: o.Holes, written: &meter{ctx: ctx, max: o.MaxBytes, check: o.Check}}
 	defer x.forget("")
 	if err := x.adoptRoot(); err != nil {
 		return Result{}, err
