@@ -90,7 +90,8 @@ func (s *session) await(pid int, signals chan os.Signal, t *terminal) {
 	t.finish()
 }
 
-// forward passes signals on to a process until it is stopped.
+// forward passes signals on to a process until it is stopped. They stay caught: the command is about to end, and giving each back costs as
+// much as taking it.
 func forward(signals chan os.Signal, pid int, t *terminal) (stop func()) {
 	end, done := make(chan struct{}), make(chan struct{})
 	go func() {
@@ -112,7 +113,6 @@ func forward(signals chan os.Signal, pid int, t *terminal) (stop func()) {
 		}
 	}()
 	return func() {
-		signal.Stop(signals)
 		close(end)
 		<-done
 	}

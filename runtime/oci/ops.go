@@ -38,8 +38,10 @@ func (c *Container) Start() error {
 		// The specification's text wants an error here, its validation suite none; both get the container ended and the reason told.
 		c.rt.Log.Warn("the config has no process: the container ends at once", "container", c.rec.ID)
 	}
-	if err := c.runInside("startContainer", s, h.StartContainer, c.hookState(specs.StateCreated)); err != nil {
-		return errors.Join(err, c.stop())
+	if len(h.StartContainer) > 0 { // their input is not free
+		if err := c.runInside("startContainer", s, h.StartContainer, c.hookState(specs.StateCreated)); err != nil {
+			return errors.Join(err, c.stop())
+		}
 	}
 	if err := c.openGate(); err != nil {
 		return errors.Join(fmt.Errorf("start container %q: %w", c.rec.ID, err), c.stop())
@@ -230,7 +232,7 @@ func (c *Container) Delete(force bool) error {
 // remove ends what the first process left behind, removes groups and state, and runs the last hooks.
 func (c *Container) remove() error {
 	var errs []error
-	if g, err := c.group(); err == nil && own(g, c.rec.Made) {
+	if g, err := c.group(); err == nil && own(g, c.rec.Made) && !removeEmpty(g) {
 		errs = append(errs, g.Kill())
 	}
 	errs = append(errs, cgroup.Unmake(c.rec.Made), c.removeParent())
@@ -250,6 +252,17 @@ func (c *Container) remove() error {
 		c.lock.Close()
 	}
 	return errors.Join(errs...)
+}
+
+// removeEmpty removes a group that has no process and no group in it, as is usual, and reports whether it did. Looking for processes in
+// each hierarchy of cgroup v1 costs twice as much as the removal.
+func removeEmpty(g *cgroup.Group) bool {
+	for _, d := range g.Dirs() {
+		if unix.Rmdir(d.Path) != nil {
+			return false
+		}
+	}
+	return true
 }
 
 // mountOf is the id of the mount that a path is on.

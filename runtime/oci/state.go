@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/containerd/errdefs"
@@ -243,10 +244,10 @@ func (r *Runtime) List() ([]Info, error) {
 	return out, nil
 }
 
-func bootID() string {
+var bootID = sync.OnceValue(func() string {
 	b, _ := readSmall("/proc/sys/kernel/random/boot_id")
 	return strings.TrimSpace(string(b))
-}
+})
 
 // readSmall reads a file of the kernel of less than a page, in one call and without a poller.
 func readSmall(file string) ([]byte, error) {
