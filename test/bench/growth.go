@@ -32,6 +32,8 @@ func (b *bench) workloads() []workload {
 		{"services", "50 and 500 services of two tasks, three managers", 3, (*bench).growServices},
 		{"networks", "30 and 300 containers, each with a network and a volume", 1, (*bench).growNetworks},
 		{"bridge", "100 and 1,000 containers on the default bridge", 1, (*bench).growBridge},
+		{"logs", "100 MB and 1 GB of lines", 1, (*bench).growLogs},
+		{"layer", "one layer of 300 MB and of 3 GB", 1, (*bench).growLayer},
 	}
 }
 

@@ -1,237 +1,151 @@
 package main
 
 import (
-	"archive/tar"
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"math/rand/v2"
-	"net"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
-	"strconv"
 	"strings"
 	"syscall"
 	"time"
 
-	"github.com/klauspost/compress/gzip"
-	"github.com/klauspost/compress/zstd"
-	"github.com/moby/moby/client"
-	"github.com/opencontainers/go-digest"
-	specs "github.com/opencontainers/image-spec/specs-go"
-	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
+	"golang.org/x/sync/errgroup"
 
 	"skein/runtime/cgroup"
-	"skein/runtime/image/registry"
 )
 
 const (
-	pullRounds  = 5
-	pullLayers  = 6
-	layerBytes  = 68 << 20 // of files; compressed, the image has about 300 MB
-	fileBytes   = 40 << 10
-	removedWait = 20 * time.Second
+	pullRounds = 3
+	pullLayers = 6
 )
 
 // puller is an engine that pulls and unpacks.
 type puller struct {
-	name   string
-	pull   func(ctx context.Context, ref string) error
-	remove func(ctx context.Context, ref string) error // returns when nothing of the image is left
-	cpu    func() time.Duration
+	name string
+	pid  int
+	pull func(ctx context.Context, ref string) error
+	cpu  func() time.Duration
 }
 
-// pulls measures pull and unpack of an image of 300 MB in six layers, in gzip and in zstd, beside a containerd that it starts on files of its own, where
-// one is installed or named by -containerd.
+// pulls measures pull and unpack of 18,000 files with 680 MB in six layers, in gzip and in zstd, and of one layer of 300,000 small files.
+// It takes turns with a containerd that it starts on files of its own, where one is installed or named by -containerd.
+// Both keep their files below SKEIN_DEV_DIR: on a file system that discards each deleted file at once, removing them takes minutes.
 func (b *bench) pulls(ctx context.Context) error {
-	reg, err := registry.New(registry.Config{})
+	if err := b.down(); err != nil { // each round has its own cluster
+		return err
+	}
+	b.Cluster, b.apis, b.images = nil, nil, nil
+	files, err := newCorpus(ctx)
 	if err != nil {
 		return err
 	}
-	sizes, err := putLarge(reg)
+	var gz, zs [pullLayers]packedLayer
+	var small packedLayer
+	var g errgroup.Group
+	g.Go(func() (err error) { small, _, err = files.layer(0, 300_000, 16, 512); return err })
+	for i := range pullLayers {
+		g.Go(func() (err error) { gz[i], zs[i], err = files.layer(i, 3000, 256, 256<<10); return err })
+	}
+	if err := g.Wait(); err != nil {
+		return err
+	}
+	rounds := min(pullRounds, b.opts.rounds)
+	return errors.Join(b.comparePulls(ctx, "gzip", rounds, gz[:]...), b.comparePulls(ctx, "zstd", rounds, zs[:]...), b.comparePulls(ctx, "small-files", 1, small))
+}
+
+// pullRound lets each engine pull once. They are new, so that no earlier pull shows in their memory.
+func (b *bench) pullRound(ctx context.Context, name string, layers []packedLayer, ours, theirs *pullResult) (err error) {
+	c := &bench{opts: b.opts, dir: b.dir}
+	defer func() { err = errors.Join(err, c.down()) }()
+	if err := c.up(ctx, 1); err != nil {
+		return err
+	}
+	ref, srv, err := c.serveImage(layers...)
 	if err != nil {
 		return err
 	}
-	l, err := net.Listen("tcp", net.JoinHostPort(b.HostAddr().String(), "0"))
-	if err != nil {
-		return err
-	}
-	srv := &http.Server{Handler: reg, ReadHeaderTimeout: 10 * time.Second}
-	go func() { _ = srv.Serve(l) }() // ends with Close
 	defer srv.Close()
-	pullers := []puller{{name: "skein", pull: b.pull, remove: b.removeImage, cpu: b.cpu}}
-	other, stop, err := b.containerd(ctx)
+	stop, err := c.record("pull-" + name)
 	if err != nil {
+		return err
+	}
+	err = ours.add(ctx, puller{name: "skein", pid: c.Nodes[0].PID, pull: c.pullChecked, cpu: c.cpu}, ref)
+	if stop(); err != nil {
+		return err
+	}
+	other, stop, err := c.containerd(ctx)
+	if other == nil {
 		return err
 	}
 	defer stop()
-	if other != nil {
-		pullers = append(pullers, *other)
-	}
-	for _, format := range []string{"gzip", "zstd"} {
-		ref := l.Addr().String() + "/large:" + format
-		walls, cpu := map[string][]time.Duration{}, map[string]time.Duration{}
-		for range min(pullRounds, b.opts.rounds) {
-			for _, p := range pullers {
-				before, begun := p.cpu(), time.Now()
-				if err := p.pull(ctx, ref); err != nil {
-					return fmt.Errorf("%s: pull %s: %w", p.name, ref, err)
-				}
-				walls[p.name] = append(walls[p.name], time.Since(begun))
-				cpu[p.name] += p.cpu() - before
-				if err := p.remove(ctx, ref); err != nil {
-					return fmt.Errorf("%s: remove %s: %w", p.name, ref, err)
-				}
-			}
-		}
-		for _, p := range pullers {
-			row(fmt.Sprintf("pull %.0f MB, %s, %s", float64(sizes[format])/1e6, format, p.name), walls[p.name], cpu[p.name])
-		}
-	}
-	return b.pullMemory(ctx, l.Addr().String())
+	return theirs.add(ctx, *other, ref)
 }
 
-// pullMemory prints the most that the daemon held while it pulled a layer: it must not depend on the layer's size.
-func (b *bench) pullMemory(ctx context.Context, repo string) error {
-	for _, ref := range []string{"small", "big"} {
-		pid := b.Nodes[0].PID
-		if err := os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", pid), []byte("5"), 0); err != nil { // the peak begins anew
-			return err
+// comparePulls prints times and memory for one image.
+func (b *bench) comparePulls(ctx context.Context, name string, rounds int, layers ...packedLayer) error {
+	var ours, theirs pullResult
+	for range rounds {
+		if err := b.pullRound(ctx, name, layers, &ours, &theirs); err != nil {
+			return fmt.Errorf("%s: %w", name, err)
 		}
-		if err := b.pull(ctx, repo+"/"+ref); err != nil {
-			return err
-		}
-		status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-		if err != nil {
-			return err
-		}
-		_, peak, _ := strings.Cut(string(status), "VmHWM:")
-		kib, _ := strconv.ParseInt(strings.Fields(peak)[0], 10, 64)
-		fmt.Printf("  peak memory of the daemon, a %s layer %s\n", ref, mib(kib<<10))
 	}
+	size := int64(0)
+	for _, l := range layers {
+		size += l.Size
+	}
+	for _, r := range []pullResult{ours, theirs} {
+		if r.engine == "" {
+			return nil
+		}
+		row(fmt.Sprintf("pull %d MB, %s, %s", size/1e6, name, r.engine), r.walls, r.cpu)
+		fmt.Printf("    peak memory %s, without mapped files %s\n", mib(r.peak), mib(r.anonymous))
+	}
+	fmt.Printf("    CPU of skein / containerd: %.2f\n", float64(ours.cpu)/float64(theirs.cpu))
 	return nil
 }
 
-func (b *bench) removeImage(ctx context.Context, ref string) error {
-	if _, err := b.apis[0].ImageRemove(ctx, ref, client.ImageRemoveOptions{Force: true}); err != nil {
-		return err
-	}
-	blobs := filepath.Join(b.Nodes[0].StateDir, "images/content/blobs/sha256")
-	for limit := time.Now().Add(removedWait); time.Now().Before(limit); time.Sleep(20 * time.Millisecond) { // the files go after the answer
-		left := int64(0)
-		list, err := os.ReadDir(blobs)
-		if err != nil {
-			return err
-		}
-		for _, f := range list {
-			if st, err := f.Info(); err == nil {
-				left = max(left, st.Size())
-			}
-		}
-		if left < 10<<20 {
-			return nil
-		}
-	}
-	return errors.New("its layers are still there")
+// pullResult sums up the rounds of one engine.
+type pullResult struct {
+	engine          string
+	walls           []time.Duration
+	cpu             time.Duration
+	peak, anonymous int64
 }
 
-// putLarge makes the images large:gzip and large:zstd with the same files, and two of one layer, small and big. It returns their compressed sizes.
-func putLarge(reg *registry.Registry) (map[string]int, error) {
-	var layers [2][][]byte
-	var ids []digest.Digest
-	sizes := map[string]int{}
-	formats := []string{"gzip", "zstd"}
-	for i := range pullLayers {
-		packed, id, err := largeLayer(uint64(i), layerBytes)
-		if err != nil {
-			return nil, err
-		}
-		ids = append(ids, id)
-		for f, b := range packed {
-			layers[f] = append(layers[f], b)
-			sizes[formats[f]] += len(b)
-		}
-	}
-	put := func(ref, format string, ids []digest.Digest, blobs [][]byte) error {
-		config, err := json.Marshal(ocispec.Image{Platform: ocispec.Platform{OS: "linux", Architecture: runtime.GOARCH}, RootFS: ocispec.RootFS{Type: "layers", DiffIDs: ids}})
-		if err != nil {
-			return err
-		}
-		describe := func(media string, b []byte) ocispec.Descriptor {
-			return ocispec.Descriptor{MediaType: media, Digest: digest.FromBytes(b), Size: int64(len(b))}
-		}
-		m := ocispec.Manifest{Versioned: specs.Versioned{SchemaVersion: 2}, MediaType: ocispec.MediaTypeImageManifest, Config: describe(ocispec.MediaTypeImageConfig, config)}
-		for _, b := range blobs {
-			m.Layers = append(m.Layers, describe(ocispec.MediaTypeImageLayer+"+"+format, b))
-		}
-		manifest, err := json.Marshal(m)
-		if err == nil {
-			_, err = reg.Put(ref, m.MediaType, manifest, append([][]byte{config}, blobs...)...)
-		}
+// add measures one pull.
+func (r *pullResult) add(ctx context.Context, p puller, ref string) error {
+	syscall.Sync() // nobody pays for what the one before left unwritten
+	// The peak begins anew.
+	if err := os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", p.pid), []byte("5"), 0); err != nil {
 		return err
 	}
-	for f, format := range formats {
-		if err := put("large:"+format, format, ids, layers[f]); err != nil {
-			return nil, err
-		}
+	before, begun := p.cpu(), time.Now()
+	if err := p.pull(ctx, ref); err != nil {
+		return err
 	}
-	for ref, size := range map[string]int{"small": layerBytes / 10, "big": 2 * layerBytes} {
-		packed, id, err := largeLayer(99, size)
+	r.engine, r.walls, r.cpu = p.name, append(r.walls, time.Since(begun)), r.cpu+p.cpu()-before
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.pid))
+	field := func(name string) (kib int64) {
+		_, value, _ := strings.Cut(string(status), name)
 		if err == nil {
-			err = put(ref, "gzip", []digest.Digest{id}, packed[:1])
+			_, err = fmt.Sscan(value, &kib)
 		}
-		if err != nil {
-			return nil, err
-		}
+		return kib << 10
 	}
-	return sizes, nil
+	peak := field("VmHWM:")
+	r.peak, r.anonymous = max(r.peak, peak), max(r.anonymous, peak-field("RssFile:"))
+	return err
 }
 
-// largeLayer is a layer of text and binary files, in gzip and in zstd. Equal seeds give equal layers.
-func largeLayer(seed uint64, size int) (packed [2][]byte, id digest.Digest, err error) {
-	r := rand.New(rand.NewPCG(seed, 1))
-	words := make([][]byte, 4096)
-	for i := range words {
-		words[i] = make([]byte, 3+r.IntN(8))
-		for j := range words[i] {
-			words[i][j] = byte('a' + r.IntN(26))
-		}
+// pullChecked also reports a pull that fails after the answer has begun.
+func (b *bench) pullChecked(ctx context.Context, ref string) error {
+	err := b.pull(ctx, ref)
+	if err == nil {
+		_, err = b.apis[0].ImageInspect(ctx, ref)
 	}
-	var gz, zs bytes.Buffer
-	g, err := gzip.NewWriterLevel(&gz, gzip.BestSpeed)
-	if err != nil {
-		return packed, id, err
-	}
-	z, err := zstd.NewWriter(&zs)
-	if err != nil {
-		return packed, id, err
-	}
-	sum := digest.SHA256.Digester()
-	w := tar.NewWriter(io.MultiWriter(g, z, sum.Hash()))
-	content := make([]byte, 0, fileBytes+16)
-	for n := 0; n*fileBytes < size; n++ {
-		for content = content[:0]; len(content) < fileBytes; {
-			if n%4 == 0 { // as programs and pictures are
-				content = append(content, byte(r.Uint32()), byte(r.Uint32()), byte(r.Uint32()), byte(r.Uint32()))
-			} else {
-				content = append(append(content, words[r.IntN(len(words))]...), ' ')
-			}
-		}
-		if err := w.WriteHeader(&tar.Header{Name: fmt.Sprintf("usr/share/l%d/d%d/f%d", seed, n/100, n), Mode: 0o644, Size: int64(len(content))}); err != nil {
-			return packed, id, err
-		}
-		if _, err := w.Write(content); err != nil {
-			return packed, id, err
-		}
-	}
-	err = errors.Join(w.Close(), g.Close(), z.Close())
-	return [2][]byte{gz.Bytes(), zs.Bytes()}, sum.Digest(), err
+	return err
 }
 
 // containerd starts the installed one, nil without it, on files of its own.
@@ -245,12 +159,12 @@ func (b *bench) containerd(ctx context.Context) (p *puller, stop func(), err err
 		fmt.Println("  no containerd with its ctr to compare with: name one by -containerd")
 		return nil, func() {}, nil
 	}
-	dir := filepath.Join(b.dir, "containerd")
+	dir := filepath.Join(filepath.Dir(b.Nodes[0].StateDir), "containerd") // on the same file system
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return nil, nil, err
 	}
 	config, sock, group := filepath.Join(dir, "config.toml"), filepath.Join(dir, "sock"), fmt.Sprintf("/skein-bench-%d", os.Getpid())
-	if err := os.WriteFile(config, []byte("version = 2\ndisabled_plugins = [\"io.containerd.grpc.v1.cri\"]\n"), 0o600); err != nil {
+	if err := os.WriteFile(config, []byte("version = 2\ndisabled_plugins = [\"io.containerd.grpc.v1.cri\", \"io.containerd.nri.v1.nri\", \"io.containerd.internal.v1.opt\"]\n"), 0o600); err != nil {
 		return nil, nil, err
 	}
 	cmd := exec.Command(path, "--config", config, "--root", dir+"/root", "--state", dir+"/state", "--address", sock)
@@ -287,9 +201,9 @@ func (b *bench) containerd(ctx context.Context) (p *puller, stop func(), err err
 		}
 	}
 	return &puller{
-		name:   "containerd",
-		pull:   func(ctx context.Context, ref string) error { return ask(ctx, "images", "pull", "--plain-http", ref) },
-		remove: func(ctx context.Context, ref string) error { return ask(ctx, "images", "rm", "--sync", ref) },
-		cpu:    func() time.Duration { return usage(groupPath("cpuacct", group)) },
+		name: "containerd",
+		pid:  cmd.Process.Pid,
+		pull: func(ctx context.Context, ref string) error { return ask(ctx, "images", "pull", "--plain-http", ref) },
+		cpu:  func() time.Duration { return usage(groupPath("cpuacct", group)) },
 	}, stop, nil
 }
