@@ -59,8 +59,9 @@ func onDisk(t *testing.T, dir string) (found []string) {
 }
 
 // A manager that was plain is encrypted from its next start on, reads what it had, and what a lagging manager gets is what was written.
-func TestEncryption(t *testing.T) {
-	h := newHub()
+func TestEncryption(t *testing.T) { bubble(t, testEncryption) }
+
+func testEncryption(t *testing.T, h *hub) {
 	m := h.bootstrapped(t, "m1")
 	if _, _, err := m.store.Batch(within(t), []*api.Txn{marked("before")}); err != nil {
 		t.Fatal(err)

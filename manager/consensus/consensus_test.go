@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/containerd/errdefs"
@@ -32,10 +33,27 @@ type hub struct {
 	cut   map[string]bool
 	deaf  map[string]bool // what is said to it is taken and never heard
 	conns map[net.Conn][2]string
+
+	virtual bool // it is in a bubble
 }
 
 func newHub() *hub {
 	return &hub{ends: map[string]*stream{}, cut: map[string]bool{}, deaf: map[string]bool{}, conns: map[net.Conn][2]string{}}
+}
+
+// bubble runs a test in virtual time, where a busy machine causes no election and no timeout.
+func bubble(t *testing.T, test func(t *testing.T, h *hub)) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHub()
+		h.virtual = true
+		t.Cleanup(func() { // last of all: everything in the bubble must end
+			for addr := range h.ends {
+				h.setCut(addr, true)
+			}
+			time.Sleep(time.Minute)
+		})
+		test(t, h)
+	})
 }
 
 type stream struct {
@@ -126,6 +144,15 @@ type manager struct {
 	id    string
 	fatal atomic.Int32 // exit code
 	fault atomic.Pointer[error]
+	hub   *hub
+}
+
+// Close ends the node. Raft never answers what it takes while it shuts down, and in a bubble no goroutine may be left waiting for that.
+func (m *manager) Close() error {
+	if m.hub.virtual {
+		synctest.Wait()
+	}
+	return m.Node.Close()
 }
 
 var quick = Timing{Heartbeat: 150 * time.Millisecond, Election: 150 * time.Millisecond, Lease: 100 * time.Millisecond,
@@ -133,7 +160,7 @@ var quick = Timing{Heartbeat: 150 * time.Millisecond, Election: 150 * time.Milli
 
 func (h *hub) open(t *testing.T, id, dir string, options ...func(*Config)) *manager {
 	t.Helper()
-	m := &manager{store: store.New(nil), dir: dir, id: id}
+	m := &manager{store: store.New(nil), dir: dir, id: id, hub: h}
 	cfg := Config{NodeID: id, Dir: dir, Stream: h.listen(id), Advertise: id, Store: m.store, Timing: quick, Reserve: -1,
 		Logger: slog.New(slog.NewTextHandler(io.Discard, nil)), Fatal: func(code int, err error) { m.fatal.Store(int32(code)) }}
 	for _, o := range options {
@@ -150,12 +177,12 @@ func (h *hub) open(t *testing.T, id, dir string, options ...func(*Config)) *mana
 		}
 		return nil
 	}
-	t.Cleanup(func() { _ = n.Close() })
+	t.Cleanup(func() { _ = m.Close() })
 	return m
 }
 
 func within(t *testing.T) context.Context {
-	ctx, cancel := context.WithTimeout(context.Background(), 15*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	t.Cleanup(cancel)
 	return ctx
 }
@@ -163,9 +190,9 @@ func within(t *testing.T) context.Context {
 // eventually polls: raft has no event for "somebody else leads".
 func eventually(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	for end := time.Now().Add(15 * time.Second); !ok(); time.Sleep(2 * time.Millisecond) {
+	for end := time.Now().Add(time.Minute); !ok(); time.Sleep(2 * time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("not within 15 s: %s", what)
+			t.Fatalf("not within a minute: %s", what)
 		}
 	}
 }
@@ -192,6 +219,7 @@ func (h *hub) three(t *testing.T, options ...func(*Config)) []*manager {
 		}
 		ms = append(ms, m)
 	}
+	synctest.Wait() // all have heard of the last one
 	return ms
 }
 
@@ -278,8 +306,9 @@ func TestSecondProcessIsRefused(t *testing.T) {
 }
 
 // TestLeaderKilled wants every acknowledged write on the survivors, and on all after the killed one came back.
-func TestLeaderKilled(t *testing.T) {
-	h := newHub()
+func TestLeaderKilled(t *testing.T) { bubble(t, testLeaderKilled) }
+
+func testLeaderKilled(t *testing.T, h *hub) {
 	ms := h.three(t)
 	stop := make(chan struct{})
 	var wg sync.WaitGroup
@@ -290,6 +319,7 @@ func TestLeaderKilled(t *testing.T) {
 		go func() {
 			defer wg.Done()
 			for i := 0; ; i++ {
+				time.Sleep(time.Millisecond) // virtual time passes only while all wait
 				id := fmt.Sprintf("w%d-%d", w, i)
 				for {
 					select {
@@ -347,15 +377,15 @@ func TestLeaderKilled(t *testing.T) {
 	t.Logf("%d acknowledged writes are there", len(acked))
 }
 
-func TestCutLeaderNeitherWritesNorReads(t *testing.T) {
-	h := newHub()
+func TestCutLeaderNeitherWritesNorReads(t *testing.T) { bubble(t, testCutLeaderNeitherWritesNorReads) }
+
+func testCutLeaderNeitherWritesNorReads(t *testing.T, h *hub) {
 	ms := h.three(t)
 	old := leader(t, ms)
+	synctest.Wait() // no answer to a heartbeat is on its way
 	h.setCut(old.id, true)
-	ctx, cancel := context.WithTimeout(within(t), 3*time.Second)
-	defer cancel()
-	// An answer to the last heartbeat may just have come: no second one can.
-	if err := old.Linearizable(ctx); err == nil && old.Linearizable(ctx) == nil {
+	ctx := within(t)
+	if old.Linearizable(ctx) == nil {
 		t.Error("a read was served without a majority")
 	}
 	if _, _, err := old.store.Batch(ctx, []*api.Txn{node("lost")}); err == nil {
@@ -381,8 +411,9 @@ func TestCutLeaderNeitherWritesNorReads(t *testing.T) {
 	}
 }
 
-func TestCatchUpBySnapshot(t *testing.T) {
-	h := newHub()
+func TestCatchUpBySnapshot(t *testing.T) { bubble(t, testCatchUpBySnapshot) }
+
+func testCatchUpBySnapshot(t *testing.T, h *hub) {
 	ms := h.three(t, encrypted(t), func(c *Config) { c.SnapshotThreshold, c.TrailingLogs = 20, 5 })
 	l := leader(t, ms)
 	away := ms[0]
@@ -416,8 +447,9 @@ func TestCatchUpBySnapshot(t *testing.T) {
 	same(t, append(again, l))
 }
 
-func TestMembership(t *testing.T) {
-	h := newHub()
+func TestMembership(t *testing.T) { bubble(t, testMembership) }
+
+func testMembership(t *testing.T, h *hub) {
 	ms := h.three(t)
 	l := leader(t, ms)
 	if err := l.AddVoter(within(t), "m9", "m9"); !errdefs.IsUnavailable(err) {
@@ -450,8 +482,9 @@ func TestMembership(t *testing.T) {
 
 // TestNewManagerVotesOnceItHasTheLog: a manager that is reachable but does not take the log in costs the group nothing; once it does, it gets
 // its vote, also when many entries come meanwhile.
-func TestNewManagerVotesOnceItHasTheLog(t *testing.T) {
-	h := newHub()
+func TestNewManagerVotesOnceItHasTheLog(t *testing.T) { bubble(t, testNewManagerVotesOnceItHasTheLog) }
+
+func testNewManagerVotesOnceItHasTheLog(t *testing.T, h *hub) {
 	one := h.open(t, "m1", t.TempDir(), func(c *Config) { c.Timing.RPC = 200 * time.Millisecond })
 	if err := one.Bootstrap(); err != nil {
 		t.Fatal(err)
@@ -485,7 +518,7 @@ func TestNewManagerVotesOnceItHasTheLog(t *testing.T) {
 			select {
 			case <-stop:
 				return
-			default:
+			case <-time.After(10 * time.Millisecond):
 				_, _, _ = one.store.Batch(context.Background(), []*api.Txn{node(fmt.Sprint("b", i))})
 			}
 		}
@@ -562,8 +595,9 @@ func TestDiskReserve(t *testing.T) {
 }
 
 // A leader that alone has no room lets another one lead; when all are full the writer is told so.
-func TestFullLeaderHandsOver(t *testing.T) {
-	h := newHub()
+func TestFullLeaderHandsOver(t *testing.T) { bubble(t, testFullLeaderHandsOver) }
+
+func testFullLeaderHandsOver(t *testing.T, h *hub) {
 	free := map[string]*atomic.Int64{}
 	option := func(c *Config) {
 		room := &atomic.Int64{}
@@ -620,8 +654,9 @@ func TestFullLeaderHandsOver(t *testing.T) {
 	}
 }
 
-func TestFailedSyncEndsTheProcess(t *testing.T) {
-	h := newHub()
+func TestFailedSyncEndsTheProcess(t *testing.T) { bubble(t, testFailedSyncEndsTheProcess) }
+
+func testFailedSyncEndsTheProcess(t *testing.T, h *hub) {
 	m := h.bootstrapped(t, "m1")
 	eio := fmt.Errorf("fdatasync: %w", syscall.EIO)
 	m.fault.Store(&eio)
@@ -685,7 +720,7 @@ func TestDamagedLogIsSeen(t *testing.T) {
 		if c != ExitStorage {
 			t.Errorf("exit code %d", c)
 		}
-	case <-time.After(10 * time.Second):
+	case <-time.After(time.Minute):
 		t.Fatal("the damage was not seen")
 	}
 }
@@ -770,8 +805,9 @@ func TestProposer(t *testing.T) {
 
 // TestMixedVersions: while a manager is older, nothing that it does not know is written, and it can be sent a snapshot; once the cluster's
 // level is above its own it stops, whoever takes its place with the newer version goes on from its log.
-func TestMixedVersions(t *testing.T) {
-	h := newHub()
+func TestMixedVersions(t *testing.T) { bubble(t, testMixedVersions) }
+
+func testMixedVersions(t *testing.T, h *hub) {
 	calm := func(c *Config) { // it is not about elections
 		c.Timing = Timing{Heartbeat: 2 * time.Second, Election: 2 * time.Second, Lease: 2 * time.Second, Commit: 10 * time.Millisecond, RPC: 5 * time.Second}
 	}
@@ -831,8 +867,9 @@ func TestMixedVersions(t *testing.T) {
 }
 
 // TestSnapshotBySize: a log of few, large entries is cut, too; and not again before it has grown as much as the snapshot is large.
-func TestSnapshotBySize(t *testing.T) {
-	h := newHub()
+func TestSnapshotBySize(t *testing.T) { bubble(t, testSnapshotBySize) }
+
+func testSnapshotBySize(t *testing.T, h *hub) {
 	m := h.bootstrapped(t, "m1", func(c *Config) { c.SnapshotBytes = 64 << 10 })
 	fill := func(from, to int) {
 		t.Helper()

@@ -137,7 +137,7 @@ func (n *Node) leaderLoop() {
 // termBarrier waits until the store shows everything of earlier terms.
 func (n *Node) termBarrier() error {
 	for {
-		err := n.raft.Barrier(0).Error()
+		err := n.outcome(n.raft.Barrier(0))
 		if !errors.Is(err, raft.ErrLeadershipTransferInProgress) {
 			return err
 		}

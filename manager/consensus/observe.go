@@ -46,7 +46,7 @@ func (o *Observer) wants(ob *raft.Observation) bool {
 		// A heartbeat of an earlier term may time out in this one, and raft never reports that it resumed. A term begins with a fresh LastContact.
 		since := o.stateSince.Load()
 		return since == nil || !d.LastContact.Before(*since)
-	case raft.LeaderObservation, raft.ResumedHeartbeatObservation:
+	case raft.LeaderObservation, raft.ResumedHeartbeatObservation, raft.PeerObservation:
 		return true
 	}
 	return false
@@ -71,6 +71,11 @@ func (o *Observer) take(data any) {
 		return
 	case raft.ResumedHeartbeatObservation:
 		o.set(string(d.PeerID), false)
+		return
+	case raft.PeerObservation: // heartbeats to a manager that is added again begin anew, and raft never reports that they resumed
+		o.mu.Lock()
+		delete(o.lost, string(d.Peer.ID))
+		o.mu.Unlock()
 		return
 	case raft.LeaderObservation:
 		o.tell(string(d.LeaderID))

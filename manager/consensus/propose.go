@@ -172,16 +172,24 @@ func (n *Node) propose(batch []item) {
 	}()
 }
 
-// answer waits for the outcome of an entry. Raft forgets entries that it took while it was shut down.
+// answer waits for the outcome of an entry.
 func (n *Node) answer(f raft.ApplyFuture) (results []error, index uint64, err error) {
+	if err := n.outcome(f); err != nil {
+		return nil, 0, err
+	}
+	results, _ = f.Response().([]error)
+	return results, f.Index(), nil
+}
+
+// outcome waits for an entry or a barrier. Raft forgets those that it took while it was shut down.
+func (n *Node) outcome(f raft.Future) error {
 	answered := make(chan error, 1)
 	go func() { answered <- f.Error() }()
 	select {
 	case err := <-answered:
-		results, _ = f.Response().([]error)
-		return results, f.Index(), err
+		return err
 	case <-n.ended:
-		return nil, 0, raft.ErrRaftShutdown
+		return raft.ErrRaftShutdown
 	}
 }
 

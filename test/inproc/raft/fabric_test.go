@@ -14,6 +14,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/moby/moby/api/types/swarm"
@@ -339,6 +340,7 @@ func (m *member) kill() {
 	}
 	m.up = false
 	m.g.f.setCut(m.name, true)
+	synctest.Wait() // raft never answers what it takes while it shuts down, and no goroutine may be left waiting in a bubble
 	m.stop()
 	m.g.f.setCut(m.name, false)
 }
