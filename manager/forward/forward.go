@@ -266,8 +266,8 @@ func (f *Forwarder) connFor(addr string) (*grpc.ClientConn, error) {
 	if err != nil {
 		return nil, err
 	}
-	if f.conn != nil {
-		_ = f.conn.Close() // calls under way to the old leader fail with Canceled; they would have failed anyway
+	if old := f.conn; old != nil { // calls under way get their answer, or whileLeading ends them with an error that says what to do
+		time.AfterFunc(defaultWait, func() { _ = old.Close() })
 	}
 	f.conn, f.addr = conn, addr
 	return conn, nil

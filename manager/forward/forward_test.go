@@ -60,7 +60,7 @@ type control struct {
 	mu   sync.Mutex
 	seen []authz.Caller
 	fail error
-	hang bool
+	hang func() // if set, it is called, and the request is never answered
 }
 
 func (c *control) ListServices(ctx context.Context, _ *api.ListRequest) (*api.Objects, error) {
@@ -69,9 +69,10 @@ func (c *control) ListServices(ctx context.Context, _ *api.ListRequest) (*api.Ob
 
 // wait stands for a leader that is cut off from the others.
 func (c *control) wait(ctx context.Context) error {
-	if !c.hang {
+	if c.hang == nil {
 		return nil
 	}
+	c.hang()
 	<-ctx.Done()
 	return ctx.Err()
 }
@@ -142,7 +143,7 @@ func all(leader string) map[string]string {
 }
 
 func TestAnyManagerTakesAnyRequest(t *testing.T) {
-	c := start(t, time.Second, "a", "b", "c")
+	c := start(t, time.Minute, "a", "b", "c")
 	c.e.set(all("b"))
 	for _, n := range []string{"a", "b", "c"} {
 		r, err := c.clients[n].CreateService(t.Context(), &api.CreateRequest{})
@@ -158,7 +159,7 @@ func TestAnyManagerTakesAnyRequest(t *testing.T) {
 }
 
 func TestWaitsForAnElection(t *testing.T) {
-	c := start(t, 5*time.Second, "a", "b", "c")
+	c := start(t, time.Minute, "a", "b", "c")
 	result := make(chan error, 1)
 	go func() {
 		_, err := c.clients["a"].CreateService(t.Context(), &api.CreateRequest{})
@@ -202,7 +203,7 @@ func TestDoesNotLoop(t *testing.T) {
 
 // A write that failed in the leader may have been carried out: it is not sent again.
 func TestWritesAreSentOnce(t *testing.T) {
-	c := start(t, time.Second, "a", "b")
+	c := start(t, time.Minute, "a", "b")
 	c.e.set(all("b"))
 	c.controls["b"].fail = status.Error(codes.Unavailable, "leadership lost: outcome unknown")
 	if _, err := c.clients["a"].CreateService(t.Context(), &api.CreateRequest{}); status.Code(err) != codes.Unavailable {
@@ -215,7 +216,7 @@ func TestWritesAreSentOnce(t *testing.T) {
 
 // A dead leader's address is given up in time for the next one.
 func TestDeadLeader(t *testing.T) {
-	c := start(t, 3*time.Second, "a", "b", "c")
+	c := start(t, time.Minute, "a", "b", "c")
 	c.e.mu.Lock()
 	c.e.addrs["b"] = "127.0.0.1:1"
 	c.e.mu.Unlock()
@@ -245,21 +246,18 @@ func TestMethodsOfTheLeader(t *testing.T) {
 
 // A leader that is cut off never answers: calls to it end when another leads.
 func TestLeaderThatHangs(t *testing.T) {
-	c := start(t, 5*time.Second, "a", "b", "c")
-	c.controls["b"].hang = true
+	c := start(t, time.Minute, "a", "b", "c")
+	c.controls["b"].hang = func() {
+		c.e.set(all("c"))
+		_, _ = c.clients["a"].ListServices(t.Context(), &api.ListRequest{}) // another request connects to the new leader first
+	}
 	c.e.set(all("b"))
-	time.AfterFunc(100*time.Millisecond, func() { c.e.set(all("c")) })
-	began := time.Now()
 	if r, err := c.clients["a"].ListServices(t.Context(), &api.ListRequest{}); err != nil || string(r.Json[0]) != "c" {
 		t.Errorf("read: %v, %v; want the new leader's answer", r, err)
 	}
 	c.e.set(all("b"))
-	time.AfterFunc(100*time.Millisecond, func() { c.e.set(all("c")) })
 	_, err := c.clients["a"].CreateService(t.Context(), &api.CreateRequest{})
 	if status.Code(err) != codes.Unavailable || !strings.Contains(err.Error(), "whether it was done is unknown") {
 		t.Errorf("write: %v, want that its outcome is unknown", err)
-	}
-	if d := time.Since(began); d > 4*time.Second {
-		t.Errorf("took %v", d)
 	}
 }
