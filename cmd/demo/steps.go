@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"sort"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/moby/moby/api/types/swarm"
@@ -236,6 +237,10 @@ func (s *show) everybodyAnswers(ctx context.Context) (string, error) {
 			host, _, err := ask(ctx, url, true)
 			if ctx.Err() != nil {
 				return "", fmt.Errorf("%s: only %d of %d replicas answered: %s", url, len(seen), want, names(seen))
+			}
+			if len(seen) == 0 && errors.Is(err, syscall.ECONNREFUSED) { // a node hears of the tasks a moment after the managers
+				time.Sleep(pollStep)
+				continue
 			}
 			if err != nil {
 				return "", fmt.Errorf("%s: %w", url, err)

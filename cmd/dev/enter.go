@@ -108,7 +108,8 @@ func dropForeign(nodeDir string) error {
 			continue
 		}
 		if f[4] == netnsDir || strings.HasPrefix(f[4], netnsDir+"/") || strings.HasPrefix(f[4], clusters+"/") {
-			if err := unix.Unmount(f[4], unix.MNT_DETACH); err != nil && !errors.Is(err, unix.EINVAL) {
+			// ENOENT: its cluster is just being removed.
+			if err := unix.Unmount(f[4], unix.MNT_DETACH); err != nil && !errors.Is(err, unix.EINVAL) && !errors.Is(err, unix.ENOENT) {
 				return fmt.Errorf("unmount %s: %w", f[4], err)
 			}
 		}

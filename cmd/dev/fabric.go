@@ -240,6 +240,9 @@ func removeDevice(name string) error {
 // freeSubnet finds a /24 of 198.18.0.0/16 that no device of the machine uses.
 func freeSubnet() (netip.Prefix, error) {
 	addrs, err := netlink.AddrList(nil, netlink.FAMILY_V4)
+	for try := 0; errors.Is(err, netlink.ErrDumpInterrupted) && try < 10; try++ { // a device came or went meanwhile
+		addrs, err = netlink.AddrList(nil, netlink.FAMILY_V4)
+	}
 	if err != nil {
 		return netip.Prefix{}, err
 	}

@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	startWait = 20 * time.Second // a daemon that does not answer by then is broken
+	startWait = time.Minute      // a daemon that does not answer by then is broken
 	killWait  = 10 * time.Second // the kernel has to end everything in a node's cgroup
 	probeStep = 20 * time.Millisecond
 )
@@ -118,6 +118,7 @@ func (c *Cluster) awaitAPI(ctx context.Context, n *Node, ended <-chan error) err
 	ctx, cancel := context.WithTimeout(ctx, startWait)
 	defer cancel()
 	client := httpClient(n)
+	client.Timeout = time.Second // the supervisor keeps the socket of a daemon that has ended, and a ping there waits for ever
 	defer client.CloseIdleConnections()
 	tick := time.NewTicker(probeStep)
 	defer tick.Stop()

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/moby/moby/client"
@@ -21,7 +22,7 @@ import (
 	"skein/runtime/cgroup"
 )
 
-const joinWait = 30 * time.Second
+const joinWait = time.Minute
 
 // Options of a new cluster.
 type Options struct {
@@ -115,18 +116,31 @@ func Up(ctx context.Context, o Options) (c *Cluster, err error) {
 	return c, nil
 }
 
-// claim takes the name and a subnet, and makes the fabric. Clusters that start at the same time do so one after the other.
-func claim(o Options) (*Cluster, error) {
-	if err := os.MkdirAll(Root(), 0o755); err != nil {
+// lockMachine guards what all clusters share, the subnets and the roots, until the file is closed. Root cannot be the lock: it differs between
+// clusters, and goes with the last one.
+func lockMachine() (*os.File, error) {
+	if err := os.MkdirAll(netnsDir, 0o755); err != nil {
 		return nil, err
 	}
-	lock, err := os.Open(Root())
+	lock, err := os.Open(netnsDir)
+	if err != nil {
+		return nil, err
+	}
+	if err := unix.Flock(int(lock.Fd()), unix.LOCK_EX); err != nil {
+		return nil, errors.Join(fmt.Errorf("lock %s: %w", netnsDir, err), lock.Close())
+	}
+	return lock, nil
+}
+
+// claim takes the name and a subnet, and makes the fabric. Clusters that start at the same time do so one after the other.
+func claim(o Options) (*Cluster, error) {
+	lock, err := lockMachine()
 	if err != nil {
 		return nil, err
 	}
 	defer lock.Close()
-	if err := unix.Flock(int(lock.Fd()), unix.LOCK_EX); err != nil {
-		return nil, fmt.Errorf("lock %s: %w", Root(), err)
+	if err := os.MkdirAll(Root(), 0o755); err != nil {
+		return nil, err
 	}
 	if err := os.Mkdir(clusterDir(o.Name), 0o755); errors.Is(err, fs.ErrExist) {
 		return nil, fmt.Errorf("development cluster %s exists: remove it with `skein dev down --name %s`, or take another --name", o.Name, o.Name)
@@ -135,11 +149,11 @@ func claim(o Options) (*Cluster, error) {
 	}
 	subnet, err := freeSubnet()
 	if err != nil {
-		return nil, errors.Join(err, Down(o.Name))
+		return nil, errors.Join(err, remove(o.Name), removeRoots())
 	}
 	c := &Cluster{Name: o.Name, Subnet: subnet, Flags: o.Flags, DiskMiB: o.DiskMiB, IPv6: o.IPv6}
 	if err := c.buildFabric(); err != nil {
-		return nil, errors.Join(err, Down(o.Name))
+		return nil, errors.Join(err, remove(o.Name), removeRoots())
 	}
 	return c, nil
 }
@@ -296,6 +310,26 @@ func Down(name string) error {
 	if !validCluster.MatchString(name) {
 		return fmt.Errorf("cluster name %q: want one to six letters and digits, a letter first", name)
 	}
+	err := remove(name)
+	if lock, lerr := lockMachine(); lerr == nil { // who may not lock may not remove the roots either
+		defer lock.Close()
+		err = errors.Join(err, removeRoots())
+	}
+	return err
+}
+
+// removeRoots removes the directory and the cgroup of all clusters after the last one. The caller holds the machine's lock.
+func removeRoots() error {
+	_ = os.Remove(Root()) // when empty
+	others, err := List()
+	if err == nil && len(others) == 0 { // an empty cgroup is not enough: a cluster that starts is about to use it
+		_ = cgroup.RemoveEmpty(cgroupRoot)
+	}
+	return err
+}
+
+// remove removes what belongs to one cluster alone.
+func remove(name string) error {
 	var errs []error
 	group := filepath.Join(cgroupRoot, name)
 	if err := cgroup.KillTree(group); err != nil {
@@ -304,7 +338,6 @@ func Down(name string) error {
 	if err := cgroup.RemoveTree(group); err != nil {
 		errs = append(errs, err)
 	}
-	_ = cgroup.RemoveEmpty(cgroupRoot) // fails while another cluster has groups there
 	if err := removeDevice("skd-" + name); err != nil {
 		errs = append(errs, err)
 	}
@@ -317,7 +350,6 @@ func Down(name string) error {
 		}
 	}
 	errs = append(errs, removeDir(clusterDir(name)))
-	_ = os.Remove(Root()) // when empty
 	return errors.Join(errs...)
 }
 
@@ -343,6 +375,9 @@ func copyFile(dst, src string) error {
 		return err
 	}
 	defer in.Close()
+	// A child forked meanwhile would hold the file open for writing, and nobody could run it: "text file busy".
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
 	out, err := os.OpenFile(dst, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o755)
 	if err != nil {
 		return err
