@@ -15,7 +15,8 @@ import (
 )
 
 // removeTries bounds the wait for a group to become empty; v1 tells nobody when it does, so this looks again, less and less often.
-const removeTries = 40
+// They take 5 s in all: a killed process needs the processor to end, and may wait for the disk.
+const removeTries = 120
 
 // Kill kills every process in the group with SIGKILL, frozen ones too.
 func (g *Group) Kill() error {

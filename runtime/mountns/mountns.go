@@ -98,6 +98,12 @@ func (h *Host) Do(f func() error) error {
 	done := make(chan error, 1)
 	go func() {
 		runtime.LockOSThread() // for good
+		if unix.Gettid() == unix.Getpid() {
+			// The main thread never ends, and /proc/self shows its mounts. While it is locked here, f gets another.
+			defer runtime.UnlockOSThread()
+			done <- h.Do(f)
+			return
+		}
 		err := unix.Unshare(unix.CLONE_FS)
 		if err == nil {
 			err = unix.Setns(int(h.ns.Fd()), unix.CLONE_NEWNS)

@@ -123,11 +123,12 @@ func (z *Zygote) died() error {
 // requests for ever.
 func loop(p *Program, sock, memory int, v *veil) {
 	const exe = memoryFD - 1
+	high := max(firstHigh, v.file+1, memory+1, sock+1) // none may be overwritten before it is taken
 	for i, fd := range []int{v.file, memory, sock} {
-		p.Do("take descriptor", unix.SYS_DUP3, fd, firstHigh+i, unix.O_CLOEXEC)
+		p.Do("take descriptor", unix.SYS_DUP3, fd, high+i, unix.O_CLOEXEC)
 	}
 	for i := range 3 {
-		p.Do("keep descriptor", unix.SYS_DUP3, firstHigh+i, exe+i, unix.O_CLOEXEC)
+		p.Do("keep descriptor", unix.SYS_DUP3, high+i, exe+i, unix.O_CLOEXEC)
 	}
 	p.Do("close", unix.SYS_CLOSE_RANGE, 0, exe-1, 0)
 	p.Do("close", unix.SYS_CLOSE_RANGE, sockFD+1, uintptr(^uint32(0)), 0)

@@ -363,3 +363,18 @@ func TestOpenWhileOthersRename(t *testing.T) {
 		t.Errorf("exit status %d, want 42: %v", ws.ExitStatus(), p.Failure())
 	}
 }
+
+// TestManyDescriptors: a zygote works whichever numbers its descriptors have, also those through which it moves them.
+func TestManyDescriptors(t *testing.T) {
+	for n := null(t); n <= firstHigh+2; n = null(t) {
+		if n < firstHigh-8 {
+			continue
+		}
+		t.Run(fmt.Sprint(n), func(t *testing.T) {
+			pool, z := newZygote(t)
+			if err := spawnExit(pool, z, n, 7); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+}
