@@ -105,7 +105,7 @@ func TestAdoption(t *testing.T) {
 		"published port": func() error { _, _, err := get(l.cl, "tcp4", "192.0.2.1:8080"); return err },
 		"VIP":            func() error { _, _, err := get(t1, "tcp4", "10.10.0.2:80"); return err },
 		"name": func() error {
-			m, err := query(t1, "udp", "web", 1)
+			m, err := queryWithin(t1, 2*time.Second, "udp", "web", 1)
 			if err != nil { // what the dead daemon had read is lost: resolvers ask again
 				m, err = query(t1, "udp", "web", 1)
 			}

@@ -160,7 +160,7 @@ func listenIn(ns *link.NS, at string) (ln net.Listener, err error) {
 	return ln, err
 }
 
-// A task leaves the maps on all nodes while clients connect through every node; 200 ms later it stops. No new connection fails and those
+// A task leaves the maps on all nodes while clients connect through every node; then it stops. No new connection fails and those
 // that are open go on.
 func TestDraining(t *testing.T) {
 	l, stops := webLab(t, 3)
@@ -180,12 +180,21 @@ func TestDraining(t *testing.T) {
 		t.Fatalf("held flows on %d tasks, want 3", len(held))
 	}
 	var done atomic.Bool
-	var total, failed atomic.Int64
+	var failed atomic.Int64
+	var made [3]atomic.Int64
+	// goOn waits until each client has made some more connections: those that it had begun are over then.
+	goOn := func() {
+		for i := range made {
+			for want := made[i].Load() + 20; made[i].Load() < want && failed.Load() == 0; {
+				time.Sleep(time.Millisecond)
+			}
+		}
+	}
 	var wg sync.WaitGroup
 	for i := 1; i <= 3; i++ {
 		wg.Go(func() {
 			for !done.Load() {
-				total.Add(1)
+				made[i-1].Add(1)
 				if _, _, err := get(l.cl, "tcp4", fmt.Sprintf("192.0.2.%d:8080", i)); err != nil {
 					failed.Add(1)
 					t.Log(err)
@@ -193,19 +202,18 @@ func TestDraining(t *testing.T) {
 			}
 		})
 	}
-	time.Sleep(200 * time.Millisecond)
+	goOn()
 	l.setAll([]Network{webNetwork(Ready, Draining, Ready)}, leaving(webMesh(1, 3), 2))
-	before := total.Load()
-	time.Sleep(200 * time.Millisecond)
+	goOn()
 	if _, _, err := held["task2"].ask(); err != nil {
 		t.Errorf("an established connection to the draining task: %v", err)
 	}
 	stops[1]()
-	time.Sleep(200 * time.Millisecond)
+	goOn()
 	done.Store(true)
 	wg.Wait()
-	if failed.Load() != 0 || total.Load()-before < 50 {
-		t.Errorf("%d of %d connections failed, %d after the change", failed.Load(), total.Load(), total.Load()-before)
+	if failed.Load() != 0 {
+		t.Errorf("%d connections failed", failed.Load())
 	}
 	for name, f := range held {
 		if name != "task2" {
@@ -351,6 +359,10 @@ func (s *memoryStore) ReleaseFD(_ context.Context, name string) error {
 }
 
 func query(ns *link.NS, network, name string, typ uint16) (*mdns.Msg, error) {
+	return queryWithin(ns, 30*time.Second, network, name, typ) // some queries wait for the next daemon
+}
+
+func queryWithin(ns *link.NS, within time.Duration, network, name string, typ uint16) (*mdns.Msg, error) {
 	m := new(mdns.Msg)
 	m.SetQuestion(mdns.Fqdn(name), typ)
 	var conn net.Conn
@@ -362,7 +374,7 @@ func query(ns *link.NS, network, name string, typ uint16) (*mdns.Msg, error) {
 		return nil, err
 	}
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(5 * time.Second))
+	_ = conn.SetDeadline(time.Now().Add(within))
 	c := &mdns.Conn{Conn: conn}
 	if err := c.WriteMsg(m); err != nil {
 		return nil, err
@@ -552,11 +564,7 @@ func TestUnansweredAreDealtAnew(t *testing.T) {
 	l.serve(l.sandbox(l.hosts[0], webSandbox(1)), "task1", 80)
 	answered := make(chan error, 1)
 	go func() {
-		f, err := open(l.cl, "tcp4", "192.0.2.1:8080")
-		if err == nil {
-			_, _, err = f.ask()
-			f.Close()
-		}
+		_, _, err := getWithin(l.cl, 30*time.Second, "192.0.2.1:8080")
 		answered <- err
 	}()
 	select {
@@ -565,13 +573,8 @@ func TestUnansweredAreDealtAnew(t *testing.T) {
 	case <-time.After(300 * time.Millisecond):
 	}
 	l.setAll([]Network{webNetwork(Ready, Ready)}, webMesh(1))
-	select {
-	case err := <-answered:
-		if err != nil {
-			t.Error(err)
-		}
-	case <-time.After(2500 * time.Millisecond):
-		t.Error("the client still waits for the dead backend")
+	if err := <-answered; err != nil {
+		t.Errorf("the client still waits for the dead backend: %v", err)
 	}
 }
 

@@ -101,7 +101,7 @@ func TestDepartureFails(t *testing.T) {
 	l.must(link.RemoveNS(path))
 	l.must(os.MkdirAll(path+"/in/the/way", 0o755)) // its file cannot be removed
 	l.must(h.RemoveSandbox(ctx, "stuck"))
-	short, cancel := context.WithTimeout(ctx, 5*time.Second)
+	short, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	if _, err := h.AddSandbox(short, onBridge("heir", 2)); err == nil || short.Err() != nil {
 		t.Errorf("an address that is not free was given away: %v", err)
@@ -123,7 +123,7 @@ func TestReadyNamespaces(t *testing.T) {
 		t.Error("namespaces are made before anybody asked")
 	}
 	l.sandbox(h, onBridge("first", 2))
-	for limit := time.Now().Add(10 * time.Second); ready() < netns.PoolSize && time.Now().Before(limit); {
+	for limit := time.Now().Add(time.Minute); ready() < netns.PoolSize && time.Now().Before(limit); {
 		time.Sleep(time.Millisecond)
 	}
 	if ready() != netns.PoolSize {

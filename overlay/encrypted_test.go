@@ -196,7 +196,7 @@ func TestEncrypted(t *testing.T) {
 		for i := range boxes {
 			for j := range boxes {
 				for _, a := range []netip.Addr{nw.Endpoints[j].Addr4, nw.Endpoints[j].Addr6} {
-					eventually(t, 10*time.Second, func() error {
+					eventually(t, time.Minute, func() error {
 						name, from, err := get(boxes[i], network, netip.AddrPortFrom(a, 80).String())
 						if err != nil {
 							return err

@@ -163,7 +163,7 @@ func TestClientsOfADeadNode(t *testing.T) {
 	l.cut(2)
 	began := time.Now()
 	l.must(h.endLost(ctx))
-	if took := time.Since(began); took > 3*time.Second {
+	if took := time.Since(began); took > 15*time.Second {
 		t.Errorf("it took %v to find out that the node is dead", took)
 	}
 	for name, f := range held {

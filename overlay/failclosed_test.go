@@ -117,7 +117,7 @@ func getWithin(ns *link.NS, within time.Duration, addr string) (string, netip.Ad
 // Whatever is missing or broken, nothing plain leaves, and all goes on when it is mended.
 func TestEncryptedFailsClosed(t *testing.T) {
 	l := newSecretLab(t, 2)
-	l.reaches(0, 1, 5*time.Second)
+	l.reaches(0, 1, time.Minute)
 	keys := l.keys()
 	h, ctx := l.hosts[0], context.Background()
 	router := h.networks.routers[l.nw.ID]
@@ -155,7 +155,7 @@ func TestEncryptedFailsClosed(t *testing.T) {
 			c.do()
 			l.silent(0, 1, c.name)
 			if strings.HasSuffix(c.name, "another key") {
-				eventually(t, 20*time.Second, func() error {
+				eventually(t, time.Minute, func() error {
 					if f, err := h.Facts(); err != nil || len(f.NoSession) != 1 || f.NoSession[0] != 2 {
 						return fmt.Errorf("nodes without a session: %v, %v", f.NoSession, err)
 					}
@@ -163,7 +163,7 @@ func TestEncryptedFailsClosed(t *testing.T) {
 				})
 			}
 			c.restore()
-			l.reaches(0, 1, 10*time.Second)
+			l.reaches(0, 1, time.Minute)
 		})
 	}
 	for _, w := range l.wires {
@@ -174,7 +174,7 @@ func TestEncryptedFailsClosed(t *testing.T) {
 // A daemon's death stops the network at worst, and its successor goes on with the same devices within a second.
 func TestEncryptedRestart(t *testing.T) {
 	l := newSecretLab(t, 2)
-	l.reaches(0, 1, 5*time.Second)
+	l.reaches(0, 1, time.Minute)
 	held, err := open(l.boxes[0], "tcp", netip.AddrPortFrom(l.nw.Endpoints[1].Addr4, 80).String())
 	l.must(err)
 	defer held.Close()
@@ -220,7 +220,7 @@ func slicesEqual(a, b []crypt.Key) bool {
 // Plain packets of an encrypted network are dropped where they are made and where they come in.
 func TestEncryptedGuard(t *testing.T) {
 	l := newSecretLab(t, 2)
-	l.reaches(0, 1, 5*time.Second)
+	l.reaches(0, 1, time.Minute)
 	inbox := make([]int, 2)
 	for i, h := range l.hosts {
 		l.must(h.host.Conn.AddVXLAN(link.VXLAN{End: link.End{Name: "plain", MAC: ident.NodeMAC(7, uint32(i+1)), MTU: 1400}, VNI: l.nw.VNI, Local: h.addr, Port: dataPort}))
@@ -277,7 +277,7 @@ func TestEncryptedGuard(t *testing.T) {
 // A key is replaced without a pause.
 func TestEncryptedRotation(t *testing.T) {
 	l := newSecretLab(t, 2, func(o *Options) { o.RotateKeysEvery, o.KeyOverlap = time.Second, 500*time.Millisecond })
-	l.reaches(0, 1, 5*time.Second)
+	l.reaches(0, 1, time.Minute)
 	first := l.keys()
 	held, err := open(l.boxes[0], "tcp", netip.AddrPortFrom(l.nw.Endpoints[1].Addr4, 80).String())
 	l.must(err)
@@ -318,7 +318,7 @@ func TestEncryptedRotation(t *testing.T) {
 // A path that takes less than was thought costs speed, not data.
 func TestEncryptedNarrowPath(t *testing.T) {
 	l := newSecretLab(t, 2)
-	l.reaches(0, 1, 5*time.Second)
+	l.reaches(0, 1, time.Minute)
 	for _, h := range l.hosts { // which must not cost the containers their IPv6
 		c := l.conn(h.ns)
 		l.must(c.SetMTU(mustLink(t, c, "eth0"), 1300))
@@ -358,7 +358,7 @@ func TestEncryptedOverIPv6(t *testing.T) {
 	l.serve(boxes[1], "plaintext", 80)
 	w := l.wire(l.hosts[0])
 	for _, a := range []netip.Addr{nw.Endpoints[1].Addr4, nw.Endpoints[1].Addr6} {
-		eventually(t, 10*time.Second, func() error {
+		eventually(t, time.Minute, func() error {
 			_, _, err := getWithin(boxes[0], time.Second, netip.AddrPortFrom(a, 80).String())
 			return err
 		})

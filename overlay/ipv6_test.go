@@ -47,7 +47,7 @@ func TestClusterPathsIPv6(t *testing.T) {
 		for i := 1; i <= 3; i++ {
 			at := fmt.Sprintf("[2001:db8:1::%d]:8080", i)
 			for _, network := range []string{"tcp6", "udp6"} {
-				if got := l.spread(l.cl, network, at, 30, client6); len(got) != 3 {
+				if got := l.spread(l.cl, network, at, 50, client6); len(got) != 3 {
 					t.Errorf("%s %s reached %v, want three tasks", network, at, got)
 				}
 			}
@@ -60,7 +60,7 @@ func TestClusterPathsIPv6(t *testing.T) {
 		l := l.in(t)
 		for _, at := range []string{"[::1]:8080", "[2001:db8:1::1]:8080", "[2001:db8:1::2]:8080", "[2001:db8:1::3]:8080"} {
 			for _, network := range []string{"tcp6", "udp6"} {
-				if got := l.spread(l.hosts[0].ns, network, at, 30, ""); len(got) != 3 {
+				if got := l.spread(l.hosts[0].ns, network, at, 50, ""); len(got) != 3 {
 					t.Errorf("%s %s from node 1 reached %v, want three tasks", network, at, got)
 				}
 			}
@@ -69,7 +69,7 @@ func TestClusterPathsIPv6(t *testing.T) {
 	t.Run("hairpin", func(t *testing.T) {
 		l := l.in(t)
 		for _, at := range []string{"[2001:db8:1::1]:8080", "[2001:db8:1::3]:8080"} {
-			if got := l.spread(t1, "tcp6", at, 30, ""); len(got) != 3 {
+			if got := l.spread(t1, "tcp6", at, 50, ""); len(got) != 3 {
 				t.Errorf("%s from task 1 reached %v, want three tasks", at, got)
 			}
 		}
@@ -243,13 +243,13 @@ func TestTunnelsOverIPv6(t *testing.T) {
 	}
 	for i := 1; i <= 3; i++ {
 		for _, network := range []string{"tcp6", "udp6"} {
-			if got := l.spread(l.cl, network, fmt.Sprintf("[2001:db8:1::%d]:8080", i), 30, client6); len(got) != 3 {
+			if got := l.spread(l.cl, network, fmt.Sprintf("[2001:db8:1::%d]:8080", i), 50, client6); len(got) != 3 {
 				t.Errorf("%s through node %d reached %v", network, i, got)
 			}
 		}
 	}
 	for _, at := range []string{"127.0.0.1:8080", "[::1]:8080", "[2001:db8:1::2]:8080"} {
-		if got := l.spread(l.hosts[0].ns, "tcp", at, 30, ""); len(got) != 3 {
+		if got := l.spread(l.hosts[0].ns, "tcp", at, 50, ""); len(got) != 3 {
 			t.Errorf("%s from node 1 reached %v", at, got)
 		}
 	}

@@ -97,7 +97,7 @@ func TestClusterPaths(t *testing.T) {
 		for i := 1; i <= 3; i++ {
 			at := fmt.Sprintf("192.0.2.%d:8080", i)
 			for _, network := range []string{"tcp4", "udp4"} {
-				if got := l.spread(l.cl, network, at, 30, clientAddr); len(got) != 3 {
+				if got := l.spread(l.cl, network, at, 50, clientAddr); len(got) != 3 {
 					t.Errorf("%s %s reached %v, want three tasks", network, at, got)
 				}
 			}
@@ -107,7 +107,7 @@ func TestClusterPaths(t *testing.T) {
 		l := l.in(t)
 		for _, at := range []string{"127.0.0.1:8080", "192.0.2.1:8080", "192.0.2.2:8080", "192.0.2.3:8080"} {
 			for _, network := range []string{"tcp4", "udp4"} {
-				if got := l.spread(l.hosts[0].ns, network, at, 30, ""); len(got) != 3 {
+				if got := l.spread(l.hosts[0].ns, network, at, 50, ""); len(got) != 3 {
 					t.Errorf("%s %s from node 1 reached %v, want three tasks", network, at, got)
 				}
 			}
@@ -116,7 +116,7 @@ func TestClusterPaths(t *testing.T) {
 	t.Run("hairpin", func(t *testing.T) {
 		l := l.in(t)
 		for _, at := range []string{"192.0.2.1:8080", "192.0.2.3:8080"} {
-			if got := l.spread(t1, "tcp4", at, 30, ""); len(got) != 3 {
+			if got := l.spread(t1, "tcp4", at, 50, ""); len(got) != 3 {
 				t.Errorf("%s from task 1 reached %v, want three tasks", at, got)
 			}
 		}

@@ -494,7 +494,7 @@ func (b *bench) until(id, what string, ok func(record.Container) bool) {
 	if err != nil {
 		b.t.Fatal(err)
 	}
-	limit := time.After(10 * time.Second)
+	limit := time.After(time.Minute)
 	for {
 		r, _, _, changed := c.Watch()
 		if ok(r) {

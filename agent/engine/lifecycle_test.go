@@ -261,13 +261,16 @@ func TestRestartPolicies(t *testing.T) {
 	b.sup.mu.Unlock()
 	id = b.run("always", container.HostConfig{RestartPolicy: container.RestartPolicy{Name: "always"}})
 	b.sup.exit(id, runtime.Exit{})
+	b.until(id, "running again", func(r record.Container) bool { return r.State.Active() && r.State.RestartCount == 1 })
+	// The first delays are too short to look at a container that waits for its restart.
+	if err := b.e.containers.ByID(id).Update(func(r *record.Container) { r.State.Backoff = 10 }); err != nil {
+		t.Fatal(err)
+	}
+	b.sup.exit(id, runtime.Exit{})
 	b.until(id, "restarting", func(r record.Container) bool { return r.State.Status == container.StateRestarting })
 	if err := b.e.ContainerRemove(t.Context(), id, false, false); !cerrdefs.IsConflict(err) {
 		t.Errorf("rm while restarting: %v, want conflict", err)
 	}
-	b.until(id, "running again", func(r record.Container) bool { return r.State.Active() && r.State.RestartCount == 1 })
-	b.sup.exit(id, runtime.Exit{})
-	b.until(id, "restarting", func(r record.Container) bool { return r.State.Status == container.StateRestarting })
 	if in, err := b.e.inspector.ContainerInspect(t.Context(), id, false); err != nil || !in.State.Running || !in.State.Restarting {
 		t.Errorf("inspect while restarting: %+v %v", in.State, err)
 	}
@@ -425,7 +428,7 @@ func TestCleanUpIsRepeated(t *testing.T) {
 		}
 		select {
 		case <-changed:
-		case <-time.After(10 * time.Second):
+		case <-time.After(time.Minute):
 			t.Fatal("a container that was to go is still there")
 		}
 	}

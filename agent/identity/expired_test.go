@@ -3,6 +3,7 @@ package identity_test
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/containerd/errdefs"
@@ -13,7 +14,9 @@ import (
 )
 
 // A node that was away for longer than its certificate is good is told so, and how to come back.
-func TestExpired(t *testing.T) {
+func TestExpired(t *testing.T) { synctest.Test(t, testExpired) }
+
+func testExpired(t *testing.T) {
 	dir, began := t.TempDir(), time.Now().Add(-100*24*time.Hour)
 	root, err := ca.NewRoot("c1", began)
 	if err != nil {
@@ -35,12 +38,8 @@ func TestExpired(t *testing.T) {
 	if _, err := identity.Install(dir, req, short, []byte("key")); err != nil {
 		t.Fatal(err)
 	}
-	for end := time.Now().Add(10 * time.Second); ; time.Sleep(100 * time.Millisecond) {
-		_, err = identity.Load(dir, nil)
-		if err != nil || time.Now().After(end) {
-			break
-		}
-	}
+	time.Sleep(3 * time.Second)
+	_, err = identity.Load(dir, nil)
 	if !errdefs.IsFailedPrecondition(err) || !strings.Contains(err.Error(), "expired on") || !strings.Contains(err.Error(), `"docker swarm leave --force"`) {
 		t.Errorf("load: %v", err)
 	}

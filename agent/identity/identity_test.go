@@ -225,9 +225,10 @@ func TestJoinAgainIsTheSameNode(t *testing.T) {
 
 func TestRunRenewsInTime(t *testing.T) {
 	ca := identitytest.New(t)
-	ca.Life = 2 * time.Second
-	addr := serve(t, ca.Identity(t, api.RoleManager), ca)
+	ca.Age = 4 * ca.Life // a fifth is left: the latest time for a renewal
 	id := ca.Identity(t, api.RoleWorker)
+	ca.Age = 0
+	addr := serve(t, ca.Identity(t, api.RoleManager), ca)
 	_, before := id.Validity()
 	tls := id.ServerTLS()
 	old, _ := tls.GetCertificate(nil)
@@ -244,7 +245,7 @@ func TestRunRenewsInTime(t *testing.T) {
 	}()
 	select {
 	case <-renewed:
-	case <-time.After(10 * time.Second):
+	case <-time.After(time.Minute):
 		t.Fatal("not renewed")
 	}
 	fresh, _ := tls.GetCertificate(nil)

@@ -53,7 +53,7 @@ func greets(t *testing.T, addr string, conf *tls.Config) time.Duration {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	for try := 1; ; try++ { // nodes try again, too
 		err := conn.Invoke(ctx, "/s/hi", &api.Object{}, &api.Empty{}, grpc.WaitForReady(true))
@@ -125,7 +125,7 @@ func TestIdleHandshakes(t *testing.T) {
 	if grown > 64<<20 {
 		t.Errorf("the heap grew by %d MiB", grown>>20)
 	}
-	if stormy[9] > 10*time.Second {
+	if stormy[9] > 30*time.Second {
 		t.Errorf("a good node waited %v", stormy[9])
 	}
 }

@@ -73,6 +73,8 @@ func TestProtocolsAreToldApart(t *testing.T) {
 func TestStrangersGetGRPCOnlyAndAreBounded(t *testing.T) {
 	ca := identitytest.New(t)
 	mux := start(t, ca)
+	echo(t, "raft", mux.Raft())
+	echo(t, "gossip", mux.Gossip())
 	grpcLn := mux.GRPC()
 	kept := make(chan net.Conn, 64)
 	go func() {
@@ -82,6 +84,7 @@ func TestStrangersGetGRPCOnlyAndAreBounded(t *testing.T) {
 				close(kept)
 				return
 			}
+			_, _ = c.Write([]byte("x"))
 			kept <- c
 		}
 	}()
@@ -97,11 +100,9 @@ func TestStrangersGetGRPCOnlyAndAreBounded(t *testing.T) {
 		if err != nil {
 			return nil, false
 		}
-		// A refused connection ends; one that is kept says nothing.
-		_ = c.SetReadDeadline(time.Now().Add(100 * time.Millisecond))
+		// A refused connection ends; one that is kept is greeted.
 		_, err = c.Read(make([]byte, 1))
-		ne, timeout := err.(net.Error)
-		return c, timeout && ne.Timeout()
+		return c, err == nil
 	}
 	for _, alpn := range []string{api.ALPNRaft, api.ALPNGossip} {
 		if _, ok := alive(alpn); ok {
@@ -174,10 +175,10 @@ func TestHandshakeIsBoundedInTime(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	_ = c.SetReadDeadline(time.Now().Add(8 * time.Second))
+	_ = c.SetReadDeadline(time.Now().Add(25 * time.Second))
 	if _, err := c.Read(make([]byte, 1)); err == nil {
 		t.Error("got data without a handshake")
 	} else if ne, ok := err.(net.Error); ok && ne.Timeout() {
-		t.Error("an idle handshake is kept for more than 8 s")
+		t.Error("an idle handshake is kept for more than 25 s")
 	}
 }

@@ -222,7 +222,7 @@ func mustJSON(t *testing.T, v any) []byte {
 // Without anybody to talk to, a key is replaced in steps all the same.
 func TestRotateAlone(t *testing.T) {
 	ctx := context.Background()
-	k, err := New(ctx, Options{Do: func(f func() error) error { return f() }, Port: 51850, MAC: func(_, _ uint32) MAC { return MAC{} }, RotateEvery: time.Hour, Overlap: time.Minute})
+	k, err := New(ctx, Options{Do: func(f func() error) error { return f() }, Port: 21850, MAC: func(_, _ uint32) MAC { return MAC{} }, RotateEvery: time.Hour, Overlap: time.Minute})
 	if err != nil {
 		t.Fatal(err)
 	}

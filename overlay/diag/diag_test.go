@@ -23,7 +23,8 @@ func here(t *testing.T) *Namespace {
 }
 
 func of(all []Socket, local netip.AddrPort) []Socket {
-	return slices.DeleteFunc(all, func(s Socket) bool { return s.Local.Port() != local.Port() || s.Local.Addr() != local.Addr() })
+	all = slices.DeleteFunc(all, func(s Socket) bool { return s.Local.Port() != local.Port() || s.Local.Addr() != local.Addr() })
+	return slices.CompactFunc(all, func(a, b Socket) bool { return a.Remote == b.Remote }) // the kernel may repeat an entry
 }
 
 func TestTCP(t *testing.T) {
@@ -110,16 +111,20 @@ func TestProc(t *testing.T) {
 	defer c.Close()
 	n := here(t)
 	for _, states := range [][]byte{{Listen}, {Established}} {
-		want, err := n.list(6, states)
-		if err != nil {
-			t.Fatal(err)
+		var a, b []Socket
+		// The kernel may skip an entry while other tests open and close sockets.
+		for try := 0; (len(a) != 1 || len(b) != 1) && try < 20; try++ {
+			want, err := n.list(6, states)
+			if err != nil {
+				t.Fatal(err)
+			}
+			got, err := n.listProc(6, states)
+			if err != nil {
+				t.Fatal(err)
+			}
+			addr := l.Addr().(*net.TCPAddr).AddrPort()
+			a, b = of(want, addr), of(got, addr)
 		}
-		got, err := n.listProc(6, states)
-		if err != nil {
-			t.Fatal(err)
-		}
-		addr := l.Addr().(*net.TCPAddr).AddrPort()
-		a, b := of(want, addr), of(got, addr)
 		if len(a) != 1 || len(b) != 1 || a[0].Remote != b[0].Remote || a[0].State != b[0].State {
 			t.Errorf("states %v: sock_diag %+v, /proc %+v", states, a, b)
 		}

@@ -217,9 +217,16 @@ func TestForwarding(t *testing.T) {
 		{"large by TCP", ups(large), "tcp", strings.Join(many, " "), time.Second},
 	} {
 		s.SetView("box", &View{Upstreams: c.upstreams})
-		begin := time.Now()
-		if got := text(ask(c.network, "example.com", dns.TypeA)); got != c.want || time.Since(begin) > c.within {
-			t.Errorf("%s: %q after %s, want %q within %s", c.name, got, time.Since(begin), c.want, c.within)
+		took := time.Hour
+		for try := 0; took > c.within && try < 20; try++ { // the server's own waits are in every answer, those of a busy machine are not
+			begin := time.Now()
+			if got := text(ask(c.network, "example.com", dns.TypeA)); got != c.want {
+				t.Errorf("%s: %q, want %q", c.name, got, c.want)
+			}
+			took = min(took, time.Since(begin))
+		}
+		if took > c.within {
+			t.Errorf("%s: the quickest answer took %s, want %s at most", c.name, took, c.within)
 		}
 	}
 	s.SetView("box", &View{Upstreams: ups(large)})

@@ -141,7 +141,7 @@ func TestIdle(t *testing.T) {
 		if got := n.ran(func() { n.must(t, df, client.Options{}) }); got != want {
 			t.Errorf("build %d ran %d steps, want %d", i, got, want)
 		}
-		db, err := bolt.Open(filepath.Join(dir, "build/records.db"), 0o600, &bolt.Options{Timeout: 10 * time.Second}) // its lock is free when the builder has closed it
+		db, err := bolt.Open(filepath.Join(dir, "build/records.db"), 0o600, &bolt.Options{Timeout: time.Minute}) // its lock is free when the builder has closed it
 		if err != nil {
 			t.Fatalf("the idle builder stays open: %v", err)
 		}

@@ -417,7 +417,7 @@ func TestCloseEndsEverything(t *testing.T) {
 		}
 	}
 	// The server's side of the connections ends a moment later.
-	for end := time.Now().Add(5 * time.Second); fds() > before+1 && time.Now().Before(end); {
+	for end := time.Now().Add(time.Minute); fds() > before+1 && time.Now().Before(end); {
 		goruntime.Gosched()
 	}
 	if n := fds(); n > before+1 { // the listener's poller may have come

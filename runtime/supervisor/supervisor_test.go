@@ -147,7 +147,7 @@ type env struct {
 
 func newEnv(t *testing.T) *env {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
 	t.Cleanup(cancel)
 	dir := t.TempDir()
 	name := strings.NewReplacer("/", "-").Replace(t.Name())
@@ -172,7 +172,7 @@ func (e *env) ensure() {
 
 // end checks that nothing is left.
 func (e *env) end() {
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	_ = e.sup.Close()
 	if sup, err := Dial(ctx, e.cfg.SocketPath); err == nil {
@@ -242,17 +242,23 @@ func (e *env) kill(victim int) {
 	for pid, c := range e.counting {
 		e.must(unix.Kill(pid, unix.SIGSTOP))
 		defer func() { e.must(unix.Kill(pid, unix.SIGCONT)) }()
-		last, same := "", 0
-		e.until(func() bool {
-			now := e.log(c)
-			if same++; now != last || !drained(pid) {
-				last, same = now, 0
-			}
-			return same == 20
-		})
+		e.standsStill(pid, c)
 	}
 	e.must(unix.Kill(victim, unix.SIGKILL))
 	e.until(func() bool { return !processAlive(victim) })
+}
+
+// standsStill waits until all that a counting process wrote is in its log and no more comes.
+func (e *env) standsStill(pid int, c runtime.Config) {
+	e.t.Helper()
+	last, same := "", 0
+	e.until(func() bool {
+		now := e.log(c)
+		if same++; now != last || !drained(pid) {
+			last, same = now, 0
+		}
+		return same == 20
+	})
 }
 
 // drained says whether a process's output pipe is empty.
@@ -269,7 +275,7 @@ func drained(pid int) bool {
 // wait waits for the container's end through the journal.
 func (e *env) wait(id string) runtime.Exit {
 	e.t.Helper()
-	ctx, cancel := context.WithTimeout(e.ctx, 30*time.Second)
+	ctx, cancel := context.WithTimeout(e.ctx, time.Minute)
 	defer cancel()
 	ch, err := e.sup.Events(ctx, 0)
 	e.must(err)
@@ -814,7 +820,7 @@ func TestExec(t *testing.T) {
 
 func (e *env) execExit(id string) runtime.Exit {
 	e.t.Helper()
-	ctx, cancel := context.WithTimeout(e.ctx, 20*time.Second)
+	ctx, cancel := context.WithTimeout(e.ctx, time.Minute)
 	defer cancel()
 	ch, err := e.sup.Events(ctx, 0)
 	e.must(err)
@@ -830,10 +836,10 @@ func (e *env) execExit(id string) runtime.Exit {
 func TestPauseAndUpdate(t *testing.T) {
 	e := newEnv(t)
 	c := e.config("p", "count")
-	e.start(c)
+	pid := e.start(c)
 	e.until(func() bool { return len(e.log(c)) > 0 })
 	e.must(e.sup.Pause(e.ctx, "p"))
-	time.Sleep(20 * time.Millisecond) // what was in the pipe
+	e.standsStill(pid, c)
 	frozen := e.log(c)
 	time.Sleep(50 * time.Millisecond)
 	if e.log(c) != frozen {
@@ -1131,7 +1137,7 @@ func TestAdoptOrphans(t *testing.T) {
 	if ev := <-events; ev.ContainerID != "box" || ev.Exit.Code != 137 {
 		t.Errorf("end told as %+v, want 137", ev)
 	}
-	if d := time.Since(begun); d > time.Second {
+	if d := time.Since(begun); d >= reapWait { // it waited for an exit code that nobody would bring
 		t.Errorf("the end was told after %v", d)
 	}
 }

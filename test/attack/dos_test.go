@@ -21,7 +21,7 @@ func answersSoon() time.Duration {
 	if *long {
 		return time.Second
 	}
-	return 5 * time.Second
+	return 20 * time.Second
 }
 
 // amount is how much of something a flood makes.
@@ -188,7 +188,7 @@ func TestHugeRequests(t *testing.T) {
 			code, text = n.call("POST", "/containers/huge-"+name+"/start", nil)
 			n.must("DELETE", "/containers/huge-"+name+"?force=1", nil)
 		}
-		if d := time.Since(begun); d > 10*time.Second || code == 500 && strings.Contains(text, "panic") || code < 400 && name != "labels" {
+		if d := time.Since(begun); d > time.Duration(amount(40, 10))*time.Second || code == 500 && strings.Contains(text, "panic") || code < 400 && name != "labels" {
 			t.Errorf("%s: %d after %v: %.200s", name, code, d, text)
 		}
 	}

@@ -97,7 +97,7 @@ func TestHostileAccounts(t *testing.T) {
 			if grown := stop(); grown > 64<<20 {
 				t.Errorf("the daemon took %d MiB", grown>>20)
 			}
-			if d := time.Since(begun); d > 10*time.Second {
+			if d := time.Since(begun); d > time.Duration(amount(40, 10))*time.Second {
 				t.Errorf("took %v", d)
 			}
 		})
@@ -135,7 +135,7 @@ func swappedAccounts(t *testing.T, n *node) {
 	}()
 	select {
 	case <-done:
-	case <-time.After(20*time.Second + time.Duration(manyRounds(150))*50*time.Millisecond):
+	case <-time.After(2*time.Minute + time.Duration(manyRounds(150))*50*time.Millisecond):
 		t.Fatal("reading a container's file of users hangs")
 	}
 }

@@ -359,7 +359,7 @@ func (n *node) output(name string) string {
 // eventually waits for a condition, generously.
 func eventually(t testing.TB, what string, ok func() bool) {
 	t.Helper()
-	limit := time.Now().Add(30 * time.Second)
+	limit := time.Now().Add(2 * time.Minute)
 	for !ok() {
 		if time.Now().After(limit) {
 			t.Fatalf("%s: not within 30 s", what)

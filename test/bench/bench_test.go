@@ -27,7 +27,7 @@ func TestRuntimeSteps(t *testing.T) {
 		t.Skip("needs root: makes namespaces, mounts and cgroups")
 	}
 	b := &bench{dir: t.TempDir(), opts: options{rounds: 1, crowd: 5, million: 20_000, binary: "/proc/self/exe"}}
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()
 	if err := images.Build(ctx, filepath.Join(b.dir, "noop"), "skein/test/bench/noop"); err != nil {
 		t.Fatal(err)

@@ -29,7 +29,7 @@ services:
     environment: {PASSWORD: swordfish}
     secrets: [key]
     volumes: ["data:/data"]
-    deploy: {mode: global}
+    deploy: {mode: global, labels: {skein.node.down-grace: 10m}}
 secrets: {key: {file: ./key}}
 volumes: {data: {}}
 `
@@ -150,6 +150,11 @@ func TestAccess(t *testing.T) {
 	t.Run("worker without token", a.withoutToken)
 	t.Run("terminal", a.terminal)
 	t.Run("followers", a.followers)
+	// On a busy machine the followers can keep a daemon from its heartbeats. The stack's label keeps the task there meanwhile.
+	a.Eventually(lab.Patience, "all nodes are ready", func() (bool, string) {
+		out := a.Must(0, "node", "ls", "--format", "{{.Status}}")
+		return strings.Count(out, "Ready") == 3, out
+	})
 	t.Run("services", a.services)
 	t.Run("laptop", a.fromLaptop)
 	t.Run("reader", a.reader)

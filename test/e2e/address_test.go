@@ -20,8 +20,8 @@ func TestNewAddresses(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			l := lab.New(t, c.name, c.managers, c.workers)
 			n := c.managers + c.workers
-			l.Must(0, "service", "create", "-d", "--name", "web", "--mode", "global", "-p", "8080:8080", l.Image("v1"))
-			running(t, l, 0, "web", n, 20*time.Second)
+			l.Must(0, "service", "create", outlastDaemon, "-d", "--name", "web", "--mode", "global", "-p", "8080:8080", l.Image("v1"))
+			running(t, l, 0, "web", n, lab.Patience)
 			before := map[int]string{}
 			for i := range l.Nodes {
 				before[i] = pids(t, l, i)
@@ -32,7 +32,7 @@ func TestNewAddresses(t *testing.T) {
 					t.Fatal(err)
 				}
 				start(t, l, i)
-				took := l.Eventually(40*time.Second, l.Nodes[i].Name+" is back with its new address", func() (bool, string) {
+				took := l.Eventually(lab.Patience, l.Nodes[i].Name+" is back with its new address", func() (bool, string) {
 					out, e, code := l.Docker(0, "node", "ls", "--format", "{{.Hostname}} {{.Status}} {{.ManagerStatus}}")
 					if code != 0 || strings.Count(out, "Ready") != n || strings.Count(out, "Reachable") != c.managers-1 {
 						return false, out + e
@@ -52,7 +52,7 @@ func TestNewAddresses(t *testing.T) {
 				t.Logf("%s was back after %v", l.Nodes[i].Name, took.Round(100*time.Millisecond))
 			}
 			for i := range l.Nodes {
-				answers(t, l, l.Nodes[i].Address, n, 20*time.Second)
+				answers(t, l, l.Nodes[i].Address, n, lab.Patience)
 			}
 			kept(t, l, before, "with new addresses")
 		})

@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"skein/cmd/dev"
 	"skein/test/lab"
@@ -47,7 +46,7 @@ func TestBuildKilled(t *testing.T) {
 	}
 
 	cmd, _ := build(`["inside", "write=/layer", "sleep=77m"]`)
-	l.Eventually(30*time.Second, "the step runs", func() (bool, string) { return processes("sleep=77m") == 1, "" })
+	l.Eventually(lab.Patience, "the step runs", func() (bool, string) { return processes("sleep=77m") == 1, "" })
 	unseen("while a step runs")
 	killDaemon(t, l, 0)
 	if err := cmd.Wait(); err == nil {
@@ -55,9 +54,9 @@ func TestBuildKilled(t *testing.T) {
 	}
 	unseen("after the daemon was killed")
 	start(t, l, 0)
-	l.Eventually(5*time.Second, "the step is gone", func() (bool, string) { return processes("sleep=77m") == 0, "" })
+	l.Eventually(lab.Patience, "the step is gone", func() (bool, string) { return processes("sleep=77m") == 0, "" })
 	for _, d := range []string{filepath.Join(n.StateDir, "engine/containers"), filepath.Join(filepath.Dir(n.Socket), "netns")} {
-		l.Eventually(5*time.Second, "nothing of it is left", func() (bool, string) {
+		l.Eventually(lab.Patience, "nothing of it is left", func() (bool, string) {
 			left, err := os.ReadDir(d)
 			return err == nil && len(left) == 0, fmt.Sprint(d, left, err)
 		})

@@ -17,15 +17,15 @@ import (
 // TestRootRotation: the root certificate is replaced while the leader's daemon is killed; all nodes follow, and no container notices.
 func TestRootRotation(t *testing.T) {
 	l := lab.New(t, "e7", 3, 1)
-	l.Must(0, "service", "create", "--name", "web", "--mode", "global", l.Image("v1"))
-	running(t, l, 0, "web", 4, 20*time.Second)
+	l.Must(0, "service", "create", outlastDaemon, "--name", "web", "--mode", "global", l.Image("v1"))
+	running(t, l, 0, "web", 4, lab.Patience)
 	var before []string
 	for i := range l.Nodes {
 		before = append(before, pids(t, l, i))
 	}
 	root, token := l.Must(0, "swarm", "ca"), l.Must(0, "swarm", "join-token", "-q", "worker")
 	l.Must(0, "swarm", "ca", "--rotate", "--detach")
-	lead, _ := leader(t, l, 0)
+	lead := leader(t, l, 0)
 	killDaemon(t, l, lead)
 	through := (lead + 1) % 3
 	start(t, l, lead)
@@ -41,7 +41,7 @@ func TestRootRotation(t *testing.T) {
 	l.Must(through, "swarm", "ca", "--rotate", "--quiet") // waits
 	t.Logf("a second one, waited for, took %v", time.Since(began).Round(time.Millisecond))
 	rotated(t, l, through)
-	running(t, l, through, "web", 4, 20*time.Second)
+	running(t, l, through, "web", 4, lab.Patience)
 	for i := range l.Nodes {
 		if now := pids(t, l, i); now != before[i] {
 			t.Errorf("containers of %s changed:\n%s\n%s", l.Nodes[i].Name, before[i], now)
@@ -52,12 +52,15 @@ func TestRootRotation(t *testing.T) {
 // rotated waits until no rotation is under way and all nodes trust the same root alone.
 func rotated(t *testing.T, l *lab.Lab, through int) time.Duration {
 	t.Helper()
-	return l.Eventually(40*time.Second, "the rotation is over", func() (bool, string) {
+	return l.Eventually(lab.Patience, "the rotation is over", func() (bool, string) {
 		busy, _, code := l.Docker(through, "info", "--format", "{{.Swarm.Cluster.RootRotationInProgress}}")
 		if code != 0 || strings.TrimSpace(busy) != "false" {
 			return false, "in progress: " + busy
 		}
-		root := strings.TrimSpace(l.Must(through, "swarm", "ca"))
+		root, e, code := l.Docker(through, "swarm", "ca")
+		if root = strings.TrimSpace(root); code != 0 {
+			return false, e
+		}
 		for _, n := range l.Nodes {
 			has, e, _ := l.Docker(through, "node", "inspect", "--format", "{{.Description.TLSInfo.TrustRoot}}", l.Name+"-"+n.Name)
 			if strings.TrimSpace(has) != root {
@@ -80,7 +83,7 @@ func TestSecretStaysInMemory(t *testing.T) {
 	}
 	l.Must(0, "secret", "create", "can", file)
 	l.Must(0, "service", "create", "--name", "web", "--mode", "global", "--secret", "can", l.Image("v1"))
-	running(t, l, 0, "web", 2, 20*time.Second)
+	running(t, l, 0, "web", 2, lab.Patience)
 	for i := range l.Nodes {
 		id := strings.Fields(l.Must(i, "ps", "-q"))[0]
 		for _, answer := range []string{l.Must(i, "inspect", id), l.Must(0, "service", "inspect", "web"), l.Must(0, "secret", "inspect", "can")} {

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"skein/test/lab"
 )
@@ -24,8 +23,8 @@ func TestDamagedState(t *testing.T) {
 		ids[name] = l.Must(0, "run", "-d", "--name", name, "inside:1", "inside", "sleep=1h")
 	}
 	l.Must(0, "run", "-d", "--name", "proxy", "-v", "/run/skein/skein.sock:/api.sock", "inside:1", "inside", "sleep=1h")
-	l.Must(0, "service", "create", "-d", "--name", "task", "inside:1", "inside", "sleep=1h")
-	running(t, l, 0, "task", 1, 30*time.Second)
+	l.Must(0, "service", "create", outlastDaemon, "-d", "--name", "task", "inside:1", "inside", "sleep=1h")
+	running(t, l, 0, "task", 1, lab.Patience)
 	processes := func() string {
 		var out []string
 		for line := range strings.Lines(pids(t, l, 0)) {
@@ -89,11 +88,11 @@ func TestDamagedState(t *testing.T) {
 	if out, err := exec.Command("ip", "-n", n.Namespace, "addr", "add", late+"/32", "dev", "lo").CombinedOutput(); err != nil {
 		t.Fatalf("add the address: %v %s", err, out)
 	}
-	l.Eventually(30*time.Second, "the node is in its cluster again", func() (bool, string) {
+	l.Eventually(lab.Patience, "the node is in its cluster again", func() (bool, string) {
 		o := l.Must(0, "info", "--format", "{{.Swarm.LocalNodeState}} {{.Swarm.Error}}")
 		return strings.HasPrefix(o, "active"), o
 	})
-	running(t, l, 0, "task", 1, 30*time.Second)
+	running(t, l, 0, "task", 1, lab.Patience)
 	if after := processes(); after != before {
 		t.Errorf("processes before:\n%s\nat the end:\n%s", before, after)
 	}

@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -49,11 +48,11 @@ func TestFullDisk(t *testing.T) {
 	if err := os.Remove(ballast); err != nil {
 		t.Fatal(err)
 	}
-	l.Eventually(5*time.Second, "writes are taken again", func() (bool, string) {
+	l.Eventually(lab.Patience, "writes are taken again", func() (bool, string) {
 		_, e, code := l.Docker(0, "service", "create", "-d", "--name", "web", l.Image("v1"))
 		return code == 0, e
 	})
-	running(t, l, 0, "web", 1, 10*time.Second)
+	running(t, l, 0, "web", 1, lab.Patience)
 }
 
 // fill writes until the disk is full.

@@ -52,7 +52,7 @@ func TestDrivers(t *testing.T) {
 	try(t, l, step{"service create -d --container-label skein.run=--rm " + l.Image("v1"), 1, "unknown flag: --rm"})
 	l.Must(0, append(strings.Fields("service create -d --name all --constraint node.role==worker --generic-resource gpu=1 "+syslog+
 		" --mount type=volume,source=shared,target=/data,volume-driver=fake --mount type=image,target=/v2,source="+l.Image("v2")),
-		"--container-label", "skein.run=--shm-size 3m --device /dev/zero:/dev/mine", l.Image("v1"))...)
+		outlastDaemon, "--container-label", "skein.run=--shm-size 3m --device /dev/zero:/dev/mine", l.Image("v1"))...)
 	running(t, l, 0, "all", 1, 2*time.Minute)
 	proc := "/proc/" + strings.TrimSpace(l.Must(1, "inspect", "-f", "{{.State.Pid}}", strings.TrimSpace(l.Must(1, "ps", "-q"))))
 	devices, _ := filepath.Glob(proc + "/root/dev/[gm][pi]*")

@@ -5,12 +5,14 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"skein/cmd/dev"
 	"skein/test/lab"
 )
 
@@ -21,17 +23,17 @@ func TestFirstLight(t *testing.T) {
 		l.Must(0, "network", "create", "-d", "overlay", "backend")
 		l.Must(0, "service", "create", "--name", "web", "--replicas", "6", "--network", "backend", "-p", "8080:8080", "--restart-delay", "0s", l.Image("v1"))
 		for _, n := range l.Nodes {
-			answers(t, l, n.Address, 6, 10*time.Second)
+			answers(t, l, n.Address, 6, lab.Patience)
 		}
 	})
 	t.Run("a container resolves another service and reaches it across nodes", func(t *testing.T) { reachAcross(t, l) })
 	t.Run("scale to 20 and back to 1", func(t *testing.T) {
 		l.Must(1, "service", "scale", "web=20")
-		running(t, l, 0, "web", 20, 10*time.Second)
-		answers(t, l, l.Nodes[2].Address, 20, 20*time.Second)
+		running(t, l, 0, "web", 20, lab.Patience)
+		answers(t, l, l.Nodes[2].Address, 20, lab.Patience)
 		l.Must(2, "service", "scale", "web=1")
-		running(t, l, 0, "web", 1, 10*time.Second)
-		answers(t, l, l.Nodes[1].Address, 1, 10*time.Second)
+		running(t, l, 0, "web", 1, lab.Patience)
+		answers(t, l, l.Nodes[1].Address, 1, lab.Patience)
 		l.Must(2, "service", "scale", "web=6")
 	})
 	t.Run("kill -9 of the leader's daemon", func(t *testing.T) { killLeader(t, l) })
@@ -104,7 +106,7 @@ func reachAcross(t *testing.T, l *lab.Lab) {
 	l.Must(0, "service", "create", "--name", "probe", "--mode", "global", "--network", "backend", "-p", "9090:8080", l.Image("v1"))
 	for _, entry := range l.Nodes {
 		hosts := map[string]bool{}
-		l.Eventually(20*time.Second, "probe reaches all replicas of web by name from "+entry.Name, func() (bool, string) {
+		l.Eventually(lab.Patience, "probe reaches all replicas of web by name from "+entry.Name, func() (bool, string) {
 			body, err := lab.Get("http://"+entry.Address+":9090/fetch?url=http://web:8080/", 5*time.Second)
 			if err != nil {
 				return false, err.Error()
@@ -139,22 +141,14 @@ func ipv4(lines string) []string {
 }
 
 // leader is the index of the node that leads according to node from.
-func leader(t *testing.T, l *lab.Lab, from int) (int, string) {
+func leader(t *testing.T, l *lab.Lab, from int) (lead int) {
 	t.Helper()
-	out, _, code := l.Docker(from, "node", "ls", "--format", "{{.Hostname}} {{.ManagerStatus}}")
-	if code == 0 {
-		for _, line := range strings.Split(out, "\n") {
-			f := strings.Fields(line)
-			if len(f) == 2 && f[1] == "Leader" {
-				for i, n := range l.Nodes {
-					if strings.HasSuffix(f[0], "-"+n.Name) {
-						return i, out
-					}
-				}
-			}
-		}
-	}
-	return -1, out
+	l.Eventually(lab.Patience, "a manager leads", func() (bool, string) {
+		out, e, _ := l.Docker(from, "node", "ls", "--format", "{{.Hostname}} {{.ManagerStatus}}")
+		lead = slices.IndexFunc(l.Nodes, func(n *dev.Node) bool { return strings.Contains(out, "-"+n.Name+" Leader") })
+		return lead >= 0, out + e
+	})
+	return lead
 }
 
 // pids are the processes that run in containers of a node: what must not change when daemons die.
@@ -167,6 +161,9 @@ func pids(t *testing.T, l *lab.Lab, node int) string {
 	}
 	return l.Must(node, append([]string{"inspect", "--format", "{{.Id}} {{.State.Pid}} {{.State.StartedAt}}"}, ids...)...)
 }
+
+// outlastDaemon is a flag for services whose tasks must stay while a daemon restarts, also when that takes so long that its node is called down.
+const outlastDaemon = "--label=skein.node.down-grace=10m"
 
 func killDaemon(t *testing.T, l *lab.Lab, node int) {
 	t.Helper()
@@ -182,15 +179,16 @@ func killDaemon(t *testing.T, l *lab.Lab, node int) {
 	if err := unix.PidfdSendSignal(fd, unix.SIGKILL, nil, 0); err != nil {
 		t.Fatal(err)
 	}
-	if n, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, 10_000); n != 1 {
-		t.Fatalf("the daemon has not ended: %v", err)
-	}
+	l.Eventually(lab.Patience, "the daemon ends", func() (bool, string) { // any signal interrupts a poll
+		ended, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, 1000)
+		return ended == 1, fmt.Sprint(err)
+	})
 	n.PID = 0
 }
 
 func start(t *testing.T, l *lab.Lab, node int) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), lab.Patience)
 	defer cancel()
 	if err := l.Start(ctx, l.Nodes[node]); err != nil {
 		t.Fatal(err)
@@ -198,15 +196,13 @@ func start(t *testing.T, l *lab.Lab, node int) {
 }
 
 func killLeader(t *testing.T, l *lab.Lab) {
-	running(t, l, 0, "web", 6, 15*time.Second)
-	lead, out := leader(t, l, 0)
-	if lead < 0 {
-		t.Fatalf("nobody leads:\n%s", out)
-	}
+	running(t, l, 0, "web", 6, lab.Patience)
+	lead := leader(t, l, 0)
 	other := (lead + 1) % 3
+	surplusEnds(l) // of scaling down
 	before := pids(t, l, lead)
 	killDaemon(t, l, lead)
-	took := l.Eventually(4*time.Second, "another manager takes writes", func() (bool, string) {
+	took := l.Eventually(lab.Patience, "another manager takes writes", func() (bool, string) {
 		_, e, code := l.Docker(other, "service", "update", "--detach", "--label-add", "killed=leader", "web")
 		return code == 0, e
 	})
@@ -223,7 +219,7 @@ func killLeader(t *testing.T, l *lab.Lab) {
 	if after := pids(t, l, lead); !sharesAll(before, after) {
 		t.Errorf("containers were not adopted as they were:\nbefore\n%s\nafter\n%s", before, after)
 	}
-	running(t, l, other, "web", 6, 20*time.Second)
+	running(t, l, other, "web", 6, lab.Patience)
 }
 
 // sharesAll reports whether every line of before is in after, or its container was retired meanwhile (surplus after a reschedule).
@@ -250,7 +246,7 @@ func killNode(t *testing.T, l *lab.Lab) {
 	if err := l.Kill(l.Nodes[victim]); err != nil {
 		t.Fatal(err)
 	}
-	took := l.Eventually(10*time.Second, "the node's tasks run elsewhere", func() (bool, string) {
+	took := l.Eventually(lab.Patience, "the node's tasks run elsewhere", func() (bool, string) {
 		list, err := tasks(l, watcher, "web")
 		if err != nil {
 			return false, err.Error()
@@ -265,12 +261,17 @@ func killNode(t *testing.T, l *lab.Lab) {
 	})
 	t.Logf("tasks ran elsewhere %v after the node's death", took.Round(10*time.Millisecond))
 	start(t, l, victim)
-	l.Eventually(10*time.Second, "the node is ready again", func() (bool, string) {
-		out := l.Must(watcher, "node", "ls", "--format", "{{.Hostname}} {{.Status}}")
+	l.Eventually(lab.Patience, "the node is ready again", func() (bool, string) {
+		out, _, _ := l.Docker(watcher, "node", "ls", "--format", "{{.Hostname}} {{.Status}}")
 		return strings.Contains(out, victimHost+" Ready"), out
 	})
-	running(t, l, watcher, "web", 6, 20*time.Second)
-	l.Eventually(15*time.Second, "surplus containers end", func() (bool, string) {
+	running(t, l, watcher, "web", 6, lab.Patience)
+	surplusEnds(l)
+}
+
+// surplusEnds waits until no more containers of web run than its six tasks.
+func surplusEnds(l *lab.Lab) {
+	l.Eventually(lab.Patience, "surplus containers end", func() (bool, string) {
 		total := 0
 		for i := range l.Nodes {
 			total += len(strings.Fields(l.Must(i, "ps", "-q", "--filter", "label=com.docker.swarm.service.name=web")))

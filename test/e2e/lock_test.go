@@ -3,6 +3,7 @@ package e2e
 import (
 	"bytes"
 	"context"
+	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -19,15 +20,16 @@ import (
 // plain.
 func TestAutolock(t *testing.T) {
 	l := lab.New(t, "e6", 1, 0)
-	l.Must(0, "service", "create", "-d", "--name", "web", "-p", "8080:8080", l.Image("v1"))
-	running(t, l, 0, "web", 1, 20*time.Second)
+	l.Must(0, "service", "create", outlastDaemon, "-d", "--name", "web", "-p", "8080:8080", l.Image("v1"))
+	running(t, l, 0, "web", 1, lab.Patience)
+	answers(t, l, l.Nodes[0].Address, 1, lab.Patience)
 	before := pids(t, l, 0)
 	if !strings.Contains(l.Must(0, "swarm", "update", "--autolock=true"), "SWMKEY-1-") {
 		t.Fatal("no key was shown")
 	}
 	key := strings.TrimSpace(l.Must(0, "swarm", "unlock-key", "-q"))
 	state := filepath.Join(l.Nodes[0].StateDir, "cluster")
-	l.Eventually(10*time.Second, "the data keys are locked", func() (bool, string) {
+	l.Eventually(lab.Patience, "the data keys are locked", func() (bool, string) {
 		b, err := os.ReadFile(filepath.Join(state, "keys.json"))
 		return err == nil && bytes.Contains(b, []byte(`"Locked":true`)), string(b)
 	})
@@ -54,12 +56,12 @@ func TestAutolock(t *testing.T) {
 	if err := unlock(t, l, key); err != nil {
 		t.Fatal(err)
 	}
-	running(t, l, 0, "web", 1, 20*time.Second)
+	running(t, l, 0, "web", 1, lab.Patience)
 	if now := pids(t, l, 0); now != before {
 		t.Errorf("containers changed by unlocking:\n%s\n%s", before, now)
 	}
 	l.Must(0, "service", "scale", "-d", "web=2")
-	running(t, l, 0, "web", 2, 20*time.Second)
+	running(t, l, 0, "web", 2, lab.Patience)
 }
 
 func unlock(t *testing.T, l *lab.Lab, key string) error {
@@ -85,6 +87,9 @@ func plainKeys(t *testing.T, dir string) (found []string) {
 		b, err := os.ReadFile(path)
 		if bytes.Contains(b, []byte("PRIVATE KEY")) {
 			found = append(found, path)
+		}
+		if errors.Is(err, fs.ErrNotExist) { // a temporary file of the running daemon
+			return nil
 		}
 		return err
 	})

@@ -21,7 +21,7 @@ func TestClosedFirewall(t *testing.T) {
 	l := lab.New(t, "ef", 1, 2)
 	const closed = 2
 	l.Must(0, "service", "create", "-d", "--name", "web", "--mode", "global", "-p", "8080:8080", l.Image("v1"))
-	running(t, l, 0, "web", 3, 30*time.Second)
+	running(t, l, 0, "web", 3, lab.Patience)
 
 	said := func(when string, want ...string) {
 		t.Helper()

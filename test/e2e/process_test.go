@@ -82,7 +82,7 @@ func try(t *testing.T, l *lab.Lab, steps ...step) {
 			var soon bool
 			s.args, soon = strings.CutPrefix(s.args, "soon ")
 			if soon || strings.HasPrefix(s.args, "events ") { // the client counts the past in whole seconds: what happened just now is not in it yet
-				l.Eventually(10*time.Second, s.args, func() (bool, string) {
+				l.Eventually(lab.Patience, s.args, func() (bool, string) {
 					wrong := s.run(l)
 					return len(wrong) == 0, strings.Join(wrong, "\n")
 				})
@@ -150,6 +150,7 @@ func execs() []step {
 		{"exec -e MINE=2 -e MORE=3 box inside env=MINE env=MORE env=FROM env=HOME", 0, "MINE=2&MORE=3&FROM=image&HOME=/root"},
 		{"exec --detach-keys ctrl-1 box inside", 1, "Invalid detach keys (ctrl-1) provided"},
 		{"exec -d box inside write=/done", 0, ""},
+		{"soon inspect -s -f <{{.SizeRw}}> box", 0, "<5>"},
 		{"pause box", 0, "box"},
 		{"exec box inside", 1, "is paused, unpause the container before exec"},
 		{"stop -t 1 box", 0, "box"},
@@ -160,7 +161,7 @@ func execs() []step {
 		{"top box -o pid,comm,etime", 0, "PID&COMMAND&ELAPSED&!STIME"},
 		{"top box -o comm", 1, "Couldn't find PID field in ps output"},
 		{"top box --forest", 1, `the ps option "--forest" is not supported`},
-		{"events --since 1m --until=-1s --filter container=box --format {{.Action}}{{.Actor.Attributes.exitCode}}", 0,
+		{"events --since 1h --until=-1s --filter container=box --format {{.Action}}{{.Actor.Attributes.exitCode}}", 0,
 			"exec_create: inside exit=9&exec_start: inside exit=9&exec_die9"},
 	}
 }
@@ -202,11 +203,13 @@ func changes() []step {
 func signals() []step {
 	return []step{
 		{"run -d --name trap --stop-signal USR1 inside:1 inside trap", 0, ""},
+		{"soon logs trap", 0, "ready"}, // it has its handlers
 		{"kill -s NOPE trap", 1, "invalid signal: NOPE"},
 		{"stop trap", 0, "trap"},
 		{"inspect -f {{.State.ExitCode}} trap", 0, "50"},
 		{"kill trap", 1, "cannot kill container: trap"},
 		{"start trap", 0, "trap"},
+		{"soon logs trap", 0, "ready\nready"},
 		{"stop -s HUP trap", 0, "trap"},
 		{"inspect -f {{.State.ExitCode}} trap", 0, "41"},
 		{"rm trap", 0, "trap"},

@@ -44,8 +44,8 @@ func TestQuorumLost(t *testing.T) {
 	l := lab.New(t, "eq", 3, 1)
 	const survivor, worker = 2, 3
 	l.Must(0, "service", "create", "-d", "--name", "web", "--mode", "global", "-p", "8080:8080", l.Image("v1"))
-	running(t, l, 0, "web", 4, 20*time.Second)
-	l.Eventually(10*time.Second, "the third manager has it", func() (bool, string) {
+	running(t, l, 0, "web", 4, lab.Patience)
+	l.Eventually(lab.Patience, "the third manager has it", func() (bool, string) {
 		out, e, code := l.Docker(survivor, "service", "ls", "-q")
 		return code == 0 && out != "", e
 	})
@@ -56,7 +56,7 @@ func TestQuorumLost(t *testing.T) {
 		}
 	}
 	for i := range before { // nobody leads: each node keeps its clients away from the dead ones by itself
-		took := l.Eventually(30*time.Second, "no request to "+l.Nodes[i].Name+" goes to a dead node", func() (bool, string) {
+		took := l.Eventually(lab.Patience, "no request to "+l.Nodes[i].Name+" goes to a dead node", func() (bool, string) {
 			for range 16 {
 				if _, err := lab.Get("http://"+l.Nodes[i].Address+":8080/", time.Second); err != nil {
 					return false, err.Error()
@@ -67,7 +67,7 @@ func TestQuorumLost(t *testing.T) {
 		t.Logf("%s sent nobody to dead nodes after %v", l.Nodes[i].Name, took.Round(time.Millisecond))
 	}
 	var said string
-	l.Eventually(30*time.Second, "the survivor says what helps, and what would be lost", func() (bool, string) {
+	l.Eventually(lab.Patience, "the survivor says what helps, and what would be lost", func() (bool, string) {
 		_, said, _ = l.Docker(survivor, "service", "ls")
 		return strings.Contains(said, "docker swarm init --force-new-cluster") && strings.Contains(said, "its newest change was made"), said
 	})
@@ -76,30 +76,30 @@ func TestQuorumLost(t *testing.T) {
 	began := time.Now()
 	l.Must(survivor, "swarm", "init", "--force-new-cluster")
 	t.Logf("recovered after %v", time.Since(began).Round(time.Millisecond))
-	l.Eventually(60*time.Second, "the worker is back", func() (bool, string) {
+	l.Eventually(lab.Patience, "the worker is back", func() (bool, string) {
 		out, e, _ := l.Docker(survivor, "node", "ls", "--format", "{{.Hostname}} {{.Status}} {{.ManagerStatus}}")
 		return strings.Contains(out, "eq-n4 Ready") && strings.Contains(out, "eq-n3 Ready Leader") && strings.Count(out, "Down") == 2, out + e
 	})
 	t.Logf("the worker was back after %v", time.Since(began).Round(time.Millisecond))
 	kept(t, l, before, "after the recovery")
 	for i := range before {
-		answers(t, l, l.Nodes[i].Address, 2, 20*time.Second)
+		answers(t, l, l.Nodes[i].Address, 2, lab.Patience)
 	}
 	l.Must(survivor, "service", "create", "-d", "--name", "later", l.Image("v1"))
 
 	// The others return at once: they are a majority of the group that they know.
 	returned(t, l, 0, 1)
-	took := l.Eventually(60*time.Second, "three managers again", func() (bool, string) {
+	took := l.Eventually(lab.Patience, "three managers again", func() (bool, string) {
 		out, e, _ := l.Docker(survivor, "node", "ls", "--format", "{{.Hostname}} {{.Status}} {{.ManagerStatus}}")
 		return strings.Count(out, "Reachable") == 2 && strings.Count(out, "Ready") == 4, out + e
 	})
 	t.Logf("the others were managers again after %v", took.Round(time.Millisecond))
-	running(t, l, 0, "web", 4, 30*time.Second)
+	running(t, l, 0, "web", 4, lab.Patience)
 	if out := l.Must(0, "service", "ls", "--format", "{{.Name}}"); !strings.Contains(out, "later") {
 		t.Errorf("services after the return of the others: %s", out)
 	}
 	kept(t, l, before, "after the return of the others")
-	l.Eventually(30*time.Second, "the networks agree", func() (bool, string) {
+	l.Eventually(lab.Patience, "the networks agree", func() (bool, string) {
 		out, err := skein(t, l, survivor, "net", "check")
 		return err == nil, out
 	})
@@ -121,7 +121,7 @@ func TestBackup(t *testing.T) {
 	l := lab.New(t, "eb", 1, 2)
 	const worker, fresh = 1, 2
 	l.Must(fresh, "swarm", "leave")
-	l.Eventually(20*time.Second, "the spare machine is down for the cluster", func() (bool, string) {
+	l.Eventually(lab.Patience, "the spare machine is down for the cluster", func() (bool, string) {
 		_, e, code := l.Docker(0, "node", "rm", "eb-n3")
 		return code == 0, e
 	})
@@ -129,7 +129,7 @@ func TestBackup(t *testing.T) {
 	l.Must(0, "config", "create", "greeting", "/etc/hostname")
 	l.Must(0, "secret", "create", "password", "/etc/hostname")
 	l.Must(0, "service", "create", "-d", "--name", "web", "--mode", "global", "--network", "back", "--secret", "password", "--config", "greeting", "-p", "8080:8080", l.Image("v1"))
-	running(t, l, 0, "web", 2, 20*time.Second)
+	running(t, l, 0, "web", 2, lab.Patience)
 	before := map[int]string{worker: pids(t, l, worker)}
 
 	outside := t.TempDir()
@@ -162,18 +162,18 @@ func TestBackup(t *testing.T) {
 		t.Fatal(out)
 	}
 	t.Logf("restored after %v", time.Since(began).Round(time.Millisecond))
-	l.Eventually(60*time.Second, "the worker follows", func() (bool, string) {
+	l.Eventually(lab.Patience, "the worker follows", func() (bool, string) {
 		out, e, _ := l.Docker(fresh, "node", "ls", "--format", "{{.Hostname}} {{.Status}} {{.ManagerStatus}}")
 		return strings.Contains(out, "eb-n2 Ready") && strings.Contains(out, "eb-n3 Ready Leader"), out + e
 	})
 	t.Logf("the worker followed after %v", time.Since(began).Round(time.Millisecond))
-	running(t, l, fresh, "web", 2, 30*time.Second)
-	answers(t, l, l.Nodes[fresh].Address, 2, 20*time.Second)
+	running(t, l, fresh, "web", 2, lab.Patience)
+	answers(t, l, l.Nodes[fresh].Address, 2, lab.Patience)
 	l.Must(fresh, "service", "update", "-d", "--label-add", "after=restore", "web")
 
 	// The lost manager is found again, and has a majority of its own. It has never heard of the new one.
 	start(t, l, 0)
-	took := l.Eventually(60*time.Second, "the former manager is one of the restored cluster", func() (bool, string) {
+	took := l.Eventually(lab.Patience, "the former manager is one of the restored cluster", func() (bool, string) {
 		out, e, _ := l.Docker(fresh, "node", "ls", "--format", "{{.Hostname}} {{.Status}} {{.ManagerStatus}}")
 		return strings.Contains(out, "eb-n1 Ready Reachable") && strings.Contains(out, "eb-n3 Ready Leader"), out + e
 	})
@@ -181,15 +181,15 @@ func TestBackup(t *testing.T) {
 	if out := l.Must(0, "service", "inspect", "--format", "{{.Spec.Labels.after}}", "web"); out != "restore" {
 		t.Errorf("the former manager brought the past back: label %q", out)
 	}
-	running(t, l, 0, "web", 3, 30*time.Second)
+	running(t, l, 0, "web", 3, lab.Patience)
 	kept(t, l, before, "after the restore")
 }
 
 // TestDamagedLog: a power loss has damaged the log of the only manager. The node says so, and what can be read makes a cluster again.
 func TestDamagedLog(t *testing.T) {
 	l := lab.New(t, "ed", 1, 1)
-	l.Must(0, "service", "create", "-d", "--name", "web", "--mode", "global", "-p", "8080:8080", l.Image("v1"))
-	running(t, l, 0, "web", 2, 20*time.Second)
+	l.Must(0, "service", "create", outlastDaemon, "-d", "--name", "web", "--mode", "global", "-p", "8080:8080", l.Image("v1"))
+	running(t, l, 0, "web", 2, lab.Patience)
 	before := map[int]string{0: pids(t, l, 0), 1: pids(t, l, 1)}
 	killDaemon(t, l, 0)
 	path := filepath.Join(l.Nodes[0].StateDir, "cluster", "raft", "raft.db")
@@ -206,6 +206,6 @@ func TestDamagedLog(t *testing.T) {
 		t.Errorf("service ls with a damaged log: exit code %d, %s", code, e)
 	}
 	l.Must(0, "swarm", "init", "--force-new-cluster")
-	running(t, l, 0, "web", 2, 30*time.Second)
+	running(t, l, 0, "web", 2, lab.Patience)
 	kept(t, l, before, "after the damage")
 }

@@ -12,7 +12,7 @@ import (
 func TestAllDaemonsKilled(t *testing.T) {
 	l := lab.New(t, "e2", 3, 1)
 	l.Must(0, "network", "create", "-d", "overlay", "backend")
-	l.Must(0, "service", "create", "--name", "web", "--replicas", "4", "--network", "backend", "-p", "8080:8080", l.Image("v1"))
+	l.Must(0, "service", "create", outlastDaemon, "--name", "web", "--replicas", "4", "--network", "backend", "-p", "8080:8080", l.Image("v1"))
 	describe := func() string {
 		return strings.Join([]string{
 			l.Must(0, "service", "inspect", "--format", "{{.ID}} {{json .Spec}} {{json .Endpoint}}", "web"),
@@ -38,8 +38,8 @@ func TestAllDaemonsKilled(t *testing.T) {
 	for i := range l.Nodes {
 		start(t, l, i)
 	}
-	running(t, l, 0, "web", 4, 20*time.Second)
-	l.Eventually(20*time.Second, "the cluster is as it was", func() (bool, string) {
+	running(t, l, 0, "web", 4, lab.Patience)
+	l.Eventually(lab.Patience, "the cluster is as it was", func() (bool, string) {
 		after := describe()
 		return before == after, "before\n" + before + "\nafter\n" + after
 	})
@@ -48,5 +48,5 @@ func TestAllDaemonsKilled(t *testing.T) {
 			t.Errorf("containers of %s changed:\nbefore\n%s\nafter\n%s", l.Nodes[i].Name, containers[i], now)
 		}
 	}
-	answers(t, l, l.Nodes[0].Address, 4, 10*time.Second)
+	answers(t, l, l.Nodes[0].Address, 4, lab.Patience)
 }

@@ -13,8 +13,8 @@ import (
 // TestRoles: managers and workers change places in a running cluster, with crashes in between, and no container notices.
 func TestRoles(t *testing.T) {
 	l := lab.New(t, "e5", 3, 1)
-	l.Must(0, "service", "create", "--name", "web", "--mode", "global", l.Image("v1"))
-	running(t, l, 0, "web", 4, 20*time.Second)
+	l.Must(0, "service", "create", outlastDaemon, "--name", "web", "--mode", "global", l.Image("v1"))
+	running(t, l, 0, "web", 4, lab.Patience)
 	var before []string
 	for i := range l.Nodes {
 		before = append(before, pids(t, l, i))
@@ -34,7 +34,7 @@ func TestRoles(t *testing.T) {
 	managers(t, l, 3, 4)
 	unchanged("after the promotion")
 
-	lead, _ := leader(t, l, 3)
+	lead := leader(t, l, 3)
 	if out := l.Must(lead, "node", "demote", l.Name+"-"+l.Nodes[lead].Name); !strings.Contains(out, "demoted in the swarm") {
 		t.Errorf("demote says %q", out)
 	}
@@ -68,12 +68,12 @@ func TestRoles(t *testing.T) {
 	if _, e, code := l.Docker(3, "node", "rm", name); code == 0 || !strings.Contains(e, "is not down and can't be removed") {
 		t.Errorf("remove a node that is up: exit code %d, %s", code, e)
 	}
-	other, _ := leader(t, l, 3)
+	other := leader(t, l, 3)
 	if _, e, code := l.Docker(3, "node", "rm", "--force", l.Name+"-"+l.Nodes[other].Name); code == 0 || !strings.Contains(e, "must be demoted to worker before removal") {
 		t.Errorf("remove the leader: exit code %d, %s", code, e)
 	}
 	l.Must(3, "node", "rm", "--force", name)
-	took = l.Eventually(15*time.Second, "the removed node is in no cluster", func() (bool, string) {
+	took = l.Eventually(lab.Patience, "the removed node is in no cluster", func() (bool, string) {
 		s := l.Must(lead, "info", "--format", "{{.Swarm.LocalNodeState}} {{.Swarm.Error}}")
 		return strings.HasPrefix(s, "inactive this node was removed from cluster"), s
 	})
@@ -82,7 +82,7 @@ func TestRoles(t *testing.T) {
 		t.Errorf("containers left on the removed node: %s", left)
 	}
 	l.Must(lead, "swarm", "join", "--token", l.Must(3, "swarm", "join-token", "-q", "worker"), l.Nodes[3].Address)
-	running(t, l, 3, "web", 4, 20*time.Second)
+	running(t, l, 3, "web", 4, lab.Patience)
 }
 
 func role(l *lab.Lab, i int) string {
@@ -92,7 +92,7 @@ func role(l *lab.Lab, i int) string {
 // manager waits until the node's API answers as a manager's.
 func manager(t *testing.T, l *lab.Lab, i int) time.Duration {
 	t.Helper()
-	return l.Eventually(15*time.Second, l.Nodes[i].Name+" is a manager", func() (bool, string) {
+	return l.Eventually(lab.Patience, l.Nodes[i].Name+" is a manager", func() (bool, string) {
 		if s := role(l, i); s != "active true" {
 			return false, s
 		}
@@ -104,7 +104,7 @@ func manager(t *testing.T, l *lab.Lab, i int) time.Duration {
 // worker waits until the node is a worker with nothing of a manager left.
 func worker(t *testing.T, l *lab.Lab, i int) time.Duration {
 	t.Helper()
-	return l.Eventually(15*time.Second, l.Nodes[i].Name+" is a worker", func() (bool, string) {
+	return l.Eventually(lab.Patience, l.Nodes[i].Name+" is a worker", func() (bool, string) {
 		_, err := os.Stat(filepath.Join(l.Nodes[i].StateDir, "cluster", "raft"))
 		s := role(l, i)
 		return s == "active false" && os.IsNotExist(err), s
@@ -114,8 +114,8 @@ func worker(t *testing.T, l *lab.Lab, i int) time.Duration {
 // managers waits until so many members of the Raft group are reachable, one of them leading.
 func managers(t *testing.T, l *lab.Lab, through, want int) {
 	t.Helper()
-	l.Eventually(15*time.Second, "managers", func() (bool, string) {
-		s := l.Must(through, "node", "ls", "--format", "{{.Hostname}} {{.Status}} {{.ManagerStatus}}")
+	l.Eventually(lab.Patience, "managers", func() (bool, string) {
+		s, _, _ := l.Docker(through, "node", "ls", "--format", "{{.Hostname}} {{.Status}} {{.ManagerStatus}}")
 		return strings.Count(s, "Reachable") == want-1 && strings.Count(s, "Leader") == 1 && strings.Count(s, "Ready") == 4, s
 	})
 }

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"skein/test/lab"
 )
@@ -21,7 +20,7 @@ func TestUninstall(t *testing.T) {
 	n := l.Nodes[0]
 	l.Must(0, "run", "-d", "--name", "db", "--restart", "always", "-v", "data:/data", "-p", "8099:80", "inside:1", "inside", "write=/data/precious", "trap=")
 	l.Must(0, "service", "create", "-d", "--name", "task", "-p", "8098:80", "inside:1", "inside", "sleep=1h")
-	running(t, l, 0, "task", 1, 30*time.Second)
+	running(t, l, 0, "task", 1, lab.Patience)
 	// The node's own flags, and a process that keeps its namespaces.
 	cmdline, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", n.PID))
 	if err != nil {
@@ -38,7 +37,7 @@ func TestUninstall(t *testing.T) {
 	}
 	defer func() { _ = keeper.Process.Kill(); _ = keeper.Wait() }()
 	ns := []string{fmt.Sprintf("--mount=/proc/%d/ns/mnt", keeper.Process.Pid), fmt.Sprintf("--net=/proc/%d/ns/net", keeper.Process.Pid)}
-	l.Eventually(10*time.Second, "a process is inside", func() (bool, string) {
+	l.Eventually(lab.Patience, "a process is inside", func() (bool, string) {
 		b, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", keeper.Process.Pid))
 		return string(b) == "sleep\n", string(b)
 	})
@@ -79,8 +78,8 @@ func TestUninstall(t *testing.T) {
 	}
 
 	start(t, l, 0)
-	running(t, l, 0, "task", 1, 60*time.Second)
-	l.Eventually(30*time.Second, "the container with a restart policy runs", func() (bool, string) {
+	running(t, l, 0, "task", 1, lab.Patience)
+	l.Eventually(lab.Patience, "the container with a restart policy runs", func() (bool, string) {
 		o := l.Must(0, "ps", "--filter", "name=db", "--format", "{{.Status}}")
 		return strings.HasPrefix(o, "Up"), o
 	})

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"skein/test/lab"
 )
@@ -19,7 +18,7 @@ func TestVolumeMove(t *testing.T) {
 		return filepath.Join(l.Nodes[node].StateDir, "engine", "volumes", "data", "_data")
 	}
 	l.Must(0, "service", "create", "-d", "--name", "db", "--constraint", "node.hostname==ev-n2", "--mount", "type=volume,source=data,target=/data", l.Image("v1"))
-	running(t, l, 0, "db", 1, 30*time.Second)
+	running(t, l, 0, "db", 1, lab.Patience)
 	l.Must(0, "service", "update", "-d", "--constraint-rm", "node.hostname==ev-n2", "db")
 	file := filepath.Join(data(from), "file")
 	if err := os.WriteFile(file, []byte("precious"), 0o640); err != nil {
@@ -32,7 +31,7 @@ func TestVolumeMove(t *testing.T) {
 		t.Errorf("while the service runs: %v, %s", err, out)
 	}
 	l.Must(0, "service", "scale", "-d", "db=0")
-	l.Eventually(60*time.Second, "the volume moves once the task has ended", func() (bool, string) {
+	l.Eventually(lab.Patience, "the volume moves once the task has ended", func() (bool, string) {
 		out, err := skein(t, l, 0, "volume", "mv", "data", "ev-n3")
 		return err == nil, out
 	})
@@ -40,7 +39,7 @@ func TestVolumeMove(t *testing.T) {
 		t.Errorf("the first node has the volume still: %v", err)
 	}
 	l.Must(0, "service", "scale", "-d", "db=1")
-	if got := running(t, l, 0, "db", 1, 60*time.Second); got[0].Node != "ev-n3" {
+	if got := running(t, l, 0, "db", 1, lab.Patience); got[0].Node != "ev-n3" {
 		t.Errorf("the task runs on %s", got[0].Node)
 	}
 	file = filepath.Join(data(to), "file")

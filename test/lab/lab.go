@@ -17,6 +17,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/moby/moby/api/types/swarm"
+	"github.com/moby/moby/client"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"skein/cmd/dev"
@@ -32,6 +34,10 @@ type Lab struct {
 	Registry string // host:port as nodes reach it
 	Binary   string
 }
+
+// Patience bounds the wait for what must happen. Other tests take most of the machine at times, so tests here say nothing on speed: those in
+// virtual time and the long runs do.
+const Patience = 2 * time.Minute
 
 // NeedRoot skips tests that cannot run here.
 func NeedRoot(t testing.TB) {
@@ -110,13 +116,37 @@ func New(t testing.TB, name string, managers, workers int, flags ...string) *Lab
 			t.Errorf("left behind: %s", x)
 		}
 	})
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), Patience)
 	defer cancel()
 	if l.Cluster, err = dev.Up(ctx, dev.Options{Name: name, Managers: managers, Workers: workers, Binary: l.Binary, Flags: flags}); err != nil {
 		t.Fatal(err)
 	}
 	l.serve(dir)
+	l.awaitReady(managers)
 	return l
+}
+
+// awaitReady waits until every node takes tasks and every manager votes.
+func (l *Lab) awaitReady(managers int) {
+	l.t.Helper()
+	api, err := l.Nodes[0].Client()
+	if err != nil {
+		l.t.Fatal(err)
+	}
+	defer api.Close()
+	l.Eventually(Patience, "all nodes are ready", func() (bool, string) {
+		list, err := api.NodeList(l.t.Context(), client.NodeListOptions{})
+		ready, voters := 0, 0
+		for _, n := range list.Items {
+			if n.Status.State == swarm.NodeStateReady {
+				ready++
+			}
+			if n.ManagerStatus != nil {
+				voters++
+			}
+		}
+		return ready == len(l.Nodes) && voters == managers, fmt.Sprintf("%d ready, %d managers: %v", ready, voters, err)
+	})
 }
 
 func (l *Lab) serve(dir string) {
@@ -177,7 +207,7 @@ func (l *Lab) Docker(node int, args ...string) (stdout, stderr string, code int)
 }
 
 // cliWait bounds one command.
-const cliWait = 90 * time.Second
+const cliWait = 3 * time.Minute
 
 func (l *Lab) run(name string, args ...string) (stdout, stderr string, code int) {
 	ctx, cancel := context.WithTimeout(context.Background(), cliWait)
@@ -200,6 +230,10 @@ func (l *Lab) run(name string, args ...string) (stdout, stderr string, code int)
 func (l *Lab) Must(node int, args ...string) string {
 	l.t.Helper()
 	o, e, code := l.Docker(node, args...)
+	// The command line reads an object and then writes it. When the cluster writes it in between, the API wants the user to repeat the command.
+	for try := 0; code != 0 && strings.Contains(e, "update out of sequence") && try < 5; try++ {
+		o, e, code = l.Docker(node, args...)
+	}
 	if code != 0 {
 		l.t.Fatalf("docker %v on %s: exit code %d\n%s%s", args, l.Nodes[node].Name, code, o, e)
 	}

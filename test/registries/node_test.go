@@ -93,7 +93,7 @@ func TestRegistryOfEachNode(t *testing.T) {
 			t.Errorf("delete %s: %d %s, %v", name, status, body, err)
 		}
 	}
-	l.Eventually(30*time.Second, "the node's disk is as it was", func() (bool, string) {
+	l.Eventually(lab.Patience, "the node's disk is as it was", func() (bool, string) {
 		now := size(t, l, 0)
 		return now <= empty, fmt.Sprintf("%d bytes of images, %d at the start; %s", now, empty, l.Must(0, "images", "-a"))
 	})
@@ -103,7 +103,7 @@ func TestRegistryOfEachNode(t *testing.T) {
 	l.Must(1, "pull", l.Image("v2"))
 	l.Must(1, "tag", l.Image("v2"), kept)
 	l.Must(1, "push", kept)
-	l.Eventually(30*time.Second, "a copy on the manager", func() (bool, string) {
+	l.Eventually(lab.Patience, "a copy on the manager", func() (bool, string) {
 		out := l.Must(0, "images", "--digests")
 		return strings.Contains(out, kept), out
 	})

@@ -19,21 +19,6 @@ import (
 // indexName is the name under which containers reach the package index.
 const indexName = "packages.test"
 
-// freePort is a TCP port that nothing on this machine uses.
-func freePort(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", ":0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	_, port, err := net.SplitHostPort(l.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	return port
-}
-
 // serveHTTP serves h to the nodes until the test ends.
 func serveHTTP(t *testing.T, l *lab.Lab, port string, h http.Handler) {
 	t.Helper()

@@ -31,7 +31,7 @@ func TestWalkThrough(t *testing.T) {
 	if debs == "" {
 		t.Skip("SKEIN_PYTHON_PACKAGES does not name a directory with Debian's packages of Python: fill one with test/walkthrough/packages DIR")
 	}
-	port := freePort(t)
+	const port = "18080" // on the cluster's own network, and below those that the kernel hands out
 	reg, err := registry.New(registry.Config{})
 	if err != nil {
 		t.Fatal(err)
@@ -83,7 +83,7 @@ func (c *course) dockerEnv(node int, env []string, args ...string) string {
 func (c *course) answer(node int, port string, words ...string) {
 	c.t.Helper()
 	c.Eventually(time.Minute, fmt.Sprintf("%s:%s answers %q", c.Nodes[node].Name, port, words), func() (bool, string) {
-		body, err := lab.Get("http://"+c.Nodes[node].Address+":"+port+"/", 5*time.Second)
+		body, err := lab.Get("http://"+c.Nodes[node].Address+":"+port+"/", time.Minute) // a request that is given up still counts as a visit
 		if err != nil {
 			return false, err.Error()
 		}

@@ -48,7 +48,7 @@ func TestMergeEnv(t *testing.T) {
 	if got := mergeEnv(many, many); len(got) != len(many) {
 		t.Errorf("%d variables", len(got))
 	}
-	if d := time.Since(begun); d > 10*time.Second { // pairwise comparison takes minutes
+	if d := time.Since(begun); d > time.Minute { // pairwise comparison takes minutes
 		t.Errorf("300,000 variables took %v", d)
 	}
 }

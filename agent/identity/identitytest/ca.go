@@ -29,6 +29,7 @@ type CA struct {
 	api.UnimplementedCAServer
 	ClusterID string
 	Life      time.Duration // of node certificates
+	Age       time.Duration // of node certificates when they are issued
 	Addresses []net.IP      // that node certificates name
 
 	cert *x509.Certificate
@@ -97,7 +98,7 @@ func (ca *CA) sign(csrPEM []byte, nodeID, role string) ([]byte, error) {
 	tmpl := &x509.Certificate{
 		SerialNumber: big.NewInt(time.Now().UnixNano()), IPAddresses: ca.Addresses, DNSNames: []string{nodeID},
 		Subject:   pkix.Name{CommonName: nodeID, OrganizationalUnit: []string{api.CertRole(role)}, Organization: []string{ca.ClusterID}},
-		NotBefore: time.Now().Add(-time.Second), NotAfter: time.Now().Add(ca.Life), KeyUsage: x509.KeyUsageDigitalSignature,
+		NotBefore: time.Now().Add(-time.Second - ca.Age), NotAfter: time.Now().Add(ca.Life), KeyUsage: x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth, x509.ExtKeyUsageServerAuth},
 	}
 	der, err := x509.CreateCertificate(rand.Reader, tmpl, ca.cert, csr.PublicKey, ca.key)

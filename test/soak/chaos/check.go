@@ -28,7 +28,7 @@ func (w *world) check(ctx context.Context, fault string, restarts bool) {
 	var pids map[string]int
 	var err error
 	for {
-		if pids, err = w.whole(ctx); err == nil || time.Since(begun) > healTime || ctx.Err() != nil {
+		if pids, err = w.whole(ctx); err == nil || time.Since(begun) > w.limit(healTime) || ctx.Err() != nil {
 			break
 		}
 		time.Sleep(pollStep)
@@ -38,7 +38,7 @@ func (w *world) check(ctx context.Context, fault string, restarts bool) {
 		return
 	}
 	if err != nil {
-		w.violate("%s: not whole %v after the fault ended: %v", fault, healTime, err)
+		w.violate("%s: not whole %v after the fault ended: %v", fault, w.limit(healTime), err)
 		w.dump(ctx)
 		// The next round must not be blamed for this one.
 		for more := time.Now(); err != nil && time.Since(more) < 15*time.Second && ctx.Err() == nil; time.Sleep(time.Second) {

@@ -143,7 +143,7 @@ func (w *world) follow(ctx context.Context, n *dev.Node, command string, node ..
 	if args[0] == "skein" {
 		args[0] = filepath.Join(w.dir, "skein")
 	}
-	ctx, cancel := context.WithTimeout(ctx, reattachTime)
+	ctx, cancel := context.WithTimeout(ctx, w.limit(reattachTime))
 	defer cancel()
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
 	cmd.Dir = w.outside("")
@@ -189,15 +189,15 @@ func (w *world) overcome(ctx context.Context, name string, dead []*dev.Node, res
 		return err
 	}
 	w.services["probe"].replicas = len(w.living())
-	if _, err := within(ctx, reattachTime, func() error { _, err := w.allReady(ctx); return err }); err != nil {
-		w.violate("%s: the living nodes are not back after %v: %v", name, reattachTime, err)
+	if _, err := within(ctx, w.limit(reattachTime), func() error { _, err := w.allReady(ctx); return err }); err != nil {
+		w.violate("%s: the living nodes are not back after %v: %v", name, w.limit(reattachTime), err)
 		return nil
 	}
 	w.say("  the living nodes are back after %v", time.Since(begun).Round(10*time.Millisecond))
 	var pids map[string]int
-	took, err := within(ctx, reattachTime, func() (err error) { pids, err = w.whole(ctx); return err })
+	took, err := within(ctx, w.limit(reattachTime), func() (err error) { pids, err = w.whole(ctx); return err })
 	if err != nil {
-		w.violate("%s: not whole %v after the nodes were back: %v", name, reattachTime, err)
+		w.violate("%s: not whole %v after the nodes were back: %v", name, w.limit(reattachTime), err)
 		w.dump(ctx)
 		return nil
 	}
@@ -217,7 +217,7 @@ func (w *world) overcome(ctx context.Context, name string, dead []*dev.Node, res
 
 // noticed waits until no living node sends a client to a dead one.
 func (w *world) noticed(ctx context.Context) error {
-	took, err := within(ctx, noticeTime, func() error {
+	took, err := within(ctx, w.limit(noticeTime), func() error {
 		for _, n := range w.living() {
 			for range 4 * w.services["web"].replicas {
 				if _, err := fresh(fmt.Sprintf("http://%s:8080/", n.Address), time.Second); err != nil {

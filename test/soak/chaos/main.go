@@ -45,7 +45,9 @@ type options struct {
 	faults   string
 	keep     bool
 	verbose  bool
-	stop     bool // at the first broken promise
+	stop     bool          // at the first broken promise
+	grace    time.Duration // tasks stay so long on a node that is down, as one is whose daemon starts slowly
+	shared   bool          // other tests use the machine, so it says nothing how long things take
 }
 
 // Run runs the program; see [program.Func].

@@ -5,12 +5,13 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+	"time"
 )
 
 // TestSmoke is a short run of the program: three faults whose outcome does not depend on how busy the machine is.
 func TestSmoke(t *testing.T) {
 	needCluster(t)
-	broken, err := run(t.Context(), options{name: "chs", managers: 3, minutes: 1, rounds: 3, seed: 1, faults: "kill-follower,kill-supervisor,kill-both"})
+	broken, err := run(t.Context(), options{name: "chs", managers: 3, minutes: 10, grace: 10 * time.Minute, rounds: 3, seed: 1, shared: true, faults: "kill-follower,kill-supervisor,kill-both"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -35,7 +36,7 @@ func TestQuorumLost(t *testing.T) {
 	if _, err := exec.LookPath("docker"); err != nil {
 		t.Skip("no docker command line on this machine")
 	}
-	broken, err := quorumLost.run(t.Context(), options{name: "chq", managers: 3, workers: 1, seed: 1})
+	broken, err := quorumLost.run(t.Context(), options{name: "chq", managers: 3, workers: 1, seed: 1, shared: true})
 	if err != nil {
 		t.Fatal(err)
 	}

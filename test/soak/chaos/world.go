@@ -161,6 +161,9 @@ func (w *world) spec(s *service) swarm.ServiceSpec {
 		},
 		UpdateConfig: &swarm.UpdateConfig{Parallelism: parallel, Order: s.order, Monitor: time.Second, FailureAction: swarm.UpdateFailureActionContinue},
 	}
+	if w.opts.grace > 0 {
+		spec.Labels["skein.node.down-grace"] = w.opts.grace.String()
+	}
 	if s.workers {
 		spec.TaskTemplate.Placement = &swarm.Placement{Constraints: []string{"node.role==worker"}}
 	}
@@ -206,7 +209,7 @@ func (w *world) update(ctx context.Context, at *dev.Node, name string, change fu
 		mark := s.tried
 		w.mu.Unlock()
 		spec := in.Service.Spec
-		spec.Labels = map[string]string{ackLabel: fmt.Sprint(mark)}
+		spec.Labels[ackLabel] = fmt.Sprint(mark)
 		if change != nil {
 			change(&spec)
 		}
@@ -245,9 +248,17 @@ func (w *world) call(ctx context.Context, n *dev.Node, f func(context.Context, *
 		return err
 	}
 	defer api.Close()
-	ctx, cancel := context.WithTimeout(ctx, callTime)
+	ctx, cancel := context.WithTimeout(ctx, w.limit(callTime))
 	defer cancel()
 	return f(ctx, api)
+}
+
+// limit is how long something may take for which a time is promised.
+func (w *world) limit(promised time.Duration) time.Duration {
+	if w.opts.shared {
+		return 2 * time.Minute
+	}
+	return promised
 }
 
 // managers are those that are not away.

@@ -19,7 +19,7 @@ import (
 )
 
 // settleTime is how long everything that knows of containers may take to agree after the last operation.
-const settleTime = 20 * time.Second
+const settleTime = time.Minute
 
 var containerID = regexp.MustCompile(`^[0-9a-f]{64}$`)
 

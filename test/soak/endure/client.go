@@ -444,7 +444,7 @@ func (c *crew) verify(ctx context.Context, j *job) error {
 	c.count["lines"] += strings.Count(log, "\n")
 	c.count["runs"] += len(h.runs)
 	if h.lost > 0 {
-		c.count["lines lost with a supervisor"] += h.lost
+		c.count["chunks lost with a supervisor"] += h.lost
 	}
 	c.mu.Unlock()
 	return j.check(in.State, h)

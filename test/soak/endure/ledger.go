@@ -43,7 +43,7 @@ func (j *job) spec(image string) client.ContainerCreateOptions {
 // history is what a container's log tells: how far each of its runs came.
 type history struct {
 	runs []logRun
-	lost int // lines that are missing, where some may be
+	lost int // chunks of lines that are missing, where some may be
 }
 
 type logRun struct {
@@ -70,7 +70,7 @@ func readHistory(name, log string, gaps bool) (history, error) {
 		r := &h.runs[len(h.runs)-1]
 		n := f[len(f)-1]
 		if at, err := strconv.Atoi(n); gaps && err == nil && at > r.lines {
-			h.lost += at - r.lines
+			h.lost++
 			r.lines = at
 		}
 		if n != strconv.Itoa(r.lines) {

@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	upTime   = time.Minute
+	upTime   = 2 * time.Minute
 	pollStep = 20 * time.Millisecond
 
 	maxBroken = 50 // promises, after which the program ends

@@ -28,13 +28,13 @@ func (w *world) finish(ctx context.Context) {
 	w.whole(ctx, "after the last fault")
 	led := map[string]string{} // manager → what it answered when it led
 	for range leadAttempts * len(w.rig.Managers()) {
-		lead, err := w.rig.Leader(ctx, 15*time.Second)
+		lead, err := w.rig.Leader(ctx, wholeTime)
 		if err != nil {
 			w.violate("at the end: %v", err)
 			return
 		}
 		if led[lead.Name] == "" {
-			if led[lead.Name], err = w.view(ctx); err != nil {
+			if led[lead.Name], err = w.steadyView(ctx); err != nil {
 				w.violate("read everything while %s leads: %v", lead.Name, err)
 				return
 			}
@@ -82,7 +82,7 @@ func (w *world) depose(ctx context.Context, lead *dev.Node, led map[string]strin
 			break
 		}
 	}
-	_, lerr := w.rig.Leader(ctx, 15*time.Second)
+	_, lerr := w.rig.Leader(ctx, wholeTime)
 	for _, m := range away {
 		err = errors.Join(err, w.rig.StartDaemon(ctx, m))
 	}
@@ -112,6 +112,19 @@ func (w *world) whole(ctx context.Context, when string) {
 	}
 }
 
+// errUnsteady says that the cluster moved while it was read: a kill is followed by elections, and by new tasks if the node was called down.
+var errUnsteady = errors.New("the cluster is not at rest")
+
+// steadyView is the first view that is taken while the cluster is at rest.
+func (w *world) steadyView(ctx context.Context) (string, error) {
+	for begun := time.Now(); ; nemesis.Sleep(ctx, 100*time.Millisecond) {
+		view, err := w.view(ctx)
+		if !errors.Is(err, errUnsteady) || time.Since(begun) > wholeTime || ctx.Err() != nil {
+			return view, err
+		}
+	}
+}
+
 // view reads everything at every manager: into the history, and as one text, which must be the same at all of them.
 func (w *world) view(ctx context.Context) (string, error) {
 	w.mu.Lock()
@@ -121,19 +134,15 @@ func (w *world) view(ctx context.Context) (string, error) {
 	for i, m := range w.rig.Managers() {
 		text := map[string]map[string]string{}
 		for name, k := range w.kinds {
-			var all map[string]string
-			err := errors.New("not asked")
-			for try := 0; err != nil && try < 10 && ctx.Err() == nil; try++ {
-				all, err = w.listed(ctx, 5000+i, m, k, objects)
-			}
+			all, err := w.listed(ctx, 5000+i, m, k, objects)
 			if err != nil {
-				return "", fmt.Errorf("list %ss at %s: %w", name, m.Name, err)
+				return "", fmt.Errorf("%w: list %ss at %s: %w", errUnsteady, name, m.Name, err)
 			}
 			text[name] = all
 		}
 		tasks, err := w.rig.Client(m).TaskList(ctx, client.TaskListOptions{})
 		if err != nil {
-			return "", fmt.Errorf("list tasks at %s: %w", m.Name, err)
+			return "", fmt.Errorf("%w: list tasks at %s: %w", errUnsteady, m.Name, err)
 		}
 		text["task"] = map[string]string{}
 		for _, t := range tasks.Items {
@@ -145,7 +154,11 @@ func (w *world) view(ctx context.Context) (string, error) {
 		}
 		views[m.Name] = string(b)
 		if first := views[w.rig.Managers()[0].Name]; views[m.Name] != first {
-			return "", fmt.Errorf("%s and %s answer differently: %s", w.rig.Managers()[0].Name, m.Name, difference(first, views[m.Name]))
+			err := fmt.Errorf("%s and %s answer differently: %s", w.rig.Managers()[0].Name, m.Name, difference(first, views[m.Name]))
+			if withoutTasks(first) == withoutTasks(views[m.Name]) {
+				err = fmt.Errorf("%w: %w", errUnsteady, err)
+			}
+			return "", err
 		}
 	}
 	delete(views, "")

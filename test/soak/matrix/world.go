@@ -57,11 +57,11 @@ func newWorld(ctx context.Context, o options, say func(string, ...any)) (w *worl
 			err = errors.Join(err, w.down())
 		}
 	}()
-	ctx, cancel := context.WithTimeout(ctx, upTime)
-	defer cancel()
 	if err := w.build(ctx); err != nil {
 		return w, err
 	}
+	ctx, cancel := context.WithTimeout(ctx, upTime)
+	defer cancel()
 	if err := dev.Down(o.name); err != nil { // of a run that was killed
 		return w, err
 	}
