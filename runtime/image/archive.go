@@ -120,7 +120,9 @@ type someFirst struct {
 
 // Match implements platforms.Matcher.
 func (f someFirst) Match(p ocispec.Platform) bool {
-	return slices.ContainsFunc(f.platforms, func(o ocispec.Platform) bool { return platforms.Format(o) == platforms.Format(p) })
+	return slices.ContainsFunc(f.platforms, func(o ocispec.Platform) bool {
+		return platforms.Format(platforms.Normalize(o)) == platforms.Format(platforms.Normalize(p))
+	})
 }
 
 // nameLoaded gives a loaded image its name, or keeps it without one.

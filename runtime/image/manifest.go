@@ -159,6 +159,9 @@ func (s *store) choose(ctx context.Context, src source, d ocispec.Descriptor, wa
 		if err != nil {
 			return nil, fmt.Errorf("index %s: %w", d.Digest, err)
 		}
+		if err := keepVariant(ctx, s, d, child); err != nil {
+			return nil, err
+		}
 		if err := s.label(ctx, d.Digest, map[string]string{"containerd.io/gc.ref.content.m.0": child.Digest.String()}); err != nil {
 			return nil, err
 		}

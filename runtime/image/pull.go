@@ -84,6 +84,9 @@ func (s *store) pull(ctx context.Context, named reference.Named, want platforms.
 	if err := s.name(ctx, recordName(named), target); err != nil {
 		return Image{}, err
 	}
+	if err := s.dropDangling(ctx, d.manifest.Digest); err != nil { // a variant that was kept has its name again
+		return Image{}, err
+	}
 	return s.Get(ctx, recordName(named))
 }
 
