@@ -32,6 +32,7 @@ func newBuilder(cfg Config, images image.Store, eng *engine.Engine, sup runtime.
 	log = log.With("component", "builder")
 	b, err := build.New(build.Config{
 		Root: buildDir(cfg.StateDir), Images: parts, Runner: buildstep.New(eng.Transients, sup, log), MaxCacheBytes: cfg.buildCache, Logger: log,
+		Built: eng.Bus.EmitBuilt,
 		Named: func(ctx context.Context, name string, target ocispec.Descriptor) {
 			share.SetName(ctx, name, target, "build")
 		},

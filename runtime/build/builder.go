@@ -34,6 +34,8 @@ type Config struct {
 	IdleAfter time.Duration
 	// Named, when set, hears of every name that a build gave to an image of this node.
 	Named func(ctx context.Context, name string, target ocispec.Descriptor)
+	// Built, when set, is called for every image that a build left on this node, with or without names.
+	Built func(id string, names []string)
 	// Logger may be nil.
 	Logger *slog.Logger
 }

@@ -107,6 +107,9 @@ func (e imageExport) Export(ctx context.Context, src *exporter.Source, info expo
 		_ = ref.Release() // the error counts
 		return nil, nil, nil, err
 	}
+	if e.cfg.Built != nil {
+		e.cfg.Built(id.String(), names)
+	}
 	if e.cfg.Named != nil {
 		for _, name := range names {
 			e.cfg.Named(ctx, name, ref.Descriptor())

@@ -211,7 +211,7 @@ func (r Request) frontendAttrs() (map[string]string, error) {
 	}
 	if r.Platform != "" {
 		if _, err := platforms.Parse(r.Platform); err != nil {
-			return nil, fmt.Errorf("platform %q: want OS/ARCH, as linux/amd64: %w", r.Platform, errdefs.ErrInvalidArgument)
+			return nil, fmt.Errorf("platform %q: unknown operating system or architecture: want OS/ARCH, as linux/amd64: %w", r.Platform, errdefs.ErrInvalidArgument)
 		}
 	}
 	var hosts []string

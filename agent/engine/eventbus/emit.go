@@ -3,6 +3,7 @@ package eventbus
 import (
 	"maps"
 
+	"github.com/distribution/reference"
 	"github.com/moby/moby/api/types/events"
 
 	"skein/agent/engine/localnet"
@@ -28,6 +29,16 @@ func (b *Bus) EmitVolume(name, driver string, action events.Action) {
 // EmitImage publishes an event of an image.
 func (b *Bus) EmitImage(id, name string, action events.Action) {
 	b.publish(events.Message{Type: events.ImageEventType, Action: action, Actor: events.Actor{ID: id, Attributes: map[string]string{"name": name}}})
+}
+
+// EmitBuilt publishes the events of a build: the image is created, and tagged with each name.
+func (b *Bus) EmitBuilt(id string, names []string) {
+	b.EmitImage(id, id, events.ActionCreate)
+	for _, name := range names {
+		if n, err := reference.ParseNormalizedNamed(name); err == nil {
+			b.EmitImage(id, reference.FamiliarString(reference.TagNameOnly(n)), events.ActionTag)
+		}
+	}
 }
 
 // EmitNetwork publishes an event of a network.
