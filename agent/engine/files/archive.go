@@ -44,7 +44,7 @@ func Pack(ctx context.Context, root *os.File, containerID, name string, begin fu
 	if name == "/" {
 		base = "" // its entries begin with a slash, which clients replace with the name of the copy
 	}
-	p := &packer{ctx: ctx, tw: tar.NewWriter(w)}
+	p := &packer{ctx: ctx, tw: tar.NewWriter(w), links: map[inode]string{}}
 	if err := p.add(f, base, 0); err != nil {
 		return err
 	}
@@ -132,7 +132,7 @@ type packer struct {
 	tw  *tar.Writer
 	// mount, unless 0, is the only mount whose files are written; of another one's root there is just an empty file or directory.
 	mount uint64
-	// links, unless nil, remembers files of several names, so that they are written once.
+	// links remembers files of several names, so that they are written once.
 	links map[inode]string
 }
 
@@ -196,7 +196,7 @@ func (p *packer) finish(f *os.File, info os.FileInfo, h *tar.Header) (foreign bo
 			return true, nil
 		}
 	}
-	if p.links == nil || !info.Mode().IsRegular() {
+	if !info.Mode().IsRegular() {
 		return false, nil
 	}
 	if st := info.Sys().(*syscall.Stat_t); st.Nlink > 1 {

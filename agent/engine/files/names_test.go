@@ -4,6 +4,7 @@ import (
 	"archive/tar"
 	"bytes"
 	"io"
+	"os"
 	"strings"
 	"testing"
 
@@ -40,5 +41,21 @@ func TestOverwriteRefusedInDockersWords(t *testing.T) {
 		if err := Unpack(t.Context(), root, "/", UnpackOptions{NoOverwriteDirNonDir: true}, &b); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %s", err, want)
 		}
+	}
+}
+
+func TestCopyKeepsHardLinks(t *testing.T) {
+	var b bytes.Buffer
+	root := layerDir(t, "d a", "f a/x", "l a/y a/x")
+	if err := Pack(t.Context(), root, "id", "a/.", func(container.PathStat) (io.Writer, error) { return &b, nil }); err != nil {
+		t.Fatal(err)
+	}
+	to := layerDir(t)
+	if err := Unpack(t.Context(), to, "/", UnpackOptions{}, &b); err != nil {
+		t.Fatal(err)
+	}
+	x, _ := os.Stat(to.Name() + "/x")
+	if y, err := os.Stat(to.Name() + "/y"); !os.SameFile(x, y) {
+		t.Errorf("the copies are not one file: %v", err)
 	}
 }
