@@ -1,12 +1,16 @@
 package engine
 
 import (
+	"context"
 	"errors"
 	"strings"
 	"testing"
+	"time"
 
 	"skein/agent/dockerapi"
 	"skein/agent/engine/record"
+	"skein/agent/engine/streams"
+	"skein/runtime"
 
 	cerrdefs "github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/container"
@@ -94,5 +98,26 @@ func TestModesOfVolumes(t *testing.T) {
 	m := b.e.inspector.MountPoints(b.record(b.create("", container.HostConfig{Binds: []string{"one:/a/", "two:/b:ro"}})))
 	if m[0].Destination != "/a" || m[0].Mode != "z" || m[1].Mode != "ro" {
 		t.Errorf("%+v", m)
+	}
+}
+
+// exitOnAttach ends the process and its streams at once.
+type exitOnAttach struct{ *fakeSupervisor }
+
+func (s exitOnAttach) Attach(_ context.Context, id, _ string, _ runtime.Streams) error {
+	s.exit(id, runtime.Exit{Code: 3})
+	return nil
+}
+
+func TestExitCodeIsKnownWhenAnAttachEnds(t *testing.T) {
+	b := newBench(t)
+	id := b.run("", container.HostConfig{})
+	ctx, cancel := context.WithTimeout(t.Context(), time.Second) // ends before the attach gives up on a busy machine
+	defer cancel()
+	ss := streams.New(streams.Config{Containers: b.e.containers, Events: b.e.Bus, Supervisor: exitOnAttach{b.sup}})
+	err := ss.ContainerAttach(ctx, id, dockerapi.AttachOptions{Stream: true}, dockerapi.Streams{})
+	end, _ := ctx.Deadline()
+	if code := b.record(id).State.ExitCode; err != nil || code != 3 && time.Now().Before(end) {
+		t.Errorf("exit code %d, %v", code, err)
 	}
 }

@@ -48,5 +48,6 @@ func (nw *Service) NetworkCreate(ctx context.Context, req network.CreateRequest)
 
 // NetworkRemove deletes a user-defined network that no container uses.
 func (nw *Service) NetworkRemove(ctx context.Context, ref string) error {
+	nw.cleanEnded(ctx, ref)
 	return nw.cfg.Local.Remove(ctx, ref)
 }

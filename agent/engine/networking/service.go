@@ -61,6 +61,8 @@ type Config struct {
 	Events      Events
 	Logger      *slog.Logger
 	Local       *localnet.Networks
+	// Clean releases what the last run of an ended container holds.
+	Clean func(context.Context, *containers.Entry) error
 }
 
 // Service connects this node's containers. Methods that take an entry expect the caller to hold its Op.

@@ -25,6 +25,7 @@ func (ss *Service) ContainerAttach(ctx context.Context, ref string, o dockerapi.
 	if err != nil {
 		return err
 	}
+	attempts := c.Attempts()
 	r := c.Record()
 	if r.State.Status == container.StatePaused {
 		return errkind.Conflict("container %s is paused, unpause the container before attach", r.ID)
@@ -80,10 +81,33 @@ func (ss *Service) ContainerAttach(ctx context.Context, ref string, o dockerapi.
 	if !running {
 		st.Attached() // also when it failed: start must not wait for it
 	}
-	if cerrdefs.IsNotFound(err) {
-		return nil
+	if err != nil && !cerrdefs.IsNotFound(err) {
+		return err
 	}
-	return err
+	if !detached {
+		awaitEnd(ctx, c, attempts)
+	}
+	return nil
+}
+
+// endWait bounds awaitEnd, because streams can end while the process goes on.
+const endWait = 2 * time.Second
+
+// awaitEnd waits until the end of the run or its failed start is recorded: clients inspect the exit code as soon as the stream ends.
+func awaitEnd(ctx context.Context, c *containers.Entry, attempts int) {
+	ctx, cancel := context.WithTimeout(ctx, endWait)
+	defer cancel()
+	for {
+		_, _, removed, changed := c.Watch()
+		if removed || c.Attempts() > attempts {
+			return
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return
+		}
+	}
 }
 
 // awaitCreated waits until the next run's process exists but has not executed yet; start goes on once st.Attached was called. registered
