@@ -29,7 +29,7 @@ type Archives interface {
 // ArchiveOptions of an extraction.
 type ArchiveOptions struct {
 	NoOverwriteDirNonDir bool // a directory never takes a file's place, nor the reverse
-	CopyUIDGID           bool // files get the container's user as owner
+	CopyUIDGID           bool // files get the container's user as owner, if it names one
 }
 
 // maxChanges bounds the list of one container's changes, which is held in memory.

@@ -1,9 +1,13 @@
 package engine
 
 import (
+	"archive/tar"
+	"bytes"
 	"context"
 	"errors"
+	"os"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -119,5 +123,21 @@ func TestExitCodeIsKnownWhenAnAttachEnds(t *testing.T) {
 	end, _ := ctx.Deadline()
 	if code := b.record(id).State.ExitCode; err != nil || code != 3 && time.Now().Before(end) {
 		t.Errorf("exit code %d, %v", code, err)
+	}
+}
+
+func TestCopyKeepsOwnersWithoutAUser(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("needs root")
+	}
+	b := newBench(t)
+	file := new(bytes.Buffer)
+	if err := tar.NewWriter(file).WriteHeader(&tar.Header{Typeflag: tar.TypeReg, Name: "f", Uid: 7, Gid: 8}); err != nil {
+		t.Fatal(err)
+	}
+	err := b.e.Archives.ArchivePut(t.Context(), b.create("", container.HostConfig{}), "/", dockerapi.ArchiveOptions{CopyUIDGID: true}, file)
+	var st syscall.Stat_t
+	if err := errors.Join(err, syscall.Stat(b.images.layer+"/f", &st)); err != nil || st.Uid != 7 || st.Gid != 8 {
+		t.Errorf("owner %d:%d, %v", st.Uid, st.Gid, err)
 	}
 }

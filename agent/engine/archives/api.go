@@ -51,7 +51,7 @@ func (ar *Service) ArchivePut(ctx context.Context, ref, name string, o dockerapi
 			}
 		}
 		opts := files.UnpackOptions{ContainerID: rec.ID, NoOverwriteDirNonDir: o.NoOverwriteDirNonDir}
-		if o.CopyUIDGID {
+		if o.CopyUIDGID && rec.Config.User != "" { // else the archive's owners hold: Compose sets those of secrets so
 			opts.Owner = func() (uid, gid int, err error) { return ar.owner(ctx, rec) }
 		}
 		return files.Unpack(ctx, root, name, opts, r)
