@@ -22,6 +22,8 @@ type Config struct {
 	Reports     func() []*api.TaskReport
 	// Led reports whether this node hears from a leader. Without one nobody replaces anything, and all tasks run on.
 	Led func() bool
+	// Started reports whether a starting task has its process. Asking the supervisor about each of a thousand that wait is dear.
+	Started func(taskID string) bool
 	// HasVolume says whether a container has a volume of this node, which no other node has.
 	HasVolume func(ctx context.Context, containerID string) (bool, error)
 	// EndAfter is the supervisor's; 0: the container runs on.
@@ -64,7 +66,7 @@ func (t *Teller) look(ctx context.Context) {
 	told := map[string]time.Duration{}
 	for _, r := range t.cfg.Reports() {
 		want, assigned := after[r.TaskId]
-		if !assigned || r.ContainerId == "" || api.TaskState(r.State).Terminal() {
+		if !assigned || r.ContainerId == "" || api.TaskState(r.State).Terminal() || api.TaskState(r.State) < api.TaskRunning && !t.cfg.Started(r.TaskId) {
 			continue
 		}
 		if was, known := t.told[r.ContainerId]; known && was == want {

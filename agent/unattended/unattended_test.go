@@ -16,16 +16,18 @@ import (
 // TestTeller: each change is told once, what failed again; a task with a volume runs on.
 func TestTeller(t *testing.T) {
 	tasks := []*api.Assignment{{TaskId: "a", EndAfter: int64(time.Hour)}, {TaskId: "volume", EndAfter: int64(time.Hour)}, {TaskId: "global"}, {TaskId: "waits", EndAfter: 1}, {TaskId: "ended", EndAfter: 1}}
-	reports := []*api.TaskReport{{TaskId: "waits"}, {TaskId: "ended", ContainerId: "c-ended", State: uint32(api.TaskFailed)}, {TaskId: "unassigned", ContainerId: "c-unassigned"}}
+	reports := []*api.TaskReport{{TaskId: "waits", ContainerId: "c-waits", State: uint32(api.TaskStarting)}, {TaskId: "ended", ContainerId: "c-ended", State: uint32(api.TaskFailed)}, {TaskId: "unassigned", ContainerId: "c-unassigned"}}
 	for _, id := range []string{"a", "volume", "global"} {
 		reports = append(reports, &api.TaskReport{TaskId: id, ContainerId: "c-" + id, State: uint32(api.TaskRunning)})
 	}
+	reports[len(reports)-1].State = uint32(api.TaskStarting) // it runs, and is not healthy yet
 	var said []string
 	var fail error
 	led := true
 	x := New(Config{
 		Led:         func() bool { return led },
 		Assignments: func() []*api.Assignment { return tasks }, Reports: func() []*api.TaskReport { return reports }, Logger: slog.New(slog.DiscardHandler),
+		Started:   func(task string) bool { return task != "waits" },
 		HasVolume: func(_ context.Context, id string) (bool, error) { return id == "c-volume", nil },
 		EndAfter: func(_ context.Context, id string, after time.Duration) error {
 			said = append(said, fmt.Sprint(id, " ", after))

@@ -159,6 +159,14 @@ func (n *clusterNode) build(m *membership) error {
 	}
 	n.teller = unattended.New(unattended.Config{
 		Assignments: n.agent.Assignments, Reports: n.agent.Reports, Led: func() bool { return n.agent.Status().Connected }, EndAfter: m.sup.EndAfter, Logger: n.log.With("component", "agent"),
+		Started: func(task string) bool {
+			c := m.eng.TaskContainer(task)
+			if c == nil {
+				return false
+			}
+			r, _, _ := c.Watch()
+			return r.State.Active()
+		},
 		HasVolume: func(ctx context.Context, id string) (bool, error) {
 			c, err := m.eng.API().ContainerInspect(ctx, id, false)
 			return slices.ContainsFunc(c.Mounts, func(p container.MountPoint) bool { return p.Type == mount.TypeVolume }), err
