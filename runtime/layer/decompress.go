@@ -10,10 +10,9 @@ import (
 	"weak"
 
 	"github.com/containerd/errdefs"
+	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
-
-	"skein/runtime/layer/gunzip"
 )
 
 const (
@@ -31,7 +30,7 @@ func Decompress(r io.Reader) (io.ReadCloser, error) {
 	}
 	switch {
 	case bytes.HasPrefix(head, []byte{0x1f, 0x8b}):
-		z, err := gunzip.NewReader(br)
+		z, err := gzip.NewReader(br)
 		if err != nil {
 			return nil, fmt.Errorf("gzip: %v: %w", err, errdefs.ErrInvalidArgument)
 		}
