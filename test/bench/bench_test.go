@@ -33,7 +33,7 @@ func TestRuntimeSteps(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, s := range steps() {
-		if !s.alone {
+		if !s.alone || s.name == "growth" { // it starts clusters of its own
 			continue
 		}
 		if b.opts.rounds = 1; s.name == "oci" {

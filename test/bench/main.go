@@ -27,7 +27,8 @@
 //
 // pull takes turns with a containerd that it starts on files of its own. The time of its ctr, which does little, is in the wall time and not in the CPU.
 //
-// Files: growth.go and workloads.go, build.go, pull.go, runtime.go (supervisor, crowd), oci.go (commands), cluster.go (cluster, images, CPU and memory counters), container.go (one node),
+// Files: growth.go with workloads.go and growdata.go, build.go, pull.go with layers.go,
+// runtime.go (supervisor, crowd), oci.go (commands), cluster.go (cluster, images, CPU and memory counters), container.go (one node),
 // service.go (services), store.go (the managers' store), table.go.
 package main
 
