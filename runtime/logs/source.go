@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"runtime"
 	"strings"
 	"time"
 )
@@ -135,6 +136,10 @@ func (s *source) each(do func(Line) error) error {
 			return err
 		}
 		s.at += int64(n)
+		if s.at%readBuffer < int64(n) {
+			// Once for each buffer. Hundreds of readers that use up their time slices would delay the node's heartbeats by seconds.
+			runtime.Gosched()
+		}
 		if !ok {
 			continue
 		}
