@@ -87,8 +87,10 @@ type imagePuller struct {
 
 // PullImage fetches an image that tasks will need. It returns when the image is here.
 func (p imagePuller) PullImage(ctx context.Context, r *api.PullImageRequest) (*api.Empty, error) {
-	if _, err := p.images.Get(ctx, r.Image); err == nil {
-		return &api.Empty{}, nil
+	if img, err := p.images.Get(ctx, r.Image); err == nil {
+		if _, missing := img.For(""); !missing {
+			return &api.Empty{}, nil
+		}
 	}
 	var auth registry.AuthConfig
 	if len(r.RegistryAuth) > 0 {

@@ -30,6 +30,8 @@ type Image struct {
 
 	Manifest    ocispec.Descriptor // of the variant that is unpacked
 	ContentSize int64              // bytes of that manifest, its config and its packed layers
+	// Variants are all that the index lists, if Get was given a name of that index. An ID means one variant alone.
+	Variants []Variant
 }
 
 // Auth is a registry credential.

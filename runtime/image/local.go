@@ -16,9 +16,10 @@ import (
 
 // entry is an image with the names of its records.
 type entry struct {
-	img     Image
-	details *details
-	records []string
+	img       Image
+	details   *details
+	records   []string
+	manifests []digest.Digest // of the records: one config can have several
 }
 
 // entries gathers all records by image ID.
@@ -43,6 +44,7 @@ func (s *store) entries(ctx context.Context) ([]*entry, error) {
 			out = append(out, e)
 		}
 		e.add(r)
+		e.manifests = append(e.manifests, d.manifest.Digest)
 	}
 	for _, e := range out {
 		sort.Strings(e.img.Tags)
@@ -96,12 +98,26 @@ func (s *store) List(ctx context.Context) ([]Image, error) {
 // Get implements Store.
 func (s *store) Get(ctx context.Context, ref string) (Image, error) {
 	ctx = s.scope(ctx)
-	e, record, err := s.find(ctx, ref)
+	es, err := s.entries(ctx)
+	if err != nil {
+		return Image{}, wrap("image", ref, err)
+	}
+	e, record, err := lookup(es, ref)
 	if err != nil {
 		return Image{}, wrap("image", ref, err)
 	}
 	img := e.img
 	img.Target = s.targetOf(ctx, e, record)
+	if record != "" {
+		img.Variants = variantsOf(ctx, s, img.Target, es)
+	} else if _, pinned, ok := strings.Cut(ref, "@"); ok { // it was pulled by a tag
+		for _, r := range e.records {
+			if target := s.targetOf(ctx, e, r); target.Digest.String() == pinned {
+				img.Variants = variantsOf(ctx, s, target, es)
+				break
+			}
+		}
+	}
 	return img, nil
 }
 
@@ -122,6 +138,11 @@ func (s *store) find(ctx context.Context, ref string) (_ *entry, record string, 
 	if err != nil {
 		return nil, "", err
 	}
+	return lookup(es, ref)
+}
+
+// lookup is find among entries that were read already.
+func lookup(es []*entry, ref string) (_ *entry, record string, err error) {
 	prefix, maybeID := asID(ref)
 	if maybeID && len(prefix) == 64 {
 		if e := byPrefix(es, prefix); len(e) == 1 {

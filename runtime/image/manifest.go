@@ -38,8 +38,10 @@ type details struct {
 	configD  ocispec.Descriptor
 	config   ocispec.Image
 	docker   dockerspec.DockerOCIImageConfigExt
-	chain    []digest.Digest // chain ID of each layer
-	size     int64           // unpacked
+	chain    []digest.Digest      // chain ID of each layer
+	size     int64                // unpacked
+	indexes  []ocispec.Descriptor // above manifest, outermost first; set by choose
+	variants []ocispec.Descriptor // what the innermost index lists; set by describe
 }
 
 func (d *details) top() string {
@@ -159,12 +161,7 @@ func (s *store) choose(ctx context.Context, src source, d ocispec.Descriptor, wa
 		if err != nil {
 			return nil, fmt.Errorf("index %s: %w", d.Digest, err)
 		}
-		if err := keepVariant(ctx, s, d, child); err != nil {
-			return nil, err
-		}
-		if err := s.label(ctx, d.Digest, map[string]string{"containerd.io/gc.ref.content.m.0": child.Digest.String()}); err != nil {
-			return nil, err
-		}
+		out.indexes = append(out.indexes, d)
 		d = child
 	}
 	if out.configD.Size > maxDocument {
@@ -307,12 +304,12 @@ func (s *store) describe(ctx context.Context, target ocispec.Descriptor) (*detai
 		if err != nil {
 			return nil, err
 		}
-		kept := digest.Digest(info.Labels["containerd.io/gc.ref.content.m.0"])
+		kept := digest.Digest(info.Labels[labelVariant])
 		i := indexOf(e.Manifests, kept)
 		if i < 0 || depth >= maxNesting {
 			return nil, kind(errdefs.ErrNotFound, "index %s has no local manifest: pull it again", d.Digest)
 		}
-		d = e.Manifests[i]
+		d, out.variants = e.Manifests[i], e.Manifests
 	}
 	if err := s.readConfig(ctx, out, nil, ""); err != nil {
 		return nil, err

@@ -73,6 +73,13 @@ func (s *store) pull(ctx context.Context, named reference.Named, want platforms.
 	if err != nil {
 		return Image{}, err
 	}
+	if images.IsIndexType(target.MediaType) { // pulls of its variants take turns, so that each keeps the one before
+		unlock, err := s.locks.lock(ctx, "index "+target.Digest.String())
+		if err != nil {
+			return Image{}, err
+		}
+		defer unlock()
+	}
 	d, err := s.choose(ctx, src, target, want, wantName)
 	if err != nil {
 		return Image{}, err
@@ -129,7 +136,10 @@ func (s *store) assemble(ctx context.Context, src source, d *details, report fun
 	if err := s.persist(ctx, d); err != nil {
 		return err
 	}
-	return s.link(ctx, d)
+	if err := s.link(ctx, d); err != nil {
+		return err
+	}
+	return selectVariant(ctx, s, d)
 }
 
 // link lets the manifest keep config and layers, and the config the unpacked top layer, which keeps those below.

@@ -35,7 +35,11 @@ func (s *store) prepare(ctx context.Context, key string, img Image) ([]runtime.M
 	}
 	s.names.RLock()
 	defer s.names.RUnlock()
-	d, err := s.describe(ctx, img.Target)
+	target := img.Target
+	if img.Manifest.Digest != "" { // an index may stand for another variant by now
+		target = img.Manifest
+	}
+	d, err := s.describe(ctx, target)
 	if err != nil {
 		return nil, err
 	}

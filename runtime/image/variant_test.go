@@ -37,6 +37,15 @@ func TestPullOfAnotherVariantKeepsTheFirst(t *testing.T) {
 	if img, err := s.Get(ctx, first.ID.String()); err != nil || len(img.Tags) != 0 {
 		t.Fatalf("the first variant: tags %q, %v", img.Tags, err)
 	}
+	for ref, want := range map[string]digest.Digest{name: first.ID, name + "@" + second.Target.Digest.String(): first.ID, second.ID.String(): second.ID} {
+		img, err := s.Get(ctx, ref)
+		if got, missing := img.For("linux/amd64"); err != nil || missing || got.ID != want {
+			t.Errorf("%s for amd64: %s, missing %t, %v; want %s", ref, got.ID, missing, err, want)
+		}
+	}
+	if _, missing := first.For("linux/arm64"); !missing {
+		t.Error("a variant is there before its pull")
+	}
 	pull("linux/amd64")
 	if _, _, err := s.Remove(ctx, name, false); err != nil {
 		t.Fatal(err)

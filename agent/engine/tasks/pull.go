@@ -40,9 +40,11 @@ func registryOf(ref string) string {
 func (t *controller) fetch(ctx context.Context, ref string) (image.Image, error) {
 	img, err := t.Images.Get(ctx, ref)
 	if err == nil {
-		return img, nil
-	}
-	if !cerrdefs.IsNotFound(err) {
+		// After "pull --platform" the name stands for a variant that is not for this node.
+		if native, missing := img.For(""); !missing {
+			return native, nil
+		}
+	} else if !cerrdefs.IsNotFound(err) {
 		return image.Image{}, err
 	}
 	var auth registry.AuthConfig

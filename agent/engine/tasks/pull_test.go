@@ -6,7 +6,10 @@ import (
 	"testing"
 
 	cerrdefs "github.com/containerd/errdefs"
+	"github.com/containerd/platforms"
+	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
+	"skein/manager/api"
 	"skein/runtime/image"
 )
 
@@ -49,6 +52,33 @@ func TestPull(t *testing.T) {
 		_, err := pull(t.Context(), g, "r.example/app", c.own, func(context.Context, string) (*image.Auth, error) { return c.cluster, c.askErr })
 		if (err == nil) != c.ok || cerrdefs.IsUnavailable(err) != c.again || strings.Join(g.came, ",") != c.came {
 			t.Errorf("%s: got %v after asking as %q; want success %t, asking as %q", c.name, err, g.came, c.ok, c.came)
+		}
+	}
+}
+
+// oneImage has one image under every name, and pulls another.
+type oneImage struct {
+	image.Store
+	img image.Image
+}
+
+func (s oneImage) Get(context.Context, string) (image.Image, error) { return s.img, nil }
+
+func (oneImage) Pull(context.Context, string, image.PullOptions) (image.Image, error) {
+	return image.Image{ID: "pulled"}, nil
+}
+
+func TestTaskGetsTheNodesVariant(t *testing.T) {
+	foreign := ocispec.Descriptor{Digest: "f", Platform: &ocispec.Platform{OS: "linux", Architecture: "s390x"}}
+	native := ocispec.Descriptor{Digest: "n", Platform: new(platforms.DefaultSpec())}
+	for want, variants := range map[string][]image.Variant{
+		"kept":    {{Manifest: foreign}, {Manifest: native, Local: &image.Image{ID: "kept"}}},
+		"pulled":  {{Manifest: foreign}, {Manifest: native}},
+		"foreign": nil, // there is no other, and the node may emulate it
+	} {
+		c := &controller{Config: Config{Images: oneImage{img: image.Image{ID: "foreign", Manifest: foreign, Variants: variants}}}, a: &api.Assignment{}}
+		if img, err := c.fetch(t.Context(), "web"); err != nil || img.ID.String() != want {
+			t.Errorf("image %s, %v; want %s", img.ID, err, want)
 		}
 	}
 }
