@@ -2,6 +2,7 @@ package build
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -11,11 +12,9 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/containerd/platforms"
 	controlapi "github.com/moby/buildkit/api/services/control"
-	"github.com/moby/buildkit/client"
 	"github.com/moby/buildkit/exporter/containerimage/exptypes"
 	"github.com/moby/buildkit/identity"
 	"github.com/moby/buildkit/util/entitlements"
-	"github.com/moby/buildkit/util/progress/progressui"
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/protobuf/proto"
 
@@ -114,6 +113,9 @@ func (b *Builder) Build(ctx context.Context, r Request, p Progress) (id string, 
 	// Not gctx: the last words of a build that failed, or was cancelled, are worth most. It ends with the build.
 	g.Go(func() error { return s.follow(context.WithoutCancel(ctx), req.Ref, p) })
 	if err := g.Wait(); err != nil {
+		if p.Trace == nil {
+			return "", classicError(explain(err))
+		}
 		return "", explain(err)
 	}
 	return resp.ExporterResponse[exptypes.ExporterImageConfigDigestKey], nil
@@ -270,22 +272,9 @@ func (s *solver) follow(ctx context.Context, ref string, p Progress) error {
 		}
 		return bad
 	}
-	lines := make(chan *client.SolveStatus)
-	g.Go(func() error {
-		defer close(lines)
-		for st := range status {
-			lines <- client.NewSolveStatus(st)
-		}
-		return nil
-	})
-	display, err := progressui.NewDisplay(p.Text, progressui.PlainMode)
-	if err == nil {
-		_, err = display.UpdateFrom(ctx, lines)
+	out := classicOutput{w: p.Text, steps: map[string]stepState{}}
+	for st := range status {
+		out.print(st)
 	}
-	for range lines { // whatever is not shown must still be taken
-	}
-	if e := g.Wait(); e != nil {
-		return e
-	}
-	return err
+	return errors.Join(g.Wait(), out.err)
 }

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/containerd/errdefs"
+
 	"skein/runtime/build"
 )
 
@@ -53,7 +55,7 @@ func TestRequest(t *testing.T) {
 		_, err := n.Build(ctx, build.Request{ID: "upload-request:b1", Context: archive(t, files{"Dockerfile": "FROM base\nRUN echo uploaded"})}, build.Progress{})
 		uploaded <- err
 	}()
-	if _, err := n.Build(ctx, build.Request{ID: "b1", Remote: "upload-request"}, build.Progress{Text: &log}); err != nil || !strings.Contains(log.String(), " uploaded\n") {
+	if _, err := n.Build(ctx, build.Request{ID: "b1", Remote: "upload-request"}, build.Progress{Text: &log}); err != nil || !strings.Contains(log.String(), "\nuploaded\n") {
 		t.Errorf("context by a second request: %v\n%s", err, &log)
 	}
 	if err := <-uploaded; err != nil {
@@ -61,7 +63,7 @@ func TestRequest(t *testing.T) {
 	}
 	log.Reset()
 	_, err = n.Build(ctx, build.Request{Context: archive(t, files{"Dockerfile": "FROM base\nRUN exit 5"})}, build.Progress{Text: &log})
-	if err == nil || !strings.HasPrefix(err.Error(), "Dockerfile:2: ") || !strings.HasSuffix(err.Error(), "exit code: 5") {
+	if err == nil || !strings.HasPrefix(err.Error(), "Dockerfile:2: ") || !strings.HasSuffix(err.Error(), "' returned a non-zero code: 5") {
 		t.Errorf("%v, want the place and the exit code", err)
 	}
 }
@@ -77,8 +79,25 @@ func TestIgnoredInTar(t *testing.T) {
 		var log strings.Builder
 		content := files{"build.txt": c.head + "FROM base\nCOPY . /x\nRUN cd /x; echo has $(for f in .d* *; do [ -e $f ] && echo $f; done)", ".dockerignore": c.ignore, "a": ""}
 		_, err := n.Build(t.Context(), build.Request{Context: archive(t, content), Dockerfile: "./build.txt"}, build.Progress{Text: &log})
-		if err != nil || !strings.Contains(log.String(), " has "+c.want+"\n") {
+		if err != nil || !strings.Contains(log.String(), "\nhas "+c.want+"\n") {
 			t.Errorf(".dockerignore %q: want the files %s: %v\n%s", c.ignore, c.want, err, &log)
 		}
+	}
+}
+
+func TestClassicOutput(t *testing.T) {
+	n := withBase(t)
+	run := func(dockerfile string) (string, error) {
+		var log strings.Builder
+		_, err := n.Build(t.Context(), build.Request{Context: archive(t, files{"Dockerfile": dockerfile})}, build.Progress{Text: &log})
+		return log.String(), err
+	}
+	for _, want := range []string{"\x1b[91mred\n\x1b[0m", " ---> Using cache\n"} {
+		if log, err := run("FROM base\nRUN echo red >&2"); err != nil || !strings.Contains(log, "Step 2/2 : RUN echo red >&2\n") || !strings.Contains(log, want) {
+			t.Errorf("%q, %v; want the step and %q", log, err, want)
+		}
+	}
+	if log, err := run("FROM base\nRUNN x"); log != "" || !errdefs.IsInvalidArgument(err) {
+		t.Errorf("%q, %v; want a refusal before any output", log, err)
 	}
 }
