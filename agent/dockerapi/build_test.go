@@ -114,7 +114,7 @@ func TestBuildCacheAndOthers(t *testing.T) {
 		{"POST", "/build/prune?filters=" + url.QueryEscape(`{"x":["24h"]}`), `{"message":"invalid filter 'x'"}`},
 		{"POST", "/build/cancel?id=b1", ``},
 		{"POST", "/build/cancel", `{"message":"build ID not provided"}`},
-		{"POST", "/grpc", `{"message":"protocol \"\" not supported: ask for an upgrade to h2c"}`},
+		{"POST", "/grpc", `{"message":"no upgrade in the request: ask for an upgrade to h2c"}`},
 		{"GET", "/system/df?type=build-cache", `{"BuildCacheUsage":{"ActiveCount":1,"Reclaimable":5,"TotalCount":3,"TotalSize":23}`},
 	} {
 		if got, _, _ := strings.Cut(strings.TrimSpace(do(h, tc.method, tc.path, "").Body.String()), `,"LayersSize"`); got != tc.want {

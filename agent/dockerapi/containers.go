@@ -1,6 +1,7 @@
 package dockerapi
 
 import (
+	"context"
 	"errors"
 	"math"
 	"net/http"
@@ -24,6 +25,7 @@ func (h *handlers) containerRoutes() []route {
 		{"POST /containers/create", h.containerCreate},
 		{"POST /containers/prune", h.containerPrune},
 		{"GET /containers/{id}/json", h.containerInspect},
+		{"GET /containers/{id}/{alias}/json", h.containerInspect},
 		{"GET /containers/{id}/logs", h.containerLogs},
 		{"GET /containers/{id}/top", h.containerTop},
 		{"POST /containers/{id}/start", h.containerStart},
@@ -117,11 +119,30 @@ func (h *handlers) containerInspect(w http.ResponseWriter, r *http.Request) erro
 	if err != nil {
 		return err
 	}
+	if alias := r.PathValue("alias"); alias != "" {
+		if ref, err = linked(r.Context(), h.Containers, ref, alias); err != nil {
+			return err
+		}
+	}
 	c, err := h.Containers.ContainerInspect(r.Context(), ref, boolQuery(r.URL.Query(), "size"))
 	if err != nil {
 		return err
 	}
 	return writeJSON(w, http.StatusOK, legacy.Inspect(apiMinor(r), c))
+}
+
+// linked returns the name of the container that ref is linked to under alias.
+func linked(ctx context.Context, all Containers, ref, alias string) (string, error) {
+	c, err := all.ContainerInspect(ctx, ref, false)
+	if err != nil {
+		return "", err
+	}
+	for _, link := range c.HostConfig.Links {
+		if name, ok := strings.CutSuffix(link, ":"+c.Name+"/"+alias); ok {
+			return strings.TrimPrefix(name, "/"), nil
+		}
+	}
+	return "", errkind.NotFound("No such container: %s/%s", ref, alias)
 }
 
 // onContainer does one thing to the container in the path and answers 204.

@@ -19,7 +19,9 @@ func isGRPC(r *http.Request) bool {
 
 // upgrade takes a connection over that goes on in HTTP/2.
 func upgrade(w http.ResponseWriter, r *http.Request) (net.Conn, error) {
-	if p := r.Header.Get("Upgrade"); p != "h2c" {
+	if p := r.Header.Get("Upgrade"); p == "" {
+		return nil, errkind.Invalid("no upgrade in the request: ask for an upgrade to h2c")
+	} else if p != "h2c" {
 		return nil, errkind.Invalid("protocol %q not supported: ask for an upgrade to h2c", p)
 	}
 	c, err := takeOver(w, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: h2c\r\n\r\n")

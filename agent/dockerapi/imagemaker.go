@@ -19,6 +19,8 @@ import (
 type ImageMaker interface {
 	// ImageCommit makes an image of a container and returns its ID.
 	ImageCommit(ctx context.Context, ref string, o CommitOptions) (id string, err error)
+	// ImageParent returns the ID of the image below one that was committed on this node, or "".
+	ImageParent(ctx context.Context, id string) string
 	ImageImport(ctx context.Context, o ImportOptions, emit func(jsonstream.Message)) error
 	// ImageSearch asks the registry that term begins with, or Docker Hub. limit 0: the registry's own.
 	ImageSearch(ctx context.Context, term string, limit int, f Filters, auth *registry.AuthConfig) ([]registry.SearchResult, error)

@@ -199,6 +199,7 @@ func (h *handlers) imageInspect(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	ref = variantRef(r, h.Images, "platform", ref)
 	if err := h.hasPlatforms(r, "platform", ref); err != nil {
 		return err
 	}
@@ -206,10 +207,17 @@ func (h *handlers) imageInspect(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	if r.URL.Query().Has("platform") && len(img.Manifests) > 0 {
+		img.Descriptor = &img.Manifests[0].Descriptor
+	}
 	if !boolQuery(r.URL.Query(), "manifests") {
 		img.Manifests = nil
 	}
-	return writeJSON(w, http.StatusOK, legacy.Image(apiMinor(r), img))
+	var parent string
+	if h.ImageMaker != nil {
+		parent = h.ImageMaker.ImageParent(r.Context(), img.ID)
+	}
+	return writeJSON(w, http.StatusOK, legacy.Image(apiMinor(r), img, parent))
 }
 
 func (h *handlers) imageHistory(w http.ResponseWriter, r *http.Request) error {
@@ -217,6 +225,7 @@ func (h *handlers) imageHistory(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	ref = variantRef(r, h.Images, "platform", ref)
 	if err := h.hasPlatforms(r, "platform", ref); err != nil {
 		return err
 	}
@@ -257,6 +266,7 @@ func (h *handlers) imageRemove(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	ref = variantRef(r, h.Images, "platforms", ref)
 	if err := h.hasPlatforms(r, "platforms", ref); err != nil {
 		return err
 	}

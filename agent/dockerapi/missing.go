@@ -44,7 +44,7 @@ func missingRoutes() []route {
 		{"/plugins/{rest...}", unsupported("engine plugins")},
 		{"GET /containers/{id}/checkpoints", unsupported("checkpoints")},
 		{"POST /containers/{id}/checkpoints", unsupported("checkpoints")},
-		{"/containers/{id}/checkpoints/{rest...}", unsupported("checkpoints")},
+		{"DELETE /containers/{id}/checkpoints/{rest...}", unsupported("checkpoints")},
 	}
 	for pattern, what := range map[string]string{
 		"/volumes/{rest...}":           "the volumes part of the API",

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	cerrdefs "github.com/containerd/errdefs"
+	"github.com/distribution/reference"
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/events"
 
@@ -34,8 +35,12 @@ func (e *Engine) ContainerCreate(ctx context.Context, name string, req container
 		if cerrdefs.IsNotFound(err) {
 			return container.CreateResponse{}, errkind.NotFound("No such image: %s", req.Config.Image)
 		}
+		if _, bad := reference.ParseAnyReference(req.Config.Image); errors.Is(bad, reference.ErrReferenceInvalidFormat) {
+			err = errkind.Invalid("%v", bad) // Docker's whole text
+		}
 		return container.CreateResponse{}, err
 	}
+	img, _ = img.For(platform) // of a missing variant the check tells
 	foreign, err := spec.CheckPlatform(req.Config.Image, img, platform)
 	if err != nil {
 		return container.CreateResponse{}, err
@@ -61,7 +66,8 @@ func (e *Engine) create(name string, req container.CreateRequest, img image.Imag
 	}
 	rec := record.Container{
 		ID: id, Name: strings.TrimPrefix(name, "/"), Created: time.Now().UTC(), Image: img.ID.String(), Config: req.Config, HostConfig: req.HostConfig,
-		State: record.State{Status: container.StateCreated, Clean: true},
+		State:    record.State{Status: container.StateCreated, Clean: true},
+		Manifest: spec.Manifest(img), DefaultRotation: e.node().Log.AddsRotation(req.HostConfig.LogConfig),
 	}
 	warnings, err := e.node().Complete(&rec, img)
 	if err != nil {

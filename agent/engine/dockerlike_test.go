@@ -141,3 +141,33 @@ func TestCopyKeepsOwnersWithoutAUser(t *testing.T) {
 		t.Errorf("owner %d:%d, %v", st.Uid, st.Gid, err)
 	}
 }
+
+func TestInspectShowsDockersDefaults(t *testing.T) {
+	b := newBench(t)
+	b.images.img.Manifest.Digest, b.images.img.Config.OS, b.images.img.Config.Architecture = b.images.img.ID, "linux", "amd64"
+	for _, options := range []map[string]string{nil, {"max-size": "20m", "max-file": "5"}} {
+		id := b.create("", container.HostConfig{LogConfig: container.LogConfig{Config: options}, MaskedPaths: []string{"/a", "/sys/devices/system/cpu/cpu99999/thermal_throttle"}})
+		b.restart()
+		c, err := b.e.API().ContainerInspect(t.Context(), id, false)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if hc := c.HostConfig; hc.Runtime != "runc" || len(hc.LogConfig.Config) != len(options) || len(hc.MaskedPaths) != 1 {
+			t.Errorf("runtime %q, log %v, masks %q", hc.Runtime, hc.LogConfig, hc.MaskedPaths)
+		}
+		if b.record(id).HostConfig.LogConfig.Config["max-size"] != "20m" {
+			t.Error("the log is not rotated")
+		}
+		if m := c.ImageManifestDescriptor; m == nil || m.Platform.Architecture != "amd64" {
+			t.Errorf("manifest %+v", m)
+		}
+	}
+}
+
+func TestJoinStoppedContainer(t *testing.T) {
+	b := newBench(t)
+	b.create("stopped", container.HostConfig{})
+	if err := b.e.ContainerStart(t.Context(), b.create("", container.HostConfig{PidMode: "container:stopped"})); err == nil || cerrdefs.IsConflict(err) {
+		t.Errorf("%v, want an error with status 500", err)
+	}
+}

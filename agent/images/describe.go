@@ -28,6 +28,11 @@ func (b *Backend) ImageInspect(ctx context.Context, ref string) (image.InspectRe
 		RootFS: image.RootFS{Type: c.RootFS.Type}, GraphDriver: &storage.DriverData{Name: b.parts.SnapshotterName, Data: map[string]string{}},
 		Metadata: image.Metadata{LastTagTime: b.lastTagTime(ctx, img)}, Manifests: manifests(img, nil),
 	}
+	for _, v := range img.Variants {
+		if v.Local != nil && v.Local.ID != img.ID {
+			out.Manifests = append(out.Manifests, manifests(*v.Local, nil)...)
+		}
+	}
 	if !img.Created.IsZero() {
 		out.Created = img.Created.Format(time.RFC3339Nano)
 	}

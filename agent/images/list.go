@@ -39,7 +39,7 @@ func (b *Backend) ImageList(ctx context.Context, _ bool, f dockerapi.Filters) ([
 		target := img.Target
 		out = append(out, image.Summary{
 			ID: img.ID.String(), RepoTags: orEmpty(img.Tags), RepoDigests: orEmpty(img.Digests), Created: img.Created.Unix(), Size: img.Size,
-			SharedSize: -1, Labels: img.Labels, Containers: int64(len(uses[img.ID.String()])), Descriptor: &target,
+			ParentID: b.ImageParent(ctx, img.ID.String()), SharedSize: -1, Labels: img.Labels, Containers: int64(len(uses[img.ID.String()])), Descriptor: &target,
 			Manifests: manifests(img, uses[img.ID.String()]),
 		})
 	}

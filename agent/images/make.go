@@ -58,6 +58,9 @@ func (b *Backend) ImageCommit(ctx context.Context, ref string, o dockerapi.Commi
 	if err != nil {
 		return "", fmt.Errorf("commit container %s: %w", c.Name, err)
 	}
+	if err := b.setParent(ctx, id, parent.ID); err != nil {
+		return "", fmt.Errorf("commit container %s: record the parent image: %w", c.Name, err)
+	}
 	b.announce(ctx, o.Name, "commit")
 	b.emit(events.ContainerEventType, events.ActionCommit, c.ID, map[string]string{
 		"name": strings.TrimPrefix(c.Name, "/"), "image": c.Config.Image, "comment": o.Comment, "imageID": id.String(), "imageRef": o.Name})

@@ -171,6 +171,9 @@ func TestCommit(t *testing.T) {
 	if err != nil || got.ID.String() != id {
 		t.Fatalf("mine:1 is %s %v, want %s", got.ID, err, id)
 	}
+	if parent := w.ImageParent(t.Context(), id); parent != base {
+		t.Errorf("parent %q, want %s", parent, base)
+	}
 	c := got.Config
 	if c.Author != "Ann" || strings.Join(c.Config.Env, " ") != "A=1 B=1" || strings.Join(c.Config.Cmd, " ") != "serve" || len(c.RootFS.DiffIDs) != 2 ||
 		len(c.History) != 2 || c.History[1].Comment != "why" || c.History[1].CreatedBy != "serve" {

@@ -10,6 +10,7 @@ import (
 	"github.com/distribution/reference"
 	"github.com/moby/moby/api/types/events"
 	"github.com/moby/moby/api/types/image"
+	"github.com/moby/moby/api/types/mount"
 
 	"skein/agent/dockerapi"
 	"skein/manager/api"
@@ -56,6 +57,9 @@ func (b *Backend) ImageRemove(ctx context.Context, ref string, force bool) ([]im
 		gone, err := b.remove(ctx, img, name, force)
 		out = append(out, gone...)
 		if errdefs.IsConflict(err) { // clients match Docker's words
+			if id := b.mountedBy(ctx, img); id != "" {
+				err = errkind.Conflict("container %.12s is using its referenced image %.12s", id, img.ID.Encoded())
+			}
 			err = fmt.Errorf("conflict: unable to delete %s (must be forced) - %w", img.ID.Encoded()[:12], err)
 		}
 		if err != nil {
@@ -63,6 +67,22 @@ func (b *Backend) ImageRemove(ctx context.Context, ref string, force bool) ([]im
 		}
 	}
 	return out, nil
+}
+
+// mountedBy returns the ID of a container that mounts the image, or "" if it finds none.
+func (b *Backend) mountedBy(ctx context.Context, img store.Image) string {
+	list, _ := b.Containers.ContainerList(ctx, dockerapi.ListOptions{All: true}) // it only improves an error
+	for _, c := range list {
+		for _, m := range c.Mounts {
+			if m.Type != mount.TypeImage {
+				continue
+			}
+			if mounted, err := b.Store.Get(ctx, m.Name); err == nil && mounted.ID == img.ID {
+				return c.ID
+			}
+		}
+	}
+	return ""
 }
 
 // namesOf is what ref means to a removal: itself, or the tags in a repository whose image is named by digest.

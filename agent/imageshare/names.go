@@ -135,8 +135,13 @@ func (n Named) Distribution(ctx context.Context, ref string, auth *registry.Auth
 		return out, nil
 	}
 	if img, e := n.ImageInspect(ctx, ref); e == nil && img.Descriptor != nil {
-		here := ocispec.Platform{OS: img.Os, Architecture: img.Architecture, Variant: img.Variant}
-		return registry.DistributionInspect{Descriptor: *img.Descriptor, Platforms: []ocispec.Platform{here}}, nil
+		here := []ocispec.Platform{{OS: img.Os, Architecture: img.Architecture, Variant: img.Variant}}
+		for i, m := range img.Manifests {
+			if i > 0 { // variants that were pulled before
+				here = append(here, m.ImageData.Platform)
+			}
+		}
+		return registry.DistributionInspect{Descriptor: *img.Descriptor, Platforms: here}, nil
 	}
 	if rec != nil {
 		return inspect(rec), nil

@@ -167,6 +167,9 @@ func (a *accessLab) verbs(t *testing.T) {
 	id := a.holder.run(t, "docker inspect -f {{.Id}} "+a.far, 0)
 	a.holder.run(t, "docker logs "+id[:12], 0, "started")
 	a.holder.run(t, "docker top "+a.far, 0, "/tool")
+	if out := a.holder.run(t, "docker stats --no-stream --format {{.Name}},pids={{.PIDs}} "+a.far, 0, a.far+",pids="); strings.Contains(out, "pids=0") || strings.Contains(out, "pids=-") {
+		t.Errorf("stats of a container on another node count no process: %s", out)
+	}
 	a.holder.run(t, "docker port "+a.far, 0)
 	a.admin.run(t, "docker exec "+a.far+" /tool show", 0, "swordfish sesame")
 	if out := a.holder.run(t, "docker ps -q", 0); len(strings.Fields(out)) != 1 {

@@ -31,6 +31,7 @@ func containerHabits(t *testing.T, l *lab.Lab) {
 	l.Must(0, "create", "--name", "app", "--link", "db:one", "--link", "db:two", l.Image("v1"))
 	l.Must(0, "rm", "--link", "app/one")
 	expect("[/db:/app/two]", "inspect", "-f", "{{.HostConfig.Links}}", "app")
+	expect("/db", "container", "inspect", "-f", "{{.Name}}", "app/two")
 	expect("overlayfs "+l.Nodes[0].StateDir, "inspect", "-f", "{{.GraphDriver.Name}} {{.GraphDriver.Data.UpperDir}}", "db")
 	expect("<db>", "network", "inspect", "-f", "{{range .Containers}}<{{.Name}}>{{end}}", "bridge")
 	l.Must(0, "rm", "-f", "app", "db")

@@ -122,12 +122,12 @@ func imageMountSteps(l *lab.Lab) []step {
 	return []step{
 		{"run --rm" + mount + " inside:1 /m/bin/inside write=/m/x", 0, "read-only file system"},
 		{"run --rm" + mount + ",image-subpath=bin/inside inside:1 /m say=one-file", 0, "one-file"},
-		{"run --rm" + mount + ",image-subpath=nothing inside:1", 125, "has no subpath nothing"},
+		{"run --rm" + mount + ",image-subpath=nothing inside:1", 125, "cannot access path&has no subpath nothing"},
 		{"run --rm" + mount + ",image-subpath=../x inside:1", 125, "must be a relative path"},
 		{"run --rm" + mount + "0 inside:1", 125, "No such image: inside:10"},
 		{"pull -q " + l.Image("v1"), 0, ""},
 		{"run --name mounter" + mount + ",image-subpath=old --mount type=image,target=/w,source=" + l.Image("v1") + " inside:1 inside ls=/m", 0, "file <nil>"},
-		{"rmi " + l.Image("v1"), 1, "container"},
+		{"rmi " + l.Image("v1"), 1, "container&is using its referenced image"},
 	}
 }
 

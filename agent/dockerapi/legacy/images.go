@@ -5,15 +5,17 @@ import "github.com/moby/moby/api/types/image"
 // sizeMinor is the first API version whose images have no VirtualSize.
 const sizeMinor = 44
 
-// Image returns the inspection of an image as a client of that version reads it.
-func Image(minor int, img image.InspectResponse) any {
-	if minor >= sizeMinor {
-		return img
-	}
-	return struct {
+// Image returns the inspection of an image as a client of that version reads it. Docker sends Parent at every version.
+func Image(minor int, img image.InspectResponse, parent string) any {
+	out := struct {
 		image.InspectResponse
-		VirtualSize int64
-	}{img, img.Size}
+		Parent      string `json:",omitempty"`
+		VirtualSize *int64 `json:",omitempty"`
+	}{InspectResponse: img, Parent: parent}
+	if minor < sizeMinor {
+		out.VirtualSize = &img.Size
+	}
+	return out
 }
 
 // Images does the same for a list.

@@ -42,6 +42,9 @@ type networkSettings struct {
 
 // Inspect returns the inspection of a container as a client of that version reads it.
 func Inspect(minor int, c container.InspectResponse) any {
+	if minor < manifestMinor {
+		c.ImageManifestDescriptor = nil
+	}
 	n := c.NetworkSettings
 	if n == nil || minor >= endpointsMinor {
 		return c

@@ -6,6 +6,7 @@ import (
 )
 
 const (
+	manifestMinor  = 48 // the first API version whose containers have an ImageManifestDescriptor
 	netfilterMinor = 50 // the first API version whose info has no BridgeNf fields
 	healthMinor    = 52 // the first whose list of containers has Health
 )
@@ -27,6 +28,9 @@ func Containers(minor int, list []container.Summary) []container.Summary {
 	if minor < healthMinor {
 		for i := range list {
 			list[i].Health = nil
+			if minor < manifestMinor {
+				list[i].ImageManifestDescriptor = nil
+			}
 		}
 	}
 	return list

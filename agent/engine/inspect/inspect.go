@@ -34,8 +34,8 @@ func (in *Inspector) ContainerInspect(ctx context.Context, ref string, size bool
 	out := container.InspectResponse{
 		ID: r.ID, Created: r.Created.Format(time.RFC3339Nano), Path: argv[0], Args: argv[1:], Image: r.Image, Name: "/" + r.Name,
 		ResolvConfPath: dir + "/resolv.conf", HostnamePath: dir + "/hostname", HostsPath: dir + "/hosts", LogPath: logopts.Path(dir, r),
-		RestartCount: r.State.RestartCount, Driver: "overlayfs", Platform: "linux", HostConfig: r.HostConfig, Config: r.Config,
-		Mounts: in.MountPoints(r), ExecIDs: in.cfg.Execs.Running(r.ID),
+		RestartCount: r.State.RestartCount, Driver: "overlayfs", Platform: "linux", HostConfig: hostConfig(r), Config: r.Config,
+		Mounts: in.MountPoints(r), ExecIDs: in.cfg.Execs.Running(r.ID), ImageManifestDescriptor: r.Manifest,
 		State: &container.State{
 			Status: r.State.Status, Running: r.State.Active() || r.State.Status == container.StateRestarting, Paused: r.State.Status == container.StatePaused,
 			Restarting: r.State.Status == container.StateRestarting, OOMKilled: r.State.OOMKilled, Pid: r.State.Pid, ExitCode: r.State.ExitCode,
@@ -44,9 +44,7 @@ func (in *Inspector) ContainerInspect(ctx context.Context, ref string, size bool
 		NetworkSettings: &container.NetworkSettings{SandboxID: r.ID, SandboxKey: in.cfg.Networks.NamespacePath(r), Ports: portMap(r), Networks: r.Networks},
 	}
 	if len(r.Links) > 0 {
-		hc := *r.HostConfig
-		hc.Links = in.cfg.Networks.Links(r)
-		out.HostConfig = &hc
+		out.HostConfig.Links = in.cfg.Networks.Links(r)
 	}
 	out.GraphDriver = in.graphDriver(ctx, r)
 	if size {

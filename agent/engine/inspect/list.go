@@ -58,7 +58,7 @@ func (in *Inspector) Summary(c *containers.Entry, r record.Container) container.
 	s := container.Summary{
 		ID: r.ID, Names: []string{"/" + r.Name}, Image: r.Config.Image, ImageID: r.Image, Command: quoteArgs(argv), Created: r.Created.Unix(),
 		Labels: r.Config.Labels, State: r.State.Status, Status: statusText(r.State, c.Health()), Mounts: in.MountPoints(r), Ports: []container.PortSummary{},
-		NetworkSettings: &container.NetworkSettingsSummary{Networks: r.Networks},
+		NetworkSettings: &container.NetworkSettingsSummary{Networks: r.Networks}, ImageManifestDescriptor: r.Manifest,
 	}
 	if r.Damage != "" {
 		s.Status += " (damaged)"

@@ -24,6 +24,22 @@ func (d Defaults) Check() error {
 // Fill completes a container's log settings. As with docker, the node's options hold for containers with the same driver, each unless the
 // container has it.
 func (d Defaults) Fill(lc container.LogConfig) container.LogConfig {
+	lc = d.merge(lc)
+	if d.AddsRotation(lc) {
+		lc.Config["max-size"], lc.Config["max-file"] = "20m", "5"
+	}
+	return lc
+}
+
+// AddsRotation reports whether Fill bounds the log because neither the container nor the node does.
+func (d Defaults) AddsRotation(lc container.LogConfig) bool {
+	lc = d.merge(lc)
+	_, size := lc.Config["max-size"]
+	_, files := lc.Config["max-file"]
+	return lc.Type == JSONFile && !size && !files
+}
+
+func (d Defaults) merge(lc container.LogConfig) container.LogConfig {
 	driver := d.Driver
 	if driver == "" {
 		driver = JSONFile
@@ -36,11 +52,6 @@ func (d Defaults) Fill(lc container.LogConfig) container.LogConfig {
 		maps.Copy(options, d.Options)
 	}
 	maps.Copy(options, lc.Config)
-	_, size := options["max-size"]
-	_, files := options["max-file"]
-	if lc.Type == JSONFile && !size && !files {
-		options["max-size"], options["max-file"] = "20m", "5"
-	}
 	lc.Config = options
 	return lc
 }

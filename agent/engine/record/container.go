@@ -7,6 +7,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/network"
+	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"skein/overlay"
 )
@@ -30,6 +31,9 @@ type Container struct {
 	Attached  bool               `json:",omitempty"` // holds addresses on networks of the cluster though it is no task
 	Links     []Link             `json:",omitempty"` // of the default bridge network
 	State     State
+
+	Manifest        *ocispec.Descriptor `json:",omitempty"` // of the image
+	DefaultRotation bool                `json:",omitempty"` // nobody set max-size and max-file of the log
 
 	Damage string `json:"-"` // why this is not the whole record; it is not written then
 }

@@ -123,7 +123,7 @@ func open(ctx context.Context, s Store, key string, m mount.Mount) (int, error) 
 	}
 	fd, err := rootfs.OpenPart(mounts[0], subpath)
 	if errors.Is(err, unix.ENOENT) && subpath != "" {
-		return -1, errkind.Invalid("the image has no subpath %s", subpath)
+		return -1, errkind.Invalid("cannot access path %s: the image has no subpath %[1]s", subpath)
 	}
 	return fd, err
 }

@@ -2,6 +2,7 @@ package spec
 
 import (
 	"cmp"
+	"fmt"
 	"net/netip"
 	"path/filepath"
 	"slices"
@@ -110,7 +111,7 @@ func (n Node) joinable(kind, target string) (record.Container, error) {
 	case r.State.Status == container.StateRestarting:
 		return r, errkind.Conflict("failed to join %s namespace: Container %s is restarting, wait until the container is running", kind, r.ID)
 	case !r.State.Active():
-		return r, errkind.Conflict("failed to join %s namespace: container %s is not running", kind, r.ID)
+		return r, fmt.Errorf("failed to join %s namespace: container %s is not running", kind, r.ID) // 500, as with Docker
 	}
 	return r, nil
 }

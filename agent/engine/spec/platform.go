@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/containerd/platforms"
+	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"skein/runtime/errkind"
 	"skein/runtime/image"
@@ -30,4 +31,17 @@ func CheckPlatform(ref string, img image.Image, requested string) (warnings []st
 	}
 	return []string{fmt.Sprintf("The requested image's platform (%s) does not match the detected host platform (%s) and no specific platform was requested",
 		platforms.Format(have), platforms.Format(want))}, nil
+}
+
+// Manifest describes the variant that a container is made of, without the annotations, which an image can make large.
+func Manifest(img image.Image) *ocispec.Descriptor {
+	m, c := img.Manifest, img.Config
+	if m.Digest == "" {
+		return nil
+	}
+	out := &ocispec.Descriptor{MediaType: m.MediaType, Digest: m.Digest, Size: m.Size}
+	if c.OS != "" && c.Architecture != "" {
+		out.Platform = &ocispec.Platform{OS: c.OS, Architecture: c.Architecture, Variant: c.Variant}
+	}
+	return out
 }

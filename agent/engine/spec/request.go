@@ -60,7 +60,7 @@ func (n Node) Complete(r *record.Container, img image.Image) (warnings []string,
 
 // Check refuses by name what this engine cannot do, so that no wish is dropped in silence.
 func (n Node) Check(hc *container.HostConfig) (warnings []string, err error) {
-	if hc.Runtime = cmp.Or(hc.Runtime, Runtime); !slices.Contains(Runtimes(), hc.Runtime) {
+	if !slices.Contains(Runtimes(), cmp.Or(hc.Runtime, Runtime)) {
 		return nil, errkind.Invalid("unknown or invalid runtime name: %s: skein has one runtime, also called runc: leave the option out", hc.Runtime)
 	}
 	if err := checkSecurity(hc); err != nil {
