@@ -162,11 +162,11 @@ func (c *Conn) AddVeth(a, b End) error {
 	if a.Down {
 		body.b = ifinfo(0, 0, 0)
 	}
-	a.attrs(&body)
+	a.vethAttrs(&body)
 	body.Nest(unix.IFLA_LINKINFO, nil, func(i *Attrs) {
 		i.Str(unix.IFLA_INFO_KIND, "veth")
 		i.Nest(unix.IFLA_INFO_DATA, nil, func(d *Attrs) {
-			d.Nest(vethInfoPeer, ifinfo(0, 0, 0), b.attrs)
+			d.Nest(vethInfoPeer, ifinfo(0, 0, 0), b.vethAttrs)
 		})
 	})
 	err := c.Do([]Message{{Type: unix.RTM_NEWLINK, Flags: unix.NLM_F_CREATE | unix.NLM_F_EXCL, Body: body.b}})
@@ -177,6 +177,14 @@ func (c *Conn) AddVeth(a, b End) error {
 }
 
 const vethInfoPeer = 1
+
+// vethAttrs asks for one queue. The kernel would make one for each processor and delete the others at once, and each deletion looks at the
+// sysfs of every container.
+func (e End) vethAttrs(a *Attrs) {
+	e.attrs(a)
+	a.U32(unix.IFLA_NUM_TX_QUEUES, 1)
+	a.U32(unix.IFLA_NUM_RX_QUEUES, 1)
+}
 
 func (e End) attrs(a *Attrs) {
 	a.Str(unix.IFLA_IFNAME, e.Name)

@@ -55,6 +55,7 @@ func (m *Monitor) Changed() (changed bool) {
 			return changed
 		}
 		switch typ := binary.NativeEndian.Uint16(b[4:]); {
+		case err == nil && typ == unix.RTM_DELNEIGH && expired(b[unix.NLMSG_HDRLEN:]):
 		case err == nil && (typ == unix.RTM_NEWNEIGH || typ == unix.RTM_DELNEIGH):
 			changed = changed || m.hasNeighbours(int(u32(b[unix.NLMSG_HDRLEN+4:])))
 		default:
@@ -63,6 +64,12 @@ func (m *Monitor) Changed() (changed bool) {
 		}
 	}
 	return true
+}
+
+// expired reports whether a deleted neighbour is one that the kernel made itself. Ours are permanent, or failed once somebody deletes them.
+func expired(ndmsg []byte) bool {
+	state := binary.NativeEndian.Uint16(ndmsg[8:])
+	return ndmsg[0] != unix.AF_BRIDGE && (state == unix.NUD_NOARP || state == unix.NUD_STALE)
 }
 
 func (m *Monitor) hasNeighbours(device int) bool {

@@ -100,6 +100,7 @@ func (b *bench) growBridge(ctx context.Context, times int) ([]cost, error) {
 	if err := repeat(100*times, func(int) error { return errOf(b.sleeper(ctx, "bridge")) }); err != nil {
 		return nil, err
 	}
+	time.Sleep(settleTime)
 	return b.runCosts(ctx, "bridge")
 }
 
