@@ -26,7 +26,7 @@ func TestSingleBridgeChanges(t *testing.T) {
 	there, random := map[int]bool{}, rand.New(rand.NewPCG(1, 2))
 	for range 4 {
 		for _, i := range random.Perm(len(options)) {
-			b := dualBridge(strconv.Itoa(10+i))
+			b := dualBridge(strconv.Itoa(10 + i))
 			options[i](&b)
 			if there[i] = !there[i]; there[i] {
 				l.must(h.AddBridge(b))

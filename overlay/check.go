@@ -100,6 +100,7 @@ func (d *Driver) step(f func() error) error {
 func (d *Driver) audited(a *link.Audit, table string, f func() error) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	defer d.reaper.Pause()()
 	first := a.Count()
 	a.Enter(table)
 	d.watch(a)

@@ -6,6 +6,9 @@ import (
 	"net/netip"
 	"sync/atomic"
 
+	"bytes"
+	"errors"
+
 	"golang.org/x/sys/unix"
 )
 
@@ -32,6 +35,28 @@ func Dial(ns *NS) (*Conn, error) {
 		return nil, err
 	}
 	return &Conn{Socket: s, NS: ns}, nil
+}
+
+// dumpTries bounds how often an interrupted list is read anew.
+const dumpTries = 20
+
+// Dump is Socket.Dump, but begins anew if devices or addresses change meanwhile. each sees the complete list only.
+func (c *Conn) Dump(m Message, each func(typ uint16, body []byte) error) (err error) {
+	var answers []Message
+	for range dumpTries {
+		answers = answers[:0]
+		err = c.Socket.Dump(m, func(typ uint16, body []byte) error {
+			answers = append(answers, Message{Type: typ, Body: bytes.Clone(body)})
+			return nil
+		})
+		if !errors.Is(err, unix.EINTR) {
+			break
+		}
+	}
+	for i := 0; i < len(answers) && err == nil; i++ {
+		err = each(answers[i].Type, answers[i].Body)
+	}
+	return err
 }
 
 // Link is a network device as the kernel reports it.

@@ -76,7 +76,7 @@ func attribute(list []byte, typ uint16) []byte {
 // ConfDigest returns a number that changes with any of net.ipv4.conf.DEVICE.* and net.ipv6.conf.DEVICE.*. The kernel announces few of them.
 func (c *Conn) ConfDigest() (uint64, error) {
 	h := fnv.New64a()
-	err := c.Dump(listLinks(), func(_ uint16, b []byte) error {
+	err := c.Socket.Dump(listLinks(), func(_ uint16, b []byte) error {
 		v4, v6 := deviceConf(attribute(b[min(len(b), unix.SizeofIfInfomsg):], unix.IFLA_AF_SPEC))
 		h.Write(v4)
 		h.Write(v6)

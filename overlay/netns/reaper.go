@@ -43,6 +43,8 @@ type Reaper struct {
 	log     *slog.Logger
 	deleted func()
 
+	deleting sync.Mutex // held while devices are deleted
+
 	mu      sync.Mutex
 	pending map[string]*Removal
 	again   bool          // something came since the running attempt began
@@ -112,8 +114,15 @@ func (q *Reaper) run() {
 	}
 }
 
+// Pause keeps devices from being deleted until resume is called. A list of routes or neighbours may skip entries while others go.
+func (q *Reaper) Pause() (resume func()) {
+	q.deleting.Lock()
+	return q.deleting.Unlock
+}
+
 // DeleteNow deletes sandboxes without queueing them, and returns those that are gone.
 func (q *Reaper) DeleteNow(batch []*Removal) (gone []*Removal, err error) {
+	defer q.Pause()()
 	names := map[*link.Conn][]string{}
 	for _, p := range batch {
 		for _, l := range p.Devices {
