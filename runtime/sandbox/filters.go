@@ -1,19 +1,18 @@
 package sandbox
 
 import (
-	"crypto/sha256"
 	"encoding/json"
 	"sync"
 
 	"github.com/opencontainers/runtime-spec/specs-go"
 )
 
-const maxFilters = 64
+const maxFilters = 16
 
 // Filters caches compiled seccomp filters: most containers have the same. The zero value is ready for concurrent use.
 type Filters struct {
 	mu       sync.Mutex
-	compiled map[[sha256.Size]byte]Filter
+	compiled map[string]Filter
 }
 
 // Compile is CompileSeccomp, once for equal profiles.
@@ -25,7 +24,7 @@ func (c *Filters) Compile(p *specs.LinuxSeccomp) (Filter, error) {
 	if err != nil {
 		return Filter{}, err
 	}
-	key := sha256.Sum256(b)
+	key := string(b) // not a digest: skein-oci links no cryptography
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	f, ok := c.compiled[key]
@@ -36,7 +35,7 @@ func (c *Filters) Compile(p *specs.LinuxSeccomp) (Filter, error) {
 		return f, err
 	}
 	if c.compiled == nil || len(c.compiled) >= maxFilters {
-		c.compiled = map[[sha256.Size]byte]Filter{}
+		c.compiled = map[string]Filter{}
 	}
 	c.compiled[key] = f
 	return f, nil
