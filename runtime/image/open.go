@@ -28,11 +28,11 @@ import (
 )
 
 const (
-	namespace      = "skein"
-	snapshotter    = "overlayfs"
-	lockWait       = 5 * time.Second // a daemon that just ended may still hold the database
-	maxCollectRest = 2 * time.Second
-	unpackers      = 2 // layers extracted at once in the whole store: extraction is bound by the processor
+	namespace     = "skein"
+	snapshotter   = "overlayfs"
+	lockWait      = 5 * time.Second        // a daemon that just ended may still hold the database
+	snapshotBatch = 500 * time.Millisecond // containers removed within this time share a collection, which looks at the whole store
+	unpackers     = 2                      // layers extracted at once in the whole store: extraction is bound by the processor
 )
 
 // Config of a Store.
@@ -77,10 +77,11 @@ type store struct {
 	names      sync.RWMutex
 	collecting sync.Mutex
 
-	ctx    context.Context // ends at Close
-	cancel context.CancelFunc
-	sweep  chan struct{}
-	wg     sync.WaitGroup
+	ctx     context.Context // ends at Close
+	cancel  context.CancelFunc
+	sweep   chan struct{}
+	removed chan struct{} // a snapshot
+	wg      sync.WaitGroup
 }
 
 // Open opens the store in cfg.Root, or makes it, and removes whatever an earlier process left half done. One process at a time may have
@@ -107,7 +108,8 @@ func open(cfg Config) (_ *store, err error) {
 	if err := os.MkdirAll(cfg.Root, 0o700); err != nil {
 		return nil, err
 	}
-	s := &store{root: cfg.Root, log: cfg.Logger.With("component", "image"), web: w, exchange: cfg.Exchange, unpacking: make(chan struct{}, unpackers), sweep: make(chan struct{}, 1)}
+	s := &store{root: cfg.Root, log: cfg.Logger.With("component", "image"), web: w, exchange: cfg.Exchange, unpacking: make(chan struct{}, unpackers), sweep: make(chan struct{}, 1),
+		removed: make(chan struct{}, 1)}
 	s.ctx, s.cancel = context.WithCancel(s.scope(context.Background()))
 	defer func() {
 		if err != nil {
@@ -217,22 +219,24 @@ func (s *store) removeLeftovers(ctx context.Context) error {
 	return s.collect(ctx)
 }
 
-// collectGarbage runs a collection after each removal; several removals share one. A collection looks at everything in the store, so
-// it rests in proportion afterwards.
+// collectGarbage runs a collection after each removal; several removals share one.
 func (s *store) collectGarbage() {
+	var due <-chan time.Time
 	for {
 		select {
 		case <-s.ctx.Done():
 			return
+		case <-s.removed:
+			if due == nil {
+				due = time.After(snapshotBatch)
+			}
+			continue
+		case <-due:
 		case <-s.sweep:
 		}
-		began := time.Now()
+		due = nil
 		if err := s.collect(s.ctx); err != nil && s.ctx.Err() == nil {
 			s.log.Warn("collect garbage", "err", err)
-		}
-		select {
-		case <-s.ctx.Done():
-		case <-time.After(min(20*time.Since(began), maxCollectRest)):
 		}
 	}
 }

@@ -116,7 +116,10 @@ func (s *store) RemoveSnapshot(ctx context.Context, key string) error {
 	if err := s.snaps.Remove(s.scope(ctx), key); err != nil && !errdefs.IsNotFound(err) {
 		return fmt.Errorf("remove root filesystem of %s: %w", key, err)
 	}
-	s.sweepSoon()
+	select {
+	case s.removed <- struct{}{}:
+	default:
+	}
 	return nil
 }
 

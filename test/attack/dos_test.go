@@ -126,7 +126,7 @@ func rotated(t *testing.T, n *node, name string) {
 	in := n.inspect(name)
 	dir := filepath.Dir(in["LogPath"].(string))
 	eventually(t, "a second log file", func() bool {
-		es, err := filepath.Glob(filepath.Join(dir, "*-json.log*"))
+		es, err := filepath.Glob(filepath.Join(dir, "[^.]*-json.log*"))
 		return err == nil && len(es) > 1
 	})
 	until := time.Now().Add(time.Duration(amount(500, 20_000)) * time.Millisecond)
@@ -134,12 +134,16 @@ func rotated(t *testing.T, n *node, name string) {
 		var sum int64
 		es, err := filepath.Glob(filepath.Join(dir, "*-json.log*"))
 		must(t, err)
+		indexes := 0
 		for _, e := range es {
+			if strings.HasSuffix(e, ".index") {
+				indexes++
+			}
 			if st, err := os.Stat(e); err == nil {
 				sum += st.Size()
 			}
 		}
-		if sum > 5<<20 || len(es) > 4 { // one may be about to go
+		if sum > 5<<20 || len(es)-indexes > 4 || indexes > 4 { // one may be about to go
 			t.Fatalf("a log of 3 files of 1 MiB has %d files, %d bytes", len(es), sum)
 		}
 		time.Sleep(5 * time.Millisecond)

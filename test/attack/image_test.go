@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -302,6 +303,12 @@ func TestHostileArchive(t *testing.T) {
 		if now := n.must("GET", "/images/good/json", nil); now != good {
 			t.Errorf("%s: the image that was there changed: %s", what, now)
 		}
+		eventually(t, what+": its blobs are gone", func() bool { // or they would complete the next archive
+			return !slices.ContainsFunc([][]byte{l, cfg, mraw}, func(b []byte) bool {
+				_, err := os.Stat(filepath.Join(n.dir, "images/content/blobs/sha256", digest.FromBytes(b).Encoded()))
+				return err == nil
+			})
+		})
 	}
 	// Annotations and names: only what the archive's own list says.
 	other := imageConfig(ocispec.ImageConfig{Env: []string{"OTHER=1"}}, l)
