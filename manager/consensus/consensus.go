@@ -112,6 +112,7 @@ type Node struct {
 	log       *slog.Logger
 	raft      *raft.Raft
 	transport *raft.NetworkTransport
+	beats     heartbeatGate
 	logs      *logStore
 	snaps     *snapshots
 	progress  *progress
@@ -184,7 +185,7 @@ func (n *Node) start() error {
 	conf.NotifyCh = n.notify
 	conf.Logger = logger
 	conf.NoLegacyTelemetry = true
-	n.raft, err = raft.NewRaft(conf, &machine{n}, cache, n.logs, n.snaps, quietTransport{n.transport})
+	n.raft, err = raft.NewRaft(conf, &machine{n}, cache, n.logs, n.snaps, quietTransport{n.transport, &n.beats})
 	if err != nil {
 		return errors.Join(fmt.Errorf("start raft in %s: %w", n.cfg.Dir, err), n.transport.Close())
 	}
@@ -207,6 +208,7 @@ func (n *Node) Close() error {
 	n.once.Do(func() {
 		close(n.closed)
 		n.cfg.Store.SetProposer(nil)
+		n.beats.close()
 		err = n.raft.Shutdown().Error()
 		close(n.ended)
 		n.wg.Wait()

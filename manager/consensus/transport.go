@@ -3,6 +3,8 @@ package consensus
 import (
 	"time"
 
+	"sync"
+
 	"github.com/hashicorp/raft"
 )
 
@@ -11,7 +13,37 @@ const repeatEvery = 500 * time.Millisecond
 
 // quietTransport drops the empty requests that raft repeats after each Timing.Commit. That time is short so that followers learn of a
 // commit soon, and raft sends one whether or not there was any. Heartbeats take another way and are all sent.
-type quietTransport struct{ *raft.NetworkTransport }
+type quietTransport struct {
+	*raft.NetworkTransport
+	heartbeats *heartbeatGate
+}
+
+// SetHeartbeatHandler implements raft.Transport.
+func (t quietTransport) SetHeartbeatHandler(handle func(raft.RPC)) {
+	t.NetworkTransport.SetHeartbeatHandler(func(rpc raft.RPC) { t.heartbeats.pass(func() { handle(rpc) }) })
+}
+
+// heartbeatGate ends heartbeats before raft stops. Raft handles them on the transport's goroutines and does not wait for those, so one
+// could write its term to a log that is closed, and panic.
+type heartbeatGate struct {
+	mu     sync.RWMutex
+	closed bool
+}
+
+func (g *heartbeatGate) pass(handle func()) {
+	g.mu.RLock()
+	defer g.mu.RUnlock()
+	if !g.closed {
+		handle()
+	}
+}
+
+// close waits for the heartbeats under way. Later ones get no answer.
+func (g *heartbeatGate) close() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.closed = true
+}
 
 // AppendEntriesPipeline implements raft.Transport.
 func (t quietTransport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAddress) (raft.AppendPipeline, error) {

@@ -44,3 +44,14 @@ func TestOnlyRepeatsAreDropped(t *testing.T) {
 		}
 	})
 }
+
+func TestHeartbeatsEndBeforeTheLog(t *testing.T) {
+	var g heartbeatGate
+	holdsClose := false
+	g.pass(func() { holdsClose = !g.mu.TryLock() })
+	if !holdsClose {
+		t.Fatal("close would not wait for a heartbeat under way")
+	}
+	g.close()
+	g.pass(func() { t.Error("a heartbeat is handled after close") })
+}
