@@ -23,6 +23,7 @@ type wire struct {
 	done sync.WaitGroup
 
 	mu      sync.Mutex
+	buf     [1 << 17]byte
 	packets [][]byte // without Ethernet header
 }
 
@@ -40,27 +41,16 @@ func (l *lab) wire(h *labHost) *wire {
 			return err
 		}
 		_ = unix.SetsockoptInt(w.fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, 64<<20)
-		tv := unix.NsecToTimeval(int64(100 * time.Millisecond))
-		if err := unix.SetsockoptTimeval(w.fd, unix.SOL_SOCKET, unix.SO_RCVTIMEO, &tv); err != nil {
-			return err
-		}
 		return unix.Bind(w.fd, &unix.SockaddrLinklayer{Protocol: uint16(protocol), Ifindex: dev.Index})
 	}))
 	stop := make(chan struct{})
 	w.done.Go(func() {
-		buf := make([]byte, 1<<17)
 		for {
-			n, _, err := unix.Recvfrom(w.fd, buf, 0)
-			if err == nil {
-				w.mu.Lock()
-				w.packets = append(w.packets, bytes.Clone(buf[:n]))
-				w.mu.Unlock()
-			}
+			_, _ = unix.Poll([]unix.PollFd{{Fd: int32(w.fd), Events: unix.POLLIN}}, 100)
+			w.drain()
 			select {
 			case <-stop:
-				if err != nil {
-					return
-				}
+				return
 			default:
 			}
 		}
@@ -73,10 +63,24 @@ func (l *lab) wire(h *labHost) *wire {
 	return w
 }
 
+// drain reads the packets that wait.
+func (w *wire) drain() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for {
+		n, _, err := unix.Recvfrom(w.fd, w.buf[:], unix.MSG_DONTWAIT)
+		if err != nil {
+			return
+		}
+		w.packets = append(w.packets, bytes.Clone(w.buf[:n]))
+	}
+}
+
 // check tells that nothing crossed but WireGuard (and ARP, and what the kernel says of neighbours), that something did, and that none of it has one of
 // the words.
 func (w *wire) check(words ...string) {
 	w.t.Helper()
+	w.drain() // the reader may lag
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	encrypted := 0
