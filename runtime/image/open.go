@@ -264,7 +264,9 @@ func (s *store) lease(ctx context.Context) (_ context.Context, done func(), err 
 	if err != nil {
 		return nil, nil, err
 	}
+	release := reserveSpace(s.root)
 	return leases.WithLease(ctx, l.ID), func() {
+		release()
 		// The caller's context may be the reason for the end.
 		if err := s.leases.Delete(s.scope(context.WithoutCancel(ctx)), l); err != nil {
 			s.log.Warn("delete lease", "err", err)
