@@ -66,6 +66,9 @@ func (m *Manager) term(ctx context.Context, node *consensus.Node) (stop func()) 
 	part("former managers", func() error { return m.recall(ctx, node) })
 	part("calls", func() error { return m.callNodes(ctx, moved) })
 	part("group", func() error { return m.keepGroup(ctx, node) })
+	for _, f := range m.features {
+		part(f.Name, func() error { return f.Run(ctx, m.store) })
+	}
 	m.setLeading(true)
 	m.log.Info("leading", "version", m.store.Version())
 	return func() {

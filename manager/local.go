@@ -23,8 +23,7 @@ func (m *Manager) Local() grpc.ClientConnInterface {
 	return &localConn{
 		caller: authz.Caller{NodeIdentity: api.NodeIdentity{NodeID: m.cfg.NodeID, Role: api.RoleManager, ClusterID: m.cfg.ClusterID}, Addr: authz.LocalAddr},
 		outer:  m.authz.Unary(), inner: m.fwd.Unary(),
-		services: map[*grpc.ServiceDesc]any{&api.Control_ServiceDesc: m.srv.control, &api.Membership_ServiceDesc: m.srv.members,
-			&api.Images_ServiceDesc: m.srv.images, &api.Users_ServiceDesc: m.srv.users},
+		services: m.srv.local,
 	}
 }
 

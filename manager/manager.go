@@ -28,7 +28,9 @@ import (
 	"skein/manager/cloudauth"
 	"skein/manager/consensus"
 	"skein/manager/control"
+	"skein/manager/decision"
 	"skein/manager/dispatcher"
+	"skein/manager/feature"
 	"skein/manager/forward"
 	"skein/manager/images"
 	"skein/manager/keyring"
@@ -95,16 +97,17 @@ func (c *Config) validate() error {
 
 // Manager is one manager. New makes it, Register offers its services, Run makes it work.
 type Manager struct {
-	cfg     Config
-	log     *slog.Logger
-	store   *store.Store
-	authz   *authz.Authorizer
-	fwd     *forward.Forwarder
-	front   *dispatcher.Front
-	srv     services
-	streams *streams
-	ready   chan struct{} // closed when the log is open
-	prover  prover
+	cfg      Config
+	log      *slog.Logger
+	store    *store.Store
+	authz    *authz.Authorizer
+	fwd      *forward.Forwarder
+	front    *dispatcher.Front
+	srv      services
+	streams  *streams
+	ready    chan struct{} // closed when the log is open
+	prover   prover
+	features []feature.Feature
 
 	past     chan struct{} // closed when the cluster was recovered without this manager
 	pastOnce sync.Once
@@ -126,6 +129,7 @@ type services struct {
 	members *membership
 	images  *images.Server
 	users   *users.Server
+	local   map[*grpc.ServiceDesc]any // those that this process calls, too
 }
 
 // New puts a manager together. It opens nothing.
@@ -151,6 +155,9 @@ func New(cfg Config) (*Manager, error) {
 			func(s *swarm.ServiceSpec) error { _, err := placement.RequirementsOf(s); return err },
 		},
 	})
+	m.srv.local = map[*grpc.ServiceDesc]any{&api.Control_ServiceDesc: m.srv.control, &api.Membership_ServiceDesc: m.srv.members,
+		&api.Images_ServiceDesc: m.srv.images, &api.Users_ServiceDesc: m.srv.users}
+	addFeatures(m)
 	return m, nil
 }
 
@@ -165,11 +172,10 @@ func (m *Manager) ServerOptions() []grpc.ServerOption {
 // Register offers the manager's services. They are unavailable until Run has opened the log.
 func (m *Manager) Register(s grpc.ServiceRegistrar) {
 	api.RegisterCAServer(s, m.srv.ca)
-	api.RegisterControlServer(s, m.srv.control)
-	api.RegisterMembershipServer(s, m.srv.members)
 	api.RegisterDispatcherServer(s, sessions{m.front, m})
-	api.RegisterImagesServer(s, m.srv.images)
-	api.RegisterUsersServer(s, m.srv.users)
+	for desc, srv := range m.srv.local {
+		s.RegisterService(desc, srv)
+	}
 }
 
 // Run opens the log, takes part in the group, joins it first if need be, and leads when it is elected, until ctx is done.
@@ -199,6 +205,9 @@ func (m *Manager) Run(ctx context.Context) error {
 	wg.Go(func() { m.guard(ctx) })
 	wg.Go(func() { m.keepLocked(ctx) })
 	wg.Go(func() { m.proclaim(ctx) })
+	if m.cfg.Events != nil {
+		wg.Go(func() { decision.Publish(ctx, m.store, m.cfg.Events) })
+	}
 	m.lead(ctx, node)
 	return nil
 }

@@ -42,6 +42,8 @@ var rules = map[string]rule{
 	"GET /skein/services/{id}/revisions": {allow: deploys("service")}, // their changes quote the environment
 	"POST /skein/services/{id}/rollback": {allow: rollBackService},
 
+	"GET /skein/decisions": {anyUser, showByStack},
+
 	"GET /tasks":           {anyUser, showTask},
 	"GET /tasks/{id}":      {reads("task"), showTask},
 	"GET /tasks/{id}/logs": {allow: reads("task")},

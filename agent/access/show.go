@@ -30,6 +30,9 @@ func showSpec(kind string) func(*request, Object) bool {
 	}
 }
 
+// showByStack shows an object to the readers of the stack that its field Stack names.
+func showByStack(q *request, o Object) bool { return q.user.MayRead(text(o, "Stack")) }
+
 func showTask(q *request, o Object) bool { return q.show(q.stackOf(text(o, "ServiceID")), o) }
 
 func showContainer(q *request, o Object) bool { return q.show(q.container.Stack, o) }
@@ -53,6 +56,8 @@ func showEvent(q *request, o Object) bool {
 	switch text(o, "Type") {
 	case "node":
 		return true
+	case "decision":
+		return q.user.MayRead(text(o, "Actor", "Attributes", api.StackLabel))
 	case "user":
 		return id == q.user.Name
 	case "service", "network", "secret", "config":

@@ -9,6 +9,7 @@ import (
 	"context"
 	"net"
 	"net/http"
+	"slices"
 
 	"github.com/moby/moby/api/types/events"
 	"github.com/moby/moby/api/types/mount"
@@ -53,9 +54,10 @@ type Cluster struct {
 
 // Manager is what this node knows as a manager.
 type Manager struct {
-	Control api.ControlClient
-	Users   api.UsersClient
-	Index   Index
+	Control  api.ControlClient
+	Users    api.UsersClient
+	Features api.FeaturesClient
+	Index    Index
 }
 
 // Index finds containers of tasks; manager/locate implements it.
@@ -120,6 +122,9 @@ func (c *call) manager() (*Manager, error) {
 func (c *call) serveHere() error {
 	if own := ownRoutes[c.route.Pattern(c.r.Method)]; own != nil {
 		return c.serveOwn(own)
+	}
+	if slices.Contains(featureKinds, c.route.Kind) {
+		return c.serveOwn(askLeader)
 	}
 	c.API.ServeHTTP(c.w, c.r)
 	return nil

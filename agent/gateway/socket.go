@@ -70,7 +70,7 @@ func (c *call) needsManager() bool {
 // aboutCluster reports whether a route is one that managers answer for workers, besides those on containers.
 func (c *call) aboutCluster() bool {
 	return slices.Contains([]string{"services", "tasks", "secrets", "configs", "skein/services", "skein/containers", "skein/whoami"}, c.route.Kind) ||
-		c.route.Kind == "nodes" && c.r.Method == http.MethodGet
+		slices.Contains(featureKinds, c.route.Kind) || c.route.Kind == "nodes" && c.r.Method == http.MethodGet
 }
 
 // peerUID is the account at the other end of a unix socket, "" if that is not known.

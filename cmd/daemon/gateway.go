@@ -79,7 +79,8 @@ func (n *clusterNode) forGateway() *gateway.Cluster {
 	c := &gateway.Cluster{NodeID: n.id.NodeID(), Role: n.roleOf, DialManager: n.dialLeaderAPI, DialNode: n.dialNodeAPI}
 	if n.manages() {
 		c.Role = n.storedRole
-		c.Manager = &gateway.Manager{Control: n.control, Users: api.NewUsersClient(n.manager.Local()), Index: locate.Index{Store: n.manager.Store()}}
+		local := n.manager.Local()
+		c.Manager = &gateway.Manager{Control: n.control, Users: api.NewUsersClient(local), Features: api.NewFeaturesClient(local), Index: locate.Index{Store: n.manager.Store()}}
 	}
 	return c
 }

@@ -2,4 +2,4 @@
 // It depends on nothing of ours and decides nothing. Everybody may import it.
 package api
 
-//go:generate protoc --proto_path=. --go_out=. --go_opt=paths=source_relative --go-grpc_out=. --go-grpc_opt=paths=source_relative log.proto dispatcher.proto control.proto images.proto users.proto
+//go:generate sh -c "protoc --proto_path=. --go_out=. --go_opt=paths=source_relative --go-grpc_out=. --go-grpc_opt=paths=source_relative *.proto"

@@ -10,12 +10,11 @@
 package api
 
 import (
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -233,6 +232,8 @@ type Change struct {
 	//	*Change_PutRegistry
 	//	*Change_DeleteRegistry
 	//	*Change_MoveVolumes
+	//	*Change_PutDocument
+	//	*Change_DeleteDocument
 	Kind          isChange_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -545,6 +546,24 @@ func (x *Change) GetMoveVolumes() *VolumeMove {
 	return nil
 }
 
+func (x *Change) GetPutDocument() *Document {
+	if x != nil {
+		if x, ok := x.Kind.(*Change_PutDocument); ok {
+			return x.PutDocument
+		}
+	}
+	return nil
+}
+
+func (x *Change) GetDeleteDocument() string {
+	if x != nil {
+		if x, ok := x.Kind.(*Change_DeleteDocument); ok {
+			return x.DeleteDocument
+		}
+	}
+	return ""
+}
+
 type isChange_Kind interface {
 	isChange_Kind()
 }
@@ -669,6 +688,14 @@ type Change_MoveVolumes struct {
 	MoveVolumes *VolumeMove `protobuf:"bytes,54,opt,name=move_volumes,json=moveVolumes,proto3,oneof"` // from feature level LevelRecovery
 }
 
+type Change_PutDocument struct {
+	PutDocument *Document `protobuf:"bytes,60,opt,name=put_document,json=putDocument,proto3,oneof"` // 60 and 61: from feature level LevelDeploys
+}
+
+type Change_DeleteDocument struct {
+	DeleteDocument string `protobuf:"bytes,61,opt,name=delete_document,json=deleteDocument,proto3,oneof"`
+}
+
 func (*Change_Expect) isChange_Kind() {}
 
 func (*Change_PutCluster) isChange_Kind() {}
@@ -728,6 +755,10 @@ func (*Change_PutRegistry) isChange_Kind() {}
 func (*Change_DeleteRegistry) isChange_Kind() {}
 
 func (*Change_MoveVolumes) isChange_Kind() {}
+
+func (*Change_PutDocument) isChange_Kind() {}
+
+func (*Change_DeleteDocument) isChange_Kind() {}
 
 // ImageNameRecord says what a name means in the whole cluster: a person built, loaded, tagged or pushed that image here.
 type ImageNameRecord struct {
@@ -4485,6 +4516,7 @@ type SnapshotChunk struct {
 	//	*SnapshotChunk_Attachment
 	//	*SnapshotChunk_ImageName
 	//	*SnapshotChunk_Registry
+	//	*SnapshotChunk_Document
 	Kind          isSnapshotChunk_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4680,6 +4712,15 @@ func (x *SnapshotChunk) GetRegistry() *RegistryRecord {
 	return nil
 }
 
+func (x *SnapshotChunk) GetDocument() *Document {
+	if x != nil {
+		if x, ok := x.Kind.(*SnapshotChunk_Document); ok {
+			return x.Document
+		}
+	}
+	return nil
+}
+
 type isSnapshotChunk_Kind interface {
 	isSnapshotChunk_Kind()
 }
@@ -4752,6 +4793,10 @@ type SnapshotChunk_Registry struct {
 	Registry *RegistryRecord `protobuf:"bytes,51,opt,name=registry,proto3,oneof"`
 }
 
+type SnapshotChunk_Document struct {
+	Document *Document `protobuf:"bytes,60,opt,name=document,proto3,oneof"`
+}
+
 func (*SnapshotChunk_Header) isSnapshotChunk_Kind() {}
 
 func (*SnapshotChunk_Cluster) isSnapshotChunk_Kind() {}
@@ -4785,6 +4830,8 @@ func (*SnapshotChunk_Attachment) isSnapshotChunk_Kind() {}
 func (*SnapshotChunk_ImageName) isSnapshotChunk_Kind() {}
 
 func (*SnapshotChunk_Registry) isSnapshotChunk_Kind() {}
+
+func (*SnapshotChunk_Document) isSnapshotChunk_Kind() {}
 
 type SnapshotHeader struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -6117,6 +6164,67 @@ func (x *AttachmentRef) GetNodeId() string {
 	return ""
 }
 
+// Document is a record for which the store has no rules: its owner decides on the leader, and guards the write with an Expect.
+type Document struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"` // "collection/name"
+	Meta          *Meta                  `protobuf:"bytes,2,opt,name=meta,proto3" json:"meta,omitempty"`
+	Json          []byte                 `protobuf:"bytes,3,opt,name=json,proto3" json:"json,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Document) Reset() {
+	*x = Document{}
+	mi := &file_log_proto_msgTypes[63]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Document) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Document) ProtoMessage() {}
+
+func (x *Document) ProtoReflect() protoreflect.Message {
+	mi := &file_log_proto_msgTypes[63]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Document.ProtoReflect.Descriptor instead.
+func (*Document) Descriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{63}
+}
+
+func (x *Document) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *Document) GetMeta() *Meta {
+	if x != nil {
+		return x.Meta
+	}
+	return nil
+}
+
+func (x *Document) GetJson() []byte {
+	if x != nil {
+		return x.Json
+	}
+	return nil
+}
+
 type TaskCreate_Item struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Slot          uint64                 `protobuf:"varint,1,opt,name=slot,proto3" json:"slot,omitempty"`                  // replicated: 1..n
@@ -6131,7 +6239,7 @@ type TaskCreate_Item struct {
 
 func (x *TaskCreate_Item) Reset() {
 	*x = TaskCreate_Item{}
-	mi := &file_log_proto_msgTypes[67]
+	mi := &file_log_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6143,7 +6251,7 @@ func (x *TaskCreate_Item) String() string {
 func (*TaskCreate_Item) ProtoMessage() {}
 
 func (x *TaskCreate_Item) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[67]
+	mi := &file_log_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6216,7 +6324,7 @@ const file_log_proto_rawDesc = "" +
 	"\x06Expect\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x18\n" +
-	"\aversion\x18\x03 \x01(\x04R\aversion\"\xc4\x0e\n" +
+	"\aversion\x18\x03 \x01(\x04R\aversion\"\xac\x0f\n" +
 	"\x06Change\x12.\n" +
 	"\x06expect\x18\x01 \x01(\v2\x14.skein.api.v1.ExpectH\x00R\x06expect\x12>\n" +
 	"\vput_cluster\x18\x02 \x01(\v2\x1b.skein.api.v1.ClusterRecordH\x00R\n" +
@@ -6256,7 +6364,9 @@ const file_log_proto_rawDesc = "" +
 	"\x11delete_image_name\x183 \x01(\tH\x00R\x0fdeleteImageName\x12A\n" +
 	"\fput_registry\x184 \x01(\v2\x1c.skein.api.v1.RegistryRecordH\x00R\vputRegistry\x12)\n" +
 	"\x0fdelete_registry\x185 \x01(\tH\x00R\x0edeleteRegistry\x12=\n" +
-	"\fmove_volumes\x186 \x01(\v2\x18.skein.api.v1.VolumeMoveH\x00R\vmoveVolumesB\x06\n" +
+	"\fmove_volumes\x186 \x01(\v2\x18.skein.api.v1.VolumeMoveH\x00R\vmoveVolumes\x12;\n" +
+	"\fput_document\x18< \x01(\v2\x16.skein.api.v1.DocumentH\x00R\vputDocument\x12)\n" +
+	"\x0fdelete_document\x18= \x01(\tH\x00R\x0edeleteDocumentB\x06\n" +
 	"\x04kind\"\x80\x02\n" +
 	"\x0fImageNameRecord\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12&\n" +
@@ -6637,7 +6747,7 @@ const file_log_proto_rawDesc = "" +
 	"network_id\x18\x01 \x01(\tR\tnetworkId\x12\x14\n" +
 	"\x05addr4\x18\x02 \x01(\tR\x05addr4\x12\x14\n" +
 	"\x05addr6\x18\x03 \x01(\tR\x05addr6\x12\x18\n" +
-	"\aaliases\x18\x04 \x03(\tR\aaliases\"\xf0\a\n" +
+	"\aaliases\x18\x04 \x03(\tR\aaliases\"\xa6\b\n" +
 	"\rSnapshotChunk\x126\n" +
 	"\x06header\x18\x01 \x01(\v2\x1c.skein.api.v1.SnapshotHeaderH\x00R\x06header\x127\n" +
 	"\acluster\x18\x02 \x01(\v2\x1b.skein.api.v1.ClusterRecordH\x00R\acluster\x12.\n" +
@@ -6666,7 +6776,8 @@ const file_log_proto_rawDesc = "" +
 	"attachment\x12>\n" +
 	"\n" +
 	"image_name\x182 \x01(\v2\x1d.skein.api.v1.ImageNameRecordH\x00R\timageName\x12:\n" +
-	"\bregistry\x183 \x01(\v2\x1c.skein.api.v1.RegistryRecordH\x00R\bregistryB\x06\n" +
+	"\bregistry\x183 \x01(\v2\x1c.skein.api.v1.RegistryRecordH\x00R\bregistry\x124\n" +
+	"\bdocument\x18< \x01(\v2\x16.skein.api.v1.DocumentH\x00R\bdocumentB\x06\n" +
 	"\x04kind\"\x95\x01\n" +
 	"\x0eSnapshotHeader\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x14\n" +
@@ -6787,7 +6898,11 @@ const file_log_proto_rawDesc = "" +
 	"\bgateway6\x18\b \x01(\tR\bgateway6\"8\n" +
 	"\rAttachmentRef\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x17\n" +
-	"\anode_id\x18\x02 \x01(\tR\x06nodeIdB\x13Z\x11skein/manager/apib\x06proto3"
+	"\anode_id\x18\x02 \x01(\tR\x06nodeId\"V\n" +
+	"\bDocument\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12&\n" +
+	"\x04meta\x18\x02 \x01(\v2\x12.skein.api.v1.MetaR\x04meta\x12\x12\n" +
+	"\x04json\x18\x03 \x01(\fR\x04jsonB\x13Z\x11skein/manager/apib\x06proto3"
 
 var (
 	file_log_proto_rawDescOnce sync.Once
@@ -6801,7 +6916,7 @@ func file_log_proto_rawDescGZIP() []byte {
 	return file_log_proto_rawDescData
 }
 
-var file_log_proto_msgTypes = make([]protoimpl.MessageInfo, 68)
+var file_log_proto_msgTypes = make([]protoimpl.MessageInfo, 69)
 var file_log_proto_goTypes = []any{
 	(*Entry)(nil),            // 0: skein.api.v1.Entry
 	(*Txn)(nil),              // 1: skein.api.v1.Txn
@@ -6866,11 +6981,12 @@ var file_log_proto_goTypes = []any{
 	(*AttachedNetwork)(nil),  // 60: skein.api.v1.AttachedNetwork
 	(*AttachmentRecord)(nil), // 61: skein.api.v1.AttachmentRecord
 	(*AttachmentRef)(nil),    // 62: skein.api.v1.AttachmentRef
-	nil,                      // 63: skein.api.v1.NodeRecord.LabelsEntry
-	nil,                      // 64: skein.api.v1.NetworkRecord.LabelsEntry
-	nil,                      // 65: skein.api.v1.NetworkRange.Aux4Entry
-	nil,                      // 66: skein.api.v1.NetworkRange.Aux6Entry
-	(*TaskCreate_Item)(nil),  // 67: skein.api.v1.TaskCreate.Item
+	(*Document)(nil),         // 63: skein.api.v1.Document
+	nil,                      // 64: skein.api.v1.NodeRecord.LabelsEntry
+	nil,                      // 65: skein.api.v1.NetworkRecord.LabelsEntry
+	nil,                      // 66: skein.api.v1.NetworkRange.Aux4Entry
+	nil,                      // 67: skein.api.v1.NetworkRange.Aux6Entry
+	(*TaskCreate_Item)(nil),  // 68: skein.api.v1.TaskCreate.Item
 }
 var file_log_proto_depIdxs = []int32{
 	1,  // 0: skein.api.v1.Entry.txns:type_name -> skein.api.v1.Txn
@@ -6900,76 +7016,79 @@ var file_log_proto_depIdxs = []int32{
 	4,  // 24: skein.api.v1.Change.put_image_name:type_name -> skein.api.v1.ImageNameRecord
 	5,  // 25: skein.api.v1.Change.put_registry:type_name -> skein.api.v1.RegistryRecord
 	43, // 26: skein.api.v1.Change.move_volumes:type_name -> skein.api.v1.VolumeMove
-	8,  // 27: skein.api.v1.ImageNameRecord.meta:type_name -> skein.api.v1.Meta
-	8,  // 28: skein.api.v1.RegistryRecord.meta:type_name -> skein.api.v1.Meta
-	8,  // 29: skein.api.v1.DependencyRecord.meta:type_name -> skein.api.v1.Meta
-	8,  // 30: skein.api.v1.ClusterRecord.meta:type_name -> skein.api.v1.Meta
-	20, // 31: skein.api.v1.ClusterRecord.removed:type_name -> skein.api.v1.RemovedNode
-	15, // 32: skein.api.v1.ClusterRecord.rotation:type_name -> skein.api.v1.RootRotation
-	16, // 33: skein.api.v1.ClusterRecord.limited_tokens:type_name -> skein.api.v1.LimitedToken
-	18, // 34: skein.api.v1.ClusterRecord.gossip_rotation:type_name -> skein.api.v1.GossipRotation
-	17, // 35: skein.api.v1.ClusterRecord.registry_tokens:type_name -> skein.api.v1.RegistryToken
-	10, // 36: skein.api.v1.ClusterRecord.access:type_name -> skein.api.v1.AccessRecord
-	14, // 37: skein.api.v1.ClusterRecord.level_hold:type_name -> skein.api.v1.LevelHold
-	11, // 38: skein.api.v1.AccessRecord.users:type_name -> skein.api.v1.User
-	12, // 39: skein.api.v1.AccessRecord.tokens:type_name -> skein.api.v1.UserToken
-	13, // 40: skein.api.v1.UserToken.proof:type_name -> skein.api.v1.Proof
-	8,  // 41: skein.api.v1.NodeRecord.meta:type_name -> skein.api.v1.Meta
-	63, // 42: skein.api.v1.NodeRecord.labels:type_name -> skein.api.v1.NodeRecord.LabelsEntry
-	24, // 43: skein.api.v1.NodeRecord.status:type_name -> skein.api.v1.NodeStatus
-	19, // 44: skein.api.v1.NodeRecord.tls:type_name -> skein.api.v1.NodeTLS
-	22, // 45: skein.api.v1.NodeRecord.crypt:type_name -> skein.api.v1.NodeCrypt
-	23, // 46: skein.api.v1.NodeCrypt.keys:type_name -> skein.api.v1.CryptKey
-	8,  // 47: skein.api.v1.ServiceRecord.meta:type_name -> skein.api.v1.Meta
-	28, // 48: skein.api.v1.ServiceRecord.vips:type_name -> skein.api.v1.VIP
-	29, // 49: skein.api.v1.ServiceRecord.ports:type_name -> skein.api.v1.PortConfig
-	30, // 50: skein.api.v1.ServiceRecord.update_status:type_name -> skein.api.v1.UpdateStatus
-	26, // 51: skein.api.v1.ServiceRecord.revisions:type_name -> skein.api.v1.Revision
-	29, // 52: skein.api.v1.ServiceRecord.avoid:type_name -> skein.api.v1.PortConfig
-	8,  // 53: skein.api.v1.NetworkRecord.meta:type_name -> skein.api.v1.Meta
-	64, // 54: skein.api.v1.NetworkRecord.labels:type_name -> skein.api.v1.NetworkRecord.LabelsEntry
-	32, // 55: skein.api.v1.NetworkRecord.ranges:type_name -> skein.api.v1.NetworkRange
-	65, // 56: skein.api.v1.NetworkRange.aux4:type_name -> skein.api.v1.NetworkRange.Aux4Entry
-	66, // 57: skein.api.v1.NetworkRange.aux6:type_name -> skein.api.v1.NetworkRange.Aux6Entry
-	67, // 58: skein.api.v1.TaskCreate.items:type_name -> skein.api.v1.TaskCreate.Item
-	29, // 59: skein.api.v1.TaskReport.ports:type_name -> skein.api.v1.PortConfig
-	35, // 60: skein.api.v1.TaskRecord.status:type_name -> skein.api.v1.TaskReport
-	45, // 61: skein.api.v1.TaskRecord.attachments:type_name -> skein.api.v1.Attachment
-	29, // 62: skein.api.v1.TaskRecord.host_ports:type_name -> skein.api.v1.PortConfig
-	36, // 63: skein.api.v1.TaskRecord.restarts:type_name -> skein.api.v1.Restarts
-	42, // 64: skein.api.v1.TaskExtra.generic:type_name -> skein.api.v1.GenericResource
-	47, // 65: skein.api.v1.SnapshotChunk.header:type_name -> skein.api.v1.SnapshotHeader
-	9,  // 66: skein.api.v1.SnapshotChunk.cluster:type_name -> skein.api.v1.ClusterRecord
-	21, // 67: skein.api.v1.SnapshotChunk.node:type_name -> skein.api.v1.NodeRecord
-	25, // 68: skein.api.v1.SnapshotChunk.service:type_name -> skein.api.v1.ServiceRecord
-	31, // 69: skein.api.v1.SnapshotChunk.network:type_name -> skein.api.v1.NetworkRecord
-	40, // 70: skein.api.v1.SnapshotChunk.task:type_name -> skein.api.v1.TaskRecord
-	48, // 71: skein.api.v1.SnapshotChunk.quarantine:type_name -> skein.api.v1.Quarantine
-	49, // 72: skein.api.v1.SnapshotChunk.end:type_name -> skein.api.v1.SnapshotEnd
-	6,  // 73: skein.api.v1.SnapshotChunk.dependency:type_name -> skein.api.v1.DependencyRecord
-	27, // 74: skein.api.v1.SnapshotChunk.revision:type_name -> skein.api.v1.PastRevision
-	44, // 75: skein.api.v1.SnapshotChunk.volume_home:type_name -> skein.api.v1.VolumeHome
-	56, // 76: skein.api.v1.SnapshotChunk.task_names:type_name -> skein.api.v1.TaskNames
-	58, // 77: skein.api.v1.SnapshotChunk.task_columns:type_name -> skein.api.v1.TaskColumns
-	41, // 78: skein.api.v1.SnapshotChunk.task_extra:type_name -> skein.api.v1.TaskExtra
-	61, // 79: skein.api.v1.SnapshotChunk.attachment:type_name -> skein.api.v1.AttachmentRecord
-	4,  // 80: skein.api.v1.SnapshotChunk.image_name:type_name -> skein.api.v1.ImageNameRecord
-	5,  // 81: skein.api.v1.SnapshotChunk.registry:type_name -> skein.api.v1.RegistryRecord
-	50, // 82: skein.api.v1.PackedCreate.tasks:type_name -> skein.api.v1.TaskRuns
-	50, // 83: skein.api.v1.PackedPlacement.tasks:type_name -> skein.api.v1.TaskRuns
-	50, // 84: skein.api.v1.PackedDelete.tasks:type_name -> skein.api.v1.TaskRuns
-	50, // 85: skein.api.v1.PackedDesire.tasks:type_name -> skein.api.v1.TaskRuns
-	57, // 86: skein.api.v1.TaskNames.forms:type_name -> skein.api.v1.AddressForm
-	29, // 87: skein.api.v1.AddressForm.ports:type_name -> skein.api.v1.PortConfig
-	60, // 88: skein.api.v1.AttachmentWish.networks:type_name -> skein.api.v1.AttachedNetwork
-	8,  // 89: skein.api.v1.AttachmentRecord.meta:type_name -> skein.api.v1.Meta
-	60, // 90: skein.api.v1.AttachmentRecord.networks:type_name -> skein.api.v1.AttachedNetwork
-	36, // 91: skein.api.v1.TaskCreate.Item.restarts:type_name -> skein.api.v1.Restarts
-	92, // [92:92] is the sub-list for method output_type
-	92, // [92:92] is the sub-list for method input_type
-	92, // [92:92] is the sub-list for extension type_name
-	92, // [92:92] is the sub-list for extension extendee
-	0,  // [0:92] is the sub-list for field type_name
+	63, // 27: skein.api.v1.Change.put_document:type_name -> skein.api.v1.Document
+	8,  // 28: skein.api.v1.ImageNameRecord.meta:type_name -> skein.api.v1.Meta
+	8,  // 29: skein.api.v1.RegistryRecord.meta:type_name -> skein.api.v1.Meta
+	8,  // 30: skein.api.v1.DependencyRecord.meta:type_name -> skein.api.v1.Meta
+	8,  // 31: skein.api.v1.ClusterRecord.meta:type_name -> skein.api.v1.Meta
+	20, // 32: skein.api.v1.ClusterRecord.removed:type_name -> skein.api.v1.RemovedNode
+	15, // 33: skein.api.v1.ClusterRecord.rotation:type_name -> skein.api.v1.RootRotation
+	16, // 34: skein.api.v1.ClusterRecord.limited_tokens:type_name -> skein.api.v1.LimitedToken
+	18, // 35: skein.api.v1.ClusterRecord.gossip_rotation:type_name -> skein.api.v1.GossipRotation
+	17, // 36: skein.api.v1.ClusterRecord.registry_tokens:type_name -> skein.api.v1.RegistryToken
+	10, // 37: skein.api.v1.ClusterRecord.access:type_name -> skein.api.v1.AccessRecord
+	14, // 38: skein.api.v1.ClusterRecord.level_hold:type_name -> skein.api.v1.LevelHold
+	11, // 39: skein.api.v1.AccessRecord.users:type_name -> skein.api.v1.User
+	12, // 40: skein.api.v1.AccessRecord.tokens:type_name -> skein.api.v1.UserToken
+	13, // 41: skein.api.v1.UserToken.proof:type_name -> skein.api.v1.Proof
+	8,  // 42: skein.api.v1.NodeRecord.meta:type_name -> skein.api.v1.Meta
+	64, // 43: skein.api.v1.NodeRecord.labels:type_name -> skein.api.v1.NodeRecord.LabelsEntry
+	24, // 44: skein.api.v1.NodeRecord.status:type_name -> skein.api.v1.NodeStatus
+	19, // 45: skein.api.v1.NodeRecord.tls:type_name -> skein.api.v1.NodeTLS
+	22, // 46: skein.api.v1.NodeRecord.crypt:type_name -> skein.api.v1.NodeCrypt
+	23, // 47: skein.api.v1.NodeCrypt.keys:type_name -> skein.api.v1.CryptKey
+	8,  // 48: skein.api.v1.ServiceRecord.meta:type_name -> skein.api.v1.Meta
+	28, // 49: skein.api.v1.ServiceRecord.vips:type_name -> skein.api.v1.VIP
+	29, // 50: skein.api.v1.ServiceRecord.ports:type_name -> skein.api.v1.PortConfig
+	30, // 51: skein.api.v1.ServiceRecord.update_status:type_name -> skein.api.v1.UpdateStatus
+	26, // 52: skein.api.v1.ServiceRecord.revisions:type_name -> skein.api.v1.Revision
+	29, // 53: skein.api.v1.ServiceRecord.avoid:type_name -> skein.api.v1.PortConfig
+	8,  // 54: skein.api.v1.NetworkRecord.meta:type_name -> skein.api.v1.Meta
+	65, // 55: skein.api.v1.NetworkRecord.labels:type_name -> skein.api.v1.NetworkRecord.LabelsEntry
+	32, // 56: skein.api.v1.NetworkRecord.ranges:type_name -> skein.api.v1.NetworkRange
+	66, // 57: skein.api.v1.NetworkRange.aux4:type_name -> skein.api.v1.NetworkRange.Aux4Entry
+	67, // 58: skein.api.v1.NetworkRange.aux6:type_name -> skein.api.v1.NetworkRange.Aux6Entry
+	68, // 59: skein.api.v1.TaskCreate.items:type_name -> skein.api.v1.TaskCreate.Item
+	29, // 60: skein.api.v1.TaskReport.ports:type_name -> skein.api.v1.PortConfig
+	35, // 61: skein.api.v1.TaskRecord.status:type_name -> skein.api.v1.TaskReport
+	45, // 62: skein.api.v1.TaskRecord.attachments:type_name -> skein.api.v1.Attachment
+	29, // 63: skein.api.v1.TaskRecord.host_ports:type_name -> skein.api.v1.PortConfig
+	36, // 64: skein.api.v1.TaskRecord.restarts:type_name -> skein.api.v1.Restarts
+	42, // 65: skein.api.v1.TaskExtra.generic:type_name -> skein.api.v1.GenericResource
+	47, // 66: skein.api.v1.SnapshotChunk.header:type_name -> skein.api.v1.SnapshotHeader
+	9,  // 67: skein.api.v1.SnapshotChunk.cluster:type_name -> skein.api.v1.ClusterRecord
+	21, // 68: skein.api.v1.SnapshotChunk.node:type_name -> skein.api.v1.NodeRecord
+	25, // 69: skein.api.v1.SnapshotChunk.service:type_name -> skein.api.v1.ServiceRecord
+	31, // 70: skein.api.v1.SnapshotChunk.network:type_name -> skein.api.v1.NetworkRecord
+	40, // 71: skein.api.v1.SnapshotChunk.task:type_name -> skein.api.v1.TaskRecord
+	48, // 72: skein.api.v1.SnapshotChunk.quarantine:type_name -> skein.api.v1.Quarantine
+	49, // 73: skein.api.v1.SnapshotChunk.end:type_name -> skein.api.v1.SnapshotEnd
+	6,  // 74: skein.api.v1.SnapshotChunk.dependency:type_name -> skein.api.v1.DependencyRecord
+	27, // 75: skein.api.v1.SnapshotChunk.revision:type_name -> skein.api.v1.PastRevision
+	44, // 76: skein.api.v1.SnapshotChunk.volume_home:type_name -> skein.api.v1.VolumeHome
+	56, // 77: skein.api.v1.SnapshotChunk.task_names:type_name -> skein.api.v1.TaskNames
+	58, // 78: skein.api.v1.SnapshotChunk.task_columns:type_name -> skein.api.v1.TaskColumns
+	41, // 79: skein.api.v1.SnapshotChunk.task_extra:type_name -> skein.api.v1.TaskExtra
+	61, // 80: skein.api.v1.SnapshotChunk.attachment:type_name -> skein.api.v1.AttachmentRecord
+	4,  // 81: skein.api.v1.SnapshotChunk.image_name:type_name -> skein.api.v1.ImageNameRecord
+	5,  // 82: skein.api.v1.SnapshotChunk.registry:type_name -> skein.api.v1.RegistryRecord
+	63, // 83: skein.api.v1.SnapshotChunk.document:type_name -> skein.api.v1.Document
+	50, // 84: skein.api.v1.PackedCreate.tasks:type_name -> skein.api.v1.TaskRuns
+	50, // 85: skein.api.v1.PackedPlacement.tasks:type_name -> skein.api.v1.TaskRuns
+	50, // 86: skein.api.v1.PackedDelete.tasks:type_name -> skein.api.v1.TaskRuns
+	50, // 87: skein.api.v1.PackedDesire.tasks:type_name -> skein.api.v1.TaskRuns
+	57, // 88: skein.api.v1.TaskNames.forms:type_name -> skein.api.v1.AddressForm
+	29, // 89: skein.api.v1.AddressForm.ports:type_name -> skein.api.v1.PortConfig
+	60, // 90: skein.api.v1.AttachmentWish.networks:type_name -> skein.api.v1.AttachedNetwork
+	8,  // 91: skein.api.v1.AttachmentRecord.meta:type_name -> skein.api.v1.Meta
+	60, // 92: skein.api.v1.AttachmentRecord.networks:type_name -> skein.api.v1.AttachedNetwork
+	8,  // 93: skein.api.v1.Document.meta:type_name -> skein.api.v1.Meta
+	36, // 94: skein.api.v1.TaskCreate.Item.restarts:type_name -> skein.api.v1.Restarts
+	95, // [95:95] is the sub-list for method output_type
+	95, // [95:95] is the sub-list for method input_type
+	95, // [95:95] is the sub-list for extension type_name
+	95, // [95:95] is the sub-list for extension extendee
+	0,  // [0:95] is the sub-list for field type_name
 }
 
 func init() { file_log_proto_init() }
@@ -7008,6 +7127,8 @@ func file_log_proto_init() {
 		(*Change_PutRegistry)(nil),
 		(*Change_DeleteRegistry)(nil),
 		(*Change_MoveVolumes)(nil),
+		(*Change_PutDocument)(nil),
+		(*Change_DeleteDocument)(nil),
 	}
 	file_log_proto_msgTypes[46].OneofWrappers = []any{
 		(*SnapshotChunk_Header)(nil),
@@ -7027,6 +7148,7 @@ func file_log_proto_init() {
 		(*SnapshotChunk_Attachment)(nil),
 		(*SnapshotChunk_ImageName)(nil),
 		(*SnapshotChunk_Registry)(nil),
+		(*SnapshotChunk_Document)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -7034,7 +7156,7 @@ func file_log_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_log_proto_rawDesc), len(file_log_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   68,
+			NumMessages:   69,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

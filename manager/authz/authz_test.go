@@ -23,7 +23,7 @@ import (
 // services are all that any node registers. A new service belongs here and into the table.
 var services = []*grpc.ServiceDesc{
 	&api.CA_ServiceDesc, &api.Control_ServiceDesc, &api.Membership_ServiceDesc, &api.Dispatcher_ServiceDesc, &api.Agent_ServiceDesc,
-	&api.Images_ServiceDesc, &api.Users_ServiceDesc,
+	&api.Images_ServiceDesc, &api.Users_ServiceDesc, &api.Features_ServiceDesc,
 }
 
 func allMethods() []string {

@@ -83,6 +83,7 @@ func rules() map[string]rule {
 		api.Images_PermitImage_FullMethodName, api.Images_GetImagePolicy_FullMethodName, api.Images_SetImagePolicy_FullMethodName,
 		api.Users_ListUsers_FullMethodName, api.Users_ChangeUser_FullMethodName, api.Users_RemoveUser_FullMethodName,
 		api.Users_AddToken_FullMethodName, api.Users_RemoveToken_FullMethodName, api.Users_Authenticate_FullMethodName,
+		api.Features_Read_FullMethodName, api.Features_Write_FullMethodName,
 	} {
 		t[m] = rule{who: managers}
 	}

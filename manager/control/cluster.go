@@ -16,6 +16,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/ca"
+	"skein/manager/control/featurelabels"
 	"skein/manager/keyring"
 	"skein/manager/store"
 )
@@ -205,6 +206,9 @@ func (s *Server) planUpdate(ctx context.Context, want *swarm.Spec, r *api.Update
 	err := s.read(ctx, func(tx store.ReadTx) error {
 		if old = tx.Cluster(); old == nil {
 			return api.Errorf(errdefs.ErrUnavailable, "the cluster's state is not there yet; try again")
+		}
+		if err := featurelabels.CheckLevel(onCluster, want.Labels, old.FeatureLevel); err != nil {
+			return err
 		}
 		return checkVersion("the cluster", r.Version, old.Meta.GetVersion())
 	})

@@ -9,6 +9,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/runflags"
+	"skein/manager/control/featurelabels"
 	"skein/manager/store"
 )
 
@@ -17,7 +18,7 @@ import (
 func checkLevel(tx store.ReadTx, spec *swarm.ServiceSpec) error {
 	c, level := spec.TaskTemplate.ContainerSpec, tx.Cluster().GetFeatureLevel()
 	if level >= api.LevelTasks || c == nil || c.Labels[runflags.Label] == "" && !slices.ContainsFunc(c.Mounts, hasSize) {
-		return nil
+		return featurelabels.CheckLevel(onService, spec.Labels, level)
 	}
 	return api.Errorf(errdefs.ErrFailedPrecondition, "service %s: the label %s and volumes with a size need feature level %d, the cluster has %d: "+api.LevelAdvice,
 		spec.Name, runflags.Label, api.LevelTasks, level)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"skein/manager/control/featurelabels"
 	"skein/manager/control/hostcheck"
 	"skein/manager/dispatcher"
 	"skein/manager/elsewhere"
@@ -89,7 +90,7 @@ func validateOptions(a at, kind string, labels map[string]string) error {
 	}
 	known := options()
 	for _, k := range sortedKeys(labels) {
-		if !strings.HasPrefix(k, optionPrefix) {
+		if !strings.HasPrefix(k, optionPrefix) || featurelabels.Has(kind, k) {
 			continue
 		}
 		i := slices.IndexFunc(known, func(o option) bool { return o.name == k && o.on == kind })
@@ -100,7 +101,7 @@ func validateOptions(a at, kind string, labels map[string]string) error {
 			return a.key(k).bad(labels[k], "want %s", known[i].want)
 		}
 	}
-	return nil
+	return featurelabels.Check(kind, labels)
 }
 
 func optionNames(known []option, kind string) string {
@@ -110,7 +111,7 @@ func optionNames(known []option, kind string) string {
 			names = append(names, o.name)
 		}
 	}
-	if len(names) == 0 {
+	if names = append(names, featurelabels.Names(kind)...); len(names) == 0 {
 		return "none"
 	}
 	return strings.Join(names, ", ")

@@ -97,6 +97,9 @@ func methods() map[string]method {
 		api.Users_RemoveToken_FullMethodName:  write[api.Empty](),
 		api.Users_Authenticate_FullMethodName: read[api.User](),
 
+		api.Features_Read_FullMethodName:  read[api.FeatureReply](),
+		api.Features_Write_FullMethodName: write[api.FeatureReply](),
+
 		api.Images_SetImageName_FullMethodName:    idempotent[api.SetImageNameReply](),
 		api.Images_GetImageName_FullMethodName:    read[api.ImageNameReply](),
 		api.Images_ListImageNames_FullMethodName:  read[api.ImageNames](),

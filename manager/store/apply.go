@@ -164,6 +164,10 @@ func (s *state) applyLater(c *api.Change) ([]ItemError, error) {
 		return nil, s.putImageName(k.PutImageName)
 	case *api.Change_DeleteImageName:
 		return nil, s.deleteImageName(k.DeleteImageName)
+	case *api.Change_PutDocument:
+		return nil, putDocument(s, k.PutDocument)
+	case *api.Change_DeleteDocument:
+		return nil, deleteDocument(s, k.DeleteDocument)
 	case *api.Change_PutRegistry:
 		return nil, s.putRegistry(k.PutRegistry)
 	case *api.Change_DeleteRegistry:
@@ -211,6 +215,11 @@ func (s *state) expect(e *api.Expect) error {
 		if d := s.deps.get(e.Id); d.GetKind() == e.Kind {
 			version, name = d.GetMeta().GetVersion(), d.GetName()
 		}
+	case kindDocument:
+		if err := needDocuments(s); err != nil {
+			return err
+		}
+		version = s.documents.get(e.Id).GetMeta().GetVersion()
 	case "task":
 		if t := s.tasks.Lookup(e.Id); t != 0 {
 			version = s.tasks.Ref(t).Version()

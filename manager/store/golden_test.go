@@ -21,7 +21,7 @@ import (
 )
 
 // The files under testdata/vN are written by the release that introduced that level and must be read for ever. Never write them anew:
-// -record only makes those of a level that has none. (Level 5 has had no release yet: until then its directory may be removed and
+// -record only makes those of a level that has none. (Level 6 has had no release yet: until then its directory may be removed and
 // recorded again.)
 var record = flag.Bool("record", false, "write the golden log and snapshot of the present feature level, if there are none")
 
@@ -106,6 +106,10 @@ func dump(s *store.Store) string {
 		for _, r := range tx.Registries() {
 			text(r)
 		}
+		tx.EachDocument("", func(d *api.Document) bool {
+			text(d)
+			return true
+		})
 		for _, k := range tx.Tasks() {
 			c := *k
 			c.Status, c.Attachments, c.HostPorts = nil, nil, nil
@@ -162,6 +166,8 @@ func writeGolden(t *testing.T, dir string) {
 	c.do(place(api.TaskID("moved", 1, "", 1), "n0"))
 	c.do(report(api.TaskID("moved", 1, "", 1), "n0", api.TaskShutdown))
 	c.do(&api.Change{Kind: &api.Change_MoveVolumes{MoveVolumes: &api.VolumeMove{Volumes: []string{"data"}, FromNode: "n0", ToNode: "n1"}}})
+	c.do(notes.Put("kept", note{"a"}), notes.Put("gone", note{"b"}))
+	c.do(notes.Expect("never", 0), notes.Delete("gone"))
 	var log, snapshot bytes.Buffer
 	for _, e := range c.loop.Log() {
 		_ = binary.Write(&log, binary.BigEndian, uint32(len(e)))

@@ -32,6 +32,7 @@ func (s *Store) Snapshot() func(io.Writer) error {
 		deps: st.deps.clone(), past: st.past.clone(), extra: st.extra.clone(), homes: st.homes.clone(), attachments: st.attachments.clone(),
 		imageNames: st.imageNames.clone(),
 		registries: st.registries.clone(),
+		documents:  st.documents.clone(),
 		cluster:    st.cluster, quarantine: st.alloc.Quarantine(),
 	}
 	return c.write
@@ -60,6 +61,7 @@ type frozen struct {
 	attachments table[string, *api.AttachmentRecord]
 	imageNames  table[string, *api.ImageNameRecord]
 	registries  table[string, *api.RegistryRecord]
+	documents   table[string, *api.Document]
 	quarantine  []*api.Quarantine
 }
 
@@ -101,6 +103,7 @@ func (f *frozen) write(w io.Writer) error {
 	each(f.registries, func(r *api.RegistryRecord) {
 		cw.put(&api.SnapshotChunk{Kind: &api.SnapshotChunk_Registry{Registry: r}})
 	})
+	each(f.documents, func(d *api.Document) { cw.put(&api.SnapshotChunk{Kind: &api.SnapshotChunk_Document{Document: d}}) })
 	for _, q := range f.quarantine {
 		cw.put(&api.SnapshotChunk{Kind: &api.SnapshotChunk_Quarantine{Quarantine: q}})
 	}
@@ -267,6 +270,8 @@ func (l *loader) load(n uint64, m *api.SnapshotChunk) error {
 		s.imageNames.put(k.ImageName.Name, k.ImageName)
 	case *api.SnapshotChunk_Registry:
 		s.registries.put(k.Registry.Host, k.Registry)
+	case *api.SnapshotChunk_Document:
+		s.documents.put(k.Document.Id, k.Document)
 	case *api.SnapshotChunk_VolumeHome:
 		h := k.VolumeHome
 		s.homes.put(homeKey{h.ServiceId, h.Slot, h.Volume}, h.NodeId)

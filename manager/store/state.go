@@ -30,6 +30,7 @@ type state struct {
 	attachments table[string, *api.AttachmentRecord]
 	imageNames  table[string, *api.ImageNameRecord] // by name
 	registries  table[string, *api.RegistryRecord]  // by host
+	documents   table[string, *api.Document]
 
 	pastSize  map[string]int // bytes by service
 	pastTotal int
@@ -62,6 +63,7 @@ func newState() *state {
 		attachments:  newTable[string, *api.AttachmentRecord](j, strings.Compare),
 		imageNames:   newTable[string, *api.ImageNameRecord](j, strings.Compare),
 		registries:   newTable[string, *api.RegistryRecord](j, strings.Compare),
+		documents:    newTable[string, *api.Document](j, strings.Compare),
 		attachedTo:   newTable[pair, struct{}](j, comparePair),
 		depNames:     map[depName]string{},
 		serviceNames: map[string]string{},

@@ -56,6 +56,9 @@ type ReadTx interface {
 	ImageNames() []*ImageName
 	Registry(host string) *Registry // the cluster's credential for a registry, nil: none
 	Registries() []*Registry
+	// Document and EachDocument are for Collection, which decodes.
+	Document(id string) *api.Document
+	EachDocument(prefix string, f func(*api.Document) bool)
 	// FindNode and the others below look an object up by id, name or unique prefix of the id, in docker's order. Not found and ambiguous are
 	// errdefs errors.
 	FindNode(ref string) (*Node, error)
@@ -91,6 +94,7 @@ const (
 	KindAttachment
 	KindImageName
 	KindRegistry
+	KindDocument
 	kinds // how many there are
 )
 

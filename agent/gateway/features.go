@@ -1,0 +1,37 @@
+package gateway
+
+import (
+	"encoding/json"
+	"io"
+	"net/http"
+	"strings"
+
+	"github.com/containerd/errdefs"
+
+	"skein/manager/api"
+	"skein/runtime/errkind"
+)
+
+// maxFeatureBody is that of a project with its secrets and configs.
+const maxFeatureBody = 3 << 20
+
+// featureKinds are the kinds of routes that the leader answers: see manager/feature.
+var featureKinds = []string{
+	"skein/certificates", "skein/configs", "skein/cron", "skein/decisions", "skein/deploys", "skein/load", "skein/routes", "skein/secrets", "skein/stacks",
+}
+
+func askLeader(c *call, m *Manager) (any, error) {
+	body, err := io.ReadAll(http.MaxBytesReader(c.w, c.r.Body, maxFeatureBody))
+	if err != nil {
+		return nil, errkind.Invalid("read the request, of at most %d bytes: %v", maxFeatureBody, err)
+	}
+	ask := m.Features.Write
+	if c.r.Method == http.MethodGet {
+		ask = m.Features.Read
+	}
+	reply, err := ask(c.r.Context(), &api.FeatureRequest{Route: c.route.Pattern(c.r.Method), Ref: c.route.Ref, Query: c.r.URL.RawQuery, Body: body})
+	if errdefs.IsNotImplemented(err) && strings.Contains(err.Error(), api.Features_ServiceDesc.ServiceName) {
+		return nil, errkind.NotBuilt("the leader is of an older version: %s", api.LevelAdvice)
+	}
+	return json.RawMessage(reply.GetJson()), err
+}

@@ -1,0 +1,92 @@
+// Package featurelabels checks the labels that configure the parts above services, such as routes and schedules.
+package featurelabels
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/containerd/errdefs"
+
+	"skein/manager/api"
+	"skein/manager/outbound"
+	"skein/runtime/errkind"
+)
+
+// group is a label, and all that begin with its name and a dot.
+type group struct {
+	name string
+	on   string // the kind of object
+	// check gets all labels of an object that has one of the group. It refuses those of the group that it does not know.
+	check func(labels map[string]string) error
+}
+
+var groups = []group{
+	{api.LabelFreeze, "service", single(api.LabelFreeze, onOrOff)},
+	{api.LabelFreeze, "cluster", single(api.LabelFreeze, onOrOff)},
+	{outbound.LabelAllow, "cluster", single(outbound.LabelAllow, func(v string) error { _, err := outbound.ParseAllowed(v); return err })},
+}
+
+func (g group) has(key string) bool { return key == g.name || strings.HasPrefix(key, g.name+".") }
+
+// single checks a group of one label.
+func single(name string, check func(value string) error) func(map[string]string) error {
+	return func(labels map[string]string) error {
+		for key := range labels {
+			if strings.HasPrefix(key, name+".") {
+				return fmt.Errorf("label %.100q is unknown: use %s", key, name)
+			}
+		}
+		if err := check(labels[name]); err != nil {
+			return fmt.Errorf("label %s=%.100q: %w", name, labels[name], err)
+		}
+		return nil
+	}
+}
+
+func onOrOff(v string) error {
+	if v != "on" && v != "off" {
+		return errkind.Invalid("want on or off")
+	}
+	return nil
+}
+
+// Has reports whether Check decides about a label of a kind of object.
+func Has(kind, key string) bool {
+	return slices.ContainsFunc(groups, func(g group) bool { return g.on == kind && g.has(key) })
+}
+
+// Names lists the groups of labels of a kind of object.
+func Names(kind string) (names []string) {
+	for _, g := range groups {
+		if g.on == kind {
+			names = append(names, g.name)
+		}
+	}
+	return names
+}
+
+// Check returns an error of the kind "invalid" for a label that is wrong.
+func Check(kind string, labels map[string]string) error {
+	keys := slices.Collect(maps.Keys(labels))
+	for _, g := range groups {
+		if g.on != kind || !slices.ContainsFunc(keys, g.has) {
+			continue
+		}
+		if err := g.check(labels); err != nil {
+			return errkind.Invalid("%v", err)
+		}
+	}
+	return nil
+}
+
+// CheckLevel refuses these labels while an older manager may lead, which would ignore them.
+func CheckLevel(kind string, labels map[string]string, level uint32) error {
+	for key := range labels {
+		if level < api.LevelDeploys && Has(kind, key) {
+			return api.Errorf(errdefs.ErrFailedPrecondition, "label %.100q needs feature level %d, the cluster has %d: "+api.LevelAdvice, key, api.LevelDeploys, level)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,107 @@
+// Package decision keeps what the cluster decided by itself, and makes an event of it on every manager.
+package decision
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"time"
+
+	"github.com/moby/moby/api/types/events"
+
+	"skein/manager/api"
+	"skein/manager/feature"
+	"skein/manager/loop"
+	"skein/manager/store"
+)
+
+const (
+	decisions store.Collection[api.Decision] = "decisions"
+
+	kept      = 1000
+	maxReason = 1000 // characters
+)
+
+// Record is the change that stores a decision. It belongs into the transaction that carries the decision out.
+func Record(d api.Decision) *api.Change {
+	d.Time, d.Reason = d.Time.UTC(), fmt.Sprintf("%.*s", maxReason, d.Reason)
+	return decisions.Put(fmt.Sprintf("%019d-%.6x", d.Time.UnixNano(), sha256.Sum256(fmt.Append(nil, d))), d)
+}
+
+// About is a decision about a service.
+func About(s *store.Service, now time.Time, action, reason string) api.Decision {
+	return api.Decision{Time: now, Action: action, Object: s.Name, ServiceID: s.Id, Stack: s.Spec.Labels[api.StackLabel], Reason: reason}
+}
+
+// Frozen reports whether the cluster, or the service if it is not nil, is to be left as it is.
+func Frozen(tx store.ReadTx, s *store.Service) bool {
+	return s != nil && s.Spec.Labels[api.LabelFreeze] == "on" || store.ClusterLabels(tx)[api.LabelFreeze] == "on"
+}
+
+// List returns the decisions that are kept, the oldest first.
+func List(tx store.ReadTx) []api.Decision {
+	list := []api.Decision{}
+	for _, d := range decisions.List(tx, "") {
+		list = append(list, d.Value)
+	}
+	return list
+}
+
+// New returns the feature that lists decisions and removes old ones.
+func New(env feature.Env) feature.Feature {
+	return feature.Feature{
+		Name: "decisions",
+		Lead: func(ctx context.Context) error { return loop.Run(ctx, env.Store, pruner{}) },
+		Routes: map[string]feature.Handler{"GET /skein/decisions": func(context.Context, feature.Request) (list any, _ error) {
+			env.Store.View(func(tx store.ReadTx) { list = List(tx) })
+			return list, nil
+		}},
+	}
+}
+
+type pruner struct{}
+
+func (pruner) Name() string        { return "decisions" }
+func (pruner) Kinds() []store.Kind { return []store.Kind{store.KindDocument} }
+
+// Step lets a tenth more pile up, so that not every decision costs a second entry.
+func (pruner) Step(tx store.ReadTx, _ loop.Keys, _ time.Time) (changes loop.Changes, _ time.Time) {
+	if names := decisions.Names(tx, ""); len(names) > kept+kept/10 {
+		for _, name := range names[:len(names)-kept] {
+			changes = append(changes, loop.Change{Txn: &api.Txn{Changes: []*api.Change{decisions.Delete(name)}}, Key: store.Key{Kind: store.KindDocument}})
+		}
+	}
+	return changes, time.Time{}
+}
+
+// Publish emits an event for each decision from now on, until ctx is done.
+func Publish(ctx context.Context, s *store.Store, emit func(events.Message)) {
+	since := time.Now() // the log is replayed at the start
+	w := s.Watch(store.KindDocument)
+	defer w.Close()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-w.C():
+		}
+		keys, _ := w.Take() // what came with a snapshot is no news
+		for _, k := range keys {
+			var d api.Decision
+			if name, ok := decisions.Name(k); ok {
+				s.View(func(tx store.ReadTx) { d = decisions.Get(tx, name).Value })
+			}
+			if !d.Time.Before(since) {
+				emit(event(d))
+			}
+		}
+	}
+}
+
+func event(d api.Decision) events.Message {
+	actor := events.Actor{ID: d.Object, Attributes: map[string]string{"name": d.Object, "reason": d.Reason}}
+	if d.Stack != "" {
+		actor.Attributes[api.StackLabel] = d.Stack
+	}
+	return events.Message{Type: "decision", Action: events.Action(d.Action), Actor: actor, Scope: "swarm", Time: d.Time.Unix(), TimeNano: d.Time.UnixNano()}
+}

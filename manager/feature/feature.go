@@ -1,0 +1,66 @@
+// Package feature is how the parts above services join a manager: deploys, routes, schedules and the like. Each has a package of its own,
+// keeps documents in the store, runs while the manager leads, and answers routes of the HTTP API.
+package feature
+
+import (
+	"context"
+	"log/slog"
+
+	"google.golang.org/grpc"
+
+	"skein/manager/api"
+	"skein/manager/store"
+)
+
+// Env is what a manager gives its features.
+type Env struct {
+	Store *store.Store
+	// Control changes objects with all checks, as a client does. api.WithAuthor names the user.
+	Control api.ControlClient
+	// Linearize returns when the store has all that was committed, and an error if this manager does not lead.
+	Linearize func(context.Context) error
+	// DialNode connects to a node's RpcAddr. The caller closes the connection.
+	DialNode func(addr string) (*grpc.ClientConn, error)
+	Log      *slog.Logger
+}
+
+// Feature is one part. All members but Name are optional.
+type Feature struct {
+	Name string
+	// Routes by pattern, such as "GET /skein/deploys/{id}". agent/gateway lists their kinds, and agent/access who may use them.
+	Routes map[string]Handler
+	// Lead runs for one term of this manager, from the moment when the cluster is at api.LevelDeploys until ctx is done.
+	Lead func(ctx context.Context) error
+	// Services are offered to nodes. Their methods need rows in manager/authz, and in manager/forward to run on the leader.
+	Services map[*grpc.ServiceDesc]any
+}
+
+// Run calls Lead once the cluster's feature level allows it.
+func (f Feature) Run(ctx context.Context, s *store.Store) error {
+	if f.Lead == nil {
+		return nil
+	}
+	ready := func(tx store.ReadTx) bool { return tx.Cluster().GetFeatureLevel() >= api.LevelDeploys }
+	if err := Await(ctx, s, ready, store.KindCluster); err != nil {
+		return err
+	}
+	return f.Lead(ctx)
+}
+
+// Await returns when done reports true, which it asks at once and after each change of an object of the kinds; or with the error of ctx.
+func Await(ctx context.Context, s *store.Store, done func(store.ReadTx) bool, kinds ...store.Kind) error {
+	w := s.Watch(kinds...)
+	defer w.Close()
+	for {
+		var ok bool
+		if s.View(func(tx store.ReadTx) { ok = done(tx) }); ok {
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-w.C():
+			w.Take()
+		}
+	}
+}

@@ -1,0 +1,21 @@
+package manager
+
+import (
+	"maps"
+
+	"skein/manager/api"
+	"skein/manager/decision"
+	"skein/manager/feature"
+)
+
+// addFeatures puts the parts above services together.
+func addFeatures(m *Manager) {
+	env := feature.Env{Store: m.store, Control: m.Control(), Linearize: group{m}.Linearize, DialNode: m.cfg.DialNode, Log: m.cfg.Logger}
+	m.features = []feature.Feature{
+		decision.New(env),
+	}
+	m.srv.local[&api.Features_ServiceDesc] = feature.NewServer(env, m.features...)
+	for _, f := range m.features {
+		maps.Copy(m.srv.local, f.Services)
+	}
+}
