@@ -42,7 +42,9 @@ var rules = map[string]rule{
 	"GET /skein/services/{id}/revisions": {allow: deploys("service")}, // their changes quote the environment
 	"POST /skein/services/{id}/rollback": {allow: rollBackService},
 
-	"GET /skein/decisions": {anyUser, showByStack},
+	"GET /skein/decisions":                {anyUser, showByStack},
+	"POST /skein/decisions/{id}/freeze":   {allow: deploys("service")},
+	"POST /skein/decisions/{id}/unfreeze": {allow: deploys("service")},
 
 	"GET /tasks":           {anyUser, showTask},
 	"GET /tasks/{id}":      {reads("task"), showTask},

@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 
+	"github.com/containerd/errdefs/pkg/errhttp"
 	"github.com/moby/moby/api/types/common"
 	"github.com/spf13/cobra"
 
@@ -116,5 +117,5 @@ func (a *app) request(cmd *cobra.Command, method, path string, header http.Heade
 	if resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusForbidden {
 		return nil, errkind.Denied("Error response from daemon: %s", e.Message)
 	}
-	return nil, errors.New("Error response from daemon: " + e.Message)
+	return nil, errkind.New(errhttp.ToNative(resp.StatusCode), "Error response from daemon: %s", e.Message)
 }

@@ -1,8 +1,26 @@
 package cli
 
-import "github.com/spf13/cobra"
+import (
+	"github.com/docker/cli/cli/command"
+	"github.com/spf13/cobra"
 
-// ownCommands are the verbs of Skein that talk to a daemon: a file per noun.
+	"skein/cmd/cli/cluster"
+	"skein/cmd/cli/daemon"
+)
+
+// ownCommands are the verbs of Skein that talk to a daemon: a file or a package per noun.
 func (a *app) ownCommands() []*cobra.Command {
-	return []*cobra.Command{a.doctorCommand(), a.netCommand(), a.rebalanceCommand(), a.registryCommand(), a.tokenCommand(), a.userCommand()}
+	return append(cluster.Commands(a.daemon()),
+		a.doctorCommand(),
+		a.netCommand(),
+		a.rebalanceCommand(),
+		a.registryCommand(),
+		a.tokenCommand(),
+		a.userCommand(),
+	)
+}
+
+// daemon is for commands in other packages.
+func (a *app) daemon() daemon.Client {
+	return daemon.Client{Ask: a.ask, Request: a.request, Docker: func(cmd *cobra.Command) (command.Cli, error) { return a.docker, a.initDocker(cmd) }}
 }

@@ -104,6 +104,9 @@ func validateOptions(a at, kind string, labels map[string]string) error {
 	return featurelabels.Check(kind, labels)
 }
 
+// ClusterOptions lists the names of the cluster's options.
+func ClusterOptions() []string { return strings.Split(optionNames(options(), onCluster), ", ") }
+
 func optionNames(known []option, kind string) string {
 	var names []string
 	for _, o := range known {

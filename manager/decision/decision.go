@@ -33,11 +33,6 @@ func About(s *store.Service, now time.Time, action, reason string) api.Decision 
 	return api.Decision{Time: now, Action: action, Object: s.Name, ServiceID: s.Id, Stack: s.Spec.Labels[api.StackLabel], Reason: reason}
 }
 
-// Frozen reports whether the cluster, or the service if it is not nil, is to be left as it is.
-func Frozen(tx store.ReadTx, s *store.Service) bool {
-	return s != nil && s.Spec.Labels[api.LabelFreeze] == "on" || store.ClusterLabels(tx)[api.LabelFreeze] == "on"
-}
-
 // List returns the decisions that are kept, the oldest first.
 func List(tx store.ReadTx) []api.Decision {
 	list := []api.Decision{}
@@ -52,10 +47,14 @@ func New(env feature.Env) feature.Feature {
 	return feature.Feature{
 		Name: "decisions",
 		Lead: func(ctx context.Context) error { return loop.Run(ctx, env.Store, pruner{}) },
-		Routes: map[string]feature.Handler{"GET /skein/decisions": func(context.Context, feature.Request) (list any, _ error) {
-			env.Store.View(func(tx store.ReadTx) { list = List(tx) })
-			return list, nil
-		}},
+		Routes: map[string]feature.Handler{
+			"POST /skein/decisions/{id}/freeze":   setFrozen(env.Store, true),
+			"POST /skein/decisions/{id}/unfreeze": setFrozen(env.Store, false),
+			"GET /skein/decisions": func(context.Context, feature.Request) (list any, _ error) {
+				env.Store.View(func(tx store.ReadTx) { list = List(tx) })
+				return list, nil
+			},
+		},
 	}
 }
 
