@@ -15,6 +15,7 @@ import (
 	"github.com/moby/moby/api/types/registry"
 	"github.com/moby/moby/api/types/swarm"
 	"github.com/moby/moby/api/types/system"
+	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"skein/manager/api"
 )
@@ -100,15 +101,18 @@ type Streams struct {
 }
 
 // Images is this node's images.
+// Platforms narrow a call to those variants of an image; one that is not on the node is not found.
 type Images interface {
 	ImagePull(ctx context.Context, ref string, auth *registry.AuthConfig, platform string, emit func(jsonstream.Message)) error
 	ImageList(ctx context.Context, all bool, f Filters) ([]image.Summary, error)
-	ImageInspect(ctx context.Context, ref string) (image.InspectResponse, error)
-	ImageHistory(ctx context.Context, ref string) ([]image.HistoryResponseItem, error)
+	ImageInspect(ctx context.Context, ref string, platform ...ocispec.Platform) (image.InspectResponse, error)
+	ImageHistory(ctx context.Context, ref string, platform ...ocispec.Platform) ([]image.HistoryResponseItem, error)
+	// ImageAttestations returns the in-toto statements about a variant: those of some predicate types, or all.
+	ImageAttestations(ctx context.Context, ref string, types []string, bodies bool, platform ...ocispec.Platform) ([]image.AttestationStatement, error)
 	ImageTag(ctx context.Context, ref, newRef string) error
-	ImageRemove(ctx context.Context, ref string, force bool) ([]image.DeleteResponse, error)
-	ImageLoad(ctx context.Context, r io.Reader, emit func(jsonstream.Message)) error
-	ImageSave(ctx context.Context, refs []string, w io.Writer) error
+	ImageRemove(ctx context.Context, ref string, force bool, only ...ocispec.Platform) ([]image.DeleteResponse, error)
+	ImageLoad(ctx context.Context, r io.Reader, emit func(jsonstream.Message), only ...ocispec.Platform) error
+	ImageSave(ctx context.Context, refs []string, w io.Writer, only ...ocispec.Platform) error
 	ImagePrune(ctx context.Context, f Filters) (image.PruneReport, error)
 	// RemoteTags asks a repository's registry for its tags.
 	RemoteTags(ctx context.Context, repository string, auth *registry.AuthConfig) ([]string, error)

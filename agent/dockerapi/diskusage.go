@@ -56,7 +56,7 @@ func (h *handlers) used(ctx context.Context, want func(system.DiskUsageObject) b
 	}
 	u.Images = slices.Clone(u.Images)
 	for i := range u.Images {
-		u.Images[i].Containers, u.Images[i].SharedSize = users[u.Images[i].ID], 0
+		u.Images[i].Containers, u.Images[i].SharedSize = max(u.Images[i].Containers, users[u.Images[i].ID]), 0 // the list counts those of all variants
 	}
 	if h.Volumes != nil && want(system.VolumeObject) {
 		if u.Volumes, err = h.Volumes.VolumesUsage(ctx); err != nil {

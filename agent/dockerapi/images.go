@@ -9,7 +9,6 @@ import (
 	"skein/agent/dockerapi/legacy"
 	"skein/runtime/errkind"
 
-	"github.com/containerd/platforms"
 	"github.com/distribution/reference"
 	"github.com/moby/moby/api/types/image"
 	"github.com/moby/moby/api/types/jsonstream"
@@ -24,7 +23,7 @@ func (h *handlers) imageRoutes() []route {
 		{"GET /images/get", h.imageSave},
 		{"POST /images/prune", h.imagePrune},
 		// Names of images have slashes, and net/http's patterns match a rest only at the end.
-		{"GET /images/{rest...}", byVerb(verbs{"json": h.imageInspect, "history": h.imageHistory, "get": h.imageSave, "attestations": unbuilt("image attestations")})},
+		{"GET /images/{rest...}", byVerb(verbs{"json": h.imageInspect, "history": h.imageHistory, "get": h.imageSave, "attestations": h.imageAttestations})},
 		{"POST /images/{rest...}", byVerb(verbs{"tag": h.imageTag, "push": h.imagePush})},
 		{"DELETE /images/{name...}", h.imageRemove},
 		{"GET /distribution/{rest...}", byVerb(verbs{"json": h.distribution})},
@@ -67,9 +66,12 @@ func (h *handlers) imageList(w http.ResponseWriter, r *http.Request) error {
 	if list == nil {
 		list = []image.Summary{}
 	}
-	if !boolQuery(q, "manifests") {
-		for i := range list {
+	for i := range list {
+		if !boolQuery(q, "manifests") {
 			list[i].Manifests = nil
+		}
+		if !boolQuery(q, "shared-size") {
+			list[i].SharedSize = -1
 		}
 	}
 	return writeJSON(w, http.StatusOK, legacy.Images(apiMinor(r), list))
@@ -140,15 +142,12 @@ func pullRef(name, tag string) (string, error) {
 }
 
 func (h *handlers) imageLoad(w http.ResponseWriter, r *http.Request) error {
-	for _, s := range r.URL.Query()["platform"] {
-		if want, err := parsePlatform(s); err != nil {
-			return err
-		} else if !platforms.Default().Match(want) {
-			return errkind.NotBuilt("loading the variant for %s is not built yet: without --platform the archive's variant for this machine is loaded, or its only one", platforms.Format(want))
-		}
+	only, err := platformsQuery(r, "platform")
+	if err != nil {
+		return err
 	}
 	p := &progress{w: w}
-	err := h.Images.ImageLoad(r.Context(), r.Body, p.emit)
+	err = h.Images.ImageLoad(r.Context(), r.Body, p.emit, only...)
 	p.begin() // Docker reports a bad archive in the stream, and SDKs look for it there
 	return p.finish(err)
 }
@@ -162,12 +161,11 @@ func (h *handlers) imageSave(w http.ResponseWriter, r *http.Request) error {
 	if len(refs) == 0 {
 		return errkind.Invalid("no images named: give at least one in the query, names=…")
 	}
-	for _, ref := range refs {
-		if err := h.hasPlatforms(r, "platform", ref); err != nil {
-			return err
-		}
+	only, err := platformsQuery(r, "platform")
+	if err != nil {
+		return err
 	}
-	return h.Images.ImageSave(r.Context(), refs, tarWriter{w})
+	return h.Images.ImageSave(r.Context(), refs, tarWriter{w}, only...)
 }
 
 // tarWriter sets the content type with the first byte.
@@ -195,20 +193,13 @@ func (h *handlers) imagePrune(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (h *handlers) imageInspect(w http.ResponseWriter, r *http.Request) error {
-	ref, err := pathRef(r, "name")
+	ref, only, err := variantsQuery(r, "platform")
 	if err != nil {
 		return err
 	}
-	ref = variantRef(r, h.Images, "platform", ref)
-	if err := h.hasPlatforms(r, "platform", ref); err != nil {
-		return err
-	}
-	img, err := h.Images.ImageInspect(r.Context(), ref)
+	img, err := h.Images.ImageInspect(r.Context(), ref, only...)
 	if err != nil {
 		return err
-	}
-	if r.URL.Query().Has("platform") && len(img.Manifests) > 0 {
-		img.Descriptor = &img.Manifests[0].Descriptor
 	}
 	if !boolQuery(r.URL.Query(), "manifests") {
 		img.Manifests = nil
@@ -221,15 +212,11 @@ func (h *handlers) imageInspect(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (h *handlers) imageHistory(w http.ResponseWriter, r *http.Request) error {
-	ref, err := pathRef(r, "name")
+	ref, only, err := variantsQuery(r, "platform")
 	if err != nil {
 		return err
 	}
-	ref = variantRef(r, h.Images, "platform", ref)
-	if err := h.hasPlatforms(r, "platform", ref); err != nil {
-		return err
-	}
-	hist, err := h.Images.ImageHistory(r.Context(), ref)
+	hist, err := h.Images.ImageHistory(r.Context(), ref, only...)
 	if err != nil {
 		return err
 	}
@@ -237,6 +224,22 @@ func (h *handlers) imageHistory(w http.ResponseWriter, r *http.Request) error {
 		hist = []image.HistoryResponseItem{}
 	}
 	return writeJSON(w, http.StatusOK, hist)
+}
+
+func (h *handlers) imageAttestations(w http.ResponseWriter, r *http.Request) error {
+	ref, only, err := variantsQuery(r, "platform")
+	if err != nil {
+		return err
+	}
+	if len(only) > 1 {
+		return errkind.Invalid("only one platform value is currently supported")
+	}
+	q := r.URL.Query()
+	list, err := h.Images.ImageAttestations(r.Context(), ref, strings.Fields(strings.Join(q["type"], " ")), boolQuery(q, "statement"), only...)
+	if err != nil {
+		return err
+	}
+	return writeJSON(w, http.StatusOK, list)
 }
 
 func (h *handlers) imageTag(w http.ResponseWriter, r *http.Request) error {
@@ -262,19 +265,11 @@ func (h *handlers) imageTag(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (h *handlers) imageRemove(w http.ResponseWriter, r *http.Request) error {
-	ref, err := pathRef(r, "name")
+	ref, only, err := variantsQuery(r, "platforms")
 	if err != nil {
 		return err
 	}
-	ref = variantRef(r, h.Images, "platforms", ref)
-	if err := h.hasPlatforms(r, "platforms", ref); err != nil {
-		return err
-	}
-	force := boolQuery(r.URL.Query(), "force")
-	if r.URL.Query().Has("platforms") && !force {
-		return errkind.Invalid("Content will be removed from all images referencing this variant. Use --force to force delete.")
-	}
-	gone, err := h.Images.ImageRemove(r.Context(), ref, force)
+	gone, err := h.Images.ImageRemove(r.Context(), ref, boolQuery(r.URL.Query(), "force"), only...)
 	if err != nil {
 		return err
 	}

@@ -3,55 +3,31 @@ package dockerapi
 import (
 	"encoding/json"
 	"net/http"
-	"slices"
 
-	"github.com/containerd/errdefs"
 	"github.com/containerd/platforms"
-	"github.com/moby/moby/api/types/image"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
-	"skein/manager/api"
 	"skein/runtime/errkind"
 )
 
-// hasPlatforms refuses a request whose query key asks for variants of an image other than the one that ref stands for.
-// One that would run in its place, such as linux/386 for linux/amd64, is another.
-func (h *handlers) hasPlatforms(r *http.Request, key, ref string) error {
+// platformsQuery reads all values of a query key.
+func platformsQuery(r *http.Request, key string) (out []ocispec.Platform, _ error) {
 	for _, s := range r.URL.Query()[key] {
-		want, err := parsePlatform(s)
+		p, err := parsePlatform(s)
 		if err != nil {
-			return err
+			return nil, err
 		}
-		img, err := h.Images.ImageInspect(r.Context(), ref)
-		if err != nil {
-			return err
-		}
-		have := ocispec.Platform{OS: img.Os, Architecture: img.Architecture, Variant: img.Variant}
-		if !platforms.OnlyStrict(want).Match(platforms.Normalize(have)) {
-			fix := "pull it with --platform first"
-			if r.Method == http.MethodDelete {
-				fix = "there is nothing to remove"
-			}
-			return api.Errorf(errdefs.ErrNotFound, "image %s is here for %s, not for %s: %s", ref, platforms.Format(have), platforms.Format(want), fix)
-		}
+		out = append(out, p)
 	}
-	return nil
+	return out, nil
 }
 
-// variantRef returns a reference to the local variant of ref that the query key asks for. If there is no other, that is ref.
-func variantRef(r *http.Request, images Images, key, ref string) string {
-	want, err := parsePlatform(r.URL.Query().Get(key))
-	if err != nil {
-		return ref
+// variantsQuery reads the image that the path names and the platforms that the query asks for.
+func variantsQuery(r *http.Request, key string) (ref string, only []ocispec.Platform, err error) {
+	if ref, err = pathRef(r, "name"); err == nil {
+		only, err = platformsQuery(r, key)
 	}
-	img, _ := images.ImageInspect(r.Context(), ref) // hasPlatforms reports both errors
-	i := slices.IndexFunc(img.Manifests, func(m image.ManifestSummary) bool {
-		return m.ImageData != nil && platforms.OnlyStrict(want).Match(m.ImageData.Platform)
-	})
-	if i <= 0 { // the first is the image itself
-		return ref
-	}
-	return img.Manifests[i].ID
+	return ref, only, err
 }
 
 // parsePlatform reads docker's JSON of a platform, or OS/ARCH.

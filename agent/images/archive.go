@@ -7,11 +7,12 @@ import (
 	"github.com/distribution/reference"
 	"github.com/moby/moby/api/types/events"
 	"github.com/moby/moby/api/types/jsonstream"
+	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 )
 
 // ImageLoad implements dockerapi.Images.
-func (b *Backend) ImageLoad(ctx context.Context, r io.Reader, emit func(jsonstream.Message)) error {
-	list, err := b.Store.Load(ctx, r)
+func (b *Backend) ImageLoad(ctx context.Context, r io.Reader, emit func(jsonstream.Message), only ...ocispec.Platform) error {
+	list, err := b.Store.Load(ctx, r, only...)
 	for _, img := range list { // the ones before an error are here
 		if len(img.Tags) == 0 {
 			emit(jsonstream.Message{Stream: "Loaded image ID: " + img.ID.String() + "\n"})
@@ -25,7 +26,7 @@ func (b *Backend) ImageLoad(ctx context.Context, r io.Reader, emit func(jsonstre
 }
 
 // ImageSave implements dockerapi.Images: one archive that is an OCI layout and docker's own format at once.
-func (b *Backend) ImageSave(ctx context.Context, refs []string, w io.Writer) error {
+func (b *Backend) ImageSave(ctx context.Context, refs []string, w io.Writer, only ...ocispec.Platform) error {
 	var names []string
 	for _, ref := range refs {
 		found, err := b.namesToSave(ctx, ref)
@@ -34,7 +35,7 @@ func (b *Backend) ImageSave(ctx context.Context, refs []string, w io.Writer) err
 		}
 		names = append(names, found...)
 	}
-	return b.Store.Save(ctx, w, names)
+	return b.Store.Save(ctx, w, names, only...)
 }
 
 // namesToSave is what ref means to a save: a repository without a tag stands for all its tags.

@@ -147,7 +147,7 @@ func (c *Cleanup) removable(ctx context.Context, now time.Time) ([]candidate, er
 		if err != nil {
 			return nil, err
 		}
-		if len(uses[img.ID.String()]) > 0 {
+		if uses.count(img) > 0 {
 			for _, r := range repositories {
 				inUse[r] = cleanupRollback
 			}

@@ -2,6 +2,7 @@ package images
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/distribution/reference"
@@ -10,28 +11,29 @@ import (
 	"github.com/moby/moby/api/types/storage"
 	"github.com/opencontainers/go-digest"
 	"github.com/opencontainers/image-spec/identity"
+	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
 	store "skein/runtime/image"
 )
 
 // ImageInspect implements dockerapi.Images.
-func (b *Backend) ImageInspect(ctx context.Context, ref string) (image.InspectResponse, error) {
-	img, err := b.get(ctx, ref)
+func (b *Backend) ImageInspect(ctx context.Context, ref string, platform ...ocispec.Platform) (image.InspectResponse, error) {
+	whole, img, err := b.variant(ctx, ref, platform)
 	if err != nil {
 		return image.InspectResponse{}, err
 	}
 	c, target := img.Config, img.Target
+	if len(platform) > 0 {
+		p := img.Platform()
+		target = img.Manifest
+		target.Platform = &p
+	}
 	out := image.InspectResponse{
 		ID: img.ID.String(), RepoTags: orEmpty(img.Tags), RepoDigests: orEmpty(img.Digests), Author: c.Author,
 		Architecture: c.Architecture, Variant: c.Variant, Os: c.OS, OsVersion: c.OSVersion, Size: img.Size, Descriptor: &target,
 		Config: &dockerspec.DockerOCIImageConfig{ImageConfig: c.Config, DockerOCIImageConfigExt: img.Docker},
 		RootFS: image.RootFS{Type: c.RootFS.Type}, GraphDriver: &storage.DriverData{Name: b.parts.SnapshotterName, Data: map[string]string{}},
-		Metadata: image.Metadata{LastTagTime: b.lastTagTime(ctx, img)}, Manifests: manifests(img, nil),
-	}
-	for _, v := range img.Variants {
-		if v.Local != nil && v.Local.ID != img.ID {
-			out.Manifests = append(out.Manifests, manifests(*v.Local, nil)...)
-		}
+		Metadata: image.Metadata{LastTagTime: b.lastTagTime(ctx, img)}, Manifests: manifests(whole, nil),
 	}
 	if !img.Created.IsZero() {
 		out.Created = img.Created.Format(time.RFC3339Nano)
@@ -60,15 +62,12 @@ func (b *Backend) lastTagTime(ctx context.Context, img store.Image) (last time.T
 }
 
 // ImageHistory implements dockerapi.Images: the image's instructions, newest first, with the size of what each added.
-func (b *Backend) ImageHistory(ctx context.Context, ref string) ([]image.HistoryResponseItem, error) {
-	img, err := b.get(ctx, ref)
+func (b *Backend) ImageHistory(ctx context.Context, ref string, platform ...ocispec.Platform) ([]image.HistoryResponseItem, error) {
+	_, img, err := b.variant(ctx, ref, platform)
 	if err != nil {
 		return nil, err
 	}
-	layers, err := b.layers(ctx, img)
-	if err != nil {
-		return nil, err
-	}
+	layers := img.LayerSizes
 	out := make([]image.HistoryResponseItem, len(img.Config.History))
 	for i, h := range img.Config.History {
 		item := image.HistoryResponseItem{ID: "<missing>", CreatedBy: h.CreatedBy, Comment: h.Comment, Tags: []string{}}
@@ -76,7 +75,7 @@ func (b *Backend) ImageHistory(ctx context.Context, ref string) ([]image.History
 			item.Created = h.Created.Unix()
 		}
 		if !h.EmptyLayer && len(layers) > 0 {
-			item.Size, layers = layers[0].size, layers[1:]
+			item.Size, layers = layers[0], layers[1:]
 		}
 		out[len(out)-1-i] = item
 	}
@@ -86,23 +85,13 @@ func (b *Backend) ImageHistory(ctx context.Context, ref string) ([]image.History
 	return out, nil
 }
 
-// layer is an unpacked layer: its chain ID and the bytes of its files.
-type layer struct {
-	id   digest.Digest
-	size int64
-}
-
-// layers lists the image's layers, lowest first.
-func (b *Backend) layers(ctx context.Context, img store.Image) ([]layer, error) {
-	ctx = b.parts.Context(ctx)
-	chain := identity.ChainIDs(append([]digest.Digest(nil), img.Config.RootFS.DiffIDs...)) // it writes into what it is given
-	out := make([]layer, len(chain))
-	for i, id := range chain {
-		u, err := b.parts.Snapshots.Usage(ctx, id.String())
-		if err != nil {
-			return nil, err
+// layers returns the unpacked bytes of the layers of an image and its siblings, by chain ID.
+func layers(img store.Image) map[digest.Digest]int64 {
+	out := map[digest.Digest]int64{}
+	for _, v := range withSiblings(img) {
+		for i, id := range identity.ChainIDs(slices.Clone(v.Config.RootFS.DiffIDs)) { // it writes into what it is given
+			out[id] = v.LayerSizes[i]
 		}
-		out[i] = layer{id, u.Size}
 	}
-	return out, nil
+	return out
 }

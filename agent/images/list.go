@@ -10,6 +10,7 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/distribution/reference"
 	"github.com/moby/moby/api/types/image"
+	"github.com/opencontainers/go-digest"
 
 	"skein/agent/dockerapi"
 	"skein/manager/api"
@@ -31,30 +32,33 @@ func (b *Backend) ImageList(ctx context.Context, _ bool, f dockerapi.Filters) ([
 	if err != nil {
 		return nil, err
 	}
+	sizes, sharers := make([]map[digest.Digest]int64, len(list)), map[digest.Digest]int{}
+	for i, img := range list {
+		sizes[i] = layers(img)
+		for id := range sizes[i] {
+			sharers[id]++
+		}
+	}
 	out := []image.Summary{}
-	for _, img := range list {
+	for i, img := range list {
 		if !keep(&img) {
 			continue
 		}
+		var size, shared int64
+		for id, n := range sizes[i] {
+			size += n
+			if sharers[id] > 1 {
+				shared += n
+			}
+		}
 		target := img.Target
 		out = append(out, image.Summary{
-			ID: img.ID.String(), RepoTags: orEmpty(img.Tags), RepoDigests: orEmpty(img.Digests), Created: img.Created.Unix(), Size: img.Size,
-			ParentID: b.ImageParent(ctx, img.ID.String()), SharedSize: -1, Labels: img.Labels, Containers: int64(len(uses[img.ID.String()])), Descriptor: &target,
-			Manifests: manifests(img, uses[img.ID.String()]),
+			ID: img.ID.String(), RepoTags: orEmpty(img.Tags), RepoDigests: orEmpty(img.Digests), Created: img.Created.Unix(), Size: size,
+			ParentID: b.ImageParent(ctx, img.ID.String()), SharedSize: shared, Labels: img.Labels, Containers: int64(uses.count(img)), Descriptor: &target,
+			Manifests: manifests(img, uses),
 		})
 	}
 	return out, nil
-}
-
-// manifests describes the variant that is unpacked here. Docker's CLI 29 takes sizes and use of an image from it.
-func manifests(img store.Image, users []user) []image.ManifestSummary {
-	data := &image.ImageProperties{Platform: img.Config.Platform, Containers: []string{}}
-	for _, u := range users {
-		data.Containers = append(data.Containers, u.id)
-	}
-	m := image.ManifestSummary{ID: img.Manifest.Digest.String(), Descriptor: img.Manifest, Available: true, Kind: image.ManifestKindImage, ImageData: data}
-	data.Size.Unpacked, m.Size.Content, m.Size.Total = img.Size, img.ContentSize, img.Size+img.ContentSize
-	return []image.ManifestSummary{m}
 }
 
 func orEmpty(s []string) []string {
@@ -167,13 +171,24 @@ type user struct {
 	active bool
 }
 
+// usage has the containers of each image ID.
+type usage map[string][]user
+
+// count returns how many containers an image and its siblings have.
+func (u usage) count(img store.Image) (n int) {
+	for _, v := range withSiblings(img) {
+		n += len(u[v.ID.String()])
+	}
+	return n
+}
+
 // uses lists the containers of each image.
-func (b *Backend) uses(ctx context.Context) (map[string][]user, error) {
+func (b *Backend) uses(ctx context.Context) (usage, error) {
 	list, err := b.Containers.ContainerList(ctx, dockerapi.ListOptions{All: true})
 	if err != nil {
 		return nil, err
 	}
-	out := map[string][]user{}
+	out := usage{}
 	for _, c := range list {
 		active := slices.Contains([]string{"running", "paused"}, strings.ToLower(string(c.State)))
 		out[c.ImageID] = append(out[c.ImageID], user{c.ID, active})

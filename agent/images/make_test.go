@@ -276,7 +276,7 @@ func TestRoutes(t *testing.T) {
 		{"DELETE", "/images/old:1?force=1&platforms=linux/amd64", "", `{"message":"image old:1 is here for linux/386, not for linux/amd64`},
 		{"DELETE", "/images/old:1?force=1&platforms=linux/386", "", `[{"Untagged":"old:1"}`},
 		{"GET", "/images/imp:2/json?platform=linux/" + runtime.GOARCH, "", `{"Id":"sha256:`},
-		{"POST", "/images/load?platform=linux/s390x", "", `{"message":"loading the variant for linux/s390x`},
+		{"POST", "/images/load?platform=a/b/c/d", "", `{"message":"invalid platform`},
 	} {
 		var body io.Reader = strings.NewReader(tc.body)
 		if strings.HasPrefix(tc.path, "/images/create") {

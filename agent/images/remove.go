@@ -11,6 +11,7 @@ import (
 	"github.com/moby/moby/api/types/events"
 	"github.com/moby/moby/api/types/image"
 	"github.com/moby/moby/api/types/mount"
+	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"skein/agent/dockerapi"
 	"skein/manager/api"
@@ -43,13 +44,26 @@ func (b *Backend) emitImage(id, name string, action events.Action) {
 }
 
 // ImageRemove implements dockerapi.Images: it takes a name away, and the image with its last one.
-func (b *Backend) ImageRemove(ctx context.Context, ref string, force bool) ([]image.DeleteResponse, error) {
+func (b *Backend) ImageRemove(ctx context.Context, ref string, force bool, only ...ocispec.Platform) ([]image.DeleteResponse, error) {
 	img, err := b.get(ctx, ref)
 	if err != nil {
 		return nil, err
 	}
-	names := b.namesOf(ctx, ref, img)
-	if err := b.checkUnused(ctx, ref, img, names, force); err != nil {
+	chosen, err := img.Select(only...)
+	if err != nil {
+		return nil, fmt.Errorf("image %s %w: there is nothing to remove", ref, err)
+	}
+	if len(only) > 0 && !force {
+		return nil, errkind.Invalid("Content will be removed from all images referencing this variant. Use --force to force delete.")
+	}
+	if len(chosen) < len(img.Local()) {
+		return b.removeVariants(ctx, ref, chosen, force)
+	}
+	names, lost := b.namesOf(ctx, ref, img), withSiblings(img)
+	if byID := strings.HasPrefix(img.ID.Encoded(), strings.TrimPrefix(ref, "sha256:")); !byID && len(img.Tags) > len(names) {
+		lost = b.lostSiblings(ctx, img, names)
+	}
+	if err := b.checkUnused(ctx, ref, lost, force); err != nil {
 		return nil, err
 	}
 	out := []image.DeleteResponse{}
@@ -65,6 +79,10 @@ func (b *Backend) ImageRemove(ctx context.Context, ref string, force bool) ([]im
 		if err != nil {
 			return out, err
 		}
+	}
+	// Several variants have no common ID. Docker reports their index.
+	if i := slices.IndexFunc(out, func(r image.DeleteResponse) bool { return r.Deleted != "" }); i >= 0 && len(img.Siblings) > 0 {
+		out = append(out[:i], image.DeleteResponse{Deleted: img.Target.Digest.String()})
 	}
 	return out, nil
 }
@@ -113,22 +131,23 @@ func tagsIn(n reference.Named, img store.Image) []string {
 	})
 }
 
-// checkUnused refuses to delete the image of a container. With other names left nothing is deleted.
-func (b *Backend) checkUnused(ctx context.Context, ref string, img store.Image, names []string, force bool) error {
-	byID := strings.HasPrefix(img.ID.Encoded(), strings.TrimPrefix(ref, "sha256:"))
-	if !byID && len(img.Tags) > len(names) {
+// checkUnused refuses to delete the image of a container.
+func (b *Backend) checkUnused(ctx context.Context, ref string, lost []store.Image, force bool) error {
+	if len(lost) == 0 {
 		return nil
 	}
 	uses, err := b.uses(ctx)
 	if err != nil {
 		return err
 	}
-	for _, u := range uses[img.ID.String()] {
-		if u.active {
-			return api.Errorf(errdefs.ErrConflict, "conflict: unable to delete %s (cannot be forced) - image is being used by running container %s", ref, u.id[:12])
-		}
-		if !force {
-			return api.Errorf(errdefs.ErrConflict, "conflict: unable to remove repository reference %q (must force) - container %s is using its referenced image %s", ref, u.id[:12], img.ID.Encoded()[:12])
+	for _, img := range lost {
+		for _, u := range uses[img.ID.String()] {
+			if u.active {
+				return api.Errorf(errdefs.ErrConflict, "conflict: unable to delete %s (cannot be forced) - image is being used by running container %s", ref, u.id[:12])
+			}
+			if !force {
+				return api.Errorf(errdefs.ErrConflict, "conflict: unable to remove repository reference %q (must force) - container %s is using its referenced image %s", ref, u.id[:12], img.ID.Encoded()[:12])
+			}
 		}
 	}
 	return nil
@@ -175,7 +194,7 @@ func (b *Backend) ImagePrune(ctx context.Context, f dockerapi.Filters) (image.Pr
 	}
 	for _, img := range list {
 		named := len(img.Tags)+len(img.Digests) > 0
-		if len(uses[img.ID.String()]) > 0 || named && (dangling || !given) || !f.MatchLabels(img.Labels) || !before.IsZero() && img.Created.After(before) {
+		if uses.count(img) > 0 || named && (dangling || !given) || !f.MatchLabels(img.Labels) || !before.IsZero() && img.Created.After(before) {
 			continue
 		}
 		gone, freed, err := b.delete(ctx, img)
@@ -193,15 +212,11 @@ func (b *Backend) ImagePrune(ctx context.Context, f dockerapi.Filters) (image.Pr
 
 // delete removes an unused image with all its names. freed is the bytes of layers that no other image has.
 func (b *Backend) delete(ctx context.Context, img store.Image) (gone []image.DeleteResponse, freed int64, err error) {
-	layers, err := b.layers(ctx, img)
-	if err != nil {
-		return nil, 0, err
-	}
 	// Names in several repositories need force. Should a container be made of the image at this moment, it loses its names only.
 	gone, err = b.remove(ctx, img, img.ID.String(), len(img.Digests) > 1)
-	for _, l := range layers {
-		if slices.ContainsFunc(gone, func(r image.DeleteResponse) bool { return r.Deleted == l.id.String() }) {
-			freed += l.size
+	for id, size := range layers(img) {
+		if slices.ContainsFunc(gone, func(r image.DeleteResponse) bool { return r.Deleted == id.String() }) {
+			freed += size
 		}
 	}
 	return gone, freed, err

@@ -10,6 +10,7 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/containerd/platforms"
 	"github.com/distribution/reference"
+	"github.com/moby/moby/api/types/image"
 	"github.com/moby/moby/api/types/jsonstream"
 	"github.com/moby/moby/api/types/registry"
 	"github.com/opencontainers/go-digest"
@@ -26,6 +27,14 @@ const nameTimeout = 5 * time.Second
 // "load", "tag", "push". The image must be in this node's store. Outside a cluster, and while no manager answers, it does nothing: the name is good
 // on this node.
 func (s *Share) SetName(ctx context.Context, name string, target ocispec.Descriptor, how string) {
+	var available []ocispec.Platform
+	if target.Platform != nil {
+		available = append(available, *target.Platform)
+	}
+	s.setName(ctx, name, target, available, how)
+}
+
+func (s *Share) setName(ctx context.Context, name string, target ocispec.Descriptor, available []ocispec.Platform, how string) {
 	s.Changed()
 	cluster, _ := s.joined()
 	if cluster == nil {
@@ -38,8 +47,8 @@ func (s *Share) SetName(ctx context.Context, name string, target ocispec.Descrip
 		return // in no cluster
 	}
 	rec := &api.ImageNameRecord{Name: name, Digest: target.Digest.String(), MediaType: target.MediaType, Size: target.Size, How: how}
-	if target.Platform != nil {
-		rec.Platforms = []string{platforms.Format(*target.Platform)}
+	for _, p := range available {
+		rec.Platforms = append(rec.Platforms, platforms.Format(p))
 	}
 	reply, err := client.SetImageName(ctx, &api.SetImageNameRequest{NodeId: node, Name: rec})
 	switch {
@@ -84,23 +93,32 @@ func (n Named) announce(ctx context.Context, name, how string) {
 	if err != nil || img.Descriptor == nil {
 		return
 	}
-	target := *img.Descriptor
-	target.Platform = &ocispec.Platform{OS: img.Os, Architecture: img.Architecture, Variant: img.Variant}
-	n.share.SetName(ctx, name, target, how)
+	n.share.setName(ctx, name, *img.Descriptor, localPlatforms(img), how)
+}
+
+// localPlatforms returns the platforms for which other nodes can get the image from this one.
+func localPlatforms(img image.InspectResponse) []ocispec.Platform {
+	out := []ocispec.Platform{{OS: img.Os, Architecture: img.Architecture, Variant: img.Variant}}
+	for i, m := range img.Manifests {
+		if i > 0 && m.Available && m.ImageData != nil { // the first is the image itself
+			out = append(out, m.ImageData.Platform)
+		}
+	}
+	return out
 }
 
 // loadedImage begins docker's line for each name that an archive brought.
 const loadedImage = "Loaded image: "
 
 // ImageLoad reads an archive; its names are good in the whole cluster.
-func (n Named) ImageLoad(ctx context.Context, r io.Reader, emit func(jsonstream.Message)) error {
+func (n Named) ImageLoad(ctx context.Context, r io.Reader, emit func(jsonstream.Message), only ...ocispec.Platform) error {
 	var names []string
 	err := n.Images.ImageLoad(ctx, r, func(m jsonstream.Message) {
 		if name, ok := strings.CutPrefix(m.Stream, loadedImage); ok {
 			names = append(names, strings.TrimSpace(name))
 		}
 		emit(m)
-	})
+	}, only...)
 	for _, name := range names {
 		n.announce(ctx, name, "load")
 	}
@@ -135,13 +153,7 @@ func (n Named) Distribution(ctx context.Context, ref string, auth *registry.Auth
 		return out, nil
 	}
 	if img, e := n.ImageInspect(ctx, ref); e == nil && img.Descriptor != nil {
-		here := []ocispec.Platform{{OS: img.Os, Architecture: img.Architecture, Variant: img.Variant}}
-		for i, m := range img.Manifests {
-			if i > 0 { // variants that were pulled before
-				here = append(here, m.ImageData.Platform)
-			}
-		}
-		return registry.DistributionInspect{Descriptor: *img.Descriptor, Platforms: here}, nil
+		return registry.DistributionInspect{Descriptor: *img.Descriptor, Platforms: localPlatforms(img)}, nil
 	}
 	if rec != nil {
 		return inspect(rec), nil

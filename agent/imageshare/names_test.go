@@ -49,7 +49,7 @@ func (o own) Distribution(context.Context, string, *registry.AuthConfig) (regist
 	return registry.DistributionInspect{Descriptor: ocispec.Descriptor{Digest: o.registry}}, nil
 }
 
-func (o own) ImageInspect(context.Context, string) (image.InspectResponse, error) {
+func (o own) ImageInspect(context.Context, string, ...ocispec.Platform) (image.InspectResponse, error) {
 	if o.here == "" {
 		return image.InspectResponse{}, errdefs.ErrNotFound
 	}

@@ -45,7 +45,7 @@ func (i *images) ImageTag(_ context.Context, ref, newRef string) error {
 	return nil
 }
 
-func (i *images) ImageRemove(_ context.Context, ref string, _ bool) ([]image.DeleteResponse, error) {
+func (i *images) ImageRemove(_ context.Context, ref string, _ bool, _ ...ocispec.Platform) ([]image.DeleteResponse, error) {
 	i.did = append(i.did, "rm "+ref)
 	return nil, nil
 }

@@ -8,16 +8,13 @@ import (
 	"fmt"
 	"io"
 	"path"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/containerd/containerd/v2/core/content"
 	"github.com/containerd/containerd/v2/core/images"
-	"github.com/containerd/containerd/v2/core/images/archive"
 	"github.com/containerd/errdefs"
-	"github.com/containerd/platforms"
 	"github.com/distribution/reference"
 	"github.com/opencontainers/go-digest"
 	specs "github.com/opencontainers/image-spec/specs-go"
@@ -33,20 +30,20 @@ const (
 )
 
 // Load implements Store.
-func (s *store) Load(ctx context.Context, r io.Reader) ([]Image, error) {
+func (s *store) Load(ctx context.Context, r io.Reader, only ...ocispec.Platform) ([]Image, error) {
 	ctx, done, err := s.lease(s.scope(ctx))
 	if err != nil {
 		return nil, fmt.Errorf("load images: %w", err)
 	}
 	defer done()
-	imgs, err := s.load(ctx, r)
+	imgs, err := s.load(ctx, r, only)
 	if err != nil {
 		return imgs, fmt.Errorf("load images: %w", diskError(s.root, err))
 	}
 	return imgs, nil
 }
 
-func (s *store) load(ctx context.Context, r io.Reader) ([]Image, error) {
+func (s *store) load(ctx context.Context, r io.Reader, only []ocispec.Platform) ([]Image, error) {
 	in := &importer{s: s, blobs: map[string]ocispec.Descriptor{}, links: map[string]string{}, prefix: "load-" + strconv.FormatInt(time.Now().UnixNano(), 36) + "-"}
 	plain, err := layer.Decompress(r)
 	if err != nil {
@@ -62,14 +59,10 @@ func (s *store) load(ctx context.Context, r io.Reader) ([]Image, error) {
 	}
 	var out []Image
 	for _, f := range found {
-		d, err := s.choose(ctx, source{host: "archive"}, f.target, s.variants(ctx, f.target), "any platform")
+		d, err := adopt(ctx, s, f.target, only)
 		if err != nil {
 			return out, err
 		}
-		if err := s.assemble(ctx, source{host: "archive"}, d, func(Progress) {}); err != nil {
-			return out, err
-		}
-		s.details.drop()
 		if err := s.nameLoaded(ctx, f); err != nil {
 			return out, err
 		}
@@ -84,45 +77,6 @@ func (s *store) load(ctx context.Context, r io.Reader) ([]Image, error) {
 		out = append(out, img)
 	}
 	return out, nil
-}
-
-// variants takes those of an index that are here, this machine's before others: an archive may hold one of them.
-func (s *store) variants(ctx context.Context, target ocispec.Descriptor) platforms.MatchComparer {
-	all := hostFirst{platforms.Default()}
-	if !images.IsIndexType(target.MediaType) {
-		return all
-	}
-	b, err := s.document(ctx, target)
-	if err != nil {
-		return all // choose says what is wrong
-	}
-	e, err := decodeManifest(target, b)
-	if err != nil {
-		return all
-	}
-	var here []ocispec.Platform
-	for _, m := range e.Manifests {
-		if _, err := s.content.Info(ctx, m.Digest); err == nil && m.Platform != nil {
-			here = append(here, *m.Platform)
-		}
-	}
-	if len(here) == 0 {
-		return all
-	}
-	return someFirst{all, here}
-}
-
-// someFirst is hostFirst for some platforms alone.
-type someFirst struct {
-	hostFirst
-	platforms []ocispec.Platform
-}
-
-// Match implements platforms.Matcher.
-func (f someFirst) Match(p ocispec.Platform) bool {
-	return slices.ContainsFunc(f.platforms, func(o ocispec.Platform) bool {
-		return platforms.Format(platforms.Normalize(o)) == platforms.Format(platforms.Normalize(p))
-	})
 }
 
 // nameLoaded gives a loaded image its name, or keeps it without one.
@@ -301,11 +255,7 @@ func named(name string, target ocispec.Descriptor) (archived, error) {
 
 // fromDocker makes the manifests that docker's older format does not have.
 func (in *importer) fromDocker(ctx context.Context) ([]archived, error) {
-	var list []struct {
-		Config   string
-		RepoTags []string
-		Layers   []string
-	}
+	var list []dockerImage
 	if err := json.Unmarshal(in.manifest, &list); err != nil {
 		return nil, kind(errdefs.ErrInvalidArgument, "manifest.json: %v", err)
 	}
@@ -377,44 +327,4 @@ func (s *store) layerType(ctx context.Context, d ocispec.Descriptor) (string, er
 		return "", err
 	}
 	return layer.MediaType(head[:n]), nil
-}
-
-// Save implements Store. Of an image for several platforms, the one that is here is written.
-func (s *store) Save(ctx context.Context, w io.Writer, refs []string) error {
-	ctx, done, err := s.lease(s.scope(ctx))
-	if err != nil {
-		return fmt.Errorf("save images: %w", err)
-	}
-	defer done()
-	opts := []archive.ExportOpt{archive.WithSkipMissing(s.content)}
-	var found []*entry
-	var names [][]string
-	var here []ocispec.Platform
-	for _, ref := range refs {
-		e, record, err := s.find(ctx, ref)
-		if err != nil {
-			return wrap("save", ref, err)
-		}
-		found, names = append(found, e), append(names, nil)
-		if _, tag, _ := splitRecord(record); tag != "" {
-			names[len(names)-1] = []string{record}
-		}
-		if p := platforms.Normalize(e.img.Config.Platform); !slices.ContainsFunc(here, func(o ocispec.Platform) bool { return platforms.Format(o) == platforms.Format(p) }) {
-			here = append(here, p)
-		}
-	}
-	if len(refs) == 0 {
-		return kind(errdefs.ErrInvalidArgument, "save images: none named")
-	}
-	for i, e := range found {
-		target := e.img.Target
-		if len(here) > 1 { // the exporter would look for the same variant in every index
-			target = e.details.manifest
-		}
-		opts = append(opts, archive.WithManifest(target, names[i]...))
-	}
-	if err := archive.Export(ctx, s.content, w, append(opts, archive.WithPlatform(platforms.Any(here...)))...); err != nil {
-		return fmt.Errorf("save images: %w", err)
-	}
-	return nil
 }

@@ -28,10 +28,15 @@ type Image struct {
 	Docker dockerspec.DockerOCIImageConfigExt
 	Labels map[string]string
 
-	Manifest    ocispec.Descriptor // of the variant that is unpacked
+	Manifest    ocispec.Descriptor // of the variant that the other fields describe
 	ContentSize int64              // bytes of that manifest, its config and its packed layers
-	// Variants are all that the index lists, if Get was given a name of that index. An ID means one variant alone.
+	LayerSizes  []int64            // unpacked bytes of each layer; 0 while it is packed
+	// Variants are all that Target lists, if it is an index.
 	Variants []Variant
+	// Siblings are the other local variants that go when the image is removed. List shows none of them; Get finds them by their IDs.
+	Siblings []Image
+
+	byID bool
 }
 
 // Auth is a registry credential.
@@ -58,7 +63,7 @@ type PullOptions struct {
 // and the registry: "pull 127.0.0.1:5000/web:v9: not found in registry 127.0.0.1:5000: check the name and tag".
 type Store interface {
 	// Pull fetches ref (any form docker accepts; @digest allowed), verifies digests, unpacks, and tags it. Concurrent pulls of one
-	// image share the work.
+	// image share the work. The result is the variant that was pulled; the name keeps those that it had.
 	Pull(ctx context.Context, ref string, o PullOptions) (Image, error)
 	// Resolve asks the registry for ref's descriptor without fetching, and the platforms it serves.
 	Resolve(ctx context.Context, ref string, auth *Auth) (ocispec.Descriptor, []ocispec.Platform, error)
@@ -69,11 +74,14 @@ type Store interface {
 	// Remove untags ref, and deletes the image with its last tag; in use by a container (a snapshot's parent): refused unless force
 	// only untags. It returns what was untagged and deleted.
 	Remove(ctx context.Context, ref string, force bool) (untagged, deleted []string, err error)
+	// RemoveVariant takes one variant from all images that have it; those that have no other lose their names. While containers use it,
+	// it stays as an untagged image.
+	RemoveVariant(ctx context.Context, variant Image) (untagged []string, err error)
 	// Load reads a docker-archive or OCI-archive tar. Each result has only the name that the archive gives it. With an error come the images
-	// that were loaded before it.
-	Load(ctx context.Context, r io.Reader) ([]Image, error)
-	// Save writes a tar that Load and docker load read.
-	Save(ctx context.Context, w io.Writer, refs []string) error
+	// that were loaded before it. If platforms are given, other variants are left out, and each image must have one of them.
+	Load(ctx context.Context, r io.Reader, only ...ocispec.Platform) ([]Image, error)
+	// Save writes a tar that Load and docker load read, with the variants that Image.Select returns and their attestations.
+	Save(ctx context.Context, w io.Writer, refs []string, only ...ocispec.Platform) error
 	// Prepare makes the read-write snapshot named key over the image's layers (idempotent) and returns its mounts.
 	Prepare(ctx context.Context, key string, img Image) ([]runtime.Mount, error)
 	// Mounts of an existing snapshot.

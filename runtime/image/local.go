@@ -11,15 +11,16 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/distribution/reference"
 	"github.com/opencontainers/go-digest"
-	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 )
 
-// entry is an image with the names of its records.
+// entry is an image with the names of its records. A variant that only indexes hold has none.
 type entry struct {
-	img       Image
-	details   *details
-	records   []string
-	manifests []digest.Digest // of the records: one config can have several
+	img      Image
+	details  *details
+	records  []string
+	targets  []*details // of each record: one config can be in several manifests and indexes
+	siblings []*entry   // the variants without records that those hold
+	holders  []string   // the records that hold this variant
 }
 
 // entries gathers all records by image ID.
@@ -39,32 +40,42 @@ func (s *store) entries(ctx context.Context) ([]*entry, error) {
 		}
 		e := byID[d.configD.Digest]
 		if e == nil {
-			e = newEntry(r, d)
+			e = &entry{details: d, img: d.image()}
 			byID[d.configD.Digest] = e
 			out = append(out, e)
 		}
 		e.add(r)
-		e.manifests = append(e.manifests, d.manifest.Digest)
+		e.targets = append(e.targets, d)
+		if len(d.held()) > max(1, len(e.details.held())) { // lists show the fullest
+			e.details, e.img.Target, e.img.Manifest = d, d.target, d.manifest
+		}
 	}
 	for _, e := range out {
 		sort.Strings(e.img.Tags)
 		sort.Strings(e.img.Digests)
 		e.img.Digests = slices.Compact(e.img.Digests)
+		out = append(out, e.addSiblings(byID)...)
 	}
 	sort.SliceStable(out, func(i, j int) bool { return out[i].img.Created.After(out[j].img.Created) })
 	return out, nil
 }
 
-func newEntry(r images.Image, d *details) *entry {
-	e := &entry{details: d, img: Image{ID: d.configD.Digest, Target: r.Target, Config: d.config, Docker: d.docker, Labels: d.config.Config.Labels, Size: d.size}}
-	e.img.Manifest, e.img.ContentSize = d.manifest, d.manifest.Size+d.configD.Size
-	for _, l := range d.layers {
-		e.img.ContentSize += l.Size
+// addSiblings returns the entries that it had to add to byID.
+func (e *entry) addSiblings(byID map[digest.Digest]*entry) (added []*entry) {
+	for i, target := range e.targets {
+		for _, d := range target.held() {
+			v := byID[d.configD.Digest]
+			if v == nil {
+				v = &entry{details: d, img: d.image()}
+				byID[v.img.ID], added = v, append(added, v)
+			}
+			v.holders = append(v.holders, e.records[i])
+			if len(v.records) == 0 && !slices.Contains(e.siblings, v) {
+				e.siblings = append(e.siblings, v)
+			}
+		}
 	}
-	if d.config.Created != nil {
-		e.img.Created = *d.config.Created
-	}
-	return e
+	return added
 }
 
 func (e *entry) add(r images.Image) {
@@ -88,47 +99,45 @@ func (s *store) List(ctx context.Context) ([]Image, error) {
 	if err != nil {
 		return nil, fmt.Errorf("list images: %w", err)
 	}
-	out := make([]Image, len(es))
-	for i, e := range es {
-		out[i] = e.img
+	out, here := make([]Image, 0, len(es)), manifestsOf(es)
+	for _, e := range es {
+		if len(e.records) > 0 {
+			out = append(out, e.withVariants(e.details, here))
+		}
 	}
 	return out, nil
 }
 
 // Get implements Store.
 func (s *store) Get(ctx context.Context, ref string) (Image, error) {
-	ctx = s.scope(ctx)
-	es, err := s.entries(ctx)
+	img, _, err := getImage(s.scope(ctx), s, ref)
 	if err != nil {
 		return Image{}, wrap("image", ref, err)
-	}
-	e, record, err := lookup(es, ref)
-	if err != nil {
-		return Image{}, wrap("image", ref, err)
-	}
-	img := e.img
-	img.Target = s.targetOf(ctx, e, record)
-	if record != "" {
-		img.Variants = variantsOf(ctx, s, img.Target, es)
-	} else if _, pinned, ok := strings.Cut(ref, "@"); ok { // it was pulled by a tag
-		for _, r := range e.records {
-			if target := s.targetOf(ctx, e, r); target.Digest.String() == pinned {
-				img.Variants = variantsOf(ctx, s, target, es)
-				break
-			}
-		}
 	}
 	return img, nil
 }
 
-// targetOf is what a record of the entry's names: several may be of other indexes that have the same image. No record: any of them.
-func (s *store) targetOf(ctx context.Context, e *entry, record string) ocispec.Descriptor {
-	if record != "" {
-		if r, err := s.images.Get(ctx, record); err == nil { // else it was removed just now
-			return r.Target
-		}
+// getImage is Get, with the record that ref names, if it is a name.
+func getImage(ctx context.Context, s *store, ref string) (_ Image, record string, err error) {
+	es, err := s.entries(ctx)
+	if err != nil {
+		return Image{}, "", err
 	}
-	return e.img.Target
+	e, record, err := lookup(es, ref)
+	if err != nil {
+		return Image{}, "", err
+	}
+	i := slices.Index(e.records, record)
+	if _, pinned, ok := strings.Cut(ref, "@"); ok && i < 0 { // it was pulled by a tag
+		i = slices.IndexFunc(e.targets, func(d *details) bool { return d.target.Digest.String() == pinned })
+	}
+	d := e.details
+	if i >= 0 {
+		d = e.targets[i]
+	}
+	img := e.withVariants(d, manifestsOf(es))
+	img.byID = i < 0
+	return img, record, nil
 }
 
 // find looks ref up as docker does: a full ID, then a name, then the beginning of an ID. record is the record that ref names, if it is
@@ -206,7 +215,7 @@ func byName(es []*entry, named reference.Named) (*entry, string) {
 }
 
 func (e *entry) hasRepo(repo string) bool {
-	for _, r := range e.records {
+	for _, r := range slices.Concat(e.records, e.holders) {
 		if have, _, _ := splitRecord(r); have == repo {
 			return true
 		}
@@ -228,11 +237,11 @@ func (s *store) Tag(ctx context.Context, ref, newRef string) error {
 	}
 	s.names.Lock()
 	defer s.names.Unlock()
-	e, record, err := s.find(ctx, ref)
+	img, _, err := getImage(ctx, s, ref)
 	if err != nil {
 		return wrap("tag", ref, err)
 	}
-	if err := s.setName(ctx, recordName(named), s.targetOf(ctx, e, record)); err != nil {
+	if err := s.setName(ctx, recordName(named), img.Target); err != nil {
 		return wrap("tag", newRef, diskError(s.root, err))
 	}
 	return nil
@@ -255,11 +264,17 @@ func (s *store) remove(ctx context.Context, ref string, force bool) (untagged, d
 		return nil, nil, err
 	}
 	if gone := e.goWith(record); len(gone) < len(e.records) {
+		if err := keepSiblings(ctx, s, e, gone, true); err != nil {
+			return nil, nil, err
+		}
 		for _, r := range gone {
 			if err := s.images.Delete(ctx, r); err != nil {
 				return untagged, nil, err
 			}
 			untagged = append(untagged, familiar(r))
+		}
+		if len(e.siblings) > 0 {
+			s.sweepSoon()
 		}
 		return untagged, nil, nil
 	}
@@ -271,11 +286,17 @@ func (s *store) remove(ctx context.Context, ref string, force bool) (untagged, d
 	if err != nil {
 		return nil, nil, err
 	}
+	if len(users) > 0 && !force {
+		return nil, nil, usedBy(users)
+	}
+	if len(e.records) == 0 {
+		untagged, err = removeVariant(ctx, s, e.img)
+		return untagged, []string{e.img.ID.String()}, err
+	}
+	if err := keepSiblings(ctx, s, e, e.records, force); err != nil {
+		return nil, nil, err
+	}
 	if len(users) > 0 {
-		if !force {
-			return nil, nil, kind(errdefs.ErrConflict, "image is being used by %s: remove the container first, or force to take only the name away",
-				strings.Join(users[:min(len(users), 5)], ", "))
-		}
 		if err := s.createDangling(ctx, e.img.Target); err != nil {
 			return nil, nil, err
 		}
@@ -298,6 +319,24 @@ func (s *store) remove(ctx context.Context, ref string, force bool) (untagged, d
 	}
 	deleted, err = s.purge(ctx, e)
 	return untagged, deleted, err
+}
+
+func usedBy(users []string) error {
+	return kind(errdefs.ErrConflict, "image is being used by %s: remove the container first, or force to take only the name away",
+		strings.Join(users[:min(len(users), 5)], ", "))
+}
+
+// keepSiblings is keepIfUsed for the variants that only the records in gone hold.
+func keepSiblings(ctx context.Context, s *store, e *entry, gone []string, force bool) error {
+	for _, v := range e.siblings {
+		if slices.ContainsFunc(v.holders, func(r string) bool { return !slices.Contains(gone, r) }) {
+			continue
+		}
+		if _, err := keepIfUsed(ctx, s, v.img, force); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // goWith is what is removed with a name, empty: the image. A repository's digests go with its last tag, as with Docker.
@@ -337,10 +376,11 @@ func (s *store) purge(ctx context.Context, e *entry) ([]string, error) {
 		return nil, err
 	}
 	deleted := []string{e.img.ID.String()}
-	for i := len(e.details.chain) - 1; i >= 0; i-- {
-		c := e.details.chain[i].String()
-		if _, err := s.snaps.Stat(ctx, c); errdefs.IsNotFound(err) {
-			deleted = append(deleted, c)
+	for _, v := range append([]*entry{e}, e.siblings...) {
+		for _, c := range slices.Backward(v.details.chain) {
+			if _, err := s.snaps.Stat(ctx, c.String()); errdefs.IsNotFound(err) && !v.details.packed && !slices.Contains(deleted, c.String()) {
+				deleted = append(deleted, c.String())
+			}
 		}
 	}
 	return deleted, nil

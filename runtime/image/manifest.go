@@ -33,15 +33,40 @@ const (
 
 // details is everything that an image's immutable documents say.
 type details struct {
+	target   ocispec.Descriptor // what it was reached from
 	manifest ocispec.Descriptor
 	layers   []ocispec.Descriptor
 	configD  ocispec.Descriptor
 	config   ocispec.Image
 	docker   dockerspec.DockerOCIImageConfigExt
 	chain    []digest.Digest      // chain ID of each layer
-	size     int64                // unpacked
-	indexes  []ocispec.Descriptor // above manifest, outermost first; set by choose
-	variants []ocispec.Descriptor // what the innermost index lists; set by describe
+	sizes    []int64              // of each layer, unpacked
+	packed   bool                 // Prepare must unpack it first
+	indexes  []ocispec.Descriptor // above manifest, outermost first; set by choose and readVariant
+	variants []Variant            // of target; set by describe
+}
+
+// labelUnpacked on a config keeps the snapshot of its top layer.
+const labelUnpacked = "containerd.io/gc.ref.snapshot." + snapshotter
+
+func (d *details) blobs() []ocispec.Descriptor {
+	return append([]ocispec.Descriptor{d.configD}, d.layers...)
+}
+
+// image returns d as an image without names.
+func (d *details) image() Image {
+	img := Image{ID: d.configD.Digest, Target: d.target, Config: d.config, Docker: d.docker, Labels: d.config.Config.Labels,
+		Manifest: d.manifest, ContentSize: d.manifest.Size + d.configD.Size, LayerSizes: d.sizes}
+	for _, l := range d.layers {
+		img.ContentSize += l.Size
+	}
+	for _, n := range d.sizes {
+		img.Size += n
+	}
+	if d.config.Created != nil {
+		img.Created = *d.config.Created
+	}
+	return img
 }
 
 func (d *details) top() string {
@@ -129,6 +154,14 @@ func decodeManifest(d ocispec.Descriptor, b []byte) (envelope, error) {
 	return e, nil
 }
 
+func readManifest(ctx context.Context, s *store, d ocispec.Descriptor) (envelope, error) {
+	b, err := s.document(ctx, d)
+	if err != nil {
+		return envelope{}, err
+	}
+	return decodeManifest(d, b)
+}
+
 // choose fetches documents from d down to the manifest and config for the platform.
 func (s *store) choose(ctx context.Context, src source, d ocispec.Descriptor, want platforms.MatchComparer, wantName string) (*details, error) {
 	out := &details{}
@@ -145,11 +178,7 @@ func (s *store) choose(ctx context.Context, src source, d ocispec.Descriptor, wa
 		if err := s.fetch(ctx, src, d, nil); err != nil {
 			return nil, err
 		}
-		b, err := s.document(ctx, d)
-		if err != nil {
-			return nil, err
-		}
-		e, err := decodeManifest(d, b)
+		e, err := readManifest(ctx, s, d)
 		if err != nil {
 			return nil, err
 		}
@@ -280,18 +309,15 @@ func (s *store) label(ctx context.Context, d digest.Digest, labels map[string]st
 // describe reads, from what is stored, the details of the image below target. It is called often and remembers.
 func (s *store) describe(ctx context.Context, target ocispec.Descriptor) (*details, error) {
 	s.details.mu.Lock()
-	known := s.details.m[target.Digest]
+	known, drops := s.details.m[target.Digest], s.details.drops
 	s.details.mu.Unlock()
 	if known != nil {
 		return known, nil
 	}
-	out := &details{}
+	target = ocispec.Descriptor{MediaType: target.MediaType, Digest: target.Digest, Size: target.Size}
+	out := &details{target: target}
 	for d, depth := target, 0; ; depth++ {
-		b, err := s.document(ctx, d)
-		if err != nil {
-			return nil, err
-		}
-		e, err := decodeManifest(d, b)
+		e, err := readManifest(ctx, s, d)
 		if err != nil {
 			return nil, err
 		}
@@ -299,30 +325,49 @@ func (s *store) describe(ctx context.Context, target ocispec.Descriptor) (*detai
 			out.manifest, out.configD, out.layers = d, *e.Config, e.Layers
 			break
 		}
-		// The child that was chosen when the image came is the one that is kept.
 		info, err := s.content.Info(ctx, d.Digest)
 		if err != nil {
 			return nil, err
 		}
-		kept := digest.Digest(info.Labels[labelVariant])
+		kept := digest.Digest(info.Labels[labelDefault])
 		i := indexOf(e.Manifests, kept)
 		if i < 0 || depth >= maxNesting {
 			return nil, kind(errdefs.ErrNotFound, "index %s has no local manifest: pull it again", d.Digest)
 		}
-		d, out.variants = e.Manifests[i], e.Manifests
+		d = e.Manifests[i]
 	}
 	if err := s.readConfig(ctx, out, nil, ""); err != nil {
 		return nil, err
 	}
-	for _, c := range out.chain {
-		u, err := s.snaps.Usage(ctx, c.String())
-		if err != nil {
-			return nil, err
-		}
-		out.size += u.Size
+	err := measure(ctx, s, out)
+	if err == nil && out.packed { // it is of use only with all its layers
+		_, err = readVariant(ctx, s, Variant{Manifest: out.manifest})
 	}
-	s.details.put(target.Digest, out)
+	if err == nil && images.IsIndexType(target.MediaType) {
+		out.variants, err = describeVariants(ctx, s, target)
+	}
+	if err != nil {
+		return nil, err
+	}
+	s.details.put(out, drops)
 	return out, nil
+}
+
+// measure finds out whether d is unpacked, and to how many bytes.
+func measure(ctx context.Context, s *store, d *details) error {
+	info, err := s.content.Info(ctx, d.configD.Digest)
+	if err != nil {
+		return err
+	}
+	d.sizes, d.packed = make([]int64, len(d.chain)), info.Labels[labelUnpacked] != d.top()
+	for i, c := range d.chain {
+		u, err := s.snaps.Usage(ctx, c.String())
+		if err != nil && !errdefs.IsNotFound(err) {
+			return err
+		}
+		d.sizes[i], d.packed = u.Size, d.packed || err != nil
+	}
+	return nil
 }
 
 func indexOf(ms []ocispec.Descriptor, d digest.Digest) int {
@@ -337,13 +382,15 @@ func indexOf(ms []ocispec.Descriptor, d digest.Digest) int {
 // maxDetails bounds the cache; beyond it the documents are read again.
 const maxDetails = 512
 
-func (c *detailCache) put(target digest.Digest, d *details) {
+func (c *detailCache) put(d *details, drops int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.m == nil || len(c.m) >= maxDetails {
 		c.m = map[digest.Digest]*details{}
 	}
-	c.m[target] = d
+	if drops == c.drops {
+		c.m[d.target.Digest] = d
+	}
 }
 
 // drop forgets all: an image was removed, and the same digest may come back with another choice.
@@ -351,4 +398,5 @@ func (c *detailCache) drop() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.m = nil
+	c.drops++
 }

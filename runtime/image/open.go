@@ -25,12 +25,13 @@ import (
 	"github.com/opencontainers/go-digest"
 	"github.com/sirupsen/logrus"
 	bolt "go.etcd.io/bbolt"
+
+	"skein/runtime/image/dbcheck"
 )
 
 const (
 	namespace     = "skein"
 	snapshotter   = "overlayfs"
-	lockWait      = 5 * time.Second        // a daemon that just ended may still hold the database
 	snapshotBatch = 500 * time.Millisecond // containers removed within this time share a collection, which looks at the whole store
 	unpackers     = 2                      // layers extracted at once in the whole store: extraction is bound by the processor
 )
@@ -117,13 +118,13 @@ func open(cfg Config) (_ *store, err error) {
 			err = errors.Join(err, s.closeFiles())
 		}
 	}()
-	if err := checkDatabases(cfg.Root); err != nil {
+	if err := dbcheck.Check(cfg.Root); err != nil {
 		return nil, err
 	}
-	s.bolt, err = bolt.Open(filepath.Join(cfg.Root, "metadata.db"), 0o600, &bolt.Options{Timeout: lockWait})
+	s.bolt, err = bolt.Open(filepath.Join(cfg.Root, "metadata.db"), 0o600, &bolt.Options{Timeout: dbcheck.LockWait})
 	if err != nil {
 		if errors.Is(err, bolt.ErrTimeout) {
-			return nil, errInUse
+			return nil, dbcheck.ErrInUse
 		}
 		return nil, err
 	}
@@ -297,6 +298,7 @@ func (s *store) closeFiles() error {
 
 // detailCache remembers what immutable bytes say, by digest of the descriptor they were reached from.
 type detailCache struct {
-	mu sync.Mutex
-	m  map[digest.Digest]*details
+	mu    sync.Mutex
+	m     map[digest.Digest]*details
+	drops int // what was read before a drop must not be put after it
 }

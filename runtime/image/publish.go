@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/containerd/platforms"
 	"github.com/opencontainers/go-digest"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 )
@@ -33,15 +32,10 @@ func (s *store) publish(ctx context.Context, target ocispec.Descriptor, names ..
 }
 
 func (s *store) publishAs(ctx context.Context, target ocispec.Descriptor, records []string) (digest.Digest, error) {
-	here := source{host: "this node"}
-	d, err := s.choose(ctx, here, target, hostFirst{platforms.Default()}, "any platform")
+	d, err := adopt(ctx, s, target, nil)
 	if err != nil {
 		return "", err
 	}
-	if err := s.assemble(ctx, here, d, func(Progress) {}); err != nil {
-		return "", err
-	}
-	s.details.drop()
 	if len(records) == 0 {
 		s.names.Lock()
 		defer s.names.Unlock()
@@ -52,18 +46,4 @@ func (s *store) publishAs(ctx context.Context, target ocispec.Descriptor, record
 		errs = append(errs, s.name(ctx, r, target))
 	}
 	return d.configD.Digest, errors.Join(errs...)
-}
-
-// hostFirst takes every platform, this machine's before others.
-type hostFirst struct{ host platforms.MatchComparer }
-
-// Match implements platforms.Matcher.
-func (hostFirst) Match(ocispec.Platform) bool { return true }
-
-// Less implements platforms.MatchComparer.
-func (h hostFirst) Less(a, b ocispec.Platform) bool {
-	if am, bm := h.host.Match(a), h.host.Match(b); !am || !bm {
-		return am && !bm
-	}
-	return h.host.Less(a, b)
 }

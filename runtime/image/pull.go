@@ -73,13 +73,6 @@ func (s *store) pull(ctx context.Context, named reference.Named, want platforms.
 	if err != nil {
 		return Image{}, err
 	}
-	if images.IsIndexType(target.MediaType) { // pulls of its variants take turns, so that each keeps the one before
-		unlock, err := s.locks.lock(ctx, "index "+target.Digest.String())
-		if err != nil {
-			return Image{}, err
-		}
-		defer unlock()
-	}
 	d, err := s.choose(ctx, src, target, want, wantName)
 	if err != nil {
 		return Image{}, err
@@ -87,14 +80,19 @@ func (s *store) pull(ctx context.Context, named reference.Named, want platforms.
 	if err := s.assemble(ctx, src, d, report); err != nil {
 		return Image{}, err
 	}
-	s.details.drop() // the same index may now mean another platform
 	if err := s.name(ctx, recordName(named), target); err != nil {
 		return Image{}, err
 	}
 	if err := s.dropDangling(ctx, d.manifest.Digest); err != nil { // a variant that was kept has its name again
 		return Image{}, err
 	}
-	return s.Get(ctx, recordName(named))
+	img, err := s.Get(ctx, recordName(named))
+	for _, v := range img.Local() {
+		if v.Manifest.Digest == d.manifest.Digest {
+			return v, nil
+		}
+	}
+	return img, err
 }
 
 // assemble fetches and unpacks the layers of d and links everything, so that whoever keeps the manifest keeps it all.
@@ -139,7 +137,7 @@ func (s *store) assemble(ctx context.Context, src source, d *details, report fun
 	if err := s.link(ctx, d); err != nil {
 		return err
 	}
-	return selectVariant(ctx, s, d)
+	return addVariant(ctx, s, d)
 }
 
 // link lets the manifest keep config and layers, and the config the unpacked top layer, which keeps those below.
@@ -154,7 +152,7 @@ func (s *store) link(ctx context.Context, d *details) error {
 	if len(d.chain) == 0 {
 		return nil
 	}
-	return s.label(ctx, d.configD.Digest, map[string]string{"containerd.io/gc.ref.snapshot." + snapshotter: d.top()})
+	return s.label(ctx, d.configD.Digest, map[string]string{labelUnpacked: d.top()})
 }
 
 func (s *store) fetchLayer(ctx context.Context, src source, l ocispec.Descriptor, report func(Progress)) error {

@@ -12,6 +12,7 @@ import (
 	"github.com/containerd/containerd/v2/core/snapshots"
 	"github.com/containerd/errdefs"
 	"github.com/opencontainers/go-digest"
+	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"skein/runtime"
 	"skein/runtime/layer"
@@ -33,12 +34,15 @@ func (s *store) prepare(ctx context.Context, key string, img Image) ([]runtime.M
 	if key == "" || len(key) > 200 || strings.ContainsAny(key, " /\x00") {
 		return nil, kind(errdefs.ErrInvalidArgument, "key %.200q is no name", key)
 	}
-	s.names.RLock()
-	defer s.names.RUnlock()
 	target := img.Target
 	if img.Manifest.Digest != "" { // an index may stand for another variant by now
 		target = img.Manifest
 	}
+	if err := ensureUnpacked(ctx, s, target); err != nil {
+		return nil, err
+	}
+	s.names.RLock()
+	defer s.names.RUnlock()
 	d, err := s.describe(ctx, target)
 	if err != nil {
 		return nil, err
@@ -65,6 +69,20 @@ func (s *store) prepare(ctx context.Context, key string, img Image) ([]runtime.M
 		return nil, err
 	}
 	return toRuntime(mounts), nil
+}
+
+// ensureUnpacked unpacks a variant that was loaded or built beside another.
+func ensureUnpacked(ctx context.Context, s *store, manifest ocispec.Descriptor) error {
+	d, err := s.describe(ctx, manifest)
+	if err != nil || !d.packed {
+		return err
+	}
+	ctx, done, err := s.lease(ctx)
+	if err != nil {
+		return err
+	}
+	defer done()
+	return adoptVariant(ctx, s, *d, true)
 }
 
 // likeBelow gives the new top directory the attributes of the image's root: overlayfs shows those of the top.

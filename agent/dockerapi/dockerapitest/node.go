@@ -17,6 +17,7 @@ import (
 	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/api/types/registry"
 	"github.com/moby/moby/api/types/system"
+	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"skein/agent/dockerapi"
 	"skein/manager/api"
@@ -365,7 +366,7 @@ func (n *Node) ImageList(context.Context, bool, dockerapi.Filters) ([]image.Summ
 }
 
 // ImageInspect knows every reference but "missing".
-func (n *Node) ImageInspect(_ context.Context, ref string) (image.InspectResponse, error) {
+func (n *Node) ImageInspect(_ context.Context, ref string, _ ...ocispec.Platform) (image.InspectResponse, error) {
 	if strings.Contains(ref, "missing") {
 		return image.InspectResponse{}, api.Errorf(errdefs.ErrNotFound, "No such image: %s", ref)
 	}
@@ -373,27 +374,32 @@ func (n *Node) ImageInspect(_ context.Context, ref string) (image.InspectRespons
 }
 
 // ImageHistory is empty.
-func (n *Node) ImageHistory(context.Context, string) ([]image.HistoryResponseItem, error) {
+func (n *Node) ImageHistory(context.Context, string, ...ocispec.Platform) ([]image.HistoryResponseItem, error) {
 	return nil, nil
+}
+
+// ImageAttestations is empty.
+func (n *Node) ImageAttestations(context.Context, string, []string, bool, ...ocispec.Platform) ([]image.AttestationStatement, error) {
+	return []image.AttestationStatement{}, nil
 }
 
 // ImageTag accepts all.
 func (n *Node) ImageTag(context.Context, string, string) error { return nil }
 
 // ImageRemove says what it untagged.
-func (n *Node) ImageRemove(_ context.Context, ref string, _ bool) ([]image.DeleteResponse, error) {
+func (n *Node) ImageRemove(_ context.Context, ref string, _ bool, _ ...ocispec.Platform) ([]image.DeleteResponse, error) {
 	return []image.DeleteResponse{{Untagged: ref}}, nil
 }
 
 // ImageLoad reads all and says how much.
-func (n *Node) ImageLoad(_ context.Context, r io.Reader, emit func(jsonstream.Message)) error {
+func (n *Node) ImageLoad(_ context.Context, r io.Reader, emit func(jsonstream.Message), _ ...ocispec.Platform) error {
 	size, err := io.Copy(io.Discard, r)
 	emit(jsonstream.Message{Stream: fmt.Sprintf("Loaded %d bytes\n", size)})
 	return err
 }
 
 // ImageSave writes the references; "missing" is not found.
-func (n *Node) ImageSave(_ context.Context, refs []string, w io.Writer) error {
+func (n *Node) ImageSave(_ context.Context, refs []string, w io.Writer, _ ...ocispec.Platform) error {
 	if refs[0] == "missing" {
 		return api.Errorf(errdefs.ErrNotFound, "No such image: %s", refs[0])
 	}

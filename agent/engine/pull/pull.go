@@ -60,6 +60,7 @@ func (pl *Puller) ImagePull(ctx context.Context, ref string, auth *registry.Auth
 	}
 	emit(jsonstream.Message{Status: "Pulling from " + strings.TrimPrefix(name, "docker.io/"), ID: tag})
 	before, _ := pl.cfg.Images.Get(ctx, ref)
+	before, _ = before.For(platform)
 	img, err := pl.cfg.Images.Pull(ctx, ref, image.PullOptions{Auth: storeAuth(auth), Platform: platform, Progress: func(p image.Progress) {
 		m := jsonstream.Message{ID: p.ID, Status: p.Action}
 		if p.Total > 0 {

@@ -42,7 +42,7 @@ type Options struct {
 // Container makes an image of the container with this ID: its image, parent, and what it changed. skip is that of layer.Pack.
 func Container(ctx context.Context, parts image.Parts, id string, parent image.Image, skip func(string) bool, o Options) (digest.Digest, error) {
 	ctx = parts.Context(ctx)
-	m, err := images.Manifest(ctx, parts.Content, parent.Target, platforms.Only(parent.Config.Platform))
+	m, err := images.Manifest(ctx, parts.Content, parent.Manifest, platforms.All)
 	if err != nil {
 		return "", fmt.Errorf("manifest of image %s: %w", parent.ID, err)
 	}

@@ -1,4 +1,5 @@
-package image
+// Package dbcheck recognises a damaged or incomplete image store before it is opened.
+package dbcheck
 
 import (
 	"errors"
@@ -7,17 +8,26 @@ import (
 	"os"
 	"path/filepath"
 	"runtime/debug"
+	"time"
 
 	"github.com/containerd/errdefs"
 	bolt "go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
 )
 
-var errInUse = kind(errdefs.ErrFailedPrecondition, "another process has it open: stop the other daemon or use another state directory")
+// LockWait is how long to wait for a database: a daemon that just ended may still hold it.
+const LockWait = 5 * time.Second
 
-// checkDatabases returns an error of kind errdefs.ErrDataLoss if a database cannot be read, or is missing although there are files that it
+// ErrInUse says that a database was still locked after LockWait.
+var ErrInUse = errdefs.ErrFailedPrecondition.WithMessage("another process has it open: stop the other daemon or use another state directory")
+
+func lost(format string, a ...any) error {
+	return errdefs.ErrDataLoss.WithMessage(fmt.Sprintf(format, a...))
+}
+
+// Check returns an error of kind errdefs.ErrDataLoss if a database cannot be read, or is missing although there are files that it
 // should know: they would be removed as leftovers, and the files of containers with them.
-func checkDatabases(root string) error {
+func Check(root string) error {
 	snapshots := hasEntries(filepath.Join(root, "o", "snapshots"))
 	for _, db := range []struct {
 		name string
@@ -31,7 +41,7 @@ func checkDatabases(root string) error {
 		switch {
 		case errors.Is(err, fs.ErrNotExist) || err == nil && st.Size() == 0:
 			if db.used {
-				return kind(errdefs.ErrDataLoss, "database %s is missing", path)
+				return lost("database %s is missing", path)
 			}
 		case err != nil:
 			return err
@@ -59,15 +69,15 @@ func readThrough(path string) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if r := recover(); r != nil {
-			err = kind(errdefs.ErrDataLoss, "database %s is damaged: %v", path, r)
+			err = lost("database %s is damaged: %v", path, r)
 		}
 	}()
-	db, err := bolt.Open(path, 0o600, &bolt.Options{Timeout: lockWait, ReadOnly: true, PreLoadFreelist: true})
+	db, err := bolt.Open(path, 0o600, &bolt.Options{Timeout: LockWait, ReadOnly: true, PreLoadFreelist: true})
 	if errors.Is(err, bolterrors.ErrInvalid) || errors.Is(err, bolterrors.ErrChecksum) || errors.Is(err, bolterrors.ErrVersionMismatch) {
-		return kind(errdefs.ErrDataLoss, "database %s is damaged: %w", path, err)
+		return lost("database %s is damaged: %v", path, err)
 	}
 	if errors.Is(err, bolterrors.ErrTimeout) {
-		return errInUse
+		return ErrInUse
 	}
 	if err != nil {
 		return err
