@@ -1,0 +1,56 @@
+package project
+
+// Actions of a Change or a TaskChange.
+const (
+	Create  = "create"
+	Update  = "update" // objects only
+	Run     = "run"    // an unchanged hook or job runs again
+	Remove  = "remove"
+	Restart = "restart" // a task is replaced on its node
+	Move    = "move"    // a task is replaced on another node
+)
+
+// Plan is what a deploy would do. It has no Changes if the stack is as it should be.
+type Plan struct {
+	Stack   string
+	Changes []Change
+	// Digest stands for the project and the plan: see Options.Plan.
+	Digest   string
+	Warnings []string `json:",omitempty"`
+}
+
+// Change is what happens to one object.
+type Change struct {
+	Kind   string // network, secret, config or service
+	Name   string
+	Action string
+	Fields []Field      `json:",omitempty"` // of an update
+	Tasks  []TaskChange `json:",omitempty"`
+}
+
+// Field is a changed field of a spec. Old or New is empty where there is none. The content of secrets and configs is never shown.
+type Field struct {
+	Path     string
+	Old, New string `json:",omitempty"`
+}
+
+// TaskChange is what happens to Count tasks of a service.
+type TaskChange struct {
+	Action   string
+	Count    int
+	From, To string `json:",omitempty"` // host names
+	// Unfit is the scheduler's reason why no node takes them.
+	Unfit string `json:",omitempty"`
+}
+
+// Fits reports whether every task finds a node.
+func (p Plan) Fits() bool {
+	for _, c := range p.Changes {
+		for _, t := range c.Tasks {
+			if t.Unfit != "" {
+				return false
+			}
+		}
+	}
+	return true
+}

@@ -1,0 +1,111 @@
+// Package project has the wire types of deploys: what a client sends for a stack, the plan for it, and the deploy that carries it out.
+//
+//	POST /skein/stacks/{name}/plan      Project → Plan
+//	POST /skein/stacks/{name}/apply     Project → Deploy; 409 if the stack is locked or busy, or Options.Plan is out of date
+//	POST /skein/stacks/{name}/rollback  Rollback → Deploy; with ?plan=1 → Plan
+//	GET  /skein/stacks/{name}/diff      ?from=N&to=N → []Change; to defaults to the newest revision, from to the one before it
+//	POST /skein/stacks/{name}/lock      Lock (Message) → Stack
+//	POST /skein/stacks/{name}/unlock    → Stack
+//	GET  /skein/stacks/{name}           → Stack
+//	GET  /skein/deploys                 ?stack=NAME → []Deploy, the newest first, without Services, Events and logs
+//	GET  /skein/deploys/{id}            ?after=VERSION waits up to 20 s for a later Version → Deploy
+//	POST /skein/deploys/{id}/cancel     → Deploy
+//	POST /skein/updates/{service}/plan  swarm.ServiceSpec → Plan
+//	GET  /skein/updates/{service}       ?since=TIME&wait=1 → Verdict; since is the service's UpdatedAt before the update (RFC 3339 with
+//	                                    nanoseconds), wait waits up to 20 s for the end
+package project
+
+import (
+	"time"
+
+	"github.com/moby/moby/api/types/network"
+	"github.com/moby/moby/api/types/swarm"
+)
+
+// LabelHook makes a service a hook: a job that runs once in each deploy that changes something. Managers give a replicated service with
+// this label the mode of a job, and no restarts unless its policy limits them.
+const LabelHook = "skein.hook"
+
+// Values of LabelHook.
+const (
+	HookBefore = "before" // after the services that it depends on, before all others
+	HookAfter  = "after"  // when all others are ready
+)
+
+// Conditions of Service.DependsOn, as in a Compose file. A task with a health check counts as running once it is healthy.
+const (
+	Started   = "service_started"
+	Healthy   = "service_healthy"
+	Completed = "service_completed_successfully"
+)
+
+// Project is a stack as it should be. All names are full ones, such as shop_web, and all objects have the stack's label.
+type Project struct {
+	Services []Service
+	// Networks, Secrets and Configs are the stack's own. External ones are only named, by the services that use them.
+	Networks         []network.CreateRequest `json:",omitempty"`
+	Secrets, Configs []swarm.SecretSpec      `json:",omitempty"`
+	// Notify lists URLs to which the start and the verdict of the stack's deploys are posted. They are never shown.
+	Notify []string `json:",omitempty"`
+	// Prune removes the stack's services that are not listed.
+	Prune bool `json:",omitempty"`
+	// RunJobs runs unchanged jobs again, as docker stack deploy does.
+	RunJobs bool `json:",omitempty"`
+	Options
+}
+
+// Options are common to deploys and rollbacks.
+type Options struct {
+	// Plan is the Digest of the plan that was agreed to; empty: whatever is needed.
+	Plan    string `json:",omitempty"`
+	Message string `json:",omitempty"`
+	// Timeout bounds the deploy. Without one it fails after ten minutes without progress.
+	Timeout time.Duration `json:",omitempty"`
+	// NoRollback leaves a failed deploy as it is.
+	NoRollback bool `json:",omitempty"`
+	// Supersede ends a deploy in progress instead of being refused.
+	Supersede bool `json:",omitempty"`
+	// Key is a random word that makes the request safe to repeat: it returns the deploy that the key has started.
+	Key string `json:",omitempty"`
+	// Checked is the Digest of the Stored specs against which a user's rights were checked. Clients leave it out.
+	Checked string `json:",omitempty"`
+}
+
+// Service is a service of a project. Its spec names networks, secrets and configs; managers fill in their ids, and keep ForceUpdate.
+type Service struct {
+	Spec swarm.ServiceSpec
+	// DependsOn maps names of the project's services to conditions.
+	DependsOn map[string]string `json:",omitempty"`
+	// RegistryAuth is encoded as the header X-Registry-Auth.
+	RegistryAuth string `json:",omitempty"`
+}
+
+// Rollback asks for an earlier revision of a stack. Hooks and other jobs do not run.
+type Rollback struct {
+	To uint64 `json:",omitempty"` // 0: the last good one that differs from the current one
+	Options
+}
+
+// Stack is what managers keep of a stack beside its deploys.
+type Stack struct {
+	Stack  string
+	Latest string `json:",omitempty"` // id of the newest deploy
+	Lock   *Lock  `json:",omitempty"`
+}
+
+// Lock refuses deploys of a stack until somebody removes it.
+type Lock struct {
+	Message string
+	Author  string    `json:",omitempty"`
+	Time    time.Time `json:",omitzero"`
+}
+
+// Stored is what agent/access needs of the leader to check a deploy.
+type Stored struct {
+	Digest string
+	// Specs are those of the stack's services, and those to which a failed deploy would return.
+	Specs []swarm.ServiceSpec
+	// Target is the revision To as a project, if a rollback was asked about. Its secrets and configs have no content.
+	Target *Project `json:",omitempty"`
+	To     uint64   `json:",omitempty"`
+}
