@@ -20,6 +20,7 @@ import (
 	"google.golang.org/grpc"
 
 	"skein/agent"
+	"skein/agent/engine/taskusage"
 	"skein/agent/gateway"
 	"skein/agent/identity"
 	"skein/agent/imageshare"
@@ -29,6 +30,7 @@ import (
 	"skein/agent/unreachable"
 	"skein/manager"
 	"skein/manager/api"
+	"skein/manager/api/usagepb"
 	"skein/manager/authz"
 	"skein/manager/store"
 	"skein/overlay"
@@ -136,6 +138,7 @@ func (n *clusterNode) build(m *membership) error {
 	srv.Called = func(r *api.ManagersCall) error { return n.agent.FollowManagers(r) }
 	srv.Volumes = m.eng.Volumes
 	api.RegisterAgentServer(n.server, imagePuller{srv, m.store})
+	usagepb.RegisterUsageServer(n.server, taskusage.New(m.eng))
 	n.guard = unreachable.New(unreachable.Config{
 		Network: m.eng.Networks, Led: func() bool { return n.agent.Status().Connected }, Silent: func(ctx context.Context, nodes []uint32) (out []uint32, err error) {
 			blocked, err := overlay.BlockedPaths(ctx, m.network, nodes...)

@@ -1,6 +1,9 @@
 package authz
 
-import "skein/manager/api"
+import (
+	"skein/manager/api"
+	"skein/manager/api/usagepb"
+)
 
 // who is the set of callers a method is open to.
 type who uint8
@@ -45,6 +48,8 @@ func rules() map[string]rule {
 		api.Agent_ReceiveVolume_FullMethodName: {who: managers},
 		// The request carries a signature of the cluster's root: the manager may be one that this node has never heard of.
 		api.Agent_FollowManagers_FullMethodName: {who: certified},
+
+		usagepb.Usage_Sample_FullMethodName: {who: managers},
 
 		// A node says what it has and asks for what its tasks need; whether it may have an image is the handler's business.
 		api.Images_SetImageName_FullMethodName:  {who: nodes, speaksFor: nodeOf},

@@ -1,0 +1,97 @@
+// Package taskusage measures tasks for the leader, and changes their limits while they run. It does nothing until it is asked.
+package taskusage
+
+import (
+	"context"
+	"fmt"
+	"runtime"
+	"time"
+
+	"github.com/docker/go-units"
+	"github.com/moby/moby/api/types/container"
+
+	"skein/agent/engine/record"
+	"skein/agent/engine/spec"
+	"skein/agent/engine/stats"
+	"skein/agent/engine/tasks"
+	"skein/manager/api/usagepb"
+)
+
+// Engine has the node's containers.
+type Engine interface {
+	TaskContainer(id string) tasks.Container
+	ContainerUpdate(ctx context.Context, ref string, req container.UpdateConfig) (container.UpdateResponse, error)
+}
+
+// Server is the node's usagepb.UsageServer.
+type Server struct {
+	usagepb.UnimplementedUsageServer
+	engine Engine
+	start  time.Time
+}
+
+// New returns a server for the tasks of an engine.
+func New(e Engine) *Server { return &Server{engine: e, start: time.Now()} }
+
+// Sample measures the tasks that run. Those that wait for their start get their limits too.
+func (s *Server) Sample(ctx context.Context, req *usagepb.SampleRequest) (*usagepb.SampleReply, error) {
+	reply := &usagepb.SampleReply{}
+	for _, t := range req.Tasks {
+		if ctx.Err() != nil {
+			return nil, ctx.Err()
+		}
+		c := s.engine.TaskContainer(t.Id)
+		if c == nil {
+			continue
+		}
+		r, _, _ := c.Watch()
+		sample := &usagepb.TaskSample{Id: t.Id, ClockNanos: s.start.UnixNano() + int64(time.Since(s.start))}
+		if r.State.Active() {
+			sample.CpuNanos, sample.MemoryBytes = stats.Usage(r.State.Pid)
+		}
+		if err := s.resize(ctx, r, t.Limits, sample.MemoryBytes); err != nil {
+			sample.LimitsError = err.Error()
+		}
+		if sample.CpuNanos > 0 {
+			reply.Tasks = append(reply.Tasks, sample)
+		}
+	}
+	return reply, nil
+}
+
+func (s *Server) resize(ctx context.Context, r record.Container, want *usagepb.Limits, usedBytes int64) error {
+	if want == nil {
+		return nil
+	}
+	change, kept := changeTo(&r.HostConfig.Resources, want, usedBytes)
+	if change.NanoCPUs != 0 || change.Memory != 0 || change.MemoryReservation != 0 {
+		// Once the kernel has the limits the record must follow, also if the leader no longer waits.
+		if _, err := s.engine.ContainerUpdate(context.WithoutCancel(ctx), r.ID, container.UpdateConfig{Resources: change}); err != nil {
+			return err
+		}
+	}
+	return kept
+}
+
+// changeTo returns the limits that differ. A memory limit is not lowered to less than a tenth above what is in use, where the kernel would
+// soon kill: the error says so, and the other changes are still good.
+func changeTo(has *container.Resources, want *usagepb.Limits, usedBytes int64) (change container.Resources, kept error) {
+	if cpus := min(want.NanoCpus, int64(runtime.NumCPU())*1e9); cpus != has.NanoCPUs {
+		change.NanoCPUs = cpus
+	}
+	switch m := want.MemoryBytes; {
+	case m == 0 || m == has.Memory:
+	case m < has.Memory && m < usedBytes+usedBytes/10:
+		kept = fmt.Errorf("it uses %s of memory, too much for a limit of %s", units.BytesSize(float64(usedBytes)), units.BytesSize(float64(m)))
+	case has.MemorySwap <= 0:
+		change.Memory = m
+	case want.FixedSwap:
+		change.Memory, change.MemorySwap = m, m+has.MemorySwap-has.Memory
+	default:
+		change.Memory, change.MemorySwap = m, 2*m
+	}
+	if m := want.MemoryReservationBytes; has.MemoryReservation > 0 && m >= spec.MinMemory && m != has.MemoryReservation {
+		change.MemoryReservation = m
+	}
+	return change, kept
+}
