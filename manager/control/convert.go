@@ -9,6 +9,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
+	"skein/manager/autoscale/adjusted"
 	"skein/manager/store"
 )
 
@@ -33,6 +34,7 @@ func instantOrNil(nanos int64) *time.Time {
 
 func serviceObject(tx store.ReadTx, svc *store.Service) swarm.Service {
 	o := swarm.Service{ID: svc.Id, Meta: meta(svc.Meta), Spec: labelled(*svc.Spec)}
+	o.Spec.Mode = adjusted.Mode(tx, svc)
 	if svc.Previous != nil {
 		o.PreviousSpec = ptr(labelled(*svc.Previous))
 	}

@@ -10,6 +10,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
+	"skein/manager/api/load"
+	"skein/manager/autoscale/adjusted"
 	"skein/manager/control/hostcheck"
 	"skein/manager/images"
 	"skein/manager/store"
@@ -168,6 +170,7 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateRequest) (*api.
 				return err
 			}
 			warnings = append(warnings, idle...)
+			warnings = append(warnings, adjusted.Warnings(tx, old, spec)...)
 			rec, err = s.updated(tx, old, spec)
 		} else {
 			rec, err = s.rolledBack(tx, old, r.RollbackTo)
@@ -216,6 +219,7 @@ func (s *Server) updated(tx store.ReadTx, old *store.Service, spec *swarm.Servic
 	if modeOf(spec) != modeOf(old.Spec) {
 		return nil, api.Errorf(errdefs.ErrNotImplemented, "service mode change is not allowed: service %s is %s; remove it and create it again", old.Name, modeOf(old.Spec))
 	}
+	load.KeepReplicas(spec, old.Spec)
 	if err := resolveNetworks(tx, spec); err != nil {
 		return nil, err
 	}
@@ -309,7 +313,7 @@ func (s *Server) serviceStatus(tx store.ReadTx, svc *store.Service) *swarm.Servi
 		return jobStatus(tx, svc)
 	}
 	st := &swarm.ServiceStatus{}
-	if m := svc.Spec.Mode.Replicated; m != nil && m.Replicas != nil {
+	if m := adjusted.Mode(tx, svc).Replicated; m != nil && m.Replicas != nil {
 		st.DesiredTasks = *m.Replicas
 	}
 	global := svc.Spec.Mode.Global != nil

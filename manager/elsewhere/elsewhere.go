@@ -13,6 +13,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
+	"skein/manager/api/load"
 	"skein/manager/orchestrator"
 	"skein/manager/placement"
 	"skein/manager/store"
@@ -185,7 +186,11 @@ func (r *Rules) placeable(spec *swarm.ServiceSpec) bool {
 		perNode = 1
 	}
 	if m := spec.Mode.Replicated; perNode > 0 && m != nil && m.Replicas != nil {
-		need = max(need, (int(min(*m.Replicas, 1<<30))+perNode-1)/perNode+1)
+		replicas := int(min(*m.Replicas, 1<<30))
+		if load.Autoscaled(spec) {
+			_, replicas = load.Bounds(spec)
+		}
+		need = max(need, (replicas+perNode-1)/perNode+1)
 	}
 	for _, n := range r.ready {
 		if req.MatchesAll(n) && holds(n, req) {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"skein/manager/api"
+	"skein/manager/placement"
 	"skein/manager/store"
 	"skein/scheduler"
 )
@@ -61,8 +62,5 @@ func (o *Orchestrator) reserved(view store.ReadTx, t *store.Task) scheduler.Reso
 	if t.Slot == 0 || !t.Live() || t.Desired > api.TaskRunning || svc == nil || svc.Revs[t.Revision] == nil {
 		return scheduler.Resources{}
 	}
-	if req := o.facts(svc.Revs[t.Revision]).req; req != nil {
-		return req.Reserve
-	}
-	return scheduler.Resources{}
+	return placement.Reserved(view, svc, svc.Revs[t.Revision])
 }

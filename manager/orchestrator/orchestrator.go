@@ -16,6 +16,7 @@ import (
 
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/manager/autoscale/adjusted"
 	"skein/manager/loop"
 	"skein/manager/placement"
 	"skein/manager/store"
@@ -74,7 +75,7 @@ func (o *Orchestrator) Name() string { return "orchestrator" }
 
 // Kinds implements loop.Controller.
 func (o *Orchestrator) Kinds() []store.Kind {
-	return []store.Kind{store.KindCluster, store.KindNode, store.KindService, store.KindTask}
+	return []store.Kind{store.KindCluster, store.KindNode, store.KindService, store.KindTask, store.KindDocument}
 }
 
 // Step implements loop.Controller.
@@ -129,6 +130,10 @@ func (o *Orchestrator) gather(view store.ReadTx, dirty loop.Keys, now time.Time)
 		switch k.Kind {
 		case store.KindService:
 			g.of(k.ID).whole = true
+		case store.KindDocument:
+			if id, ok := adjusted.Scales.Name(k); ok {
+				g.of(id).whole = true
+			}
 		case store.KindTask:
 			g.slot(place{service: k.ServiceID, slot: k.Slot, node: k.NodeID})
 		case store.KindNode:

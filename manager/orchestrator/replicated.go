@@ -5,14 +5,10 @@ import (
 	"slices"
 
 	"skein/manager/api"
+	"skein/manager/autoscale/adjusted"
 )
 
-func (p *pass) replicas() int {
-	if r := p.svc.Spec.Mode.Replicated; r != nil && r.Replicas != nil {
-		return int(min(*r.Replicas, 1<<31))
-	}
-	return 1
-}
+func (p *pass) replicas() int { return adjusted.Replicas(p.view, p.svc) }
 
 // scaleDown removes the slots that are too many: first those that do not run, then so that the nodes level out, then the highest numbers.
 func (p *pass) scaleDown() {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"skein/manager/api"
+	"skein/manager/autoscale/adjusted"
 	"skein/manager/loop"
 	"skein/manager/store"
 	"skein/scheduler"
@@ -79,7 +80,7 @@ func (p *Placement) Name() string { return "placement" }
 
 // Kinds implements loop.Controller.
 func (p *Placement) Kinds() []store.Kind {
-	return []store.Kind{store.KindCluster, store.KindNode, store.KindService, store.KindTask}
+	return []store.Kind{store.KindCluster, store.KindNode, store.KindService, store.KindTask, store.KindDocument}
 }
 
 // Step implements loop.Controller.
@@ -183,6 +184,10 @@ func (p *Placement) update(view store.ReadTx, keys []store.Key) {
 		case store.KindService:
 			p.waits.open[k.ID] = struct{}{}
 			p.forget(view, k.ID)
+		case store.KindDocument:
+			if id, ok := adjusted.Resizes.Name(k); ok {
+				p.resize(view, id)
+			}
 		case store.KindTask:
 			p.sync(view, k.ID, view.Task(k.ID))
 		}
@@ -289,6 +294,7 @@ func (p *Placement) requirements(view store.ReadTx, t *store.Task) *requirements
 	if req, err := RequirementsOf(svc.Revs[t.Revision]); err != nil {
 		r.err = err
 	} else {
+		req.Reserve = Reserved(view, svc, svc.Revs[t.Revision])
 		r.Requirements = p.needing(view, svc.Revs[t.Revision], encrypting(view, svc.Revs[t.Revision], req))
 	}
 	if r.need = r.NeedKey(); r.MaxPerNode > 0 {

@@ -2,6 +2,7 @@ package placement
 
 import (
 	"skein/manager/api"
+	"skein/manager/api/load"
 	"skein/manager/store"
 	"skein/scheduler"
 
@@ -44,7 +45,8 @@ func mayMove(svc *store.Service) bool {
 	label := svc.Spec.Labels[LabelRebalance]
 	strategy, _ := wishes(svc)
 	r := svc.Spec.Mode.Replicated
-	return label != "off" && strategy == scheduler.Spread && r != nil && r.Replicas != nil && (*r.Replicas > 1 || label != "") &&
+	_, most := load.Bounds(svc.Spec)
+	return label != "off" && strategy == scheduler.Spread && r != nil && r.Replicas != nil && (*r.Replicas > 1 || label != "" || load.Autoscaled(svc.Spec) && most > 1) &&
 		len(store.HomeVolumes(svc, svc.Revision)) == 0
 }
 

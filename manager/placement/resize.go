@@ -1,0 +1,35 @@
+package placement
+
+import (
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/autoscale/adjusted"
+	"skein/manager/store"
+	"skein/scheduler"
+)
+
+// Reserved is what a task of a service with that spec holds of its node, which may follow what its tasks use.
+func Reserved(view store.ReadTx, svc *store.Service, spec *swarm.ServiceSpec) scheduler.Resources {
+	size := adjusted.Size(view, svc, spec)
+	return scheduler.Resources{NanoCPUs: size.CPU.Reservation, MemoryBytes: size.Memory.Reservation}
+}
+
+// resize lets the tasks of a service hold its new reservations.
+func (p *Placement) resize(view store.ReadTx, id string) {
+	svc := view.Service(id)
+	if svc == nil {
+		return
+	}
+	for number := range svc.Revs {
+		delete(p.reqs, revision{id, number})
+	}
+	for _, t := range view.TasksByService(id) {
+		if h, holds := p.held[t.ID]; holds {
+			p.sched.Release(h)
+			h.Req = p.requirements(view, t).Requirements
+			p.sched.Hold(h)
+			p.held[t.ID] = h
+		}
+	}
+	p.changed = true
+}
