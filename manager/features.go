@@ -6,12 +6,15 @@ import (
 	"skein/manager/api"
 	"skein/manager/decision"
 	"skein/manager/feature"
+	"skein/manager/routes"
 )
 
 // addFeatures puts the parts above services together.
 func addFeatures(m *Manager) {
 	env := feature.Env{Store: m.store, Control: m.Control(), Linearize: group{m}.Linearize, DialNode: m.cfg.DialNode, Log: m.cfg.Logger}
+	proxies := routes.New(env)
 	m.features = []feature.Feature{
+		proxies.Feature(),
 		decision.New(env),
 	}
 	m.srv.local[&api.Features_ServiceDesc] = feature.NewServer(env, m.features...)

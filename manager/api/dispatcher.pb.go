@@ -1703,6 +1703,7 @@ type Assignment struct {
 	RegistryAuth      []byte                 `protobuf:"bytes,20,opt,name=registry_auth,json=registryAuth,proto3" json:"registry_auth,omitempty"`  // JSON of moby registry.AuthConfig, for the pull; never kept on a disk
 	DrainTimeout      int64                  `protobuf:"varint,21,opt,name=drain_timeout,json=drainTimeout,proto3" json:"drain_timeout,omitempty"` // with desired >= SHUTDOWN: nanoseconds to wait for clients' connections; 0: as the node does by itself, below 0: not at all
 	EndAfter          int64                  `protobuf:"varint,22,opt,name=end_after,json=endAfter,proto3" json:"end_after,omitempty"`             // nanoseconds: without a daemon for so long, the node ends the task, which is replaced on another node; 0: it runs on
+	Routed            bool                   `protobuf:"varint,30,opt,name=routed,proto3" json:"routed,omitempty"`                                 // the proxies send it requests
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -1889,6 +1890,13 @@ func (x *Assignment) GetEndAfter() int64 {
 		return x.EndAfter
 	}
 	return 0
+}
+
+func (x *Assignment) GetRouted() bool {
+	if x != nil {
+		return x.Routed
+	}
+	return false
 }
 
 // TableUpdate carries the endpoint table of one network, or with table "mesh" the nodes and everything published.
@@ -2144,6 +2152,7 @@ type ServiceEndpoint struct {
 	Vip6          string                 `protobuf:"bytes,5,opt,name=vip6,proto3" json:"vip6,omitempty"`
 	Dnsrr         bool                   `protobuf:"varint,6,opt,name=dnsrr,proto3" json:"dnsrr,omitempty"`
 	Ports         []*PortConfig          `protobuf:"bytes,7,rep,name=ports,proto3" json:"ports,omitempty"`
+	RoutesJson    []byte                 `protobuf:"bytes,8,opt,name=routes_json,json=routesJson,proto3" json:"routes_json,omitempty"` // route.Service, mesh table only
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2227,6 +2236,13 @@ func (x *ServiceEndpoint) GetPorts() []*PortConfig {
 	return nil
 }
 
+func (x *ServiceEndpoint) GetRoutesJson() []byte {
+	if x != nil {
+		return x.RoutesJson
+	}
+	return nil
+}
+
 type TaskEndpoint struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	TaskId        string                 `protobuf:"bytes,1,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
@@ -2234,9 +2250,11 @@ type TaskEndpoint struct {
 	NodeIndex     uint32                 `protobuf:"varint,3,opt,name=node_index,json=nodeIndex,proto3" json:"node_index,omitempty"`
 	Addr4         string                 `protobuf:"bytes,4,opt,name=addr4,proto3" json:"addr4,omitempty"` // plain: on the network, or in the mesh table the gateway address
 	Addr6         string                 `protobuf:"bytes,5,opt,name=addr6,proto3" json:"addr6,omitempty"`
-	State         string                 `protobuf:"bytes,6,opt,name=state,proto3" json:"state,omitempty"`                          // "starting" | "ready" | "draining"
-	Names         []string               `protobuf:"bytes,7,rep,name=names,proto3" json:"names,omitempty"`                          // container name, hostname, task aliases
-	HostPorts     []*PortConfig          `protobuf:"bytes,8,rep,name=host_ports,json=hostPorts,proto3" json:"host_ports,omitempty"` // mode host, mesh table only
+	State         string                 `protobuf:"bytes,6,opt,name=state,proto3" json:"state,omitempty"`                                     // "starting" | "ready" | "draining"
+	Names         []string               `protobuf:"bytes,7,rep,name=names,proto3" json:"names,omitempty"`                                     // container name, hostname, task aliases
+	HostPorts     []*PortConfig          `protobuf:"bytes,8,rep,name=host_ports,json=hostPorts,proto3" json:"host_ports,omitempty"`            // mode host, mesh table only
+	RoutePorts    []uint32               `protobuf:"varint,9,rep,packed,name=route_ports,json=routePorts,proto3" json:"route_ports,omitempty"` // the task's port for each route of its service; none: proxies cannot reach it
+	Revision      uint64                 `protobuf:"varint,10,opt,name=revision,proto3" json:"revision,omitempty"`                             // with route_ports
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2325,6 +2343,20 @@ func (x *TaskEndpoint) GetHostPorts() []*PortConfig {
 		return x.HostPorts
 	}
 	return nil
+}
+
+func (x *TaskEndpoint) GetRoutePorts() []uint32 {
+	if x != nil {
+		return x.RoutePorts
+	}
+	return nil
+}
+
+func (x *TaskEndpoint) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
 }
 
 var File_dispatcher_proto protoreflect.FileDescriptor
@@ -2453,7 +2485,7 @@ const file_dispatcher_proto_rawDesc = "" +
 	"\x13service_labels_json\x18\x05 \x01(\fR\x11serviceLabelsJson\x12.\n" +
 	"\x05ports\x18\x06 \x03(\v2\x18.skein.api.v1.PortConfigR\x05ports\x12\"\n" +
 	"\fdependencies\x18\a \x03(\tR\fdependencies\x12#\n" +
-	"\rregistry_auth\x18\b \x01(\fR\fregistryAuth\"\xee\x05\n" +
+	"\rregistry_auth\x18\b \x01(\fR\fregistryAuth\"\x86\x06\n" +
 	"\n" +
 	"Assignment\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x1d\n" +
@@ -2480,7 +2512,8 @@ const file_dispatcher_proto_rawDesc = "" +
 	"\ttemplated\x18\x13 \x01(\bR\ttemplated\x12#\n" +
 	"\rregistry_auth\x18\x14 \x01(\fR\fregistryAuth\x12#\n" +
 	"\rdrain_timeout\x18\x15 \x01(\x03R\fdrainTimeout\x12\x1b\n" +
-	"\tend_after\x18\x16 \x01(\x03R\bendAfter\"\x94\x04\n" +
+	"\tend_after\x18\x16 \x01(\x03R\bendAfter\x12\x16\n" +
+	"\x06routed\x18\x1e \x01(\bR\x06routed\"\x94\x04\n" +
 	"\vTableUpdate\x12\x14\n" +
 	"\x05table\x18\x01 \x01(\tR\x05table\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x12\n" +
@@ -2504,7 +2537,7 @@ const file_dispatcher_proto_rawDesc = "" +
 	"\runderlay_addr\x18\x03 \x01(\tR\funderlayAddr\x12\x1a\n" +
 	"\bhostname\x18\x04 \x01(\tR\bhostname\x12\x14\n" +
 	"\x05addrs\x18\x05 \x03(\tR\x05addrs\x12*\n" +
-	"\x04keys\x18\x06 \x03(\v2\x16.skein.api.v1.CryptKeyR\x04keysJ\x04\b\a\x10\b\"\xcc\x01\n" +
+	"\x04keys\x18\x06 \x03(\v2\x16.skein.api.v1.CryptKeyR\x04keysJ\x04\b\a\x10\b\"\xed\x01\n" +
 	"\x0fServiceEndpoint\x12\x1d\n" +
 	"\n" +
 	"service_id\x18\x01 \x01(\tR\tserviceId\x12\x12\n" +
@@ -2513,7 +2546,9 @@ const file_dispatcher_proto_rawDesc = "" +
 	"\x04vip4\x18\x04 \x01(\tR\x04vip4\x12\x12\n" +
 	"\x04vip6\x18\x05 \x01(\tR\x04vip6\x12\x14\n" +
 	"\x05dnsrr\x18\x06 \x01(\bR\x05dnsrr\x12.\n" +
-	"\x05ports\x18\a \x03(\v2\x18.skein.api.v1.PortConfigR\x05ports\"\xf6\x01\n" +
+	"\x05ports\x18\a \x03(\v2\x18.skein.api.v1.PortConfigR\x05ports\x12\x1f\n" +
+	"\vroutes_json\x18\b \x01(\fR\n" +
+	"routesJson\"\xb3\x02\n" +
 	"\fTaskEndpoint\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x1d\n" +
 	"\n" +
@@ -2525,7 +2560,11 @@ const file_dispatcher_proto_rawDesc = "" +
 	"\x05state\x18\x06 \x01(\tR\x05state\x12\x14\n" +
 	"\x05names\x18\a \x03(\tR\x05names\x127\n" +
 	"\n" +
-	"host_ports\x18\b \x03(\v2\x18.skein.api.v1.PortConfigR\thostPorts2U\n" +
+	"host_ports\x18\b \x03(\v2\x18.skein.api.v1.PortConfigR\thostPorts\x12\x1f\n" +
+	"\vroute_ports\x18\t \x03(\rR\n" +
+	"routePorts\x12\x1a\n" +
+	"\brevision\x18\n" +
+	" \x01(\x04R\brevision2U\n" +
 	"\n" +
 	"Dispatcher\x12G\n" +
 	"\aSession\x12\x1a.skein.api.v1.AgentMessage\x1a\x1c.skein.api.v1.ManagerMessage(\x010\x01B\x13Z\x11skein/manager/apib\x06proto3"

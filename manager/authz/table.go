@@ -57,6 +57,10 @@ func rules() map[string]rule {
 		api.Images_FindContent_FullMethodName:   {who: nodes, speaksFor: nodeOf},
 		api.Images_MayHaveImage_FullMethodName:  {who: nodes}, // of another one, to which it is to send the image
 
+		// Every node answers for every route, so each gets all their certificates.
+		api.Routes_FollowCertificates_FullMethodName: {who: nodes, speaksFor: nodeOf},
+		api.Routes_ReportProxy_FullMethodName:        {who: nodes, speaksFor: nodeOf},
+
 		// Each may ask what concerns its own networks: somebody who looks for a fault sits at the node that has it. The handler answers a worker
 		// of itself only.
 		api.Control_NetStatus_FullMethodName: {who: nodes},

@@ -100,6 +100,9 @@ func methods() map[string]method {
 		api.Features_Read_FullMethodName:  read[api.FeatureReply](),
 		api.Features_Write_FullMethodName: write[api.FeatureReply](),
 
+		api.Routes_FollowCertificates_FullMethodName: read[api.CertificateChanges](),
+		api.Routes_ReportProxy_FullMethodName:        write[api.Empty](),
+
 		api.Images_SetImageName_FullMethodName:    idempotent[api.SetImageNameReply](),
 		api.Images_GetImageName_FullMethodName:    read[api.ImageNameReply](),
 		api.Images_ListImageNames_FullMethodName:  read[api.ImageNames](),

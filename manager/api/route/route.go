@@ -1,0 +1,106 @@
+// Package route describes HTTP routes: the labels that declare them, what the nodes' proxies are told, and what they report.
+// Its functions are pure; the CLI, agents and managers share it.
+package route
+
+import (
+	"net/netip"
+	"strings"
+	"time"
+)
+
+// The ports on which every node answers.
+const (
+	HTTPPort  = 80
+	HTTPSPort = 443
+)
+
+// Values of Route.HTTPS.
+const (
+	HTTPSAuto     = "auto"     // HTTP is redirected once the host has a certificate
+	HTTPSAlways   = "always"   // HTTP is redirected
+	HTTPSOptional = "optional" // both are served
+	HTTPSOff      = "off"      // no certificate is ordered, nothing is redirected
+)
+
+// Route sends the requests for a host and a path to a service. Its JSON is in the agents' journals: add fields, change none.
+type Route struct {
+	Host            string // lower case; "*.example.com" stands for one label more
+	Path            string // "/", or whole segments without a slash at the end
+	Port            uint16 `json:",omitempty"` // of the tasks; 0: see PortOr
+	HTTPS           string
+	H2C             bool           `json:",omitempty"` // tasks get all requests by HTTP/2, not only those of gRPC
+	StripPath       bool           `json:",omitempty"`
+	Sticky          bool           `json:",omitempty"`
+	Log             bool           `json:",omitempty"`
+	MaxBody         int64          `json:",omitempty"` // bytes; 0: no limit
+	Timeout         time.Duration  // from the end of the request to the header of the response; 0: no limit
+	Hold            time.Duration  // how long a request waits for a ready task
+	Retries         int            // further tasks that are tried
+	TrustedProxies  []netip.Prefix `json:",omitempty"` // whose X-Forwarded headers are believed
+	Maintenance     bool           `json:",omitempty"`
+	MaintenancePage string         `json:",omitempty"` // HTML
+}
+
+// String returns the host with the path.
+func (r Route) String() string { return r.Host + strings.TrimSuffix(r.Path, "/") }
+
+// PortOr returns the tasks' port: the route's own, else the only one among the service's TCP target ports, else 80.
+func (r Route) PortOr(targets []uint16) uint16 {
+	switch {
+	case r.Port != 0:
+		return r.Port
+	case len(targets) == 1:
+		return targets[0]
+	}
+	return HTTPPort
+}
+
+// Wildcard returns the name with a star that covers a host.
+func Wildcard(host string) string {
+	_, parent, _ := strings.Cut(host, ".")
+	return "*." + parent
+}
+
+// Service is what the mesh table says of a service with routes.
+type Service struct {
+	Routes []Route
+	Split  *Split `json:",omitempty"`
+}
+
+// Split gives the tasks of some revisions together a share of the requests, and all other tasks the rest. A side without a ready task
+// gets nothing. 0 and 100 overrule sticky sessions.
+type Split struct {
+	Revisions []uint64
+	Percent   int
+}
+
+// The collections of documents that nodes follow.
+const (
+	CertificateCollection = "route-certificates"
+	ChallengeCollection   = "route-challenges"
+	SplitCollection       = "route-splits"
+)
+
+// Certificate is served for the names in its leaf.
+type Certificate struct {
+	Chain, Key []byte // PEM
+}
+
+// Challenge is the answer to an ACME server: KeyAuth for HTTP-01 if there is a Token, the certificate for TLS-ALPN-01 if there is a Chain.
+type Challenge struct {
+	Host, Token, KeyAuth string
+	Chain, Key           []byte // PEM
+}
+
+// Status is a route as the API shows it.
+type Status struct {
+	Name string // host and path
+	Route
+	Service   string
+	ServiceID string
+	Stack     string   `json:",omitempty"`
+	Tasks     int      // that get requests
+	Split     *Split   `json:",omitempty"`
+	Problems  []string `json:",omitempty"`
+	Traffic   *Traffic `json:",omitempty"` // of the whole service; not in lists
+}

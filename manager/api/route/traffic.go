@@ -1,0 +1,93 @@
+package route
+
+import (
+	"math"
+	"time"
+)
+
+// Histogram counts latencies. Bucket i ends at Bound(i); the last one has no end.
+type Histogram [40]uint64
+
+const firstBound = 250 * time.Microsecond
+
+// Bound is the upper end of a bucket. It doubles with every second one.
+func Bound(bucket int) time.Duration {
+	return time.Duration(float64(firstBound) * math.Exp2(float64(bucket)/2))
+}
+
+// Observe counts one latency.
+func (h *Histogram) Observe(d time.Duration) {
+	h[min(len(h)-1, int(math.Ceil(2*math.Log2(float64(max(d, firstBound))/float64(firstBound)))))]++
+}
+
+// Quantile estimates the latency that the share q (0 to 1) of all did not exceed; 0 if there are none.
+func (h Histogram) Quantile(q float64) time.Duration {
+	var rank float64
+	for _, n := range h {
+		rank += float64(n)
+	}
+	rank *= q
+	var low time.Duration
+	for i, n := range h {
+		if n > 0 && rank <= float64(n) {
+			return low + time.Duration(float64(Bound(i)-low)*rank/float64(n))
+		}
+		rank, low = rank-float64(n), Bound(i)
+	}
+	return 0
+}
+
+// Counters count attempts: a request that is sent to a second task counts twice.
+type Counters struct {
+	Requests uint64
+	Errors   uint64    // status 500 or above, a gRPC status that blames the server, or no answer
+	Latency  Histogram // until the header of the response, without the wait for a task
+}
+
+// Add returns the sum.
+func (c Counters) Add(d Counters) Counters {
+	c.Requests += d.Requests
+	c.Errors += d.Errors
+	for i, n := range d.Latency {
+		c.Latency[i] += n
+	}
+	return c
+}
+
+// Sub returns what was counted since an earlier reading; nothing where that is higher.
+func (c Counters) Sub(earlier Counters) Counters {
+	c.Requests -= min(c.Requests, earlier.Requests)
+	c.Errors -= min(c.Errors, earlier.Errors)
+	for i, n := range earlier.Latency {
+		c.Latency[i] -= min(c.Latency[i], n)
+	}
+	return c
+}
+
+// Traffic is what all proxies saw of a service. It is about a second old.
+type Traffic struct {
+	Since     time.Time // when the leader began to count
+	Complete  bool      // every ready node with a proxy has reported lately: without it, no requests may mean no data
+	Total     Counters
+	Revisions map[uint64]Counters // by the revision of the task, while the service keeps it; 0: requests that found no task
+	InFlight  int                 // open WebSockets and held requests included
+	Held      int                 // requests that wait for a task
+}
+
+// How often a node reports while routes exist.
+const (
+	ReportBusy = time.Second
+	ReportIdle = 5 * time.Second
+)
+
+// Report is what a proxy tells the leader.
+type Report struct {
+	Services map[string]ServiceReport `json:",omitempty"` // by id; idle ones are left out
+	Problems []string                 `json:",omitempty"` // ports that it cannot have
+}
+
+// ServiceReport has the counts since the last report, and the requests that are open.
+type ServiceReport struct {
+	Revisions      map[uint64]Counters
+	InFlight, Held int
+}

@@ -1,0 +1,97 @@
+package routes
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"time"
+
+	"skein/manager/api"
+	"skein/manager/api/route"
+	"skein/manager/store"
+	"skein/runtime/errkind"
+)
+
+const (
+	reportLife  = 3 * route.ReportIdle
+	maxOpen     = 1 << 24 // requests that a node is believed to have open: sums must not overflow
+	maxProblems = 2       // of a node: one for each port
+)
+
+// report is what stays of a node's report once its counts are added up.
+type report struct {
+	route.Report
+	at time.Time
+}
+
+func (r report) fresh() bool { return time.Since(r.at) < reportLife }
+
+// ReportProxy takes a node's report.
+func (p *Proxies) ReportProxy(_ context.Context, r *api.ProxyReport) (*api.Empty, error) {
+	t := p.term.Load()
+	if t == nil {
+		return nil, errNotLeading()
+	}
+	rep := report{at: time.Now()}
+	if err := json.Unmarshal(r.Json, &rep.Report); err != nil || len(rep.Problems) > maxProblems {
+		return nil, errkind.Invalid("the report of node %s is malformed", r.NodeId)
+	}
+	held := false
+	p.view(t, func(tx store.ReadTx) {
+		open := map[string]route.ServiceReport{}
+		for id, s := range rep.Services {
+			if svc := tx.Service(id); svc != nil {
+				t.count(svc, s.Revisions)
+				open[id] = route.ServiceReport{InFlight: min(max(s.InFlight, 0), maxOpen), Held: min(max(s.Held, 0), maxOpen)}
+				held = held || s.Held > 0
+			}
+		}
+		rep.Services = open
+		t.reports[r.NodeId] = rep
+	})
+	if held {
+		select {
+		case p.held <- struct{}{}:
+		default:
+		}
+	}
+	return &api.Empty{}, nil
+}
+
+func (t *term) count(svc *store.Service, revisions map[uint64]route.Counters) {
+	sum := t.traffic[svc.Id]
+	if sum == nil {
+		sum = &route.Traffic{Revisions: map[uint64]route.Counters{}}
+		t.traffic[svc.Id] = sum
+	}
+	for n, c := range revisions {
+		sum.Total, sum.Revisions[n] = sum.Total.Add(c), sum.Revisions[n].Add(c)
+	}
+	maps.DeleteFunc(sum.Revisions, func(n uint64, _ route.Counters) bool { return n != 0 && svc.Revs[n] == nil })
+}
+
+// Held has a value after a node reported a request that waits for a task. It is for one receiver; Traffic names the service.
+func (p *Proxies) Held() <-chan struct{} { return p.held }
+
+// Traffic returns what was counted for a service in this leader's term. It must not be called inside a view of the store.
+func (p *Proxies) Traffic(serviceID string) (sum route.Traffic) {
+	t := p.term.Load()
+	if t == nil {
+		return sum
+	}
+	p.view(t, func(tx store.ReadTx) {
+		if counted := t.traffic[serviceID]; counted != nil {
+			sum.Total, sum.Revisions = counted.Total, maps.Clone(counted.Revisions)
+		}
+		sum.Since, sum.Complete = t.since, true
+		for _, n := range tx.Nodes() {
+			if r := t.reports[n.Id]; r.fresh() {
+				sum.InFlight += r.Services[serviceID].InFlight
+				sum.Held += r.Services[serviceID].Held
+			} else if hasProxy(n) {
+				sum.Complete = false
+			}
+		}
+	})
+	return sum
+}
