@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/moby/moby/api/types/events"
@@ -18,14 +19,23 @@ import (
 const (
 	decisions store.Collection[api.Decision] = "decisions"
 
-	kept      = 1000
-	maxReason = 1000 // characters
+	kept         = 1000
+	fewPerObject = 50   // so many go by their age alone
+	maxReason    = 1000 // characters
 )
 
 // Record is the change that stores a decision. It belongs into the transaction that carries the decision out.
 func Record(d api.Decision) *api.Change {
 	d.Time, d.Reason = d.Time.UTC(), fmt.Sprintf("%.*s", maxReason, d.Reason)
 	return decisions.Put(fmt.Sprintf("%019d-%.6x", d.Time.UnixNano(), sha256.Sum256(fmt.Append(nil, d))), d)
+}
+
+// RecordAbout is Record for controllers that also run below api.LevelDeploys, where it gives no change; nor for a service that is gone.
+func RecordAbout(tx store.ReadTx, s *store.Service, now time.Time, action, reason string) []*api.Change {
+	if s == nil || tx.Cluster().GetFeatureLevel() < api.LevelDeploys {
+		return nil
+	}
+	return []*api.Change{Record(About(s, now, action, reason))}
 }
 
 // About is a decision about a service.
@@ -63,12 +73,21 @@ type pruner struct{}
 func (pruner) Name() string        { return "decisions" }
 func (pruner) Kinds() []store.Kind { return []store.Kind{store.KindDocument} }
 
-// Step lets a tenth more pile up, so that not every decision costs a second entry.
+// Step lets a tenth more pile up, so that not every decision costs a second entry. Then those go that have most newer ones about the same
+// object: a job that runs each minute must not push out all else.
 func (pruner) Step(tx store.ReadTx, _ loop.Keys, _ time.Time) (changes loop.Changes, _ time.Time) {
-	if names := decisions.Names(tx, ""); len(names) > kept+kept/10 {
-		for _, name := range names[:len(names)-kept] {
-			changes = append(changes, loop.Change{Txn: &api.Txn{Changes: []*api.Change{decisions.Delete(name)}}, Key: store.Key{Kind: store.KindDocument}})
-		}
+	names := decisions.Names(tx, "")
+	if len(names) <= kept+kept/10 {
+		return nil, time.Time{}
+	}
+	count, rank := map[string]int{}, map[string]int{}
+	for _, d := range slices.Backward(decisions.List(tx, "")) {
+		count[d.Value.Object]++
+		rank[d.Name] = max(count[d.Value.Object], fewPerObject)
+	}
+	slices.SortStableFunc(names, func(a, b string) int { return rank[b] - rank[a] })
+	for _, name := range names[:len(names)-kept] {
+		changes = append(changes, loop.Change{Txn: &api.Txn{Changes: []*api.Change{decisions.Delete(name)}}, Key: store.Key{Kind: store.KindDocument}})
 	}
 	return changes, time.Time{}
 }

@@ -24,7 +24,7 @@ func TestEachIsOneEventAndTheNewestAreKept(t *testing.T) {
 		go Publish(ctx, s, func(e events.Message) { reasons = append(reasons, e.Actor.Attributes["reason"]) })
 		go func() { _ = New(feature.Env{Store: s}).Run(ctx, s) }()
 		synctest.Wait()
-		storetest.Commit(t, s, Record(api.Decision{Time: time.Now().Add(-time.Hour), Reason: "replayed"}))
+		storetest.Commit(t, s, Record(api.Decision{Time: time.Now().Add(-time.Hour), Object: "quiet", Reason: "replayed"}))
 		const n = kept + kept/10
 		for i := range n {
 			storetest.Commit(t, s, Record(api.Decision{Time: time.Now(), Reason: strconv.Itoa(i)}))
@@ -35,7 +35,7 @@ func TestEachIsOneEventAndTheNewestAreKept(t *testing.T) {
 			t.Errorf("%d events, want %d from 0 on", len(reasons), n)
 		}
 		s.View(func(tx store.ReadTx) {
-			if list := List(tx); len(list) != kept || list[kept-1].Reason != strconv.Itoa(n-1) {
+			if list := List(tx); len(list) != kept || list[0].Object != "quiet" || list[kept-1].Reason != strconv.Itoa(n-1) {
 				t.Errorf("%d are kept, the last is %v", len(list), list[len(list)-1])
 			}
 		})

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
+	"skein/manager/decision"
 	"skein/manager/loop"
 	"skein/manager/store"
 	"skein/scheduler"
@@ -142,7 +143,7 @@ func (p *Placement) levelJoins(view store.ReadTx, dirty loop.Keys, now time.Time
 	if now.Before(j.retry) {
 		return nil, earlier(next, j.retry)
 	}
-	changes, busy := p.planJoins(view, since)
+	changes, busy := p.planJoins(view, since, now)
 	if busy && now.Before(time.Unix(0, since).Add(patience)) {
 		j.retry = now.Add(settle)
 		return changes, earlier(next, j.retry)
@@ -152,10 +153,10 @@ func (p *Placement) levelJoins(view store.ReadTx, dirty loop.Keys, now time.Time
 }
 
 // planJoins makes the plan for the services that were not levelled for the join yet. One that moves is busy until it has nothing to move.
-func (p *Placement) planJoins(view store.ReadTx, since int64) (changes loop.Changes, busy bool) {
+func (p *Placement) planJoins(view store.ReadTx, since int64, now time.Time) (changes loop.Changes, busy bool) {
 	var undo []scheduler.Holding // from where to where, in turn
 	for _, svc := range view.Services() {
-		if !p.joins.services[svc.Id] || p.joins.done[svc.Id] >= since {
+		if !p.joins.services[svc.Id] || p.joins.done[svc.Id] >= since || decision.Frozen(view, svc) {
 			continue
 		}
 		moves, later := p.level(view, svc)
@@ -174,6 +175,7 @@ func (p *Placement) planJoins(view store.ReadTx, since int64) (changes loop.Chan
 			undo = append(undo, from, to)
 		}
 		txn := &api.Txn{Changes: []*api.Change{{Kind: &api.Change_MoveTasks{MoveTasks: move}}}}
+		txn.Changes = append(txn.Changes, decision.RecordAbout(view, svc, now, "rebalance", fmt.Sprintf("%d of its tasks %s", len(moves), move.Reason))...)
 		changes = append(changes, loop.Change{Txn: txn, Key: store.Key{Kind: store.KindService, ID: svc.Id}})
 	}
 	for i := 0; i < len(undo); i += 2 { // the mirror shows what is

@@ -15,6 +15,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/autoscale/adjusted"
+	"skein/manager/decision"
 	"skein/manager/loop"
 	"skein/manager/store"
 	"skein/scheduler"
@@ -177,6 +178,7 @@ func (p *Placement) update(view store.ReadTx, keys []store.Key) {
 	for _, k := range keys {
 		switch k.Kind {
 		case store.KindCluster:
+			p.changed = p.changed || p.mixed // a freeze may have ended
 			if now := endlessLogs(view); now != p.endless {
 				p.endless, p.changed = now, true
 				clear(p.reqs)
@@ -185,6 +187,9 @@ func (p *Placement) update(view store.ReadTx, keys []store.Key) {
 			p.waits.open[k.ID] = struct{}{}
 			p.forget(view, k.ID)
 		case store.KindDocument:
+			if _, ok := decision.FreezeOf(k); ok {
+				p.changed = true
+			}
 			if id, ok := adjusted.Resizes.Name(k); ok {
 				p.resize(view, id)
 			}
@@ -333,7 +338,7 @@ func (p *Placement) schedule(view store.ReadTx, now time.Time) (loop.Changes, ti
 	groups := p.groups(view, now)
 	p.waits.begin(p.changed)
 	blocked := map[string]string{} // need → why nothing of it found room
-	room := preemption{p: p, view: view, w: &w}
+	room := preemption{now: now, frozen: map[string]bool{}, p: p, view: view, w: &w}
 	for _, g := range groups {
 		var nodes []string
 		reason, full := blocked[g.need]

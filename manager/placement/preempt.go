@@ -2,8 +2,10 @@ package placement
 
 import (
 	"fmt"
+	"time"
 
 	"skein/manager/api"
+	"skein/manager/decision"
 	"skein/manager/loop"
 	"skein/manager/store"
 	"skein/scheduler"
@@ -15,18 +17,20 @@ const maxWaits = 32
 // preemption makes room for tasks that fit nowhere by ending tasks of a lower priority. All it knows is in the store: a task that ends
 // already counts as room to come, so that a second look, or another leader, ends nothing more.
 type preemption struct {
-	p     *Placement
-	view  store.ReadTx
-	w     *writer
-	waits int
-	kept  []scheduler.Holding // room for tasks that wait, kept from those that come after them in this pass
+	p      *Placement
+	view   store.ReadTx
+	w      *writer
+	now    time.Time
+	waits  int
+	frozen map[string]bool     // by service
+	kept   []scheduler.Holding // room for tasks that wait, kept from those that come after them in this pass
 }
 
 // makeRoom tells as few and as unimportant tasks as possible to end, for up to missing tasks of a group. It reports whether any of the group
 // waits for room now.
 func (m *preemption) makeRoom(g *group, missing int) (waits bool) {
 	for range missing {
-		if m.waits >= maxWaits || g.priority <= m.p.leastPriority(m.view) {
+		if m.waits >= maxWaits || g.priority <= m.p.leastPriority(m.view) || m.isFrozen(g.Service) {
 			break
 		}
 		one := g.Group
@@ -55,6 +59,7 @@ func (m *preemption) end(id string, g *group, node string) {
 		{Kind: &api.Change_Expect{Expect: &api.Expect{Kind: "task", Id: id, Version: t.Version}}},
 		{Kind: &api.Change_DesireTasks{DesireTasks: &api.TaskDesire{TaskIds: []string{id}, Desired: uint32(api.TaskShutdown), Reason: reason}}},
 	}}
+	txn.Changes = append(txn.Changes, decision.RecordAbout(m.view, m.view.Service(t.ServiceID), m.now, "preempt", "task "+id+" "+reason)...)
 	m.w.changes = append(m.w.changes, loop.Change{Txn: txn, Key: store.Key{Kind: store.KindService, ID: t.ServiceID}})
 	h := m.p.held[id]
 	m.p.sched.Release(h)
@@ -74,11 +79,21 @@ func (m *preemption) running(node string) []scheduler.Running {
 		id := r.ID()
 		if h, known := m.p.held[id]; known {
 			_, priority := wishes(m.view.Service(r.ServiceID()))
+			if m.isFrozen(r.ServiceID()) {
+				priority = MaxPriority
+			}
 			out = append(out, scheduler.Running{ID: id, Priority: priority, Req: h.Req, Meant: h.Meant})
 		}
 		return true
 	})
 	return out
+}
+
+func (m *preemption) isFrozen(service string) bool {
+	if _, known := m.frozen[service]; !known {
+		m.frozen[service] = decision.Frozen(m.view, m.view.Service(service))
+	}
+	return m.frozen[service]
 }
 
 // done gives back what was kept.
