@@ -4,6 +4,7 @@ import (
 	"maps"
 
 	"skein/manager/api"
+	"skein/manager/cron"
 	"skein/manager/decision"
 	"skein/manager/feature"
 	"skein/manager/routes"
@@ -15,6 +16,7 @@ func addFeatures(m *Manager) {
 	proxies := routes.New(env)
 	m.features = []feature.Feature{
 		proxies.Feature(),
+		cron.New(env),
 		decision.New(env),
 	}
 	m.srv.local[&api.Features_ServiceDesc] = feature.NewServer(env, m.features...)

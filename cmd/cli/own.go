@@ -5,12 +5,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/cluster"
+	"skein/cmd/cli/cron"
 	"skein/cmd/cli/daemon"
 )
 
 // ownCommands are the verbs of Skein that talk to a daemon: a file or a package per noun.
 func (a *app) ownCommands() []*cobra.Command {
 	return append(cluster.Commands(a.daemon()),
+		cron.Command(a.daemon()),
 		a.doctorCommand(),
 		a.netCommand(),
 		a.rebalanceCommand(),

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
+	"skein/manager/api/cronjob"
 	"skein/manager/api/load"
 	"skein/manager/autoscale/adjusted"
 	"skein/manager/control/hostcheck"
@@ -336,7 +337,7 @@ func jobStatus(tx store.ReadTx, svc *store.Service) *swarm.ServiceStatus {
 	st := &swarm.ServiceStatus{}
 	tx.EachTaskOfService(svc.Id, func(t store.TaskRef) bool {
 		switch {
-		case t.Revision() != svc.Revision:
+		case t.Revision() != svc.Revision, cronjob.Is(svc.Spec) && t.State().Terminal():
 		case t.State() == api.TaskComplete:
 			st.CompletedTasks++
 		case t.Desired() <= api.TaskRunning:
@@ -347,7 +348,7 @@ func jobStatus(tx store.ReadTx, svc *store.Service) *swarm.ServiceStatus {
 		}
 		return true
 	})
-	if j := svc.Spec.Mode.ReplicatedJob; j != nil {
+	if j := svc.Spec.Mode.ReplicatedJob; j != nil && !cronjob.Is(svc.Spec) {
 		st.DesiredTasks = min(*j.MaxConcurrent, *j.TotalCompletions-min(*j.TotalCompletions, st.CompletedTasks))
 	}
 	return st

@@ -8,6 +8,7 @@ import (
 
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/manager/api/cronjob"
 	"skein/scheduler"
 )
 
@@ -64,6 +65,9 @@ func validateMode(root at, spec *swarm.ServiceSpec) error {
 	}
 	if n == 0 {
 		m.Replicated = &swarm.ReplicatedService{}
+	}
+	if err := cronjob.CheckMode(spec); err != nil {
+		return a.bad(spec.Mode, "%s", err)
 	}
 	if m.ReplicatedJob != nil || m.GlobalJob != nil {
 		return validateJob(root, spec)

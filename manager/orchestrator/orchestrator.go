@@ -16,6 +16,7 @@ import (
 
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/manager/api/cronjob"
 	"skein/manager/autoscale/adjusted"
 	"skein/manager/loop"
 	"skein/manager/placement"
@@ -200,7 +201,7 @@ func (g *gathering) sorted() []*work {
 
 func (o *Orchestrator) reconcile(view store.ReadTx, w *work, now int64) loop.Changes {
 	svc := view.Service(w.service)
-	if svc == nil { // its tasks were asked to go by the entry that removed it
+	if svc == nil || cronjob.Is(svc.Spec) { // its tasks were asked to go by the entry that removed it, or belong to package cron
 		delete(o.services, w.service)
 		o.agenda.SetNano(place{service: w.service}, 0)
 		for _, s := range w.slots {

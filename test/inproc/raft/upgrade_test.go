@@ -60,7 +60,7 @@ func (g *group) level() (level uint32, wait time.Duration) {
 
 // TestUpgradeWaits: the level stays for a day after the last manager was replaced, whoever leads, and its former version can return until then.
 func TestUpgradeWaits(t *testing.T) {
-	const before = api.FeatureLevel - 1
+	const before = api.LevelImages - 1
 	synctest.Test(t, func(t *testing.T) {
 		g := foundAt(t, 3, before)
 		for round := range 2 { // the first time they go back
