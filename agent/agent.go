@@ -237,6 +237,10 @@ func (a *Agent) receive(m *api.ManagerMessage) error {
 		a.tables.poke()
 	case *api.ManagerMessage_Assignments:
 		a.assign(k.Assignments)
+	case *api.ManagerMessage_Dependencies:
+		if r, ok := a.cfg.Executor.(task.Rotator); ok {
+			r.SecretsChanged()
+		}
 	case *api.ManagerMessage_Table:
 		a.tables.poke()
 	case *api.ManagerMessage_Managers:

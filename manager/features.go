@@ -8,6 +8,7 @@ import (
 	"skein/manager/decision"
 	"skein/manager/feature"
 	"skein/manager/routes"
+	"skein/manager/secrets"
 )
 
 // addFeatures puts the parts above services together.
@@ -18,6 +19,7 @@ func addFeatures(m *Manager) {
 		proxies.Feature(),
 		cron.New(env),
 		decision.New(env),
+		secrets.New(env),
 	}
 	m.srv.local[&api.Features_ServiceDesc] = feature.NewServer(env, m.features...)
 	for _, f := range m.features {

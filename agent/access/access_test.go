@@ -269,6 +269,7 @@ func TestAnswers(t *testing.T) {
 		{"", "/containers/shop_web/json", `{"Config":{` + env + `},"HostConfig":{"LogConfig":{"Config":{"token":"private"}}}}`},
 		{"", "/containers/json", `[{` + inStack("private", "shop") + `},{"Id":"public","Labels":{"` + serviceLabel + `":"id-shop_web"}}]`},
 		{"", "/configs", `[{"Spec":{` + named("shop_public") + `,"Data":"private"}},{"Spec":{` + named("bank_conf") + `}}]`},
+		{"", "/skein/secrets/shop_key/versions", `[{"UsedBy":[{"Service":"public","Stack":"shop"},{"Stack":"bank"},{"Service":"private"}]}]`},
 		{"", "/networks/", `[{"Scope":"swarm",` + named("shop_public") + `},{"Scope":"swarm",` + named("bank_net") + `}]`},
 		{"", "/info", `{"Name":"public","HttpProxy":"private","Swarm":{"Cluster":{"ID":"private"}}}`},
 		{"", "/events", event("id-bank_web", "die") + event("id-shop_web", "exec_start: private") + `{"Type":"image","id":"private"}` + event("id-shop_web", "public")},

@@ -148,6 +148,15 @@ var harmlessOptions = []string{
 	"skein.node.end-after", "skein.placement.strategy", "skein.rebalance", "skein.replace.rate", "skein.volume.home", stackvolume.Label,
 }
 
+// harmlessGroups are such labels too, with all that begin with their name and a dot.
+var harmlessGroups = []string{
+	"skein.secrets", "skein.configs", "skein.canary", "skein.blue-green",
+}
+
+func harmless(key string) bool {
+	return slices.Contains(harmlessOptions, key) || slices.ContainsFunc(harmlessGroups, func(g string) bool { return strings.HasPrefix(key+".", g+".") })
+}
+
 // harmlessFlags are the options of docker run that stay within the container. Many Compose files have them.
 var harmlessFlags = regexp.MustCompile(`^(--(domainname|expose|shm-size)[= ]\w[\w./-]*( |$))+$`)
 
@@ -163,7 +172,7 @@ func (q *request) checkLabels(stack string, labels map[string]string) error {
 		if key == runflags.Label && len(value) <= maxHarmlessFlags && harmlessFlags.MatchString(value) {
 			continue
 		}
-		if strings.HasPrefix(key, "skein.") && !slices.Contains(harmlessOptions, key) {
+		if strings.HasPrefix(key, "skein.") && !harmless(key) {
 			if err := q.needGrant("label", key+"="+value); err != nil {
 				return err
 			}

@@ -70,6 +70,13 @@ var rules = map[string]rule{
 	"POST /configs/{id}/update": {allow: updateData("config")},
 	"DELETE /configs/{id}":      {allow: deploys("config")},
 
+	"GET /skein/secrets/{id}/versions":  {reads("secret"), showVersion},
+	"POST /skein/secrets/{id}/update":   {allow: deploys("secret")},
+	"POST /skein/secrets/{id}/rollback": {allow: deploys("secret")},
+	"GET /skein/configs/{id}/versions":  {reads("config"), showVersion},
+	"POST /skein/configs/{id}/update":   {allow: deploys("config")},
+	"POST /skein/configs/{id}/rollback": {allow: deploys("config")},
+
 	"GET /skein/containers":          {anyUser, showTask},
 	"GET /containers/json":           {anyUser, showListedContainer},
 	"GET /containers/{id}/json":      {readContainer, showContainer},

@@ -42,6 +42,17 @@ func showListedContainer(q *request, o Object) bool {
 	return service != "" && q.show(q.stackOf(service), o)
 }
 
+// showVersion leaves out the services of other stacks that use a secret or config.
+func showVersion(q *request, o Object) bool {
+	if users, ok := o["UsedBy"].([]any); ok {
+		o["UsedBy"] = slices.DeleteFunc(users, func(u any) bool {
+			user, _ := u.(map[string]any)
+			return !showByStack(q, user)
+		})
+	}
+	return true
+}
+
 func showNetwork(q *request, o Object) bool {
 	if text(o, "Scope") == "swarm" && q.user.MayRead(text(o, "Labels", api.StackLabel)) {
 		return true

@@ -21,6 +21,17 @@ type Executor interface {
 	RemoveTask(ctx context.Context, taskID string) error
 }
 
+// Rotator is an Executor that replaces secrets and configs in running containers.
+type Rotator interface {
+	// SecretsChanged says that Dependency has new answers. It does not block.
+	SecretsChanged()
+}
+
+// Notice is an error of Controller.Wait that says what is wrong with a task that goes on running; empty: nothing any more.
+type Notice string
+
+func (n Notice) Error() string { return string(n) }
+
 // Dependency returns a secret or config that tasks of this node need, nil while the managers have not sent it.
 type Dependency func(id string) *api.DependencyRecord
 

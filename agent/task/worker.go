@@ -183,6 +183,10 @@ func (w *worker) observe(ctx context.Context) stage {
 		case w.stopDue():
 			return (*worker).drain
 		}
+		if errors.As(err, new(Notice)) {
+			w.report(api.TaskRunning, "started", err)
+			continue
+		}
 		// The container's state is not known: that is no reason to end it.
 		w.log.Warn("wait for container", "err", err)
 		w.report(api.TaskRunning, "started; its state cannot be observed", err)

@@ -20,6 +20,8 @@ import (
 	cliflags "github.com/docker/cli/cli/flags"
 	"github.com/docker/cli/cli/version"
 	"github.com/spf13/cobra"
+
+	"skein/cmd/cli/secrets"
 )
 
 // app is one run of the program.
@@ -83,6 +85,9 @@ func New(ver string, extra ...*cobra.Command) *cobra.Command {
 	}
 	if c := child(root, "swarm"); c != nil {
 		c.AddCommand(append(a.backupCommands(), a.upgradeCommand())...)
+	}
+	for _, kind := range []string{"secret", "config"} {
+		child(root, kind).AddCommand(secrets.Commands(a.daemon(), kind)...)
 	}
 	if c := child(root, "volume"); c != nil {
 		c.AddCommand(a.volumeCommands()...)

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
+	"skein/manager/secrets"
 	"skein/manager/store"
 )
 
@@ -132,7 +133,7 @@ func (s *Server) UpdateDependency(ctx context.Context, r *api.DependencyRequest)
 			return api.Errorf(errdefs.ErrDataLoss, "%s %s: its spec is not JSON: %v", r.Kind, old.Name, err)
 		}
 		if spec.Name != old.Name || (spec.Data != nil && !bytes.Equal(spec.Data, old.Data)) || !sameDriver(spec.Templating, have.Templating) {
-			return invalid("%s %s: only updates to Labels are allowed", r.Kind, old.Name)
+			return invalid("%s %s: only updates to Labels are allowed; `skein %[1]s update` changes the content", r.Kind, old.Name)
 		}
 		have.Labels = spec.Labels
 		rec := proto.Clone(old).(*api.DependencyRecord)
@@ -170,6 +171,7 @@ func (s *Server) RemoveDependency(ctx context.Context, r *api.DependencyRequest)
 		if users := store.DependencyUsers(tx, d.Id); len(users) > 0 {
 			return store.InUse(d, users)
 		}
+		secrets.Forget(tx, d)
 		tx.Add(&api.Change{Kind: &api.Change_DeleteDependency{DeleteDependency: &api.DependencyRef{Kind: r.Kind, Id: d.Id}}})
 		return nil
 	})

@@ -16,6 +16,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/authz"
+	"skein/manager/secrets"
 	"skein/manager/store"
 )
 
@@ -227,6 +228,9 @@ func (s *Server) rolledBack(tx store.ReadTx, old *store.Service, to uint64) (*ap
 			return nil, api.Errorf(errdefs.ErrFailedPrecondition, "service %s cannot be rolled back: a secret or config of its %s (%s) is not there any more: update the service instead",
 				old.Name, which, id)
 		}
+	}
+	if err := secrets.CheckKept(tx, &spec); err != nil {
+		return nil, api.Errorf(errdefs.ErrFailedPrecondition, "service %s cannot be rolled back to its %s: %v", old.Name, which, err)
 	}
 	for _, n := range spec.TaskTemplate.Networks {
 		if _, err := networkID(tx, n.Target); err != nil {

@@ -15,6 +15,7 @@ import (
 	"skein/manager/autoscale/adjusted"
 	"skein/manager/control/hostcheck"
 	"skein/manager/images"
+	"skein/manager/secrets"
 	"skein/manager/store"
 )
 
@@ -43,6 +44,9 @@ func (s *Server) CreateService(ctx context.Context, r *api.CreateRequest) (*api.
 			return err
 		}
 		if err := resolveNetworks(tx, spec); err != nil {
+			return err
+		}
+		if err := secrets.Resolve(tx, spec, nil); err != nil {
 			return err
 		}
 		if err := hostcheck.Ports(tx, rec, spec, nil, facts); err != nil {
@@ -222,6 +226,9 @@ func (s *Server) updated(tx store.ReadTx, old *store.Service, spec *swarm.Servic
 	}
 	load.KeepReplicas(spec, old.Spec)
 	if err := resolveNetworks(tx, spec); err != nil {
+		return nil, err
+	}
+	if err := secrets.Resolve(tx, spec, old.Spec); err != nil {
 		return nil, err
 	}
 	b, err := encode(spec)

@@ -9,6 +9,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
+	"skein/manager/api/rotation"
 	"skein/manager/store"
 )
 
@@ -139,7 +140,7 @@ func (l *lister) upToDate(svc *store.Service, revision uint64) bool {
 	fresh, ok := known[revision]
 	if !ok {
 		old := svc.Revs[revision]
-		fresh = old != nil && essence(old) == essence(svc.Spec)
+		fresh = old != nil && essence(rotation.ForNodes(old)) == essence(rotation.ForNodes(svc.Spec))
 		known[revision] = fresh
 	}
 	return fresh

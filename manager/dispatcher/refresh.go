@@ -130,6 +130,7 @@ func (d *Dispatcher) round(tx store.ReadTx, x *dirty) {
 	d.sendTables(tx.Version())
 	d.settleDrains()
 	d.refreshEnds(tx)
+	sendVersions(tx, d.nodes, x)
 	d.sendAssignments(tx)
 	for range min(len(d.greets), greetsBound) {
 		n := d.greets[0]

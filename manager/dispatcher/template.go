@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
+	"skein/manager/api/rotation"
 	"skein/manager/store"
 )
 
@@ -33,6 +34,9 @@ func (d *Dispatcher) templateOf(tx store.ReadTx, t *store.Task) *template {
 		return nil
 	}
 	spec := svc.Revs[t.Revision]
+	if tx.Cluster().GetFeatureLevel() >= api.LevelDeploys {
+		spec = rotation.ForNodes(spec)
+	}
 	m := &api.Template{ServiceId: t.ServiceID, Revision: t.Revision, ServiceName: svc.Name, Ports: svc.Ports, Dependencies: store.DependencyIDs(spec)}
 	task := spec.TaskTemplate
 	if task.LogDriver == nil {
@@ -67,12 +71,8 @@ func (d *Dispatcher) provide(s *session, tx store.ReadTx, t *template) *api.Temp
 		return nil
 	}
 	for _, id := range t.msg.Dependencies {
-		if s.deps[id]++; s.deps[id] > 1 {
-			continue
-		}
-		if rec := tx.Dependency(id); rec != nil {
-			m := &api.ManagerMessage{Kind: &api.ManagerMessage_Dependencies{Dependencies: &api.DependencyUpdate{Set: []*api.DependencyRecord{rec}}}}
-			s.push(m, len(rec.Data))
+		if s.deps[id]++; s.deps[id] == 1 {
+			s.sendContent(tx, id)
 		}
 	}
 	return t.msg

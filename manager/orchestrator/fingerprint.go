@@ -10,6 +10,7 @@ import (
 	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/manager/api/rotation"
 	"skein/manager/api/stackvolume"
 )
 
@@ -19,7 +20,7 @@ const defaultStopGrace = 10 * time.Second
 // so it fills in all of them.
 func fingerprint(spec *swarm.ServiceSpec) string {
 	var full swarm.ServiceSpec // a deep copy: stored specs are immutable
-	if err := json.Unmarshal(mustJSON(swarm.ServiceSpec{TaskTemplate: spec.TaskTemplate, EndpointSpec: spec.EndpointSpec}), &full); err != nil {
+	if err := json.Unmarshal(mustJSON(swarm.ServiceSpec{TaskTemplate: rotation.ForNodes(spec).TaskTemplate, EndpointSpec: spec.EndpointSpec}), &full); err != nil {
 		panic(err) // the store has decoded the same
 	}
 	t, r := &full.TaskTemplate, restartPolicyOf(spec)

@@ -25,6 +25,7 @@ type controller struct {
 	spec swarm.TaskSpec
 
 	dependency task.Dependency // returns the secrets and configs that the managers have sent
+	rotator    *rotator        // nil for most tasks
 }
 
 // name is the container's: service, slot or node, task.
@@ -123,6 +124,11 @@ func (t *controller) Start(ctx context.Context) error {
 			return task.Fatal{Err: err}
 		}
 	}
+	if !r.State.Active() && t.newContents() != nil { // it may have waited since it was prepared
+		if _, err := t.Secrets.Write(t.a.TaskId, t.files()); err != nil {
+			return err
+		}
+	}
 	err = t.Engine.ContainerStart(ctx, r.ID)
 	var failed errkind.NotExecuted
 	if errors.As(err, &failed) {
@@ -165,7 +171,13 @@ func (t *controller) ended(ctx context.Context) (task.Exit, error) {
 			// As swarm does: an unhealthy task is stopped and counts as failed.
 			return task.Exit{Sick: true, Err: "unhealthy container: " + lastProbe(h)}, nil
 		}
+		sent, retry := t.rotator.wakeups()
+		if err := t.rotate(ctx, r); err != nil {
+			return task.Exit{}, err
+		}
 		select {
+		case <-sent:
+		case <-retry:
 		case <-changed:
 		case <-ctx.Done():
 			return task.Exit{}, ctx.Err()

@@ -38,6 +38,7 @@ type Engine interface {
 	// HostPortsFree returns an error that names who has one of the ports in mode host.
 	HostPortsFree(ports []overlay.HostPort) error
 	ContainerStart(ctx context.Context, id string) error
+	ContainerKill(ctx context.Context, id, signal string) error
 	ContainerStop(ctx context.Context, id string, o dockerapi.StopOptions) error
 	ContainerRemove(ctx context.Context, id string, force, volumes bool) error
 	ContainerLogs(ctx context.Context, id string, o dockerapi.LogOptions, emit func(dockerapi.LogLine) error) error
@@ -74,10 +75,13 @@ type Config struct {
 }
 
 // Executor is this node's ability to run tasks. Its methods are safe for concurrent use.
-type Executor struct{ cfg Config }
+type Executor struct {
+	cfg     Config
+	secrets broadcast
+}
 
 // New returns an executor.
-func New(cfg Config) *Executor { return &Executor{cfg} }
+func New(cfg Config) *Executor { return &Executor{cfg: cfg} }
 
 // Describe returns the node's description.
 func (x *Executor) Describe(ctx context.Context) ([]byte, error) { return x.cfg.Engine.Describe(ctx) }
@@ -91,6 +95,7 @@ func (x *Executor) Controller(a *api.Assignment, networks map[string]*api.Networ
 	if t.spec.ContainerSpec == nil {
 		return nil, task.Fatal{Err: fmt.Errorf("task %s: only container tasks can run", a.TaskId)}
 	}
+	t.rotator = newRotator(t.spec, &x.secrets)
 	return t, nil
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/cronjob"
+	"skein/manager/api/rotation"
 	"skein/manager/api/route"
 	"skein/manager/outbound"
 	"skein/runtime/errkind"
@@ -27,6 +28,8 @@ type group struct {
 var groups = []group{
 	{route.Label, "service", func(l map[string]string) error { _, err := route.Parse(l); return err }},
 	{cronjob.Label, "service", func(labels map[string]string) error { _, err := cronjob.Parse(labels); return err }},
+	{rotation.LabelSecrets, "service", rotation.Check},
+	{rotation.LabelConfigs, "service", rotation.Check},
 	{api.LabelFreeze, "service", single(api.LabelFreeze, onOrOff)},
 	{api.LabelFreeze, "cluster", single(api.LabelFreeze, onOrOff)},
 	{outbound.LabelAllow, "cluster", single(outbound.LabelAllow, func(v string) error { _, err := outbound.ParseAllowed(v); return err })},

@@ -1,0 +1,36 @@
+package dispatcher
+
+import (
+	"slices"
+
+	"skein/manager/api"
+	"skein/manager/api/rotation"
+	"skein/manager/secrets"
+	"skein/manager/store"
+)
+
+// sendContent sends a secret or config by its key.
+func (s *session) sendContent(tx store.ReadTx, key string) {
+	if rec := secrets.ForNode(tx, key); rec != nil {
+		s.push(&api.ManagerMessage{Kind: &api.ManagerMessage_Dependencies{Dependencies: &api.DependencyUpdate{Set: []*api.DependencyRecord{rec}}}}, len(rec.Data))
+	}
+}
+
+// sendVersions sends changed secrets and configs to the nodes whose tasks follow the current version. A node that is away gets them with
+// its next session, like all others.
+func sendVersions(tx store.ReadTx, nodes map[string]*node, x *dirty) {
+	changed := x.keys[store.KindDependency]
+	if !x.all && len(changed) == 0 {
+		return
+	}
+	for _, n := range nodes {
+		if n.session == nil {
+			continue
+		}
+		for key := range n.session.deps {
+			if ref := rotation.ParseKey(key); ref.Version == 0 && (x.all || slices.Contains(changed, ref.ID)) {
+				n.session.sendContent(tx, key)
+			}
+		}
+	}
+}

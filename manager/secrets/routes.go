@@ -1,0 +1,100 @@
+package secrets
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/containerd/errdefs"
+
+	"skein/manager/api/rotation"
+	"skein/manager/authz"
+	"skein/manager/feature"
+	"skein/manager/store"
+	"skein/runtime/errkind"
+)
+
+// maxTries bounds the tries of a write that meets others, such as the progress of a service's update.
+const maxTries = 10
+
+// New returns the feature with the routes of versions.
+func New(env feature.Env) feature.Feature {
+	secret, config := routes{env.Store, store.KindSecret}, routes{env.Store, store.KindConfig}
+	return feature.Feature{Name: "secrets", Routes: map[string]feature.Handler{
+		"GET /skein/secrets/{id}/versions":  secret.history,
+		"POST /skein/secrets/{id}/update":   secret.update,
+		"POST /skein/secrets/{id}/rollback": secret.rollBack,
+		"GET /skein/configs/{id}/versions":  config.history,
+		"POST /skein/configs/{id}/update":   config.update,
+		"POST /skein/configs/{id}/rollback": config.rollBack,
+	}}
+}
+
+type routes struct {
+	store *store.Store
+	kind  string
+}
+
+func (s routes) history(_ context.Context, r feature.Request) (list any, err error) {
+	s.store.View(func(tx store.ReadTx) {
+		var d *store.Dependency
+		if d, err = tx.FindDependency(s.kind, r.Ref); err == nil {
+			list = History(tx, d.Id)
+		}
+	})
+	return list, err
+}
+
+func (s routes) update(ctx context.Context, r feature.Request) (any, error) {
+	var body rotation.Update
+	if err := r.Decode(&body); err != nil {
+		return nil, err
+	}
+	return s.change(ctx, r, func(tx store.WriteTx, d *store.Dependency) (uint64, error) {
+		return Put(tx, d.Id, body.Data, author(r), time.Now())
+	})
+}
+
+func (s routes) rollBack(ctx context.Context, r feature.Request) (any, error) {
+	var body rotation.Rollback
+	if err := r.Decode(&body); err != nil && len(r.Body) > 0 {
+		return nil, err
+	}
+	return s.change(ctx, r, func(tx store.WriteTx, d *store.Dependency) (uint64, error) {
+		to := cmp.Or(body.To, historyOf(tx, d.Id).Previous)
+		if to == 0 {
+			return 0, errkind.Conflict("%s %s has no previous version: it was never updated", d.Kind, d.Name)
+		}
+		return to, Return(tx, d.Id, to)
+	})
+}
+
+func author(r feature.Request) string {
+	c := authz.Caller{User: r.Author.User}
+	c.NodeID = r.Author.Node
+	return c.Author()
+}
+
+// change has choose make a version current, and updates the services in the same transaction: a leader that dies leaves nothing half done.
+func (s routes) change(ctx context.Context, r feature.Request, choose func(store.WriteTx, *store.Dependency) (uint64, error)) (result rotation.Result, err error) {
+	for range maxTries {
+		_, err = s.store.Update(ctx, func(tx store.WriteTx) error {
+			d, err := tx.FindDependency(s.kind, r.Ref)
+			if err != nil {
+				return err
+			}
+			tx.Add(expect(d.Kind, d.Id, d.Meta))
+			number, err := choose(tx, d)
+			if err != nil {
+				return err
+			}
+			result = rotation.Result{Name: d.Name, Version: number, Changed: number != Current(tx, d.Id)}
+			result.Restarting, err = Restart(tx, d.Id, number, author(r), nil)
+			return err
+		})
+		if !errdefs.IsConflict(err) {
+			break
+		}
+	}
+	return result, err
+}

@@ -1,0 +1,158 @@
+// Package secrets keeps the versions of secrets and configs.
+//
+// The store's record of a secret holds the current content. From the first update on, one document lists the versions, and one more holds
+// the content of each that is not current. A version's content never changes and its number is not used again; a rollback makes it current again.
+package secrets
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"skein/manager/api"
+	"skein/manager/api/rotation"
+	"skein/manager/store"
+	"skein/runtime/errkind"
+)
+
+const (
+	histories store.Collection[history] = "secret-versions" // by id
+	contents  store.Collection[[]byte]  = "secret-contents" // by contentName
+
+	// kept is how many of the newest versions stay. Older ones stay while they are in use.
+	kept = 10
+)
+
+type history struct {
+	Current, Previous uint64
+	Versions          []version // the oldest first
+}
+
+type version struct {
+	Number  uint64
+	Created time.Time
+	Author  string `json:",omitempty"`
+}
+
+func contentName(id string, number uint64) string { return fmt.Sprintf("%s/%d", id, number) }
+
+func historyOf(tx store.ReadTx, id string) history {
+	if doc := histories.Get(tx, id); doc.Version != 0 {
+		return doc.Value
+	}
+	return history{Current: 1, Versions: []version{{Number: 1, Created: time.Unix(0, tx.Dependency(id).GetMeta().GetCreated()).UTC()}}}
+}
+
+// Current returns the number of the current version of a secret or config.
+func Current(tx store.ReadTx, id string) uint64 { return historyOf(tx, id).Current }
+
+// Next returns the number that new content gets.
+func Next(tx store.ReadTx, id string) uint64 {
+	versions := historyOf(tx, id).Versions
+	return versions[len(versions)-1].Number + 1
+}
+
+func find(tx store.ReadTx, id string) (*store.Dependency, error) {
+	if d := tx.Dependency(id); d != nil {
+		return d, nil
+	}
+	return nil, errkind.NotFound("secret or config %s not found", id)
+}
+
+func checkKept(tx store.ReadTx, d *store.Dependency, number uint64) error {
+	if number == Current(tx, d.Id) || tx.Document(contents.ID(contentName(d.Id, number))) != nil {
+		return nil
+	}
+	return errkind.NotFound("%s %s has no version %d: `skein %[1]s history %[2]s` lists those that are kept", d.Kind, d.Name, number)
+}
+
+// Put makes data the current version, unless it is that already, and returns its number. It writes no service: see Restart.
+func Put(tx store.WriteTx, id string, data []byte, author string, now time.Time) (uint64, error) {
+	d, err := find(tx, id)
+	if err != nil {
+		return 0, err
+	}
+	limit := store.MaxConfigBytes
+	if d.Kind == store.KindSecret {
+		limit = store.MaxSecretBytes
+	}
+	if len(data) == 0 || len(data) >= limit {
+		return 0, errkind.Invalid("%s %s: the content must be larger than 0 and less than %d bytes", d.Kind, d.Name, limit)
+	}
+	h, number := historyOf(tx, id), Next(tx, id)
+	if bytes.Equal(data, d.Data) {
+		return h.Current, nil
+	}
+	h.Versions = append(h.Versions, version{number, now.UTC(), author})
+	makeCurrent(tx, d, h, number, data)
+	return number, nil
+}
+
+// Return makes a kept version the current one. It writes no service: see Restart.
+func Return(tx store.WriteTx, id string, number uint64) error {
+	d, err := find(tx, id)
+	if err != nil {
+		return err
+	}
+	h := historyOf(tx, id)
+	if err := checkKept(tx, d, number); err != nil || number == h.Current {
+		return err
+	}
+	makeCurrent(tx, d, h, number, contents.Get(tx, contentName(id, number)).Value)
+	tx.Add(contents.Delete(contentName(id, number)))
+	return nil
+}
+
+func makeCurrent(tx store.WriteTx, d *store.Dependency, h history, number uint64, data []byte) {
+	tx.Add(expect(d.Kind, d.Id, d.Meta)) // guards the documents too: they change only with the record
+	tx.Add(contents.Put(contentName(d.Id, h.Current), d.Data))
+	h.Previous, h.Current = h.Current, number
+	used := versionsInUse(tx, d.Id)
+	oldest := h.Versions[max(0, len(h.Versions)-kept)].Number
+	h.Versions = slices.DeleteFunc(h.Versions, func(v version) bool {
+		goes := v.Number < oldest && !used[v.Number] && v.Number != h.Current && v.Number != h.Previous
+		if goes {
+			tx.Add(contents.Delete(contentName(d.Id, v.Number)))
+		}
+		return goes
+	})
+	tx.Add(histories.Put(d.Id, h))
+	rec := proto.CloneOf(d)
+	rec.Data = data
+	tx.Add(&api.Change{Kind: &api.Change_PutDependency{PutDependency: rec}})
+}
+
+func expect(kind, id string, meta *api.Meta) *api.Change {
+	return &api.Change{Kind: &api.Change_Expect{Expect: &api.Expect{Kind: kind, Id: id, Version: meta.GetVersion()}}}
+}
+
+// Forget removes all versions. It belongs into the transaction that removes the secret or config, before that change.
+func Forget(tx store.WriteTx, d *store.Dependency) {
+	if tx.Cluster().GetFeatureLevel() < api.LevelDeploys {
+		return
+	}
+	tx.Add(histories.Expect(d.Id, histories.Get(tx, d.Id).Version))
+	tx.Add(histories.Delete(d.Id))
+	for _, name := range contents.Names(tx, d.Id+"/") {
+		tx.Add(contents.Delete(name))
+	}
+}
+
+// ForNode returns what a node gets for a key (rotation.Reference.Key), nil if it is gone.
+func ForNode(tx store.ReadTx, key string) *api.DependencyRecord {
+	ref := rotation.ParseKey(key)
+	d := tx.Dependency(ref.ID)
+	if d == nil {
+		return nil
+	}
+	data := d.Data
+	if ref.Version != 0 && ref.Version != Current(tx, d.Id) {
+		if data = contents.Get(tx, contentName(d.Id, ref.Version)).Value; data == nil {
+			return nil
+		}
+	}
+	return &api.DependencyRecord{Id: key, Meta: d.Meta, Kind: d.Kind, Name: d.Name, SpecJson: d.SpecJson, Data: data}
+}
