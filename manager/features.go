@@ -4,6 +4,7 @@ import (
 	"maps"
 
 	"skein/manager/api"
+	"skein/manager/autoscale"
 	"skein/manager/cron"
 	"skein/manager/decision"
 	"skein/manager/feature"
@@ -18,6 +19,7 @@ func addFeatures(m *Manager) {
 	m.features = []feature.Feature{
 		proxies.Feature(),
 		cron.New(env),
+		autoscale.New(env, proxies),
 		decision.New(env),
 		secrets.New(env),
 	}

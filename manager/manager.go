@@ -23,6 +23,7 @@ import (
 	"google.golang.org/grpc"
 
 	"skein/manager/api"
+	"skein/manager/api/load"
 	"skein/manager/authz"
 	"skein/manager/ca"
 	"skein/manager/cloudauth"
@@ -153,6 +154,7 @@ func New(cfg Config) (*Manager, error) {
 		Store: m.store, Managers: group{m}, Observer: m.observer, Authority: m.srv.ca, Clouds: cloudauth.New(nil, nil), Logger: cfg.Logger,
 		Checks: []func(*swarm.ServiceSpec) error{
 			func(s *swarm.ServiceSpec) error { _, err := placement.RequirementsOf(s); return err },
+			load.CheckSpec,
 		},
 	})
 	m.srv.local = map[*grpc.ServiceDesc]any{&api.Control_ServiceDesc: m.srv.control, &api.Membership_ServiceDesc: m.srv.members,

@@ -54,6 +54,9 @@ var rules = map[string]rule{
 	"GET /tasks/{id}":      {reads("task"), showTask},
 	"GET /tasks/{id}/logs": {allow: reads("task")},
 
+	"GET /skein/load":      {anyUser, showByStack},
+	"GET /skein/load/{id}": {reads("service"), showByStack},
+
 	"GET /networks":         {anyUser, showNetwork},
 	"GET /networks/{id}":    {reads("network"), showNetwork},
 	"POST /networks/create": {allow: createNetwork},

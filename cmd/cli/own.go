@@ -7,6 +7,7 @@ import (
 	"skein/cmd/cli/cluster"
 	"skein/cmd/cli/cron"
 	"skein/cmd/cli/daemon"
+	"skein/cmd/cli/scaling"
 )
 
 // ownCommands are the verbs of Skein that talk to a daemon: a file or a package per noun.
@@ -17,6 +18,7 @@ func (a *app) ownCommands() []*cobra.Command {
 		a.netCommand(),
 		a.rebalanceCommand(),
 		a.registryCommand(),
+		scaling.Command(a.daemon()),
 		a.tokenCommand(),
 		a.userCommand(),
 	)

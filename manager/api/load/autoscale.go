@@ -12,6 +12,7 @@ import (
 
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/manager/api/route"
 	"skein/manager/api/schedule"
 )
 
@@ -154,11 +155,12 @@ func KeepReplicas(spec, old *swarm.ServiceSpec) {
 }
 
 // CheckSpec refuses labels that do not go with the rest of a service's spec.
-func CheckSpec(spec *swarm.ServiceSpec, hasRoute bool) error {
+func CheckSpec(spec *swarm.ServiceSpec) error {
 	a, err := ParseAutoscale(spec.Labels)
 	if err != nil {
 		return nil // it has none, or the check of labels refuses it
 	}
+	hasRoute := len(route.Of(spec.Labels)) > 0
 	switch m := spec.Mode; {
 	case m.Global != nil || m.GlobalJob != nil || m.ReplicatedJob != nil:
 		return fmt.Errorf("%s is for replicated services: remove these labels, or change the mode", LabelAutoscale)

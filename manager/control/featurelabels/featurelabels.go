@@ -11,6 +11,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/cronjob"
+	"skein/manager/api/load"
 	"skein/manager/api/rotation"
 	"skein/manager/api/route"
 	"skein/manager/outbound"
@@ -26,6 +27,8 @@ type group struct {
 }
 
 var groups = []group{
+	{load.LabelAutoscale, "service", func(l map[string]string) error { _, err := load.ParseAutoscale(l); return err }},
+	{load.LabelResources, "service", func(l map[string]string) error { _, err := load.ParseResources(l); return err }},
 	{route.Label, "service", func(l map[string]string) error { _, err := route.Parse(l); return err }},
 	{cronjob.Label, "service", func(labels map[string]string) error { _, err := cronjob.Parse(labels); return err }},
 	{rotation.LabelSecrets, "service", rotation.Check},
