@@ -77,8 +77,8 @@ func New(ver string, extra ...*cobra.Command) *cobra.Command {
 	a.docker = docker
 	commands.AddCommands(root, docker)
 	a.replaceBuild(root)
-	replaceStack(a, root)
 	adaptDocker(root, docker)
+	addDeploys(a, root)
 	a.addClusterVerbs(root)
 	if c := child(child(root, "swarm"), "join-token"); c != nil {
 		c.AddCommand(a.joinTokenCommands()...)

@@ -27,20 +27,20 @@ import (
 // cluster is what a stack is checked against.
 type cluster struct {
 	client.APIClient
-	services []swarm.Service
-	runFlags bool
+	services          []swarm.Service
+	runFlags, managed bool // see Options
 	// sameRules: the managers' rules are those that are linked into this program. Those of another version may differ.
 	sameRules bool
 }
 
-func inspectCluster(ctx context.Context, c client.APIClient, runFlags bool) (*cluster, error) {
+func inspectCluster(ctx context.Context, c client.APIClient, o Options) (*cluster, error) {
 	server, err := c.ServerVersion(ctx, client.ServerVersionOptions{})
 	if err != nil {
 		return nil, err
 	}
 	same := slices.ContainsFunc(server.Components, func(c system.ComponentVersion) bool { return c.Name == "Skein" && c.Version == version.Version })
 	list, err := c.ServiceList(ctx, client.ServiceListOptions{})
-	return &cluster{c, list.Items, runFlags, same}, err
+	return &cluster{c, list.Items, o.RunFlags, o.Managed, same}, err
 }
 
 // deployed returns the services of a stack by name.
@@ -56,6 +56,11 @@ func (c *cluster) deployed(stack string) map[string]swarm.Service {
 
 // check returns all that would stop the deploy half way, as far as a client can know.
 func (c *cluster) check(ctx context.Context, s *Stack) error {
+	if c.managed {
+		c.makeJobs(s)
+	} else {
+		s.withoutManagers()
+	}
 	c.checkServices(s)
 	c.checkPorts(s)
 	for key, n := range s.Networks {
@@ -68,7 +73,7 @@ func (c *cluster) check(ctx context.Context, s *Stack) error {
 			if d.External && !s.uses(d.Name) {
 				continue
 			}
-			if err := kind.check(ctx, d); err != nil {
+			if err := kind.check(ctx, d, c.managed); err != nil {
 				s.refuse(err.Error(), kind.name+"s", key)
 			}
 		}
@@ -81,10 +86,7 @@ func (c *cluster) check(ctx context.Context, s *Stack) error {
 
 func (c *cluster) checkNetwork(ctx context.Context, n Network) error {
 	if !n.External && c.sameRules {
-		return control.CheckNetwork(&network.CreateRequest{
-			Name: n.Name, Driver: n.Driver, IPAM: n.IPAM, Internal: n.Internal, Attachable: n.Attachable, Options: n.Options, Labels: n.Labels,
-			EnableIPv4: n.EnableIPv4, EnableIPv6: n.EnableIPv6,
-		})
+		return control.CheckNetwork(new(n.request()))
 	}
 	if !n.External || !container.NetworkMode(n.Name).IsUserDefined() {
 		return nil
@@ -100,7 +102,7 @@ func (c *cluster) checkServices(s *Stack) {
 	for key, spec := range s.Services {
 		if c.sameRules {
 			if err := control.CheckService(clone(spec)); err != nil {
-				s.Refused = append(s.Refused, stackfile.Refusal(s.files, key, err))
+				s.Refused = append(s.Refused, s.refusal(key, err))
 			}
 		}
 		if flags := spec.TaskTemplate.ContainerSpec.Labels[runflags.Label]; flags != "" && !c.runFlags && spec.Labels[readerLabel] != "" {

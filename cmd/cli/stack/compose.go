@@ -22,6 +22,9 @@ type model struct {
 }
 
 func (s *Source) loadModel(ctx context.Context, name string, raw bool) (m model, err error) {
+	if err := allowRoutes(); err != nil {
+		return m, err
+	}
 	m.details.WorkingDir = s.dir
 	if m.details.Environment, err = s.environment(true); err != nil {
 		return m, err
@@ -42,6 +45,9 @@ func (s *Source) loadModel(ctx context.Context, name string, raw bool) (m model,
 
 // project applies the profiles and reads the env files.
 func (m model) project() (*types.Project, error) {
+	for _, service := range object(m.tree["services"]) {
+		renameKey(object(service), "routes", routesExtension)
+	}
 	p, err := loader.ModelToProject(m.tree, m.options, m.details)
 	if err != nil {
 		return nil, err
@@ -61,7 +67,7 @@ func (s *Source) loadProject(ctx context.Context, name string) (*types.Project, 
 	if err != nil {
 		return nil, nil, err
 	}
-	keys := findKeys(m.tree, ignored)
+	keys := append(findKeys(m.tree, ignored), strayExtensions(m.tree)...)
 	m.tree["name"] = name // for the names of volumes and networks: that of a project can have no capitals
 	if m.tree, err = loader.Normalize(m.tree, m.details.Environment); err != nil {
 		return nil, nil, err
@@ -93,11 +99,14 @@ func (s *Source) convert(name string, p *types.Project) *Stack {
 		}
 	}
 	for key, secret := range p.Secrets {
-		stack.addData(stack.Secrets, "secrets", key, types.FileObjectConfig(secret))
+		if !stack.onlyForBuilds(key, secret.Name) {
+			stack.addData(stack.Secrets, "secrets", key, types.FileObjectConfig(secret))
+		}
 	}
 	for key, config := range p.Configs {
 		stack.addData(stack.Configs, "configs", key, types.FileObjectConfig(config))
 	}
+	stack.addStackSettings(p.Extensions[extension])
 	return stack
 }
 

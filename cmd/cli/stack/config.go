@@ -58,6 +58,7 @@ func (s *Source) composeConfig(ctx context.Context, raw bool) ([]byte, error) {
 	p.Name = ""
 	for key, service := range p.Services {
 		service.Profiles, service.LabelFiles = nil, nil // they are applied
+		renameKey(service.Extensions, routesExtension, "routes")
 		p.Services[key] = service
 	}
 	text, err := p.MarshalYAML()

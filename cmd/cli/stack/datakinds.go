@@ -55,7 +55,7 @@ func dataKinds(c client.APIClient, s *Stack) []dataKind {
 	}}
 }
 
-func (k dataKind) check(ctx context.Context, d Data) error {
+func (k dataKind) check(ctx context.Context, d Data, versions bool) error {
 	have, err := k.inspect(ctx, d.Name)
 	switch {
 	case d.External:
@@ -63,7 +63,7 @@ func (k dataKind) check(ctx context.Context, d Data) error {
 		return fmt.Errorf("%s %s is empty: give it at least one byte", k.name, d.Name)
 	case errdefs.IsNotFound(err):
 		return nil
-	case len(have.Spec.Data) > 0 && len(d.Data) > 0 && !bytes.Equal(have.Spec.Data, d.Data): // a secret's is not shown
+	case !versions && len(have.Spec.Data) > 0 && len(d.Data) > 0 && !bytes.Equal(have.Spec.Data, d.Data): // a secret's is not shown
 		return fmt.Errorf("%s %s exists, and its content cannot change: give the new content another name", k.name, d.Name)
 	}
 	return err

@@ -15,47 +15,10 @@ import (
 	"github.com/docker/cli/cli/compose/convert"
 	"github.com/moby/moby/api/types/swarm"
 	"github.com/moby/moby/client"
-
-	"skein/cmd/cli/stackfile"
 )
 
-// Options are those of stack deploy.
-type Options struct {
-	Name                               string
-	ResolveImage                       string // always, changed or never
-	RegistryAuth, Prune, Detach, Quiet bool
-	// RunFlags: the cluster takes options of docker run in a service.
-	RunFlags bool
-}
-
-// deployment is one run of Deploy.
-type deployment struct {
-	*cluster
-	Options
-	cli   command.Cli
-	stack *Stack
-}
-
-// Deploy creates or updates a stack. It lists what it ignores, and changes nothing if the check finds that a part would be refused.
-func Deploy(ctx context.Context, cli command.Cli, source *Source, o Options) error {
-	if strings.Trim(o.Name, " \t\r\n\"'") == "" {
-		return fmt.Errorf("invalid stack name: %q", o.Name)
-	}
-	if !slices.Contains([]string{"always", "changed", "never"}, o.ResolveImage) {
-		return fmt.Errorf("invalid option %s for flag --resolve-image: want always, changed or never", o.ResolveImage)
-	}
-	c, err := inspectCluster(ctx, cli.Client(), o.RunFlags)
-	if err != nil {
-		return err
-	}
-	s, err := c.read(ctx, source, o.Name, cli.Err())
-	if s != nil {
-		fmt.Fprint(cli.Err(), stackfile.Format(s.Ignored))
-	}
-	if err != nil {
-		return fmt.Errorf("%w\nstack %s was not deployed: nothing was changed", err, o.Name)
-	}
-	d := deployment{c, o, cli, s}
+// Apply creates or updates the stack by Docker's API, for managers that do not take its Project.
+func (d *Deployment) Apply(ctx context.Context) error {
 	// Secrets go first: only managers can tell that one has changed. Pruned services free their ports.
 	for _, step := range []func(context.Context) error{d.applyData, d.createNetworks, d.prune, d.applyServices} {
 		if err := step(ctx); err != nil {
@@ -65,7 +28,7 @@ func Deploy(ctx context.Context, cli command.Cli, source *Source, o Options) err
 	return nil
 }
 
-func (d deployment) applyData(ctx context.Context) (err error) {
+func (d *Deployment) applyData(ctx context.Context) (err error) {
 	ids := map[[2]string]string{}
 	for _, kind := range dataKinds(d, d.stack) {
 		for _, data := range sorted(kind.wanted) {
@@ -83,7 +46,7 @@ func (d deployment) applyData(ctx context.Context) (err error) {
 	return nil
 }
 
-func (d deployment) createNetworks(ctx context.Context) error {
+func (d *Deployment) createNetworks(ctx context.Context) error {
 	list, err := d.NetworkList(ctx, client.NetworkListOptions{Filters: client.Filters{}.Add("label", convert.LabelNamespace+"="+d.Name)})
 	if err != nil {
 		return err
@@ -105,7 +68,7 @@ func (d deployment) createNetworks(ctx context.Context) error {
 	return nil
 }
 
-func (d deployment) prune(ctx context.Context) error {
+func (d *Deployment) prune(ctx context.Context) error {
 	for name, s := range sorted(d.deployed(d.Name)) {
 		if !d.Prune || d.stack.Services[strings.TrimPrefix(name, d.Name+"_")] != nil {
 			continue
@@ -118,7 +81,7 @@ func (d deployment) prune(ctx context.Context) error {
 	return nil
 }
 
-func (d deployment) applyServices(ctx context.Context) (err error) {
+func (d *Deployment) applyServices(ctx context.Context) (err error) {
 	ids, deployed := map[string]string{}, d.deployed(d.Name)
 	// Services that give up ports go first: another may take them.
 	specs := slices.SortedFunc(maps.Values(d.stack.Services), func(a, b *swarm.ServiceSpec) int {
@@ -160,14 +123,14 @@ func freedPorts(have swarm.Service, want *swarm.ServiceSpec) int {
 	return len(slices.DeleteFunc(ingressPorts(have.Endpoint.Ports), func(port string) bool { return slices.Contains(kept, port) }))
 }
 
-func (d deployment) update(ctx context.Context, id string, spec *swarm.ServiceSpec, auth string) error {
+func (d *Deployment) update(ctx context.Context, id string, spec *swarm.ServiceSpec, auth string) error {
 	fmt.Fprintf(d.cli.Out(), "Updating service %s (id: %s)\n", spec.Name, id)
 	now, err := d.ServiceInspect(ctx, id, client.ServiceInspectOptions{}) // its version moves while an earlier update rolls
 	if err != nil {
 		return err
 	}
 	have, task := now.Service.Spec, &spec.TaskTemplate
-	keepImage := d.ResolveImage != "always" && have.Labels[convert.LabelImage] == task.ContainerSpec.Image
+	keepImage := d.ResolveImage != "always" && have.Labels[convert.LabelImage] == task.ContainerSpec.Image && d.built[tagged(task.ContainerSpec.Image)] == ""
 	if keepImage { // with what was resolved for it
 		task.ContainerSpec.Image, task.Placement.Platforms = have.TaskTemplate.ContainerSpec.Image, orZero(have.TaskTemplate.Placement).Platforms
 	}

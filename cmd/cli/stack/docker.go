@@ -18,7 +18,7 @@ import (
 
 // composeOnly are the keys of a service that Docker's loader takes and drops, and that the reader "compose" honours.
 var composeOnly = []string{
-	"cgroup_parent", "devices", "domainname", "expose", "ipc", "links", "network_mode", "pid", "privileged", "security_opt", "shm_size", "tmpfs", "userns_mode",
+	"build", "cgroup_parent", "depends_on", "devices", "domainname", "expose", "ipc", "links", "network_mode", "pid", "privileged", "security_opt", "shm_size", "tmpfs", "userns_mode",
 }
 
 const useCompose = "the files are read as by docker stack deploy; --reader compose honours it"
@@ -56,6 +56,9 @@ func (s *Source) ReadDocker(name string) (*Stack, error) {
 		table[key] = useCompose
 	}
 	for _, f := range files {
+		for _, path := range append(match(f.Config, []string{extension}, nil), match(f.Config, []string{"services", "*", extension}, nil)...) {
+			stack.refuse(useCompose, path...) // without it a hook would run for ever
+		}
 		for _, k := range findKeys(f.Config, table) {
 			stack.ignore(k.advice, k.path...)
 		}

@@ -6,20 +6,20 @@ import (
 )
 
 const (
-	ownAddress = "each task gets its own address; use the service's name"
-	forWindows = "it is for Windows; use cpus"
-	noHooks    = "tasks have no hooks; use the entrypoint, or a service of mode replicated-job"
-	noOrder    = "a task's networks have no order, and its default route is its node"
+	ownAddress   = "each task gets its own address; use the service's name"
+	forWindows   = "it is for Windows; use cpus"
+	noHooks      = "tasks have no hooks; use the entrypoint, or a service with \"x-skein: {hook: before}\""
+	unprivileged = "the steps of a build get no privileges"
+	inDockerfile = "set it in the Dockerfile, at RUN --mount=type=secret"
+	noOrder      = "a task's networks have no order, and its default route is its node"
 )
 
 // ignored are the keys of a service that no stack honours, with what to do instead. Where it depends on the value, the converter says so.
 var ignored = map[string]string{
 	"attach":             "a deploy shows no logs; use \"skein service logs\"",
-	"build":              "build the image first, with \"skein build\" or \"docker compose build\"",
 	"container_name":     "containers are named after their tasks",
 	"cpu_count":          forWindows,
 	"cpu_percent":        forWindows,
-	"depends_on":         "services start at once, and tasks that fail are started again",
 	"develop":            "it is for \"docker compose watch\"",
 	"external_links":     "put the services on one external network",
 	"mac_address":        ownAddress,
@@ -33,16 +33,23 @@ var ignored = map[string]string{
 	"use_api_socket":     "mount /var/run/docker.sock under volumes",
 
 	"deploy.resources.reservations.devices.options": "devices come from CDI, which has no options",
-	"gpus.options":              "devices come from CDI, which has no options",
-	"networks.*.gw_priority":    noOrder,
-	"networks.*.interface_name": "the node names a task's interfaces",
-	"networks.*.ipv4_address":   ownAddress,
-	"networks.*.ipv6_address":   ownAddress,
-	"networks.*.link_local_ips": ownAddress,
-	"networks.*.mac_address":    ownAddress,
-	"networks.*.priority":       noOrder,
-	"ports.app_protocol":        "published ports carry any protocol",
-	"volumes.bind.selinux":      "label the path on the nodes",
+	"build.entitlements":                            unprivileged,
+	"build.isolation":                               "it is for Windows",
+	"build.privileged":                              unprivileged,
+	"build.secrets.gid":                             inDockerfile,
+	"build.secrets.mode":                            inDockerfile,
+	"build.secrets.uid":                             inDockerfile,
+	"depends_on.*.restart":                          "a service keeps its address when it is updated, and those that depend on it run on",
+	"gpus.options":                                  "devices come from CDI, which has no options",
+	"networks.*.gw_priority":                        noOrder,
+	"networks.*.interface_name":                     "the node names a task's interfaces",
+	"networks.*.ipv4_address":                       ownAddress,
+	"networks.*.ipv6_address":                       ownAddress,
+	"networks.*.link_local_ips":                     ownAddress,
+	"networks.*.mac_address":                        ownAddress,
+	"networks.*.priority":                           noOrder,
+	"ports.app_protocol":                            "published ports carry any protocol",
+	"volumes.bind.selinux":                          "label the path on the nodes",
 }
 
 type ignoredKey struct {

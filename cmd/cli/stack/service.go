@@ -36,7 +36,7 @@ func (c *converter) refuse(why string, path ...string) {
 
 func (c *converter) spec() *swarm.ServiceSpec {
 	c.Deploy = cmp.Or(c.Deploy, &types.DeployConfig{})
-	c.Image = cmp.Or(c.Image, c.project.Name+"-"+c.Name) // as docker compose build names it
+	c.Image = cmp.Or(c.Image, strings.ToLower(c.project.Name+"-"+c.Name)) // as docker compose build names it
 	spec := &swarm.ServiceSpec{
 		Annotations: swarm.Annotations{Name: c.stack.Name + "_" + c.Name, Labels: c.stack.labels(c.Deploy.Labels)},
 		TaskTemplate: swarm.TaskSpec{
@@ -52,6 +52,9 @@ func (c *converter) spec() *swarm.ServiceSpec {
 	if c.addRunFlags(); len(c.flags) > 0 { // the user's own come last, and win
 		spec.TaskTemplate.ContainerSpec.Labels[runflags.Label] = strings.TrimSpace(strings.Join(c.flags, " ") + " " + c.Labels[runflags.Label])
 	}
+	c.addSettings(spec)
+	c.addDependencies()
+	c.addBuild()
 	return spec
 }
 

@@ -1,4 +1,4 @@
-// Package stack deploys Compose files as a stack. A Source is the files; one of two readers makes a Stack of it; Deploy checks and sends that.
+// Package stack deploys Compose files as a stack. A Source is the files; one of two readers makes a Stack of it; Prepare checks that and builds its images.
 //
 // The reader "compose" is compose-go, as in docker compose. The reader "docker" is the loader of docker stack deploy. They differ in quoting,
 // merging and the keys they honour, so a deployed stack keeps its reader: the same files must not replace its tasks or give them privileges.
@@ -25,6 +25,11 @@ type Stack struct {
 	// Ignored is what the stack runs without; Refused is what keeps it from being deployed.
 	Ignored, Refused []stackfile.Note
 	files            []stackfile.File
+
+	dependsOn map[string]map[string]string // conditions
+	builds    map[string]build
+	settings  map[string][]setting
+	notify    []string
 }
 
 // Network is one that a service of the stack is on.
@@ -41,7 +46,10 @@ type Data struct {
 }
 
 func (s *Source) newStack(name string) *Stack {
-	return &Stack{Name: name, files: s.located, Services: map[string]*swarm.ServiceSpec{}, Networks: map[string]Network{}, Secrets: map[string]Data{}, Configs: map[string]Data{}}
+	return &Stack{
+		Name: name, files: s.located, Services: map[string]*swarm.ServiceSpec{}, Networks: map[string]Network{}, Secrets: map[string]Data{}, Configs: map[string]Data{},
+		dependsOn: map[string]map[string]string{}, builds: map[string]build{}, settings: map[string][]setting{},
+	}
 }
 
 func (s *Stack) ignore(advice string, path ...string) {
@@ -51,6 +59,9 @@ func (s *Stack) ignore(advice string, path ...string) {
 func (s *Stack) refuse(why string, path ...string) {
 	s.Refused = append(s.Refused, stackfile.At(s.files, why, path...))
 }
+
+// place is the beginning of a message about a key.
+func (s *Stack) place(path ...string) string { return stackfile.At(s.files, "", path...).String() }
 
 // sorted ranges over a map in the order of its keys: the same files must give the same specs.
 func sorted[V any](m map[string]V) iter.Seq2[string, V] {

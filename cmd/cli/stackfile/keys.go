@@ -2,6 +2,7 @@ package stackfile
 
 import (
 	"fmt"
+	"os"
 	"regexp"
 	"strings"
 )
@@ -50,6 +51,13 @@ func Refusal(files []File, service string, err error) Note {
 func Locate(files []File, err error) error {
 	if err == nil {
 		return nil
+	}
+	if m := regexp.MustCompile(`failed to parse (.+?): `).FindStringSubmatch(err.Error()); m != nil { // of include or extends
+		if st, _ := os.Stat(m[1]); st != nil && st.Mode().IsRegular() {
+			if _, cause := Open(m[1]); cause != nil {
+				return cause
+			}
+		}
 	}
 	find := func(pattern string) []string {
 		if m := regexp.MustCompile(pattern).FindStringSubmatch(err.Error()); m != nil {

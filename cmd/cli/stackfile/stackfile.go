@@ -6,9 +6,12 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strconv"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"skein/cmd/cli/output"
 )
 
 // File is one Compose file.
@@ -49,6 +52,9 @@ func (f File) find(path []string) (line, depth int) {
 	n := f.root
 	for _, key := range path {
 		next, ok := members(n)[key]
+		if i, err := strconv.Atoi(key); err == nil && n.Kind == yaml.SequenceNode && i >= 0 && i < len(n.Content) {
+			next, ok = *n.Content[i], true
+		}
 		if !ok {
 			if base, extends := members(n)["extends"]; extends {
 				line, depth = base.Line, depth+1
@@ -73,6 +79,8 @@ type Note struct {
 	text string
 }
 
+func (n Note) String() string { return output.Line(fmt.Sprintf("%s:%d: %s", n.file, n.line, n.text)) }
+
 // At places a remark in the last of the files that have most of the path: later files override earlier ones.
 func At(files []File, text string, path ...string) Note {
 	var note Note
@@ -93,7 +101,7 @@ func Format(notes []Note) string {
 	})
 	var b strings.Builder
 	for _, n := range slices.Compact(notes) {
-		fmt.Fprintf(&b, "%s:%d: %s\n", n.file, n.line, n.text)
+		fmt.Fprintln(&b, n)
 	}
 	return b.String()
 }

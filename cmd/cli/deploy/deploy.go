@@ -1,0 +1,86 @@
+// Package deploy has the commands that plan, start, watch and undo deploys. Package stack reads the files and the managers do the work, so a
+// command may end at any time without harm to its deploy.
+package deploy
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"skein/cmd/cli/daemon"
+	"skein/cmd/cli/stack"
+	"skein/manager/api/project"
+)
+
+const exitCodes = "\n\nExit code: 0 succeeded, 1 failed, 2 rolled back. Ctrl-C detaches; the deploy goes on."
+
+// Commands returns deploy, plan and apply.
+func Commands(c daemon.Client) []*cobra.Command {
+	return []*cobra.Command{deployCommand(c), planCommand(c), applyCommand(c)}
+}
+
+func deployCommand(c daemon.Client) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "deploy [OPTIONS] [NAME]", Short: "Deploy a Compose file, and wait for the verdict", Args: cobra.MaximumNArgs(1), ValidArgsFunction: completeStacks(c),
+		Long:    "Build and deploy a Compose file as the stack NAME, by default named as in docker compose." + exitCodes,
+		Example: "  skein deploy\n  skein deploy -f compose.yaml -f prod.yaml --strict shop",
+	}
+	f, r := fileFlags(cmd), newRun(c, cmd).withStartFlags()
+	yes := cmd.Flags().BoolP("yes", "y", false, "Do not ask on a terminal before services are removed")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		source, err := f.open(cmd, args)
+		if err != nil {
+			return err
+		}
+		p, err := f.project(r, source, stack.BuildAll)
+		if err != nil {
+			return err
+		}
+		var plan project.Plan
+		if err := r.post(stackPath(f.Name, "plan"), p, &plan); err != nil {
+			return err
+		}
+		docker, err := c.Docker(cmd)
+		if err != nil {
+			return err
+		}
+		if !*yes && docker.In().IsTerminal() && slices.ContainsFunc(plan.Changes, removesService) {
+			printPlan(cmd.ErrOrStderr(), plan)
+			if err := confirm(cmd); err != nil {
+				return err
+			}
+			r.options.Plan = plan.Digest
+		} else {
+			printPlan(r.log(), plan)
+		}
+		fmt.Fprintln(r.log())
+		p.Options = r.startOptions()
+		return r.start(stackPath(f.Name, "apply"), p)
+	}
+	cmd.AddCommand(daemon.ListCommand(c, "List the deploys of all stacks", deploysPath, deployTable()), inspectCommand(c), attachCommand(c), cancelCommand(c))
+	return cmd
+}
+
+func removesService(c project.Change) bool { return c.Kind == "service" && c.Action == project.Remove }
+
+func confirm(cmd *cobra.Command) error {
+	fmt.Fprint(cmd.ErrOrStderr(), "\nThis removes services. Go on? [y/N] ")
+	answer := make(chan string, 1)
+	go func() { // a signal does not end the read
+		line, _ := bufio.NewReader(cmd.InOrStdin()).ReadString('\n')
+		answer <- strings.ToLower(strings.TrimSpace(line))
+	}()
+	select {
+	case <-cmd.Context().Done():
+		return cmd.Context().Err()
+	case word := <-answer:
+		if word != "y" && word != "yes" {
+			return errors.New("nothing was changed; --prune=false keeps services that are not in the files")
+		}
+		return nil
+	}
+}

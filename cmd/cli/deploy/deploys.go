@@ -1,0 +1,112 @@
+package deploy
+
+import (
+	"fmt"
+	"net/http"
+	"net/url"
+
+	"github.com/containerd/errdefs"
+	"github.com/spf13/cobra"
+
+	"skein/cmd/cli/daemon"
+	"skein/cmd/cli/output"
+	"skein/manager/api/project"
+)
+
+func deployTable() output.Table[project.Deploy] {
+	return output.Table[project.Deploy]{
+		Header: []string{"ID", "STACK", "STATE", "STARTED", "TOOK", "AUTHOR", "SOURCE", "COMMENT"},
+		Row:    func(d project.Deploy) []string { return append([]string{d.ID, d.Stack}, cells(d)...) },
+	}
+}
+
+// cells are the columns that the list of deploys and a stack's history share.
+func cells(d project.Deploy) []string {
+	took, comment := "", d.Message
+	if !d.Ended.IsZero() {
+		took = output.Duration(d.Ended.Sub(d.Started))
+	}
+	if d.Cause != nil {
+		if comment != "" {
+			comment += ": "
+		}
+		comment += d.Cause.Message
+	}
+	if r := []rune(comment); len(r) > 100 {
+		comment = string(r[:99]) + "…"
+	}
+	return []string{string(d.State), output.Time(d.Started), took, d.Author, d.Source, comment}
+}
+
+func completeStacks(c daemon.Client) cobra.CompletionFunc {
+	return daemon.Complete(c, deploysPath, func(d project.Deploy) string { return d.Stack })
+}
+
+// history returns a stack's deploys, the newest first. There is at least one.
+func (r *run) history(stack string) (list []project.Deploy, err error) {
+	if err = r.Get(r.cmd, deploysPath+"?stack="+url.QueryEscape(stack), &list); err == nil && (len(list) == 0 || stack == "") {
+		err = fmt.Errorf("there is no deploy of %q: \"skein deploy ls\" lists them", stack)
+	}
+	return list, err
+}
+
+// find returns the deploy with an id, or the newest of a stack.
+func (r *run) find(ref string) (d project.Deploy, err error) {
+	if _, revision := project.ParseID(ref); revision > 0 {
+		if err := r.Get(r.cmd, deployPath(ref), &d); !errdefs.IsNotFound(err) {
+			return d, err
+		}
+	}
+	list, err := r.history(ref)
+	if err == nil {
+		err = r.Get(r.cmd, deployPath(list[0].ID), &d)
+	}
+	return d, err
+}
+
+func inspectCommand(c daemon.Client) *cobra.Command {
+	cmd := &cobra.Command{Use: "inspect [OPTIONS] DEPLOY|STACK...", Short: "Show deploys in full", Args: cobra.MinimumNArgs(1), ValidArgsFunction: completeStacks(c)}
+	o := output.InspectFlags(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+		list := make([]project.Deploy, len(args))
+		for i, ref := range args {
+			if list[i], err = newRun(c, cmd).find(ref); err != nil {
+				return err
+			}
+		}
+		return deployTable().Print(cmd.OutOrStdout(), o, list)
+	}
+	return cmd
+}
+
+func attachCommand(c daemon.Client) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "attach [OPTIONS] DEPLOY|STACK", Short: "Watch a deploy, and wait for its verdict", Args: cobra.ExactArgs(1), ValidArgsFunction: completeStacks(c),
+		Long: "Watch a deploy, or the newest of a stack, whoever started it." + exitCodes,
+	}
+	r := newRun(c, cmd).withWatchFlags()
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		d, err := r.find(args[0])
+		if err != nil {
+			return err
+		}
+		return r.attach(d)
+	}
+	return cmd
+}
+
+func cancelCommand(c daemon.Client) *cobra.Command {
+	return &cobra.Command{
+		Use: "cancel DEPLOY|STACK", Short: "End a deploy in progress, as if it had failed", Args: cobra.ExactArgs(1), ValidArgsFunction: completeStacks(c),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			d, err := newRun(c, cmd).find(args[0])
+			if err == nil {
+				err = c.Ask(cmd, http.MethodPost, deployPath(d.ID)+"/cancel", nil, nil)
+			}
+			if err == nil {
+				_, err = fmt.Fprintln(cmd.OutOrStdout(), output.Line(d.ID))
+			}
+			return err
+		},
+	}
+}

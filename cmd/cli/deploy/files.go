@@ -1,0 +1,99 @@
+package deploy
+
+import (
+	"fmt"
+	"net/url"
+	"os"
+	"strings"
+
+	"github.com/sirupsen/logrus"
+	"github.com/spf13/cobra"
+
+	"skein/cmd/cli/output"
+	"skein/cmd/cli/stack"
+	"skein/manager/api"
+	"skein/manager/api/project"
+)
+
+const strictUsage = "Refuse files with keys that would be ignored"
+
+// files are the flags that say what is deployed.
+type files struct {
+	stack.Options
+	in      stack.Input
+	noBuild bool
+}
+
+func readerFlags(cmd *cobra.Command) *files {
+	f, fs := &files{}, cmd.Flags()
+	fs.StringArrayVar(&f.in.EnvFiles, "env-file", nil, `File with variables for the Compose files (default ".env" beside the first)`)
+	fs.StringArrayVar(&f.in.Profiles, "profile", nil, "Enable a profile")
+	fs.StringVar(&f.in.Reader, "reader", "", `Read the files as "compose" up or as "docker" stack deploy does (default: as at the stack's last deploy)`)
+	return f
+}
+
+func fileFlags(cmd *cobra.Command) *files {
+	f, fs := readerFlags(cmd), cmd.Flags()
+	fs.StringArrayVarP(&f.in.Files, "file", "f", nil, `Compose file, or "-" for standard input (default compose.yaml and compose.override.yaml)`)
+	fs.BoolVar(&f.Strict, "strict", false, strictUsage)
+	fs.BoolVar(&f.noBuild, "no-build", false, "Take the images as they are")
+	fs.BoolVar(&f.Prune, "prune", true, "Remove the stack's services that are not in the files")
+	fs.BoolVar(&f.RegistryAuth, "with-registry-auth", false, "Send your logins to registries to the nodes")
+	fs.StringVar(&f.ResolveImage, "resolve-image", "always", "Ask what the tags of images mean: always, changed or never")
+	return f
+}
+
+func (f *files) input(cmd *cobra.Command) stack.Input {
+	logrus.SetFormatter(loaderWarnings{})
+	f.in.Stdin, f.in.Env = cmd.InOrStdin(), os.Environ()
+	return f.in
+}
+
+// open reads the files and sets Name.
+func (f *files) open(cmd *cobra.Command, args []string) (*stack.Source, error) {
+	source, err := stack.Find(f.input(cmd))
+	if len(args) > 0 {
+		f.Name = args[0]
+	} else if err == nil {
+		f.Name, err = source.Name(cmd.Context())
+	}
+	return source, err
+}
+
+// project checks the files and builds their images.
+func (f *files) project(r *run, source *stack.Source, mode stack.BuildMode) (p project.Project, err error) {
+	docker, err := r.Docker(r.cmd)
+	if err != nil {
+		return p, err
+	}
+	if err := r.probe(f.Name); tooOld(err) {
+		return p, fmt.Errorf("%w\nthis needs a daemon and a cluster of feature level %d; \"skein stack deploy\" works without", err, api.LevelDeploys)
+	} else if err != nil {
+		return p, err
+	}
+	if f.Build = mode; f.noBuild {
+		f.Build = stack.BuildNone
+	}
+	f.Quiet, f.RunFlags, f.Managed, f.ComposeFirst = r.quiet, true, true, true
+	d, err := stack.Prepare(r.cmd.Context(), docker, source, f.Options)
+	if err != nil {
+		return p, err
+	}
+	return d.Project(r.cmd.Context())
+}
+
+// probe fails if the managers do not carry out deploys.
+func (r *run) probe(stack string) error {
+	return r.Get(r.cmd, deploysPath+"?stack="+url.QueryEscape(stack), nil)
+}
+
+// loaderWarnings prints what the loaders log as plain lines, each once.
+type loaderWarnings map[string]bool
+
+func (seen loaderWarnings) Format(e *logrus.Entry) ([]byte, error) {
+	if seen[e.Message] || strings.Contains(e.Message, "`version` is obsolete") { // docker stack deploy still reads it
+		return nil, nil
+	}
+	seen[e.Message] = true
+	return fmt.Appendln(nil, "warning:", output.Text(e.Message)), nil
+}

@@ -1,0 +1,134 @@
+package deploy
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"skein/cmd/cli/daemon"
+	"skein/cmd/cli/output"
+	"skein/manager/api/project"
+)
+
+// StackCommands returns the verbs that Skein adds to stack.
+func StackCommands(c daemon.Client) []*cobra.Command {
+	all := []*cobra.Command{
+		historyCommand(c), diffCommand(c), rollbackCommand(c),
+		lockCommand(c, "lock", "Refuse deploys of a stack until it is unlocked"), lockCommand(c, "unlock", "Allow deploys of a locked stack again"),
+	}
+	for _, cmd := range all {
+		cmd.ValidArgsFunction = completeStacks(c)
+	}
+	return all
+}
+
+func historyCommand(c daemon.Client) *cobra.Command {
+	cmd := &cobra.Command{Use: "history [OPTIONS] STACK", Short: "List the revisions of a stack, with their verdicts", Args: cobra.ExactArgs(1)}
+	o := output.ListFlags(cmd)
+	table := output.Table[project.Deploy]{
+		Header: append([]string{"REVISION"}, deployTable().Header[2:]...),
+		Row:    func(d project.Deploy) []string { return append([]string{fmt.Sprint(d.Revision)}, cells(d)...) },
+	}
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		list, err := newRun(c, cmd).history(args[0])
+		if err != nil {
+			return err
+		}
+		if err := table.Print(cmd.OutOrStdout(), o, list); err != nil || !o.IsTable() {
+			return err
+		}
+		var s project.Stack
+		if err = c.Get(cmd, "/skein/stacks/"+url.PathEscape(args[0]), &s); s.Lock != nil {
+			line := fmt.Sprintf("Locked by %s %s: %s", s.Lock.Author, output.Time(s.Lock.Time), s.Lock.Message)
+			fmt.Fprintf(cmd.OutOrStdout(), "\n%s\n", output.Line(strings.TrimSuffix(line, ": ")))
+		}
+		return err
+	}
+	return cmd
+}
+
+func diffCommand(c daemon.Client) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "diff [OPTIONS] STACK [[FROM] TO]", Short: "Show what changed between two revisions of a stack", Args: cobra.RangeArgs(1, 3),
+		Example: "  skein stack diff shop        # what the newest revision changed\n  skein stack diff shop 3 5",
+	}
+	r := newRun(c, cmd)
+	cmd.Flags().StringVar(&r.format, "format", "table", "Format of the result: table, json or a Go template")
+	from := cmd.Flags().String("from", "", "Revision to start from (default: the one before TO)")
+	to := cmd.Flags().String("to", "", "Revision to end at (default: the newest)")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		switch {
+		case len(args) > 1 && *from+*to != "":
+			return errors.New("name the revisions by arguments or by --from and --to, not both")
+		case len(args) == 3:
+			*from, *to = args[1], args[2]
+		case len(args) == 2:
+			*to = args[1]
+		}
+		query := url.Values{}
+		for key, text := range map[string]string{"from": *from, "to": *to} {
+			if n, err := strconv.ParseUint(text, 10, 64); err == nil && n > 0 {
+				query.Set(key, text)
+			} else if text != "" {
+				return fmt.Errorf("invalid revision %q: want a number, as \"skein stack history\" lists them", text)
+			}
+		}
+		var changes []project.Change
+		if err := c.Get(cmd, stackPath(args[0], "diff?"+query.Encode()), &changes); err != nil {
+			return err
+		}
+		if printChanges(r.log(), changes); len(changes) == 0 {
+			fmt.Fprintln(r.log(), "No changes.")
+		}
+		return r.result(append([]project.Change{}, changes...), "")
+	}
+	return cmd
+}
+
+func rollbackCommand(c daemon.Client) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "rollback [OPTIONS] STACK", Short: "Return a stack to an earlier revision", Args: cobra.ExactArgs(1),
+		Long: "Deploy an earlier revision of a stack again. Hooks and other jobs do not run." + exitCodes,
+	}
+	r := newRun(c, cmd).withStartFlags()
+	to := cmd.Flags().Uint64("to", 0, "Revision to return to (default: the last good one that differs from the current)")
+	planOnly := cmd.Flags().Bool("plan", false, "Show what would be done, and do nothing")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if *to == 0 && cmd.Flags().Changed("to") {
+			return errors.New("invalid revision 0 in --to: the first one is 1")
+		}
+		path, request := stackPath(args[0], "rollback"), project.Rollback{To: *to, Options: r.startOptions()}
+		var plan project.Plan
+		if err := c.Ask(cmd, http.MethodPost, path+"?plan=1", request, &plan); err != nil {
+			return err
+		}
+		if *planOnly {
+			return r.showPlan(plan)
+		}
+		printPlan(r.log(), plan)
+		fmt.Fprintln(r.log())
+		return r.start(path, request)
+	}
+	return cmd
+}
+
+func lockCommand(c daemon.Client, verb, short string) *cobra.Command {
+	cmd := &cobra.Command{Use: verb + " STACK", Short: short, Args: cobra.ExactArgs(1)}
+	var lock project.Lock
+	if verb == "lock" {
+		cmd.Flags().StringVarP(&lock.Message, "message", "m", "", "Reason, for those whose deploys are refused")
+	}
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		err := c.Ask(cmd, http.MethodPost, stackPath(args[0], verb), lock, nil)
+		if err == nil {
+			_, err = fmt.Fprintln(cmd.OutOrStdout(), args[0])
+		}
+		return err
+	}
+	return cmd
+}

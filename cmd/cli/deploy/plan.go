@@ -1,0 +1,112 @@
+package deploy
+
+import (
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"skein/cmd/cli/daemon"
+	"skein/cmd/cli/stack"
+	"skein/manager/api/project"
+)
+
+func planCommand(c daemon.Client) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "plan [OPTIONS] [NAME]", Short: "Show what a deploy would do", Args: cobra.MaximumNArgs(1), ValidArgsFunction: completeStacks(c),
+		Long: "Show what a deploy would do. Images are built, under the tag \"plan\".\n\nExit code: 1 if the files are refused or a task fits no node, otherwise 0.",
+	}
+	f, r := fileFlags(cmd), newRun(c, cmd).withOutputFlags("Print only the plan's digest, for apply --plan")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		source, err := f.open(cmd, args)
+		if err != nil {
+			return err
+		}
+		p, err := f.project(r, source, stack.BuildForPlan)
+		if err != nil {
+			return err
+		}
+		var plan project.Plan
+		if err := r.post(stackPath(f.Name, "plan"), p, &plan); err != nil {
+			return err
+		}
+		next := "skein apply"
+		if r.rememberPlan(f.Name, plan.Digest) != nil {
+			next += " --plan " + plan.Digest
+		}
+		if err := r.showPlan(plan); err != nil || len(plan.Changes) == 0 {
+			return err
+		}
+		fmt.Fprintf(r.log(), "To do just this, run %q with the same arguments.\n", next)
+		return nil
+	}
+	return cmd
+}
+
+func applyCommand(c daemon.Client) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "apply [OPTIONS] [NAME]", Short: "Do what plan has shown, or nothing", Args: cobra.MaximumNArgs(1), ValidArgsFunction: completeStacks(c),
+		Long: "Deploy as \"skein plan\" has shown. If the files or the cluster have changed since, nothing is done." + exitCodes,
+	}
+	f, r := fileFlags(cmd), newRun(c, cmd).withStartFlags()
+	cmd.Flags().StringVar(&r.options.Plan, "plan", "", "Digest of the plan (default: the stack's last plan on this machine)")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		source, err := f.open(cmd, args)
+		if err != nil {
+			return err
+		}
+		if !cmd.Flags().Changed("plan") {
+			r.options.Plan = r.lastPlan(f.Name)
+		}
+		if r.options.Plan == "" {
+			return fmt.Errorf("there is no plan for stack %s: run \"skein plan\" first, or \"skein deploy\" for both steps", f.Name)
+		}
+		p, err := f.project(r, source, stack.BuildPlanned)
+		if err != nil {
+			return err
+		}
+		p.Options = r.startOptions()
+		return r.start(stackPath(f.Name, "apply"), p)
+	}
+	return cmd
+}
+
+// showPlan prints a plan as the result of a command.
+func (r *run) showPlan(plan project.Plan) error {
+	printPlan(r.log(), plan)
+	if err := r.result(plan, plan.Digest); err != nil || plan.Fits() {
+		return err
+	}
+	return errors.New("not every task fits on a node")
+}
+
+// planFile holds the digest of a stack's last plan.
+func (r *run) planFile(stack string) (string, error) {
+	docker, err := r.Docker(r.cmd)
+	if err != nil {
+		return "", err
+	}
+	dir, err := os.UserCacheDir()
+	return filepath.Join(dir, "skein", "plans", fmt.Sprintf("%x", sha256.Sum256([]byte(docker.DockerEndpoint().Host+" "+stack)))), err
+}
+
+func (r *run) rememberPlan(stack, digest string) error {
+	file, err := r.planFile(stack)
+	if err != nil {
+		return err
+	}
+	return errors.Join(os.MkdirAll(filepath.Dir(file), 0o700), os.WriteFile(file, []byte(digest), 0o600))
+}
+
+// lastPlan is empty if none can be read.
+func (r *run) lastPlan(stack string) string {
+	file, err := r.planFile(stack)
+	if err != nil {
+		return ""
+	}
+	digest, _ := os.ReadFile(file)
+	return string(digest)
+}

@@ -1,0 +1,128 @@
+package deploy
+
+import (
+	"crypto/rand"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/containerd/errdefs"
+	"github.com/spf13/cobra"
+
+	"skein/cmd/cli/daemon"
+	"skein/cmd/cli/output"
+	"skein/manager/api/project"
+)
+
+const (
+	deploysPath = "/skein/deploys"
+	// outageLimit is how long a command waits for a new leader, or for its daemon to start again.
+	outageLimit = 2 * time.Minute
+)
+
+func stackPath(name, verb string) string { return "/skein/stacks/" + url.PathEscape(name) + "/" + verb }
+
+func deployPath(id string) string { return deploysPath + "/" + url.PathEscape(id) }
+
+// run is one command's connection and flags.
+type run struct {
+	daemon.Client
+	cmd           *cobra.Command
+	options       project.Options
+	format        string
+	quiet, detach bool
+}
+
+func newRun(c daemon.Client, cmd *cobra.Command) *run {
+	return &run{Client: c, cmd: cmd, format: "table"}
+}
+
+func (r *run) withOutputFlags(quiet string) *run {
+	r.cmd.Flags().BoolVarP(&r.quiet, "quiet", "q", false, quiet)
+	r.cmd.Flags().StringVar(&r.format, "format", "table", "Format of the result: table, json or a Go template")
+	r.cmd.PreRunE = func(*cobra.Command, []string) error { // a wrong one must not show only after the deploy
+		return output.Table[any]{}.Print(io.Discard, &output.Options{Format: r.format}, nil)
+	}
+	return r
+}
+
+func (r *run) withWatchFlags() *run {
+	return r.withOutputFlags("Print only the deploy's id, and the cause of a failure")
+}
+
+func (r *run) withOptionFlags() *run {
+	fs := r.cmd.Flags()
+	fs.StringVarP(&r.options.Message, "message", "m", "", "Comment for the stack's history")
+	fs.DurationVar(&r.options.Timeout, "timeout", 0, "Fail after this time (default: after ten minutes without progress)")
+	fs.BoolVar(&r.options.NoRollback, "no-rollback", false, "Leave a deploy that fails as it is")
+	return r
+}
+
+func (r *run) withStartFlags() *run {
+	r.cmd.Flags().BoolVarP(&r.detach, "detach", "d", false, "Do not wait for the verdict")
+	r.cmd.Flags().BoolVar(&r.options.Supersede, "supersede", false, "End a deploy of the stack that is in progress")
+	return r.withOptionFlags().withWatchFlags()
+}
+
+func (r *run) startOptions() project.Options {
+	r.options.Key = rand.Text()
+	return r.options
+}
+
+// log takes what is meant for people.
+func (r *run) log() io.Writer {
+	if r.quiet || r.format != "table" {
+		return io.Discard
+	}
+	return r.cmd.OutOrStdout()
+}
+
+// result prints what is meant for programs, if the flags ask for it.
+func (r *run) result(object any, id string) (err error) {
+	switch w := r.cmd.OutOrStdout(); {
+	case r.format == "json":
+		err = json.NewEncoder(w).Encode(object)
+	case r.format != "table":
+		err = output.Table[any]{Row: func(any) []string { return []string{id} }}.Print(w, &output.Options{Format: r.format}, []any{object})
+	case r.quiet:
+		_, err = fmt.Fprintln(w, output.Line(id))
+	}
+	return err
+}
+
+// tooOld reports whether an error is that of a daemon or cluster without deploys.
+func tooOld(err error) bool {
+	return errdefs.IsNotFound(err) || errdefs.IsNotImplemented(err) || errdefs.IsFailedPrecondition(err) || errdefs.IsInvalidArgument(err)
+}
+
+// persist repeats a request while there is no leader or no daemon. It is not for the first request of a command: a wrong host should fail at once.
+func (r *run) persist(method, path string, body, into any) error {
+	ctx := r.cmd.Context()
+	for since := (time.Time{}); ; {
+		err := r.Ask(r.cmd, method, path, body, into)
+		switch {
+		case err == nil, tooOld(err), errdefs.IsConflict(err), errdefs.IsPermissionDenied(err):
+			return err
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case since.IsZero():
+			since = time.Now()
+			fmt.Fprintf(r.cmd.ErrOrStderr(), "%s\nTrying again for up to %v.\n", output.Text(err.Error()), outageLimit)
+		case time.Since(since) > outageLimit:
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(500 * time.Millisecond):
+		}
+	}
+}
+
+// post is for requests that are safe to repeat.
+func (r *run) post(path string, body, into any) error {
+	return r.persist(http.MethodPost, path, body, into)
+}

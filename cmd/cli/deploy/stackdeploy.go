@@ -1,0 +1,137 @@
+package deploy
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/containerd/errdefs"
+	"github.com/spf13/cobra"
+
+	"skein/cmd/cli/daemon"
+	"skein/cmd/cli/stack"
+	"skein/manager/api"
+	"skein/manager/api/project"
+)
+
+const (
+	// maxProject is the size of the largest request that a daemon passes to the leader.
+	maxProject = 3 << 20
+	// detachLimit bounds how long a detached stack deploy stays for services that wait for others.
+	detachLimit = time.Minute
+)
+
+// ReplaceStackConfig keeps the flags of Docker's stack config, and has package stack do its work.
+func ReplaceStackConfig(cmd *cobra.Command) {
+	f := readerFlags(cmd)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		f.in.Files, _ = cmd.Flags().GetStringSlice("compose-file")
+		source, err := stack.Open(f.input(cmd))
+		if err != nil {
+			return err
+		}
+		raw, _ := cmd.Flags().GetBool("skip-interpolation")
+		text, err := source.Config(cmd.Context(), raw)
+		if err == nil {
+			_, err = cmd.OutOrStdout().Write(text)
+		}
+		return err
+	}
+}
+
+// ReplaceStackDeploy keeps the flags, defaults and output of Docker's stack deploy.
+func ReplaceStackDeploy(c daemon.Client, cmd *cobra.Command) {
+	f, r, fs := readerFlags(cmd), newRun(c, cmd).withOptionFlags(), cmd.Flags()
+	fs.BoolVar(&f.Strict, "strict", false, strictUsage)
+	build := fs.Bool("build", false, "Build the images of all services with the key build")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		f.in.Files, _ = fs.GetStringSlice("compose-file")
+		f.ResolveImage, _ = fs.GetString("resolve-image")
+		f.RegistryAuth, _ = fs.GetBool("with-registry-auth")
+		f.Prune, _ = fs.GetBool("prune")
+		f.Detach, _ = fs.GetBool("detach")
+		f.Quiet, _ = fs.GetBool("quiet")
+		if f.Name = args[0]; *build {
+			f.Build = stack.BuildAll
+		} else if fs.Changed("build") {
+			f.Build = stack.BuildNone
+		}
+		source, err := stack.Open(f.input(cmd))
+		if err != nil {
+			return err
+		}
+		return r.stackDeploy(source, f.Options)
+	}
+}
+
+func (r *run) stackDeploy(source *stack.Source, o stack.Options) error {
+	ctx := r.cmd.Context()
+	docker, err := r.Docker(r.cmd)
+	if err != nil {
+		return err
+	}
+	switch err := r.probe(o.Name); {
+	case err == nil:
+		o.Managed, o.RunFlags = true, true
+	case !tooOld(err) && !errdefs.IsPermissionDenied(err): // an older daemon keeps routes that it does not know to admins
+		return err
+	case r.options != project.Options{}:
+		return fmt.Errorf("--message, --timeout and --no-rollback need feature level %d: %w", api.LevelDeploys, err)
+	default:
+		var cluster struct{ Level uint32 }
+		err := r.Get(r.cmd, "/skein/upgrade", &cluster)
+		o.RunFlags = cluster.Level >= api.LevelTasks || errdefs.IsPermissionDenied(err) // a cluster with users has the level
+	}
+	d, err := stack.Prepare(ctx, docker, source, o)
+	if err != nil {
+		return err
+	}
+	if !o.Managed {
+		return d.Apply(ctx)
+	}
+	p, err := d.Project(ctx)
+	if err != nil {
+		return err
+	}
+	plain := r.options == project.Options{} && !o.Strict && !d.HasSettings()
+	p.Options = r.startOptions()
+	p.Supersede, p.RunJobs = true, true
+	if text, _ := json.Marshal(p); len(text) > maxProject && plain {
+		fmt.Fprintf(r.cmd.ErrOrStderr(), "warning: the stack has more than %d MiB, so it is sent piece by piece, and depends_on is ignored\n", maxProject>>20)
+		return d.Apply(ctx)
+	}
+	var started project.Deploy
+	if err := r.post(stackPath(o.Name, "apply"), p, &started); err != nil {
+		return err
+	}
+	return r.followAsDocker(started, o)
+}
+
+// followAsDocker stays, even when it is to detach, until all services are written: the next line of a script may name one.
+func (r *run) followAsDocker(d project.Deploy, o stack.Options) error {
+	v := &view{events: r.log(), progress: r.log(), warnings: r.cmd.ErrOrStderr()}
+	if o.Quiet || o.Detach {
+		v.progress = io.Discard
+	}
+	if o.Detach {
+		ctx, cancel := context.WithTimeout(r.cmd.Context(), detachLimit)
+		defer cancel()
+		r.cmd.SetContext(ctx)
+	}
+	d, err := r.follow(d, v, func(d project.Deploy) bool {
+		return o.Detach && d.State == project.Running && !slices.ContainsFunc(d.Services, func(p project.Progress) bool { return p.State == project.Waiting && p.Action != "" })
+	})
+	if d.State.Done() {
+		return conclude(v.progress, d)
+	}
+	if err != nil {
+		goesOn(r.cmd.ErrOrStderr(), d)
+	}
+	if r.cmd.Context().Err() == context.DeadlineExceeded {
+		return nil
+	}
+	return err
+}

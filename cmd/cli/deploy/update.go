@@ -1,0 +1,110 @@
+package deploy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/containerd/errdefs"
+	"github.com/docker/cli/cli/command"
+	"github.com/moby/moby/api/types/swarm"
+	"github.com/moby/moby/client"
+	"github.com/spf13/cobra"
+
+	"skein/cmd/cli/daemon"
+	"skein/cmd/cli/output"
+	"skein/cmd/cli/stack"
+	"skein/manager/api/project"
+)
+
+// errEnough ends Docker's command early.
+var errEnough = errors.New("the update is over")
+
+// ExtendServiceUpdate gives Docker's service update the exit codes of a deploy, and --plan.
+func ExtendServiceUpdate(c daemon.Client, docker *command.DockerCli, cmd *cobra.Command) {
+	u, dockers := &updater{run: newRun(c, cmd)}, cmd.RunE
+	cmd.Flags().BoolVar(&u.planOnly, "plan", false, "Show what would be done, and do nothing")
+	cmd.MarkFlagsMutuallyExclusive("plan", "rollback")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if rollback, _ := cmd.Flags().GetBool("rollback"); rollback { // that it is rolled back is its success
+			return dockers(cmd, args)
+		}
+		u.APIClient = docker.Client()
+		if err := command.WithAPIClient(u)(docker); err != nil {
+			return err
+		}
+		err := dockers(cmd, args)
+		if u.planOnly && errors.Is(err, errEnough) {
+			return u.run.showPlan(u.plan)
+		}
+		if detach, _ := cmd.Flags().GetBool("detach"); detach || !u.sent || cmd.Context().Err() != nil {
+			return err
+		}
+		return u.conclude(err)
+	}
+}
+
+// updater sits between Docker's command and the daemon.
+type updater struct {
+	client.APIClient
+	run            *run
+	before         swarm.Service
+	sent, planOnly bool
+	plan           project.Plan
+	verdict        project.Verdict
+}
+
+func (u *updater) verdictPath() string {
+	return "/skein/updates/" + u.before.ID + "?since=" + url.QueryEscape(u.before.UpdatedAt.Format(time.RFC3339Nano))
+}
+
+// ServiceInspect ends Docker's progress bars after a rollback, before they say "converged".
+func (u *updater) ServiceInspect(ctx context.Context, id string, o client.ServiceInspectOptions) (client.ServiceInspectResult, error) {
+	r, err := u.APIClient.ServiceInspect(ctx, id, o)
+	if status := r.Service.UpdateStatus; !u.sent {
+		u.before = r.Service
+	} else if status != nil && status.State == swarm.UpdateStateRollbackCompleted {
+		if u.run.Get(u.run.cmd, u.verdictPath(), &u.verdict) == nil && u.verdict.State == project.RolledBack {
+			return r, errEnough
+		}
+	}
+	return r, err
+}
+
+func (u *updater) ServiceUpdate(ctx context.Context, id string, o client.ServiceUpdateOptions) (r client.ServiceUpdateResult, err error) {
+	if !u.planOnly {
+		r, err = u.APIClient.ServiceUpdate(ctx, id, o)
+		u.sent = err == nil
+		return r, err
+	}
+	if task := &o.Spec.TaskTemplate; o.QueryRegistry {
+		if err := (stack.Images{}).Pin(ctx, u, task, task.ContainerSpec.Image, o.EncodedRegistryAuth); err != nil {
+			fmt.Fprintln(u.run.cmd.ErrOrStderr(), "warning:", output.Line(err.Error()))
+		}
+	}
+	if err := u.run.post("/skein/updates/"+id+"/plan", o.Spec, &u.plan); err != nil {
+		return r, err
+	}
+	return r, errEnough
+}
+
+// conclude waits for the verdict. Where the cluster has none, the result of Docker's command stands.
+func (u *updater) conclude(dockers error) error {
+	for !u.verdict.State.Done() {
+		if err := u.run.persist(http.MethodGet, u.verdictPath()+"&wait=1", nil, &u.verdict); tooOld(err) || errdefs.IsPermissionDenied(err) {
+			return dockers
+		} else if err != nil {
+			return err
+		}
+	}
+	if u.verdict.State == project.Succeeded {
+		return nil
+	}
+	if errors.Is(dockers, errEnough) {
+		dockers = nil
+	}
+	return errors.Join(dockers, failure(fmt.Sprintf("Update of service %s %s", u.before.Spec.Name, u.verdict.State), u.verdict))
+}

@@ -1,0 +1,133 @@
+package deploy
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"time"
+
+	dockercli "github.com/docker/cli/cli"
+
+	"skein/cmd/cli/output"
+	"skein/manager/api/project"
+)
+
+// start begins a deploy and attaches to it.
+func (r *run) start(path string, request any) error {
+	var d project.Deploy
+	if err := r.post(path, request, &d); err != nil {
+		return err
+	}
+	return r.attach(d)
+}
+
+// attach shows a deploy from its beginning, and returns its verdict unless the flags say to detach.
+func (r *run) attach(d project.Deploy) error {
+	v := &view{events: r.log(), progress: r.log(), warnings: r.cmd.ErrOrStderr()}
+	d, err := r.follow(d, v, func(project.Deploy) bool { return r.detach })
+	if err != nil {
+		goesOn(r.cmd.ErrOrStderr(), d)
+		return err
+	}
+	if err := r.result(d, d.ID); err != nil {
+		return err
+	}
+	fmt.Fprintln(r.log())
+	if !d.State.Done() {
+		goesOn(r.log(), d)
+		return nil
+	}
+	return conclude(r.log(), d)
+}
+
+// follow shows a deploy until it ends or has come far enough. It returns the last that it has seen, also with an error.
+func (r *run) follow(d project.Deploy, v *view, enough func(project.Deploy) bool) (project.Deploy, error) {
+	for v.show(d); !d.State.Done() && !enough(d); v.show(d) {
+		var next project.Deploy
+		if err := r.persist(http.MethodGet, fmt.Sprintf("%s?after=%d", deployPath(d.ID), d.Version), nil, &next); err != nil {
+			return d, err
+		}
+		d = next
+	}
+	return d, nil
+}
+
+func goesOn(w io.Writer, d project.Deploy) {
+	fmt.Fprintf(w, "Deploy %s has no verdict yet. To wait for it: skein deploy attach %[1]s\n", output.Line(d.ID))
+}
+
+func conclude(w io.Writer, d project.Deploy) error {
+	headline := fmt.Sprintf("Deploy %s %s after %s", output.Line(d.ID), d.State, output.Duration(d.Ended.Sub(d.Started)))
+	if d.State != project.Succeeded {
+		return failure(headline, d.Verdict)
+	}
+	fmt.Fprintln(w, headline+".")
+	return nil
+}
+
+// failure has the verdict's exit code, and its cause as the text.
+func failure(headline string, v project.Verdict) error {
+	var b strings.Builder
+	b.WriteString(headline)
+	if c := v.Cause; c != nil {
+		b.WriteString(": " + output.Line(c.Message))
+		var code string
+		if c.ExitCode != nil {
+			code = fmt.Sprint(*c.ExitCode)
+		}
+		for _, row := range [][2]string{{"service", c.Service}, {"task", c.Task}, {"node", c.Node}, {"exit code", code}, {"no log", c.LogsError}} {
+			if row[1] != "" {
+				fmt.Fprintf(&b, "\n  %-10s %s", row[0]+":", output.Line(row[1]))
+			}
+		}
+		if len(c.Logs) > 0 {
+			b.WriteString("\n  end of its log:")
+		}
+		for _, line := range c.Logs {
+			b.WriteString("\n  | " + output.Line(strings.ReplaceAll(line, "\t", "    ")))
+		}
+	}
+	return dockercli.StatusError{Status: b.String(), StatusCode: v.State.ExitCode()}
+}
+
+// view prints what is new in a deploy, as lines that read the same on a terminal and in the log of a CI job.
+type view struct {
+	events, progress, warnings io.Writer
+	seenEvents, seenWarnings   int
+	seen                       map[string]project.Progress
+	seenAt                     map[string]time.Time
+}
+
+// countInterval keeps a service of a thousand tasks from printing a thousand lines.
+const countInterval = 2 * time.Second
+
+func (v *view) show(d project.Deploy) {
+	if v.seen == nil {
+		v.seen, v.seenAt = map[string]project.Progress{}, map[string]time.Time{}
+	}
+	for ; v.seenWarnings < len(d.Warnings); v.seenWarnings++ {
+		fmt.Fprintln(v.warnings, output.Text(d.Warnings[v.seenWarnings]))
+	}
+	for ; v.seenEvents < len(d.Events); v.seenEvents++ {
+		fmt.Fprintln(v.events, output.Line(d.Events[v.seenEvents].Message))
+	}
+	width := 0
+	for _, p := range d.Services {
+		width = max(width, len(p.Name))
+	}
+	for _, p := range d.Services {
+		was, shown := v.seen[p.Name]
+		untouched := !shown && p.Action == "" && (p.State == project.Succeeded || p.State == project.Waiting)
+		onlyCount := p.State == was.State && p.Detail == was.Detail && p.Ready < p.Wanted
+		if p == was || untouched || onlyCount && time.Since(v.seenAt[p.Name]) < countInterval {
+			continue
+		}
+		v.seen[p.Name], v.seenAt[p.Name] = p, time.Now()
+		line := fmt.Sprintf("  %-*s  %d/%d  %s", width, p.Name, p.Ready, p.Wanted, p.State)
+		if p.Detail != "" {
+			line += ": " + p.Detail
+		}
+		fmt.Fprintln(v.progress, output.Line(line))
+	}
+}

@@ -1,0 +1,170 @@
+package stack
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+	"github.com/containerd/errdefs"
+	"github.com/moby/moby/client"
+
+	builder "skein/runtime/build/client"
+)
+
+// BuildMode says what becomes of services with the key build.
+type BuildMode int
+
+// Modes of building.
+const (
+	// BuildMissing builds only what has no key image and does not exist: a name that is built hides the registry's image from the cluster.
+	BuildMissing BuildMode = iota
+	BuildNone
+	BuildAll
+	// BuildForPlan builds under the tag "plan", so that the names in the files keep their meaning.
+	BuildForPlan
+	// BuildPlanned takes from the cache what BuildForPlan has put there, even if the files ask for a fresh build.
+	BuildPlanned
+)
+
+// build is how a service's image is made. Its first tag is the service's image.
+type build struct {
+	builder.Options
+	inline  string            // the Dockerfile
+	env     map[string]string // that Secrets refer to
+	secrets []string          // keys in the files
+	named   bool              // the service has the key image
+}
+
+func (c *converter) addBuild() {
+	from := c.Build
+	if from == nil {
+		return
+	}
+	b := build{inline: from.DockerfileInline, env: map[string]string{}, named: c.project.Services[c.Name].Image != "", Options: builder.Options{
+		Context: from.Context, Dockerfile: from.Dockerfile, Contexts: from.AdditionalContexts, Tags: append([]string{c.Image}, from.Tags...), Target: from.Target,
+		Platforms: from.Platforms, Args: from.Args.ToMapping(), Labels: from.Labels, NoCache: from.NoCache, NoCacheStages: from.NoCacheFilter, Pull: from.Pull,
+		Network: cmp.Or(from.Network, "default"), Hosts: slices.Sorted(slices.Values(from.ExtraHosts.AsList("="))), CacheFrom: from.CacheFrom, CacheTo: from.CacheTo,
+		Attestations: map[string]string{},
+	}}
+	if filepath.IsAbs(b.Context) && !filepath.IsAbs(b.Dockerfile) { // other contexts are URLs
+		b.Dockerfile = filepath.Join(b.Context, b.Dockerfile)
+	}
+	if len(b.Platforms) == 0 && c.Platform != "" {
+		b.Platforms = []string{c.Platform}
+	}
+	if from.ShmSize > 0 {
+		b.Resources = map[string]string{"shm-size": strconv.FormatInt(int64(from.ShmSize), 10)}
+	}
+	for name, u := range sorted(from.Ulimits) {
+		b.Ulimits = append(b.Ulimits, fmt.Sprintf("%s=%d:%d", name, cmp.Or(u.Single, u.Soft), cmp.Or(u.Single, u.Hard)))
+	}
+	for _, key := range from.SSH {
+		b.SSH = append(b.SSH, strings.TrimSuffix(key.ID+"="+key.Path, "="))
+	}
+	for kind, options := range map[string]string{"provenance": from.Provenance, "sbom": from.SBOM} {
+		if options != "" && options != "false" {
+			b.Attestations[kind] = strings.TrimPrefix(options, "true")
+		}
+	}
+	for _, r := range from.Secrets {
+		b.secrets = append(b.secrets, r.Source)
+		switch id, secret := "id="+cmp.Or(r.Target, r.Source), c.project.Secrets[r.Source]; {
+		case secret.File != "":
+			b.Secrets = append(b.Secrets, id+`,"src=`+strings.ReplaceAll(secret.File, `"`, `""`)+`"`)
+		case secret.Environment != "":
+			b.Secrets, b.env[secret.Environment] = append(b.Secrets, id+",env="+secret.Environment), secret.Content
+		default:
+			c.ignore(r.Source+": a build takes secrets from a file or the environment only", "build", "secrets")
+		}
+	}
+	c.stack.builds[c.Name] = b
+}
+
+// onlyForBuilds reports whether a secret has no business in the cluster.
+func (s *Stack) onlyForBuilds(key, name string) bool {
+	for _, b := range s.builds {
+		if slices.Contains(b.secrets, key) {
+			return !s.uses(name)
+		}
+	}
+	return false
+}
+
+// chooseBuilds drops the builds that the mode does not ask for.
+func (d *Deployment) chooseBuilds(ctx context.Context) {
+	missing := func(image string) bool {
+		if _, err := d.ImageInspect(ctx, image); !errdefs.IsNotFound(err) { // denied: that user could not build either
+			return false
+		}
+		_, err := d.DistributionInspect(ctx, image, client.DistributionInspectOptions{})
+		return err != nil
+	}
+	maps.DeleteFunc(d.stack.builds, func(key string, b build) bool {
+		if d.Build == BuildMissing && (b.named || d.ResolveImage == "never" || !missing(b.Tags[0])) {
+			d.stack.ignore("the image "+b.Tags[0]+" is taken as it is; --build builds it", "services", key, "build")
+			return true
+		}
+		return d.Build == BuildNone
+	})
+}
+
+// build makes a service's image, after those that it has as contexts. It returns the image's name.
+func (d *Deployment) build(ctx context.Context, key string) (name string, err error) {
+	spec := d.stack.Services[key]
+	if spec == nil {
+		return "", fmt.Errorf("a build needs the image of service %s: enable its profile", key)
+	}
+	image := tagged(spec.TaskTemplate.ContainerSpec.Image)
+	b, wanted := d.stack.builds[key]
+	if delete(d.stack.builds, key); !wanted {
+		return cmp.Or(d.built[image], image), nil
+	}
+	for as, source := range sorted(b.Contexts) {
+		if other, ok := strings.CutPrefix(source, types.ServicePrefix); ok {
+			if name, err = d.build(ctx, other); err != nil {
+				return "", err
+			}
+			b.Contexts[as] = "docker-image://" + name
+		}
+	}
+	switch d.Build {
+	case BuildForPlan:
+		b.Tags, b.CacheTo = []string{strings.ToLower(d.Name+"-"+key) + ":plan"}, nil
+	case BuildPlanned:
+		b.NoCache, b.NoCacheStages, b.Pull = false, nil, false
+	}
+	if b.inline != "" {
+		b.Dockerfile, b.Stdin = "-", strings.NewReader(b.inline)
+	}
+	for variable, value := range b.env { // it may come from an env file
+		if err := os.Setenv(variable, value); err != nil {
+			return "", err
+		}
+	}
+	b.Credentials = d.credentials
+	progress := "quiet"
+	if !d.Quiet {
+		progress = cmp.Or(os.Getenv("BUILDKIT_PROGRESS"), "auto")
+		fmt.Fprintln(d.cli.Err(), "Building", image)
+	}
+	if _, err := builder.Build(ctx, d.cli.Client(), b.Options, os.Stderr, progress); err != nil {
+		return "", fmt.Errorf("%s%w", d.stack.place("services", key, "build"), err)
+	}
+	d.built[image] = b.Tags[0]
+	return b.Tags[0], nil
+}
+
+func (d *Deployment) credentials(host string) (user, secret string, err error) {
+	c, err := d.cli.ConfigFile().GetAuthConfig(host)
+	if c.IdentityToken != "" {
+		return "", c.IdentityToken, err
+	}
+	return c.Username, c.Password, err
+}

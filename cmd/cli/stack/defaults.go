@@ -1,0 +1,61 @@
+package stack
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+
+	"github.com/compose-spec/compose-go/v2/cli"
+	"github.com/compose-spec/compose-go/v2/consts"
+	"github.com/compose-spec/compose-go/v2/loader"
+
+	"skein/cmd/cli/stackfile"
+)
+
+// Find is Open, but without Files it takes those that docker compose would: of COMPOSE_FILE, or else the nearest compose.yaml and its override.
+func Find(in Input) (*Source, error) {
+	if len(in.Files) > 0 {
+		return Open(in)
+	}
+	here, err := os.Getwd()
+	if err != nil {
+		return nil, err
+	}
+	local := &Source{in: in, dir: here}
+	env, err := local.environment(true)
+	if err != nil {
+		return nil, err
+	}
+	o, err := cli.NewProjectOptions(nil, cli.WithEnv(env.Values()), cli.WithConfigFileEnv, cli.WithDefaultConfigPath)
+	if err != nil {
+		return nil, err
+	}
+	if len(o.ConfigPaths) == 0 {
+		return nil, errors.New("there is no compose.yaml in this directory or above it: name a file with -f")
+	}
+	for _, path := range o.ConfigPaths {
+		if short, err := filepath.Rel(here, path); err == nil {
+			path = short
+		}
+		in.Files = append(in.Files, path)
+	}
+	s, err := Open(in)
+	if err == nil && len(local.envFiles()) > 0 {
+		s.vars = local.vars // they may have been pipes
+	}
+	return s, err
+}
+
+// Name is that of the project in docker compose: COMPOSE_PROJECT_NAME, the key name, or the directory.
+func (s *Source) Name(ctx context.Context) (string, error) {
+	if env, err := s.environment(true); err != nil || env[consts.ComposeProjectName] != "" {
+		return env[consts.ComposeProjectName], err
+	}
+	m, err := s.loadModel(ctx, "", false)
+	if err != nil {
+		return "", stackfile.Locate(s.located, err)
+	}
+	name, _ := m.options.GetProjectName()
+	return loader.NormalizeProjectName(name), nil
+}

@@ -1,0 +1,64 @@
+package stack
+
+import (
+	"fmt"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/project"
+)
+
+// addDependencies leaves out optional services that no profile enables, and providers.
+func (c *converter) addDependencies() {
+	conditions := map[string]string{}
+	for key, d := range c.DependsOn {
+		if other, ok := c.project.Services[key]; ok && other.Provider == nil {
+			conditions[key] = d.Condition
+		}
+	}
+	if len(conditions) > 0 {
+		c.stack.dependsOn[c.Name] = conditions
+	}
+}
+
+// makeJobs gives the mode of a job to services whose end others wait for.
+func (c *cluster) makeJobs(s *Stack) {
+	deployed := c.deployed(s.Name)
+	for waiter, conditions := range s.dependsOn {
+		for key, condition := range conditions {
+			spec := s.Services[key]
+			if condition != project.Completed || spec.Mode.ReplicatedJob != nil || spec.Mode.GlobalJob != nil || spec.Labels[project.LabelHook] != "" {
+				continue
+			}
+			if have, ok := deployed[spec.Name]; spec.Mode.Global != nil || ok && have.Spec.Mode.ReplicatedJob == nil {
+				s.ignore("service "+spec.Name+" is no job, so it never completes: remove it, and deploy it as one", "services", waiter, "depends_on", key)
+				delete(conditions, key)
+				continue
+			}
+			n := spec.Mode.Replicated.Replicas
+			spec.Mode = swarm.ServiceMode{ReplicatedJob: &swarm.ReplicatedJob{MaxConcurrent: n, TotalCompletions: n}}
+			if spec.UpdateConfig != nil || spec.RollbackConfig != nil {
+				s.ignore("update_config and rollback_config: the service is a job, since "+waiter+" waits for its end", "services", key, "deploy")
+				spec.UpdateConfig, spec.RollbackConfig = nil, nil
+			}
+			if spec.TaskTemplate.RestartPolicy == nil {
+				spec.TaskTemplate.RestartPolicy = &swarm.RestartPolicy{Condition: swarm.RestartPolicyConditionNone}
+			}
+		}
+	}
+}
+
+// withoutManagers lists what is lost where the client has to carry out the deploy.
+func (s *Stack) withoutManagers() {
+	why := fmt.Sprintf("it needs feature level %d: %s", api.LevelDeploys, api.LevelAdvice)
+	for key := range s.dependsOn {
+		s.ignore(why, "services", key, "depends_on")
+	}
+	for _, settings := range s.settings {
+		s.refuse(why, settings[0].path...)
+	}
+	if len(s.notify) > 0 {
+		s.ignore(why, extension, "notify")
+	}
+}

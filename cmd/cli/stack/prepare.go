@@ -1,0 +1,81 @@
+package stack
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/docker/cli/cli/command"
+
+	"skein/cmd/cli/stackfile"
+)
+
+// Options are those of a deploy that concern the client.
+type Options struct {
+	Name                               string
+	ResolveImage                       string // always, changed or never
+	RegistryAuth, Prune, Detach, Quiet bool
+	Strict                             bool // refuse what would be ignored
+	Build                              BuildMode
+	// RunFlags: the cluster takes options of docker run in a service. Managed: its managers carry out deploys.
+	RunFlags, Managed bool
+	// ComposeFirst: a new stack is never read as by docker stack deploy unasked.
+	ComposeFirst bool
+}
+
+// Deployment is a stack that has passed the client's check. Send its Project to the managers, or Apply it.
+type Deployment struct {
+	*cluster
+	Options
+	cli   command.Cli
+	stack *Stack
+	built map[string]string // by image of the files: the name that it was built under
+}
+
+// Prepare reads and checks a stack, lists what it ignores, and builds its images.
+func Prepare(ctx context.Context, cli command.Cli, source *Source, o Options) (*Deployment, error) {
+	if strings.Trim(o.Name, " \t\r\n\"'") == "" {
+		return nil, fmt.Errorf("invalid stack name: %q", o.Name)
+	}
+	if !slices.Contains([]string{"always", "changed", "never"}, o.ResolveImage) {
+		return nil, fmt.Errorf("invalid option %s for flag --resolve-image: want always, changed or never", o.ResolveImage)
+	}
+	c, err := inspectCluster(ctx, cli.Client(), o)
+	if err != nil {
+		return nil, err
+	}
+	if o.ComposeFirst && source.in.Reader == "" && c.readerOf(o.Name) == "" {
+		source.in.Reader = readerCompose
+	}
+	d := &Deployment{cluster: c, Options: o, cli: cli, built: map[string]string{}}
+	if err := d.prepare(ctx, source); err != nil {
+		return nil, fmt.Errorf("%w\nstack %s was not deployed: nothing was changed", err, o.Name)
+	}
+	return d, nil
+}
+
+func (d *Deployment) prepare(ctx context.Context, source *Source) (err error) {
+	if d.stack, err = d.read(ctx, source, d.Name, d.cli.Err()); err == nil {
+		d.chooseBuilds(ctx)
+	}
+	if d.stack != nil {
+		fmt.Fprint(d.cli.Err(), stackfile.Format(d.stack.Ignored))
+	}
+	switch {
+	case err != nil:
+		return err
+	case d.Strict && len(d.stack.Ignored) > 0:
+		return errors.New("--strict refuses files with ignored keys")
+	}
+	for key := range sorted(d.stack.builds) {
+		if _, err := d.build(ctx, key); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// HasSettings reports whether the files use x-skein or routes, which only managers can carry out.
+func (d *Deployment) HasSettings() bool { return len(d.stack.settings)+len(d.stack.notify) > 0 }

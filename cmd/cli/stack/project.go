@@ -1,0 +1,125 @@
+package stack
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/distribution/reference"
+	"github.com/docker/cli/cli/command"
+	"github.com/docker/cli/cli/compose/convert"
+	"github.com/moby/moby/api/types/network"
+	"github.com/moby/moby/api/types/swarm"
+	"github.com/moby/moby/client"
+
+	"skein/cmd/cli/output"
+	"skein/manager/api/project"
+)
+
+// Project returns the stack for the managers, with its images resolved.
+func (d *Deployment) Project(ctx context.Context) (p project.Project, err error) {
+	s, deployed, images := d.stack, d.deployed(d.Name), Images{}
+	p = project.Project{Secrets: ownData(s.Secrets), Configs: ownData(s.Configs), Notify: s.notify, Prune: d.Prune}
+	for _, n := range sorted(s.Networks) {
+		if !n.External && !slices.ContainsFunc(p.Networks, func(r network.CreateRequest) bool { return r.Name == n.Name }) {
+			n.Driver = cmp.Or(n.Driver, "overlay")
+			p.Networks = append(p.Networks, n.request())
+		}
+	}
+	for key, spec := range sorted(s.Services) {
+		service := project.Service{Spec: *spec, DependsOn: map[string]string{}}
+		for other, condition := range s.dependsOn[key] {
+			service.DependsOn[s.Services[other].Name] = condition
+		}
+		task, have := &service.Spec.TaskTemplate, deployed[spec.Name].Spec
+		task.ContainerSpec, task.Placement = new(*task.ContainerSpec), new(orZero(task.Placement)) // the stack stays as it was read
+		image := task.ContainerSpec.Image
+		if d.RegistryAuth {
+			if service.RegistryAuth, err = command.RetrieveAuthTokenFromImage(d.cli.ConfigFile(), image); err != nil {
+				return p, err
+			}
+		}
+		task.ContainerSpec.Image = tagged(image)
+		built := d.built[tagged(image)]
+		keep := have.Labels[convert.LabelImage] == image
+		if built != "" || d.ResolveImage == "always" || d.ResolveImage == "changed" && !keep {
+			err := images.Pin(ctx, d, task, cmp.Or(built, tagged(image)), service.RegistryAuth)
+			if err != nil && (built != "" || ctx.Err() != nil) {
+				return p, fmt.Errorf("%s%w", s.place("services", key, "image"), err)
+			}
+			if keep = false; err != nil {
+				d.warnUnresolved(key, image, err)
+			}
+		}
+		if keep {
+			task.ContainerSpec.Image, task.Placement.Platforms = have.TaskTemplate.ContainerSpec.Image, orZero(have.TaskTemplate.Placement).Platforms
+		}
+		p.Services = append(p.Services, service)
+	}
+	return p, nil
+}
+
+func (d *Deployment) warnUnresolved(key, image string, err error) {
+	fmt.Fprintf(d.cli.Err(), "%s%s could not be accessed on a registry to record its digest, so each node will look for it: %s\n",
+		d.stack.place("services", key, "image"), output.Line(image), output.Line(strings.TrimPrefix(err.Error(), "Error response from daemon: ")))
+}
+
+func ownData(all map[string]Data) (own []swarm.SecretSpec) {
+	seen := map[string]bool{} // two keys may have one name
+	for _, d := range sorted(all) {
+		if !d.External && !seen[d.Name] {
+			own, seen[d.Name] = append(own, d.SecretSpec), true
+		}
+	}
+	return own
+}
+
+func (n Network) request() network.CreateRequest {
+	return network.CreateRequest{
+		Name: n.Name, Driver: n.Driver, IPAM: n.IPAM, Internal: n.Internal, Attachable: n.Attachable, Options: n.Options, Labels: n.Labels,
+		EnableIPv4: n.EnableIPv4, EnableIPv6: n.EnableIPv6,
+	}
+}
+
+// tagged spells an image as Docker's client does in a spec.
+func tagged(image string) string {
+	if named, err := reference.ParseNormalizedNamed(image); err == nil {
+		return reference.FamiliarString(reference.TagNameOnly(named))
+	}
+	return image
+}
+
+// Images remembers what names mean, so that services with one tag get one digest.
+type Images map[string]client.DistributionInspectResult
+
+// Pin gives a task the digest and the platforms of the image called name. The result is that of Docker's client, or a stack that passes from
+// one client to the other would lose its tasks.
+func (known Images) Pin(ctx context.Context, c client.APIClient, task *swarm.TaskSpec, name, auth string) (err error) {
+	found, ok := known[name]
+	if !ok {
+		if found, err = c.DistributionInspect(ctx, name, client.DistributionInspectOptions{EncodedRegistryAuth: auth}); err != nil {
+			return err
+		}
+		known[name] = found
+	}
+	if cs := task.ContainerSpec; !strings.Contains(cs.Image, "@") {
+		cs.Image = tagged(cs.Image) + "@" + found.Descriptor.Digest.String()
+	}
+	var platforms []swarm.Platform
+	for _, p := range found.Platforms {
+		to := swarm.Platform{OS: p.OS, Architecture: p.Architecture}
+		if to.Architecture == "arm" { // nodes call it armv7l and the like
+			to.Architecture = ""
+		}
+		if p.OS != "unknown" && p.Architecture != "unknown" && !slices.Contains(platforms, to) {
+			platforms = append(platforms, to)
+		}
+	}
+	if len(platforms) > 0 {
+		task.Placement = cmp.Or(task.Placement, &swarm.Placement{})
+		task.Placement.Platforms = platforms
+	}
+	return nil
+}
