@@ -20,6 +20,7 @@ import (
 
 	"skein/cmd/cli/stackfile"
 	"skein/manager/api"
+	"skein/manager/api/project"
 	"skein/manager/api/runflags"
 	"skein/manager/control"
 )
@@ -113,6 +114,7 @@ func (c *cluster) checkServices(s *Stack) {
 			case other.Spec.Name != spec.Name:
 			case other.Spec.Labels[convert.LabelNamespace] != s.Name:
 				s.refuse("there is a service "+spec.Name+" outside the stack: remove it, or choose another name", "services", key)
+			case spec.Labels[project.LabelHook] != "": // managers give it its mode
 			case serviceMode(other.Spec.Mode) != serviceMode(spec.Mode):
 				s.refuse("service "+spec.Name+" is "+serviceMode(other.Spec.Mode)+" and cannot change its mode: remove it first", "services", key, "deploy", "mode")
 			}

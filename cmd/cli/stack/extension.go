@@ -14,6 +14,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/cmd/cli/stackfile"
+	"skein/manager/api/cronjob"
 )
 
 const (
@@ -59,6 +60,10 @@ func (c *converter) addSettings(spec *swarm.ServiceSpec) {
 	default:
 		c.addLabels(spec.Labels, "skein", settings, extension)
 		c.addLabels(spec.Labels, "skein.routes", routes, "routes")
+	}
+	if c.Deploy.Mode == "" && cronjob.Is(spec) {
+		c.Deploy.Mode = "replicated-job"
+		spec.Mode = c.mode()
 	}
 	if routes != nil || object(settings)["routes"] != nil {
 		preferStartFirst(spec)

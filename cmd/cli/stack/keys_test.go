@@ -3,6 +3,7 @@ package stack
 import (
 	"cmp"
 	"encoding/json"
+	"fmt"
 	"os"
 	"reflect"
 	"slices"
@@ -17,7 +18,6 @@ import (
 
 // schemaKeys adds the paths of all keys that the Compose specification has below a node of its schema.
 func schemaKeys(root, node map[string]any, path string, keys map[string]bool) {
-	object := func(v any) map[string]any { m, _ := v.(map[string]any); return m }
 	if ref, ok := node["$ref"].(string); ok {
 		parts := strings.Split(ref, "/")
 		schemaKeys(root, object(object(root[parts[1]])[parts[2]]), path, keys)
@@ -84,7 +84,7 @@ func TestEveryKeyIsDecided(t *testing.T) {
 	if schemaKeys(root, root, "", open); !open["services.*.volumes.bind.propagation"] {
 		t.Fatal("the schema has another shape")
 	}
-	result := func() string { return asJSON(source.convert("shop", p)) }
+	result := func() string { s := source.convert("shop", p); return fmt.Sprint(asJSON(s), s.builds, s.dependsOn) }
 	whole := result()
 	withoutEach(reflect.ValueOf(p), "", func(path string) {
 		if result() != whole {
@@ -95,6 +95,7 @@ func TestEveryKeyIsDecided(t *testing.T) {
 		t.Fatal("the same project gives another stack")
 	}
 	decided := strings.Fields(`version name include models services.*.extends services.*.profiles services.*.env_file services.*.label_file
+		services.*.routes services.*.depends_on.*.required
 		networks.*.external.name volumes.*.external.name secrets.*.external.name configs.*.external.name`) // by the loader
 	docs := string(must(os.ReadFile("../../../docs/stacks.md")))
 	for key := range ignored {

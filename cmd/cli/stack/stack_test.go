@@ -176,7 +176,7 @@ func TestFilesAsPeopleSaveThem(t *testing.T) {
 	utf16 := func(order unicode.Endianness, bom unicode.BOMPolicy) func(string) string {
 		return func(s string) string { return must(unicode.UTF16(order, bom).NewEncoder().String(s)) }
 	}
-	works := []string{`"web:2"`, `"A=ü"`, "a.yml:5: services.web.build: ignored"}
+	works := []string{`"web:2"`, `"A=ü"`, "a.yml:5: services.web.attach: ignored"}
 	for _, c := range []struct {
 		save func(string) string
 		want []string
@@ -186,10 +186,10 @@ func TestFilesAsPeopleSaveThem(t *testing.T) {
 		{utf16(unicode.BigEndian, unicode.UseBOM), works},
 		{utf16(unicode.LittleEndian, unicode.IgnoreBOM), []string{"refused: a.yml", "UTF-16"}},
 		{strings.NewReplacer("    env", "\tenv").Replace, []string{"a.yml:4: indented with a tab"}},
-		{strings.NewReplacer("build", "biuld").Replace, []string{"refused: a.yml:5: "}},
+		{strings.NewReplacer("attach", "atach").Replace, []string{"refused: a.yml:5: "}},
 		{strings.NewReplacer("${TAG}", "${NONE:?set it}").Replace, []string{"refused: a.yml:3: ", "set it"}},
 	} {
-		inDir(t, "a.yml", c.save("services:\n  web:\n    image: web:${TAG}\n    env_file: env\n    build: .\n"), ".env", c.save("TAG=2\n"), "env", c.save("A=ü\n"))
+		inDir(t, "a.yml", c.save("services:\n  web:\n    image: web:${TAG}\n    env_file: env\n    attach: false\n"), ".env", c.save("TAG=2\n"), "env", c.save("A=ü\n"))
 		contains(t, outcome(t, testCluster(), "new", Input{}), c.want...)
 	}
 }

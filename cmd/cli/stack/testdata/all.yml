@@ -1,5 +1,31 @@
 # Every key that a stack honours. TestEveryKeyIsDecided wants each to change the result.
 services:
+  inline:
+    build: {dockerfile_inline: FROM scratch}
+    depends_on: {built: {condition: service_healthy}}
+  built:
+    build:
+      context: web
+      dockerfile: Otherfile
+      additional_contexts: {base: "docker-image://base"}
+      args: {A: b}
+      cache_from: [cache]
+      cache_to: [type=inline]
+      extra_hosts: [db=10.0.0.1]
+      labels: {a: b}
+      network: none
+      no_cache: true
+      no_cache_filter: [test]
+      platforms: [linux/arm64]
+      provenance: mode=max
+      pull: true
+      sbom: "true"
+      secrets: [{source: variable, target: token}]
+      shm_size: 1m
+      ssh: [default]
+      tags: ["web:1"]
+      target: final
+      ulimits: {nofile: {soft: 10, hard: 20}}
   plain:
     image: app
     annotations: {note: "it's here"}
