@@ -165,12 +165,12 @@ func (b *Backend) ImageImport(ctx context.Context, o dockerapi.ImportOptions, em
 	}
 	from := "-"
 	if o.URL != "" {
-		emit(jsonstream.Message{Status: "Downloading from " + o.URL})
 		body, err := download(ctx, o.URL)
 		if err != nil {
 			return err
 		}
 		defer body.Close()
+		emit(jsonstream.Message{Status: "Downloading from " + o.URL}) // not earlier: it settles the status code
 		o.Body, from = body, o.URL
 	}
 	if o.Comment == "" {
@@ -205,7 +205,11 @@ func download(ctx context.Context, from string) (io.ReadCloser, error) {
 	}
 	if resp.StatusCode != http.StatusOK {
 		resp.Body.Close()
-		return nil, api.Errorf(errdefs.ErrUnavailable, "download %s: the server answers %s", from, resp.Status)
+		var kind error = errdefs.ErrUnavailable
+		if resp.StatusCode == http.StatusNotFound {
+			kind = errdefs.ErrNotFound
+		}
+		return nil, api.Errorf(kind, "download %s: the server answers %s", from, resp.Status)
 	}
 	return resp.Body, nil
 }

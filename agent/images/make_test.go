@@ -212,6 +212,12 @@ func TestImportFails(t *testing.T) {
 	if err == nil {
 		t.Error("rubbish was imported")
 	}
+	srv := httptest.NewServer(http.NotFoundHandler())
+	defer srv.Close()
+	err = w.ImageImport(t.Context(), dockerapi.ImportOptions{URL: srv.URL}, func(m jsonstream.Message) { t.Errorf("%q comes before the status", m.Status) })
+	if !errdefs.IsNotFound(err) {
+		t.Errorf("import of a missing URL: %v", err)
+	}
 	if l, err := w.Store.List(t.Context()); err != nil || len(l) != 0 {
 		t.Errorf("left: %v %v", l, err)
 	}
