@@ -62,7 +62,9 @@ func (in *Inspector) listFilter(ctx context.Context, f dockerapi.Filters) (func(
 			var ids []string
 			for _, v := range values {
 				if img, err := in.cfg.Images.Get(ctx, v); err == nil {
-					ids = append(ids, img.ID.String())
+					for _, variant := range img.Local() {
+						ids = append(ids, variant.ID.String())
+					}
 				}
 			}
 			preds = append(preds, func(r record.Container, _ *containers.Entry) bool {
