@@ -16,6 +16,8 @@ type Inner struct {
 	Subpath  string // of the source, resolved as if that were a root
 	Target   string
 	ReadOnly bool
+	// Tree, if set, is a mount that is attached nowhere. It is mounted as it is, and Source only names it in errors.
+	Tree *int
 }
 
 // Assemble mounts a root filesystem, and in it what is inner, in this order. It is attached nowhere: only the returned descriptor reaches it, and it
@@ -49,6 +51,9 @@ func Assemble(m runtime.Mount, inner []Inner) (int, error) {
 
 // clone makes a mount of its own of the source.
 func (in Inner) clone() (int, error) {
+	if in.Tree != nil {
+		return unix.FcntlInt(uintptr(*in.Tree), unix.F_DUPFD_CLOEXEC, 0)
+	}
 	fd, err := unix.Open(in.Source, unix.O_PATH|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return -1, failure("open "+in.Source, err)

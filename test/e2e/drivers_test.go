@@ -127,6 +127,7 @@ func imageMountSteps(l *lab.Lab) []step {
 		{"run --rm" + mount + "0 inside:1", 125, "No such image: inside:10"},
 		{"pull -q " + l.Image("v1"), 0, ""},
 		{"run --name mounter" + mount + ",image-subpath=old --mount type=image,target=/w,source=" + l.Image("v1") + " inside:1 inside ls=/m", 0, "file <nil>"},
+		{"cp mounter:/m/file -", 0, "ustar"},
 		{"rmi " + l.Image("v1"), 1, "container&is using its referenced image"},
 	}
 }

@@ -38,7 +38,7 @@ func (ar *Service) ArchiveStat(ctx context.Context, ref, name string) (st contai
 // ArchiveGet writes a path of a container as a tar stream.
 func (ar *Service) ArchiveGet(ctx context.Context, ref, name string, begin func(container.PathStat) (io.Writer, error)) error {
 	return ar.withRoot(ctx, ref, name, func(root *os.File, r record.Container) error {
-		return files.Pack(ctx, root, r.ID, name, begin)
+		return files.Pack(ctx, root, ar.idMaps(r), r.ID, name, begin)
 	})
 }
 
@@ -50,7 +50,7 @@ func (ar *Service) ArchivePut(ctx context.Context, ref, name string, o dockerapi
 				return errkind.Denied("container rootfs is marked read-only")
 			}
 		}
-		opts := files.UnpackOptions{ContainerID: rec.ID, NoOverwriteDirNonDir: o.NoOverwriteDirNonDir}
+		opts := files.UnpackOptions{ContainerID: rec.ID, NoOverwriteDirNonDir: o.NoOverwriteDirNonDir, IDs: ar.idMaps(rec)}
 		if o.CopyUIDGID && rec.Config.User != "" { // else the archive's owners hold: Compose sets those of secrets so
 			opts.Owner = func() (uid, gid int, err error) { return ar.owner(ctx, rec) }
 		}
@@ -70,8 +70,8 @@ func (ar *Service) owner(ctx context.Context, r record.Container) (uid, gid int,
 
 // ContainerExport writes the container's root filesystem as a tar stream, without what is mounted in it.
 func (ar *Service) ContainerExport(ctx context.Context, ref string, begin func() io.Writer) error {
-	return ar.withRoot(ctx, ref, "", func(root *os.File, _ record.Container) error {
-		return files.Export(ctx, root, begin)
+	return ar.withRoot(ctx, ref, "", func(root *os.File, r record.Container) error {
+		return files.Export(ctx, root, ar.idMaps(r), begin)
 	})
 }
 

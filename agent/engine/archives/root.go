@@ -13,6 +13,7 @@ import (
 	"skein/agent/engine/containers"
 	"skein/agent/engine/files"
 	"skein/agent/engine/record"
+	"skein/agent/engine/snapshots"
 	"skein/agent/engine/spec"
 	"skein/runtime"
 	"skein/runtime/errkind"
@@ -28,9 +29,6 @@ func (ar *Service) withRoot(ctx context.Context, ref, name string, f func(root *
 		return err
 	}
 	if r := c.Record(); r.State.Active() {
-		if ar.cfg.Node().Remapped(r.HostConfig) { // its files have other owners when seen from here, and new ones none that it knows
-			return errkind.NotBuilt("copying from or to container %s, which runs in a user namespace, is not supported by this version of skein: stop it first", r.Name)
-		}
 		root, err := ar.openRunning(ctx, r)
 		if err != nil {
 			return err
@@ -67,6 +65,14 @@ func (ar *Service) withRoot(ctx context.Context, ref, name string, f func(root *
 	return f(root, r)
 }
 
+// idMaps are those of the root that withRoot opens. The layers of a stopped container are mounted without any.
+func (ar *Service) idMaps(r record.Container) files.IDMaps {
+	if n := ar.cfg.Node(); r.State.Active() && n.Remapped(r.HostConfig) {
+		return files.IDMaps(*n.UserNS)
+	}
+	return files.IDMaps{}
+}
+
 // layers returns the mounts of a container's root filesystem. One that never ran gets its writable layer here.
 func (ar *Service) layers(ctx context.Context, r record.Container) ([]runtime.Mount, error) {
 	img, err := ar.cfg.Images.Get(ctx, r.Image)
@@ -94,7 +100,7 @@ func (ar *Service) openRunning(ctx context.Context, r record.Container) (*os.Fil
 	return root, nil
 }
 
-// openWithMounts opens the root filesystem of a container that does not run, with its volumes and binds in it. Volumes are filled first, as by a
+// openWithMounts opens the root filesystem of a container that does not run, with its volumes, binds and images in it. Volumes are filled first, as by a
 // start. A bind whose source is missing matters only to who asks for name on it. The caller holds c.Op and releases the volumes when done.
 func (ar *Service) openWithMounts(ctx context.Context, c *containers.Entry, name string, mounts []runtime.Mount) (*os.File, error) {
 	r := c.Record()
@@ -112,6 +118,15 @@ func (ar *Service) openWithMounts(ctx context.Context, c *containers.Entry, name
 	}
 	for _, v := range r.Volumes {
 		inner = append(inner, rootfs.Inner{Source: ar.cfg.VolumeStore.Path(v.Name), Subpath: v.Subpath, Target: path.Clean(v.Target), ReadOnly: v.ReadOnly})
+	}
+	trees, err := snapshots.Open(ctx, ar.cfg.Images, r)
+	defer trees.Close()
+	for i, m := range spec.ImageMounts(r.HostConfig) {
+		if err == nil {
+			inner = append(inner, rootfs.Inner{Source: m.Source, Tree: &trees[i], Target: path.Clean(m.Target)})
+		} else if isWithin(name, m.Target) {
+			return nil, err
+		}
 	}
 	if len(inner) == 0 || len(mounts) != 1 {
 		return files.OpenStopped(mounts)

@@ -8,9 +8,9 @@ import (
 
 	"skein/agent/engine/containers"
 	"skein/agent/engine/record"
+	"skein/agent/engine/snapshots"
 	"skein/agent/engine/spec"
 	"skein/runtime"
-	"skein/runtime/image"
 )
 
 // Containers is the table of the node's containers.
@@ -19,11 +19,7 @@ type Containers interface {
 }
 
 // Images is the image store.
-type Images interface {
-	Get(ctx context.Context, ref string) (image.Image, error)
-	Mounts(ctx context.Context, key string) ([]runtime.Mount, error)
-	Prepare(ctx context.Context, key string, img image.Image) ([]runtime.Mount, error)
-}
+type Images = snapshots.Store
 
 // Inspector describes containers.
 type Inspector interface {

@@ -20,6 +20,8 @@ import (
 // maxTreeDepth bounds the nesting of a copied tree: one descriptor per level.
 const maxTreeDepth = 256
 
+const paxCapability = "SCHILY.xattr.security.capability"
+
 // Stat describes the path name of a container whose root is given.
 func Stat(root *os.File, containerID, name string) (container.PathStat, error) {
 	f, st, err := openPath(root, containerID, name)
@@ -30,7 +32,7 @@ func Stat(root *os.File, containerID, name string) (container.PathStat, error) {
 }
 
 // Pack writes the path name of a container as a tar stream to what begin returns; begin is called when the path is there, with its description.
-func Pack(ctx context.Context, root *os.File, containerID, name string, begin func(container.PathStat) (io.Writer, error)) error {
+func Pack(ctx context.Context, root *os.File, ids IDMaps, containerID, name string, begin func(container.PathStat) (io.Writer, error)) error {
 	f, st, err := openPath(root, containerID, name)
 	if err != nil {
 		return err
@@ -44,7 +46,7 @@ func Pack(ctx context.Context, root *os.File, containerID, name string, begin fu
 	if name == "/" {
 		base = "" // its entries begin with a slash, which clients replace with the name of the copy
 	}
-	p := &packer{ctx: ctx, tw: tar.NewWriter(w), links: map[inode]string{}}
+	p := &packer{ctx: ctx, ids: ids, tw: tar.NewWriter(w), links: map[inode]string{}}
 	if err := p.add(f, base, 0); err != nil {
 		return err
 	}
@@ -52,12 +54,12 @@ func Pack(ctx context.Context, root *os.File, containerID, name string, begin fu
 }
 
 // Export writes the whole root filesystem as a tar stream to what begin returns, without what is mounted in it.
-func Export(ctx context.Context, root *os.File, begin func() io.Writer) error {
+func Export(ctx context.Context, root *os.File, ids IDMaps, begin func() io.Writer) error {
 	id, err := mountID(root)
 	if err != nil {
 		return err
 	}
-	p := &packer{ctx: ctx, tw: tar.NewWriter(begin()), mount: id, links: map[inode]string{}}
+	p := &packer{ctx: ctx, ids: ids, tw: tar.NewWriter(begin()), mount: id, links: map[inode]string{}}
 	if err := p.entries(root, "", 0); err != nil {
 		return err
 	}
@@ -130,6 +132,7 @@ func readlinkAt(dir *os.File, name string) (string, error) {
 type packer struct {
 	ctx context.Context
 	tw  *tar.Writer
+	ids IDMaps
 	// mount, unless 0, is the only mount whose files are written; of another one's root there is just an empty file or directory.
 	mount uint64
 	// links remembers files of several names, so that they are written once.
@@ -169,6 +172,7 @@ func (p *packer) add(f *os.File, name string, depth int) error {
 	if err != nil {
 		return err
 	}
+	p.ids.toContainer(h)
 	if err := p.tw.WriteHeader(h); err != nil {
 		return err
 	}
@@ -209,7 +213,7 @@ func (p *packer) finish(f *os.File, info os.FileInfo, h *tar.Header) (foreign bo
 	}
 	var b [64]byte
 	if n, err := unix.Getxattr(fmt.Sprintf("/proc/self/fd/%d", f.Fd()), "security.capability", b[:]); err == nil {
-		h.PAXRecords = map[string]string{"SCHILY.xattr.security.capability": string(b[:n])}
+		h.PAXRecords = map[string]string{paxCapability: string(b[:n])}
 	}
 	return false, nil
 }

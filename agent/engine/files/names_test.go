@@ -15,7 +15,7 @@ func TestNamesInAnArchive(t *testing.T) {
 	root := layerDir(t, "d a", "f a/x.txt")
 	for name, want := range map[string]string{"a": "a/ a/x.txt", "a/.": "./ ./x.txt", "/": "/ /a/ /a/x.txt"} {
 		var b bytes.Buffer
-		if err := Pack(t.Context(), root, "id", name, func(container.PathStat) (io.Writer, error) { return &b, nil }); err != nil {
+		if err := Pack(t.Context(), root, IDMaps{}, "id", name, func(container.PathStat) (io.Writer, error) { return &b, nil }); err != nil {
 			t.Fatal(err)
 		}
 		var got []string
@@ -47,7 +47,7 @@ func TestOverwriteRefusedInDockersWords(t *testing.T) {
 func TestCopyKeepsHardLinks(t *testing.T) {
 	var b bytes.Buffer
 	root := layerDir(t, "d a", "f a/x", "l a/y a/x")
-	if err := Pack(t.Context(), root, "id", "a/.", func(container.PathStat) (io.Writer, error) { return &b, nil }); err != nil {
+	if err := Pack(t.Context(), root, IDMaps{}, "id", "a/.", func(container.PathStat) (io.Writer, error) { return &b, nil }); err != nil {
 		t.Fatal(err)
 	}
 	to := layerDir(t)

@@ -25,6 +25,7 @@ type UnpackOptions struct {
 	NoOverwriteDirNonDir bool   // refuse to put a file in a directory's place, and a directory in a file's
 	// Owner, unless nil, returns to whom the files are given. Without it they are the archive's owners'.
 	Owner func() (uid, gid int, err error)
+	IDs   IDMaps
 }
 
 // Unpack extracts a tar stream, which may be compressed, into the directory name of a container.
@@ -51,7 +52,7 @@ func Unpack(ctx context.Context, root *os.File, name string, o UnpackOptions, r 
 		return errkind.Invalid("the archive cannot be read: %v", err)
 	}
 	defer in.Close()
-	return u.all(tar.NewReader(in))
+	return o.IDs.asRoot(func() error { return u.all(tar.NewReader(in)) })
 }
 
 // unpacker extracts a stream into one directory. The stream is not trusted: it names nothing outside of the directory, links lead where they do for a
@@ -205,7 +206,8 @@ func isOurs(fd int) error {
 		return err
 	}
 	link, private := st.Mode&unix.S_IFMT == unix.S_IFLNK, st.Mode&unix.S_IFMT == unix.S_IFDIR && st.Mode&0o077 == 0
-	if !link && !private || int(st.Uid) != os.Geteuid() {
+	creator, _ := unix.SetfsuidRetUid(-1) // only reads it
+	if !link && !private || int(st.Uid) != creator {
 		return errkind.Conflict("it was replaced by something else meanwhile")
 	}
 	return nil
@@ -229,6 +231,10 @@ func (u *unpacker) attributes(fd int, h *tar.Header) error {
 	uid, gid := h.Uid, h.Gid
 	if u.o.Owner != nil {
 		uid, gid = u.uid, u.gid
+	}
+	uid, gid, err := u.o.IDs.toHost(uid, gid)
+	if err != nil {
+		return err
 	}
 	if err := unix.Fchownat(fd, "", uid, gid, unix.AT_EMPTY_PATH); err != nil {
 		return err
