@@ -5,6 +5,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/autoscale"
+	"skein/manager/certificates"
 	"skein/manager/cron"
 	"skein/manager/decision"
 	"skein/manager/feature"
@@ -18,6 +19,7 @@ func addFeatures(m *Manager) {
 	proxies := routes.New(env)
 	m.features = []feature.Feature{
 		proxies.Feature(),
+		certificates.New(env, m.cfg.ACME, proxies.Delivered),
 		cron.New(env),
 		autoscale.New(env, proxies),
 		decision.New(env),

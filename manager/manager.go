@@ -26,6 +26,7 @@ import (
 	"skein/manager/api/load"
 	"skein/manager/authz"
 	"skein/manager/ca"
+	"skein/manager/certificates"
 	"skein/manager/cloudauth"
 	"skein/manager/consensus"
 	"skein/manager/control"
@@ -70,6 +71,8 @@ type Config struct {
 	Timing consensus.Timing
 	// Certificate is this node's newest, to be shown to external certificate authorities; may be nil.
 	Certificate func() *tls.Certificate
+	// ACME is what this node allows for the certificates of routes.
+	ACME certificates.Config
 	// Disconnect cuts all accepted connections of a node that was removed or lost its role.
 	Disconnect func(nodeID string)
 	// Events is told what happens to services, nodes, networks, secrets and configs; may be nil. It must not block.

@@ -188,6 +188,8 @@ func TestAdminRoutes(t *testing.T) {
 		"POST /containers/create", "POST /containers/shop_web/update", "POST /containers/shop_web/rename", "POST /volumes/create",
 		"POST /networks/shop_net/connect", "POST /networks/prune", "GET /system/df", "POST /skein/registry/tokens",
 		"POST /skein/users/update", "POST /skein/tokens/create", "GET /skein/tokens", "GET /a-route-of-tomorrow",
+		"GET /skein/acme", "POST /skein/acme", "DELETE /skein/acme",
+		"POST /skein/certificates", "GET /skein/certificates/a", "DELETE /skein/certificates/a", "POST /skein/certificates/a/renew",
 		"GET /nodes/../swarm", "GET /nodes/..%2Fswarm", "GET //services", "GET /v1.50/services", "HEAD /services",
 	} {
 		if _, _, err := check("deploy read", "", line, "{}"); !errdefs.IsPermissionDenied(err) {

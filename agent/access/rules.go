@@ -50,6 +50,8 @@ var rules = map[string]rule{
 	"POST /skein/decisions/{id}/freeze":   {allow: deploys("service")},
 	"POST /skein/decisions/{id}/unfreeze": {allow: deploys("service")},
 
+	"GET /skein/certificates": {anyUser, showByStack},
+
 	"GET /tasks":           {anyUser, showTask},
 	"GET /tasks/{id}":      {reads("task"), showTask},
 	"GET /tasks/{id}/logs": {allow: reads("task")},

@@ -4,6 +4,7 @@ import (
 	"github.com/docker/cli/cli/command"
 	"github.com/spf13/cobra"
 
+	"skein/cmd/cli/certificates"
 	"skein/cmd/cli/cluster"
 	"skein/cmd/cli/cron"
 	"skein/cmd/cli/daemon"
@@ -13,6 +14,7 @@ import (
 // ownCommands are the verbs of Skein that talk to a daemon: a file or a package per noun.
 func (a *app) ownCommands() []*cobra.Command {
 	return append(cluster.Commands(a.daemon()),
+		certificates.Command(a.daemon()),
 		cron.Command(a.daemon()),
 		a.doctorCommand(),
 		a.netCommand(),

@@ -23,6 +23,7 @@ import (
 
 	"skein/agent/engine/generic"
 	"skein/agent/engine/logopts"
+	"skein/manager/certificates"
 )
 
 // Config of a daemon. Every member is a flag, an environment variable SKEIN_<FLAG>, and a key of the config file, in this order of weight.
@@ -54,6 +55,8 @@ type Config struct {
 	RegistryPort  int
 	NoCopies      bool
 	ImageCleanup  int
+	ACMEDNSHook   string
+	ACMEPrivate   bool
 
 	reserve    int64 // DiskReserve in bytes
 	buildCache int64 // BuildCache in bytes; 0: a tenth of the disk
@@ -94,6 +97,12 @@ func (c *Config) flags(f *pflag.FlagSet) {
 	f.BoolVar(&c.NoCopies, "no-registry-copies", false, "keep no copies here of images that were pushed to the registries of other nodes")
 	f.IntVar(&c.RegistryPort, "registry-port", defaultRegistryPort, "port of this node's image registry, on loopback; 0: none")
 	f.IntVar(&c.ImageCleanup, "image-cleanup", 85, "disk usage in percent at which to remove unused images that can be pulled again; 0: never")
+	f.StringVar(&c.ACMEDNSHook, "acme-dns-hook", "", "program that publishes TXT records for wildcard certificates, on managers; run as: PROGRAM present|cleanup NAME VALUE")
+	f.BoolVar(&c.ACMEPrivate, "acme-private-only", false, "order no certificates from a CA at a public address")
+}
+
+func (c *Config) acme() certificates.Config {
+	return certificates.Config{DNSHook: c.ACMEDNSHook, AllowPublic: !c.ACMEPrivate}
 }
 
 // load fills flags that were not given from the environment, then from the config file.
@@ -184,6 +193,9 @@ func setAny(fl *pflag.Flag, v any) error {
 func (c *Config) validate() error {
 	if os.Geteuid() != 0 {
 		return fmt.Errorf("the daemon needs root: it makes namespaces, mounts and network devices")
+	}
+	if err := c.acme().Check(); err != nil {
+		return err
 	}
 	if c.Socket == "" {
 		c.Socket = filepath.Join(c.RunDir, "skein.sock")

@@ -204,7 +204,7 @@ func (n *clusterNode) managerConfig(m *membership) manager.Config {
 		RaftListener: n.mux.Raft(),
 		DialRaft:     func(ctx context.Context, addr string) (net.Conn, error) { return n.mux.Dial(ctx, addr, api.ALPNRaft) },
 		DialManager:  n.dialManager, DialNode: n.dialNode, Join: n.settings.Seeds, Known: n.managers, Disconnect: n.mux.Disconnect,
-		Reserve: m.cfg.reserve, Keys: m.keys, Certificate: n.id.Certificate,
+		Reserve: m.cfg.reserve, Keys: m.keys, Certificate: n.id.Certificate, ACME: m.cfg.acme(),
 		Events: m.eng.Bus.ClusterEvent,
 		Fatal:  m.endManager,
 		Logger: n.log.With("component", "manager"),

@@ -58,6 +58,7 @@ func (c *Cluster) startDaemon(ctx context.Context, n *Node) error {
 	cmd := exec.Command(c.Binary, args...)
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.Dir = "/"
+	cmd.Env = append(cmd.Environ(), "SKEIN_ACME_PRIVATE_ONLY=true") // not the flag, which older binaries refuse
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if err := cmd.Start(); err != nil {
 		return fmt.Errorf("start node %s: %w", n.Name, err)

@@ -1,0 +1,143 @@
+// Package certificates is the command "skein certificate".
+package certificates
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"skein/cmd/cli/daemon"
+	"skein/cmd/cli/output"
+	"skein/manager/api/certificate"
+)
+
+const (
+	listPath     = "/skein/certificates"
+	pollInterval = 500 * time.Millisecond
+)
+
+// Command returns the command with its verbs.
+func Command(d daemon.Client) *cobra.Command {
+	table := output.Table[certificate.Status]{
+		Header: []string{"NAME", "SOURCE", "STATE", "EXPIRES", "NEXT ORDER", "REASON"},
+		Row: func(s certificate.Status) []string {
+			return []string{s.Name, s.Source, s.State, output.Time(s.NotAfter), output.Time(s.NextAttempt), s.Reason}
+		},
+	}
+	cmd := &cobra.Command{Use: "certificate", Short: "Manage the HTTPS certificates of routes"}
+	cmd.AddCommand(
+		daemon.ListCommand(d, "List certificates, and hosts that lack one", listPath, table),
+		daemon.InspectCommand(d, "Show the details of certificates", listPath, table),
+		addCommand(d), removeCommand(d), renewCommand(d), acmeCommand(d),
+	)
+	return cmd
+}
+
+func addCommand(d daemon.Client) *cobra.Command {
+	var req certificate.AddRequest
+	cmd := &cobra.Command{
+		Use: "add FILE [FILE...]", Short: "Add or replace an own certificate", Args: cobra.MinimumNArgs(1),
+		Long:    "Add or replace an own certificate. The files hold it, its intermediates and its key, in any order; - is standard input.",
+		Example: "  skein certificate add fullchain.pem privkey.pem",
+		RunE: func(cmd *cobra.Command, files []string) error {
+			for _, name := range files {
+				data, err := readFile(cmd, name)
+				if err != nil {
+					return err
+				}
+				req.Files = append(req.Files, certificate.File{Name: name, Data: data})
+			}
+			var s certificate.Status
+			if err := d.Ask(cmd, http.MethodPost, listPath, req, &s); err != nil {
+				return err
+			}
+			fmt.Fprintln(cmd.OutOrStdout(), output.Line(s.Name))
+			return nil
+		},
+	}
+	cmd.Flags().StringVar(&req.Name, "name", "", "Name of the certificate (default: its first host)")
+	return cmd
+}
+
+func readFile(cmd *cobra.Command, name string) ([]byte, error) {
+	r := cmd.InOrStdin()
+	if name != "-" {
+		f, err := os.Open(name)
+		if err != nil {
+			return nil, err
+		}
+		defer f.Close()
+		r = f
+	}
+	data, err := io.ReadAll(io.LimitReader(r, certificate.MaxFileBytes+1))
+	switch {
+	case err != nil:
+		return nil, err
+	case len(data) == 0:
+		return nil, fmt.Errorf("%q is empty", name)
+	case len(data) > certificate.MaxFileBytes:
+		return nil, fmt.Errorf("%q is larger than %d KiB", name, certificate.MaxFileBytes>>10)
+	}
+	return data, nil
+}
+
+// forEach is a command that calls do with the path of each certificate named, and prints the names for which it succeeds.
+func forEach(d daemon.Client, verb, short string, do func(cmd *cobra.Command, path string) error) *cobra.Command {
+	return &cobra.Command{
+		Use: verb + " NAME [NAME...]", Short: short, Args: cobra.MinimumNArgs(1),
+		ValidArgsFunction: daemon.Complete(d, listPath, func(s certificate.Status) string { return s.Name }),
+		RunE: func(cmd *cobra.Command, names []string) (failed error) {
+			for _, name := range names {
+				if err := do(cmd, listPath+"/"+url.PathEscape(name)); err != nil {
+					failed = errors.Join(failed, err)
+					continue
+				}
+				fmt.Fprintln(cmd.OutOrStdout(), output.Line(name))
+			}
+			return failed
+		},
+	}
+}
+
+func removeCommand(d daemon.Client) *cobra.Command {
+	cmd := forEach(d, "rm", "Remove own or unused certificates", func(cmd *cobra.Command, path string) error {
+		return d.Ask(cmd, http.MethodDelete, path, nil, nil)
+	})
+	cmd.Aliases = []string{"remove"}
+	return cmd
+}
+
+func renewCommand(d daemon.Client) *cobra.Command {
+	var detach bool
+	cmd := forEach(d, "renew", "Order certificates at once, and wait for the outcome", func(cmd *cobra.Command, path string) error {
+		if err := d.Ask(cmd, http.MethodPost, path+"/renew", nil, nil); err != nil || detach {
+			return err
+		}
+		return awaitOrder(cmd, d, path)
+	})
+	cmd.Flags().BoolVarP(&detach, "detach", "d", false, "Do not wait")
+	return cmd
+}
+
+func awaitOrder(cmd *cobra.Command, d daemon.Client, path string) error {
+	for {
+		var s certificate.Status
+		if err := d.Get(cmd, path, &s); err != nil || s.State == certificate.Valid {
+			return err
+		}
+		if s.State != certificate.Ordering && s.State != certificate.Renewing {
+			return errors.New(output.Line(fmt.Sprintf("certificate %s: %s: %s", s.Name, s.State, s.Reason)))
+		}
+		select {
+		case <-cmd.Context().Done():
+			return cmd.Context().Err()
+		case <-time.After(pollInterval):
+		}
+	}
+}

@@ -1,0 +1,123 @@
+package certificates
+
+import (
+	"cmp"
+	"context"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"skein/manager/api/certificate"
+	"skein/manager/feature"
+	"skein/manager/routes"
+	"skein/manager/store"
+	"skein/runtime/errkind"
+)
+
+func notFound(name string) error {
+	return errkind.NotFound("certificate %.300q not found: skein certificate ls lists them", name)
+}
+
+func (k *keeper) statuses() (list []certificate.Status) {
+	k.Store.View(func(tx store.ReadTx) { list = List(tx, time.Now()) })
+	return list
+}
+
+func (k *keeper) list(context.Context, feature.Request) (any, error) { return k.statuses(), nil }
+
+func (k *keeper) inspect(_ context.Context, r feature.Request) (any, error) {
+	for _, s := range k.statuses() {
+		if strings.EqualFold(s.Name, r.Ref) {
+			return s, nil
+		}
+	}
+	return nil, notFound(r.Ref)
+}
+
+func (k *keeper) add(ctx context.Context, r feature.Request) (any, error) {
+	var req certificate.AddRequest
+	if err := r.Decode(&req); err != nil {
+		return nil, err
+	}
+	pair, details, err := assemble(req.Files, time.Now())
+	if err != nil {
+		return nil, errkind.Invalid("add certificate: %v", err)
+	}
+	name := strings.ToLower(cmp.Or(req.Name, details.Hosts[0]))
+	if ok, _ := regexp.MatchString(`^(\*\.)?[a-z0-9][a-z0-9_.-]{0,252}$`, name); !ok {
+		return nil, errkind.Invalid("invalid name %.300q: give a --name of letters, digits, dots, dashes and underscores", name)
+	}
+	_, err = k.Store.Update(ctx, func(tx store.WriteTx) error {
+		if names := owned.Names(tx, ""); len(names) >= maxOwned && !slices.Contains(names, name) {
+			return errkind.Conflict("the cluster has %d own certificates, which is the limit: remove one", maxOwned)
+		}
+		tx.Add(owned.Put(name, details))
+		tx.Add(routes.Certificates.Put(ownPrefix+name, pair))
+		return nil
+	})
+	return ownStatus(name, details, time.Now()), err
+}
+
+func findHost(tx store.ReadTx, name string) (host, error) {
+	for _, h := range readHosts(tx) {
+		if h.name == name {
+			return h, nil
+		}
+	}
+	return host{}, notFound(name)
+}
+
+func (k *keeper) remove(ctx context.Context, r feature.Request) (any, error) {
+	name := strings.ToLower(r.Ref)
+	_, err := k.Store.Update(ctx, func(tx store.WriteTx) error {
+		if owned.Get(tx, name).Version != 0 {
+			tx.Add(owned.Delete(name))
+			tx.Add(routes.Certificates.Delete(ownPrefix + name))
+			return nil
+		}
+		h, err := findHost(tx, name)
+		switch {
+		case err != nil:
+			return err
+		case h.service != nil:
+			return errkind.Conflict("service %s has a route for %s: remove that first, or get a new certificate with: skein certificate renew", h.service.Name, name)
+		case h.Order != nil:
+			return errkind.Conflict("the order for %s has not ended yet: try again", name)
+		}
+		tx.Add(records.Expect(name, h.version))
+		tx.Add(records.Delete(name))
+		tx.Add(routes.Certificates.Delete(acmePrefix + name))
+		return nil
+	})
+	return struct{}{}, err
+}
+
+// renew ends any wait. It leaves an attempt that is under way alone.
+func (k *keeper) renew(ctx context.Context, r feature.Request) (any, error) {
+	name, now := strings.ToLower(r.Ref), time.Now()
+	_, err := k.Store.Update(ctx, func(tx store.WriteTx) error {
+		a := accounts.Get(tx, accountName)
+		h, err := findHost(tx, name)
+		switch what, at := h.next(a, now); {
+		case h.covered(now), err != nil && owned.Get(tx, name).Version != 0:
+			return errkind.Conflict("%s has an own certificate: replace it with: skein certificate add", name)
+		case err != nil:
+			return err
+		case !a.Value.Enabled:
+			return errkind.Conflict("ACME is off: %s", adviceEnable)
+		case h.service == nil:
+			return errkind.Conflict("no route has the host %s", name)
+		case what == obtain && !at.After(now):
+			return nil
+		}
+		h.Requested, h.Failure.RetryAt = true, time.Time{}
+		tx.Add(records.Expect(name, h.version))
+		tx.Add(records.Put(name, h.record))
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return k.inspect(ctx, r)
+}

@@ -1,0 +1,138 @@
+package certificates
+
+import (
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/mholt/acmez/v3/acme"
+
+	"skein/manager/api"
+	"skein/manager/decision"
+	"skein/manager/routes"
+	"skein/manager/store"
+)
+
+const (
+	attemptTimeout = 15 * time.Minute
+	// maxOrderFailures ends an order that the CA neither finishes nor refuses.
+	maxOrderFailures = 5
+)
+
+// errNotStored ends an attempt without counting against the host.
+var errNotStored = errors.New("not stored")
+
+// job carries out one action on its copy of a host's record.
+type job struct {
+	*keeper
+	host
+	settings store.Document[account]
+	action   action
+	ca       *client
+}
+
+// run returns an error only if it could not store the outcome.
+func (j *job) run(ctx context.Context) (err error) {
+	switch j.action {
+	case abandon:
+		return j.save(ctx, j.endOrder(ctx))
+	case discard:
+		return j.discard(ctx)
+	}
+	if j.ca, err = j.connect(j.settings.Value); err != nil {
+		return err
+	}
+	defer j.ca.close()
+	if j.action == checkWindow {
+		return j.checkWindow(ctx)
+	}
+	attempt, cancel := context.WithTimeout(ctx, attemptTimeout)
+	defer cancel()
+	if err = j.obtain(attempt); err == nil || ctx.Err() != nil || errors.Is(err, errNotStored) {
+		return err
+	}
+	return j.fail(ctx, err)
+}
+
+// save stores the record together with the changes, unless someone else has changed it.
+func (j *job) save(ctx context.Context, changes ...*api.Change) error {
+	if err := j.commit(ctx, append(changes, records.Expect(j.name, j.version), records.Put(j.name, j.record))...); err != nil {
+		return fmt.Errorf("%w: %w", errNotStored, err)
+	}
+	j.Store.View(func(tx store.ReadTx) { j.version = records.Get(tx, j.name).Version })
+	return nil
+}
+
+func (j *job) decided(format string, args ...any) *api.Change {
+	d := api.Decision{Time: time.Now(), Action: "certificate", Reason: fmt.Sprintf(format, args...)}
+	if j.service != nil {
+		d = decision.About(j.service, d.Time, d.Action, d.Reason)
+	}
+	d.Object = j.name
+	return decision.Record(d)
+}
+
+// endOrder forgets the order, and returns the change that withdraws its answer.
+func (j *job) endOrder(ctx context.Context) *api.Change {
+	j.withdrawTXT(ctx)
+	j.Order = nil
+	return routes.Challenges.Delete(j.name)
+}
+
+// fail remembers a failure. The order stays if it can still succeed.
+func (j *job) fail(ctx context.Context, cause error) error {
+	var changes []*api.Change
+	if j.Order != nil {
+		if j.Order.Failures++; refused(cause) || errors.As(cause, &orderError{}) || j.Order.Failures >= maxOrderFailures {
+			changes = append(changes, j.endOrder(ctx))
+		}
+	}
+	now, count := time.Now().UTC(), 1
+	if j.Failure.AccountVersion == j.settings.Version {
+		count += j.Failure.Count
+	}
+	j.Failure = failure{
+		Count: count, Reason: explain(cause), AccountVersion: j.settings.Version,
+		RetryAt: later(now.Add(backOff(count, j.Issued.NotAfter.Sub(now))), j.ca.retryAt),
+	}
+	event := j.decided("attempt %d failed, the next is in %s: %s", count, j.Failure.RetryAt.Sub(now).Round(time.Second), j.Failure.Reason)
+	return j.save(ctx, append(changes, event)...)
+}
+
+func (j *job) discard(ctx context.Context) error {
+	changes := []*api.Change{records.Expect(j.name, j.version), records.Delete(j.name), routes.Certificates.Delete(acmePrefix + j.name)}
+	switch {
+	case !j.hasCertificate():
+	case j.covered(time.Now()):
+		changes = append(changes, owned.Expect(j.own.Name, j.own.Version), j.decided("removed: the own certificate %s covers the host", j.own.Name))
+	default:
+		changes = append(changes, j.decided("removed: it has expired and no route has the host"))
+	}
+	return j.commit(ctx, changes...)
+}
+
+// served returns the certificate that the nodes have for the host.
+func (j *job) served() (*x509.Certificate, error) {
+	var chain []byte
+	j.Store.View(func(tx store.ReadTx) { chain = routes.Certificates.Get(tx, acmePrefix+j.name).Value.Chain })
+	var b bundle
+	if err := b.read(chain); err != nil {
+		return nil, err
+	}
+	return b.certs[0], nil
+}
+
+func (j *job) checkWindow(ctx context.Context) error {
+	leaf, err := j.served()
+	if err != nil {
+		return err
+	}
+	info, err := j.ca.GetRenewalInfo(ctx, leaf)
+	if err != nil && !errors.Is(err, acme.ErrUnsupported) {
+		j.Log.Warn("the CA does not say when to renew", "host", j.name, "error", explain(err))
+	}
+	j.Issued.schedule(info, time.Now().UTC())
+	return j.save(ctx)
+}

@@ -1,0 +1,99 @@
+package certificates
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"skein/manager/feature"
+	"skein/manager/store"
+)
+
+const (
+	maxJobs = 4 // at once, which spreads the orders of a large deploy
+	// passPause gathers changes, since a pass reads all routes.
+	passPause = 100 * time.Millisecond
+	// errorPause keeps a store that takes no writes from making a busy loop.
+	errorPause = 5 * time.Second
+	// maxSleep bounds the effect of a clock that is set, or a machine that is suspended.
+	maxSleep = time.Hour
+)
+
+// lead starts a job for each host that is due, and never two for one.
+func (k *keeper) lead(ctx context.Context) error {
+	used := func(tx store.ReadTx) bool { return tx.Document(accounts.ID(accountName)) != nil }
+	if err := feature.Await(ctx, k.Store, used, store.KindDocument); err != nil {
+		return err
+	}
+	w := k.Store.Watch(store.KindDocument, store.KindService, store.KindCluster)
+	defer w.Close()
+	var jobs sync.WaitGroup
+	defer jobs.Wait()
+	running, done, timer := map[string]bool{}, make(chan string, maxJobs), time.NewTimer(0)
+	defer timer.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case name := <-done:
+			delete(running, name)
+		case <-timer.C:
+		case <-w.C():
+			if keys, overflow := w.Take(); !overflow && !slices.ContainsFunc(keys, matters) {
+				continue
+			}
+		}
+		due, wake := k.dueJobs(running, time.Now())
+		for _, j := range due {
+			running[j.name] = true
+			jobs.Go(func() {
+				if err := j.run(ctx); err != nil && ctx.Err() == nil {
+					k.Log.Warn("cannot store the state of a certificate", "host", j.name, "error", err)
+					_ = sleep(ctx, errorPause)
+				}
+				done <- j.name
+			})
+		}
+		timer.Reset(time.Until(wake))
+		if err := sleep(ctx, passPause); err != nil {
+			return err
+		}
+	}
+}
+
+func matters(key store.Key) bool {
+	_, isAccount := accounts.Name(key)
+	_, isRecord := records.Name(key)
+	_, isOwn := owned.Name(key)
+	return key.Kind != store.KindDocument || isAccount || isRecord || isOwn
+}
+
+// dueJobs returns the jobs to start beside the running ones, and when to look again.
+func (k *keeper) dueJobs(running map[string]bool, now time.Time) (due []*job, wake time.Time) {
+	wake = now.Add(maxSleep)
+	k.Store.View(func(tx store.ReadTx) {
+		a, full := accounts.Get(tx, accountName), isFull(tx)
+		for _, h := range readHosts(tx) {
+			switch what, at := h.next(a, now); {
+			case what == nothing, running[h.name], full && h.version == 0:
+			case at.After(now):
+				wake = earlier(wake, at)
+			case len(running)+len(due) < maxJobs:
+				due = append(due, &job{keeper: k, host: h, settings: a, action: what})
+			}
+		}
+	})
+	return due, wake
+}
+
+func isFull(tx store.ReadTx) bool { return len(records.Names(tx, "")) >= maxRecords }
+
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(d):
+		return nil
+	}
+}

@@ -1,0 +1,159 @@
+package certificates
+
+import (
+	"maps"
+	"math/rand/v2"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/mholt/acmez/v3/acme"
+
+	"skein/manager/api/certificate"
+	"skein/manager/decision"
+	"skein/manager/routes"
+	"skein/manager/store"
+)
+
+// host is all that decides what happens to the certificate of one name.
+type host struct {
+	name    string
+	service *store.Service // that has a route for it; nil: none
+	frozen  bool
+	own     store.Document[certificate.Details] // the own certificate that covers it longest
+	version uint64                              // of record
+	record
+}
+
+// readHosts returns the hosts of routes and those that have a record, by name.
+func readHosts(tx store.ReadTx) (hosts []host) {
+	services := map[string]*store.Service{}
+	for _, h := range routes.Hosts(tx) {
+		if _, err := netip.ParseAddr(h.Name); err != nil { // clients name no address in the handshake
+			services[h.Name] = tx.Service(h.ServiceID)
+		}
+	}
+	names := append(records.Names(tx, ""), sortedKeys(services)...)
+	slices.Sort(names)
+	own := map[string]store.Document[certificate.Details]{}
+	for _, doc := range owned.List(tx, "") {
+		for _, name := range doc.Value.Hosts {
+			if doc.Value.NotAfter.After(own[name].Value.NotAfter) {
+				own[name] = doc
+			}
+		}
+	}
+	for _, name := range slices.Compact(names) {
+		doc := records.Get(tx, name)
+		h := host{name: name, service: services[name], frozen: decision.Frozen(tx, services[name]), own: own[name], version: doc.Version, record: doc.Value}
+		if _, parent, _ := strings.Cut(name, "."); own["*."+parent].Value.NotAfter.After(h.own.Value.NotAfter) {
+			h.own = own["*."+parent]
+		}
+		hosts = append(hosts, h)
+	}
+	return hosts
+}
+
+func (h host) hasCertificate() bool { return !h.Issued.NotAfter.IsZero() }
+
+// covered reports whether an own certificate serves the host. Near its end ACME takes over.
+func (h host) covered(now time.Time) bool { return now.Before(nearEnd(h.own.Value)) }
+
+func nearEnd(d certificate.Details) time.Time {
+	return d.NotAfter.Add(-min(d.Lifetime()/10, 14*24*time.Hour))
+}
+
+type action int
+
+const (
+	nothing     action = iota
+	obtain             // begin or continue an order
+	checkWindow        // ask the CA when to renew
+	abandon            // forget an order
+	discard            // forget the host and its certificate
+)
+
+// next returns what is to be done for the host, and when.
+func (h host) next(a store.Document[account], now time.Time) (action, time.Time) {
+	wanted := a.Value.Enabled && h.service != nil
+	switch {
+	case h.Order != nil && (!wanted || h.covered(now) || h.Order.Account != a.Value.Account):
+		return abandon, now
+	case h.version != 0 && h.covered(now):
+		return discard, now
+	case h.version != 0 && h.service == nil: // a route that comes back finds its certificate, and its failures
+		return discard, later(h.Issued.NotAfter, h.Failure.RetryAt)
+	case !wanted, h.held():
+		return nothing, time.Time{}
+	}
+	at := h.orderAt(a)
+	if h.hasCertificate() && h.Failure.Count == 0 && at.After(now) && h.Issued.CheckAt.Before(at) {
+		return checkWindow, h.Issued.CheckAt
+	}
+	return obtain, at
+}
+
+// held reports whether a freeze stops the next order. The first certificate is no decision of the cluster: a deploy asked for it.
+func (h host) held() bool {
+	return h.frozen && h.Order == nil && !h.Requested && (h.hasCertificate() || h.own.Version != 0)
+}
+
+// orderAt is when to begin or continue an order; zero: at once.
+func (h host) orderAt(a store.Document[account]) time.Time {
+	at := nearEnd(h.own.Value)
+	if h.Order == nil && !h.Requested && h.Issued.Directory == a.Value.Directory {
+		at = later(at, h.Issued.RenewAt)
+	}
+	if h.Failure.AccountVersion == a.Version {
+		at = later(at, h.Failure.RetryAt)
+	}
+	return at
+}
+
+// schedule sets the times of the renewal and of the next check, from what the CA suggests (RFC 9773), if anything.
+func (i *issued) schedule(info acme.RenewalInfo, now time.Time) {
+	life, w := i.NotAfter.Sub(i.At), info.SuggestedWindow
+	switch {
+	case info.HasWindow() && w.End.After(w.Start):
+		if !w.Start.Equal(i.WindowStart) || !w.End.Equal(i.WindowEnd) { // drawing at each check would favour early times
+			i.WindowStart, i.WindowEnd, i.RenewAt = w.Start, w.End, w.Start.Add(rand.N(w.End.Sub(w.Start)))
+		}
+	case i.RenewAt.IsZero():
+		i.RenewAt = i.NotAfter.Add(-life/3 - rand.N(life/30+1))
+	}
+	// Whatever the CA says, leave time for failures, and do not order in a loop.
+	i.RenewAt = later(earlier(i.RenewAt, i.NotAfter.Add(-life/6)), i.At.Add(min(life/3, time.Hour)))
+	wait := 6 * time.Hour
+	if info.RetryAfter != nil {
+		wait = min(max(info.RetryAfter.Sub(now), time.Minute), 24*time.Hour)
+	}
+	i.CheckAt = now.Add(wait)
+}
+
+// backOff is the pause after the nth failure in a row. It allows five attempts in the first hour, a usual limit of public CAs.
+// left is the rest of the served certificate's life, which is not slept through.
+func backOff(n int, left time.Duration) time.Duration {
+	steps := []time.Duration{5 * time.Second, time.Minute, 5 * time.Minute, 15 * time.Minute, time.Hour, 2 * time.Hour, 6 * time.Hour}
+	pause := steps[min(n, len(steps))-1]
+	if left > 0 {
+		pause = min(pause, max(left/4, 15*time.Minute))
+	}
+	return pause + rand.N(pause/10)
+}
+
+func earlier(a, b time.Time) time.Time {
+	if a.Before(b) {
+		return a
+	}
+	return b
+}
+
+func later(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
+}
+
+func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
