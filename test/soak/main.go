@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 
+	"skein/test/soak/acme"
 	"skein/test/soak/chaos"
 	"skein/test/soak/endure"
 	"skein/test/soak/flow"
@@ -25,6 +26,7 @@ var programs = []struct {
 	run   program.Func
 	about string
 }{
+	{"acme", acme.Run, "certificates take one order each while leaders are killed in the challenge"},
 	{"chaos", chaos.Run, "random faults while clients count failed requests; also measure, damage, quorum, restore"},
 	{"endure", endure.Run, "one node under hundreds of kills, without memory, with a thousand containers"},
 	{"flow", flow.Run, "every change of a service under clients: no request may fail"},
