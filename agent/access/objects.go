@@ -150,6 +150,7 @@ var harmlessOptions = []string{
 
 // harmlessGroups are such labels too, with all that begin with their name and a dot.
 var harmlessGroups = []string{
+	"skein.autoscale", "skein.resources",
 	"skein.secrets", "skein.configs", "skein.canary", "skein.blue-green",
 }
 

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"skein/manager/api"
+	"skein/manager/placement"
 	"skein/manager/store"
 	"skein/scheduler"
 )
@@ -41,7 +42,8 @@ func (p *pass) standsInTheWay(t *store.Task, req *scheduler.Requirements) bool {
 		return false
 	}
 	replicas, holdsPort := 0, false
-	used := req.Reserve
+	own := placement.Reserved(p.view, p.svc, p.svc.Spec)
+	used := own
 	for _, other := range p.view.TasksByNode(t.NodeID) {
 		if !other.Live() || other.Desired > api.TaskRunning {
 			continue // what ends makes room
@@ -64,10 +66,11 @@ func (p *pass) standsInTheWay(t *store.Task, req *scheduler.Requirements) bool {
 		case samePort:
 			return false
 		default:
-			used.NanoCPUs += r.Reserve.NanoCPUs
-			used.MemoryBytes += r.Reserve.MemoryBytes
+			held := placement.Reserved(p.view, svc, svc.Revs[other.Revision])
+			used.NanoCPUs += held.NanoCPUs
+			used.MemoryBytes += held.MemoryBytes
 		}
 	}
-	return (holdsPort || req.MaxPerNode > 0 && replicas >= req.MaxPerNode) && (req.Reserve.NanoCPUs == 0 || used.NanoCPUs <= n.node.Total.NanoCPUs) &&
-		(req.Reserve.MemoryBytes == 0 || used.MemoryBytes <= n.node.Total.MemoryBytes)
+	return (holdsPort || req.MaxPerNode > 0 && replicas >= req.MaxPerNode) && (own.NanoCPUs == 0 || used.NanoCPUs <= n.node.Total.NanoCPUs) &&
+		(own.MemoryBytes == 0 || used.MemoryBytes <= n.node.Total.MemoryBytes)
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"skein/manager/api"
+	"skein/manager/placement"
 	"skein/manager/store"
 	"skein/scheduler"
 )
@@ -276,7 +277,7 @@ func (p *pass) create(s *slot, startAfter int64, inherited *api.Restarts) {
 	p.out.revision = p.svc.Revision
 	if req := p.o.facts(p.svc.Spec).req; s.node != "" && req != nil {
 		n := p.o.node(p.view, s.node)
-		p.out.later = p.out.later || req.Reserve != (scheduler.Resources{}) || len(req.Generic) > 0 || n != nil && n.node.Version < api.FeatureLevel
+		p.out.later = p.out.later || placement.Reserved(p.view, p.svc, p.svc.Spec) != (scheduler.Resources{}) || len(req.Generic) > 0 || n != nil && n.node.Version < api.FeatureLevel
 	}
 	p.out.create = append(p.out.create, item)
 	p.o.room--
