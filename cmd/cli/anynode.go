@@ -2,24 +2,20 @@ package cli
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/url"
 	"slices"
 	"strconv"
 	"strings"
-	"text/tabwriter"
-	"time"
 
 	"github.com/containerd/errdefs"
 	dockercli "github.com/docker/cli/cli"
-	"github.com/docker/go-units"
 	"github.com/moby/moby/client"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"skein/cmd/cli/output"
 	"skein/manager/api"
 )
 
@@ -122,35 +118,30 @@ func (a *app) addAllNodes(c *cobra.Command) {
 			return local(cmd, args)
 		}
 		flag := func(name string) string { return cmd.Flags().Lookup(name).Value.String() }
-		if err := cmp.Or(onlyFlags(cmd, "all-nodes", "all", "quiet", "no-trunc", "format"), checkFormat(cmp.Or(flag("format"), "table"))); err != nil {
+		if err := onlyFlags(cmd, "all-nodes", "all", "quiet", "no-trunc", "format", "filter"); err != nil {
 			return err
 		}
 		list, err := a.taskContainers(cmd, "", flag("all") == "true")
 		if err != nil {
 			return err
 		}
-		if flag("format") == "json" {
-			return json.NewEncoder(cmd.OutOrStdout()).Encode(list)
+		o := listOptions(cmd)
+		if o.Quiet = o.Quiet && o.Format != "json"; o.Quiet {
+			list = slices.DeleteFunc(list, func(c api.TaskContainer) bool { return c.ID == "" })
 		}
-		return printTaskContainers(cmd.OutOrStdout(), list, flag("quiet") == "true", flag("no-trunc") == "true")
+		return taskContainerTable(flag("no-trunc") == "true").Print(cmd.OutOrStdout(), o, list)
 	}
 }
 
-func printTaskContainers(w io.Writer, list []api.TaskContainer, quiet, whole bool) error {
-	tw := tabwriter.NewWriter(w, 0, 4, 3, ' ', 0)
-	if !quiet {
-		fmt.Fprintln(tw, "CONTAINER ID\tNODE\tIMAGE\tCREATED\tSTATE\tNAME")
+func taskContainerTable(whole bool) output.Table[api.TaskContainer] {
+	return output.Table[api.TaskContainer]{
+		Header: []string{"CONTAINER ID", "NODE", "IMAGE", "CREATED", "STATE", "NAME"},
+		Row: func(c api.TaskContainer) []string {
+			if !whole {
+				c.ID = c.ID[:min(len(c.ID), 12)]
+				c.Image, _, _ = strings.Cut(c.Image, "@")
+			}
+			return []string{c.ID, c.Node, c.Image, output.Time(c.Created), c.State, c.Name}
+		},
 	}
-	for _, c := range list {
-		if !whole {
-			c.ID = c.ID[:min(len(c.ID), 12)]
-			c.Image, _, _ = strings.Cut(c.Image, "@")
-		}
-		if !quiet {
-			fmt.Fprintf(tw, "%s\t%s\t%s\t%s ago\t%s\t%s\n", c.ID, c.Node, c.Image, units.HumanDuration(time.Since(c.Created)), c.State, c.Name)
-		} else if c.ID != "" {
-			fmt.Fprintln(tw, c.ID)
-		}
-	}
-	return tw.Flush()
 }

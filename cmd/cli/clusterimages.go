@@ -10,13 +10,14 @@ import (
 	"net/url"
 	"os"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/docker/cli/cli/command"
 	"github.com/moby/moby/api/types/jsonstream"
 	"github.com/moby/moby/api/types/registry"
 	"github.com/spf13/cobra"
+
+	"skein/cmd/cli/output"
 )
 
 // clusterImage is one of GET /skein/images.
@@ -91,17 +92,19 @@ func (a *app) addClusterList(c *cobra.Command) {
 		if err := a.get(cmd, "/skein/images", &list); err != nil {
 			return err
 		}
-		tw := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 4, 3, ' ', 0)
-		fmt.Fprintln(tw, "IMAGE\tDIGEST\tFROM\tSET\tNODES")
-		for _, i := range list {
-			from := i.How + " on " + i.Node
-			if !i.ByManager {
-				from += " (a worker: its registry comes first)"
-			}
-			fmt.Fprintf(tw, "%s\t%s\t%s\t%s\t%s\n", i.Name, shortDigest(i.Digest), from, i.At.Local().Format(time.DateTime), strings.Join(i.Nodes, ", "))
-		}
-		return tw.Flush()
+		return clusterImageTable.Print(cmd.OutOrStdout(), listOptions(cmd), list)
 	}
+}
+
+var clusterImageTable = output.Table[clusterImage]{
+	Header: []string{"IMAGE", "DIGEST", "FROM", "SET", "NODES"},
+	Row: func(i clusterImage) []string {
+		from := i.How + " on " + i.Node
+		if !i.ByManager {
+			from += " (a worker: its registry comes first)"
+		}
+		return []string{i.Name, shortDigest(i.Digest), from, output.Time(i.At), strings.Join(i.Nodes, ", ")}
+	},
 }
 
 func shortDigest(d string) string {

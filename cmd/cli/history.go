@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -8,10 +9,11 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"skein/cmd/cli/output"
 )
 
 // revision is one of GET /skein/services/ID/revisions.
@@ -30,20 +32,21 @@ type revisionChange struct{ Path, Old, New string }
 
 // historyCommand is `skein service history`: who changed a service, when and what.
 func (a *app) historyCommand() *cobra.Command {
-	var format, diff string
+	var o *output.Options
+	var diff string
 	var limit int
 	cmd := &cobra.Command{
 		Use:   "history [OPTIONS] SERVICE",
 		Short: "Show the revisions of a service: who changed what, and when",
 		Example: "  skein service history web\n  skein service history web --diff 3 5\n  skein service history web --format json\n" +
 			"  skein service rollback --to 3 web",
-		Args: cobra.RangeArgs(1, 2),
+		Args: cobra.RangeArgs(1, 2), ValidArgsFunction: a.daemon().CompleteSpecs("/services"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if format != "table" && format != "json" {
-				return fmt.Errorf("unknown format %q: there are table and json", format)
-			}
 			if diff != "" {
-				return a.showDiff(cmd, args, diff, format)
+				if err := cmp.Or(onlyFlags(cmd, "diff", "format", "last"), checkFormat(o.Format)); err != nil {
+					return err
+				}
+				return a.showDiff(cmd, args, diff, o.Format)
 			}
 			if len(args) != 1 {
 				return fmt.Errorf("%q takes one service; a second number belongs to --diff", cmd.CommandPath())
@@ -53,13 +56,10 @@ func (a *app) historyCommand() *cobra.Command {
 			if err := a.get(cmd, path, &revisions); err != nil {
 				return err
 			}
-			if format == "json" {
-				return json.NewEncoder(cmd.OutOrStdout()).Encode(revisions)
-			}
-			return printHistory(cmd.OutOrStdout(), revisions)
+			return revisionTable.Print(cmd.OutOrStdout(), o, revisions)
 		},
 	}
-	cmd.Flags().StringVar(&format, "format", "table", "Format of the output: table or json")
+	o = output.ListFlags(cmd)
 	cmd.Flags().StringVar(&diff, "diff", "", "Show what changed from revision N to M (\"--diff N M\"), or from the one before N (\"--diff N\")")
 	cmd.Flags().IntVarP(&limit, "last", "n", 0, "Show so many of the newest revisions (0: as many as one answer holds)")
 	return cmd
@@ -108,10 +108,9 @@ func (a *app) showDiff(cmd *cobra.Command, args []string, diff, format string) e
 	return printChanges(cmd.OutOrStdout(), format, changes)
 }
 
-func printHistory(w io.Writer, revisions []revision) error {
-	tw := tabwriter.NewWriter(w, 0, 4, 3, ' ', 0)
-	fmt.Fprintln(tw, "REVISION\tCREATED\tAUTHOR\tCHANGES\tCOMMENT")
-	for _, r := range revisions {
+var revisionTable = output.Table[revision]{
+	Header: []string{"REVISION", "CREATED", "AUTHOR", "CHANGES", "COMMENT"},
+	Row: func(r revision) []string {
 		number := fmt.Sprint(r.Number)
 		if r.Current {
 			number += " *"
@@ -120,9 +119,9 @@ func printHistory(w io.Writer, revisions []revision) error {
 		if r.Note != "" {
 			comment = strings.TrimSpace(comment + " (" + r.Note + ")")
 		}
-		fmt.Fprintf(tw, "%s\t%s\t%s\t%s\t%s\n", number, r.CreatedAt.Local().Format(time.DateTime), r.Author, summary(r.Changes), comment)
-	}
-	return tw.Flush()
+		return []string{number, output.Time(r.CreatedAt), r.Author, summary(r.Changes), comment}
+	},
+	ID: func(r revision) string { return fmt.Sprint(r.Number) },
 }
 
 // summary is what a line has room for.

@@ -2,12 +2,13 @@ package cli
 
 import (
 	"fmt"
-	"io"
 	"net/http"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"skein/cmd/cli/daemon"
+	"skein/cmd/cli/output"
 )
 
 // limitedToken is what the daemon says of a join token that is limited in time or uses.
@@ -28,7 +29,7 @@ const joinTokensPath = "/skein/join-tokens"
 // joinTokenCommands are what docker's `swarm join-token` cannot do: tokens that end.
 func (a *app) joinTokenCommands() []*cobra.Command {
 	return []*cobra.Command{
-		a.joinTokenCreate(), listCommand(a, "List the join tokens that are limited in time or uses", joinTokensPath, printTokens),
+		a.joinTokenCreate(), daemon.ListCommand(a.daemon(), "List the join tokens that are limited in time or uses", joinTokensPath, joinTokenTable),
 		removeCommand(a, "rm TOKEN-ID [TOKEN-ID...]", "Revoke join tokens that are limited in time or uses", joinTokensPath),
 	}
 }
@@ -59,18 +60,13 @@ func (a *app) joinTokenCreate() *cobra.Command {
 	return cmd
 }
 
-func printTokens(w io.Writer, list []limitedToken) error {
-	tw := tabwriter.NewWriter(w, 0, 4, 3, ' ', 0)
-	fmt.Fprintln(tw, "ID\tROLE\tUSED\tEXPIRES\tSTATE\tDESCRIPTION")
-	for _, t := range list {
-		used, expires := fmt.Sprintf("%d", t.Used), "never"
+var joinTokenTable = output.Table[limitedToken]{
+	Header: []string{"ID", "ROLE", "USED", "EXPIRES", "STATE", "DESCRIPTION"},
+	Row: func(t limitedToken) []string {
+		used := fmt.Sprintf("%d", t.Used)
 		if t.Uses > 0 {
 			used = fmt.Sprintf("%d of %d", t.Used, t.Uses)
 		}
-		if t.ExpiresAt != nil {
-			expires = t.ExpiresAt.Format(time.RFC3339)
-		}
-		fmt.Fprintf(tw, "%s\t%s\t%s\t%s\t%s\t%s\n", t.ID, t.Role, used, expires, t.State, t.Description)
-	}
-	return tw.Flush()
+		return []string{t.ID, t.Role, used, expiry(t.ExpiresAt), t.State, t.Description}
+	},
 }

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"skein/cmd/cli/output"
 )
 
 // netRow is one line of GET /skein/net/status.
@@ -59,40 +61,36 @@ func checkFormat(format string) error {
 }
 
 func (a *app) netStatusCommand() *cobra.Command {
-	var format string
+	var o *output.Options
 	cmd := &cobra.Command{
 		Use: "status", Short: "Show the version of each endpoint table that each node has applied", Args: cobra.NoArgs,
 		Long: "Show the version of each endpoint table that each node should have and has applied, for how long it has been behind, and why a node is stale.\n" +
 			"It may be asked on every node of the cluster.",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := checkFormat(format); err != nil {
-				return err
-			}
 			var rows []netRow
 			if err := a.get(cmd, "/skein/net/status", &rows); err != nil {
 				return err
 			}
-			if format == "json" {
-				return json.NewEncoder(cmd.OutOrStdout()).Encode(rows)
-			}
-			return printNet(cmd.OutOrStdout(), rows)
+			return printNet(cmd.OutOrStdout(), o, rows)
 		},
 	}
-	cmd.Flags().StringVar(&format, "format", "table", "Format of the output: table or json")
+	o = output.ListFlags(cmd)
 	return cmd
 }
 
-func printNet(w io.Writer, rows []netRow) error {
-	tw := tabwriter.NewWriter(w, 0, 4, 3, ' ', 0)
-	fmt.Fprintln(tw, "NODE\tHOSTNAME\tNETWORK\tDESIRED\tAPPLIED\tLAG\tSTATE")
-	for _, r := range rows {
+var netTable = output.Table[netRow]{
+	Header: []string{"NODE", "HOSTNAME", "NETWORK", "DESIRED", "APPLIED", "LAG", "STATE"},
+	Row: func(r netRow) []string {
 		lag := "-"
 		if r.Applied < r.Desired {
 			lag = shortDuration(r.Behind)
 		}
-		fmt.Fprintf(tw, "%s\t%s\t%s\t%d\t%d\t%s\t%s\n", r.NodeID, r.Hostname, r.Network, r.Desired, r.Applied, lag, r.state())
-	}
-	if err := tw.Flush(); err != nil {
+		return []string{r.NodeID, r.Hostname, r.Network, fmt.Sprint(r.Desired), fmt.Sprint(r.Applied), lag, r.state()}
+	},
+}
+
+func printNet(w io.Writer, o *output.Options, rows []netRow) error {
+	if err := netTable.Print(w, o, rows); err != nil || !o.IsTable() {
 		return err
 	}
 	for _, r := range rows {

@@ -18,7 +18,7 @@ func (a *app) ownCommands() []*cobra.Command {
 		cron.Command(a.daemon()),
 		a.doctorCommand(),
 		a.netCommand(),
-		a.rebalanceCommand(),
+		rebalanceCommand(a.daemon()),
 		a.registryCommand(),
 		scaling.Command(a.daemon()),
 		a.tokenCommand(),

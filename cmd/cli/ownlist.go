@@ -1,42 +1,44 @@
 package cli
 
 import (
-	"encoding/json"
+	"cmp"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
+	"time"
 
+	"github.com/docker/cli/opts"
 	"github.com/spf13/cobra"
+
+	"skein/cmd/cli/daemon"
+	"skein/cmd/cli/output"
 )
 
-// listCommand lists what the daemon has at one of our own paths, as a table or in JSON.
-func listCommand[T any](a *app, short, path string, table func(io.Writer, []T) error) *cobra.Command {
-	var format string
-	cmd := &cobra.Command{
-		Use: "ls", Short: short, Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := checkFormat(format); err != nil {
-				return err
-			}
-			var list []T
-			if err := a.get(cmd, path, &list); err != nil {
-				return err
-			}
-			if format == "json" {
-				return json.NewEncoder(cmd.OutOrStdout()).Encode(list)
-			}
-			return table(cmd.OutOrStdout(), list)
-		},
+// expiry is when a token ends, as tables show it.
+func expiry(t *time.Time) string {
+	if t == nil || t.IsZero() {
+		return "never"
 	}
-	cmd.Flags().StringVar(&format, "format", "table", "Format of the output: table or json")
-	return cmd
+	return output.Time(*t)
+}
+
+// listOptions reads the flags of one of docker's lists.
+func listOptions(cmd *cobra.Command) *output.Options {
+	f := cmd.Flags()
+	o := &output.Options{Format: f.Lookup("format").Value.String(), Quiet: f.Lookup("quiet").Value.String() == "true"}
+	for key, values := range f.Lookup("filter").Value.(*opts.FilterOpt).Value() {
+		for value := range values {
+			o.Filters = append(o.Filters, key+"="+value)
+		}
+	}
+	return o
 }
 
 // removeCommand deletes what the arguments name at one of our own paths, and prints each name.
 func removeCommand(a *app, use, short, path string) *cobra.Command {
 	return &cobra.Command{
 		Use: use, Short: short, Args: cobra.MinimumNArgs(1),
+		ValidArgsFunction: daemon.Complete(a.daemon(), path, func(o struct{ ID, Name string }) string { return cmp.Or(o.ID, o.Name) }),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			for _, name := range args {
 				if err := a.ask(cmd, http.MethodDelete, path+"/"+url.PathEscape(name), nil, nil); err != nil {

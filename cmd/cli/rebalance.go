@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
+
+	"skein/cmd/cli/daemon"
+	"skein/cmd/cli/output"
 )
 
 // moveRow is one line of /skein/rebalance.
@@ -16,10 +18,12 @@ type moveRow struct {
 }
 
 // rebalanceCommand is `skein rebalance`: level the nodes, the plan first.
-func (a *app) rebalanceCommand() *cobra.Command {
+func rebalanceCommand(d daemon.Client) *cobra.Command {
 	var apply bool
+	var o *output.Options
 	cmd := &cobra.Command{
 		Use: "rebalance [SERVICE]", Short: "Show which tasks should move to level the nodes, or move them", Args: cobra.MaximumNArgs(1),
+		ValidArgsFunction: d.CompleteSpecs("/services"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			path, method := "/skein/rebalance", http.MethodGet
 			if len(args) > 0 {
@@ -29,21 +33,25 @@ func (a *app) rebalanceCommand() *cobra.Command {
 				method = http.MethodPost
 			}
 			var rows []moveRow
-			if err := a.ask(cmd, method, path, nil, &rows); err != nil {
+			if err := d.Ask(cmd, method, path, nil, &rows); err != nil {
 				return err
 			}
-			if len(rows) == 0 {
+			if len(rows) == 0 && o.IsTable() {
 				fmt.Fprintln(cmd.OutOrStdout(), "Nothing to move: the nodes are level, or what runs is about to change anyway.")
 				return nil
 			}
-			tw := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 4, 3, ' ', 0)
-			fmt.Fprintln(tw, "TASK\tFROM\tTO")
-			for _, r := range rows {
-				fmt.Fprintf(tw, "%s.%d\t%s\t%s\n", r.ServiceName, r.Slot, r.FromHostname, r.ToHostname)
-			}
-			return tw.Flush()
+			return moveTable.Print(cmd.OutOrStdout(), o, rows)
 		},
 	}
 	cmd.Flags().BoolVar(&apply, "apply", false, "move them: each task runs until its successor does, as many at once as the service's updates allow")
+	o = output.ListFlags(cmd)
+	cmd.MarkFlagsMutuallyExclusive("apply", "filter")
 	return cmd
+}
+
+var moveTable = output.Table[moveRow]{
+	Header: []string{"TASK", "FROM", "TO"},
+	Row: func(r moveRow) []string {
+		return []string{fmt.Sprintf("%s.%d", r.ServiceName, r.Slot), r.FromHostname, r.ToHostname}
+	},
 }

@@ -8,11 +8,12 @@ import (
 	"net/url"
 	"os"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
+
+	"skein/cmd/cli/output"
 )
 
 // clusterRegistry is what the daemon says of a registry that the cluster has a credential for.
@@ -108,11 +109,9 @@ func (a *app) registryLogout() *cobra.Command {
 	}
 }
 
-func printRegistries(w io.Writer, list []clusterRegistry) error {
-	tw := tabwriter.NewWriter(w, 0, 4, 3, ' ', 0)
-	fmt.Fprintln(tw, "REGISTRY\tUSER\tHELPER\tSET")
-	for _, r := range list {
-		fmt.Fprintf(tw, "%s\t%s\t%s\t%s\n", r.Host, r.Username, r.Helper, r.UpdatedAt.Local().Format(time.DateTime))
-	}
-	return tw.Flush()
+var registryTable = output.Table[clusterRegistry]{
+	Header: []string{"REGISTRY", "USER", "HELPER", "SET"},
+	Row: func(r clusterRegistry) []string {
+		return []string{r.Host, r.Username, r.Helper, output.Time(r.UpdatedAt)}
+	},
 }

@@ -2,12 +2,13 @@ package cli
 
 import (
 	"fmt"
-	"io"
 	"net/http"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"skein/cmd/cli/daemon"
+	"skein/cmd/cli/output"
 )
 
 // registryToken is what the daemon says of a token for its registry.
@@ -26,10 +27,10 @@ const registryTokensPath = "/skein/registry/tokens"
 func (a *app) registryCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "registry", Short: "Manage this node's image registry and the cluster's logins to other registries"}
 	token := &cobra.Command{Use: "token", Short: "Make, list and remove the tokens that clients log in with"}
-	token.AddCommand(a.registryTokenCreate(), listCommand(a, "List the tokens, without their secrets", registryTokensPath, printRegistryTokens),
+	token.AddCommand(a.registryTokenCreate(), daemon.ListCommand(a.daemon(), "List the tokens, without their secrets", registryTokensPath, registryTokenTable),
 		removeCommand(a, "rm TOKEN-ID [TOKEN-ID...]", "Revoke tokens, and the logins made with them", registryTokensPath))
 	cmd.AddCommand(token, a.registryLogin(), a.registryLogout(),
-		listCommand(a, "List the registries that the cluster has a credential for", registriesPath, printRegistries), a.registryPrune())
+		daemon.ListCommand(a.daemon(), "List the registries that the cluster has a credential for", registriesPath, registryTable), a.registryPrune())
 	return cmd
 }
 
@@ -57,20 +58,15 @@ func (a *app) registryTokenCreate() *cobra.Command {
 	return cmd
 }
 
-func printRegistryTokens(w io.Writer, list []registryToken) error {
-	tw := tabwriter.NewWriter(w, 0, 4, 3, ' ', 0)
-	fmt.Fprintln(tw, "ID\tMAY\tCREATED\tEXPIRES\tDESCRIPTION")
-	for _, t := range list {
-		may, expires := "pull, push", "never"
+var registryTokenTable = output.Table[registryToken]{
+	Header: []string{"ID", "MAY", "CREATED", "EXPIRES", "DESCRIPTION"},
+	Row: func(t registryToken) []string {
+		may := "pull, push"
 		if t.ReadOnly {
 			may = "pull"
 		}
-		if t.ExpiresAt != nil {
-			expires = t.ExpiresAt.Format(time.RFC3339)
-		}
-		fmt.Fprintf(tw, "%s\t%s\t%s\t%s\t%s\n", t.ID, may, t.CreatedAt.Format(time.RFC3339), expires, t.Description)
-	}
-	return tw.Flush()
+		return []string{t.ID, may, output.Time(t.CreatedAt), expiry(t.ExpiresAt), t.Description}
+	},
 }
 
 func (a *app) registryPrune() *cobra.Command {

@@ -2,14 +2,14 @@ package cli
 
 import (
 	"fmt"
-	"io"
 	"net/http"
 	"strings"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
 	"skein/agent/gateway"
+	"skein/cmd/cli/daemon"
+	"skein/cmd/cli/output"
 )
 
 const usersPath = "/skein/users"
@@ -41,20 +41,18 @@ func (a *app) userCommand() *cobra.Command {
 			if err := a.get(cmd, "/skein/whoami", &u); err != nil {
 				return err
 			}
-			return printUsers(cmd.OutOrStdout(), []gateway.User{u})
+			return userTable.Print(cmd.OutOrStdout(), &output.Options{}, []gateway.User{u})
 		},
 	}
 	cmd := &cobra.Command{Use: "user", Short: "Manage the users of the cluster and their roles"}
-	cmd.AddCommand(create, update, whoami, listCommand(a, "List users", usersPath, printUsers),
+	cmd.AddCommand(create, update, whoami, daemon.ListCommand(a.daemon(), "List users", usersPath, userTable),
 		removeCommand(a, "rm NAME [NAME...]", "Remove users and revoke their tokens", usersPath))
 	return cmd
 }
 
-func printUsers(w io.Writer, list []gateway.User) error {
-	tw := tabwriter.NewWriter(w, 0, 4, 3, ' ', 0)
-	fmt.Fprintln(tw, "NAME\tROLES\tGRANTS")
-	for _, u := range list {
-		fmt.Fprintf(tw, "%s\t%s\t%s\n", u.Name, strings.Join(u.Roles, ", "), strings.Join(u.Grants, ", "))
-	}
-	return tw.Flush()
+var userTable = output.Table[gateway.User]{
+	Header: []string{"NAME", "ROLES", "GRANTS"},
+	Row: func(u gateway.User) []string {
+		return []string{u.Name, strings.Join(u.Roles, ", "), strings.Join(u.Grants, ", ")}
+	},
 }

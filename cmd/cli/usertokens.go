@@ -10,17 +10,17 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"skein/agent/gateway"
+	"skein/cmd/cli/daemon"
+	"skein/cmd/cli/output"
 )
 
 const (
@@ -77,7 +77,7 @@ func (a *app) tokenCommand() *cobra.Command {
 	f.DurationVar(&req.TTL, "ttl", 0, "How long it is good, as 24h; 0: until it is removed")
 	f.StringVar(&req.Description, "description", "", "A word on what it is for")
 	cmd := &cobra.Command{Use: "token", Short: "Manage the tokens and client certificates of users"}
-	cmd.AddCommand(create, listCommand(a, "List tokens, without their secrets", tokensPath, printUserTokens),
+	cmd.AddCommand(create, daemon.ListCommand(a.daemon(), "List tokens, without their secrets", tokensPath, userTokenTable),
 		removeCommand(a, "rm TOKEN-ID [TOKEN-ID...]", "Revoke tokens, and end their open streams", tokensPath))
 	return cmd
 }
@@ -117,15 +117,9 @@ func (a *app) createCertificate(cmd *cobra.Command, req gateway.TokenRequest, di
 	return t, nil
 }
 
-func printUserTokens(w io.Writer, list []gateway.Token) error {
-	tw := tabwriter.NewWriter(w, 0, 4, 3, ' ', 0)
-	fmt.Fprintln(tw, "ID\tUSER\tKIND\tCREATED\tEXPIRES\tDESCRIPTION")
-	for _, t := range list {
-		expires := "never"
-		if !t.ExpiresAt.IsZero() {
-			expires = t.ExpiresAt.Format(time.RFC3339)
-		}
-		fmt.Fprintf(tw, "%s\t%s\t%s %s\t%s\t%s\t%s\n", t.ID, t.User, t.Kind, t.Node, t.CreatedAt.Format(time.RFC3339), expires, t.Description)
-	}
-	return tw.Flush()
+var userTokenTable = output.Table[gateway.Token]{
+	Header: []string{"ID", "USER", "KIND", "CREATED", "EXPIRES", "DESCRIPTION"},
+	Row: func(t gateway.Token) []string {
+		return []string{t.ID, t.User, strings.TrimSpace(t.Kind + " " + t.Node), output.Time(t.CreatedAt), expiry(&t.ExpiresAt), t.Description}
+	},
 }

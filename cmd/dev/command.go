@@ -1,16 +1,16 @@
 package dev
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"os/exec"
 	"strconv"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
+
+	"skein/cmd/cli/output"
 )
 
 // Command is `skein dev`.
@@ -73,36 +73,29 @@ func downCommand(name *string) *cobra.Command {
 }
 
 func listCommand() *cobra.Command {
-	var format string
-	cmd := &cobra.Command{
-		Use: "ls", Short: "List clusters and nodes", Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			rows, err := listNodes()
-			if err != nil {
-				return err
-			}
-			switch format {
-			case "json":
-				enc := json.NewEncoder(cmd.OutOrStdout())
-				enc.SetIndent("", "  ")
-				return enc.Encode(rows)
-			case "table", "":
-				w := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 8, 2, ' ', 0)
-				fmt.Fprintln(w, "CLUSTER\tNAME\tROLE\tADDRESS\tNAMESPACE\tPID\tSOCKET")
-				for _, r := range rows {
-					pid := "-"
-					if r.PID != 0 {
-						pid = strconv.Itoa(r.PID)
-					}
-					fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", r.Cluster, r.Name, r.Role, r.Address, r.Namespace, pid, r.Socket)
-				}
-				return w.Flush()
-			}
-			return fmt.Errorf("--format %q: want table or json", format)
-		},
+	cmd := &cobra.Command{Use: "ls", Short: "List clusters and nodes", Args: cobra.NoArgs}
+	o := output.ListFlags(cmd)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		rows, err := listNodes()
+		if err != nil {
+			return err
+		}
+		return nodeTable.Print(cmd.OutOrStdout(), o, rows)
 	}
-	cmd.Flags().StringVar(&format, "format", "table", "table or json")
 	return cmd
+}
+
+var nodeTable = output.Table[row]{
+	Header: []string{"CLUSTER", "NAME", "ROLE", "ADDRESS", "NAMESPACE", "PID", "SOCKET"},
+	Row: func(r row) []string {
+		pid := "-"
+		if r.PID != 0 {
+			pid = strconv.Itoa(r.PID)
+		}
+		return []string{r.Cluster, r.Name, r.Role, fmt.Sprint(r.Address), r.Namespace, pid, r.Socket}
+	},
+	ID:         func(r row) string { return r.Name },
+	IndentJSON: true,
 }
 
 type row struct {

@@ -20,6 +20,8 @@ type Table[T any] struct {
 	Row func(T) []string
 	// ID is what --quiet prints; nil: the first cell.
 	ID func(T) string
+	// IndentJSON gives each field a line.
+	IndentJSON bool
 }
 
 // Options are the flags of a list.
@@ -65,6 +67,8 @@ func (t Table[T]) Print(w io.Writer, o *Options, list []T) error {
 		enc := json.NewEncoder(w)
 		if o.Format == "" {
 			enc.SetIndent("", "    ")
+		} else if t.IndentJSON {
+			enc.SetIndent("", "  ")
 		}
 		return enc.Encode(list)
 	}
