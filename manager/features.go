@@ -5,6 +5,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/autoscale"
+	"skein/manager/canary"
 	"skein/manager/certificates"
 	"skein/manager/cron"
 	"skein/manager/decision"
@@ -24,6 +25,7 @@ func addFeatures(m *Manager) {
 		autoscale.New(env, proxies),
 		decision.New(env),
 		secrets.New(env),
+		canary.New(env, proxies.Traffic),
 	}
 	m.srv.local[&api.Features_ServiceDesc] = feature.NewServer(env, m.features...)
 	for _, f := range m.features {

@@ -75,6 +75,10 @@ var rules = map[string]rule{
 	"POST /configs/{id}/update": {allow: updateData("config")},
 	"DELETE /configs/{id}":      {allow: deploys("config")},
 
+	"GET /skein/canaries":               {anyUser, showByStack},
+	"POST /skein/canaries/{id}/promote": {allow: deploys("service")},
+	"POST /skein/canaries/{id}/abort":   {allow: deploys("service")},
+
 	"GET /skein/secrets/{id}/versions":  {reads("secret"), showVersion},
 	"POST /skein/secrets/{id}/update":   {allow: deploys("secret")},
 	"POST /skein/secrets/{id}/rollback": {allow: deploys("secret")},

@@ -96,7 +96,7 @@ func New(ver string, extra ...*cobra.Command) *cobra.Command {
 		a.addClusterImages(c)
 	}
 	if c := child(root, "service"); c != nil {
-		c.AddCommand(a.historyCommand())
+		c.AddCommand(append(canaryCommands(a.daemon()), a.historyCommand())...)
 		a.addRollbackTo(child(c, "rollback"))
 	}
 	for _, cmd := range append(a.ownCommands(), extra...) {

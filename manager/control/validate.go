@@ -1,6 +1,7 @@
 package control
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/cronjob"
+	"skein/manager/api/rollout"
 	"skein/scheduler"
 )
 
@@ -66,7 +68,7 @@ func validateMode(root at, spec *swarm.ServiceSpec) error {
 	if n == 0 {
 		m.Replicated = &swarm.ReplicatedService{}
 	}
-	if err := cronjob.CheckMode(spec); err != nil {
+	if err := cmp.Or(cronjob.CheckMode(spec), rollout.CheckMode(spec)); err != nil {
 		return a.bad(spec.Mode, "%s", err)
 	}
 	if m.ReplicatedJob != nil || m.GlobalJob != nil {

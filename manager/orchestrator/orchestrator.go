@@ -18,6 +18,7 @@ import (
 
 	"skein/manager/api/cronjob"
 	"skein/manager/autoscale/adjusted"
+	"skein/manager/canary"
 	"skein/manager/loop"
 	"skein/manager/placement"
 	"skein/manager/store"
@@ -132,6 +133,9 @@ func (o *Orchestrator) gather(view store.ReadTx, dirty loop.Keys, now time.Time)
 		case store.KindService:
 			g.of(k.ID).whole = true
 		case store.KindDocument:
+			if id, ok := canary.States.Name(k); ok {
+				g.of(id).whole = true
+			}
 			if id, ok := adjusted.Scales.Name(k); ok {
 				g.of(id).whole = true
 			}
@@ -216,7 +220,7 @@ func (o *Orchestrator) reconcile(view store.ReadTx, w *work, now int64) loop.Cha
 		w.whole = true
 	}
 	p := o.newPass(view, svc, sum, now)
-	if w.whole || !p.loadSlots(w.slots) {
+	if w.whole || hasCanary(view, svc.Id) || !p.loadSlots(w.slots) {
 		*sum = *newSummary(svc, sum)
 		p = o.newPass(view, svc, sum, now)
 		p.loadAll()

@@ -14,6 +14,7 @@ type pass struct {
 	o       *Orchestrator
 	view    store.ReadTx
 	svc     *store.Service
+	stored  *store.Service // svc, unless the pass is of the old version beside a canary
 	sum     *summary
 	now     int64
 	whole   bool
@@ -44,7 +45,7 @@ type slot struct {
 }
 
 func (o *Orchestrator) newPass(view store.ReadTx, svc *store.Service, sum *summary, now int64) *pass {
-	p := &pass{o: o, view: view, svc: svc, sum: sum, now: now, classes: map[uint64]class{}, opts: o.facts(svc.Spec).opts}
+	p := &pass{o: o, view: view, svc: svc, stored: svc, sum: sum, now: now, classes: map[uint64]class{}, opts: o.facts(svc.Spec).opts}
 	p.counts = view.Cluster().GetFeatureLevel() >= api.LevelHistory
 	p.out.expect = &api.Expect{Kind: "service", Id: svc.Id, Version: svc.Meta.Version}
 	return p
@@ -239,7 +240,9 @@ func (p *pass) run() {
 	case mode.Global != nil:
 		p.admitNodes()
 	case p.whole:
-		p.scaleDown()
+		if p.scaleDown(); runCanary(p) {
+			return
+		}
 	}
 	if p.rollout() {
 		return

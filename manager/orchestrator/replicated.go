@@ -8,7 +8,7 @@ import (
 	"skein/manager/autoscale/adjusted"
 )
 
-func (p *pass) replicas() int { return adjusted.Replicas(p.view, p.svc) }
+func (p *pass) replicas() int { return adjusted.Replicas(p.view, p.stored) }
 
 // scaleDown removes the slots that are too many: first those that do not run, then so that the nodes level out, then the highest numbers.
 func (p *pass) scaleDown() {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/manager/api/rollout"
 	"skein/manager/store"
 	"skein/scheduler"
 
@@ -26,7 +27,8 @@ type specFacts struct {
 	constraints []scheduler.Constraint
 	req         *scheduler.Requirements // nil when the spec cannot be honoured
 	opts        serviceOptions
-	task        string // what a task is made of, but for the placement constraints
+	canary      *rollout.Settings // nil: rolling updates
+	task        string            // what a task is made of, but for the placement constraints
 }
 
 func (o *Orchestrator) facts(spec *swarm.ServiceSpec) *specFacts {
@@ -37,6 +39,7 @@ func (o *Orchestrator) facts(spec *swarm.ServiceSpec) *specFacts {
 		clear(o.specs)
 	}
 	f := &specFacts{task: fingerprint(spec), opts: serviceOptionsOf(spec.Labels)}
+	f.canary, _ = rollout.Parse(spec.Labels) // control has checked them
 	if req, err := placement.RequirementsOf(spec); err == nil {
 		f.req, f.constraints = req, req.Constraints
 	}

@@ -3,11 +3,13 @@ package orchestrator
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/moby/moby/api/types/swarm"
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
+	"skein/manager/decision"
 	"skein/manager/store"
 )
 
@@ -87,6 +89,9 @@ func (p *pass) shareOf(s *slot) share {
 	if len(fresh) > 0 && (fresh[0] != s.tasks[0] || fresh[0].Restarts.GetUpdated()) { // else the slot comes from scaling up
 		sh.made = true
 		for _, t := range fresh {
+			if t.Revision != p.svc.Revision {
+				continue // an old task that was restarted beside a canary
+			}
 			up, failed := p.outcome(t)
 			if r := t.Restarts; r != nil {
 				failed = failed || r.Failed
@@ -198,10 +203,7 @@ func (p *pass) tooManyFailures(cfg *swarm.UpdateConfig) bool {
 // react pauses, or rolls back. A rollback is never rolled back.
 func (p *pass) react(cfg *swarm.UpdateConfig, st *api.UpdateStatus, state swarm.UpdateState) bool {
 	p.paused = true
-	because := fmt.Sprintf("due to failure or early termination of task %s", p.sum.failedTask)
-	if t := p.view.Task(p.sum.failedTask); t != nil && t.Status.GetErr() != "" {
-		because += fmt.Sprintf(": %.300s", t.Status.Err) // an image that cannot be had, say
-	}
+	because := "due to " + failureOf(p.view, p.sum.failedTask)
 	switch {
 	case state == swarm.UpdateStateRollbackStarted:
 		p.setStatus(st, swarm.UpdateStateRollbackPaused, "rollback paused "+because)
@@ -210,33 +212,44 @@ func (p *pass) react(cfg *swarm.UpdateConfig, st *api.UpdateStatus, state swarm.
 	case len(p.svc.PreviousSpecJson) == 0:
 		p.setStatus(st, swarm.UpdateStatePaused, "update paused "+because+"; there is no previous spec to roll back to")
 	default:
-		p.rollBack("update rolled back " + because)
-		p.out.instead = func(refused error) []*api.Change { // a secret of the previous spec was removed, say
-			return p.status(st, swarm.UpdateStatePaused, fmt.Sprintf("update paused %s; cannot roll back: %v", because, refused))
-		}
+		p.rollBack(p.svc.PreviousSpecJson, p.svc.Previous, st, because)
 		return true
 	}
 	return false
 }
 
+func failureOf(view store.ReadTx, task string) string {
+	text := "failure or early termination of task " + task
+	if t := view.Task(task); t != nil && t.Status.GetErr() != "" {
+		text += fmt.Sprintf(": %.300s", t.Status.Err) // an image that cannot be had, say
+	}
+	return text
+}
+
 // authorSkein is the author of what managers write by themselves.
 const authorSkein = "skein"
 
-// rollBack makes the previous spec the current one, as a new revision; tasks that still have it are clean again.
-func (p *pass) rollBack(message string) {
+// rollBack makes an earlier spec the current one, as a new revision; tasks that still have it are clean again. If that is refused, the update
+// pauses.
+func (p *pass) rollBack(specJSON []byte, spec *swarm.ServiceSpec, st *api.UpdateStatus, because string) {
+	message := "update rolled back " + because
 	rec := proto.Clone(p.svc.ServiceRecord).(*api.ServiceRecord)
-	rec.SpecJson = rec.PreviousSpecJson
+	rec.SpecJson = specJSON
 	rec.PendingRollback = ""
 	if p.counts { // as with Swarm: what failed is not what a rollback by hand returns to
 		rec.Author, rec.Note, rec.ForgetPrevious = authorSkein, message, true
 	}
-	if p.svc.Previous != nil {
-		rec.ForceUpdate = p.svc.Previous.TaskTemplate.ForceUpdate
+	if spec != nil {
+		rec.ForceUpdate = spec.TaskTemplate.ForceUpdate
 	}
 	rec.UpdateStatus = &api.UpdateStatus{
 		ServiceId: rec.Id, State: string(swarm.UpdateStateRollbackStarted), Started: p.now, Message: message,
 	}
 	p.out.last = []*api.Change{{Kind: &api.Change_PutService{PutService: rec}}}
+	p.out.last = append(p.out.last, decision.RecordAbout(p.view, p.svc, time.Unix(0, p.now), "rollback", message)...)
+	p.out.instead = func(refused error) []*api.Change { // a secret of that spec was removed, say
+		return p.status(st, swarm.UpdateStatePaused, fmt.Sprintf("update paused %s; cannot roll back: %v", because, refused))
+	}
 }
 
 func (p *pass) setStatus(old *api.UpdateStatus, state swarm.UpdateState, message string) {

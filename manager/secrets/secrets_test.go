@@ -101,7 +101,7 @@ func TestRefusals(t *testing.T) {
 
 func TestVersionsAreBoundedAndGoWithTheSecret(t *testing.T) {
 	c := newCluster(t)
-	for n := 2; n <= 20; n++ {
+	for n := 2; n <= 30; n++ {
 		if err := errors.Join(c.put(fmt.Sprint(n)), c.service("web", `"Labels":{"skein.secrets.version.pw":"2"},`)); err != nil {
 			t.Fatal(err)
 		}
@@ -111,7 +111,7 @@ func TestVersionsAreBoundedAndGoWithTheSecret(t *testing.T) {
 		for _, e := range History(tx, "id") {
 			got = append(got, e.Version)
 		}
-		if want := []uint64{20, 19, 18, 17, 16, 15, 14, 13, 12, 11, 2}; !slices.Equal(got, want) || len(contents.Names(tx, "")) != len(want)-1 {
+		if want := []uint64{30, 29, 28, 27, 26, 25, 24, 23, 22, 21, 20, 19, 18, 17, 16, 15, 14, 13, 12, 11, 2}; !slices.Equal(got, want) || len(contents.Names(tx, "")) != len(want)-1 {
 			t.Errorf("versions %v with contents %v, want %v", got, contents.Names(tx, ""), want)
 		}
 		Forget(tx, tx.Dependency("id"))

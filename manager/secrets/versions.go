@@ -22,8 +22,8 @@ const (
 	histories store.Collection[history] = "secret-versions" // by id
 	contents  store.Collection[[]byte]  = "secret-contents" // by contentName
 
-	// kept is how many of the newest versions stay. Older ones stay while they are in use.
-	kept = 10
+	// kept is how many of the newest versions stay: as many as a stack has revisions. Older ones stay while they are in use.
+	kept = 20
 )
 
 type history struct {

@@ -12,6 +12,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/cronjob"
 	"skein/manager/api/load"
+	"skein/manager/api/rollout"
 	"skein/manager/api/rotation"
 	"skein/manager/api/route"
 	"skein/manager/outbound"
@@ -33,6 +34,8 @@ var groups = []group{
 	{cronjob.Label, "service", func(labels map[string]string) error { _, err := cronjob.Parse(labels); return err }},
 	{rotation.LabelSecrets, "service", rotation.Check},
 	{rotation.LabelConfigs, "service", rotation.Check},
+	{rollout.LabelCanary, "service", rollout.Check},
+	{rollout.LabelBlueGreen, "service", rollout.Check},
 	{api.LabelFreeze, "service", single(api.LabelFreeze, onOrOff)},
 	{api.LabelFreeze, "cluster", single(api.LabelFreeze, onOrOff)},
 	{outbound.LabelAllow, "cluster", single(outbound.LabelAllow, func(v string) error { _, err := outbound.ParseAllowed(v); return err })},

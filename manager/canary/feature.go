@@ -1,0 +1,103 @@
+package canary
+
+import (
+	"context"
+	"time"
+
+	"github.com/containerd/errdefs"
+
+	"skein/manager/api"
+	"skein/manager/api/rollout"
+	"skein/manager/api/route"
+	"skein/manager/feature"
+	"skein/manager/store"
+	"skein/runtime/errkind"
+)
+
+// maxTries bounds the tries of a command whose write meets those of the controllers.
+const maxTries = 10
+
+// New returns the feature. traffic has the counters of the proxies.
+func New(env feature.Env, traffic func(serviceID string) route.Traffic) feature.Feature {
+	return feature.Feature{
+		Name: "canaries",
+		Lead: func(ctx context.Context) error { return lead(ctx, env, NewController(env.Store, traffic)) },
+		Routes: map[string]feature.Handler{
+			"GET /skein/canaries": func(context.Context, feature.Request) (list any, _ error) {
+				env.Store.View(func(tx store.ReadTx) { list = List(tx) })
+				return list, nil
+			},
+			"POST /skein/canaries/{id}/promote": command(env.Store, promote),
+			"POST /skein/canaries/{id}/abort":   command(env.Store, func(s *State, _ *rollout.Settings) { s.Abort("`skein service abort`") }),
+		},
+	}
+}
+
+// lead makes rounds as often as proxies report, and none while there is no canary.
+func lead(ctx context.Context, env feature.Env, c *Controller) error {
+	some := func(tx store.ReadTx) bool { return len(States.Names(tx, "")) > 0 }
+	for {
+		if err := feature.Await(ctx, env.Store, some, store.KindDocument); err != nil {
+			return err
+		}
+		if err := c.Round(ctx, time.Now()); err != nil && !errdefs.IsConflict(err) && ctx.Err() == nil {
+			env.Log.Warn("store the progress of a canary", "err", err)
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(route.ReportBusy):
+		}
+	}
+}
+
+// List returns the canaries that run.
+func List(tx store.ReadTx) []rollout.Status {
+	list := []rollout.Status{}
+	for _, svc := range tx.Services() {
+		if doc, set := running(tx, svc); set != nil {
+			list = append(list, status(svc, doc.Value, set))
+		}
+	}
+	return list
+}
+
+func status(svc *store.Service, s State, set *rollout.Settings) rollout.Status {
+	return rollout.Status{Service: svc.Name, Stack: svc.Spec.Labels[api.StackLabel], Percent: s.Percent, Started: s.Started, Message: s.Message(set)}
+}
+
+func promote(s *State, set *rollout.Settings) {
+	if set.BlueGreen && s.Percent < s.Target {
+		s.Approved, s.Waiting = true, "the switch, which comes as soon as its tasks are ready"
+	} else {
+		s.Phase = Promoted
+	}
+}
+
+// command answers a request by changing the canary of a service.
+func command(s *store.Store, change func(*State, *rollout.Settings)) feature.Handler {
+	return func(ctx context.Context, r feature.Request) (answer any, err error) {
+		for range maxTries {
+			_, err = s.Update(ctx, func(tx store.WriteTx) error {
+				svc, err := tx.FindService(r.Ref)
+				if err != nil {
+					return err
+				}
+				doc, set := running(tx, svc)
+				if set == nil {
+					return errkind.Conflict("service %s has no canary or blue/green update in progress", svc.Name)
+				}
+				change(&doc.Value, set)
+				for _, c := range Put(doc) {
+					tx.Add(c)
+				}
+				answer = status(svc, doc.Value, set)
+				return nil
+			})
+			if !errdefs.IsConflict(err) {
+				break
+			}
+		}
+		return answer, err
+	}
+}

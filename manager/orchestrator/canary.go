@@ -1,0 +1,176 @@
+package orchestrator
+
+import (
+	"encoding/json"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/rollout"
+	"skein/manager/canary"
+	"skein/manager/store"
+)
+
+// canaryPass is a pass over all slots of a service that has a canary or blue/green update, or is about to.
+type canaryPass struct {
+	*pass
+	settings *rollout.Settings // nil: the current spec asks for rolling updates
+	state    canary.State
+	version  uint64 // of the state's document
+}
+
+func hasCanary(view store.ReadTx, service string) bool {
+	return view.Document(canary.States.ID(service)) != nil
+}
+
+// runCanary reports whether it has dealt with the service. It makes at most one change of the state, which brings the next pass about.
+func runCanary(p *pass) bool {
+	doc := canary.States.Get(p.view, p.svc.Id)
+	c := &canaryPass{p, p.o.facts(p.svc.Spec).canary, doc.Value, doc.Version}
+	if c.version == 0 {
+		return c.begin()
+	}
+	switch s := &c.state; {
+	case s.Phase == canary.Replaced:
+		if !c.begin() {
+			c.out.last = canary.Delete(c.svc.Id)
+		}
+	case !c.asksFor(s.New):
+		c.replace()
+	case !slices.Contains(s.New, c.svc.Revision):
+		s.New = append(c.kept(s.New), c.svc.Revision)
+		c.save()
+	case s.Phase == canary.Rolling && (c.updating() || slices.ContainsFunc(c.slots, c.isDirty) && !c.standsStill()):
+		return false
+	case s.Phase == canary.Rolling:
+		c.out.last = canary.Delete(c.svc.Id)
+	case s.Phase == canary.Aborted && !c.standsStill():
+		c.abort()
+	case s.Phase == canary.Promoted || c.settings == nil || len(c.kept(s.Old)) == 0 || c.replicas() == 0:
+		c.finish()
+	default:
+		c.runBoth()
+	}
+	return true
+}
+
+func (c *canaryPass) save() {
+	c.out.last = append(c.out.last, canary.Put(store.Document[canary.State]{Name: c.svc.Id, Version: c.version, Value: c.state})...)
+}
+
+// kept leaves out the revisions of which no task can be made any more.
+func (c *canaryPass) kept(revisions []uint64) []uint64 {
+	return slices.DeleteFunc(slices.Clone(revisions), func(r uint64) bool { return c.svc.Revs[r] == nil })
+}
+
+// asksFor reports whether the current spec has the tasks of these revisions.
+func (c *canaryPass) asksFor(revisions []uint64) bool {
+	return slices.ContainsFunc(revisions, func(r uint64) bool { return c.classOf(r) != other })
+}
+
+func (c *canaryPass) isNew(t *store.Task) bool { return slices.Contains(c.state.New, t.Revision) }
+
+// say sets the update's status, if that is news.
+func (c *canaryPass) say(message string) {
+	st := c.svc.UpdateStatus
+	if st.GetState() != string(swarm.UpdateStateUpdating) || c.superseded(swarm.UpdateStateUpdating) {
+		st = &api.UpdateStatus{Started: max(c.now, c.revisionCreated())}
+	}
+	if st.Message != message {
+		c.setStatus(st, swarm.UpdateStateUpdating, message)
+	}
+}
+
+// begin stores the state, so that proxies spare the new tasks before there are any. A rollback is no canary, and neither is an update of a
+// service of which nothing runs.
+func (c *canaryPass) begin() bool {
+	status := swarm.UpdateState(c.svc.UpdateStatus.GetState())
+	if c.settings == nil || status != "" && !c.superseded(status) {
+		return false
+	}
+	old, fresh := c.versions()
+	if len(old) == 0 {
+		return false
+	}
+	spec := mustJSON(*c.svc.Revs[old[len(old)-1]])
+	if slices.Contains(c.state.Old, old[len(old)-1]) {
+		spec = c.state.OldSpec // of the canary that this one replaces: its revision may be gone
+	}
+	c.state = canary.State{Phase: canary.Running, Started: time.Unix(0, c.now).UTC(), Old: old, New: fresh, OldSpec: spec,
+		Replicas: specReplicas(c.svc.Spec), Target: c.settings.Steps[0]}
+	c.say(c.state.Message(c.settings))
+	c.save()
+	return true
+}
+
+// versions returns the revisions of the other version that most tasks run, and those of the current one.
+func (c *canaryPass) versions() (old, fresh []uint64) {
+	running, most, wanted := map[string]int{}, "", map[uint64]bool{c.svc.Revision: true}
+	for _, s := range c.slots {
+		for _, t := range slices.Concat(s.wanted, s.leave) {
+			if spec := c.svc.Revs[t.Revision]; c.classOf(t.Revision) != other {
+				wanted[t.Revision] = true
+			} else if t.State == api.TaskRunning && spec != nil {
+				version := c.o.facts(spec).task
+				if running[version]++; running[version] > running[most] {
+					most = version
+				}
+			}
+		}
+	}
+	for _, r := range c.svc.Revisions {
+		if c.o.facts(c.svc.Revs[r.Number]).task == most {
+			old = append(old, r.Number)
+		}
+	}
+	return old, slices.Sorted(maps.Keys(wanted))
+}
+
+func specReplicas(spec *swarm.ServiceSpec) uint64 {
+	if r := spec.Mode.Replicated; r != nil && r.Replicas != nil {
+		return *r.Replicas
+	}
+	return 1
+}
+
+// endVersion ends the new tasks, or else the old ones in whose slots a new one runs.
+func (c *canaryPass) endVersion(fresh bool) {
+	for _, s := range c.slots {
+		tasks := slices.Concat(s.wanted, s.leave, s.lost)
+		replaced := slices.ContainsFunc(tasks, func(t *store.Task) bool { return c.isNew(t) && t.State == api.TaskRunning })
+		if !s.skip && (fresh || replaced) {
+			c.shutdown(s, slices.DeleteFunc(tasks, func(t *store.Task) bool { return c.isNew(t) != fresh })...)
+			c.out.cut()
+		}
+	}
+}
+
+// replace deals with a rollback or a third version. The new tasks stay only if they have all requests and the old ones are not wanted back.
+func (c *canaryPass) replace() {
+	if c.state.SideBySide() {
+		c.endVersion(c.state.Percent < 100 || c.asksFor(c.state.Old))
+	}
+	c.state.Phase = canary.Replaced
+	c.save()
+}
+
+// finish leaves the slots that have no new task to the rolling update.
+func (c *canaryPass) finish() {
+	c.endVersion(false)
+	c.state.Phase = canary.Rolling
+	c.say("update in progress")
+	c.save()
+}
+
+// abort rolls back to the spec before the canary, but not what was scaled since.
+func (c *canaryPass) abort() {
+	var spec swarm.ServiceSpec
+	_ = json.Unmarshal(c.state.OldSpec, &spec) // begin encoded it
+	if specReplicas(c.svc.Spec) != c.state.Replicas {
+		spec.Mode = c.svc.Spec.Mode
+	}
+	c.rollBack(mustJSON(spec), &spec, &api.UpdateStatus{Started: max(c.now, c.revisionCreated())}, "due to "+c.state.Cause)
+}
