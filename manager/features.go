@@ -7,15 +7,18 @@ import (
 	"skein/manager/autoscale"
 	"skein/manager/canary"
 	"skein/manager/certificates"
+	"skein/manager/control"
 	"skein/manager/cron"
 	"skein/manager/decision"
+	"skein/manager/deploy"
 	"skein/manager/feature"
 	"skein/manager/routes"
 	"skein/manager/secrets"
+	"skein/manager/webhook"
 )
 
 // addFeatures puts the parts above services together.
-func addFeatures(m *Manager) {
+func addFeatures(m *Manager, controlConfig control.Config) {
 	env := feature.Env{Store: m.store, Control: m.Control(), Linearize: group{m}.Linearize, DialNode: m.cfg.DialNode, Log: m.cfg.Logger}
 	proxies := routes.New(env)
 	m.features = []feature.Feature{
@@ -24,6 +27,8 @@ func addFeatures(m *Manager) {
 		cron.New(env),
 		autoscale.New(env, proxies),
 		decision.New(env),
+		deploy.New(env, controlConfig),
+		webhook.New(env),
 		secrets.New(env),
 		canary.New(env, proxies.Traffic),
 	}

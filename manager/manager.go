@@ -153,16 +153,17 @@ func New(cfg Config) (*Manager, error) {
 	m.srv.members = &membership{m: m}
 	m.srv.images = images.New(images.Config{Store: m.store, Linearize: group{m}.Linearize, Logger: cfg.Logger})
 	m.srv.users = users.New(m.store, group{m}.Linearize)
-	m.srv.control = control.New(control.Config{
+	controlConfig := control.Config{
 		Store: m.store, Managers: group{m}, Observer: m.observer, Authority: m.srv.ca, Clouds: cloudauth.New(nil, nil), Logger: cfg.Logger,
 		Checks: []func(*swarm.ServiceSpec) error{
 			func(s *swarm.ServiceSpec) error { _, err := placement.RequirementsOf(s); return err },
 			load.CheckSpec,
 		},
-	})
+	}
+	m.srv.control = control.New(controlConfig)
 	m.srv.local = map[*grpc.ServiceDesc]any{&api.Control_ServiceDesc: m.srv.control, &api.Membership_ServiceDesc: m.srv.members,
 		&api.Images_ServiceDesc: m.srv.images, &api.Users_ServiceDesc: m.srv.users}
-	addFeatures(m)
+	addFeatures(m, controlConfig)
 	return m, nil
 }
 

@@ -18,12 +18,13 @@ import (
 	"skein/runtime/errkind"
 )
 
-// maxBody is that of the largest spec, a config's.
-const maxBody = 2 << 20
+// maxBody is that of a project with its secrets and configs.
+const maxBody = 3 << 20
 
 // Cluster is where the objects of a request are looked up.
 type Cluster struct {
-	Control api.ControlClient
+	Control  api.ControlClient
+	Features api.FeaturesClient
 	// Stacks maps the ids of services, networks, secrets and configs to their stacks.
 	Stacks func() map[string]string
 	// DriverVolumes lists the mounts of services that name a volume and have a DriverConfig.
@@ -40,7 +41,8 @@ type request struct {
 	route     Route
 	user      *api.User
 	container *api.TaskContainer
-	stacks    map[string]string // see stackOf
+	stacks    map[string]string   // see stackOf
+	known     map[[2]string]owned // of a project only: what it declares or was looked up for it, by kind and reference
 }
 
 // Check returns an error unless the user may make the request, which it rewrites to what it checked. container is what a route on a

@@ -54,6 +54,9 @@ func (c control) GetDependency(ctx context.Context, r *api.DependencyRequest, _ 
 
 func (control) GetNetwork(_ context.Context, r *api.GetRequest, _ ...grpc.CallOption) (*api.Object, error) {
 	name := strings.TrimPrefix(r.Ref, "id-")
+	if name == "shop_absent" {
+		return nil, errdefs.ErrNotFound
+	}
 	return &api.Object{Json: fmt.Appendf(nil, `{"Id":"id-%s",%s}`, name, named(name))}, nil
 }
 
@@ -77,7 +80,7 @@ func check(role, grant, line, body string) (*http.Request, Filter, error) {
 		c = &api.TaskContainer{Stack: strings.Split(rt.Ref, "_")[0], Spec: &swarm.ServiceSpec{TaskTemplate: swarm.TaskSpec{ContainerSpec: cs}}}
 	}
 	f, err := Check(r, &api.User{Name: "ann", Roles: strings.Fields(role), Grants: []string{grant}}, Cluster{
-		Control: control{},
+		Control: control{}, Features: leader{},
 		Stacks: func() map[string]string {
 			return map[string]string{"id-shop_web": "shop", "id-bank_web": "bank", "id-eu": "shop_eu"}
 		},
@@ -163,6 +166,7 @@ func TestRefusals(t *testing.T) {
 			if _, _, err := check("deploy:shop", tc.grant, tc.line, tc.body); tc.grant != "" && err != nil {
 				t.Errorf("with %s: %v", tc.grant, err)
 			}
+			refusedInProject(t, tc.line, tc.body, tc.grant)
 		})
 	}
 	for grant, body := range map[string]string{ // a grant goes no further than it says

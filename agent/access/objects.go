@@ -22,8 +22,20 @@ type owned struct {
 	json            []byte
 }
 
-// find looks an object up at the leader.
-func (q *request) find(kind, ref string) (owned, error) {
+// find returns an object that a request refers to.
+func (q *request) find(kind, ref string) (o owned, err error) {
+	o, ok := q.known[[2]string{kind, ref}]
+	if ok {
+		return o, nil
+	}
+	if o, err = q.lookUp(kind, ref); err == nil && q.known != nil {
+		q.known[[2]string{kind, ref}] = o
+	}
+	return o, err
+}
+
+// lookUp asks the leader.
+func (q *request) lookUp(kind, ref string) (owned, error) {
 	var reply *api.Object
 	var err error
 	switch get := (&api.GetRequest{Ref: ref}); kind {
@@ -144,7 +156,7 @@ func (q *request) checkSameStack(o owned, labels map[string]string) error {
 
 // harmlessOptions are the labels of Skein that affect only the object that has them.
 var harmlessOptions = []string{
-	"skein.comment", "skein.drain.order", "skein.drain.parallelism", "skein.drain.timeout", "skein.network.grow", "skein.node.down-grace",
+	"skein.comment", "skein.hook", "skein.drain.order", "skein.drain.parallelism", "skein.drain.timeout", "skein.network.grow", "skein.node.down-grace",
 	"skein.node.end-after", "skein.placement.strategy", "skein.rebalance", "skein.replace.rate", "skein.volume.home", stackvolume.Label,
 }
 
@@ -185,13 +197,15 @@ func (q *request) checkLabels(stack string, labels map[string]string) error {
 // createData and updateData are for secrets and configs; a config's spec is a secret's without Driver.
 func createData(kind string) func(*request) error {
 	return func(q *request) error {
-		return withBody(q, func(s *swarm.SecretSpec) error {
-			if s.Driver != nil && s.Driver.Name != "" {
-				return q.denied("use a secret driver: that needs the role admin")
-			}
-			return q.checkNew(kind, s.Name, s.Labels)
-		})
+		return withBody(q, func(s *swarm.SecretSpec) error { return q.checkNewData(kind, s) })
 	}
+}
+
+func (q *request) checkNewData(kind string, s *swarm.SecretSpec) error {
+	if s.Driver != nil && s.Driver.Name != "" {
+		return q.denied("use a secret driver: that needs the role admin")
+	}
+	return q.checkNew(kind, s.Name, s.Labels)
 }
 
 func updateData(kind string) func(*request) error {
@@ -209,25 +223,27 @@ func createNetwork(q *request) error {
 		network.CreateRequest
 		CheckDuplicate dropped `json:",omitzero"`
 	}
-	return withBody(q, func(n *body) error {
-		if err := q.checkNew("network", n.Name, n.Labels); err != nil {
-			return err
+	return withBody(q, func(n *body) error { return q.checkNetwork(&n.CreateRequest) })
+}
+
+func (q *request) checkNetwork(n *network.CreateRequest) error {
+	if err := q.checkNew("network", n.Name, n.Labels); err != nil {
+		return err
+	}
+	if n.Driver != "overlay" || n.Ingress || n.ConfigOnly || n.ConfigFrom != nil && n.ConfigFrom.Network != "" {
+		return q.denied("create other networks than plain overlay networks: that needs the role admin")
+	}
+	for key := range n.Options {
+		if key != "encrypted" && key != "com.docker.network.driver.mtu" {
+			return q.denied("set the network option %s: that needs the role admin", key)
 		}
-		if n.Driver != "overlay" || n.Ingress || n.ConfigOnly || n.ConfigFrom != nil && n.ConfigFrom.Network != "" {
-			return q.denied("create other networks than plain overlay networks: that needs the role admin")
-		}
-		for key := range n.Options {
-			if key != "encrypted" && key != "com.docker.network.driver.mtu" {
-				return q.denied("set the network option %s: that needs the role admin", key)
+	}
+	if n.IPAM != nil {
+		for _, c := range n.IPAM.Config { // one subnet can take the cluster's whole pool
+			if err := q.needGrant("subnet", c.Subnet.String()); err != nil {
+				return err
 			}
 		}
-		if n.IPAM != nil {
-			for _, c := range n.IPAM.Config { // one subnet can take the cluster's whole pool
-				if err := q.needGrant("subnet", c.Subnet.String()); err != nil {
-					return err
-				}
-			}
-		}
-		return q.checkLabels(n.Labels[api.StackLabel], n.Labels)
-	})
+	}
+	return q.checkLabels(n.Labels[api.StackLabel], n.Labels)
 }

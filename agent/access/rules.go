@@ -52,6 +52,19 @@ var rules = map[string]rule{
 
 	"GET /skein/certificates": {anyUser, showByStack},
 
+	"GET /skein/stacks/{id}":           {allow: onStack(api.UserRead)},
+	"GET /skein/stacks/{id}/diff":      {allow: onStack(api.UserDeploy)}, // it quotes the environment
+	"POST /skein/stacks/{id}/plan":     {allow: deployProject},
+	"POST /skein/stacks/{id}/apply":    {allow: deployProject},
+	"POST /skein/stacks/{id}/rollback": {allow: rollBackStack},
+	"POST /skein/stacks/{id}/lock":     {allow: onStack(api.UserDeploy)},
+	"POST /skein/stacks/{id}/unlock":   {allow: onStack(api.UserDeploy)},
+	"GET /skein/deploys":               {anyUser, showByStack},
+	"GET /skein/deploys/{id}":          {allow: onDeploy(api.UserRead)},
+	"POST /skein/deploys/{id}/cancel":  {allow: onDeploy(api.UserDeploy)},
+	"GET /skein/updates/{id}":          {allow: reads("service")},
+	"POST /skein/updates/{id}/plan":    {allow: planService},
+
 	"GET /tasks":           {anyUser, showTask},
 	"GET /tasks/{id}":      {reads("task"), showTask},
 	"GET /tasks/{id}/logs": {allow: reads("task")},

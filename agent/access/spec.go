@@ -111,13 +111,22 @@ func (c *specCheck) ofOtherStack(name string) bool {
 func (c *specCheck) files(cs *swarm.ContainerSpec) {
 	for _, s := range cs.Secrets {
 		if s != nil {
-			c.use("secret", s.SecretID)
+			c.file("secret", s.SecretName, &s.SecretID)
 		}
 	}
 	for _, s := range cs.Configs {
 		if s != nil {
-			c.use("config", s.ConfigID)
+			c.file("config", s.ConfigName, &s.ConfigID)
 		}
+	}
+}
+
+// file checks one. A project may give only the name: it gets the id that was checked, unless the project itself declares the object.
+func (c *specCheck) file(kind, name string, id *string) {
+	if *id == "" && c.known != nil {
+		*id = c.use(kind, name).id
+	} else {
+		c.use(kind, *id)
 	}
 }
 

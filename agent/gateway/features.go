@@ -18,6 +18,7 @@ const maxFeatureBody = 3 << 20
 // featureKinds are the kinds of routes that the leader answers: see manager/feature.
 var featureKinds = []string{
 	"skein/acme", "skein/canaries", "skein/certificates", "skein/configs", "skein/cron", "skein/decisions", "skein/deploys", "skein/load", "skein/routes", "skein/secrets", "skein/stacks",
+	"skein/updates",
 }
 
 func askLeader(c *call, m *Manager) (any, error) {
@@ -25,11 +26,16 @@ func askLeader(c *call, m *Manager) (any, error) {
 	if err != nil {
 		return nil, errkind.Invalid("read the request, of at most %d bytes: %v", maxFeatureBody, err)
 	}
-	ask := m.Features.Write
-	if c.r.Method == http.MethodGet {
-		ask = m.Features.Read
+	req := &api.FeatureRequest{Route: c.route.Pattern(c.r.Method), Ref: c.route.Ref, Query: c.r.URL.RawQuery, Body: body}
+	var reply *api.FeatureReply
+	switch {
+	case c.r.Method == http.MethodGet:
+		reply, err = m.Features.Read(c.r.Context(), req)
+	case c.route.Kind == "skein/stacks" || c.route.Kind == "skein/updates":
+		reply, err = c.askVerified(m, req)
+	default:
+		reply, err = m.Features.Write(c.r.Context(), req)
 	}
-	reply, err := ask(c.r.Context(), &api.FeatureRequest{Route: c.route.Pattern(c.r.Method), Ref: c.route.Ref, Query: c.r.URL.RawQuery, Body: body})
 	if errdefs.IsNotImplemented(err) && strings.Contains(err.Error(), api.Features_ServiceDesc.ServiceName) {
 		return nil, errkind.NotBuilt("the leader is of an older version: %s", api.LevelAdvice)
 	}

@@ -35,6 +35,8 @@ type Config struct {
 	CheckVolumes func(ref string, cond stackvolume.Condition) error
 	// ExecAuthor reports whether this node has an exec, and returns who created it.
 	ExecAuthor func(id string) (api.Author, bool)
+	// VerifyImage returns the image of a service's spec if its registry proves what the cluster's policy wants.
+	VerifyImage func(ctx context.Context, specJSON []byte, registryAuth string) (string, error)
 	// Cluster returns nil while this node is in none.
 	Cluster func() *Cluster
 	Emit    func(events.Message)
@@ -77,14 +79,21 @@ type Conn interface {
 }
 
 // Gateway has a handler for each way into the API: Socket, Remote and Peers. Serve them with dockerapi.Serve.
-type Gateway struct{ cfg Config }
+type Gateway struct {
+	cfg          Config
+	stackDeploys stackDeploys
+}
 
 // New returns a Gateway. It starts nothing.
-func New(cfg Config) *Gateway { return &Gateway{cfg: cfg} }
+func New(cfg Config) *Gateway {
+	return &Gateway{cfg: cfg, stackDeploys: stackDeploys{byConn: map[net.Conn]stackDeploy{}}}
+}
 
 // call is one request on its way through the gateway.
 type call struct {
 	*Config
+	stackDeploys *stackDeploys
+
 	w       http.ResponseWriter
 	r       *http.Request
 	route   access.Route
@@ -98,7 +107,7 @@ type call struct {
 // handler runs serve, which returns an error only if no answer has begun.
 func (g *Gateway) handler(serve func(*call) error) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		c := &call{Config: &g.cfg, w: w, r: r.Clone(r.Context()), route: access.RouteOf(r), cluster: g.cfg.Cluster()}
+		c := &call{Config: &g.cfg, stackDeploys: &g.stackDeploys, w: w, r: r.Clone(r.Context()), route: access.RouteOf(r), cluster: g.cfg.Cluster()}
 		if err := serve(c); err != nil {
 			w.Header().Set("Api-Version", dockerapi.MaxAPIVersion)
 			dockerapi.WriteError(w, err)
@@ -126,8 +135,7 @@ func (c *call) serveHere() error {
 	if slices.Contains(featureKinds, c.route.Kind) {
 		return c.serveOwn(askLeader)
 	}
-	c.API.ServeHTTP(c.w, c.r)
-	return nil
+	return c.serveAPI()
 }
 
 // mayBeTask reports whether the route's container or exec is named as those of tasks are.

@@ -100,7 +100,7 @@ func (c *call) check(target *api.TaskContainer) (access.Filter, error) {
 	}
 	m := c.cluster.Manager
 	filter, err := access.Check(c.r, c.user, access.Cluster{
-		Control: m.Control, Stacks: m.Index.Stacks, DriverVolumes: m.Index.DriverVolumes,
+		Control: m.Control, Features: m.Features, Stacks: m.Index.Stacks, DriverVolumes: m.Index.DriverVolumes,
 		RequireOnNode: func(cond stackvolume.Condition) { c.volumes = &cond },
 	}, target)
 	reads := c.r.Method == http.MethodHead || c.r.Method == http.MethodGet && c.route.Verb != "/archive" && c.route.Verb != "/attach/ws"

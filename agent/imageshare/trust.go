@@ -61,7 +61,7 @@ func (c verifyingControl) CreateService(ctx context.Context, r *api.CreateReques
 	if !errdefs.IsPermissionDenied(err) {
 		return out, err
 	}
-	image, missing := c.v.verify(ctx, r.SpecJson, r.RegistryAuth)
+	image, missing := c.v.Verify(ctx, r.SpecJson, r.RegistryAuth)
 	if missing != nil {
 		return nil, missing
 	}
@@ -77,7 +77,7 @@ func (c verifyingControl) UpdateService(ctx context.Context, r *api.UpdateReques
 	if !errdefs.IsPermissionDenied(err) || r.Rollback != "" {
 		return out, err
 	}
-	image, missing := c.v.verify(ctx, r.SpecJson, r.RegistryAuth)
+	image, missing := c.v.Verify(ctx, r.SpecJson, r.RegistryAuth)
 	if missing != nil {
 		return nil, missing
 	}
@@ -88,9 +88,9 @@ func (c verifyingControl) UpdateService(ctx context.Context, r *api.UpdateReques
 	return c.ControlClient.UpdateService(ctx, r, o...)
 }
 
-// verify returns the image of a spec if its registry proves what the policy wants. It returns none where that would not help, and an error that says
+// Verify returns the image of a spec if its registry proves what the policy wants. It returns none where that would not help, and an error that says
 // what is missing.
-func (v Verifying) verify(ctx context.Context, specJSON []byte, header string) (image string, err error) {
+func (v Verifying) Verify(ctx context.Context, specJSON []byte, header string) (image string, err error) {
 	var spec swarm.ServiceSpec
 	if json.Unmarshal(specJSON, &spec) != nil || spec.TaskTemplate.ContainerSpec == nil {
 		return "", nil

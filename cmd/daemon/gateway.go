@@ -13,6 +13,7 @@ import (
 
 	"skein/agent/dockerapi"
 	"skein/agent/gateway"
+	"skein/agent/imageshare"
 	"skein/agent/transport"
 	"skein/manager/api"
 	"skein/manager/locate"
@@ -22,10 +23,10 @@ import (
 )
 
 // newGateway puts the gateway in front of this node's API.
-func newGateway(m *membership, handler http.Handler) *gateway.Gateway {
+func newGateway(m *membership, handler http.Handler, images imageshare.Verifying) *gateway.Gateway {
 	return gateway.New(gateway.Config{
 		API: handler, Hostname: m.cfg.Hostname, Emit: m.eng.Bus.ClusterEvent, ExecAuthor: m.eng.API().ExecAuthor, TaskOf: m.eng.API().TaskOf,
-		CheckVolumes: m.eng.Volumes.CheckStack,
+		CheckVolumes: m.eng.Volumes.CheckStack, VerifyImage: images.Verify,
 		Cluster: func() *gateway.Cluster {
 			if n := m.current(); n != nil {
 				return n.forGateway()

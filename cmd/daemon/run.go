@@ -117,7 +117,7 @@ func Run(ctx context.Context, cfg Config, version string) error {
 		Warnings: func() []string { return damagedStores(imagesDir) },
 		Swarm:    share.Verifying(member, origin{asked, images}), ClusterImages: clusterlogin.Fleet{ClusterImages: share.Fleet(asked, member), Credential: auth.get},
 	})
-	member.gateway = newGateway(member, handler)
+	member.gateway = newGateway(member, handler, share.Verifying(member, origin{asked, images}))
 	if err := offerDockerSocket(cfg); err != nil {
 		log.Warn("cannot offer the socket under Docker's path", "err", err)
 	}

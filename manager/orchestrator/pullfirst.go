@@ -77,7 +77,7 @@ func noRoom(next *store.Task) bool {
 func (p *pass) othersDown(s *slot, next *store.Task) bool {
 	config := p.svc.Spec.UpdateConfig
 	if swarm.UpdateState(p.svc.UpdateStatus.GetState()) == swarm.UpdateStateRollbackStarted {
-		config = p.svc.Spec.RollbackConfig
+		config = rollbackConfig(p.svc)
 	}
 	others := p.sum.coming
 	if p.sum.shares[s.place].coming {

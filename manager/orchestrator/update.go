@@ -21,7 +21,7 @@ func (p *pass) rollout() bool {
 	void := p.superseded(state)
 	config := p.svc.Spec.UpdateConfig
 	if state == swarm.UpdateStateRollbackStarted || state == swarm.UpdateStateRollbackPaused {
-		config = p.svc.Spec.RollbackConfig
+		config = rollbackConfig(p.svc)
 	}
 	cfg := updateConfig(config)
 	p.monitor = int64(cfg.Monitor)
@@ -330,7 +330,7 @@ func (p *pass) complete(cfg *swarm.UpdateConfig, st *api.UpdateStatus, state swa
 		return
 	}
 	if state == swarm.UpdateStateRollbackStarted {
-		p.setStatus(st, swarm.UpdateStateRollbackCompleted, "rollback completed")
+		p.setStatus(st, swarm.UpdateStateRollbackCompleted, withCause("rollback completed", st.GetMessage()))
 	} else {
 		p.setStatus(st, swarm.UpdateStateCompleted, "update completed")
 	}

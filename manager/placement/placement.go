@@ -344,7 +344,7 @@ func (p *Placement) schedule(view store.ReadTx, now time.Time) (loop.Changes, ti
 		reason, full := blocked[g.need]
 		if !full && g.err == nil {
 			p.rankFailures(g.Service, now)
-			if nodes = p.sched.Place(&g.Group); len(nodes) < g.Count {
+			if nodes = p.place(view, g); len(nodes) < g.Count {
 				reason = p.sched.Explain(&g.Group)
 				blocked[g.need] = reason
 			}

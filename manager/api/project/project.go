@@ -16,6 +16,7 @@
 package project
 
 import (
+	"errors"
 	"time"
 
 	"github.com/moby/moby/api/types/network"
@@ -103,9 +104,45 @@ type Lock struct {
 // Stored is what agent/access needs of the leader to check a deploy.
 type Stored struct {
 	Digest string
-	// Specs are those of the stack's services, and those to which a failed deploy would return.
-	Specs []swarm.ServiceSpec
-	// Target is the revision To as a project, if a rollback was asked about. Its secrets and configs have no content.
+	// Specs are those of the stack's services. Fallback are others to which a failed deploy would return.
+	Specs, Fallback []swarm.ServiceSpec
+	// Target is the revision To as a project, if a rollback was asked about.
 	Target *Project `json:",omitempty"`
 	To     uint64   `json:",omitempty"`
+}
+
+// Notice is how agent/gateway reports the requests of a docker stack deploy to the leader, before and after each.
+type Notice struct {
+	Key string // the same for all requests of one command
+	// Pending: a request is under way. Refused: it has failed.
+	Pending, Refused bool `json:",omitempty"`
+	// Service is the name or id of the one that is about to be written or removed. FailureAction is what its spec says, without a default.
+	Service, FailureAction string `json:",omitempty"`
+	// Confined: the user is no admin.
+	Confined bool `json:",omitempty"`
+}
+
+// Routes of the leader for agent/gateway and agent/access. No HTTP request has their patterns.
+const (
+	RouteNotice = "notice of docker stack deploy" // Notice
+	RouteStored = "stored specs of a stack"       // ?to=N for a rollback → Stored
+)
+
+// QueryVerified lists the images of a request that its gateway has verified against the cluster's image policy.
+const QueryVerified = "verified"
+
+// CheckHook refuses a wrong value of LabelHook.
+func CheckHook(value string) error {
+	if value != HookBefore && value != HookAfter {
+		return errors.New("want before or after")
+	}
+	return nil
+}
+
+// MaxObjects bounds the services, networks, secrets and configs of a project together.
+const MaxObjects = 1000
+
+// Objects counts them.
+func (p *Project) Objects() int {
+	return len(p.Services) + len(p.Networks) + len(p.Secrets) + len(p.Configs)
 }

@@ -12,6 +12,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/cronjob"
 	"skein/manager/api/load"
+	"skein/manager/api/project"
 	"skein/manager/api/rollout"
 	"skein/manager/api/rotation"
 	"skein/manager/api/route"
@@ -38,6 +39,7 @@ var groups = []group{
 	{rollout.LabelBlueGreen, "service", rollout.Check},
 	{api.LabelFreeze, "service", single(api.LabelFreeze, onOrOff)},
 	{api.LabelFreeze, "cluster", single(api.LabelFreeze, onOrOff)},
+	{project.LabelHook, "service", single(project.LabelHook, project.CheckHook)},
 	{outbound.LabelAllow, "cluster", single(outbound.LabelAllow, func(v string) error { _, err := outbound.ParseAllowed(v); return err })},
 }
 

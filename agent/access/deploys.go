@@ -1,0 +1,147 @@
+package access
+
+import (
+	"cmp"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"github.com/moby/moby/api/types/network"
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/project"
+	"skein/runtime/errkind"
+)
+
+func onStack(role string) func(*request) error {
+	return func(q *request) error { return q.needRole(role, q.route.Ref, "stack "+q.route.Ref) }
+}
+
+func onDeploy(role string) func(*request) error {
+	return func(q *request) error {
+		stack, _ := project.ParseID(q.route.Ref)
+		return q.needRole(role, stack, "deploy "+q.route.Ref)
+	}
+}
+
+func planService(q *request) error {
+	o, _, err := q.serviceToChange()
+	if err != nil {
+		return err
+	}
+	return withSpec(q, func(s *swarm.ServiceSpec) error { return q.checkNextSpec(o, s) })
+}
+
+func deployProject(q *request) error {
+	stored, err := q.storedStack("")
+	if err != nil {
+		return err
+	}
+	return withBody(q, func(p *project.Project) error {
+		// One that exists is only used, whoever made it. It leaves the list, or removing it just now would have it made unchecked.
+		p.Networks = slices.DeleteFunc(p.Networks, func(n network.CreateRequest) bool {
+			return p.Objects() <= project.MaxObjects && q.checkNetwork(&n) != nil && q.inStack("network", n.Name)
+		})
+		return q.checkProject(p, &p.Options, stored)
+	})
+}
+
+func rollBackStack(q *request) error {
+	return withBody(q, func(b *project.Rollback) error {
+		stored, err := q.storedStack(fmt.Sprint("to=", b.To))
+		if err != nil {
+			return err
+		}
+		b.To = stored.To
+		return q.checkProject(stored.Target, &b.Options, stored)
+	})
+}
+
+// storedStack asks the leader about the stack of the path, if the user may deploy it.
+func (q *request) storedStack(query string) (stored project.Stored, _ error) {
+	if err := onStack(api.UserDeploy)(q); err != nil {
+		return stored, err
+	}
+	reply, err := q.Features.Read(q.ctx, &api.FeatureRequest{Route: project.RouteStored, Ref: q.route.Ref, Query: query})
+	if err == nil {
+		err = json.Unmarshal(reply.Json, &stored)
+	}
+	return stored, err
+}
+
+func (q *request) inStack(kind, name string) bool {
+	o, err := q.find(kind, name)
+	return err == nil && o.name == name && o.stack == q.route.Ref
+}
+
+// checkProject makes the checks of the routes that would write the project's objects one by one. The leader refuses the deploy if the stack is
+// not as it was checked, or if another stack has one of the project's names.
+func (q *request) checkProject(p *project.Project, o *project.Options, stored project.Stored) error {
+	if p.Objects() > project.MaxObjects {
+		return errkind.Invalid("the stack has more than %d objects: split it", project.MaxObjects)
+	}
+	stack, deployed := q.route.Ref, map[string]*swarm.ServiceSpec{}
+	o.Checked, q.known = stored.Digest, map[[2]string]owned{}
+	for _, spec := range stored.Fallback {
+		o.NoRollback = o.NoRollback || q.checkStored(&spec, stack) != nil
+	}
+	for _, spec := range stored.Specs {
+		deployed[spec.Name] = &spec
+		// A failed deploy returns to these specs, and makes pruned services again.
+		if p.Prune || slices.ContainsFunc(p.Services, func(s project.Service) bool { return s.Spec.Name == spec.Name }) {
+			if err := q.checkStored(&spec, stack); err != nil {
+				return err
+			}
+		}
+	}
+	if err := q.declare(p); err != nil {
+		return err
+	}
+	for i := range p.Services {
+		if err := q.checkProjectService(&p.Services[i], deployed[p.Services[i].Spec.Name]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// declare checks the networks, secrets and configs of a project, and lets find return them before they exist.
+func (q *request) declare(p *project.Project) error {
+	for _, n := range p.Networks {
+		o := owned{id: n.Name, name: n.Name, stack: q.route.Ref}
+		if err := cmp.Or(q.checkSameStack(o, n.Labels), q.checkNetwork(&n)); err != nil {
+			return err
+		}
+		q.known[[2]string{"network", n.Name}] = o
+	}
+	for kind, list := range map[string][]swarm.SecretSpec{"secret": p.Secrets, "config": p.Configs} {
+		for _, s := range list {
+			o := owned{name: s.Name, stack: q.route.Ref}
+			if err := q.checkSameStack(o, s.Labels); err != nil {
+				return err
+			}
+			if err := q.checkNewData(kind, &s); err != nil && (s.Driver != nil || !q.inStack(kind, s.Name)) {
+				return err
+			}
+			q.known[[2]string{kind, s.Name}] = o
+		}
+	}
+	return nil
+}
+
+func (q *request) checkProjectService(s *project.Service, deployed *swarm.ServiceSpec) error {
+	if deployed == nil {
+		if err := q.checkNew("service", s.Spec.Name, s.Spec.Labels); err != nil {
+			return err
+		}
+	} else if s.RegistryAuth == "" && registryOf(&s.Spec) != registryOf(deployed) { // as in updateService
+		s.RegistryAuth = base64.URLEncoding.EncodeToString([]byte("{}"))
+	}
+	if err := q.checkNextSpec(owned{name: s.Spec.Name, stack: q.route.Ref}, &s.Spec); err != nil {
+		return fmt.Errorf("service %.200s: %w", s.Spec.Name, err)
+	}
+	q.confineVolumes(s.Spec.TaskTemplate.ContainerSpec.Mounts, q.route.Ref)
+	return nil
+}

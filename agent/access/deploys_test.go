@@ -1,0 +1,73 @@
+package access
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/containerd/errdefs"
+	"google.golang.org/grpc"
+
+	"skein/manager/api"
+	"skein/manager/api/stackvolume"
+)
+
+// leader has the services of control. Its fallback, and the revision to which every rollback leads, have a host path.
+type leader struct{ api.FeaturesClient }
+
+func (leader) Read(context.Context, *api.FeatureRequest, ...grpc.CallOption) (*api.FeatureReply, error) {
+	return &api.FeatureReply{Json: fmt.Appendf(nil, `{"Digest":"seen","To":7,"Specs":[%s,%s],"Fallback":[%s],"Target":{"Services":[{"Spec":%[3]s}]}}`,
+		spec("shop_web", `"Image":"a.example/app"`), spec("shop_agent", hostMount), spec("shop_web", hostMount))}, nil
+}
+
+// refusedInProject repeats a refused request as a part of a project.
+func refusedInProject(t *testing.T, line, body, grant string) {
+	switch {
+	case line == "POST /services/create" && !strings.Contains(body, `}},"Networks"`), strings.HasPrefix(line, "POST /services/shop_") && !strings.Contains(line, "rollback"):
+		body = `{"Services":[{"Spec":` + body + `}]}`
+	case strings.HasPrefix(line, "POST /secrets/"):
+		body = `{"Secrets":[` + body + `]}`
+	case line == "POST /networks/create":
+		body = `{"Networks":[` + strings.Replace(body, "shop_net", "shop_absent", 1) + `]}`
+	default:
+		return
+	}
+	for _, line := range []string{"POST /skein/stacks/shop/plan", "POST /skein/stacks/shop/apply"} {
+		if _, _, err := check("deploy:shop read", "", line, body); !errdefs.IsPermissionDenied(err) {
+			t.Errorf("%s %s: %v, want it denied", line, body, err)
+		}
+		if _, _, err := check("deploy:shop", grant, line, body); grant != "" && err != nil {
+			t.Errorf("%s with %s: %v", line, grant, err)
+		}
+	}
+}
+
+func TestProjects(t *testing.T) {
+	web := func(container string) string { return `"Services":[{"Spec":` + spec("shop_web", container) + `}]` }
+	for _, tc := range []struct{ verb, body, grant, passedOn string }{
+		{"apply", web(`"Secrets":[{"SecretName":"bank_key"}]`), "secret:bank_key", `"SecretID":"id-bank_key"`},
+		{"apply", `"Prune":true`, "path:/srv", `"Prune":true,"Checked"`},
+		{"rollback", ``, "path:/srv", `"To":7,"Checked":"seen"`},
+		{"apply", `"Checked":"mine"`, "", `"NoRollback":true,"Checked":"seen"`},
+		{"apply", web(`"Image":"b.example/app"`), "", `"RegistryAuth":"e30="`},
+		{"apply", web(`"Mounts":[{"Type":"volume","Source":"shop_data"}]`), "", stackvolume.Label},
+		{"apply", web(`"Secrets":[{"SecretName":"shop_key"}]`) + `,"Secrets":[{` + named("shop_key") + `}]`, "", `"SecretID":""`},
+		{"apply", `"Networks":[{` + named("shop_net") + `,"Ingress":true}]`, "", `{"Services":null,"NoRollback"`},
+	} {
+		line, body := "POST /skein/stacks/shop/"+tc.verb, "{"+tc.body+"}"
+		if _, _, err := check("deploy:shop", "", line, body); tc.grant != "" && !errdefs.IsPermissionDenied(err) {
+			t.Errorf("%s %s: %v, want it denied", line, body, err)
+		}
+		r, _, err := check("deploy:shop", tc.grant, line, body)
+		if got, _ := io.ReadAll(r.Body); err != nil || !strings.Contains(string(got), tc.passedOn) {
+			t.Errorf("%s %s: %v, %s; want %s", line, body, err, got, tc.passedOn)
+		}
+	}
+	for id, allowed := range map[string]bool{"shop.7": true, "shop.eu.7": false, "bank.7": false, "shop": false} {
+		if _, _, err := check("deploy:shop", "", "POST /skein/deploys/"+id+"/cancel", ""); (err == nil) != allowed {
+			t.Errorf("cancel %s: %v", id, err)
+		}
+	}
+}

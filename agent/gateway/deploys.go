@@ -1,0 +1,56 @@
+package gateway
+
+import (
+	"cmp"
+	"encoding/json"
+	"slices"
+	"strings"
+
+	"github.com/containerd/errdefs"
+
+	"skein/manager/api"
+	"skein/manager/api/project"
+)
+
+// askVerified asks the leader about a project or a service's spec, and again for each image that the cluster's policy wants verified at its
+// registry first, to which the leader does not speak.
+func (c *call) askVerified(m *Manager, req *api.FeatureRequest) (*api.FeatureReply, error) {
+	query := c.r.URL.Query()
+	query.Del(project.QueryVerified) // the client's word counts for nothing
+	var unverified []project.Service
+	for first := true; ; first = false {
+		req.Query = query.Encode()
+		reply, refusal := m.Features.Write(c.r.Context(), req)
+		if !errdefs.IsPermissionDenied(refusal) {
+			return reply, refusal
+		}
+		if first {
+			unverified = c.servicesOf(req.Body)
+		}
+		i := slices.IndexFunc(unverified, func(s project.Service) bool {
+			cs := s.Spec.TaskTemplate.ContainerSpec
+			return cs != nil && strings.Contains(refusal.Error(), "image "+cs.Image+":")
+		})
+		if i < 0 {
+			return nil, refusal
+		}
+		spec, _ := json.Marshal(unverified[i].Spec) // it came from JSON
+		image, err := c.VerifyImage(c.r.Context(), spec, unverified[i].RegistryAuth)
+		if image == "" {
+			return nil, cmp.Or(err, refusal)
+		}
+		query.Add(project.QueryVerified, image)
+		unverified = slices.Delete(unverified, i, i+1)
+	}
+}
+
+// servicesOf reads a body that the leader has found well-formed.
+func (c *call) servicesOf(body []byte) []project.Service {
+	p := project.Project{Services: make([]project.Service, 1)}
+	if c.route.Kind == "skein/updates" {
+		_ = json.Unmarshal(body, &p.Services[0].Spec)
+	} else {
+		_ = json.Unmarshal(body, &p)
+	}
+	return p.Services
+}

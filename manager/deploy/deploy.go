@@ -1,0 +1,58 @@
+// Package deploy plans changes of stacks, carries them out, and gives each a verdict. A deploy is stored, and every step of it is one
+// transaction with its record: any leader can go on with it, and none repeats a step. See DESIGN.md.
+package deploy
+
+import (
+	"context"
+
+	"github.com/containerd/errdefs"
+
+	"skein/manager/api"
+	"skein/manager/api/project"
+	"skein/manager/control"
+	"skein/manager/feature"
+	"skein/manager/store"
+)
+
+type server struct {
+	feature.Env
+	control control.Config
+	// planning admits one plan at a time: each has a copy of the store.
+	planning chan struct{}
+}
+
+// New returns the feature. Plans are checked by a control server with the given configuration.
+func New(env feature.Env, cfg control.Config) feature.Feature {
+	s := &server{Env: env, control: cfg, planning: make(chan struct{}, 1)}
+	f := feature.Feature{
+		Name: "deploys",
+		Lead: func(ctx context.Context) error {
+			return feature.Each(ctx, s.Store, func(tx store.ReadTx) []string { return active.Names(tx, "") }, s.drive)
+		},
+		Routes: map[string]feature.Handler{
+			"GET /skein/stacks/{id}":           s.getStack,
+			"POST /skein/stacks/{id}/plan":     s.planProject,
+			"POST /skein/stacks/{id}/apply":    s.applyProject,
+			"POST /skein/stacks/{id}/rollback": s.rollBack,
+			"GET /skein/stacks/{id}/diff":      s.diff,
+			"POST /skein/stacks/{id}/lock":     s.lock,
+			"POST /skein/stacks/{id}/unlock":   s.unlock,
+			"GET /skein/deploys":               s.list,
+			"GET /skein/deploys/{id}":          s.get,
+			"POST /skein/deploys/{id}/cancel":  s.cancel,
+			"GET /skein/updates/{id}":          s.serviceVerdict,
+			"POST /skein/updates/{id}/plan":    s.planService,
+			project.RouteNotice:                s.notice,
+			project.RouteStored:                s.stored,
+		},
+	}
+	for pattern, handler := range f.Routes {
+		f.Routes[pattern] = func(ctx context.Context, r feature.Request) (any, error) {
+			if level := s.Store.Level(); level < api.LevelDeploys { // clients then deploy as they did without
+				return nil, api.Errorf(errdefs.ErrFailedPrecondition, "plans and deploys need feature level %d, the cluster has %d: "+api.LevelAdvice, api.LevelDeploys, level)
+			}
+			return handler(ctx, r)
+		}
+	}
+	return f
+}

@@ -1,0 +1,95 @@
+package deploy
+
+import (
+	"context"
+	"encoding/json"
+	"time"
+
+	"skein/manager/api"
+	"skein/manager/api/project"
+	"skein/manager/feature"
+	"skein/manager/store"
+)
+
+// docker stack deploy never says that it has sent everything. Its next request is expected for so long after one has begun, or has ended.
+const (
+	afterBegin = time.Minute
+	afterEnd   = 2 * time.Second
+)
+
+// notice makes a deploy of the requests of one docker stack deploy, which writes the objects itself.
+func (s *server) notice(ctx context.Context, r feature.Request) (any, error) {
+	var n project.Notice
+	if err := r.Decode(&n); err != nil {
+		return nil, err
+	}
+	options := project.Options{Key: n.Key, Supersede: true}
+	if err := checkOptions(r.Ref, options); err != nil {
+		return nil, err
+	}
+	return nil, s.update(ctx, func(tx store.WriteTx) error {
+		rec := loadLatest(tx, r.Ref)
+		if rec == nil || rec.Options.Key != n.Key || rec.State != project.Running {
+			if !n.Pending {
+				return nil
+			}
+			rec = &record{Deploy: project.Deploy{Stack: r.Ref, Source: project.FromDocker, Author: r.Author.String()}, Options: options}
+			if err := begin(tx, rec, nil, n.Confined); err != nil {
+				return err
+			}
+		}
+		now := time.Now().UTC()
+		if rec.Sending = now.Add(afterEnd); n.Pending {
+			rec.Sending = now.Add(afterBegin)
+		}
+		if svc := tx.Service(n.Service); svc != nil {
+			n.Service = svc.Name
+		}
+		if n.Service != "" && len(n.Service)+len(n.FailureAction) <= maxName && len(rec.Steps) < project.MaxObjects {
+			st := rec.include(n.Service)
+			st.Written, st.FailureAction = now, n.FailureAction
+			if svc := tx.ServiceByName(n.Service); svc != nil {
+				st.Revision = svc.Revision
+			}
+		}
+		if n.Refused {
+			rec.end(tx, project.Failed, &project.Cause{Message: "a request of docker stack deploy was refused, so it sent only a part of the stack: see its output"})
+		}
+		rec.save(tx)
+		return nil
+	})
+}
+
+// closeSending takes what docker stack deploy has written for the target of the deploy.
+func (p *pass) closeSending() {
+	target := capture(p.tx, p.Stack)
+	for _, st := range p.Steps {
+		logged := st.Action != ""
+		switch svc := p.service(st.Name); {
+		case st.Written.IsZero():
+		case svc == nil:
+			st.Action = project.Remove
+		case st.Revision == 0 && !st.Inherited:
+			st.Action = project.Create
+		case st.Revision != 0 && svc.Revision > st.Revision:
+			st.Action = project.Update
+			target.add(p.tx, atRevision(p.tx, svc, st.Revision+1)) // it may have rolled back by itself already
+		}
+		if st.Action != "" && !logged {
+			p.logStep(st, target.Services[st.Name].ID)
+		}
+	}
+	p.tx.Add(revisions.Put(p.ID, target))
+	p.Sending, p.Progress = time.Time{}, p.now
+	p.wakeAt(p.now)
+}
+
+func atRevision(tx store.ReadTx, svc *store.Service, number uint64) service {
+	found := service{ID: svc.Id, Spec: svc.Spec}
+	tx.Revisions(svc.Id, func(r *api.Revision) bool {
+		found.Spec, found.Auth = nil, r.RegistryAuth
+		_ = json.Unmarshal(r.SpecJson, &found.Spec) // the store has decoded it before
+		return r.Number > number
+	})
+	return found
+}

@@ -1,0 +1,119 @@
+package deploy
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"skein/manager/api"
+	"skein/manager/api/project"
+	"skein/manager/store"
+)
+
+// minPause lies between two looks at a deploy, so that a thousand tasks that start cost a few entries of the log.
+const minPause = 100 * time.Millisecond
+
+// drive takes a deploy to its verdict.
+func (s *server) drive(ctx context.Context, id string) error {
+	return s.follow(ctx, func() (time.Time, bool, error) {
+		wake, err := s.advance(ctx, id)
+		var over bool
+		s.Store.View(func(tx store.ReadTx) { over = active.Get(tx, id).Version == 0 })
+		return wake, over, err
+	})
+}
+
+// follow calls look after changes of the store and at the time that it returns, until it reports the end.
+func (s *server) follow(ctx context.Context, look func() (wake time.Time, over bool, _ error)) error {
+	w := s.Store.Watch(store.KindService, store.KindTask, store.KindNode, store.KindDocument)
+	defer w.Close()
+	for ctx.Err() == nil {
+		w.Take()
+		began := time.Now()
+		wake, over, err := look()
+		if over || err != nil {
+			return err
+		}
+		pause := time.After(min(max(minPause, 10*time.Since(began)), time.Second))
+		var due <-chan time.Time
+		if !wake.IsZero() {
+			due = time.After(time.Until(wake))
+		}
+		select {
+		case <-ctx.Done():
+		case <-w.C():
+		case <-due:
+		}
+		select {
+		case <-ctx.Done():
+		case <-pause:
+		}
+	}
+	return ctx.Err()
+}
+
+// advance makes and commits one pass over a deploy, and returns when the next one is due.
+func (s *server) advance(ctx context.Context, id string) (wake time.Time, err error) {
+	var refusals []error
+	var logs project.Cause
+	var started map[string]bool
+	for range maxAttempts {
+		var p *pass
+		s.Store.View(func(tx store.ReadTx) { p = decide(tx, id, started, refusals) })
+		if p == nil {
+			return time.Time{}, nil
+		}
+		if started == nil && p.starting != nil { // the dispatcher is not asked while the store is locked
+			started = s.started(p.starting)
+			continue
+		}
+		if !p.changed {
+			return p.wake, nil
+		}
+		if c := p.Cause; p.newCause && c.Task != "" { // now: the rollback may remove the task
+			if logs.Task != c.Task {
+				logs = *c
+				s.readLogs(ctx, &logs)
+			}
+			c.Logs, c.LogsError = logs.Logs, logs.LogsError
+		}
+		p.save(p.tx)
+		var results []error
+		if _, results, err = s.Store.Batch(ctx, []*api.Txn{{Changes: p.tx.changes}}); err != nil {
+			return p.wake, err
+		}
+		if err = results[0]; err == nil {
+			return p.wake, nil
+		}
+		if !s.outdated(p.tx.changes) {
+			refusals = append(refusals, err) // a port was taken or a secret removed since the plan, say
+		}
+	}
+	return time.Time{}, fmt.Errorf("deploy %s: %w", id, err)
+}
+
+// outdated reports whether an object has another version than the changes expect.
+func (s *server) outdated(changes []*api.Change) (found bool) {
+	s.Store.View(func(tx store.ReadTx) {
+		found = slices.ContainsFunc(changes, func(c *api.Change) bool {
+			e := c.GetExpect()
+			if svc := tx.Service(e.GetId()); svc != nil {
+				return svc.Meta.GetVersion() != e.Version
+			}
+			return max(tx.Document(e.GetId()).GetMeta().GetVersion(), tx.Dependency(e.GetId()).GetMeta().GetVersion()) != e.GetVersion()
+		})
+	})
+	return found
+}
+
+// started returns the tasks whose nodes have started their containers. The log learns of that only when a task is healthy.
+func (s *server) started(taskIDs []string) map[string]bool {
+	set := map[string]bool{}
+	if o := s.control.Observer(); o != nil {
+		for _, id := range taskIDs {
+			set[id] = api.TaskState(o.SoftState(id).GetState()) == api.TaskStarting
+		}
+	}
+	return set
+}

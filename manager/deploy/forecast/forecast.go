@@ -1,0 +1,157 @@
+// Package forecast says what changes would do to tasks. It runs the real orchestrator and placement on a copy of the store, in virtual time,
+// with nodes on which every task starts and stops at once.
+package forecast
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/loop"
+	"skein/manager/orchestrator"
+	"skein/manager/placement"
+	"skein/manager/store"
+)
+
+const (
+	// maxRounds bounds one forecast. A batch of a rolling update takes about four.
+	maxRounds = 50_000
+	// horizon is how far Settle looks for the next step of an update beyond its delay.
+	horizon = time.Minute
+)
+
+// ErrTooLong says that a forecast covers only the beginning of what will happen.
+var ErrTooLong = errors.New("the updates have too many steps to forecast them all: more tasks will be replaced than are listed")
+
+// Cluster is a copy of a cluster. It is for one goroutine.
+type Cluster struct {
+	*store.Store
+	// Base is the version that was copied.
+	Base uint64
+	// Preempted counts the tasks that ended to make room, by the name of their service.
+	Preempted map[string]int
+
+	now     time.Time
+	drivers []*loop.Driver
+	watcher *store.Watcher
+	rounds  int
+}
+
+// Copy copies a store, which goes on meanwhile.
+func Copy(from *store.Store, now time.Time) (*Cluster, error) {
+	var snapshot bytes.Buffer
+	if err := from.Snapshot()(&snapshot); err != nil {
+		return nil, err
+	}
+	c := &Cluster{now: now, Preempted: map[string]int{}}
+	c.Store = store.New(c)
+	if err := c.Restore(&snapshot); err != nil {
+		return nil, err
+	}
+	c.Base, c.watcher = c.Version(), c.Watch(store.KindService, store.KindTask)
+	for _, ctl := range []loop.Controller{orchestrator.New(), placement.New(), nodes{c}} {
+		c.drivers = append(c.drivers, loop.NewDriver(c.Store, ctl))
+	}
+	return c, nil
+}
+
+// Propose implements store.Proposer for the copy.
+func (c *Cluster) Propose(ctx context.Context, txns []*api.Txn) (uint64, []error, error) {
+	entry, err := c.EncodeEntry(c.now.UnixNano(), txns)
+	if err = errors.Join(err, ctx.Err()); err != nil {
+		return 0, nil, err
+	}
+	index := c.Version() + 1
+	return index, c.Apply(index, entry), nil
+}
+
+// Settle runs the cluster until the updates of the services are over or stuck.
+func (c *Cluster) Settle(ctx context.Context, serviceIDs []string) error {
+	progress := c.now
+	for ; c.rounds < maxRounds; c.rounds++ {
+		version := c.Version()
+		var next time.Time
+		for _, d := range c.drivers {
+			keys, overflow := c.watcher.Take()
+			if slices.ContainsFunc(keys, func(k store.Key) bool { return slices.Contains(serviceIDs, k.ServiceID) }) {
+				progress = c.now
+			}
+			for _, d := range c.drivers {
+				d.Mark(keys, overflow)
+			}
+			wake, err := d.Round(ctx, c.now)
+			if err != nil {
+				return err
+			}
+			if !wake.IsZero() && (next.IsZero() || wake.Before(next)) {
+				next = wake
+			}
+		}
+		switch {
+		case c.Version() != version, !next.IsZero() && !next.After(c.now):
+		case next.IsZero() || next.Sub(progress) > c.longestPause(serviceIDs):
+			return nil
+		default:
+			c.now = next
+		}
+	}
+	return ErrTooLong
+}
+
+// longestPause is how long the services' updates may stand still; 0 if there are none.
+func (c *Cluster) longestPause(serviceIDs []string) (pause time.Duration) {
+	c.View(func(tx store.ReadTx) {
+		for _, id := range serviceIDs {
+			svc := tx.Service(id)
+			if svc == nil || svc.UpdateStatus == nil || svc.UpdateStatus.Completed != 0 {
+				continue
+			}
+			for _, u := range []*swarm.UpdateConfig{{}, svc.Spec.UpdateConfig, svc.Spec.RollbackConfig} {
+				if u != nil {
+					pause = max(pause, u.Delay+horizon)
+				}
+			}
+		}
+	})
+	return pause
+}
+
+// nodes is the controller that stands for all agents.
+type nodes struct{ *Cluster }
+
+func (nodes) Name() string        { return "nodes" }
+func (nodes) Kinds() []store.Kind { return []store.Kind{store.KindTask} }
+
+func (n nodes) Step(tx store.ReadTx, dirty loop.Keys, _ time.Time) (changes loop.Changes, _ time.Time) {
+	obey := func(t store.TaskRef) bool {
+		state := min(t.Desired(), api.TaskShutdown)
+		if !t.Live() || state <= t.State() {
+			return true
+		}
+		switch svc := tx.Service(t.ServiceID()); {
+		case svc == nil:
+		case state == api.TaskRunning && svc.Job():
+			state = api.TaskComplete
+		case t.Version() > n.Base && tx.TaskExtra(t.ID()).GetReason() != "":
+			n.Preempted[svc.Name]++
+		}
+		report := &api.TaskReport{TaskId: t.ID(), NodeId: t.NodeID(), State: uint32(state)}
+		changes = append(changes, loop.Change{Txn: &api.Txn{Changes: []*api.Change{{Kind: &api.Change_ReportTask{ReportTask: report}}}}})
+		return true
+	}
+	if dirty.All {
+		tx.EachTask(obey)
+		return changes, time.Time{}
+	}
+	for _, k := range dirty.Keys {
+		if t, ok := tx.TaskRef(k.ID); ok {
+			obey(t)
+		}
+	}
+	return changes, time.Time{}
+}

@@ -1,0 +1,116 @@
+package deploy
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/moby/moby/api/types/network"
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api/project"
+	"skein/runtime/errkind"
+)
+
+// Phases of a deploy. Each begins when those before it are done.
+const (
+	phaseBefore = iota // the hooks, and what they depend on
+	phaseMain
+	phaseAfter
+	phasePrune // last: a service that is made again loses its addresses and the homes of its volumes
+)
+
+// order gives the steps their phases and conditions, and sorts them. It returns them in waves, of which each waits only for earlier ones.
+func order(rec *record, before, target revision) (waves [][]*step, _ error) {
+	setConditions(rec, before, target)
+	setPhases(rec, target)
+	left := slices.SortedFunc(slices.Values(rec.Steps), func(a, b *step) int { return cmp.Or(a.Phase-b.Phase, cmp.Compare(a.Name, b.Name)) })
+	placed := map[string]bool{}
+	for len(left) > 0 {
+		var wave, rest []*step
+		var names []string
+		for _, st := range left {
+			if st.Phase == left[0].Phase && !slices.ContainsFunc(keys(st.After), func(name string) bool { return !placed[name] }) {
+				wave = append(wave, st)
+			} else {
+				rest, names = append(rest, st), append(names, st.Name)
+			}
+		}
+		if wave == nil {
+			return nil, errkind.Invalid("services wait for each other, by depends_on, as hooks, or to take over a port: see %.500s", strings.Join(names, ", "))
+		}
+		for _, st := range wave {
+			placed[st.Name] = true
+		}
+		waves, left = append(waves, wave), rest
+	}
+	rec.Steps = slices.Concat(waves...)
+	return waves, nil
+}
+
+// setConditions has a service wait for those that it depends on, and for those that give up a port which it takes.
+func setConditions(rec *record, before, target revision) {
+	freed := map[string]string{}
+	for _, st := range rec.Steps {
+		kept := ports(target.Services[st.Name].Spec)
+		for port := range ports(before.Services[st.Name].Spec) {
+			if !kept[port] {
+				freed[port] = st.Name
+			}
+		}
+	}
+	for _, st := range rec.Steps {
+		st.After = map[string]string{}
+		for port := range ports(target.Services[st.Name].Spec) {
+			if holder := freed[port]; holder != "" {
+				st.After[holder] = written
+			}
+		}
+		for name, condition := range target.Services[st.Name].DependsOn {
+			if rec.step(name) != nil { // a rollback has no steps for jobs
+				st.After[name] = condition
+			}
+		}
+	}
+}
+
+func setPhases(rec *record, target revision) {
+	for _, st := range rec.Steps {
+		switch hook := hookOf(target.Services[st.Name].Spec); {
+		case hook == project.HookBefore:
+			st.Phase = phaseBefore
+		case hook == project.HookAfter:
+			st.Phase = phaseAfter
+		case st.Action == project.Remove && !rec.Options.Supersede: // scripts expect stack deploy --prune to have removed it on return
+			st.Phase = phasePrune
+		default:
+			st.Phase = phaseMain
+		}
+	}
+	var bringForward func(*step)
+	bringForward = func(st *step) {
+		for name := range st.After {
+			if other := rec.step(name); other.Phase > st.Phase && other.Phase != phaseAfter {
+				other.Phase = st.Phase
+				bringForward(other)
+			}
+		}
+	}
+	for _, st := range rec.Steps {
+		bringForward(st)
+	}
+}
+
+func ports(spec *swarm.ServiceSpec) map[string]bool {
+	set := map[string]bool{}
+	if spec == nil || spec.EndpointSpec == nil {
+		return set
+	}
+	for _, p := range spec.EndpointSpec.Ports {
+		if p.PublishedPort != 0 {
+			set[fmt.Sprint(p.PublishedPort, cmp.Or(p.Protocol, network.TCP))] = true
+		}
+	}
+	return set
+}

@@ -1,0 +1,160 @@
+package deploy
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/moby/moby/api/types/network"
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/project"
+	"skein/manager/secrets"
+	"skein/manager/store"
+	"skein/runtime/errkind"
+)
+
+// keep commits the recorded changes to the copy, and keeps them for the start of the deploy.
+func (p *planner) keep(ctx context.Context) error {
+	_, err := p.cluster.Update(ctx, func(tx store.WriteTx) error {
+		for _, c := range p.writes.changes {
+			if tx.Add(c); c.GetExpect().GetVersion() <= p.cluster.Base { // later versions are the copy's own
+				p.prepare = append(p.prepare, c)
+			}
+		}
+		return nil
+	})
+	return err
+}
+
+func (p *planner) write(ctx context.Context, f func(store.WriteTx) error) error {
+	if _, err := p.writes.Update(ctx, f); err != nil {
+		return err
+	}
+	return p.keep(ctx)
+}
+
+func (p *planner) note(kind, name, action string, fields []project.Field) {
+	p.plan.Changes = append(p.plan.Changes, project.Change{Kind: kind, Name: name, Action: action, Fields: fields})
+	p.rec.log("%s %s %s", verbs[action], kind, name)
+}
+
+func (p *planner) foreign(kind, name string) error {
+	return errkind.Conflict("%s %s already exists, and is not part of stack %s: choose another name, or declare it external", kind, name, p.stack)
+}
+
+func (p *planner) planNetworks(ctx context.Context) error {
+	for _, want := range p.Networks {
+		var have *store.Network
+		p.cluster.View(func(tx store.ReadTx) { have = tx.NetworkByName(want.Name) })
+		switch {
+		case have == nil:
+			created, err := p.control.CreateNetwork(ctx, &api.CreateRequest{SpecJson: encode(want)})
+			if err == nil {
+				err = p.keep(ctx)
+			}
+			if err != nil {
+				return about(kindNetwork, want.Name, err)
+			}
+			p.warn(created.Warnings...)
+			p.note(kindNetwork, want.Name, project.Create, nil)
+		case have.Labels[api.StackLabel] != p.stack:
+			return p.foreign(kindNetwork, want.Name)
+		default:
+			for _, f := range fields(settings(requestOf(have)), settings(want)) {
+				p.warn(fmt.Sprintf("network %s keeps its %s: a network cannot be changed; give the new one another name", want.Name, f.Path))
+			}
+		}
+	}
+	return nil
+}
+
+// settings leaves out what has only one possible value, however it is spelt.
+func settings(n network.CreateRequest) network.CreateRequest {
+	n.Driver, n.Scope = "", ""
+	return n
+}
+
+func (p *planner) planData(ctx context.Context) error {
+	if p.earlier != nil {
+		return p.planVersions(ctx)
+	}
+	for i, list := range [][]swarm.SecretSpec{p.Secrets, p.Configs} {
+		kind := []string{store.KindSecret, store.KindConfig}[i]
+		for _, want := range list {
+			if err := p.planContent(ctx, kind, want); err != nil {
+				return about(kind, want.Name, err)
+			}
+		}
+	}
+	return nil
+}
+
+// findData looks a secret or config up by its name alone.
+func (p *planner) findData(kind, name string) (found *store.Dependency) {
+	p.cluster.View(func(tx store.ReadTx) {
+		if d, err := tx.FindDependency(kind, name); err == nil && d.Name == name {
+			found = d
+		}
+	})
+	return found
+}
+
+func (p *planner) planContent(ctx context.Context, kind string, want swarm.SecretSpec) error {
+	have := p.findData(kind, want.Name)
+	if have == nil {
+		if _, err := p.control.CreateDependency(ctx, &api.DependencyRequest{Kind: kind, SpecJson: encode(want)}); err != nil {
+			return err
+		}
+		p.note(kind, want.Name, project.Create, nil)
+		return p.keep(ctx)
+	}
+	content, same := want.Data, len(want.Data) == 0 || bytes.Equal(want.Data, have.Data)
+	own, ours := p.before.Data[have.Id]
+	if !ours && (p.Checked != "" || !same) { // as with docker stack deploy, an admin's stack takes over an equal one
+		return p.foreign(kind, want.Name)
+	}
+	want.Data = nil
+	changed := fields(specOf(have), want)
+	if changed != nil {
+		if _, err := p.control.UpdateDependency(ctx, &api.DependencyRequest{Kind: kind, Ref: have.Id, Version: have.Meta.GetVersion(), SpecJson: encode(want)}); err != nil {
+			return err
+		}
+		if err := p.keep(ctx); err != nil {
+			return err
+		}
+	}
+	if !same {
+		err := p.write(ctx, func(tx store.WriteTx) error {
+			version, err := secrets.Put(tx, have.Id, content, p.rec.Author, time.Now())
+			changed = append(changed, fields(own, data{kind, own.Name, version})...)
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	if changed != nil {
+		p.note(kind, want.Name, project.Update, changed)
+	}
+	return nil
+}
+
+// planVersions returns secrets and configs to the versions of the earlier revision.
+func (p *planner) planVersions(ctx context.Context) error {
+	for _, id := range keys(p.earlier.Data) {
+		switch want, have := p.earlier.Data[id], p.before.Data[id]; {
+		case have == want:
+		case have.Name != "":
+			if err := p.write(ctx, func(tx store.WriteTx) error { return secrets.Return(tx, id, want.Version) }); err != nil {
+				return about(want.Kind, want.Name, err)
+			}
+			p.note(want.Kind, want.Name, project.Update, fields(have, want))
+		case p.findData(want.Kind, want.Name) != nil:
+			p.warn(fmt.Sprintf("%s %s was replaced since that revision: it keeps its content", want.Kind, want.Name))
+		}
+	}
+	return nil
+}

@@ -1,0 +1,141 @@
+package deploy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/containerd/errdefs"
+
+	"skein/manager/api"
+	"skein/manager/api/project"
+	"skein/manager/store"
+	"skein/runtime/errkind"
+)
+
+const (
+	// By the name of the stack.
+	stacks    store.Collection[stack]    = "stacks"
+	fallbacks store.Collection[revision] = "stack-fallbacks" // what the newest deploy returns to if it fails
+
+	// By the id of the deploy.
+	records   store.Collection[record]   = "deploys"
+	revisions store.Collection[revision] = "deploy-revisions"
+	active    store.Collection[struct{}] = "deploys-active"
+)
+
+type stack struct {
+	Revisions []uint64      // those that are kept, ascending
+	Lock      *project.Lock `json:",omitempty"`
+	Notify    []string      `json:",omitempty"`
+}
+
+func (s stack) latest() uint64 {
+	if len(s.Revisions) == 0 {
+		return 0
+	}
+	return s.Revisions[len(s.Revisions)-1]
+}
+
+// record is a deploy with all that the next leader needs to go on with it.
+type record struct {
+	project.Deploy
+	Options  project.Options
+	Steps    []*step   // each after those that it waits for
+	Progress time.Time // when a service last got further
+	// Sending is until when more requests of docker stack deploy are expected.
+	Sending time.Time `json:",omitzero"`
+	// Cancelled names who did.
+	Cancelled string `json:",omitempty"`
+}
+
+// written is a condition of steps beside those of projects: the other service has its new spec.
+const written = "written"
+
+// step is what a deploy does with one service.
+type step struct {
+	project.Progress
+	Phase    int
+	After    map[string]string `json:",omitempty"` // conditions by the name of the service
+	Base     string            `json:",omitempty"` // digest of the spec that the plan saw
+	Revision uint64            `json:",omitempty"` // of the service before docker stack deploy wrote it
+	Written  time.Time         `json:",omitzero"`
+	Most     int               `json:",omitempty"` // the highest Ready so far
+	Patient  bool              `json:",omitempty"` // see verdict.Status
+	// Inherited: an earlier deploy that failed has changed the service, and a rollback takes that back too.
+	Inherited bool `json:",omitempty"`
+	// FailureAction is what the user said; stored specs have a default there.
+	FailureAction string `json:",omitempty"`
+}
+
+func (r *record) step(name string) *step {
+	if i := slices.IndexFunc(r.Steps, func(s *step) bool { return s.Name == name }); i >= 0 {
+		return r.Steps[i]
+	}
+	return nil
+}
+
+// include returns the step of a service, a new one if there is none.
+func (r *record) include(name string) *step {
+	if r.step(name) == nil {
+		r.Steps = append(r.Steps, &step{Progress: project.Progress{Name: name, State: project.Waiting}, Phase: phaseMain})
+	}
+	return r.step(name)
+}
+
+func (r *record) log(format string, args ...any) {
+	r.Events = append(r.Events, project.Event{Time: time.Now().UTC(), Message: fmt.Sprintf(format, args...)})
+}
+
+// shown is the record as clients see it.
+func (r *record) shown() project.Deploy {
+	d := r.Deploy
+	for _, s := range r.Steps {
+		d.Services = append(d.Services, s.Progress)
+	}
+	return d
+}
+
+// save writes the record, if it is still as it was read.
+func (r *record) save(tx store.WriteTx) {
+	tx.Add(records.Expect(r.ID, r.Version))
+	tx.Add(records.Put(r.ID, *r))
+}
+
+// load returns a record; nil if there is none.
+func load(tx store.ReadTx, id string) *record {
+	doc := records.Get(tx, id)
+	if doc.Value.Version = doc.Version; doc.Version == 0 {
+		return nil
+	}
+	return &doc.Value
+}
+
+func loadLatest(tx store.ReadTx, name string) *record {
+	return load(tx, project.ID(name, stacks.Get(tx, name).Value.latest()))
+}
+
+func noDeploy(id string) error {
+	return errkind.NotFound("deploy %.200q not found: \"skein stack history NAME\" lists those that are kept", id)
+}
+
+func expectService(svc *store.Service) *api.Change {
+	return &api.Change{Kind: &api.Change_Expect{Expect: &api.Expect{Kind: "service", Id: svc.Id, Version: svc.Meta.GetVersion()}}}
+}
+
+// maxAttempts bounds how often a transaction is made again because what it read has changed.
+const maxAttempts = 20
+
+// update is Store.Update that tries again after a conflict in the store. Errors of f are final.
+func (s *server) update(ctx context.Context, f func(store.WriteTx) error) (err error) {
+	for range maxAttempts {
+		var own error
+		_, err = s.Store.Update(ctx, func(tx store.WriteTx) error { own = f(tx); return own })
+		if own != nil || !errors.Is(err, errdefs.ErrConflict) {
+			break
+		}
+	}
+	return err
+}

@@ -1,0 +1,124 @@
+package deploy
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"skein/manager/api/project"
+	"skein/manager/feature"
+	"skein/manager/store"
+	"skein/runtime/errkind"
+)
+
+const (
+	maxWait   = 20 * time.Second // of a request for news
+	maxListed = 1000
+)
+
+func (s *server) list(_ context.Context, r feature.Request) (any, error) {
+	list, names := []project.Deploy{}, []string{r.Query.Get("stack")}
+	if names[0] == "" {
+		s.Store.View(func(tx store.ReadTx) { names = stacks.Names(tx, "") })
+	}
+	for _, name := range names {
+		s.Store.View(func(tx store.ReadTx) {
+			for _, rec := range history(tx, name) {
+				list = append(list, rec.summary())
+			}
+		})
+	}
+	if len(names) > 1 {
+		slices.SortStableFunc(list, func(a, b project.Deploy) int { return b.Started.Compare(a.Started) })
+	}
+	return list[:min(len(list), maxListed)], nil
+}
+
+func (s *server) get(ctx context.Context, r feature.Request) (any, error) {
+	after, err := number(r, "after")
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, maxWait)
+	defer cancel()
+	var rec *record
+	_ = feature.Await(ctx, s.Store, func(tx store.ReadTx) bool { // no news is an answer too
+		rec = load(tx, r.Ref)
+		return rec == nil || rec.Version > after || rec.State.Done()
+	}, store.KindDocument)
+	if rec == nil {
+		return nil, noDeploy(r.Ref)
+	}
+	return rec.shown(), nil
+}
+
+func (s *server) cancel(ctx context.Context, r feature.Request) (any, error) {
+	err := s.update(ctx, func(tx store.WriteTx) error {
+		rec := load(tx, r.Ref)
+		if rec == nil {
+			return noDeploy(r.Ref)
+		}
+		if rec.State.Done() {
+			return errkind.Conflict("deploy %s is over: %s", rec.ID, rec.State)
+		}
+		rec.Cancelled = cmp.Or(r.Author.String(), "a client")
+		rec.save(tx)
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return s.get(ctx, feature.Request{Ref: r.Ref})
+}
+
+func (s *server) getStack(_ context.Context, r feature.Request) (any, error) {
+	out := project.Stack{Stack: r.Ref}
+	s.Store.View(func(tx store.ReadTx) {
+		st := stacks.Get(tx, r.Ref).Value
+		if out.Lock = st.Lock; st.latest() != 0 {
+			out.Latest = project.ID(r.Ref, st.latest())
+		}
+	})
+	return out, nil
+}
+
+func errLocked(name string, l *project.Lock) error {
+	return errkind.Conflict("stack %s is locked by %s since %s: %q: \"skein stack unlock %s\" allows deploys again", name, l.Author, l.Time.Format(time.RFC3339), l.Message, name)
+}
+
+func (s *server) lock(ctx context.Context, r feature.Request) (any, error) {
+	var l project.Lock
+	if err := r.Decode(&l); err != nil {
+		return nil, err
+	}
+	if err := checkOptions(r.Ref, project.Options{Message: l.Message}); err != nil {
+		return nil, err
+	}
+	l.Author, l.Time = r.Author.String(), time.Now().UTC()
+	return s.setLock(ctx, r, &l)
+}
+
+func (s *server) unlock(ctx context.Context, r feature.Request) (any, error) {
+	return s.setLock(ctx, r, nil)
+}
+
+func (s *server) setLock(ctx context.Context, r feature.Request, l *project.Lock) (any, error) {
+	err := s.update(ctx, func(tx store.WriteTx) error {
+		doc := stacks.Get(tx, r.Ref)
+		switch {
+		case doc.Version == 0 && len(capture(tx, r.Ref).Services) == 0:
+			return errkind.NotFound("stack %.200q not found", r.Ref)
+		case l != nil && doc.Value.Lock != nil:
+			return errLocked(r.Ref, doc.Value.Lock)
+		}
+		doc.Value.Lock = l
+		tx.Add(stacks.Expect(r.Ref, doc.Version))
+		tx.Add(stacks.Put(r.Ref, doc.Value))
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return s.getStack(ctx, r)
+}

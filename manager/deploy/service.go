@@ -1,0 +1,77 @@
+package deploy
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/project"
+	"skein/manager/deploy/verdict"
+	"skein/manager/feature"
+	"skein/manager/store"
+	"skein/runtime/errkind"
+)
+
+// planService answers what an update of one service would do.
+func (s *server) planService(ctx context.Context, r feature.Request) (_ any, err error) {
+	var spec swarm.ServiceSpec
+	if err := r.Decode(&spec); err != nil {
+		return nil, err
+	}
+	var svc *store.Service
+	if s.Store.View(func(tx store.ReadTx) { svc, err = tx.FindService(r.Ref) }); err != nil {
+		return nil, err
+	}
+	if spec.Name = cmp.Or(spec.Name, svc.Name); spec.Name != svc.Name {
+		return nil, errkind.Invalid("service %s cannot be renamed", svc.Name)
+	}
+	return s.showPlan(ctx, &request{
+		Project: project.Project{Services: []project.Service{{Spec: spec}}, RunJobs: true},
+		stack:   svc.Spec.Labels[api.StackLabel], author: r.Author, verified: r.Query[project.QueryVerified], single: true,
+	})
+}
+
+// serviceVerdict answers how the newest update of one service stands. It is read from the service and its tasks; nothing is stored.
+func (s *server) serviceVerdict(ctx context.Context, r feature.Request) (any, error) {
+	var since time.Time
+	if text := r.Query.Get("since"); text != "" && since.UnmarshalText([]byte(text)) != nil {
+		return nil, errkind.Invalid("invalid value for \"since\": want a time such as 2006-01-02T15:04:05.999999999Z")
+	}
+	wait, cancel := context.WithTimeout(ctx, maxWait)
+	defer cancel()
+	var v project.Verdict
+	err := s.follow(wait, func() (wake time.Time, over bool, err error) {
+		s.Store.View(func(tx store.ReadTx) {
+			var svc *store.Service
+			if svc, err = tx.FindService(r.Ref); err == nil {
+				status := verdict.Of(tx, svc, since.Add(time.Nanosecond), time.Now())
+				v, wake = verdictOf(status), status.Wake
+			}
+		})
+		return wake, v.State.Done() || !r.Query.Has("wait"), err
+	})
+	if err != nil && wait.Err() == nil {
+		return nil, err
+	}
+	if v.Cause != nil {
+		s.readLogs(ctx, v.Cause)
+	}
+	return v, ctx.Err()
+}
+
+func verdictOf(s verdict.Status) project.Verdict {
+	switch {
+	case s.Failure != nil:
+		return project.Verdict{State: project.Failed, Cause: s.Failure}
+	case s.Returned != nil && s.Done:
+		return project.Verdict{State: project.RolledBack, Cause: s.Returned}
+	case s.Returned != nil:
+		return project.Verdict{State: project.RollingBack, Cause: s.Returned}
+	case s.Done:
+		return project.Verdict{State: project.Succeeded}
+	}
+	return project.Verdict{State: project.Running}
+}

@@ -1,0 +1,121 @@
+// Package webhook posts JSON to URLs of users. A message is stored in the transaction that it reports, so it survives the leader, and is
+// delivered at least once unless its receiver stays away. One URL gets its messages in order.
+package webhook
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/containerd/errdefs"
+
+	"skein/manager/api"
+	"skein/manager/decision"
+	"skein/manager/feature"
+	"skein/manager/outbound"
+	"skein/manager/store"
+)
+
+const (
+	// outbox names a message RECEIVER/ID, where ids begin with the time.
+	outbox store.Collection[Message] = "webhooks"
+
+	// DeliveryHeader has the same value in each attempt at a message.
+	DeliveryHeader = "X-Skein-Delivery"
+
+	giveUpAfter = 10 * time.Minute // it also bounds the outbox
+	maxPause    = time.Minute
+)
+
+// Message is one request.
+type Message struct {
+	URL  string
+	Body json.RawMessage
+	Time time.Time
+	// Object and Stack say what it is about, for the decision that reports a lost message.
+	Object, Stack string
+}
+
+// Enqueue is the change that has a message delivered.
+func Enqueue(m Message) *api.Change {
+	return outbox.Put(fmt.Sprintf("%.8x/%019d-%.6x", sha256.Sum256([]byte(m.URL)), m.Time.UnixNano(), sha256.Sum256(m.Body)), m)
+}
+
+// New returns the feature that delivers messages.
+func New(env feature.Env) feature.Feature {
+	return feature.Feature{Name: "webhooks", Lead: sender{env.Store, outbound.Client(env.Store)}.lead}
+}
+
+type sender struct {
+	store  *store.Store
+	client *http.Client
+}
+
+func (s sender) lead(ctx context.Context) error {
+	return feature.Each(ctx, s.store, oldestOfEachReceiver, s.deliver)
+}
+
+func oldestOfEachReceiver(tx store.ReadTx) (names []string) {
+	last := ""
+	for _, name := range outbox.Names(tx, "") {
+		if receiver, _, _ := strings.Cut(name, "/"); receiver != last {
+			names, last = append(names, name), receiver
+		}
+	}
+	return names
+}
+
+func (s sender) deliver(ctx context.Context, name string) error {
+	var m Message
+	s.store.View(func(tx store.ReadTx) { m = outbox.Get(tx, name).Value })
+	_, id, _ := strings.Cut(name, "/")
+	again, failure := s.post(ctx, id, m)
+	for pause := time.Second; again && time.Since(m.Time) < giveUpAfter; pause = min(2*pause, maxPause) {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(pause):
+		}
+		again, failure = s.post(ctx, id, m)
+	}
+	_, err := s.store.Update(ctx, func(tx store.WriteTx) error {
+		tx.Add(outbox.Delete(name))
+		if failure != nil {
+			tx.Add(decision.Record(api.Decision{Time: time.Now(), Action: "drop-webhook", Object: m.Object, Stack: m.Stack, Reason: failure.Error()}))
+		}
+		return ctx.Err()
+	})
+	return err
+}
+
+// post makes one attempt. Its error names only the host: the rest of a URL is often a token.
+func (s sender) post(ctx context.Context, id string, m Message) (again bool, _ error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, m.URL, bytes.NewReader(m.Body))
+	if err != nil {
+		return false, errors.New("invalid URL")
+	}
+	req.Header.Set("Content-Type", "application/json")
+	req.Header.Set(DeliveryHeader, id)
+	resp, err := s.client.Do(req)
+	if failure := (*url.Error)(nil); errors.As(err, &failure) {
+		err = failure.Err
+	}
+	if err != nil {
+		return !errdefs.IsPermissionDenied(err), fmt.Errorf("post to %s: %w", req.URL.Host, err)
+	}
+	resp.Body.Close()
+	switch code := resp.StatusCode; {
+	case code >= http.StatusMultipleChoices:
+		return code >= http.StatusInternalServerError || code == http.StatusTooManyRequests, fmt.Errorf("%s answered with status %d", req.URL.Host, code)
+	case resp.Request.Method != http.MethodPost:
+		return false, fmt.Errorf("%s redirected the request in a way that drops its body: use the final URL", req.URL.Host)
+	}
+	return false, nil
+}
