@@ -93,6 +93,7 @@ type Mesh struct {
 	Ports []PublishedPort
 	// Leaving were backends and take no new clients; flows to them go on. Lost ones are on nodes that the managers call down.
 	Leaving, Lost []Backend
+	Targets       []Target
 }
 
 // PublishedPort is one port that answers on every node (or, Local, on this node only: host mode).

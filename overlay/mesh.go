@@ -168,6 +168,7 @@ func (m *mesh) addFurther(routes map[link.RouteKey]link.Route) {
 	}
 	add(m.cfg.Mesh.Leaving)
 	add(m.cfg.Mesh.Lost)
+	add(m.cfg.Mesh.targetBackends())
 }
 
 func (m *mesh) readPeers() (err error) {
@@ -330,6 +331,7 @@ func (m *mesh) fillPortsOf(t *meshTable, v6 bool, live map[netip.Addr]bool) {
 			want[key] = share{backends, func(i int) string { return nft.MeshSlotKey(proto, p.Published, i) }}
 		}
 	}
+	m.addTargets(current, v6)
 	t.dealer.update(want)
 	t.Set("published").Replace(published)
 	for k, a := range t.targets { // see meshTable.targets

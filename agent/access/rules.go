@@ -64,6 +64,7 @@ var rules = map[string]rule{
 	"POST /skein/deploys/{id}/cancel":  {allow: onDeploy(api.UserDeploy)},
 	"GET /skein/updates/{id}":          {allow: reads("service")},
 	"POST /skein/updates/{id}/plan":    {allow: planService},
+	"GET /skein/routes":                {anyUser, showByStack},
 
 	"GET /tasks":           {anyUser, showTask},
 	"GET /tasks/{id}":      {reads("task"), showTask},

@@ -43,6 +43,7 @@ func (q *request) checkSpec(spec *swarm.ServiceSpec, stack string) error {
 	c.add(q.checkLabels(stack, spec.Labels))
 	c.add(q.checkLabels(stack, cs.Labels))
 	c.networks(task.Networks)
+	c.routes()
 	c.files(cs)
 	c.privileges(cs)
 	c.hostResources(task)

@@ -122,7 +122,7 @@ func (i *intent) stopWantedLocked() bool {
 
 // inRotationLocked reports whether the task may have had clients.
 func (i *intent) inRotationLocked() bool {
-	return i.at == api.TaskRunning && (len(i.a.Attachments) > 0 || len(i.a.Ports) > 0)
+	return i.at == api.TaskRunning && (len(i.a.Attachments) > 0 || len(i.a.Ports) > 0 || i.a.Routed)
 }
 
 func (i *intent) inRotation() bool {

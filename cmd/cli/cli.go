@@ -21,6 +21,7 @@ import (
 	"github.com/docker/cli/cli/version"
 	"github.com/spf13/cobra"
 
+	"skein/cmd/cli/routes"
 	"skein/cmd/cli/secrets"
 )
 
@@ -97,6 +98,7 @@ func New(ver string, extra ...*cobra.Command) *cobra.Command {
 	}
 	if c := child(root, "service"); c != nil {
 		c.AddCommand(append(canaryCommands(a.daemon()), a.historyCommand())...)
+		routes.AddFlags(child(c, "create"), child(c, "update"), docker)
 		a.addRollbackTo(child(c, "rollback"))
 	}
 	for _, cmd := range append(a.ownCommands(), extra...) {

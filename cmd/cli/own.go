@@ -8,6 +8,7 @@ import (
 	"skein/cmd/cli/cluster"
 	"skein/cmd/cli/cron"
 	"skein/cmd/cli/daemon"
+	"skein/cmd/cli/routes"
 	"skein/cmd/cli/scaling"
 )
 
@@ -21,6 +22,7 @@ func (a *app) ownCommands() []*cobra.Command {
 		rebalanceCommand(a.daemon()),
 		a.registryCommand(),
 		scaling.Command(a.daemon()),
+		routes.Command(a.daemon()),
 		a.tokenCommand(),
 		a.userCommand(),
 	)

@@ -20,6 +20,7 @@ import (
 	"skein/agent/gateway"
 	"skein/agent/identity"
 	"skein/agent/imageshare"
+	"skein/agent/proxy"
 	"skein/agent/statefile"
 	"skein/manager/api"
 	"skein/manager/keyring"
@@ -50,6 +51,7 @@ type membership struct {
 
 	registry *nodeRegistry
 	gateway  *gateway.Gateway
+	proxy    *proxy.Proxy
 
 	op     sync.Mutex       // serialises init, join, leave, unlock, changes of the role
 	closed bool             // under op: the daemon ends
@@ -424,6 +426,7 @@ func (m *membership) clean(ctx context.Context, n *clusterNode, note string) err
 		n.stop()
 	}
 	m.set(nil, errors.New("this node is leaving its cluster"), "")
+	m.proxy.Leave(ctx)
 	err := errors.Join(m.removeTasks(ctx), m.eng.Networks.LeaveNetworks(ctx))
 	if err == nil {
 		if err = m.network.Leave(ctx); err != nil {

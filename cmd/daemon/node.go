@@ -25,6 +25,7 @@ import (
 	"skein/agent/identity"
 	"skein/agent/imageshare"
 	"skein/agent/liveness"
+	"skein/agent/proxy"
 	"skein/agent/transport"
 	"skein/agent/unattended"
 	"skein/agent/unreachable"
@@ -108,7 +109,7 @@ func startNode(m *membership, id *identity.Identity, s settings, found *founding
 		packets.Close()
 		return nil, err
 	}
-	n.run(live)
+	n.run(live, m.proxy)
 	if err := n.awaitManager(found); err != nil {
 		n.stop()
 		return nil, err
@@ -140,7 +141,7 @@ func (n *clusterNode) build(m *membership) error {
 	api.RegisterAgentServer(n.server, imagePuller{srv, m.store})
 	usagepb.RegisterUsageServer(n.server, taskusage.New(m.eng))
 	n.guard = unreachable.New(unreachable.Config{
-		Network: m.eng.Networks, Led: func() bool { return n.agent.Status().Connected }, Silent: func(ctx context.Context, nodes []uint32) (out []uint32, err error) {
+		Network: m.proxy, Led: func() bool { return n.agent.Status().Connected }, Silent: func(ctx context.Context, nodes []uint32) (out []uint32, err error) {
 			blocked, err := overlay.BlockedPaths(ctx, m.network, nodes...)
 			for _, b := range blocked {
 				out = append(out, b.Peer.Index)
@@ -261,7 +262,7 @@ func (n *clusterNode) managers() []string {
 }
 
 // run starts the parts; stop ends them.
-func (n *clusterNode) run(live *liveness.Liveness) {
+func (n *clusterNode) run(live *liveness.Liveness, routes *proxy.Proxy) {
 	ctx, cancel := context.WithCancel(context.Background())
 	n.cancel, n.group = cancel, &errgroup.Group{}
 	part := func(name string, f func(context.Context) error) {
@@ -290,6 +291,7 @@ func (n *clusterNode) run(live *liveness.Liveness) {
 	part("images", func(ctx context.Context) error { return n.images.Serve(ctx, n.mux.Images()) })
 	part("reports of images", n.images.Run)
 	part("relayed API requests", n.serveRelayed)
+	part("routes", func(ctx context.Context) error { return routes.Follow(ctx, n.id.NodeID(), n.dialAnyManager) })
 	part("registry", n.serveRegistry)
 	part("copies of pushed images", n.keepCopies)
 	part("credentials", func(ctx context.Context) error { return n.keepCredentials(ctx, live) })

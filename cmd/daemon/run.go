@@ -22,6 +22,7 @@ import (
 	"skein/agent/engine/tasks"
 	nodeimages "skein/agent/images"
 	"skein/agent/imageshare"
+	"skein/agent/proxy"
 	"skein/agent/workerpull"
 	"skein/manager/api"
 	"skein/overlay"
@@ -97,6 +98,7 @@ func Run(ctx context.Context, cfg Config, version string) error {
 	}
 	defer builder.Close() // before the image store
 	member := newMembership(cfg, eng, sup, network, log)
+	member.proxy = proxy.New(proxy.Config{Network: eng.Networks, Store: sup, HostInfo: member.hostInfo, Logger: log.With("component", "proxy")})
 	own.join(member)
 	eng.Attachments.SetCluster(member)
 	auth := &taskAuth{member}
@@ -151,6 +153,7 @@ func serve(ctx context.Context, cfg Config, log *slog.Logger, sup runtime.Superv
 	})
 	g.Go(func() error {
 		<-ctx.Done()
+		member.proxy.Close() // first: while its last requests end, the node keeps its lease
 		member.stop()
 		return nil
 	})

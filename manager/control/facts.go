@@ -6,6 +6,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/control/hostcheck"
+	"skein/manager/control/routecheck"
 	"skein/manager/dispatcher"
 	"skein/manager/store"
 )
@@ -23,9 +24,10 @@ func (s *Server) facts(ctx context.Context, fresh bool) []dispatcher.NodeFacts {
 	return all
 }
 
-// portFacts are what nodes say when ports are to be published.
-func (s *Server) portFacts(ctx context.Context, ports []swarm.PortConfig) []dispatcher.NodeFacts {
-	if len(ports) == 0 {
+// portFacts are what nodes say when ports are to be published, or opened for routes.
+func (s *Server) portFacts(ctx context.Context, spec *swarm.ServiceSpec, ports []swarm.PortConfig) []dispatcher.NodeFacts {
+	var opens bool
+	if s.cfg.Store.View(func(tx store.ReadTx) { opens = routecheck.First(tx, spec) }); len(ports) == 0 && !opens {
 		return nil
 	}
 	return s.facts(ctx, true)

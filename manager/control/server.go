@@ -18,6 +18,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/ca"
 	"skein/manager/cloudauth"
+	"skein/manager/control/routecheck"
 	"skein/manager/dispatcher"
 	"skein/manager/store"
 )
@@ -113,8 +114,11 @@ func (s *Server) write(ctx context.Context, f func(store.WriteTx) error) error {
 	if err := s.cfg.Managers.Linearize(ctx); err != nil {
 		return api.NotDone(err)
 	}
-	_, err := s.cfg.Store.Update(ctx, f)
-	return err
+	for {
+		if _, err := s.cfg.Store.Update(ctx, f); !routecheck.Overtaken(err) || ctx.Err() != nil {
+			return err
+		}
+	}
 }
 
 func (s *Server) observer() Observer {

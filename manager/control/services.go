@@ -14,6 +14,7 @@ import (
 	"skein/manager/api/load"
 	"skein/manager/autoscale/adjusted"
 	"skein/manager/control/hostcheck"
+	"skein/manager/control/routecheck"
 	"skein/manager/images"
 	"skein/manager/secrets"
 	"skein/manager/store"
@@ -31,8 +32,8 @@ func (s *Server) CreateService(ctx context.Context, r *api.CreateRequest) (*api.
 	}
 	named := spec.Name != ""
 	rec := &api.ServiceRecord{Id: api.NewID(), RegistryAuth: auth}
-	facts := s.portFacts(ctx, hostcheck.NewPorts(spec, nil))
-	var warnings, idle []string
+	facts := s.portFacts(ctx, spec, hostcheck.NewPorts(spec, nil))
+	var warnings, idle, ofRoutes []string
 	err = s.write(ctx, func(tx store.WriteTx) error {
 		if !named {
 			spec.Name = freeName(tx)
@@ -49,9 +50,6 @@ func (s *Server) CreateService(ctx context.Context, r *api.CreateRequest) (*api.
 		if err := secrets.Resolve(tx, spec, nil); err != nil {
 			return err
 		}
-		if err := hostcheck.Ports(tx, rec, spec, nil, facts); err != nil {
-			return err
-		}
 		if warnings, err = pinImage(tx, spec, nil, r.CheckedImage); err != nil {
 			return err
 		}
@@ -66,6 +64,12 @@ func (s *Server) CreateService(ctx context.Context, r *api.CreateRequest) (*api.
 		if rec.SpecJson, err = encode(spec); err != nil {
 			return err
 		}
+		if ofRoutes, err = routecheck.Service(tx, rec, nil, facts); err != nil {
+			return err
+		}
+		if err := hostcheck.Ports(tx, rec, spec, nil, facts); err != nil {
+			return err
+		}
 		rec.Author = author(ctx)
 		tx.Add(expect("service", rec.Id, 0))
 		tx.Add(&api.Change{Kind: &api.Change_PutService{PutService: rec}})
@@ -75,7 +79,7 @@ func (s *Server) CreateService(ctx context.Context, r *api.CreateRequest) (*api.
 		return nil, err
 	}
 	s.log.Info("service created", "service", rec.Id, "name", spec.Name)
-	return &api.Created{Id: rec.Id, Warnings: warnings}, nil
+	return &api.Created{Id: rec.Id, Warnings: append(warnings, ofRoutes...)}, nil
 }
 
 // pinImage has all tasks run the image that its name means in the cluster now, and refuses one that the cluster's policy does not allow. It says
@@ -148,9 +152,9 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateRequest) (*api.
 	if err != nil {
 		return nil, err
 	}
-	facts := s.portFacts(ctx, s.addedPorts(r.Ref, spec))
+	facts := s.portFacts(ctx, spec, s.addedPorts(r.Ref, spec))
 	var name string
-	var warnings, idle []string
+	var warnings, idle, ofRoutes []string
 	err = s.write(ctx, func(tx store.WriteTx) error {
 		old, err := tx.FindService(r.Ref)
 		if err != nil {
@@ -183,6 +187,9 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateRequest) (*api.
 		if err != nil {
 			return err
 		}
+		if ofRoutes, err = routecheck.Service(tx, rec, old, facts); err != nil {
+			return err
+		}
 		if err := hostcheck.Ports(tx, rec, spec, old, facts); err != nil {
 			return err
 		}
@@ -200,7 +207,7 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateRequest) (*api.
 		return nil, err
 	}
 	s.log.Info("service updated", "name", name, "rollback", r.Rollback != "")
-	return &api.Updated{Warnings: warnings}, nil
+	return &api.Updated{Warnings: append(warnings, ofRoutes...)}, nil
 }
 
 // mayKeep refuses credentials that a manager of an older version would drop.

@@ -35,7 +35,7 @@ func (d *Dispatcher) drainTimeoutFor(tx store.ReadTx, t *store.Task, e *taskEntr
 	if own := drainTimeoutOf(labels); own != 0 {
 		return own
 	}
-	if d.drainTimeout == 0 && succeeded(tx, t) && !d.served(tx, t.ServiceID) {
+	if d.drainTimeout == 0 && !e.routed && succeeded(tx, t) && !d.served(tx, t.ServiceID) { // proxies hold new requests meanwhile
 		return -1 // to wait for clients that are there would only keep the others out
 	}
 	return d.drainTimeout

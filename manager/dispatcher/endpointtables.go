@@ -24,6 +24,7 @@ type spread struct {
 	tables      map[string]*table
 	nodes       map[uint32]*api.NodeEndpoint
 	services    map[string]map[string]*api.ServiceEndpoint // service → table → record
+	routes      map[string]routed                          // by service
 	stopping    map[string]struct{}                        // tasks whose drain is not settled
 	resubscribe map[*node]struct{}                         // nodes whose needed tables may have changed
 	reassign    []*node                                    // nodes with changed assignments, in their turn
@@ -33,7 +34,7 @@ type spread struct {
 func newSpread() *spread {
 	s := &spread{
 		tables: map[string]*table{}, nodes: map[uint32]*api.NodeEndpoint{}, services: map[string]map[string]*api.ServiceEndpoint{},
-		stopping: map[string]struct{}{}, resubscribe: map[*node]struct{}{},
+		stopping: map[string]struct{}{}, resubscribe: map[*node]struct{}{}, routes: map[string]routed{},
 	}
 	s.tables[api.MeshTable] = newTable(api.MeshTable)
 	return s
@@ -160,7 +161,7 @@ func (s *spread) removeNode(index uint32) {
 
 // setService brings a service's records in the tables up to date; it tells whether its tasks' endpoints have to be looked at.
 func (s *spread) setService(id string, svc *store.Service) bool {
-	old, now := s.services[id], serviceRecords(svc)
+	old, now := s.services[id], serviceRecords(svc, s.routes[id].json)
 	for table := range old {
 		if t := s.tables[table]; t != nil && now[table] == nil {
 			delete(t.services, id)
@@ -183,8 +184,8 @@ func (s *spread) setService(id string, svc *store.Service) bool {
 	return !maps.EqualFunc(old, now, func(a, b *api.ServiceEndpoint) bool { return proto.Equal(a, b) })
 }
 
-// serviceRecords are a service's records by table: names and VIP on each network, published ports on the mesh.
-func serviceRecords(svc *store.Service) map[string]*api.ServiceEndpoint {
+// serviceRecords are a service's records by table: names and VIP on each network, published ports and routes on the mesh.
+func serviceRecords(svc *store.Service, routes []byte) map[string]*api.ServiceEndpoint {
 	out := map[string]*api.ServiceEndpoint{}
 	if svc == nil {
 		return out
@@ -201,8 +202,8 @@ func serviceRecords(svc *store.Service) map[string]*api.ServiceEndpoint {
 		}
 		e.Vip4, e.Vip6 = v.Addr4, v.Addr6
 	}
-	if len(svc.Ports) > 0 {
-		out[api.MeshTable] = &api.ServiceEndpoint{ServiceId: svc.Id, Name: svc.Name, Ports: svc.Ports}
+	if len(svc.Ports)+len(routes) > 0 {
+		out[api.MeshTable] = &api.ServiceEndpoint{ServiceId: svc.Id, Name: svc.Name, Ports: svc.Ports, RoutesJson: routes}
 	}
 	return out
 }
@@ -270,6 +271,9 @@ func (d *Dispatcher) endpoint(tx store.ReadTx, t *store.Task, table string) *api
 	if table == api.MeshTable {
 		e.Addr4, e.Addr6 = plain(t.Gateway4), plain(t.Gateway6)
 		e.HostPorts = t.HostPorts
+		if ports := d.spread.routes[t.ServiceID].ports[t.Revision]; ports != nil && n.rec.FeatureLevel >= api.LevelDeploys { // older nodes let no proxy in
+			e.RoutePorts, e.Revision = ports, t.Revision
+		}
 		return e
 	}
 	svc := tx.Service(t.ServiceID)

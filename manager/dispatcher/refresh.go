@@ -27,7 +27,11 @@ func (x *dirty) mark(kind store.Kind, id string) {
 func (x *dirty) add(keys []store.Key, overflow bool) {
 	x.all = x.all || overflow
 	for _, k := range keys {
-		x.mark(k.Kind, k.ID)
+		if k.Kind != store.KindDocument {
+			x.mark(k.Kind, k.ID)
+		} else if service, ok := splits.Name(k); ok {
+			x.mark(store.KindService, service)
+		}
 	}
 }
 
@@ -84,6 +88,7 @@ type taskEntry struct {
 	saidDrain  bool
 
 	mesh     bool
+	routed   bool // proxies send it requests, or did
 	stopping bool // wanted no more, or about to be ended by its node, and live
 	drained  bool // every node with a say acknowledged it out of rotation
 	queued   bool // in the node's changed
@@ -157,7 +162,7 @@ func (d *Dispatcher) refresh(tx store.ReadTx, x *dirty) (managers bool) {
 		}
 	}
 	for _, id := range x.keys[store.KindService] {
-		if d.spread.setService(id, tx.Service(id)) {
+		if rerouted := d.spread.setRoutes(tx, id); d.spread.setService(id, tx.Service(id)) || rerouted {
 			for _, t := range tx.TasksByService(id) {
 				x.mark(store.KindTask, t.ID)
 			}
@@ -197,7 +202,7 @@ func (d *Dispatcher) refreshNode(tx store.ReadTx, id string, x *dirty) (managers
 	old := n.rec
 	n.rec = rec
 	d.spread.setNode(rec)
-	if (old.Status.GetState() == nodeDown) != (rec.Status.GetState() == nodeDown) {
+	if (old.Status.GetState() == nodeDown) != (rec.Status.GetState() == nodeDown) || old.FeatureLevel != rec.FeatureLevel {
 		d.markTasks(tx, id, x)
 	}
 	if n.session != nil {
@@ -250,7 +255,7 @@ func (d *Dispatcher) refreshTask(tx store.ReadTx, id string) {
 		d.drop(e, id)
 		*e = now
 	default:
-		e.nets, e.mesh, e.stopping, e.drained = now.nets, now.mesh, now.stopping, e.drained && now.stopping
+		e.nets, e.mesh, e.routed, e.stopping, e.drained = now.nets, now.mesh, now.routed, now.stopping, e.drained && now.stopping
 		if now.template != nil || e.sent == nil {
 			e.template = now.template
 		}
@@ -309,7 +314,8 @@ func (d *Dispatcher) entryOf(tx store.ReadTx, t *store.Task) (e taskEntry, ok bo
 	}
 	svc, before := tx.Service(t.ServiceID), d.tasks[t.ID]
 	published := svc == nil || len(svc.Ports) > 0 || (before != nil && before.mesh) // of what is published no more clients are still there
-	e.mesh = published && (t.Gateway4.IsValid() || t.Gateway6.IsValid())
+	e.routed = d.spread.routes[t.ServiceID].json != nil || before != nil && before.routed
+	e.mesh = (published || e.routed) && (t.Gateway4.IsValid() || t.Gateway6.IsValid())
 	return e, true
 }
 

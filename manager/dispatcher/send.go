@@ -432,7 +432,7 @@ func (d *Dispatcher) assignment(tx store.ReadTx, t *store.Task, e *taskEntry) *a
 	if t.State.Terminal() || e.template == nil {
 		return a
 	}
-	a.Templated = true
+	a.Templated, a.Routed = true, e.routed
 	if e.stopping {
 		a.DrainTimeout = d.drainTimeoutFor(tx, t, e)
 	}

@@ -12,6 +12,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/remotelog"
 	"skein/manager/api/rotation"
+	"skein/manager/api/route"
 	"skein/manager/api/runflags"
 	"skein/manager/api/stackvolume"
 	"skein/manager/store"
@@ -21,7 +22,7 @@ import (
 // needing adds the version that a revision's tasks ask of a node. What agents learn to do for tasks belongs here: one of an older version ignores a
 // part of a spec that it does not know, a limit as well as a secret, or refuses the task.
 func (p *Placement) needing(view store.ReadTx, spec *swarm.ServiceSpec, req *scheduler.Requirements) *scheduler.Requirements {
-	if slices.ContainsFunc(rotation.References(spec), rotation.Reference.InPlace) {
+	if slices.ContainsFunc(rotation.References(spec), rotation.Reference.InPlace) || len(route.Of(spec.Labels)) > 0 {
 		r := *req
 		r.Version = api.LevelDeploys
 		return &r

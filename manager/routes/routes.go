@@ -50,7 +50,10 @@ func New(env feature.Env) *Proxies { return &Proxies{env: env, held: make(chan s
 
 // Feature joins them to the manager.
 func (p *Proxies) Feature() feature.Feature {
-	return feature.Feature{Name: "routes", Lead: p.lead, Services: map[*grpc.ServiceDesc]any{&api.Routes_ServiceDesc: p}}
+	return feature.Feature{
+		Name: "routes", Lead: p.lead, Services: map[*grpc.ServiceDesc]any{&api.Routes_ServiceDesc: p},
+		Routes: map[string]feature.Handler{"GET /skein/routes": p.list},
+	}
 }
 
 func (p *Proxies) lead(ctx context.Context) error {

@@ -31,7 +31,7 @@ var (
 	// A stack owns the names that begin with "STACK_": with underscores, one role's names could be among another's.
 	validRole  = regexp.MustCompile(`^(admin|(deploy|read)(:[a-zA-Z0-9][a-zA-Z0-9.-]{0,62})?)$`)
 	grantKinds = []string{
-		"cap", "config", "device", "host-port", "label", "log-driver", "network", "path", "path-ro", "secret", "security", "subnet", "sysctl",
+		"cap", "config", "device", "host-port", "label", "log-driver", "network", "path", "path-ro", "route", "secret", "security", "subnet", "sysctl",
 		"ulimit", "volume", "volume-driver",
 	}
 )

@@ -78,6 +78,9 @@ func meshConfig(t agent.Table, self uint32) overlay.Mesh {
 	for _, id := range slices.Sorted(maps.Keys(t.Endpoints)) {
 		ep := t.Endpoints[id]
 		b := overlay.Backend{EndpointID: ep.TaskId, Node: ep.NodeIndex, Addr4: Addr(ep.Addr4), Addr6: Addr(ep.Addr6)}
+		for _, port := range ep.RoutePorts {
+			m.Targets = append(m.Targets, overlay.Target{Backend: b, Port: uint16(port)})
+		}
 		switch overlay.EndpointState(ep.State) {
 		case overlay.Ready:
 			backends[ep.ServiceId] = append(backends[ep.ServiceId], b)

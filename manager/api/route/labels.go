@@ -1,6 +1,7 @@
 package route
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/docker/go-units"
+	"github.com/moby/moby/api/types/swarm"
 )
 
 // Label lists addresses (HOST[:PORT][/PATH]) with commas. Label.N is one address, Label.N.OPTION an option of that route, and
@@ -38,11 +40,24 @@ func Of(labels map[string]string) []Route {
 	return routes
 }
 
+// OfSpec is Of with a port in each route: its own, else the target of the only port that the service publishes, else 80.
+func OfSpec(spec *swarm.ServiceSpec) []Route {
+	port := uint16(HTTPPort)
+	if e := spec.EndpointSpec; e != nil && len(e.Ports) == 1 {
+		port = uint16(e.Ports[0].TargetPort)
+	}
+	routes := Of(spec.Labels)
+	for i := range routes {
+		routes[i].Port = cmp.Or(routes[i].Port, port)
+	}
+	return routes
+}
+
 // Parse reads the routes in a service's labels: first those of the list, then the numbered ones. The error names the label.
 func Parse(labels map[string]string) ([]Route, error) {
 	var keys []string
 	for key := range labels {
-		if IsLabel(key) && key != Label {
+		if IsLabel(key) && key != Label && key != Label+".host" {
 			keys = append(keys, key)
 		}
 	}
@@ -56,7 +71,7 @@ func Parse(labels map[string]string) ([]Route, error) {
 			return nil, labelError(labels, key, err)
 		}
 	}
-	list := strings.FieldsFunc(labels[Label], func(r rune) bool { return r == ',' })
+	list := strings.FieldsFunc(labels[Label]+","+labels[Label+".host"], func(r rune) bool { return r == ',' })
 	if n := len(list) + len(numbered); n > MaxRoutes {
 		return nil, fmt.Errorf("label %s: %d routes, a service may have %d", Label, n, MaxRoutes)
 	}
@@ -64,7 +79,7 @@ func Parse(labels map[string]string) ([]Route, error) {
 	for _, address := range list {
 		r := common
 		if err := r.setAddress(address); err != nil {
-			return nil, labelError(labels, Label, err)
+			return nil, fmt.Errorf("label %s=%.100q: %w", Label, address, err)
 		}
 		routes = append(routes, r)
 	}
@@ -80,9 +95,6 @@ func Parse(labels map[string]string) ([]Route, error) {
 			return nil, fmt.Errorf("label %s: the route has no host: add %s.%d.host", numbered[n][0], Label, n)
 		}
 		routes = append(routes, r)
-	}
-	if len(routes) == 0 && common.Host != "" {
-		routes = append(routes, common)
 	}
 	if err := checkTogether(routes); err != nil {
 		return nil, fmt.Errorf("label %s: %w", Label, err)
@@ -111,7 +123,7 @@ func labelError(labels map[string]string, key string, err error) error {
 func checkTogether(routes []Route) error {
 	pages := 0
 	for i, r := range routes {
-		if slices.ContainsFunc(routes[:i], func(o Route) bool { return o.Host == r.Host && o.Path == r.Path }) {
+		if slices.ContainsFunc(routes[:i], r.Same) {
 			return fmt.Errorf("route %s is given twice", r)
 		}
 		pages += len(r.MaintenancePage)

@@ -26,7 +26,7 @@ const (
 type Route struct {
 	Host            string // lower case; "*.example.com" stands for one label more
 	Path            string // "/", or whole segments without a slash at the end
-	Port            uint16 `json:",omitempty"` // of the tasks; 0: see PortOr
+	Port            uint16 `json:",omitempty"` // of the tasks; 0: see OfSpec
 	HTTPS           string
 	H2C             bool           `json:",omitempty"` // tasks get all requests by HTTP/2, not only those of gRPC
 	StripPath       bool           `json:",omitempty"`
@@ -44,16 +44,8 @@ type Route struct {
 // String returns the host with the path.
 func (r Route) String() string { return r.Host + strings.TrimSuffix(r.Path, "/") }
 
-// PortOr returns the tasks' port: the route's own, else the only one among the service's TCP target ports, else 80.
-func (r Route) PortOr(targets []uint16) uint16 {
-	switch {
-	case r.Port != 0:
-		return r.Port
-	case len(targets) == 1:
-		return targets[0]
-	}
-	return HTTPPort
-}
+// Same reports whether both routes are for the same requests.
+func (r Route) Same(o Route) bool { return r.Host == o.Host && r.Path == o.Path }
 
 // Wildcard returns the name with a star that covers a host.
 func Wildcard(host string) string {
@@ -63,8 +55,9 @@ func Wildcard(host string) string {
 
 // Service is what the mesh table says of a service with routes.
 type Service struct {
-	Routes []Route
-	Split  *Split `json:",omitempty"`
+	Routes  []Route
+	Created int64  // unix nanos: of two services with the same route, the older one gets the requests
+	Split   *Split `json:",omitempty"`
 }
 
 // Split gives the tasks of some revisions together a share of the requests, and all other tasks the rest. A side without a ready task

@@ -1,0 +1,12 @@
+package access
+
+import "skein/manager/api/route"
+
+// routes lets a stack take any free host, like any free port. A wildcard needs a grant: it takes a whole domain from the other stacks.
+func (c *specCheck) routes() {
+	for _, r := range route.Of(c.spec.Labels) {
+		if r.Host == route.Wildcard(r.Host) {
+			c.need("route", r.Host)
+		}
+	}
+}

@@ -1,0 +1,150 @@
+package proxy
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/netip"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// States of an endpoint in the mesh table.
+const (
+	stateReady    = "ready"
+	stateDraining = "draining"
+)
+
+const (
+	dialTimeout = 2 * time.Second // a lost SYN is sent once more
+	// backendIdle is below the shortest time for which common servers keep a connection (gunicorn: 2 s). A POST that meets the
+	// server's close could not be repeated.
+	backendIdle    = 1500 * time.Millisecond
+	maxIdle        = 1024            // connections to one task
+	failingFor     = 2 * time.Second // others are preferred to a task that took no connection
+	lostSilence    = 2 * time.Second // ends a connection to a task that is gone, or whose node is down
+	maxHeaderBytes = 64 << 10
+)
+
+// errConnect marks failures after which the task has seen nothing of the request.
+var errConnect = errors.New("connect to the task")
+
+type backendKey struct {
+	task     string
+	addr     netip.AddrPort
+	revision uint64
+	timeout  time.Duration
+}
+
+// backend is a port of a task, with the connections to it.
+type backend struct {
+	backendKey
+	host, cookie string
+	since        time.Time
+	http1, http2 *http.Transport
+
+	reached  atomic.Bool               // it has taken a connection
+	failedAt atomic.Pointer[time.Time] // nil: it took the last one
+	retired  atomic.Bool               // it is out of rotation
+	conns    sync.Map                  // *net.TCPConn
+}
+
+func newBackend(key backendKey) *backend {
+	sum := sha256.Sum256([]byte(key.task))
+	b := &backend{backendKey: key, host: key.addr.String(), cookie: hex.EncodeToString(sum[:8]), since: time.Now()}
+	transport := func(h2c bool) *http.Transport {
+		var protocols http.Protocols
+		protocols.SetHTTP1(!h2c)
+		protocols.SetUnencryptedHTTP2(h2c)
+		return &http.Transport{
+			DialContext: b.dial, Protocols: &protocols, DisableCompression: true, MaxIdleConnsPerHost: maxIdle, IdleConnTimeout: backendIdle,
+			ResponseHeaderTimeout: key.timeout, MaxResponseHeaderBytes: maxHeaderBytes,
+		}
+	}
+	b.http1, b.http2 = transport(false), transport(true)
+	return b
+}
+
+func (b *backend) dial(ctx context.Context, _, _ string) (net.Conn, error) {
+	dialer := net.Dialer{Timeout: dialTimeout}
+	c, err := dialer.DialTCP(ctx, "tcp", netip.AddrPort{}, b.addr)
+	if err != nil {
+		b.failedAt.Store(new(time.Now()))
+		return nil, fmt.Errorf("%w: %w", errConnect, err)
+	}
+	b.reached.Store(true)
+	b.failedAt.Store(nil)
+	b.conns.Store(c, nil)
+	return &watchedConn{TCPConn: c, closed: func() { b.conns.Delete(c) }}, nil
+}
+
+func (b *backend) failing() bool {
+	at := b.failedAt.Load()
+	return at != nil && time.Since(*at) < failingFor
+}
+
+// starting reports whether the task is younger than age and has not opened its port yet. Without a health check it is ready before that.
+func (b *backend) starting(age time.Duration) bool {
+	return !b.reached.Load() && time.Since(b.since) < age
+}
+
+// follow acts on the task's state in a new table, which may not use this backend any more.
+func (b *backend) follow(state string, used bool) {
+	b.retired.Store(state != stateReady || !used)
+	b.release()
+	if state == stateReady || state == stateDraining {
+		return
+	}
+	// A node that is called down may only lack its daemon. The kernel finds out, and fails the requests if nobody is there.
+	for key := range b.conns.Range {
+		c := key.(*net.TCPConn)
+		_ = c.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true, Idle: time.Second, Interval: time.Second}) // fails if closed meanwhile
+		_ = setUserTimeout(c, lostSilence)
+	}
+}
+
+// release is called after each request. A task that is to stop waits for its last connection.
+func (b *backend) release() {
+	if b.retired.Load() {
+		b.http1.CloseIdleConnections()
+		b.http2.CloseIdleConnections()
+	}
+}
+
+// watchedConn reports each Close.
+type watchedConn struct {
+	*net.TCPConn
+	closed func()
+}
+
+// Close closes the connection.
+func (c *watchedConn) Close() error {
+	c.closed()
+	return c.TCPConn.Close()
+}
+
+// setUserTimeout has the kernel end a connection whose peer takes nothing for so long.
+func setUserTimeout(c syscall.Conn, d time.Duration) error {
+	return withFD(c, func(fd int) error {
+		return unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(d.Milliseconds()))
+	})
+}
+
+func withFD(c syscall.Conn, f func(fd int) error) error {
+	raw, err := c.SyscallConn()
+	if err != nil {
+		return err
+	}
+	if closed := raw.Control(func(fd uintptr) { err = f(int(fd)) }); closed != nil {
+		return closed
+	}
+	return err
+}

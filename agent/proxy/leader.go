@@ -1,0 +1,103 @@
+package proxy
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"math/rand/v2"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	"google.golang.org/grpc"
+
+	"skein/manager/api"
+	"skein/manager/api/route"
+)
+
+const (
+	reportWait  = 3 * time.Second        // a manager that takes longer is given up for another
+	reportGap   = 100 * time.Millisecond // between two reports, whatever clients do
+	redialPause = 500 * time.Millisecond // up to twice as much
+)
+
+var errNoRoutes = errors.New("the last route is gone")
+
+// Follow gets certificates from the leader and reports to it while routes exist, until ctx is done. dial connects to any manager.
+func (p *Proxy) Follow(ctx context.Context, nodeID string, dial func(context.Context) (*grpc.ClientConn, error)) error {
+	for ctx.Err() == nil {
+		t := p.table.Load()
+		if !t.active() {
+			await(ctx, t.replaced)
+			continue
+		}
+		conn, err := dial(ctx)
+		if err == nil {
+			leader := api.NewRoutesClient(conn)
+			g, ctx := errgroup.WithContext(ctx)
+			g.Go(func() error { return p.followCertificates(ctx, leader, nodeID) })
+			g.Go(func() error { return p.report(ctx, leader, nodeID) })
+			g.Go(func() error { await(ctx, t.emptied); return errNoRoutes })
+			err = g.Wait()
+			conn.Close()
+		}
+		p.cfg.Logger.Debug("not following the leader", "err", err) // the agent warns of managers that are away
+		await(ctx, time.After(redialPause+rand.N(redialPause)))
+	}
+	return ctx.Err()
+}
+
+func await[T any](ctx context.Context, c <-chan T) {
+	select {
+	case <-c:
+	case <-ctx.Done():
+	}
+}
+
+func (p *Proxy) followCertificates(ctx context.Context, leader api.RoutesClient, nodeID string) error {
+	for {
+		changes, err := leader.FollowCertificates(ctx, &api.CertificateVersions{NodeId: nodeID, Versions: p.certs.versions()})
+		if err != nil {
+			return err
+		}
+		p.certs.apply(ctx, changes)
+	}
+}
+
+// report sends each count at most once: those of a report that fails are lost.
+func (p *Proxy) report(ctx context.Context, leader api.RoutesClient, nodeID string) error {
+	var sent time.Time
+	for due := true; ; {
+		r := route.Report{Services: map[string]route.ServiceReport{}, Problems: p.ports.problems()}
+		for id, s := range p.table.Load().services {
+			if counts, busy := s.traffic.take(); busy {
+				r.Services[id] = counts
+			}
+		}
+		if due || len(r.Services) > 0 || time.Since(sent) >= route.ReportIdle {
+			if err := send(ctx, leader, nodeID, r); err != nil {
+				return err
+			}
+			sent = time.Now()
+			await(ctx, time.After(reportGap))
+		}
+		due = len(r.Services) > 0 // the leader must hear that they have ended
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-p.news:
+			due = true
+		case <-time.After(route.ReportBusy - reportGap):
+		}
+	}
+}
+
+func send(ctx context.Context, leader api.RoutesClient, nodeID string, r route.Report) error {
+	b, err := json.Marshal(r)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, reportWait)
+	defer cancel()
+	_, err = leader.ReportProxy(ctx, &api.ProxyReport{NodeId: nodeID, Json: b})
+	return err
+}

@@ -1,0 +1,88 @@
+// Package proxy answers HTTP and HTTPS on this node for all routes of the cluster, and passes requests to tasks on any node.
+//
+// Routes and tasks come from the mesh table, so the proxy works without a leader, and a task that is to stop gets no request once the
+// table is acknowledged. While no route exists it has no socket and no timer. DESIGN.md has the reasons.
+package proxy
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+
+	"skein/agent"
+	"skein/manager/api"
+)
+
+// FDStore keeps descriptors while there is no daemon (runtime.Supervisor).
+type FDStore interface {
+	StoreFD(ctx context.Context, name string, fd int) error
+	LoadFDs(ctx context.Context, prefix string) (map[string]int, error)
+	ReleaseFD(ctx context.Context, name string) error
+}
+
+// Config of a Proxy. All members are needed.
+type Config struct {
+	Network  agent.Network // gets each table first: it makes the way to the tasks
+	Store    FDStore
+	HostInfo func(context.Context) (*api.NodeFacts, error) // says who has which port
+	Logger   *slog.Logger
+}
+
+// Proxy is a node's reverse proxy. It lives as long as the daemon, whatever the node's role.
+type Proxy struct {
+	cfg   Config
+	table atomic.Pointer[table]
+	certs *certificates
+	ports *ports
+	news  chan struct{} // capacity 1: the leader should get a report at once
+	open  atomic.Int64  // requests
+	mu    sync.Mutex    // orders changes of the table
+}
+
+// New returns a proxy without routes.
+func New(cfg Config) *Proxy {
+	p := &Proxy{cfg: cfg, news: make(chan struct{}, 1), certs: newCertificates(cfg.Store, cfg.Logger)}
+	p.table.Store(&table{replaced: make(chan struct{})})
+	p.ports = newPorts(cfg, p, p.certs.tlsConfig(), p.reportSoon)
+	return p
+}
+
+// SetTables implements agent.Network. When it returns, no request is given to a task that the tables have out of rotation.
+func (p *Proxy) SetTables(ctx context.Context, t agent.Tables) map[string]error {
+	errs := p.cfg.Network.SetTables(ctx, t)
+	p.set(ctx, t.Mesh)
+	return errs
+}
+
+// Leave drops routes, ports and certificates: the node is in no cluster any more.
+func (p *Proxy) Leave(ctx context.Context) { p.set(ctx, agent.Table{}) }
+
+// Close lets open requests end, for a few seconds. New connections wait for the next daemon.
+func (p *Proxy) Close() { p.ports.close() }
+
+func (p *Proxy) set(ctx context.Context, mesh agent.Table) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	old := p.table.Load()
+	t := old.next(mesh, p.cfg.Logger)
+	if t.emptied = old.emptied; !old.active() {
+		t.emptied = make(chan struct{})
+	} else if !t.active() {
+		close(t.emptied)
+	}
+	p.certs.use(ctx, t.active())
+	p.table.Store(t)
+	close(old.replaced)
+	for key, b := range old.backends {
+		b.follow(mesh.Endpoints[key.task].GetState(), t.backends[key] != nil)
+	}
+	p.ports.set(ctx, t.active(), mesh.Services)
+}
+
+func (p *Proxy) reportSoon() {
+	select {
+	case p.news <- struct{}{}:
+	default:
+	}
+}

@@ -1,0 +1,98 @@
+package proxy
+
+import (
+	"cmp"
+	"io"
+	"net/http"
+	"strings"
+	"time"
+
+	"skein/manager/api/route"
+)
+
+const (
+	challengePath   = "/.well-known/acme-challenge/"
+	maintenancePage = "<!doctype html>\n<title>Maintenance</title>\n<h1>Down for maintenance</h1>\n<p>Please try again in a few minutes.</p>\n"
+)
+
+// ServeHTTP answers a request from the outside.
+func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if p.ports.closing.Load() {
+		w.Header().Set("Connection", "close")
+	}
+	if r.ContentLength != 0 && r.ProtoMajor == 1 { // the server reads what is left of a body before it answers
+		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(clientIdle))
+	}
+	host, _, _ := strings.Cut(r.Host, ":")
+	host = canonical(host)
+	if token, ok := strings.CutPrefix(r.URL.Path, challengePath); ok {
+		if answer := p.certs.index.Load().answers[challengeKey{host, token}]; answer != "" {
+			_, _ = io.WriteString(w, answer)
+			return
+		}
+	}
+	to := p.table.Load().find(host, r.URL.Path)
+	if to == nil {
+		http.Error(w, "no route for this host and path", http.StatusNotFound)
+		return
+	}
+	x := &exchange{response: response{ResponseWriter: w}, proxy: p, in: r, host: host, to: to, client: clientOf(r, to.TrustedProxies)}
+	if to.Log {
+		defer x.log(time.Now())
+	}
+	x.serve()
+}
+
+// serve answers what needs no task, and forwards the rest.
+func (x *exchange) serve() {
+	p, w, r, to := x.proxy, &x.response, x.in, x.to
+	open := p.open.Add(1)
+	defer p.open.Add(-1)
+	switch {
+	case r.Method == http.MethodConnect || r.URL.Opaque != "" || hasDotSegment(r.URL.Path):
+		http.Error(w, "want a request for a path without . and .. in it", http.StatusBadRequest)
+	case !x.client.https && (to.HTTPS == route.HTTPSAlways || to.HTTPS == route.HTTPSAuto && p.ports.https.Load() && p.certs.find(x.host) != nil):
+		http.Redirect(w, r, "https://"+x.host+r.URL.RequestURI(), http.StatusPermanentRedirect)
+	case to.Maintenance:
+		w.Header().Set("Content-Type", "text/html; charset=utf-8")
+		w.Header().Set("Cache-Control", "no-store")
+		w.Header().Set("Retry-After", "60")
+		w.WriteHeader(http.StatusServiceUnavailable)
+		_, _ = io.WriteString(w, cmp.Or(to.MaintenancePage, maintenancePage))
+	case to.MaxBody > 0 && r.ContentLength > to.MaxBody:
+		x.fail(w, r, errBodySize)
+	case open > 2*int64(p.ports.maxConns):
+		x.fail(w, r, errBusy)
+	default:
+		x.forward()
+	}
+}
+
+// log writes the access log. It leaves out the query, which often has tokens.
+func (x *exchange) log(began time.Time) {
+	const maxText = 512
+	short := func(s string) string { return s[:min(len(s), maxText)] }
+	attrs := []any{
+		"service", x.to.service.record.Name, "client", x.client.addr, "method", short(x.in.Method), "host", short(x.host), "path", short(x.in.URL.EscapedPath()),
+		"proto", x.in.Proto, "status", x.response.status, "bytes", x.response.bytes, "duration", time.Since(began), "agent", short(x.in.UserAgent()),
+	}
+	if x.backend != nil {
+		attrs = append(attrs, "task", x.backend.task)
+	}
+	if x.err != nil {
+		attrs = append(attrs, "err", short(x.err.Error()))
+	}
+	x.proxy.cfg.Logger.Info("request", attrs...)
+}
+
+func canonical(host string) string { return strings.ToLower(strings.TrimSuffix(host, ".")) }
+
+// hasDotSegment reports whether a task might resolve the path to one outside its route.
+func hasDotSegment(path string) bool {
+	for segment := range strings.FieldsFuncSeq(path, func(r rune) bool { return r == '/' || r == '\\' }) {
+		if name, _, _ := strings.Cut(segment, ";"); name == "." || name == ".." {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,182 @@
+package proxy
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"log/slog"
+	"math/rand/v2"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"skein/agent"
+	"skein/manager/api"
+	"skein/manager/api/route"
+)
+
+// table is one version of the routes and their tasks. It does not change.
+type table struct {
+	hosts    map[string][]*target // the longest path first
+	services map[string]*service
+	backends map[backendKey]*backend // also those that drain
+	replaced chan struct{}           // closed when there is a newer one
+	emptied  chan struct{}           // closed when a later one has no route
+}
+
+// service is a decoded record of the mesh table.
+type service struct {
+	route.Service
+	record  *api.ServiceEndpoint
+	traffic *traffic // passed on from table to table
+	targets []*target
+}
+
+// target is a route with its ready tasks.
+type target struct {
+	route.Route
+	service      *service
+	rest, canary pool // canary: those that the service's split names
+	sticky       map[string]*backend
+}
+
+// pool hands out backends in turn.
+type pool struct {
+	backends []*backend
+	turn     atomic.Uint32
+}
+
+func (t *table) active() bool { return len(t.services) > 0 }
+
+// next builds the table that follows t. Counters and connections to tasks are carried over.
+func (t *table) next(mesh agent.Table, log *slog.Logger) *table {
+	n := &table{hosts: map[string][]*target{}, services: map[string]*service{}, backends: map[backendKey]*backend{}, replaced: make(chan struct{})}
+	for id, rec := range mesh.Services {
+		if len(rec.RoutesJson) == 0 {
+			continue
+		}
+		if err := n.addService(rec, t.services[id]); err != nil {
+			log.Error("the routes of a service cannot be read", "service", rec.Name, "err", err)
+		}
+	}
+	if !n.active() {
+		return n
+	}
+	for _, e := range mesh.Endpoints {
+		n.addEndpoint(e, t)
+	}
+	for _, targets := range n.hosts {
+		slices.SortFunc(targets, func(a, b *target) int {
+			return cmp.Or(len(b.Path)-len(a.Path), cmp.Compare(a.service.Created, b.service.Created), cmp.Compare(a.service.record.ServiceId, b.service.record.ServiceId))
+		})
+	}
+	return n
+}
+
+func (t *table) addService(rec *api.ServiceEndpoint, old *service) error {
+	if old == nil {
+		old = &service{traffic: &traffic{}}
+	}
+	s := &service{record: rec, traffic: old.traffic}
+	if bytes.Equal(old.record.GetRoutesJson(), rec.RoutesJson) {
+		s.Service = old.Service
+	} else if err := json.Unmarshal(rec.RoutesJson, &s.Service); err != nil {
+		return err
+	}
+	for _, r := range s.Routes {
+		to := &target{Route: r, service: s, sticky: map[string]*backend{}}
+		s.targets, t.hosts[r.Host] = append(s.targets, to), append(t.hosts[r.Host], to)
+	}
+	t.services[rec.ServiceId] = s
+	return nil
+}
+
+func (t *table) addEndpoint(e *api.TaskEndpoint, old *table) {
+	s := t.services[e.ServiceId]
+	if s == nil || len(e.RoutePorts) != len(s.targets) {
+		return
+	}
+	addr, err := netip.ParseAddr(e.Addr4)
+	if err != nil {
+		return
+	}
+	for i, to := range s.targets {
+		key := backendKey{e.TaskId, netip.AddrPortFrom(addr, uint16(e.RoutePorts[i])), e.Revision, to.Timeout}
+		b := cmp.Or(t.backends[key], old.backends[key])
+		if e.State == stateReady {
+			if b == nil {
+				b = newBackend(key)
+			}
+			to.add(b)
+		}
+		if b != nil {
+			t.backends[key] = b
+		}
+	}
+}
+
+// find returns the route with the longest path of the host, else of the wildcard above it; nil if there is none.
+func (t *table) find(host, path string) *target {
+	if to := covering(t.hosts[host], path); to != nil {
+		return to
+	}
+	return covering(t.hosts[route.Wildcard(host)], path)
+}
+
+func covering(targets []*target, path string) *target {
+	for _, to := range targets {
+		if rest, ok := strings.CutPrefix(path, to.Path); to.Path == "/" || ok && (rest == "" || rest[0] == '/') {
+			return to
+		}
+	}
+	return nil
+}
+
+func (to *target) add(b *backend) {
+	p := to.poolOf(b)
+	p.backends = append(p.backends, b)
+	if to.Sticky {
+		to.sticky[b.cookie] = b
+	}
+}
+
+func (to *target) poolOf(b *backend) *pool {
+	if split := to.service.Split; split != nil && slices.Contains(split.Revisions, b.revision) {
+		return &to.canary
+	}
+	return &to.rest
+}
+
+// pick chooses a task that was not tried; nil if there is none. cookie is that of a sticky session.
+func (to *target) pick(cookie string, tried []*backend) *backend {
+	first, second, strict := &to.rest, &to.canary, false
+	if split := to.service.Split; split != nil {
+		if rand.IntN(100) < split.Percent {
+			first, second = second, first
+		}
+		strict = (split.Percent <= 0 || split.Percent >= 100) && len(first.backends) > 0
+	}
+	if b := to.sticky[cookie]; b != nil && !slices.Contains(tried, b) && (!strict || to.poolOf(b) == first) {
+		return b
+	}
+	if b := first.pick(tried); b != nil || strict {
+		return b
+	}
+	return second.pick(tried)
+}
+
+// pick prefers a backend that has not failed lately.
+func (p *pool) pick(tried []*backend) (failing *backend) {
+	turn := p.turn.Add(1)
+	for i := range uint32(len(p.backends)) {
+		switch b := p.backends[(turn+i)%uint32(len(p.backends))]; {
+		case slices.Contains(tried, b):
+		case b.failing():
+			failing = b
+		default:
+			return b
+		}
+	}
+	return failing
+}

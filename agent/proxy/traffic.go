@@ -1,0 +1,61 @@
+package proxy
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"skein/manager/api/route"
+)
+
+// traffic counts a service's requests on this node between two reports.
+type traffic struct {
+	inFlight, held atomic.Int64
+
+	mu        sync.Mutex
+	revisions map[uint64]*route.Counters
+}
+
+func (t *traffic) count(revision uint64, latency time.Duration, failed bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	c := t.of(revision)
+	c.Requests++
+	c.Latency.Observe(latency)
+	if failed {
+		c.Errors++
+	}
+}
+
+// countLateError is for a request that was counted as a success when its header came.
+func (t *traffic) countLateError(revision uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.of(revision).Errors++
+}
+
+func (t *traffic) of(revision uint64) *route.Counters {
+	if t.revisions == nil {
+		t.revisions = map[uint64]*route.Counters{}
+	}
+	if t.revisions[revision] == nil {
+		t.revisions[revision] = &route.Counters{}
+	}
+	return t.revisions[revision]
+}
+
+// take returns what there is to report, if anything, and begins to count anew.
+func (t *traffic) take() (r route.ServiceReport, busy bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	r.InFlight, r.Held = int(t.inFlight.Load()), int(t.held.Load())
+	if r.InFlight+r.Held+len(t.revisions) == 0 {
+		return r, false
+	}
+	r.Revisions = map[uint64]route.Counters{}
+	for n, c := range t.revisions {
+		r.Revisions[n] = *c
+	}
+	t.revisions = nil
+	return r, true
+}

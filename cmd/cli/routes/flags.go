@@ -1,0 +1,177 @@
+package routes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/docker/cli/cli/command"
+	"github.com/moby/moby/client"
+	"github.com/spf13/cobra"
+
+	"skein/manager/api/route"
+)
+
+// AddFlags gives "service create" and "service update" --route, and the latter --route-rm.
+func AddFlags(create, update *cobra.Command, docker *command.DockerCli) {
+	const form = ": HOST[:CONTAINER_PORT][/PATH][,OPTION=VALUE...]"
+	var e edits
+	create.Flags().StringArrayVar(&e.set, "route", nil, "Serve by HTTP and HTTPS on every node"+form)
+	update.Flags().StringArrayVar(&e.set, "route", nil, "Add a route or change its options"+form)
+	update.Flags().StringArrayVar(&e.remove, "route-rm", nil, "Remove a route: HOST[/PATH]")
+	for _, c := range []*cobra.Command{create, update} {
+		run := c.RunE
+		c.RunE = func(cmd *cobra.Command, args []string) error {
+			if len(e.set)+len(e.remove) > 0 {
+				if err := command.WithAPIClient(editingClient{docker.Client(), e})(docker); err != nil {
+					return err
+				}
+			}
+			return run(cmd, args)
+		}
+	}
+}
+
+// editingClient changes the labels of the spec that Docker's command sends.
+type editingClient struct {
+	client.APIClient
+	edits edits
+}
+
+// ServiceCreate implements client.APIClient.
+func (c editingClient) ServiceCreate(ctx context.Context, o client.ServiceCreateOptions) (r client.ServiceCreateResult, err error) {
+	if o.Spec.Labels, err = c.edits.apply(o.Spec.Labels); err != nil {
+		return r, err
+	}
+	return c.APIClient.ServiceCreate(ctx, o)
+}
+
+// ServiceUpdate implements client.APIClient.
+func (c editingClient) ServiceUpdate(ctx context.Context, id string, o client.ServiceUpdateOptions) (r client.ServiceUpdateResult, err error) {
+	if o.Spec.Labels, err = c.edits.apply(o.Spec.Labels); err != nil {
+		return r, err
+	}
+	return c.APIClient.ServiceUpdate(ctx, id, o)
+}
+
+// edits are the values of the flags.
+type edits struct{ set, remove []string }
+
+func (e edits) apply(old map[string]string) (map[string]string, error) {
+	if _, err := route.Parse(old); err != nil {
+		return nil, err
+	}
+	l := labels{}
+	maps.Copy(l, old)
+	for _, list := range []string{route.Label, route.Label + ".host"} { // numbered routes can have options of their own
+		for address := range strings.FieldsFuncSeq(l[list], func(r rune) bool { return r == ',' }) {
+			l[key(l.free(), "host")] = address
+		}
+		delete(l, list)
+	}
+	for _, address := range e.remove {
+		if err := l.remove(address); err != nil {
+			return nil, fmt.Errorf("--route-rm %q: %w", address, err)
+		}
+	}
+	for _, flag := range e.set {
+		if err := l.set(flag); err != nil {
+			return nil, fmt.Errorf("--route %.200q: %w", flag, err)
+		}
+	}
+	return l, nil
+}
+
+// labels are those of a service whose routes are all numbered.
+type labels map[string]string
+
+func key(number int, option string) string {
+	return fmt.Sprintf("%s.%d.%s", route.Label, number, option)
+}
+
+func numberOf(key string) int {
+	if n, _ := route.SplitLabel(key); route.IsLabel(key) {
+		return n
+	}
+	return -1
+}
+
+func (l labels) numbers() (list []int) {
+	for key := range l {
+		if n := numberOf(key); n >= 0 {
+			list = append(list, n)
+		}
+	}
+	slices.Sort(list)
+	return slices.Compact(list)
+}
+
+func (l labels) free() (n int) {
+	for used := l.numbers(); slices.Contains(used, n); {
+		n++
+	}
+	return n
+}
+
+// find returns the number of the route with the host and path of r, or -1.
+func (l labels) find(r route.Route) int {
+	if i := slices.IndexFunc(route.Of(l), r.Same); i >= 0 {
+		return l.numbers()[i]
+	}
+	return -1
+}
+
+func (l labels) remove(address string) error {
+	r, _, err := parseFlag(address)
+	if err != nil {
+		return err
+	}
+	n := l.find(r)
+	if n < 0 {
+		return errors.New("the service has no such route: see \"skein route ls\"")
+	}
+	maps.DeleteFunc(l, func(key, _ string) bool { return numberOf(key) == n })
+	return nil
+}
+
+// set keeps the options of an existing route that the flag does not name.
+func (l labels) set(flag string) error {
+	r, options, err := parseFlag(flag)
+	if err != nil {
+		return err
+	}
+	n := l.find(r)
+	if n < 0 {
+		n, options["host"] = l.free(), r.String()
+	} else {
+		delete(options, "host")
+	}
+	if r.Port != 0 {
+		options["port"] = fmt.Sprint(r.Port)
+	}
+	for option, value := range options {
+		l[key(n, option)] = value
+	}
+	return nil
+}
+
+func parseFlag(flag string) (route.Route, map[string]string, error) {
+	options, alone := map[string]string{}, map[string]string{}
+	for i, field := range strings.Split(flag, ",") {
+		option, value, ok := strings.Cut(field, "=")
+		if !ok && i == 0 {
+			option, value = "host", field
+		} else if !ok {
+			value = "on"
+		}
+		options[option], alone[key(0, option)] = value, value
+	}
+	routes, err := route.Parse(alone)
+	if err != nil {
+		return route.Route{}, nil, errors.New(strings.ReplaceAll(strings.TrimPrefix(err.Error(), "label "), key(0, ""), ""))
+	}
+	return routes[0], options, nil
+}

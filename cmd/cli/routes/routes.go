@@ -1,0 +1,71 @@
+// Package routes is "skein route", and the flags that give a service routes.
+package routes
+
+import (
+	"cmp"
+	"fmt"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"skein/cmd/cli/daemon"
+	"skein/cmd/cli/output"
+	"skein/manager/api/route"
+)
+
+const path = "/skein/routes"
+
+var table = output.Table[route.Status]{
+	Header: []string{"ROUTE", "SERVICE", "PORT", "HTTPS", "TASKS", "STATUS"},
+	Row: func(s route.Status) []string {
+		return []string{s.Name, s.Service, strconv.Itoa(int(s.Port)), s.HTTPS, strconv.Itoa(s.Tasks), status(s)}
+	},
+}
+
+func status(s route.Status) string {
+	var notes []string
+	switch {
+	case s.Maintenance:
+		notes = []string{"maintenance"}
+	case s.Tasks == 0:
+		notes = []string{"no task"}
+	case s.Split != nil:
+		notes = []string{fmt.Sprintf("canary at %d%%", s.Split.Percent)}
+	}
+	return cmp.Or(strings.Join(append(notes, s.Problems...), "; "), "ready")
+}
+
+// Command is "route".
+func Command(d daemon.Client) *cobra.Command {
+	cmd := &cobra.Command{Use: "route", Short: "Show the hosts and paths that every node answers by HTTP and HTTPS"}
+	cmd.AddCommand(daemon.ListCommand(d, "List routes", path, table), inspectCommand(d))
+	return cmd
+}
+
+// inspectCommand asks by a query, since names of routes have slashes.
+func inspectCommand(d daemon.Client) *cobra.Command {
+	cmd := &cobra.Command{Use: "inspect ROUTE|HOST|SERVICE...", Short: "Show the options and traffic of routes", Args: cobra.MinimumNArgs(1)}
+	cmd.ValidArgsFunction = complete(d)
+	o := output.InspectFlags(cmd)
+	cmd.RunE = func(cmd *cobra.Command, names []string) error {
+		var all []route.Status
+		for _, name := range names {
+			var list []route.Status
+			if err := d.Get(cmd, path+"?name="+url.QueryEscape(name), &list); err != nil {
+				return err
+			}
+			if len(list) == 0 {
+				return fmt.Errorf("route %q not found: see \"skein route ls\"", name)
+			}
+			all = append(all, list...)
+		}
+		return table.Print(cmd.OutOrStdout(), o, all)
+	}
+	return cmd
+}
+
+func complete(d daemon.Client) cobra.CompletionFunc {
+	return daemon.Complete(d, path, func(s route.Status) string { return s.Name })
+}

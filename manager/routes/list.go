@@ -1,0 +1,106 @@
+package routes
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"skein/manager/api"
+	"skein/manager/api/route"
+	"skein/manager/feature"
+	"skein/manager/store"
+)
+
+const maxNamed = 3 // nodes of a problem, and problems of nodes: each route repeats them
+
+// list shows all routes; with ?name= those of a route, host or service, with their traffic and maintenance page.
+func (p *Proxies) list(_ context.Context, r feature.Request) (any, error) {
+	t := cmp.Or(p.term.Load(), &term{}) // there is none below the feature level
+	list := []route.Status{}
+	p.view(t, func(tx store.ReadTx) {
+		ofNodes, first := t.nodeProblems(tx), map[string]string{}
+		for _, svc := range slices.SortedFunc(slices.Values(tx.Services()), olderFirst) {
+			for _, s := range statuses(tx, svc) {
+				if first[s.Name] = cmp.Or(first[s.Name], svc.Name); first[s.Name] != svc.Name {
+					s.Problems = append(s.Problems, "the older service "+first[s.Name]+" gets the requests")
+				}
+				s.Problems = append(s.Problems, ofNodes...)
+				list = append(list, s)
+			}
+		}
+	})
+	name := strings.TrimSuffix(r.Query.Get("name"), "/")
+	list = slices.DeleteFunc(list, func(s route.Status) bool {
+		return !slices.Contains([]string{"", s.Name, s.Host, s.Service, s.ServiceID}, name)
+	})
+	for i := range list {
+		if name == "" {
+			list[i].MaintenancePage = ""
+		} else {
+			list[i].Traffic = new(p.Traffic(list[i].ServiceID))
+		}
+	}
+	slices.SortStableFunc(list, func(a, b route.Status) int { return cmp.Compare(a.Name, b.Name) })
+	return list, nil
+}
+
+func olderFirst(a, b *store.Service) int {
+	return cmp.Or(cmp.Compare(a.Meta.GetCreated(), b.Meta.GetCreated()), cmp.Compare(a.Id, b.Id))
+}
+
+func statuses(tx store.ReadTx, svc *store.Service) (list []route.Status) {
+	routes := route.OfSpec(svc.Spec)
+	if len(routes) == 0 {
+		return nil
+	}
+	s := route.Status{Service: svc.Name, ServiceID: svc.Id, Stack: svc.Spec.Labels[api.StackLabel]}
+	if split := Splits.Get(tx, svc.Id); split.Version != 0 {
+		s.Split = &split.Value
+	}
+	tx.EachTaskOfService(svc.Id, func(t store.TaskRef) bool {
+		switch n := tx.Node(t.NodeID()); {
+		case t.State() != api.TaskRunning || t.Desired() > api.TaskRunning:
+		case n.GetFeatureLevel() < api.LevelDeploys:
+			s.Problems = []string{"tasks on nodes of an older version get no requests: move them with service update --force"}
+		case n.Status.GetState() != "down":
+			s.Tasks++
+		}
+		return true
+	})
+	for _, r := range routes {
+		s.Name, s.Route = r.String(), r
+		list = append(list, s)
+	}
+	return list
+}
+
+// nodeProblems says where routes are not served.
+func (t *term) nodeProblems(tx store.ReadTx) (list []string) {
+	nodes := map[string][]string{}
+	for _, n := range tx.Nodes() {
+		var problems []string
+		if r := t.reports[n.Id]; r.fresh() {
+			problems = r.Problems
+		} else if n.Status.GetState() == "ready" && !hasProxy(n) {
+			problems = []string{"an older version answers no routes"}
+		}
+		for _, problem := range problems {
+			nodes[problem] = append(nodes[problem], n.Hostname)
+		}
+	}
+	for _, problem := range slices.Sorted(maps.Keys(nodes)) {
+		slices.Sort(nodes[problem])
+		list = append(list, fmt.Sprintf("%s: %.200s", strings.Join(few(nodes[problem]), ", "), problem))
+	}
+	return few(list)
+}
+
+func few(list []string) []string {
+	if len(list) <= maxNamed+1 {
+		return list
+	}
+	return append(list[:maxNamed], fmt.Sprintf("%d more", len(list)-maxNamed))
+}
