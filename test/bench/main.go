@@ -29,7 +29,7 @@
 //
 // Files: growth.go with workloads.go and growdata.go, build.go, pull.go with layers.go,
 // runtime.go (supervisor, crowd), oci.go (commands), cluster.go (cluster, images, CPU and memory counters), container.go (one node),
-// service.go (services), store.go (the managers' store), table.go.
+// service.go (services), route.go, store.go (the managers' store), table.go.
 package main
 
 import (
@@ -93,6 +93,7 @@ func steps() []step {
 		{"update", "rolling update of 10 tasks, 2 at a time", false, (*bench).update},
 		{"build", "a Dockerfile of five instructions: cold, unchanged, one file changed", false, (*bench).builds},
 		{"pull", "pull and unpack of 300 MB, in gzip and zstd", false, (*bench).pulls},
+		{"route", "HTTP/1.1, 32 connections, 1 KiB: a route beside Caddy and HAProxy", false, (*bench).routes},
 		{"failover", "a killed node's tasks run elsewhere", false, (*bench).failover},
 	}
 }
