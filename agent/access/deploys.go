@@ -35,6 +35,9 @@ func planService(q *request) error {
 }
 
 func deployProject(q *request) error {
+	if err := onStack(api.UserDeploy)(q); err != nil {
+		return err
+	}
 	stored, err := q.storedStack("")
 	if err != nil {
 		return err
@@ -49,6 +52,9 @@ func deployProject(q *request) error {
 }
 
 func rollBackStack(q *request) error {
+	if err := onStack(api.UserDeploy)(q); err != nil {
+		return err
+	}
 	return withBody(q, func(b *project.Rollback) error {
 		stored, err := q.storedStack(fmt.Sprint("to=", b.To))
 		if err != nil {
@@ -59,11 +65,8 @@ func rollBackStack(q *request) error {
 	})
 }
 
-// storedStack asks the leader about the stack of the path, if the user may deploy it.
+// storedStack asks the leader about the stack of the path.
 func (q *request) storedStack(query string) (stored project.Stored, _ error) {
-	if err := onStack(api.UserDeploy)(q); err != nil {
-		return stored, err
-	}
 	reply, err := q.Features.Read(q.ctx, &api.FeatureRequest{Route: project.RouteStored, Ref: q.route.Ref, Query: query})
 	if err == nil {
 		err = json.Unmarshal(reply.Json, &stored)

@@ -29,7 +29,7 @@ const (
 )
 
 // stackDeploys recognizes docker stack deploy, which has no route of its own. It lists the networks or services of its stack and then writes
-// objects, on one connection. No other command of Docker's does that but stack rm, which also lists the stack's secrets.
+// objects, on one connection. No other command of Docker's does that but stack rm, which also lists its secrets and configs.
 type stackDeploys struct {
 	mu     sync.Mutex
 	byConn map[net.Conn]stackDeploy
@@ -59,7 +59,7 @@ func (s *stackDeploys) see(c *call) (stackDeploy, bool) {
 		d = stackDeploy{stack: listed, key: api.NewID()}
 	}
 	// A proxy may put several commands on one connection. Only service update names where its credentials are from.
-	if d.stack == "" || listed != "" && c.route.Kind == "secrets" || c.r.URL.Query().Has("registryAuthFrom") {
+	if d.stack == "" || listed != "" && (c.route.Kind == "secrets" || c.route.Kind == "configs") || c.r.URL.Query().Has("registryAuthFrom") {
 		return d, false
 	}
 	writes := c.r.Method == http.MethodPost || c.route.Pattern(c.r.Method) == "DELETE /services/{id}"
@@ -108,7 +108,7 @@ func (c *call) serveAPI() error {
 }
 
 func (c *call) announcement() project.Notice {
-	n := project.Notice{Pending: true}
+	n := project.Notice{Pending: true, Removes: c.r.Method == http.MethodDelete}
 	if c.route.Kind != "services" {
 		return n
 	}

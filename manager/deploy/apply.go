@@ -19,9 +19,10 @@ import (
 )
 
 const (
-	maxName     = 200
-	maxText     = 2000 // bytes of a message, a key or a URL
-	maxWebhooks = 10
+	maxName      = 200
+	maxText      = 2000 // bytes of a message, a key or a URL
+	maxWebhooks  = 10
+	maxDependsOn = 5000 // of all services together: the record must have room to grow
 )
 
 func (s *server) planProject(ctx context.Context, r feature.Request) (any, error) {
@@ -100,7 +101,11 @@ func (r *request) checkObjects() (err error) {
 		check(kindService, s.Spec.Annotations)
 	}
 	conditions := []string{project.Started, project.Healthy, project.Completed}
+	total := 0
 	for _, s := range r.Services {
+		if total += len(s.DependsOn); total > maxDependsOn {
+			return errkind.Invalid("stack %s has more than %d entries in depends_on: split it", r.stack, maxDependsOn)
+		}
 		if c := s.Spec.TaskTemplate.ContainerSpec; c == nil || slices.Contains(c.Secrets, nil) || slices.Contains(c.Configs, nil) {
 			return errkind.Invalid("service %.200q has no ContainerSpec, or null among its secrets or configs", s.Spec.Name)
 		}

@@ -47,7 +47,10 @@ func (s *server) notice(ctx context.Context, r feature.Request) (any, error) {
 		}
 		if n.Service != "" && len(n.Service)+len(n.FailureAction) <= maxName && len(rec.Steps) < project.MaxObjects {
 			st := rec.include(n.Service)
-			st.Written, st.FailureAction = now, n.FailureAction
+			if st.Written, st.FailureAction = now, n.FailureAction; n.Removes {
+				st.Action = project.Remove
+				rec.logStep(st, "")
+			}
 			if svc := tx.ServiceByName(n.Service); svc != nil {
 				st.Revision = svc.Revision
 			}
@@ -66,12 +69,10 @@ func (p *pass) closeSending() {
 	for _, st := range p.Steps {
 		logged := st.Action != ""
 		switch svc := p.service(st.Name); {
-		case st.Written.IsZero():
-		case svc == nil:
-			st.Action = project.Remove
-		case st.Revision == 0 && !st.Inherited:
+		case st.Written.IsZero() || svc == nil:
+		case st.Revision == 0:
 			st.Action = project.Create
-		case st.Revision != 0 && svc.Revision > st.Revision:
+		case svc.Revision > st.Revision:
 			st.Action = project.Update
 			target.add(p.tx, atRevision(p.tx, svc, st.Revision+1)) // it may have rolled back by itself already
 		}

@@ -29,7 +29,7 @@ type pass struct {
 	now     time.Time
 	target  revision
 	status  map[string]verdict.Status // of the services that were written before this pass
-	started map[string]bool           // see server.advance
+	started map[string]bool           // tasks that run, but are not healthy yet
 
 	starting          []string // tasks whose start a step waits for
 	wake              time.Time
@@ -135,10 +135,10 @@ func (p *pass) judgeStep(st *step) *failure {
 			return failuref(byOthers, "service %s has changed since the plan was made", st.Name)
 		}
 		return nil
-	case want == nil:
+	case want == nil && (st.Action == project.Remove || st.Inherited):
 		st.State = project.Succeeded
 		return nil
-	case svc == nil:
+	case svc == nil || want == nil:
 		return failuref(byOthers, "service %s was removed during the deploy", st.Name)
 	}
 	since := st.Written
@@ -211,7 +211,7 @@ func (p *pass) awaited(st *step) string {
 		case condition == project.Completed:
 			met = status.Completed >= status.Wanted
 		default:
-			met = status.Done || status.Ready >= status.Wanted || condition == project.Started && p.haveStarted(status)
+			met = status.Done || status.Ready >= status.Wanted && !status.Patient || condition == project.Started && p.haveStarted(status)
 		}
 		if !met {
 			return strings.TrimSuffix("waits for "+other.Name+": "+condition, ": ")

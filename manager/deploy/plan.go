@@ -5,10 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
 	"skein/manager/api/project"
@@ -176,11 +177,9 @@ func (p *planner) simulate(ctx context.Context, wave []*step, ids map[string]str
 		if st.Action == "" {
 			continue
 		}
-		svc := clone(p.target.Services[st.Name])
-		if svc.Spec != nil { // the copy has no traffic to judge a canary by
-			maps.DeleteFunc(svc.Spec.Labels, func(key, _ string) bool {
-				return strings.HasPrefix(key, rollout.LabelCanary) || strings.HasPrefix(key, rollout.LabelBlueGreen)
-			})
+		svc := p.target.Services[st.Name]
+		if svc.Spec != nil {
+			svc.Spec = withoutCanary(svc.Spec)
 		}
 		if _, err := p.cluster.Update(ctx, func(tx store.WriteTx) error { p.rec.write(tx, st, svc); return nil }); err != nil {
 			return about(kindService, st.Name, err)
@@ -191,6 +190,20 @@ func (p *planner) simulate(ctx context.Context, wave []*step, ids map[string]str
 		return nil
 	}
 	return p.cluster.Settle(ctx, changed)
+}
+
+// withoutCanary replaces a canary or blue/green update by a rolling one that needs room in the same way: the copy has no traffic to judge by.
+func withoutCanary(spec *swarm.ServiceSpec) *swarm.ServiceSpec {
+	spec = clone(spec)
+	for key, value := range spec.Labels {
+		for label, parallelism := range map[string]uint64{rollout.LabelCanary: 1, rollout.LabelBlueGreen: 0} {
+			if strings.HasPrefix(key, label) && value != "off" {
+				delete(spec.Labels, key)
+				spec.UpdateConfig = &swarm.UpdateConfig{Parallelism: parallelism, Order: swarm.UpdateOrderStartFirst}
+			}
+		}
+	}
+	return spec
 }
 
 // about names the object in an error that does not.

@@ -118,6 +118,7 @@ type Notice struct {
 	Pending, Refused bool `json:",omitempty"`
 	// Service is the name or id of the one that is about to be written or removed. FailureAction is what its spec says, without a default.
 	Service, FailureAction string `json:",omitempty"`
+	Removes                bool   `json:",omitempty"`
 	// Confined: the user is no admin.
 	Confined bool `json:",omitempty"`
 }

@@ -21,12 +21,14 @@ import (
 const (
 	// maxRounds bounds one forecast. A batch of a rolling update takes about four.
 	maxRounds = 50_000
+	// maxTaskChanges bounds it too. A task that is replaced takes about six.
+	maxTaskChanges = 500_000
 	// horizon is how far Settle looks for the next step of an update beyond its delay.
 	horizon = time.Minute
 )
 
 // ErrTooLong says that a forecast covers only the beginning of what will happen.
-var ErrTooLong = errors.New("the updates have too many steps to forecast them all: more tasks will be replaced than are listed")
+var ErrTooLong = errors.New("the updates have too many steps to forecast them all: more tasks will change than are listed")
 
 // Cluster is a copy of a cluster. It is for one goroutine.
 type Cluster struct {
@@ -36,10 +38,10 @@ type Cluster struct {
 	// Preempted counts the tasks that ended to make room, by the name of their service.
 	Preempted map[string]int
 
-	now     time.Time
-	drivers []*loop.Driver
-	watcher *store.Watcher
-	rounds  int
+	now                 time.Time
+	drivers             []*loop.Driver
+	watcher             *store.Watcher
+	rounds, taskChanges int
 }
 
 // Copy copies a store, which goes on meanwhile.
@@ -73,11 +75,12 @@ func (c *Cluster) Propose(ctx context.Context, txns []*api.Txn) (uint64, []error
 // Settle runs the cluster until the updates of the services are over or stuck.
 func (c *Cluster) Settle(ctx context.Context, serviceIDs []string) error {
 	progress := c.now
-	for ; c.rounds < maxRounds; c.rounds++ {
+	for ; c.rounds < maxRounds && c.taskChanges < maxTaskChanges; c.rounds++ {
 		version := c.Version()
 		var next time.Time
 		for _, d := range c.drivers {
 			keys, overflow := c.watcher.Take()
+			c.taskChanges += len(keys)
 			if slices.ContainsFunc(keys, func(k store.Key) bool { return slices.Contains(serviceIDs, k.ServiceID) }) {
 				progress = c.now
 			}
