@@ -2,14 +2,96 @@ package deploy
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 )
 
-func TestStackDeploy(t *testing.T) {
+// webFile has two services, so that the one that does not fail has to return too.
+const webFile = `services:
+  web:
+    image: ${APP}:${TAG:-v1}
+    environment: {CRASH: "${CRASH:-}", SICK: "${SICK:-}"}
+    ports: ["%d:8080"]
+    healthcheck: {test: [CMD, /app, health], interval: 500ms, timeout: 1m, retries: "${SICK:-200}"}
+    deploy:
+      update_config: {order: start-first, monitor: 1s, failure_action: rollback}
+      rollback_config: {order: start-first, monitor: 100ms}
+  other:
+    image: ${APP}:v1
+    environment: {RELEASE: "${RELEASE:-good}"}
+    deploy: {replicas: 0}
+`
+
+func TestBadVersionsReturn(t *testing.T) {
+	for name, c := range map[string]struct {
+		env, flags, cause string
+		more              []string
+	}{
+		"crash":   {"CRASH=3", "--env-add CRASH=3", "exit", []string{"exit code: 3", "| cannot open the database"}},
+		"sick":    {"SICK=1", "--env-add SICK=1 --health-retries 1", "unhealthy", nil},
+		"missing": {"TAG=v9", "--image $APP:v9", "app:v9", nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			u := newUser(t)
+			port, web, told := u.port(), name+"_web", append(c.more, "rolled back", c.cause)
+			u.write("compose.yaml", fmt.Sprintf(webFile, port))
+			u.run("skein deploy "+name, 0, "succeeded")
+			specs := "skein service inspect -f '{{json .Spec.TaskTemplate.ContainerSpec.Env}} {{.Spec.TaskTemplate.ContainerSpec.Image}}' " + web + " " + name + "_other"
+			good, stop := u.run(specs, 0), u.keepAsking(port)
+
+			u.env = append(u.env, c.env, "RELEASE=bad")
+			u.run("skein deploy "+name, 2, told...)
+			u.run(specs, 0, good)
+
+			u.run("docker stack deploy -c compose.yaml "+name, 0)
+			u.run("skein deploy attach "+name, 2, append(told, name+".3")...)
+			u.run("docker service inspect -f {{.UpdateStatus.Message}} "+web, 0, c.cause)
+			u.run(specs, 0, good)
+
+			u.run("skein service update -q "+c.flags+" "+web, 2, told...)
+			u.run(specs, 0, good)
+			stop()
+			u.run("skein stack rm "+name, 0)
+		})
+	}
+}
+
+func TestPlanApplyRollback(t *testing.T) {
 	u := newUser(t)
 	port := u.port()
-	u.write("compose.yaml", fmt.Sprintf("services: {web: {image: %q, ports: ['%d:8080']}}", u.image("v1"), port))
-	u.run("skein stack deploy -c compose.yaml plain", 0, "Creating network plain_default", "Creating service plain_web")
-	u.keepAsking(port)()
-	u.run("skein stack rm plain", 0)
+	u.env = append(u.env, "XDG_CACHE_HOME="+t.TempDir())
+	u.write("web/Dockerfile", "FROM "+u.image("v1")+"\nCOPY page /page\n")
+	u.write("web/page", "first")
+	u.write("compose.yaml", fmt.Sprintf(`name: built
+services:
+  web:
+    build: web
+    container_name: web
+    ports: ["%d:8080"]
+    depends_on: {init: {condition: service_completed_successfully}}
+    deploy: {mode: global, update_config: {parallelism: 0, monitor: 100ms}}
+  init: {image: "${APP}:v1", command: exit 0}
+`, port))
+	page := u.url(2, port) + "/file/page"
+	u.run("skein deploy --strict", 1, "compose.yaml:5: services.web.container_name: ignored", "nothing was changed")
+	u.run("skein stack deploy -c compose.yaml --detach=false built", 0, "Creating network built_default", "Creating service built_web", "3/3")
+	u.awaitPage(page, "first")
+
+	u.write("web/page", "second")
+	u.run("skein apply", 1, "no plan")
+	u.run("skein plan", 0, "~ service built_web", "Image: ", "restart 1 task on")
+	u.run("skein apply --prune=false --no-build", 1, "changed")
+	u.run("skein stack lock -m holiday built && skein apply", 1, "holiday")
+	u.run("skein stack unlock built && skein apply -d -m again && skein deploy attach built", 0, "built.2 succeeded")
+	u.awaitPage(page, "second")
+	u.run("skein plan", 0, "No changes.")
+
+	u.run("skein stack diff built 1 2", 0, "~ service built_web", "Image: ")
+	u.run("skein stack rollback --to 1 built", 0, "built.3 succeeded")
+	u.awaitPage(page, "first")
+	if out := u.run("skein stack history built", 0, "again", "rollback"); strings.Count(out, "succeeded") != 3 {
+		t.Errorf("want three good revisions:\n%s", out)
+	}
+	u.run("skein history built-web", 0, "COPY page")
+	u.run("skein stack rm built", 0)
 }

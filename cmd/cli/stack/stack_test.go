@@ -186,6 +186,8 @@ func TestFilesAsPeopleSaveThem(t *testing.T) {
 		{utf16(unicode.BigEndian, unicode.UseBOM), works},
 		{utf16(unicode.LittleEndian, unicode.IgnoreBOM), []string{"refused: a.yml", "UTF-16"}},
 		{strings.NewReplacer("    env", "\tenv").Replace, []string{"a.yml:4: indented with a tab"}},
+		{strings.NewReplacer("image: ", "image:\u00a0").Replace, []string{"a.yml:3: a no-break space"}},
+		{strings.NewReplacer("services", "```yaml\nservices").Replace, []string{"a.yml:1: a code fence"}},
 		{strings.NewReplacer("attach", "atach").Replace, []string{"refused: a.yml:5: "}},
 		{strings.NewReplacer("${TAG}", "${NONE:?set it}").Replace, []string{"refused: a.yml:3: ", "set it"}},
 	} {
