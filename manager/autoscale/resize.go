@@ -27,6 +27,7 @@ const (
 	lowerBelow   = 0.8 // of the present amount: smaller savings are not worth a change
 	cpuStep      = 1e7
 	memoryStep   = 1 << 20
+	startupTime  = 2 * time.Minute
 	saveInterval = 5 * time.Minute
 )
 

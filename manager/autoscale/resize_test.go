@@ -84,5 +84,9 @@ func TestResizeIsCautious(t *testing.T) {
 		w.memoryAfter(minute, 115, 150, "")
 		w.report(w.running("web")[0], api.TaskFailed, "task: non-zero exit (137): out of memory")
 		w.memoryAfter(minute, 173, 225, "")
+		young := w.limits.MemoryBytes / mib
+		if w.pass(startupTime); young != 400 || w.limits.MemoryBytes != 225*mib {
+			t.Errorf("the next task has %d MiB at its start, then %d", young, w.limits.MemoryBytes/mib)
+		}
 	})
 }

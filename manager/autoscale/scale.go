@@ -117,10 +117,10 @@ func (s *scaler) choose(o *observation, signals []signal, have int, changed time
 	}
 	peak := s.needs.add(min(enough, have), o.now, s.Cooldown)
 	switch {
-	case peak.replicas < have && len(signals) == 0:
+	case peak.replicas < have && (len(signals) == 0 || have == s.Min):
 		return peak.replicas, top.Text
 	case peak.replicas < have:
-		return peak.replicas, fmt.Sprintf("low load for %v: %s", s.Cooldown, top.Text)
+		return peak.replicas, fmt.Sprintf("no more were needed for %v; %s", s.Cooldown, top.Text)
 	case o.updating:
 		return have, "no replica is removed during an update; " + top.Text
 	case enough < have && have > s.Min:

@@ -42,19 +42,29 @@ func (s *service) refresh(tx store.ReadTx) (tasks []usage.Task) {
 	if s.sizer == nil && resize.Version == 0 && (s.scaler == nil || !s.scaler.ByUsage()) {
 		return nil
 	}
-	limits := map[uint64]*usagepb.Limits{}
-	for number, spec := range svc.Revs {
-		if to, r := resize.Value.To, spec.TaskTemplate.Resources; resize.Version != 0 && r != nil && load.SizeOf(spec) == resize.Value.From {
-			limits[number] = &usagepb.Limits{NanoCpus: to.CPU.Limit, MemoryBytes: to.Memory.Limit, MemoryReservationBytes: to.Memory.Reservation, FixedSwap: r.SwapBytes != nil}
-		}
-	}
 	tx.EachTaskOfService(s.id, func(t store.TaskRef) bool {
 		if t.Live() && t.Desired() <= api.TaskRunning {
-			tasks = append(tasks, usage.Task{ID: t.ID(), NodeID: t.NodeID(), Limits: limits[t.Revision()]})
+			tasks = append(tasks, usage.Task{ID: t.ID(), NodeID: t.NodeID(), Limits: s.limitsOf(t, svc.Revs[t.Revision()], resize.Value)})
 		}
 		return true
 	})
 	return tasks
+}
+
+// limitsOf returns the limits that a task is to have; nil if they are not adjusted. A program often needs more to start than its running
+// tasks have used within the window, so a young task keeps what the spec and the bounds allow.
+func (s *service) limitsOf(t store.TaskRef, spec *swarm.ServiceSpec, r adjusted.Resize) *usagepb.Limits {
+	if spec == nil || r.From == (load.Size{}) || r.From != load.SizeOf(spec) {
+		return nil
+	}
+	l := &usagepb.Limits{
+		NanoCpus: r.To.CPU.Limit, MemoryBytes: r.To.Memory.Limit, MemoryReservationBytes: r.To.Memory.Reservation, FixedSwap: spec.TaskTemplate.Resources.SwapBytes != nil,
+	}
+	if s.sizer != nil && (t.Started() == 0 || time.Since(time.Unix(0, t.Started())) < min(startupTime, s.sizer.Window)) {
+		l.NanoCpus = max(l.NanoCpus, min(r.From.CPU.Limit, s.sizer.CPU.Max))
+		l.MemoryBytes = max(l.MemoryBytes, min(r.From.Memory.Limit, s.sizer.Memory.Max))
+	}
+	return l
 }
 
 func (s *service) configure(tx store.ReadTx, svc *store.Service) {
