@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -22,6 +23,8 @@ const (
 	stepPause = 10 * time.Second
 	// minStep is how many replicas one step may add where doubling adds fewer.
 	minStep = 4
+	// stableAfter is how long a task must have run before the cool-down to zero begins.
+	stableAfter = 5 * time.Second
 )
 
 // scaler chooses the replicas of one revision of a service.
@@ -63,8 +66,8 @@ func roundUp(replicas float64) int { return int(math.Ceil(min(replicas, 1e9) * (
 func (s *scaler) decide(tx store.ReadTx, o *observation) (*load.Scaling, []*api.Change) {
 	doc, have := adjusted.Scales.Get(tx, o.svc.Id), adjusted.Replicas(tx, o.svc)
 	signals := s.signals(o, have)
-	want, reason := s.choose(o, signals, have, doc.Value.Time)
 	least, most, open := s.BoundsAt(o.now)
+	want, reason := s.choose(o, signals, have, doc.Value.Time)
 	if bounded := max(least, min(want, most)); bounded != want {
 		bound := fmt.Sprintf("min is %d", least)
 		if bounded < want {
@@ -104,8 +107,8 @@ func (s *scaler) choose(o *observation, signals []signal, have int, changed time
 		}
 		enough, missing = max(enough, roundUp(sig.most)), cmp.Or(missing, sig.Missing)
 	}
-	if o.starting {
-		enough = max(enough, 1)
+	if have > 0 && !slices.ContainsFunc(o.running, func(t runningTask) bool { return t.age >= stableAfter }) {
+		enough, missing = max(enough, 1), cmp.Or(missing, "no task has kept running yet") // at zero, a version that fails would look healthy
 	}
 	if len(s.needs) == 0 || have > s.chosen || o.updating { // a new leader or revision knows nothing of the time before
 		s.needs.add(have, o.now, s.Cooldown)
@@ -115,15 +118,16 @@ func (s *scaler) choose(o *observation, signals []signal, have int, changed time
 		s.needs.add(want, o.now, s.Cooldown)
 		return want, top.Text
 	}
+	least, _, _ := s.BoundsAt(o.now)
 	peak := s.needs.add(min(enough, have), o.now, s.Cooldown)
 	switch {
-	case peak.replicas < have && (len(signals) == 0 || have == s.Min):
+	case peak.replicas < have && (len(signals) == 0 || have == least):
 		return peak.replicas, top.Text
 	case peak.replicas < have:
 		return peak.replicas, fmt.Sprintf("no more were needed for %v; %s", s.Cooldown, top.Text)
 	case o.updating:
 		return have, "no replica is removed during an update; " + top.Text
-	case enough < have && have > s.Min:
+	case enough < have && have > least:
 		return have, fmt.Sprintf("cooling down for another %v: %s", peak.at.Add(s.Cooldown).Sub(o.now).Round(time.Second), top.Text)
 	case missing != "":
 		return have, fmt.Sprintf("data is missing (%s); %s", missing, top.Text)

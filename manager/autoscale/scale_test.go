@@ -151,6 +151,20 @@ func TestZeroAndBack(t *testing.T) {
 	})
 }
 
+func TestFailingServiceDoesNotGoToZero(t *testing.T) {
+	simulate(t, func(w *world) {
+		w.put("web", routed+"autoscale.min=0")
+		w.quiet(func() {
+			for range 100 {
+				w.pass(3 * second)
+				for _, id := range w.running("web") {
+					w.report(id, api.TaskFailed, "exit 1")
+				}
+			}
+		})
+	})
+}
+
 func TestQueue(t *testing.T) {
 	simulate(t, func(w *world) {
 		w.metric = "0"

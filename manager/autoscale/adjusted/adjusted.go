@@ -4,10 +4,12 @@ package adjusted
 
 import (
 	"fmt"
+	"reflect"
 	"time"
 
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/manager/api"
 	"skein/manager/api/load"
 	"skein/manager/store"
 )
@@ -64,6 +66,9 @@ func Mode(tx store.ReadTx, svc *store.Service) swarm.ServiceMode {
 func Warnings(tx store.ReadTx, svc *store.Service, spec *swarm.ServiceSpec) []string {
 	if !load.Autoscaled(spec) || !load.Autoscaled(svc.Spec) {
 		return nil
+	}
+	if spec.Labels[api.StackLabel] != "" && reflect.DeepEqual(spec.Mode, svc.Spec.Mode) {
+		return nil // every deploy of the file sends them
 	}
 	if asked := spec.Mode.Replicated.Replicas; asked != nil && *asked != uint64(Replicas(tx, svc)) {
 		return []string{fmt.Sprintf("service %s is autoscaled, so replicas=%d has no effect: change the labels %s.min and %[3]s.max", svc.Name, *asked, load.LabelAutoscale)}
