@@ -162,6 +162,7 @@ var harmlessOptions = []string{
 
 // harmlessGroups are such labels too, with all that begin with their name and a dot.
 var harmlessGroups = []string{
+	"skein.cron", api.LabelFreeze,
 	"skein.autoscale", "skein.resources",
 	"skein.routes", // but see specCheck.routes
 	"skein.secrets", "skein.configs", "skein.canary", "skein.blue-green",
