@@ -49,6 +49,7 @@ type backend struct {
 	backendKey
 	host, cookie string
 	since        time.Time
+	direct       *direct
 	http1, http2 *http.Transport
 
 	reached  atomic.Bool               // it has taken a connection
@@ -60,24 +61,33 @@ type backend struct {
 func newBackend(key backendKey) *backend {
 	sum := sha256.Sum256([]byte(key.task))
 	b := &backend{backendKey: key, host: key.addr.String(), cookie: hex.EncodeToString(sum[:8]), since: time.Now()}
+	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
+		c, err := b.dial(ctx)
+		if err != nil {
+			return nil, err
+		}
+		return c, nil
+	}
 	transport := func(h2c bool) *http.Transport {
 		var protocols http.Protocols
 		protocols.SetHTTP1(!h2c)
 		protocols.SetUnencryptedHTTP2(h2c)
 		return &http.Transport{
-			DialContext: b.dial, Protocols: &protocols, DisableCompression: true, MaxIdleConnsPerHost: maxIdle, IdleConnTimeout: backendIdle,
+			DialContext: dial, Protocols: &protocols, DisableCompression: true, MaxIdleConnsPerHost: maxIdle, IdleConnTimeout: backendIdle,
 			ResponseHeaderTimeout: key.timeout, MaxResponseHeaderBytes: maxHeaderBytes,
 		}
 	}
-	b.http1, b.http2 = transport(false), transport(true)
+	b.direct, b.http1, b.http2 = &direct{dial: b.dial, timeout: key.timeout}, transport(false), transport(true)
 	return b
 }
 
-func (b *backend) dial(ctx context.Context, _, _ string) (net.Conn, error) {
+func (b *backend) dial(ctx context.Context) (*watchedConn, error) {
 	dialer := net.Dialer{Timeout: dialTimeout}
 	c, err := dialer.DialTCP(ctx, "tcp", netip.AddrPort{}, b.addr)
 	if err != nil {
-		b.failedAt.Store(new(time.Now()))
+		if ctx.Err() == nil {
+			b.failedAt.Store(new(time.Now()))
+		}
 		return nil, fmt.Errorf("%w: %w", errConnect, err)
 	}
 	b.reached.Store(true)
@@ -114,6 +124,7 @@ func (b *backend) follow(state string, used bool) {
 // release is called after each request. A task that is to stop waits for its last connection.
 func (b *backend) release() {
 	if b.retired.Load() {
+		b.direct.closeIdle(0)
 		b.http1.CloseIdleConnections()
 		b.http2.CloseIdleConnections()
 	}

@@ -139,9 +139,13 @@ func (x *exchange) RoundTrip(out *http.Request) (*http.Response, error) {
 
 // attempt sends the request to one task, and counts the outcome for its revision.
 func (x *exchange) attempt(out *http.Request, b *backend, held bool) (err error) {
-	transport := b.http1
-	if x.grpc || x.to.H2C && out.Header.Get("Upgrade") == "" {
+	var transport http.RoundTripper = b.http1
+	switch {
+	case out.Header["Upgrade"] != nil:
+	case x.grpc || x.to.H2C:
 		transport = b.http2
+	case out.Method == http.MethodGet && out.Body == nil:
+		transport = b.direct
 	}
 	x.backend, out.URL.Host = b, b.host
 	began, traffic := time.Now(), x.to.service.traffic

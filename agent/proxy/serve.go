@@ -49,8 +49,8 @@ func (x *exchange) serve() {
 	open := p.open.Add(1)
 	defer p.open.Add(-1)
 	switch {
-	case r.Method == http.MethodConnect || r.URL.Opaque != "" || hasDotSegment(r.URL.Path):
-		http.Error(w, "want a request for a path without . and .. in it", http.StatusBadRequest)
+	case r.Method == http.MethodConnect || r.URL.Opaque != "" || strings.Contains(r.URL.RawQuery, " ") || hasDotSegment(r.URL.Path):
+		http.Error(w, "want a request for a path without spaces, . and .. in it", http.StatusBadRequest)
 	case !x.client.https && (to.HTTPS == route.HTTPSAlways || to.HTTPS == route.HTTPSAuto && p.ports.https.Load() && p.certs.find(x.host) != nil):
 		http.Redirect(w, r, "https://"+x.host+r.URL.RequestURI(), http.StatusPermanentRedirect)
 	case to.Maintenance:
