@@ -139,6 +139,7 @@ func TestRefusals(t *testing.T) {
 		{"log driver", create, task(`"LogDriver":{"Name":"syslog"}`), "log-driver:syslog"},
 		{"options of the node's log driver", create, task(`"LogDriver":{"Options":{"syslog-address":"x"}}`), ""},
 		{"plugin", create, task(`"Runtime":"plugin"`), ""},
+		{"wildcard route", create, top(`"Labels":{"com.docker.stack.namespace":"shop","skein.routes":"a.test,*.shop.test"}`), "route:*.shop.test"},
 		{"host port", create, top(`"EndpointSpec":{"Ports":[{"PublishedPort":22,"PublishMode":"host"}]}`), "host-port:22"},
 		{"service in another stack", create, spec("bank_web", ""), ""},
 		{"service in no stack", create, top(inStack("shop_web", "")), ""},

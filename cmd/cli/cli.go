@@ -79,6 +79,7 @@ func New(ver string, extra ...*cobra.Command) *cobra.Command {
 	commands.AddCommands(root, docker)
 	a.replaceBuild(root)
 	adaptDocker(root, docker)
+	routes.AddFlags(child(child(root, "service"), "create"), child(child(root, "service"), "update"), docker) // first, so that plans see its labels
 	addDeploys(a, root)
 	a.addClusterVerbs(root)
 	if c := child(child(root, "swarm"), "join-token"); c != nil {
@@ -98,7 +99,6 @@ func New(ver string, extra ...*cobra.Command) *cobra.Command {
 	}
 	if c := child(root, "service"); c != nil {
 		c.AddCommand(append(canaryCommands(a.daemon()), a.historyCommand())...)
-		routes.AddFlags(child(c, "create"), child(c, "update"), docker)
 		a.addRollbackTo(child(c, "rollback"))
 	}
 	for _, cmd := range append(a.ownCommands(), extra...) {

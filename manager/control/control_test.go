@@ -62,6 +62,7 @@ func (w watching) Facts(context.Context, bool) ([]dispatcher.NodeFacts, error) {
 type fixture struct {
 	t     testing.TB
 	st    *store.Store
+	log   *storetest.Loopback
 	m     *managers
 	soft  observer
 	facts []dispatcher.NodeFacts
@@ -71,8 +72,8 @@ type fixture struct {
 
 func setup(t testing.TB) *fixture {
 	t.Helper()
-	st, _ := storetest.New()
-	f := &fixture{t: t, st: st, m: &managers{member: map[string]bool{}, leader: map[string]bool{}, reachable: map[string]bool{}}, soft: observer{}}
+	st, log := storetest.New()
+	f := &fixture{t: t, st: st, log: log, m: &managers{member: map[string]bool{}, leader: map[string]bool{}, reachable: map[string]bool{}}, soft: observer{}}
 	f.srv = control.New(control.Config{Store: st, Managers: f.m, Observer: func() control.Observer { return watching{f.soft, f} }, Logger: slog.New(slog.DiscardHandler)})
 	root, err := ca.NewRoot("c", time.Now())
 	f.ok(err)

@@ -1,0 +1,32 @@
+package routes
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"skein/manager/api/route"
+)
+
+func TestEdits(t *testing.T) {
+	old := map[string]string{"skein.routes": "a.test:81", "skein.routes.0.host": "b.test", "skein.routes.0.path": "/x", "skein.routes.0.sticky": "on"}
+	for _, c := range []struct{ set, remove, want string }{
+		{"c.test:82/y,sticky", "", "[b.test/x 0 true][a.test 81 false][c.test/y 82 true]"},
+		{"A.test,sticky=on b.test:83/x", "", "[b.test/x 83 true][a.test 81 true]"},
+		{"host=b.test,path=/x", "b.test/x a.test", "[b.test/x 0 false]"},
+		{"", "b.test", `--route-rm "b.test": the service has no such route: see "skein route ls"`},
+		{"a.test,hold=1", "", `--route "a.test,hold=1": hold="1": want a duration such as 30s`},
+	} {
+		labels, err := edits{strings.Fields(c.set), strings.Fields(c.remove)}.apply(old)
+		got := ""
+		if err != nil {
+			got = err.Error()
+		}
+		for _, r := range route.Of(labels) {
+			got += fmt.Sprint([]any{r, r.Port, r.Sticky})
+		}
+		if got != c.want {
+			t.Errorf("%+v: got %s", c, got)
+		}
+	}
+}
