@@ -28,6 +28,7 @@ type workload struct {
 func (b *bench) workloads() []workload {
 	return []workload{
 		{"empty", "", 1, (*bench).growEmpty},
+		{"run", "", 1, (*bench).growRun},
 		{"tasks", fmt.Sprintf("%d and %d tasks on an overlay network", b.opts.tasks, 10*b.opts.tasks), 1, (*bench).growTasks},
 		{"services", "50 and 500 services of two tasks, three managers", 3, (*bench).growServices},
 		{"networks", "30 and 300 containers, each with a network and a volume", 1, (*bench).growNetworks},
@@ -48,7 +49,7 @@ func (b *bench) growth(ctx context.Context) error {
 			continue
 		}
 		sizes := []int{1, 10}
-		if w.sizes == "" {
+		if w.sizes == "" || b.opts.usual {
 			sizes = sizes[:1]
 		}
 		results := make([][][]cost, len(binaries))

@@ -66,6 +66,7 @@ type options struct {
 	million    int
 	old        string
 	workloads  string
+	usual      bool
 }
 
 // step is one measurement.
@@ -134,6 +135,7 @@ func byFlags() error {
 	flag.IntVar(&o.million, "million", 1_000_000, "tasks of task-memory, task-snapshot and commit, a multiple of 1,000")
 	flag.StringVar(&o.old, "old", "", "an older skein executable that growth measures too")
 	flag.StringVar(&o.workloads, "workloads", "", "workloads of growth, separated by commas (default: all)")
+	flag.BoolVar(&o.usual, "usual", false, "growth measures the usual size only")
 	flag.BoolVar(&o.keep, "keep", false, "leave the cluster up")
 	flag.StringVar(&o.profile, "profile", "", "record profiles with perf to this path, one file per measurement")
 	flag.Parse()

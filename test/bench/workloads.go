@@ -24,11 +24,11 @@ func (b *bench) growEmpty(ctx context.Context, _ int) ([]cost, error) {
 		return nil, err
 	}
 	alone, err := b.idleCost("idle 20 s, no cluster")
-	if err != nil {
-		return nil, err
-	}
-	runs, err := b.runCosts(ctx, "none", "bridge")
-	return append([]cost{manager, alone}, runs...), err
+	return []cost{manager, alone}, err
+}
+
+func (b *bench) growRun(ctx context.Context, _ int) ([]cost, error) {
+	return b.runCosts(ctx, "none", "bridge")
 }
 
 // runCosts measures the mean of `run --rm` on each network.
