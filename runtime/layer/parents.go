@@ -114,6 +114,9 @@ func CopyDirMeta(to, from int) error {
 	if err := unix.Fchmod(to, st.Mode&0o7777); err != nil {
 		return err
 	}
+	if n, err := unix.Flistxattr(from, nil); err == nil && n == 0 {
+		return nil
+	}
 	names := make([]byte, 64<<10)
 	n, err := unix.Flistxattr(from, names)
 	if err != nil && !errors.Is(err, unix.ENOTSUP) {

@@ -49,6 +49,7 @@ func MountMapped(mounts []runtime.Mount, user int, root [2]uint32, lowerdirAppen
 	case !lowerdirAppend:
 		return -1, fmt.Errorf("layers seen through the maps of a user namespace need Linux 6.15 or newer: run the container in the host's user namespace: %w", errdefs.ErrFailedPrecondition)
 	}
+	defer allowRemount(o.data)
 	f, err := unix.Fsopen("overlay", unix.FSOPEN_CLOEXEC)
 	if err != nil {
 		return -1, failure("fsopen overlay", err)

@@ -42,6 +42,7 @@ func MountOverlay(m runtime.Mount, lowerdirAppend bool) (int, error) {
 	if m.Type != "overlay" || o.bind {
 		return -1, fmt.Errorf("mount of type %q is no overlay: %w", m.Type, errdefs.ErrInvalidArgument)
 	}
+	defer allowRemount(o.data)
 	o.set &^= unix.MOUNT_ATTR_RDONLY
 	source := m.Source
 	if source == "" {

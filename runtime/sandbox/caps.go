@@ -2,6 +2,8 @@ package sandbox
 
 import (
 	"fmt"
+	"strings"
+	"sync"
 
 	"github.com/containerd/errdefs"
 	"golang.org/x/sys/unix"
@@ -43,8 +45,8 @@ func AllCaps() []string {
 	return out
 }
 
-// boundingSet is this thread's, as bits.
-func boundingSet() uint64 {
+// boundingSet is this process's, as bits. Only its children drop from it.
+var boundingSet = sync.OnceValue(func() uint64 {
 	var set uint64
 	for i := range capNames() {
 		if has, err := unix.PrctlRetInt(unix.PR_CAPBSET_READ, uintptr(i), 0, 0, 0); err == nil && has == 1 {
@@ -52,15 +54,16 @@ func boundingSet() uint64 {
 		}
 	}
 	return set
-}
+})
 
 // capBits is a list of names as bits.
 func capBits(list []string) (uint64, error) {
 	var bits uint64
 next:
 	for _, c := range list {
+		name, prefixed := strings.CutPrefix(c, "CAP_")
 		for i, n := range capNames() {
-			if c == "CAP_"+n {
+			if prefixed && name == n {
 				bits |= 1 << i
 				continue next
 			}

@@ -269,6 +269,7 @@ func (j *journal) follow(ctx context.Context, seq uint64, each func(runtime.Even
 		}
 	}()
 	epoch, read := -1, int64(0)
+	lines := bufio.NewReaderSize(nil, maxRecord)
 	for {
 		j.mu.Lock()
 		changed, size := j.changed, j.size // what is beyond may not be on the disk yet
@@ -289,7 +290,8 @@ func (j *journal) follow(ctx context.Context, seq uint64, each func(runtime.Even
 		}
 		j.mu.Unlock()
 		part := io.NewSectionReader(f, read, size-read)
-		_, damaged, err := readLines(part, func(ev runtime.Event) error {
+		lines.Reset(part)
+		_, damaged, err := readLines(lines, func(ev runtime.Event) error {
 			if ev.Seq <= seq {
 				return nil
 			}

@@ -49,8 +49,10 @@ func (p *Pool) Program() (*Program, error) {
 
 func (p *Pool) put(g *Program) {
 	// Environment and arguments may be secrets: drop the pages rather than leave them to the next child.
-	clear(g.mem[:g.data])
-	_ = unix.Madvise(g.mem, unix.MADV_REMOVE)
+	clear(g.mem[dataOff:g.data])
+	if unix.Madvise(g.mem, unix.MADV_REMOVE) != nil {
+		clear(g.mem[:dataOff]) // not before: most of these pages would be allocated only to be dropped
+	}
 	g.mem = nil
 	p.free <- g.index
 }
