@@ -12,6 +12,7 @@ import (
 	"skein/agent/engine/spec"
 	"skein/runtime"
 	"skein/runtime/hooks"
+	"skein/runtime/rootfs"
 )
 
 // node is what package spec needs of this engine.
@@ -42,6 +43,9 @@ func createProcess(ctx context.Context, node Config, r record.Container, cfg run
 	}
 	defer trees.Close()
 	cfg.Trees = trees
+	if r.HostConfig.AutoRemove { // nobody reads its files after a power loss
+		cfg.Rootfs = rootfs.Volatile(cfg.Rootfs)
+	}
 	return hooks.Create(ctx, node.Supervisor, cfg)
 }
 

@@ -3,6 +3,8 @@ package engine
 import (
 	"context"
 	"errors"
+	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -28,9 +30,22 @@ func (e *Engine) handleExit(ev runtime.Event) {
 	}
 	e.lastEvent = ev.Seq
 	// Losing this write, or a part of it, is harmless: records older than a container's run are ignored when they are replayed.
-	if err := os.WriteFile(filepath.Join(e.cfg.StateDir, positionFile), []byte(strconv.FormatUint(ev.Seq, 10)), 0o600); err != nil {
+	if err := savePosition(filepath.Join(e.cfg.StateDir, positionFile), ev.Seq); err != nil {
 		e.log.Warn("save the journal position", "err", err)
 	}
+}
+
+// savePosition overwrites the file with a number of fixed width. Truncating it would make ext4 write it to the disk at once.
+func savePosition(path string, seq uint64) error {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE, 0o600)
+	if err != nil {
+		return err
+	}
+	n, err := fmt.Fprintf(f, "%20d", seq)
+	if size, _ := f.Seek(0, io.SeekEnd); err == nil && size > int64(n) { // it was damaged
+		err = f.Truncate(int64(n))
+	}
+	return errors.Join(err, f.Close())
 }
 
 // current tells whether a journaled end can be of the run that the record knows. The journal is replayed after a crash, so that an end

@@ -123,8 +123,10 @@ func (e *Engine) launch(ctx context.Context, c *containers.Entry, r record.Conta
 	if err != nil {
 		return fmt.Errorf("start container %s: its image: %w", r.Name, err)
 	}
-	if _, err := e.cfg.Images.Mounts(ctx, r.ID); cerrdefs.IsNotFound(err) && !r.State.StartedAt.IsZero() {
-		return errkind.Conflict("start container %s: the files that it wrote are gone: its image store was damaged and replaced, see \"docker info\". Remove the container and create it again", r.Name)
+	if !r.State.StartedAt.IsZero() {
+		if _, err := e.cfg.Images.Mounts(ctx, r.ID); cerrdefs.IsNotFound(err) {
+			return errkind.Conflict("start container %s: the files that it wrote are gone: its image store was damaged and replaced, see \"docker info\". Remove the container and create it again", r.Name)
+		}
 	}
 	rootfs, netns, err := e.prepareRootAndNetwork(ctx, c, r, img)
 	if err != nil {
@@ -188,7 +190,7 @@ func (e *Engine) startedAnyway(ctx context.Context, id string) (pid int, done bo
 
 // markStarted records the run, and its end if it is over already.
 func (e *Engine) markStarted(ctx context.Context, c *containers.Entry, pid int, begun time.Time) error {
-	err := c.Update(func(r *record.Container) {
+	early, err := c.BeginRun(func(r *record.Container) {
 		r.State.Status, r.State.Pid, r.State.StartedAt = container.StateRunning, pid, begun
 		r.State.FinishedAt, r.State.ExitCode, r.State.OOMKilled, r.State.Error = time.Time{}, 0, false, ""
 	})
@@ -197,6 +199,9 @@ func (e *Engine) markStarted(ctx context.Context, c *containers.Entry, pid int, 
 	}
 	e.Bus.EmitContainer(c.Record(), events.ActionStart, nil)
 	e.startHealth(c)
+	if !early {
+		return nil
+	}
 	// Its end may have been journaled before the record said "running", when handleExit had nothing to end.
 	if st, err := e.cfg.Supervisor.State(ctx, c.Record().ID); err == nil && st.Status == runtime.Stopped {
 		e.ended(c, st.Exit)

@@ -62,7 +62,7 @@ func (e *Engine) adopt(ctx context.Context, c *containers.Entry, alive map[strin
 		e.markEnded(c, runtime.Exit{Code: runtime.UnknownExit})
 	case known && st.Status == runtime.Stopped && !st.StartedAt.IsZero() && r.State.StartedAt.Before(st.CreatedAt):
 		e.markMissed(c, st)
-	case known && st.Status == runtime.Created: // crashed between create and start
+	case known: // crashed between create and start, or before the clean-up
 		if err := c.Update(func(r *record.Container) { r.State.Clean = false }); err != nil {
 			e.log.Error("adopt container", "container", r.Name, "err", err)
 		}
@@ -94,6 +94,7 @@ func (e *Engine) adoptRunning(ctx context.Context, c *containers.Entry, r record
 // markMissed records a run, from start to end, whose start the last daemon did not live to record.
 func (e *Engine) markMissed(c *containers.Entry, st runtime.State) {
 	if st.Exit.Err != "" {
+		c.Note(func(r *record.Container) { r.State.Clean = false })
 		e.markFailed(c, errkind.NotExecuted{Code: st.Exit.Code, Text: st.Exit.Err, Err: errors.New(st.Exit.Err)})
 		return
 	}

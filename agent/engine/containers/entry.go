@@ -41,6 +41,7 @@ type Entry struct {
 	removed  bool              // and everything of it is gone
 	health   *health.Monitor   // probes of the current run, nil without
 	mounting bool              // a start is past the filling of its volumes, and its run is not recorded yet
+	early    bool              // an exit was reported while the record said that nothing runs
 }
 
 // Record returns a copy of the record; maps and pointers in it are not changed after creation except through update.
@@ -83,12 +84,15 @@ func (c *Entry) Acquire() error {
 
 // Update changes the record, writes it if that changed anything, and wakes the watchers. The change stays in memory if the write fails: it
 // describes what has happened.
-func (c *Entry) Update(f func(*record.Container)) error { return c.update(f, nil) }
+func (c *Entry) Update(f func(*record.Container)) error { return c.update(f, nil, true) }
+
+// Note is Update for a change that the next daemon finds out by itself. It reaches the disk with the next Update.
+func (c *Entry) Note(f func(*record.Container)) { _ = c.update(f, nil, false) }
 
 // Commit is Update for a change that is taken back if the write fails. Nobody sees the record between f and undo.
-func (c *Entry) Commit(f, undo func(*record.Container)) error { return c.update(f, undo) }
+func (c *Entry) Commit(f, undo func(*record.Container)) error { return c.update(f, undo, true) }
 
-func (c *Entry) update(f, undo func(*record.Container)) error {
+func (c *Entry) update(f, undo func(*record.Container), write bool) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.gone {
@@ -96,7 +100,7 @@ func (c *Entry) update(f, undo func(*record.Container)) error {
 	}
 	f(&c.rec)
 	var err error
-	if c.rec.Damage == "" {
+	if write && c.rec.Damage == "" {
 		err = c.save()
 	}
 	if err != nil && undo != nil {
@@ -206,16 +210,27 @@ func (c *Entry) SetHealth(m *health.Monitor) {
 	c.health = m
 }
 
-// EndRun is Update for an exit. It calls f only if the container is running, and reports whether it was: a run ends once.
+// EndRun is Update for an exit. It calls f only if the container is running, and reports whether it was: a run ends once. The end of
+// a container with --rm is not written: its record is deleted next, and until then the supervisor's journal has the exit.
 func (c *Entry) EndRun(f func(*record.Container)) (ended bool, err error) {
-	err = c.Update(func(r *record.Container) {
+	err = c.update(func(r *record.Container) {
 		if ended = r.State.Active(); ended {
 			f(r)
 			c.exits++
 			c.lastEnd = r.State
 		}
-	})
+		c.early = !ended
+	}, nil, !c.Record().HostConfig.AutoRemove)
 	return ended, err
+}
+
+// BeginRun is Update for a start. It reports whether an exit came before it, which may be this run's.
+func (c *Entry) BeginRun(f func(*record.Container)) (early bool, err error) {
+	err = c.Update(func(r *record.Container) {
+		f(r)
+		early, c.early = c.early, false
+	})
+	return early, err
 }
 
 // FailStart is Update for a start that did not become a run.

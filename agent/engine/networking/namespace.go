@@ -25,7 +25,7 @@ func (nw *Service) SetUp(ctx context.Context, c *containers.Entry) (string, erro
 		return "", err
 	}
 	if host := r.HostConfig.NetworkMode == "host"; host || o != nil || r.Task != "" {
-		if err := c.Update(func(r *record.Container) { r.State.Clean = false }); err != nil || host {
+		if err := markUnclean(c, r); err != nil || host {
 			return "", err
 		}
 		if o != nil {
@@ -61,6 +61,17 @@ func (nw *Service) SetUp(ctx context.Context, c *containers.Entry) (string, erro
 		nw.emitEndpoints(r, events.ActionConnect)
 	}
 	return path, err
+}
+
+// markUnclean records that a start has begun. A task without volumes needs no write for it: its addresses are recorded already, and the
+// next daemon finds its sandbox and its process by their id.
+func markUnclean(c *containers.Entry, r record.Container) error {
+	unclean := func(r *record.Container) { r.State.Clean = false }
+	if r.Task == "" || len(r.Volumes) > 0 {
+		return c.Update(unclean)
+	}
+	c.Note(unclean)
+	return nil
 }
 
 // joinNetwork returns the namespace of a running container by its own name, not by a pid that may be another's by the time it is opened.
