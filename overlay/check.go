@@ -226,7 +226,7 @@ func (d *Driver) checkSandbox(a *link.Audit, s Sandbox, links map[*link.Conn]map
 			continue // has no outer end
 		}
 		if links[p.Outer] == nil {
-			if links[p.Outer], err = p.Outer.Links(); err != nil {
+			if links[p.Outer], err = p.Outer.AuditedLinks(); err != nil {
 				return true, err
 			}
 		}

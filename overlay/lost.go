@@ -21,10 +21,16 @@ func (d *Driver) watchLost(ctx context.Context) {
 	tick := time.NewTicker(lostEvery)
 	defer tick.Stop()
 	for {
+		var again <-chan time.Time // a ticker that nobody waits for wakes no thread
+		d.mu.Lock()
+		if len(d.cfg.lostNodes()) > 0 {
+			again = tick.C
+		}
+		d.mu.Unlock()
 		select {
 		case <-ctx.Done():
 			return
-		case <-tick.C:
+		case <-again:
 		case <-d.lostWake:
 		}
 		if err := d.endLost(ctx); err != nil && ctx.Err() == nil {

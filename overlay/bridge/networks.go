@@ -108,7 +108,7 @@ func (n *Networks) linksOf(b Network) (map[string]link.Link, error) {
 func (n *Networks) Repair() error { return n.apply(n.byID, true) }
 
 func (n *Networks) apply(want map[string]Network, full bool) error {
-	links, err := n.host.Conn.Links()
+	links, err := n.host.Conn.AuditedLinks()
 	if err != nil {
 		return fmt.Errorf("bridge networks: %w", err)
 	}

@@ -75,24 +75,3 @@ func (o owner) lives() bool {
 	comm, err := os.ReadFile("/proc/" + strconv.Itoa(o.pid) + "/comm")
 	return err == nil && strings.TrimSpace(string(comm)) == o.name
 }
-
-// socketOwner looks for the process that has the socket open.
-func socketOwner(inode string) (name string, pid int) {
-	target := "socket:[" + inode + "]"
-	procs, _ := filepath.Glob("/proc/[0-9]*")
-	for _, p := range procs {
-		fds, err := os.ReadDir(p + "/fd")
-		if err != nil {
-			continue
-		}
-		for _, fd := range fds {
-			if l, err := os.Readlink(p + "/fd/" + fd.Name()); err != nil || l != target {
-				continue
-			}
-			comm, _ := os.ReadFile(p + "/comm")
-			pid, _ := strconv.Atoi(filepath.Base(p))
-			return strings.TrimSpace(string(comm)), pid
-		}
-	}
-	return "", 0
-}

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
+	"strconv"
 	"strings"
 
 	"github.com/containerd/errdefs"
@@ -76,8 +77,8 @@ func (h *Host) PortUnbound(proto string, at netip.Addr, port uint16) error {
 		return fmt.Errorf("check the port: %w", err)
 	}
 	if inode, ok := listenInode(h.NS, proto, at, port); ok {
-		if name, pid := socketOwner(inode); pid != 0 {
-			return fmt.Errorf("address already in use: %s (pid %d) of this host listens on it: %w", name, pid, errdefs.ErrConflict)
+		if o := h.owners.of([]uint32{inode})[inode]; o.pid != 0 {
+			return fmt.Errorf("address already in use: %s (pid %d) of this host listens on it: %w", o.name, o.pid, errdefs.ErrConflict)
 		}
 	}
 	return fmt.Errorf("address already in use by a process of this host that cannot be seen from here: %w", errdefs.ErrConflict)
@@ -121,7 +122,7 @@ func tryBind(proto string, at netip.Addr, port uint16) error {
 }
 
 // listenInode finds a listening TCP or bound UDP socket on the port whose address meets at (invalid: any).
-func listenInode(ns *link.NS, proto string, at netip.Addr, port uint16) (inode string, found bool) {
+func listenInode(ns *link.NS, proto string, at netip.Addr, port uint16) (inode uint32, found bool) {
 	const tcpListen, udpUnconnected = "0A", "07"
 	state := tcpListen
 	if proto == "udp" {
@@ -140,7 +141,8 @@ func listenInode(ns *link.NS, proto string, at netip.Addr, port uint16) (inode s
 			for sc.Scan() {
 				c := strings.Fields(sc.Text())
 				if len(c) > 9 && strings.HasSuffix(c[1], suffix) && c[3] == state && meets(at, procAddr(c[1])) {
-					inode, found = c[9], true
+					n, err := strconv.ParseUint(c[9], 10, 32)
+					inode, found = uint32(n), err == nil
 				}
 			}
 			f.Close()

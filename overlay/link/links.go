@@ -90,6 +90,24 @@ func (c *Conn) Links() (map[string]Link, error) {
 	return out, nil
 }
 
+// AuditedLinks is Links from the list that the connection's audit keeps, if it has one. Only the audit's owner may call it.
+func (c *Conn) AuditedLinks() (map[string]Link, error) {
+	w := c.watch.Load()
+	if w == nil {
+		return c.Links()
+	}
+	all, err := w.links(c)
+	if err != nil {
+		return nil, fmt.Errorf("list links: %w", err)
+	}
+	out := make(map[string]Link, len(all))
+	for _, same := range all {
+		l := parseLink(same[0].body)
+		out[l.Name] = l
+	}
+	return out, nil
+}
+
 // Link finds one device by name; a missing one is unix.ENODEV.
 func (c *Conn) Link(name string) (Link, error) {
 	b := Attrs{b: ifinfo(0, 0, 0)}

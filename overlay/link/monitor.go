@@ -48,8 +48,8 @@ func (m *Monitor) Close() { m.events.Close() }
 
 // Changed reports whether something may have changed since the last call.
 func (m *Monitor) Changed() (changed bool) {
-	b := m.events.buf[:unix.NLMSG_HDRLEN+sizeofNdMsg] // the rest of a notification is of no interest
-	for range monitorBuffer / 64 {                    // more than can wait: a flood does not hold the caller
+	b := make([]byte, unix.NLMSG_HDRLEN+sizeofNdMsg) // the rest of a notification is of no interest
+	for range monitorBuffer / 64 {                   // more than can wait: a flood does not hold the caller
 		_, _, err := unix.Recvfrom(m.events.fd, b, unix.MSG_DONTWAIT)
 		if errors.Is(err, unix.EAGAIN) {
 			return changed

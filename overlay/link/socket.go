@@ -33,12 +33,14 @@ type Socket struct {
 	mu  sync.Mutex
 	fd  int
 	seq uint32
-	buf []byte
 }
+
+// buffers receive answers. They are shared because each new container opens sockets for a few requests.
+var buffers = sync.Pool{New: func() any { return new([64 << 10]byte) }}
 
 // OpenSocket opens a socket of the netlink protocol inside ns.
 func OpenSocket(ns *NS, protocol int) (*Socket, error) {
-	s := &Socket{fd: -1, buf: make([]byte, 64<<10)}
+	s := &Socket{fd: -1}
 	err := ns.Do(func() error {
 		fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC, protocol)
 		if err != nil {
@@ -256,13 +258,15 @@ func (s *Socket) send(msgs []Message, ackIndex int) error {
 
 // receive reads answers until each returns true or an error.
 func (s *Socket) receive(each func(header, []byte) (bool, error)) error {
-	for {
-		n, _, err := unix.Recvfrom(s.fd, s.buf, unix.MSG_TRUNC|unix.MSG_PEEK)
-		if err == nil && n > len(s.buf) {
-			s.buf = make([]byte, n)
+	shared := buffers.Get().(*[64 << 10]byte)
+	defer buffers.Put(shared)
+	for buf := shared[:]; ; {
+		n, _, err := unix.Recvfrom(s.fd, nil, unix.MSG_TRUNC|unix.MSG_PEEK)
+		if err == nil && n > len(buf) {
+			buf = make([]byte, n)
 		}
 		if err == nil {
-			n, _, err = unix.Recvfrom(s.fd, s.buf, 0)
+			n, _, err = unix.Recvfrom(s.fd, buf, 0)
 		}
 		if err == unix.EINTR {
 			continue
@@ -270,7 +274,7 @@ func (s *Socket) receive(each func(header, []byte) (bool, error)) error {
 		if err != nil {
 			return fmt.Errorf("receive netlink answer: %w", err)
 		}
-		for b := s.buf[:n]; len(b) >= unix.NLMSG_HDRLEN; {
+		for b := buf[:n]; len(b) >= unix.NLMSG_HDRLEN; {
 			h := header{
 				Len:   binary.NativeEndian.Uint32(b),
 				Type:  binary.NativeEndian.Uint16(b[4:]),
