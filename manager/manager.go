@@ -283,11 +283,15 @@ func (m *Manager) guard(ctx context.Context) {
 	tick := time.NewTicker(guardStep)
 	defer tick.Stop()
 	for {
+		var again <-chan time.Time
+		if len(demoted) > 0 { // leaving the group is no event of the store
+			again = tick.C
+		}
 		select {
 		case <-ctx.Done():
 			return
 		case <-w.C():
-		case <-tick.C: // leaving the group is no event of the store
+		case <-again:
 		}
 		keys, _ := w.Take()
 		for _, k := range keys {

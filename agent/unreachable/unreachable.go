@@ -134,11 +134,17 @@ func (g *Guard) Run(ctx context.Context) error {
 	t := time.NewTicker(every)
 	defer t.Stop()
 	for {
+		var again <-chan time.Time
+		g.mu.Lock()
+		if len(g.suspects)+len(g.dead) > 0 {
+			again = t.C
+		}
+		g.mu.Unlock()
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-g.wake:
-		case <-t.C:
+		case <-again:
 		}
 		if err := g.look(ctx); err != nil && ctx.Err() == nil {
 			g.cfg.Logger.Warn("try the tunnels to nodes that seem dead", "err", err)

@@ -121,7 +121,8 @@ type Node struct {
 	growth    *growth
 	leaders   *leadership
 	stalls    stalls
-	handed    time.Time // when the leadership was last handed over for want of room; proposeLoop's alone, as is handing
+	pulseNow  chan struct{} // ends the rest of pulseLoop
+	handed    time.Time     // when the leadership was last handed over for want of room; proposeLoop's alone, as is handing
 	handing   raft.Future
 
 	notify chan bool     // from raft
@@ -185,7 +186,7 @@ func (n *Node) start() error {
 	conf.NotifyCh = n.notify
 	conf.Logger = logger
 	conf.NoLegacyTelemetry = true
-	n.raft, err = raft.NewRaft(conf, &machine{n}, cache, n.logs, n.snaps, quietTransport{n.transport, &n.beats})
+	n.raft, err = raft.NewRaft(conf, &machine{n}, cache, n.logs, n.snaps, quietTransport{n.transport, n})
 	if err != nil {
 		return errors.Join(fmt.Errorf("start raft in %s: %w", n.cfg.Dir, err), n.transport.Close())
 	}
@@ -193,6 +194,7 @@ func (n *Node) start() error {
 	n.leaders = newLeadership()
 	n.stalls.look(time.Now())
 	n.stalls.joined = make(chan struct{}, 1)
+	n.pulseNow = make(chan struct{}, 1)
 	n.wg.Add(5)
 	go n.snapshotLoop()
 	go n.stallLoop()

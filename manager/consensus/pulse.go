@@ -27,6 +27,7 @@ func (n *Node) pulseLoop() {
 	for {
 		select {
 		case <-timer.C:
+		case <-n.pulseNow:
 		case <-n.closed:
 			return
 		}
@@ -37,6 +38,9 @@ func (n *Node) pulseLoop() {
 // pulse looks once, and returns when to look again.
 func (n *Node) pulse(now time.Time) time.Duration {
 	heartbeat := n.applyTicks(n.raft.State())
+	if n.alone() {
+		return stallRest
+	}
 	leader, id := n.raft.LeaderWithID()
 	last := n.raft.LastContact()
 	if n.raft.State() != raft.Follower || leader == "" || last.IsZero() {

@@ -69,9 +69,11 @@ func (n *Node) endRest() {
 		n.stalls.last, n.stalls.seen = now, time.Time{}
 		n.stalls.mu.Unlock()
 	}
-	select {
-	case n.stalls.joined <- struct{}{}:
-	default:
+	for _, wake := range []chan struct{}{n.stalls.joined, n.pulseNow} {
+		select {
+		case wake <- struct{}{}:
+		default:
+		}
 	}
 }
 
