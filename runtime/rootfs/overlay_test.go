@@ -121,3 +121,18 @@ func read(t *testing.T, name string) string {
 	}
 	return string(b)
 }
+
+func TestVolatileOverlayIsMountedAgain(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("needs root")
+	}
+	plain := []runtime.Mount{{Type: "overlay", Options: overlayDirs(t, "s", 2)}}
+	for i, m := range [][]runtime.Mount{Volatile(plain), Volatile(plain), plain} {
+		fd, err := MountOverlay(m[0], Probe())
+		if err != nil {
+			t.Fatalf("mount %d: %v", i, err)
+		}
+		write(t, fmt.Sprintf("/proc/self/fd/%d/new", fd), "an overlay that cannot empty its work directory is read-only")
+		unix.Close(fd)
+	}
+}

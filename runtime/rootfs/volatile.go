@@ -22,14 +22,15 @@ func Volatile(mounts []runtime.Mount) []runtime.Mount {
 	return mounts
 }
 
-// allowRemount removes the mark with which a volatile overlay refuses later mounts, such as that of a restart.
+// allowRemount moves away the mark with which a volatile overlay refuses later mounts, such as that of a restart.
 func allowRemount(options []option) {
 	if !slices.ContainsFunc(options, func(o option) bool { return o.key == volatileOption }) {
 		return
 	}
 	for _, o := range options {
 		if o.key == "workdir" {
-			_ = os.RemoveAll(filepath.Join(o.value, "work", "incompat", volatileOption)) // else the next mount reports it
+			work := filepath.Join(o.value, "work")                                                              // the next mount empties it
+			_ = os.Rename(filepath.Join(work, "incompat", volatileOption), filepath.Join(work, volatileOption)) // else the next mount reports it
 		}
 	}
 }
