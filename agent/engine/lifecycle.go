@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,6 +25,7 @@ import (
 	"skein/runtime"
 	"skein/runtime/errkind"
 	"skein/runtime/image"
+	"skein/runtime/image/lazysnap"
 )
 
 const (
@@ -104,6 +106,9 @@ func (e *Engine) startFailed(ctx context.Context, c *containers.Entry, reason er
 
 // prepareRootAndNetwork makes root filesystem and network at the same time: the one writes to disk, the other waits for the kernel.
 func (e *Engine) prepareRootAndNetwork(ctx context.Context, c *containers.Entry, r record.Container, img image.Image) (rootfs []runtime.Mount, netns string, err error) {
+	if r.HostConfig.AutoRemove {
+		ctx = lazysnap.ShortLived(ctx)
+	}
 	var both errgroup.Group
 	both.Go(func() (err error) {
 		if rootfs, err = e.cfg.Images.Prepare(ctx, r.ID, img); err != nil {
@@ -149,7 +154,11 @@ func (e *Engine) launch(ctx context.Context, c *containers.Entry, r record.Conta
 		return fmt.Errorf("start container %s: %w", r.Name, err)
 	}
 	defer follow(e.background)
-	if err := createProcess(ctx, e.cfg, r, cfg); err != nil {
+	var saved errgroup.Group
+	if r.Task == "" { // a task's addresses are on the disk since it was created
+		saved.Go(func() error { return c.Update(func(*record.Container) {}) })
+	}
+	if err := cmp.Or(createProcess(ctx, e.cfg, r, cfg), saved.Wait()); err != nil {
 		return fmt.Errorf("start container %s: %w", r.Name, err)
 	}
 	e.streams.AwaitClients(ctx, c)

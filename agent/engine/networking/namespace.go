@@ -17,7 +17,7 @@ import (
 )
 
 // SetUp makes the container's network namespace and returns its path; empty means the node's own. Before it makes anything it records
-// that there is something to clean, together with the addresses: one write.
+// that there is something to clean, together with the addresses. The caller writes the record before the container runs.
 func (nw *Service) SetUp(ctx context.Context, c *containers.Entry) (string, error) {
 	r := c.Record()
 	o, err := nw.sharesNetwork(r)
@@ -25,7 +25,7 @@ func (nw *Service) SetUp(ctx context.Context, c *containers.Entry) (string, erro
 		return "", err
 	}
 	if host := r.HostConfig.NetworkMode == "host"; host || o != nil || r.Task != "" {
-		if err := markUnclean(c, r); err != nil || host {
+		if err := recordStart(c, r, func(r *record.Container) { r.State.Clean = false }); err != nil || host {
 			return "", err
 		}
 		if o != nil {
@@ -45,7 +45,7 @@ func (nw *Service) SetUp(ctx context.Context, c *containers.Entry) (string, erro
 		err = nw.cfg.Attachments.Allocate(ctx, r, &sb, nets)
 	}
 	if err == nil {
-		err = c.Update(func(r *record.Container) {
+		err = recordStart(c, r, func(r *record.Container) {
 			r.State.Clean, r.Sandbox, r.Networks, r.Attached = false, sb, nets, len(sb.Legs) > 0
 		})
 	}
@@ -63,14 +63,13 @@ func (nw *Service) SetUp(ctx context.Context, c *containers.Entry) (string, erro
 	return path, err
 }
 
-// markUnclean records that a start has begun. A task without volumes needs no write for it: its addresses are recorded already, and the
-// next daemon finds its sandbox and its process by their id.
-func markUnclean(c *containers.Entry, r record.Container) error {
-	unclean := func(r *record.Container) { r.State.Clean = false }
-	if r.Task == "" || len(r.Volumes) > 0 {
-		return c.Update(unclean)
+// recordStart changes the record for a start. It writes at once only if the start claims something outside this node, such as a volume of a
+// plugin or an address of the cluster. The next daemon finds a sandbox and a waiting process by their id.
+func recordStart(c *containers.Entry, r record.Container, f func(*record.Container)) error {
+	if len(r.Volumes) > 0 || r.Task == "" && len(clusternet.Names(r)) > 0 {
+		return c.Update(f)
 	}
-	c.Note(unclean)
+	c.Note(f)
 	return nil
 }
 
