@@ -147,6 +147,7 @@ func Open(cfg Config) (*Node, error) {
 		return nil, fmt.Errorf("open raft log: %w", err)
 	}
 	n := &Node{cfg: cfg, log: cfg.Logger, notify: make(chan bool, 16), closed: make(chan struct{}), ended: make(chan struct{})}
+	n.stalls.next = time.NewTimer(stallTick)
 	n.progress = newProgress()
 	n.growth = newGrowth(cfg.SnapshotBytes)
 	n.reserve = newReserve(cfg, n.log)

@@ -9,6 +9,7 @@ import (
 // Bounds of noticing that this process stood still.
 const (
 	stallTick   = 100 * time.Millisecond
+	stallHeard  = 170 * time.Millisecond // after a heartbeat; by default the next one comes within 160 ms
 	stallRest   = 5 * time.Second        // between two looks of a manager that is alone
 	stallMax    = 300 * time.Millisecond // well below the heartbeat timeout, after which others may elect a leader
 	stallMemory = 2 * time.Second        // until every answer from before was read
@@ -18,8 +19,9 @@ const (
 // read only afterwards then, and raft takes it for today's: a leader that was deposed meanwhile would believe that it still leads.
 type stalls struct {
 	mu   sync.Mutex
-	last time.Time // looked
-	seen time.Time // the end of the last stall; zero: none
+	last time.Time   // looked
+	seen time.Time   // the end of the last stall; zero: none
+	next *time.Timer // of stallLoop
 
 	joined chan struct{} // ends the rest of a manager that was alone
 }
@@ -32,6 +34,12 @@ func (s *stalls) look(now time.Time) {
 		s.seen = now
 	}
 	s.last = now
+}
+
+// heard is look for a follower that was woken by a heartbeat. It needs no wake-ups of its own while these come.
+func (s *stalls) heard() {
+	s.look(time.Now())
+	s.next.Reset(stallHeard)
 }
 
 // recent reports whether answers may be from before a stall.
@@ -85,8 +93,9 @@ func (n *Node) stallLoop() {
 		if n.alone() {
 			wait = stallRest
 		}
+		n.stalls.next.Reset(wait)
 		select {
-		case <-time.After(wait):
+		case <-n.stalls.next.C:
 		case <-n.stalls.joined:
 		case <-n.closed:
 			return

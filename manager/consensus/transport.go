@@ -20,7 +20,10 @@ type quietTransport struct {
 
 // SetHeartbeatHandler implements raft.Transport.
 func (t quietTransport) SetHeartbeatHandler(handle func(raft.RPC)) {
-	t.NetworkTransport.SetHeartbeatHandler(func(rpc raft.RPC) { t.node.beats.pass(func() { handle(rpc) }) })
+	t.NetworkTransport.SetHeartbeatHandler(func(rpc raft.RPC) {
+		t.node.stalls.heard()
+		t.node.beats.pass(func() { handle(rpc) })
+	})
 }
 
 // heartbeatGate ends heartbeats before raft stops. Raft handles them on the transport's goroutines and does not wait for those, so one

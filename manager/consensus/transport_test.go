@@ -55,3 +55,28 @@ func TestHeartbeatsEndBeforeTheLog(t *testing.T) {
 	g.close()
 	g.pass(func() { t.Error("a heartbeat is handled after close") })
 }
+
+func TestRestDelaysNoEntryAndNoCommit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := &Node{logs: &logStore{}}
+		p := quietPipeline{AppendPipeline: &countingPipeline{}, rest: n.restAfter}
+		repeat := func(entry, commit uint64, want time.Duration) {
+			t.Helper()
+			begun := time.Now()
+			_, _ = p.AppendEntries(&raft.AppendEntriesRequest{Term: 1, PrevLogEntry: entry, LeaderCommitIndex: commit}, nil)
+			if got := time.Since(begun); got != want {
+				t.Fatalf("entry %d, commit %d: rested %v, want %v", entry, commit, got, want)
+			}
+		}
+		n.logs.tail.set(7)
+		for _, commit := range []uint64{6, 7} {
+			repeat(7, commit, 0)
+			time.Sleep(repeatEvery)
+			repeat(7, commit, 0)
+			repeat(7, commit, time.Duration(commit-6)*repeatEvery/2) // only when all is committed
+		}
+		time.AfterFunc(time.Millisecond, func() { n.logs.tail.set(8) })
+		repeat(7, 7, time.Millisecond)
+		repeat(7, 7, 0) // raft made this request before the entry came
+	})
+}
