@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/containerd/errdefs"
@@ -29,6 +30,7 @@ type Networks struct {
 	dir      netns.Dir
 
 	byID      map[string]Network
+	devices   []string              // see Devices
 	endpoints map[string][]Endpoint // by sandbox id
 	tables    [2]familyTable        // IPv4 and IPv6
 	zones     map[string]*dns.Zone  // by network id
@@ -57,6 +59,7 @@ func (n *Networks) Set(want map[string]Network) error {
 // Add sets up a new network and leaves the others alone. After an error Repair tries it again, unless it is removed.
 func (n *Networks) Add(b Network) error {
 	n.byID[b.ID], n.zones[b.ID] = b, b.newZone()
+	n.listDevice(b)
 	links, err := n.linksOf(b)
 	if err == nil {
 		err = n.ensureDevice(links, b)
@@ -80,6 +83,7 @@ func (n *Networks) Remove(id string) error {
 		return nil
 	}
 	delete(n.byID, id)
+	n.unlistDevice(b)
 	delete(n.zones, id)
 	links, err := n.linksOf(b)
 	if links[b.Name].Alias == ident.BridgeAlias+id {
@@ -127,8 +131,10 @@ func (n *Networks) apply(want map[string]Network, full bool) error {
 		}
 	}
 	n.byID = want // before the rest: what fails is tried again by the next Repair
+	n.devices = nil
 	four := false
 	for _, b := range want {
+		n.listDevice(b)
 		if e := n.ensureDevice(links, b); e != nil {
 			err = errors.Join(err, fmt.Errorf("local network %s (%s): %w", b.zoneName(), b.ID, e))
 		}
@@ -145,7 +151,7 @@ func (n *Networks) apply(want map[string]Network, full bool) error {
 
 // Teardown deletes all of Skein's bridges with their ports and tables, including those of an earlier daemon.
 func (n *Networks) Teardown() error {
-	n.byID, n.tables = map[string]Network{}, [2]familyTable{}
+	n.byID, n.devices, n.tables = map[string]Network{}, nil, [2]familyTable{}
 	clear(n.zones)
 	clear(n.endpoints)
 	err := n.host.DeleteLinks(func(name string, l link.Link) bool {
@@ -157,15 +163,21 @@ func (n *Networks) Teardown() error {
 // Len counts the networks.
 func (n *Networks) Len() int { return len(n.byID) }
 
-// Devices lists the bridges, whose packets the node forwards.
-func (n *Networks) Devices() []string {
-	var out []string
-	for _, b := range n.byID {
-		if b.Macvlan == nil {
-			out = append(out, b.Name)
-		}
+// Devices lists the bridges, whose packets the node forwards, sorted.
+func (n *Networks) Devices() []string { return slices.Clone(n.devices) }
+
+// listDevice adds a network's bridge to Devices.
+func (n *Networks) listDevice(b Network) {
+	if i, _ := slices.BinarySearch(n.devices, b.Name); b.Macvlan == nil {
+		n.devices = slices.Insert(n.devices, i, b.Name)
 	}
-	return out
+}
+
+// unlistDevice undoes listDevice.
+func (n *Networks) unlistDevice(b Network) {
+	if i, ok := slices.BinarySearch(n.devices, b.Name); ok && b.Macvlan == nil {
+		n.devices = slices.Delete(n.devices, i, i+1)
+	}
 }
 
 // ForwardsIPv6 reports whether a bridge needs IPv6 forwarding.

@@ -154,7 +154,7 @@ type object struct {
 }
 
 func newObject(body []byte, header int) object {
-	o := object{body: slices.Clip(body), attrs: map[uint16][]byte{}}
+	o := object{body: slices.Clip(body), attrs: make(map[uint16][]byte, min(len(body)/16, 56))}
 	if len(o.body) < header {
 		o.body = append(o.body, make([]byte, header-len(o.body))...)
 	}
