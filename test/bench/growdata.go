@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"os"
+	"os/exec"
 	"path/filepath"
 	"strconv"
 	"time"
@@ -49,7 +51,21 @@ func (b *bench) growLogs(ctx context.Context, times int) (costs []cost, err erro
 		}
 		costs = append(costs, write, since)
 	}
-	return costs, nil
+	floor, err := plainWrite(ctx, filepath.Join(b.Nodes[0].StateDir, "plain"), jsonMegabytes*times)
+	return append(costs, floor), err
+}
+
+// jsonMegabytes is the size of 100 MB of chatter's lines as json-file.
+const jsonMegabytes = 170
+
+// plainWrite measures what the kernel alone needs to take a file of this size.
+func plainWrite(ctx context.Context, path string, megabytes int) (cost, error) {
+	dd := exec.CommandContext(ctx, "dd", "if=/dev/zero", "of="+path, "bs=50000", fmt.Sprint("count=", 20*megabytes))
+	begun := time.Now()
+	if out, err := dd.CombinedOutput(); err != nil {
+		return cost{}, fmt.Errorf("dd: %w: %s", err, out)
+	}
+	return cost{"dd of as much as json-file", dd.ProcessState.UserTime() + dd.ProcessState.SystemTime(), time.Since(begun)}, os.Remove(path)
 }
 
 func (b *bench) runToEnd(ctx context.Context, id string) error {

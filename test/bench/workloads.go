@@ -104,6 +104,9 @@ func (b *bench) growBridge(ctx context.Context, times int) ([]cost, error) {
 	return b.runCosts(ctx, "bridge")
 }
 
+// inspections are as many at both sizes: one pass over 30 networks ends before the garbage collection that it causes.
+const inspections = 3000
+
 func (b *bench) growNetworks(ctx context.Context, times int) (costs []cost, err error) {
 	api, n := b.apis[0], 30*times
 	name := func(i int) string { return fmt.Sprint("n", i) }
@@ -124,7 +127,7 @@ func (b *bench) growNetworks(ctx context.Context, times int) (costs []cost, err 
 			}
 			return errOf(api.ContainerStart(ctx, name(i), client.ContainerStartOptions{}))
 		}},
-		{"network inspect, all", n, func(i int) error { return errOf(api.NetworkInspect(ctx, name(i), client.NetworkInspectOptions{})) }},
+		{"network inspect, all", inspections, func(i int) error { return errOf(api.NetworkInspect(ctx, name(i%n), client.NetworkInspectOptions{})) }},
 		{"volume ls --filter dangling, 10 times", 10, func(int) error {
 			return errOf(api.VolumeList(ctx, client.VolumeListOptions{Filters: client.Filters{}.Add("dangling", "true")}))
 		}},
@@ -141,6 +144,9 @@ func (b *bench) growNetworks(ctx context.Context, times int) (costs []cost, err 
 		c, err := b.costOf(s.name, func() error { return repeat(s.calls, s.call) })
 		if err != nil {
 			return nil, err
+		}
+		if s.calls == inspections {
+			c = c.per(inspections / n)
 		}
 		costs = append(costs, c)
 	}
