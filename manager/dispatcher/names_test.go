@@ -45,7 +45,7 @@ func TestTaskNames(t *testing.T) {
 func TestNamedPorts(t *testing.T) {
 	svc := &store.Service{Spec: &swarm.ServiceSpec{}, ServiceRecord: &api.ServiceRecord{Id: "s1", Name: "web", Ports: []*api.PortConfig{{Name: "http", Protocol: "tcp", Target: 80, Published: 8080}, {Protocol: "tcp", Target: 81}}}}
 	svc.Spec.TaskTemplate.Networks = []swarm.NetworkAttachmentConfig{{Target: "net"}}
-	recs := serviceRecords(svc)
+	recs := serviceRecords(svc, nil)
 	if p := recs["net"].Ports; len(p) != 1 || p[0].Name != "http" || len(recs[api.MeshTable].Ports) != 2 {
 		t.Errorf("records %v", recs)
 	}
