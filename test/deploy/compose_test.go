@@ -86,6 +86,7 @@ services:
 	u.awaitPage(page, "second")
 	u.run("skein plan", 0, "No changes.")
 
+	u.run("skein deploy attach --format {{.ID}}={{.State}} built", 0, "built.2=succeeded")
 	u.run("skein stack diff built 1 2", 0, "~ service built_web", "Image: ")
 	u.run("skein stack rollback --to 1 built", 0, "built.3 succeeded")
 	u.awaitPage(page, "first")
@@ -93,5 +94,6 @@ services:
 		t.Errorf("want three good revisions:\n%s", out)
 	}
 	u.run("skein history built-web", 0, "COPY page")
+	u.run("skein stack deploy -c compose.yaml --resolve-image changed built", 0, "Updating service built_web (id: ")
 	u.run("skein stack rm built", 0)
 }

@@ -11,10 +11,8 @@ import (
 	"skein/manager/api/project"
 )
 
-func printPlan(w io.Writer, p project.Plan) {
-	for _, warning := range p.Warnings {
-		fmt.Fprintln(w, "warning:", output.Line(warning))
-	}
+func (r *run) printPlan(w io.Writer, p project.Plan) {
+	r.warn(p.Warnings)
 	if len(p.Changes) == 0 {
 		fmt.Fprintln(w, "No changes.")
 		return

@@ -49,19 +49,21 @@ func deployCommand(c daemon.Client) *cobra.Command {
 			return err
 		}
 		if !*yes && docker.In().IsTerminal() && slices.ContainsFunc(plan.Changes, removesService) {
-			printPlan(cmd.ErrOrStderr(), plan)
+			r.printPlan(cmd.ErrOrStderr(), plan)
 			if err := confirm(cmd); err != nil {
 				return err
 			}
 			r.options.Plan = plan.Digest
 		} else {
-			printPlan(r.log(), plan)
+			r.printPlan(r.log(), plan)
 		}
 		fmt.Fprintln(r.log())
 		p.Options = r.startOptions()
 		return r.start(stackPath(f.Name, "apply"), p)
 	}
 	cmd.AddCommand(daemon.ListCommand(c, "List the deploys of all stacks", deploysPath, deployTable()), inspectCommand(c), attachCommand(c), cancelCommand(c))
+	// Docker's help shows a command with verbs only with them.
+	cmd.SetHelpTemplate("{{if .HasSubCommands}}Usage:  skein deploy [OPTIONS] [NAME]\n{{end}}{{.UsageString}}")
 	return cmd
 }
 

@@ -110,7 +110,7 @@ func rollbackCommand(c daemon.Client) *cobra.Command {
 		if *planOnly {
 			return r.showPlan(plan)
 		}
-		printPlan(r.log(), plan)
+		r.printPlan(r.log(), plan)
 		fmt.Fprintln(r.log())
 		return r.start(path, request)
 	}

@@ -76,7 +76,7 @@ func applyCommand(c daemon.Client) *cobra.Command {
 
 // showPlan prints a plan as the result of a command.
 func (r *run) showPlan(plan project.Plan) error {
-	printPlan(r.log(), plan)
+	r.printPlan(r.log(), plan)
 	if err := r.result(plan, plan.Digest); err != nil || plan.Fits() {
 		return err
 	}

@@ -34,10 +34,11 @@ type run struct {
 	options       project.Options
 	format        string
 	quiet, detach bool
+	warned        map[string]bool
 }
 
 func newRun(c daemon.Client, cmd *cobra.Command) *run {
-	return &run{Client: c, cmd: cmd, format: "table"}
+	return &run{Client: c, cmd: cmd, format: "table", warned: map[string]bool{}}
 }
 
 func (r *run) withOutputFlags(quiet string) *run {
@@ -80,13 +81,23 @@ func (r *run) log() io.Writer {
 	return r.cmd.OutOrStdout()
 }
 
+// warn prints each warning once: a deploy repeats those of its plan.
+func (r *run) warn(warnings []string) {
+	for _, text := range warnings {
+		if !r.warned[text] {
+			r.warned[text] = true
+			fmt.Fprintln(r.cmd.ErrOrStderr(), output.Text(text))
+		}
+	}
+}
+
 // result prints what is meant for programs, if the flags ask for it.
 func (r *run) result(object any, id string) (err error) {
 	switch w := r.cmd.OutOrStdout(); {
 	case r.format == "json":
 		err = json.NewEncoder(w).Encode(object)
 	case r.format != "table":
-		err = output.Table[any]{Row: func(any) []string { return []string{id} }}.Print(w, &output.Options{Format: r.format}, []any{object})
+		err = output.Table[any]{Header: []string{"ID"}, Row: func(any) []string { return []string{id} }}.Print(w, &output.Options{Format: r.format}, []any{object})
 	case r.quiet:
 		_, err = fmt.Fprintln(w, output.Line(id))
 	}

@@ -107,12 +107,18 @@ func (r *run) stackDeploy(source *stack.Source, o stack.Options) error {
 	if err := r.post(stackPath(o.Name, "apply"), p, &started); err != nil {
 		return err
 	}
+	before := d.Before()
+	for _, s := range started.Services {
+		if s.Action == "" || s.Action == project.Run { // Docker names the unchanged ones too
+			fmt.Fprintf(r.log(), "Updating service %s (id: %s)\n", s.Name, before[s.Name].ID)
+		}
+	}
 	return r.followAsDocker(started, o)
 }
 
 // followAsDocker stays, even when it is to detach, until all services are written: the next line of a script may name one.
 func (r *run) followAsDocker(d project.Deploy, o stack.Options) error {
-	v := &view{events: r.log(), progress: r.log(), warnings: r.cmd.ErrOrStderr()}
+	v := &view{events: r.log(), progress: r.log(), warn: r.warn}
 	if o.Quiet || o.Detach {
 		v.progress = io.Discard
 	}

@@ -24,7 +24,7 @@ func (r *run) start(path string, request any) error {
 
 // attach shows a deploy from its beginning, and returns its verdict unless the flags say to detach.
 func (r *run) attach(d project.Deploy) error {
-	v := &view{events: r.log(), progress: r.log(), warnings: r.cmd.ErrOrStderr()}
+	v := &view{events: r.log(), progress: r.log(), warn: r.warn}
 	d, err := r.follow(d, v, func(project.Deploy) bool { return r.detach })
 	if err != nil {
 		goesOn(r.cmd.ErrOrStderr(), d)
@@ -93,10 +93,11 @@ func failure(headline string, v project.Verdict) error {
 
 // view prints what is new in a deploy, as lines that read the same on a terminal and in the log of a CI job.
 type view struct {
-	events, progress, warnings io.Writer
-	seenEvents, seenWarnings   int
-	seen                       map[string]project.Progress
-	seenAt                     map[string]time.Time
+	events, progress io.Writer
+	warn             func([]string)
+	seenEvents       int
+	seen             map[string]project.Progress
+	seenAt           map[string]time.Time
 }
 
 // countInterval keeps a service of a thousand tasks from printing a thousand lines.
@@ -106,9 +107,7 @@ func (v *view) show(d project.Deploy) {
 	if v.seen == nil {
 		v.seen, v.seenAt = map[string]project.Progress{}, map[string]time.Time{}
 	}
-	for ; v.seenWarnings < len(d.Warnings); v.seenWarnings++ {
-		fmt.Fprintln(v.warnings, output.Text(d.Warnings[v.seenWarnings]))
-	}
+	v.warn(d.Warnings)
 	for ; v.seenEvents < len(d.Events); v.seenEvents++ {
 		fmt.Fprintln(v.events, output.Line(d.Events[v.seenEvents].Message))
 	}
@@ -119,15 +118,28 @@ func (v *view) show(d project.Deploy) {
 	for _, p := range d.Services {
 		was, shown := v.seen[p.Name]
 		untouched := !shown && p.Action == "" && (p.State == project.Succeeded || p.State == project.Waiting)
+		uncounted := p.Wanted == 0 && p.Detail == "" && !p.State.Done()
 		onlyCount := p.State == was.State && p.Detail == was.Detail && p.Ready < p.Wanted
-		if p == was || untouched || onlyCount && time.Since(v.seenAt[p.Name]) < countInterval {
+		if p == was || untouched || uncounted || onlyCount && time.Since(v.seenAt[p.Name]) < countInterval {
 			continue
 		}
 		v.seen[p.Name], v.seenAt[p.Name] = p, time.Now()
-		line := fmt.Sprintf("  %-*s  %d/%d  %s", width, p.Name, p.Ready, p.Wanted, p.State)
-		if p.Detail != "" {
-			line += ": " + p.Detail
-		}
-		fmt.Fprintln(v.progress, output.Line(line))
+		fmt.Fprintf(v.progress, "  %-*s  %s\n", width, output.Line(p.Name), output.Line(describe(p)))
 	}
+}
+
+func describe(p project.Progress) string {
+	text := string(p.State)
+	switch {
+	case p.State == project.Waiting && p.Detail != "":
+		return p.Detail
+	case p.State == project.Running && p.Ready >= p.Wanted && p.Detail == "":
+		text = "ready, watching for failures"
+	case p.State == project.Running:
+		text = "ready"
+	}
+	if p.Wanted > 0 {
+		text = fmt.Sprintf("%d/%d %s", p.Ready, p.Wanted, text)
+	}
+	return strings.TrimSuffix(text+": "+p.Detail, ": ")
 }

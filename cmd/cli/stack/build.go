@@ -13,7 +13,6 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/containerd/errdefs"
-	"github.com/moby/moby/client"
 
 	builder "skein/runtime/build/client"
 )
@@ -23,7 +22,7 @@ type BuildMode int
 
 // Modes of building.
 const (
-	// BuildMissing builds only what has no key image and does not exist: a name that is built hides the registry's image from the cluster.
+	// BuildMissing builds only what has no key image and is not on the node: a name that is built hides the registry's image from the cluster.
 	BuildMissing BuildMode = iota
 	BuildNone
 	BuildAll
@@ -99,15 +98,15 @@ func (s *Stack) onlyForBuilds(key, name string) bool {
 
 // chooseBuilds drops the builds that the mode does not ask for.
 func (d *Deployment) chooseBuilds(ctx context.Context) {
-	missing := func(image string) bool {
-		if _, err := d.ImageInspect(ctx, image); !errdefs.IsNotFound(err) { // denied: that user could not build either
+	missing := func(b build) bool {
+		if _, err := os.Stat(b.Dockerfile); err != nil && b.inline == "" { // it was built elsewhere
 			return false
 		}
-		_, err := d.DistributionInspect(ctx, image, client.DistributionInspectOptions{})
-		return err != nil
+		_, err := d.ImageInspect(ctx, b.Tags[0])
+		return errdefs.IsNotFound(err) // denied: that user could not build either
 	}
 	maps.DeleteFunc(d.stack.builds, func(key string, b build) bool {
-		if d.Build == BuildMissing && (b.named || d.ResolveImage == "never" || !missing(b.Tags[0])) {
+		if d.Build == BuildMissing && (b.named || d.ResolveImage == "never" || !missing(b)) {
 			d.stack.ignore("the image "+b.Tags[0]+" is taken as it is; --build builds it", "services", key, "build")
 			return true
 		}

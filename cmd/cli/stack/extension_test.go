@@ -54,3 +54,18 @@ func TestDefaultFilesAndName(t *testing.T) {
 		}
 	}
 }
+
+func TestSplitVolumes(t *testing.T) {
+	inDir(t, "a.yml", `services:
+  a: {image: a, volumes: [shared:/s, own:/o, own:/p, nfs:/n]}
+  b: {image: b, volumes: [shared:/s, nfs:/n]}
+  c: &pinned {image: c, volumes: [pinned:/p], deploy: {placement: {constraints: [node.hostname==n1]}}}
+  d: *pinned
+volumes: {shared: , own: , pinned: , nfs: {driver_opts: {type: nfs}}}
+`)
+	notes := must(must(Open(Input{Files: []string{"a.yml"}})).ReadCompose(t.Context(), "new")).splitVolumes()
+	if len(notes) != 1 {
+		t.Fatal(notes)
+	}
+	contains(t, notes[0].String(), "a.yml:2: ", "new_shared", "a, b")
+}

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/docker/cli/cli/command"
+	"github.com/moby/moby/api/types/swarm"
+	"github.com/moby/moby/client"
 
 	"skein/cmd/cli/stackfile"
 )
@@ -69,6 +71,11 @@ func (d *Deployment) prepare(ctx context.Context, source *Source) (err error) {
 	case d.Strict && len(d.stack.Ignored) > 0:
 		return errors.New("--strict refuses files with ignored keys")
 	}
+	if notes := d.stack.splitVolumes(); len(notes) > 0 {
+		if nodes, _ := d.NodeList(ctx, client.NodeListOptions{}); len(nodes.Items) != 1 {
+			fmt.Fprint(d.cli.Err(), stackfile.Format(notes))
+		}
+	}
 	for key := range sorted(d.stack.builds) {
 		if _, err := d.build(ctx, key); err != nil {
 			return err
@@ -76,6 +83,9 @@ func (d *Deployment) prepare(ctx context.Context, source *Source) (err error) {
 	}
 	return nil
 }
+
+// Before returns the stack's services as Prepare found them, by name.
+func (d *Deployment) Before() map[string]swarm.Service { return d.deployed(d.Name) }
 
 // HasSettings reports whether the files use x-skein or routes, which only managers can carry out.
 func (d *Deployment) HasSettings() bool { return len(d.stack.settings)+len(d.stack.notify) > 0 }
