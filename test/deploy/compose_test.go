@@ -94,6 +94,6 @@ services:
 		t.Errorf("want three good revisions:\n%s", out)
 	}
 	u.run("skein history built-web", 0, "COPY page")
-	u.run("skein stack deploy -c compose.yaml --resolve-image changed built", 0, "Updating service built_web (id: ")
+	u.run("skein stack deploy -c compose.yaml --detach=false --resolve-image changed built", 0, "Updating service built_web (id: ")
 	u.run("skein stack rm built", 0)
 }
