@@ -34,6 +34,9 @@ func (k *keeper) showAccount(context.Context, feature.Request) (any, error) {
 // disable keeps the account: CAA records and raised rate limits may name it.
 func (k *keeper) disable(ctx context.Context, _ feature.Request) (any, error) {
 	doc := k.account()
+	if !doc.Value.Enabled {
+		return doc.Value.ACME, nil
+	}
 	doc.Value.Enabled = false
 	return doc.Value.ACME, k.commit(ctx, accounts.Expect(accountName, doc.Version), accounts.Put(accountName, doc.Value))
 }

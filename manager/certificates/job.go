@@ -89,10 +89,7 @@ func (j *job) fail(ctx context.Context, cause error) error {
 			changes = append(changes, j.endOrder(ctx))
 		}
 	}
-	now, count := time.Now().UTC(), 1
-	if j.Failure.AccountVersion == j.settings.Version {
-		count += j.Failure.Count
-	}
+	now, count := time.Now().UTC(), j.Failure.under(j.settings).Count+1
 	j.Failure = failure{
 		Count: count, Reason: explain(cause), AccountVersion: j.settings.Version,
 		RetryAt: later(now.Add(backOff(count, j.Issued.NotAfter.Sub(now))), j.ca.retryAt),

@@ -88,7 +88,7 @@ func (h host) next(a store.Document[account], now time.Time) (action, time.Time)
 		return nothing, time.Time{}
 	}
 	at := h.orderAt(a)
-	if h.hasCertificate() && h.Failure.Count == 0 && at.After(now) && h.Issued.CheckAt.Before(at) {
+	if h.hasCertificate() && h.Failure.under(a).Count == 0 && at.After(now) && h.Issued.CheckAt.Before(at) {
 		return checkWindow, h.Issued.CheckAt
 	}
 	return obtain, at
@@ -105,10 +105,15 @@ func (h host) orderAt(a store.Document[account]) time.Time {
 	if h.Order == nil && !h.Requested && h.Issued.Directory == a.Value.Directory {
 		at = later(at, h.Issued.RenewAt)
 	}
-	if h.Failure.AccountVersion == a.Version {
-		at = later(at, h.Failure.RetryAt)
+	return later(at, h.Failure.under(a).RetryAt)
+}
+
+// under returns the failure if it happened with these settings, and otherwise none.
+func (f failure) under(a store.Document[account]) failure {
+	if f.AccountVersion != a.Version {
+		return failure{}
 	}
-	return at
+	return f
 }
 
 // schedule sets the times of the renewal and of the next check, from what the CA suggests (RFC 9773), if anything.

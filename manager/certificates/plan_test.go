@@ -29,7 +29,7 @@ func TestNext(t *testing.T) {
 		"frozen, requested":    {func(h *host, a *account) { h.frozen, h.Requested = true, true }, obtain, 0},
 		"frozen, first":        {func(h *host, a *account) { h.frozen, h.Issued = true, issued{} }, obtain, 0},
 		"failed":               {func(h *host, a *account) { h.Failure = failure{1, "", day(62), 7} }, obtain, 62},
-		"failed, new settings": {func(h *host, a *account) { h.Failure = failure{1, "", day(62), 6} }, obtain, 60},
+		"failed, new settings": {func(h *host, a *account) { h.Failure, h.Issued.CheckAt = failure{1, "", day(62), 6}, day(1) }, checkWindow, 1},
 	} {
 		h := host{service: &store.Service{}, version: 1}
 		h.Issued = issued{Details: certificate.Details{NotAfter: day(90)}, RenewAt: day(60), CheckAt: day(61)}

@@ -62,7 +62,7 @@ func (h host) status(a store.Document[account], now time.Time) certificate.Statu
 		s.Hosts, s.Reason = []string{h.name}, "covered by "+h.own.Name
 		return s
 	}
-	s := certificate.Status{Name: h.name, Source: certificate.SourceACME, State: certificate.Missing, Details: h.Issued.Details, Failures: h.Failure.Count}
+	s := certificate.Status{Name: h.name, Source: certificate.SourceACME, State: certificate.Missing, Details: h.Issued.Details, Failures: h.Failure.under(a).Count}
 	if h.hasCertificate() {
 		s.State = stateByAge(s.Details, now)
 	}
@@ -74,7 +74,7 @@ func (h host) status(a store.Document[account], now time.Time) certificate.Statu
 	case h.held():
 		s.Reason = "frozen: it is not renewed before skein unfreeze"
 	case at.After(now):
-		if s.NextAttempt = at; h.Failure.Count > 0 {
+		if s.NextAttempt = at; s.Failures > 0 {
 			s.State, s.Reason = certificate.Failed, h.Failure.Reason
 		}
 	case h.hasCertificate():
