@@ -151,11 +151,15 @@ func (x *exchange) attempt(out *http.Request, b *backend, held bool) (err error)
 	began, traffic := time.Now(), x.to.service.traffic
 	if x.answer, err = transport.RoundTrip(out); err != nil {
 		if !errors.Is(err, errConnect) || !held && !b.starting(startGrace) {
-			traffic.count(b.revision, time.Since(began), x.refusal(err).status >= 500)
+			misplaced := x.grpc && !x.to.H2C && !traffic.grpc.Load() // anybody can send gRPC to a web server
+			traffic.count(b.revision, time.Since(began), x.refusal(err).status >= 500 && !misplaced)
 		}
 		return err
 	}
 	traffic.count(b.revision, time.Since(began), x.answer.StatusCode >= 500)
+	if x.grpc {
+		traffic.grpc.Store(true)
+	}
 	if x.to.Sticky && x.cookie() != b.cookie {
 		c := http.Cookie{Name: x.cookieName(), Value: b.cookie, Path: "/", HttpOnly: true, Secure: x.client.https, SameSite: http.SameSiteLaxMode}
 		x.answer.Header.Add("Set-Cookie", c.String())

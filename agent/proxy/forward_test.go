@@ -174,6 +174,7 @@ func TestLimits(t *testing.T) {
 	})
 	r.want(r.ask("http://shop.test/", strings.NewReader("orders")), "413")
 	r.want(r.ask("http://shop.test/", io.MultiReader(strings.NewReader("orders"))), "413") // of unknown length
+	r.want(r.raw("POST / HTTP/1.1\r\nHost: shop.test\r\nConnection: close\r\nTransfer-Encoding: chunked\r\nTrailer: a b\r\n\r\n0\r\n\r\n")(), " 400 ")
 	r.service("web", "shop.test timeout=20ms", nil)
 	r.want(r.raw("POST / HTTP/1.1\r\nHost: shop.test\r\nContent-Length: 9\r\n\r\nhalf")(), "408")
 	if report, _ := r.traffic("web").take(); report.Revisions[1].Errors > 0 {

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/net/http/httpguts"
+
 	"skein/manager/api/route"
 )
 
@@ -49,8 +51,10 @@ func (x *exchange) serve() {
 	open := p.open.Add(1)
 	defer p.open.Add(-1)
 	switch {
-	case r.Method == http.MethodConnect || r.URL.Opaque != "" || strings.Contains(r.URL.RawQuery, " ") || hasDotSegment(r.URL.Path):
-		http.Error(w, "want a request for a path without spaces, . and .. in it", http.StatusBadRequest)
+	case malformed(r):
+		http.Error(w, "the request cannot be passed on", http.StatusBadRequest)
+	case hasDotSegment(r.URL.Path):
+		http.Error(w, "the path has . or .. in it", http.StatusBadRequest)
 	case !x.client.https && (to.HTTPS == route.HTTPSAlways || to.HTTPS == route.HTTPSAuto && p.ports.https.Load() && p.certs.find(x.host) != nil):
 		http.Redirect(w, r, "https://"+x.host+r.URL.RequestURI(), http.StatusPermanentRedirect)
 	case to.Maintenance:
@@ -86,6 +90,17 @@ func (x *exchange) log(began time.Time) {
 }
 
 func canonical(host string) string { return strings.ToLower(strings.TrimSuffix(host, ".")) }
+
+// malformed reports what the server takes and the way to a task does not.
+func malformed(r *http.Request) bool {
+	for name := range r.Trailer {
+		if !httpguts.ValidHeaderFieldName(name) {
+			return true
+		}
+	}
+	return r.Method == http.MethodConnect || !httpguts.ValidHeaderFieldName(r.Method) || !httpguts.ValidHostHeader(r.Host) ||
+		r.URL.Opaque != "" || strings.Contains(r.URL.RawQuery, " ")
+}
 
 // hasDotSegment reports whether a task might resolve the path to one outside its route.
 func hasDotSegment(path string) bool {

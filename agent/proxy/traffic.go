@@ -11,6 +11,7 @@ import (
 // traffic counts a service's requests on this node between two reports.
 type traffic struct {
 	inFlight, held atomic.Int64
+	grpc           atomic.Bool // a task has answered gRPC
 
 	mu        sync.Mutex
 	revisions map[uint64]*route.Counters
