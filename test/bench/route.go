@@ -23,8 +23,8 @@ import (
 )
 
 const (
-	routeRounds  = 5
-	routeSeconds = 3
+	routeRounds  = 9
+	routeSeconds = 2
 )
 
 // Both keep connections to the task, add X-Forwarded-For and write no log, as the route does.
@@ -55,7 +55,8 @@ type proxyRun struct {
 	args         []string // the file of config follows
 	port, pid    int
 	rates        []float64
-	p99, cpu     []time.Duration
+	p99          []time.Duration
+	cpu, total   []time.Duration // per request: of the proxy, and with task and wrk
 }
 
 // routes has wrk ask one task through a route, and in turns through Caddy and HAProxy in the namespace and cgroup of the task's daemon.
@@ -85,13 +86,13 @@ func (b *bench) routes(ctx context.Context) (err error) {
 		defer stop()
 	}
 	for i := range routeRounds * len(runs) {
-		if err := runs[i%len(runs)].round(ctx, node); err != nil {
+		if err := b.proxyRound(ctx, node, runs[i%len(runs)]); err != nil {
 			return err
 		}
 	}
 	for _, p := range runs {
-		fmt.Printf("  %-8s median of %d rounds: %6.0f requests/s  p99 %9s  CPU %3d µs a request  skein has %.2f × its rate\n",
-			p.name, routeRounds, middle(p.rates), ms(middle(p.p99)), middle(p.cpu).Microseconds(), middle(runs[0].rates)/middle(p.rates))
+		fmt.Printf("  %-8s median of %d rounds: %6.0f requests/s  p99 %9s  CPU %3d µs a request, %3d with task and wrk  skein has %.2f × its rate\n",
+			p.name, routeRounds, middle(p.rates), ms(middle(p.p99)), middle(p.cpu).Microseconds(), middle(p.total).Microseconds(), middle(runs[0].rates)/middle(p.rates))
 	}
 	return nil
 }
@@ -143,7 +144,7 @@ func (b *bench) startProxy(ctx context.Context, node *dev.Node, p *proxyRun, tas
 	}
 	p.pid, stop = cmd.Process.Pid, func() { _ = cmd.Process.Kill(); _ = cmd.Wait() }
 	if _, err = taskBehind(ctx, node, p.port); err == nil {
-		err = os.WriteFile(filepath.Join(b.group("cpu"), node.Name, "daemon", "cgroup.procs"), []byte(strconv.Itoa(p.pid)), 0)
+		err = os.WriteFile(b.daemonProcs(node), []byte(strconv.Itoa(p.pid)), 0)
 	}
 	if err != nil {
 		stop()
@@ -151,13 +152,26 @@ func (b *bench) startProxy(ctx context.Context, node *dev.Node, p *proxyRun, tas
 	return stop, err
 }
 
+// daemonProcs is the file by which a process gets the share of the CPU that a node's daemon has.
+func (b *bench) daemonProcs(node *dev.Node) string {
+	return filepath.Join(b.group("cpu"), node.Name, "daemon", "cgroup.procs")
+}
+
+// taskCPU is what the first node has used outside its daemon's cgroup.
+func (b *bench) taskCPU() time.Duration {
+	node := filepath.Join(b.group("cpuacct"), b.Nodes[0].Name)
+	return usage(node) - usage(filepath.Join(node, "daemon"))
+}
+
 // wrkReport does not match if requests failed: wrk then has a line before the rate.
 var wrkReport = regexp.MustCompile(`99%\s+(\S+)\s+(\d+) requests in .*\nRequests/sec:\s+(\S+)`)
 
-func (p *proxyRun) round(ctx context.Context, node *dev.Node) error {
-	before := look(node.Name, p.pid).cpu
+// proxyRound runs wrk in the cgroup of another node. Outside the cluster's it would get little CPU, and measure its own waiting.
+func (b *bench) proxyRound(ctx context.Context, node *dev.Node, p *proxyRun) error {
+	before, taskBefore := look(node.Name, p.pid).cpu, b.taskCPU()
 	url := fmt.Sprintf("http://%s:%d/", node.Address, p.port)
-	out, err := exec.CommandContext(ctx, "wrk", "--latency", "-t1", "-c32", fmt.Sprint("-d", routeSeconds), url).CombinedOutput()
+	wrk := exec.CommandContext(ctx, "sh", "-c", `echo $$ >"$0" && exec wrk "$@"`, b.daemonProcs(b.Nodes[1]), "--latency", "-t1", "-c32", fmt.Sprint("-d", routeSeconds), url)
+	out, err := wrk.CombinedOutput()
 	m := wrkReport.FindStringSubmatch(string(out))
 	if m == nil {
 		return errors.Join(err, fmt.Errorf("wrk through %s:\n%s", p.name, out))
@@ -166,6 +180,8 @@ func (p *proxyRun) round(ctx context.Context, node *dev.Node) error {
 	requests, err2 := strconv.Atoi(m[2])
 	rate, err3 := strconv.ParseFloat(m[3], 64)
 	p.rates, p.p99 = append(p.rates, rate), append(p.p99, p99)
-	p.cpu = append(p.cpu, (look(node.Name, p.pid).cpu-before)/time.Duration(max(requests, 1)))
+	own, n := look(node.Name, p.pid).cpu-before, time.Duration(max(requests, 1))
+	others := b.taskCPU() - taskBefore + wrk.ProcessState.UserTime() + wrk.ProcessState.SystemTime()
+	p.cpu, p.total = append(p.cpu, own/n), append(p.total, (own+others)/n)
 	return errors.Join(err1, err2, err3)
 }
