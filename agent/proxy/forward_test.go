@@ -119,7 +119,7 @@ func TestDrainingTaskFinishesAndIsLeft(t *testing.T) {
 	step := make(chan struct{})
 	r.task("web", "old", 1, func(w http.ResponseWriter, _ *http.Request) { step <- struct{}{}; <-step; fmt.Fprint(w, "old") })
 	old := r.table.Load().find("shop.test", "/").rest.backends[0]
-	answer := r.post("http://shop.test/")
+	answer := r.raw("GET / HTTP/1.0\r\nHost: shop.test\r\n\r\n")
 	<-step
 	r.task("web", "new", 2, nil)
 	r.state("old", "lost") // its kernel answers, so the request goes on
@@ -127,7 +127,7 @@ func TestDrainingTaskFinishesAndIsLeft(t *testing.T) {
 		r.want(r.ask("http://shop.test/", nil), "200 new")
 	}
 	close(step)
-	r.want(<-answer, "200 old")
+	r.want(answer(), "200 OK", "old")
 	r.await("the end of the request", func() bool { return r.open.Load() == 0 })
 	for range old.conns.Range {
 		t.Error("a connection to the task is kept")

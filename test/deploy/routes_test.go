@@ -45,7 +45,7 @@ func (u *user) awaitByRoute(address string, want ...string) {
 
 func TestRouteLosesNoRequestInUpdates(t *testing.T) {
 	u := newUser(t)
-	u.run("skein service create -d --name routed --replicas 2 --update-monitor 100ms --route routed.test:8080/api,strip-path,https=off $APP:v1", 0)
+	u.run("skein service create -d --name routed --replicas 2 --update-monitor 100ms --route routed.test:8080/api,strip-path,https=off,hold=1m $APP:v1", 0)
 	u.awaitByRoute("routed.test/api/headers", "status 200", fmt.Sprint("X-Forwarded-For: ", u.HostAddr()), "X-Forwarded-Prefix: /api")
 	u.awaitByRoute("routed.test/apis", "status 404")
 	u.run("skein service create -d --name rival -l com.docker.stack.namespace=rival --route routed.test/other $APP:v1", 1, "host routed.test belongs to service routed")
