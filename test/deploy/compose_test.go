@@ -6,7 +6,6 @@ import (
 	"testing"
 )
 
-// webFile has two services, so that the one that does not fail has to return too.
 const webFile = `services:
   web:
     image: ${APP}:${TAG:-v1}
@@ -16,6 +15,10 @@ const webFile = `services:
     deploy:
       update_config: {order: start-first, monitor: 1s, failure_action: rollback}
       rollback_config: {order: start-first, monitor: 100ms}
+`
+
+// otherFile has a service that does not fail, and has to return too.
+const otherFile = `services:
   other:
     image: ${APP}:v1
     environment: {RELEASE: "${RELEASE:-good}"}
@@ -33,8 +36,11 @@ func TestBadVersionsReturn(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			u := newUser(t)
-			port, web, told := u.port(), name+"_web", append(c.more, "rolled back", c.cause)
+			port := u.port()
+			name := fmt.Sprint(name, port) // history outlives a stack, and -count repeats the test
+			web, told := name+"_web", append(c.more, "rolled back", c.cause)
 			u.write("compose.yaml", fmt.Sprintf(webFile, port))
+			u.write("compose.override.yaml", otherFile)
 			u.run("skein deploy "+name, 0, "succeeded")
 			specs := "skein service inspect -f '{{json .Spec.TaskTemplate.ContainerSpec.Env}} {{.Spec.TaskTemplate.ContainerSpec.Image}}' " + web + " " + name + "_other"
 			good, stop := u.run(specs, 0), u.keepAsking(port)
@@ -59,10 +65,11 @@ func TestBadVersionsReturn(t *testing.T) {
 func TestPlanApplyRollback(t *testing.T) {
 	u := newUser(t)
 	port := u.port()
-	u.env = append(u.env, "XDG_CACHE_HOME="+t.TempDir())
+	name := fmt.Sprint("built", port)
+	u.env = append(u.env, "NAME="+name, "XDG_CACHE_HOME="+t.TempDir())
 	u.write("web/Dockerfile", "FROM "+u.image("v1")+"\nCOPY page /page\n")
 	u.write("web/page", "first")
-	u.write("compose.yaml", fmt.Sprintf(`name: built
+	u.write("compose.yaml", fmt.Sprintf(`name: $NAME
 services:
   web:
     build: web
@@ -74,26 +81,26 @@ services:
 `, port))
 	page := u.url(2, port) + "/file/page"
 	u.run("skein deploy --strict", 1, "compose.yaml:5: services.web.container_name: ignored", "nothing was changed")
-	u.run("skein stack deploy -c compose.yaml --detach=false built", 0, "Creating network built_default", "Creating service built_web", "3/3")
+	u.run("skein stack deploy -c compose.yaml --detach=false $NAME", 0, "Creating network "+name+"_default", "Creating service "+name+"_web", "3/3")
 	u.awaitPage(page, "first")
 
 	u.write("web/page", "second")
 	u.run("skein apply", 1, "no plan")
-	u.run("skein plan", 0, "~ service built_web", "Image: ", "restart 1 task on")
+	u.run("skein plan", 0, "~ service "+name+"_web", "Image: ", "restart 1 task on")
 	u.run("skein apply --prune=false --no-build", 1, "changed")
-	u.run("skein stack lock -m holiday built && skein apply", 1, "holiday")
-	u.run("skein stack unlock built && skein apply -d -m again && skein deploy attach built", 0, "built.2 succeeded")
+	u.run("skein stack lock -m holiday $NAME && skein apply", 1, "holiday")
+	u.run("skein stack unlock $NAME && skein apply -d -m again && skein deploy attach $NAME", 0, name+".2 succeeded")
 	u.awaitPage(page, "second")
 	u.run("skein plan", 0, "No changes.")
 
-	u.run("skein deploy attach --format {{.ID}}={{.State}} built", 0, "built.2=succeeded")
-	u.run("skein stack diff built 1 2", 0, "~ service built_web", "Image: ")
-	u.run("skein stack rollback --to 1 built", 0, "built.3 succeeded")
+	u.run("skein deploy attach --format {{.ID}}={{.State}} $NAME", 0, name+".2=succeeded")
+	u.run("skein stack diff $NAME 1 2", 0, "~ service "+name+"_web", "Image: ")
+	u.run("skein stack rollback --to 1 $NAME", 0, name+".3 succeeded")
 	u.awaitPage(page, "first")
-	if out := u.run("skein stack history built", 0, "again", "rollback"); strings.Count(out, "succeeded") != 3 {
+	if out := u.run("skein stack history $NAME", 0, "again", "rollback"); strings.Count(out, "succeeded") != 3 {
 		t.Errorf("want three good revisions:\n%s", out)
 	}
-	u.run("skein history built-web", 0, "COPY page")
-	u.run("skein stack deploy -c compose.yaml --detach=false --resolve-image changed built", 0, "Updating service built_web (id: ")
-	u.run("skein stack rm built", 0)
+	u.run("skein history $NAME-web", 0, "COPY page")
+	u.run("skein stack deploy -c compose.yaml --detach=false --resolve-image changed $NAME", 0, "Updating service "+name+"_web (id: ")
+	u.run("skein stack rm $NAME", 0)
 }
