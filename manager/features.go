@@ -7,6 +7,7 @@ import (
 	"skein/manager/autoscale"
 	"skein/manager/canary"
 	"skein/manager/certificates"
+	"skein/manager/changes"
 	"skein/manager/control"
 	"skein/manager/cron"
 	"skein/manager/decision"
@@ -24,6 +25,7 @@ func addFeatures(m *Manager, controlConfig control.Config) {
 	m.features = []feature.Feature{
 		proxies.Feature(),
 		certificates.New(env, m.cfg.ACME, proxies.Delivered),
+		changes.New(env),
 		cron.New(env),
 		autoscale.New(env, proxies),
 		decision.New(env),

@@ -42,6 +42,8 @@ var rules = map[string]rule{
 	"GET /skein/services/{id}/revisions": {allow: deploys("service")}, // their changes quote the environment
 	"POST /skein/services/{id}/rollback": {allow: rollBackService},
 
+	"GET /skein/changes": {allow: anyUser},
+
 	"GET /skein/cron":           {anyUser, showByStack},
 	"GET /skein/cron/{id}":      {allow: reads("service")},
 	"POST /skein/cron/{id}/run": {allow: deploys("service")},

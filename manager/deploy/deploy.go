@@ -42,6 +42,7 @@ func New(env feature.Env, cfg control.Config) feature.Feature {
 			"POST /skein/deploys/{id}/cancel":  s.cancel,
 			"GET /skein/updates/{id}":          s.serviceVerdict,
 			"POST /skein/updates/{id}/plan":    s.planService,
+			"POST /skein/drains/{id}/plan":     s.planDrain,
 			project.RouteNotice:                s.notice,
 			project.RouteStored:                s.stored,
 		},
