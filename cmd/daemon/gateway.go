@@ -15,6 +15,7 @@ import (
 	"skein/agent/gateway"
 	"skein/agent/imageshare"
 	"skein/agent/transport"
+	"skein/agent/volumes/browse"
 	"skein/manager/api"
 	"skein/manager/locate"
 	"skein/manager/store"
@@ -24,6 +25,7 @@ import (
 
 // newGateway puts the gateway in front of this node's API.
 func newGateway(m *membership, handler http.Handler, images imageshare.Verifying) *gateway.Gateway {
+	handler = browse.Handler(handler, m.eng.Volumes.OpenVolume)
 	return gateway.New(gateway.Config{
 		API: handler, Hostname: m.cfg.Hostname, Emit: m.eng.Bus.ClusterEvent, ExecAuthor: m.eng.API().ExecAuthor, TaskOf: m.eng.API().TaskOf,
 		CheckVolumes: m.eng.Volumes.CheckStack, VerifyImage: images.Verify,
