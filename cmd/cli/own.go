@@ -10,6 +10,7 @@ import (
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/routes"
 	"skein/cmd/cli/scaling"
+	"skein/cmd/cli/ui"
 )
 
 // ownCommands are the verbs of Skein that talk to a daemon: a file or a package per noun.
@@ -24,6 +25,7 @@ func (a *app) ownCommands() []*cobra.Command {
 		scaling.Command(a.daemon()),
 		routes.Command(a.daemon()),
 		a.tokenCommand(),
+		ui.Command(a.daemon(), a.userToken),
 		a.userCommand(),
 	)
 }

@@ -1,0 +1,146 @@
+package ui
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"embed"
+	"encoding/json"
+	"fmt"
+	"io/fs"
+	"net"
+	"net/http"
+	"time"
+
+	"github.com/containerd/errdefs/pkg/errhttp"
+	"github.com/docker/cli/cli/config/configfile"
+	"github.com/moby/moby/api/types/common"
+	"github.com/moby/moby/client"
+
+	"skein/runtime/errkind"
+)
+
+// static has the page, and in static/lib the libraries if they were installed before the build.
+//
+//go:embed static
+var static embed.FS
+
+const (
+	// pagePolicy lets the page load and ask nothing but us. With Trusted Types the browser refuses to turn any string into markup. xterm
+	// needs style elements, which get the nonce, and style attributes.
+	pagePolicy = "default-src 'none'; script-src 'self'; style-src 'self' 'nonce-%s'; style-src-attr 'unsafe-inline'; img-src 'self'; connect-src 'self'; " +
+		"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
+	// dataPolicy is for all other answers, which may hold what a container wrote.
+	dataPolicy = "default-src 'none'; frame-ancestors 'none'; sandbox allow-downloads"
+
+	maxJSON = 1 << 20
+)
+
+// server answers the page's requests by asking the daemon.
+type server struct {
+	docker    client.APIClient
+	config    *configfile.ConfigFile // has the user's logins at registries
+	token     string                 // the user's; empty: none
+	transport *http.Transport
+}
+
+func newServer(docker client.APIClient, config *configfile.ConfigFile, token string) *server {
+	dial := func(ctx context.Context, _, _ string) (net.Conn, error) { return docker.Dialer()(ctx) }
+	// Over ssh each new connection is a login.
+	return &server{docker, config, token, &http.Transport{DialContext: dial, MaxIdleConnsPerHost: 8, IdleConnTimeout: 30 * time.Second}}
+}
+
+func (s *server) handler(g *guard) http.Handler {
+	mux := http.NewServeMux()
+	mux.Handle("GET /{$}", handler(index))
+	mux.Handle("GET /static/", http.FileServerFS(static))
+	mux.Handle("POST /login", handler(g.login))
+	mux.Handle("POST /logout", handler(g.logout))
+	for pattern, h := range s.routes() {
+		mux.Handle(pattern, g.private(h))
+	}
+	return handler(func(w http.ResponseWriter, r *http.Request) error {
+		h := w.Header()
+		h.Set("Content-Security-Policy", dataPolicy)
+		h.Set("X-Content-Type-Options", "nosniff")
+		h.Set("Cross-Origin-Resource-Policy", "same-origin")
+		h.Set("Referrer-Policy", "same-origin")
+		h.Set("Cache-Control", "no-store")
+		if err := g.checkOrigin(r); err != nil {
+			return err
+		}
+		mux.ServeHTTP(w, r)
+		return nil
+	})
+}
+
+// routes are those that need a session.
+func (s *server) routes() map[string]handler {
+	routes := map[string]handler{
+		"GET /session":       describe,
+		"GET /terminal/{id}": socket(s.terminal),
+		"GET /changes":       socket(s.changes),
+		"POST /pin":          s.pin,
+		"POST /pull":         s.pull,
+		"POST /builds":       s.build,
+		"GET /builds":        s.builds,
+		"GET /builds/{id}":   s.buildLog,
+	}
+	for _, path := range reads {
+		routes["GET "+apiPrefix+path] = s.pass
+	}
+	for _, path := range writes {
+		routes["POST "+apiPrefix+path] = s.pass
+	}
+	for _, path := range removals {
+		routes["DELETE "+apiPrefix+path] = s.pass
+	}
+	for _, path := range streams {
+		routes["GET "+apiPrefix+path] = socket(s.follow)
+	}
+	return routes
+}
+
+func index(w http.ResponseWriter, _ *http.Request) error {
+	page, err := static.ReadFile("static/index.html")
+	if err != nil {
+		return err
+	}
+	nonce := rand.Text()
+	w.Header().Set("Content-Security-Policy", fmt.Sprintf(pagePolicy, nonce))
+	w.Header().Set("Content-Type", "text/html; charset=utf-8")
+	_, _ = w.Write(bytes.Replace(page, []byte("NONCE"), []byte(nonce), 1)) // fails when the browser is gone
+	return nil
+}
+
+func describe(w http.ResponseWriter, _ *http.Request) error {
+	_, err := fs.Stat(static, "static/lib")
+	return writeJSON(w, struct{ Libraries bool }{err == nil})
+}
+
+// handler returns an error only if no answer has begun. The error is sent as the daemon's are.
+type handler func(http.ResponseWriter, *http.Request) error
+
+func (h handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if err := h(w, r); err != nil {
+		w.Header().Set("Content-Type", "application/json")
+		w.WriteHeader(errhttp.ToHTTP(err))
+		_ = writeJSON(w, common.ErrorResponse{Message: err.Error()})
+	}
+}
+
+func readJSON(w http.ResponseWriter, r *http.Request, into any) error {
+	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxJSON)).Decode(into); err != nil {
+		return errkind.Invalid("read JSON of at most %d bytes: %v", maxJSON, err)
+	}
+	return nil
+}
+
+func writeJSON(w http.ResponseWriter, v any) error {
+	text, err := json.Marshal(v)
+	if err == nil {
+		w.Header().Set("Content-Type", "application/json")
+		_, _ = w.Write(append(text, '\n')) // fails when the browser is gone
+	}
+	return err
+}

@@ -1,0 +1,87 @@
+// Requests to `skein ui`. Paths below /api are the daemon's.
+
+const keyName = 'Skein-Key';
+
+// ended says why there is no session; Libraries, whether the build has xterm and uPlot.
+export const session = {ended: '', Libraries: false};
+
+// A template that escapes its values: url`/api/services/${name}`.
+export const url = (parts, ...values) => String.raw({raw: parts}, ...values.map(encodeURIComponent));
+
+// For links and WebSockets, which have no headers.
+export const withKey = path => `${path}${path.includes('?') ? '&' : '?'}${keyName}=${localStorage.getItem(keyName)}`;
+
+// Throws an error with the daemon's message and status.
+export async function request(method, path, body, signal) {
+  if (body && !(body instanceof FormData)) body = JSON.stringify(body);
+  const send = () => fetch(path, {method, body, signal, headers: {[keyName]: localStorage.getItem(keyName)}});
+  // Chromium drops its requests when the machine gets a network interface, as with each new container.
+  const answer = await (method === 'GET' ? send().catch(send) : send()).catch(error => {
+    throw new Error(error.name === 'TimeoutError' ? 'the daemon does not answer' : 'skein ui does not answer: is it still running?');
+  });
+  if (answer.ok) return answer;
+  const {message} = await answer.json().catch(() => ({message: answer.statusText}));
+  if (answer.status === 401) session.ended ||= message;
+  throw Object.assign(new Error(message), {status: answer.status});
+}
+
+export const get = async (path, signal) => (await request('GET', path, null, signal)).json();
+export const post = async (path, body) => JSON.parse((await (await request('POST', path, body)).text()) || 'null');
+
+// For what is sent back: a spec may have integers that a Number would round.
+export async function getExact(path) {
+  return JSON.parse(await (await request('GET', path)).text(), (name, value, context) => {
+    if (!Number.isInteger(value) || Number.isSafeInteger(value)) return value;
+    if (!JSON.rawJSON) throw new Error(`this browser would round the value of ${name}: use a newer one, or the command line`);
+    return JSON.rawJSON(context.source);
+  });
+}
+
+// Without a token, or with a used one, an earlier session may still hold.
+export async function logIn(token) {
+  session.ended = '';
+  if (token) await post('/login', {Token: token}).then(({Key}) => localStorage.setItem(keyName, Key), error => (session.ended = error.message));
+  await get('/session').then(found => Object.assign(session, found, {ended: ''}), error => (session.ended ||= error.message));
+}
+
+export async function logOut() {
+  await post('/logout');
+  localStorage.removeItem(keyName);
+  session.ended = 'you have logged out';
+}
+
+// Opens a WebSocket. ended resolves to its error, or to '' at a clean end.
+export function connect(path, signal, onBytes) {
+  const socket = new WebSocket(location.origin.replace('http', 'ws') + withKey(path));
+  const close = () => socket.close();
+  let error = 'the connection was lost';
+  socket.binaryType = 'arraybuffer';
+  socket.onmessage = ({data}) => (typeof data === 'string' ? (error = data) : onBytes(new Uint8Array(data)));
+  signal.addEventListener('abort', close);
+  const ended = new Promise(resolve => (socket.onclose = () => resolve(error))).finally(() => signal.removeEventListener('abort', close));
+  return {socket, ended};
+}
+
+const maxLine = 1 << 20;
+
+// Returns a function that takes bytes in any pieces and calls onLine for each line.
+export function byLine(onLine) {
+  const decoder = new TextDecoder();
+  let rest = '';
+  return bytes => {
+    const lines = (rest + decoder.decode(bytes, {stream: true})).split('\n');
+    rest = lines.at(-1).length < maxLine ? lines.pop() : '';
+    for (const line of lines) onLine(line);
+  };
+}
+
+// Reads the messages of a pull or a build, and throws the error among them.
+export async function readProgress(answer, onMessage) {
+  const reader = answer.body.getReader();
+  const take = byLine(line => {
+    const message = JSON.parse(line);
+    if (message.errorDetail) throw new Error(message.errorDetail.message);
+    onMessage(message);
+  });
+  for (let piece; !(piece = await reader.read()).done; ) take(piece.value);
+}

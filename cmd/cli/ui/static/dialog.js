@@ -1,0 +1,107 @@
+// Dialogs, and the notice that says how an action went.
+
+import {readProgress} from './api.js';
+import {h, patch, remove} from './dom.js';
+import {plain, sentence} from './format.js';
+import {button, failure, note} from './parts.js';
+import {refresh} from './store.js';
+
+const noticeTime = 6000;
+const maxOutput = 200_000; // characters
+let noticeTimer;
+
+// An error stays until it is dismissed.
+export function notify(text, tone = 'good') {
+  const notice = document.getElementById('notice');
+  patch(notice, note(tone, h('span', text), tone !== 'good' && button('Dismiss', () => patch(notice))));
+  clearTimeout(noticeTimer);
+  if (tone === 'good') noticeTimer = setTimeout(() => patch(notice), noticeTime);
+}
+
+// A button for what needs no question. done is the notice of its success.
+export function action(text, work, done, kind) {
+  return button(text, async ({currentTarget: pressed}) => {
+    if (pressed.ariaDisabled) return;
+    pressed.ariaDisabled = 'true';
+    await work().then(() => done && notify(done), error => notify(sentence(error.message), 'bad'));
+    pressed.ariaDisabled = null;
+    refresh({all: true});
+  }, kind);
+}
+
+// Leads through steps. A step is {body, verb, danger, submit(fields)}, where submit returns the next step, or nothing at the end.
+// first returns the first step. Earlier steps stay in the document, hidden, so that Back finds what was typed.
+export function dialog(title, first) {
+  const element = document.body.appendChild(document.createElement('dialog'));
+  const steps = [];
+  let busy = false;
+  let error;
+  const form = (step, i) => h('form.stack', {key: i, hidden: i < steps.length - 1, onsubmit: e => (e.preventDefault(), advance(() => step.submit(e.target.elements)))},
+    h('div.stack', step.body),
+    error && failure(error),
+    h('div.actions',
+      i > 0 && button('Back', () => busy || (steps.pop(), (error = null), draw(), focus())),
+      button(step.verb ? 'Cancel' : 'Close', () => element.close()),
+      step.verb && h('button', {class: step.danger ? 'danger' : 'primary', 'aria-disabled': busy && 'true'}, step.verb)));
+  const draw = () => patch(element, h('h2', {id: 'dialog-title', tabindex: -1}, title), (steps.length ? steps : [{body: busy && h('p.empty', 'Loading…')}]).map(form));
+  const focus = () => (element.querySelector('form:not([hidden]) input') ?? element.firstChild).focus();
+
+  async function advance(next) {
+    if (busy) return;
+    [busy, error] = [true, null];
+    draw();
+    try {
+      const step = await next();
+      if (step) steps.push(step);
+      else element.close();
+    } catch (e) {
+      error = e;
+      if (!element.open) notify(sentence(e.message), 'bad');
+    }
+    busy = false;
+    if (!element.open) return;
+    draw();
+    if (!error) focus();
+  }
+
+  element.setAttribute('aria-labelledby', 'dialog-title');
+  element.onclose = () => (remove(element), refresh({all: true}));
+  element.showModal();
+  advance(first);
+}
+
+// A button that asks before it does what cannot be undone.
+export function confirmed(verb, object, consequence, work) {
+  return button(verb, () => dialog(`${verb} ${object}?`, () => ({body: h('p', consequence), verb, danger: true, submit: async () => void (await work())})));
+}
+
+export function field(label, name, {hint, rows, ...props} = {}) {
+  const common = {name, spellcheck: 'false', autocapitalize: 'off', autocomplete: 'off'};
+  return h('label.field', h('span', label),
+    rows ? h('textarea', {...common, rows, placeholder: props.placeholder}, props.value) : h('input', {...common, ...props}),
+    hint && h('small.muted', hint));
+}
+
+// The step that shows a pull or a build. start(signal) returns its answer; leaving the step cancels it.
+export function progress(start, {running, done}) {
+  async function mount(element, signal) {
+    const layers = new Map();
+    let text = '';
+    const draw = verdict => {
+      patch(element, h('pre.output', {tabindex: 0, role: 'group', 'aria-label': 'Progress'}, plain([...layers.values(), text].join('\n'))), h('div', {role: 'status'}, verdict));
+      element.firstChild.scrollTop = element.firstChild.scrollHeight;
+    };
+    draw(running);
+    try {
+      await readProgress(await start(signal), ({id, status, stream, progressDetail: part}) => {
+        if (id) layers.set(id, `${id}: ${status} ${part?.total ? `${Math.round((100 * (part.current ?? 0)) / part.total)} %` : ''}`);
+        else text = (text + (stream ?? `${status ?? ''}\n`)).slice(-maxOutput);
+        draw(running);
+      });
+      draw(done && note('good', done));
+    } catch (error) {
+      draw(note('bad', sentence(error.message)));
+    }
+  }
+  return {body: h('div.stack', {mount})};
+}

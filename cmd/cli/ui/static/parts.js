@@ -1,0 +1,82 @@
+// The pieces that views are made of.
+
+import {h} from './dom.js';
+import {duration, sentence} from './format.js';
+import {href} from './route.js';
+import {read} from './store.js';
+
+export const link = (text, ...to) => h('a', {href: href(...to)}, text);
+export const code = text => text && h('code', text);
+export const muted = (...text) => h('span.muted', text);
+export const empty = (...text) => h('p.empty', text);
+export const button = (text, onclick, kind) => h('button', {type: 'button', key: text, class: kind, onclick}, text);
+export const note = (tone, ...content) => h('div.note', {class: tone}, content);
+export const failure = error => h('div.note.bad', {role: 'alert'}, sentence(error.message));
+export const lines = list => (list ?? []).map(item => h('div', item));
+export const pairs = object => lines(Object.entries(object ?? {}).map(([key, value]) => code(`${key}=${value}`)));
+export const output = (label, text) => h('pre.output', {tabindex: 0, role: 'group', 'aria-label': label}, text);
+export const json = object => output('JSON', JSON.stringify(object, null, 2));
+export const icon = d => h('svg.icon', {viewBox: '0 0 20 20', 'aria-hidden': 'true'}, h('path', {d}));
+export const card = (title, ...content) => h('section.card', {key: title}, h('h2', title), content);
+export const meter = (label, value, max) => h('progress', {'aria-label': label, value, max: max || 1, class: value >= max && 'good'});
+
+const tones = {
+  good: ['running', 'ready', 'healthy', 'succeeded', 'complete', 'completed', 'valid', 'ok', 'current'],
+  busy: ['new', 'assigned', 'accepted', 'preparing', 'starting', 'updating', 'deploying', 'building', 'ordering', 'renewing', 'restarting'],
+  warn: ['pending', 'degraded', 'drain', 'pause', 'paused', 'rolling back', 'rolled back', 'expiring', 'missing', 'behind', 'unknown', 'warning', 'frozen', 'maintenance'],
+  bad: ['failed', 'rejected', 'orphaned', 'down', 'unreachable', 'unhealthy', 'dead', 'expired', 'blocked', 'stale', 'critical'],
+};
+
+export const badge = (word, tone = Object.keys(tones).find(t => tones[t].includes(word))) => h('span.badge', {class: tone}, word);
+
+export function time(value) {
+  const date = new Date(value);
+  if (!(date > 0)) return '';
+  const age = Date.now() - date;
+  return h('time', {datetime: date.toISOString(), title: date.toString()}, age < -2000 ? `in ${duration(age)}` : `${duration(age)} ago`);
+}
+
+// Shows draw(...answers) once all paths are answered, and their error otherwise.
+export function load(paths, draw, options) {
+  const entries = [paths].flat().map(path => read(path, options));
+  const error = entries.find(e => e.error)?.error;
+  const ready = entries.every(e => e.data);
+  return [error && failure(error), ready ? draw(...entries.map(e => e.data)) : !error && h('p.empty.loading', 'Loading…')];
+}
+
+// A list that a view can do without.
+export const optional = (path, options) => read(path, options).data ?? [];
+
+export function heading(title, {status, about, actions} = {}) {
+  return h('div.heading', h('div', h('div.title', h('h1', title), status), about && h('p.muted', about)), h('div.actions', actions));
+}
+
+// Leaves out the facts that are empty.
+export function facts(object) {
+  const known = Object.entries(object).filter(([, value]) => value === 0 || (value && value.length !== 0));
+  return h('dl', known.map(([name, value]) => h('div', h('dt', name), h('dd', value))));
+}
+
+// views maps titles to functions, or to false. The first is the default.
+export function tabs(base, chosen, views) {
+  const titles = Object.keys(views).filter(title => views[title]);
+  const current = titles.find(title => title.toLowerCase() === chosen) ?? titles[0];
+  return [
+    h('nav.tabs', {key: 'tabs', 'aria-label': 'Sections'},
+      titles.map(title => h('a', {href: href(...base, title.toLowerCase()), 'aria-current': title === current && 'page'}, title))),
+    h('div.stack', {key: current}, views[current]()),
+  ];
+}
+
+export function search(label, value, onchange) {
+  return h('input', {type: 'search', 'aria-label': label, placeholder: label, value, oninput: e => onchange(e.target.value)});
+}
+
+// options are [value, text].
+export function select(label, options, chosen, onchange) {
+  return h('select', {'aria-label': label, onchange: e => onchange(e.target.value)},
+    options.map(([value, text]) => h('option', {key: value, value, selected: value === chosen}, text)));
+}
+
+export const checkbox = (label, checked, onchange) =>
+  h('label.check', h('input', {type: 'checkbox', checked, onchange: e => onchange(e.target.checked)}), label);

@@ -1,0 +1,109 @@
+// The answers that the present view shows, kept current. A view calls read while it is drawn; what no view reads is dropped.
+
+import {byLine, connect, get, session} from './api.js';
+
+const minPause = 250; // ms between two requests for one path
+const maxAge = 15_000; // measurements and ages change without an event
+const timeout = 60_000;
+const retryPause = 3000;
+const maxEvents = 1000;
+
+const entries = new Map();
+export const events = []; // the newest first
+export const redraw = () => dispatchEvent(new Event('redraw'));
+const sleep = ms => new Promise(resolve => setTimeout(resolve, ms));
+
+// Returns {data, error}; neither until the first answer. With slow, changes of the cluster do not ask again.
+export function read(path, {slow = false} = {}) {
+  if (!entries.has(path)) {
+    entries.set(path, {path, slow});
+    load(entries.get(path));
+  }
+  return Object.assign(entries.get(path), {used: true});
+}
+
+export function dropUnused() {
+  for (const entry of entries.values()) {
+    if (!entry.used) entries.delete(entry.path);
+    entry.used = false;
+  }
+}
+
+async function load(entry) {
+  entry.stale = true;
+  if (entry.busy) return;
+  entry.busy = true;
+  while (entry.stale && entries.get(entry.path) === entry) {
+    entry.stale = false;
+    const begun = performance.now();
+    try {
+      entry.data = (await get(entry.path, AbortSignal.timeout(timeout))) ?? [];
+      entry.error = null;
+    } catch (error) {
+      entry.error = error;
+      if (error.status < 500) entry.data = undefined; // in an outage the last answer stays, under the error
+    }
+    redraw();
+    // A large answer is asked for less often: the page must not slow down the update that it shows.
+    await sleep(Math.min(maxAge, Math.max(minPause, entry.error ? 0 : 2 * (performance.now() - begun))));
+  }
+  entry.busy = false;
+}
+
+export function refresh({all = false} = {}) {
+  for (const entry of entries.values()) if (all || !entry.slow) load(entry);
+}
+
+// What the daemon is, and who asks.
+export function me() {
+  const {data: info, error} = read('/api/info');
+  const member = Boolean(info?.Swarm?.NodeID);
+  const who = member ? read('/api/skein/whoami', {slow: true}) : {};
+  const roles = who.data?.Roles ?? ['admin']; // a socket has all rights
+  const admin = roles.includes('admin');
+  return {
+    info, error, admin,
+    known: Boolean(info && (!member || who.data || who.error)),
+    name: who.data?.Name,
+    cluster: Boolean(info?.Swarm?.ControlAvailable || who.data),
+    mayDeploy: stack => admin || roles.includes('deploy') || roles.includes(`deploy:${stack}`),
+  };
+}
+
+// The daemon repeats the events that it keeps to each new connection.
+function followEvents(signal) {
+  let fresh = true;
+  return connect('/api/events?since=1', signal, byLine(line => {
+    const event = JSON.parse(line);
+    if (event.Action.startsWith('exec_') && event.Actor.Attributes?.author === 'skein') return; // health checks
+    events.length = fresh ? 0 : Math.min(events.length, maxEvents - 1);
+    fresh = false;
+    events.unshift(event);
+    if (event.Type === 'user') redraw(); // a refusal is an event: asking again would never end
+    else refresh();
+  }));
+}
+
+const followChanges = signal => connect('/changes', signal, () => refresh());
+
+async function keep(follow, signal) {
+  while (!signal.aborted) {
+    await follow(signal).ended;
+    if (!signal.aborted) refresh(); // shows an outage; with a leader that has no /skein/changes, this polls
+    await sleep(retryPause);
+  }
+}
+
+let following = {};
+
+// Follows the daemon while the page is seen. A hidden tab asks nothing.
+export function stayCurrent() {
+  const scope = document.hidden || session.ended || !me().known ? '' : me().cluster ? 'cluster' : 'node';
+  if (scope === following.scope) return;
+  following.life?.abort();
+  following = {scope, life: new AbortController()};
+  if (scope) keep(followEvents, following.life.signal);
+  if (scope === 'cluster') keep(followChanges, following.life.signal);
+}
+
+setInterval(() => document.hidden || refresh({all: true}), maxAge);

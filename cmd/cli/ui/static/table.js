@@ -1,0 +1,58 @@
+// Tables that filter, sort and page, so that the document stays small however long a list is.
+
+import {h} from './dom.js';
+import {bytes, compare, number} from './format.js';
+import {empty, search} from './parts.js';
+import {state} from './route.js';
+import {redraw} from './store.js';
+
+const pageSize = 100;
+const filterFrom = 9; // rows
+
+// A cell that sorts by its bytes.
+export const size = n => h('data', {value: n}, bytes(n));
+
+const textOf = cell => (Array.isArray(cell) ? cell.map(textOf).join(' ') : cell?.tag ? textOf(cell.children) : String(cell === false ? '' : cell ?? ''));
+const sortKey = cell => String(cell?.props?.datetime ?? cell?.props?.value ?? textOf(cell));
+
+// columns maps titles to functions of a row, or to false. none is shown for an empty list; tools stand beside the filter.
+export function table(name, all, columns, {none = `No ${name}.`, tools} = {}) {
+  const view = state(name, {filter: '', page: 0});
+  const change = to => (Object.assign(view, {page: 0}, to), redraw());
+  const titles = Object.keys(columns).filter(title => columns[title]);
+  const rows = arrange(all, view, columns, titles);
+  const page = Math.max(0, Math.min(view.page, Math.ceil(rows.length / pageSize) - 1));
+  const filters = all.length >= filterFrom || view.filter;
+  const header = title => h('th', {scope: 'col', 'aria-sort': view.sort === title && (view.down ? 'descending' : 'ascending')},
+    title === 'Actions' ? h('span.unseen', title) : h('button', {type: 'button', onclick: () => change({sort: title, down: view.sort === title && !view.down})}, title));
+  const line = row => h('tr', {key: row.ID ?? row.Id ?? row.Name}, titles.map(title => {
+    const cell = columns[title](row);
+    return h('td', {'data-title': title, class: !textOf(cell).trim() && 'blank'}, h('div', cell));
+  }));
+  return h('div.table', {key: name},
+    (filters || tools) && h('div.tools', filters && search(`Filter ${name}`, view.filter, filter => change({filter})), tools),
+    rows.length
+      ? h('table', {'aria-label': name}, h('thead', h('tr', titles.map(header))), h('tbody', rows.slice(page * pageSize, (page + 1) * pageSize).map(line)))
+      : empty(all.length ? 'Nothing matches the filter.' : none),
+    rows.length > pageSize && pager(page, rows.length, change));
+}
+
+function arrange(rows, view, columns, titles) {
+  const words = view.filter.toLowerCase().split(' ').filter(Boolean);
+  if (words.length) {
+    rows = rows.filter(row => {
+      const text = textOf(titles.map(title => title !== 'Actions' && columns[title](row))).toLowerCase();
+      return words.every(word => text.includes(word));
+    });
+  }
+  if (!columns[view.sort]) return rows;
+  return rows.map(row => [sortKey(columns[view.sort](row)), row]).sort((a, b) => compare(a[0], b[0]) * (view.down ? -1 : 1)).map(pair => pair[1]);
+}
+
+function pager(page, total, change) {
+  const last = Math.min(total, (page + 1) * pageSize);
+  return h('div.tools.pager',
+    h('span.muted', `${number(page * pageSize + 1)}–${number(last)} of ${number(total)}`),
+    h('button', {type: 'button', disabled: page === 0, onclick: () => change({page: page - 1})}, 'Previous'),
+    h('button', {type: 'button', disabled: last === total, onclick: () => change({page: page + 1})}, 'Next'));
+}

@@ -1,0 +1,73 @@
+// Changes of a service. Each shows its plan first.
+
+import {getExact, post, url} from '../api.js';
+import {dialog, field, notify} from '../dialog.js';
+import {imageName} from '../format.js';
+import {planStep} from './plan.js';
+
+const inspect = id => getExact(url`/api/services/${id}`);
+const maxTries = 5;
+
+// A service's version moves with its rollout too. The plan holds for as long as the spec is the one that it was made from.
+async function write(planned, send) {
+  for (let tries = 1; ; tries++) {
+    const now = await inspect(planned.ID);
+    if (JSON.stringify(now.Spec) !== JSON.stringify(planned.Spec)) throw new Error('the service has changed meanwhile: nothing was done; cancel and begin again');
+    try {
+      return await send(now.Version.Index);
+    } catch (error) {
+      if (tries === maxTries || !error.message.includes('update out of sequence')) throw error;
+    }
+  }
+}
+
+function propose(service, spec, verb, {warnings, send = version => post(url`/api/services/${service.ID}/update?version=${version}`, spec)} = {}) {
+  return planStep(post(url`/api/skein/updates/${service.ID}/plan`, spec), verb, async () => {
+    const warned = (await write(service, send))?.Warnings?.join(' ');
+    notify(warned || `The managers are changing ${spec.Name}.`, warned ? 'warn' : 'good');
+  }, {warnings});
+}
+
+const open = (verb, {ID, Spec}, first) => dialog(`${verb} ${Spec.Name}`, async () => first(await inspect(ID)));
+const withTemplate = (spec, change) => ({...spec, TaskTemplate: {...spec.TaskTemplate, ...change}});
+
+export const scale = service => open('Scale', service, s => ({
+  body: field('Replicas', 'replicas', {type: 'number', min: 0, required: true, value: s.Spec.Mode.Replicated.Replicas}),
+  verb: 'Show plan',
+  submit: ({replicas}) => propose(s, {...s.Spec, Mode: {Replicated: {Replicas: replicas.valueAsNumber}}}, 'Scale'),
+}));
+
+export const restart = service => open('Restart', service, s =>
+  propose(s, withTemplate(s.Spec, {ForceUpdate: (s.Spec.TaskTemplate.ForceUpdate ?? 0) + 1}), 'Restart'));
+
+export const update = service => open('Update', service, s => {
+  const {ContainerSpec: old, Placement} = s.Spec.TaskTemplate;
+  const {simple = [], multiline = []} = Object.groupBy(old.Env ?? [], entry => (/[\r\n]/.test(entry) ? 'multiline' : 'simple'));
+  const shownImage = /:[^/]*@/.test(old.Image) ? imageName(old.Image) : old.Image;
+  return {
+    body: [
+      field('Image', 'image', {required: true, value: shownImage}),
+      field('Look the tag up again, even if it is the same', 'resolve', {type: 'checkbox'}),
+      field('Environment', 'env', {rows: 5, value: simple.join('\n'), hint: `NAME=VALUE, one a line.${multiline.length ? ' Values of several lines are kept, and not shown.' : ''}`}),
+    ],
+    verb: 'Show plan',
+    async submit({image, resolve, env}) {
+      const name = image.value.trim();
+      const pinned = name !== shownImage || resolve.checked ? await post(url`/pin?image=${name}`) : old;
+      const Env = env.value === env.defaultValue ? old.Env : [...multiline, ...env.value.split('\n').filter(line => line.trim())];
+      const spec = withTemplate(s.Spec, {
+        ContainerSpec: {...old, Image: pinned.Image, Env},
+        Placement: pinned.Platforms ? {...Placement, Platforms: pinned.Platforms} : Placement,
+      });
+      return propose(s, spec, 'Update', {warnings: pinned.Warnings});
+    },
+  };
+});
+
+export const rollBack = service => open('Roll back', service, s =>
+  propose(s, s.PreviousSpec, 'Roll back', {send: version => post(url`/api/services/${s.ID}/update?version=${version}&rollback=previous`, s.Spec)}));
+
+export const rollBackTo = (service, To) => open('Roll back', service, async s => {
+  const [revision] = await getExact(url`/api/skein/services/${s.ID}/revisions?number=${To}`);
+  return propose(s, revision.Spec, 'Roll back', {send: Version => post(url`/api/skein/services/${s.ID}/rollback`, {To, Version})});
+});

@@ -1,0 +1,75 @@
+import {post, request, url} from '../api.js';
+import {action, confirmed} from '../dialog.js';
+import {bytes, imageName, number, plain, sortBy} from '../format.js';
+import {logs} from '../logs.js';
+import {badge, card, code, facts, heading, json, lines, link, load, note, pairs, tabs, time} from '../parts.js';
+import {go} from '../route.js';
+import {me} from '../store.js';
+import {table} from '../table.js';
+import {terminal} from '../terminal.js';
+
+export const containersPath = '/api/containers/json?all=1';
+const taskOf = labels => labels?.['com.docker.swarm.task.id'];
+const nameOf = c => c.Names[0].slice(1).replace(`.${taskOf(c.Labels)}`, '');
+export const containerLink = c => link(nameOf(c), 'containers', c.Id);
+
+// A task's container runs once: its service starts the next.
+function controls(id, name, status, labels) {
+  const verb = (text, done) => action(text, () => post(url`/api/containers/${id}/${text.toLowerCase()}`), `${done} ${name}.`);
+  if (taskOf(labels)) return me().cluster && link('Task', 'task', taskOf(labels));
+  if (['running', 'paused', 'restarting'].includes(status)) return [verb('Stop', 'Stopped'), verb('Restart', 'Restarted')];
+  return [
+    verb('Start', 'Started'),
+    confirmed('Remove', name, 'Its files and its log are deleted. Its volumes stay.', () => request('DELETE', url`/api/containers/${id}`).then(() => go('containers'))),
+  ];
+}
+
+export const containers = (id, tab) => (id ? load(url`/api/containers/${id}/json`, c => container(c, id, tab)) : [
+  heading('Containers', {about: `On ${me().info.Name}`}),
+  load(containersPath, list => table('containers', sortBy(list, c => `${c.State !== 'running'} ${nameOf(c)}`), {
+    Container: containerLink,
+    State: c => badge(c.State),
+    Project: list.some(c => c.Labels?.['com.docker.compose.project']) && (c => c.Labels?.['com.docker.compose.project']),
+    Image: c => code(imageName(c.Image)),
+    Ports: c => lines([...new Set(c.Ports?.filter(p => p.PublicPort).map(p => `${p.PublicPort} → ${p.PrivatePort}/${p.Type}`))]),
+    Status: c => c.Status,
+    Actions: c => controls(c.Id, nameOf(c), c.State, c.Labels),
+  }, {none: ['No containers. Start one with ', code('skein run'), '.']})),
+]);
+
+function container(c, id, tab) {
+  const name = c.Name.slice(1);
+  return [
+    heading(name, {
+      status: [badge(c.State.Status), c.State.Health && badge(c.State.Health.Status)],
+      about: code(imageName(c.Config.Image)),
+      actions: controls(c.Id, name, c.State.Status, c.Config.Labels),
+    }),
+    (c.State.Error || c.State.OOMKilled) && note('bad', plain(c.State.Error || 'It ran out of memory.')),
+    tabs(['containers', id], tab, {
+      Logs: () => logs(url`/api/containers/${c.Id}/logs`, {run: c.State.StartedAt}),
+      Terminal: () => terminal(c.State.Running ? [[c.Id, name]] : []),
+      Details: () => [
+        card('Container', facts({
+          ID: code(c.Id),
+          Command: code([c.Path, ...(c.Args ?? [])].join(' ')),
+          Started: time(c.State.StartedAt),
+          'Exit code': c.State.Status === 'exited' && c.State.ExitCode,
+          Restarts: c.RestartCount,
+          Networks: lines(Object.entries(c.NetworkSettings?.Networks ?? {}).map(([network, e]) => [network, ' ', code(e.IPAddress)])),
+          Mounts: lines(c.Mounts?.map(m => `${m.Name || m.Source || m.Type} at ${m.Destination}`)),
+          Labels: pairs(c.Config.Labels),
+        })),
+        c.State.Running && usage(c.Id),
+      ],
+      JSON: () => json(c),
+    }),
+  ];
+}
+
+// The cache is left out of the memory, as by docker stats.
+const usage = id => card('Usage', load(url`/api/containers/${id}/stats?stream=0`, ({memory_stats: m, ...s}) => facts({
+  CPU: `${number((s.cpu_stats.cpu_usage.total_usage - s.precpu_stats.cpu_usage.total_usage) / (new Date(s.read) - new Date(s.preread)) / 1e4 || 0)} % of a core`,
+  Memory: m.usage && `${bytes(Math.max(0, m.usage - (m.stats?.total_inactive_file ?? m.stats?.inactive_file ?? 0)))} of ${bytes(m.limit)}`,
+  Processes: s.pids_stats?.current,
+}), {slow: true}));

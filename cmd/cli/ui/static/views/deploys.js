@@ -1,0 +1,58 @@
+import {post, url} from '../api.js';
+import {confirmed, dialog} from '../dialog.js';
+import {h} from '../dom.js';
+import {duration, plain} from '../format.js';
+import {badge, button, card, code, empty, heading, link, load, meter, note, output, tabs, time} from '../parts.js';
+import {go} from '../route.js';
+import {me} from '../store.js';
+import {table} from '../table.js';
+import {cause, changes, planStep} from './plan.js';
+
+const stateBadge = ({State}) => badge(State === 'running' ? 'deploying' : State);
+const took = d => d.Ended && duration(new Date(d.Ended) - new Date(d.Started));
+
+export const deployTable = (list, {brief} = {}) => table('deploys', list, {
+  Deploy: d => link(d.ID, 'deploys', d.ID),
+  State: stateBadge,
+  Started: d => time(d.Started),
+  Took: !brief && took,
+  Author: !brief && (d => d.Author),
+  Message: d => plain(d.Cause?.Message ?? d.Message ?? ''),
+}, {none: ['No deploys yet. ', code('skein deploy'), ' starts one from a Compose file.']});
+
+export const deploys = (id, tab) => (id ? load(url`/api/skein/deploys/${id}`, d => deploy(d, tab)) : [heading('Deploys'), load('/api/skein/deploys', deployTable)]);
+
+function rollBack({Stack, Revision: To}) {
+  const path = url`/api/skein/stacks/${Stack}/rollback`;
+  dialog(`Roll ${Stack} back to revision ${To}`, () =>
+    planStep(post(`${path}?plan=1`, {To}), 'Roll back', async plan => go('deploys', (await post(path, {To, Plan: plan.Digest})).ID)));
+}
+
+function deploy(d, tab) {
+  const mine = me().mayDeploy(d.Stack);
+  return [
+    heading(`Deploy ${d.ID}`, {
+      status: h('span', {role: 'status'}, stateBadge(d)),
+      about: ['Started ', time(d.Started), d.Author && ` by ${d.Author}`, d.Ended && ` · took ${took(d)}`, d.Message && ` · ${d.Message}`],
+      actions: mine && [
+        d.State === 'running' && confirmed('Stop', `deploy ${d.ID}`, 'It is cancelled, and ends as a failed deploy does.', () => post(url`/api/skein/deploys/${d.ID}/cancel`)),
+        d.State === 'succeeded' && button('Roll back to this', () => rollBack(d)),
+      ],
+    }),
+    cause(d.Cause),
+    d.Warnings?.map(text => note('warn', text)),
+    tabs(['deploys', d.ID], tab, {
+      Progress: () => [
+        table('services', d.Services ?? [], {
+          Service: s => link(s.Name, 'services', s.Name),
+          Change: s => s.Action ?? 'none',
+          State: stateBadge,
+          Tasks: s => h('span.measure', meter('Ready tasks', s.Ready, s.Wanted), `${s.Ready}/${s.Wanted}`),
+          Detail: s => plain(s.Detail ?? ''),
+        }),
+        d.Events && card('Steps', output('Steps', d.Events.map(e => `${new Date(e.Time).toLocaleTimeString('en-GB')} ${plain(e.Message)}\n`))),
+      ],
+      Changes: mine && (() => load(url`/api/skein/stacks/${d.Stack}/diff?to=${d.Revision}`, list => (list.length ? changes(list) : empty('The same as the revision before.')))),
+    }),
+  ];
+}

@@ -1,0 +1,28 @@
+import {plain, shortID} from '../format.js';
+import {badge, heading, load, muted, tabs, time} from '../parts.js';
+import {events, me} from '../store.js';
+import {table} from '../table.js';
+import {alertTable} from './metrics.js';
+
+export const decisionTable = list => table('decisions', list.toSorted((a, b) => new Date(b.Time) - new Date(a.Time)), {
+  Object: d => d.Object, Decision: d => badge(d.Action), Time: d => time(d.Time), Reason: d => plain(d.Reason),
+});
+
+const attributes = e => Object.entries(e.Actor.Attributes ?? {}).filter(([key]) => key !== 'name' && !key.startsWith('com.docker.'))
+  .map(([key, value]) => `${key}=${value.replace(/@sha256:\w+/, '').replace(/^[0-9a-f]{64}$/, shortID)}`).join(', ');
+
+const eventTable = () => table('events', events.toSorted((a, b) => b.timeNano - a.timeNano), {
+  Event: e => `${e.Type} ${plain(e.Action)}`,
+  Object: e => e.Actor.Attributes?.name ?? e.Actor.ID,
+  Time: e => time(e.timeNano / 1e6),
+  Details: e => muted(plain(attributes(e))),
+});
+
+export const activity = tab => [
+  heading('Events'),
+  me().cluster ? tabs(['events'], tab, {
+    Events: eventTable,
+    Alerts: () => load('/api/skein/alerts?all=1', alertTable),
+    Decisions: () => load('/api/skein/decisions', decisionTable),
+  }) : eventTable(),
+];

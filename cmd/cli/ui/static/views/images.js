@@ -1,0 +1,50 @@
+import {request, url} from '../api.js';
+import {confirmed, dialog, field, progress} from '../dialog.js';
+import {bytes, imageName, shortID, sortBy} from '../format.js';
+import {badge, button, code, heading, json, link, load, optional, tabs, time} from '../parts.js';
+import {me} from '../store.js';
+import {size, table} from '../table.js';
+import {build, builds} from './builds.js';
+import {containersPath} from './containers.js';
+
+const untagged = i => (i.RepoDigests?.length ? imageName(i.RepoDigests[0]) : 'untagged');
+
+const pull = () => dialog('Pull an image', () => ({
+  body: [field('Image', 'image', {required: true, placeholder: 'nginx:alpine'}), me().cluster && field('On all nodes', 'all', {type: 'checkbox'})],
+  verb: 'Pull',
+  submit: ({image, all}) => progress(signal => request('POST', url`/pull?image=${image.value.trim()}&nodes=${all?.checked ? 'all' : ''}`, null, signal),
+    {running: 'Pulling. Close cancels.', done: `Pulled ${image.value}.`}),
+}));
+
+export const images = tab => [
+  heading('Images', {about: `On ${me().info.Name}`, actions: [button('Pull', pull), button('Build', build, 'primary')]}),
+  tabs(['images'], tab, {
+    Local: () => load('/api/images/json', local),
+    Cluster: me().cluster && (() => load('/api/skein/images', list => table('images that were built or loaded in the cluster', list, {
+      Image: i => i.Name, Digest: i => code(shortID(i.Digest)), Origin: i => `${i.How} on ${i.Node}`, Named: i => time(i.At), Nodes: i => i.Nodes?.join(', '),
+    }))),
+    Builds: builds,
+  }),
+];
+
+function local(list) {
+  const used = new Set(optional(containersPath).map(c => c.ImageID));
+  const rows = list.flatMap(i => (i.RepoTags?.length ? i.RepoTags.map(tag => ({...i, ID: tag, name: tag})) : {...i, ID: i.Id, name: untagged(i)}));
+  return table('images', sortBy(rows, i => i.name), {
+    Image: i => [link(i.name, 'image', i.Id), ' ', used.has(i.Id) && badge('in use', 'good')],
+    ID: i => code(shortID(i.Id)),
+    Size: i => size(i.Size),
+    Created: i => time(i.Created * 1000),
+    Actions: i => confirmed('Remove', i.name, 'The image is deleted from this node with its last name.', () => request('DELETE', `/api/images/${encodeURI(i.ID)}`)),
+  });
+}
+
+export const image = (id, tab) => load(url`/api/images/${id}/json`, i => [
+  heading(i.RepoTags?.[0] ?? untagged(i), {about: [code(shortID(i.Id)), ` · ${i.Os}/${i.Architecture} · ${bytes(i.Size)}`]}),
+  tabs(['image', id], tab, {
+    Layers: () => load(url`/api/images/${id}/history`, list => table('layers', list.toReversed().map((layer, n) => ({...layer, ID: n + 1})), {
+      Step: l => l.ID, Instruction: l => code(l.CreatedBy), Size: l => size(l.Size), Created: l => time(l.Created * 1000),
+    })),
+    JSON: () => json(i),
+  }),
+]);

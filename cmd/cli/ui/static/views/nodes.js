@@ -1,0 +1,65 @@
+import {get, post, url} from '../api.js';
+import {action, dialog, notify} from '../dialog.js';
+import {bytes, count, sortBy} from '../format.js';
+import {badge, button, card, code, facts, heading, json, link, load, note, pairs, tabs, time} from '../parts.js';
+import {me} from '../store.js';
+import {size, table} from '../table.js';
+import {charts} from './metrics.js';
+import {planStep} from './plan.js';
+import {hostname, naming, servicesPath, tasksPath, taskTable} from './tasks.js';
+
+export const role = n => (n.ManagerStatus?.Leader ? 'leader' : n.Spec.Role);
+export const nodeBadges = n => [
+  badge(n.Status.State), ' ', n.Spec.Availability !== 'active' && badge(n.Spec.Availability), ' ', n.ManagerStatus?.Reachability === 'unreachable' && badge('unreachable'),
+];
+const cpus = n => (n.Description?.Resources?.NanoCPUs ?? 0) / 1e9;
+const memory = n => n.Description?.Resources?.MemoryBytes ?? 0;
+
+export const nodeTable = (list, {brief} = {}) => table('nodes', list, {
+  Node: n => link(hostname(n), 'nodes', n.ID),
+  State: nodeBadges,
+  Role: role,
+  Address: !brief && (n => code(n.Status.Addr)),
+  CPUs: !brief && cpus,
+  Memory: !brief && (n => size(memory(n))),
+  Version: !brief && (n => n.Description?.Engine?.EngineVersion),
+  Message: list.some(n => n.Status.Message) && (n => n.Status.Message),
+});
+
+export const nodes = (id, tab) =>
+  (id ? load(url`/api/nodes/${id}`, n => node(n, id, tab)) : [heading('Nodes'), load('/api/nodes', list => nodeTable(sortBy(list, hostname)))]);
+
+async function setAvailability({ID}, Availability) {
+  const {Spec, Version} = await get(url`/api/nodes/${ID}`);
+  await post(url`/api/nodes/${ID}/update?version=${Version.Index}`, {...Spec, Availability});
+}
+
+const drain = n => dialog(`Drain ${hostname(n)}`, () => planStep(post(url`/api/skein/drains/${n.ID}/plan`), 'Drain', async () => {
+  await setAvailability(n, 'drain');
+  notify(`Draining ${hostname(n)}.`);
+}, {none: 'No task would move. The node gets no new ones.'}));
+
+function node(n, id, tab) {
+  const {Availability, Labels} = n.Spec;
+  return [
+    heading(hostname(n), {
+      status: nodeBadges(n),
+      about: `${role(n)} · ${n.Status.Addr} · ${count(cpus(n), 'CPU')} · ${bytes(memory(n))}`,
+      actions: me().admin && [
+        Availability === 'active'
+          ? action('Pause', () => setAvailability(n, 'pause'), `${hostname(n)} keeps its tasks and gets no new ones.`)
+          : action('Activate', () => setAvailability(n, 'active'), `${hostname(n)} takes tasks again.`, 'primary'),
+        Availability !== 'drain' && button('Drain', () => drain(n)),
+      ],
+    }),
+    n.Status.Message && note('warn', n.Status.Message),
+    tabs(['nodes', id], tab, {
+      Tasks: () => load([tasksPath('node', n.ID), servicesPath], (tasks, services) => taskTable(tasks, naming(services))),
+      Usage: () => charts('node', n.ID),
+      Details: () => card('Node', facts({
+        ID: code(n.ID), Architecture: n.Description?.Platform?.Architecture, Version: n.Description?.Engine?.EngineVersion, Labels: pairs(Labels), Joined: time(n.CreatedAt),
+      })),
+      JSON: () => json(n),
+    }),
+  ];
+}

@@ -1,0 +1,57 @@
+import {h} from '../dom.js';
+import {count, number, sortBy, sum} from '../format.js';
+import {card, heading, link, load, optional} from '../parts.js';
+import {href} from '../route.js';
+import {deployTable} from './deploys.js';
+import {alertTable, clusterCharts} from './metrics.js';
+import {nodeTable} from './nodes.js';
+import {health, isJob, isRolling, serviceTable} from './services.js';
+import {hostname, servicesPath} from './tasks.js';
+
+const maxRows = 8;
+const maxEndedDeploys = 4;
+
+const tile = (title, to, tone, figure, text) => h('a.tile', {href: href(to)}, h('span.muted', title), h('strong', figure), h('span.verdict', {class: tone}, text));
+const share = (part, whole) => [number(part), h('small', ` of ${number(whole)}`)];
+const more = (list, name) => list.length > maxRows && link(`All ${number(list.length)} ${name}`, name);
+const isWell = s => ['running', 'stopped'].includes(health(s));
+const isReady = n => n.Status.State === 'ready';
+
+function quorum(nodes) {
+  const managers = nodes.filter(n => n.ManagerStatus);
+  const reachable = managers.filter(n => n.ManagerStatus.Reachability === 'reachable').length;
+  const margin = reachable - Math.floor(managers.length / 2) - 1;
+  const [tone, text] = margin > 0 ? ['good', `${margin} may fail`] : margin === 0 ? ['warn', 'none may fail'] : ['bad', 'no quorum'];
+  return tile('Quorum margin', 'nodes', tone, margin, `${reachable} of ${count(managers.length, 'manager')} up, ${text}`);
+}
+
+function tiles(nodes, services) {
+  const down = nodes.filter(n => !isReady(n)).length;
+  const rolling = services.filter(isRolling).length;
+  const ill = services.filter(s => !isWell(s)).length - rolling;
+  const desired = sum(services, s => s.ServiceStatus.DesiredTasks);
+  const missing = sum(services, s => Math.max(0, s.ServiceStatus.DesiredTasks - s.ServiceStatus.RunningTasks));
+  return h('div.tiles',
+    quorum(nodes),
+    tile('Nodes', 'nodes', down ? 'bad' : 'good', share(nodes.length - down, nodes.length), down ? `${down} not ready` : 'All ready'),
+    tile('Services', 'services', ill ? 'warn' : rolling ? 'busy' : 'good', share(services.length - ill, services.length),
+      ill ? `${ill} in trouble` : rolling ? `${rolling} updating` : 'All well'),
+    tile('Tasks', 'map', missing ? 'warn' : 'good', share(desired - missing, desired), missing ? `${number(missing)} not running` : 'All running'));
+}
+
+export const overview = () => [
+  heading('Overview'),
+  load(['/api/nodes', servicesPath], (nodes, all) => {
+    const services = all.filter(s => !isJob(s));
+    const alerts = optional('/api/skein/alerts');
+    return [
+      tiles(nodes, services),
+      alerts.length > 0 && card('Alerts', alertTable(alerts)),
+      clusterCharts(),
+      h('div.columns', {key: 'lists'}, // those in trouble first
+        card('Services', serviceTable(sortBy(services, s => `${isWell(s)} ${s.Spec.Name}`).slice(0, maxRows), {brief: true}), more(services, 'services')),
+        card('Nodes', nodeTable(sortBy(nodes, n => `${isReady(n)} ${hostname(n)}`).slice(0, maxRows), {brief: true}), more(nodes, 'nodes'))),
+      card('Deploys', load('/api/skein/deploys', list => deployTable(list.filter((d, i) => !d.Ended || i < maxEndedDeploys), {brief: true}))),
+    ];
+  }),
+];

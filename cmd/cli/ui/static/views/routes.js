@@ -1,0 +1,28 @@
+import {post, url} from '../api.js';
+import {action} from '../dialog.js';
+import {badge, card, code, heading, lines, link, load, time} from '../parts.js';
+import {me} from '../store.js';
+import {table} from '../table.js';
+
+const condition = r => (r.Maintenance ? 'maintenance' : r.Problems ? 'degraded' : r.Tasks ? 'ok' : 'no tasks');
+
+export const routes = () => [
+  heading('Routes and certificates'),
+  card('Routes', load('/api/skein/routes', list => table('routes', list, {
+    Route: r => r.Name,
+    State: r => badge(condition(r)),
+    Service: r => [link(r.Service, 'services', r.Service), r.Port && `:${r.Port}`],
+    Tasks: r => [r.Tasks, r.Split && `, ${r.Split.Percent} % to the new version`],
+    HTTPS: r => r.HTTPS,
+    Problems: r => lines(r.Problems),
+  }, {none: ['No routes. Give a service one with ', code('--route'), '.']}))),
+  card('Certificates', load('/api/skein/certificates', list => table('certificates', list, {
+    Certificate: c => c.Name,
+    State: c => badge(c.State),
+    Issuer: c => c.Issuer,
+    Expires: c => time(c.NotAfter),
+    Reason: c => c.Reason,
+    Actions: c => me().admin && c.Source === 'acme' && c.State !== 'missing' &&
+      action('Renew', () => post(url`/api/skein/certificates/${c.Name}/renew`), `Ordering a certificate for ${c.Name}.`),
+  }))),
+];

@@ -1,0 +1,131 @@
+import {post, url} from '../api.js';
+import {action, confirmed} from '../dialog.js';
+import {h} from '../dom.js';
+import {bytes, count, imageName, number, plain, sentence, sortBy} from '../format.js';
+import {logs} from '../logs.js';
+import {badge, button, card, code, facts, heading, json, lines, link, load, meter, note, optional, pairs, tabs, time} from '../parts.js';
+import {me, read} from '../store.js';
+import {table} from '../table.js';
+import {restart, rollBack, rollBackTo, scale, update} from './change.js';
+import {decisionTable} from './events.js';
+import {charts} from './metrics.js';
+import {cause, fieldChanges} from './plan.js';
+import {naming, runs, servicesPath, stackOf, tasksPath, taskTable, taskTerminal} from './tasks.js';
+
+export const isJob = s => Boolean(s.Spec.Mode.ReplicatedJob || s.Spec.Mode.GlobalJob);
+export const isRolling = s => ['updating', 'rollback_started'].includes(s.UpdateStatus?.State);
+const ports = s => s.Endpoint?.Ports?.map(p => `${p.PublishedPort ?? '*'} → ${p.TargetPort}/${p.Protocol}`);
+const updateWords = {updating: 'updating', paused: 'paused', rollback_started: 'rolling back', rollback_paused: 'paused'};
+
+export function health(s) {
+  const {RunningTasks: running, DesiredTasks: desired} = s.ServiceStatus;
+  if (isJob(s)) return running ? 'running' : 'idle';
+  return updateWords[s.UpdateStatus?.State] ?? (!desired ? 'stopped' : running >= desired ? 'running' : running ? 'degraded' : 'down');
+}
+
+export const serviceTable = (list, {brief} = {}) => table('services', list, {
+  Service: s => link(s.Spec.Name, 'services', s.Spec.Name),
+  State: s => badge(health(s)),
+  Tasks: ({ServiceStatus: n}) => h('span.measure', meter('Running tasks', n.RunningTasks, n.DesiredTasks), `${number(n.RunningTasks)}/${number(n.DesiredTasks)}`),
+  Image: !brief && (s => code(imageName(s.Spec.TaskTemplate.ContainerSpec?.Image))),
+  Ports: !brief && (s => lines(ports(s))),
+  Changed: !brief && (s => time(s.UpdatedAt)),
+}, {none: ['No services yet. Start some with ', code('skein deploy'), ' or ', code('skein service create'), '.']});
+
+export function services(name, tab) {
+  if (!name) return [heading('Services'), load(servicesPath, list => serviceTable(sortBy(list.filter(s => !isJob(s)), s => s.Spec.Name)))];
+  return load(servicesPath, list => {
+    const found = list.find(s => s.Spec.Name === name || s.ID === name);
+    return found ? service(found, tab) : [heading(name), note('warn', 'There is no such service, or you may not see it.')];
+  });
+}
+
+function service(s, tab) {
+  const mine = me().mayDeploy(stackOf(s));
+  const names = naming([s]);
+  const path = tasksPath('service', s.ID);
+  return [
+    heading(s.Spec.Name, {
+      status: badge(health(s)),
+      about: [`${number(s.ServiceStatus.RunningTasks)} of ${count(s.ServiceStatus.DesiredTasks, 'task')} running · `, code(imageName(s.Spec.TaskTemplate.ContainerSpec?.Image))],
+      actions: mine && [
+        s.Spec.Mode.Replicated && button('Scale', () => scale(s)),
+        button('Restart', () => restart(s)),
+        s.PreviousSpec && button('Roll back', () => rollBack(s)),
+        button('Update', () => update(s), 'primary'),
+      ],
+    }),
+    rollout(s, optional(path), mine),
+    health(s) !== 'running' && !isJob(s) && reasons(optional(path)),
+    tabs(['services', s.Spec.Name], tab, {
+      Tasks: () => load(path, tasks => taskTable(tasks, names, {all: isJob(s)})),
+      Logs: () => load(path, tasks => logs(url`/api/services/${s.ID}/logs`, {tasks: new Map(tasks.map(t => [t.ID, names.both(t)]))})),
+      Terminal: mine && (() => load(path, tasks => taskTerminal(tasks, names))),
+      Revisions: mine && (() => revisions(s)),
+      Usage: () => charts('service', s.ID),
+      Details: () => details(s),
+      JSON: () => json(s),
+    }),
+  ];
+}
+
+// The distinct errors of the slots that have no running task.
+function reasons(tasks) {
+  const slots = Map.groupBy(tasks.toSorted((a, b) => b.Version.Index - a.Version.Index), t => t.Slot ?? t.NodeID);
+  const errors = [...slots.values()].filter(slot => !slot.some(runs)).flatMap(slot => slot.slice(0, 2).find(t => t.Status.Err)?.Status.Err ?? []);
+  return [...Map.groupBy(errors, text => text)].slice(0, 5).map(([text, all]) => note('warn', h('b', count(all.length, 'task'), ': '), plain(text)));
+}
+
+function rollout(s, tasks, mine) {
+  const status = s.UpdateStatus;
+  if (!status?.State || status.State === 'completed') return null;
+  const failed = status.State !== 'updating' && cause(read(url`/api/skein/updates/${s.ID}`).data?.Cause);
+  if (!isRolling(s)) return h('details.note.warn', h('summary', sentence(plain(status.Message ?? status.State)), ' ', time(status.CompletedAt)), failed);
+  const shape = spec => JSON.stringify([spec.ContainerSpec, spec.ForceUpdate, spec.Resources, spec.Networks]);
+  const wanted = shape(s.Spec.TaskTemplate);
+  const done = tasks.filter(t => runs(t) && t.DesiredState === 'running' && shape(t.Spec) === wanted).length;
+  const canary = optional('/api/skein/canaries').find(c => c.Service === s.Spec.Name);
+  const command = verb => () => post(url`/api/skein/canaries/${s.ID}/${verb}`);
+  return [card('Rollout',
+    meter('Rollout', done, s.ServiceStatus.DesiredTasks),
+    h('p', {role: 'status'}, `${number(done)} of ${count(s.ServiceStatus.DesiredTasks, 'task')} up to date. `, sentence(plain(canary?.Message ?? status.Message ?? ''))),
+    canary && mine && h('div.actions',
+      action('Promote', command('promote'), 'Promoted.'),
+      confirmed('Abort', 'the rollout', 'All requests return to the old version.', command('abort')))), failed];
+}
+
+const revisions = s => load(url`/api/skein/services/${s.ID}/revisions`, list => table('revisions', list, {
+  Revision: r => [r.Number, ' ', r.Current && badge('current')],
+  Created: r => time(r.CreatedAt),
+  Author: r => r.Author,
+  Changes: r => [lines([r.Comment, r.Note].filter(Boolean)), fieldChanges(r.Changes)],
+  Actions: r => !r.Current && button(`Roll back to ${r.Number}`, () => rollBackTo(s, r.Number)),
+}));
+
+function details(s) {
+  const {ContainerSpec: c = {}, Resources, Placement, Networks} = s.Spec.TaskTemplate;
+  const amount = r => [r?.NanoCPUs && count(r.NanoCPUs / 1e9, 'CPU'), r?.MemoryBytes && bytes(r.MemoryBytes)].filter(Boolean).join(', ');
+  const sized = optional('/api/skein/load').find(l => l.ID === s.ID);
+  return [
+    card('Service', facts({
+      ID: code(s.ID),
+      Stack: stackOf(s),
+      Mode: Object.keys(s.Spec.Mode)[0],
+      Image: code(c.Image),
+      Command: code([...(c.Command ?? []), ...(c.Args ?? [])].join(' ')),
+      Ports: lines(ports(s)),
+      Networks: lines(Networks?.map(({Target}) => link(optional('/api/networks').find(n => n.Id === Target)?.Name ?? Target, 'networks', Target))),
+      Mounts: lines(c.Mounts?.map(m => `${m.Type} ${m.Source ?? ''} at ${m.Target}`)),
+      Secrets: lines(c.Secrets?.map(r => r.SecretName)),
+      Configs: lines(c.Configs?.map(r => r.ConfigName)),
+      Reservations: amount(Resources?.Reservations),
+      Limits: amount(Resources?.Limits),
+      Constraints: lines(Placement?.Constraints?.map(code)),
+      Autoscaling: sized?.Scaling?.Reason,
+      Sizing: sized?.Resources?.Reason,
+      Labels: pairs(s.Spec.Labels),
+      Created: time(s.CreatedAt),
+    })),
+    card('Decisions of the cluster', load('/api/skein/decisions', list => decisionTable(list.filter(d => d.ServiceID === s.ID)))),
+  ];
+}

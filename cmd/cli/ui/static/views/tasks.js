@@ -1,0 +1,68 @@
+import {url} from '../api.js';
+import {compare, imageName, plain, shortID} from '../format.js';
+import {logs} from '../logs.js';
+import {badge, card, checkbox, code, facts, heading, json, lines, link, load, note, optional, tabs, time} from '../parts.js';
+import {state} from '../route.js';
+import {me, redraw} from '../store.js';
+import {table} from '../table.js';
+import {terminal} from '../terminal.js';
+
+export const servicesPath = '/api/services?status=true';
+export const tasksPath = (kind, id) => url`/api/tasks?filters=${JSON.stringify({[kind]: {[id]: true}})}`;
+export const stackOf = object => object.Spec.Labels?.['com.docker.stack.namespace'];
+export const hostname = node => node.Description?.Hostname ?? node.ID;
+export const runs = task => task.Status.State === 'running';
+const ended = task => ['complete', 'shutdown', 'failed', 'rejected', 'remove', 'orphaned'].includes(task.Status.State);
+const taskBadge = task => (task.Status.State === 'ready' ? badge('ready', 'busy') : badge(task.Status.State));
+
+// Returns functions that name a task of the services, and its node.
+export function naming(services) {
+  const names = new Map([...services.map(s => [s.ID, s.Spec.Name]), ...optional('/api/nodes').map(n => [n.ID, hostname(n)])]);
+  const of = id => names.get(id) ?? shortID(id ?? '');
+  const node = task => of(task.NodeID);
+  const name = task => `${of(task.ServiceID)}.${task.Slot ?? node(task)}`;
+  return {name, node, both: task => `${name(task)}@${node(task)}`};
+}
+
+export const taskTerminal = (tasks, names) =>
+  terminal(tasks.filter(runs).map(t => [t.Status.ContainerStatus?.ContainerID, names.both(t)]).sort((a, b) => compare(a[1], b[1])));
+
+export function taskTable(tasks, names, {all = false} = {}) {
+  const view = state('ended tasks', {all});
+  const shown = tasks.filter(t => view.all || !ended(t) || t.DesiredState === 'running');
+  shown.sort((a, b) => (a.ServiceID === b.ServiceID && a.Slot ? a.Slot - b.Slot : compare(names.name(a), names.name(b))) || b.CreatedAt.localeCompare(a.CreatedAt));
+  return table('tasks', shown, {
+    Task: t => link(names.name(t), 'task', t.ID),
+    State: taskBadge,
+    Node: t => t.NodeID && link(names.node(t), 'nodes', t.NodeID),
+    Image: t => code(imageName(t.Spec.ContainerSpec?.Image)),
+    Since: t => time(t.Status.Timestamp),
+    Reason: shown.some(t => t.Status.Err) && (t => plain(t.Status.Err ?? '')),
+  }, {tools: checkbox('Show ended tasks', view.all, on => ((view.all = on), redraw()))});
+}
+
+export const task = (id, tab) => load(url`/api/tasks/${id}`, t => load(url`/api/services/${t.ServiceID}`, service => {
+  const names = naming([service]);
+  const container = t.Status.ContainerStatus;
+  return [
+    heading(names.name(t), {
+      status: taskBadge(t),
+      about: ['Task of ', link(service.Spec.Name, 'services', service.Spec.Name), t.NodeID && [' on ', link(names.node(t), 'nodes', t.NodeID)]],
+    }),
+    t.Status.Err && note('bad', plain(t.Status.Err)),
+    tabs(['task', id], tab, {
+      Logs: container && (() => logs(url`/api/tasks/${id}/logs`)),
+      Terminal: container && me().mayDeploy(stackOf(service)) && (() => taskTerminal([t], names)),
+      Details: () => card('Task', facts({
+        ID: code(t.ID),
+        Image: code(t.Spec.ContainerSpec?.Image),
+        Container: container?.ContainerID && link(shortID(container.ContainerID), 'containers', container.ContainerID),
+        'Desired state': t.DesiredState,
+        'Exit code': ended(t) && container?.ExitCode,
+        Addresses: lines(t.NetworksAttachments?.map(a => `${a.Addresses?.join(', ') ?? 'none'} on ${a.Network.Spec.Name}`)),
+        Created: time(t.CreatedAt),
+      })),
+      JSON: () => json(t),
+    }),
+  ];
+}));

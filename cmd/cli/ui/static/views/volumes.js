@@ -1,0 +1,54 @@
+import {request, url, withKey} from '../api.js';
+import {confirmed, dialog} from '../dialog.js';
+import {h} from '../dom.js';
+import {bytes, number, plain, sortBy} from '../format.js';
+import {button, code, empty, heading, icon, lines, link, load, muted, note, optional, output, time} from '../parts.js';
+import {me} from '../store.js';
+import {size, table} from '../table.js';
+import {containerLink, containersPath} from './containers.js';
+
+const maxPreview = 256 << 10; // bytes
+
+export const volumes = (name, ...path) => (name ? files(name, path) : [
+  heading('Volumes', {about: `On ${me().info.Name}`}),
+  load('/api/volumes', ({Volumes}) => table('volumes', sortBy(Volumes ?? [], v => v.Name), {
+    Volume: v => link(v.Name, 'volumes', v.Name),
+    Driver: v => v.Driver,
+    'Used by': v => lines(optional(containersPath).filter(c => c.Mounts?.some(m => m.Name === v.Name)).map(containerLink)),
+    Created: v => time(v.CreatedAt),
+    Actions: v => confirmed('Remove', v.Name, 'Its files are deleted. This cannot be undone.', () => request('DELETE', url`/api/volumes/${v.Name}`)),
+  })),
+]);
+
+function files(volume, path) {
+  const address = e => url`/api/skein/volumes/${volume}/file?path=${[...path, e.Name].join('/')}`;
+  const [isFolder, isFile] = [e => e.Mode[0] === 'd', e => e.Mode[0] === '-'];
+  const name = e => h('span.measure',
+    icon(isFolder(e) ? 'M2 4h6l2 2h8v10H2z' : 'M5 2h7l4 4v12H5zM12 2v4h4'),
+    isFolder(e) ? link(plain(e.Name), 'volumes', volume, ...path, e.Name) : isFile(e) ? button(plain(e.Name), () => preview(e, address(e)), 'link') : plain(e.Name),
+    e.Target && muted(`→ ${plain(e.Target)}`));
+  return [
+    heading(volume, {about: [link('Volumes', 'volumes'), [volume, ...path].map((part, i) => [' / ', link(part, 'volumes', volume, ...path.slice(0, i))])]}),
+    load(url`/api/skein/volumes/${volume}/files?path=${path.join('/')}`, ({Entries, More}) => [
+      More && note('warn', `The folder has more than these ${number(Entries.length)} files.`),
+      table('files', Entries.toSorted((a, b) => isFolder(b) - isFolder(a)), {
+        Name: name,
+        Size: e => isFile(e) && size(e.Size),
+        Mode: e => code(e.Mode),
+        Changed: e => time(e.Modified),
+        Actions: e => isFile(e) && h('a', {href: withKey(address(e)), download: e.Name}, 'Download'),
+      }),
+    ], {slow: true}),
+  ];
+}
+
+const preview = (entry, address) => dialog(plain(entry.Name), async () => {
+  const reader = (await request('GET', address)).body.getReader();
+  const pieces = [];
+  for (let length = 0, piece; length < maxPreview && !(piece = await reader.read()).done; length += piece.value.length) pieces.push(piece.value);
+  reader.cancel();
+  const content = new Uint8Array(await new Blob(pieces).slice(0, maxPreview).arrayBuffer());
+  const text = new TextDecoder({'255,254': 'utf-16le', '254,255': 'utf-16be'}[content.slice(0, 2).join()]).decode(content);
+  if (text.includes('\0')) return {body: empty('This file is no text. Download it instead.')};
+  return {body: [output('Content', plain(text)), entry.Size > maxPreview && muted(`The first ${bytes(maxPreview)} of ${bytes(entry.Size)}.`)]};
+});

@@ -1,0 +1,271 @@
+// A user's walk through the page, on a cluster of a manager and two workers. browser_test.go runs it.
+// With SHOTS=DIR it saves each view at desk and phone size, light and dark, and has axe check all four.
+
+import assert from 'node:assert/strict';
+import {execFile} from 'node:child_process';
+import fs from 'node:fs/promises';
+import {promisify} from 'node:util';
+import axe from 'axe-core';
+import {browser, desk, newPage, serve} from './driver.mjs';
+
+const {env} = process;
+const markup = '<img src=x>';
+const looks = ['desk-light', 'phone-dark', 'desk-dark', 'phone-light'];
+const problems = [];
+const page = await newPage();
+let changeNotices = 0;
+let views = 0;
+
+page.on('pageerror', error => problems.push(error.stack));
+page.on('console', m => m.type() === 'error' && !/^Failed to load resource|^WebSocket connection/.test(m.text()) && problems.push(m.text()));
+page.on('request', r => new URL(r.url()).hostname === '127.0.0.1' || problems.push(`request to ${r.url()}`));
+page.on('websocket', socket => socket.url().includes('/changes') && socket.on('framereceived', ({payload}) => typeof payload !== 'string' && changeNotices++));
+
+async function skein(line, more) {
+  const run = () => promisify(execFile)('sh', ['-c', `"$SKEIN" ${line}`], {env: {...env, PASSWORD: 'hunter2', ...more}});
+  return run().then(({stdout}) => stdout.trim(), error => (error.stderr.includes('update out of sequence') ? skein(line, more) : Promise.reject(error)));
+}
+
+const go = place => page.evaluate(hash => location.hash === hash || new Promise(done => ((onhashchange = () => done()), (location.hash = hash))), `#/${place}`);
+const see = (text, within = 'body') => page.locator(within).getByText(text).filter({visible: true}).first().waitFor();
+const row = (...texts) => texts.reduce((rows, hasText) => rows.filter({hasText}), page.locator('tbody tr')).first();
+const press = (name, within = page.locator('main')) => within.getByRole('button', {name, exact: true}).click();
+const follow = (name, within = page.locator('main')) => within.getByRole('link', {name, exact: true}).first().click();
+const answer = name => press(name, page.locator('dialog'));
+const finish = name => answer(name).then(() => page.locator('dialog').waitFor({state: 'detached'}));
+const fill = (name, text) => page.locator(`[name=${name}]`).fill(text);
+
+// Checks the present view. Without SHOTS, views take turns in the four looks.
+async function check(name) {
+  await page.locator('.loading').first().waitFor({state: 'detached'});
+  if (!(await page.evaluate(() => 'axe' in window))) await page.evaluate(axe.source);
+  for (const look of env.SHOTS ? looks : [looks[views++ % looks.length]]) {
+    const [size, colorScheme] = look.split('-');
+    await page.setViewportSize(size === 'desk' ? desk : {width: 390, height: 844});
+    await page.emulateMedia({colorScheme});
+    let found;
+    for (let tries = 0; tries < 3 && found?.length !== 0; tries++) found = await page.evaluate(faults); // a live view may change under axe
+    problems.push(...found.map(fault => `${name}, ${look}: ${fault}`));
+    if (env.SHOTS) await page.screenshot({path: `${env.SHOTS}/${name}-${look}.png`});
+  }
+  await page.setViewportSize(desk);
+}
+
+// Runs in the page.
+async function faults() {
+  const {violations} = await window.axe.run({preload: false, resultTypes: ['violations']}).catch(error => ({violations: [{id: error.message, nodes: [{}]}]}));
+  return [
+    ...violations.map(({id, nodes: [node]}) => `${id}: ${node.html} ${node.failureSummary}`),
+    document.documentElement.scrollWidth > innerWidth && 'the page is wider than the screen',
+    document.querySelector('img[src=x]') && 'text has become markup',
+    document.body.innerText.match(/.*(\bundefined\b|\bNaN\b|\[object |hunter2).*/)?.[0],
+  ].filter(Boolean);
+}
+
+async function useTerminal(box) {
+  await press('Connect');
+  await see('/ #', box);
+  await page.getByLabel('Terminal input').pressSequentially('echo $((6*7))$NODE\n');
+  await see(`42${worker}`, box);
+}
+
+const [worker] = (await skein('node ls --filter role=worker --format {{.Hostname}}')).split('\n');
+
+const steps = {
+  async 'log in once'() {
+    const address = await serve();
+    await page.goto(address);
+    await see('1 of 1 manager up, none may fail');
+    assert.doesNotMatch(page.url(), /login/);
+    assert.equal(await page.evaluate(() => document.cookie), '');
+    const other = await newPage();
+    await other.goto(address);
+    await other.getByText('This address is used').waitFor();
+    await other.close();
+  },
+
+  async 'build and pull an image'() {
+    await fs.cp(env.BUSYBOX, `${env.SCRATCH}/box/bin/busybox`, {dereference: true});
+    await follow('Images', page);
+    await press('Build');
+    await fill('tag', 'box:1');
+    await page.getByLabel('Folder').setInputFiles(`${env.SCRATCH}/box`);
+    await fill('dockerfile', 'FROM scratch\nCOPPY bin /bin');
+    await answer('Build');
+    await see('unknown instruction', 'dialog .note');
+    await answer('Back');
+    await fill('dockerfile', 'FROM scratch\nCOPY bin /bin\nRUN ["/bin/busybox", "--install", "-s", "/bin"]');
+    await check('build');
+    await answer('Build');
+    await see('Built box:1');
+    await finish('Close');
+    await press('Pull');
+    await fill('image', env.PULL_IMAGE);
+    await answer('Pull');
+    await see(`Pulled ${env.PULL_IMAGE}`);
+    await finish('Close');
+    await row(env.PULL_IMAGE).waitFor();
+    await check('images');
+    await follow('Builds');
+    await press('Log', row('box:1', 'succeeded'));
+    await see('COPY bin /bin', 'dialog');
+    await page.keyboard.press('Escape');
+  },
+
+  async 'watch a rolling update'() {
+    await go('services');
+    await skein('deploy -f testdata/compose.yaml');
+    await follow('shop_web');
+    await press('Update');
+    await fill('env', 'NODE={{.Node.Hostname}}\nVERSION=v2');
+    await answer('Show plan');
+    await see('v2', 'ins');
+    await check('plan');
+    assert.doesNotMatch(await skein('service inspect shop_web'), /VERSION=v2/);
+    await finish('Update');
+    await see('1 of 3 tasks up to date');
+    await check('rollout');
+    await skein('service update -d --update-delay 0s --update-parallelism 0 shop_web');
+    await see('running', '.heading .badge');
+    assert.ok(changeNotices > 1, 'the page hears of changes');
+  },
+
+  async 'scale with the keyboard'() {
+    await page.getByRole('button', {name: 'Scale'}).press('Enter');
+    await page.locator('[name=replicas]:focus').waitFor();
+    for (const key of ['ArrowUp', 'ArrowUp', 'Enter']) await page.keyboard.press(key);
+    await see(/Create \d tasks? on/);
+    await page.locator('dialog').getByRole('button', {name: 'Scale'}).press('Enter');
+    await see('5 of 5 tasks running');
+    await page.locator('main button:focus', {hasText: 'Scale'}).waitFor();
+  },
+
+  async 'search the logs of all replicas'() {
+    await follow('Logs');
+    await see(markup, '.log');
+    await see(`serving v2 on ${worker}`, '.log');
+    await check('logs');
+    await page.keyboard.type('/v2 on');
+    await see(/^v2 on$/, '.log');
+    assert.doesNotMatch(await page.locator('.log').innerText(), /serving v1|<img/);
+  },
+
+  async 'read the log of a task on another node, and type in its terminal'() {
+    await follow('Tasks');
+    await row(worker, 'running').getByRole('link').first().click();
+    await see(`serving v2 on ${worker}`, '.log');
+    await follow('Terminal');
+    await see('Connect runs');
+    const simple = page.getByLabel('Line by line');
+    if (env.SKEIN_BROWSER_REQUIRED || (await simple.count())) { // the build has xterm
+      await useTerminal('.xterm-rows');
+      await check('terminal');
+      await simple.check();
+    }
+    await useTerminal('pre.screen');
+    await page.keyboard.type('exit 7\n');
+    await see('ended with exit code 7');
+    await check('simple-terminal');
+  },
+
+  async 'refuse a plan that is out of date, roll back and restart'() {
+    await go('services/shop_web/revisions');
+    await press('Restart');
+    await see('ForceUpdate', 'dialog');
+    await skein('service scale -d shop_web=3');
+    await answer('Restart');
+    await see('changed meanwhile');
+    await finish('Cancel');
+    await press('Roll back');
+    await see('+ 5', 'dialog');
+    await finish('Roll back');
+    assert.equal(await skein('service inspect -f {{.Spec.Mode.Replicated.Replicas}} shop_web'), '5');
+    await press('Restart');
+    await finish('Restart');
+    await row('current', 'ForceUpdate').waitFor();
+    await check('revisions');
+  },
+
+  async 'see why a deploy has failed, and why a task waits'() {
+    await assert.rejects(skein('deploy -f testdata/compose.yaml', {MIGRATE: 'echo no table orders; exit 3'}));
+    await skein('service create -d --name hungry --reserve-memory 9000G box:1 true');
+    await go('deploys');
+    await row(/failed|rolled back/).getByRole('link').click();
+    await see('no table orders', '.cause pre');
+    await check('failed-deploy');
+    await go('services/hungry');
+    await see(/no suitable node/);
+    await check('reasons');
+  },
+
+  async 'browse a volume'() {
+    await skein(`run --network none --name writer -v data:/v box:1 sh -c 'mkdir "/v/a #1"; cd /v/a*; echo "${markup} ü" >"${markup}.html"; ln -s /etc link'`);
+    await go('volumes');
+    await follow('data');
+    await follow('a #1');
+    await press(`${markup}.html`);
+    await see(`${markup} ü`, 'dialog');
+    await finish('Close');
+    await check('volume');
+    const [download] = await Promise.all([page.waitForEvent('download'), follow('Download')]);
+    assert.equal(await fs.readFile(await download.path(), 'utf8'), `${markup} ü\n`);
+  },
+
+  async 'open the other views'() {
+    for (const [place, text] of Object.entries({
+      overview: 'shop.1', map: 'shop_web.5', jobs: '30 2 29 2 *', nodes: 'leader', routes: 'shop.test', secrets: 'shop_password',
+      'networks/shop_default': '↔', events: 'volume create', containers: 'writer',
+    })) {
+      await go(place);
+      await see(text, 'main');
+      await check(place.split('/')[0]);
+    }
+  },
+
+  async 'drain a node'() {
+    await go(`nodes/${worker}`);
+    await press('Drain');
+    await see(`from ${worker} to`, 'dialog');
+    await finish('Drain');
+    await see('No tasks.');
+  },
+
+  async 'log out, and have the rights of a reader'() {
+    await press('Log out', page);
+    await see('Log in', 'h1');
+    await skein('user create ann --role read:shop');
+    await page.goto(await serve({SKEIN_TOKEN: await skein('token create ann')}));
+    await follow('shop_web');
+    await see('tasks running');
+    assert.equal(await page.locator('.heading button').count(), 0);
+    await go('services/hungry');
+    await see('no such service');
+    await go('volumes/data');
+    await see(/admin/, '[role=alert]');
+  },
+
+  async 'use a machine without a cluster'() {
+    const alone = {SKEIN_HOST: env.WORKER_HOST};
+    await skein('swarm leave', alone);
+    await skein(`create --name site ${env.PULL_IMAGE}`, alone);
+    await page.goto(await serve(alone));
+    await see('In no cluster');
+    await press('Start', row('site', 'created'));
+    await row('site', 'running').waitFor();
+    await check('desktop');
+  },
+};
+
+for (const [name, step] of Object.entries(steps)) {
+  const begun = Date.now();
+  try {
+    await step();
+  } catch (error) {
+    problems.push(`${name}: ${error.stack}\nThe page says:\n${await page.locator('body').innerText()}`);
+    break;
+  }
+  console.log(`ok ${name} (${((Date.now() - begun) / 1000).toFixed(1)} s)`);
+}
+console.log(problems.join('\n\n'));
+await browser.close();
+process.exit(problems.length ? 1 : 0);
