@@ -85,6 +85,13 @@ func TestChangesByOthers(t *testing.T) {
 		c.send(app("other", "v1", port(80), with(`"Labels":null`)))
 		c.await(d, project.RolledBack, "in use")
 
+		host := func(name string) option {
+			return with(`"Labels":{"skein.routes.0.host":"%s.example.com","skein.routes.0.port":"80"}`, name)
+		}
+		d = c.apply(shop(app("web", "v2", host("a")), app("api", "v1", host("b")), app("next", "v1", host("c"), after("web", project.Healthy))))
+		c.send(app("rival", "v1", with(`"Labels":null`), host("c")))
+		c.await(d, project.RolledBack, "host c.example.com belongs to")
+
 		d = c.apply(shop(app("web", "v2")))
 		c.send(app("web", "hotfix"))
 		c.await(d, project.Failed, "was changed during")

@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"slices"
@@ -8,6 +9,8 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/api/route"
+	"skein/manager/control/routecheck"
 	"skein/manager/store"
 )
 
@@ -60,9 +63,17 @@ func (s *server) advance(ctx context.Context, id string) (wake time.Time, err er
 	var started map[string]bool
 	for range maxAttempts {
 		var p *pass
-		s.Store.View(func(tx store.ReadTx) { p = decide(tx, id, started, refusals) })
+		s.Store.View(func(tx store.ReadTx) {
+			if p = decide(tx, id, started, refusals); p != nil {
+				err = claimHosts(p.tx)
+			}
+		})
 		if p == nil {
 			return time.Time{}, nil
+		}
+		if err != nil {
+			refusals = append(refusals, err)
+			continue
 		}
 		if started == nil && p.starting != nil { // the dispatcher is not asked while the store is locked
 			started = s.started(p.starting)
@@ -91,6 +102,26 @@ func (s *server) advance(ctx context.Context, id string) (wake time.Time, err er
 		}
 	}
 	return time.Time{}, fmt.Errorf("deploy %s: %w", id, err)
+}
+
+// claimHosts repeats for the services about to be written the one check that the store does not make: another stack may have taken the
+// host of a route since the plan.
+func claimHosts(tx *collector) error {
+	var claim []*api.Change // the same for all
+	for _, c := range tx.changes {
+		rec, own := c.GetPutService(), &collector{ReadTx: tx}
+		if !bytes.Contains(rec.GetSpecJson(), []byte(route.Label)) {
+			continue
+		}
+		if _, err := routecheck.Service(own, rec, tx.Service(rec.Id), nil); err != nil {
+			return err
+		}
+		if own.changes != nil {
+			claim = own.changes
+		}
+	}
+	tx.changes = append(tx.changes, claim...)
+	return nil
 }
 
 // outdated reports whether an object has another version than the changes expect.

@@ -23,8 +23,8 @@ const (
 	maxRounds = 50_000
 	// maxTaskChanges bounds it too. A task that is replaced takes about six.
 	maxTaskChanges = 500_000
-	// horizon is how far Settle looks for the next step of an update beyond its delay.
-	horizon = time.Minute
+	// horizon is how far Settle looks for the next step of an update beyond its delay. An address that it freed is quarantined for a minute.
+	horizon = 2 * time.Minute
 )
 
 // ErrTooLong says that a forecast covers only the beginning of what will happen.
