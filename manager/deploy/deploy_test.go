@@ -11,6 +11,7 @@ import (
 	"skein/manager/decision"
 	"skein/manager/placement"
 	"skein/manager/store"
+	"skein/manager/store/storetest"
 	"skein/manager/webhook"
 )
 
@@ -132,6 +133,17 @@ func TestHooksAndConditions(t *testing.T) {
 				c.Errorf("deploy %d ran %q, want %q", i, got, tc.runs)
 			}
 		}
+	})
+}
+
+func TestHookThatLosesItsNodeIsNotRepeated(t *testing.T) {
+	inCluster(t, func(c *cluster) {
+		c.deploy(shop(app("web", "v1")), project.Succeeded)
+		p := shop(app("web", "v2"), app("migrate", "hang", hook("before")))
+		node, d := c.plan(p).Changes[0].Tasks[0].To, c.apply(p)
+		time.Sleep(5 * time.Second)
+		storetest.Commit(c, c.store, &api.Change{Kind: &api.Change_NodeStatus{NodeStatus: &api.NodeStatus{NodeId: node, State: "down"}}})
+		c.await(d, project.RolledBack, "shop_migrate failed on node "+node)
 	})
 }
 

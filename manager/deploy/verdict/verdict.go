@@ -139,7 +139,7 @@ func (r *reading) readSlot(tasks []*store.Task) {
 	switch {
 	case t.State == api.TaskComplete && !r.failed(t):
 		r.Completed, r.Ready, r.stable = r.Completed+1, r.Ready+1, r.stable+1
-	case t.State == api.TaskRunning && r.svc.Job():
+	case t.State == api.TaskRunning && t.Desired == api.TaskRunning && r.svc.Job():
 		r.Patient = true
 	case t.State == api.TaskRunning && t.Desired == api.TaskRunning && t.Status.GetMessage() != api.MessageLeaving:
 		r.monitor(t)
@@ -176,6 +176,9 @@ func (r *reading) failed(t *store.Task) bool {
 
 // givenUp reports whether a slot with this newest task is not worth waiting for.
 func (r *reading) givenUp(t *store.Task) bool {
+	if r.svc.Job() && t.Desired > api.TaskRunning && t.Slot != 0 { // also one that was lost with its node
+		return true
+	}
 	if t.State.Terminal() {
 		return t.Desired > api.TaskRunning && t.State != api.TaskShutdown // a successor would have come with the desired state
 	}
@@ -220,11 +223,14 @@ func (r *reading) readUpdate() (updating bool) {
 }
 
 func (r *reading) cause(t *store.Task) *project.Cause {
-	if !t.State.Terminal() { // the cluster keeps no ended tasks
+	if !t.State.Terminal() && t.Desired <= api.TaskRunning { // the cluster keeps no ended tasks
 		return &project.Cause{Service: r.svc.Name, Message: fmt.Sprintf("tasks of service %s failed %d times", r.svc.Name, t.Restarts.GetAttempts())}
 	}
 	c := &project.Cause{Service: r.svc.Name, Task: t.ID, Node: r.tx.Node(t.NodeID).GetHostname()}
 	why := cmp.Or(t.Status.GetErr(), t.State.String())
+	if !t.State.Terminal() {
+		why = "it has lost its node, and may or may not have done its work"
+	}
 	if code := int(t.Status.GetExitCode()); t.State != api.TaskRejected && (code != 0 || t.State == api.TaskComplete) {
 		c.ExitCode, why = &code, cmp.Or(t.Status.GetErr(), fmt.Sprint("it ended with exit code ", code))
 	}
