@@ -5,7 +5,9 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 
 	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/api/types/swarm"
@@ -38,7 +40,7 @@ func deployProject(q *request) error {
 	if err := onStack(api.UserDeploy)(q); err != nil {
 		return err
 	}
-	stored, err := q.storedStack("")
+	stored, err := q.storedStack(q.route.Ref, "")
 	if err != nil {
 		return err
 	}
@@ -56,7 +58,7 @@ func rollBackStack(q *request) error {
 		return err
 	}
 	return withBody(q, func(b *project.Rollback) error {
-		stored, err := q.storedStack(fmt.Sprint("to=", b.To))
+		stored, err := q.storedStack(q.route.Ref, fmt.Sprint("to=", b.To))
 		if err != nil {
 			return err
 		}
@@ -65,9 +67,9 @@ func rollBackStack(q *request) error {
 	})
 }
 
-// storedStack asks the leader about the stack of the path.
-func (q *request) storedStack(query string) (stored project.Stored, _ error) {
-	reply, err := q.Features.Read(q.ctx, &api.FeatureRequest{Route: project.RouteStored, Ref: q.route.Ref, Query: query})
+// storedStack asks the leader about a stack.
+func (q *request) storedStack(stack, query string) (stored project.Stored, _ error) {
+	reply, err := q.Features.Read(q.ctx, &api.FeatureRequest{Route: project.RouteStored, Ref: stack, Query: query})
 	if err == nil {
 		err = json.Unmarshal(reply.Json, &stored)
 	}
@@ -87,6 +89,7 @@ func (q *request) checkProject(p *project.Project, o *project.Options, stored pr
 	}
 	stack, deployed := q.route.Ref, map[string]*swarm.ServiceSpec{}
 	o.Checked, q.known = stored.Digest, map[[2]string]owned{}
+	o.Protected = strings.Join(slices.Sorted(maps.Keys(q.protected(stored))), " ") // only the leader can compare contents
 	for _, spec := range stored.Fallback {
 		o.NoRollback = o.NoRollback || q.checkStored(&spec, stack) != nil
 	}

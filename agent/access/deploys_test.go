@@ -18,8 +18,9 @@ import (
 type leader struct{ api.FeaturesClient }
 
 func (leader) Read(context.Context, *api.FeatureRequest, ...grpc.CallOption) (*api.FeatureReply, error) {
-	return &api.FeatureReply{Json: fmt.Appendf(nil, `{"Digest":"seen","To":7,"Specs":[%s,%s],"Fallback":[%s],"Target":{"Services":[{"Spec":%[3]s}]}}`,
-		spec("shop_web", `"Image":"a.example/app"`), spec("shop_agent", hostMount), spec("shop_web", hostMount))}, nil
+	return &api.FeatureReply{Json: fmt.Appendf(nil, `{"Digest":"seen","To":7,"Specs":[%s,%s],"Fallback":[%s],"Target":{"Services":[{"Spec":%[3]s}]},"Outside":[%[4]s]}`,
+		spec("shop_web", `"Image":"a.example/app"`), spec("shop_agent", hostMount+`,"Configs":[{"ConfigID":"id-shop_script"}]`), spec("shop_web", hostMount),
+		spec("bank_web", `"Secrets":[{"SecretID":"id-shop_shared"}]`))}, nil
 }
 
 // refusedInProject repeats a refused request as a part of a project.
@@ -44,13 +45,30 @@ func refusedInProject(t *testing.T, line, body, grant string) {
 	}
 }
 
+func TestContentThatOthersRun(t *testing.T) {
+	for _, tc := range []struct {
+		object, role, grant string
+		allowed             bool
+	}{
+		{"configs/shop_script", "deploy:shop", "", false}, {"configs/shop_script", "deploy:shop", "path:/srv", true},
+		{"secrets/shop_shared", "deploy:shop", "secret:shop_shared", false}, {"secrets/shop_shared", "deploy", "secret:shop_shared", true},
+		{"secrets/shop_key", "deploy:shop", "", true},
+	} {
+		for _, verb := range []string{"/update", "/rollback"} {
+			if _, _, err := check(tc.role, tc.grant, "POST /skein/"+tc.object+verb, "{}"); (err == nil) != tc.allowed || errdefs.IsPermissionDenied(err) == tc.allowed {
+				t.Errorf("%v %s: %v", tc, verb, err)
+			}
+		}
+	}
+}
+
 func TestProjects(t *testing.T) {
 	web := func(container string) string { return `"Services":[{"Spec":` + spec("shop_web", container) + `}]` }
 	for _, tc := range []struct{ verb, body, grant, passedOn string }{
 		{"apply", web(`"Secrets":[{"SecretName":"bank_key"}]`), "secret:bank_key", `"SecretID":"id-bank_key"`},
 		{"apply", `"Prune":true`, "path:/srv", `"Prune":true,"Checked"`},
 		{"rollback", ``, "path:/srv", `"To":7,"Checked":"seen"`},
-		{"apply", `"Checked":"mine"`, "", `"NoRollback":true,"Checked":"seen"`},
+		{"apply", `"Checked":"mine","Protected":""`, "", `"NoRollback":true,"Checked":"seen","Protected":"id-shop_script id-shop_shared"`},
 		{"apply", web(`"Image":"b.example/app"`), "", `"RegistryAuth":"e30="`},
 		{"apply", web(`"Mounts":[{"Type":"volume","Source":"shop_data"}]`), "", stackvolume.Label},
 		{"apply", web(`"Secrets":[{"SecretName":"shop_key"}]`) + `,"Secrets":[{` + named("shop_key") + `}]`, "", `"SecretID":""`},

@@ -96,11 +96,11 @@ var rules = map[string]rule{
 	"POST /skein/canaries/{id}/abort":   {allow: deploys("service")},
 
 	"GET /skein/secrets/{id}/versions":  {reads("secret"), showVersion},
-	"POST /skein/secrets/{id}/update":   {allow: deploys("secret")},
-	"POST /skein/secrets/{id}/rollback": {allow: deploys("secret")},
+	"POST /skein/secrets/{id}/update":   {allow: changeContent("secret")},
+	"POST /skein/secrets/{id}/rollback": {allow: changeContent("secret")},
 	"GET /skein/configs/{id}/versions":  {reads("config"), showVersion},
-	"POST /skein/configs/{id}/update":   {allow: deploys("config")},
-	"POST /skein/configs/{id}/rollback": {allow: deploys("config")},
+	"POST /skein/configs/{id}/update":   {allow: changeContent("config")},
+	"POST /skein/configs/{id}/rollback": {allow: changeContent("config")},
 
 	"GET /skein/containers":          {anyUser, showTask},
 	"GET /containers/json":           {anyUser, showListedContainer},

@@ -2,8 +2,10 @@ package deploy
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 	"unicode"
 
@@ -134,15 +136,18 @@ func (s *server) apply(ctx context.Context, req *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, err := s.advance(ctx, rec.ID); err != nil {
+	if _, err := s.advance(ctx, rec.ID, &store.Document[revision]{}); err != nil {
 		s.Log.Warn("first step of a deploy failed, trying again", "deploy", rec.ID, "err", err)
 	}
 	return s.get(ctx, feature.Request{Ref: rec.ID})
 }
 
 func withKey(tx store.ReadTx, name, key string) *record {
+	if key == "" {
+		return nil
+	}
 	for _, rec := range history(tx, name) {
-		if key != "" && rec.Options.Key == key {
+		if rec.Options.Key == key {
 			return rec
 		}
 	}
@@ -209,9 +214,10 @@ func begin(tx store.WriteTx, rec *record, webhooks []string, confined bool) erro
 	// An older fallback may hold what this user may not deploy. agent/access has checked that of the user's own deploy, for a project.
 	if last != nil && (!confined || last.Author == rec.Author && rec.Source != project.FromDocker) {
 		fallback = lastGood(tx, last, current)
-	}
-	for _, name := range differing(fallback, current) {
-		rec.include(name).Inherited = true
+		for _, name := range differing(fallback, current) {
+			rec.include(name).Inherited = true
+		}
+		fallback = withoutPaused(tx, rec.Stack, fallback)
 	}
 	if last != nil && !last.State.Done() {
 		last.end(tx, project.Failed, &project.Cause{Message: "superseded by deploy " + rec.ID + " of " + rec.Author})
@@ -244,6 +250,25 @@ func lastGood(tx store.ReadTx, last *record, current revision) revision {
 	}
 	if works {
 		return current
+	}
+	return fallback
+}
+
+// withoutPaused replaces the specs of failed updates, made by hand, with those of the last deploy that succeeded.
+func withoutPaused(tx store.ReadTx, stack string, fallback revision) revision {
+	good := sync.OnceValue(func() (rev revision) {
+		for _, rec := range history(tx, stack) {
+			if rec.State == project.Succeeded {
+				return revisions.Get(tx, rec.ID).Value
+			}
+		}
+		return rev
+	})
+	fallback.Services = maps.Clone(fallback.Services)
+	for name, s := range fallback.Services {
+		if svc := tx.Service(s.ID); svc != nil && paused(svc) && fields(svc.Spec, s.Spec) == nil && good().Services[name].ID == s.ID {
+			fallback.Services[name] = good().Services[name]
+		}
 	}
 	return fallback
 }

@@ -117,7 +117,7 @@ func (c *cluster) Step(tx store.ReadTx, _ loop.Keys, now time.Time) (changes loo
 		}
 		r.TaskId, r.NodeId = t.ID(), t.NodeID()
 		if c.due[r.TaskId].IsZero() {
-			c.due[r.TaskId] = now.Add(time.Duration(50+c.rand.IntN(900)) * time.Millisecond)
+			c.due[r.TaskId] = now.Add(time.Duration(1+c.rand.IntN(4)) * 50 * time.Millisecond)
 		}
 		if due := c.due[r.TaskId]; !due.After(now) {
 			delete(c.due, r.TaskId)

@@ -3,6 +3,7 @@
 package deploy
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/containerd/errdefs"
@@ -52,6 +53,7 @@ func New(env feature.Env, cfg control.Config) feature.Feature {
 			if level := s.Store.Level(); level < api.LevelDeploys { // clients then deploy as they did without
 				return nil, api.Errorf(errdefs.ErrFailedPrecondition, "plans and deploys need feature level %d, the cluster has %d: "+api.LevelAdvice, api.LevelDeploys, level)
 			}
+			s.Store.View(func(tx store.ReadTx) { r.Author.Node = cmp.Or(tx.Node(r.Author.Node).GetHostname(), r.Author.Node) })
 			return handler(ctx, r)
 		}
 	}

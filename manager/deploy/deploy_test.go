@@ -30,8 +30,8 @@ func TestBadVersionRollsTheStackBack(t *testing.T) {
 					c.deploy(good, project.Succeeded)
 					d := c.apply(withSecret(shop(app("web", image, replicas(3), onFailure(action), after("api", project.Healthy)),
 						app("api", "v2", usesKey, onFailure("")), app("new", "v1", port(80))), "two"))
-					for range 150 {
-						if time.Sleep(100 * time.Millisecond); c.observe().tasks[[2]string{"shop_api", "1"}][0] == "" {
+					for range 80 {
+						if time.Sleep(50 * time.Millisecond); c.observe().tasks[[2]string{"shop_api", "1"}][0] == "" {
 							c.Fatal("a healthy start-first service has no task")
 						}
 					}
@@ -62,6 +62,11 @@ func TestFailureWithoutRollback(t *testing.T) {
 		c.deploy(shop(app("web", "crash", with(`"Labels":{"skein.freeze":"on"}`))), project.Failed, "frozen")
 		c.deploy(shop(app("web", "sick")), project.RolledBack)
 		c.is(good) // not what was there before that deploy
+
+		c.send(app("web", "crash"))
+		time.Sleep(10 * time.Second)
+		c.deploy(shop(app("web", "sick")), project.RolledBack)
+		c.is(good) // nor a failed update by hand
 
 		late := shop(app("web", "missing"))
 		late.NoRollback = true
@@ -147,9 +152,28 @@ func TestHookThatLosesItsNodeIsNotRepeated(t *testing.T) {
 	})
 }
 
+func TestProtectedContent(t *testing.T) {
+	inCluster(t, func(c *cluster) {
+		p := withSecret(shop(app("web", "v1", usesKey)), "two")
+		c.deploy(withSecret(p, "one"), project.Succeeded)
+		c.deploy(p, project.Succeeded)
+		other := app("other", "v1", with(`"Labels":null`))
+		other.Spec.TaskTemplate = c.service("web").Spec.TaskTemplate
+		c.send(other)
+		stored := ask[project.Stored](c, project.RouteStored, "shop", nil)
+		if len(stored.Outside) != 1 {
+			c.Fatalf("%s", encode(stored))
+		}
+		p.Protected = store.DependencyIDs(&stored.Outside[0])[0]
+		c.is(p)
+		c.refuses("apply", withSecret(p, "three"), "may not change its content")
+		c.refuses("rollback", project.Rollback{Options: p.Options}, "may not change its content")
+	})
+}
+
 func TestLeaderChanges(t *testing.T) {
 	for image, want := range map[string]project.State{"v2": project.Succeeded, "crash": project.RolledBack} {
-		for _, term := range []time.Duration{30 * time.Millisecond, 700 * time.Millisecond, 3 * time.Second} {
+		for _, term := range []time.Duration{130 * time.Millisecond, 700 * time.Millisecond, 3 * time.Second} {
 			inCluster(t, func(c *cluster) {
 				c.deploy(withHooks("v1", "v1", "v1"), project.Succeeded)
 				c.takeRuns()

@@ -64,7 +64,11 @@ func (r revision) objects() map[string]map[string]any {
 
 // fields compares two values as JSON. Empty objects and lists, in which clients differ, count as absent.
 func fields(from, to any) (list []project.Field) {
-	a, b := flat(from), flat(to)
+	x, y := encode(from), encode(to)
+	if bytes.Equal(x, y) {
+		return nil
+	}
+	a, b := flat(x), flat(y)
 	for _, path := range keys(a, b) {
 		if a[path] != b[path] {
 			list = append(list, project.Field{Path: path, Old: a[path], New: b[path]})
@@ -73,9 +77,9 @@ func fields(from, to any) (list []project.Field) {
 	return list
 }
 
-func flat(v any) map[string]string {
+func flat(text []byte) map[string]string {
 	var tree any
-	dec := json.NewDecoder(bytes.NewReader(encode(v)))
+	dec := json.NewDecoder(bytes.NewReader(text))
 	dec.UseNumber()
 	_ = dec.Decode(&tree) // it was just encoded
 	values := map[string]string{}

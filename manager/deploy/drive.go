@@ -19,8 +19,9 @@ const minPause = 100 * time.Millisecond
 
 // drive takes a deploy to its verdict.
 func (s *server) drive(ctx context.Context, id string) error {
+	var target store.Document[revision]
 	return s.follow(ctx, func() (time.Time, bool, error) {
-		wake, err := s.advance(ctx, id)
+		wake, err := s.advance(ctx, id, &target)
 		var over bool
 		s.Store.View(func(tx store.ReadTx) { over = active.Get(tx, id).Version == 0 })
 		return wake, over, err
@@ -57,14 +58,14 @@ func (s *server) follow(ctx context.Context, look func() (wake time.Time, over b
 }
 
 // advance makes and commits one pass over a deploy, and returns when the next one is due.
-func (s *server) advance(ctx context.Context, id string) (wake time.Time, err error) {
+func (s *server) advance(ctx context.Context, id string, target *store.Document[revision]) (wake time.Time, err error) {
 	var refusals []error
 	var logs project.Cause
 	var started map[string]bool
 	for range maxAttempts {
 		var p *pass
 		s.Store.View(func(tx store.ReadTx) {
-			if p = decide(tx, id, started, refusals); p != nil {
+			if p = decide(tx, id, target, started, refusals); p != nil {
 				err = claimHosts(p.tx)
 			}
 		})

@@ -197,8 +197,14 @@ func (s *server) stored(_ context.Context, r feature.Request) (any, error) {
 		for _, svc := range current.Services {
 			out.Specs = append(out.Specs, *svc.Spec)
 		}
+		ours := func(id string) bool { return current.Data[id].Name != "" }
+		for _, svc := range tx.Services() {
+			if current.Services[svc.Name].Spec == nil && slices.ContainsFunc(store.DependencyIDs(svc.Spec), ours) {
+				out.Outside = append(out.Outside, *svc.Spec)
+			}
+		}
 		if last := loadLatest(tx, r.Ref); last != nil && last.Author == r.Author.String() {
-			fallback := lastGood(tx, last, current)
+			fallback := withoutPaused(tx, r.Ref, lastGood(tx, last, current))
 			for _, name := range differing(fallback, current) {
 				if spec := fallback.Services[name].Spec; spec != nil {
 					out.Fallback = append(out.Fallback, *spec)

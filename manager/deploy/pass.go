@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"slices"
@@ -36,14 +37,17 @@ type pass struct {
 	changed, newCause bool
 }
 
-// decide returns nil for a deploy that is over. refusals are the store's answers to the passes just before.
-func decide(tx store.ReadTx, id string, started map[string]bool, refusals []error) *pass {
+// decide returns nil for a deploy that is over. target is a cache. refusals are the store's answers to the passes just before.
+func decide(tx store.ReadTx, id string, target *store.Document[revision], started map[string]bool, refusals []error) *pass {
 	rec := load(tx, id)
 	if rec == nil || rec.State.Done() {
 		return nil
 	}
-	p := &pass{record: rec, tx: &collector{ReadTx: tx}, now: time.Now().UTC(), target: revisions.Get(tx, id).Value, status: map[string]verdict.Status{}, started: started}
-	was, cause := digest(rec), rec.Cause
+	if tx.Document(revisions.ID(id)).GetMeta().GetVersion() != target.Version {
+		*target = revisions.Get(tx, id)
+	}
+	p := &pass{record: rec, tx: &collector{ReadTx: tx}, now: time.Now().UTC(), target: target.Value, status: map[string]verdict.Status{}, started: started}
+	was, cause := encode(rec), rec.Cause
 	switch {
 	case p.State == project.RollingBack:
 		p.watchRollback()
@@ -54,7 +58,7 @@ func decide(tx store.ReadTx, id string, started map[string]bool, refusals []erro
 	default:
 		p.run(refusals)
 	}
-	p.changed, p.newCause = digest(rec) != was, cause == nil && rec.Cause != nil
+	p.changed, p.newCause = !bytes.Equal(encode(rec), was), cause == nil && rec.Cause != nil
 	return p
 }
 

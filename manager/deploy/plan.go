@@ -14,6 +14,8 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/api/rollout"
+	"skein/manager/autoscale/adjusted"
+	"skein/manager/canary"
 	"skein/manager/control"
 	"skein/manager/deploy/forecast"
 	"skein/manager/store"
@@ -155,6 +157,9 @@ func (p *planner) planTasks(ctx context.Context) error {
 			}
 			tasks, nodes := forecast.Compare(tx, before[st.Name], forecast.TasksOf(tx, ids[st.Name]))
 			p.plan.Changes = append(p.plan.Changes, project.Change{Kind: kindService, Name: st.Name, Action: st.Action, Fields: p.fields[st.Name], Tasks: tasks})
+			if slices.ContainsFunc(tasks, func(t project.TaskChange) bool { return t.Unfit != "" && t.Action == project.Restart }) {
+				p.warn("the update of service " + st.Name + " stops at the tasks that do not fit: later ones are not listed")
+			}
 			if svc, ok := p.target.Services[st.Name]; ok && len(nodes) <= room {
 				svc.Nodes, room = nodes, room-len(nodes)
 				p.target.Services[st.Name] = svc
@@ -179,7 +184,7 @@ func (p *planner) simulate(ctx context.Context, wave []*step, ids map[string]str
 		}
 		svc := p.target.Services[st.Name]
 		if svc.Spec != nil {
-			svc.Spec = withoutCanary(svc.Spec)
+			svc.Spec = p.withoutCanary(svc)
 		}
 		if _, err := p.cluster.Update(ctx, func(tx store.WriteTx) error { p.rec.write(tx, st, svc); return nil }); err != nil {
 			return about(kindService, st.Name, err)
@@ -193,16 +198,18 @@ func (p *planner) simulate(ctx context.Context, wave []*step, ids map[string]str
 }
 
 // withoutCanary replaces a canary or blue/green update by a rolling one that needs room in the same way: the copy has no traffic to judge by.
-func withoutCanary(spec *swarm.ServiceSpec) *swarm.ServiceSpec {
-	spec = clone(spec)
-	for key, value := range spec.Labels {
-		for label, parallelism := range map[string]uint64{rollout.LabelCanary: 1, rollout.LabelBlueGreen: 0} {
-			if strings.HasPrefix(key, label) && value != "off" {
-				delete(spec.Labels, key)
-				spec.UpdateConfig = &swarm.UpdateConfig{Parallelism: parallelism, Order: swarm.UpdateOrderStartFirst}
-			}
-		}
+func (p *planner) withoutCanary(svc service) *swarm.ServiceSpec {
+	settings, _ := rollout.Parse(svc.Spec.Labels) // control has checked them
+	if settings == nil || p.earlier != nil {
+		return svc.Spec
 	}
+	spec := clone(svc.Spec)
+	spec.Labels[rollout.LabelCanary], spec.Labels[rollout.LabelBlueGreen] = "off", "off"
+	p.cluster.View(func(tx store.ReadTx) {
+		last := canary.State{Target: slices.Max(settings.Steps)}
+		spec.UpdateConfig = &swarm.UpdateConfig{Parallelism: uint64(last.Tasks(adjusted.ReplicasOf(tx, svc.ID, spec))), Order: swarm.UpdateOrderStartFirst}
+	})
+	p.cluster.Together[svc.ID] = true
 	return spec
 }
 

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/moby/moby/api/types/network"
@@ -29,7 +31,10 @@ func (p *planner) keep(ctx context.Context) error {
 	return err
 }
 
-func (p *planner) write(ctx context.Context, f func(store.WriteTx) error) error {
+func (p *planner) setContent(ctx context.Context, id string, f func(store.WriteTx) error) error {
+	if slices.Contains(strings.Fields(p.Protected), id) {
+		return errkind.Denied("%s may not change its content: a service uses it that is outside the user's stacks or grants", p.author)
+	}
 	if _, err := p.writes.Update(ctx, f); err != nil {
 		return err
 	}
@@ -127,7 +132,7 @@ func (p *planner) planContent(ctx context.Context, kind string, want swarm.Secre
 		}
 	}
 	if !same {
-		err := p.write(ctx, func(tx store.WriteTx) error {
+		err := p.setContent(ctx, have.Id, func(tx store.WriteTx) error {
 			version, err := secrets.Put(tx, have.Id, content, p.rec.Author, time.Now())
 			changed = append(changed, fields(own, data{kind, own.Name, version})...)
 			return err
@@ -148,7 +153,7 @@ func (p *planner) planVersions(ctx context.Context) error {
 		switch want, have := p.earlier.Data[id], p.before.Data[id]; {
 		case have == want:
 		case have.Name != "":
-			if err := p.write(ctx, func(tx store.WriteTx) error { return secrets.Return(tx, id, want.Version) }); err != nil {
+			if err := p.setContent(ctx, id, func(tx store.WriteTx) error { return secrets.Return(tx, id, want.Version) }); err != nil {
 				return about(want.Kind, want.Name, err)
 			}
 			p.note(want.Kind, want.Name, project.Update, fields(have, want))

@@ -185,6 +185,12 @@ func TestPlanShowsFieldsAndWhatDoesNotFit(t *testing.T) {
 		if c.store.Hash() != hash {
 			c.Error("a plan has changed the store")
 		}
+		c.deploy(shop(app("web", "v1", replicas(3), memory(3000))), project.Succeeded)
+		for label, fits := range map[string]bool{"note": true, "skein.blue-green": false} {
+			if plan := c.plan(shop(app("web", "v2", replicas(3), memory(3000), with(`"Labels":{%q:"on","skein.routes.0.host":"example.com","skein.routes.0.port":"80"}`, label)))); plan.Fits() != fits {
+				c.Errorf("with %s: %s", label, encode(plan))
+			}
+		}
 	})
 }
 

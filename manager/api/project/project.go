@@ -70,6 +70,8 @@ type Options struct {
 	Key string `json:",omitempty"`
 	// Checked is the Digest of the Stored specs against which a user's rights were checked. Clients leave it out.
 	Checked string `json:",omitempty"`
+	// Protected lists the ids of secrets and configs whose content that user may not change, separated by spaces.
+	Protected string `json:",omitempty"`
 }
 
 // Service is a service of a project. Its spec names networks, secrets and configs; managers fill in their ids, and keep ForceUpdate.
@@ -106,6 +108,8 @@ type Stored struct {
 	Digest string
 	// Specs are those of the stack's services. Fallback are others to which a failed deploy would return.
 	Specs, Fallback []swarm.ServiceSpec
+	// Outside are those of other services that use a secret or config of the stack.
+	Outside []swarm.ServiceSpec
 	// Target is the revision To as a project, if a rollback was asked about.
 	Target *Project `json:",omitempty"`
 	To     uint64   `json:",omitempty"`

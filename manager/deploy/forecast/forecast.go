@@ -37,6 +37,8 @@ type Cluster struct {
 	Base uint64
 	// Preempted counts the tasks that ended to make room, by the name of their service.
 	Preempted map[string]int
+	// Together has the ids of services whose new tasks start only if all have a node, so that the old ones make no room for them.
+	Together map[string]bool
 
 	now                 time.Time
 	drivers             []*loop.Driver
@@ -50,7 +52,7 @@ func Copy(from *store.Store, now time.Time) (*Cluster, error) {
 	if err := from.Snapshot()(&snapshot); err != nil {
 		return nil, err
 	}
-	c := &Cluster{now: now, Preempted: map[string]int{}}
+	c := &Cluster{now: now, Preempted: map[string]int{}, Together: map[string]bool{}}
 	c.Store = store.New(c)
 	if err := c.Restore(&snapshot); err != nil {
 		return nil, err
@@ -131,9 +133,16 @@ func (nodes) Name() string        { return "nodes" }
 func (nodes) Kinds() []store.Kind { return []store.Kind{store.KindTask} }
 
 func (n nodes) Step(tx store.ReadTx, dirty loop.Keys, _ time.Time) (changes loop.Changes, _ time.Time) {
+	held := map[string]bool{}
+	for id := range n.Together {
+		tx.EachTaskOfService(id, func(t store.TaskRef) bool {
+			held[id] = t.State() < api.TaskAssigned && t.Desired() <= api.TaskRunning
+			return !held[id]
+		})
+	}
 	obey := func(t store.TaskRef) bool {
 		state := min(t.Desired(), api.TaskShutdown)
-		if !t.Live() || state <= t.State() {
+		if !t.Live() || state <= t.State() || state == api.TaskRunning && held[t.ServiceID()] {
 			return true
 		}
 		switch svc := tx.Service(t.ServiceID()); {

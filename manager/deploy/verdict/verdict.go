@@ -196,7 +196,7 @@ var taskInMessage = regexp.MustCompile(`termination of task ([0-9a-z]{25})`)
 // readUpdate takes over the orchestrator's judgement, and reports whether that is still to come.
 func (r *reading) readUpdate() (updating bool) {
 	st := r.svc.UpdateStatus
-	cause := &project.Cause{Service: r.svc.Name, Message: "service " + r.svc.Name + ": " + st.GetMessage()}
+	cause := &project.Cause{Service: r.svc.Name, Message: "service " + r.svc.Name + ": " + strings.TrimPrefix(st.GetMessage(), "rollback completed: ")}
 	var t *store.Task
 	if m := taskInMessage.FindStringSubmatch(st.GetMessage()); m != nil {
 		if t = cmp.Or(r.tx.Task(m[1]), r.firstFailed); t != nil && t.ServiceID == r.svc.Id { // a slot keeps only a few ended tasks
