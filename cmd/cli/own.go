@@ -11,6 +11,7 @@ import (
 	"skein/cmd/cli/routes"
 	"skein/cmd/cli/scaling"
 	"skein/cmd/cli/ui"
+	"skein/cmd/cli/upgrade"
 )
 
 // ownCommands are the verbs of Skein that talk to a daemon: a file or a package per noun.
@@ -26,6 +27,7 @@ func (a *app) ownCommands() []*cobra.Command {
 		routes.Command(a.daemon()),
 		a.tokenCommand(),
 		ui.Command(a.daemon(), a.userToken),
+		upgrade.Command(a.daemon()),
 		a.userCommand(),
 	)
 }

@@ -1,0 +1,42 @@
+# Runs as root on a node. Without arguments it prints how Skein is installed; with a SHA-256 it installs its standard input.
+set -eu
+PATH=$PATH:/usr/sbin:/sbin
+exe=$(systemctl show -p ExecStart skein.service | sed -n 's/.*{ path=\([^;]*\) ;.*/\1/p')
+case $exe in
+*/skein) ;;
+*) echo "no skein.service of systemd starts a binary named skein here: use --exec" >&2; exit 1 ;;
+esac
+format=binary
+if dpkg -S "$exe" >/dev/null 2>&1; then
+	format=deb
+elif rpm -qf "$exe" >/dev/null 2>&1; then
+	format=rpm
+fi
+if [ $# = 0 ]; then
+	echo $format
+	exit
+fi
+
+# Beside the binary, so that a rename replaces it.
+dir=$(mktemp -d "$exe.XXXXXX")
+trap 'rm -rf "$dir"' EXIT
+file=$dir/skein.$format
+cat >"$file"
+echo "$1  $file" | sha256sum -c >/dev/null
+case $format in
+deb) DEBIAN_FRONTEND=noninteractive dpkg -i "$file" ;;
+rpm) rpm -U --oldpackage --replacepkgs "$file" ;;
+binary)
+	chmod 755 "$file"
+	"$file" --version
+	if ! cmp -s "$file" "$exe"; then
+		# Never overwritten: it may be the file that the other nodes are about to get.
+		former=$exe-$("$exe" --version | sed 's/.* //')
+		[ -e "$former" ] || cp -p "$exe" "$former"
+		sync "$file"
+		mv "$file" "$exe"
+	fi
+	systemctl restart skein.service
+	;;
+esac
+systemctl start skein.service
