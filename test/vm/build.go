@@ -10,12 +10,16 @@ import (
 	"path"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"strings"
 )
 
 // moduleDirs are the parts of the kernel's modules that the guest gets; they are loaded by the kernel when something asks for them.
-func moduleDirs() []string {
-	return []string{"net", "fs/overlayfs", "fs/nls", "drivers/net/vxlan", "drivers/net/veth.ko", "drivers/net/dummy.ko", "drivers/net/tun.ko", "lib", "crypto", "arch/x86/crypto",
+func moduleDirs(arch string) []string {
+	if arch == "amd64" {
+		arch = "x86"
+	}
+	return []string{"net", "fs/overlayfs", "fs/nls", "drivers/net/vxlan", "drivers/net/veth.ko", "drivers/net/dummy.ko", "drivers/net/tun.ko", "lib", "crypto", "arch/" + arch + "/crypto",
 		"drivers/net/ipvlan", "drivers/block/loop.ko", "fs/xfs", "fs/quota", "fs/nfs", "fs/nfsd", "fs/nfs_common", "fs/lockd", "fs/fscache", "fs/netfs", "fs/smb"}
 }
 
@@ -27,16 +31,16 @@ func build(ctx context.Context, c config, tmp, file, release string) error {
 			return err
 		}
 	}
-	if err := compile(ctx, filepath.Join(root, "init"), "skein/test/vm"); err != nil {
+	if err := compile(ctx, c.arch, filepath.Join(root, "init"), "skein/test/vm"); err != nil {
 		return err
 	}
 	if c.skein == "" {
 		c.skein = filepath.Join(tmp, "skein")
-		if err := compile(ctx, c.skein, "skein/cmd/skein"); err != nil {
+		if err := compile(ctx, c.arch, c.skein, "skein/cmd/skein"); err != nil {
 			return err
 		}
 	}
-	for _, pair := range [][2]string{{c.skein, "bin/skein"}, {c.busybox, "bin/busybox"}} {
+	for _, pair := range [][2]string{{c.skein, "bin/skein"}, {c.guestBusybox(), "bin/busybox"}} {
 		if err := copyFile(filepath.Join(root, pair[1]), pair[0], 0o755); err != nil {
 			return err
 		}
@@ -44,17 +48,19 @@ func build(ctx context.Context, c config, tmp, file, release string) error {
 	if err := modules(c, root, release); err != nil {
 		return err
 	}
-	if err := tools(ctx, root); err != nil {
-		return err
+	if c.arch == runtime.GOARCH {
+		if err := tools(ctx, root); err != nil {
+			return err
+		}
 	}
 	if err := units(ctx, c, root); err != nil {
 		return err
 	}
-	archive, err := imageArchive(c.busybox, 1)
+	archive, err := imageArchive(c, 1)
 	if err != nil {
 		return err
 	}
-	layered, err := imageArchive(c.busybox, layerCounts...)
+	layered, err := imageArchive(c, layerCounts...)
 	if err != nil {
 		return err
 	}
@@ -67,9 +73,17 @@ func build(ctx context.Context, c config, tmp, file, release string) error {
 	return cpio(root, file)
 }
 
-func compile(ctx context.Context, out, pkg string) error {
+// guestBusybox is the host's, if the guest can run that.
+func (c config) guestBusybox() string {
+	if c.arch == runtime.GOARCH {
+		return c.busybox
+	}
+	return filepath.Join(c.root, "bin/busybox")
+}
+
+func compile(ctx context.Context, arch, out, pkg string) error {
 	cmd := exec.CommandContext(ctx, "go", "build", "-o", out, pkg)
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOARCH="+arch)
 	if b, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("go build %s: %w\n%s", pkg, err, b)
 	}
@@ -104,7 +118,7 @@ func units(ctx context.Context, c config, root string) error {
 	for _, pkg := range strings.Split(c.unit, ",") {
 		dir := filepath.Join(root, "unit", path.Clean(pkg))
 		cmd := exec.CommandContext(ctx, "go", "test", "-c", "-o", filepath.Join(dir, "unit.test"), pkg)
-		cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
+		cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOARCH="+c.arch)
 		if b, err := cmd.CombinedOutput(); err != nil {
 			return fmt.Errorf("go test -c %s: %w\n%s", pkg, err, b)
 		}
@@ -121,7 +135,7 @@ func units(ctx context.Context, c config, root string) error {
 func modules(c config, root, release string) error {
 	from := filepath.Join(c.root, "lib/modules", release)
 	to := filepath.Join(root, "lib/modules", release)
-	for _, d := range moduleDirs() {
+	for _, d := range moduleDirs(c.arch) {
 		src := filepath.Join(from, "kernel", d)
 		err := filepath.WalkDir(src, func(p string, e fs.DirEntry, err error) error {
 			if err != nil || e.IsDir() {

@@ -30,7 +30,7 @@ func checks() []check {
 
 // nodeChecks use one node.
 func nodeChecks(prefix string) []check {
-	list := []check{{"info", info}, {"exit code", exitCode}, {"limits", limits}, {"limits changed", limitsChanged}, {"OOM kill", oom}, {"OOM kill of a child", oomChild},
+	list := []check{{"info", info}, {"exit code", exitCode}, {"init and seccomp", initAndSeccomp}, {"limits", limits}, {"limits changed", limitsChanged}, {"OOM kill", oom}, {"OOM kill of a child", oomChild},
 		{"process count", pidsLimit}, {"cgroup view", cgroupView}, {"devices", devices}, {"pause", pauseCheck}, {"exec", execCheck}, {"stats", stats}, {"stop and rm", stopRemove},
 		{"bridge network", bridgeNetwork}, {"daemon killed", daemonKilled}, {"supervisor killed", supervisorKilled}}
 	for i := range list {
@@ -63,6 +63,12 @@ func exitCode(g *guest) error {
 	out, err := g.sk(7, "run", "--rm", "bb", "sh", "-c", "echo hello; exit 7")
 	g.note("%d ms", time.Since(start).Milliseconds())
 	return errors.Join(err, expect("output", out, "hello"))
+}
+
+// initAndSeccomp tries the parts that are written for each architecture: the init program and the table of system calls.
+func initAndSeccomp(g *guest) error {
+	out, err := g.sk(3, "run", "--rm", "--init", "bb", "sh", "-c", "echo $PPID $(grep Seccomp: /proc/self/status); unshare -U true 2>/dev/null || exit 3")
+	return errors.Join(err, expect("parent and seccomp mode", out, "1 Seccomp: 2"))
 }
 
 // running starts a container and returns its id, its process and its group.

@@ -140,7 +140,7 @@ func guestChecks() int {
 		return 1
 	}
 	rel, _ := os.ReadFile("/proc/sys/kernel/osrelease")
-	fmt.Printf("INFO kernel %s\n", strings.TrimSpace(string(rel)))
+	fmt.Printf("INFO kernel %s on %s\n", strings.TrimSpace(string(rel)), runtime.GOARCH)
 	g := &guest{socket: "/run/skein/skein.sock"}
 	for _, c := range append(checks(), unitChecks()...) {
 		if !only.MatchString(c.name) && !strings.HasPrefix(c.name, "setup") && !strings.HasSuffix(c.name, " end") {

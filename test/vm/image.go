@@ -14,8 +14,8 @@ import (
 
 // imageArchive is an archive as "docker save" writes it. For each number of layers it has an image bb:NUMBER, for 1 bb:latest: busybox with a
 // link for each applet, and above it layers that each have a file /layers/N, the last one wins /top, and /data, a volume, has one of each.
-func imageArchive(busybox string, layerCounts ...int) ([]byte, error) {
-	base, err := busyboxLayer(busybox)
+func imageArchive(c config, layerCounts ...int) ([]byte, error) {
+	base, err := busyboxLayer(c)
 	if err != nil {
 		return nil, err
 	}
@@ -35,7 +35,7 @@ func imageArchive(busybox string, layerCounts ...int) ([]byte, error) {
 		if count > 1 {
 			tag, config["Volumes"] = fmt.Sprintf("bb:%d", count), map[string]any{"/data": struct{}{}}
 		}
-		b, err := json.Marshal(map[string]any{"architecture": "amd64", "os": "linux", "config": config, "rootfs": map[string]any{"type": "layers", "diff_ids": diffIDs[:count]}})
+		b, err := json.Marshal(map[string]any{"architecture": c.arch, "os": "linux", "config": config, "rootfs": map[string]any{"type": "layers", "diff_ids": diffIDs[:count]}})
 		if err != nil {
 			return nil, err
 		}
@@ -51,12 +51,12 @@ func imageArchive(busybox string, layerCounts ...int) ([]byte, error) {
 	return out.bytes()
 }
 
-func busyboxLayer(busybox string) ([]byte, error) {
-	bin, err := os.ReadFile(busybox)
+func busyboxLayer(c config) ([]byte, error) {
+	bin, err := os.ReadFile(c.guestBusybox())
 	if err != nil {
 		return nil, err
 	}
-	list, err := exec.Command(busybox, "--list").Output()
+	list, err := exec.Command(c.busybox, "--list").Output()
 	if err != nil {
 		return nil, fmt.Errorf("list busybox applets: %w", err)
 	}

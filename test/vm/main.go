@@ -5,6 +5,9 @@
 //	dpkg -x linux-image-*.deb DIR
 //	go run ./test/vm --root DIR [--run REGEXP] [--unit ./runtime/cgroup,...]
 //
+// With --arch arm64, DIR has the arm64 packages of a kernel and of busybox-static, and the host has qemu-system-arm. The checks that need the
+// host's programs (CIFS, size limits) cannot pass then.
+//
 // CI has no time for the checks of NFS, CIFS, ipvlan and size limits: run them with --run '^drivers '.
 //
 // The kernel and its modules are used from DIR. So are qemu and its libraries when their packages were extracted there; otherwise the host's
@@ -28,10 +31,10 @@ import (
 )
 
 type config struct {
-	root, busybox, skein, run, unit, unitRun, accel string
-	memory                                          int
-	timeout                                         time.Duration
-	verbose                                         bool
+	arch, root, busybox, skein, run, unit, unitRun, accel string
+	memory                                                int
+	timeout                                               time.Duration
+	verbose                                               bool
 }
 
 func main() {
@@ -44,6 +47,7 @@ func main() {
 	}
 	var c config
 	flag.StringVar(&c.root, "root", os.Getenv("SKEIN_VM_ROOT"), "directory with the extracted package of a kernel, and of qemu unless it is installed")
+	flag.StringVar(&c.arch, "arch", "amd64", "architecture of the guest: amd64 or arm64")
 	flag.StringVar(&c.busybox, "busybox", "/usr/bin/busybox", "busybox, linked statically")
 	flag.StringVar(&c.skein, "skein", "", "skein binary (default: built now)")
 	flag.StringVar(&c.run, "run", "", "run only the checks that match")
@@ -67,6 +71,9 @@ func host(ctx context.Context, c config, out io.Writer) error {
 	if c.root == "" {
 		return errors.New("--root: name the directory into which the package of a kernel was extracted")
 	}
+	if _, ok := machines[c.arch]; !ok {
+		return fmt.Errorf("--arch %q: want amd64 or arm64", c.arch)
+	}
 	kernels, err := filepath.Glob(filepath.Join(c.root, "boot/vmlinuz-*"))
 	if err != nil || len(kernels) != 1 {
 		return fmt.Errorf("want one %s/boot/vmlinuz-*, found %d", c.root, len(kernels))
@@ -83,13 +90,20 @@ func host(ctx context.Context, c config, out io.Writer) error {
 	return boot(ctx, c, kernels[0], initrd, out)
 }
 
+// machines are what QEMU emulates for an architecture.
+var machines = map[string]struct{ program, board, cpu, console string }{
+	"amd64": {"qemu-system-x86_64", "pc", "max", "ttyS0"},
+	"arm64": {"qemu-system-aarch64", "virt", "cortex-a72", "ttyAMA0"},
+}
+
 func qemu(ctx context.Context, c config, kernel, initrd string) *exec.Cmd {
-	args := []string{"-M", "pc", "-cpu", "max", "-smp", "2", "-m", fmt.Sprint(c.memory), "-nographic", "-no-reboot", "-nodefaults", "-serial", "stdio", "-net", "none",
-		"-kernel", kernel, "-initrd", initrd, "-append", "console=ttyS0 quiet loglevel=4 panic=-1 random.trust_cpu=on"}
+	m := machines[c.arch]
+	args := []string{"-M", m.board, "-cpu", m.cpu, "-smp", "2", "-m", fmt.Sprint(c.memory), "-nographic", "-no-reboot", "-nodefaults", "-serial", "stdio", "-net", "none",
+		"-kernel", kernel, "-initrd", initrd, "-append", "console=" + m.console + " quiet loglevel=4 panic=-1 random.trust_cpu=on"}
 	args = append(args, "-accel", c.accel)
-	program := filepath.Join(c.root, "usr/bin/qemu-system-x86_64")
+	program := filepath.Join(c.root, "usr/bin", m.program)
 	if _, err := os.Stat(program); err != nil {
-		cmd := exec.CommandContext(ctx, "qemu-system-x86_64", args...)
+		cmd := exec.CommandContext(ctx, m.program, args...)
 		cmd.Stderr = os.Stderr
 		return cmd
 	}

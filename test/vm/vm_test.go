@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"os"
+	"runtime"
 	"testing"
 	"time"
 )
@@ -15,7 +16,7 @@ func TestGuest(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 8*time.Minute)
 	defer cancel()
-	if err := host(ctx, config{root: root, busybox: "/usr/bin/busybox", accel: "tcg", memory: 3072}, t.Output()); err != nil {
+	if err := host(ctx, config{arch: runtime.GOARCH, root: root, busybox: "/usr/bin/busybox", accel: "tcg", memory: 3072}, t.Output()); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -25,7 +26,7 @@ func TestImageArchive(t *testing.T) {
 	if _, err := os.Stat("/usr/bin/busybox"); err != nil {
 		t.Skip(err)
 	}
-	b, err := imageArchive("/usr/bin/busybox", 1, 3)
+	b, err := imageArchive(config{arch: runtime.GOARCH, busybox: "/usr/bin/busybox"}, 1, 3)
 	if err != nil || len(b) < 1<<20 {
 		t.Errorf("%d bytes, %v", len(b), err)
 	}
