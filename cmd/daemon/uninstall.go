@@ -37,7 +37,7 @@ var (
 func uninstallCommand() *cobra.Command {
 	var c Config
 	var file string
-	var deleteData, yes bool
+	var deleteData, listData, yes bool
 	cmd := &cobra.Command{
 		Use: "uninstall", Short: "Remove Skein from this machine and keep its data", Args: cobra.NoArgs,
 		Long: `Stop the service, all containers and their networks, and remove every process, mount, device, rule and kernel setting of this node. Volumes,
@@ -51,6 +51,14 @@ The flags are those of "skein daemon"; the config file is read, too.`,
 			}
 			if err != nil {
 				return err
+			}
+			if listData {
+				for _, path := range findOurs(c.StateDir, inStateDir) {
+					if _, err := fmt.Fprintln(cmd.OutOrStdout(), path); err != nil {
+						return err
+					}
+				}
+				return nil
 			}
 			if deleteData && !yes {
 				if err := confirm(cmd.InOrStdin(), cmd.OutOrStdout(), c.StateDir); err != nil {
@@ -71,6 +79,7 @@ The flags are those of "skein daemon"; the config file is read, too.`,
 	cmd.Flags().StringVar(&file, "config", "/etc/skein/daemon.json", "config file")
 	cmd.Flags().BoolVar(&deleteData, "delete-data", false, "also delete the state directory: volumes, images, and this node's cluster membership")
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask before data are deleted")
+	cmd.Flags().BoolVar(&listData, "list-data", false, "print what --delete-data would delete, and change nothing")
 	return cmd
 }
 
@@ -139,14 +148,19 @@ func uninstall(ctx context.Context, c Config) error {
 	return err
 }
 
+func findOurs(dir string, patterns []string) (paths []string) {
+	for _, p := range patterns {
+		found, _ := filepath.Glob(filepath.Join(dir, p))
+		paths = append(paths, found...)
+	}
+	return paths
+}
+
 // removeOurs deletes what fits the patterns in dir, and dir itself if nothing else is in it.
 func removeOurs(dir string, patterns []string) error {
 	var err error
-	for _, p := range patterns {
-		found, _ := filepath.Glob(filepath.Join(dir, p))
-		for _, f := range found {
-			err = errors.Join(err, os.RemoveAll(f))
-		}
+	for _, f := range findOurs(dir, patterns) {
+		err = errors.Join(err, os.RemoveAll(f))
 	}
 	if e := os.Remove(dir); e != nil && !errors.Is(e, fs.ErrNotExist) && !errors.Is(e, unix.ENOTEMPTY) && !errors.Is(e, unix.EBUSY) {
 		err = errors.Join(err, e)

@@ -32,6 +32,9 @@ TasksMax=infinity
 WantedBy=multi-user.target
 `
 
+// Unit is the systemd unit for the binary at a path.
+func Unit(binary string) string { return fmt.Sprintf(unit, binary) }
+
 func unitCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "unit", Short: "Print a systemd unit for this binary", Args: cobra.NoArgs,
@@ -41,7 +44,7 @@ func unitCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			_, err = fmt.Fprintf(cmd.OutOrStdout(), unit, exe)
+			_, err = fmt.Fprint(cmd.OutOrStdout(), Unit(exe))
 			return err
 		},
 	}

@@ -1,0 +1,58 @@
+package main
+
+import (
+	"archive/tar"
+	"compress/gzip"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+
+	"skein/cmd/daemon"
+)
+
+// nfpm is run and not imported, so that its modules stay out of ours.
+const nfpm = "github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0"
+
+func (r *release) writeUnit(binary string) error {
+	return writeFile(filepath.Join(r.tree, "lib/systemd/system/skein.service"), []byte(daemon.Unit(binary)))
+}
+
+// writePackage writes the tree as a .deb or an .rpm, as the file's name says.
+func (r *release) writePackage(file, arch string) error {
+	env := []string{"ARCH=" + arch, "VERSION=" + r.version, "MAINTAINER=" + r.maintainer, "TREE=" + r.tree, fmt.Sprint("SOURCE_DATE_EPOCH=", r.time.Unix())}
+	_, err := command(env, "go", "run", nfpm, "package", "--config", "cmd/release/packaging/nfpm.yaml", "--target", file)
+	return err
+}
+
+// writeArchive writes the tree below the directory top. It has no entries for directories, which would change the modes of those in /usr/local.
+func (r *release) writeArchive(file, top string) error {
+	f, err := os.Create(file)
+	if err != nil {
+		return err
+	}
+	z := gzip.NewWriter(f)
+	w := tar.NewWriter(z)
+	tree := os.DirFS(r.tree)
+	err = fs.WalkDir(tree, ".", func(name string, e fs.DirEntry, err error) error {
+		if err != nil || e.IsDir() {
+			return err
+		}
+		data, err := fs.ReadFile(tree, name)
+		if err != nil {
+			return err
+		}
+		h := &tar.Header{Name: path.Join(top, name), Size: int64(len(data)), Mode: 0o644, ModTime: r.time}
+		if path.Dir(name) == "bin" {
+			h.Mode = 0o755
+		}
+		if err := w.WriteHeader(h); err != nil {
+			return err
+		}
+		_, err = w.Write(data)
+		return err
+	})
+	return errors.Join(err, w.Close(), z.Close(), f.Close())
+}
