@@ -27,6 +27,7 @@ import (
 	bolt "go.etcd.io/bbolt"
 
 	"skein/runtime/image/dbcheck"
+	"skein/runtime/image/lazysnap"
 )
 
 const (
@@ -62,7 +63,7 @@ type store struct {
 	bolt      *bolt.DB
 	meta      *metadata.DB
 	content   content.Store
-	snaps     snapshots.Snapshotter
+	snaps     *lazysnap.Deferred
 	overlay   snapshots.Snapshotter // below snaps; owns its own database
 	images    images.Store
 	leases    leases.Manager
@@ -76,7 +77,7 @@ type store struct {
 
 	// names orders changes of names and roots: a Remove must see the snapshots that a Prepare makes, and a Pull the names a Tag moves.
 	names      sync.RWMutex
-	collecting sync.Mutex
+	collecting sync.RWMutex
 
 	ctx     context.Context // ends at Close
 	cancel  context.CancelFunc
@@ -148,7 +149,10 @@ func open(cfg Config) (_ *store, err error) {
 	if err := s.meta.Init(s.ctx); err != nil {
 		return nil, err
 	}
-	s.content, s.snaps = s.meta.ContentStore(), s.meta.Snapshotter(snapshotter)
+	s.content = s.meta.ContentStore()
+	if s.snaps, err = lazysnap.Open(s.ctx, lazysnap.OneCommit(s.meta, snapshotter, &s.collecting), filepath.Join(cfg.Root, "o", "short"), s.log); err != nil {
+		return nil, err
+	}
 	s.images, s.leases = metadata.NewImageStore(s.meta), metadata.NewLeaseManager(s.meta)
 	if err := s.removeLeftovers(s.ctx); err != nil {
 		return nil, fmt.Errorf("remove leftovers: %w", err)
@@ -281,6 +285,7 @@ func (s *store) Close() error {
 	s.cancel()
 	s.flights.wait()
 	s.wg.Wait()
+	s.snaps.Flush()
 	s.web.close()
 	return s.closeFiles()
 }
