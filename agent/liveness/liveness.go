@@ -166,6 +166,7 @@ func (l *Liveness) config(t *transport) *memberlist.Config {
 	c.ProbeInterval, c.ProbeTimeout = probeInterval, probeTimeout
 	c.SuspicionMult, c.GossipInterval, c.AwarenessMaxMultiplier = suspicionMult, gossipInterval, awarenessMax
 	c.DeadNodeReclaimTime = reclaimAfter
+	c.EnableCompression = false // it allocates 64 KiB for each probe of some dozen bytes; compressed packets are read all the same
 	c.Events = events{l.cfg}
 	c.LogOutput = logLines{l.cfg.Log}
 	return c

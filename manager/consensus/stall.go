@@ -36,7 +36,7 @@ func (s *stalls) look(now time.Time) {
 	s.last = now
 }
 
-// heard is look for a follower that was woken by a heartbeat. It needs no wake-ups of its own while these come.
+// heard is look for a manager that sends or receives a heartbeat. It needs no wake-ups of its own while these come.
 func (s *stalls) heard() {
 	s.look(time.Now())
 	s.next.Reset(stallHeard)

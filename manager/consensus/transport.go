@@ -26,6 +26,12 @@ func (t quietTransport) SetHeartbeatHandler(handle func(raft.RPC)) {
 	})
 }
 
+// AppendEntries implements raft.Transport. Heartbeats take this way.
+func (t quietTransport) AppendEntries(id raft.ServerID, target raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	t.node.stalls.heard()
+	return t.NetworkTransport.AppendEntries(id, target, req, resp)
+}
+
 // heartbeatGate ends heartbeats before raft stops. Raft handles them on the transport's goroutines and does not wait for those, so one
 // could write its term to a log that is closed, and panic.
 type heartbeatGate struct {
