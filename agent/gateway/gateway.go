@@ -2,7 +2,7 @@
 // containers of other nodes there.
 //
 // Only managers decide. A worker passes on what it cannot answer, with the client's token, and is believed nothing but its certificate.
-// A node opens the containers of its tasks to managers, and nothing else. See DESIGN.md.
+// A node opens the containers of its tasks and its checkup to managers, and nothing else. See DESIGN.md.
 package gateway
 
 import (
@@ -37,6 +37,8 @@ type Config struct {
 	ExecAuthor func(id string) (api.Author, bool)
 	// VerifyImage returns the image of a service's spec if its registry proves what the cluster's policy wants.
 	VerifyImage func(ctx context.Context, specJSON []byte, registryAuth string) (string, error)
+	// Checkup returns this node's report, or the listeners of a container: see package checkup.
+	Checkup func(ctx context.Context, container string) (any, error)
 	// Cluster returns nil while this node is in none.
 	Cluster func() *Cluster
 	Emit    func(events.Message)
@@ -60,6 +62,7 @@ type Manager struct {
 	Users    api.UsersClient
 	Features api.FeaturesClient
 	Index    Index
+	NodeAddr func(id string) string // "" for an unknown node
 }
 
 // Index finds containers of tasks; manager/locate implements it.
@@ -134,6 +137,9 @@ func (c *call) serveHere() error {
 	}
 	if slices.Contains(featureKinds, c.route.Kind) {
 		return c.serveOwn(askLeader)
+	}
+	if c.isCheckup() {
+		return c.serveCheckup()
 	}
 	return c.serveAPI()
 }

@@ -41,6 +41,8 @@ func (c *call) fromPeer() error {
 	switch {
 	case c.r.ProtoMajor != 1:
 		return errkind.Denied("nodes relay requests in HTTP/1.1 only")
+	case c.isCheckup() && role == api.RoleManager && peer.Role == api.RoleManager:
+		return c.ownCheckup()
 	case task == "":
 		return c.fromWorker(peer.NodeID)
 	case role != api.RoleManager || peer.Role != api.RoleManager:

@@ -16,6 +16,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -70,8 +71,10 @@ func (c *Config) validate() error {
 
 // Liveness is this node's part in the watching.
 type Liveness struct {
-	cfg  Config
-	keys *memberlist.Keyring
+	cfg   Config
+	keys  *memberlist.Keyring
+	list  atomic.Pointer[memberlist.Memberlist] // nil unless it runs
+	peers peers
 }
 
 // New checks the configuration. It starts nothing.
@@ -88,7 +91,7 @@ func New(cfg Config) (*Liveness, error) {
 	if err != nil {
 		return nil, fmt.Errorf("liveness: gossip keys: %w", err)
 	}
-	return &Liveness{cfg: cfg, keys: ring}, nil
+	return &Liveness{cfg: cfg, keys: ring, peers: peers{addrs: map[string]net.Addr{}}}, nil
 }
 
 const keyBytes = 32
@@ -133,7 +136,9 @@ func (l *Liveness) Run(ctx context.Context) error {
 		cancel() // before stop waits
 		return fmt.Errorf("liveness: %w", err)
 	}
+	l.list.Store(list)
 	l.keepJoined(ctx, list)
+	l.list.Store(nil)
 	cancel()
 	if err := list.Shutdown(); err != nil {
 		return fmt.Errorf("liveness: shut down: %w", err)
@@ -167,7 +172,7 @@ func (l *Liveness) config(t *transport) *memberlist.Config {
 	c.SuspicionMult, c.GossipInterval, c.AwarenessMaxMultiplier = suspicionMult, gossipInterval, awarenessMax
 	c.DeadNodeReclaimTime = reclaimAfter
 	c.EnableCompression = false // it allocates 64 KiB for each probe of some dozen bytes; compressed packets are read all the same
-	c.Events = events{l.cfg}
+	c.Events = events{l.cfg, &l.peers}
 	c.LogOutput = logLines{l.cfg.Log}
 	return c
 }
@@ -210,11 +215,15 @@ func (l *Liveness) missing(list *memberlist.Memberlist) []string {
 }
 
 // events passes deaths on. A node that left on its own accord is no death; nobody here does.
-type events struct{ cfg Config }
+type events struct {
+	cfg   Config
+	peers *peers
+}
 
-func (e events) NotifyJoin(*memberlist.Node)   {}
-func (e events) NotifyUpdate(*memberlist.Node) {}
+func (e events) NotifyJoin(n *memberlist.Node)   { e.peers.set(n, true) }
+func (e events) NotifyUpdate(n *memberlist.Node) { e.peers.set(n, true) }
 func (e events) NotifyLeave(n *memberlist.Node) {
+	e.peers.set(n, false)
 	if n.Name != e.cfg.NodeID {
 		e.cfg.OnDead(n.Name)
 	}

@@ -8,6 +8,7 @@ import (
 	"skein/cmd/cli/cluster"
 	"skein/cmd/cli/cron"
 	"skein/cmd/cli/daemon"
+	"skein/cmd/cli/doctor"
 	"skein/cmd/cli/routes"
 	"skein/cmd/cli/scaling"
 	"skein/cmd/cli/ui"
@@ -19,7 +20,8 @@ func (a *app) ownCommands() []*cobra.Command {
 	return append(cluster.Commands(a.daemon()),
 		certificates.Command(a.daemon()),
 		cron.Command(a.daemon()),
-		a.doctorCommand(),
+		doctor.Command(a.daemon()),
+		doctor.WhyCommand(a.daemon()),
 		a.netCommand(),
 		rebalanceCommand(a.daemon()),
 		a.registryCommand(),

@@ -28,7 +28,7 @@ func newGateway(m *membership, handler http.Handler, images imageshare.Verifying
 	handler = browse.Handler(handler, m.eng.Volumes.OpenVolume)
 	return gateway.New(gateway.Config{
 		API: handler, Hostname: m.cfg.Hostname, Emit: m.eng.Bus.ClusterEvent, ExecAuthor: m.eng.API().ExecAuthor, TaskOf: m.eng.API().TaskOf,
-		CheckVolumes: m.eng.Volumes.CheckStack, VerifyImage: images.Verify,
+		CheckVolumes: m.eng.Volumes.CheckStack, VerifyImage: images.Verify, Checkup: examiner{m}.answer,
 		Cluster: func() *gateway.Cluster {
 			if n := m.current(); n != nil {
 				return n.forGateway()
@@ -83,7 +83,7 @@ func (n *clusterNode) forGateway() *gateway.Cluster {
 	if n.manages() {
 		c.Role = n.storedRole
 		local := n.manager.Local()
-		c.Manager = &gateway.Manager{Control: n.control, Users: api.NewUsersClient(local), Features: api.NewFeaturesClient(local), Index: locate.Index{Store: n.manager.Store()}}
+		c.Manager = &gateway.Manager{Control: n.control, Users: api.NewUsersClient(local), Features: api.NewFeaturesClient(local), Index: locate.Index{Store: n.manager.Store()}, NodeAddr: n.nodeAddr}
 	}
 	return c
 }

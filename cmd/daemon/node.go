@@ -54,6 +54,7 @@ type clusterNode struct {
 	mux      *transport.Mux
 	server   *grpc.Server
 	agent    *agent.Agent
+	gossip   *liveness.Liveness
 	guard    *unreachable.Guard
 	teller   *unattended.Teller
 	images   *imageshare.Share
@@ -264,7 +265,7 @@ func (n *clusterNode) managers() []string {
 // run starts the parts; stop ends them.
 func (n *clusterNode) run(live *liveness.Liveness, routes *proxy.Proxy) {
 	ctx, cancel := context.WithCancel(context.Background())
-	n.cancel, n.group = cancel, &errgroup.Group{}
+	n.cancel, n.group, n.gossip = cancel, &errgroup.Group{}, live
 	part := func(name string, f func(context.Context) error) {
 		n.group.Go(func() error {
 			if err := f(ctx); err != nil && ctx.Err() == nil {

@@ -1,0 +1,104 @@
+// Package machine reads the kernel's part of a checkup.Report. It changes nothing.
+package machine
+
+import (
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"skein/agent/engine/kernel"
+	"skein/manager/api/checkup"
+	"skein/overlay/diag"
+)
+
+// Read begins a report, with a Disk for each directory.
+func Read(dirs ...string) checkup.Report {
+	r := checkup.Report{Began: time.Now(), Kernel: read("/proc/sys/kernel/osrelease"), CgroupVersion: kernel.CgroupVersion()}
+	r.MissingCgroups = missingCgroups(read)
+	for _, dir := range dirs {
+		var s unix.Statfs_t
+		if err := unix.Statfs(dir, &s); err != nil {
+			r.Warnings = append(r.Warnings, fmt.Sprintf("look at the disk of %s: %v", dir, err))
+		}
+		r.Disks = append(r.Disks, checkup.Disk{
+			Path: dir, ReadOnly: s.Flags&unix.ST_RDONLY != 0, Inodes: checkup.Usage{Free: s.Ffree, Total: s.Files},
+			Bytes: checkup.Usage{Free: s.Bavail * uint64(s.Bsize), Total: s.Blocks * uint64(s.Bsize)},
+		})
+	}
+	if _, kib, ok := strings.Cut(read("/proc/meminfo"), "MemAvailable:"); ok {
+		r.Memory = checkup.Usage{Free: number(kib) << 10, Total: uint64(kernel.Memory())}
+	}
+	const conntrack = "/proc/sys/net/netfilter/nf_conntrack_"
+	r.Conntrack = usage(number(read(conntrack+"count")), number(read(conntrack+"max")))
+	var limit unix.Rlimit
+	if open, err := os.ReadDir("/proc/self/fd"); err == nil && unix.Getrlimit(unix.RLIMIT_NOFILE, &limit) == nil {
+		r.Files = usage(uint64(len(open)), limit.Cur)
+	}
+	return r
+}
+
+func usage(used, total uint64) checkup.Usage {
+	return checkup.Usage{Free: total - min(used, total), Total: total}
+}
+
+// read returns "" for a file that this kernel lacks.
+func read(path string) string {
+	b, _ := os.ReadFile(path)
+	return strings.TrimSpace(string(b))
+}
+
+func number(text string) (n uint64) {
+	_, _ = fmt.Sscan(text, &n)
+	return n
+}
+
+// missingCgroups returns the controllers that limits need and no mounted hierarchy has.
+func missingCgroups(read func(path string) string) []string {
+	var have []string
+	for line := range strings.Lines(read("/proc/self/mounts")) {
+		switch f := strings.Fields(line); {
+		case len(f) < 4:
+		case f[2] == "cgroup":
+			have = append(have, strings.Split(f[3], ",")...)
+		case f[2] == "cgroup2":
+			have = append(have, strings.Fields(read(f[1]+"/cgroup.controllers"))...)
+		}
+	}
+	return slices.DeleteFunc([]string{"cpu", "memory", "pids"}, func(c string) bool { return slices.Contains(have, c) })
+}
+
+// Device returns the name of the network device that has an address, or "".
+func Device(addr string) string {
+	devices, _ := net.Interfaces()
+	for _, d := range devices {
+		addrs, _ := d.Addrs()
+		if slices.ContainsFunc(addrs, func(a net.Addr) bool { return strings.HasPrefix(a.String(), addr+"/") }) {
+			return d.Name
+		}
+	}
+	return ""
+}
+
+// Listeners returns the TCP listeners in the network namespace of a process, without Skein's DNS server.
+func Listeners(pid int) ([]netip.AddrPort, error) {
+	ns, err := diag.Of(pid)
+	if err != nil {
+		return nil, err
+	}
+	defer ns.Close()
+	sockets, err := ns.TCP(diag.Listen)
+	list := []netip.AddrPort{}
+	for _, s := range sockets {
+		if s.Local.Addr() != netip.AddrFrom4([4]byte{127, 0, 0, 11}) {
+			list = append(list, s.Local)
+		}
+	}
+	slices.SortFunc(list, netip.AddrPort.Compare)
+	return slices.Compact(list), err
+}

@@ -1,0 +1,171 @@
+package diagnose
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"io"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/containerd/errdefs"
+	"github.com/moby/moby/api/pkg/stdcopy"
+	"github.com/moby/moby/api/types/swarm"
+	"golang.org/x/sync/errgroup"
+
+	"skein/manager/api/certificate"
+	"skein/manager/api/cronjob"
+	"skein/manager/api/route"
+)
+
+const (
+	answerWait = 2 * time.Minute  // net check may take 90 s
+	extraWait  = 15 * time.Second // for logs and registries, without which there is an answer too
+	atOnce     = 16
+	maxLogs    = 64 << 10
+)
+
+// Source sends a GET to the API. Its errors have the kinds of package errdefs. It is called concurrently.
+type Source func(ctx context.Context, path string) (io.ReadCloser, error)
+
+// cluster is what one question has read. The functions ask at their first call.
+type cluster struct {
+	ctx   context.Context
+	src   Source
+	now   time.Time
+	nodes []swarm.Node // by host name
+	byID  map[string]swarm.Node
+
+	tasks        func() []swarm.Task
+	routes       func() []route.Status
+	certificates func() []certificate.Status
+	jobs         func() []cronjob.Job
+
+	mu      sync.Mutex
+	reports map[string]func() report // by node id
+	unread  []Finding
+}
+
+func newCluster(ctx context.Context, src Source) *cluster {
+	c := &cluster{ctx: ctx, src: src, now: time.Now(), byID: map[string]swarm.Node{}, reports: map[string]func() report{}}
+	c.tasks, c.routes = lazy[swarm.Task](c, "/tasks"), lazy[route.Status](c, "/skein/routes")
+	c.certificates, c.jobs = lazy[certificate.Status](c, "/skein/certificates"), lazy[cronjob.Job](c, "/skein/cron")
+	return c
+}
+
+func (s Source) get(ctx context.Context, wait time.Duration, path string, into any) error {
+	ctx, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	body, err := s(ctx, path)
+	if err != nil {
+		return err
+	}
+	defer body.Close()
+	return json.NewDecoder(body).Decode(into)
+}
+
+func (c *cluster) get(path string, into any) error { return c.src.get(c.ctx, answerWait, path, into) }
+
+// list reads an array. A failure becomes a finding, unless the cluster is too old to have such objects.
+func list[T any](c *cluster, path string) (items []T) {
+	err := c.get(path, &items)
+	if err == nil || errdefs.IsNotFound(err) || errdefs.IsNotImplemented(err) || strings.Contains(err.Error(), "feature level") {
+		return items
+	}
+	f := problem("unchecked", Fix{}, "%s was not checked: %v", path, err)
+	if errdefs.IsPermissionDenied(err) {
+		f.Severity = Advice
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.unread = append(c.unread, about("cluster", f)...)
+	return nil
+}
+
+func lazy[T any](c *cluster, path string) func() []T {
+	return sync.OnceValue(func() []T { return list[T](c, path) })
+}
+
+func (c *cluster) readNodes() error {
+	err := c.get("/nodes", &c.nodes)
+	slices.SortFunc(c.nodes, func(a, b swarm.Node) int { return strings.Compare(hostname(a), hostname(b)) })
+	for _, n := range c.nodes {
+		c.byID[n.ID] = n
+	}
+	return err
+}
+
+func (c *cluster) tasksBy(filter, id string) (tasks []swarm.Task, err error) {
+	query, _ := json.Marshal(map[string]map[string]bool{filter: {id: true}})
+	err = c.get("/tasks?filters="+url.QueryEscape(string(query)), &tasks)
+	return tasks, err
+}
+
+func hostname(n swarm.Node) string { return cmp.Or(n.Description.Hostname, n.ID) }
+
+func (c *cluster) hostOf(id string) string { return cmp.Or(hostname(c.byID[id]), id) }
+
+// ref names a node in a command. A node chooses its own host name, which may look like a flag or like another node.
+func (c *cluster) ref(n swarm.Node) string {
+	name := hostname(n)
+	if strings.HasPrefix(name, "-") || name == "self" || slices.ContainsFunc(c.nodes, func(o swarm.Node) bool { return o.ID != n.ID && (hostname(o) == name || o.ID == name) }) {
+		return n.ID
+	}
+	return name
+}
+
+// logs returns the last lines of a task, if they can be had.
+func (c *cluster) logs(t swarm.Task) []string {
+	ctx, cancel := context.WithTimeout(c.ctx, extraWait)
+	defer cancel()
+	body, err := c.src(ctx, "/tasks/"+t.ID+"/logs?stdout=1&stderr=1&tail=10")
+	if err != nil {
+		return nil
+	}
+	defer body.Close()
+	var text strings.Builder
+	if in := io.LimitReader(body, maxLogs); orZero(t.Spec.ContainerSpec).TTY {
+		_, _ = io.Copy(&text, in)
+	} else {
+		_, _ = stdcopy.StdCopy(&text, &text, in)
+	}
+	return strings.FieldsFunc(text.String(), func(r rune) bool { return r == '\n' || r == '\r' })
+}
+
+// each checks items side by side, and keeps their order.
+func each[T any](items []T, check func(T) []Finding) []Finding {
+	found := make([][]Finding, len(items))
+	var g errgroup.Group
+	g.SetLimit(atOnce)
+	for i, item := range items {
+		g.Go(func() error {
+			found[i] = check(item)
+			return nil
+		})
+	}
+	_ = g.Wait()
+	return slices.Concat(found...)
+}
+
+func together(checks ...func() []Finding) []Finding {
+	return each(checks, func(check func() []Finding) []Finding { return check() })
+}
+
+func where[T any](items []T, keep func(T) bool) (kept []T) {
+	for _, item := range items {
+		if keep(item) {
+			kept = append(kept, item)
+		}
+	}
+	return kept
+}
+
+func orZero[T any](p *T) (v T) {
+	if p != nil {
+		v = *p
+	}
+	return v
+}

@@ -1,0 +1,246 @@
+package diagnose
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"net"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/moby/moby/api/types/swarm"
+	"github.com/moby/moby/api/types/system"
+
+	"skein/cmd/cli/output"
+	"skein/manager/api"
+	"skein/manager/api/certificate"
+	"skein/manager/api/project"
+)
+
+// Examination is the result of Doctor.
+type Examination struct {
+	Findings []Finding // problems first
+
+	*cluster
+	info     system.Info
+	services []swarm.Service
+}
+
+// Doctor checks the node that answers and, if that is a manager, its whole cluster. Unless offline, the node asks the services' registries.
+func Doctor(ctx context.Context, src Source, offline bool) *Examination {
+	e := &Examination{cluster: newCluster(ctx, src)}
+	found := e.examine(offline)
+	e.Findings = problemsFirst(append(found, e.unread...))
+	return e
+}
+
+func (e *Examination) examine(offline bool) []Finding {
+	if err := e.get("/info", &e.info); err != nil {
+		if found := e.refused(err); found != nil {
+			return found
+		}
+		return about("daemon", problem("daemon", run("systemctl status skein; journalctl -u skein -n 50"), "%v", err))
+	}
+	alone := func() []Finding { return about("node "+e.info.Name, e.report("").check(e.info.Name)...) }
+	switch s := e.info.Swarm; {
+	case s.LocalNodeState != swarm.LocalNodeStateActive:
+		return append(e.checkLocal(""), alone()...)
+	case !s.ControlAvailable:
+		return slices.Concat(e.checkLocal(""), together(alone, e.checkNetworks),
+			about("cluster", advice("unchecked", Fix{}, "this is a worker: services and the other machines are checked on a manager")))
+	}
+	if err := e.readNodes(); err != nil {
+		found := e.refused(err)
+		if found == nil {
+			found = about("cluster", problem("unchecked", Fix{}, "%v", err))
+		}
+		return slices.Concat(found, alone(), e.checkLocal(""))
+	}
+	e.services = list[swarm.Service](e.cluster, "/services")
+	checks := []func() []Finding{
+		func() []Finding { return e.checkLocal(e.info.Swarm.NodeID) }, e.checkNodes, e.checkQuorum, e.checkNetworks, e.checkServices,
+		func() []Finding { return each(e.certificates(), checkCertificate) }, e.checkDeploys, e.checkTokens,
+	}
+	if !offline {
+		checks = append(checks, e.checkImages)
+	}
+	return together(checks...)
+}
+
+// refused explains why the cluster answers no request, or returns nil.
+func (c *cluster) refused(err error) []Finding {
+	switch {
+	case strings.Contains(err.Error(), "the token is unknown"):
+		return about("token", problem("token", run("skein token create {}", need("NAME")).note("An admin runs it with the name of your user. Put what it prints into SKEIN_TOKEN."), "%v", err))
+	case !strings.Contains(err.Error(), "no leader"):
+		return nil
+	}
+	f := problem("quorum", Fix{}, "the cluster has no leader and takes no changes")
+	managers := orZero(c.report("").Member).Managers
+	for _, addr := range slices.Sorted(maps.Keys(managers)) {
+		if why := managers[addr]; why != "" {
+			host, _, _ := net.SplitHostPort(addr)
+			f.Details, f.Fix = append(f.Details, addr+": "+why), restart(host)
+		}
+	}
+	if len(managers) > 0 {
+		f.Cause += fmt.Sprintf(": %d of %d managers answer, and %d must", len(managers)-len(f.Details), len(managers), len(managers)/2+1)
+	}
+	f.Fix = f.Fix.note("Only if the managers are lost for good: skein swarm init --force-new-cluster")
+	return about("cluster", f.with(err.Error()))
+}
+
+// checkLocal has what only the node that answers can say.
+func (e *Examination) checkLocal(id string) (found []Finding) {
+	r, host := e.report(id), e.info.Name
+	for _, w := range e.info.Warnings {
+		if !slices.Contains(r.Warnings, w) {
+			found = append(found, warning(host, w))
+		}
+	}
+	if s := e.info.Swarm; s.LocalNodeState == swarm.LocalNodeStateLocked {
+		found = append(found, problem("locked", run("skein swarm unlock"), "this manager waits for its unlock key"))
+	} else if s.Error != "" {
+		found = append(found, problem("membership", sessionFix(host, s.Error), "this node is %s: %s", s.LocalNodeState, s.Error))
+	}
+	var df struct {
+		BuildCache []struct {
+			Size          int64
+			InUse, Shared bool
+		}
+	}
+	if len(r.Disks) > 0 && r.Disks[0].Bytes.Below(lowPercent) && e.get("/v1.44/system/df?type=build-cache", &df) == nil {
+		var unused int64
+		for _, record := range df.BuildCache {
+			if !record.InUse && !record.Shared {
+				unused += record.Size
+			}
+		}
+		if fix := run("skein builder prune --all --force"); unused > 0 {
+			fix.Safe = "/build/prune?all=1"
+			found = append(found, advice("build-cache", fix, "the disk is short of space, and the build cache takes %s", output.Bytes(unused)))
+		}
+	}
+	return about("node "+host, found...)
+}
+
+func (c *cluster) checkQuorum() []Finding {
+	managers := where(c.nodes, func(n swarm.Node) bool { return n.ManagerStatus != nil })
+	away := where(managers, func(n swarm.Node) bool { return n.ManagerStatus.Reachability != swarm.ReachabilityReachable })
+	workers := where(c.nodes, func(n swarm.Node) bool { return n.ManagerStatus == nil && n.Status.State == swarm.NodeStateReady })
+	up, fix := len(managers)-len(away), run("skein swarm join-token manager").note("It prints the command with which a further machine joins.")
+	switch {
+	case len(managers) == 1 && len(workers) >= 2:
+		return about("cluster", advice("quorum-margin", run("skein node promote {} {}", c.ref(workers[0]), c.ref(workers[1])), "1 of %d nodes is a manager: when it fails, the cluster takes no changes", len(c.nodes)))
+	case len(managers) <= 1 || up > len(managers)/2+1:
+		return nil
+	case len(away) > 0:
+		fix = restart(hostname(away[0]))
+	case len(workers) > 0:
+		fix = run("skein node promote {}", c.ref(workers[0]))
+	}
+	return about("cluster", problem("quorum-margin", fix, "%d of %d managers are up: when one more fails, the cluster takes no changes", up, len(managers)))
+}
+
+func (e *Examination) checkServices() []Finding {
+	tasks := map[string][]swarm.Task{}
+	for _, t := range e.tasks() {
+		tasks[t.ServiceID] = append(tasks[t.ServiceID], t)
+	}
+	found := each(e.services, func(s swarm.Service) []Finding { return e.service(s, tasks[s.ID]).check() })
+	return append(found, each(e.services, func(s swarm.Service) []Finding { return e.service(s, tasks[s.ID]).checkSpec() })...)
+}
+
+// checkImages asks once for each image that runs. The tasks of others say what is wrong.
+func (e *Examination) checkImages() []Finding {
+	running, users := map[string]bool{}, map[string][]swarm.Service{}
+	for _, t := range e.tasks() {
+		if runs(t) {
+			running[orZero(t.Spec.ContainerSpec).Image] = true
+		}
+	}
+	for _, s := range e.services {
+		if image := orZero(s.Spec.TaskTemplate.ContainerSpec).Image; running[image] {
+			users[image] = append(users[image], s)
+		}
+	}
+	var shared []struct{ Digest string }
+	_ = e.get("/skein/images", &shared) // without the list, registries are asked for these too
+	return each(slices.Sorted(maps.Keys(users)), func(image string) (found []Finding) {
+		if slices.ContainsFunc(shared, func(i struct{ Digest string }) bool { return strings.HasSuffix(image, "@"+i.Digest) }) {
+			return nil
+		}
+		path := url.URL{Path: "/distribution/" + image + "/json"}
+		if err := e.src.get(e.ctx, extraWait, path.EscapedPath(), new(any)); err != nil {
+			for _, s := range users[image] {
+				f := advice("image-pull", e.service(s, nil).pullFailure(image, err.Error(), e.info.Name).Fix, "%s runs, but cannot be pulled from its registry with the cluster's logins", image)
+				found = append(found, about("service "+s.Spec.Name, f.with(err.Error()))...)
+			}
+		}
+		return found
+	})
+}
+
+func checkCertificate(c certificate.Status) []Finding {
+	f := problem("certificate", run("skein certificate renew -- {}", c.Name), "the certificate is %s", c.State)
+	if c.Source == certificate.SourceOwn {
+		f.Fix = run("skein certificate add --name {} {} {}", c.Name, need("CHAIN_FILE"), need("KEY_FILE"))
+	}
+	switch c.State {
+	case certificate.Missing:
+		f = advice("certificate", run("skein certificate acme set {}", need("DIRECTORY_URL")), "the host has no certificate, and no CA is set")
+	case certificate.Failed:
+		f.Cause = fmt.Sprintf("the last order failed (%d in a row); the next is %s", c.Failures, output.Time(c.NextAttempt))
+	case certificate.Expired, certificate.Expiring:
+		f.Cause += ": valid until " + c.NotAfter.Format(time.RFC3339)
+	default:
+		return nil
+	}
+	if c.Reason != "" {
+		f = f.with(c.Reason)
+	}
+	return about("certificate "+c.Name, f)
+}
+
+// checkDeploys is advice: what a deploy left broken is a problem of its service.
+func (e *Examination) checkDeploys() (found []Finding) {
+	stacks := map[string]bool{}
+	for _, s := range e.services {
+		stacks[s.Spec.Labels[stackLabel]] = true
+	}
+	for _, d := range list[project.Deploy](e.cluster, "/skein/deploys") {
+		if stacks[d.Stack] && d.State.Done() && d.Cause != nil {
+			f := advice("deploy", Fix{}.note("Correct the file and deploy again. The logs: skein deploy inspect %s", quote(d.ID)), "its last deploy ended as %s: %s", d.State, d.Cause.Message)
+			found = append(found, about("stack "+d.Stack, f)...)
+		}
+		delete(stacks, d.Stack)
+	}
+	return found
+}
+
+func (c *cluster) checkTokens() (found []Finding) {
+	type token struct {
+		ID, User, Kind, Node, Role string
+		Uses, Used                 uint64
+		CreatedAt, ExpiresAt       time.Time
+	}
+	for _, t := range append(list[token](c, "/skein/tokens"), list[token](c, "/skein/join-tokens")...) {
+		if t.ExpiresAt.IsZero() || t.ExpiresAt.After(c.now) || t.Used > 0 {
+			continue
+		}
+		ttl := max(time.Hour, t.ExpiresAt.Sub(t.CreatedAt).Round(time.Minute))
+		what, fix := "the token of user "+t.User, run("skein token create --ttl {} {}", ttl, t.User)
+		switch {
+		case t.User == "":
+			what, fix = "the unused join token", run("skein swarm join-token rm {} && skein swarm join-token create --role {} --ttl {} --uses {}", t.ID, t.Role, ttl, t.Uses)
+		case t.Node != "":
+			fix = run("skein token create --ttl {} --node {} {}", ttl, t.Node, t.User)
+		case t.Kind == api.ProofCertificate:
+			fix = run("skein token create --ttl {} --cert-dir {} {}", ttl, need("NEW_DIRECTORY"), t.User)
+		}
+		found = append(found, about("token "+t.ID, advice("token", fix.note("Only if it is still needed."), "%s expired at %s", what, t.ExpiresAt.Format(time.RFC3339)))...)
+	}
+	return found
+}

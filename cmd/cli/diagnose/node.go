@@ -1,0 +1,230 @@
+package diagnose
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/containerd/errdefs"
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/cmd/cli/output"
+	"skein/manager/api/checkup"
+)
+
+const (
+	fullPercent = 5 // free; below it pulls, logs and databases are about to fail
+	lowPercent  = 15
+	maxSkew     = 2 * time.Second
+	reportWait  = 30 * time.Second
+)
+
+// report is a node's answer, or why there is none.
+type report struct {
+	checkup.Report
+	err error
+	// The node's clock is ahead of ours by at least minAhead and at most maxAhead. A slow answer only widens the range.
+	minAhead, maxAhead time.Duration
+}
+
+// report asks a node once; "" is the one that answers.
+func (c *cluster) report(id string) report {
+	c.mu.Lock()
+	if c.reports[id] == nil {
+		c.reports[id] = sync.OnceValue(func() (r report) {
+			asked := time.Now()
+			r.err = c.src.get(c.ctx, reportWait, path.Join(checkup.Path, id), &r.Report)
+			r.minAhead, r.maxAhead = time.Until(r.Ended), r.Began.Sub(asked)
+			return r
+		})
+	}
+	ask := c.reports[id]
+	c.mu.Unlock()
+	return ask()
+}
+
+func restart(host string) Fix  { return run("systemctl restart skein").on(host) }
+func setClock(host string) Fix { return run("timedatectl set-ntp true").on(host) }
+
+func readLog(host string) Fix {
+	return run("journalctl -u skein -n 50").on(host).note("It shows the daemon's log.")
+}
+
+func freeDisk(host string) Fix {
+	return run("skein system prune --all").on(host).note(`It asks, then deletes stopped containers and unused images, but no volume. "skein system df" shows what takes the space.`)
+}
+
+func warning(host, text string) Finding {
+	return problem("warning", readLog(host), "%s", strings.TrimPrefix(text, "WARNING: "))
+}
+
+func sessionFix(host, why string) Fix {
+	if containsAny(why, "clocks is wrong", "expired certificate") {
+		return setClock(host).note("If its clock is right, its certificate has expired: it must leave and join again.")
+	}
+	return readLog(host)
+}
+
+func available(n swarm.Node) bool {
+	return n.Status.State == swarm.NodeStateReady && n.Spec.Availability == swarm.NodeAvailabilityActive
+}
+
+func nodeState(n swarm.Node) string {
+	if n.Status.State != swarm.NodeStateReady || available(n) {
+		return string(n.Status.State)
+	}
+	return "set to " + string(n.Spec.Availability)
+}
+
+// unavailable explains a node that takes no tasks.
+func (c *cluster) unavailable(n swarm.Node) Finding {
+	host := hostname(n)
+	if n.Status.State == swarm.NodeStateReady {
+		return advice("node-availability", run("skein node update --availability active {}", c.ref(n)), "node %s is %s and takes no new tasks", host, nodeState(n))
+	}
+	f, r := problem("node-down", restart(host), "node %s is %s (%s)", host, n.Status.State, n.Status.Message), c.report(n.ID)
+	switch {
+	case r.err == nil:
+		f.Cause, f.Fix = f.Cause+": its daemon runs, but has no session with the leader", readLog(host)
+		return f
+	case !errdefs.IsUnavailable(r.err):
+	case strings.Contains(r.err.Error(), "connection refused"):
+		f.Cause += ": the machine answers, but its daemon is stopped, locked or has left the cluster"
+	case strings.Contains(r.err.Error(), "certificate"):
+		f.Cause, f.Fix = f.Cause+": a certificate is refused", sessionFix(host, r.err.Error())
+	default:
+		f.Cause += ": the machine is off or cut off"
+	}
+	f.Fix = f.Fix.note("If it is lost for good, with its volumes: skein node rm --force %s", quote(c.ref(n)))
+	return f.with(r.err.Error())
+}
+
+func (c *cluster) checkNodes() []Finding {
+	found := each(c.nodes, func(n swarm.Node) (found []Finding) {
+		host, r, ready := hostname(n), c.report(n.ID), n.Status.State == swarm.NodeStateReady
+		if !available(n) {
+			found = append(found, c.unavailable(n))
+		}
+		if m := n.ManagerStatus; ready && m != nil && m.Reachability != swarm.ReachabilityReachable {
+			found = append(found, problem("manager", readLog(host), "manager %s at %s is %s", host, m.Addr, m.Reachability))
+		}
+		if ready || r.err == nil {
+			found = append(found, r.check(host)...)
+		}
+		return about("node "+host, found...)
+	})
+	members := where(c.nodes, func(n swarm.Node) bool { return c.report(n.ID).err == nil && c.report(n.ID).Member != nil })
+	return slices.Concat(found, c.checkClocks(members), c.checkGossip(members), c.checkManagerPorts(members), c.checkMTU(members))
+}
+
+// check finds what needs no comparison with other nodes.
+func (r report) check(host string) (found []Finding) {
+	if r.err != nil {
+		return []Finding{unanswered(host, r.err)}
+	}
+	for _, w := range r.Warnings {
+		found = append(found, warning(host, w))
+	}
+	for _, d := range r.Disks {
+		found = append(found, checkDisk(host, d)...)
+	}
+	found = append(found, r.checkKernel(host)...)
+	if m := r.Member; m != nil {
+		if m.SessionError != "" {
+			found = append(found, problem("session", sessionFix(host, m.SessionError), "no session with the leader: %s", m.SessionError))
+		}
+		if m.NotAfter.Sub(r.Ended) < m.NotAfter.Sub(m.NotBefore)/20 {
+			fix := restart(host).note("Once the certificate has expired, the node must leave and join again.")
+			found = append(found, problem("node-certificate", fix, "its certificate was not renewed in time, and is valid until %s", m.NotAfter.Format(time.RFC3339)))
+		}
+	}
+	return found
+}
+
+// unanswered explains why a ready node gave no report.
+func unanswered(host string, err error) Finding {
+	text := err.Error()
+	switch addr := between(text, "no connection to ", ": "); {
+	case errdefs.IsNotFound(err) || errdefs.IsNotImplemented(err) || strings.Contains(text, "is not answered for other nodes"):
+		return advice("unchecked", Fix{}.note("Upgrade it."), "disks, clock and kernel were not checked: the daemon is of an older version")
+	case errdefs.IsPermissionDenied(err):
+		return advice("unchecked", Fix{}, "disks, clock and kernel are only checked for admins")
+	case addr != "" && containsAny(text, "i/o timeout", "deadline exceeded", "no route to host"):
+		port := addr[strings.LastIndexByte(addr, ':')+1:]
+		return problem("firewall", openPort(host, addr, "tcp", port), "TCP port %s of %s cannot be reached, though the node is ready: logs and exec of its tasks fail", port, host).with(text)
+	}
+	return problem("unchecked", sessionFix(host, text), "the node does not answer: %s", text)
+}
+
+func checkDisk(host string, d checkup.Disk) []Finding {
+	f := problem("disk", freeDisk(host), "the disk of %s has %s of %s free", d.Path, output.Bytes(d.Bytes.Free), output.Bytes(d.Bytes.Total))
+	switch {
+	case d.ReadOnly:
+		fix := run(`mount -o remount,rw "$(findmnt -no TARGET -T {})"`, d.Path).on(host).note("Look at dmesg first: after errors the disk needs fsck.")
+		f = problem("disk-read-only", fix, "the disk of %s is read-only", d.Path)
+	case d.Bytes.Total > 0 && d.Bytes.Free < d.Reserve:
+		f.Cause += ": a manager takes no writes below " + output.Bytes(d.Reserve)
+	case d.Bytes.Below(fullPercent):
+	case d.Inodes.Below(fullPercent):
+		f = problem("inodes", f.Fix, "the disk of %s has %d of %d inodes free", d.Path, d.Inodes.Free, d.Inodes.Total)
+	case d.Bytes.Below(lowPercent):
+		f.Severity = Advice
+	default:
+		return nil
+	}
+	return []Finding{f}
+}
+
+func (r report) checkKernel(host string) (found []Finding) {
+	version := make([]int, 2)
+	if _, err := fmt.Sscanf(r.Kernel, "%d.%d", &version[0], &version[1]); err == nil && slices.Compare(version, []int{5, 15}) < 0 {
+		found = append(found, advice("kernel", Fix{}.note("Install a newer kernel, drain the node and reboot it."), "Linux %s is older than 5.15, which Skein needs", r.Kernel))
+	}
+	for _, name := range r.MissingCgroups {
+		fix := Fix{}.note("Boot with cgroup_enable=%s and without cgroup_disable; in a container, have its host delegate the controller.", name)
+		if dir := "/sys/fs/cgroup/" + name; r.CgroupVersion == "1" {
+			fix = run("mkdir -p {} && mount -t cgroup -o {} cgroup {}", dir, name, dir).on(host).note("If it was missing when the daemon started, restart that.")
+		}
+		found = append(found, problem("cgroups", fix, "the %s controller of cgroup v%s is missing: containers cannot get such limits", name, r.CgroupVersion))
+	}
+	if u := r.Memory; u.Below(fullPercent) {
+		fix := run("skein service update --reserve-memory {} {}", need("SIZE"), need("SERVICE")).note(`Tasks that reserve what they use go where there is room. "skein stats" on the node shows who uses it.`)
+		found = append(found, problem("memory", fix, "%s of %s of memory is available", output.Bytes(u.Free), output.Bytes(u.Total)))
+	}
+	if u := r.Conntrack; u.Below(fullPercent) {
+		fix := run("sysctl -w net.netfilter.nf_conntrack_max={}", 2*u.Total).on(host)
+		found = append(found, problem("conntrack", fix, "%d of %d conntrack entries are free: without one, new connections are dropped", u.Free, u.Total))
+	}
+	if u := r.Files; u.Below(fullPercent) {
+		fix := run(`prlimit --nofile={} --pid "$(systemctl show -P MainPID skein)"`, 2*u.Total).on(host).note("LimitNOFILE in its unit makes that last.")
+		found = append(found, problem("open-files", fix, "the daemon has %d of %d file descriptors left", u.Free, u.Total))
+	}
+	return found
+}
+
+// checkClocks compares with the median. The caller's own clock only breaks a tie.
+func (c *cluster) checkClocks(nodes []swarm.Node) (found []Finding) {
+	var lows, highs []time.Duration
+	if len(nodes)%2 == 0 {
+		lows, highs = append(lows, 0), append(highs, 0)
+	}
+	for _, n := range nodes {
+		r := c.report(n.ID)
+		lows, highs = append(lows, r.minAhead), append(highs, r.maxAhead)
+	}
+	slices.Sort(lows)
+	slices.Sort(highs)
+	for _, n := range nodes {
+		r, host := c.report(n.ID), hostname(n)
+		for way, by := range map[string]time.Duration{"ahead of": r.minAhead - highs[len(highs)/2], "behind": lows[len(lows)/2] - r.maxAhead} {
+			if by > maxSkew {
+				f := problem("clock", setClock(host), "its clock is %s %s the other nodes: certificates, schedules and the order of logs depend on it", output.Duration(by), way)
+				found = append(found, about("node "+host, f)...)
+			}
+		}
+	}
+	return found
+}

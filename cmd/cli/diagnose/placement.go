@@ -1,0 +1,164 @@
+package diagnose
+
+import (
+	"fmt"
+	"slices"
+	"sort"
+	"strconv"
+	"strings"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/cmd/cli/output"
+	"skein/scheduler"
+)
+
+// unplaced explains count tasks that wait for a node. The scheduler names first what the most suitable nodes lack.
+func (s *service) unplaced(t swarm.Task, count int) Finding {
+	text, nodes := t.Status.Err, s.eligible()
+	if volume := between(text, "; volume ", " of this task"); volume != "" {
+		home := between(text, " lives on node ", " and would be")
+		others := where(nodes, available)
+		if nodes = where(nodes, func(n swarm.Node) bool { return hostname(n) == home }); len(nodes) == 0 && len(others) > 0 {
+			return problem("volume", run("skein volume mv --from {} {} {}", home, volume, s.ref(others[0])), "volume %s is on node %s, which the constraints exclude", volume, home)
+		}
+	} else if n, bound := s.byID[t.NodeID]; bound {
+		nodes = []swarm.Node{n}
+	}
+	first := strings.TrimSuffix(between(text, "no suitable node (", "; "), ")")
+	_, detail, _ := strings.Cut(first, ": ")
+	usable := where(nodes, available)
+	switch {
+	case strings.Contains(text, " is full"):
+		fix := s.update("--replicas {}", max(0, len(s.slots)-count)).note("Or move the service to a network with a larger subnet.")
+		return problem("network-full", fix, "a network has no address left for %d of %d tasks", count, len(s.slots))
+	case len(usable) == 0, len(usable) < len(nodes) && containsAny(first, "max replicas", "host-mode port"):
+		return s.noNode(nodes)
+	case strings.HasPrefix(first, "insufficient resources"):
+		return s.noRoom(t, usable, detail, count)
+	case strings.HasPrefix(first, "host-mode port"):
+		return problem("host-port", s.republish(detail), "host port %s is taken by another task on every suitable node (%d)", detail, len(usable))
+	case strings.HasPrefix(first, "max replicas"):
+		most := max((len(s.slots)+len(usable)-1)/len(usable), int(orZero(t.Spec.Placement).MaxReplicas)+1)
+		return problem("max-replicas", s.update("--replicas-max-per-node {}", most), "%d replicas do not fit with at most %s on each suitable node (%d)", len(s.slots), detail, len(usable))
+	case strings.Contains(text, "unsupported platform"):
+		var have []string
+		for _, p := range orZero(t.Spec.Placement).Platforms {
+			have = append(have, p.OS+"/"+p.Architecture)
+		}
+		return s.wrongPlatform(usable[0], strings.Join(have, ", "))
+	case strings.Contains(text, "missing plugin"):
+		plugin := between(between(text, "missing plugin", ";"), ": ", ")")
+		return problem("plugin", restart(hostname(usable[0])).note("Install the plugin there first."), "no suitable node has the plugin %s", plugin)
+	case strings.Contains(text, "needs a newer Skein"):
+		return problem("version", Fix{}.note("Upgrade Skein on %s.", hostname(usable[0])), "the service needs a newer version than the suitable nodes (%d) have", len(usable))
+	}
+	return problem("pending", Fix{}, "%d of %d tasks wait for a node", count, len(s.slots))
+}
+
+func (s *service) constraints() []string { return orZero(s.Spec.TaskTemplate.Placement).Constraints }
+
+// unmet returns the constraints that a node fails, as the spec has them.
+func (s *service) unmet(n swarm.Node) []string {
+	d := n.Description
+	node := &scheduler.Node{
+		ID: n.ID, Hostname: d.Hostname, Role: string(n.Spec.Role), Addr: n.Status.Addr, Labels: n.Spec.Labels, EngineLabels: d.Engine.Labels,
+		Platform: scheduler.Platform{OS: d.Platform.OS, Arch: d.Platform.Architecture},
+	}
+	return where(s.constraints(), func(text string) bool {
+		c, err := scheduler.ParseConstraint(text)
+		return err != nil || !c.Matches(node)
+	})
+}
+
+func (s *service) eligible() []swarm.Node {
+	return where(s.nodes, func(n swarm.Node) bool { return len(s.unmet(n)) == 0 })
+}
+
+// noNode explains that one of the eligible nodes takes no tasks, or that there is none.
+func (s *service) noNode(eligible []swarm.Node) Finding {
+	usable := where(s.nodes, available)
+	if len(eligible) == 0 && len(usable) == 0 {
+		eligible = s.nodes
+	}
+	if away := where(eligible, func(n swarm.Node) bool { return !available(n) }); len(away) > 0 {
+		f := s.unavailable(away[0])
+		f.Severity, f.Cause = Problem, "no other node can take the task, and "+f.Cause
+		return f
+	}
+	f := problem("constraint", Fix{}, "0 of %d nodes meet %s", len(s.nodes), strings.Join(s.constraints(), " and "))
+	if len(usable) == 0 {
+		return f
+	}
+	nearest := slices.MinFunc(usable, func(a, b swarm.Node) int { return len(s.unmet(a)) - len(s.unmet(b)) })
+	var unmet, labels []any
+	for _, text := range s.unmet(nearest) {
+		unmet = append(unmet, text)
+		c, _ := scheduler.ParseConstraint(text)
+		if key, ok := strings.CutPrefix(c.Attribute, "node.labels."); ok && nearest.Spec.Labels[key] == "" && !strings.HasPrefix(key, "skein.") {
+			labels = append(labels, key+"="+c.Value)
+		}
+	}
+	f.Fix = s.update(strings.TrimSpace(strings.Repeat("--constraint-rm {} ", len(unmet))), unmet...)
+	if len(labels) == len(unmet) {
+		f.Fix = run("skein node update "+strings.Repeat("--label-add {} ", len(labels))+"{}", append(labels, s.ref(nearest))...).
+			note("Name the node of which that is true. Or: %s", f.Fix.Command)
+	}
+	return f
+}
+
+func cpus(nano int64) string { return strconv.FormatFloat(float64(nano)/1e9, 'f', -1, 64) }
+
+func reserves(t swarm.Task) swarm.Resources { return orZero(orZero(t.Spec.Resources).Reservations) }
+
+// reservations sums CPU and memory by node id.
+func reservations(tasks []swarm.Task) map[string]swarm.Resources {
+	sums := map[string]swarm.Resources{}
+	for _, t := range tasks {
+		if r, sum := reserves(t), sums[t.NodeID]; !ended(t) && t.Status.State != swarm.TaskStatePending {
+			sums[t.NodeID] = swarm.Resources{NanoCPUs: sum.NanoCPUs + r.NanoCPUs, MemoryBytes: sum.MemoryBytes + r.MemoryBytes}
+		}
+	}
+	return sums
+}
+
+// noRoom proposes the largest reservation with which all replicas fit. What is lacking reads "2 CPU", "1 GiB memory" or "1 gpu".
+func (s *service) noRoom(t swarm.Task, nodes []swarm.Node, lacking string, count int) Finding {
+	kind := lacking[strings.LastIndexByte(lacking, ' ')+1:]
+	flag, step, show := "reserve-cpu", int64(1e7), cpus
+	amount, argument := func(r swarm.Resources) int64 { return r.NanoCPUs }, cpus
+	if kind == "memory" {
+		flag, step, show = "reserve-memory", 8<<20, output.Bytes[int64]
+		amount, argument = func(r swarm.Resources) int64 { return r.MemoryBytes }, mebibytes
+	} else if kind != "CPU" {
+		fix := s.update("--generic-resource-rm {}", kind).note("If it needs them, start the daemon of a node that has them with --node-generic-resource.")
+		return problem("generic-resource", fix, "each task reserves %s, which no suitable node (%d) has free", lacking, len(nodes))
+	}
+	all, own := reservations(s.tasks()), reservations(slices.Concat(s.slots...))
+	var details []string
+	var room []int64 // for this service
+	var most int64
+	for _, n := range nodes {
+		total := amount(n.Description.Resources)
+		free := max(0, total-amount(all[n.ID]))
+		most, room = max(most, free), append(room, free+amount(own[n.ID]))
+		details = append(details, fmt.Sprintf("%s: %s of %s not reserved", hostname(n), show(free), show(total)))
+	}
+	wanted := int64(count)
+	if each := amount(reserves(t)); each > 0 {
+		for _, n := range nodes {
+			wanted += amount(own[n.ID]) / each
+		}
+	}
+	steps := sort.Search(int((amount(reserves(t))-1)/step), func(i int) bool {
+		var fit int64
+		for _, r := range room {
+			fit += r / (int64(i+1) * step)
+		}
+		return fit < wanted
+	})
+	fix := s.update("--"+flag+" {}", argument(int64(steps)*step)).note("That is the most that fits. If it needs more, add a node.")
+	return problem(flag, fix, "each task reserves %s, and the most that a suitable node has left is %s", lacking, show(most)).with(details...)
+}
+
+func mebibytes(n int64) string { return fmt.Sprintf("%dM", n>>20) }

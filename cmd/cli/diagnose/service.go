@@ -1,0 +1,230 @@
+package diagnose
+
+import (
+	"cmp"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/cmd/cli/output"
+	"skein/manager/api"
+	"skein/manager/api/cronjob"
+)
+
+const (
+	stackLabel = "com.docker.stack.namespace"
+	// loopWindow: two ends of a slot's tasks within it are a crash loop.
+	loopWindow = 10 * time.Minute
+	// slowStart is when a task without an error is worth a remark.
+	slowStart = 30 * time.Second
+)
+
+// service is one with its tasks.
+type service struct {
+	*cluster
+	swarm.Service
+	slots   [][]swarm.Task // each with its newest task first
+	running []swarm.Task
+}
+
+func (c *cluster) service(svc swarm.Service, tasks []swarm.Task) *service {
+	s := &service{cluster: c, Service: svc, running: where(tasks, runs)}
+	tasks = where(tasks, func(t swarm.Task) bool { return t.DesiredState != swarm.TaskStateRemove })
+	slices.SortFunc(tasks, func(a, b swarm.Task) int {
+		return cmp.Or(a.Slot-b.Slot, strings.Compare(slotOf(a), slotOf(b)), b.CreatedAt.Compare(a.CreatedAt))
+	})
+	for first, i := 0, 1; i <= len(tasks); i++ {
+		if i == len(tasks) || slotOf(tasks[i]) != slotOf(tasks[first]) {
+			s.slots, first = append(s.slots, tasks[first:i]), i
+		}
+	}
+	return s
+}
+
+func slotOf(t swarm.Task) string {
+	if t.Slot == 0 && t.NodeID != "" {
+		return t.NodeID
+	}
+	return fmt.Sprint(t.Slot)
+}
+
+func runs(t swarm.Task) bool {
+	return t.Status.State == swarm.TaskStateRunning && t.DesiredState != swarm.TaskStateShutdown && t.DesiredState != swarm.TaskStateRemove
+}
+
+func failed(t swarm.Task) bool {
+	return t.Status.State == swarm.TaskStateFailed || t.Status.State == swarm.TaskStateRejected
+}
+
+func exited(t swarm.Task) bool {
+	return t.Status.State == swarm.TaskStateComplete || failed(t) && containsAny(t.Status.Err, "non-zero exit", "unhealthy container")
+}
+
+func ended(t swarm.Task) bool {
+	return failed(t) || slices.Contains([]swarm.TaskState{swarm.TaskStateComplete, swarm.TaskStateShutdown, swarm.TaskStateOrphaned}, t.Status.State)
+}
+
+func sameSpec(a, b swarm.Task) bool { return reflect.DeepEqual(a.Spec, b.Spec) }
+
+func (s *service) taskName(t swarm.Task) string { return s.Spec.Name + "." + slotOf(t) }
+
+func (s *service) isJob() bool {
+	return s.Spec.Mode.ReplicatedJob != nil || s.Spec.Mode.GlobalJob != nil
+}
+
+// update is the Fix "skein service update" with flags.
+func (s *service) update(flags string, args ...any) Fix {
+	fix := run("skein service update "+flags+" {}", append(args, s.Spec.Name)...)
+	if stack := s.Spec.Labels[stackLabel]; stack != "" {
+		fix = fix.note("Change the file of stack %s too.", stack)
+	}
+	return fix
+}
+
+func (s *service) state() string {
+	state := fmt.Sprintf("tasks running: %d", len(s.running))
+	if r := s.Spec.Mode.Replicated; r != nil {
+		state = fmt.Sprintf("%d of %d replicas run", len(s.running), orZero(r.Replicas))
+	}
+	if u := s.UpdateStatus; u != nil && u.State != swarm.UpdateStateCompleted {
+		state += "; update: " + strings.ReplaceAll(string(u.State), "_", " ")
+	}
+	return state
+}
+
+func (s *service) check() []Finding {
+	current := where(s.slots, func(slot []swarm.Task) bool { return orZero(slot[0].JobIteration) == orZero(s.JobStatus).JobIteration })
+	var found []Finding
+	if cronjob.Is(&s.Spec) {
+		found, current = s.checkCron()
+	}
+	found = append(found, s.checkSlots(current)...)
+	if s.Spec.Mode.Global != nil && len(s.running) == 0 && len(found) == 0 && !slices.ContainsFunc(s.eligible(), available) {
+		found = append(found, s.noNode(s.eligible()))
+	}
+	switch u := orZero(s.UpdateStatus); {
+	case u.State == swarm.UpdateStatePaused && len(found) == 0:
+		found = append(found, problem("update-paused", s.update("--force").note("Or go back: skein service rollback %s", quote(s.Spec.Name)), "%s", u.Message))
+	case u.State == swarm.UpdateStateRollbackPaused && len(found) == 0:
+		found = append(found, problem("update-paused", s.update("--force"), "%s", u.Message))
+	case u.State == swarm.UpdateStateRollbackCompleted:
+		found = append(found, advice("rolled-back", Fix{}.note("What was changed: skein service history %s", quote(s.Spec.Name)), "the last update was taken back: %s", u.Message))
+	}
+	return about("service "+s.Spec.Name, slices.Concat(found, s.checkListeners(), s.checkRoutes())...)
+}
+
+// witness returns the task that shows what is wrong with a slot, if anything is.
+func (s *service) witness(slot []swarm.Task) (swarm.Task, bool) {
+	t := slot[0]
+	switch {
+	case ended(t):
+		return t, failed(t)
+	case t.Status.State == swarm.TaskStateRunning:
+		if n, ok := s.byID[t.NodeID]; ok && n.Status.State != swarm.NodeStateReady {
+			return t, runs(t)
+		}
+		if len(slot) < 3 || s.isJob() || !exited(slot[1]) || !exited(slot[2]) || !sameSpec(t, slot[2]) {
+			return t, false
+		}
+		period := slot[1].Status.Timestamp.Sub(slot[2].Status.Timestamp)
+		return slot[1], period < loopWindow && s.now.Sub(t.Status.Timestamp) < 2*period
+	case t.Status.Err != "":
+		return t, true
+	case len(slot) > 1 && sameSpec(t, slot[1]) && (failed(slot[1]) || exited(slot[1]) && !s.isJob()):
+		return slot[1], true
+	}
+	return t, t.DesiredState == swarm.TaskStateRunning && s.now.Sub(t.Status.Timestamp) > slowStart
+}
+
+// checkSlots explains each distinct error once.
+func (s *service) checkSlots(slots [][]swarm.Task) (found []Finding) {
+	var samples []swarm.Task
+	alike := map[string][]string{}
+	key := func(t swarm.Task) string { return string(t.Status.State) + strings.ReplaceAll(t.Status.Err, t.ID, "") }
+	for _, slot := range slots {
+		if t, wrong := s.witness(slot); wrong {
+			if alike[key(t)] == nil {
+				samples = append(samples, t)
+			}
+			alike[key(t)] = append(alike[key(t)], strings.TrimSuffix(s.taskName(t)+" on "+s.hostOf(t.NodeID), " on "))
+		}
+	}
+	for _, t := range samples[:min(len(samples), maxDetails)] {
+		names := alike[key(t)]
+		f := s.explain(t, len(names))
+		f = f.with(strings.TrimSuffix(fmt.Sprintf("%s: %s: %s", strings.Join(few(names), ", "), t.Status.State, t.Status.Err), ": "))
+		if u := orZero(s.UpdateStatus); u.State == swarm.UpdateStatePaused && s.PreviousSpec != nil && len(f.Fix.Needs) > 0 {
+			f.Cause += "; the update is paused"
+			f.Fix = run("skein service rollback {}", s.Spec.Name).note("Or go forward: %s", f.Fix.Command)
+		}
+		if i := slices.IndexFunc(found, func(o Finding) bool { return o.Cause == f.Cause }); i >= 0 {
+			found[i] = found[i].with(f.Details[len(f.Details)-1])
+		} else {
+			found = append(found, f)
+		}
+	}
+	return found
+}
+
+// explain finds the cause for a task that stands for count alike.
+func (s *service) explain(t swarm.Task, count int) Finding {
+	switch {
+	case t.Status.State == swarm.TaskStateRunning:
+		return s.unavailable(s.byID[t.NodeID])
+	case exited(t):
+		logs := s.logs(t)
+		f := s.exitFailure(t, strings.ToLower(strings.Join(logs, "\n")))
+		f.Logs = logs
+		return f
+	case t.Status.Err == "":
+		return advice("slow-start", Fix{}.note("A task prepares while its image is pulled, and starts until its health check passes."),
+			"a task has been %s for %s", t.Status.State, output.Duration(s.now.Sub(t.Status.Timestamp)))
+	case t.Status.State == swarm.TaskStatePending || t.Status.State == swarm.TaskStateNew:
+		return s.unplaced(t, count)
+	}
+	return s.startFailure(t)
+}
+
+// checkCron also returns the last attempt of the last run.
+func (s *service) checkCron() (found []Finding, last [][]swarm.Task) {
+	for _, job := range where(s.jobs(), func(j cronjob.Job) bool { return j.ServiceID == s.ID }) {
+		if fix := run("skein unfreeze"); job.Frozen {
+			if s.Spec.Labels[api.LabelFreeze] == "on" {
+				fix = run("skein unfreeze {}", s.Spec.Name)
+			}
+			found = append(found, advice("frozen", fix, "a freeze stops the schedule %q", job.Schedule))
+		}
+		started := where(job.Runs, func(r cronjob.Run) bool { return len(r.Tasks) > 0 })
+		if len(started) == 0 {
+			continue
+		}
+		r := slices.MaxFunc(started, func(a, b cronjob.Run) int { return cmp.Compare(a.Number, b.Number) })
+		if r.State == cronjob.Failed {
+			found = append(found, problem("cron", run("skein cron run {}", s.Spec.Name).note("Remove the cause first."), "run %d failed: %s", r.Number, r.Reason))
+		}
+		for _, t := range where(slices.Concat(s.slots...), func(t swarm.Task) bool { return t.ID == r.Tasks[len(r.Tasks)-1] }) {
+			last = append(last, []swarm.Task{t})
+		}
+	}
+	return found, last
+}
+
+// checkSpec gives advice on a service that may well work.
+func (s *service) checkSpec() (found []Finding) {
+	if limits(s.Spec.TaskTemplate).MemoryBytes == 0 {
+		found = append(found, advice("no-limit", s.update("--limit-memory {}", need("SIZE")), "no memory limit: one task can take all of its node's memory"))
+	}
+	var c container.InspectResponse // the image may have a check
+	if test := orZero(orZero(s.Spec.TaskTemplate.ContainerSpec).Healthcheck).Test; len(test) < 2 && !s.isJob() && len(s.running) > 0 &&
+		s.src.get(s.ctx, extraWait, "/containers/"+orZero(s.running[0].Status.ContainerStatus).ContainerID+"/json", &c) == nil && orZero(c.State).Health == nil {
+		found = append(found, advice("no-health-check", s.update("--health-cmd {}", need("COMMAND")), "no health check: a task that hangs keeps getting requests"))
+	}
+	return about("service "+s.Spec.Name, found...)
+}
+
+func limits(t swarm.TaskSpec) swarm.Limit { return orZero(orZero(t.Resources).Limits) }

@@ -1,0 +1,159 @@
+package diagnose
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/containerd/errdefs"
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/cmd/cli/output"
+	"skein/manager/api"
+	"skein/runtime/errkind"
+)
+
+// Answer explains one object.
+type Answer struct {
+	Kind      string // "service", "task", "node"; "cluster" if that cannot answer
+	Name      string
+	State     string
+	Findings  []Finding      // problems first
+	Decisions []api.Decision `json:",omitempty"` // the last that the cluster took about a service
+}
+
+// Why explains a service, a node or a task, looked for in that order. The name may begin with "service/", "node/" or "task/".
+func Why(ctx context.Context, src Source, name string) (Answer, error) {
+	kind, ref, typed := strings.Cut(name, "/")
+	if !typed {
+		ref = name
+	}
+	if strings.Trim(ref, ".") == "" || strings.Contains(ref, "/") || typed && !slices.Contains([]string{"service", "node", "task"}, kind) {
+		return Answer{}, errkind.Invalid("invalid name %.200q: want NAME, service/NAME, node/NAME or task/NAME", name)
+	}
+	c := newCluster(ctx, src)
+	if err := c.readNodes(); err != nil {
+		if found := c.refused(err); found != nil {
+			return Answer{Kind: "cluster", State: "does not answer", Findings: found}, nil
+		}
+		return Answer{}, err
+	}
+	var refusal error
+	for _, k := range []struct {
+		kind string
+		why  func(string) (Answer, error)
+	}{{"service", c.whyService}, {"node", c.whyNode}, {"task", c.whyTask}} {
+		if typed && k.kind != kind {
+			continue
+		}
+		a, err := k.why(ref)
+		if err == nil {
+			a.Kind, a.Findings = k.kind, problemsFirst(append(a.Findings, c.unread...))
+			return a, ctx.Err()
+		}
+		if !errdefs.IsNotFound(err) {
+			refusal = cmp.Or(refusal, err)
+		}
+	}
+	return Answer{}, cmp.Or(refusal, errkind.NotFound(`no service, node or task is named %.200q: see "skein service ls" and "skein node ls"`, name))
+}
+
+func (c *cluster) readService(ref string) (*service, error) {
+	var s swarm.Service
+	if err := c.get("/services/"+url.PathEscape(ref), &s); err != nil {
+		return nil, err
+	}
+	tasks, err := c.tasksBy("service", s.ID)
+	return c.service(s, tasks), err
+}
+
+func (c *cluster) whyService(ref string) (Answer, error) {
+	s, err := c.readService(ref)
+	if err != nil {
+		return Answer{}, err
+	}
+	a := Answer{Name: s.Spec.Name, State: s.state(), Findings: s.check()}
+	for _, cert := range c.certificates() {
+		if s.serves(cert) {
+			a.Findings = append(a.Findings, checkCertificate(cert)...)
+		}
+	}
+	decisions := where(list[api.Decision](c, "/skein/decisions"), func(d api.Decision) bool { return d.ServiceID == s.ID })
+	slices.SortStableFunc(decisions, func(a, b api.Decision) int { return b.Time.Compare(a.Time) })
+	a.Decisions = decisions[:min(len(decisions), 3)]
+	return a, nil
+}
+
+// whyTask takes an id, SERVICE.SLOT.ID, or SERVICE.SLOT for the newest task of a slot.
+func (c *cluster) whyTask(ref string) (Answer, error) {
+	var asked swarm.Task
+	var ok bool
+	if asked.ServiceID, _, ok = strings.Cut(ref, "."); !ok {
+		if err := c.get("/tasks/"+url.PathEscape(ref), &asked); err != nil {
+			return Answer{}, err
+		}
+	}
+	if asked.ServiceID == "" {
+		return Answer{}, errdefs.ErrNotFound
+	}
+	s, err := c.readService(asked.ServiceID)
+	if err != nil {
+		return Answer{}, err
+	}
+	for _, slot := range s.slots {
+		for i, t := range slot {
+			name := s.taskName(t)
+			if t.ID == asked.ID || ref == name || ref == name+"."+t.ID {
+				return Answer{Name: name + "." + t.ID, State: s.taskState(slot, i), Findings: about("task "+name, s.checkSlots([][]swarm.Task{slot[i:]})...)}, nil
+			}
+		}
+	}
+	return Answer{}, errdefs.ErrNotFound
+}
+
+func (s *service) taskState(slot []swarm.Task, i int) string {
+	t := slot[i]
+	state := string(t.Status.State)
+	if t.NodeID != "" {
+		state += " on " + s.hostOf(t.NodeID)
+	}
+	state += ", " + strings.ToLower(output.Time(t.Status.Timestamp))
+	if i == 0 {
+		return state
+	}
+	state += "; replaced by " + slot[i-1].ID
+	if !sameSpec(t, slot[i-1]) {
+		return state + " when the service was updated"
+	}
+	if n, ok := s.byID[t.NodeID]; ok && !available(n) {
+		state += "; its node is " + nodeState(n)
+	}
+	return state
+}
+
+func (c *cluster) whyNode(ref string) (Answer, error) {
+	var n swarm.Node
+	if err := c.get("/nodes/"+url.PathEscape(ref), &n); err != nil {
+		return Answer{}, err
+	}
+	tasks, err := c.tasksBy("node", n.ID)
+	if err != nil {
+		return Answer{}, err
+	}
+	a := Answer{Name: hostname(n)}
+	taken, has := reservations(tasks)[n.ID], n.Description.Resources
+	running := where(tasks, runs)
+	a.State = fmt.Sprintf("%s, %s; tasks running: %d; reserved: %s of %s CPUs, %s of %s", n.Spec.Role, nodeState(n), len(running),
+		cpus(taken.NanoCPUs), cpus(has.NanoCPUs), output.Bytes(taken.MemoryBytes), output.Bytes(has.MemoryBytes))
+	// Paths and clocks are judged by comparison with the other nodes.
+	a.Findings = where(together(c.checkNodes, c.checkNetworks), func(f Finding) bool { return f.Object == "node "+a.Name || f.Object == "cluster" })
+	if n.Spec.Availability == swarm.NodeAvailabilityDrain && len(running) > 0 {
+		if s, err := c.readService(running[0].ServiceID); err == nil { // whose successor the drain waits for
+			a.Findings = append(a.Findings, s.check()...)
+		}
+	}
+	return a, nil
+}

@@ -1,0 +1,116 @@
+// Package doctor has the commands "skein doctor" and "skein why". Package diagnose has their checks.
+package doctor
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"slices"
+
+	dockercli "github.com/docker/cli/cli"
+	"github.com/spf13/cobra"
+
+	"skein/cmd/cli/daemon"
+	"skein/cmd/cli/diagnose"
+	"skein/cmd/cli/output"
+)
+
+// Command is "skein doctor".
+func Command(d daemon.Client) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "doctor", Short: "Show what is wrong with this node and its cluster", Args: cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
+		Long: "Check this node and, on a manager, all nodes, the paths between them, services and certificates.\n" +
+			"The exit code is 1 when there is a problem, and 0 when there is only advice.",
+	}
+	o := output.ListFlags(cmd)
+	fix := cmd.Flags().Bool("fix", false, "Apply the fixes that neither restart a task nor lose data")
+	offline := cmd.Flags().Bool("offline", false, "Do not ask registries whether images can be pulled")
+	bundle := cmd.Flags().String("bundle", "", "Write a report for support to this new `file`, without secrets, logs or environment values")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		src, err := source(cmd, d)
+		if err := errors.Join(err, findingTable.Print(io.Discard, o, nil)); err != nil { // refuses wrong flags before anything is done
+			return err
+		}
+		e := diagnose.Doctor(cmd.Context(), src, *offline)
+		if err := cmd.Context().Err(); err != nil {
+			return err
+		}
+		if *bundle != "" {
+			if err := writeBundle(*bundle, e.Bundle()); err != nil {
+				return fmt.Errorf("--bundle wants a new file: %w", err)
+			}
+			fmt.Fprintf(cmd.ErrOrStderr(), "Wrote %s. It has names and addresses: read it before you send it.\n", output.Line(*bundle))
+		}
+		found, _ := findingTable.Filter(o, e.Findings)
+		if *fix {
+			post := func(path string) error { return d.Ask(cmd, http.MethodPost, path, nil, nil) }
+			found, err = mend(found, post, func() []diagnose.Finding { return diagnose.Doctor(cmd.Context(), src, *offline).Findings })
+			found, _ = findingTable.Filter(o, found)
+		}
+		if o.IsTable() {
+			err = errors.Join(err, printFindings(cmd.OutOrStdout(), found))
+		} else {
+			err = errors.Join(err, findingTable.Print(cmd.OutOrStdout(), o, found))
+		}
+		return verdict(found, err)
+	}
+	return cmd
+}
+
+func source(cmd *cobra.Command, d daemon.Client) (diagnose.Source, error) {
+	cli, err := d.Docker(cmd)
+	if err != nil {
+		return nil, err
+	}
+	cli.Client() // it connects at first use, which must not be concurrent
+	return func(ctx context.Context, path string) (io.ReadCloser, error) {
+		bounded := *cmd
+		bounded.SetContext(ctx)
+		return d.Request(&bounded, http.MethodGet, path, nil, nil)
+	}, nil
+}
+
+func verdict(found []diagnose.Finding, err error) error {
+	if err == nil && diagnose.HasProblem(found) {
+		return dockercli.StatusError{StatusCode: 1}
+	}
+	return err
+}
+
+// mend applies the safe fixes and looks again. Findings that they removed are returned as done.
+func mend(found []diagnose.Finding, post func(path string) error, again func() []diagnose.Finding) (_ []diagnose.Finding, failed error) {
+	var tried []diagnose.Finding
+	for _, f := range found {
+		if f.Fix.Safe == "" {
+			continue
+		}
+		if err := post(f.Fix.Safe); err != nil {
+			failed = errors.Join(failed, fmt.Errorf("%s: %w", f.Fix.Command, err))
+		} else {
+			tried = append(tried, f)
+		}
+	}
+	if len(tried) > 0 {
+		found = again()
+	}
+	for _, f := range tried {
+		if f.Fix.Done = !slices.ContainsFunc(found, func(o diagnose.Finding) bool { return o.Fix.Safe == f.Fix.Safe }); f.Fix.Done {
+			found = append(found, f)
+		}
+	}
+	return found, failed
+}
+
+func writeBundle(path string, bundle any) error {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return err
+	}
+	enc := json.NewEncoder(f)
+	enc.SetIndent("", "  ")
+	return errors.Join(enc.Encode(bundle), f.Close())
+}

@@ -1,0 +1,71 @@
+package doctor
+
+import (
+	"fmt"
+	"io"
+	"strings"
+
+	"skein/cmd/cli/diagnose"
+	"skein/cmd/cli/output"
+)
+
+// findingTable serves --filter, --quiet and --format. People get printFindings, which cuts nothing.
+var findingTable = output.Table[diagnose.Finding]{
+	Header: []string{"OBJECT", "SEVERITY", "CHECK", "CAUSE"},
+	Row:    func(f diagnose.Finding) []string { return []string{f.Object, f.Severity, f.Check, f.Cause} },
+}
+
+// maxAlike keeps advice that holds for a hundred services from hiding the problems.
+const maxAlike = 3
+
+func printFindings(w io.Writer, found []diagnose.Finding) error {
+	var b strings.Builder
+	lines := func(prefix string, texts ...string) {
+		for _, text := range texts {
+			if text != "" {
+				b.WriteString(output.Line(prefix+text) + "\n")
+			}
+		}
+	}
+	total, seen := map[string]int{}, map[string]int{}
+	for _, f := range found {
+		total[f.Severity+f.Check]++
+	}
+	for _, f := range found {
+		kind := f.Severity + f.Check
+		if seen[kind]++; f.Severity == diagnose.Advice && len(total) > 1 && seen[kind] > maxAlike {
+			if seen[kind] == total[kind] {
+				fmt.Fprintf(&b, "ADVICE %d more: skein doctor --filter severity=advice --filter check=%s\n\n", total[kind]-maxAlike, f.Check)
+			}
+			continue
+		}
+		if f.Fix.Done {
+			f.Severity, f.Fix = "fixed", diagnose.Fix{}
+		}
+		lines(strings.ToUpper(f.Severity)+" "+f.Object+": ", f.Cause)
+		lines("  ", f.Details...)
+		lines("  | ", f.Logs...)
+		lines("  "+howToRun(f.Fix)+": ", f.Fix.Command)
+		lines("  ", f.Fix.Note)
+		b.WriteString("\n")
+	}
+	if !diagnose.HasProblem(found) {
+		b.WriteString("Nothing is wrong.")
+	}
+	_, err := fmt.Fprintln(w, strings.TrimSpace(b.String()))
+	return err
+}
+
+func howToRun(f diagnose.Fix) string {
+	how := "Run"
+	if len(f.Needs) > 0 {
+		how = "Set " + strings.Join(f.Needs, " and ") + ", and run"
+	}
+	if f.Node != "" {
+		how += " on " + f.Node
+	}
+	if f.Safe != "" {
+		how += ` "skein doctor --fix", or`
+	}
+	return how
+}

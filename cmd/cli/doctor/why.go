@@ -1,0 +1,55 @@
+package doctor
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/moby/moby/api/types/swarm"
+	"github.com/spf13/cobra"
+
+	"skein/cmd/cli/daemon"
+	"skein/cmd/cli/diagnose"
+	"skein/cmd/cli/output"
+)
+
+// WhyCommand is "skein why".
+func WhyCommand(d daemon.Client) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "why TASK|SERVICE|NODE", Short: "Show why something does not work, and the command that mends it", Args: cobra.ExactArgs(1),
+		Long: "Show the cause, its numbers and the command that mends it. A task is an id or a name such as web.2.\n" +
+			"Where names collide, write service/NAME or node/NAME. The exit code is 1 when there is a problem.",
+		ValidArgsFunction: func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
+			if len(args) > 0 {
+				return nil, cobra.ShellCompDirectiveNoFileComp
+			}
+			services, _ := d.CompleteSpecs("/services")(cmd, args, typed)
+			nodes, directive := daemon.Complete(d, "/nodes", func(n swarm.Node) string { return n.Description.Hostname })(cmd, args, typed)
+			return append(services, nodes...), directive
+		},
+	}
+	o := output.ListFlags(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		src, err := source(cmd, d)
+		if err != nil {
+			return err
+		}
+		a, err := diagnose.Why(cmd.Context(), src, args[0])
+		if err == nil {
+			a.Findings, err = findingTable.Filter(o, a.Findings)
+		}
+		if err != nil {
+			return err
+		}
+		w := cmd.OutOrStdout()
+		if !o.IsTable() {
+			return verdict(a.Findings, findingTable.Print(w, o, a.Findings))
+		}
+		fmt.Fprintln(w, output.Line(strings.TrimSpace(a.Kind+" "+a.Name)+": "+a.State))
+		for _, d := range a.Decisions {
+			fmt.Fprintf(w, "  %s: %s\n", output.Time(d.Time), output.Line(d.Reason))
+		}
+		fmt.Fprintln(w)
+		return verdict(a.Findings, printFindings(w, a.Findings))
+	}
+	return cmd
+}
