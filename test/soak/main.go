@@ -12,6 +12,7 @@ import (
 	"skein/test/soak/acme"
 	"skein/test/soak/chaos"
 	"skein/test/soak/endure"
+	"skein/test/soak/faults"
 	"skein/test/soak/flow"
 	"skein/test/soak/linear"
 	"skein/test/soak/matrix"
@@ -29,6 +30,7 @@ var programs = []struct {
 	{"acme", acme.Run, "certificates take one order each while leaders are killed in the challenge"},
 	{"chaos", chaos.Run, "random faults while clients count failed requests; also measure, damage, quorum, restore"},
 	{"endure", endure.Run, "one node under hundreds of kills, without memory, with a thousand containers"},
+	{"faults", faults.Run, "why and doctor name 40 planted faults, and their commands mend them"},
 	{"flow", flow.Run, "every change of a service under clients: no request may fail"},
 	{"linear", linear.Run, "the API is linearizable while managers fail"},
 	{"matrix", matrix.Run, "published ports keep the client's address on every path"},
