@@ -23,6 +23,7 @@ func TestRecognizesStackDeploy(t *testing.T) {
 		"stack deploy":         {"GET /networks" + ofShop, "+POST /networks/create", "GET /secrets", "GET /services" + ofShop, "+GET /distribution/a/json", "+POST /services/a/update", "GET /services/a"},
 		"stack deploy --prune": {"GET /services" + ofShop, "+DELETE /services/a"},
 		"stack rm":             {"GET /services" + ofShop, "GET /networks" + ofShop, "GET /secrets" + ofShop, "GET /configs" + ofShop, "DELETE /services/a", "DELETE /networks/a"},
+		"one after another":    {"GET /services" + ofShop, "HEAD /_ping", "POST /services/a/update"},
 		"service scale":        {"GET /services/a", "POST /services/a/update"},
 		"two, through a proxy": {"GET /services" + ofShop, "POST /services/a/update?registryAuthFrom=spec"},
 	} {

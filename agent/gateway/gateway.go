@@ -89,7 +89,7 @@ type Gateway struct {
 
 // New returns a Gateway. It starts nothing.
 func New(cfg Config) *Gateway {
-	return &Gateway{cfg: cfg, stackDeploys: stackDeploys{byConn: map[net.Conn]stackDeploy{}}}
+	return &Gateway{cfg: cfg, stackDeploys: stackDeploys{byClient: map[any]stackDeploy{}}}
 }
 
 // call is one request on its way through the gateway.

@@ -74,19 +74,27 @@ func (c *call) aboutCluster() bool {
 }
 
 // peerUID is the account at the other end of a unix socket, "" if that is not known.
-func peerUID(conn net.Conn) (uid string) {
+func peerUID(conn net.Conn) string {
+	if cred := peerCredentials(conn); cred != nil {
+		return strconv.FormatUint(uint64(cred.Uid), 10)
+	}
+	return ""
+}
+
+// peerCredentials returns nil for what is no unix socket.
+func peerCredentials(conn net.Conn) (cred *unix.Ucred) {
 	uc, ok := conn.(*net.UnixConn)
 	if !ok {
-		return ""
+		return nil
 	}
 	raw, err := uc.SyscallConn()
 	if err != nil {
-		return ""
+		return nil
 	}
 	_ = raw.Control(func(fd uintptr) {
-		if cred, err := unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED); err == nil {
-			uid = strconv.FormatUint(uint64(cred.Uid), 10)
+		if found, err := unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED); err == nil {
+			cred = found
 		}
 	})
-	return uid
+	return cred
 }

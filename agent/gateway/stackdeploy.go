@@ -5,10 +5,12 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"fmt"
 	"io"
 	"maps"
 	"net"
 	"net/http"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -22,17 +24,17 @@ import (
 )
 
 const (
-	// A connection that has listed a stack is forgotten after so long without a request, or when there are so many.
+	// A client that has listed a stack is forgotten after so long without a request, or when there are so many.
 	stackDeployIdle = 2 * time.Minute
 	maxStackDeploys = 1000
-	noticeTimeout   = 10 * time.Second
+	noticeTimeout   = 30 * time.Second
 )
 
 // stackDeploys recognizes docker stack deploy, which has no route of its own. It lists the networks or services of its stack and then writes
-// objects, on one connection. No other command of Docker's does that but stack rm, which also lists its secrets and configs.
+// objects. No other command of Docker's does that but stack rm, which also lists its secrets and configs.
 type stackDeploys struct {
-	mu     sync.Mutex
-	byConn map[net.Conn]stackDeploy
+	mu       sync.Mutex
+	byClient map[any]stackDeploy
 }
 
 type stackDeploy struct {
@@ -43,18 +45,21 @@ type stackDeploy struct {
 
 // see returns the command that a request is part of, if the leader is to know of the request.
 func (s *stackDeploys) see(c *call) (stackDeploy, bool) {
-	kinds := []string{"services", "networks", "secrets", "configs", "distribution"}
+	kinds := []string{"services", "networks", "secrets", "configs", "distribution", "_ping"}
 	if !slices.Contains(kinds, c.route.Kind) || !strings.HasPrefix(c.r.UserAgent(), "Docker-Client/") {
 		return stackDeploy{}, false
 	}
-	conn, listed := dockerapi.Conn(c.r), c.listedStack()
+	client, listed := clientOf(dockerapi.Conn(c.r)), c.listedStack()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	d := s.byConn[conn]
-	delete(s.byConn, conn)
+	d := s.byClient[client]
+	delete(s.byClient, client)
+	if c.route.Kind == "_ping" && c.r.Method == http.MethodHead { // a new command
+		return d, false
+	}
 	if time.Since(d.seen) > stackDeployIdle || listed != "" && listed != d.stack {
-		maps.DeleteFunc(s.byConn, func(_ net.Conn, d stackDeploy) bool {
-			return time.Since(d.seen) > stackDeployIdle || len(s.byConn) >= maxStackDeploys && !d.wrote
+		maps.DeleteFunc(s.byClient, func(_ any, d stackDeploy) bool {
+			return time.Since(d.seen) > stackDeployIdle || len(s.byClient) >= maxStackDeploys && !d.wrote
 		})
 		d = stackDeploy{stack: listed, key: api.NewID()}
 	}
@@ -64,8 +69,19 @@ func (s *stackDeploys) see(c *call) (stackDeploy, bool) {
 	}
 	writes := c.r.Method == http.MethodPost || c.route.Pattern(c.r.Method) == "DELETE /services/{id}"
 	d.seen, d.wrote = time.Now(), d.wrote || writes
-	s.byConn[conn] = d
+	s.byClient[client] = d
 	return d, writes || d.wrote && c.route.Kind == "distribution" // a registry may be slow
+}
+
+// clientOf returns what is equal for the requests of one command: its process, because a busy client may open another connection, or the
+// connection where the process is not known or may be a proxy for many.
+func clientOf(conn net.Conn) any {
+	if cred := peerCredentials(conn); cred != nil {
+		if name, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", cred.Pid)); string(name) == "docker\n" {
+			return cred.Pid
+		}
+	}
+	return conn
 }
 
 // listedStack returns the stack by whose label a request filters.
@@ -92,12 +108,12 @@ func (c *call) serveAPI() error {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(c.r.Context()), noticeTimeout)
 		defer cancel()
 		n.Key, n.Confined = d.key, c.user != nil && !c.user.IsAdmin()
-		body, _ := json.Marshal(n) // texts and flags
-		_, err := m.Features.Write(ctx, &api.FeatureRequest{Route: project.RouteNotice, Ref: d.stack, Body: body})
+		body, _ := json.Marshal(n)                                                                                // texts and flags
+		_, err := m.Features.Read(ctx, &api.FeatureRequest{Route: project.RouteNotice, Ref: d.stack, Body: body}) // safe to repeat at the next leader
 		return err
 	}
-	// After any other error, such as that of an older leader, the command works without a verdict.
-	if err = notify(c.announcement()); errdefs.IsConflict(err) {
+	// Only where the cluster cannot keep a deploy (an older leader, a stack beyond the limits) does the command go on without a verdict.
+	if err = notify(c.announcement()); err != nil && !errdefs.IsNotImplemented(err) && !errdefs.IsFailedPrecondition(err) && !errdefs.IsInvalidArgument(err) {
 		return err
 	}
 	w := &statusWriter{ResponseWriter: c.w}
