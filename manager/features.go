@@ -3,6 +3,7 @@ package manager
 import (
 	"maps"
 
+	"skein/manager/alerts"
 	"skein/manager/api"
 	"skein/manager/autoscale"
 	"skein/manager/canary"
@@ -13,6 +14,7 @@ import (
 	"skein/manager/decision"
 	"skein/manager/deploy"
 	"skein/manager/feature"
+	"skein/manager/metrics"
 	"skein/manager/routes"
 	"skein/manager/secrets"
 	"skein/manager/webhook"
@@ -22,8 +24,11 @@ import (
 func addFeatures(m *Manager, controlConfig control.Config) {
 	env := feature.Env{Store: m.store, Control: m.Control(), Linearize: group{m}.Linearize, DialNode: m.cfg.DialNode, Log: m.cfg.Logger}
 	proxies := routes.New(env)
+	history := metrics.NewHistory(env, proxies.Traffic)
 	m.features = []feature.Feature{
 		proxies.Feature(),
+		history.Feature(),
+		alerts.New(env, alerts.Sources{Quorum: group{m}.quorum, Disk: history.Disk}),
 		certificates.New(env, m.cfg.ACME, proxies.Delivered),
 		changes.New(env),
 		cron.New(env),

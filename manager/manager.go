@@ -22,6 +22,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 	"google.golang.org/grpc"
 
+	"skein/manager/alerts"
 	"skein/manager/api"
 	"skein/manager/api/load"
 	"skein/manager/authz"
@@ -213,6 +214,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	wg.Go(func() { m.proclaim(ctx) })
 	if m.cfg.Events != nil {
 		wg.Go(func() { decision.Publish(ctx, m.store, m.cfg.Events) })
+		wg.Go(func() { alerts.Publish(ctx, m.store, m.cfg.Events) })
 	}
 	m.lead(ctx, node)
 	return nil

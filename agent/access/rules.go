@@ -52,6 +52,9 @@ var rules = map[string]rule{
 	"POST /skein/decisions/{id}/freeze":   {allow: deploys("service")},
 	"POST /skein/decisions/{id}/unfreeze": {allow: deploys("service")},
 
+	"GET /skein/alerts": {anyUser, showByStack},
+	"GET /skein/series": {anyUser, showByStack},
+
 	"GET /skein/certificates": {anyUser, showByStack},
 
 	"GET /skein/stacks/{id}":           {allow: onStack(api.UserRead)},

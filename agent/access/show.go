@@ -67,7 +67,7 @@ func showEvent(q *request, o Object) bool {
 	switch text(o, "Type") {
 	case "node":
 		return true
-	case "decision":
+	case "decision", "alert":
 		return q.user.MayRead(text(o, "Actor", "Attributes", api.StackLabel))
 	case "user":
 		return id == q.user.Name

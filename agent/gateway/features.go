@@ -18,6 +18,7 @@ const maxFeatureBody = 3 << 20
 // featureKinds are the kinds of routes that the leader answers: see manager/feature.
 var featureKinds = []string{
 	"skein/changes", "skein/drains",
+	"skein/alerts", "skein/receivers", "skein/series",
 	"skein/acme", "skein/canaries", "skein/certificates", "skein/configs", "skein/cron", "skein/decisions", "skein/deploys", "skein/load", "skein/routes", "skein/secrets", "skein/stacks",
 	"skein/updates",
 }

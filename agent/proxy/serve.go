@@ -39,6 +39,7 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	x := &exchange{response: response{ResponseWriter: w}, proxy: p, in: r, host: host, to: to, client: clientOf(r, to.TrustedProxies)}
+	defer to.totals.count(&x.response, time.Now())
 	if to.Log {
 		defer x.log(time.Now())
 	}

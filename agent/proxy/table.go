@@ -37,7 +37,8 @@ type service struct {
 type target struct {
 	route.Route
 	service      *service
-	rest, canary pool // canary: those that the service's split names
+	totals       *totals // passed on from table to table
+	rest, canary pool    // canary: those that the service's split names
 	sticky       map[string]*backend
 }
 
@@ -85,7 +86,7 @@ func (t *table) addService(rec *api.ServiceEndpoint, old *service) error {
 		return err
 	}
 	for _, r := range s.Routes {
-		to := &target{Route: r, service: s, sticky: map[string]*backend{}}
+		to := &target{Route: r, service: s, totals: old.totalsOf(r), sticky: map[string]*backend{}}
 		s.targets, t.hosts[r.Host] = append(s.targets, to), append(t.hosts[r.Host], to)
 	}
 	t.services[rec.ServiceId] = s

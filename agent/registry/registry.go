@@ -51,6 +51,7 @@ type Server struct {
 	http  *http.Server
 	own   *pipes
 	local *http.Transport
+	guest Guest // may be nil
 
 	loopback []net.Listener
 	cluster  atomic.Pointer[cluster] // nil: the node is in none
@@ -66,7 +67,7 @@ func Listen(cfg Config) *Server {
 	s := &Server{cfg: cfg, own: newPipes(), problems: map[string]error{}}
 	s.local = &http.Transport{DialContext: s.own.dial, DisableCompression: true, IdleConnTimeout: idleTimeout, MaxIdleConnsPerHost: 4}
 	s.http = &http.Server{
-		Handler: http.HandlerFunc(s.serve), ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout, MaxHeaderBytes: maxHeader,
+		Handler: http.HandlerFunc(s.dispatch), ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout, MaxHeaderBytes: maxHeader,
 		ErrorLog: log.New(io.Discard, "", 0), // it is about clients that went away
 		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
 			if _, ok := c.(*pipe); ok {
@@ -82,6 +83,23 @@ func Listen(cfg Config) *Server {
 	s.loopback, err = listenLoopback(cfg.Port)
 	s.note("localhost", err)
 	return s
+}
+
+// Guest answers paths beside the registry's, and checks its clients itself.
+type Guest interface {
+	http.Handler
+	Has(path string) bool
+}
+
+// Share lets g use the registry's port, so that the node needs no further one. Call it before Run.
+func (s *Server) Share(g Guest) { s.guest = g }
+
+func (s *Server) dispatch(w http.ResponseWriter, r *http.Request) {
+	if s.guest != nil && s.guest.Has(r.URL.Path) {
+		s.guest.ServeHTTP(w, r)
+	} else {
+		s.serve(w, r)
+	}
 }
 
 // note remembers why the port of an address is not open; nil: it is.

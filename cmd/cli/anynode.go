@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"skein/cmd/cli/monitoring"
 	"skein/cmd/cli/output"
 	"skein/manager/api"
 )
@@ -29,6 +30,7 @@ func (a *app) addClusterVerbs(root *cobra.Command) {
 	a.addAllNodes(child(root, "ps"))
 	a.addAllNodes(child(containers, "ls"))
 	a.addClusterTop(child(root, "top"))
+	monitoring.ExtendTop(child(root, "top"), a.daemon())
 }
 
 // taskContainers lists the containers of a service, or with "" of the cluster.

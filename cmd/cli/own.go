@@ -9,6 +9,7 @@ import (
 	"skein/cmd/cli/cron"
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/doctor"
+	"skein/cmd/cli/monitoring"
 	"skein/cmd/cli/routes"
 	"skein/cmd/cli/scaling"
 	"skein/cmd/cli/ui"
@@ -18,6 +19,7 @@ import (
 // ownCommands are the verbs of Skein that talk to a daemon: a file or a package per noun.
 func (a *app) ownCommands() []*cobra.Command {
 	return append(cluster.Commands(a.daemon()),
+		monitoring.AlertCommand(a.daemon()),
 		certificates.Command(a.daemon()),
 		cron.Command(a.daemon()),
 		doctor.Command(a.daemon()),

@@ -46,6 +46,7 @@ type Config struct {
 	Labels        []string
 	Generic       []string
 	LogLevel      string
+	Monitoring    Monitoring
 	LogDriver     string
 	LogOptions    []string
 	CDIDirs       []string
@@ -70,6 +71,7 @@ const (
 
 func (c *Config) flags(f *pflag.FlagSet) {
 	host, _ := os.Hostname()
+	c.Monitoring.flags(f)
 	f.StringVar(&c.StateDir, "state-dir", "/var/lib/skein", "directory of persistent data: cluster state, certificates, images, containers")
 	f.StringVar(&c.RunDir, "run-dir", "/run/skein", "directory of sockets and namespaces; emptied by a reboot")
 	f.StringVar(&c.Socket, "socket", "", "unix socket of the Docker Engine API (default RUN-DIR/skein.sock)")
@@ -218,7 +220,7 @@ func (c *Config) validate() error {
 	if ap, err := netip.ParseAddrPort(c.ListenAddr); err != nil || ap.Port() == 0 {
 		return fmt.Errorf("--listen-addr %q: want ADDRESS:PORT", c.ListenAddr)
 	}
-	if err := c.validateAccess(); err != nil {
+	if err := errors.Join(c.validateAccess(), c.Monitoring.validate()); err != nil {
 		return err
 	}
 	if c.Hostname == "" || len(c.Hostname) > 63 || strings.ContainsFunc(c.Hostname, func(r rune) bool { return r <= ' ' || r > '~' }) {
@@ -283,7 +285,11 @@ func (c *Config) logs() logopts.Defaults {
 func (c *Config) logger() *slog.Logger {
 	var level slog.Level
 	_ = level.UnmarshalText([]byte(c.LogLevel)) // validated
-	return slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level}))
+	options := &slog.HandlerOptions{Level: level}
+	if c.Monitoring.LogFormat == "json" {
+		return slog.New(slog.NewJSONHandler(os.Stderr, options))
+	}
+	return slog.New(slog.NewTextHandler(os.Stderr, options))
 }
 
 // Command is `skein daemon`.

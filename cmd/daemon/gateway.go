@@ -39,14 +39,20 @@ func newGateway(m *membership, handler http.Handler, images imageshare.Verifying
 }
 
 // apiServer serves the API to clients.
-type apiServer struct{ member *membership }
+type apiServer struct {
+	member  *membership
+	monitor *monitor
+}
 
 // serve serves the socket, and --api-addr if there is one.
 func (s apiServer) serve(ctx context.Context, socket net.Listener) error {
 	m := s.member
 	log := m.log.With("component", "api")
 	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return dockerapi.Serve(ctx, socket, m.gateway.Socket(), log) })
+	g.Go(func() error {
+		return dockerapi.Serve(ctx, socket, s.monitor.OnSocket(s.monitor.observe(m.gateway.Socket())), log)
+	})
+	g.Go(func() error { s.monitor.run(ctx); return nil })
 	if m.cfg.APIAddr != "" {
 		g.Go(func() error {
 			l, err := net.Listen("tcp", m.cfg.APIAddr)
@@ -54,7 +60,7 @@ func (s apiServer) serve(ctx context.Context, socket net.Listener) error {
 				return fmt.Errorf("--api-addr: %w", err)
 			}
 			l, handler := m.gateway.Remote(l, s.certificate)
-			return dockerapi.Serve(ctx, l, handler, log)
+			return dockerapi.Serve(ctx, l, s.monitor.observe(handler), log)
 		})
 	}
 	return g.Wait()

@@ -140,7 +140,7 @@ func (n *clusterNode) build(m *membership) error {
 	srv.Called = func(r *api.ManagersCall) error { return n.agent.FollowManagers(r) }
 	srv.Volumes = m.eng.Volumes
 	api.RegisterAgentServer(n.server, imagePuller{srv, m.store})
-	usagepb.RegisterUsageServer(n.server, taskusage.New(m.eng))
+	usagepb.RegisterUsageServer(n.server, taskusage.New(m.eng, m.cfg.StateDir))
 	n.guard = unreachable.New(unreachable.Config{
 		Network: m.proxy, Led: func() bool { return n.agent.Status().Connected }, Silent: func(ctx context.Context, nodes []uint32) (out []uint32, err error) {
 			blocked, err := overlay.BlockedPaths(ctx, m.network, nodes...)

@@ -23,6 +23,7 @@ import (
 	nodeimages "skein/agent/images"
 	"skein/agent/imageshare"
 	"skein/agent/proxy"
+	"skein/agent/tracing"
 	"skein/agent/workerpull"
 	"skein/manager/api"
 	"skein/overlay"
@@ -37,6 +38,8 @@ import (
 func Run(ctx context.Context, cfg Config, version string) error {
 	log := cfg.logger()
 	quietLibraries(log)
+	slog.SetDefault(log)
+	defer tracing.Start(ctx, cfg.Hostname, version, log)()
 	if err := makeDirs(cfg); err != nil {
 		return err
 	}
@@ -100,6 +103,8 @@ func Run(ctx context.Context, cfg Config, version string) error {
 	member := newMembership(cfg, eng, sup, network, log)
 	member.proxy = proxy.New(proxy.Config{Network: eng.Networks, Store: sup, HostInfo: member.hostInfo, Logger: log.With("component", "proxy")})
 	own.join(member)
+	monitor := newMonitor(member)
+	own.server.Share(monitor)
 	eng.Attachments.SetCluster(member)
 	auth := &taskAuth{member}
 	member.tasks = tasks.New(tasks.Config{Engine: eng.API(), Hostname: cfg.Hostname, Images: images, Network: network, Secrets: secrets, Auth: auth.forTask, Logger: log.With("component", "engine")})
@@ -116,14 +121,14 @@ func Run(ctx context.Context, cfg Config, version string) error {
 		Registries:   registries{images, eng.Bus.ClusterEvent},
 		Builder:      builder,
 		NodeRegistry: own, VolumeBackups: eng.Volumes, VolumeMover: member,
-		Warnings: func() []string { return damagedStores(imagesDir) },
+		Warnings: func() []string { return append(damagedStores(imagesDir), monitor.warnings()...) },
 		Swarm:    share.Verifying(member, origin{asked, images}), ClusterImages: clusterlogin.Fleet{ClusterImages: share.Fleet(asked, member), Credential: auth.get},
 	})
 	member.gateway = newGateway(member, handler, share.Verifying(member, origin{asked, images}))
 	if err := offerDockerSocket(cfg); err != nil {
 		log.Warn("cannot offer the socket under Docker's path", "err", err)
 	}
-	return serve(ctx, cfg, log, sup, network, eng, member, cleaned(cfg, imageWork, own, log, apiServer{member}.serve))
+	return serve(ctx, cfg, log, sup, network, eng, member, cleaned(cfg, imageWork, own, log, apiServer{member, monitor}.serve))
 }
 
 // serve runs all parts. The data plane starts first; the API opens once engine and membership are as they were before the restart.

@@ -20,6 +20,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"skein/manager/api"
+	"skein/manager/api/metric"
 	"skein/manager/store"
 )
 
@@ -120,6 +121,7 @@ type Node struct {
 	queue     *queue
 	growth    *growth
 	leaders   *leadership
+	writes    metric.Histogram
 	stalls    stalls
 	pulseNow  chan struct{} // ends the rest of pulseLoop
 	handed    time.Time     // when the leadership was last handed over for want of room; proposeLoop's alone, as is handing

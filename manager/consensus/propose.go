@@ -97,6 +97,7 @@ func (n *Node) Propose(ctx context.Context, txns []*api.Txn) (uint64, []error, e
 	if !n.IsLeader() {
 		return 0, nil, n.notLeader(doing)
 	}
+	defer n.writes.ObserveSince(time.Now())
 	r := &request{ctx: ctx, left: len(txns), results: make([]error, len(txns)), done: make(chan struct{})}
 	items := make([]item, len(txns))
 	total := 0

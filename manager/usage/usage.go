@@ -26,6 +26,7 @@ const (
 	// No machine has more. They keep sums of what nodes claim from overflowing.
 	maxCPUs        = 1 << 14
 	maxMemoryBytes = 1 << 48
+	maxDiskBytes   = 1 << 49
 )
 
 // ErrOldNode says that a node can neither measure tasks nor change their limits.

@@ -1,5 +1,5 @@
-// Package webhook posts JSON to URLs of users. A message is stored in the transaction that it reports, so it survives the leader, and is
-// delivered at least once unless its receiver stays away. One URL gets its messages in order.
+// Package webhook posts JSON to URLs of users, or sends mail. A message is stored in the transaction that it reports, so it survives the
+// leader, and is delivered at least once unless its receiver stays away. One URL gets its messages in order.
 package webhook
 
 import (
@@ -38,6 +38,7 @@ const (
 type Message struct {
 	URL  string
 	Body json.RawMessage
+	Mail *Mail `json:",omitempty"` // sent in place of Body
 	Time time.Time
 	// Object and Stack say what it is about, for the decision that reports a lost message.
 	Object, Stack string
@@ -51,6 +52,12 @@ func Enqueue(m Message) *api.Change {
 // New returns the feature that delivers messages.
 func New(env feature.Env) feature.Feature {
 	return feature.Feature{Name: "webhooks", Lead: sender{env.Store, outbound.Client(env.Store)}.lead}
+}
+
+// Try makes one attempt at a message that is not stored.
+func Try(ctx context.Context, s *store.Store, m Message) error {
+	_, err := sender{s, outbound.Client(s)}.post(ctx, fmt.Sprint(m.Time.UnixNano()), m)
+	return err
 }
 
 type sender struct {
@@ -97,6 +104,9 @@ func (s sender) deliver(ctx context.Context, name string) error {
 
 // post makes one attempt. Its error names only the host: the rest of a URL is often a token.
 func (s sender) post(ctx context.Context, id string, m Message) (again bool, _ error) {
+	if m.Mail != nil {
+		return s.mail(ctx, id, m)
+	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, m.URL, bytes.NewReader(m.Body))
 	if err != nil {
 		return false, errors.New("invalid URL")

@@ -3,6 +3,7 @@ package eventbus
 
 import (
 	"context"
+	"maps"
 	"sync"
 	"time"
 
@@ -20,11 +21,22 @@ const (
 type Bus struct {
 	mu      sync.Mutex
 	history []events.Message
+	counts  map[events.Action]uint64 // of containers; the keys are fixed
 	subs    map[chan events.Message]struct{}
 }
 
 // New returns an empty bus.
-func New() *Bus { return &Bus{subs: map[chan events.Message]struct{}{}} }
+func New() *Bus {
+	counts := map[events.Action]uint64{events.ActionStart: 0, events.ActionDie: 0, events.ActionOOM: 0}
+	return &Bus{subs: map[chan events.Message]struct{}{}, counts: counts}
+}
+
+// ContainerCounts returns how many containers started, died and ran out of memory.
+func (b *Bus) ContainerCounts() map[events.Action]uint64 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return maps.Clone(b.counts)
+}
 
 func (b *Bus) publish(m events.Message) {
 	now := time.Now()
@@ -42,6 +54,9 @@ func (b *Bus) add(m events.Message) {
 		b.history = append(b.history[:0], b.history[1:]...)
 	}
 	b.history = append(b.history, m)
+	if _, ok := b.counts[m.Action]; ok && m.Type == events.ContainerEventType {
+		b.counts[m.Action]++
+	}
 	for ch := range b.subs {
 		select {
 		case ch <- m:

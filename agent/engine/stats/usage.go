@@ -5,7 +5,10 @@ import "skein/agent/engine/kernel"
 // Usage returns the CPU time of the container of a process, and its memory without cached files, which grow to whatever the limit is.
 // Both are 0 when the process is gone.
 func Usage(pid int) (cpuNanos, memoryBytes int64) {
-	g := groups(kernel.Groups(pid))
+	return groups(kernel.Groups(pid)).usage()
+}
+
+func (g groups) usage() (cpuNanos, memoryBytes int64) {
 	cpu := g.number("cpuacct", "cpuacct.usage", "")
 	if g["cpuacct"] == "" {
 		cpu = g.table("cpu", "", "cpu.stat")["usage_usec"] * 1000

@@ -10,6 +10,7 @@ import (
 	"github.com/docker/go-units"
 	"github.com/moby/moby/api/types/container"
 
+	"skein/agent/engine/kernel"
 	"skein/agent/engine/record"
 	"skein/agent/engine/spec"
 	"skein/agent/engine/stats"
@@ -26,16 +27,20 @@ type Engine interface {
 // Server is the node's usagepb.UsageServer.
 type Server struct {
 	usagepb.UnimplementedUsageServer
-	engine Engine
-	start  time.Time
+	engine   Engine
+	stateDir string
+	start    time.Time
 }
 
-// New returns a server for the tasks of an engine.
-func New(e Engine) *Server { return &Server{engine: e, start: time.Now()} }
+// New returns a server for the tasks of an engine, and the disk of a directory.
+func New(e Engine, stateDir string) *Server {
+	return &Server{engine: e, stateDir: stateDir, start: time.Now()}
+}
 
 // Sample measures the tasks that run. Those that wait for their start get their limits too.
 func (s *Server) Sample(ctx context.Context, req *usagepb.SampleRequest) (*usagepb.SampleReply, error) {
 	reply := &usagepb.SampleReply{}
+	reply.DiskBytes, reply.TotalDiskBytes = kernel.Disk(s.stateDir)
 	for _, t := range req.Tasks {
 		if ctx.Err() != nil {
 			return nil, ctx.Err()

@@ -1,7 +1,13 @@
 // Package alert has what the routes /skein/alerts and /skein/receivers take and give. Alerts and receivers are stored in this form too.
 package alert
 
-import "time"
+import (
+	"cmp"
+	"errors"
+	"strconv"
+	"strings"
+	"time"
+)
 
 // The kinds of alerts.
 const (
@@ -39,4 +45,33 @@ type Alert struct {
 	Message    string // the cause and figures when it fired
 	FiredAt    time.Time
 	ResolvedAt time.Time `json:",omitzero"`
+}
+
+// LabelDisk of the cluster is the percentage of a node's disk from which it has an alert.
+const LabelDisk = "skein.alerts.disk"
+
+// DiskPercent reads the value of LabelDisk; nothing is the default.
+func DiskPercent(value string) (int, error) {
+	n, err := strconv.Atoi(strings.TrimSuffix(cmp.Or(value, "90"), "%"))
+	if err != nil || n < 5 || n > 100 {
+		return 0, errors.New("want a percentage from 5 to 100")
+	}
+	return n, nil
+}
+
+// Receiver is a webhook or a mail server that gets alerts.
+type Receiver struct {
+	Name string
+	// URL is http(s)://HOST/PATH or smtp(s)://[USER:PASSWORD@]HOST[:PORT]. Answers have only its scheme and host.
+	URL   string
+	From  string   `json:",omitempty"` // of mail
+	To    []string `json:",omitempty"`
+	Kinds []string `json:",omitempty"` // empty: all
+}
+
+// Notification is the body of a webhook.
+type Notification struct {
+	Text    string `json:"text"` // a line for each alert, under the key that chat services show
+	Cluster string // its id
+	Alerts  []Alert
 }

@@ -1,7 +1,7 @@
 // Package series has the answer of GET /skein/series: what the cluster, its nodes and its services used lately.
 //
 // The query has kind (default: cluster); optionally ref, the name or id of one node or service (for tasks: of their service); and since, a
-// duration such as 15m. Without since each series has its newest point only, as tasks always do.
+// duration such as 15m. Without since each series has its newest point only, as tasks always do. The busiest series come first.
 package series
 
 import "time"
@@ -19,7 +19,7 @@ type Series struct {
 	Kind, ID, Name string
 	Stack          string  `json:",omitempty"`
 	Node           string  `json:",omitempty"` // the name of a task's node
-	Problem        string  `json:",omitempty"` // why a node has no current figures
+	Problem        string  `json:",omitempty"` // why the newest figures are incomplete
 	Points         []Point // the oldest first, at uneven intervals
 }
 

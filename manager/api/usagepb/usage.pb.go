@@ -189,10 +189,12 @@ func (x *Limits) GetFixedSwap() bool {
 }
 
 type SampleReply struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Tasks         []*TaskSample          `protobuf:"bytes,1,rep,name=tasks,proto3" json:"tasks,omitempty"` // of those that run
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Tasks          []*TaskSample          `protobuf:"bytes,1,rep,name=tasks,proto3" json:"tasks,omitempty"`                           // of those that run
+	DiskBytes      int64                  `protobuf:"varint,2,opt,name=disk_bytes,json=diskBytes,proto3" json:"disk_bytes,omitempty"` // in use on the file system of the state directory
+	TotalDiskBytes int64                  `protobuf:"varint,3,opt,name=total_disk_bytes,json=totalDiskBytes,proto3" json:"total_disk_bytes,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *SampleReply) Reset() {
@@ -230,6 +232,20 @@ func (x *SampleReply) GetTasks() []*TaskSample {
 		return x.Tasks
 	}
 	return nil
+}
+
+func (x *SampleReply) GetDiskBytes() int64 {
+	if x != nil {
+		return x.DiskBytes
+	}
+	return 0
+}
+
+func (x *SampleReply) GetTotalDiskBytes() int64 {
+	if x != nil {
+		return x.TotalDiskBytes
+	}
+	return 0
 }
 
 type TaskSample struct {
@@ -323,9 +339,12 @@ const file_usage_proto_rawDesc = "" +
 	"\fmemory_bytes\x18\x02 \x01(\x03R\vmemoryBytes\x128\n" +
 	"\x18memory_reservation_bytes\x18\x03 \x01(\x03R\x16memoryReservationBytes\x12\x1d\n" +
 	"\n" +
-	"fixed_swap\x18\x04 \x01(\bR\tfixedSwap\"?\n" +
+	"fixed_swap\x18\x04 \x01(\bR\tfixedSwap\"\x88\x01\n" +
 	"\vSampleReply\x120\n" +
-	"\x05tasks\x18\x01 \x03(\v2\x1a.skein.usage.v1.TaskSampleR\x05tasks\"\xa0\x01\n" +
+	"\x05tasks\x18\x01 \x03(\v2\x1a.skein.usage.v1.TaskSampleR\x05tasks\x12\x1d\n" +
+	"\n" +
+	"disk_bytes\x18\x02 \x01(\x03R\tdiskBytes\x12(\n" +
+	"\x10total_disk_bytes\x18\x03 \x01(\x03R\x0etotalDiskBytes\"\xa0\x01\n" +
 	"\n" +
 	"TaskSample\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1f\n" +

@@ -10,6 +10,7 @@ import (
 	"github.com/containerd/errdefs"
 
 	"skein/manager/api"
+	"skein/manager/api/alert"
 	"skein/manager/api/cronjob"
 	"skein/manager/api/load"
 	"skein/manager/api/project"
@@ -29,6 +30,7 @@ type group struct {
 }
 
 var groups = []group{
+	{alert.LabelDisk, "cluster", single(alert.LabelDisk, func(v string) error { _, err := alert.DiskPercent(v); return err })},
 	{load.LabelAutoscale, "service", func(l map[string]string) error { _, err := load.ParseAutoscale(l); return err }},
 	{load.LabelResources, "service", func(l map[string]string) error { _, err := load.ParseResources(l); return err }},
 	{route.Label, "service", func(l map[string]string) error { _, err := route.Parse(l); return err }},

@@ -1,0 +1,114 @@
+// Package alerts notices what needs a person, and says so once when it begins and once when it ends.
+//
+// An alert is a document, written in one transaction with its notifications, so a new leader neither repeats nor loses one. Only the time
+// for which a condition has held is in memory: a new leader starts it again.
+package alerts
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/moby/moby/api/types/events"
+
+	"skein/manager/api"
+	"skein/manager/api/alert"
+	"skein/manager/api/metric"
+	"skein/manager/feature"
+	"skein/manager/metrics"
+	"skein/manager/store"
+)
+
+// Documents of alerts never change, so each change that a watcher sees is one event.
+const (
+	firing   store.Collection[alert.Alert] = "alerts"          // by nameOf
+	resolved store.Collection[alert.Alert] = "alerts-resolved" // by time
+)
+
+func nameOf(a alert.Alert) string { return a.Kind + "/" + a.ObjectType + "/" + a.ObjectID }
+
+// Sources are what the leader knows beyond the store.
+type Sources struct {
+	Quorum func() metrics.Quorum
+	Disk   func(nodeID string) (usedBytes, sizeBytes int64) // 0: unknown
+}
+
+type server struct {
+	feature.Env
+	Sources
+}
+
+// New returns the feature that evaluates alerts and keeps their receivers.
+func New(env feature.Env, sources Sources) feature.Feature {
+	s := server{env, sources}
+	return feature.Feature{Name: "alerts", Lead: s.lead, Routes: map[string]feature.Handler{
+		"GET /skein/alerts":               s.list,
+		"GET /skein/receivers":            s.listReceivers,
+		"POST /skein/receivers/{id}/set":  s.setReceiver,
+		"POST /skein/receivers/{id}/test": s.testReceiver,
+		"DELETE /skein/receivers/{id}":    s.removeReceiver,
+	}}
+}
+
+// list has those that fire first, and then the newest.
+func (s server) list(_ context.Context, r feature.Request) (any, error) {
+	list := []alert.Alert{}
+	s.Store.View(func(tx store.ReadTx) {
+		for _, d := range firing.List(tx, "") {
+			list = append(list, d.Value)
+		}
+		slices.SortStableFunc(list, func(a, b alert.Alert) int { return b.FiredAt.Compare(a.FiredAt) })
+		if all, _ := strconv.ParseBool(r.Query.Get("all")); all {
+			for _, d := range slices.Backward(resolved.List(tx, "")) {
+				list = append(list, d.Value)
+			}
+		}
+	})
+	return list, nil
+}
+
+// Collect adds the number of alerts that fire.
+func Collect(set *metric.Set, tx store.ReadTx) {
+	for _, kind := range alert.Kinds() {
+		set.Add("skein_alerts_firing", "Alerts that fire.", float64(len(firing.Names(tx, kind+"/"))), "kind", kind)
+	}
+}
+
+// Publish emits an event for each alert that fires or is resolved from now on, until ctx is done.
+func Publish(ctx context.Context, s *store.Store, emit func(events.Message)) {
+	since := time.Now() // the log is replayed at the start
+	w := s.Watch(store.KindDocument)
+	defer w.Close()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-w.C():
+		}
+		keys, _ := w.Take() // what came with a snapshot is no news
+		for _, k := range keys {
+			var a alert.Alert
+			for _, c := range []store.Collection[alert.Alert]{firing, resolved} {
+				if name, ok := c.Name(k); ok {
+					s.View(func(tx store.ReadTx) { a = c.Get(tx, name).Value })
+				}
+			}
+			if a.FiredAt.After(since) || a.ResolvedAt.After(since) {
+				emit(event(a))
+			}
+		}
+	}
+}
+
+func event(a alert.Alert) events.Message {
+	at := a.FiredAt
+	if a.State == alert.Resolved {
+		at = a.ResolvedAt
+	}
+	actor := events.Actor{ID: a.ID, Attributes: map[string]string{"kind": a.Kind, "name": a.Object, "message": a.Message}}
+	if a.Stack != "" {
+		actor.Attributes[api.StackLabel] = a.Stack
+	}
+	return events.Message{Type: alert.EventType, Action: events.Action(a.State), Actor: actor, Scope: "swarm", Time: at.Unix(), TimeNano: at.UnixNano()}
+}

@@ -1,0 +1,71 @@
+package usage
+
+import (
+	"context"
+	"maps"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+
+	"skein/manager/api/usagepb"
+)
+
+// surveyParallel keeps the handshakes of a large cluster from crowding out the leader's work.
+const surveyParallel = 32
+
+// Report is a node's answer to a survey.
+type Report struct {
+	Tasks                     map[string]Use // by id: those that ran in this survey and in the one before
+	New                       int            // how many others run
+	DiskBytes, TotalDiskBytes int64          // of the file system of its state directory; 0: unknown
+	Err                       error
+}
+
+// Survey asks each node about its disk and the tasks listed for it, if any. It is for rounds that are far apart: it keeps no connection.
+func (s *Sampler) Survey(ctx context.Context, tasksByNode map[string][]string) map[string]Report {
+	maps.DeleteFunc(s.nodes, func(id string, n *node) bool {
+		n.disconnect()
+		_, asked := tasksByNode[id]
+		return !asked
+	})
+	reports := map[string]Report{}
+	var mu sync.Mutex
+	var calls errgroup.Group
+	calls.SetLimit(surveyParallel)
+	for id, tasks := range tasksByNode {
+		if s.nodes[id] == nil {
+			s.nodes[id] = &node{}
+		}
+		n := s.nodes[id]
+		calls.Go(func() error {
+			r := s.report(ctx, id, n, tasks)
+			mu.Lock()
+			defer mu.Unlock()
+			reports[id] = r
+			return nil
+		})
+	}
+	_ = calls.Wait() // errors are in the reports
+	return reports
+}
+
+func (s *Sampler) report(ctx context.Context, id string, n *node, tasks []string) Report {
+	ctx, cancel := context.WithTimeout(ctx, 2*callTimeout) // it connects first
+	defer cancel()
+	defer n.disconnect()
+	var asked []*usagepb.Task
+	for _, task := range tasks {
+		asked = append(asked, &usagepb.Task{Id: task})
+	}
+	reply, err := s.call(ctx, id, n, asked)
+	if err != nil {
+		return Report{Err: err}
+	}
+	r := Report{Tasks: map[string]Use{}}
+	n.take(asked, reply, r.Tasks)
+	r.New = len(reply.Tasks) - len(r.Tasks)
+	if used, size := reply.DiskBytes, reply.TotalDiskBytes; 0 <= used && used <= size && size <= maxDiskBytes {
+		r.DiskBytes, r.TotalDiskBytes = used, size
+	}
+	return r
+}

@@ -1,0 +1,114 @@
+package webhook
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"mime"
+	"mime/quotedprintable"
+	"net"
+	"net/smtp"
+	"net/textproto"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/containerd/errdefs"
+
+	"skein/manager/outbound"
+)
+
+const (
+	mailTimeout    = 20 * time.Second
+	maxServerBytes = 1 << 20 // net/smtp reads lines of any length
+)
+
+// Mail is plain text for a server at smtp(s)://[USER:PASSWORD@]HOST[:PORT]. Its addresses must have been checked.
+type Mail struct {
+	From          string
+	To            []string
+	Subject, Text string
+}
+
+// mail makes one attempt, as post does.
+func (s sender) mail(ctx context.Context, id string, m Message) (again bool, _ error) {
+	u, err := url.Parse(m.URL)
+	if err != nil {
+		return false, errors.New("invalid URL")
+	}
+	ctx, cancel := context.WithTimeout(ctx, mailTimeout)
+	defer cancel()
+	port := cmp.Or(u.Port(), map[string]string{"smtp": "587", "smtps": "465"}[u.Scheme])
+	conn, err := outbound.Dialer(s.store).DialContext(ctx, "tcp", net.JoinHostPort(u.Hostname(), port))
+	if err == nil {
+		context.AfterFunc(ctx, func() { conn.Close() })
+		err = m.Mail.send(boundedConn{conn, io.LimitReader(conn, maxServerBytes)}, u, &tls.Config{ServerName: u.Hostname()}, m.Mail.encode(id, m.Time))
+	}
+	if err == nil {
+		return false, nil
+	}
+	refusal, refused := errors.AsType[*textproto.Error](err)
+	final := errdefs.IsPermissionDenied(err) || refused && refusal.Code >= 500
+	return !final, fmt.Errorf("mail to %s: %w", u.Host, cmp.Or(ctx.Err(), err))
+}
+
+type boundedConn struct {
+	net.Conn
+	from io.Reader
+}
+
+// Read implements net.Conn.
+func (c boundedConn) Read(p []byte) (int, error) { return c.from.Read(p) }
+
+func (m *Mail) send(conn net.Conn, server *url.URL, trust *tls.Config, content []byte) error {
+	if server.Scheme == "smtps" {
+		conn = tls.Client(conn, trust)
+	}
+	c, err := smtp.NewClient(conn, server.Hostname())
+	if err != nil {
+		return err
+	}
+	if offered, _ := c.Extension("STARTTLS"); offered && server.Scheme == "smtp" {
+		if err := c.StartTLS(trust); err != nil {
+			return err
+		}
+	}
+	if password, _ := server.User.Password(); server.User != nil { // without TLS, PlainAuth gives it only to localhost
+		if err := c.Auth(smtp.PlainAuth("", server.User.Username(), password, server.Hostname())); err != nil {
+			return fmt.Errorf("log in: %w", err)
+		}
+	}
+	if err := c.Mail(m.From); err != nil {
+		return err
+	}
+	for _, to := range m.To {
+		if err := c.Rcpt(to); err != nil {
+			return fmt.Errorf("recipient %s: %w", to, err)
+		}
+	}
+	w, err := c.Data()
+	if err != nil {
+		return err
+	}
+	_, err = w.Write(content)
+	err = cmp.Or(err, w.Close())
+	_ = c.Quit() // the server has given its verdict
+	return err
+}
+
+// encode gives each attempt the same Message-ID.
+func (m *Mail) encode(id string, at time.Time) []byte {
+	var b bytes.Buffer
+	_, domain, _ := strings.Cut(m.From, "@")
+	fmt.Fprintf(&b, "From: %s\r\nTo: %s\r\nSubject: %s\r\n", m.From, strings.Join(m.To, ",\r\n "), mime.BEncoding.Encode("utf-8", m.Subject))
+	fmt.Fprintf(&b, "Date: %s\r\nMessage-ID: <%s@%s>\r\nAuto-Submitted: auto-generated\r\n", at.Format(time.RFC1123Z), id, domain)
+	b.WriteString("MIME-Version: 1.0\r\nContent-Type: text/plain; charset=utf-8\r\nContent-Transfer-Encoding: quoted-printable\r\n\r\n")
+	w := quotedprintable.NewWriter(&b)
+	_, _ = io.WriteString(w, m.Text) // to memory
+	_ = w.Close()
+	return b.Bytes()
+}
