@@ -194,6 +194,7 @@ func TestAdminRoutes(t *testing.T) {
 		"POST /networks/shop_net/connect", "POST /networks/prune", "GET /system/df", "POST /skein/registry/tokens",
 		"POST /skein/users/update", "POST /skein/tokens/create", "GET /skein/tokens", "GET /a-route-of-tomorrow",
 		"GET /skein/acme", "POST /skein/acme", "DELETE /skein/acme",
+		"GET /metrics", "GET /skein/receivers", "POST /skein/receivers/a/set", "POST /skein/receivers/a/test", "DELETE /skein/receivers/a",
 		"POST /skein/certificates", "GET /skein/certificates/a", "DELETE /skein/certificates/a", "POST /skein/certificates/a/renew",
 		"GET /nodes/../swarm", "GET /nodes/..%2Fswarm", "GET //services", "GET /v1.50/services", "HEAD /services",
 	} {
