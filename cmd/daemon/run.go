@@ -151,7 +151,6 @@ func serve(ctx context.Context, cfg Config, log *slog.Logger, sup runtime.Superv
 			return err
 		}
 		log.Info("ready", "socket", cfg.Socket, "hostname", cfg.Hostname)
-		_ = startup.SlowSysmon() // it only saves time
 		if err := startup.Forget(); err != nil {
 			log.Warn("memory of the start is kept", "err", err)
 		}

@@ -218,7 +218,6 @@ func (s *server) run(st *state) error {
 	if err := startup.Forget(); err != nil {
 		s.log.Warn("memory of the start is kept", "err", err)
 	}
-	_ = startup.SlowSysmon() // it only saves time
 	return s.accept(ctx)
 }
 
