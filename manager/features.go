@@ -14,6 +14,7 @@ import (
 	"skein/manager/decision"
 	"skein/manager/deploy"
 	"skein/manager/feature"
+	"skein/manager/logsearch"
 	"skein/manager/metrics"
 	"skein/manager/routes"
 	"skein/manager/secrets"
@@ -31,6 +32,7 @@ func addFeatures(m *Manager, controlConfig control.Config) {
 		alerts.New(env, alerts.Sources{Quorum: group{m}.quorum, Disk: history.Disk}),
 		certificates.New(env, m.cfg.ACME, proxies.Delivered),
 		changes.New(env),
+		logsearch.New(env),
 		cron.New(env),
 		autoscale.New(env, proxies),
 		decision.New(env),

@@ -44,6 +44,8 @@ var rules = map[string]rule{
 
 	"GET /skein/changes": {allow: anyUser},
 
+	"GET /skein/logs": {allow: searchLogs},
+
 	"GET /skein/cron":           {anyUser, showByStack},
 	"GET /skein/cron/{id}":      {allow: reads("service")},
 	"POST /skein/cron/{id}/run": {allow: deploys("service")},

@@ -17,10 +17,9 @@ const maxFeatureBody = 3 << 20
 
 // featureKinds are the kinds of routes that the leader answers: see manager/feature.
 var featureKinds = []string{
-	"skein/changes", "skein/drains",
-	"skein/alerts", "skein/receivers", "skein/series",
-	"skein/acme", "skein/canaries", "skein/certificates", "skein/configs", "skein/cron", "skein/decisions", "skein/deploys", "skein/load", "skein/routes", "skein/secrets", "skein/stacks",
-	"skein/updates",
+	"skein/acme", "skein/alerts", "skein/audit", "skein/canaries", "skein/certificates", "skein/changes", "skein/configs",
+	"skein/cron", "skein/decisions", "skein/deploys", "skein/drains", "skein/load", "skein/logs", "skein/receivers",
+	"skein/routes", "skein/secrets", "skein/series", "skein/stacks", "skein/updates",
 }
 
 func askLeader(c *call, m *Manager) (any, error) {

@@ -24,11 +24,14 @@ import (
 // TokenHeader carries a user's token on a node's socket.
 const TokenHeader = "X-Skein-Token"
 
-// Config is what New needs. All members are required.
+// Config is what New needs. All members but Audit and NameOf are required.
 type Config struct {
 	// API is this node's Docker API.
 	API      http.Handler
 	Hostname string
+	// Audit may be nil. With it, NameOf returns the name of the object of the cluster that has an id, "" for none.
+	Audit  AuditLog
+	NameOf func(id string) string
 	// TaskOf reports whether this node has a container, and returns its task, "" for a standalone one.
 	TaskOf func(ref string) (task string, ok bool)
 	// CheckVolumes returns an error unless the volumes of a container of this node meet the condition.
@@ -103,6 +106,7 @@ type call struct {
 	cluster *Cluster  // nil: none
 	user    *api.User // nil: whoever has the socket
 	via     string    // the worker that relayed it, if one did
+	subject string    // the user that it changes, for the audit log
 
 	volumes *stackvolume.Condition // what is left to check on the container's node; nil: nothing
 }
@@ -111,6 +115,8 @@ type call struct {
 func (g *Gateway) handler(serve func(*call) error) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		c := &call{Config: &g.cfg, stackDeploys: &g.stackDeploys, w: w, r: r.Clone(r.Context()), route: access.RouteOf(r), cluster: g.cfg.Cluster()}
+		defer c.audit()()
+		w = c.w
 		if err := serve(c); err != nil {
 			w.Header().Set("Api-Version", dockerapi.MaxAPIVersion)
 			dockerapi.WriteError(w, err)
@@ -134,6 +140,9 @@ func (c *call) manager() (*Manager, error) {
 func (c *call) serveHere() error {
 	if own := ownRoutes[c.route.Pattern(c.r.Method)]; own != nil {
 		return c.serveOwn(own)
+	}
+	if c.cluster == nil && c.Audit != nil && c.route.Pattern(c.r.Method) == "GET /skein/audit" {
+		return c.serveLocalAudit()
 	}
 	if slices.Contains(featureKinds, c.route.Kind) {
 		return c.serveOwn(askLeader)

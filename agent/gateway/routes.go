@@ -128,6 +128,7 @@ func changeUser(action events.Action) ownRoute {
 		if err := c.decode(&u); err != nil {
 			return nil, err
 		}
+		c.subject = u.Name
 		done, err := m.Users.ChangeUser(c.r.Context(), &api.UserChange{
 			Name: u.Name, Create: action == "create", AddRoles: u.AddRoles, RemoveRoles: u.RemoveRoles, AddGrants: u.AddGrants, RemoveGrants: u.RemoveGrants,
 		})
@@ -167,6 +168,7 @@ func createToken(c *call, m *Manager) (any, error) {
 	if err := c.decode(&req); err != nil {
 		return nil, err
 	}
+	c.subject = req.User
 	token, secret := &api.UserToken{User: req.User, Description: req.Description}, ""
 	switch {
 	case req.TTL < 0 || req.TTL > maxTTL:

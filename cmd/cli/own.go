@@ -9,6 +9,7 @@ import (
 	"skein/cmd/cli/cron"
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/doctor"
+	"skein/cmd/cli/logsearch"
 	"skein/cmd/cli/monitoring"
 	"skein/cmd/cli/routes"
 	"skein/cmd/cli/scaling"
@@ -33,6 +34,8 @@ func (a *app) ownCommands() []*cobra.Command {
 		ui.Command(a.daemon(), a.userToken),
 		upgrade.Command(a.daemon()),
 		a.userCommand(),
+		logsearch.AuditCommand(a.daemon()),
+		logsearch.GrepCommand(a.daemon()),
 	)
 }
 

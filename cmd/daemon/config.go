@@ -28,6 +28,8 @@ import (
 
 // Config of a daemon. Every member is a flag, an environment variable SKEIN_<FLAG>, and a key of the config file, in this order of weight.
 type Config struct {
+	KeptLogs KeptLogs
+
 	StateDir      string
 	RunDir        string
 	Socket        string
@@ -94,6 +96,7 @@ func (c *Config) flags(f *pflag.FlagSet) {
 	f.StringSliceVar(&c.PluginDirs, "plugin-dir", []string{"/run/docker/plugins", "/etc/docker/plugins"}, "directory of the sockets and .spec files of volume plugins")
 	f.StringVar(&c.LogDriver, "log-driver", "json-file", "default log driver of containers: json-file, local, syslog, journald, fluentd, gelf or none")
 	f.StringArrayVar(&c.LogOptions, "log-opt", nil, "option of that log driver, as max-size=20m (in the config file an object, log-opts, as docker has it); without max-size and max-file, json-file keeps 5 files of 20 MB")
+	c.KeptLogs.flags(f)
 	f.StringVar(&c.BuildCache, "build-cache", "", "size limit of the build cache, such as 20g; the least recently used parts go first (default: a tenth of the disk)")
 	f.StringVar(&c.DiskReserve, "disk-reserve", "64m", "free space below which a manager takes no writes, so that a full disk cannot damage the log")
 	f.BoolVar(&c.NoCopies, "no-registry-copies", false, "keep no copies here of images that were pushed to the registries of other nodes")
@@ -193,6 +196,9 @@ func setAny(fl *pflag.Flag, v any) error {
 }
 
 func (c *Config) validate() error {
+	if err := c.KeptLogs.validate(); err != nil {
+		return err
+	}
 	if os.Geteuid() != 0 {
 		return fmt.Errorf("the daemon needs root: it makes namespaces, mounts and network devices")
 	}

@@ -16,6 +16,7 @@ import (
 
 	"skein/agent"
 	"skein/agent/engine"
+	"skein/agent/engine/keptlogs"
 	"skein/agent/engine/tasks"
 	"skein/agent/gateway"
 	"skein/agent/identity"
@@ -40,6 +41,7 @@ const (
 
 // membership is this node's place in a cluster: none, worker or manager (dockerapi.Swarm). One operation at a time.
 type membership struct {
+	logs    *keptlogs.Store
 	cfg     Config
 	eng     *engine.Engine
 	tasks   *tasks.Executor // set before the engine runs

@@ -31,6 +31,7 @@ import (
 	"skein/agent/unreachable"
 	"skein/manager"
 	"skein/manager/api"
+	"skein/manager/api/logspb"
 	"skein/manager/api/usagepb"
 	"skein/manager/authz"
 	"skein/manager/store"
@@ -139,6 +140,7 @@ func (n *clusterNode) build(m *membership) error {
 	srv := agent.NewServer(logSource{m.tasks}, netChecker{m.network})
 	srv.Called = func(r *api.ManagersCall) error { return n.agent.FollowManagers(r) }
 	srv.Volumes = m.eng.Volumes
+	logspb.RegisterLogsServer(n.server, m.logs)
 	api.RegisterAgentServer(n.server, imagePuller{srv, m.store})
 	usagepb.RegisterUsageServer(n.server, taskusage.New(m.eng, m.cfg.StateDir))
 	n.guard = unreachable.New(unreachable.Config{

@@ -107,7 +107,9 @@ func Run(ctx context.Context, cfg Config, version string) error {
 	own.server.Share(monitor)
 	eng.Attachments.SetCluster(member)
 	auth := &taskAuth{member}
-	member.tasks = tasks.New(tasks.Config{Engine: eng.API(), Hostname: cfg.Hostname, Images: images, Network: network, Secrets: secrets, Auth: auth.forTask, Logger: log.With("component", "engine")})
+	member.logs = newKeptLogs(member)
+	keepLog := func(task string) { member.logs.Keep(eng.API().TaskLog(task)) }
+	member.tasks = tasks.New(tasks.Config{KeepLog: keepLog, Engine: eng.API(), Hostname: cfg.Hostname, Images: images, Network: network, Secrets: secrets, Auth: auth.forTask, Logger: log.With("component", "engine")})
 	if err := member.shareImages(share, images); err != nil {
 		return err
 	}
@@ -136,6 +138,7 @@ func serve(ctx context.Context, cfg Config, log *slog.Logger, sup runtime.Superv
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return ended("network", network.Run(ctx)) })
 	g.Go(func() error { return ended("engine", eng.Run(ctx)) })
+	g.Go(func() error { member.logs.Run(ctx); return nil })
 	g.Go(func() error { return ended("registry", member.registry.server.Run(ctx)) })
 	g.Go(func() error {
 		select {

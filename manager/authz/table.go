@@ -2,6 +2,7 @@ package authz
 
 import (
 	"skein/manager/api"
+	"skein/manager/api/logspb"
 	"skein/manager/api/usagepb"
 )
 
@@ -50,6 +51,7 @@ func rules() map[string]rule {
 		api.Agent_FollowManagers_FullMethodName: {who: certified},
 
 		usagepb.Usage_Sample_FullMethodName: {who: managers},
+		logspb.Logs_Search_FullMethodName:   {who: managers},
 
 		// A node says what it has and asks for what its tasks need; whether it may have an image is the handler's business.
 		api.Images_SetImageName_FullMethodName:  {who: nodes, speaksFor: nodeOf},

@@ -123,7 +123,7 @@ func (s *Sampler) call(ctx context.Context, id string, n *node, tasks []*usagepb
 	if status.Code(err) == codes.Unimplemented || errdefs.IsNotImplemented(err) {
 		return nil, ErrOldNode
 	}
-	if err == nil && !isNode(from, id) {
+	if err == nil && !IsNode(from, id) {
 		err = fmt.Errorf("another node answers at %s", rec.RpcAddr)
 	}
 	if err != nil {
@@ -132,7 +132,8 @@ func (s *Sampler) call(ctx context.Context, id string, n *node, tasks []*usagepb
 	return reply, err
 }
 
-func isNode(p peer.Peer, id string) bool {
+// IsNode reports whether the peer of a call has the certificate of a node, which may name another's address as its own.
+func IsNode(p peer.Peer, id string) bool {
 	info, _ := p.AuthInfo.(credentials.TLSInfo)
 	if len(info.State.PeerCertificates) == 0 {
 		return false

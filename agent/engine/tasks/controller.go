@@ -201,7 +201,7 @@ func (t *controller) Shutdown(ctx context.Context) error {
 
 // Remove deletes the container.
 func (t *controller) Remove(ctx context.Context) error {
-	return remove(ctx, t.Engine, t.a.TaskId)
+	return remove(ctx, t.Config, t.a.TaskId)
 }
 
 // Info is what reports to the managers carry.

@@ -61,7 +61,7 @@ type Given struct {
 	Files     []record.File
 }
 
-// Config of an Executor. All members are required but Auth.
+// Config of an Executor. All members are required but Auth and KeepLog.
 type Config struct {
 	Engine   Engine
 	Hostname string // of this node, for templates
@@ -72,6 +72,8 @@ type Config struct {
 	// Auth asks the cluster for its credential for the registry of a task's image; nil: there is none. May be nil itself.
 	Auth   func(ctx context.Context, image string) (*image.Auth, error)
 	Logger *slog.Logger
+	// KeepLog is called before the container of a task is removed.
+	KeepLog func(task string)
 }
 
 // Executor is this node's ability to run tasks. Its methods are safe for concurrent use.
@@ -104,16 +106,19 @@ func (x *Executor) Tasks(context.Context) ([]string, error) { return x.cfg.Engin
 
 // RemoveTask removes the container of a task that nobody asks for any more.
 func (x *Executor) RemoveTask(ctx context.Context, id string) error {
-	return remove(ctx, x.cfg.Engine, id)
+	return remove(ctx, x.cfg, id)
 }
 
-func remove(ctx context.Context, e Engine, id string) error {
-	c := e.TaskContainer(id)
+func remove(ctx context.Context, cfg Config, id string) error {
+	c := cfg.Engine.TaskContainer(id)
 	if c == nil {
 		return nil
 	}
 	r, _, _ := c.Watch()
-	return e.ContainerRemove(ctx, r.ID, true, true)
+	if cfg.KeepLog != nil {
+		cfg.KeepLog(id)
+	}
+	return cfg.Engine.ContainerRemove(ctx, r.ID, true, true)
 }
 
 // TaskLogs emits a task's log lines.

@@ -1,0 +1,32 @@
+package access
+
+import (
+	"strings"
+
+	"skein/manager/api"
+)
+
+// searchLogs confines a search to the stacks that the user may read.
+func searchLogs(q *request) error {
+	if q.user.MayRead("") {
+		return nil
+	}
+	query := q.http.URL.Query()
+	if !query.Has("stack") {
+		for _, role := range q.user.Roles {
+			if _, stack, ok := strings.Cut(role, ":"); ok {
+				query.Add("stack", stack)
+			}
+		}
+	}
+	if !query.Has("stack") {
+		return q.denied("search all logs: name a stack with --stack")
+	}
+	for _, stack := range query["stack"] {
+		if err := q.needRole(api.UserRead, stack, "the logs of stack "+stack); err != nil {
+			return err
+		}
+	}
+	q.http.URL.RawQuery = query.Encode()
+	return nil
+}

@@ -1,0 +1,101 @@
+package gateway
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/felixge/httpsnoop"
+
+	"skein/manager/api"
+	"skein/manager/api/logspb"
+)
+
+// AuditLog is the node's.
+type AuditLog interface {
+	Audit(logspb.AuditEntry)
+	Search(context.Context, *logspb.Query) (*logspb.Found, error)
+}
+
+// audit watches the answer, and returns what records the request when it has ended. Bodies and queries stay out: they hold secrets.
+func (c *call) audit() (done func()) {
+	if c.Audit == nil {
+		return func() {}
+	}
+	changes, ref := c.changes(), c.route.Ref
+	e := logspb.AuditEntry{Request: auditedRequest(c.r.Method, strings.TrimPrefix(c.r.URL.EscapedPath(), c.route.Version)), Status: http.StatusOK}
+	if changes {
+		query := c.r.URL.Query()
+		e.Object = cmp.Or(c.NameOf(ref), query.Get("name"), query.Get("fromImage")) // now: it may be removed
+	}
+	var created struct{ ID string }
+	c.w = httpsnoop.Wrap(c.w, httpsnoop.Hooks{
+		WriteHeader: func(next httpsnoop.WriteHeaderFunc) httpsnoop.WriteHeaderFunc {
+			return func(status int) { e.Status = status; next(status) }
+		},
+		Write: func(next httpsnoop.WriteFunc) httpsnoop.WriteFunc {
+			return func(b []byte) (int, error) {
+				if e.Status == http.StatusCreated {
+					_ = json.Unmarshal(b, &created) // other answers name nothing
+				}
+				return next(b)
+			}
+		},
+	})
+	return func() {
+		if !changes && e.Status != http.StatusUnauthorized && e.Status != http.StatusForbidden {
+			return
+		}
+		e.Author = cmp.Or(api.AuthorFrom(c.r.Context()).String(), c.r.RemoteAddr)
+		e.Object = fmt.Sprintf("%.256s", cmp.Or(c.subject, e.Object, c.NameOf(created.ID), created.ID))
+		c.Audit.Audit(e)
+	}
+}
+
+// changes reports whether a request may change something, or opens a container or a backup.
+func (c *call) changes() bool {
+	last := path.Base(c.r.URL.Path)
+	switch {
+	case c.r.Method == http.MethodHead:
+		return false
+	case c.r.Method == http.MethodGet:
+		return slices.Contains([]string{"archive", "export", "ws", "backup", "unlockkey"}, last)
+	case c.r.Method == http.MethodPost && strings.HasPrefix(c.route.Kind, "moby."): // the builder's gRPC
+		return last == "Solve" || last == "Prune"
+	}
+	return c.r.Method != http.MethodPost || !slices.Contains([]string{"wait", "resize", "plan", "session"}, last)
+}
+
+func auditedRequest(method, p string) string {
+	if before, ref, ok := strings.Cut(p, "tokens/"); ok && strings.HasPrefix(p, "/skein/") && ref != "create" && !api.ValidID(ref) {
+		p = before + "tokens" // a secret may have been typed for an id
+	}
+	return fmt.Sprintf("%.16s %.256s", method, p)
+}
+
+// serveLocalAudit answers on a node that is in no cluster.
+func (c *call) serveLocalAudit() error {
+	q, err := logspb.ParseQuery(c.r.URL.Query(), true)
+	if err != nil {
+		return err
+	}
+	found, err := c.Audit.Search(c.r.Context(), q)
+	if err != nil {
+		return err
+	}
+	for _, m := range found.Matches {
+		m.Node = c.Hostname
+	}
+	var problems []string
+	if found.Problem != "" {
+		problems = append(problems, found.Problem)
+	}
+	c.w.Header().Set("Content-Type", "application/json")
+	_ = json.NewEncoder(c.w).Encode(found.Answer(q, problems)) // fails when the client is gone
+	return nil
+}

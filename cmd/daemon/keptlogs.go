@@ -1,0 +1,55 @@
+package daemon
+
+import (
+	"cmp"
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"github.com/docker/go-units"
+	"github.com/spf13/pflag"
+
+	"skein/agent/engine/keptlogs"
+	"skein/manager/store"
+)
+
+// KeptLogs is the part of a Config for the logs of removed tasks.
+type KeptLogs struct {
+	Retention time.Duration
+	Size      string
+
+	bytes int64
+}
+
+func (c *KeptLogs) flags(f *pflag.FlagSet) {
+	f.DurationVar(&c.Retention, "task-log-retention", 24*time.Hour, "how long the log of a removed task can be searched; 0: not at all")
+	f.StringVar(&c.Size, "task-log-size", "1g", "size limit of all logs of removed tasks; the oldest go first")
+}
+
+func (c *KeptLogs) validate() (err error) {
+	if c.bytes, err = units.RAMInBytes(c.Size); err != nil || c.Retention < 0 {
+		return fmt.Errorf("--task-log-size %q, --task-log-retention %v: want a size such as 500m, and a duration such as 72h", c.Size, c.Retention)
+	}
+	return nil
+}
+
+func newKeptLogs(m *membership) *keptlogs.Store {
+	return keptlogs.New(keptlogs.Config{
+		Dir: filepath.Join(m.clusterDir(), "logs"), Retention: m.cfg.KeptLogs.Retention, MaxBytes: m.cfg.KeptLogs.bytes, MinFree: 0.05,
+		AuditDir: filepath.Join(m.cfg.StateDir, "audit"), Tasks: m.eng.API().AllTaskLogs, Logger: m.log.With("component", "engine"),
+	})
+}
+
+// objectName is the name of the cluster's object with an id, as far as this node knows.
+func objectName(n *clusterNode, id string) (name string) {
+	if n == nil || n.manager == nil {
+		return ""
+	}
+	n.manager.Store().View(func(tx store.ReadTx) {
+		name = cmp.Or(tx.Node(id).GetHostname(), tx.Network(id).GetName(), tx.Dependency(id).GetName())
+		if s := tx.Service(id); s != nil {
+			name = s.Name
+		}
+	})
+	return name
+}
