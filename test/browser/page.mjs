@@ -62,14 +62,18 @@ async function faults() {
   ].filter(Boolean);
 }
 
-async function useTerminal(box) {
+async function useTerminal(box, worker) {
   await press('Connect');
   await see('/ #', box);
   await page.getByLabel('Terminal input').pressSequentially('echo $((6*7))$NODE\n');
   await see(`42${worker}`, box);
 }
 
-const [worker] = (await skein('node ls --filter role=worker --format {{.Hostname}}')).split('\n');
+// One that runs a task of shop_web.
+async function busyWorker() {
+  const nodes = await skein('service ps shop_web --filter desired-state=running --format {{.Node}}');
+  return nodes.split('\n')[0];
+}
 
 const steps = {
   async 'log in once'() {
@@ -143,7 +147,7 @@ const steps = {
   async 'search the logs of all replicas'() {
     await follow('Logs');
     await see(markup, '.log');
-    await see(`serving v2 on ${worker}`, '.log');
+    await see(`serving v2 on ${await busyWorker()}`, '.log');
     await check('logs');
     await page.keyboard.type('/v2 on');
     await see(/^v2 on$/, '.log');
@@ -151,6 +155,7 @@ const steps = {
   },
 
   async 'read the log of a task on another node, and type in its terminal'() {
+    const worker = await busyWorker();
     await follow('Tasks');
     await row(worker, 'running').getByRole('link').first().click();
     await see(`serving v2 on ${worker}`, '.log');
@@ -158,11 +163,11 @@ const steps = {
     await see('Connect runs');
     const simple = page.getByLabel('Line by line');
     if (env.SKEIN_BROWSER_REQUIRED || (await simple.count())) { // the build has xterm
-      await useTerminal('.xterm-rows');
+      await useTerminal('.xterm-rows', worker);
       await check('terminal');
       await simple.check();
     }
-    await useTerminal('pre.screen');
+    await useTerminal('pre.screen', worker);
     await page.keyboard.type('exit 7\n');
     await see('ended with exit code 7');
     await check('simple-terminal');
@@ -184,6 +189,7 @@ const steps = {
     await finish('Restart');
     await row('current', 'ForceUpdate').waitFor();
     await check('revisions');
+    await see('running', '.heading .badge');
   },
 
   async 'see why a deploy has failed, and why a task waits'() {
@@ -213,7 +219,7 @@ const steps = {
 
   async 'open the other views'() {
     for (const [place, text] of Object.entries({
-      overview: 'shop.1', map: 'shop_web.5', jobs: '30 2 29 2 *', nodes: 'leader', routes: 'shop.test', secrets: 'shop_password',
+      overview: 'shop.1', map: 'shop_web.', jobs: '30 2 29 2 *', nodes: 'leader', routes: 'shop.test', secrets: 'shop_password',
       'networks/shop_default': '↔', events: 'volume create', containers: 'writer',
     })) {
       await go(place);
@@ -223,6 +229,7 @@ const steps = {
   },
 
   async 'drain a node'() {
+    const worker = await busyWorker();
     await go(`nodes/${worker}`);
     await press('Drain');
     await see(`from ${worker} to`, 'dialog');

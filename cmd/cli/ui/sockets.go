@@ -117,7 +117,7 @@ func (s *server) terminal(r *http.Request, ws *websocket.Conn) error {
 	}
 	ended, err := s.docker.ExecInspect(ctx, exec.ID, client.ExecInspectOptions{})
 	if err == nil && ended.ExitCode != 0 {
-		return fmt.Errorf("%s ended with exit code %d", command[0], ended.ExitCode)
+		return fmt.Errorf("the command ended with exit code %d", ended.ExitCode)
 	}
 	return err
 }

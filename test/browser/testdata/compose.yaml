@@ -17,6 +17,7 @@ services:
     deploy:
       <<: *deploy
       replicas: 3
+      placement: {constraints: [node.role == worker]}
       update_config: {monitor: 1s, delay: 1h} # the test lets the rollout go on when it has seen its first step
   migrate:
     <<: *box

@@ -81,7 +81,7 @@ function page() {
   if (!user.known) return h('main.welcome', brand(), h('h1', 'Connecting…'), user.error && failure(user.error));
   const [first, ...rest] = place();
   const name = first || (user.cluster ? 'overview' : 'containers');
-  return [sidebar(user, {task: 'services', image: 'images'}[name] ?? name), h('main.stack', {key: name, tabindex: -1}, content(name, rest))];
+  return [sidebar(user, {task: 'services', image: 'images'}[name] ?? name), h('main.stack', {key: location.hash, tabindex: -1}, content(name, rest))];
 }
 
 function content(name, rest) {
@@ -94,19 +94,21 @@ function content(name, rest) {
 }
 
 let loggingIn = false;
-let moved = false;
+let drawn; // the address
 
 function draw() {
   if (loggingIn) return;
+  const inTabs = document.activeElement.closest('.tabs');
   patch(app, page());
   stayCurrent();
   dropUnused();
-  document.title = `${app.querySelector('h1')?.textContent ?? 'Loading'} · Skein`;
-  if (moved && !document.activeElement.closest('.tabs')) {
-    scrollTo(0, 0);
+  document.title = `${app.querySelector('h1')?.textContent ?? place().join(' ')} · Skein`;
+  if (drawn !== undefined && drawn !== location.hash) {
+    if (!inTabs) scrollTo(0, 0);
     focusContent();
+    if (inTabs) app.querySelector('.tabs [aria-current]')?.focus();
   }
-  moved = false;
+  drawn = location.hash;
 }
 
 async function enter() {
@@ -120,7 +122,6 @@ async function enter() {
 
 addEventListener('redraw', batched(draw));
 addEventListener('hashchange', () => {
-  moved = true;
   document.querySelector('dialog')?.close();
   if (location.hash.startsWith('#login=')) enter();
   else draw();

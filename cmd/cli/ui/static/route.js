@@ -11,8 +11,10 @@ export function place() {
   }
 }
 
-let states = {};
-addEventListener('hashchange', () => (states = {}));
+let visit = {};
 
 // What a view remembers until the user leaves it, such as a filter.
-export const state = (name, initial) => (states[name] ??= initial);
+export function state(name, initial) {
+  if (visit.hash !== location.hash) visit = {hash: location.hash, states: {}};
+  return (visit.states[name] ??= initial);
+}

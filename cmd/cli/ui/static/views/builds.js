@@ -41,7 +41,7 @@ export const build = () => dialog('Build an image', () => ({
 const showLog = b => dialog(`Build of ${b.Image || b.ID}`, () => progress(signal => request('GET', url`/builds/${b.ID}`, null, signal), {}));
 
 export const builds = () => load('/builds', list => table('builds', list, {
-  Image: b => b.Image || 'unnamed',
+  Image: b => b.Image.replace(/docker\.io\/(library\/)?/g, '') || 'unnamed',
   State: b => badge(!b.Ended ? 'building' : b.Error ? 'failed' : 'succeeded'),
   Started: b => time(b.Started),
   Took: b => b.Ended && duration(new Date(b.Ended) - new Date(b.Started)),

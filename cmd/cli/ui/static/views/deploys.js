@@ -7,6 +7,7 @@ import {go} from '../route.js';
 import {me} from '../store.js';
 import {table} from '../table.js';
 import {cause, changes, planStep} from './plan.js';
+import {withHostnames} from './tasks.js';
 
 const stateBadge = ({State}) => badge(State === 'running' ? 'deploying' : State);
 const took = d => d.Ended && duration(new Date(d.Ended) - new Date(d.Started));
@@ -16,7 +17,7 @@ export const deployTable = (list, {brief} = {}) => table('deploys', list, {
   State: stateBadge,
   Started: d => time(d.Started),
   Took: !brief && took,
-  Author: !brief && (d => d.Author),
+  Author: !brief && (d => withHostnames(d.Author)),
   Message: d => plain(d.Cause?.Message ?? d.Message ?? ''),
 }, {none: ['No deploys yet. ', code('skein deploy'), ' starts one from a Compose file.']});
 
@@ -33,7 +34,7 @@ function deploy(d, tab) {
   return [
     heading(`Deploy ${d.ID}`, {
       status: h('span', {role: 'status'}, stateBadge(d)),
-      about: ['Started ', time(d.Started), d.Author && ` by ${d.Author}`, d.Ended && ` · took ${took(d)}`, d.Message && ` · ${d.Message}`],
+      about: ['Started ', time(d.Started), d.Author && ` by ${withHostnames(d.Author)}`, d.Ended && ` · took ${took(d)}`, d.Message && ` · ${d.Message}`],
       actions: mine && [
         d.State === 'running' && confirmed('Stop', `deploy ${d.ID}`, 'It is cancelled, and ends as a failed deploy does.', () => post(url`/api/skein/deploys/${d.ID}/cancel`)),
         d.State === 'succeeded' && button('Roll back to this', () => rollBack(d)),
@@ -45,8 +46,8 @@ function deploy(d, tab) {
       Progress: () => [
         table('services', d.Services ?? [], {
           Service: s => link(s.Name, 'services', s.Name),
+          State: s => (d.Ended && s.State === 'waiting' ? badge('not started') : stateBadge(s)),
           Change: s => s.Action ?? 'none',
-          State: stateBadge,
           Tasks: s => h('span.measure', meter('Ready tasks', s.Ready, s.Wanted), `${s.Ready}/${s.Wanted}`),
           Detail: s => plain(s.Detail ?? ''),
         }),

@@ -3,9 +3,10 @@ import {badge, heading, load, muted, tabs, time} from '../parts.js';
 import {events, me} from '../store.js';
 import {table} from '../table.js';
 import {alertTable} from './metrics.js';
+import {withHostnames} from './tasks.js';
 
 export const decisionTable = list => table('decisions', list.toSorted((a, b) => new Date(b.Time) - new Date(a.Time)), {
-  Object: d => d.Object, Decision: d => badge(d.Action), Time: d => time(d.Time), Reason: d => plain(d.Reason),
+  Object: d => d.Object, Decision: d => badge(d.Action), Time: d => time(d.Time), Reason: d => plain(withHostnames(d.Reason)),
 });
 
 const attributes = e => Object.entries(e.Actor.Attributes ?? {}).filter(([key]) => key !== 'name' && !key.startsWith('com.docker.'))

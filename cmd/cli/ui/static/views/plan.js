@@ -7,7 +7,8 @@ import {badge, facts, link, note, output} from '../parts.js';
 const shortDigest = text => text.replace(/(@sha256:\w{12})\w{52}/, '$1…');
 
 export const fieldChanges = fields => (fields ?? []).map(f =>
-  h('div.diff', h('span.muted', f.Path), f.Old && h('del', '− ', shortDigest(f.Old)), f.New && h('ins', '+ ', shortDigest(f.New))));
+  h('div.diff', h('span.muted', {title: f.Path}, f.Path.replace(/^TaskTemplate\.(ContainerSpec\.)?/, '')),
+    f.Old && h('del', '− ', shortDigest(f.Old)), f.New && h('ins', '+ ', shortDigest(f.New))));
 
 function taskChange(t) {
   const where = t.Action === 'move' ? `from ${t.From} to ${t.To}` : `on ${t.To ?? t.From}`;

@@ -4,7 +4,7 @@ import {url} from '../api.js';
 import {count, sortBy} from '../format.js';
 import {badge, card, heading, lines, link, load, time} from '../parts.js';
 import {table} from '../table.js';
-import {servicesPath} from './tasks.js';
+import {servicesPath, withHostnames} from './tasks.js';
 
 export const secrets = (kind, name) => (name ? versions(kind, name) : [
   heading('Secrets and configs', {about: 'Values are never shown.'}),
@@ -24,7 +24,7 @@ const versions = (kind, name) => [
   load(url`/api/skein/${kind}/${name}/versions`, all => table('versions', all, {
     Version: v => [v.Version, ' ', v.Current && badge('current')],
     Created: v => time(v.CreatedAt),
-    Author: v => v.Author,
+    Author: v => withHostnames(v.Author),
     'Used by': v => lines(v.UsedBy?.map(u => [link(u.Service, 'services', u.Service), `: ${count(u.Tasks, 'task')}`, u.Behind && `, ${u.Behind} behind`])),
   })),
 ];

@@ -10,7 +10,7 @@ import {restart, rollBack, rollBackTo, scale, update} from './change.js';
 import {decisionTable} from './events.js';
 import {charts} from './metrics.js';
 import {cause, fieldChanges} from './plan.js';
-import {naming, runs, servicesPath, stackOf, tasksPath, taskTable, taskTerminal} from './tasks.js';
+import {naming, runs, servicesPath, stackOf, tasksPath, taskTable, taskTerminal, withHostnames} from './tasks.js';
 
 export const isJob = s => Boolean(s.Spec.Mode.ReplicatedJob || s.Spec.Mode.GlobalJob);
 export const isRolling = s => ['updating', 'rollback_started'].includes(s.UpdateStatus?.State);
@@ -97,7 +97,7 @@ function rollout(s, tasks, mine) {
 const revisions = s => load(url`/api/skein/services/${s.ID}/revisions`, list => table('revisions', list, {
   Revision: r => [r.Number, ' ', r.Current && badge('current')],
   Created: r => time(r.CreatedAt),
-  Author: r => r.Author,
+  Author: r => withHostnames(r.Author),
   Changes: r => [lines([r.Comment, r.Note].filter(Boolean)), fieldChanges(r.Changes)],
   Actions: r => !r.Current && button(`Roll back to ${r.Number}`, () => rollBackTo(s, r.Number)),
 }));

@@ -15,6 +15,9 @@ export const runs = task => task.Status.State === 'running';
 const ended = task => ['complete', 'shutdown', 'failed', 'rejected', 'remove', 'orphaned'].includes(task.Status.State);
 const taskBadge = task => (task.Status.State === 'ready' ? badge('ready', 'busy') : badge(task.Status.State));
 
+// The managers record a node's id where a person wants its name.
+export const withHostnames = (text = '') => text.replace(/(?<=node )\w{25}/g, id => hostname(optional('/api/nodes').find(n => n.ID === id) ?? {ID: id}));
+
 // Returns functions that name a task of the services, and its node.
 export function naming(services) {
   const names = new Map([...services.map(s => [s.ID, s.Spec.Name]), ...optional('/api/nodes').map(n => [n.ID, hostname(n)])]);
