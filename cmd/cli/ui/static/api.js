@@ -22,7 +22,8 @@ export async function request(method, path, body, signal) {
   if (answer.ok) return answer;
   const {message} = await answer.json().catch(() => ({message: answer.statusText}));
   if (answer.status === 401) session.ended ||= message;
-  throw Object.assign(new Error(message), {status: answer.status});
+  if (message === 'page not found') throw Object.assign(new Error('the daemon is of an older version, which does not have this'), {status: 501});
+  throw Object.assign(new Error(message.replace(/^\/skein\.api\S+: /, '')), {status: answer.status}); // without the name of a gRPC method
 }
 
 export const get = async (path, signal) => (await request('GET', path, null, signal)).json();

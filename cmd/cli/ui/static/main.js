@@ -48,6 +48,8 @@ const app = document.getElementById('app');
 const brand = () => h('a.brand', {href: '#/'}, h('img', {src: '/static/icon.svg', alt: '', width: 26, height: 26}), 'Skein');
 const focusContent = () => document.querySelector('main').focus({preventScroll: true});
 
+const membership = word => ({inactive: 'In no cluster', active: 'A worker. Ask a manager to see the cluster.'})[word] ?? `The cluster's state here: ${word}`;
+
 function setTheme(theme) {
   localStorage.setItem('theme', theme);
   document.documentElement.dataset.theme = theme;
@@ -68,7 +70,7 @@ function sidebar(user, current) {
       ? [group('Cluster', [...ofCluster, ...ofBoth]), user.admin && group(`Node ${user.info.Name}`, ofNode)]
       : group(user.info.Name, [...ofNode, ...ofBoth])),
     h('div.account',
-      h('p.muted', user.name ?? (user.info.Swarm?.NodeID ? 'A worker. Ask a manager to see the cluster.' : 'In no cluster')),
+      h('p.muted', user.name ?? membership(user.info.Swarm?.LocalNodeState)),
       select('Theme', [['auto', 'Auto'], ['light', 'Light'], ['dark', 'Dark']], localStorage.getItem('theme'), setTheme),
       action('Log out', () => logOut().then(redraw))));
 }

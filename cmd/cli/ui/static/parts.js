@@ -11,7 +11,7 @@ export const muted = (...text) => h('span.muted', text);
 export const empty = (...text) => h('p.empty', text);
 export const button = (text, onclick, kind) => h('button', {type: 'button', key: text, class: kind, onclick}, text);
 export const note = (tone, ...content) => h('div.note', {class: tone}, content);
-export const failure = error => h('div.note.bad', {role: 'alert'}, sentence(error.message));
+export const failure = (error, more) => h('div.note.bad', {role: 'alert'}, sentence(error.message), more);
 export const lines = list => (list ?? []).map(item => h('div', item));
 export const pairs = object => lines(Object.entries(object ?? {}).map(([key, value]) => code(`${key}=${value}`)));
 export const output = (label, text) => h('pre.output', {tabindex: 0, role: 'group', 'aria-label': label}, text);
@@ -41,7 +41,10 @@ export function load(paths, draw, options) {
   const entries = [paths].flat().map(path => read(path, options));
   const error = entries.find(e => e.error)?.error;
   const ready = entries.every(e => e.data);
-  return [error && failure(error), ready ? draw(...entries.map(e => e.data)) : !error && h('p.empty.loading', 'Loading…')];
+  return [
+    error && failure(error, ready && h('p', h('b', 'What follows is out of date.'))),
+    ready ? draw(...entries.map(e => e.data)) : !error && h('p.empty.loading', 'Loading…'),
+  ];
 }
 
 // A list that a view can do without.

@@ -51,7 +51,7 @@ async function load(entry) {
 }
 
 export function refresh({all = false} = {}) {
-  for (const entry of entries.values()) if (all || !entry.slow) load(entry);
+  for (const entry of entries.values()) if (all || !(entry.slow || entry.error?.status === 403)) load(entry);
 }
 
 // What the daemon is, and who asks.

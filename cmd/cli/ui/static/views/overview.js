@@ -19,7 +19,7 @@ const isReady = n => n.Status.State === 'ready';
 
 function quorum(nodes) {
   const managers = nodes.filter(n => n.ManagerStatus);
-  const reachable = managers.filter(n => n.ManagerStatus.Reachability === 'reachable').length;
+  const reachable = managers.filter(n => n.ManagerStatus.Reachability === 'reachable' && n.Status.State !== 'down').length;
   const margin = reachable - Math.floor(managers.length / 2) - 1;
   const [tone, text] = margin > 0 ? ['good', `${margin} may fail`] : margin === 0 ? ['warn', 'none may fail'] : ['bad', 'no quorum'];
   return tile('Quorum margin', 'nodes', tone, margin, `${reachable} of ${count(managers.length, 'manager')} up, ${text}`);

@@ -21,13 +21,13 @@ export const changes = list => list.map(c =>
 // The step of a dialog that shows a plan, which is a promise. An older cluster makes none, and the change is still possible.
 export async function planStep(planning, verb, submit, {warnings = [], none = 'Nothing would change.'} = {}) {
   const plan = await planning.catch(error => {
-    if (error.status === 501 || /page not found|feature level/.test(error.message)) return {Warnings: [`There is no plan: ${error.message}`]};
+    if (error.status === 501 || error.message.includes('feature level')) return {Warnings: [`There is no plan: ${error.message}`]};
     throw error;
   });
   const danger = plan.Changes?.some(c => c.Tasks?.some(t => t.Unfit));
   return {
     body: [
-      h('p.muted', 'The plan of the managers. Nothing has changed yet.'),
+      plan.Changes && h('p.muted', 'The plan of the managers. Nothing has changed yet.'),
       plan.Changes && (plan.Changes.length ? changes(plan.Changes) : h('p', none)),
       [...warnings, ...(plan.Warnings ?? [])].map(text => note('warn', sentence(text))),
     ],
