@@ -83,6 +83,8 @@ func TestDocuments(t *testing.T) {
 			}
 			names[name] = true
 			switch {
+			case d.Name() == "node_modules":
+				return fs.SkipDir
 			case strings.Contains(name, "testdata"):
 			case strings.HasSuffix(name, ".md"):
 				documents = append(documents, file)
