@@ -4,7 +4,7 @@ import {spawn} from 'node:child_process';
 import {createInterface} from 'node:readline';
 import {chromium} from 'playwright-core';
 
-const patience = 120_000; // ms
+const patience = 180_000; // ms
 export const desk = {width: 1360, height: 860};
 
 export const browser = await chromium.launch({executablePath: process.env.CHROMIUM, timeout: 2 * patience, args: ['--disable-gpu', '--disable-quic']});

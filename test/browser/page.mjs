@@ -201,7 +201,10 @@ const steps = {
     await check('failed-deploy');
     await go('services/hungry');
     await see(/no suitable node/);
-    await check('reasons');
+    await press('Why?');
+    await see('--reserve-memory', 'dialog pre');
+    await check('why');
+    await finish('Close');
   },
 
   async 'browse a volume'() {
@@ -219,7 +222,7 @@ const steps = {
 
   async 'open the other views'() {
     for (const [place, text] of Object.entries({
-      overview: 'shop.1', map: 'shop_web.', jobs: '30 2 29 2 *', nodes: 'leader', routes: 'shop.test', secrets: 'shop_password',
+      overview: 'Memory of tasks', map: 'shop_web.', jobs: '30 2 29 2 *', nodes: 'leader', routes: 'shop.test', secrets: 'shop_password',
       'networks/shop_default': '↔', events: 'volume create', containers: 'writer',
     })) {
       await go(place);
@@ -244,7 +247,7 @@ const steps = {
     await page.goto(await serve({SKEIN_TOKEN: await skein('token create ann')}));
     await follow('shop_web');
     await see('tasks running');
-    assert.equal(await page.locator('.heading button').count(), 0);
+    assert.deepEqual(await page.locator('.heading button').allInnerTexts(), ['Why?']);
     await go('services/hungry');
     await see('no such service');
     await go('volumes/data');

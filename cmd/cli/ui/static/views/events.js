@@ -3,6 +3,7 @@ import {badge, heading, load, muted, tabs, time} from '../parts.js';
 import {events, me} from '../store.js';
 import {table} from '../table.js';
 import {alertTable} from './metrics.js';
+import {audit} from './search.js';
 import {withHostnames} from './tasks.js';
 
 export const decisionTable = list => table('decisions', list.toSorted((a, b) => new Date(b.Time) - new Date(a.Time)), {
@@ -21,9 +22,10 @@ const eventTable = () => table('events', events.toSorted((a, b) => b.timeNano - 
 
 export const activity = tab => [
   heading('Events'),
-  me().cluster ? tabs(['events'], tab, {
+  tabs(['events'], tab, {
     Events: eventTable,
-    Alerts: () => load('/api/skein/alerts?all=1', alertTable),
-    Decisions: () => load('/api/skein/decisions', decisionTable),
-  }) : eventTable(),
+    Alerts: me().cluster && (() => load('/api/skein/alerts?all=1', alertTable)),
+    Decisions: me().cluster && (() => load('/api/skein/decisions', decisionTable)),
+    Audit: me().admin && audit,
+  }),
 ];

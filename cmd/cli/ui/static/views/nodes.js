@@ -7,6 +7,7 @@ import {size, table} from '../table.js';
 import {charts} from './metrics.js';
 import {planStep} from './plan.js';
 import {hostname, naming, servicesPath, tasksPath, taskTable} from './tasks.js';
+import {why} from './why.js';
 
 export const role = n => (n.ManagerStatus?.Leader ? 'leader' : n.Spec.Role);
 export const nodeBadges = n => [
@@ -46,6 +47,7 @@ function node(n, id, tab) {
       status: nodeBadges(n),
       about: `${role(n)} · ${n.Status.Addr} · ${count(cpus(n), 'CPU')} · ${bytes(memory(n))}`,
       actions: me().admin && [
+        why('node', n.ID),
         Availability === 'active'
           ? action('Pause', () => setAvailability(n, 'pause'), `${hostname(n)} keeps its tasks and gets no new ones.`)
           : action('Activate', () => setAvailability(n, 'active'), `${hostname(n)} takes tasks again.`, 'primary'),

@@ -10,7 +10,9 @@ import {restart, rollBack, rollBackTo, scale, update} from './change.js';
 import {decisionTable} from './events.js';
 import {charts} from './metrics.js';
 import {cause, fieldChanges} from './plan.js';
+import {keptLogs} from './search.js';
 import {naming, runs, servicesPath, stackOf, tasksPath, taskTable, taskTerminal, withHostnames} from './tasks.js';
+import {why} from './why.js';
 
 export const isJob = s => Boolean(s.Spec.Mode.ReplicatedJob || s.Spec.Mode.GlobalJob);
 export const isRolling = s => ['updating', 'rollback_started'].includes(s.UpdateStatus?.State);
@@ -48,18 +50,19 @@ function service(s, tab) {
     heading(s.Spec.Name, {
       status: badge(health(s)),
       about: [`${number(s.ServiceStatus.RunningTasks)} of ${count(s.ServiceStatus.DesiredTasks, 'task')} running · `, code(imageName(s.Spec.TaskTemplate.ContainerSpec?.Image))],
-      actions: mine && [
+      actions: [why('service', s.ID), mine && [
         s.Spec.Mode.Replicated && button('Scale', () => scale(s)),
         button('Restart', () => restart(s)),
         s.PreviousSpec && button('Roll back', () => rollBack(s)),
         button('Update', () => update(s), 'primary'),
-      ],
+      ]],
     }),
     rollout(s, optional(path), mine),
     health(s) !== 'running' && !isJob(s) && reasons(optional(path)),
     tabs(['services', s.Spec.Name], tab, {
       Tasks: () => load(path, tasks => taskTable(tasks, names, {all: isJob(s)})),
       Logs: () => load(path, tasks => logs(url`/api/services/${s.ID}/logs`, {tasks: new Map(tasks.map(t => [t.ID, names.both(t)]))})),
+      Search: () => keptLogs(s.Spec.Name),
       Terminal: mine && (() => load(path, tasks => taskTerminal(tasks, names))),
       Revisions: mine && (() => revisions(s)),
       Usage: () => charts('service', s.ID),

@@ -6,6 +6,7 @@ import {state} from '../route.js';
 import {me, redraw} from '../store.js';
 import {table} from '../table.js';
 import {terminal} from '../terminal.js';
+import {why} from './why.js';
 
 export const servicesPath = '/api/services?status=true';
 export const tasksPath = (kind, id) => url`/api/tasks?filters=${JSON.stringify({[kind]: {[id]: true}})}`;
@@ -50,6 +51,7 @@ export const task = (id, tab) => load(url`/api/tasks/${id}`, t => load(url`/api/
   return [
     heading(names.name(t), {
       status: taskBadge(t),
+      actions: why('task', t.ID),
       about: ['Task of ', link(service.Spec.Name, 'services', service.Spec.Name), t.NodeID && [' on ', link(names.node(t), 'nodes', t.NodeID)]],
     }),
     t.Status.Err && note('bad', plain(t.Status.Err)),

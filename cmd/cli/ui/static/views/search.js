@@ -1,0 +1,44 @@
+// Searches in what the nodes keep. Each asks all nodes, so it runs only when the user submits it.
+
+import {get, url} from '../api.js';
+import {h} from '../dom.js';
+import {plain} from '../format.js';
+import {badge, code, empty, failure, note, time} from '../parts.js';
+import {state} from '../route.js';
+import {redraw} from '../store.js';
+import {table} from '../table.js';
+
+const limit = 1000;
+
+function searchAll(name, path, hint, columns) {
+  const view = state('search', {});
+  async function onsubmit(e) {
+    e.preventDefault();
+    const result = (view.result = {});
+    redraw();
+    await get(path + url`limit=${limit}&pattern=${e.target.elements.pattern.value}`).then(found => (result.found = found), error => (result.error = error));
+    redraw();
+  }
+  const {found, error} = view.result ?? {};
+  return [
+    h('form.tools', {onsubmit}, h('input', {type: 'search', name: 'pattern', 'aria-label': 'Regular expression', placeholder: 'Regular expression'}), h('button.primary', 'Search')),
+    error ? failure(error) : !found ? empty(view.result ? 'Asking the nodes…' : hint) : [
+      found.Problems?.map(text => note('warn', plain(text))),
+      found.More && note('warn', 'There are more than these. Narrow the search.'),
+      table(name, (found.Items ?? []).toReversed(), columns),
+    ],
+  ];
+}
+
+export const keptLogs = service => searchAll('lines', url`/api/skein/logs?service=${service}&`, 'Searches the whole logs on all nodes, also those of removed tasks.', {
+  Time: l => time(l.Time), Task: l => l.Task, Node: l => l.Node, Line: l => code(plain(l.Text)),
+});
+
+export const audit = () => searchAll('changes', '/api/skein/audit?', 'Who changed what, on all nodes. An empty search lists the last changes.', {
+  Request: c => code(plain(c.Request)),
+  State: c => badge(c.Status, c.Status < 400 ? 'good' : 'bad'),
+  Object: c => plain(c.Object ?? ''),
+  Author: c => c.Author,
+  Node: c => c.Node,
+  Time: c => time(c.Time),
+});

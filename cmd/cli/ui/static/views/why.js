@@ -1,0 +1,23 @@
+// The answer of skein why. It may ask nodes, so it is asked once, at a click.
+
+import {get, url} from '../api.js';
+import {dialog} from '../dialog.js';
+import {h} from '../dom.js';
+import {plain} from '../format.js';
+import {badge, button, lines, muted, note, output} from '../parts.js';
+
+const finding = ({Fix: fix = {}, ...f}) => h('div.change',
+  h('div.title', badge(f.Severity, f.Severity === 'problem' ? 'bad' : 'warn'), muted(f.Object)),
+  h('b', plain(f.Cause)),
+  lines(f.Details?.map(plain)),
+  f.Logs && output('Last lines of the task', plain(f.Logs.join('\n'))),
+  fix.Command && [
+    muted('To mend it, ', fix.Needs && `set ${fix.Needs.join(', ')} and `, 'run', fix.Node && ` as root on ${fix.Node}`, ':'),
+    output('Command', plain(fix.Command)),
+  ],
+  fix.Note && muted(plain(fix.Note)));
+
+export const why = (kind, id) => button('Why?', () => dialog(`The state of this ${kind}`, async () => {
+  const {Name, Kind, State, Findings} = await get(url`/why?name=${kind}/${id}`);
+  return {body: [h('p', `${Name || Kind}: ${plain(State)}`), Findings?.length ? Findings.map(finding) : note('good', 'Nothing wrong was found.')]};
+}));
