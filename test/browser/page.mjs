@@ -21,9 +21,16 @@ page.on('console', m => m.type() === 'error' && !/^Failed to load resource|^WebS
 page.on('request', r => new URL(r.url()).hostname === '127.0.0.1' || problems.push(`request to ${r.url()}`));
 page.on('websocket', socket => socket.url().includes('/changes') && socket.on('framereceived', ({payload}) => typeof payload !== 'string' && changeNotices++));
 
-async function skein(line, more) {
+// The API wants the first repeated. The second is a node that took over 15 s for a new network, on a machine that others overload.
+const passing = /update out of sequence|its network is not ready/;
+
+async function skein(line, more, tries = 4) {
   const run = () => promisify(execFile)('sh', ['-c', `"$SKEIN" ${line}`], {env: {...env, PASSWORD: 'hunter2', ...more}});
-  return run().then(({stdout}) => stdout.trim(), error => (error.stderr.includes('update out of sequence') ? skein(line, more) : Promise.reject(error)));
+  return run().then(({stdout}) => stdout.trim(), error => {
+    if (tries === 1 || !passing.test(error.stderr)) throw error;
+    console.log(`again, after: ${error.stderr}`);
+    return skein(line, more, tries - 1);
+  });
 }
 
 const go = place => page.evaluate(hash => location.hash === hash || new Promise(done => ((onhashchange = () => done()), (location.hash = hash))), `#/${place}`);
