@@ -30,6 +30,7 @@ func (a *app) userCommand() *cobra.Command {
 	create.Flags().StringSliceVar(&change.AddRoles, "role", nil, "Role: "+roles)
 	create.Flags().StringArrayVar(&change.AddGrants, "grant", nil, "Grant: "+grants)
 	update := &cobra.Command{Use: "update NAME", Short: "Change a user's roles and grants", Args: cobra.ExactArgs(1), RunE: send}
+	update.ValidArgsFunction = completeUsers(a.daemon())
 	update.Flags().StringSliceVar(&change.AddRoles, "role-add", nil, "Add a role: "+roles)
 	update.Flags().StringSliceVar(&change.RemoveRoles, "role-rm", nil, "Remove a role")
 	update.Flags().StringArrayVar(&change.AddGrants, "grant-add", nil, "Add a grant: "+grants)

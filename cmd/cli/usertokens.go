@@ -71,6 +71,7 @@ func (a *app) tokenCommand() *cobra.Command {
 			return err
 		},
 	}
+	create.ValidArgsFunction = completeUsers(a.daemon())
 	f := create.Flags()
 	f.StringVar(&dir, "cert-dir", "", "Make a client certificate for TCP, in this new directory (DOCKER_CERT_PATH)")
 	f.StringVar(&req.Node, "node", "", "Let everybody on this worker's socket act as the user, without a secret")

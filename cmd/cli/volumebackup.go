@@ -31,7 +31,8 @@ func (a *app) volumeBackup() *cobra.Command {
 	var pause bool
 	cmd := &cobra.Command{
 		Use: "backup [--pause] VOLUME FILE|s3://BUCKET/KEY", Short: "Save the files of a volume of this node", Args: cobra.ExactArgs(2),
-		Long: "Save the files of a volume of this node as a tar archive in zstd; FILE may be - for standard output.\nThe file is not encrypted. " + textBuckets,
+		ValidArgsFunction: completeVolume(a.daemon(), cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault)),
+		Long:              "Save the files of a volume of this node as a tar archive in zstd; FILE may be - for standard output.\nThe file is not encrypted. " + textBuckets,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var in folder
 			var name string
@@ -68,7 +69,8 @@ func (a *app) volumeBackup() *cobra.Command {
 func (a *app) volumeRestore() *cobra.Command {
 	return &cobra.Command{
 		Use: "restore VOLUME FILE|s3://BUCKET/KEY", Short: "Fill a new volume of this node with a backup", Args: cobra.ExactArgs(2),
-		Long: "Fill a new volume of this node with a backup; FILE may be - for standard input.\n" + textBuckets,
+		ValidArgsFunction: completeVolume(a.daemon(), cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault)),
+		Long:              "Fill a new volume of this node with a backup; FILE may be - for standard input.\n" + textBuckets,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			in := cmd.InOrStdin()
 			if args[1] != "-" {

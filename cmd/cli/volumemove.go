@@ -15,6 +15,7 @@ func (a *app) volumeMove() *cobra.Command {
 	}
 	cmd := &cobra.Command{
 		Use: "mv [--from NODE] VOLUME [VOLUME...] NODE", Short: "Move local volumes to another node; tasks of services follow", Args: cobra.MinimumNArgs(2),
+		ValidArgsFunction: completeVolume(a.daemon(), completeNodes(a.daemon())),
 		Long: `Move local volumes to another node of the cluster. Ask a manager. Tasks of services that have the volumes are placed there from then on.
 Nothing may run with the volumes meanwhile: scale services to 0 before, and up again afterwards.`,
 		Example: `  skein service scale db=0

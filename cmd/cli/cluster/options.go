@@ -2,11 +2,13 @@
 package cluster
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
+	"github.com/moby/moby/api/types/swarm"
 	"github.com/moby/moby/client"
 	"github.com/spf13/cobra"
 
@@ -30,16 +32,15 @@ func listCommand(d daemon.Client) *cobra.Command {
 	cmd := &cobra.Command{Use: "ls", Short: "List the options that are set", Args: cobra.NoArgs}
 	o := output.ListFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		var swarm struct {
-			Spec struct{ Labels map[string]string }
-		}
-		if err := d.Get(cmd, "/swarm", &swarm); err != nil {
+		var cluster swarm.Swarm
+		if err := d.Get(cmd, "/swarm", &cluster); err != nil {
 			return err
 		}
 		var list []option
-		for _, name := range slices.Sorted(maps.Keys(swarm.Spec.Labels)) {
+		options := optionsOf(cluster.Spec)
+		for _, name := range slices.Sorted(maps.Keys(options)) {
 			if strings.HasPrefix(name, optionPrefix) {
-				list = append(list, option{name, swarm.Spec.Labels[name]})
+				list = append(list, option{name, options[name]})
 			}
 		}
 		return output.Table[option]{Header: []string{"NAME", "VALUE"}, Row: func(o option) []string { return []string{o.Name, o.Value} }}.Print(cmd.OutOrStdout(), o, list)
@@ -50,7 +51,7 @@ func listCommand(d daemon.Client) *cobra.Command {
 func fullName(name string) string { return optionPrefix + strings.TrimPrefix(name, optionPrefix) }
 
 func completeOptions(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
-	return control.ClusterOptions(), cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveNoSpace
+	return append(control.ClusterOptions(), logDriver, logOpt, heartbeatTick, electionTick, keptEntries), cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveNoSpace
 }
 
 func setCommand(d daemon.Client) *cobra.Command {
@@ -101,8 +102,8 @@ func ChangeOptions(cmd *cobra.Command, d daemon.Client, change func(labels map[s
 			return err
 		}
 		spec := now.Swarm.Spec
-		spec.Labels = maps.Collect(maps.All(spec.Labels)) // not nil
-		if err := change(spec.Labels); err != nil {
+		options := optionsOf(spec)
+		if err := cmp.Or(change(options), setOptions(&spec, options)); err != nil {
 			return err
 		}
 		_, err = docker.Client().SwarmUpdate(cmd.Context(), client.SwarmUpdateOptions{Version: now.Swarm.Version, Spec: spec})
