@@ -192,7 +192,8 @@ func shellCommand(name *string) *cobra.Command {
 				return err
 			}
 			sock := "unix:///run/skein/skein.sock"
-			env := append(os.Environ(), "SKEIN_HOST="+sock, "DOCKER_HOST="+sock, "PS1="+n.Name+"# ")
+			// Environ drops the caller's values: of two, a program may read the first.
+			env := (&exec.Cmd{Env: append(os.Environ(), "SKEIN_HOST="+sock, "DOCKER_HOST="+sock, "PS1="+n.Name+"# ")}).Environ()
 			return Enter{Netns: netnsPath(n), MountOf: pid, Argv: append([]string{path}, argv[1:]...), Env: env}.Exec()
 		},
 	}
