@@ -64,6 +64,7 @@ func newNode(id string, handler http.HandlerFunc) (*Gateway, *Cluster) {
 	}
 	return New(Config{
 		API: handler, Cluster: func() *Cluster { return c }, Emit: func(events.Message) {},
+		Checkup:    func(context.Context, string) (any, error) { return id, nil },
 		ExecAuthor: func(ref string) (api.Author, bool) { return api.Author{User: "ann"}, ref == execID },
 		TaskOf: func(ref string) (string, bool) {
 			if ref == taskName && id == "far" {
@@ -141,6 +142,11 @@ func TestPeers(t *testing.T) {
 		{"token", worker, logs, token, 200},
 		{"token, standalone container", worker, "/containers/standalone/logs", token, 404},
 		{"token, join tokens", worker, "/swarm", token, 403},
+		{"manager, checkup", manager, "/skein/checkup/far", nil, 200},
+		{"manager, listeners of a task", manager, "/skein/checkup/far?container=" + taskName, nil, 200},
+		{"manager, listeners of a standalone container", manager, "/skein/checkup/far?container=standalone", nil, 404},
+		{"demoted manager, checkup", api.NodeIdentity{NodeID: "worker", Role: api.RoleManager}, "/skein/checkup/far", nil, 403},
+		{"token, checkup", worker, "/skein/checkup/far", token, 403},
 		{"token, users", worker, "/skein/users", token, 403},
 	} {
 		req, _ := http.NewRequest(http.MethodGet, "http://"+servePeer(t, g, tc.peer)+tc.path, nil)

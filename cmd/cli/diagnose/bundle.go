@@ -27,7 +27,7 @@ func (e *Examination) Bundle() any {
 		for i, d := range f.Details {
 			details[i] = redact(d)
 		}
-		if f.Check == "deploy" { // it may quote a spec that is gone, whose values are unknown here
+		if slices.Contains([]string{"deploy", "rolled-back", "update-paused", "cron"}, f.Check) { // they may quote a spec that is gone, whose values are unknown here
 			f.Cause, _, _ = strings.Cut(f.Cause, ":")
 		}
 		findings = append(findings, object{"Check": f.Check, "Severity": f.Severity, "Object": f.Object, "Cause": redact(f.Cause), "Details": details})

@@ -19,6 +19,7 @@ import (
 	"skein/manager/api/certificate"
 	"skein/manager/api/cronjob"
 	"skein/manager/api/route"
+	"skein/runtime/errkind"
 )
 
 const (
@@ -61,7 +62,7 @@ func (s Source) get(ctx context.Context, wait time.Duration, path string, into a
 	defer cancel()
 	body, err := s(ctx, path)
 	if err != nil {
-		return err
+		return errkind.Reword(err, "%s", strings.TrimPrefix(err.Error(), "Error response from daemon: "))
 	}
 	defer body.Close()
 	return json.NewDecoder(body).Decode(into)

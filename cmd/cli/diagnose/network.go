@@ -73,7 +73,7 @@ func (c *cluster) checkNetworks() (found []Finding) {
 		if count := len(drift) + n.More; count > 0 {
 			fix := run("skein net check --repair --node {}", n.NodeID).note("The node also does that by itself within ten seconds. If it recurs, another program changes these.")
 			fix.Safe = "/skein/net/check?node=" + url.QueryEscape(n.NodeID)
-			found = append(found, about("node "+host, problem("network-drift", fix, "its kernel differs from the cluster's record of the networks (differences: %d)", count).with(drift...))...)
+			found = append(found, about("node "+host, problem("network-drift", fix, "its kernel differs from the cluster's record of the networks (differences: %d)", count).with(slices.Compact(drift)...))...)
 		}
 	}
 	for _, n := range list[node](c, "/skein/net/status") {

@@ -95,8 +95,11 @@ func (c *cluster) unavailable(n swarm.Node) Finding {
 		f.Cause += ": the machine answers, but its daemon is stopped, locked or has left the cluster"
 	case strings.Contains(r.err.Error(), "certificate"):
 		f.Cause, f.Fix = f.Cause+": a certificate is refused", sessionFix(host, r.err.Error())
-	default:
+	case strings.Contains(r.err.Error(), "dial tcp"):
 		f.Cause += ": the machine is off or cut off"
+		f.Fix = f.Fix.note("Look at its power, network and firewall first.")
+	default:
+		f.Cause += ": the machine takes connections, but its daemon hangs"
 	}
 	f.Fix = f.Fix.note("If it is lost for good, with its volumes: skein node rm --force %s", quote(c.ref(n)))
 	return f.with(r.err.Error())
@@ -152,7 +155,9 @@ func unanswered(host string, err error) Finding {
 		return advice("unchecked", Fix{}.note("Upgrade it."), "disks, clock and kernel were not checked: the daemon is of an older version")
 	case errdefs.IsPermissionDenied(err):
 		return advice("unchecked", Fix{}, "disks, clock and kernel are only checked for admins")
-	case addr != "" && containsAny(text, "i/o timeout", "deadline exceeded", "no route to host"):
+	case addr != "" && strings.Contains(text, "connection refused"):
+		return problem("refused", restart(host), "the node is listed as ready, but %s refuses connections: its daemon has stopped, or a firewall rejects them", addr)
+	case addr != "" && strings.Contains(text, "dial tcp") && containsAny(text, "i/o timeout", "no route to host"):
 		port := addr[strings.LastIndexByte(addr, ':')+1:]
 		return problem("firewall", openPort(host, addr, "tcp", port), "TCP port %s of %s cannot be reached, though the node is ready: logs and exec of its tasks fail", port, host).with(text)
 	}
@@ -188,7 +193,7 @@ func (r report) checkKernel(host string) (found []Finding) {
 		if dir := "/sys/fs/cgroup/" + name; r.CgroupVersion == "1" {
 			fix = run("mkdir -p {} && mount -t cgroup -o {} cgroup {}", dir, name, dir).on(host).note("If it was missing when the daemon started, restart that.")
 		}
-		found = append(found, problem("cgroups", fix, "the %s controller of cgroup v%s is missing: containers cannot get such limits", name, r.CgroupVersion))
+		found = append(found, advice("cgroups", fix, "the %s controller of cgroup v%s is missing: containers cannot get such limits", name, r.CgroupVersion))
 	}
 	if u := r.Memory; u.Below(fullPercent) {
 		fix := run("skein service update --reserve-memory {} {}", need("SIZE"), need("SERVICE")).note(`Tasks that reserve what they use go where there is room. "skein stats" on the node shows who uses it.`)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/swarm"
+	"github.com/moby/moby/api/types/system"
 
 	"skein/cmd/cli/output"
 	"skein/manager/api"
@@ -36,18 +37,18 @@ func (c *cluster) service(svc swarm.Service, tasks []swarm.Task) *service {
 	s := &service{cluster: c, Service: svc, running: where(tasks, runs)}
 	tasks = where(tasks, func(t swarm.Task) bool { return t.DesiredState != swarm.TaskStateRemove })
 	slices.SortFunc(tasks, func(a, b swarm.Task) int {
-		return cmp.Or(a.Slot-b.Slot, strings.Compare(slotOf(a), slotOf(b)), b.CreatedAt.Compare(a.CreatedAt))
+		return cmp.Or(a.Slot-b.Slot, strings.Compare(s.slotOf(a), s.slotOf(b)), b.CreatedAt.Compare(a.CreatedAt))
 	})
 	for first, i := 0, 1; i <= len(tasks); i++ {
-		if i == len(tasks) || slotOf(tasks[i]) != slotOf(tasks[first]) {
+		if i == len(tasks) || s.slotOf(tasks[i]) != s.slotOf(tasks[first]) {
 			s.slots, first = append(s.slots, tasks[first:i]), i
 		}
 	}
 	return s
 }
 
-func slotOf(t swarm.Task) string {
-	if t.Slot == 0 && t.NodeID != "" {
+func (s *service) slotOf(t swarm.Task) string {
+	if m := s.Spec.Mode; m.Global != nil || m.GlobalJob != nil {
 		return t.NodeID
 	}
 	return fmt.Sprint(t.Slot)
@@ -71,7 +72,7 @@ func ended(t swarm.Task) bool {
 
 func sameSpec(a, b swarm.Task) bool { return reflect.DeepEqual(a.Spec, b.Spec) }
 
-func (s *service) taskName(t swarm.Task) string { return s.Spec.Name + "." + slotOf(t) }
+func (s *service) taskName(t swarm.Task) string { return s.Spec.Name + "." + s.slotOf(t) }
 
 func (s *service) isJob() bool {
 	return s.Spec.Mode.ReplicatedJob != nil || s.Spec.Mode.GlobalJob != nil
@@ -98,7 +99,7 @@ func (s *service) state() string {
 }
 
 func (s *service) check() []Finding {
-	current := where(s.slots, func(slot []swarm.Task) bool { return orZero(slot[0].JobIteration) == orZero(s.JobStatus).JobIteration })
+	current := where(s.slots, s.wanted)
 	var found []Finding
 	if cronjob.Is(&s.Spec) {
 		found, current = s.checkCron()
@@ -116,6 +117,20 @@ func (s *service) check() []Finding {
 		found = append(found, advice("rolled-back", Fix{}.note("What was changed: skein service history %s", quote(s.Spec.Name)), "the last update was taken back: %s", u.Message))
 	}
 	return about("service "+s.Spec.Name, slices.Concat(found, s.checkListeners(), s.checkRoutes())...)
+}
+
+// wanted reports whether a slot is more than history.
+func (s *service) wanted(slot []swarm.Task) bool {
+	switch t, mode := slot[0], s.Spec.Mode; {
+	case s.isJob():
+		return orZero(t.JobIteration) == orZero(s.JobStatus).JobIteration
+	case !ended(t):
+		return true
+	case mode.Global != nil:
+		return available(s.byID[t.NodeID]) && len(s.unmet(s.byID[t.NodeID])) == 0
+	default:
+		return uint64(len(s.running)) < orZero(orZero(mode.Replicated).Replicas)
+	}
 }
 
 // witness returns the task that shows what is wrong with a slot, if anything is.
@@ -193,11 +208,8 @@ func (s *service) explain(t swarm.Task, count int) Finding {
 // checkCron also returns the last attempt of the last run.
 func (s *service) checkCron() (found []Finding, last [][]swarm.Task) {
 	for _, job := range where(s.jobs(), func(j cronjob.Job) bool { return j.ServiceID == s.ID }) {
-		if fix := run("skein unfreeze"); job.Frozen {
-			if s.Spec.Labels[api.LabelFreeze] == "on" {
-				fix = run("skein unfreeze {}", s.Spec.Name)
-			}
-			found = append(found, advice("frozen", fix, "a freeze stops the schedule %q", job.Schedule))
+		if job.Frozen {
+			found = append(found, advice("frozen", s.unfreeze(), "a freeze stops the schedule %q", job.Schedule))
 		}
 		started := where(job.Runs, func(r cronjob.Run) bool { return len(r.Tasks) > 0 })
 		if len(started) == 0 {
@@ -212,6 +224,17 @@ func (s *service) checkCron() (found []Finding, last [][]swarm.Task) {
 		}
 	}
 	return found, last
+}
+
+func (s *service) unfreeze() Fix {
+	var info system.Info
+	switch {
+	case s.Spec.Labels[api.LabelFreeze] == "on":
+		return s.update("--detach --label-rm {}", api.LabelFreeze)
+	case s.get("/info", &info) == nil && orZero(info.Swarm.Cluster).Spec.Labels[api.LabelFreeze] == "on":
+		return run("skein unfreeze").note("That ends the freeze of the whole cluster.")
+	}
+	return run("skein unfreeze {}", s.Spec.Name)
 }
 
 // checkSpec gives advice on a service that may well work.

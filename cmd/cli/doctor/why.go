@@ -49,7 +49,10 @@ func WhyCommand(d daemon.Client) *cobra.Command {
 			fmt.Fprintf(w, "  %s: %s\n", output.Time(d.Time), output.Line(d.Reason))
 		}
 		fmt.Fprintln(w)
-		return verdict(a.Findings, printFindings(w, a.Findings))
+		if err = printFindings(w, a.Findings); len(a.Findings) == 0 && a.Kind != "node" {
+			fmt.Fprintln(w, `If requests fail all the same, "skein doctor" checks the nodes and the paths between them.`)
+		}
+		return verdict(a.Findings, err)
 	}
 	return cmd
 }

@@ -1,0 +1,218 @@
+package diagnose
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os/exec"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/containerd/errdefs"
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api/checkup"
+	"skein/runtime/errkind"
+)
+
+// world is the API of three healthy managers a, b and c, with one task of the service web on a.
+type world struct {
+	nodes   []swarm.Node
+	reports map[string]*checkup.Report
+	web     swarm.Service
+	tasks   []swarm.Task
+	paths   map[string]any // an error, JSON in a string, or what to encode
+}
+
+func set(into any, text string) {
+	if err := json.Unmarshal([]byte(text), into); err != nil {
+		panic(err)
+	}
+}
+
+func newWorld() *world {
+	w, now := &world{nodes: make([]swarm.Node, 3), reports: map[string]*checkup.Report{}}, time.Now()
+	w.paths = map[string]any{
+		"/info":  `{"Name":"a","Swarm":{"NodeID":"id-a","LocalNodeState":"active","ControlAvailable":true}}`,
+		"/nodes": &w.nodes, "/services": []*swarm.Service{&w.web}, "/services/web": &w.web, "/tasks": &w.tasks, "/distribution/r.test/web/json": "{}",
+	}
+	for i, name := range []string{"a", "b", "c"} {
+		set(&w.nodes[i], fmt.Sprintf(`{"ID":"id-%s","Spec":{"Availability":"active"},"Status":{"State":"ready"},"ManagerStatus":{"Reachability":"reachable","Addr":"%[1]s:2377"},
+			"Description":{"Hostname":%[1]q,"Resources":{"NanoCPUs":2000000000,"MemoryBytes":1073741824}}}`, name))
+		w.reports[name] = &checkup.Report{Began: now, Ended: now, Kernel: "6.1.0", Member: &checkup.Member{Port: 2377, Device: "eth0", MTU: 1500, NotBefore: now, NotAfter: now.Add(time.Hour)}}
+		w.paths[checkup.Path+"/id-"+name], w.paths["/nodes/"+name] = w.reports[name], &w.nodes[i]
+	}
+	w.paths[checkup.Path] = w.reports["a"]
+	set(&w.web, `{"ID":"web","Spec":{"Name":"web","Mode":{"Replicated":{"Replicas":1}},"TaskTemplate":{"ContainerSpec":{"Image":"r.test/web"},"Resources":{"Limits":{"MemoryBytes":67108864}}}}}`)
+	w.task("running", "", time.Hour)
+	return w
+}
+
+func (w *world) task(state swarm.TaskState, err string, age time.Duration) {
+	t := swarm.Task{ID: fmt.Sprint("t", len(w.tasks)), ServiceID: "web", Slot: 1, Spec: w.web.Spec.TaskTemplate, DesiredState: "running"}
+	if t.CreatedAt = time.Now().Add(-age); state != "pending" {
+		t.NodeID = "id-a"
+	}
+	t.Status = swarm.TaskStatus{State: state, Err: err, Timestamp: t.CreatedAt}
+	w.tasks = append(w.tasks, t)
+}
+
+func (w *world) get(_ context.Context, path string) (io.ReadCloser, error) {
+	switch answer := w.paths[between(path, "", "?")].(type) {
+	case nil:
+		return nil, errdefs.ErrNotFound
+	case error:
+		return nil, answer
+	case string:
+		return io.NopCloser(strings.NewReader(answer)), nil
+	default:
+		b, err := json.Marshal(answer)
+		return io.NopCloser(bytes.NewReader(b)), err
+	}
+}
+
+func summary(found []Finding) string {
+	var lines []string
+	for _, f := range found {
+		lines = append(lines, strings.TrimSpace(fmt.Sprintf("%s %s %s$ %s", f.Severity, f.Check, f.Fix.Node, f.Fix.Command)))
+	}
+	return strings.Join(lines, "\n")
+}
+
+func TestDoctor(t *testing.T) {
+	reports := func(text string) func(*world) { return func(w *world) { set(w.reports["c"], text) } }
+	answers := func(path string, answer any) func(*world) { return func(w *world) { w.paths[path] = answer } }
+	skew := func(by time.Duration, names ...string) func(*world) {
+		return func(w *world) {
+			for _, n := range names {
+				w.reports[n].Began, w.reports[n].Ended = time.Now().Add(by), time.Now().Add(by)
+			}
+		}
+	}
+	crashes := func(ago time.Duration) func(*world) {
+		return func(w *world) {
+			w.tasks = nil
+			w.task("failed", "task: non-zero exit (3)", ago+20*time.Second)
+			w.task("failed", "task: non-zero exit (3)", ago+10*time.Second)
+			w.task("running", "", ago)
+		}
+	}
+	const blocked = `"Differences":[{"Table":"paths","Object":"c (fd00::3)","State":"let UDP port 4790 in"}]`
+	for name, c := range map[string]struct {
+		plant func(*world)
+		want  string
+	}{
+		"healthy":            {func(*world) {}, ""},
+		"damaged":            {reports(`{"Warnings":["WARNING: container x: damaged"]}`), "problem warning c$ journalctl -u skein -n 50"},
+		"disk full":          {reports(`{"Disks":[{"Bytes":{"Free":2,"Total":100}}]}`), "problem disk c$ skein system prune --all"},
+		"disk low":           {reports(`{"Disks":[{"Bytes":{"Free":9,"Total":100}}]}`), "advice disk c$ skein system prune --all"},
+		"inodes":             {reports(`{"Disks":[{"Inodes":{"Total":100}}]}`), "problem inodes c$ skein system prune --all"},
+		"read-only":          {reports(`{"Disks":[{"Path":"/my disk","ReadOnly":true}]}`), `problem disk-read-only c$ mount -o remount,rw "$(findmnt -no TARGET -T '/my disk')"`},
+		"kernel":             {reports(`{"Kernel":"5.4.0-1"}`), "advice kernel $"},
+		"cgroups":            {reports(`{"MissingCgroups":["memory"],"CgroupVersion":"2"}`), "advice cgroups $"},
+		"conntrack":          {reports(`{"Conntrack":{"Total":100}}`), "problem conntrack c$ sysctl -w net.netfilter.nf_conntrack_max=200"},
+		"node's certificate": {reports(`{"Member":{"NotBefore":"1999-10-01T00:00:00Z"}}`), "problem node-certificate c$ systemctl restart skein"},
+		"small MTU":          {reports(`{"Member":{"MTU":1400}}`), "advice mtu c$ ip link set dev eth0 mtu 1500"},
+		"jumbo MTU":          {reports(`{"Member":{"MTU":9000,"PathMTU":1500}}`), "advice path-mtu c$ ip link set dev eth0 mtu 1500"},
+		"gossip":             {reports(`{"Member":{"Gossip":{"id-a":false,"id-b":false}}}`), "advice firewall c$ iptables -I INPUT -p udp --dport 2377 -j ACCEPT"},
+		"manager's port":     {reports(`{"Member":{"Managers":{"b:2377":"i/o timeout"}}}`), "problem firewall b$ iptables -I INPUT -p tcp --dport 2377 -j ACCEPT"},
+		"clock behind":       {skew(-time.Minute, "a"), "problem clock a$ timedatectl set-ntp true"},
+		"the caller's clock": {skew(time.Minute, "a", "b", "c"), ""},
+		"crash loop":         {crashes(time.Second), `problem crash $ skein service update --env-add "${SETTING:?}" web`},
+		"crashes long ago":   {crashes(time.Hour), ""},
+		"no limit":           {func(w *world) { w.web.Spec.TaskTemplate.Resources = nil }, `advice no-limit $ skein service update --limit-memory "${SIZE:?}" web`},
+		"old node":           {answers(checkup.Path+"/id-c", errkind.Denied("GET is not answered for other nodes")), "advice unchecked $"},
+		"daemon just ended":  {answers(checkup.Path+"/id-c", fmt.Errorf("no connection to c:2377: dial tcp: connection refused")), "problem refused c$ systemctl restart skein"},
+		"list fails":         {answers("/services", io.ErrUnexpectedEOF), "problem unchecked $"},
+		"image is gone":      {answers("/distribution/r.test/web/json", nil), `advice image-pull $ skein service update --image "${IMAGE:?}" web`},
+		"locked":             {answers("/info", `{"Swarm":{"LocalNodeState":"locked"}}`), "problem locked $ skein swarm unlock"},
+		"not a member":       {answers("/info", `{"Name":"a","Swarm":{"LocalNodeState":"error","Error":"no address"}}`), "problem membership a$ journalctl -u skein -n 50"},
+		"drift":              {answers("/skein/net/check", `[{"NodeID":"id-b","More":3}]`), "problem network-drift $ skein net check --repair --node id-b"},
+		"not compared":       {answers("/skein/net/check", `[{"Hostname":"d","Err":"no answer"}]`), "problem network d$ journalctl -u skein -n 50"},
+		"tunnels":            {answers("/skein/net/check", `[{"Hostname":"a",`+blocked+`},{"Hostname":"b",`+blocked+`}]`), "problem firewall c$ ip6tables -I INPUT -p udp --dport 4790 -j ACCEPT"},
+		"order failed":       {answers("/skein/certificates", `[{"Name":"*.x.test","State":"failed"}]`), "problem certificate $ skein certificate renew -- '*.x.test'"},
+		"host name like a flag": {func(w *world) {
+			set(&w.nodes[2], `{"Description":{"Hostname":"--role=x"},"Spec":{"Availability":"pause"}}`)
+		},
+			"advice node-availability $ skein node update --availability active id-c"},
+		"manager down": {func(w *world) {
+			set(&w.nodes[2], `{"Status":{"State":"down"},"ManagerStatus":{"Reachability":"unreachable"}}`)
+			w.paths[checkup.Path+"/id-c"] = errdefs.ErrUnavailable
+		}, "problem node-down c$ systemctl restart skein\nproblem quorum-margin c$ systemctl restart skein"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld()
+			c.plant(w)
+			if got := summary(Doctor(t.Context(), w.get, false).Findings); got != c.want {
+				t.Errorf("%s: got %q, want %q", name, got, c.want)
+			}
+		})
+	}
+}
+
+func TestWhy(t *testing.T) {
+	for _, c := range []struct{ spec, state, err, want string }{
+		{`{"Resources":{"Reservations":{"NanoCPUs":3000000000}}}`, "pending", "no suitable node (insufficient resources on 3 nodes: 3 CPU)", "--reserve-cpu 2 web"},
+		{`{"Resources":{"Reservations":{"MemoryBytes":2147483648}}}`, "pending", "no suitable node (insufficient resources on 3 nodes: 2 GiB memory)", "--reserve-memory 1024M web"},
+		{`{"Placement":{"Constraints":["node.hostname == z"]}}`, "pending", "no suitable node (x)", "--constraint-rm 'node.hostname == z' web"},
+		{`{"Placement":{"Constraints":["node.hostname==b","node.labels.x==$y"]}}`, "pending", "no suitable node (x)", "skein node update --label-add 'x=$y' b"},
+		{`{}`, "failed", "task: non-zero exit (137): out of memory", "--limit-memory 128M web"},
+		{`{}`, "failed", "task: unhealthy container: last probe exited with 1: out of memory", "--health-start-period 1m0s web"},
+		{`{}`, "failed", "task: unhealthy container: last probe exited with 127: curl: not found", "problem health-command"},
+		{`{}`, "failed", "start task: exec /app: exec format error", "problem platform"},
+		{`{}`, "preparing", "registry r.test has a certificate that is not trusted", "/etc/docker/certs.d/r.test/ca.crt"},
+		{`{}`, "preparing", "registry r.test is unreachable", "problem registry $"},
+		{`{}`, "preparing", "pull r.test/web: no space left on device", "problem disk a$"},
+		{`{}`, "preparing", "", "advice slow-start"},
+		{`{"ContainerSpec":{"Ulimits":[{"Name":"nofile"}]}}`, "rejected", "ulimit nofile: the hard limit 9 is above", "--ulimit-rm nofile web"},
+		{`{}`, "rejected", "bind source path does not exist: /not/in/the/spec", "problem start $"},
+	} {
+		w := newWorld()
+		set(&w.web.Spec.TaskTemplate, c.spec)
+		w.tasks = nil
+		w.task(swarm.TaskState(c.state), c.err, time.Minute)
+		w.paths["/tasks/t0"] = w.tasks[0]
+		for _, name := range []string{"web", "service/web", "web.1", "web.1.t0", "t0"} {
+			if a, err := Why(t.Context(), w.get, name); err != nil || len(a.Findings) != 1 || !strings.Contains(summary(a.Findings), c.want) {
+				t.Errorf("%s, %q: got %q, %v; want %q", name, c.err, summary(a.Findings), err, c.want)
+			}
+		}
+	}
+	for _, name := range []string{"", "..", "node/", "x/web", "node/web", "web.2", ".1", "nothing"} {
+		if _, err := Why(t.Context(), newWorld().get, name); !errdefs.IsNotFound(err) && !errdefs.IsInvalidArgument(err) {
+			t.Errorf("%q: got %v", name, err)
+		}
+	}
+}
+
+func TestCommandsKeepTextAsText(t *testing.T) {
+	for _, word := range []string{"", "a b", "it's", "a$(echo b)c", "a`echo b`c", "a;b", "{}", "*", "~", "a\nb", `a\`, "#a", "ü"} {
+		line := run("printf '%s|%s' {} {}", word, "end").Command
+		if got, err := exec.Command("sh", "-c", line).Output(); err != nil || string(got) != word+"|end" {
+			t.Errorf("%s: got %q, %v", line, got, err)
+		}
+	}
+	if line := run("echo {}", need("NOT_SET")).Command; exec.Command("sh", "-c", line).Run() == nil {
+		t.Errorf("%s runs without the value", line)
+	}
+}
+
+func TestBundleKeepsNothingPrivate(t *testing.T) {
+	for _, err := range []string{
+		"unhealthy container: last probe exited with 1: hush-file", `exec: "hush-\"command": not found`, "cannot use hush-env", `template "hush{{" cannot be expanded`,
+		"mount with password=hush-mount failed", "task: non-zero exit (1): hush-output",
+	} {
+		w := newWorld()
+		set(&w.web, `{"UpdateStatus":{"State":"rollback_completed","Message":"hush-old"},"Spec":{"Labels":{"a":"hush-label"},"TaskTemplate":{"LogDriver":{"Options":{"token":"hush-log"}},
+			"ContainerSpec":{"TTY":true,"Env":["PASSWORD=hush-env"],"Command":["hush-\"command"],"Mounts":[{"VolumeOptions":{"DriverConfig":{"Options":{"o":"rw,password=hush-mount"}}}}]}}}}`)
+		w.task("failed", err, 0)
+		w.paths["/tasks/t1/logs"] = "hush-line"
+		if b, _ := json.Marshal(Doctor(t.Context(), w.get, true).Bundle()); bytes.Contains(b, []byte("hush")) || !bytes.Contains(b, []byte("PASSWORD")) || !bytes.Contains(b, []byte(err[:5])) {
+			t.Errorf("%s: %s", err, b)
+		}
+	}
+}
