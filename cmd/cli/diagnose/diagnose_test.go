@@ -47,7 +47,7 @@ func newWorld() *world {
 		w.paths[checkup.Path+"/id-"+name], w.paths["/nodes/"+name] = w.reports[name], &w.nodes[i]
 	}
 	w.paths[checkup.Path] = w.reports["a"]
-	set(&w.web, `{"ID":"web","Spec":{"Name":"web","Mode":{"Replicated":{"Replicas":1}},"TaskTemplate":{"ContainerSpec":{"Image":"r.test/web"},"Resources":{"Limits":{"MemoryBytes":67108864}}}}}`)
+	set(&w.web, `{"ID":"web","Endpoint":{"Ports":[{"Protocol":"udp"}]},"Spec":{"Name":"web","Mode":{"Replicated":{"Replicas":1}},"TaskTemplate":{"ContainerSpec":{"Image":"r.test/web"},"Resources":{"Limits":{"MemoryBytes":67108864}}}}}`)
 	w.task("running", "", time.Hour)
 	return w
 }
@@ -127,7 +127,8 @@ func TestDoctor(t *testing.T) {
 		"no limit":           {func(w *world) { w.web.Spec.TaskTemplate.Resources = nil }, `advice no-limit $ skein service update --limit-memory "${SIZE:?}" web`},
 		"old node":           {answers(checkup.Path+"/id-c", errkind.Denied("GET is not answered for other nodes")), "advice unchecked $"},
 		"daemon just ended":  {answers(checkup.Path+"/id-c", fmt.Errorf("no connection to c:2377: dial tcp: connection refused")), "problem refused c$ systemctl restart skein"},
-		"list fails":         {answers("/services", io.ErrUnexpectedEOF), "problem unchecked $"},
+		"no tunnels":         {func(w *world) { w.web.Endpoint.Ports = nil }, "advice unchecked $"},
+		"list fails":         {answers("/tasks", io.ErrUnexpectedEOF), "problem unchecked $"},
 		"image is gone":      {answers("/distribution/r.test/web/json", nil), `advice image-pull $ skein service update --image "${IMAGE:?}" web`},
 		"locked":             {answers("/info", `{"Swarm":{"LocalNodeState":"locked"}}`), "problem locked $ skein swarm unlock"},
 		"not a member":       {answers("/info", `{"Name":"a","Swarm":{"LocalNodeState":"error","Error":"no address"}}`), "problem membership a$ journalctl -u skein -n 50"},

@@ -62,7 +62,7 @@ func (e *Examination) examine(offline bool) []Finding {
 	slices.SortFunc(e.services, func(a, b swarm.Service) int { return strings.Compare(a.Spec.Name, b.Spec.Name) })
 	checks := []func() []Finding{
 		func() []Finding { return e.checkLocal(e.info.Swarm.NodeID) }, e.checkNodes, e.checkQuorum, e.checkNetworks, e.checkServices,
-		func() []Finding { return each(e.certificates(), checkCertificate) }, e.checkDeploys, e.checkTokens,
+		func() []Finding { return each(e.certificates(), checkCertificate) }, e.checkDeploys, e.checkTokens, e.checkCoverage,
 	}
 	if !offline {
 		checks = append(checks, e.checkImages)
@@ -143,6 +143,17 @@ func (c *cluster) checkQuorum() []Finding {
 		fix = run("skein node promote {}", c.ref(workers[0]))
 	}
 	return about("cluster", problem("quorum-margin", fix, "%d of %d managers are up: when one more fails, the cluster takes no changes", up, len(managers)))
+}
+
+// checkCoverage keeps a new cluster from looking tested: nodes have tunnels to all others only while a port is published.
+func (e *Examination) checkCoverage() []Finding {
+	publishes := func(s swarm.Service) bool {
+		return slices.ContainsFunc(s.Endpoint.Ports, func(p swarm.PortConfig) bool { return p.PublishMode != swarm.PortConfigPublishModeHost })
+	}
+	if len(e.nodes) < 2 || slices.ContainsFunc(e.services, publishes) {
+		return nil
+	}
+	return about("cluster", advice("unchecked", Fix{}.note("Once a service publishes a port, all paths are."), "VXLAN and the path MTU were only checked between nodes that have a tunnel already"))
 }
 
 func (e *Examination) checkServices() []Finding {
