@@ -106,6 +106,10 @@ func (c *Cluster) keepMounts(n *Node) error {
 	if err != nil {
 		return err
 	}
+	// The kernel refuses to bind a mount namespace where the mount would propagate, as it does under systemd.
+	if err := errors.Join(unix.Mount(path, path, "", unix.MS_BIND, ""), unix.Mount("", path, "", unix.MS_PRIVATE, "")); err != nil {
+		return fmt.Errorf("make %s a private mount: %w", path, err)
+	}
 	if err := unix.Mount(fmt.Sprintf("/proc/%d/ns/mnt", pid), path, "", unix.MS_BIND, ""); err != nil {
 		return fmt.Errorf("keep the mount namespace of node %s: %w", n.Name, err)
 	}
