@@ -42,7 +42,11 @@ func (r *release) writeManPages(cmd *cobra.Command) error {
 	home, _ := os.UserHomeDir()
 	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
 		f.Usage = plain.Replace(f.Usage)
-		f.DefValue = strings.Replace(f.DefValue, home+"/.docker", "~/.docker", 1) // the reader's, not the builder's
+		// Some defaults are those of the machine that builds.
+		f.DefValue = strings.Replace(f.DefValue, home+"/.docker", "~/.docker", 1)
+		if f.Name == "hostname" && f.DefValue != "" {
+			f.DefValue = "$HOSTNAME"
+		}
 	})
 	var page bytes.Buffer
 	z := gzip.NewWriter(&page)

@@ -15,7 +15,8 @@ contents:
   - {src: "${TREE}/bin/skein", dst: /usr/bin/skein, expand: true}
   - {src: "${TREE}/lib/systemd/system/skein.service", dst: /usr/lib/systemd/system/skein.service, expand: true}
   - {src: "${TREE}/share/man/man1/*", dst: /usr/share/man/man1/, expand: true}
-  - {src: "${TREE}/share/doc/skein", dst: /usr/share/doc/skein, type: tree, expand: true}
+  - {dst: /usr/share/doc/skein, type: dir}
+  - {src: "${TREE}/share/doc/skein/*", dst: /usr/share/doc/skein/, expand: true}
   - {src: "${TREE}/share/bash-completion/completions/skein", dst: /usr/share/bash-completion/completions/skein, expand: true}
   - {src: "${TREE}/share/fish/vendor_completions.d/skein.fish", dst: /usr/share/fish/vendor_completions.d/skein.fish, expand: true}
   - {src: "${TREE}/share/zsh/site-functions/_skein", dst: /usr/share/zsh/vendor-completions/_skein, packager: deb, expand: true}
