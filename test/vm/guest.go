@@ -275,7 +275,7 @@ func (g *guest) startDaemon(group string, args ...string) error {
 	}
 	g.daemon = cmd
 	if err := until(60*time.Second, "daemon", func() bool { _, err := g.sk(0, "version"); return err == nil }); err != nil {
-		return fmt.Errorf("%w\n%s", err, tail("/tmp/daemon.log", 20))
+		return fmt.Errorf("%w\n%s\n%s", err, tail("/tmp/daemon.log", 20), tail("/var/lib/skein/supervisor/supervisor.log", 20))
 	}
 	return nil
 }

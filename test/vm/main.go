@@ -6,7 +6,7 @@
 //	go run ./test/vm --root DIR [--run REGEXP] [--unit ./runtime/cgroup,...]
 //
 // With --arch arm64, DIR has the arm64 packages of a kernel and of busybox-static, and the host has qemu-system-arm. The checks that need the
-// host's programs (CIFS, size limits) cannot pass then.
+// host's programs (CIFS, size limits) cannot pass then: add --run '^plain (exit|init|bridge)|^cluster' --timeout 20m.
 //
 // CI has no time for the checks of NFS, CIFS, ipvlan and size limits: run them with --run '^drivers '.
 //
@@ -26,6 +26,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"strings"
 	"time"
 )
@@ -101,6 +102,9 @@ func qemu(ctx context.Context, c config, kernel, initrd string) *exec.Cmd {
 	args := []string{"-M", m.board, "-cpu", m.cpu, "-smp", "2", "-m", fmt.Sprint(c.memory), "-nographic", "-no-reboot", "-nodefaults", "-serial", "stdio", "-net", "none",
 		"-kernel", kernel, "-initrd", initrd, "-append", "console=" + m.console + " quiet loglevel=4 panic=-1 random.trust_cpu=on"}
 	args = append(args, "-accel", c.accel)
+	if c.arch != runtime.GOARCH { // the clock counts instructions, so that slow emulation makes nothing time out
+		args = append(args, "-icount", "shift=1")
+	}
 	program := filepath.Join(c.root, "usr/bin", m.program)
 	if _, err := os.Stat(program); err != nil {
 		cmd := exec.CommandContext(ctx, m.program, args...)
