@@ -162,7 +162,8 @@ func (b *bench) mend(ctx context.Context, f fault, fix diagnose.Fix) error {
 	case node != "" && !strings.HasPrefix(fix.Command, "systemctl "): // its stand-in works from outside
 		shell = "on $NODE sh"
 	}
-	_, err := b.sh(ctx, f.name, "set -a\n"+f.person+"\necho y | "+shell+` -c "$FIX" >$S.out || { tail -5 $S.out; exit 1; }`, "FIX="+fix.Command, "NODE="+node)
+	_, err := b.sh(ctx, f.name, "set -a\n"+f.person+"\necho y | "+shell+` -c "$FIX" >$S.out || [ $? = $MAY_EXIT ] || { tail -5 $S.out; exit 1; }`,
+		"FIX="+fix.Command, "NODE="+node, fmt.Sprint("MAY_EXIT=", f.mayExit))
 	return err
 }
 

@@ -10,6 +10,7 @@ type fault struct {
 	person    string // sets the variables that the command needs
 	works     string // fails while the fault is there, without asking why or doctor; default: steady
 	undo      string
+	mayExit   int    // a further exit code of the command that is no failure
 	simulated string // what is not real
 }
 
@@ -80,7 +81,7 @@ var nodeFaults = []fault{
 		works: `on n3 iptables -Z; sleep 3; on n3 iptables -vS INPUT | grep -e '-c 0 0 -j DROP'`, undo: `on n3 iptables -F INPUT`},
 	{name: "tcp-blocked", plant: onN3 + `on n3 iptables -A INPUT -p tcp --dport 2377 -j DROP`, ask: doctor, check: "firewall", says: "TCP port 2377 of $C-n3",
 		works: `timeout 10 skein exec $S /app done`, undo: `on n3 iptables -F INPUT`},
-	{name: "forwarding-off", plant: `on n3 sysctl -w net.ipv4.ip_forward=0`, check: "network-drift", says: "ip_forward",
+	{name: "forwarding-off", plant: `on n3 sysctl -w net.ipv4.ip_forward=0`, check: "network-drift", says: "ip_forward", mayExit: 1, // "something differed"
 		ask:   `[ -e $S.out ] || on n3 sysctl -qw net.ipv4.ip_forward=0; skein doctor`,
 		works: `[ -e $S.out ] || on n3 sysctl -qw net.ipv4.ip_forward=0; on n3 grep 1 /proc/sys/net/ipv4/ip_forward`, simulated: "planted anew until the command runs, since nodes mend it by themselves"},
 	{name: "clock", plant: `: >skewed`, ask: `SKEIN_HOST=unix://$PWD/skew.sock skein doctor`, check: "clock", says: "$C-n3: its clock is", works: `[ ! -e skewed ]`,
