@@ -238,6 +238,16 @@ const steps = {
     }
   },
 
+  async 'search kept logs and the audit log'() {
+    for (const [place, pattern] of [['services/shop_web/search', 'serving v1'], ['events/audit', 'update']]) {
+      await go(place);
+      await fill('pattern', pattern);
+      await press('Search');
+      await row(pattern).waitFor();
+      await check(place.split('/').at(-1));
+    }
+  },
+
   async 'drain a node'() {
     const worker = await busyWorker();
     await go(`nodes/${worker}`);

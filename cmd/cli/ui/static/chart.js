@@ -7,6 +7,7 @@ import {state} from './route.js';
 import {redraw} from './store.js';
 
 const height = 120;
+const minTop = 0.01; // of an axis, so that the noise of an idle cluster stays flat
 const ink = {line: '#7376ee', fill: '#7376ee22', grid: '#8890a822'}; // for both themes
 const clock = seconds => new Date(seconds * 1000).toLocaleTimeString('en-GB');
 
@@ -25,7 +26,7 @@ export function chart(title, data, format, {total, steps} = {}) {
 }
 
 function line(times, values) {
-  const top = Math.max(...values) || 1;
+  const top = Math.max(minTop, ...values);
   const points = times.map((t, i) => `${(100 * (t - times[0])) / (times.at(-1) - times[0])},${98 - (90 * values[i]) / top}`).join(' ');
   return h('svg.plot', {viewBox: '0 0 100 100', preserveAspectRatio: 'none', 'aria-hidden': 'true'},
     h('path', {d: `M0,100 ${points} 100,100`, fill: ink.fill}),
@@ -43,7 +44,7 @@ async function plot(element, signal, view, format, steps) {
     padding: [8, 24, 0, 0],
     legend: {show: false},
     cursor: {y: false, drag: {x: false}},
-    scales: {y: {range: (_, min, max) => [0, max * 1.15 || 1]}},
+    scales: {y: {range: (_, min, max) => [0, max ? Math.max(minTop, max * 1.15) : 1]}},
     series: [{}, {stroke: ink.line, fill: ink.fill, width: 2, points: {show: false}}],
     axes: [
       {...axis, size: 22, space: 80, grid: {show: false}, values: (_, ticks) => ticks.map(t => clock(t).replace(/:00$/, ''))},

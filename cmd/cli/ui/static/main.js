@@ -138,5 +138,6 @@ document.addEventListener('visibilitychange', () => {
   stayCurrent();
   if (!document.hidden) refresh({all: true});
 });
+matchMedia('(prefers-color-scheme: dark)').onchange = redraw; // a canvas does not follow by itself
 setTheme(localStorage.getItem('theme') ?? 'auto');
 enter();
