@@ -447,7 +447,10 @@ func (c *crew) verify(ctx context.Context, j *job) error {
 		c.count["chunks lost with a supervisor"] += h.lost
 	}
 	c.mu.Unlock()
-	return j.check(in.State, h)
+	if err := j.check(in.State, h); err != nil {
+		return fmt.Errorf("%w (exit code %d %q, ran from %s to %s)", err, in.State.ExitCode, in.State.Error, in.State.StartedAt, in.State.FinishedAt)
+	}
+	return nil
 }
 
 func (c *crew) remove(ctx context.Context, j *job) error {
