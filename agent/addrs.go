@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"context"
 	"slices"
 	"time"
 
@@ -10,26 +11,33 @@ import (
 // addrsEvery is how often the node's addresses are looked at.
 const addrsEvery = 10 * time.Second
 
-// nodeAddrs are the node's addresses now; nil when nobody knows them. One goroutine at a time asks: that of the session.
+// nodeAddrs are the node's addresses now; nil when nobody knows them.
 func (a *Agent) nodeAddrs() *api.NodeAddrs {
 	if a.cfg.Addrs == nil {
 		return nil
 	}
 	list := a.cfg.Addrs()
 	list = list[:min(len(list), api.MaxNodeAddrs)]
-	a.addrs, a.addrsAt = list, time.Now()
 	return &api.NodeAddrs{Addrs: list}
 }
 
-// changedAddrs returns them when they are others than those that the managers were told.
-func (a *Agent) changedAddrs() *api.NodeAddrs {
-	if a.cfg.Addrs == nil || time.Since(a.addrsAt) < addrsEvery {
-		return nil
+// tellAddrs gives them out when they are others than those that the managers were told, until ctx ends. Reading them waits for the kernel's
+// lock of all networks, which many starts hold for seconds: heartbeats must not wait with it.
+func (a *Agent) tellAddrs(ctx context.Context, told *api.NodeAddrs, out chan<- *api.NodeAddrs) {
+	look := time.NewTicker(addrsEvery)
+	defer look.Stop()
+	for told != nil {
+		select {
+		case <-ctx.Done():
+			return
+		case <-look.C:
+		}
+		if now := a.nodeAddrs(); !slices.Equal(now.Addrs, told.Addrs) {
+			select {
+			case <-ctx.Done():
+			case out <- now:
+				told = now
+			}
+		}
 	}
-	old := a.addrs
-	now := a.nodeAddrs()
-	if slices.Equal(old, now.Addrs) {
-		return nil
-	}
-	return now
 }

@@ -74,19 +74,17 @@ func (c *Config) validate() error {
 
 // Agent is this node's side of the session with the managers.
 type Agent struct {
-	cfg     Config
-	tasks   *task.Manager
-	outbox  *outbox
-	tables  *applier
-	file    *journal
-	tls     chan struct{} // capacity 1: Config.TLS says something else now
-	crypt   chan struct{} // capacity 1: Config.Crypt says something else now
-	going   func()        // closes leaving, once
-	addrs   []string      // what the managers were told of Config.Addrs, at addrsAt; the session's own
-	addrsAt time.Time
-	ask     chan struct{} // capacity 1: managers want to know the facts
-	asked   atomic.Uint64 // the newest such request
-	left    chan struct{} // closed when no session comes any more
+	cfg    Config
+	tasks  *task.Manager
+	outbox *outbox
+	tables *applier
+	file   *journal
+	tls    chan struct{} // capacity 1: Config.TLS says something else now
+	crypt  chan struct{} // capacity 1: Config.Crypt says something else now
+	going  func()        // closes leaving, once
+	ask    chan struct{} // capacity 1: managers want to know the facts
+	asked  atomic.Uint64 // the newest such request
+	left   chan struct{} // closed when no session comes any more
 
 	leaving chan struct{} // closed by Leave
 

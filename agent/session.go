@@ -206,7 +206,9 @@ func (a *Agent) session(ctx context.Context, addr string) (had bool, leader stri
 		cancel(nil)
 	}()
 	go a.watchDescription(ctx, hello.DescriptionJson, cancel)
-	sendErr := a.send(ctx, stream, every)
+	addrs := make(chan *api.NodeAddrs)
+	go a.tellAddrs(ctx, hello.Addrs, addrs)
+	sendErr := a.send(ctx, stream, every, addrs)
 	cancel(nil)
 	recvErr := <-received
 	if c := context.Cause(ctx); errors.Is(c, errSilent) {
@@ -270,7 +272,7 @@ func (a *Agent) receiveAll(stream sessionStream, alive func()) error {
 }
 
 // send says what there is to say until the session ends.
-func (a *Agent) send(ctx context.Context, stream sessionStream, every time.Duration) error {
+func (a *Agent) send(ctx context.Context, stream sessionStream, every time.Duration, addrs <-chan *api.NodeAddrs) error {
 	beat := time.NewTicker(every)
 	defer beat.Stop()
 	var last time.Time
@@ -289,11 +291,8 @@ func (a *Agent) send(ctx context.Context, stream sessionStream, every time.Durat
 		case <-beat.C:
 			sequence++
 			m = &api.AgentMessage{Kind: &api.AgentMessage_Heartbeat{Heartbeat: &api.Heartbeat{Sequence: sequence}}}
-			if now := a.changedAddrs(); now != nil {
-				if err := stream.Send(&api.AgentMessage{Kind: &api.AgentMessage_Addrs{Addrs: now}}); err != nil {
-					return err
-				}
-			}
+		case now := <-addrs:
+			m = &api.AgentMessage{Kind: &api.AgentMessage_Addrs{Addrs: now}}
 		case <-a.tables.acked:
 			for _, ack := range a.tables.acks(false) {
 				if err := stream.Send(&api.AgentMessage{Kind: &api.AgentMessage_Ack{Ack: ack}}); err != nil {

@@ -61,6 +61,7 @@ type testAgent struct {
 	cancel context.CancelFunc
 	done   chan struct{}
 	conns  []net.Conn
+	addrs  func() []string
 	cut    bool
 }
 
@@ -207,7 +208,7 @@ func (a *testAgent) boot() {
 	var err error
 	a.a, err = agent.New(agent.Config{
 		NodeID: a.id, Hostname: strings.TrimLeft(a.id, "0"), RPCAddr: strings.TrimLeft(a.id, "0"), UnderlayAddr: "192.0.2.1", StateDir: a.dir,
-		Seeds: []string{"m1", "m2", "m3"}, Executor: a.exec, Network: a.net,
+		Seeds: []string{"m1", "m2", "m3"}, Executor: a.exec, Network: a.net, Addrs: a.addrs,
 		Dial: func(ctx context.Context, addr string) (*grpc.ClientConn, error) { return a.c.dial(addr, a) },
 	})
 	if err != nil {
