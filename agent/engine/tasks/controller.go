@@ -20,9 +20,10 @@ import (
 // controller carries out one task (task.Controller).
 type controller struct {
 	Config
-	a    *api.Assignment
-	nets map[string]*api.NetworkRecord
-	spec swarm.TaskSpec
+	throttle throttle
+	a        *api.Assignment
+	nets     map[string]*api.NetworkRecord
+	spec     swarm.TaskSpec
 
 	dependency task.Dependency // returns the secrets and configs that the managers have sent
 	rotator    *rotator        // nil for most tasks
@@ -78,7 +79,9 @@ func (t *controller) Prepare(ctx context.Context) error {
 	}
 	files, err := t.Secrets.Write(t.a.TaskId, t.files())
 	if err == nil {
-		err = t.Engine.CreateTask(t.name(), req, img, Given{Task: t.a.TaskId, Sandbox: sb, Networks: nets, HostPorts: t.hostPorts(), Files: files})
+		err = t.throttle.do(ctx, func() error {
+			return t.Engine.CreateTask(t.name(), req, img, Given{Task: t.a.TaskId, Sandbox: sb, Networks: nets, HostPorts: t.hostPorts(), Files: files})
+		})
 	}
 	if err != nil {
 		err = errors.Join(err, t.Secrets.Remove(t.a.TaskId))
@@ -129,7 +132,7 @@ func (t *controller) Start(ctx context.Context) error {
 			return err
 		}
 	}
-	err = t.Engine.ContainerStart(ctx, r.ID)
+	err = t.throttle.do(ctx, func() error { return t.Engine.ContainerStart(ctx, r.ID) })
 	var failed errkind.NotExecuted
 	if errors.As(err, &failed) {
 		return task.Fatal{Err: err}

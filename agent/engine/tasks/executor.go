@@ -78,19 +78,20 @@ type Config struct {
 
 // Executor is this node's ability to run tasks. Its methods are safe for concurrent use.
 type Executor struct {
-	cfg     Config
-	secrets broadcast
+	cfg      Config
+	secrets  broadcast
+	throttle throttle
 }
 
 // New returns an executor.
-func New(cfg Config) *Executor { return &Executor{cfg: cfg} }
+func New(cfg Config) *Executor { return &Executor{cfg: cfg, throttle: newThrottle()} }
 
 // Describe returns the node's description.
 func (x *Executor) Describe(ctx context.Context) ([]byte, error) { return x.cfg.Engine.Describe(ctx) }
 
 // Controller returns the controller of the assignment's container.
 func (x *Executor) Controller(a *api.Assignment, networks map[string]*api.NetworkRecord, dependency task.Dependency) (task.Controller, error) {
-	t := &controller{Config: x.cfg, a: a, nets: networks, dependency: dependency}
+	t := &controller{Config: x.cfg, a: a, nets: networks, dependency: dependency, throttle: x.throttle}
 	if err := json.Unmarshal(a.SpecJson, &t.spec); err != nil {
 		return nil, task.Fatal{Err: fmt.Errorf("task %s: its specification cannot be read: %w", a.TaskId, err)}
 	}
