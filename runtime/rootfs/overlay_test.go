@@ -136,3 +136,21 @@ func TestVolatileOverlayIsMountedAgain(t *testing.T) {
 		unix.Close(fd)
 	}
 }
+
+func TestVolatileOverlayIsMountedAgainByAnOlderSupervisor(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("needs root")
+	}
+	plain := []runtime.Mount{{Type: "overlay", Options: overlayDirs(t, "s", 1)}}
+	for i := range 3 {
+		o, err := parseOptions(Volatile(plain)[0].Options)
+		if err != nil {
+			t.Fatal(err)
+		}
+		fd, err := overlayByHandle("overlay", o.data, 0)
+		if err != nil {
+			t.Fatalf("mount %d: %v", i, err)
+		}
+		unix.Close(fd)
+	}
+}

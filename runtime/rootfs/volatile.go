@@ -12,11 +12,15 @@ const volatileOption = "volatile"
 
 // Volatile returns the mounts with overlays that never wait for the disk: for files that are of no use after a power loss. Unmounting any
 // other overlay syncs the whole file system of its upper directory, with all that other programs wrote there.
+// It also moves away the mark of an earlier mount, which a supervisor of an older version leaves.
 func Volatile(mounts []runtime.Mount) []runtime.Mount {
 	mounts = slices.Clone(mounts)
 	for i, m := range mounts {
 		if m.Type == "overlay" {
 			mounts[i].Options = append(slices.Clip(m.Options), volatileOption)
+			if o, err := parseOptions(mounts[i].Options); err == nil { // else the mount reports it
+				allowRemount(o.data)
+			}
 		}
 	}
 	return mounts
