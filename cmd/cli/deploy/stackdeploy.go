@@ -20,6 +20,8 @@ import (
 const (
 	// maxProject is the size of the largest request that a daemon passes to the leader.
 	maxProject = 3 << 20
+	// maxSpecs is what a stored revision has room for beside its planned nodes. specGrowth allows for the defaults that managers add to a spec.
+	maxSpecs, specGrowth = 2<<20 - 256<<10, 1 << 10
 	// detachLimit bounds how long a detached stack deploy stays for services that wait for others.
 	detachLimit = time.Minute
 )
@@ -99,8 +101,8 @@ func (r *run) stackDeploy(source *stack.Source, o stack.Options) error {
 	plain := r.options == project.Options{} && !o.Strict && !d.HasSettings()
 	p.Options = r.startOptions()
 	p.Supersede, p.RunJobs = true, true
-	if text, _ := json.Marshal(p); len(text) > maxProject && plain {
-		fmt.Fprintf(r.cmd.ErrOrStderr(), "warning: the stack has more than %d MiB, so it is sent piece by piece, and depends_on is ignored\n", maxProject>>20)
+	if plain && tooLarge(p) {
+		fmt.Fprintln(r.cmd.ErrOrStderr(), "warning: the stack is too large for one deploy, so it is sent piece by piece, and depends_on is ignored")
 		return d.Apply(ctx)
 	}
 	var started project.Deploy
@@ -114,6 +116,24 @@ func (r *run) stackDeploy(source *stack.Source, o stack.Options) error {
 		}
 	}
 	return r.followAsDocker(started, o)
+}
+
+// tooLarge reports whether managers may refuse a project for its size.
+func tooLarge(p project.Project) bool {
+	whole, _ := json.Marshal(p)
+	specs, _ := json.Marshal(p.Services)
+	return p.Objects() > project.MaxObjects || len(whole) > maxProject || len(specs)+specGrowth*len(p.Services) > maxSpecs
+}
+
+// onlyFoundBroken reports whether a deploy has written all its changes, and failed for a service that it did not change.
+func onlyFoundBroken(d project.Deploy) (found bool) {
+	for _, p := range d.Services {
+		if p.Action != "" && p.State != project.Succeeded {
+			return false
+		}
+		found = found || d.Cause != nil && d.Cause.Service == p.Name
+	}
+	return found && d.State == project.Failed
 }
 
 // followAsDocker stays, even when it is to detach, until all services are written: the next line of a script may name one.
@@ -130,6 +150,10 @@ func (r *run) followAsDocker(d project.Deploy, o stack.Options) error {
 	d, err := r.follow(d, v, func(d project.Deploy) bool {
 		return o.Detach && d.State == project.Running && !slices.ContainsFunc(d.Services, func(p project.Progress) bool { return p.State == project.Waiting && p.Action != "" })
 	})
+	if o.Detach && onlyFoundBroken(d) { // such a verdict takes no time: the exit code must not depend on whether it overtook the answer
+		r.warn([]string{"warning: " + d.Cause.Message})
+		return nil
+	}
 	if d.State.Done() {
 		return conclude(v.progress, d)
 	}
