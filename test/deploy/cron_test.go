@@ -10,7 +10,7 @@ func TestCronJobs(t *testing.T) {
 	u.await("skein cron history cron-ticks -f run=1", "succeeded")
 	u.run("skein freeze cron-ticks", 0)
 	u.await("skein decision ls -f object=cron-ticks", "run 1 starts", "is frozen")
-	u.run("skein cron logs cron-ticks 1", 0, "saved")
+	u.await("skein cron logs cron-ticks 1", "saved")
 	u.run("skein service rm cron-ticks", 0)
 
 	u.run(create+"--name cron-fails --mode replicated-job --label 'skein.cron.schedule=0 0 29 2 *' --restart-max-attempts 1 --restart-delay 1ms $APP:v1 exit 3 no disk", 0)

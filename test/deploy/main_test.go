@@ -44,6 +44,13 @@ var startShared = sync.OnceValue(func() (err error) {
 	if shared.Cluster, err = dev.Up(ctx, dev.Options{Name: shared.name, Managers: 1, Workers: 2, Binary: binary}); err != nil {
 		return err
 	}
+	// A busy machine can silence a node until it is called down. Tests count on their tasks staying the same processes.
+	grace := exec.CommandContext(ctx, binary, "cluster", "set", "node.down-grace=1h")
+	host := "unix://" + shared.Nodes[0].Socket
+	grace.Env = append(os.Environ(), "SKEIN_HOST="+host, "DOCKER_HOST="+host)
+	if out, err := grace.CombinedOutput(); err != nil {
+		return fmt.Errorf("%s: %w: %s", grace, err, out)
+	}
 	var programs []images.Program
 	for _, v := range []string{"v1", "v2"} {
 		programs = append(programs, images.Program{Ref: "app:" + v, Path: "/app", File: filepath.Join(shared.dir, "app"), Env: []string{"VERSION=" + v}})

@@ -3,6 +3,7 @@ package deploy
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -58,9 +59,10 @@ func TestSeriesGrowWithObjectsNotWithTime(t *testing.T) {
 	for _, restarts := range []string{"1", "2"} {
 		u.run("skein kill $(skein ps -q --filter label=com.docker.swarm.service.name=metered)", 0)
 		u.awaitMetrics(running, `skein_service_restarts{service="metered"} `+restarts)
-		if got := own(u.awaitMetrics(traffic, served)); !slices.Equal(got, own(first)) {
-			t.Fatalf("series after %s restarts:\n%q\nwant\n%q", restarts, got, own(first))
-		}
+		u.eventually("the series are the same after restart "+restarts, func() (bool, string) { // the node follows the store a moment later
+			got := own(u.awaitMetrics(traffic, served))
+			return slices.Equal(got, own(first)), fmt.Sprintf("\n%q\nwant\n%q", got, own(first))
+		})
 	}
 	u.run("skein service rm metered", 0)
 	u.await("skein network rm metered")

@@ -69,10 +69,10 @@ func TestRouteLosesNoRequestInUpdates(t *testing.T) {
 	}
 	u.run("skein service update -d --image $APP:v2 --env-add PORT=8081 --route routed.test:8081/api --stop-signal KILL routed", 0)
 	u.await("skein service inspect -f {{.UpdateStatus.State}} routed", "completed")
-	u.awaitByRoute("routed.test/api", "v2")
+	u.awaitByRoute("routed.test/api", "status 200: v2")
 	// All tasks at once, and they finish nothing after the signal: only the drain and the proxies' hold save the requests.
 	u.run("skein service update -d --image $APP:v1 --update-parallelism 0 --update-order stop-first routed", 0)
-	u.awaitByRoute("routed.test/api", "v1")
+	u.awaitByRoute("routed.test/api", "status 200: v1")
 	stop()
 
 	u.await("skein route inspect -f '{{.Name}} {{.Port}} {{.Tasks}} {{gt .Traffic.Total.Requests 6}} {{.Traffic.InFlight}}' routed", "routed.test/api 8081 2 true 0")

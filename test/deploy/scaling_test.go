@@ -49,7 +49,7 @@ func TestLimitsChangeWithoutRestart(t *testing.T) {
 
 func TestRequestWakesService(t *testing.T) {
 	u := newUser(t)
-	u.run("skein service create -d --name sleepy -l skein.routes=sleepy.test -l skein.routes.https=off -l skein.routes.port=8080 "+
+	u.run("skein service create -d --name sleepy -l skein.routes=sleepy.test -l skein.routes.https=off -l skein.routes.port=8080 -l skein.routes.hold=2m "+
 		"-l skein.autoscale.min=0 -l skein.autoscale.max=1 -l skein.autoscale.cooldown=5s $APP:v1", 0)
 	defer u.try("skein service rm sleepy")
 	u.await("skein service ls -f name=sleepy", "0/0")

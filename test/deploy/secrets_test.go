@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// pids waits until so many tasks of a service run, and returns their processes.
+// pids waits until so many tasks of a service run, and returns their processes. Flags of service ps may follow the name.
 func (u *user) pids(service string, n int) (pids []string) {
 	u.t.Helper()
 	u.eventually("tasks of "+service+" run", func() (bool, string) {
@@ -75,7 +75,7 @@ func TestFailedRestartKeepsTheOldSecret(t *testing.T) {
 	u.run("printf '{{broken' | skein secret update rolled -", 0, "version 3")
 	u.await(state, "rollback_completed")
 	u.run("skein service scale -d rolled=2", 0)
-	u.awaitFile(u.pids("rolled", 2), "/run/secrets/rolled", "two")
+	u.awaitFile(u.pids("rolled -f desired-state=running", 2), "/run/secrets/rolled", "two") // a task that is stopping takes its files along
 	u.await("skein secret history -f version=2 rolled", "rolled (restart, 2 running)")
 	u.run("skein service rm rolled", 0)
 }

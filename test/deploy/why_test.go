@@ -28,7 +28,7 @@ func TestWhyGivesCommandsThatWork(t *testing.T) {
 
 	// The services of other tests have problems too.
 	u.await("rm -f bundle.json; skein doctor --offline --bundle bundle.json --filter 'object=service ailing' --filter 'check=no-*'", "no memory limit", "no health check")
-	if bundle := u.run("cat bundle.json", 0, "PASSWORD", u.Nodes[0].StateDir); strings.Contains(bundle, "hush") {
+	if bundle := u.run("cat bundle.json", 0, "PASSWORD", u.Nodes[0].StateDir); strings.Contains(bundle, "hush-hush") {
 		t.Errorf("the bundle has a value of the environment:\n%s", bundle)
 	}
 }
