@@ -237,9 +237,9 @@ func lastGood(tx store.ReadTx, last *record, current revision) revision {
 		return current
 	}
 	fallback, target := fallbacks.Get(tx, last.Stack).Value, revisions.Get(tx, last.ID).Value
-	works := true
+	works, hasTarget := true, last.Sending.IsZero() || last.State.Done()
 	for _, name := range differing(fallback, current) {
-		if last.Sending.IsZero() && fields(target.Services[name].Spec, current.Services[name].Spec) != nil {
+		if hasTarget && fields(target.Services[name].Spec, current.Services[name].Spec) != nil {
 			return current
 		}
 		if svc := tx.ServiceByName(name); svc != nil && !svc.Job() {
@@ -250,6 +250,11 @@ func lastGood(tx store.ReadTx, last *record, current revision) revision {
 	}
 	if works {
 		return current
+	}
+	for id := range fallback.Data { // a secret that was replaced since must not come back: it may have leaked
+		if is, ok := current.Data[id]; ok && hasTarget && is != target.Data[id] {
+			fallback.Data[id] = is
+		}
 	}
 	return fallback
 }

@@ -10,6 +10,7 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/decision"
 	"skein/manager/placement"
+	"skein/manager/secrets"
 	"skein/manager/store"
 	"skein/manager/store/storetest"
 	"skein/manager/webhook"
@@ -324,5 +325,40 @@ func TestVerdictOfOneService(t *testing.T) {
 				c.Errorf("%v: %s", tc, encode(v))
 			}
 		}
+	})
+}
+
+func TestRollbackKeepsContentOfOthers(t *testing.T) {
+	for _, rotated := range []bool{true, false} {
+		inCluster(t, func(c *cluster) {
+			good := shop(app("web", "v1"))
+			c.deploy(withSecret(good, "one"), project.Succeeded)
+			c.deploy(withSecret(shop(app("web", "crash", onFailure("pause"))), "two"), project.Failed)
+			var id string
+			c.store.View(func(tx store.ReadTx) { id = tx.Dependencies(store.KindSecret)[0].Id })
+			next, want := shop(app("web", "sick")), "two"
+			if rotated {
+				want = "three"
+				c.must(c.store.Update(c.Context(), func(tx store.WriteTx) error {
+					_, err := secrets.Put(tx, id, []byte(want), "root", time.Now())
+					return err
+				}))
+			} else {
+				next.Protected = id
+			}
+			c.deploy(next, project.RolledBack)
+			c.is(withSecret(good, want))
+		})
+	}
+}
+
+func TestRollbackKeepsChangesAfterRefusedStackDeploy(t *testing.T) {
+	inCluster(t, func(c *cluster) {
+		c.deploy(shop(app("web", "v1"), app("api", "v1")), project.Succeeded)
+		c.must(c.call(project.RouteNotice, "shop", project.Notice{Key: "k", Pending: true}))
+		c.must(c.call(project.RouteNotice, "shop", project.Notice{Key: "k", Refused: true}))
+		c.send(app("api", "hotfix"))
+		c.deploy(project.Project{Services: []project.Service{app("web", "crash")}}, project.RolledBack)
+		c.is(shop(app("web", "v1"), app("api", "hotfix")))
 	})
 }

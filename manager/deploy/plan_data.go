@@ -31,8 +31,13 @@ func (p *planner) keep(ctx context.Context) error {
 	return err
 }
 
+// protected reports whether the user of a deploy may not change the content of a secret or config.
+func protected(o project.Options, id string) bool {
+	return slices.Contains(strings.Fields(o.Protected), id)
+}
+
 func (p *planner) setContent(ctx context.Context, id string, f func(store.WriteTx) error) error {
-	if slices.Contains(strings.Fields(p.Protected), id) {
+	if protected(p.Options, id) {
 		return errkind.Denied("%s may not change its content: a service uses it that is outside the user's stacks or grants", p.author)
 	}
 	if _, err := p.writes.Update(ctx, f); err != nil {

@@ -71,7 +71,7 @@ func (p *pass) stopHook(st *step) bool {
 func (p *pass) returnData(fallback revision) error {
 	for _, id := range keys(fallback.Data) {
 		was, is := fallback.Data[id].Version, p.target.Data[id].Version
-		if was == is || p.tx.Dependency(id) == nil || secrets.Current(p.tx, id) != is {
+		if was == is || protected(p.Options, id) || p.tx.Dependency(id) == nil || secrets.Current(p.tx, id) != is {
 			continue
 		}
 		if err := secrets.Return(p.tx, id, was); err != nil {
