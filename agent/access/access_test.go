@@ -104,6 +104,9 @@ func TestRefusals(t *testing.T) {
 	for _, tc := range []struct{ name, line, body, grant string }{
 		{"host path", create, cs(hostMount), "path:/srv"},
 		{"host path by update", update, cs(hostMount), "path:/srv"},
+		{"run of a job with a host path", "POST /skein/cron/shop_agent/run", "", "path:/srv"},
+		{"promotion of a canary with a host path", "POST /skein/canaries/shop_agent/promote", "", "path:/srv"},
+		{"abort of a canary with a host path", "POST /skein/canaries/shop_agent/abort", "", "path:/srv"},
 		{"host path in lower case", create, cs(strings.ToLower(hostMount)), "path:/srv"},
 		{"host path in a second key", create, cs(`"Mounts":[],` + hostMount), "path:/srv"},
 		{"API socket", create, cs(`"Mounts":[{"Type":"bind","Source":"/var/run/docker.sock","ReadOnly":true}]`), "path-ro:/var/run/docker.sock"},

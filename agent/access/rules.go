@@ -48,7 +48,7 @@ var rules = map[string]rule{
 
 	"GET /skein/cron":           {anyUser, showByStack},
 	"GET /skein/cron/{id}":      {allow: reads("service")},
-	"POST /skein/cron/{id}/run": {allow: deploys("service")},
+	"POST /skein/cron/{id}/run": {allow: runService},
 
 	"GET /skein/decisions":                {anyUser, showByStack},
 	"POST /skein/decisions/{id}/freeze":   {allow: deploys("service")},
@@ -97,8 +97,8 @@ var rules = map[string]rule{
 	"DELETE /configs/{id}":      {allow: deploys("config")},
 
 	"GET /skein/canaries":               {anyUser, showByStack},
-	"POST /skein/canaries/{id}/promote": {allow: deploys("service")},
-	"POST /skein/canaries/{id}/abort":   {allow: deploys("service")},
+	"POST /skein/canaries/{id}/promote": {allow: runService},
+	"POST /skein/canaries/{id}/abort":   {allow: runService},
 
 	"GET /skein/secrets/{id}/versions":  {reads("secret"), showVersion},
 	"POST /skein/secrets/{id}/update":   {allow: changeContent("secret")},

@@ -54,6 +54,12 @@ func (q *request) serviceToChange() (o owned, svc swarm.Service, err error) {
 	return o, svc, q.checkStored(&svc.Spec, o.stack)
 }
 
+// runService allows what starts a job or decides an update, to a user who could update the service.
+func runService(q *request) error {
+	_, _, err := q.serviceToChange()
+	return err
+}
+
 func (q *request) checkNextSpec(o owned, s *swarm.ServiceSpec) error {
 	if err := q.checkSameStack(o, s.Labels); err != nil {
 		return err
