@@ -57,14 +57,14 @@ func (c *call) audit() (done func()) {
 	}
 }
 
-// changes reports whether a request may change something, or opens a container or a backup.
+// changes reports whether a request may change something, or opens a container, a file of a volume or a backup.
 func (c *call) changes() bool {
 	last := path.Base(c.r.URL.Path)
 	switch {
 	case c.r.Method == http.MethodHead:
 		return false
 	case c.r.Method == http.MethodGet:
-		return slices.Contains([]string{"archive", "export", "ws", "backup", "unlockkey"}, last)
+		return slices.Contains([]string{"archive", "export", "ws", "backup", "unlockkey"}, last) || c.route.Kind == "skein/volumes" && c.route.Verb == "/file"
 	case c.r.Method == http.MethodPost && strings.HasPrefix(c.route.Kind, "moby."): // the builder's gRPC
 		return last == "Solve" || last == "Prune"
 	}

@@ -110,6 +110,7 @@ func (c *call) check(target *api.TaskContainer) (access.Filter, error) {
 	case err == nil && !reads && c.route.Verb != "/resize":
 		c.emit("allow", c.user.Name)
 	}
+	c.route = access.RouteOf(c.r) // with the id that was checked: by now its name may be another object's
 	return filter, err
 }
 
