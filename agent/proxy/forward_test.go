@@ -236,3 +236,14 @@ func TestGRPC(t *testing.T) {
 		t.Errorf("counted %+v, want 4 requests and 1 error", report.Revisions[2])
 	}
 }
+
+func TestHostNamesNoOtherHost(t *testing.T) {
+	for host, want := range map[string]bool{
+		"shop.test": false, "a_b.shop.test.:8080": false, "shop.test:": false, "shop.test:80,other.test": true, "other,a.shop.test": true,
+	} {
+		r, _ := http.NewRequest(http.MethodGet, "/", nil)
+		if r.Host = host; malformed(r) != want {
+			t.Errorf("%s: want malformed to be %v", host, want)
+		}
+	}
+}

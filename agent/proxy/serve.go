@@ -99,8 +99,14 @@ func malformed(r *http.Request) bool {
 			return true
 		}
 	}
-	return r.Method == http.MethodConnect || !httpguts.ValidHeaderFieldName(r.Method) || !httpguts.ValidHostHeader(r.Host) ||
+	return r.Method == http.MethodConnect || !httpguts.ValidHeaderFieldName(r.Method) || !plainHost(r.Host) ||
 		r.URL.Opaque != "" || strings.Contains(r.URL.RawQuery, " ")
+}
+
+// plainHost reports whether a task will read a Host as the name that chose its route. Many take the last of a list in X-Forwarded-Host.
+func plainHost(host string) bool {
+	name, port, _ := strings.Cut(host, ":")
+	return httpguts.ValidHostHeader(name) && !strings.Contains(name, ",") && strings.Trim(port, "0123456789") == ""
 }
 
 // hasDotSegment reports whether a task might resolve the path to one outside its route.
