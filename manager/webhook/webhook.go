@@ -32,6 +32,7 @@ const (
 
 	giveUpAfter = 10 * time.Minute // it also bounds the outbox
 	maxPause    = time.Minute
+	maxDropped  = 200 // in one transaction
 )
 
 // Message is one request.
@@ -82,7 +83,7 @@ func oldestOfEachReceiver(tx store.ReadTx) (names []string) {
 func (s sender) deliver(ctx context.Context, name string) error {
 	var m Message
 	s.store.View(func(tx store.ReadTx) { m = outbox.Get(tx, name).Value })
-	_, id, _ := strings.Cut(name, "/")
+	receiver, id, _ := strings.Cut(name, "/")
 	again, failure := s.post(ctx, id, m)
 	for pause := time.Second; again && time.Since(m.Time) < giveUpAfter; pause = min(2*pause, maxPause) {
 		select {
@@ -93,13 +94,33 @@ func (s sender) deliver(ctx context.Context, name string) error {
 		again, failure = s.post(ctx, id, m)
 	}
 	_, err := s.store.Update(ctx, func(tx store.WriteTx) error {
-		tx.Add(outbox.Delete(name))
-		if failure != nil {
-			tx.Add(decision.Record(api.Decision{Time: time.Now(), Action: "drop-webhook", Object: m.Object, Stack: m.Stack, Reason: failure.Error()}))
+		over := []store.Document[Message]{{Name: name, Value: m}}
+		if again { // a timeout for each of those behind it would let the queue grow faster than it is worked off
+			over = append(over, expired(tx, receiver, name)...)
+		}
+		for _, d := range over {
+			tx.Add(outbox.Delete(d.Name))
+			if failure != nil {
+				tx.Add(decision.Record(api.Decision{Time: time.Now(), Action: "drop-webhook", Object: d.Value.Object, Stack: d.Value.Stack, Reason: failure.Error()}))
+			}
 		}
 		return ctx.Err()
 	})
 	return err
+}
+
+// expired returns the messages of a receiver behind a name whose time is up.
+func expired(tx store.ReadTx, receiver, behind string) (list []store.Document[Message]) {
+	for _, name := range outbox.Names(tx, receiver+"/") {
+		d := outbox.Get(tx, name)
+		if time.Since(d.Value.Time) < giveUpAfter || len(list) == maxDropped {
+			break
+		}
+		if name > behind {
+			list = append(list, d)
+		}
+	}
+	return list
 }
 
 // post makes one attempt. Its error names only the host: the rest of a URL is often a token.

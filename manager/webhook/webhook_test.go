@@ -74,3 +74,19 @@ func TestInternalAddressNeedsAnAdmin(t *testing.T) {
 		}
 	}
 }
+
+func TestSlowReceiverLeavesNoBacklog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := storetest.NewCluster(t, nil)
+		for i := range 100 {
+			storetest.Commit(t, s, Enqueue(Message{URL: "https://slow/", Time: time.Now().Add(time.Duration(i)), Object: fmt.Sprint(i)}))
+		}
+		lead := sender{s, &http.Client{Transport: transport(func(*http.Request) int {
+			time.Sleep(10 * time.Second)
+			return http.StatusGatewayTimeout
+		})}}.lead
+		if lost := strings.Count(drain(t, s, lead, giveUpAfter+2*maxPause), "drop-webhook"); lost != 100 {
+			t.Errorf("%d of 100 messages were given up in time", lost)
+		}
+	})
+}
