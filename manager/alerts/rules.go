@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
-	"strings"
 	"time"
-	"unicode"
 
 	"github.com/docker/go-units"
 	"github.com/moby/moby/api/types/swarm"
@@ -16,6 +14,7 @@ import (
 	"skein/manager/api/certificate"
 	"skein/manager/api/project"
 	"skein/manager/certificates"
+	"skein/manager/decision"
 	"skein/manager/deploy"
 	"skein/manager/metrics"
 	"skein/manager/store"
@@ -54,10 +53,7 @@ func (f *findings) raise(a alert.Alert, format string, args ...any) {
 	f.keep(a)
 }
 
-// plain makes one line of text that may come from a container: docker events prints it as it is.
-func plain(s string) string {
-	return strings.Join(strings.FieldsFunc(fmt.Sprintf("%.*s", maxMessage, s), func(r rune) bool { return !unicode.IsPrint(r) }), " ")
-}
+func plain(s string) string { return decision.OneLine(s, maxMessage) }
 
 func ofCluster(kind string) alert.Alert {
 	return alert.Alert{Kind: kind, ObjectType: "cluster", Object: "cluster"}

@@ -6,7 +6,9 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
+	"unicode"
 
 	"github.com/moby/moby/api/types/events"
 
@@ -26,8 +28,13 @@ const (
 
 // Record is the change that stores a decision. It belongs into the transaction that carries the decision out.
 func Record(d api.Decision) *api.Change {
-	d.Time, d.Reason = d.Time.UTC(), fmt.Sprintf("%.*s", maxReason, d.Reason)
+	d.Time, d.Reason = d.Time.UTC(), OneLine(d.Reason, maxReason)
 	return decisions.Put(fmt.Sprintf("%019d-%.6x", d.Time.UnixNano(), sha256.Sum256(fmt.Append(nil, d))), d)
+}
+
+// OneLine makes at most limit printable characters of text that may come from a container: docker events prints it as it is.
+func OneLine(s string, limit int) string {
+	return strings.Join(strings.FieldsFunc(fmt.Sprintf("%.*s", limit, s), func(r rune) bool { return !unicode.IsPrint(r) }), " ")
 }
 
 // RecordAbout is Record for controllers that also run below api.LevelDeploys, where it gives no change; nor for a service that is gone.

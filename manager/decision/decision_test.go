@@ -27,7 +27,7 @@ func TestEachIsOneEventAndTheNewestAreKept(t *testing.T) {
 		storetest.Commit(t, s, Record(api.Decision{Time: time.Now().Add(-time.Hour), Object: "quiet", Reason: "replayed"}))
 		const n = kept + kept/10
 		for i := range n {
-			storetest.Commit(t, s, Record(api.Decision{Time: time.Now(), Reason: strconv.Itoa(i)}))
+			storetest.Commit(t, s, Record(api.Decision{Time: time.Now(), Reason: strconv.Itoa(i) + "\x1b\n"}))
 			time.Sleep(time.Second)
 		}
 		synctest.Wait()
