@@ -41,7 +41,7 @@ func TestOnlyTheNodeItselfIsBelieved(t *testing.T) {
 	id := api.NodeIDFor("c", []byte("key"))
 	cert := &x509.Certificate{Subject: pkix.Name{CommonName: id, Organization: []string{"c"}, OrganizationalUnit: []string{api.CertRole(api.RoleWorker)}}}
 	p := peer.Peer{AuthInfo: credentials.TLSInfo{State: tls.ConnectionState{PeerCertificates: []*x509.Certificate{cert}}}}
-	if own, other, none := IsNode(p, id), isNode(p, "other"), isNode(peer.Peer{}, id); !own || other || none {
+	if own, other, none := IsNode(p, id), IsNode(p, "other"), IsNode(peer.Peer{}, id); !own || other || none {
 		t.Errorf("itself %v, another %v, no certificate %v", own, other, none)
 	}
 }

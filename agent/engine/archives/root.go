@@ -120,7 +120,9 @@ func (ar *Service) openWithMounts(ctx context.Context, c *containers.Entry, name
 		inner = append(inner, rootfs.Inner{Source: ar.cfg.VolumeStore.Path(v.Name), Subpath: v.Subpath, Target: path.Clean(v.Target), ReadOnly: v.ReadOnly})
 	}
 	trees, err := snapshots.Open(ctx, ar.cfg.Images, r)
-	defer trees.Close()
+	if err == nil {
+		defer trees.Close()
+	}
 	for i, m := range spec.ImageMounts(r.HostConfig) {
 		if err == nil {
 			inner = append(inner, rootfs.Inner{Source: m.Source, Tree: &trees[i], Target: path.Clean(m.Target)})

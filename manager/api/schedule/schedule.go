@@ -36,7 +36,7 @@ func Parse(expr, zone string) (Schedule, error) {
 	if strings.Contains(expr, "TZ=") {
 		return Schedule{}, fmt.Errorf("schedule %.100q: the time zone is a setting of its own", expr)
 	}
-	fields, err := cron.NewParser(cron.Minute | cron.Hour | cron.Dom | cron.Month | cron.Dow | cron.Descriptor | cron.DowOrDom).Parse(expr)
+	fields, err := cron.MustNewParser(cron.Minute | cron.Hour | cron.Dom | cron.Month | cron.Dow | cron.Descriptor | cron.DowOrDom).Parse(expr)
 	if err != nil {
 		return Schedule{}, fmt.Errorf(`schedule %.100q: %w: want minute, hour, day, month and weekday, such as "30 2 * * *"`, expr, err)
 	}

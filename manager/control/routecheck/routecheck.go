@@ -22,7 +22,7 @@ import (
 // is applied, also across leaders.
 const (
 	claims    store.Collection[uint64] = "route-claims"
-	lastClaim                          = "last"
+	lastClaim string                   = "last"
 )
 
 // Overtaken reports whether the store refused a transaction because another one added a route first. It is to be made anew.
