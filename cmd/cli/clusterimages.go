@@ -103,7 +103,7 @@ var clusterImageTable = output.Table[clusterImage]{
 		if !i.ByManager {
 			from += " (a worker: its registry comes first)"
 		}
-		return []string{i.Name, shortDigest(i.Digest), from, output.Time(i.At), strings.Join(i.Nodes, ", ")}
+		return []string{i.Name, shortDigest(i.Digest), from, i.At.Local().Format(time.DateTime), strings.Join(i.Nodes, ", ")}
 	},
 }
 

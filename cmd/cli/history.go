@@ -119,7 +119,7 @@ var revisionTable = output.Table[revision]{
 		if r.Note != "" {
 			comment = strings.TrimSpace(comment + " (" + r.Note + ")")
 		}
-		return []string{number, output.Time(r.CreatedAt), r.Author, summary(r.Changes), comment}
+		return []string{number, r.CreatedAt.Local().Format(time.DateTime), r.Author, summary(r.Changes), comment}
 	},
 	ID: func(r revision) string { return fmt.Sprint(r.Number) },
 }

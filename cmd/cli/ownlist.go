@@ -19,7 +19,7 @@ func expiry(t *time.Time) string {
 	if t == nil || t.IsZero() {
 		return "never"
 	}
-	return output.Time(*t)
+	return t.Format(time.RFC3339)
 }
 
 // listOptions reads the flags of one of docker's lists.

@@ -112,6 +112,6 @@ func (a *app) registryLogout() *cobra.Command {
 var registryTable = output.Table[clusterRegistry]{
 	Header: []string{"REGISTRY", "USER", "HELPER", "SET"},
 	Row: func(r clusterRegistry) []string {
-		return []string{r.Host, r.Username, r.Helper, output.Time(r.UpdatedAt)}
+		return []string{r.Host, r.Username, r.Helper, r.UpdatedAt.Local().Format(time.DateTime)}
 	},
 }

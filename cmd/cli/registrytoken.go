@@ -65,7 +65,7 @@ var registryTokenTable = output.Table[registryToken]{
 		if t.ReadOnly {
 			may = "pull"
 		}
-		return []string{t.ID, may, output.Time(t.CreatedAt), expiry(t.ExpiresAt), t.Description}
+		return []string{t.ID, may, t.CreatedAt.Format(time.RFC3339), expiry(t.ExpiresAt), t.Description}
 	},
 }
 

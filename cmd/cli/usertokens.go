@@ -121,6 +121,6 @@ func (a *app) createCertificate(cmd *cobra.Command, req gateway.TokenRequest, di
 var userTokenTable = output.Table[gateway.Token]{
 	Header: []string{"ID", "USER", "KIND", "CREATED", "EXPIRES", "DESCRIPTION"},
 	Row: func(t gateway.Token) []string {
-		return []string{t.ID, t.User, strings.TrimSpace(t.Kind + " " + t.Node), output.Time(t.CreatedAt), expiry(&t.ExpiresAt), t.Description}
+		return []string{t.ID, t.User, strings.TrimSpace(t.Kind + " " + t.Node), t.CreatedAt.Format(time.RFC3339), expiry(&t.ExpiresAt), t.Description}
 	},
 }
