@@ -1,10 +1,12 @@
 package gateway
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"net/http"
 	"path"
 	"slices"
@@ -34,6 +36,10 @@ func (c *call) audit() (done func()) {
 		e.Object = cmp.Or(c.NameOf(ref), query.Get("name"), query.Get("fromImage")) // now: it may be removed
 	}
 	var created struct{ ID string }
+	var body bytes.Buffer // as far as the handler reads it, which has a limit
+	if c.route.Verb == "/create" && c.r.ContentLength != 0 && slices.Contains([]string{"services", "secrets", "configs", "networks", "volumes"}, c.route.Kind) {
+		c.r.Body = io.NopCloser(io.TeeReader(c.r.Body, &body))
+	}
 	c.w = httpsnoop.Wrap(c.w, httpsnoop.Hooks{
 		WriteHeader: func(next httpsnoop.WriteHeaderFunc) httpsnoop.WriteHeaderFunc {
 			return func(status int) { e.Status = status; next(status) }
@@ -51,8 +57,10 @@ func (c *call) audit() (done func()) {
 		if !changes && e.Status != http.StatusUnauthorized && e.Status != http.StatusForbidden {
 			return
 		}
+		var spec struct{ Name string } // a follower does not know a new object by its id yet
+		_ = json.Unmarshal(body.Bytes(), &spec)
 		e.Author = cmp.Or(api.AuthorFrom(c.r.Context()).String(), c.r.RemoteAddr)
-		e.Object = fmt.Sprintf("%.256s", cmp.Or(c.subject, e.Object, c.NameOf(created.ID), created.ID))
+		e.Object = fmt.Sprintf("%.256s", cmp.Or(c.subject, e.Object, spec.Name, created.ID))
 		c.Audit.Audit(e)
 	}
 }
