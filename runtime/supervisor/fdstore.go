@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxStored bounds the descriptors kept for the daemon; the process may have 20,000 in all.
-const maxStored = 4096
+// maxStored bounds the descriptors kept for the daemon: two DNS sockets for each container, and as many again for networks.
+const maxStored = 4 * maxContainers
 
 // fdStore keeps descriptors for the daemon while it restarts.
 type fdStore struct {
@@ -51,7 +51,7 @@ func (s *fdStore) release(name string) error {
 	return nil
 }
 
-// send answers with duplicates of all whose name has the prefix, in as many frames as their number needs.
+// send answers with duplicates of all whose name has the prefix. It makes them frame by frame: a full node has no room for all at once.
 func (s *fdStore) send(w *wire, prefix string) error {
 	s.mu.Lock()
 	var names []string
@@ -60,27 +60,34 @@ func (s *fdStore) send(w *wire, prefix string) error {
 			names = append(names, n)
 		}
 	}
-	slices.Sort(names)
-	fds := make([]int, 0, len(names))
-	for i, n := range names {
-		fd, err := unix.FcntlInt(uintptr(s.m[n]), unix.F_DUPFD_CLOEXEC, 3)
-		if err != nil {
-			s.mu.Unlock()
-			closeFDs(fds)
-			return fmt.Errorf("duplicate stored descriptor %q: %w", names[i], err)
-		}
-		fds = append(fds, fd)
-	}
 	s.mu.Unlock()
-	defer closeFDs(fds)
+	slices.Sort(names)
 	for {
 		n := min(len(names), fdsPerMsg)
-		if err := w.writeJSON(frameResponse, response{Names: names[:n], More: len(names) > n}, fds[:n]...); err != nil {
+		found, fds, err := s.duplicate(names[:n])
+		if names = names[n:]; err == nil {
+			err = w.writeJSON(frameResponse, response{Names: found, More: len(names) > 0}, fds...)
+		}
+		closeFDs(fds)
+		if err != nil || len(names) == 0 {
 			return err
 		}
-		if len(names) == n {
-			return nil
-		}
-		names, fds = names[n:], fds[n:]
 	}
+}
+
+// duplicate skips names that were released meanwhile. The caller closes fds, also after an error.
+func (s *fdStore) duplicate(names []string) (found []string, fds []int, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, name := range names {
+		fd, ok := s.m[name]
+		if !ok {
+			continue
+		}
+		if fd, err = unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, 3); err != nil {
+			return found, fds, fmt.Errorf("duplicate stored descriptor %q: %w", name, err)
+		}
+		found, fds = append(found, name), append(fds, fd)
+	}
+	return found, fds, nil
 }
