@@ -59,7 +59,7 @@ func (m *mesh) endpointSpec(s Sandbox) (endpoint.Spec, error) {
 	mac := ident.EndpointMAC(ident.GatewayEndpoint, s.Gateway4)
 	own := ident.NodeAddr(m.cfg.MeshPool, m.cfg.Self.Index)
 	six := s.Gateway6.IsValid() && m.cfg.MeshPool6.IsValid()
-	return endpoint.Spec{Outer: m.host.Conn, OuterName: name, MAC: mac, MTU: m.mtu, IPv6: six,
+	return endpoint.Spec{Outer: m.host.Conn, OuterName: name, MAC: mac, MTU: m.mtu, IPv6: six, NoLinkLocal: six,
 		Conf4: map[link.Conf4]uint32{link.RPFilter: 1, link.RouteLocalnet: 1, link.SendRedirects: 0}, // it sends from its own address only
 		Inner: func(dev int) []link.Message {
 			msgs := []link.Message{link.AddAddr(dev, ident.Single(s.Gateway4)), link.SetNeigh(link.NeighKey{Dev: dev, IP: ident.GatewayVia}, ident.OuterMAC),

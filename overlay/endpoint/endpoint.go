@@ -26,6 +26,7 @@ type Spec struct {
 	Attach       func(dev int) error          // connects the outer end to the network
 	Conf4        map[link.Conf4]uint32        // settings of the outer end
 	NoProxyDelay bool                         // the outer end answers proxy ARP at once
+	NoLinkLocal  bool                         // the outer end has permanent IPv6 neighbours only, and needs no address to find them
 	Custom       *Custom                      // only on single-host networks
 	Macvlan      *Macvlan                     // needs Custom; there is no outer end
 }
@@ -131,6 +132,9 @@ func (s Spec) configureNewOuter() error {
 	}
 	if s.NoProxyDelay {
 		msgs = append(msgs, link.SetProxyDelay(outer.Index, 0))
+	}
+	if s.NoLinkLocal {
+		msgs = append(msgs, link.NoLinkLocal(outer.Index))
 	}
 	return s.Outer.Do(append(msgs, link.Up(outer.Index)))
 }

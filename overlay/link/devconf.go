@@ -41,6 +41,16 @@ func SetConf4(dev int, conf map[Conf4]uint32) Message {
 	return Message{Type: unix.RTM_NEWLINK, Body: body.b}
 }
 
+// NoLinkLocal is the request that keeps a device from making an IPv6 link-local address when it is set up.
+func NoLinkLocal(dev int) Message {
+	const none = 1 // IN6_ADDR_GEN_MODE_NONE
+	body := Attrs{b: ifinfo(dev, 0, 0)}
+	body.Nest(unix.IFLA_AF_SPEC, nil, func(f *Attrs) {
+		f.Nest(unix.AF_INET6, nil, func(i *Attrs) { i.Bytes(unix.IFLA_INET6_ADDR_GEN_MODE, []byte{none}) })
+	})
+	return Message{Type: unix.RTM_NEWLINK, Body: body.b}
+}
+
 // Attributes of neighbour tables.
 const (
 	neighTableName   = 1
