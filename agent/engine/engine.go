@@ -41,6 +41,7 @@ import (
 	"skein/runtime"
 	"skein/runtime/image"
 	"skein/runtime/logs"
+	"skein/runtime/topdir"
 )
 
 // positionFile, in the state directory, has the number of the last handled event of the supervisor's journal.
@@ -111,6 +112,7 @@ func New(cfg Config) (*Engine, error) {
 			return nil, fmt.Errorf("engine state directory: %w", err)
 		}
 	}
+	topdir.Mark(filepath.Join(cfg.StateDir, "containers"))
 	e := &Engine{cfg: cfg, log: cfg.Logger, Bus: eventbus.New(), ready: make(chan struct{})}
 	var err error
 	if e.logWatcher, err = logs.NewWatcher(); err != nil {

@@ -58,9 +58,11 @@ func (e *Engine) ContainerStart(ctx context.Context, ref string) error {
 	if r.Damage != "" {
 		return errkind.Conflict("%s", r.Damage)
 	}
-	if err := c.Update(func(r *record.Container) { r.State.StoppedByUser, r.State.RestartCount, r.State.Backoff = false, 0, 0 }); err != nil {
-		e.startFailed(ctx, c, err)
-		return err
+	if r.State.StoppedByUser || r.State.RestartCount != 0 || r.State.Backoff != 0 {
+		if err := c.Update(func(r *record.Container) { r.State.StoppedByUser, r.State.RestartCount, r.State.Backoff = false, 0, 0 }); err != nil {
+			e.startFailed(ctx, c, err)
+			return err
+		}
 	}
 	return e.start(ctx, c)
 }

@@ -377,6 +377,29 @@ func TestAdoptRunThatWasRecorded(t *testing.T) {
 	}
 }
 
+// The start of a container with --rm is not written, so the next daemon must find out what became of it.
+func TestAdoptAutoRemove(t *testing.T) {
+	b := newBench(t)
+	rm := container.HostConfig{AutoRemove: true}
+	running, ended, lost, waiting := b.run("running", rm), b.run("ended", rm), b.run("lost", rm), b.create("waiting", rm)
+	b.stop()
+	b.sup.exit(ended, runtime.Exit{})
+	delete(b.sup.states, lost) // as after a power loss
+	b.up()
+	for _, id := range []string{ended, lost} {
+		if removed, err := b.e.ContainerWait(t.Context(), id, container.WaitConditionRemoved); err == nil {
+			select {
+			case <-removed:
+			case <-time.After(time.Minute):
+				t.Errorf("container %s stays", b.record(id).Name)
+			}
+		}
+	}
+	if r, w := b.record(running).State, b.record(waiting).State; !r.Active() || r.StartedAt.IsZero() || w.Status != container.StateCreated {
+		t.Errorf("running: %+v, waiting: %+v", r, w)
+	}
+}
+
 func TestAdoptRemovesOrphans(t *testing.T) {
 	b := newBench(t)
 	b.stop()

@@ -27,9 +27,10 @@ const (
 // Pool makes groups below one parent, the costly v1 ones ahead: eight of them take longer than the rest of a container's groups and limits,
 // and v1 groups can be renamed. On hosts with v2 alone it keeps none. Groups that an earlier pool of the same parent left are removed.
 type Pool struct {
-	host   *Host
-	parent string
-	rules  []specs.LinuxDeviceCgroup // set in ready groups already
+	host    *Host
+	parent  string
+	rules   []specs.LinuxDeviceCgroup // set in ready groups already
+	cloning sync.Once
 
 	mu     sync.Mutex
 	ready  []*Group
@@ -102,6 +103,14 @@ func (p *Pool) refill() {
 		}
 		p.ready = append(p.ready, g)
 		p.mu.Unlock()
+		p.cloning.Do(p.cloneCpusets)
+	}
+}
+
+// cloneCpusets has the kernel copy the parent's cpuset into new groups. Each write that changes one walks all cpusets of the machine.
+func (p *Pool) cloneCpusets() {
+	if mount := p.host.v1["cpuset"]; mount != "" {
+		_ = write(filepath.Join(mount, p.parent), "cgroup.clone_children", "1") // else inheritCpuset does it
 	}
 }
 

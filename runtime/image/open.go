@@ -28,6 +28,7 @@ import (
 
 	"skein/runtime/image/dbcheck"
 	"skein/runtime/image/lazysnap"
+	"skein/runtime/topdir"
 )
 
 const (
@@ -145,6 +146,7 @@ func open(cfg Config) (_ *store, err error) {
 	if err := s.removeUnnumbered(s.ctx, filepath.Join(cfg.Root, "o", "snapshots")); err != nil {
 		return nil, err
 	}
+	topdir.Mark(filepath.Join(cfg.Root, "o", "snapshots"))
 	s.meta = metadata.NewDB(s.bolt, blobs, map[string]snapshots.Snapshotter{snapshotter: s.overlay})
 	if err := s.meta.Init(s.ctx); err != nil {
 		return nil, err

@@ -43,6 +43,8 @@ type Plan struct {
 	// AttachAt is where the root filesystem is mounted until it is the root, instead of Spec.Root.Path: a directory that the container's own
 	// user may enter.
 	AttachAt string
+	// FromTemplate says that the mount namespace is a copy of a Template.
+	FromTemplate bool
 	// BindDevices takes the host's device nodes instead of making some: in a user namespace none can be made.
 	BindDevices bool
 	// AnyMount offers every filesystem type of the kernel, and device nodes without a tmpfs on /dev.
@@ -157,8 +159,12 @@ func Add(p *zygote.Program, plan Plan) (Built, error) {
 		p.Do("chroot", unix.SYS_CHROOT, ".")
 		return b.out, nil
 	}
-	p.Do("pivot_root", unix.SYS_PIVOT_ROOT, ".", ".")
-	p.Do("detach old root", unix.SYS_UMOUNT2, ".", unix.MNT_DETACH)
+	if plan.FromTemplate {
+		b.coverTemplate()
+	} else {
+		p.Do("pivot_root", unix.SYS_PIVOT_ROOT, ".", ".")
+		p.Do("detach old root", unix.SYS_UMOUNT2, ".", unix.MNT_DETACH)
+	}
 	p.Do("chdir /", unix.SYS_CHDIR, "/")
 	b.propagateRoot()
 	return b.out, nil

@@ -37,6 +37,7 @@ func NewTemplate() (t Template, err error) {
 			func() error { return os.Mkdir(at+TemplateRoot, 0o700) },
 			func() error { return os.MkdirAll(at+cgroupMounts, 0o700) },
 			func() error { return unix.Mount(cgroupMounts, at+cgroupMounts, "", unix.MS_BIND|unix.MS_REC, "") },
+			func() error { return unix.Mount("", at, "", unix.MS_REMOUNT|unix.MS_RDONLY, "") },
 			func() error { return unix.Chdir(at) },
 			func() error { return unix.PivotRoot(".", ".") },
 			func() error { return unix.Unmount(".", unix.MNT_DETACH) },
@@ -50,6 +51,14 @@ func NewTemplate() (t Template, err error) {
 		return nil
 	})
 	return t, err
+}
+
+// coverTemplate makes the working directory the root of the namespace, as switch_root does at boot. pivot_root would look at every thread
+// of the machine. No path leads below a mount on "/", and only empty read-only directories stay there.
+func (b *builder) coverTemplate() {
+	b.Do("detach the host's cgroups", unix.SYS_UMOUNT2, cgroupMounts, unix.MNT_DETACH)
+	b.Do("move root to /", unix.SYS_MOUNT, ".", "/", 0, unix.MS_MOVE, 0)
+	b.Do("chroot", unix.SYS_CHROOT, ".")
 }
 
 // Close releases the namespace.

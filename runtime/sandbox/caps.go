@@ -2,6 +2,7 @@ package sandbox
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 
@@ -25,21 +26,23 @@ func DefaultCaps() []string {
 }
 
 // KnownCaps are the names of all capabilities, whether this process has them or not.
-func KnownCaps() []string {
+func KnownCaps() []string { return slices.Clone(knownCaps()) }
+
+var knownCaps = sync.OnceValue(func() []string {
 	out := make([]string, 0, len(capNames()))
 	for _, n := range capNames() {
 		out = append(out, "CAP_"+n)
 	}
 	return out
-}
+})
 
 // AllCaps are the capabilities in this process's bounding set: what "all" can mean here.
 func AllCaps() []string {
 	has := boundingSet()
-	var out []string
-	for i, n := range capNames() {
+	out := make([]string, 0, len(knownCaps()))
+	for i, n := range knownCaps() {
 		if has>>i&1 != 0 {
-			out = append(out, "CAP_"+n)
+			out = append(out, n)
 		}
 	}
 	return out

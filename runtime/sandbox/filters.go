@@ -1,42 +1,76 @@
 package sandbox
 
 import (
-	"encoding/json"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
 	"sync"
 
+	"github.com/moby/profiles/seccomp"
 	"github.com/opencontainers/runtime-spec/specs-go"
 )
 
+// maxFilters is how many profiles or filters are cached before all are forgotten.
 const maxFilters = 16
+
+// defaultProfiles caches the results of DefaultSeccomp by capabilities.
+var defaultProfiles struct {
+	sync.Mutex
+	byCaps map[string]specs.LinuxSeccomp
+}
+
+// DefaultSeccomp is the filter the field's engines use by default, for a process whose bounding set is caps. Results share their lists,
+// which makes them quick to compare: replace a list or append to it, but do not change an element.
+func DefaultSeccomp(caps []string) *specs.LinuxSeccomp {
+	c, key := &defaultProfiles, strings.Join(caps, " ")
+	c.Lock()
+	defer c.Unlock()
+	if p, ok := c.byCaps[key]; ok {
+		return &p
+	}
+	p, err := seccomp.GetDefaultProfile(&specs.Spec{Process: &specs.Process{Capabilities: &specs.LinuxCapabilities{Bounding: caps}}})
+	if err != nil { // only its own table can be at fault
+		panic(fmt.Sprintf("default seccomp profile: %v", err))
+	}
+	p.Syscalls, p.Architectures = slices.Clip(p.Syscalls), slices.Clip(p.Architectures)
+	if c.byCaps == nil || len(c.byCaps) >= maxFilters {
+		c.byCaps = map[string]specs.LinuxSeccomp{}
+	}
+	c.byCaps[key] = *p
+	return p
+}
 
 // Filters caches compiled seccomp filters: most containers have the same. The zero value is ready for concurrent use.
 type Filters struct {
 	mu       sync.Mutex
-	compiled map[string]Filter
+	compiled []compiledProfile
 }
 
-// Compile is CompileSeccomp, once for equal profiles.
+type compiledProfile struct {
+	profile specs.LinuxSeccomp
+	filter  Filter
+}
+
+// Compile is CompileSeccomp, once for equal profiles. The lists of p must not change afterwards.
 func (c *Filters) Compile(p *specs.LinuxSeccomp) (Filter, error) {
 	if p == nil {
 		return Filter{}, nil
 	}
-	b, err := json.Marshal(p)
-	if err != nil {
-		return Filter{}, err
-	}
-	key := string(b) // not a digest: skein-oci links no cryptography
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	f, ok := c.compiled[key]
-	if ok {
-		return f, nil
+	for i := range c.compiled {
+		if known := &c.compiled[i]; reflect.DeepEqual(&known.profile, p) {
+			return known.filter, nil
+		}
 	}
-	if f, err = CompileSeccomp(p); err != nil {
+	f, err := CompileSeccomp(p)
+	if err != nil {
 		return f, err
 	}
-	if c.compiled == nil || len(c.compiled) >= maxFilters {
-		c.compiled = map[string]Filter{}
+	if len(c.compiled) >= maxFilters {
+		c.compiled = nil
 	}
-	c.compiled[key] = f
+	c.compiled = append(c.compiled, compiledProfile{*p, f})
 	return f, nil
 }

@@ -215,7 +215,7 @@ func Compile(p *zygote.Program, in Input) (Output, error) {
 		Shared: at.trees, Mounted: func(b rootfs.Built) error { return sysctls(p, s, b, !at.early) }}
 	if next := in.prepared(&plan, at.fd); in.template {
 		copyTemplate(p, next)
-		out.Flags, plan.AttachAt = out.Flags&^unix.CLONE_NEWNS, rootfs.TemplateRoot
+		out.Flags, plan.AttachAt, plan.FromTemplate = out.Flags&^unix.CLONE_NEWNS, rootfs.TemplateRoot, true
 	}
 	if at.user {
 		in.Host, plan.BindDevices, plan.AttachAt = InUserNamespace(in.Host), true, "/usr" // where everybody may go; nothing of it is needed

@@ -6,21 +6,11 @@ import (
 	"slices"
 
 	"github.com/containerd/errdefs"
-	"github.com/moby/profiles/seccomp"
 	"github.com/opencontainers/runtime-spec/specs-go"
 	"golang.org/x/sys/unix"
 
 	"skein/runtime/zygote"
 )
-
-// DefaultSeccomp is the filter the field's engines use by default, for a process whose bounding set is caps.
-func DefaultSeccomp(caps []string) *specs.LinuxSeccomp {
-	s, err := seccomp.GetDefaultProfile(&specs.Spec{Process: &specs.Process{Capabilities: &specs.LinuxCapabilities{Bounding: caps}}})
-	if err != nil { // only its own table can be at fault
-		panic(fmt.Sprintf("default seccomp profile: %v", err))
-	}
-	return s
-}
 
 // Filter is a compiled seccomp filter: flags for seccomp(2) and the instructions as the kernel reads them.
 type Filter struct {

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skein/runtime"
+	"skein/runtime/sandbox"
 )
 
 // client calls a supervisor, one connection a call, so that it needs no repair when the supervisor was replaced.
@@ -182,8 +183,19 @@ func (c *client) answer(ctx context.Context, w *wire, op string) (response, erro
 }
 
 func (c *client) Create(ctx context.Context, cfg runtime.Config) error {
+	if c.sameBuild() {
+		cfg.Spec = sandbox.OmitDefaultSeccomp(cfg.Spec)
+	}
 	_, err := c.call(ctx, &request{Op: "create", Config: &cfg}, cfg.Trees...)
 	return err
+}
+
+// sameBuild reports whether the supervisor runs this program.
+func (c *client) sameBuild() bool {
+	own, err := ownBuild()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return err == nil && own == c.build
 }
 
 func (c *client) Start(ctx context.Context, id string) (int, error) {

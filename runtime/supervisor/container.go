@@ -151,7 +151,8 @@ const recordPage = 4096
 // overwrite writes a small record over the last one, filled up with blanks: making a file for each change of state, and removing the old
 // one, costs more than all else in it.
 func (c *container) overwrite(path string, b []byte) error {
-	full := append(bytes.Repeat([]byte{' '}, recordPage-1), '\n')
+	full := bytes.Repeat([]byte{' '}, recordPage)
+	full[recordPage-1] = '\n'
 	copy(full, b)
 	if !c.inPlace {
 		if err := atomicfile.WriteVolatile(path, full, 0o600); err != nil {

@@ -54,6 +54,7 @@ func (s *server) create(cfg *runtime.Config, trees []int) (err error) {
 	if cfg == nil || !validID(cfg.ID) {
 		return fmt.Errorf("container id: want [a-zA-Z0-9][a-zA-Z0-9_.-]{0,127}: %w", errdefs.ErrInvalidArgument)
 	}
+	sandbox.RestoreDefaultSeccomp(cfg.Spec)
 	c := &container{srv: s, id: cfg.ID, dir: filepath.Join(s.containersDir(), cfg.ID), cfg: *cfg, execs: map[string]*process{}}
 	c.cfg.Trees = trees
 	if err := errors.Join(sandbox.Check(cfg.Spec), logConfig(cfg).Check()); err != nil {

@@ -155,7 +155,7 @@ func (s *server) serve(ctx context.Context, w *wire) {
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	if r.Op != "attach" && r.Op != "upgrade" { // the peer says nothing more: reading ends when it leaves
+	if r.Op == "events" || r.Op == "keep" || r.Op == "pause" { // these end when the peer leaves; it says nothing more
 		left := make(chan struct{})
 		go func() {
 			defer close(left)

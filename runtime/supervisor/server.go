@@ -23,6 +23,7 @@ import (
 	"skein/runtime/rootfs"
 	"skein/runtime/sandbox"
 	"skein/runtime/startup"
+	"skein/runtime/topdir"
 	"skein/runtime/zygote"
 )
 
@@ -170,6 +171,7 @@ func (s *server) run(st *state) error {
 	if err := os.MkdirAll(s.containersDir(), 0o700); err != nil {
 		return err
 	}
+	topdir.Mark(s.containersDir())
 	if err := os.Chmod(s.cfg.StateDir, 0o700); err != nil {
 		return err
 	}
@@ -277,9 +279,9 @@ func awaitLock(f *os.File) error {
 
 func (s *server) containersDir() string { return filepath.Join(s.cfg.StateDir, "containers") }
 
-func validID(id string) bool {
-	return len(id) <= 128 && regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_.-]*$`).MatchString(id)
-}
+var idPattern = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_.-]*$`)
+
+func validID(id string) bool { return len(id) <= 128 && idPattern.MatchString(id) }
 
 func (s *server) add(c *container) error {
 	s.mu.Lock()

@@ -20,7 +20,7 @@ type presence struct {
 	mu     sync.Mutex
 	n      int
 	since  time.Time     // of the last client's leaving, or of this program's start
-	change chan struct{} // capacity 1: clients came or went, or a container is to end at another time
+	change chan struct{} // capacity 1: the last client left, or a container is to end at another time
 }
 
 func newPresence() *presence { return &presence{since: time.Now(), change: make(chan struct{}, 1)} }
@@ -35,8 +35,8 @@ func (p *presence) count(by int) {
 	p.n += by
 	if p.n == 0 {
 		p.since = time.Now()
+		p.tell()
 	}
-	p.tell()
 }
 
 func (p *presence) tell() {

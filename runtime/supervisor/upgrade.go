@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -238,11 +239,11 @@ func buildOf(f *os.File) (string, error) {
 }
 
 // ownBuild names the program of this process.
-func ownBuild() (string, error) {
+var ownBuild = sync.OnceValues(func() (string, error) {
 	f, err := os.Open("/proc/self/exe")
 	if err != nil {
 		return "", err
 	}
 	defer f.Close()
 	return buildOf(f)
-}
+})

@@ -35,13 +35,16 @@ func NewPool(n int) (*Pool, error) {
 	return p, nil
 }
 
+// The program of a container with the default mounts has about so many.
+const usualOps, usualStrings = 512, 128
+
 // Program takes an arena. A container that is created but not started keeps its arena, hence the bound.
 func (p *Pool) Program() (*Program, error) {
 	select {
 	case i := <-p.free:
 		m := p.mem[i*arenaLen : (i+1)*arenaLen : (i+1)*arenaLen]
 		clear(m[:opsOff])
-		return &Program{mem: m, pool: p, index: i, data: dataOff, strs: map[string]Addr{}}, nil
+		return &Program{mem: m, pool: p, index: i, data: dataOff, names: make([]string, 0, usualOps), strs: make(map[string]Addr, usualStrings)}, nil
 	default:
 		return nil, fmt.Errorf("%d containers are being created or wait for their start: start or remove some", cap(p.free))
 	}

@@ -224,12 +224,13 @@ func (c *Entry) EndRun(f func(*record.Container)) (ended bool, err error) {
 	return ended, err
 }
 
-// BeginRun is Update for a start. It reports whether an exit came before it, which may be this run's.
+// BeginRun is Update for a start. It reports whether an exit came before it, which may be this run's. The start of a container with
+// --rm is not written: the supervisor knows it, and after a reboot the container is removed in any case.
 func (c *Entry) BeginRun(f func(*record.Container)) (early bool, err error) {
-	err = c.Update(func(r *record.Container) {
+	err = c.update(func(r *record.Container) {
 		f(r)
 		early, c.early = c.early, false
-	})
+	}, nil, !c.Record().HostConfig.AutoRemove)
 	return early, err
 }
 

@@ -92,6 +92,12 @@ func run(cmd string, a []string) int {
 				fmt.Print(l)
 			}
 		}
+	case "climb": // makes the highest directory that ".." reaches the root
+		err := syscall.Chroot("/dev")
+		if err == nil {
+			err = syscall.Chroot("../../../../../../../..")
+		}
+		fmt.Println("climb", err)
 	case "fds":
 		d, _ := os.ReadDir("/proc/self/fd")
 		var s []string
