@@ -21,7 +21,10 @@ const (
 // callNodes tells nodes that are down where this manager is: they may know only managers that are gone, or addresses that are. All are called
 // at once when a term begins in a recovered cluster, or with another address of this manager: before they count as down. Nodes of versions that do not understand it come back by themselves, where an address is the same.
 func (m *Manager) callNodes(ctx context.Context, moved bool) error {
+	nodes := m.store.Watch(store.KindNode)
+	defer nodes.Close()
 	for pause, all := callFirst, true; ; pause, all = min(2*pause, callLast), false {
+		nodes.Take()
 		call := &api.ManagersCall{Managers: []string{m.cfg.RPCAddr}}
 		var addrs []string
 		m.store.View(func(tx store.ReadTx) {
@@ -38,6 +41,11 @@ func (m *Manager) callNodes(ctx context.Context, moved bool) error {
 		})
 		if len(addrs) == 0 {
 			pause = callFirst / 2
+			select {
+			case <-ctx.Done():
+				return nil
+			case <-nodes.C():
+			}
 		}
 		var g errgroup.Group
 		g.SetLimit(callsAtOnce)

@@ -251,9 +251,8 @@ func (m *Manager) keepLocked(ctx context.Context) {
 	}
 	w := m.store.Watch(store.KindCluster)
 	defer w.Close()
-	tick := time.NewTicker(lockRetry)
-	defer tick.Stop()
 	for {
+		var retry <-chan time.Time
 		var key []byte
 		known := false
 		m.store.View(func(tx store.ReadTx) {
@@ -264,6 +263,7 @@ func (m *Manager) keepLocked(ctx context.Context) {
 		if known {
 			if err := m.cfg.Keys.Lock(key); err != nil {
 				m.log.Error("cannot apply the autolock setting to this manager's keys; trying again", "retry_in", lockRetry, "err", err)
+				retry = time.After(lockRetry)
 			}
 		}
 		select {
@@ -271,7 +271,7 @@ func (m *Manager) keepLocked(ctx context.Context) {
 			return
 		case <-w.C():
 			w.Take()
-		case <-tick.C: // after a failure
+		case <-retry:
 		}
 	}
 }

@@ -185,11 +185,18 @@ func (m *Manager) belong(ctx context.Context) {
 			m.join(ctx)
 			led = time.Now()
 		}
+		again := tick.C
+		if _, _, self := m.Leader(); self && !out { // a leader hears when it is none any more
+			again = nil
+		}
 		select {
 		case <-ctx.Done():
 			return
 		case <-changed:
-		case <-tick.C:
+		case <-again:
+		}
+		if again == nil {
+			led = time.Now()
 		}
 	}
 }

@@ -30,6 +30,10 @@ func (s *Share) arrive(d digest.Digest) (a *arrival, leave func(ok bool)) {
 	s.mu.Lock()
 	s.arrivals[d] = a
 	s.mu.Unlock()
+	select {
+	case s.arrived <- struct{}{}:
+	default:
+	}
 	return a, func(ok bool) {
 		s.mu.Lock()
 		delete(s.arrivals, d)

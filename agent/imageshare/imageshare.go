@@ -51,6 +51,7 @@ type Share struct {
 	anew     bool // the managers want to hear all
 
 	kick    chan struct{} // capacity 1: there is something to report
+	arrived chan struct{} // a blob begins to arrive
 	uploads *uploads
 	grants  *grants
 	report  reporter
@@ -61,7 +62,7 @@ func New(log *slog.Logger) *Share {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
-	s := &Share{log: log.With("component", "images of others"), arrivals: map[digest.Digest]*arrival{}, kick: make(chan struct{}, 1),
+	s := &Share{log: log.With("component", "images of others"), arrivals: map[digest.Digest]*arrival{}, arrived: make(chan struct{}, 1), kick: make(chan struct{}, 1),
 		uploads: &uploads{peers: map[string]int{}}, grants: &grants{until: map[grant]time.Time{}}}
 	s.client = &http.Client{Transport: &http.Transport{
 		DialContext:           func(ctx context.Context, _, addr string) (net.Conn, error) { return s.dial(ctx, addr) },

@@ -19,10 +19,9 @@ const (
 
 // reporter remembers what the managers were told. It belongs to Run alone.
 type reporter struct {
-	term   uint64
-	told   map[digest.Digest]struct{}
-	all    bool // tell all anew
-	looked time.Time
+	term uint64
+	told map[digest.Digest]struct{}
+	all  bool // tell all anew
 }
 
 // Run keeps the managers informed of this node's content until ctx is done.
@@ -30,20 +29,25 @@ func (s *Share) Run(ctx context.Context) error {
 	t := time.NewTicker(renewEvery)
 	defer t.Stop()
 	s.report.all = true
-	for {
-		kicked := false
+	for resting := false; ; {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-s.kick:
-			kicked = true
+		case <-s.arrived:
+			if resting {
+				resting = false
+				t.Reset(renewEvery)
+			}
+			continue
 		case <-t.C:
 		}
 		s.mu.Lock()
 		busy := len(s.arrivals) > 0
 		s.mu.Unlock()
-		if !kicked && !busy && time.Since(s.report.looked) < lookEvery {
-			continue
+		if !busy {
+			resting = true
+			t.Reset(lookEvery)
 		}
 		if err := s.tell(ctx); err != nil && ctx.Err() == nil {
 			s.report.all = true
@@ -72,7 +76,6 @@ func (s *Share) tell(ctx context.Context) error {
 	}
 	s.mu.Unlock()
 	r := &s.report
-	r.looked = time.Now()
 	if cluster == nil {
 		return nil
 	}

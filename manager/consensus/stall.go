@@ -10,7 +10,7 @@ import (
 const (
 	stallTick   = 100 * time.Millisecond
 	stallHeard  = 170 * time.Millisecond // after a heartbeat; by default the next one comes within 160 ms
-	stallRest   = 5 * time.Second        // between two looks of a manager that is alone
+	stallRest   = time.Minute            // between two looks of a manager that is alone
 	stallMax    = 300 * time.Millisecond // well below the heartbeat timeout, after which others may elect a leader
 	stallMemory = 2 * time.Second        // until every answer from before was read
 )

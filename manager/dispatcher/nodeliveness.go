@@ -97,6 +97,9 @@ func (d *Dispatcher) register(s *session, h *api.Hello) (*node, error) {
 	}
 	n.seen.set(now)
 	d.lease(n, now.Add(lease))
+	if own := d.nodes[d.cfg.NodeID]; own != nil && own.session != nil { // it may have been alone
+		d.lease(own, now.Add(lease))
+	}
 	n.acked = make(map[string]*api.TableAck, len(h.Acks))
 	for _, a := range h.Acks {
 		if t := d.spread.tables[a.Table]; t != nil && a.Version > t.version {
@@ -119,6 +122,10 @@ func (d *Dispatcher) register(s *session, h *api.Hello) (*node, error) {
 // leave notes that a session's stream ended. The node stays ready until its lease ends: its daemon may only be restarting.
 func (d *Dispatcher) leave(s *session) {
 	if n := d.nodes[s.node]; n != nil && n.session == s {
+		if now := time.Now(); s.own { // its last beat may be older than the usual lease
+			n.seen.set(now)
+			d.lease(n, now.Add(lease))
+		}
 		n.session = nil
 		d.cfg.Log.Info("session ended", "node", n.id, "err", s.err)
 	}
@@ -158,9 +165,10 @@ func (d *Dispatcher) expire() {
 	for _, n := range d.wheel.due(now) {
 		n.leased = false
 		seen := n.seen.at()
-		end := seen.Add(lease)
+		end := seen.Add(n.session.pace() * lease)
 		switch {
 		case d.nodes[n.id] != n || (n.fenced && !n.held):
+		case len(d.nodes) == 1 && n.session != nil && n.session.own && !d.endsStale: // alone: the wheel stands still
 		case stalled:
 			d.lease(n, now.Add(2*heartbeat))
 		case n.held:
@@ -168,7 +176,7 @@ func (d *Dispatcher) expire() {
 		case !seen.IsZero() && end.After(now):
 			d.lease(n, end)
 		case !seen.IsZero():
-			d.absent(n, fmt.Sprintf("heartbeat failure: nothing heard for %v", lease), now)
+			d.absent(n, fmt.Sprintf("heartbeat failure: nothing heard for %v", end.Sub(seen)), now)
 		case now.Sub(d.came) < herdPause && now.Sub(d.began) < herdBound:
 			d.lease(n, d.came.Add(herdPause))
 		default:

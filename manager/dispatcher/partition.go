@@ -69,7 +69,7 @@ func (d *Dispatcher) tooMany(silent time.Duration, now time.Time) (gone, of int,
 			continue // down for long, or since before this term: it is not part of what is happening now
 		case n.fenced:
 			gone++
-		case d.silence(n, now) >= max(missed, silent-settleWithin):
+		case d.silence(n, now) >= max(n.session.pace()*missed, silent-settleWithin):
 			gone++
 		}
 		of++

@@ -400,10 +400,10 @@ func (d *Dispatcher) greet(tx store.ReadTx, n *node) {
 
 // sayWelcome tells an agent who its node is.
 func (d *Dispatcher) sayWelcome(tx store.ReadTx, s *session, rec *store.Node) {
-	c := tx.Cluster()
+	c, pace := tx.Cluster(), s.pace()
 	s.welcomed = rec
 	s.push(&api.ManagerMessage{Kind: &api.ManagerMessage_Welcome{Welcome: &api.Welcome{
-		SessionId: s.id, HeartbeatMillis: uint32(heartbeat.Milliseconds()), LeaseMillis: uint32(lease.Milliseconds()),
+		SessionId: s.id, HeartbeatMillis: uint32((pace * heartbeat).Milliseconds()), LeaseMillis: uint32((pace * lease).Milliseconds()),
 		NodeIndex: rec.Index, Node: rec, DataPort: c.GetDataPort(), MeshPool: c.GetMeshPool(), MeshPool6: c.GetUlaPrefix(), Term: d.cfg.Term,
 		Generation: c.GetGeneration(), GenerationProof: d.proof(c),
 	}}}, 0)

@@ -27,6 +27,7 @@ const (
 type session struct {
 	id   string
 	node string
+	own  bool          // of the leader's own node
 	wake chan struct{} // poked when there is something to send
 
 	mu    sync.Mutex
@@ -55,6 +56,18 @@ func newSession(node string) *session {
 		id: api.NewID(), node: node, wake: make(chan struct{}, 1), gone: make(chan struct{}),
 		networks: map[string]uint64{}, templates: map[*template]int{}, deps: map[string]int{}, tables: map[string]bool{},
 	}
+}
+
+// ownPace stretches heartbeat and lease of the leader's own node. Its agent is in this process, so the two do not die apart, and its beats
+// would be most of what an idle cluster of one node does.
+const ownPace = 20
+
+// pace is the factor of the node's heartbeat and lease. The session may be nil.
+func (s *session) pace() time.Duration {
+	if s != nil && s.own {
+		return ownPace
+	}
+	return 1
 }
 
 // end ends the session with a reason; the first one counts.
@@ -101,6 +114,7 @@ func (d *Dispatcher) Session(stream sessionStream) error {
 		return err
 	}
 	s := newSession(id)
+	s.own = id == d.cfg.NodeID
 	if err := d.receiveNode(s); err != nil && !d.mayReturn(id) {
 		return err
 	}
