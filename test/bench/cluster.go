@@ -214,19 +214,6 @@ func (b *bench) record(name string) (stop func(), err error) {
 		return func() {}, nil
 	}
 	cmd := exec.Command("perf", "record", "-q", "-a", "-g", "-e", "cpu-clock", "-F", "997", "-G", "skein-dev/"+b.Name, "-o", b.opts.profile+"-"+name+".perf")
-	if _, err := os.Stat("/sys/fs/cgroup/perf_event"); err != nil {
-		ps, err := b.processes()
-		if err != nil {
-			return nil, err
-		}
-		var pids []string
-		for _, p := range ps {
-			if p.role != "container" {
-				pids = append(pids, strconv.Itoa(p.pid))
-			}
-		}
-		cmd = exec.Command("perf", "record", "-q", "-g", "-e", "cpu-clock", "-F", "997", "-p", strings.Join(pids, ","), "-o", b.opts.profile+"-"+name+".perf")
-	}
 	cmd.Stderr = os.Stderr
 	if err := cmd.Start(); err != nil {
 		return nil, fmt.Errorf("record a profile: %w", err)

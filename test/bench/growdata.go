@@ -65,7 +65,7 @@ func plainWrite(ctx context.Context, path string, megabytes int) (cost, error) {
 	if out, err := dd.CombinedOutput(); err != nil {
 		return cost{}, fmt.Errorf("dd: %w: %s", err, out)
 	}
-	return cost{"dd of as much as json-file", dd.ProcessState.UserTime() + dd.ProcessState.SystemTime(), time.Since(begun)}, os.Remove(path)
+	return cost{name: "dd of as much as json-file", cpu: dd.ProcessState.UserTime() + dd.ProcessState.SystemTime(), wall: time.Since(begun)}, os.Remove(path)
 }
 
 func (b *bench) runToEnd(ctx context.Context, id string) error {

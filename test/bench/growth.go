@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -15,6 +17,7 @@ import (
 type cost struct {
 	name      string
 	cpu, wall time.Duration // wall is zero where it says nothing
+	kernel    float64       // the part of cpu that was kernel time; zero where there are too few samples
 }
 
 // workload is measured on a new cluster, at its usual size and at ten times that.
@@ -104,17 +107,21 @@ func printGrowth(w workload, results [][][]cost) error {
 	return out.Flush()
 }
 
-// String gives the CPU time, and the wall time in parentheses.
+// String gives the CPU time, the wall time in parentheses, and the kernel time.
 func (c cost) String() string {
-	if c.wall == 0 {
-		return ms(c.cpu)
+	text := ms(c.cpu)
+	if c.wall > 0 {
+		text += " (" + ms(c.wall) + ")"
 	}
-	return ms(c.cpu) + " (" + ms(c.wall) + ")"
+	if c.kernel > 0 {
+		text += ", kernel " + ms(time.Duration(c.kernel*float64(c.cpu)))
+	}
+	return text
 }
 
 // per divides a cost among n equal parts.
 func (c cost) per(n int) cost {
-	return cost{c.name, c.cpu / time.Duration(n), c.wall / time.Duration(n)}
+	return cost{c.name, c.cpu / time.Duration(n), c.wall / time.Duration(n), c.kernel}
 }
 
 // costOf measures work. With -profile it records a profile under the name, of which the last one stays.
@@ -124,11 +131,33 @@ func (b *bench) costOf(name string, work func() error) (cost, error) {
 		return cost{}, err
 	}
 	defer stop()
+	user, system := b.split()
 	cpu, begun := b.cpu(), time.Now()
 	if err := work(); err != nil {
 		return cost{}, fmt.Errorf("%s: %w", name, err)
 	}
-	return cost{name, b.cpu() - cpu, time.Since(begun)}, nil
+	c := cost{name: name, cpu: b.cpu() - cpu, wall: time.Since(begun)}
+	if u, s := b.split(); c.cpu > leastSampled {
+		c.kernel = (s - system) / (s - system + u - user)
+	}
+	return c, nil
+}
+
+// leastSampled is the CPU time from which its split means something: the kernel samples it at the ticks of its clock.
+const leastSampled = 300 * time.Millisecond
+
+// split returns the user and kernel time of all nodes so far. Their unit depends on the cgroup version.
+func (b *bench) split() (user, system float64) {
+	stat, err := os.ReadFile(filepath.Join(b.group("cpuacct"), "cpuacct.stat"))
+	if err != nil {
+		stat, _ = os.ReadFile(filepath.Join(b.group("cpuacct"), "cpu.stat")) // without either, no split is shown
+	}
+	times := map[string]float64{}
+	for line := range strings.Lines(string(stat)) {
+		name, value, _ := strings.Cut(strings.TrimSpace(line), " ")
+		times[strings.TrimSuffix(name, "_usec")], _ = strconv.ParseFloat(value, 64)
+	}
+	return times["user"], times["system"]
 }
 
 // settleTime is enough for the comparison of the network that ends each piece of work.

@@ -1,9 +1,12 @@
 package main
 
 import (
+	"bytes"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,6 +17,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"skein/runtime/cgroup"
+	"skein/runtime/layer"
 )
 
 const (
@@ -86,10 +90,16 @@ func (b *bench) pullRound(ctx context.Context, name string, layers []packedLayer
 // comparePulls prints times and memory for one image.
 func (b *bench) comparePulls(ctx context.Context, name string, rounds int, layers ...packedLayer) error {
 	var ours, theirs pullResult
+	var floor time.Duration
 	for range rounds {
-		if err := b.pullRound(ctx, name, layers, &ours, &theirs); err != nil {
+		took, err := decodeAlone(layers)
+		if err == nil {
+			err = b.pullRound(ctx, name, layers, &ours, &theirs)
+		}
+		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
+		floor += took
 	}
 	size := int64(0)
 	for _, l := range layers {
@@ -102,8 +112,27 @@ func (b *bench) comparePulls(ctx context.Context, name string, rounds int, layer
 		row(fmt.Sprintf("pull %d MB, %s, %s", size/1e6, name, r.engine), r.walls, r.cpu)
 		fmt.Printf("    peak memory %s, without mapped files %s\n", mib(r.peak), mib(r.anonymous))
 	}
-	fmt.Printf("    CPU of skein / containerd: %.2f\n", float64(ours.cpu)/float64(theirs.cpu))
+	fmt.Printf("    CPU of skein / containerd: %.2f; of decompression and digests alone: %.2f\n", float64(ours.cpu)/float64(theirs.cpu), float64(floor)/float64(theirs.cpu))
 	return nil
+}
+
+// decodeAlone measures what no pull can leave out, on one goroutine and in memory: decompressing the layers, and both their digests.
+func decodeAlone(layers []packedLayer) (time.Duration, error) {
+	var took time.Duration
+	for _, l := range layers {
+		packed := bytes.NewReader(bytes.Join(l.parts, nil))
+		begun := time.Now()
+		z, err := layer.Decompress(io.TeeReader(packed, sha256.New()))
+		if err != nil {
+			return 0, err
+		}
+		_, err = io.Copy(sha256.New(), z)
+		if err = errors.Join(err, z.Close()); err != nil {
+			return 0, err
+		}
+		took += time.Since(begun)
+	}
+	return took, nil
 }
 
 // pullResult sums up the rounds of one engine.
