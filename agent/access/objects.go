@@ -157,7 +157,8 @@ func (q *request) checkSameStack(o owned, labels map[string]string) error {
 // harmlessOptions are the labels of Skein that affect only the object that has them.
 var harmlessOptions = []string{
 	"skein.comment", "skein.hook", "skein.drain.order", "skein.drain.parallelism", "skein.drain.timeout", "skein.network.grow", "skein.node.down-grace",
-	"skein.node.end-after", "skein.placement.strategy", "skein.rebalance", "skein.replace.rate", "skein.volume.home", stackvolume.Label,
+	"skein.node.end-after", "skein.placement.strategy", "skein.rebalance", "skein.replace.rate", "skein.volume.group", "skein.volume.home",
+	stackvolume.Label,
 }
 
 // harmlessGroups are such labels too, with all that begin with their name and a dot.

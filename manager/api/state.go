@@ -43,7 +43,7 @@ const (
 	// FormatV1 is the layout of Entry and of snapshot chunks.
 	FormatV1 = 1
 	// FeatureLevel is the highest level this binary writes and reads.
-	FeatureLevel = 6
+	FeatureLevel = 7
 	// LevelHistory is the level from which services keep all their revisions with their registry credentials, writes name their authors, nodes know since when they
 	// have their status, and restarts are counted on tasks.
 	LevelHistory = 2
@@ -70,6 +70,8 @@ const (
 	LevelUsers = 5
 	// LevelDeploys is the level from which the cluster keeps documents: deploys, routes, certificates, schedules and its own decisions.
 	LevelDeploys = 6
+	// LevelVolumeGroups is the level from which all managers keep services that share local volumes on one node.
+	LevelVolumeGroups = 7
 )
 
 // LevelAdvice ends the errors of what needs a higher feature level than the cluster has.

@@ -13,10 +13,14 @@ import (
 	"skein/manager/store"
 )
 
-// checkLevel refuses what an older manager would get wrong: it would place a task with run flags on a node that ignores them, and give a volume
-// with a size no home.
+// checkLevel refuses what an older manager would get wrong: it would place a task with run flags on a node that ignores them, give a volume
+// with a size no home, and split a volume group.
 func checkLevel(tx store.ReadTx, spec *swarm.ServiceSpec) error {
 	c, level := spec.TaskTemplate.ContainerSpec, tx.Cluster().GetFeatureLevel()
+	if level < api.LevelVolumeGroups && spec.Labels[store.LabelVolumeGroup] != "" {
+		return api.Errorf(errdefs.ErrFailedPrecondition, "service %s: the label %s needs feature level %d, the cluster has %d: "+api.LevelAdvice,
+			spec.Name, store.LabelVolumeGroup, api.LevelVolumeGroups, level)
+	}
 	if level >= api.LevelTasks || c == nil || c.Labels[runflags.Label] == "" && !slices.ContainsFunc(c.Mounts, hasSize) {
 		return featurelabels.CheckLevel(onService, spec.Labels, level)
 	}

@@ -2,6 +2,7 @@ package control_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/containerd/errdefs"
@@ -21,6 +22,20 @@ func TestServiceNeedsLevel(t *testing.T) {
 			if old := level < api.LevelTasks; old && !errdefs.IsFailedPrecondition(api.FromGRPC(err)) || !old && err != nil {
 				t.Errorf("%s at level %d: %v", field, level, err)
 			}
+		}
+	}
+}
+
+func TestVolumeGroupIsChecked(t *testing.T) {
+	f := setup(t)
+	for _, c := range []struct {
+		level      uint32
+		mode, want string
+	}{{api.LevelDeploys, "Replicated", "needs feature level 7"}, {api.LevelVolumeGroups, "Global", "cannot stay on one node"}, {api.LevelVolumeGroups, "Replicated", "<nil>"}} {
+		f.level(c.level)
+		spec := fmt.Appendf(nil, `{"Name":"s","Labels":{"skein.volume.group":"g"},"Mode":{%q:{}},"TaskTemplate":{"ContainerSpec":{"Image":"i"}}}`, c.mode)
+		if _, err := f.srv.CreateService(t.Context(), &api.CreateRequest{SpecJson: spec}); !strings.Contains(fmt.Sprint(err), c.want) {
+			t.Errorf("%+v: %v", c, err)
 		}
 	}
 }

@@ -67,6 +67,7 @@ func options() []option {
 		option{placement.LabelPriority, onService, fmt.Sprintf("a whole number, %d to %d", -placement.MaxPriority, placement.MaxPriority),
 			func(v string) bool { _, ok := placement.ParsePriority(v); return ok && v != "" }},
 		option{store.LabelVolumeHome, onService, "on or off", func(v string) bool { return v == "on" || v == "off" }},
+		option{store.LabelVolumeGroup, onService, "a name of at most 255 bytes", func(v string) bool { return v != "" && len(v) <= 255 }},
 		option{placement.LabelRebalance, onService, rebalances, placement.ValidRebalance},
 		option{placement.LabelRebalance, onCluster, rebalances, placement.ValidRebalance},
 		option{dispatcher.LabelDrainTimeout, onService, durations, duration},

@@ -11,6 +11,7 @@ import (
 
 	"skein/manager/api/cronjob"
 	"skein/manager/api/rollout"
+	"skein/manager/store"
 	"skein/scheduler"
 )
 
@@ -55,6 +56,9 @@ func validateName(root at, spec *swarm.ServiceSpec) error {
 }
 
 func validateMode(root at, spec *swarm.ServiceSpec) error {
+	if group := spec.Labels[store.LabelVolumeGroup]; group != "" && (spec.Mode.Global != nil || spec.Mode.GlobalJob != nil || spec.Labels[store.LabelVolumeHome] == "off") {
+		return root.field("Labels").key(store.LabelVolumeGroup).bad(group, "a service that is global or has %s=off cannot stay on one node: remove the label", store.LabelVolumeHome)
+	}
 	m, n := &spec.Mode, 0
 	for _, set := range []bool{m.Replicated != nil, m.Global != nil, m.ReplicatedJob != nil, m.GlobalJob != nil} {
 		if set {

@@ -21,7 +21,7 @@ import (
 // planServices makes the target revision, and a step for each service.
 func (p *planner) planServices(ctx context.Context) error {
 	p.cluster.View(func(tx store.ReadTx) { p.target = capture(tx, p.stack) })
-	for _, want := range p.Services {
+	for _, want := range p.groupVolumes() {
 		if err := p.planService(ctx, want); err != nil {
 			return about(kindService, want.Spec.Name, err)
 		}

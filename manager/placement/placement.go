@@ -329,6 +329,7 @@ type group struct {
 	tasks    []*store.Task
 	need     string
 	home     string // volume that the node is the home of
+	shares   volumeGroup
 	priority int
 	err      error
 }
@@ -339,12 +340,14 @@ func (p *Placement) schedule(view store.ReadTx, now time.Time) (loop.Changes, ti
 	p.waits.begin(p.changed)
 	blocked := map[string]string{} // need → why nothing of it found room
 	room := preemption{now: now, frozen: map[string]bool{}, p: p, view: view, w: &w}
+	homes := groupHomes{view: view}
 	for _, g := range groups {
+		homes.pin(g)
 		var nodes []string
 		reason, full := blocked[g.need]
 		if !full && g.err == nil {
 			p.rankFailures(g.Service, now)
-			if nodes = p.place(view, g); len(nodes) < g.Count {
+			if nodes = p.placeTogether(&homes, g); len(nodes) < g.Count {
 				reason = p.sched.Explain(&g.Group)
 				blocked[g.need] = reason
 			}
@@ -387,6 +390,8 @@ func (g *group) why(view store.ReadTx, reason string) string {
 			why += ": \"skein volume mv " + g.home + " NODE\" moves it"
 		}
 		return why + ")"
+	case g.shares.name != "" && g.Node != "":
+		return strings.TrimSuffix(reason, ")") + "; its volume group " + g.shares.name + " runs on node " + view.Node(g.Node).GetHostname() + ")"
 	}
 	return reason
 }
@@ -421,15 +426,15 @@ func (p *Placement) groups(view store.ReadTx, now time.Time) []*group {
 			if now.Before(p.refused[id].until) {
 				continue
 			}
-			node, volume := t.NodeID, ""
-			if node == "" {
+			node, volume, shares := t.NodeID, "", volumeGroupOf(view, t)
+			if node == "" && shares.name == "" {
 				node, volume = home(view, t)
 			}
 			k := key{revision{t.ServiceID, t.Revision}, node}
 			g := byKey[k]
 			if g == nil {
 				r := p.requirements(view, t)
-				g = &group{err: r.err, need: r.need + "\x00" + node, home: volume, Group: scheduler.Group{Service: t.ServiceID, Node: node, Req: r.Requirements}}
+				g = &group{err: r.err, need: r.need + "\x00" + node, home: volume, shares: shares, Group: scheduler.Group{Service: t.ServiceID, Node: node, Req: r.Requirements}}
 				g.Strategy, g.priority = wishes(view.Service(t.ServiceID))
 				byKey[k] = g
 				out = append(out, g)

@@ -1,12 +1,12 @@
 package placement
 
 import (
+	"github.com/moby/moby/api/types/swarm"
+
 	"skein/manager/api"
 	"skein/manager/api/load"
 	"skein/manager/store"
 	"skein/scheduler"
-
-	"github.com/moby/moby/api/types/swarm"
 )
 
 // LabelRebalance on a service says when its tasks may move to level the nodes: "off" never, "on" when that is asked for, also with one
@@ -47,7 +47,7 @@ func mayMove(svc *store.Service) bool {
 	r := svc.Spec.Mode.Replicated
 	_, most := load.Bounds(svc.Spec)
 	return label != "off" && strategy == scheduler.Spread && r != nil && r.Replicas != nil && (*r.Replicas > 1 || label != "" || load.Autoscaled(svc.Spec) && most > 1) &&
-		len(store.HomeVolumes(svc, svc.Revision)) == 0
+		len(store.HomeVolumes(svc, svc.Revision)) == 0 && svc.Spec.Labels[store.LabelVolumeGroup] == ""
 }
 
 // level lists the moves of one service, and holds them in the mirror as if they were done. A service that is busy can be levelled later.

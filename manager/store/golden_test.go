@@ -21,8 +21,7 @@ import (
 )
 
 // The files under testdata/vN are written by the release that introduced that level and must be read for ever. Never write them anew:
-// -record only makes those of a level that has none. (Level 6 has had no release yet: until then its directory may be removed and
-// recorded again.)
+// -record only makes those of a level that has none.
 var record = flag.Bool("record", false, "write the golden log and snapshot of the present feature level, if there are none")
 
 func TestGolden(t *testing.T) {

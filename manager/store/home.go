@@ -18,6 +18,9 @@ import (
 // LabelVolumeHome on a service, with the value "off", lets its tasks go to nodes where their volumes are empty, as swarm does.
 const LabelVolumeHome = "skein.volume.home"
 
+// LabelVolumeGroup on services of a stack, with equal values, keeps all their tasks on one node, so that they share their local volumes.
+const LabelVolumeGroup = "skein.volume.group"
+
 // homeKey names a volume of a slot.
 type homeKey struct {
 	service string
@@ -39,7 +42,15 @@ func HomeVolumes(svc *Service, revision uint64) []string {
 }
 
 func homeVolumes(spec *swarm.ServiceSpec) []string {
-	if spec.Mode.Global != nil || isJob(spec) || spec.TaskTemplate.ContainerSpec == nil {
+	if spec.Mode.Global != nil || isJob(spec) {
+		return nil
+	}
+	return LocalVolumes(spec)
+}
+
+// LocalVolumes lists the named volumes of a spec that exist once on each node.
+func LocalVolumes(spec *swarm.ServiceSpec) []string {
+	if spec.TaskTemplate.ContainerSpec == nil {
 		return nil
 	}
 	var out []string
@@ -58,6 +69,16 @@ func homeVolumes(spec *swarm.ServiceSpec) []string {
 // VolumeHome is the node where a volume of a slot lives, empty if it lives nowhere yet.
 func (v view) VolumeHome(service string, slot uint64, volume string) string {
 	return v.s.home(homeKey{service, slot, volume})
+}
+
+// EachVolumeHome calls f for each volume of each slot of a service that has a home.
+func (v view) EachVolumeHome(service string, f func(volume, node string)) {
+	v.s.homes.from(homeKey{service: service}, func(k homeKey, _ string) bool {
+		if node := v.s.home(k); k.service == service && node != "" {
+			f(k.volume, node)
+		}
+		return k.service == service
+	})
 }
 
 // VolumesOn lists the volumes of services that live on a node, as "volume of service.slot".

@@ -63,8 +63,9 @@ func TestSplitVolumes(t *testing.T) {
   d: *pinned
 volumes: {shared: , own: , pinned: , nfs: {driver_opts: {type: nfs}}}
 `)
-	notes := must(must(Open(Input{Files: []string{"a.yml"}})).ReadCompose(t.Context(), "new")).splitVolumes()
-	if len(notes) != 1 {
+	s := must(must(Open(Input{Files: []string{"a.yml"}})).ReadCompose(t.Context(), "new"))
+	notes := s.splitVolumes(false)
+	if len(notes) != 1 || len(s.splitVolumes(true)) != 0 {
 		t.Fatal(notes)
 	}
 	contains(t, notes[0].String(), "a.yml:2: ", "new_shared", "a, b")

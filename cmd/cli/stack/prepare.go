@@ -71,7 +71,7 @@ func (d *Deployment) prepare(ctx context.Context, source *Source) (err error) {
 	case d.Strict && len(d.stack.Ignored) > 0:
 		return errors.New("--strict refuses files with ignored keys")
 	}
-	if notes := d.stack.splitVolumes(); len(notes) > 0 {
+	if notes := d.stack.splitVolumes(d.Managed); len(notes) > 0 {
 		if nodes, _ := d.NodeList(ctx, client.NodeListOptions{}); len(nodes.Items) != 1 {
 			fmt.Fprint(d.cli.Err(), stackfile.Format(notes))
 		}

@@ -12,11 +12,12 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/manager/api/project"
 	"skein/manager/api/runflags"
 )
 
 // readerLabel marks the services that the reader "compose" made.
-const readerLabel = "io.skein.stack.reader"
+const readerLabel = project.LabelReader
 
 // converter makes the spec of one service.
 type converter struct {

@@ -15,11 +15,12 @@ import (
 	"github.com/docker/cli/pkg/kvfile"
 
 	"skein/cmd/cli/stackfile"
+	"skein/manager/api/project"
 )
 
 // The readers of Compose files.
 const (
-	readerCompose = "compose"
+	readerCompose = project.ReaderCompose
 	readerDocker  = "docker"
 )
 

@@ -27,6 +27,12 @@ import (
 // this label the mode of a job, and no restarts unless its policy limits them.
 const LabelHook = "skein.hook"
 
+// LabelReader, with the value ReaderCompose, marks the services whose file was read as by docker compose.
+const (
+	LabelReader   = "io.skein.stack.reader"
+	ReaderCompose = "compose"
+)
+
 // Values of LabelHook.
 const (
 	HookBefore = "before" // after the services that it depends on, before all others

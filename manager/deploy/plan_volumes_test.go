@@ -1,0 +1,116 @@
+package deploy
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/moby/moby/api/types/mount"
+
+	"skein/manager/api"
+	"skein/manager/api/project"
+	"skein/manager/store"
+	"skein/manager/store/storetest"
+)
+
+// mounts gives a service of a Compose file volumes: NAME or NAME:ro.
+func mounts(volumes ...string) option {
+	return func(s *project.Service) {
+		s.Spec.Labels[project.LabelReader] = project.ReaderCompose
+		for _, v := range volumes {
+			name, readOnly := strings.CutSuffix(v, ":ro")
+			c := s.Spec.TaskTemplate.ContainerSpec
+			c.Mounts = append(c.Mounts, mount.Mount{Type: mount.TypeVolume, Source: name, Target: "/" + name, ReadOnly: readOnly})
+		}
+	}
+}
+
+func placed(text string) option { return with(`"TaskTemplate":{"Placement":{%s}}`, text) }
+func on(node string) option     { return placed(`"Constraints":["node.hostname==` + node + `"]`) }
+
+// nodes lists where the stack's tasks run, and where its jobs ran.
+func (c *cluster) nodes() []string {
+	used := map[string]bool{}
+	c.store.View(func(tx store.ReadTx) {
+		for _, t := range tx.Tasks() {
+			if t.State == api.TaskRunning || t.State == api.TaskComplete {
+				used[t.NodeID] = true
+			}
+		}
+	})
+	return keys(used)
+}
+
+func TestServicesThatShareVolumes(t *testing.T) {
+	type deploys = []project.Project
+	a := func(o ...option) project.Service { return app("a", "v1", o...) }
+	b := func(o ...option) project.Service { return app("b", "v1", o...) }
+	x, docker, own := mounts("x"), with(`"Labels":{%q:""}`, project.LabelReader), with(`"Labels":{"skein.volume.home":"on"}`)
+	for name, test := range map[string]struct {
+		deploys deploys
+		nodes   int
+		warning string
+	}{
+		"at once":               {deploys{shop(a(x, replicas(3)), b(mounts("x:ro"), replicas(2)))}, 1, ""},
+		"through a later third": {deploys{shop(a(x), b(mounts("y")), app("c", "v1", mounts("x", "y"), after("a", project.Healthy)))}, 1, ""},
+		"a job fills it":        {deploys{shop(a(x, hook("before")), b(x, replicas(4)))}, 1, ""},
+		"the last is bound":     {deploys{shop(a(x), b(x, on("n2"), after("a", project.Healthy)))}, 1, ""},
+		"a job is added":        {deploys{shop(a(x)), shop(a(x), b(x, hook("before")))}, 1, ""},
+		"a profile is added":    {deploys{shop(a(x)), {Services: []project.Service{b(x, replicas(3))}}}, 1, ""},
+		"scaled":                {deploys{shop(a(x), b(x)), shop(a(x, replicas(0)), b(x, replicas(5)))}, 1, ""},
+		"two groups":            {deploys{shop(a(x), b(x), app("c", "v1", mounts("y")), app("d", "v1", mounts("y")))}, 2, ""},
+		"one service":           {deploys{shop(a(x, replicas(4)))}, 4, ""},
+		"nobody writes":         {deploys{shop(a(mounts("x:ro")), b(mounts("x:ro")))}, 2, ""},
+		"read as by docker":     {deploys{shop(a(x, docker), b(x, docker))}, 2, ""},
+		"turned off":            {deploys{shop(a(x, own), b(x))}, 2, ""},
+		"bound apart":           {deploys{shop(a(x, on("n1")), b(x, on("n2")))}, 2, "constraints differ"},
+		"spread":                {deploys{shop(a(x, replicas(4), placed(`"MaxReplicas":1`)), b(x))}, 4, "shop_a spreads"},
+		"deployed apart":        {deploys{shop(a(x, docker), b(x, docker)), shop(a(x), b(x, replicas(4)))}, 4, "deployed that way"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inCluster(t, func(c *cluster) {
+				var plan project.Plan
+				for _, p := range test.deploys {
+					plan = c.plan(p)
+					c.deploy(p, project.Succeeded)
+					c.is(p)
+				}
+				nodes, warnings := c.nodes(), strings.Join(plan.Warnings, "")
+				if len(nodes) != test.nodes || !strings.Contains(warnings, test.warning) || test.warning == "" && warnings != "" {
+					c.Errorf("nodes %v, warnings %q; want %d and %q", nodes, warnings, test.nodes, test.warning)
+				}
+				for _, change := range plan.Changes {
+					for _, task := range change.Tasks {
+						if task.To != "" && !slices.Contains(nodes, task.To) {
+							c.Errorf("planned %+v, but the nodes are %v", task, nodes)
+						}
+					}
+				}
+			})
+		})
+	}
+}
+
+// TestVolumeGroupFollowsItsVolumes: a task waits rather than start with an empty volume, and goes where the volumes are moved.
+func TestVolumeGroupFollowsItsVolumes(t *testing.T) {
+	inCluster(t, func(c *cluster) {
+		unfit := func(p project.Project, want string) {
+			if plan := c.plan(p); plan.Fits() || !strings.Contains(string(encode(plan)), want) {
+				c.Errorf("want %q: %s", want, encode(plan))
+			}
+		}
+		x, y := mounts("x"), mounts("y")
+		unfit(shop(app("a", "v1", x, memory(3000)), app("b", "v1", x, memory(3000))), "insufficient resources on 1 node")
+		c.deploy(shop(app("a", "v1", x, on("n1")), app("b", "v1", y, on("n2"))), project.Succeeded)
+		joined := shop(app("a", "v1", x), app("b", "v1", x, y, replicas(2)))
+		unfit(joined, "has x on n1 and y on n2")
+
+		c.deploy(shop(app("a", "v1", x, replicas(0)), app("b", "v1", y)), project.Succeeded)
+		storetest.Commit(c, c.store, &api.Change{Kind: &api.Change_MoveVolumes{MoveVolumes: &api.VolumeMove{Volumes: []string{"x"}, FromNode: "n1", ToNode: "n2"}}})
+		c.resign()
+		c.elect()
+		if c.deploy(joined, project.Succeeded); !slices.Equal(c.nodes(), []string{"n2"}) {
+			c.Errorf("nodes %v, want n2", c.nodes())
+		}
+	})
+}
