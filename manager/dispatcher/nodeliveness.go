@@ -174,7 +174,7 @@ func (d *Dispatcher) expire() {
 		case n.held:
 			d.recheck(n, now)
 		case !seen.IsZero() && end.After(now):
-			d.lease(n, end)
+			d.lease(n, now.Add(min(end.Sub(now), lease))) // a longer lease ends with its session
 		case !seen.IsZero():
 			d.absent(n, fmt.Sprintf("heartbeat failure: nothing heard for %v", end.Sub(seen)), now)
 		case now.Sub(d.came) < herdPause && now.Sub(d.began) < herdBound:
