@@ -32,8 +32,7 @@ func (p *planner) groupVolumes() []project.Service {
 		}
 	}
 	p.cluster.View(func(tx store.ReadTx) {
-		deployed := func(name string) *swarm.ServiceSpec { return p.before.Services[name].Spec }
-		if warnings := volumegroups.Assign(specs, deployed, tx.Cluster().GetFeatureLevel()); len(tx.Nodes()) > 1 {
+		if warnings := volumegroups.Assign(tx, specs); len(tx.Nodes()) > 1 {
 			p.warn(warnings...)
 		}
 	})

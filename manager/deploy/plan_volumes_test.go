@@ -25,6 +25,8 @@ func mounts(volumes ...string) option {
 	}
 }
 
+var chosen = with(`"Labels":{"skein.volume.group":"g"}`)
+
 func placed(text string) option { return with(`"TaskTemplate":{"Placement":{%s}}`, text) }
 func on(node string) option     { return placed(`"Constraints":["node.hostname==` + node + `"]`) }
 
@@ -65,7 +67,12 @@ func TestServicesThatShareVolumes(t *testing.T) {
 		"turned off":            {deploys{shop(a(x, own), b(x))}, 2, ""},
 		"bound apart":           {deploys{shop(a(x, on("n1")), b(x, on("n2")))}, 2, "constraints differ"},
 		"spread":                {deploys{shop(a(x, replicas(4), placed(`"MaxReplicas":1`)), b(x))}, 4, "shop_a spreads"},
-		"deployed apart":        {deploys{shop(a(x, docker), b(x, docker)), shop(a(x), b(x, replicas(4)))}, 4, "deployed that way"},
+		"deployed apart":        {deploys{shop(a(x, docker), b(x, docker)), shop(a(x), b(x, replicas(4)))}, 4, "they have volumes on"},
+		"named when apart":      {deploys{shop(a(x, docker), b(x, docker)), shop(a(x, chosen), b(x, chosen))}, 2, "they have volumes on"},
+		"scaled down before":    {deploys{shop(a(x, replicas(3))), shop(a(x, replicas(0)), b(x))}, 1, "they have volumes on"},
+		"deployed together":     {deploys{shop(a(x, docker, on("n1")), b(x, docker, on("n1"))), shop(a(x), b(x, replicas(4)))}, 1, ""},
+		"one has a name":        {deploys{shop(a(x, chosen), b(x, replicas(4)))}, 1, ""},
+		"one keeps copies":      {deploys{shop(a(x, own, replicas(4)), b(x, after("a", project.Healthy)), app("c", "v1", x))}, 4, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inCluster(t, func(c *cluster) {
@@ -102,7 +109,7 @@ func TestVolumeGroupFollowsItsVolumes(t *testing.T) {
 		x, y := mounts("x"), mounts("y")
 		unfit(shop(app("a", "v1", x, memory(3000)), app("b", "v1", x, memory(3000))), "insufficient resources on 1 node")
 		c.deploy(shop(app("a", "v1", x, on("n1")), app("b", "v1", y, on("n2"))), project.Succeeded)
-		joined := shop(app("a", "v1", x), app("b", "v1", x, y, replicas(2)))
+		joined := shop(app("a", "v1", x, chosen), app("b", "v1", x, y, replicas(2)))
 		unfit(joined, "has x on n1 and y on n2")
 
 		c.deploy(shop(app("a", "v1", x, replicas(0)), app("b", "v1", y)), project.Succeeded)
@@ -111,6 +118,21 @@ func TestVolumeGroupFollowsItsVolumes(t *testing.T) {
 		c.elect()
 		if c.deploy(joined, project.Succeeded); !slices.Equal(c.nodes(), []string{"n2"}) {
 			c.Errorf("nodes %v, want n2", c.nodes())
+		}
+	})
+}
+
+func TestConstraintsOfVolumeGroups(t *testing.T) {
+	inCluster(t, func(c *cluster) {
+		x := mounts("x")
+		for _, node := range []string{"n1", "n2"} { // jobs alone follow their constraints
+			c.deploy(shop(app("a", "v1", x, hook("before")), app("b", "v1", x, hook("after"), on(node))), project.Succeeded)
+		}
+		c.deploy(shop(app("db", "v1", x)), project.Succeeded)
+		away := placed(`"Constraints":["node.hostname!=` + c.nodes()[0] + `"]`)
+		plan := c.plan(shop(app("db", "v1", x), app("backup", "v1", x, away)))
+		if plan.Fits() || slices.ContainsFunc(plan.Changes, func(ch project.Change) bool { return ch.Name == "shop_db" && len(ch.Tasks) > 0 }) {
+			c.Errorf("backup must wait, and db go on: %s", encode(plan))
 		}
 	})
 }

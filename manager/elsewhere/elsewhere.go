@@ -167,7 +167,7 @@ func (r *Rules) revision(tx store.ReadTx, key revisionKey) revision {
 	if svc == nil || svc.Revs[key.number] == nil {
 		return revision{}
 	}
-	made := revision{opts: optionsOf(svc.Spec.Labels), elsewhere: r.placeable(svc.Revs[key.number])}
+	made := revision{opts: optionsOf(svc.Spec.Labels), elsewhere: svc.Spec.Labels[store.LabelVolumeGroup] == "" && r.placeable(svc.Revs[key.number])}
 	r.revisions[key] = made
 	return made
 }

@@ -353,7 +353,7 @@ func (p *Placement) schedule(view store.ReadTx, now time.Time) (loop.Changes, ti
 			}
 		}
 		why := g.why(view, reason)
-		if missing := g.Count - len(nodes); missing > 0 && g.err == nil && room.makeRoom(g, missing) {
+		if missing := g.missing(len(nodes)); missing > 0 && g.err == nil && room.makeRoom(g, missing) {
 			why += "; tasks of a lower priority end to make room"
 		}
 		if len(nodes) < g.Count {

@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"skein/manager/api"
 	"skein/manager/store"
+	"skein/scheduler"
 )
 
 // volumeGroup names services that run on one node, see store.LabelVolumeGroup.
@@ -60,7 +62,8 @@ func (h *groupHomes) of(g volumeGroup) groupHome {
 	return home
 }
 
-// byVolumes looks for the members' volumes in their whole stack: a deploy may write the label of their first user last.
+// byVolumes looks for the members' volumes in their whole stack: a deploy may write the label of their first user last. Services that keep
+// copies of their own by store.LabelVolumeHome do not count.
 func (h *groupHomes) byVolumes(members, stack []*store.Service) (home groupHome) {
 	wanted, places := map[string]bool{}, map[string]string{}
 	for _, svc := range members {
@@ -69,6 +72,9 @@ func (h *groupHomes) byVolumes(members, stack []*store.Service) (home groupHome)
 		}
 	}
 	for _, svc := range stack {
+		if svc.Spec.Labels[store.LabelVolumeHome] != "" && svc.Spec.Labels[store.LabelVolumeGroup] == "" {
+			continue
+		}
 		h.view.EachVolumeHome(svc.Id, func(volume, node string) {
 			if wanted[volume] {
 				home.node, home.volume, places[node] = node, volume, volume+" on "+h.view.Node(node).GetHostname()
@@ -83,12 +89,25 @@ func (h *groupHomes) byVolumes(members, stack []*store.Service) (home groupHome)
 }
 
 // byTasks returns the node of the members' newest task. A job gives its volumes no home, and may fill them before any other member exists.
+// Tasks that have ended count only where the constraints still allow: that is how a group of jobs moves.
 func (h *groupHomes) byTasks(members []*store.Service) (node string) {
 	var newest int64
 	for _, svc := range members {
+		req, err := RequirementsOf(svc.Spec)
+		if err == nil {
+			req, err = withGroupConstraints(req, svc)
+		}
+		allowed := map[string]bool{}
 		h.view.EachTaskOfService(svc.Id, func(t store.TaskRef) bool {
-			if t.Created() >= newest && t.State() != api.TaskRejected && h.view.Node(t.NodeID()) != nil {
-				node, newest = t.NodeID(), t.Created()
+			n := h.view.Node(t.NodeID())
+			if n == nil || t.Created() < newest || t.State() == api.TaskRejected {
+				return true
+			}
+			if _, known := allowed[n.Id]; !known {
+				allowed[n.Id] = err != nil || req.MatchesAll(new(NodeOf(n)))
+			}
+			if allowed[n.Id] || t.Live() && t.Desired() <= api.TaskRunning {
+				node, newest = n.Id, t.Created()
 			}
 			return true
 		})
@@ -96,12 +115,37 @@ func (h *groupHomes) byTasks(members []*store.Service) (node string) {
 	return node
 }
 
-// pin keeps pending tasks to the node of their volume group, if that has one.
-func (h *groupHomes) pin(g *group) {
-	if g.shares.name != "" {
-		home := h.of(g.shares)
-		g.Node, g.home, g.need, g.err = home.node, home.volume, g.need+home.node, cmp.Or(g.err, home.err)
+// withGroupConstraints returns req with those of store.LabelGroupConstraints.
+func withGroupConstraints(req *scheduler.Requirements, svc *store.Service) (*scheduler.Requirements, error) {
+	text := svc.Spec.Labels[store.LabelGroupConstraints]
+	if text == "" {
+		return req, nil
 	}
+	more, err := scheduler.ParseConstraints(strings.Split(text, "\n"))
+	all := *req
+	all.Constraints = append(more, req.Constraints...)
+	return &all, err
+}
+
+// pin keeps pending tasks to the node of their volume group, or to those that it may choose.
+func (h *groupHomes) pin(g *group) {
+	if g.shares.name == "" {
+		return
+	}
+	home := h.of(g.shares)
+	g.Node, g.home, g.need, g.err = home.node, home.volume, g.need+home.node, cmp.Or(g.err, home.err)
+	if svc := h.view.Service(g.Service); g.Node == "" && g.err == nil {
+		g.Req, g.err = withGroupConstraints(g.Req, svc)
+		g.need += svc.Spec.Labels[store.LabelGroupConstraints]
+	}
+}
+
+// missing is for how many tasks room is to be made. Until a volume group has its node, room on a second one is of no use.
+func (g *group) missing(placed int) int {
+	if g.shares.name != "" && g.Node == "" {
+		return 1
+	}
+	return g.Count - placed
 }
 
 // placeTogether is place for tasks that may be the first of their volume group: one chooses the node for all.

@@ -21,6 +21,10 @@ const LabelVolumeHome = "skein.volume.home"
 // LabelVolumeGroup on services of a stack, with equal values, keeps all their tasks on one node, so that they share their local volumes.
 const LabelVolumeGroup = "skein.volume.group"
 
+// LabelGroupConstraints has the constraints of a volume group's other members, one a line. They count when a task of this service chooses
+// the group's node. A deploy writes it, because those members may not exist yet.
+const LabelGroupConstraints = "io.skein.stack.group-constraints"
+
 // homeKey names a volume of a slot.
 type homeKey struct {
 	service string

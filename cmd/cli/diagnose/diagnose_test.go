@@ -161,6 +161,7 @@ func TestWhy(t *testing.T) {
 		{`{"Resources":{"Reservations":{"MemoryBytes":2147483648}}}`, "pending", "no suitable node (insufficient resources on 3 nodes: 2 GiB memory)", "--reserve-memory 1024M web"},
 		{`{"Placement":{"Constraints":["node.hostname == z"]}}`, "pending", "no suitable node (x)", "--constraint-rm 'node.hostname == z' web"},
 		{`{"Placement":{"Constraints":["node.hostname==b","node.labels.x==$y"]}}`, "pending", "no suitable node (x)", "skein node update --label-add 'x=$y' b"},
+		{`{}`, "pending", "no suitable node (its volume group has x on a and y on b: bring them to one node)", "skein volume mv --from a x b"},
 		{`{}`, "failed", "task: non-zero exit (137): out of memory", "--limit-memory 128M web"},
 		{`{}`, "failed", "task: unhealthy container: last probe exited with 1: out of memory", "--health-start-period 1m0s web"},
 		{`{}`, "failed", "task: unhealthy container: last probe exited with 127: curl: not found", "problem health-command"},

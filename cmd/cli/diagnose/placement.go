@@ -22,6 +22,13 @@ func (s *service) unplaced(t swarm.Task, count int) Finding {
 		if nodes = where(nodes, func(n swarm.Node) bool { return hostname(n) == home }); len(nodes) == 0 && len(others) > 0 {
 			return problem("volume", run("skein volume mv --from {} {} {}", home, volume, s.ref(others[0])), "volume %s is on node %s, which the constraints exclude", volume, home)
 		}
+	} else if _, places, split := strings.Cut(text, "its volume group has "); split {
+		volume, _, _ := strings.Cut(places, " ")
+		from, to := between(places, " on ", " and "), between(between(places, " and ", "bring them"), " on ", ": ")
+		fix := run("skein volume mv --from {} {} {}", from, volume, to).note("Scale the services that use it to 0 first.")
+		return problem("volume", fix, "its volume group needs one node, but has volumes on %s and %s", from, to)
+	} else if home := between(text, " runs on node ", ")"); home != "" {
+		nodes = where(nodes, func(n swarm.Node) bool { return hostname(n) == home })
 	} else if n, bound := s.byID[t.NodeID]; bound {
 		nodes = []swarm.Node{n}
 	}

@@ -24,27 +24,45 @@ type group struct {
 	members []*swarm.ServiceSpec
 }
 
-// Assign gives the specs of each group store.LabelVolumeGroup and equal constraints. deployed returns the stored spec of a service, or nil;
-// level is the cluster's feature level. It returns a warning for each group that it must leave apart.
-func Assign(specs []*swarm.ServiceSpec, deployed func(name string) *swarm.ServiceSpec, level uint32) (warnings []string) {
+// Assign labels the specs of each group. tx is the cluster before the deploy. It returns a warning for each group whose volumes are, or may
+// come to be, on several nodes.
+func Assign(tx store.ReadTx, specs []*swarm.ServiceSpec) (warnings []string) {
 	for _, g := range find(specs) {
-		why := cmp.Or(g.wantedApart(), g.deployedApart(deployed))
-		if level < api.LevelVolumeGroups {
+		why := g.wantedApart()
+		if tx.Cluster().GetFeatureLevel() < api.LevelVolumeGroups {
 			why = fmt.Sprintf("keeping them together needs feature level %d: %s", api.LevelVolumeGroups, api.LevelAdvice)
 		}
-		if why != "" {
-			warnings = append(warnings, fmt.Sprintf("each node has its own volume %s, and the services that name it may run on several: %s", strings.Join(g.volumes, ", "), why))
-			continue
-		}
-		all := g.strictest()
-		for _, s := range g.members {
-			s.Labels[store.LabelVolumeGroup] = g.volumes[0]
-			if p := placementOf(s); len(p.Constraints) < len(all) { // whichever starts first chooses the node
-				p.Constraints, s.TaskTemplate.Placement = all, &p
+		if why == "" {
+			nodes, grouped := g.deployed(tx)
+			if len(nodes) > 1 {
+				why = fmt.Sprintf("they have volumes on %s and %s: bring these to one node with \"skein volume mv\", and deploy again", nodes[0], nodes[1])
 			}
+			if why == "" || grouped { // new tasks of a group wait for that; other stacks run as they did
+				g.label()
+			}
+		}
+		if why != "" {
+			warnings = append(warnings, fmt.Sprintf("services that name volume %s may not see the same files: %s", strings.Join(g.volumes, ", "), why))
 		}
 	}
 	return warnings
+}
+
+func (g group) label() {
+	name, all := cmp.Or(g.chosenName(), g.volumes[0]), g.strictest()
+	for _, s := range g.members {
+		if s.Labels[store.LabelVolumeGroup] = name; len(placementOf(s).Constraints) < len(all) {
+			s.Labels[store.LabelGroupConstraints] = strings.Join(all, "\n")
+		}
+	}
+}
+
+// chosenName returns the group that the user gave a member, if any.
+func (g group) chosenName() (name string) {
+	for _, s := range g.members {
+		name = cmp.Or(name, s.Labels[store.LabelVolumeGroup])
+	}
+	return name
 }
 
 func find(specs []*swarm.ServiceSpec) (groups []group) {
@@ -73,8 +91,8 @@ func find(specs []*swarm.ServiceSpec) (groups []group) {
 func sharedVolumes(specs []*swarm.ServiceSpec) map[string][]*swarm.ServiceSpec {
 	users, written := map[string][]*swarm.ServiceSpec{}, map[string]bool{}
 	for _, s := range specs {
-		chosen := s.Labels[store.LabelVolumeGroup] != "" || s.Labels[store.LabelVolumeHome] != ""
-		if chosen || s.Labels[project.LabelReader] != project.ReaderCompose || s.Mode.Global != nil || s.Mode.GlobalJob != nil {
+		automatic := s.Labels[project.LabelReader] == project.ReaderCompose && s.Labels[store.LabelVolumeHome] == ""
+		if !automatic && s.Labels[store.LabelVolumeGroup] == "" || s.Mode.Global != nil || s.Mode.GlobalJob != nil {
 			continue
 		}
 		for _, v := range store.LocalVolumes(s) {
@@ -92,8 +110,11 @@ func sharedVolumes(specs []*swarm.ServiceSpec) map[string][]*swarm.ServiceSpec {
 
 // wantedApart says what in the specs asks for several nodes, if anything.
 func (g group) wantedApart() string {
-	all := g.strictest()
+	name, all := g.chosenName(), g.strictest()
 	for _, s := range g.members {
+		if cmp.Or(s.Labels[store.LabelVolumeGroup], name) != name {
+			return "their labels " + store.LabelVolumeGroup + " differ: give them the same"
+		}
 		p := placementOf(s)
 		if slices.ContainsFunc(p.Constraints, func(c string) bool { return !slices.Contains(all, c) }) {
 			return "their constraints differ: give them the same, or use NFS"
@@ -108,23 +129,25 @@ func (g group) wantedApart() string {
 	return ""
 }
 
-// deployedApart says so if the volumes may have several copies already. Nobody but the user can tell which one counts.
-func (g group) deployedApart(deployed func(string) *swarm.ServiceSpec) string {
-	groups := map[string]string{} // by volume: the group of its deployed users
+// deployed returns the host names of the nodes where the members' volumes live, and whether a member is in a group already.
+func (g group) deployed(tx store.ReadTx) (nodes []string, grouped bool) {
+	wanted, homes := map[string]bool{}, map[string]string{}
 	for _, s := range g.members {
-		have := deployed(s.Name)
-		if have == nil {
-			continue
-		}
-		name := have.Labels[store.LabelVolumeGroup]
-		for _, v := range store.LocalVolumes(have) {
-			if other, shared := groups[v]; name == "" && (several(have) || shared && other == "") {
-				return "they were deployed that way: keep one copy with \"skein volume mv\", and give them the label " + store.LabelVolumeGroup
-			}
-			groups[v] = name
+		for _, v := range store.LocalVolumes(s) {
+			wanted[v] = true
 		}
 	}
-	return ""
+	for _, s := range g.members {
+		if have := tx.ServiceByName(s.Name); have != nil {
+			grouped = grouped || have.Spec.Labels[store.LabelVolumeGroup] != ""
+			tx.EachVolumeHome(have.Id, func(volume, node string) {
+				if wanted[volume] {
+					homes[node] = tx.Node(node).GetHostname()
+				}
+			})
+		}
+	}
+	return slices.Sorted(maps.Values(homes)), grouped || g.chosenName() != ""
 }
 
 // strictest returns the longest of the members' constraints.
