@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/moby/moby/api/types/mount"
 
@@ -41,6 +42,27 @@ func (c *cluster) nodes() []string {
 		}
 	})
 	return keys(used)
+}
+
+// moveVolume waits until the volume's tasks have ended: a verdict does not wait for those that a deploy scales away.
+func (c *cluster) moveVolume(volume, from, to string) {
+	c.Helper()
+	move := &api.VolumeMove{Volumes: []string{volume}, FromNode: from, ToNode: to}
+	w := c.store.Watch(store.KindTask)
+	defer w.Close()
+	for {
+		var err error
+		w.Take()
+		if c.store.View(func(tx store.ReadTx) { err = tx.CheckVolumeMove(move) }); err == nil {
+			break
+		}
+		select {
+		case <-w.C():
+		case <-time.After(time.Minute):
+			c.Fatal(err)
+		}
+	}
+	storetest.Commit(c, c.store, &api.Change{Kind: &api.Change_MoveVolumes{MoveVolumes: move}})
 }
 
 func TestServicesThatShareVolumes(t *testing.T) {
@@ -113,7 +135,7 @@ func TestVolumeGroupFollowsItsVolumes(t *testing.T) {
 		unfit(joined, "has x on n1 and y on n2")
 
 		c.deploy(shop(app("a", "v1", x, replicas(0)), app("b", "v1", y)), project.Succeeded)
-		storetest.Commit(c, c.store, &api.Change{Kind: &api.Change_MoveVolumes{MoveVolumes: &api.VolumeMove{Volumes: []string{"x"}, FromNode: "n1", ToNode: "n2"}}})
+		c.moveVolume("x", "n1", "n2")
 		c.resign()
 		c.elect()
 		if c.deploy(joined, project.Succeeded); !slices.Equal(c.nodes(), []string{"n2"}) {
