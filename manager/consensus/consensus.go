@@ -149,7 +149,7 @@ func Open(cfg Config) (*Node, error) {
 		return nil, fmt.Errorf("open raft log: %w", err)
 	}
 	n := &Node{cfg: cfg, log: cfg.Logger, notify: make(chan bool, 16), closed: make(chan struct{}), ended: make(chan struct{})}
-	n.stalls.next = time.NewTimer(stallTick)
+	n.stalls.due = make(chan struct{}, 1)
 	n.progress = newProgress()
 	n.growth = newGrowth(cfg.SnapshotBytes)
 	n.reserve = newReserve(cfg, n.log)
@@ -196,7 +196,6 @@ func (n *Node) start() error {
 	n.queue = newQueue()
 	n.leaders = newLeadership()
 	n.stalls.look(time.Now())
-	n.stalls.joined = make(chan struct{}, 1)
 	n.pulseNow = make(chan struct{}, 1)
 	n.wg.Add(5)
 	go n.snapshotLoop()

@@ -41,10 +41,7 @@ func (l *leadership) push(leads bool) {
 	if n := len(l.queue); n > 2 || (n == 2 && l.queue[0]) {
 		l.queue = l.queue[:n-2]
 	}
-	select {
-	case l.wake <- struct{}{}:
-	default:
-	}
+	nudge(l.wake)
 }
 
 func (l *leadership) first() (bool, bool) {
@@ -106,12 +103,14 @@ func (n *Node) leaderLoop() {
 		defer n.wg.Done()
 		n.leaders.deliver(n.closed)
 	}()
+	defer n.logs.rest.lead(false)
 	told := false
 	for {
 		select {
 		case <-n.closed:
 			return
 		case leads := <-n.notify:
+			n.logs.rest.lead(leads)
 			if told {
 				n.leaders.push(false)
 				told = false

@@ -23,7 +23,7 @@ type logStore struct {
 	*raftboltdb.BoltStore
 	path     string
 	progress *progress
-	tail     logTail
+	rest     rest
 	reserve  *reserve
 	cipher   Cipher // may be nil
 	die      func(code int, err error)
@@ -68,7 +68,7 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 		if l.Type == raft.LogCommand {
 			s.progress.appended(l.Index)
 		}
-		s.tail.set(l.Index)
+		s.rest.appended(l.Index)
 	}
 	return nil
 }

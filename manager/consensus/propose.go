@@ -56,12 +56,7 @@ func newQueue() *queue {
 	return &queue{room: semaphore.NewWeighted(maxQueuedBytes), wake: make(chan struct{}, 1)}
 }
 
-func (q *queue) signal() {
-	select {
-	case q.wake <- struct{}{}:
-	default:
-	}
-}
+func (q *queue) signal() { nudge(q.wake) }
 
 // take removes the next batch: at once when nothing is in flight; behind an outstanding entry only what fills one.
 func (q *queue) take() []item {

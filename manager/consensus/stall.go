@@ -23,7 +23,7 @@ type stalls struct {
 	seen time.Time   // the end of the last stall; zero: none
 	next *time.Timer // of stallLoop
 
-	joined chan struct{} // ends the rest of a manager that was alone
+	due chan struct{} // capacity 1: wakes stallLoop
 }
 
 // look notes that the process runs.
@@ -39,7 +39,24 @@ func (s *stalls) look(now time.Time) {
 // heard is look for a manager that sends or receives a heartbeat. It needs no wake-ups of its own while these come.
 func (s *stalls) heard() {
 	s.look(time.Now())
-	s.next.Reset(stallHeard)
+	s.lookIn(stallHeard)
+}
+
+// lookIn sets the time of stallLoop's next look. It makes a new timer, because one that is reset still wakes a thread at its old time.
+func (s *stalls) lookIn(d time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.next != nil {
+		s.next.Stop()
+	}
+	s.next = time.AfterFunc(d, func() { nudge(s.due) })
+}
+
+func nudge(wake chan<- struct{}) {
+	select {
+	case wake <- struct{}{}:
+	default:
+	}
 }
 
 // recent reports whether answers may be from before a stall.
@@ -77,12 +94,8 @@ func (n *Node) endRest() {
 		n.stalls.last, n.stalls.seen = now, time.Time{}
 		n.stalls.mu.Unlock()
 	}
-	for _, wake := range []chan struct{}{n.stalls.joined, n.pulseNow} {
-		select {
-		case wake <- struct{}{}:
-		default:
-		}
-	}
+	nudge(n.stalls.due)
+	nudge(n.pulseNow)
 }
 
 // stallLoop looks until closed.
@@ -93,10 +106,9 @@ func (n *Node) stallLoop() {
 		if n.alone() {
 			wait = stallRest
 		}
-		n.stalls.next.Reset(wait)
+		n.stalls.lookIn(wait)
 		select {
-		case <-n.stalls.next.C:
-		case <-n.stalls.joined:
+		case <-n.stalls.due:
 		case <-n.closed:
 			return
 		}

@@ -58,25 +58,32 @@ func TestHeartbeatsEndBeforeTheLog(t *testing.T) {
 
 func TestRestDelaysNoEntryAndNoCommit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := &Node{logs: &logStore{}}
-		p := quietPipeline{AppendPipeline: &countingPipeline{}, rest: n.restAfter}
-		repeat := func(entry, commit uint64, want time.Duration) {
+		wire, r := &countingPipeline{}, &rest{}
+		p := quietPipeline{AppendPipeline: wire, rest: r}
+		repeat := func(entry, commit uint64, want time.Duration, sent int) {
 			t.Helper()
-			begun := time.Now()
+			begun, before := time.Now(), wire.sent
 			_, _ = p.AppendEntries(&raft.AppendEntriesRequest{Term: 1, PrevLogEntry: entry, LeaderCommitIndex: commit}, nil)
-			if got := time.Since(begun); got != want {
-				t.Fatalf("entry %d, commit %d: rested %v, want %v", entry, commit, got, want)
+			if got := time.Since(begun); got != want || wire.sent-before != sent {
+				t.Fatalf("entry %d, commit %d: rested %v and sent %d, want %v and %d", entry, commit, got, wire.sent-before, want, sent)
 			}
 		}
-		n.logs.tail.set(7)
+		r.lead(true)
+		r.appended(7)
 		for _, commit := range []uint64{6, 7} {
-			repeat(7, commit, 0)
+			repeat(7, commit, 0, 1)
 			time.Sleep(repeatEvery)
-			repeat(7, commit, 0)
-			repeat(7, commit, time.Duration(commit-6)*repeatEvery/2) // only when all is committed
+			repeat(7, commit, 0, 1)
+			repeat(7, commit, time.Duration(commit-6)*repeatIdle, int(commit-6)) // only when all is committed
 		}
-		time.AfterFunc(time.Millisecond, func() { n.logs.tail.set(8) })
-		repeat(7, 7, time.Millisecond)
-		repeat(7, 7, 0) // raft made this request before the entry came
+		time.AfterFunc(time.Millisecond, r.interrupt)
+		repeat(7, 7, time.Millisecond, 1)
+		time.AfterFunc(time.Millisecond, func() { r.lead(false) })
+		repeat(7, 7, time.Millisecond, 0)
+		repeat(7, 7, 0, 0)
+		r.lead(true)
+		time.AfterFunc(time.Millisecond, func() { r.appended(8) })
+		repeat(7, 7, time.Millisecond, 0)
+		repeat(7, 7, 0, 0) // raft made this request before the entry came
 	})
 }
