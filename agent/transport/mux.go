@@ -159,7 +159,7 @@ func (m *Mux) handshake(ctx context.Context, raw net.Conn, silent *waiting) (*Co
 		}
 		return inner(hello)
 	}
-	tc := tls.Server(raw, conf)
+	tc := tls.Server(direct(raw), conf)
 	err := tc.HandshakeContext(ctx)
 	if speaks != nil {
 		m.handshakes.done(speaks)
@@ -234,7 +234,7 @@ func Dial(ctx context.Context, addr, alpn string, conf *tls.Config) (net.Conn, e
 	}
 	conf = conf.Clone()
 	conf.NextProtos = []string{alpn}
-	tc := tls.Client(raw, conf)
+	tc := tls.Client(direct(raw), conf)
 	if err := tc.HandshakeContext(ctx); err != nil {
 		_ = raw.Close()
 		return nil, fmt.Errorf("%s: %w", addr, err)
