@@ -36,7 +36,7 @@ func v1Controllers() []string {
 
 // Probe reads what is mounted in this mount namespace.
 func Probe() (*Host, error) {
-	b, err := read("/proc/self/mountinfo")
+	b, err := ReadFile("/proc/self/mountinfo")
 	if err != nil {
 		return nil, fmt.Errorf("find cgroup mounts: %w", err)
 	}
@@ -67,7 +67,7 @@ func Probe() (*Host, error) {
 		return nil, errors.New("no cgroup hierarchy is mounted: mount cgroup2 on /sys/fs/cgroup")
 	}
 	if h.v2 != "" {
-		b, err := read(filepath.Join(h.v2, "cgroup.controllers"))
+		b, err := ReadFile(filepath.Join(h.v2, "cgroup.controllers"))
 		if err != nil {
 			return nil, fmt.Errorf("read cgroup v2 controllers: %w", err)
 		}
@@ -195,7 +195,7 @@ func mkdirCpuset(mount, name string) error {
 // inheritCpuset gives a new cpuset what its parent has; false when that is nothing.
 func inheritCpuset(parent, dir string) (bool, error) {
 	for _, f := range []string{"cpuset.cpus", "cpuset.mems"} {
-		v, err := read(filepath.Join(parent, f))
+		v, err := ReadFile(filepath.Join(parent, f))
 		if err == nil && len(strings.TrimSpace(string(v))) == 0 {
 			return false, nil
 		}
@@ -218,14 +218,14 @@ func mkdirCpusets(mount, name string) error {
 			return fmt.Errorf("make cgroup: %w", err)
 		}
 		for _, f := range []string{"cpuset.cpus", "cpuset.mems"} {
-			have, err := read(filepath.Join(dir, f))
+			have, err := ReadFile(filepath.Join(dir, f))
 			if err != nil {
 				return fmt.Errorf("make cgroup: %w", err)
 			}
 			if strings.TrimSpace(string(have)) != "" {
 				continue
 			}
-			v, err := read(filepath.Join(parent, f))
+			v, err := ReadFile(filepath.Join(parent, f))
 			if err == nil {
 				err = write(dir, f, string(v))
 			}
@@ -256,8 +256,8 @@ func write(dir, file, value string) error {
 	}
 }
 
-// read is a small file, by plain calls for the same reason.
-func read(file string) ([]byte, error) {
+// ReadFile reads a small file of the kernel, by plain calls for the same reason.
+func ReadFile(file string) ([]byte, error) {
 	fd, err := unix.Open(file, unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return nil, &os.PathError{Op: "open", Path: file, Err: err}

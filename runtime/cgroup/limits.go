@@ -238,7 +238,7 @@ const (
 func shareOfProcesses() int64 {
 	least := int64(0)
 	for _, f := range []string{"pid_max", "threads-max"} {
-		b, err := read("/proc/sys/kernel/" + f)
+		b, err := ReadFile("/proc/sys/kernel/" + f)
 		if err != nil {
 			return minDefaultPids
 		}

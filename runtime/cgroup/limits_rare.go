@@ -188,7 +188,7 @@ func aboveUsage(dir string, v1 bool, m *specs.LinuxMemory) error {
 	if v1 {
 		file = "memory.usage_in_bytes"
 	}
-	b, err := read(filepath.Join(dir, file))
+	b, err := ReadFile(filepath.Join(dir, file))
 	if err != nil {
 		return fmt.Errorf("memory limit %d: read what is in use: %w", *m.Limit, err)
 	}

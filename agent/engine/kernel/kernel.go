@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"skein/runtime/cgroup"
 )
 
 // ClockTick is USER_HZ, 100 on every architecture Linux exports to user space.
@@ -27,7 +29,7 @@ func CgroupVersion() string {
 
 // Groups returns the directories of a process's cgroups by controller; "" is the tree of version 2. It is nil when the process has ended.
 func Groups(pid int) map[string]string {
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid))
+	b, err := cgroup.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid))
 	if err != nil {
 		return nil
 	}
@@ -43,7 +45,7 @@ func Groups(pid int) map[string]string {
 				if dir = path.Join(CgroupRoot, f[2]); CgroupVersion() == "1" {
 					dir = path.Join(CgroupRoot, "unified", f[2])
 				}
-			} else if _, err := os.Stat(dir); err != nil {
+			} else if ctl != f[1] && unix.Access(dir, unix.F_OK) != nil { // controllers that share a hierarchy may be mounted under each name
 				dir = path.Join(CgroupRoot, ctl, f[2])
 			}
 			g[ctl] = dir

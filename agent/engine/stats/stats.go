@@ -16,6 +16,7 @@ import (
 
 	"skein/agent/engine/kernel"
 	"skein/agent/engine/record"
+	"skein/runtime/cgroup"
 )
 
 // Read measures a container once. The figures of one that does not run are zero.
@@ -47,7 +48,7 @@ func (g groups) text(controller, v1, v2 string) string {
 	if dir == "" || file == "" {
 		return ""
 	}
-	b, _ := os.ReadFile(path.Join(dir, file)) // what this kernel does not count is zero
+	b, _ := cgroup.ReadFile(path.Join(dir, file)) // what this kernel does not count is zero
 	return strings.TrimSpace(string(b))
 }
 
