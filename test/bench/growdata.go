@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"time"
@@ -30,6 +28,10 @@ func (b *bench) growLogs(ctx context.Context, times int) (costs []cost, err erro
 	if err := b.pullChecked(ctx, repo+"/"+program.Ref); err != nil {
 		return nil, err
 	}
+	floor, err := b.plainWrite(ctx, jsonMegabytes*int64(times))
+	if err != nil {
+		return nil, err
+	}
 	for _, format := range []string{"json-file", "local"} {
 		c, err := b.apis[0].ContainerCreate(ctx, client.ContainerCreateOptions{
 			Config:     &container.Config{Image: repo + "/" + program.Ref, Cmd: []string{strconv.Itoa(100 * times)}},
@@ -51,22 +53,11 @@ func (b *bench) growLogs(ctx context.Context, times int) (costs []cost, err erro
 		}
 		costs = append(costs, write, since)
 	}
-	floor, err := plainWrite(ctx, filepath.Join(b.Nodes[0].StateDir, "plain"), jsonMegabytes*times)
-	return append(costs, floor), err
+	return append(costs, floor), nil
 }
 
 // jsonMegabytes is the size of 100 MB of chatter's lines as json-file.
 const jsonMegabytes = 170
-
-// plainWrite measures what the kernel alone needs to take a file of this size.
-func plainWrite(ctx context.Context, path string, megabytes int) (cost, error) {
-	dd := exec.CommandContext(ctx, "dd", "if=/dev/zero", "of="+path, "bs=50000", fmt.Sprint("count=", 20*megabytes))
-	begun := time.Now()
-	if out, err := dd.CombinedOutput(); err != nil {
-		return cost{}, fmt.Errorf("dd: %w: %s", err, out)
-	}
-	return cost{name: "dd of as much as json-file", cpu: dd.ProcessState.UserTime() + dd.ProcessState.SystemTime(), wall: time.Since(begun)}, os.Remove(path)
-}
 
 func (b *bench) runToEnd(ctx context.Context, id string) error {
 	if _, err := b.apis[0].ContainerStart(ctx, id, client.ContainerStartOptions{}); err != nil {
@@ -109,6 +100,10 @@ func (b *bench) growLayer(ctx context.Context, times int) ([]cost, error) {
 		return nil, err
 	}
 	defer srv.Close()
+	floor, err := b.plainWrite(ctx, layer.Size/1e6+300*int64(times))
+	if err != nil {
+		return nil, err
+	}
 	c, err := b.costOf("pull", func() error { return b.pullChecked(ctx, ref) })
-	return []cost{c}, err
+	return []cost{c, floor}, err
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"text/tabwriter"
@@ -41,14 +40,14 @@ func (b *bench) workloads() []workload {
 	}
 }
 
-// growth prints a table for each workload, with an older build beside this one if -old names it.
+// growth prints a table for each workload, with an older build beside this one if -old names it. Then it compares with the peers.
 func (b *bench) growth(ctx context.Context) error {
 	binaries := []string{b.opts.binary}
 	if b.opts.old != "" {
 		binaries = append(binaries, b.opts.old)
 	}
 	for _, w := range b.workloads() {
-		if b.opts.workloads != "" && !slices.Contains(strings.Split(b.opts.workloads, ","), w.name) {
+		if !selects(b.opts.workloads, w.name) {
 			continue
 		}
 		sizes := []int{1, 10}
@@ -67,6 +66,14 @@ func (b *bench) growth(ctx context.Context) error {
 		}
 		if err := printGrowth(w, results); err != nil {
 			return err
+		}
+	}
+	for _, s := range []step{pullStep(), ociStep()} {
+		if selects(b.opts.workloads, s.name) && !selects(b.opts.only, s.name) { // else it has a turn of its own
+			fmt.Printf("\n%s  %s\n", s.name, s.what)
+			if err := s.run(b, ctx); err != nil {
+				return fmt.Errorf("%s: %w", s.name, err)
+			}
 		}
 	}
 	return nil

@@ -17,7 +17,8 @@
 // written by 500 as controllers write them and reported running with a container's id. Memory is the live heap after a collection; CPU is
 // that of the whole process, which for commit holds all three managers, their logs on the disk of $TMPDIR.
 //
-// growth runs each of its workloads on a new cluster, at the usual size and at ten times that, in turns with the build that -old names.
+// growth runs each of its workloads on a new cluster, at the usual size and at ten times that, in turns with the build that -old names. It ends
+// with pull and oci.
 //
 // The others start a development cluster of three managers, taken down at the end, and measure it through its API; CPU is that of
 // everything in the nodes' cgroups: daemons, supervisors, containers.
@@ -27,7 +28,7 @@
 //
 // pull takes turns with a containerd that it starts on files of its own. The time of its ctr, which does little, is in the wall time and not in the CPU.
 //
-// Files: growth.go with workloads.go and growdata.go, build.go, pull.go with layers.go,
+// Files: growth.go with workloads.go, growdata.go and floors.go, build.go, pull.go with layers.go,
 // runtime.go (supervisor, crowd), oci.go (commands), cluster.go (cluster, images, CPU and memory counters), container.go (one node),
 // service.go (services), route.go, store.go (the managers' store), table.go.
 package main
@@ -38,6 +39,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -77,10 +79,16 @@ type step struct {
 	run   func(*bench, context.Context) error
 }
 
+func ociStep() step { return step{"oci", "OCI commands", true, (*bench).oci} }
+
+func pullStep() step {
+	return step{"pull", "pull and unpack of 300 MB, in gzip and zstd", false, (*bench).pulls}
+}
+
 func steps() []step {
 	return []step{
 		{"supervisor", "one container after the other, with small and large heap; processes in a container", true, (*bench).supervisors},
-		{"oci", "OCI commands", true, (*bench).oci},
+		ociStep(),
 		{"crowd", "containers at once", true, (*bench).crowd},
 		{"task-memory", "the store's memory, log and CPU per running task", true, (*bench).taskMemory},
 		{"task-snapshot", "a snapshot of all tasks: bytes, time, entries meanwhile; and back", true, (*bench).taskSnapshot},
@@ -93,7 +101,7 @@ func steps() []step {
 		{"scale", "service scale 1→n until all run", false, (*bench).scale},
 		{"update", "rolling update of 10 tasks, 2 at a time", false, (*bench).update},
 		{"build", "a Dockerfile of five instructions: cold, unchanged, one file changed", false, (*bench).builds},
-		{"pull", "pull and unpack of 300 MB, in gzip and zstd", false, (*bench).pulls},
+		pullStep(),
 		{"route", "HTTP/1.1, 32 connections, 1 KiB: a route beside Caddy and HAProxy", false, (*bench).routes},
 		{"failover", "a killed node's tasks run elsewhere", false, (*bench).failover},
 	}
@@ -133,7 +141,7 @@ func byFlags() error {
 	flag.StringVar(&o.dockerd, "dockerd", "dockerd", "docker engine whose classic builder build is compared with, where it is installed")
 	flag.StringVar(&o.containerd, "containerd", "containerd", "containerd whose pull is compared with, where it is installed; its ctr is beside it")
 	flag.IntVar(&o.million, "million", 1_000_000, "tasks of task-memory, task-snapshot and commit, a multiple of 1,000")
-	flag.StringVar(&o.old, "old", "", "an older skein executable that growth measures too")
+	flag.StringVar(&o.old, "old", "", "an older skein executable that growth and pull measure too")
 	flag.StringVar(&o.workloads, "workloads", "", "workloads of growth, separated by commas (default: all)")
 	flag.BoolVar(&o.usual, "usual", false, "growth measures the usual size only")
 	flag.BoolVar(&o.keep, "keep", false, "leave the cluster up")
@@ -154,9 +162,8 @@ func measure(ctx context.Context, o options) (err error) {
 			err = cerr
 		}
 	}()
-	want := strings.Split(o.only, ",")
 	for _, s := range steps() {
-		if o.only != "" && !contains(want, s.name) {
+		if !selects(o.only, s.name) {
 			continue
 		}
 		if !s.alone && b.Cluster == nil {
@@ -180,11 +187,7 @@ func measure(ctx context.Context, o options) (err error) {
 	return nil
 }
 
-func contains(list []string, s string) bool {
-	for _, x := range list {
-		if x == s {
-			return true
-		}
-	}
-	return false
+// selects reports whether a list with commas has the name. An empty one has all.
+func selects(list, name string) bool {
+	return list == "" || slices.Contains(strings.Split(list, ","), name)
 }

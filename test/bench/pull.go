@@ -27,7 +27,6 @@ const (
 
 // puller is an engine that pulls and unpacks.
 type puller struct {
-	name string
 	pid  int
 	pull func(ctx context.Context, ref string) error
 	cpu  func() time.Duration
@@ -59,9 +58,10 @@ func (b *bench) pulls(ctx context.Context) error {
 	return errors.Join(b.comparePulls(ctx, "gzip", rounds, gz[:]...), b.comparePulls(ctx, "zstd", rounds, zs[:]...), b.comparePulls(ctx, "small-files", 1, small))
 }
 
-// pullRound lets each engine pull once. They are new, so that no earlier pull shows in their memory.
-func (b *bench) pullRound(ctx context.Context, name string, layers []packedLayer, ours, theirs *pullResult) (err error) {
+// pullRound lets a build pull once, and containerd unless theirs is nil. They are new, so that no earlier pull shows in their memory.
+func (b *bench) pullRound(ctx context.Context, binary, name string, layers []packedLayer, ours, theirs *pullResult) (err error) {
 	c := &bench{opts: b.opts, dir: b.dir}
+	c.opts.binary = binary
 	defer func() { err = errors.Join(err, c.down()) }()
 	if err := c.up(ctx, 1); err != nil {
 		return err
@@ -75,8 +75,8 @@ func (b *bench) pullRound(ctx context.Context, name string, layers []packedLayer
 	if err != nil {
 		return err
 	}
-	err = ours.add(ctx, puller{name: "skein", pid: c.Nodes[0].PID, pull: c.pullChecked, cpu: c.cpu}, ref)
-	if stop(); err != nil {
+	err = ours.add(ctx, puller{pid: c.Nodes[0].PID, pull: c.pullChecked, cpu: c.cpu}, ref)
+	if stop(); err != nil || theirs == nil {
 		return err
 	}
 	other, stop, err := c.containerd(ctx)
@@ -89,12 +89,15 @@ func (b *bench) pullRound(ctx context.Context, name string, layers []packedLayer
 
 // comparePulls prints times and memory for one image.
 func (b *bench) comparePulls(ctx context.Context, name string, rounds int, layers ...packedLayer) error {
-	var ours, theirs pullResult
+	ours, old, theirs := pullResult{engine: "skein"}, pullResult{engine: "old skein"}, pullResult{engine: "containerd"}
 	var floor time.Duration
 	for range rounds {
 		took, err := decodeAlone(layers)
+		if err == nil && b.opts.old != "" {
+			err = b.pullRound(ctx, b.opts.old, name, layers, &old, nil)
+		}
 		if err == nil {
-			err = b.pullRound(ctx, name, layers, &ours, &theirs)
+			err = b.pullRound(ctx, b.opts.binary, name, layers, &ours, &theirs)
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)
@@ -105,12 +108,18 @@ func (b *bench) comparePulls(ctx context.Context, name string, rounds int, layer
 	for _, l := range layers {
 		size += l.Size
 	}
-	for _, r := range []pullResult{ours, theirs} {
-		if r.engine == "" {
-			return nil
+	for _, r := range []pullResult{ours, old, theirs} {
+		if r.walls == nil {
+			continue
 		}
 		row(fmt.Sprintf("pull %d MB, %s, %s", size/1e6, name, r.engine), r.walls, r.cpu)
 		fmt.Printf("    peak memory %s, without mapped files %s\n", mib(r.peak), mib(r.anonymous))
+	}
+	if old.walls != nil {
+		fmt.Printf("    CPU of old / new: %.2f\n", float64(old.cpu)/float64(ours.cpu))
+	}
+	if theirs.walls == nil {
+		return nil
 	}
 	fmt.Printf("    CPU of skein / containerd: %.2f; of decompression and digests alone: %.2f\n", float64(ours.cpu)/float64(theirs.cpu), float64(floor)/float64(theirs.cpu))
 	return nil
@@ -154,7 +163,7 @@ func (r *pullResult) add(ctx context.Context, p puller, ref string) error {
 	if err := p.pull(ctx, ref); err != nil {
 		return err
 	}
-	r.engine, r.walls, r.cpu = p.name, append(r.walls, time.Since(begun)), r.cpu+p.cpu()-before
+	r.walls, r.cpu = append(r.walls, time.Since(begun)), r.cpu+p.cpu()-before
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.pid))
 	field := func(name string) (kib int64) {
 		_, value, _ := strings.Cut(string(status), name)
@@ -230,7 +239,6 @@ func (b *bench) containerd(ctx context.Context) (p *puller, stop func(), err err
 		}
 	}
 	return &puller{
-		name: "containerd",
 		pid:  cmd.Process.Pid,
 		pull: func(ctx context.Context, ref string) error { return ask(ctx, "images", "pull", "--plain-http", ref) },
 		cpu:  func() time.Duration { return usage(groupPath("cpuacct", group)) },

@@ -101,7 +101,12 @@ func (b *bench) growBridge(ctx context.Context, times int) ([]cost, error) {
 		return nil, err
 	}
 	time.Sleep(settleTime)
-	return b.runCosts(ctx, "bridge")
+	costs, err := b.runCosts(ctx, "bridge")
+	if err != nil {
+		return nil, err
+	}
+	floor, err := b.plainVeth()
+	return append(costs, floor), err
 }
 
 // inspections are as many at both sizes: one pass over 30 networks ends before the garbage collection that it causes.

@@ -1,0 +1,77 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"skein/overlay/link"
+)
+
+// plainWrite measures what the kernel alone needs to take a file of this size. It belongs before the work that it is compared with: the
+// host of a virtual machine takes free memory back, and whoever uses it first pays several times the price.
+func (b *bench) plainWrite(ctx context.Context, megabytes int64) (cost, error) {
+	path := filepath.Join(b.Nodes[0].StateDir, "plain")
+	dd := exec.CommandContext(ctx, "dd", "if=/dev/zero", "of="+path, "bs=50000", fmt.Sprint("count=", 20*megabytes))
+	begun := time.Now()
+	if out, err := dd.CombinedOutput(); err != nil {
+		return cost{}, fmt.Errorf("dd: %w: %s", err, out)
+	}
+	return cost{name: "dd of as much", cpu: dd.ProcessState.UserTime() + dd.ProcessState.SystemTime(), wall: time.Since(begun)}, os.Remove(path)
+}
+
+// plainVeth measures what the kernel alone needs to make a veth pair, add it to the first node's bridge, and delete it.
+func (b *bench) plainVeth() (cost, error) {
+	ns, err := link.OpenNS(filepath.Join("/run/netns", b.Nodes[0].Namespace))
+	if err != nil {
+		return cost{}, err
+	}
+	defer ns.Close()
+	conn, err := link.Dial(ns)
+	if err != nil {
+		return cost{}, err
+	}
+	defer conn.Close()
+	bridge, err := onlyBridge(conn)
+	if err != nil {
+		return cost{}, err
+	}
+	runtime.LockOSThread() // the kernel does the work of a netlink request in the thread that sends it
+	defer runtime.UnlockOSThread()
+	before := threadCPU()
+	err = repeat(b.opts.rounds, func(int) error {
+		outer := link.End{Name: "bench0", MTU: 1500, Down: true}
+		if err := conn.AddVeth(outer, link.End{Name: "bench1", MTU: 1500}); err != nil {
+			return err
+		}
+		made, err := conn.Link(outer.Name)
+		if err == nil {
+			err = conn.SetMaster(made.Index, bridge, false)
+		}
+		return errors.Join(err, conn.DelLink(outer.Name))
+	})
+	return cost{name: "a veth on the bridge, by netlink alone", cpu: threadCPU() - before}.per(b.opts.rounds), err
+}
+
+func onlyBridge(conn *link.Conn) (index int, err error) {
+	links, err := conn.Links()
+	for _, l := range links {
+		if l.Kind == "bridge" {
+			return l.Index, nil
+		}
+	}
+	return 0, errors.Join(err, errors.New("the node has no bridge"))
+}
+
+func threadCPU() time.Duration {
+	var t unix.Timespec
+	_ = unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &t) // every Linux has this clock
+	return time.Duration(t.Nano())
+}
