@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"net"
 	"net/http"
 	"net/url"
 	"strings"
@@ -121,7 +120,7 @@ func (u upstream) Read(p []byte) (int, error) { return u.in.Read(p) }
 
 // Close resets the connection: the node would take an orderly close for the end of the input, and go on.
 func (u upstream) Close() error {
-	if tcp, ok := u.NetConn().(*net.TCPConn); ok {
+	if tcp, ok := u.NetConn().(interface{ SetLinger(seconds int) error }); ok {
 		_ = tcp.SetLinger(0)
 	}
 	return u.NetConn().Close()

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"skein/agent/nonblock"
 )
 
 // States of an endpoint in the mesh table.
@@ -93,7 +95,7 @@ func (b *backend) dial(ctx context.Context) (*watchedConn, error) {
 	b.reached.Store(true)
 	b.failedAt.Store(nil)
 	b.conns.Store(c, nil)
-	return &watchedConn{TCPConn: c, closed: func() { b.conns.Delete(c) }}, nil
+	return &watchedConn{Conn: nonblock.Conn{TCPConn: c}, closed: func() { b.conns.Delete(c) }}, nil
 }
 
 func (b *backend) failing() bool {
@@ -132,7 +134,7 @@ func (b *backend) release() {
 
 // watchedConn reports each Close.
 type watchedConn struct {
-	*net.TCPConn
+	nonblock.Conn
 	closed func()
 }
 

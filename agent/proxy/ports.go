@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"skein/agent/nonblock"
 	"skein/manager/api"
 	"skein/manager/api/route"
 )
@@ -276,7 +277,7 @@ func (l *boundedListener) Accept() (net.Conn, error) {
 		return nil, err
 	}
 	_ = setUserTimeout(c, clientIdle) // without it a client that stops reading stays as long as it likes
-	return &watchedConn{TCPConn: c, closed: sync.OnceFunc(func() { <-l.slots })}, nil
+	return &watchedConn{Conn: nonblock.Conn{TCPConn: c}, closed: sync.OnceFunc(func() { <-l.slots })}, nil
 }
 
 // Close implements net.Listener.

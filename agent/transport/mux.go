@@ -21,6 +21,7 @@ import (
 	"sync"
 	"time"
 
+	"skein/agent/nonblock"
 	"skein/manager/api"
 )
 
@@ -159,7 +160,7 @@ func (m *Mux) handshake(ctx context.Context, raw net.Conn, silent *waiting) (*Co
 		}
 		return inner(hello)
 	}
-	tc := tls.Server(direct(raw), conf)
+	tc := tls.Server(nonblock.Conn{TCPConn: raw.(*net.TCPConn)}, conf)
 	err := tc.HandshakeContext(ctx)
 	if speaks != nil {
 		m.handshakes.done(speaks)
@@ -234,7 +235,7 @@ func Dial(ctx context.Context, addr, alpn string, conf *tls.Config) (net.Conn, e
 	}
 	conf = conf.Clone()
 	conf.NextProtos = []string{alpn}
-	tc := tls.Client(direct(raw), conf)
+	tc := tls.Client(nonblock.Conn{TCPConn: raw.(*net.TCPConn)}, conf)
 	if err := tc.HandshakeContext(ctx); err != nil {
 		_ = raw.Close()
 		return nil, fmt.Errorf("%s: %w", addr, err)
