@@ -1,4 +1,4 @@
-// Package startup gives back what only the start of a process needed of memory.
+// Package startup gives back what only the start of a process needed of memory, and tunes the Go runtime of one that stays.
 //
 // A start runs the initialisation of every package that is linked, and so touches most of a large executable. The kernel counts these pages as the
 // process's, and keeps them in memory for it, until memory is short. Used by the daemon, the supervisor and the idle builder.

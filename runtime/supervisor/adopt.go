@@ -308,8 +308,8 @@ func (c *container) follow(p *process, ticks uint64) {
 			c.watch(p)
 			return
 		}
-		c.srv.gate.enter()
-		defer c.srv.gate.leave()
+		c.srv.gate.Enter()
+		defer c.srv.gate.Leave()
 		c.record(p, runtime.Exit{Code: runtime.UnknownExit, At: time.Now().UTC()})
 	})
 }

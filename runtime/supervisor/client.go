@@ -19,12 +19,13 @@ import (
 	"skein/runtime/sandbox"
 )
 
-// client calls a supervisor, one connection a call, so that it needs no repair when the supervisor was replaced.
+// client calls a supervisor. A connection carries one call at a time and no state, so it needs no repair when the supervisor was replaced.
 type client struct {
 	socket string
 	revive func(context.Context) error // starts the supervisor again, nil for Dial
 	mu     sync.Mutex
 	kept   *keeping
+	idle   []*wire       // connections between calls
 	build  string        // of the supervisor's program
 	closed bool          // or shut down: the supervisor is not started again
 	done   chan struct{} // closed with it
@@ -69,6 +70,10 @@ func (c *client) finish() {
 		c.closed = true
 		close(c.done)
 	}
+	for _, w := range c.idle {
+		w.close()
+	}
+	c.idle = nil
 }
 
 // again starts the supervisor again after an error that says it is gone; false: this client may or can not.
@@ -86,18 +91,24 @@ func (c *client) again(ctx context.Context, cause error) (bool, error) {
 }
 
 // open connects and sends a request; the connection closes when ctx ends or stop is called.
-func (c *client) open(ctx context.Context, r *request, fds ...int) (w *wire, stop func(), err error) {
-	w, stop, err = c.openOnce(ctx, r, fds...)
+func (c *client) open(ctx context.Context, r *request) (w *wire, stop func(), err error) {
+	w, unhook, err := c.send(ctx, r, nil)
+	return w, func() { unhook(); w.close() }, err
+}
+
+// send connects and sends a request; the connection closes when ctx ends, unless unhook was called.
+func (c *client) send(ctx context.Context, r *request, fds []int) (w *wire, unhook func() bool, err error) {
+	w, unhook, err = c.sendOnce(ctx, r, fds)
 	if err != nil {
 		var ok bool
 		if ok, err = c.again(ctx, err); ok {
-			return c.openOnce(ctx, r, fds...)
+			return c.sendOnce(ctx, r, fds)
 		}
 	}
-	return w, stop, err
+	return w, unhook, err
 }
 
-func (c *client) openOnce(ctx context.Context, r *request, fds ...int) (*wire, func(), error) {
+func (c *client) sendOnce(ctx context.Context, r *request, fds []int) (*wire, func() bool, error) {
 	var d net.Dialer
 	conn, err := d.DialContext(ctx, "unix", c.socket)
 	if err != nil {
@@ -105,15 +116,12 @@ func (c *client) openOnce(ctx context.Context, r *request, fds ...int) (*wire, f
 	}
 	w := newWire(conn.(*net.UnixConn))
 	unhook := context.AfterFunc(ctx, w.close)
-	stop := func() {
+	if err := w.writeJSON(frameRequest, r, fds...); err != nil {
 		unhook()
 		w.close()
-	}
-	if err := w.writeJSON(frameRequest, r, fds...); err != nil {
-		stop()
 		return nil, nil, fmt.Errorf("supervisor at %s: send %s: %w", c.socket, r.Op, c.gone(ctx, err))
 	}
-	return w, stop, nil
+	return w, unhook, nil
 }
 
 // gone gives a broken connection its kind.
@@ -149,12 +157,14 @@ func (c *client) readResponse(ctx context.Context, w *wire, op string) (response
 }
 
 func (c *client) call(ctx context.Context, r *request, fds ...int) (response, error) {
-	w, stop, err := c.open(ctx, r, fds...)
-	if err != nil {
-		return response{}, err
+	resp, taken, err := c.callIdle(ctx, r, fds)
+	if !taken {
+		w, unhook, openErr := c.send(ctx, r, fds)
+		if openErr != nil {
+			return response{}, openErr
+		}
+		resp, err = c.answerAndKeep(ctx, w, r.Op, unhook)
 	}
-	defer stop()
-	resp, err := c.answer(ctx, w, r.Op)
 	if err == nil || r.Op != "state" && r.Op != "list" {
 		return resp, err
 	}
@@ -168,11 +178,12 @@ func (c *client) call(ctx context.Context, r *request, fds ...int) (response, er
 
 // once is call without starting the supervisor again.
 func (c *client) once(ctx context.Context, r *request) (response, error) {
-	w, stop, err := c.openOnce(ctx, r)
+	w, unhook, err := c.sendOnce(ctx, r, nil)
 	if err != nil {
 		return response{}, err
 	}
-	defer stop()
+	defer w.close()
+	defer unhook()
 	return c.answer(ctx, w, r.Op)
 }
 

@@ -178,8 +178,8 @@ func (c *container) watch(p *process) {
 	} else {
 		code, err = awaitOther(p.fd)
 	}
-	c.srv.gate.enter()
-	defer c.srv.gate.leave()
+	c.srv.gate.Enter()
+	defer c.srv.gate.Leave()
 	if err != nil {
 		c.srv.log.Error("cannot learn how a process ended", "container", c.id, "exec", p.id, "pid", p.pid, "err", err)
 		code = runtime.UnknownExit

@@ -143,9 +143,9 @@ func (c *container) spawnExec(p *runtime.Process, init *process) (pid int, err e
 
 // later does what a request leaves to do after its answer. No upgrade comes in between, and the end waits for it.
 func (s *server) later(f func()) {
-	s.gate.enter() // the request is under way, so the gate is open
+	s.gate.Enter() // the request is under way, so the gate is open
 	s.work.Go(func() {
-		defer s.gate.leave()
+		defer s.gate.Leave()
 		f()
 	})
 }
@@ -326,14 +326,14 @@ func (c *container) linger(p *process) {
 	c.mu.Lock()
 	p.lingers = true
 	c.mu.Unlock()
-	c.srv.gate.leave()
+	c.srv.gate.Leave()
 	t := time.NewTimer(attachLimit)
 	select {
 	case <-p.out.start:
 	case <-t.C:
 	}
 	t.Stop()
-	c.srv.gate.enter()
+	c.srv.gate.Enter()
 	p.drain()
 }
 

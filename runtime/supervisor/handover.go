@@ -368,8 +368,8 @@ func (c *container) takeProcess(ps *processState) {
 	if p.lingers {
 		close(p.done)
 		c.srv.work.Go(func() {
-			c.srv.gate.enter()
-			defer c.srv.gate.leave()
+			c.srv.gate.Enter()
+			defer c.srv.gate.Leave()
 			c.linger(p)
 			c.forgetExec(p)
 		})

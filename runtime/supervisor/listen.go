@@ -57,7 +57,7 @@ func (s *server) accept(ctx context.Context) error {
 	defer context.AfterFunc(ctx, func() { s.listener.Close() })()
 	s.conns.Go(func() { s.orphans.run(ctx, s.zygote.PID) })
 	s.conns.Go(func() { s.endUnattended(ctx) })
-	s.door.join()
+	s.door.Join()
 	for {
 		conn, err := s.listener.AcceptUnix()
 		if err != nil {
@@ -65,7 +65,7 @@ func (s *server) accept(ctx context.Context) error {
 				break
 			}
 			if errors.Is(err, os.ErrDeadlineExceeded) { // the others wait meanwhile
-				s.door.park()
+				s.door.Park()
 				_ = s.listener.SetDeadline(time.Time{})
 				continue
 			}
@@ -84,12 +84,11 @@ func (s *server) accept(ctx context.Context) error {
 			w.close()
 			continue
 		}
-		s.gate.enter()
+		s.gate.Enter()
 		s.presence.come()
 		s.conns.Go(func() {
 			defer func() { <-s.slots }()
-			defer s.presence.leave()
-			s.serve(ctx, w)
+			s.serveConn(ctx, w)
 		})
 	}
 	s.conns.Wait()
@@ -121,21 +120,21 @@ func decodeRequest(b []byte) (request, error) {
 		unknown, errdefs.ErrFailedPrecondition)
 }
 
-// serve answers one request. Work is counted when it begins, and is not when it has become a stream or ended.
-func (s *server) serve(ctx context.Context, w *wire) {
-	free := sync.OnceFunc(s.gate.leave)
+// serve answers one request, and reports whether another may follow. Work is counted when it begins, and is not when it has become a stream or ended.
+func (s *server) serve(ctx context.Context, w *wire) (keepAlive bool) {
+	defer s.presence.leave()
+	free := sync.OnceFunc(s.gate.Leave)
 	defer free()
-	defer w.close()
 	if err := checkPeer(w.conn); err != nil {
 		_ = w.writeJSON(frameResponse, toResponse(err))
-		return
+		return false
 	}
 	_ = w.conn.SetReadDeadline(time.Now().Add(requestLimit))
 	kind, b, fds, err := w.read()
 	_ = w.conn.SetReadDeadline(time.Time{})
 	if err != nil {
 		closeFDs(fds)
-		return
+		return false
 	}
 	r, err := decodeRequest(b)
 	if kind != frameRequest {
@@ -144,7 +143,7 @@ func (s *server) serve(ctx context.Context, w *wire) {
 	if err != nil {
 		closeFDs(fds)
 		_ = w.writeJSON(frameResponse, toResponse(err))
-		return
+		return false
 	}
 	switch r.Op {
 	case "storefd", "upgrade":
@@ -155,7 +154,8 @@ func (s *server) serve(ctx context.Context, w *wire) {
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	if r.Op == "events" || r.Op == "keep" || r.Op == "pause" { // these end when the peer leaves; it says nothing more
+	untilLeft := r.Op == "events" || r.Op == "keep" || r.Op == "pause"
+	if untilLeft { // these end when the peer leaves; it says nothing more
 		left := make(chan struct{})
 		go func() {
 			defer close(left)
@@ -170,14 +170,16 @@ func (s *server) serve(ctx context.Context, w *wire) {
 	}
 	resp, done, err := s.dispatch(ctx, w, &r, fds, free)
 	if done {
-		return
+		return false
 	}
 	if err != nil {
 		resp = toResponse(err)
 	}
-	if err := w.writeJSON(frameResponse, resp); err != nil && ctx.Err() == nil {
+	resp.KeepAlive = !untilLeft
+	if err = w.writeJSON(frameResponse, resp); err != nil && ctx.Err() == nil {
 		s.log.Debug("client left before its answer", "op", r.Op, "err", err)
 	}
+	return resp.KeepAlive && err == nil
 }
 
 // checkPeer lets in nobody but the user this process runs as.

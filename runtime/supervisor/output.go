@@ -11,6 +11,7 @@ import (
 
 	"skein/runtime"
 	"skein/runtime/logs"
+	"skein/runtime/supervisor/quiesce"
 )
 
 const (
@@ -54,7 +55,7 @@ func streamName(kind byte) string {
 // or release: so nothing of a short command is lost before its caller has attached.
 type output struct {
 	pool *sync.Pool
-	halt *halt // interrupts the reading, everything read being passed on
+	halt *quiesce.Halt // interrupts the reading, everything read being passed on
 
 	mu      sync.Mutex
 	subs    map[*subscriber]bool
@@ -109,9 +110,9 @@ func (o *output) pump() {
 		o.finish()
 	}
 	for _, s := range o.streams {
-		o.halt.join()
+		o.halt.Join()
 		go func() {
-			defer o.halt.leave()
+			defer o.halt.Leave()
 			o.copy(s)
 			s.f.Close()
 			o.mu.Lock()
@@ -169,8 +170,8 @@ func (o *output) copy(s *stream) {
 		select {
 		case <-o.start:
 			waiting = false
-		case <-o.halt.asked():
-			o.halt.park()
+		case <-o.halt.Asked():
+			o.halt.Park()
 		}
 	}
 	rc, err := s.f.SyscallConn()
@@ -187,7 +188,7 @@ func (o *output) copy(s *stream) {
 		}
 		o.pool.Put(b)
 		if errors.Is(err, os.ErrDeadlineExceeded) && !o.isStopped() {
-			o.halt.park()
+			o.halt.Park()
 			if _ = s.f.SetReadDeadline(time.Time{}); !o.isStopped() {
 				continue
 			}
@@ -242,7 +243,7 @@ func (o *output) broadcast(kind byte, b []byte) {
 	for i, s := range subs {
 		for !o.send(s, c) {
 			o.setLate(subs[i:], c, true)
-			o.halt.park()
+			o.halt.Park()
 			o.setLate(subs[i:], c, false)
 		}
 	}
@@ -262,7 +263,7 @@ func (o *output) send(s *subscriber, c chunk) bool {
 	select {
 	case s.chunks <- c:
 	case <-s.gone:
-	case <-o.halt.asked():
+	case <-o.halt.Asked():
 		return false
 	case <-o.hurry:
 		o.drop(s)

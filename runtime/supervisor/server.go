@@ -23,6 +23,7 @@ import (
 	"skein/runtime/rootfs"
 	"skein/runtime/sandbox"
 	"skein/runtime/startup"
+	"skein/runtime/supervisor/quiesce"
 	"skein/runtime/topdir"
 	"skein/runtime/zygote"
 )
@@ -68,6 +69,8 @@ const (
 	maxContainers = 4096
 	// requestLimit bounds the wait for a client's request.
 	requestLimit = 10 * time.Second
+	// sysmonSlack may be large: nobody waits for a heartbeat of this process.
+	sysmonSlack = 500 * time.Microsecond
 )
 
 // readyEnv names the descriptor on which Ensure waits for the socket.
@@ -112,10 +115,10 @@ type server struct {
 
 // flow is what goes on in a supervisor and stops for an upgrade.
 type flow struct {
-	gate     *gate // what must not be cut in half
-	door     *halt // the taking in of clients
-	pumps    *halt // the reading of output
-	sessions *halt // attached clients
+	gate     *quiesce.Gate // what must not be cut in half
+	door     *quiesce.Halt // the taking in of clients
+	pumps    *quiesce.Halt // the reading of output
+	sessions *quiesce.Halt // attached clients
 	upgrades sync.Mutex
 }
 
@@ -160,7 +163,7 @@ func serve(cfg Config, given *os.File) error {
 
 func newServer(cfg Config) *server {
 	return &server{cfg: cfg, log: cfg.Logger, buffers: newPool(), boot: bootID(), slots: make(chan struct{}, maxConns),
-		flow:       flow{gate: newGate(), door: newHalt(), pumps: newHalt(), sessions: newHalt()},
+		flow:       flow{gate: quiesce.NewGate(), door: quiesce.NewHalt(), pumps: quiesce.NewHalt(), sessions: quiesce.NewHalt()},
 		containers: map[string]*container{}, attached: map[*session]bool{},
 		store: fdStore{m: map[string]int{}}, orphans: newOrphans(), presence: newPresence()}
 }
@@ -220,6 +223,7 @@ func (s *server) run(st *state) error {
 	if err := startup.Forget(); err != nil {
 		s.log.Warn("memory of the start is kept", "err", err)
 	}
+	_ = startup.SlowSysmon(sysmonSlack) // it only saves time
 	return s.accept(ctx)
 }
 

@@ -55,7 +55,7 @@ func (c *container) attach(w *wire, r *request, free func()) error {
 
 // begin makes the session known to who interrupts it.
 func (x *session) begin() {
-	x.srv.sessions.join()
+	x.srv.sessions.Join()
 	x.srv.mu.Lock()
 	x.srv.attached[x] = true
 	x.srv.mu.Unlock()
@@ -63,7 +63,7 @@ func (x *session) begin() {
 
 // run serves the session that has begun until it is over.
 func (x *session) run() {
-	defer x.srv.sessions.leave()
+	defer x.srv.sessions.Leave()
 	defer func() {
 		x.p.out.unsubscribe(x.sub)
 		x.w.close()
@@ -72,7 +72,7 @@ func (x *session) run() {
 		x.srv.mu.Unlock()
 	}()
 	for x.turn() {
-		x.srv.sessions.park()
+		x.srv.sessions.Park()
 		_ = x.w.conn.SetDeadline(time.Time{})
 	}
 }
@@ -133,7 +133,7 @@ func frame(kind byte, payload []byte) []byte {
 
 // input passes what the client sends to the process until the client is gone, or, true, it is interrupted.
 func (x *session) input(ctx context.Context) bool {
-	asked := x.srv.sessions.asked()
+	asked := x.srv.sessions.Asked()
 	for {
 		if !x.feed(ctx, asked) {
 			select {

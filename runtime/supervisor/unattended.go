@@ -175,8 +175,8 @@ func (c *container) end(ctx context.Context) {
 
 // ask sends a signal that the container shall hear, frozen or not.
 func (c *container) ask(sig int) error {
-	c.srv.gate.enter()
-	defer c.srv.gate.leave()
+	c.srv.gate.Enter()
+	defer c.srv.gate.Leave()
 	if c.state().Status == runtime.Paused {
 		if err := c.resume(); err != nil {
 			return err

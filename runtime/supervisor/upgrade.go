@@ -98,22 +98,22 @@ func (s *server) upgrade(w *wire, fds []int) error {
 // is set aside.
 func (s *server) interrupted(do func() error) error {
 	deadline := time.Now().Add(quietLimit)
-	defer s.door.resume()
-	if !s.door.stop(deadline, func() { _ = s.listener.SetDeadline(time.Unix(1, 0)) }) {
+	defer s.door.Resume()
+	if !s.door.Stop(deadline, func() { _ = s.listener.SetDeadline(time.Unix(1, 0)) }) {
 		return fmt.Errorf("the supervisor still takes in clients: %w", errdefs.ErrUnavailable)
 	}
-	s.gate.leave()
-	defer s.gate.enter()
-	if !s.gate.shut(deadline) {
+	s.gate.Leave()
+	defer s.gate.Enter()
+	if !s.gate.Shut(deadline) {
 		return fmt.Errorf("requests or ends have been under way for %v: %w", quietLimit, errdefs.ErrUnavailable)
 	}
-	defer s.gate.open()
-	defer s.pumps.resume()
-	if !s.pumps.stop(deadline, s.wakePumps) {
+	defer s.gate.Open()
+	defer s.pumps.Resume()
+	if !s.pumps.Stop(deadline, s.wakePumps) {
 		return fmt.Errorf("output or a log has been blocked for %v: %w", quietLimit, errdefs.ErrUnavailable)
 	}
-	defer s.sessions.resume()
-	if !s.sessions.stop(deadline, s.wakeSessions) {
+	defer s.sessions.Resume()
+	if !s.sessions.Stop(deadline, s.wakeSessions) {
 		return fmt.Errorf("attached clients have been busy for %v: %w", quietLimit, errdefs.ErrUnavailable)
 	}
 	if err := s.flushLogs(deadline); err != nil {

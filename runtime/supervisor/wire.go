@@ -20,7 +20,7 @@ import (
 	"skein/runtime/errkind"
 )
 
-// A connection carries one request, {kind, length, payload} frames both ways. Descriptors travel with the frame's first byte.
+// A connection carries one request at a time, {kind, length, payload} frames both ways. Descriptors travel with the frame's first byte.
 const (
 	frameRequest  = 'q'
 	frameResponse = 'r'
@@ -71,6 +71,8 @@ type response struct {
 	StateDir string          `json:"stateDir,omitempty"`
 	Build    string          `json:"build,omitempty"`
 	Routines int             `json:"routines,omitempty"`
+	// KeepAlive offers the connection for another request. Older supervisors never do.
+	KeepAlive bool `json:"keepAlive,omitempty"`
 }
 
 // kinds are the error kinds that cross the socket.

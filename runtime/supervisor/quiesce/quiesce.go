@@ -1,28 +1,30 @@
-package supervisor
+// Package quiesce brings the work of a process to rest and lets it go on. Used by runtime/supervisor for an upgrade in place.
+package quiesce
 
 import (
 	"sync"
 	"time"
 )
 
-// gate counts work that must not be cut in half: requests, and the recording of an end. Closed, it lets nothing begin.
-type gate struct {
+// Gate counts work that must not be cut in half: requests, and the recording of an end. Closed, it lets nothing begin.
+type Gate struct {
 	mu     sync.Mutex
 	busy   int
 	closed bool
 	change chan struct{} // closed and replaced at every change
 }
 
-func newGate() *gate { return &gate{change: make(chan struct{})} }
+// NewGate returns an open gate.
+func NewGate() *Gate { return &Gate{change: make(chan struct{})} }
 
 // tell wakes those that wait. It is called with mu held.
-func (g *gate) tell() {
+func (g *Gate) tell() {
 	close(g.change)
 	g.change = make(chan struct{})
 }
 
-// enter begins a piece of work, when the gate is open.
-func (g *gate) enter() {
+// Enter begins a piece of work, when the gate is open.
+func (g *Gate) Enter() {
 	g.mu.Lock()
 	for g.closed {
 		c := g.change
@@ -34,7 +36,8 @@ func (g *gate) enter() {
 	g.mu.Unlock()
 }
 
-func (g *gate) leave() {
+// Leave ends a piece of work.
+func (g *Gate) Leave() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.busy--
@@ -43,9 +46,9 @@ func (g *gate) leave() {
 	}
 }
 
-// shut closes the gate at the first moment when no work is under way; until then work may begin, for what is under way may wait for
+// Shut closes the gate at the first moment when no work is under way; until then work may begin, for what is under way may wait for
 // it. False: there was no such moment before the deadline.
-func (g *gate) shut(deadline time.Time) bool {
+func (g *Gate) Shut(deadline time.Time) bool {
 	t := time.NewTimer(time.Until(deadline))
 	defer t.Stop()
 	for {
@@ -65,15 +68,16 @@ func (g *gate) shut(deadline time.Time) bool {
 	}
 }
 
-func (g *gate) open() {
+// Open undoes Shut.
+func (g *Gate) Open() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.closed = false
 	g.tell()
 }
 
-// halt stops a group of goroutines at points of their choice and lets them go on.
-type halt struct {
+// Halt stops a group of goroutines at points of their choice and lets them go on.
+type Halt struct {
 	mu     sync.Mutex
 	all    int
 	parked int
@@ -82,38 +86,40 @@ type halt struct {
 	change chan struct{} // closed and replaced at every change
 }
 
-func newHalt() *halt {
-	return &halt{ask: make(chan struct{}), goOn: make(chan struct{}), change: make(chan struct{})}
+// NewHalt returns a group without members.
+func NewHalt() *Halt {
+	return &Halt{ask: make(chan struct{}), goOn: make(chan struct{}), change: make(chan struct{})}
 }
 
-func (h *halt) tell() {
+func (h *Halt) tell() {
 	close(h.change)
 	h.change = make(chan struct{})
 }
 
-// join adds the calling goroutine, or one that it is about to start; leave takes it away.
-func (h *halt) join() {
+// Join adds the calling goroutine, or one that it is about to start.
+func (h *Halt) Join() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.all++
 }
 
-func (h *halt) leave() {
+// Leave takes a member away.
+func (h *Halt) Leave() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.all--
 	h.tell()
 }
 
-// asked is closed when members shall park.
-func (h *halt) asked() <-chan struct{} {
+// Asked is closed when members shall park.
+func (h *Halt) Asked() <-chan struct{} {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.ask
 }
 
-// park stops a member until resume, if they are asked to stop.
-func (h *halt) park() {
+// Park stops a member until Resume, if they are asked to stop.
+func (h *Halt) Park() {
 	h.mu.Lock()
 	select {
 	case <-h.ask:
@@ -131,8 +137,8 @@ func (h *halt) park() {
 // wakeAgain is how often members that wait in the kernel are woken, since one may have begun to wait just after.
 const wakeAgain = 10 * time.Millisecond
 
-// stop asks all to park and returns true when they have; wake makes those notice that wait in the kernel.
-func (h *halt) stop(deadline time.Time, wake func()) bool {
+// Stop asks all to park and returns true when they have; wake makes those notice that wait in the kernel.
+func (h *Halt) Stop(deadline time.Time, wake func()) bool {
 	h.mu.Lock()
 	close(h.ask)
 	h.mu.Unlock()
@@ -157,8 +163,8 @@ func (h *halt) stop(deadline time.Time, wake func()) bool {
 	}
 }
 
-// resume lets all go on that parked, also after a stop that came too late.
-func (h *halt) resume() {
+// Resume lets all go on that parked, also after a stop that came too late.
+func (h *Halt) Resume() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	close(h.goOn)
