@@ -57,7 +57,8 @@ type Config struct {
 
 // Forwarder owns the connection to the leader.
 type Forwarder struct {
-	cfg Config
+	cfg     Config
+	methods map[string]method
 
 	mu   sync.Mutex
 	addr string
@@ -72,7 +73,7 @@ func New(cfg Config) *Forwarder {
 	if cfg.Wait == 0 {
 		cfg.Wait = defaultWait
 	}
-	return &Forwarder{cfg: cfg}
+	return &Forwarder{cfg: cfg, methods: methods()}
 }
 
 // Close closes the connection to the leader.
@@ -89,7 +90,7 @@ func (f *Forwarder) Close() error {
 
 // Unary is the interceptor behind authz: methods of the leader run here if we lead, else there.
 func (f *Forwarder) Unary() grpc.UnaryServerInterceptor {
-	m := methods()
+	m := f.methods
 	return func(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
 		method, ok := m[info.FullMethod]
 		if !ok {

@@ -48,20 +48,28 @@ func OpenNS(path string) (*NS, error) {
 }
 
 // NewNS makes a namespace that is gone when nobody holds it any more, at the latest with this process, unless Mount keeps it.
-func NewNS() (*NS, error) {
-	var f *os.File
-	err := onThread(func() error {
+func NewNS() (*NS, error) { return NewNSWith(func(*NS) error { return nil }) }
+
+// NewNSWith is NewNS, and calls setUp on the thread that is still inside, so that Do need not switch. setUp must use no other namespace, and
+// start no goroutine that uses this one. After an error the namespace is closed.
+func NewNSWith(setUp func(*NS) error) (ns *NS, err error) {
+	err = onThread(func() (err error) {
 		if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
-			return fmt.Errorf("unshare: %w", err)
+			return fmt.Errorf("create network namespace: unshare: %w", err)
 		}
-		var err error
-		f, err = os.Open("/proc/thread-self/ns/net")
+		if ns, err = Current(); err != nil {
+			return err
+		}
+		err = setUp(ns)
+		if ns.own = false; err != nil {
+			ns.Close()
+		}
 		return err
 	})
 	if err != nil {
-		return nil, fmt.Errorf("create network namespace: %w", err)
+		return nil, err
 	}
-	return &NS{f: f}, nil
+	return ns, nil
 }
 
 // Mount keeps a namespace alive by a bind mount at path, where nothing is mounted yet.

@@ -41,19 +41,21 @@ func connect(ns *link.NS) (*Namespace, error) {
 }
 
 func newNamespace(k Kind) (*Namespace, error) {
-	ns, err := link.NewNS()
+	n := &Namespace{Fresh: true}
+	_, err := link.NewNSWith(func(ns *link.NS) (err error) {
+		n.NS = ns
+		if n.Conn, err = link.Dial(ns); err != nil {
+			return err
+		}
+		if err = n.setUp(k.IPv6); err == nil && k.DNS {
+			n.udp, n.tcp, err = openDNS(ns)
+		}
+		if err != nil {
+			n.Conn.Close()
+		}
+		return err
+	})
 	if err != nil {
-		return nil, err
-	}
-	n := &Namespace{NS: ns, Fresh: true}
-	if n.Conn, err = link.Dial(ns); err == nil {
-		err = n.setUp(k.IPv6)
-	}
-	if err == nil && k.DNS {
-		n.udp, n.tcp, err = openDNS(ns)
-	}
-	if err != nil {
-		n.Close()
 		return nil, err
 	}
 	return n, nil

@@ -199,7 +199,7 @@ func inheritCpuset(parent, dir string) (bool, error) {
 		if err == nil && len(strings.TrimSpace(string(v))) == 0 {
 			return false, nil
 		}
-		if err == nil {
+		if have, _ := ReadFile(filepath.Join(dir, f)); err == nil && string(have) != string(v) { // a write locks all cpusets
 			err = write(dir, f, string(v))
 		}
 		if err != nil {
@@ -237,23 +237,25 @@ func mkdirCpusets(mount, name string) error {
 	return nil
 }
 
-func write(dir, file, value string) error {
+// write writes each value by a call of its own.
+func write(dir, file string, values ...string) error {
 	// Plain calls: package os would make a poller of its own for each of these files.
 	fd, err := unix.Open(filepath.Join(dir, file), unix.O_WRONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return &os.PathError{Op: "open", Path: filepath.Join(dir, file), Err: err}
 	}
 	defer unix.Close(fd)
-	for {
-		_, err := unix.Write(fd, []byte(value))
+	for len(values) > 0 {
+		_, err := unix.Write(fd, []byte(values[0]))
 		if errors.Is(err, unix.EINTR) {
 			continue
 		}
 		if err != nil {
-			return fmt.Errorf("set %s to %q: %w", file, value, err)
+			return fmt.Errorf("set %s to %q: %w", file, values[0], err)
 		}
-		return nil
+		values = values[1:]
 	}
+	return nil
 }
 
 // ReadFile reads a small file of the kernel, by plain calls for the same reason.

@@ -164,7 +164,7 @@ func awaitEvent(ctx context.Context, dir, line string) error {
 // Populated says whether any process is in the group; true when it cannot be told.
 func (g *Group) Populated() bool {
 	if g.v2 != "" {
-		b, err := os.ReadFile(filepath.Join(g.v2, "cgroup.events"))
+		b, err := ReadFile(filepath.Join(g.v2, "cgroup.events"))
 		return err == nil && strings.Contains(string(b), "populated 1")
 	}
 	for _, d := range g.v1 {
@@ -185,7 +185,7 @@ func (g *Group) OOMKills() uint64 {
 	if v1 {
 		file = "memory.oom_control"
 	}
-	b, err := os.ReadFile(filepath.Join(dir, file))
+	b, err := ReadFile(filepath.Join(dir, file))
 	if err != nil {
 		return 0
 	}

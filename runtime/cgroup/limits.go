@@ -351,7 +351,8 @@ func (g *Group) devices(rules []specs.LinuxDeviceCgroup) error {
 		}
 		return fmt.Sprint(*v)
 	}
-	for _, r := range rules {
+	var lines []string // for one file
+	for i, r := range rules {
 		typ, access := r.Type, r.Access
 		if typ == "" {
 			typ = "a"
@@ -363,9 +364,14 @@ func (g *Group) devices(rules []specs.LinuxDeviceCgroup) error {
 		if r.Allow {
 			file = "devices.allow"
 		}
-		if err := files(dir, file, typ+" "+num(r.Major)+":"+num(r.Minor)+" "+access); err != nil {
-			return err
+		lines = append(lines, typ+" "+num(r.Major)+":"+num(r.Minor)+" "+access)
+		if i+1 < len(rules) && rules[i+1].Allow == r.Allow {
+			continue
 		}
+		if err := write(dir, file, lines...); err != nil {
+			return fmt.Errorf("cgroup %s: %w", dir, err)
+		}
+		lines = nil
 	}
 	return nil
 }
