@@ -3,10 +3,12 @@ package engine
 import (
 	"context"
 	"os"
+	"path/filepath"
 
 	"github.com/opencontainers/runtime-spec/specs-go"
 
 	"skein/agent/engine/containers"
+	"skein/agent/engine/files"
 	"skein/agent/engine/record"
 	"skein/agent/engine/snapshots"
 	"skein/agent/engine/spec"
@@ -32,6 +34,9 @@ func (e *Engine) runtimeConfig(r record.Container, rootfs []runtime.Mount, netns
 	if err != nil {
 		return runtime.Config{}, err
 	}
+	if cfg.Spec.Hooks == nil { // only they need a bundle; each container mounts there in its own namespace
+		cfg.Spec.Root.Path = filepath.Join(e.cfg.StateDir, "rootfs")
+	}
 	return cfg, os.MkdirAll(cfg.Spec.Root.Path, 0o700)
 }
 
@@ -43,6 +48,9 @@ func createProcess(ctx context.Context, node Config, r record.Container, cfg run
 	}
 	defer trees.Close()
 	cfg.Trees = trees
+	if r.HostConfig.AutoRemove || r.Task != "" { // others keep theirs, for an export or a copy after the run
+		cfg.Rootfs = files.WithMountPoints(cfg.Rootfs, node.MountPoints)
+	}
 	if r.HostConfig.AutoRemove { // nobody reads its files after a power loss
 		cfg.Rootfs = rootfs.Volatile(cfg.Rootfs)
 	}

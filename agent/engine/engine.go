@@ -23,6 +23,7 @@ import (
 	"skein/agent/engine/containers"
 	"skein/agent/engine/eventbus"
 	"skein/agent/engine/execs"
+	"skein/agent/engine/files"
 	"skein/agent/engine/inspect"
 	"skein/agent/engine/localnet"
 	"skein/agent/engine/logopts"
@@ -57,7 +58,7 @@ type Network interface {
 	SandboxPath(id string) string
 }
 
-// Config of an engine. All members are required but Labels, Generic, CDIDirs and PluginDirs.
+// Config of an engine. All members are required but Labels, Generic, CDIDirs, PluginDirs and MountPoints.
 type Config struct {
 	StateDir   string             // containers, networks; 0700
 	Secrets    *secretfiles.Store // of tasks
@@ -74,6 +75,9 @@ type Config struct {
 	PluginDirs []string     // of the sockets of volume plugins
 	UserNS     *spec.IDMaps // when set, containers run in user namespaces unless they ask for the host's
 	Logger     *slog.Logger
+
+	// MountPoints is a directory on the file system of the images, for files.WithMountPoints.
+	MountPoints string
 }
 
 // Engine is a node's engine. Methods are safe for concurrent use.
@@ -112,6 +116,12 @@ func New(cfg Config) (*Engine, error) {
 			return nil, fmt.Errorf("engine state directory: %w", err)
 		}
 	}
+	if cfg.MountPoints != "" {
+		if err := files.MakeMountPoints(cfg.MountPoints); err != nil {
+			cfg.Logger.Warn("containers will start more slowly", "err", err)
+			cfg.MountPoints = ""
+		}
+	}
 	topdir.Mark(filepath.Join(cfg.StateDir, "containers"))
 	e := &Engine{cfg: cfg, log: cfg.Logger, Bus: eventbus.New(), ready: make(chan struct{})}
 	var err error
@@ -148,6 +158,7 @@ func (e *Engine) Run(ctx context.Context) error {
 	if err := e.reconcile(ctx); err != nil {
 		return fmt.Errorf("reconcile containers: %w", err)
 	}
+	e.containers.Settle()
 	ch, err := e.cfg.Supervisor.Events(ctx, e.lastEvent)
 	if err != nil {
 		return fmt.Errorf("follow the supervisor's journal: %w", err)
@@ -167,6 +178,7 @@ func (e *Engine) Run(ctx context.Context) error {
 	}
 	cancel()
 	_ = e.work.Wait()
+	e.containers.Settle()
 	if ctx.Err() == nil {
 		return fmt.Errorf("the supervisor's journal ended: the supervisor is gone")
 	}

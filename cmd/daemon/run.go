@@ -90,7 +90,7 @@ func Run(ctx context.Context, cfg Config, version string) error {
 	eng, err := engine.New(engine.Config{
 		StateDir: filepath.Join(cfg.StateDir, "engine"), Secrets: secrets, Hostname: cfg.Hostname, Version: version, Images: images, Supervisor: sup, Network: network,
 		Insecure: cfg.Insecure, Labels: cfg.Labels, Generic: cfg.generic, Log: cfg.logs(), CDIDirs: cfg.CDIDirs, PluginDirs: cfg.PluginDirs,
-		UserNS: remap, Logger: log.With("component", "engine"),
+		UserNS: remap, MountPoints: filepath.Join(imagesDir, "mountpoints"), Logger: log.With("component", "engine"),
 	})
 	if err != nil {
 		return err
@@ -133,6 +133,9 @@ func Run(ctx context.Context, cfg Config, version string) error {
 	return serve(ctx, cfg, log, sup, network, eng, member, cleaned(cfg, imageWork, own, log, apiServer{member, monitor}.serve))
 }
 
+// sysmonSlack is small, because heartbeats are among the goroutines that it may delay.
+const sysmonSlack = 150 * time.Microsecond
+
 // serve runs all parts. The data plane starts first; the API opens once engine and membership are as they were before the restart.
 func serve(ctx context.Context, cfg Config, log *slog.Logger, sup runtime.Supervisor, network *overlay.Driver, eng *engine.Engine, member *membership, api func(context.Context, net.Listener) error) error {
 	g, ctx := errgroup.WithContext(ctx)
@@ -154,6 +157,7 @@ func serve(ctx context.Context, cfg Config, log *slog.Logger, sup runtime.Superv
 			return err
 		}
 		log.Info("ready", "socket", cfg.Socket, "hostname", cfg.Hostname)
+		_ = startup.SlowSysmon(sysmonSlack) // it only saves time
 		if err := startup.Forget(); err != nil {
 			log.Warn("memory of the start is kept", "err", err)
 		}

@@ -33,6 +33,9 @@ type Entry struct {
 	mu       sync.Mutex // guards the rest; never held across I/O other than the record's file
 	rec      record.Container
 	saved    [sha256.Size]byte // of the record's file as written last
+	drafted  bool              // a draft of it may exist
+	durable  bool              // no more drafts are written
+	settling *time.Timer       // ends the time of the draft
 	changed  chan struct{}     // closed and replaced at each change of state
 	exits    int               // ends of runs seen since the daemon started
 	lastEnd  record.State      // how the last of them ended
@@ -119,13 +122,21 @@ func (c *Entry) update(f, undo func(*record.Container), write bool) error {
 func (c *Entry) save() error {
 	b, err := c.rec.Marshal()
 	sum := sha256.Sum256(b)
-	if err != nil || sum == c.saved {
+	if err != nil || sum == c.saved && c.drafted == c.isDraft() {
 		return err
 	}
-	path := filepath.Join(c.table.Dir(c.rec.ID), record.FileName)
-	if c.saved == [sha256.Size]byte{} {
-		err = errors.Join(statefile.Write(path, b), atomicfile.SyncDir(filepath.Dir(filepath.Dir(path))))
-	} else {
+	dir := c.table.Dir(c.rec.ID)
+	path := filepath.Join(dir, record.FileName)
+	switch {
+	case c.isDraft():
+		c.drafted = true
+		err = c.saveDraft(b)
+	case c.drafted || c.saved == [sha256.Size]byte{}:
+		c.durable = true
+		if err = errors.Join(statefile.Write(path, b), atomicfile.SyncDir(filepath.Dir(dir))); err == nil {
+			err = c.removeDraft()
+		}
+	default:
 		err = statefile.Update(path, b)
 	}
 	if err == nil {
@@ -246,7 +257,10 @@ func (c *Entry) FailStart(f func(*record.Container)) error {
 func (c *Entry) DeleteRecord() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	err := statefile.Remove(filepath.Join(c.table.Dir(c.rec.ID), record.FileName))
+	err := c.removeDraft()
+	if err == nil && c.durable {
+		err = statefile.Remove(filepath.Join(c.table.Dir(c.rec.ID), record.FileName))
+	}
 	if errors.Is(err, fs.ErrNotExist) {
 		err = nil
 	}

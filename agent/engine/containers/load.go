@@ -61,7 +61,8 @@ func (t *Table) addStored(r record.Container) {
 	if other, taken := t.names[r.Name]; taken && other != r.ID {
 		r.Name += "-" + r.ID[:12]
 	}
-	t.insert(r)
+	c := t.insert(r)
+	c.durable, c.drafted = true, r.Damage == "" && record.HasDraft(t.Dir(r.ID))
 	if r.Damage != "" {
 		t.log.Error("a container's record cannot be used", "container", r.Name, "id", r.ID, "reason", r.Damage)
 	}
@@ -70,7 +71,7 @@ func (t *Table) addStored(r record.Container) {
 // AddLost takes the ids of processes and root filesystems, and adds those without a record as damaged containers.
 func (t *Table) AddLost(ids []string) {
 	for _, id := range ids {
-		if containerID.MatchString(id) && t.ByID(id) == nil {
+		if containerID.MatchString(id) && t.ByID(id) == nil && !record.HasDraft(t.Dir(id)) { // a torn draft is no loss
 			t.addStored(record.Damaged(id, record.Container{}, fmt.Errorf("%s is missing", filepath.Join(t.Dir(id), record.FileName))))
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"path/filepath"
 
 	"github.com/moby/moby/api/types/container"
@@ -21,7 +22,7 @@ const format = 1
 // Read returns the record in a container's directory. damage says why it is the one before; err wraps fs.ErrNotExist if there is none.
 func Read(dir string) (r Container, damage, err error) {
 	var newest []byte
-	damage, err = statefile.Read(filepath.Join(dir, FileName), func(b []byte) error {
+	decode := func(b []byte) error {
 		if newest == nil {
 			newest = b
 		}
@@ -33,7 +34,11 @@ func Read(dir string) (r Container, damage, err error) {
 			return errors.New("it is not complete")
 		}
 		return nil
-	})
+	}
+	damage, err = statefile.Read(filepath.Join(dir, FileName), decode)
+	if errors.Is(err, fs.ErrNotExist) && readDraft(dir, decode) {
+		return r, nil, nil
+	}
 	if err != nil {
 		r = salvage(newest)
 	}
