@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"skein/manager/api"
+	"skein/runtime/aligned"
 )
 
 // addrsEvery is how often the node's addresses are looked at.
@@ -24,13 +25,11 @@ func (a *Agent) nodeAddrs() *api.NodeAddrs {
 // tellAddrs gives them out when they are others than those that the managers were told, until ctx ends. Reading them waits for the kernel's
 // lock of all networks, which many starts hold for seconds: heartbeats must not wait with it.
 func (a *Agent) tellAddrs(ctx context.Context, told *api.NodeAddrs, out chan<- *api.NodeAddrs) {
-	look := time.NewTicker(addrsEvery)
-	defer look.Stop()
 	for told != nil {
 		select {
 		case <-ctx.Done():
 			return
-		case <-look.C:
+		case <-aligned.After(addrsEvery):
 		}
 		if now := a.nodeAddrs(); !slices.Equal(now.Addrs, told.Addrs) {
 			select {

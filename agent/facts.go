@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
+	"skein/runtime/aligned"
 )
 
 // factsEvery is how often the node is looked at for what has changed; managers ask when they must know at once.
@@ -17,8 +18,6 @@ func (a *Agent) tellFacts(ctx context.Context, out chan<- *api.NodeFacts) {
 	if a.cfg.Facts == nil {
 		return
 	}
-	look := time.NewTicker(factsEvery)
-	defer look.Stop()
 	var last *api.NodeFacts
 	for {
 		now, err := a.cfg.Facts(ctx)
@@ -44,7 +43,7 @@ func (a *Agent) tellFacts(ctx context.Context, out chan<- *api.NodeFacts) {
 		}
 		select {
 		case <-a.ask:
-		case <-look.C:
+		case <-aligned.After(factsEvery):
 		case <-ctx.Done():
 			return
 		}

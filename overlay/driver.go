@@ -20,6 +20,7 @@ import (
 	"skein/overlay/ident"
 	"skein/overlay/netns"
 	"skein/overlay/probe"
+	"skein/runtime/aligned"
 )
 
 // FDStore keeps descriptors while the daemon is away. The supervisor's client is one.
@@ -257,7 +258,11 @@ func (d *Driver) Run(ctx context.Context) error {
 		if compared {
 			comparison = took
 		}
-		timer.Reset(max(d.opts.CheckEvery, min(500*took, mendWithin-time.Second-2*comparison, 2*d.opts.CheckEvery)))
+		if rest := 500 * took; rest <= d.opts.CheckEvery {
+			timer.Reset(aligned.Next(d.opts.CheckEvery))
+		} else {
+			timer.Reset(max(d.opts.CheckEvery, min(rest, mendWithin-time.Second-2*comparison, 2*d.opts.CheckEvery)))
+		}
 	}
 }
 

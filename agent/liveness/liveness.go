@@ -26,8 +26,8 @@ const (
 	// A wrong suspicion costs a manager one ping, a late one costs users time: so faster than memberlist's LAN defaults.
 	probeInterval   = 500 * time.Millisecond
 	probeTimeout    = 250 * time.Millisecond
-	suspicionMult   = 2                      // suspected → dead after about one second
-	gossipInterval  = 200 * time.Millisecond // each round wakes the process, also with nothing to say
+	suspicionMult   = 2                 // suspected → dead after about one second
+	gossipInterval  = probeInterval / 2 // each round wakes the process, also with nothing to say; every other one shares that with a probe
 	awarenessMax    = 4
 	reclaimAfter    = time.Second      // a node that comes back with another address is believed
 	rejoinEvery     = 10 * time.Second // managers that are not members are asked: heals partitions

@@ -10,6 +10,7 @@ import (
 	"github.com/containerd/errdefs"
 
 	"skein/manager/api"
+	"skein/runtime/aligned"
 )
 
 // every is how often the tasks are looked at. A daemon that dies before has told nothing of its newest tasks: they run on.
@@ -42,14 +43,12 @@ func New(cfg Config) *Teller { return &Teller{cfg: cfg, told: map[string]time.Du
 
 // Run tells what changes until ctx is done.
 func (t *Teller) Run(ctx context.Context) error {
-	tick := time.NewTicker(every)
-	defer tick.Stop()
 	for {
 		t.look(ctx)
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-tick.C:
+		case <-aligned.After(every):
 		}
 	}
 }

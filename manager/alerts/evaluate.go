@@ -11,6 +11,7 @@ import (
 	"skein/manager/api/alert"
 	"skein/manager/metrics"
 	"skein/manager/store"
+	"skein/runtime/aligned"
 )
 
 const (
@@ -42,7 +43,7 @@ func (s server) lead(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-time.After(tick):
+		case <-aligned.After(tick):
 		}
 		if err := e.step(ctx, time.Now()); err != nil && ctx.Err() == nil {
 			s.Log.Warn("cannot record alerts, trying again", "err", err)

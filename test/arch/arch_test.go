@@ -29,12 +29,13 @@ type rule struct {
 }
 
 // leaves import nothing of ours and have no words of containers or clusters: every part but the scheduler may use them.
-var leaves = []string{"skein/runtime/atomicfile", "skein/runtime/errkind"}
+var leaves = []string{"skein/runtime/aligned", "skein/runtime/atomicfile", "skein/runtime/errkind"}
 
 var rules = []rule{
 	{pkg: "scheduler/...", deny: []string{"ours", "os", "net", "net/...", "io/ioutil"}, allow: []string{"skein/scheduler/...", "net/netip"},
 		why: "a pure library: fuzzed, benchmarked and read alone"},
 	{pkg: "runtime/...", deny: []string{"ours"}, allow: []string{"skein/runtime/..."}, why: "one node's containers, no cluster words"},
+	{pkg: "runtime/aligned", deny: []string{"ours"}, why: "every part may import it"},
 	{pkg: "runtime/atomicfile", deny: []string{"ours"}, why: "every part may import it"},
 	{pkg: "runtime/errkind", deny: []string{"ours"}, why: "every part may import it"},
 	{pkg: "overlay/...", deny: []string{"ours"}, allow: []string{"skein/overlay/..."}, why: "one node's networks, no orchestration"},

@@ -4,7 +4,9 @@ package taskusage
 import (
 	"context"
 	"fmt"
+	"maps"
 	"runtime"
+	"sync"
 	"time"
 
 	"github.com/docker/go-units"
@@ -30,15 +32,19 @@ type Server struct {
 	engine   Engine
 	stateDir string
 	start    time.Time
+
+	mu     sync.Mutex
+	meters map[string]stats.Meter // by task: each runs once
 }
 
 // New returns a server for the tasks of an engine, and the disk of a directory.
 func New(e Engine, stateDir string) *Server {
-	return &Server{engine: e, stateDir: stateDir, start: time.Now()}
+	return &Server{engine: e, stateDir: stateDir, start: time.Now(), meters: map[string]stats.Meter{}}
 }
 
 // Sample measures the tasks that run. Those that wait for their start get their limits too.
 func (s *Server) Sample(ctx context.Context, req *usagepb.SampleRequest) (*usagepb.SampleReply, error) {
+	s.forgetRemoved()
 	reply := &usagepb.SampleReply{}
 	reply.DiskBytes, reply.TotalDiskBytes = kernel.Disk(s.stateDir)
 	for _, t := range req.Tasks {
@@ -52,7 +58,7 @@ func (s *Server) Sample(ctx context.Context, req *usagepb.SampleRequest) (*usage
 		r, _, _ := c.Watch()
 		sample := &usagepb.TaskSample{Id: t.Id, ClockNanos: s.start.UnixNano() + int64(time.Since(s.start))}
 		if r.State.Active() {
-			sample.CpuNanos, sample.MemoryBytes = stats.Usage(r.State.Pid)
+			sample.CpuNanos, sample.MemoryBytes = s.meter(t.Id, r.State.Pid).Usage()
 		}
 		if err := s.resize(ctx, r, t.Limits, sample.MemoryBytes); err != nil {
 			sample.LimitsError = err.Error()
@@ -62,6 +68,24 @@ func (s *Server) Sample(ctx context.Context, req *usagepb.SampleRequest) (*usage
 		}
 	}
 	return reply, nil
+}
+
+func (s *Server) meter(task string, pid int) stats.Meter {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	m, ok := s.meters[task]
+	if !ok {
+		if m, ok = stats.NewMeter(pid); ok {
+			s.meters[task] = m
+		}
+	}
+	return m
+}
+
+func (s *Server) forgetRemoved() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	maps.DeleteFunc(s.meters, func(task string, _ stats.Meter) bool { return s.engine.TaskContainer(task) == nil })
 }
 
 func (s *Server) resize(ctx context.Context, r record.Container, want *usagepb.Limits, usedBytes int64) error {
