@@ -76,7 +76,7 @@ func (s *store) extract(ctx context.Context, d *details, i int, mounts []mount.M
 	}
 	defer ra.Close()
 	in := &progressReader{r: content.NewReader(ra), total: l.Size, id: shortID(l.Digest), report: report}
-	z, err := layer.Decompress(in)
+	z, err := layer.DecompressUnchecked(in)
 	if err != nil {
 		return err
 	}

@@ -21,7 +21,12 @@ const (
 )
 
 // Decompress recognises gzip, zstd and plain archives by their first bytes, whatever the media type said, and bounds the ratio.
-func Decompress(r io.Reader) (io.ReadCloser, error) {
+func Decompress(r io.Reader) (io.ReadCloser, error) { return decompress(r, false) }
+
+// DecompressUnchecked is Decompress without zstd's checksum, for a caller that compares the digest of the result.
+func DecompressUnchecked(r io.Reader) (io.ReadCloser, error) { return decompress(r, true) }
+
+func decompress(r io.Reader, unchecked bool) (io.ReadCloser, error) {
 	raw := &counter{r: r}
 	br := bufio.NewReaderSize(raw, 64<<10)
 	head, err := br.Peek(peekBytes)
@@ -36,7 +41,7 @@ func Decompress(r io.Reader) (io.ReadCloser, error) {
 		}
 		return &ratio{in: raw, r: z}, nil
 	case bytes.HasPrefix(head, []byte{0x28, 0xb5, 0x2f, 0xfd}), isSkippable(head):
-		z, err := openZstd(br)
+		z, err := openZstd(br, unchecked)
 		if err != nil {
 			return nil, fmt.Errorf("zstd: %v: %w", err, errdefs.ErrInvalidArgument)
 		}
@@ -50,14 +55,15 @@ func Decompress(r io.Reader) (io.ReadCloser, error) {
 // spareZstd lets the layers of an image use one decoder in turn. A sync.Pool would keep one for each processor, and over a collection.
 var spareZstd atomic.Pointer[weak.Pointer[zstd.Decoder]]
 
-func openZstd(r io.Reader) (*zstd.Decoder, error) {
+func openZstd(r io.Reader, unchecked bool) (*zstd.Decoder, error) {
 	if spare := spareZstd.Swap(nil); spare != nil {
 		if z := spare.Value(); z != nil {
-			return z, z.Reset(r)
+			return z, z.ResetWithOptions(r, zstd.IgnoreChecksum(unchecked))
 		}
 	}
 	// With Lowmem the decoder moves its whole window after each megabyte. Without concurrency it has no goroutine to be ended.
-	return zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(false), zstd.WithDecoderMaxWindow(zstdWindow))
+	return zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(false), zstd.WithDecoderMaxWindow(zstdWindow),
+		zstd.IgnoreChecksum(unchecked))
 }
 
 func closeZstd(z *zstd.Decoder) {
