@@ -108,8 +108,11 @@ func (e *Engine) startFailed(ctx context.Context, c *containers.Entry, reason er
 
 // prepareRootAndNetwork makes root filesystem and network at the same time: the one writes to disk, the other waits for the kernel.
 func (e *Engine) prepareRootAndNetwork(ctx context.Context, c *containers.Entry, r record.Container, img image.Image) (rootfs []runtime.Mount, netns string, err error) {
+	connected := make(chan struct{})
 	if r.HostConfig.AutoRemove {
 		ctx = lazysnap.ShortLived(ctx)
+	} else if r.Task != "" { // many start at once, and wait in turn for their networks
+		ctx = lazysnap.NeededAt(ctx, connected)
 	}
 	var both errgroup.Group
 	both.Go(func() (err error) {
@@ -119,6 +122,7 @@ func (e *Engine) prepareRootAndNetwork(ctx context.Context, c *containers.Entry,
 		return err
 	})
 	netns, err = e.Networks.SetUp(ctx, c)
+	close(connected)
 	if err != nil {
 		err = fmt.Errorf("network: %w", err)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/containerd/containerd/v2/core/leases"
 	"github.com/containerd/containerd/v2/core/metadata"
 	"github.com/containerd/containerd/v2/core/snapshots"
+	"github.com/containerd/containerd/v2/core/snapshots/storage"
 	"github.com/containerd/containerd/v2/pkg/namespaces"
 	"github.com/containerd/containerd/v2/plugins/content/local"
 	"github.com/containerd/containerd/v2/plugins/snapshots/overlay"
@@ -138,8 +139,13 @@ func open(cfg Config) (_ *store, err error) {
 	if err != nil {
 		return nil, err
 	}
+	overlayDB, err := storage.NewMetaStore(filepath.Join(cfg.Root, "o", "metadata.db"))
+	if err != nil {
+		return nil, err
+	}
+	backend := lazysnap.MetaStore{MetaStore: overlayDB}
 	// Short: the directories of all layers must fit into the options of one mount.
-	s.overlay, err = overlay.NewSnapshotter(filepath.Join(cfg.Root, "o"), overlay.AsynchronousRemove) // files go once a collection, not once a snapshot
+	s.overlay, err = overlay.NewSnapshotter(filepath.Join(cfg.Root, "o"), overlay.WithMetaStore(backend), overlay.AsynchronousRemove) // files go once a collection, not once a snapshot
 	if err != nil {
 		return nil, err
 	}
@@ -152,7 +158,7 @@ func open(cfg Config) (_ *store, err error) {
 		return nil, err
 	}
 	s.content = s.meta.ContentStore()
-	if s.snaps, err = lazysnap.Open(s.ctx, lazysnap.OneCommit(s.meta, snapshotter, &s.collecting), filepath.Join(cfg.Root, "o", "short"), s.log); err != nil {
+	if s.snaps, err = lazysnap.Open(s.ctx, lazysnap.Batched(s.meta, snapshotter, backend, &s.collecting), filepath.Join(cfg.Root, "o", "short"), s.log); err != nil {
 		return nil, err
 	}
 	s.images, s.leases = metadata.NewImageStore(s.meta), metadata.NewLeaseManager(s.meta)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/containerd/containerd/v2/core/metadata"
 	"github.com/containerd/containerd/v2/core/snapshots"
+	"github.com/containerd/containerd/v2/core/snapshots/storage"
 	"github.com/containerd/containerd/v2/pkg/namespaces"
 	"github.com/containerd/containerd/v2/plugins/snapshots/overlay"
 	"github.com/containerd/errdefs"
@@ -30,8 +31,10 @@ type fixture struct {
 }
 
 func (f *fixture) Update(fn func(*bolt.Tx) error) error {
-	f.commits++
-	return f.DB.Update(func(tx *bolt.Tx) error { return errors.Join(fn(tx), f.full) })
+	return f.DB.Update(func(tx *bolt.Tx) error {
+		f.commits++
+		return errors.Join(fn(tx), f.full)
+	})
 }
 
 func (f *fixture) ok(err error) {
@@ -44,14 +47,16 @@ func (f *fixture) ok(err error) {
 func run(t *testing.T, test func(*testing.T, *fixture)) {
 	synctest.Test(t, func(t *testing.T) {
 		f, root := &fixture{t: t, ctx: ShortLived(namespaces.WithNamespace(t.Context(), "test"))}, t.TempDir()
-		backend, err := overlay.NewSnapshotter(filepath.Join(root, "o"))
+		store, err := storage.NewMetaStore(filepath.Join(root, "o.db"))
+		f.ok(err)
+		backend, err := overlay.NewSnapshotter(filepath.Join(root, "o"), overlay.WithMetaStore(MetaStore{store}))
 		f.ok(err)
 		defer backend.Close()
 		f.DB, err = bolt.Open(filepath.Join(root, "db"), 0o600, nil)
 		f.ok(err)
 		defer f.Close()
 		db := metadata.NewDB(f, nil, map[string]snapshots.Snapshotter{"o": backend})
-		f.d, err = Open(f.ctx, OneCommit(db, "o", new(sync.RWMutex)), filepath.Join(root, "short"), slog.Default())
+		f.d, err = Open(f.ctx, Batched(db, "o", MetaStore{store}, new(sync.RWMutex)), filepath.Join(root, "short"), slog.Default())
 		f.ok(err)
 		f.unpack()
 		f.prepare("first")
