@@ -90,9 +90,8 @@ func (f *Forwarder) Close() error {
 
 // Unary is the interceptor behind authz: methods of the leader run here if we lead, else there.
 func (f *Forwarder) Unary() grpc.UnaryServerInterceptor {
-	m := f.methods
 	return func(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
-		method, ok := m[info.FullMethod]
+		method, ok := f.methods[info.FullMethod]
 		if !ok {
 			return handler(ctx, req)
 		}

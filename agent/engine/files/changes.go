@@ -101,15 +101,6 @@ func upperDir(mounts []runtime.Mount) string {
 	return mounts[0].Source
 }
 
-// IsMountPoint reports whether name is a mount point that every start makes in the writable layer: it is no change of the container's.
-func IsMountPoint(name string) bool {
-	switch name {
-	case "/dev", "/proc", "/sys", "/etc/hosts", "/etc/hostname", "/etc/resolv.conf":
-		return true
-	}
-	return false
-}
-
 // change is one entry of a writable layer. Of what was deleted there is no file.
 type change struct {
 	path   string

@@ -11,15 +11,26 @@ import (
 	"skein/runtime"
 )
 
+// The mount points that every container needs.
+var (
+	mountedDirs  = []string{"/dev", "/proc", "/sys"}
+	mountedFiles = []string{"/etc/hosts", "/etc/hostname", "/etc/resolv.conf"}
+)
+
+// IsMountPoint reports whether name is a mount point that a start may make in the writable layer: it is no change of the container's.
+func IsMountPoint(name string) bool {
+	return slices.Contains(mountedDirs, name) || slices.Contains(mountedFiles, name)
+}
+
 // MakeMountPoints fills dir with the mount points that every container needs, as a layer for WithMountPoints. What exists stays.
 func MakeMountPoints(dir string) error {
 	var errs []error
-	for _, name := range []string{".", "dev", "etc", "proc", "sys"} {
+	for _, name := range append([]string{"/", "/etc"}, mountedDirs...) {
 		path := filepath.Join(dir, name)
 		errs = append(errs, os.MkdirAll(path, 0o755), os.Chmod(path, 0o755)) // whatever the umask
 	}
-	for _, name := range []string{"hostname", "hosts", "resolv.conf"} {
-		path := filepath.Join(dir, "etc", name)
+	for _, name := range mountedFiles {
+		path := filepath.Join(dir, name)
 		if _, err := os.Lstat(path); err != nil {
 			errs = append(errs, os.WriteFile(path, nil, 0o644))
 		}

@@ -40,17 +40,15 @@ func (m MetaStore) WithTransaction(ctx context.Context, writable bool, fn storag
 	return m.MetaStore.WithTransaction(ctx, writable, fn)
 }
 
-// Batched is OneCommit, and commits the snapshots of all calls that wait (see NeededAt) together. backend is the database of the snapshotter.
+// Batched returns a snapshotter of db whose Prepare commits once, and together with all calls that wait (see NeededAt). backend is the
+// database of the snapshotter. Every garbage collection must hold collecting.
 func Batched(db *metadata.DB, name string, backend MetaStore, collecting *sync.RWMutex) snapshots.Snapshotter {
-	return &batcher{Snapshotter: OneCommit(db, name, collecting), plain: db.Snapshotter(name), db: db, backend: backend, collecting: collecting}
+	return &batcher{oneCommit: oneCommit{db.Snapshotter(name), db, collecting}, backend: backend}
 }
 
 type batcher struct {
-	snapshots.Snapshotter
-	plain      snapshots.Snapshotter
-	db         *metadata.DB
-	backend    MetaStore
-	collecting *sync.RWMutex
+	oneCommit
+	backend MetaStore
 
 	mu      sync.Mutex
 	waiting []*call
@@ -83,7 +81,7 @@ func (b *batcher) Prepare(ctx context.Context, key, parent string, opts ...snaps
 			return c.mounts, nil
 		}
 	}
-	return b.Snapshotter.Prepare(ctx, key, parent, opts...)
+	return b.oneCommit.Prepare(ctx, key, parent, opts...)
 }
 
 // takeWith returns all waiting calls, or none if another batch has c already.
@@ -119,7 +117,7 @@ func (b *batcher) prepareAll(tx *bolt.Tx, calls []*call) error {
 	defer func() { _ = inner.Rollback() }() // fails after a commit
 	for _, c := range calls {
 		ctx := boltutil.WithTransaction(withValues{c.ctx, shared}, tx)
-		if c.mounts, err = b.plain.Prepare(ctx, c.key, c.parent, c.opts...); err != nil {
+		if c.mounts, err = b.Snapshotter.Prepare(ctx, c.key, c.parent, c.opts...); err != nil {
 			break
 		}
 	}

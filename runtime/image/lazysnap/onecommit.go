@@ -12,11 +12,7 @@ import (
 	bolt "go.etcd.io/bbolt"
 )
 
-// OneCommit returns a snapshotter of db whose Prepare commits to db once, not twice. Every garbage collection must hold collecting.
-func OneCommit(db *metadata.DB, name string, collecting *sync.RWMutex) snapshots.Snapshotter {
-	return oneCommit{db.Snapshotter(name), db, collecting}
-}
-
+// oneCommit is a snapshotter of db whose Prepare commits to db once, not twice.
 type oneCommit struct {
 	snapshots.Snapshotter
 	db         *metadata.DB
