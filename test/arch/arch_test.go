@@ -52,6 +52,7 @@ var rules = []rule{
 	{pkg: "...", except: []string{"test/..."}, deny: []string{"skein/test/..."}, why: "tests know the product, never the reverse"},
 	{pkg: "...", except: []string{"cmd/cli/...", "test/..."}, deny: []string{"github.com/docker/cli/..."}, why: "the command line's packages cost start-up time and memory: only the CLI pays"},
 	{pkg: "...", except: []string{"runtime/build/...", "runtime/image/commit", "test/..."}, deny: []string{"github.com/moby/buildkit/..."}, why: "it breaks its Go API with every release: one package keeps up"},
+	{pkg: "test/...", deny: []string{"github.com/vishvananda/netlink"}, why: "its lists fail when a device comes or goes meanwhile; overlay/link reads them anew"},
 	{pkg: "...", deny: []string{"github.com/docker/docker/...", "github.com/moby/moby/v2/...", "github.com/moby/swarmkit/..."}, why: "their engines are not our foundation"},
 }
 

@@ -8,10 +8,9 @@ import (
 	"strings"
 
 	"github.com/google/nftables"
-	"github.com/vishvananda/netlink"
-	"github.com/vishvananda/netns"
 
 	"skein/cmd/dev"
+	"skein/overlay/link"
 )
 
 // holdings counts what each node holds: devices, nft elements, network namespaces, mounts, cgroups, descriptors, directories.
@@ -45,17 +44,17 @@ func (w *world) holdings() map[string]int {
 }
 
 func countNetwork(n *dev.Node, add func(string, int)) {
-	ns, err := netns.GetFromPath(filepath.Join("/run/netns", n.Namespace))
+	ns, err := link.OpenNS(filepath.Join("/run/netns", n.Namespace))
 	if err != nil {
 		return
 	}
 	defer ns.Close()
-	if h, err := netlink.NewHandleAt(ns); err == nil {
-		links, _ := h.LinkList()
+	if h, err := link.Dial(ns); err == nil {
+		links, _ := h.Links()
 		add("devices", len(links))
 		h.Close()
 	}
-	c, err := nftables.New(nftables.WithNetNSFd(int(ns)))
+	c, err := nftables.New(nftables.WithNetNSFd(ns.FD()))
 	if err != nil {
 		return
 	}

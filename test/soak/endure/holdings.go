@@ -13,10 +13,9 @@ import (
 
 	"github.com/google/nftables"
 	"github.com/moby/moby/client"
-	"github.com/vishvananda/netlink"
-	"github.com/vishvananda/netns"
 
 	"skein/cmd/dev"
+	"skein/overlay/link"
 )
 
 // holdings is what somebody holds of the kernel and the disk, by kind.
@@ -169,22 +168,22 @@ func (w *world) holds(ctx context.Context) (holdings, error) {
 
 // countNetwork counts devices and packet filter elements of the node.
 func (w *world) countNetwork(h holdings) error {
-	ns, err := netns.GetFromPath(filepath.Join("/run/netns", w.node.Namespace))
+	ns, err := link.OpenNS(filepath.Join("/run/netns", w.node.Namespace))
 	if err != nil {
 		return err
 	}
 	defer ns.Close()
-	hd, err := netlink.NewHandleAt(ns)
+	hd, err := link.Dial(ns)
 	if err != nil {
 		return err
 	}
 	defer hd.Close()
-	links, err := hd.LinkList()
+	links, err := hd.Links()
 	if err != nil {
 		return err
 	}
 	h["links"] = len(links)
-	c, err := nftables.New(nftables.WithNetNSFd(int(ns)))
+	c, err := nftables.New(nftables.WithNetNSFd(ns.FD()))
 	if err != nil {
 		return err
 	}
