@@ -153,7 +153,7 @@ func open(cfg Config) (_ *store, err error) {
 		return nil, err
 	}
 	topdir.Mark(filepath.Join(cfg.Root, "o", "snapshots"))
-	s.meta = metadata.NewDB(s.bolt, blobs, map[string]snapshots.Snapshotter{snapshotter: s.overlay})
+	s.meta = metadata.NewDB(s.bolt, blobs, map[string]snapshots.Snapshotter{snapshotter: lazysnap.Measured(s.overlay.(lazysnap.Overlay), backend)})
 	if err := s.meta.Init(s.ctx); err != nil {
 		return nil, err
 	}

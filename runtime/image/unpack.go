@@ -15,6 +15,7 @@ import (
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 	"golang.org/x/sys/unix"
 
+	"skein/runtime/image/lazysnap"
 	"skein/runtime/layer"
 )
 
@@ -54,41 +55,42 @@ func (s *store) unpack(ctx context.Context, d *details, i int, report func(Progr
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
-	if err := s.extract(ctx, d, i, mounts, report); err != nil {
+	used, err := s.extract(ctx, d, i, mounts, report)
+	if err != nil {
 		return err
 	}
-	if err := s.snaps.Commit(ctx, chain, key); err != nil {
+	if err := s.snaps.Commit(lazysnap.WithUsage(ctx, snapshots.Usage{Size: used.Bytes, Inodes: used.Inodes}), chain, key); err != nil {
 		return err
 	}
 	report(Progress{ID: id, Action: "Pull complete"})
 	return nil
 }
 
-func (s *store) extract(ctx context.Context, d *details, i int, mounts []mount.Mount, report func(Progress)) error {
+func (s *store) extract(ctx context.Context, d *details, i int, mounts []mount.Mount, report func(Progress)) (layer.Usage, error) {
 	upper, lowers, err := directories(mounts)
 	if err != nil {
-		return err
+		return layer.Usage{}, err
 	}
 	l := d.layers[i]
 	ra, err := s.content.ReaderAt(ctx, ocispec.Descriptor{Digest: l.Digest, Size: l.Size})
 	if err != nil {
-		return err
+		return layer.Usage{}, err
 	}
 	defer ra.Close()
 	in := &progressReader{r: content.NewReader(ra), total: l.Size, id: shortID(l.Digest), report: report}
 	z, err := layer.DecompressUnchecked(in)
 	if err != nil {
-		return err
+		return layer.Usage{}, err
 	}
 	defer z.Close()
-	res, err := layer.Apply(ctx, upper, z, layer.Options{Lowers: lowers, Check: s.checkDisk})
+	res, err := layer.Apply(ctx, upper, z, layer.Options{Lowers: lowers, Check: s.checkDisk, Measure: true})
 	if err != nil {
-		return diskError(s.root, err)
+		return layer.Usage{}, diskError(s.root, err)
 	}
 	if want := d.config.RootFS.DiffIDs[i]; res.DiffID != want {
-		return kind(errdefs.ErrDataLoss, "unpacks to %s, the config says %s", res.DiffID, want)
+		return layer.Usage{}, kind(errdefs.ErrDataLoss, "unpacks to %s, the config says %s", res.DiffID, want)
 	}
-	return nil
+	return res.Usage, nil
 }
 
 // directories finds in a snapshot's mounts where its own files and those of its parents are.

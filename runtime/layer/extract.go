@@ -36,6 +36,7 @@ type extractor struct {
 	buf     []byte
 	holes   bool // see Options
 	written *meter
+	files   fileCount
 }
 
 type dirTime struct {
@@ -129,10 +130,12 @@ func (x *extractor) clear(parent int, dir, base string, wantDir bool) (hidden bo
 	case err != nil:
 		return false, err
 	}
-	if st.Mode&unix.S_IFMT == unix.S_IFDIR {
-		if wantDir {
-			return false, nil
-		}
+	isDir := st.Mode&unix.S_IFMT == unix.S_IFDIR
+	if isDir && wantDir {
+		return false, nil
+	}
+	x.files.stale = true
+	if isDir {
 		x.forget(dir)
 		return false, removeTree(parent, base)
 	}
@@ -211,7 +214,7 @@ func (x *extractor) directory(parent int, name, base string, h *tar.Header, hidd
 }
 
 func (x *extractor) directoryMeta(fd int, name string, h *tar.Header) error {
-	if err := setMeta(fd, h); err != nil {
+	if err := setMeta(fd, h, new(unix.Stat_t)); err != nil {
 		return err
 	}
 	if x.timed += len(name) + dirTimeBytes; x.timed <= maxTimes {
@@ -221,7 +224,7 @@ func (x *extractor) directoryMeta(fd int, name string, h *tar.Header) error {
 }
 
 // file makes as few calls as it can: they are the cost of a small file.
-func (x *extractor) file(tr *tar.Reader, parent int, dir, base string, h *tar.Header) (err error) {
+func (x *extractor) file(tr *tar.Reader, parent int, dir, base string, h *tar.Header) error {
 	const flags = unix.O_WRONLY | unix.O_CREAT | unix.O_EXCL | unix.O_NOFOLLOW | unix.O_CLOEXEC
 	mode := uint32(h.Mode) & 0o755 // the rest when it is complete and has its owner
 	fd, err := unix.Openat(parent, base, flags, mode)
@@ -233,11 +236,19 @@ func (x *extractor) file(tr *tar.Reader, parent int, dir, base string, h *tar.He
 	if err != nil {
 		return err
 	}
-	defer func() { err = cmp.Or(err, unix.Close(fd)) }()
+	var st unix.Stat_t
+	if err := cmp.Or(x.fill(fd, tr, h, &st), unix.Close(fd)); err != nil {
+		return err
+	}
+	return x.files.count(parent, base, h, &st)
+}
+
+// fill gives a new file its content and attributes. st is as for setMeta.
+func (x *extractor) fill(fd int, tr *tar.Reader, h *tar.Header, st *unix.Stat_t) error {
 	if err := x.content(fd, tr, h.Size); err != nil {
 		return err
 	}
-	if err := setMeta(fd, h); err != nil {
+	if err := setMeta(fd, h, st); err != nil {
 		return err
 	}
 	ts := timesOf(h)
@@ -292,10 +303,9 @@ func writeAt(fd int, p []byte, at int64) error {
 }
 
 // setMeta sets owner, mode, and extended attributes, in the order in which the kernel keeps them. It looks first: most files are right
-// as they were made, and each change goes through the file system's journal.
-func setMeta(fd int, h *tar.Header) error {
-	var st unix.Stat_t
-	if err := unix.Fstat(fd, &st); err != nil {
+// as they were made, and each change goes through the file system's journal. st receives what it saw.
+func setMeta(fd int, h *tar.Header, st *unix.Stat_t) error {
+	if err := unix.Fstat(fd, st); err != nil {
 		return err
 	}
 	if int(st.Uid) != h.Uid || int(st.Gid) != h.Gid {

@@ -38,6 +38,8 @@ type Options struct {
 	Check func() error
 	// Holes leaves out of files what is zero, so that sparse ones take no more of the disk than they did.
 	Holes bool
+	// Measure asks for Result.Usage. The directory must be empty.
+	Measure bool
 }
 
 // Result tells what was read.
@@ -45,6 +47,7 @@ type Result struct {
 	DiffID  digest.Digest // of the uncompressed archive
 	Bytes   int64         // of the uncompressed archive
 	Entries int64
+	Usage   Usage // of the directory, with Options.Measure
 }
 
 // Apply extracts the uncompressed archive r into the directory dst, which should be empty but for what an earlier Apply left there.
@@ -81,7 +84,11 @@ func Apply(ctx context.Context, dst string, r io.Reader, o Options) (Result, err
 	if _, err := io.Copy(io.Discard, in); err != nil {
 		return Result{}, err
 	}
-	return Result{DiffID: digester.Digest(), Bytes: in.n, Entries: n}, nil
+	res := Result{DiffID: digester.Digest(), Bytes: in.n, Entries: n}
+	if o.Measure {
+		res.Usage, err = x.files.total(ctx, dst)
+	}
+	return res, err
 }
 
 // IsSparse tells a file that is larger than what is in the archive: a few bytes may claim to be petabytes.

@@ -55,7 +55,7 @@ func run(t *testing.T, test func(*testing.T, *fixture)) {
 		f.DB, err = bolt.Open(filepath.Join(root, "db"), 0o600, nil)
 		f.ok(err)
 		defer f.Close()
-		db := metadata.NewDB(f, nil, map[string]snapshots.Snapshotter{"o": backend})
+		db := metadata.NewDB(f, nil, map[string]snapshots.Snapshotter{"o": Measured(backend.(Overlay), MetaStore{store})})
 		f.d, err = Open(f.ctx, Batched(db, "o", MetaStore{store}, new(sync.RWMutex)), filepath.Join(root, "short"), slog.Default())
 		f.ok(err)
 		f.unpack()
