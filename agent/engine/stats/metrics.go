@@ -48,7 +48,7 @@ func (id identity) collect(set *metric.Set, r *record.Container) {
 		set.Add("skein_"+id.kind+"_"+name, help, value, append(labels, id.kind, id.name, "service", id.service, "stack", id.stack)...)
 	}
 	g := groups(kernel.Groups(r.State.Pid))
-	cpuNanos, memoryBytes := g.usage()
+	cpuNanos, memoryBytes := g.meter().Usage()
 	if cpuNanos == 0 { // it has just ended
 		return
 	}

@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"fmt"
 	"os"
-	"path"
 	"runtime"
 	"strconv"
 	"strings"
@@ -41,14 +40,11 @@ type groups map[string]string
 
 // text reads a file of a controller, or of the tree of version 2.
 func (g groups) text(controller, v1, v2 string) string {
-	dir, file := g[controller], v1
-	if dir == "" {
-		dir, file = g[""], v2
-	}
-	if dir == "" || file == "" {
+	file := g.file(controller, v1, v2)
+	if file == "" {
 		return ""
 	}
-	b, _ := cgroup.ReadFile(path.Join(dir, file)) // what this kernel does not count is zero
+	b, _ := cgroup.ReadFile(file) // what this kernel does not count is zero
 	return strings.TrimSpace(string(b))
 }
 
