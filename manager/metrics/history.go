@@ -27,16 +27,17 @@ const (
 
 // History measures the cluster in rounds while this manager leads: seldom by itself, and when a client asks.
 type History struct {
-	store   *store.Store
-	survey  func(ctx context.Context, tasksByNode map[string][]string) map[string]usage.Report
-	traffic func(serviceID string) route.Traffic
-	latest  atomic.Pointer[round]
-	wanted  chan struct{} // capacity 1: a client waits for a round
+	store            *store.Store
+	survey, resurvey func(ctx context.Context, tasksByNode map[string][]string) map[string]usage.Report
+	traffic          func(serviceID string) route.Traffic
+	latest           atomic.Pointer[round]
+	wanted           chan struct{} // capacity 1: a client waits for a round
 }
 
 // NewHistory returns an empty history. traffic is what the proxies counted for a service.
 func NewHistory(env feature.Env, traffic func(serviceID string) route.Traffic) *History {
-	h := &History{store: env.Store, survey: usage.NewSampler(env.Store, env.DialNode).Survey, traffic: traffic, wanted: make(chan struct{}, 1)}
+	sampler := usage.NewSampler(env.Store, env.DialNode)
+	h := &History{store: env.Store, survey: sampler.Survey, resurvey: sampler.Resurvey, traffic: traffic, wanted: make(chan struct{}, 1)}
 	h.latest.Store(newRound())
 	return h
 }

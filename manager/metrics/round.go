@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"strconv"
 	"time"
 
@@ -149,13 +150,15 @@ func SlotName(svc *store.Service, t store.TaskRef) string {
 	return svc.Name + "." + strconv.FormatUint(t.Slot(), 10)
 }
 
-// surveyWithRates asks twice if there are new tasks: a rate takes two readings.
+// surveyWithRates asks twice about new tasks: a rate takes two readings.
 func (h *History) surveyWithRates(ctx context.Context, tasksByNode map[string][]string) map[string]usage.Report {
-	reports, anyNew := h.survey(ctx, tasksByNode), false
-	for _, r := range reports {
-		anyNew = anyNew || r.New > 0
+	reports, newByNode := h.survey(ctx, tasksByNode), map[string][]string{}
+	for node, r := range reports {
+		if len(r.New) > 0 {
+			newByNode[node] = r.New
+		}
 	}
-	if !anyNew {
+	if len(newByNode) == 0 {
 		return reports
 	}
 	select {
@@ -163,13 +166,8 @@ func (h *History) surveyWithRates(ctx context.Context, tasksByNode map[string][]
 		return reports
 	case <-time.After(firstRate):
 	}
-	for node, again := range h.survey(ctx, tasksByNode) {
-		first := reports[node]
-		for id, use := range again.Tasks {
-			if _, known := first.Tasks[id]; !known && first.Err == nil {
-				first.Tasks[id] = use
-			}
-		}
+	for node, again := range h.resurvey(ctx, newByNode) {
+		maps.Copy(reports[node].Tasks, again.Tasks)
 	}
 	return reports
 }

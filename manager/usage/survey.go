@@ -16,7 +16,7 @@ const surveyParallel = 32
 // Report is a node's answer to a survey.
 type Report struct {
 	Tasks                     map[string]Use // by id: those that ran in this survey and in the one before
-	New                       int            // how many others run
+	New                       []string       // ids of the others that run
 	DiskBytes, TotalDiskBytes int64          // of the file system of its state directory; 0: unknown
 	Err                       error
 }
@@ -28,6 +28,26 @@ func (s *Sampler) Survey(ctx context.Context, tasksByNode map[string][]string) m
 		_, asked := tasksByNode[id]
 		return !asked
 	})
+	return s.ask(ctx, tasksByNode)
+}
+
+// Resurvey is Survey for some of the nodes and tasks of the last one. The others keep their readings for the next.
+func (s *Sampler) Resurvey(ctx context.Context, tasksByNode map[string][]string) map[string]Report {
+	before := map[*node]map[string]*usagepb.TaskSample{}
+	for id := range tasksByNode {
+		if n := s.nodes[id]; n != nil && n.last != nil {
+			before[n] = n.last
+		}
+	}
+	reports := s.ask(ctx, tasksByNode)
+	for n, readings := range before {
+		maps.Copy(readings, n.last)
+		n.last = readings
+	}
+	return reports
+}
+
+func (s *Sampler) ask(ctx context.Context, tasksByNode map[string][]string) map[string]Report {
 	reports := map[string]Report{}
 	var mu sync.Mutex
 	var calls errgroup.Group
@@ -63,7 +83,11 @@ func (s *Sampler) report(ctx context.Context, id string, n *node, tasks []string
 	}
 	r := Report{Tasks: map[string]Use{}}
 	n.take(asked, reply, r.Tasks)
-	r.New = len(reply.Tasks) - len(r.Tasks)
+	for _, task := range tasks {
+		if _, measured := r.Tasks[task]; !measured && n.last[task] != nil {
+			r.New = append(r.New, task)
+		}
+	}
 	if used, size := reply.DiskBytes, reply.TotalDiskBytes; 0 <= used && used <= size && size <= maxDiskBytes {
 		r.DiskBytes, r.TotalDiskBytes = used, size
 	}

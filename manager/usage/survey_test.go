@@ -1,0 +1,65 @@
+package usage
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"maps"
+	"slices"
+	"testing"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/credentials/insecure"
+
+	"skein/manager/api"
+	"skein/manager/api/usagepb"
+	"skein/manager/store/storetest"
+)
+
+// answerAs answers in place of a node, on which every task runs but "starting".
+func answerAs(id string) grpc.UnaryClientInterceptor {
+	cert := &x509.Certificate{Subject: pkix.Name{CommonName: id, Organization: []string{"c"}, OrganizationalUnit: []string{api.CertRole(api.RoleWorker)}}}
+	clock := int64(0)
+	return func(_ context.Context, _ string, req, reply any, _ *grpc.ClientConn, _ grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+		for _, o := range opts {
+			if p, ok := o.(grpc.PeerCallOption); ok {
+				p.PeerAddr.AuthInfo = credentials.TLSInfo{State: tls.ConnectionState{PeerCertificates: []*x509.Certificate{cert}}}
+			}
+		}
+		clock++
+		answer := reply.(*usagepb.SampleReply)
+		for _, t := range req.(*usagepb.SampleRequest).Tasks {
+			if t.Id != "starting" {
+				answer.Tasks = append(answer.Tasks, &usagepb.TaskSample{Id: t.Id, ClockNanos: clock, CpuNanos: clock})
+			}
+		}
+		return nil
+	}
+}
+
+func TestResurveyKeepsOtherReadings(t *testing.T) {
+	a, b := api.NodeIDFor("c", []byte("a")), api.NodeIDFor("c", []byte("b"))
+	cluster, nodes := storetest.NewCluster(t, nil), map[string]grpc.UnaryClientInterceptor{}
+	for _, id := range []string{a, b} {
+		nodes[id] = answerAs(id)
+		storetest.Commit(t, cluster, &api.Change{Kind: &api.Change_PutNode{PutNode: &api.NodeRecord{Id: id, RpcAddr: id, Role: api.RoleWorker, Availability: "active"}}})
+	}
+	s := NewSampler(cluster, func(addr string) (*grpc.ClientConn, error) { // it never connects
+		return grpc.NewClient("passthrough:///127.0.0.1:1", grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithUnaryInterceptor(nodes[addr]))
+	})
+	want := func(r Report, measured, fresh []string) {
+		t.Helper()
+		if got := slices.Sorted(maps.Keys(r.Tasks)); r.Err != nil || !slices.Equal(got, measured) || !slices.Equal(r.New, fresh) {
+			t.Errorf("measured %v, new %v, %v; want %v and %v", got, r.New, r.Err, measured, fresh)
+		}
+	}
+	s.Survey(t.Context(), map[string][]string{a: {"old"}, b: {"other"}})
+	all := map[string][]string{a: {"new", "old", "starting"}, b: {"other"}}
+	want(s.Survey(t.Context(), all)[a], []string{"old"}, []string{"new"})
+	want(s.Resurvey(t.Context(), map[string][]string{a: {"new"}})[a], []string{"new"}, nil)
+	next := s.Survey(t.Context(), all)
+	want(next[a], []string{"new", "old"}, nil)
+	want(next[b], []string{"other"}, nil)
+}
