@@ -170,10 +170,30 @@ func (b *bench) split() (user, system float64) {
 // settleTime is enough for the comparison of the network that ends each piece of work.
 const settleTime = 15 * time.Second
 
+const (
+	idleTime = 20 * time.Second
+	// idleWindows cover what is done seldom: a round of the history, and Go's garbage collection of every two minutes.
+	idleWindows = 6
+)
+
+// longIdleCost measures two minutes in which nothing happens. It returns the mean of 20 s, and the dearest 20 s.
+func (b *bench) longIdleCost() ([]cost, error) {
+	time.Sleep(settleTime)
+	mean, most := cost{name: "idle 20 s, mean of six"}, cost{name: "idle 20 s, most of six"}
+	for range idleWindows {
+		c, err := b.costOf("idle 20 s", func() error { time.Sleep(idleTime); return nil })
+		if err != nil {
+			return nil, err
+		}
+		mean.cpu, most.cpu = mean.cpu+c.cpu/idleWindows, max(most.cpu, c.cpu)
+	}
+	return []cost{mean, most}, nil
+}
+
 // idleCost measures 20 s in which nothing happens.
 func (b *bench) idleCost(name string) (cost, error) {
 	time.Sleep(settleTime)
-	c, err := b.costOf(name, func() error { time.Sleep(20 * time.Second); return nil })
+	c, err := b.costOf(name, func() error { time.Sleep(idleTime); return nil })
 	c.wall = 0
 	return c, err
 }

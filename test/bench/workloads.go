@@ -51,16 +51,26 @@ func (b *bench) runCosts(ctx context.Context, networks ...string) (costs []cost,
 }
 
 func (b *bench) growTasks(ctx context.Context, times int) ([]cost, error) {
-	return b.startAndIdle(ctx, 1, b.opts.tasks*times)
+	start, err := b.startCost(ctx, 1, b.opts.tasks*times)
+	if err != nil {
+		return nil, err
+	}
+	idle, err := b.idleCost("idle 20 s")
+	return []cost{start, idle}, err
 }
 
 func (b *bench) growServices(ctx context.Context, times int) ([]cost, error) {
-	return b.startAndIdle(ctx, 50*times, 2)
+	start, err := b.startCost(ctx, 50*times, 2)
+	if err != nil {
+		return nil, err
+	}
+	idle, err := b.longIdleCost()
+	return append([]cost{start}, idle...), err
 }
 
-func (b *bench) startAndIdle(ctx context.Context, services, replicas int) ([]cost, error) {
+func (b *bench) startCost(ctx context.Context, services, replicas int) (cost, error) {
 	if err := b.network(ctx); err != nil {
-		return nil, err
+		return cost{}, err
 	}
 	start, err := b.costOf("start of a task", func() error {
 		err := repeat(services, func(i int) error {
@@ -71,11 +81,7 @@ func (b *bench) startAndIdle(ctx context.Context, services, replicas int) ([]cos
 		}
 		return b.awaitTasks(ctx, services*replicas)
 	})
-	if err != nil {
-		return nil, err
-	}
-	idle, err := b.idleCost("idle 20 s")
-	return []cost{start.per(services * replicas), idle}, err
+	return start.per(services * replicas), err
 }
 
 // awaitTasks waits until n tasks run. It asks for counts, and seldom: a list of all tasks would cost more than their start.
