@@ -77,9 +77,11 @@ func readOnce(file string, buf []byte) []byte {
 
 // valueOf returns the number in the first line that begins with prefix, or 0.
 func valueOf(text []byte, prefix string) int64 {
-	for line := range bytes.Lines(text) {
+	for len(text) > 0 { // bytes.Lines would move the caller's buffer to the heap
+		var line []byte
+		line, text, _ = bytes.Cut(text, []byte("\n"))
 		if rest, ok := bytes.CutPrefix(line, []byte(prefix)); ok {
-			n, _ := strconv.ParseInt(string(bytes.TrimSpace(rest)), 10, 64)
+			n, _ := strconv.ParseInt(string(rest), 10, 64)
 			return n
 		}
 	}
