@@ -90,7 +90,7 @@ func join(ctx context.Context, addr, token string, o JoinOptions) (*Identity, er
 		return nil, err
 	}
 	if o.Dial == nil {
-		o.Dial = transport.DialGRPC
+		o.Dial = func(addr string, conf *tls.Config) (*grpc.ClientConn, error) { return transport.DialGRPC(addr, conf) }
 	}
 	root, err := fetchRoot(ctx, addr, tok, o.Dial)
 	if err != nil {

@@ -55,6 +55,10 @@ type queue struct {
 	once  sync.Once
 }
 
+func newQueue(m *Mux) *queue {
+	return &queue{mux: m, conns: make(chan net.Conn), ended: make(chan struct{})}
+}
+
 // Accept waits for the next connection of this protocol.
 func (q *queue) Accept() (net.Conn, error) {
 	select {

@@ -53,11 +53,13 @@ func ClientOptions(conf *tls.Config) []grpc.DialOption {
 }
 
 // DialGRPC makes a gRPC client connection to a node's port. It connects when first used.
-func (m *Mux) DialGRPC(addr string) (*grpc.ClientConn, error) { return DialGRPC(addr, m.client) }
+func (m *Mux) DialGRPC(addr string, opts ...grpc.DialOption) (*grpc.ClientConn, error) {
+	return DialGRPC(addr, m.client, opts...)
+}
 
 // DialGRPC makes a gRPC client connection to a node's port with its own TLS configuration.
-func DialGRPC(addr string, conf *tls.Config) (*grpc.ClientConn, error) {
-	return grpc.NewClient("passthrough:///"+addr, ClientOptions(conf)...)
+func DialGRPC(addr string, conf *tls.Config, opts ...grpc.DialOption) (*grpc.ClientConn, error) {
+	return grpc.NewClient("passthrough:///"+addr, append(ClientOptions(conf), opts...)...)
 }
 
 // muxCredentials tells gRPC about TLS that was or is set up outside of it.

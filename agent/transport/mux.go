@@ -43,6 +43,8 @@ const (
 type Config struct {
 	// Addr is the TCP address to listen on, host:port.
 	Addr string
+	// NodeID is this node's. If it is set, the node's gRPC connections to itself reach only a Server, not the GRPC listener.
+	NodeID string
 	// Server is the TLS configuration of accepted connections, see identity.ServerTLS.
 	Server *tls.Config
 	// Client is the TLS configuration of Dial, see identity.ClientTLS. NextProtos is set by Dial.
@@ -56,7 +58,9 @@ type Mux struct {
 	server *tls.Config
 	client *tls.Config
 	log    *slog.Logger
+	nodeID string
 	queues map[string]*queue
+	own    *queue // gRPC from this node itself
 	done   chan struct{}
 	close  sync.Once
 
@@ -83,12 +87,13 @@ func Listen(cfg Config) (*Mux, error) {
 	server.NextProtos = []string{api.ALPNGRPC, api.ALPNRaft, api.ALPNGossip, api.ALPNImages, api.ALPNAPI}
 	m := &Mux{
 		ln: ln, server: server, client: cfg.Client, log: cfg.Logger.With("component", "transport"),
-		queues: map[string]*queue{}, done: make(chan struct{}),
+		nodeID: cfg.NodeID, queues: map[string]*queue{}, done: make(chan struct{}),
 		silent: newPending(maxHandshakes, maxHandshakeHost), handshakes: newPending(maxHandshakes, maxHandshakeHost), strangers: newHostCount(maxStrangers, maxStrangersHost), peers: newPeerSet(),
 	}
 	for _, p := range server.NextProtos {
-		m.queues[p] = &queue{mux: m, conns: make(chan net.Conn), ended: make(chan struct{})}
+		m.queues[p] = newQueue(m)
 	}
+	m.own = newQueue(m)
 	return m, nil
 }
 
@@ -202,6 +207,9 @@ func (m *Mux) handshake(ctx context.Context, raw net.Conn, silent *waiting) (*Co
 
 func (m *Mux) deliver(c *Conn) {
 	q := m.queues[c.proto]
+	if c.proto == api.ALPNGRPC && m.isOwn(c) {
+		q = m.own
+	}
 	timer := time.NewTimer(acceptWait)
 	defer timer.Stop()
 	select {

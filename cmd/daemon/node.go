@@ -53,7 +53,7 @@ type clusterNode struct {
 	settings settings
 	log      *slog.Logger
 	mux      *transport.Mux
-	server   *grpc.Server
+	server   *transport.Server
 	agent    *agent.Agent
 	gossip   *liveness.Liveness
 	guard    *unreachable.Guard
@@ -84,7 +84,7 @@ type clusterNode struct {
 
 // startNode opens the port and runs the parts. With found it makes a new cluster.
 func startNode(m *membership, id *identity.Identity, s settings, found *founding) (*clusterNode, error) {
-	mux, err := transport.Listen(transport.Config{Addr: s.Listen, Server: id.ServerTLS(), Client: id.ClientTLS(""), Logger: m.log.With("component", "transport")})
+	mux, err := transport.Listen(transport.Config{Addr: s.Listen, NodeID: id.NodeID(), Server: id.ServerTLS(), Client: id.ClientTLS(""), Logger: m.log.With("component", "transport")})
 	if err != nil {
 		return nil, err
 	}
@@ -121,7 +121,7 @@ func startNode(m *membership, id *identity.Identity, s settings, found *founding
 
 // build puts manager, server and agent together; nothing runs yet.
 func (n *clusterNode) build(m *membership) error {
-	opts := transport.ServerOptions()
+	var opts []grpc.ServerOption
 	if n.role == api.RoleManager {
 		var err error
 		if n.manager, err = manager.New(n.managerConfig(m)); err != nil {
@@ -133,7 +133,7 @@ func (n *clusterNode) build(m *membership) error {
 		az := authz.New(authz.Config{Role: n.roleOf, Logger: n.log})
 		opts = append(opts, grpc.ChainUnaryInterceptor(az.Unary()), grpc.ChainStreamInterceptor(az.Stream()))
 	}
-	n.server = grpc.NewServer(opts...)
+	n.server = transport.NewServer(opts...)
 	if n.manager != nil {
 		n.manager.Register(n.server)
 	}
@@ -216,11 +216,18 @@ func (n *clusterNode) managerConfig(m *membership) manager.Config {
 }
 
 func (n *clusterNode) dialManager(addr string) (*grpc.ClientConn, error) {
-	return transport.DialGRPC(n.reach(addr), n.id.ClientTLS(api.RoleManager))
+	return transport.DialGRPC(n.reach(addr), n.id.ClientTLS(api.RoleManager), n.dialOptions(addr)...)
 }
 
 func (n *clusterNode) dialNode(addr string) (*grpc.ClientConn, error) {
-	return n.mux.DialGRPC(n.reach(addr))
+	return n.mux.DialGRPC(n.reach(addr), n.dialOptions(addr)...)
+}
+
+func (n *clusterNode) dialOptions(addr string) []grpc.DialOption {
+	if addr != n.settings.RPCAddr {
+		return nil
+	}
+	return []grpc.DialOption{transport.WithoutPings()}
 }
 
 // reach is where to dial an address: this node's own port is reached from inside, since the advertised address may be a translated one.
@@ -301,10 +308,7 @@ func (n *clusterNode) run(live *liveness.Liveness, routes *proxy.Proxy) {
 	part("certificate renewal", func(ctx context.Context) error {
 		return n.id.Run(ctx, identity.Renewal{Dial: n.dialAnyManager, Renewed: n.noteRenewal, Logger: n.log.With("component", "identity")})
 	})
-	part("rpc server", func(ctx context.Context) error {
-		defer context.AfterFunc(ctx, n.server.Stop)()
-		return n.server.Serve(n.mux.GRPC())
-	})
+	part("rpc server", func(ctx context.Context) error { return n.server.Serve(ctx, n.mux) })
 	if n.manager != nil {
 		part("manager", func(ctx context.Context) error {
 			err := n.manager.Run(ctx)
