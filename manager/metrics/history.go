@@ -29,6 +29,7 @@ const (
 type History struct {
 	store            *store.Store
 	survey, resurvey func(ctx context.Context, tasksByNode map[string][]string) map[string]usage.Report
+	disconnect       func()
 	traffic          func(serviceID string) route.Traffic
 	latest           atomic.Pointer[round]
 	wanted           chan struct{} // capacity 1: a client waits for a round
@@ -37,7 +38,7 @@ type History struct {
 // NewHistory returns an empty history. traffic is what the proxies counted for a service.
 func NewHistory(env feature.Env, traffic func(serviceID string) route.Traffic) *History {
 	sampler := usage.NewSampler(env.Store, env.DialNode)
-	h := &History{store: env.Store, survey: sampler.Survey, resurvey: sampler.Resurvey, traffic: traffic, wanted: make(chan struct{}, 1)}
+	h := &History{store: env.Store, survey: sampler.Survey, resurvey: sampler.Resurvey, disconnect: sampler.Close, traffic: traffic, wanted: make(chan struct{}, 1)}
 	h.latest.Store(newRound())
 	return h
 }
@@ -56,6 +57,7 @@ func (h *History) Disk(nodeID string) (usedBytes, sizeBytes int64) {
 }
 
 func (h *History) lead(ctx context.Context) error {
+	defer h.disconnect()
 	defer func() { close(h.latest.Swap(newRound()).replaced) }()
 	for {
 		last := h.latest.Load()

@@ -13,6 +13,7 @@ func TestOnlyNewTasksAreAskedTwice(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var again map[string][]string
 		h := &History{
+			disconnect: func() {},
 			survey: func(context.Context, map[string][]string) map[string]usage.Report {
 				return map[string]usage.Report{
 					"a": {Tasks: map[string]usage.Use{"old": {CPUs: 1}}, New: []string{"new"}},

@@ -21,11 +21,14 @@ type Report struct {
 	Err                       error
 }
 
-// Survey asks each node about its disk and the tasks listed for it, if any. It is for rounds that are far apart: it keeps no connection.
+// Survey asks each node about its disk and the tasks listed for it, if any. It is for rounds that are far apart, so it keeps no connection,
+// which would be pinged. A single node is the leader's own and is not: its connection stays until Close.
 func (s *Sampler) Survey(ctx context.Context, tasksByNode map[string][]string) map[string]Report {
 	maps.DeleteFunc(s.nodes, func(id string, n *node) bool {
-		n.disconnect()
 		_, asked := tasksByNode[id]
+		if !asked || len(tasksByNode) > 1 {
+			n.disconnect()
+		}
 		return !asked
 	})
 	return s.ask(ctx, tasksByNode)
@@ -52,13 +55,18 @@ func (s *Sampler) ask(ctx context.Context, tasksByNode map[string][]string) map[
 	var mu sync.Mutex
 	var calls errgroup.Group
 	calls.SetLimit(surveyParallel)
-	for id, tasks := range tasksByNode {
+	for id := range tasksByNode {
 		if s.nodes[id] == nil {
 			s.nodes[id] = &node{}
 		}
+	}
+	for id, tasks := range tasksByNode {
 		n := s.nodes[id]
 		calls.Go(func() error {
 			r := s.report(ctx, id, n, tasks)
+			if len(s.nodes) > 1 {
+				n.disconnect()
+			}
 			mu.Lock()
 			defer mu.Unlock()
 			reports[id] = r
@@ -72,7 +80,6 @@ func (s *Sampler) ask(ctx context.Context, tasksByNode map[string][]string) map[
 func (s *Sampler) report(ctx context.Context, id string, n *node, tasks []string) Report {
 	ctx, cancel := context.WithTimeout(ctx, 2*callTimeout) // it connects first
 	defer cancel()
-	defer n.disconnect()
 	var asked []*usagepb.Task
 	for _, task := range tasks {
 		asked = append(asked, &usagepb.Task{Id: task})

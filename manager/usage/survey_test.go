@@ -7,9 +7,11 @@ import (
 	"crypto/x509/pkix"
 	"maps"
 	"slices"
+	"sync"
 	"testing"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 
@@ -39,16 +41,29 @@ func answerAs(id string) grpc.UnaryClientInterceptor {
 	}
 }
 
-func TestResurveyKeepsOtherReadings(t *testing.T) {
-	a, b := api.NodeIDFor("c", []byte("a")), api.NodeIDFor("c", []byte("b"))
+// samplerOf returns a sampler for a cluster of these nodes, and a function that lists the connections it has made.
+func samplerOf(t *testing.T, ids ...string) (*Sampler, func() []*grpc.ClientConn) {
+	t.Helper()
 	cluster, nodes := storetest.NewCluster(t, nil), map[string]grpc.UnaryClientInterceptor{}
-	for _, id := range []string{a, b} {
+	for _, id := range ids {
 		nodes[id] = answerAs(id)
 		storetest.Commit(t, cluster, &api.Change{Kind: &api.Change_PutNode{PutNode: &api.NodeRecord{Id: id, RpcAddr: id, Role: api.RoleWorker, Availability: "active"}}})
 	}
+	var mu sync.Mutex
+	var made []*grpc.ClientConn
 	s := NewSampler(cluster, func(addr string) (*grpc.ClientConn, error) { // it never connects
-		return grpc.NewClient("passthrough:///127.0.0.1:1", grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithUnaryInterceptor(nodes[addr]))
+		conn, err := grpc.NewClient("passthrough:///127.0.0.1:1", grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithUnaryInterceptor(nodes[addr]))
+		mu.Lock()
+		defer mu.Unlock()
+		made = append(made, conn)
+		return conn, err
 	})
+	return s, func() []*grpc.ClientConn { return slices.Clone(made) }
+}
+
+func TestResurveyKeepsOtherReadings(t *testing.T) {
+	a, b := api.NodeIDFor("c", []byte("a")), api.NodeIDFor("c", []byte("b"))
+	s, _ := samplerOf(t, a, b)
 	want := func(r Report, measured, fresh []string) {
 		t.Helper()
 		if got := slices.Sorted(maps.Keys(r.Tasks)); r.Err != nil || !slices.Equal(got, measured) || !slices.Equal(r.New, fresh) {
@@ -62,4 +77,26 @@ func TestResurveyKeepsOtherReadings(t *testing.T) {
 	next := s.Survey(t.Context(), all)
 	want(next[a], []string{"new", "old"}, nil)
 	want(next[b], []string{"other"}, nil)
+}
+
+func TestSurveyKeepsOnlyTheConnectionOfASingleNode(t *testing.T) {
+	a, b := api.NodeIDFor("c", []byte("a")), api.NodeIDFor("c", []byte("b"))
+	s, conns := samplerOf(t, a, b)
+	want := func(made, open int) {
+		t.Helper()
+		left := slices.DeleteFunc(conns(), func(c *grpc.ClientConn) bool { return c.GetState() == connectivity.Shutdown })
+		if len(conns()) != made || len(left) != open {
+			t.Errorf("%d connections made, %d open; want %d and %d", len(conns()), len(left), made, open)
+		}
+	}
+	s.Survey(t.Context(), map[string][]string{a: nil})
+	s.Survey(t.Context(), map[string][]string{a: nil})
+	want(1, 1)
+	s.Survey(t.Context(), map[string][]string{a: nil, b: nil})
+	want(3, 0)
+	s.Resurvey(t.Context(), map[string][]string{b: nil})
+	want(4, 0)
+	s.Survey(t.Context(), map[string][]string{a: nil})
+	s.Close()
+	want(5, 0)
 }
