@@ -20,6 +20,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"skein/runtime/aligned"
 )
 
 const (
@@ -149,7 +151,7 @@ func (l *Liveness) Run(ctx context.Context) error {
 // awaitOthers returns when there is another node to watch. Memberlist wakes a dozen times a second even when it is alone.
 func (l *Liveness) awaitOthers(ctx context.Context, t *transport) error {
 	for !slices.ContainsFunc(l.cfg.Peers(), func(addr string) bool { return addr != l.cfg.Advertise.String() }) {
-		wait := rejoinEvery // the only manager: the others join it
+		wait := aligned.Next(rejoinEvery) // the only manager: the others join it
 		if len(l.cfg.Peers()) == 0 {
 			wait = rejoinFirst
 		}

@@ -1,4 +1,8 @@
 // Skein is one static binary: daemon, supervisor and command line.
+//
+// Go would read the cgroup's CPU limit every second, to follow a change of it. That is a thirtieth of what an idle manager does.
+//
+//go:debug updatemaxprocs=0
 package main
 
 import (

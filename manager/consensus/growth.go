@@ -4,9 +4,10 @@ import (
 	"errors"
 	"io"
 	"sync"
-	"time"
 
 	"github.com/hashicorp/raft"
+
+	"skein/runtime/aligned"
 )
 
 // minGrowth is how much the log grows at least between snapshots that are taken for its size. Above, it may grow as large as the last
@@ -66,7 +67,7 @@ func (n *Node) snapshotLoop() {
 		select {
 		case <-n.closed:
 			return
-		case <-time.After(settingsEvery):
+		case <-aligned.After(settingsEvery):
 			if err := n.applySettings(); err != nil {
 				n.log.Warn("apply the cluster's Raft settings", "err", err)
 			}

@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"time"
+
+	"skein/runtime/aligned"
 )
 
 const (
@@ -49,7 +51,7 @@ func (t *Tunnel) settle(ctx context.Context, now time.Time) (next time.Duration,
 	if t.closed {
 		return idleEvery, false, nil
 	}
-	next = idleEvery
+	next = aligned.Next(idleEvery)
 	for _, s := range t.sides {
 		if s == nil {
 			continue
