@@ -12,6 +12,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"slices"
 	"syscall"
 
 	dockercli "github.com/docker/cli/cli"
@@ -38,11 +39,22 @@ type app struct {
 func Main(version string, extra ...*cobra.Command) int {
 	ctx, stop := withSignals(context.Background())
 	defer stop()
-	return Run(ctx, New(version, extra...), os.Args[1:], os.Stderr)
+	return Run(ctx, rootFor(os.Args[1:], version, extra), os.Args[1:], os.Stderr)
 }
 
-// New returns the root command.
-func New(ver string, extra ...*cobra.Command) *cobra.Command {
+// rootFor leaves out all other commands if args begin with an extra one. A daemon would keep them for ever: a fifth of its heap.
+func rootFor(args []string, ver string, extra []*cobra.Command) *cobra.Command {
+	i := slices.IndexFunc(extra, func(c *cobra.Command) bool { return len(args) > 0 && c.Name() == args[0] })
+	if i < 0 {
+		return New(ver, extra...)
+	}
+	a, root := newRoot(ver)
+	a.addOwn(root, extra[i])
+	return root
+}
+
+// newRoot returns the root command with its flags, and no commands below it.
+func newRoot(ver string) (*app, *cobra.Command) {
 	// docker/cli keeps what `version` and its user agent say in variables that are meant to be set at build time.
 	version.Version, version.PlatformName, version.GitCommit, version.BuildTime = ver, "Skein", "", ""
 	a := &app{own: map[*cobra.Command]bool{}}
@@ -69,7 +81,12 @@ func New(ver string, extra ...*cobra.Command) *cobra.Command {
 	root.Flags().Lookup("context").Usage = "Docker context to connect with"
 	root.Flags().Lookup("host").Usage = "Daemon to connect to (default SKEIN_HOST, DOCKER_HOST, or " + DefaultHost + ")"
 	root.Flags().BoolP("version", "v", false, "Print the version and quit")
+	return a, root
+}
 
+// New returns the root command.
+func New(ver string, extra ...*cobra.Command) *cobra.Command {
+	a, root := newRoot(ver)
 	// Only its streams are set up here; what reads files or connects waits for prepare.
 	docker, err := command.NewDockerCli()
 	if err != nil {
@@ -101,12 +118,16 @@ func New(ver string, extra ...*cobra.Command) *cobra.Command {
 		c.AddCommand(append(canaryCommands(a.daemon()), a.historyCommand())...)
 		a.addRollbackTo(child(c, "rollback"))
 	}
-	for _, cmd := range append(a.ownCommands(), extra...) {
+	a.addOwn(root, append(a.ownCommands(), extra...)...)
+	setHelp(root, a.own)
+	return root
+}
+
+func (a *app) addOwn(root *cobra.Command, cmds ...*cobra.Command) {
+	for _, cmd := range cmds {
 		a.own[cmd] = true
 		root.AddCommand(cmd)
 	}
-	setHelp(root, a.own)
-	return root
 }
 
 // Run executes the root with arguments and returns the exit code, docker's where docker has one.
