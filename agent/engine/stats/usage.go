@@ -13,7 +13,7 @@ import (
 // Meter measures the container of a process again and again. Finding its cgroups takes half as long as reading them.
 type Meter struct {
 	cpu, memory, memoryStat string // files
-	cpuV1, memoryV1         bool
+	cpuV1                   bool
 }
 
 // NewMeter finds the cgroups of a process. ok is false if it is gone.
@@ -28,7 +28,6 @@ func (g groups) meter() Meter {
 		memory:     g.file("memory", "memory.usage_in_bytes", "memory.current"),
 		memoryStat: g.file("memory", "memory.stat", "memory.stat"),
 		cpuV1:      g["cpuacct"] != "",
-		memoryV1:   g["memory"] != "",
 	}
 }
 
@@ -55,9 +54,7 @@ func (m Meter) Usage() (cpuNanos, memoryBytes int64) {
 	}
 	all, stat := valueOf(readOnce(m.memory, buf[:]), ""), readOnce(m.memoryStat, buf[:])
 	cached := valueOf(stat, "active_file ") + valueOf(stat, "inactive_file ")
-	if m.memoryV1 {
-		cached = max(cached, valueOf(stat, "total_active_file ")+valueOf(stat, "total_inactive_file "))
-	}
+	cached = max(cached, valueOf(stat, "total_active_file ")+valueOf(stat, "total_inactive_file ")) // version 1 names those of subgroups so
 	return cpuNanos, all - min(cached, all)
 }
 
