@@ -72,6 +72,9 @@ func ownerOf(proc string) owner {
 
 // lives reports whether the process is still there, under its name.
 func (o owner) lives() bool {
+	if o.pid == os.Getpid() { // on most nodes it has all the sockets, and this runs every ten seconds
+		return true
+	}
 	comm, err := os.ReadFile("/proc/" + strconv.Itoa(o.pid) + "/comm")
 	return err == nil && strings.TrimSpace(string(comm)) == o.name
 }
