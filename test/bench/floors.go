@@ -45,7 +45,7 @@ func (b *bench) plainVeth() (cost, error) {
 	}
 	runtime.LockOSThread() // the kernel does the work of a netlink request in the thread that sends it
 	defer runtime.UnlockOSThread()
-	before := threadCPU()
+	before := clockTime(unix.CLOCK_THREAD_CPUTIME_ID)
 	err = repeat(b.opts.rounds, func(int) error {
 		outer := link.End{Name: "bench0", MTU: 1500, Down: true}
 		if err := conn.AddVeth(outer, link.End{Name: "bench1", MTU: 1500}); err != nil {
@@ -57,7 +57,24 @@ func (b *bench) plainVeth() (cost, error) {
 		}
 		return errors.Join(err, conn.DelLink(outer.Name))
 	})
-	return cost{name: "a veth on the bridge, by netlink alone", cpu: threadCPU() - before}.per(b.opts.rounds), err
+	return cost{name: "a veth on the bridge, by netlink alone", cpu: clockTime(unix.CLOCK_THREAD_CPUTIME_ID) - before}.per(b.opts.rounds), err
+}
+
+// raftLease is how often hashicorp/raft wakes a leader, also one that is alone. It cannot be changed while Raft runs.
+const raftLease = 750 * time.Millisecond
+
+// plainTimer measures what kernel and Go runtime alone need to wake this process that often, for the time of an idle measurement.
+func plainTimer(ctx context.Context) (cost, error) {
+	runtime.GC() // or the collection of every two minutes may fall into it
+	before := clockTime(unix.CLOCK_PROCESS_CPUTIME_ID)
+	for range idleTime / raftLease {
+		select {
+		case <-time.After(raftLease):
+		case <-ctx.Done():
+			return cost{}, ctx.Err()
+		}
+	}
+	return cost{name: "20 s of a timer like Raft's alone", cpu: clockTime(unix.CLOCK_PROCESS_CPUTIME_ID) - before}, nil
 }
 
 func onlyBridge(conn *link.Conn) (index int, err error) {
@@ -70,8 +87,8 @@ func onlyBridge(conn *link.Conn) (index int, err error) {
 	return 0, errors.Join(err, errors.New("the node has no bridge"))
 }
 
-func threadCPU() time.Duration {
+func clockTime(clock int32) time.Duration {
 	var t unix.Timespec
-	_ = unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &t) // every Linux has this clock
+	_ = unix.ClockGettime(clock, &t) // every Linux has the clocks of processor time
 	return time.Duration(t.Nano())
 }

@@ -14,9 +14,13 @@ import (
 	"github.com/moby/moby/client"
 )
 
-// growEmpty measures a node without containers, as a manager and outside a cluster.
+// growEmpty measures a node without containers: first as a manager, then outside a cluster.
 func (b *bench) growEmpty(ctx context.Context, _ int) ([]cost, error) {
-	manager, err := b.idleCost("idle 20 s, one manager")
+	manager, err := b.longIdleCost()
+	if err != nil {
+		return nil, err
+	}
+	floor, err := plainTimer(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -24,7 +28,7 @@ func (b *bench) growEmpty(ctx context.Context, _ int) ([]cost, error) {
 		return nil, err
 	}
 	alone, err := b.idleCost("idle 20 s, no cluster")
-	return []cost{manager, alone}, err
+	return append(manager, floor, alone), err
 }
 
 func (b *bench) growRun(ctx context.Context, _ int) ([]cost, error) {
