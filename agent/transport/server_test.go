@@ -45,7 +45,9 @@ func serveGreeting(t *testing.T, cfg transport.Config) string {
 	}
 	server := transport.NewServer()
 	server.RegisterService(&grpc.ServiceDesc{ServiceName: "s", HandlerType: (*any)(nil), Methods: []grpc.MethodDesc{{MethodName: "hi",
-		Handler: func(any, context.Context, func(any) error, grpc.UnaryServerInterceptor) (any, error) { return &api.Empty{}, nil }}}}, nil)
+		Handler: func(any, context.Context, func(any) error, grpc.UnaryServerInterceptor) (any, error) {
+			return &api.Empty{}, nil
+		}}}}, nil)
 	var g errgroup.Group
 	g.Go(func() error { return mux.Run(t.Context()) })
 	g.Go(func() error { return server.Serve(t.Context(), mux) })
