@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 
 	"golang.org/x/sys/unix"
 )
@@ -32,7 +33,7 @@ func NewMonitor(c *Conn, neighbours func(Link) bool) (*Monitor, error) {
 	if neighbours != nil {
 		groups = append(groups, unix.RTNLGRP_NEIGH)
 	}
-	err = unix.SetsockoptInt(s.fd, unix.SOL_SOCKET, unix.SO_RCVBUF, monitorBuffer)
+	err = errors.Join(unix.SetsockoptInt(s.fd, unix.SOL_SOCKET, unix.SO_RCVBUF, monitorBuffer), dropExpired(s.fd))
 	for _, g := range groups {
 		err = errors.Join(err, unix.SetsockoptInt(s.fd, unix.SOL_NETLINK, unix.NETLINK_ADD_MEMBERSHIP, g))
 	}
@@ -55,7 +56,6 @@ func (m *Monitor) Changed() (changed bool) {
 			return changed
 		}
 		switch typ := binary.NativeEndian.Uint16(b[4:]); {
-		case err == nil && typ == unix.RTM_DELNEIGH && expired(b[unix.NLMSG_HDRLEN:]):
 		case err == nil && (typ == unix.RTM_NEWNEIGH || typ == unix.RTM_DELNEIGH):
 			changed = changed || m.hasNeighbours(int(u32(b[unix.NLMSG_HDRLEN+4:])))
 		default:
@@ -66,10 +66,30 @@ func (m *Monitor) Changed() (changed bool) {
 	return true
 }
 
-// expired reports whether a deleted neighbour is one that the kernel made itself. Ours are permanent, or failed once somebody deletes them.
-func expired(ndmsg []byte) bool {
-	state := binary.NativeEndian.Uint16(ndmsg[8:])
-	return ndmsg[0] != unix.AF_BRIDGE && (state == unix.NUD_NOARP || state == unix.NUD_STALE)
+// dropExpired has the kernel keep quiet about deleted neighbours that it made itself. It deletes them in bursts, one for each new device,
+// which would overflow the socket. Ours are permanent, or failed once somebody deletes them.
+func dropExpired(fd int) error {
+	const (
+		typ, family, state = 4, unix.NLMSG_HDRLEN, unix.NLMSG_HDRLEN + 8 // offsets in a notification
+		loadByte, loadHalf = unix.BPF_LD | unix.BPF_B | unix.BPF_ABS, unix.BPF_LD | unix.BPF_H | unix.BPF_ABS
+		ifEqual            = unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K
+	)
+	// A filter loads numbers in network byte order, and netlink writes them in the machine's.
+	half := func(v uint16) uint32 {
+		return uint32(binary.BigEndian.Uint16(binary.NativeEndian.AppendUint16(nil, v)))
+	}
+	filter := []unix.SockFilter{
+		{Code: loadHalf, K: typ},
+		{Code: ifEqual, K: half(unix.RTM_DELNEIGH), Jf: 5}, // else keep
+		{Code: loadByte, K: family},
+		{Code: ifEqual, K: unix.AF_BRIDGE, Jt: 3}, // keep
+		{Code: loadHalf, K: state},
+		{Code: ifEqual, K: half(unix.NUD_NOARP), Jt: 2}, // drop
+		{Code: ifEqual, K: half(unix.NUD_STALE), Jt: 1}, // drop
+		{Code: unix.BPF_RET, K: math.MaxUint32},
+		{Code: unix.BPF_RET, K: 0},
+	}
+	return unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]})
 }
 
 func (m *Monitor) hasNeighbours(device int) bool {
