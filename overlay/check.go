@@ -8,8 +8,6 @@ import (
 	"slices"
 	"syscall"
 
-	"time"
-
 	"skein/overlay/link"
 	"skein/overlay/netns"
 )
@@ -80,11 +78,12 @@ func (d *Driver) Compare(ctx context.Context, repair bool) (Report, error) {
 	var r Report
 	r.Findings, r.More = a.Findings()
 	err := errors.Join(errs...)
+	if err != nil || a.Count() > 0 {
+		a = nil
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.drift.clean = nil; err == nil && a.Count() == 0 {
-		d.drift.clean, d.drift.cleanAt = a, time.Now()
-	}
+	d.drift.compared(a)
 	return r, err
 }
 

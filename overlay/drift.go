@@ -1,9 +1,7 @@
 package overlay
 
 import (
-	"errors"
 	"fmt"
-	"maps"
 	"strings"
 	"time"
 
@@ -23,8 +21,7 @@ type drift struct {
 	host   *namespaceWatch
 	mounts int // descriptor of this process's mount table; 0: not open
 
-	conf       uint64      // of the node's devices, see link.Conn.ConfDigest
-	clean      *link.Audit // the last comparison, if it found nothing
+	clean      *link.SysctlMonitor // of the last comparison, if it found nothing
 	cleanAt    time.Time
 	operations uint64 // of the driver, before that comparison
 }
@@ -32,9 +29,8 @@ type drift struct {
 // namespaceWatch watches the node's namespace or a router's.
 type namespaceWatch struct {
 	*link.Monitor
-	nft         *nft.Syncer
-	generation  uint32
-	proxyDelays map[int]uint64
+	nft        *nft.Syncer
+	generation uint32
 }
 
 func watchNamespace(c *link.Conn, tables *nft.Syncer) (*namespaceWatch, error) {
@@ -64,15 +60,12 @@ func (w *drift) suspect(d *Driver) bool {
 	}
 	changed = w.host.changed() || changed
 	for _, r := range d.networks.routers {
-		delays, err := r.conn.ProxyDelays() // changes of their endpoints' other settings are announced
-		changed = r.drift.changed() || changed || err != nil || !maps.Equal(delays, r.drift.proxyDelays)
-		r.drift.proxyDelays = delays
+		changed = r.drift.changed() || changed
 	}
-	conf, confErr := d.host.Conn.ConfDigest()
-	mounted, mountErr := unix.Poll([]unix.PollFd{{Fd: int32(w.mounts), Events: unix.POLLPRI}}, 0)
-	changed = changed || errors.Join(confErr, mountErr) != nil || conf != w.conf || mounted > 0 || d.operations != w.operations
-	w.conf, w.operations = conf, d.operations
-	return changed || w.clean == nil || time.Since(w.cleanAt) > compareAnyway || w.clean.SysctlsChanged() ||
+	mounted, err := unix.Poll([]unix.PollFd{{Fd: int32(w.mounts), Events: unix.POLLPRI}}, 0)
+	changed = changed || err != nil || mounted > 0 || d.operations != w.operations
+	w.operations = d.operations
+	return changed || w.clean == nil || time.Since(w.cleanAt) > compareAnyway || w.clean.Changed() ||
 		len(d.waiting) > 0 || d.mesh.held.freed() || d.bridges.LacksMacvlans() || d.resolver.hostChanged()
 }
 
@@ -102,7 +95,18 @@ func (w *drift) open(d *Driver) (opened bool, err error) {
 	return opened, nil
 }
 
+// compared records the end of a comparison. Its audit is nil unless it found everything right.
+func (w *drift) compared(clean *link.Audit) {
+	if w.clean != nil {
+		w.clean.Close()
+	}
+	if w.clean = nil; clean != nil {
+		w.clean, w.cleanAt = clean.MonitorSysctls(), time.Now()
+	}
+}
+
 func (w *drift) close() {
+	w.compared(nil)
 	if w.host != nil {
 		w.host.Close()
 	}

@@ -1,9 +1,9 @@
 package link
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
-	"hash/fnv"
 	"maps"
 	"strconv"
 	"strings"
@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Settings of devices are read by netlink. A lookup below /proc/sys/net walks the entries of all namespaces.
+// An audit reads the settings of devices by netlink: a lookup of a whole path below /proc/sys/net walks the entries of all namespaces.
 
 // confIndex is the place of a setting among those that the kernel lists with a device.
 var confIndex = map[[2]string]int{
@@ -24,7 +24,16 @@ var confIndex = map[[2]string]int{
 func (c *Conn) DeviceSysctl(device int, kv map[string]string) error {
 	if w := c.watch.Load(); w != nil {
 		kv = maps.Clone(kv)
-		maps.DeleteFunc(kv, func(key, want string) bool { return w.setting(c, device, key) == want })
+		maps.DeleteFunc(kv, func(key, want string) bool {
+			key = strings.TrimSuffix(key, "?")
+			if w.setting(c, device, key) != want {
+				return false
+			}
+			if !announced(key) {
+				w.audit.remember(c.NS, key, want)
+			}
+			return true
+		})
 	}
 	if len(kv) == 0 {
 		return nil
@@ -32,13 +41,18 @@ func (c *Conn) DeviceSysctl(device int, kv map[string]string) error {
 	return c.NS.Sysctl(kv)
 }
 
+// announced reports whether a Monitor hears of changes to a device's setting.
+func announced(key string) bool {
+	return strings.HasSuffix(key, "/rp_filter") || strings.HasSuffix(key, "/proxy_arp")
+}
+
 // setting returns the value of a key like "ipv4/conf/eth0/rp_filter", or nothing if netlink does not show it.
 func (w *watch) setting(c *Conn, device int, key string) string {
 	family, _, _ := strings.Cut(key, "/")
-	name := strings.TrimSuffix(key[strings.LastIndexByte(key, '/')+1:], "?")
+	name := key[strings.LastIndexByte(key, '/')+1:]
 	if family == "ipv4" && name == "proxy_delay" {
 		if w.proxyDelays == nil {
-			w.proxyDelays, _ = c.ProxyDelays() // after an error the files are read
+			w.proxyDelays, _ = c.proxyDelays() // after an error the files are read
 		}
 		if ms, ok := w.proxyDelays[device]; ok {
 			return strconv.FormatUint((ms+9)/10, 10)
@@ -73,23 +87,8 @@ func attribute(list []byte, typ uint16) []byte {
 	return nil
 }
 
-// ConfDigest returns a number that changes with any of net.ipv4.conf.DEVICE.* and net.ipv6.conf.DEVICE.*. The kernel announces few of them.
-func (c *Conn) ConfDigest() (uint64, error) {
-	h := fnv.New64a()
-	err := c.Socket.Dump(listLinks(), func(_ uint16, b []byte) error {
-		v4, v6 := deviceConf(attribute(b[min(len(b), unix.SizeofIfInfomsg):], unix.IFLA_AF_SPEC))
-		h.Write(v4)
-		h.Write(v6)
-		return nil
-	})
-	if err != nil {
-		return 0, fmt.Errorf("list settings of devices: %w", err)
-	}
-	return h.Sum64(), nil
-}
-
-// ProxyDelays returns what SetProxyDelay changes, in milliseconds by device.
-func (c *Conn) ProxyDelays() (map[int]uint64, error) {
+// proxyDelays returns what SetProxyDelay changes, in milliseconds by device.
+func (c *Conn) proxyDelays() (map[int]uint64, error) {
 	out := map[int]uint64{}
 	header := []byte{unix.AF_INET, 0, 0, 0}
 	err := c.Dump(Message{Type: unix.RTM_GETNEIGHTBL, Body: header}, func(_ uint16, b []byte) error {
@@ -109,33 +108,18 @@ func (c *Conn) ProxyDelays() (map[int]uint64, error) {
 func (n *NS) readSysctl(key string) (string, error) {
 	v, err := readFile("/proc/sys/net/" + key)
 	if a := n.watch.Load(); a != nil {
-		a.mu.Lock()
-		defer a.mu.Unlock()
-		if a.sysctls[n] == nil {
-			a.sysctls[n] = map[string]string{}
-		}
-		a.sysctls[n][key] = v
+		a.remember(n, key, v)
 	}
 	return v, err
 }
 
-// SysctlsChanged reports whether a file below /proc/sys/net that was read during the audit has another value now.
-func (a *Audit) SysctlsChanged() (changed bool) {
+func (a *Audit) remember(n *NS, key, value string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	for ns, values := range a.sysctls {
-		err := ns.Do(func() error {
-			for key, was := range values {
-				is, _ := readFile("/proc/sys/net/" + key) // a missing file was remembered as empty
-				changed = changed || is != was
-			}
-			return nil
-		})
-		if changed || err != nil {
-			return true
-		}
+	if a.sysctls[n] == nil {
+		a.sysctls[n] = map[string]string{}
 	}
-	return false
+	a.sysctls[n][key] = value
 }
 
 // readFile reads a short file under /proc in one call, without the space around its content.
@@ -145,7 +129,11 @@ func readFile(path string) (string, error) {
 		return "", err
 	}
 	defer unix.Close(fd)
+	return readValue(fd)
+}
+
+func readValue(fd int) (string, error) {
 	var b [256]byte
-	n, err := unix.Read(fd, b[:])
-	return strings.TrimSpace(string(b[:max(n, 0)])), err
+	n, err := unix.Pread(fd, b[:], 0)
+	return string(bytes.TrimSpace(b[:max(n, 0)])), err
 }
