@@ -59,8 +59,8 @@ func (b *bench) growTasks(ctx context.Context, times int) ([]cost, error) {
 	if err != nil {
 		return nil, err
 	}
-	idle, err := b.idleCost("idle 20 s")
-	return []cost{start, idle}, err
+	idle, err := b.longIdleCost()
+	return append([]cost{start}, idle...), err
 }
 
 func (b *bench) growServices(ctx context.Context, times int) ([]cost, error) {
