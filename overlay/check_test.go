@@ -95,7 +95,8 @@ func TestEverythingIsCompared(t *testing.T) {
 		"ipv4/conf/" + ident.GatewayPrefix + ident.Tag("task1") + "/rp_filter": "0", "ipv4/conf/all/rp_filter": "1"})...)
 	gateway := ident.GatewayPrefix + ident.Tag("task1") // the kernel announces none of these
 	all = append(all, l.sysctlsOf(h.ns, map[string]string{link.RouteLocalnet.Key(gateway): "0", link.SendRedirects.Key(gateway): "1",
-		"ipv6/conf/" + gateway + "/accept_ra": "1", link.RouteLocalnet.Key(testBridge().Name): "0", "ipv6/conf/" + gateway + "/disable_ipv6": "1"})...)
+		"ipv6/conf/" + gateway + "/accept_ra": "1", link.RouteLocalnet.Key(testBridge().Name): "0"})...)
+	all = append(all, l.sysctlsOf(h.ns, map[string]string{"ipv6/conf/" + gateway + "/disable_ipv6": "1"})...) // only its routes' end is announced
 	all = append(all, l.tablesOf(h.ns, nft.MeshTable(false, h.mesh.params(false)), "peer_mark", "peer_zone", "pubs", "slots", "published", "targets", "self", "nodes")...)
 	all = append(all, l.tablesOf(h.ns, nft.MeshTable(true, h.mesh.params(true)), "peer_mark", "peer_zone", "pubs", "slots", "published", "targets", "self", "nodes")...)
 	all = append(all, l.tablesOf(h.ns, nft.BridgeTable(false, false, h.bridges.Params(false)), "ports", "bridges", "open", "subnets_24", "egress_24")...)

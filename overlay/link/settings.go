@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"maps"
+	"path"
 	"strconv"
 	"strings"
 
@@ -29,7 +30,7 @@ func (c *Conn) DeviceSysctl(device int, kv map[string]string) error {
 			if w.setting(c, device, key) != want {
 				return false
 			}
-			if !announced(key) {
+			if !announced(key, want) {
 				w.audit.remember(c.NS, key, want)
 			}
 			return true
@@ -41,15 +42,16 @@ func (c *Conn) DeviceSysctl(device int, kv map[string]string) error {
 	return c.NS.Sysctl(kv)
 }
 
-// announced reports whether a Monitor hears of changes to a device's setting.
-func announced(key string) bool {
-	return strings.HasSuffix(key, "/rp_filter") || strings.HasSuffix(key, "/proxy_arp")
+// announced reports whether a Monitor hears when a device's setting loses its value. Turning IPv6 off deletes the device's routes.
+func announced(key, value string) bool {
+	name := path.Base(key)
+	return name == "rp_filter" || name == "proxy_arp" || name == "disable_ipv6" && value == "0"
 }
 
 // setting returns the value of a key like "ipv4/conf/eth0/rp_filter", or nothing if netlink does not show it.
 func (w *watch) setting(c *Conn, device int, key string) string {
 	family, _, _ := strings.Cut(key, "/")
-	name := key[strings.LastIndexByte(key, '/')+1:]
+	name := path.Base(key)
 	if family == "ipv4" && name == "proxy_delay" {
 		if w.proxyDelays == nil {
 			w.proxyDelays, _ = c.proxyDelays() // after an error the files are read
@@ -123,8 +125,8 @@ func (a *Audit) remember(n *NS, key, value string) {
 }
 
 // readFile reads a short file under /proc in one call, without the space around its content.
-func readFile(path string) (string, error) {
-	fd, err := unix.Open(path, unix.O_RDONLY|unix.O_CLOEXEC, 0)
+func readFile(file string) (string, error) {
+	fd, err := unix.Open(file, unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return "", err
 	}
