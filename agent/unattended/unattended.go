@@ -55,14 +55,15 @@ func (t *Teller) Run(ctx context.Context) error {
 
 // look tells what the supervisor does not know. What fails is tried again with the next look.
 func (t *Teller) look(ctx context.Context) {
-	after, led := map[string]time.Duration{}, t.cfg.Led()
-	for _, a := range t.cfg.Assignments() {
+	assignments, led := t.cfg.Assignments(), t.cfg.Led()
+	after := make(map[string]time.Duration, len(assignments))
+	for _, a := range assignments {
 		after[a.TaskId] = 0
 		if led {
 			after[a.TaskId] = time.Duration(a.EndAfter)
 		}
 	}
-	told := map[string]time.Duration{}
+	told := make(map[string]time.Duration, len(t.told))
 	for _, r := range t.cfg.Reports() {
 		want, assigned := after[r.TaskId]
 		if !assigned || r.ContainerId == "" || api.TaskState(r.State).Terminal() || api.TaskState(r.State) < api.TaskRunning && !t.cfg.Started(r.TaskId) {

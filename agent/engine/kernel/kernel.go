@@ -7,6 +7,7 @@ import (
 	"path"
 	"runtime"
 	"strings"
+	"sync"
 
 	"golang.org/x/sys/unix"
 
@@ -20,12 +21,14 @@ const ClockTick = 100
 const CgroupRoot = "/sys/fs/cgroup"
 
 // CgroupVersion is "1" where controllers may be in hierarchies of version 1, else "2".
-func CgroupVersion() string {
+func CgroupVersion() string { return cgroupVersion() }
+
+var cgroupVersion = sync.OnceValue(func() string {
 	if _, err := os.Stat(CgroupRoot + "/cgroup.controllers"); err == nil {
 		return "2"
 	}
 	return "1"
-}
+})
 
 // Groups returns the directories of a process's cgroups by controller; "" is the tree of version 2. It is nil when the process has ended.
 func Groups(pid int) map[string]string {
