@@ -100,10 +100,16 @@ func (a *Audit) Findings() (list []Finding, more int) {
 // watch is an audit with what it read of one namespace.
 type watch struct {
 	audit   *Audit
-	objects map[string]map[string][]object // dumps by what was asked for, by key
-	deleted map[string]bool                // devices that would be deleted, or were
+	objects map[query]map[string][]object // dumps, by key
+	deleted map[string]bool               // devices that would be deleted, or were
 
 	proxyDelays map[int]uint64 // nil: not read yet
+}
+
+// query is the request for a dump.
+type query struct {
+	typ  uint16
+	body string
 }
 
 // Watch has an audit look at the connection's writes, until Watch(nil). Whoever writes meanwhile is watched: use it under a lock.
@@ -112,7 +118,7 @@ func (c *Conn) Watch(a *Audit) {
 		c.watch.Store(nil)
 		return
 	}
-	c.watch.Store(&watch{audit: a, objects: map[string]map[string][]object{}, deleted: map[string]bool{}})
+	c.watch.Store(&watch{audit: a, objects: map[query]map[string][]object{}, deleted: map[string]bool{}})
 }
 
 // Do sends requests like Socket.Do. Under an audit only those are sent that change something, and none if it is dry.
@@ -251,8 +257,13 @@ func nested(b []byte) (map[uint16][]byte, bool) {
 
 // list returns the listed objects with the key of want. Lists are kept until something is written.
 func (w *watch) list(c *Conn, cl *class, want object) ([]object, error) {
-	req := cl.list(want)
-	ask := fmt.Sprintf("%d %x", req.Type, req.Body)
+	all, err := w.dump(c, cl, cl.list(want))
+	return all[cl.key(want)], err
+}
+
+// dump returns the answers to req by their keys.
+func (w *watch) dump(c *Conn, cl *class, req Message) (map[string][]object, error) {
+	ask := query{req.Type, string(req.Body)}
 	known := w.objects[ask]
 	if known == nil {
 		known = map[string][]object{}
@@ -269,7 +280,7 @@ func (w *watch) list(c *Conn, cl *class, want object) ([]object, error) {
 		}
 		w.objects[ask] = known
 	}
-	return known[cl.key(want)], nil
+	return known, nil
 }
 
 // Watch has an audit look at the kernel parameters that are set, until Watch(nil).

@@ -173,14 +173,8 @@ func station(o object) string {
 
 // links lists devices by index and by name.
 func (w *watch) links(c *Conn) (map[string][]object, error) {
-	cl := &class{header: unix.SizeofIfInfomsg, typ: unix.RTM_NEWLINK,
-		list: func(object) Message { return listLinks() },
-		key:  func(o object) string { return fmt.Sprint(u32(o.body[4:])) }}
-	if _, err := w.list(c, cl, object{body: ifinfo(0, 0, 0)}); err != nil {
-		return nil, err
-	}
-	req := cl.list(object{})
-	return w.objects[fmt.Sprintf("%d %x", req.Type, req.Body)], nil
+	cl := &class{header: unix.SizeofIfInfomsg, typ: unix.RTM_NEWLINK, key: func(o object) string { return fmt.Sprint(u32(o.body[4:])) }}
+	return w.dump(c, cl, listLinks())
 }
 
 // device is a device's name, or its number when it has gone.
