@@ -27,6 +27,22 @@ func (b *bench) plainWrite(ctx context.Context, megabytes int64) (cost, error) {
 	return cost{name: "dd of as much", cpu: dd.ProcessState.UserTime() + dd.ProcessState.SystemTime(), wall: time.Since(begun)}, os.Remove(path)
 }
 
+// plainProgram measures what the containers' program needs to start and end without a container. It is part of every start.
+func (b *bench) plainProgram(ctx context.Context) (cost, error) {
+	c := cost{name: "the containers' program alone"}
+	begun := time.Now()
+	err := repeat(b.opts.rounds, func(int) error {
+		program := exec.CommandContext(ctx, filepath.Join(b.dir, "noop"), "true")
+		if err := program.Run(); err != nil {
+			return fmt.Errorf("run noop: %w", err)
+		}
+		c.cpu += program.ProcessState.UserTime() + program.ProcessState.SystemTime()
+		return nil
+	})
+	c.wall = time.Since(begun)
+	return c.per(b.opts.rounds), err
+}
+
 // plainVeth measures what the kernel alone needs to make a veth pair, add it to the first node's bridge, and delete it.
 func (b *bench) plainVeth() (cost, error) {
 	ns, err := link.OpenNS(filepath.Join("/run/netns", b.Nodes[0].Namespace))

@@ -32,7 +32,12 @@ func (b *bench) growEmpty(ctx context.Context, _ int) ([]cost, error) {
 }
 
 func (b *bench) growRun(ctx context.Context, _ int) ([]cost, error) {
-	return b.runCosts(ctx, "none", "bridge")
+	costs, err := b.runCosts(ctx, "none", "bridge")
+	if err != nil {
+		return nil, err
+	}
+	floor, err := b.plainProgram(ctx)
+	return append(costs, floor), err
 }
 
 // runCosts measures the mean of `run --rm` on each network.

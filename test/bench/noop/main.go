@@ -1,5 +1,5 @@
-// Command noop is what benchmarks run in containers: with "true" it ends at once, otherwise it sleeps until SIGTERM. It starts in well
-// under a millisecond, so what is measured is the product.
+// Command noop is what benchmarks run in containers: with "true" it ends at once, otherwise it sleeps until SIGTERM. The step growth
+// prints what it costs alone.
 package main
 
 import (
