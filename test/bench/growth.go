@@ -176,9 +176,14 @@ const (
 	idleWindows = 6
 )
 
-// longIdleCost measures two minutes in which nothing happens. It returns the mean of 20 s, and the dearest 20 s.
+// longIdleCost measures two minutes in which nothing happens. It returns the mean of 20 s, the part of it that is not the containers' own,
+// and the dearest 20 s.
 func (b *bench) longIdleCost() ([]cost, error) {
 	time.Sleep(settleTime)
+	was, err := b.roleCPU()
+	if err != nil {
+		return nil, err
+	}
 	mean, most := cost{name: "idle 20 s, mean of six"}, cost{name: "idle 20 s, most of six"}
 	for range idleWindows {
 		c, err := b.costOf("idle 20 s", func() error { time.Sleep(idleTime); return nil })
@@ -187,7 +192,9 @@ func (b *bench) longIdleCost() ([]cost, error) {
 		}
 		mean.cpu, most.cpu = mean.cpu+c.cpu/idleWindows, max(most.cpu, c.cpu)
 	}
-	return []cost{mean, most}, nil
+	is, err := b.roleCPU()
+	own := cost{name: "of it daemons and supervisors", cpu: is["daemon"] - was["daemon"] + is["supervisor"] - was["supervisor"]}
+	return []cost{mean, own.per(idleWindows), most}, err
 }
 
 // idleCost measures 20 s in which nothing happens.
