@@ -116,6 +116,21 @@ func TestEverythingIsCompared(t *testing.T) {
 	}
 }
 
+// The kernel announces the end of IPv6 only by the routes that it deletes. A bridge without address and carrier must have one, too.
+func TestIPv6OfAnEmptyBridgeIsCompared(t *testing.T) {
+	l := newLab(t, 1)
+	h := l.hosts[0]
+	b := Bridge{ID: "b", Name: "skt0", Subnet6: netip.MustParsePrefix("fd30::/64"), Gateway6: addr("fd30::1"), Bare6: true}
+	l.must(h.SetBridges(context.Background(), []Bridge{b}))
+	c := l.conn(h.ns)
+	l.must(c.AddVeth(link.End{Name: "port", MTU: 1500, Down: true}, link.End{Name: "peer", MTU: 1500, Down: true}))
+	l.must(c.SetMaster(mustLink(t, c, "port"), mustLink(t, c, b.Name), false)) // takes the carrier away
+	mustLink(t, c, b.Name)                                                     // asking for a device settles its state
+	for range 2 {
+		l.damaged(h, l.sysctlsOf(h.ns, map[string]string{"ipv6/conf/skt0/disable_ipv6": "1"})[0])
+	}
+}
+
 // settle compares until the driver sees no more reason to.
 func (l *lab) settle(h *labHost) {
 	l.t.Helper()
