@@ -26,7 +26,7 @@ type Spec struct {
 	Attach       func(dev int) error          // connects the outer end to the network
 	Conf4        map[link.Conf4]uint32        // settings of the outer end
 	NoProxyDelay bool                         // the outer end answers proxy ARP at once
-	NoLinkLocal  bool                         // the outer end has permanent IPv6 neighbours only, and needs no address to find them
+	NoLinkLocal  bool                         // the outer end has permanent IPv6 neighbours only, and needs neither an address nor multicast to find them
 	Custom       *Custom                      // only on single-host networks
 	Macvlan      *Macvlan                     // needs Custom; there is no outer end
 }
@@ -102,8 +102,11 @@ func ensure(n *netns.Namespace, links map[string]link.Link, s Spec) error {
 			return err
 		}
 	}
-	if !made {
+	switch {
+	case !made:
 		err = s.configureOuter(outer)
+	case s.NoLinkLocal: // every later endpoint would make the kernel walk over this route twice
+		err = s.Outer.Socket.Do([]link.Message{link.DelMulticast6(outer.Index)}, unix.ESRCH)
 	}
 	if err == nil {
 		err = s.Attach(outer.Index)

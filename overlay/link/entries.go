@@ -86,6 +86,13 @@ func DelRoute(k RouteKey, r Route) Message {
 	return Message{Type: unix.RTM_DELROUTE, Body: routeBody(k, r)}
 }
 
+// DelMulticast6 deletes the route of ff00::/8 that the kernel gives every device with IPv6. A missing one is unix.ESRCH.
+func DelMulticast6(dev int) Message {
+	b := routeBody(RouteKey{Dst: netip.PrefixFrom(netip.AddrFrom16([16]byte{0: 0xff}), 8), Table: unix.RT_TABLE_LOCAL}, Route{Dev: dev})
+	b[5], b[7] = unix.RTPROT_UNSPEC, unix.RTN_MULTICAST // its protocol depends on the kernel's version
+	return Message{Type: unix.RTM_DELROUTE, Body: b}
+}
+
 func routeBody(k RouteKey, r Route) []byte {
 	a := Attrs{b: make([]byte, unix.SizeofRtMsg)}
 	a.b[0] = family(k.Dst.Addr())

@@ -47,7 +47,8 @@ func routeClass() *class {
 		same: func(want, have object) bool { // IPv6 has no scopes
 			return want.body[7] == have.body[7] && (want.body[0] == unix.AF_INET6 || want.body[6] == have.body[6])
 		},
-		inKey: map[uint16]bool{unix.RTA_DST: true, unix.RTA_TABLE: true},
+		// Only AddLoopback asks for a metric, and any serves: older versions gave none.
+		inKey: map[uint16]bool{unix.RTA_DST: true, unix.RTA_TABLE: true, unix.RTA_PRIORITY: true},
 		name: func(w *watch, c *Conn, o object) string {
 			k, r := parseRoute(o.body)
 			s := k.Dst.String()
