@@ -11,7 +11,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	if len(os.Args) > 1 && (os.Args[1] == "supervisor" || os.Args[1] == hiddenWord) {
+	if len(os.Args) > 1 && (os.Args[1] == "supervisor" || os.Args[1] == hiddenWord || os.Args[1] == plainWord) {
 		main() // what the program starts itself as
 		return
 	}

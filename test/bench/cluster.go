@@ -47,13 +47,13 @@ func newBench(ctx context.Context, o options) (b *bench, err error) {
 }
 
 // up starts the cluster.
-func (b *bench) up(ctx context.Context, managers int) (err error) {
+func (b *bench) up(ctx context.Context, managers, workers int) (err error) {
 	if err := dev.Down(b.opts.name); err != nil { // of a run that was killed
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, upTime)
 	defer cancel()
-	if b.Cluster, err = dev.Up(ctx, dev.Options{Name: b.opts.name, Managers: managers, Binary: b.opts.binary}); err != nil {
+	if b.Cluster, err = dev.Up(ctx, dev.Options{Name: b.opts.name, Managers: managers, Workers: workers, Binary: b.opts.binary}); err != nil {
 		return err
 	}
 	for _, n := range b.Nodes {

@@ -32,6 +32,7 @@ func (b *bench) workloads() []workload {
 		{"empty", "", 1, (*bench).growEmpty},
 		{"run", "", 1, (*bench).growRun},
 		{"tasks", fmt.Sprintf("%d and %d tasks on an overlay network", b.opts.tasks, 10*b.opts.tasks), 1, (*bench).growTasks},
+		{"starts", fmt.Sprintf("%d and %d tasks on an overlay network", 3*b.opts.tasks, 30*b.opts.tasks), 1, (*bench).growStarts},
 		{"services", "50 and 500 services of two tasks, three managers", 3, (*bench).growServices},
 		{"networks", "30 and 300 containers, each with a network and a volume", 1, (*bench).growNetworks},
 		{"bridge", "100 and 1,000 containers on the default bridge", 1, (*bench).growBridge},
@@ -42,13 +43,13 @@ func (b *bench) workloads() []workload {
 
 // growth prints a table for each workload, with an older build beside this one if -old names it. Then it compares with the peers.
 func (b *bench) growth(ctx context.Context) error {
-	binaries := []string{b.opts.binary}
-	if b.opts.old != "" {
-		binaries = append(binaries, b.opts.old)
-	}
 	for _, w := range b.workloads() {
 		if !selects(b.opts.workloads, w.name) {
 			continue
+		}
+		binaries := []string{b.opts.binary}
+		if b.opts.old != "" && w.name != "starts" { // the first release starts half of 3,000 tasks in five minutes
+			binaries = append(binaries, b.opts.old)
 		}
 		sizes := []int{1, 10}
 		if w.sizes == "" || b.opts.usual {
@@ -83,7 +84,7 @@ func (b *bench) onNewCluster(ctx context.Context, w workload, binary string, tim
 	c := &bench{opts: b.opts, dir: b.dir}
 	c.opts.binary = binary
 	defer func() { err = errors.Join(err, c.down()) }()
-	if err := c.up(ctx, w.managers); err != nil {
+	if err := c.up(ctx, w.managers, 0); err != nil {
 		return nil, err
 	}
 	if err := c.pull(ctx, c.image("v1")); err != nil {

@@ -28,7 +28,7 @@
 //
 // pull takes turns with a containerd that it starts on files of its own. The time of its ctr, which does little, is in the wall time and not in the CPU.
 //
-// Files: growth.go with workloads.go, growdata.go and floors.go, build.go, pull.go with layers.go,
+// Files: growth.go with workloads.go, growdata.go, floors.go and plaintasks.go, build.go, pull.go with layers.go,
 // runtime.go (supervisor, crowd), oci.go (commands), cluster.go (cluster, images, CPU and memory counters), container.go (one node),
 // service.go (services), route.go, store.go (the managers' store), table.go.
 package main
@@ -118,6 +118,8 @@ func main() {
 		err = supervise(os.Args[2:])
 	case len(os.Args) == 5 && os.Args[1] == hiddenWord:
 		err = hidden(context.Background(), os.Args[2], os.Args[3], os.Args[4])
+	case len(os.Args) == 4 && os.Args[1] == plainWord:
+		err = runPlainNode(os.Args[2], os.Args[3])
 	default:
 		err = byFlags()
 	}
@@ -168,7 +170,7 @@ func measure(ctx context.Context, o options) (err error) {
 		}
 		if !s.alone && b.Cluster == nil {
 			begun := time.Now()
-			if err := b.up(ctx, 3); err != nil {
+			if err := b.up(ctx, 3, 0); err != nil {
 				return err
 			}
 			fmt.Printf("cluster of %d managers is up after %v; kernel objects and %d CPUs are shared with whatever else runs here\n", len(b.Nodes), time.Since(begun).Round(time.Millisecond), runtime.NumCPU())

@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -63,9 +64,10 @@ func (b *bench) pullRound(ctx context.Context, binary, name string, layers []pac
 	c := &bench{opts: b.opts, dir: b.dir}
 	c.opts.binary = binary
 	defer func() { err = errors.Join(err, c.down()) }()
-	if err := c.up(ctx, 1); err != nil {
+	if err := c.up(ctx, 1, ours.workers); err != nil {
 		return err
 	}
+	slices.Reverse(c.apis) // the last node pulls
 	ref, srv, err := c.serveImage(layers...)
 	if err != nil {
 		return err
@@ -75,7 +77,7 @@ func (b *bench) pullRound(ctx context.Context, binary, name string, layers []pac
 	if err != nil {
 		return err
 	}
-	err = ours.add(ctx, puller{pid: c.Nodes[0].PID, pull: c.pullChecked, cpu: c.cpu}, ref)
+	err = ours.add(ctx, puller{pid: c.Nodes[ours.workers].PID, pull: c.pullChecked, cpu: c.cpu}, ref)
 	if stop(); err != nil || theirs == nil {
 		return err
 	}
@@ -90,6 +92,10 @@ func (b *bench) pullRound(ctx context.Context, binary, name string, layers []pac
 // comparePulls prints times and memory for one image.
 func (b *bench) comparePulls(ctx context.Context, name string, rounds int, layers ...packedLayer) error {
 	ours, old, theirs := pullResult{engine: "skein"}, pullResult{engine: "old skein"}, pullResult{engine: "containerd"}
+	worker := pullResult{engine: "skein on a worker", workers: 1} // it has no Raft and no scheduler in its memory, like containerd
+	if err := b.pullRound(ctx, b.opts.binary, name, layers, &worker, nil); err != nil {
+		return fmt.Errorf("%s on a worker: %w", name, err)
+	}
 	var floor time.Duration
 	for range rounds {
 		took, err := decodeAlone(layers)
@@ -108,7 +114,7 @@ func (b *bench) comparePulls(ctx context.Context, name string, rounds int, layer
 	for _, l := range layers {
 		size += l.Size
 	}
-	for _, r := range []pullResult{ours, old, theirs} {
+	for _, r := range []pullResult{ours, worker, old, theirs} {
 		if r.walls == nil {
 			continue
 		}
@@ -147,6 +153,7 @@ func decodeAlone(layers []packedLayer) (time.Duration, error) {
 // pullResult sums up the rounds of one engine.
 type pullResult struct {
 	engine          string
+	workers         int // 0: the manager pulls; 1: its worker
 	walls           []time.Duration
 	cpu             time.Duration
 	peak, anonymous int64

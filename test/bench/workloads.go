@@ -4,9 +4,9 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
-	"time"
-
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/network"
@@ -65,7 +65,35 @@ func (b *bench) growTasks(ctx context.Context, times int) ([]cost, error) {
 		return nil, err
 	}
 	idle, err := b.longIdleCost()
-	return append([]cost{start}, idle...), err
+	if err != nil {
+		return nil, err
+	}
+	floor, err := b.startFloor(ctx, b.opts.tasks*times)
+	return slices.Concat([]cost{start}, floor, idle), err
+}
+
+// growStarts goes on to a size at which the kernel's cost grows.
+func (b *bench) growStarts(ctx context.Context, times int) ([]cost, error) {
+	n := 3 * b.opts.tasks * times
+	start, err := b.startCost(ctx, 1, n)
+	if err != nil {
+		return nil, err
+	}
+	floor, err := b.startFloor(ctx, n)
+	return append([]cost{start}, floor...), err
+}
+
+// startFloor takes the cluster down and measures n plain tasks in its place. With -keep it does neither.
+func (b *bench) startFloor(ctx context.Context, n int) ([]cost, error) {
+	if b.opts.keep {
+		return nil, nil
+	}
+	if err := b.down(); err != nil {
+		return nil, err
+	}
+	time.Sleep(settleTime) // the kernel deletes namespaces and cgroups in the background
+	floor, err := b.plainTasks(ctx, n)
+	return []cost{floor}, err
 }
 
 func (b *bench) growServices(ctx context.Context, times int) ([]cost, error) {
