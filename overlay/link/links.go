@@ -274,11 +274,15 @@ func (c *Conn) AddVXLAN(v VXLAN) error {
 	return nil
 }
 
-// AddBridge makes a bridge without spanning tree that is up.
+// AddBridge makes a bridge without spanning tree that is up. It floods multicast: without a querier a snooping bridge does the same, and
+// restarts the snooping of all its ports whenever one comes or goes.
 func (c *Conn) AddBridge(e End) error {
 	body := Attrs{b: ifinfo(0, unix.IFF_UP, unix.IFF_UP)}
 	e.attrs(&body)
-	body.Nest(unix.IFLA_LINKINFO, nil, func(i *Attrs) { i.Str(unix.IFLA_INFO_KIND, "bridge") })
+	body.Nest(unix.IFLA_LINKINFO, nil, func(i *Attrs) {
+		i.Str(unix.IFLA_INFO_KIND, "bridge")
+		i.Nest(unix.IFLA_INFO_DATA, nil, func(d *Attrs) { d.U8(unix.IFLA_BR_MCAST_SNOOPING, 0) })
+	})
 	err := c.Do([]Message{{Type: unix.RTM_NEWLINK, Flags: unix.NLM_F_CREATE | unix.NLM_F_EXCL, Body: body.b}})
 	if err != nil {
 		return fmt.Errorf("create bridge %s: %w", e.Name, err)
