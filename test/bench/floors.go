@@ -63,11 +63,18 @@ func (b *bench) plainVeth() (cost, error) {
 	defer runtime.UnlockOSThread()
 	before := clockTime(unix.CLOCK_THREAD_CPUTIME_ID)
 	err = repeat(b.opts.rounds, func(int) error {
-		outer := link.End{Name: "bench0", MTU: 1500, Down: true}
-		if err := conn.AddVeth(outer, link.End{Name: "bench1", MTU: 1500}); err != nil {
+		outer, inner := link.End{Name: "bench0", MTU: 1500}, link.End{Name: "bench1", MTU: 1500}
+		if err := conn.AddVeth(outer, inner); err != nil {
 			return err
 		}
-		made, err := conn.Link(outer.Name)
+		peer, err := conn.Link(inner.Name)
+		if err == nil {
+			err = conn.SetUp(peer.Index, true) // the bridge does less for a port without a carrier
+		}
+		var made link.Link
+		if err == nil {
+			made, err = conn.AwaitActive(outer.Name)
+		}
 		if err == nil {
 			err = conn.SetMaster(made.Index, bridge, false)
 		}

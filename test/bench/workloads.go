@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/moby/moby/api/types/container"
@@ -50,11 +49,12 @@ func (b *bench) runCosts(ctx context.Context, networks ...string) (costs []cost,
 		if err := repeat(5, run); err != nil { // warm
 			return nil, err
 		}
-		c, err := b.costOf("run --rm, "+name, func() error { return repeat(b.opts.rounds, run) })
+		runs := 10 * b.opts.rounds // long enough to include the comparison of the network that they cause
+		c, err := b.costOf("run --rm, "+name, func() error { return repeat(runs, run) })
 		if err != nil {
 			return nil, err
 		}
-		costs = append(costs, c.per(b.opts.rounds))
+		costs = append(costs, c.per(runs))
 	}
 	return costs, nil
 }
@@ -186,7 +186,7 @@ func (b *bench) growNetworks(ctx context.Context, times int) (costs []cost, err 
 		{"rm -f, all", n, func(i int) error { return b.removeAll(ctx, []string{name(i)}) }},
 		{"network rm, all", n, func(i int) error { return errOf(api.NetworkRemove(ctx, name(i), client.NetworkRemoveOptions{})) }},
 	} {
-		if strings.HasPrefix(s.name, "network inspect") { // or the comparison that follows the starts would count as its cost
+		if s.name == "network inspect, all" || s.name == "network rm, all" { // or the comparison and clean-up after the step before would count
 			time.Sleep(settleTime)
 		}
 		c, err := b.costOf(s.name, func() error { return repeat(s.calls, s.call) })
