@@ -16,6 +16,7 @@ import (
 	"github.com/opencontainers/runtime-spec/specs-go"
 	"golang.org/x/sys/unix"
 
+	"skein/overlay/ident"
 	"skein/overlay/link"
 	"skein/runtime/cgroup"
 )
@@ -149,8 +150,7 @@ func newPlainStarter(parent string) (t plainStarter, err error) {
 		return t, err
 	}
 	// For a route without a source the kernel takes the first address that it finds, and would search all devices.
-	const loopback = 1
-	own := []link.Message{link.Up(loopback), link.AddAddr(loopback, netip.MustParsePrefix("10.255.0.1/32"))}
+	own := []link.Message{link.Up(ident.Loopback), link.AddAddr(ident.Loopback, netip.MustParsePrefix("10.255.0.1/32"))}
 	return t, errors.Join(t.node.Do(own), t.router.Do(own), t.router.NS.Sysctl(map[string]string{"ipv6/conf/default/disable_ipv6": "1"}))
 }
 
