@@ -103,23 +103,44 @@ func (n *Networks) Release(containerID string) {
 	n.ports.retain(containerID, nil)
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for id := range n.used {
-		n.leave(id, containerID)
-	}
+	n.leave(containerID, func(heldAddress) bool { return true })
 }
 
 // Leave frees the addresses that a container has on a network.
 func (n *Networks) Leave(networkID, containerID string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.leave(networkID, containerID)
+	n.leave(containerID, func(h heldAddress) bool { return h.network == networkID })
 }
 
-func (n *Networks) leave(networkID, containerID string) {
-	for a, id := range n.used[networkID] {
-		if id == containerID {
-			delete(n.used[networkID], a)
+// heldAddress is an address that a container has on a network.
+type heldAddress struct {
+	network string
+	addr    netip.Addr
+}
+
+// hold gives a container an address that is free or its own. The caller holds mu.
+func (n *Networks) hold(containerID string, h heldAddress) {
+	if n.used[h.network] == nil {
+		n.used[h.network] = map[netip.Addr]string{}
+	}
+	if n.used[h.network][h.addr] != containerID {
+		n.used[h.network][h.addr], n.held[containerID] = containerID, append(n.held[containerID], h)
+	}
+}
+
+// leave frees some addresses of a container. The caller holds mu.
+func (n *Networks) leave(containerID string, which func(heldAddress) bool) {
+	var kept []heldAddress
+	for _, h := range n.held[containerID] {
+		if which(h) {
+			delete(n.used[h.network], h.addr)
+		} else {
+			kept = append(kept, h)
 		}
+	}
+	if n.held[containerID] = kept; kept == nil {
+		delete(n.held, containerID)
 	}
 }
 

@@ -257,7 +257,7 @@ func (n *Networks) drop(id string) error {
 	if l == nil {
 		return errkind.NotFound("network %s not found", id)
 	}
-	for _, o := range n.byID {
+	for _, o := range n.sorted {
 		if l.ConfigOnly && o.ConfigFrom == l.Name {
 			return errkind.Denied("error while removing network: configuration network %q is in use by network %s", l.Name, o.Name)
 		}

@@ -18,7 +18,6 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync"
 	"time"
 
@@ -30,7 +29,6 @@ import (
 
 	"skein/agent/statefile"
 	"skein/overlay"
-	"skein/runtime/errkind"
 )
 
 // Network is a single-host network.
@@ -90,8 +88,10 @@ type Networks struct {
 	mu     sync.Mutex
 	byID   map[string]*Network
 	sorted []*Network                       // by name
+	ids    []string                         // sorted
 	file   []byte                           // buffer of save
 	used   map[string]map[netip.Addr]string // network id → address → container id
+	held   map[string][]heldAddress         // container id → its entries of used
 	last   map[lastKey]netip.Addr           // address given last
 	ports  *portTable
 
@@ -112,7 +112,7 @@ const (
 // Load reads the networks, or makes the predefined ones, whose bridge keeps clear of the node's routes. SetUp gives them to the driver.
 func Load(cfg Config) (*Networks, error) {
 	n := &Networks{cfg: cfg, path: filepath.Join(cfg.Dir, "networks.json"), byID: map[string]*Network{}, used: map[string]map[netip.Addr]string{},
-		last: map[lastKey]netip.Addr{}, ula: nodeULA(cfg.NodeID), ports: newPortTable()}
+		held: map[string][]heldAddress{}, last: map[lastKey]netip.Addr{}, ula: nodeULA(cfg.NodeID), ports: newPortTable()}
 	var list []*Network
 	damage, err := statefile.Read(n.path, func(b []byte) error {
 		list = nil
@@ -231,23 +231,11 @@ func (n *Networks) save() error {
 	return nil
 }
 
-func (n *Networks) list() []*Network { return slices.Clone(n.sorted) }
-
-func (n *Networks) insert(l *Network) {
-	i, _ := slices.BinarySearchFunc(n.sorted, l, func(a, b *Network) int { return cmp.Compare(a.Name, b.Name) })
-	n.byID[l.ID], n.sorted = l, slices.Insert(n.sorted, i, l)
-}
-
 // Holders returns the ids of the containers that have an address on a network.
 func (n *Networks) Holders(id string) []string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return slices.Compact(slices.Sorted(maps.Values(n.used[id])))
-}
-
-func (n *Networks) delete(l *Network) {
-	delete(n.byID, l.ID)
-	n.sorted = slices.DeleteFunc(n.sorted, func(o *Network) bool { return o == l })
 }
 
 func (n *Networks) bridges() []overlay.Bridge {
@@ -289,55 +277,6 @@ func (l *Network) bridge() overlay.Bridge {
 		}
 	}
 	return b
-}
-
-// Find resolves a name, id or unique id prefix.
-func (n *Networks) Find(ref string) (*Network, error) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if l, ok := n.byID[ref]; ok {
-		return l, nil
-	}
-	for _, l := range n.byID { // a name may look like the begin of other networks' ids
-		if l.Name == ref {
-			return l, nil
-		}
-	}
-	var found *Network
-	for _, l := range n.byID {
-		if ref != "" && strings.HasPrefix(l.ID, ref) {
-			if found != nil {
-				return nil, errkind.Invalid("network %s is ambiguous (2 matches found on ID prefix)", ref)
-			}
-			found = l
-		}
-	}
-	if found == nil {
-		return nil, errkind.NotFound("network %s not found", ref)
-	}
-	return found, nil
-}
-
-// Has reports whether a network has the name or id.
-func (n *Networks) Has(ref string) bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.byID[ref] != nil {
-		return true
-	}
-	for _, l := range n.byID {
-		if l.Name == ref {
-			return true
-		}
-	}
-	return false
-}
-
-// List returns the networks by name.
-func (n *Networks) List() []*Network {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.list()
 }
 
 // Inspect shows a network as docker does. Its containers are for the caller to fill in.

@@ -168,7 +168,7 @@ func TestConfigOnlyNetworks(t *testing.T) {
 func TestAddresses(t *testing.T) {
 	n := load(t)
 	l := &Network{ID: "n", Name: "n", Driver: "bridge", Pools: []pool{{Subnet: netip.MustParsePrefix("10.9.9.0/29"), Gateway: netip.MustParseAddr("10.9.9.1")}}}
-	n.byID["n"] = l
+	n.insert(l)
 	for i, want := range []string{"10.9.9.2", "10.9.9.3", "10.9.9.4", "10.9.9.5", "10.9.9.6"} {
 		got, err := n.take(l, string(rune('a'+i)), netip.Addr{}, netip.Addr{})
 		if err != nil || got.addr4.Addr().String() != want {
@@ -196,7 +196,7 @@ func TestAddresses(t *testing.T) {
 func TestNetworkNameLikeIDs(t *testing.T) {
 	n := &Networks{byID: map[string]*Network{}}
 	for id, name := range map[string]string{"db11": "one", "db22": "two", "db33": "three", "0f00": "db"} {
-		n.byID[id] = &Network{ID: id, Name: name}
+		n.insert(&Network{ID: id, Name: name})
 	}
 	for range 50 {
 		if l, err := n.Find("db"); err != nil || l.ID != "0f00" {

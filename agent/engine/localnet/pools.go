@@ -309,36 +309,28 @@ func (n *Networks) take(l *Network, containerID string, want4, want6 netip.Addr)
 	if n.byID[l.ID] == nil {
 		return t, errkind.NotFound("network %s not found", l.Name)
 	}
-	used := n.used[l.ID]
-	if used == nil {
-		used = map[netip.Addr]string{}
-		n.used[l.ID] = used
-	}
 	var got []netip.Addr
 	for _, six := range []bool{false, true} {
 		want := want4
 		if six {
 			want = want6
 		}
-		a, p, err := n.takeOne(l, containerID, want, six, used)
+		a, p, err := n.takeOne(l, containerID, want, six, n.used[l.ID])
 		if err != nil {
-			for _, a := range got {
-				delete(used, a)
-			}
 			return t, err
 		}
 		if !a.IsValid() {
 			continue
 		}
-		if used[a] == "" {
-			got = append(got, a)
-		}
-		used[a] = containerID
+		got = append(got, a)
 		if six {
 			t.addr6, t.via6 = netip.PrefixFrom(a, p.Subnet.Bits()), p.wayOut()
 		} else {
 			t.addr4, t.via4 = netip.PrefixFrom(a, p.Subnet.Bits()), p.wayOut()
 		}
+	}
+	for _, a := range got {
+		n.hold(containerID, heldAddress{l.ID, a})
 	}
 	return t, nil
 }
@@ -347,15 +339,12 @@ func (n *Networks) take(l *Network, containerID string, want4, want6 netip.Addr)
 func (n *Networks) retake(l *Network, containerID string, addrs ...netip.Addr) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.used[l.ID] == nil {
-		n.used[l.ID] = map[netip.Addr]string{}
-	}
 	for _, a := range addrs {
 		if holder, held := n.used[l.ID][a]; held && holder != containerID {
 			return errkind.Conflict("address %s of network %s is already in use by container %s", a, l.Name, holder)
 		}
 		if a.IsValid() {
-			n.used[l.ID][a] = containerID
+			n.hold(containerID, heldAddress{l.ID, a})
 		}
 	}
 	return nil

@@ -18,9 +18,12 @@ type portKey struct {
 type portTable struct {
 	mu     sync.Mutex
 	holder map[portKey]map[netip.Addr]string
+	taken  map[string][]portKey // by container id: the ports that it has reserved, perhaps freed since
 }
 
-func newPortTable() *portTable { return &portTable{holder: map[portKey]map[netip.Addr]string{}} }
+func newPortTable() *portTable {
+	return &portTable{holder: map[portKey]map[netip.Addr]string{}, taken: map[string][]portKey{}}
+}
 
 // clash reports whether one port cannot be published at both addresses.
 func clash(a, b netip.Addr) bool {
@@ -39,7 +42,7 @@ func (t *portTable) reserve(k portKey, at netip.Addr, id string) (holder string,
 	if t.holder[k] == nil {
 		t.holder[k] = map[netip.Addr]string{}
 	}
-	t.holder[k][at] = id
+	t.holder[k][at], t.taken[id] = id, append(t.taken[id], k)
 	return id, true
 }
 
@@ -76,12 +79,16 @@ func (t *portTable) drop(k portKey, which func(netip.Addr, string) bool) {
 func (t *portTable) retain(id string, ports []overlay.HostPort) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for k := range t.holder {
+	for _, k := range t.taken[id] {
 		t.drop(k, func(a netip.Addr, h string) bool {
 			return h == id && !slices.ContainsFunc(ports, func(p overlay.HostPort) bool {
 				return p.Protocol == k.proto && p.Published == k.port && HostIP(p.HostIP) == a
 			})
 		})
+	}
+	delete(t.taken, id)
+	for _, p := range ports {
+		t.taken[id] = append(t.taken[id], portKey{p.Protocol, p.Published})
 	}
 }
 

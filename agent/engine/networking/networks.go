@@ -14,10 +14,8 @@ import (
 func (nw *Service) NetworkList(_ context.Context, ref string) ([]network.Inspect, error) {
 	meant := func(id, name string) bool { return name == ref || strings.HasPrefix(id, ref) }
 	out := []network.Inspect{}
-	for _, l := range nw.cfg.Local.List() {
-		if meant(l.ID, l.Name) {
-			out = append(out, nw.inspectLocal(l))
-		}
+	for _, l := range nw.cfg.Local.Matching(ref) {
+		out = append(out, nw.inspectLocal(l))
 	}
 	return append(out, nw.cfg.Attachments.List(meant)...), nil
 }
