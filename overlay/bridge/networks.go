@@ -3,6 +3,7 @@
 package bridge
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -220,16 +221,8 @@ func (n *Networks) ensureBridge(links map[string]link.Link, b Network) error {
 	if ok && l.Alias != alias && !external {
 		return fmt.Errorf("device %s exists and belongs to someone else: choose another name: %w", b.Name, errdefs.ErrAlreadyExists)
 	}
-	mtu := b.MTU
-	if mtu == 0 {
-		mtu = defaultMTU
-	}
 	if !ok {
-		end := link.End{Name: b.Name, MTU: mtu}
-		if b.Gateway4.IsValid() || b.Gateway6.IsValid() {
-			end.MAC = Endpoint{Addr4: netip.PrefixFrom(b.Gateway4, 32), Addr6: netip.PrefixFrom(b.Gateway6, 128)}.mac()
-		}
-		if err := n.host.Conn.AddBridge(end); err != nil {
+		if err := n.createBridge(b); err != nil {
 			return err
 		}
 		var err error
@@ -257,6 +250,19 @@ func (n *Networks) ensureBridge(links map[string]link.Link, b Network) error {
 		return n.separate(links, b)
 	}
 	return nil
+}
+
+// createBridge makes a network's bridge, which is down. Without an IPv6 subnet it gets no IPv6: each change of a device makes the kernel
+// walk the routes of all that have it. A device that the user has named keeps it, because they may have further uses for it.
+func (n *Networks) createBridge(b Network) error {
+	end := link.End{Name: b.Name, MTU: cmp.Or(b.MTU, defaultMTU), Down: true}
+	if b.Gateway4.IsValid() || b.Gateway6.IsValid() {
+		end.MAC = Endpoint{Addr4: netip.PrefixFrom(b.Gateway4, 32), Addr6: netip.PrefixFrom(b.Gateway6, 128)}.mac()
+	}
+	if err := n.host.Conn.AddBridge(end); err != nil || b.Subnet6.IsValid() || b.External {
+		return err
+	}
+	return n.host.Conn.NS.SysctlOnce(map[string]string{"ipv6/conf/" + b.Name + "/disable_ipv6?": "1"})
 }
 
 // isolates reports whether a bridge's ports are kept apart by the bridge itself. Where the kernel shows frames to our table, that does it; a bridge

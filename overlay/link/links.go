@@ -195,7 +195,7 @@ type End struct {
 	Name string
 	MAC  MAC
 	MTU  int
-	Down bool // AddVeth does not set it up
+	Down bool // AddVeth and AddBridge do not set it up
 }
 
 // AddVeth makes a pair whose ends are born and named in their namespaces. The end a is up; b must be set up by a connection into its
@@ -274,10 +274,13 @@ func (c *Conn) AddVXLAN(v VXLAN) error {
 	return nil
 }
 
-// AddBridge makes a bridge without spanning tree that is up. It floods multicast: without a querier a snooping bridge does the same, and
+// AddBridge makes a bridge without spanning tree. It floods multicast: without a querier a snooping bridge does the same, and
 // restarts the snooping of all its ports whenever one comes or goes.
 func (c *Conn) AddBridge(e End) error {
 	body := Attrs{b: ifinfo(0, unix.IFF_UP, unix.IFF_UP)}
+	if e.Down {
+		body.b = ifinfo(0, 0, 0)
+	}
 	e.attrs(&body)
 	body.Nest(unix.IFLA_LINKINFO, nil, func(i *Attrs) {
 		i.Str(unix.IFLA_INFO_KIND, "bridge")
