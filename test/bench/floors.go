@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -11,8 +10,6 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
-
-	"skein/overlay/link"
 )
 
 // plainWrite measures what the kernel alone needs to take a file of this size. It belongs before the work that it is compared with: the
@@ -43,46 +40,6 @@ func (b *bench) plainProgram(ctx context.Context) (cost, error) {
 	return c.per(b.opts.rounds), err
 }
 
-// plainVeth measures what the kernel alone needs to make a veth pair, add it to the first node's bridge, and delete it.
-func (b *bench) plainVeth() (cost, error) {
-	ns, err := link.OpenNS(filepath.Join("/run/netns", b.Nodes[0].Namespace))
-	if err != nil {
-		return cost{}, err
-	}
-	defer ns.Close()
-	conn, err := link.Dial(ns)
-	if err != nil {
-		return cost{}, err
-	}
-	defer conn.Close()
-	bridge, err := onlyBridge(conn)
-	if err != nil {
-		return cost{}, err
-	}
-	runtime.LockOSThread() // the kernel does the work of a netlink request in the thread that sends it
-	defer runtime.UnlockOSThread()
-	before := clockTime(unix.CLOCK_THREAD_CPUTIME_ID)
-	err = repeat(b.opts.rounds, func(int) error {
-		outer, inner := link.End{Name: "bench0", MTU: 1500}, link.End{Name: "bench1", MTU: 1500}
-		if err := conn.AddVeth(outer, inner); err != nil {
-			return err
-		}
-		peer, err := conn.Link(inner.Name)
-		if err == nil {
-			err = conn.SetUp(peer.Index, true) // the bridge does less for a port without a carrier
-		}
-		var made link.Link
-		if err == nil {
-			made, err = conn.AwaitActive(outer.Name)
-		}
-		if err == nil {
-			err = conn.SetMaster(made.Index, bridge, false)
-		}
-		return errors.Join(err, conn.DelLink(outer.Name))
-	})
-	return cost{name: "a veth on the bridge, by netlink alone", cpu: clockTime(unix.CLOCK_THREAD_CPUTIME_ID) - before}.per(b.opts.rounds), err
-}
-
 // raftLease is how often hashicorp/raft wakes a leader, also one that is alone. It cannot be changed while Raft runs.
 const raftLease = 750 * time.Millisecond
 
@@ -98,16 +55,6 @@ func plainTimer(ctx context.Context) (cost, error) {
 		}
 	}
 	return cost{name: "20 s of a timer like Raft's alone", cpu: clockTime(unix.CLOCK_PROCESS_CPUTIME_ID) - before}, nil
-}
-
-func onlyBridge(conn *link.Conn) (index int, err error) {
-	links, err := conn.Links()
-	for _, l := range links {
-		if l.Kind == "bridge" {
-			return l.Index, nil
-		}
-	}
-	return 0, errors.Join(err, errors.New("the node has no bridge"))
 }
 
 func clockTime(clock int32) time.Duration {

@@ -118,8 +118,8 @@ func main() {
 		err = supervise(os.Args[2:])
 	case len(os.Args) == 5 && os.Args[1] == hiddenWord:
 		err = hidden(context.Background(), os.Args[2], os.Args[3], os.Args[4])
-	case len(os.Args) == 4 && os.Args[1] == plainWord:
-		err = runPlainNode(os.Args[2], os.Args[3])
+	case len(os.Args) == 3 && os.Args[1] == plainWord:
+		err = runPlainNode(os.Args[2])
 	default:
 		err = byFlags()
 	}

@@ -1,16 +1,10 @@
 package main
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/netip"
 	"os"
-	"os/exec"
-	"path/filepath"
-	"runtime"
-	"strconv"
 	"syscall"
 
 	"github.com/opencontainers/runtime-spec/specs-go"
@@ -21,108 +15,6 @@ import (
 	"skein/runtime/cgroup"
 )
 
-// plainWord is the first argument of this program when it is the node of plainTasks.
-const plainWord = "plain-tasks"
-
-// plainTasks measures what the kernel alone needs to start one of n tasks: namespaces, file systems, cgroups, two veth pairs, and the
-// program. There is no daemon, record, DNS, firewall or seccomp filter. The cluster must be down, or its tasks would add to the n.
-func (b *bench) plainTasks(ctx context.Context, n int) (c cost, err error) {
-	group := "/skein-dev/" + b.Name + "/plain" // counted and removed with the cluster
-	node, err := startPlainNode(ctx, b.dir, group, n)
-	if err != nil {
-		return c, err
-	}
-	c, err = b.costOf("the same by system calls alone", node.startTasks)
-	return c.per(n), errors.Join(err, node.stop())
-}
-
-// plainNode is a process that starts tasks. It is the first of a PID namespace, so they end with it.
-type plainNode struct {
-	cmd        *exec.Cmd
-	in         io.WriteCloser
-	out        io.Reader
-	dir, group string
-}
-
-// startPlainNode prepares n tasks of the program noop in dir.
-func startPlainNode(ctx context.Context, dir, group string, n int) (*plainNode, error) {
-	work, err := os.MkdirTemp(dir, "plain-")
-	if err != nil {
-		return nil, err
-	}
-	image := filepath.Join(work, "image")
-	for _, sub := range []string{"proc", "sys", "dev"} {
-		err = errors.Join(err, os.MkdirAll(filepath.Join(image, sub), 0o755))
-	}
-	if err = errors.Join(err, os.Link(filepath.Join(dir, "noop"), filepath.Join(image, "noop"))); err != nil {
-		return nil, err
-	}
-	p := &plainNode{cmd: exec.CommandContext(ctx, "/proc/self/exe", plainWord, group, strconv.Itoa(n)), dir: work, group: group}
-	p.cmd.Dir, p.cmd.Stderr = work, os.Stderr
-	p.cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID, Unshareflags: syscall.CLONE_NEWNS | syscall.CLONE_NEWNET}
-	if p.in, err = p.cmd.StdinPipe(); err != nil {
-		return nil, err
-	}
-	if p.out, err = p.cmd.StdoutPipe(); err != nil {
-		return nil, err
-	}
-	if err := p.cmd.Start(); err != nil {
-		return nil, err
-	}
-	if err := errors.Join(p.await(), cgroup.Join(group, p.cmd.Process.Pid)); err != nil {
-		return nil, errors.Join(err, p.stop())
-	}
-	// As Skein does: a write to a cpuset would walk all others. Cgroup v2 has neither the file nor that cost.
-	_ = os.WriteFile(filepath.Join(groupPath("cpuset", group), "cgroup.clone_children"), []byte("1"), 0)
-	return p, nil
-}
-
-// await waits for the line that ends each phase of runPlainNode.
-func (p *plainNode) await() error {
-	_, err := p.out.Read(make([]byte, 1))
-	return err
-}
-
-func (p *plainNode) startTasks() error {
-	if _, err := fmt.Fprintln(p.in); err != nil {
-		return err
-	}
-	return p.await()
-}
-
-func (p *plainNode) stop() error {
-	return errors.Join(p.in.Close(), p.cmd.Wait(), cgroup.RemoveTree(p.group), os.RemoveAll(p.dir))
-}
-
-// runPlainNode prints a line when it is ready, starts the tasks when it reads one, prints another, and ends with its input.
-func runPlainNode(group, count string) error {
-	n, err := strconv.Atoi(count)
-	if err != nil {
-		return err
-	}
-	t, err := newPlainStarter(group)
-	if err != nil {
-		return err
-	}
-	fmt.Println()
-	if _, err := os.Stdin.Read(make([]byte, 1)); err != nil {
-		return err
-	}
-	for i := range n {
-		done := make(chan error)
-		go func() {
-			runtime.LockOSThread() // it enters the task's namespaces, and ends with this goroutine
-			done <- t.start(i)
-		}()
-		if err := <-done; err != nil {
-			return fmt.Errorf("task %d: %w", i, err)
-		}
-	}
-	fmt.Println()
-	_, err = io.Copy(io.Discard, os.Stdin)
-	return err
-}
-
 func dialNS(open func() (*link.NS, error)) (*link.Conn, error) {
 	ns, err := open()
 	if err != nil {
@@ -131,16 +23,21 @@ func dialNS(open func() (*link.NS, error)) (*link.Conn, error) {
 	return link.Dial(ns)
 }
 
-// plainStarter has what the tasks share.
+// plainStarter has what the containers share.
 type plainStarter struct {
 	cgroups      *cgroup.Host
 	parent       string
+	own          *cgroup.Group // parent
 	node, router *link.Conn
+	bridge       int
 }
 
 func newPlainStarter(parent string) (t plainStarter, err error) {
 	t.parent = parent
 	if t.cgroups, err = cgroup.Probe(); err != nil {
+		return t, err
+	}
+	if t.own, err = t.cgroups.OpenPath(parent); err != nil {
 		return t, err
 	}
 	if t.node, err = dialNS(link.Current); err != nil {
@@ -149,42 +46,91 @@ func newPlainStarter(parent string) (t plainStarter, err error) {
 	if t.router, err = dialNS(link.NewNS); err != nil {
 		return t, err
 	}
+	if err = t.node.AddBridge(link.End{Name: "br0"}); err != nil {
+		return t, err
+	}
+	bridge, err := t.node.Link("br0")
+	if err != nil {
+		return t, err
+	}
+	t.bridge = bridge.Index
 	// For a route without a source the kernel takes the first address that it finds, and would search all devices.
 	own := []link.Message{link.Up(ident.Loopback), link.AddAddr(ident.Loopback, netip.MustParsePrefix("10.255.0.1/32"))}
-	return t, errors.Join(t.node.Do(own), t.router.Do(own), t.router.NS.Sysctl(map[string]string{"ipv6/conf/default/disable_ipv6": "1"}))
+	return t, errors.Join(t.node.Do(own), t.router.Do(own), defaultIPv6(t.router, false))
 }
 
-func (t plainStarter) start(i int) error {
+// defaultIPv6 decides whether new devices of a namespace have IPv6.
+func defaultIPv6(conn *link.Conn, on bool) error {
+	disable := "1"
+	if on {
+		disable = "0"
+	}
+	return conn.NS.SysctlOnce(map[string]string{"ipv6/conf/default/disable_ipv6": disable})
+}
+
+// start makes container number i in new namespaces of the thread. One of plainRuns is removed when its program has ended.
+func (t plainStarter) start(kind string, i int) error {
 	name := fmt.Sprint("t", i)
 	if err := unix.Unshare(unix.CLONE_NEWNS | unix.CLONE_NEWNET | unix.CLONE_NEWIPC | unix.CLONE_NEWUTS); err != nil {
 		return fmt.Errorf("make namespaces: %w", err)
 	}
-	if err := errors.Join(t.connect(name, i), mountPlainRoot(name)); err != nil {
+	if err := errors.Join(t.connect(kind, name, i), mountPlainRoot(name)); err != nil {
 		return err
 	}
 	group, err := t.cgroups.Create(t.parent, name, &specs.LinuxResources{})
 	if err != nil {
 		return err
 	}
-	tasks, dir, err := group.OpenTasks()
+	if kind != plainRuns {
+		_, err := execPlain(group, name, "noop")
+		return err
+	}
+	pid, err := execPlain(group, name, "noop", "true")
 	if err != nil {
 		return err
 	}
-	defer unix.Close(dir)
+	var status unix.WaitStatus
+	if _, err := unix.Wait4(pid, &status, 0, nil); err != nil || status != 0 {
+		return errors.Join(err, fmt.Errorf("noop ended with status %#x", status))
+	}
+	return errors.Join(t.node.DelLink(name), unix.Unmount(name+"/root", unix.MNT_DETACH), os.RemoveAll(name), t.leave(), group.Remove())
+}
+
+// leave moves the thread out of a container's cgroups of version 1, which it has joined for its child.
+func (t plainStarter) leave() error {
+	dir, err := joinPlain(t.own)
+	if dir >= 0 {
+		err = errors.Join(err, unix.Close(dir))
+	}
+	return err
+}
+
+// joinPlain moves the thread into a group of version 1. Of version 2 it returns the directory, else -1.
+func joinPlain(group *cgroup.Group) (dir int, err error) {
+	tasks, dir, err := group.OpenTasks()
+	if err != nil {
+		return -1, err
+	}
 	for _, fd := range tasks {
 		_, werr := unix.Write(fd, []byte("0"))
 		err = errors.Join(err, werr, unix.Close(fd))
 	}
-	if err != nil {
-		return fmt.Errorf("join cgroups: %w", err)
-	}
-	_, err = syscall.ForkExec("/noop", []string{"noop"}, &syscall.ProcAttr{Files: []uintptr{2, 2, 2},
-		Sys: &syscall.SysProcAttr{Chroot: name + "/root", Cloneflags: syscall.CLONE_NEWPID, UseCgroupFD: dir >= 0, CgroupFD: dir}})
-	return err
+	return dir, err
 }
 
-// connect gives the thread's namespace what a task has: IPv4 to a router, and both families to its node.
-func (t plainStarter) connect(name string, i int) error {
+// execPlain starts the program of a container.
+func execPlain(group *cgroup.Group, name string, args ...string) (pid int, err error) {
+	dir, err := joinPlain(group)
+	defer unix.Close(dir)
+	if err != nil {
+		return 0, fmt.Errorf("join cgroups: %w", err)
+	}
+	return syscall.ForkExec("/noop", args, &syscall.ProcAttr{Files: []uintptr{2, 2, 2},
+		Sys: &syscall.SysProcAttr{Chroot: name + "/root", Cloneflags: syscall.CLONE_NEWPID, UseCgroupFD: dir >= 0, CgroupFD: dir}})
+}
+
+// connect gives the thread's namespace a port of the bridge, or what a task has: IPv4 to a router, and both families to its node.
+func (t plainStarter) connect(kind, name string, i int) error {
 	inner, err := dialNS(link.Current)
 	if err != nil {
 		return err
@@ -192,8 +138,33 @@ func (t plainStarter) connect(name string, i int) error {
 	defer inner.NS.Close()
 	defer inner.Close()
 	high, low := byte(i>>8), byte(i)
+	if kind != plainTasks {
+		return t.plainPort(inner, name, netip.AddrFrom4([4]byte{10, 2, high + 1, low}))
+	}
 	return errors.Join(plainEndpoint(t.router, inner, name, "eth0", netip.AddrFrom4([4]byte{10, 0, high, low})),
 		plainEndpoint(t.node, inner, name, "eth1", netip.AddrFrom4([4]byte{10, 1, high, low}), netip.AddrFrom16([16]byte{0: 0xfd, 14: high, 15: low})))
+}
+
+// plainPort makes a veth pair with an address at its inner end, and adds the other to the bridge.
+func (t plainStarter) plainPort(inner *link.Conn, name string, addr netip.Addr) error {
+	if err := defaultIPv6(inner, false); err != nil {
+		return err
+	}
+	if err := t.node.AddVeth(link.End{Name: name, MTU: 1500}, link.End{NS: inner.NS, Name: "eth0", MTU: 1500}); err != nil {
+		return err
+	}
+	in, err := inner.Link("eth0")
+	if err != nil {
+		return err
+	}
+	if err := inner.Do([]link.Message{link.Up(in.Index), link.AddAddr(in.Index, netip.PrefixFrom(addr, 16))}); err != nil {
+		return err
+	}
+	out, err := t.node.AwaitActive(name)
+	if err != nil {
+		return err
+	}
+	return t.node.SetMaster(out.Index, t.bridge, false)
 }
 
 // plainEndpoint makes a veth pair with addresses at its inner end, and routes to them.

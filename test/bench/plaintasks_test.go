@@ -24,7 +24,7 @@ func TestPlainTasksAreContainers(t *testing.T) {
 	}
 	dir, parent := t.TempDir(), fmt.Sprintf("/skein-bench-plain-%d", os.Getpid())
 	must(images.Build(t.Context(), filepath.Join(dir, "noop"), "skein/test/bench/noop"))
-	node, err := startPlainNode(t.Context(), dir, parent, 2)
+	node, err := startPlainNode(t.Context(), dir, parent)
 	must(err)
 	defer func() {
 		must(node.stop())
@@ -32,11 +32,23 @@ func TestPlainTasksAreContainers(t *testing.T) {
 			t.Errorf("cgroup %s is left", parent)
 		}
 	}()
-	must(node.startTasks())
+	for _, w := range []plainWork{{plainTasks, 2}, {plainSleepers, 1}, {plainRuns, 1}} {
+		must(node.do(w))
+	}
+	devices, err := os.ReadFile(fmt.Sprintf("/proc/%d/net/dev", node.cmd.Process.Pid))
+	must(err)
+	if !strings.Contains(string(devices), " t2:") || strings.Contains(string(devices), " t3:") {
+		t.Errorf("want the port of the sleeper t2, and none of the run t3:\n%s", devices)
+	}
+	for _, left := range []string{groupPath("cpuacct", parent+"/t3"), filepath.Join(node.dir, "t3")} {
+		if _, err := os.Stat(left); err == nil {
+			t.Errorf("the run has left %s", left)
+		}
+	}
 	host, err := cgroup.Probe()
 	must(err)
 	seen := map[string]bool{}
-	for _, task := range []string{"t0", "t1"} {
+	for task, lastDevice := range map[string]string{"t0": "eth1:", "t1": "eth1:", "t2": "eth0:"} {
 		group, err := host.Open(parent, task)
 		must(err)
 		pids, err := group.Processes()
@@ -47,7 +59,7 @@ func TestPlainTasksAreContainers(t *testing.T) {
 		proc := fmt.Sprintf("/proc/%d/", pids[len(pids)-1])
 		for file, wants := range map[string][]string{
 			"comm":      {"noop"},
-			"net/dev":   {"eth0:", "eth1:"},
+			"net/dev":   {"eth0:", lastDevice},
 			"mountinfo": {" - overlay ", " - proc ", " - sysfs ", " - devpts ", " - mqueue ", " /dev/shm "},
 		} {
 			text, err := os.ReadFile(proc + file)

@@ -49,7 +49,7 @@ func (b *bench) runCosts(ctx context.Context, networks ...string) (costs []cost,
 		if err := repeat(5, run); err != nil { // warm
 			return nil, err
 		}
-		runs := 10 * b.opts.rounds // long enough to include the comparison of the network that they cause
+		runs := b.runCount()
 		c, err := b.costOf("run --rm, "+name, func() error { return repeat(runs, run) })
 		if err != nil {
 			return nil, err
@@ -58,6 +58,9 @@ func (b *bench) runCosts(ctx context.Context, networks ...string) (costs []cost,
 	}
 	return costs, nil
 }
+
+// runCount is enough to include the comparison of the network that they cause.
+func (b *bench) runCount() int { return 10 * b.opts.rounds }
 
 func (b *bench) growTasks(ctx context.Context, times int) ([]cost, error) {
 	start, err := b.startCost(ctx, 1, b.opts.tasks*times)
@@ -68,7 +71,7 @@ func (b *bench) growTasks(ctx context.Context, times int) ([]cost, error) {
 	if err != nil {
 		return nil, err
 	}
-	floor, err := b.startFloor(ctx, b.opts.tasks*times)
+	floor, err := b.floor(ctx, plainWork{}, plainWork{plainTasks, b.opts.tasks * times})
 	return slices.Concat([]cost{start}, floor, idle), err
 }
 
@@ -79,12 +82,12 @@ func (b *bench) growStarts(ctx context.Context, times int) ([]cost, error) {
 	if err != nil {
 		return nil, err
 	}
-	floor, err := b.startFloor(ctx, n)
+	floor, err := b.floor(ctx, plainWork{}, plainWork{plainTasks, n})
 	return append([]cost{start}, floor...), err
 }
 
-// startFloor takes the cluster down and measures n plain tasks in its place. With -keep it does neither.
-func (b *bench) startFloor(ctx context.Context, n int) ([]cost, error) {
+// floor takes the cluster down and measures plain containers in its place. With -keep it does neither.
+func (b *bench) floor(ctx context.Context, before, measured plainWork) ([]cost, error) {
 	if b.opts.keep {
 		return nil, nil
 	}
@@ -92,7 +95,7 @@ func (b *bench) startFloor(ctx context.Context, n int) ([]cost, error) {
 		return nil, err
 	}
 	time.Sleep(settleTime) // the kernel deletes namespaces and cgroups in the background
-	floor, err := b.plainTasks(ctx, n)
+	floor, err := b.plainCost(ctx, before, measured)
 	return []cost{floor}, err
 }
 
@@ -148,8 +151,8 @@ func (b *bench) growBridge(ctx context.Context, times int) ([]cost, error) {
 	if err != nil {
 		return nil, err
 	}
-	floor, err := b.plainVeth()
-	return append(costs, floor), err
+	floor, err := b.floor(ctx, plainWork{plainSleepers, 100 * times}, plainWork{plainRuns, b.runCount()})
+	return append(costs, floor...), err
 }
 
 // inspections are as many at both sizes: one pass over 30 networks ends before the garbage collection that it causes.
