@@ -1,11 +1,13 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"text/tabwriter"
@@ -17,6 +19,8 @@ type cost struct {
 	name      string
 	cpu, wall time.Duration // wall is zero where it says nothing
 	kernel    float64       // the part of cpu that was kernel time; zero where there are too few samples
+
+	least, most time.Duration // of cpu, where it is the median of several passes
 }
 
 // workload is measured on a new cluster, at its usual size and at ten times that.
@@ -24,20 +28,21 @@ type workload struct {
 	name     string
 	sizes    string // empty: it has one size
 	managers int
+	passes   int // on as many clusters, of which the median counts: what takes only seconds scatters by a third
 	run      func(b *bench, ctx context.Context, times int) ([]cost, error)
 }
 
 func (b *bench) workloads() []workload {
 	return []workload{
-		{"empty", "", 1, (*bench).growEmpty},
-		{"run", "", 1, (*bench).growRun},
-		{"tasks", fmt.Sprintf("%d and %d tasks on an overlay network", b.opts.tasks, 10*b.opts.tasks), 1, (*bench).growTasks},
-		{"starts", fmt.Sprintf("%d and %d tasks on an overlay network", 3*b.opts.tasks, 30*b.opts.tasks), 1, (*bench).growStarts},
-		{"services", "50 and 500 services of two tasks, three managers", 3, (*bench).growServices},
-		{"networks", "30 and 300 containers, each with a network and a volume", 1, (*bench).growNetworks},
-		{"bridge", "100 and 1,000 containers on the default bridge", 1, (*bench).growBridge},
-		{"logs", "100 MB and 1 GB of lines", 1, (*bench).growLogs},
-		{"layer", "one layer of 300 MB and of 3 GB", 1, (*bench).growLayer},
+		{"empty", "", 1, 1, (*bench).growEmpty},
+		{"run", "", 1, 3, (*bench).growRun},
+		{"tasks", fmt.Sprintf("%d and %d tasks on an overlay network", b.opts.tasks, 10*b.opts.tasks), 1, 1, (*bench).growTasks},
+		{"starts", fmt.Sprintf("%d and %d tasks on an overlay network", 3*b.opts.tasks, 30*b.opts.tasks), 1, 3, (*bench).growStarts},
+		{"services", "50 and 500 services of two tasks, three managers", 3, 1, (*bench).growServices},
+		{"networks", "30 and 300 containers, each with a network and a volume", 1, 5, (*bench).growNetworks},
+		{"bridge", "100 and 1,000 containers on the default bridge", 1, 3, (*bench).growBridge},
+		{"logs", "100 MB and 1 GB of lines", 1, 1, (*bench).growLogs},
+		{"layer", "one layer of 300 MB and of 3 GB", 1, 3, (*bench).growLayer},
 	}
 }
 
@@ -47,23 +52,9 @@ func (b *bench) growth(ctx context.Context) error {
 		if !selects(b.opts.workloads, w.name) {
 			continue
 		}
-		binaries := []string{b.opts.binary}
-		if b.opts.old != "" && w.name != "starts" { // the first release starts half of 3,000 tasks in five minutes
-			binaries = append(binaries, b.opts.old)
-		}
-		sizes := []int{1, 10}
-		if w.sizes == "" || b.opts.usual {
-			sizes = sizes[:1]
-		}
-		results := make([][][]cost, len(binaries))
-		for _, times := range sizes {
-			for i, binary := range binaries {
-				costs, err := b.onNewCluster(ctx, w, binary, times)
-				if err != nil {
-					return fmt.Errorf("%s at %d× with %s: %w", w.name, times, binary, err)
-				}
-				results[i] = append(results[i], costs)
-			}
+		results, err := b.measure(ctx, w)
+		if err != nil {
+			return err
 		}
 		if err := printGrowth(w, results); err != nil {
 			return err
@@ -78,6 +69,56 @@ func (b *bench) growth(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// measure returns the costs of a workload by build, size and piece of work. The older build has one pass.
+func (b *bench) measure(ctx context.Context, w workload) ([][][]cost, error) {
+	binaries := []string{b.opts.binary}
+	if b.opts.old != "" && w.name != "starts" { // the first release starts half of 3,000 tasks in five minutes
+		binaries = append(binaries, b.opts.old)
+	}
+	sizes := []int{1, 10}
+	if w.sizes == "" || b.opts.usual {
+		sizes = sizes[:1]
+	}
+	passes := map[[2]int][][]cost{} // by build and size
+	for pass := range cmp.Or(max(b.opts.passes, 0), w.passes) {
+		for _, times := range sizes {
+			for build, binary := range binaries {
+				if build > 0 && pass > 0 {
+					continue
+				}
+				costs, err := b.onNewCluster(ctx, w, binary, times)
+				if err != nil {
+					return nil, fmt.Errorf("%s at %d× with %s: %w", w.name, times, binary, err)
+				}
+				key := [2]int{build, times}
+				passes[key] = append(passes[key], costs)
+			}
+		}
+	}
+	results := make([][][]cost, len(binaries))
+	for build := range binaries {
+		for _, times := range sizes {
+			results[build] = append(results[build], medians(passes[[2]int{build, times}]))
+		}
+	}
+	return results, nil
+}
+
+// medians returns the middle pass of each piece of work, with the range of all. Of an even number it takes the dearer one.
+func medians(passes [][]cost) []cost {
+	out := make([]cost, len(passes[0]))
+	for i := range out {
+		var all []cost
+		for _, pass := range passes {
+			all = append(all, pass[i])
+		}
+		slices.SortFunc(all, func(a, b cost) int { return cmp.Compare(a.cpu, b.cpu) })
+		out[i] = all[len(all)/2]
+		out[i].least, out[i].most = all[0].cpu, all[len(all)-1].cpu
+	}
+	return out
 }
 
 func (b *bench) onNewCluster(ctx context.Context, w workload, binary string, times int) (costs []cost, err error) {
@@ -115,9 +156,12 @@ func printGrowth(w workload, results [][][]cost) error {
 	return out.Flush()
 }
 
-// String gives the CPU time, the wall time in parentheses, and the kernel time.
+// String gives the CPU time, its range in brackets, the wall time in parentheses, and the kernel time.
 func (c cost) String() string {
 	text := ms(c.cpu)
+	if c.least < c.most {
+		text += " [" + ms(c.least) + " to " + ms(c.most) + "]"
+	}
 	if c.wall > 0 {
 		text += " (" + ms(c.wall) + ")"
 	}
@@ -129,7 +173,7 @@ func (c cost) String() string {
 
 // per divides a cost among n equal parts.
 func (c cost) per(n int) cost {
-	return cost{c.name, c.cpu / time.Duration(n), c.wall / time.Duration(n), c.kernel}
+	return cost{name: c.name, cpu: c.cpu / time.Duration(n), wall: c.wall / time.Duration(n), kernel: c.kernel}
 }
 
 // costOf measures work. With -profile it records a profile under the name, of which the last one stays.

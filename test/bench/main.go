@@ -69,6 +69,7 @@ type options struct {
 	old        string
 	workloads  string
 	usual      bool
+	passes     int
 }
 
 // step is one measurement.
@@ -145,6 +146,7 @@ func byFlags() error {
 	flag.IntVar(&o.million, "million", 1_000_000, "tasks of task-memory, task-snapshot and commit, a multiple of 1,000")
 	flag.StringVar(&o.old, "old", "", "an older skein executable that growth and pull measure too")
 	flag.StringVar(&o.workloads, "workloads", "", "workloads of growth, separated by commas (default: all)")
+	flag.IntVar(&o.passes, "passes", 0, "clusters on which growth measures each workload; 0: up to five for the short ones")
 	flag.BoolVar(&o.usual, "usual", false, "growth measures the usual size only")
 	flag.BoolVar(&o.keep, "keep", false, "leave the cluster up")
 	flag.StringVar(&o.profile, "profile", "", "record profiles with perf to this path, one file per measurement")
