@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	mdns "github.com/miekg/dns"
+
+	"skein/overlay/link"
 )
 
 // Whatever bridges come and go one by one, the kernel is as if all had been set at once.
@@ -60,4 +62,30 @@ func TestNamesOnAnAddedBridge(t *testing.T) {
 	resolves("renamed", "172.31.1.3")
 	resolves("one", "NXDOMAIN")
 	resolves("two", "NXDOMAIN")
+}
+
+// The kernel takes no alias when it makes a device, so a daemon that is killed may leave a bridge without its mark.
+func TestUnmarkedBridgeOfAKilledDaemon(t *testing.T) {
+	l := newLab(t, 1)
+	h, b := l.hosts[0], dualBridge("1")
+	conn := l.conn(h.ns)
+	l.must(h.AddBridge(b))
+	made, err := conn.Link(b.Name)
+	l.must(err)
+	for name, c := range map[string]struct {
+		end  link.End
+		ours bool
+	}{
+		"as it is made":   {link.End{Name: b.Name, MAC: made.MAC, Down: true}, true},
+		"in use":          {link.End{Name: b.Name, MAC: made.MAC}, false},
+		"another address": {link.End{Name: b.Name, Down: true}, false},
+	} {
+		l.must(conn.DelLink(b.Name))
+		l.must(conn.AddBridge(c.end))
+		if err := h.SetBridges(t.Context(), []Bridge{b}); (err == nil) != c.ours {
+			t.Errorf("%s: %v, want it taken as ours: %t", name, err, c.ours)
+		} else if c.ours {
+			l.nothingFound(h, name)
+		}
+	}
 }

@@ -216,6 +216,12 @@ func (n *Networks) ensureDevice(links map[string]link.Link, b Network) error {
 
 func (n *Networks) ensureBridge(links map[string]link.Link, b Network) error {
 	l, ok := links[b.Name]
+	if ok && l.Kind == "bridge" && l.Alias == "" && !l.Up && l.MAC == b.mac() { // a daemon was killed between making and marking it
+		if err := n.host.Conn.DelLink(b.Name); err != nil {
+			return err
+		}
+		ok = false
+	}
 	alias := ident.BridgeAlias + b.ID
 	external := ok && l.Alias != alias && b.External && l.Kind == "bridge" && !strings.HasPrefix(l.Alias, ident.BridgeAlias)
 	if ok && l.Alias != alias && !external {
@@ -252,13 +258,18 @@ func (n *Networks) ensureBridge(links map[string]link.Link, b Network) error {
 	return nil
 }
 
+// mac returns the address of a network's bridge. Without a gateway it is zero, and the kernel chooses one.
+func (b Network) mac() link.MAC {
+	if !b.Gateway4.IsValid() && !b.Gateway6.IsValid() {
+		return link.MAC{}
+	}
+	return Endpoint{Addr4: netip.PrefixFrom(b.Gateway4, 32), Addr6: netip.PrefixFrom(b.Gateway6, 128)}.mac()
+}
+
 // createBridge makes a network's bridge, which is down. Without an IPv6 subnet it gets no IPv6: each change of a device makes the kernel
 // walk the routes of all that have it. A device that the user has named keeps it, because they may have further uses for it.
 func (n *Networks) createBridge(b Network) error {
-	end := link.End{Name: b.Name, MTU: cmp.Or(b.MTU, defaultMTU), Down: true}
-	if b.Gateway4.IsValid() || b.Gateway6.IsValid() {
-		end.MAC = Endpoint{Addr4: netip.PrefixFrom(b.Gateway4, 32), Addr6: netip.PrefixFrom(b.Gateway6, 128)}.mac()
-	}
+	end := link.End{Name: b.Name, MAC: b.mac(), MTU: cmp.Or(b.MTU, defaultMTU), Down: true}
 	if err := n.host.Conn.AddBridge(end); err != nil || b.Subnet6.IsValid() || b.External {
 		return err
 	}
