@@ -57,7 +57,7 @@ func TestStartStop(t *testing.T) {
 // addresses counts those that containers have on the node's networks: without a subnet's own and its gateway's.
 func (b *bench) addresses() int {
 	sum := 0
-	for _, l := range b.e.nets.List() {
+	for _, l := range b.e.nets.Matching("") {
 		status := b.e.nets.Inspect(l).Status
 		if status == nil {
 			continue

@@ -140,7 +140,7 @@ func TestNetworkRequests(t *testing.T) {
 			t.Errorf("%+v: %v, want %q", c.req, err, c.want)
 		}
 	}
-	if got := len(n.List()); got != 5 {
+	if got := len(n.Matching("")); got != 5 {
 		t.Errorf("%d networks are left, want 5", got)
 	}
 }
@@ -214,7 +214,7 @@ func TestNetworkNameLikeIDs(t *testing.T) {
 // The networks survive the damage of their file; without both versions the predefined ones are made anew.
 func TestDamagedFile(t *testing.T) {
 	n := load(t)
-	want := len(n.List())
+	want := len(n.Matching(""))
 	for _, f := range []string{n.path, n.path + ".before"} {
 		if err := errors.Join(os.WriteFile(n.path, []byte("["), 0o600), os.WriteFile(f, []byte("["), 0o600)); err != nil {
 			t.Fatal(err)
@@ -223,7 +223,7 @@ func TestDamagedFile(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := len(again.List()); got != want {
+		if got := len(again.Matching("")); got != want {
 			t.Errorf("%d networks, want %d", got, want)
 		}
 	}

@@ -32,14 +32,7 @@ func (n *Networks) Has(ref string) bool {
 	return n.exactly(ref) != nil
 }
 
-// List returns the networks by name.
-func (n *Networks) List() []*Network {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.list()
-}
-
-// Matching returns the networks whose name is ref or whose id begins with it, by name.
+// Matching returns the networks whose name is ref or whose id begins with it, by name. An empty ref matches all.
 func (n *Networks) Matching(ref string) []*Network {
 	n.mu.Lock()
 	defer n.mu.Unlock()
