@@ -198,13 +198,18 @@ type End struct {
 	Down bool // AddVeth and AddBridge do not set it up
 }
 
+// header begins the request that makes the device, up or down.
+func (e End) header() Attrs {
+	if e.Down {
+		return Attrs{b: ifinfo(0, 0, 0)}
+	}
+	return Attrs{b: ifinfo(0, unix.IFF_UP, unix.IFF_UP)}
+}
+
 // AddVeth makes a pair whose ends are born and named in their namespaces. The end a is up; b must be set up by a connection into its
 // namespace, because the kernel refuses to open the peer before the pair is tied (ENOTCONN).
 func (c *Conn) AddVeth(a, b End) error {
-	body := Attrs{b: ifinfo(0, unix.IFF_UP, unix.IFF_UP)}
-	if a.Down {
-		body.b = ifinfo(0, 0, 0)
-	}
+	body := a.header()
 	a.vethAttrs(&body)
 	body.Nest(unix.IFLA_LINKINFO, nil, func(i *Attrs) {
 		i.Str(unix.IFLA_INFO_KIND, "veth")
@@ -277,10 +282,7 @@ func (c *Conn) AddVXLAN(v VXLAN) error {
 // AddBridge makes a bridge without spanning tree. It floods multicast: without a querier a snooping bridge does the same, and
 // restarts the snooping of all its ports whenever one comes or goes.
 func (c *Conn) AddBridge(e End) error {
-	body := Attrs{b: ifinfo(0, unix.IFF_UP, unix.IFF_UP)}
-	if e.Down {
-		body.b = ifinfo(0, 0, 0)
-	}
+	body := e.header()
 	e.attrs(&body)
 	body.Nest(unix.IFLA_LINKINFO, nil, func(i *Attrs) {
 		i.Str(unix.IFLA_INFO_KIND, "bridge")
