@@ -81,8 +81,12 @@ func (b *bench) measure(ctx context.Context, w workload) ([][][]cost, error) {
 	if w.sizes == "" || b.opts.usual {
 		sizes = sizes[:1]
 	}
+	count := cmp.Or(max(b.opts.passes, 0), w.passes)
+	if b.opts.keep { // a cluster that stays is in the way of the next
+		count = 1
+	}
 	passes := map[[2]int][][]cost{} // by build and size
-	for pass := range cmp.Or(max(b.opts.passes, 0), w.passes) {
+	for pass := range count {
 		for _, times := range sizes {
 			for build, binary := range binaries {
 				if build > 0 && pass > 0 {
