@@ -55,6 +55,7 @@ func (s *store) unpack(ctx context.Context, d *details, i int, report func(Progr
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
+	defer collectSooner()()
 	used, err := s.extract(ctx, d, i, mounts, report)
 	if err != nil {
 		return err
