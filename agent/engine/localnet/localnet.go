@@ -83,6 +83,7 @@ type Config struct {
 type Networks struct {
 	cfg    Config
 	path   string
+	writer statefile.Rewriter
 	apply  sync.Mutex   // held over a change and its programming, so that an older list never replaces a newer one
 	ula    netip.Prefix // of which IPv6 subnets are chosen
 	mu     sync.Mutex
@@ -113,6 +114,7 @@ const (
 func Load(cfg Config) (*Networks, error) {
 	n := &Networks{cfg: cfg, path: filepath.Join(cfg.Dir, "networks.json"), byID: map[string]*Network{}, used: map[string]map[netip.Addr]string{},
 		held: map[string][]heldAddress{}, last: map[lastKey]netip.Addr{}, ula: nodeULA(cfg.NodeID), ports: newPortTable()}
+	n.writer.Path = n.path
 	var list []*Network
 	damage, err := statefile.Read(n.path, func(b []byte) error {
 		list = nil
@@ -225,7 +227,7 @@ func (n *Networks) save() error {
 		}
 		n.file = append(n.file, l.record...)
 	}
-	if err := statefile.Write(n.path, append(n.file, ']')); err != nil {
+	if err := n.writer.Write(append(n.file, ']')); err != nil {
 		return fmt.Errorf("write local networks: %w", err)
 	}
 	return nil
