@@ -22,6 +22,8 @@ const (
 	readyGroups = 4
 	// refillDelay leaves the machine to the container that took a group.
 	refillDelay = 20 * time.Millisecond
+	// burstPause without a start ends a burst. During one no groups are made ahead: nothing would be gained, and renaming them costs time.
+	burstPause = 500 * time.Millisecond
 )
 
 // Pool makes groups below one parent, the costly v1 ones ahead: eight of them take longer than the rest of a container's groups and limits,
@@ -36,6 +38,7 @@ type Pool struct {
 	ready  []*Group
 	made   int
 	timer  *time.Timer // of the refill that is due, nil without
+	burst  time.Time   // until when starts come faster than the pool fills
 	closed bool
 	work   sync.WaitGroup
 }
@@ -88,6 +91,12 @@ func (p *Pool) refill() {
 		p.mu.Lock()
 		if p.closed || len(p.ready) >= readyGroups {
 			p.timer = nil
+			p.mu.Unlock()
+			return
+		}
+		if wait := time.Until(p.burst); wait > 0 {
+			p.timer = nil
+			p.refillLater(wait)
 			p.mu.Unlock()
 			return
 		}
@@ -156,6 +165,7 @@ func (p *Pool) take(r *specs.LinuxResources) *Group {
 	p.refillLater(refillDelay)
 	n := len(p.ready)
 	if n == 0 {
+		p.burst = time.Now().Add(burstPause)
 		return nil
 	}
 	g := p.ready[n-1]
