@@ -34,6 +34,9 @@ func (c *Cluster) startDaemon(ctx context.Context, n *Node) error {
 	if pid := c.daemonPID(n); pid != 0 {
 		return fmt.Errorf("node %s runs already (pid %d)", n.Name, pid)
 	}
+	if err := c.mountRun(n); err != nil {
+		return err
+	}
 	for _, d := range []string{n.StateDir, filepath.Join(c.runDir(n), "skein")} {
 		if err := os.MkdirAll(d, 0o700); err != nil {
 			return err
@@ -73,6 +76,21 @@ func (c *Cluster) startDaemon(ctx context.Context, n *Node) error {
 		return err
 	}
 	return c.keepMounts(n)
+}
+
+// mountRun puts the node's /run in memory, as it is on a machine. One that an earlier version has filled on the disk stays there.
+func (c *Cluster) mountRun(n *Node) error {
+	dir := c.runDir(n)
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	if entries, err := os.ReadDir(dir); err != nil || len(entries) > 0 {
+		return err
+	}
+	if err := unix.Mount("tmpfs", dir, "tmpfs", unix.MS_NOSUID|unix.MS_NODEV, "mode=700"); err != nil {
+		return fmt.Errorf("node %s: mount a tmpfs on %s: %w", n.Name, dir, err)
+	}
+	return nil
 }
 
 // Shares of the processor, of 1024 that a process or group has unless told.
