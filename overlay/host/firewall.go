@@ -19,10 +19,9 @@ type Firewall struct {
 // NewFirewall returns a Firewall that has not read the kernel yet.
 func NewFirewall(h *Host, log *slog.Logger) *Firewall { return &Firewall{host: h, log: log} }
 
-// Pass makes the firewalls accept exactly these devices, and keeps the slice. Without full it does nothing if the devices are unchanged.
+// Pass makes the firewalls accept exactly these devices, and keeps the slice. Without full it does nothing if they are the same, in the same order.
 // Legacy firewalls (ip_tables without nftables) are reported, not changed.
 func (w *Firewall) Pass(devices []string, full bool) error {
-	slices.Sort(devices)
 	if !full && slices.Equal(devices, w.passed) {
 		return nil
 	}

@@ -51,7 +51,7 @@ func (b *Bus) add(m events.Message) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if len(b.history) == eventHistory {
-		b.history = append(b.history[:0], b.history[1:]...)
+		b.history = b.history[1:] // append copies the rest only now and then
 	}
 	b.history = append(b.history, m)
 	if _, ok := b.counts[m.Action]; ok && m.Type == events.ContainerEventType {
