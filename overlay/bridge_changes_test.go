@@ -1,13 +1,16 @@
 package overlay
 
 import (
+	"errors"
 	"math/rand/v2"
 	"net/netip"
 	"strconv"
 	"testing"
 
 	mdns "github.com/miekg/dns"
+	"golang.org/x/sys/unix"
 
+	"skein/overlay/ident"
 	"skein/overlay/link"
 )
 
@@ -64,28 +67,53 @@ func TestNamesOnAnAddedBridge(t *testing.T) {
 	resolves("two", "NXDOMAIN")
 }
 
-// The kernel takes no alias when it makes a device, so a daemon that is killed may leave a bridge without its mark.
-func TestUnmarkedBridgeOfAKilledDaemon(t *testing.T) {
+// The kernel takes no alias when it makes a device, so a daemon that is killed may leave one that has only its group.
+func TestUnfinishedDeviceOfAKilledDaemon(t *testing.T) {
 	l := newLab(t, 1)
-	h, b := l.hosts[0], dualBridge("1")
+	h := l.hosts[0]
 	conn := l.conn(h.ns)
-	l.must(h.AddBridge(b))
-	made, err := conn.Link(b.Name)
-	l.must(err)
-	for name, c := range map[string]struct {
-		end  link.End
-		ours bool
-	}{
-		"as it is made":   {link.End{Name: b.Name, MAC: made.MAC, Down: true}, true},
-		"in use":          {link.End{Name: b.Name, MAC: made.MAC}, false},
-		"another address": {link.End{Name: b.Name, Down: true}, false},
+	subnet := netip.MustParsePrefix("172.31.7.0/24")
+	for _, b := range []Bridge{
+		dualBridge("1"),
+		{ID: "bare", Network: "bare", Name: "br-bare", Internal: true, Subnet4: subnet},
+		{ID: "mv", Network: "mv", Name: "dm-mv", Macvlan: &Macvlan{}, Internal: true, Subnet4: subnet},
 	} {
-		l.must(conn.DelLink(b.Name))
-		l.must(conn.AddBridge(c.end))
-		if err := h.SetBridges(t.Context(), []Bridge{b}); (err == nil) != c.ours {
-			t.Errorf("%s: %v, want it taken as ours: %t", name, err, c.ours)
-		} else if c.ours {
-			l.nothingFound(h, name)
+		l.must(h.AddBridge(b))
+		if made, err := conn.Link(b.Name); err != nil || made.Group != 0 {
+			t.Errorf("%s is in group %#x, %v", b.Name, made.Group, err)
 		}
+		l.must(h.RemoveBridge(t.Context(), b.ID))
+		left := link.End{Name: b.Name, Down: true, Group: ident.UnfinishedGroup}
+		l.must(conn.AddBridge(left))
+		l.must(h.SetBridges(t.Context(), []Bridge{b}))
+		if made, err := conn.Link(b.Name); err != nil || made.Group != 0 || made.Alias != ident.BridgeAlias+b.ID {
+			t.Errorf("%s was not replaced: %+v, %v", b.Name, made, err)
+		}
+		l.nothingFound(h, b.Name)
+		l.must(h.RemoveBridge(t.Context(), b.ID))
+		l.must(conn.AddBridge(left))
+		l.must(h.SetBridges(t.Context(), nil))
+		if _, err := conn.Link(b.Name); !errors.Is(err, unix.ENODEV) {
+			t.Errorf("%s stays without its network: %v", b.Name, err)
+		}
+	}
+}
+
+// A device is marked from the moment at which it exists.
+func TestDeviceIsBornMarked(t *testing.T) {
+	l := newLab(t, 1)
+	h := l.hosts[0]
+	conn := l.conn(h.ns)
+	b := dualBridge("1")
+	b.MTU = 1000 // too little for IPv6: the bridge is made, and cannot be set up
+	if err := h.AddBridge(b); err == nil {
+		t.Fatal("a bridge has IPv6 with an MTU of 1000")
+	}
+	if made, err := conn.Link(b.Name); err != nil || made.Group != ident.UnfinishedGroup {
+		t.Errorf("after the failure: %+v, %v", made, err)
+	}
+	l.must(h.RemoveBridge(t.Context(), b.ID))
+	if _, err := conn.Link(b.Name); !errors.Is(err, unix.ENODEV) {
+		t.Errorf("%s stays without its network: %v", b.Name, err)
 	}
 }

@@ -67,7 +67,7 @@ func (n *Networks) ensureParent(links map[string]link.Link, b Network) error {
 		if l, err = n.host.Conn.Link(b.Name); err != nil {
 			return err
 		}
-		if err := n.host.Conn.Do([]link.Message{link.SetAlias(l.Index, ident.BridgeAlias+b.ID)}); err != nil {
+		if err := n.host.Conn.Do(b.mark(l.Index)); err != nil {
 			return fmt.Errorf("set the alias of %s: %w", b.Name, err)
 		}
 		if b.Macvlan.On == "" {
@@ -87,7 +87,7 @@ func (n *Networks) makeParent(links map[string]link.Link, b Network) error {
 		if !ok {
 			return fmt.Errorf("parent device %s of VLAN %d does not exist on this node: %w", b.Macvlan.On, b.Macvlan.VLAN, errdefs.ErrNotFound)
 		}
-		err := n.host.Conn.AddVLAN(b.Name, on.Index, b.Macvlan.VLAN)
+		err := n.host.Conn.AddVLAN(link.End{Name: b.Name, Group: ident.UnfinishedGroup}, on.Index, b.Macvlan.VLAN)
 		if errors.Is(err, unix.EOPNOTSUPP) {
 			return fmt.Errorf("this kernel has no VLAN devices (8021q): %w", errdefs.ErrNotImplemented)
 		}
@@ -99,7 +99,7 @@ func (n *Networks) makeParent(links map[string]link.Link, b Network) error {
 	if mtu == 0 {
 		mtu = defaultMTU
 	}
-	return n.host.Conn.AddBridge(link.End{Name: b.Name, MTU: mtu})
+	return n.host.Conn.AddBridge(link.End{Name: b.Name, MTU: mtu, Group: ident.UnfinishedGroup})
 }
 
 // deleteMacvlans deletes a sandbox's macvlans, which would answer on the wire until its namespace is gone.

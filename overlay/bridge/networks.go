@@ -87,7 +87,7 @@ func (n *Networks) Remove(id string) error {
 	n.unlistDevice(b)
 	delete(n.zones, id)
 	links, err := n.linksOf(b)
-	if links[b.Name].Alias == ident.BridgeAlias+id {
+	if l := links[b.Name]; l.Alias == ident.BridgeAlias+id || unfinished(l) {
 		err = errors.Join(err, n.host.Conn.DelLink(b.Name))
 	}
 	return errors.Join(err, n.releaseExternal(links, b), n.changeTables(b, nft.RemoveBridge))
@@ -122,7 +122,7 @@ func (n *Networks) apply(want map[string]Network, full bool) error {
 		keep[b.Name] = true
 	}
 	for name, l := range links {
-		if strings.HasPrefix(l.Alias, ident.BridgeAlias) && !keep[name] {
+		if ours(l) && !keep[name] {
 			err = errors.Join(err, n.host.Conn.DelLink(name))
 		}
 	}
@@ -156,7 +156,7 @@ func (n *Networks) Teardown() error {
 	clear(n.zones)
 	clear(n.endpoints)
 	err := n.host.DeleteLinks(func(name string, l link.Link) bool {
-		return strings.HasPrefix(name, ident.BridgePrefix) || strings.HasPrefix(l.Alias, ident.BridgeAlias)
+		return strings.HasPrefix(name, ident.BridgePrefix) || ours(l)
 	})
 	return errors.Join(err, n.host.NFT.Delete(nft.IPv4, tableName), n.host.NFT.Delete(nft.IPv6, tableName))
 }
@@ -194,7 +194,7 @@ func (n *Networks) ForwardsIPv6() bool {
 // releaseExternal takes our addresses off a device that is somebody else's.
 func (n *Networks) releaseExternal(links map[string]link.Link, b Network) error {
 	l, ok := links[b.Name]
-	if !ok || b.Macvlan != nil || strings.HasPrefix(l.Alias, ident.BridgeAlias) {
+	if !ok || b.Macvlan != nil || ours(l) {
 		return nil
 	}
 	var msgs []link.Message
@@ -207,7 +207,24 @@ func (n *Networks) releaseExternal(links map[string]link.Link, b Network) error 
 	return nil
 }
 
+// ours reports whether Skein made the device for a network.
+func ours(l link.Link) bool { return strings.HasPrefix(l.Alias, ident.BridgeAlias) || unfinished(l) }
+
+// unfinished reports whether a daemon failed or was killed between making the device and giving it its alias.
+func unfinished(l link.Link) bool { return l.Group == ident.UnfinishedGroup }
+
+// mark returns the requests that give a new device its network's alias, and finish it.
+func (b Network) mark(index int) []link.Message {
+	return []link.Message{link.SetAlias(index, ident.BridgeAlias+b.ID), link.SetGroup(index, 0)}
+}
+
 func (n *Networks) ensureDevice(links map[string]link.Link, b Network) error {
+	if unfinished(links[b.Name]) {
+		if err := n.host.Conn.DelLink(b.Name); err != nil {
+			return err
+		}
+		delete(links, b.Name)
+	}
 	if b.Macvlan != nil {
 		return n.ensureParent(links, b)
 	}
@@ -216,12 +233,6 @@ func (n *Networks) ensureDevice(links map[string]link.Link, b Network) error {
 
 func (n *Networks) ensureBridge(links map[string]link.Link, b Network) error {
 	l, ok := links[b.Name]
-	if ok && l.Kind == "bridge" && l.Alias == "" && !l.Up && l.MAC == b.mac() { // a daemon was killed between making and marking it
-		if err := n.host.Conn.DelLink(b.Name); err != nil {
-			return err
-		}
-		ok = false
-	}
 	alias := ident.BridgeAlias + b.ID
 	external := ok && l.Alias != alias && b.External && l.Kind == "bridge" && !strings.HasPrefix(l.Alias, ident.BridgeAlias)
 	if ok && l.Alias != alias && !external {
@@ -240,8 +251,10 @@ func (n *Networks) ensureBridge(links map[string]link.Link, b Network) error {
 		return err
 	}
 	msgs := []link.Message{link.Up(l.Index)}
-	if !external {
-		msgs = append(msgs, link.SetAlias(l.Index, alias))
+	if !ok {
+		msgs = append(msgs, b.mark(l.Index)...)
+	} else if !external {
+		msgs = append(msgs, link.SetAlias(l.Index, alias)) // so that an audit compares it
 	}
 	for _, a := range b.addresses() {
 		msgs = append(msgs, link.AddAddr(l.Index, a))
@@ -269,7 +282,7 @@ func (b Network) mac() link.MAC {
 // createBridge makes a network's bridge, which is down. Without an IPv6 subnet it gets no IPv6: each change of a device makes the kernel
 // walk the routes of all that have it. A device that the user has named keeps it, because they may have further uses for it.
 func (n *Networks) createBridge(b Network) error {
-	end := link.End{Name: b.Name, MAC: b.mac(), MTU: cmp.Or(b.MTU, defaultMTU), Down: true}
+	end := link.End{Name: b.Name, MAC: b.mac(), MTU: cmp.Or(b.MTU, defaultMTU), Down: true, Group: ident.UnfinishedGroup}
 	if err := n.host.Conn.AddBridge(end); err != nil || b.Subnet6.IsValid() || b.External {
 		return err
 	}

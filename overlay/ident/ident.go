@@ -34,6 +34,9 @@ const (
 // BridgeAlias marks bridges that we made; an existing device of the same name without it is somebody else's.
 const BridgeAlias = "skein bridge "
 
+// UnfinishedGroup is the device group of a network's device until it has its alias, which the kernel does not take when it makes a device.
+const UnfinishedGroup = 0x5ce1b
+
 // Marks and tables of the mesh: both are base + node index. Tables lie far above what people number by hand.
 const (
 	MarkBase  = 0x5ce10000

@@ -69,6 +69,7 @@ type Link struct {
 	Master int
 	Up     bool
 	Alias  string
+	Group  uint32
 	VNI    uint32     // vxlan only
 	Local  netip.Addr // vxlan only
 	Port   uint16     // vxlan only
@@ -153,6 +154,8 @@ func parseLink(b []byte) Link {
 			l.MTU = int(u32(v))
 		case unix.IFLA_IFALIAS:
 			l.Alias = cString(v)
+		case unix.IFLA_GROUP:
+			l.Group = u32(v)
 		case unix.IFLA_MASTER:
 			l.Master = int(u32(v))
 		case unix.IFLA_LINKINFO:
@@ -191,11 +194,12 @@ func parseLinkInfo(l *Link, b []byte) {
 
 // End is one end of a veth pair.
 type End struct {
-	NS   *NS // nil: the connection's namespace
-	Name string
-	MAC  MAC
-	MTU  int
-	Down bool // AddVeth and AddBridge do not set it up
+	NS    *NS // nil: the connection's namespace
+	Name  string
+	MAC   MAC
+	MTU   int
+	Down  bool   // AddVeth and AddBridge do not set it up
+	Group uint32 // device group
 }
 
 // header begins the request that makes the device, up or down.
@@ -241,6 +245,9 @@ func (e End) attrs(a *Attrs) {
 	}
 	if e.MTU > 0 {
 		a.U32(unix.IFLA_MTU, uint32(e.MTU))
+	}
+	if e.Group != 0 {
+		a.U32(unix.IFLA_GROUP, e.Group)
 	}
 	if e.NS != nil {
 		a.U32(unix.IFLA_NET_NS_FD, uint32(e.NS.FD()))
@@ -333,6 +340,13 @@ func Up(index int) Message {
 func SetAlias(index int, alias string) Message {
 	body := Attrs{b: ifinfo(index, 0, 0)}
 	body.Bytes(unix.IFLA_IFALIAS, []byte(alias))
+	return Message{Type: unix.RTM_NEWLINK, Body: body.b}
+}
+
+// SetGroup returns the request that moves a device to a group; 0 is the default one.
+func SetGroup(index int, group uint32) Message {
+	body := Attrs{b: ifinfo(index, 0, 0)}
+	body.U32(unix.IFLA_GROUP, group)
 	return Message{Type: unix.RTM_NEWLINK, Body: body.b}
 }
 

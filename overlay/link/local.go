@@ -66,9 +66,9 @@ func (c *Conn) addChild(e End, parent int, kind string, data func(*Attrs)) error
 }
 
 // AddVLAN makes the VLAN id of the device parent, up.
-func (c *Conn) AddVLAN(name string, parent int, id uint16) error {
+func (c *Conn) AddVLAN(e End, parent int, id uint16) error {
 	body := Attrs{b: ifinfo(0, unix.IFF_UP, unix.IFF_UP)}
-	body.Str(unix.IFLA_IFNAME, name)
+	e.attrs(&body)
 	body.U32(unix.IFLA_LINK, uint32(parent))
 	body.Nest(unix.IFLA_LINKINFO, nil, func(i *Attrs) {
 		i.Str(unix.IFLA_INFO_KIND, "vlan")
@@ -78,7 +78,7 @@ func (c *Conn) AddVLAN(name string, parent int, id uint16) error {
 	})
 	err := c.Do([]Message{{Type: unix.RTM_NEWLINK, Flags: unix.NLM_F_CREATE | unix.NLM_F_EXCL, Body: body.b}})
 	if err != nil {
-		return fmt.Errorf("create VLAN %d of device %d as %s: %w", id, parent, name, err)
+		return fmt.Errorf("create VLAN %d of device %d as %s: %w", id, parent, e.Name, err)
 	}
 	return nil
 }
