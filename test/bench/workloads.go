@@ -3,12 +3,9 @@ package main
 import (
 	"context"
 	"fmt"
-	"net/netip"
 	"slices"
 	"time"
 
-	"github.com/moby/moby/api/types/container"
-	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/api/types/swarm"
 	"github.com/moby/moby/client"
 )
@@ -153,55 +150,6 @@ func (b *bench) growBridge(ctx context.Context, times int) ([]cost, error) {
 	}
 	floor, err := b.floor(ctx, plainWork{plainSleepers, 100 * times}, plainWork{plainRuns, b.runCount()})
 	return append(costs, floor...), err
-}
-
-// inspections are as many at both sizes: one pass over 30 networks ends before the garbage collection that it causes.
-const inspections = 3000
-
-func (b *bench) growNetworks(ctx context.Context, times int) (costs []cost, err error) {
-	api, n := b.apis[0], 30*times
-	name := func(i int) string { return fmt.Sprint("n", i) }
-	for _, s := range []struct {
-		name  string
-		calls int
-		call  func(i int) error
-	}{
-		{"network create, all", n, func(i int) error {
-			subnet := netip.PrefixFrom(netip.AddrFrom4([4]byte{172, byte(24 + i>>8), byte(i), 0}), 24)
-			return errOf(api.NetworkCreate(ctx, name(i), client.NetworkCreateOptions{IPAM: &network.IPAM{Config: []network.IPAMConfig{{Subnet: subnet}}}}))
-		}},
-		{"run -d, all", n, func(i int) error {
-			_, err := api.ContainerCreate(ctx, client.ContainerCreateOptions{Name: name(i), Config: &container.Config{Image: b.image("v1")},
-				HostConfig: &container.HostConfig{NetworkMode: container.NetworkMode(name(i)), Binds: []string{name(i) + ":/data"}}})
-			if err != nil {
-				return err
-			}
-			return errOf(api.ContainerStart(ctx, name(i), client.ContainerStartOptions{}))
-		}},
-		{"network inspect, all", inspections, func(i int) error { return errOf(api.NetworkInspect(ctx, name(i%n), client.NetworkInspectOptions{})) }},
-		{"volume ls --filter dangling, 10 times", 10, func(int) error {
-			return errOf(api.VolumeList(ctx, client.VolumeListOptions{Filters: client.Filters{}.Add("dangling", "true")}))
-		}},
-		{"volume prune, 10 times", 10, func(int) error { return errOf(api.VolumePrune(ctx, client.VolumePruneOptions{All: true})) }},
-		{"system df, 10 times", 10, func(int) error {
-			return errOf(api.DiskUsage(ctx, client.DiskUsageOptions{Containers: true, Images: true, Volumes: true}))
-		}},
-		{"rm -f, all", n, func(i int) error { return b.removeAll(ctx, []string{name(i)}) }},
-		{"network rm, all", n, func(i int) error { return errOf(api.NetworkRemove(ctx, name(i), client.NetworkRemoveOptions{})) }},
-	} {
-		if s.name == "network inspect, all" || s.name == "network rm, all" { // or the comparison and clean-up after the step before would count
-			time.Sleep(settleTime)
-		}
-		c, err := b.costOf(s.name, func() error { return repeat(s.calls, s.call) })
-		if err != nil {
-			return nil, err
-		}
-		if s.calls == inspections {
-			c = c.per(inspections / n)
-		}
-		costs = append(costs, c)
-	}
-	return costs, nil
 }
 
 // repeat calls f with 0 to n-1, until it fails.
