@@ -87,6 +87,9 @@ func (c *Cluster) mountRun(n *Node) error {
 	if entries, err := os.ReadDir(dir); err != nil || len(entries) > 0 {
 		return err
 	}
+	if on, err := mountedOn(dir); on || err != nil { // empty after an uninstall
+		return err
+	}
 	if err := unix.Mount("tmpfs", dir, "tmpfs", unix.MS_NOSUID|unix.MS_NODEV, "mode=700"); err != nil {
 		return fmt.Errorf("node %s: mount a tmpfs on %s: %w", n.Name, dir, err)
 	}

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"skein/test/lab"
 )
 
@@ -91,12 +93,20 @@ func TestSecretStaysInMemory(t *testing.T) {
 				t.Errorf("an answer holds the secret: %s", answer)
 			}
 		}
-		for _, found := range holds(t, filepath.Dir(l.Nodes[i].StateDir), canary) {
-			t.Errorf("%s holds the secret", found)
+		var disk unix.Statfs_t
+		found := holds(t, filepath.Dir(l.Nodes[i].StateDir), canary)
+		if len(found) != 1 || !strings.Contains(found[0], "/run/skein/dependencies/") || unix.Statfs(found[0], &disk) != nil || disk.Type != unix.TMPFS_MAGIC {
+			t.Errorf("%v hold the secret, want only the task's file in memory", found)
 		}
 	}
 	l.Must(0, "service", "rm", "web")
 	l.Must(0, "secret", "rm", "can")
+	for _, n := range l.Nodes {
+		l.Eventually(lab.Patience, "the task's file goes with it", func() (bool, string) {
+			found := holds(t, filepath.Dir(n.Socket), canary)
+			return len(found) == 0, strings.Join(found, " ")
+		})
+	}
 	killDaemon(t, l, 1)
 	for _, n := range l.Nodes {
 		for _, found := range holds(t, filepath.Dir(n.StateDir), canary) {
