@@ -18,7 +18,7 @@ type Rewriter struct {
 	synced bool // the file is whole and on the disk under its name, so the version before may be spoilt
 }
 
-// Write has the result of the function Write.
+// Write replaces the file. When it returns, the new content is on the disk under its name. After an error the version before may be missing.
 func (r *Rewriter) Write(content []byte) (err error) {
 	if r.synced && r.exchange(content) == nil {
 		err = atomicfile.SyncDir(filepath.Dir(r.Path))
