@@ -28,11 +28,11 @@ func (s *Store) Snapshot() func(io.Writer) error {
 	st := s.state
 	c := &frozen{
 		header: &api.SnapshotHeader{Format: api.FormatV1, Level: st.level(), Index: st.version, TimeUnixNano: st.time, NextVni: st.alloc.NextVNI()},
-		nodes:  st.nodes.clone(), services: st.services.clone(), networks: st.networks.clone(), tasks: st.tasks.Snapshot(),
-		deps: st.deps.clone(), past: st.past.clone(), extra: st.extra.clone(), homes: st.homes.clone(), attachments: st.attachments.clone(),
-		imageNames: st.imageNames.clone(),
-		registries: st.registries.clone(),
-		documents:  st.documents.clone(),
+		nodes:  cloneTable(st.nodes), services: cloneTable(st.services), networks: cloneTable(st.networks), tasks: st.tasks.Snapshot(),
+		deps: cloneTable(st.deps), past: cloneTable(st.past), extra: cloneTable(st.extra), homes: cloneTable(st.homes), attachments: cloneTable(st.attachments),
+		imageNames: cloneTable(st.imageNames),
+		registries: cloneTable(st.registries),
+		documents:  cloneTable(st.documents),
 		cluster:    st.cluster, quarantine: st.alloc.Quarantine(),
 	}
 	return c.write
