@@ -6,16 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/klauspost/compress/zstd"
 	"github.com/moby/moby/api/types/container"
 
-	"skein/agent/engine/containers"
-	"skein/agent/engine/record"
 	"skein/agent/volumes"
 	"skein/runtime/errkind"
 	"skein/runtime/layer"
@@ -76,35 +72,4 @@ func (vs *Service) pauseUsers(ctx context.Context, volume string) (paused []stri
 		paused = append(paused, r.ID)
 	}
 	return paused, nil
-}
-
-// RestoreVolume fills a volume, which is made if it is not there, with what SaveVolume wrote. It must be empty, and no container may run with it.
-func (vs *Service) RestoreVolume(ctx context.Context, name string, r io.Reader) error {
-	v, _, err := vs.cfg.Store.Create(volumes.Volume{Name: name})
-	if err != nil {
-		return err
-	}
-	if err := ownData(v); err != nil {
-		return err
-	}
-	defer vs.filling.lock([]record.Volume{{Name: name}})()
-	empty, err := vs.cfg.Store.Empty(name)
-	if err != nil {
-		return err
-	}
-	if !empty || slices.ContainsFunc(vs.cfg.Containers.All(), func(c *containers.Entry) bool { return c.Mounts(name) }) {
-		return errkind.Conflict("restore volume %s: it is not empty, or a container runs with it: restore into a new volume", name)
-	}
-	z, err := zstd.NewReader(r)
-	if err != nil {
-		return err
-	}
-	defer z.Close()
-	return vs.cfg.Store.Restore(name, func(dir string) error {
-		_, err := layer.Apply(ctx, dir, z, layer.Options{MaxEntries: math.MaxInt64, MaxBytes: math.MaxInt64, Holes: true})
-		if errors.Is(err, zstd.ErrMagicMismatch) {
-			return errkind.Invalid("the input is not a volume backup")
-		}
-		return err
-	})
 }

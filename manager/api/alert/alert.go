@@ -17,11 +17,14 @@ const (
 	Certificate  = "certificate"
 	QuorumMargin = "quorum-margin"
 	FailedDeploy = "failed-deploy"
+	Volume       = "volume"
+	Recovery     = "recovery"
+	ClonedNode   = "cloned-node"
 )
 
 // Kinds lists the kinds of alerts.
 func Kinds() []string {
-	return []string{NodeDown, CrashLoop, Disk, Certificate, QuorumMargin, FailedDeploy}
+	return []string{NodeDown, CrashLoop, Disk, Certificate, QuorumMargin, FailedDeploy, Volume, Recovery, ClonedNode}
 }
 
 // The states of an alert, which are also the actions of its events.
@@ -38,7 +41,7 @@ type Alert struct {
 	ID         string // the same when it fires and when it is resolved
 	Kind       string
 	State      string
-	ObjectType string // node, service, stack, certificate or cluster
+	ObjectType string // node, service, stack, volume, certificate or cluster
 	ObjectID   string
 	Object     string // its name
 	Stack      string `json:",omitempty"`
