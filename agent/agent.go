@@ -197,6 +197,9 @@ func (a *Agent) Assignments() []*api.Assignment {
 // Reports returns what is known of each task that is assigned to this node.
 func (a *Agent) Reports() []*api.TaskReport { return a.tasks.Reports() }
 
+// Stopping is task.Manager.Stopping.
+func (a *Agent) Stopping(task string) (stopping, assigned bool) { return a.tasks.Stopping(task) }
+
 // report takes a task's report: to the managers at once, to the journal where a restart must not forget it.
 func (a *Agent) report(r *api.TaskReport) {
 	if api.TaskState(r.State) >= api.TaskRunning {

@@ -18,6 +18,7 @@ import (
 	"skein/manager/metrics"
 	"skein/manager/routes"
 	"skein/manager/secrets"
+	"skein/manager/volumes/volumeserver"
 	"skein/manager/webhook"
 )
 
@@ -32,6 +33,7 @@ func addFeatures(m *Manager, controlConfig control.Config) {
 		alerts.New(env, alerts.Sources{Quorum: group{m}.quorum, Disk: history.Disk}),
 		certificates.New(env, m.cfg.ACME, proxies.Delivered),
 		changes.New(env),
+		volumeserver.New(env).Feature(),
 		logsearch.New(env),
 		cron.New(env),
 		autoscale.New(env, proxies),

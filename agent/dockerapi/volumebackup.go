@@ -9,7 +9,13 @@ import (
 // VolumeBackups saves and restores the files of this node's volumes.
 type VolumeBackups interface {
 	SaveVolume(ctx context.Context, name string, pause bool, w io.Writer) error
-	RestoreVolume(ctx context.Context, name string, r io.Reader) error
+	RestoreVolume(ctx context.Context, name string, o RestoreOptions, r io.Reader) (aside string, err error)
+}
+
+// RestoreOptions are the query of a restore.
+type RestoreOptions struct {
+	Replace bool   // replace=1: a volume that is in the way is put aside
+	Stack   string // that a new volume belongs to
 }
 
 // volumeSave streams a volume; pause=1 has its containers stand still meanwhile.
@@ -23,8 +29,13 @@ func (h *handlers) volumeSave(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (h *handlers) volumeRestore(w http.ResponseWriter, r *http.Request) error {
-	if err := h.VolumeBackups.RestoreVolume(r.Context(), r.PathValue("name"), r.Body); err != nil {
+	q := r.URL.Query()
+	aside, err := h.VolumeBackups.RestoreVolume(r.Context(), r.PathValue("name"), RestoreOptions{Replace: q.Get("replace") == "1", Stack: q.Get("stack")}, r.Body)
+	if err != nil {
 		return err
+	}
+	if aside != "" {
+		return writeJSON(w, http.StatusOK, map[string]string{"Aside": aside})
 	}
 	w.WriteHeader(http.StatusNoContent)
 	return nil

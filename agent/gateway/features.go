@@ -17,7 +17,7 @@ const maxFeatureBody = 3 << 20
 
 // featureKinds are the kinds of routes that the leader answers: see manager/feature.
 var featureKinds = []string{
-	"skein/acme", "skein/alerts", "skein/audit", "skein/canaries", "skein/certificates", "skein/changes", "skein/configs",
+	"skein/acme", "skein/alerts", "skein/audit", "skein/canaries", "skein/certificates", "skein/changes", "skein/clustervolumes", "skein/configs",
 	"skein/cron", "skein/decisions", "skein/deploys", "skein/drains", "skein/load", "skein/logs", "skein/receivers",
 	"skein/routes", "skein/secrets", "skein/series", "skein/stacks", "skein/updates",
 }

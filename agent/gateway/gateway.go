@@ -2,7 +2,7 @@
 // containers of other nodes there.
 //
 // Only managers decide. A worker passes on what it cannot answer, with the client's token, and is believed nothing but its certificate.
-// A node opens the containers of its tasks and its checkup to managers, and nothing else. See DESIGN.md.
+// A node opens the containers of its tasks, its volumes and its checkup to managers, and nothing else. See DESIGN.md.
 package gateway
 
 import (
@@ -149,6 +149,9 @@ func (c *call) serveHere() error {
 	}
 	if c.isCheckup() {
 		return c.serveCheckup()
+	}
+	if c.isVolumeData() {
+		return c.serveVolumeData()
 	}
 	return c.serveAPI()
 }

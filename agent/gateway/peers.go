@@ -43,6 +43,8 @@ func (c *call) fromPeer() error {
 		return errkind.Denied("nodes relay requests in HTTP/1.1 only")
 	case c.isCheckup() && role == api.RoleManager && peer.Role == api.RoleManager:
 		return c.ownCheckup()
+	case c.isVolumeData() && role == api.RoleManager && peer.Role == api.RoleManager:
+		return c.serveVolumeForManager()
 	case task == "":
 		return c.fromWorker(peer.NodeID)
 	case role != api.RoleManager || peer.Role != api.RoleManager:

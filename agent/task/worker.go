@@ -93,7 +93,7 @@ func (w *worker) accept(ctx context.Context) stage {
 
 func (w *worker) prepare(ctx context.Context) stage {
 	w.report(api.TaskPreparing, "preparing", nil)
-	err := w.attempt(ctx, w.ctl.Prepare)
+	err := w.attempt(ctx, w.patient(w.ctl.Prepare))
 	switch {
 	case ctx.Err() != nil:
 		return nil
@@ -118,7 +118,7 @@ func (w *worker) hold(ctx context.Context) stage {
 
 func (w *worker) start(ctx context.Context) stage {
 	w.report(api.TaskStarting, "starting", nil)
-	err := w.step(ctx, w.ctl.Start)
+	err := w.step(ctx, w.patient(w.ctl.Start))
 	switch {
 	case ctx.Err() != nil:
 		return nil

@@ -46,6 +46,9 @@ type Volume struct {
 	Driver string `json:",omitempty"`
 	// Options are the plugin's, or those of Docker's local driver; see api.CheckVolumeOptions.
 	Options map[string]string `json:",omitempty"`
+	// ID and Generation are the identity by which the cluster knows the data: see manager/volumes. Only a named volume with data here has one.
+	ID         string `json:",omitempty"`
+	Generation uint64 `json:",omitempty"`
 }
 
 // Local is the name of the driver that is built in.
@@ -112,7 +115,7 @@ func (s *Store) Create(want Volume) (v Volume, created bool, err error) {
 	if v, ok := s.m[name]; ok {
 		return v, false, nil
 	}
-	v = want
+	v = want.identified()
 	v.Created = time.Now().UTC()
 	err = s.add(v)
 	if errors.Is(err, fs.ErrExist) && v.Driver == "" && v.limit() == 0 {
@@ -127,9 +130,21 @@ func (s *Store) Create(want Volume) (v Volume, created bool, err error) {
 
 // add makes the volume's directory under a mark of ours and renames it when it is complete. What is in the way stays: fs.ErrExist.
 func (s *Store) add(v Volume) error {
-	tmp, err := os.MkdirTemp(s.dir, mark+"new-")
+	tmp, err := s.prepare(v)
 	if err != nil {
 		return err
+	}
+	if err := s.publish(tmp, v.Name); err != nil {
+		return errors.Join(err, os.RemoveAll(tmp))
+	}
+	return nil
+}
+
+// prepare makes the directory of an empty volume under a mark of ours.
+func (s *Store) prepare(v Volume) (string, error) {
+	tmp, err := os.MkdirTemp(s.dir, mark+"new-")
+	if err != nil {
+		return "", err
 	}
 	data := filepath.Join(tmp, dataDir)
 	err = os.Mkdir(data, 0o755)
@@ -142,14 +157,19 @@ func (s *Store) add(v Volume) error {
 	if err == nil {
 		err = writeRecord(tmp, v)
 	}
-	if err == nil {
-		err = unix.Rename(tmp, filepath.Join(s.dir, v.Name)) // replaces an empty directory only; os.Rename replaces none
+	if err != nil {
+		return "", errors.Join(err, os.RemoveAll(tmp))
 	}
-	if errors.Is(err, unix.ENOTDIR) { // a file is in the way
+	return tmp, nil
+}
+
+func (s *Store) publish(tmp, name string) error {
+	err := unix.Rename(tmp, filepath.Join(s.dir, name)) // replaces an empty directory only; os.Rename replaces none
+	if errors.Is(err, unix.ENOTDIR) {                   // a file is in the way
 		err = fs.ErrExist
 	}
 	if err != nil {
-		return errors.Join(err, os.RemoveAll(tmp))
+		return err
 	}
 	return atomicfile.SyncDir(s.dir)
 }
@@ -253,7 +273,7 @@ func (s *Store) Populate(name string, src *os.File) error {
 	if v.Mounted() {
 		err = copyInto(s.Path(name), src)
 	} else {
-		err = s.fill(name, func(tmp string) (string, error) { return tmp, copyInto(tmp, src) })
+		err = fill(filepath.Join(s.dir, name), func(tmp string) (string, error) { return tmp, copyInto(tmp, src) })
 	}
 	if err != nil {
 		return fmt.Errorf("fill volume %s from the image: %w", name, err)
@@ -264,7 +284,15 @@ func (s *Store) Populate(name string, src *os.File) error {
 // Restore fills an empty volume: extract is given a directory and makes the data directory in it. All or nothing appears; nobody may have the volume
 // mounted.
 func (s *Store) Restore(name string, extract func(dir string) error) error {
-	err := s.fill(name, func(tmp string) (string, error) {
+	if err := fill(filepath.Join(s.dir, name), extracted(extract)); err != nil {
+		return fmt.Errorf("restore volume %s: %w", name, err)
+	}
+	return nil
+}
+
+// extracted makes an argument of fill.
+func extracted(extract func(dir string) error) func(string) (string, error) {
+	return func(tmp string) (string, error) {
 		if err := extract(tmp); err != nil {
 			return "", err
 		}
@@ -273,16 +301,11 @@ func (s *Store) Restore(name string, extract func(dir string) error) error {
 			return "", fmt.Errorf("there is no directory %s in it: %w", dataDir, errdefs.ErrInvalidArgument)
 		}
 		return data, syncFilesystem(data)
-	})
-	if err != nil {
-		return fmt.Errorf("restore volume %s: %w", name, err)
 	}
-	return nil
 }
 
-// fill has write make a directory below tmp, which becomes the volume's data.
-func (s *Store) fill(name string, write func(tmp string) (data string, err error)) error {
-	dir := filepath.Join(s.dir, name)
+// fill has write make a directory below tmp, which becomes the data of the volume in dir.
+func fill(dir string, write func(tmp string) (data string, err error)) error {
 	tmp := filepath.Join(dir, newDir)
 	if err := os.RemoveAll(tmp); err != nil {
 		return err
@@ -291,7 +314,7 @@ func (s *Store) fill(name string, write func(tmp string) (data string, err error
 	if err == nil {
 		var data string
 		if data, err = write(tmp); err == nil {
-			err = unix.Rename(data, s.Path(name)) // replaces an empty directory only
+			err = unix.Rename(data, filepath.Join(dir, dataDir)) // replaces an empty directory only
 		}
 	}
 	if err == nil {
@@ -305,8 +328,13 @@ func (s *Store) Size(name string) int64 {
 	if v, err := s.Get(name); err == nil && v.Mounted() {
 		return -1
 	}
+	return SizeOf(s.Path(name))
+}
+
+// SizeOf is the bytes of the files at a path.
+func SizeOf(path string) int64 {
 	var sum int64
-	_ = filepath.WalkDir(s.Path(name), func(_ string, d fs.DirEntry, err error) error {
+	_ = filepath.WalkDir(path, func(_ string, d fs.DirEntry, err error) error {
 		if err == nil && d.Type().IsRegular() {
 			if i, err := d.Info(); err == nil {
 				sum += i.Size()

@@ -29,10 +29,12 @@ import (
 	"skein/agent/transport"
 	"skein/agent/unattended"
 	"skein/agent/unreachable"
+	"skein/agent/volumesync"
 	"skein/manager"
 	"skein/manager/api"
 	"skein/manager/api/logspb"
 	"skein/manager/api/usagepb"
+	"skein/manager/api/volumepb"
 	"skein/manager/authz"
 	"skein/manager/store"
 	"skein/overlay"
@@ -48,6 +50,7 @@ const (
 
 // clusterNode is this node's part in a cluster while it lasts: the port to other nodes, the agent, and a manager if the role says so.
 type clusterNode struct {
+	volumes  *volumesync.Syncer
 	id       *identity.Identity
 	role     string // that this part was started in; the certificate's may be newer
 	settings settings
@@ -97,7 +100,7 @@ func startNode(m *membership, id *identity.Identity, s settings, found *founding
 		id: id, role: id.Role(), settings: s, log: m.log, mux: mux, images: m.images, session: make(chan struct{}), failed: make(chan error, 1), done: make(chan struct{}),
 		switched: make(chan struct{}, 1), creds: make(chan *api.Credentials, 1), expelled: make(chan error, 1), conns: map[string]*grpc.ClientConn{},
 	}
-	n.registry, n.gateway = m.registry, m.gateway
+	n.registry, n.gateway, n.volumes = m.registry, m.gateway, m.eng.Volumes.Sync
 	n.cryptChanged = m.network.CryptKeysChanged()
 	n.connected = sync.OnceFunc(func() { close(n.session) })
 	if err := n.build(m); err != nil {
@@ -140,6 +143,7 @@ func (n *clusterNode) build(m *membership) error {
 	srv := agent.NewServer(logSource{m.tasks}, netChecker{m.network})
 	srv.Called = func(r *api.ManagersCall) error { return n.agent.FollowManagers(r) }
 	srv.Volumes = m.eng.Volumes
+	volumepb.RegisterNodeVolumesServer(n.server, n.volumes)
 	logspb.RegisterLogsServer(n.server, m.logs)
 	api.RegisterAgentServer(n.server, imagePuller{srv, m.store})
 	usagepb.RegisterUsageServer(n.server, taskusage.New(m.eng, m.cfg.StateDir))
@@ -156,8 +160,13 @@ func (n *clusterNode) build(m *membership) error {
 	n.agent, err = agent.New(agent.Config{
 		NodeID: n.id.NodeID(), Hostname: m.cfg.Hostname, UnderlayAddr: n.settings.Underlay, RPCAddr: n.settings.RPCAddr, Role: n.role,
 		StateDir: filepath.Join(m.clusterDir(), "agent"), Seeds: n.seeds(), Executor: m.tasks, Network: n.guard,
-		Dial:   func(_ context.Context, addr string) (*grpc.ClientConn, error) { return n.dialManager(addr) },
-		OnNode: func(r *api.NodeRecord) { n.noteRecord(r); m.eng.Attachments.Resync(); n.images.Connected() }, OnRefused: n.noteRefusal, OnCredentials: n.noteCredentials, TLS: n.id.TLS, ProvesGeneration: n.id.ProvesGeneration,
+		Dial: func(_ context.Context, addr string) (*grpc.ClientConn, error) { return n.dialManager(addr) },
+		OnNode: func(r *api.NodeRecord) {
+			n.noteRecord(r)
+			m.eng.Attachments.Resync()
+			n.images.Connected()
+			n.volumes.Connected()
+		}, OnRefused: n.noteRefusal, OnCredentials: n.noteCredentials, TLS: n.id.TLS, ProvesGeneration: n.id.ProvesGeneration,
 		Addrs: m.addresses, Crypt: m.cryptKeys, Facts: m.hostInfo,
 		Log: n.log.With("component", "agent"),
 	})
@@ -300,6 +309,7 @@ func (n *clusterNode) run(live *liveness.Liveness, routes *proxy.Proxy) {
 	})
 	part("images", func(ctx context.Context) error { return n.images.Serve(ctx, n.mux.Images()) })
 	part("reports of images", n.images.Run)
+	part("volumes", n.syncVolumes)
 	part("relayed API requests", n.serveRelayed)
 	part("routes", func(ctx context.Context) error { return routes.Follow(ctx, n.id.NodeID(), n.dialAnyManager) })
 	part("registry", n.serveRegistry)

@@ -109,7 +109,7 @@ func Run(ctx context.Context, cfg Config, version string) error {
 	auth := &taskAuth{member}
 	member.logs = newKeptLogs(member)
 	keepLog := func(task string) { member.logs.Keep(eng.API().TaskLog(task)) }
-	member.tasks = tasks.New(tasks.Config{KeepLog: keepLog, Engine: eng.API(), Hostname: cfg.Hostname, Images: images, Network: network, Secrets: secrets, Auth: auth.forTask, Logger: log.With("component", "engine")})
+	member.tasks = tasks.New(tasks.Config{KeepLog: keepLog, Engine: eng.API(), Hostname: cfg.Hostname, Images: images, Network: network, Secrets: secrets, Data: eng.Volumes.Sync, Auth: auth.forTask, Logger: log.With("component", "engine")})
 	if err := member.shareImages(share, images); err != nil {
 		return err
 	}

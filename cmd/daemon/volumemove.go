@@ -12,6 +12,7 @@ import (
 
 	"skein/agent/dockerapi"
 	"skein/manager/api"
+	"skein/manager/api/volumepb"
 )
 
 // MoveVolumes implements dockerapi.VolumeMover. The files go through this manager, since nodes take volumes from managers only. The order keeps
@@ -60,6 +61,8 @@ func (m *membership) MoveVolumes(ctx context.Context, r dockerapi.VolumeMove) (d
 		}
 		return r, fmt.Errorf("move volumes: they are whole on %s and on %s, and it is not known where their services will run: see it when the managers answer, and remove the others: %w", r.From, r.To, err)
 	}
+	// The target stores its identity before the source's copy goes, so that a state from an old backup finds it. Failing that, its next report does.
+	_, _ = volumepb.NewNodeVolumesClient(target).Refresh(streams, &volumepb.RefreshRequest{})
 	for _, c := range copies {
 		if err := finish(c.source, true); err != nil {
 			return r, fmt.Errorf("volume %s has moved to %s, and %s has it still: remove it there: %w", c.name, r.To, r.From, err)

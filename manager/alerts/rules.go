@@ -81,6 +81,7 @@ func (s server) find(q metrics.Quorum, now time.Time) *findings {
 			used, size := s.Disk(n.Id)
 			f.disk(n, used, size, int64(threshold))
 		}
+		f.volumes(tx)
 		f.routeCertificates(certificates.List(tx, now))
 		f.clusterCertificates(tx)
 		f.deploys(deploy.Latest(tx), services)

@@ -20,12 +20,13 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/logspb"
 	"skein/manager/api/usagepb"
+	"skein/manager/api/volumepb"
 )
 
 // services are all that any node registers. A new service belongs here and into the table.
 var services = []*grpc.ServiceDesc{
 	&api.CA_ServiceDesc, &api.Control_ServiceDesc, &api.Membership_ServiceDesc, &api.Dispatcher_ServiceDesc, &api.Agent_ServiceDesc, &usagepb.Usage_ServiceDesc,
-	&logspb.Logs_ServiceDesc,
+	&logspb.Logs_ServiceDesc, &volumepb.Volumes_ServiceDesc, &volumepb.NodeVolumes_ServiceDesc,
 	&api.Images_ServiceDesc, &api.Users_ServiceDesc, &api.Features_ServiceDesc, &api.Routes_ServiceDesc,
 }
 

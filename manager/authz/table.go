@@ -4,6 +4,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/logspb"
 	"skein/manager/api/usagepb"
+	"skein/manager/api/volumepb"
 )
 
 // who is the set of callers a method is open to.
@@ -58,6 +59,12 @@ func rules() map[string]rule {
 		api.Images_ReportContent_FullMethodName: {who: nodes, speaksFor: nodeOf},
 		api.Images_FindContent_FullMethodName:   {who: nodes, speaksFor: nodeOf},
 		api.Images_MayHaveImage_FullMethodName:  {who: nodes}, // of another one, to which it is to send the image
+
+		// A node says which data it has, and asks for its own tasks.
+		volumepb.Volumes_Report_FullMethodName:      {who: nodes, speaksFor: nodeOf},
+		volumepb.Volumes_Claim_FullMethodName:       {who: nodes, speaksFor: nodeOf},
+		volumepb.NodeVolumes_Refresh_FullMethodName: {who: managers},
+		volumepb.NodeVolumes_Remove_FullMethodName:  {who: managers},
 
 		// Every node answers for every route, so each gets all their certificates.
 		api.Routes_FollowCertificates_FullMethodName: {who: nodes, speaksFor: nodeOf},

@@ -14,6 +14,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/ca"
 	"skein/manager/store"
+	"skein/manager/volumes"
 )
 
 const (
@@ -181,12 +182,14 @@ func validateLabels(a at, labels map[string]string) error {
 	return nil
 }
 
-// RemoveNode removes a node that is gone. A member of the Raft group goes only with force.
+// RemoveNode removes a node that is gone. A member of the Raft group, and a node that has data, go only with force.
 func (s *Server) RemoveNode(ctx context.Context, r *api.RemoveRequest) (*api.Empty, error) {
 	var n *store.Node
-	err := s.read(ctx, func(tx store.ReadTx) error {
-		var err error
-		n, err = tx.FindNode(r.Ref)
+	var stranded string
+	err := s.read(ctx, func(tx store.ReadTx) (err error) {
+		if n, err = tx.FindNode(r.Ref); err == nil {
+			stranded = volumes.Open(tx, nil).Stranded(n.Id)
+		}
 		return err
 	})
 	if err != nil {
@@ -202,15 +205,15 @@ func (s *Server) RemoveNode(ctx context.Context, r *api.RemoveRequest) (*api.Emp
 		return nil, api.Errorf(errdefs.ErrFailedPrecondition, "node %s is a cluster manager that is reachable. It must be demoted to worker before removal (docker node demote)", n.Hostname)
 	case up && !r.Force:
 		return nil, api.Errorf(errdefs.ErrFailedPrecondition, "node %s is not down and can't be removed: let it leave the swarm first, or use --force", n.Hostname)
+	case stranded != "" && !r.Force:
+		return nil, api.Errorf(errdefs.ErrFailedPrecondition, "node %s has data that would be out of reach: %s. Move it first (skein volume mv), or use --force: tasks that need it then wait until you restore it", n.Hostname, stranded)
 	}
 	if member {
 		if err := s.cfg.Managers.RemoveManager(ctx, n.Id); err != nil {
 			return nil, err
 		}
 	}
-	var lost []string
 	err = s.write(ctx, func(tx store.WriteTx) error {
-		lost = tx.VolumesOn(n.Id)
 		tx.Add(expect("node", n.Id, tx.Node(n.Id).GetMeta().GetVersion()))
 		tx.Add(&api.Change{Kind: &api.Change_DeleteNode{DeleteNode: n.Id}})
 		return s.shutOut(tx, n.Id)
@@ -219,8 +222,8 @@ func (s *Server) RemoveNode(ctx context.Context, r *api.RemoveRequest) (*api.Emp
 		return nil, err
 	}
 	s.log.Info("node removed", "node", n.Id, "hostname", n.Hostname, "force", r.Force)
-	if len(lost) > 0 {
-		s.log.Warn("volumes of services were on the removed node: their tasks begin with empty ones elsewhere", "hostname", n.Hostname, "volumes", lost)
+	if stranded != "" {
+		s.log.Warn("the removed node has volumes: tasks that need them wait", "hostname", n.Hostname, "volumes", stranded)
 	}
 	return &api.Empty{}, nil
 }

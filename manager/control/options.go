@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"skein/manager/api/volume"
 	"skein/manager/control/featurelabels"
 	"skein/manager/control/hostcheck"
 	"skein/manager/dispatcher"
@@ -67,6 +68,7 @@ func options() []option {
 		option{placement.LabelPriority, onService, fmt.Sprintf("a whole number, %d to %d", -placement.MaxPriority, placement.MaxPriority),
 			func(v string) bool { _, ok := placement.ParsePriority(v); return ok && v != "" }},
 		option{store.LabelVolumeHome, onService, "on or off", func(v string) bool { return v == "on" || v == "off" }},
+		option{volume.LabelWriters, onService, "one or many", func(v string) bool { return v == volume.WritersOne || v == volume.WritersMany }},
 		option{store.LabelVolumeGroup, onService, "a name of at most 255 bytes", func(v string) bool { return v != "" && len(v) <= 255 }},
 		option{placement.LabelRebalance, onService, rebalances, placement.ValidRebalance},
 		option{placement.LabelRebalance, onCluster, rebalances, placement.ValidRebalance},

@@ -16,8 +16,10 @@ import (
 	"skein/manager/control/hostcheck"
 	"skein/manager/control/routecheck"
 	"skein/manager/images"
+	"skein/manager/orchestrator"
 	"skein/manager/secrets"
 	"skein/manager/store"
+	"skein/manager/volumes"
 )
 
 // CreateService stores a new service.
@@ -59,7 +61,8 @@ func (s *Server) CreateService(ctx context.Context, r *api.CreateRequest) (*api.
 		if idle, err = checkPreferences(tx, spec); err != nil {
 			return err
 		}
-		warnings = append(warnings, idle...)
+		notices, _ := volumes.Open(tx, nil).CheckWriters(spec, nil) // only an update is refused
+		warnings = append(append(warnings, idle...), notices...)
 		rec.Name, rec.ForceUpdate = spec.Name, spec.TaskTemplate.ForceUpdate
 		if rec.SpecJson, err = encode(spec); err != nil {
 			return err
@@ -178,7 +181,11 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateRequest) (*api.
 			if idle, err = checkPreferences(tx, spec); err != nil {
 				return err
 			}
-			warnings = append(warnings, idle...)
+			var notices []string
+			if notices, err = volumes.Open(tx, nil).CheckWriters(spec, func() bool { return orchestrator.ReplacesTasks(old.Spec, spec) }); err != nil {
+				return err
+			}
+			warnings = append(append(warnings, idle...), notices...)
 			warnings = append(warnings, adjusted.Warnings(tx, old, spec)...)
 			rec, err = s.updated(tx, old, spec)
 		} else {

@@ -4,6 +4,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
+	"skein/manager/api/volumepb"
 )
 
 // method is a unary method that only the leader answers.
@@ -68,6 +69,9 @@ func methods() map[string]method {
 		api.Control_MoveVolumes_FullMethodName:   idempotent[api.VolumeMovePlan](),
 		api.Control_Upgrade_FullMethodName:       idempotent[api.UpgradeStatus](),
 		api.Control_ListRevisions_FullMethodName: read[api.Objects](),
+
+		volumepb.Volumes_Report_FullMethodName: idempotent[volumepb.Answer](),
+		volumepb.Volumes_Claim_FullMethodName:  idempotent[volumepb.Answer](),
 
 		api.Control_CreateJoinToken_FullMethodName: write[api.TokenInfo](),
 		api.Control_ListJoinTokens_FullMethodName:  read[api.TokenInfos](),

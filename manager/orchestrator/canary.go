@@ -12,6 +12,7 @@ import (
 	"skein/manager/api/rollout"
 	"skein/manager/canary"
 	"skein/manager/store"
+	"skein/manager/volumes"
 )
 
 // canaryPass is a pass over all slots of a service that has a canary or blue/green update, or is about to.
@@ -51,6 +52,9 @@ func runCanary(p *pass) bool {
 		c.abort()
 	case s.Phase == canary.Promoted || c.settings == nil || len(c.kept(s.Old)) == 0 || c.replicas() == 0:
 		c.finish()
+	case s.Phase == canary.Running && c.soleWriter() != "": // it was scaled down to one replica, say
+		s.Abort(volumes.CanaryRefused(c.soleWriter()))
+		c.save()
 	default:
 		c.runBoth()
 	}
@@ -85,10 +89,10 @@ func (c *canaryPass) say(message string) {
 }
 
 // begin stores the state, so that proxies spare the new tasks before there are any. A rollback is no canary, and neither is an update of a
-// service of which nothing runs.
+// service of which nothing runs, or of the sole writer of a volume.
 func (c *canaryPass) begin() bool {
 	status := swarm.UpdateState(c.svc.UpdateStatus.GetState())
-	if c.settings == nil || status != "" && !c.superseded(status) {
+	if c.settings == nil || status != "" && !c.superseded(status) || c.soleWriter() != "" {
 		return false
 	}
 	old, fresh := c.versions()

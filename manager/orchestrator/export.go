@@ -37,3 +37,6 @@ func withCause(end, start string) string {
 	}
 	return end
 }
+
+// ReplacesTasks reports whether an update from one spec to another needs new tasks.
+func ReplacesTasks(from, to *swarm.ServiceSpec) bool { return fingerprint(from) != fingerprint(to) }

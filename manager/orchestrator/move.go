@@ -1,6 +1,7 @@
 package orchestrator
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/moby/moby/api/types/swarm"
@@ -76,10 +77,7 @@ func (p *pass) movesAtOnce(n *knownNode) int {
 
 // startFirst: the new task of a slot may run beside the one it replaces.
 func (p *pass) startFirst() bool {
-	if p.opts.drainOrder != "" {
-		return p.opts.drainOrder == swarm.UpdateOrderStartFirst
-	}
-	return updateConfig(p.svc.Spec.UpdateConfig).Order == swarm.UpdateOrderStartFirst
+	return p.order(cmp.Or(p.opts.drainOrder, updateConfig(p.svc.Spec.UpdateConfig).Order)) == swarm.UpdateOrderStartFirst
 }
 
 // mustWait: a task of the slot still runs on the node it leaves, and the new one must not run beside it.

@@ -22,6 +22,7 @@ import (
 	"skein/manager/loop"
 	"skein/manager/placement"
 	"skein/manager/store"
+	"skein/manager/volumes"
 	"skein/scheduler"
 )
 
@@ -29,9 +30,9 @@ import (
 // wait, and more keys dirty than are listed.
 const maxCreates = 10_000
 
-// Controllers returns fresh controllers for one leadership term, placement included; run each with loop.Run.
+// Controllers returns fresh controllers for one leadership term, placement and volumes included; run each with loop.Run.
 func Controllers() []loop.Controller {
-	return []loop.Controller{New(), NewReaper(), placement.New()}
+	return []loop.Controller{New(), NewReaper(), placement.New(), &volumes.Adopter{}}
 }
 
 // Orchestrator is the controller's value for one leadership term.

@@ -22,8 +22,9 @@ type pass struct {
 	loaded  int
 	classes map[uint64]class
 	opts    serviceOptions
-	counts  bool // the log takes what tasks inherit
-	paused  bool // a rolling update stands still
+	counts  bool    // the log takes what tasks inherit
+	paused  bool    // a rolling update stands still
+	sole    *string // see soleWriter; nil: not looked up yet
 	monitor int64
 	out     writer
 	wake    int64 // for the service as such
@@ -166,7 +167,7 @@ func (p *pass) isLost(s *slot, t *store.Task) bool {
 	}
 	switch n.node.State {
 	case scheduler.Down:
-		if until := n.downSince() + int64(p.downGrace(n)); until > p.now {
+		if until := n.downSince() + int64(p.taskGrace(t, n)); until > p.now {
 			s.wakeAt(until)
 			return false
 		}

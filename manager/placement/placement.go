@@ -3,12 +3,13 @@
 // It mirrors nodes and what tasks hold there in a scheduler, corrected by dirty keys, so that a change costs what changed. Pending tasks of
 // one revision are one group; decisions go to the log as placements of several tasks, of which each may be refused alone. A task
 // without a suitable node is told why, when the reason changes. Tasks of a higher priority that fit nowhere make
-// room by ending less important ones. It writes nothing but placements, reasons, the ends of those, and which tasks
+// room by ending less important ones. It writes nothing but placements, reasons, the ends of those, the homes of volumes, and which tasks
 // shall move when nodes join.
 package placement
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -18,6 +19,7 @@ import (
 	"skein/manager/decision"
 	"skein/manager/loop"
 	"skein/manager/store"
+	"skein/manager/volumes"
 	"skein/scheduler"
 )
 
@@ -54,6 +56,7 @@ type Placement struct {
 	failures map[string]map[string][]int64 // service → node → times
 
 	changed bool // all pending tasks must be looked at
+	forData bool // one of them has data, so it matters to them what becomes of volumes and of other services
 	waits   waits
 	joins   joins
 
@@ -186,8 +189,9 @@ func (p *Placement) update(view store.ReadTx, keys []store.Key) {
 		case store.KindService:
 			p.waits.open[k.ID] = struct{}{}
 			p.forget(view, k.ID)
+			p.changed = p.changed || p.forData
 		case store.KindDocument:
-			if _, ok := decision.FreezeOf(k); ok {
+			if _, ok := decision.FreezeOf(k); ok || p.forData && volumes.Concerns(k) {
 				p.changed = true
 			}
 			if id, ok := adjusted.Resizes.Name(k); ok {
@@ -195,6 +199,9 @@ func (p *Placement) update(view store.ReadTx, keys []store.Key) {
 			}
 		case store.KindTask:
 			p.sync(view, k.ID, view.Task(k.ID))
+			if p.forData && len(p.pending[k.ServiceID]) > 0 { // a slot may have taken a copy, or left one
+				p.waits.open[k.ServiceID] = struct{}{}
+			}
 		}
 	}
 	for _, id := range p.decided {
@@ -336,13 +343,17 @@ type group struct {
 
 func (p *Placement) schedule(view store.ReadTx, now time.Time) (loop.Changes, time.Time) {
 	w := writer{now: now}
-	groups := p.groups(view, now)
+	catalog := volumes.Open(view, Fits)
+	groups := p.groups(view, catalog, now)
 	p.waits.begin(p.changed)
 	blocked := map[string]string{} // need → why nothing of it found room
 	room := preemption{now: now, frozen: map[string]bool{}, p: p, view: view, w: &w}
-	homes := groupHomes{view: view}
+	homes := groupHomes{view: view, catalog: catalog}
 	for _, g := range groups {
 		homes.pin(g)
+		if w.moveHomes(view, g) {
+			continue
+		}
 		var nodes []string
 		reason, full := blocked[g.need]
 		if !full && g.err == nil {
@@ -384,12 +395,7 @@ func (g *group) why(view store.ReadTx, reason string) string {
 		n := view.Node(g.Node)
 		host := cmp.Or(n.GetHostname(), g.Node)
 		why := strings.TrimSuffix(reason, ")") + "; volume " + g.home + " of this task lives on node " + host + " and would be empty elsewhere"
-		if n.GetStatus().GetState() == "down" {
-			why += ": if that machine is lost for good, give its volumes up with \"docker node rm --force " + host + "\""
-		} else {
-			why += ": \"skein volume mv " + g.home + " NODE\" moves it"
-		}
-		return why + ")"
+		return why + ": " + volumes.WaysOut(g.home, n.GetStatus().GetState() == "down") + ")"
 	case g.shares.name != "" && g.Node != "":
 		return strings.TrimSuffix(reason, ")") + "; its volume group " + g.shares.name + " runs on node " + view.Node(g.Node).GetHostname() + ")"
 	}
@@ -407,34 +413,29 @@ func (p *Placement) rankFailures(service string, now time.Time) {
 }
 
 // groups are in the order of their priority, then of their oldest task, so that nothing waits for ever behind what comes new.
-func (p *Placement) groups(view store.ReadTx, now time.Time) []*group {
+func (p *Placement) groups(view store.ReadTx, catalog *volumes.Catalog, now time.Time) []*group {
 	type key struct {
 		revision
-		node string
+		binding
 	}
+	p.forData = p.forData && !p.changed
 	byKey := map[key]*group{}
 	var out []*group
 	for service, ids := range p.pending {
 		if _, open := p.waits.open[service]; !open && !p.changed {
 			continue
 		}
-		for id := range ids {
-			t := view.Task(id)
-			if t == nil || t.State >= api.TaskAssigned || t.Desired > api.TaskRunning {
-				continue // its key is on the way
-			}
-			if now.Before(p.refused[id].until) {
-				continue
-			}
-			node, volume, shares := t.NodeID, "", volumeGroupOf(view, t)
-			if node == "" && shares.name == "" {
-				node, volume = home(view, t)
-			}
-			k := key{revision{t.ServiceID, t.Revision}, node}
+		for _, t := range p.due(view, ids, now) {
+			b := bindingOf(view, catalog, t)
+			p.forData = p.forData || b.volume != "" || b.shares.name != ""
+			k := key{revision{t.ServiceID, t.Revision}, b}
 			g := byKey[k]
 			if g == nil {
 				r := p.requirements(view, t)
-				g = &group{err: r.err, need: r.need + "\x00" + node, home: volume, shares: shares, Group: scheduler.Group{Service: t.ServiceID, Node: node, Req: r.Requirements}}
+				g = &group{err: r.err, need: r.need + "\x00" + b.node, home: b.volume, shares: b.shares, Group: scheduler.Group{Service: t.ServiceID, Node: b.node, Req: r.Requirements}}
+				if b.wait != "" {
+					g.err = cmp.Or(g.err, errors.New(b.wait))
+				}
 				g.Strategy, g.priority = wishes(view.Service(t.ServiceID))
 				byKey[k] = g
 				out = append(out, g)
@@ -443,16 +444,28 @@ func (p *Placement) groups(view store.ReadTx, now time.Time) []*group {
 			g.Count++
 		}
 	}
-	for _, g := range out {
-		slices.SortFunc(g.tasks, func(a, b *store.Task) int {
-			return cmp.Or(cmp.Compare(a.Slot, b.Slot), cmp.Compare(a.Generation, b.Generation))
-		})
-	}
 	slices.SortFunc(out, func(a, b *group) int {
 		x, y := a.tasks[0], b.tasks[0]
-		return cmp.Or(cmp.Compare(b.priority, a.priority), cmp.Compare(x.Created, y.Created), cmp.Compare(x.ServiceID, y.ServiceID), cmp.Compare(x.Revision, y.Revision), cmp.Compare(x.NodeID, y.NodeID))
+		return cmp.Or(cmp.Compare(b.priority, a.priority), cmp.Compare(x.Created, y.Created), cmp.Compare(x.ServiceID, y.ServiceID), cmp.Compare(x.Revision, y.Revision), cmp.Compare(x.NodeID, y.NodeID), cmp.Compare(x.Slot, y.Slot))
 	})
 	return out
+}
+
+// due returns those of a service's pending tasks that are to be decided on, by slot.
+func (p *Placement) due(view store.ReadTx, ids map[string]struct{}, now time.Time) (tasks []*store.Task) {
+	for id := range ids {
+		t := view.Task(id)
+		if t == nil || t.State >= api.TaskAssigned || t.Desired > api.TaskRunning {
+			continue // its key is on the way
+		}
+		if !now.Before(p.refused[id].until) {
+			tasks = append(tasks, t)
+		}
+	}
+	slices.SortFunc(tasks, func(a, b *store.Task) int {
+		return cmp.Or(cmp.Compare(a.Slot, b.Slot), cmp.Compare(a.Generation, b.Generation))
+	})
+	return tasks
 }
 
 // writer gathers placements into bounded transactions.

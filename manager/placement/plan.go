@@ -6,6 +6,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/load"
 	"skein/manager/store"
+	"skein/manager/volumes"
 	"skein/scheduler"
 )
 
@@ -52,7 +53,7 @@ func mayMove(svc *store.Service) bool {
 
 // level lists the moves of one service, and holds them in the mirror as if they were done. A service that is busy can be levelled later.
 func (p *Placement) level(view store.ReadTx, svc *store.Service) (moves []Move, busy bool) {
-	if !mayMove(svc) {
+	if !mayMove(svc) || volumes.Open(view, nil).HasData(svc) {
 		return nil, false
 	}
 	if state := swarm.UpdateState(svc.UpdateStatus.GetState()); state == swarm.UpdateStateUpdating || state == swarm.UpdateStateRollbackStarted {

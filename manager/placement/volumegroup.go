@@ -2,6 +2,7 @@ package placement
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -9,6 +10,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/store"
+	"skein/manager/volumes"
 	"skein/scheduler"
 )
 
@@ -21,8 +23,8 @@ func volumeGroupOf(view store.ReadTx, t *store.Task) volumeGroup {
 	if svc == nil || t.NodeID != "" || svc.Spec.Labels[store.LabelVolumeGroup] == "" {
 		return volumeGroup{}
 	}
-	volumes := store.HomeVolumes(svc, t.Revision)
-	if len(volumes) > 0 && !slices.ContainsFunc(volumes, func(v string) bool { return view.VolumeHome(svc.Id, t.Slot, v) == "" }) {
+	own := store.HomeVolumes(svc, t.Revision)
+	if len(own) > 0 && !slices.ContainsFunc(own, func(v string) bool { return view.VolumeHome(svc.Id, t.Slot, v) == "" }) {
 		return volumeGroup{}
 	}
 	return volumeGroup{svc.Spec.Labels[api.StackLabel], svc.Spec.Labels[store.LabelVolumeGroup]}
@@ -37,9 +39,10 @@ type groupHome struct {
 
 // groupHomes finds the nodes of volume groups during one pass. Nothing is stored for a group: its node follows from homes and tasks.
 type groupHomes struct {
-	view   store.ReadTx
-	stacks map[string][]*store.Service
-	known  map[volumeGroup]groupHome // with the choices of this pass, which the view does not show
+	view    store.ReadTx
+	catalog *volumes.Catalog
+	stacks  map[string][]*store.Service
+	known   map[volumeGroup]groupHome // with the choices of this pass, which the view does not show
 }
 
 func (h *groupHomes) of(g volumeGroup) groupHome {
@@ -62,8 +65,8 @@ func (h *groupHomes) of(g volumeGroup) groupHome {
 	return home
 }
 
-// byVolumes looks for the members' volumes in their whole stack: a deploy may write the label of their first user last. Services that keep
-// copies of their own by store.LabelVolumeHome do not count.
+// byVolumes looks for the members' volumes, and for the homes of those that have no record yet in their whole stack: a deploy may write the
+// label of their first user last. Services that keep copies of their own by store.LabelVolumeHome do not count.
 func (h *groupHomes) byVolumes(members, stack []*store.Service) (home groupHome) {
 	wanted, places := map[string]bool{}, map[string]string{}
 	for _, svc := range members {
@@ -71,11 +74,20 @@ func (h *groupHomes) byVolumes(members, stack []*store.Service) (home groupHome)
 			wanted[v] = true
 		}
 	}
+	for _, name := range slices.Sorted(maps.Keys(wanted)) {
+		for _, cp := range h.catalog.Shared(name) {
+			if h.view.Node(cp.Node) == nil {
+				return groupHome{err: errors.New(h.catalog.Why(cp))}
+			}
+			home.node, home.volume, places[cp.Node] = cp.Node, name, name+" on "+cp.Hostname
+			wanted[name] = false // homes follow records
+		}
+	}
 	for _, svc := range stack {
-		if svc.Spec.Labels[store.LabelVolumeHome] != "" && svc.Spec.Labels[store.LabelVolumeGroup] == "" {
+		if volumes.KeepsOwnCopies(svc.Spec) {
 			continue
 		}
-		h.view.EachVolumeHome(svc.Id, func(volume, node string) {
+		h.view.EachVolumeHome(svc.Id, func(_ uint64, volume, node string) {
 			if wanted[volume] {
 				home.node, home.volume, places[node] = node, volume, volume+" on "+h.view.Node(node).GetHostname()
 			}

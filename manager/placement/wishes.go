@@ -46,17 +46,3 @@ func wishes(svc *store.Service) (scheduler.Strategy, int) {
 	priority, _ := ParsePriority(svc.Spec.Labels[LabelPriority])
 	return strategy, priority
 }
-
-// home is the node where a volume of the task's slot lives, and which volume; empty when the task may go anywhere.
-func home(view store.ReadTx, t *store.Task) (node, volume string) {
-	svc := view.Service(t.ServiceID)
-	if svc == nil || t.Slot == 0 {
-		return "", ""
-	}
-	for _, volume := range store.HomeVolumes(svc, t.Revision) {
-		if node := view.VolumeHome(t.ServiceID, t.Slot, volume); node != "" {
-			return node, volume
-		}
-	}
-	return "", ""
-}

@@ -2,7 +2,6 @@ package store
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -12,8 +11,8 @@ import (
 	"skein/manager/api"
 )
 
-// A named local volume exists on one node. The first task of a slot that mounts it decides on which; later tasks of the slot go there and
-// nowhere else, for on any other node they would find the volume empty. When the node is removed from the cluster, its volumes count as lost.
+// A named local volume of a slot has a home: the node of the slot's first task, or the one it was moved to. The store places the slot's tasks
+// nowhere else, until that node or the service is removed. Package manager/volumes knows more, and keeps homes true.
 
 // LabelVolumeHome on a service, with the value "off", lets its tasks go to nodes where their volumes are empty, as swarm does.
 const LabelVolumeHome = "skein.volume.home"
@@ -76,24 +75,13 @@ func (v view) VolumeHome(service string, slot uint64, volume string) string {
 }
 
 // EachVolumeHome calls f for each volume of each slot of a service that has a home.
-func (v view) EachVolumeHome(service string, f func(volume, node string)) {
+func (v view) EachVolumeHome(service string, f func(slot uint64, volume, node string)) {
 	v.s.homes.from(homeKey{service: service}, func(k homeKey, _ string) bool {
 		if node := v.s.home(k); k.service == service && node != "" {
-			f(k.volume, node)
+			f(k.slot, k.volume, node)
 		}
 		return k.service == service
 	})
-}
-
-// VolumesOn lists the volumes of services that live on a node, as "volume of service.slot".
-func (v view) VolumesOn(node string) (out []string) {
-	v.s.homes.from(homeKey{}, func(k homeKey, home string) bool {
-		if svc := v.s.services.get(k.service); home == node && svc != nil {
-			out = append(out, fmt.Sprintf("%s of %s.%d", k.volume, svc.Spec.Name, k.slot))
-		}
-		return true
-	})
-	return out
 }
 
 // home is where a volume lives. Below LevelRecovery it lives on a removed node for ever: all managers must agree on that.
@@ -146,17 +134,6 @@ func (s *state) forgetHomes(service string, slot uint64) {
 func (v view) CheckVolumeMove(m *api.VolumeMove) error {
 	_, err := v.s.movable(m)
 	return err
-}
-
-// VolumeNodes lists the nodes where volumes of services with this name live.
-func (v view) VolumeNodes(volume string) (out []string) {
-	v.s.homes.from(homeKey{}, func(k homeKey, _ string) bool {
-		if home := v.s.home(k); k.volume == volume && home != "" && !slices.Contains(out, home) {
-			out = append(out, home)
-		}
-		return true
-	})
-	return out
 }
 
 // moveVolumes gives volumes a home on another node.

@@ -43,9 +43,7 @@ type ReadTx interface {
 	EachTaskOfNode(id string, f func(TaskRef) bool)
 	CountTasks() int
 	VolumeHome(serviceID string, slot uint64, volume string) string // node id, empty if it has none
-	EachVolumeHome(serviceID string, f func(volume, node string))
-	VolumesOn(nodeID string) []string   // in words
-	VolumeNodes(volume string) []string // where volumes of services with this name live
+	EachVolumeHome(serviceID string, f func(slot uint64, volume, node string))
 	CheckVolumeMove(m *api.VolumeMove) error
 	TaskExtra(id string) *api.TaskExtra // nil for most tasks
 	// Attachments are of containers that are no tasks.

@@ -77,6 +77,9 @@ func (t *controller) Prepare(ctx context.Context) error {
 	if err != nil {
 		return task.Fatal{Err: err}
 	}
+	if err := t.claimData(ctx, req.HostConfig, img); err != nil {
+		return err
+	}
 	files, err := t.Secrets.Write(t.a.TaskId, t.files())
 	if err == nil {
 		err = t.throttle.do(ctx, func() error {
@@ -122,6 +125,11 @@ func (t *controller) Start(ctx context.Context) error {
 		return err
 	}
 	r, _, _ := c.Watch()
+	if !r.State.Active() {
+		if err := t.awaitData(ctx, r.HostConfig); err != nil {
+			return err
+		}
+	}
 	if !r.State.Active() && !t.onHost() {
 		if err := t.Engine.HostPortsFree(t.hostPorts()); err != nil {
 			return task.Fatal{Err: err}

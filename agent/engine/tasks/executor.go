@@ -61,7 +61,7 @@ type Given struct {
 	Files     []record.File
 }
 
-// Config of an Executor. All members are required but Auth and KeepLog.
+// Config of an Executor. All members are required but Auth, Data and KeepLog.
 type Config struct {
 	Engine   Engine
 	Hostname string // of this node, for templates
@@ -69,6 +69,7 @@ type Config struct {
 	// Network says whether this node can encrypt: its keys, or why it has none.
 	Network interface{ CryptKeys() ([]crypt.Key, error) }
 	Secrets *secretfiles.Store
+	Data    Data
 	// Auth asks the cluster for its credential for the registry of a task's image; nil: there is none. May be nil itself.
 	Auth   func(ctx context.Context, image string) (*image.Auth, error)
 	Logger *slog.Logger

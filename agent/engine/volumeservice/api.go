@@ -15,6 +15,8 @@ import (
 	"skein/agent/engine/record"
 	"skein/agent/engine/spec"
 	"skein/agent/volumes"
+	"skein/manager/api"
+	"skein/manager/api/volumepb"
 	"skein/runtime/errkind"
 )
 
@@ -57,6 +59,7 @@ func (vs *Service) VolumeCreate(ctx context.Context, req volume.CreateRequest) (
 	}
 	if created {
 		vs.cfg.Events.EmitVolume(v.Name, v.DriverName(), events.ActionCreate)
+		vs.Sync.Changed()
 	}
 	return vs.describe(ctx, v), nil
 }
@@ -121,7 +124,7 @@ func (vs *Service) VolumeRemove(ctx context.Context, name string, force bool) er
 	var del func() error
 	err := vs.unused(name)
 	if err == nil {
-		del, err = vs.cfg.Store.Remove(name)
+		del, err = vs.takeAway(name)
 	}
 	vs.use.Unlock()
 	if cerrdefs.IsNotFound(err) {
@@ -137,6 +140,15 @@ func (vs *Service) VolumeRemove(ctx context.Context, name string, force bool) er
 	return del() // outside of the lock: it may take long
 }
 
+// takeAway is Store.Remove for a person who has asked for it: the cluster forgets the volume, and does not miss it.
+func (vs *Service) takeAway(name string) (deleteData func() error, err error) {
+	v, _ := vs.cfg.Store.Get(name) // Remove reports it
+	if deleteData, err = vs.cfg.Store.Remove(name); err == nil && v.ID != "" {
+		vs.Sync.Removed(&volumepb.Stamp{Name: name, Id: v.ID, Generation: v.Generation})
+	}
+	return deleteData, err
+}
+
 // unused refuses the removal of a volume that a container has.
 func (vs *Service) unused(name string) error {
 	var ids []string
@@ -150,6 +162,7 @@ func (vs *Service) unused(name string) error {
 }
 
 // VolumesPrune removes unused anonymous volumes, with the filter all also named ones. Those of plugins stay: other nodes may use them.
+// So do those of services, also while these have no task.
 func (vs *Service) VolumesPrune(ctx context.Context, f dockerapi.Filters) (volume.PruneReport, error) {
 	all := false
 	for key, values := range f {
@@ -167,6 +180,15 @@ func (vs *Service) VolumesPrune(ctx context.Context, f dockerapi.Filters) (volum
 	}
 	rep := volume.PruneReport{VolumesDeleted: []string{}}
 	used := volumesInUse(vs.cfg.Containers.All())
+	if all {
+		wanted, err := vs.Sync.InUse(ctx)
+		if err != nil {
+			return rep, api.Errorf(cerrdefs.ErrUnavailable, "prune volumes: the managers must say which ones services use: %v: try again, or name them to \"docker volume rm\"", err)
+		}
+		for _, name := range wanted {
+			used[name]++
+		}
+	}
 	for _, v := range vs.cfg.Store.List() {
 		if used[v.Name] > 0 || v.Driver != "" || !all && !v.Anonymous || p.Keeps(vs.apiVolume(v).Labels, time.Time{}) {
 			continue

@@ -67,6 +67,9 @@ func (vs *Service) populate(v record.Volume, root *os.File) error {
 // Release is called when a start of the container, or a run, is over. It unmounts the volumes with options that no container runs with.
 func (vs *Service) Release(c *containers.Entry) {
 	c.SetMounting(false)
+	if slices.ContainsFunc(c.Record().Volumes, func(v record.Volume) bool { return !v.Anonymous }) {
+		vs.Sync.Changed() // one may be new, or have its first files
+	}
 	for _, v := range c.Record().Volumes {
 		if known, err := vs.cfg.Store.Get(v.Name); err == nil && known.Mounted() {
 			vs.unmountUnused(v.Name)

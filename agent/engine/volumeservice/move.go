@@ -2,6 +2,7 @@ package volumeservice
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"io"
 	"maps"
@@ -48,6 +49,7 @@ func (vs *Service) SendVolume(ctx context.Context, name string, send func(labels
 		return err
 	}
 	vs.cfg.Events.EmitVolume(name, volumes.Local, events.ActionDestroy)
+	vs.Sync.Changed()
 	return del()
 }
 
@@ -65,24 +67,26 @@ func (vs *Service) movable(volume string) error {
 	return nil
 }
 
-// ReceiveVolume makes a volume of what SendVolume wrote. A failure leaves none.
+// ReceiveVolume makes a volume of what SendVolume wrote. It appears when it is whole, with an identity of generation 0: until the cluster
+// confirms the move, the sender's is the real one.
 func (vs *Service) ReceiveVolume(ctx context.Context, name string, labels map[string]string, content io.Reader) error {
-	want := volumes.Volume{Name: name, Labels: maps.Clone(labels)}
+	want := volumes.Volume{Name: name, Labels: maps.Clone(labels), ID: rand.Text()}
 	if size := labels[sizeLabel]; size != "" {
 		want.Options = map[string]string{api.VolumeSize: size}
 		delete(want.Labels, sizeLabel)
 	}
-	_, created, err := vs.cfg.Store.Create(want)
+	if _, err := vs.cfg.Store.Get(name); err == nil {
+		return errkind.Conflict("there is a volume %s on this node already: remove it, if it is not needed, with \"docker volume rm %s\"", name, name)
+	}
+	staged, err := vs.cfg.Store.Stage(want, func(dir string) error { return extract(ctx, dir, content) })
 	if err != nil {
 		return err
 	}
-	if !created {
-		return errkind.Conflict("there is a volume %s on this node already: remove it, if it is not needed, with \"docker volume rm %s\"", name, name)
+	if err := staged.Publish(); err != nil {
+		return errors.Join(err, staged.Discard())
 	}
 	vs.cfg.Events.EmitVolume(name, volumes.Local, events.ActionCreate)
-	if err := vs.RestoreVolume(ctx, name, content); err != nil {
-		return errors.Join(err, vs.VolumeRemove(context.WithoutCancel(ctx), name, true))
-	}
+	vs.Sync.Changed()
 	return nil
 }
 

@@ -17,6 +17,8 @@ import (
 	"skein/agent/engine/record"
 	"skein/agent/engine/spec"
 	"skein/agent/volumes"
+	"skein/agent/volumes/binds"
+	"skein/agent/volumesync"
 )
 
 // Containers is the table of the node's containers.
@@ -45,10 +47,14 @@ type Config struct {
 	Node       func() spec.Node
 	Logger     *slog.Logger
 	Store      *volumes.Store
+	Binds      *binds.Table
 }
 
 // Service manages this node's volumes. Methods are safe for concurrent use.
 type Service struct {
+	// Sync is this node's side of the cluster's volumes.
+	Sync *volumesync.Syncer
+
 	cfg     Config
 	use     sync.Mutex // held from a volume's creation until its container is registered, and over removals
 	filling volumeLocks
@@ -57,7 +63,9 @@ type Service struct {
 
 // New returns the Service of one engine.
 func New(cfg Config) *Service {
-	return &Service{cfg: cfg}
+	vs := &Service{cfg: cfg}
+	vs.Sync = volumesync.New(&disk{vs: vs}, cfg.Logger)
+	return vs
 }
 
 // Register creates a new container's volumes and adds the container to the table. No volume can be removed in between.

@@ -14,6 +14,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/cronjob"
 	"skein/manager/api/project"
+	"skein/manager/api/volume"
 	"skein/manager/autoscale/adjusted"
 	"skein/manager/orchestrator"
 	"skein/manager/placement"
@@ -149,6 +150,9 @@ func (r *reading) readSlot(tasks []*store.Task) {
 		r.Detail = cmp.Or(t.Status.GetErr(), r.Detail)
 	case t.State < api.TaskRunning && t.Desired == api.TaskRunning:
 		r.Assigned = append(r.Assigned, t.ID)
+		if t.Status.GetMessage() == volume.MessageWaiting {
+			r.Detail = t.Status.Err
+		}
 	}
 }
 

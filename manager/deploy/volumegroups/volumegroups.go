@@ -140,7 +140,7 @@ func (g group) deployed(tx store.ReadTx) (nodes []string, grouped bool) {
 	for _, s := range g.members {
 		if have := tx.ServiceByName(s.Name); have != nil {
 			grouped = grouped || have.Spec.Labels[store.LabelVolumeGroup] != ""
-			tx.EachVolumeHome(have.Id, func(volume, node string) {
+			tx.EachVolumeHome(have.Id, func(_ uint64, volume, node string) {
 				if wanted[volume] {
 					homes[node] = tx.Node(node).GetHostname()
 				}

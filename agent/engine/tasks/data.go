@@ -1,0 +1,109 @@
+package tasks
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"os"
+	"path"
+	"slices"
+
+	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/api/types/mount"
+
+	"skein/agent/volumes"
+	"skein/manager/api"
+	"skein/manager/api/volume"
+	"skein/runtime/image"
+)
+
+// Data decides whether a task may use volumes and binds; agent/volumesync implements it.
+type Data interface {
+	Prepare(ctx context.Context, task string, names []string) (keepsUnnamed bool, err error)
+	Start(ctx context.Context, task string, names []string) error
+}
+
+// dataNames returns the names of the named volumes, also of those that are not local, or only of the local ones; and the binds with data.
+func dataNames(mounts []mount.Mount, localOnly bool) (names []string) {
+	for _, m := range mounts {
+		name := volume.DataBind(m)
+		if m.Type == mount.TypeVolume && volumes.CheckName(m.Source) == nil && (!localOnly || volume.IsLocal(m)) {
+			name = m.Source
+		}
+		if name != "" && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// claimData returns nil when the container may be made. It names the unnamed volumes of a slot that keeps them, and makes the directories of
+// binds, which the cluster must know of before anything is written there.
+func (t *controller) claimData(ctx context.Context, hc *container.HostConfig, img image.Image) error {
+	if t.Data == nil {
+		return nil
+	}
+	named := t.withSlotVolumes(hc, img)
+	names := dataNames(named, true)
+	if len(names) == 0 {
+		return nil
+	}
+	keeps, err := t.Data.Prepare(ctx, t.a.TaskId, names)
+	if err != nil {
+		return err
+	}
+	if keeps {
+		hc.Mounts = named
+	}
+	for _, m := range hc.Mounts {
+		if source := volume.DataBind(m); source != "" && m.BindOptions != nil && m.BindOptions.CreateMountpoint {
+			_ = os.MkdirAll(source, 0o755) // it may be a file; the start reports what is really wrong
+		}
+	}
+	return nil
+}
+
+// withSlotVolumes returns the mounts of a container as they are if its slot keeps its unnamed volumes.
+func (t *controller) withSlotVolumes(hc *container.HostConfig, img image.Image) []mount.Mount {
+	var labels map[string]string
+	_ = json.Unmarshal(t.a.ServiceLabelsJson, &labels) // none then
+	if !volume.MayKeepUnnamed(labels) || hc.VolumeDriver != "" || len(hc.VolumesFrom) > 0 {
+		return hc.Mounts
+	}
+	mounts, taken := slices.Clone(hc.Mounts), map[string]bool{}
+	for _, m := range mounts {
+		taken[path.Clean(m.Target)] = true
+	}
+	for target := range hc.Tmpfs {
+		taken[path.Clean(target)] = true
+	}
+	for _, target := range slices.Sorted(maps.Keys(img.Config.Config.Volumes)) {
+		if !taken[path.Clean(target)] {
+			taken[path.Clean(target)] = true
+			mounts = append(mounts, mount.Mount{Type: mount.TypeVolume, Target: target})
+		}
+	}
+	for i, m := range mounts {
+		if m.Source != "" || m.ReadOnly || !volume.IsLocal(m) {
+			continue
+		}
+		var o mount.VolumeOptions
+		if m.VolumeOptions != nil {
+			o = *m.VolumeOptions
+		}
+		own := map[string]string{volume.LabelUnnamed: m.Target, api.StackLabel: labels[api.StackLabel]}
+		maps.Copy(own, o.Labels)
+		o.Labels = own
+		mounts[i].Source, mounts[i].VolumeOptions = volume.UnnamedName(t.a.ServiceName, t.a.Slot, m.Target), &o
+	}
+	return mounts
+}
+
+// awaitData returns nil when the container may start.
+func (t *controller) awaitData(ctx context.Context, hc *container.HostConfig) error {
+	names := dataNames(hc.Mounts, false)
+	if t.Data == nil || len(names) == 0 {
+		return nil
+	}
+	return t.Data.Start(ctx, t.a.TaskId, names)
+}

@@ -1,0 +1,332 @@
+// Package volumesync is a node's side of the cluster's volumes. It reports what the node has, stores the identities that the leader gives, and
+// holds a task back until the leader has agreed to its data and no task that was told to stop has that.
+//
+// It deletes only what a manager names. The engine is its Disk; a simulation has another.
+package volumesync
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/containerd/errdefs"
+	"google.golang.org/protobuf/proto"
+
+	"skein/agent/task"
+	"skein/manager/api"
+	"skein/manager/api/volumepb"
+)
+
+const (
+	// callTimeout bounds one question to the leader.
+	callTimeout = 20 * time.Second
+	// reportGap gathers the changes of a busy node into one report.
+	reportGap = 250 * time.Millisecond
+	// retryGap follows a report that failed, and lookAgain one whose answer asks for another.
+	retryGap  = 2 * time.Second
+	lookAgain = 30 * time.Second
+)
+
+// Disk is the data of a node. A name that begins with a slash is a bind's.
+type Disk interface {
+	// List returns the local volumes that have a name, and the binds that tasks have had. With rescan it also looks for those that it has
+	// not known. With measure it takes their sizes, which later calls repeat.
+	List(rescan, measure bool) []*volumepb.Found
+	// Find looks at one on the disk. It returns nil for what is no data of this node, such as a directory on a file server.
+	Find(name string) (*volumepb.Found, error)
+	// Stamp stores an identity durably.
+	Stamp(*volumepb.Stamp) error
+	// Remove deletes a volume that no container has, or forgets a bind.
+	Remove(ctx context.Context, name string) error
+	// Holders returns the tasks whose containers have it and have not ended, and whether each runs.
+	Holders(name string) map[string]bool
+	// Anonymous returns the tasks that run with unnamed volumes which would be deleted with them, and KeepUnnamed gives those to the slot.
+	Anonymous() []string
+	KeepUnnamed(task string) error
+}
+
+// Cluster is what a node knows of its cluster.
+type Cluster struct {
+	NodeID string
+	// Leader returns an error while the node has no session.
+	Leader func() (_ volumepb.VolumesClient, done func(), _ error)
+	// Stopping is task.Manager.Stopping.
+	Stopping func(task string) (stopping, assigned bool)
+}
+
+// Syncer serves one engine, in whichever cluster that is. Its methods are safe for concurrent use.
+type Syncer struct {
+	volumepb.UnimplementedNodeVolumesServer
+	disk    Disk
+	log     *slog.Logger
+	changed chan struct{} // capacity 1
+	// turn is held from a look at the disk until the answer is stored, so that the leader hears of changes in their order.
+	turn chan struct{}
+
+	mu      sync.Mutex
+	cluster *Cluster                // nil: none
+	removed []*volumepb.Stamp       // that the leader has not heard of
+	known   *volumepb.ReportRequest // what the leader has; nil: that is not known
+	again   bool                    // it wants another report in a while
+}
+
+// New returns a Syncer that is in no cluster until Run.
+func New(disk Disk, log *slog.Logger) *Syncer {
+	return &Syncer{disk: disk, log: log, changed: make(chan struct{}, 1), turn: make(chan struct{}, 1)}
+}
+
+// Changed says that the disk may have something else. It does not block.
+func (s *Syncer) Changed() {
+	select {
+	case s.changed <- struct{}{}:
+	default:
+	}
+}
+
+// Connected says that the node has a new session, whose leader may know nothing of it. It does not block.
+func (s *Syncer) Connected() {
+	s.mu.Lock()
+	s.known = nil
+	s.mu.Unlock()
+	s.Changed()
+}
+
+// Removed says that a person has deleted a volume. If the leader never hears of that, the volume is missing, and its tasks wait.
+func (s *Syncer) Removed(stamp *volumepb.Stamp) {
+	s.mu.Lock()
+	if s.cluster != nil && len(s.removed) < volumepb.MaxFound {
+		s.removed = append(s.removed, stamp)
+	}
+	s.mu.Unlock()
+	s.Changed()
+}
+
+// Run reports to a cluster until ctx ends.
+func (s *Syncer) Run(ctx context.Context, c Cluster) error {
+	s.mu.Lock()
+	s.cluster, s.known = &c, nil
+	s.mu.Unlock()
+	defer func() {
+		s.mu.Lock()
+		s.cluster = nil
+		s.mu.Unlock()
+	}()
+	for {
+		var again <-chan time.Time
+		gap := time.After(reportGap)
+		if _, err := s.report(ctx, false); err != nil {
+			s.log.Debug("report volumes", "err", err)
+			gap = time.After(retryGap)
+		}
+		s.mu.Lock()
+		if s.again {
+			again = time.After(lookAgain)
+		}
+		s.mu.Unlock()
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-again:
+			s.Connected()
+		case <-s.changed:
+		}
+		select {
+		case <-ctx.Done():
+		case <-gap:
+		}
+	}
+}
+
+var errNoCluster = errors.New("this node is in no cluster")
+
+// ask looks at the disk and puts a question to the leader, both in f, and stores the identities of the answer. A leader of an older version
+// agrees to everything.
+func (s *Syncer) ask(ctx context.Context, f func(context.Context, volumepb.VolumesClient, string, []*volumepb.Stamp) (*volumepb.Answer, error)) (*volumepb.Answer, error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	select {
+	case s.turn <- struct{}{}:
+		defer func() { <-s.turn }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	s.mu.Lock()
+	cluster, removed := s.cluster, s.removed
+	s.mu.Unlock()
+	if cluster == nil {
+		return nil, errNoCluster
+	}
+	leader, done, err := cluster.Leader()
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	answer, err := f(ctx, leader, cluster.NodeID, removed)
+	switch err = api.FromGRPC(err); {
+	case errdefs.IsNotImplemented(err):
+		return &volumepb.Answer{}, nil
+	case err != nil:
+		s.Connected() // it may have been applied, or may yet be
+		return nil, err
+	}
+	s.mu.Lock()
+	s.removed = s.removed[len(removed):]
+	s.mu.Unlock()
+	for _, stamp := range answer.Stamps {
+		if err := s.disk.Stamp(stamp); err != nil {
+			return nil, fmt.Errorf("store the identity of volume %s: %w", stamp.Name, err)
+		}
+		s.Changed()
+	}
+	return answer, nil
+}
+
+// report tells the leader what the node has, if that is news or always is set.
+func (s *Syncer) report(ctx context.Context, always bool) (*volumepb.Answer, error) {
+	return s.ask(ctx, func(ctx context.Context, leader volumepb.VolumesClient, node string, removed []*volumepb.Stamp) (*volumepb.Answer, error) {
+		s.mu.Lock()
+		known := s.known
+		pending := &volumepb.ReportRequest{} // Connected takes it away
+		s.known = pending
+		s.mu.Unlock()
+		found := s.disk.List(always || known == nil, false)
+		r := &volumepb.ReportRequest{NodeId: node, Found: found[:min(len(found), volumepb.MaxFound)], Removed: removed, Anonymous: s.disk.Anonymous()}
+		answer, err := &volumepb.Answer{}, error(nil)
+		news := always || !proto.Equal(r, known)
+		if news {
+			if answer, err = leader.Report(ctx, r); err != nil {
+				return nil, err
+			}
+		}
+		s.mu.Lock()
+		if s.known == pending {
+			s.known = r
+		}
+		s.again = answer.Again || !news && s.again
+		s.mu.Unlock()
+		for _, id := range answer.KeepUnnamed {
+			if err := s.disk.KeepUnnamed(id); err != nil {
+				s.log.Error("keep the unnamed volumes of a task for its slot", "task", id, "err", err)
+			}
+		}
+		return answer, nil
+	})
+}
+
+// Report returns when the leader knows what the node has. Outside a cluster there is nothing to do.
+func (s *Syncer) Report(ctx context.Context) error {
+	_, err := s.InUse(ctx)
+	return err
+}
+
+// InUse returns the volumes of this node on which services start their tasks.
+func (s *Syncer) InUse(ctx context.Context) ([]string, error) {
+	answer, err := s.report(ctx, true)
+	if errors.Is(err, errNoCluster) {
+		return nil, nil
+	}
+	return answer.GetInUse(), err
+}
+
+// Refresh implements volumepb.NodeVolumesServer.
+func (s *Syncer) Refresh(ctx context.Context, r *volumepb.RefreshRequest) (*volumepb.Done, error) {
+	if r.Name != "" {
+		if _, err := s.disk.Find(r.Name); err != nil {
+			return nil, api.ToGRPC(err)
+		}
+	}
+	if r.Measure {
+		s.disk.List(false, true) // the long part, while tasks may still start
+	}
+	_, err := s.report(ctx, true)
+	return &volumepb.Done{}, api.ToGRPC(err)
+}
+
+// Remove implements volumepb.NodeVolumesServer.
+func (s *Syncer) Remove(ctx context.Context, r *volumepb.RemoveRequest) (*volumepb.Done, error) {
+	if err := s.disk.Remove(ctx, r.Name); err != nil {
+		return nil, api.ToGRPC(err)
+	}
+	return &volumepb.Done{}, api.ToGRPC(s.Report(ctx))
+}
+
+// Prepare returns nil when a task may have a container with this data, and what is absent of it may be created. It reports whether the task's
+// slot keeps its unnamed volumes. Its error is a task.Waiting, unless the disk cannot be read.
+func (s *Syncer) Prepare(ctx context.Context, id string, names []string) (keepsUnnamed bool, err error) {
+	answer, err := s.claim(ctx, id, names, false)
+	return slices.Contains(answer.GetKeepUnnamed(), id), err
+}
+
+// Start returns nil when a task may start: the cluster has a record of its data, and no task that was told to stop has any of it.
+func (s *Syncer) Start(ctx context.Context, id string, names []string) error {
+	if err := s.vacated(id, names); err != nil {
+		return err
+	}
+	if _, err := s.claim(ctx, id, names, true); err != nil {
+		return err
+	}
+	return s.vacated(id, names) // the answer may have taken long
+}
+
+func (s *Syncer) vacated(id string, names []string) error {
+	s.mu.Lock()
+	cluster := s.cluster
+	s.mu.Unlock()
+	if cluster == nil {
+		return task.Waiting(errNoCluster.Error())
+	}
+	for _, name := range names {
+		holder := ""
+		for other, runs := range s.disk.Holders(name) {
+			if stopping, assigned := cluster.Stopping(other); other != id && (stopping || !assigned && runs) {
+				holder = max(holder, other)
+			}
+		}
+		if holder != "" {
+			return task.Waiting(fmt.Sprintf("task %s still has volume %s", holder, name))
+		}
+	}
+	return nil
+}
+
+func (s *Syncer) claim(ctx context.Context, id string, names []string, start bool) (*volumepb.Answer, error) {
+	look := func() (found []*volumepb.Found, _ error) {
+		for _, name := range names {
+			f, err := s.disk.Find(name)
+			if err != nil {
+				return nil, err
+			}
+			if f != nil {
+				found = append(found, f)
+			}
+		}
+		return found, nil
+	}
+	found, err := look()
+	if err != nil || len(found) == 0 { // such a task needs no leader
+		return nil, err
+	}
+	answer, err := s.ask(ctx, func(ctx context.Context, leader volumepb.VolumesClient, node string, removed []*volumepb.Stamp) (_ *volumepb.Answer, err error) {
+		if found, err = look(); err != nil {
+			return nil, err
+		}
+		return leader.Claim(ctx, &volumepb.ClaimRequest{NodeId: node, TaskId: id, Found: found, Removed: removed, Start: start})
+	})
+	switch {
+	case ctx.Err() != nil:
+		return nil, ctx.Err()
+	case err != nil:
+		return nil, task.Waiting(fmt.Sprintf("the managers have not confirmed volume %s: %v", names[0], err))
+	case answer.Wait != "":
+		s.Changed()
+		return nil, task.Waiting(answer.Wait)
+	}
+	if i := slices.IndexFunc(found, (*volumepb.Found).GetAbsent); start && i >= 0 {
+		return nil, fmt.Errorf("volume %s has vanished since the container was made", found[i].Name)
+	}
+	return answer, nil
+}

@@ -1,0 +1,27 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+
+	"skein/agent/volumesync"
+	"skein/manager/api/volumepb"
+)
+
+// syncVolumes keeps the leader told of this node's volumes until ctx ends.
+func (n *clusterNode) syncVolumes(ctx context.Context) error {
+	return n.volumes.Run(ctx, volumesync.Cluster{NodeID: n.id.NodeID(), Stopping: n.agent.Stopping, Leader: n.leaderOfVolumes})
+}
+
+// leaderOfVolumes connects for one question. They are few, and a connection that stays is pinged.
+func (n *clusterNode) leaderOfVolumes() (volumepb.VolumesClient, func(), error) {
+	session := n.agent.Status()
+	if !session.Connected {
+		return nil, nil, errors.New("this node has no session with a leader")
+	}
+	conn, err := n.dialManager(session.Leader)
+	if err != nil {
+		return nil, nil, err
+	}
+	return volumepb.NewVolumesClient(conn), func() { _ = conn.Close() }, nil
+}

@@ -1,0 +1,66 @@
+package volume
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/moby/moby/api/types/mount"
+
+	"skein/manager/api/project"
+	"skein/manager/api/stackvolume"
+)
+
+// systemPaths are parts of a machine that services bind to look at it or to talk to it. Every node has its own, and none holds an app's data.
+var systemPaths = []string{"/bin", "/boot", "/dev", "/etc", "/lib", "/lib64", "/proc", "/run", "/sbin", "/sys", "/usr/bin", "/usr/lib", "/usr/sbin", "/usr/share",
+	"/var/lib/docker", "/var/lib/skein/engine", "/var/lock", "/var/log", "/var/run"}
+
+// DataBind returns the path of a mount that may be a bind with data in it, "" for any other. Its node knows more: a socket or a network file system is none.
+func DataBind(m mount.Mount) string {
+	source := path.Clean(m.Source)
+	below := func(dir string) bool { return source == dir || strings.HasPrefix(source, dir+"/") }
+	switch {
+	case m.Type != mount.TypeBind, m.ReadOnly, !path.IsAbs(source):
+	case source == "/", source == "/tmp", strings.HasSuffix(source, ".sock"):
+	case below("/run/media"), !slices.ContainsFunc(systemPaths, below):
+		return source
+	}
+	return ""
+}
+
+// IsLocal reports whether a mount asks for a volume whose data is in its node's state directory.
+func IsLocal(m mount.Mount) bool {
+	var driver mount.Driver
+	if m.VolumeOptions != nil && m.VolumeOptions.DriverConfig != nil {
+		driver = *m.VolumeOptions.DriverConfig
+	}
+	return m.Type == mount.TypeVolume && (driver.Name == "" || driver.Name == "local") && !stackvolume.ReachesHost(driver.Options)
+}
+
+// LabelUnnamed marks a volume that is Unnamed. Its value is the path in the container.
+const LabelUnnamed = "skein.volume.unnamed"
+
+// MayKeepUnnamed reports whether the slots of a service with these labels keep their unnamed volumes, as containers do under docker compose.
+// Those of jobs never do.
+func MayKeepUnnamed(serviceLabels map[string]string) bool {
+	return serviceLabels[project.LabelReader] == project.ReaderCompose
+}
+
+// maxTargetInName keeps the name of an unnamed volume within the 128 characters of any volume's.
+const maxTargetInName = 32
+
+var notInName = regexp.MustCompile(`[^a-zA-Z0-9_]+`)
+
+// UnnamedPrefix begins the names of a slot's unnamed volumes. Names of services have no dots.
+func UnnamedPrefix(service string, slot uint64) string { return fmt.Sprintf("%s.%d.", service, slot) }
+
+// UnnamedName is the name of the unnamed volume that a slot has at a path in its containers.
+func UnnamedName(service string, slot uint64, target string) string {
+	target = path.Clean(target)
+	readable := notInName.ReplaceAllString(strings.TrimPrefix(target, "/"), "-")
+	readable = readable[max(0, len(readable)-maxTargetInName):]
+	return fmt.Sprintf("%s%s-%.3x", UnnamedPrefix(service, slot), readable, sha256.Sum256([]byte(target)))
+}

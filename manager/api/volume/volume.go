@@ -1,0 +1,113 @@
+// Package volume has the wire types of the cluster's volumes.
+//
+//	GET  /skein/clustervolumes         ?name=NAME, node=NODE, stack=STACK; measure=1 asks the nodes first → []Volume
+//	POST /skein/clustervolumes/place   Request → Outcome: the node to restore it on. It changes nothing
+//	POST /skein/clustervolumes/adopt   Request → Outcome: the data is on Request.Node now
+//	POST /skein/clustervolumes/reset   Request → Outcome: its tasks start with an empty one
+//	POST /skein/clustervolumes/remove  Request → Outcome: deletes the copy on Request.Node
+package volume
+
+// Path is that of the list, and begins the other routes.
+const Path = "/skein/clustervolumes"
+
+// LabelWriters on a service, with the value WritersMany, lets an old and a new task write to a volume side by side.
+const (
+	LabelWriters = "skein.volume.writers"
+	WritersOne   = "one"
+	WritersMany  = "many"
+)
+
+// MessageWaiting is what a node says of a task that it does not start because of a volume. The task's error has the reason.
+const MessageWaiting = "waiting for a volume"
+
+// Kind says how a task names its data.
+type Kind string
+
+// The kinds.
+const (
+	Named   Kind = "volume"
+	Unnamed Kind = "unnamed" // the VOLUME of an image, kept for one slot: see UnnamedName
+	Bind    Kind = "bind"    // a path of the node; its name is that path
+)
+
+// State is that of a copy. The first five are stored, the others follow from its node.
+type State string
+
+// The states.
+const (
+	Ready    State = "ready"
+	New      State = "new"      // a person has asked for an empty one here; the next task creates it
+	Missing  State = "missing"  // its node does not have it any more
+	Spare    State = "spare"    // another copy has taken its place; it is kept until a person removes it
+	Conflict State = "conflict" // this and another copy may each be the newer one
+	Away     State = "away"     // its node is down
+	Lost     State = "lost"     // its node was removed
+)
+
+// Usable reports whether a task can start on a copy in this state.
+func (s State) Usable() bool { return s == Ready || s == New }
+
+// Volume is all data of one name.
+type Volume struct {
+	Name   string
+	Kind   Kind
+	Stack  string `json:",omitempty"`
+	Copies []Copy
+	// Split: replicas or services that write to it have different copies.
+	Split bool `json:",omitempty"`
+	// Waiting says why a task cannot start on it, and names the ways out.
+	Waiting string `json:",omitempty"`
+}
+
+// Copy is a volume on one node.
+type Copy struct {
+	Node, NodeID string // host name, id
+	// ID and Generation are stored with the data. The generation grows when the copy moves to another node or is replaced.
+	ID         string
+	Generation uint64
+	State      State
+	Size       int64    // bytes when it was last measured; -1: it never was
+	Empty      bool     `json:",omitempty"` // it has no files, and no task has had it
+	Users      []string `json:",omitempty"` // services that exist and start tasks on it
+}
+
+// Request names a volume, and nodes by id or host name.
+type Request struct {
+	Name string
+	Node string `json:",omitempty"`
+	// From is the node of the copy that is replaced, where there are several.
+	From string `json:",omitempty"`
+	// Near is the node to prefer if Node is empty.
+	Near string `json:",omitempty"`
+	// Force lets place and adopt replace a copy that is usable, and remove forget one that cannot be reached or that a service waits for.
+	Force bool `json:",omitempty"`
+}
+
+// Outcome says where a volume is after a request.
+type Outcome struct {
+	Node, NodeID string
+	// Replaces: the copy takes the place of one that was missing, lost or away, or with Force of any.
+	Replaces bool     `json:",omitempty"`
+	Users    []string `json:",omitempty"`
+	// Kept lists the host names of the nodes whose copies have become spare.
+	Kept []string `json:",omitempty"`
+}
+
+// Planned is what a deploy or a drain means for one volume.
+type Planned struct {
+	Name   string
+	Kind   Kind
+	Effect Effect
+	Nodes  []string `json:",omitempty"` // host names
+	Note   string   `json:",omitempty"`
+}
+
+// Effect is what happens to a volume.
+type Effect string
+
+// The effects.
+const (
+	CreatedEmpty Effect = "created empty"
+	Kept         Effect = "kept"
+	LeftUnused   Effect = "left unused"
+)

@@ -1,0 +1,279 @@
+package volumes
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/containerd/errdefs"
+
+	"skein/manager/api"
+	"skein/manager/api/volume"
+	"skein/manager/store"
+)
+
+// What people decide: that a volume is on another node, that it starts empty, that it is moved or given up. None of it deletes data.
+
+// replaced returns the copies whose place one on a node takes. to may be "".
+func (c *Catalog) replaced(r volume.Request, to string) ([]*Copy, error) {
+	data := c.Data(r.Name)
+	if r.From != "" {
+		cp, err := c.Find(r.Name, r.From)
+		if err != nil {
+			return nil, err
+		}
+		return []*Copy{cp}, nil
+	}
+	broken := slices.DeleteFunc(slices.Clone(data), func(cp *Copy) bool { return c.State(cp).Usable() })
+	if i := slices.IndexFunc(broken, func(cp *Copy) bool { return cp.Node == to }); i >= 0 {
+		return slices.DeleteFunc(slices.Clone(broken), func(cp *Copy) bool { return cp.Stamp.ID != broken[i].Stamp.ID }), nil
+	}
+	used := slices.DeleteFunc(slices.Clone(data), func(cp *Copy) bool { return len(c.Users(cp)) == 0 })
+	switch {
+	case len(broken) == 1:
+		return broken, nil
+	case len(broken) == 0 && !r.Force:
+		return nil, nil
+	case len(used) > 1:
+		return nil, api.Errorf(errdefs.ErrInvalidArgument, "volume %s is in use on %s: name the copy that is replaced with --from", r.Name, hosts(used))
+	}
+	return data, nil
+}
+
+// Find returns the copy of a volume on a node, which may have been removed.
+func (c *Catalog) Find(name, node string) (*Copy, error) {
+	all := c.Copies(name)
+	if len(all) == 0 {
+		return nil, api.Errorf(errdefs.ErrNotFound, "no node of the cluster has a volume %.200s: see \"skein volume ls --cluster\"", name)
+	}
+	if n, err := c.tx.FindNode(node); err == nil && c.On(name, n.Id) != nil {
+		return c.On(name, n.Id), nil
+	}
+	named := slices.DeleteFunc(slices.Clone(all), func(cp *Copy) bool { return cp.Node != node && cp.Hostname != node })
+	switch len(named) {
+	case 0:
+		return nil, api.Errorf(errdefs.ErrNotFound, "volume %s is not on node %.200s, but on %s", name, node, hosts(all))
+	case 1:
+		return named[0], nil
+	}
+	return nil, api.Errorf(errdefs.ErrInvalidArgument, "volume %s is on %d nodes named %s: name one by its id, see \"skein volume inspect --cluster %s\"", name, len(named), node, shell(name))
+}
+
+// Target returns the node on which a volume is to be restored, or to start empty.
+func (c *Catalog) Target(r volume.Request, empty bool) (volume.Outcome, error) {
+	var to *store.Node
+	if r.Node != "" {
+		var err error
+		if to, err = c.tx.FindNode(r.Node); err != nil {
+			return volume.Outcome{}, err
+		}
+	}
+	old, err := c.replaced(r, to.GetId())
+	if err != nil {
+		return volume.Outcome{}, err
+	}
+	if to == nil && len(old) == 0 && !empty {
+		to = c.tx.Node(r.Near)
+	}
+	if to == nil {
+		to = c.bestNode(r, old, empty)
+	}
+	if to == nil {
+		return volume.Outcome{}, api.Errorf(errdefs.ErrFailedPrecondition, "no node that its services may run on is free for volume %s: name one with --node", r.Name)
+	}
+	return volume.Outcome{Node: to.Hostname, NodeID: to.Id, Replaces: len(old) > 0}, nil
+}
+
+// bestNode returns a node that takes the tasks of a volume: where their other volumes are, else where this one was, else the one that is near.
+func (c *Catalog) bestNode(r volume.Request, old []*Copy, empty bool) *store.Node {
+	var services []*store.Service
+	var wished []string
+	for _, svc := range c.tx.Services() {
+		needs := Needs(svc.Spec, svc.Id, 1)
+		uses := slices.ContainsFunc(old, func(cp *Copy) bool { return len(cp.Users[svc.Name]) > 0 && c.mounts(svc, cp) })
+		if !uses && !slices.ContainsFunc(needs, func(n Need) bool { return n.Name == r.Name }) {
+			continue
+		}
+		services = append(services, svc)
+		for _, n := range needs {
+			if other := c.Data(n.Name); n.Name != r.Name && len(other) == 1 && c.State(other[0]).Usable() {
+				wished = append(wished, other[0].Node)
+			}
+		}
+	}
+	wished = append(append(wished, nodesOf(old)...), r.Near)
+	for _, n := range c.tx.Nodes() {
+		wished = append(wished, n.Id)
+	}
+	for _, id := range wished {
+		n, there := c.tx.Node(id), c.On(r.Name, id)
+		taken := there != nil && there.present() && !there.Empty && (empty || !r.Force || !slices.Contains(old, there))
+		if takesTasks(n) && !taken && !slices.ContainsFunc(services, func(svc *store.Service) bool { return !c.fits(svc.Spec, n) }) {
+			return n
+		}
+	}
+	return nil
+}
+
+// Adopt makes the data that a node has of a name the volume. Tasks that run on a former copy end, and start again on this one.
+func (c *Catalog) Adopt(r volume.Request) (volume.Outcome, error) {
+	to, err := c.tx.FindNode(r.Node)
+	if err != nil {
+		return volume.Outcome{}, err
+	}
+	here := c.On(r.Name, to.Id)
+	if reports := c.tx.Document(heard.ID(to.Id)) != nil; reports && (here == nil || !here.present()) {
+		return volume.Outcome{}, api.Errorf(errdefs.ErrNotFound, "node %s has no volume %.200s: put the data there first, with \"skein volume restore\"", to.Hostname, r.Name)
+	}
+	old, err := c.replaced(r, to.Id)
+	if err != nil {
+		return volume.Outcome{}, err
+	}
+	if len(old) == 0 && here == nil {
+		return volume.Outcome{}, api.Errorf(errdefs.ErrNotFound, "the cluster misses no volume %.200s", r.Name)
+	}
+	return c.replace(r.Name, old, to, volume.Ready), nil
+}
+
+// Reset lets the tasks of a volume start with an empty one. What a node still has of it is kept as a spare copy.
+func (c *Catalog) Reset(r volume.Request) (volume.Outcome, error) {
+	r.Force = true
+	if len(c.Data(r.Name)) == 0 && c.unheard(r.Name) == "" {
+		return volume.Outcome{}, api.Errorf(errdefs.ErrNotFound, "no node of the cluster has had a volume %.200s: see \"skein volume ls --cluster\"", r.Name)
+	}
+	target, err := c.Target(r, true)
+	if err != nil {
+		return target, err
+	}
+	old, _ := c.replaced(r, target.NodeID) // Target has done the same
+	for _, cp := range old {
+		if running := slices.ContainsFunc(c.tasksOn(cp), func(t *store.Task) bool { return t.State == api.TaskRunning }); running && c.State(cp) == volume.Ready {
+			return target, api.Errorf(errdefs.ErrConflict, "volume %s is in order on node %s, and a task runs with it: scale its service to 0 first", r.Name, cp.Hostname)
+		}
+	}
+	if there := c.On(r.Name, target.NodeID); there != nil && there.present() && !there.Empty {
+		return target, api.Errorf(errdefs.ErrConflict, "node %s has data under the name %s: remove it, use it with \"skein volume adopt\", or name another node", target.Node, r.Name)
+	}
+	return c.replace(r.Name, old, c.tx.Node(target.NodeID), volume.New), nil
+}
+
+// replace puts a copy on a node in the place of others. It has their identity in a new generation, so that one of them that returns is known
+// to be outdated.
+func (c *Catalog) replace(name string, old []*Copy, to *store.Node, state volume.State) volume.Outcome {
+	next := c.On(name, to.Id)
+	switch {
+	case next == nil:
+		next = &Copy{Name: name, Kind: kindOf(name), Node: to.Id, Unchecked: true, Size: -1}
+	case next.State == volume.Missing:
+		next.Unchecked = true
+		c.stopTasksOn(next)
+	case next.Before == nil && !next.Unchecked:
+		next.Before = new(next.Stamp)
+	}
+	stamp := c.newStamp(name, to.Id)
+	for _, cp := range old {
+		if cp.Stamp.Generation >= stamp.Generation {
+			stamp = Stamp{cp.Stamp.ID, cp.Stamp.Generation + 1}
+		}
+	}
+	next.State, next.Stamp, next.Other, next.Empty = state, stamp, false, false
+	c.put(next)
+	out := volume.Outcome{Node: to.Hostname, NodeID: to.Id, Replaces: len(old) > 0}
+	for _, cp := range old {
+		if cp == next {
+			continue
+		}
+		next.Kind = cp.Kind
+		c.succeed(next, cp)
+		if c.On(name, cp.Node) != nil {
+			out.Kept = append(out.Kept, cp.Hostname)
+		}
+	}
+	c.put(next)
+	out.Users = names(c.Users(next))
+	return out
+}
+
+func kindOf(name string) volume.Kind {
+	if name != "" && name[0] == '/' {
+		return volume.Bind
+	}
+	return volume.Named
+}
+
+func names(services []*store.Service) (out []string) {
+	for _, svc := range services {
+		out = append(out, svc.Name)
+	}
+	return out
+}
+
+// Source returns the node that a move takes volumes from: the one that is named, else the one where services use the first, else the one that
+// was asked if it has that, else the one that has it.
+func (c *Catalog) Source(r *api.VolumeMoveRequest) (*store.Node, error) {
+	if r.From != "" {
+		return c.tx.FindNode(r.From)
+	}
+	name := r.Volumes[0]
+	data := slices.DeleteFunc(c.Data(name), func(cp *Copy) bool { return c.tx.Node(cp.Node) == nil })
+	if used := slices.DeleteFunc(slices.Clone(data), func(cp *Copy) bool { return len(c.Users(cp)) == 0 }); len(used) > 0 {
+		data = used
+	} else if len(data) == 0 || slices.Contains(nodesOf(data), r.Here) {
+		return c.tx.FindNode(cmp.Or(c.anyHome(name), r.Here))
+	}
+	if len(data) > 1 {
+		return nil, api.Errorf(errdefs.ErrInvalidArgument, "volume %s is on the %s: name one with --from", name, hosts(data))
+	}
+	return c.tx.Node(data[0].Node), nil
+}
+
+// Move records that the caller has copied volumes to another node. It is refused while a task has one of them.
+func (c *Catalog) Move(m *api.VolumeMove) error {
+	if err := c.tx.CheckVolumeMove(m); err != nil {
+		return err
+	}
+	c.more = append(c.more, &api.Change{Kind: &api.Change_MoveVolumes{MoveVolumes: m}})
+	for _, name := range m.Volumes {
+		cp := c.On(name, m.FromNode)
+		if cp == nil || cp.State == volume.Spare {
+			continue
+		}
+		if cp.State != volume.Ready {
+			return api.Errorf(errdefs.ErrConflict, "%s", c.Why(cp))
+		}
+		if tasks := c.tasksOn(cp); len(tasks) > 0 {
+			service := c.tx.Service(tasks[0].ServiceID).Name
+			return api.Errorf(errdefs.ErrConflict, "%s.%d has the volume and has not ended: stop it with \"docker service scale %[1]s=0\", and scale it up again when the volume has moved", service, tasks[0].Slot)
+		}
+		if there := c.On(name, m.ToNode); there != nil && !there.counts() { // what was just sent there
+			c.drop(there)
+		}
+		c.replace(name, []*Copy{cp}, c.tx.Node(m.ToNode), volume.Ready)
+		moved := c.On(name, m.ToNode)
+		moved.Size, moved.Empty = cp.Size, cp.Empty
+		c.put(moved)
+	}
+	return nil
+}
+
+// Forget drops the record of a copy that its node cannot delete. Tasks that wait for it start with an empty one.
+func (c *Catalog) Forget(cp *Copy, force bool) error {
+	state := c.State(cp)
+	if users := names(c.Users(cp)); len(users) > 0 && !force {
+		return api.Errorf(errdefs.ErrConflict, "volume %s on node %s is %s, and service %s would start without it: add --force to give it up", cp.Name, cp.Hostname, state, users[0])
+	}
+	if n := c.tx.Node(cp.Node); n != nil && cp.present() && !force {
+		return api.Errorf(errdefs.ErrUnavailable, "volume %s is on node %s, which is %s: remove it when the node is back, or add --force to forget it until then",
+			cp.Name, cp.Hostname, cmp.Or(n.Status.GetState(), "away"))
+	}
+	c.drop(cp)
+	c.settleRivals(cp)
+	return nil
+}
+
+// Holder returns the node of a copy if that has data of its name and is up, else nil.
+func (c *Catalog) Holder(cp *Copy) *store.Node {
+	if n := c.tx.Node(cp.Node); cp.present() && !isDown(n) {
+		return n
+	}
+	return nil
+}

@@ -1,0 +1,190 @@
+package volumes
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"skein/manager/api"
+	"skein/manager/api/volume"
+	"skein/manager/loop"
+	"skein/manager/store"
+)
+
+// The store gives each named volume of a slot a home where the slot's first task is placed, and refuses other nodes for it from then on. That
+// is all that older versions know, so homes are kept true, and are the source for nodes that report no volumes.
+
+// adoptHomes records the volumes of a slot whose home is a node that has not reported. It returns whether there was one that had no record.
+func (c *Catalog) adoptHomes(svc *store.Service, slot uint64) (adopted bool) {
+	for _, n := range Needs(svc.Spec, svc.Id, slot) {
+		node := c.tx.VolumeHome(svc.Id, slot, n.source)
+		if node == "" || c.tx.Document(heard.ID(node)) != nil || strings.Contains(n.source, "{{") || roams(svc) || !c.hasRun(svc, slot) {
+			continue
+		}
+		if slices.ContainsFunc(c.Data(n.Name), func(cp *Copy) bool { return slices.Contains(cp.Users[svc.Name], slot) }) {
+			continue
+		}
+		cp := c.On(n.Name, node)
+		if cp == nil {
+			cp = &Copy{Name: n.Name, Kind: volume.Named, Node: node, State: volume.Ready, Unchecked: true, Size: -1}
+			if strings.HasPrefix(n.Name, svc.Spec.Labels[api.StackLabel]+"_") {
+				cp.Stack = svc.Spec.Labels[api.StackLabel]
+			}
+		}
+		if cp.State != volume.Spare {
+			c.addUser(cp, svc.Name, slot)
+			adopted = true
+		}
+	}
+	return adopted
+}
+
+// hasRun reports whether a slot may have written something: one of its tasks has started, or it has none left that could tell.
+func (c *Catalog) hasRun(svc *store.Service, slot uint64) bool {
+	tasks := c.tx.TasksBySlot(svc.Id, slot, "")
+	return len(tasks) == 0 || slices.ContainsFunc(tasks, func(t *store.Task) bool { return t.Started != 0 })
+}
+
+// adoptHomesOn does so for the homes on a node, or with "" on all, up to the bound of a transaction.
+func (c *Catalog) adoptHomesOn(node string) (adopted bool) {
+	for _, svc := range c.tx.Services() {
+		c.tx.EachVolumeHome(svc.Id, func(slot uint64, _, home string) {
+			if (node == "" || home == node) && len(c.changed) < maxChanged {
+				adopted = c.adoptHomes(svc, slot) || adopted
+			}
+		})
+	}
+	return adopted
+}
+
+// anyHome returns a home of a volume that has no record, as below the feature level of records; "" if there is none.
+func (c *Catalog) anyHome(name string) (node string) {
+	if len(c.Data(name)) > 0 {
+		return ""
+	}
+	for _, svc := range c.tx.Services() {
+		c.tx.EachVolumeHome(svc.Id, func(_ uint64, volume, home string) {
+			if volume == name {
+				node = home
+			}
+		})
+	}
+	return node
+}
+
+// FollowHomes returns the changes that let a task be placed on the node of its data, nil if its homes allow that. Tasks that a dead node may
+// still run on the former copy are given up.
+func FollowHomes(tx store.ReadTx, t *store.Task, node string) ([]*api.Change, error) {
+	move := &api.VolumeMove{ToNode: node}
+	for _, name := range store.HomeVolumes(tx.Service(t.ServiceID), t.Revision) {
+		if home := tx.VolumeHome(t.ServiceID, t.Slot, name); home != "" && home != node && (move.FromNode == "" || move.FromNode == home) {
+			move.FromNode, move.Volumes = home, append(move.Volumes, name)
+		}
+	}
+	if move.FromNode == "" {
+		return nil, nil
+	}
+	services := widen(tx, move)
+	changes := []*api.Change{{Kind: &api.Change_MoveVolumes{MoveVolumes: move}}}
+	if !isDown(tx.Node(move.FromNode)) {
+		return changes, tx.CheckVolumeMove(move)
+	}
+	for _, old := range tx.TasksByNode(move.FromNode) {
+		if old.Live() && services[old.ServiceID] {
+			changes = slices.Insert(changes, 0, &api.Change{Kind: &api.Change_ReportTask{ReportTask: &api.TaskReport{
+				TaskId: old.ID, NodeId: old.NodeID, State: uint32(api.TaskOrphaned), Message: "orphaned", Err: fmt.Sprintf("its node is down, and volume %s is on another", move.Volumes[0]),
+			}}})
+		}
+	}
+	return changes, nil
+}
+
+// widen adds the volumes that the store does not let a move part from those in it. It returns the ids of the services concerned.
+func widen(tx store.ReadTx, move *api.VolumeMove) map[string]bool {
+	services := map[string]bool{}
+	for before := 0; before < len(move.Volumes); {
+		before = len(move.Volumes)
+		for _, svc := range tx.Services() {
+			tx.EachVolumeHome(svc.Id, func(_ uint64, name, home string) {
+				if home != move.FromNode || services[svc.Id] || !slices.Contains(move.Volumes, name) {
+					return
+				}
+				services[svc.Id] = true
+				for _, other := range store.HomeVolumes(svc, svc.Revision) {
+					if !slices.Contains(move.Volumes, other) {
+						move.Volumes = append(move.Volumes, other)
+					}
+				}
+			})
+		}
+	}
+	return services
+}
+
+// Adopter is the controller that records the volumes on nodes of older versions, and forgets removed nodes.
+type Adopter struct{ all bool }
+
+// Name implements loop.Controller.
+func (*Adopter) Name() string { return "volumes" }
+
+// Kinds implements loop.Controller.
+func (*Adopter) Kinds() []store.Kind {
+	return []store.Kind{store.KindCluster, store.KindNode, store.KindTask}
+}
+
+// Step implements loop.Controller.
+func (a *Adopter) Step(tx store.ReadTx, dirty loop.Keys, now time.Time) (loop.Changes, time.Time) {
+	if !Kept(tx) {
+		return nil, time.Time{}
+	}
+	c, gone := Open(tx, nil), map[string]bool{}
+	all := a.all || dirty.All
+	for _, k := range dirty.Keys {
+		switch k.Kind {
+		case store.KindCluster: // its level may have risen, or a transaction was refused
+			all = true
+		case store.KindNode:
+			gone[k.ID] = tx.Node(k.ID) == nil
+		default:
+			if svc := tx.Service(k.ServiceID); svc != nil && k.Slot != 0 && len(c.changed) < maxChanged {
+				c.adoptHomes(svc, k.Slot)
+			}
+		}
+	}
+	if all {
+		c.adoptHomesOn("")
+		for _, id := range heard.Names(tx, "") {
+			gone[id] = tx.Node(id) == nil
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(gone)) {
+		if gone[id] {
+			c.forgetNode(id)
+		}
+	}
+	var again time.Time
+	if a.all = len(c.changed) >= maxChanged; a.all {
+		again = now
+	}
+	if changes := c.Changes(); changes != nil {
+		return loop.Changes{{Txn: &api.Txn{Changes: changes}, Key: store.Key{Kind: store.KindCluster}}}, again
+	}
+	return nil, again
+}
+
+// forgetNode drops what is known of a removed node, but for the data that tasks must find.
+func (c *Catalog) forgetNode(id string) {
+	for _, cp := range c.OfNode(id) {
+		if len(c.changed) >= maxChanged {
+			return
+		}
+		if !cp.counts() {
+			c.drop(cp)
+		}
+	}
+	if c.tx.Document(heard.ID(id)) != nil {
+		c.more = append(c.more, heard.Delete(id))
+	}
+}

@@ -1,0 +1,140 @@
+package volumes
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/docker/go-units"
+
+	"skein/manager/api"
+	"skein/manager/api/volume"
+	"skein/manager/store"
+)
+
+// List returns all volumes by name, also one that has no copy and that a task waits for.
+func (c *Catalog) List() []volume.Volume {
+	list, at := []volume.Volume{}, map[string]int{}
+	of := func(name string) *volume.Volume {
+		if _, known := at[name]; !known {
+			at[name] = len(list)
+			list = append(list, volume.Volume{Name: name, Kind: kindOf(name), Copies: []volume.Copy{}, Split: len(c.Split(name)) > 0})
+		}
+		return &list[at[name]]
+	}
+	for _, cp := range c.All() {
+		v := of(cp.Name)
+		v.Kind, v.Stack = cp.Kind, cmp.Or(v.Stack, cp.Stack)
+		v.Copies = append(v.Copies, volume.Copy{Node: cp.Hostname, NodeID: cp.Node, ID: cp.Stamp.ID, Generation: cp.Stamp.Generation, State: c.State(cp),
+			Size: cp.Size, Empty: cp.Empty, Users: names(c.Users(cp))})
+	}
+	for _, w := range c.Waiting() {
+		of(w.Volume).Waiting = w.String()
+	}
+	for _, v := range list {
+		slices.SortFunc(v.Copies, func(a, b volume.Copy) int {
+			return cmp.Or(strings.Compare(a.Node, b.Node), strings.Compare(a.NodeID, b.NodeID))
+		})
+	}
+	slices.SortFunc(list, func(a, b volume.Volume) int { return strings.Compare(a.Name, b.Name) })
+	return list
+}
+
+// Split returns the host names of the nodes on which services have different copies of a volume without having asked for that; nil if they do not.
+func (c *Catalog) Split(name string) (nodes []string) {
+	written := false
+	for _, cp := range c.Shared(name) {
+		users := c.Users(cp)
+		if len(users) == 0 || c.tx.Node(cp.Node) == nil {
+			continue
+		}
+		nodes = append(nodes, cp.Hostname)
+		for _, svc := range users {
+			written = written || slices.ContainsFunc(Needs(svc.Spec, svc.Id, 1), func(n Need) bool { return n.Name == name && n.Writes })
+		}
+	}
+	if len(nodes) < 2 || !written {
+		return nil
+	}
+	slices.Sort(nodes)
+	return nodes
+}
+
+// Wait is a service of which a task does not run because of a volume.
+type Wait struct {
+	Service *store.Service
+	Volume  string
+	Why     string
+}
+
+func (w Wait) String() string { return "service " + w.Service.Name + " waits: " + w.Why }
+
+// Waiting returns one Wait for each volume that keeps a task from running.
+func (c *Catalog) Waiting() (waits []Wait) {
+	for _, svc := range c.tx.Services() {
+		if len(Needs(svc.Spec, svc.Id, 1))+len(c.Unnamed(svc.Spec)) == 0 {
+			continue
+		}
+		for _, t := range c.tx.TasksByService(svc.Id) {
+			w := c.waitOf(svc, t)
+			if w.Why != "" && !slices.ContainsFunc(waits, func(o Wait) bool { return o.Volume == w.Volume }) {
+				waits = append(waits, w)
+			}
+		}
+	}
+	return waits
+}
+
+func (c *Catalog) waitOf(svc *store.Service, t *store.Task) Wait {
+	if t.Desired > api.TaskRunning || t.State.Terminal() {
+		return Wait{}
+	}
+	if t.NodeID == "" || t.Slot != 0 && t.State < api.TaskRunning {
+		p := c.Place(t)
+		if n := c.tx.Node(p.Node); n != nil && t.NodeID == "" && (!takesTasks(n) || !c.fits(svc.Revs[t.Revision], n)) {
+			p.Wait = c.Why(c.On(p.Volume, p.Node))
+		}
+		if p.Wait != "" && !p.Later {
+			return Wait{svc, p.Volume, p.Wait}
+		}
+	}
+	for _, n := range c.needsOf(svc, svc.Revs[t.Revision], t.Slot) {
+		cp := c.On(n.Name, t.NodeID)
+		if cp == nil || !cp.counts() {
+			continue
+		}
+		switch state := c.State(cp); {
+		case state == volume.Conflict, state == volume.Missing && t.State < api.TaskRunning, state == volume.Away && c.Stays(svc, t):
+			return Wait{svc, n.Name, c.Why(cp)}
+		}
+	}
+	return Wait{}
+}
+
+// maxNamed bounds the volumes that one message names.
+const maxNamed = 20
+
+// Stranded names the data that would be out of reach without a node, with sizes and users; "" if there is none.
+func (c *Catalog) Stranded(node string) string {
+	list := slices.DeleteFunc(c.OfNode(node), func(cp *Copy) bool { return !cp.counts() || !cp.present() })
+	var parts []string
+	for _, cp := range list[:min(len(list), maxNamed)] {
+		var facts []string
+		if cp.Size >= 0 {
+			facts = append(facts, units.HumanSize(float64(cp.Size)))
+		}
+		if users := names(c.Users(cp)); len(users) > 0 {
+			facts = append(facts, "used by "+strings.Join(users, ", "))
+		}
+		if facts == nil {
+			parts = append(parts, cp.Name)
+		} else {
+			parts = append(parts, fmt.Sprintf("%s (%s)", cp.Name, strings.Join(facts, ", ")))
+		}
+	}
+	if len(list) > maxNamed {
+		parts = append(parts, fmt.Sprintf("and %d more", len(list)-maxNamed))
+	}
+	return strings.Join(parts, ", ")
+}

@@ -1,0 +1,182 @@
+package volumes
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/volume"
+	"skein/manager/store"
+)
+
+// Need is data that a task mounts.
+type Need struct {
+	Name   string
+	Kind   volume.Kind
+	Writes bool
+	source string // as the spec has it, perhaps a template
+}
+
+// Needs returns the named local volumes and the binds with data that a slot of a service mounts. A name that depends on the node or on the
+// task is not found in any record: such data is never another task's.
+func Needs(spec *swarm.ServiceSpec, serviceID string, slot uint64) (needs []Need) {
+	if spec == nil || spec.TaskTemplate.ContainerSpec == nil {
+		return nil
+	}
+	for _, m := range spec.TaskTemplate.ContainerSpec.Mounts {
+		n := Need{Kind: volume.Named, Writes: !m.ReadOnly, source: m.Source}
+		if strings.Contains(m.Source, "{{") {
+			task := api.TemplateTask{Slot: slot, ServiceID: serviceID, ServiceName: spec.Name, ServiceLabels: spec.Labels}
+			m.Source, _ = api.ExpandTemplate(m.Source, task.Values(), nil) // the node reports a bad template
+		}
+		if volume.IsLocal(m) {
+			n.Name = m.Source
+		} else {
+			n.Name, n.Kind = volume.DataBind(m), volume.Bind
+		}
+		if i := slices.IndexFunc(needs, func(o Need) bool { return o.Name == n.Name }); i >= 0 {
+			needs[i].Writes = needs[i].Writes || n.Writes
+		} else if n.Name != "" {
+			needs = append(needs, n)
+		}
+	}
+	return needs
+}
+
+// needsOf adds the unnamed volumes that the slot has had.
+func (c *Catalog) needsOf(svc *store.Service, spec *swarm.ServiceSpec, slot uint64) []Need {
+	needs := Needs(spec, svc.Id, slot)
+	for _, cp := range c.unnamed(spec, volume.UnnamedPrefix(svc.Name, slot)) {
+		if !slices.ContainsFunc(needs, func(n Need) bool { return n.Name == cp.Name }) {
+			needs = append(needs, Need{Name: cp.Name, Kind: volume.Unnamed, Writes: true})
+		}
+	}
+	return needs
+}
+
+// KeepsUnnamed reports whether the slots of a service keep their unnamed volumes.
+func KeepsUnnamed(spec *swarm.ServiceSpec) bool {
+	return spec != nil && !isJob(spec) && volume.MayKeepUnnamed(spec.Labels)
+}
+
+// Unnamed returns the unnamed volumes that the slots of a service keep.
+func (c *Catalog) Unnamed(spec *swarm.ServiceSpec) []*Copy { return c.unnamed(spec, spec.Name+".") }
+
+func (c *Catalog) unnamed(spec *swarm.ServiceSpec, prefix string) []*Copy {
+	if !KeepsUnnamed(spec) {
+		return nil
+	}
+	return slices.DeleteFunc(c.loadAll(copies.Names(c.tx, prefix)), func(cp *Copy) bool {
+		return cp.Kind != volume.Unnamed || !cp.counts() || len(cp.Users[spec.Name]) == 0
+	})
+}
+
+// Users returns the services that exist and start tasks on a copy, by name.
+func (c *Catalog) Users(cp *Copy) (users []*store.Service) {
+	for _, name := range slices.Sorted(maps.Keys(cp.Users)) {
+		if svc := c.tx.ServiceByName(name); svc != nil && c.mounts(svc, cp) {
+			users = append(users, svc)
+		}
+	}
+	return users
+}
+
+// mounts reports whether the slots of a service that have had a copy still mount its volume.
+func (c *Catalog) mounts(svc *store.Service, cp *Copy) bool {
+	if cp.Kind == volume.Unnamed {
+		return KeepsUnnamed(svc.Spec)
+	}
+	return slices.ContainsFunc(cp.Users[svc.Name], func(slot uint64) bool {
+		return slices.ContainsFunc(Needs(svc.Spec, svc.Id, slot), func(n Need) bool { return n.Name == cp.Name || isPerNode(n.source) })
+	})
+}
+
+func isPerNode(source string) bool { return strings.Contains(source, ".Node.") }
+
+// tasksOn returns the tasks that have a copy, or are about to.
+func (c *Catalog) tasksOn(cp *Copy) (tasks []*store.Task) {
+	for _, t := range c.tx.TasksByNode(cp.Node) {
+		svc := c.tx.Service(t.ServiceID)
+		if !t.Live() || svc == nil {
+			continue
+		}
+		if slices.ContainsFunc(c.needsOf(svc, svc.Revs[t.Revision], t.Slot), func(n Need) bool { return n.Name == cp.Name }) {
+			tasks = append(tasks, t)
+		}
+	}
+	return tasks
+}
+
+// bind notes that a slot starts on a copy, and on no other of its volume. Of a job only the first slot counts: it may have millions.
+func (c *Catalog) bind(cp *Copy, svc *store.Service, slot uint64) {
+	if svc.Job() && slot > 1 {
+		if len(cp.Users[svc.Name]) == 0 {
+			c.addUser(cp, svc.Name, slot)
+		}
+		return
+	}
+	if slices.Contains(cp.Users[svc.Name], slot) {
+		return
+	}
+	if cp.Kind != volume.Named {
+		cp.Stack = svc.Spec.Labels[api.StackLabel]
+	}
+	c.addUser(cp, svc.Name, slot)
+	if slot == 0 { // of a global service: it is on every node
+		return
+	}
+	for _, other := range c.Copies(cp.Name) {
+		i := slices.Index(other.Users[svc.Name], slot)
+		if other == cp || i < 0 {
+			continue
+		}
+		if other.Users[svc.Name] = slices.Delete(other.Users[svc.Name], i, i+1); len(other.Users[svc.Name]) == 0 {
+			delete(other.Users, svc.Name)
+		}
+		c.put(other)
+		if cp.Kind == volume.Unnamed { // nobody else has its name
+			c.retire(other)
+		}
+	}
+}
+
+// maxUsers bounds the services that a copy remembers. Beyond it, those that are gone are forgotten.
+const maxUsers = 32
+
+func (c *Catalog) addUser(cp *Copy, service string, slot uint64) {
+	if cp.Users == nil {
+		cp.Users = map[string][]uint64{}
+	}
+	if len(cp.Users) >= maxUsers {
+		maps.DeleteFunc(cp.Users, func(name string, _ []uint64) bool { return c.tx.ServiceByName(name) == nil })
+	}
+	if i, found := slices.BinarySearch(cp.Users[service], slot); !found {
+		cp.Users[service] = slices.Insert(cp.Users[service], i, slot)
+	}
+	c.put(cp)
+}
+
+// roams reports whether a service asks to run anywhere, with whatever data is there.
+func roams(svc *store.Service) bool { return svc.Spec.Labels[store.LabelVolumeHome] == "off" }
+
+func isGlobal(spec *swarm.ServiceSpec) bool {
+	return spec.Mode.Global != nil || spec.Mode.GlobalJob != nil
+}
+
+func grouped(svc *store.Service) bool { return svc.Spec.Labels[store.LabelVolumeGroup] != "" }
+
+// KeepsOwnCopies reports whether a service asks for a copy on each of its nodes, which volume groups then leave alone.
+func KeepsOwnCopies(spec *swarm.ServiceSpec) bool {
+	return isGlobal(spec) || spec.Labels[store.LabelVolumeHome] != "" && spec.Labels[store.LabelVolumeGroup] == ""
+}
+
+// Shared returns the copies of a volume that count for a volume group.
+func (c *Catalog) Shared(name string) []*Copy {
+	return slices.DeleteFunc(c.Data(name), func(cp *Copy) bool {
+		users := c.Users(cp)
+		return len(users) > 0 && !slices.ContainsFunc(users, func(svc *store.Service) bool { return !KeepsOwnCopies(svc.Spec) })
+	})
+}

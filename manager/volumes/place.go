@@ -1,0 +1,339 @@
+package volumes
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/volume"
+	"skein/manager/store"
+)
+
+// Place is where a task has to run because of its data. The zero value is anywhere.
+type Place struct {
+	Node   string
+	Volume string // which decides, or which it waits for
+	// Wait is why it can start nowhere, with the ways out.
+	Wait string
+	// Later: another slot of its service is about to take the copy that is left, and this one is free to go anywhere when it has.
+	Later bool
+
+	nodes []string // all that would do
+}
+
+// Place returns where a pending task must go. Call it for the tasks of a service in the order of their slots: it gives each free copy to one.
+func (c *Catalog) Place(t *store.Task) Place {
+	svc := c.tx.Service(t.ServiceID)
+	if svc == nil || t.Slot == 0 || roams(svc) {
+		return Place{}
+	}
+	needs := c.needsOf(svc, svc.Revs[t.Revision], t.Slot)
+	if len(needs) == 0 {
+		return Place{}
+	}
+	p := c.place(svc, t, needs)
+	if p.Node != "" {
+		c.slotsOf(svc).promised[p.Node] = t.Slot
+	}
+	return p
+}
+
+// option is the copies of one volume, of which a task must start on one.
+type option struct {
+	name   string
+	copies []*Copy
+	own    bool // the slot has started on it before, or shares it with its group
+}
+
+func (c *Catalog) place(svc *store.Service, t *store.Task, needs []Need) Place {
+	var options []option
+	for _, n := range needs {
+		if n.Kind == volume.Unnamed {
+			continue
+		}
+		o, wait := c.choose(svc, t, n)
+		if wait != "" {
+			return Place{Volume: n.Name, Wait: wait}
+		}
+		if len(o.copies) > 0 {
+			options = append(options, o)
+		}
+	}
+	if len(options) == 0 {
+		options = c.unnamedWithinReach(svc, t, needs)
+	}
+	if len(options) == 0 {
+		return Place{}
+	}
+	p := Place{Volume: options[0].name, nodes: nodesOf(options[0].copies)}
+	for _, o := range options[1:] {
+		if p.nodes = slices.DeleteFunc(p.nodes, func(node string) bool { return !slices.Contains(nodesOf(o.copies), node) }); len(p.nodes) == 0 {
+			return Place{Volume: o.name, Wait: c.apart(options[0].copies[0], o.copies[0], grouped(svc))}
+		}
+	}
+	return c.pick(p, svc, t, options)
+}
+
+// pick chooses among the nodes that have all of a task's data.
+func (c *Catalog) pick(p Place, svc *store.Service, t *store.Task, options []option) Place {
+	nodes := slices.Clone(p.nodes)
+	if !slices.ContainsFunc(options, func(o option) bool { return o.own }) {
+		promised := c.slotsOf(svc).promised
+		nodes = slices.DeleteFunc(nodes, func(node string) bool { return cmp.Or(promised[node], t.Slot) != t.Slot })
+	}
+	if len(nodes) == 0 {
+		p.Later, p.Wait = true, fmt.Sprintf("another replica gets volume %s first", p.Volume)
+		return p
+	}
+	broken := func(node string) *Copy {
+		for _, o := range options {
+			if cp := c.On(o.name, node); !cp.State.Usable() || c.tx.Node(node) == nil {
+				return cp
+			}
+		}
+		return nil
+	}
+	if i := slices.IndexFunc(nodes, func(node string) bool { return broken(node) == nil && takesTasks(c.tx.Node(node)) }); i >= 0 {
+		p.Node = nodes[i]
+	} else if cp := broken(nodes[0]); cp != nil {
+		p.Volume, p.Wait = cp.Name, c.Why(cp)
+	} else {
+		p.Node = nodes[0] // the scheduler says what is wrong with the node
+	}
+	return p
+}
+
+// choose returns the copies of a volume on which a task may start; none: it may create one.
+func (c *Catalog) choose(svc *store.Service, t *store.Task, n Need) (o option, wait string) {
+	all := c.Data(n.Name)
+	o.name = n.Name
+	if i := slices.IndexFunc(all, func(cp *Copy) bool { return slices.Contains(cp.Users[svc.Name], t.Slot) }); i >= 0 {
+		return option{n.Name, all[i : i+1], true}, ""
+	}
+	switch {
+	case len(all) == 0 && n.Kind == volume.Named && !isPerNode(n.source):
+		return o, c.unheard(n.Name)
+	case grouped(svc):
+		if o.copies, o.own = c.Shared(n.Name), true; len(o.copies) > 1 {
+			return o, c.apart(o.copies[0], o.copies[1], true)
+		}
+		return o, ""
+	case svc.Job() && t.Slot > 1:
+		return o, ""
+	}
+	o.copies = c.free(svc, t, all)
+	unused := !slices.ContainsFunc(o.copies, func(cp *Copy) bool { return len(c.Users(cp)) > 0 })
+	if len(o.copies) > 1 && unused && n.Writes && isSingle(svc.Spec) {
+		return o, fmt.Sprintf("volume %s is on %s, and it is not known which copy is meant: name it with \"skein volume adopt %s NODE\"", n.Name, hosts(o.copies), shell(n.Name))
+	}
+	return o, ""
+}
+
+// free returns the copies that a slot which has none must take before it creates one: the likeliest of those that no other slot of its
+// service has. As in Swarm, further replicas get copies of their own, and so does a service whose constraints keep it from another's.
+func (c *Catalog) free(svc *store.Service, t *store.Task, all []*Copy) []*Copy {
+	others := c.slotsOf(svc)
+	rank := func(cp *Copy) int {
+		for name, list := range cp.Users {
+			if slices.Contains(list, t.Slot) && c.tx.ServiceByName(name) == nil {
+				return 2 // the service was renamed
+			}
+		}
+		return min(1, len(cp.Users))
+	}
+	hasData := slices.ContainsFunc(all, func(cp *Copy) bool { return others.take(cp, t.Slot) })
+	var allowed, excluded []*Copy
+	for _, cp := range all {
+		node := c.tx.Node(cp.Node)
+		used := slices.ContainsFunc(c.Users(cp), func(u *store.Service) bool { return u.Id != svc.Id })
+		switch {
+		case rank(cp) < 2 && (others.take(cp, t.Slot) || used && hasData):
+		case node == nil || c.fits(svc.Revs[t.Revision], node):
+			allowed = append(allowed, cp)
+		case !used && !hasData:
+			excluded = append(excluded, cp)
+		}
+	}
+	if allowed == nil {
+		allowed = excluded
+	}
+	best := 0
+	for _, cp := range allowed {
+		best = max(best, rank(cp))
+	}
+	return slices.DeleteFunc(allowed, func(cp *Copy) bool { return rank(cp) < best })
+}
+
+// unnamedWithinReach keeps a slot with its unnamed volumes as long as their node takes its tasks. Many images declare one that holds nothing
+// of worth, so they are no reason to wait for a node.
+func (c *Catalog) unnamedWithinReach(svc *store.Service, t *store.Task, needs []Need) (options []option) {
+	for _, n := range needs {
+		if n.Kind != volume.Unnamed || grouped(svc) {
+			continue
+		}
+		for _, cp := range c.Data(n.Name) {
+			node := c.tx.Node(cp.Node)
+			if takesTasks(node) && c.fits(svc.Revs[t.Revision], node) && (options == nil || options[0].copies[0].Node == cp.Node) {
+				options = append(options, option{n.Name, []*Copy{cp}, true})
+				break
+			}
+		}
+	}
+	return options
+}
+
+// unheard returns why a volume that is not known may exist all the same, "" if it cannot.
+func (c *Catalog) unheard(name string) string {
+	if c.tx.Cluster().GetGeneration() == 0 {
+		return ""
+	}
+	for _, n := range c.tx.Nodes() {
+		if c.isBehind(n.Id) {
+			return fmt.Sprintf("volume %s may be on node %s, which has not reported since the cluster was recovered: bring it back, remove it, or start empty with \"skein volume reset %s\"",
+				name, n.Hostname, shell(name))
+		}
+	}
+	return ""
+}
+
+// slots is where the slots of a service are.
+type slots struct {
+	service  string
+	exist    map[uint64]bool
+	assigned map[string][]uint64 // by node: those that have a task there which is to run
+	promised map[string]uint64   // by node: the last that Place has sent there
+}
+
+func (c *Catalog) slotsOf(svc *store.Service) *slots {
+	s := c.slots[svc.Id]
+	if s != nil {
+		return s
+	}
+	s = &slots{service: svc.Name, exist: map[uint64]bool{}, assigned: map[string][]uint64{}, promised: map[string]uint64{}}
+	c.tx.EachTaskOfService(svc.Id, func(t store.TaskRef) bool {
+		if t.Desired() < api.TaskRemove {
+			s.exist[t.Slot()] = true
+		}
+		if t.Live() && t.Desired() <= api.TaskRunning {
+			s.assigned[t.NodeID()] = append(s.assigned[t.NodeID()], t.Slot())
+		}
+		return true
+	})
+	c.slots[svc.Id] = s
+	return s
+}
+
+// take reports whether another slot than this one has a copy, or is about to start on it.
+func (s *slots) take(cp *Copy, slot uint64) bool {
+	other := func(o uint64) bool { return o != slot && s.exist[o] }
+	return slices.ContainsFunc(cp.Users[s.service], other) || slices.ContainsFunc(s.assigned[cp.Node], other)
+}
+
+// Stays reports whether a task can run on no other node than its own.
+func (c *Catalog) Stays(svc *store.Service, t *store.Task) bool {
+	if t.Slot == 0 || roams(svc) {
+		return false
+	}
+	return grouped(svc) || len(store.HomeVolumes(svc, t.Revision)) > 0 || slices.ContainsFunc(Needs(svc.Revs[t.Revision], svc.Id, t.Slot), func(n Need) bool {
+		cp := c.On(n.Name, t.NodeID)
+		return cp != nil && slices.Contains(cp.Users[svc.Name], t.Slot)
+	})
+}
+
+// HasData reports whether a service has had data on a node, which a move of its tasks would leave behind.
+func (c *Catalog) HasData(svc *store.Service) bool {
+	return !roams(svc) && (len(c.Unnamed(svc.Spec)) > 0 || slices.ContainsFunc(Needs(svc.Spec, svc.Id, 1), func(n Need) bool { return len(c.Data(n.Name)) > 0 }))
+}
+
+// Why says why no task starts on a copy, and what a person can do.
+func (c *Catalog) Why(cp *Copy) string {
+	switch c.State(cp) {
+	case volume.Lost:
+		return fmt.Sprintf("volume %s was on node %s, which was removed: %s", cp.Name, cp.Hostname, replacements(cp.Name))
+	case volume.Missing:
+		return fmt.Sprintf("volume %s is missing on node %s: %s", cp.Name, cp.Hostname, replacements(cp.Name))
+	case volume.Away:
+		return fmt.Sprintf("volume %s is on node %s, which is down: %s", cp.Name, cp.Hostname, WaysOut(cp.Name, true))
+	case volume.Conflict:
+		rivals := slices.DeleteFunc(c.Copies(cp.Name), func(o *Copy) bool { return o.Stamp.ID != cp.Stamp.ID || o.State != volume.Conflict })
+		return fmt.Sprintf(`volume %s is on %s, and may not be the newest there: name the right copy with "skein volume adopt %s NODE"`, cp.Name, hosts(rivals), shell(cp.Name))
+	}
+	return fmt.Sprintf("volume %s is on node %s, which does not take the task: %s", cp.Name, cp.Hostname, WaysOut(cp.Name, false))
+}
+
+// WaysOut says what a person can do for a task that cannot run on the node of its volume.
+func WaysOut(name string, nodeDown bool) string {
+	switch {
+	case nodeDown:
+		return "if that machine is lost for good, " + replacements(name)
+	case kindOf(name) == volume.Bind:
+		return fmt.Sprintf(`copy it to another node, and say so with "skein volume adopt %s NODE"`, shell(name))
+	}
+	return fmt.Sprintf(`"skein volume mv %s NODE" moves it`, name)
+}
+
+func replacements(name string) string {
+	ways := fmt.Sprintf(`say where it is ("skein volume adopt %[1]s NODE") or start empty ("skein volume reset %[1]s")`, shell(name))
+	if kindOf(name) == volume.Bind {
+		return ways
+	}
+	return fmt.Sprintf(`restore it ("skein volume restore %s FILE"), %s`, name, ways)
+}
+
+// apart says that two copies which a task needs are on different nodes.
+func (c *Catalog) apart(a, b *Copy, group bool) string {
+	for _, cp := range []*Copy{a, b} {
+		if !c.State(cp).Usable() {
+			return c.Why(cp)
+		}
+	}
+	who := "it needs"
+	if group {
+		who = "its volume group has"
+	}
+	if a.Name == b.Name {
+		return fmt.Sprintf("%s %s on %s and %s on %s: name the one to use with \"skein volume adopt %s NODE\"", who, a.Name, a.Hostname, b.Name, b.Hostname, shell(a.Name))
+	}
+	return fmt.Sprintf("%s %s on %s and %s on %s: bring them to one node with \"skein volume mv\"", who, a.Name, a.Hostname, b.Name, b.Hostname)
+}
+
+func nodesOf(list []*Copy) (nodes []string) {
+	for _, cp := range list {
+		nodes = append(nodes, cp.Node)
+	}
+	return nodes
+}
+
+// maxHosts bounds the nodes that a message names.
+const maxHosts = 4
+
+func hosts(list []*Copy) string {
+	var names []string
+	for _, cp := range list {
+		names = append(names, cp.Hostname)
+	}
+	slices.Sort(names)
+	if len(names) > maxHosts {
+		names = append(names[:maxHosts], fmt.Sprintf("%d more", len(names)-maxHosts))
+	}
+	if n := len(names); n > 1 {
+		return "nodes " + strings.Join(names[:n-1], ", ") + " and " + names[n-1]
+	}
+	return "node " + strings.Join(names, "")
+}
+
+// shell quotes a path for a command that a person is to copy.
+func shell(name string) string {
+	if strings.Trim(name, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-/") == "" {
+		return name
+	}
+	return "'" + strings.ReplaceAll(name, "'", `'\''`) + "'"
+}
+
+func isJob(spec *swarm.ServiceSpec) bool {
+	return spec.Mode.ReplicatedJob != nil || spec.Mode.GlobalJob != nil
+}

@@ -1,0 +1,232 @@
+package volumes
+
+import (
+	"cmp"
+	"slices"
+
+	"skein/manager/api"
+	"skein/manager/api/volume"
+	"skein/manager/api/volumepb"
+)
+
+// maxChanged bounds the records that one transaction of a report changes.
+const maxChanged = 200
+
+// Report takes in all that a node has. Unless done, it has stopped at a bound: commit the changes and call it again on a new view.
+func (c *Catalog) Report(r *volumepb.ReportRequest) (_ *volumepb.Answer, done bool) {
+	answer := &volumepb.Answer{}
+	hearing := hearing{c.tx.Cluster().GetGeneration()}
+	before := heard.Get(c.tx, r.NodeId)
+	if before.Version == 0 && c.adoptHomesOn(r.NodeId) {
+		return nil, false
+	}
+	c.forget(r.NodeId, r.Removed)
+	listed := map[string]bool{}
+	for _, f := range r.Found {
+		if len(c.changed) >= maxChanged {
+			return nil, false
+		}
+		listed[f.Name] = true
+		cp := c.observe(r.NodeId, f)
+		c.bindRunning(cp, f.Tasks)
+		answer.Stamps = appendStamp(answer.Stamps, cp, f)
+		if cp.State != volume.Spare && len(c.Users(cp)) > 0 {
+			answer.InUse = append(answer.InUse, f.Name)
+		}
+	}
+	for _, cp := range c.OfNode(r.NodeId) {
+		if len(c.changed) >= maxChanged {
+			return nil, false
+		}
+		if !listed[cp.Name] {
+			c.observeAbsent(cp)
+		}
+		answer.Again = answer.Again || cp.State == volume.Missing
+	}
+	for _, id := range r.Anonymous {
+		if t := c.tx.Task(id); t != nil && t.Desired == api.TaskRunning && c.tx.Service(t.ServiceID) != nil && KeepsUnnamed(c.tx.Service(t.ServiceID).Spec) {
+			answer.KeepUnnamed = append(answer.KeepUnnamed, id)
+		}
+	}
+	if before.Version == 0 || before.Value != hearing {
+		c.more = append(c.more, heard.Put(r.NodeId, hearing))
+	}
+	return answer, true
+}
+
+// forget drops the copies that a person has removed on their node.
+func (c *Catalog) forget(node string, removed []*volumepb.Stamp) {
+	for _, s := range removed {
+		if cp := c.On(s.Name, node); cp != nil && cp.State != volume.New && cp.is(Stamp{s.Id, s.Generation}) {
+			c.drop(cp)
+			c.settleRivals(cp)
+		}
+	}
+}
+
+// is reports whether data with a stamp is this copy.
+func (c *Copy) is(s Stamp) bool {
+	return c.Unchecked || s == c.Stamp || c.Before != nil && s == *c.Before
+}
+
+// bindRunning adopts tasks that were started without a claim, by an older version or under a state that was replaced.
+func (c *Catalog) bindRunning(cp *Copy, tasks []string) {
+	for _, id := range tasks {
+		t := c.tx.Task(id)
+		if t == nil || t.NodeID != cp.Node || t.Desired > api.TaskRunning || cp.State != volume.Ready {
+			continue
+		}
+		if svc := c.tx.Service(t.ServiceID); svc != nil {
+			c.bind(cp, svc, t.Slot)
+		}
+	}
+}
+
+// appendStamp adds the stamp that a node must store with what it found, if that has another.
+func appendStamp(stamps []*volumepb.Stamp, cp *Copy, f *volumepb.Found) []*volumepb.Stamp {
+	if cp.Before == nil || *cp.Before != (Stamp{f.Id, f.Generation}) {
+		return stamps
+	}
+	return append(stamps, &volumepb.Stamp{Name: cp.Name, Id: cp.Stamp.ID, Generation: cp.Stamp.Generation})
+}
+
+// observe compares data on a node with its record.
+func (c *Catalog) observe(node string, f *volumepb.Found) *Copy {
+	found := Stamp{f.Id, f.Generation}
+	cp := c.On(f.Name, node)
+	if cp != nil && !cp.counts() && !cp.is(found) { // it was replaced, and nobody needed it
+		cp = nil
+	}
+	switch {
+	case cp == nil:
+		cp = &Copy{Name: f.Name, Node: node, State: volume.Ready, Stamp: found, Size: -1}
+		c.introduce(cp)
+	case cp.State == volume.New || cp.is(found):
+		cp.Before, cp.Unchecked, cp.Other = nil, false, false
+		if cp.State == volume.New || cp.State == volume.Missing {
+			cp.State = volume.Ready
+		}
+		if cp.Stamp.ID == "" {
+			cp.Stamp = Stamp{found.ID, max(1, found.Generation)}
+		}
+		if found != cp.Stamp {
+			cp.Before = &found
+		}
+	case found.ID == cp.Stamp.ID && found.Generation > cp.Stamp.Generation: // it was replaced here after the backup that this state is from
+		cp.State, cp.Stamp, cp.Before, cp.Other = volume.Ready, found, nil, false
+	default:
+		cp.State, cp.Other = volume.Missing, true
+		c.put(cp)
+		c.settleRivals(cp)
+		return cp
+	}
+	cp.Kind, cp.Stack, cp.Empty = volume.Kind(f.Kind), cmp.Or(f.Stack, cp.Stack), f.Empty && len(cp.Users) == 0
+	if f.Size >= 0 {
+		cp.Size = f.Size
+	}
+	c.put(cp)
+	return cp
+}
+
+// introduce decides what data is that its node has not had before: a volume of its own, or one that has come from another node.
+func (c *Catalog) introduce(cp *Copy) {
+	data := c.Data(cp.Name)
+	if cp.Stamp.Generation == 0 { // left by a move that did not end
+		if len(data) > 0 {
+			cp.State = volume.Spare
+		} else {
+			cp.Before, cp.Stamp.Generation = new(cp.Stamp), 1
+		}
+		return
+	}
+	for _, known := range data {
+		if known.Stamp.ID != cp.Stamp.ID {
+			continue
+		}
+		gone := known.State == volume.Missing || c.tx.Node(known.Node) == nil
+		switch {
+		case cp.Stamp.Generation < known.Stamp.Generation && !known.awaits(cp.Stamp):
+			cp.State = volume.Spare
+		case cp.Stamp.Generation > known.Stamp.Generation && !gone && !c.isBehind(known.Node): // tasks may have written to the older one since
+			cp.State, known.State = volume.Conflict, volume.Conflict
+			c.put(known)
+		case cp.Stamp.Generation > known.Stamp.Generation || gone || c.rejoined(known, cp):
+			c.succeed(cp, known)
+			if cp.Stamp != known.Stamp && known.awaits(cp.Stamp) {
+				cp.Stamp, cp.Before = known.Stamp, known.Before
+			}
+		default: // copied by hand, or with the whole machine
+			cp.State = volume.Spare
+		}
+	}
+}
+
+// awaits reports whether the data of a copy still has this stamp, which its node was to replace.
+func (c *Copy) awaits(s Stamp) bool { return c.Before != nil && *c.Before == s }
+
+// rejoined reports whether the node of a copy has left the cluster and is back as the node of another.
+func (c *Catalog) rejoined(was, is *Copy) bool {
+	n := c.tx.Node(was.Node)
+	return isDown(n) && n.Hostname == c.tx.Node(is.Node).GetHostname()
+}
+
+func (c *Catalog) observeAbsent(cp *Copy) {
+	switch {
+	case cp.State == volume.New:
+	case !cp.counts():
+		c.drop(cp)
+	default:
+		cp.State, cp.Other = volume.Missing, false
+		c.put(cp)
+		c.settleRivals(cp)
+	}
+}
+
+// settleRivals ends a conflict of which one side is gone.
+func (c *Catalog) settleRivals(gone *Copy) {
+	rivals := slices.DeleteFunc(c.Copies(gone.Name), func(cp *Copy) bool { return cp.State != volume.Conflict || cp.Stamp.ID != gone.Stamp.ID })
+	if len(rivals) != 1 {
+		return
+	}
+	last := rivals[0]
+	if c.On(gone.Name, gone.Node) != nil && last.Stamp.Generation < gone.Stamp.Generation {
+		return // the newer one has vanished, and no person has said that the older one will do
+	}
+	last.State = volume.Ready
+	c.succeed(last, gone)
+	c.put(last)
+}
+
+// succeed has a copy take the place of another, whose tasks end.
+func (c *Catalog) succeed(next, old *Copy) {
+	c.stopTasksOn(old)
+	for name, list := range old.Users {
+		for _, slot := range list {
+			c.addUser(next, name, slot)
+		}
+	}
+	next.Stack = cmp.Or(next.Stack, old.Stack)
+	if c.On(old.Name, old.Node) != nil {
+		c.retire(old)
+	}
+}
+
+func (c *Catalog) stopTasksOn(cp *Copy) {
+	var ids []string
+	for _, t := range c.tasksOn(cp) {
+		if t.Desired <= api.TaskRunning {
+			ids = append(ids, t.ID)
+		}
+	}
+	c.stop(ids...)
+}
+
+// retire makes a copy spare, or drops its record where there is no data to keep.
+func (c *Catalog) retire(cp *Copy) {
+	if !cp.present() || c.tx.Node(cp.Node) == nil {
+		c.drop(cp)
+		return
+	}
+	cp.State, cp.Users = volume.Spare, nil
+	c.put(cp)
+}

@@ -1,0 +1,183 @@
+package volumeserver
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/containerd/errdefs"
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/volume"
+	"skein/manager/api/volumepb"
+	"skein/manager/feature"
+	"skein/manager/placement"
+	"skein/manager/store"
+	"skein/manager/volumes"
+	"skein/runtime/errkind"
+)
+
+// refreshTimeout bounds the wait for nodes that are asked what they have. What they said last counts for those that take longer.
+const refreshTimeout = 10 * time.Second
+
+func (s *Server) view(f func(store.ReadTx, *volumes.Catalog)) {
+	s.env.Store.View(func(tx store.ReadTx) { f(tx, volumes.Open(tx, placement.Fits)) })
+}
+
+func (s *Server) needLevel() error {
+	if s.kept() {
+		return nil
+	}
+	return api.Errorf(errdefs.ErrFailedPrecondition, "the cluster keeps track of volumes from feature level %d: "+api.LevelAdvice, api.LevelDeploys)
+}
+
+func (s *Server) list(ctx context.Context, r feature.Request) (any, error) {
+	if err := s.needLevel(); err != nil {
+		return nil, err
+	}
+	list, nodes, err := s.selected(r)
+	if err != nil || r.Query.Get("measure") != "1" {
+		return list, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
+	defer cancel()
+	each(nodes, func(n *store.Node) {
+		_ = s.refresh(ctx, n, &volumepb.RefreshRequest{Measure: true}) // the list has what is known
+	})
+	list, _, err = s.selected(r)
+	return list, err
+}
+
+// selected returns the volumes that a query asks for, and those of their nodes that are up.
+func (s *Server) selected(r feature.Request) (list []volume.Volume, nodes []*store.Node, err error) {
+	s.view(func(tx store.ReadTx, c *volumes.Catalog) {
+		var only *store.Node
+		if ref := r.Query.Get("node"); ref != "" {
+			if only, err = tx.FindNode(ref); err != nil {
+				return
+			}
+		}
+		name, stack, asked := r.Query.Get("name"), r.Query.Get("stack"), map[string]bool{}
+		list = []volume.Volume{}
+		for _, v := range c.List() {
+			v.Copies = slices.DeleteFunc(v.Copies, func(cp volume.Copy) bool { return only != nil && cp.NodeID != only.Id })
+			if name != "" && v.Name != name || stack != "" && v.Stack != stack || only != nil && len(v.Copies) == 0 {
+				continue
+			}
+			list = append(list, v)
+			for _, cp := range v.Copies {
+				if n := tx.Node(cp.NodeID); !asked[cp.NodeID] && swarm.NodeState(n.GetStatus().GetState()) == swarm.NodeStateReady {
+					asked[cp.NodeID], nodes = true, append(nodes, n)
+				}
+			}
+		}
+	})
+	return list, nodes, err
+}
+
+// call has a node do something with its volumes.
+func (s *Server) call(n *store.Node, f func(volumepb.NodeVolumesClient) error) error {
+	client, done, err := s.Node(n)
+	if err != nil {
+		return fmt.Errorf("node %s: %w", n.Hostname, err)
+	}
+	defer done()
+	if err := api.FromGRPC(f(client)); err != nil {
+		return fmt.Errorf("node %s: %w", n.Hostname, err)
+	}
+	return nil
+}
+
+func (s *Server) refresh(ctx context.Context, n *store.Node, r *volumepb.RefreshRequest) error {
+	return s.call(n, func(c volumepb.NodeVolumesClient) error {
+		_, err := c.Refresh(ctx, r)
+		return err
+	})
+}
+
+func (s *Server) handle(f func(context.Context, volume.Request) (volume.Outcome, error)) feature.Handler {
+	return func(ctx context.Context, r feature.Request) (any, error) {
+		var req volume.Request
+		if err := r.Decode(&req); err != nil {
+			return nil, err
+		}
+		if req.Name == "" || len(req.Name) > maxName {
+			return nil, errkind.Invalid("name a volume, in at most %d bytes", maxName)
+		}
+		if err := s.needLevel(); err != nil {
+			return nil, err
+		}
+		return f(ctx, req)
+	}
+}
+
+func (s *Server) place(_ context.Context, r volume.Request) (out volume.Outcome, err error) {
+	s.view(func(_ store.ReadTx, c *volumes.Catalog) { out, err = c.Target(r, false) })
+	return out, err
+}
+
+func (s *Server) adopt(ctx context.Context, r volume.Request) (out volume.Outcome, err error) {
+	var node *store.Node
+	s.env.Store.View(func(tx store.ReadTx) { node, err = tx.FindNode(r.Node) })
+	if err != nil {
+		return out, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
+	defer cancel()
+	refresh := &volumepb.RefreshRequest{Name: r.Name}
+	if err := s.refresh(ctx, node, refresh); err != nil && !errdefs.IsNotImplemented(err) { // the person's word must do for an older node
+		return out, fmt.Errorf("look for volume %s: %w", r.Name, err)
+	}
+	err = s.decide(ctx, func(c *volumes.Catalog) (err error) {
+		out, err = c.Adopt(r)
+		return err
+	})
+	if err != nil {
+		return out, err
+	}
+	s.env.Log.Info("volume adopted", "volume", r.Name, "node", out.Node, "spare", out.Kept, "author", api.AuthorFrom(ctx).String())
+	_ = s.refresh(ctx, node, refresh) // it stores the identity; else its next report or claim does
+	return out, nil
+}
+
+func (s *Server) reset(ctx context.Context, r volume.Request) (out volume.Outcome, err error) {
+	err = s.decide(ctx, func(c *volumes.Catalog) (err error) {
+		out, err = c.Reset(r)
+		return err
+	})
+	if err == nil {
+		s.env.Log.Info("volume starts empty", "volume", r.Name, "node", out.Node, "spare", out.Kept, "author", api.AuthorFrom(ctx).String())
+	}
+	return out, err
+}
+
+// remove has the node delete its copy, or forgets one that no node can be asked for.
+func (s *Server) remove(ctx context.Context, r volume.Request) (out volume.Outcome, err error) {
+	var node *store.Node
+	err = s.decide(ctx, func(c *volumes.Catalog) error {
+		cp, err := c.Find(r.Name, r.Node)
+		if err != nil {
+			return err
+		}
+		out = volume.Outcome{Node: cp.Hostname, NodeID: cp.Node}
+		if node = c.Holder(cp); node != nil {
+			return nil
+		}
+		return c.Forget(cp, r.Force)
+	})
+	if err == nil && node != nil {
+		err = s.call(node, func(c volumepb.NodeVolumesClient) error {
+			_, err := c.Remove(ctx, &volumepb.RemoveRequest{Name: r.Name})
+			return err
+		})
+	}
+	if errdefs.IsNotImplemented(err) {
+		return out, errkind.NotBuilt("node %s is of an older version: upgrade it, or run \"docker volume rm %s\" there", out.Node, r.Name)
+	}
+	if err == nil {
+		s.env.Log.Info("volume removed", "volume", r.Name, "node", out.Node, "author", api.AuthorFrom(ctx).String())
+	}
+	return out, err
+}

@@ -1,0 +1,152 @@
+// Package volumeserver is the leader's side of volumes: it takes in what nodes have, answers their claims, and serves the routes of package
+// manager/api/volume. The rules are in package volumes.
+package volumeserver
+
+import (
+	"context"
+	"slices"
+	"sync"
+
+	"google.golang.org/grpc"
+
+	"skein/manager/api/volume"
+	"skein/manager/api/volumepb"
+	"skein/manager/feature"
+	"skein/manager/placement"
+	"skein/manager/store"
+	"skein/manager/volumes"
+	"skein/runtime/errkind"
+)
+
+// Server answers nodes and people.
+type Server struct {
+	volumepb.UnimplementedVolumesServer
+	env feature.Env
+	// Node connects to a node.
+	Node func(n *store.Node) (_ volumepb.NodeVolumesClient, done func(), _ error)
+	// turn has one decision follow the other: two nodes must not both be the first to create a volume, and a record that is not there has no
+	// version to expect.
+	turn chan struct{}
+}
+
+// New returns the server of a manager.
+func New(env feature.Env) *Server {
+	return &Server{env: env, turn: make(chan struct{}, 1), Node: func(n *store.Node) (volumepb.NodeVolumesClient, func(), error) {
+		conn, err := env.DialNode(n.RpcAddr)
+		if err != nil {
+			return nil, nil, err
+		}
+		return volumepb.NewNodeVolumesClient(conn), func() { _ = conn.Close() }, nil
+	}}
+}
+
+// Feature is how the server joins a manager.
+func (s *Server) Feature() feature.Feature {
+	return feature.Feature{
+		Name:     "volumes",
+		Services: map[*grpc.ServiceDesc]any{&volumepb.Volumes_ServiceDesc: s},
+		Routes: map[string]feature.Handler{
+			"GET " + volume.Path:              s.list,
+			"POST " + volume.Path + "/place":  s.handle(s.place),
+			"POST " + volume.Path + "/adopt":  s.handle(s.adopt),
+			"POST " + volume.Path + "/reset":  s.handle(s.reset),
+			"POST " + volume.Path + "/remove": s.handle(s.remove),
+		},
+	}
+}
+
+// decide commits what f changes.
+func (s *Server) decide(ctx context.Context, f func(*volumes.Catalog) error) error {
+	select {
+	case s.turn <- struct{}{}:
+		defer func() { <-s.turn }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	// A caller that gives up must not let the next one decide while this entry is still on its way.
+	_, err := s.env.Store.Update(context.WithoutCancel(ctx), func(tx store.WriteTx) error {
+		catalog := volumes.Open(tx, placement.Fits)
+		if err := f(catalog); err != nil {
+			return err
+		}
+		for _, c := range catalog.Changes() {
+			tx.Add(c)
+		}
+		return nil
+	})
+	return err
+}
+
+func (s *Server) kept() (kept bool) {
+	s.env.Store.View(func(tx store.ReadTx) { kept = volumes.Kept(tx) })
+	return kept
+}
+
+// Report takes in all that a node has.
+func (s *Server) Report(ctx context.Context, r *volumepb.ReportRequest) (answer *volumepb.Answer, err error) {
+	if err := s.admit(ctx, r.Found, len(r.Removed)+len(r.Anonymous)); err != nil {
+		return nil, err
+	}
+	if !s.kept() {
+		return &volumepb.Answer{Again: true}, nil
+	}
+	for done := false; !done && err == nil; {
+		err = s.decide(ctx, func(c *volumes.Catalog) error {
+			answer, done = c.Report(r)
+			return nil
+		})
+	}
+	return answer, err
+}
+
+// Claim decides whether a task may use its volumes.
+func (s *Server) Claim(ctx context.Context, r *volumepb.ClaimRequest) (answer *volumepb.Answer, err error) {
+	if err := s.admit(ctx, r.Found, len(r.Removed)); err != nil {
+		return nil, err
+	}
+	if !s.kept() {
+		return &volumepb.Answer{}, nil
+	}
+	err = s.decide(ctx, func(c *volumes.Catalog) error {
+		answer = c.Claim(r)
+		return nil
+	})
+	return answer, err
+}
+
+// Bounds of what a node says of a volume.
+const (
+	maxName = 4096 // a path
+	maxWord = 256
+)
+
+// admit checks what a node says, and returns when this manager's store is current.
+func (s *Server) admit(ctx context.Context, found []*volumepb.Found, others int) error {
+	if len(found) > volumepb.MaxFound || others > 2*volumepb.MaxFound {
+		return errkind.Invalid("a node may report at most %d volumes", volumepb.MaxFound)
+	}
+	seen := map[string]bool{}
+	for _, f := range found {
+		known := slices.Contains([]volume.Kind{volume.Named, volume.Unnamed, volume.Bind}, volume.Kind(f.Kind))
+		if !known || f.Name == "" || seen[f.Name] || len(f.Name) > maxName || len(f.Id) > maxWord || len(f.Stack) > maxWord {
+			return errkind.Invalid("volume %.100q: want a known kind, and a name of at most %d bytes that is listed once", f.Name, maxName)
+		}
+		seen[f.Name] = true
+	}
+	return s.env.Linearize(ctx)
+}
+
+// each calls f for nodes, some at a time.
+func each(nodes []*store.Node, f func(*store.Node)) {
+	const atOnce = 32
+	var wg sync.WaitGroup
+	tokens := make(chan struct{}, atOnce)
+	for _, n := range nodes {
+		tokens <- struct{}{}
+		wg.Go(func() {
+			defer func() { <-tokens }()
+			f(n)
+		})
+	}
+	wg.Wait()
+}

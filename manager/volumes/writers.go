@@ -1,0 +1,89 @@
+package volumes
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/containerd/errdefs"
+	"github.com/moby/moby/api/types/mount"
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/load"
+	"skein/manager/api/rollout"
+	"skein/manager/api/volume"
+)
+
+// isSingle reports whether a service has at most one replica, whatever its load.
+func isSingle(spec *swarm.ServiceSpec) bool {
+	if load.Autoscaled(spec) {
+		_, most := load.Bounds(spec)
+		return most <= 1
+	}
+	r := spec.Mode.Replicated
+	return !isGlobal(spec) && (r == nil || r.Replicas == nil || *r.Replicas <= 1)
+}
+
+// SoleWriter returns a volume that only one task of a slot may have at a time, "" if an old and a new task may run side by side. Several
+// replicas on one volume have asked for several writers; those that each have their own have not, unless they ask for a canary.
+func (c *Catalog) SoleWriter(spec *swarm.ServiceSpec) string {
+	if spec == nil || isJob(spec) || spec.Labels[volume.LabelWriters] == volume.WritersMany {
+		return ""
+	}
+	alone := isSingle(spec) || isGlobal(spec)
+	if !alone && hasCanary(spec) {
+		return ""
+	}
+	for _, n := range Needs(spec, "", 1) {
+		perTask := strings.Contains(n.source, ".Task.ID") || strings.Contains(n.source, ".Task.Name")
+		if n.Writes && !perTask && (alone || strings.Contains(n.source, ".Task.Slot")) {
+			return n.source
+		}
+	}
+	if own := c.Unnamed(spec); len(own) > 0 {
+		return own[0].Name
+	}
+	if container := spec.TaskTemplate.ContainerSpec; alone && container != nil {
+		if i := slices.IndexFunc(container.Mounts, writesToDirectory); i >= 0 {
+			return container.Mounts[i].Source
+		}
+	}
+	return ""
+}
+
+// writesToDirectory reports whether a mount is a volume that stands for a directory of the node.
+func writesToDirectory(m mount.Mount) bool {
+	if m.ReadOnly || m.VolumeOptions == nil || m.VolumeOptions.DriverConfig == nil {
+		return false
+	}
+	return slices.Contains(strings.Split(m.VolumeOptions.DriverConfig.Options[api.VolumeFlags], ","), "bind")
+}
+
+func hasCanary(spec *swarm.ServiceSpec) bool {
+	settings, _ := rollout.Parse(spec.Labels) // control has checked them
+	return settings != nil
+}
+
+// CanaryRefused says why a service that is the sole writer of a volume gets no canary.
+func CanaryRefused(name string) string {
+	return fmt.Sprintf("a canary or blue/green update would run two tasks on volume %s: if the app allows that, set the label %s=%s", name, volume.LabelWriters, volume.WritersMany)
+}
+
+// CheckWriters returns notices for a spec that asks for two tasks on one volume, and refuses one that would begin a canary of them.
+// replacesTasks is nil for a new service.
+func (c *Catalog) CheckWriters(spec *swarm.ServiceSpec, replacesTasks func() bool) (notices []string, _ error) {
+	name := c.SoleWriter(spec)
+	startFirst := func(u *swarm.UpdateConfig) bool { return u != nil && u.Order == swarm.UpdateOrderStartFirst }
+	switch {
+	case name == "":
+	case hasCanary(spec) && replacesTasks != nil && replacesTasks():
+		return nil, api.Errorf(errdefs.ErrFailedPrecondition, "service %s: %s", spec.Name, CanaryRefused(name))
+	case hasCanary(spec):
+		notices = append(notices, fmt.Sprintf("service %s: %s", spec.Name, CanaryRefused(name)))
+	case startFirst(spec.UpdateConfig) || startFirst(spec.RollbackConfig):
+		notices = append(notices, fmt.Sprintf("service %s is updated stop-first, not start-first: two tasks would write to volume %s. If the app allows that, set the label %s=%s",
+			spec.Name, name, volume.LabelWriters, volume.WritersMany))
+	}
+	return notices, nil
+}
