@@ -1,6 +1,7 @@
 package api
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -12,11 +13,29 @@ import (
 // MaxExpanded bounds what a template may become, and what its functions may give all in all.
 const MaxExpanded = 1 << 20
 
+// MaxExpandedSpec bounds what the templates of one spec may become together. No kernel starts a program with so large an environment.
+const MaxExpandedSpec = 8 << 20
+
+const (
+	maxLogTag = 4 << 10
+	// maxWidth is the widest field of printf.
+	maxWidth = 99
+)
+
 // ExpandTemplate fills in a template that a user wrote. Managers check templates with it and nodes expand them, so both know the same
 // language: conditions, comparisons, print, printf with fixed widths, join, and the functions given. Loops, variables and templates within
 // templates, which make much out of little, are refused.
 func ExpandTemplate(text string, values map[string]any, funcs map[string]func(name string) (string, error)) (string, error) {
 	return expandTemplate(text, values, funcs, append(slices.Clone(oldFunctions), "join"))
+}
+
+// ExpandLogTag fills in the log option tag. A tag is short, so it may also have variables, with, a loop over the container's labels, and
+// the other functions of text/template.
+func ExpandLogTag(text string, values map[string]any) (string, error) {
+	if len(text) > maxLogTag && strings.Contains(text, "{{") {
+		return "", fmt.Errorf("it is longer than %d bytes", maxLogTag)
+	}
+	return expandTemplate(text, values, nil, slices.Concat(oldFunctions, []string{"slice", "println", "html", "js", "urlquery", "$", "with", "range"}))
 }
 
 // oldFunctions are those that nodes below LevelTasks know.
@@ -28,11 +47,12 @@ func expandTemplate(text string, values map[string]any, funcs map[string]func(na
 	}
 	b := &templateBudget{left: MaxExpanded}
 	known := template.FuncMap{ // instead of the ones built in: nested, they would double what they are given each time
-		"join": func(separator string, parts ...string) (string, error) {
-			return b.charge(strings.Join(parts, separator), nil)
+		"join":  b.join,
+		"print": b.bound(fmt.Sprint), "println": b.bound(fmt.Sprintln),
+		"html": b.bound(template.HTMLEscaper), "js": b.bound(template.JSEscaper), "urlquery": b.bound(template.URLQueryEscaper),
+		"printf": func(format string, args ...any) (string, error) {
+			return b.bound(func(args ...any) string { return fmt.Sprintf(format, args...) })(args...)
 		},
-		"print":  func(args ...any) (string, error) { return b.charge(fmt.Sprint(args...), nil) },
-		"printf": func(format string, args ...any) (string, error) { return b.charge(fmt.Sprintf(format, args...), nil) },
 	}
 	for name, f := range funcs {
 		known[name] = func(arg string) (string, error) { return b.charge(f(arg)) }
@@ -40,14 +60,14 @@ func expandTemplate(text string, values map[string]any, funcs map[string]func(na
 	}
 	t, err := template.New("").Option("missingkey=error").Funcs(known).Parse(text)
 	if err != nil {
-		return "", err
+		return "", errors.New(clipTemplate(err.Error()))
 	}
 	if err := plainTemplate(allowed, t.Root); err != nil {
 		return "", err
 	}
 	out := boundedText{left: MaxExpanded}
 	if err := t.Execute(&out, values); err != nil {
-		return "", err
+		return "", errors.New(clipTemplate(err.Error()))
 	}
 	return out.String(), nil
 }
@@ -60,9 +80,54 @@ func (b *templateBudget) charge(s string, err error) (string, error) {
 		return "", err
 	}
 	if b.left -= len(s); b.left < 0 {
-		return "", fmt.Errorf("its functions give more than %d bytes", MaxExpanded)
+		return "", errBudget
 	}
 	return s, nil
+}
+
+var errBudget = fmt.Errorf("its functions give more than %d bytes", MaxExpanded)
+
+// join works the length out first: it grows with the square of the template.
+func (b *templateBudget) join(separator string, parts ...string) (string, error) {
+	length := len(separator) * (len(parts) - 1)
+	for _, part := range parts {
+		length += len(part)
+	}
+	if length > b.left {
+		return "", errBudget
+	}
+	return b.charge(strings.Join(parts, separator), nil)
+}
+
+// bound has a function refuse large operands before it prints them: a short name can stand for a long label, any number of times.
+func (b *templateBudget) bound(format func(...any) string) func(...any) (string, error) {
+	return func(args ...any) (string, error) {
+		size := 0
+		for _, arg := range args {
+			size += operandSize(arg)
+			if size > MaxExpanded {
+				return "", errBudget
+			}
+		}
+		return b.charge(format(args...), nil)
+	}
+}
+
+// operandSize is about the length of a printed value. printf pads each key and value of a map to its width.
+func operandSize(v any) (size int) {
+	switch v := v.(type) {
+	case string:
+		return len(v)
+	case map[string]string:
+		for key, value := range v {
+			size += len(key) + len(value) + 2*maxWidth
+		}
+	case map[string]any:
+		for _, value := range v {
+			size += operandSize(value) + 2*maxWidth
+		}
+	}
+	return size
 }
 
 // boundedText takes what is written to it, up to a bound.
@@ -79,7 +144,7 @@ func (b *boundedText) Write(p []byte) (int, error) {
 }
 
 // plainTemplate refuses what could keep a manager or a node busy, or make much out of little: loops, calls of other templates, variables, functions
-// that repeat what they are given.
+// that repeat what they are given. allowed has the names of functions, and "$", "with" and "range" where those are possible.
 func plainTemplate(allowed []string, n parse.Node) error {
 	switch n := n.(type) {
 	case *parse.ListNode:
@@ -91,24 +156,42 @@ func plainTemplate(allowed []string, n parse.Node) error {
 	case *parse.ActionNode:
 		return plainPipe(allowed, n.Pipe)
 	case *parse.IfNode:
-		if err := plainPipe(allowed, n.Pipe); err != nil {
-			return err
+		return plainBranch(allowed, &n.BranchNode)
+	case *parse.WithNode:
+		if !slices.Contains(allowed, "with") {
+			return errImpossible(n)
 		}
-		if n.ElseList != nil {
-			if err := plainTemplate(allowed, n.ElseList); err != nil {
-				return err
-			}
+		return plainBranch(allowed, &n.BranchNode)
+	case *parse.RangeNode:
+		if !slices.Contains(allowed, "range") || len(n.Pipe.Cmds) != 1 || n.Pipe.Cmds[0].String() != ".ContainerLabels" {
+			return errImpossible(n)
 		}
-		return plainTemplate(allowed, n.List)
-	case *parse.TextNode, *parse.CommentNode:
+		return plainBranch(slices.DeleteFunc(slices.Clone(allowed), func(word string) bool { return word == "range" }), &n.BranchNode)
+	case *parse.TextNode, *parse.CommentNode, *parse.BreakNode, *parse.ContinueNode:
 	default:
-		return fmt.Errorf("%s is not possible here", clipTemplate(n.String()))
+		return errImpossible(n)
 	}
 	return nil
 }
 
+func errImpossible(n parse.Node) error {
+	return fmt.Errorf("%s is not possible here", clipTemplate(n.String()))
+}
+
+func plainBranch(allowed []string, n *parse.BranchNode) error {
+	if err := plainPipe(allowed, n.Pipe); err != nil {
+		return err
+	}
+	if n.ElseList != nil {
+		if err := plainTemplate(allowed, n.ElseList); err != nil {
+			return err
+		}
+	}
+	return plainTemplate(allowed, n.List)
+}
+
 func plainPipe(allowed []string, p *parse.PipeNode) error {
-	if len(p.Decl) > 0 {
+	if len(p.Decl) > 0 && !slices.Contains(allowed, "$") {
 		return fmt.Errorf("variables are not possible here")
 	}
 	for n, c := range p.Cmds {
@@ -118,6 +201,10 @@ func plainPipe(allowed []string, p *parse.PipeNode) error {
 		}
 		numberSlots(operands)
 		for i, arg := range c.Args {
+			chain, isChain := arg.(*parse.ChainNode)
+			if isChain { // (PIPELINE).Field
+				arg = chain.Node
+			}
 			switch arg := arg.(type) {
 			case *parse.PipeNode:
 				if err := plainPipe(allowed, arg); err != nil {
@@ -146,10 +233,11 @@ func plainFormat(args []parse.Node) bool {
 	return ok && !wideFormat.MatchString(format.Text)
 }
 
-// clipTemplate keeps an error short.
+// clipTemplate keeps an error short. One of text/template quotes the template in its middle, and has the cause at its end.
 func clipTemplate(s string) string {
-	if len(s) > 80 {
-		return s[:80] + "..."
+	const kept = 150
+	if len(s) > 2*kept {
+		return strings.ToValidUTF8(s[:kept]+"..."+s[len(s)-kept:], "")
 	}
 	return s
 }

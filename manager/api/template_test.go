@@ -2,6 +2,7 @@ package api
 
 import (
 	"errors"
+	"runtime"
 	"strings"
 	"testing"
 )
@@ -57,5 +58,47 @@ func TestOldNodesExpand(t *testing.T) {
 		if got := OldNodesExpand(text); got != want {
 			t.Errorf("%s: %v, want %v", text, got, want)
 		}
+	}
+}
+
+func TestTemplatesAreRefusedBeforeTheyGrow(t *testing.T) {
+	labels := map[string]string{"big": strings.Repeat("x", 20_000)}
+	values := (&TemplateTask{ServiceLabels: labels}).Values()
+	values["ContainerLabels"] = labels
+	tag := func(text string) (string, error) { return ExpandLogTag(text, values) }
+	spec := func(text string) (string, error) { return ExpandTemplate(text, values, nil) }
+	doubled := strings.Repeat("(js ", 26) + `"'"` + strings.Repeat(")", 26)
+	for _, c := range []struct {
+		expand func(string) (string, error)
+		text   string
+	}{
+		{spec, `{{join "` + labels["big"] + `"` + strings.Repeat(` ""`, 5000) + "}}"},
+		{spec, `{{join ""` + strings.Repeat(" .Service.Labels.big", 5000) + "}}"},
+		{spec, "{{print" + strings.Repeat(" .", 5000) + "}}"},
+		{spec, `{{printf ""` + strings.Repeat(" .Service.Labels", 5000) + "}}"},
+		{spec, `{{(printf "` + strings.Repeat("%999999[1]d", 100) + `" 1).x}}`},
+		{spec, "{{" + doubled + ".x}}"},
+		{tag, "{{" + doubled + "}}"},
+		{tag, "{{range 100000000}}x{{end}}"},
+		{tag, "{{range .ContainerLabels}}{{with $}}{{range .ContainerLabels}}{{end}}{{end}}{{end}}"},
+		{tag, `{{define "a"}}{{template "a"}}{{end}}{{template "a"}}`},
+	} {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		_, err := c.expand(c.text)
+		runtime.ReadMemStats(&after)
+		taken := (after.TotalAlloc - before.TotalAlloc) >> 20
+		if err == nil || len(err.Error()) > 400 || taken > 30 {
+			t.Errorf("%.60q took %d MiB: %.500v; want a short error, and little memory", c.text, taken, err)
+		}
+	}
+}
+
+func TestExpandLogTag(t *testing.T) {
+	values := map[string]any{"ID": "0123456789", "ContainerLabels": map[string]string{"a": "1", "b": "2 3"}}
+	const text = `{{slice .ID 0 4}}{{with $a := index .ContainerLabels "a"}}/{{$a}}{{end}}{{range $k, $v := .ContainerLabels}} {{$k}}={{urlquery $v}}{{end}}`
+	got, err := ExpandLogTag(text, values)
+	if want := "0123/1 a=1 b=2+3"; got != want || err != nil {
+		t.Errorf("got %q, %v; want %q", got, err, want)
 	}
 }

@@ -8,12 +8,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"text/template"
 
 	units "github.com/docker/go-units"
 	"github.com/moby/moby/api/types/container"
 
 	"skein/agent/engine/record"
+	"skein/manager/api"
 	"skein/manager/api/remotelog"
 	"skein/runtime"
 	"skein/runtime/errkind"
@@ -200,16 +200,10 @@ func Details(r record.Container) map[string]string {
 
 // expandTag fills in the template of the option tag.
 func expandTag(tag string, r record.Container) (string, error) {
-	t, err := template.New("").Option("missingkey=error").Parse(tag)
-	if err != nil {
-		return "", err
-	}
-	var b strings.Builder
 	image := strings.TrimPrefix(r.Image, "sha256:")
-	err = t.Execute(&b, map[string]any{
+	return api.ExpandLogTag(tag, map[string]any{
 		"ID": r.ID[:min(12, len(r.ID))], "FullID": r.ID, "Name": r.Name, "ImageID": image[:min(12, len(image))], "ImageFullID": r.Image,
 		"ImageName": r.Config.Image, "DaemonName": "skein",
 		"ContainerID": r.ID, "ContainerName": "/" + r.Name, "ContainerImageID": r.Image, "ContainerImageName": r.Config.Image, "ContainerLabels": r.Config.Labels,
 	})
-	return b.String(), err
 }
