@@ -14,6 +14,7 @@ type expander struct {
 	a        *api.Assignment
 	hostname string
 	err      error
+	total    int // bytes that it has given
 
 	// In the content of configs and secrets:
 	lookup func(kind, target string) (string, error) // the task's own; nil elsewhere
@@ -54,7 +55,10 @@ func (x *expander) expand(s string) string {
 		}
 	}
 	text, err := api.ExpandTemplate(s, task.Values(), x.funcs())
+	x.total += len(text)
 	switch {
+	case x.total > api.MaxExpandedSpec:
+		x.err = errkind.Invalid("the templates of the task become longer than %d bytes together", api.MaxExpandedSpec)
 	case err == nil:
 		return text
 	case x.secret:
@@ -62,7 +66,7 @@ func (x *expander) expand(s string) string {
 	case x.lookup != nil:
 		x.err = errkind.Invalid("its template cannot be expanded: %v", err)
 	default:
-		x.err = errkind.Invalid("template %q cannot be expanded: %v", s, err)
+		x.err = errkind.Invalid("template %.200q cannot be expanded: %v", s, err)
 	}
 	return s
 }
