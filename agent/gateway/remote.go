@@ -7,15 +7,23 @@ import (
 	"net/http"
 	"syscall"
 
+	"skein/agent/connlimit"
 	"skein/agent/dockerapi"
 	"skein/manager/api"
 )
+
+// maxRemoteConns is below the bound of dockerapi.Serve, at which silent strangers would keep users waiting.
+const maxRemoteConns = 1900
 
 // Remote returns listener and handler for clients over TCP. A client proves that it has the key of a certificate, and the certificate's
 // digest is a user's token: no authority vouches for clients, so none can make one up.
 func (g *Gateway) Remote(l net.Listener, certificate func(*tls.ClientHelloInfo) (*tls.Certificate, error)) (net.Listener, http.Handler) {
 	conf := &tls.Config{MinVersion: tls.VersionTLS13, ClientAuth: tls.RequireAnyClientCert, GetCertificate: certificate, SessionTicketsDisabled: true}
-	return tlsListener{tls.NewListener(l, conf)}, g.handler((*call).fromRemote)
+	bounded := connlimit.New(l, maxRemoteConns, nil)
+	return tlsListener{tls.NewListener(bounded, conf)}, g.handler(func(c *call) error {
+		bounded.ConnState(dockerapi.Conn(c.r), http.StateActive) // for good: a stranger's connection ends with its first request
+		return c.fromRemote()
+	})
 }
 
 func (c *call) fromRemote() error {

@@ -15,8 +15,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
-	"golang.org/x/net/netutil"
 
+	"skein/agent/connlimit"
 	"skein/manager/api/metric"
 )
 
@@ -126,10 +126,11 @@ func (s *Server) scrape(w http.ResponseWriter, r *http.Request) {
 
 // Serve answers on l until ctx is done or l fails. It always returns an error.
 func (s *Server) Serve(ctx context.Context, l net.Listener) error {
+	bounded := connlimit.New(l, maxConns, nil)
 	server := &http.Server{
 		Handler: s, ReadTimeout: readTimeout, WriteTimeout: writeTimeout, MaxHeaderBytes: maxHeaderBytes,
-		ErrorLog: slog.NewLogLogger(s.cfg.Logger.Handler(), slog.LevelDebug),
+		ErrorLog: slog.NewLogLogger(s.cfg.Logger.Handler(), slog.LevelDebug), ConnState: bounded.ConnState,
 	}
 	defer context.AfterFunc(ctx, func() { server.Close() })()
-	return server.Serve(netutil.LimitListener(l, maxConns))
+	return server.Serve(bounded)
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/netip"
 	"os"
 	"sync"
 	"sync/atomic"
@@ -13,7 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"skein/agent/nonblock"
+	"skein/agent/connlimit"
 	"skein/manager/api"
 	"skein/manager/api/route"
 )
@@ -37,7 +38,8 @@ type ports struct {
 	changed  func() // the problems are others
 	listen   func(port int) (*net.TCPListener, error)
 	maxConns int
-	https    atomic.Bool // that port is served
+	trusted  func(netip.Addr) bool // may take all connections
+	https    atomic.Bool           // that port is served
 	closing  atomic.Bool
 	running  sync.WaitGroup
 
@@ -191,10 +193,12 @@ func (ps *ports) serve(p *port, tcp *net.TCPListener) {
 	protocols.SetHTTP1(true)
 	protocols.SetHTTP2(true)
 	protocols.SetUnencryptedHTTP2(true)
+	bounded := connlimit.New(timeoutListener{tcp}, ps.maxConns, ps.trusted)
 	server := &http.Server{
 		Handler: ps.handler, Protocols: &protocols, ReadHeaderTimeout: headerTimeout, IdleTimeout: clientIdle, MaxHeaderBytes: maxHeaderBytes, ErrorLog: silent,
+		ConnState: bounded.ConnState,
 	}
-	var l net.Listener = newBoundedListener(tcp, ps.maxConns)
+	var l net.Listener = bounded
 	if p.number == route.HTTPSPort {
 		l = tls.NewListener(l, ps.tls)
 	}
@@ -251,37 +255,15 @@ func (ps *ports) problems() (list []string) {
 	return list
 }
 
-// boundedListener leaves connections beyond a number in the kernel's queue. netutil's would hide their CloseWrite.
-type boundedListener struct {
-	*net.TCPListener
-	slots  chan struct{}
-	closed <-chan struct{}
-	cancel func()
-}
-
-func newBoundedListener(l *net.TCPListener, conns int) *boundedListener {
-	ctx, cancel := context.WithCancel(context.Background())
-	return &boundedListener{l, make(chan struct{}, conns), ctx.Done(), cancel}
-}
+// timeoutListener drops clients that stop reading, which could else stay as long as they like.
+type timeoutListener struct{ *net.TCPListener }
 
 // Accept implements net.Listener.
-func (l *boundedListener) Accept() (net.Conn, error) {
-	select {
-	case l.slots <- struct{}{}:
-	case <-l.closed:
-		return nil, net.ErrClosed
-	}
+func (l timeoutListener) Accept() (net.Conn, error) {
 	c, err := l.AcceptTCP()
 	if err != nil {
-		<-l.slots
 		return nil, err
 	}
-	_ = setUserTimeout(c, clientIdle) // without it a client that stops reading stays as long as it likes
-	return &watchedConn{Conn: nonblock.Conn{TCPConn: c}, closed: sync.OnceFunc(func() { <-l.slots })}, nil
-}
-
-// Close implements net.Listener.
-func (l *boundedListener) Close() error {
-	l.cancel()
-	return l.TCPListener.Close()
+	_ = setUserTimeout(c, clientIdle)
+	return c, nil
 }

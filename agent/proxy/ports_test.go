@@ -106,3 +106,20 @@ func TestPortsOfOthersAreLeftAlone(t *testing.T) {
 	r.apply()
 	r.want(r.shown("shop.test")+fmt.Sprint(r.ports.problems()), "own []")
 }
+
+func TestSilentClientKeepsNobodyOut(t *testing.T) {
+	r := newRig(t)
+	r.ports.maxConns = 8
+	r.service("web", "shop.test", nil)
+	r.task("web", "a", 1, nil)
+	began, first := time.Now(), r.raw("")
+	for range 3 * r.ports.maxConns {
+		c, err := r.dial(t.Context(), "", ":80")
+		r.must(err)
+		defer c.Close()
+	}
+	r.want(r.ask("http://shop.test/", nil), "200 a")
+	if first() != "" || time.Since(began) >= headerTimeout {
+		t.Error("the oldest silent connection did not make room")
+	}
+}

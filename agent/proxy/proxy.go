@@ -7,6 +7,7 @@ package proxy
 import (
 	"context"
 	"log/slog"
+	"net/netip"
 	"sync"
 	"sync/atomic"
 
@@ -45,6 +46,7 @@ func New(cfg Config) *Proxy {
 	p := &Proxy{cfg: cfg, news: make(chan struct{}, 1), certs: newCertificates(cfg.Store, cfg.Logger)}
 	p.table.Store(&table{replaced: make(chan struct{})})
 	p.ports = newPorts(cfg, p, p.certs.tlsConfig(), p.reportSoon)
+	p.ports.trusted = func(a netip.Addr) bool { return p.table.Load().trusts(a) }
 	return p
 }
 

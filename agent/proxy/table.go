@@ -50,6 +50,18 @@ type pool struct {
 
 func (t *table) active() bool { return len(t.services) > 0 }
 
+// trusts reports whether an address is a trusted proxy of any route: a connection has no route before its first request.
+func (t *table) trusts(a netip.Addr) bool {
+	for _, s := range t.services {
+		for _, r := range s.Routes {
+			if slices.ContainsFunc(r.TrustedProxies, func(p netip.Prefix) bool { return p.Contains(a) }) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // next builds the table that follows t. Counters and connections to tasks are carried over.
 func (t *table) next(mesh agent.Table, log *slog.Logger) *table {
 	n := &table{hosts: map[string][]*target{}, services: map[string]*service{}, backends: map[backendKey]*backend{}, replaced: make(chan struct{})}
