@@ -1,31 +1,19 @@
 package output
 
 import (
-	"strconv"
 	"strings"
 	"time"
-	"unicode"
 
 	"github.com/docker/go-units"
+
+	"skein/manager/api/printable"
 )
 
 // Line makes text of users safe for one line of a terminal: control characters become escapes such as \x1b.
-func Line(s string) string { return escape(s, "") }
+func Line(s string) string { return printable.Line(s) }
 
 // Text is Line, but keeps line ends and tabs.
-func Text(s string) string { return escape(strings.ReplaceAll(s, "\r\n", "\n"), "\n\t") }
-
-func escape(s, keep string) string {
-	var b strings.Builder
-	for _, r := range s {
-		if (unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r)) && !strings.ContainsRune(keep, r) {
-			b.WriteString(strings.Trim(strconv.QuoteRuneToASCII(r), "'"))
-		} else {
-			b.WriteRune(r)
-		}
-	}
-	return b.String()
-}
+func Text(s string) string { return printable.Text(s) }
 
 // Time is a time as tables show it: "5 minutes ago", "in 2 hours", or nothing for the zero time.
 func Time(t time.Time) string {
