@@ -1281,13 +1281,14 @@ func (x *UpdateRequest) GetRegistryAuthFrom() string {
 }
 
 type RevisionsRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Ref           string                 `protobuf:"bytes,1,opt,name=ref,proto3" json:"ref,omitempty"`                 // the service
-	Numbers       []uint64               `protobuf:"varint,2,rep,packed,name=numbers,proto3" json:"numbers,omitempty"` // only these, with their specs
-	Before        uint64                 `protobuf:"varint,3,opt,name=before,proto3" json:"before,omitempty"`          // only older ones, 0 all
-	Limit         uint32                 `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`            // 0: the most that one answer holds
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Ref             string                 `protobuf:"bytes,1,opt,name=ref,proto3" json:"ref,omitempty"`                                                 // the service
+	Numbers         []uint64               `protobuf:"varint,2,rep,packed,name=numbers,proto3" json:"numbers,omitempty"`                                 // only these, with their specs
+	Before          uint64                 `protobuf:"varint,3,opt,name=before,proto3" json:"before,omitempty"`                                          // only older ones, 0 all
+	Limit           uint32                 `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`                                            // 0: the most that one answer holds
+	ShowCredentials bool                   `protobuf:"varint,5,opt,name=show_credentials,json=showCredentials,proto3" json:"show_credentials,omitempty"` // in the changes; specs always have them
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *RevisionsRequest) Reset() {
@@ -1346,6 +1347,13 @@ func (x *RevisionsRequest) GetLimit() uint32 {
 		return x.Limit
 	}
 	return 0
+}
+
+func (x *RevisionsRequest) GetShowCredentials() bool {
+	if x != nil {
+		return x.ShowCredentials
+	}
+	return false
 }
 
 type UnlockKey struct {
@@ -3346,12 +3354,13 @@ const file_control_proto_rawDesc = "" +
 	"rollbackTo\x12#\n" +
 	"\rchecked_image\x18\v \x01(\tR\fcheckedImage\x12,\n" +
 	"\x12registry_auth_from\x18\n" +
-	" \x01(\tR\x10registryAuthFrom\"l\n" +
+	" \x01(\tR\x10registryAuthFrom\"\x97\x01\n" +
 	"\x10RevisionsRequest\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\tR\x03ref\x12\x18\n" +
 	"\anumbers\x18\x02 \x03(\x04R\anumbers\x12\x16\n" +
 	"\x06before\x18\x03 \x01(\x04R\x06before\x12\x14\n" +
-	"\x05limit\x18\x04 \x01(\rR\x05limit\"\x1f\n" +
+	"\x05limit\x18\x04 \x01(\rR\x05limit\x12)\n" +
+	"\x10show_credentials\x18\x05 \x01(\bR\x0fshowCredentials\"\x1f\n" +
 	"\tUnlockKey\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\"%\n" +
 	"\aUpdated\x12\x1a\n" +
