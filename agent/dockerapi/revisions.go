@@ -10,6 +10,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
+	"skein/manager/api/redact"
 	"skein/runtime/errkind"
 )
 
@@ -19,14 +20,14 @@ type RollbackRequest struct {
 	Version uint64 `json:",omitempty"` // of the service it is based on; 0: whatever it is now
 }
 
-// serviceRevisions answers GET /skein/services/{id}/revisions?before=&limit=&number=: an array, the newest revision first.
+// serviceRevisions answers GET /skein/services/{id}/revisions?before=&limit=&number=&show-credentials: an array, the newest revision first.
 func (h *handlers) serviceRevisions(w http.ResponseWriter, r *http.Request) error {
 	ctl, ref, err := h.onObject(r)
 	if err != nil {
 		return err
 	}
-	req := &api.RevisionsRequest{Ref: ref}
 	q := r.URL.Query()
+	req := &api.RevisionsRequest{Ref: ref, ShowCredentials: q.Has(redact.Query)}
 	number := func(name, text string) uint64 {
 		n, e := strconv.ParseUint(text, 10, 64)
 		if text != "" && e != nil && err == nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/containerd/errdefs"
 
 	"skein/manager/api"
+	"skein/manager/api/redact"
 )
 
 // shownBytes is how much of a refused value an error repeats.
@@ -36,6 +37,10 @@ func (a at) key(k string) at { return at{a.object, a.path + "[" + shorten(k) + "
 
 // bad refuses a value. The text says what is wrong with it, if that is not plain, and what is possible.
 func (a at) bad(value any, format string, args ...any) error {
+	text, isText := value.(string)
+	if isText {
+		value = redact.Field(a.path, text)
+	}
 	return a.refuse(errdefs.ErrInvalidArgument, " = "+show(value), fmt.Sprintf(format, args...))
 }
 

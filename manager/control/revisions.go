@@ -5,9 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/containerd/errdefs"
@@ -15,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
+	"skein/manager/api/jsondiff"
 	"skein/manager/authz"
 	"skein/manager/secrets"
 	"skein/manager/store"
@@ -42,11 +41,7 @@ type Revision struct {
 }
 
 // RevisionChange is one field of a spec that changed. Old or New is empty where there was, or is, none.
-type RevisionChange struct {
-	Path string
-	Old  string `json:",omitempty"`
-	New  string `json:",omitempty"`
-}
+type RevisionChange = jsondiff.Change
 
 // author names who makes a request.
 func author(ctx context.Context) string {
@@ -91,7 +86,7 @@ func (s *Server) ListRevisions(ctx context.Context, r *api.RevisionsRequest) (*a
 		if i+1 < len(found) && found[i+1].Number < rev.Number {
 			before = found[i+1]
 		}
-		one := revisionObject(rev, before)
+		one := revisionObject(rev, before, r.ShowCredentials)
 		one.Current = rev.Number == current
 		if len(r.Numbers) > 0 {
 			one.Spec = rev.SpecJson
@@ -129,67 +124,18 @@ func noRevision(svc *store.Service, n uint64) error {
 	return api.Errorf(errdefs.ErrNotFound, "service %s has no revision %d: the newest is %d, and the oldest ones go when the history of the service gets too large", svc.Name, n, svc.Revision)
 }
 
-func revisionObject(rev, before *api.Revision) Revision {
+func revisionObject(rev, before *api.Revision, showCredentials bool) Revision {
 	out := Revision{Number: rev.Number, CreatedAt: time.Unix(0, rev.Created).UTC(), Author: rev.Author, Note: rev.Note}
 	var spec, old swarm.ServiceSpec
 	_ = json.Unmarshal(rev.SpecJson, &spec) // the store has decoded it before
 	if before != nil {
 		_ = json.Unmarshal(before.SpecJson, &old)
-		out.Changes = changes(before.SpecJson, rev.SpecJson)
+		out.Changes, _ = jsondiff.Compare(before.SpecJson, rev.SpecJson, showCredentials)
 	}
 	if c := spec.Labels[optionComment]; c != old.Labels[optionComment] {
 		out.Comment = c
 	}
 	return out
-}
-
-// changes compares two JSON values field by field.
-func changes(before, after []byte) []RevisionChange {
-	a, b := map[string]string{}, map[string]string{}
-	flatten(before, a)
-	flatten(after, b)
-	paths := slices.Collect(maps.Keys(a))
-	for p := range b {
-		if _, both := a[p]; !both {
-			paths = append(paths, p)
-		}
-	}
-	slices.Sort(paths)
-	var out []RevisionChange
-	for _, p := range paths {
-		if a[p] != b[p] {
-			out = append(out, RevisionChange{Path: p, Old: a[p], New: b[p]})
-		}
-	}
-	return out
-}
-
-func flatten(text []byte, into map[string]string) {
-	d := json.NewDecoder(bytes.NewReader(text))
-	d.UseNumber()
-	var v any
-	if d.Decode(&v) == nil {
-		flattenValue("", v, into)
-	}
-}
-
-func flattenValue(path string, v any, into map[string]string) {
-	switch v := v.(type) {
-	case map[string]any:
-		for k, x := range v {
-			if path != "" {
-				k = path + "." + k
-			}
-			flattenValue(k, x, into)
-		}
-	case []any:
-		for i, x := range v {
-			flattenValue(path+"["+strconv.Itoa(i)+"]", x, into)
-		}
-	case nil:
-	default:
-		into[path] = fmt.Sprint(v)
-	}
 }
 
 // rolledBack is the record with the spec of a revision again, 0 for the one before the current.

@@ -32,7 +32,7 @@ func (s *server) planProject(ctx context.Context, r feature.Request) (any, error
 	if err != nil {
 		return nil, err
 	}
-	return s.showPlan(ctx, req)
+	return s.showPlan(ctx, r, req)
 }
 
 func (s *server) applyProject(ctx context.Context, r feature.Request) (any, error) {
@@ -43,11 +43,12 @@ func (s *server) applyProject(ctx context.Context, r feature.Request) (any, erro
 	return s.apply(ctx, req)
 }
 
-func (s *server) showPlan(ctx context.Context, req *request) (any, error) {
+func (s *server) showPlan(ctx context.Context, r feature.Request, req *request) (any, error) {
 	p, err := s.plan(ctx, req)
 	if err != nil {
 		return nil, err
 	}
+	hideCredentials(r, p.plan.Changes, p.before, p.target)
 	return p.plan, nil
 }
 

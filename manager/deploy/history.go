@@ -114,7 +114,9 @@ func (s *server) diff(_ context.Context, r feature.Request) (any, error) {
 			a, errFrom = loadRevision(tx, r.Ref, from)
 		}
 	})
-	return compare(a, b), cmp.Or(errFrom, errTo)
+	changes := compare(a, b)
+	hideCredentials(r, changes, a, b)
+	return changes, cmp.Or(errFrom, errTo)
 }
 
 func (s *server) rollBack(ctx context.Context, r feature.Request) (_ any, err error) {
@@ -132,7 +134,7 @@ func (s *server) rollBack(ctx context.Context, r feature.Request) (_ any, err er
 	req.author, req.Options = r.Author, body.Options
 	req.Message = cmp.Or(req.Message, fmt.Sprint("rollback to revision ", body.To))
 	if r.Query.Has("plan") {
-		return s.showPlan(ctx, req)
+		return s.showPlan(ctx, r, req)
 	}
 	return s.apply(ctx, req)
 }

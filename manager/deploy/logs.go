@@ -9,6 +9,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/api/redact"
 	"skein/manager/store"
 )
 
@@ -21,9 +22,10 @@ const (
 // readLogs adds the last lines of its task to a cause, or why they cannot be had.
 func (s *server) readLogs(ctx context.Context, c *project.Cause) {
 	var addr string
+	var env []string
 	s.Store.View(func(tx store.ReadTx) {
 		if t := tx.Task(c.Task); t != nil && t.State != api.TaskRejected {
-			addr = tx.Node(t.NodeID).GetRpcAddr()
+			addr, env = tx.Node(t.NodeID).GetRpcAddr(), store.EnvOf(tx, t)
 		}
 	})
 	if addr == "" {
@@ -32,6 +34,9 @@ func (s *server) readLogs(ctx context.Context, c *project.Cause) {
 	var err error
 	if c.Logs, err = s.tail(ctx, addr, c.Task); err != nil && !errors.Is(err, io.EOF) {
 		c.LogsError = fmt.Sprintf("node %s: %.500s", c.Node, api.FromGRPC(err).Error())
+	}
+	for i, line := range c.Logs {
+		c.Logs[i] = redact.Text(line, env...)
 	}
 }
 

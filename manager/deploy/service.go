@@ -28,7 +28,7 @@ func (s *server) planService(ctx context.Context, r feature.Request) (_ any, err
 	if spec.Name = cmp.Or(spec.Name, svc.Name); spec.Name != svc.Name {
 		return nil, errkind.Invalid("service %s cannot be renamed", svc.Name)
 	}
-	return s.showPlan(ctx, &request{
+	return s.showPlan(ctx, r, &request{
 		Project: project.Project{Services: []project.Service{{Spec: spec}}, RunJobs: true},
 		stack:   svc.Spec.Labels[api.StackLabel], author: r.Author, verified: r.Query[project.QueryVerified], single: true,
 	})

@@ -5,6 +5,8 @@ import (
 	"sync"
 
 	"skein/manager/api"
+	"skein/manager/api/printable"
+	"skein/manager/api/redact"
 	"skein/manager/store"
 )
 
@@ -60,7 +62,10 @@ func (d *Dispatcher) intake(n *node, reports []*api.TaskReport) {
 				state < api.TaskAccepted || state > api.TaskRejected || state.String() == "unknown" || len(r.Ports) > maxReportPorts {
 				continue
 			}
-			r.NodeId, r.Message, r.Err = n.id, clip(r.Message), clip(r.Err)
+			r.NodeId, r.Message = n.id, clip(printable.Line(r.Message))
+			if r.Err != "" { // it may quote the spec or the task's output, and goes to terminals, alerts and webhooks as it is stored
+				r.Err = clip(printable.Line(redact.Text(clip(r.Err), store.EnvOf(tx, t)...)))
+			}
 			switch {
 			case soft(r):
 				d.soft.set(r)

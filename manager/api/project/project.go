@@ -13,6 +13,8 @@
 //	POST /skein/updates/{service}/plan  swarm.ServiceSpec → Plan
 //	GET  /skein/updates/{service}       ?since=TIME&wait=1 → Verdict; since is the service's UpdatedAt before the update (RFC 3339 with
 //	                                    nanoseconds), wait waits up to 20 s for the end
+//
+// Plans and diffs hide credentials, unless the query has show-credentials.
 package project
 
 import (
