@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -26,6 +27,46 @@ func onDeploy(role string) func(*request) error {
 		stack, _ := project.ParseID(q.route.Ref)
 		return q.needRole(role, stack, "deploy "+q.route.Ref)
 	}
+}
+
+// cancelDeploy allows the rollback that a cancel starts.
+func cancelDeploy(q *request) error {
+	err := onDeploy(api.UserDeploy)(q)
+	if err != nil {
+		return err
+	}
+	stack, _ := project.ParseID(q.route.Ref)
+	return q.checkReturn(stack, "cancel="+url.QueryEscape(q.route.Ref))
+}
+
+// abortCanary allows the rollback that an abort starts.
+func abortCanary(q *request) error {
+	o, _, err := q.serviceToChange()
+	if err != nil {
+		return err
+	}
+	return q.checkReturn(o.stack, "abort="+o.id)
+}
+
+// checkReturn wants the grants for what would come back: an admin may be taking it away.
+func (q *request) checkReturn(stack, query string) error {
+	stored, err := q.storedStack(stack, query)
+	if err != nil {
+		return err
+	}
+	for _, spec := range stored.Return.Specs {
+		err := q.checkSpec(&spec, stack)
+		if err != nil {
+			return fmt.Errorf("service %s would return to its earlier spec: %w", spec.Name, err)
+		}
+	}
+	protected := q.protected(stored)
+	for _, id := range stored.Return.Data {
+		if protected[id] != nil {
+			return fmt.Errorf("a secret or config would return to its earlier content: %w", protected[id])
+		}
+	}
+	return nil
 }
 
 func planService(q *request) error {

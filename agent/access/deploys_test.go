@@ -17,7 +17,14 @@ import (
 // leader has the services of control. Its fallback, and the revision to which every rollback leads, have a host path.
 type leader struct{ api.FeaturesClient }
 
-func (leader) Read(context.Context, *api.FeatureRequest, ...grpc.CallOption) (*api.FeatureReply, error) {
+func (leader) Read(_ context.Context, r *api.FeatureRequest, _ ...grpc.CallOption) (*api.FeatureReply, error) {
+	switch r.Query {
+	case "cancel=shop.8", "abort=id-shop_canary":
+		return &api.FeatureReply{Json: fmt.Appendf(nil, `{"Return":{"Specs":[%s]}}`, spec("shop_web", hostMount))}, nil
+	case "cancel=shop.9":
+		return &api.FeatureReply{Json: fmt.Appendf(nil, `{"Specs":[%s],"Return":{"Data":["id-shop_script"]}}`,
+			spec("shop_agent", hostMount+`,"Configs":[{"ConfigID":"id-shop_script"}]`))}, nil
+	}
 	return &api.FeatureReply{Json: fmt.Appendf(nil, `{"Digest":"seen","To":7,"Specs":[%s,%s],"Fallback":[%s],"Target":{"Services":[{"Spec":%[3]s}]},"Outside":[%[4]s]}`,
 		spec("shop_web", `"Image":"a.example/app"`), spec("shop_agent", hostMount+`,"Configs":[{"ConfigID":"id-shop_script"}]`), spec("shop_web", hostMount),
 		spec("bank_web", `"Secrets":[{"SecretID":"id-shop_shared"}]`))}, nil

@@ -68,7 +68,7 @@ var rules = map[string]rule{
 	"POST /skein/stacks/{id}/unlock":   {allow: onStack(api.UserDeploy)},
 	"GET /skein/deploys":               {anyUser, showByStack},
 	"GET /skein/deploys/{id}":          {allow: onDeploy(api.UserRead)},
-	"POST /skein/deploys/{id}/cancel":  {allow: onDeploy(api.UserDeploy)},
+	"POST /skein/deploys/{id}/cancel":  {allow: cancelDeploy},
 	"GET /skein/updates/{id}":          {allow: reads("service")},
 	"POST /skein/updates/{id}/plan":    {allow: planService},
 	"GET /skein/routes":                {anyUser, showByStack},
@@ -98,7 +98,7 @@ var rules = map[string]rule{
 
 	"GET /skein/canaries":               {anyUser, showByStack},
 	"POST /skein/canaries/{id}/promote": {allow: runService},
-	"POST /skein/canaries/{id}/abort":   {allow: runService},
+	"POST /skein/canaries/{id}/abort":   {allow: abortCanary},
 
 	"GET /skein/secrets/{id}/versions":  {reads("secret"), showVersion},
 	"POST /skein/secrets/{id}/update":   {allow: changeContent("secret")},

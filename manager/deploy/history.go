@@ -216,6 +216,12 @@ func (s *server) stored(_ context.Context, r feature.Request) (any, error) {
 		if err == nil && r.Query.Has("to") {
 			req, out.To, err = earlier(tx, r.Ref, to)
 		}
+		switch {
+		case r.Query.Has("cancel"):
+			out.Return = returnOfCancel(tx, r.Query.Get("cancel"), r.Author)
+		case r.Query.Has("abort"):
+			out.Return = returnOfAbort(tx, r.Query.Get("abort"))
+		}
 		out.Digest = checked(current, req)
 	})
 	if req != nil {

@@ -111,6 +111,8 @@ func (s *server) setLock(ctx context.Context, r feature.Request, l *project.Lock
 			return errkind.NotFound("stack %.200q not found", r.Ref)
 		case l != nil && doc.Value.Lock != nil:
 			return errLocked(r.Ref, doc.Value.Lock)
+		case doc.Value.Lock != nil && byDeployer(tx, r.Author.String()) && !byDeployer(tx, doc.Value.Lock.Author):
+			return errkind.Denied("%s may not unlock stack %s: it was locked by %s, so that needs the role admin", r.Author, r.Ref, doc.Value.Lock.Author)
 		}
 		doc.Value.Lock = l
 		tx.Add(stacks.Expect(r.Ref, doc.Version))

@@ -121,6 +121,15 @@ type Stored struct {
 	// Target is the revision To as a project, if a rollback was asked about.
 	Target *Project `json:",omitempty"`
 	To     uint64   `json:",omitempty"`
+	// Return is filled if a cancel or an abort was asked about.
+	Return Return `json:",omitzero"`
+}
+
+// Return is what comes back when a deploy is cancelled or a canary is aborted.
+type Return struct {
+	Specs []swarm.ServiceSpec
+	// Data has the ids of the secrets and configs that get an earlier content.
+	Data []string
 }
 
 // Notice is how agent/gateway reports the requests of a docker stack deploy to the leader, before and after each.
@@ -138,7 +147,7 @@ type Notice struct {
 // Routes of the leader for agent/gateway and agent/access. No HTTP request has their patterns.
 const (
 	RouteNotice = "notice of docker stack deploy" // Notice
-	RouteStored = "stored specs of a stack"       // ?to=N for a rollback → Stored
+	RouteStored = "stored specs of a stack"       // ?to=N for a rollback, ?cancel=DEPLOY or ?abort=SERVICE-ID → Stored
 )
 
 // QueryVerified lists the images of a request that its gateway has verified against the cluster's image policy.
