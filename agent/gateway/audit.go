@@ -33,7 +33,10 @@ func (c *call) audit() (done func()) {
 	e := logspb.AuditEntry{Request: auditedRequest(c.r.Method, strings.TrimPrefix(c.r.URL.EscapedPath(), c.route.Version)), Status: http.StatusOK}
 	if changes {
 		query := c.r.URL.Query()
-		e.Object = cmp.Or(c.NameOf(ref), query.Get("name"), query.Get("fromImage")) // now: it may be removed
+		if c.r.Method == http.MethodDelete { // the names of images have slashes, and registry tokens lie deeper
+			ref = strings.TrimPrefix(ref+c.route.Verb, "tokens/")
+		}
+		e.Object = cmp.Or(c.NameOf(c.r.Context(), c.route.Kind, ref), query.Get("name"), query.Get("fromImage")) // now: it may be removed
 	}
 	var created struct{ ID string }
 	var body bytes.Buffer // as far as the handler reads it, which has a limit

@@ -29,9 +29,9 @@ type Config struct {
 	// API is this node's Docker API.
 	API      http.Handler
 	Hostname string
-	// Audit may be nil. With it, NameOf returns the name of the object of the cluster that has an id, "" for none.
+	// Audit may be nil. With it, NameOf returns the name of the object of a route, "" for none.
 	Audit  AuditLog
-	NameOf func(id string) string
+	NameOf func(ctx context.Context, kind, ref string) string
 	// TaskOf reports whether this node has a container, and returns its task, "" for a standalone one.
 	TaskOf func(ref string) (task string, ok bool)
 	// CheckVolumes returns an error unless the volumes of a container of this node meet the condition.

@@ -27,7 +27,7 @@ import (
 func newGateway(m *membership, handler http.Handler, images imageshare.Verifying) *gateway.Gateway {
 	handler = browse.Handler(handler, m.eng.Volumes.OpenVolume)
 	return gateway.New(gateway.Config{
-		Audit: m.logs, NameOf: func(id string) string { return objectName(m.current(), id) },
+		Audit: m.logs, NameOf: func(ctx context.Context, kind, ref string) string { return objectName(ctx, m, kind, ref) },
 		API: handler, Hostname: m.cfg.Hostname, Emit: m.eng.Bus.ClusterEvent, ExecAuthor: m.eng.API().ExecAuthor, TaskOf: m.eng.API().TaskOf,
 		CheckVolumes: m.eng.Volumes.CheckStack, VerifyImage: images.Verify, Checkup: examiner{m}.answer,
 		Cluster: func() *gateway.Cluster {

@@ -1,7 +1,6 @@
 package daemon
 
 import (
-	"cmp"
 	"fmt"
 	"path/filepath"
 	"time"
@@ -10,7 +9,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"skein/agent/engine/keptlogs"
-	"skein/manager/store"
 )
 
 // KeptLogs is the part of a Config for the logs of removed tasks.
@@ -38,18 +36,4 @@ func newKeptLogs(m *membership) *keptlogs.Store {
 		Dir: filepath.Join(m.clusterDir(), "logs"), Retention: m.cfg.KeptLogs.Retention, MaxBytes: m.cfg.KeptLogs.bytes, MinFree: 0.05,
 		AuditDir: filepath.Join(m.cfg.StateDir, "audit"), Tasks: m.eng.API().AllTaskLogs, Logger: m.log.With("component", "engine"),
 	})
-}
-
-// objectName is the name of the cluster's object with an id, as far as this node knows.
-func objectName(n *clusterNode, id string) (name string) {
-	if n == nil || n.manager == nil {
-		return ""
-	}
-	n.manager.Store().View(func(tx store.ReadTx) {
-		name = cmp.Or(tx.Node(id).GetHostname(), tx.Network(id).GetName(), tx.Dependency(id).GetName())
-		if s := tx.Service(id); s != nil {
-			name = s.Name
-		}
-	})
-	return name
 }

@@ -26,7 +26,7 @@ func TestKeptLogsAndAudit(t *testing.T) {
 	u.run(reader+"skein service rm logsb_job", 1, "may not")
 
 	const audit = "skein audit 'logs[ab]|hunter2' --format '{{.Author}}|{{.Object}}|{{.Request}}|{{.Status}}'"
-	out := u.await(audit, "uid 0 on node", "|logsa_job|POST /services/create|201", "|DELETE /services/logsa_job|200", "user logsa-reader||DELETE /services/logsb_job|403")
+	out := u.await(audit, "uid 0 on node", "|logsa_job|POST /services/create|201", "|DELETE /services/logsa_job|200", "user logsa-reader|logsb_job|DELETE /services/logsb_job|403")
 	if strings.Contains(out, "hunter2") {
 		t.Errorf("the audit log has a value of the environment:\n%s", out)
 	}

@@ -8,3 +8,12 @@ func (in *Inspector) TaskOf(ref string) (task string, ok bool) {
 	}
 	return c.Record().Task, true
 }
+
+// NameOf returns the name of a container, "" if this node has none.
+func (in *Inspector) NameOf(ref string) string {
+	c, err := in.cfg.Containers.Find(ref)
+	if err != nil {
+		return ""
+	}
+	return c.Record().Name
+}
