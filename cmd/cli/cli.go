@@ -22,8 +22,10 @@ import (
 	"github.com/docker/cli/cli/version"
 	"github.com/spf13/cobra"
 
+	"skein/cmd/cli/output"
 	"skein/cmd/cli/routes"
 	"skein/cmd/cli/secrets"
+	"skein/cmd/cli/verbs"
 )
 
 // app is one run of the program.
@@ -68,12 +70,6 @@ func newRoot(ver string) (*app, *cobra.Command) {
 		DisableFlagsInUseLine: true,
 		CompletionOptions:     cobra.CompletionOptions{HiddenDefaultCmd: true},
 		PersistentPreRunE:     a.prepare,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if len(args) == 0 {
-				return cmd.Help()
-			}
-			return fmt.Errorf("skein: unknown command: skein %s\n\nRun 'skein --help' for the commands there are", args[0])
-		},
 	}
 	a.opts, _ = dockercli.SetupRootCommand(root)
 	root.Annotations = nil // docker's pointer to its guides
@@ -119,6 +115,7 @@ func New(ver string, extra ...*cobra.Command) *cobra.Command {
 		a.addRollbackTo(child(c, "rollback"))
 	}
 	a.addOwn(root, append(a.ownCommands(), extra...)...)
+	addGuards(a, root)
 	setHelp(root, a.own)
 	return root
 }
@@ -132,6 +129,8 @@ func (a *app) addOwn(root *cobra.Command, cmds ...*cobra.Command) {
 
 // Run executes the root with arguments and returns the exit code, docker's where docker has one.
 func Run(ctx context.Context, root *cobra.Command, args []string, stderr io.Writer) int {
+	root.InitDefaultCompletionCmd() // a group too
+	verbs.Guard(root)
 	root.SetArgs(args)
 	err := root.ExecuteContext(ctx)
 	if err == nil {
@@ -142,7 +141,7 @@ func Run(ctx context.Context, root *cobra.Command, args []string, stderr io.Writ
 		return 128 + int(sig)
 	}
 	if text := err.Error(); text != "" {
-		fmt.Fprintln(stderr, ourWords(text))
+		fmt.Fprintln(stderr, output.Text(ourWords(hideQuotedValues(text))))
 	}
 	var st dockercli.StatusError
 	if errors.As(err, &st) && st.StatusCode != 0 {

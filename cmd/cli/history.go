@@ -14,6 +14,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/output"
+	"skein/manager/api/jsondiff"
+	"skein/manager/api/redact"
 )
 
 // revision is one of GET /skein/services/ID/revisions.
@@ -35,6 +37,7 @@ func (a *app) historyCommand() *cobra.Command {
 	var o *output.Options
 	var diff string
 	var limit int
+	var show bool
 	cmd := &cobra.Command{
 		Use:   "history [OPTIONS] SERVICE",
 		Short: "Show the revisions of a service: who changed what, and when",
@@ -43,16 +46,16 @@ func (a *app) historyCommand() *cobra.Command {
 		Args: cobra.RangeArgs(1, 2), ValidArgsFunction: a.daemon().CompleteSpecs("/services"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if diff != "" {
-				if err := cmp.Or(onlyFlags(cmd, "diff", "format", "last"), checkFormat(o.Format)); err != nil {
+				if err := cmp.Or(onlyFlags(cmd, "diff", "format", "last", redact.Query), checkFormat(o.Format)); err != nil {
 					return err
 				}
-				return a.showDiff(cmd, args, diff, o.Format)
+				return a.showDiff(cmd, args, diff, o.Format, show)
 			}
 			if len(args) != 1 {
 				return fmt.Errorf("%q takes one service; a second number belongs to --diff", cmd.CommandPath())
 			}
 			revisions := []revision{}
-			path := fmt.Sprintf("/skein/services/%s/revisions?limit=%d", url.PathEscape(args[0]), limit)
+			path := revisionsPath(args[0], show) + fmt.Sprint("limit=", limit)
 			if err := a.get(cmd, path, &revisions); err != nil {
 				return err
 			}
@@ -62,11 +65,21 @@ func (a *app) historyCommand() *cobra.Command {
 	o = output.ListFlags(cmd)
 	cmd.Flags().StringVar(&diff, "diff", "", "Show what changed from revision N to M (\"--diff N M\"), or from the one before N (\"--diff N\")")
 	cmd.Flags().IntVarP(&limit, "last", "n", 0, "Show so many of the newest revisions (0: as many as one answer holds)")
+	output.CredentialsFlag(cmd, &show)
 	return cmd
 }
 
+// revisionsPath ends where the next parameter begins.
+func revisionsPath(service string, showCredentials bool) string {
+	path := "/skein/services/" + url.PathEscape(service) + "/revisions?"
+	if showCredentials {
+		path += redact.Query + "&"
+	}
+	return path
+}
+
 // showDiff shows what changed between two revisions. The second number is the last argument, or stands behind "..".
-func (a *app) showDiff(cmd *cobra.Command, args []string, diff, format string) error {
+func (a *app) showDiff(cmd *cobra.Command, args []string, diff, format string, show bool) error {
 	from, to, both := strings.Cut(diff, "..")
 	if len(args) == 2 {
 		if both {
@@ -85,7 +98,7 @@ func (a *app) showDiff(cmd *cobra.Command, args []string, diff, format string) e
 		}
 		numbers = append(numbers, n)
 	}
-	path := fmt.Sprintf("/skein/services/%s/revisions?number=", url.PathEscape(args[0]))
+	path := revisionsPath(args[0], show) + "number="
 	if !both {
 		var one []revision
 		if err := a.get(cmd, path+fmt.Sprint(numbers[0]), &one); err != nil {
@@ -101,9 +114,13 @@ func (a *app) showDiff(cmd *cobra.Command, args []string, diff, format string) e
 	for _, r := range pair {
 		specs[r.Number] = r.Spec
 	}
-	changes, err := compare(specs[numbers[0]], specs[numbers[1]])
+	found, err := jsondiff.Compare(specs[numbers[0]], specs[numbers[1]], show)
 	if err != nil {
 		return err
+	}
+	changes := []revisionChange{}
+	for _, c := range found {
+		changes = append(changes, revisionChange(c))
 	}
 	return printChanges(cmd.OutOrStdout(), format, changes)
 }
@@ -155,12 +172,12 @@ func printChanges(w io.Writer, format string, changes []revisionChange) error {
 		return json.NewEncoder(w).Encode(changes)
 	}
 	for _, c := range changes {
-		fmt.Fprintln(w, c.Path)
+		fmt.Fprintln(w, output.Line(c.Path))
 		if c.Old != "" {
-			fmt.Fprintln(w, "  - "+c.Old)
+			fmt.Fprintln(w, "  - "+output.Line(c.Old))
 		}
 		if c.New != "" {
-			fmt.Fprintln(w, "  + "+c.New)
+			fmt.Fprintln(w, "  + "+output.Line(c.New))
 		}
 	}
 	return nil

@@ -3,15 +3,14 @@
 package deploy
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
+	"skein/cmd/cli/output"
 	"skein/cmd/cli/stack"
 	"skein/manager/api/project"
 )
@@ -29,7 +28,7 @@ func deployCommand(c daemon.Client) *cobra.Command {
 		Long:    "Build and deploy a Compose file as the stack NAME, by default named as in docker compose." + exitCodes,
 		Example: "  skein deploy\n  skein deploy -f compose.yaml -f prod.yaml --strict shop",
 	}
-	f, r := fileFlags(cmd), newRun(c, cmd).withStartFlags()
+	f, r := fileFlags(cmd), newRun(c, cmd).withStartFlags().withCredentialsFlag()
 	yes := cmd.Flags().BoolP("yes", "y", false, "Do not ask on a terminal before services are removed")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		source, err := f.open(cmd, args)
@@ -41,7 +40,7 @@ func deployCommand(c daemon.Client) *cobra.Command {
 			return err
 		}
 		var plan project.Plan
-		if err := r.post(stackPath(f.Name, "plan"), p, &plan); err != nil {
+		if err := r.post(r.shown(stackPath(f.Name, "plan")), p, &plan); err != nil {
 			return err
 		}
 		docker, err := c.Docker(cmd)
@@ -62,6 +61,7 @@ func deployCommand(c daemon.Client) *cobra.Command {
 		return r.start(stackPath(f.Name, "apply"), p)
 	}
 	cmd.AddCommand(daemon.ListCommand(c, "List the deploys of all stacks", deploysPath, deployTable()), inspectCommand(c), attachCommand(c), cancelCommand(c))
+	cmd.AddCommand(deployRollbackCommand(cmd, f, r))
 	// Docker's help shows a command with verbs only with them.
 	cmd.SetHelpTemplate("{{if .HasSubCommands}}Usage:  skein deploy [OPTIONS] [NAME]\n{{end}}{{.UsageString}}")
 	return cmd
@@ -70,19 +70,9 @@ func deployCommand(c daemon.Client) *cobra.Command {
 func removesService(c project.Change) bool { return c.Kind == "service" && c.Action == project.Remove }
 
 func confirm(cmd *cobra.Command) error {
-	fmt.Fprint(cmd.ErrOrStderr(), "\nThis removes services. Go on? [y/N] ")
-	answer := make(chan string, 1)
-	go func() { // a signal does not end the read
-		line, _ := bufio.NewReader(cmd.InOrStdin()).ReadString('\n')
-		answer <- strings.ToLower(strings.TrimSpace(line))
-	}()
-	select {
-	case <-cmd.Context().Done():
-		return cmd.Context().Err()
-	case word := <-answer:
-		if word != "y" && word != "yes" {
-			return errors.New("nothing was changed; --prune=false keeps services that are not in the files")
-		}
-		return nil
+	yes, err := output.Confirm(cmd, "\nThis removes services. Go on?")
+	if yes || err != nil {
+		return err
 	}
+	return errors.New("nothing was changed; --prune=false keeps services that are not in the files")
 }

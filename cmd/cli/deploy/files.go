@@ -15,7 +15,7 @@ import (
 	"skein/manager/api/project"
 )
 
-const strictUsage = "Refuse files with keys that would be ignored"
+const strictUsage = "Refuse files with keys that would be ignored, and what looks like a mistake"
 
 // files are the flags that say what is deployed.
 type files struct {
@@ -71,6 +71,9 @@ func (f *files) project(r *run, source *stack.Source, mode stack.BuildMode) (p p
 	} else if err != nil {
 		return p, err
 	}
+	if err := r.checkName(f.Options, source); err != nil {
+		return p, err
+	}
 	if f.Build = mode; f.noBuild {
 		f.Build = stack.BuildNone
 	}
@@ -79,7 +82,11 @@ func (f *files) project(r *run, source *stack.Source, mode stack.BuildMode) (p p
 	if err != nil {
 		return p, err
 	}
-	return d.Project(r.cmd.Context())
+	p, err = d.Project(r.cmd.Context())
+	if err != nil {
+		return p, err
+	}
+	return p, r.checkReplaces(f.Options, d.Before(), p)
 }
 
 // probe fails if the managers do not carry out deploys.

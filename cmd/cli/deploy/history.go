@@ -57,7 +57,7 @@ func diffCommand(c daemon.Client) *cobra.Command {
 		Use: "diff [OPTIONS] STACK [[FROM] TO]", Short: "Show what changed between two revisions of a stack", Args: cobra.RangeArgs(1, 3),
 		Example: "  skein stack diff shop        # what the newest revision changed\n  skein stack diff shop 3 5",
 	}
-	r := newRun(c, cmd)
+	r := newRun(c, cmd).withCredentialsFlag()
 	cmd.Flags().StringVar(&r.format, "format", "table", "Format of the result: table, json or a Go template")
 	from := cmd.Flags().String("from", "", "Revision to start from (default: the one before TO)")
 	to := cmd.Flags().String("to", "", "Revision to end at (default: the newest)")
@@ -79,40 +79,13 @@ func diffCommand(c daemon.Client) *cobra.Command {
 			}
 		}
 		var changes []project.Change
-		if err := c.Get(cmd, stackPath(args[0], "diff?"+query.Encode()), &changes); err != nil {
+		if err := c.Get(cmd, r.shown(stackPath(args[0], "diff?"+query.Encode())), &changes); err != nil {
 			return err
 		}
 		if printChanges(r.log(), changes); len(changes) == 0 {
 			fmt.Fprintln(r.log(), "No changes.")
 		}
 		return r.result(append([]project.Change{}, changes...), "")
-	}
-	return cmd
-}
-
-func rollbackCommand(c daemon.Client) *cobra.Command {
-	cmd := &cobra.Command{
-		Use: "rollback [OPTIONS] STACK", Short: "Return a stack to an earlier revision", Args: cobra.ExactArgs(1),
-		Long: "Deploy an earlier revision of a stack again. Hooks and other jobs do not run." + exitCodes,
-	}
-	r := newRun(c, cmd).withStartFlags()
-	to := cmd.Flags().Uint64("to", 0, "Revision to return to (default: the last good one that differs from the current)")
-	planOnly := cmd.Flags().Bool("plan", false, "Show what would be done, and do nothing")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if *to == 0 && cmd.Flags().Changed("to") {
-			return errors.New("invalid revision 0 in --to: the first one is 1")
-		}
-		path, request := stackPath(args[0], "rollback"), project.Rollback{To: *to, Options: r.startOptions()}
-		var plan project.Plan
-		if err := c.Ask(cmd, http.MethodPost, path+"?plan=1", request, &plan); err != nil {
-			return err
-		}
-		if *planOnly {
-			return r.showPlan(plan)
-		}
-		r.printPlan(r.log(), plan)
-		fmt.Fprintln(r.log())
-		return r.start(path, request)
 	}
 	return cmd
 }

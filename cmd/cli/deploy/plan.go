@@ -19,7 +19,7 @@ func planCommand(c daemon.Client) *cobra.Command {
 		Use: "plan [OPTIONS] [NAME]", Short: "Show what a deploy would do", Args: cobra.MaximumNArgs(1), ValidArgsFunction: completeStacks(c),
 		Long: "Show what a deploy would do. Images are built, under the tag \"plan\".\n\nExit code: 1 if the files are refused or a task fits no node, otherwise 0.",
 	}
-	f, r := fileFlags(cmd), newRun(c, cmd).withOutputFlags("Print only the plan's digest, for apply --plan")
+	f, r := fileFlags(cmd), newRun(c, cmd).withOutputFlags("Print only the plan's digest, for apply --plan").withCredentialsFlag()
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		source, err := f.open(cmd, args)
 		if err != nil {
@@ -30,7 +30,7 @@ func planCommand(c daemon.Client) *cobra.Command {
 			return err
 		}
 		var plan project.Plan
-		if err := r.post(stackPath(f.Name, "plan"), p, &plan); err != nil {
+		if err := r.post(r.shown(stackPath(f.Name, "plan")), p, &plan); err != nil {
 			return err
 		}
 		next := "skein apply"

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"strings"
 	"time"
 
 	"github.com/containerd/errdefs"
@@ -15,6 +16,7 @@ import (
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
 	"skein/manager/api/project"
+	"skein/manager/api/redact"
 )
 
 const (
@@ -34,6 +36,7 @@ type run struct {
 	options       project.Options
 	format        string
 	quiet, detach bool
+	credentials   bool // are shown
 	warned        map[string]bool
 }
 
@@ -66,6 +69,22 @@ func (r *run) withStartFlags() *run {
 	r.cmd.Flags().BoolVarP(&r.detach, "detach", "d", false, "Do not wait for the verdict")
 	r.cmd.Flags().BoolVar(&r.options.Supersede, "supersede", false, "End a deploy of the stack that is in progress")
 	return r.withOptionFlags().withWatchFlags()
+}
+
+func (r *run) withCredentialsFlag() *run {
+	output.CredentialsFlag(r.cmd, &r.credentials)
+	return r
+}
+
+// shown has the path of a plan or a diff ask for credentials, if the flag does.
+func (r *run) shown(path string) string {
+	switch {
+	case !r.credentials:
+		return path
+	case strings.Contains(path, "?"):
+		return path + "&" + redact.Query
+	}
+	return path + "?" + redact.Query
 }
 
 func (r *run) startOptions() project.Options {

@@ -98,6 +98,9 @@ func (r *run) stackDeploy(source *stack.Source, o stack.Options) error {
 	if err != nil {
 		return err
 	}
+	if err := r.checkReplaces(o, d.Before(), p); err != nil {
+		return err
+	}
 	plain := r.options == project.Options{} && !o.Strict && !d.HasSettings()
 	p.Options = r.startOptions()
 	p.Supersede, p.RunJobs = true, true

@@ -25,10 +25,13 @@ var errEnough = errors.New("the update is over")
 
 // ExtendServiceUpdate gives Docker's service update the exit codes of a deploy, and --plan.
 func ExtendServiceUpdate(c daemon.Client, docker *command.DockerCli, cmd *cobra.Command) {
-	u, dockers := &updater{run: newRun(c, cmd)}, cmd.RunE
+	u, dockers := &updater{run: newRun(c, cmd).withCredentialsFlag()}, cmd.RunE
 	cmd.Flags().BoolVar(&u.planOnly, "plan", false, "Show what would be done, and do nothing")
 	cmd.MarkFlagsMutuallyExclusive("plan", "rollback")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if u.run.credentials && !u.planOnly {
+			return errors.New("--show-credentials goes with --plan")
+		}
 		if rollback, _ := cmd.Flags().GetBool("rollback"); rollback { // that it is rolled back is its success
 			return dockers(cmd, args)
 		}
@@ -85,7 +88,7 @@ func (u *updater) ServiceUpdate(ctx context.Context, id string, o client.Service
 			fmt.Fprintln(u.run.cmd.ErrOrStderr(), "warning:", output.Line(err.Error()))
 		}
 	}
-	if err := u.run.post("/skein/updates/"+id+"/plan", o.Spec, &u.plan); err != nil {
+	if err := u.run.post(u.run.shown("/skein/updates/"+id+"/plan"), o.Spec, &u.plan); err != nil {
 		return r, err
 	}
 	return r, errEnough

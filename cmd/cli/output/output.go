@@ -10,6 +10,8 @@ import (
 
 	"github.com/docker/cli/templates"
 	"github.com/spf13/cobra"
+
+	"skein/manager/api/redact"
 )
 
 // Table describes a list of T.
@@ -46,6 +48,11 @@ func addFlags(cmd *cobra.Command, format, formatShort, filterShort string) *Opti
 	f.StringArrayVarP(&o.Filters, "filter", filterShort, nil, "Keep the rows with COLUMN=VALUE or COLUMN!=VALUE; * stands for any text")
 	_ = cmd.RegisterFlagCompletionFunc("format", cobra.FixedCompletions([]string{"table", "json"}, cobra.ShellCompDirectiveNoFileComp))
 	return o
+}
+
+// CredentialsFlag gives a command that shows changed values --show-credentials.
+func CredentialsFlag(cmd *cobra.Command, show *bool) {
+	cmd.Flags().BoolVar(show, redact.Query, false, "Show passwords, tokens and keys among the changed values")
 }
 
 // IsTable reports whether the output is for people, so that remarks may follow it.

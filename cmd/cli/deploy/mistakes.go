@@ -1,0 +1,80 @@
+package deploy
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/moby/moby/api/types/swarm"
+	"github.com/moby/moby/client"
+	"github.com/spf13/cobra"
+
+	"skein/cmd/cli/stack"
+	"skein/cmd/cli/verbs"
+	"skein/manager/api"
+	"skein/manager/api/project"
+)
+
+// doubt warns of what is allowed but seldom meant. With --strict it refuses.
+func (r *run) doubt(strict bool, format string, args ...any) error {
+	text := fmt.Sprintf(format, args...)
+	if strict {
+		return fmt.Errorf("%s\n--strict refuses this: nothing was changed", text)
+	}
+	r.warn([]string{"warning: " + text})
+	return nil
+}
+
+// checkReplaces notices a project that has nothing but the name in common with its stack, as when two are in folders called "app".
+func (r *run) checkReplaces(o stack.Options, before map[string]swarm.Service, p project.Project) error {
+	stays := func(s project.Service) bool { return before[s.Spec.Name].ID != "" }
+	if !p.Prune || len(before) == 0 || slices.ContainsFunc(p.Services, stays) {
+		return nil
+	}
+	return r.doubt(o.Strict, "no service of stack %s would stay: the files have none of %.500s. If they are another project's, give it a name of its own",
+		o.Name, strings.Join(slices.Sorted(maps.Keys(before)), ", "))
+}
+
+// checkName notices a verb or a service that was taken for the name of a stack, which would deploy a second copy of the app.
+func (r *run) checkName(o stack.Options, source *stack.Source) error {
+	second, err := r.servicesOf(o.Name)
+	if err != nil || len(second) > 0 {
+		return err
+	}
+	usual, err := source.Name(r.cmd.Context())
+	if err != nil || usual == o.Name {
+		return nil // the files need no name of their own
+	}
+	first, err := r.servicesOf(usual)
+	if err != nil || len(first) == 0 {
+		return nil // the user may not see that stack
+	}
+	isService := func(s swarm.Service) bool { return s.Spec.Name == o.Name || s.Spec.Name == usual+"_"+o.Name }
+	if !slices.ContainsFunc(first, isService) && !isVerb(r.cmd.Root(), o.Name) {
+		return nil
+	}
+	return r.doubt(o.Strict, "%q is taken as the name of a new stack, beside %s, and not as a verb or a service. \"skein deploy --help\" lists the verbs", o.Name, usual)
+}
+
+// isVerb reports whether a word is, or is close to, something that people ask of a stack.
+func isVerb(root *cobra.Command, word string) bool {
+	for _, group := range root.Commands() {
+		if group.Name() != "deploy" && group.Name() != "stack" {
+			continue
+		}
+		if len(word) > 3 && len(verbs.Nearest(group, word)) > 0 {
+			return true
+		}
+	}
+	return slices.Contains([]string{"rm", "ps", "up", "plan", "apply", "logs", "undo", "stop", "restart", "help"}, word)
+}
+
+func (r *run) servicesOf(stack string) ([]swarm.Service, error) {
+	docker, err := r.Docker(r.cmd)
+	if err != nil {
+		return nil, err
+	}
+	list, err := docker.Client().ServiceList(r.cmd.Context(), client.ServiceListOptions{Filters: client.Filters{}.Add("label", api.StackLabel+"="+stack)})
+	return list.Items, err
+}

@@ -1,0 +1,69 @@
+package cli
+
+import (
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/docker/cli/cli/command"
+	"github.com/spf13/cobra"
+
+	"skein/cmd/cli/byprefix"
+	"skein/cmd/cli/output"
+)
+
+// addGuards wraps verbs that are complete otherwise.
+func addGuards(a *app, root *cobra.Command) {
+	d, finders := a.daemon(), byprefix.Docker()
+	for kind, find := range finders {
+		byprefix.Guard(d, child(child(root, kind), "rm"), kind, find)
+	}
+	byprefix.Guard(d, child(root, "rm"), "container", finders["container"])
+	byprefix.Guard(d, child(root, "rmi"), "image", finders["image"])
+	byprefix.Guard(d, child(child(child(root, "swarm"), "join-token"), "rm"), "join token", byprefix.Tokens(d, joinTokensPath))
+	byprefix.Guard(d, child(child(child(root, "registry"), "token"), "rm"), "registry token", byprefix.Tokens(d, registryTokensPath))
+
+	// Not image ls, which has colours, nor what passes on the output of a container.
+	for _, group := range []string{"service", "stack", "node", "secret", "config", "network", "volume", "container", "system"} {
+		for _, c := range child(root, group).Commands() {
+			if slices.Contains([]string{"ls", "ps", "services", "inspect", "events"}, c.Name()) {
+				escapeOutput(a.docker, c)
+			}
+		}
+	}
+	for _, name := range []string{"ps", "inspect", "events"} {
+		escapeOutput(a.docker, child(root, name))
+	}
+}
+
+// escapeOutput keeps the control characters in names, labels and arguments from a person's terminal: Docker's formatter prints them as
+// they are. A script gets the bytes, and so does a user whose own format has colours.
+func escapeOutput(docker *command.DockerCli, c *cobra.Command) {
+	run := c.RunE
+	c.RunE = func(cmd *cobra.Command, args []string) error {
+		pretty, _ := cmd.Flags().GetBool("pretty")
+		format, _ := cmd.Flags().GetString("format")
+		config := docker.ConfigFile()
+		own := format + config.PsFormat + config.ServicesFormat + config.TasksFormat + config.NodesFormat
+		coloured := strings.ContainsFunc(own, func(r rune) bool { return unicode.IsControl(r) && !unicode.IsSpace(r) })
+		if pretty || format == "pretty" || docker.Out().IsTerminal() && !coloured {
+			err := command.WithOutputStream(escaped{os.Stdout})(docker)
+			if err != nil {
+				return err
+			}
+		}
+		return run(cmd, args)
+	}
+}
+
+type escaped struct{ w io.Writer }
+
+func (e escaped) Write(p []byte) (int, error) {
+	_, err := io.WriteString(e.w, output.Text(string(p)))
+	if err != nil {
+		return 0, err
+	}
+	return len(p), nil
+}

@@ -1,0 +1,33 @@
+package cli
+
+import (
+	"regexp"
+	"strconv"
+	"strings"
+
+	"skein/manager/api/redact"
+)
+
+// hideQuotedValues takes credentials out of the errors of the libraries that read Compose and env files. They quote the value that they
+// cannot read, as a password with a $ or a quote in it, and give it only as text.
+func hideQuotedValues(text string) string {
+	named := regexp.MustCompile(`(?s)(invalid interpolation format for \S*?([^.\s]+)(?:: |\.\nYou may need[^\n]*\n))("(?:[^"\\]|\\.)*"|.*?)(; you may need|\nstack \S+ was not deployed|$)`)
+	m := named.FindStringSubmatchIndex(text)
+	if m != nil {
+		name, value := text[m[4]:m[5]], text[m[6]:m[7]]
+		plain, err := strconv.Unquote(value)
+		if err != nil {
+			plain = value
+		}
+		hidden := redact.Field("Env."+name, plain)
+		if hidden != plain {
+			text = text[:m[6]] + hidden + text[m[7]:]
+		}
+	}
+	if !strings.Contains(text, "failed to read ") {
+		return text
+	}
+	// These of env files do not say whose value it is.
+	text = regexp.MustCompile(`(unterminated quoted value |in variable name "[^=\n]*=).*`).ReplaceAllString(text, "${1}"+redact.Hidden)
+	return regexp.MustCompile(`(Invalid template: ).*`).ReplaceAllString(text, "${1}"+redact.Hidden+": put a value that has $${ in single quotes")
+}
