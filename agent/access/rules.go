@@ -57,6 +57,8 @@ var rules = map[string]rule{
 	"GET /skein/alerts": {anyUser, showByStack},
 	"GET /skein/series": {anyUser, showByStack},
 
+	"GET /skein/clustervolumes": {anyUser, showByStack},
+
 	"GET /skein/certificates": {anyUser, showByStack},
 
 	"GET /skein/stacks/{id}":           {allow: onStack(api.UserRead)},

@@ -104,9 +104,7 @@ func New(ver string, extra ...*cobra.Command) *cobra.Command {
 	for _, kind := range []string{"secret", "config"} {
 		child(root, kind).AddCommand(secrets.Commands(a.daemon(), kind)...)
 	}
-	if c := child(root, "volume"); c != nil {
-		c.AddCommand(a.volumeCommands()...)
-	}
+	a.addVolumes(root)
 	if c := child(root, "image"); c != nil {
 		a.addClusterImages(c)
 	}

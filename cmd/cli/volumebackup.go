@@ -4,18 +4,24 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 
 	"github.com/spf13/cobra"
+
+	"skein/cmd/cli/volumes"
 )
 
-// volumeCommands are those of `volume` that docker does not have.
-func (a *app) volumeCommands() []*cobra.Command {
-	return []*cobra.Command{a.volumeBackup(), a.volumeRestore(), a.volumeMove()}
-}
-
-func volumePath(name, verb string) string {
-	return "/skein/volumes/" + url.PathEscape(name) + "/" + verb
+// addVolumes adds the verbs of `volume` that docker does not have, and lets Docker's know the volumes of all nodes.
+func (a *app) addVolumes(root *cobra.Command) {
+	d, group := a.daemon(), child(root, "volume")
+	group.AddCommand(a.volumeBackup(), a.volumeRestore(), a.volumeMove())
+	group.AddCommand(volumes.Commands(d, completeNodes(d))...)
+	volumes.ExtendList(d, child(group, "ls"))
+	volumes.ExtendInspect(d, child(group, "inspect"))
+	volumes.ExtendRemove(d, child(group, "rm"))
+	volumes.ExtendPrune(d, child(group, "prune"))
+	volumes.ExtendNodeRemove(d, child(child(root, "node"), "rm"))
+	volumes.ExtendNodeUpdate(d, child(child(root, "node"), "update"))
+	volumes.ExtendStackRemove(d, child(child(root, "stack"), "rm"))
 }
 
 // locateFile is locate for what must be a file.
@@ -29,10 +35,11 @@ func locateFile(target string) (folder, string, error) {
 
 func (a *app) volumeBackup() *cobra.Command {
 	var pause bool
+	var node string
 	cmd := &cobra.Command{
-		Use: "backup [--pause] VOLUME FILE|s3://BUCKET/KEY", Short: "Save the files of a volume of this node", Args: cobra.ExactArgs(2),
+		Use: "backup [OPTIONS] VOLUME FILE|s3://BUCKET/KEY", Short: "Save the files of a volume", Args: cobra.ExactArgs(2),
 		ValidArgsFunction: completeVolume(a.daemon(), cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault)),
-		Long:              "Save the files of a volume of this node as a tar archive in zstd; FILE may be - for standard output.\nThe file is not encrypted. " + textBuckets,
+		Long:              "Save the files of a volume as a tar archive in zstd; FILE may be - for standard output. A manager finds the volume on any node.\nThe file is not encrypted. " + textBuckets,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var in folder
 			var name string
@@ -42,11 +49,14 @@ func (a *app) volumeBackup() *cobra.Command {
 					return err
 				}
 			}
-			path := volumePath(args[0], "backup")
-			if pause {
-				path += "?pause=1"
+			query, err := volumes.Source(a.daemon(), cmd, args[0], node)
+			if err != nil {
+				return err
 			}
-			content, err := a.request(cmd, http.MethodGet, path, nil, nil)
+			if pause {
+				query.Set("pause", "1")
+			}
+			content, err := a.request(cmd, http.MethodGet, volumes.ArchivePath(args[0], "backup", query), nil, nil)
 			if err != nil {
 				return err
 			}
@@ -62,35 +72,33 @@ func (a *app) volumeBackup() *cobra.Command {
 			return err
 		},
 	}
+	cmd.Flags().StringVar(&node, "node", "", "Node whose copy is saved (default: the one that services use)")
 	cmd.Flags().BoolVar(&pause, "pause", false, "Pause the containers that have the volume meanwhile, so that its files are of one moment")
 	return cmd
 }
 
 func (a *app) volumeRestore() *cobra.Command {
-	return &cobra.Command{
-		Use: "restore VOLUME FILE|s3://BUCKET/KEY", Short: "Fill a new volume of this node with a backup", Args: cobra.ExactArgs(2),
+	cmd := &cobra.Command{
+		Use: "restore [OPTIONS] VOLUME FILE|s3://BUCKET/KEY", Short: "Make a volume of a backup, and start its service on it", Args: cobra.ExactArgs(2),
 		ValidArgsFunction: completeVolume(a.daemon(), cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault)),
-		Long:              "Fill a new volume of this node with a backup; FILE may be - for standard input.\n" + textBuckets,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			in := cmd.InOrStdin()
-			if args[1] != "-" {
-				from, name, err := locateFile(args[1])
-				if err != nil {
-					return err
-				}
-				f, err := from.Open(cmd.Context(), name)
-				if err != nil {
-					return err
-				}
-				defer f.Close()
-				in = f
-			}
-			answer, err := a.request(cmd, http.MethodPost, volumePath(args[0], "restore"), nil, in)
-			if err != nil {
-				return err
-			}
-			fmt.Fprintln(cmd.OutOrStdout(), args[0])
-			return answer.Close()
-		},
+		Long: "Make a volume of a backup or of any tar archive, plain or in gzip or zstd; FILE may be - for standard input.\n" +
+			"Asked on a manager, it takes the place of a volume that is missing or whose node is gone, and the tasks that wait for that start.\n" + textBuckets,
 	}
+	restorer := volumes.RestoreFlags(a.daemon(), cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if args[1] == "-" {
+			return restorer.Restore(cmd, args[0], cmd.InOrStdin())
+		}
+		from, name, err := locateFile(args[1])
+		if err != nil {
+			return err
+		}
+		f, err := from.Open(cmd.Context(), name)
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		return restorer.Restore(cmd, args[0], f)
+	}
+	return cmd
 }

@@ -11,9 +11,11 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/api/volume"
 	"skein/manager/deploy/forecast"
 	"skein/manager/feature"
 	"skein/manager/store"
+	"skein/manager/volumes"
 )
 
 // planDrain answers where the tasks of a node would go if it were drained. It changes nothing.
@@ -29,6 +31,7 @@ func (s *server) planDrain(ctx context.Context, r feature.Request) (any, error) 
 		return nil, err
 	}
 	ids, before := map[string]string{}, map[string]forecast.Tasks{} // by name; by id
+	var staying []volume.Planned
 	_, err = cluster.Update(ctx, func(tx store.WriteTx) error {
 		node, err := tx.FindNode(r.Ref)
 		if err != nil {
@@ -39,6 +42,7 @@ func (s *server) planDrain(ctx context.Context, r feature.Request) (any, error) 
 				ids[svc.Name], before[svc.Id] = svc.Id, forecast.TasksOf(tx, svc.Id)
 			}
 		}
+		staying = volumes.Open(tx, nil).Drained(node)
 		node = proto.CloneOf(node)
 		node.Availability = string(swarm.NodeAvailabilityDrain)
 		tx.Add(&api.Change{Kind: &api.Change_PutNode{PutNode: node}})
@@ -47,7 +51,7 @@ func (s *server) planDrain(ctx context.Context, r feature.Request) (any, error) 
 	if err != nil {
 		return nil, err
 	}
-	plan := project.Plan{Changes: []project.Change{}}
+	plan := project.Plan{Changes: []project.Change{}, Volumes: staying}
 	if err := cluster.Settle(ctx, keys(before)); errors.Is(err, forecast.ErrTooLong) {
 		plan.Warnings = append(plan.Warnings, err.Error())
 	} else if err != nil {

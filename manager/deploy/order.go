@@ -10,6 +10,8 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/project"
+	"skein/manager/api/volume"
+	"skein/manager/volumes"
 	"skein/runtime/errkind"
 )
 
@@ -18,7 +20,7 @@ const (
 	phaseBefore = iota // the hooks, and what they depend on
 	phaseMain
 	phaseAfter
-	phasePrune // last: a service that is made again loses its addresses and the homes of its volumes
+	phasePrune // last: a service that is made again loses its addresses
 )
 
 // order gives the steps their phases and conditions, and sorts them. It returns them in waves, of which each waits only for earlier ones.
@@ -38,7 +40,7 @@ func order(rec *record, before, target revision) (waves [][]*step, _ error) {
 			}
 		}
 		if wave == nil {
-			return nil, errkind.Invalid("services wait for each other, by depends_on, as hooks, or to take over a port: see %.500s", strings.Join(names, ", "))
+			return nil, errkind.Invalid("services wait for each other, by depends_on, as hooks, or to take over a port or a volume: see %.500s", strings.Join(names, ", "))
 		}
 		for _, st := range wave {
 			placed[st.Name] = true
@@ -49,7 +51,7 @@ func order(rec *record, before, target revision) (waves [][]*step, _ error) {
 	return waves, nil
 }
 
-// setConditions has a service wait for those that it depends on, and for those that give up a port which it takes.
+// setConditions has a service wait for those that it depends on, and for those that give up a port or a volume which it takes.
 func setConditions(rec *record, before, target revision) {
 	freed := map[string]string{}
 	for _, st := range rec.Steps {
@@ -67,12 +69,34 @@ func setConditions(rec *record, before, target revision) {
 				st.After[holder] = written
 			}
 		}
+		for _, other := range rec.Steps {
+			if !takesOverData(before.Services[st.Name].Spec, target.Services[st.Name].Spec, before.Services[other.Name].Spec, target.Services[other.Name].Spec) {
+				continue
+			}
+			st.After[other.Name] = project.Healthy // then its former tasks were told to stop, and nodes wait for those
+			if other.Action == project.Remove {
+				st.After[other.Name] = written
+			}
+		}
 		for name, condition := range target.Services[st.Name].DependsOn {
 			if rec.step(name) != nil { // a rollback has no steps for jobs
 				st.After[name] = condition
 			}
 		}
 	}
+}
+
+// takesOverData reports whether one service begins to write to what another stops writing to, as when a service is renamed.
+func takesOverData(takerBefore, taker, giverBefore, giver *swarm.ServiceSpec) bool {
+	if taker == nil || giverBefore == nil || taker.Labels[volume.LabelWriters] == volume.WritersMany {
+		return false
+	}
+	writes := func(spec *swarm.ServiceSpec, name string) bool {
+		return slices.ContainsFunc(volumes.Needs(spec, "", 1), func(n volumes.Need) bool { return n.Name == name && n.Writes })
+	}
+	return slices.ContainsFunc(volumes.Needs(taker, "", 1), func(n volumes.Need) bool {
+		return n.Writes && !writes(takerBefore, n.Name) && writes(giverBefore, n.Name) && !writes(giver, n.Name)
+	})
 }
 
 func setPhases(rec *record, target revision) {

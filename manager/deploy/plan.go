@@ -100,7 +100,7 @@ func (s *server) plan(ctx context.Context, req *request) (*planner, error) {
 	if req.earlier != nil {
 		p.rec.Source = project.FromRollback
 	}
-	for _, part := range []func(context.Context) error{p.planNetworks, p.planData, p.planServices, p.planTasks} {
+	for _, part := range []func(context.Context) error{p.planNetworks, p.planData, p.planServices, p.planTasks, p.planVolumes} {
 		if err := part(ctx); err != nil {
 			return nil, err
 		}
@@ -116,7 +116,7 @@ func errChanged(stack string) error {
 // digest covers what the plan shows and what it does not: whole specs, and contents. With the cluster's key in it, a digest in a log of a
 // build does not help to guess a secret.
 func (p *planner) digest(tx store.ReadTx) string {
-	return digest(tx.Cluster().GetCaKeyPem(), p.plan.Changes, p.target.objects(), p.Networks, p.Secrets, p.Configs)
+	return digest(tx.Cluster().GetCaKeyPem(), p.plan.Changes, createdEmpty(p.plan.Volumes), p.target.objects(), p.Networks, p.Secrets, p.Configs)
 }
 
 func (p *planner) warn(warnings ...string) {

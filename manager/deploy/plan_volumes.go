@@ -1,14 +1,18 @@
 package deploy
 
 import (
+	"context"
 	"maps"
 	"slices"
 
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/project"
+	"skein/manager/api/volume"
 	"skein/manager/deploy/volumegroups"
+	"skein/manager/placement"
 	"skein/manager/store"
+	"skein/manager/volumes"
 )
 
 // groupVolumes returns the services of the project with their volume groups.
@@ -37,4 +41,35 @@ func (p *planner) groupVolumes() []project.Service {
 		}
 	})
 	return services
+}
+
+// planVolumes says what becomes of data. The copy has all services by now, and the records of volumes as they were.
+func (p *planner) planVolumes(context.Context) error {
+	p.cluster.View(func(tx store.ReadTx) {
+		outlook := volumes.Open(tx, placement.Fits).Outlook()
+		for _, name := range keys(p.target.Services) {
+			if st, svc := p.rec.step(name), tx.ServiceByName(name); st != nil && svc != nil {
+				outlook.Add(svc, st.Action != "")
+			}
+		}
+		if len(p.plan.Changes) > 0 {
+			var former []*swarm.ServiceSpec
+			for _, st := range p.rec.Steps {
+				former = append(former, p.before.Services[st.Name].Spec)
+			}
+			outlook.AddUnused(p.stack, former)
+		}
+		p.plan.Volumes = outlook.Planned()
+	})
+	return nil
+}
+
+// createdEmpty lists the volumes that a person must have seen in a plan before it is applied.
+func createdEmpty(planned []volume.Planned) (names []string) {
+	for _, v := range planned {
+		if v.Effect == volume.CreatedEmpty {
+			names = append(names, v.Name)
+		}
+	}
+	return names
 }

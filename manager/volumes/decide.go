@@ -15,28 +15,36 @@ import (
 
 // replaced returns the copies whose place one on a node takes. to may be "".
 func (c *Catalog) replaced(r volume.Request, to string) ([]*Copy, error) {
+	var old []*Copy
 	data := c.Data(r.Name)
-	if r.From != "" {
+	used := slices.DeleteFunc(slices.Clone(data), func(cp *Copy) bool { return len(c.Users(cp)) == 0 })
+	if len(used) > 0 {
+		data = used
+	}
+	broken := slices.DeleteFunc(slices.Clone(data), func(cp *Copy) bool { return c.State(cp).Usable() })
+	switch here := c.On(r.Name, to); {
+	case r.From != "":
 		cp, err := c.Find(r.Name, r.From)
 		if err != nil {
 			return nil, err
 		}
-		return []*Copy{cp}, nil
-	}
-	broken := slices.DeleteFunc(slices.Clone(data), func(cp *Copy) bool { return c.State(cp).Usable() })
-	if i := slices.IndexFunc(broken, func(cp *Copy) bool { return cp.Node == to }); i >= 0 {
-		return slices.DeleteFunc(slices.Clone(broken), func(cp *Copy) bool { return cp.Stamp.ID != broken[i].Stamp.ID }), nil
-	}
-	used := slices.DeleteFunc(slices.Clone(data), func(cp *Copy) bool { return len(c.Users(cp)) == 0 })
-	switch {
+		old = []*Copy{cp}
+	case slices.Contains(broken, here):
+		old = []*Copy{here}
 	case len(broken) == 1:
-		return broken, nil
+		old = broken
 	case len(broken) == 0 && !r.Force:
-		return nil, nil
-	case len(used) > 1:
+	case len(used) > 1 && (len(broken) > 0 || !slices.Contains(used, here)):
 		return nil, api.Errorf(errdefs.ErrInvalidArgument, "volume %s is in use on %s: name the copy that is replaced with --from", r.Name, hosts(used))
+	default:
+		old = data
 	}
-	return data, nil
+	for _, cp := range c.Copies(r.Name) {
+		if cp.State == volume.Conflict && !slices.Contains(old, cp) && slices.ContainsFunc(old, func(o *Copy) bool { return o.Stamp.ID == cp.Stamp.ID }) {
+			old = append(old, cp)
+		}
+	}
+	return old, nil
 }
 
 // Find returns the copy of a volume on a node, which may have been removed.
@@ -78,7 +86,7 @@ func (c *Catalog) Target(r volume.Request, empty bool) (volume.Outcome, error) {
 		to = c.bestNode(r, old, empty)
 	}
 	if to == nil {
-		return volume.Outcome{}, api.Errorf(errdefs.ErrFailedPrecondition, "no node that its services may run on is free for volume %s: name one with --node", r.Name)
+		return volume.Outcome{}, api.Errorf(errdefs.ErrConflict, "no node that its services may run on is free for volume %s: name one with --node", r.Name)
 	}
 	return volume.Outcome{Node: to.Hostname, NodeID: to.Id, Replaces: len(old) > 0}, nil
 }

@@ -30,7 +30,8 @@ func (c *Catalog) List() []volume.Volume {
 			Size: cp.Size, Empty: cp.Empty, Users: names(c.Users(cp))})
 	}
 	for _, w := range c.Waiting() {
-		of(w.Volume).Waiting = w.String()
+		v := of(w.Volume)
+		v.Waiting, v.Waiters = cmp.Or(v.Waiting, w.String()), append(v.Waiters, w.Service.Name)
 	}
 	for _, v := range list {
 		slices.SortFunc(v.Copies, func(a, b volume.Copy) int {
@@ -70,7 +71,7 @@ type Wait struct {
 
 func (w Wait) String() string { return "service " + w.Service.Name + " waits: " + w.Why }
 
-// Waiting returns one Wait for each volume that keeps a task from running.
+// Waiting returns one Wait for each service and volume.
 func (c *Catalog) Waiting() (waits []Wait) {
 	for _, svc := range c.tx.Services() {
 		if len(Needs(svc.Spec, svc.Id, 1))+len(c.Unnamed(svc.Spec)) == 0 {
@@ -78,7 +79,7 @@ func (c *Catalog) Waiting() (waits []Wait) {
 		}
 		for _, t := range c.tx.TasksByService(svc.Id) {
 			w := c.waitOf(svc, t)
-			if w.Why != "" && !slices.ContainsFunc(waits, func(o Wait) bool { return o.Volume == w.Volume }) {
+			if w.Why != "" && !slices.ContainsFunc(waits, func(o Wait) bool { return o.Volume == w.Volume && o.Service == svc }) {
 				waits = append(waits, w)
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
+	"skein/manager/api/project"
 	"skein/manager/api/volume"
 	"skein/manager/store"
 )
@@ -59,7 +60,7 @@ func (c *Catalog) needsOf(svc *store.Service, spec *swarm.ServiceSpec, slot uint
 
 // KeepsUnnamed reports whether the slots of a service keep their unnamed volumes.
 func KeepsUnnamed(spec *swarm.ServiceSpec) bool {
-	return spec != nil && !isJob(spec) && volume.MayKeepUnnamed(spec.Labels)
+	return spec != nil && !isJob(spec) && project.ReadAsCompose(spec.Labels)
 }
 
 // Unnamed returns the unnamed volumes that the slots of a service keep.
@@ -173,10 +174,19 @@ func KeepsOwnCopies(spec *swarm.ServiceSpec) bool {
 	return isGlobal(spec) || spec.Labels[store.LabelVolumeHome] != "" && spec.Labels[store.LabelVolumeGroup] == ""
 }
 
-// Shared returns the copies of a volume that count for a volume group.
+// Shared returns the copies of a volume that count for a volume group: those that services use, or else those that none does.
 func (c *Catalog) Shared(name string) []*Copy {
-	return slices.DeleteFunc(c.Data(name), func(cp *Copy) bool {
+	var used, unused []*Copy
+	for _, cp := range c.Data(name) {
 		users := c.Users(cp)
-		return len(users) > 0 && !slices.ContainsFunc(users, func(svc *store.Service) bool { return !KeepsOwnCopies(svc.Spec) })
-	})
+		if len(users) == 0 {
+			unused = append(unused, cp)
+		} else if slices.ContainsFunc(users, func(svc *store.Service) bool { return !KeepsOwnCopies(svc.Spec) }) {
+			used = append(used, cp)
+		}
+	}
+	if used == nil {
+		return unused
+	}
+	return used
 }

@@ -13,6 +13,7 @@ import (
 
 	"skein/agent/volumes"
 	"skein/manager/api"
+	"skein/manager/api/project"
 	"skein/manager/api/volume"
 	"skein/runtime/image"
 )
@@ -67,7 +68,7 @@ func (t *controller) claimData(ctx context.Context, hc *container.HostConfig, im
 func (t *controller) withSlotVolumes(hc *container.HostConfig, img image.Image) []mount.Mount {
 	var labels map[string]string
 	_ = json.Unmarshal(t.a.ServiceLabelsJson, &labels) // none then
-	if !volume.MayKeepUnnamed(labels) || hc.VolumeDriver != "" || len(hc.VolumesFrom) > 0 {
+	if !project.ReadAsCompose(labels) || hc.VolumeDriver != "" || len(hc.VolumesFrom) > 0 {
 		return hc.Mounts
 	}
 	mounts, taken := slices.Clone(hc.Mounts), map[string]bool{}

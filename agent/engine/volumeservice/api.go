@@ -16,6 +16,7 @@ import (
 	"skein/agent/engine/spec"
 	"skein/agent/volumes"
 	"skein/manager/api"
+	clustervolume "skein/manager/api/volume"
 	"skein/manager/api/volumepb"
 	"skein/runtime/errkind"
 )
@@ -164,11 +165,13 @@ func (vs *Service) unused(name string) error {
 // VolumesPrune removes unused anonymous volumes, with the filter all also named ones. Those of plugins stay: other nodes may use them.
 // So do those of services, also while these have no task.
 func (vs *Service) VolumesPrune(ctx context.Context, f dockerapi.Filters) (volume.PruneReport, error) {
-	all := false
+	all, dryRun := false, false
 	for key, values := range f {
 		switch key {
 		case "all":
 			all = slices.Contains(values, "true") || slices.Contains(values, "1")
+		case clustervolume.FilterDryRun:
+			dryRun = true
 		case "label", "label!":
 		default:
 			return volume.PruneReport{}, errkind.Invalid("invalid filter '%s'", key)
@@ -194,11 +197,12 @@ func (vs *Service) VolumesPrune(ctx context.Context, f dockerapi.Filters) (volum
 			continue
 		}
 		size := vs.cfg.Store.Size(v.Name)
-		if err := vs.VolumeRemove(ctx, v.Name, true); err != nil {
-			if cerrdefs.IsConflict(err) {
+		if !dryRun {
+			if err := vs.VolumeRemove(ctx, v.Name, true); cerrdefs.IsConflict(err) {
 				continue
+			} else if err != nil {
+				return rep, err
 			}
-			return rep, err
 		}
 		rep.VolumesDeleted = append(rep.VolumesDeleted, v.Name)
 		rep.SpaceReclaimed += uint64(max(size, 0))

@@ -8,16 +8,18 @@ import (
 	"strings"
 
 	"skein/cmd/cli/output"
+	"skein/cmd/cli/volumes"
 	"skein/manager/api/project"
 )
 
 func (r *run) printPlan(w io.Writer, p project.Plan) {
 	r.warn(p.Warnings)
+	printChanges(w, p.Changes)
+	volumes.PrintPlanned(w, p.Volumes)
 	if len(p.Changes) == 0 {
 		fmt.Fprintln(w, "No changes.")
 		return
 	}
-	printChanges(w, p.Changes)
 	count := map[string]int{}
 	for _, c := range p.Changes {
 		count[c.Action]++

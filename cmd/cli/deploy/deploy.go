@@ -39,8 +39,8 @@ func deployCommand(c daemon.Client) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		var plan project.Plan
-		if err := r.post(r.shown(stackPath(f.Name, "plan")), p, &plan); err != nil {
+		plan, err := r.plan(f.Name, p)
+		if err != nil {
 			return err
 		}
 		docker, err := c.Docker(cmd)

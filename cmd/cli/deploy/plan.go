@@ -29,8 +29,8 @@ func planCommand(c daemon.Client) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		var plan project.Plan
-		if err := r.post(r.shown(stackPath(f.Name, "plan")), p, &plan); err != nil {
+		plan, err := r.plan(f.Name, p)
+		if err != nil {
 			return err
 		}
 		next := "skein apply"

@@ -19,6 +19,7 @@ import (
 	"skein/manager/api/certificate"
 	"skein/manager/api/cronjob"
 	"skein/manager/api/route"
+	"skein/manager/api/volume"
 	"skein/runtime/errkind"
 )
 
@@ -43,6 +44,7 @@ type cluster struct {
 	tasks        func() []swarm.Task
 	routes       func() []route.Status
 	certificates func() []certificate.Status
+	volumes      func() []volume.Volume
 	jobs         func() []cronjob.Job
 
 	mu      sync.Mutex
@@ -53,6 +55,7 @@ type cluster struct {
 func newCluster(ctx context.Context, src Source) *cluster {
 	c := &cluster{ctx: ctx, src: src, now: time.Now(), byID: map[string]swarm.Node{}, reports: map[string]func() report{}}
 	c.tasks, c.routes = lazy[swarm.Task](c, "/tasks"), lazy[route.Status](c, "/skein/routes")
+	c.volumes = lazy[volume.Volume](c, volume.Path)
 	c.certificates, c.jobs = lazy[certificate.Status](c, "/skein/certificates"), lazy[cronjob.Job](c, "/skein/cron")
 	return c
 }

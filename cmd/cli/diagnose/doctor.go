@@ -61,7 +61,7 @@ func (e *Examination) examine(offline bool) []Finding {
 	e.services = list[swarm.Service](e.cluster, "/services")
 	slices.SortFunc(e.services, func(a, b swarm.Service) int { return strings.Compare(a.Spec.Name, b.Spec.Name) })
 	checks := []func() []Finding{
-		func() []Finding { return e.checkLocal(e.info.Swarm.NodeID) }, e.checkNodes, e.checkQuorum, e.checkNetworks, e.checkServices,
+		func() []Finding { return e.checkLocal(e.info.Swarm.NodeID) }, e.checkNodes, e.checkQuorum, e.checkNetworks, e.checkServices, e.checkVolumes,
 		func() []Finding { return each(e.certificates(), checkCertificate) }, e.checkDeploys, e.checkTokens, e.checkCoverage,
 	}
 	if !offline {

@@ -101,7 +101,7 @@ func (c *cluster) unavailable(n swarm.Node) Finding {
 	default:
 		f.Cause += ": the machine takes connections, but its daemon hangs"
 	}
-	f.Fix = f.Fix.note("If it is lost for good, with its volumes: skein node rm --force %s", quote(c.ref(n)))
+	f.Fix = f.Fix.note("If it is lost for good: skein node rm --force %s. Services with volumes there then wait for \"skein volume restore\".", quote(c.ref(n)))
 	return f.with(r.err.Error())
 }
 

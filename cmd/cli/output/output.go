@@ -41,6 +41,9 @@ func ListFlags(cmd *cobra.Command) *Options { return addFlags(cmd, "table", "", 
 // InspectFlags is ListFlags as Docker's inspect has them: indented JSON by default, and -f is the format.
 func InspectFlags(cmd *cobra.Command) *Options { return addFlags(cmd, "", "f", "") }
 
+// InspectOptions are for a command that has Docker's own flag for the format.
+func InspectOptions(format string) *Options { return &Options{Format: format, indent: true} }
+
 func addFlags(cmd *cobra.Command, format, formatShort, filterShort string) *Options {
 	o, f := &Options{indent: format == ""}, cmd.Flags()
 	f.StringVarP(&o.Format, "format", formatShort, format, "Format of the output: table, json, or a Go template such as '{{json .}}'")

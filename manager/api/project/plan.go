@@ -1,5 +1,7 @@
 package project
 
+import "skein/manager/api/volume"
+
 // Actions of a Change or a TaskChange.
 const (
 	Create  = "create"
@@ -17,6 +19,8 @@ type Plan struct {
 	// Digest stands for the project and the plan: see Options.Plan.
 	Digest   string
 	Warnings []string `json:",omitempty"`
+	// Volumes has those of the services that change, those that are left unused, and those whose data is split.
+	Volumes []volume.Planned `json:",omitempty"`
 }
 
 // Change is what happens to one object.

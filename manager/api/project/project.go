@@ -35,6 +35,9 @@ const (
 	ReaderCompose = "compose"
 )
 
+// ReadAsCompose reports whether a service with these labels comes from such a file. Unless it is a job, its slots keep their unnamed volumes.
+func ReadAsCompose(labels map[string]string) bool { return labels[LabelReader] == ReaderCompose }
+
 // Values of LabelHook.
 const (
 	HookBefore = "before" // after the services that it depends on, before all others

@@ -10,7 +10,6 @@ import (
 
 	"github.com/moby/moby/api/types/mount"
 
-	"skein/manager/api/project"
 	"skein/manager/api/stackvolume"
 )
 
@@ -42,12 +41,6 @@ func IsLocal(m mount.Mount) bool {
 
 // LabelUnnamed marks a volume that is Unnamed. Its value is the path in the container.
 const LabelUnnamed = "skein.volume.unnamed"
-
-// MayKeepUnnamed reports whether the slots of a service with these labels keep their unnamed volumes, as containers do under docker compose.
-// Those of jobs never do.
-func MayKeepUnnamed(serviceLabels map[string]string) bool {
-	return serviceLabels[project.LabelReader] == project.ReaderCompose
-}
 
 // maxTargetInName keeps the name of an unnamed volume within the 128 characters of any volume's.
 const maxTargetInName = 32

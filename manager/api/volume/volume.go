@@ -17,6 +17,9 @@ const (
 	WritersMany  = "many"
 )
 
+// FilterDryRun has POST /volumes/prune list what it would delete, and delete nothing.
+const FilterDryRun = "skein.dry-run"
+
 // MessageWaiting is what a node says of a task that it does not start because of a volume. The task's error has the reason.
 const MessageWaiting = "waiting for a volume"
 
@@ -56,7 +59,8 @@ type Volume struct {
 	// Split: replicas or services that write to it have different copies.
 	Split bool `json:",omitempty"`
 	// Waiting says why a task cannot start on it, and names the ways out.
-	Waiting string `json:",omitempty"`
+	Waiting string   `json:",omitempty"`
+	Waiters []string `json:",omitempty"` // services
 }
 
 // Copy is a volume on one node.
@@ -109,5 +113,11 @@ type Effect string
 const (
 	CreatedEmpty Effect = "created empty"
 	Kept         Effect = "kept"
+	Bound        Effect = "bound" // a path that no task has had: the cluster does not know what is there
+	Stranded     Effect = "stays behind"
+	Unavailable  Effect = "not available"
 	LeftUnused   Effect = "left unused"
 )
+
+// NoteUnnamed is what a plan says of an unnamed volume.
+const NoteUnnamed = "it has no name in the file: its replica keeps it across deploys, but it does not survive its node. Name it if it holds data"

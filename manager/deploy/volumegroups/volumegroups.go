@@ -1,5 +1,5 @@
-// Package volumegroups finds the services of a Compose project that share local volumes, and has them run on one node. Elsewhere each would
-// get an empty volume of the same name. Used by manager/deploy.
+// Package volumegroups finds the services and replicas of a Compose project that share local volumes, and has them run on one node. Elsewhere
+// each would get an empty volume of the same name. Used by manager/deploy.
 package volumegroups
 
 import (
@@ -16,6 +16,7 @@ import (
 	"skein/manager/api/load"
 	"skein/manager/api/project"
 	"skein/manager/store"
+	"skein/manager/volumes"
 )
 
 // group is services that are connected by shared volumes, directly or through others.
@@ -27,7 +28,7 @@ type group struct {
 // Assign labels the specs of each group. tx is the cluster before the deploy. It returns a warning for each group whose volumes are, or may
 // come to be, on several nodes.
 func Assign(tx store.ReadTx, specs []*swarm.ServiceSpec) (warnings []string) {
-	for _, g := range find(specs) {
+	for _, g := range find(tx, specs) {
 		why := g.wantedApart()
 		if tx.Cluster().GetFeatureLevel() < api.LevelVolumeGroups {
 			why = fmt.Sprintf("keeping them together needs feature level %d: %s", api.LevelVolumeGroups, api.LevelAdvice)
@@ -41,7 +42,7 @@ func Assign(tx store.ReadTx, specs []*swarm.ServiceSpec) (warnings []string) {
 				g.label()
 			}
 		}
-		if why != "" {
+		if why != "" && len(g.members) > 1 {
 			warnings = append(warnings, fmt.Sprintf("services that name volume %s may not see the same files: %s", strings.Join(g.volumes, ", "), why))
 		}
 	}
@@ -65,8 +66,8 @@ func (g group) chosenName() (name string) {
 	return name
 }
 
-func find(specs []*swarm.ServiceSpec) (groups []group) {
-	users, taken := sharedVolumes(specs), map[*swarm.ServiceSpec]bool{}
+func find(tx store.ReadTx, specs []*swarm.ServiceSpec) (groups []group) {
+	users, taken := sharedVolumes(tx, specs), map[*swarm.ServiceSpec]bool{}
 	for _, first := range slices.Sorted(maps.Keys(users)) {
 		var g group
 		for next := []string{first}; len(next) > 0; next = next[1:] {
@@ -87,11 +88,12 @@ func find(specs []*swarm.ServiceSpec) (groups []group) {
 	return groups
 }
 
-// sharedVolumes returns the users of each volume that one service writes to and another mounts.
-func sharedVolumes(specs []*swarm.ServiceSpec) map[string][]*swarm.ServiceSpec {
+// sharedVolumes returns the users of each volume that a service writes to. A single one counts too, for the replicas and runs that it has or
+// may get, unless it has had a copy on each node so far.
+func sharedVolumes(tx store.ReadTx, specs []*swarm.ServiceSpec) map[string][]*swarm.ServiceSpec {
 	users, written := map[string][]*swarm.ServiceSpec{}, map[string]bool{}
 	for _, s := range specs {
-		automatic := s.Labels[project.LabelReader] == project.ReaderCompose && s.Labels[store.LabelVolumeHome] == ""
+		automatic := project.ReadAsCompose(s.Labels) && s.Labels[store.LabelVolumeHome] == ""
 		if !automatic && s.Labels[store.LabelVolumeGroup] == "" || s.Mode.Global != nil || s.Mode.GlobalJob != nil {
 			continue
 		}
@@ -103,9 +105,14 @@ func sharedVolumes(specs []*swarm.ServiceSpec) map[string][]*swarm.ServiceSpec {
 		}
 	}
 	maps.DeleteFunc(users, func(v string, by []*swarm.ServiceSpec) bool {
-		return len(by) < 2 || !written[v] || strings.Contains(v, "{{")
+		return !written[v] || strings.Contains(v, "{{") || len(by) == 1 && hasOwnCopies(tx.ServiceByName(by[0].Name), v)
 	})
 	return users
+}
+
+// hasOwnCopies reports whether a service, which may be nil, mounts a volume outside of any group.
+func hasOwnCopies(svc *store.Service, volume string) bool {
+	return svc != nil && svc.Spec.Labels[store.LabelVolumeGroup] == "" && slices.Contains(store.LocalVolumes(svc.Spec), volume)
 }
 
 // wantedApart says what in the specs asks for several nodes, if anything.
@@ -131,10 +138,14 @@ func (g group) wantedApart() string {
 
 // deployed returns the host names of the nodes where the members' volumes live, and whether a member is in a group already.
 func (g group) deployed(tx store.ReadTx) (nodes []string, grouped bool) {
-	wanted, homes := map[string]bool{}, map[string]string{}
+	catalog, wanted, homes := volumes.Open(tx, nil), map[string]bool{}, map[string]string{}
 	for _, s := range g.members {
 		for _, v := range store.LocalVolumes(s) {
-			wanted[v] = true
+			copies := catalog.Shared(v)
+			for _, cp := range copies {
+				homes[cp.Node] = cp.Hostname
+			}
+			wanted[v] = len(copies) == 0 // until its first task starts, a volume has a home and no record
 		}
 	}
 	for _, s := range g.members {

@@ -18,6 +18,8 @@ function taskChange(t) {
 export const changes = list => list.map(c =>
   h('div.change', h('div.title', h('b', `${sentence(c.Kind)} ${c.Name}`), badge(c.Action)), fieldChanges(c.Fields), (c.Tasks ?? []).map(taskChange)));
 
+const plannedVolume = v => `volume ${v.Name}: ${v.Effect}${v.Nodes ? ` on ${v.Nodes.join(', ')}` : ''}${v.Note ? `; ${v.Note}` : ''}`;
+
 // The step of a dialog that shows a plan, which is a promise. An older cluster makes none, and the change is still possible.
 export async function planStep(planning, verb, submit, {warnings = [], none = 'Nothing would change.'} = {}) {
   const plan = await planning.catch(error => {
@@ -29,7 +31,7 @@ export async function planStep(planning, verb, submit, {warnings = [], none = 'N
     body: [
       plan.Changes && h('p.muted', 'The plan of the managers. Nothing has changed yet.'),
       plan.Changes && (plan.Changes.length ? changes(plan.Changes) : h('p', none)),
-      [...warnings, ...(plan.Warnings ?? [])].map(text => note('warn', sentence(text))),
+      [...warnings, ...(plan.Warnings ?? []), ...(plan.Volumes ?? []).filter(v => v.Effect !== 'kept' || v.Note).map(plannedVolume)].map(text => note('warn', sentence(text))),
     ],
     verb: danger ? `${verb} anyway` : verb,
     danger,

@@ -1,0 +1,51 @@
+package diagnose
+
+import (
+	"slices"
+
+	"skein/manager/api/volume"
+)
+
+// checkVolumes finds data that is split, or that is gone without anybody waiting for it yet. A service that waits says so itself.
+func (c *cluster) checkVolumes() (found []Finding) {
+	for _, v := range c.volumes() {
+		var nodes []string
+		for _, cp := range v.Copies {
+			if len(cp.Users) > 0 {
+				nodes = append(nodes, cp.Node)
+			}
+			if gone := slices.Contains([]volume.State{volume.Missing, volume.Lost, volume.Conflict}, cp.State); gone && v.Waiting == "" {
+				f := advice("volume", replaceVolume(v).note("If nothing needs it: skein volume rm --force --node %s %s", cp.NodeID, quote(v.Name)), "its copy on node %s is in the state %s", cp.Node, cp.State)
+				found = append(found, about("volume "+v.Name, f)...)
+			}
+		}
+		if v.Split {
+			fix := run("skein volume adopt {} {}", v.Name, need("NODE")).note("All replicas then use that node's copy; the others are kept as spares. If a copy on each node is meant, set the label skein.volume.home=on.")
+			found = append(found, about("volume "+v.Name, advice("volume-split", fix, "its data is split: each of %d nodes has a copy of its own", len(nodes)).with(nodes...))...)
+		}
+	}
+	return found
+}
+
+func replaceVolume(v volume.Volume) Fix {
+	if v.Kind == volume.Bind || slices.ContainsFunc(v.Copies, func(cp volume.Copy) bool { return cp.State == volume.Conflict }) {
+		return run("skein volume adopt {} {}", v.Name, need("NODE"))
+	}
+	return run("skein volume restore {} {}", v.Name, need("BACKUP"))
+}
+
+// checkData finds the volumes that a service waits for and that only a person can replace. A node that is down or drained is another cause.
+func (s *service) checkData() (found []Finding) {
+	for _, v := range s.volumes() {
+		there := slices.ContainsFunc(v.Copies, func(cp volume.Copy) bool {
+			return slices.Contains(cp.Users, s.Spec.Name) && (cp.State.Usable() || cp.State == volume.Away)
+		})
+		broken := slices.ContainsFunc(v.Copies, func(cp volume.Copy) bool {
+			return !cp.State.Usable() && cp.State != volume.Spare && cp.State != volume.Away
+		})
+		if slices.Contains(v.Waiters, s.Spec.Name) && (broken || !there) {
+			found = append(found, problem("volume", replaceVolume(v), "%s", v.Waiting))
+		}
+	}
+	return found
+}

@@ -1,0 +1,68 @@
+package volumes
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"skein/cmd/cli/daemon"
+	"skein/cmd/cli/output"
+	"skein/manager/api/volume"
+)
+
+// Commands returns adopt and reset.
+func Commands(c daemon.Client, completeNode cobra.CompletionFunc) []*cobra.Command {
+	complete := func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
+		if len(args) > 0 {
+			return completeNode(cmd, args, typed)
+		}
+		return daemon.Complete(c, volume.Path, func(v volume.Volume) string { return v.Name })(cmd, args, typed)
+	}
+	r := volume.Request{Force: true}
+	adopt := &cobra.Command{
+		Use: "adopt [--from NODE] VOLUME NODE", Short: "Say that a volume is on this node now", Args: cobra.ExactArgs(2), ValidArgsFunction: complete,
+		Long: `Make the data that a node has under a volume's name, or at the path of a bind, the one that tasks start on. Tasks that run on another copy
+end and start again on this one. The other copy is kept as a spare; nothing is deleted.`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			r.Name, r.Node = args[0], args[1]
+			return decide(c, cmd, "adopt", r, "is")
+		},
+	}
+	reset := &cobra.Command{
+		Use: "reset [OPTIONS] VOLUME", Short: "Let the tasks of a volume start with an empty one", Args: cobra.ExactArgs(1), ValidArgsFunction: complete,
+		Long: "Give up a volume that tasks wait for, and let them start with an empty one. What a node still has of it is kept as a spare; nothing is deleted.",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			r.Name = args[0]
+			return decide(c, cmd, "reset", r, "starts empty")
+		},
+	}
+	reset.Flags().StringVar(&r.Node, "node", "", "Node for the empty volume (default: one that its services may run on)")
+	for _, cmd := range []*cobra.Command{adopt, reset} {
+		cmd.Flags().StringVar(&r.From, "from", "", fromUsage)
+	}
+	return []*cobra.Command{adopt, reset}
+}
+
+const fromUsage = "Node of the copy that is replaced, where there are several"
+
+func decide(c daemon.Client, cmd *cobra.Command, verb string, r volume.Request, what string) error {
+	var out volume.Outcome
+	if err := c.Ask(cmd, http.MethodPost, volume.Path+"/"+verb, r, &out); err != nil {
+		return err
+	}
+	_, err := fmt.Fprintln(cmd.OutOrStdout(), outcome(r.Name, what, out))
+	return err
+}
+
+func outcome(name, what string, out volume.Outcome) string {
+	text := fmt.Sprintf("Volume %s %s on %s.", name, what, out.Node)
+	if len(out.Users) > 0 {
+		text += fmt.Sprintf(" Tasks of %s start there.", strings.Join(out.Users, ", "))
+	}
+	if len(out.Kept) > 0 {
+		text += fmt.Sprintf(" The copy on %s is kept as a spare.", strings.Join(out.Kept, ", "))
+	}
+	return output.Line(text)
+}

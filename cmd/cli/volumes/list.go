@@ -1,0 +1,181 @@
+// Package volumes has the verbs for the volumes of all nodes, and has Docker's verbs name the data that they strand or delete.
+package volumes
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/containerd/errdefs"
+	"github.com/docker/cli/opts"
+	"github.com/spf13/cobra"
+
+	"skein/cmd/cli/daemon"
+	"skein/cmd/cli/output"
+	"skein/manager/api/volume"
+	"skein/runtime/errkind"
+)
+
+func list(c daemon.Client, cmd *cobra.Command, query url.Values) (all []volume.Volume, err error) {
+	err = c.Get(cmd, volume.Path+"?"+query.Encode(), &all)
+	return all, err
+}
+
+// find returns one volume of the cluster.
+func find(c daemon.Client, cmd *cobra.Command, name string, measure bool) (volume.Volume, error) {
+	query := url.Values{"name": {name}}
+	if measure {
+		query.Set("measure", "1")
+	}
+	all, err := list(c, cmd, query)
+	if err != nil {
+		return volume.Volume{}, err
+	}
+	if len(all) == 0 {
+		return volume.Volume{}, errkind.NotFound("no node of the cluster has a volume %s: see \"skein volume ls --cluster\"", name)
+	}
+	return all[0], nil
+}
+
+// row is a copy with its volume.
+type row struct {
+	Name  string
+	Kind  volume.Kind
+	Stack string
+	volume.Copy
+}
+
+func size(bytes int64) string {
+	if bytes < 0 {
+		return ""
+	}
+	return output.Bytes(bytes)
+}
+
+// ExtendList has --cluster of Docker's volume ls list the volumes of all nodes.
+func ExtendList(c daemon.Client, cmd *cobra.Command) {
+	local, flag := cmd.RunE, cmd.Flags().Lookup("cluster")
+	flag.Usage, flag.Annotations = "List the volumes of all nodes; --filter then takes the columns", nil
+	table := output.Table[row]{
+		Header: []string{"NAME", "NODE", "SIZE", "STATE", "USERS", "STACK"},
+		Row: func(r row) []string {
+			return []string{r.Name, r.Node, size(r.Size), string(r.State), strings.Join(r.Users, ", "), r.Stack}
+		},
+	}
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if cluster, _ := cmd.Flags().GetBool("cluster"); !cluster {
+			return local(cmd, args)
+		}
+		o := &output.Options{}
+		o.Quiet, _ = cmd.Flags().GetBool("quiet")
+		o.Format, _ = cmd.Flags().GetString("format")
+		for key, values := range cmd.Flags().Lookup("filter").Value.(*opts.FilterOpt).Value() {
+			for value := range values {
+				o.Filters = append(o.Filters, key+"="+value)
+			}
+		}
+		query := url.Values{}
+		if !o.Quiet {
+			query.Set("measure", "1")
+		}
+		all, err := list(c, cmd, query)
+		if err != nil {
+			return err
+		}
+		rows := []row{}
+		for _, v := range all {
+			for _, cp := range v.Copies {
+				rows = append(rows, row{v.Name, v.Kind, v.Stack, cp})
+			}
+		}
+		if err := table.Print(cmd.OutOrStdout(), o, rows); err != nil || !o.IsTable() {
+			return err
+		}
+		for _, v := range all {
+			if v.Waiting != "" {
+				fmt.Fprintln(cmd.ErrOrStderr(), "WARNING:", output.Line(v.Waiting))
+			}
+		}
+		return nil
+	}
+}
+
+// ExtendInspect gives Docker's volume inspect --cluster.
+func ExtendInspect(c daemon.Client, cmd *cobra.Command) {
+	local := cmd.RunE
+	cluster := cmd.Flags().Bool("cluster", false, "Show what the cluster knows: the copies on all nodes, with identity, size, state and users")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if !*cluster {
+			return withHint(c, cmd, args, local(cmd, args), "--cluster")
+		}
+		var found []volume.Volume
+		for _, name := range args {
+			v, err := find(c, cmd, name, true)
+			if err != nil {
+				return err
+			}
+			found = append(found, v)
+		}
+		format, _ := cmd.Flags().GetString("format")
+		table := output.Table[volume.Volume]{Header: []string{"NAME"}, Row: func(v volume.Volume) []string { return []string{v.Name} }}
+		return table.Print(cmd.OutOrStdout(), output.InspectOptions(format), found)
+	}
+}
+
+// withHint adds to the error of a verb of this node where the volumes are that it does not have.
+func withHint(c daemon.Client, cmd *cobra.Command, names []string, failed error, flag string) error {
+	if failed == nil {
+		return nil
+	}
+	for _, name := range names {
+		if !errdefs.IsNotFound(c.Get(cmd, "/volumes/"+url.PathEscape(name), nil)) {
+			continue
+		}
+		if v, err := find(c, cmd, name, false); err == nil && len(v.Copies) > 0 {
+			fmt.Fprintln(cmd.ErrOrStderr(), output.Line(fmt.Sprintf("Volume %s is on %s: add %s.", name, hosts(v.Copies), flag)))
+		}
+	}
+	return failed
+}
+
+func hosts(copies []volume.Copy) string {
+	var names []string
+	for _, cp := range copies {
+		names = append(names, cp.Node)
+	}
+	return strings.Join(names, ", ")
+}
+
+// describe names a copy for a person who is about to strand or delete it.
+func describe(v volume.Volume, cp volume.Copy) string {
+	facts := []string{size(cp.Size)}
+	if cp.State != volume.Ready {
+		facts = append(facts, string(cp.State))
+	}
+	if len(cp.Users) > 0 {
+		facts = append(facts, "used by "+strings.Join(cp.Users, ", "))
+	}
+	text := fmt.Sprintf("%s on %s", v.Name, cp.Node)
+	if facts = slices.DeleteFunc(facts, func(s string) bool { return s == "" }); len(facts) > 0 {
+		text += " (" + strings.Join(facts, ", ") + ")"
+	}
+	return output.Line(text)
+}
+
+// PrintPlanned prints the volumes of a plan.
+func PrintPlanned(w io.Writer, planned []volume.Planned) {
+	signs := map[volume.Effect]string{volume.CreatedEmpty: "+", volume.Kept: "=", volume.Bound: "="}
+	for _, v := range planned {
+		line := fmt.Sprintf("%s volume %s: %s", cmp.Or(signs[v.Effect], "!"), v.Name, v.Effect)
+		if len(v.Nodes) > 0 {
+			line += " on " + strings.Join(v.Nodes, ", ")
+		}
+		fmt.Fprintln(w, output.Line(line))
+		if v.Note != "" {
+			fmt.Fprintln(w, "    "+output.Line(v.Note))
+		}
+	}
+}

@@ -1,0 +1,189 @@
+package volumes
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/containerd/errdefs"
+	"github.com/docker/cli/opts"
+	"github.com/moby/moby/client"
+	"github.com/spf13/cobra"
+
+	"skein/cmd/cli/daemon"
+	"skein/cmd/cli/output"
+	"skein/manager/api"
+	"skein/manager/api/project"
+	"skein/manager/api/volume"
+)
+
+// ExtendRemove gives Docker's volume rm --node. Without it nothing is deleted on another node than the one that is asked.
+func ExtendRemove(c daemon.Client, cmd *cobra.Command) {
+	local := cmd.RunE
+	node := cmd.Flags().String("node", "", "Remove the copy on this node of the cluster; with --force, give up one that is missing, lost or out of reach")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if *node == "" {
+			return withHint(c, cmd, args, local(cmd, args), "--node NODE")
+		}
+		force, _ := cmd.Flags().GetBool("force")
+		var errs []error
+		for _, name := range args {
+			err := c.Ask(cmd, http.MethodPost, volume.Path+"/remove", volume.Request{Name: name, Node: *node, Force: force}, nil)
+			if err == nil {
+				fmt.Fprintln(cmd.OutOrStdout(), name)
+			}
+			errs = append(errs, err)
+		}
+		return errors.Join(errs...)
+	}
+}
+
+// ExtendPrune has Docker's volume prune name the volumes before it asks.
+func ExtendPrune(c daemon.Client, cmd *cobra.Command) {
+	prune := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		docker, err := c.Docker(cmd)
+		if err != nil {
+			return err
+		}
+		filters := client.Filters{}
+		maps.Copy(filters, cmd.Flags().Lookup("filter").Value.(*opts.FilterOpt).Value())
+		all, _ := cmd.Flags().GetBool("all")
+		// An older daemon refuses the filter, and so deletes nothing.
+		would, _ := docker.Client().VolumePrune(cmd.Context(), client.VolumePruneOptions{All: all, Filters: filters.Add(volume.FilterDryRun, "true")})
+		if names := would.Report.VolumesDeleted; len(names) > 0 {
+			fmt.Fprintf(cmd.ErrOrStderr(), "This deletes %s in:\n  %s\n", output.Bytes(int64(would.Report.SpaceReclaimed)), output.Text(strings.Join(names, "\n  ")))
+		}
+		return prune(cmd, args)
+	}
+}
+
+// ExtendNodeRemove has Docker's node rm --force name the data that it strands. Without --force the managers refuse, and name it.
+func ExtendNodeRemove(c daemon.Client, cmd *cobra.Command) {
+	remove := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if force, _ := cmd.Flags().GetBool("force"); !force {
+			return remove(cmd, args)
+		}
+		for _, node := range args {
+			all, _ := list(c, cmd, url.Values{"node": {node}}) // the removal reports what is wrong
+			for _, v := range all {
+				if cp := v.Copies[0]; !cp.Empty && cp.State != volume.Missing && cp.State != volume.New {
+					fmt.Fprintln(cmd.ErrOrStderr(), "Out of reach without its node: volume", describe(v, cp))
+				}
+			}
+		}
+		return remove(cmd, args)
+	}
+}
+
+// ExtendNodeUpdate has a drain name the data that stays behind, and the services that stop.
+func ExtendNodeUpdate(c daemon.Client, cmd *cobra.Command) {
+	update := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if availability, _ := cmd.Flags().GetString("availability"); availability != "drain" {
+			return update(cmd, args)
+		}
+		var plan project.Plan
+		if all, _ := list(c, cmd, url.Values{"node": {args[0]}}); len(all) > 0 { // the update reports what is wrong
+			if err := c.Ask(cmd, http.MethodPost, "/skein/drains/"+url.PathEscape(all[0].Copies[0].NodeID)+"/plan", nil, &plan); err != nil {
+				return fmt.Errorf("find out what the drain would stop: %w", err)
+			}
+		}
+		PrintPlanned(cmd.ErrOrStderr(), plan.Volumes)
+		return update(cmd, args)
+	}
+}
+
+// containersGone bounds the wait for nodes to remove the containers of tasks that have ended.
+const containersGone = time.Minute
+
+// ExtendStackRemove has Docker's stack rm name the volumes that stay, and gives it --volumes.
+func ExtendStackRemove(c daemon.Client, cmd *cobra.Command) {
+	remove := cmd.RunE
+	deletes := cmd.Flags().BoolP("volumes", "v", false, "Delete the stack's volumes too, on all nodes")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		docker, err := c.Docker(cmd)
+		if err != nil {
+			return err
+		}
+		var doomed []volume.Request
+		var running []string // stacks
+		for _, stack := range args {
+			services, err := docker.Client().ServiceList(cmd.Context(), client.ServiceListOptions{Filters: client.Filters{}.Add("label", api.StackLabel+"="+stack)})
+			if err != nil {
+				return err
+			}
+			var own []string
+			for _, s := range services.Items {
+				own = append(own, s.Spec.Name)
+			}
+			more, err := announce(c, cmd, stack, own, *deletes)
+			if err != nil && *deletes {
+				return err
+			}
+			doomed = append(doomed, more...)
+			if own != nil || more == nil {
+				running = append(running, stack)
+			}
+		}
+		if *deletes {
+			_ = cmd.Flags().Set("detach", "false") // it has the flag
+		}
+		if running != nil {
+			if err := remove(cmd, running); err != nil {
+				return err
+			}
+		}
+		var errs []error
+		for _, r := range doomed {
+			errs = append(errs, removeWhenFree(c, cmd, r))
+		}
+		return errors.Join(errs...)
+	}
+}
+
+// announce says what becomes of the data of a stack, and returns the copies to delete.
+func announce(c daemon.Client, cmd *cobra.Command, stack string, services []string, deletes bool) (doomed []volume.Request, _ error) {
+	if stack == "" {
+		return nil, nil
+	}
+	query := url.Values{"stack": {stack}}
+	if deletes {
+		query.Set("measure", "1")
+	}
+	all, err := list(c, cmd, query)
+	for _, v := range all {
+		for _, cp := range v.Copies {
+			verb := "Keeping"
+			shared := slices.ContainsFunc(cp.Users, func(name string) bool { return !slices.Contains(services, name) })
+			if deletes && !shared && v.Kind != volume.Bind {
+				verb, doomed = "Deleting", append(doomed, volume.Request{Name: v.Name, Node: cp.NodeID})
+			}
+			if !shared {
+				cp.Users = nil
+			}
+			fmt.Fprintln(cmd.ErrOrStderr(), verb, "volume", describe(v, cp))
+		}
+	}
+	return doomed, err
+}
+
+func removeWhenFree(c daemon.Client, cmd *cobra.Command, r volume.Request) error {
+	for end := time.Now().Add(containersGone); ; {
+		err := c.Ask(cmd, http.MethodPost, volume.Path+"/remove", r, nil)
+		if !errdefs.IsConflict(err) || time.Now().After(end) {
+			return err
+		}
+		select {
+		case <-cmd.Context().Done():
+			return cmd.Context().Err()
+		case <-time.After(250 * time.Millisecond):
+		}
+	}
+}

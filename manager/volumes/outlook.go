@@ -1,0 +1,187 @@
+package volumes
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/moby/moby/api/types/mount"
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/cronjob"
+	"skein/manager/api/volume"
+	"skein/manager/store"
+)
+
+// Outlook gathers what a plan says of data. Its view has the tasks as they will be, and the records of volumes as they are.
+type Outlook struct {
+	c       *Catalog
+	volumes map[string]*prospect
+}
+
+// prospect is what is ahead for one volume.
+type prospect struct {
+	kind    volume.Kind
+	nodes   map[volume.Effect][]string
+	users   []*store.Service
+	changes bool // one of them does
+	writes  bool
+	wait    string
+}
+
+// Outlook returns one that is empty.
+func (c *Catalog) Outlook() *Outlook { return &Outlook{c, map[string]*prospect{}} }
+
+func (o *Outlook) of(name string, kind volume.Kind) *prospect {
+	if o.volumes[name] == nil {
+		o.volumes[name] = &prospect{kind: kind, nodes: map[volume.Effect][]string{}}
+	}
+	return o.volumes[name]
+}
+
+func (p *prospect) add(effect volume.Effect, hosts ...string) {
+	p.nodes[effect] = append(p.nodes[effect], hosts...)
+}
+
+// Add takes in a service of the plan.
+func (o *Outlook) Add(svc *store.Service, changes bool) {
+	tasks := slices.DeleteFunc(o.c.tx.TasksByService(svc.Id), func(t *store.Task) bool { return t.Desired > api.TaskRunning })
+	if len(tasks) == 0 { // a cron job, or no replicas: its first task will do this
+		tasks = []*store.Task{{ServiceID: svc.Id, Slot: 1, Revision: svc.Revision}}
+	}
+	for _, t := range tasks {
+		node, at := t.NodeID, Place{}
+		if node == "" {
+			at = o.c.Place(t)
+			node = at.Node
+		}
+		for _, n := range slices.Concat(o.c.needsOf(svc, svc.Spec, t.Slot), o.unnamedMounts(svc, t.Slot)) {
+			p := o.of(n.Name, n.Kind)
+			p.changes, p.writes = p.changes || changes, p.writes || n.Writes
+			if !slices.Contains(p.users, svc) {
+				p.users = append(p.users, svc)
+			}
+			if at.Volume == n.Name && at.Wait != "" && !at.Later {
+				p.wait = at.Wait
+				p.add(volume.Unavailable)
+			} else if at.Wait == "" {
+				o.addUse(p, n, node)
+			}
+		}
+	}
+}
+
+// addUse notes that a task has a volume on a node; "": on one that is not known yet.
+func (o *Outlook) addUse(p *prospect, n Need, node string) {
+	var hosts []string
+	if node != "" {
+		hosts = []string{o.c.tx.Node(node).GetHostname()}
+	}
+	switch cp := o.c.On(n.Name, node); {
+	case node == "" && len(o.c.Data(n.Name)) > 0:
+		p.add(volume.Kept)
+	case cp != nil && cp.counts() && !cp.State.Usable():
+		p.wait = o.c.Why(cp)
+		p.add(volume.Unavailable, hosts...)
+	case cp != nil && cp.present() && !cp.Empty:
+		p.add(volume.Kept, hosts...)
+	case n.Kind == volume.Bind:
+		p.add(volume.Bound, hosts...)
+	case !isPerNode(n.source):
+		p.add(volume.CreatedEmpty, hosts...)
+	}
+}
+
+// unnamedMounts returns the unnamed volumes that a spec lists. Those that only its image declares are known once a node has made them.
+func (o *Outlook) unnamedMounts(svc *store.Service, slot uint64) (needs []Need) {
+	if !KeepsUnnamed(svc.Spec) || svc.Spec.TaskTemplate.ContainerSpec == nil {
+		return nil
+	}
+	for _, m := range svc.Spec.TaskTemplate.ContainerSpec.Mounts {
+		if m.Type == mount.TypeVolume && m.Source == "" && !m.ReadOnly && volume.IsLocal(m) {
+			needs = append(needs, Need{Name: volume.UnnamedName(svc.Name, slot, m.Target), Kind: volume.Unnamed, Writes: true})
+		}
+	}
+	return needs
+}
+
+// AddUnused takes in the data of a stack, and of the specs that its services had, that no service will have.
+func (o *Outlook) AddUnused(stack string, former []*swarm.ServiceSpec) {
+	for _, cp := range o.c.All() {
+		had := slices.ContainsFunc(former, func(spec *swarm.ServiceSpec) bool { return spec != nil && len(cp.Users[spec.Name]) > 0 })
+		if !cp.counts() || !had && (stack == "" || cp.Stack != stack) || len(o.c.Users(cp)) > 0 {
+			continue
+		}
+		p := o.of(cp.Name, cp.Kind)
+		if kept, anywhere := p.nodes[volume.Kept]; p.wait == "" && !slices.Contains(kept, cp.Hostname) && (!anywhere || len(kept) > 0) {
+			p.add(volume.LeftUnused, cp.Hostname)
+		}
+	}
+}
+
+// Planned returns the result, by name.
+func (o *Outlook) Planned() (list []volume.Planned) {
+	for _, name := range slices.Sorted(maps.Keys(o.volumes)) {
+		p := o.volumes[name]
+		note, always := p.note(name, len(o.c.tx.Nodes()) > 1)
+		for _, effect := range slices.Sorted(maps.Keys(p.nodes)) {
+			v := volume.Planned{Name: name, Kind: p.kind, Effect: effect, Nodes: slices.Compact(slices.Sorted(slices.Values(p.nodes[effect])))}
+			switch {
+			case effect == volume.LeftUnused:
+			case effect == volume.Unavailable:
+				v.Note = p.wait
+			case p.changes || always:
+				v.Note, note = note, ""
+			default:
+				continue
+			}
+			list = append(list, v)
+		}
+	}
+	return list
+}
+
+// note returns what a person should know of a volume, and whether to say so even if nothing changes.
+func (p *prospect) note(name string, severalNodes bool) (_ string, always bool) {
+	nodes := slices.Concat(p.nodes[volume.Kept], p.nodes[volume.CreatedEmpty])
+	slices.Sort(nodes)
+	sharing := slices.DeleteFunc(slices.Clone(p.users), func(svc *store.Service) bool { return KeepsOwnCopies(svc.Spec) })
+	several := func(svc *store.Service) bool { return !isSingle(svc.Spec) || svc.Job() || cronjob.Is(svc.Spec) }
+	switch {
+	case p.kind == volume.Unnamed:
+		return volume.NoteUnnamed, false
+	case len(sharing) == 0 || !p.writes:
+	case len(slices.Compact(nodes)) > 1:
+		return fmt.Sprintf(`the data is split: each node has a copy of its own. To keep one, run "skein volume adopt %s NODE"; if it is meant, set the label %s=on`, shell(name), store.LabelVolumeHome), true
+	case !severalNodes:
+	case p.kind == volume.Bind:
+		return "each replica stays on the node where it first writes to this path, unless that is a network file system", false
+	case grouped(sharing[0]) && (len(sharing) > 1 || several(sharing[0])):
+		return fmt.Sprintf("all tasks of %s run on one node to share it. To spread them, give it driver_opts such as NFS, or set the label %s=on for a copy on each node",
+			strings.Join(names(sharing), ", "), store.LabelVolumeHome), false
+	}
+	return "", false
+}
+
+// Drained returns the data that tasks leave on a node if it is drained.
+func (c *Catalog) Drained(n *store.Node) (list []volume.Planned) {
+	for _, cp := range c.OfNode(n.Id) {
+		users := c.Users(cp)
+		if !cp.counts() || len(users) == 0 {
+			continue
+		}
+		who := strings.Join(names(users), ", ")
+		note := fmt.Sprintf("%s stops here, and waits until the node is active again or the volume has moved: %s", who, WaysOut(cp.Name, false))
+		switch {
+		case !slices.ContainsFunc(users, func(svc *store.Service) bool { return !isGlobal(svc.Spec) }):
+			note = who + " stops here"
+		case cp.Kind == volume.Unnamed || !slices.ContainsFunc(users, func(svc *store.Service) bool { return !roams(svc) }):
+			note = who + " starts on another node without it"
+		}
+		list = append(list, volume.Planned{Name: cp.Name, Kind: cp.Kind, Effect: volume.Stranded, Nodes: []string{cmp.Or(n.Hostname, n.Id)}, Note: note})
+	}
+	return list
+}
