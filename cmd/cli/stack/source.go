@@ -70,6 +70,9 @@ func Open(in Input) (*Source, error) {
 		}
 		s.files = append(s.files, f)
 	}
+	if err := stackfile.CheckReferenced(s.files); err != nil {
+		return nil, err
+	}
 	s.located = stackfile.WithIncluded(s.files)
 	return s, nil
 }

@@ -31,7 +31,7 @@ func Read(name string, r io.Reader) (File, error) {
 	if err := yaml.Unmarshal(text, &f.root); err != nil {
 		return f, f.syntaxError(err)
 	}
-	return f, nil
+	return f, f.checkLimits()
 }
 
 // HasMergeTags reports whether the file has !reset or !override, which Docker's loader overlooks.
