@@ -35,6 +35,8 @@ type extractor struct {
 	timed   int            // bytes of the names in times
 	buf     []byte
 	holes   bool // see Options
+	plain   bool // Options.Files
+	each    func(name string, h *tar.Header)
 	written *meter
 	files   fileCount
 }
@@ -85,6 +87,9 @@ func (x *extractor) entry(tr *tar.Reader, h *tar.Header) error {
 	if err != nil {
 		return err
 	}
+	if x.each != nil {
+		x.each(name, h)
+	}
 	if name == "." {
 		if h.Typeflag != tar.TypeDir {
 			return nil
@@ -97,7 +102,7 @@ func (x *extractor) entry(tr *tar.Reader, h *tar.Header) error {
 	if err != nil {
 		return err
 	}
-	if strings.HasPrefix(base, whiteoutPrefix) {
+	if !x.plain && strings.HasPrefix(base, whiteoutPrefix) {
 		return x.whiteout(parent, base)
 	}
 	if h.Typeflag == tar.TypeReg || h.Typeflag == tar.TypeGNUSparse {

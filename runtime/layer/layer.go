@@ -3,7 +3,7 @@
 // It mounts nothing: a layer is extracted alone into its own directory, whiteouts become overlay's device nodes and attributes, and parents
 // that the archive does not mention take their attributes from the layers below. The archive is hostile: every path is walked by
 // handle inside the directory, no entry can be written, linked or removed outside of it, and entries, bytes and names are bounded.
-// The directory must not be reachable by anybody else while Apply runs. Used by runtime/image.
+// The directory must not be reachable by anybody else while Apply runs. Used by runtime/image, and for the backups of volumes.
 package layer
 
 import (
@@ -40,6 +40,11 @@ type Options struct {
 	Holes bool
 	// Measure asks for Result.Usage. The directory must be empty.
 	Measure bool
+	// Files says that the archive is no layer, and that no digest vouches for it: names of whiteouts are ordinary ones, and it must end with
+	// its end mark.
+	Files bool
+	// Each, when set, is called before an entry is extracted, with its clean name: "." or "etc/hosts".
+	Each func(name string, h *tar.Header)
 }
 
 // Result tells what was read.
@@ -72,16 +77,21 @@ func Apply(ctx context.Context, dst string, r io.Reader, o Options) (Result, err
 	digester := digest.Canonical.Digester()
 	in := &meter{ctx: ctx, r: io.TeeReader(r, digester.Hash()), max: o.MaxBytes, check: o.Check}
 	x := &extractor{root: root, lowers: low, dirs: map[string]int{}, buf: make([]byte, 128<<10), holes: o.Holes, written: &meter{ctx: ctx, max: o.MaxBytes, check: o.Check}}
+	x.plain, x.each = o.Files, o.Each
 	defer x.forget("")
 	if err := x.adoptRoot(); err != nil {
 		return Result{}, err
 	}
-	n, err := x.all(tar.NewReader(in), o.MaxEntries)
+	archive, rest := io.Reader(in), io.Discard
+	if o.Files {
+		archive, rest = unended{in}, padding{}
+	}
+	n, err := x.all(tar.NewReader(archive), o.MaxEntries)
 	if err != nil {
 		return Result{}, err
 	}
 	// The digest covers what follows the archive's end too.
-	if _, err := io.Copy(io.Discard, in); err != nil {
+	if _, err := io.Copy(rest, in); err != nil {
 		return Result{}, err
 	}
 	res := Result{DiffID: digester.Digest(), Bytes: in.n, Entries: n}

@@ -22,12 +22,16 @@ const maxPackDepth = 1024 // nested directories: each holds a descriptor
 // Apply. Paths for which skip is true ("etc/hosts") are left out with what is below them; nil skips nothing. The directory may change
 // meanwhile: a file then has the size that it had when it was reached.
 func Pack(ctx context.Context, w io.Writer, upper string, skip func(name string) bool) error {
+	return pack(w, upper, &packer{ctx: ctx, skip: skip})
+}
+
+func pack(w io.Writer, upper string, p *packer) error {
 	root, err := os.OpenFile(upper, unix.O_DIRECTORY|unix.O_NOFOLLOW, 0)
 	if err != nil {
 		return fmt.Errorf("open layer directory: %w", err)
 	}
 	defer root.Close()
-	p := &packer{ctx: ctx, tw: tar.NewWriter(w), skip: skip, links: map[inode]string{}}
+	p.tw, p.links = tar.NewWriter(w), map[inode]string{}
 	if err := p.directory(root, "", 0); err != nil {
 		return err
 	}
@@ -42,6 +46,7 @@ type packer struct {
 	tw    *tar.Writer
 	skip  func(string) bool
 	links map[inode]string // first name of files that have several
+	files bool             // see PackFiles
 }
 
 func (p *packer) directory(dir *os.File, name string, depth int) error {
@@ -73,7 +78,7 @@ func (p *packer) entry(dir *os.File, base, name string, depth int) error {
 	if err := unix.Fstatat(int(dir.Fd()), base, &st, unix.AT_SYMLINK_NOFOLLOW); err != nil {
 		return err
 	}
-	if strings.HasPrefix(base, whiteoutPrefix) {
+	if !p.files && strings.HasPrefix(base, whiteoutPrefix) {
 		return fmt.Errorf("a name that begins with %s cannot be in a layer: rename the file: %w", whiteoutPrefix, errdefs.ErrInvalidArgument)
 	}
 	switch st.Mode & unix.S_IFMT {
@@ -88,7 +93,7 @@ func (p *packer) entry(dir *os.File, base, name string, depth int) error {
 	case unix.S_IFSOCK:
 		return nil // of a process; archives have none
 	case unix.S_IFCHR:
-		if st.Rdev == 0 {
+		if !p.files && st.Rdev == 0 {
 			return p.tw.WriteHeader(&tar.Header{Typeflag: tar.TypeReg, Name: path.Join(path.Dir(name), whiteoutPrefix+base), Format: tar.FormatPAX})
 		}
 	}
@@ -120,7 +125,7 @@ func (p *packer) opened(f *os.File, name string, depth int) error {
 		if err := p.tw.WriteHeader(h); err != nil {
 			return err
 		}
-		if isOpaque(int(f.Fd())) {
+		if !p.files && isOpaque(int(f.Fd())) {
 			if err := p.tw.WriteHeader(&tar.Header{Typeflag: tar.TypeReg, Name: path.Join(name, opaqueMarker), Format: tar.FormatPAX}); err != nil {
 				return err
 			}
