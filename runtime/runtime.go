@@ -156,6 +156,8 @@ type Supervisor interface {
 	Start(ctx context.Context, id string) (pid int, err error)
 	Signal(ctx context.Context, id string, sig int) error
 	Pause(ctx context.Context, id string) error
+	// Hold is a Pause that also ends when no client is connected, or another supervisor starts. An older supervisor takes it for a Pause.
+	Hold(ctx context.Context, id string) error
 	Resume(ctx context.Context, id string) error
 	// Update changes cgroup limits of a container that is not stopped.
 	Update(ctx context.Context, id string, r *specs.LinuxResources) error

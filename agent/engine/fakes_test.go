@@ -141,6 +141,9 @@ func (s *fakeSupervisor) Pause(_ context.Context, id string) error {
 	return s.become("pause", id, runtime.Paused)
 }
 
+// Hold is that of an older supervisor.
+func (s *fakeSupervisor) Hold(ctx context.Context, id string) error { return s.Pause(ctx, id) }
+
 func (s *fakeSupervisor) Resume(_ context.Context, id string) error {
 	return s.become("resume", id, runtime.Running)
 }

@@ -436,6 +436,11 @@ func (e *Engine) freeze(ctx context.Context, ref string, from, to container.Cont
 		}
 		return errkind.Conflict("Container %s is not %s", r.ID, from)
 	}
+	if r.State.Held { // whatever follows is no longer that pause
+		if err := c.Update(func(r *record.Container) { r.State.Held = false }); err != nil {
+			return err
+		}
+	}
 	if err := do(ctx, r.ID); err != nil {
 		return err
 	}

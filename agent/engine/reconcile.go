@@ -75,7 +75,16 @@ func (e *Engine) adoptRunning(ctx context.Context, c *containers.Entry, r record
 			e.log.Error("repair the network of a running container", "container", r.Name, "err", err)
 		}
 	}
+	if r.State.Held && st.Status == runtime.Paused { // the supervisor is too old to end a hold, or has not yet
+		err := e.cfg.Supervisor.Resume(ctx, r.ID)
+		if err == nil || cerrdefs.IsFailedPrecondition(err) {
+			st.Status = runtime.Running
+		} else {
+			e.log.Error("unpause a container that the last daemon had paused", "container", r.Name, "err", err)
+		}
+	}
 	err := c.Update(func(r *record.Container) {
+		r.State.Held = r.State.Held && st.Status == runtime.Paused
 		r.State.Pid, r.State.Clean = st.Pid, false
 		if !r.State.Active() {
 			r.State.StartedAt, r.State.FinishedAt, r.State.ExitCode = st.StartedAt, st.FinishedAt, 0

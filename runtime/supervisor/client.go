@@ -224,6 +224,11 @@ func (c *client) Pause(ctx context.Context, id string) error {
 	return err
 }
 
+func (c *client) Hold(ctx context.Context, id string) error {
+	_, err := c.call(ctx, &request{Op: "pause", ID: id, Hold: true})
+	return err
+}
+
 func (c *client) Resume(ctx context.Context, id string) error {
 	_, err := c.call(ctx, &request{Op: "resume", ID: id})
 	return err

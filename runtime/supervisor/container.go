@@ -38,6 +38,7 @@ type record struct {
 	Execs    []execRecord
 	EndAfter time.Duration `json:",omitempty"` // see runtime.Supervisor
 	Ending   bool          `json:",omitempty"` // that time is over: the supervisor ends it
+	Held     bool          `json:",omitempty"` // its last pause was a Hold
 }
 
 type execRecord struct {

@@ -7,7 +7,8 @@
 // keeps them (6.15), otherwise they are unknown. The client that Ensure returns keeps duplicates of handles, pipes and terminals and gives them to
 // the new supervisor; output pipes that nobody kept are found in the processes. Lost with a supervisor: stored descriptors, containers that
 // wait for their start, attached clients, and, when no client keeps them, terminals and open standard inputs. A supervisor of another build is
-// replaced in place, and nothing is lost. While no client is connected it ends those containers that a client said shall end then (EndAfter).
+// replaced in place, and nothing is lost. While no client is connected it ends those containers that a client said shall end then (EndAfter),
+// and unpauses those that a client had paused for its own work (Hold).
 //
 // Main is run by cmd/skein in a process of its own; Dial and Ensure by the daemon.
 package supervisor

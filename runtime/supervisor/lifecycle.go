@@ -13,8 +13,8 @@ import (
 	"skein/runtime"
 )
 
-// pause freezes a running container.
-func (c *container) pause(ctx context.Context) error {
+// pause freezes a running container; with hold, only while a client is connected.
+func (c *container) pause(ctx context.Context, hold bool) error {
 	c.op.Lock()
 	defer c.op.Unlock()
 	if st := c.state().Status; st != runtime.Running {
@@ -25,6 +25,9 @@ func (c *container) pause(ctx context.Context) error {
 	if err := c.group.Freeze(ctx); err != nil {
 		return c.wrap("pause", err)
 	}
+	c.mu.Lock()
+	c.rec.Held = hold
+	c.mu.Unlock()
 	return c.setStatus(runtime.Running, runtime.Paused)
 }
 

@@ -236,7 +236,7 @@ func (s *server) dispatch(ctx context.Context, w *wire, r *request, fds []int, f
 	case "signal":
 		err = c.signal(r.ExecID, r.Signal)
 	case "pause":
-		err = c.pause(ctx)
+		err = c.pause(ctx, r.Hold)
 	case "resume":
 		err = c.resume()
 	case "update":

@@ -107,6 +107,7 @@ func (s *server) endDue(ctx context.Context) (next time.Duration) {
 		return next
 	}
 	for _, c := range s.all() {
+		s.endHold(c)
 		left, due := c.endsIn(time.Since(since))
 		if due {
 			s.conns.Go(func() { c.end(ctx) })

@@ -52,6 +52,7 @@ type request struct {
 	Cols       uint16                `json:"cols,omitempty"`
 	After      uint64                `json:"after,omitempty"`
 	EndAfter   time.Duration         `json:"endAfter,omitempty"`
+	Hold       bool                  `json:"hold,omitempty"`
 	Name       string                `json:"name,omitempty"`
 	Force      bool                  `json:"force,omitempty"`
 	Stdin      bool                  `json:"stdin,omitempty"`

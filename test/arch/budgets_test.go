@@ -34,7 +34,7 @@ var (
 	lineExceptions = map[string]int{
 		"agent/dockerapi":    5857, // the routes
 		"manager/control":    5598, // checks each field of Docker's specs
-		"runtime/supervisor": 6459, // one protocol, both sides
+		"runtime/supervisor": 6494, // one protocol, both sides
 	}
 )
 

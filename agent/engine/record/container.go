@@ -51,6 +51,7 @@ type State struct {
 	Backoff       int  `json:",omitempty"` // short runs in a row; decides the delay of the next restart
 	StoppedByUser bool // no restart policy applies
 	Clean         bool // runtime state and sandbox of the last run are removed
+	Held          bool `json:",omitempty"` // its pause is the daemon's own, and ends with the daemon
 }
 
 // Published lists the ports that are reached by addresses of this node.

@@ -3,16 +3,16 @@ package volumeservice
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/klauspost/compress/zstd"
-	"github.com/moby/moby/api/types/container"
 
 	"skein/agent/volumes"
+	"skein/manager/api/checkup"
 	"skein/runtime/errkind"
 	"skein/runtime/layer"
 )
@@ -20,9 +20,22 @@ import (
 // volumeData is the directory that a backup of a volume consists of: what tar extracts in a volume's directory is its data again.
 const volumeData = "_data"
 
-// SaveVolume writes a volume's files as a tar archive in zstd. With pause, containers that have the volume stand still meanwhile, so that the files
-// are of one moment, as after a power failure. Sockets are left out.
-func (vs *Service) SaveVolume(ctx context.Context, name string, pause bool, w io.Writer) (err error) {
+// SaveVolume writes a volume's files as a tar archive in zstd. Sockets are left out. With pause it is SavePaused with the default limit.
+func (vs *Service) SaveVolume(ctx context.Context, name string, pause bool, w io.Writer) error {
+	if pause {
+		return vs.SavePaused(ctx, name, checkup.DefaultPauseLimit, w)
+	}
+	return vs.save(name, w, func(pack func(context.Context) error) error { return pack(ctx) })
+}
+
+// SavePaused is SaveVolume while the containers that have the volume stand still, so that the files are of one moment, as after a power
+// failure. They go on at the limit, or when the daemon dies. If they have not stood still to the end it fails, and leaves the archive cut short.
+func (vs *Service) SavePaused(ctx context.Context, name string, limit time.Duration, w io.Writer) error {
+	return vs.save(name, w, func(pack func(context.Context) error) error { return vs.whilePaused(ctx, name, limit, pack) })
+}
+
+// save has around call the function that reads the files. The archive gets its end only if around succeeds.
+func (vs *Service) save(name string, w io.Writer, around func(pack func(context.Context) error) error) error {
 	v, err := vs.cfg.Store.Get(name)
 	if err != nil {
 		return errkind.NotFound("get %s: no such volume", name)
@@ -30,23 +43,16 @@ func (vs *Service) SaveVolume(ctx context.Context, name string, pause bool, w io
 	if err := ownData(v); err != nil {
 		return err
 	}
-	if pause {
-		paused, perr := vs.pauseUsers(ctx, name)
-		defer func() {
-			for _, id := range paused {
-				err = errors.Join(err, vs.cfg.Lifecycle.ContainerUnpause(context.WithoutCancel(ctx), id))
-			}
-		}()
-		if perr != nil {
-			return perr
-		}
-	}
 	z, err := zstd.NewWriter(w)
 	if err != nil {
 		return err
 	}
 	others := func(path string) bool { return path != volumeData && !strings.HasPrefix(path, volumeData+"/") }
-	if err := layer.Pack(ctx, z, filepath.Dir(vs.cfg.Store.Path(name)), others); err != nil {
+	err = around(func(ctx context.Context) error {
+		return layer.PackFiles(ctx, z, filepath.Dir(vs.cfg.Store.Path(name)), others)
+	})
+	if err != nil {
+		z.Reset(nil) // waits for a write that is under way: w is not ours after the return
 		return fmt.Errorf("back up volume %s: %w", name, err)
 	}
 	return z.Close()
@@ -58,18 +64,4 @@ func ownData(v volumes.Volume) error {
 		return errkind.Conflict("volume %s: its data is at %s: copy it there, with the tools for that filesystem", v.Name, cmp.Or(v.Driver, v.Options["device"]))
 	}
 	return nil
-}
-
-// pauseUsers returns the containers that it has paused.
-func (vs *Service) pauseUsers(ctx context.Context, volume string) (paused []string, err error) {
-	for _, r := range vs.Users(volume) {
-		if r.State.Status != container.StateRunning {
-			continue
-		}
-		if err := vs.cfg.Lifecycle.ContainerPause(ctx, r.ID); err != nil {
-			return paused, fmt.Errorf("back up volume %s: pause %s: %w", volume, r.Name, err)
-		}
-		paused = append(paused, r.ID)
-	}
-	return paused, nil
 }

@@ -33,8 +33,7 @@ type Events interface {
 
 // Lifecycle pauses containers during a backup.
 type Lifecycle interface {
-	ContainerPause(ctx context.Context, ref string) error
-	ContainerUnpause(ctx context.Context, ref string) error
+	ContainerHold(ctx context.Context, ref string) (release func() error, err error)
 }
 
 // Config is what New needs. All members are required.

@@ -1,0 +1,68 @@
+package volumeservice
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/moby/moby/api/types/container"
+
+	"skein/agent/engine/record"
+	"skein/runtime/errkind"
+)
+
+// whilePaused calls read while the containers that have a volume stand still, and fails unless they did until read returned. At the limit
+// they go on, also if read is stuck.
+func (vs *Service) whilePaused(ctx context.Context, volume string, limit time.Duration, read func(context.Context) error) error {
+	began := time.Now()
+	var releases []func() error
+	release := sync.OnceValue(func() (err error) {
+		for _, f := range releases {
+			err = errors.Join(err, f())
+		}
+		return err
+	})
+	users := slices.DeleteFunc(vs.Users(volume), func(r record.Container) bool { return !r.State.Active() })
+	for _, r := range users {
+		if r.State.Status == container.StatePaused { // by somebody else, who ends that
+			continue
+		}
+		f, err := vs.cfg.Lifecycle.ContainerHold(ctx, r.ID)
+		if err != nil {
+			return errors.Join(fmt.Errorf("pause %s: %w", r.Name, err), release())
+		}
+		releases = append(releases, f)
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	ranOut := errkind.Conflict("its containers were paused for the limit of %v, and run again: use a faster destination, or raise --pause-limit", limit)
+	timer := time.AfterFunc(limit-time.Since(began), func() {
+		if len(releases) == 0 { // nobody waits for this backup
+			return
+		}
+		cancel(ranOut)
+		vs.cfg.Logger.Warn("a backup has reached the limit of its pause, and fails", "volume", volume, "limit", limit, "err", release())
+	})
+	err := read(ctx)
+	if !timer.Stop() && len(releases) > 0 {
+		err = ranOut
+	}
+	if err == nil {
+		err = vs.stoodStill(volume, began)
+	}
+	return errors.Join(err, release())
+}
+
+// stoodStill fails if a container that may write to a volume runs, or has started since a time.
+func (vs *Service) stoodStill(volume string, since time.Time) error {
+	writes := func(v record.Volume) bool { return v.Name == volume && !v.ReadOnly }
+	for _, r := range vs.Users(volume) {
+		if slices.ContainsFunc(r.Volumes, writes) && (r.State.Status == container.StateRunning || r.State.StartedAt.After(since)) {
+			return errkind.Conflict("container %s ran meanwhile, so the files are not of one moment: try again", r.Name)
+		}
+	}
+	return nil
+}
