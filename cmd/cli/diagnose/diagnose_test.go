@@ -83,6 +83,17 @@ func summary(found []Finding) string {
 	return strings.Join(lines, "\n")
 }
 
+func TestWhyNamesAPausedTask(t *testing.T) {
+	w := newWorld()
+	set(&w.tasks[0].Status, fmt.Sprintf(`{"Err":%q,"ContainerStatus":{"ContainerID":"c1"}}`, checkup.TaskPaused))
+	for _, name := range []string{"web", "web.1"} {
+		a, err := Why(t.Context(), w.get, name)
+		if got := summary(a.Findings); err != nil || got != "problem paused a$ skein unpause c1" {
+			t.Errorf("%s: %q, %v", name, got, err)
+		}
+	}
+}
+
 func TestDoctor(t *testing.T) {
 	reports := func(text string) func(*world) { return func(w *world) { set(w.reports["c"], text) } }
 	answers := func(path string, answer any) func(*world) { return func(w *world) { w.paths[path] = answer } }

@@ -14,6 +14,7 @@ import (
 
 	"skein/cmd/cli/output"
 	"skein/manager/api"
+	"skein/manager/api/checkup"
 	"skein/manager/api/cronjob"
 )
 
@@ -143,6 +144,9 @@ func (s *service) witness(slot []swarm.Task) (swarm.Task, bool) {
 		if n, ok := s.byID[t.NodeID]; ok && n.Status.State != swarm.NodeStateReady {
 			return t, runs(t)
 		}
+		if t.Status.Err == checkup.TaskPaused {
+			return t, true
+		}
 		if len(slot) < 3 || s.isJob() || !exited(slot[1]) || !exited(slot[2]) || !sameSpec(t, slot[2]) {
 			return t, false
 		}
@@ -189,6 +193,9 @@ func (s *service) checkSlots(slots [][]swarm.Task) (found []Finding) {
 // explain finds the cause for a task that stands for count alike.
 func (s *service) explain(t swarm.Task, count int) Finding {
 	switch {
+	case t.Status.Err == checkup.TaskPaused && s.byID[t.NodeID].Status.State == swarm.NodeStateReady:
+		fix := run("skein unpause {}", orZero(t.Status.ContainerStatus).ContainerID).note("A pause for a backup ends by itself; ending it early fails the backup.")
+		return problem("paused", fix.on(s.hostOf(t.NodeID)), "%s is paused, so it answers nothing", s.taskName(t))
 	case t.Status.State == swarm.TaskStateRunning:
 		return s.unavailable(s.byID[t.NodeID])
 	case exited(t):
