@@ -27,6 +27,7 @@ type controller struct {
 
 	dependency task.Dependency // returns the secrets and configs that the managers have sent
 	rotator    *rotator        // nil for most tasks
+	paused     bool            // as last reported
 }
 
 // name is the container's: service, slot or node, task.
@@ -173,6 +174,9 @@ func (t *controller) ended(ctx context.Context) (task.Exit, error) {
 		if h := c.Health(); h != nil && h.Status == container.Unhealthy {
 			// As swarm does: an unhealthy task is stopped and counts as failed.
 			return task.Exit{Sick: true, Err: "unhealthy container: " + lastProbe(h)}, nil
+		}
+		if err := t.pauseNotice(r); err != nil {
+			return task.Exit{}, err
 		}
 		sent, retry := t.rotator.wakeups()
 		if err := t.rotate(ctx, r); err != nil {
