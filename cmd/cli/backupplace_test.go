@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"skein/cmd/cli/destination/s3test"
 	"skein/manager/backup"
@@ -26,6 +27,10 @@ func (volumes) SaveVolume(_ context.Context, name string, _ bool, w io.Writer) e
 		err = errors.New("the disk is gone")
 	}
 	return err
+}
+
+func (v volumes) SavePaused(ctx context.Context, name string, _ time.Duration, w io.Writer) error {
+	return v.SaveVolume(ctx, name, true, w)
 }
 
 func (volumes) RestoreVolume(_ context.Context, _ string, r io.Reader) error {

@@ -28,7 +28,7 @@ func locateFile(target string) (folder, string, error) {
 }
 
 func (a *app) volumeBackup() *cobra.Command {
-	var pause bool
+	var pause backupPause
 	cmd := &cobra.Command{
 		Use: "backup [--pause] VOLUME FILE|s3://BUCKET/KEY", Short: "Save the files of a volume of this node", Args: cobra.ExactArgs(2),
 		ValidArgsFunction: completeVolume(a.daemon(), cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault)),
@@ -42,27 +42,23 @@ func (a *app) volumeBackup() *cobra.Command {
 					return err
 				}
 			}
-			path := volumePath(args[0], "backup")
-			if pause {
-				path += "?pause=1"
-			}
-			content, err := a.request(cmd, http.MethodGet, path, nil, nil)
+			content, err := a.request(cmd, http.MethodGet, volumePath(args[0], "backup")+pause.begin(cmd), nil, nil)
 			if err != nil {
 				return err
 			}
 			defer content.Close()
 			if in == nil {
 				_, err = io.Copy(cmd.OutOrStdout(), content)
-				return err
+				return pause.explain(err)
 			}
 			n, err := in.Save(cmd.Context(), name, content)
 			if err == nil {
 				fmt.Fprintf(cmd.OutOrStdout(), "%s (%d bytes)\n", args[1], n)
 			}
-			return err
+			return pause.explain(err)
 		},
 	}
-	cmd.Flags().BoolVar(&pause, "pause", false, "Pause the containers that have the volume meanwhile, so that its files are of one moment")
+	pause.addFlags(cmd)
 	return cmd
 }
 
