@@ -23,8 +23,7 @@ import (
 type Containers interface {
 	ContainerInspect(ctx context.Context, ref string, size bool) (container.InspectResponse, error)
 	ContainerList(ctx context.Context, o dockerapi.ListOptions) ([]container.Summary, error)
-	ContainerPause(ctx context.Context, ref string) error
-	ContainerUnpause(ctx context.Context, ref string) error
+	ContainerHold(ctx context.Context, ref string) (release func() error, err error)
 }
 
 // Puller is the part of dockerapi.Images that the engine does, since tasks need it too.

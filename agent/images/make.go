@@ -42,10 +42,10 @@ func (b *Backend) ImageCommit(ctx context.Context, ref string, o dockerapi.Commi
 		return "", fmt.Errorf("commit container %s: %w", c.Name, err)
 	}
 	if o.Pause && c.State.Running && !c.State.Paused {
-		err := b.Containers.ContainerPause(ctx, c.ID)
+		release, err := b.Containers.ContainerHold(ctx, c.ID)
 		if err == nil {
 			defer func() {
-				if err := b.Containers.ContainerUnpause(context.WithoutCancel(ctx), c.ID); err != nil && !errdefs.IsNotFound(err) {
+				if err := release(); err != nil && !errdefs.IsConflict(err) {
 					b.Logger.Error("cannot unpause the container after its commit", "container", c.Name, "err", err)
 				}
 			}()

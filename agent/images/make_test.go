@@ -62,8 +62,9 @@ func (f *fakeContainers) call(name string) error {
 	return nil
 }
 
-func (f *fakeContainers) ContainerPause(context.Context, string) error   { return f.call("pause") }
-func (f *fakeContainers) ContainerUnpause(context.Context, string) error { return f.call("unpause") }
+func (f *fakeContainers) ContainerHold(context.Context, string) (func() error, error) {
+	return func() error { return f.call("unpause") }, f.call("pause")
+}
 
 // world is a backend over a real store.
 type world struct {
