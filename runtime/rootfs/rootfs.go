@@ -203,7 +203,10 @@ func clean(p string) string {
 }
 
 // target resolves dst inside the root and makes it, directory or empty file, when it is missing.
-func (b *builder) target(dst string, dir bool) zygote.Slot {
+func (b *builder) target(dst string, dir bool) zygote.Slot { return b.targetIn(dst, dir, false) }
+
+// targetIn is target that makes no parents if they are known to exist. That halves the calls for the files of a folder.
+func (b *builder) targetIn(dst string, dir, hasParent bool) zygote.Slot {
 	dst = clean(dst)
 	t := b.NewSlot()
 	found := b.TryInto(t, "open "+dst, unix.SYS_OPENAT2, b.root, dst, b.howPath, 24)
@@ -211,9 +214,12 @@ func (b *builder) target(dst string, dir bool) zygote.Slot {
 	parent := b.root
 	for i, name := range parts {
 		sub := strings.Join(parts[:i+1], "/")
+		if hasParent && i < len(parts)-2 {
+			continue
+		}
 		if i == len(parts)-1 && !dir {
 			b.Try("create "+sub, unix.SYS_MKNODAT, parent, name, unix.S_IFREG|0o644, 0)
-		} else {
+		} else if !hasParent || i == len(parts)-1 {
 			b.Try("mkdir "+sub, unix.SYS_MKDIRAT, parent, name, 0o755)
 		}
 		next := t
@@ -296,6 +302,16 @@ func (b *builder) mount(index int, m specs.Mount) error {
 		b.Do("mount "+m.Type+" on "+m.Destination, unix.SYS_MOVE_MOUNT, s, "", t, "", moveFlags)
 		return nil
 	}
+	within := func(later specs.Mount) bool {
+		return strings.HasPrefix(clean(later.Destination), clean(m.Destination)+"/")
+	}
+	if m.Type == "tmpfs" && o.set&unix.MOUNT_ATTR_RDONLY != 0 && slices.ContainsFunc(b.plan.Spec.Mounts[index+1:], within) { // their mount points come first
+		o.set &^= unix.MOUNT_ATTR_RDONLY
+		b.later = append(b.later, func() {
+			defer b.Scope()()
+			b.setAttr("read-only "+m.Destination, b.target(m.Destination, true), 0, unix.MOUNT_ATTR_RDONLY, 0)
+		})
+	}
 	b.newFS(fd, m.Type, m.Source, o)
 	b.propagate(fd, m.Destination, o)
 	if fd == b.dev && !b.plan.BindDevices {
@@ -356,7 +372,8 @@ func (b *builder) bind(index int, m specs.Mount, o options) error {
 	if o.recSet|o.recClr != 0 {
 		b.setAttr("recursive options of "+m.Destination, src, unix.AT_RECURSIVE, o.recSet, o.recClr)
 	}
-	t := b.target(m.Destination, dir)
+	sibling := index > 0 && path.Dir(clean(b.plan.Spec.Mounts[index-1].Destination)) == path.Dir(clean(m.Destination))
+	t := b.targetIn(m.Destination, dir, sibling && !dir)
 	b.Do("bind "+m.Source+" on "+m.Destination, unix.SYS_MOVE_MOUNT, src, "", t, "", moveFlags)
 	return nil
 }
