@@ -100,7 +100,7 @@ func (s *server) plan(ctx context.Context, req *request) (*planner, error) {
 	if req.earlier != nil {
 		p.rec.Source = project.FromRollback
 	}
-	for _, part := range []func(context.Context) error{p.planNetworks, p.planData, p.planServices, p.planTasks} {
+	for _, part := range []func(context.Context) error{p.planNetworks, p.planData, p.planBinds, p.planServices, p.planFiles, p.planTasks} {
 		if err := part(ctx); err != nil {
 			return nil, err
 		}

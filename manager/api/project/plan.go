@@ -21,7 +21,7 @@ type Plan struct {
 
 // Change is what happens to one object.
 type Change struct {
-	Kind   string // network, secret, config or service
+	Kind   string // network, secret, config, file or service
 	Name   string
 	Action string
 	Fields []Field      `json:",omitempty"` // of an update

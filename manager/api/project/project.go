@@ -52,6 +52,10 @@ type Project struct {
 	// Networks, Secrets and Configs are the stack's own. External ones are only named, by the services that use them.
 	Networks         []network.CreateRequest `json:",omitempty"`
 	Secrets, Configs []swarm.SecretSpec      `json:",omitempty"`
+	// Binds are the paths of the project that services bind, for managers that take them (Stack.TakesBinds).
+	Binds []Bind `json:",omitempty"`
+	// StrictBinds refuses a new bind that may be files or data, instead of warning.
+	StrictBinds bool `json:",omitempty"`
 	// Notify lists URLs to which the start and the verdict of the stack's deploys are posted. They are never shown.
 	Notify []string `json:",omitempty"`
 	// Prune removes the stack's services that are not listed.
@@ -100,6 +104,8 @@ type Stack struct {
 	Stack  string
 	Latest string `json:",omitempty"` // id of the newest deploy
 	Lock   *Lock  `json:",omitempty"`
+	// TakesBinds: the leader knows Project.Binds. Older ones refuse a project that has them.
+	TakesBinds bool `json:",omitempty"`
 }
 
 // Lock refuses deploys of a stack until somebody removes it.

@@ -1,0 +1,68 @@
+package project
+
+import (
+	"io/fs"
+	"path"
+	"strings"
+
+	"github.com/moby/moby/api/types/mount"
+)
+
+// Bounds of the files that travel with one deploy. With their specs they fit into one request.
+const (
+	MaxFiles        = 400
+	MaxFilesBytes   = 1536 << 10
+	MaxFileBytes    = 500<<10 - 1 // that of a secret
+	MaxServiceFiles = 50          // each is a mount, and a container has room for few more
+)
+
+// Values of Bind.Decided.
+const (
+	BindFiles = "files"
+	BindNode  = "node"
+)
+
+// Labels of a secret that managers have made of a file of the project: the file's path there, and the Bind.Path that it came with.
+const (
+	LabelFile = "io.skein.stack.file"
+	LabelBind = "io.skein.stack.bind"
+)
+
+// MountFiles replaces the type of a bind that its user has no grant for: it has to become files. No stored spec has it.
+const MountFiles mount.Type = "files"
+
+// FolderMode is that of the tmpfs that stands for a bound folder. Nodes make such a tmpfs read-only once the files are in it. The spec cannot
+// say so, since older nodes could then mount nothing there.
+const FolderMode fs.FileMode = 0o555
+
+// KindFile is the kind of a Change to a file that travels.
+const KindFile = "file"
+
+// Bind is what a client has found at a path of the project that services bind. Their specs have the bind; the leader, which knows what the
+// stack has bound and written, decides whether the files take its place.
+type Bind struct {
+	Path   string // from the project's directory, such as ./conf
+	Source string // as in the specs
+	// Relative: the Compose file has Path, so Source depends on where the project is checked out.
+	Relative bool `json:",omitempty"`
+	// Decided is what the Compose file says, if anything.
+	Decided string `json:",omitempty"`
+	// Files are those that may travel. Without any, Why says why not, and Data that this is no doubt.
+	Files []File `json:",omitempty"`
+	Why   string `json:",omitempty"`
+	Data  bool   `json:",omitempty"`
+}
+
+// File is one file of a Bind.
+type File struct {
+	Name     string `json:",omitempty"` // below the bound folder; empty if the file itself is bound
+	Mode     fs.FileMode
+	UID, GID int    `json:",omitempty"`
+	Content  []byte `json:",omitempty"`
+}
+
+// Within reports whether a path is dir or below it.
+func Within(name, dir string) bool {
+	name, dir = path.Clean(name), path.Clean(dir)
+	return name == dir || strings.HasPrefix(name, strings.TrimSuffix(dir, "/")+"/")
+}

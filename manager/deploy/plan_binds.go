@@ -1,0 +1,248 @@
+package deploy
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/moby/moby/api/types/mount"
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api/project"
+	"skein/manager/store"
+	"skein/runtime/errkind"
+)
+
+// planBinds decides for each bound path of the project whether its files take the place of the bind. It changes the services of the request.
+func (p *planner) planBinds(ctx context.Context) error {
+	if p.single || p.earlier != nil { // stored specs are past that
+		return nil
+	}
+	if err := checkBinds(p.Binds); err != nil {
+		return err
+	}
+	p.Services = clone(p.Services)
+	carried, past := p.filesOf(p.before), p.pastRevisions()
+	for _, b := range p.Binds {
+		if err := p.planBind(ctx, b, carried, p.formerBind(b, past)); err != nil {
+			return err
+		}
+	}
+	for _, s := range p.Services {
+		if err := p.checkRemainingBinds(&s.Spec, carried); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func checkBinds(binds []project.Bind) error {
+	files := 0
+	for _, b := range binds {
+		files += len(b.Files)
+		for _, f := range b.Files {
+			if f.Name == "" && len(b.Files) > 1 || f.Name != "" && path.Clean("/"+f.Name) != "/"+f.Name {
+				return errkind.Invalid("bind %.200q: %.200q is no name of a file in it", b.Path, f.Name)
+			}
+		}
+	}
+	if files > project.MaxFiles || len(binds) > project.MaxObjects {
+		return errkind.Invalid("the stack has more than %d files or %d binds: split it", project.MaxFiles, project.MaxObjects)
+	}
+	return nil
+}
+
+// planBind decides about one path, and has the plan say why one does not travel. former is what formerBind has found.
+func (p *planner) planBind(ctx context.Context, b project.Bind, carried map[string]file, former mount.Mount) error {
+	if b.Decided != project.BindNode && slices.ContainsFunc(keys(carried), func(name string) bool { return carried[name].bind == b.Path }) {
+		if len(b.Files) == 0 {
+			return errkind.Invalid("%s has travelled with stack %s so far, and now cannot: %s. Fix that, or set %s for a path of the nodes, empty where it is missing",
+				b.Path, p.stack, b.Why, setting(b, project.BindNode))
+		}
+		return p.carry(ctx, b)
+	}
+	taken := former.Source != ""
+	p.cluster.View(func(tx store.ReadTx) { taken = taken || boundBefore(tx, b.Source) })
+	switch {
+	case len(b.Files) > 0 && !taken:
+		return p.carry(ctx, b)
+	case len(b.Files) > 0 && b.Decided == project.BindFiles:
+		p.warn(fmt.Sprintf("the files of %s take the place of a path of the nodes: what is there stays, but the stack no longer sees it", b.Path))
+		return p.carry(ctx, b)
+	case former.Source != "" && former.Source != b.Source:
+		return p.planMovedBind(b, former)
+	case b.Decided == project.BindNode, b.Data && taken:
+		return nil
+	case b.Data:
+		p.warn(fmt.Sprintf("%s is taken for data, since %s: it is the path %s of the node, which starts empty if it is missing", b.Path, b.Why, b.Source))
+		return nil
+	case len(b.Files) > 0:
+		b.Why = "a service binds that, or has bound it"
+	}
+	text := fmt.Sprintf("%s does not travel: %s. It is the path %s of the nodes, an empty folder where it is missing. Decide with %s or %q",
+		b.Path, b.Why, b.Source, setting(b, project.BindFiles), project.BindNode)
+	for _, svc := range p.before.Services {
+		if slices.ContainsFunc(bindsOf(svc.Spec), sourceIs(b.Source)) { // it is not new, so StrictBinds has nothing to prevent
+			p.warn(text)
+			return nil
+		}
+	}
+	return p.doubt(text)
+}
+
+// planMovedBind is for a bind that had another path of the nodes. Where only the project's directory is another, the data stays in use.
+func (p *planner) planMovedBind(b project.Bind, former mount.Mount) error {
+	var written bool
+	p.cluster.View(func(tx store.ReadTx) { written = writtenBefore(tx, former.Source) })
+	if !b.Relative || !written || !endsAlike(b, former) {
+		return p.doubt(fmt.Sprintf("%s was the path %s of the nodes, and becomes %s, which is EMPTY where it is missing: write the former path to keep what is there, or set %s to send the project's files",
+			b.Path, former.Source, b.Source, setting(b, project.BindFiles)))
+	}
+	if p.Checked != "" { // the user's grants were checked for the other path
+		return errkind.Invalid("%s is the path %s of the nodes so far: write that to keep its data, or %s to leave it behind", b.Path, former.Source, b.Source)
+	}
+	p.warn(fmt.Sprintf("%s stays the path %s of the nodes, where the stack has its data: write %s to use that instead", b.Path, former.Source, b.Source))
+	for _, s := range p.Services {
+		mounts := s.Spec.TaskTemplate.ContainerSpec.Mounts
+		for i, m := range mounts {
+			if sourceIs(b.Source)(m) {
+				mounts[i].Source = former.Source
+			}
+		}
+	}
+	return nil
+}
+
+// setting is the key of a Compose file that decides about a bind.
+func setting(b project.Bind, value string) string {
+	return fmt.Sprintf(`"x-skein: {binds: {%s: %s}}"`, b.Path, value)
+}
+
+// doubt is a warning, or an error if the project is strict.
+func (p *planner) doubt(text string) error {
+	if p.StrictBinds {
+		return errkind.Invalid("--strict: %s", text)
+	}
+	p.warn(text)
+	return nil
+}
+
+func isBind(m mount.Mount) bool { return m.Type == mount.TypeBind || m.Type == project.MountFiles }
+
+func bindsOf(spec *swarm.ServiceSpec) []mount.Mount {
+	if spec == nil || spec.TaskTemplate.ContainerSpec == nil {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(spec.TaskTemplate.ContainerSpec.Mounts), func(m mount.Mount) bool { return !isBind(m) })
+}
+
+func sourceIs(source string) func(mount.Mount) bool {
+	return func(m mount.Mount) bool { return isBind(m) && path.Clean(m.Source) == source }
+}
+
+// boundBefore reports whether a service binds a path of the nodes, or whether a task may have written to it.
+func boundBefore(tx store.ReadTx, hostPath string) bool {
+	binds := func(svc *store.Service) bool { return slices.ContainsFunc(bindsOf(svc.Spec), sourceIs(hostPath)) }
+	return slices.ContainsFunc(tx.Services(), binds) || writtenBefore(tx, hostPath)
+}
+
+// writtenBefore reports whether a service or a kept revision has a writable bind of a path of the nodes, or of one in or above it.
+func writtenBefore(tx store.ReadTx, hostPath string) bool {
+	writes := func(m mount.Mount) bool {
+		overlaps := project.Within(m.Source, hostPath) || project.Within(hostPath, m.Source)
+		return !m.ReadOnly && overlaps && m.Source != "/" // an agent that has the whole node says nothing about one path
+	}
+	for _, svc := range tx.Services() {
+		if slices.ContainsFunc(bindsOf(svc.Spec), writes) {
+			return true
+		}
+	}
+	for _, doc := range revisions.List(tx, "") {
+		for _, svc := range doc.Value.Services {
+			if slices.ContainsFunc(bindsOf(svc.Spec), writes) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// pastRevisions returns the stack as it is, and then its kept revisions, the newest first.
+func (p *planner) pastRevisions() []revision {
+	past := []revision{p.before}
+	if len(p.Binds) == 0 {
+		return past
+	}
+	p.cluster.View(func(tx store.ReadTx) {
+		for _, rec := range history(tx, p.stack) {
+			past = append(past, revisions.Get(tx, rec.ID).Value)
+		}
+	})
+	return past
+}
+
+// formerBind returns the bind that the stack has in the place of b, or the last writable one that it had; without a Source if there is none.
+// That is another path when the project is deployed from another directory, as from a laptop after CI.
+func (p *planner) formerBind(b project.Bind, past []revision) (former mount.Mount) {
+	for age, rev := range past {
+		for _, name := range keys(rev.Services) {
+			for _, was := range bindsOf(rev.Services[name].Spec) {
+				was.Source = path.Clean(was.Source)
+				switch {
+				case age > 0 && was.ReadOnly, !p.takesPlace(b, name, was):
+				case was.Source == b.Source:
+					return was
+				case former.Source == "" || former.ReadOnly:
+					former = was
+				}
+			}
+		}
+		if former.Source != "" {
+			break
+		}
+	}
+	return former
+}
+
+// takesPlace reports whether the project binds b where a service had another bind.
+func (p *planner) takesPlace(b project.Bind, service string, was mount.Mount) bool {
+	named := func(s project.Service) bool { return s.Spec.Name == service }
+	renamed := !slices.ContainsFunc(p.Services, named)
+	for _, s := range p.Services {
+		there := func(m mount.Mount) bool {
+			return sourceIs(b.Source)(m) && path.Clean(m.Target) == path.Clean(was.Target)
+		}
+		if slices.ContainsFunc(bindsOf(&s.Spec), there) && (named(s) || renamed && endsAlike(b, was)) {
+			return true
+		}
+	}
+	return false
+}
+
+// endsAlike reports whether a bind could be b in another directory of the project.
+func endsAlike(b project.Bind, was mount.Mount) bool {
+	return strings.HasSuffix(was.Source, path.Clean("/"+b.Path))
+}
+
+// checkRemainingBinds looks at the binds that did not become files. An older client has all of them so.
+func (p *planner) checkRemainingBinds(spec *swarm.ServiceSpec, carried map[string]file) error {
+	old := p.before.Services[spec.Name].Spec
+	for _, m := range bindsOf(spec) {
+		if m.Type == project.MountFiles {
+			return errkind.Denied("service %s: %s may not bind %.200s: it does not travel, since a service binds or has bound that path: ask an admin for the grant",
+				spec.Name, p.author, m.Source)
+		}
+		if old == nil || slices.ContainsFunc(bindsOf(old), sourceIs(path.Clean(m.Source))) {
+			continue
+		}
+		for _, ref := range old.TaskTemplate.ContainerSpec.Secrets {
+			if carried[ref.SecretName].id != "" && project.Within(ref.File.Name, m.Target) {
+				p.warn(fmt.Sprintf("service %s: the path %s of the nodes, an empty folder where it is missing, takes the place of the project's files at %s",
+					spec.Name, m.Source, m.Target))
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,174 @@
+package deploy
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/moby/moby/api/types/mount"
+
+	"skein/manager/api"
+	"skein/manager/api/project"
+	"skein/manager/secrets"
+	"skein/manager/store"
+)
+
+// binds gives a service binds: SOURCE:TARGET or SOURCE:TARGET:ro.
+func binds(list ...string) option {
+	return func(s *project.Service) {
+		for _, text := range list {
+			parts, c := strings.Split(text, ":"), s.Spec.TaskTemplate.ContainerSpec
+			c.Mounts = append(c.Mounts, mount.Mount{Type: mount.TypeBind, Source: parts[0], Target: parts[1], ReadOnly: len(parts) > 2})
+		}
+	}
+}
+
+// found is a bound path below a project's directory, with files as name and content in turn.
+func found(source string, files ...string) project.Bind {
+	b := project.Bind{Path: "./" + path.Base(source), Source: source, Relative: true}
+	for f := range slices.Chunk(files, 2) {
+		b.Files = append(b.Files, project.File{Name: f[0], Mode: 0o755, Content: []byte(f[1])})
+	}
+	if len(files) == 0 {
+		b.Why, b.Data = "it does not exist here", true
+	}
+	return b
+}
+
+func bound(s project.Service, list ...project.Bind) project.Project {
+	p := shop(s)
+	p.Binds = list
+	return p
+}
+
+// sees wants a service to have these mounts and files, and no others.
+func (c *cluster) sees(service, want string) {
+	c.Helper()
+	var got []string
+	cs := c.service(service).Spec.TaskTemplate.ContainerSpec
+	for _, m := range cs.Mounts {
+		got = append(got, fmt.Sprintf("%s<%s%s", m.Target, m.Type, m.Source))
+	}
+	c.store.View(func(tx store.ReadTx) {
+		for _, ref := range cs.Secrets {
+			got = append(got, fmt.Sprintf("%s=%s", ref.File.Name, secrets.ForNode(tx, ref.SecretID).GetData()))
+		}
+	})
+	if strings.Join(got, " ") != want {
+		c.Fatalf("service %s has %q, want %q", service, got, want)
+	}
+}
+
+func (c *cluster) removeServices() {
+	var all []*store.Service
+	c.store.View(func(tx store.ReadTx) { all = tx.Services() })
+	for _, svc := range all {
+		c.must(c.store.Update(c.Context(), func(tx store.WriteTx) error {
+			tx.Add(&api.Change{Kind: &api.Change_DeleteService{DeleteService: svc.Id}})
+			return nil
+		}))
+	}
+}
+
+func TestFilesTravel(t *testing.T) {
+	inCluster(t, func(c *cluster) {
+		version := func(image, text string) project.Project {
+			return bound(app("web", image, binds("/p/conf:/etc/app:ro", "/p/b:/etc/app/b")), found("/p/b", "", "own"), found("/p/conf", "a", text, "b", "hidden", "sub/c", ""))
+		}
+		has := func(text string) {
+			c.Helper()
+			c.sees("web", "/etc/app<tmpfs /etc/app/b=own /etc/app/a="+text+" /etc/app/sub/c="+emptyTemplate)
+		}
+		c.deploy(version("web", "1"), project.Succeeded, "Creating file ./conf/a")
+		has("1")
+		c.is(version("web", "1"))
+
+		second := version("web", "2")
+		plan := c.plan(second)
+		if len(plan.Changes) != 2 || plan.Changes[0].Name != "./conf/a" || len(plan.Changes[1].Fields) != 1 || len(plan.Warnings) > 0 {
+			c.Fatalf("plan: %s", encode(plan))
+		}
+		second.Plan = plan.Digest
+		c.deploy(second, project.Succeeded, "Updating file ./conf/a")
+		has("2")
+		c.deploy(version("crash", "3"), project.RolledBack)
+		has("2")
+		c.await(ask[project.Deploy](c, post+"rollback", "shop", project.Rollback{}), project.Succeeded, "Updating file ./conf/a")
+		has("1")
+
+		for i := range keptRevisions + 3 {
+			c.deploy(version("web", fmt.Sprint("v", i)), project.Succeeded)
+		}
+		c.store.View(func(tx store.ReadTx) {
+			if n := len(tx.Dependencies(store.KindSecret)); n != keptRevisions+2 {
+				c.Errorf("%d secrets, want one for each kept revision, and the two that never changed", n)
+			}
+		})
+		c.await(ask[project.Deploy](c, post+"rollback", "shop", project.Rollback{To: 8}), project.Succeeded)
+		has("v3")
+
+		c.refuses("plan", bound(app("web", "web", binds("/p/conf:/etc/app:ro")), found("/p/conf")), "has travelled with stack shop so far")
+		c.deploy(shop(app("web", "web", binds("/p/conf:/etc/app:ro"))), project.Succeeded, "takes the place of the project's files")
+	})
+}
+
+func TestFilesNeverHideAPathOfTheNodes(t *testing.T) {
+	const stays, decides = "/data<bind/ci/data", "x-skein: {binds: {./data: files}}"
+	laptop := func(service, source string) project.Project {
+		return bound(app(service, "db", binds(source+":/data:ro")), found(source, "rows", "test"))
+	}
+	decided := laptop("db", "/ci/data")
+	decided.Binds[0].Decided = project.BindFiles
+	for name, test := range map[string]struct {
+		first      string
+		removed    bool
+		next       project.Project
+		sees, says string
+	}{
+		"bound":                       {first: "/ci/data:/data:ro", next: laptop("db", "/ci/data"), sees: stays, says: decides},
+		"renamed":                     {first: "/ci/data:/old", next: laptop("pg", "/ci/data"), sees: stays, says: decides},
+		"written before stack rm":     {first: "/ci/data:/old", removed: true, next: laptop("pg", "/ci/data"), sees: stays, says: decides},
+		"written below":               {first: "/ci/data/pg:/old", next: laptop("db", "/ci/data"), sees: stays, says: decides},
+		"written above":               {first: "/ci:/old", next: laptop("db", "/ci/data"), sees: stays, says: decides},
+		"only read before stack rm":   {first: "/ci/data:/data:ro", removed: true, next: laptop("db", "/ci/data"), sees: "/data<tmpfs /data/rows=test"},
+		"beside an agent of the node": {first: "/:/host", next: laptop("db", "/ci/data"), sees: "/data<tmpfs /data/rows=test"},
+		"decided":                     {first: "/ci/data:/data", next: decided, sees: "/data<tmpfs /data/rows=test", says: "no longer sees it"},
+		"files from another checkout": {first: "/ci/data:/data", next: laptop("pg", "/me/data"), sees: stays, says: "stays the path /ci/data"},
+		"read in another checkout":    {first: "/ci/data:/data:ro", next: laptop("db", "/me/data"), sees: "/data<bind/me/data", says: "EMPTY"},
+		"data from another checkout": {first: "/ci/data:/data", removed: true, next: bound(app("pg", "db", binds("/me/data:/data")), found("/me/data")),
+			sees: stays, says: "stays the path /ci/data"},
+		"another name": {first: "/ci/db:/data", next: bound(app("db", "db", binds("/ci/data:/data")), found("/ci/data")), sees: stays, says: "EMPTY"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inCluster(t, func(c *cluster) {
+				c.deploy(shop(app("db", "db", binds(test.first))), project.Succeeded)
+				if test.removed {
+					c.removeServices()
+				}
+				c.deploy(test.next, project.Succeeded, test.says)
+				c.sees(strings.TrimPrefix(test.next.Services[0].Spec.Name, "shop_"), test.sees)
+				c.is(test.next)
+			})
+		})
+	}
+}
+
+func TestBindsInDoubt(t *testing.T) {
+	inCluster(t, func(c *cluster) {
+		p := bound(app("web", "web", binds("/p/www:/www", "/p/data:/data")), project.Bind{Path: "./www", Source: "/p/www", Why: "it may be data"}, found("/p/data"))
+		p.StrictBinds = true
+		c.refuses("plan", p, "--strict: ./www does not travel: it may be data")
+		p.Binds[0].Decided = project.BindNode
+		c.deploy(p, project.Succeeded, "./data is taken for data")
+		p.Binds[0].Decided = ""
+		c.deploy(p, project.Succeeded, "./www does not travel")
+
+		ungranted := bound(app("web", "web", binds("/p/www:/www:ro")), found("/p/www", "a", "1"))
+		ungranted.Services[0].Spec.TaskTemplate.ContainerSpec.Mounts[0].Type = project.MountFiles
+		c.refuses("plan", ungranted, "may not bind /p/www")
+		ungranted.Binds[0].Files[0].Name = "../a"
+		c.refuses("plan", ungranted, "is no name of a file")
+	})
+}

@@ -1,0 +1,215 @@
+package deploy
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/moby/moby/api/types/mount"
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/project"
+	"skein/manager/store"
+)
+
+// emptyTemplate is the content of the secret of an empty file. A secret cannot be empty, but what its template expands to can.
+const emptyTemplate = `{{""}}`
+
+var notInNames = regexp.MustCompile(`[^a-zA-Z0-9_.-]+`)
+
+// file is a secret that holds one content of a file of the project.
+type file struct {
+	id, bind, path string
+	content        []byte
+}
+
+// files returns those of the stack by the names of their secrets.
+func (p *planner) files() map[string]file {
+	all := map[string]file{}
+	p.cluster.View(func(tx store.ReadTx) {
+		for _, d := range tx.Dependencies(store.KindSecret) {
+			labels := specOf(d).Labels
+			if labels[api.StackLabel] == p.stack && labels[project.LabelFile] != "" {
+				all[d.Name] = file{d.Id, labels[project.LabelBind], labels[project.LabelFile], d.Data}
+			}
+		}
+	})
+	return all
+}
+
+// filesOf returns those that the services of a revision have.
+func (p *planner) filesOf(r revision) map[string]file {
+	all, used := p.files(), map[string]bool{}
+	r.markData(used)
+	maps.DeleteFunc(all, func(_ string, f file) bool { return !used[f.id] })
+	return all
+}
+
+// markData adds the ids of the secrets and configs of the services to a set.
+func (r revision) markData(used map[string]bool) {
+	for _, svc := range r.Services {
+		eachData(svc.Spec, func(_, _ string, id *string) { used[*id] = true })
+	}
+}
+
+// carry makes secrets of the files of a bind, and gives them to the services in its place.
+func (p *planner) carry(ctx context.Context, b project.Bind) error {
+	have := p.files()
+	var names []string
+	for _, f := range b.Files {
+		name, err := p.storeFile(ctx, have, file{bind: b.Path, path: strings.TrimSuffix(b.Path+"/"+f.Name, "/"), content: f.Content})
+		if err != nil {
+			return about(project.KindFile, path.Join(b.Path, f.Name), err)
+		}
+		names = append(names, name)
+	}
+	for _, s := range p.Services {
+		c := s.Spec.TaskTemplate.ContainerSpec
+		for _, m := range bindsOf(&s.Spec) {
+			if sourceIs(b.Source)(m) {
+				replaceBind(c, path.Clean(m.Target), b.Files, names)
+			}
+		}
+	}
+	return nil
+}
+
+// storeFile returns the name of the secret with a content of a file. A name never stands for two contents, so a spec says which its tasks get.
+func (p *planner) storeFile(ctx context.Context, have map[string]file, f file) (string, error) {
+	spec := swarm.SecretSpec{Data: f.content}
+	if len(f.content) == 0 || string(f.content) == emptyTemplate {
+		spec.Data, spec.Templating = fmt.Appendf(nil, "{{%q}}", f.content), &swarm.Driver{Name: "golang"}
+	}
+	for _, secret := range keys(have) {
+		old := have[secret]
+		if old.bind == f.bind && old.path == f.path && bytes.Equal(old.content, spec.Data) {
+			return secret, nil
+		}
+	}
+	p.cluster.View(func(tx store.ReadTx) { // with the cluster's key in it, a name does not help to guess the content
+		sum := digest(tx.Cluster().GetCaKeyPem(), p.stack, f.bind, f.path, f.content)
+		spec.Name = fmt.Sprintf("%.47s-%.16s", notInNames.ReplaceAllString(p.stack+"_"+path.Base(f.path), "-"), sum)
+	})
+	spec.Labels = map[string]string{api.StackLabel: p.stack, project.LabelBind: f.bind, project.LabelFile: f.path}
+	if p.findData(store.KindSecret, spec.Name) != nil { // somebody has updated it by hand
+		return spec.Name, p.planContent(ctx, store.KindSecret, spec)
+	}
+	if _, err := p.control.CreateDependency(ctx, &api.DependencyRequest{Kind: store.KindSecret, SpecJson: encode(spec)}); err != nil {
+		return "", err
+	}
+	return spec.Name, p.keep(ctx)
+}
+
+// replaceBind puts files, whose secrets have the names, in the place of the bind at a target.
+func replaceBind(c *swarm.ContainerSpec, target string, files []project.File, names []string) {
+	i := slices.IndexFunc(c.Mounts, func(m mount.Mount) bool { return path.Clean(m.Target) == target })
+	c.Mounts = slices.Delete(c.Mounts, i, i+1)
+	var covers []string // other mounts, which hide a part of a folder
+	for _, m := range c.Mounts {
+		covers = append(covers, m.Target)
+	}
+	for _, ref := range c.Secrets {
+		covers = append(covers, cmp.Or(ref.File, &swarm.SecretReferenceFileTarget{}).Name)
+	}
+	for _, ref := range c.Configs {
+		covers = append(covers, cmp.Or(ref.File, &swarm.ConfigReferenceFileTarget{}).Name)
+	}
+	for i, f := range files {
+		name := path.Join(target, f.Name)
+		if !slices.ContainsFunc(covers, func(at string) bool { return project.Within(at, target) && project.Within(name, at) }) {
+			to := &swarm.SecretReferenceFileTarget{Name: name, UID: strconv.Itoa(f.UID), GID: strconv.Itoa(f.GID), Mode: f.Mode}
+			c.Secrets = append(c.Secrets, &swarm.SecretReference{SecretName: names[i], File: to})
+		}
+	}
+	if files[0].Name != "" { // a folder hides what the image has there
+		c.Mounts = append(c.Mounts, mount.Mount{Type: mount.TypeTmpfs, Target: target, TmpfsOptions: &mount.TmpfsOptions{Mode: project.FolderMode, SizeBytes: 1}})
+	}
+}
+
+// planFiles lists the files that change, and removes the contents that nothing needs any more.
+func (p *planner) planFiles(ctx context.Context) error {
+	before, after := p.filesOf(p.before), p.filesOf(p.target)
+	secretsByPath := func(files map[string]file) map[string]string {
+		secrets := map[string]string{}
+		for _, secret := range keys(files) {
+			secrets[files[secret].path] += secret
+		}
+		return secrets
+	}
+	was, is := secretsByPath(before), secretsByPath(after)
+	for _, name := range keys(was, is) {
+		switch {
+		case was[name] == "":
+			p.note(project.KindFile, name, project.Create, nil)
+		case is[name] == "":
+			p.note(project.KindFile, name, project.Remove, nil)
+		case was[name] != is[name]:
+			p.note(project.KindFile, name, project.Update, nil)
+		}
+	}
+	for name := range p.fields {
+		p.showFiles(name, before, after)
+	}
+	all, needed := p.files(), p.neededData()
+	for _, secret := range keys(all) {
+		id := all[secret].id
+		if after[secret].id == "" { // or two revisions would differ in what only others need
+			delete(p.target.Data, id)
+		}
+		if needed[id] || p.single {
+			continue
+		}
+		if _, err := p.control.RemoveDependency(ctx, &api.DependencyRequest{Kind: store.KindSecret, Ref: id}); err != nil {
+			return err
+		}
+		if err := p.keep(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// showFiles has the plan list the changed secrets of a service with files by their targets: one more file would shift all that follow it.
+func (p *planner) showFiles(name string, before, after map[string]file) {
+	const list = "TaskTemplate.ContainerSpec.Secrets"
+	hasFiles := false
+	byTarget := func(r revision, files map[string]file) map[string]string {
+		shown := map[string]string{}
+		for _, ref := range r.Services[name].Spec.TaskTemplate.ContainerSpec.Secrets {
+			shown[list+"["+ref.File.Name+"]"] = fmt.Sprintf("%s %s:%s %04o", ref.SecretName, ref.File.UID, ref.File.GID, uint32(ref.File.Mode))
+			hasFiles = hasFiles || files[ref.SecretName].id != ""
+		}
+		return shown
+	}
+	changed := fields(byTarget(p.before, before), byTarget(p.target, after))
+	if hasFiles && changed != nil {
+		others := slices.DeleteFunc(p.fields[name], func(f project.Field) bool { return strings.HasPrefix(f.Path, list) })
+		p.fields[name] = append(others, changed...)
+	}
+}
+
+// neededData has the ids of the secrets and configs that a task, a service, or a rollback after this deploy may need.
+func (p *planner) neededData() map[string]bool {
+	needed := map[string]bool{}
+	p.target.markData(needed)
+	p.cluster.View(func(tx store.ReadTx) {
+		fallbacks.Get(tx, p.stack).Value.markData(needed)
+		for _, n := range trimHistory(&collector{ReadTx: tx}, p.stack) {
+			revisions.Get(tx, project.ID(p.stack, n)).Value.markData(needed)
+		}
+		for _, svc := range tx.Services() {
+			for _, spec := range svc.Revs {
+				eachData(spec, func(_, _ string, id *string) { needed[*id] = true })
+			}
+		}
+	})
+	return needed
+}
