@@ -73,7 +73,12 @@ func (e *Engine) identifyJoins(c *containers.Entry) {
 func fileMounts(r record.Container) []specs.Mount {
 	var out []specs.Mount
 	for _, f := range r.Files {
-		out = append(out, specs.Mount{Destination: f.Target, Type: "bind", Source: f.Source, Options: []string{"bind", "rprivate", "ro", "nosuid", "nodev", "noexec"}})
+		exec := "noexec"
+		st, err := os.Stat(f.Source) // the start reports one that is missing
+		if err == nil && st.Mode()&0o111 != 0 {
+			exec = "exec"
+		}
+		out = append(out, specs.Mount{Destination: f.Target, Type: "bind", Source: f.Source, Options: []string{"bind", "rprivate", "ro", "nosuid", "nodev", exec}})
 	}
 	return out
 }

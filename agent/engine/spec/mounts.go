@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"skein/agent/engine/record"
+	"skein/manager/api/project"
 	"skein/runtime/errkind"
 
 	"github.com/moby/moby/api/types/container"
@@ -204,6 +205,7 @@ func addMounts(spec *specs.Spec, r record.Container, parts Parts) error {
 		case mount.TypeBind:
 			sm, err = BindMount(m)
 		case mount.TypeTmpfs:
+			m.ReadOnly = m.ReadOnly || isFolderOfFiles(m, parts.Files)
 			sm, err = tmpfsMount(m)
 		default:
 			return nil // a volume or an image
@@ -243,6 +245,12 @@ func addMounts(spec *specs.Spec, r record.Container, parts Parts) error {
 	}
 	spec.Mounts = append(spec.Mounts, user...)
 	return nil
+}
+
+// isFolderOfFiles reports whether a tmpfs stands for a folder of a project, which is read-only.
+func isFolderOfFiles(m mount.Mount, files []specs.Mount) bool {
+	inIt := func(f specs.Mount) bool { return project.Within(f.Destination, m.Target) }
+	return m.TmpfsOptions != nil && m.TmpfsOptions.Mode == project.FolderMode && slices.ContainsFunc(files, inIt)
 }
 
 // subpaths are the volumes of which only a part is mounted.
