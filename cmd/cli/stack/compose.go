@@ -21,7 +21,7 @@ type model struct {
 	options *loader.Options
 }
 
-func (s *Source) loadModel(ctx context.Context, name string, raw bool) (m model, err error) {
+func (s *Source) loadModel(ctx context.Context, name string, raw bool, more ...func(*loader.Options)) (m model, err error) {
 	if err := allowRoutes(); err != nil {
 		return m, err
 	}
@@ -37,6 +37,9 @@ func (s *Source) loadModel(ctx context.Context, name string, raw bool) (m model,
 		o.SkipNormalization, o.SkipResolveEnvironment, o.SkipInterpolation = true, true, raw
 		if o.Profiles = s.in.Profiles; len(o.Profiles) == 0 {
 			o.Profiles = strings.Fields(strings.ReplaceAll(m.details.Environment["COMPOSE_PROFILES"], ",", " "))
+		}
+		for _, f := range more {
+			f(o)
 		}
 		m.options = o
 	})
@@ -82,7 +85,13 @@ func (s *Source) ReadCompose(ctx context.Context, name string) (*Stack, error) {
 	if err != nil {
 		return nil, stackfile.Locate(s.located, err)
 	}
+	bound, err := s.boundPaths(ctx, name, p)
+	if err != nil {
+		return nil, stackfile.Locate(s.located, err)
+	}
 	stack := s.convert(name, p)
+	stack.bound = bound
+	stack.addBindSettings(object(p.Extensions[extension])[bindsKey])
 	for _, k := range keys {
 		if _, off := p.DisabledServices[k.path[1]]; !off {
 			stack.ignore(k.advice, k.path...)

@@ -145,11 +145,14 @@ func (s *Stack) refusal(service string, err error) stackfile.Note {
 // addStackSettings reads the x-skein at the top of the files.
 func (s *Stack) addStackSettings(settings any) {
 	if settings != nil && object(settings) == nil {
-		s.refuse("want the key notify", extension)
+		s.refuse("want the key notify or binds", extension)
 	}
 	for key, value := range object(settings) {
+		if key == bindsKey {
+			continue
+		}
 		if key != "notify" {
-			s.refuse("unknown key: a stack has notify, and all others belong under a service", extension, key)
+			s.refuse("unknown key: a stack has notify and binds, and all others belong under a service", extension, key)
 			continue
 		}
 		urls, isList := value.([]any)

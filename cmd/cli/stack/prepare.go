@@ -25,6 +25,8 @@ type Options struct {
 	RunFlags, Managed bool
 	// ComposeFirst: a new stack is never read as by docker stack deploy unasked.
 	ComposeFirst bool
+	// TakesBinds asks whether the leader takes the files of binds.
+	TakesBinds func() (bool, error)
 }
 
 // Deployment is a stack that has passed the client's check. Send its Project to the managers, or Apply it.
@@ -61,6 +63,7 @@ func Prepare(ctx context.Context, cli command.Cli, source *Source, o Options) (*
 func (d *Deployment) prepare(ctx context.Context, source *Source) (err error) {
 	if d.stack, err = d.read(ctx, source, d.Name, d.cli.Err()); err == nil {
 		d.chooseBuilds(ctx)
+		err = d.addBinds(ctx)
 	}
 	if d.stack != nil {
 		fmt.Fprint(d.cli.Err(), stackfile.Format(d.stack.Ignored))
@@ -87,5 +90,7 @@ func (d *Deployment) prepare(ctx context.Context, source *Source) (err error) {
 // Before returns the stack's services as Prepare found them, by name.
 func (d *Deployment) Before() map[string]swarm.Service { return d.deployed(d.Name) }
 
-// HasSettings reports whether the files use x-skein or routes, which only managers can carry out.
-func (d *Deployment) HasSettings() bool { return len(d.stack.settings)+len(d.stack.notify) > 0 }
+// HasSettings reports whether the files use x-skein or routes, or have files that travel, which only managers can carry out.
+func (d *Deployment) HasSettings() bool {
+	return len(d.stack.settings)+len(d.stack.notify)+len(d.stack.binds) > 0
+}

@@ -22,6 +22,7 @@ import (
 func (d *Deployment) Project(ctx context.Context) (p project.Project, err error) {
 	s, deployed, images := d.stack, d.deployed(d.Name), Images{}
 	p = project.Project{Secrets: ownData(s.Secrets), Configs: ownData(s.Configs), Notify: s.notify, Prune: d.Prune}
+	p.Binds, p.StrictBinds = s.binds, d.Strict && len(s.binds) > 0
 	for _, n := range sorted(s.Networks) {
 		if !n.External && !slices.ContainsFunc(p.Networks, func(r network.CreateRequest) bool { return r.Name == n.Name }) {
 			n.Driver = cmp.Or(n.Driver, "overlay")

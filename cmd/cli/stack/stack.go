@@ -13,6 +13,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"skein/cmd/cli/stackfile"
+	"skein/manager/api/project"
 )
 
 // Stack is what a deploy sends. All paths are resolved and all files read. The maps have the keys of the Compose file.
@@ -30,6 +31,16 @@ type Stack struct {
 	builds    map[string]build
 	settings  map[string][]setting
 	notify    []string
+
+	binding
+}
+
+// binding is what a stack knows of the paths that its services bind. The maps have the paths as keys.
+type binding struct {
+	dir     string // of the project
+	bound   map[string]*boundPath
+	decided map[string]string // by bindsKey
+	binds   []project.Bind    // for the leader
 }
 
 // Network is one that a service of the stack is on.
@@ -49,6 +60,7 @@ func (s *Source) newStack(name string) *Stack {
 	return &Stack{
 		Name: name, files: s.located, Services: map[string]*swarm.ServiceSpec{}, Networks: map[string]Network{}, Secrets: map[string]Data{}, Configs: map[string]Data{},
 		dependsOn: map[string]map[string]string{}, builds: map[string]build{}, settings: map[string][]setting{},
+		binding: binding{dir: s.dir, decided: map[string]string{}},
 	}
 }
 

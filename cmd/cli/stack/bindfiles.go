@@ -1,0 +1,100 @@
+package stack
+
+import (
+	"archive/tar"
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"skein/manager/api/project"
+)
+
+// lookAt says whether a path is a folder, and why it has nothing that could travel, if so.
+func lookAt(source string) (folder bool, why string) {
+	st, err := os.Stat(source)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return false, "it does not exist here"
+	case err != nil:
+		return false, err.Error()
+	case st.Mode().IsRegular():
+		return false, ""
+	case !st.IsDir():
+		return false, "it is no file or folder"
+	}
+	dir, err := os.Open(source)
+	if err == nil {
+		defer dir.Close()
+		_, err = dir.Readdirnames(1)
+	}
+	if err == io.EOF {
+		return true, "it is empty here"
+	}
+	return true, ""
+}
+
+// budget is how much more may travel with a deploy.
+type budget struct{ files, bytes int }
+
+// read returns a file, or the files below a folder. Links count as the files that they name, if those are in the folder.
+func (b *budget) read(source string) (files []project.File, err error) {
+	source, err = filepath.EvalSymlinks(source)
+	if err != nil {
+		return nil, err
+	}
+	err = filepath.WalkDir(source, func(name string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() {
+			return err
+		}
+		real, err := filepath.EvalSymlinks(name)
+		if err != nil || !project.Within(filepath.ToSlash(real), filepath.ToSlash(source)) {
+			return fmt.Errorf("the link %s leads out of it, or to nothing", name)
+		}
+		f, err := b.readFile(real)
+		if name != source {
+			f.Name = filepath.ToSlash(name[len(source)+1:])
+		}
+		files = append(files, f)
+		return err
+	})
+	if err == nil && len(files) == 0 {
+		err = errors.New("it has only empty folders here")
+	}
+	return files, err
+}
+
+func (b *budget) readFile(name string) (f project.File, err error) {
+	st, err := os.Stat(name)
+	switch {
+	case err != nil:
+		return f, err
+	case !st.Mode().IsRegular():
+		return f, fmt.Errorf("%s is no plain file", name)
+	case st.Size() > project.MaxFileBytes:
+		return f, fmt.Errorf("%s has %d KiB or more; put it into the image", name, (project.MaxFileBytes+1)>>10)
+	case b.files == 0 || st.Size() > int64(b.bytes):
+		return f, fmt.Errorf("with it the stack has more than %d files or %d KiB; put it into the image", project.MaxFiles, project.MaxFilesBytes>>10)
+	}
+	b.files--
+	b.bytes -= int(st.Size())
+	// Who deploys, and with which umask, must not replace tasks. So the owner travels only where it decides who may read.
+	f.Mode = st.Mode().Perm() &^ 0o022
+	h, err := tar.FileInfoHeader(st, "") // it knows the owner on each system
+	if err == nil && f.Mode&0o004 == 0 {
+		f.UID, f.GID = h.Uid, h.Gid
+	}
+	f.Content, err = readData(name)
+	return f, err
+}
+
+// looksLikeText reports whether files have content, and none a zero byte, as databases have.
+func looksLikeText(files []project.File) bool {
+	filled := func(f project.File) bool { return len(f.Content) > 0 }
+	binary := func(f project.File) bool { return bytes.IndexByte(f.Content, 0) >= 0 }
+	return slices.ContainsFunc(files, filled) && !slices.ContainsFunc(files, binary)
+}

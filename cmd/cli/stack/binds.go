@@ -1,0 +1,203 @@
+package stack
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/loader"
+	"github.com/compose-spec/compose-go/v2/types"
+	"github.com/docker/cli/cli/compose/convert"
+	"github.com/moby/moby/client"
+
+	"skein/cmd/cli/stackfile"
+	"skein/manager/api/project"
+)
+
+// bindsKey, below the x-skein at the top of the files, says of a path whether it is files that travel, or a path of the nodes.
+const bindsKey = "binds"
+
+// boundPath is a source of binds, with what the files say about it.
+type boundPath struct {
+	services []string // that are deployed
+	relative bool     // as the files spell it
+	writable []string // the targets without :ro
+}
+
+// addBindSettings reads the value of bindsKey.
+func (s *Stack) addBindSettings(settings any) {
+	if settings != nil && object(settings) == nil {
+		s.refuse("want paths with values, such as \"./conf: files\"", extension, bindsKey)
+	}
+	for name, value := range object(settings) {
+		source := filepath.Clean(name)
+		if !filepath.IsAbs(source) {
+			source = filepath.Join(s.dir, name)
+		}
+		switch {
+		case value != project.BindFiles && value != project.BindNode:
+			s.refuse("want files or node", extension, bindsKey, name)
+		case s.bound[source] == nil:
+			s.ignore("no service binds this path", extension, bindsKey, name)
+		default:
+			s.decided[source] = value.(string)
+		}
+	}
+}
+
+// boundPaths lists the binds of a project. Those of other profiles count: they may write what the enabled services read.
+func (s *Source) boundPaths(ctx context.Context, name string, p *types.Project) (map[string]*boundPath, error) {
+	bound := map[string]*boundPath{}
+	all := p.AllServices()
+	for key, service := range sorted(all) {
+		for _, v := range service.Volumes {
+			if v.Type != types.VolumeTypeBind {
+				continue
+			}
+			source := filepath.Clean(v.Source)
+			if bound[source] == nil {
+				bound[source] = &boundPath{}
+			}
+			b := bound[source]
+			if _, enabled := p.Services[key]; enabled {
+				b.services = append(b.services, key)
+			}
+			if !v.ReadOnly {
+				b.writable = append(b.writable, v.Target)
+			}
+		}
+	}
+	if len(bound) == 0 {
+		return nil, nil
+	}
+	// The loader has made all paths absolute, and keeps no note of those that were not.
+	m, err := s.loadModel(ctx, name, false, func(o *loader.Options) { o.ResolvePaths = false })
+	for _, service := range object(m.tree["services"]) {
+		volumes, _ := object(service)["volumes"].([]any)
+		for _, v := range volumes {
+			source, _ := object(v)["source"].(string)
+			b := bound[filepath.Join(s.dir, source)]
+			if b != nil && object(v)["type"] == types.VolumeTypeBind && !filepath.IsAbs(source) {
+				b.relative = true
+			}
+		}
+	}
+	return bound, err
+}
+
+// readBinds looks at the paths of the project that are bound, and reads those that may travel.
+func (s *Stack) readBinds() (binds []project.Bind) {
+	room := budget{files: project.MaxFiles, bytes: project.MaxFilesBytes}
+	mounted := map[string]int{} // files by service
+	for source, bound := range sorted(s.bound) {
+		b := project.Bind{Path: s.projectPath(source), Source: source, Relative: bound.relative, Decided: s.decided[source]}
+		inside := project.Within(filepath.ToSlash(source), filepath.ToSlash(s.dir)) && filepath.Dir(s.dir) != s.dir
+		if len(bound.services) == 0 || !bound.relative && !inside && b.Decided == "" {
+			continue
+		}
+		if b.Decided != project.BindNode {
+			s.examine(&b, &room, mounted)
+		}
+		if b.Decided == project.BindFiles && len(b.Files) == 0 {
+			s.refuse(b.Path+" cannot travel: "+b.Why, extension, bindsKey)
+		}
+		binds = append(binds, b)
+	}
+	return binds
+}
+
+func (s *Stack) projectPath(source string) string {
+	name, err := filepath.Rel(s.dir, source)
+	if err != nil {
+		return source
+	}
+	if name != "." && filepath.IsLocal(name) {
+		name = "./" + name
+	}
+	return filepath.ToSlash(name)
+}
+
+// examine fills in the files of a bind, or why it has none. When in doubt it has none: what stays on this machine does no harm.
+func (s *Stack) examine(b *project.Bind, room *budget, mounted map[string]int) {
+	bound, asked := s.bound[b.Source], b.Decided == project.BindFiles
+	folder, why := lookAt(b.Source)
+	writer := s.writerOf(b.Source)
+	dropIn := func(target string) bool { return strings.HasSuffix(path.Clean(target), ".d") }
+	switch {
+	case why != "":
+		// A missing file is a mistake; a missing folder that is written to is where data will be.
+		b.Why, b.Data = why, len(bound.writable) > 0 && (folder || path.Ext(strings.TrimLeft(path.Base(b.Path), ".")) == "") || writer != ""
+	case asked:
+	case !bound.relative:
+		b.Why = "its path is absolute"
+	case writer != "":
+		b.Why = "a service may write to " + s.projectPath(writer)
+	case folder && slices.ContainsFunc(bound.writable, func(target string) bool { return !dropIn(target) }):
+		b.Why = "it is a folder without :ro, so it may be data"
+	}
+	if b.Why != "" {
+		return
+	}
+	left := *room
+	files, err := left.read(b.Source)
+	full := slices.IndexFunc(bound.services, func(key string) bool { return mounted[key]+len(files) > project.MaxServiceFiles })
+	switch {
+	case err != nil:
+		b.Why = err.Error()
+	case !asked && len(bound.writable) > 0 && !looksLikeText(files):
+		b.Why = "it has no :ro and is empty or not text, so it may be data"
+	case full >= 0:
+		b.Why = fmt.Sprintf("with it service %s has more than %d files; put it into the image", bound.services[full], project.MaxServiceFiles)
+	default:
+		b.Files, *room = files, left
+		for _, key := range bound.services {
+			mounted[key] += len(files)
+		}
+	}
+}
+
+// writerOf returns another bound path that may be written to, and that contains source or is within it.
+func (s *Stack) writerOf(source string) string {
+	for other, bound := range sorted(s.bound) {
+		a, b := filepath.ToSlash(source), filepath.ToSlash(other)
+		if a != b && b != "/" && len(bound.writable) > 0 && s.decided[other] != project.BindFiles && (project.Within(a, b) || project.Within(b, a)) {
+			return other
+		}
+	}
+	return ""
+}
+
+// addBinds reads the files that may travel. "stack deploy" leaves binds to the nodes, as Docker's does, unless the stack has asked otherwise.
+func (d *Deployment) addBinds(ctx context.Context) error {
+	s := d.stack
+	if len(s.bound) == 0 {
+		return nil
+	}
+	if !d.ComposeFirst && len(s.decided) == 0 {
+		list, err := d.SecretList(ctx, client.SecretListOptions{Filters: client.Filters{}.Add("label", convert.LabelNamespace+"="+d.Name, project.LabelFile)})
+		if err != nil || len(list.Items) == 0 {
+			return err
+		}
+	}
+	binds := s.readBinds()
+	if len(s.Refused) > 0 {
+		return errors.New(strings.TrimSpace(stackfile.Format(s.Refused)))
+	}
+	if len(binds) > 0 && d.Managed && d.TakesBinds != nil {
+		takes, err := d.TakesBinds()
+		if err != nil || takes {
+			s.binds = binds
+			return err
+		}
+	}
+	for _, b := range binds {
+		if b.Decided != project.BindNode && !b.Data {
+			s.ignore(b.Path+" stays a path of the nodes, empty where it is missing: upgrade the managers to have files travel", "services", s.bound[b.Source].services[0], "volumes")
+		}
+	}
+	return nil
+}
