@@ -73,7 +73,7 @@ func (s *server) cancel(ctx context.Context, r feature.Request) (any, error) {
 }
 
 func (s *server) getStack(_ context.Context, r feature.Request) (any, error) {
-	out := project.Stack{Stack: r.Ref}
+	out := project.Stack{Stack: r.Ref, TakesBinds: true}
 	s.Store.View(func(tx store.ReadTx) {
 		st := stacks.Get(tx, r.Ref).Value
 		if out.Lock = st.Lock; st.latest() != 0 {
