@@ -49,6 +49,7 @@ func deployProject(q *request) error {
 		p.Networks = slices.DeleteFunc(p.Networks, func(n network.CreateRequest) bool {
 			return p.Objects() <= project.MaxObjects && q.checkNetwork(&n) != nil && q.inStack("network", n.Name)
 		})
+		q.onlyAsFiles(p)
 		return q.checkProject(p, &p.Options, stored)
 	})
 }

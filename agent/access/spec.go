@@ -11,6 +11,7 @@ import (
 	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/manager/api/project"
 	"skein/manager/api/stackvolume"
 	"skein/runtime/errkind"
 )
@@ -204,6 +205,7 @@ func (c *specCheck) mount(m mount.Mount) {
 	case mount.TypeImage:
 	case mount.TypeVolume:
 		c.volume(m)
+	case project.MountFiles: // see onlyAsFiles
 	case mount.TypeBind:
 		c.bind(m)
 	case mount.TypeTmpfs:
