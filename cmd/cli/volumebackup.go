@@ -34,7 +34,7 @@ func locateFile(target string) (folder, string, error) {
 }
 
 func (a *app) volumeBackup() *cobra.Command {
-	var pause bool
+	var pause backupPause
 	var node string
 	cmd := &cobra.Command{
 		Use: "backup [OPTIONS] VOLUME FILE|s3://BUCKET/KEY", Short: "Save the files of a volume", Args: cobra.ExactArgs(2),
@@ -53,9 +53,7 @@ func (a *app) volumeBackup() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if pause {
-				query.Set("pause", "1")
-			}
+			pause.begin(cmd, query)
 			content, err := a.request(cmd, http.MethodGet, volumes.ArchivePath(args[0], "backup", query), nil, nil)
 			if err != nil {
 				return err
@@ -63,17 +61,17 @@ func (a *app) volumeBackup() *cobra.Command {
 			defer content.Close()
 			if in == nil {
 				_, err = io.Copy(cmd.OutOrStdout(), content)
-				return err
+				return pause.explain(err)
 			}
 			n, err := in.Save(cmd.Context(), name, content)
 			if err == nil {
 				fmt.Fprintf(cmd.OutOrStdout(), "%s (%d bytes)\n", args[1], n)
 			}
-			return err
+			return pause.explain(err)
 		},
 	}
 	cmd.Flags().StringVar(&node, "node", "", "Node whose copy is saved (default: the one that services use)")
-	cmd.Flags().BoolVar(&pause, "pause", false, "Pause the containers that have the volume meanwhile, so that its files are of one moment")
+	pause.addFlags(cmd)
 	return cmd
 }
 
