@@ -11,7 +11,9 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/project"
+	"skein/manager/api/volume"
 	"skein/manager/store"
+	"skein/manager/volumes"
 	"skein/runtime/errkind"
 )
 
@@ -148,7 +150,7 @@ func boundBefore(tx store.ReadTx, hostPath string) bool {
 	return slices.ContainsFunc(tx.Services(), binds) || writtenBefore(tx, hostPath)
 }
 
-// writtenBefore reports whether a service or a kept revision has a writable bind of a path of the nodes, or of one in or above it.
+// writtenBefore reports whether a task has written to a path of the nodes, or to one in or above it, or a service or a kept revision may have.
 func writtenBefore(tx store.ReadTx, hostPath string) bool {
 	writes := func(m mount.Mount) bool {
 		overlaps := project.Within(m.Source, hostPath) || project.Within(hostPath, m.Source)
@@ -156,6 +158,11 @@ func writtenBefore(tx store.ReadTx, hostPath string) bool {
 	}
 	for _, svc := range tx.Services() {
 		if slices.ContainsFunc(bindsOf(svc.Spec), writes) {
+			return true
+		}
+	}
+	for _, cp := range volumes.Open(tx, nil).All() {
+		if cp.Kind == volume.Bind && writes(mount.Mount{Source: cp.Name}) {
 			return true
 		}
 	}

@@ -52,8 +52,8 @@ func runCanary(p *pass) bool {
 		c.abort()
 	case s.Phase == canary.Promoted || c.settings == nil || len(c.kept(s.Old)) == 0 || c.replicas() == 0:
 		c.finish()
-	case s.Phase == canary.Running && c.soleWriter() != "": // it was scaled down to one replica, say
-		s.Abort(volumes.CanaryRefused(c.soleWriter()))
+	case s.Phase == canary.Running && c.data.soleWriter() != "": // it was scaled down to one replica, say
+		s.Abort(volumes.CanaryRefused(c.data.soleWriter()))
 		c.save()
 	default:
 		c.runBoth()
@@ -92,7 +92,7 @@ func (c *canaryPass) say(message string) {
 // service of which nothing runs, or of the sole writer of a volume.
 func (c *canaryPass) begin() bool {
 	status := swarm.UpdateState(c.svc.UpdateStatus.GetState())
-	if c.settings == nil || status != "" && !c.superseded(status) || c.soleWriter() != "" {
+	if c.settings == nil || status != "" && !c.superseded(status) || c.data.soleWriter() != "" {
 		return false
 	}
 	old, fresh := c.versions()

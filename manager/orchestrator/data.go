@@ -13,26 +13,32 @@ import (
 // node, and would have it stopped on its return.
 const dataGrace = 2 * time.Minute
 
-// taskGrace is how long a task stays where it is after its node went down.
-func (p *pass) taskGrace(t *store.Task, n *knownNode) time.Duration {
-	grace := p.downGrace(n)
-	if grace < dataGrace && volumes.Open(p.view, nil).Stays(p.svc, t) {
+// dataRules are what a service's data means for its tasks, during one pass.
+type dataRules struct {
+	view store.ReadTx
+	svc  *store.Service
+	sole *string // nil: not looked up yet
+}
+
+// grace is how long a task stays where it is after its node went down, given the time that labels ask for.
+func (d *dataRules) grace(t *store.Task, asked time.Duration) time.Duration {
+	if asked < dataGrace && volumes.Open(d.view, nil).Stays(d.svc, t) {
 		return dataGrace
 	}
-	return grace
+	return asked
 }
 
 // soleWriter returns a volume that two tasks of a slot must not have at once, "" if there is none.
-func (p *pass) soleWriter() string {
-	if p.sole == nil {
-		p.sole = new(volumes.Open(p.view, nil).SoleWriter(p.stored.Spec))
+func (d *dataRules) soleWriter() string {
+	if d.sole == nil {
+		d.sole = new(volumes.Open(d.view, nil).SoleWriter(d.svc.Spec))
 	}
-	return *p.sole
+	return *d.sole
 }
 
 // order is the one in which a slot's tasks are replaced, given the one that is asked for.
-func (p *pass) order(asked swarm.UpdateOrder) swarm.UpdateOrder {
-	if asked == swarm.UpdateOrderStartFirst && p.soleWriter() != "" {
+func (d *dataRules) order(asked swarm.UpdateOrder) swarm.UpdateOrder {
+	if asked == swarm.UpdateOrderStartFirst && d.soleWriter() != "" {
 		return swarm.UpdateOrderStopFirst
 	}
 	return asked

@@ -77,7 +77,7 @@ func (p *pass) movesAtOnce(n *knownNode) int {
 
 // startFirst: the new task of a slot may run beside the one it replaces.
 func (p *pass) startFirst() bool {
-	return p.order(cmp.Or(p.opts.drainOrder, updateConfig(p.svc.Spec.UpdateConfig).Order)) == swarm.UpdateOrderStartFirst
+	return p.data.order(cmp.Or(p.opts.drainOrder, updateConfig(p.svc.Spec.UpdateConfig).Order)) == swarm.UpdateOrderStartFirst
 }
 
 // mustWait: a task of the slot still runs on the node it leaves, and the new one must not run beside it.

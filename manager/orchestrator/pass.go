@@ -22,9 +22,9 @@ type pass struct {
 	loaded  int
 	classes map[uint64]class
 	opts    serviceOptions
-	counts  bool    // the log takes what tasks inherit
-	paused  bool    // a rolling update stands still
-	sole    *string // see soleWriter; nil: not looked up yet
+	counts  bool // the log takes what tasks inherit
+	paused  bool // a rolling update stands still
+	data    dataRules
 	monitor int64
 	out     writer
 	wake    int64 // for the service as such
@@ -47,6 +47,7 @@ type slot struct {
 
 func (o *Orchestrator) newPass(view store.ReadTx, svc *store.Service, sum *summary, now int64) *pass {
 	p := &pass{o: o, view: view, svc: svc, stored: svc, sum: sum, now: now, classes: map[uint64]class{}, opts: o.facts(svc.Spec).opts}
+	p.data = dataRules{view: view, svc: svc}
 	p.counts = view.Cluster().GetFeatureLevel() >= api.LevelHistory
 	p.out.expect = &api.Expect{Kind: "service", Id: svc.Id, Version: svc.Meta.Version}
 	return p
@@ -167,7 +168,7 @@ func (p *pass) isLost(s *slot, t *store.Task) bool {
 	}
 	switch n.node.State {
 	case scheduler.Down:
-		if until := n.downSince() + int64(p.taskGrace(t, n)); until > p.now {
+		if until := n.downSince() + int64(p.data.grace(t, p.downGrace(n))); until > p.now {
 			s.wakeAt(until)
 			return false
 		}

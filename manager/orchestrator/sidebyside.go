@@ -51,7 +51,7 @@ func (c *canaryPass) oldService() *store.Service {
 // side returns a pass over the same slots that sees only some tasks.
 func (c *canaryPass) side(svc *store.Service, sees func(*store.Task) bool) *pass {
 	p := c.o.newPass(c.view, svc, newSummary(svc, nil), c.now)
-	p.whole, p.stored = true, c.svc
+	p.whole, p.stored, p.data = true, c.svc, c.data
 	for _, s := range c.slots {
 		if !s.skip && s.newest() != nil {
 			p.slots = append(p.slots, p.classify(s.place, slices.DeleteFunc(slices.Clone(s.tasks), func(t *store.Task) bool { return !sees(t) })))

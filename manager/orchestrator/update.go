@@ -281,7 +281,7 @@ func (p *pass) startSlots(cfg *swarm.UpdateConfig) {
 		if !ok {
 			return
 		}
-		p.startSlot(p.at(at), p.order(cfg.Order))
+		p.startSlot(p.at(at), p.data.order(cfg.Order))
 		p.sum.set(at, share{made: true, busy: true, coming: true})
 		busy++
 	}

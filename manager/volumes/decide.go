@@ -168,14 +168,10 @@ func (c *Catalog) Reset(r volume.Request) (volume.Outcome, error) {
 // to be outdated.
 func (c *Catalog) replace(name string, old []*Copy, to *store.Node, state volume.State) volume.Outcome {
 	next := c.On(name, to.Id)
-	switch {
-	case next == nil:
-		next = &Copy{Name: name, Kind: kindOf(name), Node: to.Id, Unchecked: true, Size: -1}
-	case next.State == volume.Missing:
-		next.Unchecked = true
+	if next == nil {
+		next = &Copy{Name: name, Kind: kindOf(name), Node: to.Id, Size: -1}
+	} else if next.State == volume.Missing {
 		c.stopTasksOn(next)
-	case next.Before == nil && !next.Unchecked:
-		next.Before = new(next.Stamp)
 	}
 	stamp := c.newStamp(name, to.Id)
 	for _, cp := range old {
@@ -183,7 +179,8 @@ func (c *Catalog) replace(name string, old []*Copy, to *store.Node, state volume
 			stamp = Stamp{cp.Stamp.ID, cp.Stamp.Generation + 1}
 		}
 	}
-	next.State, next.Stamp, next.Other, next.Empty = state, stamp, false, false
+	next.State, next.Stamp, next.Before = state, stamp, nil
+	next.Unchecked, next.Other, next.Empty = true, false, false
 	c.put(next)
 	out := volume.Outcome{Node: to.Hostname, NodeID: to.Id, Replaces: len(old) > 0}
 	for _, cp := range old {

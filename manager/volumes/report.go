@@ -131,7 +131,7 @@ func (c *Catalog) observe(node string, f *volumepb.Found) *Copy {
 // introduce decides what data is that its node has not had before: a volume of its own, or one that has come from another node.
 func (c *Catalog) introduce(cp *Copy) {
 	data := c.Data(cp.Name)
-	if cp.Stamp.Generation == 0 { // left by a move that did not end
+	if cp.Stamp.Generation == 0 { // spare, or left by a move that did not end
 		if len(data) > 0 {
 			cp.State = volume.Spare
 		} else {
@@ -227,6 +227,9 @@ func (c *Catalog) retire(cp *Copy) {
 		c.drop(cp)
 		return
 	}
-	cp.State, cp.Users = volume.Spare, nil
+	if cp.Before == nil && cp.Stamp.ID != "" {
+		cp.Before = new(cp.Stamp)
+	}
+	cp.State, cp.Users, cp.Stamp.Generation = volume.Spare, nil, 0 // so a state from a backup does not take it for the real one
 	c.put(cp)
 }

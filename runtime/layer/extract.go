@@ -102,7 +102,7 @@ func (x *extractor) entry(tr *tar.Reader, h *tar.Header) error {
 	if err != nil {
 		return err
 	}
-	if !x.plain && strings.HasPrefix(base, whiteoutPrefix) {
+	if strings.HasPrefix(base, whiteoutPrefix) && (!x.plain || isMarker(h)) {
 		return x.whiteout(parent, base)
 	}
 	if h.Typeflag == tar.TypeReg || h.Typeflag == tar.TypeGNUSparse {

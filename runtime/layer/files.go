@@ -1,6 +1,7 @@
 package layer
 
 import (
+	"archive/tar"
 	"context"
 	"fmt"
 	"io"
@@ -8,9 +9,15 @@ import (
 	"github.com/containerd/errdefs"
 )
 
-// PackFiles is Pack for a directory that is no layer, such as a volume: no name and no device stands for a whiteout. Options.Files reads it.
+// PackFiles is Pack for a directory that is no layer, such as a volume: its files may have the names of whiteouts. Options.Files reads it.
 func PackFiles(ctx context.Context, w io.Writer, dir string, skip func(name string) bool) error {
 	return pack(w, dir, &packer{ctx: ctx, skip: skip, files: true})
+}
+
+// isMarker reports whether an entry is one that Pack writes for a whiteout or an opaque directory, as a volume with an overlay's layers has
+// them. A file of such a name has a mode or a time.
+func isMarker(h *tar.Header) bool {
+	return h.Typeflag == tar.TypeReg && h.Mode == 0 && h.Size == 0 && h.ModTime.Unix() <= 0
 }
 
 // unended reads an archive before its end mark. Package tar takes the end of the input between two entries for that mark.

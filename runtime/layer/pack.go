@@ -93,7 +93,7 @@ func (p *packer) entry(dir *os.File, base, name string, depth int) error {
 	case unix.S_IFSOCK:
 		return nil // of a process; archives have none
 	case unix.S_IFCHR:
-		if !p.files && st.Rdev == 0 {
+		if st.Rdev == 0 {
 			return p.tw.WriteHeader(&tar.Header{Typeflag: tar.TypeReg, Name: path.Join(path.Dir(name), whiteoutPrefix+base), Format: tar.FormatPAX})
 		}
 	}
@@ -125,7 +125,7 @@ func (p *packer) opened(f *os.File, name string, depth int) error {
 		if err := p.tw.WriteHeader(h); err != nil {
 			return err
 		}
-		if !p.files && isOpaque(int(f.Fd())) {
+		if isOpaque(int(f.Fd())) {
 			if err := p.tw.WriteHeader(&tar.Header{Typeflag: tar.TypeReg, Name: path.Join(name, opaqueMarker), Format: tar.FormatPAX}); err != nil {
 				return err
 			}

@@ -3,6 +3,7 @@ package volumeserver
 import (
 	"context"
 	"fmt"
+	"net/url"
 	"slices"
 	"time"
 
@@ -41,11 +42,7 @@ func (s *Server) list(ctx context.Context, r feature.Request) (any, error) {
 	if err != nil || r.Query.Get("measure") != "1" {
 		return list, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
-	defer cancel()
-	each(nodes, func(n *store.Node) {
-		_ = s.refresh(ctx, n, &volumepb.RefreshRequest{Measure: true}) // the list has what is known
-	})
+	s.refreshAll(ctx, nodes, &volumepb.RefreshRequest{Measure: true})
 	list, _, err = s.selected(r)
 	return list, err
 }
@@ -126,8 +123,7 @@ func (s *Server) adopt(ctx context.Context, r volume.Request) (out volume.Outcom
 	}
 	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
 	defer cancel()
-	refresh := &volumepb.RefreshRequest{Name: r.Name}
-	if err := s.refresh(ctx, node, refresh); err != nil && !errdefs.IsNotImplemented(err) { // the person's word must do for an older node
+	if err := s.refresh(ctx, node, &volumepb.RefreshRequest{Name: r.Name}); err != nil && !errdefs.IsNotImplemented(err) { // the person's word must do for an older node
 		return out, fmt.Errorf("look for volume %s: %w", r.Name, err)
 	}
 	err = s.decide(ctx, func(c *volumes.Catalog) (err error) {
@@ -138,8 +134,24 @@ func (s *Server) adopt(ctx context.Context, r volume.Request) (out volume.Outcom
 		return out, err
 	}
 	s.env.Log.Info("volume adopted", "volume", r.Name, "node", out.Node, "spare", out.Kept, "author", api.AuthorFrom(ctx).String())
-	_ = s.refresh(ctx, node, refresh) // it stores the identity; else its next report or claim does
+	s.restamp(ctx, r.Name)
 	return out, nil
+}
+
+// restamp has the nodes of a volume store the identities that a decision has given their copies. One that is away does so when it is back.
+func (s *Server) restamp(ctx context.Context, name string) {
+	_, nodes, _ := s.selected(feature.Request{Query: url.Values{"name": {name}}}) // only the name of a node can be wrong
+	s.refreshAll(ctx, nodes, &volumepb.RefreshRequest{})
+}
+
+func (s *Server) refreshAll(ctx context.Context, nodes []*store.Node, r *volumepb.RefreshRequest) {
+	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
+	defer cancel()
+	each(nodes, func(n *store.Node) {
+		if err := s.refresh(ctx, n, r); err != nil {
+			s.env.Log.Debug("ask a node for its volumes", "err", err)
+		}
+	})
 }
 
 func (s *Server) reset(ctx context.Context, r volume.Request) (out volume.Outcome, err error) {
@@ -149,6 +161,7 @@ func (s *Server) reset(ctx context.Context, r volume.Request) (out volume.Outcom
 	})
 	if err == nil {
 		s.env.Log.Info("volume starts empty", "volume", r.Name, "node", out.Node, "spare", out.Kept, "author", api.AuthorFrom(ctx).String())
+		s.restamp(ctx, r.Name)
 	}
 	return out, err
 }
