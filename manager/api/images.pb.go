@@ -792,6 +792,444 @@ func (x *MayHaveImageRequest) GetImage() string {
 	return ""
 }
 
+// SyncImagesRequest lists all images of a node.
+type SyncImagesRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	NodeId        string                 `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	Images        []*HeldImage           `protobuf:"bytes,2,rep,name=images,proto3" json:"images,omitempty"`
+	Offer         *CopyOffer             `protobuf:"bytes,3,opt,name=offer,proto3" json:"offer,omitempty"` // absent: the last one holds, and the reply orders no copy
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SyncImagesRequest) Reset() {
+	*x = SyncImagesRequest{}
+	mi := &file_images_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SyncImagesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SyncImagesRequest) ProtoMessage() {}
+
+func (x *SyncImagesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_images_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SyncImagesRequest.ProtoReflect.Descriptor instead.
+func (*SyncImagesRequest) Descriptor() ([]byte, []int) {
+	return file_images_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *SyncImagesRequest) GetNodeId() string {
+	if x != nil {
+		return x.NodeId
+	}
+	return ""
+}
+
+func (x *SyncImagesRequest) GetImages() []*HeldImage {
+	if x != nil {
+		return x.Images
+	}
+	return nil
+}
+
+func (x *SyncImagesRequest) GetOffer() *CopyOffer {
+	if x != nil {
+		return x.Offer
+	}
+	return nil
+}
+
+type HeldImage struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Digest        string                 `protobuf:"bytes,1,opt,name=digest,proto3" json:"digest,omitempty"`       // of the manifest or index
+	Aliases       []string               `protobuf:"bytes,2,rep,name=aliases,proto3" json:"aliases,omitempty"`     // what else a spec may call it: whole tags, its ID, digests of its variants
+	Platforms     []string               `protobuf:"bytes,3,rep,name=platforms,proto3" json:"platforms,omitempty"` // that the node has of it
+	Pulled        bool                   `protobuf:"varint,4,opt,name=pulled,proto3" json:"pulled,omitempty"`      // it came from a registry
+	Leaving       bool                   `protobuf:"varint,5,opt,name=leaving,proto3" json:"leaving,omitempty"`    // it is about to be removed, and counts as no copy
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HeldImage) Reset() {
+	*x = HeldImage{}
+	mi := &file_images_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HeldImage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HeldImage) ProtoMessage() {}
+
+func (x *HeldImage) ProtoReflect() protoreflect.Message {
+	mi := &file_images_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HeldImage.ProtoReflect.Descriptor instead.
+func (*HeldImage) Descriptor() ([]byte, []int) {
+	return file_images_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *HeldImage) GetDigest() string {
+	if x != nil {
+		return x.Digest
+	}
+	return ""
+}
+
+func (x *HeldImage) GetAliases() []string {
+	if x != nil {
+		return x.Aliases
+	}
+	return nil
+}
+
+func (x *HeldImage) GetPlatforms() []string {
+	if x != nil {
+		return x.Platforms
+	}
+	return nil
+}
+
+func (x *HeldImage) GetPulled() bool {
+	if x != nil {
+		return x.Pulled
+	}
+	return false
+}
+
+func (x *HeldImage) GetLeaving() bool {
+	if x != nil {
+		return x.Leaving
+	}
+	return false
+}
+
+type CopyOffer struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	TakesCopies   bool                   `protobuf:"varint,1,opt,name=takes_copies,json=takesCopies,proto3" json:"takes_copies,omitempty"`
+	Except        []string               `protobuf:"bytes,2,rep,name=except,proto3" json:"except,omitempty"` // digests that the node has just tried
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CopyOffer) Reset() {
+	*x = CopyOffer{}
+	mi := &file_images_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CopyOffer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CopyOffer) ProtoMessage() {}
+
+func (x *CopyOffer) ProtoReflect() protoreflect.Message {
+	mi := &file_images_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CopyOffer.ProtoReflect.Descriptor instead.
+func (*CopyOffer) Descriptor() ([]byte, []int) {
+	return file_images_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *CopyOffer) GetTakesCopies() bool {
+	if x != nil {
+		return x.TakesCopies
+	}
+	return false
+}
+
+func (x *CopyOffer) GetExcept() []string {
+	if x != nil {
+		return x.Except
+	}
+	return nil
+}
+
+// SyncImagesReply speaks of the node's own images, and of one that it is to get.
+type SyncImagesReply struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Needed        []*NeededImage         `protobuf:"bytes,1,rep,name=needed,proto3" json:"needed,omitempty"`
+	Old           []*OldImage            `protobuf:"bytes,2,rep,name=old,proto3" json:"old,omitempty"` // the oldest first
+	Copy          *ImageCopy             `protobuf:"bytes,3,opt,name=copy,proto3" json:"copy,omitempty"`
+	AgainNanos    int64                  `protobuf:"varint,4,opt,name=again_nanos,json=againNanos,proto3" json:"again_nanos,omitempty"` // when to ask next
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SyncImagesReply) Reset() {
+	*x = SyncImagesReply{}
+	mi := &file_images_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SyncImagesReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SyncImagesReply) ProtoMessage() {}
+
+func (x *SyncImagesReply) ProtoReflect() protoreflect.Message {
+	mi := &file_images_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SyncImagesReply.ProtoReflect.Descriptor instead.
+func (*SyncImagesReply) Descriptor() ([]byte, []int) {
+	return file_images_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *SyncImagesReply) GetNeeded() []*NeededImage {
+	if x != nil {
+		return x.Needed
+	}
+	return nil
+}
+
+func (x *SyncImagesReply) GetOld() []*OldImage {
+	if x != nil {
+		return x.Old
+	}
+	return nil
+}
+
+func (x *SyncImagesReply) GetCopy() *ImageCopy {
+	if x != nil {
+		return x.Copy
+	}
+	return nil
+}
+
+func (x *SyncImagesReply) GetAgainNanos() int64 {
+	if x != nil {
+		return x.AgainNanos
+	}
+	return 0
+}
+
+type NeededImage struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Digest        string                 `protobuf:"bytes,1,opt,name=digest,proto3" json:"digest,omitempty"`
+	By            string                 `protobuf:"bytes,2,opt,name=by,proto3" json:"by,omitempty"`                // in words: "service web"
+	Elsewhere     bool                   `protobuf:"varint,3,opt,name=elsewhere,proto3" json:"elsewhere,omitempty"` // another node that is up has it
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NeededImage) Reset() {
+	*x = NeededImage{}
+	mi := &file_images_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NeededImage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NeededImage) ProtoMessage() {}
+
+func (x *NeededImage) ProtoReflect() protoreflect.Message {
+	mi := &file_images_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NeededImage.ProtoReflect.Descriptor instead.
+func (*NeededImage) Descriptor() ([]byte, []int) {
+	return file_images_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *NeededImage) GetDigest() string {
+	if x != nil {
+		return x.Digest
+	}
+	return ""
+}
+
+func (x *NeededImage) GetBy() string {
+	if x != nil {
+		return x.By
+	}
+	return ""
+}
+
+func (x *NeededImage) GetElsewhere() bool {
+	if x != nil {
+		return x.Elsewhere
+	}
+	return false
+}
+
+type OldImage struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Digest        string                 `protobuf:"bytes,1,opt,name=digest,proto3" json:"digest,omitempty"`
+	Names         []string               `protobuf:"bytes,2,rep,name=names,proto3" json:"names,omitempty"`  // that it was given in the cluster; under any other name it stays
+	Named         bool                   `protobuf:"varint,3,opt,name=named,proto3" json:"named,omitempty"` // one of them still means it: it goes only when the disk fills up
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OldImage) Reset() {
+	*x = OldImage{}
+	mi := &file_images_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OldImage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OldImage) ProtoMessage() {}
+
+func (x *OldImage) ProtoReflect() protoreflect.Message {
+	mi := &file_images_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OldImage.ProtoReflect.Descriptor instead.
+func (*OldImage) Descriptor() ([]byte, []int) {
+	return file_images_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *OldImage) GetDigest() string {
+	if x != nil {
+		return x.Digest
+	}
+	return ""
+}
+
+func (x *OldImage) GetNames() []string {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
+func (x *OldImage) GetNamed() bool {
+	if x != nil {
+		return x.Named
+	}
+	return false
+}
+
+type ImageCopy struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Repository    string                 `protobuf:"bytes,1,opt,name=repository,proto3" json:"repository,omitempty"`
+	Digest        string                 `protobuf:"bytes,2,opt,name=digest,proto3" json:"digest,omitempty"`
+	Platforms     []string               `protobuf:"bytes,3,rep,name=platforms,proto3" json:"platforms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ImageCopy) Reset() {
+	*x = ImageCopy{}
+	mi := &file_images_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ImageCopy) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ImageCopy) ProtoMessage() {}
+
+func (x *ImageCopy) ProtoReflect() protoreflect.Message {
+	mi := &file_images_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ImageCopy.ProtoReflect.Descriptor instead.
+func (*ImageCopy) Descriptor() ([]byte, []int) {
+	return file_images_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *ImageCopy) GetRepository() string {
+	if x != nil {
+		return x.Repository
+	}
+	return ""
+}
+
+func (x *ImageCopy) GetDigest() string {
+	if x != nil {
+		return x.Digest
+	}
+	return ""
+}
+
+func (x *ImageCopy) GetPlatforms() []string {
+	if x != nil {
+		return x.Platforms
+	}
+	return nil
+}
+
 var File_images_proto protoreflect.FileDescriptor
 
 const file_images_proto_rawDesc = "" +
@@ -845,7 +1283,40 @@ const file_images_proto_rawDesc = "" +
 	"\x05image\x18\x02 \x01(\tR\x05image\"D\n" +
 	"\x13MayHaveImageRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x14\n" +
-	"\x05image\x18\x02 \x01(\tR\x05image2\xd6\x05\n" +
+	"\x05image\x18\x02 \x01(\tR\x05image\"\x8c\x01\n" +
+	"\x11SyncImagesRequest\x12\x17\n" +
+	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12/\n" +
+	"\x06images\x18\x02 \x03(\v2\x17.skein.api.v1.HeldImageR\x06images\x12-\n" +
+	"\x05offer\x18\x03 \x01(\v2\x17.skein.api.v1.CopyOfferR\x05offer\"\x8d\x01\n" +
+	"\tHeldImage\x12\x16\n" +
+	"\x06digest\x18\x01 \x01(\tR\x06digest\x12\x18\n" +
+	"\aaliases\x18\x02 \x03(\tR\aaliases\x12\x1c\n" +
+	"\tplatforms\x18\x03 \x03(\tR\tplatforms\x12\x16\n" +
+	"\x06pulled\x18\x04 \x01(\bR\x06pulled\x12\x18\n" +
+	"\aleaving\x18\x05 \x01(\bR\aleaving\"F\n" +
+	"\tCopyOffer\x12!\n" +
+	"\ftakes_copies\x18\x01 \x01(\bR\vtakesCopies\x12\x16\n" +
+	"\x06except\x18\x02 \x03(\tR\x06except\"\xbc\x01\n" +
+	"\x0fSyncImagesReply\x121\n" +
+	"\x06needed\x18\x01 \x03(\v2\x19.skein.api.v1.NeededImageR\x06needed\x12(\n" +
+	"\x03old\x18\x02 \x03(\v2\x16.skein.api.v1.OldImageR\x03old\x12+\n" +
+	"\x04copy\x18\x03 \x01(\v2\x17.skein.api.v1.ImageCopyR\x04copy\x12\x1f\n" +
+	"\vagain_nanos\x18\x04 \x01(\x03R\n" +
+	"againNanos\"S\n" +
+	"\vNeededImage\x12\x16\n" +
+	"\x06digest\x18\x01 \x01(\tR\x06digest\x12\x0e\n" +
+	"\x02by\x18\x02 \x01(\tR\x02by\x12\x1c\n" +
+	"\telsewhere\x18\x03 \x01(\bR\telsewhere\"N\n" +
+	"\bOldImage\x12\x16\n" +
+	"\x06digest\x18\x01 \x01(\tR\x06digest\x12\x14\n" +
+	"\x05names\x18\x02 \x03(\tR\x05names\x12\x14\n" +
+	"\x05named\x18\x03 \x01(\bR\x05named\"a\n" +
+	"\tImageCopy\x12\x1e\n" +
+	"\n" +
+	"repository\x18\x01 \x01(\tR\n" +
+	"repository\x12\x16\n" +
+	"\x06digest\x18\x02 \x01(\tR\x06digest\x12\x1c\n" +
+	"\tplatforms\x18\x03 \x03(\tR\tplatforms2\xf3\x06\n" +
 	"\x06Images\x12R\n" +
 	"\fSetImageName\x12!.skein.api.v1.SetImageNameRequest\x1a\x1f.skein.api.v1.SetImageNameReply\x12L\n" +
 	"\fGetImageName\x12\x1e.skein.api.v1.ImageNameRequest\x1a\x1c.skein.api.v1.ImageNameReply\x12?\n" +
@@ -856,7 +1327,10 @@ const file_images_proto_rawDesc = "" +
 	"\fMayHaveImage\x12!.skein.api.v1.MayHaveImageRequest\x1a\x13.skein.api.v1.Empty\x12D\n" +
 	"\vPermitImage\x12 .skein.api.v1.PermitImageRequest\x1a\x13.skein.api.v1.Empty\x12;\n" +
 	"\x0eGetImagePolicy\x12\x13.skein.api.v1.Empty\x1a\x14.skein.api.v1.Object\x12;\n" +
-	"\x0eSetImagePolicy\x12\x14.skein.api.v1.Object\x1a\x13.skein.api.v1.EmptyB\x13Z\x11skein/manager/apib\x06proto3"
+	"\x0eSetImagePolicy\x12\x14.skein.api.v1.Object\x1a\x13.skein.api.v1.Empty\x12L\n" +
+	"\n" +
+	"SyncImages\x12\x1f.skein.api.v1.SyncImagesRequest\x1a\x1d.skein.api.v1.SyncImagesReply\x12M\n" +
+	"\rFindBaseImage\x12\x1e.skein.api.v1.ImageNameRequest\x1a\x1c.skein.api.v1.ImageNameReplyB\x13Z\x11skein/manager/apib\x06proto3"
 
 var (
 	file_images_proto_rawDescOnce sync.Once
@@ -870,7 +1344,7 @@ func file_images_proto_rawDescGZIP() []byte {
 	return file_images_proto_rawDescData
 }
 
-var file_images_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_images_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_images_proto_goTypes = []any{
 	(*SetImageNameRequest)(nil), // 0: skein.api.v1.SetImageNameRequest
 	(*SetImageNameReply)(nil),   // 1: skein.api.v1.SetImageNameReply
@@ -886,43 +1360,59 @@ var file_images_proto_goTypes = []any{
 	(*ContentSource)(nil),       // 11: skein.api.v1.ContentSource
 	(*PermitImageRequest)(nil),  // 12: skein.api.v1.PermitImageRequest
 	(*MayHaveImageRequest)(nil), // 13: skein.api.v1.MayHaveImageRequest
-	(*ImageNameRecord)(nil),     // 14: skein.api.v1.ImageNameRecord
-	(*Empty)(nil),               // 15: skein.api.v1.Empty
-	(*Object)(nil),              // 16: skein.api.v1.Object
+	(*SyncImagesRequest)(nil),   // 14: skein.api.v1.SyncImagesRequest
+	(*HeldImage)(nil),           // 15: skein.api.v1.HeldImage
+	(*CopyOffer)(nil),           // 16: skein.api.v1.CopyOffer
+	(*SyncImagesReply)(nil),     // 17: skein.api.v1.SyncImagesReply
+	(*NeededImage)(nil),         // 18: skein.api.v1.NeededImage
+	(*OldImage)(nil),            // 19: skein.api.v1.OldImage
+	(*ImageCopy)(nil),           // 20: skein.api.v1.ImageCopy
+	(*ImageNameRecord)(nil),     // 21: skein.api.v1.ImageNameRecord
+	(*Empty)(nil),               // 22: skein.api.v1.Empty
+	(*Object)(nil),              // 23: skein.api.v1.Object
 }
 var file_images_proto_depIdxs = []int32{
-	14, // 0: skein.api.v1.SetImageNameRequest.name:type_name -> skein.api.v1.ImageNameRecord
-	14, // 1: skein.api.v1.SetImageNameReply.kept:type_name -> skein.api.v1.ImageNameRecord
-	14, // 2: skein.api.v1.ImageNameReply.name:type_name -> skein.api.v1.ImageNameRecord
+	21, // 0: skein.api.v1.SetImageNameRequest.name:type_name -> skein.api.v1.ImageNameRecord
+	21, // 1: skein.api.v1.SetImageNameReply.kept:type_name -> skein.api.v1.ImageNameRecord
+	21, // 2: skein.api.v1.ImageNameReply.name:type_name -> skein.api.v1.ImageNameRecord
 	5,  // 3: skein.api.v1.ImageNames.names:type_name -> skein.api.v1.ImageNameRow
-	14, // 4: skein.api.v1.ImageNameRow.name:type_name -> skein.api.v1.ImageNameRecord
+	21, // 4: skein.api.v1.ImageNameRow.name:type_name -> skein.api.v1.ImageNameRecord
 	7,  // 5: skein.api.v1.ContentReport.arriving:type_name -> skein.api.v1.Arriving
 	11, // 6: skein.api.v1.FindContentReply.sources:type_name -> skein.api.v1.ContentSource
-	0,  // 7: skein.api.v1.Images.SetImageName:input_type -> skein.api.v1.SetImageNameRequest
-	2,  // 8: skein.api.v1.Images.GetImageName:input_type -> skein.api.v1.ImageNameRequest
-	15, // 9: skein.api.v1.Images.ListImageNames:input_type -> skein.api.v1.Empty
-	2,  // 10: skein.api.v1.Images.RemoveImageName:input_type -> skein.api.v1.ImageNameRequest
-	6,  // 11: skein.api.v1.Images.ReportContent:input_type -> skein.api.v1.ContentReport
-	9,  // 12: skein.api.v1.Images.FindContent:input_type -> skein.api.v1.FindContentRequest
-	13, // 13: skein.api.v1.Images.MayHaveImage:input_type -> skein.api.v1.MayHaveImageRequest
-	12, // 14: skein.api.v1.Images.PermitImage:input_type -> skein.api.v1.PermitImageRequest
-	15, // 15: skein.api.v1.Images.GetImagePolicy:input_type -> skein.api.v1.Empty
-	16, // 16: skein.api.v1.Images.SetImagePolicy:input_type -> skein.api.v1.Object
-	1,  // 17: skein.api.v1.Images.SetImageName:output_type -> skein.api.v1.SetImageNameReply
-	3,  // 18: skein.api.v1.Images.GetImageName:output_type -> skein.api.v1.ImageNameReply
-	4,  // 19: skein.api.v1.Images.ListImageNames:output_type -> skein.api.v1.ImageNames
-	15, // 20: skein.api.v1.Images.RemoveImageName:output_type -> skein.api.v1.Empty
-	8,  // 21: skein.api.v1.Images.ReportContent:output_type -> skein.api.v1.ContentReply
-	10, // 22: skein.api.v1.Images.FindContent:output_type -> skein.api.v1.FindContentReply
-	15, // 23: skein.api.v1.Images.MayHaveImage:output_type -> skein.api.v1.Empty
-	15, // 24: skein.api.v1.Images.PermitImage:output_type -> skein.api.v1.Empty
-	16, // 25: skein.api.v1.Images.GetImagePolicy:output_type -> skein.api.v1.Object
-	15, // 26: skein.api.v1.Images.SetImagePolicy:output_type -> skein.api.v1.Empty
-	17, // [17:27] is the sub-list for method output_type
-	7,  // [7:17] is the sub-list for method input_type
-	7,  // [7:7] is the sub-list for extension type_name
-	7,  // [7:7] is the sub-list for extension extendee
-	0,  // [0:7] is the sub-list for field type_name
+	15, // 7: skein.api.v1.SyncImagesRequest.images:type_name -> skein.api.v1.HeldImage
+	16, // 8: skein.api.v1.SyncImagesRequest.offer:type_name -> skein.api.v1.CopyOffer
+	18, // 9: skein.api.v1.SyncImagesReply.needed:type_name -> skein.api.v1.NeededImage
+	19, // 10: skein.api.v1.SyncImagesReply.old:type_name -> skein.api.v1.OldImage
+	20, // 11: skein.api.v1.SyncImagesReply.copy:type_name -> skein.api.v1.ImageCopy
+	0,  // 12: skein.api.v1.Images.SetImageName:input_type -> skein.api.v1.SetImageNameRequest
+	2,  // 13: skein.api.v1.Images.GetImageName:input_type -> skein.api.v1.ImageNameRequest
+	22, // 14: skein.api.v1.Images.ListImageNames:input_type -> skein.api.v1.Empty
+	2,  // 15: skein.api.v1.Images.RemoveImageName:input_type -> skein.api.v1.ImageNameRequest
+	6,  // 16: skein.api.v1.Images.ReportContent:input_type -> skein.api.v1.ContentReport
+	9,  // 17: skein.api.v1.Images.FindContent:input_type -> skein.api.v1.FindContentRequest
+	13, // 18: skein.api.v1.Images.MayHaveImage:input_type -> skein.api.v1.MayHaveImageRequest
+	12, // 19: skein.api.v1.Images.PermitImage:input_type -> skein.api.v1.PermitImageRequest
+	22, // 20: skein.api.v1.Images.GetImagePolicy:input_type -> skein.api.v1.Empty
+	23, // 21: skein.api.v1.Images.SetImagePolicy:input_type -> skein.api.v1.Object
+	14, // 22: skein.api.v1.Images.SyncImages:input_type -> skein.api.v1.SyncImagesRequest
+	2,  // 23: skein.api.v1.Images.FindBaseImage:input_type -> skein.api.v1.ImageNameRequest
+	1,  // 24: skein.api.v1.Images.SetImageName:output_type -> skein.api.v1.SetImageNameReply
+	3,  // 25: skein.api.v1.Images.GetImageName:output_type -> skein.api.v1.ImageNameReply
+	4,  // 26: skein.api.v1.Images.ListImageNames:output_type -> skein.api.v1.ImageNames
+	22, // 27: skein.api.v1.Images.RemoveImageName:output_type -> skein.api.v1.Empty
+	8,  // 28: skein.api.v1.Images.ReportContent:output_type -> skein.api.v1.ContentReply
+	10, // 29: skein.api.v1.Images.FindContent:output_type -> skein.api.v1.FindContentReply
+	22, // 30: skein.api.v1.Images.MayHaveImage:output_type -> skein.api.v1.Empty
+	22, // 31: skein.api.v1.Images.PermitImage:output_type -> skein.api.v1.Empty
+	23, // 32: skein.api.v1.Images.GetImagePolicy:output_type -> skein.api.v1.Object
+	22, // 33: skein.api.v1.Images.SetImagePolicy:output_type -> skein.api.v1.Empty
+	17, // 34: skein.api.v1.Images.SyncImages:output_type -> skein.api.v1.SyncImagesReply
+	3,  // 35: skein.api.v1.Images.FindBaseImage:output_type -> skein.api.v1.ImageNameReply
+	24, // [24:36] is the sub-list for method output_type
+	12, // [12:24] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_images_proto_init() }
@@ -938,7 +1428,7 @@ func file_images_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_images_proto_rawDesc), len(file_images_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   14,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

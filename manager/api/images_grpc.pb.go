@@ -31,6 +31,8 @@ const (
 	Images_PermitImage_FullMethodName     = "/skein.api.v1.Images/PermitImage"
 	Images_GetImagePolicy_FullMethodName  = "/skein.api.v1.Images/GetImagePolicy"
 	Images_SetImagePolicy_FullMethodName  = "/skein.api.v1.Images/SetImagePolicy"
+	Images_SyncImages_FullMethodName      = "/skein.api.v1.Images/SyncImages"
+	Images_FindBaseImage_FullMethodName   = "/skein.api.v1.Images/FindBaseImage"
 )
 
 // ImagesClient is the client API for Images service.
@@ -50,6 +52,8 @@ type ImagesClient interface {
 	PermitImage(ctx context.Context, in *PermitImageRequest, opts ...grpc.CallOption) (*Empty, error)
 	GetImagePolicy(ctx context.Context, in *Empty, opts ...grpc.CallOption) (*Object, error)
 	SetImagePolicy(ctx context.Context, in *Object, opts ...grpc.CallOption) (*Empty, error)
+	SyncImages(ctx context.Context, in *SyncImagesRequest, opts ...grpc.CallOption) (*SyncImagesReply, error)
+	FindBaseImage(ctx context.Context, in *ImageNameRequest, opts ...grpc.CallOption) (*ImageNameReply, error)
 }
 
 type imagesClient struct {
@@ -160,6 +164,26 @@ func (c *imagesClient) SetImagePolicy(ctx context.Context, in *Object, opts ...g
 	return out, nil
 }
 
+func (c *imagesClient) SyncImages(ctx context.Context, in *SyncImagesRequest, opts ...grpc.CallOption) (*SyncImagesReply, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(SyncImagesReply)
+	err := c.cc.Invoke(ctx, Images_SyncImages_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *imagesClient) FindBaseImage(ctx context.Context, in *ImageNameRequest, opts ...grpc.CallOption) (*ImageNameReply, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ImageNameReply)
+	err := c.cc.Invoke(ctx, Images_FindBaseImage_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // ImagesServer is the server API for Images service.
 // All implementations must embed UnimplementedImagesServer
 // for forward compatibility.
@@ -177,6 +201,8 @@ type ImagesServer interface {
 	PermitImage(context.Context, *PermitImageRequest) (*Empty, error)
 	GetImagePolicy(context.Context, *Empty) (*Object, error)
 	SetImagePolicy(context.Context, *Object) (*Empty, error)
+	SyncImages(context.Context, *SyncImagesRequest) (*SyncImagesReply, error)
+	FindBaseImage(context.Context, *ImageNameRequest) (*ImageNameReply, error)
 	mustEmbedUnimplementedImagesServer()
 }
 
@@ -216,6 +242,12 @@ func (UnimplementedImagesServer) GetImagePolicy(context.Context, *Empty) (*Objec
 }
 func (UnimplementedImagesServer) SetImagePolicy(context.Context, *Object) (*Empty, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method SetImagePolicy not implemented")
+}
+func (UnimplementedImagesServer) SyncImages(context.Context, *SyncImagesRequest) (*SyncImagesReply, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method SyncImages not implemented")
+}
+func (UnimplementedImagesServer) FindBaseImage(context.Context, *ImageNameRequest) (*ImageNameReply, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method FindBaseImage not implemented")
 }
 func (UnimplementedImagesServer) mustEmbedUnimplementedImagesServer() {}
 func (UnimplementedImagesServer) testEmbeddedByValue()                {}
@@ -418,6 +450,42 @@ func _Images_SetImagePolicy_Handler(srv interface{}, ctx context.Context, dec fu
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Images_SyncImages_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SyncImagesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ImagesServer).SyncImages(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Images_SyncImages_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ImagesServer).SyncImages(ctx, req.(*SyncImagesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Images_FindBaseImage_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ImageNameRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ImagesServer).FindBaseImage(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Images_FindBaseImage_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ImagesServer).FindBaseImage(ctx, req.(*ImageNameRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Images_ServiceDesc is the grpc.ServiceDesc for Images service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -464,6 +532,14 @@ var Images_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "SetImagePolicy",
 			Handler:    _Images_SetImagePolicy_Handler,
+		},
+		{
+			MethodName: "SyncImages",
+			Handler:    _Images_SyncImages_Handler,
+		},
+		{
+			MethodName: "FindBaseImage",
+			Handler:    _Images_FindBaseImage_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},
