@@ -57,6 +57,7 @@ func rules() map[string]rule {
 		api.Images_SetImageName_FullMethodName:  {who: nodes, speaksFor: nodeOf},
 		api.Images_ReportContent_FullMethodName: {who: nodes, speaksFor: nodeOf},
 		api.Images_FindContent_FullMethodName:   {who: nodes, speaksFor: nodeOf},
+		api.Images_SyncImages_FullMethodName:    {who: nodes, speaksFor: nodeOf},
 		api.Images_MayHaveImage_FullMethodName:  {who: nodes}, // of another one, to which it is to send the image
 
 		// Every node answers for every route, so each gets all their certificates.
@@ -91,7 +92,7 @@ func rules() map[string]rule {
 		api.Control_ListDependencies_FullMethodName, api.Control_GetDependency_FullMethodName, api.Control_CreateDependency_FullMethodName,
 		api.Control_UpdateDependency_FullMethodName, api.Control_RemoveDependency_FullMethodName,
 		api.Images_GetImageName_FullMethodName, api.Images_ListImageNames_FullMethodName, api.Images_RemoveImageName_FullMethodName,
-		api.Images_PermitImage_FullMethodName, api.Images_GetImagePolicy_FullMethodName, api.Images_SetImagePolicy_FullMethodName,
+		api.Images_PermitImage_FullMethodName, api.Images_GetImagePolicy_FullMethodName, api.Images_SetImagePolicy_FullMethodName, api.Images_FindBaseImage_FullMethodName,
 		api.Users_ListUsers_FullMethodName, api.Users_ChangeUser_FullMethodName, api.Users_RemoveUser_FullMethodName,
 		api.Users_AddToken_FullMethodName, api.Users_RemoveToken_FullMethodName, api.Users_Authenticate_FullMethodName,
 		api.Features_Read_FullMethodName, api.Features_Write_FullMethodName,

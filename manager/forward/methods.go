@@ -113,6 +113,8 @@ func methods() map[string]method {
 		api.Images_PermitImage_FullMethodName:     idempotent[api.Empty](),
 		api.Images_GetImagePolicy_FullMethodName:  read[api.Object](),
 		api.Images_SetImagePolicy_FullMethodName:  idempotent[api.Empty](),
+		api.Images_SyncImages_FullMethodName:      idempotent[api.SyncImagesReply](),
+		api.Images_FindBaseImage_FullMethodName:   read[api.ImageNameReply](),
 	}
 }
 
