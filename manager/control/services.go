@@ -50,7 +50,7 @@ func (s *Server) CreateService(ctx context.Context, r *api.CreateRequest) (*api.
 		if err := secrets.Resolve(tx, spec, nil); err != nil {
 			return err
 		}
-		if warnings, err = pinImage(tx, spec, nil, r.CheckedImage); err != nil {
+		if warnings, err = images.Admit(tx, spec, nil, r.CheckedImage); err != nil {
 			return err
 		}
 		if err := checkLevel(tx, spec); err != nil {
@@ -80,24 +80,6 @@ func (s *Server) CreateService(ctx context.Context, r *api.CreateRequest) (*api.
 	}
 	s.log.Info("service created", "service", rec.Id, "name", spec.Name)
 	return &api.Created{Id: rec.Id, Warnings: append(warnings, ofRoutes...)}, nil
-}
-
-// pinImage has all tasks run the image that its name means in the cluster now, and refuses one that the cluster's policy does not allow. It says
-// where the image is from. An image that is as before is neither checked nor told of.
-func pinImage(tx store.ReadTx, spec, old *swarm.ServiceSpec, checked string) (warnings []string, err error) {
-	c := spec.TaskTemplate.ContainerSpec
-	if c == nil {
-		return nil, nil
-	}
-	pinned, note := images.Pin(tx, c.Image)
-	c.Image = pinned
-	if old != nil && old.TaskTemplate.ContainerSpec != nil && old.TaskTemplate.ContainerSpec.Image == pinned {
-		return nil, nil
-	}
-	if note != "" {
-		warnings = []string{note}
-	}
-	return warnings, images.Trusted(tx, pinned, checked)
 }
 
 // decodeService reads and checks all of a spec that needs no look at other objects.
@@ -169,7 +151,7 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateRequest) (*api.
 		}
 		var rec *api.ServiceRecord
 		if r.Rollback == "" {
-			if warnings, err = pinImage(tx, spec, old.Spec, r.CheckedImage); err != nil {
+			if warnings, err = images.Admit(tx, spec, old.Spec, r.CheckedImage); err != nil {
 				return err
 			}
 			if err := checkLevel(tx, spec); err != nil {
@@ -183,6 +165,7 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateRequest) (*api.
 			rec, err = s.updated(tx, old, spec)
 		} else {
 			rec, err = s.rolledBack(tx, old, r.RollbackTo)
+			warnings = images.NotKept(tx, old, rec.GetSpecJson())
 		}
 		if err != nil {
 			return err

@@ -1,9 +1,9 @@
 // Package images is what the managers know of images beyond one node: what a name means in the whole cluster, which node has which content,
-// and who may have an image.
+// who may have an image, and how long the cluster's own images are kept.
 //
 // Names are objects of the store. Who has what is in the leader's memory alone: nodes report it anew to each leader. Per blob the leader tells
 // one node at a time to fetch it from the registry, the others to take it from that one while it arrives. A node that is no manager gets an
-// image only if it has a task that needs it, or was asked to pull it. It moves no bytes and never speaks to a registry. Who uses it: package
+// image only if it has a task that needs it, or was asked to pull or keep it. It moves no bytes and never speaks to a registry. Who uses it: package
 // manager registers it; agent/imageshare is the other side.
 package images
 
@@ -53,6 +53,7 @@ type Server struct {
 	term    uint64
 	index   *index
 	permits map[permit]time.Time // until when
+	keeper  *keeper
 }
 
 // permit lets a node have an image without a task that needs it.
@@ -66,7 +67,8 @@ func New(cfg Config) *Server {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.Default()
 	}
-	return &Server{cfg: cfg, log: cfg.Logger.With("component", "images"), index: newIndex(cfg.Now()), permits: map[permit]time.Time{}}
+	return &Server{cfg: cfg, log: cfg.Logger.With("component", "images"), index: newIndex(cfg.Now()), permits: map[permit]time.Time{},
+		keeper: newKeeper(cfg.Now())}
 }
 
 // Lead begins a term: what nodes reported to earlier leaders is unknown here.
@@ -74,6 +76,7 @@ func (s *Server) Lead(term uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.term, s.index, s.permits = term, newIndex(s.cfg.Now()), map[permit]time.Time{}
+	s.keeper = newKeeper(s.cfg.Now())
 }
 
 // ReportContent takes a node's word on its own content.
@@ -188,9 +191,7 @@ func (s *Server) mayHave(ctx context.Context, node, image string) error {
 		}
 		tx.EachTaskOfNode(node, func(t store.TaskRef) bool {
 			if svc := tx.Service(t.ServiceID()); svc != nil && t.Live() {
-				if spec := svc.Revs[t.Revision()]; spec != nil && spec.TaskTemplate.ContainerSpec != nil {
-					may = strings.HasSuffix(spec.TaskTemplate.ContainerSpec.Image, "@"+image)
-				}
+				may = slices.ContainsFunc(api.ImagesOf(svc.Revs[t.Revision()]), func(name string) bool { return strings.HasSuffix(name, "@"+image) })
 			}
 			return !may
 		})

@@ -27,14 +27,14 @@ func (s *Server) SetImageName(ctx context.Context, r *api.SetImageNameRequest) (
 		}
 		rec.ByManager = n.Role == api.RoleManager
 		old := tx.ImageName(name)
-		switch {
-		case old.GetByManager() && !rec.ByManager:
+		if old.GetByManager() && !rec.ByManager {
 			kept = old
 			return nil
-		case old != nil && old.Digest == rec.Digest && (old.ByManager || !rec.ByManager):
-			return nil
 		}
-		tx.Add(&api.Change{Kind: &api.Change_PutImageName{PutImageName: rec}})
+		if old.GetDigest() != rec.Digest || old.GetByManager() != rec.ByManager {
+			tx.Add(&api.Change{Kind: &api.Change_PutImageName{PutImageName: rec}})
+		}
+		remember(tx, rec, s.cfg.Now())
 		return nil
 	})
 	if err != nil {

@@ -2,14 +2,50 @@ package images
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/distribution/reference"
+	"github.com/moby/moby/api/types/mount"
+	"github.com/moby/moby/api/types/swarm"
 	"github.com/opencontainers/go-digest"
 
 	"skein/manager/api"
 	"skein/manager/store"
 )
+
+// Admit has all tasks of a spec run and mount the images that their names mean in the cluster now, and refuses one that the cluster's policy does
+// not allow. It says where the images are from. One that is as in the old spec, which may be nil, is neither checked nor told of.
+func Admit(tx store.ReadTx, spec, old *swarm.ServiceSpec, checked string) (notes []string, err error) {
+	c := spec.TaskTemplate.ContainerSpec
+	if c == nil {
+		return nil, nil
+	}
+	var ran, mounted []string
+	before := api.ImagesOf(old)
+	if len(before) > 0 {
+		ran, mounted = before[:1], before[1:]
+	}
+	admit := func(image *string, before []string) error {
+		pinned, note := Pin(tx, *image)
+		*image = pinned
+		if slices.Contains(before, pinned) {
+			return nil
+		}
+		if note != "" {
+			notes = append(notes, note)
+		}
+		return Trusted(tx, pinned, checked)
+	}
+	err = admit(&c.Image, ran)
+	for i, m := range c.Mounts {
+		// A mount that was stored without a digest stays so: pinning it would replace the tasks of a service that is only scaled.
+		if err == nil && m.Type == mount.TypeImage && !slices.Contains(mounted, m.Source) {
+			err = admit(&c.Mounts[i].Source, mounted)
+		}
+	}
+	return notes, err
+}
 
 // Pin gives an image of a service's spec the digest that its name has in the cluster, so that all tasks run the same one. note says so to the
 // user; it is empty where the cluster has no say. Names that workers gave do not count here: their registry is asked first.

@@ -45,9 +45,15 @@ func (s *Server) SetImagePolicy(ctx context.Context, r *api.Object) (*api.Empty,
 	return &api.Empty{}, nil
 }
 
-// Trusted refuses an image that the cluster's policy does not let services run. checked is an image, with its digest, that was verified against the
-// policy at its registry by the manager that the user asked: a digest alone does not say where an image is from.
+// Trusted refuses an image that the cluster's policy does not let services run. checked are images, with their digests, that were verified against
+// the policy at their registries by the manager that the user asked, or when they were deployed: a digest alone does not say where an image is from.
 func Trusted(tx store.ReadTx, image, checked string) error {
+	isChecked := api.IsChecked(checked, image)
+	return trusted(tx, image, isChecked, isChecked)
+}
+
+// trusted is Trusted. With former, an image is the cluster's also after its name has moved on.
+func trusted(tx store.ReadTx, image string, checked, former bool) error {
 	text := tx.Cluster().GetImagePolicy()
 	if len(text) == 0 {
 		return nil
@@ -67,7 +73,7 @@ func Trusted(tx store.ReadTx, image, checked string) error {
 	deny := func(format string, args ...any) error {
 		return api.Errorf(errdefs.ErrPermissionDenied, "image %s: the cluster's image policy (rule %q) "+format+"; \"skein image policy\" shows it", append([]any{image, rule.Images}, args...)...)
 	}
-	if slices.Contains(rule.Registries, api.FromCluster) && ofCluster(tx, n) {
+	if slices.Contains(rule.Registries, api.FromCluster) && (ofCluster(tx, n) || former && wasOfCluster(tx, n)) {
 		return nil
 	}
 	if host := reference.Domain(n); len(rule.Registries) > 0 && !slices.Contains(rule.Registries, host) {
@@ -75,7 +81,7 @@ func Trusted(tx store.ReadTx, image, checked string) error {
 	}
 	_, digested := n.(reference.Digested)
 	switch {
-	case checked == image:
+	case checked:
 		return nil
 	case len(rule.Keys) == 0 && (len(rule.Registries) == 0 || !digested): // a tag is its registry's word
 		return nil
@@ -96,4 +102,10 @@ func ofCluster(tx store.ReadTx, n reference.Named) bool {
 	}
 	rec := tx.ImageName(n.Name() + ":" + tagged.Tag())
 	return rec.GetByManager() && digestOf(rec) == d.Digest()
+}
+
+// wasOfCluster reports whether a person has ever named the image on a manager.
+func wasOfCluster(tx store.ReadTx, n reference.Named) bool {
+	d, ok := n.(reference.Digested)
+	return ok && records.Get(tx, d.Digest().String()).Value.ByManager
 }

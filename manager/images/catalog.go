@@ -1,0 +1,115 @@
+package images
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"skein/manager/api"
+	"skein/manager/store"
+)
+
+// catalog is what the store says of images at one version.
+type catalog struct {
+	version uint64
+	needed  map[string]need      // by digest; by tag where a spec has no digest
+	own     map[string]*ownImage // by digest
+	toCopy  []need               // the needed ones among them, current ones first
+}
+
+// ownImage is an image that was made in the cluster.
+type ownImage struct {
+	record
+	version uint64 // of its record; 0: that is still to be written
+	named   bool   // a name means it
+	chosen  bool   // one that a person gave it by other means than a build
+	// behind is set when keptVersions newer images of its repository exist, and inUse when one of the repository's images is needed.
+	behind, inUse bool
+}
+
+// readCatalog takes images that have no record for the cluster's own if they have, or are needed under, one of its names: they were made while
+// an older version led.
+func readCatalog(tx store.ReadTx, needs *memo[[]need], decoded *memo[record]) *catalog {
+	c := &catalog{version: tx.Version(), needed: map[string]need{}, own: map[string]*ownImage{}}
+	decoded.turn()
+	tx.EachDocument(records.ID(""), func(d *api.Document) bool {
+		digest, version := strings.TrimPrefix(d.Id, records.ID("")), d.Meta.GetVersion()
+		c.own[digest] = &ownImage{version: version, record: decoded.get(digest, version, func() record { return records.Get(tx, digest).Value })}
+		return true
+	})
+	for _, name := range tx.ImageNames() {
+		img := c.own[name.Digest]
+		if img == nil {
+			img = adopted(name)
+			img.Named, img.ByManager = time.Unix(0, name.Meta.GetUpdated()), name.ByManager
+			img.Built = name.How == howBuild
+			c.own[name.Digest] = img
+		}
+		img.named = true
+		img.chosen = img.chosen || name.How != howBuild
+	}
+	for _, n := range readNeeds(tx, needs) {
+		c.add(n, tx.ImageName(n.tag))
+	}
+	c.rank()
+	return c
+}
+
+func adopted(name *store.ImageName) *ownImage {
+	return &ownImage{record: record{Names: []string{name.Name}, Node: name.NodeId}}
+}
+
+// add notes a need. name is what its tag means in the cluster, or nil.
+func (c *catalog) add(n need, name *store.ImageName) {
+	if n.digest == "" {
+		c.needed[n.tag] = cmp.Or(c.needed[n.tag], n)
+		n.digest = name.GetDigest()
+	}
+	_, seen := c.needed[n.digest]
+	if seen || n.digest == "" {
+		return
+	}
+	c.needed[n.digest] = n
+	if c.own[n.digest] == nil && name != nil {
+		c.own[n.digest] = adopted(name)
+	}
+	if c.own[n.digest] != nil && n.repository != "" {
+		c.toCopy = append(c.toCopy, n)
+	}
+}
+
+// rank compares the images of each repository.
+func (c *catalog) rank() {
+	repositories, inUse := map[string][]*ownImage{}, map[string]bool{}
+	for digest, img := range c.own {
+		name := img.repository()
+		repositories[name] = append(repositories[name], img)
+		_, needed := c.needed[digest]
+		inUse[name] = inUse[name] || needed
+	}
+	for name, list := range repositories {
+		slices.SortFunc(list, func(a, b *ownImage) int { return b.Named.Compare(a.Named) })
+		for _, img := range list {
+			img.inUse = inUse[name]
+			img.behind = len(list) > keptVersions && img.Named.Before(list[keptVersions-1].Named)
+		}
+	}
+}
+
+// need finds out who needs an image of a node, under any of its names.
+func (c *catalog) need(h *api.HeldImage) (need, bool) {
+	for _, name := range append([]string{h.Digest}, h.Aliases...) {
+		n, ok := c.needed[name]
+		if ok && name != "" {
+			return n, true
+		}
+	}
+	return need{}, false
+}
+
+// unused reports whether nothing needs an image and no name means it.
+func (c *catalog) unused(digest string) bool {
+	_, needed := c.needed[digest]
+	return !needed && !c.own[digest].named
+}

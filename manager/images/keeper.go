@@ -1,0 +1,209 @@
+package images
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"slices"
+	"sync"
+	"time"
+
+	"skein/manager/api"
+	"skein/manager/store"
+)
+
+const (
+	wantedCopies = 2
+	unusedFor    = time.Hour        // until an image without name or need is old: a deploy may have pinned it and not be stored yet
+	reportLasts  = 10 * time.Minute // a node that is silent for longer may run an older version again
+	firstReports = 30 * time.Second // for which a new leader waits for all nodes before it orders copies
+	maxWrites    = 500              // records in one transaction
+)
+
+// keeper decides, for one term, which of the cluster's images stay, which are old, and who copies what. It does no I/O and has no clock.
+type keeper struct {
+	mu      sync.Mutex // held by the caller
+	began   time.Time
+	catalog *catalog
+	needs   memo[[]need]
+	decoded memo[record]
+	nodes   []*store.Node
+	reports map[string]*report   // by node
+	unused  map[string]time.Time // since when, by digest. Not stored: a new leader, or one of a restored backup, begins again
+}
+
+// report is what a node said last.
+type report struct {
+	at     time.Time
+	images map[string]*api.HeldImage
+	offer  *api.CopyOffer
+}
+
+func newKeeper(now time.Time) *keeper {
+	return &keeper{began: now, reports: map[string]*report{}}
+}
+
+// read catches up with the store.
+func (k *keeper) read(tx store.ReadTx, now time.Time) {
+	for id, r := range k.reports {
+		if tx.Node(id) == nil || now.Sub(r.at) > reportLasts {
+			delete(k.reports, id)
+		}
+	}
+	if k.catalog != nil && k.catalog.version == tx.Version() {
+		return
+	}
+	k.catalog, k.nodes = readCatalog(tx, &k.needs, &k.decoded), tx.Nodes()
+	unused := map[string]time.Time{}
+	for digest := range k.catalog.own {
+		if k.catalog.unused(digest) {
+			unused[digest] = cmp.Or(k.unused[digest], now)
+		}
+	}
+	k.unused = unused
+}
+
+// take notes a node's report.
+func (k *keeper) take(r *api.SyncImagesRequest, now time.Time) {
+	next := &report{at: now, images: map[string]*api.HeldImage{}, offer: r.Offer}
+	last := k.reports[r.NodeId]
+	if r.Offer == nil && last != nil {
+		next.offer = last.offer
+	}
+	for _, h := range r.Images {
+		if !h.Leaving {
+			next.images[h.Digest] = h
+		}
+	}
+	k.reports[r.NodeId] = next
+}
+
+// held is a node's copy of an image; nil if it has none, or does not say.
+func (k *keeper) held(node, digest string) *api.HeldImage {
+	r := k.reports[node]
+	if r == nil {
+		return nil
+	}
+	return r.images[digest]
+}
+
+func isReady(n *store.Node) bool { return n.GetStatus().GetState() == "ready" }
+
+// judge says which of a node's images are needed, and which are old. Of any other it says nothing.
+func (k *keeper) judge(r *api.SyncImagesRequest, now time.Time) (needed []*api.NeededImage, old []*api.OldImage) {
+	own := k.catalog.own
+	for _, h := range r.Images {
+		n, isNeeded := k.catalog.need(h)
+		img := own[h.Digest]
+		switch {
+		case isNeeded && (img != nil || !h.Pulled):
+			elsewhere := h.Leaving && slices.ContainsFunc(k.nodes, func(o *store.Node) bool { return isReady(o) && k.held(o.Id, h.Digest) != nil })
+			needed = append(needed, &api.NeededImage{Digest: h.Digest, By: n.by, Elsewhere: elsewhere})
+		case !isNeeded && img != nil && k.isOld(r.NodeId, h.Digest, now):
+			old = append(old, &api.OldImage{Digest: h.Digest, Names: img.Names, Named: img.named})
+		}
+	}
+	slices.SortFunc(old, func(a, b *api.OldImage) int { return own[a.Digest].Named.Compare(own[b.Digest].Named) })
+	return needed, old
+}
+
+// isOld reports whether a node may remove an image of the cluster that nothing needs.
+func (k *keeper) isOld(node, digest string, now time.Time) bool {
+	img := k.catalog.own[digest]
+	// What is more than the result of a build may exist nowhere else: only its copies go, and only while the original is there.
+	if (!img.Built || img.chosen) && (node == img.Node || k.held(img.Node, digest) == nil) {
+		return false
+	}
+	if img.named {
+		return img.behind && img.inUse
+	}
+	return img.behind || now.Sub(k.unused[digest]) >= unusedFor && now.Sub(img.Named) >= unusedFor
+}
+
+// nextCopy is an image that a node is to fetch because too few have it, or nil. sources lists the nodes that can send an image, of any version.
+func (k *keeper) nextCopy(node string, sources func(digest string) []string, now time.Time) *api.ImageCopy {
+	ready := slices.DeleteFunc(slices.Clone(k.nodes), func(n *store.Node) bool { return !isReady(n) })
+	if now.Sub(k.began) < firstReports && slices.ContainsFunc(ready, func(n *store.Node) bool { return k.reports[n.Id] == nil }) {
+		return nil
+	}
+	for _, n := range k.catalog.toCopy {
+		platforms, takers := k.takers(ready, n)
+		if !slices.ContainsFunc(takers, func(t *store.Node) bool { return t.Id == node }) {
+			continue
+		}
+		from := sources(n.digest)
+		if len(platforms) > 0 || slices.ContainsFunc(ready, func(s *store.Node) bool { return slices.Contains(from, s.Id) }) {
+			return &api.ImageCopy{Repository: n.repository, Digest: n.digest, Platforms: platforms}
+		}
+	}
+	return nil
+}
+
+// takers chooses the nodes that are to get an image, with all platforms that any node has of it. Managers come first, since they may have any
+// image. Among equals the repository decides, so that its images share their layers.
+func (k *keeper) takers(ready []*store.Node, n need) (platforms []string, takers []*store.Node) {
+	for _, node := range ready {
+		for _, p := range k.held(node.Id, n.digest).GetPlatforms() {
+			if !slices.Contains(platforms, p) {
+				platforms = append(platforms, p)
+			}
+		}
+	}
+	missing := wantedCopies
+	for _, node := range ready {
+		r, h := k.reports[node.Id], k.held(node.Id, n.digest)
+		switch {
+		case h != nil && len(h.Platforms) >= len(platforms):
+			missing--
+		case r != nil && r.offer.GetTakesCopies() && !slices.Contains(r.offer.Except, n.digest):
+			takers = append(takers, node)
+		}
+		if missing == 0 {
+			return nil, nil
+		}
+	}
+	weight := func(node *store.Node) []byte {
+		sum := sha256.Sum256([]byte(node.Id + n.repository))
+		return sum[:]
+	}
+	slices.SortFunc(takers, func(a, b *store.Node) int {
+		return cmp.Or(trueFirst(a.Role == api.RoleManager, b.Role == api.RoleManager), bytes.Compare(weight(a), weight(b)))
+	})
+	return platforms, takers[:min(missing, len(takers))]
+}
+
+// changes writes the records that are missing, and deletes those of images that are gone from all nodes.
+func (k *keeper) changes(now time.Time) (out []*api.Change) {
+	allReported := len(k.reports) == len(k.nodes)
+	for digest, img := range k.catalog.own {
+		since, unused := k.unused[digest]
+		switch {
+		case len(out) >= 2*maxWrites:
+			return out
+		case img.version == 0:
+			out = append(out, records.Expect(digest, 0), records.Put(digest, img.record))
+		case !unused:
+		case len(k.catalog.own) > maxRecords, allReported && now.Sub(since) >= unusedFor && !k.anywhere(digest):
+			out = append(out, records.Expect(digest, img.version), records.Delete(digest))
+		}
+	}
+	return out
+}
+
+func (k *keeper) anywhere(digest string) bool {
+	return slices.ContainsFunc(k.nodes, func(n *store.Node) bool { return k.held(n.Id, digest) != nil })
+}
+
+// adopt takes for the cluster's own what a service needs of a manager's images, if that has no record and came from no registry: it was made
+// before the cluster, or while no leader answered.
+func (k *keeper) adopt(r *api.SyncImagesRequest) {
+	if !slices.ContainsFunc(k.nodes, func(n *store.Node) bool { return n.Id == r.NodeId && n.Role == api.RoleManager }) {
+		return
+	}
+	for _, h := range r.Images {
+		n := k.catalog.needed[h.Digest]
+		if n.repository != "" && !h.Pulled && k.catalog.own[h.Digest] == nil {
+			k.catalog.own[h.Digest] = &ownImage{record: record{Names: []string{cmp.Or(n.tag, n.repository+":latest")}, Node: r.NodeId}}
+		}
+	}
+}

@@ -1,0 +1,120 @@
+package images
+
+import (
+	"cmp"
+	"encoding/json"
+	"slices"
+	"strings"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/store"
+)
+
+// A service's history is bounded by bytes alone, so its images cannot all stay. As many do as a stack has revisions.
+const (
+	keptVersions = 20
+	keptHistory  = 200 // revisions that are looked through for them: scaling makes one, too
+)
+
+// The documents in which package deploy keeps the revisions of stacks, by "STACK.NUMBER", and what a failing deploy returns to, by stack.
+const (
+	stackRevisions store.Collection[stackRevision] = "deploy-revisions"
+	stackFallbacks store.Collection[stackRevision] = "stack-fallbacks"
+)
+
+type stackRevision struct {
+	Services map[string]struct{ Spec *swarm.ServiceSpec }
+}
+
+// need is an image that must stay.
+type need struct {
+	imageName
+	by      string // in words
+	current bool   // tasks may be started from it at any time
+}
+
+func needsOf(spec *swarm.ServiceSpec, by string, current bool) (out []need) {
+	for _, image := range api.ImagesOf(spec) {
+		out = append(out, need{parseName(image), by, current})
+	}
+	return out
+}
+
+// keptByService lists the images of a service, of its tasks and of its recent history.
+func keptByService(tx store.ReadTx, svc *store.Service) []need {
+	out := needsOf(svc.Spec, "service "+svc.Name, true)
+	by := "an earlier revision of service " + svc.Name
+	for _, spec := range svc.Revs {
+		out = append(out, needsOf(spec, by, false)...)
+	}
+	versions, seen := map[string]bool{}, 0
+	tx.Revisions(svc.Id, func(r *api.Revision) bool {
+		var spec swarm.ServiceSpec
+		_ = json.Unmarshal(r.SpecJson, &spec) // the store has decoded it before
+		version := strings.Join(api.ImagesOf(&spec), " ")
+		if !versions[version] {
+			versions[version] = true
+			out = append(out, needsOf(&spec, by, false)...)
+		}
+		seen++
+		return len(versions) < keptVersions && seen < keptHistory
+	})
+	return out
+}
+
+// memo keeps what was decoded from stored objects for as long as they stay the same.
+type memo[T any] struct {
+	last, next map[memoKey]T
+}
+
+type memoKey struct {
+	id      string
+	version uint64
+}
+
+// turn forgets what was not asked for since the last turn.
+func (m *memo[T]) turn() { m.last, m.next = m.next, map[memoKey]T{} }
+
+func (m *memo[T]) get(id string, version uint64, decode func() T) T {
+	k := memoKey{id, version}
+	v, ok := m.last[k]
+	if !ok {
+		v = decode()
+	}
+	m.next[k] = v
+	return v
+}
+
+// readNeeds lists all images that services and the kept revisions of stacks name, the current ones first.
+func readNeeds(tx store.ReadTx, m *memo[[]need]) (all []need) {
+	m.turn()
+	for _, svc := range tx.Services() {
+		all = append(all, m.get(svc.Id, svc.Revision, func() []need { return keptByService(tx, svc) })...)
+	}
+	for _, c := range []store.Collection[stackRevision]{stackRevisions, stackFallbacks} {
+		tx.EachDocument(c.ID(""), func(d *api.Document) bool {
+			all = append(all, m.get(d.Id, d.Meta.GetVersion(), func() (out []need) {
+				name := strings.TrimPrefix(d.Id, c.ID(""))
+				for _, svc := range c.Get(tx, name).Value.Services {
+					out = append(out, needsOf(svc.Spec, "a rollback to "+name, false)...)
+				}
+				return out
+			})...)
+			return true
+		})
+	}
+	slices.SortStableFunc(all, func(a, b need) int { return trueFirst(a.current, b.current) })
+	return all
+}
+
+func trueFirst(a, b bool) int {
+	rank := func(v bool) int {
+		if v {
+			return 0
+		}
+		return 1
+	}
+	return cmp.Compare(rank(a), rank(b))
+}

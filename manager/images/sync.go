@@ -1,0 +1,77 @@
+package images
+
+import (
+	"context"
+	"time"
+
+	"github.com/containerd/errdefs"
+	"github.com/opencontainers/go-digest"
+
+	"skein/manager/api"
+	"skein/manager/store"
+)
+
+const (
+	syncEvery    = 10 * time.Second
+	syncSpacing  = 100 * time.Millisecond // between two nodes of a large cluster, on average
+	maxSyncEvery = reportLasts / 3
+	recordWait   = time.Second
+)
+
+// SyncImages takes the list of a node's images, and says which of them must stay, which may go, and what to fetch.
+func (s *Server) SyncImages(ctx context.Context, r *api.SyncImagesRequest) (*api.SyncImagesReply, error) {
+	if err := s.cfg.Linearize(ctx); err != nil {
+		return nil, err
+	}
+	reply, changes := s.sync(r)
+	if reply.Copy != nil {
+		_, err := s.PermitImage(ctx, &api.PermitImageRequest{NodeIds: []string{r.NodeId}, Image: reply.Copy.Digest})
+		if err != nil {
+			reply.Copy = nil // the next time
+		}
+	}
+	if len(changes) > 0 {
+		s.writeRecords(ctx, changes)
+	}
+	return reply, nil
+}
+
+func (s *Server) sync(r *api.SyncImagesRequest) (*api.SyncImagesReply, []*api.Change) {
+	s.mu.Lock()
+	k := s.keeper
+	s.mu.Unlock()
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	now, hasDocuments := s.cfg.Now(), false
+	s.cfg.Store.View(func(tx store.ReadTx) {
+		k.read(tx, now)
+		hasDocuments = tx.Cluster().GetFeatureLevel() >= api.LevelDeploys
+	})
+	k.take(r, now)
+	k.adopt(r)
+	reply := &api.SyncImagesReply{AgainNanos: int64(min(max(syncEvery, time.Duration(len(k.nodes))*syncSpacing), maxSyncEvery))}
+	reply.Needed, reply.Old = k.judge(r, now)
+	if r.Offer == nil {
+		return reply, nil
+	}
+	reply.Copy = k.nextCopy(r.NodeId, func(d string) []string { return s.holders(digest.Digest(d)) }, now)
+	if !hasDocuments {
+		return reply, nil
+	}
+	return reply, k.changes(now)
+}
+
+// writeRecords does not fail the answer: with a full disk the log takes nothing, and removing old images is the way out.
+func (s *Server) writeRecords(ctx context.Context, changes []*api.Change) {
+	ctx, cancel := context.WithTimeout(ctx, recordWait)
+	defer cancel()
+	_, err := s.cfg.Store.Update(ctx, func(tx store.WriteTx) error {
+		for _, c := range changes {
+			tx.Add(c)
+		}
+		return nil
+	})
+	if err != nil && !errdefs.IsConflict(err) {
+		s.log.Debug("records of images were not written: trying again", "err", err)
+	}
+}
