@@ -168,7 +168,7 @@ func earlier(tx store.ReadTx, name string, n uint64) (*request, uint64, error) {
 		if svc := rev.Services[service]; !runsWhenWritten(svc.Spec) {
 			auth := base64.URLEncoding.EncodeToString([]byte(cmp.Or(string(svc.Auth), noAuth)))
 			req.Services = append(req.Services, project.Service{Spec: *rev.byNames(service), DependsOn: svc.DependsOn, RegistryAuth: auth})
-			req.verified = append(req.verified, svc.Spec.TaskTemplate.ContainerSpec.Image) // when it was deployed
+			req.verified = append(req.verified, api.ImagesOf(svc.Spec)...) // when it was deployed
 		}
 	}
 	for _, id := range keys(rev.Networks) {

@@ -154,10 +154,7 @@ func asHook(spec *swarm.ServiceSpec) {
 
 // check returns the service as package control would store it.
 func (p *planner) check(ctx context.Context, spec *swarm.ServiceSpec, auth string, have *store.Service) (svc service, _ error) {
-	var verified string
-	if c := spec.TaskTemplate.ContainerSpec; c != nil && slices.Contains(p.verified, c.Image) {
-		verified = c.Image
-	}
+	verified := api.CheckedImages(p.verified)
 	var reply interface{ GetWarnings() []string }
 	var err error
 	if have == nil {
