@@ -3,8 +3,6 @@ package gateway
 import (
 	"cmp"
 	"encoding/json"
-	"slices"
-	"strings"
 
 	"github.com/containerd/errdefs"
 
@@ -17,7 +15,7 @@ import (
 func (c *call) askVerified(m *Manager, req *api.FeatureRequest) (*api.FeatureReply, error) {
 	query := c.r.URL.Query()
 	query.Del(project.QueryVerified) // the client's word counts for nothing
-	var unverified []project.Service
+	var services []project.Service
 	for first := true; ; first = false {
 		req.Query = query.Encode()
 		reply, refusal := m.Features.Write(c.r.Context(), req)
@@ -25,22 +23,21 @@ func (c *call) askVerified(m *Manager, req *api.FeatureRequest) (*api.FeatureRep
 			return reply, refusal
 		}
 		if first {
-			unverified = c.servicesOf(req.Body)
+			services = c.servicesOf(req.Body)
 		}
-		i := slices.IndexFunc(unverified, func(s project.Service) bool {
-			cs := s.Spec.TaskTemplate.ContainerSpec
-			return cs != nil && strings.Contains(refusal.Error(), "image "+cs.Image+":")
-		})
-		if i < 0 {
+		var spec []byte
+		var auth string
+		for i := 0; spec == nil && i < len(services); i++ {
+			spec, auth = api.RefusedImage(refusal, &services[i].Spec, services[i].RegistryAuth, query[project.QueryVerified])
+		}
+		if spec == nil {
 			return nil, refusal
 		}
-		spec, _ := json.Marshal(unverified[i].Spec) // it came from JSON
-		image, err := c.VerifyImage(c.r.Context(), spec, unverified[i].RegistryAuth)
+		image, err := c.VerifyImage(c.r.Context(), spec, auth)
 		if image == "" {
 			return nil, cmp.Or(err, refusal)
 		}
 		query.Add(project.QueryVerified, image)
-		unverified = slices.Delete(unverified, i, i+1)
 	}
 }
 

@@ -1,6 +1,7 @@
 package imageshare
 
 import (
+	"cmp"
 	"context"
 	"crypto"
 	"encoding/base64"
@@ -55,37 +56,45 @@ type verifyingControl struct {
 	v Verifying
 }
 
-// CreateService asks the leader, and once more with the image verified if that was missing.
-func (c verifyingControl) CreateService(ctx context.Context, r *api.CreateRequest, o ...grpc.CallOption) (*api.Created, error) {
-	out, err := c.ControlClient.CreateService(ctx, r, o...)
-	if !errdefs.IsPermissionDenied(err) {
-		return out, err
-	}
-	image, missing := c.v.Verify(ctx, r.SpecJson, r.RegistryAuth)
-	if missing != nil {
-		return nil, missing
-	}
-	if image == "" {
-		return nil, err
-	}
-	return c.ControlClient.CreateService(ctx, &api.CreateRequest{SpecJson: r.SpecJson, RegistryAuth: r.RegistryAuth, CheckedImage: image}, o...)
+// CreateService asks the leader, and again with each image verified for which that was missing.
+func (c verifyingControl) CreateService(ctx context.Context, r *api.CreateRequest, o ...grpc.CallOption) (out *api.Created, err error) {
+	err = c.v.ask(ctx, r.SpecJson, r.RegistryAuth, func(checked string) error {
+		r.CheckedImage = checked
+		out, err = c.ControlClient.CreateService(ctx, r, o...)
+		return err
+	})
+	return out, err
 }
 
 // UpdateService does the same for an update.
-func (c verifyingControl) UpdateService(ctx context.Context, r *api.UpdateRequest, o ...grpc.CallOption) (*api.Updated, error) {
-	out, err := c.ControlClient.UpdateService(ctx, r, o...)
-	if !errdefs.IsPermissionDenied(err) || r.Rollback != "" {
-		return out, err
+func (c verifyingControl) UpdateService(ctx context.Context, r *api.UpdateRequest, o ...grpc.CallOption) (out *api.Updated, err error) {
+	if r.Rollback != "" {
+		return c.ControlClient.UpdateService(ctx, r, o...)
 	}
-	image, missing := c.v.Verify(ctx, r.SpecJson, r.RegistryAuth)
-	if missing != nil {
-		return nil, missing
+	err = c.v.ask(ctx, r.SpecJson, r.RegistryAuth, func(checked string) error {
+		r.CheckedImage = checked
+		out, err = c.ControlClient.UpdateService(ctx, r, o...)
+		return err
+	})
+	return out, err
+}
+
+// ask repeats a write of a spec for as long as the policy refuses an image that its registry can vouch for.
+func (v Verifying) ask(ctx context.Context, specJSON []byte, header string, write func(checked string) error) error {
+	var verified []string
+	for {
+		refusal := write(api.CheckedImages(verified))
+		var spec swarm.ServiceSpec
+		if !errdefs.IsPermissionDenied(refusal) || json.Unmarshal(specJSON, &spec) != nil {
+			return refusal
+		}
+		refused, auth := api.RefusedImage(refusal, &spec, header, verified)
+		image, err := v.Verify(ctx, refused, auth)
+		if image == "" {
+			return cmp.Or(err, refusal)
+		}
+		verified = append(verified, image)
 	}
-	if image == "" {
-		return nil, err
-	}
-	r.CheckedImage = image
-	return c.ControlClient.UpdateService(ctx, r, o...)
 }
 
 // Verify returns the image of a spec if its registry proves what the policy wants. It returns none where that would not help, and an error that says
