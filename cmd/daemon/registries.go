@@ -73,6 +73,9 @@ func (r registries) pushOne(ctx context.Context, ref string, o push.Options, emi
 		emit(jsonstream.Message{Status: fmt.Sprintf("%s: digest: %s size: %d", tagged.Tag(), res.Target.Digest, res.Target.Size)})
 		aux(emit, pushed{tagged.Tag(), res.Target.Digest.String(), res.Target.Size})
 	}
+	for _, text := range res.Warnings {
+		emit(jsonstream.Message{Status: "WARNING: " + text})
+	}
 	name := reference.FamiliarString(named)
 	now := time.Now()
 	r.event(events.Message{Type: events.ImageEventType, Action: events.ActionPush, Scope: "local", Time: now.Unix(), TimeNano: now.UnixNano(),

@@ -372,6 +372,7 @@ func (p *pusher) sendManifest(ctx context.Context, d ocispec.Descriptor, name st
 			resp.Body.Close()
 			return false, errdefs.ErrDataLoss.WithMessage(fmt.Sprintf("registry %s made %s of it", p.remote.Name, got))
 		}
+		p.warnings = warnings(resp.Header)
 		return true, resp.Body.Close()
 	})
 	if err != nil {

@@ -40,6 +40,8 @@ type Result struct {
 	Target ocispec.Descriptor
 	// Index is the image's index when only one of its manifests was sent because the others are not here.
 	Index *ocispec.Descriptor
+	// Warnings are what the registry had to say when it took the image, without control characters.
+	Warnings []string
 }
 
 // Tags lists the local images of a repository, as full references.
@@ -76,6 +78,7 @@ type pusher struct {
 	repository string // path in the registry
 	source     string // label that says where blobs are, for mounts
 	report     *reporter
+	warnings   []string // in the answer to the last manifest
 }
 
 // Push sends the image ref, NAME:TAG or NAME@DIGEST, to the registry that the name names.
@@ -138,6 +141,7 @@ func (p *pusher) push(ctx context.Context, named reference.Named, platform strin
 		}
 	}
 	p.remember(ctx, t.blobs)
+	res.Warnings = p.warnings
 	return res, nil
 }
 

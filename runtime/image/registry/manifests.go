@@ -36,7 +36,7 @@ func (r *Registry) manifests(w http.ResponseWriter, q *http.Request, name, ref s
 			fail(w, http.StatusBadRequest, codeManifestInvalid, err.Error())
 			return
 		}
-		m, err := r.putManifest(q.Context(), name, ref, q.Header.Get("Content-Type"), b)
+		m, err := r.putManifest(context.WithValue(q.Context(), answerKey{}, w.Header()), name, ref, q.Header.Get("Content-Type"), b)
 		if err != nil {
 			failWith(w, err, codeManifestBlobUnknown, codeManifestInvalid)
 			return
@@ -160,23 +160,28 @@ func typeOf(b []byte) string {
 	return ocispec.MediaTypeImageManifest
 }
 
-// putManifest checks that a manifest is one, and that what it needs is here, before it gets a name.
+// putManifest stores a manifest that somebody pushes.
 func (r *Registry) putManifest(ctx context.Context, name, ref, contentType string, b []byte) (manifest, error) {
 	m, err := parseManifest(ref, contentType, b)
 	if err != nil {
 		return m, err
 	}
-	n := Name{Repository: name, Pushed: time.Now(), Target: Target{Digest: m.digest, MediaType: m.mediaType, Size: int64(len(b)), Subject: m.subject}}
-	if digest.Digest(ref).Validate() != nil {
-		n.Tag = ref
-	}
-	r.names.changing.Lock()
-	err = r.save(ctx, n, m, b)
-	r.names.changing.Unlock()
+	n, err := r.storeManifest(ctx, name, ref, m, b, time.Now())
 	if err == nil && n.Tag != "" {
 		r.changed(ctx, n)
 	}
 	return m, err
+}
+
+// storeManifest checks that what a manifest needs is here, before it gets a name.
+func (r *Registry) storeManifest(ctx context.Context, name, ref string, m manifest, b []byte, pushed time.Time) (Name, error) {
+	n := Name{Repository: name, Pushed: pushed, Target: Target{Digest: m.digest, MediaType: m.mediaType, Size: int64(len(b)), Subject: m.subject}}
+	if digest.Digest(ref).Validate() != nil {
+		n.Tag = ref
+	}
+	r.names.changing.Lock()
+	defer r.names.changing.Unlock()
+	return n, r.save(ctx, n, m, b)
 }
 
 // save is called with names.changing held.

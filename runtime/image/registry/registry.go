@@ -31,7 +31,7 @@ type Config struct {
 	Storage Storage
 	// MaxBlob bounds one blob in bytes; 0 means 64 GiB, and 256 MiB in memory.
 	MaxBlob int64
-	// Changed, when set, is called after a tag got another manifest or was deleted (then the name's target is empty). The answer to the client
+	// Changed, when set, is called after a tag was pushed or deleted (then the name's target is empty). The answer to the client
 	// waits for it, so that whoever pushed finds what Changed made.
 	Changed func(context.Context, Name)
 	// Newest, when set, says what a tag was given elsewhere, among the node's images or in its cluster, after it was pushed here (zero: it was not).
