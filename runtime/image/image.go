@@ -19,6 +19,7 @@ import (
 type Image struct {
 	ID      digest.Digest      // of the config, what docker calls the image ID
 	Target  ocispec.Descriptor // manifest or index as pulled
+	Targets []digest.Digest    // of all manifests and indexes under which the node has it
 	Tags    []string           // familiar references: "nginx:1.27", "127.0.0.1:5000/web:v1"
 	Digests []string           // familiar name@digest
 	Created time.Time

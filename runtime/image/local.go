@@ -80,6 +80,9 @@ func (e *entry) addSiblings(byID map[digest.Digest]*entry) (added []*entry) {
 
 func (e *entry) add(r images.Image) {
 	e.records = append(e.records, r.Name)
+	if !slices.Contains(e.img.Targets, r.Target.Digest) {
+		e.img.Targets = append(e.img.Targets, r.Target.Digest)
+	}
 	repo, tag, dgst := splitRecord(r.Name)
 	if repo == "" {
 		return
@@ -263,6 +266,40 @@ func (s *store) remove(ctx context.Context, ref string, force bool) (untagged, d
 	if err != nil {
 		return nil, nil, err
 	}
+	return removeEntry(ctx, s, e, record, force)
+}
+
+// RemoveUnchanged removes an image of a Store that Open made, with all its names. It refuses with a conflict if a container has it, or if its
+// names have changed since it was listed: a build may have made the same image again.
+func RemoveUnchanged(ctx context.Context, from Store, img Image) (untagged, deleted []string, err error) {
+	s, ok := from.(*store)
+	if !ok {
+		return nil, nil, fmt.Errorf("image store of type %T has no records", from)
+	}
+	ctx = s.scope(ctx)
+	s.names.Lock()
+	defer s.names.Unlock()
+	e, _, err := s.find(ctx, img.ID.String())
+	if err != nil {
+		return nil, nil, err
+	}
+	if !slices.Equal(e.img.Tags, img.Tags) || !slices.Equal(e.img.Digests, img.Digests) || !slices.Equal(e.img.Targets, img.Targets) {
+		return nil, nil, kind(errdefs.ErrConflict, "image %s got other names meanwhile", shortID(img.ID))
+	}
+	for _, v := range append([]*entry{e}, e.siblings...) {
+		users, err := s.users(ctx, v.img.ID)
+		if err != nil {
+			return nil, nil, err
+		}
+		if len(users) > 0 {
+			return nil, nil, usedBy(users)
+		}
+	}
+	return removeEntry(ctx, s, e, "", true)
+}
+
+// removeEntry removes one record of an image, or with none given the image. The caller holds names.
+func removeEntry(ctx context.Context, s *store, e *entry, record string, force bool) (untagged, deleted []string, err error) {
 	if gone := e.goWith(record); len(gone) < len(e.records) {
 		if err := keepSiblings(ctx, s, e, gone, true); err != nil {
 			return nil, nil, err

@@ -111,6 +111,7 @@ func (e *entry) withVariants(d *details, here map[digest.Digest]*details) Image 
 	named := func(of *details, manifest ocispec.Descriptor) Image {
 		img := of.image()
 		img.Target, img.Manifest, img.Tags, img.Digests = d.target, manifest, e.img.Tags, e.img.Digests
+		img.Targets = e.img.Targets
 		return img
 	}
 	img := named(d, d.manifest)
