@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/moby/buildkit/session"
+	"github.com/opencontainers/go-digest"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"skein/runtime/image"
@@ -36,6 +37,9 @@ type Config struct {
 	Named func(ctx context.Context, name string, target ocispec.Descriptor)
 	// Built, when set, is called for every image that a build left on this node, with or without names.
 	Built func(id string, names []string)
+	// FetchBase, when set, may bring a base image from elsewhere into the store, as REPOSITORY@DIGEST, and returns the digest. Without one the
+	// node's image or the registry's is taken; an error is shown as a warning then.
+	FetchBase func(context.Context, Base) (digest.Digest, error)
 	// Logger may be nil.
 	Logger *slog.Logger
 }
@@ -56,6 +60,7 @@ type Builder struct {
 	solver  *solver // nil before the first build and when idle
 	busy    int     // requests under way
 	idle    *time.Timer
+	bases   []digest.Digest               // that builds have asked for since busy was 0
 	cancels map[string]context.CancelFunc // of builds that gave an id
 }
 
@@ -114,6 +119,7 @@ func (b *Builder) release() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.busy--; b.busy == 0 && b.ctx.Err() == nil {
+		b.bases = nil
 		b.idle = time.AfterFunc(b.cfg.IdleAfter, b.rest)
 	}
 }

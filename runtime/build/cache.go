@@ -44,6 +44,22 @@ func cachePolicy(root string, maxBytes int64) []client.PruneInfo {
 	}
 }
 
+// Trim deletes at once what BuildKit would within a minute. A cache that is closed has been trimmed.
+func (b *Builder) Trim(ctx context.Context) error {
+	if b.opened() == nil {
+		return nil
+	}
+	s, done, err := b.use(ctx)
+	if err != nil {
+		return err
+	}
+	defer done()
+	if err := s.worker.Prune(ctx, nil, s.worker.GCPolicy()...); err != nil {
+		return fmt.Errorf("trim the build cache: %w", err)
+	}
+	return nil
+}
+
 // PruneOptions say what to delete of the build cache. Without any bound everything goes that is unused and quickly made again or unshared.
 type PruneOptions struct {
 	All           bool  // also what images and the frontend share

@@ -53,6 +53,7 @@ func wrapWorker(w *base.Worker, b *Builder, noImages *atomic.Bool) (*nodeWorker,
 	}
 	w.GitSource = repos
 	w.SourceManager.Register(gitSource{repos})
+	w.SourceManager.Register(imageSource{w.ImageSource})
 	writer, err := imageexporter.NewImageWriter(imageexporter.WriterOpt{
 		Snapshotter: w.Snapshotter, ContentStore: w.ContentStore(), Applier: w.Applier, Differ: w.Differ,
 	})
@@ -99,9 +100,13 @@ func (w *nodeWorker) ResolveOp(v bksolver.Vertex, s frontend.FrontendLLBBridge, 
 
 // ResolveSourceMetadata implements worker.Worker. It says what is wrong with an image's registry as a pull does.
 func (w *nodeWorker) ResolveSourceMetadata(ctx context.Context, op *pb.SourceOp, o sourceresolver.Opt, sm *session.Manager, job bksolver.JobContext) (*sourceresolver.MetaResponse, error) {
-	m, err := w.Worker.ResolveSourceMetadata(ctx, op, o, sm, job)
-	if name, ok := strings.CutPrefix(op.GetIdentifier(), "docker-image://"); ok && err != nil {
-		return nil, ofRegistry(name, err)
+	name, ok := strings.CutPrefix(op.GetIdentifier(), "docker-image://")
+	if !ok {
+		return w.Worker.ResolveSourceMetadata(ctx, op, o, sm, job)
+	}
+	m, err := w.resolveBase(ctx, name, op, o, sm, job)
+	if err == nil && m.Image != nil {
+		w.b.noteBase(m.Image.Digest)
 	}
 	return m, err
 }
