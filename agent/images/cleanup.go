@@ -28,8 +28,8 @@ const (
 	resolveTimeout  = 15 * time.Second
 )
 
-// Cleanup removes images when the disk fills up: those that no container uses, no rollback needs, and that a registry outside still has. The
-// last copy of an image that was built, loaded, committed or imported is never removed.
+// Cleanup removes images when the disk fills up: those that no container uses, no rollback needs, and that a registry outside still has. What
+// becomes of images that were built, loaded, committed or imported is the Keeper's business.
 type Cleanup struct {
 	Images *Backend
 	// Percent of the disk in use at which a clean-up begins.
@@ -38,7 +38,13 @@ type Cleanup struct {
 	Usage func() (float64, error)
 	// Outside reports whether a registry is none of this cluster's.
 	Outside func(host string) bool
-	Logger  *slog.Logger
+	// Spared, when set, reports whether another part of the node has a use for an image, such as a running build.
+	Spared func(context.Context, store.Image) bool
+	Logger *slog.Logger
+}
+
+func (c *Cleanup) spares(ctx context.Context, img store.Image) bool {
+	return c.Spared != nil && c.Spared(ctx, img)
 }
 
 // DiskUsage returns what tells how full the disk is that dir is on, in percent, as df does.
@@ -91,7 +97,7 @@ func (c *Cleanup) clean(ctx context.Context, now time.Time) (enough bool, err er
 		if used, err = c.Usage(); err != nil || used < float64(c.Percent-cleanupMargin) {
 			break
 		}
-		if !c.hasIt(ctx, r) {
+		if !c.hasIt(ctx, r) || c.spares(ctx, r.img) {
 			continue
 		}
 		_, n, err := c.Images.delete(ctx, r.img)
@@ -140,6 +146,7 @@ func (c *Cleanup) removable(ctx context.Context, now time.Time) ([]candidate, er
 	if err != nil {
 		return nil, err
 	}
+	cluster, _ := c.Images.ask(ctx, list, nil) // without an answer, too, nothing goes that a registry does not have
 	var out []candidate
 	inUse := map[string]int{} // repositories: how many further images of them stay
 	for _, img := range list {
@@ -157,7 +164,7 @@ func (c *Cleanup) removable(ctx context.Context, now time.Time) ([]candidate, er
 	}
 	slices.SortFunc(out, func(a, b candidate) int { return cmp.Or(b.came.Compare(a.came), cmp.Compare(a.img.ID, b.img.ID)) }) // the newest first: they stay
 	out = slices.DeleteFunc(out, func(r candidate) bool {
-		stays := len(r.outside) == 0 || now.Sub(r.came) < cleanupMinAge
+		stays := len(r.outside) == 0 || needOf(cluster, r.img) != nil || now.Sub(r.came) < cleanupMinAge
 		for _, repo := range r.repositories {
 			if inUse[repo] > 0 {
 				inUse[repo]--

@@ -33,7 +33,7 @@ type Puller interface {
 	Distribution(ctx context.Context, ref string, auth *registry.AuthConfig) (registry.DistributionInspect, error)
 }
 
-// Config of a Backend. All members are required.
+// Config of a Backend. All members but Cluster and Outside are required.
 type Config struct {
 	Puller
 	Store      image.Store
@@ -42,6 +42,9 @@ type Config struct {
 	Emit func(events.Message)
 	// Announce has a name that a person gave here mean the image in the whole cluster; how is the verb.
 	Announce func(ctx context.Context, name string, target ocispec.Descriptor, how string)
+	// Cluster says which images services need. Outside reports whether a registry is none of the cluster's; it is required with Cluster.
+	Cluster Cluster
+	Outside func(host string) bool
 	// MountPoint reports which paths of a container's own layer are mount points that the engine made.
 	MountPoint func(path string) bool
 	Logger     *slog.Logger

@@ -66,6 +66,12 @@ func (b *Backend) ImageRemove(ctx context.Context, ref string, force bool, only 
 	if err := b.checkUnused(ctx, ref, lost, force); err != nil {
 		return nil, err
 	}
+	staysByTag := strings.Contains(names[0], "@") && len(img.Tags) > 0
+	if !staysByTag && slices.ContainsFunc(lost, func(l store.Image) bool { return l.ID == img.ID }) {
+		if err := b.checkLastCopy(ctx, ref, img, force); err != nil {
+			return nil, err
+		}
+	}
 	out := []image.DeleteResponse{}
 	for _, name := range names {
 		gone, err := b.remove(ctx, img, name, force)
@@ -170,7 +176,8 @@ func (b *Backend) remove(ctx context.Context, img store.Image, ref string, force
 	return out, err
 }
 
-// ImagePrune implements dockerapi.Images: it removes images without any name, or with dangling=false all, that no container uses.
+// ImagePrune implements dockerapi.Images: it removes images without any name, or with dangling=false all, that no container uses and the
+// cluster does not need.
 func (b *Backend) ImagePrune(ctx context.Context, f dockerapi.Filters) (image.PruneReport, error) {
 	rep := image.PruneReport{}
 	dangling, given, err := boolFilter(f, "dangling")
@@ -192,11 +199,15 @@ func (b *Backend) ImagePrune(ctx context.Context, f dockerapi.Filters) (image.Pr
 	if err != nil {
 		return rep, err
 	}
+	var chosen []store.Image
 	for _, img := range list {
 		named := len(img.Tags)+len(img.Digests) > 0
 		if uses.count(img) > 0 || named && (dangling || !given) || !f.MatchLabels(img.Labels) || !before.IsZero() && img.Created.After(before) {
 			continue
 		}
+		chosen = append(chosen, img)
+	}
+	for _, img := range b.spareNeeded(ctx, list, chosen) {
 		gone, freed, err := b.delete(ctx, img)
 		if errdefs.IsConflict(err) || errdefs.IsNotFound(err) {
 			continue // used or removed meanwhile

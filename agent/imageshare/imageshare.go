@@ -51,6 +51,7 @@ type Share struct {
 	anew     bool // the managers want to hear all
 
 	kick    chan struct{} // capacity 1: there is something to report
+	named   chan struct{} // capacity 1: a name was set
 	arrived chan struct{} // a blob begins to arrive
 	uploads *uploads
 	grants  *grants
@@ -63,7 +64,7 @@ func New(log *slog.Logger) *Share {
 		log = slog.New(slog.DiscardHandler)
 	}
 	s := &Share{log: log.With("component", "images of others"), arrivals: map[digest.Digest]*arrival{}, arrived: make(chan struct{}, 1), kick: make(chan struct{}, 1),
-		uploads: &uploads{peers: map[string]int{}}, grants: &grants{until: map[grant]time.Time{}}}
+		named: make(chan struct{}, 1), uploads: &uploads{peers: map[string]int{}}, grants: &grants{until: map[grant]time.Time{}}}
 	s.client = &http.Client{Transport: &http.Transport{
 		DialContext:           func(ctx context.Context, _, addr string) (net.Conn, error) { return s.dial(ctx, addr) },
 		ResponseHeaderTimeout: headerTimeout,
@@ -99,3 +100,6 @@ func (s *Share) Changed() {
 	default: // it is about to be looked at anyway
 	}
 }
+
+// NameSet receives after an image of this node has got a name in the cluster. It is for one reader.
+func (s *Share) NameSet() <-chan struct{} { return s.named }

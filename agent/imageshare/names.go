@@ -2,6 +2,7 @@ package imageshare
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -27,36 +28,51 @@ const nameTimeout = 5 * time.Second
 // "load", "tag", "push". The image must be in this node's store. Outside a cluster, and while no manager answers, it does nothing: the name is good
 // on this node.
 func (s *Share) SetName(ctx context.Context, name string, target ocispec.Descriptor, how string) {
+	_ = s.MoveName(ctx, name, target, how) // it is in the log
+}
+
+// MoveName is SetName for callers that can tell the person: the error says why services will not get this image by the name.
+func (s *Share) MoveName(ctx context.Context, name string, target ocispec.Descriptor, how string) error {
 	var available []ocispec.Platform
 	if target.Platform != nil {
 		available = append(available, *target.Platform)
 	}
-	s.setName(ctx, name, target, available, how)
+	return s.setName(ctx, name, target, available, how)
 }
 
-func (s *Share) setName(ctx context.Context, name string, target ocispec.Descriptor, available []ocispec.Platform, how string) {
+func (s *Share) setName(ctx context.Context, name string, target ocispec.Descriptor, available []ocispec.Platform, how string) error {
 	s.Changed()
 	cluster, _ := s.joined()
 	if cluster == nil {
-		return
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, nameTimeout)
 	defer cancel()
-	node, client, err := cluster.Images(ctx)
-	if err != nil {
-		return // in no cluster
-	}
 	rec := &api.ImageNameRecord{Name: name, Digest: target.Digest.String(), MediaType: target.MediaType, Size: target.Size, How: how}
 	for _, p := range available {
 		rec.Platforms = append(rec.Platforms, platforms.Format(p))
 	}
-	reply, err := client.SetImageName(ctx, &api.SetImageNameRequest{NodeId: node, Name: rec})
-	switch {
+	var reply *api.SetImageNameReply
+	node, client, err := cluster.Images(ctx)
+	if err == nil {
+		reply, err = client.SetImageName(ctx, &api.SetImageNameRequest{NodeId: node, Name: rec})
+	}
+	switch short := familiar(name); {
+	case errors.Is(err, api.ErrNoCluster):
+		return nil
 	case err != nil:
 		s.log.Warn("the cluster does not know this image's name: services find the image on this node only", "image", name, "err", err)
+		return fmt.Errorf("the name %s has not moved in the cluster: %w; %s again when the managers answer", short, api.FromGRPC(err), how)
 	case reply.Kept != nil:
 		s.log.Info("image name applies to this node only: a manager gave it to another image", "image", name, "cluster", reply.Kept.Digest)
+		return fmt.Errorf("the name %s has not moved in the cluster, services still get %.19s: that was named on a manager (docker %s), and this is a worker; "+
+			"%s on a manager, or run \"skein image rm --cluster %s\" there and %s again", short, reply.Kept.Digest, reply.Kept.How, how, short, how)
 	}
+	select {
+	case s.named <- struct{}{}:
+	default: // the reader has not seen the last one yet
+	}
+	return nil
 }
 
 // lookUp is what a name means in the cluster, nil if nothing. Only managers are told.
@@ -93,7 +109,7 @@ func (n Named) announce(ctx context.Context, name, how string) {
 	if err != nil || img.Descriptor == nil {
 		return
 	}
-	n.share.setName(ctx, name, *img.Descriptor, localPlatforms(img), how)
+	_ = n.share.setName(ctx, name, *img.Descriptor, localPlatforms(img), how) // it is in the log
 }
 
 // localPlatforms returns the platforms for which other nodes can get the image from this one.

@@ -2,10 +2,15 @@ package daemon
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"path/filepath"
+	"strings"
+	"time"
 
+	"github.com/distribution/reference"
 	mobybuild "github.com/moby/moby/api/types/build"
+	"github.com/opencontainers/go-digest"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"skein/agent/dockerapi"
@@ -34,10 +39,44 @@ func newBuilder(cfg Config, images image.Store, eng *engine.Engine, sup runtime.
 		Root: buildDir(cfg.StateDir), Images: parts, Runner: buildstep.New(eng.Transients, sup, log), MaxCacheBytes: cfg.buildCache, Logger: log,
 		Built: eng.Bus.EmitBuilt,
 		Named: func(ctx context.Context, name string, target ocispec.Descriptor) {
-			share.SetName(ctx, name, target, "build")
+			if err := share.MoveName(ctx, name, target, "build"); err != nil {
+				build.Say(ctx, "WARNING: "+err.Error())
+			}
 		},
+		FetchBase: clusterBases{share, images, parts}.fetch,
 	})
 	return builder{b}, err
+}
+
+// clusterBases gives builds the images that were named on other nodes.
+type clusterBases struct {
+	share *imageshare.Share
+	store image.Store
+	parts image.Parts
+}
+
+// fetch is build.Config.FetchBase. As for services, a name that a manager gave comes before the registry, and a worker's last.
+func (c clusterBases) fetch(ctx context.Context, base build.Base) (digest.Digest, error) {
+	local, _ := c.parts.Images.Get(c.parts.Context(ctx), base.Name) // empty if the node has no such name
+	rec, err := c.share.FindBase(ctx, base.Name)
+	if rec == nil {
+		return "", err
+	}
+	d := digest.Digest(rec.Digest)
+	isPinned := strings.Contains(base.Name, "@")
+	// What a person has pulled or built here since the name was recorded counts, as with Docker.
+	localCounts := local.Target.Digest == d || local.UpdatedAt.After(time.Unix(0, rec.Meta.GetUpdated()))
+	if !base.Missing && !isPinned && (localCounts || !rec.ByManager) {
+		return "", nil
+	}
+	named, err := reference.ParseNormalizedNamed(base.Name)
+	if err == nil {
+		_, err = c.store.Pull(ctx, named.Name()+"@"+rec.Digest, image.PullOptions{Platform: base.Platform})
+	}
+	if err != nil {
+		return "", fmt.Errorf("the cluster's image of this name cannot be fetched: %w", err)
+	}
+	return d, nil
 }
 
 // BuildImage implements dockerapi.Builder.

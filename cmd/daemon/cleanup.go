@@ -8,22 +8,28 @@ import (
 	"net/netip"
 	"net/url"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"golang.org/x/sync/errgroup"
 
 	"skein/agent/images"
+	"skein/runtime/image"
 )
 
-// cleaned adds the clean-up of images to a part that runs as long as it.
-func cleaned(cfg Config, b *images.Backend, own *nodeRegistry, log *slog.Logger, part func(context.Context, net.Listener) error) func(context.Context, net.Listener) error {
-	if cfg.ImageCleanup == 0 {
-		return part
+// cleaned adds the clean-up of images, and the keeping of the cluster's own, to a part that runs as long as they.
+func cleaned(cfg Config, own *nodeRegistry, builds builder, log *slog.Logger, part func(context.Context, net.Listener) error) func(context.Context, net.Listener) error {
+	c := &images.Cleanup{Images: own.backend, Percent: cfg.ImageCleanup, Usage: images.DiskUsage(filepath.Join(cfg.StateDir, "images")), Outside: own.isOutside, Logger: log.With("component", "images")}
+	c.Spared = func(ctx context.Context, img image.Image) bool {
+		return slices.ContainsFunc(img.Targets, builds.Uses) || copiesHere{own.images, own.backend}.has(ctx, img)
 	}
-	c := images.Cleanup{Images: b, Percent: cfg.ImageCleanup, Usage: images.DiskUsage(filepath.Join(cfg.StateDir, "images")), Outside: own.isOutside, Logger: log.With("component", "images")}
+	keeper := images.Keeper{Cleanup: c, TakesCopies: !cfg.NoCopies, Named: own.member.images.NameSet(), TrimCache: builds.Trim}
 	return func(ctx context.Context, l net.Listener) error {
 		g, ctx := errgroup.WithContext(ctx)
-		g.Go(func() error { return c.Run(ctx) })
+		if cfg.ImageCleanup != 0 {
+			g.Go(func() error { return c.Run(ctx) })
+		}
+		g.Go(func() error { return keeper.Run(ctx) })
 		g.Go(func() error { return part(ctx, l) })
 		return g.Wait()
 	}

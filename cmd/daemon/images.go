@@ -14,10 +14,12 @@ import (
 
 	"skein/agent"
 	"skein/agent/clusterlogin"
+	"skein/agent/identity"
 	"skein/agent/imageshare"
 	"skein/agent/imagetrust"
 	"skein/agent/transport"
 	"skein/manager/api"
+	"skein/runtime/errkind"
 	"skein/runtime/image"
 )
 
@@ -105,8 +107,11 @@ func (p imagePuller) PullImage(ctx context.Context, r *api.PullImageRequest) (*a
 // Images is a client of the managers' images service: on a manager in this process, on a worker that of its session.
 func (c *imageCluster) Images(context.Context) (string, api.ImagesClient, error) {
 	n := c.member.current()
+	if n == nil && identity.Exists(c.member.identityDir()) {
+		return "", nil, api.Errorf(errdefs.ErrUnavailable, "this node is locked, or cannot take part in its cluster")
+	}
 	if n == nil {
-		return "", nil, api.Errorf(errdefs.ErrUnavailable, "%s", textNotPart)
+		return "", nil, errkind.New(errdefs.ErrUnavailable, "%w", api.ErrNoCluster)
 	}
 	if n.manager != nil {
 		return n.id.NodeID(), n.manager.Images(), nil
@@ -138,6 +143,11 @@ type workersImages struct{ api.ImagesClient }
 
 func (workersImages) GetImageName(context.Context, *api.ImageNameRequest, ...grpc.CallOption) (*api.ImageNameReply, error) {
 	return nil, api.Errorf(errdefs.ErrPermissionDenied, "only managers may resolve the cluster's image names")
+}
+
+// FindBaseImage finds none: a worker builds on what it has itself, or a registry.
+func (workersImages) FindBaseImage(context.Context, *api.ImageNameRequest, ...grpc.CallOption) (*api.ImageNameReply, error) {
+	return &api.ImageNameReply{}, nil
 }
 
 // Dial opens a connection for images to another node's port.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/containerd/errdefs"
 
+	nodeimages "skein/agent/images"
 	registryserver "skein/agent/registry"
 	"skein/manager/api"
 	"skein/runtime/image"
@@ -29,6 +30,7 @@ const defaultRegistryPort = 2378
 // nodeRegistry is this node's registry (dockerapi.NodeRegistry): its content is in the node's image store.
 type nodeRegistry struct {
 	images  image.Store
+	backend *nodeimages.Backend // set before the first cluster
 	content *registry.Registry
 	store   *nodestore.Store
 	tokens  *registryserver.Tokens

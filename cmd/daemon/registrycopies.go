@@ -2,12 +2,14 @@ package daemon
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/containerd/containerd/v2/core/images"
 	"github.com/containerd/errdefs"
 
 	"skein/agent/imagecopies"
+	nodeimages "skein/agent/images"
 	"skein/manager/api"
 	"skein/manager/store"
 	"skein/runtime/image"
@@ -21,7 +23,7 @@ const (
 
 // keepCopies has this node hold its part of what was pushed to the registries of the cluster's nodes.
 func (n *clusterNode) keepCopies(ctx context.Context) error {
-	node := copiesHere{n.registry.images}
+	node := copiesHere{n.registry.images, n.registry.backend}
 	if n.manager == nil || n.registry.noCopies {
 		return imagecopies.Keep(ctx, node, nil) // it may have had some
 	}
@@ -65,7 +67,16 @@ func (n *clusterNode) copiesPart() (part []string) {
 }
 
 // copiesHere implements imagecopies.Node.
-type copiesHere struct{ image.Store }
+type copiesHere struct {
+	image.Store
+	backend *nodeimages.Backend
+}
+
+// has reports whether an image is such a copy, or that cannot be told.
+func (c copiesHere) has(ctx context.Context, img image.Image) bool {
+	copies, err := c.Copies(ctx)
+	return err != nil || slices.ContainsFunc(img.Digests, func(name string) bool { return slices.Contains(copies, name) })
+}
 
 func (c copiesHere) Copies(ctx context.Context) (out []string, err error) {
 	parts, err := image.PartsOf(c.Store)
@@ -80,18 +91,27 @@ func (c copiesHere) Copies(ctx context.Context) (out []string, err error) {
 }
 
 func (c copiesHere) Fetch(ctx context.Context, name string) error {
+	if _, err := c.Pull(ctx, name, image.PullOptions{}); err != nil {
+		return err
+	}
+	return c.mark(ctx, name, "1")
+}
+
+func (c copiesHere) mark(ctx context.Context, name, value string) error {
 	parts, err := image.PartsOf(c.Store)
 	if err != nil {
 		return err
 	}
-	if _, err := c.Pull(ctx, name, image.PullOptions{}); err != nil {
-		return err
-	}
-	_, err = parts.Images.Update(parts.Context(ctx), images.Image{Name: name, Labels: map[string]string{labelCopy: "1"}}, "labels."+labelCopy)
+	_, err = parts.Images.Update(parts.Context(ctx), images.Image{Name: name, Labels: map[string]string{labelCopy: value}}, "labels."+labelCopy)
 	return err
 }
 
+// Drop leaves a copy that a service or a rollback may need as an ordinary image of the cluster, which goes when it is old.
 func (c copiesHere) Drop(ctx context.Context, name string) error {
+	img, err := c.Get(ctx, name)
+	if err == nil && c.backend.MayBeNeeded(ctx, img) {
+		return c.mark(ctx, name, "")
+	}
 	if _, _, err := c.Remove(ctx, name, true); err != nil && !errdefs.IsNotFound(err) {
 		return err
 	}

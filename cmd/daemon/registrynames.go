@@ -1,7 +1,9 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"net"
 	"net/netip"
 	"strings"
@@ -30,40 +32,44 @@ func (r *nodeRegistry) changed(ctx context.Context, n registry.Name) {
 		r.unname(ctx, ref)
 		return
 	}
-	done := make(chan struct{})
-	r.wg.Go(func() {
-		defer close(done)
-		r.take(ref, n.Target.Digest)
-	})
+	done := make(chan error, 1)
+	r.wg.Go(func() { done <- r.take(ref, n.Target.Digest) })
 	timer := time.NewTimer(pushedWait)
 	defer timer.Stop()
 	select {
-	case <-done:
+	case err := <-done:
+		if err != nil {
+			registry.Warn(ctx, err.Error())
+		}
 	case <-timer.C:
+		registry.Warn(ctx, "the name "+ref+" has not moved yet: it does when the node has unpacked the image")
 	case <-ctx.Done():
 	}
 }
 
-// take unpacks an image of the registry, unless it is from here, and tells the cluster of its name.
-func (r *nodeRegistry) take(ref string, d digest.Digest) {
+// take unpacks an image of the registry, unless it is from here, and tells the cluster of its name. The error says why the name has not moved there.
+func (r *nodeRegistry) take(ref string, d digest.Digest) error {
 	img, err := r.images.Get(r.ctx, ref)
-	if err != nil || img.Target.Digest != d {
+	had := err == nil
+	if !had || img.Target.Digest != d {
 		img, err = r.images.Pull(r.ctx, ref, image.PullOptions{})
 	}
 	if err != nil {
-		if r.ctx.Err() == nil {
-			r.log.Debug("cannot add the pushed image to the node's image list", "image", ref, "err", err)
+		r.log.Debug("cannot add the pushed image to the node's image list", "image", ref, "err", err)
+		if !had && r.inCluster(r.ctx, ref) == nil {
+			return nil // a chart, a signature: the name never meant an image
 		}
-		return
+		return fmt.Errorf("the name %s has not moved for containers and services, since this node cannot unpack what was pushed: %w", ref, err)
 	}
 	if r.member == nil || r.member.images == nil {
-		return
+		return nil
 	}
 	target := img.Target
 	target.Platform = &ocispec.Platform{OS: img.Config.OS, Architecture: img.Config.Architecture, Variant: img.Config.Variant}
 	for _, name := range r.callings(ref) {
-		r.member.images.SetName(r.ctx, name, target, "push")
+		err = cmp.Or(err, r.member.images.MoveName(r.ctx, name, target, "push"))
 	}
+	return err
 }
 
 // callings are what an image of this registry is called in the cluster: as on its node, and by the node's address.

@@ -113,10 +113,12 @@ func Run(ctx context.Context, cfg Config, version string) error {
 	if err := member.shareImages(share, images); err != nil {
 		return err
 	}
-	imageWork, err := nodeimages.New(nodeimages.Config{Puller: eng.Puller, Store: images, Containers: eng.API(), Emit: eng.Bus.ClusterEvent, Announce: share.SetName, MountPoint: files.IsMountPoint, Logger: log.With("component", "images")})
+	imageWork, err := nodeimages.New(nodeimages.Config{Puller: eng.Puller, Store: images, Containers: eng.API(), Emit: eng.Bus.ClusterEvent, Announce: share.SetName,
+		Cluster: own.cluster, Outside: own.isOutside, MountPoint: files.IsMountPoint, Logger: log.With("component", "images")})
 	if err != nil {
 		return err
 	}
+	own.backend = imageWork
 	asked := clusterlogin.Images{Images: imageWork, Credential: auth.get}
 	handler := dockerapi.New(dockerapi.Config{
 		Containers: eng.API(), Images: workerpull.Images{Images: share.Named(asked), Host: own.host, Managers: own.managers}, ImageMaker: imageWork, Networks: eng.Networks, Volumes: eng.Volumes, Archives: eng.Archives, Limits: eng.API(), System: eng.API(), Logger: log.With("component", "api"), Version: version,
@@ -130,7 +132,7 @@ func Run(ctx context.Context, cfg Config, version string) error {
 	if err := offerDockerSocket(cfg); err != nil {
 		log.Warn("cannot offer the socket under Docker's path", "err", err)
 	}
-	return serve(ctx, cfg, log, sup, network, eng, member, cleaned(cfg, imageWork, own, log, apiServer{member, monitor}.serve))
+	return serve(ctx, cfg, log, sup, network, eng, member, cleaned(cfg, own, builder, log, apiServer{member, monitor}.serve))
 }
 
 // sysmonSlack is small, because heartbeats are among the goroutines that it may delay.
