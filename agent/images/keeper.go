@@ -57,6 +57,9 @@ func (k *Keeper) Run(ctx context.Context) error {
 
 // pass asks once, and returns when to ask again.
 func (k *Keeper) pass(ctx context.Context, named bool, now time.Time) (time.Duration, error) {
+	if _, _, err := k.Images.Cluster.Images(ctx); err != nil {
+		return keeperEvery, nil // a node without a cluster does not even list its images
+	}
 	used, err := k.Usage()
 	if err != nil {
 		return keeperEvery, err

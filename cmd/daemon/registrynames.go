@@ -66,8 +66,10 @@ func (r *nodeRegistry) take(ref string, d digest.Digest) error {
 	}
 	target := img.Target
 	target.Platform = &ocispec.Platform{OS: img.Config.OS, Architecture: img.Config.Architecture, Variant: img.Config.Variant}
+	ctx, cancel := context.WithTimeout(r.ctx, pushedWait/2) // for all names: the push still waits, and hears of a missing leader
+	defer cancel()
 	for _, name := range r.callings(ref) {
-		err = cmp.Or(err, r.member.images.MoveName(r.ctx, name, target, "push"))
+		err = cmp.Or(err, r.member.images.MoveName(ctx, name, target, "push"))
 	}
 	return err
 }

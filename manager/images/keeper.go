@@ -1,7 +1,6 @@
 package images
 
 import (
-	"bytes"
 	"cmp"
 	"crypto/sha256"
 	"slices"
@@ -127,28 +126,35 @@ func (k *keeper) nextCopy(node string, sources func(digest string) []string, now
 		return nil
 	}
 	for _, n := range k.catalog.toCopy {
-		platforms, takers := k.takers(ready, n)
-		if !slices.ContainsFunc(takers, func(t *store.Node) bool { return t.Id == node }) {
-			continue
+		platforms := k.platforms(ready, n.digest)
+		if len(platforms) == 0 { // no node that reports has it
+			from := sources(n.digest)
+			if !slices.ContainsFunc(ready, func(s *store.Node) bool { return slices.Contains(from, s.Id) }) {
+				continue
+			}
 		}
-		from := sources(n.digest)
-		if len(platforms) > 0 || slices.ContainsFunc(ready, func(s *store.Node) bool { return slices.Contains(from, s.Id) }) {
+		if slices.ContainsFunc(k.takers(ready, n, platforms), func(t *store.Node) bool { return t.Id == node }) {
 			return &api.ImageCopy{Repository: n.repository, Digest: n.digest, Platforms: platforms}
 		}
 	}
 	return nil
 }
 
-// takers chooses the nodes that are to get an image, with all platforms that any node has of it. Managers come first, since they may have any
-// image. Among equals the repository decides, so that its images share their layers.
-func (k *keeper) takers(ready []*store.Node, n need) (platforms []string, takers []*store.Node) {
+// platforms lists those that any of the nodes has of an image. A copy counts only with all of them.
+func (k *keeper) platforms(ready []*store.Node, digest string) (all []string) {
 	for _, node := range ready {
-		for _, p := range k.held(node.Id, n.digest).GetPlatforms() {
-			if !slices.Contains(platforms, p) {
-				platforms = append(platforms, p)
+		for _, p := range k.held(node.Id, digest).GetPlatforms() {
+			if !slices.Contains(all, p) {
+				all = append(all, p)
 			}
 		}
 	}
+	return all
+}
+
+// takers chooses the nodes that are to get an image. Managers come first, since they may have any image. Among equals the repository decides, so
+// that its images share their layers.
+func (k *keeper) takers(ready []*store.Node, n need, platforms []string) (takers []*store.Node) {
 	missing := wantedCopies
 	for _, node := range ready {
 		r, h := k.reports[node.Id], k.held(node.Id, n.digest)
@@ -159,17 +165,18 @@ func (k *keeper) takers(ready []*store.Node, n need) (platforms []string, takers
 			takers = append(takers, node)
 		}
 		if missing == 0 {
-			return nil, nil
+			return nil
 		}
 	}
-	weight := func(node *store.Node) []byte {
+	weights := map[string]string{}
+	for _, node := range takers {
 		sum := sha256.Sum256([]byte(node.Id + n.repository))
-		return sum[:]
+		weights[node.Id] = string(sum[:])
 	}
 	slices.SortFunc(takers, func(a, b *store.Node) int {
-		return cmp.Or(trueFirst(a.Role == api.RoleManager, b.Role == api.RoleManager), bytes.Compare(weight(a), weight(b)))
+		return cmp.Or(trueFirst(a.Role == api.RoleManager, b.Role == api.RoleManager), cmp.Compare(weights[a.Id], weights[b.Id]))
 	})
-	return platforms, takers[:min(missing, len(takers))]
+	return takers[:min(missing, len(takers))]
 }
 
 // changes writes the records that are missing, and deletes those of images that are gone from all nodes.
