@@ -99,18 +99,24 @@ func (k *keeper) judge(r *api.SyncImagesRequest, now time.Time) (needed []*api.N
 			elsewhere := h.Leaving && slices.ContainsFunc(k.nodes, func(o *store.Node) bool { return isReady(o) && k.held(o.Id, h.Digest) != nil })
 			needed = append(needed, &api.NeededImage{Digest: h.Digest, By: n.by, Elsewhere: elsewhere})
 		case !isNeeded && img != nil && k.isOld(r.NodeId, h.Digest, now):
-			old = append(old, &api.OldImage{Digest: h.Digest, Names: img.Names, Named: img.named})
+			old = append(old, &api.OldImage{Digest: h.Digest, Names: img.Names, Named: img.named && !k.isCopy(r.NodeId, h.Digest)})
 		}
 	}
 	slices.SortFunc(old, func(a, b *api.OldImage) int { return own[a.Digest].Named.Compare(own[b.Digest].Named) })
 	return needed, old
 }
 
+// isCopy reports whether an image of the cluster was made on another node, which still has it.
+func (k *keeper) isCopy(node, digest string) bool {
+	origin := k.catalog.own[digest].Node
+	return node != origin && k.held(origin, digest) != nil
+}
+
 // isOld reports whether a node may remove an image of the cluster that nothing needs.
 func (k *keeper) isOld(node, digest string, now time.Time) bool {
 	img := k.catalog.own[digest]
 	// What is more than the result of a build may exist nowhere else: only its copies go, and only while the original is there.
-	if (!img.Built || img.chosen) && (node == img.Node || k.held(img.Node, digest) == nil) {
+	if (!img.Built || img.chosen) && !k.isCopy(node, digest) {
 		return false
 	}
 	if img.named {

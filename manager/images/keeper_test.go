@@ -185,7 +185,7 @@ func TestTwoCopies(t *testing.T) {
 func TestOldBuilds(t *testing.T) {
 	for _, c := range []struct{ what, how, tag, origin, copies string }{
 		{"builds under one tag", "build", "app:latest%.0s", "-v1 -v2", "-v1"},
-		{"builds with a tag each", "build", "app:%s", "~v1 ~v2", "~v1"},
+		{"builds with a tag each", "build", "app:%s", "~v1 ~v2", "-v1"},
 		{"loaded images", "load", "app:latest%.0s", "", "-v1"},
 	} {
 		f := newFleet(t, "m1", "m2")
