@@ -178,8 +178,12 @@ func (a *app) addRollbackTo(c *cobra.Command) {
 			return run(cmd, args)
 		}
 		path := "/skein/services/" + url.PathEscape(args[0]) + "/rollback"
-		if err := a.ask(cmd, http.MethodPost, path, struct{ To uint64 }{*to}, nil); err != nil {
+		var reply struct{ Warnings []string }
+		if err := a.ask(cmd, http.MethodPost, path, struct{ To uint64 }{*to}, &reply); err != nil {
 			return err
+		}
+		for _, warning := range reply.Warnings {
+			fmt.Fprintln(cmd.ErrOrStderr(), output.Line(warning))
 		}
 		_, err := fmt.Fprintln(cmd.OutOrStdout(), args[0])
 		return err
