@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skein/runtime/image/lazysnap"
+	"skein/runtime/image/gogc"
 	"skein/runtime/layer"
 )
 
@@ -55,7 +56,7 @@ func (s *store) unpack(ctx context.Context, d *details, i int, report func(Progr
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
-	defer collectSooner()()
+	defer gogc.CollectSooner()()
 	used, err := s.extract(ctx, d, i, mounts, report)
 	if err != nil {
 		return err

@@ -1,4 +1,5 @@
-package image
+// Package gogc has Go's garbage collector run sooner while layers are unpacked. Used by runtime/image.
+package gogc
 
 import (
 	"runtime/debug"
@@ -12,9 +13,9 @@ var collection struct {
 	percent int // GOGC without users
 }
 
-// collectSooner halves GOGC until all callers have called done. The collector counts a decompressor's window as live data and would allow as much
+// CollectSooner halves GOGC until all callers have called done. The collector counts a decompressor's window as live data and would allow as much
 // garbage again. A pull makes little garbage for its time, so more collections cost it next to nothing.
-func collectSooner() (done func()) {
+func CollectSooner() (done func()) {
 	collection.Lock()
 	defer collection.Unlock()
 	if collection.users++; collection.users == 1 {

@@ -1,4 +1,4 @@
-package image
+package gogc
 
 import (
 	"runtime/debug"
@@ -10,7 +10,7 @@ func TestCollectSooner(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(100))
 	for set, during := range map[int]int{100: 50, 400: 200, -1: -1} {
 		debug.SetGCPercent(set)
-		first, second := collectSooner(), collectSooner()
+		first, second := CollectSooner(), CollectSooner()
 		first()
 		if got := debug.SetGCPercent(during); got != during {
 			t.Errorf("GOGC %d is %d during a pull, want %d", set, got, during)
