@@ -266,6 +266,10 @@ func (s *store) remove(ctx context.Context, ref string, force bool) (untagged, d
 	if err != nil {
 		return nil, nil, err
 	}
+	if record == "" && !force && e.repositories() > 1 {
+		return nil, nil, kind(errdefs.ErrConflict, "image %s has names in several repositories (%s): remove the names, or force",
+			shortID(e.img.ID), strings.Join(e.img.Tags, ", "))
+	}
 	return removeEntry(ctx, s, e, record, force)
 }
 
@@ -286,16 +290,7 @@ func RemoveUnchanged(ctx context.Context, from Store, img Image) (untagged, dele
 	if !slices.Equal(e.img.Tags, img.Tags) || !slices.Equal(e.img.Digests, img.Digests) || !slices.Equal(e.img.Targets, img.Targets) {
 		return nil, nil, kind(errdefs.ErrConflict, "image %s got other names meanwhile", shortID(img.ID))
 	}
-	for _, v := range append([]*entry{e}, e.siblings...) {
-		users, err := s.users(ctx, v.img.ID)
-		if err != nil {
-			return nil, nil, err
-		}
-		if len(users) > 0 {
-			return nil, nil, usedBy(users)
-		}
-	}
-	return removeEntry(ctx, s, e, "", true)
+	return removeEntry(ctx, s, e, "", false)
 }
 
 // removeEntry removes one record of an image, or with none given the image. The caller holds names.
@@ -314,10 +309,6 @@ func removeEntry(ctx context.Context, s *store, e *entry, record string, force b
 			s.sweepSoon()
 		}
 		return untagged, nil, nil
-	}
-	if record == "" && !force && e.repositories() > 1 {
-		return nil, nil, kind(errdefs.ErrConflict, "image %s has names in several repositories (%s): remove the names, or force",
-			shortID(e.img.ID), strings.Join(e.img.Tags, ", "))
 	}
 	users, err := s.users(ctx, e.img.ID)
 	if err != nil {
