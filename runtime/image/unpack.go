@@ -15,8 +15,8 @@ import (
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 	"golang.org/x/sys/unix"
 
-	"skein/runtime/image/lazysnap"
 	"skein/runtime/image/gogc"
+	"skein/runtime/image/lazysnap"
 	"skein/runtime/layer"
 )
 
