@@ -12,6 +12,9 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
+	"skein/manager/api"
 	"skein/manager/api/certificate"
 	"skein/manager/certificates/acmetest"
 	"skein/manager/routes"
@@ -60,6 +63,10 @@ func TestLeaderEnds(t *testing.T) {
 
 func TestRenewalFollowsTheCA(t *testing.T) {
 	w := newWorld(t, false)
+	var frozen *api.ClusterRecord // which stops no renewal
+	w.store.View(func(tx store.ReadTx) { frozen = proto.CloneOf(tx.Cluster()) })
+	frozen.SpecJson = []byte(`{"Labels":{"skein.freeze":"on"}}`)
+	storetest.Commit(t, w.store, &api.Change{Kind: &api.Change_PutCluster{PutCluster: frozen}})
 	w.route(shop)
 	w.enable()
 	old := w.issued(shop, 1)

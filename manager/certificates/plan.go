@@ -11,7 +11,6 @@ import (
 	"github.com/mholt/acmez/v3/acme"
 
 	"skein/manager/api/certificate"
-	"skein/manager/decision"
 	"skein/manager/routes"
 	"skein/manager/store"
 )
@@ -19,8 +18,7 @@ import (
 // host is all that decides what happens to the certificate of one name.
 type host struct {
 	name    string
-	service *store.Service // that has a route for it; nil: none
-	frozen  bool
+	service *store.Service                      // that has a route for it; nil: none
 	own     store.Document[certificate.Details] // the own certificate that covers it longest
 	version uint64                              // of record
 	record
@@ -46,7 +44,7 @@ func readHosts(tx store.ReadTx) (hosts []host) {
 	}
 	for _, name := range slices.Compact(names) {
 		doc := records.Get(tx, name)
-		h := host{name: name, service: services[name], frozen: decision.Frozen(tx, services[name]), own: own[name], version: doc.Version, record: doc.Value}
+		h := host{name: name, service: services[name], own: own[name], version: doc.Version, record: doc.Value}
 		if _, parent, _ := strings.Cut(name, "."); own["*."+parent].Value.NotAfter.After(h.own.Value.NotAfter) {
 			h.own = own["*."+parent]
 		}
@@ -84,7 +82,7 @@ func (h host) next(a store.Document[account], now time.Time) (action, time.Time)
 		return discard, now
 	case h.version != 0 && h.service == nil: // a route that comes back finds its certificate, and its failures
 		return discard, later(h.Issued.NotAfter, h.Failure.RetryAt)
-	case !wanted, h.held():
+	case !wanted:
 		return nothing, time.Time{}
 	}
 	at := h.orderAt(a)
@@ -92,11 +90,6 @@ func (h host) next(a store.Document[account], now time.Time) (action, time.Time)
 		return checkWindow, h.Issued.CheckAt
 	}
 	return obtain, at
-}
-
-// held reports whether a freeze stops the next order. The first certificate is no decision of the cluster: a deploy asked for it.
-func (h host) held() bool {
-	return h.frozen && h.Order == nil && !h.Requested && (h.hasCertificate() || h.own.Version != 0)
 }
 
 // orderAt is when to begin or continue an order; zero: at once.

@@ -25,9 +25,6 @@ func TestNext(t *testing.T) {
 		"other account":        {func(h *host, a *account) { a.Account, h.Order = "new", &order{} }, abandon, 0},
 		"other directory":      {func(h *host, a *account) { a.Directory = "new" }, obtain, 0},
 		"no route":             {func(h *host, a *account) { h.service = nil }, discard, 90},
-		"frozen":               {func(h *host, a *account) { h.frozen = true }, nothing, 0},
-		"frozen, requested":    {func(h *host, a *account) { h.frozen, h.Requested = true, true }, obtain, 0},
-		"frozen, first":        {func(h *host, a *account) { h.frozen, h.Issued = true, issued{} }, obtain, 0},
 		"failed":               {func(h *host, a *account) { h.Failure = failure{1, "", day(62), 7} }, obtain, 62},
 		"failed, new settings": {func(h *host, a *account) { h.Failure, h.Issued.CheckAt = failure{1, "", day(62), 6}, day(1) }, checkWindow, 1},
 	} {

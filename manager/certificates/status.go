@@ -71,8 +71,6 @@ func (h host) status(a store.Document[account], now time.Time) certificate.Statu
 		s.State, s.Reason = certificate.Unused, "no route has the host"
 	case !a.Value.Enabled:
 		s.Reason = "ACME is off: " + adviceEnable
-	case h.held():
-		s.Reason = "frozen: it is not renewed before skein unfreeze"
 	case at.After(now):
 		if s.NextAttempt = at; s.Failures > 0 {
 			s.State, s.Reason = certificate.Failed, h.Failure.Reason
