@@ -79,7 +79,9 @@ type Config struct {
 	Prove func(*store.Cluster) []byte
 	// TakeBack makes a record of a node that api.MayReturn; may be nil.
 	TakeBack func(ctx context.Context, nodeID string, h *api.Hello) error
-	Log      *slog.Logger
+	// Waits reports whether a node runs and is about to follow this recovered cluster; may be nil.
+	Waits func(nodeID string) bool
+	Log   *slog.Logger
 }
 
 // errTermEnded ends sessions of a leader that is none any more.
