@@ -87,3 +87,19 @@ func TestRestDelaysNoEntryAndNoCommit(t *testing.T) {
 		repeat(7, 7, 0, 0) // raft made this request before the entry came
 	})
 }
+
+// TestHeartbeatOfARecoveredCluster: managers of older versions send one, in a term that is the time of the recovery, to depose the living leader.
+func TestHeartbeatOfARecoveredCluster(t *testing.T) {
+	bubble(t, func(t *testing.T, h *hub) {
+		living, drill := h.bootstrapped(t, "living"), h.bootstrapped(t, "drill")
+		term := living.Term()
+		_, err := drill.heartbeat("living", "living", 1_700_000_000)
+		if err == nil || !living.IsLeader() || living.Term() != term {
+			t.Errorf("%v; leads: %v, in term %d, was %d", err, living.IsLeader(), living.Term(), term)
+		}
+		_, err = drill.heartbeat("living", "living", term+1)
+		if err != nil || living.Term() == term {
+			t.Errorf("a heartbeat of the next term: %v; term %d", err, living.Term())
+		}
+	})
+}
