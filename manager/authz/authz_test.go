@@ -19,13 +19,14 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/logspb"
+	"skein/manager/api/recoverypb"
 	"skein/manager/api/usagepb"
 )
 
 // services are all that any node registers. A new service belongs here and into the table.
 var services = []*grpc.ServiceDesc{
 	&api.CA_ServiceDesc, &api.Control_ServiceDesc, &api.Membership_ServiceDesc, &api.Dispatcher_ServiceDesc, &api.Agent_ServiceDesc, &usagepb.Usage_ServiceDesc,
-	&logspb.Logs_ServiceDesc,
+	&logspb.Logs_ServiceDesc, &recoverypb.Node_ServiceDesc, &recoverypb.Leader_ServiceDesc,
 	&api.Images_ServiceDesc, &api.Users_ServiceDesc, &api.Features_ServiceDesc, &api.Routes_ServiceDesc,
 }
 
@@ -105,8 +106,8 @@ func call(ctx context.Context, method string, req any) (Caller, error) {
 func TestEvilCallers(t *testing.T) {
 	joining := []string{api.CA_GetRootCA_FullMethodName, api.CA_IssueCertificate_FullMethodName}
 	node := append([]string{api.CA_RenewCertificate_FullMethodName, api.Dispatcher_Session_FullMethodName,
-		api.Control_NetStatus_FullMethodName, api.Control_NetCheck_FullMethodName, api.Images_MayHaveImage_FullMethodName}, joining...)
-	former := []string{api.Agent_FollowManagers_FullMethodName} // the signature in the request decides
+		api.Control_NetStatus_FullMethodName, api.Control_NetCheck_FullMethodName, api.Images_MayHaveImage_FullMethodName, recoverypb.Leader_Report_FullMethodName}, joining...)
+	former := []string{api.Agent_FollowManagers_FullMethodName, recoverypb.Node_Announce_FullMethodName} // the signature in the request decides
 	for _, tc := range []struct {
 		name    string
 		ctx     context.Context

@@ -3,6 +3,7 @@ package authz
 import (
 	"skein/manager/api"
 	"skein/manager/api/logspb"
+	"skein/manager/api/recoverypb"
 	"skein/manager/api/usagepb"
 )
 
@@ -49,6 +50,9 @@ func rules() map[string]rule {
 		api.Agent_ReceiveVolume_FullMethodName: {who: managers},
 		// The request carries a signature of the cluster's root: the manager may be one that this node has never heard of.
 		api.Agent_FollowManagers_FullMethodName: {who: certified},
+		recoverypb.Node_Announce_FullMethodName: {who: certified},
+		recoverypb.Node_GiveWay_FullMethodName:  {who: managers},
+		recoverypb.Leader_Report_FullMethodName: {who: nodes},
 
 		usagepb.Usage_Sample_FullMethodName: {who: managers},
 		logspb.Logs_Search_FullMethodName:   {who: managers},
