@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 
+	"skein/agent/consent"
 	"skein/agent/task"
 	"skein/manager/api"
 )
@@ -46,6 +47,8 @@ type Config struct {
 	TLS func() *api.NodeTLS
 	// ProvesGeneration, where set, checks what a manager says of the cluster's generation.
 	ProvesGeneration func(generation uint64, proof []byte) bool
+	// OwnManager, set on managers, returns the generation of the state of this node's manager, and whether that knows a leader.
+	OwnManager func() (generation uint64, led bool)
 	// Addrs, where set, lists the node's addresses that a client on it may have. It is asked every now and then.
 	Addrs func() []string
 	// Crypt, where set, is what this node encrypts networks with; call CryptChanged when it is another.
@@ -89,6 +92,8 @@ type Agent struct {
 	leaving chan struct{} // closed by Leave
 
 	called chan struct{} // capacity 1: a manager called
+	news   chan struct{} // capacity 1: there may be something to report of a recovery
+	kept   keptTasks
 
 	mu      sync.Mutex
 	known   *knowledge
@@ -97,6 +102,9 @@ type Agent struct {
 	term    uint64    // highest of a leader that we had a session with
 	termAt  time.Time // when that was heard last
 	goodbye bool      // was said: no session follows
+
+	gate       consent.Gate
+	endSession context.CancelCauseFunc // of the session that stands
 
 	spread time.Duration // over which managers without a leader want all attempts to spread, as they said last; connect's alone
 }
@@ -120,7 +128,12 @@ func New(cfg Config) (*Agent, error) {
 	a := &Agent{cfg: cfg, outbox: newOutbox(), known: newKnowledge(), tls: make(chan struct{}, 1), crypt: make(chan struct{}, 1), ask: make(chan struct{}, 1), called: make(chan struct{}, 1), left: make(chan struct{}), leaving: make(chan struct{})}
 	a.going = sync.OnceFunc(func() { close(a.leaving) })
 	a.tables = newApplier(cfg.Network, a.currentTables, cfg.Log)
-	a.tasks = task.New(task.Config{Executor: gatedExecutor{cfg.Executor, a.tables}, Report: a.report, Dependency: a.dependency, Log: cfg.Log})
+	err := a.kept.open(filepath.Join(cfg.StateDir, "recovery.json"), cfg.Executor, cfg.Log)
+	if err != nil {
+		return nil, fmt.Errorf("agent: %w", err)
+	}
+	a.gate.Refused, a.news = a.kept.current().Refused, make(chan struct{}, 1)
+	a.tasks = task.New(task.Config{Executor: gatedExecutor{&a.kept, a.tables}, Report: a.report, Dependency: a.dependency, Log: cfg.Log})
 	file, err := openJournal(filepath.Join(cfg.StateDir, "agent.journal"), a.replay)
 	if err != nil {
 		return nil, fmt.Errorf("agent: %w", err)
@@ -149,6 +162,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	g.Go(func() error { return a.tables.run(ctx) })
 	g.Go(func() error { return a.tasks.Run(ctx) })
 	g.Go(func() error { return a.connect(ctx) })
+	g.Go(func() error { return a.tellRecovery(ctx) })
 	return g.Wait()
 }
 
@@ -294,7 +308,8 @@ func (a *Agent) assign(u *api.AssignmentUpdate) {
 	_, networks := a.known.assigned()
 	a.mu.Unlock()
 	if u.Full {
-		a.tasks.Set(task.Set{Assignments: set, Networks: networks, Confirmed: true})
+		a.tasks.Set(task.Set{Assignments: set, Networks: networks, Confirmed: true, Abandon: a.kept.decide(set)})
+		wake(a.news)
 		return
 	}
 	a.tasks.Update(set, u.Removed, u.Networks)

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"skein/manager/api"
+	"skein/manager/api/recoverypb"
 )
 
 // Bounds of looking for a leader and of a session.
@@ -114,6 +115,9 @@ func (a *Agent) candidates(avoid map[string]time.Time) []string {
 	peers := slices.Clone(a.known.managers)
 	all := slices.Clone(a.callers)
 	a.mu.Unlock()
+	if addr := a.claimant(); addr != "" {
+		all = []string{addr}
+	}
 	rand.Shuffle(len(peers), func(i, j int) { peers[i], peers[j] = peers[j], peers[i] })
 	slices.SortStableFunc(peers, func(x, y *api.ManagerPeer) int {
 		switch {
@@ -166,7 +170,8 @@ func (a *Agent) session(ctx context.Context, addr string) (had bool, leader stri
 		return false, "", fmt.Errorf("dial manager %s: %w", addr, err)
 	}
 	defer conn.Close()
-	stream, err := api.NewDispatcherClient(conn).Session(metadata.AppendToOutgoingContext(ctx, a.generation()...), grpc.MaxCallRecvMsgSize(maxRecvBytes))
+	headers := slices.Concat(a.generation(), a.Headers(), []string{recoverypb.AddressHeader, a.cfg.RPCAddr})
+	stream, err := api.NewDispatcherClient(conn).Session(metadata.AppendToOutgoingContext(ctx, headers...), grpc.MaxCallRecvMsgSize(maxRecvBytes))
 	if err != nil {
 		return false, "", cause(ctx, err)
 	}
@@ -187,7 +192,7 @@ func (a *Agent) session(ctx context.Context, addr string) (had bool, leader stri
 		return false, "", fmt.Errorf("manager %s asks for a heartbeat of %v within a lease of %v", addr, every, lease)
 	}
 	watchdog.Reset(lease)
-	err = a.followGeneration(welcome)
+	err = a.followGeneration(ctx, welcome)
 	if err == nil {
 		err = a.follow(welcome.Term)
 	}
@@ -195,11 +200,12 @@ func (a *Agent) session(ctx context.Context, addr string) (had bool, leader stri
 		return false, "", fmt.Errorf("manager %s: %w", addr, err)
 	}
 	a.spread = 0 // it said so before there was this leader
-	a.connected(addr, welcome)
+	a.connected(addr, welcome, cancel)
 	defer a.tasks.Connected(false)
 	if err := a.receive(first); err != nil {
 		return true, "", err
 	}
+	wake(a.news)
 	received := make(chan error, 1)
 	go func() { // ends with the stream's context, which ends with this call
 		received <- a.receiveAll(stream, func() { watchdog.Reset(lease) })
@@ -264,7 +270,9 @@ func (a *Agent) receiveAll(stream sessionStream, alive func()) error {
 		alive()
 		a.mu.Lock()
 		a.termAt = time.Now()
+		a.callers = nil // who calls a node whose leader lives may be a clone of it
 		a.mu.Unlock()
+		a.refuseClaim()
 		if err := a.receive(m); err != nil {
 			return err
 		}
@@ -338,8 +346,9 @@ func (a *Agent) saidGoodbye() bool {
 	return a.goodbye
 }
 
-func (a *Agent) connected(addr string, w *api.Welcome) {
+func (a *Agent) connected(addr string, w *api.Welcome, end context.CancelCauseFunc) {
 	a.mu.Lock()
+	a.endSession = end
 	a.status.Connected, a.status.Leader, a.status.SessionID = true, addr, w.SessionId
 	a.status.Since, a.status.Err = time.Now(), ""
 	a.mu.Unlock()

@@ -47,6 +47,8 @@ type Set struct {
 	Known map[string]*api.TaskReport
 	// Confirmed says that a manager sent this set in this process's life: containers of other tasks are orphans and are removed.
 	Confirmed bool
+	// Abandon are tasks that are not in the set, and whose containers stay as they are: their workers end as they do with the daemon.
+	Abandon []string
 }
 
 // Manager runs all tasks of this node.
@@ -56,6 +58,7 @@ type Manager struct {
 	mu        sync.Mutex
 	ctx       context.Context // of Run; nil before it, workers start with it
 	workers   map[string]*worker
+	cancels   map[string]context.CancelFunc // of the workers that were started
 	networks  map[string]*api.NetworkRecord
 	connected bool
 	lostAt    time.Time // since when no manager confirms drains
@@ -68,7 +71,7 @@ func New(cfg Config) *Manager {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
-	return &Manager{cfg: cfg, workers: map[string]*worker{}, networks: map[string]*api.NetworkRecord{}, sweep: make(chan struct{}, 1)}
+	return &Manager{cfg: cfg, workers: map[string]*worker{}, cancels: map[string]context.CancelFunc{}, networks: map[string]*api.NetworkRecord{}, sweep: make(chan struct{}, 1)}
 }
 
 // Run drives the tasks until ctx ends. Containers keep running then: the next daemon adopts them.
@@ -104,6 +107,9 @@ func (m *Manager) Set(s Set) {
 	for _, a := range s.Assignments {
 		wanted[a.TaskId] = true
 		m.assignLocked(a, s.Known[a.TaskId])
+	}
+	for _, id := range s.Abandon {
+		m.forgetLocked(id)
 	}
 	for id, w := range m.workers {
 		if !wanted[id] {
@@ -182,7 +188,8 @@ func (m *Manager) assignLocked(a *api.Assignment, known *api.TaskReport) {
 }
 
 func (m *Manager) startLocked(w *worker) {
-	ctx := m.ctx
+	ctx, cancel := context.WithCancel(m.ctx)
+	m.cancels[w.id] = cancel
 	w.setSession(m.connected, m.lostAt)
 	m.wg.Go(func() {
 		w.run(ctx)
@@ -192,15 +199,23 @@ func (m *Manager) startLocked(w *worker) {
 
 // finished forgets a worker whose container is removed. An assignment that came back meanwhile starts over.
 func (m *Manager) finished(ctx context.Context, w *worker) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	if ctx.Err() != nil {
 		return
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	delete(m.workers, w.id)
+	m.forgetLocked(w.id)
 	if a := w.reassigned(); a != nil {
 		m.assignLocked(a, nil)
 	}
+}
+
+func (m *Manager) forgetLocked(id string) {
+	if cancel := m.cancels[id]; cancel != nil {
+		cancel()
+	}
+	delete(m.cancels, id)
+	delete(m.workers, id)
 }
 
 // removeOrphans removes containers of tasks that are not assigned to this node.
