@@ -84,7 +84,7 @@ func (m *Manager) roleNow(id api.NodeIdentity) (role string, certain bool, err e
 	case s.returns && m.IsLeader():
 		return "", true, api.Errorf(errdefs.ErrPermissionDenied, "node %s joined after the state that the cluster was recovered from: it is taken back as a worker first", nodeID)
 	case s.removed, !s.blank && m.IsLeader():
-		return "", true, api.Errorf(errdefs.ErrPermissionDenied, "node %s was removed from the cluster; leave with \"docker swarm leave --force\" and join again", nodeID)
+		return "", true, api.Errorf(errdefs.ErrPermissionDenied, "node %s was removed from the cluster: it must join again", nodeID)
 	}
 	why := "no leader elected, so it has not caught up yet: more than half of the managers must run and reach each other"
 	if m.LeaderAddr() != "" {
@@ -98,15 +98,14 @@ func (m *Manager) roleNow(id api.NodeIdentity) (role string, certain bool, err e
 // so: one that does not, because it was away, may know an old role of the very leader that would bring it up to date. A manager of which the store says nothing is let in unless it was removed: we may lag behind the entry that added it, and it
 // may be the very leader that would send us that entry.
 //
-// A manager of an earlier generation is never let in, leader or not: it would bring back what the recovered cluster does not have. It is
-// only dialled, to be told (recall). One that the recovered state does not know is of that time, too, where the group can say so: it hears
+// A manager of an earlier generation is never let in, leader or not: it would bring back what the recovered cluster does not have.
+// One that the recovered state does not know is of that time, too, where the group can say so: it hears
 // from a leader, or has one member.
 func (m *Manager) admitRaft(id api.NodeIdentity, incoming bool) error {
 	leader, _, _ := m.Leader()
 	s := m.standing(id.NodeID)
 	former := s.former || s.returns && !m.isMember(id.NodeID) && (leader != "" && leader != id.NodeID || len(m.Managers()) == 1)
 	if former && incoming {
-		m.returned()
 		return api.Errorf(errdefs.ErrPermissionDenied, "raft stream of node %q: its log is of the time before the cluster was recovered: it must come back as a worker first", id.NodeID)
 	}
 	return m.mayStream(id, !former && leader != "" && leader != id.NodeID && !m.isMember(id.NodeID))

@@ -16,6 +16,7 @@ import (
 	"skein/manager/feature"
 	"skein/manager/logsearch"
 	"skein/manager/metrics"
+	"skein/manager/recall"
 	"skein/manager/routes"
 	"skein/manager/secrets"
 	"skein/manager/webhook"
@@ -26,10 +27,12 @@ func addFeatures(m *Manager, controlConfig control.Config) {
 	env := feature.Env{Store: m.store, Control: m.Control(), Linearize: group{m}.Linearize, DialNode: m.cfg.DialNode, Log: m.cfg.Logger}
 	proxies := routes.New(env)
 	history := metrics.NewHistory(env, proxies.Traffic)
+	m.recall = recall.New(recall.Config{Env: env, RPCAddr: m.cfg.RPCAddr, DialManager: m.cfg.DialManager, Prove: m.prover.prove, Later: m.later})
 	m.features = []feature.Feature{
 		proxies.Feature(),
 		history.Feature(),
-		alerts.New(env, alerts.Sources{Quorum: group{m}.quorum, Disk: history.Disk}),
+		alerts.New(env, alerts.Sources{Quorum: group{m}.quorum, Disk: history.Disk, Recovery: m.recall.Status, Clones: m.clones.List}),
+		m.recall.Feature(),
 		certificates.New(env, m.cfg.ACME, proxies.Delivered),
 		changes.New(env),
 		logsearch.New(env),

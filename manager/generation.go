@@ -9,8 +9,6 @@ import (
 	"time"
 
 	"github.com/containerd/errdefs"
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/metadata"
 
 	"skein/manager/api"
 	"skein/manager/authz"
@@ -40,43 +38,32 @@ func (p *prover) prove(c *store.Cluster) []byte {
 	return p.proof
 }
 
-// sessions are those of the dispatcher, whose agents are heard first: one may know that the cluster was recovered.
-type sessions struct {
-	api.DispatcherServer
-	m *Manager
+// Generation is that of this manager's state; 0: the cluster was never recovered.
+func (m *Manager) Generation() (generation uint64) {
+	m.store.View(func(tx store.ReadTx) { generation = tx.Cluster().GetGeneration() })
+	return generation
 }
 
-// Session implements api.DispatcherServer.
-func (s sessions) Session(stream grpc.BidiStreamingServer[api.AgentMessage, api.ManagerMessage]) error {
-	md, _ := metadata.FromIncomingContext(stream.Context())
-	if generation, proof := api.GenerationOf(md); generation != 0 {
-		if err := s.m.recovered(generation, proof); err != nil {
-			return api.ToGRPC(err)
-		}
+// later reports whether the cluster's root vouches for a generation after that of this manager's state.
+func (m *Manager) later(generation uint64, proof []byte) bool {
+	var c *store.Cluster
+	m.store.View(func(tx store.ReadTx) { c = tx.Cluster() })
+	if generation <= c.GetGeneration() {
+		return false
 	}
-	return s.DispatcherServer.Session(stream)
-}
-
-// recovered takes a node's word that the cluster was recovered, without this manager: what this one holds is of the past then. It stands down
-// for good: its part in the group ends. This node's agent looks for a manager of the recovered cluster, which makes the node one again.
-func (m *Manager) recovered(generation uint64, proof []byte) error {
-	var own uint64
 	var roots []*x509.Certificate
-	id := m.cfg.ClusterID
-	m.store.View(func(tx store.ReadTx) {
-		c := tx.Cluster()
-		own = c.GetGeneration()
-		for _, text := range [][]byte{c.GetCaCertPem(), c.GetRotation().GetCertPem()} {
-			if b, _ := pem.Decode(text); b != nil {
-				if cert, err := x509.ParseCertificate(b.Bytes); err == nil {
-					roots = append(roots, cert)
-				}
+	for _, text := range [][]byte{c.GetCaCertPem(), c.GetRotation().GetCertPem()} {
+		if b, _ := pem.Decode(text); b != nil {
+			if cert, err := x509.ParseCertificate(b.Bytes); err == nil {
+				roots = append(roots, cert)
 			}
 		}
-	})
-	if generation <= own || !api.ProvesGeneration(roots, id, generation, proof) {
-		return nil
 	}
+	return api.ProvesGeneration(roots, m.cfg.ClusterID, generation, proof)
+}
+
+// standDown ends this manager's part in its group for good: its own agent follows a recovered cluster, which makes the node a manager again.
+func (m *Manager) standDown(generation uint64) error {
 	m.pastOnce.Do(func() {
 		m.log.Warn("the cluster was recovered without this manager, which stands down: it joins again when it reaches a manager of that cluster",
 			"recovered", time.Unix(int64(generation), 0).UTC().Format(time.RFC3339))
@@ -90,7 +77,7 @@ func (m *Manager) recovered(generation uint64, proof []byte) error {
 
 func errPast(generation uint64) error {
 	return api.Errorf(errdefs.ErrFailedPrecondition, "this manager's state is of the time before the cluster was recovered, on %s: it takes part again when a manager of the recovered cluster reaches it; "+
-		"if none does, leave here with \"docker swarm leave --force\" and join again",
+		"if none does, see \"A manager that cannot take part\" in docs/operations.md",
 		time.Unix(int64(generation), 0).UTC().Format(time.RFC3339))
 }
 

@@ -45,8 +45,9 @@ func (m *Manager) term(ctx context.Context, node *consensus.Node) (stop func()) 
 	d := dispatcher.New(dispatcher.Config{
 		Store: m.store, NodeID: m.cfg.NodeID, Term: node.Term(), Identify: identify, Log: m.cfg.Logger.With("component", "dispatcher"),
 		Dial:  func(_ context.Context, addr string) (*grpc.ClientConn, error) { return m.cfg.DialNode(addr) },
-		Prove: m.prover.prove, TakeBack: m.takeBack,
+		Prove: m.prover.prove, TakeBack: m.takeBack, Waits: m.recall.Waits,
 	})
+	m.clones.Begin()
 	m.front.Set(d)
 	m.srv.images.Lead(node.Term())
 	part := func(name string, run func() error) {
@@ -63,8 +64,7 @@ func (m *Manager) term(ctx context.Context, node *consensus.Node) (stop func()) 
 	}
 	part("keys", func() error { return loop.Run(ctx, m.store, ca.NewKeeper()) })
 	part("levels", func() error { return m.keepLevel(ctx, node, known) })
-	part("former managers", func() error { return m.recall(ctx, node) })
-	part("calls", func() error { return m.callNodes(ctx, moved) })
+	part("calls", func() error { return m.recall.Run(ctx, moved) })
 	part("group", func() error { return m.keepGroup(ctx, node) })
 	for _, f := range m.features {
 		part(f.Name, func() error { return f.Run(ctx, m.store) })

@@ -28,6 +28,7 @@ import (
 	"skein/manager/authz"
 	"skein/manager/ca"
 	"skein/manager/certificates"
+	"skein/manager/clones"
 	"skein/manager/cloudauth"
 	"skein/manager/consensus"
 	"skein/manager/control"
@@ -38,6 +39,7 @@ import (
 	"skein/manager/images"
 	"skein/manager/keyring"
 	"skein/manager/placement"
+	"skein/manager/recall"
 	"skein/manager/store"
 	"skein/manager/users"
 )
@@ -113,6 +115,8 @@ type Manager struct {
 	ready    chan struct{} // closed when the log is open
 	prover   prover
 	features []feature.Feature
+	recall   *recall.Recall
+	clones   clones.Guard
 
 	past     chan struct{} // closed when the cluster was recovered without this manager
 	pastOnce sync.Once
@@ -122,7 +126,6 @@ type Manager struct {
 	seen       *consensus.Observer // likewise
 	leading    bool                // a term of ours is under way
 	changed    chan struct{}       // closed and replaced when leadership may have changed
-	contact    chan struct{}       // closed and replaced when a manager of an earlier generation shows itself
 	superseded uint64              // a later generation of the cluster, which does not have this manager
 	leaving    bool                // Leave was called: do not join again
 }
@@ -143,7 +146,7 @@ func New(cfg Config) (*Manager, error) {
 		return nil, err
 	}
 	m := &Manager{cfg: cfg, log: cfg.Logger.With("component", "manager", "node", cfg.NodeID), store: store.NewAt(nil, cfg.Level),
-		ready: make(chan struct{}), changed: make(chan struct{}), contact: make(chan struct{}), past: make(chan struct{})}
+		ready: make(chan struct{}), changed: make(chan struct{}), past: make(chan struct{})}
 	m.streams = newStreams(m)
 	m.authz = authz.New(authz.Config{Role: m.role, Logger: cfg.Logger})
 	m.fwd = forward.New(forward.Config{Leadership: m, Dial: cfg.DialManager, Advice: m.advice})
@@ -171,8 +174,8 @@ func New(cfg Config) (*Manager, error) {
 // ServerOptions are the interceptors of the gRPC server that Register is called with.
 func (m *Manager) ServerOptions() []grpc.ServerOption {
 	return []grpc.ServerOption{
-		grpc.ChainUnaryInterceptor(m.authz.Unary(), m.fwd.Unary()),
-		grpc.ChainStreamInterceptor(m.authz.Stream()),
+		grpc.ChainUnaryInterceptor(followers{m}.unary, m.authz.Unary(), m.fwd.Unary()),
+		grpc.ChainStreamInterceptor(followers{m}.stream, m.authz.Stream()),
 	}
 }
 

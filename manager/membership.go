@@ -24,6 +24,9 @@ func (s *membership) Join(ctx context.Context, r *api.MemberRequest) (*api.Membe
 	if err != nil {
 		return nil, err
 	}
+	if s.m.clones.Elsewhere(r.NodeId, r.RaftAddr) { // a clone; or it has moved, and its agent is about to say so
+		return nil, api.Errorf(errdefs.ErrUnavailable, "join the raft group: node %s has a session from another address than %s", r.NodeId, r.RaftAddr)
+	}
 	if err := s.noteAddress(ctx, r); err != nil {
 		return nil, err
 	}

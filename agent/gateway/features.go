@@ -19,7 +19,7 @@ const maxFeatureBody = 3 << 20
 var featureKinds = []string{
 	"skein/acme", "skein/alerts", "skein/audit", "skein/canaries", "skein/certificates", "skein/changes", "skein/configs",
 	"skein/cron", "skein/decisions", "skein/deploys", "skein/drains", "skein/load", "skein/logs", "skein/receivers",
-	"skein/routes", "skein/secrets", "skein/series", "skein/stacks", "skein/updates",
+	"skein/recovery", "skein/routes", "skein/secrets", "skein/series", "skein/stacks", "skein/updates",
 }
 
 func askLeader(c *call, m *Manager) (any, error) {

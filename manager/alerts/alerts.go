@@ -15,6 +15,8 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/alert"
 	"skein/manager/api/metric"
+	"skein/manager/api/recoverypb"
+	"skein/manager/clones"
 	"skein/manager/feature"
 	"skein/manager/metrics"
 	"skein/manager/store"
@@ -32,6 +34,9 @@ func nameOf(a alert.Alert) string { return a.Kind + "/" + a.ObjectType + "/" + a
 type Sources struct {
 	Quorum func() metrics.Quorum
 	Disk   func(nodeID string) (usedBytes, sizeBytes int64) // 0: unknown
+	// Both may be nil.
+	Recovery func() recoverypb.Status
+	Clones   func() []clones.Clone
 }
 
 type server struct {

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 	"time"
 
@@ -52,7 +53,7 @@ func (s server) lead(ctx context.Context) error {
 }
 
 func (e *evaluator) step(ctx context.Context, now time.Time) error {
-	if version, q := e.Store.Version(), e.Quorum(); version != e.version || q != e.quorum || now.Sub(e.found.now) >= recheck {
+	if version, q := e.Store.Version(), e.Quorum(); version != e.version || q != e.quorum || !reflect.DeepEqual(e.doubles(), e.found.doubles) || now.Sub(e.found.now) >= recheck {
 		e.found, e.version, e.quorum = e.find(q, now), version, q
 	}
 	_, err := e.Store.Update(ctx, func(tx store.WriteTx) error {
@@ -101,7 +102,7 @@ func (e *evaluator) due(tx store.ReadTx, now time.Time) (names []string) {
 		if tx.Document(firing.ID(name)) != nil || count[kind] >= maxOfKind {
 			continue
 		}
-		if count[kind]++; kind == alert.FailedDeploy {
+		if count[kind]++; kind == alert.FailedDeploy || kind == alert.Recovery || kind == alert.ClonedNode {
 			disagree(name, 0) // it does not pass by itself
 		} else {
 			disagree(name, fireAfter)

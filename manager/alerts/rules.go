@@ -43,6 +43,8 @@ type findings struct {
 	now    time.Time
 	raised map[string]alert.Alert
 	kept   map[string]bool // those, and others that are no reason to fire, but not known to be over
+
+	doubles doubles // that they were made of
 }
 
 func (f *findings) keep(a alert.Alert) { f.kept[nameOf(a)] = true }
@@ -68,7 +70,8 @@ func ofService(kind string, s *store.Service) alert.Alert {
 }
 
 func (s server) find(q metrics.Quorum, now time.Time) *findings {
-	f := &findings{now: now, raised: map[string]alert.Alert{}, kept: map[string]bool{}}
+	f := &findings{now: now, raised: map[string]alert.Alert{}, kept: map[string]bool{}, doubles: s.doubles()}
+	f.recovery(f.doubles.recovery)
 	if q.Voters > 1 && q.Margin() <= 0 {
 		f.raise(ofCluster(alert.QuorumMargin), "%d of %d managers are reachable: if one more fails, the cluster takes no changes. See: docker node ls", q.Reachable, q.Voters)
 	}
@@ -83,6 +86,7 @@ func (s server) find(q metrics.Quorum, now time.Time) *findings {
 		}
 		f.routeCertificates(certificates.List(tx, now))
 		f.clusterCertificates(tx)
+		f.clones(tx, f.doubles.clones)
 		f.deploys(deploy.Latest(tx), services)
 	})
 	for _, svc := range services { // a view each: writes wait for views

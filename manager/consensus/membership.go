@@ -121,17 +121,6 @@ func (n *Node) lastIndexOf(id, addr string) (uint64, error) {
 	return resp.LastLog, err
 }
 
-// Depose tells a manager outside of the group, whose own group this one replaces, that this node leads: it follows, and sends agents here,
-// until it has heard nothing for an election's time. It returns the term that the manager knows: if that is above the given one, it did not
-// follow and must be told again in a higher one. Leader only.
-func (n *Node) Depose(id, addr string, term uint64) (uint64, error) {
-	if !n.IsLeader() {
-		return 0, raft.ErrNotLeader
-	}
-	resp, err := n.heartbeat(id, addr, max(term, n.raft.CurrentTerm()))
-	return resp.Term, err
-}
-
 func (n *Node) heartbeat(id, addr string, term uint64) (resp raft.AppendEntriesResponse, err error) {
 	self := n.transport.EncodePeer(raft.ServerID(n.cfg.NodeID), n.transport.LocalAddr())
 	req := &raft.AppendEntriesRequest{

@@ -177,6 +177,8 @@ func (d *Dispatcher) expire() {
 			d.lease(n, now.Add(min(end.Sub(now), lease))) // a longer lease ends with its session
 		case !seen.IsZero():
 			d.absent(n, fmt.Sprintf("heartbeat failure: nothing heard for %v", end.Sub(seen)), now)
+		case d.cfg.Waits != nil && d.cfg.Waits(n.id):
+			d.lease(n, now.Add(heartbeat))
 		case now.Sub(d.came) < herdPause && now.Sub(d.began) < herdBound:
 			d.lease(n, d.came.Add(herdPause))
 		default:

@@ -1,17 +1,20 @@
 package cluster
 
 import (
+	"bytes"
 	"context"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/containerd/errdefs"
 	"google.golang.org/grpc/metadata"
 
 	"skein/agent/identity"
 	"skein/agent/transport"
 	"skein/manager/api"
+	"skein/manager/api/recoverypb"
 	"skein/manager/recovery"
 	"skein/manager/store"
 )
@@ -32,7 +35,7 @@ func (n *node) recovered(t *testing.T) *node {
 }
 
 // TestMajorityLost: two of three managers are lost, and the third goes on with everything. When both return at once, with a majority of their
-// own and a write that only they have, they follow the one that was recovered, get a worker's certificate, and bring nothing back.
+// own and a write that only they have, they go on as a cluster of their own. The recovered one has only a worker's certificate for them.
 func TestMajorityLost(t *testing.T) {
 	t.Parallel()
 	ns := three(t)
@@ -59,9 +62,10 @@ func TestMajorityLost(t *testing.T) {
 	a.mustCreate(t, "new")
 
 	b, c = start(t, b.dir, b.addr), start(t, c.dir, c.addr)
-	eventually(t, patience, "both follow the recovered manager", func() bool {
-		return b.mgr.LeaderAddr() == a.addr && c.mgr.LeaderAddr() == a.addr
-	})
+	b.mustCreate(t, "lives-on")
+	if got := c.services(t); !slices.Equal(got, []string{"kept", "lives-on", "of-the-past"}) {
+		t.Errorf("services of the former managers: %v", got)
+	}
 	for _, n := range []*node{b, c} {
 		if err := n.renew(t, a); err != nil || n.id.Role() != api.RoleWorker {
 			t.Errorf("certificate of a %s, %v", n.id.Role(), err)
@@ -99,8 +103,8 @@ func greeting(t *testing.T, id *identity.Identity, addr string, headers ...strin
 }
 
 // TestNewsOfTheRecovery: the recovered manager does not know a worker that joined after its newest state, and takes it back. The worker then
-// meets the former managers, who have a majority and cannot hear the recovered one: its word makes both stand down. A word that the cluster's
-// root did not sign does nothing.
+// meets the former managers, who have a majority and cannot hear the recovered one: they refuse it, and go on. Only the word of a manager's own
+// agent makes it stand down, if the cluster's root signed it.
 func TestNewsOfTheRecovery(t *testing.T) {
 	t.Parallel()
 	ns := three(t)
@@ -125,20 +129,90 @@ func TestNewsOfTheRecovery(t *testing.T) {
 
 	b, c = start(t, b.dir, b.addr), start(t, c.dir, c.addr)
 	b.mustCreate(t, "of-the-past")
+	news := api.GenerationHeaders(welcome.Generation, welcome.GenerationProof)
+	own := func(n *node) []string { return []string{recoverypb.AddressHeader, n.addr} }
 	for _, n := range []*node{b, c} {
-		if _, err := greeting(t, w, n.addr, api.GenerationHeaders(welcome.Generation+1, welcome.GenerationProof)...); strings.Contains(text(err), "was recovered") {
+		if _, err := greeting(t, n.id, n.addr, append(own(n), api.GenerationHeaders(welcome.Generation+1, welcome.GenerationProof)...)...); strings.Contains(text(err), "was recovered") {
 			t.Errorf("a generation without proof: %v", err)
+		}
+		if _, err := greeting(t, w, n.addr, news...); !strings.Contains(text(err), "before the cluster was recovered") {
+			t.Errorf("a session with a manager of the past: %v", err)
 		}
 	}
 	b.mustCreate(t, "still")
 	for _, n := range []*node{b, c} {
-		if _, err := greeting(t, w, n.addr, api.GenerationHeaders(welcome.Generation, welcome.GenerationProof)...); !strings.Contains(text(err), "before the cluster was recovered") {
-			t.Errorf("a session with a manager of the past: %v", err)
+		if _, err := greeting(t, n.id, n.addr, append(own(n), news...)...); !strings.Contains(text(err), "before the cluster was recovered") {
+			t.Errorf("a session with its own manager: %v", err)
 		}
 		eventually(t, patience, "the manager stands down", func() bool { return len(n.mgr.Managers()) == 0 && !n.mgr.IsLeader() })
 	}
 	if err := b.create(t, "too-late"); !strings.Contains(text(err), "before the cluster was recovered") {
 		t.Errorf("a write to a manager that stood down: %v", err)
+	}
+}
+
+// TestRestoreAtFormerAddresses: three managers are lost, and their replacements get the same addresses.
+func TestRestoreAtFormerAddresses(t *testing.T) {
+	t.Parallel()
+	lost := three(t)
+	lost[0].mustCreate(t, "kept")
+	var backup bytes.Buffer
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	check(leaderOf(lost).mgr.Store().Snapshot()(&backup))
+	for _, n := range lost {
+		n.stop()
+	}
+	dir := t.TempDir()
+	state, err := recovery.FromSnapshot(dir, nil, logger(), &backup)
+	check(err)
+	req, err := identity.NewRequest()
+	check(err)
+	cert, gossip, err := state.Certify(req.CSRPEM, time.Now())
+	check(err)
+	id, err := identity.Install(dir, req, cert, gossip)
+	check(err)
+	_, err = state.Take(recovery.Self{NodeID: id.NodeID(), Hostname: "m1", RPCAddr: lost[0].addr, UnderlayAddr: "127.0.0.1"}, time.Now())
+	check(err)
+	ns := []*node{start(t, dir, lost[0].addr)}
+	for _, n := range lost[1:] {
+		dir := t.TempDir()
+		_, err = identity.Join(within(t, patience), ns[0].addr, leaderOf(ns).cluster(t).JoinTokens.Manager, identity.JoinOptions{StateDir: dir, Hostname: "new", RPCAddr: n.addr})
+		check(err)
+		ns = append(ns, start(t, dir, n.addr, ns[0].addr))
+		eventually(t, patience, "one more manager", func() bool { return len(leaderOf(ns).mgr.Managers()) == len(ns) })
+	}
+	ns[2].mustCreate(t, "new")
+	if got := ns[1].services(t); !slices.Equal(got, []string{"kept", "new"}) {
+		t.Errorf("services: %v", got)
+	}
+}
+
+// TestCopyServesOnlyItsFollowers: a node of the living cluster meets the copy, in which it was removed. It must not hear that: it would leave.
+func TestCopyServesOnlyItsFollowers(t *testing.T) {
+	t.Parallel()
+	a := first(t)
+	w, err := identity.Join(within(t, patience), a.addr, a.cluster(t).JoinTokens.Worker, identity.JoinOptions{StateDir: t.TempDir(), Hostname: "w", RPCAddr: "127.0.0.1:1"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	a.stop()
+	a = a.recovered(t)
+	_, err = a.mgr.Control().RemoveNode(within(t, patience), &api.RemoveRequest{Ref: w.NodeID(), Force: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = greeting(t, w, a.addr, recoverypb.Consent{}.Headers()...)
+	if !errdefs.IsUnavailable(api.FromGRPC(err)) {
+		t.Errorf("a node that does not follow: %v", err)
+	}
+	_, err = greeting(t, w, a.addr, recoverypb.Consent{UpTo: a.mgr.Generation()}.Headers()...)
+	if !errdefs.IsPermissionDenied(api.FromGRPC(err)) {
+		t.Errorf("a node that follows: %v", err)
 	}
 }
 
