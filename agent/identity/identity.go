@@ -81,7 +81,7 @@ func (c *certificate) chain() []*x509.Certificate {
 }
 
 // Load reads the identity below stateDir, which vault decrypts if it is encrypted; nil where there is none. Without an identity it fails
-// with kind not found; with an expired one with failed precondition.
+// with kind not found; with an expired one with an *ExpiredError.
 func Load(stateDir string, vault Vault) (*Identity, error) {
 	dir := filepath.Join(stateDir, dirName)
 	if err := sweep(dir); err != nil {
@@ -118,11 +118,25 @@ func Load(stateDir string, vault Vault) (*Identity, error) {
 		i.vault = vault
 	}
 	if leaf := i.cur.Load().cert.Leaf; i.now().After(leaf.NotAfter) {
-		return nil, api.Errorf(errdefs.ErrFailedPrecondition, "load identity: the certificate of node %s expired on %s because the node was away too long; leave with \"docker swarm leave --force\" and join again",
-			i.NodeID(), leaf.NotAfter.UTC().Format(time.RFC3339))
+		return nil, &ExpiredError{i}
 	}
 	return i, nil
 }
+
+// ExpiredError is a failed precondition. Its identity is good for nothing but RenewWith.
+type ExpiredError struct{ Identity *Identity }
+
+func (e *ExpiredError) Error() string {
+	_, until := e.Identity.Validity()
+	text := fmt.Sprintf("load identity: the certificate of node %s expired on %s because the node was away too long", e.Identity.NodeID(), until.UTC().Format(time.RFC3339))
+	if e.Identity.Role() == api.RoleManager {
+		return text
+	}
+	return text + "; leave with \"docker swarm leave --force\" and join again"
+}
+
+// Unwrap returns the kind.
+func (e *ExpiredError) Unwrap() error { return errdefs.ErrFailedPrecondition }
 
 func unseal(b []byte, vault Vault) (plain []byte, sealed bool, err error) {
 	rest, sealed := bytes.CutPrefix(b, []byte(sealedMagic))

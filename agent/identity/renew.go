@@ -97,18 +97,27 @@ func (i *Identity) attempt(ctx context.Context, dial func(context.Context) (*grp
 
 // Renew gets a new certificate for a new key over a connection to a manager, stores it, and uses it from then on.
 func (i *Identity) Renew(ctx context.Context, conn grpc.ClientConnInterface) error {
+	err := i.RenewWith(func(csrPEM []byte) (*api.IssueReply, error) {
+		reply, err := api.NewCAClient(conn).RenewCertificate(ctx, &api.IssueRequest{CsrPem: csrPEM})
+		return reply, api.FromGRPC(err)
+	})
+	if err != nil {
+		return fmt.Errorf("renew certificate of node %s: %w", i.NodeID(), err)
+	}
+	return nil
+}
+
+// RenewWith is Renew with any authority.
+func (i *Identity) RenewWith(issue func(csrPEM []byte) (*api.IssueReply, error)) error {
 	req, err := NewRequest()
 	if err != nil {
 		return err
 	}
-	reply, err := api.NewCAClient(conn).RenewCertificate(ctx, &api.IssueRequest{CsrPem: req.CSRPEM})
+	reply, err := issue(req.CSRPEM)
 	if err != nil {
-		return fmt.Errorf("renew certificate of node %s: %w", i.NodeID(), api.FromGRPC(err))
+		return err
 	}
-	if err := i.renewed(req, reply); err != nil {
-		return fmt.Errorf("renew certificate of node %s: %w", i.NodeID(), err)
-	}
-	return nil
+	return i.renewed(req, reply)
 }
 
 // renewed takes a new certificate, and the roots that came with it. A crash on the way leaves a certificate that is under the roots beside it.

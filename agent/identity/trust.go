@@ -185,8 +185,8 @@ func verifyPeer(t *trust, certs []*x509.Certificate, usage x509.ExtKeyUsage, rol
 func explained(leaf *x509.Certificate, err error) error {
 	var invalid x509.CertificateInvalidError
 	if errors.As(err, &invalid) && invalid.Reason == x509.Expired {
-		return api.Errorf(errdefs.ErrUnauthenticated, "the other side's certificate is good from %s to %s, and this node's clock says %s: one of the clocks is wrong, or that node was away too long and must leave and join again",
+		return api.Errorf(errdefs.ErrUnauthenticated, "the other side's certificate is good from %s to %s, and this node's clock says %s: one of the clocks is wrong, or that node was away too long: a manager renews its own certificate, a worker must leave and join again",
 			leaf.NotBefore.UTC().Format(time.RFC3339), leaf.NotAfter.UTC().Format(time.RFC3339), time.Now().UTC().Format(time.RFC3339))
 	}
-	return fmt.Errorf("the other side's certificate is not of this cluster, or its root certificate was replaced while this node was away (then leave with \"docker swarm leave --force\" and join again): %w", err)
+	return fmt.Errorf("the other side's certificate is not of this cluster, or its root certificate was replaced while this node was away (then it must join again: see docs/operations.md): %w", err)
 }

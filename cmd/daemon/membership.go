@@ -135,8 +135,8 @@ func (m *membership) takeUp() error {
 	}
 	var id *identity.Identity
 	if err == nil {
-		if id, err = identity.Load(m.identityDir(), m.vault()); err != nil && !errdefs.IsFailedPrecondition(err) { // which says what to do
-			err = fmt.Errorf("%w: restore the file, or leave with \"docker swarm leave --force\" and join again", err)
+		if id, err = m.loadIdentity(); err != nil && !errdefs.IsFailedPrecondition(err) { // which says what to do
+			err = fmt.Errorf("%w: restore the file, or %s", err, m.advice())
 		}
 	}
 	if err == nil {
@@ -167,9 +167,13 @@ func (m *membership) useKeys(id *identity.Identity) (err error) {
 	if err := id.Protect(nil); err != nil {
 		return err
 	}
-	// The log holds the cluster's keys, which are no business of a worker.
-	if err := errors.Join(os.RemoveAll(filepath.Join(m.clusterDir(), "raft")), recovery.Forget(m.clusterDir())); err != nil {
-		return fmt.Errorf("remove the raft log of a former manager: %w", err)
+	// A manager that was demoted has removed its log. One that is still here may hold what no other has.
+	aside, err := recovery.PutLogAside(m.clusterDir(), time.Now())
+	if err != nil {
+		return fmt.Errorf("put the raft log of a former manager aside: %w", err)
+	}
+	if aside != "" {
+		m.log.Warn("this node is a manager no more: its log is put aside", "path", aside)
 	}
 	m.keys = nil
 	if err := os.Remove(keyring.Path(m.clusterDir())); err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -317,6 +321,9 @@ func (m *membership) prepare(s settings) error {
 	if err := l.Close(); err != nil {
 		return err
 	}
+	if err := m.putAside(); err != nil { // of a manager that has lost its certificate
+		return err
+	}
 	return m.saveSettings(s)
 }
 
@@ -408,15 +415,16 @@ func (m *membership) SwarmLeave(ctx context.Context, force bool) error {
 	}
 	n := m.current()
 	if m.locked() && !force {
-		return api.Errorf(errdefs.ErrUnavailable, "%s Or leave all the same with \"docker swarm leave --force\".", textLocked)
+		return api.Errorf(errdefs.ErrUnavailable, "%s If the key is lost, %s.", textLocked, adviceManager)
 	}
 	if n != nil && n.manager != nil && !force {
 		return api.Errorf(errdefs.ErrUnavailable, "You are attempting to leave the swarm on a node that is participating as a manager. Removing this node leaves the swarm with fewer managers; the only way to restore a swarm that has lost consensus is to reinitialize it with `--force-new-cluster`. Use `--force` to suppress this message.")
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanWait) // half-way is no place to stop because the client went
 	defer cancel()
-	if n != nil {
-		n.leave(ctx)
+	if n != nil && n.leave(ctx) {
+		n.stop()
+		m.dropLogs()
 	}
 	return m.clean(ctx, n, "")
 }
@@ -439,10 +447,13 @@ func (m *membership) clean(ctx context.Context, n *clusterNode, note string) err
 	}
 	if err == nil {
 		m.eng.Attachments.NoteTables(agent.Tables{}) // or the cluster's networks stay in this node's list
+		err = m.putAside()
+	}
+	if err == nil {
 		err = m.forget()
 	}
 	if err != nil {
-		err = fmt.Errorf("leave the cluster: %w: try again with \"docker swarm leave --force\"", err)
+		err = fmt.Errorf("leave the cluster: %w: fix that, and leave again", err)
 		m.set(nil, err, "")
 		return err
 	}
@@ -461,6 +472,27 @@ func (m *membership) removeTasks(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// putAside keeps all that this node has of its cluster, if a log is among it: that may be the only one.
+func (m *membership) putAside() error {
+	if !recovery.HasLog(m.clusterDir()) {
+		return nil
+	}
+	aside, err := recovery.PutAside(m.clusterDir(), time.Now())
+	if err != nil {
+		return fmt.Errorf("put the raft log aside: %w", err)
+	}
+	m.log.Warn("this node's state of its cluster is put aside; it holds the cluster's keys", "path", aside)
+	return nil
+}
+
+// dropLogs removes the logs of a manager that its group has let go. What is left is put aside by the next step.
+func (m *membership) dropLogs() {
+	err := recovery.Forget(m.clusterDir())
+	if err != nil {
+		m.log.Error("remove the raft log of a former manager", "err", err)
+	}
 }
 
 // forget removes identity, cluster state and settings, the identity first: without it the rest means nothing.

@@ -18,6 +18,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
 
 	"skein/agent"
 	"skein/agent/engine/taskusage"
@@ -32,6 +33,7 @@ import (
 	"skein/manager"
 	"skein/manager/api"
 	"skein/manager/api/logspb"
+	"skein/manager/api/recoverypb"
 	"skein/manager/api/usagepb"
 	"skein/manager/authz"
 	"skein/manager/store"
@@ -79,6 +81,7 @@ type clusterNode struct {
 	mu           sync.Mutex
 	conns        map[string]*grpc.ClientConn // to agents, by address; nil after stop
 	wanted       string                      // role in the store, empty before the first session
+	wasManager   bool                        // as the store says
 	refusedSince time.Time                   // since when managers refuse this node; zero: they do not
 }
 
@@ -158,12 +161,13 @@ func (n *clusterNode) build(m *membership) error {
 		StateDir: filepath.Join(m.clusterDir(), "agent"), Seeds: n.seeds(), Executor: m.tasks, Network: n.guard,
 		Dial:   func(_ context.Context, addr string) (*grpc.ClientConn, error) { return n.dialManager(addr) },
 		OnNode: func(r *api.NodeRecord) { n.noteRecord(r); m.eng.Attachments.Resync(); n.images.Connected() }, OnRefused: n.noteRefusal, OnCredentials: n.noteCredentials, TLS: n.id.TLS, ProvesGeneration: n.id.ProvesGeneration,
-		Addrs: m.addresses, Crypt: m.cryptKeys, Facts: m.hostInfo,
+		Addrs: m.addresses, Crypt: m.cryptKeys, Facts: m.hostInfo, OwnManager: n.ownManager,
 		Log: n.log.With("component", "agent"),
 	})
 	if err != nil {
 		return err
 	}
+	recoverypb.RegisterNodeServer(n.server, agent.RecoveryServer{Agent: n.agent})
 	n.teller = unattended.New(unattended.Config{
 		Assignments: n.agent.Assignments, Reports: n.agent.Reports, Led: func() bool { return n.agent.Status().Connected }, EndAfter: m.sup.EndAfter, Logger: n.log.With("component", "agent"),
 		Started: func(task string) bool {
@@ -180,6 +184,13 @@ func (n *clusterNode) build(m *membership) error {
 		},
 	})
 	return nil
+}
+
+func (n *clusterNode) ownManager() (generation uint64, led bool) {
+	if n.manager == nil {
+		return 0, false
+	}
+	return n.manager.Generation(), n.manager.LeaderAddr() != ""
 }
 
 // roleOf is a worker's knowledge of roles, for authz: managers are those of the list that the leader keeps this node up to date with. The
@@ -216,7 +227,11 @@ func (n *clusterNode) managerConfig(m *membership) manager.Config {
 }
 
 func (n *clusterNode) dialManager(addr string) (*grpc.ClientConn, error) {
-	return transport.DialGRPC(n.reach(addr), n.id.ClientTLS(api.RoleManager), n.dialOptions(addr)...)
+	return transport.DialGRPC(n.reach(addr), n.id.ClientTLS(api.RoleManager), append(n.dialOptions(addr), grpc.WithChainUnaryInterceptor(n.addHeaders))...)
+}
+
+func (n *clusterNode) addHeaders(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+	return invoke(metadata.AppendToOutgoingContext(ctx, n.agent.Headers()...), method, req, reply, conn, opts...)
 }
 
 func (n *clusterNode) dialNode(addr string) (*grpc.ClientConn, error) {
@@ -310,6 +325,7 @@ func (n *clusterNode) run(live *liveness.Liveness, routes *proxy.Proxy) {
 	})
 	part("rpc server", func(ctx context.Context) error { return n.server.Serve(ctx, n.mux) })
 	if n.manager != nil {
+		part("validity of the certificate", n.keepCertificateValid)
 		part("manager", func(ctx context.Context) error {
 			err := n.manager.Run(ctx)
 			if ctx.Err() == nil {
@@ -345,7 +361,7 @@ func (n *clusterNode) awaitManager(found *founding) error {
 	select {
 	case <-n.manager.Ready():
 	case err := <-n.failed:
-		return fmt.Errorf("start this node's manager: %w: restore the file; or, while other managers live, remove this node there (docker node rm --force), leave here with \"docker swarm leave --force\" and join again; or, if this is the only manager left, make a cluster of what can be read with \"docker swarm init --force-new-cluster\"", err)
+		return fmt.Errorf("start this node's manager: %w: restore the file; or, while other managers live, %s; or, if this is the only manager left, make a cluster of what can be read with \"docker swarm init --force-new-cluster\"", err, adviceManager)
 	case <-ctx.Done():
 		return fmt.Errorf("start this node's manager: its log was not open within %v", managerReady)
 	}
@@ -384,23 +400,26 @@ func (n *clusterNode) joined(ctx context.Context) error {
 	}
 }
 
-// leave tells the group that this manager goes, and the leader that the node does.
-func (n *clusterNode) leave(ctx context.Context) {
+// leave tells the group that this manager goes, and the leader that the node does. It reports whether the group goes on without it.
+func (n *clusterNode) leave(ctx context.Context) (released bool) {
 	if n.manager != nil && len(n.manager.Managers()) == 1 {
-		return
+		return false
 	}
 	if n.manager != nil {
 		ctx, cancel := context.WithTimeout(ctx, leaveWait)
 		defer cancel()
-		if err := n.manager.Leave(ctx); err != nil {
+		err := n.manager.Leave(ctx)
+		if err != nil {
 			n.log.Warn("leaving without the group's consent", "err", err)
 		}
+		released = err == nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, goodbyeWait)
 	defer cancel()
 	if err := n.agent.Leave(ctx); err != nil {
 		n.log.Warn("cannot notify the managers that this node is leaving; they mark it down when its lease expires", "err", err)
 	}
+	return released
 }
 
 // stop ends all parts and waits for them.
@@ -430,7 +449,9 @@ func (n *clusterNode) info(context.Context) swarm.Info {
 	for _, p := range n.agent.Managers() {
 		in.RemoteManagers = append(in.RemoteManagers, swarm.Peer{NodeID: p.NodeId, Addr: p.RpcAddr})
 	}
-	if _, until := n.id.Validity(); time.Now().After(until) {
+	if _, until := n.id.Validity(); time.Now().After(until) && n.manager != nil {
+		in.Error = fmt.Sprintf("the certificate of this manager expired on %s: it renews it within a minute, or its log says why not", until.UTC().Format(time.RFC3339))
+	} else if time.Now().After(until) {
 		in.Error = fmt.Sprintf("the certificate of this node expired on %s because it could not reach the managers in time: leave with \"docker swarm leave --force\" and join again", until.UTC().Format(time.RFC3339))
 	} else if st := n.agent.Status(); !st.Connected && st.Err != "" && time.Since(st.Since) > silentFor {
 		in.Error = fmt.Sprintf("no session with a manager for %s: %s", time.Since(st.Since).Round(time.Second), st.Err)

@@ -12,7 +12,6 @@ import (
 	"skein/agent/identity"
 	"skein/agent/transport"
 	"skein/manager/api"
-	"skein/manager/consensus"
 	"skein/manager/recovery"
 	"skein/manager/store"
 )
@@ -47,7 +46,7 @@ func (m *membership) recover(ctx context.Context, req swarm.InitRequest) (string
 			return "", err
 		}
 	}
-	id, err := identity.Load(m.identityDir(), m.vault())
+	id, err := m.loadIdentity()
 	if err != nil {
 		return "", err
 	}
@@ -76,11 +75,7 @@ func (m *membership) recover(ctx context.Context, req swarm.InitRequest) (string
 
 // takeState replaces this manager's log.
 func (m *membership) takeState(ctx context.Context, id *identity.Identity, s settings) error {
-	var cipher consensus.Cipher
-	if m.keys != nil {
-		cipher = m.keys
-	}
-	state, err := recovery.Read(m.clusterDir(), cipher, m.log)
+	state, err := recovery.Read(m.clusterDir(), m.cipher(), m.log)
 	if err != nil {
 		return err
 	}
@@ -101,7 +96,7 @@ func (m *membership) takeState(ctx context.Context, id *identity.Identity, s set
 
 func errLives(addr string) error {
 	return api.Errorf(errdefs.ErrFailedPrecondition, "the cluster has a leader, through %s: nothing needs to be recovered. A manager that is lost is removed there with \"docker node demote\" and \"docker node rm\"; "+
-		"a manager whose own state is damaged leaves with \"docker swarm leave --force\" and joins again", addr)
+		"for one whose own state is damaged, %s. To try a backup out, use \"skein swarm restore --check\"", addr, adviceManager)
 }
 
 // living returns the address of another manager that says that the cluster has a leader; empty: there is none.

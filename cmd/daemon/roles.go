@@ -40,6 +40,9 @@ func (m *membership) switchRole(n *clusterNode) {
 	}
 	err := m.saveSettings(s)
 	n.stop()
+	if n.demoted() {
+		m.dropLogs()
+	}
 	if err == nil {
 		err = m.start(n.id, s, nil)
 	}
@@ -73,7 +76,7 @@ func (m *membership) expel(n *clusterNode, why error) {
 // noteRecord takes the store's word on this node, from its session.
 func (n *clusterNode) noteRecord(rec *api.NodeRecord) {
 	n.mu.Lock()
-	n.wanted, n.refusedSince = rec.Role, time.Time{}
+	n.wanted, n.wasManager, n.refusedSince = rec.Role, rec.WasManager, time.Time{}
 	n.mu.Unlock()
 	if rec.Role != n.id.Role() {
 		n.id.RenewSoon()
@@ -108,6 +111,14 @@ func (n *clusterNode) noteRenewal() {
 	case n.switched <- struct{}{}:
 	default:
 	}
+}
+
+// demoted reports whether this manager's own cluster has made it a worker, and not one that was recovered without it.
+func (n *clusterNode) demoted() bool {
+	n.mu.Lock()
+	wanted, wasManager := n.wanted, n.wasManager
+	n.mu.Unlock()
+	return n.manager != nil && wanted == api.RoleWorker && !wasManager && n.manager.Generation() >= n.agent.Generation()
 }
 
 // manages reports whether this node answers as a manager. One that was demoted does not, even before it has a worker's certificate.

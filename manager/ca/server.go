@@ -118,9 +118,22 @@ func (s *Server) RenewCertificate(ctx context.Context, r *api.IssueRequest) (*ap
 		node = s.node(caller.NodeID)
 	}
 	if node == nil {
-		return nil, api.Errorf(errdefs.ErrPermissionDenied, "renew certificate: node %s was removed from the cluster; leave with \"docker swarm leave --force\" and join again", caller.NodeID)
+		return nil, api.Errorf(errdefs.ErrPermissionDenied, "renew certificate: node %s was removed from the cluster: it must join again", caller.NodeID)
 	}
 	return s.issue(ctx, csr, node.Id, node.Role)
+}
+
+// Reissue gives a manager a certificate on the word of its own store, which may be old: its certificate has expired, so it cannot ask the
+// leader. That gives it nothing that it lacks, since the store has the root's key; the others still go by the role in theirs.
+func (s *Server) Reissue(ctx context.Context, csrPEM []byte, nodeID string) (*api.IssueReply, error) {
+	csr, err := ParseRequest(csrPEM)
+	if err != nil {
+		return nil, err
+	}
+	if s.node(nodeID) == nil {
+		return nil, api.Errorf(errdefs.ErrFailedPrecondition, "its own state does not have node %s", nodeID)
+	}
+	return s.issue(ctx, csr, nodeID, api.RoleManager)
 }
 
 func (s *Server) node(id string) (n *store.Node) {

@@ -29,7 +29,7 @@ import (
 const (
 	logDir   = "raft"
 	newDir   = "raft.new"      // of a recovery that has not finished
-	keptGlob = "raft.before-*" // the logs that recoveries replaced, with the generation that followed
+	keptGlob = "raft.before-*" // the logs that recoveries replaced, with the time in unix seconds
 )
 
 // Self is the node that becomes the only manager.
@@ -137,13 +137,4 @@ func (d *direct) Propose(_ context.Context, txns []*api.Txn) (uint64, []error, e
 		return 0, nil, err
 	}
 	return d.index, d.store.Apply(d.index, entry), nil
-}
-
-// Forget removes the logs that recoveries kept in a state directory: they hold the cluster's keys.
-func Forget(stateDir string) error {
-	kept, err := filepath.Glob(filepath.Join(stateDir, keptGlob))
-	for _, dir := range append(kept, filepath.Join(stateDir, newDir)) {
-		err = errors.Join(err, os.RemoveAll(dir))
-	}
-	return err
 }

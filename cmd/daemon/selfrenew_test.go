@@ -1,0 +1,87 @@
+package daemon
+
+import (
+	"bytes"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"skein/agent/identity"
+	"skein/manager/api"
+	"skein/manager/ca"
+	"skein/manager/keyring"
+	"skein/manager/recovery"
+	"skein/manager/store"
+	"skein/manager/store/storetest"
+)
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+// stoppedManager has the files of the only manager of a cluster.
+func stoppedManager(t *testing.T) (*membership, *identity.Identity) {
+	st := storetest.NewCluster(t, nil)
+	var c *api.ClusterRecord
+	st.View(func(tx store.ReadTx) { c = proto.CloneOf(tx.Cluster()) })
+	root := must(ca.NewRoot(c.Id, time.Now()))
+	c.CaCertPem, c.CaKeyPem = root.CertPEM(), must(root.KeyPEM())
+	storetest.Commit(t, st, &api.Change{Kind: &api.Change_PutCluster{PutCluster: c}})
+	var snapshot bytes.Buffer
+	must(0, st.Snapshot()(&snapshot))
+
+	m := &membership{cfg: Config{StateDir: t.TempDir()}, log: slog.New(slog.DiscardHandler)}
+	must(0, os.Mkdir(m.clusterDir(), 0o700))
+	id, _, err := m.restoreState(t.Context(), &snapshot, settings{RPCAddr: "192.0.2.1:2377", Underlay: "192.0.2.1"})
+	must(0, err)
+	must(0, m.useKeys(id))
+	return m, id
+}
+
+func TestManagerRenewsItsExpiredCertificate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, before := stoppedManager(t)
+		time.Sleep(ca.NodeCertLife + time.Hour)
+		must(m.loadIdentity())
+		id, err := identity.Load(m.identityDir(), m.vault())
+		if err != nil || id.NodeID() != before.NodeID() || id.Role() != api.RoleManager {
+			t.Fatalf("the stored identity after the renewal: %v", err)
+		}
+
+		time.Sleep(ca.NodeCertLife + time.Hour)
+		must(recovery.PutLogAside(m.clusterDir(), time.Now()))
+		_, err = m.loadIdentity()
+		if err == nil || !strings.Contains(err.Error(), "expired") || strings.Contains(err.Error()+m.advice(), "leave") {
+			t.Errorf("a manager that cannot renew it: %v; advice: %s", err, m.advice())
+		}
+	})
+}
+
+// TestLogsArePutAside: a manager comes back as a worker of a recovered cluster, and then leaves.
+func TestLogsArePutAside(t *testing.T) {
+	m, _ := stoppedManager(t)
+	must(recovery.PutLogAside(m.clusterDir(), time.Unix(5, 0)))
+	must(0, os.Remove(keyring.Path(m.clusterDir())))
+	must(0, m.putAside())
+	must(0, m.forget())
+	kept := must(filepath.Glob(filepath.Join(m.cfg.StateDir, "cluster.before-*", "raft.before-5")))
+	if len(kept) != 1 {
+		t.Fatalf("logs that are left: %v", kept)
+	}
+	dir := t.TempDir()
+	keys := must(keyring.Open(kept[0]))
+	must(0, os.Rename(kept[0], filepath.Join(dir, "raft")))
+	_, err := recovery.Read(dir, keys, m.log)
+	if err != nil {
+		t.Errorf("the log does not open with the keys in it: %v", err)
+	}
+}
