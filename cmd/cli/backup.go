@@ -14,12 +14,13 @@ import (
 	"github.com/moby/moby/client"
 	"github.com/spf13/cobra"
 
+	"skein/manager/api/recoverypb"
 	"skein/manager/backup"
 )
 
 // backupCommands are those of `swarm` that docker does not have: they keep a cluster for the day when all its managers are gone.
 func (a *app) backupCommands() []*cobra.Command {
-	return []*cobra.Command{a.recoveryKey(), a.backup(), a.restore()}
+	return []*cobra.Command{a.recoveryKey(), a.backup(), a.restore(), a.recoveryCommand()}
 }
 
 func (a *app) recoveryKey() *cobra.Command {
@@ -159,6 +160,7 @@ func (a *app) clusterID(cmd *cobra.Command) (string, error) {
 
 func (a *app) restore() *cobra.Command {
 	var key, advertise, listen, dataPath string
+	var check bool
 	cmd := &cobra.Command{
 		Use: "restore --recovery-key FILE BACKUP", Short: "Restore a lost cluster on this node from a backup", Args: cobra.ExactArgs(1),
 		Long: "Restore a lost cluster on this node from a backup: a file, s3://BUCKET/KEY, or the newest one in a directory or below s3://BUCKET/PREFIX/.\n" + textBuckets,
@@ -193,6 +195,9 @@ func (a *app) restore() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if check {
+				return checkBackup(cmd.OutOrStdout(), content)
+			}
 			q := url.Values{"advertise-addr": {advertise}, "listen-addr": {listen}, "data-path-addr": {dataPath}}
 			answer, err := a.request(cmd, http.MethodPost, "/skein/restore?"+q.Encode(), nil, content)
 			if err != nil {
@@ -204,12 +209,14 @@ func (a *app) restore() *cobra.Command {
 				return fmt.Errorf("the cluster is restored, but the daemon's answer cannot be read: %w", err)
 			}
 			_, err = fmt.Fprintf(cmd.OutOrStdout(), "The cluster is restored as it was on %s: what was changed later is lost.\n"+
-				"This node is its only manager. Nodes that are left come back by themselves; see \"skein node ls\".\n", newest.UTC().Format("2006-01-02 15:04:05 MST"))
+				"This node is its only manager. Nodes that are left follow it after %.0f minutes without a leader; see \"skein swarm recovery\".\n",
+				newest.UTC().Format(recoveryTime), recoverypb.FollowAfter.Minutes())
 			return err
 		},
 	}
 	f := cmd.Flags()
 	f.StringVar(&key, "recovery-key", "", "File of the recovery key")
+	f.BoolVar(&check, "check", false, "Only open the backup and list what it holds; needs no daemon")
 	f.StringVar(&advertise, "advertise-addr", "", "Address at which other nodes reach this one, or its network device")
 	f.StringVar(&listen, "listen-addr", "", "Address to listen on for other nodes")
 	f.StringVar(&dataPath, "data-path-addr", "", "Address or device for the overlay networks' packets")

@@ -2,7 +2,7 @@
 //
 // The key is a pair: who makes backups needs the public half alone, the secret half stays with the operator, outside of the cluster. The file has
 // the format of age (age-encryption.org), so that its tool reads it, too; what is inside is a snapshot of the store, which has a checksum of its
-// own. A file that is cut short or changed does not open. It knows nothing of what it encrypts. Who uses it: cmd/cli and cmd/daemon.
+// own. A file that is cut short or changed does not open. Who uses it: cmd/cli and cmd/daemon.
 package backup
 
 import (
