@@ -23,9 +23,9 @@ import (
 	"skein/agent/imageshare"
 	"skein/agent/proxy"
 	"skein/agent/statefile"
+	"skein/cmd/daemon/managerfiles"
 	"skein/manager/api"
 	"skein/manager/keyring"
-	"skein/manager/recovery"
 	"skein/overlay"
 	"skein/runtime"
 	"skein/runtime/image"
@@ -135,8 +135,8 @@ func (m *membership) takeUp() error {
 	}
 	var id *identity.Identity
 	if err == nil {
-		if id, err = m.loadIdentity(); err != nil && !errdefs.IsFailedPrecondition(err) { // which says what to do
-			err = fmt.Errorf("%w: restore the file, or %s", err, m.advice())
+		if id, err = m.files().LoadIdentity(); err != nil && !errdefs.IsFailedPrecondition(err) { // which says what to do
+			err = fmt.Errorf("%w: restore the file, or %s", err, m.files().Advice())
 		}
 	}
 	if err == nil {
@@ -145,12 +145,9 @@ func (m *membership) takeUp() error {
 	return err
 }
 
-// vault is what encrypts the node's key.
-func (m *membership) vault() identity.Vault {
-	if m.keys == nil {
-		return nil
-	}
-	return m.keys
+// files is called with op held.
+func (m *membership) files() managerfiles.Dir {
+	return managerfiles.Dir{Path: m.clusterDir(), Keys: m.keys, Log: m.log}
 }
 
 // useKeys gives a manager its data keys and encrypts the node's key with them; a worker has none. A crash on the way leaves what the
@@ -167,13 +164,8 @@ func (m *membership) useKeys(id *identity.Identity) (err error) {
 	if err := id.Protect(nil); err != nil {
 		return err
 	}
-	// A manager that was demoted has removed its log. One that is still here may hold what no other has.
-	aside, err := recovery.PutLogAside(m.clusterDir(), time.Now())
-	if err != nil {
-		return fmt.Errorf("put the raft log of a former manager aside: %w", err)
-	}
-	if aside != "" {
-		m.log.Warn("this node is a manager no more: its log is put aside", "path", aside)
+	if err := m.files().PutLogAside(); err != nil {
+		return err
 	}
 	m.keys = nil
 	if err := os.Remove(keyring.Path(m.clusterDir())); err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -321,7 +313,7 @@ func (m *membership) prepare(s settings) error {
 	if err := l.Close(); err != nil {
 		return err
 	}
-	if err := m.putAside(); err != nil { // of a manager that has lost its certificate
+	if err := m.files().PutAside(); err != nil { // of a manager that has lost its certificate
 		return err
 	}
 	return m.saveSettings(s)
@@ -415,7 +407,7 @@ func (m *membership) SwarmLeave(ctx context.Context, force bool) error {
 	}
 	n := m.current()
 	if m.locked() && !force {
-		return api.Errorf(errdefs.ErrUnavailable, "%s If the key is lost, %s.", textLocked, adviceManager)
+		return api.Errorf(errdefs.ErrUnavailable, "%s If the key is lost, %s.", textLocked, managerfiles.SeeManual)
 	}
 	if n != nil && n.manager != nil && !force {
 		return api.Errorf(errdefs.ErrUnavailable, "You are attempting to leave the swarm on a node that is participating as a manager. Removing this node leaves the swarm with fewer managers; the only way to restore a swarm that has lost consensus is to reinitialize it with `--force-new-cluster`. Use `--force` to suppress this message.")
@@ -424,7 +416,7 @@ func (m *membership) SwarmLeave(ctx context.Context, force bool) error {
 	defer cancel()
 	if n != nil && n.leave(ctx) {
 		n.stop()
-		m.dropLogs()
+		m.files().DropLogs()
 	}
 	return m.clean(ctx, n, "")
 }
@@ -447,7 +439,7 @@ func (m *membership) clean(ctx context.Context, n *clusterNode, note string) err
 	}
 	if err == nil {
 		m.eng.Attachments.NoteTables(agent.Tables{}) // or the cluster's networks stay in this node's list
-		err = m.putAside()
+		err = m.files().PutAside()
 	}
 	if err == nil {
 		err = m.forget()
@@ -472,27 +464,6 @@ func (m *membership) removeTasks(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-// putAside keeps all that this node has of its cluster, if a log is among it: that may be the only one.
-func (m *membership) putAside() error {
-	if !recovery.HasLog(m.clusterDir()) {
-		return nil
-	}
-	aside, err := recovery.PutAside(m.clusterDir(), time.Now())
-	if err != nil {
-		return fmt.Errorf("put the raft log aside: %w", err)
-	}
-	m.log.Warn("this node's state of its cluster is put aside; it holds the cluster's keys", "path", aside)
-	return nil
-}
-
-// dropLogs removes the logs of a manager that its group has let go. What is left is put aside by the next step.
-func (m *membership) dropLogs() {
-	err := recovery.Forget(m.clusterDir())
-	if err != nil {
-		m.log.Error("remove the raft log of a former manager", "err", err)
-	}
 }
 
 // forget removes identity, cluster state and settings, the identity first: without it the rest means nothing.

@@ -30,6 +30,7 @@ import (
 	"skein/agent/transport"
 	"skein/agent/unattended"
 	"skein/agent/unreachable"
+	"skein/cmd/daemon/managerfiles"
 	"skein/manager"
 	"skein/manager/api"
 	"skein/manager/api/logspb"
@@ -325,7 +326,9 @@ func (n *clusterNode) run(live *liveness.Liveness, routes *proxy.Proxy) {
 	})
 	part("rpc server", func(ctx context.Context) error { return n.server.Serve(ctx, n.mux) })
 	if n.manager != nil {
-		part("validity of the certificate", n.keepCertificateValid)
+		part("validity of the certificate", func(ctx context.Context) error {
+			return managerfiles.KeepValid(ctx, n.manager.Store(), n.id, n.noteRenewal, n.log)
+		})
 		part("manager", func(ctx context.Context) error {
 			err := n.manager.Run(ctx)
 			if ctx.Err() == nil {
@@ -361,7 +364,7 @@ func (n *clusterNode) awaitManager(found *founding) error {
 	select {
 	case <-n.manager.Ready():
 	case err := <-n.failed:
-		return fmt.Errorf("start this node's manager: %w: restore the file; or, while other managers live, %s; or, if this is the only manager left, make a cluster of what can be read with \"docker swarm init --force-new-cluster\"", err, adviceManager)
+		return fmt.Errorf("start this node's manager: %w: restore the file; or, while other managers live, %s; or, if this is the only manager left, make a cluster of what can be read with \"docker swarm init --force-new-cluster\"", err, managerfiles.SeeManual)
 	case <-ctx.Done():
 		return fmt.Errorf("start this node's manager: its log was not open within %v", managerReady)
 	}

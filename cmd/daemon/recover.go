@@ -11,6 +11,7 @@ import (
 
 	"skein/agent/identity"
 	"skein/agent/transport"
+	"skein/cmd/daemon/managerfiles"
 	"skein/manager/api"
 	"skein/manager/recovery"
 	"skein/manager/store"
@@ -46,7 +47,7 @@ func (m *membership) recover(ctx context.Context, req swarm.InitRequest) (string
 			return "", err
 		}
 	}
-	id, err := m.loadIdentity()
+	id, err := m.files().LoadIdentity()
 	if err != nil {
 		return "", err
 	}
@@ -75,7 +76,7 @@ func (m *membership) recover(ctx context.Context, req swarm.InitRequest) (string
 
 // takeState replaces this manager's log.
 func (m *membership) takeState(ctx context.Context, id *identity.Identity, s settings) error {
-	state, err := recovery.Read(m.clusterDir(), m.cipher(), m.log)
+	state, err := m.files().ReadState()
 	if err != nil {
 		return err
 	}
@@ -96,7 +97,7 @@ func (m *membership) takeState(ctx context.Context, id *identity.Identity, s set
 
 func errLives(addr string) error {
 	return api.Errorf(errdefs.ErrFailedPrecondition, "the cluster has a leader, through %s: nothing needs to be recovered. A manager that is lost is removed there with \"docker node demote\" and \"docker node rm\"; "+
-		"for one whose own state is damaged, %s. To try a backup out, use \"skein swarm restore --check\"", addr, adviceManager)
+		"for one whose own state is damaged, %s. To try a backup out, use \"skein swarm restore --check\"", addr, managerfiles.SeeManual)
 }
 
 // living returns the address of another manager that says that the cluster has a leader; empty: there is none.

@@ -41,7 +41,7 @@ func (m *membership) switchRole(n *clusterNode) {
 	err := m.saveSettings(s)
 	n.stop()
 	if n.demoted() {
-		m.dropLogs()
+		m.files().DropLogs()
 	}
 	if err == nil {
 		err = m.start(n.id, s, nil)

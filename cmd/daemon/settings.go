@@ -106,7 +106,7 @@ func ownAddress(a netip.Addr) bool {
 
 // loadSettings reads them back. They were written before the identity, so a node with an identity has them.
 func (m *membership) loadSettings() (settings, error) {
-	fix := "restore the file, or " + m.advice()
+	fix := "restore the file, or " + m.files().Advice()
 	var s settings
 	damage, err := statefile.Read(m.settingsFile(), func(b []byte) error {
 		s = settings{}

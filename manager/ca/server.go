@@ -125,7 +125,9 @@ func (s *Server) RenewCertificate(ctx context.Context, r *api.IssueRequest) (*ap
 
 // Reissue gives a manager a certificate on the word of its own store, which may be old: its certificate has expired, so it cannot ask the
 // leader. That gives it nothing that it lacks, since the store has the root's key; the others still go by the role in theirs.
-func (s *Server) Reissue(ctx context.Context, csrPEM []byte, nodeID string) (*api.IssueReply, error) {
+//
+// The certificate is good from since, as the expired one was: if only this manager's clock is ahead, the others must take it all the same.
+func (s *Server) Reissue(ctx context.Context, csrPEM []byte, nodeID string, since time.Time) (*api.IssueReply, error) {
 	csr, err := ParseRequest(csrPEM)
 	if err != nil {
 		return nil, err
@@ -133,7 +135,7 @@ func (s *Server) Reissue(ctx context.Context, csrPEM []byte, nodeID string) (*ap
 	if s.node(nodeID) == nil {
 		return nil, api.Errorf(errdefs.ErrFailedPrecondition, "its own state does not have node %s", nodeID)
 	}
-	return s.issue(ctx, csr, nodeID, api.RoleManager)
+	return s.issueSince(ctx, csr, nodeID, api.RoleManager, max(0, s.now().Sub(since)-backDate))
 }
 
 func (s *Server) node(id string) (n *store.Node) {
@@ -143,6 +145,11 @@ func (s *Server) node(id string) (n *store.Node) {
 
 // issue signs with the authority that the cluster has by now.
 func (s *Server) issue(ctx context.Context, csr *x509.CertificateRequest, nodeID, role string) (*api.IssueReply, error) {
+	return s.issueSince(ctx, csr, nodeID, role, 0)
+}
+
+// issueSince makes the certificate begin earlier by a time, unless an external authority decides that.
+func (s *Server) issueSince(ctx context.Context, csr *x509.CertificateRequest, nodeID, role string, earlier time.Duration) (*api.IssueReply, error) {
 	c, err := s.cluster()
 	if err != nil {
 		return nil, err
@@ -151,7 +158,11 @@ func (s *Server) issue(ctx context.Context, csr *x509.CertificateRequest, nodeID
 	if err != nil {
 		return nil, err
 	}
-	pem, err := a.sign(ctx, s.external, csr, api.NodeIdentity{NodeID: nodeID, Role: role, ClusterID: c.Id}, s.now(), s.addresses(nodeID)...)
+	from := s.now()
+	if len(a.external) == 0 {
+		from, a.life = from.Add(-earlier), a.life+earlier
+	}
+	pem, err := a.sign(ctx, s.external, csr, api.NodeIdentity{NodeID: nodeID, Role: role, ClusterID: c.Id}, from, s.addresses(nodeID)...)
 	if err != nil {
 		return nil, err
 	}

@@ -22,7 +22,6 @@ const (
 var (
 	methodExceptions = map[string]int{
 		"agent/dockerapi.handlers":      149, // one for each route of Docker's API
-		"manager.Manager":               62,  // what the API's methods need of the manager, one line each
 		"manager/allocator.State":       72,  // one table, changed by one entry of the log at a time
 		"manager/control.Server":        61,  // one for each call of the service
 		"manager/dispatcher.Dispatcher": 84,  // sessions, leases and endpoint tables change together, in one round

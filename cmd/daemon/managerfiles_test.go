@@ -51,17 +51,22 @@ func TestManagerRenewsItsExpiredCertificate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, before := stoppedManager(t)
 		time.Sleep(ca.NodeCertLife + time.Hour)
-		must(m.loadIdentity())
-		id, err := identity.Load(m.identityDir(), m.vault())
+		must(m.files().LoadIdentity())
+		id, err := identity.Load(m.identityDir(), m.keys)
 		if err != nil || id.NodeID() != before.NodeID() || id.Role() != api.RoleManager {
 			t.Fatalf("the stored identity after the renewal: %v", err)
+		}
+		was, _ := before.Validity()
+		from, _ := id.Validity()
+		if from.After(was) {
+			t.Errorf("it is good from %v, not %v: if the clock is wrong, no other node takes it", from, was)
 		}
 
 		time.Sleep(ca.NodeCertLife + time.Hour)
 		must(recovery.PutLogAside(m.clusterDir(), time.Now()))
-		_, err = m.loadIdentity()
-		if err == nil || !strings.Contains(err.Error(), "expired") || strings.Contains(err.Error()+m.advice(), "leave") {
-			t.Errorf("a manager that cannot renew it: %v; advice: %s", err, m.advice())
+		_, err = m.files().LoadIdentity()
+		if err == nil || !strings.Contains(err.Error(), "expired") || strings.Contains(err.Error()+m.files().Advice(), "leave") {
+			t.Errorf("a manager that cannot renew it: %v; advice: %s", err, m.files().Advice())
 		}
 	})
 }
@@ -71,7 +76,7 @@ func TestLogsArePutAside(t *testing.T) {
 	m, _ := stoppedManager(t)
 	must(recovery.PutLogAside(m.clusterDir(), time.Unix(5, 0)))
 	must(0, os.Remove(keyring.Path(m.clusterDir())))
-	must(0, m.putAside())
+	must(0, m.files().PutAside())
 	must(0, m.forget())
 	kept := must(filepath.Glob(filepath.Join(m.cfg.StateDir, "cluster.before-*", "raft.before-5")))
 	if len(kept) != 1 {
