@@ -20,7 +20,7 @@ import (
 
 // backupCommands are those of `swarm` that docker does not have: they keep a cluster for the day when all its managers are gone.
 func (a *app) backupCommands() []*cobra.Command {
-	return []*cobra.Command{a.recoveryKey(), a.backup(), a.restore(), a.recoveryCommand()}
+	return []*cobra.Command{a.recoveryKey(), a.backup(), a.restore(), recoveryCommand(a.daemon())}
 }
 
 func (a *app) recoveryKey() *cobra.Command {
@@ -209,7 +209,8 @@ func (a *app) restore() *cobra.Command {
 				return fmt.Errorf("the cluster is restored, but the daemon's answer cannot be read: %w", err)
 			}
 			_, err = fmt.Fprintf(cmd.OutOrStdout(), "The cluster is restored as it was on %s: what was changed later is lost.\n"+
-				"This node is its only manager. Nodes that are left follow it after %.0f minutes without a leader; see \"skein swarm recovery\".\n",
+				"This node is its only manager: remove those that are lost with \"skein node rm --force ID\".\n"+
+				"Nodes that are left follow it after %.0f minutes without a leader; see \"skein swarm recovery\".\n",
 				newest.UTC().Format(recoveryTime), recoverypb.FollowAfter.Minutes())
 			return err
 		},

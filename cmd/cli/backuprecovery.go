@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
 	"skein/manager/api/recoverypb"
 )
@@ -15,11 +16,11 @@ import (
 const recoveryTime = "2006-01-02 15:04:05 MST"
 
 // recoveryCommand shows and decides what a restored or forced cluster leaves open.
-func (a *app) recoveryCommand() *cobra.Command {
+func recoveryCommand(d daemon.Client) *cobra.Command {
 	ask := func(method, path string, show func(io.Writer, recoverypb.Status) error) func(*cobra.Command, []string) error {
 		return func(cmd *cobra.Command, _ []string) error {
 			var s recoverypb.Status
-			err := a.daemon().Ask(cmd, method, path, nil, &s)
+			err := d.Ask(cmd, method, path, nil, &s)
 			if err != nil {
 				return err
 			}
