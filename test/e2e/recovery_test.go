@@ -37,8 +37,8 @@ func kept(t *testing.T, l *lab.Lab, before map[int]string, when string) {
 	}
 }
 
-// TestQuorumLost: two of three managers die, and the third makes a cluster of what it has. Both come back at once and are managers of that
-// cluster. No container of the others notices.
+// TestQuorumLost: two of three managers die, and the third makes a cluster of what it has. Both come back at once, and are managers of that
+// cluster when an admin has agreed. No container of the others notices.
 func TestQuorumLost(t *testing.T) {
 	t.Parallel() // it mostly waits
 	l := lab.New(t, "eq", 3, 1)
@@ -89,6 +89,7 @@ func TestQuorumLost(t *testing.T) {
 
 	// The others return at once: they are a majority of the group that they know.
 	returned(t, l, 0, 1)
+	giveWay(t, l, 0)
 	took := l.Eventually(lab.Patience, "three managers again", func() (bool, string) {
 		out, e, _ := l.Docker(survivor, "node", "ls", "--format", "{{.Hostname}} {{.Status}} {{.ManagerStatus}}")
 		return strings.Count(out, "Reachable") == 2 && strings.Count(out, "Ready") == 4, out + e
@@ -105,6 +106,22 @@ func TestQuorumLost(t *testing.T) {
 	})
 }
 
+// says waits until one of our commands prints a text.
+func says(t *testing.T, l *lab.Lab, node int, want string, args ...string) {
+	t.Helper()
+	l.Eventually(lab.Patience, strings.Join(args, " ")+" says "+want, func() (bool, string) {
+		out, _ := skein(t, l, node, args...)
+		return strings.Contains(out, want), out
+	})
+}
+
+// giveWay does what the alert of a former cluster offers.
+func giveWay(t *testing.T, l *lab.Lab, node int) {
+	t.Helper()
+	says(t, l, node, "a copy of this cluster", "alert", "ls")
+	says(t, l, node, "follow the recovered cluster", "swarm", "recovery", "accept")
+}
+
 // returned starts the daemons of dead nodes at the same time.
 func returned(t *testing.T, l *lab.Lab, nodes ...int) {
 	t.Helper()
@@ -116,7 +133,7 @@ func returned(t *testing.T, l *lab.Lab, nodes ...int) {
 }
 
 // TestBackup: the only manager dies with its disk, and a machine with another address restores the cluster from a backup and the recovery key.
-// A worker that is left follows it; its containers go on.
+// A worker that is left follows it; its containers go on, also one that is newer than the backup.
 func TestBackup(t *testing.T) {
 	l := lab.New(t, "eb", 1, 2)
 	const worker, fresh = 1, 2
@@ -153,6 +170,10 @@ func TestBackup(t *testing.T) {
 	if len(files) != 2 {
 		t.Fatalf("backups kept: %v, want 2", files)
 	}
+	says(t, l, fresh, "Secrets: 1\n  password\n", "swarm", "restore", "--check", "--recovery-key", key, backups)
+	l.Must(0, "service", "create", "-d", "--name", "later", "--constraint", "node.role==worker", "--network", "back", l.Image("v1"))
+	running(t, l, 0, "later", 1, lab.Patience)
+	withLater := map[int]string{worker: pids(t, l, worker)}
 	if err := l.Kill(l.Nodes[0]); err != nil {
 		t.Fatal(err)
 	}
@@ -162,6 +183,8 @@ func TestBackup(t *testing.T) {
 		t.Fatal(out)
 	}
 	t.Logf("restored after %v", time.Since(began).Round(time.Millisecond))
+	says(t, l, fresh, "Nodes follow", "swarm", "recovery", "take-over")
+	says(t, l, fresh, "of service later, on eb-n2", "swarm", "recovery")
 	l.Eventually(lab.Patience, "the worker follows", func() (bool, string) {
 		out, e, _ := l.Docker(fresh, "node", "ls", "--format", "{{.Hostname}} {{.Status}} {{.ManagerStatus}}")
 		return strings.Contains(out, "eb-n2 Ready") && strings.Contains(out, "eb-n3 Ready Leader"), out + e
@@ -170,9 +193,16 @@ func TestBackup(t *testing.T) {
 	running(t, l, fresh, "web", 2, lab.Patience)
 	answers(t, l, l.Nodes[fresh].Address, 2, lab.Patience)
 	l.Must(fresh, "service", "update", "-d", "--label-add", "after=restore", "web")
+	kept(t, l, withLater, "before the confirmation")
+	says(t, l, fresh, "of service later", "swarm", "recovery", "confirm")
+	l.Eventually(lab.Patience, "the newer container is removed", func() (bool, string) {
+		out := l.Must(worker, "ps", "-a", "--format", "{{.Names}}")
+		return !strings.Contains(out, "later"), out
+	})
 
 	// The lost manager is found again, and has a majority of its own. It has never heard of the new one.
 	start(t, l, 0)
+	giveWay(t, l, 0)
 	took := l.Eventually(lab.Patience, "the former manager is one of the restored cluster", func() (bool, string) {
 		out, e, _ := l.Docker(fresh, "node", "ls", "--format", "{{.Hostname}} {{.Status}} {{.ManagerStatus}}")
 		return strings.Contains(out, "eb-n1 Ready Reachable") && strings.Contains(out, "eb-n3 Ready Leader"), out + e
@@ -183,6 +213,9 @@ func TestBackup(t *testing.T) {
 	}
 	running(t, l, 0, "web", 3, lab.Patience)
 	kept(t, l, before, "after the restore")
+	if logs, _ := filepath.Glob(filepath.Join(l.Nodes[0].StateDir, "cluster", "raft.before-*", "raft.db")); len(logs) != 1 {
+		t.Errorf("logs that the former manager has put aside: %v", logs)
+	}
 }
 
 // TestDamagedLog: a power loss has damaged the log of the only manager. The node says so, and what can be read makes a cluster again.

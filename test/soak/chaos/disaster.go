@@ -22,6 +22,7 @@ const (
 	makeRecoveryKey = "skein swarm recovery-key recovery.key"
 	backUpCluster   = "skein swarm backup --recovery-key age1… /mnt/backup/cluster.backup"
 	restoreCluster  = "skein swarm restore --recovery-key recovery.key /mnt/backup/cluster.backup"
+	takeOver        = "skein swarm recovery take-over"
 	removeDeadNode  = "docker node rm --force NODE"
 	compareNetworks = "skein net check"
 )
@@ -115,7 +116,11 @@ func loseManagers(ctx context.Context, w *world) ([]*dev.Node, func() error, err
 			return err
 		}
 		w.say("  %s (%s) is a new machine", n.Name, n.Address)
-		return w.follow(ctx, n, restoreCluster)
+		err = w.follow(ctx, n, restoreCluster)
+		if err != nil {
+			return err
+		}
+		return w.follow(ctx, n, takeOver)
 	}, nil
 }
 

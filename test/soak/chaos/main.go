@@ -17,7 +17,7 @@
 //
 // Files: world.go (cluster, services, what was acknowledged), load.go (clients of published ports), faults.go (what is broken), calm.go
 // (changes without a fault: no request may fail), check.go (what must hold), leaks.go (what a node holds of kernel objects), measure.go
-// (figures: how long failures last), damage.go (one damaged file of a node's state), disaster.go (managers and their disks are gone for good), burden.go (what must not happen on a busy machine).
+// (figures: how long failures last), damage.go (one damaged file of a node's state), disaster.go (managers and their disks are gone for good), back.go (the former release after a crash), burden.go (what must not happen on a busy machine).
 package chaos
 
 import (
@@ -80,9 +80,9 @@ func Run(ctx context.Context, args []string) (broken int, err error) {
 
 // runVerb does what the program can besides breaking a cluster at random.
 func runVerb(ctx context.Context, name string, args []string) (int, error) {
-	verb := map[string]program.Func{"measure": measure, "damage": damage, "quorum": quorum, "restore": restore, "burn": runBurn}[name]
+	verb := map[string]program.Func{"measure": measure, "damage": damage, "quorum": quorum, "restore": restore, "back": back, "burn": runBurn}[name]
 	if verb == nil {
-		return 0, fmt.Errorf("there is no command %q: want measure, damage, quorum or restore", name)
+		return 0, fmt.Errorf("there is no command %q: want measure, damage, quorum, restore or back", name)
 	}
 	return verb(ctx, args)
 }
