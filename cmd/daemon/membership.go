@@ -23,9 +23,9 @@ import (
 	"skein/agent/imageshare"
 	"skein/agent/proxy"
 	"skein/agent/statefile"
+	"skein/cmd/daemon/managerfiles"
 	"skein/manager/api"
 	"skein/manager/keyring"
-	"skein/manager/recovery"
 	"skein/overlay"
 	"skein/runtime"
 	"skein/runtime/image"
@@ -135,8 +135,8 @@ func (m *membership) takeUp() error {
 	}
 	var id *identity.Identity
 	if err == nil {
-		if id, err = identity.Load(m.identityDir(), m.vault()); err != nil && !errdefs.IsFailedPrecondition(err) { // which says what to do
-			err = fmt.Errorf("%w: restore the file, or leave with \"docker swarm leave --force\" and join again", err)
+		if id, err = m.files().LoadIdentity(); err != nil && !errdefs.IsFailedPrecondition(err) { // which says what to do
+			err = fmt.Errorf("%w: restore the file, or %s", err, m.files().Advice())
 		}
 	}
 	if err == nil {
@@ -145,12 +145,9 @@ func (m *membership) takeUp() error {
 	return err
 }
 
-// vault is what encrypts the node's key.
-func (m *membership) vault() identity.Vault {
-	if m.keys == nil {
-		return nil
-	}
-	return m.keys
+// files is called with op held.
+func (m *membership) files() managerfiles.Dir {
+	return managerfiles.Dir{Path: m.clusterDir(), Keys: m.keys, Log: m.log}
 }
 
 // useKeys gives a manager its data keys and encrypts the node's key with them; a worker has none. A crash on the way leaves what the
@@ -167,9 +164,8 @@ func (m *membership) useKeys(id *identity.Identity) (err error) {
 	if err := id.Protect(nil); err != nil {
 		return err
 	}
-	// The log holds the cluster's keys, which are no business of a worker.
-	if err := errors.Join(os.RemoveAll(filepath.Join(m.clusterDir(), "raft")), recovery.Forget(m.clusterDir())); err != nil {
-		return fmt.Errorf("remove the raft log of a former manager: %w", err)
+	if err := m.files().PutLogAside(); err != nil {
+		return err
 	}
 	m.keys = nil
 	if err := os.Remove(keyring.Path(m.clusterDir())); err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -317,6 +313,9 @@ func (m *membership) prepare(s settings) error {
 	if err := l.Close(); err != nil {
 		return err
 	}
+	if err := m.files().PutAside(); err != nil { // of a manager that has lost its certificate
+		return err
+	}
 	return m.saveSettings(s)
 }
 
@@ -408,15 +407,16 @@ func (m *membership) SwarmLeave(ctx context.Context, force bool) error {
 	}
 	n := m.current()
 	if m.locked() && !force {
-		return api.Errorf(errdefs.ErrUnavailable, "%s Or leave all the same with \"docker swarm leave --force\".", textLocked)
+		return api.Errorf(errdefs.ErrUnavailable, "%s If the key is lost, %s.", textLocked, managerfiles.SeeManual)
 	}
 	if n != nil && n.manager != nil && !force {
 		return api.Errorf(errdefs.ErrUnavailable, "You are attempting to leave the swarm on a node that is participating as a manager. Removing this node leaves the swarm with fewer managers; the only way to restore a swarm that has lost consensus is to reinitialize it with `--force-new-cluster`. Use `--force` to suppress this message.")
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanWait) // half-way is no place to stop because the client went
 	defer cancel()
-	if n != nil {
-		n.leave(ctx)
+	if n != nil && n.leave(ctx) {
+		n.stop()
+		m.files().DropLogs()
 	}
 	return m.clean(ctx, n, "")
 }
@@ -439,10 +439,13 @@ func (m *membership) clean(ctx context.Context, n *clusterNode, note string) err
 	}
 	if err == nil {
 		m.eng.Attachments.NoteTables(agent.Tables{}) // or the cluster's networks stay in this node's list
+		err = m.files().PutAside()
+	}
+	if err == nil {
 		err = m.forget()
 	}
 	if err != nil {
-		err = fmt.Errorf("leave the cluster: %w: try again with \"docker swarm leave --force\"", err)
+		err = fmt.Errorf("leave the cluster: %w: fix that, and leave again", err)
 		m.set(nil, err, "")
 		return err
 	}
