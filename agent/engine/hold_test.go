@@ -13,6 +13,7 @@ import (
 
 	"github.com/moby/moby/api/types/container"
 
+	"skein/agent/dockerapi"
 	"skein/agent/engine/record"
 )
 
@@ -75,7 +76,7 @@ func TestABackupFailsUnlessItsPauseLasts(t *testing.T) {
 		if saved == nil || !strings.Contains(saved.Error(), want) || b.record(id).State.Status != container.StateRunning {
 			t.Errorf("got %v and a container that is %s, want %q", saved, b.record(id).State.Status, want)
 		}
-		if err := b.e.Volumes.RestoreVolume(t.Context(), "copy", &archive); err == nil {
+		if _, err := b.e.Volumes.RestoreVolume(t.Context(), "copy", dockerapi.RestoreOptions{}, &archive); err == nil {
 			t.Errorf("%s: what was written passes for a backup", want)
 		}
 	}

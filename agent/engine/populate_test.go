@@ -9,6 +9,7 @@ import (
 
 	"github.com/moby/moby/api/types/container"
 
+	"skein/agent/dockerapi"
 	"skein/agent/engine/record"
 	"skein/runtime"
 )
@@ -61,7 +62,8 @@ func TestPopulateLarge(t *testing.T) {
 	restored := make(chan error, 1)
 	go func() {
 		defer backup.Close()
-		restored <- b.e.Volumes.RestoreVolume(t.Context(), "large", backup)
+		_, err := b.e.Volumes.RestoreVolume(t.Context(), "large", dockerapi.RestoreOptions{}, backup)
+		restored <- err
 	}()
 	if _, err := feed.Write([]byte{0}); err != nil { // once this is read, the restore holds the volume and waits for more
 		t.Fatal(err, <-restored)

@@ -10,6 +10,8 @@ import (
 
 	cerrdefs "github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/container"
+
+	"skein/agent/dockerapi"
 )
 
 func TestVolumeBackup(t *testing.T) {
@@ -41,7 +43,7 @@ func TestVolumeBackup(t *testing.T) {
 	if !strings.HasSuffix(calls, "pause resume") || b.record(id).State.Status != container.StateRunning {
 		t.Errorf("the container was not paused, or is still: %s", calls)
 	}
-	if err := b.e.Volumes.RestoreVolume(t.Context(), "copy", bytes.NewReader(whole.Bytes())); err != nil {
+	if _, err := b.e.Volumes.RestoreVolume(t.Context(), "copy", dockerapi.RestoreOptions{}, bytes.NewReader(whole.Bytes())); err != nil {
 		t.Fatal(err)
 	}
 	got := b.e.volumes.Path("copy")
@@ -61,15 +63,31 @@ func TestVolumeBackup(t *testing.T) {
 		t.Errorf("sparse file: %+v, %v", st.Sys(), err)
 	}
 
-	if err := b.e.Volumes.RestoreVolume(t.Context(), "data", bytes.NewReader(whole.Bytes())); !cerrdefs.IsConflict(err) {
+	if _, err := b.e.Volumes.RestoreVolume(t.Context(), "data", dockerapi.RestoreOptions{}, bytes.NewReader(whole.Bytes())); !cerrdefs.IsConflict(err) {
 		t.Errorf("into a volume with files: %v", err)
 	}
 	for name, bad := range map[string][]byte{"cut": whole.Bytes()[:whole.Len()/2], "text": []byte("no backup")} {
-		if err := b.e.Volumes.RestoreVolume(t.Context(), name, bytes.NewReader(bad)); err == nil {
+		if _, err := b.e.Volumes.RestoreVolume(t.Context(), name, dockerapi.RestoreOptions{}, bytes.NewReader(bad)); err == nil {
 			t.Errorf("%s: no error", name)
 		}
-		if left, err := os.ReadDir(b.e.volumes.Path(name)); err != nil || len(left) != 0 {
-			t.Errorf("%s: %v, %v are left", name, left, err)
+		if v, err := b.e.volumes.Get(name); !cerrdefs.IsNotFound(err) {
+			t.Errorf("%s: %+v, %v is left", name, v, err)
 		}
+	}
+
+	replace := dockerapi.RestoreOptions{Replace: true}
+	if _, err := b.e.Volumes.RestoreVolume(t.Context(), "data", replace, bytes.NewReader(whole.Bytes())); !cerrdefs.IsConflict(err) {
+		t.Errorf("replace under a container: %v", err)
+	}
+	if err := os.WriteFile(filepath.Join(got, "newer"), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if aside, err := b.e.Volumes.RestoreVolume(t.Context(), "copy", replace, bytes.NewReader(whole.Bytes()[:whole.Len()/2])); err == nil || aside != "" {
+		t.Errorf("replace by half an archive: %q, %v", aside, err)
+	}
+	aside, err := b.e.Volumes.RestoreVolume(t.Context(), "copy", replace, bytes.NewReader(whole.Bytes()))
+	_, kept := os.Stat(filepath.Join(b.e.volumes.Path(aside), "newer"))
+	if _, stays := os.Stat(filepath.Join(got, "newer")); err != nil || kept != nil || stays == nil {
+		t.Errorf("replace: %v; in %q: %v; in the volume: %v", err, aside, kept, stays)
 	}
 }

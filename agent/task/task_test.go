@@ -356,6 +356,23 @@ func TestAdoption(t *testing.T) {
 	})
 }
 
+func TestTaskThatWasStoppingEndsAfterARestart(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		n := newNode(t, nil)
+		n.m.Set(task.Set{Assignments: []*api.Assignment{assign("t1", api.TaskRunning)}})
+		n.take()
+		n.halt()
+		n.boot()
+		defer n.halt()
+		n.m.Set(task.Set{Assignments: []*api.Assignment{assign("t1", api.TaskShutdown)}, Known: map[string]*api.TaskReport{"t1": n.last["t1"]}})
+		time.Sleep(time.Minute)
+		n.take()
+		if got := n.exec.Running(); len(got) > 0 || api.TaskState(n.last["t1"].State) != api.TaskShutdown {
+			t.Errorf("running: %v; reported: %v", got, n.last["t1"])
+		}
+	})
+}
+
 func TestEndedTaskIsNotStartedAgain(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		n := newNode(t, nil)

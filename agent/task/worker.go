@@ -53,14 +53,19 @@ func (w *worker) run(ctx context.Context) {
 // accept finds out what a former daemon left of this task.
 func (w *worker) accept(ctx context.Context) stage {
 	w.report(api.TaskAccepted, "accepted", nil)
-	var found State
-	err := w.attempt(ctx, func(ctx context.Context) error {
-		var err error
+	control := func() (err error) {
 		if w.ctl == nil {
 			if w.ctl, err = w.cfg.Executor.Controller(w.assignment(), w.networks, w.cfg.Dependency); err != nil {
 				w.ctl = nil
-				return err
 			}
+		}
+		return err
+	}
+	var found State
+	err := w.attempt(ctx, func(ctx context.Context) error {
+		err := control()
+		if err != nil {
+			return err
 		}
 		found, err = w.ctl.State(ctx)
 		return err
@@ -68,10 +73,12 @@ func (w *worker) accept(ctx context.Context) stage {
 	switch {
 	case ctx.Err() != nil:
 		return nil
-	case err != nil && w.ctl != nil && w.stopDue():
+	case err != nil && w.stopDue() && control() == nil: // no attempt is made when stopping is due already, and its container may run
 		return (*worker).stop
 	case err != nil && w.stopDue():
-		w.report(api.TaskShutdown, "shutdown", nil)
+		if w.retry(ctx, "remove container", w.removeContainer) {
+			w.report(api.TaskShutdown, "shutdown", nil)
+		}
 		return nil
 	case err != nil:
 		return w.fail(err)

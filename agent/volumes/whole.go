@@ -44,6 +44,11 @@ func (s *Store) Stage(want Volume, extract func(dir string) error) (*Staged, err
 // Discard deletes the volume unless it was published.
 func (st *Staged) Discard() error { return os.RemoveAll(st.dir) }
 
+// MoveData is an argument of Store.Restore that takes the data, for a volume of the name that was made meanwhile.
+func (st *Staged) MoveData(dir string) error {
+	return unix.Rename(filepath.Join(st.dir, dataDir), filepath.Join(dir, dataDir))
+}
+
 // Publish gives the volume its name, which must be free.
 func (st *Staged) Publish() error {
 	s := st.store

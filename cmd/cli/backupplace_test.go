@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"skein/agent/dockerapi"
 	"skein/cmd/cli/destination/s3test"
 	"skein/manager/backup"
 )
@@ -33,12 +34,12 @@ func (v volumes) SavePaused(ctx context.Context, name string, _ time.Duration, w
 	return v.SaveVolume(ctx, name, true, w)
 }
 
-func (volumes) RestoreVolume(_ context.Context, _ string, r io.Reader) error {
+func (volumes) RestoreVolume(_ context.Context, _ string, _ dockerapi.RestoreOptions, r io.Reader) (string, error) {
 	b, err := io.ReadAll(r)
 	if err == nil && string(b) != dataContent {
 		err = fmt.Errorf("got %d bytes of something else", len(b))
 	}
-	return err
+	return "", err
 }
 
 const fakeCluster = "cluster00000000000000000a"

@@ -25,6 +25,7 @@ import (
 	"skein/agent/proxy"
 	"skein/agent/tracing"
 	"skein/agent/workerpull"
+	"skein/cmd/daemon/userns"
 	"skein/manager/api"
 	"skein/overlay"
 	"skein/runtime"
@@ -82,7 +83,7 @@ func Run(ctx context.Context, cfg Config, version string) error {
 		return fmt.Errorf("network: %w", err)
 	}
 	defer network.Close() // what removed containers leave goes before the process
-	remap, err := idMaps(cfg.UsernsRemap, "/etc/subuid", "/etc/subgid")
+	remap, err := userns.IDMaps(cfg.UsernsRemap, "/etc/subuid", "/etc/subgid")
 	if err != nil {
 		return err
 	}

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 
+	"skein/agent/dockerapi"
 	"skein/agent/volumesync"
+	"skein/cmd/daemon/volumemove"
 	"skein/manager/api/volumepb"
 )
 
@@ -24,4 +26,13 @@ func (n *clusterNode) leaderOfVolumes() (volumepb.VolumesClient, func(), error) 
 		return nil, nil, err
 	}
 	return volumepb.NewVolumesClient(conn), func() { _ = conn.Close() }, nil
+}
+
+// MoveVolumes implements dockerapi.VolumeMover.
+func (m *membership) MoveVolumes(ctx context.Context, r dockerapi.VolumeMove) (dockerapi.VolumeMove, error) {
+	n, err := m.managerNode()
+	if err != nil {
+		return r, err
+	}
+	return volumemove.Manager{NodeID: n.id.NodeID(), Control: n.control, DialNode: n.dialNode}.Move(ctx, r)
 }

@@ -12,6 +12,7 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/store"
 	"skein/manager/store/storetest"
+	"skein/manager/volumes"
 )
 
 // mounts gives a service of a Compose file volumes: NAME or NAME:ro.
@@ -52,9 +53,15 @@ func (c *cluster) moveVolume(volume, from, to string) {
 	defer w.Close()
 	for {
 		var err error
+		var changes []*api.Change
 		w.Take()
-		if c.store.View(func(tx store.ReadTx) { err = tx.CheckVolumeMove(move) }); err == nil {
-			break
+		c.store.View(func(tx store.ReadTx) {
+			catalog := volumes.Open(tx, nil)
+			err, changes = catalog.Move(move), catalog.Changes()
+		})
+		if err == nil {
+			storetest.Commit(c, c.store, changes...)
+			return
 		}
 		select {
 		case <-w.C():
@@ -62,7 +69,6 @@ func (c *cluster) moveVolume(volume, from, to string) {
 			c.Fatal(err)
 		}
 	}
-	storetest.Commit(c, c.store, &api.Change{Kind: &api.Change_MoveVolumes{MoveVolumes: move}})
 }
 
 func TestServicesThatShareVolumes(t *testing.T) {
@@ -83,7 +89,8 @@ func TestServicesThatShareVolumes(t *testing.T) {
 		"a profile is added":    {deploys{shop(a(x)), {Services: []project.Service{b(x, replicas(3))}}}, 1, ""},
 		"scaled":                {deploys{shop(a(x), b(x)), shop(a(x, replicas(0)), b(x, replicas(5)))}, 1, ""},
 		"two groups":            {deploys{shop(a(x), b(x), app("c", "v1", mounts("y")), app("d", "v1", mounts("y")))}, 2, ""},
-		"one service":           {deploys{shop(a(x, replicas(4)))}, 4, ""},
+		"one service":           {deploys{shop(a(x, replicas(4)))}, 1, ""},
+		"one that has copies":   {deploys{shop(a(x, docker, replicas(4))), shop(a(x, replicas(4)))}, 4, ""},
 		"nobody writes":         {deploys{shop(a(mounts("x:ro")), b(mounts("x:ro")))}, 2, ""},
 		"read as by docker":     {deploys{shop(a(x, docker), b(x, docker))}, 2, ""},
 		"turned off":            {deploys{shop(a(x, own), b(x))}, 2, ""},
@@ -91,7 +98,7 @@ func TestServicesThatShareVolumes(t *testing.T) {
 		"spread":                {deploys{shop(a(x, replicas(4), placed(`"MaxReplicas":1`)), b(x))}, 4, "shop_a spreads"},
 		"deployed apart":        {deploys{shop(a(x, docker), b(x, docker)), shop(a(x), b(x, replicas(4)))}, 4, "they have volumes on"},
 		"named when apart":      {deploys{shop(a(x, docker), b(x, docker)), shop(a(x, chosen), b(x, chosen))}, 2, "they have volumes on"},
-		"scaled down before":    {deploys{shop(a(x, replicas(3))), shop(a(x, replicas(0)), b(x))}, 1, "they have volumes on"},
+		"scaled down before":    {deploys{shop(a(x, docker, replicas(3))), shop(a(x, replicas(0)), b(x))}, 1, "they have volumes on"},
 		"deployed together":     {deploys{shop(a(x, docker, on("n1")), b(x, docker, on("n1"))), shop(a(x), b(x, replicas(4)))}, 1, ""},
 		"one has a name":        {deploys{shop(a(x, chosen), b(x, replicas(4)))}, 1, ""},
 		"one keeps copies":      {deploys{shop(a(x, own, replicas(4)), b(x, after("a", project.Healthy)), app("c", "v1", x))}, 4, ""},

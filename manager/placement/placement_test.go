@@ -11,9 +11,11 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
+	"skein/manager/api/volumepb"
 	"skein/manager/loop"
 	"skein/manager/store"
 	"skein/manager/store/storetest"
+	"skein/manager/volumes"
 )
 
 // world is a store with the placement controller on a virtual clock.
@@ -327,7 +329,7 @@ func TestVolumeHome(t *testing.T) {
 	w.want("db", "a | b")
 }
 
-// TestVolumeOfLostNode: a task whose volume is on a dead machine waits, and says how to give the volume up; that places it elsewhere.
+// TestVolumeOfLostNode: a task whose volume is on a dead machine waits, and names the ways out, also when the node is removed.
 func TestVolumeOfLostNode(t *testing.T) {
 	w := newWorld(t)
 	w.node("a", 1000, "active")
@@ -339,22 +341,27 @@ func TestVolumeOfLostNode(t *testing.T) {
 	w.tasks("db", 1)
 	w.settle()
 	w.want("db", "a")
+	var claimed []*api.Change
+	w.st.View(func(tx store.ReadTx) {
+		c := volumes.Open(tx, nil)
+		c.Claim(&volumepb.ClaimRequest{NodeId: "a", TaskId: api.TaskID("db", 1, "", 1), Start: true, Found: []*volumepb.Found{{Name: "data", Id: "x", Generation: 1}}})
+		claimed = c.Changes()
+	})
+	w.do(claimed...)
 	w.do(&api.Change{Kind: &api.Change_NodeStatus{NodeStatus: &api.NodeStatus{NodeId: "a", State: "down"}}},
 		&api.Change{Kind: &api.Change_DesireTasks{DesireTasks: &api.TaskDesire{TaskIds: []string{api.TaskID("db", 1, "", 1)}, Desired: uint32(api.TaskShutdown)}}},
 		&api.Change{Kind: &api.Change_CreateTasks{CreateTasks: &api.TaskCreate{ServiceId: "db", Revision: 1, Items: []*api.TaskCreate_Item{{Slot: 1, Generation: 2}}}}})
 	w.settle()
-	want := `volume data of this task lives on node a and would be empty elsewhere: if that machine is lost for good, give its volumes up with "docker node rm --force a")`
+	want := `("skein volume adopt data NODE") or start empty ("skein volume reset data"))`
 	if got := w.show("db"); !strings.HasSuffix(got, want) {
 		t.Errorf("while the machine is down: %s, want %s", got, want)
 	}
-	w.st.View(func(tx store.ReadTx) {
-		if got := tx.VolumesOn("a"); len(got) != 1 || got[0] != "data of db.1" {
-			t.Errorf("volumes on the machine: %q", got)
-		}
-	})
 	w.do(&api.Change{Kind: &api.Change_DeleteNode{DeleteNode: "a"}})
+	w.now = w.now.Add(explainEvery)
 	w.settle()
-	w.want("db", "a | b")
+	if got := w.show("db"); !strings.HasSuffix(got, want) || !strings.Contains(got, "which was removed") {
+		t.Errorf("without the machine: %s, want %s", got, want)
+	}
 }
 
 // TestPreemption: of the least important tasks as few as needed end, each with the reason; what ends already is not made to end twice, also

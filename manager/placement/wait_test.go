@@ -11,6 +11,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/loop"
 	"skein/manager/store"
+	"skein/manager/volumes"
 )
 
 // TestWhoWaitsFitsNowhere: after whatever happened, a controller that has just been made finds no node for a task that waits.
@@ -98,7 +99,7 @@ func (w *world) checkWaiting(step int) (waiting int) {
 	w.st.View(func(view store.ReadTx) {
 		fresh := New()
 		fresh.reset(view)
-		for _, g := range fresh.groups(view, w.now) {
+		for _, g := range fresh.groups(view, volumes.Open(view, Fits), w.now) {
 			waiting += len(g.tasks)
 			if nodes := fresh.sched.Place(&g.Group); len(nodes) > 0 {
 				w.t.Fatalf("step %d: %d tasks of %s wait, %v have room", step, g.Count, g.Service, nodes)

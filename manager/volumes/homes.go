@@ -1,6 +1,7 @@
 package volumes
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -74,6 +75,9 @@ func (c *Catalog) anyHome(name string) (node string) {
 	return node
 }
 
+// ErrTied is the one case in which homes cannot follow: the store moves those of a node together.
+var ErrTied = errors.New("where another replica has one of that name: remove the service and create it again, and each replica finds its data")
+
 // FollowHomes returns the changes that let a task be placed on the node of its data, nil if its homes allow that. Tasks that a dead node may
 // still run on the former copy are given up.
 func FollowHomes(tx store.ReadTx, t *store.Task, node string) ([]*api.Change, error) {
@@ -88,10 +92,18 @@ func FollowHomes(tx store.ReadTx, t *store.Task, node string) ([]*api.Change, er
 	}
 	services := widen(tx, move)
 	changes := []*api.Change{{Kind: &api.Change_MoveVolumes{MoveVolumes: move}}}
+	there := tx.TasksByNode(move.FromNode)
 	if !isDown(tx.Node(move.FromNode)) {
-		return changes, tx.CheckVolumeMove(move)
+		err := tx.CheckVolumeMove(move)
+		stays := func(o *store.Task) bool {
+			return o.ServiceID == t.ServiceID && o.State == api.TaskRunning && o.Desired == api.TaskRunning
+		}
+		if err != nil && slices.ContainsFunc(there, stays) {
+			err = fmt.Errorf("its volume %s has left node %s, %w", move.Volumes[0], tx.Node(move.FromNode).GetHostname(), ErrTied)
+		}
+		return changes, err
 	}
-	for _, old := range tx.TasksByNode(move.FromNode) {
+	for _, old := range there {
 		if old.Live() && services[old.ServiceID] {
 			changes = slices.Insert(changes, 0, &api.Change{Kind: &api.Change_ReportTask{ReportTask: &api.TaskReport{
 				TaskId: old.ID, NodeId: old.NodeID, State: uint32(api.TaskOrphaned), Message: "orphaned", Err: fmt.Sprintf("its node is down, and volume %s is on another", move.Volumes[0]),

@@ -2,6 +2,7 @@ package volumes
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -95,6 +96,10 @@ func (c *Catalog) waitOf(svc *store.Service, t *store.Task) Wait {
 		p := c.Place(t)
 		if n := c.tx.Node(p.Node); n != nil && t.NodeID == "" && (!takesTasks(n) || !c.fits(svc.Revs[t.Revision], n)) {
 			p.Wait = c.Why(c.On(p.Volume, p.Node))
+		} else if n != nil && t.NodeID == "" {
+			if _, err := FollowHomes(c.tx, t, p.Node); errors.Is(err, ErrTied) {
+				p.Wait = err.Error()
+			}
 		}
 		if p.Wait != "" && !p.Later {
 			return Wait{svc, p.Volume, p.Wait}
@@ -118,7 +123,7 @@ const maxNamed = 20
 
 // Stranded names the data that would be out of reach without a node, with sizes and users; "" if there is none.
 func (c *Catalog) Stranded(node string) string {
-	list := slices.DeleteFunc(c.OfNode(node), func(cp *Copy) bool { return !cp.counts() || !cp.present() })
+	list := slices.DeleteFunc(c.OfNode(node), func(cp *Copy) bool { return !cp.counts() || cp.State == volume.New }) // a missing one may be on a disk that is not mounted
 	var parts []string
 	for _, cp := range list[:min(len(list), maxNamed)] {
 		var facts []string

@@ -115,7 +115,7 @@ func (c *Catalog) choose(svc *store.Service, t *store.Task, n Need) (o option, w
 		return option{n.Name, all[i : i+1], true}, ""
 	}
 	switch {
-	case len(all) == 0 && n.Kind == volume.Named && !isPerNode(n.source):
+	case len(all) == 0 && (n.Kind == volume.Named || n.Writes) && !isPerNode(n.source):
 		return o, c.unheard(n.Name)
 	case grouped(svc):
 		if o.copies, o.own = c.Shared(n.Name), true; len(o.copies) > 1 {

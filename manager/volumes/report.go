@@ -3,6 +3,7 @@ package volumes
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"skein/manager/api"
 	"skein/manager/api/volume"
@@ -30,7 +31,7 @@ func (c *Catalog) Report(r *volumepb.ReportRequest) (_ *volumepb.Answer, done bo
 		cp := c.observe(r.NodeId, f)
 		c.bindRunning(cp, f.Tasks)
 		answer.Stamps = appendStamp(answer.Stamps, cp, f)
-		if cp.State != volume.Spare && len(c.Users(cp)) > 0 {
+		if len(c.Users(cp)) > 0 || c.mayStandIn(cp) {
 			answer.InUse = append(answer.InUse, f.Name)
 		}
 	}
@@ -41,7 +42,7 @@ func (c *Catalog) Report(r *volumepb.ReportRequest) (_ *volumepb.Answer, done bo
 		if !listed[cp.Name] {
 			c.observeAbsent(cp)
 		}
-		answer.Again = answer.Again || cp.State == volume.Missing
+		answer.Again = answer.Again || cp.State == volume.Missing || c.twin(cp) != nil
 	}
 	for _, id := range r.Anonymous {
 		if t := c.tx.Task(id); t != nil && t.Desired == api.TaskRunning && c.tx.Service(t.ServiceID) != nil && KeepsUnnamed(c.tx.Service(t.ServiceID).Spec) {
@@ -52,6 +53,11 @@ func (c *Catalog) Report(r *volumepb.ReportRequest) (_ *volumepb.Answer, done bo
 		c.more = append(c.more, heard.Put(r.NodeId, hearing))
 	}
 	return answer, true
+}
+
+// mayStandIn reports whether a copy may be all that is left of a volume which services use and cannot reach.
+func (c *Catalog) mayStandIn(cp *Copy) bool {
+	return cp.State == volume.Spare && slices.ContainsFunc(c.Data(cp.Name), func(o *Copy) bool { return !c.State(o).Usable() && len(c.Users(o)) > 0 })
 }
 
 // forget drops the copies that a person has removed on their node.
@@ -112,6 +118,10 @@ func (c *Catalog) observe(node string, f *volumepb.Found) *Copy {
 		if found != cp.Stamp {
 			cp.Before = &found
 		}
+		if was := c.twin(cp); was != nil && c.rejoined(was, cp) {
+			cp.State = volume.Ready
+			c.succeed(cp, was)
+		}
 	case found.ID == cp.Stamp.ID && found.Generation > cp.Stamp.Generation: // it was replaced here after the backup that this state is from
 		cp.State, cp.Stamp, cp.Before, cp.Other = volume.Ready, found, nil, false
 	default:
@@ -166,8 +176,24 @@ func (c *Copy) awaits(s Stamp) bool { return c.Before != nil && *c.Before == s }
 
 // rejoined reports whether the node of a copy has left the cluster and is back as the node of another.
 func (c *Catalog) rejoined(was, is *Copy) bool {
-	n := c.tx.Node(was.Node)
-	return isDown(n) && n.Hostname == c.tx.Node(is.Node).GetHostname()
+	old, n := c.tx.Node(was.Node), c.tx.Node(is.Node)
+	return isDown(old) && old.Hostname == n.GetHostname() && old.Status.GetSince() < n.GetMeta().GetCreated()+int64(missedWithin)
+}
+
+// missedWithin is how long a node that has left without a word may pass for ready. One that lived on for longer is another machine.
+const missedWithin = 30 * time.Second
+
+// twin returns the copy that a spare one may turn out to be, on a machine that has joined again before it was missed; nil if there is none.
+func (c *Catalog) twin(cp *Copy) *Copy {
+	if cp.State != volume.Spare || cp.Stamp.Generation == 0 {
+		return nil
+	}
+	for _, was := range c.Data(cp.Name) {
+		if was.Stamp == cp.Stamp && was.Hostname == cp.Hostname {
+			return was
+		}
+	}
+	return nil
 }
 
 func (c *Catalog) observeAbsent(cp *Copy) {

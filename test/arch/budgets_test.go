@@ -27,7 +27,7 @@ var (
 		"manager/dispatcher.Dispatcher": 84,  // sessions, leases and endpoint tables change together, in one round
 		"manager/orchestrator.pass":     86,  // one pass over a service: short steps that share what they found
 		"manager/store.state":           102, // one for each kind of entry
-		"manager/volumes.Catalog":       76,  // one view with its changes: each rule reads what the ones before it have changed
+		"manager/volumes.Catalog":       78,  // one view with its changes: each rule reads what the ones before it have changed
 		"runtime/image.store":           64,  // the steps of pull, unpack and removal share the leases of one database
 		"runtime/supervisor.container":  66,  // one process from creation to removal, under one lock
 	}

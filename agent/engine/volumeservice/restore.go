@@ -42,18 +42,25 @@ func (vs *Service) RestoreVolume(ctx context.Context, name string, o dockerapi.R
 		}
 		want.Labels, want.Options = old.Labels, old.Options
 	}
+	if missing != nil { // a container that is made with the name meanwhile must not start before the data is there
+		defer vs.filling.lock([]record.Volume{{Name: name}})()
+	}
 	staged, err := vs.cfg.Store.Stage(want, unpack)
 	if err != nil {
 		return "", err
 	}
 	defer func() { err = errors.Join(err, staged.Discard()) }()
-	defer vs.filling.lock([]record.Volume{{Name: name}})()
+	if missing == nil {
+		defer vs.filling.lock([]record.Volume{{Name: name}})()
+	}
 	vs.use.Lock()
 	defer vs.use.Unlock()
 	if missing == nil {
 		if aside, err = vs.putAside(old); err != nil {
 			return "", err
 		}
+	} else if made, err := vs.cfg.Store.Get(name); err == nil && ownData(made) == nil {
+		return "", vs.cfg.Store.Restore(name, staged.MoveData)
 	}
 	if err := staged.Publish(); err != nil {
 		return aside, err

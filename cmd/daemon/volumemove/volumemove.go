@@ -1,4 +1,6 @@
-package daemon
+// Package volumemove carries volumes from one node to another. The files go through the manager that was asked, since nodes take volumes from
+// managers only. Who uses it: cmd/daemon.
+package volumemove
 
 import (
 	"context"
@@ -15,26 +17,28 @@ import (
 	"skein/manager/api/volumepb"
 )
 
-// MoveVolumes implements dockerapi.VolumeMover. The files go through this manager, since nodes take volumes from managers only. The order keeps
-// them safe: all volumes are on the target's disk, then the tasks follow, then the source deletes its own.
-func (m *membership) MoveVolumes(ctx context.Context, r dockerapi.VolumeMove) (dockerapi.VolumeMove, error) {
-	n, err := m.managerNode()
-	if err != nil {
-		return r, err
-	}
-	req := &api.VolumeMoveRequest{Volumes: r.Volumes, From: r.From, Here: n.id.NodeID(), To: r.To}
-	plan, err := n.control.MoveVolumes(ctx, req)
+// Manager is the one that was asked.
+type Manager struct {
+	NodeID   string
+	Control  api.ControlClient
+	DialNode func(addr string) (*grpc.ClientConn, error)
+}
+
+// Move keeps the files safe by its order: all volumes are on the target's disk, then the tasks follow, then the source deletes its own.
+func (m Manager) Move(ctx context.Context, r dockerapi.VolumeMove) (dockerapi.VolumeMove, error) {
+	req := &api.VolumeMoveRequest{Volumes: r.Volumes, From: r.From, Here: m.NodeID, To: r.To}
+	plan, err := m.Control.MoveVolumes(ctx, req)
 	if err != nil {
 		return r, fmt.Errorf("move volumes: %w", err)
 	}
 	req.From, req.To = plan.FromNode, plan.ToNode
 	r.From, r.To = plan.FromHostname, plan.ToHostname
-	source, err := n.dialNode(plan.FromAddr)
+	source, err := m.DialNode(plan.FromAddr)
 	if err != nil {
 		return r, err
 	}
 	defer source.Close()
-	target, err := n.dialNode(plan.ToAddr)
+	target, err := m.DialNode(plan.ToAddr)
 	if err != nil {
 		return r, err
 	}
@@ -55,7 +59,7 @@ func (m *membership) MoveVolumes(ctx context.Context, r dockerapi.VolumeMove) (d
 		copies = append(copies, c)
 	}
 	req.Apply = true
-	if _, err := n.control.MoveVolumes(streams, req); err != nil {
+	if _, err := m.Control.MoveVolumes(streams, req); err != nil {
 		if errdefs.IsConflict(err) || errdefs.IsFailedPrecondition(err) || errdefs.IsInvalidArgument(err) || errdefs.IsNotFound(err) {
 			return r, errors.Join(fmt.Errorf("move volumes: %w", err), dropCopies(copies))
 		}

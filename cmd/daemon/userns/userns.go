@@ -1,4 +1,5 @@
-package daemon
+// Package userns reads the ranges of ids that --userns-remap gives to containers. Who uses it: cmd/daemon.
+package userns
 
 import (
 	"bufio"
@@ -20,8 +21,8 @@ const defaultRemap = "dockremap"
 // minRemap is the least that an image's users and the terminals' group need.
 const minRemap = 1000
 
-// idMaps reads --userns-remap: a user, and a group where it has another name, whose ranges are in /etc/subuid and /etc/subgid.
-func idMaps(wish, subuid, subgid string) (*spec.IDMaps, error) {
+// IDMaps reads --userns-remap: a user, and a group where it has another name, whose ranges are in /etc/subuid and /etc/subgid.
+func IDMaps(wish, subuid, subgid string) (*spec.IDMaps, error) {
 	if wish == "" {
 		return nil, nil
 	}

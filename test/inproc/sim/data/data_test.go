@@ -1,0 +1,184 @@
+package data
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"skein/manager/api"
+	"skein/manager/api/volumepb"
+	"skein/manager/control"
+	"skein/manager/loop"
+	"skein/manager/store"
+)
+
+var (
+	seeds = flag.Uint64("seeds", 60, "how many histories")
+	from  = flag.Uint64("from", 1, "the first seed")
+)
+
+// acts is the length of a history.
+const acts = 30
+
+// play runs one history, adds what took place to counts, and returns the violations and the trace.
+func play(t *testing.T, seed uint64, planted defect, counts map[string]int) (broken []string, trace string) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		w := &world{ctx: ctx, defect: planted, began: time.Now(), users: rand.New(rand.NewPCG(seed, 1)), luck: rand.New(rand.NewPCG(seed, 2)), counts: map[string]int{},
+			hidden: map[string]bool{}, truth: truth{real: map[string]*files{}, own: map[uint64]*files{}, startedOn: map[string]*files{}, given: map[string]bool{}}}
+		w.state = w.newStore()
+		if err := commit(ctx, w.state, &api.Change{Kind: &api.Change_PutCluster{PutCluster: &api.ClusterRecord{
+			Id: "c", SpecJson: []byte("{}"), OverlayPool: "10.0.0.0/9", MeshPool: "10.192.0.0/10", UlaPrefix: "fd00:1::/48", OverlayBits: 20, FeatureLevel: api.FeatureLevel,
+		}}}); err != nil {
+			t.Fatal(err)
+		}
+		p := &people{world: w, database: "db"}
+		for i := range 3 + w.users.IntN(2) {
+			w.machines = append(w.machines, &machine{w: w, host: fmt.Sprint("n", i), disk: map[string]*stored{}, unmounted: map[string]*stored{},
+				containers: map[string]*container{}, reports: map[string]*api.TaskReport{}, told: map[string]*api.Assignment{}})
+			p.join(w.machines[i])
+		}
+		w.elect()
+		if _, err := w.term.control.CreateNetwork(ctx, &api.CreateRequest{SpecJson: []byte(`{"Name":"ingress","Ingress":true}`)}); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(3 * time.Second)
+		p.said(p.deploy(), "deploy")
+		p.said(p.create(), "service create")
+		for range acts {
+			time.Sleep(pick(p, p.upTo(time.Second), p.upTo(8*time.Second)))
+			p.act()
+		}
+		p.heal()
+		cancel()
+		w.resign()
+		for _, m := range w.machines {
+			m.stop(false)
+		}
+		time.Sleep(time.Minute) // past what decides without regard to its caller
+		if broken = w.broken; broken != nil {
+			trace = w.report()
+		}
+		for name, n := range w.counts {
+			counts[name] += n
+		}
+	})
+	return broken, trace
+}
+
+func TestHistories(t *testing.T) {
+	counts, failed := map[string]int{}, 0
+	for seed := *from; seed < *from+*seeds && failed < 3; seed++ {
+		if broken, trace := play(t, seed, "", counts); broken != nil {
+			failed++
+			t.Errorf("%s\nseed %d: %s\nagain: go test ./test/inproc/sim/data -run Histories -seeds 1 -from %[2]d -count 20", trace, seed, broken[0])
+		}
+	}
+	t.Log(counts)
+	for _, name := range []string{"deploy", "rename", "stack rm", "service rollback", "canary verdict", "cron run", "drain", "brief partition", "rejoin", "node rm", "restore", "move", "way out"} {
+		if *seeds >= 60 && counts[name] == 0 {
+			t.Errorf("no history has a %s", name)
+		}
+	}
+}
+
+// defect is what is planted; none is the product.
+type defect string
+
+const (
+	forgets    defect = "the leader knows only where slots have run"
+	hasty      defect = "nodes do not wait for tasks that stop"
+	spreads    defect = "volume groups are not kept together"
+	careless   defect = "prune is not told what services use"
+	forgetsAll defect = "node rm knows no volumes"
+)
+
+func TestPlantedDefects(t *testing.T) {
+	for planted, rule := range map[defect]string{forgets: neverEmpty, hasty: oneWriter, spreads: shared, careless: onlyPerson, forgetsAll: onlyPerson} {
+		t.Run(string(planted), func(t *testing.T) {
+			const most = 1000
+			for seed := range uint64(most) {
+				if broken, _ := play(t, seed, planted, map[string]int{}); slices.ContainsFunc(broken, func(s string) bool { return strings.HasPrefix(s, rule) }) {
+					t.Logf("found by seed %d", seed)
+					return
+				}
+			}
+			t.Errorf("%d histories show no violation of rule %s", most, rule)
+		})
+	}
+}
+
+func (d defect) stopping(real func(string) (bool, bool)) func(string) (bool, bool) {
+	if d == hasty {
+		return func(string) (bool, bool) { return false, true }
+	}
+	return real
+}
+
+func (d defect) answer(a *volumepb.Answer) *volumepb.Answer {
+	switch {
+	case a == nil:
+	case d == forgets, d == spreads:
+		a.Wait = ""
+	case d == careless:
+		a.InUse = nil
+	}
+	return a
+}
+
+func (d defect) controller(c loop.Controller) loop.Controller {
+	if c.Name() == "placement" && (d == forgets || d == spreads) {
+		return blindController{c, d}
+	}
+	return c
+}
+
+func (d defect) store(s *store.Store) control.Store {
+	if d == forgetsAll {
+		return blindStore{s}
+	}
+	return s
+}
+
+// blind is a view without the records of volumes, or without volume groups.
+type blind struct {
+	store.ReadTx
+	defect defect
+}
+
+func (b blind) EachDocument(prefix string, f func(*api.Document) bool) {
+	if !strings.HasPrefix(prefix, "volumes/") || b.defect == spreads {
+		b.ReadTx.EachDocument(prefix, f)
+	}
+}
+
+func (b blind) Service(id string) *store.Service {
+	svc := b.ReadTx.Service(id)
+	if svc == nil || b.defect != spreads {
+		return svc
+	}
+	alone, spec := *svc, *svc.Spec
+	spec.Labels, alone.Spec = nil, &spec
+	return &alone
+}
+
+type blindController struct {
+	loop.Controller
+	defect defect
+}
+
+func (c blindController) Step(view store.ReadTx, dirty loop.Keys, now time.Time) (loop.Changes, time.Time) {
+	return c.Controller.Step(blind{view, c.defect}, dirty, now)
+}
+
+type blindStore struct{ *store.Store }
+
+func (s blindStore) View(f func(store.ReadTx)) {
+	s.Store.View(func(tx store.ReadTx) { f(blind{tx, forgetsAll}) })
+}
