@@ -118,7 +118,7 @@ func (s *Syncer) Run(ctx context.Context, c Cluster) error {
 	for {
 		var again <-chan time.Time
 		gap := time.After(reportGap)
-		if _, err := s.report(ctx, false); err != nil {
+		if _, err := s.report(ctx, false); err != nil && !errors.Is(err, errNoLeader) { // the next session is news, and urgent
 			s.log.Debug("report volumes", "err", err)
 			gap = time.After(retryGap)
 		}
@@ -141,7 +141,10 @@ func (s *Syncer) Run(ctx context.Context, c Cluster) error {
 	}
 }
 
-var errNoCluster = errors.New("this node is in no cluster")
+var (
+	errNoCluster = errors.New("this node is in no cluster")
+	errNoLeader  = errors.New("no leader")
+)
 
 // ask looks at the disk and puts a question to the leader, both in f, and stores the identities of the answer. A leader of an older version
 // agrees to everything.
@@ -162,7 +165,7 @@ func (s *Syncer) ask(ctx context.Context, f func(context.Context, volumepb.Volum
 	}
 	leader, done, err := cluster.Leader()
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%w: %w", errNoLeader, err)
 	}
 	defer done()
 	answer, err := f(ctx, leader, cluster.NodeID, removed)

@@ -19,7 +19,7 @@ func (n *clusterNode) syncVolumes(ctx context.Context) error {
 func (n *clusterNode) leaderOfVolumes() (volumepb.VolumesClient, func(), error) {
 	session := n.agent.Status()
 	if !session.Connected {
-		return nil, nil, errors.New("this node has no session with a leader")
+		return nil, nil, errors.New("this node has no session")
 	}
 	conn, err := n.dialManager(session.Leader)
 	if err != nil {

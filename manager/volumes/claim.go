@@ -28,6 +28,10 @@ func (c *Catalog) Claim(r *volumepb.ClaimRequest) *volumepb.Answer {
 		answer.Wait = "the task is to end"
 		return answer
 	}
+	if c.isBehind(r.NodeId) { // or a newer copy that shows up later would take this one for untouched
+		answer.Wait = "its node has not reported its volumes since the cluster was recovered"
+		return answer
+	}
 	svc := c.tx.Service(t.ServiceID)
 	if KeepsUnnamed(svc.Spec) {
 		answer.KeepUnnamed = []string{t.ID}

@@ -118,9 +118,20 @@ func (r *Restorer) Restore(cmd *cobra.Command, name string, archive io.Reader) e
 			return fmt.Errorf("volume %s is restored on %s, but its services do not know: %w: run \"skein volume adopt %[1]s %[2]s\"", name, to.Node, err)
 		}
 		fmt.Fprintln(cmd.ErrOrStderr(), outcome(name, "is restored", out))
+	} else if to.NodeID != "" {
+		r.noteUnused(cmd, to)
 	}
 	_, err = fmt.Fprintln(cmd.OutOrStdout(), name)
 	return err
+}
+
+// noteUnused keeps a person from taking a second copy for a service's restored data.
+func (r *Restorer) noteUnused(cmd *cobra.Command, to volume.Outcome) {
+	v, _ := find(r.Client, cmd, r.request.Name, false) // the restore has succeeded all the same
+	if i := slices.IndexFunc(v.Copies, func(cp volume.Copy) bool { return cp.NodeID != to.NodeID && len(cp.Users) > 0 }); i >= 0 {
+		fmt.Fprintln(cmd.ErrOrStderr(), output.Line(fmt.Sprintf("This is a second copy, on %s. Service %s goes on with the one on %s. To start it on this one: skein volume adopt %s %[1]s",
+			to.Node, v.Copies[i].Users[0], v.Copies[i].Node, v.Name)))
+	}
 }
 
 // target asks a manager where the volume goes. Any other node restores it where it is.

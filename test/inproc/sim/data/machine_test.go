@@ -70,6 +70,10 @@ func (m *machine) cutFor(d time.Duration) { m.cutUntil = time.Now().Add(d) }
 
 // start runs a daemon, which goes on with what the last one was told.
 func (m *machine) start() {
+	var member bool
+	if m.w.locked(func() { member = m.id != "" }); !member {
+		return
+	}
 	ctx, cancel := context.WithCancel(m.w.ctx)
 	var parts sync.WaitGroup
 	news := make(chan struct{}, 1)

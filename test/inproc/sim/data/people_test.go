@@ -532,8 +532,10 @@ func (p *people) removeVolume() error {
 	m, name := pick(p, p.machines...), pick(p, allVolumes...)
 	err := p.call("POST "+volume.Path+"/remove", "", volume.Request{Name: name, Node: m.host}, nil)
 	p.locked(func() {
-		if s := m.unmounted[name]; err == nil && s != nil { // it was missing, and is given up
-			p.truth.deleted(name, s.files)
+		for _, s := range []*stored{m.unmounted[name], m.disk[name]} {
+			if err == nil && s != nil { // it was missing or lost, and is given up
+				p.truth.deleted(name, s.files)
+			}
 		}
 	})
 	return err
