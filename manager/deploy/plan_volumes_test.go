@@ -165,3 +165,28 @@ func TestConstraintsOfVolumeGroups(t *testing.T) {
 		}
 	})
 }
+
+func TestPlanNamesVolumes(t *testing.T) {
+	inCluster(t, func(c *cluster) {
+		for _, step := range []struct {
+			service project.Service
+			want    string
+		}{
+			{app("db", "v1", mounts("x")), "x created empty;"},
+			{app("postgres", "v1", mounts("x")), "x kept;"},
+			{app("postgres", "v1", mounts("y")), "x left unused;y created empty;"},
+		} {
+			got := ""
+			for _, v := range c.plan(shop(step.service)).Volumes {
+				got += v.Name + " " + string(v.Effect) + ";"
+			}
+			if got != step.want {
+				c.Errorf("%s: %q, want %q", step.service.Spec.Name, got, step.want)
+			}
+			c.deploy(shop(step.service), project.Succeeded)
+		}
+		if nodes := c.nodes(); len(nodes) != 1 {
+			c.Errorf("nodes %v", nodes)
+		}
+	})
+}

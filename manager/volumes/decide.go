@@ -267,8 +267,8 @@ func (c *Catalog) Forget(cp *Copy, force bool) error {
 		return api.Errorf(errdefs.ErrConflict, "volume %s on node %s is %s, and service %s would start without it: add --force to give it up", cp.Name, cp.Hostname, state, users[0])
 	}
 	if n := c.tx.Node(cp.Node); n != nil && cp.present() && !force {
-		return api.Errorf(errdefs.ErrUnavailable, "volume %s is on node %s, which is %s: remove it when the node is back, or add --force to forget it until then",
-			cp.Name, cp.Hostname, cmp.Or(n.Status.GetState(), "away"))
+		return api.Errorf(errdefs.ErrUnavailable, "volume %s is on node %s, which is %s: remove it when the node is back, or forget it until then with \"skein volume rm --force --node %[2]s %[4]s\"",
+			cp.Name, cp.Hostname, cmp.Or(n.Status.GetState(), "away"), shell(cp.Name))
 	}
 	c.drop(cp)
 	c.settleRivals(cp)

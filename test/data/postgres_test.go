@@ -41,6 +41,7 @@ func TestPostgreSQL(t *testing.T) {
 		{"partitions", cut, true},
 		{"drain", drain, false},
 		{"rejoin", rejoin, false},
+		{"prune, and a restore in place", replace, false},
 		{"a drill on a spare machine", drill, true},
 		{"an old backup of the cluster", restoreCluster, false},
 		{"a dead machine", loseMachine, false},
@@ -51,6 +52,10 @@ func TestPostgreSQL(t *testing.T) {
 		if node, container = s.check(); step.stays && container != before {
 			t.Errorf("%s: the database was restarted", step.name)
 		}
+	}
+	s.do(manager, "Deleting volume "+volume, "stack", "rm", "--volumes", "shop")
+	if left := s.do(node, "", "volume", "ls", "-q"); left != "" {
+		t.Errorf("after stack rm --volumes: %s", left)
 	}
 }
 
@@ -115,6 +120,24 @@ func rejoin(s *shop, node int) {
 	s.must(s.Join(s.t.Context(), s.Nodes[node]))
 }
 
+func replace(s *shop, node int) {
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	s.do(manager, "", "volume", "backup", "--pause", volume, "pg.tar.zst")
+	s.sql("delete from orders")
+	s.do(manager, "This is a second copy", "volume", "restore", volume, "pg.tar.zst")
+	s.do(manager, "", "volume", "rm", "--node", s.hostname(manager), volume)
+	s.do(manager, "kept as volume "+volume+".before-", "volume", "restore", "--replace", volume, "pg.tar.zst")
+	s.do(manager, "", "service", "scale", "shop_"+s.service+"=0")
+	s.Eventually(lab.Patience, "no container is left", func() (bool, string) {
+		s.do(node, "", "container", "prune", "--force")
+		left := s.do(node, "", "ps", "--all", "-q", "--filter", "name=shop_")
+		return left == "", left
+	})
+	s.do(node, volume+".before-", "volume", "prune", "--force", "--all")
+	s.do(manager, "", "service", "scale", "shop_"+s.service+"=1")
+}
+
 func drill(s *shop, _ int) {
 	_, err := s.Spare(s.t.Context(), "worker")
 	s.must(err)
@@ -143,8 +166,10 @@ func restoreCluster(s *shop, _ int) {
 func loseMachine(s *shop, node int) {
 	s.writing.Lock()
 	defer s.writing.Unlock()
+	id := strings.TrimSpace(s.do(node, "", "info", "--format", "{{.Swarm.NodeID}}"))
 	s.do(manager, "", "volume", "backup", "--pause", volume, "pg.tar.zst")
 	s.must(s.Kill(s.Nodes[node]))
 	s.until(manager, "skein volume restore "+volume, "alert", "ls")
 	s.do(manager, s.hostname(otherWorker(node)), "volume", "restore", volume, "pg.tar.zst")
+	s.do(manager, "", "node", "rm", "--force", id)
 }

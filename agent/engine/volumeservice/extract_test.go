@@ -13,6 +13,8 @@ import (
 
 	"github.com/containerd/errdefs"
 
+	"golang.org/x/sys/unix"
+
 	"skein/runtime/layer"
 )
 
@@ -138,5 +140,23 @@ func TestNamesOfWhiteoutsAreBackedUp(t *testing.T) {
 	got, err := restored(t, again.Bytes())
 	if err != nil || got != wholeData {
 		t.Errorf("got %q, %v, want %q", got, err, wholeData)
+	}
+}
+
+// TestMarkersOfOlderBackups: they have a volume's whiteouts as an image layer has, which are no files.
+func TestMarkersOfOlderBackups(t *testing.T) {
+	dir := t.TempDir()
+	gone := filepath.Join(volumeData, "gone")
+	err := errors.Join(os.Mkdir(filepath.Join(dir, volumeData), 0o755), unix.Mknod(filepath.Join(dir, gone), unix.S_IFCHR, 0))
+	if err != nil {
+		t.Skipf("needs to make a whiteout: %v", err)
+	}
+	var backup bytes.Buffer
+	to := t.TempDir()
+	if err := errors.Join(layer.Pack(t.Context(), &backup, dir, nil), extract(t.Context(), to, &backup)); err != nil {
+		t.Fatal(err)
+	}
+	if got, _ := filepath.Glob(filepath.Join(to, volumeData, ".wh.*")); len(got) > 0 {
+		t.Errorf("restored %v", got)
 	}
 }

@@ -73,7 +73,7 @@ func ExtendNodeRemove(c daemon.Client, cmd *cobra.Command) {
 		for _, node := range args {
 			all, _ := list(c, cmd, url.Values{"node": {node}}) // the removal reports what is wrong
 			for _, v := range all {
-				if cp := v.Copies[0]; !cp.Empty && cp.State != volume.Missing && cp.State != volume.New {
+				if cp := v.Copies[0]; !cp.Empty && cp.State != volume.New {
 					fmt.Fprintln(cmd.ErrOrStderr(), "Out of reach without its node: volume", describe(v, cp))
 				}
 			}

@@ -1,0 +1,207 @@
+package volumes_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/moby/moby/api/types/mount"
+	"github.com/moby/moby/api/types/swarm"
+	"google.golang.org/protobuf/proto"
+
+	"skein/manager/api"
+	"skein/manager/api/volume"
+	"skein/manager/api/volumepb"
+	"skein/manager/store"
+	"skein/manager/store/storetest"
+	"skein/manager/volumes"
+)
+
+// cluster has the nodes a and b. The service db has run on a, with the volume data, whose stamp is x 1. Its task has ended.
+type cluster struct {
+	*testing.T
+	store *store.Store
+	now   time.Time
+}
+
+func newCluster(t *testing.T) *cluster {
+	s, log := storetest.New()
+	c := &cluster{T: t, store: s, now: time.Unix(1e9, 0)}
+	log.SetClock(func() time.Time { return c.now })
+	c.commit(&api.Change{Kind: &api.Change_PutCluster{PutCluster: &api.ClusterRecord{
+		Id: "c", SpecJson: []byte("{}"), OverlayPool: "10.0.0.0/9", MeshPool: "10.192.0.0/10", UlaPrefix: "fd00:1::/48", OverlayBits: 20, FeatureLevel: api.FeatureLevel,
+	}}})
+	c.play("join a a; join b b; has a; has b; service db")
+	task := api.TaskID("db", 1, "", 1)
+	c.commit(&api.Change{Kind: &api.Change_CreateTasks{CreateTasks: &api.TaskCreate{ServiceId: "db", Revision: 1, Items: []*api.TaskCreate_Item{{Slot: 1, Generation: 1}}}}})
+	c.commit(&api.Change{Kind: &api.Change_PlaceTasks{PlaceTasks: &api.TaskPlacement{TaskIds: []string{task}, NodeIds: []string{"a"}}}})
+	c.change(func(k *volumes.Catalog) error {
+		if wait := k.Claim(&volumepb.ClaimRequest{NodeId: "a", TaskId: task, Start: true, Found: found("x", "1")}).Wait; wait != "" {
+			t.Fatal(wait)
+		}
+		return nil
+	})
+	c.commit(&api.Change{Kind: &api.Change_ReportTask{ReportTask: &api.TaskReport{TaskId: task, NodeId: "a", State: uint32(api.TaskFailed)}}})
+	return c
+}
+
+func (c *cluster) commit(changes ...*api.Change) {
+	c.Helper()
+	storetest.Commit(c, c.store, changes...)
+}
+
+func (c *cluster) change(f func(*volumes.Catalog) error) {
+	c.Helper()
+	var changes []*api.Change
+	var err error
+	c.store.View(func(tx store.ReadTx) {
+		k := volumes.Open(tx, nil)
+		err = f(k)
+		changes = k.Changes()
+	})
+	if err != nil {
+		c.Fatal(err)
+	}
+	if changes != nil {
+		c.commit(changes...)
+	}
+}
+
+func found(stamp ...string) []*volumepb.Found {
+	if len(stamp) == 0 {
+		return nil
+	}
+	generation, _ := strconv.ParseUint(stamp[1], 10, 64) // the scripts are right
+	return []*volumepb.Found{{Name: "data", Kind: string(volume.Named), Id: stamp[0], Generation: generation, Size: -1}}
+}
+
+func spec(name string, replicas uint64, m mount.Mount) *swarm.ServiceSpec {
+	return &swarm.ServiceSpec{
+		Annotations:  swarm.Annotations{Name: name},
+		Mode:         swarm.ServiceMode{Replicated: &swarm.ReplicatedService{Replicas: &replicas}},
+		TaskTemplate: swarm.TaskSpec{ContainerSpec: &swarm.ContainerSpec{Image: "i", Mounts: []mount.Mount{m}}},
+	}
+}
+
+// play runs steps that are parted by semicolons.
+func (c *cluster) play(script string) {
+	c.Helper()
+	for step := range strings.SplitSeq(script, ";") {
+		switch w := strings.Fields(step); w[0] {
+		case "join": // ID HOSTNAME
+			c.commit(&api.Change{Kind: &api.Change_PutNode{PutNode: &api.NodeRecord{Id: w[1], Hostname: w[2], Availability: "active", Status: &api.NodeStatus{State: "ready"}}}})
+		case "down":
+			c.commit(&api.Change{Kind: &api.Change_NodeStatus{NodeStatus: &api.NodeStatus{NodeId: w[1], State: "down"}}})
+		case "node-rm":
+			c.commit(&api.Change{Kind: &api.Change_DeleteNode{DeleteNode: w[1]}})
+		case "later":
+			c.now = c.now.Add(time.Hour)
+		case "service":
+			text, _ := json.Marshal(spec(w[1], 1, mount.Mount{Type: mount.TypeVolume, Source: "data", Target: "/data"})) // it has no odd types
+			c.commit(&api.Change{Kind: &api.Change_PutService{PutService: &api.ServiceRecord{Id: w[1], Name: w[1], SpecJson: text}}})
+		case "service-rm":
+			c.commit(&api.Change{Kind: &api.Change_DeleteService{DeleteService: w[1]}})
+		case "recover":
+			var record *api.ClusterRecord
+			c.store.View(func(tx store.ReadTx) { record = proto.CloneOf(tx.Cluster()) })
+			record.Generation++
+			c.commit(&api.Change{Kind: &api.Change_PutCluster{PutCluster: record}})
+		case "has", "deletes": // NODE [ID GENERATION]
+			r := &volumepb.ReportRequest{NodeId: w[1], Found: found(w[2:]...)}
+			if w[0] == "deletes" {
+				r.Found, r.Removed = nil, []*volumepb.Stamp{{Name: "data", Id: w[2], Generation: r.Found[0].Generation}}
+			}
+			c.change(func(k *volumes.Catalog) error {
+				k.Report(r)
+				return nil
+			})
+		case "adopt", "reset": // NODE
+			c.change(func(k *volumes.Catalog) error {
+				_, err := map[string]func(volume.Request) (volume.Outcome, error){"adopt": k.Adopt, "reset": k.Reset}[w[0]](volume.Request{Name: "data", Node: w[1], Force: true})
+				return err
+			})
+		default:
+			c.Fatalf("unknown step %q", step)
+		}
+	}
+}
+
+func TestWhereATaskGoes(t *testing.T) {
+	for name, test := range map[string]struct{ script, copies, goes string }{
+		"nothing happens":             {"has a x 1", "a ready", "to a"},
+		"renamed":                     {"service-rm db; service postgres", "a ready", "to a"},
+		"its node is down":            {"down a", "a away", "to a"},
+		"its node is removed":         {"node-rm a", "a lost", "which was removed: restore it"},
+		"it has vanished":             {"has a", "a missing", "is missing on node a: restore it"},
+		"it is back":                  {"has a; has a x 1", "a ready", "to a"},
+		"another has its name":        {"has a y 1", "a missing", "is missing"},
+		"a person deleted it":         {"deletes a x 1", "", "anywhere"},
+		"a stranger elsewhere":        {"has b y 1", "a ready, b ready", "to a"},
+		"copied by hand":              {"has b x 1", "a ready, b spare", "to a"},
+		"left by a broken move":       {"has b y 0", "a ready, b spare", "to a"},
+		"a rejoin after node rm":      {"node-rm a; join c a; has c x 1", "c ready", "to c"},
+		"a rejoin":                    {"down a; join c a; has c x 1", "a spare, c ready", "to c"},
+		"a rejoin that is not missed": {"join c a; has c x 1; down a; has c x 1", "a spare, c ready", "to c"},
+		"a clone outlives it":         {"join c a; has c x 1; later; down a; has c x 1", "a away, c spare", "to a"},
+		"restored elsewhere":          {"down a; has b y 1; adopt b; has b x 2", "a spare, b ready", "to b"},
+		"the old copy returns":        {"node-rm a; has b y 1; adopt b; has b x 2; join c a; has c x 1", "c spare, b ready", "to b"},
+		"start empty":                 {"has a; reset b", "b new", "to b"},
+		"moved after the backup":      {"recover; has b x 2", "a spare, b ready", "to b"},
+		"moved, and both were used":   {"recover; has a x 1; has b x 2", "a conflict, b conflict", "name the right copy"},
+		"the conflict is settled":     {"recover; has a x 1; has b x 2; adopt a", "a ready, b spare", "to a"},
+		"made after the backup":       {"deletes a x 1; recover; has a", "", "may be on node b"},
+		"all have reported":           {"deletes a x 1; recover; has a; has b", "", "anywhere"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newCluster(t)
+			c.play(test.script)
+			c.store.View(func(tx store.ReadTx) {
+				k := volumes.Open(tx, nil)
+				var copies []string
+				for _, v := range k.List() {
+					for _, cp := range v.Copies {
+						copies = append(copies, fmt.Sprint(cp.NodeID, " ", cp.State))
+					}
+				}
+				p, goes := k.Place(&store.Task{ServiceID: tx.Services()[0].Id, Slot: 1, Revision: 1}), "anywhere"
+				if p.Node != "" {
+					goes = "to " + p.Node
+				} else if p.Wait != "" {
+					goes = p.Wait
+				}
+				if got := strings.Join(copies, ", "); got != test.copies || !strings.Contains(goes, test.goes) {
+					t.Errorf("copies %q, and the task goes %q; want %q and %q", got, goes, test.copies, test.goes)
+				}
+			})
+		})
+	}
+}
+
+func TestSoleWriter(t *testing.T) {
+	named, bind := mount.Mount{Type: mount.TypeVolume, Source: "data"}, mount.Mount{Type: mount.TypeBind, Source: "/srv/data"}
+	many := spec("s", 1, named)
+	many.Labels = map[string]string{volume.LabelWriters: volume.WritersMany}
+	nfs := &mount.VolumeOptions{DriverConfig: &mount.Driver{Options: map[string]string{"type": "nfs", "device": ":/x"}}}
+	for name, test := range map[string]struct {
+		spec *swarm.ServiceSpec
+		want string
+	}{
+		"one replica":       {spec("s", 1, named), "data"},
+		"a bind":            {spec("s", 1, bind), "/srv/data"},
+		"a volume per slot": {spec("s", 3, mount.Mount{Type: mount.TypeVolume, Source: "d{{.Task.Slot}}"}), "d{{.Task.Slot}}"},
+		"several replicas":  {spec("s", 2, named), ""},
+		"the label":         {many, ""},
+		"read-only":         {spec("s", 1, mount.Mount{Type: mount.TypeVolume, Source: "data", ReadOnly: true}), ""},
+		"a file server":     {spec("s", 1, mount.Mount{Type: mount.TypeVolume, Source: "data", VolumeOptions: nfs}), ""},
+		"the API socket":    {spec("s", 1, mount.Mount{Type: mount.TypeBind, Source: "/var/run/docker.sock"}), ""},
+	} {
+		storetest.NewCluster(t, nil).View(func(tx store.ReadTx) {
+			if got := volumes.Open(tx, nil).SoleWriter(test.spec); got != test.want {
+				t.Errorf("%s: %q, want %q", name, got, test.want)
+			}
+		})
+	}
+}
