@@ -279,18 +279,12 @@ func (a *Agent) receive(m *api.ManagerMessage) error {
 
 // TLSChanged has the managers told what Config.TLS says now.
 func (a *Agent) TLSChanged() {
-	select {
-	case a.tls <- struct{}{}:
-	default: // it will be asked once, after both
-	}
+	wake(a.tls)
 }
 
 // CryptChanged has the managers told what Config.Crypt says now.
 func (a *Agent) CryptChanged() {
-	select {
-	case a.crypt <- struct{}{}:
-	default: // it will be asked once, after both
-	}
+	wake(a.crypt)
 }
 
 func (a *Agent) nodeCrypt() *api.NodeCrypt {

@@ -11,6 +11,7 @@ import (
 	"github.com/containerd/errdefs"
 
 	"skein/manager/api"
+	"skein/manager/api/recoverypb"
 	"skein/manager/authz"
 	"skein/manager/ca"
 	"skein/manager/store"
@@ -66,7 +67,7 @@ func (m *Manager) later(generation uint64, proof []byte) bool {
 func (m *Manager) standDown(generation uint64) error {
 	m.pastOnce.Do(func() {
 		m.log.Warn("the cluster was recovered without this manager, which stands down: it joins again when it reaches a manager of that cluster",
-			"recovered", time.Unix(int64(generation), 0).UTC().Format(time.RFC3339))
+			"recovered", recoverypb.TimeOf(generation).Format(time.RFC3339))
 		m.mu.Lock()
 		m.superseded = generation
 		m.mu.Unlock()
@@ -78,7 +79,7 @@ func (m *Manager) standDown(generation uint64) error {
 func errPast(generation uint64) error {
 	return api.Errorf(errdefs.ErrFailedPrecondition, "this manager's state is of the time before the cluster was recovered, on %s: it takes part again when a manager of the recovered cluster reaches it; "+
 		"if none does, see \"A manager that cannot take part\" in docs/operations.md",
-		time.Unix(int64(generation), 0).UTC().Format(time.RFC3339))
+		recoverypb.TimeOf(generation).Format(time.RFC3339))
 }
 
 // takeBack makes a record of a node whose certificate is all that is left of its joining. One that was a manager becomes a worker first, as all

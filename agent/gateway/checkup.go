@@ -25,6 +25,11 @@ func (c *call) serveCheckup() error {
 	if id == "" || c.cluster != nil && id == c.cluster.NodeID {
 		return c.ownCheckup()
 	}
+	return c.relayToNode(id, http.Header{}, "no connection to")
+}
+
+// relayToNode has a manager pass the request on. unreachable begins the error for a node that does not answer; its address follows.
+func (c *call) relayToNode(id string, header http.Header, unreachable string) error {
 	m, err := c.manager()
 	if err != nil {
 		return err
@@ -37,9 +42,9 @@ func (c *call) serveCheckup() error {
 	defer cancel()
 	conn, err := c.cluster.DialNode(ctx, id, addr)
 	if err != nil {
-		return api.Errorf(errdefs.ErrUnavailable, "no connection to %s: %v", addr, err)
+		return api.Errorf(errdefs.ErrUnavailable, "%s %s: %v", unreachable, addr, err)
 	}
-	return c.relay(conn, "node "+id, http.Header{})
+	return c.relay(conn, "node "+id, header)
 }
 
 func (c *call) ownCheckup() error {

@@ -50,15 +50,23 @@ func (c *call) fromPeer() error {
 	case role != api.RoleManager || peer.Role != api.RoleManager:
 		return errkind.Denied("node %s is no manager: only managers open containers of other nodes", peer.NodeID)
 	}
-	var author api.Author
-	if err := json.Unmarshal([]byte(c.r.Header.Get(authorHeader)), &author); err != nil {
-		return errkind.Invalid("header %s: %v", authorHeader, err)
+	author, err := c.relayedAuthor()
+	if err != nil {
+		return err
 	}
 	if err := json.Unmarshal([]byte(cmp.Or(c.r.Header.Get(volumesHeader), "null")), &c.volumes); err != nil {
 		return errkind.Invalid("header %s: %v", volumesHeader, err)
 	}
 	c.setAuthor(author)
 	return c.serveTask(task)
+}
+
+// relayedAuthor is the one for whom a manager has allowed the request.
+func (c *call) relayedAuthor() (author api.Author, _ error) {
+	if err := json.Unmarshal([]byte(c.r.Header.Get(authorHeader)), &author); err != nil {
+		return author, errkind.Invalid("header %s: %v", authorHeader, err)
+	}
+	return author, nil
 }
 
 // fromWorker answers a client of a worker's socket, as the user of its token, or else as the user that the worker may act as.

@@ -1,15 +1,11 @@
 package gateway
 
 import (
-	"context"
 	"encoding/json"
 	"net/http"
 	"slices"
 
-	"github.com/containerd/errdefs"
-
 	"skein/manager/api"
-	"skein/runtime/errkind"
 )
 
 // isVolumeData reports whether the route reads or writes the files of a volume.
@@ -23,32 +19,18 @@ func (c *call) serveVolumeData() error {
 	if id == "" || c.cluster != nil && id == c.cluster.NodeID {
 		return c.serveAPI()
 	}
-	m, err := c.manager()
-	if err != nil {
-		return err
-	}
-	addr := m.NodeAddr(id)
-	if addr == "" {
-		return errkind.NotFound("node %.200s not found: name it by its whole id", id)
-	}
 	author, err := json.Marshal(api.AuthorFrom(c.r.Context()))
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(c.r.Context(), checkupDial)
-	defer cancel()
-	conn, err := c.cluster.DialNode(ctx, id, addr)
-	if err != nil {
-		return api.Errorf(errdefs.ErrUnavailable, "volume %s: no connection to its node at %s: %v", c.route.Ref, addr, err)
-	}
-	return c.relay(conn, "node "+id, http.Header{authorHeader: {string(author)}})
+	return c.relayToNode(id, http.Header{authorHeader: {string(author)}}, "volume "+c.route.Ref+": no connection to its node at")
 }
 
 // serveVolumeForManager answers a request that a manager has allowed.
 func (c *call) serveVolumeForManager() error {
-	var author api.Author
-	if err := json.Unmarshal([]byte(c.r.Header.Get(authorHeader)), &author); err != nil {
-		return errkind.Invalid("header %s: %v", authorHeader, err)
+	author, err := c.relayedAuthor()
+	if err != nil {
+		return err
 	}
 	c.setAuthor(author)
 	c.route.Apply(c.r)

@@ -141,10 +141,7 @@ func (s *Syncer) Run(ctx context.Context, c Cluster) error {
 	}
 }
 
-var (
-	errNoCluster = errors.New("this node is in no cluster")
-	errNoLeader  = errors.New("no leader")
-)
+var errNoLeader = errors.New("no leader")
 
 // ask looks at the disk and puts a question to the leader, both in f, and stores the identities of the answer. A leader of an older version
 // agrees to everything.
@@ -161,7 +158,7 @@ func (s *Syncer) ask(ctx context.Context, f func(context.Context, volumepb.Volum
 	cluster, removed := s.cluster, s.removed
 	s.mu.Unlock()
 	if cluster == nil {
-		return nil, errNoCluster
+		return nil, api.ErrNoCluster
 	}
 	leader, done, err := cluster.Leader()
 	if err != nil {
@@ -220,16 +217,10 @@ func (s *Syncer) report(ctx context.Context, always bool) (*volumepb.Answer, err
 	})
 }
 
-// Report returns when the leader knows what the node has. Outside a cluster there is nothing to do.
-func (s *Syncer) Report(ctx context.Context) error {
-	_, err := s.InUse(ctx)
-	return err
-}
-
 // InUse returns the volumes of this node on which services start their tasks.
 func (s *Syncer) InUse(ctx context.Context) ([]string, error) {
 	answer, err := s.report(ctx, true)
-	if errors.Is(err, errNoCluster) {
+	if errors.Is(err, api.ErrNoCluster) {
 		return nil, nil
 	}
 	return answer.GetInUse(), err
@@ -254,7 +245,8 @@ func (s *Syncer) Remove(ctx context.Context, r *volumepb.RemoveRequest) (*volume
 	if err := s.disk.Remove(ctx, r.Name); err != nil {
 		return nil, api.ToGRPC(err)
 	}
-	return &volumepb.Done{}, api.ToGRPC(s.Report(ctx))
+	_, err := s.InUse(ctx) // so the leader knows before the answer
+	return &volumepb.Done{}, api.ToGRPC(err)
 }
 
 // Prepare returns nil when a task may have a container with this data, and what is absent of it may be created. It reports whether the task's
@@ -280,7 +272,7 @@ func (s *Syncer) vacated(id string, names []string) error {
 	cluster := s.cluster
 	s.mu.Unlock()
 	if cluster == nil {
-		return task.Waiting(errNoCluster.Error())
+		return task.Waiting(api.ErrNoCluster.Error())
 	}
 	for _, name := range names {
 		holder := ""

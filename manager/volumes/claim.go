@@ -64,21 +64,18 @@ func (c *Catalog) misplaced(svc *store.Service, t *store.Task, found []*volumepb
 	if t.Slot == 0 || roams(svc) {
 		return ""
 	}
-	var needs []Need
 	for _, n := range Needs(svc.Revs[t.Revision], svc.Id, t.Slot) {
 		claimed := slices.ContainsFunc(found, func(f *volumepb.Found) bool { return f.Name == n.Name })
-		if here := c.On(n.Name, t.NodeID); claimed && (here == nil || !slices.Contains(here.Users[svc.Name], t.Slot)) {
-			needs = append(needs, n)
-		}
-	}
-	for _, n := range needs {
-		o, wait := c.choose(svc, t, n)
 		here := c.On(n.Name, t.NodeID)
+		if !claimed || here != nil && slices.Contains(here.Users[svc.Name], t.Slot) {
+			continue
+		}
+		o, wait := c.choose(svc, t, n)
 		switch {
-		case wait == "" && (len(o.copies) == 0 || slices.Contains(o.copies, here)):
-		case wait == "" && !o.own && here != nil && len(here.Users[svc.Name]) > 0: // beside another replica, on that one's data
 		case wait != "":
 			return wait
+		case len(o.copies) == 0 || slices.Contains(o.copies, here):
+		case !o.own && here != nil && len(here.Users[svc.Name]) > 0: // beside another replica, on that one's data
 		default:
 			c.stop(t.ID)
 			return fmt.Sprintf("volume %s is on %s", n.Name, hosts(o.copies))

@@ -21,8 +21,6 @@ type Place struct {
 	Wait string
 	// Later: another slot of its service is about to take the copy that is left, and this one is free to go anywhere when it has.
 	Later bool
-
-	nodes []string // all that would do
 }
 
 // Place returns where a pending task must go. Call it for the tasks of a service in the order of their slots: it gives each free copy to one.
@@ -69,18 +67,18 @@ func (c *Catalog) place(svc *store.Service, t *store.Task, needs []Need) Place {
 	if len(options) == 0 {
 		return Place{}
 	}
-	p := Place{Volume: options[0].name, nodes: nodesOf(options[0].copies)}
+	nodes := nodesOf(options[0].copies)
 	for _, o := range options[1:] {
-		if p.nodes = slices.DeleteFunc(p.nodes, func(node string) bool { return !slices.Contains(nodesOf(o.copies), node) }); len(p.nodes) == 0 {
+		if nodes = slices.DeleteFunc(nodes, func(node string) bool { return !slices.Contains(nodesOf(o.copies), node) }); len(nodes) == 0 {
 			return Place{Volume: o.name, Wait: c.apart(options[0].copies[0], o.copies[0], grouped(svc))}
 		}
 	}
-	return c.pick(p, svc, t, options)
+	return c.pick(nodes, svc, t, options)
 }
 
 // pick chooses among the nodes that have all of a task's data.
-func (c *Catalog) pick(p Place, svc *store.Service, t *store.Task, options []option) Place {
-	nodes := slices.Clone(p.nodes)
+func (c *Catalog) pick(nodes []string, svc *store.Service, t *store.Task, options []option) Place {
+	p := Place{Volume: options[0].name}
 	if !slices.ContainsFunc(options, func(o option) bool { return o.own }) {
 		promised := c.slotsOf(svc).promised
 		nodes = slices.DeleteFunc(nodes, func(node string) bool { return cmp.Or(promised[node], t.Slot) != t.Slot })
@@ -115,7 +113,7 @@ func (c *Catalog) choose(svc *store.Service, t *store.Task, n Need) (o option, w
 		return option{n.Name, all[i : i+1], true}, ""
 	}
 	switch {
-	case len(all) == 0 && (n.Kind == volume.Named || n.Writes) && !isPerNode(n.source):
+	case len(all) == 0 && !isPerNode(n.source):
 		return o, c.unheard(n.Name)
 	case grouped(svc):
 		if o.copies, o.own = c.Shared(n.Name), true; len(o.copies) > 1 {

@@ -25,48 +25,62 @@ func (vs *Service) RestoreVolume(ctx context.Context, name string, o dockerapi.R
 		return "", err
 	}
 	unpack := func(dir string) error { return extract(ctx, dir, r) }
+	old, err := vs.cfg.Store.Get(name)
+	if err != nil {
+		return "", vs.restoreNew(name, o.Stack, unpack)
+	}
+	if err := ownData(old); err != nil {
+		return "", err
+	}
+	if o.Replace {
+		return vs.restoreInPlaceOf(old, unpack)
+	}
+	return "", vs.restoreInto(name, unpack)
+}
+
+func (vs *Service) restoreNew(name, stack string, unpack func(dir string) error) (err error) {
 	want := volumes.Volume{Name: name}
-	if o.Stack != "" {
-		want.Labels = map[string]string{api.StackLabel: o.Stack}
+	if stack != "" {
+		want.Labels = map[string]string{api.StackLabel: stack}
 	}
-	old, missing := vs.cfg.Store.Get(name)
-	if missing == nil {
-		if err := ownData(old); err != nil {
-			return "", err
-		}
-		if !o.Replace {
-			return "", vs.restoreInto(name, unpack)
-		}
-		if err := vs.onlyTasksRun(name); err != nil {
-			return "", err
-		}
-		want.Labels, want.Options = old.Labels, old.Options
-	}
-	if missing != nil { // a container that is made with the name meanwhile must not start before the data is there
-		defer vs.filling.lock([]record.Volume{{Name: name}})()
-	}
+	defer vs.filling.lock([]record.Volume{{Name: name}})() // a container that is made with the name meanwhile must not start before the data is there
 	staged, err := vs.cfg.Store.Stage(want, unpack)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, staged.Discard()) }()
+	vs.use.Lock()
+	defer vs.use.Unlock()
+	if made, err := vs.cfg.Store.Get(name); err == nil && ownData(made) == nil {
+		return vs.cfg.Store.Restore(name, staged.MoveData)
+	}
+	return vs.publish(name, staged)
+}
+
+func (vs *Service) restoreInPlaceOf(old volumes.Volume, unpack func(dir string) error) (aside string, err error) {
+	if err := vs.onlyTasksRun(old.Name); err != nil {
+		return "", err
+	}
+	staged, err := vs.cfg.Store.Stage(volumes.Volume{Name: old.Name, Labels: old.Labels, Options: old.Options}, unpack)
 	if err != nil {
 		return "", err
 	}
 	defer func() { err = errors.Join(err, staged.Discard()) }()
-	if missing == nil {
-		defer vs.filling.lock([]record.Volume{{Name: name}})()
-	}
+	defer vs.filling.lock([]record.Volume{{Name: old.Name}})()
 	vs.use.Lock()
 	defer vs.use.Unlock()
-	if missing == nil {
-		if aside, err = vs.putAside(old); err != nil {
-			return "", err
-		}
-	} else if made, err := vs.cfg.Store.Get(name); err == nil && ownData(made) == nil {
-		return "", vs.cfg.Store.Restore(name, staged.MoveData)
+	if aside, err = vs.putAside(old); err != nil {
+		return "", err
 	}
+	return aside, vs.publish(old.Name, staged)
+}
+
+func (vs *Service) publish(name string, staged *volumes.Staged) error {
 	if err := staged.Publish(); err != nil {
-		return aside, err
+		return err
 	}
 	vs.cfg.Events.EmitVolume(name, volumes.Local, events.ActionCreate)
-	return aside, nil
+	return nil
 }
 
 func (vs *Service) restoreInto(name string, unpack func(dir string) error) error {

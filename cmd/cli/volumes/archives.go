@@ -154,7 +154,10 @@ func (r *Restorer) target(cmd *cobra.Command) (to volume.Outcome, query url.Valu
 		return to, nil, err
 	}
 	query.Set("node", to.NodeID)
-	if v, err := find(r.Client, cmd, r.request.Name, false); err == nil && to.Replaces {
+	if !to.Replaces {
+		return to, query, nil
+	}
+	if v, err := find(r.Client, cmd, r.request.Name, false); err == nil {
 		query.Set("stack", v.Stack)
 	}
 	return to, query, nil

@@ -9,6 +9,7 @@ import (
 
 	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/swarm"
+	"golang.org/x/sync/errgroup"
 
 	"skein/manager/api"
 	"skein/manager/api/volume"
@@ -22,6 +23,8 @@ import (
 
 // refreshTimeout bounds the wait for nodes that are asked what they have. What they said last counts for those that take longer.
 const refreshTimeout = 10 * time.Second
+
+const refreshesAtOnce = 32
 
 func (s *Server) view(f func(store.ReadTx, *volumes.Catalog)) {
 	s.env.Store.View(func(tx store.ReadTx) { f(tx, volumes.Open(tx, placement.Fits)) })
@@ -147,11 +150,17 @@ func (s *Server) restamp(ctx context.Context, name string) {
 func (s *Server) refreshAll(ctx context.Context, nodes []*store.Node, r *volumepb.RefreshRequest) {
 	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
 	defer cancel()
-	each(nodes, func(n *store.Node) {
-		if err := s.refresh(ctx, n, r); err != nil {
-			s.env.Log.Debug("ask a node for its volumes", "err", err)
-		}
-	})
+	var g errgroup.Group
+	g.SetLimit(refreshesAtOnce)
+	for _, n := range nodes {
+		g.Go(func() error {
+			if err := s.refresh(ctx, n, r); err != nil {
+				s.env.Log.Debug("ask a node for its volumes", "err", err)
+			}
+			return nil
+		})
+	}
+	_ = g.Wait() // errors are in the log
 }
 
 func (s *Server) reset(ctx context.Context, r volume.Request) (out volume.Outcome, err error) {

@@ -5,7 +5,6 @@ package volumeserver
 import (
 	"context"
 	"slices"
-	"sync"
 
 	"google.golang.org/grpc"
 
@@ -134,19 +133,4 @@ func (s *Server) admit(ctx context.Context, found []*volumepb.Found, others int)
 		seen[f.Name] = true
 	}
 	return s.env.Linearize(ctx)
-}
-
-// each calls f for nodes, some at a time.
-func each(nodes []*store.Node, f func(*store.Node)) {
-	const atOnce = 32
-	var wg sync.WaitGroup
-	tokens := make(chan struct{}, atOnce)
-	for _, n := range nodes {
-		tokens <- struct{}{}
-		wg.Go(func() {
-			defer func() { <-tokens }()
-			f(n)
-		})
-	}
-	wg.Wait()
 }
