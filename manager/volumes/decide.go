@@ -222,13 +222,15 @@ func (c *Catalog) Source(r *api.VolumeMoveRequest) (*store.Node, error) {
 	data := slices.DeleteFunc(c.Data(name), func(cp *Copy) bool { return c.tx.Node(cp.Node) == nil })
 	if used := slices.DeleteFunc(slices.Clone(data), func(cp *Copy) bool { return len(c.Users(cp)) == 0 }); len(used) > 0 {
 		data = used
+	} else if homes := c.homesOf(name); homes != nil {
+		data = homes
 	} else if len(data) == 0 || slices.Contains(nodesOf(data), r.Here) {
-		return c.tx.FindNode(cmp.Or(c.anyHome(name), r.Here))
+		return c.tx.FindNode(r.Here)
 	}
 	if len(data) > 1 {
 		return nil, api.Errorf(errdefs.ErrInvalidArgument, "volume %s is on the %s: name one with --from", name, hosts(data))
 	}
-	return c.tx.Node(data[0].Node), nil
+	return c.tx.FindNode(data[0].Node)
 }
 
 // Move records that the caller has copied volumes to another node. It is refused while a task has one of them.

@@ -29,10 +29,7 @@ func (c *Catalog) adoptHomes(svc *store.Service, slot uint64) (adopted bool) {
 		}
 		cp := c.On(n.Name, node)
 		if cp == nil {
-			cp = &Copy{Name: n.Name, Kind: volume.Named, Node: node, State: volume.Ready, Unchecked: true, Size: -1}
-			if strings.HasPrefix(n.Name, svc.Spec.Labels[api.StackLabel]+"_") {
-				cp.Stack = svc.Spec.Labels[api.StackLabel]
-			}
+			cp = &Copy{Name: n.Name, Kind: volume.Named, Stack: n.stack, Node: node, State: volume.Ready, Unchecked: true, Size: -1}
 		}
 		if cp.State != volume.Spare {
 			c.addUser(cp, svc.Name, slot)
@@ -60,19 +57,19 @@ func (c *Catalog) adoptHomesOn(node string) (adopted bool) {
 	return adopted
 }
 
-// anyHome returns a home of a volume that has no record, as below the feature level of records; "" if there is none.
-func (c *Catalog) anyHome(name string) (node string) {
+// homesOf returns stand-ins for the copies of a volume that has no record, as below the feature level of records.
+func (c *Catalog) homesOf(name string) (list []*Copy) {
 	if len(c.Data(name)) > 0 {
-		return ""
+		return nil
 	}
 	for _, svc := range c.tx.Services() {
 		c.tx.EachVolumeHome(svc.Id, func(_ uint64, volume, home string) {
-			if volume == name {
-				node = home
+			if volume == name && !slices.Contains(nodesOf(list), home) {
+				list = append(list, &Copy{Name: name, Node: home, Hostname: c.tx.Node(home).GetHostname()})
 			}
 		})
 	}
-	return node
+	return list
 }
 
 // ErrTied is the one case in which homes cannot follow: the store moves those of a node together.

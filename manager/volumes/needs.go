@@ -19,6 +19,7 @@ type Need struct {
 	Kind   volume.Kind
 	Writes bool
 	source string // as the spec has it, perhaps a template
+	stack  string // that creates it; "" for an external one
 }
 
 // Needs returns the named local volumes and the binds with data that a slot of a service mounts. A name that depends on the node or on the
@@ -29,6 +30,9 @@ func Needs(spec *swarm.ServiceSpec, serviceID string, slot uint64) (needs []Need
 	}
 	for _, m := range spec.TaskTemplate.ContainerSpec.Mounts {
 		n := Need{Kind: volume.Named, Writes: !m.ReadOnly, source: m.Source}
+		if m.VolumeOptions != nil {
+			n.stack = m.VolumeOptions.Labels[api.StackLabel]
+		}
 		if strings.Contains(m.Source, "{{") {
 			task := api.TemplateTask{Slot: slot, ServiceID: serviceID, ServiceName: spec.Name, ServiceLabels: spec.Labels}
 			m.Source, _ = api.ExpandTemplate(m.Source, task.Values(), nil) // the node reports a bad template

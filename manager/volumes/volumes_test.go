@@ -27,17 +27,29 @@ type cluster struct {
 	now   time.Time
 }
 
-func newCluster(t *testing.T) *cluster {
+func emptyCluster(t *testing.T) *cluster {
 	s, log := storetest.New()
 	c := &cluster{T: t, store: s, now: time.Unix(1e9, 0)}
 	log.SetClock(func() time.Time { return c.now })
 	c.commit(&api.Change{Kind: &api.Change_PutCluster{PutCluster: &api.ClusterRecord{
 		Id: "c", SpecJson: []byte("{}"), OverlayPool: "10.0.0.0/9", MeshPool: "10.192.0.0/10", UlaPrefix: "fd00:1::/48", OverlayBits: 20, FeatureLevel: api.FeatureLevel,
 	}}})
-	c.play("join a a; join b b; has a; has b; service db")
-	task := api.TaskID("db", 1, "", 1)
-	c.commit(&api.Change{Kind: &api.Change_CreateTasks{CreateTasks: &api.TaskCreate{ServiceId: "db", Revision: 1, Items: []*api.TaskCreate_Item{{Slot: 1, Generation: 1}}}}})
-	c.commit(&api.Change{Kind: &api.Change_PlaceTasks{PlaceTasks: &api.TaskPlacement{TaskIds: []string{task}, NodeIds: []string{"a"}}}})
+	c.play("join a a; join b b")
+	return c
+}
+
+// place gives a slot of db a task on a node, and with that a home.
+func (c *cluster) place(slot uint64, node string) (task string) {
+	task = api.TaskID("db", slot, "", 1)
+	c.commit(&api.Change{Kind: &api.Change_CreateTasks{CreateTasks: &api.TaskCreate{ServiceId: "db", Revision: 1, Items: []*api.TaskCreate_Item{{Slot: slot, Generation: 1}}}}})
+	c.commit(&api.Change{Kind: &api.Change_PlaceTasks{PlaceTasks: &api.TaskPlacement{TaskIds: []string{task}, NodeIds: []string{node}}}})
+	return task
+}
+
+func newCluster(t *testing.T) *cluster {
+	c := emptyCluster(t)
+	c.play("has a; has b; service db")
+	task := c.place(1, "a")
 	c.change(func(k *volumes.Catalog) error {
 		if wait := k.Claim(&volumepb.ClaimRequest{NodeId: "a", TaskId: task, Start: true, Found: found("x", "1")}).Wait; wait != "" {
 			t.Fatal(wait)
@@ -176,6 +188,37 @@ func TestWhereATaskGoes(t *testing.T) {
 					t.Errorf("copies %q, and the task goes %q; want %q and %q", got, goes, test.copies, test.goes)
 				}
 			})
+		})
+	}
+}
+
+func TestMoveDoesNotPickAmongHomes(t *testing.T) {
+	c := emptyCluster(t)
+	c.play("service db")
+	c.place(1, "a")
+	c.place(2, "b")
+	c.store.View(func(tx store.ReadTx) {
+		from, err := volumes.Open(tx, nil).Source(&api.VolumeMoveRequest{Volumes: []string{"data"}, Here: "a"})
+		if err == nil || !strings.Contains(err.Error(), "nodes a and b: name one with --from") {
+			t.Errorf("from %q, %v", from.GetId(), err)
+		}
+	})
+}
+
+// TestStackOfAnAdoptedVolume: "stack rm --volumes" deletes by it, so a name that merely begins like the stack's must not count.
+func TestStackOfAnAdoptedVolume(t *testing.T) {
+	for _, stack := range []string{"shop", ""} {
+		c := emptyCluster(t)
+		db := spec("db", 1, mount.Mount{Type: mount.TypeVolume, Source: "shop_data", VolumeOptions: &mount.VolumeOptions{Labels: map[string]string{api.StackLabel: stack}}})
+		db.Labels = map[string]string{api.StackLabel: "shop"}
+		text, _ := json.Marshal(db) // it has no odd types
+		c.commit(&api.Change{Kind: &api.Change_PutService{PutService: &api.ServiceRecord{Id: "db", Name: "db", SpecJson: text}}})
+		c.commit(&api.Change{Kind: &api.Change_ReportTask{ReportTask: &api.TaskReport{TaskId: c.place(1, "a"), NodeId: "a", State: uint32(api.TaskRunning), Time: 1}}})
+		c.play("has a")
+		c.store.View(func(tx store.ReadTx) {
+			if list := volumes.Open(tx, nil).List(); len(list) != 1 || list[0].Stack != stack {
+				t.Errorf("%+v, want one of stack %q", list, stack)
+			}
 		})
 	}
 }
