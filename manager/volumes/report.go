@@ -161,10 +161,10 @@ func (c *Catalog) introduce(cp *Copy) {
 			cp.State, known.State = volume.Conflict, volume.Conflict
 			c.put(known)
 		case cp.Stamp.Generation > known.Stamp.Generation || gone || c.rejoined(known, cp):
-			c.succeed(cp, known)
-			if cp.Stamp != known.Stamp && known.awaits(cp.Stamp) {
+			if known.awaits(cp.Stamp) { // before it is retired, which gives it the stamp of a spare
 				cp.Stamp, cp.Before = known.Stamp, known.Before
 			}
+			c.succeed(cp, known)
 		default: // copied by hand, or with the whole machine
 			cp.State = volume.Spare
 		}

@@ -157,6 +157,7 @@ func TestWhereATaskGoes(t *testing.T) {
 		"a rejoin after node rm":      {"node-rm a; join c a; has c x 1", "c ready", "to c"},
 		"a rejoin":                    {"down a; join c a; has c x 1", "a spare, c ready", "to c"},
 		"a rejoin that is not missed": {"join c a; has c x 1; down a; has c x 1", "a spare, c ready", "to c"},
+		"a rejoin, then an old copy":  {"has a x 2; down a; join c a; has c x 2; has b x 1", "a spare, c ready, b spare", "to c"},
 		"a clone outlives it":         {"join c a; has c x 1; later; down a; has c x 1", "a away, c spare", "to a"},
 		"restored elsewhere":          {"down a; has b y 1; adopt b; has b x 2", "a spare, b ready", "to b"},
 		"the old copy returns":        {"node-rm a; has b y 1; adopt b; has b x 2; join c a; has c x 1", "c spare, b ready", "to b"},

@@ -78,6 +78,9 @@ func (w *world) starts(m *machine, id string, c *container) {
 	for _, name := range c.names {
 		f := m.disk[name].files
 		w.note("%s: task %.5s of %s.%d starts on %s #%d", m.host, id, c.service, c.slot, name, f.serial)
+		if m.disk[name].generation == 0 { // rare histories are needed to show the harm
+			w.violate(neverEmpty, "%s starts on %s, which is marked as a spare: any older copy would outrank it", c.service, name)
+		}
 		w.checkWriters(m, c, f)
 		if !w.truth.given[id] {
 			w.checkData(c, name, f)
