@@ -111,12 +111,14 @@ func (r *Restorer) Restore(cmd *cobra.Command, name string, archive io.Reader) e
 	if json.NewDecoder(answer).Decode(&done) == nil { // else nothing was in the way
 		fmt.Fprintln(cmd.ErrOrStderr(), output.Line("The former data is kept as volume "+done.Aside+"."))
 	}
+	var out volume.Outcome
 	if to.Replaces {
 		r.request.Node = to.NodeID
-		var out volume.Outcome
 		if err := r.Ask(cmd, http.MethodPost, volume.Path+"/adopt", r.request, &out); err != nil {
 			return fmt.Errorf("volume %s is restored on %s, but its services do not know: %w: run \"skein volume adopt %[1]s %[2]s\"", name, to.Node, err)
 		}
+	}
+	if out.Replaces { // not if the former copy has come back meanwhile
 		fmt.Fprintln(cmd.ErrOrStderr(), outcome(name, "is restored", out))
 	} else if to.NodeID != "" {
 		r.noteUnused(cmd, to)

@@ -15,6 +15,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/load"
 	"skein/manager/api/project"
+	"skein/manager/api/volume"
 	"skein/manager/store"
 	"skein/manager/volumes"
 )
@@ -143,7 +144,9 @@ func (g group) deployed(tx store.ReadTx) (nodes []string, grouped bool) {
 		for _, v := range store.LocalVolumes(s) {
 			copies := catalog.Shared(v)
 			for _, cp := range copies {
-				homes[cp.Node] = cp.Hostname
+				if cp.State != volume.Conflict { // a person will keep one of these
+					homes[cp.Node] = cp.Hostname
+				}
 			}
 			wanted[v] = len(copies) == 0 // until its first task starts, a volume has a home and no record
 		}

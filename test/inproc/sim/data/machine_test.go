@@ -52,6 +52,7 @@ type container struct {
 	has            []*files // while it runs
 	running, ended bool
 	job            bool
+	unheard        []*machine // when the leader last answered its claim
 	exit           chan struct{}
 }
 
@@ -226,6 +227,11 @@ func (l toLeader) Report(ctx context.Context, r *volumepb.ReportRequest, _ ...gr
 func (l toLeader) Claim(ctx context.Context, r *volumepb.ClaimRequest, _ ...grpc.CallOption) (*volumepb.Answer, error) {
 	return l.send(ctx, func(t *term) (*volumepb.Answer, error) {
 		answer, err := t.volumes.Claim(ctx, r)
+		l.m.w.locked(func() {
+			if c := l.m.containers[r.TaskId]; c != nil {
+				c.unheard = slices.DeleteFunc(slices.Clone(l.m.w.machines), func(m *machine) bool { return !m.unheard })
+			}
+		})
 		return l.m.w.defect.answer(answer), err
 	})
 }

@@ -516,10 +516,11 @@ func (p *people) decide(verb string, r volume.Request, on *machine) error {
 		before = p.truth.real[r.Name]
 		p.chose(r.Name, nil)
 	})
-	err := p.call("POST "+volume.Path+"/"+verb, "", r, nil)
+	var out volume.Outcome
+	err := p.call("POST "+volume.Path+"/"+verb, "", r, &out)
 	p.said(err, "%s %+v", verb, r)
 	p.locked(func() {
-		if err != nil {
+		if err != nil || !r.Force && !out.Replaces && verb == "adopt" { // a restore says so if the former copy has come back meanwhile
 			p.truth.real[r.Name] = before
 		} else if on != nil {
 			p.chose(r.Name, on.disk[r.Name].files)

@@ -114,7 +114,7 @@ func (w *world) checkData(c *container, name string, f *files) {
 	w.truth.real[name], w.truth.startedOn[c.service+" "+name] = f, f
 	switch holder := w.holder(name, want); {
 	case want == nil || want == f:
-	case w.excused(name, holder, f):
+	case w.excused(c, name, holder, f):
 		w.counts["starts that a restored state could not know to be wrong"]++
 	default:
 		w.violate(rule, "%s.%d starts on %s #%d, and its data is #%d", c.service, c.slot, name, f.serial, want.serial)
@@ -123,14 +123,14 @@ func (w *world) checkData(c *container, name string, f *files) {
 
 // excused reports whether the data is where a restored state cannot know it to be: on a machine that has not shown it since, and that the
 // state does not have to wait for. It waits for those that it knows, unless it has a copy of its own that looks right.
-func (w *world) excused(name string, holder *machine, f *files) bool {
+func (w *world) excused(c *container, name string, holder *machine, f *files) bool {
 	if w.counts["restore"] == 0 {
 		return false
 	}
 	if holder == nil || holder.unmounted[name] != nil || holder.id == "" || w.hidden[name] {
 		return true
 	}
-	return holder.unheard && (f.written || !w.known[holder.id])
+	return slices.Contains(c.unheard, holder) && (f.written || !w.known[holder.id])
 }
 
 func isDatabase(service string) bool {
