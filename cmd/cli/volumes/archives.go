@@ -118,7 +118,7 @@ func (r *Restorer) Restore(cmd *cobra.Command, name string, archive io.Reader) e
 			return fmt.Errorf("volume %s is restored on %s, but its services do not know: %w: run \"skein volume adopt %[1]s %[2]s\"", name, to.Node, err)
 		}
 	}
-	if out.Replaces { // not if the former copy has come back meanwhile
+	if out.Replaces || len(out.Users) > 0 { // not if the former copy has come back meanwhile
 		fmt.Fprintln(cmd.ErrOrStderr(), outcome(name, "is restored", out))
 	} else if to.NodeID != "" {
 		r.noteUnused(cmd, to)

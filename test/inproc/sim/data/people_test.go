@@ -520,7 +520,7 @@ func (p *people) decide(verb string, r volume.Request, on *machine) error {
 	err := p.call("POST "+volume.Path+"/"+verb, "", r, &out)
 	p.said(err, "%s %+v", verb, r)
 	p.locked(func() {
-		if err != nil || !r.Force && !out.Replaces && verb == "adopt" { // a restore says so if the former copy has come back meanwhile
+		if err != nil || !r.Force && !out.Replaces && len(out.Users) == 0 && verb == "adopt" { // a restore says so if the former copy has come back meanwhile
 			p.truth.real[r.Name] = before
 		} else if on != nil {
 			p.chose(r.Name, on.disk[r.Name].files)
