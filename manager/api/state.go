@@ -43,7 +43,7 @@ const (
 	// FormatV1 is the layout of Entry and of snapshot chunks.
 	FormatV1 = 1
 	// FeatureLevel is the highest level this binary writes and reads.
-	FeatureLevel = 7
+	FeatureLevel = 8
 	// LevelHistory is the level from which services keep all their revisions with their registry credentials, writes name their authors, nodes know since when they
 	// have their status, and restarts are counted on tasks.
 	LevelHistory = 2
@@ -72,6 +72,9 @@ const (
 	LevelDeploys = 6
 	// LevelVolumeGroups is the level from which all managers keep services that share local volumes on one node.
 	LevelVolumeGroups = 7
+	// LevelGates is the level of managers and nodes that keep clients out where a spec says so: published ports have host addresses, and
+	// routes have passwords, lists of addresses, redirects and customers' domains. An older one would ignore these, and let everybody in.
+	LevelGates = 8
 )
 
 // LevelAdvice ends the errors of what needs a higher feature level than the cluster has.
