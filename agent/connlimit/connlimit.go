@@ -12,13 +12,22 @@ import (
 	"net/http"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"skein/agent/nonblock"
 )
 
 // grace is how long a connection may be idle before it makes room for another client: its request may be on the way.
 const grace = time.Second
+
+// How long, in all and without data, a closed connection waits for its client to stop sending.
+const (
+	lingerTime  = 30 * time.Second
+	lingerPause = 5 * time.Second
+)
 
 // Listener yields at most a number of connections at a time. The server must report to ConnState.
 type Listener struct {
@@ -55,6 +64,7 @@ type conn struct {
 	nonblock.Conn
 	listener *Listener
 	ends     ends
+	closing  atomic.Bool
 
 	// Under the listener's lock.
 	client         *client // nil: it has no place
@@ -188,8 +198,39 @@ func (l *Listener) Close() error {
 	return l.Listener.Close()
 }
 
-// Close frees the connection's place.
+// Close frees the connection's place. With unread data the kernel would reset the connection, and a client that sends all of a body
+// before it reads would never see the refusal. So that data is thrown away for a while first.
 func (c *conn) Close() error {
+	if c.closing.Swap(true) {
+		return net.ErrClosed
+	}
+	if !c.unread() {
+		return c.free()
+	}
+	c.listener.ConnState(c, http.StateIdle)
+	_ = c.CloseWrite() // if that fails, so does the read
+	go func() {
+		defer c.free()
+		buffer := make([]byte, 32<<10)
+		for end := time.Now().Add(lingerTime); time.Now().Before(end); {
+			_ = c.TCPConn.SetReadDeadline(time.Now().Add(lingerPause))
+			if _, err := c.TCPConn.Read(buffer); err != nil {
+				return
+			}
+		}
+	}()
+	return nil
+}
+
+func (c *conn) unread() bool {
+	var n int
+	if raw, err := c.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) { n, _ = unix.IoctlGetInt(int(fd), unix.SIOCINQ) })
+	}
+	return n > 0
+}
+
+func (c *conn) free() error {
 	l := c.listener
 	l.mu.Lock()
 	l.remove(c)
