@@ -51,8 +51,8 @@ type backend struct {
 	backendKey
 	host, cookie string
 	since        time.Time
-	direct       *direct
-	http1, http2 *http.Transport
+	http1        *direct
+	http2        *http.Transport
 
 	reached  atomic.Bool               // it has taken a connection
 	failedAt atomic.Pointer[time.Time] // nil: it took the last one
@@ -70,16 +70,13 @@ func newBackend(key backendKey) *backend {
 		}
 		return c, nil
 	}
-	transport := func(h2c bool) *http.Transport {
-		var protocols http.Protocols
-		protocols.SetHTTP1(!h2c)
-		protocols.SetUnencryptedHTTP2(h2c)
-		return &http.Transport{
-			DialContext: dial, Protocols: &protocols, DisableCompression: true, MaxIdleConnsPerHost: maxIdle, IdleConnTimeout: backendIdle,
-			ResponseHeaderTimeout: key.timeout, MaxResponseHeaderBytes: maxHeaderBytes,
-		}
+	var h2c http.Protocols
+	h2c.SetUnencryptedHTTP2(true)
+	b.http1 = &direct{dial: b.dial, timeout: key.timeout}
+	b.http2 = &http.Transport{
+		DialContext: dial, Protocols: &h2c, DisableCompression: true, MaxIdleConnsPerHost: maxIdle, IdleConnTimeout: backendIdle,
+		ResponseHeaderTimeout: key.timeout, ExpectContinueTimeout: continueWait, MaxResponseHeaderBytes: maxHeaderBytes,
 	}
-	b.direct, b.http1, b.http2 = &direct{dial: b.dial, timeout: key.timeout}, transport(false), transport(true)
 	return b
 }
 
@@ -126,8 +123,7 @@ func (b *backend) follow(state string, used bool) {
 // release is called after each request. A task that is to stop waits for its last connection.
 func (b *backend) release() {
 	if b.retired.Load() {
-		b.direct.closeIdle(0)
-		b.http1.CloseIdleConnections()
+		b.http1.closeIdle(0)
 		b.http2.CloseIdleConnections()
 	}
 }

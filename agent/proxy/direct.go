@@ -7,18 +7,17 @@ import (
 	"io"
 	"math"
 	"net/http"
-	"net/http/httptrace"
-	"net/textproto"
 	"os"
 	"slices"
 	"sync"
+	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
 )
 
-// direct is an http.RoundTripper for a plain GET by HTTP/1.1. It writes and reads in the caller's goroutine, where http.Transport
-// passes each request through two more, which only bodies and upgrades need.
+// direct is an http.RoundTripper for HTTP/1.1. Unlike http.Transport it sends a path as it came, takes an answer whatever becomes of the
+// upload, and needs no goroutine for a request without a body.
 type direct struct {
 	dial    func(context.Context) (*watchedConn, error)
 	timeout time.Duration
@@ -40,7 +39,7 @@ type directConn struct {
 func (d *direct) RoundTrip(req *http.Request) (*http.Response, error) {
 	if c := d.take(); c != nil {
 		resp, err := d.exchange(c, req)
-		if err == nil || c.limit.N != maxHeaderBytes || os.IsTimeout(err) || req.Context().Err() != nil {
+		if err == nil || !harmless(req) || c.limit.N != maxHeaderBytes || os.IsTimeout(err) || req.Context().Err() != nil {
 			return resp, err
 		}
 		// The task closed the connection while the request was on its way.
@@ -54,45 +53,29 @@ func (d *direct) RoundTrip(req *http.Request) (*http.Response, error) {
 	return d.exchange(c, req)
 }
 
-func (d *direct) exchange(c *directConn, req *http.Request) (*http.Response, error) {
-	unwatch := context.AfterFunc(req.Context(), func() { c.Close() })
-	if d.timeout > 0 {
-		_ = c.SetReadDeadline(time.Now().Add(d.timeout)) // on a closed connection the read fails too
-	}
-	resp, err := c.ask(req)
-	if err != nil {
-		unwatch()
-		c.Close()
-		return nil, err
-	}
-	_ = c.SetReadDeadline(time.Time{})
-	resp.Body = &directBody{from: resp.Body, pool: d, conn: c, unwatch: unwatch, keep: !resp.Close}
-	return resp, nil
+// harmless reports whether a request may reach a second task.
+func harmless(req *http.Request) bool {
+	return req.ContentLength == 0 && (req.Method == http.MethodGet || req.Method == http.MethodHead || req.Method == http.MethodOptions)
 }
 
-// ask returns the final response, and passes on those before it, such as 103 Early Hints.
-func (c *directConn) ask(req *http.Request) (*http.Response, error) {
+func (d *direct) exchange(c *directConn, req *http.Request) (*http.Response, error) {
+	b := &directBody{pool: d, conn: c, call: call{conn: c, req: req, timeout: d.timeout}}
+	b.unwatch = context.AfterFunc(req.Context(), func() { c.Close() })
 	c.limit.N = maxHeaderBytes
-	if err := errors.Join(req.Write(c.w), c.w.Flush()); err != nil {
+	resp, err := b.call.ask()
+	if err != nil {
+		b.Close()
 		return nil, err
 	}
-	for {
-		resp, err := http.ReadResponse(c.r, req)
-		switch {
-		case err != nil:
-			return nil, err
-		case resp.StatusCode >= http.StatusOK:
-			c.limit.N = math.MaxInt64
-			return resp, nil
-		case resp.StatusCode < http.StatusContinue || resp.StatusCode == http.StatusSwitchingProtocols:
-			return nil, errNoAnswer
-		}
-		if trace := httptrace.ContextClientTrace(req.Context()); trace != nil && trace.Got1xxResponse != nil {
-			if err := trace.Got1xxResponse(resp.StatusCode, textproto.MIMEHeader(resp.Header)); err != nil {
-				return nil, err
-			}
-		}
+	c.limit.N = math.MaxInt64
+	if resp.StatusCode == http.StatusSwitchingProtocols {
+		resp.Body = upgradedConn{c, c.r} // the end of the request's context closes it at the latest
+		return resp, nil
 	}
+	b.from, b.keep = resp.Body, !resp.Close
+	b.resetEnds = req.Body != nil && resp.StatusCode >= http.StatusMultipleChoices && resp.ContentLength < 0 && resp.TransferEncoding == nil
+	resp.Body = b
+	return resp, nil
 }
 
 // silent reports whether the task has neither closed the connection nor sent anything beyond its last response, which would pass
@@ -151,25 +134,37 @@ func (d *direct) closeIdle(age time.Duration) {
 
 // directBody gives its connection back if it was read to the end.
 type directBody struct {
-	from        io.Reader // its Close would read all of it
-	pool        *direct
-	conn        *directConn // nil after Close
-	unwatch     func() bool
-	keep, ended bool
+	from    io.Reader // its Close would read all of it
+	pool    *direct
+	conn    *directConn // nil after Close
+	call    call
+	unwatch func() bool
+	keep    bool
+	ended   bool
+	// resetEnds is for a refusal that only the end of the connection ends. That is a reset if the task has left the upload unread.
+	resetEnds bool
 }
 
 // Read implements io.Reader.
 func (b *directBody) Read(p []byte) (int, error) {
 	n, err := b.from.Read(p)
-	b.ended = err == io.EOF
+	if b.resetEnds && errors.Is(err, syscall.ECONNRESET) {
+		err = io.EOF
+	}
+	if err == io.EOF && !b.ended {
+		// A client may leave once it has its answer and has sent its body. The task still gets the rest of that.
+		b.ended = b.unwatch()
+	}
 	return n, err
 }
 
 // Close implements io.Closer.
 func (b *directBody) Close() error {
 	c := b.conn
-	if b.conn = nil; c == nil || b.unwatch() && b.ended && b.keep && b.pool.put(c) {
+	b.conn = nil
+	if c == nil || b.ended && b.keep && b.call.sent() && b.pool.put(c) {
 		return nil
 	}
+	b.unwatch()
 	return c.Close()
 }

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/http/httptrace"
 	"net/http/httputil"
+	"net/url"
 	"os"
 	"slices"
 	"strings"
@@ -19,6 +20,7 @@ import (
 const (
 	maxHeld    = 1024                   // requests that wait for one service on one node
 	startPoll  = 100 * time.Millisecond // nothing announces that a task has opened its port
+	flushAfter = 5 * time.Millisecond   // a part of an answer of known length waits so long for more
 	startGrace = 5 * time.Second        // for so long a new task's closed port is no error of its revision
 )
 
@@ -68,34 +70,63 @@ func (x *exchange) forward() {
 	defer x.finish() // also when a broken response aborts the handler
 	kind := x.in.Header.Get("Content-Type")
 	x.grpc = x.in.ProtoMajor == 2 && strings.HasPrefix(kind, "application/grpc") && !strings.HasPrefix(kind, "application/grpc-web")
-	if strings.Contains(strings.ToLower(x.in.Header.Get("Upgrade")), "h2") { // further requests on the connection would pass no route
+	// After a switch to HTTP/2, further requests on the connection would pass no route. Nor can a connection switch in the middle of a body.
+	if strings.Contains(strings.ToLower(x.in.Header.Get("Upgrade")), "h2") || x.in.ContentLength != 0 {
 		x.in.Header.Del("Upgrade")
 	}
-	reverse := httputil.ReverseProxy{Rewrite: x.rewrite, Transport: x, ErrorHandler: x.fail, BufferPool: &buffers, ErrorLog: silent}
+	x.response.in = x.in
+	reverse := httputil.ReverseProxy{Rewrite: x.rewrite, Transport: x, ErrorHandler: x.fail, FlushInterval: flushAfter, BufferPool: &buffers, ErrorLog: silent}
 	reverse.ServeHTTP(&x.response, x.in)
 }
 
 func (x *exchange) rewrite(r *httputil.ProxyRequest) {
-	u := r.Out.URL
-	u.Scheme, u.RawQuery = "http", r.In.URL.RawQuery // as it came, also if Go cannot parse it
 	x.client.describe(r.Out.Header, r.In.Host)
-	if prefix := x.to.Path; x.to.StripPath && prefix != "/" {
-		u.Path = cmp.Or(strings.TrimPrefix(u.Path, prefix), "/")
-		if u.RawPath = strings.TrimPrefix(u.RawPath, prefix); !strings.HasPrefix(u.RawPath, "/") {
-			u.RawPath = ""
-		}
+	prefix := ""
+	if x.to.StripPath && x.to.Path != "/" {
+		prefix = x.to.Path
 		r.Out.Header.Set("X-Forwarded-Prefix", prefix)
 	}
-	if r.Out.Body != nil {
-		x.body = &requestBody{from: r.In.Body, limit: x.to.MaxBody, control: http.NewResponseController(x.response.ResponseWriter), http2: r.In.ProtoMajor == 2}
-		if !x.grpc { // its streams pause as they like
-			x.body.pause = x.to.Timeout
-		}
-		if x.body.http2 {
-			r.Out = r.Out.WithContext(httptrace.WithClientTrace(r.Out.Context(), &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { x.body.touch() }}))
-		}
-		r.Out.Body, r.Out.Trailer = x.body, r.In.Trailer
+	// Package url leaves only an opaque path as it is. Both transports take scheme and host off again.
+	u := r.Out.URL
+	u.Scheme, u.Opaque, u.RawQuery = "http", "//"+r.In.Host+rawPath(r.In.URL, prefix), r.In.URL.RawQuery
+	if r.Out.Header["Upgrade"] != nil {
+		moveWebSocketFields(r.Out.Header, r.Out.Header)
 	}
+	if r.Out.Body != nil {
+		x.takeBody(r)
+	}
+}
+
+// notInPath encodes what would end the path for a task, which would then read another one than the route did.
+var notInPath = strings.NewReplacer(" ", "%20", "#", "%23")
+
+// rawPath returns the path as the client has spelled it, without a prefix that it has when it is decoded.
+func rawPath(u *url.URL, prefix string) string {
+	raw := u.RawPath
+	if raw == "" {
+		raw = u.EscapedPath()
+	}
+	for range min(len(prefix)+1, len(u.Path)) { // and the slash behind it
+		if raw[0] == '%' {
+			raw = raw[2:]
+		}
+		raw = raw[1:]
+	}
+	return "/" + notInPath.Replace(raw)
+}
+
+func (x *exchange) takeBody(r *httputil.ProxyRequest) {
+	control := http.NewResponseController(x.response.ResponseWriter)
+	_ = control.EnableFullDuplex() // else the server throws a part of the body away when the answer begins
+	x.body = &requestBody{from: r.In.Body, limit: x.to.MaxBody, control: control, http2: r.In.ProtoMajor == 2, closed: make(chan struct{})}
+	if !x.grpc { // its streams pause as they like
+		x.body.pause = x.to.Timeout
+	}
+	if r.In.Trailer == nil && r.In.TransferEncoding != nil {
+		r.In.Trailer = http.Header{} // the server adds the fields that were not announced
+	}
+	r.Out = r.Out.WithContext(httptrace.WithClientTrace(r.Out.Context(), &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { x.body.touch() }}))
+	r.Out.Body, x.response.upload = x.body, x.body
 }
 
 // RoundTrip sends the request to one task after another while that is safe, and waits for a task if there is none.
@@ -111,7 +142,8 @@ func (x *exchange) RoundTrip(out *http.Request) (*http.Response, error) {
 			return nil, errNoTask
 		}
 		x.to = to
-		b := to.pick(x.cookie(), tried)
+		session := x.session()
+		b := to.pick(session, tried)
 		if b == nil {
 			if len(tried) > 0 && !slices.ContainsFunc(tried, func(b *backend) bool { return b.starting(to.Hold) || b.retired.Load() }) {
 				return nil, err
@@ -125,6 +157,8 @@ func (x *exchange) RoundTrip(out *http.Request) (*http.Response, error) {
 		}
 		wait.end()
 		if err = x.attempt(out, b, !wait.since.IsZero()); err == nil {
+			x.keepSession(session)
+			x.fitAnswer()
 			return x.answer, nil
 		}
 		if !b.starting(to.Hold) {
@@ -140,14 +174,10 @@ func (x *exchange) RoundTrip(out *http.Request) (*http.Response, error) {
 // attempt sends the request to one task, and counts the outcome for its revision.
 func (x *exchange) attempt(out *http.Request, b *backend, held bool) (err error) {
 	var transport http.RoundTripper = b.http1
-	switch {
-	case out.Header["Upgrade"] != nil:
-	case x.grpc || x.to.H2C:
+	if out.Header["Upgrade"] == nil && (x.grpc || x.to.H2C) {
 		transport = b.http2
-	case out.Method == http.MethodGet && out.Body == nil:
-		transport = b.direct
 	}
-	x.backend, out.URL.Host = b, b.host
+	x.backend, out.URL.Host, out.Trailer = b, b.host, x.in.Trailer // a clone of the trailer would stay empty
 	began, traffic := time.Now(), x.to.service.traffic
 	if x.answer, err = transport.RoundTrip(out); err != nil {
 		if !errors.Is(err, errConnect) || !held && !b.starting(startGrace) {
@@ -160,14 +190,28 @@ func (x *exchange) attempt(out *http.Request, b *backend, held bool) (err error)
 	if x.grpc {
 		traffic.grpc.Store(true)
 	}
-	if x.to.Sticky && x.cookie() != b.cookie {
-		c := http.Cookie{Name: x.cookieName(), Value: b.cookie, Path: "/", HttpOnly: true, Secure: x.client.https, SameSite: http.SameSiteLaxMode}
-		x.answer.Header.Add("Set-Cookie", c.String())
-	}
-	if x.answer.Header["Content-Type"] == nil {
+	return nil
+}
+
+// fitAnswer keeps what httputil or the server would change.
+func (x *exchange) fitAnswer() {
+	a := x.answer
+	if a.Header["Content-Type"] == nil {
 		x.response.Header()["Content-Type"] = nil // or the server would guess one
 	}
-	return nil
+	if len(a.Trailer) > 0 && x.in.ProtoMajor == 1 && x.in.ProtoMinor > 0 && x.in.Method != http.MethodHead {
+		a.Header.Del("Content-Length") // only chunks can have a trailer
+	}
+	switch a.StatusCode {
+	case http.StatusSwitchingProtocols:
+		moveWebSocketFields(x.response.Header(), a.Header)
+	case http.StatusUpgradeRequired:
+		x.response.upgrade = a.Header["Upgrade"]
+	}
+	if x.body != nil {
+		accepts := a.StatusCode < http.StatusMultipleChoices && !x.grpc // there the status ends the call
+		a.Body = &answerBody{ReadCloser: a.Body, upload: x.body, accepts: accepts}
+	}
 }
 
 // repeatable reports whether the task saw nothing of the request, or the request changes nothing.
@@ -176,20 +220,9 @@ func (x *exchange) repeatable(err error) bool {
 	case errClosed:
 		return x.body == nil || x.body.untouched()
 	case errNoAnswer:
-		return x.body == nil && (x.in.Method == http.MethodGet || x.in.Method == http.MethodHead || x.in.Method == http.MethodOptions)
+		return harmless(x.in)
 	}
 	return false
-}
-
-func (x *exchange) cookieName() string { return "skein-" + x.to.service.record.ServiceId }
-
-func (x *exchange) cookie() string {
-	if x.to.Sticky {
-		if c, err := x.in.Cookie(x.cookieName()); err == nil {
-			return c.Value
-		}
-	}
-	return ""
 }
 
 // refusal returns the answer to an error. What the client did wrong comes first: it must not count against the task.

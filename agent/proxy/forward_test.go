@@ -145,7 +145,7 @@ func TestSplitAndStickySessions(t *testing.T) {
 	split(10)
 	picks := map[string]int{}
 	for range 20000 {
-		picks[r.table.Load().find("shop.test", "/").pick("", nil).task]++
+		picks[r.table.Load().find("shop.test", "/").pick(session{}, nil).task]++
 	}
 	if picks["green"] < 1500 || picks["green"] > 2500 || picks["blue1"] < 8000 || picks["blue2"] < 8000 { // 11 standard deviations
 		t.Errorf("at 10%%: %v", picks)
@@ -246,4 +246,39 @@ func TestHostNamesNoOtherHost(t *testing.T) {
 			t.Errorf("%s: want malformed to be %v", host, want)
 		}
 	}
+}
+
+func TestClientStaysWithOneVersion(t *testing.T) {
+	r := newRig(t)
+	r.task("web", "blue", 1, nil)
+	r.task("web", "green", 2, nil)
+	jars := map[string]http.CookieJar{}
+	r.service("web", "shop.test", &route.Split{Revisions: []uint64{2}, Percent: 50})
+	for len(jars) < 2 {
+		r.client.Jar, _ = cookiejar.New(nil)
+		jars[strings.Fields(r.ask("http://shop.test/", nil))[1]] = r.client.Jar
+	}
+	for _, step := range []struct {
+		split        *route.Split
+		client, want string
+	}{
+		{&route.Split{Revisions: []uint64{2, 3}, Percent: 99}, "blue", "blue"},
+		{&route.Split{Revisions: []uint64{2}, Percent: 1}, "green", "green"},
+		{&route.Split{Revisions: []uint64{2}, Percent: 0}, "green", "blue"},
+		{&route.Split{Revisions: []uint64{2}, Percent: 100}, "blue", "green"},
+		{nil, "green", "green"},
+	} {
+		r.service("web", "shop.test", step.split)
+		r.client.Jar = jars[step.client]
+		for range 20 {
+			r.want(r.ask("http://shop.test/", nil), "200 "+step.want)
+		}
+	}
+	r.client.Jar = jars["blue"]
+	r.want(r.ask("http://shop.test/", nil)+r.ask("http://shop.test/", nil), "green")
+	for range 4 {
+		r.want(r.ask("http://shop.test/", nil), "200 green")
+	}
+	r.state("green", stateDraining)
+	r.want(r.ask("http://shop.test/", nil), "200 blue")
 }

@@ -2,116 +2,24 @@ package proxy
 
 import (
 	"bufio"
-	"cmp"
-	"errors"
 	"io"
 	"net"
 	"net/http"
-	"os"
+	"strings"
 	"sync"
-	"time"
 )
 
-// requestBody limits a body in size and in its pauses. The transport reads it in a goroutine that may outlive the handler.
-type requestBody struct {
-	from  io.ReadCloser
-	limit int64         // 0: none
-	pause time.Duration // 0: any
-	http2 bool
-
-	mu      sync.Mutex
-	control *http.ResponseController // nil after the handler
-	touched bool
-	read    int64
-	// end is what ended the body. The transport reads once more after the last byte, when the server may have closed it.
-	end error
-}
-
-// Read implements io.Reader.
-func (b *requestBody) Read(p []byte) (int, error) {
-	if err := b.begin(); err != nil {
-		return 0, err
-	}
-	n, err := b.from.Read(p)
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.http2 && b.pause > 0 && b.control != nil { // there the deadline also runs while the task is slow to read
-		_ = b.control.SetReadDeadline(time.Time{})
-	}
-	switch b.read += int64(n); {
-	case b.end != nil:
-	case b.limit > 0 && b.read > b.limit:
-		n, b.end = 0, errBodySize
-	case err == nil || err == io.EOF:
-		b.end = err
-	case errors.Is(err, os.ErrDeadlineExceeded):
-		b.end = errBodyStalls
-	default:
-		b.end = errBodyBroken
-	}
-	return n, b.end
-}
-
-func (b *requestBody) begin() error {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.touched = true
-	switch {
-	case b.end != nil:
-		return b.end
-	case b.control == nil:
-		return http.ErrBodyReadAfterClose
-	case b.pause > 0:
-		_ = b.control.SetReadDeadline(time.Now().Add(b.pause)) // on a closed connection the read fails too
-	case !b.http2:
-		_ = b.control.SetReadDeadline(time.Time{})
-	}
-	return nil
-}
-
-// Close keeps a body that was not touched for the next task. Otherwise it ends a Read on an HTTP/2 stream, for which the transport waits.
-func (b *requestBody) Close() error {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if !b.touched || !b.http2 {
-		return nil
-	}
-	b.end = cmp.Or(b.end, http.ErrBodyReadAfterClose)
-	return b.from.Close()
-}
-
-// touch notes that the request has reached a task.
-func (b *requestBody) touch() {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.touched = true
-}
-
-func (b *requestBody) untouched() bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return !b.touched
-}
-
-// fault returns what was wrong with the body, or nil.
-func (b *requestBody) fault() *refusal {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	r, _ := b.end.(*refusal)
-	return r
-}
-
-func (b *requestBody) detach() {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.control = nil
-}
-
-// response notes what the client is sent.
+// response notes what the client is sent, and fits the header to the client's version of HTTP.
 type response struct {
 	http.ResponseWriter
 	status int
 	bytes  int64
+
+	// Of a request that is passed on.
+	in        *http.Request
+	upload    *requestBody // nil: there is none
+	upgrade   []string     // the protocols that the task demands
+	continued bool
 }
 
 // Unwrap is for http.ResponseController.
@@ -119,8 +27,43 @@ func (r *response) Unwrap() http.ResponseWriter { return r.ResponseWriter }
 
 // WriteHeader implements http.ResponseWriter.
 func (r *response) WriteHeader(status int) {
+	switch {
+	case r.in == nil:
+	case status < http.StatusOK:
+		if !r.in.ProtoAtLeast(1, 1) || status == http.StatusContinue && r.continued { // a client of HTTP/1.0 would take it for the answer
+			return
+		}
+		r.continued = r.continued || status == http.StatusContinue
+	case r.in.ProtoMajor == 1:
+		if r.upload != nil && !r.upload.arrived() {
+			closeUnread(r.ResponseWriter)
+		}
+		if r.upgrade != nil {
+			r.Header()["Upgrade"] = r.upgrade
+			r.Header().Add("Connection", "Upgrade")
+		}
+	}
 	r.status = status
 	r.ResponseWriter.WriteHeader(status)
+}
+
+// closeUnread makes this answer the last of its connection, whose rest may be a body and no request. net/http closes with care for such
+// a rest only when a MaxBytesReader has overflowed.
+func closeUnread(w http.ResponseWriter) {
+	_, _ = io.Copy(io.Discard, http.MaxBytesReader(w, io.NopCloser(strings.NewReader(".")), 0))
+}
+
+// webSocketFields are the names that net/http spells otherwise than RFC 6455. Some devices compare them exactly.
+var webSocketFields = []string{"Sec-WebSocket-Key", "Sec-WebSocket-Version", "Sec-WebSocket-Protocol", "Sec-WebSocket-Extensions", "Sec-WebSocket-Accept"}
+
+// moveWebSocketFields gives them their usual spelling.
+func moveWebSocketFields(to, from http.Header) {
+	for _, name := range webSocketFields {
+		if values := from.Values(name); values != nil {
+			from.Del(name)
+			to[name] = values
+		}
+	}
 }
 
 // Write implements http.ResponseWriter.
@@ -148,7 +91,7 @@ type upgradedConn struct {
 // Read implements net.Conn.
 func (c upgradedConn) Read(p []byte) (int, error) { return c.from.Read(p) }
 
-// CloseWrite passes the end of the task's data on.
+// CloseWrite passes the end of the other side's data on.
 func (c upgradedConn) CloseWrite() error {
 	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {
 		return half.CloseWrite()

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"log/slog"
-	"math/rand/v2"
 	"net/netip"
 	"slices"
 	"strings"
@@ -161,30 +160,36 @@ func (to *target) poolOf(b *backend) *pool {
 	return &to.rest
 }
 
-// pick chooses a task that was not tried; nil if there is none. cookie is that of a sticky session.
-func (to *target) pick(cookie string, tried []*backend) *backend {
+// pick chooses a task that was not tried; nil if there is none.
+func (to *target) pick(s session, tried []*backend) *backend {
 	first, second, strict := &to.rest, &to.canary, false
-	if split := to.service.Split; split != nil {
-		if rand.IntN(100) < split.Percent {
+	split := to.service.Split
+	if split != nil {
+		if s.version.draw(split) {
 			first, second = second, first
 		}
-		strict = (split.Percent <= 0 || split.Percent >= 100) && len(first.backends) > 0
+		strict = !divides(split) && len(first.backends) > 0
 	}
-	if b := to.sticky[cookie]; b != nil && !slices.Contains(tried, b) && (!strict || to.poolOf(b) == first) {
+	if b := to.sticky[s.task]; b != nil && !slices.Contains(tried, b) && (!strict || to.poolOf(b) == first) {
 		return b
 	}
-	if b := first.pick(tried); b != nil || strict {
+	if split == nil && s.version.isNew { // the rolling update after a promotion takes nobody back
+		if b := first.pick(tried, s.version.canary); b != nil {
+			return b
+		}
+	}
+	if b := first.pick(tried, 0); b != nil || strict {
 		return b
 	}
-	return second.pick(tried)
+	return second.pick(tried, 0)
 }
 
-// pick prefers a backend that has not failed lately.
-func (p *pool) pick(tried []*backend) (failing *backend) {
+// pick prefers a backend that has not failed lately. It passes over those of revisions below the oldest.
+func (p *pool) pick(tried []*backend, oldest uint64) (failing *backend) {
 	turn := p.turn.Add(1)
 	for i := range uint32(len(p.backends)) {
 		switch b := p.backends[(turn+i)%uint32(len(p.backends))]; {
-		case slices.Contains(tried, b):
+		case b.revision < oldest, slices.Contains(tried, b):
 		case b.failing():
 			failing = b
 		default:

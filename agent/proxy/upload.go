@@ -1,0 +1,176 @@
+package proxy
+
+import (
+	"cmp"
+	"errors"
+	"io"
+	"net/http"
+	"os"
+	"sync"
+	"time"
+)
+
+// requestBody limits a body in size and in its pauses. It is read in a goroutine that may outlive the handler.
+type requestBody struct {
+	from    io.ReadCloser
+	limit   int64         // 0: none
+	pause   time.Duration // 0: any
+	http2   bool
+	control *http.ResponseController // not to be used once end is set
+	closed  chan struct{}            // the transport is done with it
+	reading sync.Mutex               // held during a Read
+
+	mu      sync.Mutex
+	touched bool
+	read    int64
+	// end is what ended the body. The transport reads once more after the last byte, when the server may have closed it.
+	end error
+}
+
+// Read implements io.Reader.
+func (b *requestBody) Read(p []byte) (int, error) {
+	b.reading.Lock()
+	defer b.reading.Unlock()
+	if err := b.begin(); err != nil {
+		return 0, err
+	}
+	n, err := b.from.Read(p)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.http2 && b.pause > 0 && b.end == nil { // there the deadline also runs while the task is slow to read
+		_ = b.control.SetReadDeadline(time.Time{})
+	}
+	switch b.read += int64(n); {
+	case b.end != nil:
+	case b.limit > 0 && b.read > b.limit:
+		n, b.end = 0, errBodySize
+	case err == nil || err == io.EOF:
+		b.end = err
+	case errors.Is(err, os.ErrDeadlineExceeded):
+		b.end = errBodyStalls
+	default:
+		b.end = errBodyBroken
+	}
+	return n, b.end
+}
+
+func (b *requestBody) begin() error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.touched = true
+	switch {
+	case b.end != nil:
+		return b.end
+	case b.pause > 0:
+		_ = b.control.SetReadDeadline(time.Now().Add(b.pause)) // on a closed connection the read fails too
+	case !b.http2:
+		_ = b.control.SetReadDeadline(time.Time{})
+	}
+	return nil
+}
+
+// Close keeps a body that was not touched for the next task. Otherwise it ends a Read on an HTTP/2 stream, for which the transport waits.
+func (b *requestBody) Close() error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if !b.touched {
+		return nil
+	}
+	select {
+	case <-b.closed:
+	default:
+		close(b.closed)
+	}
+	if !b.http2 {
+		return nil
+	}
+	b.end = cmp.Or(b.end, http.ErrBodyReadAfterClose)
+	return b.from.Close()
+}
+
+// touch notes that the request has reached a task.
+func (b *requestBody) touch() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.touched = true
+}
+
+func (b *requestBody) state() (touched bool, read int64, end error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.touched, b.read, b.end
+}
+
+func (b *requestBody) untouched() bool {
+	touched, _, _ := b.state()
+	return !touched
+}
+
+// arrived reports whether the client has sent all of it.
+func (b *requestBody) arrived() bool {
+	_, _, end := b.state()
+	return end == io.EOF
+}
+
+// fault returns what was wrong with the body, or nil.
+func (b *requestBody) fault() *refusal {
+	_, _, end := b.state()
+	r, _ := end.(*refusal)
+	return r
+}
+
+// await returns when the body has ended for the task, or has not moved for a pause.
+func (b *requestBody) await() {
+	for moved := true; moved; {
+		_, before, _ := b.state()
+		select {
+		case <-b.closed:
+			return
+		case <-time.After(cmp.Or(b.pause, clientIdle)):
+			_, read, _ := b.state()
+			moved = read > before
+		}
+	}
+}
+
+// detach ends all reading, before the handler returns. The server of HTTP/1 would wait for the rest without a limit.
+func (b *requestBody) detach() {
+	b.mu.Lock()
+	cut := b.end != io.EOF && !b.http2
+	if cut {
+		_ = b.control.SetReadDeadline(time.Unix(1, 0))
+	}
+	b.end = cmp.Or(b.end, http.ErrBodyReadAfterClose)
+	b.mu.Unlock()
+	if cut {
+		b.reading.Lock()
+		defer b.reading.Unlock()
+	}
+}
+
+// answerBody is the body of the answer to an upload. Its end is that of the upload too, unless the answer accepts the request: a task
+// may end that while it still reads.
+type answerBody struct {
+	io.ReadCloser
+	upload         *requestBody
+	accepts, ended bool
+}
+
+// Read implements io.Reader.
+func (a *answerBody) Read(p []byte) (int, error) {
+	n, err := a.ReadCloser.Read(p)
+	a.ended = err == io.EOF
+	return n, err
+}
+
+// Close implements io.Closer.
+func (a *answerBody) Close() error {
+	if a.accepts && a.ended {
+		if !a.upload.arrived() {
+			_ = a.upload.control.Flush() // the client may wait for the answer before it sends the rest
+		}
+		a.upload.await()
+	}
+	a.upload.detach() // the transport of HTTP/2 waits for its Read
+	return a.ReadCloser.Close()
+}
