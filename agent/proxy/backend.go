@@ -58,11 +58,17 @@ type backend struct {
 	failedAt atomic.Pointer[time.Time] // nil: it took the last one
 	retired  atomic.Bool               // it is out of rotation
 	conns    sync.Map                  // *net.TCPConn
+
+	// A task's node cannot tell a slow request from a WebSocket, and waits for both. So the proxy ends the streams.
+	streams    context.Context
+	endStreams func()
+	draining   sync.Once
 }
 
 func newBackend(key backendKey) *backend {
 	sum := sha256.Sum256([]byte(key.task))
 	b := &backend{backendKey: key, host: key.addr.String(), cookie: hex.EncodeToString(sum[:8]), since: time.Now()}
+	b.streams, b.endStreams = context.WithCancel(context.Background())
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
 		c, err := b.dial(ctx)
 		if err != nil {

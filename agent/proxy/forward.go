@@ -61,6 +61,8 @@ type exchange struct {
 	backend  *backend       // tried last
 	answer   *http.Response // of backend
 	err      error          // why there is none
+	cancel   func()         // ends the request to the task
+	unstream func() bool    // nil: the answer is no stream
 }
 
 func (x *exchange) forward() {
@@ -92,6 +94,8 @@ func (x *exchange) rewrite(r *httputil.ProxyRequest) {
 	if r.Out.Header["Upgrade"] != nil {
 		moveWebSocketFields(r.Out.Header, r.Out.Header)
 	}
+	ctx, cancel := context.WithCancel(r.Out.Context())
+	r.Out, x.cancel = r.Out.WithContext(ctx), cancel
 	if r.Out.Body != nil {
 		x.takeBody(r)
 	}
@@ -159,6 +163,9 @@ func (x *exchange) RoundTrip(out *http.Request) (*http.Response, error) {
 		if err = x.attempt(out, b, !wait.since.IsZero()); err == nil {
 			x.keepSession(session)
 			x.fitAnswer()
+			if x.endless() {
+				x.unstream = context.AfterFunc(b.streams, x.cancel)
+			}
 			return x.answer, nil
 		}
 		if !b.starting(to.Hold) {
@@ -214,6 +221,12 @@ func (x *exchange) fitAnswer() {
 	}
 }
 
+// endless reports whether the answer is of a kind whose clients connect again when it ends.
+func (x *exchange) endless() bool {
+	a := x.answer
+	return a.StatusCode == http.StatusSwitchingProtocols || x.grpc || x.in.Method == http.MethodGet && strings.HasPrefix(a.Header.Get("Content-Type"), "text/event-stream")
+}
+
 // repeatable reports whether the task saw nothing of the request, or the request changes nothing.
 func (x *exchange) repeatable(err error) bool {
 	switch x.refusal(err) {
@@ -256,6 +269,9 @@ func (x *exchange) finish() {
 	if x.body != nil {
 		x.body.detach()
 	}
+	if x.unstream != nil {
+		x.unstream()
+	}
 	if x.backend != nil {
 		x.backend.release()
 	}
@@ -271,7 +287,8 @@ func (x *exchange) finish() {
 type hold struct {
 	x       *exchange
 	since   time.Time
-	counted *traffic // where it counts as held; nil: it does not wait
+	from    time.Time // the route's hold counts from then
+	counted *traffic  // where it counts as held; nil: it does not wait
 }
 
 // until waits for the next table, or only a moment if a task is about to open its port. It reports whether to try again.
@@ -288,14 +305,20 @@ func (h *hold) until(replaced <-chan struct{}, starting bool) bool {
 			h.x.proxy.reportSoon()
 		}
 	}
-	var poll <-chan time.Time
+	var poll, over <-chan time.Time
 	if starting {
 		poll = time.After(startPoll)
+	}
+	if to := h.x.to; to.service.drains && to.Hold > 0 && !starting {
+		h.from = time.Time{} // the drain has its own limit
+	} else {
+		h.from = cmp.Or(h.from, time.Now())
+		over = time.After(to.Hold - time.Since(h.from))
 	}
 	select {
 	case <-replaced:
 	case <-poll:
-	case <-time.After(h.x.to.Hold - time.Since(h.since)):
+	case <-over:
 		return false
 	case <-h.x.in.Context().Done():
 		return false

@@ -20,6 +20,7 @@ import (
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
 
+	"skein/manager/api"
 	"skein/manager/api/route"
 )
 
@@ -281,4 +282,33 @@ func TestClientStaysWithOneVersion(t *testing.T) {
 	}
 	r.state("green", stateDraining)
 	r.want(r.ask("http://shop.test/", nil), "200 blue")
+}
+
+// The only task is replaced while it has a request and a stream.
+func TestRequestOutlastsStreamAndHold(t *testing.T) {
+	r := newRig(t)
+	r.service("web", "shop.test hold=1ms", nil)
+	record := r.mesh.Services["web"]
+	r.mesh.Services["web"] = &api.ServiceEndpoint{ServiceId: "web", RoutesJson: append([]byte(`{"StreamGrace":50000000,`), record.RoutesJson[1:]...)}
+	began, end := make(chan struct{}), make(chan struct{})
+	r.task("web", "old", 1, func(w http.ResponseWriter, req *http.Request) {
+		w.Header().Set("Content-Type", req.URL.RawQuery)
+		_, _ = flushed{w}.Write([]byte("first"))
+		began <- struct{}{}
+		select {
+		case <-end:
+			fmt.Fprint(w, " last")
+		case <-req.Context().Done():
+		}
+	})
+	stream, download := r.raw("GET /?text/event-stream HTTP/1.0\r\nHost: shop.test\r\n\r\n"), r.raw("GET /?text/csv HTTP/1.0\r\nHost: shop.test\r\n\r\n")
+	<-began
+	<-began
+	r.state("old", stateDraining)
+	held := r.post("http://shop.test/")
+	r.want(stream()+"$", "first$")
+	close(end)
+	r.want(download(), "first last")
+	r.task("web", "new", 2, nil)
+	r.want(<-held, "200 new")
 }

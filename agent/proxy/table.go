@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"skein/agent"
 	"skein/manager/api"
@@ -30,6 +31,7 @@ type service struct {
 	record  *api.ServiceEndpoint
 	traffic *traffic // passed on from table to table
 	targets []*target
+	drains  bool // a task is ending its requests, and its successor may be waiting for that
 }
 
 // target is a route with its ready tasks.
@@ -113,6 +115,7 @@ func (t *table) addEndpoint(e *api.TaskEndpoint, old *table) {
 	if err != nil {
 		return
 	}
+	s.drains = s.drains || e.State == stateDraining
 	for i, to := range s.targets {
 		key := backendKey{e.TaskId, netip.AddrPortFrom(addr, uint16(e.RoutePorts[i])), e.Revision, to.Timeout}
 		b := cmp.Or(t.backends[key], old.backends[key])
@@ -122,8 +125,12 @@ func (t *table) addEndpoint(e *api.TaskEndpoint, old *table) {
 			}
 			to.add(b)
 		}
-		if b != nil {
-			t.backends[key] = b
+		if b == nil {
+			continue
+		}
+		t.backends[key] = b
+		if e.State == stateDraining && s.StreamGrace > 0 {
+			b.draining.Do(func() { time.AfterFunc(s.StreamGrace, b.endStreams) })
 		}
 	}
 }

@@ -55,10 +55,16 @@ func Wildcard(host string) string {
 
 // Service is what the mesh table says of a service with routes.
 type Service struct {
+	// StreamGrace is how long WebSockets and other streams without an end of their own stay with a task that is to stop; 0: until it stops.
+	StreamGrace time.Duration `json:",omitempty"`
+
 	Routes  []Route
 	Created int64  // unix nanos: of two services with the same route, the older one gets the requests
 	Split   *Split `json:",omitempty"`
 }
+
+// DefaultStreamGrace is Service.StreamGrace while no label says how long a task's clients are waited for.
+const DefaultStreamGrace = 15 * time.Second
 
 // Split gives the tasks of some revisions together a share of the requests, and all other tasks the rest. A side without a ready task
 // gets nothing. 0 and 100 overrule sticky sessions.
