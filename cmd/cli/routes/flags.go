@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
 
 	"github.com/docker/cli/cli/command"
@@ -64,88 +62,42 @@ func (e edits) apply(old map[string]string) (map[string]string, error) {
 	if _, err := route.Parse(old); err != nil {
 		return nil, err
 	}
-	l := labels{}
-	maps.Copy(l, old)
-	for _, list := range []string{route.Label, route.Label + ".host"} { // numbered routes can have options of their own
-		for address := range strings.FieldsFuncSeq(l[list], func(r rune) bool { return r == ',' }) {
-			l[key(l.free(), "host")] = address
-		}
-		delete(l, list)
-	}
+	l := route.Number(old)
 	for _, address := range e.remove {
-		if err := l.remove(address); err != nil {
+		if err := remove(l, address); err != nil {
 			return nil, fmt.Errorf("--route-rm %q: %w", address, err)
 		}
 	}
 	for _, flag := range e.set {
-		if err := l.set(flag); err != nil {
-			return nil, fmt.Errorf("--route %.200q: %w", flag, err)
+		if err := set(l, flag); err != nil {
+			return nil, fmt.Errorf("--route %.200q: %w", withoutPassword(flag), err)
 		}
 	}
 	return l, nil
 }
 
-// labels are those of a service whose routes are all numbered.
-type labels map[string]string
-
-func key(number int, option string) string {
-	return fmt.Sprintf("%s.%d.%s", route.Label, number, option)
-}
-
-func numberOf(key string) int {
-	if n, _ := route.SplitLabel(key); route.IsLabel(key) {
-		return n
-	}
-	return -1
-}
-
-func (l labels) numbers() (list []int) {
-	for key := range l {
-		if n := numberOf(key); n >= 0 {
-			list = append(list, n)
-		}
-	}
-	slices.Sort(list)
-	return slices.Compact(list)
-}
-
-func (l labels) free() (n int) {
-	for used := l.numbers(); slices.Contains(used, n); {
-		n++
-	}
-	return n
-}
-
-// find returns the number of the route with the host and path of r, or -1.
-func (l labels) find(r route.Route) int {
-	if i := slices.IndexFunc(route.Of(l), r.Same); i >= 0 {
-		return l.numbers()[i]
-	}
-	return -1
-}
-
-func (l labels) remove(address string) error {
+func remove(l route.Numbered, address string) error {
 	r, _, err := parseFlag(address)
 	if err != nil {
 		return err
 	}
-	n := l.find(r)
+	n := l.Find(r)
 	if n < 0 {
 		return errors.New("the service has no such route: see \"skein route ls\"")
 	}
-	maps.DeleteFunc(l, func(key, _ string) bool { return numberOf(key) == n })
+	l.Remove(n)
 	return nil
 }
 
 // set keeps the options of an existing route that the flag does not name.
-func (l labels) set(flag string) error {
+func set(l route.Numbered, flag string) error {
 	r, options, err := parseFlag(flag)
 	if err != nil {
 		return err
 	}
-	n := l.find(r)
+	n := l.Find(r)
 	if n < 0 {
-		n, options["host"] = l.free(), r.String()
+		n, options["host"] = l.Free(), r.String()
 	} else {
 		delete(options, "host")
 	}
@@ -153,7 +105,7 @@ func (l labels) set(flag string) error {
 		options["port"] = fmt.Sprint(r.Port)
 	}
 	for option, value := range options {
-		l[key(n, option)] = value
+		l[route.Key(n, option)] = value
 	}
 	return nil
 }
@@ -167,11 +119,22 @@ func parseFlag(flag string) (route.Route, map[string]string, error) {
 		} else if !ok {
 			value = "on"
 		}
-		options[option], alone[key(0, option)] = value, value
+		options[option], alone[route.Key(0, option)] = value, value
+	}
+	if _, named := options["trusted-proxies"]; !named { // the route may have them already: the manager checks the whole
+		alone[route.Key(0, "trusted-proxies")] = "::1"
 	}
 	routes, err := route.Parse(alone)
 	if err != nil {
-		return route.Route{}, nil, errors.New(strings.ReplaceAll(strings.TrimPrefix(err.Error(), "label "), key(0, ""), ""))
+		return route.Route{}, nil, errors.New(strings.ReplaceAll(strings.TrimPrefix(err.Error(), "label "), route.Key(0, ""), ""))
 	}
 	return routes[0], options, nil
+}
+
+// withoutPassword cuts a flag where its password begins.
+func withoutPassword(flag string) string {
+	if before, _, found := strings.Cut(flag, ",pass"); found {
+		return before + ",..."
+	}
+	return flag
 }

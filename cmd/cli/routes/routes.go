@@ -20,7 +20,11 @@ const path = "/skein/routes"
 var table = output.Table[route.Status]{
 	Header: []string{"ROUTE", "SERVICE", "PORT", "HTTPS", "TASKS", "STATUS"},
 	Row: func(s route.Status) []string {
-		return []string{s.Name, s.Service, strconv.Itoa(int(s.Port)), s.HTTPS, strconv.Itoa(s.Tasks), status(s)}
+		port := strconv.Itoa(int(s.Port))
+		if s.Redirect != "" {
+			port = "-"
+		}
+		return []string{s.Name, s.Service, port, s.HTTPS, strconv.Itoa(s.Tasks), status(s)}
 	},
 }
 
@@ -29,18 +33,31 @@ func status(s route.Status) string {
 	switch {
 	case s.Maintenance:
 		notes = []string{"maintenance"}
+	case s.Redirect != "":
+		notes = []string{"redirects to " + s.Redirect}
 	case s.Tasks == 0:
 		notes = []string{"no task"}
 	case s.Split != nil:
 		notes = []string{fmt.Sprintf("canary at %d%%", s.Split.Percent)}
 	}
-	return cmp.Or(strings.Join(append(notes, s.Problems...), "; "), "ready")
+	state := cmp.Or(strings.Join(append(notes, s.Problems...), "; "), "ready")
+	return state + gates("password", s.Name, s.PasswordOf) + gates("allowed addresses", s.Name, s.AllowOf)
+}
+
+// gates names the gates of a kind, and whose they are.
+func gates(kind, name string, owners []string) (text string) {
+	for _, owner := range owners {
+		if text += "; " + kind; owner != name {
+			text += " of " + owner
+		}
+	}
+	return text
 }
 
 // Command is "route".
 func Command(d daemon.Client) *cobra.Command {
 	cmd := &cobra.Command{Use: "route", Short: "Show the hosts and paths that every node answers by HTTP and HTTPS"}
-	cmd.AddCommand(daemon.ListCommand(d, "List routes", path, table), inspectCommand(d))
+	cmd.AddCommand(daemon.ListCommand(d, "List routes", path, table), inspectCommand(d), passwordCommand())
 	return cmd
 }
 

@@ -26,10 +26,23 @@ const (
 	maxPath      = 256
 	maxPageBytes = 64 << 10 // of all routes together
 	maxProxies   = 32
+	maxNetworks  = 64 // of allow, and of the cluster's trusted proxies
+	maxUsers     = 32
+	maxHeaders   = 16
 	maxRetries   = 10
 )
 
-const options = "host, path, port, https, protocol, strip-path, sticky, max-body, timeout, hold, retries, trusted-proxies, log, maintenance or maintenance-page"
+const options = "host, path, port, https, protocol, strip-path, sticky, max-body, timeout, hold, retries, trusted-proxies, identity-headers, " +
+	"redirect, password, allow, log, maintenance or maintenance-page"
+
+// gateOptions are unknown below api.LevelGates.
+var gateOptions = []string{"identity-headers", "redirect", "password", "allow"}
+
+// NeedsGates reports whether a label of a service needs api.LevelGates.
+func NeedsGates(key string) bool {
+	_, option := SplitLabel(key)
+	return IsLabel(key) && slices.Contains(gateOptions, option)
+}
 
 // IsLabel reports whether a label belongs to routes.
 func IsLabel(key string) bool { return key == Label || strings.HasPrefix(key, Label+".") }
@@ -41,6 +54,7 @@ func Of(labels map[string]string) []Route {
 }
 
 // OfSpec is Of with a port in each route: its own, else the target of the only port that the service publishes, else 80.
+// A redirect has none.
 func OfSpec(spec *swarm.ServiceSpec) []Route {
 	port := uint16(HTTPPort)
 	if e := spec.EndpointSpec; e != nil && len(e.Ports) == 1 {
@@ -49,6 +63,9 @@ func OfSpec(spec *swarm.ServiceSpec) []Route {
 	routes := Of(spec.Labels)
 	for i := range routes {
 		routes[i].Port = cmp.Or(routes[i].Port, port)
+		if routes[i].Redirect != "" {
+			routes[i].Port = 0
+		}
 	}
 	return routes
 }
@@ -117,6 +134,9 @@ func SplitLabel(key string) (number int, option string) {
 }
 
 func labelError(labels map[string]string, key string, err error) error {
+	if _, option := SplitLabel(key); strings.HasPrefix(option, "pass") { // it may be the password itself, or the option misspelt
+		return fmt.Errorf("label %s: %w", strings.Trim(fmt.Sprintf("%.100q", key), `"`), err)
+	}
 	return fmt.Errorf("label %s=%.100q: %w", strings.Trim(fmt.Sprintf("%.100q", key), `"`), labels[key], err)
 }
 
@@ -125,6 +145,12 @@ func checkTogether(routes []Route) error {
 	for i, r := range routes {
 		if slices.ContainsFunc(routes[:i], r.Same) {
 			return fmt.Errorf("route %s is given twice", r)
+		}
+		if len(r.IdentityHeaders) > 0 && len(r.TrustedProxies) == 0 {
+			return fmt.Errorf("route %s has identity-headers, but nobody who may send them: name the login proxy in its trusted-proxies", r)
+		}
+		if redirectsForEver(r, routes) {
+			return fmt.Errorf("the redirect of route %s leads back to its host: name a host that is served", r)
 		}
 		pages += len(r.MaintenancePage)
 	}
@@ -163,7 +189,15 @@ func (r *Route) set(option, v string) (err error) {
 	case "hold":
 		r.Hold, err = parseDuration(v)
 	case "trusted-proxies":
-		r.TrustedProxies, err = parsePrefixes(v)
+		r.TrustedProxies, err = parsePrefixes(v, maxProxies)
+	case "identity-headers":
+		r.IdentityHeaders, err = parseIdentityHeaders(v)
+	case "redirect":
+		return r.setRedirect(v)
+	case "password":
+		return r.setPassword(v)
+	case "allow":
+		return r.setAllow(v)
 	case "max-body":
 		if r.MaxBody, err = units.RAMInBytes(v); err != nil || r.MaxBody < 0 {
 			return errors.New("want a size such as 10M, or 0 for no limit")
@@ -242,14 +276,17 @@ func parseDuration(v string) (time.Duration, error) {
 	return d, nil
 }
 
-func parsePrefixes(v string) (list []netip.Prefix, err error) {
-	for text := range strings.FieldsFuncSeq(v, func(r rune) bool { return r == ',' || r == ' ' }) {
+// items splits a list at commas, spaces and line ends.
+func items(v string) []string { return strings.Fields(strings.ReplaceAll(v, ",", " ")) }
+
+func parsePrefixes(v string, most int) (list []netip.Prefix, err error) {
+	for _, text := range items(v) {
 		p, _ := netip.ParsePrefix(text)
 		if a, err := netip.ParseAddr(text); err == nil {
 			p = netip.PrefixFrom(a, a.BitLen())
 		}
-		if !p.IsValid() || len(list) == maxProxies {
-			return nil, fmt.Errorf("want at most %d addresses or networks like 192.0.2.0/24", maxProxies)
+		if !p.IsValid() || len(list) == most {
+			return nil, fmt.Errorf("want at most %d addresses or networks like 192.0.2.0/24", most)
 		}
 		list = append(list, p)
 	}

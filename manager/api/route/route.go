@@ -39,6 +39,13 @@ type Route struct {
 	TrustedProxies  []netip.Prefix `json:",omitempty"` // whose X-Forwarded headers are believed
 	Maintenance     bool           `json:",omitempty"`
 	MaintenancePage string         `json:",omitempty"` // HTML
+	IdentityHeaders []string       `json:",omitempty"` // canonical names of headers that only TrustedProxies may send
+	Redirect        string         `json:",omitempty"` // [SCHEME://]HOST[:PORT][/PATH]; the route then leads to no task
+	Gate
+
+	// Nodes below api.LevelGates ignore what they do not know. Where that would let somebody in, they are sent Maintenance, and this
+	// tells the others to disregard it.
+	ClosedOnOlderNodes bool `json:",omitempty"`
 }
 
 // String returns the host with the path.
@@ -58,6 +65,8 @@ type Service struct {
 	Routes  []Route
 	Created int64  // unix nanos: of two services with the same route, the older one gets the requests
 	Split   *Split `json:",omitempty"`
+
+	ClusterProxies []netip.Prefix `json:",omitempty"` // the cluster's trusted proxies; the same in all services
 }
 
 // Split gives the tasks of some revisions together a share of the requests, and all other tasks the rest. A side without a ready task
@@ -89,11 +98,13 @@ type Challenge struct {
 type Status struct {
 	Name string // host and path
 	Route
-	Service   string
-	ServiceID string
-	Stack     string   `json:",omitempty"`
-	Tasks     int      // that get requests
-	Split     *Split   `json:",omitempty"`
-	Problems  []string `json:",omitempty"`
-	Traffic   *Traffic `json:",omitempty"` // of the whole service; not in lists
+	Service    string
+	ServiceID  string
+	Stack      string   `json:",omitempty"`
+	Tasks      int      // that get requests
+	Split      *Split   `json:",omitempty"`
+	PasswordOf []string `json:",omitempty"` // the routes whose password a client must know: this one, or one above it
+	AllowOf    []string `json:",omitempty"` // the same for lists of addresses
+	Problems   []string `json:",omitempty"`
+	Traffic    *Traffic `json:",omitempty"` // of the whole service; not in lists
 }

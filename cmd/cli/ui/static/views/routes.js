@@ -4,14 +4,14 @@ import {badge, card, code, heading, lines, link, load, time} from '../parts.js';
 import {me} from '../store.js';
 import {table} from '../table.js';
 
-const condition = r => (r.Maintenance ? 'maintenance' : r.Problems ? 'degraded' : r.Tasks ? 'ok' : 'no tasks');
+const condition = r => (r.Maintenance ? 'maintenance' : r.Problems ? 'degraded' : r.Tasks || r.Redirect ? 'ok' : 'no tasks');
 
 export const routes = () => [
   heading('Routes and certificates'),
   card('Routes', load('/api/skein/routes', list => table('routes', list, {
     Route: r => r.Name,
     State: r => badge(condition(r)),
-    Service: r => [link(r.Service, 'services', r.Service), r.Port && `:${r.Port}`],
+    Service: r => [link(r.Service, 'services', r.Service), r.Port && `:${r.Port}`, r.Redirect && `, redirects to ${r.Redirect}`],
     Tasks: r => [r.Tasks, r.Split && `, ${r.Split.Percent} % to the new version`],
     HTTPS: r => r.HTTPS,
     Problems: r => lines(r.Problems),

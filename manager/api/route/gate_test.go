@@ -1,0 +1,87 @@
+package route
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+)
+
+var hash = "$2y$05$" + strings.Repeat("x", 53)
+
+func TestParseGates(t *testing.T) {
+	for text, want := range map[string]string{
+		".password=\ufeffann:" + hash + "\r\nbob:" + hash + "\r\n": "<nil>",
+		".password=ann:secret":                          "each $ as $$",
+		".pasword=x|.passwd=secret":                     "unknown option",
+		".password=ann:$apr1$secret":                    "with bcrypt",
+		".password=ann:" + hash + ",ann:" + hash:        "given twice",
+		".password=ann:$2y$13" + hash[6:]:               "cost 13, want 4 to 12",
+		".password=":                                    "or off",
+		".allow= ":                                      "or off",
+		".allow=office":                                 "networks like",
+		".identity-headers=Remote-User":                 "name the login proxy",
+		".identity-headers=x_forwarded_for":             "X-Forwarded-For is set by the node",
+		".identity-headers=a:b":                         "names of headers",
+		".redirect=https://b.test:8443/new/":            "<nil>",
+		".redirect=ftp://b.test":                        "want [https://]HOST",
+		".redirect=b.test/?x":                           "want [https://]HOST",
+		".redirect=*.b.test":                            "want [https://]HOST",
+		".redirect=A.test/new":                          "leads back",
+		".redirect=b.test|.0=b.test|.0.redirect=a.test": "leads back",
+		".redirect=b.test|.0=b.test|.0.redirect=off":    "<nil>",
+	} {
+		_, err := Parse(labelsOf("=a.test|" + text))
+		if got := fmt.Sprint(err); !strings.Contains(got, want) || strings.Contains(got, "secret") || strings.Contains(got, "xxx") {
+			t.Errorf("%q: got %s, want %s and no password", text, got, want)
+		}
+	}
+}
+
+func TestGuards(t *testing.T) {
+	password, off := Gate{Users: map[string]string{"ann": hash}}, Gate{PasswordOff: true}
+	routes := []*Route{
+		{Path: "/admin/public", Gate: off}, {Path: "/admin/other"}, {Path: "/admin/root", Gate: password},
+		{Path: "/admin", Gate: off}, {Path: "/admin", Gate: password}, {Path: "/a/b", Gate: password}, {Path: "/"},
+	}
+	for want, paths := range map[string][]string{
+		"": {"", "/", "/admins", "/x/admin", "/admin/public", "/admin/public/x;y", "/a/x/b", "//x", "/100%", "/a...b"},
+		"/admin": {
+			"/admin", "/admin/", "/admin/other", "//admin", "/%61dmin", "/%2561dmin", "/admin;x", `/\admin`, `/admin\x`, "/ADMIN", "/admın", "/admin.json", "/admin.",
+			"/admin ", "/admin\x00x", "/admin#x", "/admin?x", "/;x/admin", "/;x/y/admin", "//host/admin", "/admin/PUBLIC", "/admin//public", "/admin/public.json",
+		},
+		"/admin/root":        {"/admin/root/x"},
+		"/admin/root /admin": {"/admin/ROOT"},
+		"/a/b":               {"/a//b", "/a;x/y/b", `/a\b`},
+		"unclear":            {"/x/%2e%2e/admin", "/admin/public/.. /x", "/%2525252561dmin"},
+	} {
+		for _, path := range paths {
+			g := GuardsOf(path, routes)
+			var got []string
+			for _, r := range g.Password {
+				got = append(got, r.Path)
+			}
+			if g.Unclear {
+				got = []string{"unclear"}
+			}
+			if strings.Join(got, " ") != want {
+				t.Errorf("%q: got %q, want %q", path, got, want)
+			}
+		}
+	}
+}
+
+func TestCloseOnOlderNodes(t *testing.T) {
+	for text, want := range map[string][]bool{
+		"=a.test,gated.test/x,*.test,a.wild.test,b.a.wild.test":            {false, true, true, true, false},
+		"=a.test|.0=www.a.test|.0.redirect=a.test":                         {false, true},
+		"=a.test|.0=b.test|.0.identity-headers=Who|.0.trusted-proxies=::1": {true, true},
+		"=gated.test|.maintenance=on":                                      {false}, // or newer nodes would disregard it
+	} {
+		routes := Of(labelsOf(text))
+		CloseOnOlderNodes(routes, []string{"gated.test", "*.wild.test"})
+		if !slices.EqualFunc(routes, want, func(r Route, closed bool) bool { return r.ClosedOnOlderNodes == closed && (r.Maintenance || !closed) }) {
+			t.Errorf("%s: want closed %v", text, want)
+		}
+	}
+}
