@@ -34,6 +34,7 @@ var groups = []group{
 	{load.LabelAutoscale, "service", func(l map[string]string) error { _, err := load.ParseAutoscale(l); return err }},
 	{load.LabelResources, "service", func(l map[string]string) error { _, err := load.ParseResources(l); return err }},
 	{route.Label, "service", func(l map[string]string) error { _, err := route.Parse(l); return err }},
+	{route.LabelProxies, "cluster", single(route.LabelProxies, func(v string) error { _, err := route.ParseProxies(v); return err })},
 	{cronjob.Label, "service", func(labels map[string]string) error { _, err := cronjob.Parse(labels); return err }},
 	{rotation.LabelSecrets, "service", rotation.Check},
 	{rotation.LabelConfigs, "service", rotation.Check},
@@ -101,8 +102,12 @@ func Check(kind string, labels map[string]string) error {
 // CheckLevel refuses these labels while an older manager may lead, which would ignore them.
 func CheckLevel(kind string, labels map[string]string, level uint32) error {
 	for key := range labels {
-		if level < api.LevelDeploys && Has(kind, key) {
-			return api.Errorf(errdefs.ErrFailedPrecondition, "label %.100q needs feature level %d, the cluster has %d: "+api.LevelAdvice, key, api.LevelDeploys, level)
+		needed := uint32(api.LevelDeploys)
+		if route.NeedsGates(key) || kind == "cluster" && key == route.LabelProxies {
+			needed = api.LevelGates
+		}
+		if level < needed && Has(kind, key) {
+			return api.Errorf(errdefs.ErrFailedPrecondition, "label %.100q needs feature level %d, the cluster has %d: "+api.LevelAdvice, key, needed, level)
 		}
 	}
 	return nil

@@ -46,10 +46,11 @@ func Service(tx store.WriteTx, rec *api.ServiceRecord, old *store.Service, hosts
 	if err := checkReach(tx, &spec); err != nil {
 		return nil, err
 	}
+	open := waysAround(&spec)
 	if old != nil && stackOf(old.Spec) == stackOf(&spec) {
 		had := route.Of(old.Spec.Labels)
 		if added = slices.DeleteFunc(added, func(r route.Route) bool { return slices.ContainsFunc(had, r.Same) }); len(added) == 0 {
-			return nil, nil
+			return open, nil
 		}
 	}
 	if warnings, err = Hosts(tx, &spec); err != nil {
@@ -58,7 +59,7 @@ func Service(tx store.WriteTx, rec *api.ServiceRecord, old *store.Service, hosts
 	last := claims.Get(tx, lastClaim)
 	tx.Add(claims.Expect(lastClaim, last.Version))
 	tx.Add(claims.Put(lastClaim, last.Value+1))
-	return append(warnings, takenPorts(tx, &spec, hosts)...), nil
+	return slices.Concat(open, warnings, takenPorts(tx, &spec, hosts)), nil
 }
 
 // Hosts refuses a route of spec whose host another stack has, and warns of one that another service of its own stack has.
