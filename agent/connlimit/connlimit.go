@@ -55,6 +55,7 @@ type conn struct {
 	nonblock.Conn
 	listener *Listener
 	ends     ends
+	from     netip.Addr // whose share it counts for
 
 	// Under the listener's lock.
 	client         *client // nil: it has no place
@@ -83,11 +84,24 @@ func (l *Listener) Accept() (net.Conn, error) {
 			return nil, fmt.Errorf("%s is no listener of TCP", l.Addr())
 		}
 		c := &conn{Conn: nonblock.Conn{TCPConn: tcp}, listener: l, ends: endsOf(tcp)}
+		c.from = c.ends.remote.Addr()
 		if l.admit(c) {
 			return c, nil
 		}
 		tcp.Close()
 	}
+}
+
+// Reassign counts a connection that Accept returned for the client that its load balancer has named. If it reports false, that client
+// has its share in use, and the connection is to be closed.
+func (l *Listener) Reassign(accepted net.Conn, client netip.Addr) bool {
+	c := accepted.(*conn)
+	l.mu.Lock()
+	open := c.client != nil
+	l.remove(c)
+	c.from = client
+	l.mu.Unlock()
+	return open && l.admit(c)
 }
 
 // admit waits for a place. It reports false if the client has its share in use, or the listener is closed.
@@ -114,7 +128,7 @@ func (l *Listener) admit(c *conn) bool {
 
 // place gives a connection a free place, or that of out. out is the connection itself if it is refused.
 func (l *Listener) place(c *conn) (out *conn, full bool) {
-	addr := c.ends.remote.Addr().Unmap().WithZone("")
+	addr := c.from.Unmap().WithZone("")
 	network, _ := addr.Prefix(min(addr.BitLen(), 64))
 	l.mu.Lock()
 	defer l.mu.Unlock()
