@@ -25,10 +25,11 @@ type spread struct {
 	nodes       map[uint32]*api.NodeEndpoint
 	services    map[string]map[string]*api.ServiceEndpoint // service → table → record
 	routes      map[string]routed                          // by service
-	stopping    map[string]struct{}                        // tasks whose drain is not settled
-	resubscribe map[*node]struct{}                         // nodes whose needed tables may have changed
-	reassign    []*node                                    // nodes with changed assignments, in their turn
-	ingress     string                                     // id of the ingress network, whose record goes with the mesh
+	shared      sharedByRoutes
+	stopping    map[string]struct{} // tasks whose drain is not settled
+	resubscribe map[*node]struct{}  // nodes whose needed tables may have changed
+	reassign    []*node             // nodes with changed assignments, in their turn
+	ingress     string              // id of the ingress network, whose record goes with the mesh
 }
 
 func newSpread() *spread {

@@ -161,6 +161,7 @@ func (d *Dispatcher) refresh(tx store.ReadTx, x *dirty) (managers bool) {
 			managers = true
 		}
 	}
+	d.spread.refreshShared(tx, x)
 	for _, id := range x.keys[store.KindService] {
 		if rerouted := d.spread.setRoutes(tx, id); d.spread.setService(id, tx.Service(id)) || rerouted {
 			for _, t := range tx.TasksByService(id) {

@@ -3,8 +3,11 @@ package dispatcher
 import (
 	"encoding/json"
 	"maps"
+	"net/netip"
 	"reflect"
 	"slices"
+
+	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/route"
 	"skein/manager/store"
@@ -18,9 +21,44 @@ type routed struct {
 	ports map[uint64][]uint32 // by revision: its tasks' port for each route
 }
 
+// sharedByRoutes is what the records of routes take from the cluster and from other services.
+type sharedByRoutes struct {
+	proxies []netip.Prefix
+	gated   map[string][]string // by service: its hosts that have a gate
+}
+
+// refreshShared brings that up to date, and if it changed marks all services with routes.
+func (s *spread) refreshShared(tx store.ReadTx, x *dirty) {
+	changed := false
+	if len(x.keys[store.KindCluster]) > 0 {
+		var spec swarm.Spec
+		_ = json.Unmarshal(tx.Cluster().GetSpecJson(), &spec)             // without a cluster there are none
+		proxies, _ := route.ParseProxies(spec.Labels[route.LabelProxies]) // control has checked them
+		changed, s.shared.proxies = !slices.Equal(proxies, s.shared.proxies), proxies
+	}
+	if s.shared.gated == nil {
+		s.shared.gated = map[string][]string{}
+	}
+	for _, id := range x.keys[store.KindService] {
+		var hosts []string
+		if svc := tx.Service(id); svc != nil {
+			hosts = route.GatedHosts(route.Of(svc.Spec.Labels))
+		}
+		changed = changed || !slices.Equal(hosts, s.shared.gated[id])
+		if s.shared.gated[id] = hosts; hosts == nil {
+			delete(s.shared.gated, id)
+		}
+	}
+	if changed {
+		for id := range s.routes {
+			x.mark(store.KindService, id)
+		}
+	}
+}
+
 // setRoutes brings a service's routes up to date; it reports whether the ports of its tasks changed.
 func (s *spread) setRoutes(tx store.ReadTx, id string) (changed bool) {
-	old, now := s.routes[id], routesOf(tx, tx.Service(id))
+	old, now := s.routes[id], routesOf(tx, tx.Service(id), &s.shared)
 	if s.routes[id] = now; now.json == nil {
 		delete(s.routes, id)
 	}
@@ -30,17 +68,18 @@ func (s *spread) setRoutes(tx store.ReadTx, id string) (changed bool) {
 	return changed
 }
 
-func routesOf(tx store.ReadTx, svc *store.Service) (r routed) {
+func routesOf(tx store.ReadTx, svc *store.Service, shared *sharedByRoutes) (r routed) {
 	if svc == nil {
 		return r
 	}
-	record := route.Service{Routes: route.OfSpec(svc.Spec), Created: svc.Meta.GetCreated()}
+	record := route.Service{Routes: route.OfSpec(svc.Spec), Created: svc.Meta.GetCreated(), ClusterProxies: shared.proxies}
 	if len(record.Routes) == 0 {
 		return r
 	}
 	if split := splits.Get(tx, svc.Id); split.Version != 0 {
 		record.Split = &split.Value
 	}
+	route.CloseOnOlderNodes(record.Routes, slices.Concat(slices.Collect(maps.Values(shared.gated))...))
 	r.json, _ = json.Marshal(record) // plain data
 	r.ports = map[uint64][]uint32{}
 	newestFirst := slices.Sorted(maps.Keys(svc.Revs))
@@ -50,7 +89,7 @@ func routesOf(tx store.ReadTx, svc *store.Service) (r routed) {
 		last := slices.IndexFunc(newestFirst, func(n uint64) bool { return reflect.DeepEqual(svc.Revs[n].TaskTemplate, spec.TaskTemplate) })
 		own := route.OfSpec(svc.Revs[newestFirst[last]])
 		for _, current := range record.Routes {
-			if i := slices.IndexFunc(own, current.Same); i >= 0 {
+			if i := slices.IndexFunc(own, current.Same); i >= 0 && own[i].Redirect == "" && current.Redirect == "" {
 				current = own[i]
 			}
 			r.ports[revision] = append(r.ports[revision], uint32(current.Port))

@@ -1,9 +1,12 @@
 package dispatcher
 
 import (
+	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
+
+	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
 	"skein/manager/api/route"
@@ -22,9 +25,54 @@ func TestRoutePortsFollowTheTemplate(t *testing.T) {
 		spec := fmt.Appendf(nil, `{"Name":"web","Labels":{"skein.routes":%q},"TaskTemplate":{"ContainerSpec":{"Image":%q}}}`, step.routes, step.image)
 		storetest.Commit(t, s, &api.Change{Kind: &api.Change_PutService{PutService: &api.ServiceRecord{Id: service, SpecJson: spec}}})
 		s.View(func(tx store.ReadTx) {
-			if r := routesOf(tx, tx.Service(service)); fmt.Sprint(r.ports) != step.want || !strings.Contains(string(r.json), `"Percent":10`) {
+			if r := routesOf(tx, tx.Service(service), &sharedByRoutes{}); fmt.Sprint(r.ports) != step.want || !strings.Contains(string(r.json), `"Percent":10`) {
 				t.Errorf("%+v: got %v and %s", step, r.ports, r.json)
 			}
 		})
+	}
+}
+
+func TestRoutesFollowGatesOfOthersAndTheCluster(t *testing.T) {
+	s, sp := storetest.NewCluster(t, nil), newSpread()
+	ids := map[string]string{"web": api.NewID(), "other": api.NewID(), "admin": api.NewID()}
+	// after returns what a node that knows no gates reads, and the cluster's proxies.
+	after := func(kind store.Kind, id string, change *api.Change) (got string) {
+		storetest.Commit(t, s, change)
+		s.View(func(tx store.ReadTx) {
+			var x dirty
+			x.mark(kind, id)
+			sp.refreshShared(tx, &x)
+			for _, id := range x.keys[store.KindService] {
+				sp.setRoutes(tx, id)
+			}
+		})
+		for _, name := range []string{"web", "other", "admin"} {
+			var record struct {
+				Routes         []struct{ Maintenance bool }
+				ClusterProxies []string
+			}
+			if json.Unmarshal(sp.routes[ids[name]].json, &record) == nil {
+				got += fmt.Sprint(name, record, " ")
+			}
+		}
+		return got
+	}
+	put := func(name, labels string) string {
+		rec := &api.ServiceRecord{Id: ids[name], SpecJson: fmt.Appendf(nil, `{"Name":%q,"Labels":{%s}}`, name, labels)}
+		return after(store.KindService, rec.Id, &api.Change{Kind: &api.Change_PutService{PutService: rec}})
+	}
+	var cluster *api.ClusterRecord
+	s.View(func(tx store.ReadTx) { cluster = proto.CloneOf(tx.Cluster()) })
+	cluster.SpecJson = []byte(`{"Labels":{"skein.routes.trusted-proxies":"10.0.0.1"}}`)
+	put("web", `"skein.routes":"a.test,b.test"`)
+	for _, step := range [][2]string{
+		{put("other", `"skein.routes":"c.test"`), "web{[{false} {false}] []} other{[{false}] []} "},
+		{put("admin", `"skein.routes":"a.test/admin","skein.routes.allow":"::1"`), "web{[{true} {false}] []} other{[{false}] []} admin{[{true}] []} "},
+		{after(store.KindService, ids["admin"], &api.Change{Kind: &api.Change_DeleteService{DeleteService: ids["admin"]}}), "web{[{false} {false}] []} other{[{false}] []} "},
+		{after(store.KindCluster, "", &api.Change{Kind: &api.Change_PutCluster{PutCluster: cluster}}), "web{[{false} {false}] [10.0.0.1/32]} other{[{false}] [10.0.0.1/32]} "},
+	} {
+		if step[0] != step[1] {
+			t.Errorf("got %s, want %s", step[0], step[1])
+		}
 	}
 }
