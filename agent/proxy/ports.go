@@ -39,6 +39,7 @@ type ports struct {
 	listen   func(port int) (*net.TCPListener, error)
 	maxConns int
 	trusted  func(netip.Addr) bool // may take all connections
+	balancer func(netip.Addr) bool // may use the PROXY protocol
 	https    atomic.Bool           // that port is served
 	closing  atomic.Bool
 	running  sync.WaitGroup
@@ -196,9 +197,9 @@ func (ps *ports) serve(p *port, tcp *net.TCPListener) {
 	bounded := connlimit.New(timeoutListener{tcp}, ps.maxConns, ps.trusted)
 	server := &http.Server{
 		Handler: ps.handler, Protocols: &protocols, ReadHeaderTimeout: headerTimeout, IdleTimeout: clientIdle, MaxHeaderBytes: maxHeaderBytes, ErrorLog: silent,
-		ConnState: bounded.ConnState,
+		ConnState: bounded.ConnState, ConnContext: withBalancedConn,
 	}
-	var l net.Listener = bounded
+	var l net.Listener = balancedListener{bounded, ps.balancer}
 	if p.number == route.HTTPSPort {
 		l = tls.NewListener(l, ps.tls)
 	}

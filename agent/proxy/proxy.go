@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 
 	"skein/agent"
+	"skein/agent/proxy/password"
 	"skein/manager/api"
 )
 
@@ -32,21 +33,23 @@ type Config struct {
 
 // Proxy is a node's reverse proxy. It lives as long as the daemon, whatever the node's role.
 type Proxy struct {
-	cfg   Config
-	table atomic.Pointer[table]
-	certs *certificates
-	ports *ports
-	news  chan struct{} // capacity 1: the leader should get a report at once
-	open  atomic.Int64  // requests
-	mu    sync.Mutex    // orders changes of the table
+	cfg       Config
+	table     atomic.Pointer[table]
+	certs     *certificates
+	ports     *ports
+	passwords *password.Checker
+	news      chan struct{} // capacity 1: the leader should get a report at once
+	open      atomic.Int64  // requests
+	mu        sync.Mutex    // orders changes of the table
 }
 
 // New returns a proxy without routes.
 func New(cfg Config) *Proxy {
-	p := &Proxy{cfg: cfg, news: make(chan struct{}, 1), certs: newCertificates(cfg.Store, cfg.Logger)}
+	p := &Proxy{cfg: cfg, news: make(chan struct{}, 1), certs: newCertificates(cfg.Store, cfg.Logger), passwords: password.NewChecker()}
 	p.table.Store(&table{replaced: make(chan struct{})})
-	p.ports = newPorts(cfg, p, p.certs.tlsConfig(), p.reportSoon)
-	p.ports.trusted = func(a netip.Addr) bool { return p.table.Load().trusts(a) }
+	p.ports = newPorts(cfg, p, withoutName(p.certs.tlsConfig()), p.reportSoon)
+	p.ports.trusted = func(a netip.Addr) bool { return p.ports.balancer(a) || p.table.Load().trusts(a) }
+	p.ports.balancer = func(a netip.Addr) bool { return contains(p.table.Load().clusterProxies(), a) }
 	return p
 }
 

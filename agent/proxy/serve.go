@@ -25,6 +25,10 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.ContentLength != 0 && r.ProtoMajor == 1 { // the server reads what is left of a body before it answers
 		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(clientIdle))
 	}
+	if r.URL.Path == healthPath {
+		serveHealth(w)
+		return
+	}
 	host, _, _ := strings.Cut(r.Host, ":")
 	host = canonical(host)
 	if token, ok := strings.CutPrefix(r.URL.Path, challengePath); ok {
@@ -33,41 +37,47 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-	to := p.table.Load().find(host, r.URL.Path)
+	t := p.table.Load()
+	to := t.find(host, r.URL.Path)
 	if to == nil {
 		http.Error(w, "no route for this host and path", http.StatusNotFound)
 		return
 	}
-	x := &exchange{response: response{ResponseWriter: w}, proxy: p, in: r, host: host, to: to, client: clientOf(r, to.TrustedProxies)}
+	x := &exchange{response: response{ResponseWriter: w}, proxy: p, in: r, host: host, to: to, client: clientOf(r, to)}
 	defer to.totals.count(&x.response, time.Now())
 	if to.Log {
 		defer x.log(time.Now())
 	}
-	x.serve()
+	x.serve(t.gatesBefore(to, host, r.URL.Path))
 }
 
 // serve answers what needs no task, and forwards the rest.
-func (x *exchange) serve() {
+func (x *exchange) serve(g gates) {
 	p, w, r, to := x.proxy, &x.response, x.in, x.to
 	open := p.open.Add(1)
 	defer p.open.Add(-1)
 	switch {
 	case malformed(r):
 		http.Error(w, "the request cannot be passed on", http.StatusBadRequest)
-	case hasDotSegment(r.URL.Path):
+	case hasDotSegment(r.URL.Path) || g.Unclear:
 		http.Error(w, "the path has . or .. in it", http.StatusBadRequest)
+	case !x.allowed(g):
+		http.Error(w, "this address is not allowed here", http.StatusForbidden)
 	case !x.client.https && (to.HTTPS == route.HTTPSAlways || to.HTTPS == route.HTTPSAuto && p.ports.https.Load() && p.certs.find(x.host) != nil):
-		http.Redirect(w, r, "https://"+x.host+r.URL.RequestURI(), http.StatusPermanentRedirect)
-	case to.Maintenance:
+		http.Redirect(w, r, "https://"+x.client.hostName()+pathAndQuery(r, 0), http.StatusPermanentRedirect)
+	case open > 2*int64(p.ports.maxConns):
+		x.fail(w, r, errBusy)
+	case !x.logIn(g): // it has answered
+	case to.Maintenance && !to.ClosedOnOlderNodes:
 		w.Header().Set("Content-Type", "text/html; charset=utf-8")
 		w.Header().Set("Cache-Control", "no-store")
 		w.Header().Set("Retry-After", "60")
 		w.WriteHeader(http.StatusServiceUnavailable)
 		_, _ = io.WriteString(w, cmp.Or(to.MaintenancePage, maintenancePage))
+	case to.Redirect != "":
+		x.redirect()
 	case to.MaxBody > 0 && r.ContentLength > to.MaxBody:
 		x.fail(w, r, errBodySize)
-	case open > 2*int64(p.ports.maxConns):
-		x.fail(w, r, errBusy)
 	default:
 		x.forward()
 	}

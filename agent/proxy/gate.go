@@ -1,0 +1,59 @@
+package proxy
+
+import (
+	"fmt"
+	"net/http"
+
+	"skein/agent/proxy/password"
+	"skein/manager/api/route"
+)
+
+// gates are the routes whose passwords and lists of addresses stand before a request.
+type gates = route.Guards[*target]
+
+// gatesBefore looks at all routes of the host, not only at the one that gets the request.
+func (t *table) gatesBefore(to *target, host, path string) gates {
+	wildcard := route.Wildcard(host)
+	if to.Host != host && to.Host != wildcard {
+		return route.GuardsOf(path, t.hosts[host], t.hosts[wildcard], t.hosts[to.Host])
+	}
+	return route.GuardsOf(path, t.hosts[host], t.hosts[wildcard])
+}
+
+// allowed reports whether the client is on all lists. Each gate believes its own proxies, not those of the route that gets the request.
+func (x *exchange) allowed(g gates) bool {
+	for _, gate := range g.Allow {
+		if !contains(gate.Allow, clientOf(x.in, gate).addr) {
+			return false
+		}
+	}
+	return true
+}
+
+// logIn reports whether the client knows the password. If not, it answers.
+func (x *exchange) logIn(g gates) bool {
+	if len(g.Password) == 0 {
+		return true
+	}
+	w := &x.response
+	user, secret, sent := x.in.BasicAuth()
+	for _, gate := range g.Password {
+		result := password.Wrong
+		if sent {
+			attempt := password.Attempt{Client: clientOf(x.in, gate).addr, Route: gate.String(), User: user, Password: secret}
+			result = x.proxy.passwords.Check(x.in.Context(), attempt, gate.Users)
+		}
+		switch result {
+		case password.Wrong:
+			w.Header()["WWW-Authenticate"] = []string{fmt.Sprintf(`Basic realm="%s", charset="UTF-8"`, gate.Route)}
+			http.Error(w, "this page needs a user and a password", http.StatusUnauthorized)
+			return false
+		case password.Later:
+			w.Header().Set("Retry-After", fmt.Sprint(password.TryEvery.Seconds()))
+			http.Error(w, "too many wrong passwords: try again in a moment", http.StatusTooManyRequests)
+			return false
+		}
+	}
+	x.client.user = user
+	return true
+}
