@@ -31,6 +31,7 @@ func (p *Proxies) list(_ context.Context, r feature.Request) (any, error) {
 				list = append(list, s)
 			}
 		}
+		showGates(tx, list)
 	})
 	name := strings.TrimSuffix(r.Query.Get("name"), "/")
 	list = slices.DeleteFunc(list, func(s route.Status) bool {
