@@ -71,11 +71,12 @@ func (p *planner) planService(ctx context.Context, want project.Service) (err er
 			return err
 		}
 	}
+	asked := p.keepMaintenance(spec, have)
 	svc, err := p.check(ctx, spec, want.RegistryAuth, have)
 	if err != nil {
 		return err
 	}
-	svc.DependsOn = want.DependsOn
+	svc.DependsOn, svc.AskedLabels = want.DependsOn, asked
 	p.cluster.View(func(tx store.ReadTx) {
 		if have == nil {
 			// Placement takes services in the order of their ids: a random one would make two plans differ.
