@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"skein/manager/api"
+	"skein/manager/api/route"
 )
 
 const (
@@ -100,7 +101,7 @@ func showInfo(_ *request, o Object) bool {
 	return true
 }
 
-// redact hides the values of the environment and of drivers' options, at any depth: in a spec, a previous spec, a task, a container.
+// redact hides the values of the environment, of drivers' options and of routes' passwords, at any depth: in a spec, a previous spec, a task, a container.
 func redact(v any) {
 	switch v := v.(type) {
 	case []any:
@@ -117,6 +118,11 @@ func redact(v any) {
 		for _, options := range []Object{child(v, "DriverConfig", "Options"), child(v, "LogDriver", "Options"), child(v, "LogConfig", "Config")} {
 			for key := range options {
 				options[key] = redacted
+			}
+		}
+		for key := range child(v, "Labels") {
+			if route.IsPassword(key) {
+				child(v, "Labels")[key] = redacted
 			}
 		}
 		for _, item := range v {
