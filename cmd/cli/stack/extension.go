@@ -15,6 +15,7 @@ import (
 
 	"skein/cmd/cli/stackfile"
 	"skein/manager/api/cronjob"
+	"skein/manager/api/route"
 )
 
 const (
@@ -73,7 +74,7 @@ func (c *converter) addSettings(spec *swarm.ServiceSpec) {
 func (c *converter) addLabels(labels map[string]string, label string, value any, path ...string) {
 	list, isList := value.([]any)
 	switch {
-	case value == nil, isList && len(list) == 0:
+	case (value == nil || isList && len(list) == 0) && !route.IsGate(label): // an empty gate is refused, not left open
 	case object(value) != nil:
 		for key, member := range sorted(object(value)) {
 			c.addLabels(labels, label+"."+key, member, append(slices.Clip(path), key)...)
