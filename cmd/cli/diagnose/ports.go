@@ -88,7 +88,7 @@ func (s *service) checkListeners() (found []Finding) {
 	if n := len(found); n > 0 && n < len(ports) { // as 443 beside 80, or a range for FTP
 		found = []Finding{advice("target-port", Fix{}, "%d of %d published ports have no listener", n, len(ports)).with(found[0].Cause)}
 	}
-	for _, r := range routes {
+	for _, r := range where(routes, func(r route.Route) bool { return r.Redirect == "" }) {
 		check("route "+r.String(), r.Port, func(port uint16) Fix {
 			return s.update("--route {}", fmt.Sprintf("%s:%d%s", r.Host, port, strings.TrimSuffix(r.Path, "/")))
 		})
