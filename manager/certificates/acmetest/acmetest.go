@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"github.com/letsencrypt/pebble/v2/ca"
+	"github.com/letsencrypt/pebble/v2/core"
 	"github.com/letsencrypt/pebble/v2/db"
 	"github.com/letsencrypt/pebble/v2/va"
 	"github.com/letsencrypt/pebble/v2/wfe"
@@ -65,6 +66,7 @@ type CA struct {
 	orders         atomic.Int64
 	interceptor    atomic.Pointer[Interceptor]
 	authorizations sync.Map // their ids
+	serials        sync.Map // of its certificates, in hexadecimal
 	server         *httptest.Server
 	resolver       net.Listener
 }
@@ -110,8 +112,11 @@ func (c *CA) wrap(pebble http.Handler) http.HandlerFunc {
 		if r.URL.Path == NewOrder {
 			c.orders.Add(1)
 			c.preventReuse()
+			c.padSerials()
 		} else if id, ok := strings.CutPrefix(r.URL.Path, Authorization); ok {
 			c.authorizations.Store(id, nil)
+		} else if serial, ok := strings.CutPrefix(r.URL.Path, Certificate); ok {
+			c.serials.Store(serial, nil)
 		}
 		if f := c.interceptor.Load(); f != nil && *f != nil {
 			(*f)(w, r, pebble)
@@ -130,6 +135,18 @@ func (c *CA) preventReuse() {
 				a.Identifier.Value = "used.invalid"
 			}
 			a.Unlock()
+		}
+	}
+}
+
+// padSerials lets pebble find each certificate that an order replaces. It files them without the zero that DER puts before a first byte of
+// 0x80 or more, and looks them up with it, so it answers one renewal in 256 with status 500.
+func (c *CA) padSerials() {
+	for serial := range c.serials.Range {
+		if o, err := c.DB.GetOrderByIssuedSerial(serial.(string)); err == nil {
+			padded := &core.Order{AccountID: o.AccountID, CertificateObject: &core.Certificate{ID: "00" + serial.(string)}}
+			padded.Identifiers = o.Identifiers
+			_ = c.DB.AddOrderByIssuedSerial(padded) // it has a certificate
 		}
 	}
 }
