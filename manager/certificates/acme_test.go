@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/x509"
 	"fmt"
+	"maps"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -115,6 +116,37 @@ func TestRateLimitIsRemembered(t *testing.T) {
 	w.ca.Intercept(nil)
 	w.renew(shop)
 	w.issued(shop, 1)
+}
+
+// TestLongRetryAfter has a CA that asks for a day in each answer, and lets no order go on until it has seen more than there are places.
+func TestLongRetryAfter(t *testing.T) {
+	const hosts = 2 * maxJobs
+	w := newWorld(t, false)
+	w.enable("dns-01")
+	w.ca.Intercept(func(rw http.ResponseWriter, r *http.Request, next http.Handler) {
+		answer := httptest.NewRecorder()
+		next.ServeHTTP(answer, r)
+		maps.Copy(rw.Header(), answer.Header())
+		rw.Header().Set("Retry-After", "86400")
+		rw.WriteHeader(answer.Code)
+		body := answer.Body.String()
+		if strings.HasPrefix(r.URL.Path, acmetest.Authorization) && w.ca.Orders() < hosts {
+			body = strings.ReplaceAll(body, `"valid"`, `"pending"`)
+		}
+		fmt.Fprint(rw, body)
+	})
+	var names []string
+	for i := range hosts {
+		names = append(names, fmt.Sprintf("h%d.example.test", i))
+	}
+	w.check(os.Mkdir(w.zone+"/_acme-challenge.bad.example.test.", 0o700)) // its attempt fails, after an answer that is no refusal
+	w.route(append(names, "bad.example.test")...)
+	if s := w.await("bad.example.test", certificate.Failed); time.Until(s.NextAttempt) > time.Hour {
+		t.Errorf("got %+v", s)
+	}
+	for _, name := range names {
+		w.await(name, certificate.Valid)
+	}
 }
 
 func TestHook(t *testing.T) {

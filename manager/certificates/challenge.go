@@ -16,8 +16,11 @@ import (
 	"skein/manager/routes"
 )
 
-// deliveryTimeout is how long a node that does not confirm an answer holds up the order.
-const deliveryTimeout = 20 * time.Second
+const (
+	// deliveryTimeout is how long a node that does not confirm an answer holds up the order.
+	deliveryTimeout   = 20 * time.Second
+	validationTimeout = 5 * time.Minute
+)
 
 var (
 	allChallenges = []string{acme.ChallengeTypeHTTP01, acme.ChallengeTypeTLSALPN01, acme.ChallengeTypeDNS01}
@@ -121,20 +124,27 @@ func (j *job) publishOnNodes(ctx context.Context, c acme.Challenge) error {
 	return ctx.Err()
 }
 
-func (j *job) awaitValidation(ctx context.Context, authz acme.Authorization) error {
-	authz, err := j.ca.PollAuthorization(ctx, j.ca.account, authz)
-	if err == nil {
+func (j *job) awaitValidation(ctx context.Context, authz acme.Authorization) (err error) {
+	for began := time.Now(); authz.Status == acme.StatusPending && time.Since(began) < validationTimeout; {
+		if err := j.pause(ctx); err != nil {
+			return err
+		}
+		if authz, err = j.ca.GetAuthorization(ctx, j.ca.account, authz.Location); err != nil {
+			return err
+		}
+	}
+	if authz.Status == acme.StatusValid {
 		return nil
 	}
 	// Some CAs note the error and leave the authorization pending.
 	for _, c := range authz.Challenges {
-		if c.Error != nil && ctx.Err() == nil {
+		if c.Error != nil {
 			j.FailedChallenge = j.Order.Challenge
 			return orderError{fmt.Errorf("%s: %.450s: %s", c.Type, explain(*c.Error), challengeAdvice[c.Type])}
 		}
 	}
 	if authz.Status != acme.StatusPending {
-		return orderError{err}
+		return orderError{fmt.Errorf("the CA says that the authorization is %q", authz.Status)}
 	}
-	return err
+	return fmt.Errorf("the CA has not checked the challenge within %s", validationTimeout)
 }

@@ -35,6 +35,8 @@ type client struct {
 	toHost, toRest *http.Transport
 	// retryAt is the Retry-After of the last answer, which acmez does not pass on.
 	retryAt time.Time
+	// refusedUntil is the same, if that answer was an error.
+	refusedUntil time.Time
 }
 
 func (k *keeper) connect(a account) (*client, error) {
@@ -65,6 +67,7 @@ func (k *keeper) connect(a account) (*client, error) {
 		c.toHost.Proxy = http.ProxyFromEnvironment
 	}
 	c.Client = &acme.Client{Directory: a.Directory, UserAgent: "skein", HTTPClient: &http.Client{Transport: c, Timeout: requestTimeout}}
+	c.PollTimeout = -1 // jobs poll by themselves: acmez sleeps as long as the CA likes
 	return c, nil
 }
 
@@ -102,7 +105,10 @@ func (c *client) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.retryAt = retryAfter(resp.Header.Get("Retry-After"), time.Now())
+	c.retryAt, c.refusedUntil = retryAfter(resp.Header.Get("Retry-After"), time.Now()), time.Time{}
+	if resp.StatusCode >= http.StatusBadRequest {
+		c.refusedUntil = c.retryAt
+	}
 	resp.Body = http.MaxBytesReader(nil, resp.Body, maxAnswerBytes)
 	return resp, nil
 }

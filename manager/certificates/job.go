@@ -31,6 +31,8 @@ type job struct {
 	settings store.Document[account]
 	action   action
 	ca       *client
+	places   places        // of which it has one
+	poll     time.Duration // the next pause
 }
 
 // run returns an error only if it could not store the outcome.
@@ -92,7 +94,7 @@ func (j *job) fail(ctx context.Context, cause error) error {
 	now, count := time.Now().UTC(), j.Failure.under(j.settings).Count+1
 	j.Failure = failure{
 		Count: count, Reason: explain(cause), AccountVersion: j.settings.Version,
-		RetryAt: later(now.Add(backOff(count, j.Issued.NotAfter.Sub(now))), j.ca.retryAt),
+		RetryAt: later(now.Add(backOff(count, j.Issued.NotAfter.Sub(now))), j.ca.refusedUntil),
 	}
 	event := j.decided("attempt %d failed, the next is in %s: %s", count, j.Failure.RetryAt.Sub(now).Round(time.Second), j.Failure.Reason)
 	return j.save(ctx, append(changes, event)...)

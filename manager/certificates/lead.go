@@ -11,7 +11,6 @@ import (
 )
 
 const (
-	maxJobs = 4 // at once, which spreads the orders of a large deploy
 	// passPause gathers changes, since a pass reads all routes.
 	passPause = 100 * time.Millisecond
 	// errorPause keeps a store that takes no writes from making a busy loop.
@@ -19,6 +18,12 @@ const (
 	// maxSleep bounds the effect of a clock that is set, or a machine that is suspended.
 	maxSleep = time.Hour
 )
+
+// schedule is what a leader knows of its jobs.
+type schedule struct {
+	running map[string]bool // by host
+	places  places
+}
 
 // lead starts a job for each host that is due, and never two for one.
 func (k *keeper) lead(ctx context.Context) error {
@@ -30,28 +35,30 @@ func (k *keeper) lead(ctx context.Context) error {
 	defer w.Close()
 	var jobs sync.WaitGroup
 	defer jobs.Wait()
-	running, done, timer := map[string]bool{}, make(chan string, maxJobs), time.NewTimer(0)
+	s := &schedule{running: map[string]bool{}, places: newPlaces()}
+	done, timer := make(chan string, maxOpen), time.NewTimer(0)
 	defer timer.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
 		case name := <-done:
-			delete(running, name)
+			delete(s.running, name)
+		case <-s.places.freed:
 		case <-timer.C:
 		case <-w.C():
 			if keys, overflow := w.Take(); !overflow && !slices.ContainsFunc(keys, matters) {
 				continue
 			}
 		}
-		due, wake := k.dueJobs(running, time.Now())
+		due, wake := k.dueJobs(s, time.Now())
 		for _, j := range due {
-			running[j.name] = true
 			jobs.Go(func() {
 				if err := j.run(ctx); err != nil && ctx.Err() == nil {
 					k.Log.Warn("cannot store the state of a certificate", "host", j.name, "error", err)
 					_ = sleep(ctx, errorPause)
 				}
+				s.places.free()
 				done <- j.name
 			})
 		}
@@ -69,18 +76,19 @@ func matters(key store.Key) bool {
 	return key.Kind != store.KindDocument || isAccount || isRecord || isOwn
 }
 
-// dueJobs returns the jobs to start beside the running ones, and when to look again.
-func (k *keeper) dueJobs(running map[string]bool, now time.Time) (due []*job, wake time.Time) {
+// dueJobs returns the jobs to start, each with a place, and when to look again.
+func (k *keeper) dueJobs(s *schedule, now time.Time) (due []*job, wake time.Time) {
 	wake = now.Add(maxSleep)
 	k.Store.View(func(tx store.ReadTx) {
 		a, full := accounts.Get(tx, accountName), isFull(tx)
 		for _, h := range readHosts(tx) {
 			switch what, at := h.next(a, now); {
-			case what == nothing, running[h.name], full && h.version == 0:
+			case what == nothing, s.running[h.name], full && h.version == 0:
 			case at.After(now):
 				wake = earlier(wake, at)
-			case len(running)+len(due) < maxJobs:
-				due = append(due, &job{keeper: k, host: h, settings: a, action: what})
+			case len(s.running) < maxOpen && s.places.take():
+				s.running[h.name] = true
+				due = append(due, &job{keeper: k, host: h, settings: a, action: what, places: s.places})
 			}
 		}
 	})

@@ -26,13 +26,15 @@ func (j *job) obtain(ctx context.Context) error {
 			return err
 		}
 	}
-	for pause, last := 250*time.Millisecond, ""; ; {
+	for last := ""; ; {
 		o, err := j.ca.GetOrder(ctx, j.ca.account, acme.Order{Location: j.Order.URL})
+		if o.Status != last {
+			j.poll = firstPoll
+		}
 		switch {
 		case err != nil:
 		case o.Status == last, o.Status == acme.StatusProcessing:
-			err = sleep(ctx, max(pause, time.Until(j.ca.retryAt)))
-			pause = min(2*pause, 30*time.Second)
+			err = j.pause(ctx)
 		case o.Status == acme.StatusPending:
 			err = j.authorize(ctx, o)
 		case o.Status == acme.StatusReady:
@@ -117,7 +119,9 @@ func (j *job) finalize(ctx context.Context, o acme.Order) error {
 	if err != nil {
 		return orderError{err}
 	}
-	_, err = j.ca.FinalizeOrder(ctx, j.ca.account, o, csr)
+	if o, err = j.ca.FinalizeOrder(ctx, j.ca.account, o, csr); o.Status == acme.StatusProcessing {
+		return nil // acmez calls it an error that it may not poll
+	}
 	return err
 }
 
