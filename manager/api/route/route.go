@@ -39,6 +39,7 @@ type Route struct {
 	TrustedProxies  []netip.Prefix `json:",omitempty"` // whose X-Forwarded headers are believed
 	Maintenance     bool           `json:",omitempty"`
 	MaintenancePage string         `json:",omitempty"` // HTML
+	Ask             string         `json:",omitempty"` // of AnyHost: the path at which the app agrees to a certificate
 }
 
 // String returns the host with the path.
@@ -83,6 +84,7 @@ const (
 // Certificate is served for the names in its leaf.
 type Certificate struct {
 	Chain, Key []byte // PEM
+	Domain     bool   `json:",omitempty"` // it is for a customer's domain
 }
 
 // Challenge is the answer to an ACME server: KeyAuth for HTTP-01 if there is a Token, the certificate for TLS-ALPN-01 if there is a Chain.
@@ -100,6 +102,7 @@ type Status struct {
 	Stack     string   `json:",omitempty"`
 	Tasks     int      // that get requests
 	Split     *Split   `json:",omitempty"`
+	ServedOn  string   `json:",omitempty"` // names nodes; empty: all
 	Problems  []string `json:",omitempty"`
 	Traffic   *Traffic `json:",omitempty"` // of the whole service; not in lists
 }
