@@ -84,6 +84,7 @@ const (
 type Report struct {
 	Services map[string]ServiceReport `json:",omitempty"` // by id; idle ones are left out
 	Problems []string                 `json:",omitempty"` // ports that it cannot have
+	Domains  []string                 `json:",omitempty"` // that the app of AnyHost wants, and that have no certificate
 }
 
 // ServiceReport has the counts since the last report, and the requests that are open.
