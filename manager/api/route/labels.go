@@ -29,7 +29,7 @@ const (
 	maxRetries   = 10
 )
 
-const options = "host, path, port, https, protocol, strip-path, sticky, max-body, timeout, hold, retries, trusted-proxies, log, maintenance or maintenance-page"
+const options = "host, path, port, https, protocol, strip-path, sticky, max-body, timeout, hold, retries, trusted-proxies, log, ask, maintenance or maintenance-page"
 
 // IsLabel reports whether a label belongs to routes.
 func IsLabel(key string) bool { return key == Label || strings.HasPrefix(key, Label+".") }
@@ -131,7 +131,7 @@ func checkTogether(routes []Route) error {
 	if pages > maxPageBytes {
 		return fmt.Errorf("the maintenance pages of all routes have %d bytes, the limit is %d", pages, maxPageBytes)
 	}
-	return nil
+	return checkAnyHost(routes)
 }
 
 func (r *Route) set(option, v string) (err error) {
@@ -140,6 +140,8 @@ func (r *Route) set(option, v string) (err error) {
 		return r.setAddress(v)
 	case "path":
 		return r.setPath(v)
+	case "ask":
+		return r.setAsk(v)
 	case "port":
 		return r.setPort(v)
 	case "https":
@@ -196,6 +198,9 @@ func (r *Route) setAddress(address string) error {
 }
 
 func checkHost(host string) error {
+	if host == AnyHost {
+		return nil
+	}
 	for label := range strings.SplitSeq(strings.TrimPrefix(host, "*."), ".") {
 		if len(host) > 253 || label == "" || len(label) > 63 || strings.Trim(label, "-") != label ||
 			strings.Trim(label, "abcdefghijklmnopqrstuvwxyz0123456789-") != "" {
