@@ -71,7 +71,7 @@ func rules() map[string]rule {
 		volumepb.NodeVolumes_Refresh_FullMethodName: {who: managers},
 		volumepb.NodeVolumes_Remove_FullMethodName:  {who: managers},
 
-		// Every node answers for every route, so each gets all their certificates.
+		// A node that answers for routes gets all their certificates; whether it does is the handler's business.
 		api.Routes_FollowCertificates_FullMethodName: {who: nodes, speaksFor: nodeOf},
 		api.Routes_ReportProxy_FullMethodName:        {who: nodes, speaksFor: nodeOf},
 

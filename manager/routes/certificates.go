@@ -2,10 +2,12 @@ package routes
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
 	"skein/manager/api"
+	"skein/manager/api/route"
 	"skein/manager/store"
 )
 
@@ -14,7 +16,8 @@ const (
 	followBytes = 1 << 20          // an answer takes no further document beyond it
 )
 
-// FollowCertificates tells a node how the stored certificates and challenges differ from those that it has.
+// FollowCertificates tells a node how the stored certificates and challenges differ from those that it has. A node that serves no
+// routes is to have none.
 func (p *Proxies) FollowCertificates(ctx context.Context, r *api.CertificateVersions) (*api.CertificateChanges, error) {
 	t := p.term.Load()
 	if t == nil {
@@ -24,7 +27,12 @@ func (p *Proxies) FollowCertificates(ctx context.Context, r *api.CertificateVers
 		var diff *api.CertificateChanges
 		var changed <-chan struct{}
 		p.view(t, func(tx store.ReadTx) {
-			if diff = difference(tx, r.Versions); len(diff.Set)+len(diff.Removed) == 0 {
+			if n := tx.Node(r.NodeId); n == nil || route.Excluded(n.Labels, store.ClusterLabels(tx)) {
+				diff = &api.CertificateChanges{Removed: slices.Collect(maps.Keys(r.Versions))}
+				if delete(t.followed, r.NodeId); len(diff.Removed) == 0 {
+					changed = t.changed
+				}
+			} else if diff = difference(tx, r.Versions); len(diff.Set)+len(diff.Removed) == 0 {
 				changed, t.followed[r.NodeId] = t.changed, tx.Version()
 				broadcast(&t.progress)
 			} else {
@@ -68,8 +76,8 @@ func difference(tx store.ReadTx, has map[string]uint64) *api.CertificateChanges 
 	return diff
 }
 
-// Delivered returns when every ready node with a proxy serves the certificates and challenges that are stored now, or with the error of
-// ctx. Nodes follow them only while a route exists.
+// Delivered returns when every ready node that answers for routes has the certificates and challenges that are stored now, or with the
+// error of ctx. Nodes follow them only while a route exists.
 func (p *Proxies) Delivered(ctx context.Context) error {
 	t := p.term.Load()
 	if t == nil {
@@ -82,7 +90,8 @@ func (p *Proxies) Delivered(ctx context.Context) error {
 	for {
 		var progress <-chan struct{}
 		p.view(t, func(tx store.ReadTx) {
-			if slices.ContainsFunc(tx.Nodes(), func(n *store.Node) bool { return hasProxy(n) && t.followed[n.Id] < version }) {
+			nodes, _ := serving(tx)
+			if slices.ContainsFunc(nodes, func(n *store.Node) bool { return t.followed[n.Id] < version }) {
 				progress = t.progress
 			}
 		})

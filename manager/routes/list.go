@@ -21,13 +21,17 @@ func (p *Proxies) list(_ context.Context, r feature.Request) (any, error) {
 	t := cmp.Or(p.term.Load(), &term{}) // there is none below the feature level
 	list := []route.Status{}
 	p.view(t, func(tx store.ReadTx) {
-		ofNodes, first := t.nodeProblems(tx), map[string]string{}
+		nodes, ofNodes := servedOn(tx)
+		ofNodes, first := append(ofNodes, t.nodeProblems(tx)...), map[string]string{}
 		for _, svc := range slices.SortedFunc(slices.Values(tx.Services()), olderFirst) {
 			for _, s := range statuses(tx, svc) {
 				if first[s.Name] = cmp.Or(first[s.Name], svc.Name); first[s.Name] != svc.Name {
 					s.Problems = append(s.Problems, "the older service "+first[s.Name]+" gets the requests")
 				}
-				s.Problems = append(s.Problems, ofNodes...)
+				if s.Host == route.AnyHost && slices.ContainsFunc(tx.Nodes(), beforeGates) {
+					s.Problems = append(s.Problems, "nodes of an older version do not answer it")
+				}
+				s.ServedOn, s.Problems = nodes, append(s.Problems, ofNodes...)
 				list = append(list, s)
 			}
 		}
@@ -79,10 +83,14 @@ func statuses(tx store.ReadTx, svc *store.Service) (list []route.Status) {
 
 // nodeProblems says where routes are not served.
 func (t *term) nodeProblems(tx store.ReadTx) (list []string) {
-	nodes := map[string][]string{}
+	nodes, cluster := map[string][]string{}, store.ClusterLabels(tx)
 	for _, n := range tx.Nodes() {
 		var problems []string
-		if r := t.reports[n.Id]; r.fresh() {
+		if route.Excluded(n.Labels, cluster) {
+			if beforeGates(n) {
+				problems = []string{"an older version answers HTTP in spite of " + route.LabelNodes + "=off"}
+			}
+		} else if r := t.reports[n.Id]; r.fresh() {
 			problems = r.Problems
 		} else if n.Status.GetState() == "ready" && !hasProxy(n) {
 			problems = []string{"an older version answers no routes"}

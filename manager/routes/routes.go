@@ -27,9 +27,10 @@ const (
 // Proxies stands for the proxies of all nodes.
 type Proxies struct {
 	api.UnimplementedRoutesServer
-	env  feature.Env
-	held chan struct{}
-	term atomic.Pointer[term] // nil while another manager leads
+	env    feature.Env
+	held   chan struct{}
+	agreed chan string          // capacity route.MaxReportedDomains
+	term   atomic.Pointer[term] // nil while another manager leads
 }
 
 // term is what a leader knows of the proxies. None of it is stored.
@@ -46,7 +47,9 @@ type term struct {
 }
 
 // New returns the proxies as a manager sees them.
-func New(env feature.Env) *Proxies { return &Proxies{env: env, held: make(chan struct{}, 1)} }
+func New(env feature.Env) *Proxies {
+	return &Proxies{env: env, held: make(chan struct{}, 1), agreed: make(chan string, route.MaxReportedDomains)}
+}
 
 // Feature joins them to the manager.
 func (p *Proxies) Feature() feature.Feature {
@@ -57,7 +60,7 @@ func (p *Proxies) Feature() feature.Feature {
 }
 
 func (p *Proxies) lead(ctx context.Context) error {
-	w := p.env.Store.Watch(store.KindDocument, store.KindNode, store.KindService)
+	w := p.env.Store.Watch(store.KindDocument, store.KindNode, store.KindService, store.KindCluster)
 	defer w.Close()
 	t := &term{since: time.Now(), ended: ctx.Done(), reports: map[string]report{}, traffic: map[string]*route.Traffic{},
 		followed: map[string]uint64{}, changed: make(chan struct{}), progress: make(chan struct{})}
@@ -111,7 +114,7 @@ func errNotLeading() error {
 	return api.Errorf(errdefs.ErrUnavailable, "routes: this manager is not the leader")
 }
 
-// hasProxy reports whether a node is expected to answer for routes.
+// hasProxy reports whether a node is expected to report, and unless a label excludes it, to answer for routes.
 func hasProxy(n *store.Node) bool {
 	return n.GetStatus().GetState() == "ready" && n.FeatureLevel >= api.LevelDeploys
 }
@@ -124,7 +127,7 @@ func Hosts(tx store.ReadTx) (hosts []Host) {
 	seen := map[string]bool{}
 	for _, svc := range tx.Services() {
 		for _, r := range route.Of(svc.Spec.Labels) {
-			if r.HTTPS != route.HTTPSOff && !seen[r.Host] {
+			if r.HTTPS != route.HTTPSOff && r.Host != route.AnyHost && !seen[r.Host] {
 				seen[r.Host] = true
 				hosts = append(hosts, Host{r.Host, svc.Id, svc.Spec.Labels[api.StackLabel]})
 			}

@@ -36,6 +36,7 @@ func (p *Proxies) ReportProxy(_ context.Context, r *api.ProxyReport) (*api.Empty
 	if err := json.Unmarshal(r.Json, &rep.Report); err != nil || len(rep.Problems) > maxProblems {
 		return nil, errkind.Invalid("the report of node %s is malformed", r.NodeId)
 	}
+	p.passOn(rep.Domains)
 	held := false
 	p.view(t, func(tx store.ReadTx) {
 		open := map[string]route.ServiceReport{}
@@ -46,7 +47,7 @@ func (p *Proxies) ReportProxy(_ context.Context, r *api.ProxyReport) (*api.Empty
 				held = held || s.Held > 0
 			}
 		}
-		rep.Services = open
+		rep.Services, rep.Domains = open, nil
 		t.reports[r.NodeId] = rep
 	})
 	if held {
