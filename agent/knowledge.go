@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
+	"skein/manager/api/route"
 )
 
 // knowledge is everything the managers told this node, merged. It is plain data: no clock, no I/O; its owner locks.
@@ -306,7 +307,7 @@ func (k *knowledge) tables() (Tables, bool) {
 		return Tables{}, false
 	}
 	t := Tables{NodeIndex: k.welcome.NodeIndex, DataPort: k.welcome.DataPort, MeshPool: k.welcome.MeshPool,
-		MeshPool6: k.welcome.MeshPool6, Networks: map[string]Table{}}
+		MeshPool6: k.welcome.MeshPool6, Networks: map[string]Table{}, NoRoutes: route.Excluded(k.welcome.Node.GetLabels(), nil)}
 	for id, tab := range k.tabs {
 		if id == api.MeshTable {
 			t.Mesh = k.withSelf(tab.hand())

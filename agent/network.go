@@ -24,6 +24,7 @@ type Tables struct {
 	MeshPool6 string // empty: no IPv6
 	Mesh      Table
 	Networks  map[string]Table
+	NoRoutes  bool // a label keeps this node from answering routes
 }
 
 // Table is the merged content of one endpoint table.
