@@ -29,12 +29,14 @@ const (
 
 // certificates are the cluster's certificates and challenge answers. Their keys are in memory only.
 type certificates struct {
-	store FDStore
-	log   *slog.Logger
-	index atomic.Pointer[certificateIndex]
+	store   FDStore
+	log     *slog.Logger
+	index   atomic.Pointer[certificateIndex]
+	domains *domains
 
 	mu       sync.Mutex
-	entries  map[string]entry // by the id of the document; nil while there is no route
+	entries  map[string]entry // by the id of the document; nil while this node serves no route
+	toggled  chan struct{}    // closed and replaced when entries become nil, or cease to be
 	released bool             // the FD store has no file
 }
 
@@ -49,21 +51,26 @@ type challengeKey struct{ host, token string }
 
 // certificateIndex is what requests look at. It does not change.
 type certificateIndex struct {
-	names   map[string][]*tls.Certificate // the one that expires last first
-	answers map[challengeKey]string       // HTTP-01
-	proofs  map[string]*tls.Certificate   // TLS-ALPN-01, by host
+	names    map[string][]*tls.Certificate // the one that expires last first
+	answers  map[challengeKey]string       // HTTP-01
+	proofs   map[string]*tls.Certificate   // TLS-ALPN-01, by host
+	replaced chan struct{}                 // closed when there is a newer one
 }
 
 func newCertificates(store FDStore, log *slog.Logger) *certificates {
-	c := &certificates{store: store, log: log}
+	c := &certificates{store: store, log: log, toggled: make(chan struct{})}
 	c.reindex()
 	return c
 }
 
-// use takes over what the last daemon had; or, if no route wants them, forgets everything.
+// use takes over what the last daemon had; or, if this node serves no route, forgets everything.
 func (c *certificates) use(ctx context.Context, wanted bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if wanted != (c.entries != nil) {
+		close(c.toggled)
+		c.toggled = make(chan struct{})
+	}
 	switch {
 	case wanted && c.entries == nil:
 		c.entries, c.released = map[string]entry{}, false
@@ -74,6 +81,13 @@ func (c *certificates) use(ctx context.Context, wanted bool) {
 		c.entries, c.released = nil, c.store.ReleaseFD(ctx, certificatesFile) == nil
 		c.reindex()
 	}
+}
+
+// inUse reports whether the node wants certificates, and returns a channel that is closed when that changes.
+func (c *certificates) inUse() (wanted bool, toggled <-chan struct{}) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.entries != nil, c.toggled
 }
 
 func (c *certificates) versions() map[string]uint64 {
@@ -120,7 +134,7 @@ func (c *certificates) merge(changes *api.CertificateChanges) {
 }
 
 func (c *certificates) reindex() {
-	index := &certificateIndex{map[string][]*tls.Certificate{}, map[challengeKey]string{}, map[string]*tls.Certificate{}}
+	index := &certificateIndex{map[string][]*tls.Certificate{}, map[challengeKey]string{}, map[string]*tls.Certificate{}, make(chan struct{})}
 	for id, e := range c.entries {
 		if e.challenge.Token != "" {
 			index.answers[challengeKey{e.challenge.Host, e.challenge.Token}] = e.challenge.KeyAuth
@@ -138,7 +152,9 @@ func (c *certificates) reindex() {
 	for _, list := range index.names {
 		slices.SortFunc(list, func(a, b *tls.Certificate) int { return b.Leaf.NotAfter.Compare(a.Leaf.NotAfter) })
 	}
-	c.index.Store(index)
+	if old := c.index.Swap(index); old != nil {
+		close(old.replaced)
+	}
 }
 
 // find prefers a valid certificate, then one for the very name to a wildcard. It returns nil if there is none.
@@ -147,9 +163,8 @@ func (c *certificates) find(host string) (invalid *tls.Certificate) {
 	if len(names) == 0 {
 		return nil
 	}
-	now := time.Now()
 	for _, cert := range slices.Concat(names[host], names[route.Wildcard(host)]) {
-		if now.After(cert.Leaf.NotBefore) && now.Before(cert.Leaf.NotAfter) {
+		if isValid(cert) {
 			return cert
 		}
 		if invalid == nil {
@@ -159,15 +174,25 @@ func (c *certificates) find(host string) (invalid *tls.Certificate) {
 	return invalid
 }
 
+func isValid(cert *tls.Certificate) bool {
+	now := time.Now()
+	return cert != nil && now.After(cert.Leaf.NotBefore) && now.Before(cert.Leaf.NotAfter)
+}
+
 // tlsConfig answers a name without a certificate with the alert "unrecognized name".
 func (c *certificates) tlsConfig() *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS12, NextProtos: []string{"h2", "http/1.1", alpnChallenge},
 		GetCertificate: func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+			host := canonical(hello.ServerName)
 			if slices.Equal(hello.SupportedProtos, []string{alpnChallenge}) {
-				return c.index.Load().proofs[canonical(hello.ServerName)], nil
+				return c.index.Load().proofs[host], nil
 			}
-			return c.find(canonical(hello.ServerName)), nil
+			if cert := c.find(host); isValid(cert) {
+				return cert, nil
+			}
+			c.domains.await(hello, host)
+			return c.find(host), nil
 		},
 	}
 }

@@ -20,7 +20,10 @@ const (
 	redialPause = 500 * time.Millisecond // up to twice as much
 )
 
-var errNoRoutes = errors.New("the last route is gone")
+var (
+	errNoRoutes = errors.New("the last route is gone")
+	errToggled  = errors.New("routes were turned on or off on this node")
+)
 
 // Follow gets certificates from the leader and reports to it while routes exist, until ctx is done. dial connects to any manager.
 func (p *Proxy) Follow(ctx context.Context, nodeID string, dial func(context.Context) (*grpc.ClientConn, error)) error {
@@ -34,7 +37,11 @@ func (p *Proxy) Follow(ctx context.Context, nodeID string, dial func(context.Con
 		if err == nil {
 			leader := api.NewRoutesClient(conn)
 			g, ctx := errgroup.WithContext(ctx)
-			g.Go(func() error { return p.followCertificates(ctx, leader, nodeID) })
+			wanted, toggled := p.certs.inUse()
+			if wanted {
+				g.Go(func() error { return p.followCertificates(ctx, leader, nodeID) })
+			}
+			g.Go(func() error { await(ctx, toggled); return errToggled })
 			g.Go(func() error { return p.report(ctx, leader, nodeID) })
 			g.Go(func() error { await(ctx, t.emptied); return errNoRoutes })
 			err = g.Wait()
@@ -67,13 +74,13 @@ func (p *Proxy) followCertificates(ctx context.Context, leader api.RoutesClient,
 func (p *Proxy) report(ctx context.Context, leader api.RoutesClient, nodeID string) error {
 	var sent time.Time
 	for due := true; ; {
-		r := route.Report{Services: map[string]route.ServiceReport{}, Problems: p.ports.problems()}
+		r := route.Report{Services: map[string]route.ServiceReport{}, Problems: p.ports.problems(), Domains: p.certs.domains.agreed()}
 		for id, s := range p.table.Load().services {
 			if counts, busy := s.traffic.take(); busy {
 				r.Services[id] = counts
 			}
 		}
-		if due || len(r.Services) > 0 || time.Since(sent) >= route.ReportIdle {
+		if due || len(r.Services)+len(r.Domains) > 0 || time.Since(sent) >= route.ReportIdle {
 			if err := send(ctx, leader, nodeID, r); err != nil {
 				return err
 			}
