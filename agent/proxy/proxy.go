@@ -44,6 +44,7 @@ type Proxy struct {
 // New returns a proxy without routes.
 func New(cfg Config) *Proxy {
 	p := &Proxy{cfg: cfg, news: make(chan struct{}, 1), certs: newCertificates(cfg.Store, cfg.Logger)}
+	p.certs.domains = newDomains(p)
 	p.table.Store(&table{replaced: make(chan struct{})})
 	p.ports = newPorts(cfg, p, p.certs.tlsConfig(), p.reportSoon)
 	p.ports.trusted = func(a netip.Addr) bool { return p.table.Load().trusts(a) }
@@ -53,17 +54,17 @@ func New(cfg Config) *Proxy {
 // SetTables implements agent.Network. When it returns, no request is given to a task that the tables have out of rotation.
 func (p *Proxy) SetTables(ctx context.Context, t agent.Tables) map[string]error {
 	errs := p.cfg.Network.SetTables(ctx, t)
-	p.set(ctx, t.Mesh)
+	p.set(ctx, t.Mesh, !t.NoRoutes)
 	return errs
 }
 
 // Leave drops routes, ports and certificates: the node is in no cluster any more.
-func (p *Proxy) Leave(ctx context.Context) { p.set(ctx, agent.Table{}) }
+func (p *Proxy) Leave(ctx context.Context) { p.set(ctx, agent.Table{}, false) }
 
 // Close lets open requests end, for a few seconds. New connections wait for the next daemon.
 func (p *Proxy) Close() { p.ports.close() }
 
-func (p *Proxy) set(ctx context.Context, mesh agent.Table) {
+func (p *Proxy) set(ctx context.Context, mesh agent.Table, listen bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	old := p.table.Load()
@@ -73,13 +74,13 @@ func (p *Proxy) set(ctx context.Context, mesh agent.Table) {
 	} else if !t.active() {
 		close(t.emptied)
 	}
-	p.certs.use(ctx, t.active())
+	p.certs.use(ctx, listen && t.active())
 	p.table.Store(t)
 	close(old.replaced)
 	for key, b := range old.backends {
 		b.follow(mesh.Endpoints[key.task].GetState(), t.backends[key] != nil)
 	}
-	p.ports.set(ctx, t.active(), mesh.Services)
+	p.ports.set(ctx, listen && t.active(), mesh.Services)
 }
 
 func (p *Proxy) reportSoon() {

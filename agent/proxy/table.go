@@ -140,7 +140,7 @@ func (t *table) find(host, path string) *target {
 	if to := covering(t.hosts[host], path); to != nil {
 		return to
 	}
-	return covering(t.hosts[route.Wildcard(host)], path)
+	return covering(t.hosts[t.fallback(host)], path)
 }
 
 func covering(targets []*target, path string) *target {
