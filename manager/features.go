@@ -34,7 +34,7 @@ func addFeatures(m *Manager, controlConfig control.Config) {
 		history.Feature(),
 		alerts.New(env, alerts.Sources{Quorum: group{m}.quorum, Disk: history.Disk, Recovery: m.recall.Status, Clones: m.clones.List}),
 		m.recall.Feature(),
-		certificates.New(env, m.cfg.ACME, proxies.Delivered),
+		certificates.New(env, m.cfg.ACME, proxies),
 		changes.New(env),
 		volumeserver.New(env).Feature(),
 		logsearch.New(env),

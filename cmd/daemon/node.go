@@ -224,12 +224,14 @@ func (n *clusterNode) seeds() []string {
 }
 
 func (n *clusterNode) managerConfig(m *membership) manager.Config {
+	acme := m.cfg.acme()
+	acme.AskApp = m.proxy.AskApp
 	return manager.Config{
 		NodeID: n.id.NodeID(), ClusterID: n.id.ClusterID(), StateDir: m.clusterDir(), RPCAddr: n.settings.RPCAddr,
 		RaftListener: n.mux.Raft(),
 		DialRaft:     func(ctx context.Context, addr string) (net.Conn, error) { return n.mux.Dial(ctx, addr, api.ALPNRaft) },
 		DialManager:  n.dialManager, DialNode: n.dialNode, Join: n.settings.Seeds, Known: n.managers, Disconnect: n.mux.Disconnect,
-		Reserve: m.cfg.reserve, Keys: m.keys, Certificate: n.id.Certificate, ACME: m.cfg.acme(),
+		Reserve: m.cfg.reserve, Keys: m.keys, Certificate: n.id.Certificate, ACME: acme,
 		Events: m.eng.Bus.ClusterEvent,
 		Fatal:  m.endManager,
 		Logger: n.log.With("component", "manager"),

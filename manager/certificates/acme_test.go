@@ -110,7 +110,8 @@ func TestRateLimitIsRemembered(t *testing.T) {
 	w.route(shop)
 	w.await(shop, certificate.Failed)
 	w.restart()
-	if s := w.await(shop, certificate.Failed); s.Reason != "the CA says: too many (rateLimited)" || time.Until(s.NextAttempt) < 23*time.Hour {
+	if s := w.await(shop, certificate.Failed); !strings.HasPrefix(s.Reason, "the CA says: too many (rateLimited): ") ||
+		!strings.HasSuffix(s.Reason, "skein certificate order '*.example.test'") || time.Until(s.NextAttempt) < 23*time.Hour {
 		t.Errorf("got %+v", s)
 	}
 	w.ca.Intercept(nil)

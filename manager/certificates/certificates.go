@@ -10,6 +10,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/certificate"
+	"skein/manager/api/route"
 	"skein/manager/feature"
 	"skein/manager/store"
 )
@@ -22,11 +23,11 @@ const (
 	accountName = "account"
 
 	// Prefixes of names in routes.Certificates.
-	acmePrefix = "acme/"
+	acmePrefix = route.ACMEPrefix
 	ownPrefix  = "own/"
 
 	// Every node holds all certificates.
-	maxRecords = 1000
+	maxRecords = 1000 // without customers' domains
 	maxOwned   = 100
 )
 
@@ -36,6 +37,16 @@ type Config struct {
 	DNSHook string
 	// AllowPublic allows a CA at a public address.
 	AllowPublic bool
+	// AskApp asks the service of the route for any host whether it wants a domain: nil is yes, route.ErrDomainRefused is no.
+	AskApp func(ctx context.Context, domain string) error
+}
+
+// Nodes are the proxies of all nodes.
+type Nodes interface {
+	// Delivered returns when they serve what is in the store at the time of the call.
+	Delivered(context.Context) error
+	// Agreed has the customers' domains for which they want a certificate.
+	Agreed() <-chan string
 }
 
 type account struct {
@@ -52,6 +63,10 @@ type record struct {
 	Requested bool `json:",omitempty"`
 	// FailedChallenge is the type that failed last. It outlives a success, so that a renewal begins with the type that worked.
 	FailedChallenge string `json:",omitempty"`
+	// Shared is set for a wildcard that an admin has ordered. It needs no route.
+	Shared bool `json:",omitempty"`
+	// Domain is set for a customer's domain, which the route for any host gets.
+	Domain bool `json:",omitempty"`
 }
 
 // issued describes the certificate that is served.
@@ -84,13 +99,13 @@ type failure struct {
 
 type keeper struct {
 	feature.Env
-	cfg       Config
-	delivered func(context.Context) error
+	cfg   Config
+	nodes Nodes
 }
 
-// New returns the feature. delivered returns when the nodes serve what is in the store at the time of the call.
-func New(env feature.Env, cfg Config, delivered func(context.Context) error) feature.Feature {
-	k := &keeper{Env: env, cfg: cfg, delivered: delivered}
+// New returns the feature.
+func New(env feature.Env, cfg Config, nodes Nodes) feature.Feature {
+	k := &keeper{Env: env, cfg: cfg, nodes: nodes}
 	return feature.Feature{Name: "certificates", Lead: k.lead, Routes: map[string]feature.Handler{
 		"GET /skein/acme":                     k.showAccount,
 		"POST /skein/acme":                    k.enable,
@@ -100,6 +115,7 @@ func New(env feature.Env, cfg Config, delivered func(context.Context) error) fea
 		"POST /skein/certificates":            k.add,
 		"DELETE /skein/certificates/{id}":     k.remove,
 		"POST /skein/certificates/{id}/renew": k.renew,
+		"POST /skein/certificates/{id}/order": k.orderWildcard,
 	}}
 }
 

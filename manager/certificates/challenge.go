@@ -114,9 +114,9 @@ func (j *job) publishOnNodes(ctx context.Context, c acme.Challenge) error {
 	}
 	wait, cancel := context.WithTimeout(ctx, deliveryTimeout)
 	defer cancel()
-	err := j.delivered(wait)
+	err := j.nodes.Delivered(wait)
 	for err != nil && sleep(wait, passPause) == nil { // the term of package routes may begin after ours
-		err = j.delivered(wait)
+		err = j.nodes.Delivered(wait)
 	}
 	if err != nil && ctx.Err() == nil {
 		j.Log.Warn("not all nodes have the answer to a challenge; going on", "host", j.name, "error", err)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"skein/manager/api"
 	"skein/manager/api/certificate"
 	"skein/manager/feature"
 	"skein/manager/routes"
@@ -80,7 +81,12 @@ func (k *keeper) remove(ctx context.Context, r feature.Request) (any, error) {
 		switch {
 		case err != nil:
 			return err
-		case h.service != nil:
+		case h.Shared && (h.service != nil || h.Order != nil): // a route keeps the certificate; an order is abandoned
+			h.Shared = false
+			tx.Add(records.Expect(name, h.version))
+			tx.Add(records.Put(name, h.record))
+			return nil
+		case h.service != nil && !h.Domain:
 			return errkind.Conflict("service %s has a route for %s: remove that first, or get a new certificate with: skein certificate renew", h.service.Name, name)
 		case h.Order != nil:
 			return errkind.Conflict("the order for %s has not ended yet: try again", name)
@@ -93,12 +99,16 @@ func (k *keeper) remove(ctx context.Context, r feature.Request) (any, error) {
 	return struct{}{}, err
 }
 
-// renew ends any wait. It leaves an attempt that is under way alone.
+// renew ends any wait. It leaves an attempt that is under way alone. For a host under a wildcard it renews that, and answers with it.
 func (k *keeper) renew(ctx context.Context, r feature.Request) (any, error) {
 	name, now := strings.ToLower(r.Ref), time.Now()
+	var status certificate.Status
 	_, err := k.Store.Update(ctx, func(tx store.WriteTx) error {
 		a := accounts.Get(tx, accountName)
 		h, err := findHost(tx, name)
+		if h.underWildcard(a, now) {
+			h, name = *h.wildcard, h.wildcard.name
+		}
 		switch what, at := h.next(a, now); {
 		case h.covered(now), err != nil && owned.Get(tx, name).Version != 0:
 			return errkind.Conflict("%s has an own certificate: replace it with: skein certificate add", name)
@@ -106,18 +116,17 @@ func (k *keeper) renew(ctx context.Context, r feature.Request) (any, error) {
 			return err
 		case !a.Value.Enabled:
 			return errkind.Conflict("ACME is off: %s", adviceEnable)
-		case h.service == nil:
+		case !h.wanted():
 			return errkind.Conflict("no route has the host %s", name)
-		case what == obtain && !at.After(now):
-			return nil
+		case what != obtain || at.After(now):
+			h.Requested, h.Failure.RetryAt = true, time.Time{}
+			tx.Add(records.Expect(name, h.version))
+			tx.Add(records.Put(name, h.record))
 		}
-		h.Requested, h.Failure.RetryAt = true, time.Time{}
-		tx.Add(records.Expect(name, h.version))
-		tx.Add(records.Put(name, h.record))
+		if status = h.status(a, now); h.service != nil { // read here, since the job may soon remove a customer's domain
+			status.Stack = h.service.Spec.Labels[api.StackLabel]
+		}
 		return nil
 	})
-	if err != nil {
-		return nil, err
-	}
-	return k.inspect(ctx, r)
+	return status, err
 }

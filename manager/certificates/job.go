@@ -10,6 +10,7 @@ import (
 	"github.com/mholt/acmez/v3/acme"
 
 	"skein/manager/api"
+	"skein/manager/api/route"
 	"skein/manager/decision"
 	"skein/manager/routes"
 	"skein/manager/store"
@@ -55,6 +56,9 @@ func (j *job) run(ctx context.Context) (err error) {
 	if err = j.obtain(attempt); err == nil || ctx.Err() != nil || errors.Is(err, errNotStored) {
 		return err
 	}
+	if errors.Is(err, route.ErrDomainRefused) {
+		return j.forget(ctx, j.decided("removed: service %s does not want the domain any more", j.service.Name))
+	}
 	return j.fail(ctx, err)
 }
 
@@ -96,20 +100,36 @@ func (j *job) fail(ctx context.Context, cause error) error {
 		Count: count, Reason: explain(cause), AccountVersion: j.settings.Version,
 		RetryAt: later(now.Add(backOff(count, j.Issued.NotAfter.Sub(now))), j.ca.refusedUntil),
 	}
+	if isProblem(cause, acme.ProblemTypeRateLimited) && !j.hasCertificate() && !j.Domain && !route.IsWildcard(j.name) {
+		j.Failure.Reason += fmt.Sprintf(": if the limit is that of the domain, an admin covers its hosts with: skein certificate order '%s'", route.Wildcard(j.name))
+	}
 	event := j.decided("attempt %d failed, the next is in %s: %s", count, j.Failure.RetryAt.Sub(now).Round(time.Second), j.Failure.Reason)
 	return j.save(ctx, append(changes, event)...)
 }
 
 func (j *job) discard(ctx context.Context) error {
-	changes := []*api.Change{records.Expect(j.name, j.version), records.Delete(j.name), routes.Certificates.Delete(acmePrefix + j.name)}
-	switch {
-	case !j.hasCertificate():
-	case j.covered(time.Now()):
-		changes = append(changes, owned.Expect(j.own.Name, j.own.Version), j.decided("removed: the own certificate %s covers the host", j.own.Name))
-	default:
-		changes = append(changes, j.decided("removed: it has expired and no route has the host"))
+	switch now := time.Now(); {
+	case !j.hasCertificate() && j.Failure.Count == 0:
+		return j.forget(ctx)
+	case j.covered(now):
+		return j.forget(ctx, owned.Expect(j.own.Name, j.own.Version), j.decided("removed: the own certificate %s covers the host", j.own.Name))
+	case j.underWildcard(j.settings, now):
+		return j.forget(ctx, records.Expect(j.wildcard.name, j.wildcard.version), j.decided("removed: the certificate %s covers the host", j.wildcard.name))
+	case j.wanted():
+		return j.forget(ctx, j.decided("removed: %d attempts failed; the next client of the domain begins anew", j.Failure.Count))
+	case j.hasCertificate():
+		return j.forget(ctx, j.decided("removed: it has expired and no route has the host"))
 	}
-	return j.commit(ctx, changes...)
+	return j.forget(ctx)
+}
+
+// forget removes the host's certificate and record, together with the changes. An admin's order for a wildcard stays.
+func (j *job) forget(ctx context.Context, changes ...*api.Change) error {
+	rest := records.Delete(j.name)
+	if j.Shared {
+		rest = records.Put(j.name, record{Shared: true})
+	}
+	return j.commit(ctx, append(changes, records.Expect(j.name, j.version), rest, routes.Certificates.Delete(acmePrefix+j.name))...)
 }
 
 // served returns the certificate that the nodes have for the host.

@@ -23,6 +23,7 @@ const (
 type schedule struct {
 	running map[string]bool // by host
 	places  places
+	budget  budget
 }
 
 // lead starts a job for each host that is due, and never two for one.
@@ -35,6 +36,7 @@ func (k *keeper) lead(ctx context.Context) error {
 	defer w.Close()
 	var jobs sync.WaitGroup
 	defer jobs.Wait()
+	jobs.Go(func() { k.admit(ctx) })
 	s := &schedule{running: map[string]bool{}, places: newPlaces()}
 	done, timer := make(chan string, maxOpen), time.NewTimer(0)
 	defer timer.Stop()
@@ -80,22 +82,33 @@ func matters(key store.Key) bool {
 func (k *keeper) dueJobs(s *schedule, now time.Time) (due []*job, wake time.Time) {
 	wake = now.Add(maxSleep)
 	k.Store.View(func(tx store.ReadTx) {
-		a, full := accounts.Get(tx, accountName), isFull(tx)
-		for _, h := range readHosts(tx) {
-			switch what, at := h.next(a, now); {
-			case what == nothing, s.running[h.name], full && h.version == 0:
-			case at.After(now):
-				wake = earlier(wake, at)
-			case len(s.running) < maxOpen && s.places.take():
-				s.running[h.name] = true
-				due = append(due, &job{keeper: k, host: h, settings: a, action: what, places: s.places})
+		a, hosts := accounts.Get(tx, accountName), readHosts(tx)
+		full := isFull(hosts)
+		for _, domains := range []bool{false, true} { // they must not hold up the hosts of routes
+			for _, h := range hosts {
+				if h.Domain != domains || s.running[h.name] || full && h.version == 0 {
+					continue
+				}
+				what, at := h.next(a, now)
+				rationed := what == obtain && h.Order == nil && h.isNewDomain(now) && !h.Requested
+				if rationed {
+					at = later(at, s.budget.from)
+				}
+				switch {
+				case what == nothing:
+				case at.After(now):
+					wake = earlier(wake, at)
+				case len(s.running) < maxOpen && s.places.take():
+					if s.running[h.name] = true; rationed {
+						s.budget.spend(now)
+					}
+					due = append(due, &job{keeper: k, host: h, settings: a, action: what, places: s.places})
+				}
 			}
 		}
 	})
 	return due, wake
 }
-
-func isFull(tx store.ReadTx) bool { return len(records.Names(tx, "")) >= maxRecords }
 
 func sleep(ctx context.Context, d time.Duration) error {
 	select {

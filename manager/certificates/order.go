@@ -56,6 +56,9 @@ func (j *job) place(ctx context.Context) error {
 	if len(j.challengeTypes()) == 0 {
 		return errNoChallenge
 	}
+	if err := j.confirm(ctx); err != nil {
+		return err
+	}
 	key, err := newKey()
 	if err != nil {
 		return err
@@ -86,6 +89,10 @@ func (j *job) cause() string {
 		return "an admin asked for it"
 	case !j.hasCertificate() && j.own.Version != 0:
 		return fmt.Sprintf("the own certificate %s ends at %s", j.own.Name, stamp(j.own.Value.NotAfter))
+	case !j.hasCertificate() && j.Shared:
+		return "an admin ordered the wildcard"
+	case !j.hasCertificate() && j.Domain:
+		return "a client named the domain, and the app agreed"
 	case !j.hasCertificate():
 		return "a route has the host, and there is no certificate"
 	case j.Issued.Directory != j.settings.Value.Directory:
@@ -141,7 +148,7 @@ func (j *job) download(ctx context.Context, o acme.Order) error {
 	}
 	j.Issued = issued{Details: details, Directory: j.settings.Value.Directory, Account: j.Order.Account, At: now}
 	j.Issued.schedule(*cmp.Or(chains[0].RenewalInfo, &acme.RenewalInfo{}), now)
-	j.Failure, j.Requested = failure{}, false
+	j.Failure, j.Requested, pair.Domain = failure{}, false, j.Domain
 	return j.save(ctx, j.endOrder(ctx), routes.Certificates.Put(acmePrefix+j.name, pair),
 		j.decided("issued by %q, valid until %s, renewal at %s", details.Issuer, stamp(details.NotAfter), stamp(j.Issued.RenewAt)))
 }

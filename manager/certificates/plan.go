@@ -5,22 +5,23 @@ import (
 	"math/rand/v2"
 	"net/netip"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/mholt/acmez/v3/acme"
 
 	"skein/manager/api/certificate"
+	"skein/manager/api/route"
 	"skein/manager/routes"
 	"skein/manager/store"
 )
 
 // host is all that decides what happens to the certificate of one name.
 type host struct {
-	name    string
-	service *store.Service                      // that has a route for it; nil: none
-	own     store.Document[certificate.Details] // the own certificate that covers it longest
-	version uint64                              // of record
+	name     string
+	service  *store.Service                      // that has a route for it; nil: none
+	own      store.Document[certificate.Details] // the own certificate that covers it longest
+	wildcard *host                               // above it, if a certificate is wanted for that
+	version  uint64                              // of record
 	record
 }
 
@@ -42,16 +43,41 @@ func readHosts(tx store.ReadTx) (hosts []host) {
 			}
 		}
 	}
-	for _, name := range slices.Compact(names) {
+	catchAll, wildcards := routes.FindCatchAll(tx), map[string]*host{}
+	for _, name := range slices.Compact(names) { // a star sorts before all letters and digits
 		doc := records.Get(tx, name)
 		h := host{name: name, service: services[name], own: own[name], version: doc.Version, record: doc.Value}
-		if _, parent, _ := strings.Cut(name, "."); own["*."+parent].Value.NotAfter.After(h.own.Value.NotAfter) {
-			h.own = own["*."+parent]
+		above := route.Wildcard(name)
+		if h.wildcard = wildcards[above]; own[above].Value.NotAfter.After(h.own.Value.NotAfter) {
+			h.own = own[above]
+		}
+		switch {
+		case name == above && h.wanted():
+			wildcards[name] = new(h)
+		case h.service != nil:
+			h.Domain = false // a route has taken it over
+		case h.Domain && catchAll.Asks() && catchAll.Gets(name):
+			h.service = catchAll.Service
 		}
 		hosts = append(hosts, h)
 	}
 	return hosts
 }
+
+func count(hosts []host, match func(host) bool) (n int) {
+	for _, h := range hosts {
+		if match(h) {
+			n++
+		}
+	}
+	return n
+}
+
+func isFull(hosts []host) bool {
+	return count(hosts, func(h host) bool { return h.version != 0 && !h.Domain }) >= maxRecords
+}
+
+func (h host) wanted() bool { return h.service != nil || h.Shared }
 
 func (h host) hasCertificate() bool { return !h.Issued.NotAfter.IsZero() }
 
@@ -74,14 +100,17 @@ const (
 
 // next returns what is to be done for the host, and when.
 func (h host) next(a store.Document[account], now time.Time) (action, time.Time) {
-	wanted := a.Value.Enabled && h.service != nil
+	underWildcard := h.underWildcard(a, now)
+	wanted := a.Value.Enabled && h.wanted() && !underWildcard
 	switch {
 	case h.Order != nil && (!wanted || h.covered(now) || h.Order.Account != a.Value.Account):
 		return abandon, now
-	case h.version != 0 && h.covered(now):
+	case h.version != 0 && h.covered(now) && (!h.Shared || h.hasCertificate()), h.version != 0 && underWildcard && h.wildcard.current(a):
 		return discard, now
-	case h.version != 0 && h.service == nil: // a route that comes back finds its certificate, and its failures
+	case h.version != 0 && !h.wanted(): // a route that comes back finds its certificate, and its failures
 		return discard, later(h.Issued.NotAfter, h.Failure.RetryAt)
+	case h.isNewDomain(now) && h.Order == nil && h.Failure.Count >= maxDomainFailures && !h.Requested: // the next client begins anew
+		return discard, h.Failure.RetryAt
 	case !wanted:
 		return nothing, time.Time{}
 	}

@@ -11,14 +11,17 @@ import (
 	"skein/manager/store"
 )
 
+var adviceFull = fmt.Sprintf("ACME serves %d hosts at most: remove unused ones with: skein certificate rm", maxRecords)
+
 // List describes the certificate of each host and each own certificate, by name.
 func List(tx store.ReadTx, now time.Time) []certificate.Status {
 	list, stacks := []certificate.Status{}, map[string]string{}
-	a, full := accounts.Get(tx, accountName), isFull(tx)
-	for _, h := range readHosts(tx) {
+	a, hosts := accounts.Get(tx, accountName), readHosts(tx)
+	list, full := append(list, catchAllStatus(tx, hosts, a.Value, now)...), isFull(hosts)
+	for _, h := range hosts {
 		s := h.status(a, now)
 		if s.State == certificate.Ordering && full && h.version == 0 {
-			s.State, s.Reason = certificate.Failed, fmt.Sprintf("ACME serves %d hosts at most: remove unused ones with: skein certificate rm", maxRecords)
+			s.State, s.Reason = certificate.Failed, adviceFull
 		}
 		if h.service != nil {
 			s.Stack = h.service.Spec.Labels[api.StackLabel]
@@ -62,12 +65,23 @@ func (h host) status(a store.Document[account], now time.Time) certificate.Statu
 		s.Hosts, s.Reason = []string{h.name}, "covered by "+h.own.Name
 		return s
 	}
-	s := certificate.Status{Name: h.name, Source: certificate.SourceACME, State: certificate.Missing, Details: h.Issued.Details, Failures: h.Failure.under(a).Count}
+	if w := h.wildcard; h.wanted() && h.underWildcard(a, now) {
+		s := certificate.Status{Name: h.name, Source: certificate.SourceACME, State: certificate.Ordering, Reason: "waits for " + w.name}
+		if w.current(a) {
+			s.State, s.Reason, s.Details = certificate.Valid, "covered by "+w.name, w.Issued.Details
+			s.Hosts = []string{h.name}
+		}
+		return s
+	}
+	s := certificate.Status{
+		Name: h.name, Source: certificate.SourceACME, State: certificate.Missing, Details: h.Issued.Details, Failures: h.Failure.under(a).Count,
+		Shared: h.Shared, Domain: h.Domain,
+	}
 	if h.hasCertificate() {
 		s.State = stateByAge(s.Details, now)
 	}
 	switch at := h.orderAt(a); {
-	case h.service == nil:
+	case !h.wanted():
 		s.State, s.Reason = certificate.Unused, "no route has the host"
 	case !a.Value.Enabled:
 		s.Reason = "ACME is off: " + adviceEnable

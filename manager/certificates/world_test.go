@@ -2,6 +2,7 @@ package certificates
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -52,11 +53,15 @@ type world struct {
 	stop     func()
 	answer   atomic.Pointer[route.Challenge]
 	httpDown atomic.Bool
+	agreed   chan string
+	app      sync.Map // its answer by domain: true, false or an error
+	asked    atomic.Int64
 }
 
 func newWorld(t *testing.T, needBinding bool) *world {
 	t.Parallel()
-	w := &world{T: t, store: storetest.NewCluster(t, nil), zone: t.TempDir()}
+	w := &world{T: t, store: storetest.NewCluster(t, nil), zone: t.TempDir(), agreed: make(chan string)}
+	w.cfg.AskApp = w.askApp
 	w.answer.Store(&route.Challenge{})
 	plain := httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
 		if a := w.answer.Load(); !w.httpDown.Load() && r.URL.Path == "/.well-known/acme-challenge/"+a.Token {
@@ -100,11 +105,25 @@ func (w *world) check(err error) {
 	}
 }
 
-func (w *world) lead() {
-	w.feature = New(feature.Env{Store: w.store, Log: slog.New(slog.NewTextHandler(w.Output(), nil))}, w.cfg, func(context.Context) error {
-		w.store.View(func(tx store.ReadTx) { w.answer.Store(new(routes.Challenges.Get(tx, shop).Value)) })
+func (w *world) Delivered(context.Context) error {
+	w.store.View(func(tx store.ReadTx) { w.answer.Store(new(routes.Challenges.Get(tx, shop).Value)) })
+	return nil
+}
+
+func (w *world) Agreed() <-chan string { return w.agreed }
+
+func (w *world) askApp(_ context.Context, domain string) error {
+	w.asked.Add(1)
+	answer, _ := w.app.Load(domain)
+	if answer == true {
 		return nil
-	})
+	}
+	err, _ := answer.(error)
+	return cmp.Or(err, route.ErrDomainRefused)
+}
+
+func (w *world) lead() {
+	w.feature = New(feature.Env{Store: w.store, Log: slog.New(slog.NewTextHandler(w.Output(), nil))}, w.cfg, w)
 	ctx, cancel := context.WithCancel(context.Background())
 	var term sync.WaitGroup
 	term.Go(func() { _ = w.feature.Run(ctx, w.store) })
@@ -149,6 +168,9 @@ func (w *world) route(hosts ...string) {
 	labels := map[string]string{api.StackLabel: "shop"}
 	for i, h := range hosts {
 		labels[fmt.Sprintf("%s.%d.host", route.Label, i)], labels[fmt.Sprintf("%s.%d.port", route.Label, i)] = h, "80"
+		if h == route.AnyHost {
+			labels[route.Label+".ask"] = "/ask"
+		}
 	}
 	spec := must(json.Marshal(swarm.ServiceSpec{Annotations: swarm.Annotations{Name: "web", Labels: labels}}))
 	storetest.Commit(w, w.store, &api.Change{Kind: &api.Change_PutService{PutService: &api.ServiceRecord{Id: "s", Name: "web", SpecJson: spec}}})

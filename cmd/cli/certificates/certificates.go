@@ -10,6 +10,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/containerd/errdefs"
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
@@ -34,7 +35,7 @@ func Command(d daemon.Client) *cobra.Command {
 	cmd.AddCommand(
 		daemon.ListCommand(d, "List certificates, and hosts that lack one", listPath, table),
 		daemon.InspectCommand(d, "Show the details of certificates", listPath, table),
-		addCommand(d), removeCommand(d), renewCommand(d), acmeCommand(d),
+		addCommand(d), removeCommand(d), orderCommand(d), renewCommand(d), acmeCommand(d),
 	)
 	return cmd
 }
@@ -106,20 +107,36 @@ func forEach(d daemon.Client, verb, short string, do func(cmd *cobra.Command, pa
 }
 
 func removeCommand(d daemon.Client) *cobra.Command {
-	cmd := forEach(d, "rm", "Remove own or unused certificates", func(cmd *cobra.Command, path string) error {
+	cmd := forEach(d, "rm", "Remove own or unused certificates, ordered wildcards, or customers' domains", func(cmd *cobra.Command, path string) error {
 		return d.Ask(cmd, http.MethodDelete, path, nil, nil)
 	})
 	cmd.Aliases = []string{"remove"}
 	return cmd
 }
 
+func orderCommand(d daemon.Client) *cobra.Command {
+	cmd := orderingCommand(d, "order", "Order wildcard certificates for the routes of all stacks, and keep them renewed")
+	cmd.Use, cmd.Example, cmd.ValidArgsFunction = "order WILDCARD [WILDCARD...]", "  skein certificate order '*.example.com'", cobra.NoFileCompletions
+	return cmd
+}
+
 func renewCommand(d daemon.Client) *cobra.Command {
+	return orderingCommand(d, "renew", "Order certificates at once, and wait for the outcome")
+}
+
+// orderingCommand waits for the certificate that the answer names, which may be the wildcard above a host.
+func orderingCommand(d daemon.Client, verb, short string) *cobra.Command {
 	var detach bool
-	cmd := forEach(d, "renew", "Order certificates at once, and wait for the outcome", func(cmd *cobra.Command, path string) error {
-		if err := d.Ask(cmd, http.MethodPost, path+"/renew", nil, nil); err != nil || detach {
+	cmd := forEach(d, verb, short, func(cmd *cobra.Command, path string) error {
+		var s certificate.Status
+		if err := d.Ask(cmd, http.MethodPost, path+"/"+verb, nil, &s); err != nil || detach {
 			return err
 		}
-		return awaitOrder(cmd, d, path)
+		err := awaitOrder(cmd, d, listPath+"/"+url.PathEscape(s.Name))
+		if s.Domain && errdefs.IsNotFound(err) {
+			return fmt.Errorf("certificate %s was removed, as happens when the app does not want the domain any more: see skein decision ls", output.Line(s.Name))
+		}
+		return err
 	})
 	cmd.Flags().BoolVarP(&detach, "detach", "d", false, "Do not wait")
 	return cmd

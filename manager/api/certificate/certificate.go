@@ -46,6 +46,8 @@ type Status struct {
 	Details
 	NextAttempt time.Time `json:",omitzero"`  // to order or renew
 	Failures    int       `json:",omitempty"` // in a row
+	Shared      bool      `json:",omitempty"` // a wildcard that an admin ordered for all stacks
+	Domain      bool      `json:",omitempty"` // a customer's domain
 }
 
 // AddRequest adds an own certificate, or replaces the one of that name.
