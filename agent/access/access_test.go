@@ -146,6 +146,7 @@ func TestRefusals(t *testing.T) {
 		{"options of the node's log driver", create, task(`"LogDriver":{"Options":{"syslog-address":"x"}}`), ""},
 		{"plugin", create, task(`"Runtime":"plugin"`), ""},
 		{"wildcard route", create, top(`"Labels":{"com.docker.stack.namespace":"shop","skein.routes":"a.test,*.shop.test"}`), "route:*.shop.test"},
+		{"route for any host", create, top(`"Labels":{"com.docker.stack.namespace":"shop","skein.routes":"*","skein.routes.ask":"/a"}`), "route:*"},
 		{"host port", create, top(`"EndpointSpec":{"Ports":[{"PublishedPort":22,"PublishMode":"host"}]}`), "host-port:22"},
 		{"service in another stack", create, spec("bank_web", ""), ""},
 		{"service in no stack", create, top(inStack("shop_web", "")), ""},
@@ -201,7 +202,7 @@ func TestAdminRoutes(t *testing.T) {
 		"POST /skein/users/update", "POST /skein/tokens/create", "GET /skein/tokens", "GET /a-route-of-tomorrow",
 		"GET /skein/acme", "POST /skein/acme", "DELETE /skein/acme",
 		"GET /metrics", "GET /skein/receivers", "POST /skein/receivers/a/set", "POST /skein/receivers/a/test", "DELETE /skein/receivers/a",
-		"POST /skein/certificates", "GET /skein/certificates/a", "DELETE /skein/certificates/a", "POST /skein/certificates/a/renew",
+		"POST /skein/certificates", "GET /skein/certificates/a", "DELETE /skein/certificates/a", "POST /skein/certificates/a/renew", "POST /skein/certificates/*.a/order",
 		"GET /nodes/../swarm", "GET /nodes/..%2Fswarm", "GET //services", "GET /v1.50/services", "HEAD /services",
 	} {
 		if _, _, err := check("deploy read", "", line, "{}"); !errdefs.IsPermissionDenied(err) {

@@ -3,9 +3,10 @@ package access
 import "skein/manager/api/route"
 
 // routes lets a stack take any free host, like any free port. A wildcard needs a grant: it takes a whole domain from the other stacks.
+// So does the route for any host.
 func (c *specCheck) routes() {
 	for _, r := range route.Of(c.spec.Labels) {
-		if r.Host == route.Wildcard(r.Host) {
+		if r.Host == route.Wildcard(r.Host) || r.Host == route.AnyHost {
 			c.need("route", r.Host)
 		}
 	}
