@@ -18,6 +18,7 @@ import (
 	"skein/manager/ca"
 	"skein/manager/control/featurelabels"
 	"skein/manager/keyring"
+	"skein/manager/routes"
 	"skein/manager/store"
 )
 
@@ -207,7 +208,7 @@ func (s *Server) planUpdate(ctx context.Context, want *swarm.Spec, r *api.Update
 		if old = tx.Cluster(); old == nil {
 			return api.Errorf(errdefs.ErrUnavailable, "the cluster's state is not there yet; try again")
 		}
-		if err := featurelabels.CheckLevel(onCluster, want.Labels, old.FeatureLevel); err != nil {
+		if err := cmp.Or(featurelabels.CheckLevel(onCluster, want.Labels, old.FeatureLevel), routes.CheckClusterLabels(tx, want.Labels)); err != nil {
 			return err
 		}
 		return checkVersion("the cluster", r.Version, old.Meta.GetVersion())

@@ -1,6 +1,7 @@
 package control
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
@@ -13,6 +14,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/ca"
+	"skein/manager/routes"
 	"skein/manager/store"
 	"skein/manager/volumes"
 )
@@ -95,7 +97,7 @@ func (s *Server) UpdateNode(ctx context.Context, r *api.UpdateRequest) (*api.Emp
 		if err != nil {
 			return err
 		}
-		if err := checkVersion("node "+old.Hostname, r.Version, old.Meta.GetVersion()); err != nil {
+		if err := cmp.Or(checkVersion("node "+old.Hostname, r.Version, old.Meta.GetVersion()), routes.CheckNodeLabels(tx, old, spec.Labels)); err != nil {
 			return err
 		}
 		if role = string(spec.Role); role == "" {

@@ -34,6 +34,8 @@ var groups = []group{
 	{load.LabelAutoscale, "service", func(l map[string]string) error { _, err := load.ParseAutoscale(l); return err }},
 	{load.LabelResources, "service", func(l map[string]string) error { _, err := load.ParseResources(l); return err }},
 	{route.Label, "service", func(l map[string]string) error { _, err := route.Parse(l); return err }},
+	{route.LabelNodes, "node", single(route.LabelNodes, onOrOff)},
+	{route.LabelNodes, "cluster", single(route.LabelNodes, onOrOff)},
 	{cronjob.Label, "service", func(labels map[string]string) error { _, err := cronjob.Parse(labels); return err }},
 	{rotation.LabelSecrets, "service", rotation.Check},
 	{rotation.LabelConfigs, "service", rotation.Check},

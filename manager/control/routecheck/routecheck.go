@@ -14,6 +14,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/route"
 	"skein/manager/dispatcher"
+	"skein/manager/routes"
 	"skein/manager/store"
 	"skein/runtime/errkind"
 )
@@ -63,6 +64,9 @@ func Service(tx store.WriteTx, rec *api.ServiceRecord, old *store.Service, hosts
 
 // Hosts refuses a route of spec whose host another stack has, and warns of one that another service of its own stack has.
 func Hosts(tx store.ReadTx, spec *swarm.ServiceSpec) (warnings []string, err error) {
+	if err := routes.CheckAnyHost(tx, spec); err != nil {
+		return nil, err
+	}
 	wanted := route.Of(spec.Labels)
 	byParent := map[string][]route.Route{}
 	for _, r := range wanted {
