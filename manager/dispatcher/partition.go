@@ -10,6 +10,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
+	"skein/manager/api/route"
 	"skein/manager/store"
 )
 
@@ -127,6 +128,14 @@ func (d *Dispatcher) refreshCluster(tx store.ReadTx) {
 		return
 	}
 	d.caution, d.drainTimeout = cautionOf(spec.Labels), drainTimeoutOf(spec.Labels)
+	if off := route.Excluded(nil, spec.Labels); off != d.routesOff { // see withRoutesLabel
+		d.routesOff = off
+		for _, n := range d.nodes {
+			if s := n.session; s != nil && s.welcomed != nil {
+				d.sayWelcome(tx, s, s.welcomed)
+			}
+		}
+	}
 	if l := spec.TaskDefaults.LogDriver; !reflect.DeepEqual(l, d.logDriver) {
 		d.logDriver = l
 		clear(d.templates) // tasks from now on are made by the new default; those that are there keep their template

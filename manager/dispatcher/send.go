@@ -404,7 +404,7 @@ func (d *Dispatcher) sayWelcome(tx store.ReadTx, s *session, rec *store.Node) {
 	s.welcomed = rec
 	s.push(&api.ManagerMessage{Kind: &api.ManagerMessage_Welcome{Welcome: &api.Welcome{
 		SessionId: s.id, HeartbeatMillis: uint32((pace * heartbeat).Milliseconds()), LeaseMillis: uint32((pace * lease).Milliseconds()),
-		NodeIndex: rec.Index, Node: rec, DataPort: c.GetDataPort(), MeshPool: c.GetMeshPool(), MeshPool6: c.GetUlaPrefix(), Term: d.cfg.Term,
+		NodeIndex: rec.Index, Node: withRoutesLabel(tx, rec), DataPort: c.GetDataPort(), MeshPool: c.GetMeshPool(), MeshPool6: c.GetUlaPrefix(), Term: d.cfg.Term,
 		Generation: c.GetGeneration(), GenerationProof: d.proof(c),
 	}}}, 0)
 }
