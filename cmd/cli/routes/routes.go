@@ -34,7 +34,11 @@ func status(s route.Status) string {
 	case s.Split != nil:
 		notes = []string{fmt.Sprintf("canary at %d%%", s.Split.Percent)}
 	}
-	return cmp.Or(strings.Join(append(notes, s.Problems...), "; "), "ready")
+	text := cmp.Or(strings.Join(append(notes, s.Problems...), "; "), "ready")
+	if s.ServedOn != "" {
+		text += "; served on " + s.ServedOn
+	}
+	return text
 }
 
 // Command is "route".
