@@ -41,6 +41,9 @@ func status(s route.Status) string {
 		notes = []string{fmt.Sprintf("canary at %d%%", s.Split.Percent)}
 	}
 	state := cmp.Or(strings.Join(append(notes, s.Problems...), "; "), "ready")
+	if s.ServedOn != "" {
+		state += "; served on " + s.ServedOn
+	}
 	return state + gates("password", s.Name, s.PasswordOf) + gates("allowed addresses", s.Name, s.AllowOf)
 }
 

@@ -33,7 +33,7 @@ const (
 )
 
 const options = "host, path, port, https, protocol, strip-path, sticky, max-body, timeout, hold, retries, trusted-proxies, identity-headers, " +
-	"redirect, password, allow, log, maintenance or maintenance-page"
+	"redirect, password, allow, ask, log, maintenance or maintenance-page"
 
 // gateOptions are unknown below api.LevelGates.
 var gateOptions = []string{"identity-headers", "redirect", "password", "allow"}
@@ -157,7 +157,7 @@ func checkTogether(routes []Route) error {
 	if pages > maxPageBytes {
 		return fmt.Errorf("the maintenance pages of all routes have %d bytes, the limit is %d", pages, maxPageBytes)
 	}
-	return nil
+	return checkAnyHost(routes)
 }
 
 func (r *Route) set(option, v string) (err error) {
@@ -166,6 +166,8 @@ func (r *Route) set(option, v string) (err error) {
 		return r.setAddress(v)
 	case "path":
 		return r.setPath(v)
+	case "ask":
+		return r.setAsk(v)
 	case "port":
 		return r.setPort(v)
 	case "https":
@@ -230,6 +232,9 @@ func (r *Route) setAddress(address string) error {
 }
 
 func checkHost(host string) error {
+	if host == AnyHost {
+		return nil
+	}
 	for label := range strings.SplitSeq(strings.TrimPrefix(host, "*."), ".") {
 		if len(host) > 253 || label == "" || len(label) > 63 || strings.Trim(label, "-") != label ||
 			strings.Trim(label, "abcdefghijklmnopqrstuvwxyz0123456789-") != "" {

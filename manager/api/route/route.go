@@ -39,6 +39,7 @@ type Route struct {
 	TrustedProxies  []netip.Prefix `json:",omitempty"` // whose X-Forwarded headers are believed
 	Maintenance     bool           `json:",omitempty"`
 	MaintenancePage string         `json:",omitempty"` // HTML
+	Ask             string         `json:",omitempty"` // of AnyHost: the path at which the app agrees to a certificate
 	IdentityHeaders []string       `json:",omitempty"` // canonical names of headers that only TrustedProxies may send
 	Redirect        string         `json:",omitempty"` // [SCHEME://]HOST[:PORT][/PATH]; the route then leads to no task
 	Gate
@@ -92,6 +93,7 @@ const (
 // Certificate is served for the names in its leaf.
 type Certificate struct {
 	Chain, Key []byte // PEM
+	Domain     bool   `json:",omitempty"` // it is for a customer's domain
 }
 
 // Challenge is the answer to an ACME server: KeyAuth for HTTP-01 if there is a Token, the certificate for TLS-ALPN-01 if there is a Chain.
@@ -111,6 +113,7 @@ type Status struct {
 	Split      *Split   `json:",omitempty"`
 	PasswordOf []string `json:",omitempty"` // the routes whose password a client must know: this one, or one above it
 	AllowOf    []string `json:",omitempty"` // the same for lists of addresses
+	ServedOn   string   `json:",omitempty"` // names nodes; empty: all
 	Problems   []string `json:",omitempty"`
 	Traffic    *Traffic `json:",omitempty"` // of the whole service; not in lists
 }
