@@ -32,6 +32,7 @@ const (
 type Socket struct {
 	Local, Remote netip.AddrPort // IPv4 addresses are plain, also those of dual-stack sockets
 	State         byte
+	V6Only        bool          // a listener that takes no IPv4; without sock_diag it is not known
 	Received      time.Duration // since the last data came in
 	Sent          time.Duration // since the last data went out
 	Unread        uint32        // bytes that came in and were not read; of a listener, connections not accepted yet
@@ -80,6 +81,7 @@ const (
 	infoAttr         = 2 // INET_DIAG_INFO: struct tcp_info
 	infoSent         = 44
 	infoReceived     = 52
+	v6OnlyAttr       = 11 // INET_DIAG_SKV6ONLY
 )
 
 func (n *Namespace) list(protocol byte, states []byte) ([]Socket, error) {
@@ -132,6 +134,9 @@ func parse(b []byte) (Socket, error) {
 	}
 	s.Local, s.Remote = addr(b[8:], b[4:]), addr(b[24:], b[6:])
 	for typ, v := range link.Parse(b[answerLen:]) {
+		if typ == v6OnlyAttr && len(v) > 0 {
+			s.V6Only = v[0] != 0
+		}
 		if typ == infoAttr && len(v) >= infoReceived+4 {
 			s.Sent = time.Duration(binary.NativeEndian.Uint32(v[infoSent:])) * time.Millisecond
 			s.Received = time.Duration(binary.NativeEndian.Uint32(v[infoReceived:])) * time.Millisecond
