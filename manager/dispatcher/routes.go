@@ -6,6 +6,8 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/moby/moby/api/types/swarm"
+
 	"skein/manager/api/route"
 	"skein/manager/store"
 )
@@ -41,6 +43,8 @@ func routesOf(tx store.ReadTx, svc *store.Service) (r routed) {
 	if split := splits.Get(tx, svc.Id); split.Version != 0 {
 		record.Split = &split.Value
 	}
+	state := swarm.UpdateState(svc.UpdateStatus.GetState())
+	record.Updating = state == swarm.UpdateStateUpdating || state == swarm.UpdateStatePaused
 	r.json, _ = json.Marshal(record) // plain data
 	r.ports = map[uint64][]uint32{}
 	newestFirst := slices.Sorted(maps.Keys(svc.Revs))

@@ -61,6 +61,8 @@ type Service struct {
 	Routes  []Route
 	Created int64  // unix nanos: of two services with the same route, the older one gets the requests
 	Split   *Split `json:",omitempty"`
+	// Updating: an update is in progress or paused, so a new task that no route reaches fails instead of replacing a good one.
+	Updating bool `json:",omitempty"`
 }
 
 // DefaultStreamGrace is Service.StreamGrace while no label says how long a task's clients are waited for.
