@@ -46,6 +46,7 @@ type Controller interface {
 	Start(ctx context.Context) error
 	// Ready returns when the container can serve: when it is healthy, or without a health check when all target ports listen, since clients
 	// would be refused before. Without target ports it returns at once. The wait is bounded; an elapsed bound is no error, note then says so.
+	// It also waits until the task's routes reach it: see Unreachable.
 	Ready(ctx context.Context) (note string, err error)
 	// Wait returns when the container's process ended, or when its health check gave it up though it runs (Exit.Sick).
 	Wait(ctx context.Context) (Exit, error)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"skein/manager/api"
+	"skein/manager/api/route"
 )
 
 // worker carries out one task. Its fields besides the intent belong to its goroutine.
@@ -142,8 +143,13 @@ func (w *worker) serve(ctx context.Context) stage {
 	w.report(api.TaskStarting, "starting", nil)
 	var note string
 	err := w.step(ctx, func(ctx context.Context) (err error) {
-		note, err = w.ctl.Ready(ctx)
-		return err
+		for {
+			note, err = w.ctl.Ready(ctx)
+			if u, ok := errors.AsType[Unreachable](err); !ok || u.Final {
+				return err
+			}
+			w.report(api.TaskStarting, route.MessageUnreachable, err)
+		}
 	})
 	switch {
 	case ctx.Err() != nil:
@@ -169,6 +175,10 @@ func (w *worker) unready(ctx context.Context, cause error) stage {
 	if !w.retry(ctx, "stop container that did not become ready", w.ctl.Shutdown) {
 		return nil
 	}
+	if errors.As(cause, new(Unreachable)) {
+		w.report(api.TaskFailed, route.MessageUnreachable, cause)
+		return nil
+	}
 	return w.fail(fmt.Errorf("wait until ready: %w", cause))
 }
 
@@ -192,6 +202,10 @@ func (w *worker) observe(ctx context.Context) stage {
 		}
 		if errors.As(err, new(Notice)) {
 			w.report(api.TaskRunning, "started", err)
+			continue
+		}
+		if errors.As(err, new(Unreachable)) {
+			w.report(api.TaskRunning, route.MessageUnreachable, err)
 			continue
 		}
 		// The container's state is not known: that is no reason to end it.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"time"
 
 	cerrdefs "github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/container"
@@ -28,6 +29,7 @@ type controller struct {
 	dependency task.Dependency // returns the secrets and configs that the managers have sent
 	rotator    *rotator        // nil for most tasks
 	paused     bool            // as last reported
+	reach      *reach
 }
 
 // name is the container's: service, slot or node, task.
@@ -183,14 +185,15 @@ func (t *controller) ended(ctx context.Context) (task.Exit, error) {
 			// As swarm does: an unhealthy task is stopped and counts as failed.
 			return task.Exit{Sick: true, Err: "unhealthy container: " + lastProbe(h)}, nil
 		}
-		if err := t.pauseNotice(r); err != nil {
-			return task.Exit{}, err
-		}
 		sent, retry := t.rotator.wakeups()
-		if err := t.rotate(ctx, r); err != nil {
+		rerouted := t.reach.table.changed.next()
+		again, err := t.notice(ctx, r)
+		if err != nil {
 			return task.Exit{}, err
 		}
 		select {
+		case <-rerouted:
+		case <-again:
 		case <-sent:
 		case <-retry:
 		case <-changed:
@@ -198,6 +201,18 @@ func (t *controller) ended(ctx context.Context) (task.Exit, error) {
 			return task.Exit{}, ctx.Err()
 		}
 	}
+}
+
+// notice returns what is newly wrong with a running task, or right again. A task has one error, and its routes have the last claim to it.
+func (t *controller) notice(ctx context.Context, r record.Container) (again <-chan time.Time, err error) {
+	if err = t.pauseNotice(r); err == nil {
+		err = t.rotate(ctx, r)
+	}
+	if err != nil || t.paused || t.rotator != nil && t.rotator.problem != "" {
+		t.reach.reported = ""
+		return nil, err
+	}
+	return t.reach.recheck(r)
 }
 
 // Shutdown ends the container: stop signal, grace, kill.

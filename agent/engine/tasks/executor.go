@@ -81,6 +81,7 @@ type Config struct {
 type Executor struct {
 	cfg      Config
 	secrets  broadcast
+	routes   routeTable
 	throttle throttle
 }
 
@@ -100,6 +101,7 @@ func (x *Executor) Controller(a *api.Assignment, networks map[string]*api.Networ
 		return nil, task.Fatal{Err: fmt.Errorf("task %s: only container tasks can run", a.TaskId)}
 	}
 	t.rotator = newRotator(t.spec, &x.secrets)
+	t.reach = &reach{table: &x.routes, task: a.TaskId, expected: a.Routed, listeners: tcpListeners}
 	return t, nil
 }
 

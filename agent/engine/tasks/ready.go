@@ -30,8 +30,16 @@ func (t *controller) Ready(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if r, _, _ := c.Watch(); r.HealthCheck() != nil {
-		return "", t.awaitHealthy(ctx, c)
+	r, _, _ := c.Watch()
+	checked := r.HealthCheck() != nil
+	if checked {
+		err = t.awaitHealthy(ctx, c)
+	}
+	if err == nil {
+		err = t.reach.await(ctx, c)
+	}
+	if err != nil || checked {
+		return "", err
 	}
 	want := map[port]bool{}
 	for _, p := range t.a.Ports {

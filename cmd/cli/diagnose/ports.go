@@ -56,7 +56,9 @@ func (s *service) checkListeners() (found []Finding) {
 	var sockets []netip.AddrPort
 	path := checkup.Path + "/" + t.NodeID + "?container=" + url.QueryEscape(orZero(t.Status.ContainerStatus).ContainerID)
 	if err := s.src.get(s.ctx, extraWait, path, &sockets); err != nil {
-		if strings.Contains(t.Status.Message, "nothing listens") {
+		if t.Status.Message == route.MessageUnreachable {
+			found = append(found, s.unreachable(t).with(t.Status.Err))
+		} else if strings.Contains(t.Status.Message, "nothing listens") {
 			found = append(found, advice("target-port", Fix{}, "at the start of %s: %s", s.taskName(t), t.Status.Message))
 		}
 		return found
@@ -96,6 +98,15 @@ func (s *service) checkListeners() (found []Finding) {
 	return found
 }
 
+// unreachable is the finding for a task of which its node says so.
+func (s *service) unreachable(t swarm.Task) Finding {
+	fix := s.update("--route {}", need("ROUTE")).note("ROUTE is HOST:PORT[/PATH], with the port on which the server listens. Or have it listen on 0.0.0.0 and the route's port.")
+	if t.Status.State == swarm.TaskStateStarting {
+		return problem("target-port", fix, "a task is not ready, because it has not opened the port of a route")
+	}
+	return problem("target-port", fix, "a task does not listen where a route leads")
+}
+
 func (s *service) checkRoutes() (found []Finding) {
 	if len(route.OfSpec(&s.Spec)) == 0 {
 		return nil
@@ -104,7 +115,7 @@ func (s *service) checkRoutes() (found []Finding) {
 		if r.Maintenance {
 			found = append(found, advice("maintenance", s.update("--route {}", r.Name+",maintenance=off"), "route %s shows its maintenance page", r.Name))
 		}
-		for _, text := range r.Problems {
+		for _, text := range where(r.Problems, func(text string) bool { return text != route.ProblemUnreachable }) { // checkListeners has that
 			fix := Fix{}.note("Routes need ports 80 and 443 free, and this version, on each node.")
 			if strings.HasPrefix(text, "the older service") {
 				fix = s.update("--route-rm {}", r.Name).note("Or remove it from the other service.")

@@ -16,6 +16,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/checkup"
 	"skein/manager/api/cronjob"
+	"skein/manager/api/route"
 )
 
 const (
@@ -201,6 +202,8 @@ func (s *service) explain(t swarm.Task, count int) Finding {
 		return problem("paused", fix.on(s.hostOf(t.NodeID)), "%s is paused, so it answers nothing", s.taskName(t))
 	case t.Status.State == swarm.TaskStateRunning:
 		return s.unavailable(s.byID[t.NodeID])
+	case t.Status.Message == route.MessageUnreachable:
+		return s.unreachable(t)
 	case exited(t):
 		logs := s.logs(t)
 		f := s.exitFailure(t, strings.ToLower(strings.Join(logs, "\n")))

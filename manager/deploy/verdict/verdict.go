@@ -51,6 +51,7 @@ type reading struct {
 	svc         *store.Service
 	since, now  time.Time
 	upToDate    func(*store.Task) bool
+	rerouted    bool
 	stable      int
 	broken      []*store.Task // the newest task of each slot that has failed
 	firstFailed *store.Task
@@ -61,7 +62,7 @@ func Of(tx store.ReadTx, svc *store.Service, since, now time.Time) Status {
 	if cronjob.Is(svc.Spec) {
 		return Status{Done: true}
 	}
-	r := &reading{tx: tx, svc: svc, since: since, now: now, upToDate: orchestrator.UpToDate(tx, svc)}
+	r := &reading{tx: tx, svc: svc, since: since, now: now, upToDate: orchestrator.UpToDate(tx, svc), rerouted: rerouted(svc)}
 	nodes := r.countWanted()
 	for _, tasks := range Slots(tx, svc.Id) {
 		if nodes == nil || nodes[tasks[0].NodeID] {
@@ -150,7 +151,7 @@ func (r *reading) readSlot(tasks []*store.Task) {
 		r.Detail = cmp.Or(t.Status.GetErr(), r.Detail)
 	case t.State < api.TaskRunning && t.Desired == api.TaskRunning:
 		r.Assigned = append(r.Assigned, t.ID)
-		if t.Status.GetMessage() == volume.MessageWaiting {
+		if t.Status.GetMessage() == volume.MessageWaiting || unreachable(t) {
 			r.Detail = t.Status.Err
 		}
 	}
@@ -163,11 +164,24 @@ func (r *reading) monitor(t *store.Task) {
 	if u := r.svc.Spec.UpdateConfig; u != nil && u.Monitor > 0 && (u.Monitor < period || r.recent(t.Created)) {
 		period = u.Monitor
 	}
-	r.Ready++
-	if over := time.Unix(0, t.Started).Add(period); !over.After(r.now) {
+	over := time.Unix(0, t.Started).Add(period)
+	if judged := r.routesJudged(t); judged.After(over) {
+		over = judged
+	}
+	if unreachable(t) {
+		r.Detail = t.Status.Err
+	} else {
+		r.Ready++
+	}
+	switch {
+	case over.After(r.now):
+		if over.After(r.Wake) {
+			r.Wake = over
+		}
+	case unreachable(t):
+		r.broken = append(r.broken, t)
+	default:
 		r.stable++
-	} else if over.After(r.Wake) {
-		r.Wake = over
 	}
 }
 
@@ -227,6 +241,9 @@ func (r *reading) readUpdate() (updating bool) {
 }
 
 func (r *reading) cause(t *store.Task) *project.Cause {
+	if t.State == api.TaskRunning && unreachable(t) {
+		return &project.Cause{Service: r.svc.Name, Task: t.ID, Node: r.tx.Node(t.NodeID).GetHostname(), Message: fmt.Sprintf("service %s: %.500s", r.svc.Name, t.Status.Err)}
+	}
 	if !t.State.Terminal() && t.Desired <= api.TaskRunning { // the cluster keeps no ended tasks
 		return &project.Cause{Service: r.svc.Name, Message: fmt.Sprintf("tasks of service %s failed %d times", r.svc.Name, t.Restarts.GetAttempts())}
 	}

@@ -1,0 +1,73 @@
+package tasks
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"slices"
+	"sync/atomic"
+
+	"skein/agent"
+	"skein/manager/api/route"
+)
+
+// routeTable says where routes lead. It is the table that the proxies have, and not the assignment, because routes change while tasks run.
+type routeTable struct {
+	mesh    atomic.Pointer[agent.Table]
+	changed broadcast // the ports of a task of this node
+}
+
+// Following returns a network that passes the cluster's tables on to next, and shows the executor the routes in them.
+func (x *Executor) Following(next agent.Network) agent.Network {
+	return &following{next: next, routes: &x.routes}
+}
+
+type following struct {
+	next   agent.Network
+	routes *routeTable
+	ports  map[string][]uint32 // of this node's tasks
+}
+
+func (f *following) SetTables(ctx context.Context, t agent.Tables) map[string]error {
+	errs := f.next.SetTables(ctx, t)
+	ports := map[string][]uint32{}
+	for id, e := range t.Mesh.Endpoints {
+		if e.NodeIndex == t.NodeIndex && len(e.RoutePorts) > 0 {
+			ports[id] = e.RoutePorts
+		}
+	}
+	f.routes.mesh.Store(&t.Mesh)
+	if !maps.EqualFunc(ports, f.ports, slices.Equal) {
+		f.ports = ports
+		f.routes.changed.wake()
+	}
+	return errs
+}
+
+// routed is a task as one version of the table has it.
+type routed struct {
+	listed bool
+	ports  []uint32 // for each route
+	record []byte   // route.Service
+}
+
+func (r *routeTable) of(task string) routed {
+	mesh := r.mesh.Load()
+	if mesh == nil {
+		return routed{}
+	}
+	e := mesh.Endpoints[task]
+	return routed{e != nil, e.GetRoutePorts(), mesh.Services[e.GetServiceId()].GetRoutesJson()}
+}
+
+// service returns the routes that lead to the task, with its own ports.
+func (r routed) service() (s route.Service) {
+	if json.Unmarshal(r.record, &s) != nil || len(s.Routes) != len(r.ports) {
+		return route.Service{} // the proxies send it nothing either
+	}
+	for i, port := range r.ports {
+		s.Routes[i].Port = uint16(port)
+	}
+	s.Routes = slices.DeleteFunc(s.Routes, func(r route.Route) bool { return r.Port == 0 }) // the proxies answer those themselves
+	return s
+}
