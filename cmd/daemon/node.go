@@ -152,7 +152,7 @@ func (n *clusterNode) build(m *membership) error {
 	api.RegisterAgentServer(n.server, imagePuller{srv, m.store})
 	usagepb.RegisterUsageServer(n.server, taskusage.New(m.eng, m.cfg.StateDir))
 	n.guard = unreachable.New(unreachable.Config{
-		Network: m.proxy, Led: func() bool { return n.agent.Status().Connected }, Silent: func(ctx context.Context, nodes []uint32) (out []uint32, err error) {
+		Network: m.tasks.Following(m.proxy), Led: func() bool { return n.agent.Status().Connected }, Silent: func(ctx context.Context, nodes []uint32) (out []uint32, err error) {
 			blocked, err := overlay.BlockedPaths(ctx, m.network, nodes...)
 			for _, b := range blocked {
 				out = append(out, b.Peer.Index)
