@@ -66,7 +66,9 @@ func statuses(tx store.ReadTx, svc *store.Service) (list []route.Status) {
 		case n.GetFeatureLevel() < api.LevelDeploys:
 			s.Problems = []string{"tasks on nodes of an older version get no requests: move them with service update --force"}
 		case n.Status.GetState() != "down":
-			s.Tasks++
+			if s.Tasks++; t.Status().GetMessage() == route.MessageUnreachable {
+				s.Problems = []string{route.ProblemUnreachable}
+			}
 		}
 		return true
 	})
