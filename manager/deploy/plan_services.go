@@ -129,6 +129,9 @@ func (p *planner) complete(spec *swarm.ServiceSpec, have *store.Service) (err er
 	if task.RestartPolicy == nil && slices.ContainsFunc(p.Services, awaited) { // by default it would be restarted for ever
 		task.RestartPolicy = &swarm.RestartPolicy{Condition: swarm.RestartPolicyConditionOnFailure}
 	}
+	if slices.ContainsFunc(p.Services, awaited) {
+		ignoreImageCheck(spec, have)
+	}
 	eachData(spec, func(kind, name string, id *string) {
 		if *id = cmp.Or(*id, p.findData(kind, name).GetId()); *id == "" {
 			err = errkind.NotFound("%s not found: %.100s: create it first", kind, name)

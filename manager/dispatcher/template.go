@@ -42,6 +42,9 @@ func (d *Dispatcher) templateOf(tx store.ReadTx, t *store.Task) *template {
 	if task.LogDriver == nil {
 		task.LogDriver = d.logDriver
 	}
+	if svc.Job() {
+		task.ContainerSpec = withoutImageCheck(task.ContainerSpec)
+	}
 	var err error
 	if m.SpecJson, err = json.Marshal(task); err != nil {
 		d.cfg.Log.Error("encode task spec", "service", svc.Id, "revision", t.Revision, "err", err)
