@@ -1,0 +1,94 @@
+package deploy
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/moby/moby/api/types/swarm"
+	"github.com/moby/moby/client"
+
+	"skein/cmd/cli/output"
+	"skein/manager/api"
+	"skein/manager/api/certificate"
+	"skein/manager/api/route"
+)
+
+// maxAddresses are shown of a service, which may publish a range of a thousand ports.
+const maxAddresses = 10
+
+// showAddresses prints where a stack answers. The deploy has succeeded whatever happens here, so what cannot be asked is left out.
+func (r *run) showAddresses(stack string) {
+	docker, err := r.Docker(r.cmd)
+	if err != nil || r.log() == io.Discard {
+		return
+	}
+	ctx, daemon := r.cmd.Context(), docker.Client()
+	services, _ := daemon.ServiceList(ctx, client.ServiceListOptions{Filters: client.Filters{}.Add("label", api.StackLabel+"="+stack)})
+	var certificates []certificate.Status
+	if slices.ContainsFunc(services.Items, func(s swarm.Service) bool { return len(route.Of(s.Spec.Labels)) > 0 }) {
+		_ = r.Get(r.cmd, "/skein/certificates", &certificates)
+	}
+	var info client.SystemInfoResult
+	if slices.ContainsFunc(services.Items, func(s swarm.Service) bool { return len(s.Endpoint.Ports) > 0 }) {
+		info, _ = daemon.Info(ctx, client.InfoOptions{})
+	}
+	printAddresses(r.log(), services.Items, certificates, cmp.Or(info.Info.Swarm.NodeAddr, "NODE"))
+}
+
+// printAddresses names published ports at the address of one node.
+func printAddresses(to io.Writer, services []swarm.Service, certificates []certificate.Status, node string) {
+	slices.SortFunc(services, func(a, b swarm.Service) int { return cmp.Compare(a.Spec.Name, b.Spec.Name) })
+	w := tabwriter.NewWriter(to, 0, 0, 2, ' ', 0)
+	defer w.Flush()
+	for _, s := range services {
+		var list []string
+		for _, r := range route.Of(s.Spec.Labels) {
+			list = append(list, routeURL(r, certificates))
+		}
+		for _, p := range s.Endpoint.Ports {
+			list = append(list, portAddress(s, p, node))
+		}
+		if n := len(list); n > maxAddresses {
+			list = append(list[:maxAddresses-1], fmt.Sprintf("and %d more", n-maxAddresses+1))
+		}
+		for _, address := range list {
+			fmt.Fprintf(w, "  %s\t%s\n", output.Line(s.Spec.Name), output.Line(address))
+		}
+	}
+}
+
+func routeURL(r route.Route, certificates []certificate.Status) string {
+	scheme, notes := "http", []string{}
+	for _, c := range certificates {
+		switch covers := slices.Contains(c.Hosts, r.Host) || slices.Contains(c.Hosts, route.Wildcard(r.Host)); {
+		case r.HTTPS == route.HTTPSOff:
+		case covers && c.NotAfter.After(time.Now()):
+			scheme = "https"
+		case c.Name == r.Host && c.State == certificate.Ordering:
+			notes = append(notes, "its certificate is being ordered")
+		}
+	}
+	if r.HTTPS == route.HTTPSAlways {
+		scheme = "https"
+	}
+	if r.Maintenance {
+		notes = append(notes, "shows its maintenance page")
+	}
+	return strings.TrimSuffix(fmt.Sprintf("%s://%s (%s)", scheme, r, strings.Join(notes, "; ")), " ()")
+}
+
+func portAddress(s swarm.Service, p swarm.PortConfig, node string) string {
+	switch port := fmt.Sprintf("%d/%s", p.PublishedPort, p.Protocol); {
+	case p.PublishMode != swarm.PortConfigPublishModeHost:
+		return net.JoinHostPort(node, port) + " (every node)"
+	case p.PublishedPort != 0:
+		return "port " + port + " (the nodes of its tasks)"
+	}
+	return fmt.Sprintf("a free port for %d/%s (see \"skein service ps %s\")", p.TargetPort, p.Protocol, s.Spec.Name)
+}
