@@ -23,6 +23,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/output"
+	"skein/cmd/cli/routeport"
 	"skein/cmd/cli/routes"
 	"skein/cmd/cli/secrets"
 	"skein/cmd/cli/verbs"
@@ -93,6 +94,7 @@ func New(ver string, extra ...*cobra.Command) *cobra.Command {
 	a.replaceBuild(root)
 	adaptDocker(root, docker)
 	routes.AddFlags(child(child(root, "service"), "create"), child(child(root, "service"), "update"), docker) // first, so that plans see its labels
+	routeport.Extend(docker, child(child(root, "service"), "create"), child(child(root, "service"), "update"))
 	addDeploys(a, root)
 	a.addClusterVerbs(root)
 	if c := child(child(root, "swarm"), "join-token"); c != nil {

@@ -38,7 +38,10 @@ func (r *run) attach(d project.Deploy) error {
 		goesOn(r.log(), d)
 		return nil
 	}
-	return conclude(r.log(), d)
+	if err = conclude(r.log(), d); err == nil {
+		r.showAddresses(d.Stack)
+	}
+	return err
 }
 
 // follow shows a deploy until it ends or has come far enough. It returns the last that it has seen, also with an error.

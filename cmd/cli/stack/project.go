@@ -15,6 +15,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"skein/cmd/cli/output"
+	"skein/cmd/cli/routeport"
 	"skein/manager/api/project"
 )
 
@@ -57,6 +58,7 @@ func (d *Deployment) Project(ctx context.Context) (p project.Project, err error)
 		if keep {
 			task.ContainerSpec.Image, task.Placement.Platforms = have.TaskTemplate.ContainerSpec.Image, orZero(have.TaskTemplate.Placement).Platforms
 		}
+		routeport.Chooser{Daemon: d.cli.Client(), Auth: service.RegistryAuth, Warnings: d.cli.Err()}.Set(ctx, &service.Spec, have)
 		p.Services = append(p.Services, service)
 	}
 	return p, nil
