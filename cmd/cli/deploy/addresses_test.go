@@ -1,0 +1,39 @@
+package deploy
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api/certificate"
+)
+
+func TestPrintAddresses(t *testing.T) {
+	var services []swarm.Service
+	if err := json.Unmarshal([]byte(`[
+		{"Spec":{"Name":"web","Labels":{"skein.routes":"a.test:81/api,b.test,c.test,x.d.test","skein.routes.0.host":"a.test/off","skein.routes.0.https":"off"}}},
+		{"Spec":{"Name":"worker"}},
+		{"Spec":{"Name":"db"},"Endpoint":{"Ports":[{"Protocol":"tcp","PublishedPort":5432},{"Protocol":"udp","PublishedPort":53,"PublishMode":"host"}]}}]`), &services); err != nil {
+		t.Fatal(err)
+	}
+	var got strings.Builder
+	printAddresses(&got, services, []certificate.Status{
+		{Details: certificate.Details{Hosts: []string{"a.test", "*.d.test"}, NotAfter: time.Now().Add(time.Hour)}},
+		{Name: "b.test", State: certificate.Ordering},
+		{Details: certificate.Details{Hosts: []string{"c.test"}, NotAfter: time.Now().Add(-time.Hour)}},
+	}, "fd00::1")
+	const want = `  db   [fd00::1]:5432/tcp (every node)
+  db   port 53/udp (the nodes of its tasks)
+  web  https://a.test/api
+  web  http://b.test (its certificate is being ordered)
+  web  http://c.test
+  web  https://x.d.test
+  web  http://a.test/off
+`
+	if got.String() != want {
+		t.Errorf("got\n%swant\n%s", &got, want)
+	}
+}
