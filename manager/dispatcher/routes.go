@@ -80,6 +80,8 @@ func routesOf(tx store.ReadTx, svc *store.Service, shared *sharedByRoutes) (r ro
 		record.Split = &split.Value
 	}
 	route.CloseOnOlderNodes(record.Routes, slices.Concat(slices.Collect(maps.Values(shared.gated))...))
+	state := swarm.UpdateState(svc.UpdateStatus.GetState())
+	record.Updating = state == swarm.UpdateStateUpdating || state == swarm.UpdateStatePaused
 	r.json, _ = json.Marshal(record) // plain data
 	r.ports = map[uint64][]uint32{}
 	newestFirst := slices.Sorted(maps.Keys(svc.Revs))

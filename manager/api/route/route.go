@@ -71,6 +71,8 @@ type Service struct {
 	Split   *Split `json:",omitempty"`
 
 	ClusterProxies []netip.Prefix `json:",omitempty"` // the cluster's trusted proxies; the same in all services
+	// Updating: an update is in progress or paused, so a new task that no route reaches fails instead of replacing a good one.
+	Updating bool `json:",omitempty"`
 }
 
 // DefaultStreamGrace is Service.StreamGrace while no label says how long a task's clients are waited for.
