@@ -29,7 +29,7 @@ func (t *controller) request() (container.CreateRequest, error) {
 		StopSignal: cs.StopSignal, Healthcheck: cs.Healthcheck, Labels: t.labels(),
 	}
 	for _, kv := range cs.Env {
-		cfg.Env = append(cfg.Env, x.expand(kv))
+		cfg.Env = append(cfg.Env, x.variable(kv))
 	}
 	cfg.Env = append(cfg.Env, generic.Env(t.a.Generic)...)
 	if len(cs.Command) > 0 {

@@ -6,6 +6,7 @@ import (
 
 	"skein/agent/engine/kernel"
 	"skein/manager/api"
+	"skein/manager/api/envtext"
 	"skein/runtime/errkind"
 )
 
@@ -39,6 +40,18 @@ func (x *expander) funcs() map[string]func(string) (string, error) {
 			return "", nil
 		},
 	}
+}
+
+// variable expands NAME=VALUE, unless it is text. An error leaves the value out: it may be a credential.
+func (x *expander) variable(kv string) string {
+	if x.err != nil || envtext.Is(kv) {
+		return kv
+	}
+	if kv = x.expand(kv); x.err != nil && x.total <= api.MaxExpandedSpec {
+		name, _, _ := strings.Cut(kv, "=")
+		x.err = errkind.Invalid("the template in the variable %.100s cannot be expanded for this task: check its fields and conditions", name)
+	}
+	return kv
 }
 
 func (x *expander) expand(s string) string {

@@ -17,6 +17,19 @@ func TestTemplateValues(t *testing.T) {
 	}
 }
 
+func TestVariables(t *testing.T) {
+	x := expander{a: &api.Assignment{Slot: 2}}
+	for kv, want := range map[string]string{"A={{.Task.Slot}}": "A=2", "A=x{{y": "A=x{{y", "A={{ .Suffix }}": "A={{ .Suffix }}", `A={{"{{"}}`: "A={{"} {
+		if got := x.variable(kv); got != want || x.err != nil {
+			t.Errorf("%s: %q, %v, want %q", kv, got, x.err, want)
+		}
+	}
+	x.variable("SALT={{if eq .Task.Slot 2}}{{.hunter2}}{{end}}")
+	if x.err == nil || strings.Contains(x.err.Error(), "hunter2") || !strings.Contains(x.err.Error(), "SALT") {
+		t.Errorf("want an error with the name and without the value: %v", x.err)
+	}
+}
+
 // Contents of configs and secrets know no more than other templates do, and a secret's is not in the error.
 func TestContentTemplatesAreBounded(t *testing.T) {
 	lookup := func(string, string) (string, error) { return "", nil }
