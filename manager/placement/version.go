@@ -10,6 +10,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
+	"skein/manager/api/envtext"
 	"skein/manager/api/remotelog"
 	"skein/manager/api/rotation"
 	"skein/manager/api/route"
@@ -22,6 +23,11 @@ import (
 // needing adds the version that a revision's tasks ask of a node. What agents learn to do for tasks belongs here: one of an older version ignores a
 // part of a spec that it does not know, a limit as well as a secret, or refuses the task.
 func (p *Placement) needing(view store.ReadTx, spec *swarm.ServiceSpec, req *scheduler.Requirements) *scheduler.Requirements {
+	if envtext.In(spec) {
+		r := *req
+		r.Version = api.LevelGates
+		return &r
+	}
 	if slices.ContainsFunc(rotation.References(spec), rotation.Reference.InPlace) || len(route.Of(spec.Labels)) > 0 {
 		r := *req
 		r.Version = api.LevelDeploys

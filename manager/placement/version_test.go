@@ -27,6 +27,8 @@ func TestOlderNodes(t *testing.T) {
 	flags, mounts := image("nginx:1"), image("nginx:1")
 	flags.TaskTemplate.ContainerSpec.Labels = map[string]string{"skein.run": "--privileged"}
 	mounts.TaskTemplate.ContainerSpec.Mounts = []mount.Mount{{Type: mount.TypeImage, Source: "tools", Target: "/t"}}
+	text := image("nginx:1")
+	text.TaskTemplate.ContainerSpec.Env = []string{"A=x{{y"}
 	checked := image("nginx:1")
 	checked.TaskTemplate.ContainerSpec.Mounts = []mount.Mount{{Type: mount.TypeVolume, VolumeOptions: &mount.VolumeOptions{Labels: map[string]string{"skein.volume.stack": "shop"}}}}
 	const waits = "no suitable node (needs a newer Skein on 1 node: upgrade it)"
@@ -44,6 +46,7 @@ func TestOlderNodes(t *testing.T) {
 		{"pushed with a registry's name", image("reg.example/web:1@" + digest), "old", "{}"},
 		{"options of docker run", flags, waits, "{}"},
 		{"volume that the node must check", checked, waits, "{}"},
+		{"braces as text", text, waits, "{}"},
 		{"mounted image", mounts, waits, "{}"},
 		{"collector by default", image("nginx:1"), waits, `{"TaskDefaults":{"LogDriver":{"Name":"syslog"}}}`},
 		{"bounded log", log("10m"), "old", "{}"},
@@ -70,6 +73,11 @@ func TestOlderNodes(t *testing.T) {
 		w.settle()
 		if got := w.show("s"); got != c.want {
 			t.Errorf("%s: %s, want %s", c.what, got, c.want)
+		}
+		if c.what == "braces as text" {
+			node("old", api.LevelGates-1)
+			w.settle()
+			w.want("s", waits)
 		}
 		if c.want == waits {
 			node("old", api.FeatureLevel) // upgraded
