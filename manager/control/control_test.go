@@ -276,7 +276,7 @@ func TestBadServices(t *testing.T) {
 		{"invalid", c(`"Secrets":[{"SecretID":"x","SecretName":"x","File":{"Name":"a"}},{"SecretID":"y","SecretName":"y","File":{"Name":"/run/secrets/./a"}}]`), "conflicting target"},
 		{"unbuilt", c(`"Configs":[{"ConfigID":"x","ConfigName":"x","Runtime":{}}]`), "credential spec"},
 		{"invalid", c(`"Env":["=x"]`), "environment variable"},
-		{"invalid", c(`"Env":["A=1","B={{.Task.Slots}}"]`), "ContainerSpec.Env[1] = \"B={{.Task.Slots}}\": invalid template"},
+		{"invalid", c(`"Env":["A=1","B={{.Task.Slots}}"]`), "ContainerSpec.Env[1] = \"B=...\": invalid template"},
 		{"invalid", c(`"Hostname":"{{.Node"`), "invalid template"},
 		{"invalid", c(`"Mounts":[{"Type":"volume","Source":"v-{{.Service.Label}}","Target":"/b"}]`), "invalid template"},
 		{"invalid", c(`"Dir":"rel"`), "absolute path"},

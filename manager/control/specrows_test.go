@@ -180,7 +180,7 @@ func processRows() map[string][]row {
 	return map[string][]row{
 		c + "Command[]":               {kept(`"sh"`), kept(`""`)},
 		c + "Args[]":                  {kept(`"-c"`), kept(`""`), kept(`"{{.X}}"`)},
-		c + "Env[]":                   {kept(`"A=b=c"`), kept(`"A"`), kept(`"A={{.Node.Hostname}}"`), bad(`"=x"`, "invalid environment variable"), bad(`""`, "invalid environment variable"), bad(`"A={{.Task.Slots}}"`, "invalid template")},
+		c + "Env[]":                   {kept(`"A=b=c"`), kept(`"A"`), kept(`"A={{.Node.Hostname}}"`), kept(`"A=x{{y"`), bad(`"=x"`, "invalid environment variable"), bad(`""`, "invalid environment variable"), bad(`"A={{.Task.Slots}}"`, "invalid template")},
 		c + "Dir":                     {kept(`"/srv"`), bad(`"rel"`, "needs to be an absolute path")},
 		c + "User":                    {kept(`"bob:users"`), kept(`"1000"`), bad(`"a b"`, "USER:GROUP"), bad(`"a:b:c"`, "USER:GROUP"), bad(`"a\n"`, "USER:GROUP")},
 		c + "Groups[]":                {kept(`"audio"`), bad(`""`, "a group"), bad(`"a:b"`, "a group")},

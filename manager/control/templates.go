@@ -1,12 +1,21 @@
 package control
 
 import (
+	"slices"
 	"strings"
 
+	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
-	"skein/manager/api/redact"
+	"skein/manager/api/envtext"
+)
+
+const (
+	knownFields = "known are .Service.ID, .Service.Name, .Service.Labels, .Node.ID, .Node.Hostname, .Node.Platform.Architecture, " +
+		".Node.Platform.OS, .Task.ID, .Task.Name and .Task.Slot"
+	asText          = `if its {{ is meant as text, write {{"{{"}}`
+	tooMuchExpanded = "the templates of the service become longer than %d bytes together"
 )
 
 // validateTemplates fills in what swarm allows to be a template with the values of a task that is not there: what fails here would fail on
@@ -14,17 +23,17 @@ import (
 func validateTemplates(a at, spec *swarm.ServiceSpec) error {
 	c, values := spec.TaskTemplate.ContainerSpec, (&api.TemplateTask{Slot: 1, ServiceLabels: spec.Labels}).Values()
 	total := 0
-	check := func(a at, text string) error {
+	expand := func(text string) error {
 		expanded, err := api.ExpandTemplate(text, values, nil)
 		total += len(expanded)
-		switch {
+		return err
+	}
+	check := func(a at, text string) error {
+		switch err := expand(text); {
 		case total > api.MaxExpandedSpec:
-			return a.bad(text, "the templates of the service become longer than %d bytes together", api.MaxExpandedSpec)
-		case err != nil && redact.Field(a.path, text) != text: // the cause would quote a part of the credential
-			return a.bad(text, `invalid template: if its {{ is meant as text, write {{"{{"}}`)
+			return a.bad(text, tooMuchExpanded, api.MaxExpandedSpec)
 		case err != nil:
-			return a.bad(text, "invalid template: %s: known are .Service.ID, .Service.Name, .Service.Labels, .Node.ID, .Node.Hostname, .Node.Platform.Architecture, "+
-				".Node.Platform.OS, .Task.ID, .Task.Name and .Task.Slot", strings.TrimPrefix(err.Error(), "template: "))
+			return a.bad(text, "invalid template: %s: "+knownFields, strings.TrimPrefix(err.Error(), "template: "))
 		}
 		return nil
 	}
@@ -32,8 +41,16 @@ func validateTemplates(a at, spec *swarm.ServiceSpec) error {
 		return err
 	}
 	for i, kv := range c.Env {
-		if err := check(a.field("Env").index(i), kv); err != nil {
-			return err
+		if envtext.Is(kv) {
+			continue
+		}
+		// Any value may be a credential, and the cause would quote a part of it.
+		name, _, _ := strings.Cut(kv, "=")
+		switch err := expand(kv); {
+		case total > api.MaxExpandedSpec:
+			return a.field("Env").index(i).bad(name+"=...", tooMuchExpanded, api.MaxExpandedSpec)
+		case err != nil:
+			return a.field("Env").index(i).bad(name+"=...", "invalid template: "+knownFields+"; "+asText)
 		}
 	}
 	for i, m := range c.Mounts {
@@ -42,4 +59,16 @@ func validateTemplates(a at, spec *swarm.ServiceSpec) error {
 		}
 	}
 	return nil
+}
+
+// checkTextLevel refuses variables with {{ as text while there is an older manager: it would refuse each change of the service, and place its
+// tasks on nodes that take the text for a template.
+func checkTextLevel(spec *swarm.ServiceSpec, level uint32) error {
+	if level >= api.LevelGates || !envtext.In(spec) {
+		return nil
+	}
+	env := spec.TaskTemplate.ContainerSpec.Env
+	name, _, _ := strings.Cut(env[slices.IndexFunc(env, envtext.Is)], "=")
+	return api.Errorf(errdefs.ErrFailedPrecondition, "service %s: the variable %.100s is no template: "+asText+". Without that it needs feature level %d, the cluster has %d: "+api.LevelAdvice,
+		spec.Name, name, api.LevelGates, level)
 }

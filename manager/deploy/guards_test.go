@@ -53,7 +53,7 @@ func TestCredentialsAreHidden(t *testing.T) {
 				c.Errorf("history with ShowCredentials %v: %s", show, list.Json[0])
 			}
 		}
-		_, err := c.call(post+"plan", "shop", version("hunter{{hunter}}"))
+		_, err := c.call(post+"plan", "shop", version("hunter{{.Task.hunter}}"))
 		if err == nil || strings.Contains(err.Error(), "hunter") {
 			c.Errorf("a password that is a wrong template: %v", err)
 		}
