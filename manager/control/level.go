@@ -17,6 +17,9 @@ import (
 // with a size no home, and split a volume group.
 func checkLevel(tx store.ReadTx, spec *swarm.ServiceSpec) error {
 	c, level := spec.TaskTemplate.ContainerSpec, tx.Cluster().GetFeatureLevel()
+	if err := checkTextLevel(spec, level); err != nil {
+		return err
+	}
 	if level < api.LevelVolumeGroups && spec.Labels[store.LabelVolumeGroup] != "" {
 		return api.Errorf(errdefs.ErrFailedPrecondition, "service %s: the label %s needs feature level %d, the cluster has %d: "+api.LevelAdvice,
 			spec.Name, store.LabelVolumeGroup, api.LevelVolumeGroups, level)
