@@ -118,7 +118,7 @@ func (a *app) build(cmd *cobra.Command, f *buildFlags) error {
 	if f.quiet {
 		f.progress = "quiet"
 	}
-	res, err := client.Build(cmd.Context(), a.docker.Client(), f.Options, os.Stderr, f.progress)
+	res, err := a.daemon().Build(cmd, f.Options, f.progress)
 	if err != nil {
 		return err
 	}
