@@ -182,6 +182,7 @@ func TestFilesAsPeopleSaveThem(t *testing.T) {
 		want []string
 	}{
 		{func(s string) string { return "\ufeff" + strings.ReplaceAll(s, "\n", "\r\n") }, works},
+		{func(s string) string { return "# a comment\r" + strings.ReplaceAll(s, "\n", "\r") }, works[:2]},
 		{utf16(unicode.LittleEndian, unicode.UseBOM), works},
 		{utf16(unicode.BigEndian, unicode.UseBOM), works},
 		{utf16(unicode.LittleEndian, unicode.IgnoreBOM), []string{"refused: a.yml", "UTF-16"}},

@@ -77,6 +77,9 @@ type Note struct {
 	file string
 	line int
 	text string
+
+	// Of a key of a service: its name, and the text without it.
+	service, remark string
 }
 
 func (n Note) String() string { return output.Line(fmt.Sprintf("%s:%d: %s", n.file, n.line, n.text)) }
@@ -91,16 +94,40 @@ func At(files []File, text string, path ...string) Note {
 		}
 	}
 	note.text = strings.Join(path, ".") + ": " + text
+	if len(path) > 2 && path[0] == "services" {
+		note.service, note.remark = path[1], path[2]+": "+text
+	}
 	return note
 }
 
-// Format returns one line for each note, in the order of the files' lines.
+// maxRepeats is for how many services a remark has a line each, and how many others are named where it is said once.
+const maxRepeats = 3
+
+// Format returns one line for each note, in the order of the files' lines. What holds for many services is said at the first.
 func Format(notes []Note) string {
 	slices.SortFunc(notes, func(a, b Note) int {
 		return cmp.Or(cmp.Compare(a.file, b.file), cmp.Compare(a.line, b.line), cmp.Compare(a.text, b.text))
 	})
+	notes = slices.Compact(slices.Clone(notes))
+	services := map[string][]string{} // by remark
+	for _, n := range notes {
+		if n.service != "" && !slices.Contains(services[n.remark], n.service) {
+			services[n.remark] = append(services[n.remark], n.service)
+		}
+	}
 	var b strings.Builder
-	for _, n := range slices.Compact(notes) {
+	said := map[string]bool{}
+	for _, n := range notes {
+		if all := services[n.remark]; len(all) > maxRepeats {
+			if said[n.remark] {
+				continue
+			}
+			others := strings.Join(all[1:1+maxRepeats], ", ")
+			if rest := len(all) - 1 - maxRepeats; rest > 0 {
+				others += fmt.Sprintf(" and %d more", rest)
+			}
+			said[n.remark], n.text = true, n.text+" (also for "+others+")"
+		}
 		fmt.Fprintln(&b, n)
 	}
 	return b.String()
