@@ -13,6 +13,7 @@ import (
 	"skein/cmd/cli/stack"
 	"skein/manager/api"
 	"skein/manager/api/project"
+	builder "skein/runtime/build/client"
 )
 
 const strictUsage = "Refuse files with keys that would be ignored, and what looks like a mistake"
@@ -78,7 +79,7 @@ func (f *files) project(r *run, source *stack.Source, mode stack.BuildMode) (p p
 		f.Build = stack.BuildNone
 	}
 	f.Quiet, f.RunFlags, f.Managed, f.ComposeFirst = r.quiet, true, true, true
-	f.TakesBinds = r.takesBinds(f.Name)
+	f.TakesBinds, f.Builder = r.takesBinds(f.Name), r.build
 	d, err := stack.Prepare(r.cmd.Context(), docker, source, f.Options)
 	if err != nil {
 		return p, err
@@ -88,6 +89,12 @@ func (f *files) project(r *run, source *stack.Source, mode stack.BuildMode) (p p
 		return p, err
 	}
 	return p, r.checkReplaces(f.Options, d.Before(), p)
+}
+
+// build is stack.Options.Builder.
+func (r *run) build(o builder.Options, progress string) error {
+	_, err := r.Build(r.cmd, o, progress)
+	return err
 }
 
 // probe fails if the managers do not carry out deploys.

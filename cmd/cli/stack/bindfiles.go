@@ -84,12 +84,24 @@ func (b *budget) readFile(name string) (f project.File, err error) {
 	b.bytes -= int(st.Size())
 	// Who deploys, and with which umask, must not replace tasks. So the owner travels only where it decides who may read.
 	f.Mode = st.Mode().Perm() &^ 0o022
-	h, err := tar.FileInfoHeader(st, "") // it knows the owner on each system
-	if err == nil && f.Mode&0o004 == 0 {
-		f.UID, f.GID = h.Uid, h.Gid
+	if f.Mode&0o004 == 0 {
+		f.UID, f.GID = ownerOf(name)
 	}
 	f.Content, err = readData(name)
 	return f, err
+}
+
+// ownerOf returns root for a path that is missing.
+func ownerOf(name string) (uid, gid int) {
+	st, err := os.Stat(name)
+	if err != nil {
+		return 0, 0
+	}
+	h, err := tar.FileInfoHeader(st, "") // it knows the owner on each system
+	if err != nil {
+		return 0, 0
+	}
+	return h.Uid, h.Gid
 }
 
 // looksLikeText reports whether files have content, and none a zero byte, as databases have.

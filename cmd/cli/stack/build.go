@@ -11,7 +11,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/containerd/errdefs"
 
 	builder "skein/runtime/build/client"
@@ -35,6 +34,8 @@ const (
 // build is how a service's image is made. Its first tag is the service's image.
 type build struct {
 	builder.Options
+	service string
+	bases   map[string]string // see findBases
 	inline  string            // the Dockerfile
 	env     map[string]string // that Secrets refer to
 	secrets []string          // keys in the files
@@ -46,8 +47,8 @@ func (c *converter) addBuild() {
 	if from == nil {
 		return
 	}
-	b := build{inline: from.DockerfileInline, env: map[string]string{}, named: c.project.Services[c.Name].Image != "", Options: builder.Options{
-		Context: from.Context, Dockerfile: from.Dockerfile, Contexts: from.AdditionalContexts, Tags: append([]string{c.Image}, from.Tags...), Target: from.Target,
+	b := build{service: c.Name, inline: from.DockerfileInline, env: map[string]string{}, named: c.project.Services[c.Name].Image != "", Options: builder.Options{
+		Context: from.Context, Dockerfile: from.Dockerfile, Contexts: c.contexts(), Tags: append([]string{c.Image}, from.Tags...), Target: from.Target,
 		Platforms: from.Platforms, Args: from.Args.ToMapping(), Labels: from.Labels, NoCache: from.NoCache, NoCacheStages: from.NoCacheFilter, Pull: from.Pull,
 		Network: cmp.Or(from.Network, "default"), Hosts: slices.Sorted(slices.Values(from.ExtraHosts.AsList("="))), CacheFrom: from.CacheFrom, CacheTo: from.CacheTo,
 		Attestations: map[string]string{},
@@ -114,23 +115,12 @@ func (d *Deployment) chooseBuilds(ctx context.Context) {
 	})
 }
 
-// build makes a service's image, after those that it has as contexts. It returns the image's name.
-func (d *Deployment) build(ctx context.Context, key string) (name string, err error) {
-	spec := d.stack.Services[key]
-	if spec == nil {
-		return "", fmt.Errorf("a build needs the image of service %s: enable its profile", key)
-	}
-	image := tagged(spec.TaskTemplate.ContainerSpec.Image)
-	b, wanted := d.stack.builds[key]
-	if delete(d.stack.builds, key); !wanted {
-		return cmp.Or(d.built[image], image), nil
-	}
-	for as, source := range sorted(b.Contexts) {
-		if other, ok := strings.CutPrefix(source, types.ServicePrefix); ok {
-			if name, err = d.build(ctx, other); err != nil {
-				return "", err
-			}
-			b.Contexts[as] = "docker-image://" + name
+// build makes a service's image. Its bases are built already.
+func (d *Deployment) build(b build) error {
+	key, tags := b.service, b.Tags
+	for name, image := range b.bases {
+		if built := d.built[image]; built != "" && d.Build == BuildForPlan {
+			b.Contexts[name] = imageContext + built
 		}
 	}
 	switch d.Build {
@@ -144,20 +134,22 @@ func (d *Deployment) build(ctx context.Context, key string) (name string, err er
 	}
 	for variable, value := range b.env { // it may come from an env file
 		if err := os.Setenv(variable, value); err != nil {
-			return "", err
+			return err
 		}
 	}
 	b.Credentials = d.credentials
 	progress := "quiet"
 	if !d.Quiet {
 		progress = cmp.Or(os.Getenv("BUILDKIT_PROGRESS"), "auto")
-		fmt.Fprintln(d.cli.Err(), "Building", image)
+		fmt.Fprintln(d.cli.Err(), "Building", tagged(tags[0]))
 	}
-	if _, err := builder.Build(ctx, d.cli.Client(), b.Options, os.Stderr, progress); err != nil {
-		return "", fmt.Errorf("%s%w", d.stack.place("services", key, "build"), err)
+	if err := d.Builder(b.Options, progress); err != nil {
+		return fmt.Errorf("%s%w", d.stack.place("services", key, "build"), err)
 	}
-	d.built[image] = b.Tags[0]
-	return b.Tags[0], nil
+	for _, tag := range tags {
+		d.built[tagged(tag)] = b.Tags[0]
+	}
+	return nil
 }
 
 func (d *Deployment) credentials(host string) (user, secret string, err error) {

@@ -107,6 +107,11 @@ func (s *Source) convert(name string, p *types.Project) *Stack {
 			stack.Services[key] = (&converter{stack: stack, project: p, ServiceConfig: service}).spec()
 		}
 	}
+	for key, service := range sorted(p.DisabledServices) {
+		if service.Build != nil {
+			stack.notBuilt[tagged(builtName(p, service))] = key
+		}
+	}
 	for key, secret := range p.Secrets {
 		if !stack.onlyForBuilds(key, secret.Name) {
 			stack.addData(stack.Secrets, "secrets", key, types.FileObjectConfig(secret))

@@ -12,6 +12,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"skein/cmd/cli/stackfile"
+	builder "skein/runtime/build/client"
 )
 
 // Options are those of a deploy that concern the client.
@@ -27,6 +28,8 @@ type Options struct {
 	ComposeFirst bool
 	// TakesBinds asks whether the leader takes the files of binds.
 	TakesBinds func() (bool, error)
+	// Builder builds one image.
+	Builder func(o builder.Options, progress string) error
 }
 
 // Deployment is a stack that has passed the client's check. Send its Project to the managers, or Apply it.
@@ -79,8 +82,10 @@ func (d *Deployment) prepare(ctx context.Context, source *Source) (err error) {
 			fmt.Fprint(d.cli.Err(), stackfile.Format(notes))
 		}
 	}
-	for key := range sorted(d.stack.builds) {
-		if _, err := d.build(ctx, key); err != nil {
+	builds := d.stack.orderBuilds()
+	fmt.Fprint(d.cli.Err(), stackfile.Format(d.stack.warnings))
+	for _, b := range builds {
+		if err := d.build(b); err != nil {
 			return err
 		}
 	}

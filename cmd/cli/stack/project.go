@@ -14,13 +14,13 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 	"github.com/moby/moby/client"
 
-	"skein/cmd/cli/output"
+	"skein/cmd/cli/stackfile"
 	"skein/manager/api/project"
 )
 
 // Project returns the stack for the managers, with its images resolved.
 func (d *Deployment) Project(ctx context.Context) (p project.Project, err error) {
-	s, deployed, images := d.stack, d.deployed(d.Name), Images{}
+	s, deployed, images, unresolved := d.stack, d.deployed(d.Name), Images{}, map[string]error{}
 	p = project.Project{Secrets: ownData(s.Secrets), Configs: ownData(s.Configs), Notify: s.notify, Prune: d.Prune}
 	p.Binds, p.StrictBinds = s.binds, d.Strict && len(s.binds) > 0
 	for _, n := range sorted(s.Networks) {
@@ -29,6 +29,8 @@ func (d *Deployment) Project(ctx context.Context) (p project.Project, err error)
 			p.Networks = append(p.Networks, n.request())
 		}
 	}
+	var notes []stackfile.Note
+	defer func() { fmt.Fprint(d.cli.Err(), stackfile.Format(notes)) }()
 	for key, spec := range sorted(s.Services) {
 		service := project.Service{Spec: *spec, DependsOn: map[string]string{}}
 		for other, condition := range s.dependsOn[key] {
@@ -46,12 +48,16 @@ func (d *Deployment) Project(ctx context.Context) (p project.Project, err error)
 		built := d.built[tagged(image)]
 		keep := have.Labels[convert.LabelImage] == image
 		if built != "" || d.ResolveImage == "always" || d.ResolveImage == "changed" && !keep {
-			err := images.Pin(ctx, d, task, cmp.Or(built, tagged(image)), service.RegistryAuth)
+			err, failedBefore := unresolved[tagged(image)] // a registry that is away costs its timeout once
+			if !failedBefore {
+				err = images.Pin(ctx, d, task, cmp.Or(built, tagged(image)), service.RegistryAuth)
+			}
 			if err != nil && (built != "" || ctx.Err() != nil) {
 				return p, fmt.Errorf("%s%w", s.place("services", key, "image"), err)
 			}
-			if keep = false; err != nil {
-				d.warnUnresolved(key, image, err)
+			if keep = err != nil && runs(have, image); err != nil {
+				unresolved[tagged(image)] = err
+				notes = append(notes, s.unresolved(key, image, keep, err))
 			}
 		}
 		if keep {
@@ -62,9 +68,19 @@ func (d *Deployment) Project(ctx context.Context) (p project.Project, err error)
 	return p, nil
 }
 
-func (d *Deployment) warnUnresolved(key, image string, err error) {
-	fmt.Fprintf(d.cli.Err(), "%s%s could not be accessed on a registry to record its digest, so each node will look for it: %s\n",
-		d.stack.place("services", key, "image"), output.Line(image), output.Line(strings.TrimPrefix(err.Error(), "Error response from daemon: ")))
+// runs reports whether a deployed service has an image of the files, with whatever digest that name had.
+func runs(have swarm.ServiceSpec, image string) bool {
+	return strings.HasPrefix(orZero(have.TaskTemplate.ContainerSpec).Image+"@", tagged(image)+"@")
+}
+
+// unresolved is the warning about an image whose registry has not answered. kept says that the service runs it already.
+func (s *Stack) unresolved(key, image string, kept bool, err error) stackfile.Note {
+	result := "each node will look for it"
+	if kept {
+		result = "the service keeps the image that it has"
+	}
+	cause := strings.TrimPrefix(err.Error(), "Error response from daemon: ")
+	return stackfile.At(s.files, fmt.Sprintf("%s could not be accessed on a registry to record its digest, so %s: %s", image, result, cause), "services", key, "image")
 }
 
 func ownData(all map[string]Data) (own []swarm.SecretSpec) {

@@ -37,7 +37,7 @@ func (c *converter) refuse(why string, path ...string) {
 
 func (c *converter) spec() *swarm.ServiceSpec {
 	c.Deploy = cmp.Or(c.Deploy, &types.DeployConfig{})
-	c.Image = cmp.Or(c.Image, strings.ToLower(c.project.Name+"-"+c.Name)) // as docker compose build names it
+	c.Image = builtName(c.project, c.ServiceConfig)
 	spec := &swarm.ServiceSpec{
 		Annotations: swarm.Annotations{Name: c.stack.Name + "_" + c.Name, Labels: c.stack.labels(c.Deploy.Labels)},
 		TaskTemplate: swarm.TaskSpec{

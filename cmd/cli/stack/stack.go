@@ -25,10 +25,12 @@ type Stack struct {
 
 	// Ignored is what the stack runs without; Refused is what keeps it from being deployed.
 	Ignored, Refused []stackfile.Note
+	warnings         []stackfile.Note
 	files            []stackfile.File
 
 	dependsOn map[string]map[string]string // conditions
 	builds    map[string]build
+	notBuilt  map[string]string // by image: services with a build that no profile enables
 	settings  map[string][]setting
 	notify    []string
 
@@ -59,13 +61,17 @@ type Data struct {
 func (s *Source) newStack(name string) *Stack {
 	return &Stack{
 		Name: name, files: s.located, Services: map[string]*swarm.ServiceSpec{}, Networks: map[string]Network{}, Secrets: map[string]Data{}, Configs: map[string]Data{},
-		dependsOn: map[string]map[string]string{}, builds: map[string]build{}, settings: map[string][]setting{},
+		dependsOn: map[string]map[string]string{}, builds: map[string]build{}, notBuilt: map[string]string{}, settings: map[string][]setting{},
 		binding: binding{dir: s.dir, decided: map[string]string{}},
 	}
 }
 
 func (s *Stack) ignore(advice string, path ...string) {
 	s.Ignored = append(s.Ignored, stackfile.At(s.files, "ignored: "+advice, path...))
+}
+
+func (s *Stack) warn(text string, path ...string) {
+	s.warnings = append(s.warnings, stackfile.At(s.files, "warning: "+text, path...))
 }
 
 func (s *Stack) refuse(why string, path ...string) {
