@@ -20,6 +20,7 @@ type server struct {
 	control control.Config
 	// planning admits one plan at a time: each has a copy of the store.
 	planning chan struct{}
+	line     line
 }
 
 // New returns the feature. Plans are checked by a control server with the given configuration.
@@ -36,6 +37,7 @@ func New(env feature.Env, cfg control.Config) feature.Feature {
 			"POST /skein/stacks/{id}/apply":    s.applyProject,
 			"POST /skein/stacks/{id}/rollback": s.rollBack,
 			"GET /skein/stacks/{id}/diff":      s.diff,
+			"GET /skein/stacks/{id}/turn":      s.turn,
 			"POST /skein/stacks/{id}/lock":     s.lock,
 			"POST /skein/stacks/{id}/unlock":   s.unlock,
 			"GET /skein/deploys":               s.list,

@@ -35,36 +35,41 @@ func deployCommand(c daemon.Client) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		p, err := f.project(r, source, stack.BuildAll)
-		if err != nil {
-			return err
-		}
-		plan, err := r.plan(f.Name, p)
-		if err != nil {
-			return err
-		}
-		docker, err := c.Docker(cmd)
-		if err != nil {
-			return err
-		}
-		if !*yes && docker.In().IsTerminal() && slices.ContainsFunc(plan.Changes, removesService) {
-			r.printPlan(cmd.ErrOrStderr(), plan)
-			if err := confirm(cmd); err != nil {
-				return err
-			}
-			r.options.Plan = plan.Digest
-		} else {
-			r.printPlan(r.log(), plan)
-		}
-		fmt.Fprintln(r.log())
-		p.Options = r.startOptions()
-		return r.start(stackPath(f.Name, "apply"), p)
+		return r.startInTurn(f.Name, "apply", func() (any, error) { return f.planned(r, source, *yes) })
 	}
 	cmd.AddCommand(daemon.ListCommand(c, "List the deploys of all stacks", deploysPath, deployTable()), inspectCommand(c), attachCommand(c), cancelCommand(c))
 	cmd.AddCommand(deployRollbackCommand(cmd, f, r))
 	// Docker's help shows a command with verbs only with them.
 	cmd.SetHelpTemplate("{{if .HasSubCommands}}Usage:  skein deploy [OPTIONS] [NAME]\n{{end}}{{.UsageString}}")
 	return cmd
+}
+
+// planned returns the request for a deploy, after it has shown the plan.
+func (f *files) planned(r *run, source *stack.Source, yes bool) (p project.Project, err error) {
+	if p, err = f.project(r, source, stack.BuildAll); err != nil {
+		return p, err
+	}
+	plan, err := r.plan(f.Name, p)
+	if err != nil {
+		return p, err
+	}
+	docker, err := r.Docker(r.cmd)
+	if err != nil {
+		return p, err
+	}
+	options := r.startOptions()
+	if !yes && docker.In().IsTerminal() && slices.ContainsFunc(plan.Changes, removesService) {
+		r.printPlan(r.cmd.ErrOrStderr(), plan)
+		if err := confirm(r.cmd); err != nil {
+			return p, err
+		}
+		options.Plan = plan.Digest
+	} else {
+		r.printPlan(r.log(), plan)
+	}
+	fmt.Fprintln(r.log())
+	p.Options = options
+	return p, nil
 }
 
 func removesService(c project.Change) bool { return c.Kind == "service" && c.Action == project.Remove }

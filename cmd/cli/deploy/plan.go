@@ -64,12 +64,11 @@ func applyCommand(c daemon.Client) *cobra.Command {
 		if r.options.Plan == "" {
 			return fmt.Errorf("there is no plan for stack %s: run \"skein plan\" first, or \"skein deploy\" for both steps", f.Name)
 		}
-		p, err := f.project(r, source, stack.BuildPlanned)
-		if err != nil {
-			return err
-		}
-		p.Options = r.startOptions()
-		return r.start(stackPath(f.Name, "apply"), p)
+		return r.startInTurn(f.Name, "apply", func() (any, error) {
+			p, err := f.project(r, source, stack.BuildPlanned)
+			p.Options = r.startOptions()
+			return p, err
+		})
 	}
 	return cmd
 }

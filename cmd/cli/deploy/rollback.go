@@ -36,18 +36,26 @@ func (b *rollback) do(stack string) error {
 	if b.to == 0 && b.cmd.Flags().Changed("to") {
 		return errors.New("invalid revision 0 in --to: the first one is 1")
 	}
-	path, request := stackPath(stack, "rollback"), project.Rollback{To: b.to, Options: b.startOptions()}
-	var plan project.Plan
-	err := b.Ask(b.cmd, http.MethodPost, b.shown(path+"?plan=1"), request, &plan)
-	if err != nil {
-		return err
+	request := project.Rollback{To: b.to, Options: b.startOptions()}
+	makePlan := func() (plan project.Plan, _ error) {
+		err := b.Ask(b.cmd, http.MethodPost, b.shown(stackPath(stack, "rollback")+"?plan=1"), request, &plan)
+		return plan, err
 	}
 	if b.planOnly {
+		plan, err := makePlan()
+		if err != nil {
+			return err
+		}
 		return b.showPlan(plan)
 	}
-	b.printPlan(b.log(), plan)
-	fmt.Fprintln(b.log())
-	return b.start(path, request)
+	return b.startInTurn(stack, "rollback", func() (any, error) {
+		plan, err := makePlan()
+		if err == nil {
+			b.printPlan(b.log(), plan)
+			fmt.Fprintln(b.log())
+		}
+		return request, err
+	})
 }
 
 // rollbackCommand is stack rollback.

@@ -13,15 +13,6 @@ import (
 	"skein/manager/api/project"
 )
 
-// start begins a deploy and attaches to it.
-func (r *run) start(path string, request any) error {
-	var d project.Deploy
-	if err := r.post(path, request, &d); err != nil {
-		return err
-	}
-	return r.attach(d)
-}
-
 // attach shows a deploy from its beginning, and returns its verdict unless the flags say to detach.
 func (r *run) attach(d project.Deploy) error {
 	v := &view{events: r.log(), progress: r.log(), warn: r.warn}

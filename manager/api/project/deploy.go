@@ -87,6 +87,16 @@ type Event struct {
 	Message string
 }
 
+// Turn is where a client stands among those that wait to deploy a stack.
+type Turn struct {
+	Ahead  int    // clients before it
+	Latest string // id of the stack's newest deploy, if any
+	Busy   bool   // that deploy is in progress
+}
+
+// Come reports whether it is the client's turn.
+func (t Turn) Come() bool { return t.Ahead == 0 && !t.Busy }
+
 // ID is that of a stack's deploy, such as shop.7.
 func ID(stack string, revision uint64) string { return stack + "." + strconv.FormatUint(revision, 10) }
 

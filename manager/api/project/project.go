@@ -4,6 +4,8 @@
 //	POST /skein/stacks/{name}/apply     Project → Deploy; 409 if the stack is locked or busy, or Options.Plan is out of date
 //	POST /skein/stacks/{name}/rollback  Rollback → Deploy; with ?plan=1 → Plan
 //	GET  /skein/stacks/{name}/diff      ?from=N&to=N → []Change; to defaults to the newest revision, from to the one before it
+//	GET  /skein/stacks/{name}/turn      ?key=WORD&waited=DURATION takes a place in line, or keeps it for 20 s → Turn; 409 if the stack is
+//	                                    locked; &wait waits up to 5 s for the turn, &leave gives the place up
 //	POST /skein/stacks/{name}/lock      Lock (Message) → Stack
 //	POST /skein/stacks/{name}/unlock    → Stack
 //	GET  /skein/stacks/{name}           → Stack

@@ -1,0 +1,118 @@
+package deploy
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/containerd/errdefs"
+
+	"skein/cmd/cli/output"
+	"skein/manager/api/project"
+)
+
+// keepPlace is how often a command that has its turn says that it is still there, as during its builds.
+const keepPlace = 3 * time.Second
+
+// place is that of a command among those that wait to deploy a stack.
+type place struct {
+	*run
+	stack, key string
+	since      time.Time
+}
+
+func (p place) path(more string) string {
+	return fmt.Sprintf("%s?key=%s&waited=%dms%s", stackPath(p.stack, "turn"), p.key, time.Since(p.since).Milliseconds(), more)
+}
+
+// startInTurn starts a deploy of a stack and attaches to it. prepare returns the request. With --wait-turn it is called when the turn has come,
+// so it builds and plans on what the deploys before have left.
+func (r *run) startInTurn(stack, verb string, prepare func() (request any, _ error)) error {
+	var d project.Deploy
+	start := func() error {
+		request, err := prepare()
+		if err != nil {
+			return err
+		}
+		return r.post(stackPath(stack, verb), request, &d)
+	}
+	var err error
+	switch {
+	case r.waitTurn == 0:
+		err = start()
+	case r.waitTurn < 0 || r.options.Supersede:
+		err = errors.New("--wait-turn wants a time above 0, and does not go with --supersede")
+	default:
+		err = place{r, stack, rand.Text(), time.Now()}.inTurn(start)
+	}
+	if err != nil {
+		return err
+	}
+	return r.attach(d)
+}
+
+// inTurn calls start at the command's turn, and again if a deploy that did not wait has got in between.
+func (p place) inTurn(start func() error) error {
+	var turn project.Turn
+	err := p.Get(p.cmd, p.path(""), &turn)
+	if tooOld(err) {
+		return fmt.Errorf("%w\n--wait-turn needs this version on the daemon and the leader: upgrade them, or deploy without it", err)
+	} else if err != nil {
+		return err
+	}
+	defer func() { _ = p.Get(p.cmd, p.path("&leave"), nil) }() // or the place expires
+	for {
+		if turn, err = p.await(turn); err != nil {
+			return err
+		}
+		before := turn.Latest
+		err = p.holding(start)
+		if !errdefs.IsConflict(err) || p.Get(p.cmd, p.path(""), &turn) != nil || turn.Latest == before {
+			return err
+		}
+	}
+}
+
+// await returns when the turn has come.
+func (p place) await(turn project.Turn) (project.Turn, error) {
+	for said := ""; !turn.Come(); {
+		what := fmt.Sprintf("%d before it in line", turn.Ahead)
+		if turn.Busy {
+			what = fmt.Sprintf("deploy %s is in progress, with %s", output.Line(turn.Latest), what)
+		}
+		if time.Since(p.since) >= p.waitTurn {
+			return turn, fmt.Errorf("stack %s: this deploy has not got its turn within %v: %s. Nothing was changed; give --wait-turn more time", p.stack, p.waitTurn, what)
+		}
+		if what != said && !p.quiet {
+			fmt.Fprintf(p.cmd.ErrOrStderr(), "Waiting for its turn: %s.\n", what)
+		}
+		said, turn = what, project.Turn{}
+		if err := p.persist(http.MethodGet, p.path("&wait"), nil, &turn); err != nil {
+			return turn, err
+		}
+	}
+	return turn, nil
+}
+
+// holding keeps the place while f runs.
+func (p place) holding(f func() error) error {
+	ctx, cancel := context.WithCancel(p.cmd.Context())
+	var keeper sync.WaitGroup
+	keeper.Go(func() {
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case <-time.After(keepPlace):
+				_ = p.Get(p.cmd, p.path(""), nil) // without its place the command may have to wait again
+			}
+		}
+	})
+	defer keeper.Wait()
+	defer cancel()
+	return f()
+}
