@@ -49,6 +49,7 @@ func (s *server) serviceVerdict(ctx context.Context, r feature.Request) (any, er
 			if svc, err = tx.FindService(r.Ref); err == nil {
 				status := verdict.Of(tx, svc, since.Add(time.Nanosecond), time.Now())
 				v, wake = verdictOf(status), status.Wake
+				explainEnd(v.Cause, svc)
 			}
 		})
 		return wake, v.State.Done() || !r.Query.Has("wait"), err
@@ -74,4 +75,19 @@ func verdictOf(s verdict.Status) project.Verdict {
 		return project.Verdict{State: project.Succeeded}
 	}
 	return project.Verdict{State: project.Running}
+}
+
+// explainEnd adds the rule to the cause of a task that has ended with 0 and was to be restarted, as one that sets something up.
+func explainEnd(c *project.Cause, svc *store.Service) {
+	if c == nil || c.ExitCode == nil || *c.ExitCode != 0 || svc == nil || svc.Job() {
+		return
+	}
+	if p := svc.Spec.TaskTemplate.RestartPolicy; p != nil && p.Condition != "" && p.Condition != swarm.RestartPolicyConditionAny {
+		return
+	}
+	fix := "give it the restart condition none"
+	if project.ReadAsCompose(svc.Spec.Labels) {
+		fix = `give it restart: "no"`
+	}
+	c.Message += ". Unless a service says otherwise it has to keep running, and is restarted whenever it ends: if this one is meant to end, " + fix
 }

@@ -13,6 +13,7 @@ import (
 
 // fail begins the rollback of the stack, or ends the deploy and says why there is none.
 func (p *pass) fail(f failure) {
+	explainEnd(f.cause, p.service(f.cause.Service))
 	fallback := fallbacks.Get(p.tx, p.Stack).Value
 	stays := cmp.Or(f.stays, p.noRollback(fallback, f.cause))
 	if stays == "" {
