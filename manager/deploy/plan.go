@@ -47,6 +47,7 @@ type planner struct {
 	before, target revision
 	prepare        []*api.Change // of networks, secrets and configs
 	fields         map[string][]project.Field
+	ofProject      map[string]bool // paths of the nodes that the files bind by a relative path
 }
 
 // recorder is a store for package control that keeps changes instead of committing them.

@@ -25,9 +25,10 @@ func (p *planner) planBinds(ctx context.Context) error {
 	if err := checkBinds(p.Binds); err != nil {
 		return err
 	}
-	p.Services = clone(p.Services)
+	p.Services, p.ofProject = clone(p.Services), map[string]bool{}
 	carried, past := p.filesOf(p.before), p.pastRevisions()
 	for _, b := range p.Binds {
+		p.ofProject[b.Source] = b.Relative
 		if err := p.planBind(ctx, b, carried, p.formerBind(b, past)); err != nil {
 			return err
 		}
@@ -69,6 +70,9 @@ func (p *planner) planBind(ctx context.Context, b project.Bind, carried map[stri
 	p.cluster.View(func(tx store.ReadTx) { taken = taken || boundBefore(tx, b.Source) })
 	switch {
 	case len(b.Files) > 0 && !taken:
+		if b.Decided == "" && p.mayWrite(b) {
+			p.warn(fmt.Sprintf("%s travels, so tasks get it read-only although its bind has no :ro. If they write to it, set %s", b.Path, setting(b, project.BindNode)))
+		}
 		return p.carry(ctx, b)
 	case len(b.Files) > 0 && b.Decided == project.BindFiles:
 		p.warn(fmt.Sprintf("the files of %s take the place of a path of the nodes: what is there stays, but the stack no longer sees it", b.Path))
@@ -94,6 +98,12 @@ func (p *planner) planBind(ctx context.Context, b project.Bind, carried map[stri
 	return p.doubt(text)
 }
 
+// mayWrite reports whether a service of the project binds a path without :ro.
+func (p *planner) mayWrite(b project.Bind) bool {
+	writable := func(m mount.Mount) bool { return sourceIs(b.Source)(m) && !m.ReadOnly }
+	return slices.ContainsFunc(p.Services, func(s project.Service) bool { return slices.ContainsFunc(bindsOf(&s.Spec), writable) })
+}
+
 // planMovedBind is for a bind that had another path of the nodes. Where only the project's directory is another, the data stays in use.
 func (p *planner) planMovedBind(b project.Bind, former mount.Mount) error {
 	var written bool
@@ -106,6 +116,7 @@ func (p *planner) planMovedBind(b project.Bind, former mount.Mount) error {
 		return errkind.Invalid("%s is the path %s of the nodes so far: write that to keep its data, or %s to leave it behind", b.Path, former.Source, b.Source)
 	}
 	p.warn(fmt.Sprintf("%s stays the path %s of the nodes, where the stack has its data: write %s to use that instead", b.Path, former.Source, b.Source))
+	p.ofProject[former.Source] = true
 	for _, s := range p.Services {
 		mounts := s.Spec.TaskTemplate.ContainerSpec.Mounts
 		for i, m := range mounts {

@@ -36,7 +36,7 @@ func (p *planner) groupVolumes() []project.Service {
 		}
 	}
 	p.cluster.View(func(tx store.ReadTx) {
-		if warnings := volumegroups.Assign(tx, specs); len(tx.Nodes()) > 1 {
+		if warnings := volumegroups.Assign(tx, specs, p.ofProject); len(tx.Nodes()) > 1 {
 			p.warn(warnings...)
 		}
 	})

@@ -8,7 +8,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/moby/moby/api/types/swarm"
+
 	"skein/manager/api"
+	"skein/manager/api/volume"
 	"skein/manager/store"
 	"skein/manager/volumes"
 	"skein/scheduler"
@@ -57,7 +60,10 @@ func (h *groupHomes) of(g volumeGroup) groupHome {
 	if !ok {
 		stack := h.stacks[g.stack]
 		members := slices.DeleteFunc(slices.Clone(stack), func(s *store.Service) bool { return s.Spec.Labels[store.LabelVolumeGroup] != g.name })
-		if home = h.byVolumes(members, stack); home == (groupHome{}) {
+		if home = h.byVolumes(members, stack, store.LocalVolumes); home == (groupHome{}) {
+			home = h.byVolumes(members, nil, dataBinds)
+		}
+		if home == (groupHome{}) {
 			home.node = h.byTasks(members)
 		}
 		h.known[g] = home
@@ -67,10 +73,10 @@ func (h *groupHomes) of(g volumeGroup) groupHome {
 
 // byVolumes looks for the members' volumes, and for the homes of those that have no record yet in their whole stack: a deploy may write the
 // label of their first user last. Services that keep copies of their own by store.LabelVolumeHome do not count.
-func (h *groupHomes) byVolumes(members, stack []*store.Service) (home groupHome) {
+func (h *groupHomes) byVolumes(members, stack []*store.Service, volumesOf func(*swarm.ServiceSpec) []string) (home groupHome) {
 	wanted, places := map[string]bool{}, map[string]string{}
 	for _, svc := range members {
-		for _, v := range store.LocalVolumes(svc.Spec) {
+		for _, v := range volumesOf(svc.Spec) {
 			wanted[v] = true
 		}
 	}
@@ -98,6 +104,16 @@ func (h *groupHomes) byVolumes(members, stack []*store.Service) (home groupHome)
 		return groupHome{err: fmt.Errorf("its volume group has %s and %s: bring them to one node with \"skein volume mv\"", some[0], some[1])}
 	}
 	return home
+}
+
+// dataBinds are the paths of the node that a service writes data to.
+func dataBinds(spec *swarm.ServiceSpec) (paths []string) {
+	for _, n := range volumes.Needs(spec, "", 1) {
+		if n.Kind == volume.Bind {
+			paths = append(paths, n.Name)
+		}
+	}
+	return paths
 }
 
 // byTasks returns the node of the members' newest task. A job gives its volumes no home, and may fill them before any other member exists.

@@ -1,5 +1,5 @@
-// Package volumegroups finds the services and replicas of a Compose project that share local volumes, and has them run on one node. Elsewhere
-// each would get an empty volume of the same name. Used by manager/deploy.
+// Package volumegroups finds the services and replicas of a Compose project that share local volumes or paths of the project, and has them run
+// on one node. Elsewhere each would get an empty one of the same name. Used by manager/deploy.
 package volumegroups
 
 import (
@@ -22,14 +22,21 @@ import (
 
 // group is services that are connected by shared volumes, directly or through others.
 type group struct {
-	volumes []string
+	volumes []string // and paths
 	members []*swarm.ServiceSpec
 }
 
 // Assign labels the specs of each group. tx is the cluster before the deploy. It returns a warning for each group whose volumes are, or may
-// come to be, on several nodes.
-func Assign(tx store.ReadTx, specs []*swarm.ServiceSpec) (warnings []string) {
-	for _, g := range find(tx, specs) {
+// come to be, on several nodes. ofProject has the bound paths that belong to the project.
+func Assign(tx store.ReadTx, specs []*swarm.ServiceSpec, ofProject map[string]bool) (warnings []string) {
+	shared, binds := sharedVolumes(tx, specs), sharedBinds(specs)
+	for path, users := range binds {
+		if ofProject[path] {
+			shared[path] = users
+			delete(binds, path)
+		}
+	}
+	for _, g := range find(shared) {
 		why := g.wantedApart()
 		if tx.Cluster().GetFeatureLevel() < api.LevelVolumeGroups {
 			why = fmt.Sprintf("keeping them together needs feature level %d: %s", api.LevelVolumeGroups, api.LevelAdvice)
@@ -38,6 +45,9 @@ func Assign(tx store.ReadTx, specs []*swarm.ServiceSpec) (warnings []string) {
 			nodes, grouped := g.deployed(tx)
 			if len(nodes) > 1 {
 				why = fmt.Sprintf("they have volumes on %s and %s: bring these to one node with \"skein volume mv\", and deploy again", nodes[0], nodes[1])
+				if slices.ContainsFunc(g.volumes, isPath) {
+					why += `. Of a path, copy the files yourself, and run "skein volume adopt PATH NODE"`
+				}
 			}
 			if why == "" || grouped { // new tasks of a group wait for that; other stacks run as they did
 				g.label()
@@ -47,16 +57,24 @@ func Assign(tx store.ReadTx, specs []*swarm.ServiceSpec) (warnings []string) {
 			warnings = append(warnings, fmt.Sprintf("services that name volume %s may not see the same files: %s", strings.Join(g.volumes, ", "), why))
 		}
 	}
-	return warnings
+	return append(warnings, bindWarnings(binds)...)
 }
 
 func (g group) label() {
-	name, all := cmp.Or(g.chosenName(), g.volumes[0]), g.strictest()
+	name, all := cmp.Or(g.chosenName(), g.ownName()), g.strictest()
 	for _, s := range g.members {
 		if s.Labels[store.LabelVolumeGroup] = name; len(placementOf(s).Constraints) < len(all) {
 			s.Labels[store.LabelGroupConstraints] = strings.Join(all, "\n")
 		}
 	}
+}
+
+// ownName is that of the first volume, or else of the first service: a path may be too long for a label.
+func (g group) ownName() string {
+	if isPath(g.volumes[0]) {
+		return g.members[0].Name
+	}
+	return g.volumes[0]
 }
 
 // chosenName returns the group that the user gave a member, if any.
@@ -67,9 +85,21 @@ func (g group) chosenName() (name string) {
 	return name
 }
 
-func find(tx store.ReadTx, specs []*swarm.ServiceSpec) (groups []group) {
-	users, taken := sharedVolumes(tx, specs), map[*swarm.ServiceSpec]bool{}
-	for _, first := range slices.Sorted(maps.Keys(users)) {
+// find takes the users by volume or path.
+func find(users map[string][]*swarm.ServiceSpec) (groups []group) {
+	taken, paths := map[*swarm.ServiceSpec]bool{}, map[*swarm.ServiceSpec][]string{}
+	var named, binds []string // a group keeps the name of its volume when it gets a path
+	for _, name := range slices.Sorted(maps.Keys(users)) {
+		if !isPath(name) {
+			named = append(named, name)
+			continue
+		}
+		binds = append(binds, name)
+		for _, s := range users[name] {
+			paths[s] = append(paths[s], name)
+		}
+	}
+	for _, first := range append(named, binds...) {
 		var g group
 		for next := []string{first}; len(next) > 0; next = next[1:] {
 			if users[next[0]] != nil {
@@ -77,7 +107,7 @@ func find(tx store.ReadTx, specs []*swarm.ServiceSpec) (groups []group) {
 			}
 			for _, s := range users[next[0]] {
 				if !taken[s] {
-					taken[s], g.members, next = true, append(g.members, s), append(next, store.LocalVolumes(s)...)
+					taken[s], g.members, next = true, append(g.members, s), slices.Concat(next, store.LocalVolumes(s), paths[s])
 				}
 			}
 			delete(users, next[0])
@@ -94,8 +124,7 @@ func find(tx store.ReadTx, specs []*swarm.ServiceSpec) (groups []group) {
 func sharedVolumes(tx store.ReadTx, specs []*swarm.ServiceSpec) map[string][]*swarm.ServiceSpec {
 	users, written := map[string][]*swarm.ServiceSpec{}, map[string]bool{}
 	for _, s := range specs {
-		automatic := project.ReadAsCompose(s.Labels) && s.Labels[store.LabelVolumeHome] == ""
-		if !automatic && s.Labels[store.LabelVolumeGroup] == "" || s.Mode.Global != nil || s.Mode.GlobalJob != nil {
+		if !mayJoin(s) {
 			continue
 		}
 		for _, v := range store.LocalVolumes(s) {
@@ -109,6 +138,12 @@ func sharedVolumes(tx store.ReadTx, specs []*swarm.ServiceSpec) map[string][]*sw
 		return !written[v] || strings.Contains(v, "{{") || len(by) == 1 && hasOwnCopies(tx.ServiceByName(by[0].Name), v)
 	})
 	return users
+}
+
+// mayJoin reports whether a service can be in a group.
+func mayJoin(s *swarm.ServiceSpec) bool {
+	automatic := project.ReadAsCompose(s.Labels) && s.Labels[store.LabelVolumeHome] == ""
+	return (automatic || s.Labels[store.LabelVolumeGroup] != "") && s.Mode.Global == nil && s.Mode.GlobalJob == nil
 }
 
 // hasOwnCopies reports whether a service, which may be nil, mounts a volume outside of any group.
@@ -140,8 +175,9 @@ func (g group) wantedApart() string {
 // deployed returns the host names of the nodes where the members' volumes live, and whether a member is in a group already.
 func (g group) deployed(tx store.ReadTx) (nodes []string, grouped bool) {
 	catalog, wanted, homes := volumes.Open(tx, nil), map[string]bool{}, map[string]string{}
+	paths := slices.DeleteFunc(slices.Clone(g.volumes), func(name string) bool { return !isPath(name) })
 	for _, s := range g.members {
-		for _, v := range store.LocalVolumes(s) {
+		for _, v := range append(store.LocalVolumes(s), paths...) {
 			copies := catalog.Shared(v)
 			for _, cp := range copies {
 				if cp.State != volume.Conflict { // a person will keep one of these
@@ -161,6 +197,7 @@ func (g group) deployed(tx store.ReadTx) (nodes []string, grouped bool) {
 			})
 		}
 	}
+	g.addBinders(tx, slices.DeleteFunc(paths, func(path string) bool { return !wanted[path] }), homes)
 	return slices.Sorted(maps.Values(homes)), grouped || g.chosenName() != ""
 }
 
