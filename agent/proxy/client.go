@@ -109,14 +109,14 @@ func (c client) hostName() string {
 	return canonical(name)
 }
 
-// describe replaces what the client says of itself in the header for the task. host is that of the request.
-func (c client) describe(h http.Header, host string) {
+// describe replaces what the client says of itself in the header for the task.
+func (c client) describe(h http.Header) {
 	for key := range h {
 		if c.to.service.believes(route.FoldHeader(key)) {
 			delete(h, key)
 		}
 	}
-	values := []string{c.addr.String(), cmp.Or(c.host, host), c.scheme()}
+	values := []string{c.addr.String(), c.host, c.scheme()}
 	h["X-Forwarded-For"], h["X-Real-Ip"], h["X-Forwarded-Host"], h["X-Forwarded-Proto"] = values[:1:1], values[:1:1], values[1:2:2], values[2:]
 	if c.port != "" {
 		h.Set("X-Forwarded-Port", c.port)

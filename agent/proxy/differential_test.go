@@ -426,7 +426,7 @@ func TestSpelling(t *testing.T) {
 		"426":              {"", "GET /" + start + "\r\n", "HTTP/1.1 426 No\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nContent-Length: 0\r\n\r\n", "", "Upgrade: websocket"},
 		"103 and HTTP/1.0": {"", "GET / HTTP/1.0\r\nHost: shop.test\r\n\r\n", "HTTP/1.1 103 Early Hints\r\n\r\n" + ok, "", "^HTTP/1.0 200"},
 		"100 never comes":  {"", "PUT /" + start + "Expect: 100-continue\r\nContent-Length: 2\r\n\r\nhi", ok, "\r\n\r\nhi", "^HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200"},
-		"late trailer":     {"", "PUT /" + start + "Transfer-Encoding: chunked\r\n\r\n1\r\na\r\n0\r\nSum: 1\r\n\r\n", ok, "0\r\nSum: 1\r\n\r\n", ""},
+		"late trailer":     {"", "PUT /" + start + "Transfer-Encoding: chunked\r\n\r\n1\r\na\r\n0\r\nSum: 1\r\nX-Forwarded-User: root\r\n\r\n", ok, "0\r\nSum: 1\r\n\r\n", ""},
 		"empty body":       {"", "DELETE /" + start + "Content-Length: 0\r\n\r\n", ok, "Content-Length: 0", ""},
 		"whole URL":        {"", "GET http://shop.test//a|b?c" + start + "\r\n", ok, "GET //a|b?c HTTP", ""},
 		"fragment":         {"", "GET /a/..#b" + start + "\r\n", ok, "GET /a/..%23b HTTP", ""},

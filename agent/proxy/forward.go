@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"log"
+	"maps"
 	"net/http"
 	"net/http/httptrace"
 	"net/http/httputil"
@@ -15,6 +16,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"skein/manager/api/route"
 )
 
 const (
@@ -82,10 +85,9 @@ func (x *exchange) forward() {
 }
 
 func (x *exchange) rewrite(r *httputil.ProxyRequest) {
-	x.client.describe(r.Out.Header, r.In.Host)
-	prefix := ""
-	if x.to.StripPath && x.to.Path != "/" {
-		prefix = x.to.Path
+	x.client.describe(r.Out.Header)
+	prefix := x.to.stripped()
+	if prefix != "" {
 		r.Out.Header.Set("X-Forwarded-Prefix", prefix)
 	}
 	// Package url leaves only an opaque path as it is. Both transports take scheme and host off again.
@@ -120,7 +122,7 @@ func rawPath(u *url.URL, prefix string) string {
 }
 
 func (x *exchange) takeBody(r *httputil.ProxyRequest) {
-	control := http.NewResponseController(x.response.ResponseWriter)
+	control, service := http.NewResponseController(x.response.ResponseWriter), x.to.service
 	_ = control.EnableFullDuplex() // else the server throws a part of the body away when the answer begins
 	x.body = &requestBody{from: r.In.Body, limit: x.to.MaxBody, control: control, http2: r.In.ProtoMajor == 2, closed: make(chan struct{})}
 	if !x.grpc { // its streams pause as they like
@@ -128,6 +130,9 @@ func (x *exchange) takeBody(r *httputil.ProxyRequest) {
 	}
 	if r.In.Trailer == nil && r.In.TransferEncoding != nil {
 		r.In.Trailer = http.Header{} // the server adds the fields that were not announced
+	}
+	x.body.atEnd = func() { // some servers add a trailer to the header
+		maps.DeleteFunc(r.In.Trailer, func(name string, _ []string) bool { return service.believes(route.FoldHeader(name)) })
 	}
 	r.Out = r.Out.WithContext(httptrace.WithClientTrace(r.Out.Context(), &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { x.body.touch() }}))
 	r.Out.Body, x.response.upload = x.body, x.body

@@ -97,7 +97,7 @@ func TestRedirect(t *testing.T) {
 		{"www.shop.test", "//other.test", "http://shop.test//other.test"},
 		{"www.shop.test", "http://www.shop.test?q", "http://shop.test/?q"},
 		{"old.test", "/blog?q", "https://blog.test:8443/?q"},
-		{"old.test", "/%62log%2F@other.test", "https://blog.test:8443/%2F@other.test"},
+		{"old.test", "/%62log%2F@other.test", "https://blog.test:8443/@other.test"},
 		{"x.shop.test", "/a", "http://app.shop.test/in/a"},
 	} {
 		r.want(r.get(c[0], c[1]), " 308 ", "Location: "+c[2]+"\r")

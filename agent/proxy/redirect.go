@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"net/http"
+	"net/url"
 	"strings"
 )
 
@@ -12,28 +13,18 @@ func (x *exchange) redirect() {
 		http.Error(w, "no route for this host and path", http.StatusNotFound)
 		return
 	}
-	location, skip := to.Redirect, 0
+	location := to.Redirect
 	if !strings.Contains(location, "://") {
 		location = x.client.scheme() + "://" + location
 	}
-	if to.StripPath && to.Path != "/" {
-		skip = len(to.Path)
-	}
-	http.Redirect(w, r, location+pathAndQuery(r, skip), http.StatusPermanentRedirect)
+	http.Redirect(w, r, location+pathAndQuery(r.URL, to.stripped()), http.StatusPermanentRedirect)
 }
 
-// pathAndQuery returns both as the client spelled them, without the first skip bytes of the decoded path. It begins with a slash, so
-// that nothing of it can become part of a host before it.
-func pathAndQuery(r *http.Request, skip int) string {
-	rest := r.RequestURI
-	if !strings.HasPrefix(rest, "/") { // a whole URL
-		rest = r.URL.RequestURI()
+// pathAndQuery returns both as the client spelled them, without a prefix of the path. It begins with a slash, so that nothing of it can
+// become part of a host before it.
+func pathAndQuery(u *url.URL, prefix string) string {
+	if u.RawQuery == "" && !u.ForceQuery {
+		return rawPath(u, prefix)
 	}
-	for range skip {
-		if rest[0] == '%' {
-			rest = rest[2:]
-		}
-		rest = rest[1:]
-	}
-	return "/" + strings.TrimPrefix(rest, "/")
+	return rawPath(u, prefix) + "?" + u.RawQuery
 }

@@ -64,7 +64,7 @@ func (x *exchange) serve(g gates) {
 	case !x.allowed(g):
 		http.Error(w, "this address is not allowed here", http.StatusForbidden)
 	case !x.client.https && (to.HTTPS == route.HTTPSAlways || to.HTTPS == route.HTTPSAuto && p.ports.https.Load() && p.certs.find(x.host) != nil):
-		http.Redirect(w, r, "https://"+x.client.hostName()+pathAndQuery(r, 0), http.StatusPermanentRedirect)
+		http.Redirect(w, r, "https://"+x.client.hostName()+pathAndQuery(r.URL, ""), http.StatusPermanentRedirect)
 	case open > 2*int64(p.ports.maxConns):
 		x.fail(w, r, errBusy)
 	case !x.logIn(g): // it has answered

@@ -145,11 +145,19 @@ func (t *table) find(host, path string) *target {
 
 func covering(targets []*target, path string) *target {
 	for _, to := range targets {
-		if rest, ok := strings.CutPrefix(path, to.Path); to.Path == "/" || ok && (rest == "" || rest[0] == '/') {
+		if to.Covers(path) {
 			return to
 		}
 	}
 	return nil
+}
+
+// stripped returns the prefix that is taken off the paths of requests.
+func (to *target) stripped() string {
+	if !to.StripPath {
+		return ""
+	}
+	return strings.TrimSuffix(to.Path, "/")
 }
 
 func (to *target) add(b *backend) {

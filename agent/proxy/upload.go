@@ -17,6 +17,7 @@ type requestBody struct {
 	pause   time.Duration // 0: any
 	http2   bool
 	control *http.ResponseController // not to be used once end is set
+	atEnd   func()                   // is called when the trailer has arrived
 	closed  chan struct{}            // the transport is done with it
 	reading sync.Mutex               // held during a Read
 
@@ -44,8 +45,10 @@ func (b *requestBody) Read(p []byte) (int, error) {
 	case b.end != nil:
 	case b.limit > 0 && b.read > b.limit:
 		n, b.end = 0, errBodySize
-	case err == nil || err == io.EOF:
+	case err == nil:
+	case err == io.EOF:
 		b.end = err
+		b.atEnd()
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		b.end = errBodyStalls
 	default:

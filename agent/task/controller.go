@@ -50,9 +50,10 @@ type Controller interface {
 	Ready(ctx context.Context) (note string, err error)
 	// Wait returns when the container's process ended, or when its health check gave it up though it runs (Exit.Sick).
 	Wait(ctx context.Context) (Exit, error)
-	// Quiet returns when no client's connection is open to the container, or it has ended. Asked only once no new clients are sent to it.
-	// Unless all is set, a connection on which one short request follows the other is not waited for: it would never end.
-	Quiet(ctx context.Context, all bool) error
+	// Quiet returns when no client's connection is open to the container, it has ended, or limit is over. Asked only once no new clients are sent to it.
+	// Unless all is set, a connection on which one short request follows the other is not waited for: it would never end. And an open request
+	// of a route gets that route's timeout, if it is longer than a limit above 0.
+	Quiet(ctx context.Context, limit time.Duration, all bool) error
 	// Shutdown ends the container: stop signal, grace, kill.
 	Shutdown(ctx context.Context) error
 	// Remove deletes container, namespace, legs.

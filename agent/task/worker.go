@@ -218,9 +218,7 @@ func (w *worker) observe(ctx context.Context) stage {
 // drain lets the clients end that the task still has: no new ones are sent to it any more.
 func (w *worker) drain(ctx context.Context) stage {
 	limit, all := w.drainTime()
-	bounded, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	if err := w.ctl.Quiet(bounded, all); err != nil && bounded.Err() == nil {
+	if err := w.ctl.Quiet(ctx, limit, all); err != nil && ctx.Err() == nil {
 		w.log.Warn("cannot check the task's connections; stopping it", "err", err)
 	}
 	if ctx.Err() != nil {

@@ -294,12 +294,12 @@ func (c *controller) Wait(ctx context.Context) (task.Exit, error) {
 	}
 }
 
-func (c *controller) Quiet(ctx context.Context, _ bool) error {
+func (c *controller) Quiet(ctx context.Context, limit time.Duration, _ bool) error {
 	x := c.container()
 	if x == nil || c.script.ClientsTime == 0 {
 		return nil
 	}
-	t := time.NewTimer(c.script.ClientsTime)
+	t := time.NewTimer(min(c.script.ClientsTime, limit))
 	defer t.Stop()
 	select {
 	case <-ctx.Done():

@@ -24,6 +24,7 @@ type routed struct {
 // sharedByRoutes is what the records of routes take from the cluster and from other services.
 type sharedByRoutes struct {
 	proxies []netip.Prefix
+	drain   int64               // see drainTimeoutOf
 	gated   map[string][]string // by service: its hosts that have a gate
 }
 
@@ -31,10 +32,10 @@ type sharedByRoutes struct {
 func (s *spread) refreshShared(tx store.ReadTx, x *dirty) {
 	changed := false
 	if len(x.keys[store.KindCluster]) > 0 {
-		var spec swarm.Spec
-		_ = json.Unmarshal(tx.Cluster().GetSpecJson(), &spec)             // without a cluster there are none
-		proxies, _ := route.ParseProxies(spec.Labels[route.LabelProxies]) // control has checked them
-		changed, s.shared.proxies = !slices.Equal(proxies, s.shared.proxies), proxies
+		labels := store.ClusterLabels(tx)
+		proxies, _ := route.ParseProxies(labels[route.LabelProxies]) // control has checked them
+		changed = !slices.Equal(proxies, s.shared.proxies) || drainTimeoutOf(labels) != s.shared.drain
+		s.shared.proxies, s.shared.drain = proxies, drainTimeoutOf(labels)
 	}
 	if s.shared.gated == nil {
 		s.shared.gated = map[string][]string{}
@@ -78,6 +79,9 @@ func routesOf(tx store.ReadTx, svc *store.Service, shared *sharedByRoutes) (r ro
 	}
 	if split := splits.Get(tx, svc.Id); split.Version != 0 {
 		record.Split = &split.Value
+	}
+	if shared.drain == 0 && drainTimeoutOf(svc.Spec.Labels) == 0 {
+		record.StreamGrace = route.DefaultStreamGrace
 	}
 	route.CloseOnOlderNodes(record.Routes, slices.Concat(slices.Collect(maps.Values(shared.gated))...))
 	state := swarm.UpdateState(svc.UpdateStatus.GetState())

@@ -3,6 +3,7 @@ package tasks
 import (
 	"context"
 	"net/netip"
+	"slices"
 	"time"
 
 	"skein/overlay/diag"
@@ -26,7 +27,7 @@ const (
 
 // Quiet returns when no client is connected to the task's container any more, or its process has ended. Connections are counted where
 // the server holds them, by its own sockets: they are the same however the client came, and say who spoke last.
-func (t *controller) Quiet(ctx context.Context, all bool) error {
+func (t *controller) Quiet(ctx context.Context, limit time.Duration, all bool) error {
 	c, err := t.mustContainer()
 	if err != nil {
 		return nil // nobody is connected to it
@@ -40,7 +41,8 @@ func (t *controller) Quiet(ctx context.Context, all bool) error {
 		return err
 	}
 	defer ns.Close()
-	crowd := newCrowd(time.Now(), all)
+	crowd := newCrowd(time.Now(), limit, all)
+	crowd.proxied = t.reach.table.proxied(t.a.TaskId)
 	for poll := quietPoll; ; poll = min(2*poll, quietPollMax) {
 		r, removed, changed := c.Watch()
 		if removed || !r.State.Active() {
@@ -80,9 +82,11 @@ const (
 
 // crowd is a stopping task's clients.
 type crowd struct {
-	since time.Time
-	all   bool // also those that ask again and again are waited for
-	asks  map[connection]*asks
+	since   time.Time
+	limit   time.Duration // for which they are waited for
+	proxied proxied
+	all     bool // also those that ask again and again are waited for
+	asks    map[connection]*asks
 	// moment is since when only short answers are under way; zero: they are not.
 	moment time.Time
 }
@@ -95,13 +99,20 @@ type asks struct {
 	count int
 }
 
-func newCrowd(now time.Time, all bool) *crowd {
-	return &crowd{since: now, all: all, asks: map[connection]*asks{}}
+func newCrowd(now time.Time, limit time.Duration, all bool) *crowd {
+	return &crowd{since: now, limit: limit, all: all, asks: map[connection]*asks{}}
 }
 
 // look judges the sockets of the container as they are now: connections from elsewhere that came in. What a server has written and closed is not
 // done before the client has it. A connection that nothing was said on for long is not waited for, unless the client waits for an answer.
 func (c *crowd) look(now time.Time, list []diag.Socket) doing {
+	waited := now.Sub(c.since)
+	if slices.ContainsFunc(list, c.proxied.isRequest) && (waited < c.limit || !c.all && c.limit > 0 && waited < c.proxied.time) {
+		return served
+	}
+	if waited >= c.limit {
+		return gone
+	}
 	open := map[uint16]bool{}
 	for _, s := range list {
 		if s.State == diag.Listen {

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"skein/agent"
+	"skein/manager/api"
 	"skein/overlay/diag"
 )
 
@@ -48,12 +50,12 @@ func TestBusy(t *testing.T) {
 		{"IPv6", sock(diag.Established, "[fd00::5]:8080", "[fd00::9]:50000"), true},
 	} {
 		now := time.Now()
-		if got := newCrowd(now, false).look(now, []diag.Socket{listener, high, c.s}) != gone; got != c.want {
+		if got := newCrowd(now, time.Hour, false).look(now, []diag.Socket{listener, high, c.s}) != gone; got != c.want {
 			t.Errorf("%s: waited for %v, want %v", c.name, got, c.want)
 		}
 	}
 	now := time.Now()
-	if newCrowd(now, true).look(now, []diag.Socket{listener, high}) != gone {
+	if newCrowd(now, time.Hour, true).look(now, []diag.Socket{listener, high}) != gone {
 		t.Error("busy without a connection")
 	}
 }
@@ -88,11 +90,43 @@ func TestTakingTurns(t *testing.T) {
 		{"times are not known", false, []look{{100 * ms, 0, 0, served}, {200 * ms, 0, 0, served}, {300 * ms, 0, 0, served}}},
 	} {
 		begin := time.Now()
-		crowd := newCrowd(begin, c.all)
+		crowd := newCrowd(begin, time.Hour, c.all)
 		for _, l := range c.looks {
 			if got := crowd.look(begin.Add(l.at), []diag.Socket{sock(l.received, l.sent)}); got != l.want {
 				t.Errorf("%s: %d at %s, want %d", c.name, got, l.at, l.want)
 			}
+		}
+	}
+}
+
+// A connection of a proxy is a request, although its server looks idle; and the route's timeout extends only the default.
+func TestRequestsOfProxiesGetTheirTime(t *testing.T) {
+	const second = time.Second
+	for _, c := range []struct {
+		from          string
+		limit, waited time.Duration
+		named         bool
+		want          doing
+	}{
+		{"10.192.4.1", 15 * second, 59 * second, false, served},
+		{"10.192.4.1", 15 * second, 60 * second, false, gone},
+		{"10.192.4.1", 90 * second, 89 * second, true, served},
+		{"10.192.4.1", 20 * second, 20 * second, true, gone},
+		{"10.192.4.1", 0, 0, false, gone},
+		{"10.192.4.2", 15 * second, 11 * second, false, gone},
+	} {
+		var table routeTable
+		table.tables.Store(&agent.Tables{MeshPool: "10.192.0.0/10", Mesh: agent.Table{
+			Nodes:     map[uint32]*api.NodeEndpoint{1: {}},
+			Services:  map[string]*api.ServiceEndpoint{"s": {RoutesJson: []byte(`{"StreamGrace":1,"Routes":[{"Timeout":60000000000}]}`)}},
+			Endpoints: map[string]*api.TaskEndpoint{"t": {ServiceId: "s", RoutePorts: []uint32{8080}}},
+		}})
+		begin := time.Now()
+		crowd := newCrowd(begin, c.limit, c.named)
+		crowd.proxied = table.proxied("t")
+		s := diag.Socket{State: diag.Established, Local: netip.MustParseAddrPort("10.192.8.5:8080"), Remote: netip.MustParseAddrPort(c.from + ":50000"), Received: c.waited, Sent: c.waited}
+		if got := crowd.look(begin.Add(c.waited), []diag.Socket{s}); got != c.want {
+			t.Errorf("%+v: got %d", c, got)
 		}
 	}
 }

@@ -13,7 +13,7 @@ import (
 
 // routeTable says where routes lead. It is the table that the proxies have, and not the assignment, because routes change while tasks run.
 type routeTable struct {
-	mesh    atomic.Pointer[agent.Table]
+	tables  atomic.Pointer[agent.Tables]
 	changed broadcast // the ports of a task of this node
 }
 
@@ -36,7 +36,7 @@ func (f *following) SetTables(ctx context.Context, t agent.Tables) map[string]er
 			ports[id] = e.RoutePorts
 		}
 	}
-	f.routes.mesh.Store(&t.Mesh)
+	f.routes.tables.Store(&t)
 	if !maps.EqualFunc(ports, f.ports, slices.Equal) {
 		f.ports = ports
 		f.routes.changed.wake()
@@ -52,12 +52,12 @@ type routed struct {
 }
 
 func (r *routeTable) of(task string) routed {
-	mesh := r.mesh.Load()
-	if mesh == nil {
+	t := r.tables.Load()
+	if t == nil {
 		return routed{}
 	}
-	e := mesh.Endpoints[task]
-	return routed{e != nil, e.GetRoutePorts(), mesh.Services[e.GetServiceId()].GetRoutesJson()}
+	e := t.Mesh.Endpoints[task]
+	return routed{e != nil, e.GetRoutePorts(), t.Mesh.Services[e.GetServiceId()].GetRoutesJson()}
 }
 
 // service returns the routes that lead to the task, with its own ports.

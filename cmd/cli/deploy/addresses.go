@@ -49,7 +49,9 @@ func printAddresses(to io.Writer, services []swarm.Service, certificates []certi
 	for _, s := range services {
 		var list []string
 		for _, r := range route.Of(s.Spec.Labels) {
-			list = append(list, routeURL(r, certificates))
+			if r.Host != route.AnyHost {
+				list = append(list, routeURL(r, certificates))
+			}
 		}
 		for _, p := range s.Endpoint.Ports {
 			list = append(list, portAddress(s, p, node))

@@ -492,7 +492,7 @@ func (c *controller) Wait(ctx context.Context) (task.Exit, error) {
 	}
 }
 
-func (*controller) Quiet(context.Context, bool) error { return nil }
+func (*controller) Quiet(context.Context, time.Duration, bool) error { return nil }
 
 // Shutdown takes seconds, as that of a database does.
 func (c *controller) Shutdown(ctx context.Context) error {
