@@ -103,7 +103,9 @@ type PublishedPort struct {
 	Published uint16
 	Target    uint16
 	Local     bool
-	Backends  []Backend
+	// Addrs, unless nil, are the only addresses of a node on which it answers.
+	Addrs    []netip.Addr
+	Backends []Backend
 	// Soon are endpoints of this node that are about to be backends. They may be reached already, because another node may deal to
 	// them before this one does.
 	Soon []Backend

@@ -84,8 +84,7 @@ func (m *mesh) endStrays(known map[netip.Addr]bool) error {
 // endStale ends the flows to changed ports that still go the old way. A port of the mesh wins over a bridge's.
 func (m *mesh) endStale() error {
 	return m.flows.EndStale(func(f nft.Flow) bool {
-		port := nft.PortKey(f.Protocol, f.Server.Port())
-		if t := m.tables[ident.FamilyIndex(f.Server.Addr())]; t != nil && t.Set("pubs").Get(port) != "" {
+		if t := m.tables[ident.FamilyIndex(f.Server.Addr())]; t != nil && t.deals(f.Protocol, f.Server) {
 			return !m.ends.backends[f.Backend]
 		}
 		return m.bridges.Stale(f)

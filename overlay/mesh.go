@@ -63,6 +63,12 @@ type meshTable struct {
 	targets map[string]netip.Addr
 }
 
+// deals reports whether a new flow to an address of this node would go to a backend.
+func (t *meshTable) deals(protocol byte, to netip.AddrPort) bool {
+	port := nft.PortKey(protocol, to.Port())
+	return t.Set("pubs").Has(port) && (!t.Set("bound").Has(port) || t.Set("bound_at").Has(nft.TargetKey(to.Addr(), protocol, to.Port())))
+}
+
 func (m *mesh) forget() { m.peerEntries = peerEntries{} }
 
 func (m *mesh) apply(full, peersChanged bool) error {
@@ -277,7 +283,7 @@ func (m *mesh) sync(full bool) error {
 		if t != nil {
 			_, err := m.host.NFT.Sync(t.Table, full)
 			errs = append(errs, err)
-			m.flows.Note(t.Set("pubs"))
+			m.flows.Note(t.Set("pubs"), t.Set("bound"), t.Set("bound_at"))
 		}
 	}
 	return errors.Join(append(errs, m.endStale())...)
@@ -299,6 +305,7 @@ func (m *mesh) fillPortsOf(t *meshTable, v6 bool, live map[netip.Addr]bool) {
 	current := map[string]netip.Addr{}
 	published := make(map[string]string, len(m.cfg.Mesh.Ports))
 	want := make(map[string]share, len(m.cfg.Mesh.Ports))
+	bound, boundAt := map[string]string{}, map[string]string{}
 	for _, p := range m.portsByPrecedence() {
 		proto, ok := host.Protocol(p.Protocol)
 		if !ok || proto == unix.IPPROTO_SCTP && !m.host.SCTP() {
@@ -310,6 +317,14 @@ func (m *mesh) fillPortsOf(t *meshTable, v6 bool, live map[netip.Addr]bool) {
 			continue
 		}
 		published[key] = ""
+		if p.Addrs != nil {
+			bound[key] = ""
+		}
+		for _, a := range p.Addrs {
+			if a.IsValid() && a.Is6() == v6 {
+				boundAt[nft.TargetKey(a, proto, p.Published)] = ""
+			}
+		}
 		var backends []string
 		for _, b := range p.Backends {
 			a := pick(v6, b.Addr4, b.Addr6)
@@ -334,6 +349,8 @@ func (m *mesh) fillPortsOf(t *meshTable, v6 bool, live map[netip.Addr]bool) {
 	m.addTargets(current, v6)
 	t.dealer.update(want)
 	t.Set("published").Replace(published)
+	t.Set("bound").Replace(bound)
+	t.Set("bound_at").Replace(boundAt)
 	for k, a := range t.targets { // see meshTable.targets
 		if _, ok := current[k]; !ok && m.isLocalGateway(a) {
 			current[k] = a

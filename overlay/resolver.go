@@ -209,6 +209,9 @@ func (r *resolver) hostChanged() bool {
 func (r *resolver) view(s Sandbox, resolvers []netip.AddrPort) *dns.View {
 	v := &dns.View{Bare: slices.ContainsFunc(s.SearchDNS, func(n string) bool { return n != "." }) || len(s.Upstreams) > 0, Upstreams: r.upstreams(s, resolvers)}
 	for _, l := range s.Legs {
+		if z := r.zones[l.NetworkID].own[l.Addr4.Addr()]; z != nil {
+			v.Zones = append(v.Zones, z)
+		}
 		if z := r.zones[l.NetworkID].zone; z != nil {
 			v.Zones = append(v.Zones, z)
 		}
@@ -269,6 +272,7 @@ func (r *resolver) internal(s Sandbox) bool {
 type cachedZone struct {
 	of   *Network
 	zone *dns.Zone
+	own  map[netip.Addr]*dns.Zone // see ownZones
 }
 
 // updateZones builds the names of the overlay networks that changed.
@@ -280,8 +284,9 @@ func (r *resolver) updateZones() {
 		c := old[nw.ID]
 		if c.zone == nil || c.of != nw && !sameNetwork(c.of, nw) {
 			c.zone = networkZone(nw)
+			c.own = ownZones(nw, c.zone, r.cfg.Self.Index)
 		}
-		r.zones[nw.ID] = cachedZone{of: nw, zone: c.zone}
+		r.zones[nw.ID] = cachedZone{of: nw, zone: c.zone, own: c.own}
 	}
 }
 

@@ -45,6 +45,11 @@ func (d *Driver) AddSandbox(ctx context.Context, s Sandbox) (string, error) {
 			}
 			return err
 		})
+		if err == nil {
+			if failed := reachListeners(ns, s); failed != nil { // most servers need none of it
+				d.log.Warn("published ports and routes reach this container only if it listens on all addresses; the kernel needs the module nft_socket", "container", s.ID, "err", failed)
+			}
+		}
 		ns.Close()
 	}
 	if err != nil {

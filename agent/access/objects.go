@@ -166,6 +166,7 @@ var harmlessGroups = []string{
 	"skein.cron", api.LabelFreeze,
 	"skein.autoscale", "skein.resources",
 	"skein.routes", // but see specCheck.routes
+	"skein.ports",  // they only close addresses of a port
 	"skein.secrets", "skein.configs", "skein.canary", "skein.blue-green",
 }
 

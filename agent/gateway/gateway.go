@@ -40,6 +40,8 @@ type Config struct {
 	ExecAuthor func(id string) (api.Author, bool)
 	// VerifyImage returns the image of a service's spec if its registry proves what the cluster's policy wants.
 	VerifyImage func(ctx context.Context, specJSON []byte, registryAuth string) (string, error)
+	// DialContainer connects to a TCP port of a container of this node.
+	DialContainer func(ctx context.Context, ref string, port uint16) (*net.TCPConn, error)
 	// Checkup returns this node's report, or the listeners of a container: see package checkup.
 	Checkup func(ctx context.Context, container string) (any, error)
 	// Cluster returns nil while this node is in none.
@@ -149,6 +151,9 @@ func (c *call) serveHere() error {
 	}
 	if c.isCheckup() {
 		return c.serveCheckup()
+	}
+	if c.isPortForward() {
+		return c.servePortForward()
 	}
 	if c.isVolumeData() {
 		return c.serveVolumeData()

@@ -85,7 +85,7 @@ func (c *call) outgoing(header http.Header) *http.Request {
 }
 
 func (c *call) mayHijack() bool {
-	return c.route.Kind == "exec" && c.route.Verb == "/start" || c.route.Kind == "containers" && strings.HasPrefix(c.route.Verb, "/attach")
+	return c.isPortForward() || c.route.Kind == "exec" && c.route.Verb == "/start" || c.route.Kind == "containers" && strings.HasPrefix(c.route.Verb, "/attach")
 }
 
 // hijacked reports whether raw bytes follow an answer's header, in both directions.

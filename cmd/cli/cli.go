@@ -23,6 +23,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/output"
+	"skein/cmd/cli/ports"
 	"skein/cmd/cli/routeport"
 	"skein/cmd/cli/routes"
 	"skein/cmd/cli/secrets"
@@ -95,6 +96,10 @@ func New(ver string, extra ...*cobra.Command) *cobra.Command {
 	adaptDocker(root, docker)
 	routes.AddFlags(child(child(root, "service"), "create"), child(child(root, "service"), "update"), docker) // first, so that plans see its labels
 	routeport.Extend(docker, child(child(root, "service"), "create"), child(child(root, "service"), "update"))
+	ports.AddAddresses(child(child(root, "service"), "create"), child(child(root, "service"), "update"), docker)
+	ports.ShowAddresses(child(child(root, "service"), "ls"), docker)
+	ports.ShowAddresses(child(child(root, "stack"), "services"), docker)
+	root.AddCommand(ports.ForwardCommand(a.daemon()))
 	addDeploys(a, root)
 	a.addClusterVerbs(root)
 	if c := child(child(root, "swarm"), "join-token"); c != nil {

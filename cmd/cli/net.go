@@ -106,7 +106,7 @@ func (a *app) request(cmd *cobra.Command, method, path string, header http.Heade
 	if err != nil {
 		return nil, errors.New(cannotConnect(client.DaemonHost(), err.Error()))
 	}
-	if resp.StatusCode >= 200 && resp.StatusCode <= 299 {
+	if resp.StatusCode >= 200 && resp.StatusCode <= 299 || resp.StatusCode == http.StatusSwitchingProtocols {
 		return resp.Body, nil
 	}
 	defer resp.Body.Close()

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"skein/agent/dockerapi"
+	"skein/agent/engine/listeners"
 	"skein/agent/gateway"
 	"skein/agent/imageshare"
 	"skein/agent/transport"
@@ -30,6 +31,7 @@ func newGateway(m *membership, handler http.Handler, images imageshare.Verifying
 		Audit: m.logs, NameOf: func(ctx context.Context, kind, ref string) string { return objectName(ctx, m, kind, ref) },
 		API: handler, Hostname: m.cfg.Hostname, Emit: m.eng.Bus.ClusterEvent, ExecAuthor: m.eng.API().ExecAuthor, TaskOf: m.eng.API().TaskOf,
 		CheckVolumes: m.eng.Volumes.CheckStack, VerifyImage: images.Verify, Checkup: examiner{m}.answer,
+		DialContainer: listeners.Inspect(m.eng.API().ContainerInspect).Dial,
 		Cluster: func() *gateway.Cluster {
 			if n := m.current(); n != nil {
 				return n.forGateway()

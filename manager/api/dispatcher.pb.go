@@ -2153,6 +2153,7 @@ type ServiceEndpoint struct {
 	Dnsrr         bool                   `protobuf:"varint,6,opt,name=dnsrr,proto3" json:"dnsrr,omitempty"`
 	Ports         []*PortConfig          `protobuf:"bytes,7,rep,name=ports,proto3" json:"ports,omitempty"`
 	RoutesJson    []byte                 `protobuf:"bytes,8,opt,name=routes_json,json=routesJson,proto3" json:"routes_json,omitempty"` // route.Service, mesh table only
+	BoundPorts    []*BoundPort           `protobuf:"bytes,9,rep,name=bound_ports,json=boundPorts,proto3" json:"bound_ports,omitempty"` // mesh table only
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2243,25 +2244,87 @@ func (x *ServiceEndpoint) GetRoutesJson() []byte {
 	return nil
 }
 
-type TaskEndpoint struct {
+func (x *ServiceEndpoint) GetBoundPorts() []*BoundPort {
+	if x != nil {
+		return x.BoundPorts
+	}
+	return nil
+}
+
+// BoundPort is a published port that answers on some host addresses only. It is in no list of plain ports, so an older node keeps it closed.
+type BoundPort struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	TaskId        string                 `protobuf:"bytes,1,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
-	ServiceId     string                 `protobuf:"bytes,2,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
-	NodeIndex     uint32                 `protobuf:"varint,3,opt,name=node_index,json=nodeIndex,proto3" json:"node_index,omitempty"`
-	Addr4         string                 `protobuf:"bytes,4,opt,name=addr4,proto3" json:"addr4,omitempty"` // plain: on the network, or in the mesh table the gateway address
-	Addr6         string                 `protobuf:"bytes,5,opt,name=addr6,proto3" json:"addr6,omitempty"`
-	State         string                 `protobuf:"bytes,6,opt,name=state,proto3" json:"state,omitempty"`                                     // "starting" | "ready" | "draining"
-	Names         []string               `protobuf:"bytes,7,rep,name=names,proto3" json:"names,omitempty"`                                     // container name, hostname, task aliases
-	HostPorts     []*PortConfig          `protobuf:"bytes,8,rep,name=host_ports,json=hostPorts,proto3" json:"host_ports,omitempty"`            // mode host, mesh table only
-	RoutePorts    []uint32               `protobuf:"varint,9,rep,packed,name=route_ports,json=routePorts,proto3" json:"route_ports,omitempty"` // the task's port for each route of its service; none: proxies cannot reach it
-	Revision      uint64                 `protobuf:"varint,10,opt,name=revision,proto3" json:"revision,omitempty"`                             // with route_ports
+	Port          *PortConfig            `protobuf:"bytes,1,opt,name=port,proto3" json:"port,omitempty"`
+	Addrs         []string               `protobuf:"bytes,2,rep,name=addrs,proto3" json:"addrs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
+func (x *BoundPort) Reset() {
+	*x = BoundPort{}
+	mi := &file_dispatcher_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BoundPort) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BoundPort) ProtoMessage() {}
+
+func (x *BoundPort) ProtoReflect() protoreflect.Message {
+	mi := &file_dispatcher_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BoundPort.ProtoReflect.Descriptor instead.
+func (*BoundPort) Descriptor() ([]byte, []int) {
+	return file_dispatcher_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *BoundPort) GetPort() *PortConfig {
+	if x != nil {
+		return x.Port
+	}
+	return nil
+}
+
+func (x *BoundPort) GetAddrs() []string {
+	if x != nil {
+		return x.Addrs
+	}
+	return nil
+}
+
+type TaskEndpoint struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	TaskId         string                 `protobuf:"bytes,1,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
+	ServiceId      string                 `protobuf:"bytes,2,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
+	NodeIndex      uint32                 `protobuf:"varint,3,opt,name=node_index,json=nodeIndex,proto3" json:"node_index,omitempty"`
+	Addr4          string                 `protobuf:"bytes,4,opt,name=addr4,proto3" json:"addr4,omitempty"` // plain: on the network, or in the mesh table the gateway address
+	Addr6          string                 `protobuf:"bytes,5,opt,name=addr6,proto3" json:"addr6,omitempty"`
+	State          string                 `protobuf:"bytes,6,opt,name=state,proto3" json:"state,omitempty"`                                            // "starting" | "ready" | "draining"
+	Names          []string               `protobuf:"bytes,7,rep,name=names,proto3" json:"names,omitempty"`                                            // container name, hostname, task aliases
+	HostPorts      []*PortConfig          `protobuf:"bytes,8,rep,name=host_ports,json=hostPorts,proto3" json:"host_ports,omitempty"`                   // mode host, mesh table only
+	RoutePorts     []uint32               `protobuf:"varint,9,rep,packed,name=route_ports,json=routePorts,proto3" json:"route_ports,omitempty"`        // the task's port for each route of its service; none: proxies cannot reach it
+	Revision       uint64                 `protobuf:"varint,10,opt,name=revision,proto3" json:"revision,omitempty"`                                    // with route_ports
+	BoundHostPorts []*BoundPort           `protobuf:"bytes,11,rep,name=bound_host_ports,json=boundHostPorts,proto3" json:"bound_host_ports,omitempty"` // mode host, mesh table only
+	NoBoundPorts   bool                   `protobuf:"varint,12,opt,name=no_bound_ports,json=noBoundPorts,proto3" json:"no_bound_ports,omitempty"`      // its node is older, and drops what other nodes send to its service's bound_ports
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
 func (x *TaskEndpoint) Reset() {
 	*x = TaskEndpoint{}
-	mi := &file_dispatcher_proto_msgTypes[25]
+	mi := &file_dispatcher_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2273,7 +2336,7 @@ func (x *TaskEndpoint) String() string {
 func (*TaskEndpoint) ProtoMessage() {}
 
 func (x *TaskEndpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[25]
+	mi := &file_dispatcher_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2286,7 +2349,7 @@ func (x *TaskEndpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskEndpoint.ProtoReflect.Descriptor instead.
 func (*TaskEndpoint) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{25}
+	return file_dispatcher_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *TaskEndpoint) GetTaskId() string {
@@ -2357,6 +2420,20 @@ func (x *TaskEndpoint) GetRevision() uint64 {
 		return x.Revision
 	}
 	return 0
+}
+
+func (x *TaskEndpoint) GetBoundHostPorts() []*BoundPort {
+	if x != nil {
+		return x.BoundHostPorts
+	}
+	return nil
+}
+
+func (x *TaskEndpoint) GetNoBoundPorts() bool {
+	if x != nil {
+		return x.NoBoundPorts
+	}
+	return false
 }
 
 var File_dispatcher_proto protoreflect.FileDescriptor
@@ -2537,7 +2614,7 @@ const file_dispatcher_proto_rawDesc = "" +
 	"\runderlay_addr\x18\x03 \x01(\tR\funderlayAddr\x12\x1a\n" +
 	"\bhostname\x18\x04 \x01(\tR\bhostname\x12\x14\n" +
 	"\x05addrs\x18\x05 \x03(\tR\x05addrs\x12*\n" +
-	"\x04keys\x18\x06 \x03(\v2\x16.skein.api.v1.CryptKeyR\x04keysJ\x04\b\a\x10\b\"\xed\x01\n" +
+	"\x04keys\x18\x06 \x03(\v2\x16.skein.api.v1.CryptKeyR\x04keysJ\x04\b\a\x10\b\"\xa7\x02\n" +
 	"\x0fServiceEndpoint\x12\x1d\n" +
 	"\n" +
 	"service_id\x18\x01 \x01(\tR\tserviceId\x12\x12\n" +
@@ -2548,7 +2625,12 @@ const file_dispatcher_proto_rawDesc = "" +
 	"\x05dnsrr\x18\x06 \x01(\bR\x05dnsrr\x12.\n" +
 	"\x05ports\x18\a \x03(\v2\x18.skein.api.v1.PortConfigR\x05ports\x12\x1f\n" +
 	"\vroutes_json\x18\b \x01(\fR\n" +
-	"routesJson\"\xb3\x02\n" +
+	"routesJson\x128\n" +
+	"\vbound_ports\x18\t \x03(\v2\x17.skein.api.v1.BoundPortR\n" +
+	"boundPorts\"O\n" +
+	"\tBoundPort\x12,\n" +
+	"\x04port\x18\x01 \x01(\v2\x18.skein.api.v1.PortConfigR\x04port\x12\x14\n" +
+	"\x05addrs\x18\x02 \x03(\tR\x05addrs\"\x9c\x03\n" +
 	"\fTaskEndpoint\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x1d\n" +
 	"\n" +
@@ -2564,7 +2646,9 @@ const file_dispatcher_proto_rawDesc = "" +
 	"\vroute_ports\x18\t \x03(\rR\n" +
 	"routePorts\x12\x1a\n" +
 	"\brevision\x18\n" +
-	" \x01(\x04R\brevision2U\n" +
+	" \x01(\x04R\brevision\x12A\n" +
+	"\x10bound_host_ports\x18\v \x03(\v2\x17.skein.api.v1.BoundPortR\x0eboundHostPorts\x12$\n" +
+	"\x0eno_bound_ports\x18\f \x01(\bR\fnoBoundPorts2U\n" +
 	"\n" +
 	"Dispatcher\x12G\n" +
 	"\aSession\x12\x1a.skein.api.v1.AgentMessage\x1a\x1c.skein.api.v1.ManagerMessage(\x010\x01B\x13Z\x11skein/manager/apib\x06proto3"
@@ -2581,7 +2665,7 @@ func file_dispatcher_proto_rawDescGZIP() []byte {
 	return file_dispatcher_proto_rawDescData
 }
 
-var file_dispatcher_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
+var file_dispatcher_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
 var file_dispatcher_proto_goTypes = []any{
 	(*AgentMessage)(nil),     // 0: skein.api.v1.AgentMessage
 	(*NodeFacts)(nil),        // 1: skein.api.v1.NodeFacts
@@ -2608,38 +2692,39 @@ var file_dispatcher_proto_goTypes = []any{
 	(*TableUpdate)(nil),      // 22: skein.api.v1.TableUpdate
 	(*NodeEndpoint)(nil),     // 23: skein.api.v1.NodeEndpoint
 	(*ServiceEndpoint)(nil),  // 24: skein.api.v1.ServiceEndpoint
-	(*TaskEndpoint)(nil),     // 25: skein.api.v1.TaskEndpoint
-	(*NodeTLS)(nil),          // 26: skein.api.v1.NodeTLS
-	(*NodeCrypt)(nil),        // 27: skein.api.v1.NodeCrypt
-	(*TaskReport)(nil),       // 28: skein.api.v1.TaskReport
-	(*RegistryToken)(nil),    // 29: skein.api.v1.RegistryToken
-	(*DependencyRecord)(nil), // 30: skein.api.v1.DependencyRecord
-	(*NodeRecord)(nil),       // 31: skein.api.v1.NodeRecord
-	(*NetworkRecord)(nil),    // 32: skein.api.v1.NetworkRecord
-	(*PortConfig)(nil),       // 33: skein.api.v1.PortConfig
-	(*Attachment)(nil),       // 34: skein.api.v1.Attachment
-	(*GenericResource)(nil),  // 35: skein.api.v1.GenericResource
-	(*CryptKey)(nil),         // 36: skein.api.v1.CryptKey
+	(*BoundPort)(nil),        // 25: skein.api.v1.BoundPort
+	(*TaskEndpoint)(nil),     // 26: skein.api.v1.TaskEndpoint
+	(*NodeTLS)(nil),          // 27: skein.api.v1.NodeTLS
+	(*NodeCrypt)(nil),        // 28: skein.api.v1.NodeCrypt
+	(*TaskReport)(nil),       // 29: skein.api.v1.TaskReport
+	(*RegistryToken)(nil),    // 30: skein.api.v1.RegistryToken
+	(*DependencyRecord)(nil), // 31: skein.api.v1.DependencyRecord
+	(*NodeRecord)(nil),       // 32: skein.api.v1.NodeRecord
+	(*NetworkRecord)(nil),    // 33: skein.api.v1.NetworkRecord
+	(*PortConfig)(nil),       // 34: skein.api.v1.PortConfig
+	(*Attachment)(nil),       // 35: skein.api.v1.Attachment
+	(*GenericResource)(nil),  // 36: skein.api.v1.GenericResource
+	(*CryptKey)(nil),         // 37: skein.api.v1.CryptKey
 }
 var file_dispatcher_proto_depIdxs = []int32{
 	6,  // 0: skein.api.v1.AgentMessage.hello:type_name -> skein.api.v1.Hello
 	9,  // 1: skein.api.v1.AgentMessage.heartbeat:type_name -> skein.api.v1.Heartbeat
 	10, // 2: skein.api.v1.AgentMessage.statuses:type_name -> skein.api.v1.StatusBatch
 	11, // 3: skein.api.v1.AgentMessage.ack:type_name -> skein.api.v1.TableAck
-	26, // 4: skein.api.v1.AgentMessage.tls:type_name -> skein.api.v1.NodeTLS
+	27, // 4: skein.api.v1.AgentMessage.tls:type_name -> skein.api.v1.NodeTLS
 	5,  // 5: skein.api.v1.AgentMessage.goodbye:type_name -> skein.api.v1.Goodbye
 	1,  // 6: skein.api.v1.AgentMessage.facts:type_name -> skein.api.v1.NodeFacts
-	27, // 7: skein.api.v1.AgentMessage.crypt:type_name -> skein.api.v1.NodeCrypt
+	28, // 7: skein.api.v1.AgentMessage.crypt:type_name -> skein.api.v1.NodeCrypt
 	8,  // 8: skein.api.v1.AgentMessage.addrs:type_name -> skein.api.v1.NodeAddrs
 	2,  // 9: skein.api.v1.NodeFacts.routes:type_name -> skein.api.v1.FactRoute
 	3,  // 10: skein.api.v1.NodeFacts.ports:type_name -> skein.api.v1.FactPort
-	28, // 11: skein.api.v1.Hello.statuses:type_name -> skein.api.v1.TaskReport
+	29, // 11: skein.api.v1.Hello.statuses:type_name -> skein.api.v1.TaskReport
 	11, // 12: skein.api.v1.Hello.acks:type_name -> skein.api.v1.TableAck
-	26, // 13: skein.api.v1.Hello.tls:type_name -> skein.api.v1.NodeTLS
+	27, // 13: skein.api.v1.Hello.tls:type_name -> skein.api.v1.NodeTLS
 	7,  // 14: skein.api.v1.Hello.tables:type_name -> skein.api.v1.TableDigest
-	27, // 15: skein.api.v1.Hello.crypt:type_name -> skein.api.v1.NodeCrypt
+	28, // 15: skein.api.v1.Hello.crypt:type_name -> skein.api.v1.NodeCrypt
 	8,  // 16: skein.api.v1.Hello.addrs:type_name -> skein.api.v1.NodeAddrs
-	28, // 17: skein.api.v1.StatusBatch.reports:type_name -> skein.api.v1.TaskReport
+	29, // 17: skein.api.v1.StatusBatch.reports:type_name -> skein.api.v1.TaskReport
 	15, // 18: skein.api.v1.ManagerMessage.welcome:type_name -> skein.api.v1.Welcome
 	19, // 19: skein.api.v1.ManagerMessage.assignments:type_name -> skein.api.v1.AssignmentUpdate
 	22, // 20: skein.api.v1.ManagerMessage.table:type_name -> skein.api.v1.TableUpdate
@@ -2648,31 +2733,34 @@ var file_dispatcher_proto_depIdxs = []int32{
 	14, // 23: skein.api.v1.ManagerMessage.dependencies:type_name -> skein.api.v1.DependencyUpdate
 	13, // 24: skein.api.v1.ManagerMessage.credentials:type_name -> skein.api.v1.Credentials
 	4,  // 25: skein.api.v1.ManagerMessage.facts:type_name -> skein.api.v1.FactsRequest
-	29, // 26: skein.api.v1.Credentials.registry_tokens:type_name -> skein.api.v1.RegistryToken
-	30, // 27: skein.api.v1.DependencyUpdate.set:type_name -> skein.api.v1.DependencyRecord
-	31, // 28: skein.api.v1.Welcome.node:type_name -> skein.api.v1.NodeRecord
+	30, // 26: skein.api.v1.Credentials.registry_tokens:type_name -> skein.api.v1.RegistryToken
+	31, // 27: skein.api.v1.DependencyUpdate.set:type_name -> skein.api.v1.DependencyRecord
+	32, // 28: skein.api.v1.Welcome.node:type_name -> skein.api.v1.NodeRecord
 	18, // 29: skein.api.v1.ManagerList.managers:type_name -> skein.api.v1.ManagerPeer
 	21, // 30: skein.api.v1.AssignmentUpdate.set:type_name -> skein.api.v1.Assignment
-	32, // 31: skein.api.v1.AssignmentUpdate.networks:type_name -> skein.api.v1.NetworkRecord
+	33, // 31: skein.api.v1.AssignmentUpdate.networks:type_name -> skein.api.v1.NetworkRecord
 	20, // 32: skein.api.v1.AssignmentUpdate.templates:type_name -> skein.api.v1.Template
-	33, // 33: skein.api.v1.Template.ports:type_name -> skein.api.v1.PortConfig
-	34, // 34: skein.api.v1.Assignment.attachments:type_name -> skein.api.v1.Attachment
-	33, // 35: skein.api.v1.Assignment.ports:type_name -> skein.api.v1.PortConfig
-	35, // 36: skein.api.v1.Assignment.generic:type_name -> skein.api.v1.GenericResource
-	32, // 37: skein.api.v1.TableUpdate.network:type_name -> skein.api.v1.NetworkRecord
+	34, // 33: skein.api.v1.Template.ports:type_name -> skein.api.v1.PortConfig
+	35, // 34: skein.api.v1.Assignment.attachments:type_name -> skein.api.v1.Attachment
+	34, // 35: skein.api.v1.Assignment.ports:type_name -> skein.api.v1.PortConfig
+	36, // 36: skein.api.v1.Assignment.generic:type_name -> skein.api.v1.GenericResource
+	33, // 37: skein.api.v1.TableUpdate.network:type_name -> skein.api.v1.NetworkRecord
 	23, // 38: skein.api.v1.TableUpdate.nodes:type_name -> skein.api.v1.NodeEndpoint
 	24, // 39: skein.api.v1.TableUpdate.services:type_name -> skein.api.v1.ServiceEndpoint
-	25, // 40: skein.api.v1.TableUpdate.endpoints:type_name -> skein.api.v1.TaskEndpoint
-	36, // 41: skein.api.v1.NodeEndpoint.keys:type_name -> skein.api.v1.CryptKey
-	33, // 42: skein.api.v1.ServiceEndpoint.ports:type_name -> skein.api.v1.PortConfig
-	33, // 43: skein.api.v1.TaskEndpoint.host_ports:type_name -> skein.api.v1.PortConfig
-	0,  // 44: skein.api.v1.Dispatcher.Session:input_type -> skein.api.v1.AgentMessage
-	12, // 45: skein.api.v1.Dispatcher.Session:output_type -> skein.api.v1.ManagerMessage
-	45, // [45:46] is the sub-list for method output_type
-	44, // [44:45] is the sub-list for method input_type
-	44, // [44:44] is the sub-list for extension type_name
-	44, // [44:44] is the sub-list for extension extendee
-	0,  // [0:44] is the sub-list for field type_name
+	26, // 40: skein.api.v1.TableUpdate.endpoints:type_name -> skein.api.v1.TaskEndpoint
+	37, // 41: skein.api.v1.NodeEndpoint.keys:type_name -> skein.api.v1.CryptKey
+	34, // 42: skein.api.v1.ServiceEndpoint.ports:type_name -> skein.api.v1.PortConfig
+	25, // 43: skein.api.v1.ServiceEndpoint.bound_ports:type_name -> skein.api.v1.BoundPort
+	34, // 44: skein.api.v1.BoundPort.port:type_name -> skein.api.v1.PortConfig
+	34, // 45: skein.api.v1.TaskEndpoint.host_ports:type_name -> skein.api.v1.PortConfig
+	25, // 46: skein.api.v1.TaskEndpoint.bound_host_ports:type_name -> skein.api.v1.BoundPort
+	0,  // 47: skein.api.v1.Dispatcher.Session:input_type -> skein.api.v1.AgentMessage
+	12, // 48: skein.api.v1.Dispatcher.Session:output_type -> skein.api.v1.ManagerMessage
+	48, // [48:49] is the sub-list for method output_type
+	47, // [47:48] is the sub-list for method input_type
+	47, // [47:47] is the sub-list for extension type_name
+	47, // [47:47] is the sub-list for extension extendee
+	0,  // [0:47] is the sub-list for field type_name
 }
 
 func init() { file_dispatcher_proto_init() }
@@ -2708,7 +2796,7 @@ func file_dispatcher_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_dispatcher_proto_rawDesc), len(file_dispatcher_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   26,
+			NumMessages:   27,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

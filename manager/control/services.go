@@ -11,6 +11,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/cronjob"
+	"skein/manager/api/hostaddr"
 	"skein/manager/api/load"
 	"skein/manager/autoscale/adjusted"
 	"skein/manager/control/hostcheck"
@@ -73,6 +74,7 @@ func (s *Server) CreateService(ctx context.Context, r *api.CreateRequest) (*api.
 		if err := hostcheck.Ports(tx, rec, spec, nil, facts); err != nil {
 			return err
 		}
+		warnings = append(warnings, hostcheck.AddressWarnings(tx, spec)...)
 		rec.Author = author(ctx)
 		tx.Add(expect("service", rec.Id, 0))
 		tx.Add(&api.Change{Kind: &api.Change_PutService{PutService: rec}})
@@ -183,6 +185,7 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateRequest) (*api.
 		if err := hostcheck.Ports(tx, rec, spec, old, facts); err != nil {
 			return err
 		}
+		warnings = append(warnings, hostcheck.AddressWarnings(tx, spec)...)
 		rec.Author = author(ctx)
 		if rec.RegistryAuth = auth; auth == nil && r.RegistryAuthFrom == string(swarm.RegistryAuthFromPreviousSpec) && r.Rollback == "" {
 			if rec.RegistryAuth = old.RegistryAuth(old.ServiceRecord.Previous); rec.RegistryAuth == nil {
@@ -299,6 +302,7 @@ func (s *Server) ListServices(ctx context.Context, r *api.ListRequest) (*api.Obj
 			o := serviceObject(tx, svc)
 			if r.Status {
 				o.ServiceStatus = s.serviceStatus(tx, svc)
+				o.Endpoint.Ports = hostaddr.Open(svc.Spec, o.Endpoint.Ports) // for "service ls", which prints "*:" before each
 			}
 			if err := p.add(svc.Id, o); err != nil {
 				return err

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/feature"
 	"skein/manager/store"
@@ -75,6 +76,7 @@ func (s *server) cancel(ctx context.Context, r feature.Request) (any, error) {
 func (s *server) getStack(_ context.Context, r feature.Request) (any, error) {
 	out := project.Stack{Stack: r.Ref, TakesBinds: true}
 	s.Store.View(func(tx store.ReadTx) {
+		out.TakesAddresses = tx.Cluster().GetFeatureLevel() >= api.LevelGates
 		st := stacks.Get(tx, r.Ref).Value
 		if out.Lock = st.Lock; st.latest() != 0 {
 			out.Latest = project.ID(r.Ref, st.latest())

@@ -204,7 +204,8 @@ func serviceRecords(svc *store.Service, routes []byte) map[string]*api.ServiceEn
 		e.Vip4, e.Vip6 = v.Addr4, v.Addr6
 	}
 	if len(svc.Ports)+len(routes) > 0 {
-		out[api.MeshTable] = &api.ServiceEndpoint{ServiceId: svc.Id, Name: svc.Name, Ports: svc.Ports, RoutesJson: routes}
+		open, bound := servicePorts(svc)
+		out[api.MeshTable] = &api.ServiceEndpoint{ServiceId: svc.Id, Name: svc.Name, Ports: open, BoundPorts: bound, RoutesJson: routes}
 	}
 	return out
 }
@@ -269,15 +270,16 @@ func (d *Dispatcher) endpoint(tx store.ReadTx, t *store.Task, table string) *api
 	case t.State == api.TaskRunning:
 		e.State = stateReady
 	}
+	svc := tx.Service(t.ServiceID)
 	if table == api.MeshTable {
 		e.Addr4, e.Addr6 = plain(t.Gateway4), plain(t.Gateway6)
-		e.HostPorts = t.HostPorts
+		e.HostPorts, e.BoundHostPorts = hostPorts(svc, t)
+		e.NoBoundPorts = n.rec.FeatureLevel < api.LevelGates && len(d.spread.services[t.ServiceID][table].GetBoundPorts()) > 0
 		if ports := d.spread.routes[t.ServiceID].ports[t.Revision]; ports != nil && n.rec.FeatureLevel >= api.LevelDeploys { // older nodes let no proxy in
 			e.RoutePorts, e.Revision = ports, t.Revision
 		}
 		return e
 	}
-	svc := tx.Service(t.ServiceID)
 	e.Names = taskNames(t, svc, n.rec)
 	for _, a := range t.Attachments {
 		if a.NetworkId != table {

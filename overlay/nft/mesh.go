@@ -47,6 +47,8 @@ const MeshTableName = "skein_mesh"
 //	published  proto . port                  targets    address . proto . port that the mesh may reach here
 //	self       address . address of each local gateway leg
 //	nodes      underlay addresses of all nodes
+//	bound      proto . port that answers on some addresses only
+//	bound_at   address . proto . port of these
 //
 // The entry node picks a backend and sends the packet over the mesh device unchanged but for its destination; the backend's node
 // remembers in the connection mark from which peer it came and routes the answers back there, so that the entry node can undo its
@@ -66,6 +68,8 @@ func MeshTable(v6family bool, p MeshParams) *Table {
 		{Name: "targets", Key: []Type{f.addrType, TypeProto, TypeService}},
 		{Name: "self", Key: []Type{f.addrType, f.addrType}},
 		{Name: "nodes", Key: []Type{f.addrType}},
+		{Name: "bound", Key: []Type{TypeProto, TypeService}},
+		{Name: "bound_at", Key: []Type{f.addrType, TypeProto, TypeService}},
 	}}
 	for _, n := range SlotClasses() {
 		t.Chains = append(t.Chains, &Chain{Name: PickChain(n), Rules: []Rule{f.rule(
@@ -120,14 +124,23 @@ func (b meshBuilder) mark() *Chain {
 	)}
 }
 
+// otherAddr leaves the chain for a port that does not answer on the packet's address.
+func (b meshBuilder) otherAddr() []part {
+	w := b.f.addrLen / 4
+	return []part{loadProto(reg0), loadDport(reg0 + 1), in("bound", reg0), loadDst(reg0), loadProto(reg0 + w), loadDport(reg0 + w + 1), notIn("bound_at", reg0), ret}
+}
+
 func (b meshBuilder) dnatIn() *Chain {
 	return &Chain{Name: "dnat", Type: "nat", Hook: unix.NF_INET_PRE_ROUTING, Priority: prioDNAT, Rules: b.rules(
+		[]part{dstLoopback, ret}, // from a neighbour: the kernel drops it, but only if it is not translated first
+		b.otherAddr(),
 		[]part{iifNot(b.p.Device), localAddr(false), loadProto(reg0), loadDport(reg0 + 1), vmap("pubs", reg0)},
 	)}
 }
 
 func (b meshBuilder) dnatOut() *Chain {
 	return &Chain{Name: "dnat_out", Type: "nat", Hook: unix.NF_INET_LOCAL_OUT, Priority: prioDNAT, Rules: b.rules(
+		b.otherAddr(),
 		[]part{localAddr(false), loadProto(reg0), loadDport(reg0 + 1), vmap("pubs", reg0)},
 	)}
 }
@@ -137,6 +150,7 @@ func (b meshBuilder) input() *Chain {
 	published := []part{ctNew, ctNotDNAT, loadProto(reg0), loadDport(reg0 + 1), in("published", reg0)}
 	return &Chain{Name: "input", Type: "filter", Hook: unix.NF_INET_LOCAL_IN, Priority: prioFilter, Rules: b.rules(
 		[]part{proto(unix.IPPROTO_UDP), dport(b.p.DataPort), loadSrc(1), notIn("nodes", 1), drop},
+		b.otherAddr(),
 		append([]part{proto(unix.IPPROTO_TCP)}, append(published, resetTCP)...),
 		append([]part{proto(unix.IPPROTO_UDP)}, append(published, unreachable)...),
 		append([]part{proto(unix.IPPROTO_SCTP)}, append(published, unreachable)...),
@@ -182,7 +196,7 @@ func (b meshBuilder) snat() *Chain {
 
 // Element encodings of the mesh table.
 
-// PortKey is the key of pubs and published.
+// PortKey is the key of pubs, published and bound.
 func PortKey(protocol byte, port uint16) string { return Concat([]byte{protocol}, be16(port)) }
 
 // MeshSlotKey is the key of the mesh's slots.
@@ -193,7 +207,7 @@ func MeshSlotKey(protocol byte, port uint16, slot int) string {
 // AddrPort is the value of the mesh's slots.
 func AddrPort(a netip.Addr, port uint16) string { return Concat(a.AsSlice(), be16(port)) }
 
-// TargetKey is the key of targets.
+// TargetKey is the key of targets and bound_at.
 func TargetKey(a netip.Addr, protocol byte, port uint16) string {
 	return Concat(a.AsSlice(), []byte{protocol}, be16(port))
 }

@@ -67,6 +67,12 @@ type element struct {
 // Get returns an element's value, empty if there is none.
 func (s *Set) Get(key string) string { return s.elems[key] }
 
+// Has reports whether the set has an element.
+func (s *Set) Has(key string) bool {
+	_, ok := s.elems[key]
+	return ok
+}
+
 // Len is the number of elements.
 func (s *Set) Len() int { return len(s.elems) }
 

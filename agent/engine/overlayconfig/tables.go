@@ -96,28 +96,45 @@ func meshConfig(t agent.Table, self uint32) overlay.Mesh {
 		if ep.NodeIndex != self || ep.State != string(overlay.Ready) {
 			continue
 		}
-		for _, p := range ep.HostPorts {
-			m.Ports = append(m.Ports, overlay.PublishedPort{
-				ServiceID: ep.ServiceId, Protocol: p.Protocol, Published: uint16(p.Published), Target: uint16(p.Target), Local: true, Backends: []overlay.Backend{b},
-			})
+		for _, p := range publishedPorts(ep.ServiceId, ep.HostPorts, ep.BoundHostPorts, true) {
+			p.Backends = []overlay.Backend{b}
+			m.Ports = append(m.Ports, p)
 		}
 	}
 	for id, list := range backends { // its ports were taken back, the task runs still
-		if len(t.Services[id].GetPorts()) == 0 {
+		if s := t.Services[id]; len(s.GetPorts())+len(s.GetBoundPorts()) == 0 {
 			m.Leaving = append(m.Leaving, list...)
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(t.Services)) {
-		for _, p := range t.Services[id].Ports {
-			if p.Mode == "host" || p.Published == 0 {
-				continue
+		for _, p := range publishedPorts(id, t.Services[id].Ports, t.Services[id].BoundPorts, false) {
+			if p.Backends, p.Soon = backends[id], soon[id]; p.Addrs != nil {
+				p.Backends = slices.DeleteFunc(slices.Clone(p.Backends), func(b overlay.Backend) bool { return t.Endpoints[b.EndpointID].GetNoBoundPorts() })
 			}
-			m.Ports = append(m.Ports, overlay.PublishedPort{
-				ServiceID: id, Protocol: p.Protocol, Published: uint16(p.Published), Target: uint16(p.Target), Backends: backends[id], Soon: soon[id],
-			})
+			m.Ports = append(m.Ports, p)
 		}
 	}
 	return m
+}
+
+// publishedPorts are the ports of one mode, without backends. An address that cannot be read matches nothing.
+func publishedPorts(service string, open []*api.PortConfig, bound []*api.BoundPort, host bool) (list []overlay.PublishedPort) {
+	add := func(p *api.PortConfig, addrs []netip.Addr) {
+		if p.GetPublished() != 0 && (host || p.Mode != "host") {
+			list = append(list, overlay.PublishedPort{ServiceID: service, Protocol: p.Protocol, Published: uint16(p.Published), Target: uint16(p.Target), Local: host, Addrs: addrs})
+		}
+	}
+	for _, p := range open {
+		add(p, nil)
+	}
+	for _, b := range bound {
+		addrs := []netip.Addr{}
+		for _, text := range b.Addrs {
+			addrs = append(addrs, Addr(text))
+		}
+		add(b.Port, addrs)
+	}
+	return list
 }
 
 // minIPv6MTU is the least with which the kernel lets a device have IPv6.

@@ -86,7 +86,7 @@ func (t *controller) Prepare(ctx context.Context) error {
 	files, err := t.Secrets.Write(t.a.TaskId, t.files())
 	if err == nil {
 		err = t.throttle.do(ctx, func() error {
-			return t.Engine.CreateTask(t.name(), req, img, Given{Task: t.a.TaskId, Sandbox: sb, Networks: nets, HostPorts: t.hostPorts(), Files: files})
+			return t.Engine.CreateTask(t.name(), req, img, Given{Task: t.a.TaskId, Sandbox: sb, Networks: nets, HostPorts: t.shownPorts(), Files: files})
 		})
 	}
 	if err != nil {

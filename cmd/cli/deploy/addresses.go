@@ -16,6 +16,7 @@ import (
 	"skein/cmd/cli/output"
 	"skein/manager/api"
 	"skein/manager/api/certificate"
+	"skein/manager/api/hostaddr"
 	"skein/manager/api/route"
 )
 
@@ -24,8 +25,11 @@ const maxAddresses = 10
 
 // showAddresses prints where a stack answers. The deploy has succeeded whatever happens here, so what cannot be asked is left out.
 func (r *run) showAddresses(stack string) {
+	if r.log() == io.Discard {
+		return
+	}
 	docker, err := r.Docker(r.cmd)
-	if err != nil || r.log() == io.Discard {
+	if err != nil {
 		return
 	}
 	ctx, daemon := r.cmd.Context(), docker.Client()
@@ -53,8 +57,8 @@ func printAddresses(to io.Writer, services []swarm.Service, certificates []certi
 				list = append(list, routeURL(r, certificates))
 			}
 		}
-		for _, p := range s.Endpoint.Ports {
-			list = append(list, portAddress(s, p, node))
+		for i, p := range s.Endpoint.Ports {
+			list = append(list, portAddress(s, p, node, hostaddr.At(&s.Spec, i)))
 		}
 		if n := len(list); n > maxAddresses {
 			list = append(list[:maxAddresses-1], fmt.Sprintf("and %d more", n-maxAddresses+1))
@@ -85,8 +89,10 @@ func routeURL(r route.Route, certificates []certificate.Status) string {
 	return strings.TrimSuffix(fmt.Sprintf("%s://%s (%s)", scheme, r, strings.Join(notes, "; ")), " ()")
 }
 
-func portAddress(s swarm.Service, p swarm.PortConfig, node string) string {
+func portAddress(s swarm.Service, p swarm.PortConfig, node string, bound []string) string {
 	switch port := fmt.Sprintf("%d/%s", p.PublishedPort, p.Protocol); {
+	case bound != nil && p.PublishedPort != 0:
+		return "port " + port + " (only on " + strings.Join(bound, ", ") + " of the nodes)"
 	case p.PublishMode != swarm.PortConfigPublishModeHost:
 		return net.JoinHostPort(node, port) + " (every node)"
 	case p.PublishedPort != 0:

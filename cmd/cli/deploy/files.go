@@ -79,7 +79,7 @@ func (f *files) project(r *run, source *stack.Source, mode stack.BuildMode) (p p
 		f.Build = stack.BuildNone
 	}
 	f.Quiet, f.RunFlags, f.Managed, f.ComposeFirst = r.quiet, true, true, true
-	f.TakesBinds, f.Builder = r.takesBinds(f.Name), r.build
+	r.connect(&f.Options)
 	d, err := stack.Prepare(r.cmd.Context(), docker, source, f.Options)
 	if err != nil {
 		return p, err

@@ -87,7 +87,7 @@ func (r *run) stackDeploy(source *stack.Source, o stack.Options) error {
 		err := r.Get(r.cmd, "/skein/upgrade", &cluster)
 		o.RunFlags = cluster.Level >= api.LevelTasks || errdefs.IsPermissionDenied(err) // a cluster with users has the level
 	}
-	o.TakesBinds, o.Builder = r.takesBinds(o.Name), r.build
+	r.connect(&o)
 	d, err := stack.Prepare(ctx, docker, source, o)
 	if err != nil {
 		return err

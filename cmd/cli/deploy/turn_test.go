@@ -62,7 +62,7 @@ func TestWaitTurn(t *testing.T) {
 				}
 				return err
 			}}, cmd)
-			r.waitTurn = time.Minute
+			r.waitTurn, r.format = time.Minute, "json" // a table would end with the addresses
 			err := r.startInTurn("shop", "apply", func() (any, error) { steps <- "prepare"; time.Sleep(c.build); return nil, nil })
 			close(steps)
 			var got []string

@@ -66,6 +66,7 @@ func (s *Source) ReadDocker(name string) (*Stack, error) {
 	for _, service := range config.Services {
 		stack.addDockerService(config, service)
 	}
+	s.addDockerAddresses(stack, files)
 	for key, secret := range config.Secrets {
 		stack.addData(stack.Secrets, "secrets", key, stack.dockerData(key, docker.FileObjectConfig(secret)))
 	}

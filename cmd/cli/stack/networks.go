@@ -3,7 +3,6 @@ package stack
 import (
 	"cmp"
 	"encoding"
-	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
@@ -95,30 +94,6 @@ func ipam(from types.IPAMConfig) (to *network.IPAM, err error) {
 		to.Config = append(to.Config, c)
 	}
 	return to, err
-}
-
-func (c *converter) ports() (list []swarm.PortConfig) {
-	if len(c.Ports) > 0 && (c.NetworkMode == network.NetworkHost || c.NetworkMode == network.NetworkNone) {
-		c.ignore("network_mode "+c.NetworkMode+" publishes no ports", "ports")
-		return nil
-	}
-	for _, p := range c.Ports {
-		if a, _ := netip.ParseAddr(p.HostIP); p.HostIP != "" && !a.IsUnspecified() {
-			c.ignore(fmt.Sprintf("the address %s: port %d is published on ALL addresses; remove it if only other services need it", p.HostIP, p.Target), "ports")
-		}
-		published, err := network.ParsePortRange(cmp.Or(p.Published, "0"))
-		if err != nil {
-			c.refuse(err.Error(), "ports")
-			continue
-		}
-		for port := range published.All() {
-			list = append(list, swarm.PortConfig{
-				Name: p.Name, Protocol: network.IPProtocol(p.Protocol), TargetPort: p.Target, PublishedPort: uint32(port.Num()), PublishMode: swarm.PortConfigPublishMode(p.Mode),
-			})
-		}
-	}
-	slices.SortFunc(list, swarm.PortConfig.Compare)
-	return slices.Compact(list)
 }
 
 func (c *converter) dns() *swarm.DNSConfig {

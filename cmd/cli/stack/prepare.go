@@ -1,6 +1,7 @@
 package stack
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,8 +27,8 @@ type Options struct {
 	RunFlags, Managed bool
 	// ComposeFirst: a new stack is never read as by docker stack deploy unasked.
 	ComposeFirst bool
-	// TakesBinds asks whether the leader takes the files of binds.
-	TakesBinds func() (bool, error)
+	// TakesBinds asks whether the leader takes the files of binds, and TakesAddresses whether it takes the host addresses of ports.
+	TakesBinds, TakesAddresses func() (bool, error)
 	// Builder builds one image.
 	Builder func(o builder.Options, progress string) error
 }
@@ -66,7 +67,7 @@ func Prepare(ctx context.Context, cli command.Cli, source *Source, o Options) (*
 func (d *Deployment) prepare(ctx context.Context, source *Source) (err error) {
 	if d.stack, err = d.read(ctx, source, d.Name, d.cli.Err()); err == nil {
 		d.chooseBuilds(ctx)
-		err = d.addBinds(ctx)
+		err = cmp.Or(d.addBinds(ctx), d.checkAddresses())
 	}
 	if d.stack != nil {
 		fmt.Fprint(d.cli.Err(), stackfile.Format(d.stack.Ignored))

@@ -44,7 +44,7 @@ func (c *converter) spec() *swarm.ServiceSpec {
 			ContainerSpec: c.container(), Resources: c.resources(), RestartPolicy: c.restartPolicy(), Placement: c.placement(), Networks: c.networks(),
 		},
 		Mode: c.mode(), UpdateConfig: updateConfig(c.Deploy.UpdateConfig), RollbackConfig: updateConfig(c.Deploy.RollbackConfig),
-		EndpointSpec: &swarm.EndpointSpec{Mode: swarm.ResolutionMode(strings.ToLower(c.Deploy.EndpointMode)), Ports: c.ports()},
+		EndpointSpec: &swarm.EndpointSpec{Mode: swarm.ResolutionMode(strings.ToLower(c.Deploy.EndpointMode))},
 	}
 	spec.Labels[convert.LabelImage], spec.Labels[readerLabel] = c.Image, readerCompose
 	if l := c.Logging; l != nil {
@@ -53,6 +53,7 @@ func (c *converter) spec() *swarm.ServiceSpec {
 	if c.addRunFlags(); len(c.flags) > 0 { // the user's own come last, and win
 		spec.TaskTemplate.ContainerSpec.Labels[runflags.Label] = strings.TrimSpace(strings.Join(c.flags, " ") + " " + c.Labels[runflags.Label])
 	}
+	c.addPorts(spec)
 	c.addSettings(spec)
 	c.addDependencies()
 	c.addBuild()

@@ -113,6 +113,8 @@ type Stack struct {
 	Lock   *Lock  `json:",omitempty"`
 	// TakesBinds: the leader knows Project.Binds. Older ones refuse a project that has them.
 	TakesBinds bool `json:",omitempty"`
+	// TakesAddresses: published ports may have host addresses.
+	TakesAddresses bool `json:",omitempty"`
 }
 
 // Lock refuses deploys of a stack until somebody removes it.

@@ -12,6 +12,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/alert"
 	"skein/manager/api/cronjob"
+	"skein/manager/api/hostaddr"
 	"skein/manager/api/load"
 	"skein/manager/api/project"
 	"skein/manager/api/rollout"
@@ -37,6 +38,7 @@ var groups = []group{
 	{route.LabelNodes, "node", single(route.LabelNodes, onOrOff)},
 	{route.LabelNodes, "cluster", single(route.LabelNodes, onOrOff)},
 	{route.LabelProxies, "cluster", single(route.LabelProxies, func(v string) error { _, err := route.ParseProxies(v); return err })},
+	{hostaddr.Label, "service", hostaddr.Check},
 	{cronjob.Label, "service", func(labels map[string]string) error { _, err := cronjob.Parse(labels); return err }},
 	{rotation.LabelSecrets, "service", rotation.Check},
 	{rotation.LabelConfigs, "service", rotation.Check},

@@ -5,7 +5,7 @@
 //	app get URL      prints the answer
 //	app exit N TEXT  prints the text and exits with N
 //
-// CRASH=N has the server exit with N at its start, SICK=1 fails /health, and STATUS=N is the status of /.
+// CRASH=N has the server exit with N at its start, SICK=1 fails /health, and STATUS=N is the status of /. LISTEN is its address, and may name variables.
 package main
 
 import (
@@ -81,7 +81,7 @@ func serve(port string) {
 
 	signals := make(chan os.Signal, 8)
 	signal.Notify(signals, syscall.SIGHUP, syscall.SIGTERM)
-	srv := &http.Server{Addr: ":" + port}
+	srv := &http.Server{Addr: os.ExpandEnv(os.Getenv("LISTEN")) + ":" + port}
 	go func() {
 		if err := srv.ListenAndServe(); err != http.ErrServerClosed {
 			log.Fatal(err)

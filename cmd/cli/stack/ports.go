@@ -1,0 +1,143 @@
+package stack
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/compose-spec/compose-go/v2/template"
+	"github.com/compose-spec/compose-go/v2/types"
+	docker "github.com/docker/cli/cli/compose/types"
+	"github.com/moby/moby/api/types/network"
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/hostaddr"
+)
+
+// addPorts publishes the service's ports on their host addresses.
+func (c *converter) addPorts(spec *swarm.ServiceSpec) {
+	if len(c.Ports) > 0 && (c.NetworkMode == network.NetworkHost || c.NetworkMode == network.NetworkNone) {
+		c.ignore("network_mode "+c.NetworkMode+" publishes no ports", "ports")
+		return
+	}
+	var list []swarm.PortConfig
+	addrs := map[string][]netip.Addr{}
+	for _, p := range c.Ports {
+		a, err := hostaddr.Parse(p.HostIP)
+		if err != nil {
+			c.ignore(fmt.Sprintf("port %d is not published: %v", p.Target, err), "ports")
+			continue
+		}
+		ports, err := portConfigs(p)
+		if err != nil {
+			c.refuse(err.Error(), "ports")
+		}
+		for _, port := range ports {
+			list = append(list, port)
+			addrs[hostaddr.Key(port)] = append(addrs[hostaddr.Key(port)], a)
+		}
+	}
+	slices.SortFunc(list, swarm.PortConfig.Compare)
+	spec.EndpointSpec.Ports = slices.Compact(list)
+	addAddresses(spec, addrs)
+}
+
+// addAddresses sets the labels of host addresses. One that the files write themselves stays unless ports names an address too.
+func addAddresses(spec *swarm.ServiceSpec, addrs map[string][]netip.Addr) {
+	for key, list := range addrs {
+		if !slices.ContainsFunc(list, netip.Addr.IsValid) {
+			delete(addrs, key)
+		}
+	}
+	hostaddr.Set(spec.Labels, addrs)
+}
+
+// portConfigs has an entry for each port of a published range.
+func portConfigs(p types.ServicePortConfig) (list []swarm.PortConfig, _ error) {
+	published, err := network.ParsePortRange(cmp.Or(p.Published, "0"))
+	if err != nil {
+		return nil, err
+	}
+	for port := range published.All() {
+		list = append(list, swarm.PortConfig{
+			Name: p.Name, Protocol: network.IPProtocol(p.Protocol), TargetPort: p.Target, PublishedPort: uint32(port.Num()), PublishMode: swarm.PortConfigPublishMode(p.Mode),
+		})
+	}
+	return list, nil
+}
+
+// addDockerAddresses reads the host addresses that Docker's loader drops. It takes them in the short form of a port only, and has
+// reported what is wrong with one.
+func (s *Source) addDockerAddresses(stack *Stack, files []docker.ConfigFile) {
+	env, _ := s.environment(false)
+	lookup := func(name string) (string, bool) { value, ok := env[name]; return value, ok }
+	for name, spec := range stack.Services {
+		addrs := map[string][]netip.Addr{}
+		for _, f := range files {
+			services, _ := f.Config["services"].(map[string]any)
+			service, _ := services[name].(map[string]any)
+			entries, _ := service["ports"].([]any)
+			for _, entry := range entries {
+				text, _ := entry.(string)
+				text, _ = template.SubstituteWithOptions(text, lookup, template.WithoutLogging)
+				parsed, _ := types.ParsePortConfig(text)
+				for _, p := range parsed {
+					a, _ := hostaddr.Parse(p.HostIP)
+					ports, _ := portConfigs(p)
+					for _, port := range ports {
+						if a.IsValid() {
+							addrs[hostaddr.Key(port)] = append(addrs[hostaddr.Key(port)], a)
+						}
+					}
+				}
+			}
+		}
+		hostaddr.Set(spec.Labels, addrs)
+		for _, key := range hostaddr.Unused(spec) {
+			if addrs[key] != nil { // a later file has replaced the port
+				delete(spec.Labels, key)
+			}
+		}
+	}
+}
+
+// checkAddresses takes the host addresses out of a stack if the cluster does not know them. A port that is open already stays so, since
+// clients may depend on it; no other is opened.
+func (d *Deployment) checkAddresses() error {
+	bound := false
+	for _, spec := range d.stack.Services {
+		bound = bound || hostaddr.Keys(spec.Labels) != nil
+	}
+	if !bound {
+		return nil
+	}
+	if d.Managed && d.TakesAddresses != nil {
+		if takes, err := d.TakesAddresses(); takes || err != nil {
+			return err
+		}
+	}
+	for name, spec := range sorted(d.stack.Services) {
+		before := orZero(d.Before()[spec.Name].Spec.EndpointSpec).Ports
+		spec.EndpointSpec.Ports = slices.DeleteFunc(spec.EndpointSpec.Ports, func(p swarm.PortConfig) bool {
+			key := hostaddr.Key(p)
+			addrs, ok := spec.Labels[key]
+			if !ok {
+				return false
+			}
+			open := slices.ContainsFunc(before, func(old swarm.PortConfig) bool { return hostaddr.Key(old) == key })
+			result := "is NOT published"
+			if open {
+				result = "stays published on ALL addresses"
+			}
+			d.stack.ignore(fmt.Sprintf("the address %s: port %d %s; an address needs feature level %d: %s", addrs, p.TargetPort, result, api.LevelGates, api.LevelAdvice),
+				"services", name, "ports")
+			return !open
+		})
+		for _, key := range hostaddr.Keys(spec.Labels) {
+			delete(spec.Labels, key)
+		}
+	}
+	return nil
+}
