@@ -2,6 +2,7 @@ package alerts
 
 import (
 	"context"
+	"crypto/x509"
 	"encoding/json"
 	"fmt"
 	"net/mail"
@@ -10,6 +11,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/containerd/errdefs"
+
+	"skein/manager/api"
 	"skein/manager/api/alert"
 	"skein/manager/feature"
 	"skein/manager/store"
@@ -21,7 +25,7 @@ const (
 	receivers store.Collection[alert.Receiver] = "alert-receivers"
 
 	maxReceivers     = 10
-	maxReceiverBytes = 8 << 10
+	maxReceiverBytes = 32 << 10
 	maxName          = 63
 )
 
@@ -30,7 +34,8 @@ func (s server) listReceivers(context.Context, feature.Request) (any, error) {
 	s.Store.View(func(tx store.ReadTx) {
 		for _, d := range receivers.List(tx, "") {
 			if u, err := url.Parse(d.Value.URL); err == nil {
-				d.Value.URL = u.Scheme + "://" + u.Host
+				format, _ := webhook.ChosenFormat(d.Value.URL)
+				d.Value.URL = strings.TrimSuffix(u.Scheme+"://"+u.Host+"#format="+format, "#format=")
 				list = append(list, d.Value)
 			}
 		}
@@ -50,7 +55,14 @@ func (s server) setReceiver(ctx context.Context, req feature.Request) (any, erro
 	if err := check(r); err != nil {
 		return nil, err
 	}
-	_, err := s.Store.Update(ctx, func(tx store.WriteTx) error {
+	format, err := webhook.ChosenFormat(r.URL)
+	if err != nil {
+		return nil, err
+	}
+	_, err = s.Store.Update(ctx, func(tx store.WriteTx) error {
+		if level := tx.Cluster().GetFeatureLevel(); level < api.LevelGates && (format != "" || r.Root != "" || r.Insecure) {
+			return api.Errorf(errdefs.ErrFailedPrecondition, "receiver %s: #format=, --ca-root and --insecure need feature level %d, the cluster has %d: "+api.LevelAdvice, r.Name, api.LevelGates, level)
+		}
 		if names := receivers.Names(tx, ""); len(names) >= maxReceivers && !slices.Contains(names, r.Name) {
 			return errkind.Conflict("the cluster has %d receivers, which is the limit: remove one", len(names))
 		}
@@ -77,6 +89,10 @@ func check(r alert.Receiver) error {
 	switch isMail := strings.HasPrefix(u.Scheme, "smtp"); {
 	case isMail != (r.From != "") || isMail != (len(r.To) > 0):
 		return errkind.Invalid("a mail server needs --from and --to, and a webhook takes neither")
+	case !isMail && (r.Root != "" || r.Insecure), r.Root != "" && r.Insecure:
+		return errkind.Invalid("a mail server takes one of --ca-root and --insecure, and a webhook takes neither")
+	case r.Root != "" && !x509.NewCertPool().AppendCertsFromPEM([]byte(r.Root)):
+		return errkind.Invalid("--ca-root: want a certificate in PEM")
 	case !isMail:
 		return nil
 	case len(u.Path) > 1 || u.RawQuery+u.Fragment != "":
@@ -141,13 +157,14 @@ func message(tx store.ReadTx, r alert.Receiver, list []alert.Alert, now time.Tim
 	for _, a := range list {
 		lines = append(lines, title(a)+": "+a.Message)
 	}
-	m, text, cluster := webhook.Message{URL: r.URL, Time: now, Object: "receiver " + r.Name}, strings.Join(lines, "\n"), tx.Cluster().GetId()
+	m, text, cluster := webhook.Message{URL: r.URL, Time: now, Object: "receiver " + r.Name, ByAdmin: true}, strings.Join(lines, "\n"), tx.Cluster().GetId()
 	if len(r.To) == 0 {
-		text = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;").Replace(text) // links and mentions in chat services
-		m.Body, _ = json.Marshal(alert.Notification{Text: text, Cluster: cluster, Alerts: list})
+		escaped := strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;").Replace(text) // links and mentions in chat services
+		whole, _ := json.Marshal(alert.Notification{Text: escaped, Cluster: cluster, Alerts: list})
+		m.Body = webhook.Body(r.URL, text, whole)
 		return m
 	}
-	m.Mail = &webhook.Mail{From: r.From, To: r.To, Subject: title(list[0]), Text: text + "\n\nSkein cluster " + cluster + "\n"}
+	m.Mail = &webhook.Mail{From: r.From, To: r.To, Subject: title(list[0]), Text: text + "\n\nSkein cluster " + cluster + "\n", Root: r.Root, Insecure: r.Insecure}
 	if len(list) > 1 {
 		m.Mail.Subject += fmt.Sprintf(" and %d more", len(list)-1)
 	}

@@ -60,15 +60,21 @@ func CheckURL(raw string) error {
 
 // Check returns an error of the kind "permission denied" for an internal address that no administrator has allowed.
 func Check(tx store.ReadTx, a netip.Addr) error {
-	a = a.Unmap().WithZone("")
-	if prefix("64:ff9b::/96").Contains(a) { // NAT64
-		a = netip.AddrFrom4([4]byte(a.AsSlice()[12:]))
-	}
+	a = plain(a)
 	allowed, _ := ParseAllowed(store.ClusterLabels(tx)[LabelAllow]) // checked when it was set
 	if !internal(tx, a) || slices.ContainsFunc(allowed, func(p netip.Prefix) bool { return p.Contains(a) }) {
 		return nil
 	}
 	return errkind.Denied("%s is an internal address: an admin allows it with: skein cluster set %s=%s", a, LabelAllow, a)
+}
+
+// plain is the address at which a connection ends.
+func plain(a netip.Addr) netip.Addr {
+	a = a.Unmap().WithZone("")
+	if prefix("64:ff9b::/96").Contains(a) { // NAT64
+		return netip.AddrFrom4([4]byte(a.AsSlice()[12:]))
+	}
+	return a
 }
 
 func internal(tx store.ReadTx, a netip.Addr) bool {
@@ -99,5 +105,9 @@ func Dialer(s *store.Store) *net.Dialer {
 
 // Client uses Dialer for each request, and gives up after 10 s. It uses no proxy, which would resolve names itself.
 func Client(s *store.Store) *http.Client {
-	return &http.Client{Timeout: timeout, Transport: &http.Transport{DialContext: Dialer(s).DialContext, DisableKeepAlives: true, MaxResponseHeaderBytes: 64 << 10}}
+	return &http.Client{Timeout: timeout, Transport: transport(Dialer(s))}
+}
+
+func transport(d *net.Dialer) *http.Transport {
+	return &http.Transport{DialContext: d.DialContext, DisableKeepAlives: true, MaxResponseHeaderBytes: 64 << 10}
 }

@@ -4,14 +4,12 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
 	"mime"
 	"mime/quotedprintable"
 	"net"
-	"net/smtp"
 	"net/textproto"
 	"net/url"
 	"strings"
@@ -25,6 +23,7 @@ import (
 const (
 	mailTimeout    = 20 * time.Second
 	maxServerBytes = 1 << 20 // net/smtp reads lines of any length
+	permanentCode  = 500     // replies from here on are final
 )
 
 // Mail is plain text for a server at smtp(s)://[USER:PASSWORD@]HOST[:PORT]. Its addresses must have been checked.
@@ -32,6 +31,8 @@ type Mail struct {
 	From          string
 	To            []string
 	Subject, Text string
+	Root          string `json:",omitempty"` // in PEM, trusted instead of the system's
+	Insecure      bool   `json:",omitempty"` // any certificate is taken
 }
 
 // mail makes one attempt, as post does.
@@ -46,13 +47,16 @@ func (s sender) mail(ctx context.Context, id string, m Message) (again bool, _ e
 	conn, err := outbound.Dialer(s.store).DialContext(ctx, "tcp", net.JoinHostPort(u.Hostname(), port))
 	if err == nil {
 		context.AfterFunc(ctx, func() { conn.Close() })
-		err = m.Mail.send(boundedConn{conn, io.LimitReader(conn, maxServerBytes)}, u, &tls.Config{ServerName: u.Hostname()}, m.Mail.encode(id, m.Time))
+		err = m.Mail.send(boundedConn{conn, io.LimitReader(conn, maxServerBytes)}, u, m.Mail.encode(id, m.Time))
 	}
 	if err == nil {
 		return false, nil
 	}
-	refusal, refused := errors.AsType[*textproto.Error](err)
-	final := errdefs.IsPermissionDenied(err) || refused && refusal.Code >= 500
+	if _, some := errors.AsType[partial](err); some { // whatever became of the connection since
+		return false, fmt.Errorf("mail to %s: %w", u.Host, err)
+	}
+	reply, refused := errors.AsType[*textproto.Error](err)
+	final := errdefs.IsPermissionDenied(err) || refused && reply.Code >= permanentCode
 	return !final, fmt.Errorf("mail to %s: %w", u.Host, cmp.Or(ctx.Err(), err))
 }
 
@@ -63,42 +67,6 @@ type boundedConn struct {
 
 // Read implements net.Conn.
 func (c boundedConn) Read(p []byte) (int, error) { return c.from.Read(p) }
-
-func (m *Mail) send(conn net.Conn, server *url.URL, trust *tls.Config, content []byte) error {
-	if server.Scheme == "smtps" {
-		conn = tls.Client(conn, trust)
-	}
-	c, err := smtp.NewClient(conn, server.Hostname())
-	if err != nil {
-		return err
-	}
-	if offered, _ := c.Extension("STARTTLS"); offered && server.Scheme == "smtp" {
-		if err := c.StartTLS(trust); err != nil {
-			return err
-		}
-	}
-	if password, _ := server.User.Password(); server.User != nil { // without TLS, PlainAuth gives it only to localhost
-		if err := c.Auth(smtp.PlainAuth("", server.User.Username(), password, server.Hostname())); err != nil {
-			return fmt.Errorf("log in: %w", err)
-		}
-	}
-	if err := c.Mail(m.From); err != nil {
-		return err
-	}
-	for _, to := range m.To {
-		if err := c.Rcpt(to); err != nil {
-			return fmt.Errorf("recipient %s: %w", to, err)
-		}
-	}
-	w, err := c.Data()
-	if err != nil {
-		return err
-	}
-	_, err = w.Write(content)
-	err = cmp.Or(err, w.Close())
-	_ = c.Quit() // the server has given its verdict
-	return err
-}
 
 // encode gives each attempt the same Message-ID.
 func (m *Mail) encode(id string, at time.Time) []byte {

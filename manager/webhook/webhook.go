@@ -43,27 +43,34 @@ type Message struct {
 	Time time.Time
 	// Object and Stack say what it is about, for the decision that reports a lost message.
 	Object, Stack string
+	// ByAdmin says that an administrator gave the URL.
+	ByAdmin bool `json:",omitempty"`
 }
 
 // Enqueue is the change that has a message delivered.
 func Enqueue(m Message) *api.Change {
-	return outbox.Put(fmt.Sprintf("%.8x/%019d-%.6x", sha256.Sum256([]byte(m.URL)), m.Time.UnixNano(), sha256.Sum256(m.Body)), m)
+	receiver := m.URL
+	if m.Mail != nil { // a recipient who has to wait holds up no others
+		receiver += strings.Join(m.Mail.To, ",")
+	}
+	return outbox.Put(fmt.Sprintf("%.8x/%019d-%.6x", sha256.Sum256([]byte(receiver)), m.Time.UnixNano(), sha256.Sum256(m.Body)), m)
 }
 
 // New returns the feature that delivers messages.
 func New(env feature.Env) feature.Feature {
-	return feature.Feature{Name: "webhooks", Lead: sender{env.Store, outbound.Client(env.Store)}.lead}
+	return feature.Feature{Name: "webhooks", Lead: sender{store: env.Store, client: outbound.ProxyClient}.lead}
 }
 
-// Try makes one attempt at a message that is not stored.
+// Try makes one attempt at a message that is not stored. Its error is for administrators: it may quote an internal server.
 func Try(ctx context.Context, s *store.Store, m Message) error {
-	_, err := sender{s, outbound.Client(s)}.post(ctx, fmt.Sprint(m.Time.UnixNano()), m)
+	_, err := sender{store: s, client: outbound.ProxyClient, readInternal: true}.post(ctx, fmt.Sprint(m.Time.UnixNano()), m)
 	return err
 }
 
 type sender struct {
-	store  *store.Store
-	client *http.Client
+	store        *store.Store
+	client       func(*store.Store, outbound.Options) *http.Client
+	readInternal bool
 }
 
 func (s sender) lead(ctx context.Context) error {
@@ -86,14 +93,24 @@ func (s sender) deliver(ctx context.Context, name string) error {
 	receiver, id, _ := strings.Cut(name, "/")
 	again, failure := s.post(ctx, id, m)
 	for pause := time.Second; again && time.Since(m.Time) < giveUpAfter; pause = min(2*pause, maxPause) {
+		busy, _ := errors.AsType[refusal](failure)
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-time.After(pause):
+		case <-time.After(max(pause, min(busy.wait, giveUpAfter-time.Since(m.Time)))):
 		}
 		again, failure = s.post(ctx, id, m)
 	}
+	left, some := errors.AsType[partial](failure)
+	if some && len(left.lost) == 0 {
+		failure = nil
+	}
 	_, err := s.store.Update(ctx, func(tx store.WriteTx) error {
+		if len(left.later) > 0 {
+			rest, mail := m, *m.Mail
+			rest.Mail, mail.To = &mail, left.later
+			tx.Add(Enqueue(rest))
+		}
 		over := []store.Document[Message]{{Name: name, Value: m}}
 		if again { // a timeout for each of those behind it would let the queue grow faster than it is worked off
 			over = append(over, expired(tx, receiver, name)...)
@@ -134,17 +151,21 @@ func (s sender) post(ctx context.Context, id string, m Message) (again bool, _ e
 	}
 	req.Header.Set("Content-Type", "application/json")
 	req.Header.Set(DeliveryHeader, id)
-	resp, err := s.client.Do(req)
+	o := outbound.Options{ReadInternal: s.readInternal}
+	if host := req.URL.Hostname(); m.ByAdmin || serviceFormat(host) != "" {
+		o.KnownHost = host
+	}
+	resp, err := s.client(s.store, o).Do(req)
 	if failure := (*url.Error)(nil); errors.As(err, &failure) {
 		err = failure.Err
 	}
 	if err != nil {
 		return !errdefs.IsPermissionDenied(err), fmt.Errorf("post to %s: %w", req.URL.Host, err)
 	}
-	resp.Body.Close()
+	defer resp.Body.Close()
 	switch code := resp.StatusCode; {
 	case code >= http.StatusMultipleChoices:
-		return code >= http.StatusInternalServerError || code == http.StatusTooManyRequests, fmt.Errorf("%s answered with status %d", req.URL.Host, code)
+		return code >= http.StatusInternalServerError || code == http.StatusTooManyRequests, readRefusal(req.URL, resp)
 	case resp.Request.Method != http.MethodPost:
 		return false, fmt.Errorf("%s redirected the request in a way that drops its body: use the final URL", req.URL.Host)
 	}

@@ -19,10 +19,17 @@ import (
 	"skein/manager/store/storetest"
 )
 
-type transport func(*http.Request) int
+// transport answers in this process.
+type transport func(http.ResponseWriter, *http.Request) int
 
 func (f transport) RoundTrip(r *http.Request) (*http.Response, error) {
-	return &http.Response{StatusCode: f(r), Body: http.NoBody, Request: r}, nil
+	w := httptest.NewRecorder()
+	status := f(w, r)
+	return &http.Response{StatusCode: status, Header: w.Header(), Body: io.NopCloser(w.Body), Request: r}, nil
+}
+
+func through(s *store.Store, f transport) sender {
+	return sender{store: s, client: func(*store.Store, outbound.Options) *http.Client { return &http.Client{Transport: f} }}
 }
 
 // drain leads until the outbox is empty or the term is over, and returns the decisions.
@@ -43,14 +50,14 @@ func TestRetriesInOrderAcrossLeaders(t *testing.T) {
 		for i, host := range []string{"down", "late", "late"} {
 			storetest.Commit(t, s, Enqueue(Message{URL: "https://" + host + "/token", Body: fmt.Append(nil, i), Time: began.Add(time.Duration(i))}))
 		}
-		lead := sender{s, &http.Client{Transport: transport(func(r *http.Request) int {
+		lead := through(s, func(_ http.ResponseWriter, r *http.Request) int {
 			if r.URL.Host == "down" || time.Since(began) < time.Minute {
 				return http.StatusBadGateway
 			}
 			body, _ := io.ReadAll(r.Body)
 			got += string(body)
 			return http.StatusOK
-		})}}.lead
+		}).lead
 		drain(t, s, lead, 30*time.Second)
 		if drain(t, s, lead, 2*time.Minute); got != "12" {
 			t.Errorf("delivered %q, want 12 while the other receiver is still tried", got)
@@ -81,12 +88,58 @@ func TestSlowReceiverLeavesNoBacklog(t *testing.T) {
 		for i := range 100 {
 			storetest.Commit(t, s, Enqueue(Message{URL: "https://slow/", Time: time.Now().Add(time.Duration(i)), Object: fmt.Sprint(i)}))
 		}
-		lead := sender{s, &http.Client{Transport: transport(func(*http.Request) int {
+		lead := through(s, func(http.ResponseWriter, *http.Request) int {
 			time.Sleep(10 * time.Second)
 			return http.StatusGatewayTimeout
-		})}}.lead
+		}).lead
 		if lost := strings.Count(drain(t, s, lead, giveUpAfter+2*maxPause), "drop-webhook"); lost != 100 {
 			t.Errorf("%d of 100 messages were given up in time", lost)
 		}
 	})
+}
+
+func TestRetryAfter(t *testing.T) {
+	for header, want := range map[string]time.Duration{
+		"": time.Second, "NaN": time.Second, "90": 90 * time.Second, "2.5": 2500 * time.Millisecond, "1e30": giveUpAfter,
+		"Sat, 01 Jan 2000 00:02:00 GMT": 2 * time.Minute, "Sun, 02 Jan 2000 00:00:00 GMT": giveUpAfter,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s, began := storetest.NewCluster(t, nil), time.Now()
+			storetest.Commit(t, s, Enqueue(Message{URL: "https://busy/", Time: began}))
+			var tries []time.Duration
+			drain(t, s, through(s, func(w http.ResponseWriter, _ *http.Request) int {
+				if tries = append(tries, time.Since(began)); len(tries) > 1 {
+					return http.StatusOK
+				}
+				w.Header().Set("Retry-After", header)
+				return http.StatusTooManyRequests
+			}).lead, time.Hour)
+			if len(tries) != 2 || tries[1] != want {
+				t.Errorf("%q: tried after %v, want %v", header, tries, want)
+			}
+		})
+	}
+}
+
+func TestRefusalIsQuotedAsTextWithoutSecrets(t *testing.T) {
+	_, err := through(nil, func(w http.ResponseWriter, r *http.Request) int {
+		fmt.Fprintf(w, "{\n  \"error\": \"no\x1b[2J %s\"}%s", r.URL.RequestURI(), strings.Repeat("x", 1<<20))
+		return http.StatusBadRequest
+	}).post(t.Context(), "id", Message{URL: "https://chat/hooks/secret-1234?key=secret_5678"})
+	if got := fmt.Sprint(err); !strings.HasPrefix(got, `chat answered with status 400: { "error": "no [2J /hooks/…?key=…"}xx`) || len(got) > 400 {
+		t.Errorf("got %.500q", got)
+	}
+}
+
+func TestOnlyAdminsReadInternalServers(t *testing.T) {
+	inner := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "inside", http.StatusBadRequest) }))
+	defer inner.Close()
+	s, m := storetest.NewCluster(t, map[string]string{outbound.LabelAllow: "127.0.0.1"}), Message{URL: inner.URL, Time: time.Now()}
+	storetest.Commit(t, s, Enqueue(m))
+	if lost := drain(t, s, New(feature.Env{Store: s}).Lead, time.Minute); !strings.Contains(lost, "status 400") || strings.Contains(lost, "inside") {
+		t.Errorf("decisions: %s", lost)
+	}
+	if err := Try(t.Context(), s, m); !strings.HasSuffix(fmt.Sprint(err), "status 400: inside") {
+		t.Errorf("an admin's test: %v", err)
+	}
 }

@@ -3,9 +3,11 @@ package monitoring
 
 import (
 	"cmp"
+	"encoding/pem"
 	"fmt"
 	"net/http"
 	"net/url"
+	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -61,11 +63,14 @@ func setReceiver(d daemon.Client) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "set NAME URL|-", Short: "Add or replace a receiver; with - the URL is read from standard input", Args: cobra.ExactArgs(2), ValidArgsFunction: completeReceivers(d),
 		Example: `  skein alert receiver set chat https://chat.example.com/hooks/TOKEN
+  skein alert receiver set team 'https://relay.example.com/TOKEN#format=teams'    # or json, discord, google-chat; default: by the host
   skein alert receiver set ops smtp://USER:PASSWORD@mail.example.com:587 --from skein@example.com --to ops@example.com`,
 	}
 	var r alert.Receiver
 	cmd.Flags().StringVar(&r.From, "from", "", "Sender of mail")
 	cmd.Flags().StringSliceVar(&r.To, "to", nil, "Recipients of mail")
+	root := cmd.Flags().String("ca-root", "", "PEM file with the certificate of the mail server, or of its CA, to trust instead of the system's")
+	cmd.Flags().BoolVar(&r.Insecure, "insecure", false, "Do not check the mail server's certificate, even with a password")
 	cmd.Flags().StringSliceVar(&r.Kinds, "kind", nil, "Send only these: "+strings.Join(alert.Kinds(), ", "))
 	_ = cmd.RegisterFlagCompletionFunc("kind", cobra.FixedCompletions(alert.Kinds(), cobra.ShellCompDirectiveNoFileComp))
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -76,6 +81,12 @@ func setReceiver(d daemon.Client) *cobra.Command {
 			}
 			r.URL = strings.TrimSpace(string(text))
 		}
+		if *root != "" {
+			var err error
+			if r.Root, err = readCertificates(*root); err != nil {
+				return fmt.Errorf("--ca-root: %w", err)
+			}
+		}
 		if err := d.Ask(cmd, http.MethodPost, receiversPath+"/"+url.PathEscape(args[0])+"/set", r, nil); err != nil {
 			return err
 		}
@@ -83,6 +94,28 @@ func setReceiver(d daemon.Client) *cobra.Command {
 		return nil
 	}
 	return cmd
+}
+
+// readCertificates leaves out all else in a file, such as the server's key.
+func readCertificates(path string) (certificates string, _ error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	text, err := stackfile.Text(path, f)
+	if err != nil {
+		return "", err
+	}
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		if block.Type == "CERTIFICATE" {
+			certificates += string(pem.EncodeToMemory(block))
+		}
+	}
+	if certificates == "" {
+		return "", fmt.Errorf("%s has no certificate in PEM", path)
+	}
+	return certificates, nil
 }
 
 func receiverVerb(d daemon.Client, verb, short, method, suffix string) *cobra.Command {

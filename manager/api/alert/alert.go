@@ -65,11 +65,14 @@ func DiskPercent(value string) (int, error) {
 // Receiver is a webhook or a mail server that gets alerts.
 type Receiver struct {
 	Name string
-	// URL is http(s)://HOST/PATH or smtp(s)://[USER:PASSWORD@]HOST[:PORT]. Answers have only its scheme and host.
+	// URL is http(s)://HOST/PATH or smtp(s)://[USER:PASSWORD@]HOST[:PORT]. Answers have only its scheme and host, and a webhook's #format=NAME.
 	URL   string
 	From  string   `json:",omitempty"` // of mail
 	To    []string `json:",omitempty"`
 	Kinds []string `json:",omitempty"` // empty: all
+	// Root has certificates in PEM to trust for a mail server instead of the system's. With Insecure any certificate is taken.
+	Root     string `json:",omitempty"`
+	Insecure bool   `json:",omitempty"`
 }
 
 // Notification is the body of a webhook.
