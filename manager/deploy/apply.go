@@ -17,6 +17,7 @@ import (
 	"skein/manager/feature"
 	"skein/manager/outbound"
 	"skein/manager/store"
+	"skein/manager/webhook"
 	"skein/runtime/errkind"
 )
 
@@ -66,6 +67,9 @@ func readProject(r feature.Request) (*request, error) {
 	for i, u := range req.Notify {
 		if outbound.CheckURL(u) != nil || len(u) > maxText {
 			return nil, errkind.Invalid("webhook %d: want https://HOST/PATH or http://HOST/PATH, of at most %d bytes", i+1, maxText)
+		}
+		if _, err := webhook.ChosenFormat(u); err != nil {
+			return nil, errkind.Invalid("webhook %d: %v", i+1, err)
 		}
 	}
 	return req, req.checkObjects()

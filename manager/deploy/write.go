@@ -111,6 +111,6 @@ func (r *record) notify(tx store.WriteTx, urls []string) {
 		body.Text += ": " + r.Cause.Message
 	}
 	for _, u := range urls {
-		tx.Add(webhook.Enqueue(webhook.Message{URL: u, Body: encode(body), Time: time.Now(), Object: r.ID, Stack: r.Stack}))
+		tx.Add(webhook.Enqueue(webhook.Message{URL: u, Body: webhook.Body(u, body.Text, encode(body)), Time: time.Now(), Object: r.ID, Stack: r.Stack}))
 	}
 }
