@@ -10,12 +10,14 @@ import (
 	"crypto/ed25519"
 	"crypto/rsa"
 	"crypto/sha256"
+	"crypto/sha512"
 	"crypto/x509"
 	"encoding/base64"
 	"encoding/json"
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/opencontainers/go-digest"
 )
@@ -42,7 +44,7 @@ type Signature struct {
 }
 
 // errNoMatch says that a signature is of another key.
-var errNoMatch = errors.New("it was not made with a key of the policy")
+var errNoMatch = errors.New("it was not made with a key of the policy (keyless signatures are not supported)")
 
 // ParseKey reads a public key in PEM, as cosign.pub has it: ECDSA, Ed25519 or RSA.
 func ParseKey(text string) (crypto.PublicKey, error) {
@@ -73,7 +75,9 @@ func Verify(image digest.Digest, keys []crypto.PublicKey, signatures []Signature
 		if err == nil {
 			return nil
 		}
-		errs = append(errs, err)
+		if !slices.Contains(errs, err) { // errNoMatch once
+			errs = append(errs, err)
+		}
 	}
 	return errors.Join(errs...)
 }
@@ -157,17 +161,19 @@ func (s Signature) verifyBundle(image digest.Digest, keys []crypto.PublicKey) er
 	return errors.New("signature is of another image")
 }
 
-// signed reports whether one of the keys made the signature of text.
+// signed reports whether one of the keys made the signature of text. cosign 2 hashes with SHA-256 on every curve; cosign 3 takes the hash that
+// fits the curve, and the prehashed form of Ed25519.
 func signed(keys []crypto.PublicKey, text, sig []byte) bool {
-	sum := sha256.Sum256(text)
+	sum, sum384, sum512 := sha256.Sum256(text), sha512.Sum384(text), sha512.Sum512(text)
 	for _, k := range keys {
 		switch k := k.(type) {
 		case *ecdsa.PublicKey:
-			if ecdsa.VerifyASN1(k, sum[:], sig) {
+			fitting := map[int][]byte{384: sum384[:], 521: sum512[:]}[k.Params().BitSize]
+			if ecdsa.VerifyASN1(k, sum[:], sig) || fitting != nil && ecdsa.VerifyASN1(k, fitting, sig) {
 				return true
 			}
 		case ed25519.PublicKey:
-			if ed25519.Verify(k, text, sig) {
+			if ed25519.Verify(k, text, sig) || ed25519.VerifyWithOptions(k, sum512[:], sig, &ed25519.Options{Hash: crypto.SHA512}) == nil {
 				return true
 			}
 		case *rsa.PublicKey:

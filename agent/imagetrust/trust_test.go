@@ -26,12 +26,23 @@ var (
 	other = digest.FromString("other")
 )
 
+// hashing is a key that signs with another hash than SHA-256.
+type hashing struct {
+	crypto.Signer
+	hash crypto.Hash
+}
+
 func sign(t testing.TB, key crypto.Signer, text []byte) []byte {
 	t.Helper()
 	sum := sha256.Sum256(text)
 	msg, opts := sum[:], crypto.SignerOpts(crypto.SHA256)
 	if _, ok := key.(ed25519.PrivateKey); ok {
 		msg, opts = text, crypto.Hash(0)
+	}
+	if k, ok := key.(hashing); ok {
+		h := k.hash.New()
+		h.Write(text)
+		msg, opts = h.Sum(nil), k.hash
 	}
 	sig, err := key.Sign(rand.Reader, msg, opts)
 	if err != nil {
@@ -119,6 +130,32 @@ func TestVerify(t *testing.T) {
 			t.Errorf("%s: %v, want it to be trusted", c.name, err)
 		case c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)):
 			t.Errorf("%s: %v, want an error about %q", c.name, err, c.want)
+		}
+	}
+}
+
+func TestHashFitsTheKey(t *testing.T) {
+	on := func(curve elliptic.Curve) crypto.Signer {
+		key, err := ecdsa.GenerateKey(curve, rand.Reader)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return key
+	}
+	for name, c := range map[string]struct {
+		key  hashing
+		good bool
+	}{
+		"P-384":              {hashing{on(elliptic.P384()), crypto.SHA384}, true},
+		"P-384 of cosign 2":  {hashing{on(elliptic.P384()), crypto.SHA256}, true},
+		"P-521":              {hashing{on(elliptic.P521()), crypto.SHA512}, true},
+		"Ed25519 prehashed":  {hashing{ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)), crypto.SHA512}, true},
+		"P-256 with SHA-384": {hashing{on(elliptic.P256()), crypto.SHA384}, false},
+	} {
+		for _, s := range []imagetrust.Signature{payload(t, c.key, image), bundle(t, c.key, image, "https://sigstore.dev/cosign/sign/v1")} {
+			if err := imagetrust.Verify(image, []crypto.PublicKey{publicKey(t, c.key)}, []imagetrust.Signature{s}); (err == nil) != c.good {
+				t.Errorf("%s, %s: %v", name, s.Type, err)
+			}
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/netip"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -101,16 +102,16 @@ func resolve(ctx context.Context, opts map[string]string) (device, flags string,
 	}
 	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()
-	list := strings.Split(flags, ",")
+	list, addressed := strings.Split(flags, ","), false
 	for i, o := range list {
-		if host, ok := strings.CutPrefix(o, "addr="); ok {
+		if key, host, _ := strings.Cut(o, "="); (key == "addr" || key == "ip") && host != "" {
 			if host, err = address(ctx, host); err != nil {
 				return "", "", err
 			}
-			list[i] = "addr=" + host
+			list[i], addressed = key+"="+host, true
 		}
 	}
-	if share, ok := strings.CutPrefix(device, "//"); ok { // of CIFS: //SERVER/SHARE
+	if share, ok := strings.CutPrefix(device, "//"); ok && !addressed { // of CIFS: //SERVER/SHARE, where the name may be one that only the server knows
 		host, path, _ := strings.Cut(share, "/")
 		if host, err = address(ctx, host); err != nil {
 			return "", "", err
@@ -124,9 +125,14 @@ func address(ctx context.Context, host string) (string, error) {
 	if _, err := netip.ParseAddr(host); err == nil || host == "" {
 		return host, nil
 	}
-	found, err := net.DefaultResolver.LookupHost(ctx, host)
+	found, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
 	if err != nil {
 		return "", fmt.Errorf("error resolving passed in network volume address: %w", err)
 	}
-	return found[0], nil
+	return preferIPv4(found).String(), nil
+}
+
+// preferIPv4 chooses as docker does: many exports allow only IPv4 clients.
+func preferIPv4(found []netip.Addr) netip.Addr {
+	return found[max(0, slices.IndexFunc(found, func(a netip.Addr) bool { return a.Unmap().Is4() }))].Unmap()
 }

@@ -2,6 +2,7 @@ package volumes
 
 import (
 	"log/slog"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"testing"
@@ -112,12 +113,21 @@ func TestResolve(t *testing.T) {
 		{"nfs", ":/a", "addr=localhost,rw", ":/a", "addr=127.0.0.1,rw"},
 		{"nfs", ":/a", "addr=10.0.0.9,nfsvers=4", ":/a", "addr=10.0.0.9,nfsvers=4"},
 		{"cifs", "//localhost/share/dir", "username=a", "//127.0.0.1/share/dir", "username=a"},
+		{"cifs", "//nas.invalid/share", "addr=localhost", "//nas.invalid/share", "addr=127.0.0.1"},
+		{"cifs", "//nas.invalid/share", "ip=10.0.0.9", "//nas.invalid/share", "ip=10.0.0.9"},
 		{"tmpfs", "tmpfs", "size=1m", "tmpfs", "size=1m"},
 	} {
 		device, flags, err := resolve(t.Context(), map[string]string{"type": c.kind, "device": c.device, "o": c.flags})
 		if err != nil || device != c.wantDevice || flags != c.wantFlags {
 			t.Errorf("%+v: %q %q %v", c, device, flags, err)
 		}
+	}
+}
+
+func TestPreferIPv4(t *testing.T) {
+	v6, v4 := netip.MustParseAddr("fd00::1"), netip.MustParseAddr("::ffff:10.0.0.9")
+	if both, one := preferIPv4([]netip.Addr{v6, v4}), preferIPv4([]netip.Addr{v6}); both != v4.Unmap() || one != v6 {
+		t.Errorf("got %s of both, %s of IPv6 alone", both, one)
 	}
 }
 

@@ -3,12 +3,9 @@
 package daemon
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
-	"maps"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -93,7 +90,7 @@ func (c *Config) flags(f *pflag.FlagSet) {
 	f.StringSliceVar(&c.Generic, "node-generic-resource", nil, "resource that services may reserve: KIND=ID once for each, or KIND=NUMBER (gpu=GPU-1, ssd=3)")
 	f.StringVar(&c.LogLevel, "log-level", "info", "debug, info, warn or error")
 	f.StringSliceVar(&c.CDIDirs, "cdi-spec-dir", []string{"/etc/cdi", "/var/run/cdi"}, "directory of CDI files, which describe GPUs and other devices")
-	f.StringSliceVar(&c.PluginDirs, "plugin-dir", []string{"/run/docker/plugins", "/etc/docker/plugins"}, "directory of the sockets and .spec files of volume plugins")
+	f.StringSliceVar(&c.PluginDirs, "plugin-dir", []string{"/run/docker/plugins", "/etc/docker/plugins", "/usr/lib/docker/plugins"}, "directory of the sockets, .spec and .json files of volume plugins")
 	f.StringVar(&c.LogDriver, "log-driver", "json-file", "default log driver of containers: json-file, local, syslog, journald, fluentd, gelf or none")
 	f.StringArrayVar(&c.LogOptions, "log-opt", nil, "option of that log driver, as max-size=20m (in the config file an object, log-opts, as docker has it); without max-size and max-file, json-file keeps 5 files of 20 MB")
 	c.KeptLogs.flags(f)
@@ -128,42 +125,14 @@ func load(f *pflag.FlagSet, file string, fileGiven bool) error {
 			}
 			return
 		}
-		if v, ok := fromFile[fl.Name]; ok {
-			if err := setAny(fl, v); err != nil {
-				bad = fmt.Errorf("config file %s: key %q: %w", file, fl.Name, err)
+		if key, ok := fromFile[fl.Name]; ok {
+			_ = f.SetAnnotation(fl.Name, noteWhere, []string{key.where}) // the flag exists
+			if err := setAny(fl, key.value); err != nil {
+				bad = fmt.Errorf("%s: key %q: %w", key.where, fl.Name, err)
 			}
 		}
 	})
 	return bad
-}
-
-// readConfig reads the file, which need not be there unless it was asked for.
-func readConfig(f *pflag.FlagSet, file string, given bool) (map[string]any, error) {
-	b, err := os.ReadFile(file)
-	if errors.Is(err, fs.ErrNotExist) && !given {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, fmt.Errorf("config file: %w", err)
-	}
-	var keys map[string]any
-	if err := json.Unmarshal(b, &keys); err != nil {
-		return nil, fmt.Errorf("config file %s: %w: it must be one JSON object whose keys are flag names", file, err)
-	}
-	if options, ok := keys["log-opts"].(map[string]any); ok { // as in docker's file
-		var list []any
-		for _, k := range slices.Sorted(maps.Keys(options)) {
-			list = append(list, fmt.Sprintf("%s=%v", k, options[k]))
-		}
-		keys["log-opt"] = list
-		delete(keys, "log-opts")
-	}
-	for _, key := range slices.Sorted(maps.Keys(keys)) {
-		if f.Lookup(key) == nil || key == "help" || key == "config" {
-			return nil, fmt.Errorf("config file %s: unknown key %q: see `skein daemon --help` for the names", file, key)
-		}
-	}
-	return keys, nil
 }
 
 func setAny(fl *pflag.Flag, v any) error {
@@ -213,53 +182,53 @@ func (c *Config) validate() error {
 		path *string
 	}{{"state-dir", &c.StateDir}, {"run-dir", &c.RunDir}, {"socket", &c.Socket}, {"cgroup-parent", &c.CgroupParent}} {
 		if !filepath.IsAbs(*p.path) {
-			return fmt.Errorf("--%s %q: want an absolute path", p.name, *p.path)
+			return fmt.Errorf("%w %q: want an absolute path", badFlag(p.name), *p.path)
 		}
 		*p.path = filepath.Clean(*p.path)
 	}
 	if len(c.Socket) > maxSocketPath {
-		return fmt.Errorf("--socket %q: the path has %d bytes, the kernel takes %d", c.Socket, len(c.Socket), maxSocketPath)
+		return fmt.Errorf("%w %q: the path has %d bytes, the kernel takes %d", badFlag("socket"), c.Socket, len(c.Socket), maxSocketPath)
 	}
 	if c.CgroupParent == "/" {
-		return fmt.Errorf("--cgroup-parent: the root group belongs to the whole machine: name one of our own, as /skein")
+		return fmt.Errorf("%w: the root group belongs to the whole machine: name one of our own, as /skein", badFlag("cgroup-parent"))
 	}
 	if ap, err := netip.ParseAddrPort(c.ListenAddr); err != nil || ap.Port() == 0 {
-		return fmt.Errorf("--listen-addr %q: want ADDRESS:PORT", c.ListenAddr)
+		return fmt.Errorf("%w %q: want ADDRESS:PORT", badFlag("listen-addr"), c.ListenAddr)
 	}
 	if err := errors.Join(c.validateAccess(), c.Monitoring.validate()); err != nil {
 		return err
 	}
 	if c.Hostname == "" || len(c.Hostname) > 63 || strings.ContainsFunc(c.Hostname, func(r rune) bool { return r <= ' ' || r > '~' }) {
-		return fmt.Errorf("--hostname %q: want 1 to 63 printable characters", c.Hostname)
+		return fmt.Errorf("%w %q: want 1 to 63 printable characters", badFlag("hostname"), c.Hostname)
 	}
 	var err error
 	if c.ImageCleanup != 0 && (c.ImageCleanup < 20 || c.ImageCleanup > 99) {
-		return fmt.Errorf("--image-cleanup %d: want 20 to 99 percent, or 0 for never", c.ImageCleanup)
+		return fmt.Errorf("%w %d: want 20 to 99 percent, or 0 for never", badFlag("image-cleanup"), c.ImageCleanup)
 	}
 	if c.reserve, err = units.RAMInBytes(c.DiskReserve); err != nil || c.reserve < 1 {
-		return fmt.Errorf("--disk-reserve %q: want a size, as 64m", c.DiskReserve)
+		return fmt.Errorf("%w %q: want a size, as 64m", badFlag("disk-reserve"), c.DiskReserve)
 	}
 	if c.BuildCache != "" {
 		if c.buildCache, err = units.RAMInBytes(c.BuildCache); err != nil || c.buildCache < 1 {
-			return fmt.Errorf("--build-cache %q: want a size, as 20g", c.BuildCache)
+			return fmt.Errorf("%w %q: want a size, as 20g", badFlag("build-cache"), c.BuildCache)
 		}
 	}
 	if c.RegistryPort < 0 || c.RegistryPort > 65535 {
-		return fmt.Errorf("--registry-port %d: want 1 to 65535, or 0 for no registry", c.RegistryPort)
+		return fmt.Errorf("%w %d: want 1 to 65535, or 0 for no registry", badFlag("registry-port"), c.RegistryPort)
 	}
 	for _, l := range c.Labels {
 		if k, _, ok := strings.Cut(l, "="); !ok || k == "" {
-			return fmt.Errorf("--label %q: want key=value", l)
+			return fmt.Errorf("%w %q: want key=value", badFlag("label"), l)
 		}
 	}
 	if c.generic, err = generic.Parse(c.Generic); err != nil {
-		return fmt.Errorf("--node-generic-resource: %w", err)
+		return fmt.Errorf("%w: %w", badFlag("node-generic-resource"), err)
 	}
 	if err := c.logs().Check(); err != nil {
-		return fmt.Errorf("--log-driver and --log-opt: %w", err)
+		return fmt.Errorf("%w and %w: %w", badFlag("log-driver"), badFlag("log-opt"), err)
 	}
 	if !slices.Contains([]string{"debug", "info", "warn", "error"}, c.LogLevel) {
-		return fmt.Errorf("--log-level %q: want debug, info, warn or error", c.LogLevel)
+		return fmt.Errorf("%w %q: want debug, info, warn or error", badFlag("log-level"), c.LogLevel)
 	}
 	return nil
 }
@@ -267,13 +236,13 @@ func (c *Config) validate() error {
 // validateAccess checks the further ways to the API.
 func (c *Config) validateAccess() error {
 	if link := c.dockerLink(); link != "" && (!filepath.IsAbs(link) || filepath.Clean(link) == c.Socket) {
-		return fmt.Errorf("--docker-socket %q: want an absolute path other than the socket's, or none", link)
+		return fmt.Errorf("%w %q: want an absolute path other than the socket's, or none", badFlag("docker-socket"), link)
 	}
 	if ap, err := netip.ParseAddrPort(c.APIAddr); c.APIAddr != "" && (err != nil || ap.Port() == 0) {
-		return fmt.Errorf("--api-addr %q: want ADDRESS:PORT, as 0.0.0.0:2376", c.APIAddr)
+		return fmt.Errorf("%w %q: want ADDRESS:PORT, as 0.0.0.0:2376", badFlag("api-addr"), c.APIAddr)
 	}
 	if len(c.APINames) > 0 && c.APIAddr == "" {
-		return errors.New("--api-name needs --api-addr")
+		return fmt.Errorf("%w needs --api-addr", badFlag("api-name"))
 	}
 	return nil
 }
@@ -317,7 +286,7 @@ flag names: {"insecure-registry": ["10.0.0.5:5000"], "log-level": "debug"}.`,
 				return err
 			}
 			if err := c.validate(); err != nil {
-				return err
+				return locate(cmd.Flags(), err)
 			}
 			return Run(cmd.Context(), c, version)
 		},

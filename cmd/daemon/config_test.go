@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"bytes"
+	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -11,6 +12,8 @@ import (
 
 	"github.com/sirupsen/logrus"
 	"github.com/spf13/pflag"
+	"golang.org/x/text/encoding"
+	"golang.org/x/text/encoding/unicode"
 )
 
 // configured loads a configuration as the command does.
@@ -32,7 +35,7 @@ func configured(t *testing.T, file string, args ...string) (Config, error) {
 	if err := load(f, path, f.Changed("config")); err != nil {
 		return c, err
 	}
-	return c, c.validate()
+	return c, locate(f, c.validate())
 }
 
 func needRoot(t *testing.T) {
@@ -56,6 +59,30 @@ func TestPrecedence(t *testing.T) {
 	}
 	if c.Socket != "/run/skein/skein.sock" {
 		t.Errorf("socket %s", c.Socket)
+	}
+}
+
+func TestConfigAsEditorsSaveIt(t *testing.T) {
+	needRoot(t)
+	for _, e := range []encoding.Encoding{unicode.UTF8, unicode.UTF8BOM, unicode.UTF16(unicode.LittleEndian, unicode.UseBOM), unicode.UTF16(unicode.BigEndian, unicode.UseBOM)} {
+		for third, want := range map[string]string{
+			`"log-level": "warn"`:             "<nil>",
+			`"log-level": "loud"`:             `daemon.json:3: --log-level "loud"`,
+			`"log-level": ["warn"]`:           `daemon.json:3: key "log-level"`,
+			`"log-levle": "warn"`:             "daemon.json:3: unknown key",
+			`"log-opts": {"max-size": "big"}`: "daemon.json:3: --log-driver and --log-opt",
+			`// "log-level": "warn"`:          "daemon.json:3: invalid character",
+			`"log-level": "warn`:              "daemon.json:3: invalid character",
+			`"log-level": "warn",`:            "daemon.json:4: invalid character",
+		} {
+			file, err := e.NewEncoder().String("{\r\n  \"label\": [\"city=Zürich\"],\r\n  " + third + "\r\n}\r\n")
+			if err != nil {
+				t.Fatal(err)
+			}
+			if c, err := configured(t, file); !strings.Contains(fmt.Sprint(err), want) || err == nil && c.Labels[0] != "city=Zürich" {
+				t.Errorf("%v, %s: %q, %v; want %s", e, third, c.Labels, err, want)
+			}
+		}
 	}
 }
 

@@ -26,7 +26,7 @@ func (c *KeptLogs) flags(f *pflag.FlagSet) {
 
 func (c *KeptLogs) validate() (err error) {
 	if c.bytes, err = units.RAMInBytes(c.Size); err != nil || c.Retention < 0 {
-		return fmt.Errorf("--task-log-size %q, --task-log-retention %v: want a size such as 500m, and a duration such as 72h", c.Size, c.Retention)
+		return fmt.Errorf("%w %q, %w %v: want a size such as 500m, and a duration such as 72h", badFlag("task-log-size"), c.Size, badFlag("task-log-retention"), c.Retention)
 	}
 	return nil
 }

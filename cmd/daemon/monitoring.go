@@ -34,13 +34,13 @@ func (c *Monitoring) flags(f *pflag.FlagSet) {
 
 func (c *Monitoring) validate() (err error) {
 	if c.addr, _ = netip.ParseAddrPort(c.MetricsAddr); c.MetricsAddr != "" && c.addr.Port() == 0 {
-		return fmt.Errorf("--metrics-addr %q: want ADDRESS:PORT, as 0.0.0.0:9323", c.MetricsAddr)
+		return fmt.Errorf("%w %q: want ADDRESS:PORT, as 0.0.0.0:9323", badFlag("metrics-addr"), c.MetricsAddr)
 	}
 	if c.token, err = metrics.ReadToken(c.MetricsTokenFile); err != nil {
-		return fmt.Errorf("--metrics-token-file: %w", err)
+		return fmt.Errorf("%w: %w", badFlag("metrics-token-file"), err)
 	}
 	if c.LogFormat != "text" && c.LogFormat != "json" {
-		return fmt.Errorf("--log-format %q: want text or json", c.LogFormat)
+		return fmt.Errorf("%w %q: want text or json", badFlag("log-format"), c.LogFormat)
 	}
 	return nil
 }

@@ -7,7 +7,7 @@ var clouds = []struct {
 	name       string
 	host, user *regexp.Regexp
 }{
-	{"aws", regexp.MustCompile(`^[0-9]{12}\.dkr\.ecr\.[a-z0-9-]+\.amazonaws\.com(\.cn)?$`), regexp.MustCompile(`^AKIA[A-Z0-9]{12,28}$`)},
+	{"aws", regexp.MustCompile(`^[0-9]{12}\.(dkr\.ecr(-fips)?\.[a-z0-9-]+\.amazonaws\.com(\.cn)?|dkr-ecr(-fips)?\.[a-z0-9-]+\.on\.(aws|amazonwebservices\.com\.cn))$`), regexp.MustCompile(`^AKIA[A-Z0-9]{12,28}$`)},
 	{"google", regexp.MustCompile(`^(([a-z0-9-]+\.)?gcr\.io|[a-z0-9-]+-docker\.pkg\.dev)$`), regexp.MustCompile(`^_json_key(_base64)?$`)},
 	{"azure", regexp.MustCompile(`^[a-z0-9-]+\.azurecr\.io$`), regexp.MustCompile(`^[0-9a-f-]{36}@[0-9A-Za-z.-]{3,100}$`)},
 }

@@ -11,8 +11,6 @@ import (
 	"net/url"
 	"strings"
 	"time"
-
-	"github.com/moby/moby/api/types/registry"
 )
 
 // awsKey signs requests. Token is only in temporary ones.
@@ -22,36 +20,52 @@ type awsKey struct {
 	Token  string `json:"Token"`
 }
 
-// ecr asks for the password of a registry NUMBER.dkr.ecr.REGION.DOMAIN, which is good for twelve hours.
-func (c *Client) ecr(ctx context.Context, host string, key awsKey) (registry.AuthConfig, error) {
-	region, domain, _ := strings.Cut(strings.SplitN(host, ".", 4)[3], ".")
+// ecrAPI returns the host that gives out a registry's passwords. It is of the registry's kind: with FIPS, or for IPv6.
+func ecrAPI(registry string) (host, region string) {
+	_, rest, _ := strings.Cut(registry, ".dkr")
+	parts := strings.SplitN(rest[1:], ".", 3) // ecr or ecr-fips, the region, the domain
+	service, region, domain := parts[0], parts[1], parts[2]
+	if cloud, dualStack := strings.CutPrefix(domain, "on."); dualStack {
+		domain = "api." + cloud
+	} else if service == "ecr" {
+		service = "api.ecr"
+	}
+	return service + "." + region + "." + domain, region
+}
+
+// ecr asks for the password of a registry, which is good for twelve hours.
+func (c *Client) ecr(ctx context.Context, host string, key awsKey) (token, error) {
+	endpoint, region := ecrAPI(host)
 	const body = "{}"
-	r, err := http.NewRequestWithContext(ctx, http.MethodPost, "https://api.ecr."+region+"."+domain+"/", strings.NewReader(body))
+	r, err := http.NewRequestWithContext(ctx, http.MethodPost, "https://"+endpoint+"/", strings.NewReader(body))
 	if err != nil {
-		return registry.AuthConfig{}, err
+		return token{}, err
 	}
 	r.Header.Set("Content-Type", "application/x-amz-json-1.1")
 	r.Header.Set("X-Amz-Target", "AmazonEC2ContainerRegistry_V20150921.GetAuthorizationToken")
 	sign(r, body, key, region, c.now())
 	var out struct {
-		AuthorizationData []struct{ AuthorizationToken string }
+		AuthorizationData []struct {
+			AuthorizationToken string
+			ExpiresAt          float64
+		}
 	}
 	if err := ask(c.web, r, &out); err != nil {
-		return registry.AuthConfig{}, err
+		return token{}, err
 	}
 	if len(out.AuthorizationData) == 0 {
-		return password("", "")
+		return password("", "", 0)
 	}
 	b, err := base64.StdEncoding.DecodeString(out.AuthorizationData[0].AuthorizationToken)
 	if err != nil {
-		return password("", "")
+		return password("", "", 0)
 	}
 	user, secret, _ := strings.Cut(string(b), ":")
-	return password(user, secret)
+	return password(user, secret, max(0, time.Unix(int64(out.AuthorizationData[0].ExpiresAt), 0).Sub(c.now())))
 }
 
 // ecrMachine does the same with the key of the machine's role.
-func (c *Client) ecrMachine(ctx context.Context, host string) (registry.AuthConfig, error) {
+func (c *Client) ecrMachine(ctx context.Context, host string) (token, error) {
 	var session, role string
 	var key awsKey
 	const roles = "/latest/meta-data/iam/security-credentials/"
@@ -64,7 +78,7 @@ func (c *Client) ecrMachine(ctx context.Context, host string) (registry.AuthConf
 		err = c.askMachine(ctx, http.MethodGet, roles+url.PathEscape(role), header, &key)
 	}
 	if err != nil {
-		return registry.AuthConfig{}, err
+		return token{}, err
 	}
 	return c.ecr(ctx, host, key)
 }

@@ -1,11 +1,12 @@
 // Package cloudauth gets credentials for the registries of clouds, which last for hours, with a key that the operator gave, or as the machine that
-// it runs on. It keeps nothing. Used by manager/control.
+// it runs on. It keeps them in memory for most of their life. Used by manager/control.
 //
 // The machine's identity comes from the cloud's metadata address, which is asked for nothing else.
 package cloudauth
 
 import (
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/containerd/errdefs"
@@ -34,6 +36,9 @@ const (
 type Client struct {
 	web, machine *http.Client
 	now          func() time.Time
+
+	mu   sync.Mutex
+	kept map[identity]*answer // those that have expired go with the next request
 }
 
 // New returns a client that sends requests by web, and those to the metadata address by machine. Nil: as Go does, the latter past all proxies.
@@ -47,42 +52,49 @@ func New(web, machine http.RoundTripper) *Client {
 		machine = t
 	}
 	stay := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse } // a secret goes to whom it is for
-	return &Client{&http.Client{Transport: web, Timeout: timeout, CheckRedirect: stay}, &http.Client{Transport: machine, Timeout: timeout, CheckRedirect: stay}, time.Now}
+	return &Client{
+		web: &http.Client{Transport: web, Timeout: timeout, CheckRedirect: stay}, machine: &http.Client{Transport: machine, Timeout: timeout, CheckRedirect: stay},
+		now: time.Now, kept: map[identity]*answer{},
+	}
 }
 
 // Key gets a credential for the registry host with a key of its cloud, see api.IsCloudKey.
 func (c *Client) Key(ctx context.Context, host, user, secret string) (registry.AuthConfig, error) {
-	var auth registry.AuthConfig
-	var err error
-	switch c.cloudOf(host) {
-	case "aws":
-		auth, err = c.ecr(ctx, host, awsKey{ID: user, Secret: secret})
-	case "google":
-		auth, err = c.googleKey(ctx, user, secret)
-	case "azure":
-		application, tenant, _ := strings.Cut(user, "@")
-		auth, err = c.servicePrincipal(ctx, host, tenant, application, secret)
-	default:
-		err = unknown(host)
+	cloud := c.cloudOf(host)
+	if cloud == "" {
+		return registry.AuthConfig{}, unknown(host)
 	}
-	return auth, explain(host, "the key "+user, err)
+	return c.keep(ctx, identity{host, user, sha256.Sum256([]byte(secret))}, func(ctx context.Context) (t token, err error) {
+		switch cloud {
+		case "aws":
+			t, err = c.ecr(ctx, host, awsKey{ID: user, Secret: secret})
+		case "google":
+			t, err = c.googleKey(ctx, user, secret)
+		case "azure":
+			application, tenant, _ := strings.Cut(user, "@")
+			t, err = c.servicePrincipal(ctx, host, tenant, application, secret)
+		}
+		return t, explain(host, "the key "+user, err)
+	})
 }
 
 // Machine gets a credential for the registry host as the cloud's machine that this process runs on.
 func (c *Client) Machine(ctx context.Context, host string) (registry.AuthConfig, error) {
-	var auth registry.AuthConfig
-	var err error
-	switch c.cloudOf(host) {
-	case "aws":
-		auth, err = c.ecrMachine(ctx, host)
-	case "google":
-		auth, err = c.googleMachine(ctx)
-	case "azure":
-		auth, err = c.azureMachine(ctx, host)
-	default:
-		err = unknown(host)
+	cloud := c.cloudOf(host)
+	if cloud == "" {
+		return registry.AuthConfig{}, unknown(host)
 	}
-	return auth, explain(host, "the identity of the leading manager's machine", err)
+	return c.keep(ctx, identity{host: host}, func(ctx context.Context) (t token, err error) {
+		switch cloud {
+		case "aws":
+			t, err = c.ecrMachine(ctx, host)
+		case "google":
+			t, err = c.googleMachine(ctx)
+		case "azure":
+			t, err = c.azureMachine(ctx, host)
+		}
+		return t, explain(host, "the identity of the leading manager's machine", err)
+	})
 }
 
 func (c *Client) cloudOf(host string) string {
@@ -100,6 +112,18 @@ func unknown(host string) error {
 type refusal struct {
 	status string
 	text   string
+	busy   bool // it says nothing of the key
+}
+
+// refused reads an answer. Azure's metadata service says 410 while it is updated, and AWS limits requests with 400 and a code.
+func refused(resp *http.Response, body []byte) *refusal {
+	var aws struct {
+		Code string `json:"__type"`
+	}
+	_ = json.Unmarshal(body, &aws)
+	code := resp.StatusCode
+	return &refusal{resp.Status, short(body), code >= http.StatusInternalServerError || strings.HasSuffix(aws.Code, "ThrottlingException") ||
+		code == http.StatusTooManyRequests || code == http.StatusRequestTimeout || code == http.StatusGone}
 }
 
 func (r *refusal) Error() string { return fmt.Sprintf("%s: %q", r.status, r.text) }
@@ -107,13 +131,13 @@ func (r *refusal) Error() string { return fmt.Sprintf("%s: %q", r.status, r.text
 // explain names the registry, the cause and the fix. It repeats no secret: clouds do not, and Go's errors name addresses alone.
 func explain(host, with string, err error) error {
 	var no *refusal
-	var token *oauth2.RetrieveError
+	var oauth *oauth2.RetrieveError
 	var way *url.Error
 	switch {
 	case err == nil:
 		return nil
-	case errors.As(err, &token) && token.Response != nil:
-		no = &refusal{token.Response.Status, short(token.Body)}
+	case errors.As(err, &oauth) && oauth.Response != nil:
+		no = refused(oauth.Response, oauth.Body)
 	case errors.As(err, &no), errdefs.IsInvalidArgument(err):
 	case !errors.As(err, &way):
 		return api.Errorf(errdefs.ErrUnavailable, "get a token for registry %s with %s: %v", host, with, err)
@@ -122,6 +146,9 @@ func explain(host, with string, err error) error {
 	}
 	if no == nil {
 		return err
+	}
+	if no.busy {
+		return api.Errorf(errdefs.ErrUnavailable, "get a token for registry %s with %s: the cloud is busy or out of order: %v: try again later", host, with, no)
 	}
 	return api.Errorf(errdefs.ErrInvalidArgument, "get a token for registry %s: the cloud refuses %s: %v: check its rights, or give another with \"skein registry login\"", host, with, no)
 }
@@ -140,7 +167,7 @@ func ask(client *http.Client, r *http.Request, out any) error {
 		return err
 	}
 	if resp.StatusCode != http.StatusOK {
-		return &refusal{resp.Status, short(b)}
+		return refused(resp, b)
 	}
 	if text, ok := out.(*string); ok {
 		*text = strings.TrimSpace(string(b))
@@ -177,10 +204,10 @@ func (c *Client) oauth(ctx context.Context) context.Context {
 	return context.WithValue(ctx, oauth2.HTTPClient, c.web)
 }
 
-// password is a credential, if there is one.
-func password(user, secret string) (registry.AuthConfig, error) {
+// password is a token, if there is one.
+func password(user, secret string, life time.Duration) (token, error) {
 	if secret == "" {
-		return registry.AuthConfig{}, errors.New("the cloud's answer has no token")
+		return token{}, errors.New("the cloud's answer has no token")
 	}
-	return registry.AuthConfig{Username: user, Password: secret}, nil
+	return token{registry.AuthConfig{Username: user, Password: secret}, life}, nil
 }

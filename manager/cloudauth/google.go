@@ -6,9 +6,9 @@ import (
 	"encoding/json"
 	"encoding/pem"
 	"net/http"
+	"time"
 
 	"github.com/containerd/errdefs"
-	"github.com/moby/moby/api/types/registry"
 	"golang.org/x/oauth2/jwt"
 
 	"skein/manager/api"
@@ -21,7 +21,7 @@ const (
 )
 
 // googleKey asks for a token, good for an hour, with the key file of a service account.
-func (c *Client) googleKey(ctx context.Context, user, file string) (registry.AuthConfig, error) {
+func (c *Client) googleKey(ctx context.Context, user, file string) (token, error) {
 	b := []byte(file)
 	var err error
 	if user == "_json_key_base64" {
@@ -36,23 +36,24 @@ func (c *Client) googleKey(ctx context.Context, user, file string) (registry.Aut
 		err = json.Unmarshal(b, &key)
 	}
 	if block, _ := pem.Decode([]byte(key.Key)); err != nil || key.Email == "" || block == nil {
-		return registry.AuthConfig{}, api.Errorf(errdefs.ErrInvalidArgument, "the password for user %s must be the JSON key file of a service account", user)
+		return token{}, api.Errorf(errdefs.ErrInvalidArgument, "the password for user %s must be the JSON key file of a service account", user)
 	}
 	conf := jwt.Config{Email: key.Email, PrivateKeyID: key.ID, PrivateKey: []byte(key.Key), Scopes: []string{googleScope}, TokenURL: googleTokens}
 	t, err := conf.TokenSource(c.oauth(ctx)).Token()
 	if err != nil {
-		return registry.AuthConfig{}, err
+		return token{}, err
 	}
-	return password(googleUser, t.AccessToken)
+	return password(googleUser, t.AccessToken, max(0, t.Expiry.Sub(c.now())))
 }
 
 // googleMachine asks for a token of the machine's service account.
-func (c *Client) googleMachine(ctx context.Context) (registry.AuthConfig, error) {
+func (c *Client) googleMachine(ctx context.Context) (token, error) {
 	var out struct {
-		Token string `json:"access_token"`
+		Token   string `json:"access_token"`
+		Seconds int32  `json:"expires_in"`
 	}
 	if err := c.askMachine(ctx, http.MethodGet, "/computeMetadata/v1/instance/service-accounts/default/token", http.Header{"Metadata-Flavor": {"Google"}}, &out); err != nil {
-		return registry.AuthConfig{}, err
+		return token{}, err
 	}
-	return password(googleUser, out.Token)
+	return password(googleUser, out.Token, time.Duration(out.Seconds)*time.Second)
 }

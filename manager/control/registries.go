@@ -33,6 +33,7 @@ func (s *Server) SetRegistry(ctx context.Context, r *api.RegistryRecord) (*api.E
 		}
 		rec.Username = auth.Username
 	}
+	s.cfg.Clouds.Forget(rec.Host)
 	if _, err := s.credential(ctx, rec); err != nil {
 		return nil, err
 	}
@@ -74,6 +75,7 @@ func (s *Server) RemoveRegistry(ctx context.Context, r *api.GetRequest) (*api.Em
 	if err != nil {
 		return nil, err
 	}
+	s.cfg.Clouds.Forget(host)
 	s.log.Info("credential for a registry removed", "registry", host)
 	return &api.Empty{}, nil
 }

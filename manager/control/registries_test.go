@@ -35,7 +35,7 @@ func TestCloudKey(t *testing.T) {
 		if made++; !strings.Contains(r.Header.Get("Authorization"), user) {
 			return http.StatusForbidden, "no"
 		}
-		return http.StatusOK, `{"authorizationData": [{"authorizationToken": "` + base64.StdEncoding.EncodeToString([]byte("AWS:for hours")) + `"}]}`
+		return http.StatusOK, `{"authorizationData": [{"authorizationToken": "` + base64.StdEncoding.EncodeToString([]byte("AWS:for hours")) + `", "expiresAt": 4.1E9}]}`
 	})
 	unasked := cloud(func(r *http.Request) (int, string) { t.Errorf("%s was asked", r.URL); return http.StatusForbidden, "" })
 	srv := control.New(control.Config{Store: f.st, Managers: f.m, Clouds: cloudauth.New(aws, unasked), Logger: slog.New(slog.DiscardHandler)})
@@ -52,8 +52,11 @@ func TestCloudKey(t *testing.T) {
 	f.put(&api.Change{Kind: &api.Change_PlaceTasks{PlaceTasks: &api.TaskPlacement{TaskIds: []string{api.TaskID(svc, 1, "", 1)}, NodeIds: []string{f.node[1]}}}})
 	before := made
 	got, err := srv.GetRegistryAuth(t.Context(), &api.RegistryAuthRequest{NodeId: f.node[1], Image: host + "/web:v1"})
-	if err != nil || made != before+1 || !strings.Contains(string(got.Json), `"password":"for hours"`) || strings.Contains(string(got.Json), key) {
+	if err != nil || made != before || !strings.Contains(string(got.Json), `"password":"for hours"`) || strings.Contains(string(got.Json), key) {
 		t.Errorf("got %s, %v", got.GetJson(), err)
+	}
+	if f.ok(set(user)); made != before+1 {
+		t.Error("a login took the token that is kept for proof that the key is good")
 	}
 }
 

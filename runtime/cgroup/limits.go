@@ -176,8 +176,8 @@ func (g *Group) memory(r *specs.LinuxResources) error {
 	if swap == nil {
 		return nil
 	}
-	if _, err := os.Stat(filepath.Join(dir, "memory.swap.max")); errors.Is(err, os.ErrNotExist) && *swap <= 0 {
-		return nil // a kernel without swap accounting
+	if _, err := os.Stat(filepath.Join(dir, "memory.swap.max")); errors.Is(err, os.ErrNotExist) {
+		return nil // a kernel without swap accounting still limits memory, as with docker
 	}
 	return files(dir, "memory.swap.max", max(swap))
 }
@@ -186,10 +186,7 @@ func (g *Group) memoryV1(dir string, m *specs.LinuxMemory) error {
 	limit, both := itoa(m.Limit), itoa(m.Swap)
 	if both != "" {
 		if _, err := os.Stat(filepath.Join(dir, "memory.memsw.limit_in_bytes")); errors.Is(err, os.ErrNotExist) {
-			if m.Limit == nil || *m.Swap != *m.Limit && *m.Swap > 0 {
-				return g.missing("memory+swap accounting", "swap")
-			}
-			both = ""
+			both = "" // as with version 2
 		}
 	}
 	// The pair must stay ordered: raise the sum first, lower the memory first.

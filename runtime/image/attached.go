@@ -15,8 +15,14 @@ import (
 )
 
 const (
-	maxAttached      = 32      // documents of one image
+	maxAttached      = 256     // manifests of one image that are read, and documents in them
 	maxAttachedBytes = 1 << 20 // of one of them
+	maxAttachedTotal = 64 << 20
+
+	// Signed lists of packages have the same media type as signatures. cosign's annotation distinguishes them.
+	annotationPredicate = "dev.sigstore.bundle.predicateType"
+	predicateSign       = "https://sigstore.dev/cosign/sign/v1"
+	artifactSignature   = "application/vnd.dev.cosign.artifact.sig.v1+json"
 )
 
 // Attachment is a small document that a registry holds beside an image: a signature.
@@ -49,7 +55,9 @@ func Attached(ctx context.Context, s Store, ref string, a *Auth, types ...string
 }
 
 func (s *store) attached(ctx context.Context, named reference.Named, image digest.Digest, a *Auth, types []string) ([]Attachment, error) {
-	r := s.web.resolver(named, a)
+	origin, pages := s.web.origin(registryHost(reference.Domain(named)), a), &pager{RoundTripper: s.web}
+	origin.Client.Transport = pages
+	r := s.web.resolverAt(origin)
 	fetcher, err := r.Fetcher(ctx, named.Name()+"@"+image.String())
 	if err != nil {
 		return nil, err
@@ -62,30 +70,52 @@ func (s *store) attached(ctx context.Context, named reference.Named, image diges
 		return nil, err
 	}
 	if f, ok := fetcher.(remotes.ReferrersFetcher); ok {
-		list, err := f.FetchReferrers(ctx, image)
-		if err != nil && !errdefs.IsNotFound(err) {
+		list, err := pages.referrers(ctx, f, image)
+		if err != nil {
 			return nil, err
 		}
-		manifests = append(manifests, list...)
+		var unlikely []ocispec.Descriptor // not left out: some registries list every artifact with the type of its config
+		for _, m := range list {
+			switch {
+			case isAttestation(m.Annotations) || m.Size > maxAttachedBytes:
+			case m.ArtifactType == artifactSignature || slices.Contains(types, m.ArtifactType):
+				manifests = append(manifests, m)
+			default:
+				unlikely = append(unlikely, m)
+			}
+		}
+		manifests = append(manifests, unlikely...)
 	}
-	var out []Attachment
-	for _, m := range manifests[:min(len(manifests), maxAttached)] {
+	return readAttached(ctx, fetcher, manifests[:min(len(manifests), maxAttached)], types)
+}
+
+func isAttestation(annotations map[string]string) bool {
+	predicate := annotations[annotationPredicate]
+	return predicate != "" && predicate != predicateSign
+}
+
+func readAttached(ctx context.Context, fetcher remotes.Fetcher, manifests []ocispec.Descriptor, types []string) (out []Attachment, _ error) {
+	totalBytes := 0
+	for _, m := range manifests {
 		b, err := readAll(ctx, fetcher, m)
 		if err != nil {
 			return nil, err
 		}
-		var doc struct{ Layers []ocispec.Descriptor }
-		if json.Unmarshal(b, &doc) != nil {
+		var doc struct {
+			Layers      []ocispec.Descriptor
+			Annotations map[string]string
+		}
+		if totalBytes += len(b); json.Unmarshal(b, &doc) != nil || isAttestation(doc.Annotations) {
 			continue // something else that refers to the image
 		}
 		for _, l := range doc.Layers {
-			if !slices.Contains(types, l.MediaType) || l.Size > maxAttachedBytes || len(out) == maxAttached {
-				continue // signed lists of packages have the same type as signatures, and may be large
+			if !slices.Contains(types, l.MediaType) || l.Size > maxAttachedBytes || len(out) == maxAttached || totalBytes > maxAttachedTotal {
+				continue
 			}
 			if b, err = readAll(ctx, fetcher, l); err != nil {
 				return nil, err
 			}
-			out = append(out, Attachment{Layer: l, Data: b})
+			out, totalBytes = append(out, Attachment{Layer: l, Data: b}), totalBytes+len(b)
 		}
 	}
 	return out, nil

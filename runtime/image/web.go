@@ -327,7 +327,10 @@ func (w *web) origin(home string, a *Auth) docker.RegistryHost {
 
 // resolver makes a client for one reference with one credential; neither outlives the pull.
 func (w *web) resolver(named reference.Named, a *Auth) remotes.Resolver {
-	origin := w.origin(registryHost(reference.Domain(named)), a)
+	return w.resolverAt(w.origin(registryHost(reference.Domain(named)), a))
+}
+
+func (w *web) resolverAt(origin docker.RegistryHost) remotes.Resolver {
 	return docker.NewResolver(docker.ResolverOptions{Hosts: func(ns string) ([]docker.RegistryHost, error) {
 		hosts, err := w.endpoints(ns, origin.Host)
 		for i := range hosts {

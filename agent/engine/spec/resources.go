@@ -54,6 +54,10 @@ func checkResources(hc *container.HostConfig) (warnings []string, err error) {
 	} else if disabled && r.Memory == 0 {
 		warnings = append(warnings, "OOM killer is disabled for the container, but no memory limit is set, this can result in the system running out of resources.")
 	}
+	if r.Memory > 0 && r.MemorySwap != -1 && !kernel.SwapLimit() {
+		warnings = append(warnings, "Your kernel does not support swap limit capabilities or the cgroup is not mounted. Memory limited without swap.")
+		r.MemorySwap = -1
+	}
 	if r.Memory > 0 && r.MemorySwap == 0 {
 		r.MemorySwap = 2 * r.Memory // docker's default: as much swap as memory
 	}

@@ -80,17 +80,25 @@ func pull(ctx context.Context, s image.Store, ref string, own *image.Auth, ofClu
 			return img, err
 		}
 		other, askErr := ofCluster(ctx, ref)
-		if askErr != nil || other == nil {
+		if askErr != nil && !cerrdefs.IsInvalidArgument(askErr) {
+			return img, withoutCredential(ref, askErr)
+		}
+		if other == nil {
 			return img, err
 		}
 		return s.Pull(ctx, ref, image.PullOptions{Auth: other})
 	}
 	auth, askErr := ofCluster(ctx, ref)
 	img, err := s.Pull(ctx, ref, image.PullOptions{Auth: auth})
-	if askErr != nil && isDenied(err) { // which says nothing of the image: another try may have the credential
-		return img, fmt.Errorf("pull %s: ask the managers for the registry's credential: %w", ref, askErr)
+	if askErr != nil && (isDenied(err) || cerrdefs.IsNotFound(err)) { // some registries hide what is private
+		return img, withoutCredential(ref, askErr)
 	}
 	return img, err
+}
+
+// withoutCredential stands for a registry's refusal that says nothing of the image: another try may have the credential.
+func withoutCredential(ref string, askErr error) error {
+	return fmt.Errorf("pull %s: ask the managers for the registry's credential: %w", ref, askErr)
 }
 
 func isDenied(err error) bool {

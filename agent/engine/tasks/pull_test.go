@@ -2,13 +2,16 @@ package tasks
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"testing"
 
 	cerrdefs "github.com/containerd/errdefs"
 	"github.com/containerd/platforms"
+	"github.com/moby/moby/api/types/swarm"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
+	"skein/agent/task"
 	"skein/manager/api"
 	"skein/runtime/image"
 )
@@ -52,6 +55,44 @@ func TestPull(t *testing.T) {
 		_, err := pull(t.Context(), g, "r.example/app", c.own, func(context.Context, string) (*image.Auth, error) { return c.cluster, c.askErr })
 		if (err == nil) != c.ok || cerrdefs.IsUnavailable(err) != c.again || strings.Join(g.came, ",") != c.came {
 			t.Errorf("%s: got %v after asking as %q; want success %t, asking as %q", c.name, err, g.came, c.ok, c.came)
+		}
+	}
+}
+
+// refusing has no image, and pulls none.
+type refusing struct {
+	image.Store
+	err error
+}
+
+func (refusing) Get(context.Context, string) (image.Image, error) {
+	return image.Image{}, cerrdefs.ErrNotFound
+}
+
+func (r refusing) Pull(context.Context, string, image.PullOptions) (image.Image, error) {
+	return image.Image{}, r.err
+}
+
+func TestBusyCloudRejectsNoTask(t *testing.T) {
+	denied := errors.Join(cerrdefs.ErrNotFound, cerrdefs.ErrUnauthenticated) // as the store has it
+	for _, c := range []struct {
+		own             string
+		pullErr, askErr error
+		fatal           bool
+	}{
+		{"", denied, cerrdefs.ErrUnavailable, false},
+		{"", cerrdefs.ErrNotFound, cerrdefs.ErrUnavailable, false},
+		{`{"username":"old"}`, denied, cerrdefs.ErrUnavailable, false},
+		{`{"username":"old"}`, denied, context.DeadlineExceeded, false},
+		{"", denied, cerrdefs.ErrInvalidArgument, true},
+		{"", cerrdefs.ErrNotFound, nil, true},
+	} {
+		ctl := &controller{Config: Config{Images: refusing{err: c.pullErr}, Auth: func(context.Context, string) (*image.Auth, error) { return nil, c.askErr }},
+			a: &api.Assignment{RegistryAuth: []byte(c.own)}}
+		ctl.spec.ContainerSpec = &swarm.ContainerSpec{Image: "web"}
+		_, err := ctl.fetch(t.Context(), "web")
+		if _, fatal := errors.AsType[task.Fatal](err); err == nil || fatal != c.fatal {
+			t.Errorf("%+v: %v", c, err)
 		}
 	}
 }

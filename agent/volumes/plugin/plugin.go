@@ -1,4 +1,4 @@
-// Package plugin speaks Docker's volume plugin protocol, JSON over HTTP, to programs that listen on a Unix socket of this node. It neither
+// Package plugin speaks Docker's volume plugin protocol, JSON over HTTP, to programs that listen on a Unix socket or a TCP port. It neither
 // installs nor starts them.
 package plugin
 
@@ -9,10 +9,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"io/fs"
 	"net"
 	"net/http"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -28,53 +26,21 @@ const (
 	changeTimeout = 2 * time.Minute // Docker's: a cloud's disk takes its time
 )
 
-// Dirs are the directories in which a plugin has NAME.sock, NAME/NAME.sock, or NAME.spec with the text unix:///PATH.
-type Dirs []string
-
-// Names lists the plugins without calling them.
-func (d Dirs) Names() []string {
-	var names []string
-	for _, dir := range d {
-		entries, _ := os.ReadDir(dir) // most nodes have no such directory
-		for _, e := range entries {
-			if name := strings.TrimSuffix(strings.TrimSuffix(e.Name(), ".sock"), ".spec"); name != "local" && d.socket(name) != "" {
-				names = append(names, name)
-			}
-		}
-	}
-	slices.Sort(names)
-	return slices.Compact(names)
-}
-
-func (d Dirs) socket(name string) string {
-	if !filepath.IsLocal(name) || strings.Contains(name, "/") {
-		return ""
-	}
-	for _, dir := range d {
-		for _, path := range []string{filepath.Join(dir, name+".sock"), filepath.Join(dir, name, name+".sock")} {
-			if st, err := os.Stat(path); err == nil && st.Mode()&fs.ModeSocket != 0 {
-				return path
-			}
-		}
-		text, _ := os.ReadFile(filepath.Join(dir, name+".spec"))
-		if path, ok := strings.CutPrefix(strings.TrimSpace(string(text)), "unix://"); ok {
-			return path
-		}
-	}
-	return ""
-}
-
 // Plugin is a volume plugin that has answered.
 type Plugin struct {
-	Name   string
-	socket string
+	Name    string
+	address address
 }
 
 // Open finds and activates a plugin. Nothing is kept between uses, so plugins may restart at any time.
 func (d Dirs) Open(ctx context.Context, name string) (Plugin, error) {
-	p := Plugin{name, d.socket(name)}
-	if p.socket == "" {
+	p, path := Plugin{Name: name}, d.find(name)
+	if path == "" {
 		return p, errkind.NotFound("error looking up volume plugin %s: plugin %q not found: start it with its socket in %s", name, name, strings.Join(d, " or "))
+	}
+	var err error
+	if p.address, err = readAddress(path); err != nil {
+		return p, errkind.Invalid("volume plugin %s: %s: %v", name, path, err)
 	}
 	a, err := p.call(ctx, queryTimeout, "Plugin.Activate", request{})
 	if err == nil && !slices.Contains(a.Implements, "VolumeDriver") {
@@ -177,13 +143,17 @@ func (p Plugin) post(ctx context.Context, method string, r request) (a answer, e
 	if err != nil {
 		return a, err
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://plugin/"+method, bytes.NewReader(body))
+	base := "http://plugin/"
+	if p.address.tls != nil {
+		base = "https://" + p.address.at + "/"
+	}
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, base+method, bytes.NewReader(body))
 	if err != nil {
 		return a, err
 	}
 	req.Header = http.Header{"Accept": {mediaType}, "Content-Type": {mediaType}}
-	transport := http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, "unix", p.socket)
+	transport := http.Transport{DisableKeepAlives: true, TLSClientConfig: p.address.tls, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, p.address.network, p.address.at)
 	}}
 	resp, err := transport.RoundTrip(req)
 	if err != nil {

@@ -2,11 +2,14 @@ package destination
 
 import (
 	"cmp"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/http"
 	"net/url"
 	"os"
+	"os/user"
 	"path/filepath"
 	"strings"
 
@@ -17,6 +20,12 @@ import (
 
 const amazon = "https://s3.amazonaws.com"
 
+// Tests have their own.
+var (
+	currentUser  = user.Current
+	newTransport = minio.DefaultTransport
+)
+
 // client speaks with one service, with one key.
 type client struct {
 	*minio.Client
@@ -26,6 +35,7 @@ type client struct {
 // connect finds service, region and key where AWS's tools do: in the environment, else in the profile. A machine's role is not asked for. It is called
 // for each use, so that keys may be replaced while a program makes one backup after the other.
 func connect() (*client, error) {
+	findHome()
 	profile, err := readProfile()
 	if err != nil {
 		return nil, err
@@ -48,11 +58,43 @@ func connect() (*client, error) {
 		return nil, fmt.Errorf("there is no key for %s: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE to a profile that has one (profile %s: %w)", endpoint, profileName(), err)
 	}
 	region := cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"), profile["region"])
-	c, err := minio.New(u.Host, &minio.Options{Creds: creds, Secure: u.Scheme == "https", Region: region})
+	transport, err := trusting(cmp.Or(os.Getenv("AWS_CA_BUNDLE"), profile["ca_bundle"]), u.Scheme == "https")
+	if err != nil {
+		return nil, fmt.Errorf("AWS_CA_BUNDLE, or the profile's ca_bundle: %w", err)
+	}
+	c, err := minio.New(u.Host, &minio.Options{Creds: creds, Secure: u.Scheme == "https", Region: region, Transport: transport})
 	if err != nil {
 		return nil, fmt.Errorf("the endpoint %q: %w", endpoint, err)
 	}
 	return &client{c, endpoint, key.AccessKeyID}, nil
+}
+
+// findHome gives a system service the HOME that it lacks. The library looks there for keys and logins, and so do credential processes.
+func findHome() {
+	if _, err := os.UserHomeDir(); err == nil {
+		return
+	}
+	if u, err := currentUser(); err == nil {
+		_ = os.Setenv("HOME", u.HomeDir)
+	}
+}
+
+// trusting returns a transport that trusts the certificates in a file, if one is named, beside the system's.
+func trusting(bundle string, secure bool) (*http.Transport, error) {
+	t, err := newTransport(secure)
+	if err != nil || bundle == "" || !secure {
+		return t, err
+	}
+	text, err := os.ReadFile(bundle)
+	if err != nil {
+		return nil, err
+	}
+	system, _ := x509.SystemCertPool() // nil where there is none
+	t.TLSClientConfig.RootCAs = cmp.Or(t.TLSClientConfig.RootCAs, system, x509.NewCertPool())
+	if !t.TLSClientConfig.RootCAs.AppendCertsFromPEM(text) {
+		return nil, fmt.Errorf("%s has no certificate in PEM", bundle)
+	}
+	return t, nil
 }
 
 func profileName() string { return cmp.Or(os.Getenv("AWS_PROFILE"), "default") }
@@ -82,7 +124,19 @@ func readProfile() (map[string]string, error) {
 	if err != nil {
 		return nil, nil
 	}
-	return section.KeysHash(), nil
+	profile := section.KeysHash()
+	if services := profile["services"]; services != "" {
+		// Read anew with nesting. The profile is read without, since providers have it nest its own endpoint_url under s3.
+		if file, err = ini.LoadSources(ini.LoadOptions{AllowNestedValues: true}, path); err != nil {
+			return nil, fmt.Errorf("read AWS's configuration %s: %w", path, err)
+		}
+		for _, line := range file.Section("services " + services).Key("s3").NestedValues() {
+			if key, value, _ := strings.Cut(line, "="); strings.TrimSpace(key) == "endpoint_url" {
+				profile["endpoint_url"] = strings.TrimSpace(value)
+			}
+		}
+	}
+	return profile, nil
 }
 
 // explain adds to a service's answer what a user can do about it.

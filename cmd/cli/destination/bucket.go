@@ -2,7 +2,6 @@ package destination
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -15,7 +14,7 @@ const Scheme = "s3://"
 
 // partSize is what an upload holds in memory, so that a part can be sent again. An object has 10,000 parts at most, which some services want to be
 // of one size. Tests have smaller ones.
-var partSize uint64 = 64 << 20
+var partSize int64 = 64 << 20
 
 // Bucket is the objects of a bucket whose keys begin with a prefix.
 type Bucket struct{ bucket, prefix string }
@@ -39,35 +38,11 @@ func (b Bucket) Save(ctx context.Context, name string, content io.Reader) (int64
 	if err != nil {
 		return 0, fmt.Errorf("save %s: %w", b.Path(name), err)
 	}
-	in := &source{r: content}
-	// Services that know no newer checksums know MD5, and buckets with object lock want one.
-	info, err := c.PutObject(ctx, b.bucket, b.prefix+name, in, -1, minio.PutObjectOptions{PartSize: partSize, SendContentMd5: true, ContentType: "application/octet-stream"})
-	if in.err != nil {
-		return 0, fmt.Errorf("save %s: %w", b.Path(name), in.err)
-	}
+	size, err := c.upload(ctx, b.bucket, b.prefix+name, content)
 	if err != nil {
-		return 0, fmt.Errorf("save %s: %w", b.Path(name), c.explain(err))
+		return 0, fmt.Errorf("save %s: %w", b.Path(name), err)
 	}
-	return info.Size, nil
-}
-
-// source keeps the error that ended the reading. The library takes io.ErrUnexpectedEOF, which a connection that was cut gives, for the end.
-type source struct {
-	r   io.Reader
-	err error
-}
-
-var errSource = errors.New("the content ended early")
-
-func (s *source) Read(p []byte) (int, error) {
-	if s.err != nil {
-		return 0, errSource
-	}
-	n, err := s.r.Read(p)
-	if err != nil && err != io.EOF {
-		s.err, err = err, errSource
-	}
-	return n, err
+	return size, nil
 }
 
 // Open downloads an object.

@@ -119,6 +119,9 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	bucket, key, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
+	if strings.HasPrefix(r.Host, Name+".") {
+		bucket, key = Name, r.URL.Path[1:]
+	}
 	if bucket != Name {
 		return errors.New("NoSuchBucket")
 	}
