@@ -38,19 +38,19 @@ func (nw *Service) CheckEndpoints(hc *container.HostConfig, nc *network.Networki
 			requested[name] = s
 		}
 	}
-	names := slices.Sorted(maps.Keys(requested))
-	if requested[mode] == nil {
-		names, requested[mode] = append(names, mode), &network.EndpointSettings{}
+	// Clients that name their networks leave the mode at its default, and the default bridge would undo an internal network.
+	if requested[mode] == nil && (len(requested) == 0 || hc.NetworkMode.IsHost() || hc.NetworkMode.IsNone()) {
+		requested[mode] = &network.EndpointSettings{}
 	}
 	out := map[string]*network.EndpointSettings{}
-	for i, name := range names {
+	for _, name := range slices.Sorted(maps.Keys(requested)) {
 		found, s, err := nw.resolveEndpoint(name, requested[name])
 		switch {
 		case cerrdefs.IsNotFound(err):
 			out[name] = localnet.RequestedEndpoint("", requested[name])
 		case err != nil:
 			return nil, err
-		case out[found] == nil || i < len(names)-1: // else the mode's network was named by its id
+		default:
 			out[found] = s
 		}
 	}
