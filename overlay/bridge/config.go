@@ -130,7 +130,7 @@ func (l Endpoint) Validate() error {
 		if _, ok := host.Protocol(p.Protocol); !ok {
 			return fmt.Errorf("published port %d: protocol %q is not built yet", p.Published, p.Protocol)
 		}
-		if p.HostIP.Is6() && !l.Addr6.IsValid() || !p.HostIP.Is6() && !l.Addr4.IsValid() {
+		if p.HostIP.Is6() && !l.Addr6.IsValid() && !l.relays(p) || !p.HostIP.Is6() && !l.Addr4.IsValid() {
 			return fmt.Errorf("published port %d on %s: the container has no address of that family", p.Published, p.HostIP)
 		}
 	}

@@ -37,11 +37,14 @@ type Networks struct {
 	zones     map[string]*dns.Zone  // by network id
 	// portsChanged is true while the tables lack a change of published ports.
 	portsChanged bool
+	relays       map[relayKey]*relay
+	relayFlows   chan struct{} // holds an element for each flow of all relays
 }
 
 // New returns an empty set of networks. It records changed ports in flows.
 func New(h *host.Host, settings *host.Settings, flows *host.PortFlows, dir netns.Dir) *Networks {
-	return &Networks{host: h, settings: settings, flows: flows, dir: dir, byID: map[string]Network{}, zones: map[string]*dns.Zone{}, endpoints: map[string][]Endpoint{}}
+	return &Networks{host: h, settings: settings, flows: flows, dir: dir, byID: map[string]Network{}, zones: map[string]*dns.Zone{}, endpoints: map[string][]Endpoint{},
+		relays: map[relayKey]*relay{}, relayFlows: make(chan struct{}, maxFlowsOfNode)}
 }
 
 // Set makes the node have exactly these networks, by id, and keeps the map.
@@ -110,7 +113,7 @@ func (n *Networks) linksOf(b Network) (map[string]link.Link, error) {
 }
 
 // Repair applies the networks again without trusting what it remembers of the kernel.
-func (n *Networks) Repair() error { return n.apply(n.byID, true) }
+func (n *Networks) Repair() error { return errors.Join(n.apply(n.byID, true), n.applyRelays()) }
 
 func (n *Networks) apply(want map[string]Network, full bool) error {
 	links, err := n.host.Conn.AuditedLinks()
@@ -155,6 +158,7 @@ func (n *Networks) Teardown() error {
 	n.byID, n.devices, n.tables = map[string]Network{}, nil, [2]familyTable{}
 	clear(n.zones)
 	clear(n.endpoints)
+	n.Close()
 	err := n.host.DeleteLinks(func(name string, l link.Link) bool {
 		return strings.HasPrefix(name, ident.BridgePrefix) || ours(l)
 	})

@@ -24,6 +24,8 @@ func (n *Networks) ApplyPorts() error {
 	if !n.portsChanged {
 		return nil
 	}
+	// A port that a process has taken meanwhile must not fail other containers: Repair reports it and tries again.
+	_ = n.applyRelays()
 	var err error
 	for i, t := range n.tables {
 		if t.table != nil {

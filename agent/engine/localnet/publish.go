@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"net/netip"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -25,6 +26,7 @@ const (
 type way struct {
 	endpoint int // -1: none
 	routed   bool
+	relayed  bool       // IPv6 of the node leads to the endpoint's IPv4 address
 	host     netip.Addr // where ports are published that name no address
 }
 
@@ -59,7 +61,18 @@ func (n *Networks) ways(sb overlay.Sandbox) (out [2]way) {
 		}
 		out[i] = w
 	}
+	if four := out[0]; out[1].endpoint < 0 && four.endpoint >= 0 && !four.routed && !sb.Bridges[four.endpoint].Addr6.IsValid() {
+		if out[1].endpoint, out[1].relayed = four.endpoint, true; !four.host.IsUnspecified() || !hasIPv6() {
+			out[1].host = netip.Addr{}
+		}
+	}
 	return out
+}
+
+// hasIPv6 reports whether the kernel has it.
+func hasIPv6() bool {
+	_, err := os.Stat("/proc/net/if_inet6")
+	return err == nil
 }
 
 // publish chooses host ports for the container's bindings and gives them to the endpoints that lead out. Ports that the container had already, in
@@ -94,6 +107,9 @@ func (n *Networks) publishOne(r record.Container, sb *overlay.Sandbox, ways [2]w
 	for i, w := range ways {
 		six := i == 1
 		host := w.host
+		if w.relayed && proto == "sctp" {
+			w.endpoint = -1
+		}
 		if b.HostIP.IsValid() {
 			if host = b.HostIP.Unmap(); host.Is6() != six {
 				continue
@@ -120,6 +136,10 @@ func (n *Networks) publishOne(r record.Container, sb *overlay.Sandbox, ways [2]w
 		return nil
 	}
 	published, err := n.hostPort(r.ID, proto, b.HostPort, p.Num(), at, held)
+	if err != nil && len(at) == 2 && ways[1].relayed { // nobody asked for IPv6, and it may be another's
+		at = at[:1]
+		published, err = n.hostPort(r.ID, proto, b.HostPort, p.Num(), at, held)
+	}
 	if err != nil {
 		return errkind.Reword(err, "failed to set up container networking: driver failed programming external connectivity on endpoint %s (%s): %v",
 			r.Name, EndpointID(r.ID, sb.Bridges[endpoints[0]].BridgeID), err)
