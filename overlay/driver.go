@@ -160,6 +160,7 @@ func (d *Driver) Close() error {
 	d.drift.close()
 	d.resolver.close()
 	d.networks.close()
+	d.bridges.Close()
 	if d.encryption.tunnel != nil {
 		d.encryption.tunnel.Close()
 	}
