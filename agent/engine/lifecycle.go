@@ -441,7 +441,9 @@ func (e *Engine) freeze(ctx context.Context, ref string, from, to container.Cont
 			return err
 		}
 	}
-	if err := do(ctx, r.ID); err != nil {
+	if err := do(ctx, r.ID); cerrdefs.IsFailedPrecondition(err) { // it has just ended, and the record does not say so yet
+		return errkind.Conflict("Container %s is not %s", r.ID, from)
+	} else if err != nil {
 		return err
 	}
 	if err := c.Update(func(r *record.Container) {
