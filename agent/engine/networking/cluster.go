@@ -59,7 +59,7 @@ func (nw *Service) connectCluster(ctx context.Context, ref string, req network.C
 	if err := changeable(r, l); err != nil {
 		return true, err
 	}
-	if _, ok := r.Networks[n.Name]; ok {
+	if _, ok := r.Networks[n.Name]; ok && r.State.Active() { // else the new settings replace the old
 		return true, errkind.Denied("endpoint with name %s already exists in network %s", r.Name, n.Name)
 	}
 	s, err := clusternet.CheckEndpoint(n, requested)

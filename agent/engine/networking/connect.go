@@ -34,7 +34,7 @@ func (nw *Service) NetworkConnect(ctx context.Context, ref string, req network.C
 	if err := changeable(r, l); err != nil {
 		return err
 	}
-	if _, ok := r.Networks[l.Name]; ok {
+	if _, ok := r.Networks[l.Name]; ok && r.State.Active() { // else the new settings replace the old
 		return errkind.Denied("endpoint with name %s already exists in network %s", r.Name, l.Name)
 	}
 	requested := req.EndpointConfig

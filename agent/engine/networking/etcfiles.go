@@ -104,6 +104,9 @@ func (nw *Service) networkFiles(r record.Container) (map[string][]byte, error) {
 	if r.Config.Domainname != "" {
 		name += "." + r.Config.Domainname + "\t" + r.Config.Hostname
 	}
+	if short, _, dotted := strings.Cut(r.Config.Hostname, "."); dotted {
+		name += " " + short
+	}
 	for _, a := range sandboxAddrs(r.Sandbox) {
 		fmt.Fprintf(&hosts, "%s\t%s\n", a, name)
 	}
