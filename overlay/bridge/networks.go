@@ -251,7 +251,7 @@ func (n *Networks) ensureBridge(links map[string]link.Link, b Network) error {
 			return err
 		}
 	}
-	if err := n.bridgeSysctls(b, l.Index); err != nil {
+	if err := n.bridgeSysctls(b, l.Index, external); err != nil {
 		return err
 	}
 	msgs := []link.Message{link.Up(l.Index)}
@@ -263,7 +263,7 @@ func (n *Networks) ensureBridge(links map[string]link.Link, b Network) error {
 	for _, a := range b.addresses() {
 		msgs = append(msgs, link.AddAddr(l.Index, a))
 	}
-	if b.Subnet6.IsValid() {
+	if b.Subnet6.IsValid() && !b.Bare6 {
 		msgs = append(msgs, link.AddLoopback(l.Index))
 	}
 	if err := n.host.Conn.Do(msgs, unix.EEXIST); err != nil {
@@ -311,12 +311,15 @@ func (n *Networks) separate(links map[string]link.Link, b Network) error {
 	return n.host.Conn.Do(msgs)
 }
 
-func (n *Networks) bridgeSysctls(b Network, device int) error {
+func (n *Networks) bridgeSysctls(b Network, device int, external bool) error {
 	set := map[string]string{"ipv6/conf/" + b.Name + "/accept_ra?": "0"}
 	if b.Subnet4.IsValid() {
 		set["ipv4/conf/"+b.Name+"/route_localnet"] = "1"
 	}
-	if b.Subnet6.IsValid() {
+	switch {
+	case !external && (b.Bare6 || b.Internal && len(b.addresses()) == 0): // by a link-local address containers would reach the node
+		set["ipv6/conf/"+b.Name+"/disable_ipv6?"] = "1"
+	case b.Subnet6.IsValid():
 		set["ipv6/conf/"+b.Name+"/disable_ipv6"] = "0"
 	}
 	return n.host.Conn.DeviceSysctl(device, set)
