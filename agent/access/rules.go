@@ -16,7 +16,7 @@ type rule struct {
 	show  func(*request, Object) bool // nil: all
 }
 
-// rules is the whole table. Every other route is for admins: standalone containers, volumes, builds and whatever names an image (other
+// rules is the whole table. Every other route is for admins: standalone containers, volumes, whatever else names an image (other
 // stacks run those), nodes, the swarm with its join tokens, backups, users.
 var rules = map[string]rule{
 	"GET /_ping":        {allow: anyUser},
@@ -32,6 +32,11 @@ var rules = map[string]rule{
 	"GET /images/{id}/json":       {allow: hidden},
 	"GET /volumes/{id}":           {allow: hidden},
 	"GET /plugins/{id}/json":      {allow: hidden},
+
+	"POST /grpc":         {allow: buildForStack},
+	"POST /session":      {allow: buildForStack},
+	"POST /build":        {allow: otherBuild},
+	"POST /build/cancel": {allow: otherBuild},
 
 	"GET /services":                      {anyUser, showSpec("service")},
 	"GET /services/{id}":                 {reads("service"), showSpec("service")},

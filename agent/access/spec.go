@@ -143,8 +143,8 @@ func (c *specCheck) privileges(cs *swarm.ContainerSpec) {
 		}
 	}
 	for _, u := range cs.Ulimits {
-		if u != nil && !slices.Contains([]string{"core", "cpu", "data", "fsize", "memlock", "nofile", "nproc", "stack"}, u.Name) {
-			c.need("ulimit", u.Name)
+		if u != nil {
+			c.add(c.checkUlimit(u.Name))
 		}
 	}
 	if cs.OomScoreAdj < 0 {
@@ -166,6 +166,13 @@ func (c *specCheck) privileges(cs *swarm.ContainerSpec) {
 	if s := p.CredentialSpec; s != nil && *s != (swarm.CredentialSpec{}) {
 		c.add(c.denied("use a credential spec: that needs the role admin"))
 	}
+}
+
+func (q *request) checkUlimit(name string) error {
+	if slices.Contains([]string{"core", "cpu", "data", "fsize", "memlock", "nofile", "nproc", "stack"}, name) {
+		return nil
+	}
+	return q.needGrant("ulimit", name)
 }
 
 func (c *specCheck) hostResources(task *swarm.TaskSpec) {

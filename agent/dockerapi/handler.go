@@ -20,11 +20,11 @@ import (
 
 // The range of API versions served: 1.<n>.
 const (
-	maxMinor = 55 // what moby/api v1.55 describes
+	maxMinor = 56 // what moby/api v1.56 describes
 	minMinor = 40 // the oldest that current clients still speak
 
 	// MaxAPIVersion is the newest API version served; clients negotiate down to their own.
-	MaxAPIVersion = "1.55"
+	MaxAPIVersion = "1.56"
 	// MinAPIVersion is the oldest API version served.
 	MinAPIVersion = "1.40"
 )

@@ -47,9 +47,9 @@ func TestAnswers(t *testing.T) {
 	}{
 		{"GET", "/_ping", "", 200, "OK"},
 		{"GET", "/v1.41/_ping", "", 200, "OK"},
-		{"GET", "/v1.99/version", "", 400, `{"message":"client version 1.99 is too new. Maximum supported API version is 1.55"}`},
+		{"GET", "/v1.99/version", "", 400, `{"message":"client version 1.99 is too new. Maximum supported API version is 1.56"}`},
 		{"GET", "/v1.12/version", "", 400, `{"message":"client version 1.12 is too old. Minimum supported API version is 1.40, please upgrade your client to a newer version"}`},
-		{"GET", "/v2.0/version", "", 400, `{"message":"client version 2.0 is too new. Maximum supported API version is 1.55"}`},
+		{"GET", "/v2.0/version", "", 400, `{"message":"client version 2.0 is too new. Maximum supported API version is 1.56"}`},
 		{"GET", "/nothing", "", 404, `{"message":"page not found"}`},
 		{"PUT", "/v1.55/version", "", 404, `{"message":"page not found"}`},
 		{"GET", "/images/busybox/nothing", "", 404, `{"message":"page not found"}`},
@@ -177,7 +177,7 @@ func TestPingHeaders(t *testing.T) {
 	for _, method := range []string{"HEAD", "GET"} {
 		hd := do(h, method, "/_ping", "").Header()
 		for k, want := range map[string]string{
-			"Api-Version": "1.55", "Ostype": "linux", "Docker-Experimental": "false", "Builder-Version": "1", "Swarm": "active/manager",
+			"Api-Version": "1.56", "Ostype": "linux", "Docker-Experimental": "false", "Builder-Version": "1", "Swarm": "active/manager",
 		} {
 			if got := hd.Get(k); got != want {
 				t.Errorf("%s /_ping: %s is %q, want %q", method, k, got, want)

@@ -38,7 +38,7 @@ func TestStockCLI(t *testing.T) {
 		want  []string
 		fails bool
 	}{
-		{args: "version", want: []string{"Server: Skein", "1.55 (minimum version 1.40)", "linux/amd64"}},
+		{args: "version", want: []string{"Server: Skein", "1.56 (minimum version 1.40)", "linux/amd64"}},
 		{args: "info", want: []string{"Swarm: active", "Is Manager: true", "Nodes: 1", "Managers: 1"}},
 		{args: "ps", want: []string{"web", "busybox"}},
 		{args: "ps -a --filter nonsense=1", want: []string{"invalid filter 'nonsense'"}, fails: true},

@@ -204,7 +204,7 @@ func TestConnect(t *testing.T) {
 		t.Error("connected twice")
 	}
 	box := b.net.boxes[id]
-	if len(box.Bridges) != 2 || box.Bridges[1].BridgeID != made.ID || !box.DNS || len(box.Bridges[1].Ports) != 1 {
+	if len(box.Bridges) != 2 || box.Bridges[1].BridgeID != made.ID || !box.DNS || len(box.Bridges[1].Ports) != 2 {
 		t.Errorf("sandbox %+v", box)
 	}
 	if f, _ := os.ReadFile(b.e.containers.Dir(id) + "/resolv.conf"); !bytes.Contains(f, []byte("127.0.0.11")) {
@@ -217,7 +217,7 @@ func TestConnect(t *testing.T) {
 	if err := b.e.Networks.NetworkDisconnect(ctx, "bridge", network.DisconnectRequest{Container: "one"}); err != nil {
 		t.Fatal(err)
 	}
-	if box := b.net.boxes[id]; len(box.Bridges) != 1 || len(box.Bridges[0].Ports) != 1 {
+	if box := b.net.boxes[id]; len(box.Bridges) != 1 || len(box.Bridges[0].Ports) != 2 {
 		t.Errorf("sandbox %+v", box)
 	}
 	b.restart()

@@ -34,6 +34,7 @@ func (e *Engine) Info(ctx context.Context) (system.Info, error) {
 		DefaultRuntime: spec.Runtime, InitBinary: "docker-init", Runtimes: map[string]system.RuntimeWithStatus{}, CDISpecDirs: orEmpty(e.cfg.CDIDirs), LiveRestoreEnabled: true,
 		SecurityOptions: []string{"name=seccomp,profile=builtin", "name=cgroupns"},
 		Plugins:         plugins(e.cfg),
+		FirewallBackend: &system.FirewallInfo{Driver: "nftables"},
 		RegistryConfig:  &registry.ServiceConfig{IndexConfigs: map[string]*registry.IndexInfo{}},
 	}
 	for _, name := range spec.Runtimes() {

@@ -126,7 +126,8 @@ func TestHostAddresses(t *testing.T) {
 	}
 	b.run("one", at("127.0.0.1"))
 	b.run("two", at("192.0.2.1"))
-	for host, want := range map[string]string{"0.0.0.0": "port is already allocated", "127.0.0.1": "container one has it", "::1": "has no IPv6 address"} {
+	b.run("relayed", at("::1"))
+	for host, want := range map[string]string{"0.0.0.0": "port is already allocated", "127.0.0.1": "container one has it"} {
 		if err := b.e.ContainerStart(t.Context(), b.create("c-"+strings.ReplaceAll(host, ":", "-"), at(host))); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", host, err, want)
 		}

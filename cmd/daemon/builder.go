@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"net"
+	"net/http"
 	"path/filepath"
 	"strings"
 	"time"
@@ -13,6 +15,7 @@ import (
 	"github.com/opencontainers/go-digest"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
+	"skein/agent/access"
 	"skein/agent/dockerapi"
 	"skein/agent/engine"
 	"skein/agent/engine/buildstep"
@@ -29,7 +32,8 @@ type builder struct{ *build.Builder }
 // buildDir is where the records of the build cache are.
 func buildDir(stateDir string) string { return filepath.Join(stateDir, "build") }
 
-func newBuilder(cfg Config, images image.Store, eng *engine.Engine, sup runtime.Supervisor, share *imageshare.Share, log *slog.Logger) (builder, error) {
+func newBuilder(cfg Config, images image.Store, eng *engine.Engine, sup runtime.Supervisor, share *imageshare.Share, isOutside func(string) bool,
+	log *slog.Logger) (builder, error) {
 	parts, err := image.PartsOf(images)
 	if err != nil {
 		return builder{}, err
@@ -44,6 +48,7 @@ func newBuilder(cfg Config, images image.Store, eng *engine.Engine, sup runtime.
 			}
 		},
 		FetchBase: clusterBases{share, images, parts}.fetch,
+		IsOutside: isOutside,
 	})
 	return builder{b}, err
 }
@@ -77,6 +82,34 @@ func (c clusterBases) fetch(ctx context.Context, base build.Base) (digest.Digest
 		return "", fmt.Errorf("the cluster's image of this name cannot be fetched: %w", err)
 	}
 	return d, nil
+}
+
+// of returns the builder for a request: the node's, or the confined one of a user who is no admin.
+func (b builder) of(ctx context.Context) (*build.Builder, error) {
+	rights := access.BuildsOf(ctx)
+	if rights == nil {
+		return b.Builder, nil
+	}
+	return b.Confined(build.Scope{Owner: rights.Owner(), MayRead: rights.MayRead, MayWrite: rights.MayWrite, MayLimit: rights.MayLimit})
+}
+
+// ServeHTTP implements dockerapi.Builder.
+func (b builder) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	own, err := b.of(r.Context())
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+		return
+	}
+	own.ServeHTTP(w, r)
+}
+
+// ServeSession implements dockerapi.Builder.
+func (b builder) ServeSession(ctx context.Context, conn net.Conn, header http.Header) error {
+	own, err := b.of(ctx)
+	if err != nil {
+		return err
+	}
+	return own.ServeSession(ctx, conn, header)
 }
 
 // BuildImage implements dockerapi.Builder.

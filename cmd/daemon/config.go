@@ -286,7 +286,7 @@ flag names: {"insecure-registry": ["10.0.0.5:5000"], "log-level": "debug"}.`,
 				return err
 			}
 			if err := c.validate(); err != nil {
-				return locate(cmd.Flags(), err)
+				return withLine(cmd.Flags(), err)
 			}
 			return Run(cmd.Context(), c, version)
 		},

@@ -35,7 +35,7 @@ func configured(t *testing.T, file string, args ...string) (Config, error) {
 	if err := load(f, path, f.Changed("config")); err != nil {
 		return c, err
 	}
-	return c, locate(f, c.validate())
+	return c, withLine(f, c.validate())
 }
 
 func needRoot(t *testing.T) {

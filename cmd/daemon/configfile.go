@@ -74,8 +74,8 @@ type badFlag string
 
 func (b badFlag) Error() string { return "--" + string(b) }
 
-// locate adds the line of the config file to an error about a flag that was set there.
-func locate(f *pflag.FlagSet, err error) error {
+// withLine adds the line of the config file to an error about a flag that was set there.
+func withLine(f *pflag.FlagSet, err error) error {
 	f.VisitAll(func(fl *pflag.Flag) {
 		if where := fl.Annotations[noteWhere]; where != nil && errors.Is(err, badFlag(fl.Name)) {
 			err = fmt.Errorf("%s: %w", where[0], err)

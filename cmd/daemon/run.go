@@ -96,7 +96,7 @@ func Run(ctx context.Context, cfg Config, version string) error {
 	if err != nil {
 		return err
 	}
-	builder, err := newBuilder(cfg, images, eng, sup, share, log)
+	builder, err := newBuilder(cfg, images, eng, sup, share, own.isOutside, log)
 	if err != nil {
 		return err
 	}

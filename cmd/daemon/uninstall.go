@@ -47,7 +47,7 @@ The flags are those of "skein daemon"; the config file is read, too.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			err := load(cmd.Flags(), file, cmd.Flags().Changed("config"))
 			if err == nil {
-				err = locate(cmd.Flags(), c.validate())
+				err = withLine(cmd.Flags(), c.validate())
 			}
 			if err != nil {
 				return err

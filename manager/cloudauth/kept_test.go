@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/containerd/errdefs"
+
+	"skein/manager/api"
 )
 
 // inProcess answers without a connection.

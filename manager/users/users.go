@@ -31,8 +31,8 @@ var (
 	// A stack owns the names that begin with "STACK_": with underscores, one role's names could be among another's.
 	validRole  = regexp.MustCompile(`^(admin|(deploy|read)(:[a-zA-Z0-9][a-zA-Z0-9.-]{0,62})?)$`)
 	grantKinds = []string{
-		"cap", "config", "device", "host-port", "label", "log-driver", "network", "path", "path-ro", "route", "secret", "security", "subnet", "sysctl",
-		"ulimit", "volume", "volume-driver",
+		"cap", "config", "device", "host-port", "image", "image-ro", "label", "log-driver", "network", "path", "path-ro", "route", "secret", "security",
+		"subnet", "sysctl", "ulimit", "volume", "volume-driver",
 	}
 )
 

@@ -90,7 +90,11 @@ func (n *Networks) Remove(id string) error {
 	n.unlistDevice(b)
 	delete(n.zones, id)
 	links, err := n.linksOf(b)
-	if l := links[b.Name]; l.Alias == ident.BridgeAlias+id || unfinished(l) {
+	shared := false // networks may have one parent, which bears the alias of the first
+	for _, other := range n.byID {
+		shared = shared || other.Name == b.Name
+	}
+	if l := links[b.Name]; !shared && (l.Alias == ident.BridgeAlias+id || unfinished(l) || b.Macvlan != nil && ours(l) && l.Kind == "vlan") {
 		err = errors.Join(err, n.host.Conn.DelLink(b.Name))
 	}
 	return errors.Join(err, n.releaseExternal(links, b), n.changeTables(b, nft.RemoveBridge))

@@ -139,6 +139,9 @@ func (b *Builder) noteBase(d digest.Digest) {
 
 // Uses reports whether a build that may still run stands on the image with this manifest or index.
 func (b *Builder) Uses(d digest.Digest) bool {
+	if slices.ContainsFunc(b.confinedInUse(), func(c *Builder) bool { return c.Uses(d) }) {
+		return true
+	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return slices.Contains(b.bases, d)

@@ -10,6 +10,7 @@ import (
 	"runtime"
 	"runtime/debug"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/moby/buildkit/session"
@@ -40,6 +41,8 @@ type Config struct {
 	// FetchBase, when set, may bring a base image from elsewhere into the store, as REPOSITORY@DIGEST, and returns the digest. Without one the
 	// node's image or the registry's is taken; an error is shown as a warning then.
 	FetchBase func(context.Context, Base) (digest.Digest, error)
+	// IsOutside reports whether a registry is neither on this machine nor the cluster's. Confined builds need no right to ask such a one.
+	IsOutside func(registry string) bool
 	// Logger may be nil.
 	Logger *slog.Logger
 }
@@ -52,6 +55,9 @@ type Builder struct {
 	contexts *contexts
 	uploads  uploads
 
+	id    string // of a confined Builder, else empty
+	scope atomic.Pointer[Scope]
+
 	ctx    context.Context // ends at Close
 	cancel context.CancelFunc
 	work   sync.WaitGroup // requests under way
@@ -62,6 +68,8 @@ type Builder struct {
 	idle    *time.Timer
 	bases   []digest.Digest               // that builds have asked for since busy was 0
 	cancels map[string]context.CancelFunc // of builds that gave an id
+
+	confined map[string]*Builder // by id; under mu
 }
 
 // idleAfter is when BuildKit has cleaned up after a build, and the next build of a person at work has come.
@@ -82,7 +90,8 @@ func New(cfg Config) (*Builder, error) {
 	if err != nil {
 		return nil, fmt.Errorf("builder: %w", err)
 	}
-	b := &Builder{cfg: cfg, log: cfg.Logger, sessions: sessions, contexts: newContexts(), cancels: map[string]context.CancelFunc{}}
+	b := &Builder{cfg: cfg, log: cfg.Logger, sessions: sessions, contexts: newContexts(), cancels: map[string]context.CancelFunc{},
+		confined: map[string]*Builder{}}
 	b.ctx, b.cancel = context.WithCancel(context.Background())
 	return b, nil
 }
@@ -150,8 +159,11 @@ func (b *Builder) opened() *solver {
 }
 
 // Close ends all builds with their processes and closes the cache's files. The image store must still be open.
-func (b *Builder) Close() error {
+func (b *Builder) Close() (err error) {
 	b.cancel()
+	for _, c := range b.confinedInUse() {
+		err = errors.Join(err, c.Close())
+	}
 	b.work.Wait()
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -159,9 +171,9 @@ func (b *Builder) Close() error {
 		b.idle.Stop()
 	}
 	if b.solver == nil {
-		return nil
+		return err
 	}
-	return b.solver.close()
+	return errors.Join(err, b.solver.close())
 }
 
 // ServeSession serves a client's files, secrets and credentials to its builds until the connection ends. The connection speaks HTTP/2 with

@@ -29,14 +29,18 @@ const (
 	reproducibleBytes = 512 << 20
 )
 
+// cacheLimit is maxBytes, or else the default for the disk that dir is on.
+func cacheLimit(dir string, maxBytes int64) int64 {
+	var st unix.Statfs_t
+	if maxBytes <= 0 && unix.Statfs(dir, &st) == nil {
+		return int64(st.Blocks) * st.Bsize / cacheShare
+	}
+	return maxBytes
+}
+
 // cachePolicy is what BuildKit deletes by itself, a minute after a build at most.
 func cachePolicy(root string, maxBytes int64) []client.PruneInfo {
-	if maxBytes <= 0 {
-		var st unix.Statfs_t
-		if err := unix.Statfs(root, &st); err == nil {
-			maxBytes = int64(st.Blocks) * st.Bsize / cacheShare
-		}
-	}
+	maxBytes = cacheLimit(root, maxBytes)
 	return []client.PruneInfo{
 		{Filter: []string{"type==source.local", "type==exec.cachemount", "type==source.git.checkout"}, KeepDuration: reproducibleAge, MaxUsedSpace: min(reproducibleBytes, maxBytes)},
 		{MaxUsedSpace: maxBytes},
@@ -70,16 +74,29 @@ type PruneOptions struct {
 	Filters map[string][]string
 }
 
-// Prune deletes parts of the build cache that no build uses.
+// Prune deletes parts of the build caches that no build uses. Sizes bound each cache.
 func (b *Builder) Prune(ctx context.Context, o PruneOptions) (build.CachePruneReport, error) {
 	var rep build.CachePruneReport
 	req, err := o.request(time.Now())
 	if err != nil {
 		return rep, err
 	}
-	s, done, err := b.use(ctx)
+	all, err := b.withConfined()
 	if err != nil {
 		return rep, err
+	}
+	for _, c := range all {
+		if err := c.prune(ctx, req, &rep); err != nil {
+			return rep, err
+		}
+	}
+	return rep, b.cfg.Images.Collect(b.cfg.Images.Context(ctx))
+}
+
+func (b *Builder) prune(ctx context.Context, req *controlapi.PruneRequest, rep *build.CachePruneReport) error {
+	s, done, err := b.use(ctx)
+	if err != nil {
+		return err
 	}
 	defer done()
 	gone := make(chan *controlapi.UsageRecord)
@@ -93,9 +110,9 @@ func (b *Builder) Prune(ctx context.Context, o PruneOptions) (build.CachePruneRe
 		rep.SpaceReclaimed += uint64(r.Size)
 	}
 	if err := g.Wait(); err != nil {
-		return rep, fmt.Errorf("prune the build cache: %w", err)
+		return fmt.Errorf("prune the build cache: %w", err)
 	}
-	return rep, b.cfg.Images.Collect(b.cfg.Images.Context(ctx))
+	return nil
 }
 
 func (o PruneOptions) request(now time.Time) (*controlapi.PruneRequest, error) {
@@ -146,8 +163,23 @@ func unusedFor(v string, now time.Time) (time.Duration, error) {
 	return 0, fmt.Errorf("filter until=%q: want a duration, as 24h, or a time, as 2026-01-31T08:00:00: %w", v, errdefs.ErrInvalidArgument)
 }
 
-// Usage lists what is in the build cache. A cache that no build has opened since the daemon's start is opened only if there is one.
-func (b *Builder) Usage(ctx context.Context) ([]build.CacheRecord, error) {
+// Usage lists what is in the build caches. A cache that no build has opened since the daemon's start is opened only if there is one.
+func (b *Builder) Usage(ctx context.Context) (out []build.CacheRecord, _ error) {
+	all, err := b.withConfined()
+	if err != nil {
+		return nil, err
+	}
+	for _, c := range all {
+		records, err := c.usage(ctx)
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, records...)
+	}
+	return out, nil
+}
+
+func (b *Builder) usage(ctx context.Context) ([]build.CacheRecord, error) {
 	if b.opened() == nil {
 		if _, err := os.Stat(filepath.Join(b.cfg.Root, recordsFile)); errors.Is(err, fs.ErrNotExist) {
 			return nil, nil

@@ -12,10 +12,10 @@ import (
 )
 
 // newServer makes the server of BuildKit's services.
-func newServer() *grpc.Server {
+func newServer(b *Builder) *grpc.Server {
 	return grpc.NewServer(
-		grpc.ChainUnaryInterceptor(equalBuilds, grpcerrors.UnaryServerInterceptor),
-		grpc.StreamInterceptor(grpcerrors.StreamServerInterceptor),
+		grpc.ChainUnaryInterceptor(b.confineCalls, equalBuilds, grpcerrors.UnaryServerInterceptor),
+		grpc.ChainStreamInterceptor(b.confineStreams, grpcerrors.StreamServerInterceptor),
 		grpc.MaxRecvMsgSize(defaults.DefaultMaxRecvMsgSize),
 		grpc.MaxSendMsgSize(defaults.DefaultMaxSendMsgSize),
 	)

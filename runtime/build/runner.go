@@ -32,7 +32,7 @@ type Step struct {
 	ReadOnlyRoot bool
 	Mounts       []Mount // in this order
 	Process      Process
-	Network      string // "" or "default": as containers have by default, "none", "host"
+	Network      string // "" or "default": as containers have by default, "none", "host", NetworkSeparate
 	Hostname     string
 	ExtraHosts   []Host
 	Ulimits      []Ulimit
@@ -41,6 +41,9 @@ type Step struct {
 	// Privileged lifts the sandbox; the build's client has been allowed to ask for it.
 	Privileged bool
 }
+
+// NetworkSeparate leads out of the node, and to no other container.
+const NetworkSeparate = "separate"
 
 // Mount is a filesystem inside the step.
 type Mount struct {

@@ -38,8 +38,6 @@ import (
 	bolt "go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
 	"google.golang.org/grpc"
-
-	"skein/runtime/image"
 )
 
 const (
@@ -101,7 +99,7 @@ func openSolver(ctx context.Context, b *Builder) (_ *solver, err error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &solver{control: c, worker: w, server: newServer()}
+	s := &solver{control: c, worker: w, server: newServer(b)}
 	c.Register(s.server)
 	return s, nil
 }
@@ -130,8 +128,8 @@ func (c closers) close() error {
 
 // openRecords opens the list of what is in the cache. When that is damaged, the cache starts anew.
 func openRecords(ctx context.Context, b *Builder) (*metadata.Store, error) {
-	parts, file := b.cfg.Images, filepath.Join(b.cfg.Root, recordsFile)
-	if err := matchStore(parts.Context(ctx), parts, b.cfg.Root); err != nil {
+	file := filepath.Join(b.cfg.Root, recordsFile)
+	if err := b.matchStore(ctx); err != nil {
 		return nil, err
 	}
 	records, err := metadata.NewStore(file)
@@ -142,7 +140,7 @@ func openRecords(ctx context.Context, b *Builder) (*metadata.Store, error) {
 	if err := os.Remove(file); err != nil {
 		return nil, err
 	}
-	if err := matchStore(parts.Context(ctx), parts, b.cfg.Root); err != nil {
+	if err := b.matchStore(ctx); err != nil {
 		return nil, err
 	}
 	return metadata.NewStore(file)
@@ -155,9 +153,10 @@ const storeLease = "skein-build-cache"
 
 // matchStore starts the cache anew when the image store has lost its layers: a daemon that knows no builds drops all leases when it opens the store,
 // and BuildKit would look for the missing layers for ever.
-func matchStore(ctx context.Context, parts image.Parts, root string) error {
-	lm := markedLeases{parts.Leases}
-	_, err := lm.Create(ctx, leases.WithID(storeLease))
+func (b *Builder) matchStore(ctx context.Context) error {
+	ctx = b.cfg.Images.Context(ctx)
+	lm, root := b.leases(), b.cfg.Root
+	_, err := lm.Create(ctx, leases.WithID(storeLease+b.id))
 	switch {
 	case errdefs.IsAlreadyExists(err):
 		if _, err := os.Stat(filepath.Join(root, recordsFile)); err == nil {
@@ -167,7 +166,7 @@ func matchStore(ctx context.Context, parts image.Parts, root string) error {
 		if err := lm.deleteAll(ctx); err != nil {
 			return err
 		}
-		if _, err := lm.Create(ctx, leases.WithID(storeLease)); err != nil {
+		if _, err := lm.Create(ctx, leases.WithID(storeLease+b.id)); err != nil {
 			return err
 		}
 	case err != nil:
@@ -203,9 +202,9 @@ func newWorker(ctx context.Context, b *Builder, records *metadata.Store) (*nodeW
 		ContentStore:  blobs,
 		Applier:       applier{parts},
 		Differ:        walking.NewWalkingDiff(blobs),
-		ImageStore:    scopedImages{parts.Images, parts, &noImages},
+		ImageStore:    scopedImages{parts.Images, parts, &noImages, b.mayRead},
 		RegistryHosts: parts.RegistryHosts,
-		LeaseManager:  leaseutil.WithNamespace(markedLeases{parts.Leases}, parts.Namespace),
+		LeaseManager:  leaseutil.WithNamespace(b.leases(), parts.Namespace),
 		GarbageCollect: func(ctx context.Context) (gc.Stats, error) {
 			return nil, parts.Collect(parts.Context(ctx))
 		},
@@ -225,6 +224,10 @@ func newController(ctx context.Context, b *Builder, w *nodeWorker, links *bboltc
 	}
 	hosts, blobs := b.cfg.Images.RegistryHosts, w.ContentStore()
 	compiledIn := forwarder.NewGatewayForwarder(workers.Infos(), buildDockerfile)
+	var entitled []string
+	if !b.isConfined() {
+		entitled = []string{string(entitlements.EntitlementNetworkHost)} // as docker: host network yes, no sandbox no
+	}
 	c, err := control.NewController(control.Opt{
 		SessionManager:   b.sessions,
 		WorkerController: workers,
@@ -238,7 +241,7 @@ func newController(ctx context.Context, b *Builder, w *nodeWorker, links *bboltc
 			"inline": inline.ResolveCacheExporterFunc(), "local": local.ResolveCacheExporterFunc(b.sessions),
 			"registry": registry.ResolveCacheExporterFunc(b.sessions, hosts),
 		},
-		Entitlements:   []string{string(entitlements.EntitlementNetworkHost)}, // as docker: host network yes, no sandbox no
+		Entitlements:   entitled,
 		HistoryDB:      past,
 		GracefulStop:   past.closed,
 		HistoryConfig:  &config.HistoryConfig{MaxEntries: maxHistory, MaxAge: config.Duration{Duration: maxHistoryAge}},

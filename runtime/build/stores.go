@@ -1,8 +1,10 @@
 package build
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"sync/atomic"
 
 	"github.com/containerd/containerd/v2/core/content"
@@ -10,9 +12,11 @@ import (
 	"github.com/containerd/containerd/v2/core/images"
 	"github.com/containerd/containerd/v2/core/leases"
 	"github.com/containerd/containerd/v2/core/mount"
+	"github.com/containerd/containerd/v2/pkg/labels"
 	"github.com/containerd/containerd/v2/pkg/namespaces"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
+	"skein/runtime/errkind"
 	"skein/runtime/image"
 	"skein/runtime/layer"
 )
@@ -23,10 +27,15 @@ type scopedImages struct {
 	parts image.Parts
 	// hidden, when true, makes List find nothing.
 	hidden *atomic.Bool
+	// mayRead says which images Get finds.
+	mayRead func(ctx context.Context, image string) error
 }
 
 // Get implements images.Store.
 func (s scopedImages) Get(ctx context.Context, name string) (images.Image, error) {
+	if err := s.mayRead(ctx, name); err != nil {
+		return images.Image{}, errkind.NotFound("%v", err)
+	}
 	return s.Store.Get(s.parts.Context(ctx), name)
 }
 
@@ -41,15 +50,28 @@ func (s scopedImages) List(ctx context.Context, filters ...string) ([]images.Ima
 // labelCache marks the leases of the build cache, which outlive the process.
 const labelCache = "skein/build-cache"
 
-// markedLeases labels every lease that is made through it.
-type markedLeases struct{ leases.Manager }
+// markedLeases labels every lease that is made through it, and lists no others: a BuildKit that opens deletes the temporary leases it finds.
+type markedLeases struct {
+	leases.Manager
+	mark string
+}
+
+func (b *Builder) leases() markedLeases {
+	return markedLeases{b.cfg.Images.Leases, cmp.Or(b.id, "true")}
+}
+
+// List implements leases.Manager.
+func (m markedLeases) List(ctx context.Context, filters ...string) ([]leases.Lease, error) {
+	list, err := m.Manager.List(ctx, filters...)
+	return slices.DeleteFunc(list, func(l leases.Lease) bool { return l.Labels[labelCache] != m.mark }), err
+}
 
 // Create implements leases.Manager.
 func (m markedLeases) Create(ctx context.Context, opts ...leases.Opt) (leases.Lease, error) {
-	return m.Manager.Create(ctx, append(opts, leases.WithLabel(labelCache, "true"))...)
+	return m.Manager.Create(ctx, append(opts, leases.WithLabel(labelCache, m.mark))...)
 }
 
-// deleteAll drops every lease made through a markedLeases, in the context's namespace and in that of the build history.
+// deleteAll drops every lease made through m, in the context's namespace and in that of the build history.
 func (m markedLeases) deleteAll(ctx context.Context) error {
 	ns, err := namespaces.NamespaceRequired(ctx)
 	if err != nil {
@@ -57,7 +79,7 @@ func (m markedLeases) deleteAll(ctx context.Context) error {
 	}
 	for _, ns := range []string{ns, ns + "_history"} {
 		ctx := namespaces.WithNamespace(ctx, ns)
-		list, err := m.List(ctx, fmt.Sprintf("labels.%q==true", labelCache))
+		list, err := m.List(ctx)
 		if err != nil {
 			return err
 		}
@@ -93,6 +115,10 @@ func (a applier) Apply(ctx context.Context, d ocispec.Descriptor, mounts []mount
 	res, err := layer.Apply(ctx, upper, plain, layer.Options{Lowers: lowers})
 	if err != nil {
 		return ocispec.Descriptor{}, fmt.Errorf("unpack layer %s: %w", d.Digest, err)
+	}
+	// BuildKit stores the result under the digest that the image claims, where every image with that layer would find it.
+	if claimed := d.Annotations[labels.LabelUncompressed]; claimed != res.DiffID.String() {
+		return ocispec.Descriptor{}, errkind.Invalid("unpack layer %s: its content is %s, but its image says %s: the image is damaged", d.Digest, res.DiffID, claimed)
 	}
 	return ocispec.Descriptor{MediaType: ocispec.MediaTypeImageLayer, Digest: res.DiffID, Size: res.Bytes}, nil
 }

@@ -91,6 +91,11 @@ func (w *nodeWorker) Platforms(bool) []ocispec.Platform { return w.WorkerOpt.Pla
 
 // ResolveOp implements worker.Worker.
 func (w *nodeWorker) ResolveOp(v bksolver.Vertex, s frontend.FrontendLLBBridge, sm *session.Manager, p worker.ProxyOpt) (bksolver.Op, error) {
+	if base, _ := v.Sys().(*pb.Op); base.GetSource() != nil {
+		if err := w.b.checkSource(w.b.ctx, base.GetSource().Identifier); err != nil {
+			return nil, err
+		}
+	}
 	op, err := w.Worker.ResolveOp(v, s, sm, p)
 	if base, ok := v.Sys().(*pb.Op); ok && err == nil && base.GetExec() != nil && base.Platform != nil && !w.runs(base.Platform.Spec()) {
 		return foreignStep{op, platforms.Format(base.Platform.Spec())}, nil
@@ -100,15 +105,21 @@ func (w *nodeWorker) ResolveOp(v bksolver.Vertex, s frontend.FrontendLLBBridge, 
 
 // ResolveSourceMetadata implements worker.Worker. It says what is wrong with an image's registry as a pull does.
 func (w *nodeWorker) ResolveSourceMetadata(ctx context.Context, op *pb.SourceOp, o sourceresolver.Opt, sm *session.Manager, job bksolver.JobContext) (*sourceresolver.MetaResponse, error) {
+	if err := w.b.checkSource(ctx, op.GetIdentifier()); err != nil {
+		return nil, err
+	}
 	name, ok := strings.CutPrefix(op.GetIdentifier(), "docker-image://")
 	if !ok {
 		return w.Worker.ResolveSourceMetadata(ctx, op, o, sm, job)
 	}
 	m, err := w.resolveBase(ctx, name, op, o, sm, job)
-	if err == nil && m.Image != nil {
+	if err != nil {
+		return nil, errors.Join(err, w.b.mayRead(ctx, name)) // the node may have it
+	}
+	if m.Image != nil {
 		w.b.noteBase(m.Image.Digest)
 	}
-	return m, err
+	return m, nil
 }
 
 // runs reports whether this machine executes programs of a platform, by itself or by an emulator that is registered with the kernel.

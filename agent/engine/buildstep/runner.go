@@ -19,6 +19,7 @@ import (
 	"github.com/opencontainers/runtime-spec/specs-go"
 	"golang.org/x/sys/unix"
 
+	"skein/agent/engine/localnet"
 	"skein/agent/engine/transient"
 	"skein/runtime"
 	"skein/runtime/build"
@@ -92,6 +93,8 @@ func containerOf(s build.Step) (transient.Container, error) {
 	switch s.Network {
 	case "", "default":
 		hc.NetworkMode = "bridge"
+	case build.NetworkSeparate:
+		hc.NetworkMode = localnet.GatewayBridge
 	case "none", "host":
 		hc.NetworkMode = container.NetworkMode(s.Network)
 	default:

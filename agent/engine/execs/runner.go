@@ -224,6 +224,7 @@ func (xs *Runner) execProcess(ctx context.Context, r record.Container, x *execEn
 	if user, home, err = accounts.Resolve(mounts, name, r.HostConfig.GroupAdd); err != nil {
 		return runtime.Process{}, err
 	}
+	user.Umask = r.HostConfig.Umask
 	cfg := *r.Config
 	cfg.Tty = x.req.Tty
 	return runtime.Process{

@@ -163,6 +163,11 @@ func (n *Networks) deviceOrder(r record.Container) []string {
 	return names
 }
 
+// turnsIPv6Off reports whether a sysctl would take the endpoint's IPv6 address away, and leave its name and its ports leading nowhere.
+func turnsIPv6Off(r record.Container, ep overlay.BridgeLeg) bool {
+	return r.HostConfig.Sysctls["net.ipv6.conf.all.disable_ipv6"] == "1" || ep.Sysctls["ipv6/conf/%s/disable_ipv6"] == "1"
+}
+
 // allocateEndpoint reserves the container's addresses on one network. Names are answered on networks that users made.
 func (n *Networks) allocateEndpoint(r record.Container, s network.EndpointSettings) (overlay.BridgeLeg, *network.EndpointSettings, error) {
 	l, err := n.Find(s.NetworkID)
@@ -186,6 +191,12 @@ func (n *Networks) allocateEndpoint(r record.Container, s network.EndpointSettin
 	got, err := n.take(l, r.ID, want4, want6)
 	if err != nil {
 		return ep, nil, err
+	}
+	if got.addr4.IsValid() && !want6.IsValid() && turnsIPv6Off(r, ep) {
+		n.mu.Lock()
+		n.leave(r.ID, func(h heldAddress) bool { return h == heldAddress{l.ID, got.addr6.Addr()} })
+		n.mu.Unlock()
+		got.addr6, got.via6 = netip.Prefix{}, netip.Addr{}
 	}
 	ep.BridgeID, ep.Addr4, ep.Addr6, ep.Priority = l.ID, got.addr4, got.addr6, s.GwPriority
 	ep.DevicePrefix = l.settings().ifacePrefix

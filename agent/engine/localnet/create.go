@@ -53,7 +53,7 @@ func (l *Network) lacksSubnet(ipam *network.IPAM) bool {
 	given := func(six bool) bool {
 		return ipam != nil && slices.ContainsFunc(ipam.Config, func(c network.IPAMConfig) bool { return c.Subnet.IsValid() && c.Subnet.Addr().Is6() == six })
 	}
-	return !l.NoIPv4 && !given(false) || l.IPv6 && !given(true)
+	return ipam != nil && slices.ContainsFunc(ipam.Config, onlySize) || !l.NoIPv4 && !given(false) || l.IPv6 && !given(true)
 }
 
 // Remove deletes a network that a user made and no container uses.
@@ -206,8 +206,10 @@ func (n *Networks) add(l *Network, ipam *network.IPAM, outside []netip.Prefix) e
 		case o.Name == l.Name:
 			return errkind.Conflict("network with name %s already exists", l.Name)
 		case l.Device == "" || o.Device != l.Device:
+		case l.sharesParent(o):
 		case l.hasParent() && o.hasParent():
-			return errkind.Denied("network %s is already using parent interface %s", o.Name, l.Device)
+			return errkind.Denied("network %s is already using parent interface %s: only macvlan networks without passthru share one, or ipvlan networks of one mode",
+				o.Name, l.Device)
 		default:
 			return errkind.Denied("cannot create network %s (%s): conflicts with network %s (%s): networks have same bridge name", l.ID, l.Device, o.ID, o.Device)
 		}
@@ -225,6 +227,18 @@ func (n *Networks) add(l *Network, ipam *network.IPAM, outside []netip.Prefix) e
 		return err
 	}
 	return nil
+}
+
+// sharesParent reports whether the kernel lets both networks have one parent.
+func (l *Network) sharesParent(other *Network) bool {
+	a, b := l.bridge().Macvlan, other.bridge().Macvlan
+	switch {
+	case a == nil || b == nil || a.IPvlan != b.IPvlan:
+		return false
+	case a.IPvlan != "":
+		return cmp.Or(a.Mode, "bridge") == cmp.Or(b.Mode, "bridge")
+	}
+	return a.Mode != "passthru" && b.Mode != "passthru"
 }
 
 func (n *Networks) addPools(l *Network, configs []network.IPAMConfig, outside []netip.Prefix) error {

@@ -71,19 +71,7 @@ func RequestedEndpoint(networkID string, s *network.EndpointSettings) *network.E
 func (l *Network) checkAddresses(c *network.EndpointIPAMConfig) []string {
 	var errs []string
 	for _, a := range []netip.Addr{c.IPv4Address, c.IPv6Address} {
-		if !a.IsValid() {
-			continue
-		}
-		static, within := false, false
-		for _, p := range l.Pools {
-			if p.six() == a.Is6() && !p.Auto {
-				static, within = true, within || p.Subnet.Contains(a)
-			}
-		}
-		switch {
-		case !static:
-			errs = append(errs, "user specified IP address is supported only when connecting to networks with user configured subnets")
-		case !within:
+		if a.IsValid() && !slices.ContainsFunc(l.Pools, func(p pool) bool { return p.Subnet.Contains(a) }) {
 			errs = append(errs, "no configured subnet or ip-range contain the IP address "+a.String())
 		}
 	}

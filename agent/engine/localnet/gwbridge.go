@@ -15,7 +15,8 @@ import (
 // is made when it is needed first; who makes it before decides on its subnets and options, as with docker.
 const GatewayBridge = "docker_gwbridge"
 
-func (n *Networks) gatewayNetwork(ctx context.Context) (*Network, error) {
+// GatewayNetwork returns the GatewayBridge, and makes it if need be.
+func (n *Networks) GatewayNetwork(ctx context.Context) (*Network, error) {
 	l, err := n.Find(GatewayBridge)
 	if !cerrdefs.IsNotFound(err) {
 		return l, err
@@ -35,7 +36,7 @@ func (n *Networks) PublishByBridge(ctx context.Context, r record.Container, sb *
 	if !sb.Gateway4.IsValid() || len(sb.Bridges) > 0 || len(r.Bindings()) == 0 {
 		return nil
 	}
-	l, err := n.gatewayNetwork(ctx)
+	l, err := n.GatewayNetwork(ctx)
 	if err != nil {
 		return err
 	}

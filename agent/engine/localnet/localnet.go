@@ -303,7 +303,7 @@ func (n *Networks) Inspect(l *Network) network.Inspect {
 	for _, p := range l.Pools {
 		in.IPAM.Config = append(in.IPAM.Config, network.IPAMConfig{Subnet: p.Subnet, IPRange: p.Range, Gateway: p.Gateway, AuxAddress: p.Aux})
 		if !l.ConfigOnly {
-			subnets[p.Subnet] = p.status(n.used[l.ID])
+			subnets[p.Subnet] = p.status(n.inUse(l))
 		}
 	}
 	n.mu.Unlock()

@@ -119,12 +119,11 @@ func TestNetworkRequests(t *testing.T) {
 		{network.CreateRequest{Name: "taken"}, "network with name taken already exists"},
 		{network.CreateRequest{Name: "n", Driver: "host"}, `only one instance of "host" network is allowed`},
 		{network.CreateRequest{Name: "n", Driver: "weave"}, "no plugins"},
-		{network.CreateRequest{Name: "n", Options: map[string]string{"x": "y"}}, "option x"},
 		{network.CreateRequest{Name: "n", Options: map[string]string{optICC: "perhaps"}}, "failed to parse " + optICC},
 		{network.CreateRequest{Name: "n", Options: map[string]string{optGatewayMode4: "isolated"}}, "can only be used for an internal network"},
 		{network.CreateRequest{Name: "n", Options: map[string]string{optBridgeName: "a-name-that-is-too-long"}}, "device name"},
 		{network.CreateRequest{Name: "n", Driver: "macvlan", Options: map[string]string{"macvlan_mode": "odd"}}, "requested macvlan mode 'odd' is not valid"},
-		{network.CreateRequest{Name: "n", Driver: "macvlan", Options: map[string]string{"parent": "eth7"}}, "network vlan is already using parent interface eth7"},
+		{network.CreateRequest{Name: "n", Driver: "macvlan", Options: map[string]string{"parent": "eth7", "macvlan_mode": "passthru"}}, "network vlan is already using parent interface eth7"},
 		{network.CreateRequest{Name: "n", EnableIPv4: &off}, "IPv4 or IPv6 must be enabled"},
 		{network.CreateRequest{Name: "n", IPAM: ipam(network.IPAMConfig{Subnet: prefix("10.1.2.0/24")})}, "Pool overlaps with other one on this address space"},
 		{network.CreateRequest{Name: "n", IPAM: ipam(network.IPAMConfig{Subnet: prefix("10.2.0.1/24")})}, "invalid subnet 10.2.0.1/24: it should be 10.2.0.0/24"},
@@ -142,6 +141,10 @@ func TestNetworkRequests(t *testing.T) {
 	}
 	if got := len(n.Matching("")); got != 5 {
 		t.Errorf("%d networks are left, want 5", got)
+	}
+	create(t, n, network.CreateRequest{Name: "odd", Options: map[string]string{"encrypted": "true"}})
+	if l, _ := n.Find("odd"); !strings.Contains(l.Warning(), "encrypted") {
+		t.Errorf("an unknown option gives the warning %q", l.Warning())
 	}
 }
 
@@ -324,7 +327,7 @@ func TestHolders(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := []overlay.HostPort{{HostIP: ip("0.0.0.0"), Published: 8080, Target: 80, Protocol: "tcp"}}
+	want := []overlay.HostPort{{HostIP: ip("0.0.0.0"), Published: 8080, Target: 80, Protocol: "tcp"}, {HostIP: ip("::"), Published: 8080, Target: 80, Protocol: "tcp"}}
 	if len(sb.Bridges) != 1 || sb.Bridges[0].Addr4 != prefix("172.17.0.2/16") || !slices.Equal(sb.Bridges[0].Ports, want) {
 		t.Errorf("allocated %+v", sb.Bridges)
 	}

@@ -58,9 +58,10 @@ type netOptions struct {
 	enable6      *bool
 	parent, mode string // macvlan and ipvlan
 	ipvlan       string
+	unknown      []string
 }
 
-// parseOptions reads the options of a driver and refuses by name what would be ignored.
+// parseOptions reads the options of a driver and lists those that it does not know.
 func parseOptions(driver string, opts map[string]string) (netOptions, error) {
 	o := netOptions{}
 	for _, k := range slices.Sorted(maps.Keys(opts)) {
@@ -79,10 +80,19 @@ func parseOptions(driver string, opts map[string]string) (netOptions, error) {
 			return o, errkind.Invalid("failed to parse %s value: %s (%v)", k, opts[k], err)
 		}
 		if !known {
-			return o, errkind.NotBuilt("network option %s of driver %s is not supported by this version of skein", k, driver)
+			o.unknown = append(o.unknown, k)
 		}
 	}
 	return o, nil
+}
+
+// Warning names the options that have no effect, if there are any. Docker keeps them: one file may serve for several drivers.
+func (l *Network) Warning() string {
+	unknown := l.settings().unknown
+	if len(unknown) == 0 || l.ConfigOnly {
+		return ""
+	}
+	return fmt.Sprintf("network %s: the driver %s ignores the options that it does not know: %q", l.Name, l.Driver, unknown)
 }
 
 func (o *netOptions) common(k, v string) (known bool, err error) {

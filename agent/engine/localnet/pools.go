@@ -1,6 +1,7 @@
 package localnet
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -62,8 +63,11 @@ func last(p netip.Prefix) netip.Addr {
 	return a
 }
 
-// special reports whether an address stands for the subnet itself.
+// special reports whether an address stands for the subnet itself. A subnet of two addresses has none such (RFC 3021).
 func (p pool) special(a netip.Addr) bool {
+	if p.Subnet.Bits() == p.Subnet.Addr().BitLen()-1 {
+		return false
+	}
 	return a == p.Subnet.Addr() || !p.six() && a == last(p.Subnet)
 }
 
@@ -110,9 +114,11 @@ func (p pool) status(used map[netip.Addr]string) network.SubnetStatus {
 			inSpan++
 		}
 	}
-	held := map[netip.Addr]bool{p.Subnet.Addr(): true, p.Gateway: true}
-	if !p.six() {
-		held[last(p.Subnet)] = true
+	held := map[netip.Addr]bool{p.Gateway: true}
+	for _, a := range []netip.Addr{p.Subnet.Addr(), last(p.Subnet)} {
+		if p.special(a) {
+			held[a] = true
+		}
 	}
 	for _, a := range p.Aux {
 		held[a] = true
@@ -136,7 +142,7 @@ func (p pool) status(used map[netip.Addr]string) network.SubnetStatus {
 func checkPools(configs []network.IPAMConfig, six bool) error {
 	var errs []string
 	for _, c := range configs {
-		if !c.Subnet.IsValid() {
+		if !c.Subnet.IsValid() || onlySize(c) {
 			if c.IPRange.IsValid() || c.Gateway.IsValid() || len(c.AuxAddress) > 0 {
 				errs = append(errs, "ip-range, gateway and auxiliary addresses need a subnet")
 			}
@@ -212,19 +218,28 @@ var (
 	errExhausted = errkind.Denied("all predefined address pools have been fully subnetted")
 )
 
+// onlySize reports whether a subnet is written as 0.0.0.0/24 or ::/120: any free one of that size will do.
+func onlySize(c network.IPAMConfig) bool { return c.Subnet.Addr().IsUnspecified() }
+
 // choosePools gives the network its subnets: those that were asked for, and one of its own choice for a family without. The caller holds mu.
 func (n *Networks) choosePools(l *Network, configs []network.IPAMConfig, outside []netip.Prefix) error {
 	for _, c := range configs {
 		switch six := c.Subnet.Addr().Is6(); {
 		case !c.Subnet.IsValid() || six && !l.IPv6 || !six && l.NoIPv4:
 			continue
-		case !six && c.Subnet.Bits() > 30:
-			return errkind.Invalid("subnet %s of network %s: want an IPv4 prefix of at most 30 bits", c.Subnet, l.Name)
-		case six && (c.Subnet.Bits() > 126 || c.Subnet.Addr().IsMulticast()):
-			return errkind.Invalid("subnet %s of network %s: want a unicast IPv6 prefix of at most 126 bits", c.Subnet, l.Name)
+		case !six && c.Subnet.Bits() > 31:
+			return errkind.Invalid("subnet %s of network %s: want an IPv4 prefix of at most 31 bits", c.Subnet, l.Name)
+		case six && (c.Subnet.Bits() > 127 || c.Subnet.Addr().IsMulticast()):
+			return errkind.Invalid("subnet %s of network %s: want a unicast IPv6 prefix of at most 127 bits", c.Subnet, l.Name)
 		}
 		p := pool{Subnet: c.Subnet, Range: c.IPRange, Gateway: c.Gateway, Aux: c.AuxAddress}
-		if o, s := n.overlaps(l, p.Subnet); o != nil {
+		if onlySize(c) {
+			s, err := n.freeSubnet(l, p.six(), c.Subnet.Bits(), outside)
+			if err != nil {
+				return err
+			}
+			p = pool{Subnet: s, Auto: true}
+		} else if o, s := n.overlaps(l, p.Subnet, l.hasParent()); o != nil {
 			return errkind.Denied("%v: %s overlaps with %s of network %s", errOverlap, p.Subnet, s, o.Name)
 		}
 		l.Pools = append(l.Pools, p)
@@ -233,7 +248,7 @@ func (n *Networks) choosePools(l *Network, configs []network.IPAMConfig, outside
 		if six && !l.IPv6 || !six && l.NoIPv4 || slices.ContainsFunc(l.Pools, func(p pool) bool { return p.six() == six }) {
 			continue
 		}
-		s, err := n.freeSubnet(l, six, outside)
+		s, err := n.freeSubnet(l, six, 0, outside)
 		if err != nil {
 			return err
 		}
@@ -249,14 +264,15 @@ func (n *Networks) choosePools(l *Network, configs []network.IPAMConfig, outside
 	return nil
 }
 
-// overlaps finds a network, or the given one itself, that has addresses of the prefix.
-func (n *Networks) overlaps(l *Network, p netip.Prefix) (*Network, netip.Prefix) {
+// overlaps finds a network, or the given one itself, that has addresses of the prefix. With onWire, other macvlan and ipvlan networks may have
+// the very same subnet: it is the wire's, not theirs.
+func (n *Networks) overlaps(l *Network, p netip.Prefix, onWire bool) (*Network, netip.Prefix) {
 	for _, o := range append(n.list(), l) {
 		if o.ConfigOnly {
 			continue
 		}
 		for _, q := range o.Pools {
-			if q.Subnet.Overlaps(p) {
+			if shared := onWire && o != l && o.hasParent() && q.Subnet == p; !shared && q.Subnet.Overlaps(p) {
 				return o, q.Subnet
 			}
 		}
@@ -265,11 +281,20 @@ func (n *Networks) overlaps(l *Network, p netip.Prefix) (*Network, netip.Prefix)
 }
 
 // freeSubnet chooses one that neither a network nor a route of this node has: docker's predefined ones, and for IPv6 a /64 of a /48 that is
-// this node's alone.
-func (n *Networks) freeSubnet(l *Network, six bool, outside []netip.Prefix) (netip.Prefix, error) {
-	for _, p := range n.predefined(six) {
-		if o, _ := n.overlaps(l, p); o == nil && !slices.ContainsFunc(outside, p.Overlaps) {
-			return p, nil
+// this node's alone. With bits it is a part of one of these.
+func (n *Networks) freeSubnet(l *Network, six bool, bits int, outside []netip.Prefix) (netip.Prefix, error) {
+	for _, whole := range n.predefined(six) {
+		size := cmp.Or(bits, whole.Bits())
+		for a := whole.Addr(); size >= whole.Bits() && whole.Contains(a); {
+			p := netip.PrefixFrom(a, size)
+			_, used := n.overlaps(l, p, false)
+			if i := slices.IndexFunc(outside, p.Overlaps); i >= 0 {
+				used = outside[i]
+			}
+			if !used.IsValid() {
+				return p, nil
+			}
+			a = last(netip.PrefixFrom(a, min(size, used.Bits()))).Next()
 		}
 	}
 	return netip.Prefix{}, errExhausted
@@ -315,7 +340,7 @@ func (n *Networks) take(l *Network, containerID string, want4, want6 netip.Addr)
 		if six {
 			want = want6
 		}
-		a, p, err := n.takeOne(l, containerID, want, six, n.used[l.ID])
+		a, p, err := n.takeOne(l, containerID, want, six, n.inUse(l))
 		if err != nil {
 			return t, err
 		}
@@ -333,6 +358,26 @@ func (n *Networks) take(l *Network, containerID string, want4, want6 netip.Addr)
 		n.hold(containerID, heldAddress{l.ID, a})
 	}
 	return t, nil
+}
+
+// inUse returns the holders of a network's addresses, with those of the networks that share a subnet with it. The caller holds mu.
+func (n *Networks) inUse(l *Network) map[netip.Addr]string {
+	if !l.hasParent() {
+		return n.used[l.ID]
+	}
+	used := map[netip.Addr]string{}
+	for _, o := range n.sorted {
+		if !o.hasParent() {
+			continue
+		}
+		maps.Copy(used, n.used[o.ID])
+		for _, p := range o.Pools {
+			for _, a := range append(slices.Collect(maps.Values(p.Aux)), p.Gateway) {
+				used[a] = "network " + o.Name
+			}
+		}
+	}
+	return used
 }
 
 // retake reserves the addresses that a running container has.

@@ -41,7 +41,11 @@ func (nw *Service) inspectLocal(l *localnet.Network) network.Inspect {
 // NetworkCreate makes a single-host network.
 func (nw *Service) NetworkCreate(ctx context.Context, req network.CreateRequest) (network.CreateResponse, error) {
 	id, err := nw.cfg.Local.Create(ctx, req)
-	return network.CreateResponse{ID: id}, err
+	made := network.CreateResponse{ID: id}
+	if l, gone := nw.cfg.Local.Find(id); gone == nil {
+		made.Warning = l.Warning()
+	}
+	return made, err
 }
 
 // NetworkRemove deletes a user-defined network that no container uses.

@@ -63,6 +63,9 @@ func (n Node) Check(hc *container.HostConfig) (warnings []string, err error) {
 	if !slices.Contains(Runtimes(), cmp.Or(hc.Runtime, Runtime)) {
 		return nil, errkind.Invalid("unknown or invalid runtime name: %s: skein has one runtime, also called runc: leave the option out", hc.Runtime)
 	}
+	if hc.Umask != nil && *hc.Umask > 0o777 {
+		return nil, errkind.Invalid("invalid umask %#o: want at most 0777, which is 511 in JSON", *hc.Umask)
+	}
 	if err := checkSecurity(hc); err != nil {
 		return nil, err
 	}

@@ -49,6 +49,7 @@ func (n Node) Build(r record.Container, parts Parts) (runtime.Config, error) {
 	if err != nil {
 		return runtime.Config{}, err
 	}
+	user.Umask = hc.Umask
 	p.User = user
 	p.Env = Env(r.Config, home, nil)
 	if err := setSecurity(spec, hc); err != nil {

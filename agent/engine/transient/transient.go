@@ -14,6 +14,7 @@ import (
 
 	"skein/agent/engine/accounts"
 	"skein/agent/engine/clusternet"
+	"skein/agent/engine/localnet"
 	"skein/agent/engine/logopts"
 	"skein/agent/engine/record"
 	"skein/agent/engine/spec"
@@ -36,6 +37,7 @@ type Driver interface {
 type Local interface {
 	Allocate(r record.Container) (overlay.Sandbox, map[string]*network.EndpointSettings, error)
 	Release(containerID string)
+	GatewayNetwork(ctx context.Context) (*localnet.Network, error)
 }
 
 // Networks is the network side of containers.
@@ -88,6 +90,11 @@ func (t *Preparer) Prepare(ctx context.Context, c Container) (runtime.Config, er
 	hc.LogConfig.Type = logopts.None
 	if _, err := t.cfg.Node().Check(&hc); err != nil {
 		return runtime.Config{}, err
+	}
+	if hc.NetworkMode == localnet.GatewayBridge {
+		if _, err := t.cfg.Local.GatewayNetwork(ctx); err != nil {
+			return runtime.Config{}, err
+		}
 	}
 	nets, err := t.cfg.Networks.CheckEndpoints(&hc, nil)
 	if err != nil {

@@ -39,7 +39,7 @@ func TestWaitTurn(t *testing.T) {
 			cmd.SetContext(t.Context())
 			cmd.SetOut(&strings.Builder{})
 			cmd.SetErr(&strings.Builder{})
-			r := newRun(daemon.Client{Ask: func(_ *cobra.Command, _, path string, _, into any) (err error) {
+			r := newRun(daemon.Client{Docker: noDocker, Ask: func(_ *cobra.Command, _, path string, _, into any) (err error) {
 				switch {
 				case strings.HasSuffix(path, "/apply"):
 					if steps <- "apply"; len(c.applies) > 0 {
@@ -62,7 +62,7 @@ func TestWaitTurn(t *testing.T) {
 				}
 				return err
 			}}, cmd)
-			r.waitTurn, r.format = time.Minute, "json" // a table would end with the addresses
+			r.waitTurn = time.Minute
 			err := r.startInTurn("shop", "apply", func() (any, error) { steps <- "prepare"; time.Sleep(c.build); return nil, nil })
 			close(steps)
 			var got []string

@@ -8,6 +8,7 @@ import (
 
 	"github.com/containerd/errdefs"
 	dockercli "github.com/docker/cli/cli"
+	"github.com/docker/cli/cli/command"
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
@@ -30,7 +31,7 @@ func TestAttach(t *testing.T) {
 		"no leader returns": {[]any{running, errdefs.ErrUnavailable}, 1, "skein deploy attach shop.2"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			cmd := attachCommand(daemon.Client{Ask: func(_ *cobra.Command, _, _ string, _, into any) error {
+			cmd := attachCommand(daemon.Client{Docker: noDocker, Ask: func(_ *cobra.Command, _, _ string, _, into any) error {
 				answer := c.answers[0]
 				c.answers = c.answers[min(1, len(c.answers)-1):]
 				*into.(*project.Deploy), _ = answer.(project.Deploy)
@@ -52,3 +53,6 @@ func TestAttach(t *testing.T) {
 		})
 	}
 }
+
+// noDocker leaves a verdict without the stack's addresses.
+func noDocker(*cobra.Command) (command.Cli, error) { return nil, errdefs.ErrUnavailable }

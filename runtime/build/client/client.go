@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"os"
 
@@ -42,7 +43,7 @@ func Build(ctx context.Context, d Daemon, o Options, screen io.Writer, mode stri
 	if err != nil {
 		return Result{}, fmt.Errorf("--progress %s: %w", mode, err)
 	}
-	c, err := connect(ctx, d)
+	c, err := connect(ctx, d, o.Header)
 	if err != nil {
 		return Result{}, err
 	}
@@ -71,11 +72,17 @@ func Build(ctx context.Context, d Daemon, o Options, screen io.Writer, mode stri
 	return Result{ImageID: m[exptypes.ExporterImageConfigDigestKey], Metadata: m}, nil
 }
 
-func connect(ctx context.Context, d Daemon) (*client.Client, error) {
+func connect(ctx context.Context, d Daemon, own map[string][]string) (*client.Client, error) {
+	dial := func(ctx context.Context, url, proto string, header map[string][]string) (net.Conn, error) {
+		all := map[string][]string{}
+		maps.Copy(all, header)
+		maps.Copy(all, own)
+		return d.DialHijack(ctx, url, proto, all)
+	}
 	return client.New(ctx, "",
-		client.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return d.DialHijack(ctx, "/grpc", "h2c", nil) }),
+		client.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return dial(ctx, "/grpc", "h2c", nil) }),
 		client.WithSessionDialer(func(ctx context.Context, proto string, header map[string][]string) (net.Conn, error) {
-			return d.DialHijack(ctx, "/session", proto, header)
+			return dial(ctx, "/session", proto, header)
 		}))
 }
 

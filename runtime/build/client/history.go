@@ -23,7 +23,7 @@ type Record struct {
 
 // History lists running and past builds, the newest first.
 func History(ctx context.Context, d Daemon) ([]Record, error) {
-	c, err := connect(ctx, d)
+	c, err := connect(ctx, d, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -65,7 +65,7 @@ func Replay(ctx context.Context, d Daemon, id string, screen io.Writer) error {
 	if err != nil {
 		return err
 	}
-	c, err := connect(ctx, d)
+	c, err := connect(ctx, d, nil)
 	if err != nil {
 		return err
 	}

@@ -44,6 +44,8 @@ type Options struct {
 	Load, Push         bool              // into the daemon's images beside other outputs; to the image's registry, too
 	Attestations       map[string]string // by type, "provenance" and "sbom": its options
 	Credentials        Lookup
+	// Header goes with both connections to the daemon.
+	Header map[string][]string
 }
 
 // ErrNameless is what a push without a name gets.

@@ -3,6 +3,7 @@
 //	app              serves HTTP on $PORT, or 8080
 //	app health       asks its own /health
 //	app get URL      prints the answer
+//	app write FILE   makes a file, and app read FILE fails without it
 //	app exit N TEXT  prints the text and exits with N
 //
 // CRASH=N has the server exit with N at its start, SICK=1 fails /health, and STATUS=N is the status of /. LISTEN is its address, and may name variables.
@@ -31,6 +32,11 @@ func main() {
 		get("http://127.0.0.1:" + port + "/health")
 	case len(args) == 2 && args[0] == "get":
 		get(args[1])
+	case len(args) == 2 && args[0] == "write":
+		must(os.WriteFile(args[1], nil, 0o644))
+	case len(args) == 2 && args[0] == "read":
+		_, err := os.Stat(args[1])
+		must(err)
 	case len(args) >= 2 && args[0] == "exit":
 		fmt.Println(strings.Join(args[2:], " "))
 		os.Exit(number(args[1]))
@@ -39,6 +45,12 @@ func main() {
 		os.Exit(number(os.Getenv("CRASH")))
 	default:
 		serve(port)
+	}
+}
+
+func must(err error) {
+	if err != nil {
+		log.Fatal(err)
 	}
 }
 

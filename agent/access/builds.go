@@ -1,0 +1,130 @@
+package access
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/distribution/reference"
+	"github.com/moby/moby/api/types/mount"
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+)
+
+// StackHeader names the stack that a connection to the builder is for.
+const StackHeader = "X-Skein-Stack"
+
+var buildStack = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_.-]{0,62}$`)
+
+// Builds is what a user's builds for one stack may do. The builder asks as they go on. Safe for concurrent use.
+type Builds struct {
+	cluster Cluster
+	user    *api.User
+	stack   string
+}
+
+type buildsKey struct{}
+
+// BuildsOf returns what confines a request to the builder that Check has allowed, nil for an admin's.
+func BuildsOf(ctx context.Context) *Builds {
+	b, _ := ctx.Value(buildsKey{}).(*Builds)
+	return b
+}
+
+// buildForStack allows a connection to the builder, which is confined to the stack.
+func buildForStack(q *request) error {
+	stack := q.http.Header.Get(StackHeader)
+	if !buildStack.MatchString(stack) || !q.user.MayDeploy(stack) {
+		return otherBuild(q)
+	}
+	*q.http = *q.http.WithContext(context.WithValue(q.http.Context(), buildsKey{}, &Builds{q.Cluster, q.user, stack}))
+	return nil
+}
+
+func otherBuild(q *request) error {
+	return q.denied(`make this build: the role deploy:STACK builds for that stack with "skein deploy --build"; every other build needs the role admin`)
+}
+
+// Owner is the same for the builds that may share a cache.
+func (b *Builds) Owner() string { return b.user.Name + " " + b.stack }
+
+// MayLimit returns an error unless steps may have the ulimit, as services may.
+func (b *Builds) MayLimit(name string) error { return (&request{user: b.user}).checkUlimit(name) }
+
+// MayWrite returns an error unless a build may give an image the name.
+func (b *Builds) MayWrite(ctx context.Context, image string) error {
+	return b.check(ctx, image, "image", "build")
+}
+
+// MayRead returns an error unless a build may stand on the cluster's image of the name.
+func (b *Builds) MayRead(ctx context.Context, image string) error {
+	return b.check(ctx, image, "image-ro", "build on the cluster's")
+}
+
+func (b *Builds) check(ctx context.Context, image, grant, verb string) error {
+	named, err := reference.ParseNormalizedNamed(image)
+	if err != nil {
+		return err
+	}
+	q, repo := &request{Cluster: b.cluster, ctx: ctx, user: b.user}, reference.FamiliarName(named)
+	if b.user.Granted("image", repo) || b.user.Granted(grant, repo) {
+		return nil
+	}
+	why := fmt.Sprintf("the images of stack %s are called %s-NAME, and not like those of another stack", b.stack, strings.ToLower(b.stack))
+	if q.ownsImage(b.stack, repo) {
+		if foreign, err := q.runsElsewhere(repo); err != nil || !foreign {
+			return err
+		}
+		why = "a service has it that the user may not deploy"
+	}
+	return q.denied("%s image %s: %s; an admin allows it with: skein user update %s --grant-add %q", verb, repo, why, b.user.Name, grant+":"+repo)
+}
+
+// ownsImage reports whether a repository is called as Compose calls the images of the stack, and of no stack with a name that is as long.
+func (q *request) ownsImage(stack, repo string) bool {
+	of := func(stack string) bool {
+		rest, ok := strings.CutPrefix(repo, strings.ToLower(stack))
+		return ok && (strings.HasPrefix(rest, "-") || strings.HasPrefix(rest, "_"))
+	}
+	for _, other := range q.knownStacks() {
+		if other != stack && len(other) >= len(stack) && of(other) {
+			return false
+		}
+	}
+	return of(stack) && !strings.Contains(repo, "/") // else it would begin with a registry, or a user of one
+}
+
+// runsElsewhere reports whether a service that the user may not deploy has an image of the repository: its next update would take the build.
+func (q *request) runsElsewhere(repo string) (found bool, _ error) {
+	list := func(ctx context.Context, r *api.ListRequest) (*api.Objects, error) {
+		return q.Control.ListServices(ctx, r)
+	}
+	err := api.EachPage(q.ctx, &api.ListRequest{}, list, func(page [][]byte) error {
+		for _, object := range page {
+			var s struct{ Spec swarm.ServiceSpec }
+			if err := json.Unmarshal(object, &s); err != nil {
+				return err
+			}
+			if stack := s.Spec.Labels[api.StackLabel]; !found && hasImage(s.Spec.TaskTemplate.ContainerSpec, repo) {
+				found = !q.user.MayDeploy(stack) || q.checkStored(&s.Spec, stack) != nil
+			}
+		}
+		return nil
+	})
+	return found, err
+}
+
+func hasImage(cs *swarm.ContainerSpec, repo string) bool {
+	if cs == nil {
+		return false
+	}
+	is := func(image string) bool {
+		named, err := reference.ParseNormalizedNamed(image)
+		return err == nil && reference.FamiliarName(named) == repo
+	}
+	return is(cs.Image) || slices.ContainsFunc(cs.Mounts, func(m mount.Mount) bool { return m.Type == mount.TypeImage && is(m.Source) })
+}
