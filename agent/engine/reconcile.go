@@ -123,8 +123,9 @@ func (e *Engine) removeOrphan(ctx context.Context, s runtime.State) {
 		if err := e.cfg.Supervisor.Signal(ctx, s.ID, 9); err != nil && !cerrdefs.IsNotFound(err) && !cerrdefs.IsFailedPrecondition(err) {
 			e.log.Error("kill orphan", "id", s.ID, "err", err)
 		}
+		after := e.lastEvent     // Run moves it on, perhaps past this end
 		e.work.Go(func() error { // its end comes with the journal; nobody else knows it
-			ch, err := e.cfg.Supervisor.Events(e.background, e.lastEvent)
+			ch, err := e.cfg.Supervisor.Events(e.background, after)
 			if err != nil {
 				return nil
 			}
