@@ -35,7 +35,8 @@ var startShared = sync.OnceValue(func() (err error) {
 	if shared.dir, err = os.MkdirTemp("", "skein-deploy-"); err != nil {
 		return err
 	}
-	binary, err := images.BuildAll(context.Background(), shared.dir, "", map[string]string{"app": "./testdata/app"})
+	binary := filepath.Join(shared.dir, "skein")
+	err = errors.Join(lab.BuildSkein(binary), images.Build(context.Background(), filepath.Join(shared.dir, "app"), "./testdata/app"))
 	if err := errors.Join(err, dev.Down(shared.name)); err != nil { // of a run that was killed
 		return err
 	}
@@ -61,7 +62,7 @@ var startShared = sync.OnceValue(func() (err error) {
 
 func TestMain(m *testing.M) {
 	_ = flag.Set("test.parallel", "6") // they mostly wait; the command line overrides it
-	code := m.Run()
+	code := lab.Main(m)
 	if code != 0 && shared.Cluster != nil {
 		for _, n := range shared.Nodes {
 			log, _ := os.ReadFile(filepath.Join(filepath.Dir(n.StateDir), "daemon.log"))

@@ -24,7 +24,6 @@ import (
 	"skein/cmd/dev"
 	"skein/runtime/image"
 	"skein/runtime/image/registry"
-	"skein/test/images"
 )
 
 // Lab is a cluster and a registry. It is removed with the test, which fails if anything is left.
@@ -69,12 +68,23 @@ var build = sync.OnceValues(func() (dir string, err error) {
 			return "", fmt.Errorf("build %s: %w: %s", out, err, msg)
 		}
 	}
-	return dir, images.Build(context.Background(), filepath.Join(dir, "skein"), "skein/cmd/skein")
+	return dir, BuildSkein(filepath.Join(dir, "skein"))
 })
 
-// Main runs the tests and removes what build made.
+// Main runs the tests and removes what build made. Under the race detector it fails on a race in any process of skein.
 func Main(m *testing.M) int {
+	if racing() {
+		if err := collectRaces(); err != nil {
+			fmt.Println(err)
+			return 1
+		}
+		defer os.RemoveAll(races.dir)
+	}
 	code := m.Run()
+	if err := newRaces(); err != nil {
+		fmt.Println(err)
+		code = 1
+	}
 	if built.Load() {
 		dir, _ := build()
 		_ = os.RemoveAll(dir)
@@ -114,6 +124,9 @@ func New(t testing.TB, name string, managers, workers int, flags ...string) *Lab
 		}
 		for _, x := range dev.Leftovers(name) {
 			t.Errorf("left behind: %s", x)
+		}
+		if err := newRaces(); err != nil {
+			t.Error(err)
 		}
 	})
 	ctx, cancel := context.WithTimeout(context.Background(), Patience)
