@@ -16,6 +16,7 @@ import (
 
 	"skein/overlay/ident"
 	"skein/overlay/link"
+	"skein/test/skip"
 )
 
 func dualBridge(n string) Bridge {
@@ -345,7 +346,7 @@ func TestPublishedSCTP(t *testing.T) {
 	l := newLab(t, 1)
 	h, ctx := l.hosts[0], context.Background()
 	if !h.SCTP() {
-		t.Skip("the kernel does not track connections of SCTP")
+		skip.Lacking(t, "connection tracking for SCTP")
 	}
 	b := dualBridge("1")
 	l.must(h.SetBridges(ctx, []Bridge{b}))

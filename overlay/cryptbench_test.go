@@ -17,8 +17,9 @@ import (
 // TestMeasureEncrypted (SKEIN_MEASURE=1) compares what crosses two hosts plainly, over a network and over an encrypted one: bulk TCP and
 // request/response, interleaved, the best and median of the rounds. Client, server and encryption share this process and its processors.
 func TestMeasureEncrypted(t *testing.T) {
-	if os.Getenv("SKEIN_MEASURE") == "" {
-		t.Skip("a measurement: set SKEIN_MEASURE=1")
+	rounds, span := 5, time.Second
+	if os.Getenv("SKEIN_MEASURE") == "" { // enough to see that each path connects
+		rounds, span = 1, 20*time.Millisecond
 	}
 	l := newSecretLab(t, 2)
 	plain := l.nw
@@ -41,15 +42,15 @@ func TestMeasureEncrypted(t *testing.T) {
 		{"network", boxes[0], boxes[1], plain.Endpoints[1].Addr4},
 		{"encrypted", l.boxes[0], l.boxes[1], l.nw.Endpoints[1].Addr4},
 	}
-	l.reaches(0, 1, 5*time.Second)
+	l.reaches(0, 1, time.Minute)
 	bulk, rr, cpu := map[string][]float64{}, map[string][]float64{}, map[string][]float64{}
-	for range 5 {
+	for range rounds {
 		for _, p := range paths {
 			began, busy := time.Now(), cpuTime()
-			n := l.bulk(p.from, p.to, p.addr, time.Second)
+			n := l.bulk(p.from, p.to, p.addr, span)
 			bulk[p.name] = append(bulk[p.name], float64(n)*8/time.Since(began).Seconds()/1e9)
 			cpu[p.name] = append(cpu[p.name], (cpuTime()-busy).Seconds()*1e9/float64(n))
-			rr[p.name] = append(rr[p.name], l.exchange(p.from, p.to, p.addr, time.Second))
+			rr[p.name] = append(rr[p.name], l.exchange(p.from, p.to, p.addr, span))
 		}
 	}
 	for _, p := range paths {

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skein/overlay/link"
+	"skein/test/skip"
 )
 
 // foreign makes somebody's chain of forwarded packets: with drop its policy is to drop, with reject its only rule drops everything.
@@ -109,12 +110,9 @@ func TestOldFirewalls(t *testing.T) {
 	l := newLab(t, 1)
 	h := l.hosts[0]
 	l.setAll(nil, Mesh{})
-	l.must(h.ns.Do(func() error {
-		if err := setOldPolicy(verdictDrop); err != nil {
-			t.Skipf("this kernel has no packet filter of the old kind: %v", err)
-		}
-		return nil
-	}))
+	if err := h.ns.Do(func() error { return setOldPolicy(verdictDrop) }); err != nil {
+		skip.Lacking(t, "legacy iptables in the kernel: %v", err)
+	}
 	r, err := h.Compare(t.Context(), false)
 	l.must(err)
 	if len(r.Findings) != 1 || !strings.Contains(r.Findings[0].String(), "iptables -I FORWARD") {

@@ -202,9 +202,7 @@ func TestAdvertisedRoutesSurvive(t *testing.T) {
 		l.must(err)
 		return v
 	}
-	if read(forwarding6) != "0" || read("ipv6/conf/eth0/accept_ra") != "1" {
-		t.Skip("this kernel's defaults are others")
-	}
+	l.must(h.ns.Sysctl(map[string]string{forwarding6: "0", "ipv6/conf/eth0/accept_ra": "1", "ipv6/conf/default/accept_ra": "1"}))
 	l.setAll(nil, Mesh{})
 	for key, want := range map[string]string{forwarding6: "1", "ipv6/conf/eth0/accept_ra": "2", "ipv6/conf/default/accept_ra": "2",
 		"ipv6/conf/" + ident.MeshDevice + "/accept_ra": "0"} {

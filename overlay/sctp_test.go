@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"skein/overlay/link"
+	"skein/test/skip"
 )
 
 // sctpInit is an association's first packet, or with ack the answer to it.
@@ -44,7 +45,7 @@ func (l *lab) rawSCTP(ns *link.NS, network, at string) *net.IPConn {
 func TestSCTPThroughTheMesh(t *testing.T) {
 	l, _ := webLab(t, 2)
 	if !l.hosts[0].SCTP() {
-		t.Skip("this kernel does not track SCTP")
+		skip.Lacking(t, "connection tracking for SCTP")
 	}
 	mesh := webMesh(2)
 	p := mesh.Ports[0]

@@ -19,6 +19,7 @@ import (
 
 	"skein/agent/dockerapi"
 	"skein/agent/dockerapi/dockerapitest"
+	"skein/test/skip"
 )
 
 func TestFieldsByVersion(t *testing.T) {
@@ -58,7 +59,7 @@ func TestSlowClientReadsTheHeaderAlone(t *testing.T) {
 	first := make([]byte, 4096)
 	n, _ := conn.Read(first)
 	if time.Since(begun) >= time.Second {
-		t.Skip("this machine stood still for longer than the daemon waits")
+		skip.Lacking(t, "a machine that answers within the second that the daemon waits")
 	}
 	if rest, err := io.ReadAll(conn); !strings.HasSuffix(string(first[:n]), "\r\n\r\n") || !strings.HasSuffix(string(rest), "bye\n") {
 		t.Errorf("read %q, then %q, %v", first[:n], rest, err)

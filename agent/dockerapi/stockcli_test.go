@@ -3,19 +3,18 @@ package dockerapi_test
 import (
 	"bytes"
 	"context"
-	"os"
 	"os/exec"
 	"strings"
 	"testing"
 	"time"
 )
 
-const stockCLI = "/usr/local/bin/docker"
+var stockCLI, noStockCLI = exec.LookPath("docker")
 
 // TestStockCLI runs docker's own client against the API.
 func TestStockCLI(t *testing.T) {
-	if _, err := os.Stat(stockCLI); err != nil {
-		t.Skipf("no docker client: %v", err)
+	if noStockCLI != nil {
+		t.Skipf("no docker client: %v", noStockCLI)
 	}
 	_, c, h := newHandler()
 	sock := serve(t, h)
@@ -119,8 +118,8 @@ func TestStockCLI(t *testing.T) {
 
 // TestStockCLIProgress creates, scales and updates a service in the foreground until docker's client says that it converged.
 func TestStockCLIProgress(t *testing.T) {
-	if _, err := os.Stat(stockCLI); err != nil {
-		t.Skipf("no docker client: %v", err)
+	if noStockCLI != nil {
+		t.Skipf("no docker client: %v", noStockCLI)
 	}
 	_, _, h := newHandler()
 	sock := serve(t, h)

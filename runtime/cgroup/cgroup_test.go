@@ -14,6 +14,8 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/opencontainers/runtime-spec/specs-go"
 	"golang.org/x/sys/unix"
+
+	"skein/test/skip"
 )
 
 func host(t *testing.T) (*Host, string) {
@@ -48,7 +50,7 @@ func (g *Group) value(t *testing.T, controller, v1, v2 string) string {
 	t.Helper()
 	dir, isV1, ok := g.dir(controller)
 	if !ok {
-		t.Skipf("no %s controller", controller)
+		skip.Lacking(t, "the %s controller", controller)
 	}
 	file := v2
 	if isV1 {
@@ -76,7 +78,7 @@ func TestDefaultProcesses(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, _, ok := g.dir("pids"); !ok {
-			t.Skip("no pids controller")
+			skip.Lacking(t, "the pids controller")
 		}
 		if got := g.value(t, "pids", "pids.max", "pids.max"); got != c.want || h.processes < minDefaultPids {
 			t.Errorf("%s: limit %s, want %s", id, got, c.want)
@@ -145,7 +147,7 @@ func groupNames(t *testing.T, dir string) (out []string) {
 func TestPool(t *testing.T) {
 	h, parent := host(t)
 	if len(h.v1) == 0 {
-		t.Skip("no cgroup v1")
+		skip.Lacking(t, "cgroup v1")
 	}
 	rules := []specs.LinuxDeviceCgroup{{Access: "rwm"}, {Allow: true, Type: "c", Major: ptr(int64(1)), Minor: ptr(int64(3)), Access: "rw"}}
 	devices := filepath.Join(h.v1["devices"], parent)
@@ -311,7 +313,7 @@ func TestFreezeKillJoin(t *testing.T) {
 func TestWeigh(t *testing.T) {
 	h, parent := host(t)
 	if _, v1 := h.v1["cpu"]; !v1 && !h.controllers["cpu"] {
-		t.Skip("no cpu controller")
+		skip.Lacking(t, "the cpu controller")
 	}
 	if err := Weigh(parent, 10_240); err != nil {
 		t.Fatal(err)
@@ -335,7 +337,7 @@ func TestWeigh(t *testing.T) {
 func TestDeviceProgram(t *testing.T) {
 	h, parent := host(t)
 	if h.v2 == "" {
-		t.Skip("no cgroup v2")
+		skip.Lacking(t, "cgroup v2")
 	}
 	g, err := h.Create(parent, "dev", nil)
 	if err != nil {
@@ -365,7 +367,7 @@ func TestDeviceProgram(t *testing.T) {
 func TestProcessesInParent(t *testing.T) {
 	h, parent := host(t)
 	if !h.controllers["pids"] {
-		t.Skip("no pids controller in cgroup v2")
+		skip.Lacking(t, "the pids controller in cgroup v2")
 	}
 	cmd := sleeper(t)
 	dir := filepath.Join(h.v2, parent)
@@ -388,7 +390,7 @@ func TestProcessesInParent(t *testing.T) {
 func TestNotDelegated(t *testing.T) {
 	h, parent := host(t)
 	if !h.controllers["pids"] {
-		t.Skip("no pids controller in cgroup v2")
+		skip.Lacking(t, "the pids controller in cgroup v2")
 	}
 	cmd := sleeper(t)
 	dir := filepath.Join(h.v2, parent)

@@ -6,13 +6,15 @@ import (
 	"time"
 
 	"github.com/opencontainers/runtime-spec/specs-go"
+
+	"skein/test/skip"
 )
 
 // A pool that a burst has emptied stays empty until the burst ends.
 func TestPoolInABurst(t *testing.T) {
 	h, parent := host(t)
 	if len(h.v1) == 0 {
-		t.Skip("no cgroup v1")
+		skip.Lacking(t, "cgroup v1")
 	}
 	synctest.Test(t, func(t *testing.T) {
 		r := &specs.LinuxResources{Devices: []specs.LinuxDeviceCgroup{{Access: "rwm"}}}

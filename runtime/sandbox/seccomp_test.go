@@ -9,6 +9,8 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/opencontainers/runtime-spec/specs-go"
 	"golang.org/x/sys/unix"
+
+	"skein/test/skip"
 )
 
 // call is what the kernel shows a filter.
@@ -133,7 +135,7 @@ func TestConjunctionAndAlternatives(t *testing.T) {
 // TestDefaultProfile compares the compiled tree with the profile's rules, call by call.
 func TestDefaultProfile(t *testing.T) {
 	if nativeArch != specs.ArchX86_64 {
-		t.Skip("the profile names this architecture's calls only")
+		skip.Lacking(t, "amd64, whose system calls it names")
 	}
 	s := DefaultSeccomp(DefaultCaps())
 	f, err := CompileSeccomp(s)
@@ -241,7 +243,7 @@ func TestSeccompRefusals(t *testing.T) {
 // TestAdmitting: the calls between a filter and an execve pass by their mark and nothing else does.
 func TestAdmitting(t *testing.T) {
 	if nativeArch != specs.ArchX86_64 {
-		t.Skip("numbers of another architecture")
+		skip.Lacking(t, "amd64, whose system calls it names")
 	}
 	f, err := CompileSeccomp(&specs.LinuxSeccomp{DefaultAction: specs.ActKillProcess, Architectures: []specs.Arch{specs.ArchX86_64},
 		Syscalls: []specs.LinuxSyscall{{Names: []string{"execve"}, Action: specs.ActAllow}}})

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"skein/test/skip"
 )
 
 func newZygote(t *testing.T) (*Pool, *Zygote) {
@@ -249,7 +251,7 @@ func repeat(n int, f func()) {
 
 func TestPrivateMemory(t *testing.T) {
 	if keepMemory {
-		t.Skip("a binary built with cgo keeps the C library's pages")
+		skip.Lacking(t, "a build without cgo")
 	}
 	pool, z := newZygote(t)
 	if err := spawnExit(pool, z, null(t), 0); err != nil { // by now it has unmapped everything

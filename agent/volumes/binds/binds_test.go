@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"skein/test/skip"
 )
 
 func TestIdentityOutlivesTheDaemon(t *testing.T) {
@@ -47,7 +49,7 @@ func TestIdentityOutlivesTheDaemon(t *testing.T) {
 func TestMountPointIsNotTheData(t *testing.T) {
 	data := t.TempDir()
 	if _, ownDisk, err := inspect(data); err != nil || ownDisk {
-		t.Skip("the temporary directory is not on the root file system")
+		skip.Lacking(t, "a TMPDIR on the root file system")
 	}
 	if err := unix.Mount("disk", data, "tmpfs", 0, ""); err != nil {
 		t.Skipf("needs to mount: %v", err)
