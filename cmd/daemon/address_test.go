@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/moby/moby/api/types/swarm"
+
+	"skein/test/skip"
 )
 
 func TestChooseAddress(t *testing.T) {
@@ -156,7 +158,7 @@ func TestFoundingPools(t *testing.T) {
 	// The default mesh pool gives way to the user's pool.
 	var f founding
 	if err := f.pools("h", swarm.InitRequest{DefaultAddrPool: []netip.Prefix{netip.MustParsePrefix("10.200.0.0/16")}}); err != nil {
-		t.Skipf("this machine has a route there: %v", err)
+		skip.Lacking(t, "a machine without a route to 10.200.0.0/16: %v", err)
 	}
 	if f.spec.MeshPool.String() != "100.64.0.0/10" {
 		t.Errorf("mesh pool %v beside 10.200.0.0/16", f.spec.MeshPool)

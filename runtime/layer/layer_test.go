@@ -15,6 +15,8 @@ import (
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
 	"golang.org/x/sys/unix"
+
+	"skein/test/skip"
 )
 
 // tarOf makes an archive; the Linkname of a regular file is its content.
@@ -257,7 +259,7 @@ func TestLowersHide(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := unix.Setxattr(filepath.Join(top, "o"), opaqueXattr, []byte("y"), 0); err != nil {
-		t.Skipf("no trusted attributes here: %v", err)
+		skip.Lacking(t, "trusted attributes in TMPDIR: %v", err)
 	}
 	l, err := openLowers([]string{top, bottom})
 	if err != nil {

@@ -19,6 +19,7 @@ import (
 
 	"skein/runtime/cgroup"
 	"skein/runtime/sandbox"
+	"skein/test/skip"
 )
 
 // world is a root of containers and a bundle, on a tmpfs that is let go of at the end.
@@ -451,7 +452,7 @@ func TestDefaultGroups(t *testing.T) {
 	w := newWorld(t)
 	before, _ := filepath.Glob("/sys/fs/cgroup/*" + cgroupParent)
 	if len(before) > 0 {
-		t.Skip("other containers are there")
+		skip.Lacking(t, "a machine without other containers of skein-oci: %v", before)
 	}
 	var list []*Container
 	for range 2 {

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skein/runtime"
+	"skein/test/skip"
 )
 
 // TestMountOverlay: every way shows all layers in their order. Without lowerdir+ few layers fit into one value and many do not, which are
@@ -30,7 +31,7 @@ func TestMountOverlay(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			if tc.lowerdirAppend && !Probe() {
-				t.Skip("this kernel takes no layers one by one")
+				skip.Lacking(t, "overlayfs with lowerdir+ (Linux 6.8)")
 			}
 			testOverlay(t, overlayDirs(t, tc.dir, tc.layers), tc.layers, tc.lowerdirAppend)
 		})

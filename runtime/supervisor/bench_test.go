@@ -53,7 +53,7 @@ func newNetNS(t *testing.T) string {
 func TestFigures(t *testing.T) {
 	var n int
 	if _, err := fmt.Sscan(os.Getenv("SKEIN_FIGURES"), &n); err != nil {
-		t.Skip("set SKEIN_FIGURES to a number of rounds")
+		n = 3 // enough to see that each step works
 	}
 	e := newEnv(t)
 	ch, err := e.sup.Events(e.ctx, 0)

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
+
+	"skein/test/skip"
 )
 
 // answersSoon bounds how long a ping may take while a container does its worst. In the short mode the machine may be busy with other tests.
@@ -116,7 +118,7 @@ func (n *node) pids(name, file string) string {
 			return strings.TrimSpace(string(b))
 		}
 	}
-	n.t.Skip("no pids controller")
+	skip.Lacking(n.t, "the pids controller")
 	return ""
 }
 

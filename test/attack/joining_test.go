@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skein/runtime"
+	"skein/test/skip"
 )
 
 // allowedOfJoining is what a process that joined a container, and has not executed its program yet, may show to one with CAP_SYS_PTRACE
@@ -24,7 +25,7 @@ var allowedOfJoining = regexp.MustCompile(`^(exe "(/memfd:none \(deleted\))?" .*
 // fails: a traced child with the host's capabilities is the host's root. So does one that passes descriptors along, or shares memory.
 func TestCVE_2016_9962(t *testing.T) {
 	if keepsMemory {
-		t.Skip("this is about the binary as it is built for users: CGO_ENABLED=0 go test ./test/attack")
+		skip.Lacking(t, "a build without cgo")
 	}
 	w := newWorld(t)
 	other := w.config("other", "sleep")

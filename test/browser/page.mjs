@@ -3,6 +3,7 @@
 
 import assert from 'node:assert/strict';
 import {execFile} from 'node:child_process';
+import {existsSync} from 'node:fs';
 import fs from 'node:fs/promises';
 import {promisify} from 'node:util';
 import axe from 'axe-core';
@@ -169,7 +170,7 @@ const steps = {
     await follow('Terminal');
     await see('Connect runs');
     const simple = page.getByLabel('Line by line');
-    if (env.SKEIN_BROWSER_REQUIRED || (await simple.count())) { // the build has xterm
+    if (existsSync('../../cmd/cli/ui/static/lib/xterm.mjs')) { // the build has xterm
       await useTerminal('.xterm-rows', worker);
       await check('terminal');
       await simple.check();

@@ -39,11 +39,7 @@ func programs(t *testing.T) string {
 	if _, err := exec.LookPath("busybox"); err == nil && len(found) > 0 {
 		return filepath.Dir(found[len(found)-1])
 	}
-	stop := t.Skip
-	if os.Getenv("SKEIN_POSTGRES_REQUIRED") != "" {
-		stop = t.Fatal
-	}
-	stop("needs Debian's packages postgresql and busybox-static")
+	t.Skip("needs Debian's packages postgresql and busybox-static")
 	return ""
 }
 

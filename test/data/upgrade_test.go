@@ -38,8 +38,11 @@ volumes: {db: {}, uploads: {}, split: {}}
 
 // TestUpgrade has a former release make a cluster, upgrades it node by node, and goes back.
 func TestUpgrade(t *testing.T) {
-	if *former == "" {
-		t.Skip("needs -former with the binary of a release")
+	if dir := os.Getenv("SKEIN_FORMER_RELEASE"); *former == "" && dir != "" {
+		*former = filepath.Join(dir, "skein")
+	}
+	if lab.NeedRoot(t); *former == "" {
+		t.Skip("needs the binary of a release: name it with -former, or use test/run, which builds it")
 	}
 	s := &shop{t: t, programs: programs(t), dir: t.TempDir()}
 	s.Lab = lab.New(t, "pu", 1, 2)

@@ -46,7 +46,9 @@ func TestWalkThrough(t *testing.T) {
 	serveNames(t, l)
 	c := &course{Lab: l, t: t, client: "docker", app: filepath.Join(t.TempDir(), "app")}
 	if out, err := exec.Command("docker", "buildx", "version").CombinedOutput(); err != nil {
-		t.Logf("docker buildx: %v %s: skein's own command line is used", err, out)
+		t.Run("buildx", func(t *testing.T) {
+			t.Skipf("needs docker's plugin buildx, so skein's own command line is used: %s", out)
+		})
 		c.client = l.Binary
 	}
 	if err := os.CopyFS(c.app, os.DirFS("testdata/app")); err != nil {

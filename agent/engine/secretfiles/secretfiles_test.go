@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"skein/test/skip"
 )
 
 func inMemory(t *testing.T, path string) bool {
@@ -22,8 +24,11 @@ func inMemory(t *testing.T, path string) bool {
 // Where the run directory is on a disk, the files get memory of their own until the last task is gone.
 func TestOnADisk(t *testing.T) {
 	run := t.TempDir()
-	if os.Geteuid() != 0 || inMemory(t, run) {
-		t.Skip("needs root, and a temporary directory on a disk")
+	if os.Geteuid() != 0 {
+		t.Skip("needs root")
+	}
+	if inMemory(t, run) {
+		skip.Lacking(t, "a TMPDIR on a disk")
 	}
 	dir := filepath.Join(run, "dependencies")
 	t.Cleanup(func() { _ = unix.Unmount(dir, unix.MNT_DETACH) }) // after a failure

@@ -16,10 +16,10 @@ import (
 // TestPropagation measures, on the real clock, how long a change of one endpoint takes until 50 agents acknowledged it. Run it by hand:
 // SKEIN_MEASURE=1 go test -v -run Propagation ./test/inproc/session
 func TestPropagation(t *testing.T) {
-	if os.Getenv("SKEIN_MEASURE") == "" {
-		t.Skip("a measurement: set SKEIN_MEASURE=1")
+	nodes, services, changes := 50, 8, 200 // a /20 has room for 4,000 endpoints
+	if os.Getenv("SKEIN_MEASURE") == "" {  // enough to see that each change arrives
+		nodes, services, changes = 3, 1, 5
 	}
-	const nodes, services, changes = 50, 8, 200 // a /20 has room for 4,000 endpoints
 	run(t, func(c *cluster) {
 		var names []string
 		for i := range nodes {
