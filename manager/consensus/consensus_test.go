@@ -143,7 +143,6 @@ type manager struct {
 	dir   string
 	id    string
 	fatal atomic.Int32 // exit code
-	fault atomic.Pointer[error]
 	hub   *hub
 }
 
@@ -171,12 +170,6 @@ func (h *hub) open(t *testing.T, id, dir string, options ...func(*Config)) *mana
 		t.Fatal(err)
 	}
 	m.Node = n
-	n.logs.fault = func() error {
-		if e := m.fault.Load(); e != nil {
-			return *e
-		}
-		return nil
-	}
 	t.Cleanup(func() { _ = m.Close() })
 	return m
 }
@@ -567,22 +560,20 @@ func TestDiskReserve(t *testing.T) {
 		t.Errorf("a write after space came back: %v", err)
 	}
 	// Somebody else filled the disk beyond the reserve: its file is given back and the write goes through.
-	full := error(syscall.ENOSPC)
-	m.fault.Store(&full)
 	reserve := filepath.Join(m.dir, "reserve")
-	m.logs.fault = func() error {
+	m.logs.fault.Store(new(func() error {
 		if _, err := os.Stat(reserve); err == nil {
 			return fmt.Errorf("write: %w", syscall.ENOSPC)
 		}
 		return nil
-	}
+	}))
 	if err := write(); err != nil {
 		t.Errorf("a write into the reserve: %v", err)
 	}
 	if _, err := os.Stat(reserve); !os.IsNotExist(err) {
 		t.Errorf("the reserve is still there: %v", err)
 	}
-	m.logs.fault = nil
+	m.logs.fault.Store(nil)
 	if err := write(); err != nil {
 		t.Error(err)
 	}
@@ -659,7 +650,7 @@ func TestFailedSyncEndsTheProcess(t *testing.T) { bubble(t, testFailedSyncEndsTh
 func testFailedSyncEndsTheProcess(t *testing.T, h *hub) {
 	m := h.bootstrapped(t, "m1")
 	eio := fmt.Errorf("fdatasync: %w", syscall.EIO)
-	m.fault.Store(&eio)
+	m.logs.fault.Store(new(func() error { return eio }))
 	ctx, cancel := context.WithTimeout(context.Background(), 300*time.Millisecond)
 	defer cancel()
 	if _, _, err := m.store.Batch(ctx, []*api.Txn{node("n1")}); err == nil {

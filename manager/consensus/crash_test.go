@@ -65,12 +65,12 @@ func record(t *testing.T) (images []*image, asked map[string]bool) {
 	m := h.open(t, "m1", dir)
 	var mu sync.Mutex
 	var acked []string
-	m.logs.fault = func() error { // before every write of raft: nothing is unsynced
+	m.logs.fault.Store(new(func() error { // before every write of raft: nothing is unsynced
 		mu.Lock()
 		defer mu.Unlock()
 		images = append(images, &image{files: readDir(t, dir), acked: append([]string(nil), acked...)})
 		return nil
-	}
+	}))
 	if err := m.Bootstrap(); err != nil {
 		t.Fatal(err)
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -27,7 +28,7 @@ type logStore struct {
 	reserve  *reserve
 	cipher   Cipher // may be nil
 	die      func(code int, err error)
-	fault    func() error // tests: the next write's error
+	fault    atomic.Pointer[func() error] // tests: the next write's error
 }
 
 func openLogStore(path string, p *progress, r *reserve, c Cipher, die func(int, error)) (_ *logStore, err error) {
@@ -171,8 +172,8 @@ func (s *logStore) written(doing string, write func() error) error {
 }
 
 func (s *logStore) faulty(write func() error) error {
-	if s.fault != nil {
-		if err := s.fault(); err != nil {
+	if fault := s.fault.Load(); fault != nil {
+		if err := (*fault)(); err != nil {
 			return err
 		}
 	}
