@@ -132,7 +132,11 @@ func happened(a, b observation) map[string]int {
 
 func TestPlanIsWhatHappens(t *testing.T) {
 	seen := map[string]int{}
-	for seed := range uint64(8) {
+	seeds := uint64(8)
+	if testing.Short() {
+		seeds = 1
+	}
+	for seed := range seeds {
 		inCluster(t, func(c *cluster) {
 			r, p := rand.New(rand.NewPCG(seed, 0)), shop()
 			for n := range 25 {
