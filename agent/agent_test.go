@@ -152,10 +152,8 @@ func TestRedirectsInACircleEnd(t *testing.T) {
 }
 
 func TestSilentManagerIsLeft(t *testing.T) {
-	silent := 0
 	script := map[string]func(stream, *api.Hello) error{
 		"frozen": func(s stream, _ *api.Hello) error {
-			silent++
 			if err := welcome(s); err != nil {
 				return err
 			}
@@ -167,8 +165,8 @@ func TestSilentManagerIsLeft(t *testing.T) {
 		time.Sleep(9 * time.Second)
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		if silent != 3 {
-			t.Errorf("%d sessions in 9 s, want one per lease of 4 s", silent)
+		if len(m.asked) != 3 {
+			t.Errorf("%d sessions in 9 s, want one per lease of 4 s", len(m.asked))
 		}
 	})
 }
@@ -299,6 +297,7 @@ func TestGapBeginsANewSession(t *testing.T) {
 	}
 	start(t, script, []string{"m"}, func(a *agent.Agent, m *managers, exec *tasktest.Executor) {
 		time.Sleep(5 * time.Second)
+		synctest.Wait()
 		if len(hellos) != 2 || !a.Status().Connected {
 			t.Fatalf("%d hellos, status %+v", len(hellos), a.Status())
 		}
@@ -367,6 +366,8 @@ func TestAgentsSpreadAsManagersSay(t *testing.T) {
 	}
 	start(t, map[string]func(stream, *api.Hello) error{"follower": lost}, []string{"follower"}, func(_ *agent.Agent, m *managers, _ *tasktest.Executor) {
 		time.Sleep(time.Minute)
+		m.mu.Lock()
+		defer m.mu.Unlock()
 		if n := len(m.asked); n < 15 || n > 60 {
 			t.Errorf("asked %d times in a minute, want about 29", n)
 		}

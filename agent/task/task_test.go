@@ -56,6 +56,12 @@ func (n *node) report(r *api.TaskReport) {
 	n.last[r.TaskId] = r
 }
 
+func (n *node) lastOf(id string) *api.TaskReport {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.last[id]
+}
+
 // take returns what was reported since the last take.
 func (n *node) take() string {
 	synctest.Wait()
@@ -282,7 +288,7 @@ func TestSick(t *testing.T) {
 					t.Fatal(err)
 				}
 				synctest.Wait()
-				if leaving := n.last["t1"].Message == api.MessageLeaving; leaving != (tt.stopAt != "+10s stop t1") {
+				if leaving := n.lastOf("t1").Message == api.MessageLeaving; leaving != (tt.stopAt != "+10s stop t1") {
 					t.Errorf("leaving: %v", leaving)
 				}
 				time.Sleep(2 * time.Second)
@@ -293,7 +299,7 @@ func TestSick(t *testing.T) {
 				if !slices.Contains(n.exec.Events(), tt.stopAt) {
 					t.Fatalf("events %v, want %q", n.exec.Events(), tt.stopAt)
 				}
-				if r := n.last["t1"]; api.TaskState(r.State) != api.TaskFailed || r.Err != "task: non-zero exit (143): unhealthy container: no" {
+				if r := n.lastOf("t1"); api.TaskState(r.State) != api.TaskFailed || r.Err != "task: non-zero exit (143): unhealthy container: no" {
 					t.Errorf("last report: %v", r)
 				}
 			})
@@ -345,7 +351,7 @@ func TestAdoption(t *testing.T) {
 				t.Errorf("%s started %d times", id, got)
 			}
 		}
-		if got := n.last["t2"]; api.TaskState(got.State) != api.TaskFailed || got.ExitCode != 9 {
+		if got := n.lastOf("t2"); api.TaskState(got.State) != api.TaskFailed || got.ExitCode != 9 {
 			t.Errorf("t2: %v", got)
 		}
 		n.m.Set(task.Set{Assignments: set, Confirmed: true}) // a manager speaks: the orphan goes
