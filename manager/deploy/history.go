@@ -169,7 +169,9 @@ func earlier(tx store.ReadTx, name string, n uint64) (*request, uint64, error) {
 	for _, service := range keys(rev.Services) {
 		if svc := rev.Services[service]; !runsWhenWritten(svc.Spec) {
 			auth := base64.URLEncoding.EncodeToString([]byte(cmp.Or(string(svc.Auth), noAuth)))
-			req.Services = append(req.Services, project.Service{Spec: *rev.byNames(service), DependsOn: svc.DependsOn, RegistryAuth: auth})
+			spec := rev.byNames(service)
+			spec.Labels = svc.asked() // a maintenance of that time does not come back
+			req.Services = append(req.Services, project.Service{Spec: *spec, DependsOn: svc.DependsOn, RegistryAuth: auth})
 			req.verified = append(req.verified, api.ImagesOf(svc.Spec)...) // when it was deployed
 		}
 	}

@@ -15,9 +15,6 @@ import (
 // keepMaintenance carries a maintenance that a command has set over to the spec of a deploy that does not name the option. If that
 // changes the labels, it returns them as they were asked for: later deploys tell by them what came from a file.
 func (p *planner) keepMaintenance(spec *swarm.ServiceSpec, have *store.Service) (asked map[string]string) {
-	if p.earlier != nil { // a maintenance of that time does not come back
-		spec.Labels = maps.Clone(p.earlier.Services[spec.Name].asked())
-	}
 	if have == nil || p.single {
 		return nil
 	}
