@@ -116,11 +116,11 @@ func TestEverythingIsCompared(t *testing.T) {
 	}
 }
 
-// The kernel announces the end of IPv6 only by the routes that it deletes. A bridge without address and carrier must have one, too.
+// The kernel announces the end of IPv6 only by the routes that it deletes. A bridge without carrier must have one, too.
 func TestIPv6OfAnEmptyBridgeIsCompared(t *testing.T) {
 	l := newLab(t, 1)
 	h := l.hosts[0]
-	b := Bridge{ID: "b", Name: "skt0", Subnet6: netip.MustParsePrefix("fd30::/64"), Gateway6: addr("fd30::1"), Bare6: true}
+	b := Bridge{ID: "b", Name: "skt0", Subnet6: netip.MustParsePrefix("fd30::/64"), Gateway6: addr("fd30::1")}
 	l.must(h.SetBridges(context.Background(), []Bridge{b}))
 	c := l.conn(h.ns)
 	l.must(c.AddVeth(link.End{Name: "port", MTU: 1500, Down: true}, link.End{Name: "peer", MTU: 1500, Down: true}))

@@ -31,8 +31,8 @@ func BuildSkein(out string) error {
 	if !racing() {
 		return images.Build(context.Background(), out, "skein/cmd/skein")
 	}
-	// Static, as tests put it into images. See images.Build for why this is no go build.
-	cmd := exec.Command("go", "run", "-race", "-ldflags=-w -linkmode=external -extldflags=-static", "-exec", "install", "skein/cmd/skein", out)
+	// Static, as tests put it into images, and so without the look-ups of the C library. See images.Build for why this is no go build.
+	cmd := exec.Command("go", "run", "-race", "-tags=netgo,osusergo", "-ldflags=-w -linkmode=external -extldflags=-static", "-exec", "install", "skein/cmd/skein", out)
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=1")
 	if msg, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("build skein with the race detector: %w: %s", err, msg)
