@@ -27,7 +27,7 @@ func TestMemory(t *testing.T) {
 func TestPusher(t *testing.T) {
 	c := registrytest.New(t, registry.Config{})
 	ctx := context.Background()
-	p, err := docker.NewResolver(docker.ResolverOptions{PlainHTTP: true}).Pusher(ctx, strings.TrimPrefix(c.URL, "http://")+"/web:v1")
+	p, err := docker.NewResolver(docker.ResolverOptions{Hosts: docker.ConfigureDefaultRegistries(docker.WithPlainHTTP(docker.MatchAllHosts))}).Pusher(ctx, strings.TrimPrefix(c.URL, "http://")+"/web:v1")
 	if err != nil {
 		t.Fatal(err)
 	}
