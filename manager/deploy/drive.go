@@ -64,9 +64,11 @@ func (s *server) advance(ctx context.Context, id string, target *store.Document[
 	var started map[string]bool
 	for range maxAttempts {
 		var p *pass
+		var source logSource
 		s.Store.View(func(tx store.ReadTx) {
 			if p = decide(tx, id, target, started, refusals); p != nil {
 				err = claimHosts(p.tx)
+				source = logSourceOf(tx, p.Cause)
 			}
 		})
 		if p == nil {
@@ -86,7 +88,7 @@ func (s *server) advance(ctx context.Context, id string, target *store.Document[
 		if c := p.Cause; p.newCause && c.Task != "" { // now: the rollback may remove the task
 			if logs.Task != c.Task {
 				logs = *c
-				s.readLogs(ctx, &logs)
+				s.readLogs(ctx, &logs, source)
 			}
 			c.Logs, c.LogsError = logs.Logs, logs.LogsError
 		}

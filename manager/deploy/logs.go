@@ -19,24 +19,35 @@ const (
 	logsTimeout = 5 * time.Second // a rollback waits for it
 )
 
+// logSource is the node that has the logs of a task, and the environment to hide in them.
+type logSource struct {
+	addr string // "": there are none
+	env  []string
+}
+
+// logSourceOf needs the view in which the cause was found: in a later one its task may be gone.
+func logSourceOf(tx store.ReadTx, c *project.Cause) logSource {
+	if c == nil {
+		return logSource{}
+	}
+	t := tx.Task(c.Task)
+	if t == nil || t.State == api.TaskRejected {
+		return logSource{}
+	}
+	return logSource{tx.Node(t.NodeID).GetRpcAddr(), store.EnvOf(tx, t)}
+}
+
 // readLogs adds the last lines of its task to a cause, or why they cannot be had.
-func (s *server) readLogs(ctx context.Context, c *project.Cause) {
-	var addr string
-	var env []string
-	s.Store.View(func(tx store.ReadTx) {
-		if t := tx.Task(c.Task); t != nil && t.State != api.TaskRejected {
-			addr, env = tx.Node(t.NodeID).GetRpcAddr(), store.EnvOf(tx, t)
-		}
-	})
-	if addr == "" {
+func (s *server) readLogs(ctx context.Context, c *project.Cause, from logSource) {
+	if from.addr == "" {
 		return
 	}
 	var err error
-	if c.Logs, err = s.tail(ctx, addr, c.Task); err != nil && !errors.Is(err, io.EOF) {
+	if c.Logs, err = s.tail(ctx, from.addr, c.Task); err != nil && !errors.Is(err, io.EOF) {
 		c.LogsError = fmt.Sprintf("node %s: %.500s", c.Node, api.FromGRPC(err).Error())
 	}
 	for i, line := range c.Logs {
-		c.Logs[i] = redact.Text(line, env...)
+		c.Logs[i] = redact.Text(line, from.env...)
 	}
 }
 

@@ -43,6 +43,7 @@ func (s *server) serviceVerdict(ctx context.Context, r feature.Request) (any, er
 	wait, cancel := context.WithTimeout(ctx, maxWait)
 	defer cancel()
 	var v project.Verdict
+	var logs logSource
 	err := s.follow(wait, func() (wake time.Time, over bool, err error) {
 		s.Store.View(func(tx store.ReadTx) {
 			var svc *store.Service
@@ -50,6 +51,7 @@ func (s *server) serviceVerdict(ctx context.Context, r feature.Request) (any, er
 				status := verdict.Of(tx, svc, since.Add(time.Nanosecond), time.Now())
 				v, wake = verdictOf(status), status.Wake
 				explainEnd(v.Cause, svc)
+				logs = logSourceOf(tx, v.Cause)
 			}
 		})
 		return wake, v.State.Done() || !r.Query.Has("wait"), err
@@ -57,9 +59,7 @@ func (s *server) serviceVerdict(ctx context.Context, r feature.Request) (any, er
 	if err != nil && wait.Err() == nil {
 		return nil, err
 	}
-	if v.Cause != nil {
-		s.readLogs(ctx, v.Cause)
-	}
+	s.readLogs(ctx, v.Cause, logs)
 	return v, ctx.Err()
 }
 
