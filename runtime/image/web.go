@@ -317,12 +317,25 @@ func (w *web) origin(home string, a *Auth) docker.RegistryHost {
 		}
 		return a.Username, a.Password, nil
 	}))
-	h := docker.RegistryHost{Client: &http.Client{Transport: w}, Authorizer: auth, Host: home, Scheme: "https", Path: "/v2",
+	h := docker.RegistryHost{Client: &http.Client{Transport: w}, Authorizer: &inTurn{Authorizer: auth}, Host: home, Scheme: "https", Path: "/v2",
 		Capabilities: atHome}
 	if a != nil && a.RegistryToken != "" {
 		h.Header = http.Header{"Authorization": {"Bearer " + a.RegistryToken}}
 	}
 	return h
+}
+
+// inTurn authorizes one request at a time: containerd notes when a token expires without the lock under which it reads that.
+type inTurn struct {
+	docker.Authorizer
+	mu sync.Mutex
+}
+
+// Authorize implements docker.Authorizer.
+func (a *inTurn) Authorize(ctx context.Context, req *http.Request) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.Authorizer.Authorize(ctx, req)
 }
 
 // resolver makes a client for one reference with one credential; neither outlives the pull.

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"runtime/debug"
+	"slices"
 	"strconv"
 	"testing"
 	"time"
@@ -38,6 +40,9 @@ func (e *env) use() use {
 			u.private, err = strconv.Atoi(string(bytes.Fields(rest)[0]))
 			e.must(err)
 		}
+	}
+	if info, _ := debug.ReadBuildInfo(); slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+		u.private /= 3 // the detector keeps two bytes of its own for each
 	}
 	return u
 }

@@ -4,8 +4,10 @@ package main
 import (
 	"errors"
 	"fmt"
+	"log"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 )
@@ -24,7 +26,11 @@ func main() {
 	cmd := exec.Command("go", append([]string{"test", "-json", "-timeout=30m"}, args...)...)
 	if has("race") {
 		// The detector needs C. By default it makes each program sleep for a second at its end.
-		cmd.Env = append(os.Environ(), "CGO_ENABLED=1", "GORACE=atexit_sleep_ms=0 "+os.Getenv("GORACE"))
+		known, err := filepath.Abs("test/report/races.txt")
+		if err != nil {
+			log.Fatal(err)
+		}
+		cmd.Env = append(os.Environ(), "CGO_ENABLED=1", fmt.Sprintf("GORACE=atexit_sleep_ms=0 suppressions=%q %s", known, os.Getenv("GORACE")))
 	}
 	r := &report{out: os.Stdout, strict: os.Geteuid() == 0 && !has("short"), verbose: has("v") || has("bench") || has("list")}
 	if err := r.run(cmd); err != nil {

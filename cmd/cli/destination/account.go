@@ -62,7 +62,7 @@ func connect() (*client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("AWS_CA_BUNDLE, or the profile's ca_bundle: %w", err)
 	}
-	c, err := minio.New(u.Host, &minio.Options{Creds: creds, Secure: u.Scheme == "https", Region: region, Transport: transport})
+	c, err := minio.New(u.Host, &minio.Options{Creds: creds, Secure: u.Scheme == "https", Region: region, Transport: releasing{transport}})
 	if err != nil {
 		return nil, fmt.Errorf("the endpoint %q: %w", endpoint, err)
 	}
