@@ -29,7 +29,7 @@ type rule struct {
 }
 
 // leaves import nothing of ours and have no words of containers or clusters: every part but the scheduler may use them.
-var leaves = []string{"skein/runtime/aligned", "skein/runtime/atomicfile", "skein/runtime/errkind"}
+var leaves = []string{"skein/runtime/aligned", "skein/runtime/atomicfile", "skein/runtime/backoff", "skein/runtime/errkind"}
 
 var rules = []rule{
 	{pkg: "scheduler/...", deny: []string{"ours", "os", "net", "net/...", "io/ioutil"}, allow: []string{"skein/scheduler/...", "net/netip"},
@@ -37,6 +37,7 @@ var rules = []rule{
 	{pkg: "runtime/...", deny: []string{"ours"}, allow: []string{"skein/runtime/..."}, why: "one node's containers, no cluster words"},
 	{pkg: "runtime/aligned", deny: []string{"ours"}, why: "every part may import it"},
 	{pkg: "runtime/atomicfile", deny: []string{"ours"}, why: "every part may import it"},
+	{pkg: "runtime/backoff", deny: []string{"ours"}, why: "every part may import it"},
 	{pkg: "runtime/errkind", deny: []string{"ours"}, why: "every part may import it"},
 	{pkg: "overlay/...", deny: []string{"ours"}, allow: []string{"skein/overlay/..."}, why: "one node's networks, no orchestration"},
 	{pkg: "manager/...", deny: []string{"skein/agent/...", "skein/runtime/...", "skein/overlay/...", "skein/cmd/..."}, why: "decides; never touches a kernel"},
