@@ -13,10 +13,8 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
+	"skein/manager/api/project"
 )
-
-// StackHeader names the stack that a connection to the builder is for.
-const StackHeader = "X-Skein-Stack"
 
 var buildStack = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_.-]{0,62}$`)
 
@@ -37,7 +35,7 @@ func BuildsOf(ctx context.Context) *Builds {
 
 // buildForStack allows a connection to the builder, which is confined to the stack.
 func buildForStack(q *request) error {
-	stack := q.http.Header.Get(StackHeader)
+	stack := q.http.Header.Get(project.StackHeader)
 	if !buildStack.MatchString(stack) || !q.user.MayDeploy(stack) {
 		return otherBuild(q)
 	}

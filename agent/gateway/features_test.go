@@ -11,6 +11,7 @@ import (
 
 	"skein/agent/access"
 	"skein/manager/api"
+	"skein/manager/api/account"
 )
 
 // shopLeader has one service and its deployer, and answers a feature's route with the reference that it got.
@@ -36,7 +37,7 @@ func TestLeaderGetsTheIDThatWasChecked(t *testing.T) {
 	g, c := newNode("manager", ok)
 	c.Manager.Users, c.Manager.Control, c.Manager.Features = shopLeader{}, shopLeader{}, shopLeader{}
 	w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/skein/decisions/shop_web/freeze", nil)
-	r.Header.Set(TokenHeader, "good")
+	r.Header.Set(account.TokenHeader, "good")
 	g.Socket().ServeHTTP(w, r)
 	if got := strings.TrimSpace(w.Body.String()); got != `"checked"` {
 		t.Errorf("the leader got %s", got)

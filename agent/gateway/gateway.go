@@ -21,9 +21,6 @@ import (
 	"skein/runtime/errkind"
 )
 
-// TokenHeader carries a user's token on a node's socket.
-const TokenHeader = "X-Skein-Token"
-
 // Config is what New needs. All members but Audit and NameOf are required.
 type Config struct {
 	// API is this node's Docker API.

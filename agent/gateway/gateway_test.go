@@ -23,6 +23,7 @@ import (
 
 	"skein/agent/dockerapi"
 	"skein/manager/api"
+	"skein/manager/api/account"
 )
 
 var (
@@ -120,7 +121,7 @@ func TestPeers(t *testing.T) {
 	allowed := func(user string) http.Header {
 		return http.Header{taskHeader: {task}, authorHeader: {`{"User":"` + user + `"}`}}
 	}
-	logs, token := "/containers/"+taskName+"/logs", http.Header{TokenHeader: {"good"}}
+	logs, token := "/containers/"+taskName+"/logs", http.Header{account.TokenHeader: {"good"}}
 	for _, tc := range []struct {
 		name   string
 		peer   api.NodeIdentity
@@ -138,7 +139,7 @@ func TestPeers(t *testing.T) {
 		{"worker's certificate alone", worker, logs, nil, 403},
 		{"worker names an author", worker, logs, http.Header{authorHeader: {`{"User":"ann"}`}}, 403},
 		{"worker lists services", worker, "/services", nil, 503},
-		{"wrong token", worker, logs, http.Header{TokenHeader: {"bad"}}, 401},
+		{"wrong token", worker, logs, http.Header{account.TokenHeader: {"bad"}}, 401},
 		{"token", worker, logs, token, 200},
 		{"token, standalone container", worker, "/containers/standalone/logs", token, 404},
 		{"token, join tokens", worker, "/swarm", token, 403},
@@ -183,14 +184,14 @@ func TestRelay(t *testing.T) {
 		case "large":
 			w.Header().Set("Server", strings.Repeat("x", 2*maxAnswerHeader))
 		default:
-			fmt.Fprint(w, api.AuthorFrom(r.Context()), r.Header.Values(TokenHeader))
+			fmt.Fprint(w, api.AuthorFrom(r.Context()), r.Header.Values(account.TokenHeader))
 		}
 	})
 	for _, tc := range []struct{ query, token, want string }{
 		{"", "good", "200 user ann []"}, {"", "", "401"}, {"redirect", "good", "503"}, {"large", "good", "503"},
 	} {
 		w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/containers/"+taskName+"/json?"+tc.query, nil)
-		r.Header = http.Header{TokenHeader: {tc.token}, authorHeader: {`{"User":"bob"}`}}
+		r.Header = http.Header{account.TokenHeader: {tc.token}, authorHeader: {`{"User":"bob"}`}}
 		socket.ServeHTTP(w, r)
 		if got := fmt.Sprint(w.Code, w.Body); !strings.HasPrefix(got, tc.want) {
 			t.Errorf("%+v: got %.200s", tc, got)

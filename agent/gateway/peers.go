@@ -11,6 +11,7 @@ import (
 
 	"skein/agent/dockerapi"
 	"skein/manager/api"
+	"skein/manager/api/account"
 	"skein/runtime/errkind"
 )
 
@@ -93,7 +94,7 @@ func (c *call) fromWorker(node string) error {
 		return err
 	case c.route.OnContainer() || strings.HasPrefix(c.route.Kind, "skein/") && c.route.Kind != "skein/services":
 		return errkind.Denied("a worker reaches other nodes only with a user's token: set SKEIN_TOKEN (for docker: DOCKER_CUSTOM_HEADERS=%s=TOKEN), "+
-			"or have an admin run: skein token create USER --node %s", TokenHeader, node)
+			"or have an admin run: skein token create USER --node %s", account.TokenHeader, node)
 	}
 	return dockerapi.ErrNotManager
 }

@@ -7,14 +7,14 @@ import (
 	"sync"
 
 	"skein/agent/dockerapi"
-	"skein/agent/gateway/forward"
+	"skein/manager/api/portforward"
 	"skein/runtime/errkind"
 )
 
 const forwardHead = "HTTP/1.1 101 UPGRADED\r\nConnection: Upgrade\r\nUpgrade: tcp\r\n\r\n"
 
 func (c *call) isPortForward() bool {
-	return c.r.Method == http.MethodPost && c.route.Kind == "containers" && c.route.Verb == forward.Verb
+	return c.r.Method == http.MethodPost && c.route.Kind == "containers" && c.route.Verb == portforward.Verb
 }
 
 // forwardedPort is 0 if the query has no valid one.
@@ -26,7 +26,7 @@ func (c *call) forwardedPort() uint16 {
 	return uint16(port)
 }
 
-// servePortForward connects the client to a port of a container of this node: see package forward.
+// servePortForward connects the client to a port of a container of this node: see package portforward.
 func (c *call) servePortForward() error {
 	port := c.forwardedPort()
 	switch {
@@ -44,7 +44,7 @@ func (c *call) servePortForward() error {
 	}
 	near, far := net.Pipe()
 	var serving sync.WaitGroup
-	serving.Go(func() { forward.Serve(conn, far) })
+	serving.Go(func() { portforward.Serve(conn, far) })
 	err = dockerapi.Splice(c.r.Context(), c.w, forwardHead, pipeEnd{near})
 	near.Close()
 	_ = conn.SetLinger(0) // it is still open only if the client is gone and the server does not read

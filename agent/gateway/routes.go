@@ -10,6 +10,7 @@ import (
 	"github.com/moby/moby/api/types/events"
 
 	"skein/manager/api"
+	"skein/manager/api/account"
 	"skein/runtime/errkind"
 )
 
@@ -19,44 +20,6 @@ const (
 	// secretPrefix lets people and scanners recognise a token.
 	secretPrefix = "skein_"
 )
-
-// User is a user with its rights.
-type User struct {
-	Name          string
-	Roles, Grants []string
-}
-
-// UserChange creates or updates a user.
-type UserChange struct {
-	Name                    string
-	AddRoles, RemoveRoles   []string
-	AddGrants, RemoveGrants []string
-}
-
-// TokenRequest asks for a token: a secret, unless it has a certificate or a node.
-type TokenRequest struct {
-	User        string
-	Description string
-	TTL         time.Duration // 0: until it is revoked
-	Certificate []byte        // DER; its key stays with the client
-	Node        string        // a worker whose socket is to act as the user
-}
-
-// NewToken is the answer to a TokenRequest.
-type NewToken struct {
-	ID        string
-	Secret    string `json:",omitempty"` // in this answer only
-	Authority []byte `json:",omitempty"` // DER; what a client with a certificate trusts
-}
-
-// Token describes a token.
-type Token struct {
-	ID, User, Kind string
-	Node           string `json:",omitempty"`
-	Description    string `json:",omitempty"`
-	CreatedAt      time.Time
-	ExpiresAt      time.Time `json:",omitzero"`
-}
 
 // ownRoute returns what to answer with in JSON.
 type ownRoute func(*call, *Manager) (any, error)
@@ -108,23 +71,23 @@ func listContainers(c *call, m *Manager) (any, error) {
 
 func whoAmI(c *call, _ *Manager) (any, error) {
 	if c.user == nil {
-		return User{Name: api.AuthorFrom(c.r.Context()).String(), Roles: []string{api.UserAdmin}}, nil
+		return account.User{Name: api.AuthorFrom(c.r.Context()).String(), Roles: []string{api.UserAdmin}}, nil
 	}
-	return User{c.user.Name, c.user.Roles, c.user.Grants}, nil
+	return account.User{c.user.Name, c.user.Roles, c.user.Grants}, nil
 }
 
 func listUsers(c *call, m *Manager) (any, error) {
 	rec, err := m.Users.ListUsers(c.r.Context(), &api.Empty{})
-	list := []User{}
+	list := []account.User{}
 	for _, u := range rec.GetUsers() {
-		list = append(list, User{u.Name, u.Roles, u.Grants})
+		list = append(list, account.User{u.Name, u.Roles, u.Grants})
 	}
 	return list, err
 }
 
 func changeUser(action events.Action) ownRoute {
 	return func(c *call, m *Manager) (any, error) {
-		var u UserChange
+		var u account.UserChange
 		if err := c.decode(&u); err != nil {
 			return nil, err
 		}
@@ -149,9 +112,9 @@ func removeUser(c *call, m *Manager) (any, error) {
 
 func listTokens(c *call, m *Manager) (any, error) {
 	rec, err := m.Users.ListUsers(c.r.Context(), &api.Empty{})
-	list := []Token{}
+	list := []account.Token{}
 	for _, t := range rec.GetTokens() {
-		token := Token{ID: t.Id, User: t.User, Kind: t.Proof.Kind, Description: t.Description, CreatedAt: time.Unix(0, t.Created).UTC()}
+		token := account.Token{ID: t.Id, User: t.User, Kind: t.Proof.Kind, Description: t.Description, CreatedAt: time.Unix(0, t.Created).UTC()}
 		if t.Proof.Kind == api.ProofNode {
 			token.Node = t.Proof.Value
 		}
@@ -164,7 +127,7 @@ func listTokens(c *call, m *Manager) (any, error) {
 }
 
 func createToken(c *call, m *Manager) (any, error) {
-	var req TokenRequest
+	var req account.TokenRequest
 	if err := c.decode(&req); err != nil {
 		return nil, err
 	}
@@ -194,7 +157,7 @@ func createToken(c *call, m *Manager) (any, error) {
 		return nil, err
 	}
 	c.emit("token_create", req.User)
-	return NewToken{ID: reply.Id, Secret: secret, Authority: reply.AuthorityCert}, nil
+	return account.NewToken{ID: reply.Id, Secret: secret, Authority: reply.AuthorityCert}, nil
 }
 
 func removeToken(c *call, m *Manager) (any, error) {

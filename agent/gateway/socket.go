@@ -11,6 +11,7 @@ import (
 
 	"skein/agent/dockerapi"
 	"skein/manager/api"
+	"skein/manager/api/account"
 )
 
 // Socket is the handler of the node's unix socket. Whoever can open that is root on the node, and on a manager an admin of the cluster.
@@ -34,7 +35,7 @@ func (c *call) fromSocket() error {
 	conn, err := c.cluster.DialManager(c.r.Context())
 	switch {
 	case err == nil:
-		return c.relay(conn, "a manager", http.Header{TokenHeader: c.r.Header.Values(TokenHeader)})
+		return c.relay(conn, "a manager", http.Header{account.TokenHeader: c.r.Header.Values(account.TokenHeader)})
 	case token == nil: // the node's own answers do not depend on managers
 		return c.serveHere()
 	}
@@ -43,10 +44,10 @@ func (c *call) fromSocket() error {
 
 // token is the proof of the request's token, nil without one. An empty token is a wrong one: an unset variable must not make an admin.
 func (c *call) token() *api.Proof {
-	if len(c.r.Header.Values(TokenHeader)) == 0 {
+	if len(c.r.Header.Values(account.TokenHeader)) == 0 {
 		return nil
 	}
-	return api.NewProof(api.ProofSecret, []byte(c.r.Header.Get(TokenHeader)))
+	return api.NewProof(api.ProofSecret, []byte(c.r.Header.Get(account.TokenHeader)))
 }
 
 // needsManager reports whether a worker passes a request on. With a token that includes its own tasks, so that a user has the same

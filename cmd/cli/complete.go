@@ -5,12 +5,12 @@ import (
 	"github.com/moby/moby/api/types/volume"
 	"github.com/spf13/cobra"
 
-	"skein/agent/gateway"
 	"skein/cmd/cli/daemon"
+	"skein/manager/api/account"
 )
 
 func completeUsers(d daemon.Client) cobra.CompletionFunc {
-	return daemon.Complete(d, usersPath, func(u gateway.User) string { return u.Name })
+	return daemon.Complete(d, usersPath, func(u account.User) string { return u.Name })
 }
 
 func completeNodes(d daemon.Client) cobra.CompletionFunc {

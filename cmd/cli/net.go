@@ -14,7 +14,7 @@ import (
 	"github.com/moby/moby/api/types/common"
 	"github.com/spf13/cobra"
 
-	"skein/agent/gateway"
+	"skein/manager/api/account"
 	"skein/runtime/errkind"
 )
 
@@ -93,7 +93,7 @@ func (a *app) request(cmd *cobra.Command, method, path string, header http.Heade
 	}
 	req.Header.Set("Content-Type", kind)
 	if token, ok := a.userToken(); ok {
-		req.Header.Set(gateway.TokenHeader, token)
+		req.Header.Set(account.TokenHeader, token)
 	}
 	resp, err := hc.Do(req)
 	var unread inputError

@@ -7,16 +7,16 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"skein/agent/gateway"
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
+	"skein/manager/api/account"
 )
 
 const usersPath = "/skein/users"
 
 // userCommand is `skein user`.
 func (a *app) userCommand() *cobra.Command {
-	var change gateway.UserChange
+	var change account.UserChange
 	send := func(cmd *cobra.Command, args []string) error {
 		change.Name = args[0]
 		if err := a.ask(cmd, http.MethodPost, usersPath+"/"+cmd.Name(), change, nil); err != nil {
@@ -38,11 +38,11 @@ func (a *app) userCommand() *cobra.Command {
 	whoami := &cobra.Command{
 		Use: "whoami", Short: "Show who the cluster takes you for", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var u gateway.User
+			var u account.User
 			if err := a.get(cmd, "/skein/whoami", &u); err != nil {
 				return err
 			}
-			return userTable.Print(cmd.OutOrStdout(), &output.Options{}, []gateway.User{u})
+			return userTable.Print(cmd.OutOrStdout(), &output.Options{}, []account.User{u})
 		},
 	}
 	cmd := &cobra.Command{Use: "user", Short: "Manage the users of the cluster and their roles"}
@@ -51,9 +51,9 @@ func (a *app) userCommand() *cobra.Command {
 	return cmd
 }
 
-var userTable = output.Table[gateway.User]{
+var userTable = output.Table[account.User]{
 	Header: []string{"NAME", "ROLES", "GRANTS"},
-	Row: func(u gateway.User) []string {
+	Row: func(u account.User) []string {
 		return []string{u.Name, strings.Join(u.Roles, ", "), strings.Join(u.Grants, ", ")}
 	},
 }

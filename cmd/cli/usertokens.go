@@ -18,9 +18,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"skein/agent/gateway"
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
+	"skein/manager/api/account"
 )
 
 const (
@@ -35,11 +35,11 @@ func (a *app) userToken() (token string, ok bool) {
 		return token, true
 	}
 	for pair := range strings.SplitSeq(os.Getenv(headersEnv), ",") {
-		if name, value, _ := strings.Cut(pair, "="); strings.EqualFold(strings.TrimSpace(name), gateway.TokenHeader) {
+		if name, value, _ := strings.Cut(pair, "="); strings.EqualFold(strings.TrimSpace(name), account.TokenHeader) {
 			return value, true
 		}
 	}
-	token, ok = a.docker.ConfigFile().HTTPHeaders[gateway.TokenHeader]
+	token, ok = a.docker.ConfigFile().HTTPHeaders[account.TokenHeader]
 	return token, ok
 }
 
@@ -49,17 +49,17 @@ func passToken() error {
 	if !ok {
 		return nil
 	}
-	return os.Setenv(headersEnv, strings.TrimPrefix(os.Getenv(headersEnv)+","+gateway.TokenHeader+"="+token, ","))
+	return os.Setenv(headersEnv, strings.TrimPrefix(os.Getenv(headersEnv)+","+account.TokenHeader+"="+token, ","))
 }
 
 // tokenCommand is `skein token`.
 func (a *app) tokenCommand() *cobra.Command {
-	var req gateway.TokenRequest
+	var req account.TokenRequest
 	var dir string
 	create := &cobra.Command{
 		Use: "create USER [--cert-dir DIR | --node NODE]", Short: "Make a token and print its secret, or else its id", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			var t gateway.NewToken
+			var t account.NewToken
 			if req.User = args[0]; dir != "" {
 				t, err = a.createCertificate(cmd, req, dir)
 			} else {
@@ -84,7 +84,7 @@ func (a *app) tokenCommand() *cobra.Command {
 }
 
 // createCertificate makes a key and a certificate here, and registers the certificate. The token decides how long it is good.
-func (a *app) createCertificate(cmd *cobra.Command, req gateway.TokenRequest, dir string) (t gateway.NewToken, err error) {
+func (a *app) createCertificate(cmd *cobra.Command, req account.TokenRequest, dir string) (t account.NewToken, err error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return t, err
@@ -118,9 +118,9 @@ func (a *app) createCertificate(cmd *cobra.Command, req gateway.TokenRequest, di
 	return t, nil
 }
 
-var userTokenTable = output.Table[gateway.Token]{
+var userTokenTable = output.Table[account.Token]{
 	Header: []string{"ID", "USER", "KIND", "CREATED", "EXPIRES", "DESCRIPTION"},
-	Row: func(t gateway.Token) []string {
+	Row: func(t account.Token) []string {
 		return []string{t.ID, t.User, strings.TrimSpace(t.Kind + " " + t.Node), t.CreatedAt.Format(time.RFC3339), expiry(&t.ExpiresAt), t.Description}
 	},
 }

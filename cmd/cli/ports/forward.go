@@ -19,10 +19,10 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
-	"skein/agent/gateway/forward"
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
 	"skein/manager/api"
+	"skein/manager/api/portforward"
 )
 
 // maxForwarded bounds the open connections of one port; further ones wait. Each takes one of the daemon's, which all its clients share.
@@ -107,7 +107,7 @@ func (f *forwarder) run(args []string) (err error) {
 }
 
 func forwardPath(container string, port uint16) string {
-	return fmt.Sprintf("/containers/%s%s?port=%d", url.PathEscape(container), forward.Verb, port)
+	return fmt.Sprintf("/containers/%s%s?port=%d", url.PathEscape(container), portforward.Verb, port)
 }
 
 // slotName is a task's name as "service ps" shows it: the service, and a slot or a node's id.
@@ -178,7 +178,7 @@ func (f *forwarder) serve(ctx context.Context, conn *net.TCPConn, port uint16) e
 		reset()
 		stream.Close()
 	})()
-	if err := forward.Join(conn, stream); errors.Is(err, forward.ErrCut) { // other errors are the local program's own doing
+	if err := portforward.Join(conn, stream); errors.Is(err, portforward.ErrCut) { // other errors are the local program's own doing
 		return fmt.Errorf("port %d: %w", port, err)
 	}
 	return nil

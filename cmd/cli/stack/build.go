@@ -13,7 +13,7 @@ import (
 
 	"github.com/containerd/errdefs"
 
-	"skein/agent/access"
+	"skein/manager/api/project"
 	builder "skein/runtime/build/client"
 )
 
@@ -138,7 +138,7 @@ func (d *Deployment) build(b build) error {
 			return err
 		}
 	}
-	b.Credentials, b.Header = d.credentials, map[string][]string{access.StackHeader: {d.Name}}
+	b.Credentials, b.Header = d.credentials, map[string][]string{project.StackHeader: {d.Name}}
 	progress := "quiet"
 	if !d.Quiet {
 		progress = cmp.Or(os.Getenv("BUILDKIT_PROGRESS"), "auto")

@@ -13,7 +13,7 @@ import (
 	"github.com/containerd/errdefs/pkg/errhttp"
 	"github.com/moby/moby/api/types/common"
 
-	"skein/agent/gateway"
+	"skein/manager/api/account"
 	"skein/runtime/errkind"
 )
 
@@ -49,7 +49,7 @@ func (s *server) ask(ctx context.Context, method, path string, header http.Heade
 	maps.Copy(req.Header, header)
 	req.Header.Set("Content-Type", "application/json")
 	if s.token != "" {
-		req.Header.Set(gateway.TokenHeader, s.token)
+		req.Header.Set(account.TokenHeader, s.token)
 	}
 	resp, err := s.transport.RoundTrip(req)
 	if err != nil {

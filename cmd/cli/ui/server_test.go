@@ -21,7 +21,7 @@ import (
 	"github.com/moby/moby/client"
 	"golang.org/x/net/websocket"
 
-	"skein/agent/gateway"
+	"skein/manager/api/account"
 )
 
 // browser keeps what a browser would send.
@@ -74,7 +74,7 @@ func echoServer(t *testing.T) *server {
 			http.Error(w, `{"message":"token revoked"}`, http.StatusUnauthorized)
 			return
 		}
-		fmt.Fprintf(flushing{w}, "%s token=%s session=[%s]", r.URL, r.Header.Get(gateway.TokenHeader), r.Header.Get("Cookie")+r.Header.Get(keyName))
+		fmt.Fprintf(flushing{w}, "%s token=%s session=[%s]", r.URL, r.Header.Get(account.TokenHeader), r.Header.Get("Cookie")+r.Header.Get(keyName))
 		if r.URL.Path == "/events" {
 			<-r.Context().Done()
 		}
@@ -99,7 +99,7 @@ func TestRequests(t *testing.T) {
 			t.Errorf("%s with %q: %d %.200s, want %d %s", line, change, w.Code, w.Body, code, want)
 		}
 	}
-	check("GET /api/nodes", gateway.TokenHeader+": root", 200, "/nodes token=ann session=[]")
+	check("GET /api/nodes", account.TokenHeader+": root", 200, "/nodes token=ann session=[]")
 	check("GET /api/nodes?a=1&"+keyName+"="+b.header.Get(keyName), keyName+": ", 200, "/nodes?a=1 ")
 	check("GET /api/nodes", "Host: localhost:9000", 200, "/nodes")
 	check("GET /api/volumes", "", 403, "token revoked")

@@ -181,3 +181,6 @@ const MaxObjects = 1000
 func (p *Project) Objects() int {
 	return len(p.Services) + len(p.Networks) + len(p.Secrets) + len(p.Configs)
 }
+
+// StackHeader names the stack that a connection to the builder is for.
+const StackHeader = "X-Skein-Stack"

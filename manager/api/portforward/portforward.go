@@ -1,8 +1,8 @@
-// Package forward carries one TCP connection over a stream of the API, for skein port-forward. Both ends use it.
+// Package portforward carries one TCP connection over a stream of the API, for skein port-forward. Both ends use it.
 //
 // The bytes travel in frames: a length of two bytes, then the data. An empty frame ends its direction, and a stream that ends without one is
 // a reset. The stream's own half close would not do: relays and SSH end it with the first direction, and cannot tell an end from a failure.
-package forward
+package portforward
 
 import (
 	"encoding/binary"
