@@ -8,6 +8,8 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/store"
+	"skein/runtime/errkind"
+	"skein/runtime/reason"
 )
 
 func errNoCaller() error {
@@ -86,11 +88,12 @@ func (m *Manager) roleNow(id api.NodeIdentity) (role string, certain bool, err e
 	case s.removed, !s.blank && m.IsLeader():
 		return "", true, api.Errorf(errdefs.ErrPermissionDenied, "node %s was removed from the cluster: it must join again", nodeID)
 	}
-	why := "no leader elected, so it has not caught up yet: more than half of the managers must run and reach each other"
+	unknown := "node " + nodeID + " is not known to this manager"
 	if m.LeaderAddr() != "" {
-		why = "it lags behind the leader"
+		return "", false, errkind.Unavailable("%s: it lags behind the leader", unknown)
 	}
-	return "", false, api.Errorf(errdefs.ErrUnavailable, "node %s is not known to this manager: %s", nodeID, why)
+	err = errkind.Unavailable("%s: no leader elected, so it has not caught up yet: more than half of the managers must run and reach each other", unknown)
+	return "", false, reason.NoLeader.Mark(err)
 }
 
 // admitRaft decides whether a node may exchange Raft streams with us. Its certificate must say manager, and the store must not say

@@ -1,88 +1,92 @@
 package scheduler
 
 import (
+	"cmp"
 	"fmt"
-	"sort"
+	"slices"
 	"strconv"
 	"strings"
 )
 
-// refusal is the filter that refuses a node; the order is that of the explanation.
-type refusal uint8
+// Rule is the filter that refuses a node.
+type Rule uint8
 
+// The rules, in the order of an explanation.
 const (
-	fits refusal = iota
-	lacksCPU
-	lacksMemory
-	lacksGeneric
-	portTaken
-	tooManyReplicas
-	isDown
-	isUnknown
-	isDrained
-	isPaused
-	otherPlatform
-	lacksPlugin
-	tooOld
-	violates
+	fits Rule = iota
+	LacksCPU
+	LacksMemory
+	LacksGeneric
+	PortTaken
+	TooManyReplicas
+	IsDown
+	IsUnknown
+	IsDrained
+	IsPaused
+	OtherPlatform
+	LacksPlugin
+	TooOld
+	Violates
 )
 
 // refusal checks every hard rule in the order of meaning: a node that is down is not said to lack memory.
-func (s *Scheduler) refusal(i int32, req *Requirements, ofService int32) refusal {
+func (s *Scheduler) refusal(i int32, req *Requirements, ofService int32) Rule {
 	n := &s.nodes[i]
 	switch n.State {
 	case Down:
-		return isDown
+		return IsDown
 	case Unknown:
-		return isUnknown
+		return IsUnknown
 	case Drained:
-		return isDrained
+		return IsDrained
 	case Paused:
-		return isPaused
+		return IsPaused
 	}
 	for _, c := range req.Constraints {
 		if !c.Matches(n) {
-			return violates
+			return Violates
 		}
 	}
 	switch {
 	case !req.runsOn(n):
-		return otherPlatform
+		return OtherPlatform
 	case !req.hasPlugins(n):
-		return lacksPlugin
+		return LacksPlugin
 	case n.Version < req.Version:
-		return tooOld
+		return TooOld
 	}
 	return s.lacking(i, req, ofService)
 }
 
 // lacking checks what depends on the other tasks of a node: resources, ports, replicas of the service.
-func (s *Scheduler) lacking(i int32, req *Requirements, ofService int32) refusal {
+func (s *Scheduler) lacking(i int32, req *Requirements, ofService int32) Rule {
 	switch room := &s.room[i]; {
 	case req.Reserve.NanoCPUs > 0 && req.Reserve.NanoCPUs > room.NanoCPUs:
-		return lacksCPU
+		return LacksCPU
 	case req.Reserve.MemoryBytes > 0 && req.Reserve.MemoryBytes > room.MemoryBytes:
-		return lacksMemory
+		return LacksMemory
 	case req.MaxPerNode > 0 && int(ofService) >= req.MaxPerNode:
-		return tooManyReplicas
+		return TooManyReplicas
 	}
 	for _, c := range req.Generic {
 		if s.generic[genericKey{i, c.Kind}] < c.N {
-			return lacksGeneric
+			return LacksGeneric
 		}
 	}
 	for _, p := range req.Ports {
 		if s.ports[portKey{i, p}] > 0 {
-			return portTaken
+			return PortTaken
 		}
 	}
 	return fits
 }
 
-// reason is a refusal with what tells refusals of one kind apart.
-type reason struct {
-	refusal
-	detail string
+// Refusal is what some nodes refuse a group for.
+type Refusal struct {
+	Rule   Rule
+	Name   string // of the generic resource, port ("80/tcp"), constraint or plugin
+	Amount int64  // what the group asks for: NanoCPUs, bytes, generic resources, or the most replicas on a node
+	Nodes  int
 }
 
 // Fits reports whether one more task of the group could be placed on the node.
@@ -91,72 +95,76 @@ func (s *Scheduler) Fits(g *Group, node int32) bool {
 		s.refusal(node, g.Req, s.service(g.Service).count.get(node)) == fits
 }
 
-// Explain tells, for a group that did not fit, what the nodes refused it for, in numbers.
-func (s *Scheduler) Explain(g *Group) string {
-	counts := map[reason]int{}
+// Refusals tells, for a group that did not fit, what the nodes refused it for. There are none if it has no node to ask.
+func (s *Scheduler) Refusals(g *Group) []Refusal {
+	counts := map[Refusal]int{}
 	sv := s.service(g.Service)
 	for i := range s.nodes {
 		if s.nodes[i].ID == "" || (g.Node != "" && s.nodes[i].ID != g.Node) {
 			continue
 		}
 		if r := s.refusal(int32(i), g.Req, sv.count.get(int32(i))); r != fits {
-			counts[reason{r, s.detail(int32(i), r, g.Req)}]++
+			counts[s.detail(int32(i), r, g.Req)]++
 		}
 	}
-	if len(counts) == 0 {
+	var list []Refusal
+	for r, n := range counts {
+		r.Nodes = n
+		list = append(list, r)
+	}
+	slices.SortFunc(list, func(a, b Refusal) int { return cmp.Or(cmp.Compare(a.Rule, b.Rule), cmp.Compare(a.Name, b.Name)) })
+	return list
+}
+
+// Explain is Describe of the group's Refusals.
+func (s *Scheduler) Explain(g *Group) string { return Describe(g, s.Refusals(g)) }
+
+// Describe says a group's refusals to people, in numbers.
+func Describe(g *Group, list []Refusal) string {
+	if len(list) == 0 {
 		if g.Node != "" {
 			return "no suitable node (node " + g.Node + " is gone)"
 		}
 		return "no suitable node (the cluster has no node)"
 	}
-	reasons := make([]reason, 0, len(counts))
-	for r := range counts {
-		reasons = append(reasons, r)
-	}
-	sort.Slice(reasons, func(a, b int) bool {
-		if reasons[a].refusal != reasons[b].refusal {
-			return reasons[a].refusal < reasons[b].refusal
-		}
-		return reasons[a].detail < reasons[b].detail
-	})
-	parts := make([]string, len(reasons))
-	for i, r := range reasons {
-		parts[i] = r.sentence(counts[r])
+	parts := make([]string, len(list))
+	for i, r := range list {
+		parts[i] = r.sentence()
 	}
 	return "no suitable node (" + strings.Join(parts, "; ") + ")"
 }
 
 // detail names what a node lacks.
-func (s *Scheduler) detail(i int32, r refusal, req *Requirements) string {
+func (s *Scheduler) detail(i int32, r Rule, req *Requirements) Refusal {
 	switch r {
-	case lacksCPU:
-		return strconv.FormatFloat(float64(req.Reserve.NanoCPUs)/1e9, 'g', -1, 64) + " CPU"
-	case lacksMemory:
-		return byteText(req.Reserve.MemoryBytes) + " memory"
-	case lacksGeneric:
+	case LacksCPU:
+		return Refusal{Rule: r, Amount: req.Reserve.NanoCPUs}
+	case LacksMemory:
+		return Refusal{Rule: r, Amount: req.Reserve.MemoryBytes}
+	case LacksGeneric:
 		for _, c := range req.Generic {
 			if s.generic[genericKey{i, c.Kind}] < c.N {
-				return fmt.Sprintf("%d %s", c.N, c.Kind)
+				return Refusal{Rule: r, Name: c.Kind, Amount: c.N}
 			}
 		}
-	case tooManyReplicas:
-		return strconv.Itoa(req.MaxPerNode)
-	case portTaken:
+	case TooManyReplicas:
+		return Refusal{Rule: r, Amount: int64(req.MaxPerNode)}
+	case PortTaken:
 		for _, p := range req.Ports {
 			if s.ports[portKey{i, p}] > 0 {
-				return fmt.Sprintf("%d/%s", p.Number, p.Protocol)
+				return Refusal{Rule: r, Name: fmt.Sprintf("%d/%s", p.Number, p.Protocol)}
 			}
 		}
-	case violates:
+	case Violates:
 		for _, c := range req.Constraints {
 			if !c.Matches(&s.nodes[i]) {
-				return c.String()
+				return Refusal{Rule: r, Name: c.String()}
 			}
 		}
-	case lacksPlugin:
-		return req.missingPlugin(&s.nodes[i])
+	case LacksPlugin:
+		return Refusal{Rule: r, Name: req.missingPlugin(&s.nodes[i])}
 	}
-	return ""
+	return Refusal{Rule: r}
 }
 
 func byteText(n int64) string {
@@ -171,37 +179,41 @@ func byteText(n int64) string {
 	return strconv.FormatInt(n, 10) + " B"
 }
 
-// sentence says a refusal of n nodes. Where swarm has words for it, they are swarm's, and the detail follows.
-func (r reason) sentence(n int) string {
-	nodes := strconv.Itoa(n) + " nodes"
-	if n == 1 {
+// sentence says a refusal. Where swarm has words for it, they are swarm's, and the detail follows.
+func (r Refusal) sentence() string {
+	nodes := strconv.Itoa(r.Nodes) + " nodes"
+	if r.Nodes == 1 {
 		nodes = "1 node"
 	}
-	switch r.refusal {
-	case lacksCPU, lacksMemory, lacksGeneric:
-		return "insufficient resources on " + nodes + ": " + r.detail
-	case portTaken:
-		return "host-mode port already in use on " + nodes + ": " + r.detail
-	case tooManyReplicas:
-		return "max replicas per node limit exceed on " + nodes + ": " + r.detail
-	case isDown:
+	switch r.Rule {
+	case LacksCPU:
+		return "insufficient resources on " + nodes + ": " + strconv.FormatFloat(float64(r.Amount)/1e9, 'g', -1, 64) + " CPU"
+	case LacksMemory:
+		return "insufficient resources on " + nodes + ": " + byteText(r.Amount) + " memory"
+	case LacksGeneric:
+		return fmt.Sprintf("insufficient resources on %s: %d %s", nodes, r.Amount, r.Name)
+	case PortTaken:
+		return "host-mode port already in use on " + nodes + ": " + r.Name
+	case TooManyReplicas:
+		return fmt.Sprintf("max replicas per node limit exceed on %s: %d", nodes, r.Amount)
+	case IsDown:
 		return nodes + " not available for new tasks: down"
-	case isUnknown:
+	case IsUnknown:
 		return nodes + " not available for new tasks: not heard of yet"
-	case isDrained:
+	case IsDrained:
 		return nodes + " not available for new tasks: drained"
-	case isPaused:
+	case IsPaused:
 		return nodes + " not available for new tasks: paused"
-	case otherPlatform:
+	case OtherPlatform:
 		return "unsupported platform on " + nodes
-	case lacksPlugin:
-		return "missing plugin on " + nodes + ": " + r.detail
-	case tooOld:
+	case LacksPlugin:
+		return "missing plugin on " + nodes + ": " + r.Name
+	case TooOld:
 		it := "them"
-		if n == 1 {
+		if r.Nodes == 1 {
 			it = "it"
 		}
 		return "needs a newer Skein on " + nodes + ": upgrade " + it
 	}
-	return "scheduling constraints not satisfied on " + nodes + ": " + r.detail
+	return "scheduling constraints not satisfied on " + nodes + ": " + r.Name
 }

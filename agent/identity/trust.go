@@ -14,6 +14,7 @@ import (
 	"github.com/containerd/errdefs"
 
 	"skein/manager/api"
+	"skein/runtime/reason"
 )
 
 const (
@@ -185,8 +186,10 @@ func verifyPeer(t *trust, certs []*x509.Certificate, usage x509.ExtKeyUsage, rol
 func explained(leaf *x509.Certificate, err error) error {
 	var invalid x509.CertificateInvalidError
 	if errors.As(err, &invalid) && invalid.Reason == x509.Expired {
-		return api.Errorf(errdefs.ErrUnauthenticated, "the other side's certificate is good from %s to %s, and this node's clock says %s: one of the clocks is wrong, or that node was away too long: a manager renews its own certificate, a worker must leave and join again",
+		err := api.Errorf(errdefs.ErrUnauthenticated, "the other side's certificate is good from %s to %s, and this node's clock says %s: one of the clocks is wrong, or that node was away too long: a manager renews its own certificate, a worker must leave and join again",
 			leaf.NotBefore.UTC().Format(time.RFC3339), leaf.NotAfter.UTC().Format(time.RFC3339), time.Now().UTC().Format(time.RFC3339))
+		return reason.CertificateExpired.Mark(err)
 	}
-	return fmt.Errorf("the other side's certificate is not of this cluster, or its root certificate was replaced while this node was away (then it must join again: see docs/operations.md): %w", err)
+	failed := fmt.Errorf("the other side's certificate is not of this cluster, or its root certificate was replaced while this node was away (then it must join again: see docs/operations.md): %w", err)
+	return reason.CertificateRefused.Mark(failed)
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"skein/manager/api"
+	"skein/runtime/reason"
 )
 
 // Executor is this node's ability to run tasks; agent/engine/tasks implements it, tasktest fakes it.
@@ -28,9 +29,12 @@ type Rotator interface {
 }
 
 // Notice is an error of Controller.Wait that says what is wrong with a task that goes on running; empty: nothing any more.
-type Notice string
+type Notice struct {
+	Code reason.Code
+	Text string
+}
 
-func (n Notice) Error() string { return string(n) }
+func (n Notice) Error() string { return n.Text }
 
 // Dependency returns a secret or config that tasks of this node need, nil while the managers have not sent it.
 type Dependency func(id string) *api.DependencyRecord
@@ -76,7 +80,8 @@ type Exit struct {
 	OOM  bool
 	At   time.Time
 	Err  string
-	Sick bool // it has not ended yet: it is to be, and has failed; Err tells why
+	// Sick, if set, is how its health check has failed; Err has the details. From Wait it means that it has not ended yet, and is to be.
+	Sick reason.Code
 }
 
 // Info identifies the running container.

@@ -14,6 +14,7 @@ import (
 	"skein/agent/task"
 	"skein/agent/tasktest"
 	"skein/manager/api"
+	"skein/runtime/reason"
 )
 
 // node is one daemon's life over a fake machine; the log has what was reported, with virtual times.
@@ -288,7 +289,7 @@ func TestSick(t *testing.T) {
 					t.Fatal(err)
 				}
 				synctest.Wait()
-				if leaving := n.lastOf("t1").Message == api.MessageLeaving; leaving != (tt.stopAt != "+10s stop t1") {
+				if leaving := n.lastOf("t1").Why().Code == reason.Leaving; leaving != (tt.stopAt != "+10s stop t1") {
 					t.Errorf("leaving: %v", leaving)
 				}
 				time.Sleep(2 * time.Second)

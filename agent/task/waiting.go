@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"skein/manager/api/volume"
+	"skein/runtime/reason"
 )
 
 // Waiting is an error of Controller.Prepare and Start that says why the task may not use a volume yet. It is asked again, without a bound.
@@ -27,7 +27,7 @@ func (w *worker) patient(f func(context.Context) error) func(context.Context) er
 			if !errors.As(err, new(Waiting)) {
 				return err
 			}
-			w.report(w.state(), volume.MessageWaiting, err)
+			w.report(w.state(), reason.MessageWaiting, reason.WaitsForVolume.Mark(err))
 			if err := pause(ctx, delay); err != nil {
 				return err
 			}

@@ -1,6 +1,7 @@
 package task
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,7 +10,7 @@ import (
 	"time"
 
 	"skein/manager/api"
-	"skein/manager/api/route"
+	"skein/runtime/reason"
 )
 
 // worker carries out one task. Its fields besides the intent belong to its goroutine.
@@ -148,7 +149,7 @@ func (w *worker) serve(ctx context.Context) stage {
 			if u, ok := errors.AsType[Unreachable](err); !ok || u.Final {
 				return err
 			}
-			w.report(api.TaskStarting, route.MessageUnreachable, err)
+			w.report(api.TaskStarting, reason.MessageUnreachable, reason.RouteUnreachable.Mark(err))
 		}
 	})
 	switch {
@@ -160,7 +161,7 @@ func (w *worker) serve(ctx context.Context) stage {
 		return w.unready(ctx, err)
 	}
 	if note != "" { // clients show the error of a task that runs, too, and no message
-		w.report(api.TaskRunning, "started: "+note, errors.New(note))
+		w.report(api.TaskRunning, "started: "+note, reason.NotListening.Mark(errors.New(note)))
 	} else {
 		w.report(api.TaskRunning, "started", nil)
 	}
@@ -176,7 +177,7 @@ func (w *worker) unready(ctx context.Context, cause error) stage {
 		return nil
 	}
 	if errors.As(cause, new(Unreachable)) {
-		w.report(api.TaskFailed, route.MessageUnreachable, cause)
+		w.report(api.TaskFailed, reason.MessageUnreachable, reason.RouteUnreachable.Mark(cause))
 		return nil
 	}
 	return w.fail(fmt.Errorf("wait until ready: %w", cause))
@@ -193,19 +194,19 @@ func (w *worker) observe(ctx context.Context) stage {
 		switch {
 		case ctx.Err() != nil:
 			return nil
-		case err == nil && exit.Sick:
-			return w.sick(exit.Err)
+		case err == nil && exit.Sick != "":
+			return w.sick(exit)
 		case err == nil:
 			return w.ended(exit)
 		case w.stopDue():
 			return (*worker).drain
 		}
-		if errors.As(err, new(Notice)) {
-			w.report(api.TaskRunning, "started", err)
+		if n, ok := errors.AsType[Notice](err); ok {
+			w.report(api.TaskRunning, "started", n.Code.Mark(err))
 			continue
 		}
 		if errors.As(err, new(Unreachable)) {
-			w.report(api.TaskRunning, route.MessageUnreachable, err)
+			w.report(api.TaskRunning, reason.MessageUnreachable, reason.RouteUnreachable.Mark(err))
 			continue
 		}
 		// The container's state is not known: that is no reason to end it.
@@ -228,10 +229,10 @@ func (w *worker) drain(ctx context.Context) stage {
 }
 
 // sick ends a container that runs but was given up: as soon as no new clients are sent to it, without a wait for those that it has.
-func (w *worker) sick(cause string) stage {
+func (w *worker) sick(cause Exit) stage {
 	return func(w *worker, ctx context.Context) stage {
 		if w.inRotation() {
-			w.report(api.TaskRunning, api.MessageLeaving, errors.New(cause))
+			w.report(api.TaskRunning, reason.MessageLeaving, reason.Leaving.Mark(errors.New(cause.Err)))
 			bounded, cancel := context.WithTimeout(ctx, sickBound)
 			if w.await(bounded, w.outOfRotation) {
 				_ = pause(bounded, drainMargin) // its end is looked at below
@@ -245,7 +246,7 @@ func (w *worker) sick(cause string) stage {
 		if st, err := w.ctl.State(ctx); err == nil && st.Ended && st.Exit.Code != 0 {
 			exit = st.Exit
 		}
-		exit.Err = cause
+		exit.Err, exit.Sick = cause.Err, cause.Sick
 		return w.ended(exit)
 	}
 }
@@ -282,7 +283,7 @@ func (w *worker) ended(exit Exit) stage {
 	case exit.Code == 0 && exit.Err == "":
 		w.reportExit(api.TaskComplete, "finished", nil, exit)
 	default:
-		w.reportExit(api.TaskFailed, "failed", exitError(exit), exit)
+		w.reportExit(api.TaskFailed, "failed", exitCode(exit).Mark(exitError(exit)), exit)
 	}
 	return nil
 }
@@ -296,6 +297,18 @@ func (w *worker) fail(err error) stage {
 	}
 	w.report(api.TaskFailed, "failed", err)
 	return nil
+}
+
+func exitCode(exit Exit) reason.Code {
+	switch {
+	case exit.Sick != "":
+		return exit.Sick
+	case exit.Code <= 0:
+		return reason.Other
+	case exit.OOM:
+		return reason.OutOfMemory
+	}
+	return reason.Exited
 }
 
 // exitError is docker's text of a failed task, with the reason when one is known.
@@ -379,8 +392,9 @@ func (w *worker) reportExit(state api.TaskState, message string, err error, exit
 
 func (w *worker) newReport(state api.TaskState, message string, err error) *api.TaskReport {
 	r := &api.TaskReport{TaskId: w.id, State: uint32(state), Time: time.Now().UnixNano(), Message: message, NodeId: w.assignment().NodeId}
-	if err != nil {
+	if err != nil && err.Error() != "" {
 		r.Err = err.Error()
+		r.Reason = cmp.Or(reason.Of(err), reason.Reason{Code: reason.Other}).Encode() // without any, the managers would read the text
 	}
 	if w.ctl != nil {
 		info := w.ctl.Info()

@@ -12,6 +12,7 @@ import (
 
 	"skein/agent/task"
 	"skein/manager/api"
+	"skein/runtime/reason"
 )
 
 // Script is how a task's container behaves.
@@ -286,7 +287,7 @@ func (c *controller) Wait(ctx context.Context) (task.Exit, error) {
 	case <-ctx.Done():
 		return task.Exit{}, ctx.Err()
 	case <-x.change:
-		return task.Exit{Sick: true, Err: x.sick}, nil
+		return task.Exit{Sick: reason.Unhealthy, Err: x.sick}, nil
 	case <-x.gone:
 		c.e.mu.Lock()
 		defer c.e.mu.Unlock()

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/docker/go-units"
@@ -14,6 +15,7 @@ import (
 	"skein/manager/api/certificate"
 	"skein/manager/api/project"
 	"skein/manager/certificates"
+	"skein/manager/control"
 	"skein/manager/decision"
 	"skein/manager/deploy"
 	"skein/manager/metrics"
@@ -92,7 +94,7 @@ func (s server) find(q metrics.Quorum, now time.Time) *findings {
 	})
 	for _, svc := range services { // a view each: writes wait for views
 		s.Store.View(func(tx store.ReadTx) {
-			metrics.EachSlot(tx, svc.Id, func(tasks []store.TaskRef) { f.crashLoop(svc, tasks) })
+			metrics.EachSlot(tx, svc.Id, func(tasks []store.TaskRef) { f.crashLoop(tx, svc, tasks) })
 		})
 	}
 	return f
@@ -188,7 +190,7 @@ func (f *findings) update(svc *store.Service) {
 }
 
 // crashLoop looks at the tasks of one slot. A new spec ends the alert, since restarts are counted anew.
-func (f *findings) crashLoop(svc *store.Service, tasks []store.TaskRef) {
+func (f *findings) crashLoop(tx store.ReadTx, svc *store.Service, tasks []store.TaskRef) {
 	newest := tasks[len(tasks)-1]
 	age := func(nanos int64) time.Duration { return f.now.Sub(time.Unix(0, nanos)) }
 	calm := newest.State() == api.TaskRunning && age(newest.Started()) >= crashCalm
@@ -207,11 +209,12 @@ func (f *findings) crashLoop(svc *store.Service, tasks []store.TaskRef) {
 	failures, cause := 0, "it ends soon after its start"
 	for _, t := range tasks {
 		if hasFailed(t) && age(t.Updated()) < crashWindow {
-			failures, cause = failures+1, cmp.Or(t.Status().GetErr(), cause)
+			failures++
+			cause = strings.TrimSuffix(control.Cause(tx, svc, t.Task())+": "+t.Status().GetErr(), ": ")
 		}
 	}
 	if f.keep(a); failures >= crashes || restarts.Crashes >= crashes && (failures > 0 || len(tasks) == 1) {
-		f.raise(a, "task %s was restarted %d times: %.200s. See: skein why %s", metrics.SlotName(svc, newest), restarts.Attempts, cause, svc.Name)
+		f.raise(a, "task %s was restarted %d times: %.300s. See: skein why %s", metrics.SlotName(svc, newest), restarts.Attempts, cause, svc.Name)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"skein/manager/api"
+	"skein/runtime/reason"
 )
 
 // pool is what addresses are handed out of, lowest first: the ranges of a network one behind the other, or a node's block. An offset
@@ -181,7 +182,7 @@ func (s *State) take(p *pool) (uint32, error) {
 			return 0, err
 		}
 		if off, ok = p.lowest(); !ok {
-			return 0, exhausted("%s is full: all addresses of %s are taken", p.title, p.prefixes())
+			return 0, reason.NetworkIsFull.Mark(exhausted("%s is full: all addresses of %s are taken", p.title, p.prefixes()))
 		}
 	}
 	p.set(off)

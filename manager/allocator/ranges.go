@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"skein/manager/api"
+	"skein/runtime/reason"
 )
 
 // maxRanges bounds the ranges of one network. Each one that is added by itself doubles it, so this is never what ends the growth.
@@ -415,7 +416,8 @@ func (s *State) nodeBlocks6() netip.Prefix { return netip.PrefixFrom(s.ula.Addr(
 // grow gives a network that is full a further range: as large as what it has, unless that is more than an eighth of a pool or more than is left.
 func (s *State) grow(p *pool) error {
 	full := func(why string) error {
-		return exhausted("%s is full: all %d addresses of %s are taken or quarantined for %s after their release: %s", p.title, p.capacity(), p.prefixes(), AddressRest, why)
+		err := exhausted("%s is full: all %d addresses of %s are taken or quarantined for %s after their release: %s", p.title, p.capacity(), p.prefixes(), AddressRest, why)
+		return reason.NetworkIsFull.Mark(err)
 	}
 	if p.node != "" && s.level >= api.LevelNetworks {
 		if !s.growNode(p) {

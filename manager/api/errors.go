@@ -1,14 +1,17 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
 	"github.com/containerd/errdefs"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"skein/runtime/errkind"
+	"skein/runtime/reason"
 )
 
 // Errorf returns an error of the given errdefs kind whose text is exactly the message: docker's texts are part of the contract.
@@ -40,7 +43,12 @@ var kinds = []struct {
 	{errdefs.ErrUnknown, codes.Unknown},
 }
 
-// ToGRPC maps an error's kind to a status and keeps its text. An error that is a status already stays as it is.
+// LevelTooLow returns the error for what needs a higher feature level than the cluster has. It adds the fix.
+func LevelTooLow(format string, args ...any) error {
+	return reason.LevelTooLow.Mark(errkind.Precondition(format+": "+LevelAdvice, args...))
+}
+
+// ToGRPC maps an error's kind to a status and keeps its text and reason. An error that is a status already stays as it is.
 func ToGRPC(err error) error {
 	if err == nil {
 		return nil
@@ -48,15 +56,19 @@ func ToGRPC(err error) error {
 	if _, ok := err.(interface{ GRPCStatus() *status.Status }); ok {
 		return err
 	}
+	code := codes.Unknown
 	for _, k := range kinds {
 		if errors.Is(err, k.kind) {
-			return status.Error(k.code, err.Error())
+			code = k.code
+			break
 		}
 	}
-	return status.Error(codes.Unknown, err.Error())
+	why := cmp.Or(ReasonOf(err), reason.Reason{Code: reason.Other})                     // without any, the other side would read the text
+	st, _ := status.New(code, err.Error()).WithDetails(wrapperspb.String(why.Encode())) // JSON is valid UTF-8, and the code is not OK
+	return st.Err()
 }
 
-// FromGRPC maps a status back to an error of the kind it was made from, with the same text.
+// FromGRPC maps a status back to an error of the kind it was made from, with the same text and reason.
 func FromGRPC(err error) error {
 	if err == nil {
 		return nil
@@ -65,13 +77,24 @@ func FromGRPC(err error) error {
 	if !ok {
 		return err
 	}
+	kind := error(errdefs.ErrUnknown)
 	for _, k := range kinds {
 		if st.Code() == k.code {
-			return Errorf(k.kind, "%s", st.Message())
+			kind = k.kind
+			break
 		}
 	}
-	return Errorf(errdefs.ErrUnknown, "%s", st.Message())
+	sent := reason.Of(err)
+	for _, detail := range st.Details() {
+		if encoded, ok := detail.(*wrapperspb.StringValue); ok && sent.Code == "" {
+			sent = reason.Decode(encoded.Value)
+		}
+	}
+	return reason.Received(errkind.New(kind, "%s", st.Message()), sent)
 }
+
+// ReasonOf is reason.Of for an error that may hold a status.
+func ReasonOf(err error) reason.Reason { return reason.Of(FromGRPC(err)) }
 
 // NotDone marks an error of a request that certainly changed nothing: it may be sent again, to whoever leads by then.
 func NotDone(err error) error {

@@ -3093,6 +3093,7 @@ type UpdateStatus struct {
 	Started       int64                  `protobuf:"varint,3,opt,name=started,proto3" json:"started,omitempty"`
 	Completed     int64                  `protobuf:"varint,4,opt,name=completed,proto3" json:"completed,omitempty"`
 	Message       string                 `protobuf:"bytes,5,opt,name=message,proto3" json:"message,omitempty"`
+	Reason        string                 `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"` // the message for programs: an encoded reason.Reason
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3158,6 +3159,13 @@ func (x *UpdateStatus) GetCompleted() int64 {
 func (x *UpdateStatus) GetMessage() string {
 	if x != nil {
 		return x.Message
+	}
+	return ""
+}
+
+func (x *UpdateStatus) GetReason() string {
+	if x != nil {
+		return x.Reason
 	}
 	return ""
 }
@@ -3545,6 +3553,7 @@ type TaskPlacement struct {
 	TaskIds       []string               `protobuf:"bytes,1,rep,name=task_ids,json=taskIds,proto3" json:"task_ids,omitempty"`
 	NodeIds       []string               `protobuf:"bytes,2,rep,name=node_ids,json=nodeIds,proto3" json:"node_ids,omitempty"` // parallel to task_ids
 	Refused       []string               `protobuf:"bytes,3,rep,name=refused,proto3" json:"refused,omitempty"`                // parallel or empty: the reason why no node was found; sets the task's message instead of placing it
+	Codes         []string               `protobuf:"bytes,4,rep,name=codes,proto3" json:"codes,omitempty"`                    // parallel to refused, or empty: encoded reason.Reasons; kept from feature level LevelGates
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3600,6 +3609,13 @@ func (x *TaskPlacement) GetRefused() []string {
 	return nil
 }
 
+func (x *TaskPlacement) GetCodes() []string {
+	if x != nil {
+		return x.Codes
+	}
+	return nil
+}
+
 // TaskReport is an agent's (or, for ORPHANED, the dispatcher's) observation. State never goes back.
 type TaskReport struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3613,7 +3629,7 @@ type TaskReport struct {
 	ExitCode      int32                  `protobuf:"varint,8,opt,name=exit_code,json=exitCode,proto3" json:"exit_code,omitempty"`
 	Ports         []*PortConfig          `protobuf:"bytes,9,rep,name=ports,proto3" json:"ports,omitempty"`
 	NodeId        string                 `protobuf:"bytes,10,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"` // who says so; refused when it is not the task's node
-	Reason        string                 `protobuf:"bytes,11,opt,name=reason,proto3" json:"reason,omitempty"`               // not used
+	Reason        string                 `protobuf:"bytes,11,opt,name=reason,proto3" json:"reason,omitempty"`               // message and err for programs: an encoded reason.Reason
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5153,6 +5169,7 @@ type PackedPlacement struct {
 	Nodes         []uint32               `protobuf:"varint,2,rep,packed,name=nodes,proto3" json:"nodes,omitempty"`     // index of each one's node; 0: none was found
 	Reasons       []uint32               `protobuf:"varint,3,rep,packed,name=reasons,proto3" json:"reasons,omitempty"` // of those without a node, in order: which of the texts
 	Texts         []string               `protobuf:"bytes,4,rep,name=texts,proto3" json:"texts,omitempty"`
+	Codes         []string               `protobuf:"bytes,5,rep,name=codes,proto3" json:"codes,omitempty"` // parallel to texts, or empty
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5211,6 +5228,13 @@ func (x *PackedPlacement) GetReasons() []uint32 {
 func (x *PackedPlacement) GetTexts() []string {
 	if x != nil {
 		return x.Texts
+	}
+	return nil
+}
+
+func (x *PackedPlacement) GetCodes() []string {
+	if x != nil {
+		return x.Codes
 	}
 	return nil
 }
@@ -6587,14 +6611,15 @@ const file_log_proto_rawDesc = "" +
 	"\x06target\x18\x02 \x01(\rR\x06target\x12\x1c\n" +
 	"\tpublished\x18\x03 \x01(\rR\tpublished\x12\x12\n" +
 	"\x04mode\x18\x04 \x01(\tR\x04mode\x12\x12\n" +
-	"\x04name\x18\x05 \x01(\tR\x04name\"\x95\x01\n" +
+	"\x04name\x18\x05 \x01(\tR\x04name\"\xad\x01\n" +
 	"\fUpdateStatus\x12\x1d\n" +
 	"\n" +
 	"service_id\x18\x01 \x01(\tR\tserviceId\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x18\n" +
 	"\astarted\x18\x03 \x01(\x03R\astarted\x12\x1c\n" +
 	"\tcompleted\x18\x04 \x01(\x03R\tcompleted\x12\x18\n" +
-	"\amessage\x18\x05 \x01(\tR\amessage\"\xf3\x04\n" +
+	"\amessage\x18\x05 \x01(\tR\amessage\x12\x16\n" +
+	"\x06reason\x18\x06 \x01(\tR\x06reason\"\xf3\x04\n" +
 	"\rNetworkRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12&\n" +
 	"\x04meta\x18\x02 \x01(\v2\x12.skein.api.v1.MetaR\x04meta\x12\x12\n" +
@@ -6655,11 +6680,12 @@ const file_log_proto_rawDesc = "" +
 	"generation\x12\x1f\n" +
 	"\vstart_after\x18\x05 \x01(\x03R\n" +
 	"startAfter\x122\n" +
-	"\brestarts\x18\x06 \x01(\v2\x16.skein.api.v1.RestartsR\brestarts\"_\n" +
+	"\brestarts\x18\x06 \x01(\v2\x16.skein.api.v1.RestartsR\brestarts\"u\n" +
 	"\rTaskPlacement\x12\x19\n" +
 	"\btask_ids\x18\x01 \x03(\tR\ataskIds\x12\x19\n" +
 	"\bnode_ids\x18\x02 \x03(\tR\anodeIds\x12\x18\n" +
-	"\arefused\x18\x03 \x03(\tR\arefused\"\xb4\x02\n" +
+	"\arefused\x18\x03 \x03(\tR\arefused\x12\x14\n" +
+	"\x05codes\x18\x04 \x03(\tR\x05codes\"\xb4\x02\n" +
 	"\n" +
 	"TaskReport\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x14\n" +
@@ -6801,12 +6827,13 @@ const file_log_proto_rawDesc = "" +
 	"\fPackedCreate\x12,\n" +
 	"\x05tasks\x18\x01 \x01(\v2\x16.skein.api.v1.TaskRunsR\x05tasks\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x18\n" +
-	"\adesired\x18\x03 \x01(\rR\adesired\"\x85\x01\n" +
+	"\adesired\x18\x03 \x01(\rR\adesired\"\x9b\x01\n" +
 	"\x0fPackedPlacement\x12,\n" +
 	"\x05tasks\x18\x01 \x01(\v2\x16.skein.api.v1.TaskRunsR\x05tasks\x12\x14\n" +
 	"\x05nodes\x18\x02 \x03(\rR\x05nodes\x12\x18\n" +
 	"\areasons\x18\x03 \x03(\rR\areasons\x12\x14\n" +
-	"\x05texts\x18\x04 \x03(\tR\x05texts\"\x89\x02\n" +
+	"\x05texts\x18\x04 \x03(\tR\x05texts\x12\x14\n" +
+	"\x05codes\x18\x05 \x03(\tR\x05codes\"\x89\x02\n" +
 	"\rPackedReports\x12\x10\n" +
 	"\x03ids\x18\x01 \x01(\fR\x03ids\x12\x14\n" +
 	"\x05nodes\x18\x02 \x03(\rR\x05nodes\x12\x16\n" +

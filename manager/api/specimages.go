@@ -8,6 +8,8 @@ import (
 	"github.com/distribution/reference"
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/swarm"
+
+	"skein/runtime/reason"
 )
 
 // ImagesOf lists the images that the tasks of a spec need: the one that they run, then those that they mount.
@@ -33,9 +35,9 @@ func IsChecked(checked, image string) bool { return slices.Contains(strings.Fiel
 // RefusedImage finds the image of a spec that the policy has refused, unless that is verified already. It returns a spec that runs it, or nil,
 // and the service's credential if that is for the image's registry.
 func RefusedImage(refusal error, spec *swarm.ServiceSpec, auth string, verified []string) (specJSON []byte, itsAuth string) {
-	images := ImagesOf(spec)
+	images, why := ImagesOf(spec), ReasonOf(refusal)
 	for _, image := range images {
-		if slices.Contains(verified, image) || !strings.Contains(refusal.Error(), "image "+image+": ") {
+		if slices.Contains(verified, image) || why != reason.ImageRefused.About(image) {
 			continue
 		}
 		if registryOf(image) != registryOf(images[0]) {

@@ -80,9 +80,6 @@ const (
 // LevelAdvice ends the errors of what needs a higher feature level than the cluster has.
 const LevelAdvice = `upgrade all managers, then run "skein swarm upgrade --finish"`
 
-// MessageLeaving is what a node says of a task that runs and that it is about to end by itself. Such a task gets no new clients.
-const MessageLeaving = "unhealthy: leaves rotation"
-
 // MeshTable is the name of the table that carries nodes and published ports; other tables are named by network id.
 const MeshTable = "mesh"
 

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/moby/moby/api/types/swarm"
@@ -18,6 +17,7 @@ import (
 	"skein/manager/decision"
 	"skein/manager/store"
 	"skein/manager/usage"
+	"skein/runtime/reason"
 )
 
 // service is what a leader remembers of one service.
@@ -145,7 +145,7 @@ func observe(tx store.ReadTx, svc *store.Service, used usage.Round, now time.Tim
 	tx.EachTaskOfService(svc.Id, func(t store.TaskRef) bool {
 		switch {
 		case t.State() == api.TaskFailed:
-			if at := time.Unix(0, t.Updated()); at.After(o.killed) && strings.Contains(t.Status().GetErr(), "out of memory") {
+			if at := time.Unix(0, t.Updated()); at.After(o.killed) && t.Status().Why().Code == reason.OutOfMemory {
 				o.killed = at
 			}
 		case !t.Live() || t.Desired() != api.TaskRunning:

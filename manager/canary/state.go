@@ -14,6 +14,7 @@ import (
 	"skein/manager/api/route"
 	"skein/manager/routes"
 	"skein/manager/store"
+	"skein/runtime/reason"
 )
 
 // States are the updates in progress, by service id.
@@ -43,6 +44,7 @@ type State struct {
 	Approved bool            `json:",omitempty"` // blue/green may switch
 	Waiting  string          `json:",omitempty"` // for what, other than time
 	Cause    string          `json:",omitempty"` // of the abort; it follows "due to"
+	Reason   reason.Reason   `json:",omitzero"`  // of the abort, if a task has failed
 }
 
 // SideBySide reports whether both versions have tasks, and proxies divide the requests.

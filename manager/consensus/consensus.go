@@ -22,6 +22,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/metric"
 	"skein/manager/store"
+	"skein/runtime/reason"
 )
 
 // Exit codes for Config.Fatal.
@@ -256,7 +257,7 @@ func (n *Node) notLeader(doing string) error {
 	if addr, id := n.raft.LeaderWithID(); addr != "" && string(id) != n.cfg.NodeID {
 		return unavailable("%s: this manager is not the leader; the leader is %s at %s", doing, id, addr)
 	}
-	return unavailable("%s: the cluster has no leader: a majority of its managers must be up and reach each other", doing)
+	return reason.NoLeader.Mark(unavailable("%s: the cluster has no leader: a majority of its managers must be up and reach each other", doing))
 }
 
 // wait waits for a future of raft, at most as long as ctx.

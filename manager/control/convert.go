@@ -10,7 +10,9 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/autoscale/adjusted"
+	"skein/manager/diagnose"
 	"skein/manager/store"
+	"skein/runtime/reason"
 )
 
 func meta(m *api.Meta) swarm.Meta {
@@ -88,7 +90,7 @@ func ports(in []*api.PortConfig) []swarm.PortConfig {
 }
 
 // taskObject shows a task; soft is what its agent said since the last entry of the log, or nil.
-func taskObject(tx store.ReadTx, t *store.Task, soft *api.TaskReport) swarm.Task {
+func taskObject(tx store.ReadTx, t *store.Task, soft *api.TaskReport) api.Task {
 	o := swarm.Task{
 		ID: t.ID, Meta: swarm.Meta{Version: swarm.Version{Index: t.Version}, CreatedAt: instant(t.Created), UpdatedAt: instant(t.Updated)},
 		ServiceID: t.ServiceID, Slot: int(t.Slot), NodeID: t.NodeID, DesiredState: swarm.TaskState(t.Desired.String()),
@@ -107,11 +109,12 @@ func taskObject(tx store.ReadTx, t *store.Task, soft *api.TaskReport) swarm.Task
 	if o.Spec.ContainerSpec == nil { // its service is gone, the task not yet; docker's CLI reads the image without a look
 		o.Spec.ContainerSpec = &swarm.ContainerSpec{}
 	}
-	o.Status = taskStatus(t, soft)
+	var why reason.Reason
+	o.Status, why = taskStatus(t, soft)
 	if x := tx.TaskExtra(t.ID); x != nil {
 		o.GenericResources = assigned(x.Generic)
-		if o.Status.Err == "" {
-			o.Status.Err = x.Reason
+		if o.Status.Err == "" && x.Reason != "" {
+			o.Status.Err, why = x.Reason, reason.Reason{Code: reason.Other}
 		}
 	}
 	for _, a := range t.Attachments {
@@ -126,7 +129,7 @@ func taskObject(tx store.ReadTx, t *store.Task, soft *api.TaskReport) swarm.Task
 		}
 		o.NetworksAttachments = append(o.NetworksAttachments, att)
 	}
-	return o
+	return api.Task{Task: o, Reason: why}
 }
 
 // shownDesire is the state that docker shows as wanted: tasks of jobs are wanted to complete.
@@ -137,7 +140,7 @@ func shownDesire(svc *store.Service, desired api.TaskState) api.TaskState {
 	return desired
 }
 
-func taskStatus(t *store.Task, soft *api.TaskReport) swarm.TaskStatus {
+func taskStatus(t *store.Task, soft *api.TaskReport) (swarm.TaskStatus, reason.Reason) {
 	state, r := t.State, t.Status
 	if soft != nil && api.TaskState(soft.State) > state { // of two reports the greater is true
 		state, r = api.TaskState(soft.State), soft
@@ -163,7 +166,7 @@ func taskStatus(t *store.Task, soft *api.TaskReport) swarm.TaskStatus {
 			st.PortStatus.Ports = ports(r.Ports)
 		}
 	}
-	return st
+	return st, r.Why()
 }
 
 // swarmNetwork is a network as tasks show it.
@@ -220,4 +223,13 @@ func description(n *store.Node) swarm.NodeDescription {
 		d.Hostname = n.Hostname
 	}
 	return d
+}
+
+// Cause says why a task has failed, in the words of "skein why".
+func Cause(tx store.ReadTx, svc *store.Service, t *store.Task) string {
+	node := swarm.Node{ID: t.NodeID}
+	if n := tx.Node(t.NodeID); n != nil {
+		node.Description = description(n)
+	}
+	return diagnose.Cause(serviceObject(tx, svc), taskObject(tx, t, nil), node)
 }

@@ -17,6 +17,7 @@ import (
 	"skein/manager/authz"
 	"skein/manager/secrets"
 	"skein/manager/store"
+	"skein/runtime/reason"
 )
 
 const (
@@ -188,6 +189,7 @@ func (s *Server) rolledBack(tx store.ReadTx, old *store.Service, to uint64) (*ap
 	if !old.Job() {
 		rec.UpdateStatus = &api.UpdateStatus{
 			ServiceId: old.Id, State: string(swarm.UpdateStateRollbackStarted), Started: s.cfg.Now().UnixNano(), Message: "manually requested rollback",
+			Reason: reason.Reason{Code: reason.Requested}.Encode(),
 		}
 	}
 	return rec, nil

@@ -21,6 +21,7 @@ import (
 	"skein/manager/control/routecheck"
 	"skein/manager/dispatcher"
 	"skein/manager/store"
+	"skein/runtime/reason"
 )
 
 // writeTimeout bounds how long a write waits for a majority of the managers.
@@ -135,7 +136,8 @@ func expect(kind, id string, version uint64) *api.Change {
 // checkVersion refuses an update that was based on another version than the current one; docker's clients know the text.
 func checkVersion(what string, got, want uint64) error {
 	if got != want {
-		return api.Errorf(errdefs.ErrConflict, "update out of sequence: %s has version %d by now, the update was made for %d: inspect it and update again", what, want, got)
+		err := api.Errorf(errdefs.ErrConflict, "update out of sequence: %s has version %d by now, the update was made for %d: inspect it and update again", what, want, got)
+		return reason.OutOfSequence.Mark(err)
 	}
 	return nil
 }

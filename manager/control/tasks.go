@@ -15,7 +15,7 @@ import (
 
 // GetTask shows one task.
 func (s *Server) GetTask(ctx context.Context, r *api.GetRequest) (*api.Object, error) {
-	var out swarm.Task
+	var out api.Task
 	o := s.observer()
 	err := s.read(ctx, func(tx store.ReadTx) error {
 		t, err := tx.FindTask(r.Ref)

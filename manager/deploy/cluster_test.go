@@ -29,6 +29,7 @@ import (
 	"skein/manager/orchestrator"
 	"skein/manager/store"
 	"skein/manager/store/storetest"
+	"skein/runtime/reason"
 )
 
 // cluster is a leader with four nodes of 4 GiB, in virtual time. The nodes take random times, and a task does what its image is called:
@@ -48,9 +49,11 @@ type cluster struct {
 	ran  []string // "SERVICE running" and "SERVICE complete"
 }
 
-func inCluster(t *testing.T, test func(*cluster)) {
+func inCluster(t *testing.T, test func(*cluster)) { inEditedCluster(t, nil, test) }
+
+func inEditedCluster(t *testing.T, edit func(text, code *string), test func(*cluster)) {
 	synctest.Test(t, func(t *testing.T) {
-		c := &cluster{T: t, store: storetest.NewCluster(t, nil), logs: bufconn.Listen(1 << 16), rand: rand.New(rand.NewPCG(1, 1)), due: map[string]time.Time{}}
+		c := &cluster{T: t, store: storetest.NewEditedCluster(t, nil, edit), logs: bufconn.Listen(1 << 16), rand: rand.New(rand.NewPCG(1, 1)), due: map[string]time.Time{}}
 		for i := range 4 {
 			id := fmt.Sprint("n", i)
 			storetest.Commit(t, c.store, &api.Change{Kind: &api.Change_PutNode{PutNode: &api.NodeRecord{
@@ -138,7 +141,7 @@ func nextReport(tx store.ReadTx, t store.TaskRef) *api.TaskReport {
 		if s <= t.State() {
 			return nil
 		}
-		return &api.TaskReport{State: uint32(s), ExitCode: code, Err: err}
+		return &api.TaskReport{State: uint32(s), ExitCode: code, Err: err, Reason: reason.FromTaskText(true, "", err).Encode()}
 	}
 	if !t.Live() {
 		return nil

@@ -7,8 +7,8 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/decision"
-	"skein/manager/orchestrator"
 	"skein/manager/secrets"
+	"skein/runtime/reason"
 )
 
 // fail begins the rollback of the stack, or ends the deploy and says why there is none.
@@ -98,7 +98,7 @@ func (p *pass) undo(st *step, was service) {
 		return
 	default:
 		was.ID = api.NewID() // if it is made again: tasks with the old one may still be stopping
-		rec := put(p.tx, have, was, orchestrator.StackRollback+orchestrator.DueTo+"failure of deploy "+p.ID+": "+p.Cause.Message)
+		rec := put(p.tx, have, was, rollingBack(reason.DeployFailed, "due to failure of deploy "+p.ID+": "+p.Cause.Message))
 		rec.Author, rec.Note, rec.ForgetPrevious = "skein", "rollback of deploy "+p.ID, true
 		p.log("Rolling back service %s", st.Name)
 	}

@@ -8,10 +8,10 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
-	"skein/manager/orchestrator"
 	"skein/manager/placement"
 	"skein/manager/store"
 	"skein/manager/webhook"
+	"skein/runtime/reason"
 )
 
 // noAuth in a write removes a service's registry credentials; none at all would keep them.
@@ -34,11 +34,11 @@ func (r *record) write(tx store.WriteTx, st *step, want service) {
 		remove(tx, have)
 		return
 	}
-	var rollback string
+	var back *api.UpdateStatus
 	if r.Source == project.FromRollback {
-		rollback = orchestrator.StackRollback + " on request"
+		back = rollingBack(reason.StackRollback, "on request")
 	}
-	rec := put(tx, have, want, rollback)
+	rec := put(tx, have, want, back)
 	if rec.Author, rec.Note = r.Author, "deploy "+r.ID; st.Action == project.Run && !have.Job() {
 		rec.ForceUpdate = have.ForceUpdate + 1 // a new revision of the same spec: the failures of the paused one do not count
 	}
@@ -52,16 +52,25 @@ func remove(tx store.WriteTx, svc *store.Service) {
 	tx.Add(&api.Change{Kind: &api.Change_DeleteService{DeleteService: svc.Id}})
 }
 
-// put adds the write of a service, and returns its record to be completed. With a message it is a rollback.
-func put(tx store.WriteTx, have *store.Service, want service, rollback string) *api.ServiceRecord {
+// rollingBack is the status of a service that returns with its stack.
+func rollingBack(code reason.Code, because string) *api.UpdateStatus {
+	return &api.UpdateStatus{
+		State: string(swarm.UpdateStateRollbackStarted), Started: time.Now().UnixNano(),
+		Message: "stack rolled back " + because, Reason: reason.Reason{Code: code}.Encode(),
+	}
+}
+
+// put adds the write of a service, and returns its record to be completed. With a status it is a rollback.
+func put(tx store.WriteTx, have *store.Service, want service, back *api.UpdateStatus) *api.ServiceRecord {
 	rec := &api.ServiceRecord{
 		Id: want.ID, Name: want.Spec.Name, SpecJson: encode(want.Spec), ForceUpdate: want.Spec.TaskTemplate.ForceUpdate,
 		RegistryAuth: []byte(cmp.Or(string(want.Auth), noAuth)), Avoid: want.Avoid,
 	}
 	if have != nil {
 		tx.Add(expectService(have))
-		if rec.Id = have.Id; rollback != "" && !have.Job() {
-			rec.UpdateStatus = &api.UpdateStatus{State: string(swarm.UpdateStateRollbackStarted), Started: time.Now().UnixNano(), Message: rollback}
+		rec.Id = have.Id
+		if !have.Job() {
+			rec.UpdateStatus = back
 		}
 	}
 	tx.Add(&api.Change{Kind: &api.Change_PutService{PutService: rec}})

@@ -13,6 +13,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/store"
+	"skein/runtime/reason"
 )
 
 func errNodeRemoved(id string) error {
@@ -255,7 +256,7 @@ const (
 
 // leaving reports whether a task's node is about to end it though nobody asked for that: it gets no new clients then.
 func leaving(t *store.Task) bool {
-	return t.State == api.TaskRunning && t.Status.GetMessage() == api.MessageLeaving
+	return t.State == api.TaskRunning && t.Status.Why().Code == reason.Leaving
 }
 
 // endpoint is a task as a table shows it.

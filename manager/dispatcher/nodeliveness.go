@@ -212,7 +212,7 @@ func (d *Dispatcher) down(n *node, why string) {
 }
 
 // left is the message of a node that said goodbye.
-const left = "the node left"
+const left = "the node left" // hasLeft reads it from the log as a code: never reword it
 
 // goodbye has a node down that leaves the cluster. It is not among those that fell silent together.
 func (d *Dispatcher) goodbye(n *node) {

@@ -1,6 +1,7 @@
 package dispatcher
 
 import (
+	"fmt"
 	"strings"
 	"sync"
 
@@ -8,6 +9,7 @@ import (
 	"skein/manager/api/printable"
 	"skein/manager/api/redact"
 	"skein/manager/store"
+	"skein/runtime/reason"
 )
 
 const maxReportPorts = 1024
@@ -63,6 +65,7 @@ func (d *Dispatcher) intake(n *node, reports []*api.TaskReport) {
 				continue
 			}
 			r.NodeId, r.Message = n.id, clip(printable.Line(r.Message))
+			r.Reason = cleanReason(r.Reason)
 			if r.Err != "" { // it may quote the spec or the task's output, and goes to terminals, alerts and webhooks as it is stored
 				r.Err = clip(printable.Line(redact.Text(clip(r.Err), store.EnvOf(tx, t)...)))
 			}
@@ -80,6 +83,15 @@ func (d *Dispatcher) intake(n *node, reports []*api.TaskReport) {
 func told(t *store.Task, r *api.TaskReport) bool {
 	s := t.Status
 	return s != nil && s.State == r.State && s.Message == r.Message && s.Err == r.Err && s.ContainerId == r.ContainerId && s.Pid == r.Pid
+}
+
+// cleanReason bounds what a node has sent, and keeps it text.
+func cleanReason(encoded string) string {
+	r := reason.Decode(encoded)
+	for _, field := range []*string{(*string)(&r.Code), &r.Name, &r.Volume, &r.Node, &r.Other} {
+		*field = fmt.Sprintf("%.300s", printable.Line(*field))
+	}
+	return r.Encode()
 }
 
 func clip(s string) string {

@@ -23,6 +23,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/authz"
+	"skein/runtime/reason"
 )
 
 const (
@@ -171,7 +172,8 @@ func (f *Forwarder) noLeader(ctx context.Context, name string, last error) error
 	if last != nil {
 		return api.Errorf(errdefs.ErrUnavailable, "%s: the leader could not be reached for %s: %s; more than half of the managers must run and reach each other%s", name, wait, status.Convert(last).Message(), f.cfg.Advice())
 	}
-	return api.Errorf(errdefs.ErrUnavailable, "%s: no leader elected for %s: too few managers are running or can reach each other; more than half of them must; see \"docker node ls\" on the others%s", name, wait, f.cfg.Advice())
+	err := api.Errorf(errdefs.ErrUnavailable, "%s: no leader elected for %s: too few managers are running or can reach each other; more than half of them must; see \"docker node ls\" on the others%s", name, wait, f.cfg.Advice())
+	return reason.NoLeader.Mark(err)
 }
 
 // call passes the request on. again says that the request did certainly not run, so that it may be sent once more.

@@ -11,6 +11,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/store"
+	"skein/runtime/reason"
 )
 
 // GetImagePolicy shows whose images services may run.
@@ -71,7 +72,8 @@ func trusted(tx store.ReadTx, image string, checked, former bool) error {
 		return nil
 	}
 	deny := func(format string, args ...any) error {
-		return api.Errorf(errdefs.ErrPermissionDenied, "image %s: the cluster's image policy (rule %q) "+format+"; \"skein image policy\" shows it", append([]any{image, rule.Images}, args...)...)
+		err := api.Errorf(errdefs.ErrPermissionDenied, "image %s: the cluster's image policy (rule %q) "+format+"; \"skein image policy\" shows it", append([]any{image, rule.Images}, args...)...)
+		return reason.ImageRefused.About(image).Mark(err)
 	}
 	if slices.Contains(rule.Registries, api.FromCluster) && (ofCluster(tx, n) || former && wasOfCluster(tx, n)) {
 		return nil

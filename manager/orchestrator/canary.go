@@ -1,6 +1,7 @@
 package orchestrator
 
 import (
+	"cmp"
 	"encoding/json"
 	"maps"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"skein/manager/canary"
 	"skein/manager/store"
 	"skein/manager/volumes"
+	"skein/runtime/reason"
 )
 
 // canaryPass is a pass over all slots of a service that has a canary or blue/green update, or is about to.
@@ -78,13 +80,13 @@ func (c *canaryPass) asksFor(revisions []uint64) bool {
 func (c *canaryPass) isNew(t *store.Task) bool { return slices.Contains(c.state.New, t.Revision) }
 
 // say sets the update's status, if that is news.
-func (c *canaryPass) say(message string) {
+func (c *canaryPass) say(code reason.Code, message string) {
 	st := c.svc.UpdateStatus
 	if st.GetState() != string(swarm.UpdateStateUpdating) || c.superseded(swarm.UpdateStateUpdating) {
 		st = &api.UpdateStatus{Started: max(c.now, c.revisionCreated())}
 	}
 	if st.Message != message {
-		c.setStatus(st, swarm.UpdateStateUpdating, message)
+		c.setStatus(st, swarm.UpdateStateUpdating, reason.Reason{Code: code}, message)
 	}
 }
 
@@ -105,7 +107,7 @@ func (c *canaryPass) begin() bool {
 	}
 	c.state = canary.State{Phase: canary.Running, Started: time.Unix(0, c.now).UTC(), Old: old, New: fresh, OldSpec: spec,
 		Replicas: specReplicas(c.svc.Spec), Target: c.settings.Steps[0]}
-	c.say(c.state.Message(c.settings))
+	c.say(reason.Canary, c.state.Message(c.settings))
 	c.save()
 	return true
 }
@@ -165,7 +167,7 @@ func (c *canaryPass) replace() {
 func (c *canaryPass) finish() {
 	c.endVersion(false)
 	c.state.Phase = canary.Rolling
-	c.say("update in progress")
+	c.say(reason.Rolling, inProgress)
 	c.save()
 }
 
@@ -176,5 +178,6 @@ func (c *canaryPass) abort() {
 	if specReplicas(c.svc.Spec) != c.state.Replicas {
 		spec.Mode = c.svc.Spec.Mode
 	}
-	c.rollBack(mustJSON(spec), &spec, &api.UpdateStatus{Started: max(c.now, c.revisionCreated())}, "due to "+c.state.Cause)
+	st := &api.UpdateStatus{Started: max(c.now, c.revisionCreated())}
+	c.rollBack(mustJSON(spec), &spec, st, cmp.Or(c.state.Reason, reason.Reason{Code: reason.CanaryAborted}), "due to "+c.state.Cause)
 }

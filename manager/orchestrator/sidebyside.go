@@ -6,6 +6,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/canary"
 	"skein/manager/store"
+	"skein/runtime/reason"
 )
 
 // While a canary runs, every slot has a task of the old version and some have one of the new beside it. Each version gets a pass of its own that
@@ -18,10 +19,11 @@ func (c *canaryPass) runBoth() {
 		c.endVersion(true)
 	} else if t := firstFailed(fresh); t != nil {
 		c.state.Abort(failureOf(c.view, t.ID))
+		c.state.Reason = reason.TaskFailed.About(t.ID)
 		c.save()
 		return
 	} else {
-		c.say(c.state.Message(c.settings))
+		c.say(reason.Canary, c.state.Message(c.settings))
 	}
 	room := c.o.room
 	c.keepUp(c.side(c.oldService(), func(t *store.Task) bool {

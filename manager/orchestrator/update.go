@@ -11,6 +11,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/decision"
 	"skein/manager/store"
+	"skein/runtime/reason"
 )
 
 // rollout drives the rolling update. It returns true when the spec is rolled back: everything else waits for the next pass. How far the
@@ -36,7 +37,7 @@ func (p *pass) rollout() bool {
 		}
 		state = swarm.UpdateStateUpdating
 		st = &api.UpdateStatus{Started: max(p.now, p.revisionCreated())}
-		p.setStatus(st, state, "update in progress")
+		p.setStatus(st, state, reason.Reason{Code: reason.Rolling}, inProgress)
 	}
 	for _, s := range p.slots {
 		p.sum.set(s.place, p.shareOf(s))
@@ -203,16 +204,16 @@ func (p *pass) tooManyFailures(cfg *swarm.UpdateConfig) bool {
 // react pauses, or rolls back. A rollback is never rolled back.
 func (p *pass) react(cfg *swarm.UpdateConfig, st *api.UpdateStatus, state swarm.UpdateState) bool {
 	p.paused = true
-	because := "due to " + failureOf(p.view, p.sum.failedTask)
+	why, because := reason.TaskFailed.About(p.sum.failedTask), "due to "+failureOf(p.view, p.sum.failedTask)
 	switch {
 	case state == swarm.UpdateStateRollbackStarted:
-		p.setStatus(st, swarm.UpdateStateRollbackPaused, "rollback paused "+because)
+		p.setStatus(st, swarm.UpdateStateRollbackPaused, why, "rollback paused "+because)
 	case cfg.FailureAction != swarm.UpdateFailureActionRollback:
-		p.setStatus(st, swarm.UpdateStatePaused, "update paused "+because)
+		p.setStatus(st, swarm.UpdateStatePaused, why, "update paused "+because)
 	case len(p.svc.PreviousSpecJson) == 0:
-		p.setStatus(st, swarm.UpdateStatePaused, "update paused "+because+"; there is no previous spec to roll back to")
+		p.setStatus(st, swarm.UpdateStatePaused, why, "update paused "+because+"; there is no previous spec to roll back to")
 	default:
-		p.rollBack(p.svc.PreviousSpecJson, p.svc.Previous, st, because)
+		p.rollBack(p.svc.PreviousSpecJson, p.svc.Previous, st, why, because)
 		return true
 	}
 	return false
@@ -226,12 +227,14 @@ func failureOf(view store.ReadTx, task string) string {
 	return text
 }
 
+const inProgress = "update in progress"
+
 // authorSkein is the author of what managers write by themselves.
 const authorSkein = "skein"
 
 // rollBack makes an earlier spec the current one, as a new revision; tasks that still have it are clean again. If that is refused, the update
 // pauses.
-func (p *pass) rollBack(specJSON []byte, spec *swarm.ServiceSpec, st *api.UpdateStatus, because string) {
+func (p *pass) rollBack(specJSON []byte, spec *swarm.ServiceSpec, st *api.UpdateStatus, why reason.Reason, because string) {
 	message := "update rolled back " + because
 	rec := proto.Clone(p.svc.ServiceRecord).(*api.ServiceRecord)
 	rec.SpecJson = specJSON
@@ -243,21 +246,21 @@ func (p *pass) rollBack(specJSON []byte, spec *swarm.ServiceSpec, st *api.Update
 		rec.ForceUpdate = spec.TaskTemplate.ForceUpdate
 	}
 	rec.UpdateStatus = &api.UpdateStatus{
-		ServiceId: rec.Id, State: string(swarm.UpdateStateRollbackStarted), Started: p.now, Message: message,
+		ServiceId: rec.Id, State: string(swarm.UpdateStateRollbackStarted), Started: p.now, Message: message, Reason: why.Encode(),
 	}
 	p.out.last = []*api.Change{{Kind: &api.Change_PutService{PutService: rec}}}
 	p.out.last = append(p.out.last, decision.RecordAbout(p.view, p.svc, time.Unix(0, p.now), "rollback", message)...)
 	p.out.instead = func(refused error) []*api.Change { // a secret of that spec was removed, say
-		return p.status(st, swarm.UpdateStatePaused, fmt.Sprintf("update paused %s; cannot roll back: %v", because, refused))
+		return p.status(st, swarm.UpdateStatePaused, why, fmt.Sprintf("update paused %s; cannot roll back: %v", because, refused))
 	}
 }
 
-func (p *pass) setStatus(old *api.UpdateStatus, state swarm.UpdateState, message string) {
-	p.out.last = p.status(old, state, message)
+func (p *pass) setStatus(old *api.UpdateStatus, state swarm.UpdateState, why reason.Reason, message string) {
+	p.out.last = p.status(old, state, why, message)
 }
 
-func (p *pass) status(old *api.UpdateStatus, state swarm.UpdateState, message string) []*api.Change {
-	st := &api.UpdateStatus{ServiceId: p.svc.Id, State: string(state), Started: old.GetStarted(), Message: message}
+func (p *pass) status(old *api.UpdateStatus, state swarm.UpdateState, why reason.Reason, message string) []*api.Change {
+	st := &api.UpdateStatus{ServiceId: p.svc.Id, State: string(state), Started: old.GetStarted(), Message: message, Reason: why.Encode()}
 	if state == swarm.UpdateStateCompleted || state == swarm.UpdateStateRollbackCompleted {
 		st.Completed = p.now
 	}
@@ -329,9 +332,12 @@ func (p *pass) complete(cfg *swarm.UpdateConfig, st *api.UpdateStatus, state swa
 		p.wakeAt(over)
 		return
 	}
-	if state == swarm.UpdateStateRollbackStarted {
-		p.setStatus(st, swarm.UpdateStateRollbackCompleted, withCause("rollback completed", st.GetMessage()))
-	} else {
-		p.setStatus(st, swarm.UpdateStateCompleted, "update completed")
+	switch why := st.Why(); {
+	case state != swarm.UpdateStateRollbackStarted:
+		p.setStatus(st, swarm.UpdateStateCompleted, reason.Reason{Code: reason.Rolling}, "update completed")
+	case why.Code.Failure(): // the status is all that Docker's clients show
+		p.setStatus(st, swarm.UpdateStateRollbackCompleted, why, "rollback completed: "+st.Message)
+	default:
+		p.setStatus(st, swarm.UpdateStateRollbackCompleted, why, "rollback completed")
 	}
 }

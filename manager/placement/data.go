@@ -7,6 +7,7 @@ import (
 	"skein/manager/loop"
 	"skein/manager/store"
 	"skein/manager/volumes"
+	"skein/runtime/reason"
 )
 
 // Fits implements volumes.Fits. A spec that cannot be honoured is refused by placement itself.
@@ -21,8 +22,9 @@ func Fits(spec *swarm.ServiceSpec, node *store.Node) bool {
 // binding is what ties a task to a node. The zero value is nothing.
 type binding struct {
 	node   string
-	volume string // that is there, or that it waits for
-	wait   string // why it can go nowhere
+	volume string        // that is there, or that it waits for
+	wait   string        // why it can go nowhere
+	reason reason.Reason // of wait, if it has one
 	shares volumeGroup
 }
 
@@ -32,7 +34,7 @@ func bindingOf(view store.ReadTx, catalog *volumes.Catalog, t *store.Task) bindi
 		return binding{node: t.NodeID}
 	}
 	if at := catalog.Place(t); at.Volume != "" {
-		return binding{node: at.Node, volume: at.Volume, wait: at.Wait}
+		return binding{node: at.Node, volume: at.Volume, wait: at.Wait, reason: at.Reason}
 	}
 	if shares := volumeGroupOf(view, t); shares.name != "" {
 		return binding{shares: shares}

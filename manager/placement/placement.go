@@ -11,7 +11,6 @@ import (
 	"cmp"
 	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"skein/manager/api"
@@ -346,7 +345,7 @@ func (p *Placement) schedule(view store.ReadTx, now time.Time) (loop.Changes, ti
 	catalog := volumes.Open(view, Fits)
 	groups := p.groups(view, catalog, now)
 	p.waits.begin(p.changed)
-	blocked := map[string]string{} // need → why nothing of it found room
+	blocked := map[string]explanation{} // need → why nothing of it found room
 	room := preemption{now: now, frozen: map[string]bool{}, p: p, view: view, w: &w}
 	homes := groupHomes{view: view, catalog: catalog}
 	for _, g := range groups {
@@ -355,17 +354,17 @@ func (p *Placement) schedule(view store.ReadTx, now time.Time) (loop.Changes, ti
 			continue
 		}
 		var nodes []string
-		reason, full := blocked[g.need]
+		refused, full := blocked[g.need]
 		if !full && g.err == nil {
 			p.rankFailures(g.Service, now)
 			if nodes = p.placeTogether(&homes, g); len(nodes) < g.Count {
-				reason = p.sched.Explain(&g.Group)
-				blocked[g.need] = reason
+				refused = explain(&g.Group, p.sched.Refusals(&g.Group))
+				blocked[g.need] = refused
 			}
 		}
-		why := g.why(view, reason)
+		why := g.why(view, refused)
 		if missing := g.missing(len(nodes)); missing > 0 && g.err == nil && room.makeRoom(g, missing) {
-			why += "; tasks of a lower priority end to make room"
+			why.text += "; tasks of a lower priority end to make room"
 		}
 		if len(nodes) < g.Count {
 			p.waits.add(g)
@@ -374,7 +373,7 @@ func (p *Placement) schedule(view store.ReadTx, now time.Time) (loop.Changes, ti
 			if k < len(nodes) {
 				p.held[t.ID] = scheduler.Holding{Service: t.ServiceID, Node: nodes[k], Req: g.Req, Meant: true}
 				p.decided = append(p.decided, t.ID)
-				w.add(t, nodes[k], "")
+				w.add(t, nodes[k], explanation{})
 			} else {
 				w.refuse(t, why)
 			}
@@ -384,22 +383,6 @@ func (p *Placement) schedule(view store.ReadTx, now time.Time) (loop.Changes, ti
 	w.flush()
 	p.changed = !w.wake.IsZero() // reasons held back for now
 	return w.changes, w.wake
-}
-
-// why completes the reason for which no node was found.
-func (g *group) why(view store.ReadTx, reason string) string {
-	switch {
-	case g.err != nil:
-		return "no suitable node (" + g.err.Error() + ")"
-	case g.home != "":
-		n := view.Node(g.Node)
-		host := cmp.Or(n.GetHostname(), g.Node)
-		why := strings.TrimSuffix(reason, ")") + "; volume " + g.home + " of this task lives on node " + host + " and would be empty elsewhere"
-		return why + ": " + volumes.WaysOut(g.home, n.GetStatus().GetState() == "down") + ")"
-	case g.shares.name != "" && g.Node != "":
-		return strings.TrimSuffix(reason, ")") + "; its volume group " + g.shares.name + " runs on node " + view.Node(g.Node).GetHostname() + ")"
-	}
-	return reason
 }
 
 func (p *Placement) rankFailures(service string, now time.Time) {
@@ -434,7 +417,7 @@ func (p *Placement) groups(view store.ReadTx, catalog *volumes.Catalog, now time
 				r := p.requirements(view, t)
 				g = &group{err: r.err, need: r.need + "\x00" + b.node, home: b.volume, shares: b.shares, Group: scheduler.Group{Service: t.ServiceID, Node: b.node, Req: r.Requirements}}
 				if b.wait != "" {
-					g.err = cmp.Or(g.err, errors.New(b.wait))
+					g.err = cmp.Or(g.err, b.reason.Mark(errors.New(b.wait)))
 				}
 				g.Strategy, g.priority = wishes(view.Service(t.ServiceID))
 				byKey[k] = g
@@ -477,7 +460,7 @@ type writer struct {
 	wake    time.Time
 }
 
-func (w *writer) add(t *store.Task, node, reason string) {
+func (w *writer) add(t *store.Task, node string, why explanation) {
 	if w.txn != nil && (len(w.txn.TaskIds) >= maxItems || w.service != t.ServiceID) {
 		w.flush()
 	}
@@ -486,12 +469,13 @@ func (w *writer) add(t *store.Task, node, reason string) {
 	}
 	w.txn.TaskIds = append(w.txn.TaskIds, t.ID)
 	w.txn.NodeIds = append(w.txn.NodeIds, node)
-	w.txn.Refused = append(w.txn.Refused, reason)
+	w.txn.Refused = append(w.txn.Refused, why.text)
+	w.txn.Codes = append(w.txn.Codes, why.code)
 }
 
 // refuse tells a task why it waits, unless it knows, or was told something else a moment ago.
-func (w *writer) refuse(t *store.Task, reason string) {
-	if t.Status.GetErr() == reason {
+func (w *writer) refuse(t *store.Task, why explanation) {
+	if t.Status.GetErr() == why.text {
 		return
 	}
 	if at := time.Unix(0, t.Updated).Add(explainEvery); t.Status != nil && w.now.Before(at) {
@@ -500,7 +484,7 @@ func (w *writer) refuse(t *store.Task, reason string) {
 		}
 		return
 	}
-	w.add(t, "", reason)
+	w.add(t, "", why)
 }
 
 func (w *writer) flush() {

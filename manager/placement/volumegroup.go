@@ -14,6 +14,7 @@ import (
 	"skein/manager/api/volume"
 	"skein/manager/store"
 	"skein/manager/volumes"
+	"skein/runtime/reason"
 	"skein/scheduler"
 )
 
@@ -74,7 +75,8 @@ func (h *groupHomes) of(g volumeGroup) groupHome {
 // byVolumes looks for the members' volumes, and for the homes of those that have no record yet in their whole stack: a deploy may write the
 // label of their first user last. Services that keep copies of their own by store.LabelVolumeHome do not count.
 func (h *groupHomes) byVolumes(members, stack []*store.Service, volumesOf func(*swarm.ServiceSpec) []string) (home groupHome) {
-	wanted, places := map[string]bool{}, map[string]string{}
+	type place struct{ volume, host string }
+	wanted, places := map[string]bool{}, map[string]place{}
 	for _, svc := range members {
 		for _, v := range volumesOf(svc.Spec) {
 			wanted[v] = true
@@ -85,7 +87,7 @@ func (h *groupHomes) byVolumes(members, stack []*store.Service, volumesOf func(*
 			if h.view.Node(cp.Node) == nil {
 				return groupHome{err: errors.New(h.catalog.Why(cp))}
 			}
-			home.node, home.volume, places[cp.Node] = cp.Node, name, name+" on "+cp.Hostname
+			home.node, home.volume, places[cp.Node] = cp.Node, name, place{name, cp.Hostname}
 			wanted[name] = false // homes follow records
 		}
 	}
@@ -95,13 +97,15 @@ func (h *groupHomes) byVolumes(members, stack []*store.Service, volumesOf func(*
 		}
 		h.view.EachVolumeHome(svc.Id, func(_ uint64, volume, node string) {
 			if wanted[volume] {
-				home.node, home.volume, places[node] = node, volume, volume+" on "+h.view.Node(node).GetHostname()
+				home.node, home.volume, places[node] = node, volume, place{volume, h.view.Node(node).GetHostname()}
 			}
 		})
 	}
 	if len(places) > 1 {
-		some := slices.Sorted(maps.Values(places))
-		return groupHome{err: fmt.Errorf("its volume group has %s and %s: bring them to one node with \"skein volume mv\"", some[0], some[1])}
+		some := slices.SortedFunc(maps.Values(places), func(a, b place) int { return cmp.Or(cmp.Compare(a.volume, b.volume), cmp.Compare(a.host, b.host)) })
+		a, b := some[0], some[1]
+		err := fmt.Errorf(`its volume group has %s on %s and %s on %s: bring them to one node with "skein volume mv"`, a.volume, a.host, b.volume, b.host)
+		return groupHome{err: reason.Reason{Code: reason.VolumesApart, Volume: a.volume, Node: a.host, Other: b.host}.Mark(err)}
 	}
 	return home
 }

@@ -12,6 +12,7 @@ import (
 	"skein/manager/api/route"
 	"skein/manager/feature"
 	"skein/manager/store"
+	"skein/runtime/reason"
 )
 
 const maxNamed = 3 // nodes of a problem, and problems of nodes: each route repeats them
@@ -26,7 +27,7 @@ func (p *Proxies) list(_ context.Context, r feature.Request) (any, error) {
 		for _, svc := range slices.SortedFunc(slices.Values(tx.Services()), olderFirst) {
 			for _, s := range statuses(tx, svc) {
 				if first[s.Name] = cmp.Or(first[s.Name], svc.Name); first[s.Name] != svc.Name {
-					s.Problems = append(s.Problems, "the older service "+first[s.Name]+" gets the requests")
+					s.AddProblem(reason.RouteTaken, "the older service "+first[s.Name]+" gets the requests")
 				}
 				if s.Host == route.AnyHost && slices.ContainsFunc(tx.Nodes(), beforeGates) {
 					s.Problems = append(s.Problems, "nodes of an older version do not answer it")
@@ -71,8 +72,10 @@ func statuses(tx store.ReadTx, svc *store.Service) (list []route.Status) {
 		case n.GetFeatureLevel() < api.LevelDeploys:
 			s.Problems = []string{"tasks on nodes of an older version get no requests: move them with service update --force"}
 		case n.Status.GetState() != "down":
-			if s.Tasks++; t.Status().GetMessage() == route.MessageUnreachable {
-				s.Problems = []string{route.ProblemUnreachable}
+			s.Tasks++
+			if t.Status().Why().Code == reason.RouteUnreachable {
+				s.Problems = nil
+				s.AddProblem(reason.RouteUnreachable, "a task does not listen where a route of the service leads: see skein why")
 			}
 		}
 		return true

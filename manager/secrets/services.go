@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
 	"skein/manager/api/rotation"
 	"skein/manager/store"
+	"skein/runtime/reason"
 )
 
 // Pin names the current versions in the labels of a spec.
@@ -132,7 +132,7 @@ func usage(tx store.ReadTx, svc *store.Service, id string, current uint64) map[u
 	for _, t := range tx.TasksByService(svc.Id) {
 		switch r, uses := refs[t.Revision]; {
 		case !uses || t.State != api.TaskRunning || r.OnChange == rotation.NextRun: // what a job began with is not recorded
-		case r.InPlace() && (strings.HasPrefix(t.Status.GetErr(), rotation.Stale) || tx.Node(t.NodeID).GetStatus().GetState() != string(swarm.NodeStateReady)):
+		case r.InPlace() && (t.Status.Why().Code == reason.OldSecrets || tx.Node(t.NodeID).GetStatus().GetState() != string(swarm.NodeStateReady)):
 			user(r).Behind++
 		default:
 			user(r).Tasks++

@@ -7,6 +7,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
+	"skein/runtime/errkind"
+	"skein/runtime/reason"
 )
 
 // Bounds of records.
@@ -227,16 +229,17 @@ func (s *state) expect(e *api.Expect) error {
 	default:
 		return api.Errorf(errInvalid, "expectation of an object of unknown kind %q", e.Kind)
 	}
+	stale := reason.OutOfSequence.About(e.Kind + " " + e.Id)
 	switch {
 	case version == e.Version:
 		return nil
 	case version == 0:
-		return api.Errorf(errNotFound, "%s %s not found", e.Kind, name)
+		return stale.Mark(errkind.NotFound("%s %s not found", e.Kind, name))
 	case e.Version == 0:
-		return api.Errorf(errExists, "%s %s already exists", e.Kind, name)
+		return stale.Mark(errkind.Exists("%s %s already exists", e.Kind, name))
 	}
-	return api.Errorf(errConflict, "update out of sequence: %s %s changed from version %d to %d meanwhile: read it again and repeat the change",
-		e.Kind, name, e.Version, version)
+	return stale.Mark(errkind.Conflict("update out of sequence: %s %s changed from version %d to %d meanwhile: read it again and repeat the change",
+		e.Kind, name, e.Version, version))
 }
 
 func either(a, b string) string {

@@ -6,6 +6,7 @@ import (
 	"skein/manager/allocator"
 	"skein/manager/api"
 	"skein/manager/store/tasktable"
+	"skein/runtime/reason"
 )
 
 // stamp is the version and time of the entry being applied.
@@ -62,16 +63,25 @@ func (s *state) createTask(svc *Service, revision uint64, it *api.TaskCreate_Ite
 	}, s.stamp())
 	if node != "" && !(later && s.level() >= api.LevelPlacement) {
 		if err := s.place(t, node); err != nil {
-			s.tasks.SetStatus(t, s.waiting(t, err.Error()), nil, s.stamp())
+			s.tasks.SetStatus(t, s.waiting(t, refusalOf(err)), nil, s.stamp())
 		}
 	}
 	s.changed(t)
 	return nil
 }
 
-func (s *state) waiting(id tasktable.Row, reason string) *api.TaskReport {
+// refusal is why a task gets no node: a text, and an encoded reason.
+type refusal struct{ text, code string }
+
+func refusalOf(err error) refusal { return refusal{err.Error(), reason.Of(err).Encode()} }
+
+func (s *state) waiting(id tasktable.Row, why refusal) *api.TaskReport {
 	r := s.tasks.Ref(id)
-	return &api.TaskReport{TaskId: r.ID(), State: uint32(r.State()), Time: s.time, Message: tasktable.PendingMessage, Err: reason}
+	status := &api.TaskReport{TaskId: r.ID(), State: uint32(r.State()), Time: s.time, Message: tasktable.PendingMessage, Err: why.text}
+	if s.level() >= api.LevelGates { // an older manager drops the code, and all must reach the same state
+		status.Reason = why.code
+	}
+	return status
 }
 
 // request is what tasks of a revision need; nil if the revision is gone.
@@ -115,36 +125,36 @@ func (s *state) place(t tasktable.Row, node string) error {
 	return nil
 }
 
+// noneOr reports whether a column that may be left out has n values.
+func noneOr(n int, values []string) bool { return len(values) == 0 || len(values) == n }
+
 // placeTasks places each task or refuses it alone. What could not be allocated is said on the task.
 func (s *state) placeTasks(p *api.TaskPlacement) ([]ItemError, error) {
-	if len(p.NodeIds) != len(p.TaskIds) || (len(p.Refused) != 0 && len(p.Refused) != len(p.TaskIds)) {
+	if len(p.NodeIds) != len(p.TaskIds) || !noneOr(len(p.TaskIds), p.Refused) || !noneOr(len(p.Refused), p.Codes) {
 		return nil, api.Errorf(errInvalid, "placement of %d tasks names %d nodes and %d reasons", len(p.TaskIds), len(p.NodeIds), len(p.Refused))
 	}
 	var refused []ItemError
 	for i, id := range p.TaskIds {
-		reason := ""
-		if len(p.Refused) > 0 {
-			reason = p.Refused[i]
-		}
+		why := refusal{column(p.Refused, i), column(p.Codes, i)}
 		t := s.tasks.Lookup(id)
 		if t == 0 {
 			refused = append(refused, ItemError{id, api.Errorf(errNotFound, "task %s not found", id)})
-		} else if err := s.placeItem(t, p.NodeIds[i], reason); err != nil {
+		} else if err := s.placeItem(t, p.NodeIds[i], why); err != nil {
 			refused = append(refused, ItemError{id, err})
 		}
 	}
 	return refused, nil
 }
 
-func (s *state) placeItem(t tasktable.Row, node, reason string) error {
+func (s *state) placeItem(t tasktable.Row, node string, why refusal) error {
 	r := s.tasks.Ref(t)
 	switch own := r.NodeID(); {
 	case r.State() >= api.TaskAssigned:
 		return api.Errorf(errConflict, "task %s is placed on node %s already", r.Num(), own)
 	case r.Desired() > api.TaskRunning:
 		return api.Errorf(errConflict, "task %s is not wanted any more", r.Num())
-	case reason != "":
-		s.explain(t, reason)
+	case why.text != "":
+		s.explain(t, why)
 		return nil
 	case own != "" && own != node:
 		return api.Errorf(errConflict, "task %s belongs to node %s", r.Num(), own)
@@ -152,7 +162,7 @@ func (s *state) placeItem(t tasktable.Row, node, reason string) error {
 		return api.Errorf(errNotFound, "node %s not found", node)
 	}
 	if err := s.place(t, node); err != nil {
-		s.explain(t, err.Error())
+		s.explain(t, refusalOf(err))
 		return err
 	}
 	s.changed(t)
@@ -160,11 +170,11 @@ func (s *state) placeItem(t tasktable.Row, node, reason string) error {
 }
 
 // explain says on a waiting task why it waits; the same reason twice changes nothing.
-func (s *state) explain(t tasktable.Row, reason string) {
-	if s.tasks.Ref(t).Status().GetErr() == reason {
+func (s *state) explain(t tasktable.Row, why refusal) {
+	if s.tasks.Ref(t).Status().GetErr() == why.text {
 		return
 	}
-	s.tasks.SetStatus(t, s.waiting(t, reason), nil, s.stamp())
+	s.tasks.SetStatus(t, s.waiting(t, why), nil, s.stamp())
 	s.changed(t)
 }
 

@@ -148,7 +148,7 @@ func (k *packer) create(c *api.TaskCreate) *api.PackedCreate {
 }
 
 func (k *packer) placement(c *api.TaskPlacement) *api.PackedPlacement {
-	if len(c.TaskIds) == 0 || len(c.NodeIds) != len(c.TaskIds) || (len(c.Refused) != 0 && len(c.Refused) != len(c.TaskIds)) {
+	if len(c.TaskIds) == 0 || len(c.NodeIds) != len(c.TaskIds) || !noneOr(len(c.TaskIds), c.Refused) || !noneOr(len(c.Refused), c.Codes) {
 		return nil
 	}
 	out := &api.PackedPlacement{Nodes: make([]uint32, 0, len(c.TaskIds))}
@@ -165,6 +165,9 @@ func (k *packer) placement(c *api.TaskPlacement) *api.PackedPlacement {
 				n = uint32(len(out.Texts))
 				texts[c.Refused[i]] = n
 				out.Texts = append(out.Texts, c.Refused[i])
+				if len(c.Codes) > 0 {
+					out.Codes = append(out.Codes, c.Codes[i])
+				}
 			}
 			out.Nodes, out.Reasons = append(out.Nodes, 0), append(out.Reasons, n)
 			continue

@@ -81,14 +81,14 @@ func (s *state) placePacked(p *api.PackedPlacement) ([]ItemError, error) {
 		if i >= len(p.Nodes) {
 			return api.Errorf(errInvalid, "placement of more than %d tasks names %d nodes", i, len(p.Nodes))
 		}
-		index, reason := p.Nodes[i], ""
+		index, why := p.Nodes[i], refusal{}
 		if i++; index == 0 {
-			if len(reasons) == 0 || int(reasons[0]) >= len(p.Texts) {
+			if len(reasons) == 0 || int(reasons[0]) >= len(p.Texts) || !noneOr(len(p.Texts), p.Codes) {
 				return api.Errorf(errInvalid, "placement: task %d has neither node nor reason", i)
 			}
-			reason, reasons = p.Texts[reasons[0]], reasons[1:]
+			why, reasons = refusal{p.Texts[reasons[0]], column(p.Codes, int(reasons[0]))}, reasons[1:]
 		}
-		err := s.placeAt(service, slot, own, generation, s.alloc.NodeAt(index), reason)
+		err := s.placeAt(service, slot, own, generation, s.alloc.NodeAt(index), why)
 		if err != nil {
 			refused = append(refused, ItemError{api.TaskID(service, slot, own, generation), err})
 		}
@@ -100,12 +100,12 @@ func (s *state) placePacked(p *api.PackedPlacement) ([]ItemError, error) {
 	return refused, err
 }
 
-func (s *state) placeAt(service string, slot uint64, own string, generation uint32, node, reason string) error {
+func (s *state) placeAt(service string, slot uint64, own string, generation uint32, node string, why refusal) error {
 	t := s.tasks.At(service, slot, own, generation)
 	if t == 0 {
 		return api.Errorf(errNotFound, "task %s not found", api.TaskID(service, slot, own, generation))
 	}
-	return s.placeItem(t, node, reason)
+	return s.placeItem(t, node, why)
 }
 
 // named calls f for the tasks that are there of those that runs name.

@@ -11,6 +11,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/store"
 	"skein/runtime/errkind"
+	"skein/runtime/reason"
 )
 
 // Authenticate returns the user whose token a proof belongs to.
@@ -22,7 +23,8 @@ func (s *Server) Authenticate(ctx context.Context, p *api.Proof) (*api.User, err
 	if t := tokenOf(rec, p); t != nil && !expired(t) {
 		return find(rec, t.User)
 	}
-	return nil, api.Errorf(errdefs.ErrUnauthenticated, `the token is unknown, expired or revoked: an admin makes one with "skein token create"`)
+	err = api.Errorf(errdefs.ErrUnauthenticated, `the token is unknown, expired or revoked: an admin makes one with "skein token create"`)
+	return nil, reason.UnknownToken.Mark(err)
 }
 
 // AddToken gives a user a token. Expired tokens and those of removed nodes make room.

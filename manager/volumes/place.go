@@ -11,6 +11,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/volume"
 	"skein/manager/store"
+	"skein/runtime/reason"
 )
 
 // Place is where a task has to run because of its data. The zero value is anywhere.
@@ -19,6 +20,8 @@ type Place struct {
 	Volume string // which decides, or which it waits for
 	// Wait is why it can start nowhere, with the ways out.
 	Wait string
+	// Reason is set if moving a volume would end the wait.
+	Reason reason.Reason
 	// Later: another slot of its service is about to take the copy that is left, and this one is free to go anywhere when it has.
 	Later bool
 }
@@ -70,7 +73,12 @@ func (c *Catalog) place(svc *store.Service, t *store.Task, needs []Need) Place {
 	nodes := nodesOf(options[0].copies)
 	for _, o := range options[1:] {
 		if nodes = slices.DeleteFunc(nodes, func(node string) bool { return !slices.Contains(nodesOf(o.copies), node) }); len(nodes) == 0 {
-			return Place{Volume: o.name, Wait: c.apart(options[0].copies[0], o.copies[0], grouped(svc))}
+			a, b := options[0].copies[0], o.copies[0]
+			p := Place{Volume: o.name, Wait: c.apart(a, b, grouped(svc))}
+			if grouped(svc) && c.State(a).Usable() && c.State(b).Usable() {
+				p.Reason = reason.Reason{Code: reason.VolumesApart, Volume: a.Name, Node: a.Hostname, Other: b.Hostname}
+			}
+			return p
 		}
 	}
 	return c.pick(nodes, svc, t, options)

@@ -10,6 +10,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"skein/runtime/reason"
 )
 
 // NS is a network namespace held by a file descriptor.
@@ -195,7 +197,7 @@ func writeSysctls(dir int, prefix string, kv map[string]string) error {
 		}
 		err := writeFile(dir, prefix+k, v)
 		if err != nil && !(optional && errors.Is(err, os.ErrNotExist)) {
-			return fmt.Errorf("set sysctl net/%s to %s: %w", k, v, err)
+			return reason.Sysctl.About("net/" + k).Mark(fmt.Errorf("set sysctl net/%s to %s: %w", k, v, err))
 		}
 	}
 	return nil

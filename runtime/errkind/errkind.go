@@ -40,6 +40,31 @@ func Conflict(format string, args ...any) error {
 	return New(errdefs.ErrConflict, format, args...)
 }
 
+// Exists returns an error for a name that is taken: status 409.
+func Exists(format string, args ...any) error {
+	return New(errdefs.ErrAlreadyExists, format, args...)
+}
+
+// Precondition returns an error for a request that has to wait for another change: status 400.
+func Precondition(format string, args ...any) error {
+	return New(errdefs.ErrFailedPrecondition, format, args...)
+}
+
+// Unauthenticated returns an error for a caller that has not shown who it is: status 401.
+func Unauthenticated(format string, args ...any) error {
+	return New(errdefs.ErrUnauthenticated, format, args...)
+}
+
+// Unavailable returns an error for what may work a moment later: status 503.
+func Unavailable(format string, args ...any) error {
+	return New(errdefs.ErrUnavailable, format, args...)
+}
+
+// Exhausted returns an error for a limit that is reached: status 503.
+func Exhausted(format string, args ...any) error {
+	return New(errdefs.ErrResourceExhausted, format, args...)
+}
+
 // NotBuilt returns an error that names what Skein does not have: status 501.
 func NotBuilt(format string, args ...any) error {
 	return New(errdefs.ErrNotImplemented, format, args...)

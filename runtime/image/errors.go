@@ -20,6 +20,7 @@ import (
 	"github.com/distribution/reference"
 
 	"skein/runtime/errkind"
+	"skein/runtime/reason"
 )
 
 var (
@@ -56,17 +57,22 @@ func explain(host string, err error) error {
 	case errors.Is(err, context.Canceled), errors.Is(err, errClosed):
 		return err
 	case isPlainHTTP(err):
-		return kind(errdefs.ErrFailedPrecondition, "registry %s speaks plain HTTP and is not declared insecure: start the daemon with --insecure-registry %s if that is meant",
+		err := kind(errdefs.ErrFailedPrecondition, "registry %s speaks plain HTTP and is not declared insecure: start the daemon with --insecure-registry %s if that is meant",
 			host, host)
+		return reason.RegistryPlain.Mark(err)
 	case errors.As(err, &cert):
-		return kind(errdefs.ErrFailedPrecondition, "registry %s has a certificate that is not trusted: %v: put that of its CA into /etc/docker/certs.d/%s/ca.crt, or start the daemon with --insecure-registry %s",
+		failed := kind(errdefs.ErrFailedPrecondition, "registry %s has a certificate that is not trusted: %v: put that of its CA into /etc/docker/certs.d/%s/ca.crt, or start the daemon with --insecure-registry %s",
 			host, root(err), host, host)
+		return reason.RegistryCA.Mark(failed)
 	case errors.Is(err, docker.ErrInvalidAuthorization), statusIs(err, &status, http.StatusUnauthorized):
-		return kind(errdefs.ErrUnauthenticated, "registry %s refuses access: %s: log in with `docker login %s`, or check the name", host, remoteText(err), host)
+		failed := kind(errdefs.ErrUnauthenticated, "registry %s refuses access: %s: log in with `docker login %s`, or check the name", host, remoteText(err), host)
+		return reason.RegistryLogin.Mark(failed)
 	case statusIs(err, &status, http.StatusForbidden):
-		return kind(errdefs.ErrPermissionDenied, "registry %s denies access with these credentials: %s", host, remoteText(err))
+		failed := kind(errdefs.ErrPermissionDenied, "registry %s denies access with these credentials: %s", host, remoteText(err))
+		return reason.RegistryLogin.Mark(failed)
 	case errors.As(err, &limit):
-		return kind(errdefs.ErrUnavailable, "registry %s limits requests: %v: wait, log in, or use a mirror", host, limit)
+		err := kind(errdefs.ErrUnavailable, "registry %s limits requests: %v: wait, log in, or use a mirror", host, limit)
+		return reason.RegistryLogin.Mark(err)
 	case errors.Is(err, errSilent):
 		return kind(errdefs.ErrUnavailable, "registry %s gives %v: is it overloaded?", host, root(err))
 	case errors.Is(err, errStalled):
@@ -80,7 +86,7 @@ func explain(host string, err error) error {
 	case errors.As(err, &op):
 		return kind(errdefs.ErrUnavailable, "registry %s is unreachable: %v: is it running, and is the address right?", host, op)
 	case errdefs.IsNotFound(err):
-		return kind(errdefs.ErrNotFound, "not found in registry %s: check the name and tag", host)
+		return reason.ImageMissing.Mark(kind(errdefs.ErrNotFound, "not found in registry %s: check the name and tag", host))
 	case errors.As(err, &ne) && ne.Timeout():
 		return kind(errdefs.ErrUnavailable, "registry %s does not answer in time: %v: is it overloaded?", host, root(err))
 	case temporary(err):

@@ -17,6 +17,8 @@ import (
 	"github.com/opencontainers/go-digest"
 	"github.com/opencontainers/image-spec/identity"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
+
+	"skein/runtime/reason"
 )
 
 const (
@@ -218,8 +220,9 @@ func pick(ms []ocispec.Descriptor, want platforms.MatchComparer, wantName string
 		}
 	}
 	if len(fit) == 0 {
-		return ocispec.Descriptor{}, kind(errdefs.ErrNotFound, "image has no variant for %s, only for %s: build or choose one for this platform",
+		err := kind(errdefs.ErrNotFound, "image has no variant for %s, only for %s: build or choose one for this platform",
 			wantName, orNone(have))
+		return ocispec.Descriptor{}, reason.ImagePlatform.About(orNone(have)).Mark(err)
 	}
 	sort.SliceStable(fit, func(i, j int) bool { return want.Less(*fit[i].Platform, *fit[j].Platform) })
 	return fit[0], nil
@@ -267,7 +270,8 @@ func decodeConfig(b []byte, out *details, want platforms.MatchComparer, wantName
 		}
 	}
 	if want != nil && c.OS != "" && c.Architecture != "" && !want.Match(platforms.Normalize(c.Platform)) {
-		return kind(errdefs.ErrNotFound, "image is for %s, not for %s: build or choose one for this platform", platforms.Format(c.Platform), wantName)
+		err := kind(errdefs.ErrNotFound, "image is for %s, not for %s: build or choose one for this platform", platforms.Format(c.Platform), wantName)
+		return reason.ImagePlatform.About(platforms.Format(c.Platform)).Mark(err)
 	}
 	out.chain = identity.ChainIDs(append([]digest.Digest(nil), c.RootFS.DiffIDs...))
 	return nil

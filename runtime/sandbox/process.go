@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skein/runtime/initproc"
+	"skein/runtime/reason"
 	"skein/runtime/rootfs"
 	"skein/runtime/zygote"
 )
@@ -262,7 +263,8 @@ func rlimits(p *zygote.Program, h Host, list []specs.POSIXRlimit) error {
 			return fmt.Errorf("limit %s: soft %d is above hard %d: %w", l.Type, l.Soft, l.Hard, errdefs.ErrInvalidArgument)
 		}
 		files = files || n == unix.RLIMIT_NOFILE
-		p.Do(fmt.Sprintf("set %s to %d:%d", l.Type, l.Soft, l.Hard), unix.SYS_PRLIMIT64, 0, n, p.Words(l.Soft, l.Hard), 0)
+		why := reason.Ulimit.About(strings.ToLower(strings.TrimPrefix(l.Type, "RLIMIT_")))
+		p.Do(p.Because(why, fmt.Sprintf("set %s to %d:%d", l.Type, l.Soft, l.Hard)), unix.SYS_PRLIMIT64, 0, n, p.Words(l.Soft, l.Hard), 0)
 	}
 	if !files {
 		p.Do("set RLIMIT_NOFILE", unix.SYS_PRLIMIT64, 0, unix.RLIMIT_NOFILE, p.Words(min(1024, h.FilesHard), h.FilesHard), 0)
@@ -317,13 +319,13 @@ func (e Execs) failed(result func(zygote.Slot) int64) (int, error) {
 	search := !strings.Contains(e.Command, "/")
 	switch {
 	case found == nil && search:
-		return 127, fmt.Errorf("exec: %q: executable file not found in $PATH", e.Command)
+		return 127, reason.CommandNotFound.Mark(fmt.Errorf("exec: %q: executable file not found in $PATH", e.Command))
 	case found == nil:
-		return 127, fmt.Errorf("exec: %q: stat %s: no such file or directory", e.Command, e.Command)
+		return 127, reason.CommandNotFound.Mark(fmt.Errorf("exec: %q: stat %s: no such file or directory", e.Command, e.Command))
 	case errors.Is(found, unix.ENOEXEC):
-		return 126, fmt.Errorf("exec %s: exec format error", where)
+		return 126, reason.CommandPlatform.Mark(fmt.Errorf("exec %s: exec format error", where))
 	}
-	return 126, fmt.Errorf("exec: %q: %w", where, found)
+	return 126, reason.CommandNotRun.Mark(fmt.Errorf("exec: %q: %w", where, found))
 }
 
 // preserve moves n descriptors behind the gate down to 3 and up, and reply pipe and gate out of their way.

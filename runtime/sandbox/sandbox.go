@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skein/runtime"
+	"skein/runtime/reason"
 	"skein/runtime/rootfs"
 	"skein/runtime/zygote"
 )
@@ -331,8 +332,9 @@ func isNetSysctl(name string) bool { return strings.HasPrefix(sysctlPath(name), 
 
 func writeSysctl(p *zygote.Program, dir any, prefix, name, value string) {
 	defer p.Scope()()
-	f := p.Get("open sysctl "+name, unix.SYS_OPENAT, dir, prefix+sysctlPath(name), unix.O_WRONLY|unix.O_CLOEXEC, 0)
-	p.Do("sysctl "+name+"="+value, unix.SYS_WRITE, f, p.String(value), len(value))
+	why := reason.Sysctl.About(name)
+	f := p.Get(p.Because(why, "open sysctl "+name), unix.SYS_OPENAT, dir, prefix+sysctlPath(name), unix.O_WRONLY|unix.O_CLOEXEC, 0)
+	p.Do(p.Because(why, "sysctl "+name+"="+value), unix.SYS_WRITE, f, p.String(value), len(value))
 }
 
 // CheckSysctls refuses kernel parameters that are not of a namespace of the spec.
@@ -354,12 +356,13 @@ func sysctlPath(n string) string {
 }
 
 func sysctlAllowed(name, value string, s *specs.Spec) error {
+	refused := reason.Sysctl.About(name)
 	has := func(t specs.LinuxNamespaceType) bool {
 		return slices.ContainsFunc(s.Linux.Namespaces, func(n specs.LinuxNamespace) bool { return n.Type == t })
 	}
 	rel := sysctlPath(name)
 	if rel != path.Clean(rel) || strings.HasPrefix(rel, "..") || strings.HasPrefix(rel, "/") || strings.ContainsAny(value, "\n\x00") {
-		return fmt.Errorf("sysctl %q=%q is malformed: %w", name, value, errdefs.ErrInvalidArgument)
+		return refused.Mark(fmt.Errorf("sysctl %q=%q is malformed: %w", name, value, errdefs.ErrInvalidArgument))
 	}
 	ns := specs.LinuxNamespaceType("")
 	switch {
@@ -371,10 +374,11 @@ func sysctlAllowed(name, value string, s *specs.Spec) error {
 	case rel == "kernel/domainname":
 		ns = specs.UTSNamespace
 	default:
-		return fmt.Errorf("sysctl %q changes the whole host: only those of a namespace can be set: %w", name, errdefs.ErrInvalidArgument)
+		err := fmt.Errorf("sysctl %q changes the whole host: only those of a namespace can be set: %w", name, errdefs.ErrInvalidArgument)
+		return refused.Mark(err)
 	}
 	if !has(ns) {
-		return fmt.Errorf("sysctl %q needs a %s namespace of the container's own: %w", name, ns, errdefs.ErrInvalidArgument)
+		return refused.Mark(fmt.Errorf("sysctl %q needs a %s namespace of the container's own: %w", name, ns, errdefs.ErrInvalidArgument))
 	}
 	return nil
 }

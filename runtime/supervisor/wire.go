@@ -1,6 +1,7 @@
 package supervisor
 
 import (
+	"cmp"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
@@ -18,6 +19,7 @@ import (
 
 	"skein/runtime"
 	"skein/runtime/errkind"
+	"skein/runtime/reason"
 )
 
 // A connection carries one request at a time, {kind, length, payload} frames both ways. Descriptors travel with the frame's first byte.
@@ -65,6 +67,7 @@ type request struct {
 type response struct {
 	Kind     string          `json:"kind,omitempty"`
 	Error    string          `json:"error,omitempty"`
+	Reason   reason.Reason   `json:"reason,omitzero"`
 	PID      int             `json:"pid,omitempty"`
 	States   []runtime.State `json:"states,omitempty"`
 	Names    []string        `json:"names,omitempty"`
@@ -86,7 +89,7 @@ func kinds() map[string]error {
 }
 
 func toResponse(err error) response {
-	r := response{Kind: "unknown", Error: err.Error()}
+	r := response{Kind: "unknown", Error: err.Error(), Reason: cmp.Or(reason.Of(err), reason.Reason{Code: reason.Other})}
 	for name, k := range kinds() {
 		if errors.Is(err, k) {
 			r.Kind = name
@@ -100,9 +103,9 @@ func (r *response) err() error {
 		return nil
 	}
 	if k, ok := kinds()[r.Kind]; ok {
-		return errkind.New(k, "%s", r.Error)
+		return reason.Received(errkind.New(k, "%s", r.Error), r.Reason)
 	}
-	return errors.New(r.Error)
+	return reason.Received(errors.New(r.Error), r.Reason)
 }
 
 // wire is a framed connection. One goroutine reads; writes are serialized.

@@ -8,6 +8,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"skein/runtime/reason"
 )
 
 // Layout of an arena, known to the assembly:
@@ -53,6 +55,7 @@ type Program struct {
 	slots  int // used from below
 	kept   int // used from above
 	names  []string
+	whys   map[string]reason.Reason // by name; see Because
 	strs   map[string]Addr
 	err    error
 	trace  bool
@@ -261,6 +264,15 @@ func (p *Program) Do(name string, nr uintptr, args ...any) int {
 	return p.emit(op{dst: noSlot}, name, nr, args)
 }
 
+// Because gives the failure of the call with this name a reason. It returns the name.
+func (p *Program) Because(why reason.Reason, name string) string {
+	if p.whys == nil {
+		p.whys = map[string]reason.Reason{}
+	}
+	p.whys[name] = why
+	return name
+}
+
 // Try adds a call whose failure does not matter; see SkipOnError and SkipOnSuccess.
 func (p *Program) Try(name string, nr uintptr, args ...any) int {
 	return p.emit(op{dst: noSlot, tolerate: true}, name, nr, args)
@@ -330,7 +342,7 @@ func (p *Program) Failure() *Failure {
 	f := &Failure{Op: "unknown call", Errno: syscall.Errno(e)}
 	at := binary.LittleEndian.Uint64(p.mem[8:]) - uint64(p.builtAt()) - opsOff
 	if i := at / opSize; i < uint64(len(p.names)) {
-		f.Op = p.names[i]
+		f.Op, f.why = p.names[i], p.whys[p.names[i]]
 	}
 	return f
 }
@@ -339,9 +351,10 @@ func (p *Program) Failure() *Failure {
 type Failure struct {
 	Op    string
 	Errno syscall.Errno
+	why   reason.Reason
 }
 
 func (f *Failure) Error() string { return f.Op + ": " + f.Errno.Error() }
 
-// Unwrap gives the errno.
-func (f *Failure) Unwrap() error { return f.Errno }
+// Unwrap gives the errno, with the call's reason.
+func (f *Failure) Unwrap() error { return f.why.Mark(f.Errno) }

@@ -28,8 +28,8 @@ type rule struct {
 	why    string
 }
 
-// leaves import nothing of ours and have no words of containers or clusters: every part but the scheduler may use them.
-var leaves = []string{"skein/runtime/aligned", "skein/runtime/atomicfile", "skein/runtime/backoff", "skein/runtime/errkind"}
+// leaves import nothing of ours and decide nothing: every part but the scheduler may use them.
+var leaves = []string{"skein/runtime/aligned", "skein/runtime/atomicfile", "skein/runtime/backoff", "skein/runtime/errkind", "skein/runtime/reason"}
 
 var rules = []rule{
 	{pkg: "scheduler/...", deny: []string{"ours", "os", "net", "net/...", "io/ioutil"}, allow: []string{"skein/scheduler/...", "net/netip"},
@@ -39,6 +39,7 @@ var rules = []rule{
 	{pkg: "runtime/atomicfile", deny: []string{"ours"}, why: "every part may import it"},
 	{pkg: "runtime/backoff", deny: []string{"ours"}, why: "every part may import it"},
 	{pkg: "runtime/errkind", deny: []string{"ours"}, why: "every part may import it"},
+	{pkg: "runtime/reason", deny: []string{"ours"}, why: "every part may import it"},
 	{pkg: "overlay/...", deny: []string{"ours"}, allow: []string{"skein/overlay/..."}, why: "one node's networks, no orchestration"},
 	{pkg: "manager/...", deny: []string{"skein/agent/...", "skein/runtime/...", "skein/overlay/...", "skein/cmd/..."}, why: "decides; never touches a kernel"},
 	{pkg: "manager/api", deny: []string{"ours"}, why: "what both sides say to each other depends on neither"},

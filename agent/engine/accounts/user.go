@@ -22,6 +22,7 @@ import (
 	"skein/agent/engine/files"
 	"skein/runtime"
 	"skein/runtime/errkind"
+	"skein/runtime/reason"
 )
 
 // maxAccountFile bounds what is read of an image's passwd and group files, which are the image's word only.
@@ -63,7 +64,7 @@ func Resolve(rootfs []runtime.Mount, user string, groupAdd []string) (specs.User
 	}
 	if !found {
 		if !numeric {
-			return out, "", errkind.Invalid("unable to find user %s: no matching entries in passwd file", name)
+			return out, "", reason.UnknownUser.Mark(errkind.Invalid("unable to find user %s: no matching entries in passwd file", name))
 		}
 		out.UID = uid
 	}
@@ -128,7 +129,7 @@ func lookupGroup(layers []string, group string) (uint32, error) {
 		return 0, errkind.Invalid("group %q: %v", group, err)
 	}
 	if !found {
-		return 0, errkind.Invalid("unable to find group %s: no matching entries in group file", group)
+		return 0, reason.UnknownUser.Mark(errkind.Invalid("unable to find group %s: no matching entries in group file", group))
 	}
 	return gid, nil
 }

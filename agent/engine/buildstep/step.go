@@ -6,16 +6,17 @@ import (
 	"fmt"
 	"io"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/containerd/errdefs"
 	"golang.org/x/sys/unix"
 
+	"skein/agent/engine/execs"
 	"skein/agent/engine/transient"
 	"skein/runtime"
 	"skein/runtime/build"
+	"skein/runtime/reason"
 )
 
 // step is a running container of a build.
@@ -239,7 +240,7 @@ func (c *step) Exec(ctx context.Context, p build.Process) (int, error) {
 	proc.Env = environment(p.Env, proc.Env)
 	exit := c.expect(id)
 	if _, err := c.runner.supervisor.Exec(ctx, c.spec.ID, proc); err != nil {
-		return c.notExecuted(p, err)
+		return c.notExecuted(p, id, err)
 	}
 	stop := context.AfterFunc(ctx, func() {
 		err := c.runner.supervisor.SignalExec(context.WithoutCancel(ctx), c.spec.ID, id, int(unix.SIGKILL))
@@ -260,14 +261,15 @@ func (c *step) Exec(ctx context.Context, p build.Process) (int, error) {
 }
 
 // notExecuted is the result of a program that is not there or none.
-func (c *step) notExecuted(p build.Process, err error) (int, error) {
-	_, reason, executed := strings.Cut(err.Error(), "set-up: exec")
-	if !executed {
+func (c *step) notExecuted(p build.Process, id string, err error) (int, error) {
+	code := 126
+	switch reason.Of(err).Code {
+	case reason.CommandNotFound:
+		code = 127
+	case reason.CommandNotRun, reason.CommandPlatform:
+	default:
 		return 0, err
 	}
-	say(p, "exec"+reason)
-	if strings.Contains(err.Error(), "not found") || strings.Contains(err.Error(), "no such file") {
-		return 127, nil
-	}
-	return 126, nil
+	say(p, execs.Reason(err, c.spec.ID, id))
+	return code, nil
 }

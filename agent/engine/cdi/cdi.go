@@ -16,6 +16,7 @@ import (
 	"tags.cncf.io/container-device-interface/pkg/parser"
 
 	"skein/runtime/errkind"
+	"skein/runtime/reason"
 )
 
 // Driver is the driver of requests that name CDI devices.
@@ -57,9 +58,9 @@ func (d Dirs) Inject(spec *specs.Spec, requests []container.DeviceRequest, nodes
 	cache := d.load()
 	explain := func(err error) error {
 		if broken := cache.GetErrors(); len(broken) > 0 {
-			return errkind.Invalid("%v: CDI files have errors: %v", err, slices.Collect(maps.Values(broken)))
+			return reason.Device.Mark(errkind.Invalid("%v: CDI files have errors: %v", err, slices.Collect(maps.Values(broken))))
 		}
-		return errkind.Invalid("%v: see the CDI files in %s", err, strings.Join(d, ", "))
+		return reason.Device.Mark(errkind.Invalid("%v: see the CDI files in %s", err, strings.Join(d, ", ")))
 	}
 	var names []string
 	for _, r := range requests {
@@ -73,7 +74,7 @@ func (d Dirs) Inject(spec *specs.Spec, requests []container.DeviceRequest, nodes
 		return explain(fmt.Errorf("CDI device injection failed: %w", err))
 	}
 	if len(spec.Linux.NetDevices) > 0 {
-		return errkind.NotBuilt("CDI devices %v: network devices are not supported: use a macvlan network", names)
+		return reason.Device.Mark(errkind.NotBuilt("CDI devices %v: network devices are not supported: use a macvlan network", names))
 	}
 	for _, name := range names {
 		dev := cache.GetDevice(name)

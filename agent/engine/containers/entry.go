@@ -21,6 +21,7 @@ import (
 	"skein/manager/api"
 	"skein/runtime/atomicfile"
 	"skein/runtime/errkind"
+	"skein/runtime/reason"
 )
 
 // Entry is a container in memory.
@@ -148,7 +149,8 @@ func (c *Entry) save() error {
 // diskError names the disk and the way out when it is full.
 func (t *Table) diskError(what string, err error) error {
 	if errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) {
-		return api.Errorf(cerrdefs.ErrResourceExhausted, "%s: disk of %s is full: free some space, or remove containers and images that are not needed", what, t.stateDir)
+		err := api.Errorf(cerrdefs.ErrResourceExhausted, "%s: disk of %s is full: free some space, or remove containers and images that are not needed", what, t.stateDir)
+		return reason.DiskFull.Mark(err)
 	}
 	return fmt.Errorf("%s: %w", what, err)
 }

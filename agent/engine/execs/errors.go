@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	cerrdefs "github.com/containerd/errdefs"
+
+	"skein/runtime/reason"
 )
 
 // processError is a process that could not be made, in docker's words.
@@ -27,13 +29,9 @@ func Reason(err error, containerID, execID string) string {
 
 // execCode is docker's exit code of a process that could not be executed.
 func execCode(err error) int {
-	if p := (processError{}); !errors.As(err, &p) {
-		return 126
-	}
-	for _, text := range []string{"executable file not found", "no such file or directory"} {
-		if strings.Contains(err.Error(), text) {
-			return 127
-		}
+	code := reason.Of(err).Code
+	if errors.As(err, new(processError)) && (code == reason.CommandNotFound || code == reason.NoSuchFile) {
+		return 127
 	}
 	return 126
 }

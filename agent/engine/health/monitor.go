@@ -63,7 +63,7 @@ func (h *Monitor) Report() *container.Health {
 func (h *Monitor) run(ctx context.Context) {
 	r := h.cfg.Container
 	cfg := r.HealthCheck()
-	interval, timeout := cmp.Or(cfg.Interval, defaultProbe), cmp.Or(cfg.Timeout, defaultProbe)
+	interval, timeout := cmp.Or(cfg.Interval, defaultProbe), Timeout(cfg)
 	retries := cmp.Or(cfg.Retries, defaultProbeRetries)
 	begun := time.Now()
 	for {
@@ -128,4 +128,12 @@ func command(r record.Container, cfg *container.HealthConfig) []string {
 		cmd = append(append([]string{}, shell...), cfg.Test[1])
 	}
 	return cmd
+}
+
+// Timeout is how long one probe of a check may take.
+func Timeout(cfg *container.HealthConfig) time.Duration {
+	if cfg == nil {
+		return defaultProbe
+	}
+	return cmp.Or(cfg.Timeout, defaultProbe)
 }

@@ -2,6 +2,7 @@ package localnet
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"net/netip"
 	"os"
@@ -15,6 +16,7 @@ import (
 	"skein/agent/engine/record"
 	"skein/overlay"
 	"skein/runtime/errkind"
+	"skein/runtime/reason"
 )
 
 const (
@@ -243,12 +245,13 @@ func (n *Networks) portHolder(id string) string {
 func (n *Networks) CheckHostMode(ports []overlay.HostPort) error {
 	for _, p := range ports {
 		k := portKey{p.Protocol, p.Published}
+		taken := reason.PortTaken.About(fmt.Sprintf("%d/%s", p.Published, p.Protocol))
 		for _, a := range []netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified()} {
 			if holder, held := n.ports.holderOf(k, a); held {
-				return errkind.Conflict("host-mode port %d/%s of this node is in use%s", p.Published, p.Protocol, n.portHolder(holder))
+				return taken.Mark(errkind.Conflict("host-mode port %d/%s of this node is in use%s", p.Published, p.Protocol, n.portHolder(holder)))
 			}
 			if err := n.cfg.Driver.PortUnbound(p.Protocol, a, p.Published); err != nil {
-				return errkind.Reword(err, "host-mode port %d/%s of this node: %s", p.Published, p.Protocol, withoutKind(err))
+				return taken.Mark(errkind.Reword(err, "host-mode port %d/%s of this node: %s", p.Published, p.Protocol, withoutKind(err)))
 			}
 		}
 	}

@@ -19,6 +19,7 @@ import (
 	"skein/agent/engine/record"
 	"skein/manager/api/remotelog"
 	"skein/runtime/logs"
+	"skein/runtime/reason"
 )
 
 // Where a node's own log services listen.
@@ -73,7 +74,7 @@ func (s *Shipper) Open(ctx context.Context, c Container) (follow func(context.Co
 		err = out.connect(ctx)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("failed to initialize logging driver: %w", err)
+		return nil, reason.LogDriver.Mark(fmt.Errorf("failed to initialize logging driver: %w", err))
 	}
 	return func(ctx context.Context) { s.follow(ctx, c, out) }, nil
 }

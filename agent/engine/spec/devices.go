@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skein/agent/engine/cdi"
+	"skein/runtime/reason"
 )
 
 // maxDevices bounds the device nodes of one container.
@@ -92,7 +93,7 @@ func setDevices(spec *specs.Spec, hc *container.HostConfig, nodes map[string]str
 			access = ""
 		}
 		if err := l.add(d.PathOnHost, filepath.Clean(inside), access); err != nil {
-			return errkind.Invalid("error gathering device information while adding custom device %q: %v", d.PathOnHost, err)
+			return reason.Device.Mark(errkind.Invalid("error gathering device information while adding custom device %q: %v", d.PathOnHost, err))
 		}
 	}
 	if hc.Privileged {

@@ -13,6 +13,7 @@ import (
 
 	"skein/runtime/errkind"
 	"skein/runtime/image"
+	"skein/runtime/reason"
 )
 
 // mergeImage fills what the user left out from the image's configuration, as docker does.
@@ -30,7 +31,8 @@ func mergeImage(cfg container.Config, img image.Image) (*container.Config, error
 		cfg.Entrypoint = nil
 	}
 	if len(cfg.Entrypoint)+len(cfg.Cmd) == 0 {
-		return nil, errkind.Invalid("no command specified: image %s has neither CMD nor ENTRYPOINT: name a command", cfg.Image)
+		err := errkind.Invalid("no command specified: image %s has neither CMD nor ENTRYPOINT: name a command", cfg.Image)
+		return nil, reason.NoCommand.Mark(err)
 	}
 	if cfg.WorkingDir == "" {
 		cfg.WorkingDir = ic.WorkingDir

@@ -20,6 +20,8 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/mount"
 	"github.com/opencontainers/runtime-spec/specs-go"
+
+	"skein/runtime/reason"
 )
 
 // checkMounts refuses mounts that no state of the host could make right.
@@ -68,7 +70,8 @@ func checkSources(hc *container.HostConfig) error {
 }
 
 func missingSource(source string) error {
-	return errkind.Invalid("invalid mount config for type \"bind\": bind source path does not exist: %s", source)
+	err := errkind.Invalid("invalid mount config for type \"bind\": bind source path does not exist: %s", source)
+	return reason.BindSource.About(source).Mark(err)
 }
 
 func checkMount(m mount.Mount) error {

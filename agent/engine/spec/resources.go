@@ -18,6 +18,7 @@ import (
 
 	"skein/agent/engine/kernel"
 	"skein/runtime/errkind"
+	"skein/runtime/reason"
 	"skein/runtime/sandbox"
 )
 
@@ -91,7 +92,8 @@ func checkCPU(r *container.Resources) error {
 	case r.NanoCPUs != 0 && r.CPUQuota != 0:
 		return errkind.Invalid("Conflicting options: Nano CPUs and CPU Quota cannot both be set")
 	case r.NanoCPUs < 0 || r.NanoCPUs > int64(runtime.NumCPU())*1e9:
-		return errkind.Invalid("range of CPUs is from 0.01 to %[1]d.00, as there are only %[1]d CPUs available", runtime.NumCPU())
+		err := errkind.Invalid("range of CPUs is from 0.01 to %[1]d.00, as there are only %[1]d CPUs available", runtime.NumCPU())
+		return reason.CPULimit.Mark(err)
 	case r.CPUShares < 0:
 		return errkind.Invalid("invalid CPU shares (%d): value must be a positive integer", r.CPUShares)
 	case r.CPUPeriod != 0 && (r.CPUPeriod < 1000 || r.CPUPeriod > 1000000):
@@ -252,8 +254,9 @@ func checkUlimits(r *container.Resources) error {
 		}
 		var own unix.Rlimit
 		if err := unix.Getrlimit(n, &own); err == nil && !mayRaise && uint64(u.Hard) > own.Max {
-			return errkind.Invalid("ulimit %s: the hard limit %d is above this node's %d: raising it needs CAP_SYS_RESOURCE, which the daemon lacks: "+
+			err := errkind.Invalid("ulimit %s: the hard limit %d is above this node's %d: raising it needs CAP_SYS_RESOURCE, which the daemon lacks: "+
 				"start the daemon with a higher limit", u.Name, u.Hard, own.Max)
+			return reason.Ulimit.About(u.Name).Mark(err)
 		}
 	}
 	return nil

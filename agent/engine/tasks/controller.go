@@ -158,7 +158,7 @@ func (t *controller) Start(ctx context.Context) error {
 // as long as the task's history is kept.
 func (t *controller) Wait(ctx context.Context) (task.Exit, error) {
 	x, err := t.ended(ctx)
-	if err == nil && !x.Sick {
+	if err == nil && x.Sick == "" {
 		t.dropFiles()
 	}
 	return x, err
@@ -183,7 +183,7 @@ func (t *controller) ended(ctx context.Context) (task.Exit, error) {
 		}
 		if h := c.Health(); h != nil && h.Status == container.Unhealthy {
 			// As swarm does: an unhealthy task is stopped and counts as failed.
-			return task.Exit{Sick: true, Err: "unhealthy container: " + lastProbe(h)}, nil
+			return task.Exit{Sick: sickness(r, h), Err: "unhealthy container: " + lastProbe(h)}, nil
 		}
 		sent, retry := t.rotator.wakeups()
 		rerouted := t.reach.table.changed.next()

@@ -5,7 +5,7 @@ import (
 
 	"skein/agent/engine/record"
 	"skein/agent/task"
-	"skein/manager/api/checkup"
+	"skein/runtime/reason"
 )
 
 // pauseNotice returns a task.Notice when the container was paused or unpaused since the last call.
@@ -17,9 +17,9 @@ func (t *controller) pauseNotice(r record.Container) error {
 	t.paused = paused
 	switch {
 	case paused:
-		return task.Notice(checkup.TaskPaused)
+		return task.Notice{Code: reason.Paused, Text: "its container is paused"}
 	case t.rotator != nil:
-		return task.Notice(t.rotator.problem)
+		return task.Notice{Code: reason.OldSecrets, Text: t.rotator.problem}
 	}
-	return task.Notice("")
+	return task.Notice{}
 }

@@ -1,6 +1,7 @@
 package tasks
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -12,8 +13,10 @@ import (
 	"github.com/moby/moby/api/types/mount"
 
 	"skein/agent/task"
+	"skein/manager/api"
 	"skein/runtime/errkind"
 	"skein/runtime/image"
+	"skein/runtime/reason"
 )
 
 // image returns the task's image, once the images that it mounts are here too.
@@ -54,10 +57,16 @@ func (t *controller) fetch(ctx context.Context, ref string) (image.Image, error)
 		}
 	}
 	img, err = pull(ctx, t.Images, ref, storeAuth(auth), t.Auth)
-	if cerrdefs.IsNotFound(err) || cerrdefs.IsInvalidArgument(err) {
-		return img, task.Fatal{Err: errkind.Reword(err, "No such image: %s: %v", ref, err)}
+	why := api.ReasonOf(err)
+	if why.Code == reason.Other || why.Code == reason.NoSuchFile { // these say less than that a pull has failed
+		why.Code = ""
 	}
-	return img, err
+	if cerrdefs.IsNotFound(err) || cerrdefs.IsInvalidArgument(err) {
+		why.Code = cmp.Or(why.Code, reason.ImageMissing)
+		return img, task.Fatal{Err: why.Mark(errkind.Reword(err, "No such image: %s: %v", ref, err))}
+	}
+	why.Code = cmp.Or(why.Code, reason.RegistryTrouble)
+	return img, why.Mark(err)
 }
 
 // storeAuth is a service's credential for the image store; nil: it has none.

@@ -9,7 +9,10 @@ import (
 
 	"github.com/moby/moby/api/types/container"
 
+	"skein/agent/engine/health"
+	"skein/agent/engine/record"
 	"skein/overlay/diag"
+	"skein/runtime/reason"
 )
 
 const (
@@ -124,7 +127,7 @@ func (t *controller) awaitHealthy(ctx context.Context, c Container) error {
 			case container.Healthy:
 				return nil
 			case container.Unhealthy:
-				return fmt.Errorf("task: unhealthy container: %s", lastProbe(h))
+				return sickness(r, h).Mark(fmt.Errorf("task: unhealthy container: %s", lastProbe(h)))
 			}
 		}
 		select {
@@ -133,6 +136,20 @@ func (t *controller) awaitHealthy(ctx context.Context, c Container) error {
 			return ctx.Err()
 		}
 	}
+}
+
+// sickness tells from the last probe how a health check has failed.
+func sickness(r record.Container, h *container.Health) reason.Code {
+	if len(h.Log) == 0 {
+		return reason.Unhealthy
+	}
+	switch last := h.Log[len(h.Log)-1]; {
+	case last.ExitCode < 0 && last.End.Sub(last.Start) >= health.Timeout(r.HealthCheck()):
+		return reason.ProbeTimeout
+	case last.ExitCode < 0, last.ExitCode == 126, last.ExitCode == 127:
+		return reason.ProbeNotRun
+	}
+	return reason.Unhealthy
 }
 
 func lastProbe(h *container.Health) string {

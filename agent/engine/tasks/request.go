@@ -17,6 +17,7 @@ import (
 	"skein/manager/api/runflags"
 	"skein/overlay"
 	"skein/runtime/errkind"
+	"skein/runtime/reason"
 )
 
 // request is the container that the spec asks for.
@@ -76,7 +77,7 @@ func (t *controller) request() (container.CreateRequest, error) {
 		hc.DeviceRequests = append(hc.DeviceRequests, container.DeviceRequest{Driver: cdi.Driver, DeviceIDs: names})
 	}
 	if x.err != nil {
-		return container.CreateRequest{}, x.err
+		return container.CreateRequest{}, reason.Template.Mark(x.err)
 	}
 	return container.CreateRequest{Config: cfg, HostConfig: hc}, nil
 }

@@ -12,6 +12,7 @@ import (
 	"skein/agent/task"
 	"skein/manager/api"
 	"skein/manager/api/rotation"
+	"skein/runtime/reason"
 )
 
 // rotateAgain is the pause after files could not be replaced.
@@ -109,11 +110,11 @@ func (t *controller) rotate(ctx context.Context, c record.Container) error {
 		return nil
 	})
 	if r.applied = sent; err != nil {
-		r.applied, problem = nil, rotation.Stale+err.Error()
+		r.applied, problem = nil, "it keeps old secrets or configs: "+err.Error()
 	}
 	if problem == r.problem {
 		return nil
 	}
 	r.problem = problem
-	return task.Notice(problem)
+	return task.Notice{Code: reason.OldSecrets, Text: problem}
 }

@@ -120,7 +120,7 @@ func (w *reach) recheck(r record.Container) (again <-chan time.Time, notice erro
 		if w.open = e.ports; before == "" {
 			return nil, nil
 		}
-		return nil, task.Notice("")
+		return nil, task.Notice{}
 	case problem != before:
 		return nil, task.Unreachable{Why: problem}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"skein/agent/engine/secretfiles"
 	"skein/manager/api"
+	"skein/runtime/reason"
 )
 
 // secretsDir is where secrets are that name no directory.
@@ -48,7 +49,7 @@ func (t *controller) content(kind, id, name string) ([]byte, error) {
 	x := expander{a: t.a, hostname: t.Hostname, lookup: t.lookup, env: t.spec.ContainerSpec.Env, secret: kind == "secret"}
 	text := x.expand(string(data))
 	if x.err != nil {
-		return nil, fmt.Errorf("%s %s: %w", kind, name, x.err)
+		return nil, reason.Template.Mark(fmt.Errorf("%s %s: %w", kind, name, x.err))
 	}
 	return []byte(text), nil
 }

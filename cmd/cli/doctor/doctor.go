@@ -15,8 +15,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
-	"skein/cmd/cli/diagnose"
 	"skein/cmd/cli/output"
+	"skein/manager/api/checkup"
+	"skein/manager/diagnose"
 )
 
 // Command is "skein doctor".
@@ -35,12 +36,12 @@ func Command(d daemon.Client) *cobra.Command {
 		if err := errors.Join(err, findingTable.Print(io.Discard, o, nil)); err != nil { // refuses wrong flags before anything is done
 			return err
 		}
-		e := diagnose.Doctor(cmd.Context(), src, *offline)
-		if err := cmd.Context().Err(); err != nil {
+		e, err := diagnose.Doctor(cmd.Context(), src, *offline, *bundle != "")
+		if err != nil {
 			return err
 		}
 		if *bundle != "" {
-			if err := writeBundle(*bundle, e.Bundle()); err != nil {
+			if err := writeBundle(*bundle, e.Bundle); err != nil {
 				return fmt.Errorf("--bundle wants a new file: %w", err)
 			}
 			fmt.Fprintf(cmd.ErrOrStderr(), "Wrote %s. It has names and addresses: read it before you send it.\n", output.Line(*bundle))
@@ -48,7 +49,10 @@ func Command(d daemon.Client) *cobra.Command {
 		found, _ := findingTable.Filter(o, e.Findings)
 		if *fix {
 			post := func(path string) error { return d.Ask(cmd, http.MethodPost, path, nil, nil) }
-			found, err = mend(found, post, func() []diagnose.Finding { return diagnose.Doctor(cmd.Context(), src, *offline).Findings })
+			found, err = mend(found, post, func() []checkup.Finding {
+				e, _ := diagnose.Doctor(cmd.Context(), src, *offline, false)
+				return e.Findings
+			})
 			found, _ = findingTable.Filter(o, found)
 		}
 		if o.IsTable() {
@@ -74,16 +78,16 @@ func source(cmd *cobra.Command, d daemon.Client) (diagnose.Source, error) {
 	}, nil
 }
 
-func verdict(found []diagnose.Finding, err error) error {
-	if err == nil && diagnose.HasProblem(found) {
+func verdict(found []checkup.Finding, err error) error {
+	if err == nil && checkup.HasProblem(found) {
 		return dockercli.StatusError{StatusCode: 1}
 	}
 	return err
 }
 
 // mend applies the safe fixes and looks again. Findings that they removed are returned as done.
-func mend(found []diagnose.Finding, post func(path string) error, again func() []diagnose.Finding) (_ []diagnose.Finding, failed error) {
-	var tried []diagnose.Finding
+func mend(found []checkup.Finding, post func(path string) error, again func() []checkup.Finding) (_ []checkup.Finding, failed error) {
+	var tried []checkup.Finding
 	for _, f := range found {
 		if f.Fix.Safe == "" {
 			continue
@@ -98,7 +102,7 @@ func mend(found []diagnose.Finding, post func(path string) error, again func() [
 		found = again()
 	}
 	for _, f := range tried {
-		if f.Fix.Done = !slices.ContainsFunc(found, func(o diagnose.Finding) bool { return o.Fix.Safe == f.Fix.Safe }); f.Fix.Done {
+		if f.Fix.Done = !slices.ContainsFunc(found, func(o checkup.Finding) bool { return o.Fix.Safe == f.Fix.Safe }); f.Fix.Done {
 			found = append(found, f)
 		}
 	}

@@ -6,13 +6,13 @@ import (
 	"strings"
 	"testing"
 
-	"skein/cmd/cli/diagnose"
+	"skein/manager/api/checkup"
 )
 
 func TestFixAndExitCode(t *testing.T) {
-	type list = []diagnose.Finding
-	safe := diagnose.Finding{Severity: diagnose.Problem, Cause: "drift", Fix: diagnose.Fix{Safe: "/repair"}}
-	unsafe, advice := diagnose.Finding{Severity: diagnose.Problem, Logs: []string{"\x1b[2J"}}, diagnose.Finding{Severity: diagnose.Advice}
+	type list = []checkup.Finding
+	safe := checkup.Finding{Severity: checkup.Problem, Cause: "drift", Fix: checkup.Fix{Safe: "/repair"}}
+	unsafe, advice := checkup.Finding{Severity: checkup.Problem, Logs: []string{"\x1b[2J"}}, checkup.Finding{Severity: checkup.Advice}
 	for _, c := range []struct {
 		before, after list
 		refusal       error

@@ -5,20 +5,20 @@ import (
 	"io"
 	"strings"
 
-	"skein/cmd/cli/diagnose"
 	"skein/cmd/cli/output"
+	"skein/manager/api/checkup"
 )
 
 // findingTable serves --filter, --quiet and --format. People get printFindings, which cuts nothing.
-var findingTable = output.Table[diagnose.Finding]{
+var findingTable = output.Table[checkup.Finding]{
 	Header: []string{"OBJECT", "SEVERITY", "CHECK", "CAUSE"},
-	Row:    func(f diagnose.Finding) []string { return []string{f.Object, f.Severity, f.Check, f.Cause} },
+	Row:    func(f checkup.Finding) []string { return []string{f.Object, f.Severity, f.Check, f.Cause} },
 }
 
 // maxAlike keeps advice that holds for a hundred services from hiding the problems.
 const maxAlike = 3
 
-func printFindings(w io.Writer, found []diagnose.Finding) error {
+func printFindings(w io.Writer, found []checkup.Finding) error {
 	var b strings.Builder
 	lines := func(prefix string, texts ...string) {
 		for _, text := range texts {
@@ -33,14 +33,14 @@ func printFindings(w io.Writer, found []diagnose.Finding) error {
 	}
 	for _, f := range found {
 		kind := f.Severity + f.Check
-		if seen[kind]++; f.Severity == diagnose.Advice && len(total) > 1 && seen[kind] > maxAlike {
+		if seen[kind]++; f.Severity == checkup.Advice && len(total) > 1 && seen[kind] > maxAlike {
 			if seen[kind] == total[kind] {
 				fmt.Fprintf(&b, "ADVICE %d more: skein doctor --filter severity=advice --filter check=%s\n\n", total[kind]-maxAlike, f.Check)
 			}
 			continue
 		}
 		if f.Fix.Done {
-			f.Severity, f.Fix = "fixed", diagnose.Fix{}
+			f.Severity, f.Fix = "fixed", checkup.Fix{}
 		}
 		lines(strings.ToUpper(f.Severity)+" "+f.Object+": ", f.Cause)
 		lines("  ", f.Details...)
@@ -49,14 +49,14 @@ func printFindings(w io.Writer, found []diagnose.Finding) error {
 		lines("  ", f.Fix.Note)
 		b.WriteString("\n")
 	}
-	if !diagnose.HasProblem(found) {
+	if !checkup.HasProblem(found) {
 		b.WriteString("Nothing is wrong.")
 	}
 	_, err := fmt.Fprintln(w, strings.TrimSpace(b.String()))
 	return err
 }
 
-func howToRun(f diagnose.Fix) string {
+func howToRun(f checkup.Fix) string {
 	how := "Run"
 	if len(f.Needs) > 0 {
 		how = "Set " + strings.Join(f.Needs, " and ") + ", and run"

@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
-	"skein/cmd/cli/diagnose"
 	"skein/cmd/cli/output"
+	"skein/manager/diagnose"
 )
 
 // WhyCommand is "skein why".

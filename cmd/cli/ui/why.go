@@ -5,7 +5,7 @@ import (
 	"io"
 	"net/http"
 
-	"skein/cmd/cli/diagnose"
+	"skein/manager/diagnose"
 )
 
 // why answers as skein why does.

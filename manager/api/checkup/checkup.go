@@ -5,7 +5,11 @@
 //	GET /skein/checkup/NODE-ID?container=ID []netip.AddrPort: the TCP listeners of a task's container
 package checkup
 
-import "time"
+import (
+	"time"
+
+	"skein/runtime/reason"
+)
 
 // Path is the route of this node's report.
 const Path = "/skein/checkup"
@@ -40,11 +44,12 @@ type Disk struct {
 
 // Member is a node's view of its cluster.
 type Member struct {
-	Port                uint16    // TCP and UDP, for other nodes
-	NotBefore, NotAfter time.Time // of its certificate
-	SessionError        string    `json:",omitempty"`
-	Device              string    // that carries the tunnels
-	MTU, PathMTU        int       // of the device, and the lowest to any peer in the last minute
+	Port                uint16        // TCP and UDP, for other nodes
+	NotBefore, NotAfter time.Time     // of its certificate
+	SessionError        string        `json:",omitempty"`
+	SessionReason       reason.Reason `json:",omitzero"`
+	Device              string        // that carries the tunnels
+	MTU, PathMTU        int           // of the device, and the lowest to any peer in the last minute
 	// Managers has by address why no connection could be made, or "".
 	Managers map[string]string
 	// Gossip has for a sample of node ids whether they answered by UDP.

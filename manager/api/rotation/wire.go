@@ -2,9 +2,6 @@ package rotation
 
 import "time"
 
-// Stale begins the error of a running task whose files could not be replaced.
-const Stale = "it keeps old secrets or configs: "
-
 // Update is the body of POST /skein/secrets/{id}/update, and of the same route of configs.
 type Update struct {
 	Data []byte

@@ -3,9 +3,13 @@
 package route
 
 import (
+	"maps"
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
+
+	"skein/runtime/reason"
 )
 
 // The ports on which every node answers.
@@ -117,5 +121,14 @@ type Status struct {
 	AllowOf    []string `json:",omitempty"` // the same for lists of addresses
 	ServedOn   string   `json:",omitempty"` // names nodes; empty: all
 	Problems   []string `json:",omitempty"`
-	Traffic    *Traffic `json:",omitempty"` // of the whole service; not in lists
+	// Codes has the code of each of the problems that has one.
+	Codes   map[string]reason.Code `json:",omitempty"`
+	Traffic *Traffic               `json:",omitempty"` // of the whole service; not in lists
+}
+
+// AddProblem adds one with a code. Copies of the status keep theirs.
+func (s *Status) AddProblem(code reason.Code, text string) {
+	codes := map[string]reason.Code{text: code}
+	maps.Copy(codes, s.Codes)
+	s.Problems, s.Codes = append(slices.Clip(s.Problems), text), codes
 }

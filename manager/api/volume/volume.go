@@ -20,9 +20,6 @@ const (
 // FilterDryRun has POST /volumes/prune list what it would delete, and delete nothing.
 const FilterDryRun = "skein.dry-run"
 
-// MessageWaiting is what a node says of a task that it does not start because of a volume. The task's error has the reason.
-const MessageWaiting = "waiting for a volume"
-
 // Kind says how a task names its data.
 type Kind string
 

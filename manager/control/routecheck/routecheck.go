@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
-	"strings"
 
 	"github.com/moby/moby/api/types/swarm"
 
@@ -17,6 +16,7 @@ import (
 	"skein/manager/routes"
 	"skein/manager/store"
 	"skein/runtime/errkind"
+	"skein/runtime/reason"
 )
 
 // Every transaction that adds a route expects and changes this one document. So of two that were checked at the same time only one
@@ -28,7 +28,7 @@ const (
 
 // Overtaken reports whether the store refused a transaction because another one added a route first. It is to be made anew.
 func Overtaken(err error) bool {
-	return err != nil && strings.HasPrefix(strings.TrimPrefix(err.Error(), "update out of sequence: "), "document "+claims.ID(lastClaim)+" ")
+	return reason.Of(err) == reason.OutOfSequence.About("document "+claims.ID(lastClaim))
 }
 
 // Service checks a record that tx is about to store. old is nil for a new service. hosts are needed if First said so.

@@ -7,13 +7,14 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/route"
 	"skein/manager/store"
+	"skein/runtime/reason"
 )
 
 // routeWatch is the time that nodes get to look at the tasks that a change of routes leaves running.
 const routeWatch = 5 * time.Second
 
 // unreachable reports whether a task's node says that it does not listen where a route leads.
-func unreachable(t *store.Task) bool { return t.Status.GetMessage() == route.MessageUnreachable }
+func unreachable(t *store.Task) bool { return t.Status.Why().Code == reason.RouteUnreachable }
 
 // routesJudged returns from when unreachable speaks of the current routes; zero if it has all along.
 func (r *reading) routesJudged(t *store.Task) time.Time {

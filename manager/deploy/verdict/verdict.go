@@ -4,7 +4,6 @@ package verdict
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -14,11 +13,11 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/cronjob"
 	"skein/manager/api/project"
-	"skein/manager/api/volume"
 	"skein/manager/autoscale/adjusted"
 	"skein/manager/orchestrator"
 	"skein/manager/placement"
 	"skein/manager/store"
+	"skein/runtime/reason"
 	"skein/scheduler"
 )
 
@@ -143,7 +142,7 @@ func (r *reading) readSlot(tasks []*store.Task) {
 		r.Completed, r.Ready, r.stable = r.Completed+1, r.Ready+1, r.stable+1
 	case t.State == api.TaskRunning && t.Desired == api.TaskRunning && r.svc.Job():
 		r.Patient = true
-	case t.State == api.TaskRunning && t.Desired == api.TaskRunning && t.Status.GetMessage() != api.MessageLeaving:
+	case t.State == api.TaskRunning && t.Desired == api.TaskRunning && t.Status.Why().Code != reason.Leaving:
 		r.monitor(t)
 	case r.givenUp(t):
 		r.broken = append(r.broken, t)
@@ -151,7 +150,7 @@ func (r *reading) readSlot(tasks []*store.Task) {
 		r.Detail = cmp.Or(t.Status.GetErr(), r.Detail)
 	case t.State < api.TaskRunning && t.Desired == api.TaskRunning:
 		r.Assigned = append(r.Assigned, t.ID)
-		if t.Status.GetMessage() == volume.MessageWaiting || unreachable(t) {
+		if t.Status.Why().Code == reason.WaitsForVolume || unreachable(t) {
 			r.Detail = t.Status.Err
 		}
 	}
@@ -209,15 +208,14 @@ func (r *reading) givenUp(t *store.Task) bool {
 	return !limited && crashes >= maxCrashes && r.recent(t.Created)
 }
 
-var taskInMessage = regexp.MustCompile(`termination of task ([0-9a-z]{25})`)
-
 // readUpdate takes over the orchestrator's judgement, and reports whether that is still to come.
 func (r *reading) readUpdate() (updating bool) {
 	st := r.svc.UpdateStatus
+	why := st.Why()
 	cause := &project.Cause{Service: r.svc.Name, Message: "service " + r.svc.Name + ": " + strings.TrimPrefix(st.GetMessage(), "rollback completed: ")}
 	var t *store.Task
-	if m := taskInMessage.FindStringSubmatch(st.GetMessage()); m != nil {
-		if t = cmp.Or(r.tx.Task(m[1]), r.firstFailed); t != nil && t.ServiceID == r.svc.Id { // a slot keeps only a few ended tasks
+	if why.Code == reason.TaskFailed {
+		if t = cmp.Or(r.tx.Task(why.Name), r.firstFailed); t != nil && t.ServiceID == r.svc.Id { // a slot keeps only a few ended tasks
 			cause = r.cause(t)
 		}
 	}
@@ -227,12 +225,12 @@ func (r *reading) readUpdate() (updating bool) {
 			r.Failure = cause
 		}
 	case swarm.UpdateStateRollbackStarted, swarm.UpdateStateRollbackCompleted:
-		if strings.Contains(st.Message, orchestrator.DueTo) && r.recent(st.Started) {
+		if why.Code.Failure() && r.recent(st.Started) {
 			r.Returned = cause
 		}
 		return state == swarm.UpdateStateRollbackStarted
 	case swarm.UpdateStateUpdating:
-		if st.Message != "update in progress" && r.Ready > 0 {
+		if why.Code == reason.Canary && r.Ready > 0 {
 			r.Patient, r.Detail = true, cmp.Or(r.Detail, st.Message)
 		}
 		return true

@@ -11,6 +11,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/store"
+	"skein/runtime/reason"
 )
 
 // Loopback is a Proposer on one store. Entries get consecutive indexes and the time of its clock.
@@ -22,6 +23,7 @@ type Loopback struct {
 	now   func() time.Time
 	fail  error
 	log   [][]byte
+	edit  func(text, code *string)
 }
 
 // New returns an empty store that takes writes, and its proposer.
@@ -47,7 +49,7 @@ func (l *Loopback) SetError(err error) {
 
 // ErrNoLeader is what proposals fail with when there is no leader.
 func ErrNoLeader() error {
-	return api.Errorf(errdefs.ErrUnavailable, "the cluster has no leader")
+	return reason.NoLeader.Mark(api.Errorf(errdefs.ErrUnavailable, "the cluster has no leader"))
 }
 
 // Propose implements store.Proposer.
@@ -59,6 +61,9 @@ func (l *Loopback) Propose(ctx context.Context, txns []*api.Txn) (uint64, []erro
 	}
 	if l.fail != nil {
 		return 0, nil, l.fail
+	}
+	if l.edit != nil {
+		txns = edited(txns, l.edit)
 	}
 	entry, err := l.store.EncodeEntry(l.now().UnixNano(), txns)
 	if err != nil {

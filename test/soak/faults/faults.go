@@ -16,7 +16,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"skein/cmd/cli/diagnose"
+	"skein/manager/api/checkup"
 	"skein/test/soak/program"
 )
 
@@ -76,7 +76,7 @@ type score struct {
 	planted, named, mended, helped, simulated int
 }
 
-func (s *score) add(f fault, found diagnose.Finding, err error) {
+func (s *score) add(f fault, found checkup.Finding, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.planted++; found.Check != "" {
@@ -100,12 +100,12 @@ func (s *score) add(f fault, found diagnose.Finding, err error) {
 	}
 }
 
-func text(f diagnose.Finding) string {
+func text(f checkup.Finding) string {
 	return strings.Join(slices.Concat([]string{f.Object + ": " + f.Cause}, f.Details, f.Logs), "\n     ")
 }
 
 // try returns the finding if the fault was named, and an error unless it was also mended. Only the first finding of an answer counts.
-func (b *bench) try(ctx context.Context, f fault) (found diagnose.Finding, err error) {
+func (b *bench) try(ctx context.Context, f fault) (found checkup.Finding, err error) {
 	defer func() { _, _ = b.sh(ctx, f.name, "skein service rm $S || :; "+f.undo) }()
 	if _, err := b.sh(ctx, f.name, f.plant); err != nil {
 		return found, fmt.Errorf("not planted: %w", err)
@@ -133,23 +133,23 @@ func (b *bench) try(ctx context.Context, f fault) (found diagnose.Finding, err e
 			return fmt.Errorf("not mended: %w", err)
 		}
 		list, err := b.ask(ctx, f)
-		if slices.ContainsFunc(list, func(o diagnose.Finding) bool { return o.Check == found.Check && o.Object == found.Object }) {
+		if slices.ContainsFunc(list, func(o checkup.Finding) bool { return o.Check == found.Check && o.Object == found.Object }) {
 			return fmt.Errorf("still reported: %+v", list)
 		}
 		return err
 	})
 }
 
-func (b *bench) ask(ctx context.Context, f fault) (list []diagnose.Finding, err error) {
+func (b *bench) ask(ctx context.Context, f fault) (list []checkup.Finding, err error) {
 	out, err := b.sh(ctx, f.name, cmp.Or(f.ask, "skein why $S")+" --format json")
-	if json.Unmarshal(out, &list) != nil || diagnose.HasProblem(list) != (err != nil) {
+	if json.Unmarshal(out, &list) != nil || checkup.HasProblem(list) != (err != nil) {
 		return nil, fmt.Errorf("answer and exit code do not agree: %s: %v", out, err)
 	}
 	return list, nil
 }
 
 // mend runs a command unchanged, where it says. Its questions are answered with yes, and its output goes to $S.out.
-func (b *bench) mend(ctx context.Context, f fault, fix diagnose.Fix) error {
+func (b *bench) mend(ctx context.Context, f fault, fix checkup.Fix) error {
 	shell, node := "sh", ""
 	for _, n := range b.Nodes {
 		if fix.Node == b.Name+"-"+n.Name || fix.Node == n.Address {

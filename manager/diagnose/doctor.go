@@ -1,7 +1,9 @@
 package diagnose
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"net"
@@ -10,38 +12,42 @@ import (
 	"strings"
 	"time"
 
+	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/swarm"
 	"github.com/moby/moby/api/types/system"
 
-	"skein/cmd/cli/output"
 	"skein/manager/api"
 	"skein/manager/api/certificate"
+	"skein/manager/api/checkup"
+	"skein/manager/api/printable"
 	"skein/manager/api/project"
+	"skein/runtime/reason"
 )
 
-// Examination is the result of Doctor.
-type Examination struct {
-	Findings []Finding // problems first
-
+// examination is what Doctor has read.
+type examination struct {
 	*cluster
 	info     system.Info
 	services []swarm.Service
 }
 
 // Doctor checks the node that answers and, if that is a manager, its whole cluster. Unless offline, the node asks the services' registries.
-func Doctor(ctx context.Context, src Source, offline bool) *Examination {
-	e := &Examination{cluster: newCluster(ctx, src)}
+func Doctor(ctx context.Context, src Source, offline, bundle bool) (result checkup.Examination, err error) {
+	e := &examination{cluster: newCluster(ctx, src)}
 	found := e.examine(offline)
-	e.Findings = problemsFirst(append(found, e.unread...))
-	return e
+	result.Findings = problemsFirst(append(found, e.unread...))
+	if bundle {
+		result.Bundle, err = json.Marshal(e.bundle(result.Findings))
+	}
+	return result, cmp.Or(err, ctx.Err())
 }
 
-func (e *Examination) examine(offline bool) []Finding {
+func (e *examination) examine(offline bool) []Finding {
 	if err := e.get("/info", &e.info); err != nil {
 		if found := e.refused(err); found != nil {
 			return found
 		}
-		return about("daemon", problem("daemon", run("systemctl status skein; journalctl -u skein -n 50"), "%v", err))
+		return []Finding{checkup.NoDaemon(err)}
 	}
 	alone := func() []Finding { return about("node "+e.info.Name, e.report("").check(e.info.Name)...) }
 	switch s := e.info.Swarm; {
@@ -72,10 +78,7 @@ func (e *Examination) examine(offline bool) []Finding {
 
 // refused explains why the cluster answers no request, or returns nil.
 func (c *cluster) refused(err error) []Finding {
-	switch {
-	case strings.Contains(err.Error(), "the token is unknown"):
-		return about("token", problem("token", run("skein token create {}", need("NAME")).note("An admin runs it with the name of your user. Put what it prints into SKEIN_TOKEN."), "%v", err))
-	case !strings.Contains(err.Error(), "no leader"):
+	if !reason.Is(err, reason.NoLeader) {
 		return nil
 	}
 	f := problem("quorum", Fix{}, "the cluster has no leader and takes no changes")
@@ -89,12 +92,12 @@ func (c *cluster) refused(err error) []Finding {
 	if len(managers) > 0 {
 		f.Cause += fmt.Sprintf(": %d of %d managers answer, and %d must", len(managers)-len(f.Details), len(managers), len(managers)/2+1)
 	}
-	f.Fix = f.Fix.note("Only if the managers are lost for good: skein swarm init --force-new-cluster")
-	return about("cluster", f.with(err.Error()))
+	f.Fix = f.Fix.WithNote("Only if the managers are lost for good: skein swarm init --force-new-cluster")
+	return about("cluster", f.With(err.Error()))
 }
 
 // checkLocal has what only the node that answers can say.
-func (e *Examination) checkLocal(id string) (found []Finding) {
+func (e *examination) checkLocal(id string) (found []Finding) {
 	r, host := e.report(id), e.info.Name
 	for _, w := range e.info.Warnings {
 		if !slices.Contains(r.Warnings, w) {
@@ -104,7 +107,7 @@ func (e *Examination) checkLocal(id string) (found []Finding) {
 	if s := e.info.Swarm; s.LocalNodeState == swarm.LocalNodeStateLocked {
 		found = append(found, problem("locked", run("skein swarm unlock"), "this manager waits for its unlock key"))
 	} else if s.Error != "" {
-		found = append(found, problem("membership", sessionFix(host, s.Error), "this node is %s: %s", s.LocalNodeState, s.Error))
+		found = append(found, problem("membership", sessionFix(host, orZero(r.Member).SessionReason.Code), "this node is %s: %s", s.LocalNodeState, s.Error))
 	}
 	var df struct {
 		BuildCache []struct {
@@ -121,7 +124,7 @@ func (e *Examination) checkLocal(id string) (found []Finding) {
 		}
 		if fix := run("skein builder prune --all --force"); unused > 0 {
 			fix.Safe = "/build/prune?all=1"
-			found = append(found, advice("build-cache", fix, "the disk is short of space, and the build cache takes %s", output.Bytes(unused)))
+			found = append(found, advice("build-cache", fix, "the disk is short of space, and the build cache takes %s", printable.Bytes(unused)))
 		}
 	}
 	return about("node "+host, found...)
@@ -131,7 +134,7 @@ func (c *cluster) checkQuorum() []Finding {
 	managers := where(c.nodes, func(n swarm.Node) bool { return n.ManagerStatus != nil })
 	away := where(managers, func(n swarm.Node) bool { return n.ManagerStatus.Reachability != swarm.ReachabilityReachable })
 	workers := where(c.nodes, func(n swarm.Node) bool { return n.ManagerStatus == nil && n.Status.State == swarm.NodeStateReady })
-	up, fix := len(managers)-len(away), run("skein swarm join-token manager").note("It prints the command with which a further machine joins.")
+	up, fix := len(managers)-len(away), run("skein swarm join-token manager").WithNote("It prints the command with which a further machine joins.")
 	switch {
 	case len(managers) == 1 && len(workers) >= 2:
 		return about("cluster", advice("quorum-margin", run("skein node promote {} {}", c.ref(workers[0]), c.ref(workers[1])), "1 of %d nodes is a manager: when it fails, the cluster takes no changes", len(c.nodes)))
@@ -146,18 +149,18 @@ func (c *cluster) checkQuorum() []Finding {
 }
 
 // checkCoverage keeps a new cluster from looking tested: nodes have tunnels to all others only while a port is published.
-func (e *Examination) checkCoverage() []Finding {
+func (e *examination) checkCoverage() []Finding {
 	publishes := func(s swarm.Service) bool {
 		return slices.ContainsFunc(s.Endpoint.Ports, func(p swarm.PortConfig) bool { return p.PublishMode != swarm.PortConfigPublishModeHost })
 	}
 	if len(e.nodes) < 2 || slices.ContainsFunc(e.services, publishes) {
 		return nil
 	}
-	return about("cluster", advice("unchecked", Fix{}.note("Once a service publishes a port, all paths are."), "VXLAN and the path MTU were only checked between nodes that have a tunnel already"))
+	return about("cluster", advice("unchecked", Fix{}.WithNote("Once a service publishes a port, all paths are."), "VXLAN and the path MTU were only checked between nodes that have a tunnel already"))
 }
 
-func (e *Examination) checkServices() []Finding {
-	tasks := map[string][]swarm.Task{}
+func (e *examination) checkServices() []Finding {
+	tasks := map[string][]api.Task{}
 	for _, t := range e.tasks() {
 		tasks[t.ServiceID] = append(tasks[t.ServiceID], t)
 	}
@@ -166,7 +169,7 @@ func (e *Examination) checkServices() []Finding {
 }
 
 // checkImages asks once for each image that runs. The tasks of others say what is wrong.
-func (e *Examination) checkImages() []Finding {
+func (e *examination) checkImages() []Finding {
 	running, users := map[string]bool{}, map[string][]swarm.Service{}
 	for _, t := range e.tasks() {
 		if runs(t) {
@@ -187,12 +190,19 @@ func (e *Examination) checkImages() []Finding {
 		path := url.URL{Path: "/distribution/" + image + "/json"}
 		if err := e.src.get(e.ctx, extraWait, path.EscapedPath(), new(any)); err != nil {
 			for _, s := range users[image] {
-				f := advice("image-pull", e.service(s, nil).pullFailure(image, err.Error(), e.info.Name).Fix, "%s runs, but cannot be pulled from its registry with the cluster's logins", image)
-				found = append(found, about("service "+s.Spec.Name, f.with(err.Error()))...)
+				f := advice("image-pull", e.service(s, nil).pullFailure(image, pullCode(err), e.info.Name).Fix, "%s runs, but cannot be pulled from its registry with the cluster's logins", image)
+				found = append(found, about("service "+s.Spec.Name, f.With(err.Error()))...)
 			}
 		}
 		return found
 	})
+}
+
+func pullCode(err error) reason.Code {
+	if code := reason.Of(err).Code; code != "" || !errdefs.IsNotFound(err) {
+		return code
+	}
+	return reason.ImageMissing
 }
 
 func checkCertificate(c certificate.Status) []Finding {
@@ -204,27 +214,27 @@ func checkCertificate(c certificate.Status) []Finding {
 	case certificate.Missing:
 		f = advice("certificate", run("skein certificate acme set {}", need("DIRECTORY_URL")), "the host has no certificate, and no CA is set")
 	case certificate.Failed:
-		f.Cause = fmt.Sprintf("the last order failed (%d in a row); the next is %s", c.Failures, output.Time(c.NextAttempt))
+		f.Cause = fmt.Sprintf("the last order failed (%d in a row); the next is %s", c.Failures, printable.Time(c.NextAttempt))
 	case certificate.Expired, certificate.Expiring:
 		f.Cause += ": valid until " + c.NotAfter.Format(time.RFC3339)
 	default:
 		return nil
 	}
 	if c.Reason != "" {
-		f = f.with(c.Reason)
+		f = f.With(c.Reason)
 	}
 	return about("certificate "+c.Name, f)
 }
 
 // checkDeploys is advice: what a deploy left broken is a problem of its service.
-func (e *Examination) checkDeploys() (found []Finding) {
+func (e *examination) checkDeploys() (found []Finding) {
 	stacks := map[string]bool{}
 	for _, s := range e.services {
 		stacks[s.Spec.Labels[stackLabel]] = true
 	}
 	for _, d := range list[project.Deploy](e.cluster, "/skein/deploys") {
 		if stacks[d.Stack] && d.State.Done() && d.Cause != nil {
-			f := advice("deploy", Fix{}.note("Correct the file and deploy again. The logs: skein deploy inspect %s", quote(d.ID)), "its last deploy ended as %s: %s", d.State, d.Cause.Message)
+			f := advice("deploy", Fix{}.WithNote("Correct the file and deploy again. The logs: skein deploy inspect %s", quote(d.ID)), "its last deploy ended as %s: %s", d.State, d.Cause.Message)
 			found = append(found, about("stack "+d.Stack, f)...)
 		}
 		delete(stacks, d.Stack)
@@ -252,7 +262,7 @@ func (c *cluster) checkTokens() (found []Finding) {
 		case t.Kind == api.ProofCertificate:
 			fix = run("skein token create --ttl {} --cert-dir {} {}", ttl, need("NEW_DIRECTORY"), t.User)
 		}
-		found = append(found, about("token "+t.ID, advice("token", fix.note("Only if it is still needed."), "%s expired at %s", what, t.ExpiresAt.Format(time.RFC3339)))...)
+		found = append(found, about("token "+t.ID, advice("token", fix.WithNote("Only if it is still needed."), "%s expired at %s", what, t.ExpiresAt.Format(time.RFC3339)))...)
 	}
 	return found
 }

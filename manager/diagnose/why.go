@@ -11,40 +11,32 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/swarm"
 
-	"skein/cmd/cli/output"
 	"skein/manager/api"
+	"skein/manager/api/checkup"
+	"skein/manager/api/printable"
 	"skein/runtime/errkind"
 )
 
-// Answer explains one object.
-type Answer struct {
-	Kind      string // "service", "task", "node"; "cluster" if that cannot answer
-	Name      string
-	State     string
-	Findings  []Finding      // problems first
-	Decisions []api.Decision `json:",omitempty"` // the last that the cluster took about a service
-}
-
 // Why explains a service, a node or a task, looked for in that order. The name may begin with "service/", "node/" or "task/".
-func Why(ctx context.Context, src Source, name string) (Answer, error) {
+func Why(ctx context.Context, src Source, name string) (checkup.Answer, error) {
 	kind, ref, typed := strings.Cut(name, "/")
 	if !typed {
 		ref = name
 	}
 	if strings.Trim(ref, ".") == "" || strings.Contains(ref, "/") || typed && !slices.Contains([]string{"service", "node", "task"}, kind) {
-		return Answer{}, errkind.Invalid("invalid name %.200q: want NAME, service/NAME, node/NAME or task/NAME", name)
+		return checkup.Answer{}, errkind.Invalid("invalid name %.200q: want NAME, service/NAME, node/NAME or task/NAME", name)
 	}
 	c := newCluster(ctx, src)
 	if err := c.readNodes(); err != nil {
 		if found := c.refused(err); found != nil {
-			return Answer{Kind: "cluster", State: "does not answer", Findings: found}, nil
+			return checkup.Answer{Kind: "cluster", State: "does not answer", Findings: found}, nil
 		}
-		return Answer{}, err
+		return checkup.Answer{}, err
 	}
 	var refusal error
 	for _, k := range []struct {
 		kind string
-		why  func(string) (Answer, error)
+		why  func(string) (checkup.Answer, error)
 	}{{"service", c.whyService}, {"node", c.whyNode}, {"task", c.whyTask}} {
 		if typed && k.kind != kind {
 			continue
@@ -58,7 +50,7 @@ func Why(ctx context.Context, src Source, name string) (Answer, error) {
 			refusal = cmp.Or(refusal, err)
 		}
 	}
-	return Answer{}, cmp.Or(refusal, errkind.NotFound(`no service, node or task is named %.200q: see "skein service ls" and "skein node ls"`, name))
+	return checkup.Answer{}, cmp.Or(refusal, errkind.NotFound(`no service, node or task is named %.200q: see "skein service ls" and "skein node ls"`, name))
 }
 
 func (c *cluster) readService(ref string) (*service, error) {
@@ -70,12 +62,12 @@ func (c *cluster) readService(ref string) (*service, error) {
 	return c.service(s, tasks), err
 }
 
-func (c *cluster) whyService(ref string) (Answer, error) {
+func (c *cluster) whyService(ref string) (checkup.Answer, error) {
 	s, err := c.readService(ref)
 	if err != nil {
-		return Answer{}, err
+		return checkup.Answer{}, err
 	}
-	a := Answer{Name: s.Spec.Name, State: s.state(), Findings: s.check()}
+	a := checkup.Answer{Name: s.Spec.Name, State: s.state(), Findings: s.check()}
 	for _, cert := range c.certificates() {
 		if s.serves(cert) {
 			a.Findings = append(a.Findings, checkCertificate(cert)...)
@@ -88,39 +80,39 @@ func (c *cluster) whyService(ref string) (Answer, error) {
 }
 
 // whyTask takes an id, SERVICE.SLOT.ID, or SERVICE.SLOT for the newest task of a slot.
-func (c *cluster) whyTask(ref string) (Answer, error) {
-	var asked swarm.Task
+func (c *cluster) whyTask(ref string) (checkup.Answer, error) {
+	var asked api.Task
 	var ok bool
 	if asked.ServiceID, _, ok = strings.Cut(ref, "."); !ok {
 		if err := c.get("/tasks/"+url.PathEscape(ref), &asked); err != nil {
-			return Answer{}, err
+			return checkup.Answer{}, err
 		}
 	}
 	if asked.ServiceID == "" {
-		return Answer{}, errdefs.ErrNotFound
+		return checkup.Answer{}, errdefs.ErrNotFound
 	}
 	s, err := c.readService(asked.ServiceID)
 	if err != nil {
-		return Answer{}, err
+		return checkup.Answer{}, err
 	}
 	for _, slot := range s.slots {
 		for i, t := range slot {
 			name := s.taskName(t)
 			if t.ID == asked.ID || ref == name || ref == name+"."+t.ID {
-				return Answer{Name: name + "." + t.ID, State: s.taskState(slot, i), Findings: about("task "+name, s.checkSlots([][]swarm.Task{slot[i:]})...)}, nil
+				return checkup.Answer{Name: name + "." + t.ID, State: s.taskState(slot, i), Findings: about("task "+name, s.checkSlots([][]api.Task{slot[i:]})...)}, nil
 			}
 		}
 	}
-	return Answer{}, errdefs.ErrNotFound
+	return checkup.Answer{}, errdefs.ErrNotFound
 }
 
-func (s *service) taskState(slot []swarm.Task, i int) string {
+func (s *service) taskState(slot []api.Task, i int) string {
 	t := slot[i]
 	state := string(t.Status.State)
 	if t.NodeID != "" {
 		state += " on " + s.hostOf(t.NodeID)
 	}
-	state += ", " + strings.ToLower(output.Time(t.Status.Timestamp))
+	state += ", " + strings.ToLower(printable.Time(t.Status.Timestamp))
 	if i == 0 {
 		return state
 	}
@@ -134,20 +126,20 @@ func (s *service) taskState(slot []swarm.Task, i int) string {
 	return state
 }
 
-func (c *cluster) whyNode(ref string) (Answer, error) {
+func (c *cluster) whyNode(ref string) (checkup.Answer, error) {
 	var n swarm.Node
 	if err := c.get("/nodes/"+url.PathEscape(ref), &n); err != nil {
-		return Answer{}, err
+		return checkup.Answer{}, err
 	}
 	tasks, err := c.tasksBy("node", n.ID)
 	if err != nil {
-		return Answer{}, err
+		return checkup.Answer{}, err
 	}
-	a := Answer{Name: hostname(n)}
+	a := checkup.Answer{Name: hostname(n)}
 	taken, has := reservations(tasks)[n.ID], n.Description.Resources
 	running := where(tasks, runs)
 	a.State = fmt.Sprintf("%s, %s; tasks running: %d; reserved: %s of %s CPUs, %s of %s", n.Spec.Role, nodeState(n), len(running),
-		cpus(taken.NanoCPUs), cpus(has.NanoCPUs), output.Bytes(taken.MemoryBytes), output.Bytes(has.MemoryBytes))
+		cpus(taken.NanoCPUs), cpus(has.NanoCPUs), printable.Bytes(taken.MemoryBytes), printable.Bytes(has.MemoryBytes))
 	// Paths and clocks are judged by comparison with the other nodes.
 	a.Findings = where(together(c.checkNodes, c.checkNetworks), func(f Finding) bool { return f.Object == "node "+a.Name || f.Object == "cluster" })
 	if n.Spec.Availability == swarm.NodeAvailabilityDrain && len(running) > 0 {

@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"net/url"
@@ -10,9 +11,11 @@ import (
 
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/manager/api"
 	"skein/manager/api/certificate"
 	"skein/manager/api/checkup"
 	"skein/manager/api/route"
+	"skein/runtime/reason"
 )
 
 // listenWait is how long a running task may take to listen at all.
@@ -35,12 +38,12 @@ func (s *service) replacePort(old, next swarm.PortConfig) Fix {
 // republish gives up a host port such as "80/tcp".
 func (s *service) republish(port string) Fix {
 	if orZero(s.Spec.UpdateConfig).Order == swarm.UpdateOrderStartFirst && len(s.running) >= len(s.slots) {
-		return s.update("--update-order stop-first").note("The old task has the port until it stops.")
+		return s.update("--update-order stop-first").WithNote("The old task has the port until it stops.")
 	}
 	for _, p := range s.Endpoint.Ports {
 		if next := p; port == fmt.Sprintf("%d/%s", p.PublishedPort, p.Protocol) {
 			next.PublishedPort = 0
-			return s.replacePort(p, next).note(`With published=0 each task gets a free port, which "skein service ps" shows; or name one.`)
+			return s.replacePort(p, next).WithNote(`With published=0 each task gets a free port, which "skein service ps" shows; or name one.`)
 		}
 	}
 	return Fix{}
@@ -52,13 +55,13 @@ func (s *service) checkListeners() (found []Finding) {
 	if len(s.running) == 0 || len(routes)+len(ports) == 0 || orZero(s.UpdateStatus).State == swarm.UpdateStateUpdating {
 		return nil
 	}
-	t := slices.MaxFunc(s.running, func(a, b swarm.Task) int { return a.CreatedAt.Compare(b.CreatedAt) })
+	t := slices.MaxFunc(s.running, func(a, b api.Task) int { return a.CreatedAt.Compare(b.CreatedAt) })
 	var sockets []netip.AddrPort
 	path := checkup.Path + "/" + t.NodeID + "?container=" + url.QueryEscape(orZero(t.Status.ContainerStatus).ContainerID)
 	if err := s.src.get(s.ctx, extraWait, path, &sockets); err != nil {
-		if t.Status.Message == route.MessageUnreachable {
-			found = append(found, s.unreachable(t).with(t.Status.Err))
-		} else if strings.Contains(t.Status.Message, "nothing listens") {
+		if why := t.Why().Code; why == reason.RouteUnreachable {
+			found = append(found, s.unreachable(t).With(t.Status.Err))
+		} else if why == reason.NotListening {
 			found = append(found, advice("target-port", Fix{}, "at the start of %s: %s", s.taskName(t), t.Status.Message))
 		}
 		return found
@@ -69,7 +72,7 @@ func (s *service) checkListeners() (found []Finding) {
 	open := where(sockets, func(a netip.AddrPort) bool { return !a.Addr().IsLoopback() })
 	check := func(what string, target uint16, retarget func(uint16) Fix) {
 		isTarget, configure := func(a netip.AddrPort) bool { return a.Port() == target }, s.update("--env-add {}", need("SETTING"))
-		configure = configure.note("SETTING is the NAME=VALUE with which the program listens on 0.0.0.0:%d.", target)
+		configure = configure.WithNote("SETTING is the NAME=VALUE with which the program listens on 0.0.0.0:%d.", target)
 		switch i := slices.IndexFunc(sockets, isTarget); {
 		case slices.ContainsFunc(open, isTarget):
 		case i >= 0:
@@ -88,7 +91,7 @@ func (s *service) checkListeners() (found []Finding) {
 		})
 	}
 	if n := len(found); n > 0 && n < len(ports) { // as 443 beside 80, or a range for FTP
-		found = []Finding{advice("target-port", Fix{}, "%d of %d published ports have no listener", n, len(ports)).with(found[0].Cause)}
+		found = []Finding{advice("target-port", Fix{}, "%d of %d published ports have no listener", n, len(ports)).With(found[0].Cause)}
 	}
 	for _, r := range where(routes, func(r route.Route) bool { return r.Redirect == "" }) {
 		check("route "+r.String(), r.Port, func(port uint16) Fix {
@@ -99,8 +102,8 @@ func (s *service) checkListeners() (found []Finding) {
 }
 
 // unreachable is the finding for a task of which its node says so.
-func (s *service) unreachable(t swarm.Task) Finding {
-	fix := s.update("--route {}", need("ROUTE")).note("ROUTE is HOST:PORT[/PATH], with the port on which the server listens. Or have it listen on 0.0.0.0 and the route's port.")
+func (s *service) unreachable(t api.Task) Finding {
+	fix := s.update("--route {}", need("ROUTE")).WithNote("ROUTE is HOST:PORT[/PATH], with the port on which the server listens. Or have it listen on 0.0.0.0 and the route's port.")
 	if t.Status.State == swarm.TaskStateStarting {
 		return problem("target-port", fix, "a task is not ready, because it has not opened the port of a route")
 	}
@@ -115,10 +118,13 @@ func (s *service) checkRoutes() (found []Finding) {
 		if r.Maintenance {
 			found = append(found, advice("maintenance", s.update("--route {}", r.Name+",maintenance=off"), "route %s shows its maintenance page", r.Name))
 		}
-		for _, text := range where(r.Problems, func(text string) bool { return text != route.ProblemUnreachable }) { // checkListeners has that
-			fix := Fix{}.note("Routes need ports 80 and 443 free, and this version, on each node.")
-			if strings.HasPrefix(text, "the older service") {
-				fix = s.update("--route-rm {}", r.Name).note("Or remove it from the other service.")
+		for _, text := range r.Problems {
+			fix := Fix{}.WithNote("Routes need ports 80 and 443 free, and this version, on each node.")
+			switch cmp.Or(r.Codes[text], reason.FromErrorText(text).Code) {
+			case reason.RouteUnreachable: // checkListeners has that
+				continue
+			case reason.RouteTaken:
+				fix = s.update("--route-rm {}", r.Name).WithNote("Or remove it from the other service.")
 			}
 			found = append(found, problem("route", fix, "route %s: %s", r.Name, text))
 		}

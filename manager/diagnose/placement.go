@@ -9,56 +9,60 @@ import (
 
 	"github.com/moby/moby/api/types/swarm"
 
-	"skein/cmd/cli/output"
+	"skein/manager/api"
+	"skein/manager/api/checkup"
+	"skein/manager/api/printable"
+	"skein/runtime/reason"
 	"skein/scheduler"
 )
 
-// unplaced explains count tasks that wait for a node. The scheduler names first what the most suitable nodes lack.
-func (s *service) unplaced(t swarm.Task, count int) Finding {
-	text, nodes := t.Status.Err, s.eligible()
-	if volume := between(text, "; volume ", " of this task"); volume != "" {
-		home := between(text, " lives on node ", " and would be")
+// unplaced explains count tasks that wait for a node.
+func (s *service) unplaced(t api.Task, count int) Finding {
+	why, nodes := t.Why(), s.eligible()
+	if why.Code == reason.VolumesApart {
+		fix := run("skein volume mv --from {} {} {}", why.Node, why.Volume, why.Other).WithNote("Scale the services that use it to 0 first.")
+		return problem("volume", fix, "its volume group needs one node, but has volumes on %s and %s", why.Node, why.Other)
+	}
+	if why.Node != "" {
 		others := where(nodes, available)
-		if nodes = where(nodes, func(n swarm.Node) bool { return hostname(n) == home }); len(nodes) == 0 && len(others) > 0 {
-			return problem("volume", run("skein volume mv --from {} {} {}", home, volume, s.ref(others[0])), "volume %s is on node %s, which the constraints exclude", volume, home)
+		nodes = where(nodes, func(n swarm.Node) bool { return hostname(n) == why.Node })
+		if why.Volume != "" && len(nodes) == 0 && len(others) > 0 {
+			fix := run("skein volume mv --from {} {} {}", why.Node, why.Volume, s.ref(others[0]))
+			return problem("volume", fix, "volume %s is on node %s, which the constraints exclude", why.Volume, why.Node)
 		}
-	} else if _, places, split := strings.Cut(text, "its volume group has "); split {
-		volume, _, _ := strings.Cut(places, " ")
-		from, to := between(places, " on ", " and "), between(between(places, " and ", "bring them"), " on ", ": ")
-		fix := run("skein volume mv --from {} {} {}", from, volume, to).note("Scale the services that use it to 0 first.")
-		return problem("volume", fix, "its volume group needs one node, but has volumes on %s and %s", from, to)
-	} else if home := between(text, " runs on node ", ")"); home != "" {
-		nodes = where(nodes, func(n swarm.Node) bool { return hostname(n) == home })
 	} else if n, bound := s.byID[t.NodeID]; bound {
 		nodes = []swarm.Node{n}
 	}
-	first := strings.TrimSuffix(between(text, "no suitable node (", "; "), ")")
-	_, detail, _ := strings.Cut(first, ": ")
 	usable := where(nodes, available)
-	switch {
-	case strings.Contains(text, " is full"):
-		fix := s.update("--replicas {}", max(0, len(s.slots)-count)).note("Or move the service to a network with a larger subnet.")
+	if why.Code == reason.NetworkIsFull {
+		fix := s.update("--replicas {}", max(0, len(s.slots)-count)).WithNote("Or move the service to a network with a larger subnet.")
 		return problem("network-full", fix, "a network has no address left for %d of %d tasks", count, len(s.slots))
-	case len(usable) == 0, len(usable) < len(nodes) && containsAny(first, "max replicas", "host-mode port"):
+	}
+	if len(usable) == 0 || len(usable) < len(nodes) && (why.Code == reason.MaxReplicas || why.Code == reason.NoHostPort) {
 		return s.noNode(nodes)
-	case strings.HasPrefix(first, "insufficient resources"):
-		return s.noRoom(t, usable, detail, count)
-	case strings.HasPrefix(first, "host-mode port"):
-		return problem("host-port", s.republish(detail), "host port %s is taken by another task on every suitable node (%d)", detail, len(usable))
-	case strings.HasPrefix(first, "max replicas"):
-		most := max((len(s.slots)+len(usable)-1)/len(usable), int(orZero(t.Spec.Placement).MaxReplicas)+1)
-		return problem("max-replicas", s.update("--replicas-max-per-node {}", most), "%d replicas do not fit with at most %s on each suitable node (%d)", len(s.slots), detail, len(usable))
-	case strings.Contains(text, "unsupported platform"):
+	}
+	switch why.Code {
+	case reason.NoCPU, reason.NoMemory:
+		return s.noRoom(t, usable, why.Code, count)
+	case reason.NoResource:
+		fix := s.update("--generic-resource-rm {}", why.Name).WithNote("If it needs them, start the daemon of a node that has them with --node-generic-resource.")
+		return problem("generic-resource", fix, "each task reserves more of %s than a suitable node (%d) has free", why.Name, len(usable))
+	case reason.NoHostPort:
+		return problem("host-port", s.republish(why.Name), "host port %s is taken by another task on every suitable node (%d)", why.Name, len(usable))
+	case reason.MaxReplicas:
+		limit := int(orZero(t.Spec.Placement).MaxReplicas)
+		fix := s.update("--replicas-max-per-node {}", max((len(s.slots)+len(usable)-1)/len(usable), limit+1))
+		return problem("max-replicas", fix, "%d replicas do not fit with at most %d on each suitable node (%d)", len(s.slots), limit, len(usable))
+	case reason.NoPlatform:
 		var have []string
 		for _, p := range orZero(t.Spec.Placement).Platforms {
 			have = append(have, p.OS+"/"+p.Architecture)
 		}
 		return s.wrongPlatform(usable[0], strings.Join(have, ", "))
-	case strings.Contains(text, "missing plugin"):
-		plugin := between(between(text, "missing plugin", ";"), ": ", ")")
-		return problem("plugin", restart(hostname(usable[0])).note("Install the plugin there first."), "no suitable node has the plugin %s", plugin)
-	case strings.Contains(text, "needs a newer Skein"):
-		return problem("version", Fix{}.note("Upgrade Skein on %s.", hostname(usable[0])), "the service needs a newer version than the suitable nodes (%d) have", len(usable))
+	case reason.NoPlugin:
+		return problem("plugin", restart(hostname(usable[0])).WithNote("Install the plugin there first."), "no suitable node has the plugin %s", why.Name)
+	case reason.NodesTooOld:
+		return problem("version", Fix{}.WithNote("Upgrade Skein on %s.", hostname(usable[0])), "the service needs a newer version than the suitable nodes (%d) have", len(usable))
 	}
 	return problem("pending", Fix{}, "%d of %d tasks wait for a node", count, len(s.slots))
 }
@@ -90,7 +94,7 @@ func (s *service) noNode(eligible []swarm.Node) Finding {
 	}
 	if away := where(eligible, func(n swarm.Node) bool { return !available(n) }); len(away) > 0 {
 		f := s.unavailable(away[0])
-		f.Severity, f.Cause = Problem, "no other node can take the task, and "+f.Cause
+		f.Severity, f.Cause = checkup.Problem, "no other node can take the task, and "+f.Cause
 		return f
 	}
 	f := problem("constraint", Fix{}, "0 of %d nodes meet %s", len(s.nodes), strings.Join(s.constraints(), " and "))
@@ -109,17 +113,17 @@ func (s *service) noNode(eligible []swarm.Node) Finding {
 	f.Fix = s.update(strings.TrimSpace(strings.Repeat("--constraint-rm {} ", len(unmet))), unmet...)
 	if len(labels) == len(unmet) {
 		f.Fix = run("skein node update "+strings.Repeat("--label-add {} ", len(labels))+"{}", append(labels, s.ref(nearest))...).
-			note("Name the node of which that is true. Or: %s", f.Fix.Command)
+			WithNote("Name the node of which that is true. Or: %s", f.Fix.Command)
 	}
 	return f
 }
 
 func cpus(nano int64) string { return strconv.FormatFloat(float64(nano)/1e9, 'f', -1, 64) }
 
-func reserves(t swarm.Task) swarm.Resources { return orZero(orZero(t.Spec.Resources).Reservations) }
+func reserves(t api.Task) swarm.Resources { return orZero(orZero(t.Spec.Resources).Reservations) }
 
 // reservations sums CPU and memory by node id.
-func reservations(tasks []swarm.Task) map[string]swarm.Resources {
+func reservations(tasks []api.Task) map[string]swarm.Resources {
 	sums := map[string]swarm.Resources{}
 	for _, t := range tasks {
 		if r, sum := reserves(t), sums[t.NodeID]; !ended(t) && t.Status.State != swarm.TaskStatePending {
@@ -129,17 +133,13 @@ func reservations(tasks []swarm.Task) map[string]swarm.Resources {
 	return sums
 }
 
-// noRoom proposes the largest reservation with which all replicas fit. What is lacking reads "2 CPU", "1 GiB memory" or "1 gpu".
-func (s *service) noRoom(t swarm.Task, nodes []swarm.Node, lacking string, count int) Finding {
-	kind := lacking[strings.LastIndexByte(lacking, ' ')+1:]
-	flag, step, show := "reserve-cpu", int64(1e7), cpus
+// noRoom proposes the largest reservation with which all replicas fit.
+func (s *service) noRoom(t api.Task, nodes []swarm.Node, lacking reason.Code, count int) Finding {
+	flag, kind, step, show := "reserve-cpu", "CPU", int64(1e7), cpus
 	amount, argument := func(r swarm.Resources) int64 { return r.NanoCPUs }, cpus
-	if kind == "memory" {
-		flag, step, show = "reserve-memory", 8<<20, output.Bytes[int64]
+	if lacking == reason.NoMemory {
+		flag, kind, step, show = "reserve-memory", "memory", 8<<20, printable.Bytes[int64]
 		amount, argument = func(r swarm.Resources) int64 { return r.MemoryBytes }, mebibytes
-	} else if kind != "CPU" {
-		fix := s.update("--generic-resource-rm {}", kind).note("If it needs them, start the daemon of a node that has them with --node-generic-resource.")
-		return problem("generic-resource", fix, "each task reserves %s, which no suitable node (%d) has free", lacking, len(nodes))
 	}
 	all, own := reservations(s.tasks()), reservations(slices.Concat(s.slots...))
 	var details []string
@@ -164,8 +164,9 @@ func (s *service) noRoom(t swarm.Task, nodes []swarm.Node, lacking string, count
 		}
 		return fit < wanted
 	})
-	fix := s.update("--"+flag+" {}", argument(int64(steps)*step)).note("That is the most that fits. If it needs more, add a node.")
-	return problem(flag, fix, "each task reserves %s, and the most that a suitable node has left is %s", lacking, show(most)).with(details...)
+	fix := s.update("--"+flag+" {}", argument(int64(steps)*step)).WithNote("That is the most that fits. If it needs more, add a node.")
+	f := problem(flag, fix, "each task reserves %s %s, and the most that a suitable node has left is %s", show(amount(reserves(t))), kind, show(most))
+	return f.With(details...)
 }
 
 func mebibytes(n int64) string { return fmt.Sprintf("%dM", n>>20) }

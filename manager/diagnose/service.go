@@ -12,11 +12,11 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 	"github.com/moby/moby/api/types/system"
 
-	"skein/cmd/cli/output"
 	"skein/manager/api"
 	"skein/manager/api/checkup"
 	"skein/manager/api/cronjob"
-	"skein/manager/api/route"
+	"skein/manager/api/printable"
+	"skein/runtime/reason"
 )
 
 const (
@@ -25,20 +25,22 @@ const (
 	loopWindow = 10 * time.Minute
 	// slowStart is when a task without an error is worth a remark.
 	slowStart = 30 * time.Second
+	// maxCauses bounds how many distinct errors of one service are explained.
+	maxCauses = 10
 )
 
 // service is one with its tasks.
 type service struct {
 	*cluster
 	swarm.Service
-	slots   [][]swarm.Task // each with its newest task first
-	running []swarm.Task
+	slots   [][]api.Task // each with its newest task first
+	running []api.Task
 }
 
-func (c *cluster) service(svc swarm.Service, tasks []swarm.Task) *service {
+func (c *cluster) service(svc swarm.Service, tasks []api.Task) *service {
 	s := &service{cluster: c, Service: svc, running: where(tasks, runs)}
-	tasks = where(tasks, func(t swarm.Task) bool { return t.DesiredState != swarm.TaskStateRemove })
-	slices.SortFunc(tasks, func(a, b swarm.Task) int {
+	tasks = where(tasks, func(t api.Task) bool { return t.DesiredState != swarm.TaskStateRemove })
+	slices.SortFunc(tasks, func(a, b api.Task) int {
 		return cmp.Or(a.Slot-b.Slot, strings.Compare(s.slotOf(a), s.slotOf(b)), b.CreatedAt.Compare(a.CreatedAt))
 	})
 	for first, i := 0, 1; i <= len(tasks); i++ {
@@ -49,32 +51,32 @@ func (c *cluster) service(svc swarm.Service, tasks []swarm.Task) *service {
 	return s
 }
 
-func (s *service) slotOf(t swarm.Task) string {
+func (s *service) slotOf(t api.Task) string {
 	if m := s.Spec.Mode; m.Global != nil || m.GlobalJob != nil {
 		return t.NodeID
 	}
 	return fmt.Sprint(t.Slot)
 }
 
-func runs(t swarm.Task) bool {
+func runs(t api.Task) bool {
 	return t.Status.State == swarm.TaskStateRunning && t.DesiredState != swarm.TaskStateShutdown && t.DesiredState != swarm.TaskStateRemove
 }
 
-func failed(t swarm.Task) bool {
+func failed(t api.Task) bool {
 	return t.Status.State == swarm.TaskStateFailed || t.Status.State == swarm.TaskStateRejected
 }
 
-func exited(t swarm.Task) bool {
-	return t.Status.State == swarm.TaskStateComplete || failed(t) && containsAny(t.Status.Err, "non-zero exit", "unhealthy container")
+func exited(t api.Task) bool {
+	return t.Status.State == swarm.TaskStateComplete || failed(t) && t.Why().Code.Ran()
 }
 
-func ended(t swarm.Task) bool {
+func ended(t api.Task) bool {
 	return failed(t) || slices.Contains([]swarm.TaskState{swarm.TaskStateComplete, swarm.TaskStateShutdown, swarm.TaskStateOrphaned}, t.Status.State)
 }
 
-func sameSpec(a, b swarm.Task) bool { return reflect.DeepEqual(a.Spec, b.Spec) }
+func sameSpec(a, b api.Task) bool { return reflect.DeepEqual(a.Spec, b.Spec) }
 
-func (s *service) taskName(t swarm.Task) string { return s.Spec.Name + "." + s.slotOf(t) }
+func (s *service) taskName(t api.Task) string { return s.Spec.Name + "." + s.slotOf(t) }
 
 func (s *service) isJob() bool {
 	return s.Spec.Mode.ReplicatedJob != nil || s.Spec.Mode.GlobalJob != nil
@@ -84,7 +86,7 @@ func (s *service) isJob() bool {
 func (s *service) update(flags string, args ...any) Fix {
 	fix := run("skein service update "+flags+" {}", append(args, s.Spec.Name)...)
 	if stack := s.Spec.Labels[stackLabel]; stack != "" {
-		fix = fix.note("Change the file of stack %s too.", stack)
+		fix = fix.WithNote("Change the file of stack %s too.", stack)
 	}
 	return fix
 }
@@ -115,17 +117,17 @@ func (s *service) check() []Finding {
 	}
 	switch u := orZero(s.UpdateStatus); {
 	case u.State == swarm.UpdateStatePaused && len(found) == 0:
-		found = append(found, problem("update-paused", s.update("--force").note("Or go back: skein service rollback %s", quote(s.Spec.Name)), "%s", u.Message))
+		found = append(found, problem("update-paused", s.update("--force").WithNote("Or go back: skein service rollback %s", quote(s.Spec.Name)), "%s", u.Message))
 	case u.State == swarm.UpdateStateRollbackPaused && len(found) == 0:
 		found = append(found, problem("update-paused", s.update("--force"), "%s", u.Message))
 	case u.State == swarm.UpdateStateRollbackCompleted:
-		found = append(found, advice("rolled-back", Fix{}.note("What was changed: skein service history %s", quote(s.Spec.Name)), "the last update was taken back: %s", u.Message))
+		found = append(found, advice("rolled-back", Fix{}.WithNote("What was changed: skein service history %s", quote(s.Spec.Name)), "the last update was taken back: %s", u.Message))
 	}
 	return about("service "+s.Spec.Name, slices.Concat(found, s.checkListeners(), s.checkRoutes())...)
 }
 
 // wanted reports whether a slot is more than history.
-func (s *service) wanted(slot []swarm.Task) bool {
+func (s *service) wanted(slot []api.Task) bool {
 	switch t, mode := slot[0], s.Spec.Mode; {
 	case s.isJob():
 		return orZero(t.JobIteration) == orZero(s.JobStatus).JobIteration
@@ -139,7 +141,7 @@ func (s *service) wanted(slot []swarm.Task) bool {
 }
 
 // witness returns the task that shows what is wrong with a slot, if anything is.
-func (s *service) witness(slot []swarm.Task) (swarm.Task, bool) {
+func (s *service) witness(slot []api.Task) (api.Task, bool) {
 	t := slot[0]
 	switch {
 	case ended(t):
@@ -148,7 +150,7 @@ func (s *service) witness(slot []swarm.Task) (swarm.Task, bool) {
 		if n, ok := s.byID[t.NodeID]; ok && n.Status.State != swarm.NodeStateReady {
 			return t, runs(t)
 		}
-		if t.Status.Err == checkup.TaskPaused {
+		if t.Why().Code == reason.Paused {
 			return t, true
 		}
 		if len(slot) < 3 || s.isJob() || !exited(slot[1]) || !exited(slot[2]) || !sameSpec(t, slot[2]) {
@@ -165,10 +167,10 @@ func (s *service) witness(slot []swarm.Task) (swarm.Task, bool) {
 }
 
 // checkSlots explains each distinct error once.
-func (s *service) checkSlots(slots [][]swarm.Task) (found []Finding) {
-	var samples []swarm.Task
+func (s *service) checkSlots(slots [][]api.Task) (found []Finding) {
+	var samples []api.Task
 	alike := map[string][]string{}
-	key := func(t swarm.Task) string { return string(t.Status.State) + strings.ReplaceAll(t.Status.Err, t.ID, "") }
+	key := func(t api.Task) string { return string(t.Status.State) + strings.ReplaceAll(t.Status.Err, t.ID, "") }
 	for _, slot := range slots {
 		if t, wrong := s.witness(slot); wrong {
 			if alike[key(t)] == nil {
@@ -177,16 +179,16 @@ func (s *service) checkSlots(slots [][]swarm.Task) (found []Finding) {
 			alike[key(t)] = append(alike[key(t)], strings.TrimSuffix(s.taskName(t)+" on "+s.hostOf(t.NodeID), " on "))
 		}
 	}
-	for _, t := range samples[:min(len(samples), maxDetails)] {
+	for _, t := range samples[:min(len(samples), maxCauses)] {
 		names := alike[key(t)]
 		f := s.explain(t, len(names))
-		f = f.with(strings.TrimSuffix(fmt.Sprintf("%s: %s: %s", strings.Join(few(names), ", "), t.Status.State, t.Status.Err), ": "))
+		f = f.With(strings.TrimSuffix(fmt.Sprintf("%s: %s: %s", strings.Join(checkup.Few(names), ", "), t.Status.State, t.Status.Err), ": "))
 		if u := orZero(s.UpdateStatus); u.State == swarm.UpdateStatePaused && s.PreviousSpec != nil && len(f.Fix.Needs) > 0 {
 			f.Cause += "; the update is paused"
-			f.Fix = run("skein service rollback {}", s.Spec.Name).note("Or go forward: %s", f.Fix.Command)
+			f.Fix = run("skein service rollback {}", s.Spec.Name).WithNote("Or go forward: %s", f.Fix.Command)
 		}
 		if i := slices.IndexFunc(found, func(o Finding) bool { return o.Cause == f.Cause }); i >= 0 {
-			found[i] = found[i].with(f.Details[len(f.Details)-1])
+			found[i] = found[i].With(f.Details[len(f.Details)-1])
 		} else {
 			found = append(found, f)
 		}
@@ -195,14 +197,14 @@ func (s *service) checkSlots(slots [][]swarm.Task) (found []Finding) {
 }
 
 // explain finds the cause for a task that stands for count alike.
-func (s *service) explain(t swarm.Task, count int) Finding {
-	switch {
-	case t.Status.Err == checkup.TaskPaused && s.byID[t.NodeID].Status.State == swarm.NodeStateReady:
-		fix := run("skein unpause {}", orZero(t.Status.ContainerStatus).ContainerID).note("A pause for a backup ends by itself; ending it early fails the backup.")
-		return problem("paused", fix.on(s.hostOf(t.NodeID)), "%s is paused, so it answers nothing", s.taskName(t))
+func (s *service) explain(t api.Task, count int) Finding {
+	switch why := t.Why().Code; {
+	case why == reason.Paused && s.byID[t.NodeID].Status.State == swarm.NodeStateReady:
+		fix := run("skein unpause {}", orZero(t.Status.ContainerStatus).ContainerID).WithNote("A pause for a backup ends by itself; ending it early fails the backup.")
+		return problem("paused", fix.On(s.hostOf(t.NodeID)), "%s is paused, so it answers nothing", s.taskName(t))
 	case t.Status.State == swarm.TaskStateRunning:
 		return s.unavailable(s.byID[t.NodeID])
-	case t.Status.Message == route.MessageUnreachable:
+	case why == reason.RouteUnreachable:
 		return s.unreachable(t)
 	case exited(t):
 		logs := s.logs(t)
@@ -210,8 +212,8 @@ func (s *service) explain(t swarm.Task, count int) Finding {
 		f.Logs = logs
 		return f
 	case t.Status.Err == "":
-		return advice("slow-start", Fix{}.note("A task prepares while its image is pulled, and starts until its health check passes."),
-			"a task has been %s for %s", t.Status.State, output.Duration(s.now.Sub(t.Status.Timestamp)))
+		return advice("slow-start", Fix{}.WithNote("A task prepares while its image is pulled, and starts until its health check passes."),
+			"a task has been %s for %s", t.Status.State, printable.Duration(s.now.Sub(t.Status.Timestamp)))
 	case t.Status.State == swarm.TaskStatePending || t.Status.State == swarm.TaskStateNew:
 		return s.unplaced(t, count)
 	}
@@ -219,7 +221,7 @@ func (s *service) explain(t swarm.Task, count int) Finding {
 }
 
 // checkCron also returns the last attempt of the last run.
-func (s *service) checkCron() (found []Finding, last [][]swarm.Task) {
+func (s *service) checkCron() (found []Finding, last [][]api.Task) {
 	for _, job := range where(s.jobs(), func(j cronjob.Job) bool { return j.ServiceID == s.ID }) {
 		if job.Frozen {
 			found = append(found, advice("frozen", s.unfreeze(), "a freeze stops the schedule %q", job.Schedule))
@@ -230,10 +232,10 @@ func (s *service) checkCron() (found []Finding, last [][]swarm.Task) {
 		}
 		r := slices.MaxFunc(started, func(a, b cronjob.Run) int { return cmp.Compare(a.Number, b.Number) })
 		if r.State == cronjob.Failed {
-			found = append(found, problem("cron", run("skein cron run {}", s.Spec.Name).note("Remove the cause first."), "run %d failed: %s", r.Number, r.Reason))
+			found = append(found, problem("cron", run("skein cron run {}", s.Spec.Name).WithNote("Remove the cause first."), "run %d failed: %s", r.Number, r.Reason))
 		}
-		for _, t := range where(slices.Concat(s.slots...), func(t swarm.Task) bool { return t.ID == r.Tasks[len(r.Tasks)-1] }) {
-			last = append(last, []swarm.Task{t})
+		for _, t := range where(slices.Concat(s.slots...), func(t api.Task) bool { return t.ID == r.Tasks[len(r.Tasks)-1] }) {
+			last = append(last, []api.Task{t})
 		}
 	}
 	return found, last
@@ -245,7 +247,7 @@ func (s *service) unfreeze() Fix {
 	case s.Spec.Labels[api.LabelFreeze] == "on":
 		return s.update("--detach --label-rm {}", api.LabelFreeze)
 	case s.get("/info", &info) == nil && orZero(info.Swarm.Cluster).Spec.Labels[api.LabelFreeze] == "on":
-		return run("skein unfreeze").note("That ends the freeze of the whole cluster.")
+		return run("skein unfreeze").WithNote("That ends the freeze of the whole cluster.")
 	}
 	return run("skein unfreeze {}", s.Spec.Name)
 }

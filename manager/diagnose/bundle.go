@@ -2,10 +2,14 @@ package diagnose
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
 	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/runtime/reason"
 )
 
 // minPrivate is the length from which a value is looked for in messages. Shorter ones would match everywhere.
@@ -13,16 +17,16 @@ const minPrivate = 4
 
 type object = map[string]any
 
-// Bundle describes the cluster for someone who helps, to be encoded as JSON. It copies named fields only, so that no new field of the API
+// bundle describes the cluster for someone who helps, to be encoded as JSON. It copies named fields only, so that no new field of the API
 // gets in unseen: no secrets, configs, tokens, logs or command lines, and no values of the environment, labels or drivers' options.
-func (e *Examination) Bundle() any {
-	var all []swarm.Task
+func (e *examination) bundle(found []Finding) any {
+	var all []api.Task
 	if len(e.services) > 0 {
 		all = e.tasks()
 	}
 	redact := redactor(e.services, all)
 	var findings, nodes, services, tasks []object
-	for _, f := range e.Findings {
+	for _, f := range found {
 		details := make([]string, len(f.Details))
 		for i, d := range f.Details {
 			details[i] = redact(d)
@@ -46,7 +50,8 @@ func (e *Examination) Bundle() any {
 		t := s.Spec.TaskTemplate
 		var env, mounts []string
 		for _, v := range orZero(t.ContainerSpec).Env {
-			env = append(env, between(v, "", "="))
+			name, _, _ := strings.Cut(v, "=")
+			env = append(env, name)
 		}
 		for _, m := range orZero(t.ContainerSpec).Mounts {
 			mounts = append(mounts, fmt.Sprint(m.Type, " ", m.Target))
@@ -60,36 +65,37 @@ func (e *Examination) Bundle() any {
 		tasks = append(tasks, object{
 			"ID": t.ID, "ServiceID": t.ServiceID, "Slot": t.Slot, "NodeID": t.NodeID, "Created": t.CreatedAt,
 			"Desired": t.DesiredState, "State": t.Status.State, "Since": t.Status.Timestamp, "Error": redact(t.Status.Err),
+			"ExitCode": orZero(t.Status.ContainerStatus).ExitCode,
 		})
 	}
 	return object{"Time": e.now, "Version": e.info.ServerVersion, "System": e.info.OperatingSystem, "Findings": findings, "Nodes": nodes, "Services": services, "Tasks": tasks}
 }
 
-// redactor cleans messages: it cuts one where a container's output or a template may begin, and replaces the private values of specs.
-func redactor(services []swarm.Service, tasks []swarm.Task) func(string) string {
+// redactor cleans messages: an error that may quote a container's output or a template gives way to its code, and the private values of
+// specs are replaced.
+func redactor(services []swarm.Service, tasks []api.Task) func(string) string {
 	var values []string
+	codes := map[string]reason.Code{}
 	for _, s := range services {
 		values = append(append(values, private(s.Spec.TaskTemplate)...), private(orZero(s.PreviousSpec).TaskTemplate)...)
 	}
 	for _, t := range tasks {
 		values = append(values, private(t.Spec)...)
+		if code := t.Why().Code; t.Status.Err != "" && (code.Ran() || code == reason.Leaving || code == reason.Template) {
+			codes[t.Status.Err] = code
+		}
 	}
 	slices.Sort(values)
 	var pairs []string
+	for _, text := range slices.Backward(slices.Sorted(maps.Keys(codes))) {
+		pairs = append(pairs, text, string(codes[text]))
+	}
 	for _, v := range slices.Backward(slices.Compact(values)) { // a value before its prefixes
 		if quoted := fmt.Sprintf("%q", v); len(v) >= minPrivate {
 			pairs = append(pairs, v, "[redacted]", quoted[1:len(quoted)-1], "[redacted]")
 		}
 	}
-	replacer := strings.NewReplacer(pairs...)
-	return func(text string) string {
-		for _, cut := range [][2]string{{"last probe exited", ":"}, {"non-zero exit", ":"}, {"template", " "}} {
-			if before, after, ok := strings.Cut(text, cut[0]); ok {
-				text = before + cut[0] + between(after, "", cut[1])
-			}
-		}
-		return replacer.Replace(text)
-	}
+	return strings.NewReplacer(pairs...).Replace
 }
 
 func private(t swarm.TaskSpec) []string {

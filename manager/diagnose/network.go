@@ -10,6 +10,9 @@ import (
 	"strings"
 
 	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api/checkup"
+	"skein/runtime/reason"
 )
 
 // minPathMTU is what encrypted networks need of a path that carries less than its devices.
@@ -20,8 +23,8 @@ func openPort(host, addr, protocol string, port any) Fix {
 	if strings.Count(addr, ":") > 1 {
 		tool = "ip6tables"
 	}
-	return run("{} -I INPUT -p {} --dport {} -j ACCEPT", tool, protocol, port).on(host).
-		note("It lasts until the next boot and admits anyone: open the port for the nodes' addresses only, in the machine's firewall and the provider's.")
+	return run("{} -I INPUT -p {} --dport {} -j ACCEPT", tool, protocol, port).On(host).
+		WithNote("It lasts until the next boot and admits anyone: open the port for the nodes' addresses only, in the machine's firewall and the provider's.")
 }
 
 // brokenPaths has for each host those with which it exchanges no packets.
@@ -41,7 +44,7 @@ func (p brokenPaths) blame(finding func(host, peers string) Finding) (found []Fi
 	for _, host := range slices.Sorted(maps.Keys(p)) {
 		peers := slices.Sorted(maps.Keys(p[host]))
 		if slices.ContainsFunc(peers, func(peer string) bool { return len(p[peer]) <= len(peers) }) {
-			found = append(found, about("node "+host, finding(host, strings.Join(few(peers), ", ")))...)
+			found = append(found, about("node "+host, finding(host, strings.Join(checkup.Few(peers), ", ")))...)
 		}
 	}
 	return found
@@ -52,34 +55,38 @@ func (c *cluster) checkNetworks() (found []Finding) {
 	type node struct {
 		NodeID, Hostname, Err string
 		More                  int
-		Differences           []struct{ Table, Kind, Object, State string }
-		Notes                 []string
+		Differences           []struct {
+			Table, Kind, Object, State string
+			Reason                     reason.Reason
+		}
+		Notes []string
 	}
 	tunnels, port, addr := brokenPaths{}, "", ""
 	for _, n := range list[node](c, "/skein/net/check") {
 		host := cmp.Or(n.Hostname, n.NodeID)
-		if _, known := c.byID[n.NodeID]; n.Err != "" && (!known || c.report(n.NodeID).err == nil || unanswered(host, c.report(n.NodeID).err).Severity == Advice) {
+		if _, known := c.byID[n.NodeID]; n.Err != "" && (!known || c.report(n.NodeID).err == nil || unanswered(host, c.report(n.NodeID).err).Severity == checkup.Advice) {
 			found = append(found, about("node "+host, problem("network", readLog(host), "networks: %s", n.Err))...)
 		}
 		var drift []string
 		for _, d := range n.Differences {
-			if peer, at, _ := strings.Cut(d.Object, " ("); d.Table == "paths" {
-				tunnels.add(host, peer)
-				port, addr = between(d.State, "UDP port ", " "), at
+			if d.Table == "paths" {
+				why := cmp.Or(d.Reason, reason.FromPathText(d.Object, d.State))
+				tunnels.add(host, why.Node)
+				addr, port, _ = net.SplitHostPort(why.Name)
 			} else {
 				drift = append(drift, d.Kind+" "+d.Object+": "+d.State)
 			}
 		}
 		if count := len(drift) + n.More; count > 0 {
-			fix := run("skein net check --repair --node {}", n.NodeID).note("The node also does that by itself within ten seconds. If it recurs, another program changes these.")
+			fix := run("skein net check --repair --node {}", n.NodeID).WithNote("The node also does that by itself within ten seconds. If it recurs, another program changes these.")
 			fix.Safe = "/skein/net/check?node=" + url.QueryEscape(n.NodeID)
-			found = append(found, about("node "+host, problem("network-drift", fix, "its kernel differs from the cluster's record of the networks (differences: %d)", count).with(slices.Compact(drift)...))...)
+			found = append(found, about("node "+host, problem("network-drift", fix, "its kernel differs from the cluster's record of the networks (differences: %d)", count).With(slices.Compact(drift)...))...)
 		}
 	}
 	for _, n := range list[node](c, "/skein/net/status") {
 		if len(n.Notes) > 0 {
-			fix := Fix{}.note("Encrypted networks need /dev/net/tun, and UDP ports 51840 and 51841 open between the nodes.")
-			found = append(found, about("node "+n.Hostname, advice("encryption", fix, "%s", n.Notes[0]).with(n.Notes[1:]...))...)
+			fix := Fix{}.WithNote("Encrypted networks need /dev/net/tun, and UDP ports 51840 and 51841 open between the nodes.")
+			found = append(found, about("node "+n.Hostname, advice("encryption", fix, "%s", n.Notes[0]).With(n.Notes[1:]...))...)
 		}
 	}
 	return append(found, tunnels.blame(func(host, peers string) Finding {
@@ -118,7 +125,7 @@ func (c *cluster) checkManagerPorts(nodes []swarm.Node) (found []Finding) {
 		}
 		if _, port, _ := net.SplitHostPort(addr); len(failures) > 0 {
 			f := problem("firewall", openPort(host, addr, "tcp", port), "%d of %d nodes cannot reach TCP port %s of manager %s", len(failures), len(nodes), port, host)
-			found = append(found, about("node "+host, f.with(failures...))...)
+			found = append(found, about("node "+host, f.With(failures...))...)
 		}
 	}
 	return found
@@ -136,15 +143,15 @@ func (c *cluster) checkMTU(nodes []swarm.Node) (found []Finding) {
 	small := where(nodes, func(n swarm.Node) bool { m := c.report(n.ID).Member; return m.MTU > 0 && m.MTU < usual })
 	for _, n := range small {
 		m, host := c.report(n.ID).Member, hostname(n)
-		fix := run("ip link set dev {} mtu {}", m.Device, usual).on(host).note("Only if its network carries that size.")
+		fix := run("ip link set dev {} mtu {}", m.Device, usual).On(host).WithNote("Only if its network carries that size.")
 		found = append(found, about("node "+host, advice("mtu", fix, "%s has MTU %d, while %d of %d nodes have %d: overlay networks shrink to the lowest", m.Device, m.MTU, count[usual], len(nodes), usual))...)
 	}
 	for _, n := range nodes {
 		if m, host := c.report(n.ID).Member, hostname(n); len(small) == 0 && m.PathMTU > 0 && m.PathMTU < m.MTU {
-			fix := run("ip link set dev {} mtu {}", m.Device, m.PathMTU).on(host).note("Paths are measured once a minute.")
+			fix := run("ip link set dev {} mtu {}", m.Device, m.PathMTU).On(host).WithNote("Paths are measured once a minute.")
 			f := advice("path-mtu", fix, "%s has MTU %d, but a path to another node carries only %d bytes", m.Device, m.MTU, m.PathMTU)
 			if m.PathMTU < minPathMTU {
-				f = f.with(fmt.Sprintf("below %d bytes, encrypted networks lose large packets", minPathMTU))
+				f = f.With(fmt.Sprintf("below %d bytes, encrypted networks lose large packets", minPathMTU))
 			}
 			found = append(found, about("node "+host, f)...)
 		}

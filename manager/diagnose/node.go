@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"cmp"
 	"fmt"
 	"path"
 	"slices"
@@ -11,8 +12,9 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/swarm"
 
-	"skein/cmd/cli/output"
 	"skein/manager/api/checkup"
+	"skein/manager/api/printable"
+	"skein/runtime/reason"
 )
 
 const (
@@ -46,24 +48,24 @@ func (c *cluster) report(id string) report {
 	return ask()
 }
 
-func restart(host string) Fix  { return run("systemctl restart skein").on(host) }
-func setClock(host string) Fix { return run("timedatectl set-ntp true").on(host) }
+func restart(host string) Fix  { return run("systemctl restart skein").On(host) }
+func setClock(host string) Fix { return run("timedatectl set-ntp true").On(host) }
 
 func readLog(host string) Fix {
-	return run("journalctl -u skein -n 50").on(host).note("It shows the daemon's log.")
+	return run("journalctl -u skein -n 50").On(host).WithNote("It shows the daemon's log.")
 }
 
 func freeDisk(host string) Fix {
-	return run("skein system prune --all").on(host).note(`It asks, then deletes stopped containers and unused images, but no volume. "skein system df" shows what takes the space.`)
+	return run("skein system prune --all").On(host).WithNote(`It asks, then deletes stopped containers and unused images, but no volume. "skein system df" shows what takes the space.`)
 }
 
 func warning(host, text string) Finding {
 	return problem("warning", readLog(host), "%s", strings.TrimPrefix(text, "WARNING: "))
 }
 
-func sessionFix(host, why string) Fix {
-	if containsAny(why, "clocks is wrong", "expired certificate") {
-		return setClock(host).note("If its clock is right, its certificate has expired: it must leave and join again.")
+func sessionFix(host string, why reason.Code) Fix {
+	if why == reason.CertificateExpired {
+		return setClock(host).WithNote("If its clock is right, its certificate has expired: it must leave and join again.")
 	}
 	return readLog(host)
 }
@@ -86,23 +88,23 @@ func (c *cluster) unavailable(n swarm.Node) Finding {
 		return advice("node-availability", run("skein node update --availability active {}", c.ref(n)), "node %s is %s and takes no new tasks", host, nodeState(n))
 	}
 	f, r := problem("node-down", restart(host), "node %s is %s (%s)", host, n.Status.State, n.Status.Message), c.report(n.ID)
-	switch {
+	switch why := reason.Of(r.err).Code; {
 	case r.err == nil:
 		f.Cause, f.Fix = f.Cause+": its daemon runs, but has no session with the leader", readLog(host)
 		return f
 	case !errdefs.IsUnavailable(r.err):
-	case strings.Contains(r.err.Error(), "connection refused"):
+	case why == reason.ConnectionRefused:
 		f.Cause += ": the machine answers, but its daemon is stopped, locked or has left the cluster"
-	case strings.Contains(r.err.Error(), "certificate"):
-		f.Cause, f.Fix = f.Cause+": a certificate is refused", sessionFix(host, r.err.Error())
-	case strings.Contains(r.err.Error(), "dial tcp"):
+	case why == reason.CertificateRefused, why == reason.CertificateExpired:
+		f.Cause, f.Fix = f.Cause+": a certificate is refused", sessionFix(host, why)
+	case why == reason.HostUnreachable:
 		f.Cause += ": the machine is off or cut off"
-		f.Fix = f.Fix.note("Look at its power, network and firewall first.")
+		f.Fix = f.Fix.WithNote("Look at its power, network and firewall first.")
 	default:
 		f.Cause += ": the machine takes connections, but its daemon hangs"
 	}
-	f.Fix = f.Fix.note("If it is lost for good: skein node rm --force %s. Services with volumes there then wait for \"skein volume restore\".", quote(c.ref(n)))
-	return f.with(r.err.Error())
+	f.Fix = f.Fix.WithNote("If it is lost for good: skein node rm --force %s. Services with volumes there then wait for \"skein volume restore\".", quote(c.ref(n)))
+	return f.With(r.err.Error())
 }
 
 func (c *cluster) checkNodes() []Finding {
@@ -137,10 +139,10 @@ func (r report) check(host string) (found []Finding) {
 	found = append(found, r.checkKernel(host)...)
 	if m := r.Member; m != nil {
 		if m.SessionError != "" {
-			found = append(found, problem("session", sessionFix(host, m.SessionError), "no session with the leader: %s", m.SessionError))
+			found = append(found, problem("session", sessionFix(host, cmp.Or(m.SessionReason, reason.FromErrorText(m.SessionError)).Code), "no session with the leader: %s", m.SessionError))
 		}
 		if m.NotAfter.Sub(r.Ended) < m.NotAfter.Sub(m.NotBefore)/20 {
-			fix := restart(host).note("Once the certificate has expired, the node must leave and join again.")
+			fix := restart(host).WithNote("Once the certificate has expired, the node must leave and join again.")
 			found = append(found, problem("node-certificate", fix, "its certificate was not renewed in time, and is valid until %s", m.NotAfter.Format(time.RFC3339)))
 		}
 	}
@@ -149,34 +151,34 @@ func (r report) check(host string) (found []Finding) {
 
 // unanswered explains why a ready node gave no report.
 func unanswered(host string, err error) Finding {
-	text := err.Error()
-	switch addr := between(text, "no connection to ", ": "); {
-	case errdefs.IsNotFound(err) || errdefs.IsNotImplemented(err) || strings.Contains(text, "is not answered for other nodes"):
-		return advice("unchecked", Fix{}.note("Upgrade it."), "disks, clock and kernel were not checked: the daemon is of an older version")
+	text, why := err.Error(), reason.Of(err)
+	switch addr := why.Name; {
+	case errdefs.IsNotFound(err) || errdefs.IsNotImplemented(err) || why.Code == reason.OldNode:
+		return advice("unchecked", Fix{}.WithNote("Upgrade it."), "disks, clock and kernel were not checked: the daemon is of an older version")
 	case errdefs.IsPermissionDenied(err):
 		return advice("unchecked", Fix{}, "disks, clock and kernel are only checked for admins")
-	case addr != "" && strings.Contains(text, "connection refused"):
+	case why.Code == reason.ConnectionRefused:
 		return problem("refused", restart(host), "the node is listed as ready, but %s refuses connections: its daemon has stopped, or a firewall rejects them", addr)
-	case addr != "" && strings.Contains(text, "dial tcp") && containsAny(text, "i/o timeout", "no route to host"):
+	case why.Code == reason.HostUnreachable:
 		port := addr[strings.LastIndexByte(addr, ':')+1:]
-		return problem("firewall", openPort(host, addr, "tcp", port), "TCP port %s of %s cannot be reached, though the node is ready: logs and exec of its tasks fail", port, host).with(text)
+		return problem("firewall", openPort(host, addr, "tcp", port), "TCP port %s of %s cannot be reached, though the node is ready: logs and exec of its tasks fail", port, host).With(text)
 	}
-	return problem("unchecked", sessionFix(host, text), "the node does not answer: %s", text)
+	return problem("unchecked", sessionFix(host, why.Code), "the node does not answer: %s", text)
 }
 
 func checkDisk(host string, d checkup.Disk) []Finding {
-	f := problem("disk", freeDisk(host), "the disk of %s has %s of %s free", d.Path, output.Bytes(d.Bytes.Free), output.Bytes(d.Bytes.Total))
+	f := problem("disk", freeDisk(host), "the disk of %s has %s of %s free", d.Path, printable.Bytes(d.Bytes.Free), printable.Bytes(d.Bytes.Total))
 	switch {
 	case d.ReadOnly:
-		fix := run(`mount -o remount,rw "$(findmnt -no TARGET -T {})"`, d.Path).on(host).note("Look at dmesg first: after errors the disk needs fsck.")
+		fix := run(`mount -o remount,rw "$(findmnt -no TARGET -T {})"`, d.Path).On(host).WithNote("Look at dmesg first: after errors the disk needs fsck.")
 		f = problem("disk-read-only", fix, "the disk of %s is read-only", d.Path)
 	case d.Bytes.Total > 0 && d.Bytes.Free < d.Reserve:
-		f.Cause += ": a manager takes no writes below " + output.Bytes(d.Reserve)
+		f.Cause += ": a manager takes no writes below " + printable.Bytes(d.Reserve)
 	case d.Bytes.Below(fullPercent):
 	case d.Inodes.Below(fullPercent):
 		f = problem("inodes", f.Fix, "the disk of %s has %d of %d inodes free", d.Path, d.Inodes.Free, d.Inodes.Total)
 	case d.Bytes.Below(lowPercent):
-		f.Severity = Advice
+		f.Severity = checkup.Advice
 	default:
 		return nil
 	}
@@ -186,25 +188,25 @@ func checkDisk(host string, d checkup.Disk) []Finding {
 func (r report) checkKernel(host string) (found []Finding) {
 	version := make([]int, 2)
 	if _, err := fmt.Sscanf(r.Kernel, "%d.%d", &version[0], &version[1]); err == nil && slices.Compare(version, []int{5, 15}) < 0 {
-		found = append(found, advice("kernel", Fix{}.note("Install a newer kernel, drain the node and reboot it."), "Linux %s is older than 5.15, which Skein needs", r.Kernel))
+		found = append(found, advice("kernel", Fix{}.WithNote("Install a newer kernel, drain the node and reboot it."), "Linux %s is older than 5.15, which Skein needs", r.Kernel))
 	}
 	for _, name := range r.MissingCgroups {
-		fix := Fix{}.note("Boot with cgroup_enable=%s and without cgroup_disable; in a container, have its host delegate the controller.", name)
+		fix := Fix{}.WithNote("Boot with cgroup_enable=%s and without cgroup_disable; in a container, have its host delegate the controller.", name)
 		if dir := "/sys/fs/cgroup/" + name; r.CgroupVersion == "1" {
-			fix = run("mkdir -p {} && mount -t cgroup -o {} cgroup {}", dir, name, dir).on(host).note("If it was missing when the daemon started, restart that.")
+			fix = run("mkdir -p {} && mount -t cgroup -o {} cgroup {}", dir, name, dir).On(host).WithNote("If it was missing when the daemon started, restart that.")
 		}
 		found = append(found, advice("cgroups", fix, "the %s controller of cgroup v%s is missing: containers cannot get such limits", name, r.CgroupVersion))
 	}
 	if u := r.Memory; u.Below(fullPercent) {
-		fix := run("skein service update --reserve-memory {} {}", need("SIZE"), need("SERVICE")).note(`Tasks that reserve what they use go where there is room. "skein stats" on the node shows who uses it.`)
-		found = append(found, problem("memory", fix, "%s of %s of memory is available", output.Bytes(u.Free), output.Bytes(u.Total)))
+		fix := run("skein service update --reserve-memory {} {}", need("SIZE"), need("SERVICE")).WithNote(`Tasks that reserve what they use go where there is room. "skein stats" on the node shows who uses it.`)
+		found = append(found, problem("memory", fix, "%s of %s of memory is available", printable.Bytes(u.Free), printable.Bytes(u.Total)))
 	}
 	if u := r.Conntrack; u.Below(fullPercent) {
-		fix := run("sysctl -w net.netfilter.nf_conntrack_max={}", 2*u.Total).on(host)
+		fix := run("sysctl -w net.netfilter.nf_conntrack_max={}", 2*u.Total).On(host)
 		found = append(found, problem("conntrack", fix, "%d of %d conntrack entries are free: without one, new connections are dropped", u.Free, u.Total))
 	}
 	if u := r.Files; u.Below(fullPercent) {
-		fix := run(`prlimit --nofile={} --pid "$(systemctl show -P MainPID skein)"`, 2*u.Total).on(host).note("LimitNOFILE in its unit makes that last.")
+		fix := run(`prlimit --nofile={} --pid "$(systemctl show -P MainPID skein)"`, 2*u.Total).On(host).WithNote("LimitNOFILE in its unit makes that last.")
 		found = append(found, problem("open-files", fix, "the daemon has %d of %d file descriptors left", u.Free, u.Total))
 	}
 	return found
@@ -226,7 +228,7 @@ func (c *cluster) checkClocks(nodes []swarm.Node) (found []Finding) {
 		r, host := c.report(n.ID), hostname(n)
 		for way, by := range map[string]time.Duration{"ahead of": r.minAhead - highs[len(highs)/2], "behind": lows[len(lows)/2] - r.maxAhead} {
 			if by > maxSkew {
-				f := problem("clock", setClock(host), "its clock is %s %s the other nodes: certificates, schedules and the order of logs depend on it", output.Duration(by), way)
+				f := problem("clock", setClock(host), "its clock is %s %s the other nodes: certificates, schedules and the order of logs depend on it", printable.Duration(by), way)
 				found = append(found, about("node "+host, f)...)
 			}
 		}

@@ -16,11 +16,13 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 	"golang.org/x/sync/errgroup"
 
+	"skein/manager/api"
 	"skein/manager/api/certificate"
+	"skein/manager/api/checkup"
 	"skein/manager/api/cronjob"
 	"skein/manager/api/route"
 	"skein/manager/api/volume"
-	"skein/runtime/errkind"
+	"skein/runtime/reason"
 )
 
 const (
@@ -30,7 +32,7 @@ const (
 	maxLogs    = 64 << 10
 )
 
-// Source sends a GET to the API. Its errors have the kinds of package errdefs. It is called concurrently.
+// Source sends a GET to the API. Its errors have the kinds of package errdefs, and reasons. It is called concurrently.
 type Source func(ctx context.Context, path string) (io.ReadCloser, error)
 
 // cluster is what one question has read. The functions ask at their first call.
@@ -41,7 +43,7 @@ type cluster struct {
 	nodes []swarm.Node // by host name
 	byID  map[string]swarm.Node
 
-	tasks        func() []swarm.Task
+	tasks        func() []api.Task
 	routes       func() []route.Status
 	certificates func() []certificate.Status
 	volumes      func() []volume.Volume
@@ -54,7 +56,7 @@ type cluster struct {
 
 func newCluster(ctx context.Context, src Source) *cluster {
 	c := &cluster{ctx: ctx, src: src, now: time.Now(), byID: map[string]swarm.Node{}, reports: map[string]func() report{}}
-	c.tasks, c.routes = lazy[swarm.Task](c, "/tasks"), lazy[route.Status](c, "/skein/routes")
+	c.tasks, c.routes = lazy[api.Task](c, "/tasks"), lazy[route.Status](c, "/skein/routes")
 	c.volumes = lazy[volume.Volume](c, volume.Path)
 	c.certificates, c.jobs = lazy[certificate.Status](c, "/skein/certificates"), lazy[cronjob.Job](c, "/skein/cron")
 	return c
@@ -65,7 +67,7 @@ func (s Source) get(ctx context.Context, wait time.Duration, path string, into a
 	defer cancel()
 	body, err := s(ctx, path)
 	if err != nil {
-		return errkind.Reword(err, "%s", strings.TrimPrefix(err.Error(), "Error response from daemon: "))
+		return err
 	}
 	defer body.Close()
 	return json.NewDecoder(body).Decode(into)
@@ -76,12 +78,12 @@ func (c *cluster) get(path string, into any) error { return c.src.get(c.ctx, ans
 // list reads an array. A failure becomes a finding, unless the cluster is too old to have such objects.
 func list[T any](c *cluster, path string) (items []T) {
 	err := c.get(path, &items)
-	if err == nil || errdefs.IsNotFound(err) || errdefs.IsNotImplemented(err) || strings.Contains(err.Error(), "feature level") {
+	if err == nil || errdefs.IsNotFound(err) || errdefs.IsNotImplemented(err) || reason.Is(err, reason.LevelTooLow) {
 		return items
 	}
 	f := problem("unchecked", Fix{}, "%s was not checked: %v", path, err)
 	if errdefs.IsPermissionDenied(err) {
-		f.Severity = Advice
+		f.Severity = checkup.Advice
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -102,7 +104,7 @@ func (c *cluster) readNodes() error {
 	return err
 }
 
-func (c *cluster) tasksBy(filter, id string) (tasks []swarm.Task, err error) {
+func (c *cluster) tasksBy(filter, id string) (tasks []api.Task, err error) {
 	query, _ := json.Marshal(map[string]map[string]bool{filter: {id: true}})
 	err = c.get("/tasks?filters="+url.QueryEscape(string(query)), &tasks)
 	return tasks, err
@@ -122,7 +124,7 @@ func (c *cluster) ref(n swarm.Node) string {
 }
 
 // logs returns the last lines of a task, if they can be had.
-func (c *cluster) logs(t swarm.Task) []string {
+func (c *cluster) logs(t api.Task) []string {
 	ctx, cancel := context.WithTimeout(c.ctx, extraWait)
 	defer cancel()
 	body, err := c.src(ctx, "/tasks/"+t.ID+"/logs?stdout=1&stderr=1&tail=10")

@@ -15,13 +15,13 @@ func (c *cluster) checkVolumes() (found []Finding) {
 				nodes = append(nodes, cp.Node)
 			}
 			if gone := slices.Contains([]volume.State{volume.Missing, volume.Lost, volume.Conflict}, cp.State); gone && v.Waiting == "" {
-				f := advice("volume", replaceVolume(v).note("If nothing needs it: skein volume rm --force --node %s %s", cp.NodeID, quote(v.Name)), "its copy on node %s is in the state %s", cp.Node, cp.State)
+				f := advice("volume", replaceVolume(v).WithNote("If nothing needs it: skein volume rm --force --node %s %s", cp.NodeID, quote(v.Name)), "its copy on node %s is in the state %s", cp.Node, cp.State)
 				found = append(found, about("volume "+v.Name, f)...)
 			}
 		}
 		if v.Split {
-			fix := run("skein volume adopt {} {}", v.Name, need("NODE")).note("All replicas then use that node's copy; the others are kept as spares. If a copy on each node is meant, set the label skein.volume.home=on.")
-			found = append(found, about("volume "+v.Name, advice("volume-split", fix, "its data is split: each of %d nodes has a copy of its own", len(nodes)).with(nodes...))...)
+			fix := run("skein volume adopt {} {}", v.Name, need("NODE")).WithNote("All replicas then use that node's copy; the others are kept as spares. If a copy on each node is meant, set the label skein.volume.home=on.")
+			found = append(found, about("volume "+v.Name, advice("volume-split", fix, "its data is split: each of %d nodes has a copy of its own", len(nodes)).With(nodes...))...)
 		}
 	}
 	return found

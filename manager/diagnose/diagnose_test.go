@@ -15,17 +15,20 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/manager/api"
 	"skein/manager/api/checkup"
 	"skein/runtime/errkind"
+	"skein/runtime/reason"
 )
 
 // world is the API of three healthy managers a, b and c, with one task of the service web on a.
 type world struct {
-	nodes   []swarm.Node
-	reports map[string]*checkup.Report
-	web     swarm.Service
-	tasks   []swarm.Task
-	paths   map[string]any // an error, JSON in a string, or what to encode
+	nodes    []swarm.Node
+	reports  map[string]*checkup.Report
+	web      swarm.Service
+	tasks    []api.Task
+	reworded bool
+	paths    map[string]any // an error, JSON in a string, or what to encode
 }
 
 func set(into any, text string) {
@@ -58,21 +61,48 @@ func (w *world) task(state swarm.TaskState, err string, age time.Duration) {
 		t.NodeID = "id-a"
 	}
 	t.Status = swarm.TaskStatus{State: state, Err: err, Timestamp: t.CreatedAt}
-	w.tasks = append(w.tasks, t)
+	w.tasks = append(w.tasks, api.Task{Task: t})
 }
 
 func (w *world) get(_ context.Context, path string) (io.ReadCloser, error) {
-	switch answer := w.paths[between(path, "", "?")].(type) {
+	path, _, _ = strings.Cut(path, "?")
+	switch answer := w.paths[path].(type) {
 	case nil:
 		return nil, errdefs.ErrNotFound
 	case error:
-		return nil, answer
+		return nil, w.received(answer)
 	case string:
 		return io.NopCloser(strings.NewReader(answer)), nil
 	default:
 		b, err := json.Marshal(answer)
 		return io.NopCloser(bytes.NewReader(b)), err
 	}
+}
+
+// received is an error as it comes from a node: an older one sends the text alone, a newer one a code and any text.
+func (w *world) received(err error) error {
+	if err = reason.Received(err, reason.Reason{}); w.reworded {
+		return errkind.Reword(err, "%x", err)
+	}
+	return err
+}
+
+// reword gives each task its code, and other words.
+func (w *world) reword() {
+	w.reworded = true
+	for i, t := range w.tasks {
+		w.tasks[i].Reason = t.Why()
+		w.tasks[i].Status.Err = fmt.Sprintf("%x", t.Status.Err)
+	}
+}
+
+func (w *world) doctor(t *testing.T, offline bool) checkup.Examination {
+	t.Helper()
+	e, err := Doctor(t.Context(), w.get, offline, true)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return e
 }
 
 func summary(found []Finding) string {
@@ -85,12 +115,13 @@ func summary(found []Finding) string {
 
 func TestWhyNamesAPausedTask(t *testing.T) {
 	w := newWorld()
-	set(&w.tasks[0].Status, fmt.Sprintf(`{"Err":%q,"ContainerStatus":{"ContainerID":"c1"}}`, checkup.TaskPaused))
+	set(&w.tasks[0].Status, `{"Err":"its container is paused","ContainerStatus":{"ContainerID":"c1"}}`)
 	for _, name := range []string{"web", "web.1"} {
 		a, err := Why(t.Context(), w.get, name)
 		if got := summary(a.Findings); err != nil || got != "problem paused a$ skein unpause c1" {
 			t.Errorf("%s: %q, %v", name, got, err)
 		}
+		w.reword()
 	}
 }
 
@@ -138,6 +169,10 @@ func TestDoctor(t *testing.T) {
 		"no limit":           {func(w *world) { w.web.Spec.TaskTemplate.Resources = nil }, `advice no-limit $ skein service update --limit-memory "${SIZE:?}" web`},
 		"old node":           {answers(checkup.Path+"/id-c", errkind.Denied("GET is not answered for other nodes")), "advice unchecked $"},
 		"daemon just ended":  {answers(checkup.Path+"/id-c", fmt.Errorf("no connection to c:2377: dial tcp: connection refused")), "problem refused c$ systemctl restart skein"},
+		"port closed":        {answers(checkup.Path+"/id-c", fmt.Errorf("no connection to c:2377: dial tcp: i/o timeout")), "problem firewall c$ iptables -I INPUT -p tcp --dport 2377 -j ACCEPT"},
+		"wrong clock":        {answers(checkup.Path+"/id-c", fmt.Errorf("no connection to c:2377: tls: expired certificate")), "problem unchecked c$ timedatectl set-ntp true"},
+		"no leader":          {answers("/nodes", errkind.Unavailable("the cluster has no leader")), "problem quorum $"},
+		"level too low":      {answers("/skein/tokens", api.LevelTooLow("users need feature level 5")), ""},
 		"no tunnels":         {func(w *world) { w.web.Endpoint.Ports = nil }, "advice unchecked $"},
 		"list fails":         {answers("/tasks", io.ErrUnexpectedEOF), "problem unchecked $"},
 		"image is gone":      {answers("/distribution/r.test/web/json", nil), `advice image-pull $ skein service update --image "${IMAGE:?}" web`},
@@ -159,8 +194,11 @@ func TestDoctor(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld()
 			c.plant(w)
-			if got := summary(Doctor(t.Context(), w.get, false).Findings); got != c.want {
-				t.Errorf("%s: got %q, want %q", name, got, c.want)
+			for range 2 {
+				if got := summary(w.doctor(t, false).Findings); got != c.want {
+					t.Errorf("%s, reworded %v: got %q, want %q", name, w.reworded, got, c.want)
+				}
+				w.reword()
 			}
 		})
 	}
@@ -173,6 +211,30 @@ func TestWhy(t *testing.T) {
 		{`{"Placement":{"Constraints":["node.hostname == z"]}}`, "pending", "no suitable node (x)", "--constraint-rm 'node.hostname == z' web"},
 		{`{"Placement":{"Constraints":["node.hostname==b","node.labels.x==$y"]}}`, "pending", "no suitable node (x)", "skein node update --label-add 'x=$y' b"},
 		{`{}`, "pending", "no suitable node (its volume group has x on a and y on b: bring them to one node)", "skein volume mv --from a x b"},
+		{`{}`, "pending", "no suitable node (insufficient resources on 3 nodes: 1 gpu)", "--generic-resource-rm gpu web"},
+		{`{}`, "pending", "no suitable node (host-mode port already in use on 3 nodes: 80/tcp)", "problem host-port"},
+		{`{"Placement":{"MaxReplicas":1}}`, "pending", "no suitable node (max replicas per node limit exceed on 3 nodes: 1)", "--replicas-max-per-node 2 web"},
+		{`{}`, "pending", "no suitable node (1 node not available for new tasks: down; unsupported platform on 2 nodes)", "problem platform"},
+		{`{}`, "pending", "no suitable node (missing plugin on 3 nodes: nfs)", "problem plugin a$"},
+		{`{}`, "pending", "no suitable node (needs a newer Skein on 3 nodes: upgrade them)", "problem version"},
+		{`{}`, "pending", "network n is full: all addresses of 10.0.0.0/29 are taken", "problem network-full"},
+		{`{"Placement":{"Constraints":["node.hostname==b"]}}`, "pending",
+			"no suitable node (x; volume v of this task lives on node a and would be empty elsewhere: y)", "skein volume mv --from a v b"},
+		{`{"ContainerSpec":{"Mounts":[{"Source":"/a b"}]}}`, "rejected", "bind source path does not exist: /a b", "a$ mkdir -p -- '/a b'"},
+		{`{"ContainerSpec":{"Sysctls":{"net.x":"1"}}}`, "rejected", "set sysctl net/x to 1: no such file or directory", "--sysctl-rm net.x web"},
+		{`{}`, "rejected", "host-mode port 80/tcp of this node: address already in use", "problem port-taken"},
+		{`{}`, "rejected", "unable to find user x: no matching entries in passwd file", "--user 65534:65534 web"},
+		{`{}`, "rejected", "range of CPUs is from 0.01 to 2.00", "--limit-cpu 2 web"},
+		{`{}`, "rejected", "failed to initialize logging driver: refused", "--log-driver json-file web"},
+		{`{}`, "rejected", "error gathering device information while adding custom device", "problem device"},
+		{`{}`, "rejected", "no command specified: image x has neither CMD nor ENTRYPOINT", "problem command"},
+		{`{"ContainerSpec":{"Command":["x"]}}`, "rejected", `exec: "x": executable file not found in $PATH`, "--entrypoint '' web"},
+		{`{}`, "rejected", `exec: "/x": permission denied`, "problem command"},
+		{`{}`, "rejected", "No such image: x: image is for linux/arm64, not for linux/amd64: build", "problem platform"},
+		{`{}`, "rejected", "No such image: x: pull access denied for x", "problem registry-login"},
+		{`{}`, "rejected", "No such image: x: not found in registry r.test", "problem image-missing"},
+		{`{}`, "preparing", "registry r.test speaks plain HTTP and is not declared insecure", "problem registry-tls a$"},
+		{`{}`, "failed", "task: unhealthy container: last probe exited with -1: Health check exceeded timeout (1s)", "--health-timeout 2m0s web"},
 		{`{}`, "failed", "task: non-zero exit (137): out of memory", "--limit-memory 128M web"},
 		{`{}`, "failed", "task: unhealthy container: last probe exited with 1: out of memory", "--health-start-period 1m0s web"},
 		{`{}`, "failed", "task: unhealthy container: last probe exited with 127: curl: not found", "problem health-command"},
@@ -188,11 +250,18 @@ func TestWhy(t *testing.T) {
 		set(&w.web.Spec.TaskTemplate, c.spec)
 		w.tasks = nil
 		w.task(swarm.TaskState(c.state), c.err, time.Minute)
-		w.paths["/tasks/t0"] = w.tasks[0]
-		for _, name := range []string{"web", "service/web", "web.1", "web.1.t0", "t0"} {
-			if a, err := Why(t.Context(), w.get, name); err != nil || len(a.Findings) != 1 || !strings.Contains(summary(a.Findings), c.want) {
-				t.Errorf("%s, %q: got %q, %v; want %q", name, c.err, summary(a.Findings), err, c.want)
+		w.paths["/tasks/t0"] = &w.tasks[0]
+		for range 2 {
+			for _, name := range []string{"web", "service/web", "web.1", "web.1.t0", "t0"} {
+				a, err := Why(t.Context(), w.get, name)
+				if err != nil || len(a.Findings) != 1 || !strings.Contains(summary(a.Findings), c.want) {
+					t.Fatalf("%s, %q, reworded %v: got %q, %v; want %q", name, c.err, w.reworded, summary(a.Findings), err, c.want)
+				}
+				if cause := Cause(w.web, w.tasks[0], w.nodes[0]); failed(w.tasks[0]) && cause != a.Findings[0].Cause {
+					t.Errorf("%q: an alert says %q, and why says %q", c.err, cause, a.Findings[0].Cause)
+				}
 			}
+			w.reword()
 		}
 	}
 	for _, name := range []string{"", "..", "node/", "x/web", "node/web", "web.2", ".1", "nothing"} {
@@ -215,16 +284,17 @@ func TestCommandsKeepTextAsText(t *testing.T) {
 }
 
 func TestBundleKeepsNothingPrivate(t *testing.T) {
-	for _, err := range []string{
-		"unhealthy container: last probe exited with 1: hush-file", `exec: "hush-\"command": not found`, "cannot use hush-env", `template "hush{{" cannot be expanded`,
-		"mount with password=hush-mount failed", "task: non-zero exit (1): hush-output",
+	for err, left := range map[string]string{
+		"unhealthy container: last probe exited with 1: hush-file": "unhealthy", `exec: "hush-\"command": not found`: "exec:",
+		"cannot use hush-env": "cannot use", `template "hush{{" cannot be expanded`: "template",
+		"mount with password=hush-mount failed": "mount with", "task: non-zero exit (1): hush-output": "exited",
 	} {
 		w := newWorld()
 		set(&w.web, `{"UpdateStatus":{"State":"rollback_completed","Message":"hush-old"},"Spec":{"Labels":{"a":"hush-label"},"TaskTemplate":{"LogDriver":{"Options":{"token":"hush-log"}},
 			"ContainerSpec":{"TTY":true,"Env":["PASSWORD=hush-env"],"Command":["hush-\"command"],"Mounts":[{"VolumeOptions":{"DriverConfig":{"Options":{"o":"rw,password=hush-mount"}}}}]}}}}`)
 		w.task("failed", err, 0)
 		w.paths["/tasks/t1/logs"] = "hush-line"
-		if b, _ := json.Marshal(Doctor(t.Context(), w.get, true).Bundle()); bytes.Contains(b, []byte("hush")) || !bytes.Contains(b, []byte("PASSWORD")) || !bytes.Contains(b, []byte(err[:5])) {
+		if b := w.doctor(t, true).Bundle; bytes.Contains(b, []byte("hush")) || !bytes.Contains(b, []byte("PASSWORD")) || !bytes.Contains(b, []byte(`"Error":"`+left)) {
 			t.Errorf("%s: %s", err, b)
 		}
 	}

@@ -1,0 +1,37 @@
+package api
+
+import (
+	"fmt"
+	"syscall"
+	"testing"
+
+	"github.com/containerd/errdefs"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"skein/runtime/errkind"
+	"skein/runtime/reason"
+)
+
+func TestReasonsCrossTheWire(t *testing.T) {
+	refused := reason.ImageRefused.About("web:1")
+	for _, c := range []struct {
+		name string
+		sent error
+		want reason.Reason
+	}{
+		{"with fields", ToGRPC(fmt.Errorf("create: %w", refused.Mark(errkind.Denied("any words")))), refused},
+		{"passed on", ToGRPC(fmt.Errorf("leader: %w", ToGRPC(refused.Mark(errkind.Denied("any words"))))), refused},
+		{"an errno", ToGRPC(errkind.Denied("write: %w", syscall.ENOSPC)), reason.Reason{Code: reason.DiskFull}},
+		{"the text of a newer node is not read", ToGRPC(errkind.Denied("service no leader")), reason.Reason{Code: reason.Other}},
+		{"an older node", status.Error(codes.PermissionDenied, `image web:1: the cluster's image policy (rule "*") refuses it`), refused},
+	} {
+		got := FromGRPC(c.sent)
+		if reason.Of(got) != c.want || got.Error() != status.Convert(c.sent).Message() {
+			t.Errorf("%s: got %q with %+v, want %+v", c.name, got, reason.Of(got), c.want)
+		}
+		if c.name != "passed on" && !errdefs.IsPermissionDenied(got) {
+			t.Errorf("%s: the kind is lost", c.name)
+		}
+	}
+}

@@ -1,0 +1,31 @@
+package printable
+
+import (
+	"strings"
+	"time"
+
+	"github.com/docker/go-units"
+)
+
+// Time is a time for people: "5 minutes ago", "in 2 hours", or nothing for the zero time.
+func Time(t time.Time) string {
+	switch d := time.Since(t); {
+	case t.IsZero():
+		return ""
+	case d < 0:
+		return "in " + strings.ToLower(units.HumanDuration(-d))
+	default:
+		return units.HumanDuration(d) + " ago"
+	}
+}
+
+// Duration is a duration for people: to the second, or to the millisecond if it is shorter.
+func Duration(d time.Duration) string {
+	if d < time.Second {
+		return d.Round(time.Millisecond).String()
+	}
+	return d.Round(time.Second).String()
+}
+
+// Bytes is an amount of memory for people: "1.5GiB".
+func Bytes[N int64 | uint64](n N) string { return units.BytesSize(float64(n)) }

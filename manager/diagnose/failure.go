@@ -1,0 +1,135 @@
+package diagnose
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/distribution/reference"
+	"github.com/moby/moby/api/types/mount"
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/printable"
+	"skein/runtime/reason"
+)
+
+// exitFailure explains a task whose process ran. Its log, in lower case, may choose among fixes, and never becomes part of one.
+func (s *service) exitFailure(t api.Task, log string) Finding {
+	why, spec, limit := t.Why().Code, orZero(t.Spec.ContainerSpec), limits(t.Spec)
+	code := orZero(t.Status.ContainerStatus).ExitCode
+	switch {
+	case t.Status.State == swarm.TaskStateComplete:
+		return problem("exits", s.update("--restart-condition on-failure").WithNote("A server must stay in the foreground instead."), "the program ends with exit code 0, and is started again each time")
+	case why == reason.ProbeNotRun:
+		fix := s.update("--health-cmd {}", need("COMMAND")).WithNote("It is run by /bin/sh of the image. Or: --no-healthcheck")
+		return problem("health-command", fix, "the command of the health check cannot be run in the image")
+	case why == reason.Unhealthy, why == reason.ProbeTimeout:
+		h := orZero(spec.Healthcheck)
+		fix := s.update("--health-start-period {}", max(time.Minute, 2*h.StartPeriod)).WithNote("That helps a program that starts slowly. Otherwise fix what the probe reports.")
+		if why == reason.ProbeTimeout {
+			fix = s.update("--health-timeout {}", 4*cmp.Or(h.Timeout, 30*time.Second))
+		}
+		return problem("unhealthy", fix, "the health check failed, %s after the task was created", printable.Duration(t.Status.Timestamp.Sub(t.CreatedAt)))
+	case why == reason.OutOfMemory && limit.MemoryBytes > 0:
+		return problem("out-of-memory", s.update("--limit-memory {}", mebibytes(2*limit.MemoryBytes)), "the kernel killed it at its memory limit of %s", printable.Bytes(limit.MemoryBytes))
+	case why == reason.OutOfMemory:
+		return problem("out-of-memory", s.update("--reserve-memory {}", need("SIZE")), "the kernel killed it when node %s had no memory left", s.hostOf(t.NodeID))
+	case spec.ReadOnly && strings.Contains(log, "read-only file system"):
+		return problem("read-only", s.update("--read-only=false").WithNote("Or mount a tmpfs or volume where it writes."), "the program writes to its read-only root file system, and exits with %d", code)
+	case limit.Pids > 0 && containsAny(log, "resource temporarily unavailable", "can't fork", "cannot fork"):
+		return problem("pids-limit", s.update("--limit-pids {}", 4*limit.Pids), "the program reaches its limit of %d processes and threads, and exits with %d", limit.Pids, code)
+	}
+	fix := s.update("--env-add {}", need("SETTING")).WithNote("SETTING is NAME=VALUE, if its log asks for one; --image and --args change the program.")
+	return problem("crash", fix, "the program exits with %d", code)
+}
+
+// startFailure explains a task that its node could not start. A name that the node sends counts only if the spec has it too.
+func (s *service) startFailure(t api.Task) Finding {
+	why, spec, host := t.Why(), orZero(t.Spec.ContainerSpec), s.hostOf(t.NodeID)
+	switch why.Code {
+	case reason.BindSource:
+		if slices.ContainsFunc(spec.Mounts, func(m mount.Mount) bool { return m.Source == why.Name }) {
+			fix := run("mkdir -p -- {}", why.Name).On(host).WithNote("If it is to hold data, or is a file, copy that there. Every node that may run the task needs it.")
+			return problem("bind-source", fix, "%s does not exist on node %s", why.Name, host)
+		}
+	case reason.Sysctl:
+		for name := range spec.Sysctls {
+			if name == why.Name || strings.ReplaceAll(name, ".", "/") == why.Name {
+				return problem("sysctl", s.update("--sysctl-rm {}", name), "sysctl %s cannot be set for a container on node %s", name, host)
+			}
+		}
+	case reason.Ulimit:
+		for _, u := range spec.Ulimits {
+			if u.Name == why.Name {
+				return problem("ulimit", s.update("--ulimit-rm {}", u.Name), "node %s cannot give ulimit %s=%d", host, u.Name, u.Hard)
+			}
+		}
+	case reason.PortTaken:
+		return problem("port-taken", s.republish(why.Name).WithNote("Or end what has the port."), "port %s is taken on node %s", why.Name, host)
+	case reason.DiskFull:
+		return problem("disk", freeDisk(host), "the disk of node %s is full", host)
+	case reason.CommandPlatform, reason.ImagePlatform:
+		return s.wrongPlatform(s.byID[t.NodeID], cmp.Or(why.Name, "another processor"))
+	case reason.ImageMissing, reason.RegistryLogin, reason.RegistryCA, reason.RegistryPlain, reason.RegistryTrouble:
+		return s.pullFailure(spec.Image, why.Code, host)
+	case reason.UnknownUser:
+		fix := s.update("--user {}", "65534:65534").WithNote("That is nobody; numbers need no entry in the image.")
+		return problem("user", fix, "the image does not know the user or a group of %q", spec.User)
+	case reason.CPULimit:
+		most := cpus(s.byID[t.NodeID].Description.Resources.NanoCPUs)
+		return problem("cpu-limit", s.update("--limit-cpu {}", most), "the limit is %s CPUs, and node %s has %s", cpus(limits(t.Spec).NanoCPUs), host, most)
+	case reason.LogDriver:
+		fix := s.update("--log-driver json-file").WithNote("Or start the collector.")
+		return problem("log-driver", fix, "log driver %s cannot start on node %s", orZero(t.Spec.LogDriver).Name, host)
+	case reason.Device:
+		fix := s.update("--constraint-add node.hostname=={}", need("NODE")).WithNote("Name a node that has it.")
+		return problem("device", fix, "node %s lacks a device that the task needs", host)
+	case reason.CommandNotFound, reason.CommandNotRun, reason.NoCommand:
+		if len(spec.Command) > 0 {
+			fix := s.update("--entrypoint {}", "").WithNote("That runs the image's own entrypoint.")
+			return problem("command", fix, "the service's entrypoint is missing in the image, or cannot be executed")
+		}
+		return problem("command", s.update("--entrypoint {}", need("PROGRAM")), "the command is missing in the image, or cannot be executed")
+	}
+	return problem("start", s.update("--force").WithNote("It tries again: remove the cause first."), "node %s cannot run the task", host)
+}
+
+// Cause says in a sentence why a task has failed on its node, as Why would if it had no logs.
+func Cause(svc swarm.Service, t api.Task, node swarm.Node) string {
+	s := &service{cluster: &cluster{byID: map[string]swarm.Node{node.ID: node}}, Service: svc}
+	switch {
+	case t.Why().Code == reason.RouteUnreachable:
+		return s.unreachable(t).Cause
+	case exited(t):
+		return s.exitFailure(t, "").Cause
+	}
+	return s.startFailure(t).Cause
+}
+
+func (s *service) wrongPlatform(n swarm.Node, have string) Finding {
+	p := n.Description.Platform
+	want := p.OS + "/" + cmp.Or(map[string]string{"x86_64": "amd64", "aarch64": "arm64"}[p.Architecture], p.Architecture)
+	return problem("platform", s.update("--image {}", need("IMAGE")).WithNote("Build it with --platform %s.", want), "the image is for %s, and node %s is %s", have, hostname(n), want)
+}
+
+func (s *service) pullFailure(image string, why reason.Code, host string) Finding {
+	other, registry := s.update("--image {}", need("IMAGE")), ""
+	if name, err := reference.ParseNormalizedNamed(image); err == nil {
+		registry = reference.Domain(name)
+	}
+	switch dir := "/etc/docker/certs.d/" + registry; why {
+	case reason.RegistryLogin:
+		fix := run("printf %s {} | skein registry login --password-stdin --username {} {}", need("PASSWORD"), need("ACCOUNT"), registry).
+			WithNote("Some registries answer the same to a misspelt name.")
+		return problem("registry-login", fix, "registry %s wants a valid login for %s", registry, image)
+	case reason.RegistryCA:
+		return problem("registry-tls", run("install -D -m 644 {} {}", need("CA_FILE"), dir+"/ca.crt").On(host), "node %s does not trust the certificate of registry %s", host, registry)
+	case reason.RegistryPlain:
+		return problem("registry-tls", restart(host).WithNote(`First add "insecure-registry": [%q] to /etc/skein/daemon.json, if that is meant.`, registry), "registry %s has no TLS", registry)
+	case reason.ImageMissing:
+		return problem("image-missing", other.WithNote("Or push the image."), "%s is not in its registry", image)
+	}
+	return problem("registry", other.WithNote("Or bring the registry back: nodes keep trying."), "node %s cannot pull from registry %s", host, registry)
+}

@@ -1,0 +1,56 @@
+package placement
+
+import (
+	"cmp"
+	"strings"
+
+	"skein/manager/store"
+	"skein/manager/volumes"
+	"skein/runtime/reason"
+	"skein/scheduler"
+)
+
+// explanation is why tasks get no node: a text, and an encoded reason.
+type explanation struct{ text, code string }
+
+// codes leaves out the rules by which a node takes no task of the service at all.
+var codes = map[scheduler.Rule]reason.Code{
+	scheduler.LacksCPU:        reason.NoCPU,
+	scheduler.LacksMemory:     reason.NoMemory,
+	scheduler.LacksGeneric:    reason.NoResource,
+	scheduler.PortTaken:       reason.NoHostPort,
+	scheduler.TooManyReplicas: reason.MaxReplicas,
+	scheduler.OtherPlatform:   reason.NoPlatform,
+	scheduler.LacksPlugin:     reason.NoPlugin,
+	scheduler.TooOld:          reason.NodesTooOld,
+}
+
+// explain has the code of what the most suitable nodes lack, which the scheduler names first.
+func explain(g *scheduler.Group, list []scheduler.Refusal) explanation {
+	why := reason.Reason{Code: reason.NoNode}
+	for _, r := range list {
+		if code, ok := codes[r.Rule]; ok {
+			why = code.About(r.Name)
+			break
+		}
+	}
+	return explanation{scheduler.Describe(g, list), why.Encode()}
+}
+
+// why adds to the scheduler's refusal what binds the group to a node.
+func (g *group) why(view store.ReadTx, r explanation) explanation {
+	if g.err != nil {
+		return explanation{"no suitable node (" + g.err.Error() + ")", cmp.Or(reason.Of(g.err), reason.Reason{Code: reason.NoNode}).Encode()}
+	}
+	if r.text == "" || g.home == "" && (g.shares.name == "" || g.Node == "") {
+		return r
+	}
+	n, why := view.Node(g.Node), reason.Decode(r.code)
+	why.Volume, why.Node = g.home, cmp.Or(n.GetHostname(), g.Node)
+	bound := "its volume group " + g.shares.name + " runs on node " + why.Node
+	if g.home != "" {
+		bound = "volume " + g.home + " of this task lives on node " + why.Node + " and would be empty elsewhere: " +
+			volumes.WaysOut(g.home, n.GetStatus().GetState() == "down")
+	}
+	return explanation{strings.TrimSuffix(r.text, ")") + "; " + bound + ")", why.Encode()}
+}
