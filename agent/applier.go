@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"skein/manager/api"
+	"skein/runtime/backoff"
 )
 
 const (
@@ -50,7 +51,7 @@ func (p *applier) poke() {
 func (p *applier) run(ctx context.Context) error {
 	retry := time.NewTimer(time.Hour)
 	defer retry.Stop()
-	delay := applyRetryMin
+	pauses := backoff.Doubling{First: applyRetryMin, Max: applyRetryMax}
 	for {
 		retry.Stop()
 		if tables, ok := p.current(); ok {
@@ -60,10 +61,9 @@ func (p *applier) run(ctx context.Context) error {
 			}
 			p.note(tables, errs)
 			if len(errs) == 0 {
-				delay = applyRetryMin
+				pauses.Reset()
 			} else {
-				retry.Reset(delay)
-				delay = min(2*delay, applyRetryMax)
+				retry.Reset(pauses.Next())
 			}
 		}
 		select {

@@ -11,6 +11,7 @@ import (
 	"skein/manager/consensus"
 	"skein/manager/levels"
 	"skein/manager/store"
+	"skein/runtime/backoff"
 )
 
 // levelKnown is the highest feature level that every manager knows.
@@ -36,7 +37,7 @@ func (m *Manager) knownBefore(node *consensus.Node) (level uint32) {
 func (m *Manager) keepLevel(ctx context.Context, node *consensus.Node, before uint32) error {
 	w := m.store.Watch(store.KindNode, store.KindCluster)
 	defer w.Close()
-	pause := groupRetry
+	pauses := backoff.Doubling{First: groupRetry, Max: groupRetryMax}
 	most := before
 	for {
 		changed := m.Changed() // of the group, too
@@ -46,11 +47,11 @@ func (m *Manager) keepLevel(ctx context.Context, node *consensus.Node, before ui
 			most = m.store.Highest()
 			continue
 		case err == nil || errdefs.IsConflict(err): // who was faster wakes us
-			pause = groupRetry
+			pauses.Reset()
 		case ctx.Err() == nil:
+			pause := pauses.Next()
 			m.log.Warn("raise the cluster's feature level", "err", err, "retry_in", pause)
 			again = time.Now().Add(pause)
-			pause = min(2*pause, groupRetryMax)
 		}
 		var due <-chan time.Time
 		if !again.IsZero() {

@@ -3,13 +3,13 @@ package manager
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/containerd/errdefs"
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
 	"skein/manager/store"
+	"skein/runtime/backoff"
 )
 
 // membership implements api.MembershipServer, on the leader. authz has checked that a manager asks for itself.
@@ -90,8 +90,9 @@ func (m *Manager) Leave(ctx context.Context) error {
 
 // join asks the other managers for membership until one agrees, or this manager is in the group anyway.
 func (m *Manager) join(ctx context.Context) {
-	pause := joinRetry
+	pauses := backoff.Doubling{First: joinRetry, Max: joinRetryMax}
 	for !m.isLeaving() && !(m.isVoter(m.cfg.NodeID) && m.LeaderAddr() != "") {
+		pause := pauses.Next()
 		for _, addr := range m.others() {
 			err := m.askToJoin(ctx, addr)
 			if err == nil {
@@ -103,14 +104,9 @@ func (m *Manager) join(ctx context.Context) {
 			}
 			m.log.Warn("ask for membership in the raft group", "manager", addr, "err", err, "retry_in", pause)
 		}
-		t := time.NewTimer(pause)
-		select {
-		case <-ctx.Done():
-			t.Stop()
+		if backoff.Sleep(ctx, pause) != nil {
 			return
-		case <-t.C:
 		}
-		pause = min(2*pause, joinRetryMax)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/consensus"
 	"skein/manager/store"
+	"skein/runtime/backoff"
 )
 
 // Bounds of making the group follow the roles in the store.
@@ -29,16 +30,16 @@ const (
 func (m *Manager) keepGroup(ctx context.Context, node *consensus.Node) error {
 	w := m.store.Watch(store.KindNode)
 	defer w.Close()
-	pause := groupRetry
+	pauses := backoff.Doubling{First: groupRetry, Max: groupRetryMax}
 	for {
 		var retry <-chan time.Time
 		changed := m.Changed()
 		if err := m.settleGroup(ctx, node); err != nil && ctx.Err() == nil {
+			pause := pauses.Next()
 			m.log.Warn("make the raft group follow the roles", "err", err, "retry_in", pause)
 			retry = time.After(pause)
-			pause = min(2*pause, groupRetryMax)
 		} else {
-			pause = groupRetry
+			pauses.Reset()
 		}
 		select {
 		case <-ctx.Done():

@@ -16,6 +16,7 @@ import (
 	"skein/agent/engine/containers"
 	"skein/agent/engine/record"
 	"skein/runtime"
+	"skein/runtime/backoff"
 	"skein/runtime/errkind"
 )
 
@@ -91,11 +92,8 @@ func (e *Engine) cleanUp(c *containers.Entry, attempt int) {
 // retryLater repeats what could not be done after a run, later each time: a supervisor that died is started again, a full disk is emptied.
 func (e *Engine) retryLater(c *containers.Entry, attempt int, do func(*containers.Entry, int)) {
 	e.work.Go(func() error {
-		t := time.NewTimer(min(tryAgainFirst<<min(attempt, 10), tryAgainMax))
-		defer t.Stop()
-		select {
-		case <-t.C:
-		case <-e.background.Done():
+		pauses := backoff.Doubling{First: tryAgainFirst, Max: tryAgainMax}
+		if backoff.Sleep(e.background, pauses.At(attempt)) != nil {
 			return nil
 		}
 		if r, _, removed, _ := c.Watch(); !removed && (!r.State.Clean || r.HostConfig.AutoRemove) {
@@ -210,24 +208,20 @@ func wantsRestart(r record.Container) bool {
 
 // scheduleRestart starts the container again after a delay that doubles with each short run.
 func (e *Engine) scheduleRestart(ctx context.Context, c *containers.Entry, r record.Container) {
-	backoff := r.State.Backoff
+	shortRuns := r.State.Backoff
 	if r.State.FinishedAt.Sub(r.State.StartedAt) >= restartReset {
-		backoff = 0
+		shortRuns = 0
 	}
-	delay := min(restartDelayFirst<<min(backoff, 10), restartDelayMax)
+	delay := backoff.Doubling{First: restartDelayFirst, Max: restartDelayMax}.At(shortRuns)
 	count := r.State.RestartCount + 1
 	if err := c.Update(func(r *record.Container) {
-		r.State.Status, r.State.RestartCount, r.State.Backoff = container.StateRestarting, count, backoff+1
+		r.State.Status, r.State.RestartCount, r.State.Backoff = container.StateRestarting, count, shortRuns+1
 	}); err != nil {
 		e.log.Error("record a restart", "container", r.Name, "err", err)
 		return
 	}
 	e.work.Go(func() error {
-		t := time.NewTimer(delay)
-		defer t.Stop()
-		select {
-		case <-t.C:
-		case <-ctx.Done():
+		if backoff.Sleep(ctx, delay) != nil {
 			return nil
 		}
 		c.Op.Lock()

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc"
 
 	"skein/manager/api"
+	"skein/runtime/backoff"
 )
 
 const (
@@ -37,6 +38,7 @@ func (i *Identity) Run(ctx context.Context, r Renewal) error {
 		log = slog.Default()
 	}
 	log = log.With("component", "identity", "node", i.NodeID())
+	pauses := backoff.Doubling{First: renewRetryMin, Max: renewRetryMax}
 	retry := time.Duration(0)
 	for {
 		wait := retry
@@ -57,12 +59,13 @@ func (i *Identity) Run(ctx context.Context, r Renewal) error {
 			if ctx.Err() != nil {
 				return nil
 			}
-			retry = min(max(2*retry, renewRetryMin), renewRetryMax)
+			retry = pauses.Next()
 			_, na := i.Validity()
 			log.Warn("renew certificate", "err", err, "retry_in", retry, "expires", na)
 			continue
 		}
 		retry = 0
+		pauses.Reset()
 		_, na := i.Validity()
 		log.Info("renewed certificate", "role", i.Role(), "expires", na)
 		if r.Renewed != nil {

@@ -22,6 +22,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"skein/runtime/aligned"
+	"skein/runtime/backoff"
 )
 
 const (
@@ -192,12 +193,8 @@ func (l *Liveness) keepJoined(ctx context.Context, list *memberlist.Memberlist) 
 		if list.NumMembers() < 2 {
 			wait = rejoinFirst
 		}
-		timer := time.NewTimer(wait)
-		select {
-		case <-ctx.Done():
-			timer.Stop()
+		if backoff.Sleep(ctx, wait) != nil {
 			return
-		case <-timer.C:
 		}
 	}
 }

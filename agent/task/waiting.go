@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"skein/runtime/backoff"
 	"skein/runtime/reason"
 )
 
@@ -22,13 +23,14 @@ const (
 // patient repeats f while it says Waiting. Meanwhile the task's error tells why.
 func (w *worker) patient(f func(context.Context) error) func(context.Context) error {
 	return func(ctx context.Context) error {
-		for delay := waitMin; ; delay = min(2*delay, waitMax) {
+		pauses := backoff.Doubling{First: waitMin, Max: waitMax}
+		for {
 			err := f(ctx)
 			if !errors.As(err, new(Waiting)) {
 				return err
 			}
 			w.report(w.state(), reason.MessageWaiting, reason.WaitsForVolume.Mark(err))
-			if err := pause(ctx, delay); err != nil {
+			if err := backoff.Sleep(ctx, pauses.Next()); err != nil {
 				return err
 			}
 		}

@@ -6,10 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"time"
 
 	"skein/manager/api"
+	"skein/runtime/backoff"
 	"skein/runtime/reason"
 )
 
@@ -212,7 +212,7 @@ func (w *worker) observe(ctx context.Context) stage {
 		// The container's state is not known: that is no reason to end it.
 		w.log.Warn("wait for container", "err", err)
 		w.report(api.TaskRunning, "started; its state cannot be observed", err)
-		_ = w.step(ctx, func(ctx context.Context) error { return pause(ctx, backoff(tries)) }) // its end is looked at above
+		_ = w.step(ctx, func(ctx context.Context) error { return backoff.Sleep(ctx, retryPause(tries)) }) // its end is looked at above
 	}
 }
 
@@ -235,7 +235,7 @@ func (w *worker) sick(cause Exit) stage {
 			w.report(api.TaskRunning, reason.MessageLeaving, reason.Leaving.Mark(errors.New(cause.Err)))
 			bounded, cancel := context.WithTimeout(ctx, sickBound)
 			if w.await(bounded, w.outOfRotation) {
-				_ = pause(bounded, drainMargin) // its end is looked at below
+				_ = backoff.Sleep(bounded, drainMargin) // its end is looked at below
 			}
 			cancel()
 		}
@@ -337,13 +337,13 @@ func (w *worker) attempt(ctx context.Context, f func(context.Context) error) err
 		if err == nil || errors.As(err, &fatal) || w.stopDue() || ctx.Err() != nil {
 			return err
 		}
-		delay := backoff(tries)
+		delay := retryPause(tries)
 		if time.Now().Add(delay).After(deadline) {
 			return fmt.Errorf("gave up after %v: %w", prepareBound, err)
 		}
 		w.log.Warn("task is delayed", "err", err, "retry", delay)
 		w.report(w.state(), "retrying", err)
-		if err := w.step(ctx, func(ctx context.Context) error { return pause(ctx, delay) }); err != nil {
+		if err := w.step(ctx, func(ctx context.Context) error { return backoff.Sleep(ctx, delay) }); err != nil {
 			return err
 		}
 	}
@@ -363,7 +363,7 @@ func (w *worker) retry(ctx context.Context, what string, f func(context.Context)
 		if !w.state().Terminal() {
 			w.report(w.state(), "retrying", fmt.Errorf("%s: %w", what, err))
 		}
-		if pause(ctx, backoff(tries)) != nil {
+		if backoff.Sleep(ctx, retryPause(tries)) != nil {
 			return false
 		}
 	}
@@ -409,20 +409,7 @@ func (w *worker) publish(r *api.TaskReport) {
 	}
 }
 
-// backoff doubles from backoffMin to backoffMax, with a jitter of a quarter so that tasks of one service do not retry in step.
-func backoff(tries int) time.Duration {
-	d := min(backoffMin<<min(tries, 10), backoffMax)
-	return d - time.Duration(rand.Int64N(int64(d/4)))
-}
-
-// pause waits on the clock or for the context.
-func pause(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+// retryPause has a jitter, so that tasks of one service do not retry in step.
+func retryPause(tries int) time.Duration {
+	return backoff.Doubling{First: backoffMin, Max: backoffMax, Jitter: 0.25}.At(tries)
 }

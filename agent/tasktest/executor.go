@@ -12,6 +12,7 @@ import (
 
 	"skein/agent/task"
 	"skein/manager/api"
+	"skein/runtime/backoff"
 	"skein/runtime/reason"
 )
 
@@ -219,7 +220,7 @@ func (c *controller) State(context.Context) (task.State, error) {
 }
 
 func (c *controller) Prepare(ctx context.Context) error {
-	if err := wait(ctx, c.script.PrepareTime); err != nil {
+	if err := backoff.Sleep(ctx, c.script.PrepareTime); err != nil {
 		return err
 	}
 	if len(c.script.PrepareErrs) > 0 {
@@ -315,7 +316,7 @@ func (c *controller) Shutdown(ctx context.Context) error {
 	c.e.mu.Lock()
 	c.e.noteLocked("stop", c.id)
 	c.e.mu.Unlock()
-	if err := wait(ctx, c.script.ShutdownTime); err != nil {
+	if err := backoff.Sleep(ctx, c.script.ShutdownTime); err != nil {
 		return err
 	}
 	if len(c.script.ShutdownErrs) > 0 {
@@ -341,17 +342,3 @@ func (c *controller) Remove(context.Context) error {
 }
 
 func (c *controller) Info() task.Info { return c.info }
-
-func wait(ctx context.Context, d time.Duration) error {
-	if d == 0 {
-		return ctx.Err()
-	}
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-t.C:
-		return nil
-	}
-}

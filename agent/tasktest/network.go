@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"skein/agent"
+	"skein/runtime/backoff"
 )
 
 // Network is a fake kernel: it remembers the tables it was given.
@@ -27,7 +28,7 @@ func (n *Network) SetTables(ctx context.Context, t agent.Tables) map[string]erro
 	n.mu.Lock()
 	delay := n.delay
 	n.mu.Unlock()
-	if wait(ctx, delay) != nil {
+	if backoff.Sleep(ctx, delay) != nil {
 		return nil
 	}
 	n.mu.Lock()

@@ -11,6 +11,7 @@ import (
 	"skein/manager/api/route"
 	"skein/manager/feature"
 	"skein/manager/store"
+	"skein/runtime/backoff"
 	"skein/runtime/errkind"
 )
 
@@ -43,10 +44,8 @@ func lead(ctx context.Context, env feature.Env, c *Controller) error {
 		if err := c.Round(ctx, time.Now()); err != nil && !errdefs.IsConflict(err) && ctx.Err() == nil {
 			env.Log.Warn("store the progress of a canary", "err", err)
 		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(route.ReportBusy):
+		if err := backoff.Sleep(ctx, route.ReportBusy); err != nil {
+			return err
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"skein/manager/api/route"
 	"skein/manager/routes"
+	"skein/runtime/backoff"
 )
 
 const (
@@ -115,7 +116,7 @@ func (j *job) publishOnNodes(ctx context.Context, c acme.Challenge) error {
 	wait, cancel := context.WithTimeout(ctx, deliveryTimeout)
 	defer cancel()
 	err := j.nodes.Delivered(wait)
-	for err != nil && sleep(wait, passPause) == nil { // the term of package routes may begin after ours
+	for err != nil && backoff.Sleep(wait, passPause) == nil { // the term of package routes may begin after ours
 		err = j.nodes.Delivered(wait)
 	}
 	if err != nil && ctx.Err() == nil {

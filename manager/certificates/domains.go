@@ -11,6 +11,7 @@ import (
 	"skein/manager/api/route"
 	"skein/manager/routes"
 	"skein/manager/store"
+	"skein/runtime/backoff"
 )
 
 // Strangers choose the names of customers' domains, and an app may agree to all. These bounds leave room for the hosts of other routes.
@@ -65,7 +66,7 @@ func (k *keeper) admit(ctx context.Context) {
 			if err := k.admitDomain(ctx, name); err != nil && ctx.Err() == nil {
 				k.Log.Debug("a domain is not taken", "host", name, "error", err)
 			}
-			_ = sleep(ctx, passPause) // it has read all hosts, and asked the app
+			_ = backoff.Sleep(ctx, passPause) // it has read all hosts, and asked the app
 		}
 	}
 }

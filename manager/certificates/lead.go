@@ -8,6 +8,7 @@ import (
 
 	"skein/manager/feature"
 	"skein/manager/store"
+	"skein/runtime/backoff"
 )
 
 const (
@@ -58,14 +59,14 @@ func (k *keeper) lead(ctx context.Context) error {
 			jobs.Go(func() {
 				if err := j.run(ctx); err != nil && ctx.Err() == nil {
 					k.Log.Warn("cannot store the state of a certificate", "host", j.name, "error", err)
-					_ = sleep(ctx, errorPause)
+					_ = backoff.Sleep(ctx, errorPause)
 				}
 				s.places.free()
 				done <- j.name
 			})
 		}
 		timer.Reset(time.Until(wake))
-		if err := sleep(ctx, passPause); err != nil {
+		if err := backoff.Sleep(ctx, passPause); err != nil {
 			return err
 		}
 	}
@@ -108,13 +109,4 @@ func (k *keeper) dueJobs(s *schedule, now time.Time) (due []*job, wake time.Time
 		}
 	})
 	return due, wake
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(d):
-		return nil
-	}
 }

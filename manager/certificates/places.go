@@ -3,6 +3,8 @@ package certificates
 import (
 	"context"
 	"time"
+
+	"skein/runtime/backoff"
 )
 
 const (
@@ -49,5 +51,5 @@ func (j *job) pause(ctx context.Context) error {
 		j.places.free()
 		defer func() { j.places.taken <- struct{}{} }() // when the term ends, all others free theirs
 	}
-	return sleep(ctx, d)
+	return backoff.Sleep(ctx, d)
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"skein/manager/store"
+	"skein/runtime/backoff"
 )
 
 // Each keeps one call of work running for every name that list reads from documents, until ctx is done. Work returns when its name is off
@@ -17,10 +18,7 @@ func Each(ctx context.Context, s *store.Store, list func(store.ReadTx) []string,
 	run := func(name string) {
 		if err := work(ctx, name); err != nil && ctx.Err() == nil {
 			slog.Warn("work failed, trying again", "name", name, "err", err)
-			select {
-			case <-ctx.Done():
-			case <-time.After(time.Second):
-			}
+			_ = backoff.Sleep(ctx, time.Second)
 		}
 		ended <- name
 	}

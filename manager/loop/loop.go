@@ -17,6 +17,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/store"
+	"skein/runtime/backoff"
 )
 
 // Controller decides what should change, given a consistent view. It performs no I/O and reads no clock.
@@ -70,7 +71,7 @@ type Driver struct {
 	wake    time.Time // wanted by the controller
 	refused []store.Key
 	retryAt time.Time
-	pause   time.Duration
+	retries int // rounds in a row in which something was refused
 }
 
 // NewDriver returns a driver whose first round considers everything.
@@ -166,13 +167,13 @@ func cut(changes Changes) (int, []*api.Txn) {
 func (d *Driver) retry(keys []store.Key, now time.Time) {
 	if len(keys) == 0 {
 		if d.retryAt.IsZero() {
-			d.pause = 0
+			d.retries = 0
 		}
 		return
 	}
-	d.pause = min(max(2*d.pause, firstPause), lastPause)
 	d.refused = append(d.refused, keys...)
-	d.retryAt = now.Add(d.pause)
+	d.retryAt = now.Add(backoff.Doubling{First: firstPause, Max: lastPause}.At(d.retries))
+	d.retries++
 }
 
 func (d *Driver) next() time.Time {

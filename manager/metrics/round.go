@@ -15,6 +15,7 @@ import (
 	"skein/manager/api/series"
 	"skein/manager/store"
 	"skein/manager/usage"
+	"skein/runtime/backoff"
 )
 
 const (
@@ -161,10 +162,8 @@ func (h *History) surveyWithRates(ctx context.Context, tasksByNode map[string][]
 	if len(newByNode) == 0 {
 		return reports
 	}
-	select {
-	case <-ctx.Done():
+	if backoff.Sleep(ctx, firstRate) != nil {
 		return reports
-	case <-time.After(firstRate):
 	}
 	for node, again := range h.resurvey(ctx, newByNode) {
 		maps.Copy(reports[node].Tasks, again.Tasks)

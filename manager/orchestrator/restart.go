@@ -9,6 +9,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/store"
+	"skein/runtime/backoff"
 )
 
 // replaceLost replaces tasks that ended, or whose node is down, drained or unfit, as the restart policy says.
@@ -64,7 +65,7 @@ func crashPause(r *api.Restarts) time.Duration {
 	if crashes <= freeCrashes {
 		return 0
 	}
-	return min(firstCrashPause<<min(crashes-freeCrashes-1, 10), maxCrashPause)
+	return backoff.Doubling{First: firstCrashPause, Max: maxCrashPause}.At(crashes - freeCrashes - 1)
 }
 
 // maxTimes bounds the restarts whose times a task carries. Of more attempts than that only every n-th is noted, and counts for n.

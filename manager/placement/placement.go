@@ -19,6 +19,7 @@ import (
 	"skein/manager/loop"
 	"skein/manager/store"
 	"skein/manager/volumes"
+	"skein/runtime/backoff"
 	"skein/scheduler"
 )
 
@@ -39,7 +40,7 @@ const (
 
 // refusal is when a task may be decided on again.
 type refusal struct {
-	pause time.Duration
+	times int
 	until time.Time
 }
 
@@ -127,8 +128,9 @@ func (p *Placement) noteRefused(view store.ReadTx, now time.Time) time.Time {
 			delete(p.refused, id)
 			continue
 		}
-		pause := min(max(2*p.refused[id].pause, refusedPause), maxRefusedPause)
-		p.refused[id] = refusal{pause, now.Add(pause)}
+		times := p.refused[id].times
+		pause := backoff.Doubling{First: refusedPause, Max: maxRefusedPause}.At(times)
+		p.refused[id] = refusal{times + 1, now.Add(pause)}
 	}
 	p.decided = nil
 	var next time.Time

@@ -13,6 +13,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/recoverypb"
 	"skein/manager/store"
+	"skein/runtime/backoff"
 )
 
 // Bounds of calling nodes.
@@ -29,7 +30,8 @@ func (r *Recall) Run(ctx context.Context, moved bool) error {
 	defer r.forget()
 	changes := r.cfg.Store.Watch(store.KindNode)
 	defer changes.Close()
-	for pause, first := callFirst, true; ; pause, first = min(2*pause, callLast), false {
+	pauses := backoff.Doubling{First: callFirst, Max: callLast}
+	for first := true; ; first = false {
 		changes.Take()
 		claim := r.ownClaim()
 		all := first && (moved || claim.Generation != 0)
@@ -41,7 +43,9 @@ func (r *Recall) Run(ctx context.Context, moved bool) error {
 			return n.RpcAddr != r.cfg.RPCAddr && (all || asked || n.Status.GetState() == "down")
 		})
 		r.round(ctx, claim, nodes)
+		pause := pauses.Next()
 		if len(nodes) == 0 {
+			pauses.Reset()
 			pause = callFirst / 2
 			select {
 			case <-ctx.Done():
@@ -50,7 +54,8 @@ func (r *Recall) Run(ctx context.Context, moved bool) error {
 			}
 		}
 		if r.answered(recoverypb.Answer_WAITS) || r.Contested() { // their answers are about to change, or an admin looks at them
-			pause = callFirst
+			pauses.Reset()
+			pause = pauses.Next()
 		}
 		select {
 		case <-ctx.Done():

@@ -21,6 +21,7 @@ import (
 	"skein/manager/feature"
 	"skein/manager/outbound"
 	"skein/manager/store"
+	"skein/runtime/backoff"
 )
 
 const (
@@ -92,12 +93,12 @@ func (s sender) deliver(ctx context.Context, name string) error {
 	s.store.View(func(tx store.ReadTx) { m = outbox.Get(tx, name).Value })
 	receiver, id, _ := strings.Cut(name, "/")
 	again, failure := s.post(ctx, id, m)
-	for pause := time.Second; again && time.Since(m.Time) < giveUpAfter; pause = min(2*pause, maxPause) {
+	pauses := backoff.Doubling{First: time.Second, Max: maxPause}
+	for again && time.Since(m.Time) < giveUpAfter {
 		busy, _ := errors.AsType[refusal](failure)
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(max(pause, min(busy.wait, giveUpAfter-time.Since(m.Time)))):
+		pause := max(pauses.Next(), min(busy.wait, giveUpAfter-time.Since(m.Time)))
+		if err := backoff.Sleep(ctx, pause); err != nil {
+			return err
 		}
 		again, failure = s.post(ctx, id, m)
 	}

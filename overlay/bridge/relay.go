@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"skein/overlay/link"
+	"skein/runtime/backoff"
 )
 
 const (
@@ -135,13 +136,6 @@ func (r *relay) dial(ctx context.Context, network string) (c net.Conn, err error
 	return c, err
 }
 
-func pause(ctx context.Context) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(errorPause):
-	}
-}
-
 func (r *relay) listenTCP(ctx context.Context) error {
 	l, err := net.ListenTCP("tcp6", net.TCPAddrFromAddrPort(r.from))
 	if err != nil {
@@ -152,7 +146,7 @@ func (r *relay) listenTCP(ctx context.Context) error {
 		for ctx.Err() == nil {
 			c, err := l.AcceptTCP()
 			if err != nil {
-				pause(ctx)
+				_ = backoff.Sleep(ctx, errorPause)
 				continue
 			}
 			resetOnClose(c)

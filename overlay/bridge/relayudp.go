@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"golang.org/x/net/ipv6"
+
+	"skein/runtime/backoff"
 )
 
 const (
@@ -52,7 +54,7 @@ func (r *relay) serveUDP(ctx context.Context, l *net.UDPConn) {
 		n, oobn, _, client, err := l.ReadMsgUDPAddrPort(buf, oob)
 		var control ipv6.ControlMessage
 		if err != nil || control.Parse(oob[:oobn]) != nil {
-			pause(ctx)
+			_ = backoff.Sleep(ctx, errorPause)
 			continue
 		}
 		node, _ := netip.AddrFromSlice(control.Dst)

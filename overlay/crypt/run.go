@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"skein/runtime/aligned"
+	"skein/runtime/backoff"
 )
 
 const (
@@ -87,7 +88,7 @@ func (s *side) retry(now time.Time) error {
 		if p.up || p.tries >= maxTries {
 			continue
 		}
-		wait := firstRetry << min(p.tries, 4)
+		wait := backoff.Doubling{First: firstRetry, Max: 16 * firstRetry}.At(p.tries)
 		if p.tries == 0 && s.self > p.node {
 			wait = settleEvery
 		}

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"skein/runtime/backoff"
 )
 
 const (
@@ -18,7 +20,8 @@ const (
 // for instance. Kernels from 6.8 on do it here and now because they are asked for the device.
 func (c *Conn) AwaitActive(name string) (Link, error) {
 	deadline := time.Now().Add(activeWait)
-	for wait := 100 * time.Microsecond; ; wait *= 2 {
+	pauses := backoff.Doubling{First: 100 * time.Microsecond, Max: 10 * time.Millisecond}
+	for {
 		b := Attrs{b: ifinfo(0, 0, 0)}
 		b.Str(unix.IFLA_IFNAME, name)
 		_, body, err := c.Get(Message{Type: unix.RTM_GETLINK, Body: b.b})
@@ -28,7 +31,7 @@ func (c *Conn) AwaitActive(name string) (Link, error) {
 		if operState(body) == operUp || time.Now().After(deadline) { // a device without carrier never becomes active
 			return parseLink(body), nil
 		}
-		time.Sleep(min(wait, 10*time.Millisecond))
+		time.Sleep(pauses.Next())
 	}
 }
 

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"skein/runtime/backoff"
 )
 
 // removeTries bounds the wait for a group to become empty; v1 tells nobody when it does, so this looks again, less and less often.
@@ -81,7 +83,9 @@ func ignoreGone(err error) error {
 }
 
 // pause is the one sleep of this package, see removeTries.
-func pause(try int) { time.Sleep(min(time.Millisecond<<min(try/4, 6), 50*time.Millisecond)) }
+func pause(try int) {
+	time.Sleep(backoff.Doubling{First: time.Millisecond, Max: 50 * time.Millisecond}.At(try / 4))
+}
 
 // Freeze stops all processes of the group and returns when they stand still, Thaw lets them go on.
 func (g *Group) Freeze(ctx context.Context) error {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"time"
 
 	"github.com/containerd/containerd/v2/core/content"
@@ -14,39 +13,38 @@ import (
 	"github.com/distribution/reference"
 	"github.com/opencontainers/go-digest"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
+
+	"skein/runtime/backoff"
 )
 
 const (
 	resolveAttempts = 3  // a registry that is down is told soon
 	fetchAttempts   = 5  // in a row without a byte
 	fetchRounds     = 50 // in all
-	firstDelay      = 200 * time.Millisecond
-	maxDelay        = 5 * time.Second
+	firstDelay      = 300 * time.Millisecond
+	maxDelay        = 7500 * time.Millisecond
 	stallAfter      = 60 * time.Second // without a byte
 )
 
 // retry calls f until it succeeds, fails for good, or has failed attempts times in a row without progress.
 func retry(ctx context.Context, attempts int, f func() (progress bool, err error)) error {
-	delay := firstDelay
+	pauses := backoff.Doubling{First: firstDelay, Max: maxDelay, Jitter: 2.0 / 3}
 	for failed, rounds := 0, 1; ; rounds++ {
 		progress, err := f()
 		if err == nil || ctx.Err() != nil || !temporary(err) {
 			return err
 		}
-		if failed++; progress {
-			failed, delay = 1, firstDelay
+		failed++
+		if progress {
+			failed = 1
+			pauses.Reset()
 		}
 		if failed >= attempts || rounds >= fetchRounds {
 			return err
 		}
-		t := time.NewTimer(delay/2 + rand.N(delay))
-		select {
-		case <-t.C:
-		case <-ctx.Done():
-			t.Stop()
+		if backoff.Sleep(ctx, pauses.Next()) != nil {
 			return err
 		}
-		delay = min(2*delay, maxDelay)
 	}
 }
 

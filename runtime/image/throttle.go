@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"sync"
 	"time"
+
+	"skein/runtime/backoff"
 )
 
 const (
@@ -70,11 +72,7 @@ func (t *throttle) wait(ctx context.Context, host string, deadline time.Time) er
 			return &limitError{"too many requests", time.Until(until)}
 		}
 		d := time.Until(until)
-		timer := time.NewTimer(d + rand.N(d/4+firstPause/2))
-		select {
-		case <-timer.C:
-		case <-ctx.Done():
-			timer.Stop()
+		if backoff.Sleep(ctx, d+rand.N(d/4+firstPause/2)) != nil {
 			return context.Cause(ctx)
 		}
 	}
@@ -83,7 +81,8 @@ func (t *throttle) wait(ctx context.Context, host string, deadline time.Time) er
 // RoundTrip implements http.RoundTripper. A request that a host refuses because there are too many waits as long as the host says, and is
 // sent again.
 func (w *web) RoundTrip(r *http.Request) (*http.Response, error) {
-	deadline, pause := time.Now().Add(maxHold), firstPause
+	deadline := time.Now().Add(maxHold)
+	pauses := backoff.Doubling{First: firstPause, Max: maxHold}
 	for untold := 0; ; {
 		if err := w.limits.wait(r.Context(), r.URL.Host, deadline); err != nil {
 			closeBody(r)
@@ -99,7 +98,7 @@ func (w *web) RoundTrip(r *http.Request) (*http.Response, error) {
 			if untold++; untold == maxUntold {
 				return nil, &limitError{said, 0}
 			}
-			after, pause = pause, 2*pause
+			after = pauses.Next()
 		}
 		if time.Now().Add(after).After(deadline) {
 			return nil, &limitError{said, after}

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skein/runtime"
+	"skein/runtime/backoff"
 	"skein/runtime/sandbox"
 )
 
@@ -376,17 +377,17 @@ func (c *client) Events(ctx context.Context, after uint64) (<-chan runtime.Event
 	out := make(chan runtime.Event)
 	go func() {
 		defer close(out)
-		wait := retryMin
+		pauses := backoff.Doubling{First: retryMin, Max: retryMax}
 		for {
 			if w != nil {
 				before := after
 				after = forward(ctx, w, after, out)
 				stop()
 				if after != before {
-					wait = retryMin
+					pauses.Reset()
 				}
 			}
-			t := time.NewTimer(wait)
+			t := time.NewTimer(pauses.Next())
 			select {
 			case <-ctx.Done():
 				t.Stop()
@@ -396,7 +397,6 @@ func (c *client) Events(ctx context.Context, after uint64) (<-chan runtime.Event
 				return
 			case <-t.C:
 			}
-			wait = min(2*wait, retryMax)
 			if w, stop, err = c.openEvents(ctx, after); err != nil {
 				w = nil
 			}

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"skein/runtime/backoff"
 )
 
 // keeping is the client's side of keeper: it holds duplicates of the containers' terminals, pipes and process handles. While no
@@ -47,19 +49,16 @@ func (c *client) keep(synced func()) {
 		c.kept.drop(c.kept.m)
 		c.kept.drop(c.kept.old)
 	}()
-	for wait := retryMin; ; wait = min(2*wait, retryMax) {
+	pauses := backoff.Doubling{First: retryMin, Max: retryMax}
+	for {
 		switch connected, replaced := c.keepOnce(ctx, synced); {
 		case replaced:
 			return
 		case connected:
-			wait = retryMin
+			pauses.Reset()
 		}
-		t := time.NewTimer(wait)
-		select {
-		case <-ctx.Done():
-			t.Stop()
+		if backoff.Sleep(ctx, pauses.Next()) != nil {
 			return
-		case <-t.C:
 		}
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"skein/runtime/backoff"
 )
 
 // hangupEvery is how often a hijacked connection, whose input may wait for the process to read it, is looked at for a client that is gone.
@@ -80,12 +82,13 @@ func AwaitRead(c net.Conn) {
 		return
 	}
 	end := time.Now().Add(readWait)
-	for pause := 50 * time.Microsecond; time.Now().Before(end); pause = min(2*pause, 5*time.Millisecond) {
+	pauses := backoff.Doubling{First: 50 * time.Microsecond, Max: 5 * time.Millisecond}
+	for time.Now().Before(end) {
 		unread := 0 // stays so on any error
 		_ = raw.Control(func(fd uintptr) { unread, _ = unix.IoctlGetInt(int(fd), unix.SIOCOUTQ) })
 		if unread == 0 {
 			return
 		}
-		time.Sleep(pause)
+		time.Sleep(pauses.Next())
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
+	"skein/runtime/backoff"
 )
 
 // Resync makes the next sync send the full list. Call it when a session with a manager begins.
@@ -44,7 +45,7 @@ func (a *Attachments) Run(ctx context.Context, apply func(context.Context, *api.
 	defer whole.Stop()
 	again := time.NewTimer(time.Hour)
 	defer again.Stop()
-	delay := attachRetryMin
+	pauses := backoff.Doubling{First: attachRetryMin, Max: attachRetryMax}
 	a.Changed() // what an earlier daemon did not report
 	for {
 		select {
@@ -59,14 +60,14 @@ func (a *Attachments) Run(ctx context.Context, apply func(context.Context, *api.
 		}
 		again.Stop()
 		if err := a.sync(ctx, assigned); err != nil {
-			if delay == attachRetryMin && ctx.Err() == nil {
+			delay := pauses.Next()
+			if delay == pauses.First && ctx.Err() == nil {
 				a.cfg.Logger.Warn("cannot report standalone containers' endpoints to the managers; retrying", "err", err)
 			}
 			again.Reset(delay)
-			delay = min(2*delay, attachRetryMax)
 			continue
 		}
-		delay = attachRetryMin
+		pauses.Reset()
 	}
 }
 

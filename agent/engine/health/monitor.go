@@ -11,6 +11,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 
 	"skein/agent/engine/record"
+	"skein/runtime/backoff"
 )
 
 const (
@@ -71,11 +72,7 @@ func (h *Monitor) run(ctx context.Context) {
 		if inStart := time.Since(begun) < cfg.StartPeriod; inStart && h.status() == container.Starting {
 			wait = min(wait, cmp.Or(cfg.StartInterval, 5*time.Second))
 		}
-		t := time.NewTimer(wait)
-		select {
-		case <-t.C:
-		case <-ctx.Done():
-			t.Stop()
+		if backoff.Sleep(ctx, wait) != nil {
 			return
 		}
 		if h.cfg.Paused() {

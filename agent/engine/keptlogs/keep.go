@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skein/manager/api/logspb"
+	"skein/runtime/backoff"
 )
 
 const (
@@ -125,10 +126,7 @@ func (s *Store) Run(ctx context.Context) {
 			case <-s.added:
 			}
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(sweepEvery):
-		}
+		_ = backoff.Sleep(ctx, sweepEvery) // the loop looks at ctx
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"skein/overlay/diag"
+	"skein/runtime/backoff"
 )
 
 const (
@@ -43,7 +44,8 @@ func (t *controller) Quiet(ctx context.Context, limit time.Duration, all bool) e
 	defer ns.Close()
 	crowd := newCrowd(time.Now(), limit, all)
 	crowd.proxied = t.reach.table.proxied(t.a.TaskId)
-	for poll := quietPoll; ; poll = min(2*poll, quietPollMax) {
+	polls := backoff.Doubling{First: quietPoll, Max: quietPollMax}
+	for {
 		r, removed, changed := c.Watch()
 		if removed || !r.State.Active() {
 			return nil
@@ -52,7 +54,7 @@ func (t *controller) Quiet(ctx context.Context, limit time.Duration, all bool) e
 		if err != nil {
 			return err
 		}
-		wait := poll
+		wait := polls.Next()
 		switch crowd.look(time.Now(), list) {
 		case gone:
 			return nil

@@ -12,6 +12,7 @@ import (
 	"skein/agent/engine/health"
 	"skein/agent/engine/record"
 	"skein/overlay/diag"
+	"skein/runtime/backoff"
 	"skein/runtime/reason"
 )
 
@@ -55,7 +56,7 @@ func (t *controller) Ready(ctx context.Context) (string, error) {
 	}
 	limit := time.NewTimer(readyWait)
 	defer limit.Stop()
-	poll := readyPoll
+	polls := backoff.Doubling{First: readyPoll, Max: readyPollMax}
 	for {
 		r, _, changed := c.Watch()
 		if !r.State.Active() {
@@ -65,8 +66,7 @@ func (t *controller) Ready(ctx context.Context) (string, error) {
 		if len(have) == len(want) {
 			return "", nil
 		}
-		tick := time.NewTimer(poll)
-		poll = min(2*poll, readyPollMax)
+		tick := time.NewTimer(polls.Next())
 		select {
 		case <-tick.C:
 		case <-changed:

@@ -13,6 +13,7 @@ import (
 	"skein/manager/api/route"
 	"skein/overlay/diag"
 	"skein/overlay/netns"
+	"skein/runtime/backoff"
 )
 
 const (
@@ -47,7 +48,8 @@ func (w *reach) await(ctx context.Context, c Container) error {
 	if w.began.IsZero() {
 		w.began = time.Now()
 	}
-	for poll := readyPoll; ; poll = min(2*poll, readyPollMax) {
+	polls := backoff.Doubling{First: readyPoll, Max: readyPollMax}
+	for {
 		r, removed, changed := c.Watch()
 		if removed || !r.State.Active() {
 			return nil // Wait reports it
@@ -56,7 +58,7 @@ func (w *reach) await(ctx context.Context, c Container) error {
 			return err
 		}
 		select {
-		case <-time.After(poll):
+		case <-time.After(polls.Next()):
 		case <-changed:
 		case <-ctx.Done():
 			return ctx.Err()

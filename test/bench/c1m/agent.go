@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"skein/manager/api"
+	"skein/runtime/backoff"
 )
 
 const (
@@ -57,7 +58,7 @@ func newAgent(f *fleet, number int) *agent {
 
 // run keeps a session with the leader until ctx ends.
 func (a *agent) run(ctx context.Context) {
-	limit := retryFirst
+	limits := backoff.Doubling{First: retryFirst, Max: retryMax}
 	for ctx.Err() == nil {
 		members := a.f.c.members()
 		rand.Shuffle(len(members), func(i, j int) { members[i], members[j] = members[j], members[i] })
@@ -68,15 +69,11 @@ func (a *agent) run(ctx context.Context) {
 			}
 			if had {
 				a.f.lost(err)
-				limit = retryFirst
+				limits.Reset()
 				break
 			}
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(retryMin + rand.N(limit)):
-		}
-		limit = min(2*limit, retryMax)
+		_ = backoff.Sleep(ctx, retryMin+rand.N(limits.Next())) // the loop looks at ctx
 	}
 }
 

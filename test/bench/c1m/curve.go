@@ -15,6 +15,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/store"
+	"skein/runtime/backoff"
 )
 
 const (
@@ -41,7 +42,7 @@ func fill(ctx context.Context, c *cluster, f *fleet, o options) error {
 	go func() {
 		defer close(shown)
 		for f.running.Load() < total || !allShown(ctx, c, total) {
-			if pause(ctx, pollEvery) != nil {
+			if backoff.Sleep(ctx, pollEvery) != nil {
 				return
 			}
 		}
@@ -81,17 +82,6 @@ func fill(ctx context.Context, c *cluster, f *fleet, o options) error {
 				float64(total)/wall.Seconds(), used.Round(time.Millisecond), float64(used.Microseconds())/float64(total), usage(), f.losses.Load())
 			return nil
 		}
-	}
-}
-
-func pause(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-t.C:
-		return nil
 	}
 }
 
@@ -137,7 +127,7 @@ func create(ctx context.Context, c *cluster, through, i, replicas int) error {
 			return fmt.Errorf("create %s: %w", serviceName(i), err)
 		}
 		through++
-		if err := pause(ctx, pollEvery); err != nil {
+		if err := backoff.Sleep(ctx, pollEvery); err != nil {
 			return err
 		}
 	}
@@ -179,7 +169,7 @@ func newCurve(c *cluster, f *fleet, began time.Time, cpu time.Duration) *curve {
 func (v *curve) watch(ctx context.Context) {
 	for {
 		at := time.Now().Add(latePeriod)
-		if pause(ctx, latePeriod) != nil {
+		if backoff.Sleep(ctx, latePeriod) != nil {
 			return
 		}
 		if late := int64(time.Since(at)); late > v.late.Load() {

@@ -12,6 +12,7 @@ import (
 	"skein/overlay"
 	"skein/overlay/crypt"
 	"skein/overlay/link"
+	"skein/runtime/backoff"
 )
 
 // way is from a client to a server.
@@ -93,7 +94,7 @@ func reach(ctx context.Context, v way) error {
 		if err == nil || time.Now().After(deadline) {
 			return err
 		}
-		if err := pause(ctx, 100*time.Millisecond); err != nil {
+		if err := backoff.Sleep(ctx, 100*time.Millisecond); err != nil {
 			return err
 		}
 	}
@@ -277,14 +278,4 @@ func (w *world) plainNodes(ns map[string]*link.NS) error {
 		w.route(ns["pc"], "0.0.0.0/0", "eth0", "10.99.2.1"),
 		translate(ns["p1"], 8080, netip.MustParseAddrPort("10.99.2.2:80"), "vx"),
 		masquerade(ns["p2"], "eth0"), untracked(ns["p1"], dataPort+1), untracked(ns["p2"], dataPort+1))
-}
-
-// pause waits unless ctx ends.
-func pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"skein/overlay"
+	"skein/runtime/backoff"
 )
 
 const (
@@ -104,7 +105,7 @@ func setupWarm(ctx context.Context, d *overlay.Driver, from int) error {
 	var took []time.Duration
 	var cpu time.Duration
 	for i := range warmContainers {
-		if err := pause(ctx, warmRest); err != nil {
+		if err := backoff.Sleep(ctx, warmRest); err != nil {
 			return err
 		}
 		s := boxOf(from + i)

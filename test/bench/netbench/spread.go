@@ -27,6 +27,7 @@ import (
 	"skein/manager/store"
 	"skein/manager/store/storetest"
 	"skein/overlay"
+	"skein/runtime/backoff"
 )
 
 // fleet is a leader's dispatcher on a store without Raft and simulated nodes: real agents and sessions in memory, containers that exist
@@ -99,7 +100,7 @@ func (f *fleet) kill(ctx context.Context, n int) ([]time.Duration, error) {
 			return nil, fmt.Errorf("task %s is still in a node's tables a minute after its end", f.tasks[n])
 		}
 	}
-	return took, pause(ctx, 20*time.Millisecond)
+	return took, backoff.Sleep(ctx, 20*time.Millisecond)
 }
 
 // applied is told of each set of tables that a node applied.
@@ -163,11 +164,11 @@ func (f *fleet) start(ctx context.Context, b *bench, d *overlay.Driver) error {
 		if time.Now().After(deadline) {
 			return fmt.Errorf("the tasks do not run after %s", fleetUp)
 		}
-		if err := pause(ctx, 50*time.Millisecond); err != nil {
+		if err := backoff.Sleep(ctx, 50*time.Millisecond); err != nil {
 			return err
 		}
 	}
-	return pause(ctx, 3*time.Second) // what is under way settles
+	return backoff.Sleep(ctx, 3*time.Second) // what is under way settles
 }
 
 func nodeID(i int) string { return objectID(fmt.Sprintf("w%d", i)) }

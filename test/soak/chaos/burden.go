@@ -15,7 +15,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 	"github.com/moby/moby/client"
 
-	"skein/test/soak/nemesis"
+	"skein/runtime/backoff"
 )
 
 const burnCycle = 50 * time.Millisecond
@@ -60,7 +60,7 @@ func (f *figures) underLoad(ctx context.Context, o measureOptions) error {
 	f.Say("load: %d %% of %d processors for %v minutes", o.percent, runtime.NumCPU(), o.minutes)
 	var took []time.Duration
 	deaths, failed := map[string]int{}, 0
-	for end := time.Now().Add(time.Duration(o.minutes * float64(time.Minute))); time.Now().Before(end) && ctx.Err() == nil; nemesis.Sleep(ctx, 200*time.Millisecond) {
+	for end := time.Now().Add(time.Duration(o.minutes * float64(time.Minute))); time.Now().Before(end) && ctx.Err() == nil; backoff.Sleep(ctx, 200*time.Millisecond) {
 		f.n++
 		begun := time.Now()
 		cctx, cancel := context.WithTimeout(ctx, 10*time.Second)

@@ -10,6 +10,8 @@ import (
 
 	"github.com/moby/moby/api/types/swarm"
 	"github.com/moby/moby/client"
+
+	"skein/runtime/backoff"
 )
 
 // setImage starts an update to the other version.
@@ -41,7 +43,7 @@ func (w *world) updated(ctx context.Context, name string, limit time.Duration) e
 			return nil
 		}
 		last = fmt.Sprintf("state %q, error %v", state, err)
-		sleep(ctx, 2*pollStep)
+		backoff.Sleep(ctx, 2*pollStep)
 	}
 	return fmt.Errorf("the update of %s did not end within %v: %s", name, limit, last)
 }
@@ -82,7 +84,7 @@ func rollback(ctx context.Context, w *world) error {
 	if err := w.setImage(ctx, "web"); err != nil {
 		return err
 	}
-	sleep(ctx, time.Duration(w.rand.IntN(3000))*time.Millisecond)
+	backoff.Sleep(ctx, time.Duration(w.rand.IntN(3000))*time.Millisecond)
 	s := w.services["web"]
 	err := w.call(ctx, w.managers()[0], func(ctx context.Context, api *client.Client) error {
 		in, err := api.ServiceInspect(ctx, "web", client.ServiceInspectOptions{})
@@ -148,7 +150,7 @@ func churn(ctx context.Context, w *world) error {
 		if err := w.create(ctx, at, s); err != nil {
 			return fmt.Errorf("create %s at %s: %w", s.name, at.Name, err)
 		}
-		sleep(ctx, time.Duration(w.rand.IntN(1500))*time.Millisecond)
+		backoff.Sleep(ctx, time.Duration(w.rand.IntN(1500))*time.Millisecond)
 		if err := w.remove(ctx, s.name); err != nil {
 			return fmt.Errorf("remove %s: %w", s.name, err)
 		}
@@ -157,7 +159,7 @@ func churn(ctx context.Context, w *world) error {
 		}
 	}
 	var grown map[string]string
-	for begun := time.Now(); time.Since(begun) < 30*time.Second; sleep(ctx, time.Second) {
+	for begun := time.Now(); time.Since(begun) < 30*time.Second; backoff.Sleep(ctx, time.Second) {
 		if grown = growth(before, w.holdings()); len(grown) == 0 {
 			w.say("  nothing left after %v", time.Since(begun).Round(time.Second))
 			return nil
@@ -187,7 +189,7 @@ func (w *world) refused(ctx context.Context, s *service) error {
 			if time.Since(begun) > 15*time.Second {
 				return fmt.Errorf("port %d of %s still answers at %s 15 s after the removal", s.port, s.name, n.Name)
 			}
-			sleep(ctx, pollStep)
+			backoff.Sleep(ctx, pollStep)
 		}
 	}
 	return nil

@@ -19,6 +19,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"skein/cmd/dev"
+	"skein/runtime/backoff"
 	"skein/test/soak/program"
 )
 
@@ -107,7 +108,7 @@ func (w *world) calm(ctx context.Context) error {
 		if got, err := w.processes(ctx); err == nil && len(got) >= want-1 {
 			return nil
 		}
-		sleep(ctx, 200*time.Millisecond)
+		backoff.Sleep(ctx, 200*time.Millisecond)
 	}
 	return errors.New("the services do not run")
 }
@@ -182,7 +183,7 @@ func (w *world) unhurt(ctx context.Context) (ok bool) {
 		if ok {
 			return true
 		}
-		sleep(ctx, 100*time.Millisecond)
+		backoff.Sleep(ctx, 100*time.Millisecond)
 	}
 	return false
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/cmd/dev"
+	"skein/runtime/backoff"
 	"skein/test/soak/program"
 )
 
@@ -246,7 +247,7 @@ func within(ctx context.Context, limit time.Duration, f func() error) (time.Dura
 		if took := time.Since(begun); err == nil || took > limit || ctx.Err() != nil {
 			return took, err
 		}
-		sleep(ctx, pollStep)
+		backoff.Sleep(ctx, pollStep)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skein/cmd/dev"
+	"skein/runtime/backoff"
 )
 
 // diskBytes of the small disk: the raft log, its reserve of 64 MiB, and room.
@@ -43,7 +44,7 @@ func fullDisk(ctx context.Context, w *world) error {
 		for range 5 { // not by luck
 			_, perr := w.persist(ctx, failoverTime, "sf", nil)
 			err = errors.Join(err, perr)
-			sleep(ctx, 300*time.Millisecond)
+			backoff.Sleep(ctx, 300*time.Millisecond)
 		}
 		if err != nil {
 			return err
@@ -101,7 +102,7 @@ func (w *world) makeLeader(ctx context.Context, n *dev.Node) error {
 		if err := errors.Join(killDaemon(lead), w.start(ctx, lead)); err != nil {
 			return err
 		}
-		sleep(ctx, 3*time.Second)
+		backoff.Sleep(ctx, 3*time.Second)
 	}
 	return fmt.Errorf("%s does not come to lead", n.Name)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 	"github.com/moby/moby/client"
 
+	"skein/runtime/backoff"
 	"skein/test/soak/nemesis"
 )
 
@@ -70,7 +71,7 @@ func fullAll(ctx context.Context, f *figures) (time.Duration, error) {
 // refused waits until a write is refused for want of room, and reads.
 func (f *figures) refused(ctx context.Context) error {
 	var last error
-	for begun := time.Now(); time.Since(begun) < writeWait && ctx.Err() == nil; nemesis.Sleep(ctx, 10*figurePause) {
+	for begun := time.Now(); time.Since(begun) < writeWait && ctx.Err() == nil; backoff.Sleep(ctx, 10*figurePause) {
 		f.n++
 		if last = f.write(ctx, fmt.Sprintf("full%d", f.n)); last != nil && strings.Contains(last.Error(), "free space") {
 			_, _, err := f.running(ctx, f.Managers()[0], "")

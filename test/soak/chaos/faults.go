@@ -13,6 +13,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"skein/cmd/dev"
+	"skein/runtime/backoff"
 )
 
 const (
@@ -84,13 +85,6 @@ func (w *world) seconds(from, to int) time.Duration {
 	return time.Duration(from)*time.Second + time.Duration(w.rand.Int64N(int64(to-from)*int64(time.Second)))
 }
 
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-}
-
 func killDaemon(n *dev.Node) error {
 	if n.PID == 0 {
 		return fmt.Errorf("%s has no daemon", n.Name)
@@ -109,7 +103,7 @@ func (w *world) start(ctx context.Context, n *dev.Node) error {
 		if err = w.Start(ctx, n); err == nil || n.PID != 0 {
 			return err
 		}
-		sleep(ctx, pollStep)
+		backoff.Sleep(ctx, pollStep)
 	}
 	return err
 }
@@ -146,7 +140,7 @@ func (w *world) anyWrite(ctx context.Context, limit time.Duration) (time.Duratio
 					done <- err
 					return
 				}
-				sleep(ctx, pollStep)
+				backoff.Sleep(ctx, pollStep)
 			}
 		}()
 	}
@@ -193,7 +187,7 @@ func killWorker(ctx context.Context, w *world) error {
 		if err := errors.Join(killDaemon(n), w.start(ctx, n)); err != nil {
 			return err
 		}
-		sleep(ctx, time.Duration(w.rand.IntN(1500))*time.Millisecond)
+		backoff.Sleep(ctx, time.Duration(w.rand.IntN(1500))*time.Millisecond)
 	}
 	return nil
 }
@@ -204,7 +198,7 @@ func killAll(ctx context.Context, w *world) error {
 			return err
 		}
 	}
-	sleep(ctx, w.seconds(0, 3))
+	backoff.Sleep(ctx, w.seconds(0, 3))
 	errs := make(chan error, len(w.Nodes))
 	for _, n := range w.Nodes {
 		go func() { errs <- w.start(ctx, n) }()
@@ -248,9 +242,9 @@ func killSupervisor(ctx context.Context, w *world) error {
 		if time.Since(begun) > 10*time.Second {
 			return fmt.Errorf("%s has no new supervisor after 10 s: %v", n.Name, err)
 		}
-		sleep(ctx, pollStep)
+		backoff.Sleep(ctx, pollStep)
 	}
-	sleep(ctx, time.Second)
+	backoff.Sleep(ctx, time.Second)
 	return nil
 }
 
@@ -281,7 +275,7 @@ func createKill(ctx context.Context, w *world) error {
 					w.mu.Unlock()
 					break
 				}
-				sleep(ctx, 100*time.Millisecond)
+				backoff.Sleep(ctx, 100*time.Millisecond)
 				list = w.managers()
 				err = w.create(ctx, list[try%len(list)], s)
 			}
@@ -289,7 +283,7 @@ func createKill(ctx context.Context, w *world) error {
 				w.say("  create %s: %v", s.name, err)
 			}
 			names <- s.name
-			sleep(ctx, 200*time.Millisecond)
+			backoff.Sleep(ctx, 200*time.Millisecond)
 		}
 	}()
 	err := errors.Join(killLeader(ctx, w), killLeader(ctx, w))
@@ -374,7 +368,7 @@ func (w *world) elsewhere(ctx context.Context, id string) error {
 			return nil
 		}
 		last = fmt.Sprintf("%d of %d run elsewhere (%v)", n, want, err)
-		sleep(ctx, pollStep)
+		backoff.Sleep(ctx, pollStep)
 	}
 	return fmt.Errorf("a lost node's tasks do not run elsewhere after %v: %s", 2*moveTime, last)
 }
@@ -394,7 +388,7 @@ func pauseLeader(ctx context.Context, w *world) error {
 	begun := time.Now()
 	werr := w.firstWrite(ctx)
 	mark := w.services["web"].ack
-	sleep(ctx, d-time.Since(begun))
+	backoff.Sleep(ctx, d-time.Since(begun))
 	if err := syscall.Kill(lead.PID, syscall.SIGCONT); err != nil {
 		return err
 	}
@@ -417,7 +411,7 @@ func (w *world) noStaleRead(ctx context.Context, n *dev.Node, mark int) error {
 		if err == nil && got < mark {
 			return fmt.Errorf("%s answered write %d after write %d was acknowledged: a stale read", n.Name, got, mark)
 		}
-		sleep(ctx, 10*time.Millisecond)
+		backoff.Sleep(ctx, 10*time.Millisecond)
 	}
 	return nil
 }
@@ -428,7 +422,7 @@ func pauseWorker(ctx context.Context, w *world) error {
 	if err := syscall.Kill(n.PID, syscall.SIGSTOP); err != nil {
 		return err
 	}
-	sleep(ctx, d)
+	backoff.Sleep(ctx, d)
 	return syscall.Kill(n.PID, syscall.SIGCONT)
 }
 
@@ -456,7 +450,7 @@ func (w *world) cut(ctx context.Context, n *dev.Node, leads bool) error {
 	_, err = w.persist(ctx, failoverTime, "web", nil)
 	errs = errors.Join(errs, err)
 	mark := w.services["web"].ack
-	sleep(ctx, d-time.Since(begun))
+	backoff.Sleep(ctx, d-time.Since(begun))
 	if n.Role == "manager" {
 		errs = errors.Join(errs, w.noStaleRead(ctx, n, mark))
 	}
@@ -490,11 +484,11 @@ func flap(ctx context.Context, w *world) error {
 		if err := w.Cut(n); err != nil {
 			return err
 		}
-		sleep(ctx, 500*time.Millisecond)
+		backoff.Sleep(ctx, 500*time.Millisecond)
 		if err := w.Heal(n); err != nil {
 			return err
 		}
-		sleep(ctx, 500*time.Millisecond)
+		backoff.Sleep(ctx, 500*time.Millisecond)
 	}
 	return nil
 }
@@ -505,7 +499,7 @@ func updateKill(ctx context.Context, w *world) error {
 	if err != nil {
 		return err
 	}
-	sleep(ctx, time.Duration(w.rand.IntN(2000))*time.Millisecond)
+	backoff.Sleep(ctx, time.Duration(w.rand.IntN(2000))*time.Millisecond)
 	if err := killLeader(ctx, w); err != nil {
 		return err
 	}
@@ -519,13 +513,13 @@ func scaleKill(ctx context.Context, w *world) error {
 	if err := w.scaleTo(ctx, "web", 12); err != nil {
 		return err
 	}
-	sleep(ctx, time.Duration(w.rand.IntN(1000))*time.Millisecond)
+	backoff.Sleep(ctx, time.Duration(w.rand.IntN(1000))*time.Millisecond)
 	if err := killLeader(ctx, w); err != nil {
 		return err
 	}
 	if err := w.scaleTo(ctx, "web", 6); err != nil {
 		return err
 	}
-	sleep(ctx, time.Duration(w.rand.IntN(1000))*time.Millisecond)
+	backoff.Sleep(ctx, time.Duration(w.rand.IntN(1000))*time.Millisecond)
 	return killLeader(ctx, w)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"skein/cmd/dev"
+	"skein/runtime/backoff"
 	"skein/test/soak/nemesis"
 	"skein/test/soak/program"
 )
@@ -139,7 +140,7 @@ func (f *figures) part(ctx context.Context, m measurement, rounds int) error {
 		if err := f.calm(ctx); err != nil {
 			return fmt.Errorf("%s, round %d: %w", m.name, i+1, err)
 		}
-		nemesis.Sleep(ctx, time.Duration(i%10)*97*time.Millisecond) // heartbeats and rounds do not march in step
+		backoff.Sleep(ctx, time.Duration(i%10)*97*time.Millisecond) // heartbeats and rounds do not march in step
 		d, err := m.round(ctx, f)
 		if ctx.Err() != nil {
 			break
@@ -181,7 +182,7 @@ func ms(d time.Duration) time.Duration { return d.Round(time.Millisecond) }
 func (f *figures) calm(ctx context.Context) error {
 	last := errors.New("not looked at")
 	quiet := 0
-	for begun := time.Now(); time.Since(begun) < calmWait && ctx.Err() == nil; nemesis.Sleep(ctx, 10*figurePause) {
+	for begun := time.Now(); time.Since(begun) < calmWait && ctx.Err() == nil; backoff.Sleep(ctx, 10*figurePause) {
 		if last = f.ready(ctx); last != nil {
 			quiet = 0
 		} else if quiet++; quiet > 8 {
@@ -277,7 +278,7 @@ func (f *figures) firstWrite(ctx context.Context, lost *dev.Node, begun time.Tim
 					cancel()
 				}
 				mu.Unlock()
-				nemesis.Sleep(ctx, figurePause)
+				backoff.Sleep(ctx, figurePause)
 			}
 		})
 	}
@@ -314,7 +315,7 @@ func (f *figures) elsewhere(ctx context.Context, lost *dev.Node, id string, begu
 		if n, _, err = f.running(ctx, list[i%len(list)], id); err == nil && n == f.wanted() {
 			return time.Since(begun), nil
 		}
-		nemesis.Sleep(ctx, figurePause)
+		backoff.Sleep(ctx, figurePause)
 	}
 	return 0, fmt.Errorf("%d of %d tasks run elsewhere after %v", n, f.wanted(), 2*writeWait)
 }
@@ -371,7 +372,7 @@ func (f *figures) readyAgain(ctx context.Context, id string) (time.Duration, err
 		if state = res.Node.Status.State; err == nil && state == swarm.NodeStateReady {
 			return time.Since(begun), nil
 		}
-		nemesis.Sleep(ctx, figurePause)
+		backoff.Sleep(ctx, figurePause)
 	}
 	return 0, fmt.Errorf("node %s is %q %v after it was back", id, state, calmWait)
 }
@@ -407,7 +408,7 @@ func (f *figures) spread(ctx context.Context) error {
 	if _, err := api.ServiceUpdate(ctx, in.Service.ID, client.ServiceUpdateOptions{Version: in.Service.Version, Spec: spec}); err != nil {
 		return err
 	}
-	nemesis.Sleep(ctx, time.Second)
+	backoff.Sleep(ctx, time.Second)
 	return f.calm(ctx)
 }
 
@@ -422,7 +423,7 @@ func healed(ctx context.Context, f *figures) (time.Duration, error) {
 	if err != nil {
 		return 0, err
 	}
-	for begun := time.Now(); ; nemesis.Sleep(ctx, 10*figurePause) {
+	for begun := time.Now(); ; backoff.Sleep(ctx, 10*figurePause) {
 		cctx, cancel := context.WithTimeout(ctx, time.Second)
 		res, err := f.Client(f.Managers()[0]).NodeInspect(cctx, id, client.NodeInspectOptions{})
 		cancel()
@@ -433,7 +434,7 @@ func healed(ctx context.Context, f *figures) (time.Duration, error) {
 			return 0, errors.Join(fmt.Errorf("%s is not down %v after it was cut off (%v)", n.Name, writeWait, err), undo())
 		}
 	}
-	nemesis.Sleep(ctx, time.Duration(f.n%7)*300*time.Millisecond)
+	backoff.Sleep(ctx, time.Duration(f.n%7)*300*time.Millisecond)
 	f.n++
 	if err := undo(); err != nil {
 		return 0, err

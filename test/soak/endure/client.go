@@ -16,6 +16,8 @@ import (
 	"github.com/moby/moby/api/pkg/stdcopy"
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
+
+	"skein/runtime/backoff"
 )
 
 const (
@@ -237,7 +239,7 @@ func (c *crew) log(ctx context.Context, j *job) (log string, err error) {
 
 // act does something with a container that runs, or may have ended.
 func (c *crew) act(ctx context.Context, j *job) error {
-	pause(ctx, c.between(0, 200*time.Millisecond))
+	backoff.Sleep(ctx, c.between(0, 200*time.Millisecond))
 	switch c.pick(3) {
 	case 0:
 		return c.exec(ctx, j)

@@ -14,6 +14,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"skein/cmd/dev"
+	"skein/runtime/backoff"
 )
 
 const (
@@ -90,7 +91,7 @@ func (w *world) kill(ctx context.Context, n int, v victims) error {
 	}
 	var back []time.Duration
 	for i := 1; i <= n && err == nil && ctx.Err() == nil; i++ {
-		pause(ctx, w.between(killFirst, killLast))
+		backoff.Sleep(ctx, w.between(killFirst, killLast))
 		var took time.Duration
 		if took, err = w.strike(ctx, v); err == nil {
 			back = append(back, took)
@@ -216,7 +217,7 @@ func (w *world) strikeDaemon(ctx context.Context) error {
 	if w.pick(5) == 0 { // and once more while it starts
 		ready := make(chan error, 1)
 		go func() { ready <- w.clus.Start(ctx, w.node) }()
-		pause(ctx, w.between(0, 500*time.Millisecond))
+		backoff.Sleep(ctx, w.between(0, 500*time.Millisecond))
 		if next, err := w.daemonPID(); err == nil && next != pid && alive(next) {
 			if err := killAndWait(ctx, next); err != nil {
 				return err

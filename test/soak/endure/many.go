@@ -14,6 +14,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"skein/cmd/dev"
+	"skein/runtime/backoff"
 )
 
 const (
@@ -92,7 +93,7 @@ func (w *world) crowd(ctx context.Context, n int, c crowd) error {
 		return err
 	}
 	if n >= crowdLeast {
-		pause(ctx, time.Second)
+		backoff.Sleep(ctx, time.Second)
 	}
 	base, err := c.holds(ctx)
 	if err != nil {
@@ -105,7 +106,7 @@ func (w *world) crowd(ctx context.Context, n int, c crowd) error {
 	}
 	w.figure("%d run after %v", n, time.Since(begun).Round(10*time.Millisecond))
 	if n >= crowdLeast {
-		pause(ctx, restTime)
+		backoff.Sleep(ctx, restTime)
 	}
 	if have, err := c.count(ctx); err != nil || have != n {
 		w.breaks("%d of %d run: %v", have, n, err)

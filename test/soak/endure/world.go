@@ -17,6 +17,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"skein/cmd/dev"
+	"skein/runtime/backoff"
 	"skein/test/images"
 )
 
@@ -164,15 +165,6 @@ func (w *world) between(least, most time.Duration) time.Duration {
 	return least + time.Duration(w.pick(int(most-least)+1))
 }
 
-func pause(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
-	}
-}
-
 // eventually polls until f returns nil, and returns its last error when that takes longer than limit.
 func eventually(ctx context.Context, limit time.Duration, f func() error) error {
 	begun := time.Now()
@@ -184,7 +176,7 @@ func eventually(ctx context.Context, limit time.Duration, f func() error) error 
 		if time.Since(begun) > limit {
 			return fmt.Errorf("not within %v: %w", limit, err)
 		}
-		pause(ctx, pollStep)
+		backoff.Sleep(ctx, pollStep)
 	}
 }
 

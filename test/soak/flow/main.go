@@ -22,6 +22,7 @@ import (
 	"strings"
 	"time"
 
+	"skein/runtime/backoff"
 	"skein/test/soak/program"
 )
 
@@ -120,7 +121,7 @@ func (w *world) operate(ctx context.Context, chosen []operation) {
 		}
 	}
 	w.tally.begin("end")
-	sleep(ctx, time.Second)
+	backoff.Sleep(ctx, time.Second)
 }
 
 func choose(names string) ([]operation, error) {

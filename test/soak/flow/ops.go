@@ -13,6 +13,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"skein/cmd/dev"
+	"skein/runtime/backoff"
 	"skein/test/soak/flow/load"
 )
 
@@ -73,7 +74,7 @@ func rollback(ctx context.Context, w *world) error {
 	if err := w.next(ctx, graceful, swarm.UpdateOrderStartFirst); err != nil {
 		return err
 	}
-	sleep(ctx, time.Duration(w.rand.IntN(3000))*time.Millisecond)
+	backoff.Sleep(ctx, time.Duration(w.rand.IntN(3000))*time.Millisecond)
 	w.version[graceful] = before
 	return w.call(ctx, func(ctx context.Context, api *client.Client) error {
 		in, err := api.ServiceInspect(ctx, graceful, client.ServiceInspectOptions{})
@@ -148,7 +149,7 @@ func rebalance(ctx context.Context, w *world) error {
 	if resp.StatusCode != http.StatusOK {
 		return fmt.Errorf("rebalance: status %s", resp.Status)
 	}
-	sleep(ctx, time.Second)
+	backoff.Sleep(ctx, time.Second)
 	return nil
 }
 
@@ -178,7 +179,7 @@ func (w *world) killDuringUpdate(ctx context.Context, whom func(context.Context)
 	if err := w.next(ctx, graceful, swarm.UpdateOrderStartFirst); err != nil {
 		return err
 	}
-	sleep(ctx, time.Duration(w.rand.IntN(3000))*time.Millisecond)
+	backoff.Sleep(ctx, time.Duration(w.rand.IntN(3000))*time.Millisecond)
 	return w.restart(ctx, n)
 }
 
@@ -188,9 +189,9 @@ func (w *world) restart(ctx context.Context, n *dev.Node) error {
 		return err
 	}
 	n.PID = 0
-	sleep(ctx, time.Duration(w.rand.IntN(1000))*time.Millisecond)
+	backoff.Sleep(ctx, time.Duration(w.rand.IntN(1000))*time.Millisecond)
 	var err error
-	for begun := time.Now(); time.Since(begun) < 20*time.Second && ctx.Err() == nil; sleep(ctx, pollStep) { // the old process may still be dying
+	for begun := time.Now(); time.Since(begun) < 20*time.Second && ctx.Err() == nil; backoff.Sleep(ctx, pollStep) { // the old process may still be dying
 		if err = w.Start(ctx, n); err == nil || n.PID != 0 {
 			return err
 		}
@@ -203,7 +204,7 @@ func killDaemons(ctx context.Context, w *world) error {
 		if err := w.restart(ctx, n); err != nil {
 			return err
 		}
-		sleep(ctx, 2*time.Second)
+		backoff.Sleep(ctx, 2*time.Second)
 	}
 	return nil
 }
@@ -215,7 +216,7 @@ func sick(ctx context.Context, w *world) error {
 		return err
 	}
 	resp.Body.Close()
-	sleep(ctx, 6*time.Second) // two probes
+	backoff.Sleep(ctx, 6*time.Second) // two probes
 	return nil
 }
 
@@ -283,13 +284,13 @@ func remove(ctx context.Context, w *world) error {
 	}
 	streams := load.Start(load.Config{From: "outside", Targets: []string{fmt.Sprintf("%s:%d", w.Nodes[0].Address, port), fmt.Sprintf("%s:%d", w.some("worker").Address, port)},
 		Clients: map[string]int{load.Stream: 3}, Pause: time.Hour, Stream: w.opts.stream, Failed: w.tally.note})
-	sleep(ctx, 500*time.Millisecond) // each client asks once, within this time
+	backoff.Sleep(ctx, 500*time.Millisecond) // each client asks once, within this time
 	delete(w.want, name)
 	err := w.call(ctx, func(ctx context.Context, api *client.Client) error {
 		_, err := api.ServiceRemove(ctx, name, client.ServiceRemoveOptions{})
 		return err
 	})
-	sleep(ctx, w.opts.stream)
+	backoff.Sleep(ctx, w.opts.stream)
 	if n := streams.Stop()[load.Stream]; n.Sent != 6 {
 		err = errors.Join(err, fmt.Errorf("%d of 6 streams were answered or failed", n.Sent))
 	}

@@ -8,6 +8,8 @@ import (
 
 	"github.com/moby/moby/api/types/swarm"
 	"github.com/moby/moby/client"
+
+	"skein/runtime/backoff"
 )
 
 // measurePace times rolling updates of ten tasks, two at a time, until the service says that its update is complete.
@@ -39,7 +41,7 @@ func (w *world) measurePace(ctx context.Context) error {
 
 // updated waits until the update is complete.
 func (w *world) updated(ctx context.Context) error {
-	for begun := time.Now(); time.Since(begun) < settleTime && ctx.Err() == nil; sleep(ctx, pollStep/4) {
+	for begun := time.Now(); time.Since(begun) < settleTime && ctx.Err() == nil; backoff.Sleep(ctx, pollStep/4) {
 		state := swarm.UpdateState("")
 		err := w.call(ctx, func(ctx context.Context, api *client.Client) error {
 			in, err := api.ServiceInspect(ctx, abrupt, client.ServiceInspectOptions{})

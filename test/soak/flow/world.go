@@ -19,6 +19,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"skein/cmd/dev"
+	"skein/runtime/backoff"
 	"skein/test/images"
 	"skein/test/soak/flow/load"
 )
@@ -201,7 +202,7 @@ func (w *world) sixes() bool {
 // call speaks to the API of a manager; one that does not answer is left out for the next.
 func (w *world) call(ctx context.Context, f func(context.Context, *client.Client) error) error {
 	last := errors.New("no manager lives")
-	for begun := time.Now(); time.Since(begun) < callTime && ctx.Err() == nil; sleep(ctx, pollStep) {
+	for begun := time.Now(); time.Since(begun) < callTime && ctx.Err() == nil; backoff.Sleep(ctx, pollStep) {
 		for _, n := range w.Nodes {
 			if n.Role != "manager" || n.PID == 0 {
 				continue
@@ -240,7 +241,7 @@ func (w *world) update(ctx context.Context, name string, change func(*swarm.Serv
 func (w *world) settled(ctx context.Context) error {
 	var last error
 	var since time.Time
-	for begun := time.Now(); time.Since(begun) < settleTime && ctx.Err() == nil; sleep(ctx, pollStep) {
+	for begun := time.Now(); time.Since(begun) < settleTime && ctx.Err() == nil; backoff.Sleep(ctx, pollStep) {
 		if last = w.unsettled(ctx); last != nil {
 			since = time.Time{}
 		} else if since.IsZero() {
@@ -328,11 +329,4 @@ func (w *world) down() {
 		w.tally.violate(w, "left behind: %s", x)
 	}
 	_ = os.RemoveAll(w.dir)
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
 }

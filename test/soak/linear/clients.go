@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"skein/cmd/dev"
+	"skein/runtime/backoff"
 	"skein/test/soak/nemesis"
 )
 
@@ -101,7 +102,7 @@ func (w *world) startClients(ctx context.Context) <-chan struct{} {
 	wg.Go(func() { w.scaleLoop(ctx) })
 	wg.Go(func() {
 		for ctx.Err() == nil {
-			nemesis.Sleep(ctx, statusStep)
+			backoff.Sleep(ctx, statusStep)
 			w.mu.Lock()
 			w.rig.Say("requests: %v", w.results)
 			w.mu.Unlock()
@@ -146,7 +147,7 @@ func (w *world) client(ctx context.Context, id int) {
 		if acked && r.IntN(huntShare) == 0 {
 			w.hunt(ctx, id, k, o)
 		}
-		nemesis.Sleep(ctx, time.Duration(r.Int64N(int64(2*mean))))
+		backoff.Sleep(ctx, time.Duration(r.Int64N(int64(2*mean))))
 	}
 }
 

@@ -15,7 +15,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"skein/cmd/dev"
-	"skein/test/soak/nemesis"
+	"skein/runtime/backoff"
 )
 
 const (
@@ -77,7 +77,7 @@ func (w *world) depose(ctx context.Context, lead *dev.Node, led map[string]strin
 			for _, m := range away {
 				err = errors.Join(err, w.rig.KillDaemon(m))
 			}
-			nemesis.Sleep(ctx, lossNoticed)
+			backoff.Sleep(ctx, lossNoticed)
 			err = errors.Join(err, w.rig.Signal(m, syscall.SIGCONT))
 			break
 		}
@@ -105,7 +105,7 @@ func (w *world) whole(ctx context.Context, when string) {
 			w.rig.Say("%s: whole after %v", when, time.Since(begun).Round(10*time.Millisecond))
 			return
 		}
-		nemesis.Sleep(ctx, 100*time.Millisecond)
+		backoff.Sleep(ctx, 100*time.Millisecond)
 	}
 	if ctx.Err() == nil {
 		w.violate("%s: not whole within %v: %v", when, wholeTime, err)
@@ -117,7 +117,7 @@ var errUnsteady = errors.New("the cluster is not at rest")
 
 // steadyView is the first view that is taken while the cluster is at rest.
 func (w *world) steadyView(ctx context.Context) (string, error) {
-	for begun := time.Now(); ; nemesis.Sleep(ctx, 100*time.Millisecond) {
+	for begun := time.Now(); ; backoff.Sleep(ctx, 100*time.Millisecond) {
 		view, err := w.view(ctx)
 		if !errors.Is(err, errUnsteady) || time.Since(begun) > wholeTime || ctx.Err() != nil {
 			return view, err

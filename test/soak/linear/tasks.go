@@ -11,7 +11,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"skein/cmd/dev"
-	"skein/test/soak/nemesis"
+	"skein/runtime/backoff"
 )
 
 const (
@@ -124,7 +124,7 @@ func (w *world) watchTasks(ctx context.Context) {
 				w.violate("tasks at %s: %s", m.Name, b)
 			}
 		}
-		nemesis.Sleep(ctx, watchStep)
+		backoff.Sleep(ctx, watchStep)
 	}
 }
 
@@ -136,7 +136,7 @@ func (w *world) scaleLoop(ctx context.Context) {
 		if err := w.scale(ctx, list[r.IntN(len(list))], uint64(1+r.IntN(maxScale))); err == nil {
 			w.count("scale", resOK)
 		}
-		nemesis.Sleep(ctx, scaleStep)
+		backoff.Sleep(ctx, scaleStep)
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skein/cmd/dev"
+	"skein/runtime/backoff"
 )
 
 const (
@@ -43,7 +44,7 @@ func New(r *Rig) *Nemesis {
 func (x *Nemesis) Run(ctx context.Context, plan []Step) error {
 	begun := time.Now()
 	for _, s := range plan {
-		Sleep(ctx, s.At-time.Since(begun))
+		backoff.Sleep(ctx, s.At-time.Since(begun))
 		if ctx.Err() != nil {
 			break
 		}
@@ -103,7 +104,7 @@ func (x *Nemesis) step(ctx context.Context, s Step) error {
 	if err != nil {
 		return err
 	}
-	Sleep(ctx, s.For)
+	backoff.Sleep(ctx, s.For)
 	return undo()
 }
 
@@ -179,10 +180,10 @@ func (x *Nemesis) flap(ctx context.Context, n *dev.Node, d time.Duration) (func(
 		for begun := time.Now(); time.Since(begun) < d && ctx.Err() == nil && err == nil; {
 			var undo func() error
 			if undo, err = x.wire.add(drop{from: n.Name, percent: 100}, drop{to: n.Name, percent: 100}); err == nil {
-				Sleep(ctx, flapStep)
+				backoff.Sleep(ctx, flapStep)
 				err = undo()
 			}
-			Sleep(ctx, flapStep)
+			backoff.Sleep(ctx, flapStep)
 		}
 		done <- err
 	}()

@@ -14,6 +14,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"skein/cmd/dev"
+	"skein/runtime/backoff"
 	"skein/test/images"
 )
 
@@ -161,7 +162,7 @@ func (r *Rig) Leader(ctx context.Context, limit time.Duration) (*dev.Node, error
 						return
 					}
 				}
-				Sleep(ctx, 20*time.Millisecond)
+				backoff.Sleep(ctx, 20*time.Millisecond)
 			}
 		}()
 	}
@@ -210,7 +211,7 @@ func (r *Rig) StartDaemon(ctx context.Context, n *dev.Node) error {
 		if err = r.Start(ctx, n); err == nil || n.PID != 0 {
 			return nil // n.PID: somebody else started it meanwhile
 		}
-		Sleep(ctx, 50*time.Millisecond)
+		backoff.Sleep(ctx, 50*time.Millisecond)
 	}
 	return err
 }
@@ -220,14 +221,4 @@ func (r *Rig) Remount(n *dev.Node) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return errors.Join(r.Kill(n), r.DetachDisk(n), r.AttachDisk(n))
-}
-
-// Sleep waits, unless ctx ends earlier.
-func Sleep(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
-	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 	"github.com/moby/moby/client"
 
+	"skein/runtime/backoff"
 	"skein/test/soak/nemesis"
 )
 
@@ -88,7 +89,7 @@ func (l *load) write(ctx context.Context, r *rand.Rand, o *object) {
 	defer cancel()
 	if len(o.pending) > 0 {
 		// A write that was given up may still be carried out; reading settles nothing then. The object rests until the next round.
-		nemesis.Sleep(ctx, 5*time.Millisecond)
+		backoff.Sleep(ctx, 5*time.Millisecond)
 		return
 	}
 	next := o.last + 1

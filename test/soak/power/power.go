@@ -15,7 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skein/cmd/dev"
-	"skein/test/soak/nemesis"
+	"skein/runtime/backoff"
 )
 
 const (
@@ -196,7 +196,7 @@ func (w *world) compare(ctx context.Context, what string, at []*dev.Node) error 
 		err := errors.New("not asked")
 		for begun := time.Now(); err != nil && time.Since(begun) < bootTime && ctx.Err() == nil; {
 			if wrong, err = w.load.verify(ctx, w.Client(n)); err != nil {
-				nemesis.Sleep(ctx, 50*time.Millisecond)
+				backoff.Sleep(ctx, 50*time.Millisecond)
 			}
 		}
 		if err != nil {

@@ -14,7 +14,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"skein/cmd/dev"
-	"skein/test/soak/nemesis"
+	"skein/runtime/backoff"
 )
 
 const (
@@ -118,7 +118,7 @@ func (w *world) others(n *dev.Node) []*dev.Node {
 // takesPart waits until the node is a manager that answers; the error says why it is not.
 func (w *world) takesPart(ctx context.Context, n *dev.Node) error {
 	var last error
-	for begun := time.Now(); time.Since(begun) < refuseTime && ctx.Err() == nil; nemesis.Sleep(ctx, 50*time.Millisecond) {
+	for begun := time.Now(); time.Since(begun) < refuseTime && ctx.Err() == nil; backoff.Sleep(ctx, 50*time.Millisecond) {
 		if syscall.Kill(n.PID, 0) != nil {
 			return errors.New("its daemon ended")
 		}
@@ -208,7 +208,7 @@ func (w *world) rejoin(ctx context.Context, n *dev.Node) error {
 		if err = w.remove(ctx, at, n); err == nil {
 			break
 		}
-		nemesis.Sleep(ctx, 200*time.Millisecond)
+		backoff.Sleep(ctx, 200*time.Millisecond)
 	}
 	if err != nil {
 		return fmt.Errorf("remove %s: %w", n.Name, err)

@@ -14,7 +14,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"skein/cmd/dev"
-	"skein/test/soak/nemesis"
+	"skein/runtime/backoff"
 )
 
 const (
@@ -44,7 +44,7 @@ func runAddresses(ctx context.Context, o options) (int, error) {
 	}
 	if err == nil {
 		w.Say("waiting %v for released addresses", released)
-		nemesis.Sleep(ctx, released)
+		backoff.Sleep(ctx, released)
 		err = w.fits(ctx)
 	}
 	return w.broken, errors.Join(err, w.close())
@@ -103,7 +103,7 @@ func (w *world) waves(ctx context.Context, o options) error {
 
 func (w *world) killLeaders(ctx context.Context, n int, kills *atomic.Int64) error {
 	for range n {
-		nemesis.Sleep(ctx, 3*time.Second)
+		backoff.Sleep(ctx, 3*time.Second)
 		lead, err := w.Leader(ctx, 30*time.Second)
 		if ctx.Err() != nil {
 			return nil
@@ -129,7 +129,7 @@ func (w *world) restart(ctx context.Context, n *dev.Node) (err error) {
 			return nil
 		}
 		w.Say("%s does not start: %v", n.Name, err)
-		nemesis.Sleep(ctx, 5*time.Second)
+		backoff.Sleep(ctx, 5*time.Second)
 	}
 	return err
 }
@@ -139,7 +139,7 @@ func (w *world) settled(ctx context.Context, replicas uint64, seen map[string]bo
 	if err := w.scale(ctx, "many", replicas); err != nil {
 		return err
 	}
-	for begun := time.Now(); ; nemesis.Sleep(ctx, 200*time.Millisecond) {
+	for begun := time.Now(); ; backoff.Sleep(ctx, 200*time.Millisecond) {
 		list, err := w.tasks(ctx)
 		if err != nil {
 			return err

@@ -16,7 +16,7 @@ import (
 
 	"skein/agent/dockerapi"
 	"skein/cmd/dev"
-	"skein/test/soak/nemesis"
+	"skein/runtime/backoff"
 )
 
 const (
@@ -78,7 +78,7 @@ func (w *world) round(ctx context.Context, o options, f fault) error {
 		c, cancel := context.WithDeadline(ctx, end)
 		_ = errors.Join(w.scale(c, "web", 4+i%4), w.scale(c, "rr", 2+i%3))
 		cancel()
-		nemesis.Sleep(ctx, min(3*time.Second, time.Until(end)))
+		backoff.Sleep(ctx, min(3*time.Second, time.Until(end)))
 	}
 	if err := heal(); err != nil {
 		return err
@@ -108,7 +108,7 @@ func (w *world) agree(ctx context.Context, limit time.Duration) (took time.Durat
 			said = text
 			w.Say("  %.1f s: %s", took.Seconds(), said)
 		}
-		nemesis.Sleep(ctx, pollStep)
+		backoff.Sleep(ctx, pollStep)
 	}
 	return took, ctx.Err()
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"skein/cmd/dev"
+	"skein/runtime/backoff"
 	"skein/test/images"
 	"skein/test/soak/nemesis"
 )
@@ -75,7 +76,7 @@ func (w *world) violate(format string, args ...any) {
 // call tries a request at the managers in turn until one carries it out.
 func (w *world) call(ctx context.Context, f func(context.Context, *client.Client) error) error {
 	var err error
-	for begun := time.Now(); time.Since(begun) < time.Minute && ctx.Err() == nil; nemesis.Sleep(ctx, 100*time.Millisecond) {
+	for begun := time.Now(); time.Since(begun) < time.Minute && ctx.Err() == nil; backoff.Sleep(ctx, 100*time.Millisecond) {
 		for _, m := range w.Managers() {
 			c, cancel := context.WithTimeout(ctx, callTime)
 			err = f(c, w.Client(m))
