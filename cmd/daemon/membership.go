@@ -29,7 +29,6 @@ import (
 	"skein/overlay"
 	"skein/runtime"
 	"skein/runtime/image"
-	"skein/runtime/startup"
 )
 
 const (
@@ -226,7 +225,6 @@ func (m *membership) start(id *identity.Identity, s settings, found *founding) e
 	}
 	m.set(n, nil, "")
 	m.wg.Go(func() { m.follow(n) })
-	_ = startup.Forget() // certificates, stores and servers are made once; it only saves memory
 	return nil
 }
 

@@ -31,7 +31,6 @@ import (
 	"skein/runtime"
 	"skein/runtime/image"
 	"skein/runtime/mountns"
-	"skein/runtime/startup"
 	"skein/runtime/supervisor"
 )
 
@@ -136,9 +135,6 @@ func Run(ctx context.Context, cfg Config, version string) error {
 	return serve(ctx, cfg, log, sup, network, eng, member, cleaned(cfg, own, builder, log, apiServer{member, monitor}.serve))
 }
 
-// sysmonSlack is small, because heartbeats are among the goroutines that it may delay.
-const sysmonSlack = 150 * time.Microsecond
-
 // serve runs all parts. The data plane starts first; the API opens once engine and membership are as they were before the restart.
 func serve(ctx context.Context, cfg Config, log *slog.Logger, sup runtime.Supervisor, network *overlay.Driver, eng *engine.Engine, member *membership, api func(context.Context, net.Listener) error) error {
 	g, ctx := errgroup.WithContext(ctx)
@@ -160,10 +156,6 @@ func serve(ctx context.Context, cfg Config, log *slog.Logger, sup runtime.Superv
 			return err
 		}
 		log.Info("ready", "socket", cfg.Socket, "hostname", cfg.Hostname)
-		_ = startup.SlowSysmon(sysmonSlack) // it only saves time
-		if err := startup.Forget(); err != nil {
-			log.Warn("memory of the start is kept", "err", err)
-		}
 		return ended("api", api(ctx, l))
 	})
 	g.Go(func() error {
