@@ -18,7 +18,6 @@ import (
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"skein/runtime/image"
-	"skein/runtime/startup"
 )
 
 // Config of a Builder. It mounts below os.TempDir: a directory that only this process sees leaves nothing mounted when it is killed.
@@ -146,9 +145,6 @@ func (b *Builder) rest() {
 	b.solver = nil
 	runtime.GC() // buffers in pools go with the second collection
 	debug.FreeOSMemory()
-	if err := startup.Forget(); err != nil { // BuildKit's code
-		b.log.Warn("memory of the builder is kept", "err", err)
-	}
 }
 
 // opened returns the solver if it is open.

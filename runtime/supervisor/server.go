@@ -22,7 +22,6 @@ import (
 	"skein/runtime/mountns"
 	"skein/runtime/rootfs"
 	"skein/runtime/sandbox"
-	"skein/runtime/startup"
 	"skein/runtime/supervisor/quiesce"
 	"skein/runtime/topdir"
 	"skein/runtime/zygote"
@@ -69,8 +68,6 @@ const (
 	maxContainers = 4096
 	// requestLimit bounds the wait for a client's request.
 	requestLimit = 10 * time.Second
-	// sysmonSlack may be large: nobody waits for a heartbeat of this process.
-	sysmonSlack = 500 * time.Microsecond
 )
 
 // readyEnv names the descriptor on which Ensure waits for the socket.
@@ -220,10 +217,6 @@ func (s *server) run(st *state) error {
 	} else {
 		notifyReady()
 	}
-	if err := startup.Forget(); err != nil {
-		s.log.Warn("memory of the start is kept", "err", err)
-	}
-	_ = startup.SlowSysmon(sysmonSlack) // it only saves time
 	return s.accept(ctx)
 }
 

@@ -135,7 +135,7 @@ func loop(p *Program, sock, memory int, v *veil) {
 	p.Do("setsid", unix.SYS_SETSID)
 	p.Do("not dumpable", unix.SYS_PRCTL, unix.PR_SET_DUMPABLE, 0, 0, 0, 0)
 	p.Do("name", unix.SYS_PRCTL, unix.PR_SET_NAME, "skein-zygote", 0, 0, 0)
-	p.Try("timer slack", unix.SYS_PRCTL, unix.PR_SET_TIMERSLACK, 50_000, 0, 0, 0) // the kernel's default, see startup.SlowSysmon
+	p.Try("timer slack", unix.SYS_PRCTL, unix.PR_SET_TIMERSLACK, 50_000, 0, 0, 0) // the kernel's default: older supervisors pass on more
 	p.Do("chdir /", unix.SYS_CHDIR, "/")
 	if !keepMemory {
 		unmap(p, v.code)
