@@ -16,8 +16,6 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
-
-	"skein/agent/nonblock"
 )
 
 // grace is how long a connection may be idle before it makes room for another client: its request may be on the way.
@@ -61,7 +59,7 @@ type client struct {
 }
 
 type conn struct {
-	nonblock.Conn
+	*net.TCPConn
 	listener *Listener
 	ends     ends
 	closing  atomic.Bool
@@ -93,7 +91,7 @@ func (l *Listener) Accept() (net.Conn, error) {
 			accepted.Close()
 			return nil, fmt.Errorf("%s is no listener of TCP", l.Addr())
 		}
-		c := &conn{Conn: nonblock.Conn{TCPConn: tcp}, listener: l, ends: endsOf(tcp)}
+		c := &conn{TCPConn: tcp, listener: l, ends: endsOf(tcp)}
 		c.from = c.ends.remote.Addr()
 		if l.admit(c) {
 			return c, nil

@@ -15,8 +15,6 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
-
-	"skein/agent/nonblock"
 )
 
 // States of an endpoint in the mesh table.
@@ -98,7 +96,7 @@ func (b *backend) dial(ctx context.Context) (*watchedConn, error) {
 	b.reached.Store(true)
 	b.failedAt.Store(nil)
 	b.conns.Store(c, nil)
-	return &watchedConn{Conn: nonblock.Conn{TCPConn: c}, closed: func() { b.conns.Delete(c) }}, nil
+	return &watchedConn{TCPConn: c, closed: func() { b.conns.Delete(c) }}, nil
 }
 
 func (b *backend) failing() bool {
@@ -136,7 +134,7 @@ func (b *backend) release() {
 
 // watchedConn reports each Close.
 type watchedConn struct {
-	nonblock.Conn
+	*net.TCPConn
 	closed func()
 }
 

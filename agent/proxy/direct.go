@@ -16,8 +16,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// direct is an http.RoundTripper for HTTP/1.1. Unlike http.Transport it sends a path as it came, takes an answer whatever becomes of the
-// upload, and needs no goroutine for a request without a body.
+// direct is an http.RoundTripper for HTTP/1.1. Unlike http.Transport it sends a path as it came, and takes an answer whatever becomes of
+// the upload.
 type direct struct {
 	dial    func(context.Context) (*watchedConn, error)
 	timeout time.Duration

@@ -21,7 +21,6 @@ import (
 	"sync"
 	"time"
 
-	"skein/agent/nonblock"
 	"skein/manager/api"
 )
 
@@ -165,7 +164,7 @@ func (m *Mux) handshake(ctx context.Context, raw net.Conn, silent *waiting) (*Co
 		}
 		return inner(hello)
 	}
-	tc := tls.Server(nonblock.Conn{TCPConn: raw.(*net.TCPConn)}, conf)
+	tc := tls.Server(raw, conf)
 	err := tc.HandshakeContext(ctx)
 	if speaks != nil {
 		m.handshakes.done(speaks)
@@ -243,7 +242,7 @@ func Dial(ctx context.Context, addr, alpn string, conf *tls.Config) (net.Conn, e
 	}
 	conf = conf.Clone()
 	conf.NextProtos = []string{alpn}
-	tc := tls.Client(nonblock.Conn{TCPConn: raw.(*net.TCPConn)}, conf)
+	tc := tls.Client(raw, conf)
 	if err := tc.HandshakeContext(ctx); err != nil {
 		_ = raw.Close()
 		return nil, fmt.Errorf("%s: %w", addr, err)
