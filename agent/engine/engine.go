@@ -42,7 +42,6 @@ import (
 	"skein/runtime"
 	"skein/runtime/image"
 	"skein/runtime/logs"
-	"skein/runtime/topdir"
 )
 
 // positionFile, in the state directory, has the number of the last handled event of the supervisor's journal.
@@ -122,7 +121,6 @@ func New(cfg Config) (*Engine, error) {
 			cfg.MountPoints = ""
 		}
 	}
-	topdir.Mark(filepath.Join(cfg.StateDir, "containers"))
 	e := &Engine{cfg: cfg, log: cfg.Logger, Bus: eventbus.New(), ready: make(chan struct{})}
 	var err error
 	if e.logWatcher, err = logs.NewWatcher(); err != nil {

@@ -29,7 +29,6 @@ import (
 
 	"skein/runtime/image/dbcheck"
 	"skein/runtime/image/lazysnap"
-	"skein/runtime/topdir"
 )
 
 const (
@@ -152,7 +151,6 @@ func open(cfg Config) (_ *store, err error) {
 	if err := s.removeUnnumbered(s.ctx, filepath.Join(cfg.Root, "o", "snapshots")); err != nil {
 		return nil, err
 	}
-	topdir.Mark(filepath.Join(cfg.Root, "o", "snapshots"))
 	s.meta = metadata.NewDB(s.bolt, blobs, map[string]snapshots.Snapshotter{snapshotter: lazysnap.Measured(s.overlay.(lazysnap.Overlay), backend)})
 	if err := s.meta.Init(s.ctx); err != nil {
 		return nil, err

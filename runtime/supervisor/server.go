@@ -23,7 +23,6 @@ import (
 	"skein/runtime/rootfs"
 	"skein/runtime/sandbox"
 	"skein/runtime/supervisor/quiesce"
-	"skein/runtime/topdir"
 	"skein/runtime/zygote"
 )
 
@@ -171,7 +170,6 @@ func (s *server) run(st *state) error {
 	if err := os.MkdirAll(s.containersDir(), 0o700); err != nil {
 		return err
 	}
-	topdir.Mark(s.containersDir())
 	if err := os.Chmod(s.cfg.StateDir, 0o700); err != nil {
 		return err
 	}

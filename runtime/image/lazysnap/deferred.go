@@ -14,8 +14,6 @@ import (
 	"github.com/containerd/containerd/v2/core/mount"
 	"github.com/containerd/containerd/v2/core/snapshots"
 	"github.com/containerd/errdefs"
-
-	"skein/runtime/topdir"
 )
 
 const (
@@ -60,7 +58,6 @@ func Open(ctx context.Context, inner snapshots.Snapshotter, dir string, log *slo
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
-	topdir.Mark(dir)
 	return d, recordLeftovers(d.ctx, inner, dir)
 }
 
