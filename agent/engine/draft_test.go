@@ -1,14 +1,13 @@
 package engine
 
 import (
+	"bytes"
 	"errors"
 	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"github.com/moby/moby/api/types/container"
 
@@ -25,54 +24,13 @@ func isSynced(t *testing.T, dir string) bool {
 	return err == nil
 }
 
-func TestRecordsThatBeginAsDrafts(t *testing.T) {
-	rm := &container.HostConfig{AutoRemove: true}
-	for name, tc := range map[string]struct {
-		rec   record.Container
-		draft bool
-	}{
-		"--rm":                    {record.Container{HostConfig: rm}, true},
-		"plain":                   {record.Container{HostConfig: &container.HostConfig{}}, false},
-		"--rm with a volume":      {record.Container{HostConfig: rm, Volumes: []record.Volume{{Name: "v"}}}, false},
-		"--rm on cluster network": {record.Container{HostConfig: rm, Attached: true}, false},
-	} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				state, r := t.TempDir(), tc.rec
-				r.ID, r.Config = record.NewID(), &container.Config{}
-				dir := filepath.Join(state, "containers", r.ID)
-				made := os.MkdirAll(dir, 0o700)
-				table, err := containers.Load(state, slog.Default())
-				if err := errors.Join(made, err); err != nil {
-					t.Fatal(err)
-				}
-				c, _ := table.Add(r)
-				for pid := range 3 {
-					err := c.Update(func(r *record.Container) { r.State.Pid = pid })
-					if got, _, readErr := record.Read(dir); errors.Join(err, readErr) != nil || got.State.Pid != pid || isSynced(t, dir) == tc.draft {
-						t.Fatalf("write %d: %v; read %+v, %v; draft: %v", pid, err, got.State, readErr, record.HasDraft(dir))
-					}
-				}
-				time.Sleep(4 * time.Second)
-				if !isSynced(t, dir) {
-					t.Error("it stays a draft")
-				}
-				err = c.DeleteRecord()
-				if _, _, readErr := record.Read(dir); err != nil || !errors.Is(readErr, fs.ErrNotExist) {
-					t.Errorf("delete: %v; read: %v", err, readErr)
-				}
-			})
-		})
-	}
-}
-
-// leaveDraft stops the engine, and leaves the container's record as a killed one would have.
+// leaveDraft stops the engine, and leaves the container's record as a killed one of 02e4915 would have: the same JSON under another name.
 func (b *bench) leaveDraft(id string) (dir string) {
 	b.t.Helper()
 	dir = b.e.containers.Dir(id)
 	b.stop()
 	if !isSynced(b.t, dir) {
-		b.t.Fatal("an engine that stops leaves a draft, which older versions do not read")
+		b.t.Fatal("the record is a draft")
 	}
 	file := filepath.Join(dir, record.FileName)
 	if err := errors.Join(os.Rename(file, filepath.Join(dir, record.DraftName)), os.Remove(file+".before")); err != nil {
@@ -90,6 +48,37 @@ func TestDraftIsAdopted(t *testing.T) {
 		if r := b.record(id); r.Damage != "" || r.Name != "one" || r.State.Status != before.State.Status || !isSynced(t, dir) {
 			t.Errorf("was %s, is %+v", before.State.Status, r)
 		}
+	}
+}
+
+// TestKilledWhileReplacingDraft: the record counts, not the draft beside it.
+func TestKilledWhileReplacingDraft(t *testing.T) {
+	b := newBench(t)
+	id := b.run("one", container.HostConfig{AutoRemove: true})
+	dir := b.leaveDraft(id)
+	draft, err := os.ReadFile(filepath.Join(dir, record.DraftName))
+	newer := bytes.Replace(draft, []byte(`"Name":"one"`), []byte(`"Name":"renamed"`), 1)
+	if err := errors.Join(err, os.WriteFile(filepath.Join(dir, record.FileName), newer, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	b.up()
+	if r := b.record(id); r.Damage != "" || r.Name != "renamed" || r.State.Status != container.StateRunning || !isSynced(t, dir) {
+		t.Errorf("the container is %+v", r)
+	}
+}
+
+// TestDraftIsDeletedWithItsContainer: one that could not be replaced must not bring the container back.
+func TestDraftIsDeletedWithItsContainer(t *testing.T) {
+	b := newBench(t)
+	id := b.create("one", container.HostConfig{AutoRemove: true})
+	dir := b.leaveDraft(id)
+	table, err := containers.Load(filepath.Dir(filepath.Dir(dir)), slog.Default())
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = table.ByID(id).DeleteRecord()
+	if _, _, readErr := record.Read(dir); err != nil || !errors.Is(readErr, fs.ErrNotExist) {
+		t.Errorf("delete: %v; read: %v", err, readErr)
 	}
 }
 

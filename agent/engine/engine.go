@@ -156,7 +156,7 @@ func (e *Engine) Run(ctx context.Context) error {
 	if err := e.reconcile(ctx); err != nil {
 		return fmt.Errorf("reconcile containers: %w", err)
 	}
-	e.containers.Settle()
+	e.containers.ReplaceDrafts()
 	ch, err := e.cfg.Supervisor.Events(ctx, e.lastEvent)
 	if err != nil {
 		return fmt.Errorf("follow the supervisor's journal: %w", err)
@@ -176,7 +176,6 @@ func (e *Engine) Run(ctx context.Context) error {
 	}
 	cancel()
 	_ = e.work.Wait()
-	e.containers.Settle()
 	if ctx.Err() == nil {
 		return fmt.Errorf("the supervisor's journal ended: the supervisor is gone")
 	}

@@ -109,9 +109,7 @@ func (e *Engine) startFailed(ctx context.Context, c *containers.Entry, reason er
 // prepareRootAndNetwork makes root filesystem and network at the same time: the one writes to disk, the other waits for the kernel.
 func (e *Engine) prepareRootAndNetwork(ctx context.Context, c *containers.Entry, r record.Container, img image.Image) (rootfs []runtime.Mount, netns string, err error) {
 	connected := make(chan struct{})
-	if r.HostConfig.AutoRemove {
-		ctx = lazysnap.ShortLived(ctx)
-	} else if r.Task != "" { // many start at once, and wait in turn for their networks
+	if r.Task != "" { // many start at once, and wait in turn for their networks
 		ctx = lazysnap.NeededAt(ctx, connected)
 	}
 	var both errgroup.Group

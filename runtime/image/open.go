@@ -64,7 +64,7 @@ type store struct {
 	bolt      *bolt.DB
 	meta      *metadata.DB
 	content   content.Store
-	snaps     *lazysnap.Deferred
+	snaps     snapshots.Snapshotter
 	overlay   snapshots.Snapshotter // below snaps; owns its own database
 	images    images.Store
 	leases    leases.Manager
@@ -156,7 +156,8 @@ func open(cfg Config) (_ *store, err error) {
 		return nil, err
 	}
 	s.content = s.meta.ContentStore()
-	if s.snaps, err = lazysnap.Open(s.ctx, lazysnap.Batched(s.meta, snapshotter, backend, &s.collecting), filepath.Join(cfg.Root, "o", "short"), s.log); err != nil {
+	s.snaps = lazysnap.Batched(s.meta, snapshotter, backend, &s.collecting)
+	if err := lazysnap.RecordLeftovers(s.ctx, s.snaps, filepath.Join(cfg.Root, "o", "short")); err != nil {
 		return nil, err
 	}
 	s.images, s.leases = metadata.NewImageStore(s.meta), metadata.NewLeaseManager(s.meta)
@@ -291,7 +292,6 @@ func (s *store) Close() error {
 	s.cancel()
 	s.flights.wait()
 	s.wg.Wait()
-	s.snaps.Flush()
 	s.web.close()
 	return s.closeFiles()
 }

@@ -131,9 +131,6 @@ func toRuntime(ms []mount.Mount) []runtime.Mount {
 
 // RemoveSnapshot implements Store. The files go a moment later, the key at once.
 func (s *store) RemoveSnapshot(ctx context.Context, key string) error {
-	if done, err := s.snaps.Discard(key); done || err != nil {
-		return err
-	}
 	if err := s.snaps.Remove(s.scope(ctx), key); err != nil && !errdefs.IsNotFound(err) {
 		return fmt.Errorf("remove root filesystem of %s: %w", key, err)
 	}

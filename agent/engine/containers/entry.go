@@ -34,9 +34,6 @@ type Entry struct {
 	mu       sync.Mutex // guards the rest; never held across I/O other than the record's file
 	rec      record.Container
 	saved    [sha256.Size]byte // of the record's file as written last
-	drafted  bool              // a draft of it may exist
-	durable  bool              // no more drafts are written
-	settling *time.Timer       // ends the time of the draft
 	changed  chan struct{}     // closed and replaced at each change of state
 	exits    int               // ends of runs seen since the daemon started
 	lastEnd  record.State      // how the last of them ended
@@ -123,21 +120,14 @@ func (c *Entry) update(f, undo func(*record.Container), write bool) error {
 func (c *Entry) save() error {
 	b, err := c.rec.Marshal()
 	sum := sha256.Sum256(b)
-	if err != nil || sum == c.saved && c.drafted == c.isDraft() {
+	if err != nil || sum == c.saved {
 		return err
 	}
 	dir := c.table.Dir(c.rec.ID)
 	path := filepath.Join(dir, record.FileName)
-	switch {
-	case c.isDraft():
-		c.drafted = true
-		err = c.saveDraft(b)
-	case c.drafted || c.saved == [sha256.Size]byte{}:
-		c.durable = true
-		if err = errors.Join(statefile.Write(path, b), atomicfile.SyncDir(filepath.Dir(dir))); err == nil {
-			err = c.removeDraft()
-		}
-	default:
+	if c.saved == [sha256.Size]byte{} {
+		err = errors.Join(statefile.Write(path, b), atomicfile.SyncDir(filepath.Dir(dir)))
+	} else {
 		err = statefile.Update(path, b)
 	}
 	if err == nil {
@@ -259,9 +249,10 @@ func (c *Entry) FailStart(f func(*record.Container)) error {
 func (c *Entry) DeleteRecord() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	err := c.removeDraft()
-	if err == nil && c.durable {
-		err = statefile.Remove(filepath.Join(c.table.Dir(c.rec.ID), record.FileName))
+	dir := c.table.Dir(c.rec.ID)
+	err := record.RemoveDraft(dir) // first, or it would stand in for the record
+	if err == nil {
+		err = statefile.Remove(filepath.Join(dir, record.FileName))
 	}
 	if errors.Is(err, fs.ErrNotExist) {
 		err = nil

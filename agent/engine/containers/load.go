@@ -61,10 +61,26 @@ func (t *Table) addStored(r record.Container) {
 	if other, taken := t.names[r.Name]; taken && other != r.ID {
 		r.Name += "-" + r.ID[:12]
 	}
-	c := t.insert(r)
-	c.durable, c.drafted = true, r.Damage == "" && record.HasDraft(t.Dir(r.ID))
+	t.insert(r)
 	if r.Damage != "" {
 		t.log.Error("a container's record cannot be used", "container", r.Name, "id", r.ID, "reason", r.Damage)
+	}
+}
+
+// ReplaceDrafts writes a record for each container that an older daemon left as a draft. A draft goes only when its record is on the disk.
+func (t *Table) ReplaceDrafts() {
+	for _, c := range t.All() {
+		r := c.Record()
+		if r.Damage != "" || !record.HasDraft(t.Dir(r.ID)) {
+			continue
+		}
+		err := c.Update(func(*record.Container) {})
+		if err == nil {
+			err = record.RemoveDraft(t.Dir(r.ID))
+		}
+		if err != nil {
+			t.log.Warn("cannot replace the draft of a container's record; will retry at the next start", "container", r.Name, "err", err)
+		}
 	}
 }
 

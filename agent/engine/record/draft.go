@@ -5,24 +5,11 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-
-	"golang.org/x/sys/unix"
 )
 
-// DraftName is the name of a record that was not synced. It counts only if it is whole and the directory has no other record.
+// DraftName is the name under which older daemons kept the record of a new container with --rm, without syncing it. They leave one when
+// they crash. It counts only if it is whole and the directory has no other record.
 const DraftName = "draft.json"
-
-// WriteDraft replaces the draft in a container's directory. It survives the end of the process, but perhaps not a power loss.
-func WriteDraft(dir string, content []byte) error {
-	path, next := filepath.Join(dir, DraftName), filepath.Join(dir, "."+DraftName)
-	err := os.WriteFile(next, content, 0o600)
-	// Before a rename over another file, ext4 sends the content to the disk. It does not before an exchange.
-	if err == nil && unix.Renameat2(unix.AT_FDCWD, next, unix.AT_FDCWD, path, unix.RENAME_EXCHANGE) != nil {
-		return os.Rename(next, path)
-	}
-	_ = os.Remove(next) // or with the directory
-	return err
-}
 
 // HasDraft reports whether a container's directory has a draft.
 func HasDraft(dir string) bool {

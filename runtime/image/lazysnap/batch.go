@@ -1,3 +1,5 @@
+// Package lazysnap wraps containerd's snapshotter so that containers wait less for the disk: each commit in one of its two databases takes
+// two syncs. The databases keep their schema. Used by runtime/image and agent/engine.
 package lazysnap
 
 import (

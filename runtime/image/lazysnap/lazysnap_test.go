@@ -3,20 +3,17 @@ package lazysnap
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"sync"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/containerd/containerd/v2/core/metadata"
 	"github.com/containerd/containerd/v2/core/snapshots"
 	"github.com/containerd/containerd/v2/core/snapshots/storage"
 	"github.com/containerd/containerd/v2/pkg/namespaces"
 	"github.com/containerd/containerd/v2/plugins/snapshots/overlay"
-	"github.com/containerd/errdefs"
 	bolt "go.etcd.io/bbolt"
 )
 
@@ -25,7 +22,7 @@ type fixture struct {
 	*bolt.DB
 	t       *testing.T
 	ctx     context.Context
-	d       *Deferred
+	d       snapshots.Snapshotter
 	commits int
 	full    error // fails commits
 }
@@ -46,7 +43,7 @@ func (f *fixture) ok(err error) {
 
 func run(t *testing.T, test func(*testing.T, *fixture)) {
 	synctest.Test(t, func(t *testing.T) {
-		f, root := &fixture{t: t, ctx: ShortLived(namespaces.WithNamespace(t.Context(), "test"))}, t.TempDir()
+		f, root := &fixture{t: t, ctx: namespaces.WithNamespace(t.Context(), "test")}, t.TempDir()
 		store, err := storage.NewMetaStore(filepath.Join(root, "o.db"))
 		f.ok(err)
 		backend, err := overlay.NewSnapshotter(filepath.Join(root, "o"), overlay.WithMetaStore(MetaStore{store}))
@@ -56,13 +53,12 @@ func run(t *testing.T, test func(*testing.T, *fixture)) {
 		f.ok(err)
 		defer f.Close()
 		db := metadata.NewDB(f, nil, map[string]snapshots.Snapshotter{"o": Measured(backend.(Overlay), MetaStore{store})})
-		f.d, err = Open(f.ctx, Batched(db, "o", MetaStore{store}, new(sync.RWMutex)), filepath.Join(root, "short"), slog.Default())
-		f.ok(err)
+		f.d = Batched(db, "o", MetaStore{store}, new(sync.RWMutex))
 		f.unpack()
-		f.prepare("first")
+		_, err = f.d.Prepare(f.ctx, "first", "layer")
+		f.ok(err)
 		f.commits = 0
 		test(t, f)
-		f.d.Flush()
 	})
 }
 
@@ -71,126 +67,23 @@ func (f *fixture) unpack() {
 	f.ok(errors.Join(err, f.d.Commit(f.ctx, "layer", "unpacking")))
 }
 
-// prepare returns the path of a file that it wrote into the new snapshot.
-func (f *fixture) prepare(key string) string {
-	mounts, err := f.d.Prepare(f.ctx, key, "layer", snapshots.WithLabels(map[string]string{"image": "i"}))
-	f.ok(err)
-	file := filepath.Join(workDir(mounts[0]), "../fs/file")
-	f.ok(os.WriteFile(file, nil, 0o600))
-	return file
-}
-
-func (f *fixture) wantRecorded(key string) {
-	f.t.Helper()
-	mounts, err := f.d.Snapshotter.Mounts(f.ctx, key)
-	f.ok(err)
-	_, err = os.Stat(filepath.Join(workDir(mounts[0]), "../fs/file"))
-	f.ok(err)
-	if info, _ := f.d.Snapshotter.Stat(f.ctx, key); info.Labels["image"] != "i" {
-		f.t.Fatalf("labels of %s: %v", key, info.Labels)
-	}
-}
-
-func (f *fixture) wantEmpty() {
-	f.t.Helper()
-	synctest.Wait()
-	if left, _ := os.ReadDir(f.d.dir); len(left) > 0 {
-		f.t.Fatalf("left: %v", left)
-	}
-}
-
-func TestShortLifeCommitsNothing(t *testing.T) {
+// TestLeftoverOnFullDisk: it stays where it is until it can be recorded.
+func TestLeftoverOnFullDisk(t *testing.T) {
 	run(t, func(t *testing.T, f *fixture) {
-		f.prepare("c")
-		seen := map[string]string{}
-		f.ok(f.d.Walk(f.ctx, func(_ context.Context, i snapshots.Info) error { seen[i.Name] += i.Labels["image"]; return nil }))
-		unknown, err := f.d.Discard("c")
-		time.Sleep(2 * recordAfter)
-		if err != nil || !unknown || f.commits != 0 || seen["c"] != "i" {
-			t.Fatalf("Discard = %v, %v; %d commits; Walk saw %v", unknown, err, f.commits, seen)
-		}
-		f.wantEmpty()
-	})
-}
-
-func TestRecordingKeepsFilesAndPaths(t *testing.T) {
-	run(t, func(t *testing.T, f *fixture) {
-		for key, cause := range map[string]func(string){
-			"age":     func(string) { time.Sleep(2 * recordAfter) },
-			"flush":   func(string) { f.d.Flush() },
-			"mounts":  func(key string) { _, _ = f.d.Mounts(f.ctx, key) },
-			"restart": func(key string) { _, _ = f.d.Prepare(f.ctx, key, "layer") },
-		} {
-			file := f.prepare(key)
-			cause(key)
-			f.wantRecorded(key)
-			_, err := os.Stat(file)
-			f.ok(err)
-			if unknown, err := f.d.Discard(key); unknown || err != nil {
-				t.Fatalf("%s: Discard = %v, %v", key, unknown, err)
-			}
-			f.wantEmpty()
-		}
-		if f.commits != 4 {
-			t.Fatalf("%d commits for 4 snapshots", f.commits)
-		}
-	})
-}
-
-func TestCrashWhileRecording(t *testing.T) {
-	run(t, func(t *testing.T, f *fixture) {
-		keys := []string{"untouched", "committed", "linked", "moved"}
-		for steps, key := range keys {
-			f.prepare(key)
-			s := f.d.made[key]
-			if delete(f.d.made, key); steps == 0 {
-				continue
-			}
-			mounts, err := f.d.Snapshotter.Prepare(f.ctx, key, "layer", snapshots.WithLabels(s.info.Labels))
-			f.ok(err)
-			switch to := filepath.Dir(workDir(mounts[0])); key {
-			case "linked":
-				f.ok(errors.Join(os.Rename(to, s.dir+".link"), os.Symlink(to, to)))
-			case "moved":
-				f.ok(moveAndLink(s.dir, to))
-			}
-		}
-		f.prepare("discarded")
-		_, err := f.d.made["discarded"].discard()
-		f.ok(err)
-		f.d, err = Open(f.ctx, f.d.Snapshotter, f.d.dir, f.d.log)
-		f.ok(err)
-		for _, key := range keys {
-			f.wantRecorded(key)
-		}
-		if _, err := f.d.Stat(f.ctx, "discarded"); !errdefs.IsNotFound(err) {
-			t.Fatalf("a discarded snapshot is back: %v", err)
-		}
-		f.wantEmpty()
-	})
-}
-
-func TestParentUnpackedAgainIsLookedUpAgain(t *testing.T) {
-	run(t, func(t *testing.T, f *fixture) {
-		f.ok(errors.Join(f.d.Remove(f.ctx, "first"), f.d.Remove(f.ctx, "layer")))
-		time.Sleep(time.Second)
-		f.unpack()
-		f.prepare("c")
-		f.wantRecorded("c")
-	})
-}
-
-func TestFullDisk(t *testing.T) {
-	run(t, func(t *testing.T, f *fixture) {
-		f.prepare("c")
+		short := t.TempDir()
+		f.ok(os.MkdirAll(filepath.Join(short, "1/fs/file"), 0o700))
+		f.ok(os.WriteFile(filepath.Join(short, "1", infoFile), []byte(`{"Kind":"Active","Name":"c","Parent":"layer"}`), 0o600))
 		f.full = errors.New("full")
 		for range 3 {
-			if err := f.d.record("c"); !errors.Is(err, f.full) {
-				t.Fatalf("record: %v", err)
+			if err := RecordLeftovers(f.ctx, f.d, short); !errors.Is(err, f.full) {
+				t.Fatalf("RecordLeftovers: %v", err)
 			}
 		}
 		f.full = nil
-		f.ok(f.d.record("c"))
-		f.wantRecorded("c")
+		f.ok(RecordLeftovers(f.ctx, f.d, short))
+		mounts, err := f.d.Mounts(f.ctx, "c")
+		f.ok(err)
+		_, err = os.Stat(filepath.Join(workDir(mounts[0]), "../fs/file"))
+		f.ok(err)
 	})
 }
