@@ -2,15 +2,15 @@ package cloudauth
 
 import (
 	"context"
-	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/base64"
-	"encoding/hex"
 	"fmt"
 	"net/http"
 	"net/url"
 	"strings"
 	"time"
+
+	"github.com/minio/minio-go/v7/pkg/signer"
 )
 
 // awsKey signs requests. Token is only in temporary ones.
@@ -43,7 +43,7 @@ func (c *Client) ecr(ctx context.Context, host string, key awsKey) (token, error
 	}
 	r.Header.Set("Content-Type", "application/x-amz-json-1.1")
 	r.Header.Set("X-Amz-Target", "AmazonEC2ContainerRegistry_V20150921.GetAuthorizationToken")
-	sign(r, body, key, region, c.now())
+	r = sign(r, body, key, region)
 	var out struct {
 		AuthorizationData []struct {
 			AuthorizationToken string
@@ -83,39 +83,9 @@ func (c *Client) ecrMachine(ctx context.Context, host string) (token, error) {
 	return c.ecr(ctx, host, key)
 }
 
-// sign adds AWS's signature, version 4, to a request for "/" of the service ecr. It covers all headers. AWS's own
-// library does the same with nineteen packages.
-func sign(r *http.Request, body string, key awsKey, region string, now time.Time) {
-	stamp := now.UTC().Format("20060102T150405Z")
-	r.Header.Set("X-Amz-Date", stamp)
-	if key.Token != "" {
-		r.Header.Set("X-Amz-Security-Token", key.Token)
-	}
-	names := []string{"content-type", "host", "x-amz-date", "x-amz-security-token", "x-amz-target"} // in this order
-	var headers, signed strings.Builder
-	for _, n := range names {
-		v := r.Header.Get(n)
-		if n == "host" {
-			v = r.URL.Host
-		}
-		if v != "" {
-			fmt.Fprintf(&headers, "%s:%s\n", n, v)
-			signed.WriteString(";" + n)
-		}
-	}
-	list := signed.String()[1:]
-	request := strings.Join([]string{r.Method, "/", "", headers.String(), list, hexSum(body)}, "\n")
-	scope := stamp[:8] + "/" + region + "/ecr/aws4_request"
-	mac := []byte("AWS4" + key.Secret)
-	for _, part := range append(strings.Split(scope, "/"), "AWS4-HMAC-SHA256\n"+stamp+"\n"+scope+"\n"+hexSum(request)) {
-		h := hmac.New(sha256.New, mac)
-		h.Write([]byte(part))
-		mac = h.Sum(nil)
-	}
-	r.Header.Set("Authorization", "AWS4-HMAC-SHA256 Credential="+key.ID+"/"+scope+", SignedHeaders="+list+", Signature="+hex.EncodeToString(mac))
-}
-
-func hexSum(s string) string {
-	sum := sha256.Sum256([]byte(s))
-	return hex.EncodeToString(sum[:])
+// sign returns a request to the service ecr with AWS's signature, version 4.
+func sign(r *http.Request, body string, key awsKey, region string) *http.Request {
+	// Without this header the signer leaves the body unsigned, which only S3 accepts.
+	r.Header.Set("X-Amz-Content-Sha256", fmt.Sprintf("%x", sha256.Sum256([]byte(body))))
+	return signer.SignV4WithServiceType(*r, key.ID, key.Secret, key.Token, region, "ecr")
 }

@@ -14,6 +14,7 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/containerd/errdefs"
@@ -165,15 +166,23 @@ func TestMachine(t *testing.T) {
 	}
 }
 
-// The signatures are those of AWS's own library for the same requests.
+// The signatures were computed apart from the signer, by the steps of AWS's documentation.
 func TestSign(t *testing.T) {
-	for token, want := range map[string]string{"": "f0b9e5447873591e04ab0cbcaf6805a098e9f3bc31c486cc2b70c71c6bbae6d9", "session": "b0bda04d29a4d8b4c1ff81d0a154e3376e803da02219c219dde5eb0cdf2735a6"} {
-		r := httptest.NewRequest(http.MethodPost, "https://api.ecr.eu-west-1.amazonaws.com/", strings.NewReader("{}"))
-		r.Header.Set("Content-Type", "application/x-amz-json-1.1")
-		r.Header.Set("X-Amz-Target", "AmazonEC2ContainerRegistry_V20150921.GetAuthorizationToken")
-		sign(r, "{}", awsKey{awsID, awsSecret, token}, "eu-west-1", time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC))
-		if got := r.Header.Get("Authorization"); !strings.HasSuffix(got, ", Signature="+want) {
-			t.Errorf("got %s, want signature %s", got, want)
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)))
+		const start = "AWS4-HMAC-SHA256 Credential=" + awsID + "/20260102/eu-west-1/ecr/aws4_request, " +
+			"SignedHeaders=content-type;host;x-amz-content-sha256;x-amz-date;"
+		for token, want := range map[string]string{
+			"":        start + "x-amz-target, Signature=25d45b1119bef0688d435f98b81832ce18ddf536fe53a6090a4136e957fb903c",
+			"session": start + "x-amz-security-token;x-amz-target, Signature=4c0f3d3d62ab2a53db3e1dbccfb2924daf3d1d7a029e170e13762cdc48158cdc",
+		} {
+			r := httptest.NewRequest(http.MethodPost, "https://api.ecr.eu-west-1.amazonaws.com/", strings.NewReader("{}"))
+			r.Header.Set("Content-Type", "application/x-amz-json-1.1")
+			r.Header.Set("X-Amz-Target", "AmazonEC2ContainerRegistry_V20150921.GetAuthorizationToken")
+			r = sign(r, "{}", awsKey{awsID, awsSecret, token}, "eu-west-1")
+			if got := r.Header.Get("Authorization"); got != want {
+				t.Errorf("got %s, want %s", got, want)
+			}
 		}
-	}
+	})
 }
