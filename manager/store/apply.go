@@ -36,14 +36,14 @@ func (s *Store) EncodeEntry(nowUnixNano int64, txns []*api.Txn) ([]byte, error) 
 func (s *Store) Level() uint32 {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return s.state.level()
+	return stateOf(s).level()
 }
 
 // CountNodes counts the nodes.
 func (s *Store) CountNodes() int {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return s.state.nodes.tree.Len()
+	return stateOf(s).nodes.tree.Len()
 }
 
 // Highest is the highest level that this manager knows.
@@ -60,12 +60,12 @@ func (s *Store) Apply(index uint64, entry []byte) []error {
 		return []error{&LevelError{What: fmt.Sprintf("log entry %d", index), Format: e.Format, Level: e.Level, Known: s.highest}}
 	}
 	s.mu.Lock()
-	if index <= s.state.version {
+	if index <= stateOf(s).version {
 		defer s.mu.Unlock()
-		return []error{api.Errorf(errDataLoss, "log entry %d is not above entry %d, which was applied already", index, s.state.version)}
+		return []error{api.Errorf(errDataLoss, "log entry %d is not above entry %d, which was applied already", index, stateOf(s).version)}
 	}
-	results, dirty := s.state.apply(index, &e)
-	tasks := s.state.tasks.Len()
+	results, dirty := stateOf(s).apply(index, &e)
+	tasks := stateOf(s).tasks.Len()
 	s.mu.Unlock()
 	s.publish(dirty, tasks)
 	return results

@@ -16,7 +16,7 @@ type Store struct {
 	highest uint32 // feature level
 
 	mu    sync.RWMutex // held for View callbacks and Apply, never while an entry commits
-	state *state
+	state any          // see stateOf
 
 	proposerMu sync.RWMutex
 	proposer   Proposer
@@ -24,6 +24,10 @@ type Store struct {
 	watchMu  sync.Mutex
 	watchers map[*Watcher]struct{}
 }
+
+// stateOf returns the store's state. No field or method of Store names that type: the compiler builds the methods of all generic types that
+// a package can reach in that package again, which for the tables would be in most of the managers' code.
+func stateOf(s *Store) *state { return s.state.(*state) }
 
 // New returns an empty store. The proposer may be nil and set later: until then writes are unavailable.
 func New(p Proposer) *Store { return NewAt(p, api.FeatureLevel) }
@@ -44,24 +48,24 @@ func (s *Store) SetProposer(p Proposer) {
 func (s *Store) Version() uint64 {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return s.state.version
+	return stateOf(s).version
 }
 
 // Time is when the newest entry applied was made; zero: there is none.
 func (s *Store) Time() time.Time {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	if s.state.time == 0 {
+	if stateOf(s).time == 0 {
 		return time.Time{}
 	}
-	return time.Unix(0, s.state.time)
+	return time.Unix(0, stateOf(s).time)
 }
 
 // View calls f with a consistent view. Keep it short: entries wait for it.
 func (s *Store) View(f func(ReadTx)) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	f(view{s.state})
+	f(view{stateOf(s)})
 }
 
 // Update runs f on a view, proposes the changes it added as one transaction and returns when they are applied here. It is not repeated
@@ -81,9 +85,9 @@ func (s *Store) Update(ctx context.Context, f func(WriteTx) error) (uint64, erro
 func (s *Store) collect(f func(WriteTx) error) ([]*api.Change, uint64, error) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	w := &writeTx{view: view{s.state}}
+	w := &writeTx{view: view{stateOf(s)}}
 	err := f(w)
-	return w.changes, s.state.version, err
+	return w.changes, stateOf(s).version, err
 }
 
 // Batch proposes small transactions, each atomic alone, and returns the result of each. A *PartialError says that a transaction was
@@ -112,7 +116,7 @@ func (s *Store) Batch(ctx context.Context, txns []*api.Txn) (uint64, []error, er
 func (s *Store) pack(txns []*api.Txn) ([]*api.Txn, func([]error) []error) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return s.state.pack(txns)
+	return stateOf(s).pack(txns)
 }
 
 // trim leaves out of services what Apply sets anyway: a record that was read and changed carries all its revisions.

@@ -25,7 +25,7 @@ const maxChunk = 64 << 20
 func (s *Store) Snapshot() func(io.Writer) error {
 	s.mu.Lock() // not the read lock: a clone marks the tree's nodes as shared
 	defer s.mu.Unlock()
-	st := s.state
+	st := stateOf(s)
 	c := &frozen{
 		header: &api.SnapshotHeader{Format: api.FormatV1, Level: st.level(), Index: st.version, TimeUnixNano: st.time, NextVni: st.alloc.NextVNI()},
 		nodes:  cloneTable(st.nodes), services: cloneTable(st.services), networks: cloneTable(st.networks), tasks: st.tasks.Snapshot(),

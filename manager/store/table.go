@@ -17,21 +17,9 @@ type row[K, V any] struct {
 	val V
 }
 
-// tree is a B-tree behind an interface. The compiler builds a generic type's methods again in each package that can reach the type, which for
-// the store's tables is most of the managers' code.
-type tree[R any] interface {
-	Get(R) (R, bool)
-	ReplaceOrInsert(R) (R, bool)
-	Delete(R) (R, bool)
-	Len() int
-	Ascend(btree.ItemIteratorG[R])
-	AscendGreaterOrEqual(R, btree.ItemIteratorG[R])
-	DescendLessOrEqual(R, btree.ItemIteratorG[R])
-}
-
 // table is an ordered map whose changes are journaled and which can be copied in no time (copy on write).
 type table[K, V any] struct {
-	tree tree[row[K, V]]
+	tree *btree.BTreeG[row[K, V]]
 	j    *allocator.Journal
 }
 
@@ -95,7 +83,7 @@ func (t table[K, V]) down(k K, f func(K, V) bool) {
 	t.tree.DescendLessOrEqual(row[K, V]{key: k}, func(r row[K, V]) bool { return f(r.key, r.val) })
 }
 
-// cloneTable returns a copy that later changes of either do not touch. As a method it would name the B-tree wherever a table is known.
+// cloneTable returns a copy that later changes of either do not touch.
 func cloneTable[K, V any](t table[K, V]) table[K, V] {
-	return table[K, V]{tree: t.tree.(*btree.BTreeG[row[K, V]]).Clone(), j: t.j}
+	return table[K, V]{tree: t.tree.Clone(), j: t.j}
 }
