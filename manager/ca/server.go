@@ -25,7 +25,7 @@ const (
 
 // Store is what the CA needs of the cluster's store.
 type Store interface {
-	View(func(store.ReadTx))
+	View(func(store.ReadTx)) error
 	Update(context.Context, func(store.WriteTx) error) (uint64, error)
 }
 

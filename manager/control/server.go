@@ -29,7 +29,7 @@ const writeTimeout = 20 * time.Second
 
 // Store is what control needs of the store.
 type Store interface {
-	View(func(store.ReadTx))
+	View(func(store.ReadTx)) error
 	Update(context.Context, func(store.WriteTx) error) (uint64, error)
 }
 

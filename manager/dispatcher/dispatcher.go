@@ -59,7 +59,7 @@ const (
 
 // Store is what the dispatcher needs of the store.
 type Store interface {
-	View(func(store.ReadTx))
+	View(func(store.ReadTx)) error
 	Batch(ctx context.Context, txns []*api.Txn) (version uint64, results []error, err error)
 	Watch(kinds ...store.Kind) *store.Watcher
 }

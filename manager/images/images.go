@@ -30,7 +30,7 @@ const (
 
 // Store is what the package needs of the store.
 type Store interface {
-	View(func(store.ReadTx))
+	View(func(store.ReadTx)) error
 	Update(context.Context, func(store.WriteTx) error) (uint64, error)
 }
 

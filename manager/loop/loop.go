@@ -50,7 +50,7 @@ type Changes []Change
 
 // Store is what a Driver needs of the store.
 type Store interface {
-	View(func(store.ReadTx))
+	View(func(store.ReadTx)) error
 	Batch(ctx context.Context, txns []*api.Txn) (version uint64, results []error, err error)
 }
 
@@ -88,7 +88,7 @@ func (d *Driver) Mark(keys []store.Key, overflow bool) {
 }
 
 // Round takes the dirty keys, decides and commits. It returns the instant of the next round unless something is marked earlier, zero
-// for none. An error means that a proposal failed as a whole; what it held is dirty again.
+// for none. An error means that a proposal failed as a whole, or that Step met a document that does not decode; what it held is dirty again.
 func (d *Driver) Round(ctx context.Context, now time.Time) (time.Time, error) {
 	if !d.retryAt.IsZero() && !now.Before(d.retryAt) {
 		d.Mark(d.refused, false)
@@ -97,7 +97,11 @@ func (d *Driver) Round(ctx context.Context, now time.Time) (time.Time, error) {
 	if d.all || len(d.dirty) > 0 || (!d.wake.IsZero() && !now.Before(d.wake)) {
 		var changes Changes
 		keys := d.take()
-		d.store.View(func(view store.ReadTx) { changes, d.wake = d.ctl.Step(view, keys, now) })
+		if err := d.store.View(func(view store.ReadTx) { changes, d.wake = d.ctl.Step(view, keys, now) }); err != nil {
+			d.wake, d.all = time.Time{}, true // what it remembers may be half changed
+			d.retry([]store.Key{{}}, now)
+			return d.next(), fmt.Errorf("%s: %w", d.ctl.Name(), err)
+		}
 		if err := d.commit(ctx, changes, now); err != nil {
 			return d.next(), fmt.Errorf("%s: commit: %w", d.ctl.Name(), err)
 		}

@@ -192,3 +192,27 @@ func TestAgenda(t *testing.T) {
 		t.Errorf("due %v, next %v", got, a.Next())
 	}
 }
+
+// TestStepMeetsUndecodableDocument: the round fails, and after a pause the controller looks at everything again.
+func TestStepMeetsUndecodableDocument(t *testing.T) {
+	st, now := storetest.NewCluster(t, nil), time.Unix(1000, 0)
+	const numbers store.Collection[int] = "numbers"
+	c := &controller{step: func(view store.ReadTx, _ loop.Keys, _ time.Time) (loop.Changes, time.Time) {
+		numbers.Get(view, "a")
+		return nil, time.Time{}
+	}}
+	d := loop.NewDriver(st, c)
+	if _, err := d.Round(t.Context(), now); err != nil {
+		t.Fatal(err)
+	}
+	storetest.Commit(t, st, store.Collection[string]("numbers").Put("a", "one"))
+	d.Mark([]store.Key{key("a")}, false)
+	wake, err := d.Round(t.Context(), now)
+	if err == nil || !wake.After(now) {
+		t.Fatalf("round: wake %v, %v", wake, err)
+	}
+	storetest.Commit(t, st, numbers.Put("a", 1))
+	if _, err := d.Round(t.Context(), wake); err != nil || !c.steps[2].All {
+		t.Errorf("next round: %v, steps %+v", err, c.steps)
+	}
+}

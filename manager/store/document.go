@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 // MaxDocumentBytes bounds the JSON of one document.
@@ -36,15 +37,48 @@ func (c Collection[T]) Name(k Key) (string, bool) {
 	return name, ok && k.Kind == KindDocument
 }
 
-// Get returns a document; its Version is 0 if there is none.
+// Get returns a document; its Version is 0 if there is none. If it does not decode, Get does not return: see Try.
 func (c Collection[T]) Get(tx ReadTx, name string) Document[T] {
 	doc := Document[T]{Name: name}
-	if d := tx.Document(c.ID(name)); d != nil {
-		doc.Version = d.Meta.GetVersion()
-		_ = json.Unmarshal(d.Json, &doc.Value) // Put encoded it from a T
-	}
+	doc.Version = decode(tx, string(c), name, &doc.Value)
 	return doc
 }
+
+// decode returns the document's version.
+func decode(tx ReadTx, collection, name string, into any) uint64 {
+	d := tx.Document(collection + "/" + name)
+	if d == nil {
+		return 0
+	}
+	if err := json.Unmarshal(d.Json, into); err != nil {
+		const fix = "run the managers with the version of Skein that wrote it, or restore a backup"
+		Abort(errkind.New(errDataLoss, "the stored document %.200q of collection %s does not decode: %.300v: %s", name, collection, err, fix))
+	}
+	return d.Meta.GetVersion()
+}
+
+// aborted is the panic that Try recovers.
+type aborted struct{ err error }
+
+// Try calls f. If that reads a document that does not decode, f ends there and Try returns the error. So no code goes on with a value that
+// is partly empty, or takes the document for absent. View and Update call their function this way. Whoever deals with many objects in
+// one view puts each in a Try of its own, so that one document does not stop them all. Locks that f takes must be released by defer.
+func Try(f func()) (err error) {
+	defer func() {
+		switch p := recover().(type) {
+		case nil:
+		case aborted:
+			err = p.err
+		default:
+			panic(p)
+		}
+	}()
+	f()
+	return nil
+}
+
+// Abort ends the function of the innermost Try, which returns err.
+func Abort(err error) { panic(aborted{err}) }
 
 // Names lists the names that begin with prefix, in order. It decodes nothing.
 func (c Collection[T]) Names(tx ReadTx, prefix string) (names []string) {

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -61,11 +62,12 @@ func (s *Store) Time() time.Time {
 	return time.Unix(0, stateOf(s).time)
 }
 
-// View calls f with a consistent view. Keep it short: entries wait for it.
-func (s *Store) View(f func(ReadTx)) {
+// View calls f with a consistent view. Keep it short: entries wait for it. It fails only if f reads a document that does not decode,
+// which ends f there (see Try).
+func (s *Store) View(f func(ReadTx)) error {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	f(view{stateOf(s)})
+	return Try(func() { f(view{stateOf(s)}) })
 }
 
 // Update runs f on a view, proposes the changes it added as one transaction and returns when they are applied here. It is not repeated
@@ -86,8 +88,9 @@ func (s *Store) collect(f func(WriteTx) error) ([]*api.Change, uint64, error) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	w := &writeTx{view: view{stateOf(s)}}
-	err := f(w)
-	return w.changes, stateOf(s).version, err
+	var err error
+	undecodable := Try(func() { err = f(w) })
+	return w.changes, stateOf(s).version, cmp.Or(undecodable, err)
 }
 
 // Batch proposes small transactions, each atomic alone, and returns the result of each. A *PartialError says that a transaction was

@@ -179,6 +179,6 @@ func (c blindController) Step(view store.ReadTx, dirty loop.Keys, now time.Time)
 
 type blindStore struct{ *store.Store }
 
-func (s blindStore) View(f func(store.ReadTx)) {
-	s.Store.View(func(tx store.ReadTx) { f(blind{tx, forgetsAll}) })
+func (s blindStore) View(f func(store.ReadTx)) error {
+	return s.Store.View(func(tx store.ReadTx) { f(blind{tx, forgetsAll}) })
 }
