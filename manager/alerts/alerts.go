@@ -59,7 +59,7 @@ func New(env feature.Env, sources Sources) feature.Feature {
 // list has those that fire first, and then the newest.
 func (s server) list(_ context.Context, r feature.Request) (any, error) {
 	list := []alert.Alert{}
-	s.Store.View(func(tx store.ReadTx) {
+	err := s.Store.View(func(tx store.ReadTx) {
 		for _, d := range firing.List(tx, "") {
 			list = append(list, d.Value)
 		}
@@ -70,7 +70,7 @@ func (s server) list(_ context.Context, r feature.Request) (any, error) {
 			}
 		}
 	})
-	return list, nil
+	return list, err
 }
 
 // Collect adds the number of alerts that fire.

@@ -59,7 +59,9 @@ func (e *evaluator) step(ctx context.Context, now time.Time) error {
 	_, err := e.Store.Update(ctx, func(tx store.WriteTx) error {
 		var changed []alert.Alert
 		for _, name := range e.due(tx, now) {
-			changed = append(changed, e.toggle(tx, name, now.UTC()))
+			if err := store.Try(func() { changed = append(changed, e.toggle(tx, name, now.UTC())) }); err != nil {
+				e.Log.Error("an alert is not resolved", "err", err)
+			}
 		}
 		if len(changed) == 0 {
 			return nil

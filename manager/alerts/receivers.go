@@ -1,10 +1,12 @@
 package alerts
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"encoding/json"
 	"fmt"
+	"log/slog"
 	"net/mail"
 	"net/url"
 	"slices"
@@ -31,7 +33,7 @@ const (
 
 func (s server) listReceivers(context.Context, feature.Request) (any, error) {
 	list := []alert.Receiver{}
-	s.Store.View(func(tx store.ReadTx) {
+	err := s.Store.View(func(tx store.ReadTx) {
 		for _, d := range receivers.List(tx, "") {
 			if u, err := url.Parse(d.Value.URL); err == nil {
 				format, _ := webhook.ChosenFormat(d.Value.URL)
@@ -40,7 +42,7 @@ func (s server) listReceivers(context.Context, feature.Request) (any, error) {
 			}
 		}
 	})
-	return list, nil
+	return list, err
 }
 
 func (s server) setReceiver(ctx context.Context, req feature.Request) (any, error) {
@@ -127,12 +129,12 @@ func (s server) testReceiver(ctx context.Context, req feature.Request) (_ any, e
 	a := ofCluster("test")
 	a.ID, a.State, a.FiredAt, a.Message = "test", alert.Firing, time.Now().UTC(), "a test of receiver "+req.Ref
 	var m webhook.Message
-	s.Store.View(func(tx store.ReadTx) {
+	undecodable := s.Store.View(func(tx store.ReadTx) {
 		var r alert.Receiver
 		r, err = findReceiver(tx, req.Ref)
 		m = message(tx, r, []alert.Alert{a}, a.FiredAt)
 	})
-	if err != nil {
+	if err := cmp.Or(undecodable, err); err != nil {
 		return nil, err
 	}
 	if err := webhook.Try(ctx, s.Store, m); err != nil {
@@ -143,7 +145,12 @@ func (s server) testReceiver(ctx context.Context, req feature.Request) (_ any, e
 
 // notify queues one message for each receiver that wants any of the alerts.
 func notify(tx store.WriteTx, changed []alert.Alert, now time.Time) {
-	for i, d := range receivers.List(tx, "") {
+	for i, name := range receivers.Names(tx, "") {
+		var d store.Document[alert.Receiver]
+		if err := store.Try(func() { d = receivers.Get(tx, name) }); err != nil {
+			slog.Error("a receiver is not told of alerts", "err", err)
+			continue
+		}
 		unwanted := func(a alert.Alert) bool { return len(d.Value.Kinds) > 0 && !slices.Contains(d.Value.Kinds, a.Kind) }
 		if list := slices.DeleteFunc(slices.Clone(changed), unwanted); len(list) > 0 {
 			tx.Add(webhook.Enqueue(message(tx, d.Value, list, now.Add(time.Duration(i))))) // the time tells mails through one server apart

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"log/slog"
 	"strings"
 	"time"
 
@@ -57,6 +58,16 @@ func (f *findings) raise(a alert.Alert, format string, args ...any) {
 	f.keep(a)
 }
 
+// try runs a rule that reads documents. If one does not decode, no alert of the kind is known to be over.
+func (f *findings) try(tx store.ReadTx, kind string, rule func()) {
+	if err := store.Try(rule); err != nil {
+		slog.Error("alerts of a kind are not checked", "kind", kind, "err", err)
+		for _, name := range firing.Names(tx, kind+"/") {
+			f.kept[name] = true
+		}
+	}
+}
+
 func plain(s string) string { return decision.OneLine(s, maxMessage) }
 
 func ofCluster(kind string) alert.Alert {
@@ -86,11 +97,11 @@ func (s server) find(q metrics.Quorum, now time.Time) *findings {
 			used, size := s.Disk(n.Id)
 			f.disk(n, used, size, int64(threshold))
 		}
-		f.volumes(tx)
-		f.routeCertificates(certificates.List(tx, now))
+		f.try(tx, alert.Volume, func() { f.volumes(tx) })
+		f.try(tx, alert.Certificate, func() { f.routeCertificates(certificates.List(tx, now)) })
 		f.clusterCertificates(tx)
 		f.clones(tx, f.doubles.clones)
-		f.deploys(deploy.Latest(tx), services)
+		f.try(tx, alert.FailedDeploy, func() { f.deploys(deploy.Latest(tx), services) })
 	})
 	for _, svc := range services { // a view each: writes wait for views
 		s.Store.View(func(tx store.ReadTx) {

@@ -120,7 +120,9 @@ func (t *term) discover(changed []store.Key, all bool) {
 func (t *term) round(ctx context.Context) {
 	var tasks []usage.Task
 	for _, s := range t.services {
-		t.Store.View(func(tx store.ReadTx) { tasks = append(tasks, s.refresh(tx)...) })
+		if err := t.Store.View(func(tx store.ReadTx) { tasks = append(tasks, s.refresh(tx)...) }); err != nil {
+			t.Log.Error("a service is not measured", "service", s.id, "err", err)
+		}
 	}
 	used := t.sampler.Sample(ctx, tasks)
 	now, free, statuses := time.Now(), room{}, map[string]load.Status{}
@@ -133,13 +135,16 @@ func (t *term) round(ctx context.Context) {
 				s.scaler.traffic = t.proxies.Traffic(id)
 			}
 		}
-		t.Store.View(func(tx store.ReadTx) {
+		err := t.Store.View(func(tx store.ReadTx) {
 			if changes := s.decide(tx, used, free, now); len(changes) > 0 {
 				txns = append(txns, unlessChanged(id, tx.Service(id), changes))
 			} else if !hasLabels(tx.Service(id)) && len(leftovers(tx, id)) == 0 {
 				delete(t.services, id)
 			}
 		})
+		if err != nil {
+			t.Log.Error("a service does not follow its load", "service", id, "err", err)
+		}
 		statuses[id] = s.status
 	}
 	t.commit(ctx, txns)

@@ -37,6 +37,7 @@ func (s *service) refresh(tx store.ReadTx) (tasks []usage.Task) {
 	}
 	if svc.Revision != s.revision {
 		s.configure(tx, svc)
+		s.revision = svc.Revision // not before: without its history, nothing is decided
 	}
 	resize := adjusted.Resizes.Get(tx, s.id)
 	if s.sizer == nil && resize.Version == 0 && (s.scaler == nil || !s.scaler.ByUsage()) {
@@ -68,7 +69,7 @@ func (s *service) limitsOf(t store.TaskRef, spec *swarm.ServiceSpec, r adjusted.
 }
 
 func (s *service) configure(tx store.ReadTx, svc *store.Service) {
-	s.revision, s.scaler = svc.Revision, nil
+	s.scaler = nil
 	if policy, err := load.ParseAutoscale(svc.Spec.Labels); err == nil && load.Autoscaled(svc.Spec) {
 		s.scaler = &scaler{Autoscale: policy, routed: len(route.Of(svc.Spec.Labels)) > 0}
 	}

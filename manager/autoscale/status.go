@@ -1,6 +1,7 @@
 package autoscale
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -15,7 +16,7 @@ import (
 
 func (a *autoscaler) list(context.Context, feature.Request) (any, error) {
 	list := []load.Status{}
-	a.Store.View(func(tx store.ReadTx) {
+	err := a.Store.View(func(tx store.ReadTx) {
 		for _, svc := range tx.Services() {
 			if hasLabels(svc) {
 				list = append(list, a.status(tx, svc))
@@ -23,11 +24,11 @@ func (a *autoscaler) list(context.Context, feature.Request) (any, error) {
 		}
 	})
 	slices.SortFunc(list, func(a, b load.Status) int { return strings.Compare(a.Name, b.Name) })
-	return list, nil
+	return list, err
 }
 
 func (a *autoscaler) inspect(_ context.Context, r feature.Request) (status any, err error) {
-	a.Store.View(func(tx store.ReadTx) {
+	undecodable := a.Store.View(func(tx store.ReadTx) {
 		var svc *store.Service
 		if svc, err = tx.FindService(r.Ref); hasLabels(svc) {
 			status = a.status(tx, svc)
@@ -35,7 +36,7 @@ func (a *autoscaler) inspect(_ context.Context, r feature.Request) (status any, 
 			err = errkind.NotFound("service %s does not follow its load: set the label %s.max or %s.mode", svc.Name, load.LabelAutoscale, load.LabelResources)
 		}
 	})
-	return status, err
+	return status, cmp.Or(undecodable, err)
 }
 
 // status is that of the last round, or what the store says before the first.

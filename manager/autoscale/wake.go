@@ -20,7 +20,11 @@ func (a *autoscaler) wakeOnRequests(ctx context.Context) {
 		}
 		versions := map[*store.Service]uint64{}
 		a.Store.View(func(tx store.ReadTx) {
-			for _, doc := range adjusted.Scales.List(tx, "") {
+			for _, id := range adjusted.Scales.Names(tx, "") {
+				var doc store.Document[adjusted.Scale]
+				if store.Try(func() { doc = adjusted.Scales.Get(tx, id) }) != nil {
+					continue // each round logs it
+				}
 				if svc := tx.Service(doc.Name); svc != nil && doc.Value.Replicas == 0 && doc.Value.Revision == svc.Revision && !decision.Frozen(tx, svc) {
 					versions[svc] = doc.Version
 				}

@@ -25,8 +25,8 @@ func New(env feature.Env, traffic func(serviceID string) route.Traffic) feature.
 		Lead: func(ctx context.Context) error { return lead(ctx, env, NewController(env.Store, traffic)) },
 		Routes: map[string]feature.Handler{
 			"GET /skein/canaries": func(context.Context, feature.Request) (list any, _ error) {
-				env.Store.View(func(tx store.ReadTx) { list = List(tx) })
-				return list, nil
+				err := env.Store.View(func(tx store.ReadTx) { list = List(tx) })
+				return list, err
 			},
 			"POST /skein/canaries/{id}/promote": command(env.Store, promote),
 			"POST /skein/canaries/{id}/abort":   command(env.Store, func(s *State, _ *rollout.Settings) { s.Abort("`skein service abort`") }),

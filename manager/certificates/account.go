@@ -22,20 +22,21 @@ const (
 	adviceEnable    = "an admin turns it on with: skein certificate acme set DIRECTORY --accept-terms"
 )
 
-func (k *keeper) account() (doc store.Document[account]) {
-	k.Store.View(func(tx store.ReadTx) { doc = accounts.Get(tx, accountName) })
-	return doc
+func (k *keeper) account() (doc store.Document[account], _ error) {
+	err := k.Store.View(func(tx store.ReadTx) { doc = accounts.Get(tx, accountName) })
+	return doc, err
 }
 
 func (k *keeper) showAccount(context.Context, feature.Request) (any, error) {
-	return k.account().Value.ACME, nil
+	doc, err := k.account()
+	return doc.Value.ACME, err
 }
 
 // disable keeps the account: CAA records and raised rate limits may name it.
 func (k *keeper) disable(ctx context.Context, _ feature.Request) (any, error) {
-	doc := k.account()
-	if !doc.Value.Enabled {
-		return doc.Value.ACME, nil
+	doc, err := k.account()
+	if err != nil || !doc.Value.Enabled {
+		return doc.Value.ACME, err
 	}
 	doc.Value.Enabled = false
 	return doc.Value.ACME, k.commit(ctx, accounts.Expect(accountName, doc.Version), accounts.Put(accountName, doc.Value))
@@ -50,7 +51,10 @@ func (k *keeper) enable(ctx context.Context, r feature.Request) (any, error) {
 	if err := normalize(&req); err != nil {
 		return nil, err
 	}
-	old := k.account()
+	old, err := k.account()
+	if err != nil {
+		return nil, err
+	}
 	// A binding may be good for one account only: do not spend it on a cluster that cannot store the account.
 	if err := k.commit(ctx, accounts.Delete("")); err != nil {
 		return nil, err
@@ -58,7 +62,6 @@ func (k *keeper) enable(ctx context.Context, r feature.Request) (any, error) {
 	a := account{ACME: certificate.ACME{
 		Enabled: true, Settings: req.Settings, AcceptedBy: cmp.Or(r.Author.User, "root"), AcceptedAt: time.Now().UTC(),
 	}}
-	var err error
 	if old.Value.Directory == req.Directory && req.EABKeyID == "" {
 		a.Key, a.Account = old.Value.Key, old.Value.Account
 	} else if a.Key, err = newKey(); err != nil {

@@ -75,13 +75,13 @@ func (k *keeper) admit(ctx context.Context) {
 func (k *keeper) admitDomain(ctx context.Context, name string) error {
 	var doc store.Document[record]
 	var wanted bool
-	k.Store.View(func(tx store.ReadTx) {
+	err := k.Store.View(func(tx store.ReadTx) {
 		c := routes.FindCatchAll(tx)
 		doc = records.Get(tx, name)
 		wanted = accounts.Get(tx, accountName).Value.Enabled && c.Asks() && c.Gets(name) && noRoom(readHosts(tx), time.Now()) == ""
 	})
 	if !wanted {
-		return nil
+		return err
 	}
 	if err := k.cfg.AskApp(ctx, name); err != nil {
 		return err

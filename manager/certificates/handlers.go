@@ -20,15 +20,19 @@ func notFound(name string) error {
 	return errkind.NotFound("certificate %.300q not found: skein certificate ls lists them", name)
 }
 
-func (k *keeper) statuses() (list []certificate.Status) {
-	k.Store.View(func(tx store.ReadTx) { list = List(tx, time.Now()) })
-	return list
+func (k *keeper) statuses() (list []certificate.Status, _ error) {
+	err := k.Store.View(func(tx store.ReadTx) { list = List(tx, time.Now()) })
+	return list, err
 }
 
-func (k *keeper) list(context.Context, feature.Request) (any, error) { return k.statuses(), nil }
+func (k *keeper) list(context.Context, feature.Request) (any, error) { return k.statuses() }
 
 func (k *keeper) inspect(_ context.Context, r feature.Request) (any, error) {
-	for _, s := range k.statuses() {
+	list, err := k.statuses()
+	if err != nil {
+		return nil, err
+	}
+	for _, s := range list {
 		if strings.EqualFold(s.Name, r.Ref) {
 			return s, nil
 		}

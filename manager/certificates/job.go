@@ -135,7 +135,9 @@ func (j *job) forget(ctx context.Context, changes ...*api.Change) error {
 // served returns the certificate that the nodes have for the host.
 func (j *job) served() (*x509.Certificate, error) {
 	var chain []byte
-	j.Store.View(func(tx store.ReadTx) { chain = routes.Certificates.Get(tx, acmePrefix+j.name).Value.Chain })
+	if err := j.Store.View(func(tx store.ReadTx) { chain = routes.Certificates.Get(tx, acmePrefix+j.name).Value.Chain }); err != nil {
+		return nil, err
+	}
 	var b bundle
 	if err := b.read(chain); err != nil {
 		return nil, err

@@ -82,7 +82,7 @@ func matters(key store.Key) bool {
 // dueJobs returns the jobs to start, each with a place, and when to look again.
 func (k *keeper) dueJobs(s *schedule, now time.Time) (due []*job, wake time.Time) {
 	wake = now.Add(maxSleep)
-	k.Store.View(func(tx store.ReadTx) {
+	err := k.Store.View(func(tx store.ReadTx) {
 		a, hosts := accounts.Get(tx, accountName), readHosts(tx)
 		full := isFull(hosts)
 		for _, domains := range []bool{false, true} { // they must not hold up the hosts of routes
@@ -108,5 +108,8 @@ func (k *keeper) dueJobs(s *schedule, now time.Time) (due []*job, wake time.Time
 			}
 		}
 	})
+	if err != nil {
+		k.Log.Error("no certificate is ordered or renewed", "error", err)
+	}
 	return due, wake
 }

@@ -17,11 +17,12 @@ import (
 
 // host is all that decides what happens to the certificate of one name.
 type host struct {
-	name     string
-	service  *store.Service                      // that has a route for it; nil: none
-	own      store.Document[certificate.Details] // the own certificate that covers it longest
-	wildcard *host                               // above it, if a certificate is wanted for that
-	version  uint64                              // of record
+	name        string
+	service     *store.Service                      // that has a route for it; nil: none
+	own         store.Document[certificate.Details] // the own certificate that covers it longest
+	wildcard    *host                               // above it, if a certificate is wanted for that
+	version     uint64                              // of record
+	undecodable error                               // its record: nothing is done for it
 	record
 }
 
@@ -45,8 +46,9 @@ func readHosts(tx store.ReadTx) (hosts []host) {
 	}
 	catchAll, wildcards := routes.FindCatchAll(tx), map[string]*host{}
 	for _, name := range slices.Compact(names) { // a star sorts before all letters and digits
-		doc := records.Get(tx, name)
-		h := host{name: name, service: services[name], own: own[name], version: doc.Version, record: doc.Value}
+		var doc store.Document[record]
+		err := store.Try(func() { doc = records.Get(tx, name) })
+		h := host{name: name, service: services[name], own: own[name], version: doc.Version, record: doc.Value, undecodable: err}
 		above := route.Wildcard(name)
 		if h.wildcard = wildcards[above]; own[above].Value.NotAfter.After(h.own.Value.NotAfter) {
 			h.own = own[above]
@@ -103,6 +105,8 @@ func (h host) next(a store.Document[account], now time.Time) (action, time.Time)
 	underWildcard := h.underWildcard(a, now)
 	wanted := a.Value.Enabled && h.wanted() && !underWildcard
 	switch {
+	case h.undecodable != nil:
+		return nothing, now
 	case h.Order != nil && (!wanted || h.covered(now) || h.Order.Account != a.Value.Account):
 		return abandon, now
 	case h.version != 0 && h.covered(now) && (!h.Shared || h.hasCertificate()), h.version != 0 && underWildcard && h.wildcard.current(a):

@@ -60,6 +60,9 @@ func stateByAge(d certificate.Details, now time.Time) string {
 }
 
 func (h host) status(a store.Document[account], now time.Time) certificate.Status {
+	if h.undecodable != nil {
+		return certificate.Status{Name: h.name, Source: certificate.SourceACME, State: certificate.Failed, Reason: h.undecodable.Error()}
+	}
 	if h.covered(now) || h.own.Version != 0 && h.version == 0 {
 		s := ownStatus(h.name, h.own.Value, now)
 		s.Hosts, s.Reason = []string{h.name}, "covered by "+h.own.Name

@@ -7,6 +7,7 @@
 package control
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"sync"
@@ -104,8 +105,8 @@ func (s *Server) read(ctx context.Context, f func(store.ReadTx) error) error {
 		return err
 	}
 	var err error
-	s.cfg.Store.View(func(tx store.ReadTx) { err = f(tx) })
-	return err
+	undecodable := s.cfg.Store.View(func(tx store.ReadTx) { err = f(tx) })
+	return cmp.Or(undecodable, err)
 }
 
 // write proposes what f adds. It sees everything acknowledged so far, too: "not found" must be true.

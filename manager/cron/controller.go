@@ -5,6 +5,7 @@
 package cron
 
 import (
+	"log/slog"
 	"maps"
 	"slices"
 	"time"
@@ -40,7 +41,10 @@ func (c *controller) Step(tx store.ReadTx, dirty loop.Keys, now time.Time) (chan
 	for _, id := range c.concerned(tx, dirty, now) {
 		var txn []*api.Change
 		var wake time.Time
-		if j := load(tx, tx.Service(id), now); j != nil {
+		var j *job
+		if err := store.Try(func() { j = load(tx, tx.Service(id), now) }); err != nil {
+			slog.Error("a cron job is left as it is", "service", id, "err", err)
+		} else if j != nil {
 			j.advance()
 			txn, wake = j.changes(), j.wake
 		} else if tx.Document(records.ID(id)) != nil {

@@ -74,8 +74,8 @@ func find(tx store.ReadTx, ref string) (*job, error) {
 type server struct{ store *store.Store }
 
 func (s server) list(context.Context, feature.Request) (list any, _ error) {
-	s.store.View(func(tx store.ReadTx) { list = Jobs(tx) })
-	return list, nil
+	err := s.store.View(func(tx store.ReadTx) { list = Jobs(tx) })
+	return list, err
 }
 
 // inspect answers with a job; with ?wait=N once that run has ended, or after maxWait.

@@ -68,8 +68,8 @@ func New(env feature.Env) feature.Feature {
 			"POST /skein/decisions/{id}/freeze":   setFrozen(env.Store, true),
 			"POST /skein/decisions/{id}/unfreeze": setFrozen(env.Store, false),
 			"GET /skein/decisions": func(context.Context, feature.Request) (list any, _ error) {
-				env.Store.View(func(tx store.ReadTx) { list = List(tx) })
-				return list, nil
+				err := env.Store.View(func(tx store.ReadTx) { list = List(tx) })
+				return list, err
 			},
 		},
 	}
@@ -88,9 +88,12 @@ func (pruner) Step(tx store.ReadTx, _ loop.Keys, _ time.Time) (changes loop.Chan
 		return nil, time.Time{}
 	}
 	count, rank := map[string]int{}, map[string]int{}
-	for _, d := range slices.Backward(decisions.List(tx, "")) {
-		count[d.Value.Object]++
-		rank[d.Name] = max(count[d.Value.Object], fewPerObject)
+	for _, name := range slices.Backward(names) {
+		_ = store.Try(func() { // one that does not decode has the lowest rank, and stays
+			object := decisions.Get(tx, name).Value.Object
+			count[object]++
+			rank[name] = max(count[object], fewPerObject)
+		})
 	}
 	slices.SortStableFunc(names, func(a, b string) int { return rank[b] - rank[a] })
 	for _, name := range names[:len(names)-kept] {

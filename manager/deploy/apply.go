@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -130,11 +131,12 @@ func (r *request) checkObjects() (err error) {
 func (s *server) apply(ctx context.Context, req *request) (any, error) {
 	var rec *record
 	var err error
-	s.Store.View(func(tx store.ReadTx) {
+	undecodable := s.Store.View(func(tx store.ReadTx) {
 		if rec = withKey(tx, req.stack, req.Key); rec == nil {
 			err = admit(tx, req.stack, req.Supersede)
 		}
 	})
+	err = cmp.Or(undecodable, err)
 	if rec == nil && err == nil {
 		rec, err = s.start(ctx, req)
 	}

@@ -57,7 +57,7 @@ func (s *server) planDrain(ctx context.Context, r feature.Request) (any, error) 
 	} else if err != nil {
 		return nil, err
 	}
-	cluster.View(func(tx store.ReadTx) {
+	err = cluster.View(func(tx store.ReadTx) {
 		for _, name := range keys(ids) {
 			if tasks, _ := forecast.Compare(tx, before[ids[name]], forecast.TasksOf(tx, ids[name])); tasks != nil {
 				plan.Changes = append(plan.Changes, project.Change{Kind: kindService, Name: name, Action: project.Update, Tasks: tasks})
@@ -67,5 +67,5 @@ func (s *server) planDrain(ctx context.Context, r feature.Request) (any, error) 
 	for _, name := range keys(cluster.Preempted) {
 		plan.Warnings = append(plan.Warnings, fmt.Sprintf("%d tasks of service %s have a lower priority and end to make room", cluster.Preempted[name], name))
 	}
-	return plan, nil
+	return plan, err
 }

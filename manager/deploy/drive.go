@@ -2,6 +2,7 @@ package deploy
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -23,8 +24,8 @@ func (s *server) drive(ctx context.Context, id string) error {
 	return s.follow(ctx, func() (time.Time, bool, error) {
 		wake, err := s.advance(ctx, id, &target)
 		var over bool
-		s.Store.View(func(tx store.ReadTx) { over = active.Get(tx, id).Version == 0 })
-		return wake, over, err
+		undecodable := s.Store.View(func(tx store.ReadTx) { over = active.Get(tx, id).Version == 0 })
+		return wake, over, cmp.Or(undecodable, err)
 	})
 }
 
@@ -65,14 +66,14 @@ func (s *server) advance(ctx context.Context, id string, target *store.Document[
 	for range maxAttempts {
 		var p *pass
 		var source logSource
-		s.Store.View(func(tx store.ReadTx) {
+		undecodable := s.Store.View(func(tx store.ReadTx) {
 			if p = decide(tx, id, target, started, refusals); p != nil {
 				err = claimHosts(p.tx)
 				source = logSourceOf(tx, p.Cause)
 			}
 		})
-		if p == nil {
-			return time.Time{}, nil
+		if p == nil || undecodable != nil {
+			return time.Time{}, undecodable
 		}
 		if err != nil {
 			refusals = append(refusals, err)

@@ -54,9 +54,15 @@ func forgetRemoved(tx store.WriteTx) {
 	for _, svc := range tx.Services() {
 		inUse[svc.Spec.Labels[api.StackLabel]] = true
 	}
-	gone := slices.DeleteFunc(stacks.List(tx, ""), func(d store.Document[stack]) bool {
-		return inUse[d.Name] || d.Value.Lock != nil || active.Get(tx, project.ID(d.Name, d.Value.latest())).Version != 0
-	})
+	var gone []store.Document[stack]
+	for _, name := range stacks.Names(tx, "") {
+		_ = store.Try(func() { // one that does not decode stays, and is no matter of this deploy
+			d := stacks.Get(tx, name)
+			if !inUse[name] && d.Value.Lock == nil && active.Get(tx, project.ID(name, d.Value.latest())).Version == 0 {
+				gone = append(gone, d)
+			}
+		})
+	}
 	slices.SortFunc(gone, func(a, b store.Document[stack]) int { return cmp.Compare(b.Version, a.Version) })
 	for _, d := range gone[min(len(gone), keptRemoved):] {
 		for _, n := range d.Value.Revisions {
@@ -104,7 +110,7 @@ func (s *server) diff(_ context.Context, r feature.Request) (any, error) {
 		return nil, err
 	}
 	var a, b revision
-	s.Store.View(func(tx store.ReadTx) {
+	err := s.Store.View(func(tx store.ReadTx) {
 		st := stacks.Get(tx, r.Ref).Value
 		to = cmp.Or(to, st.latest(), 1)
 		if i := slices.Index(st.Revisions, to); from == 0 && i > 0 {
@@ -114,6 +120,9 @@ func (s *server) diff(_ context.Context, r feature.Request) (any, error) {
 			a, errFrom = loadRevision(tx, r.Ref, from)
 		}
 	})
+	if err != nil {
+		return nil, err
+	}
 	changes := compare(a, b)
 	hideCredentials(r, changes, a, b)
 	return changes, cmp.Or(errFrom, errTo)
@@ -128,7 +137,8 @@ func (s *server) rollBack(ctx context.Context, r feature.Request) (_ any, err er
 		return nil, err
 	}
 	var req *request
-	if s.Store.View(func(tx store.ReadTx) { req, body.To, err = earlier(tx, r.Ref, body.To) }); err != nil {
+	undecodable := s.Store.View(func(tx store.ReadTx) { req, body.To, err = earlier(tx, r.Ref, body.To) })
+	if err := cmp.Or(undecodable, err); err != nil {
 		return nil, err
 	}
 	req.author, req.Options = r.Author, body.Options
@@ -196,7 +206,7 @@ func (s *server) stored(_ context.Context, r feature.Request) (any, error) {
 	to, err := number(r, "to")
 	var out project.Stored
 	var req *request
-	s.Store.View(func(tx store.ReadTx) {
+	undecodable := s.Store.View(func(tx store.ReadTx) {
 		current := capture(tx, r.Ref)
 		for _, svc := range current.Services {
 			out.Specs = append(out.Specs, *svc.Spec)
@@ -229,5 +239,5 @@ func (s *server) stored(_ context.Context, r feature.Request) (any, error) {
 	if req != nil {
 		out.Target = &req.Project
 	}
-	return out, err
+	return out, cmp.Or(undecodable, err)
 }

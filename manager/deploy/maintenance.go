@@ -58,7 +58,7 @@ func (s service) asked() map[string]string {
 
 // fileSetMaintenance reports whether the last good deploy of a service, or one since, asked for the maintenance of a route.
 func (p *planner) fileSetMaintenance(name string, r route.Route) (set bool) {
-	p.cluster.View(func(tx store.ReadTx) {
+	p.view(func(tx store.ReadTx) {
 		for _, rec := range history(tx, p.stack) {
 			if rec.Source == project.FromCluster || rec.step(name) == nil {
 				continue

@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -57,12 +58,12 @@ type recorder struct {
 }
 
 func (r *recorder) Update(_ context.Context, f func(store.WriteTx) error) (_ uint64, err error) {
-	r.View(func(tx store.ReadTx) {
+	undecodable := r.View(func(tx store.ReadTx) {
 		w := &collector{ReadTx: tx}
 		err = f(w)
 		r.changes = w.changes
 	})
-	return 0, err
+	return 0, cmp.Or(undecodable, err)
 }
 
 type collector struct {
@@ -93,9 +94,25 @@ func (s *server) plan(ctx context.Context, req *request) (*planner, error) {
 	cfg := s.control
 	cfg.Store, cfg.Managers, cfg.Logger = p.writes, alone{cfg.Managers}, slog.New(slog.DiscardHandler)
 	p.control, p.plan = control.New(cfg), project.Plan{Stack: req.stack, Changes: []project.Change{}}
-	cluster.View(func(tx store.ReadTx) { p.before = capture(tx, req.stack) })
+	undecodable := store.Try(func() { err = p.run(ctx) })
+	if err := cmp.Or(undecodable, err); err != nil {
+		return nil, err
+	}
+	return p, nil
+}
+
+// view reads the copy of the cluster. A document that does not decode ends the whole plan.
+func (p *planner) view(f func(store.ReadTx)) {
+	if err := p.cluster.View(f); err != nil {
+		store.Abort(err)
+	}
+}
+
+func (p *planner) run(ctx context.Context) error {
+	req := p.request
+	p.view(func(tx store.ReadTx) { p.before = capture(tx, req.stack) })
 	if req.Checked != "" && req.Checked != checked(p.before, req) {
-		return nil, errChanged(req.stack)
+		return errChanged(req.stack)
 	}
 	p.rec = &record{Deploy: project.Deploy{Stack: req.stack, Source: project.FromProject, Author: req.author.String()}, Options: req.Options}
 	if req.earlier != nil {
@@ -103,11 +120,11 @@ func (s *server) plan(ctx context.Context, req *request) (*planner, error) {
 	}
 	for _, part := range []func(context.Context) error{p.planNetworks, p.planData, p.planBinds, p.planServices, p.planFiles, p.planTasks, p.planVolumes} {
 		if err := part(ctx); err != nil {
-			return nil, err
+			return err
 		}
 	}
-	cluster.View(func(tx store.ReadTx) { p.plan.Digest = p.digest(tx) })
-	return p, nil
+	p.view(func(tx store.ReadTx) { p.plan.Digest = p.digest(tx) })
+	return nil
 }
 
 func errChanged(stack string) error {
@@ -135,7 +152,7 @@ func (p *planner) planTasks(ctx context.Context) error {
 		return err
 	}
 	ids, before := map[string]string{}, map[string]forecast.Tasks{}
-	p.cluster.View(func(tx store.ReadTx) {
+	p.view(func(tx store.ReadTx) {
 		for _, st := range p.rec.Steps {
 			if ids[st.Name] = p.target.Services[st.Name].ID; st.Action == project.Remove {
 				ids[st.Name] = p.before.Services[st.Name].ID
@@ -151,7 +168,7 @@ func (p *planner) planTasks(ctx context.Context) error {
 		}
 	}
 	room := maxPlannedNodes
-	p.cluster.View(func(tx store.ReadTx) {
+	p.view(func(tx store.ReadTx) {
 		for _, st := range p.rec.Steps {
 			if st.Action == "" {
 				continue
@@ -206,7 +223,7 @@ func (p *planner) withoutCanary(svc service) *swarm.ServiceSpec {
 	}
 	spec := clone(svc.Spec)
 	spec.Labels[rollout.LabelCanary], spec.Labels[rollout.LabelBlueGreen] = "off", "off"
-	p.cluster.View(func(tx store.ReadTx) {
+	p.view(func(tx store.ReadTx) {
 		last := canary.State{Target: slices.Max(settings.Steps)}
 		spec.UpdateConfig = &swarm.UpdateConfig{Parallelism: uint64(last.Tasks(adjusted.ReplicasOf(tx, svc.ID, spec))), Order: swarm.UpdateOrderStartFirst}
 	})

@@ -67,7 +67,7 @@ func (p *planner) planBind(ctx context.Context, b project.Bind, carried map[stri
 		return p.carry(ctx, b)
 	}
 	taken := former.Source != ""
-	p.cluster.View(func(tx store.ReadTx) { taken = taken || boundBefore(tx, b.Source) })
+	p.view(func(tx store.ReadTx) { taken = taken || boundBefore(tx, b.Source) })
 	switch {
 	case len(b.Files) > 0 && !taken:
 		if b.Decided == "" && p.mayWrite(b) {
@@ -107,7 +107,7 @@ func (p *planner) mayWrite(b project.Bind) bool {
 // planMovedBind is for a bind that had another path of the nodes. Where only the project's directory is another, the data stays in use.
 func (p *planner) planMovedBind(b project.Bind, former mount.Mount) error {
 	var written bool
-	p.cluster.View(func(tx store.ReadTx) { written = writtenBefore(tx, former.Source) })
+	p.view(func(tx store.ReadTx) { written = writtenBefore(tx, former.Source) })
 	if !b.Relative || !written || !endsAlike(b, former) {
 		return p.doubt(fmt.Sprintf("%s was the path %s of the nodes, and becomes %s, which is EMPTY where it is missing: write the former path to keep what is there, or set %s to send the project's files",
 			b.Path, former.Source, b.Source, setting(b, project.BindFiles)))
@@ -193,7 +193,7 @@ func (p *planner) pastRevisions() []revision {
 	if len(p.Binds) == 0 {
 		return past
 	}
-	p.cluster.View(func(tx store.ReadTx) {
+	p.view(func(tx store.ReadTx) {
 		for _, rec := range history(tx, p.stack) {
 			past = append(past, revisions.Get(tx, rec.ID).Value)
 		}

@@ -58,7 +58,7 @@ func (p *planner) foreign(kind, name string) error {
 func (p *planner) planNetworks(ctx context.Context) error {
 	for _, want := range p.Networks {
 		var have *store.Network
-		p.cluster.View(func(tx store.ReadTx) { have = tx.NetworkByName(want.Name) })
+		p.view(func(tx store.ReadTx) { have = tx.NetworkByName(want.Name) })
 		switch {
 		case have == nil:
 			created, err := p.control.CreateNetwork(ctx, &api.CreateRequest{SpecJson: encode(want)})
@@ -104,7 +104,7 @@ func (p *planner) planData(ctx context.Context) error {
 
 // findData looks a secret or config up by its name alone.
 func (p *planner) findData(kind, name string) (found *store.Dependency) {
-	p.cluster.View(func(tx store.ReadTx) {
+	p.view(func(tx store.ReadTx) {
 		if d, err := tx.FindDependency(kind, name); err == nil && d.Name == name {
 			found = d
 		}

@@ -34,7 +34,7 @@ type file struct {
 // files returns those of the stack by the names of their secrets.
 func (p *planner) files() map[string]file {
 	all := map[string]file{}
-	p.cluster.View(func(tx store.ReadTx) {
+	p.view(func(tx store.ReadTx) {
 		for _, d := range tx.Dependencies(store.KindSecret) {
 			labels := specOf(d).Labels
 			if labels[api.StackLabel] == p.stack && labels[project.LabelFile] != "" {
@@ -94,7 +94,7 @@ func (p *planner) storeFile(ctx context.Context, have map[string]file, f file) (
 			return secret, nil
 		}
 	}
-	p.cluster.View(func(tx store.ReadTx) { // with the cluster's key in it, a name does not help to guess the content
+	p.view(func(tx store.ReadTx) { // with the cluster's key in it, a name does not help to guess the content
 		sum := digest(tx.Cluster().GetCaKeyPem(), p.stack, f.bind, f.path, f.content)
 		spec.Name = fmt.Sprintf("%.47s-%.16s", notInNames.ReplaceAllString(p.stack+"_"+path.Base(f.path), "-"), sum)
 	})
@@ -200,7 +200,7 @@ func (p *planner) showFiles(name string, before, after map[string]file) {
 func (p *planner) neededData() map[string]bool {
 	needed := map[string]bool{}
 	p.target.markData(needed)
-	p.cluster.View(func(tx store.ReadTx) {
+	p.view(func(tx store.ReadTx) {
 		fallbacks.Get(tx, p.stack).Value.markData(needed)
 		for _, n := range trimHistory(&collector{ReadTx: tx}, p.stack) {
 			revisions.Get(tx, project.ID(p.stack, n)).Value.markData(needed)

@@ -20,7 +20,7 @@ import (
 
 // planServices makes the target revision, and a step for each service.
 func (p *planner) planServices(ctx context.Context) error {
-	p.cluster.View(func(tx store.ReadTx) { p.target = capture(tx, p.stack) })
+	p.view(func(tx store.ReadTx) { p.target = capture(tx, p.stack) })
 	for _, want := range p.groupVolumes() {
 		if err := p.planService(ctx, want); err != nil {
 			return about(kindService, want.Spec.Name, err)
@@ -39,7 +39,7 @@ func (p *planner) planServices(ctx context.Context) error {
 			st.Action = project.Run
 		}
 	}
-	p.cluster.View(func(tx store.ReadTx) { // without the networks that no service is on any more
+	p.view(func(tx store.ReadTx) { // without the networks that no service is on any more
 		clear(p.target.Networks)
 		for _, svc := range p.target.Services {
 			p.target.add(tx, svc)
@@ -58,7 +58,7 @@ func hookOf(spec *swarm.ServiceSpec) string {
 func (p *planner) planService(ctx context.Context, want project.Service) (err error) {
 	spec, name := clone(&want.Spec), want.Spec.Name
 	var have *store.Service
-	p.cluster.View(func(tx store.ReadTx) { have = tx.ServiceByName(name) })
+	p.view(func(tx store.ReadTx) { have = tx.ServiceByName(name) })
 	if have != nil && p.before.Services[name].Spec == nil {
 		return errkind.Conflict("service %s already exists, and is not part of stack %s: choose another name", name, p.stack)
 	}
@@ -77,7 +77,7 @@ func (p *planner) planService(ctx context.Context, want project.Service) (err er
 		return err
 	}
 	svc.DependsOn, svc.AskedLabels = want.DependsOn, asked
-	p.cluster.View(func(tx store.ReadTx) {
+	p.view(func(tx store.ReadTx) {
 		if have == nil {
 			// Placement takes services in the order of their ids: a random one would make two plans differ.
 			svc.ID, st.Action = api.TaskID(tx.Cluster().GetId(), stacks.Get(tx, p.stack).Version, name, 0), project.Create
@@ -139,7 +139,7 @@ func (p *planner) complete(spec *swarm.ServiceSpec, have *store.Service) (err er
 		}
 	})
 	if err == nil {
-		p.cluster.View(func(tx store.ReadTx) { secrets.Pin(tx, spec) })
+		p.view(func(tx store.ReadTx) { secrets.Pin(tx, spec) })
 	}
 	return err
 }

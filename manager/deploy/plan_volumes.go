@@ -35,7 +35,7 @@ func (p *planner) groupVolumes() []project.Service {
 			specs = append(specs, spec)
 		}
 	}
-	p.cluster.View(func(tx store.ReadTx) {
+	p.view(func(tx store.ReadTx) {
 		if warnings := volumegroups.Assign(tx, specs, p.ofProject); len(tx.Nodes()) > 1 {
 			p.warn(warnings...)
 		}
@@ -45,7 +45,7 @@ func (p *planner) groupVolumes() []project.Service {
 
 // planVolumes says what becomes of data. The copy has all services by now, and the records of volumes as they were.
 func (p *planner) planVolumes(context.Context) error {
-	p.cluster.View(func(tx store.ReadTx) {
+	p.view(func(tx store.ReadTx) {
 		outlook := volumes.Open(tx, placement.Fits).Outlook()
 		for _, name := range keys(p.target.Services) {
 			if st, svc := p.rec.step(name), tx.ServiceByName(name); st != nil && svc != nil {

@@ -3,6 +3,7 @@ package deploy
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -24,11 +25,14 @@ func (s *server) list(_ context.Context, r feature.Request) (any, error) {
 		s.Store.View(func(tx store.ReadTx) { names = stacks.Names(tx, "") })
 	}
 	for _, name := range names {
-		s.Store.View(func(tx store.ReadTx) {
+		err := s.Store.View(func(tx store.ReadTx) {
 			for _, rec := range history(tx, name) {
 				list = append(list, rec.summary())
 			}
 		})
+		if err != nil {
+			return nil, err
+		}
 	}
 	if len(names) > 1 {
 		slices.SortStableFunc(list, func(a, b project.Deploy) int { return b.Started.Compare(a.Started) })
@@ -44,10 +48,13 @@ func (s *server) get(ctx context.Context, r feature.Request) (any, error) {
 	ctx, cancel := context.WithTimeout(ctx, maxWait)
 	defer cancel()
 	var rec *record
-	_ = feature.Await(ctx, s.Store, func(tx store.ReadTx) bool { // no news is an answer too
+	err = feature.Await(ctx, s.Store, func(tx store.ReadTx) bool {
 		rec = load(tx, r.Ref)
 		return rec == nil || rec.Version > after || rec.State.Done()
 	}, store.KindDocument)
+	if err != nil && !errors.Is(err, ctx.Err()) { // no news is an answer too
+		return nil, err
+	}
 	if rec == nil {
 		return nil, noDeploy(r.Ref)
 	}
@@ -75,14 +82,14 @@ func (s *server) cancel(ctx context.Context, r feature.Request) (any, error) {
 
 func (s *server) getStack(_ context.Context, r feature.Request) (any, error) {
 	out := project.Stack{Stack: r.Ref, TakesBinds: true}
-	s.Store.View(func(tx store.ReadTx) {
+	err := s.Store.View(func(tx store.ReadTx) {
 		out.TakesAddresses = tx.Cluster().GetFeatureLevel() >= api.LevelGates
 		st := stacks.Get(tx, r.Ref).Value
 		if out.Lock = st.Lock; st.latest() != 0 {
 			out.Latest = project.ID(r.Ref, st.latest())
 		}
 	})
-	return out, nil
+	return out, err
 }
 
 func errLocked(name string, l *project.Lock) error {

@@ -45,7 +45,7 @@ func (s *server) serviceVerdict(ctx context.Context, r feature.Request) (any, er
 	var v project.Verdict
 	var logs logSource
 	err := s.follow(wait, func() (wake time.Time, over bool, err error) {
-		s.Store.View(func(tx store.ReadTx) {
+		undecodable := s.Store.View(func(tx store.ReadTx) {
 			var svc *store.Service
 			if svc, err = tx.FindService(r.Ref); err == nil {
 				status := verdict.Of(tx, svc, since.Add(time.Nanosecond), time.Now())
@@ -54,7 +54,7 @@ func (s *server) serviceVerdict(ctx context.Context, r feature.Request) (any, er
 				logs = logSourceOf(tx, v.Cause)
 			}
 		})
-		return wake, v.State.Done() || !r.Query.Has("wait"), err
+		return wake, v.State.Done() || !r.Query.Has("wait"), cmp.Or(undecodable, err)
 	})
 	if err != nil && wait.Err() == nil {
 		return nil, err

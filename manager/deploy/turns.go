@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -101,7 +102,8 @@ func (s *server) turn(ctx context.Context, r feature.Request) (any, error) {
 	for enough := time.After(turnWait); ; changes.Take() {
 		var turn project.Turn
 		var left <-chan struct{}
-		s.Store.View(func(tx store.ReadTx) { turn, err = latestTurn(tx, w.stack) })
+		undecodable := s.Store.View(func(tx store.ReadTx) { turn, err = latestTurn(tx, w.stack) })
+		err = cmp.Or(undecodable, err)
 		if err == nil {
 			turn.Ahead, left, err = s.line.ask(w, !turn.Busy)
 		}

@@ -2,6 +2,7 @@ package dispatcher
 
 import (
 	"encoding/json"
+	"log/slog"
 	"maps"
 	"net/netip"
 	"reflect"
@@ -77,7 +78,11 @@ func routesOf(tx store.ReadTx, svc *store.Service, shared *sharedByRoutes) (r ro
 	if len(record.Routes) == 0 {
 		return r
 	}
-	if split := splits.Get(tx, svc.Id); split.Version != 0 {
+	var split store.Document[route.Split]
+	if err := store.Try(func() { split = splits.Get(tx, svc.Id) }); err != nil {
+		slog.Error("requests go to all ready tasks of a service", "service", svc.Name, "err", err)
+	}
+	if split.Version != 0 {
 		record.Split = &split.Value
 	}
 	if shared.drain == 0 && drainTimeoutOf(svc.Spec.Labels) == 0 {

@@ -1,6 +1,7 @@
 package dispatcher
 
 import (
+	"log/slog"
 	"slices"
 
 	"skein/manager/api"
@@ -11,7 +12,11 @@ import (
 
 // sendContent sends a secret or config by its key.
 func (s *session) sendContent(tx store.ReadTx, key string) {
-	if rec := secrets.ForNode(tx, key); rec != nil {
+	var rec *api.DependencyRecord
+	if err := store.Try(func() { rec = secrets.ForNode(tx, key) }); err != nil {
+		slog.Error("a secret or config is not sent", "node", s.node, "err", err)
+	}
+	if rec != nil {
 		s.push(&api.ManagerMessage{Kind: &api.ManagerMessage_Dependencies{Dependencies: &api.DependencyUpdate{Set: []*api.DependencyRecord{rec}}}}, len(rec.Data))
 	}
 }

@@ -47,14 +47,14 @@ func (f Feature) Run(ctx context.Context, s *store.Store) error {
 	return f.Lead(ctx)
 }
 
-// Await returns when done reports true, which it asks at once and after each change of an object of the kinds; or with the error of ctx.
+// Await returns when done reports true, which it asks at once and after each change of an object of the kinds; or with the error of ctx or the view.
 func Await(ctx context.Context, s *store.Store, done func(store.ReadTx) bool, kinds ...store.Kind) error {
 	w := s.Watch(kinds...)
 	defer w.Close()
 	for {
 		var ok bool
-		if s.View(func(tx store.ReadTx) { ok = done(tx) }); ok {
-			return nil
+		if err := s.View(func(tx store.ReadTx) { ok = done(tx) }); ok || err != nil {
+			return err
 		}
 		select {
 		case <-ctx.Done():

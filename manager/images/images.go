@@ -262,6 +262,5 @@ func (s *Server) read(ctx context.Context, f func(store.ReadTx)) error {
 	if err := s.cfg.Linearize(ctx); err != nil {
 		return err
 	}
-	s.cfg.Store.View(f)
-	return nil
+	return s.cfg.Store.View(f)
 }

@@ -23,7 +23,10 @@ func (s *Server) SyncImages(ctx context.Context, r *api.SyncImagesRequest) (*api
 	if err := s.cfg.Linearize(ctx); err != nil {
 		return nil, err
 	}
-	reply, changes := s.sync(r)
+	reply, changes, err := s.sync(r)
+	if err != nil {
+		return nil, err
+	}
 	if reply.Copy != nil {
 		_, err := s.PermitImage(ctx, &api.PermitImageRequest{NodeIds: []string{r.NodeId}, Image: reply.Copy.Digest})
 		if err != nil {
@@ -36,29 +39,32 @@ func (s *Server) SyncImages(ctx context.Context, r *api.SyncImagesRequest) (*api
 	return reply, nil
 }
 
-func (s *Server) sync(r *api.SyncImagesRequest) (*api.SyncImagesReply, []*api.Change) {
+func (s *Server) sync(r *api.SyncImagesRequest) (*api.SyncImagesReply, []*api.Change, error) {
 	s.mu.Lock()
 	k := s.keeper
 	s.mu.Unlock()
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	now, hasDocuments := s.cfg.Now(), false
-	s.cfg.Store.View(func(tx store.ReadTx) {
+	err := s.cfg.Store.View(func(tx store.ReadTx) {
 		k.read(tx, now)
 		hasDocuments = tx.Cluster().GetFeatureLevel() >= api.LevelDeploys
 	})
+	if err != nil {
+		return nil, nil, err // nobody knows which images are needed
+	}
 	k.take(r, now)
 	k.adopt(r)
 	reply := &api.SyncImagesReply{AgainNanos: int64(min(max(syncEvery, time.Duration(len(k.nodes))*syncSpacing), maxSyncEvery))}
 	reply.Needed, reply.Old = k.judge(r, now)
 	if r.Offer == nil {
-		return reply, nil
+		return reply, nil, nil
 	}
 	reply.Copy = k.nextCopy(r.NodeId, func(d string) []string { return s.holders(digest.Digest(d)) }, now)
 	if !hasDocuments {
-		return reply, nil
+		return reply, nil, nil
 	}
-	return reply, k.changes(now)
+	return reply, k.changes(now), nil
 }
 
 // writeRecords does not fail the answer: with a full disk the log takes nothing, and removing old images is the way out.

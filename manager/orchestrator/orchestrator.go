@@ -10,6 +10,7 @@ package orchestrator
 
 import (
 	"cmp"
+	"log/slog"
 	"slices"
 	"strings"
 	"time"
@@ -87,7 +88,11 @@ func (o *Orchestrator) Step(view store.ReadTx, dirty loop.Keys, now time.Time) (
 	o.room = maxCreates
 	var changes loop.Changes
 	for _, w := range o.gather(view, dirty, now) {
-		changes = append(changes, o.reconcile(view, w, now.UnixNano())...)
+		if err := store.Try(func() { changes = append(changes, o.reconcile(view, w, now.UnixNano())...) }); err != nil {
+			delete(o.services, w.service) // half made
+			delete(o.again, w.service)
+			slog.Error("a service is left as it is", "service", w.service, "err", err)
+		}
 	}
 	if len(o.again) > 0 {
 		return changes, now

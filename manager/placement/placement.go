@@ -307,7 +307,7 @@ func (p *Placement) requirements(view store.ReadTx, t *store.Task) *requirements
 	if req, err := RequirementsOf(svc.Revs[t.Revision]); err != nil {
 		r.err = err
 	} else {
-		req.Reserve = Reserved(view, svc, svc.Revs[t.Revision])
+		req.Reserve, r.err = reserved(view, svc, svc.Revs[t.Revision])
 		r.Requirements = p.needing(view, svc.Revs[t.Revision], encrypting(view, svc.Revs[t.Revision], req))
 	}
 	if r.need = r.NeedKey(); r.MaxPerNode > 0 {
@@ -411,8 +411,11 @@ func (p *Placement) groups(view store.ReadTx, catalog *volumes.Catalog, now time
 			continue
 		}
 		for _, t := range p.due(view, ids, now) {
-			b := bindingOf(view, catalog, t)
-			p.forData = p.forData || b.volume != "" || b.shares.name != ""
+			var b binding
+			if err := store.Try(func() { b = bindingOf(view, catalog, t) }); err != nil {
+				b.wait = err.Error()
+			}
+			p.forData = p.forData || b.wait != "" || b.volume != "" || b.shares.name != ""
 			k := key{revision{t.ServiceID, t.Revision}, b}
 			g := byKey[k]
 			if g == nil {

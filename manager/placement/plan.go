@@ -53,7 +53,9 @@ func mayMove(svc *store.Service) bool {
 
 // level lists the moves of one service, and holds them in the mirror as if they were done. A service that is busy can be levelled later.
 func (p *Placement) level(view store.ReadTx, svc *store.Service) (moves []Move, busy bool) {
-	if !mayMove(svc) || volumes.Open(view, nil).HasData(svc) {
+	stays := true // also if its volumes cannot be read
+	_ = store.Try(func() { stays = !mayMove(svc) || volumes.Open(view, nil).HasData(svc) })
+	if stays {
 		return nil, false
 	}
 	if state := swarm.UpdateState(svc.UpdateStatus.GetState()); state == swarm.UpdateStateUpdating || state == swarm.UpdateStateRollbackStarted {

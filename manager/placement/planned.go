@@ -1,6 +1,9 @@
 package placement
 
-import "skein/manager/store"
+import (
+	"log/slog"
+	"skein/manager/store"
+)
 
 // Planned maps the slots of a service, named by its id, to the nodes that the plan of a deploy has shown. Without it the nodes would depend
 // on which task happens to start first. It exists while the deploy runs.
@@ -11,7 +14,10 @@ func (p *Placement) place(view store.ReadTx, g *group) []string {
 	if g.Node != "" {
 		return p.sched.Place(&g.Group)
 	}
-	planned := Planned.Get(view, g.Service).Value
+	var planned map[uint64]string
+	if err := store.Try(func() { planned = Planned.Get(view, g.Service).Value }); err != nil {
+		slog.Error("tasks are placed without their plan", "service", g.Service, "err", err)
+	}
 	var nodes []string
 	for i, t := range g.tasks {
 		if planned[t.Slot] == "" || t.Restarts.GetAttempts() > 0 {

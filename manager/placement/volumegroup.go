@@ -164,7 +164,10 @@ func (h *groupHomes) pin(g *group) {
 	if g.shares.name == "" {
 		return
 	}
-	home := h.of(g.shares)
+	var home groupHome
+	if err := store.Try(func() { home = h.of(g.shares) }); err != nil {
+		home.err = err
+	}
 	g.Node, g.home, g.need, g.err = home.node, home.volume, g.need+home.node, cmp.Or(g.err, home.err)
 	if svc := h.view.Service(g.Service); g.Node == "" && g.err == nil {
 		g.Req, g.err = withGroupConstraints(g.Req, svc)

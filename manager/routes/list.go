@@ -21,7 +21,7 @@ const maxNamed = 3 // nodes of a problem, and problems of nodes: each route repe
 func (p *Proxies) list(_ context.Context, r feature.Request) (any, error) {
 	t := cmp.Or(p.term.Load(), &term{}) // there is none below the feature level
 	list := []route.Status{}
-	p.view(t, func(tx store.ReadTx) {
+	err := p.view(t, func(tx store.ReadTx) {
 		nodes, ofNodes := servedOn(tx)
 		ofNodes, first := append(ofNodes, t.nodeProblems(tx)...), map[string]string{}
 		for _, svc := range slices.SortedFunc(slices.Values(tx.Services()), olderFirst) {
@@ -38,6 +38,9 @@ func (p *Proxies) list(_ context.Context, r feature.Request) (any, error) {
 		}
 		showGates(tx, list)
 	})
+	if err != nil {
+		return nil, err
+	}
 	name := strings.TrimSuffix(r.Query.Get("name"), "/")
 	list = slices.DeleteFunc(list, func(s route.Status) bool {
 		return !slices.Contains([]string{"", s.Name, s.Host, s.Service, s.ServiceID}, name)

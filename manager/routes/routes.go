@@ -78,10 +78,10 @@ func (p *Proxies) lead(ctx context.Context) error {
 }
 
 // view calls f with the term locked.
-func (p *Proxies) view(t *term, f func(store.ReadTx)) {
+func (p *Proxies) view(t *term, f func(store.ReadTx)) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	p.env.Store.View(f)
+	return p.env.Store.View(f)
 }
 
 // notice wakes those who wait for a change, and forgets what was removed.

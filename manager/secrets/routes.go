@@ -36,13 +36,13 @@ type routes struct {
 }
 
 func (s routes) history(_ context.Context, r feature.Request) (list any, err error) {
-	s.store.View(func(tx store.ReadTx) {
+	undecodable := s.store.View(func(tx store.ReadTx) {
 		var d *store.Dependency
 		if d, err = tx.FindDependency(s.kind, r.Ref); err == nil {
 			list = History(tx, d.Id)
 		}
 	})
-	return list, err
+	return list, cmp.Or(undecodable, err)
 }
 
 func (s routes) update(ctx context.Context, r feature.Request) (any, error) {

@@ -110,7 +110,11 @@ func (o *Outlook) unnamedMounts(svc *store.Service, slot uint64) (needs []Need) 
 
 // AddUnused takes in the data of a stack, and of the specs that its services had, that no service will have.
 func (o *Outlook) AddUnused(stack string, former []*swarm.ServiceSpec) {
-	for _, cp := range o.c.All() {
+	for _, key := range copies.Names(o.c.tx, "") {
+		var cp *Copy
+		if store.Try(func() { cp = o.c.load(key) }) != nil || cp == nil {
+			continue // a record that does not decode stops only those who use its volume
+		}
 		had := slices.ContainsFunc(former, func(spec *swarm.ServiceSpec) bool { return spec != nil && len(cp.Users[spec.Name]) > 0 })
 		if !cp.counts() || !had && (stack == "" || cp.Stack != stack) || len(o.c.Users(cp)) > 0 {
 			continue

@@ -90,7 +90,9 @@ func oldestOfEachReceiver(tx store.ReadTx) (names []string) {
 
 func (s sender) deliver(ctx context.Context, name string) error {
 	var m Message
-	s.store.View(func(tx store.ReadTx) { m = outbox.Get(tx, name).Value })
+	if err := s.store.View(func(tx store.ReadTx) { m = outbox.Get(tx, name).Value }); err != nil {
+		return err
+	}
 	receiver, id, _ := strings.Cut(name, "/")
 	again, failure := s.post(ctx, id, m)
 	pauses := backoff.Doubling{First: time.Second, Max: maxPause}

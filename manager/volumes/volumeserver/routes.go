@@ -1,6 +1,7 @@
 package volumeserver
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/url"
@@ -26,8 +27,8 @@ const refreshTimeout = 10 * time.Second
 
 const refreshesAtOnce = 32
 
-func (s *Server) view(f func(store.ReadTx, *volumes.Catalog)) {
-	s.env.Store.View(func(tx store.ReadTx) { f(tx, volumes.Open(tx, placement.Fits)) })
+func (s *Server) view(f func(store.ReadTx, *volumes.Catalog)) error {
+	return s.env.Store.View(func(tx store.ReadTx) { f(tx, volumes.Open(tx, placement.Fits)) })
 }
 
 func (s *Server) needLevel() error {
@@ -52,7 +53,7 @@ func (s *Server) list(ctx context.Context, r feature.Request) (any, error) {
 
 // selected returns the volumes that a query asks for, and those of their nodes that are up.
 func (s *Server) selected(r feature.Request) (list []volume.Volume, nodes []*store.Node, err error) {
-	s.view(func(tx store.ReadTx, c *volumes.Catalog) {
+	undecodable := s.view(func(tx store.ReadTx, c *volumes.Catalog) {
 		var only *store.Node
 		if ref := r.Query.Get("node"); ref != "" {
 			if only, err = tx.FindNode(ref); err != nil {
@@ -74,7 +75,7 @@ func (s *Server) selected(r feature.Request) (list []volume.Volume, nodes []*sto
 			}
 		}
 	})
-	return list, nodes, err
+	return list, nodes, cmp.Or(undecodable, err)
 }
 
 // call has a node do something with its volumes.
@@ -114,8 +115,8 @@ func (s *Server) handle(f func(context.Context, volume.Request) (volume.Outcome,
 }
 
 func (s *Server) place(_ context.Context, r volume.Request) (out volume.Outcome, err error) {
-	s.view(func(_ store.ReadTx, c *volumes.Catalog) { out, err = c.Target(r, false) })
-	return out, err
+	undecodable := s.view(func(_ store.ReadTx, c *volumes.Catalog) { out, err = c.Target(r, false) })
+	return out, cmp.Or(undecodable, err)
 }
 
 func (s *Server) adopt(ctx context.Context, r volume.Request) (out volume.Outcome, err error) {
