@@ -83,27 +83,11 @@ func Collect(set *metric.Set, tx store.ReadTx) {
 // Publish emits an event for each alert that fires or is resolved from now on, until ctx is done.
 func Publish(ctx context.Context, s *store.Store, emit func(events.Message)) {
 	since := time.Now() // the log is replayed at the start
-	w := s.Watch(store.KindDocument)
-	defer w.Close()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-w.C():
+	feature.Follow(ctx, s, func(a alert.Alert) {
+		if a.FiredAt.After(since) || a.ResolvedAt.After(since) {
+			emit(event(a))
 		}
-		keys, _ := w.Take() // what came with a snapshot is no news
-		for _, k := range keys {
-			var a alert.Alert
-			for _, c := range []store.Collection[alert.Alert]{firing, resolved} {
-				if name, ok := c.Name(k); ok {
-					s.View(func(tx store.ReadTx) { a = c.Get(tx, name).Value })
-				}
-			}
-			if a.FiredAt.After(since) || a.ResolvedAt.After(since) {
-				emit(event(a))
-			}
-		}
-	}
+	}, firing, resolved)
 }
 
 func event(a alert.Alert) events.Message {

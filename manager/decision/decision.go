@@ -105,25 +105,11 @@ func (pruner) Step(tx store.ReadTx, _ loop.Keys, _ time.Time) (changes loop.Chan
 // Publish emits an event for each decision from now on, until ctx is done.
 func Publish(ctx context.Context, s *store.Store, emit func(events.Message)) {
 	since := time.Now() // the log is replayed at the start
-	w := s.Watch(store.KindDocument)
-	defer w.Close()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-w.C():
+	feature.Follow(ctx, s, func(d api.Decision) {
+		if !d.Time.Before(since) {
+			emit(event(d))
 		}
-		keys, _ := w.Take() // what came with a snapshot is no news
-		for _, k := range keys {
-			var d api.Decision
-			if name, ok := decisions.Name(k); ok {
-				s.View(func(tx store.ReadTx) { d = decisions.Get(tx, name).Value })
-			}
-			if !d.Time.Before(since) {
-				emit(event(d))
-			}
-		}
-	}
+	}, decisions)
 }
 
 func event(d api.Decision) events.Message {
