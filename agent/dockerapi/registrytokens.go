@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"time"
 
-	"skein/agent/registry"
+	"skein/agent/images/registry"
 	"skein/runtime/errkind"
 )
 

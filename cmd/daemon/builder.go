@@ -19,7 +19,7 @@ import (
 	"skein/agent/dockerapi"
 	"skein/agent/engine"
 	"skein/agent/engine/buildstep"
-	"skein/agent/imageshare"
+	"skein/agent/images/share"
 	"skein/runtime"
 	"skein/runtime/build"
 	"skein/runtime/image"
@@ -32,7 +32,7 @@ type builder struct{ *build.Builder }
 // buildDir is where the records of the build cache are.
 func buildDir(stateDir string) string { return filepath.Join(stateDir, "build") }
 
-func newBuilder(cfg Config, images image.Store, eng *engine.Engine, sup runtime.Supervisor, share *imageshare.Share, isOutside func(string) bool,
+func newBuilder(cfg Config, images image.Store, eng *engine.Engine, sup runtime.Supervisor, share *share.Share, isOutside func(string) bool,
 	log *slog.Logger) (builder, error) {
 	parts, err := image.PartsOf(images)
 	if err != nil {
@@ -55,7 +55,7 @@ func newBuilder(cfg Config, images image.Store, eng *engine.Engine, sup runtime.
 
 // clusterBases gives builds the images that were named on other nodes.
 type clusterBases struct {
-	share *imageshare.Share
+	share *share.Share
 	store image.Store
 	parts image.Parts
 }

@@ -14,7 +14,7 @@ import (
 	"skein/agent/dockerapi"
 	"skein/agent/engine/listeners"
 	"skein/agent/gateway"
-	"skein/agent/imageshare"
+	"skein/agent/images/share"
 	"skein/agent/transport"
 	"skein/agent/volumes/browse"
 	"skein/manager/api"
@@ -25,7 +25,7 @@ import (
 )
 
 // newGateway puts the gateway in front of this node's API.
-func newGateway(m *membership, handler http.Handler, images imageshare.Verifying) *gateway.Gateway {
+func newGateway(m *membership, handler http.Handler, images share.Verifying) *gateway.Gateway {
 	handler = browse.Handler(handler, m.eng.Volumes.OpenVolume)
 	return gateway.New(gateway.Config{
 		Audit: m.logs, NameOf: func(ctx context.Context, kind, ref string) string { return objectName(ctx, m, kind, ref) },

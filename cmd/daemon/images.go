@@ -13,17 +13,16 @@ import (
 	"google.golang.org/grpc"
 
 	"skein/agent"
-	"skein/agent/clusterlogin"
 	"skein/agent/identity"
-	"skein/agent/imageshare"
-	"skein/agent/imagetrust"
+	"skein/agent/images/share"
+	"skein/agent/images/trust"
 	"skein/agent/transport"
 	"skein/manager/api"
 	"skein/runtime/errkind"
 	"skein/runtime/image"
 )
 
-// imageCluster is how the node shares images with others (imageshare.Cluster).
+// imageCluster is how the node shares images with others (share.Cluster).
 type imageCluster struct {
 	member *membership
 
@@ -34,22 +33,22 @@ type imageCluster struct {
 }
 
 // shareImages connects the store, its exchange with other nodes, and this node's place in a cluster.
-func (m *membership) shareImages(s *imageshare.Share, images image.Store) error {
+func (m *membership) shareImages(s *share.Share, images image.Store) error {
 	parts, err := image.PartsOf(images)
 	if err != nil {
 		return err
 	}
 	m.images, m.store = s, images
-	s.Join(&imageCluster{member: m}, imageshare.Content{
+	s.Join(&imageCluster{member: m}, share.Content{
 		Store: parts.Content, Context: parts.Context,
 		Arriving: func(d digest.Digest) (*os.File, error) { return image.Arriving(images, d) },
 	})
 	return nil
 }
 
-// origin asks registries about images of services (imageshare.Origin), with the cluster's credential where the user has none.
+// origin asks registries about images of services (share.Origin), with the cluster's credential where the user has none.
 type origin struct {
-	images clusterlogin.Images
+	images share.Login
 	store  image.Store
 }
 
@@ -60,16 +59,16 @@ func (o origin) Has(ctx context.Context, ref string, auth *registry.AuthConfig) 
 }
 
 // Signatures reads what signs an image from its registry.
-func (o origin) Signatures(ctx context.Context, ref string, auth *registry.AuthConfig) ([]imagetrust.Signature, error) {
-	all, err := image.Attached(ctx, o.store, ref, storeAuth(auth), imagetrust.TypePayload, imagetrust.TypeBundle)
+func (o origin) Signatures(ctx context.Context, ref string, auth *registry.AuthConfig) ([]trust.Signature, error) {
+	all, err := image.Attached(ctx, o.store, ref, storeAuth(auth), trust.TypePayload, trust.TypeBundle)
 	if errdefs.IsUnauthorized(err) || errdefs.IsPermissionDenied(err) {
 		if ours, askErr := o.images.Credential(ctx, ref); askErr == nil && ours != nil {
-			all, err = image.Attached(ctx, o.store, ref, storeAuth(ours), imagetrust.TypePayload, imagetrust.TypeBundle)
+			all, err = image.Attached(ctx, o.store, ref, storeAuth(ours), trust.TypePayload, trust.TypeBundle)
 		}
 	}
-	var out []imagetrust.Signature
+	var out []trust.Signature
 	for _, a := range all {
-		out = append(out, imagetrust.Signature{Type: a.Layer.MediaType, Document: a.Data, Detached: a.Layer.Annotations[imagetrust.AnnotationSignature]})
+		out = append(out, trust.Signature{Type: a.Layer.MediaType, Document: a.Data, Detached: a.Layer.Annotations[trust.AnnotationSignature]})
 	}
 	return out, err
 }

@@ -20,7 +20,7 @@ import (
 	"skein/agent/engine/tasks"
 	"skein/agent/gateway"
 	"skein/agent/identity"
-	"skein/agent/imageshare"
+	"skein/agent/images/share"
 	"skein/agent/proxy"
 	"skein/agent/statefile"
 	"skein/cmd/daemon/managerfiles"
@@ -48,7 +48,7 @@ type membership struct {
 	sup     runtime.Supervisor
 	network *overlay.Driver
 	log     *slog.Logger
-	images  *imageshare.Share // set before the first cluster
+	images  *share.Share // set before the first cluster
 	store   image.Store
 
 	registry *nodeRegistry

@@ -24,7 +24,7 @@ import (
 	"skein/agent/engine/taskusage"
 	"skein/agent/gateway"
 	"skein/agent/identity"
-	"skein/agent/imageshare"
+	"skein/agent/images/share"
 	"skein/agent/liveness"
 	"skein/agent/proxy"
 	"skein/agent/transport"
@@ -64,7 +64,7 @@ type clusterNode struct {
 	gossip   *liveness.Liveness
 	guard    *unreachable.Guard
 	teller   *unattended.Teller
-	images   *imageshare.Share
+	images   *share.Share
 	manager  *manager.Manager // nil on workers
 	control  api.ControlClient
 	registry *nodeRegistry

@@ -17,7 +17,7 @@ import (
 	"github.com/containerd/errdefs"
 
 	nodeimages "skein/agent/images"
-	registryserver "skein/agent/registry"
+	registryserver "skein/agent/images/registry"
 	"skein/manager/api"
 	"skein/runtime/image"
 	"skein/runtime/image/registry"

@@ -8,8 +8,8 @@ import (
 	"github.com/containerd/containerd/v2/core/images"
 	"github.com/containerd/errdefs"
 
-	"skein/agent/imagecopies"
 	nodeimages "skein/agent/images"
+	"skein/agent/images/share"
 	"skein/manager/api"
 	"skein/manager/store"
 	"skein/runtime/image"
@@ -25,7 +25,7 @@ const (
 func (n *clusterNode) keepCopies(ctx context.Context) error {
 	node := copiesHere{n.registry.images, n.registry.backend}
 	if n.manager == nil || n.registry.noCopies {
-		return imagecopies.Keep(ctx, node, nil) // it may have had some
+		return share.KeepCopies(ctx, node, nil) // it may have had some
 	}
 	select {
 	case <-n.manager.Ready():
@@ -36,7 +36,7 @@ func (n *clusterNode) keepCopies(ctx context.Context) error {
 	defer w.Close()
 	for {
 		next := copiesLook
-		if err := imagecopies.Keep(ctx, node, n.copiesPart()); err != nil && ctx.Err() == nil {
+		if err := share.KeepCopies(ctx, node, n.copiesPart()); err != nil && ctx.Err() == nil {
 			n.log.Info("copies of pushed images are missing: trying again", "err", err)
 			next = copiesAgain
 		}
@@ -61,12 +61,12 @@ func (n *clusterNode) copiesPart() (part []string) {
 				managers = append(managers, m.Id)
 			}
 		}
-		part = imagecopies.Part(n.id.NodeID(), managers, tx.ImageNames(), n.registry.host)
+		part = share.CopiesOf(n.id.NodeID(), managers, tx.ImageNames(), n.registry.host)
 	})
 	return part
 }
 
-// copiesHere implements imagecopies.Node.
+// copiesHere implements share.CopyStore.
 type copiesHere struct {
 	image.Store
 	backend *nodeimages.Backend

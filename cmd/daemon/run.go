@@ -14,18 +14,15 @@ import (
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
 
-	"skein/agent/clusterlogin"
 	"skein/agent/dockerapi"
 	"skein/agent/engine"
 	"skein/agent/engine/files"
 	"skein/agent/engine/secretfiles"
 	"skein/agent/engine/tasks"
 	nodeimages "skein/agent/images"
-	"skein/agent/imageshare"
+	"skein/agent/images/share"
 	"skein/agent/proxy"
 	"skein/agent/tracing"
-	"skein/agent/workerpull"
-	"skein/cmd/daemon/userns"
 	"skein/manager/api"
 	"skein/overlay"
 	"skein/runtime"
@@ -61,12 +58,12 @@ func Run(ctx context.Context, cfg Config, version string) error {
 		return err
 	}
 	defer sup.Close()
-	share := imageshare.New(log)
+	exchange := share.New(log)
 	var own *nodeRegistry // the store pulls from it, too
 	imagesDir := filepath.Join(cfg.StateDir, "images")
 	images, err := openImages(cfg.StateDir, image.Config{
 		Transport: func(r *http.Request) http.RoundTripper { return own.transport(r) },
-		Exchange:  share, Root: imagesDir, Insecure: cfg.Insecure, Certs: registryCerts, Mirrors: mirrors(cfg.Mirrors), Logger: log.With("component", "image"),
+		Exchange:  exchange, Root: imagesDir, Insecure: cfg.Insecure, Certs: registryCerts, Mirrors: mirrors(cfg.Mirrors), Logger: log.With("component", "image"),
 	}, log)
 	if err != nil {
 		return fmt.Errorf("image store: %w", err)
@@ -82,7 +79,7 @@ func Run(ctx context.Context, cfg Config, version string) error {
 		return fmt.Errorf("network: %w", err)
 	}
 	defer network.Close() // what removed containers leave goes before the process
-	remap, err := userns.IDMaps(cfg.UsernsRemap, "/etc/subuid", "/etc/subgid")
+	remap, err := remapRanges(cfg.UsernsRemap, "/etc/subuid", "/etc/subgid")
 	if err != nil {
 		return err
 	}
@@ -95,7 +92,7 @@ func Run(ctx context.Context, cfg Config, version string) error {
 	if err != nil {
 		return err
 	}
-	builder, err := newBuilder(cfg, images, eng, sup, share, own.isOutside, log)
+	builder, err := newBuilder(cfg, images, eng, sup, exchange, own.isOutside, log)
 	if err != nil {
 		return err
 	}
@@ -110,25 +107,25 @@ func Run(ctx context.Context, cfg Config, version string) error {
 	member.logs = newKeptLogs(member)
 	keepLog := func(task string) { member.logs.Keep(eng.API().TaskLog(task)) }
 	member.tasks = tasks.New(tasks.Config{KeepLog: keepLog, Engine: eng.API(), Hostname: cfg.Hostname, Images: images, Network: network, Secrets: secrets, Data: eng.Volumes.Sync, Auth: auth.forTask, Logger: log.With("component", "engine")})
-	if err := member.shareImages(share, images); err != nil {
+	if err := member.shareImages(exchange, images); err != nil {
 		return err
 	}
-	imageWork, err := nodeimages.New(nodeimages.Config{Puller: eng.Puller, Store: images, Containers: eng.API(), Emit: eng.Bus.ClusterEvent, Announce: share.SetName,
+	imageWork, err := nodeimages.New(nodeimages.Config{Puller: eng.Puller, Store: images, Containers: eng.API(), Emit: eng.Bus.ClusterEvent, Announce: exchange.SetName,
 		Cluster: own.cluster, Outside: own.isOutside, MountPoint: files.IsMountPoint, Logger: log.With("component", "images")})
 	if err != nil {
 		return err
 	}
 	own.backend = imageWork
-	asked := clusterlogin.Images{Images: imageWork, Credential: auth.get}
+	asked := share.Login{Images: imageWork, Credential: auth.get}
 	handler := dockerapi.New(dockerapi.Config{
-		Containers: eng.API(), Images: workerpull.Images{Images: share.Named(asked), Host: own.host, Managers: own.managers}, ImageMaker: imageWork, Networks: eng.Networks, Volumes: eng.Volumes, Archives: eng.Archives, Limits: eng.API(), System: eng.API(), Logger: log.With("component", "api"), Version: version,
+		Containers: eng.API(), Images: share.WorkerPull{Images: exchange.Named(asked), Host: own.host, Managers: own.managers}, ImageMaker: imageWork, Networks: eng.Networks, Volumes: eng.Volumes, Archives: eng.Archives, Limits: eng.API(), System: eng.API(), Logger: log.With("component", "api"), Version: version,
 		Registries:   registries{images, eng.Bus.ClusterEvent},
 		Builder:      builder,
 		NodeRegistry: own, VolumeBackups: eng.Volumes, VolumeMover: member,
 		Warnings: func() []string { return append(damagedStores(imagesDir), monitor.warnings()...) },
-		Swarm:    share.Verifying(member, origin{asked, images}), ClusterImages: clusterlogin.Fleet{ClusterImages: share.Fleet(asked, member), Credential: auth.get},
+		Swarm:    exchange.Verifying(member, origin{asked, images}), ClusterImages: share.FleetLogin{ClusterImages: exchange.Fleet(asked, member), Credential: auth.get},
 	})
-	member.gateway = newGateway(member, handler, share.Verifying(member, origin{asked, images}))
+	member.gateway = newGateway(member, handler, exchange.Verifying(member, origin{asked, images}))
 	if err := offerDockerSocket(cfg); err != nil {
 		log.Warn("cannot offer the socket under Docker's path", "err", err)
 	}

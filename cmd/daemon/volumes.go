@@ -5,8 +5,8 @@ import (
 	"errors"
 
 	"skein/agent/dockerapi"
+	"skein/agent/volumes/volumemove"
 	"skein/agent/volumesync"
-	"skein/cmd/daemon/volumemove"
 	"skein/manager/api/volumepb"
 )
 

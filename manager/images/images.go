@@ -4,7 +4,7 @@
 // Names are objects of the store. Who has what is in the leader's memory alone: nodes report it anew to each leader. Per blob the leader tells
 // one node at a time to fetch it from the registry, the others to take it from that one while it arrives. A node that is no manager gets an
 // image only if it has a task that needs it, or was asked to pull or keep it. It moves no bytes and never speaks to a registry. Who uses it: package
-// manager registers it; agent/imageshare is the other side.
+// manager registers it; agent/images/share is the other side.
 package images
 
 import (

@@ -28,7 +28,7 @@ import (
 	"google.golang.org/grpc"
 
 	"skein/agent/identity"
-	"skein/agent/imageshare"
+	"skein/agent/images/share"
 	"skein/agent/transport"
 	"skein/manager/api"
 	"skein/manager/store"
@@ -41,7 +41,7 @@ type member struct {
 	id     *identity.Identity
 	addr   string
 	conn   *grpc.ClientConn
-	share  *imageshare.Share
+	share  *share.Share
 	images image.Store
 	stop   func()
 }
@@ -73,7 +73,7 @@ func workerIn(t *testing.T, mgr *node, name, dir string, handler http.Handler) *
 		mgr.mgr.Store().View(func(tx store.ReadTx) { ready = tx.Node(id.NodeID()).GetStatus().GetState() == "ready" })
 		return ready
 	})
-	m := &member{id: id, addr: addr, share: imageshare.New(logger())}
+	m := &member{id: id, addr: addr, share: share.New(logger())}
 	if m.conn, err = transport.DialGRPC(mgr.addr, id.ClientTLS(api.RoleManager)); err != nil {
 		t.Fatal(err)
 	}
@@ -84,7 +84,7 @@ func workerIn(t *testing.T, mgr *node, name, dir string, handler http.Handler) *
 	if err != nil {
 		t.Fatal(err)
 	}
-	m.share.Join(m, imageshare.Content{Store: parts.Content, Context: parts.Context, Arriving: func(d digest.Digest) (*os.File, error) { return image.Arriving(m.images, d) }})
+	m.share.Join(m, share.Content{Store: parts.Content, Context: parts.Context, Arriving: func(d digest.Digest) (*os.File, error) { return image.Arriving(m.images, d) }})
 	mux, err := transport.Listen(transport.Config{Addr: addr, Server: id.ServerTLS(), Client: id.ClientTLS(""), Logger: logger()})
 	if err != nil {
 		t.Fatal(err)

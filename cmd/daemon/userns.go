@@ -1,5 +1,4 @@
-// Package userns reads the ranges of ids that --userns-remap gives to containers. Who uses it: cmd/daemon.
-package userns
+package daemon
 
 import (
 	"bufio"
@@ -21,8 +20,8 @@ const defaultRemap = "dockremap"
 // minRemap is the least that an image's users and the terminals' group need.
 const minRemap = 1000
 
-// IDMaps reads --userns-remap: a user, and a group where it has another name, whose ranges are in /etc/subuid and /etc/subgid.
-func IDMaps(wish, subuid, subgid string) (*spec.IDMaps, error) {
+// remapRanges reads --userns-remap: a user, and a group where it has another name, whose ranges are in /etc/subuid and /etc/subgid.
+func remapRanges(wish, subuid, subgid string) (*spec.IDMaps, error) {
 	if wish == "" {
 		return nil, nil
 	}

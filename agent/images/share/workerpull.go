@@ -1,8 +1,4 @@
-// Package workerpull lets people on a worker pull what was pushed to other nodes, by the name that it has on every node: localhost:PORT/NAME.
-//
-// A worker gets images of the cluster only for its tasks. Whoever may have more shows it by a login: the managers' registries are asked with
-// that credential. Used by cmd/daemon.
-package workerpull
+package share
 
 import (
 	"context"
@@ -18,8 +14,11 @@ import (
 	"skein/manager/api"
 )
 
-// Images is the images of this node.
-type Images struct {
+// WorkerPull lets people on a worker pull what was pushed to other nodes, by the name that it has on every node: localhost:PORT/NAME.
+//
+// A worker gets images of the cluster only for its tasks. Whoever may have more shows it by a login: the managers' registries are asked with
+// that credential.
+type WorkerPull struct {
 	dockerapi.Images
 	// Host is what the names of the node's registry begin with.
 	Host string
@@ -28,7 +27,7 @@ type Images struct {
 }
 
 // ImagePull asks the managers first for a name of the node's registry: they know what it means by now.
-func (i Images) ImagePull(ctx context.Context, ref string, auth *registry.AuthConfig, platform string, emit func(jsonstream.Message)) error {
+func (i WorkerPull) ImagePull(ctx context.Context, ref string, auth *registry.AuthConfig, platform string, emit func(jsonstream.Message)) error {
 	path, ours := strings.CutPrefix(ref, i.Host+"/")
 	if !ours || strings.Contains(path, "@") {
 		return i.Images.ImagePull(ctx, ref, auth, platform, emit)
@@ -57,7 +56,7 @@ func (i Images) ImagePull(ctx context.Context, ref string, auth *registry.AuthCo
 }
 
 // pullFrom gets an image from a manager's registry and gives it the name that was asked for.
-func (i Images) pullFrom(ctx context.Context, manager, ref, path, digest string, auth *registry.AuthConfig, platform string, emit func(jsonstream.Message)) error {
+func (i WorkerPull) pullFrom(ctx context.Context, manager, ref, path, digest string, auth *registry.AuthConfig, platform string, emit func(jsonstream.Message)) error {
 	named, err := reference.ParseNormalizedNamed(manager + "/" + path)
 	if err != nil {
 		return fmt.Errorf("pull %s: %w", ref, err)

@@ -1,4 +1,4 @@
-package clusterlogin_test
+package share_test
 
 import (
 	"context"
@@ -10,8 +10,8 @@ import (
 	"github.com/moby/moby/api/types/jsonstream"
 	"github.com/moby/moby/api/types/registry"
 
-	"skein/agent/clusterlogin"
 	"skein/agent/dockerapi"
+	"skein/agent/images/share"
 )
 
 // remote is a registry that knows one user, and notes who asks.
@@ -59,19 +59,19 @@ func TestCredential(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			have := func(context.Context, string) (*registry.AuthConfig, error) { return c.ours, nil }
 			r := &remote{wants: c.wants}
-			_, err := clusterlogin.Images{Images: r, Credential: have}.Distribution(t.Context(), "r.example/web", c.mine)
+			_, err := share.Login{Images: r, Credential: have}.Distribution(t.Context(), "r.example/web", c.mine)
 			if (err == nil) != c.ok || !slices.Equal(r.users, c.asked) {
 				t.Errorf("asked by %q, %v; want %q", r.users, err, c.asked)
 			}
 			r = &remote{}
-			_ = clusterlogin.Fleet{ClusterImages: r, Credential: have}.ClusterImagePull(t.Context(), "r.example/web", nil, c.mine, nil)
+			_ = share.FleetLogin{ClusterImages: r, Credential: have}.ClusterImagePull(t.Context(), "r.example/web", nil, c.mine, nil)
 			if !slices.Equal(r.users, c.fetched) {
 				t.Errorf("fetched by %q, want %q", r.users, c.fetched)
 			}
 		})
 	}
 	broken := func(context.Context, string) (*registry.AuthConfig, error) { return nil, errors.New("no manager") }
-	if err := (clusterlogin.Fleet{ClusterImages: &remote{}, Credential: broken}).ClusterImagePull(t.Context(), "r.example/web", nil, nil, nil); err == nil {
+	if err := (share.FleetLogin{ClusterImages: &remote{}, Credential: broken}).ClusterImagePull(t.Context(), "r.example/web", nil, nil, nil); err == nil {
 		t.Error("pulled although the managers do not answer")
 	}
 }

@@ -1,11 +1,11 @@
-// Package imageshare gets images from other nodes of the cluster, gives them to others, and tells the managers what people name.
+// Package share gets images from other nodes of the cluster, gives them to others, and tells the managers what people name.
 //
 // The image store asks Share for each blob before it asks a registry. Share asks the leader where the blob is, takes it from a node that has
 // it or is getting it, or fetches it from the registry when the leader says that it is this node's turn. Every byte from a peer is verified
 // against its digest by the content store before anything refers to it. A node gives an image only to those of which managers say that they
 // may have it, and of an image only what belongs to it. Outside a cluster, and when no manager answers, the registry alone is asked. Who uses
 // it: cmd/daemon wires it; whoever makes images calls SetName.
-package imageshare
+package share
 
 import (
 	"context"

@@ -1,6 +1,4 @@
-// Package clusterlogin has registries asked with the cluster's credential where the user of a command has none: a service of a private image is
-// pinned to one digest so, and its image can be pulled ahead. Used by cmd/daemon.
-package clusterlogin
+package share
 
 import (
 	"context"
@@ -15,14 +13,15 @@ import (
 // Credential is the cluster's for the registry of an image; nil: there is none.
 type Credential func(ctx context.Context, image string) (*registry.AuthConfig, error)
 
-// Images is the images of this node.
-type Images struct {
+// Login is the images of this node, whose registries are asked with the cluster's credential where the user of a command has none:
+// so a service of a private image is pinned to one digest.
+type Login struct {
 	dockerapi.Images
 	Credential
 }
 
 // Distribution says what an image is in its registry. No image is handed out for the cluster's credential.
-func (i Images) Distribution(ctx context.Context, ref string, auth *registry.AuthConfig) (registry.DistributionInspect, error) {
+func (i Login) Distribution(ctx context.Context, ref string, auth *registry.AuthConfig) (registry.DistributionInspect, error) {
 	out, err := i.Images.Distribution(ctx, ref, auth)
 	if !errdefs.IsUnauthorized(err) && !errdefs.IsPermissionDenied(err) {
 		return out, err
@@ -33,14 +32,14 @@ func (i Images) Distribution(ctx context.Context, ref string, auth *registry.Aut
 	return out, err
 }
 
-// Fleet is the images of the cluster.
-type Fleet struct {
+// FleetLogin is the images of the cluster, which are pulled ahead with its credential where the user has none.
+type FleetLogin struct {
 	dockerapi.ClusterImages
 	Credential
 }
 
 // ClusterImagePull has nodes fetch an image ahead.
-func (f Fleet) ClusterImagePull(ctx context.Context, name string, nodes []string, auth *registry.AuthConfig, emit func(jsonstream.Message)) error {
+func (f FleetLogin) ClusterImagePull(ctx context.Context, name string, nodes []string, auth *registry.AuthConfig, emit func(jsonstream.Message)) error {
 	if auth == nil {
 		var err error
 		if auth, err = f.Credential(ctx, name); err != nil {

@@ -1,4 +1,4 @@
-package imagecopies
+package share
 
 import (
 	"context"
@@ -21,7 +21,7 @@ func TestPart(t *testing.T) {
 		managers := []string{"a", "b", "c", "d", "e"}[:n]
 		held := map[string]int{}
 		for _, m := range managers {
-			part := Part(m, managers, names, "localhost:2378")
+			part := CopiesOf(m, managers, names, "localhost:2378")
 			if len(part) == 0 || n > 2 && len(part) == 30 {
 				t.Errorf("%d managers: %s keeps %d of 30 images", n, m, len(part))
 			}
@@ -38,7 +38,7 @@ func TestPart(t *testing.T) {
 			t.Errorf("%d managers: %d images are kept, want the 30 of the registry", n, len(held))
 		}
 	}
-	if part := Part("worker", []string{"a"}, names, "localhost:2378"); part != nil {
+	if part := CopiesOf("worker", []string{"a"}, names, "localhost:2378"); part != nil {
 		t.Errorf("a worker keeps %v", part)
 	}
 }
@@ -65,11 +65,11 @@ func (n *node) Drop(_ context.Context, image string) error {
 
 func TestKeep(t *testing.T) {
 	n := &node{has: []string{"old", "kept"}, lost: "lost"}
-	if err := Keep(t.Context(), n, []string{"kept", "lost", "new"}); err == nil || !slices.Equal(n.has, []string{"kept", "new"}) {
+	if err := KeepCopies(t.Context(), n, []string{"kept", "lost", "new"}); err == nil || !slices.Equal(n.has, []string{"kept", "new"}) {
 		t.Errorf("got %v, %v", n.has, err)
 	}
 	n.lost = ""
-	if err := Keep(t.Context(), n, []string{"kept", "lost", "new"}); err != nil || !slices.Equal(n.has, []string{"kept", "new", "lost"}) {
+	if err := KeepCopies(t.Context(), n, []string{"kept", "lost", "new"}); err != nil || !slices.Equal(n.has, []string{"kept", "new", "lost"}) {
 		t.Errorf("got %v, %v", n.has, err)
 	}
 }

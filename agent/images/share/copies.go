@@ -1,8 +1,4 @@
-// Package imagecopies keeps the images of the nodes' registries on further managers, so that they outlive the node that they were pushed to.
-//
-// Each manager works out by itself which images are its part, from what all of them know: the names that images have in the cluster, and who is a
-// manager. Workers keep none, since they get images for their tasks alone. Used by cmd/daemon.
-package imagecopies
+package share
 
 import (
 	"bytes"
@@ -19,8 +15,8 @@ import (
 // copies is how many managers keep an image, beside the node that it was pushed to.
 const copies = 2
 
-// Node is this node's images.
-type Node interface {
+// CopyStore is this node's images.
+type CopyStore interface {
 	// Copies lists what Fetch brought and is here still.
 	Copies(context.Context) ([]string, error)
 	// Fetch gets an image, NAME@DIGEST, from other nodes.
@@ -29,8 +25,8 @@ type Node interface {
 	Drop(ctx context.Context, image string) error
 }
 
-// Part lists the images that a manager is to keep: of those whose names begin with host, as in all registries of nodes.
-func Part(self string, managers []string, names []*api.ImageNameRecord, host string) []string {
+// CopiesOf lists the images that a manager is to keep: of those whose names begin with host, as in all registries of nodes.
+func CopiesOf(self string, managers []string, names []*api.ImageNameRecord, host string) []string {
 	var out []string
 	for _, n := range names {
 		tag := strings.LastIndexByte(n.Name, ':')
@@ -53,8 +49,8 @@ func keepers(managers []string, digest string) []string {
 	return list[:min(copies, len(list))]
 }
 
-// Keep has the node hold those images, and no other copy. What fails is to be tried again.
-func Keep(ctx context.Context, node Node, part []string) error {
+// KeepCopies has the node hold those images, and no other copy. What fails is to be tried again.
+func KeepCopies(ctx context.Context, node CopyStore, part []string) error {
 	have, err := node.Copies(ctx)
 	if err != nil {
 		return err

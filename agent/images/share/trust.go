@@ -1,4 +1,4 @@
-package imageshare
+package share
 
 import (
 	"cmp"
@@ -17,7 +17,7 @@ import (
 	"google.golang.org/grpc"
 
 	"skein/agent/dockerapi"
-	"skein/agent/imagetrust"
+	"skein/agent/images/trust"
 	"skein/manager/api"
 )
 
@@ -26,7 +26,7 @@ type Origin interface {
 	// Has returns nil if the registry has the image.
 	Has(ctx context.Context, image string, auth *registry.AuthConfig) error
 	// Signatures reads what signs the image.
-	Signatures(ctx context.Context, image string, auth *registry.AuthConfig) ([]imagetrust.Signature, error)
+	Signatures(ctx context.Context, image string, auth *registry.AuthConfig) ([]trust.Signature, error)
 }
 
 // Verifying is this node's place in the cluster for the Docker API. It verifies where images are from and who signed them if the cluster's policy
@@ -135,7 +135,7 @@ func oneLine(err error) string { return strings.ReplaceAll(err.Error(), "\n", ";
 func (v Verifying) signed(ctx context.Context, image string, d digest.Digest, policy []string, auth *registry.AuthConfig) error {
 	var keys []crypto.PublicKey
 	for _, k := range policy {
-		key, err := imagetrust.ParseKey(k)
+		key, err := trust.ParseKey(k)
 		if err != nil {
 			return err
 		}
@@ -145,7 +145,7 @@ func (v Verifying) signed(ctx context.Context, image string, d digest.Digest, po
 	if err != nil {
 		return err
 	}
-	return imagetrust.Verify(d, keys, signatures)
+	return trust.Verify(d, keys, signatures)
 }
 
 func (v Verifying) rule(ctx context.Context, image reference.Named) (*api.ImageRule, error) {

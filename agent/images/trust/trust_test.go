@@ -1,4 +1,4 @@
-package imagetrust_test
+package trust_test
 
 import (
 	"crypto"
@@ -18,7 +18,7 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
-	"skein/agent/imagetrust"
+	"skein/agent/images/trust"
 )
 
 var (
@@ -51,22 +51,22 @@ func sign(t testing.TB, key crypto.Signer, text []byte) []byte {
 	return sig
 }
 
-func payload(t testing.TB, key crypto.Signer, d digest.Digest) imagetrust.Signature {
+func payload(t testing.TB, key crypto.Signer, d digest.Digest) trust.Signature {
 	doc := fmt.Appendf(nil, `{"critical":{"identity":{"docker-reference":"r.example/app"},"image":{"docker-manifest-digest":%q},"type":"cosign container image signature"},"optional":null}`, d)
-	return imagetrust.Signature{Type: imagetrust.TypePayload, Document: doc, Detached: base64.StdEncoding.EncodeToString(sign(t, key, doc))}
+	return trust.Signature{Type: trust.TypePayload, Document: doc, Detached: base64.StdEncoding.EncodeToString(sign(t, key, doc))}
 }
 
-func bundle(t testing.TB, key crypto.Signer, d digest.Digest, predicate string) imagetrust.Signature {
+func bundle(t testing.TB, key crypto.Signer, d digest.Digest, predicate string) trust.Signature {
 	t.Helper()
 	const kind = "application/vnd.in-toto+json"
 	st := fmt.Appendf(nil, `{"_type":"https://in-toto.io/Statement/v1","subject":[{"digest":{"sha256":%q}}],"predicateType":%q}`, d.Encoded(), predicate)
 	text := fmt.Sprintf("DSSEv1 %d %s %d %s", len(kind), kind, len(st), st)
-	b, err := json.Marshal(map[string]any{"mediaType": imagetrust.TypeBundle, "dsseEnvelope": map[string]any{
+	b, err := json.Marshal(map[string]any{"mediaType": trust.TypeBundle, "dsseEnvelope": map[string]any{
 		"payload": st, "payloadType": kind, "signatures": []any{map[string]any{"sig": sign(t, key, []byte(text))}}}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	return imagetrust.Signature{Type: imagetrust.TypeBundle, Document: b}
+	return trust.Signature{Type: trust.TypeBundle, Document: b}
 }
 
 func publicKey(t testing.TB, key crypto.Signer) crypto.PublicKey {
@@ -75,7 +75,7 @@ func publicKey(t testing.TB, key crypto.Signer) crypto.PublicKey {
 	if err != nil {
 		t.Fatal(err)
 	}
-	k, err := imagetrust.ParseKey(string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der})))
+	k, err := trust.ParseKey(string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der})))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -102,7 +102,7 @@ func TestVerify(t *testing.T) {
 	}
 	changed := payload(t, ours, other)
 	changed.Document = []byte(strings.Replace(string(changed.Document), other.String(), image.String(), 1))
-	type sigs = []imagetrust.Signature
+	type sigs = []trust.Signature
 	for _, c := range []struct {
 		name string
 		sigs sigs
@@ -124,7 +124,7 @@ func TestVerify(t *testing.T) {
 		{"unknown kind", sigs{{Type: "text/plain"}}, "not known"},
 	} {
 		keys := []crypto.PublicKey{publicKey(t, ours), publicKey(t, edwards), publicKey(t, old)}
-		err := imagetrust.Verify(image, keys, c.sigs)
+		err := trust.Verify(image, keys, c.sigs)
 		switch {
 		case c.want == "" && err != nil:
 			t.Errorf("%s: %v, want it to be trusted", c.name, err)
@@ -152,8 +152,8 @@ func TestHashFitsTheKey(t *testing.T) {
 		"Ed25519 prehashed":  {hashing{ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)), crypto.SHA512}, true},
 		"P-256 with SHA-384": {hashing{on(elliptic.P256()), crypto.SHA384}, false},
 	} {
-		for _, s := range []imagetrust.Signature{payload(t, c.key, image), bundle(t, c.key, image, "https://sigstore.dev/cosign/sign/v1")} {
-			if err := imagetrust.Verify(image, []crypto.PublicKey{publicKey(t, c.key)}, []imagetrust.Signature{s}); (err == nil) != c.good {
+		for _, s := range []trust.Signature{payload(t, c.key, image), bundle(t, c.key, image, "https://sigstore.dev/cosign/sign/v1")} {
+			if err := trust.Verify(image, []crypto.PublicKey{publicKey(t, c.key)}, []trust.Signature{s}); (err == nil) != c.good {
 				t.Errorf("%s, %s: %v", name, s.Type, err)
 			}
 		}
@@ -171,8 +171,8 @@ func FuzzVerify(f *testing.F) {
 	p := payload(f, key, other)
 	f.Add(p.Document, p.Detached)
 	f.Fuzz(func(t *testing.T, document []byte, detached string) {
-		for _, kind := range []string{imagetrust.TypeBundle, imagetrust.TypePayload} {
-			if imagetrust.Verify(image, keys, []imagetrust.Signature{{Type: kind, Document: document, Detached: detached}}) == nil {
+		for _, kind := range []string{trust.TypeBundle, trust.TypePayload} {
+			if trust.Verify(image, keys, []trust.Signature{{Type: kind, Document: document, Detached: detached}}) == nil {
 				t.Errorf("%s is taken for a signature of an image that nobody signed: %q %q", kind, document, detached)
 			}
 		}

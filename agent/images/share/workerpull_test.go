@@ -1,4 +1,4 @@
-package workerpull_test
+package share_test
 
 import (
 	"context"
@@ -14,7 +14,7 @@ import (
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"skein/agent/dockerapi"
-	"skein/agent/workerpull"
+	"skein/agent/images/share"
 )
 
 const digest = "sha256:1111111111111111111111111111111111111111111111111111111111111111"
@@ -75,7 +75,7 @@ func TestImagePull(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			back := &images{says: c.says}
-			i := workerpull.Images{Images: back, Host: "localhost:1", Managers: func() []string { return c.managers }}
+			i := share.WorkerPull{Images: back, Host: "localhost:1", Managers: func() []string { return c.managers }}
 			err := i.ImagePull(t.Context(), c.ref, c.auth, "", nil)
 			if !errors.Is(err, c.err) || err != nil && !strings.Contains(err.Error(), c.text) || !slices.Equal(back.did, c.did) {
 				t.Errorf("got %v after %q, want %v after %q", err, back.did, c.err, c.did)

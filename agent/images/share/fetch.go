@@ -1,4 +1,4 @@
-package imageshare
+package share
 
 import (
 	"context"
