@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/vishvananda/netlink"
+	"skein/overlay/link"
 )
 
 // Leftovers names what this machine still holds of a cluster: directory, namespaces, devices, mounts, cgroups, processes. Empty after Down.
@@ -19,7 +19,11 @@ func Leftovers(name string) []string {
 	for _, s := range spaces {
 		out = append(out, "network namespace "+filepath.Base(s))
 	}
-	if _, err := netlink.LinkByName("skd-" + name); err == nil {
+	err := link.Here(func(host *link.Conn) error {
+		_, err := host.Link("skd-" + name)
+		return err
+	})
+	if err == nil {
 		out = append(out, "device skd-"+name)
 	}
 	group := filepath.Join(cgroupRoot, name)

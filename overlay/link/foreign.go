@@ -38,6 +38,27 @@ func (c *Conn) ForeignRoutes() ([]ForeignRoute, error) {
 	return out, nil
 }
 
+// MainRoutes4 lists the destinations of all IPv4 routes of the main table, ours and others', without default routes.
+func (c *Conn) MainRoutes4() ([]netip.Prefix, error) {
+	var out []netip.Prefix
+	body := make([]byte, unix.SizeofRtMsg)
+	body[0] = unix.AF_INET
+	err := c.Dump(Message{Type: unix.RTM_GETROUTE, Body: body}, func(t uint16, b []byte) error {
+		if t != unix.RTM_NEWROUTE || len(b) < unix.SizeofRtMsg || b[1] == 0 || b[4] != unix.RT_TABLE_MAIN {
+			return nil
+		}
+		if u32(b[8:12])&unix.RTM_F_CLONED == 0 { // else it is what the kernel has learnt of one path
+			k, _ := parseRoute(b)
+			out = append(out, k.Dst)
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, fmt.Errorf("list routes: %w", err)
+	}
+	return out, nil
+}
+
 // Listener is a socket that takes what comes to a port: a listening TCP socket, or a UDP socket without a peer.
 type Listener struct {
 	Protocol string // tcp, udp

@@ -37,6 +37,21 @@ func Dial(ns *NS) (*Conn, error) {
 	return &Conn{Socket: s, NS: ns}, nil
 }
 
+// Here calls f with a connection into the namespace of the calling process.
+func Here(f func(*Conn) error) error {
+	ns, err := Current()
+	if err != nil {
+		return err
+	}
+	defer ns.Close()
+	c, err := Dial(ns)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	return f(c)
+}
+
 // dumpTries bounds how often an interrupted list is read anew.
 const dumpTries = 20
 
