@@ -23,6 +23,9 @@ import (
 	"skein/manager/webhook"
 )
 
+// ACME is what a node allows for the certificates of routes. The daemon names it here, since it imports no feature.
+type ACME = certificates.Config
+
 // addFeatures puts the parts above services together.
 func addFeatures(m *Manager, controlConfig control.Config) {
 	env := feature.Env{Store: m.store, Control: m.Control(), Linearize: group{m}.Linearize, DialNode: m.cfg.DialNode, Log: m.cfg.Logger}

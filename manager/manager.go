@@ -27,7 +27,6 @@ import (
 	"skein/manager/api/load"
 	"skein/manager/authz"
 	"skein/manager/ca"
-	"skein/manager/certificates"
 	"skein/manager/clones"
 	"skein/manager/cloudauth"
 	"skein/manager/consensus"
@@ -75,7 +74,7 @@ type Config struct {
 	// Certificate is this node's newest, to be shown to external certificate authorities; may be nil.
 	Certificate func() *tls.Certificate
 	// ACME is what this node allows for the certificates of routes.
-	ACME certificates.Config
+	ACME ACME
 	// Disconnect cuts all accepted connections of a node that was removed or lost its role.
 	Disconnect func(nodeID string)
 	// Events is told what happens to services, nodes, networks, secrets and configs; may be nil. It must not block.
