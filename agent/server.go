@@ -15,7 +15,7 @@ type LogSource interface {
 	TaskLogs(ctx context.Context, req *api.TaskLogsRequest, emit func(*api.LogChunk) error) error
 }
 
-// NetChecker compares this node's networks in the kernel with the record; cmd/daemon implements it.
+// NetChecker compares this node's networks in the kernel with the record; agent/engine/machine implements it.
 type NetChecker interface {
 	CheckNetworks(ctx context.Context, repair bool) (*api.NetCheckNode, error)
 }
@@ -32,6 +32,8 @@ type Server struct {
 	Called func(*api.ManagersCall) error
 	// Volumes, if set, lets managers move this node's volumes.
 	Volumes VolumeMover
+	// Pull, if set, fetches an image that tasks will need.
+	Pull func(context.Context, *api.PullImageRequest) error
 }
 
 // NewServer returns the node's api.AgentServer. Without net, networks are not compared.
@@ -52,6 +54,14 @@ func (s *Server) FollowManagers(ctx context.Context, r *api.ManagersCall) (*api.
 		return s.UnimplementedAgentServer.FollowManagers(ctx, r)
 	}
 	return &api.Empty{}, api.ToGRPC(s.Called(r))
+}
+
+// PullImage returns when the image is on this node.
+func (s *Server) PullImage(ctx context.Context, r *api.PullImageRequest) (*api.Empty, error) {
+	if s.Pull == nil {
+		return s.UnimplementedAgentServer.PullImage(ctx, r)
+	}
+	return &api.Empty{}, api.ToGRPC(s.Pull(ctx, r))
 }
 
 // Ping shows that this node's daemon runs.

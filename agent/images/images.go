@@ -1,6 +1,6 @@
 // Package images is what a node does with images beyond pulling and running them: it makes some of containers and tar files, finds others in
-// registries, describes and removes them. It stands on the store of runtime/image and asks the engine only what containers there are.
-// It implements the image part of agent/dockerapi.
+// registries, describes, pushes and removes them, and keeps the node's registry. It stands on the store of runtime/image and asks the
+// engine only what containers there are. It implements the image part of agent/dockerapi.
 package images
 
 import (
@@ -16,6 +16,7 @@ import (
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"skein/agent/dockerapi"
+	"skein/manager/api"
 	"skein/runtime/image"
 )
 
@@ -32,7 +33,7 @@ type Puller interface {
 	Distribution(ctx context.Context, ref string, auth *registry.AuthConfig) (registry.DistributionInspect, error)
 }
 
-// Config of a Backend. All members but Cluster and Outside are required.
+// Config of a Backend. All members but FindBase, Cluster and Outside are required.
 type Config struct {
 	Puller
 	Store      image.Store
@@ -41,6 +42,8 @@ type Config struct {
 	Emit func(events.Message)
 	// Announce has a name that a person gave here mean the image in the whole cluster; how is the verb.
 	Announce func(ctx context.Context, name string, target ocispec.Descriptor, how string)
+	// FindBase is share.Share.FindBase; only FetchBase needs it.
+	FindBase func(ctx context.Context, name string) (*api.ImageNameRecord, error)
 	// Cluster says which images services need. Outside reports whether a registry is none of the cluster's; it is required with Cluster.
 	Cluster Cluster
 	Outside func(host string) bool

@@ -2,25 +2,17 @@ package daemon
 
 import (
 	"context"
-	"fmt"
-	"log/slog"
 	"net"
 	"net/http"
 	"path/filepath"
-	"strings"
-	"time"
 
-	"github.com/distribution/reference"
 	mobybuild "github.com/moby/moby/api/types/build"
 	"github.com/opencontainers/go-digest"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"skein/agent/access"
 	"skein/agent/dockerapi"
-	"skein/agent/engine"
 	"skein/agent/engine/buildstep"
-	"skein/agent/images/share"
-	"skein/runtime"
 	"skein/runtime/build"
 	"skein/runtime/image"
 )
@@ -28,60 +20,30 @@ import (
 // builder translates between the API's words and those of package build, which knows no API.
 type builder struct{ *build.Builder }
 
-// newBuilder starts nothing: the first build does.
 // buildDir is where the records of the build cache are.
 func buildDir(stateDir string) string { return filepath.Join(stateDir, "build") }
 
-func newBuilder(cfg Config, images image.Store, eng *engine.Engine, sup runtime.Supervisor, share *share.Share, isOutside func(string) bool,
-	log *slog.Logger) (builder, error) {
-	parts, err := image.PartsOf(images)
+// newBuilder starts nothing: the first build does.
+func (d *daemon) newBuilder() (builder, error) {
+	parts, err := image.PartsOf(d.store)
 	if err != nil {
 		return builder{}, err
 	}
-	log = log.With("component", "builder")
+	log := d.log.With("component", "builder")
 	b, err := build.New(build.Config{
-		Root: buildDir(cfg.StateDir), Images: parts, Runner: buildstep.New(eng.Transients, sup, log), MaxCacheBytes: cfg.buildCache, Logger: log,
-		Built: eng.Bus.EmitBuilt,
+		Root: buildDir(d.cfg.StateDir), Images: parts, Runner: buildstep.New(d.engine.Transients, d.supervisor, log),
+		MaxCacheBytes: d.cfg.buildCache, Built: d.engine.Bus.EmitBuilt, Logger: log,
 		Named: func(ctx context.Context, name string, target ocispec.Descriptor) {
-			if err := share.MoveName(ctx, name, target, "build"); err != nil {
+			if err := d.share.MoveName(ctx, name, target, "build"); err != nil {
 				build.Say(ctx, "WARNING: "+err.Error())
 			}
 		},
-		FetchBase: clusterBases{share, images, parts}.fetch,
-		IsOutside: isOutside,
+		FetchBase: func(ctx context.Context, base build.Base) (digest.Digest, error) {
+			return d.images.FetchBase(ctx, base.Name, base.Platform, base.Missing)
+		},
+		IsOutside: d.registry.IsOutside,
 	})
 	return builder{b}, err
-}
-
-// clusterBases gives builds the images that were named on other nodes.
-type clusterBases struct {
-	share *share.Share
-	store image.Store
-	parts image.Parts
-}
-
-// fetch is build.Config.FetchBase. As for services, a name that a manager gave comes before the registry, and a worker's last.
-func (c clusterBases) fetch(ctx context.Context, base build.Base) (digest.Digest, error) {
-	local, _ := c.parts.Images.Get(c.parts.Context(ctx), base.Name) // empty if the node has no such name
-	rec, err := c.share.FindBase(ctx, base.Name)
-	if rec == nil {
-		return "", err
-	}
-	d := digest.Digest(rec.Digest)
-	isPinned := strings.Contains(base.Name, "@")
-	// What a person has pulled or built here since the name was recorded counts, as with Docker.
-	localCounts := local.Target.Digest == d || local.UpdatedAt.After(time.Unix(0, rec.Meta.GetUpdated()))
-	if !base.Missing && !isPinned && (localCounts || !rec.ByManager) {
-		return "", nil
-	}
-	named, err := reference.ParseNormalizedNamed(base.Name)
-	if err == nil {
-		_, err = c.store.Pull(ctx, named.Name()+"@"+rec.Digest, image.PullOptions{Platform: base.Platform})
-	}
-	if err != nil {
-		return "", fmt.Errorf("the cluster's image of this name cannot be fetched: %w", err)
-	}
-	return d, nil
 }
 
 // of returns the builder for a request: the node's, or the confined one of a user who is no admin.

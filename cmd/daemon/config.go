@@ -20,7 +20,7 @@ import (
 
 	"skein/agent/engine/generic"
 	"skein/agent/engine/logopts"
-	"skein/manager/certificates"
+	"skein/manager"
 )
 
 // Config of a daemon. Every member is a flag, an environment variable SKEIN_<FLAG>, and a key of the config file, in this order of weight.
@@ -66,6 +66,9 @@ type Config struct {
 const (
 	envPrefix     = "SKEIN_"
 	maxSocketPath = 103 // 107, and four for the name it is made under
+
+	defaultRegistryPort = 2378                  // beside the cluster's, and not 5000, where many run a registry in a container
+	registryCerts       = "/etc/docker/certs.d" // where docker's users put certificates of registries
 )
 
 func (c *Config) flags(f *pflag.FlagSet) {
@@ -103,8 +106,13 @@ func (c *Config) flags(f *pflag.FlagSet) {
 	f.BoolVar(&c.ACMEPrivate, "acme-private-only", false, "order no certificates from a CA at a public address")
 }
 
-func (c *Config) acme() certificates.Config {
-	return certificates.Config{DNSHook: c.ACMEDNSHook, AllowPublic: !c.ACMEPrivate}
+// clusterDir has all that the node keeps of its cluster.
+func (c *Config) clusterDir() string { return filepath.Join(c.StateDir, "cluster") }
+
+func (c *Config) imagesDir() string { return filepath.Join(c.StateDir, "images") }
+
+func (c *Config) acme() manager.ACME {
+	return manager.ACME{DNSHook: c.ACMEDNSHook, AllowPublic: !c.ACMEPrivate}
 }
 
 // load fills flags that were not given from the environment, then from the config file.

@@ -31,9 +31,9 @@ func (c *KeptLogs) validate() (err error) {
 	return nil
 }
 
-func newKeptLogs(m *membership) *keptlogs.Store {
+func (d *daemon) newKeptLogs() *keptlogs.Store {
 	return keptlogs.New(keptlogs.Config{
-		Dir: filepath.Join(m.clusterDir(), "logs"), Retention: m.cfg.KeptLogs.Retention, MaxBytes: m.cfg.KeptLogs.bytes, MinFree: 0.05,
-		AuditDir: filepath.Join(m.cfg.StateDir, "audit"), Tasks: m.eng.API().AllTaskLogs, Logger: m.log.With("component", "engine"),
+		Dir: filepath.Join(d.cfg.clusterDir(), "logs"), Retention: d.cfg.KeptLogs.Retention, MaxBytes: d.cfg.KeptLogs.bytes, MinFree: 0.05,
+		AuditDir: filepath.Join(d.cfg.StateDir, "audit"), Tasks: d.engine.API().AllTaskLogs, Logger: d.log.With("component", "engine"),
 	})
 }

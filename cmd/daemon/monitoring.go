@@ -3,6 +3,7 @@ package daemon
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/netip"
@@ -12,9 +13,10 @@ import (
 
 	"skein/agent/access"
 	"skein/agent/engine"
+	"skein/agent/engine/machine"
 	"skein/agent/metrics"
 	"skein/agent/tracing"
-	"skein/manager"
+	"skein/cmd/daemon/member"
 	"skein/manager/api/metric"
 )
 
@@ -48,51 +50,37 @@ func (c *Monitoring) validate() (err error) {
 // monitor connects the node's parts with its metrics and health endpoints.
 type monitor struct {
 	*metrics.Server
-	member  *membership
+	addr    netip.AddrPort
+	cluster *member.Cluster
+	network machine.Network
+	log     *slog.Logger
 	serving atomic.Bool            // the API is open
 	problem atomic.Pointer[string] // why --metrics-addr is not
 }
 
-func newMonitor(m *membership) *monitor {
-	o := &monitor{member: m}
-	inCluster := func(check func(*clusterNode) bool) func() bool {
-		return func() bool {
-			n := m.current()
-			return o.ready() && n != nil && check(n)
-		}
-	}
-	o.Server = metrics.New(metrics.Config{Token: m.cfg.Monitoring.token, Collect: o.collect, Logger: m.log.With("component", "metrics"), Checks: map[string]func() bool{
-		"/healthz":        func() bool { return true },
-		"/readyz":         o.ready,
-		"/readyz/cluster": inCluster(func(n *clusterNode) bool { return n.agent.Status().Connected }),
-		"/readyz/manager": inCluster(func(n *clusterNode) bool { return n.manages() && n.manager.LeaderAddr() != "" }),
-	}})
+func (d *daemon) newMonitor() *monitor {
+	o := &monitor{addr: d.cfg.Monitoring.addr, cluster: d.cluster, network: d.network, log: d.log}
+	o.Server = metrics.New(metrics.Config{
+		Token: d.cfg.Monitoring.token, Collect: d.collect, Logger: d.log.With("component", "metrics"),
+		Checks: map[string]func() bool{
+			"/healthz":        func() bool { return true },
+			"/readyz":         o.ready,
+			"/readyz/cluster": func() bool { return o.ready() && o.cluster.Connected() },
+			"/readyz/manager": func() bool { return o.ready() && o.cluster.ManagerReady() },
+		},
+	})
 	return o
 }
 
 // ready does not ask for a leader: published ports and routes work without one, and a load balancer would drop all nodes at once.
-func (o *monitor) ready() bool {
-	m := o.member
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	return o.serving.Load() && m.err == nil && m.note == ""
-}
+func (o *monitor) ready() bool { return o.serving.Load() && o.cluster.Healthy() }
 
-func (o *monitor) collect(ctx context.Context, set *metric.Set) {
-	m := o.member
-	engine.Collect(ctx, m.eng, set)
-	m.proxy.Collect(set)
-	set.Add("skein_network_repairs_total", "Differences between the desired network and the kernel's that were mended.", float64(m.network.Mended()))
-	n := m.current()
-	if n == nil {
-		return
-	}
-	status := n.agent.Status()
-	set.Add("skein_agent_connected", "Whether this node has a session with the leader.", metric.Bool(status.Connected))
-	set.Add("skein_network_failed_tables", "Endpoint tables that this node could not apply.", float64(len(status.Failed)))
-	if n.manager != nil {
-		manager.Collect(n.manager, set)
-	}
+func (d *daemon) collect(ctx context.Context, set *metric.Set) {
+	engine.Collect(ctx, d.engine, set)
+	d.proxy.Collect(set)
+	mended := d.network.Driver.Mended()
+	set.Add("skein_network_repairs_total", "Differences between the desired network and the kernel's that were mended.", float64(mended))
+	d.cluster.Collect(set)
 }
 
 // observe counts and traces the requests of clients.
@@ -104,17 +92,17 @@ func (o *monitor) observe(api http.Handler) http.Handler {
 func (o *monitor) run(ctx context.Context) {
 	o.serving.Store(true)
 	defer o.serving.Store(false)
-	if addr := o.member.cfg.Monitoring.addr; addr.IsValid() {
+	if addr := o.addr; addr.IsValid() {
 		if err := o.listen(ctx, addr); ctx.Err() == nil {
 			o.problem.Store(new(fmt.Sprintf("WARNING: --metrics-addr %s is not served: %v: free it or name another, and restart the daemon", addr, err)))
-			o.member.log.Warn("--metrics-addr is not served; all else works", "addr", addr, "err", err)
+			o.log.Warn("--metrics-addr is not served; all else works", "addr", addr, "err", err)
 		}
 	}
 	<-ctx.Done()
 }
 
 func (o *monitor) listen(ctx context.Context, addr netip.AddrPort) error {
-	host, err := o.member.hostInfo(ctx) // published ports have no socket, so a bind would not tell
+	host, err := o.network.Facts(ctx) // published ports have no socket, so a bind would not tell
 	if err != nil {
 		return err
 	}
@@ -123,7 +111,7 @@ func (o *monitor) listen(ctx context.Context, addr netip.AddrPort) error {
 			return fmt.Errorf("the port is in use by %s", p.Holder)
 		}
 	}
-	if err := o.member.network.PortFree("tcp", addr.Addr(), addr.Port()); err != nil {
+	if err := o.network.Driver.PortFree("tcp", addr.Addr(), addr.Port()); err != nil {
 		return err
 	}
 	l, err := net.Listen("tcp", addr.String())

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
-	"net/http"
 	"os"
 	"path/filepath"
 	"time"
@@ -15,18 +13,10 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skein/agent/dockerapi"
-	"skein/agent/engine"
-	"skein/agent/engine/files"
-	"skein/agent/engine/secretfiles"
-	"skein/agent/engine/tasks"
-	nodeimages "skein/agent/images"
 	"skein/agent/images/share"
-	"skein/agent/proxy"
 	"skein/agent/tracing"
-	"skein/manager/api"
-	"skein/overlay"
+	"skein/cmd/daemon/member"
 	"skein/runtime"
-	"skein/runtime/image"
 	"skein/runtime/mountns"
 	"skein/runtime/supervisor"
 )
@@ -58,107 +48,40 @@ func Run(ctx context.Context, cfg Config, version string) error {
 		return err
 	}
 	defer sup.Close()
-	exchange := share.New(log)
-	var own *nodeRegistry // the store pulls from it, too
-	imagesDir := filepath.Join(cfg.StateDir, "images")
-	images, err := openImages(cfg.StateDir, image.Config{
-		Transport: func(r *http.Request) http.RoundTripper { return own.transport(r) },
-		Exchange:  exchange, Root: imagesDir, Insecure: cfg.Insecure, Certs: registryCerts, Mirrors: mirrors(cfg.Mirrors), Logger: log.With("component", "image"),
-	}, log)
-	if err != nil {
-		return fmt.Errorf("image store: %w", err)
-	}
-	defer images.Close()
-	if own, err = openRegistry(cfg, images, log.With("component", "registry")); err != nil {
-		return err
-	}
-	defer own.close()
-	network, err := overlay.New(overlay.Options{RunDir: cfg.RunDir, FDStore: sup, CryptPort: api.CryptPort,
-		Logger: log.With("component", "overlay")})
-	if err != nil {
-		return fmt.Errorf("network: %w", err)
-	}
-	defer network.Close() // what removed containers leave goes before the process
-	remap, err := remapRanges(cfg.UsernsRemap, "/etc/subuid", "/etc/subgid")
-	if err != nil {
-		return err
-	}
-	secrets := secretfiles.New(filepath.Join(cfg.RunDir, secretsDir))
-	eng, err := engine.New(engine.Config{
-		StateDir: filepath.Join(cfg.StateDir, "engine"), Secrets: secrets, Hostname: cfg.Hostname, Version: version, Images: images, Supervisor: sup, Network: network,
-		Insecure: cfg.Insecure, Labels: cfg.Labels, Generic: cfg.generic, Log: cfg.logs(), CDIDirs: cfg.CDIDirs, PluginDirs: cfg.PluginDirs,
-		UserNS: remap, MountPoints: filepath.Join(imagesDir, "mountpoints"), Logger: log.With("component", "engine"),
-	})
-	if err != nil {
-		return err
-	}
-	builder, err := newBuilder(cfg, images, eng, sup, exchange, own.isOutside, log)
-	if err != nil {
-		return err
-	}
-	defer builder.Close() // before the image store
-	member := newMembership(cfg, eng, sup, network, log)
-	member.proxy = proxy.New(proxy.Config{Network: eng.Networks, Store: sup, HostInfo: member.hostInfo, Logger: log.With("component", "proxy")})
-	own.join(member)
-	monitor := newMonitor(member)
-	own.server.Share(monitor)
-	eng.Attachments.SetCluster(member)
-	auth := &taskAuth{member}
-	member.logs = newKeptLogs(member)
-	keepLog := func(task string) { member.logs.Keep(eng.API().TaskLog(task)) }
-	member.tasks = tasks.New(tasks.Config{KeepLog: keepLog, Engine: eng.API(), Hostname: cfg.Hostname, Images: images, Network: network, Secrets: secrets, Data: eng.Volumes.Sync, Auth: auth.forTask, Logger: log.With("component", "engine")})
-	if err := member.shareImages(exchange, images); err != nil {
-		return err
-	}
-	imageWork, err := nodeimages.New(nodeimages.Config{Puller: eng.Puller, Store: images, Containers: eng.API(), Emit: eng.Bus.ClusterEvent, Announce: exchange.SetName,
-		Cluster: own.cluster, Outside: own.isOutside, MountPoint: files.IsMountPoint, Logger: log.With("component", "images")})
-	if err != nil {
-		return err
-	}
-	own.backend = imageWork
-	asked := share.Login{Images: imageWork, Credential: auth.get}
-	handler := dockerapi.New(dockerapi.Config{
-		Containers: eng.API(), Images: share.WorkerPull{Images: exchange.Named(asked), Host: own.host, Managers: own.managers}, ImageMaker: imageWork, Networks: eng.Networks, Volumes: eng.Volumes, Archives: eng.Archives, Limits: eng.API(), System: eng.API(), Logger: log.With("component", "api"), Version: version,
-		Registries:   registries{images, eng.Bus.ClusterEvent},
-		Builder:      builder,
-		NodeRegistry: own, VolumeBackups: eng.Volumes, VolumeMover: member,
-		Warnings: func() []string { return append(damagedStores(imagesDir), monitor.warnings()...) },
-		Swarm:    exchange.Verifying(member, origin{asked, images}), ClusterImages: share.FleetLogin{ClusterImages: exchange.Fleet(asked, member), Credential: auth.get},
-	})
-	member.gateway = newGateway(member, handler, exchange.Verifying(member, origin{asked, images}))
-	if err := offerDockerSocket(cfg); err != nil {
-		log.Warn("cannot offer the socket under Docker's path", "err", err)
-	}
-	return serve(ctx, cfg, log, sup, network, eng, member, cleaned(cfg, own, builder, log, apiServer{member, monitor}.serve))
+	d := &daemon{cfg: cfg, version: version, log: log, supervisor: sup, cluster: member.NewCluster(cfg.clusterDir()), share: share.New(log)}
+	return d.run(ctx)
 }
 
 // serve runs all parts. The data plane starts first; the API opens once engine and membership are as they were before the restart.
-func serve(ctx context.Context, cfg Config, log *slog.Logger, sup runtime.Supervisor, network *overlay.Driver, eng *engine.Engine, member *membership, api func(context.Context, net.Listener) error) error {
+func (d *daemon) serve(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return ended("network", network.Run(ctx)) })
-	g.Go(func() error { return ended("engine", eng.Run(ctx)) })
-	g.Go(func() error { member.logs.Run(ctx); return nil })
-	g.Go(func() error { return ended("registry", member.registry.server.Run(ctx)) })
+	g.Go(func() error { return ended("network", d.network.Driver.Run(ctx)) })
+	g.Go(func() error { return ended("engine", d.engine.Run(ctx)) })
+	g.Go(func() error { d.logs.Run(ctx); return nil })
+	g.Go(func() error { return ended("registry", d.registry.Run(ctx)) })
 	g.Go(func() error {
 		select {
-		case <-eng.Ready():
+		case <-d.engine.Ready():
 		case <-ctx.Done():
 			return nil
 		}
-		if err := member.resume(ctx); err != nil {
-			return err
-		}
-		l, err := dockerapi.ListenKept(ctx, sup, cfg.Socket, cfg.SocketGroup)
+		d.member.Resume()
+		l, err := dockerapi.ListenKept(ctx, d.supervisor, d.cfg.Socket, d.cfg.SocketGroup)
 		if err != nil {
 			return err
 		}
-		log.Info("ready", "socket", cfg.Socket, "hostname", cfg.Hostname)
-		return ended("api", api(ctx, l))
+		d.log.Info("ready", "socket", d.cfg.Socket, "hostname", d.cfg.Hostname)
+		keeper := d.newKeeper()
+		if d.cfg.ImageCleanup != 0 {
+			g.Go(func() error { return ended("images", keeper.Cleanup.Run(ctx)) })
+		}
+		g.Go(func() error { return ended("images", keeper.Run(ctx)) })
+		return ended("api", d.serveAPI(ctx, l))
 	})
 	g.Go(func() error {
 		<-ctx.Done()
-		member.proxy.Close() // first: while its last requests end, the node keeps its lease
-		member.stop()
+		d.proxy.Close() // first: while its last requests end, the node keeps its lease
+		d.member.Close()
 		return nil
 	})
 	err := g.Wait()
@@ -221,11 +144,4 @@ func ensureSupervisor(ctx context.Context, cfg Config, host *mountns.Host, log *
 		return nil, fmt.Errorf("supervisor: %w", err)
 	}
 	return sup, nil
-}
-
-func mirrors(list []string) map[string][]string {
-	if len(list) == 0 {
-		return nil
-	}
-	return map[string][]string{"docker.io": list}
 }

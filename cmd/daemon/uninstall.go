@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skein/agent/engine"
+	"skein/agent/images"
 	"skein/agent/volumes"
 	"skein/manager/api"
 	"skein/overlay"
@@ -31,7 +32,7 @@ const secretsDir = "dependencies"
 // What the daemon has in its two directories, as patterns. All else in them is not ours.
 var (
 	inRunDir   = []string{"skein.sock*", "supervisor.sock", "netns", secretsDir, "kernel-settings"}
-	inStateDir = []string{"engine", "images", "images" + damagedSuffix + "*", "build", "registry", "cluster", "cluster.before-*", "audit", "supervisor", "mounts", "daemon.lock"}
+	inStateDir = []string{"engine", "images", "images" + images.DamagedSuffix + "*", "build", "registry", "cluster", "cluster.before-*", "audit", "supervisor", "mounts", "daemon.lock"}
 )
 
 func uninstallCommand() *cobra.Command {

@@ -1,4 +1,5 @@
-// Package machine reads the kernel's part of a checkup.Report. It changes nothing.
+// Package machine is what a node tells of its machine: the checkup.Report, and its network as the managers are to know it. It changes
+// nothing, unless a check of the networks is asked to repair them.
 package machine
 
 import (

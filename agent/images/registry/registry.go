@@ -3,7 +3,7 @@
 // A client needs a token, on loopback and from containers as well: it logs in with any user name and the token as password. The daemon itself
 // speaks to the registry inside the process, so there is no credential that could reach whoever else listens on the port. In a cluster the
 // registry is at the node's address as well, with the certificate of the node; managers know each other there by theirs. A port that is in use
-// stops nothing; Problem says so. The package does not know images: the handler is handed in. Used by cmd/daemon.
+// stops nothing; Problem says so. The package does not know images: the handler is handed in. Used by agent/images.
 package registry
 
 import (

@@ -21,7 +21,7 @@ func TestPart(t *testing.T) {
 		managers := []string{"a", "b", "c", "d", "e"}[:n]
 		held := map[string]int{}
 		for _, m := range managers {
-			part := CopiesOf(m, managers, names, "localhost:2378")
+			part := copiesOf(m, managers, names, "localhost:2378")
 			if len(part) == 0 || n > 2 && len(part) == 30 {
 				t.Errorf("%d managers: %s keeps %d of 30 images", n, m, len(part))
 			}
@@ -38,7 +38,7 @@ func TestPart(t *testing.T) {
 			t.Errorf("%d managers: %d images are kept, want the 30 of the registry", n, len(held))
 		}
 	}
-	if part := CopiesOf("worker", []string{"a"}, names, "localhost:2378"); part != nil {
+	if part := copiesOf("worker", []string{"a"}, names, "localhost:2378"); part != nil {
 		t.Errorf("a worker keeps %v", part)
 	}
 }
@@ -50,7 +50,7 @@ type node struct {
 
 func (n *node) Copies(context.Context) ([]string, error) { return slices.Clone(n.has), nil }
 
-func (n *node) Fetch(_ context.Context, image string) error {
+func (n *node) FetchCopy(_ context.Context, image string) error {
 	if image == n.lost {
 		return errors.New("nobody has it")
 	}
@@ -58,18 +58,18 @@ func (n *node) Fetch(_ context.Context, image string) error {
 	return nil
 }
 
-func (n *node) Drop(_ context.Context, image string) error {
+func (n *node) DropCopy(_ context.Context, image string) error {
 	n.has = slices.DeleteFunc(n.has, func(i string) bool { return i == image })
 	return nil
 }
 
 func TestKeep(t *testing.T) {
 	n := &node{has: []string{"old", "kept"}, lost: "lost"}
-	if err := KeepCopies(t.Context(), n, []string{"kept", "lost", "new"}); err == nil || !slices.Equal(n.has, []string{"kept", "new"}) {
+	if err := keepCopies(t.Context(), n, []string{"kept", "lost", "new"}); err == nil || !slices.Equal(n.has, []string{"kept", "new"}) {
 		t.Errorf("got %v, %v", n.has, err)
 	}
 	n.lost = ""
-	if err := KeepCopies(t.Context(), n, []string{"kept", "lost", "new"}); err != nil || !slices.Equal(n.has, []string{"kept", "new", "lost"}) {
+	if err := keepCopies(t.Context(), n, []string{"kept", "lost", "new"}); err != nil || !slices.Equal(n.has, []string{"kept", "new", "lost"}) {
 		t.Errorf("got %v, %v", n.has, err)
 	}
 }

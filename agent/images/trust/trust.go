@@ -1,6 +1,6 @@
 // Package trust verifies signatures of images in cosign's two formats: the payload with a detached signature of tags that end in ".sig", and
 // the bundle that refers to the image. A key proves who signed, not when. It reads no registry and decides on no policy: callers bring the
-// documents and the keys. Who uses it: cmd/daemon, for images of services under a trust policy.
+// documents and the keys. Who uses it: agent/images/share, for images of services under a trust policy.
 package trust
 
 import (

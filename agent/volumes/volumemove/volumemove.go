@@ -1,5 +1,5 @@
 // Package volumemove carries volumes from one node to another. The files go through the manager that was asked, since nodes take volumes from
-// managers only. Who uses it: cmd/daemon.
+// managers only. Who uses it: cmd/daemon/member.
 package volumemove
 
 import (

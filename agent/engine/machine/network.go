@@ -1,0 +1,91 @@
+package machine
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net/netip"
+	"time"
+
+	"skein/agent/engine/overlayconfig"
+	"skein/manager/api"
+	"skein/overlay"
+	"skein/overlay/link"
+)
+
+// Network answers for the node's network in the managers' words.
+type Network struct {
+	Driver *overlay.Driver
+	Log    *slog.Logger
+}
+
+// Addrs are those that a client on this node may have.
+func (n Network) Addrs() []string {
+	addrs, err := n.Driver.NodeAddrs()
+	if err != nil {
+		n.Log.Warn("list this node's addresses", "err", err)
+	}
+	var out []string
+	for _, a := range addrs {
+		out = append(out, a.String())
+	}
+	return out
+}
+
+// Facts returns what the cluster's networks must not get in the way of on this node.
+func (n Network) Facts(context.Context) (*api.NodeFacts, error) {
+	f, err := n.Driver.Facts()
+	if err != nil {
+		return nil, err
+	}
+	return overlayconfig.NodeFacts(f), nil
+}
+
+// Routes lists the IPv4 destinations that this node has routes to.
+func (n Network) Routes() (routes []netip.Prefix, err error) {
+	err = link.Here(func(c *link.Conn) error {
+		routes, err = c.MainRoutes4()
+		return err
+	})
+	return routes, err
+}
+
+// CryptKeys returns what this node encrypts networks with.
+func (n Network) CryptKeys() *api.NodeCrypt { return overlayconfig.NodeCrypt(n.Driver.CryptKeys()) }
+
+// CryptKeysChanged receives when those are others.
+func (n Network) CryptKeysChanged() <-chan struct{} { return n.Driver.CryptKeysChanged() }
+
+// Silent returns those of the nodes, by index, whose tunnel carries nothing.
+func (n Network) Silent(ctx context.Context, nodes []uint32) (out []uint32, err error) {
+	blocked, err := overlay.BlockedPaths(ctx, n.Driver, nodes...)
+	for _, b := range blocked {
+		out = append(out, b.Peer.Index)
+	}
+	return out, err
+}
+
+// CheckNetworks compares this node's networks in the kernel with the record (agent.NetChecker).
+func (n Network) CheckNetworks(ctx context.Context, repair bool) (*api.NetCheckNode, error) {
+	began := time.Now()
+	report, err := n.Driver.Compare(ctx, repair)
+	out := &api.NetCheckNode{More: uint32(report.More), TookNanos: time.Since(began).Nanoseconds(), Mended: uint32(n.Driver.Mended())}
+	if err != nil {
+		out.Err = err.Error()
+	}
+	for _, f := range report.Findings {
+		out.Differences = append(out.Differences, &api.NetDifference{
+			Table: f.Table, Kind: f.Kind, Object: f.Object, State: f.State, Mended: repair && f.Err == "", Err: f.Err,
+		})
+	}
+	blocked, err := overlay.BlockedPaths(ctx, n.Driver)
+	if err != nil && out.Err == "" {
+		out.Err = err.Error()
+	}
+	for _, b := range blocked {
+		out.Differences = append(out.Differences, &api.NetDifference{
+			Table: "paths", Kind: "tunnel", Object: fmt.Sprintf("%s (%s)", b.Peer.Hostname, b.Peer.Underlay), State: b.State(), Peer: b.Peer.Index,
+		})
+	}
+	return out, ctx.Err()
+}

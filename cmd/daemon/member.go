@@ -1,0 +1,119 @@
+package daemon
+
+import (
+	"context"
+	"slices"
+
+	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/api/types/mount"
+	"google.golang.org/grpc"
+
+	"skein/agent"
+	"skein/agent/dockerapi"
+	"skein/agent/engine"
+	"skein/agent/engine/machine"
+	"skein/agent/engine/tasks"
+	"skein/agent/engine/taskusage"
+	"skein/agent/images/share"
+	"skein/agent/proxy"
+	"skein/cmd/daemon/member"
+	"skein/manager/api"
+	"skein/manager/api/logspb"
+	"skein/manager/api/usagepb"
+	"skein/manager/api/volumepb"
+	"skein/runtime"
+)
+
+// newMember gives the membership what it needs of the node's parts.
+func (d *daemon) newMember() *member.Member {
+	cfg := member.Config{
+		Hostname: d.cfg.Hostname, ListenAddr: d.cfg.ListenAddr, AdvertiseAddr: d.cfg.AdvertiseAddr, DataPathAddr: d.cfg.DataPathAddr,
+		Reserve: d.cfg.reserve, ACME: d.cfg.acme(), Events: d.engine.Bus.ClusterEvent, Logger: d.log,
+	}
+	return member.New(cfg, d.cluster, member.Node{
+		Tasks:      d.tasks,
+		Containers: taskContainers{d.supervisor, d.engine},
+		Network:    clusterNetworks{d.network, d.engine, d.tasks, d.proxy},
+		Host:       d.network,
+		Proxy:      d.proxy,
+		Services:   d,
+	})
+}
+
+// taskContainers implements member.Containers.
+type taskContainers struct {
+	runtime.Supervisor
+	engine *engine.Engine
+}
+
+func (t taskContainers) Started(task string) bool {
+	c := t.engine.TaskContainer(task)
+	if c == nil {
+		return false
+	}
+	r, _, _ := c.Watch()
+	return r.State.Active()
+}
+
+func (t taskContainers) HasVolume(ctx context.Context, id string) (bool, error) {
+	c, err := t.engine.API().ContainerInspect(ctx, id, false)
+	return slices.ContainsFunc(c.Mounts, func(p container.MountPoint) bool { return p.Type == mount.TypeVolume }), err
+}
+
+// clusterNetworks implements member.Network.
+type clusterNetworks struct {
+	machine.Network
+	engine *engine.Engine
+	tasks  *tasks.Executor
+	proxy  *proxy.Proxy
+}
+
+func (n clusterNetworks) Tables() agent.Network { return n.tasks.Following(n.proxy) }
+
+func (n clusterNetworks) Detach(ctx context.Context) error {
+	return n.engine.Networks.LeaveNetworks(ctx)
+}
+
+func (n clusterNetworks) Remove(ctx context.Context) error {
+	if err := n.Driver.Leave(ctx); err != nil {
+		return err
+	}
+	n.engine.Attachments.NoteTables(agent.Tables{}) // or the cluster's networks stay in this node's list
+	return nil
+}
+
+// Register implements member.Services.
+func (d *daemon) Register(s grpc.ServiceRegistrar, called func(*api.ManagersCall) error) {
+	srv := agent.NewServer(logSource{d.tasks}, d.network)
+	srv.Called, srv.Volumes, srv.Pull = called, d.engine.Volumes, d.images.PullAhead
+	api.RegisterAgentServer(s, srv)
+	volumepb.RegisterNodeVolumesServer(s, d.engine.Volumes.Sync)
+	logspb.RegisterLogsServer(s, d.logs)
+	usagepb.RegisterUsageServer(s, taskusage.New(d.engine, d.cfg.StateDir))
+}
+
+// Parts implements member.Services.
+func (d *daemon) Parts(l member.Links) map[string]func(context.Context) error {
+	copies := share.Copies{Store: d.images, Host: d.registry.Host(), Off: d.cfg.NoCopies, Log: d.log}
+	return map[string]func(context.Context) error{
+		"images":                  func(ctx context.Context) error { return d.share.Serve(ctx, l.Images) },
+		"reports of images":       d.share.Run,
+		"copies of pushed images": func(ctx context.Context) error { return copies.Run(ctx, l.ImageNames) },
+		"registry":                func(ctx context.Context) error { return d.registry.ServeCluster(ctx, l.Registry) },
+		"volumes":                 func(ctx context.Context) error { return d.engine.Volumes.Sync.Run(ctx, l.Volumes) },
+		"relayed API requests": func(ctx context.Context) error {
+			peers, handler := d.gateway.Peers(l.API)
+			return dockerapi.Serve(ctx, peers, handler, d.log.With("component", "api"))
+		},
+	}
+}
+
+// Connected implements member.Services.
+func (d *daemon) Connected() {
+	d.engine.Attachments.Resync()
+	d.share.Connected()
+	d.engine.Volumes.Sync.Connected()
+}
+
+// SetRegistryTokens implements member.Services.
+func (d *daemon) SetRegistryTokens(list []*api.RegistryToken) { d.registry.SetClusterTokens(list) }

@@ -1,0 +1,170 @@
+package member
+
+import (
+	"context"
+	"crypto/tls"
+	"net"
+	"net/netip"
+	"sync"
+
+	"github.com/containerd/errdefs"
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/agent/identity"
+	"skein/manager"
+	"skein/manager/api"
+	"skein/manager/api/metric"
+	"skein/manager/locate"
+	"skein/manager/users"
+	"skein/runtime/errkind"
+)
+
+var (
+	errLocked  = errkind.New(errdefs.ErrUnavailable, "%s", textLocked)
+	errNotPart = errkind.New(errdefs.ErrUnavailable, "%s", textNotPart)
+)
+
+// Cluster is the cluster that this node is in at the moment, if any. It is made before the node's parts, which ask it, and they before
+// the Member, which drives them. Its methods are safe for concurrent use, and none waits for an operation of the Member.
+type Cluster struct {
+	dir    string
+	images imagesConn
+
+	mu    sync.RWMutex
+	state state
+}
+
+// state is what the node is.
+type state struct {
+	running *clusterNode // nil: not in a cluster. While the role changes it is the former one, ended.
+	err     error        // why a node that should be in a cluster is not; errLocked while a manager waits for its key
+	note    string       // why a node that was in a cluster is not any more
+}
+
+// NewCluster returns that of a node which keeps its membership in dir.
+func NewCluster(dir string) *Cluster { return &Cluster{dir: dir} }
+
+func (c *Cluster) set(n *clusterNode, err error, note string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.state = state{n, err, note}
+}
+
+func (c *Cluster) get() state {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return c.state
+}
+
+func (c *Cluster) current() *clusterNode { return c.get().running }
+func (c *Cluster) locked() bool          { return c.get().err == errLocked }
+
+// Member reports whether this node is part of a cluster, be it cut off or just starting.
+func (c *Cluster) Member() bool { return c.current() != nil || identity.Exists(c.dir) }
+
+// Address is where other nodes reach this one. It is not valid unless the node takes part in a cluster.
+func (c *Cluster) Address() netip.Addr {
+	n := c.current()
+	if n == nil {
+		return netip.Addr{}
+	}
+	return n.addr.Addr()
+}
+
+// SwarmInfo is the Swarm part of docker info.
+func (c *Cluster) SwarmInfo(context.Context) swarm.Info {
+	s := c.get()
+	switch {
+	case s.running != nil:
+		return s.running.info()
+	case s.err == errLocked:
+		return swarm.Info{LocalNodeState: swarm.LocalNodeStateLocked, Error: s.err.Error()}
+	case s.err != nil:
+		return swarm.Info{LocalNodeState: swarm.LocalNodeStateError, Error: s.err.Error()}
+	}
+	return swarm.Info{LocalNodeState: swarm.LocalNodeStateInactive, Error: s.note}
+}
+
+// Healthy reports whether the node is where it should be: in its cluster, or in none by its owner's wish.
+func (c *Cluster) Healthy() bool {
+	s := c.get()
+	return s.err == nil && s.note == ""
+}
+
+// Connected reports whether the node has a session with the leader.
+func (c *Cluster) Connected() bool {
+	n := c.current()
+	return n != nil && n.led()
+}
+
+// ManagerReady reports whether the node is a manager that knows a leader.
+func (c *Cluster) ManagerReady() bool {
+	n := c.current()
+	return n != nil && n.manages() && n.manager.LeaderAddr() != ""
+}
+
+// Collect adds the metrics of agent and manager.
+func (c *Cluster) Collect(set *metric.Set) {
+	n := c.current()
+	if n == nil {
+		return
+	}
+	status := n.agent.Status()
+	set.Add("skein_agent_connected", "Whether this node has a session with the leader.", metric.Bool(status.Connected))
+	set.Add("skein_network_failed_tables", "Endpoint tables that this node could not apply.", float64(len(status.Failed)))
+	if n.manager != nil {
+		manager.Collect(n.manager, set)
+	}
+}
+
+// Control is the client of the cluster's control service.
+func (c *Cluster) Control(context.Context) (api.ControlClient, error) {
+	n, err := c.managerNode()
+	if err != nil {
+		return nil, err
+	}
+	return n.control, nil
+}
+
+// Agent is the client of a node's agent service.
+func (c *Cluster) Agent(_ context.Context, nodeID string) (api.AgentClient, error) {
+	n, err := c.managerNode()
+	if err != nil {
+		return nil, err
+	}
+	return n.agentOf(nodeID)
+}
+
+// NameOf is locate.Index.NameOf on a manager, and "" elsewhere.
+func (c *Cluster) NameOf(kind, ref string) string {
+	n := c.current()
+	if n == nil || n.manager == nil {
+		return ""
+	}
+	return locate.Index{Store: n.manager.Store()}.NameOf(kind, ref)
+}
+
+// APICertificate is what this node shows to a client that has dialled an address of it over TCP. Only a manager has one.
+func (c *Cluster) APICertificate(hostname string, dialled net.Addr, names []string) (*tls.Certificate, error) {
+	n, err := c.managerNode()
+	if err != nil {
+		return nil, err
+	}
+	host, _, _ := net.SplitHostPort(dialled.String())
+	return users.ServerCertificate(n.manager.Store(), append([]string{hostname, "localhost", n.addr.Addr().String(), host}, names...))
+}
+
+func (c *Cluster) managerNode() (*clusterNode, error) {
+	s := c.get()
+	switch {
+	case s.err == errLocked:
+		return nil, errLocked
+	case s.err != nil:
+		return nil, errkind.New(errdefs.ErrUnavailable, "this node cannot take part in its swarm: %v", s.err)
+	case s.running == nil:
+		return nil, errkind.New(errdefs.ErrUnavailable, "%s", textNotManager)
+	case !s.running.manages():
+		return nil, errkind.New(errdefs.ErrUnavailable, "%s", textWorker)
+	}
+	return s.running, nil
+}

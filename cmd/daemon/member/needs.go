@@ -1,0 +1,86 @@
+package member
+
+import (
+	"context"
+	"net"
+	"net/netip"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"skein/agent"
+	"skein/agent/images/registry"
+	"skein/agent/task"
+	"skein/agent/volumesync"
+	"skein/manager/api"
+)
+
+// Node is what a Member needs of its machine. All members are required.
+type Node struct {
+	Tasks      task.Executor
+	Containers Containers
+	Network    Network
+	Host       Host
+	Proxy      Proxy
+	Services   Services
+}
+
+// Containers is for ending tasks when the daemon stays away, see unattended.Config.
+type Containers interface {
+	Started(taskID string) bool
+	HasVolume(ctx context.Context, containerID string) (bool, error)
+	EndAfter(ctx context.Context, containerID string, after time.Duration) error
+}
+
+// Network is the cluster's networks on this node.
+type Network interface {
+	agent.NetChecker
+	// Tables returns what applies the cluster's tables. It is called for each agent.
+	Tables() agent.Network
+	// Silent returns those of the nodes, by index, whose tunnel carries nothing.
+	Silent(ctx context.Context, nodes []uint32) ([]uint32, error)
+	// Detach takes the node's own containers off the networks, and Remove removes these. Both may be repeated.
+	Detach(context.Context) error
+	Remove(context.Context) error
+}
+
+// Host is what the managers are to know of the machine, see agent.Config.
+type Host interface {
+	Addrs() []string
+	Facts(context.Context) (*api.NodeFacts, error)
+	CryptKeys() *api.NodeCrypt
+	// CryptKeysChanged receives when CryptKeys has another answer.
+	CryptKeysChanged() <-chan struct{}
+	// Routes lists the IPv4 destinations that the address pools of a new cluster must not overlap.
+	Routes() ([]netip.Prefix, error)
+}
+
+// Proxy serves the cluster's HTTP routes; agent/proxy implements it.
+type Proxy interface {
+	Follow(ctx context.Context, nodeID string, dial func(context.Context) (*grpc.ClientConn, error)) error
+	AskApp(ctx context.Context, domain string) error
+	Leave(context.Context)
+}
+
+// Services is what else the node does in a cluster. Register and Parts are called each time that it begins to take part, also in
+// another role.
+type Services interface {
+	// Register offers the node's gRPC services. called is for agent.Server.Called.
+	Register(s grpc.ServiceRegistrar, called func(*api.ManagersCall) error)
+	// Parts returns what is to run until its context ends, by the name that it has in the log.
+	Parts(Links) map[string]func(context.Context) error
+	// Connected says that a session with the leader has begun. It must not block.
+	Connected()
+	// SetRegistryTokens takes the cluster's tokens for the node's registry.
+	SetRegistryTokens([]*api.RegistryToken)
+}
+
+// Links connect the node's services with one cluster, in one role.
+type Links struct {
+	// Images and API yield other nodes' connections for images and for relayed requests.
+	Images, API net.Listener
+	Volumes     volumesync.Cluster
+	Registry    registry.Cluster
+	// ImageNames is nil on a worker. Until ctx ends, it calls f whenever the names of images change, and after the time that f returns.
+	ImageNames func(ctx context.Context, f func(self string, managers []string, names []*api.ImageNameRecord) time.Duration)
+}

@@ -1,0 +1,208 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/opencontainers/go-digest"
+
+	"skein/agent/dockerapi"
+	"skein/agent/engine"
+	"skein/agent/engine/files"
+	"skein/agent/engine/keptlogs"
+	"skein/agent/engine/machine"
+	"skein/agent/engine/secretfiles"
+	"skein/agent/engine/tasks"
+	"skein/agent/gateway"
+	"skein/agent/images"
+	"skein/agent/images/share"
+	"skein/agent/proxy"
+	"skein/cmd/daemon/member"
+	"skein/manager/api"
+	"skein/overlay"
+	"skein/runtime"
+	"skein/runtime/image"
+)
+
+// daemon holds the node's parts, in the order in which they are made. Each is given what it needs of those before it. Two reach a later
+// one, through registryTransport and member.Services, and neither before serve.
+type daemon struct {
+	cfg        Config
+	version    string
+	log        *slog.Logger
+	supervisor runtime.Supervisor
+	cluster    *member.Cluster
+	share      *share.Share
+	store      image.Store
+	registry   *images.Registry
+	network    machine.Network
+	engine     *engine.Engine
+	logs       *keptlogs.Store
+	tasks      *tasks.Executor
+	images     *images.Backend
+	builder    builder
+	proxy      *proxy.Proxy
+	monitor    *monitor
+	member     *member.Member
+	gateway    *gateway.Gateway
+}
+
+// run makes the parts, serves, and closes them in the opposite order.
+func (d *daemon) run(ctx context.Context) (err error) {
+	if d.store, err = d.openStore(); err != nil {
+		return fmt.Errorf("image store: %w", err)
+	}
+	defer d.store.Close()
+	if d.registry, err = d.openRegistry(); err != nil {
+		return err
+	}
+	defer d.registry.Close()
+	driver, err := overlay.New(overlay.Options{
+		RunDir: d.cfg.RunDir, FDStore: d.supervisor, CryptPort: api.CryptPort, Logger: d.log.With("component", "overlay"),
+	})
+	if err != nil {
+		return fmt.Errorf("network: %w", err)
+	}
+	defer driver.Close() // what removed containers leave goes before the process
+	d.network = machine.Network{Driver: driver, Log: d.log}
+	secrets := secretfiles.New(filepath.Join(d.cfg.RunDir, secretsDir))
+	if d.engine, err = d.newEngine(secrets); err != nil {
+		return err
+	}
+	d.engine.Attachments.SetCluster(d.cluster)
+	d.logs = d.newKeptLogs()
+	d.tasks = d.newTasks(secrets)
+	if d.images, err = d.newImages(); err != nil {
+		return err
+	}
+	if d.builder, err = d.newBuilder(); err != nil {
+		return err
+	}
+	defer d.builder.Close()
+	d.proxy = proxy.New(proxy.Config{
+		Network: d.engine.Networks, Store: d.supervisor, HostInfo: d.network.Facts, Logger: d.log.With("component", "proxy"),
+	})
+	d.monitor = d.newMonitor()
+	d.registry.Share(d.monitor)
+	d.member = d.newMember()
+	d.gateway = d.newGateway(d.newAPI())
+	if err := offerDockerSocket(d.cfg); err != nil {
+		d.log.Warn("cannot offer the socket under Docker's path", "err", err)
+	}
+	return d.serve(ctx)
+}
+
+// openStore opens the image store, which gets blobs from other nodes and gives them its own.
+func (d *daemon) openStore() (image.Store, error) {
+	store, err := images.OpenStore(image.Config{
+		Root: d.cfg.imagesDir(), Exchange: d.share, Insecure: d.cfg.Insecure, Certs: registryCerts, Mirrors: mirrors(d.cfg.Mirrors),
+		Transport: d.registryTransport, Logger: d.log.With("component", "image"),
+	}, buildDir(d.cfg.StateDir), d.log)
+	if err != nil {
+		return nil, err
+	}
+	parts, err := image.PartsOf(store)
+	if err != nil {
+		return nil, errors.Join(err, store.Close())
+	}
+	d.share.Join(d.cluster, share.Content{
+		Store: parts.Content, Context: parts.Context,
+		Arriving: func(blob digest.Digest) (*os.File, error) { return image.Arriving(store, blob) },
+	})
+	return store, nil
+}
+
+// registryTransport lets the store pull from the node's registry, which stands on that store and so is made after it.
+func (d *daemon) registryTransport(r *http.Request) http.RoundTripper {
+	if d.registry == nil {
+		return nil
+	}
+	return d.registry.Transport(r)
+}
+
+func mirrors(list []string) map[string][]string {
+	if len(list) == 0 {
+		return nil
+	}
+	return map[string][]string{"docker.io": list}
+}
+
+func (d *daemon) openRegistry() (*images.Registry, error) {
+	return images.OpenRegistry(images.RegistryConfig{
+		Dir: filepath.Join(d.cfg.StateDir, "registry"), Port: d.cfg.RegistryPort, Store: d.store, Cluster: d.cluster,
+		MoveName: d.share.MoveName, Logger: d.log.With("component", "registry"),
+	})
+}
+
+func (d *daemon) newEngine(secrets *secretfiles.Store) (*engine.Engine, error) {
+	remap, err := remapRanges(d.cfg.UsernsRemap, "/etc/subuid", "/etc/subgid")
+	if err != nil {
+		return nil, err
+	}
+	return engine.New(engine.Config{
+		StateDir: filepath.Join(d.cfg.StateDir, "engine"), MountPoints: filepath.Join(d.cfg.imagesDir(), "mountpoints"),
+		Hostname: d.cfg.Hostname, Version: d.version, Insecure: d.cfg.Insecure, Labels: d.cfg.Labels, Generic: d.cfg.generic,
+		Log: d.cfg.logs(), CDIDirs: d.cfg.CDIDirs, PluginDirs: d.cfg.PluginDirs, UserNS: remap,
+		Secrets: secrets, Images: d.store, Supervisor: d.supervisor, Network: d.network.Driver, Logger: d.log.With("component", "engine"),
+	})
+}
+
+func (d *daemon) newTasks(secrets *secretfiles.Store) *tasks.Executor {
+	return tasks.New(tasks.Config{
+		Hostname: d.cfg.Hostname, Engine: d.engine.API(), Images: d.store, Network: d.network.Driver, Secrets: secrets,
+		Data: d.engine.Volumes.Sync, Auth: images.TaskAuth(d.cluster.RegistryAuth), Logger: d.log.With("component", "engine"),
+		KeepLog: func(task string) { d.logs.Keep(d.engine.API().TaskLog(task)) },
+	})
+}
+
+func (d *daemon) newImages() (*images.Backend, error) {
+	return images.New(images.Config{
+		Puller: d.engine.Puller, Store: d.store, Containers: d.engine.API(), Emit: d.engine.Bus.ClusterEvent,
+		Announce: d.share.SetName, FindBase: d.share.FindBase, Cluster: d.cluster, Outside: d.registry.IsOutside,
+		MountPoint: files.IsMountPoint, Logger: d.log.With("component", "images"),
+	})
+}
+
+// newKeeper returns what keeps the cluster's own images, with the clean-up of all others.
+func (d *daemon) newKeeper() *images.Keeper {
+	cleanup := &images.Cleanup{
+		Images: d.images, Percent: d.cfg.ImageCleanup, Usage: images.DiskUsage(d.cfg.imagesDir()), Outside: d.registry.IsOutside,
+		Spared: func(ctx context.Context, img image.Image) bool {
+			return slices.ContainsFunc(img.Targets, d.builder.Uses) || d.images.IsCopy(ctx, img)
+		},
+		Logger: d.log.With("component", "images"),
+	}
+	return &images.Keeper{Cleanup: cleanup, TakesCopies: !d.cfg.NoCopies, Named: d.share.NameSet(), TrimCache: d.builder.Trim}
+}
+
+// newAPI returns this node's Docker API, and what verifies the images of services in it.
+func (d *daemon) newAPI() (http.Handler, share.Verifying) {
+	login := share.Login{Images: d.images, Credential: d.cluster.RegistryAuth}
+	verifying := d.share.Verifying(d.member, images.Origin{Login: login, Store: d.store})
+	return dockerapi.New(dockerapi.Config{
+		Containers:    d.engine.API(),
+		Limits:        d.engine.API(),
+		System:        d.engine.API(),
+		Networks:      d.engine.Networks,
+		Archives:      d.engine.Archives,
+		Volumes:       d.engine.Volumes,
+		VolumeBackups: d.engine.Volumes,
+		VolumeMover:   d.cluster,
+		Images:        share.WorkerPull{Images: d.share.Named(login), Host: d.registry.Host(), Managers: d.registry.Managers},
+		ImageMaker:    d.images,
+		Registries:    d.images,
+		ClusterImages: share.FleetLogin{ClusterImages: d.share.Fleet(login, d.member), Credential: d.cluster.RegistryAuth},
+		Builder:       d.builder,
+		NodeRegistry:  d.registry,
+		Swarm:         verifying,
+		Warnings:      func() []string { return append(images.DamagedStores(d.cfg.imagesDir()), d.monitor.warnings()...) },
+		Version:       d.version,
+		Logger:        d.log.With("component", "api"),
+	}), verifying
+}
