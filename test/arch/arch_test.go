@@ -51,10 +51,12 @@ var rules = []rule{
 		why: "the container engine and the images of the node compose them; the rest can be simulated"},
 	{pkg: "agent/engine/...", deny: []string{"skein/agent/engine"}, why: "the engine composes its parts; each declares what it needs"},
 	{pkg: "agent/...", deny: []string{"skein/cmd/...", "skein/scheduler/..."}, why: "a node carries out; it is composed above and decides nothing"},
+	{pkg: "cmd/daemon/member", deny: []string{"skein/agent/engine/...", "skein/agent/images", "skein/overlay/...", "skein/runtime/..."},
+		why: "it is given what it needs of the machine, so that it is tested without root"},
 	{pkg: "...", except: []string{"test/..."}, deny: []string{"skein/test/..."}, why: "tests know the product, never the reverse"},
 	{pkg: "...", except: []string{"cmd/cli/...", "test/..."}, deny: []string{"github.com/docker/cli/..."}, why: "the command line's packages cost start-up time and memory: only the CLI pays"},
 	{pkg: "...", except: []string{"runtime/build/...", "runtime/image/commit", "test/..."}, deny: []string{"github.com/moby/buildkit/..."}, why: "it breaks its Go API with every release: one package keeps up"},
-	{pkg: "test/...", deny: []string{"github.com/vishvananda/netlink"}, why: "its lists fail when a device comes or goes meanwhile; overlay/link reads them anew"},
+	{pkg: "...", deny: []string{"github.com/vishvananda/netlink"}, why: "its lists fail when a device comes or goes meanwhile; overlay/link reads them anew"},
 	{pkg: "...", deny: []string{"github.com/docker/docker/...", "github.com/moby/moby/v2/...", "github.com/moby/swarmkit/..."}, why: "their engines are not our foundation"},
 }
 
