@@ -111,7 +111,7 @@ func (d *daemon) openStore() (image.Store, error) {
 	if err != nil {
 		return nil, errors.Join(err, store.Close())
 	}
-	d.share.Join(d.cluster, share.Content{
+	d.share.SetContent(share.Content{
 		Store: parts.Content, Context: parts.Context,
 		Arriving: func(blob digest.Digest) (*os.File, error) { return image.Arriving(store, blob) },
 	})

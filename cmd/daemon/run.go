@@ -48,7 +48,8 @@ func Run(ctx context.Context, cfg Config, version string) error {
 		return err
 	}
 	defer sup.Close()
-	d := &daemon{cfg: cfg, version: version, log: log, supervisor: sup, cluster: member.NewCluster(cfg.clusterDir()), share: share.New(log)}
+	cluster := member.NewCluster(cfg.clusterDir())
+	d := &daemon{cfg: cfg, version: version, log: log, supervisor: sup, cluster: cluster, share: share.New(cluster, log)}
 	return d.run(ctx)
 }
 

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strconv"
 
+	"golang.org/x/net/netutil"
+
 	"skein/manager/api"
 )
 
@@ -41,7 +43,7 @@ func (s *Server) Join(c Cluster) (leave func()) {
 	l, err := net.Listen("tcp", address)
 	s.note(address, err)
 	if err == nil {
-		s.serveOn(tls.NewListener(bound(l, maxConns), forHTTP(c.Server)))
+		s.serveOn(tls.NewListener(netutil.LimitListener(l, maxConns), forHTTP(c.Server)))
 	}
 	return func() {
 		forget()

@@ -22,6 +22,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"golang.org/x/net/netutil"
 )
 
 const (
@@ -128,7 +130,7 @@ func listenLoopback(port int) ([]net.Listener, error) {
 			}
 			return nil, err
 		}
-		out = append(out, bound(l, maxConns))
+		out = append(out, netutil.LimitListener(l, maxConns))
 	}
 	return out, nil
 }

@@ -16,13 +16,9 @@ const baseTimeout = 2 * time.Second
 // FindBase returns the image that the managers have recorded for a base of a build, and the policy allows. It returns nil where they have none
 // or cannot say, and on workers.
 func (s *Share) FindBase(ctx context.Context, name string) (*api.ImageNameRecord, error) {
-	cluster, _ := s.joined()
-	if cluster == nil {
-		return nil, nil
-	}
 	ctx, cancel := context.WithTimeout(ctx, baseTimeout)
 	defer cancel()
-	_, client, err := cluster.Images(ctx)
+	_, client, err := s.cluster.Images(ctx)
 	if err != nil {
 		return nil, nil
 	}

@@ -15,6 +15,7 @@ import (
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"skein/manager/api"
+	"skein/runtime/backoff"
 )
 
 const (
@@ -35,15 +36,12 @@ var (
 
 // Fetch implements the image store's Exchange.
 func (s *Share) Fetch(ctx context.Context, image digest.Digest, d ocispec.Descriptor, report func(int64), upstream func(func(int64)) error) error {
-	cluster, store := s.joined()
-	if cluster == nil {
-		return upstream(report)
-	}
+	store := s.store()
 	if info, err := store.Store.Info(ctx, d.Digest); err == nil && (d.Size == 0 || info.Size == d.Size) {
 		return s.claim(ctx, store, d)
 	}
 	a, leave := s.arrive(d.Digest)
-	f := &fetch{s: s, cluster: cluster, store: store, image: image, blob: d, arrival: a, report: report, upstream: upstream}
+	f := &fetch{s: s, store: store, image: image, blob: d, arrival: a, report: report, upstream: upstream}
 	err := f.run(ctx)
 	leave(err == nil)
 	return err
@@ -68,7 +66,6 @@ func ref(d digest.Digest) string { return "fetch-" + d.String() }
 // fetch is the way of one blob into this node.
 type fetch struct {
 	s        *Share
-	cluster  Cluster
 	store    Content
 	image    digest.Digest
 	blob     ocispec.Descriptor
@@ -103,7 +100,7 @@ func (f *fetch) run(ctx context.Context) error {
 			}
 			f.arrival.reset()
 		case reply.WaitNanos > 0:
-			if err := pause(ctx, time.Duration(reply.WaitNanos)); err != nil {
+			if err := backoff.Sleep(ctx, time.Duration(reply.WaitNanos)); err != nil {
 				return err
 			}
 		case f.last != nil:
@@ -114,21 +111,10 @@ func (f *fetch) run(ctx context.Context) error {
 	}
 }
 
-func pause(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
-}
-
 func (f *fetch) ask(ctx context.Context) (*api.FindContentReply, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	node, client, err := f.cluster.Images(ctx)
+	node, client, err := f.s.cluster.Images(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -170,7 +156,7 @@ func (f *fetch) fromPeers(ctx context.Context, sources []*api.ContentSource) (er
 		f.failed = append(f.failed, src.NodeId)
 	}
 	if errors.Is(err, errBusy) {
-		return errors.Join(err, pause(ctx, busyPause))
+		return errors.Join(err, backoff.Sleep(ctx, busyPause))
 	}
 	return err
 }

@@ -89,8 +89,8 @@ func TestSlowNode(t *testing.T) {
 					t.Fatal(err)
 				}
 				others := &nodes{send: map[string]func(io.Writer, int64){"first:1": trickle, "second:1": quick}, arriving: c.arriving}
-				s := New(nil)
-				s.Join(others, Content{Store: store, Context: func(ctx context.Context) context.Context { return ctx }})
+				s := New(others, nil)
+				s.SetContent(Content{Store: store, Context: func(ctx context.Context) context.Context { return ctx }})
 				d := ocispec.Descriptor{Digest: digest.FromBytes(blob), Size: int64(len(blob))}
 				began := time.Now()
 				err = s.Fetch(t.Context(), d.Digest, d, nil, func(func(int64)) error { return errors.New("the registry is down") })

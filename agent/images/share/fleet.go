@@ -54,8 +54,7 @@ func (f Fleet) client(ctx context.Context) (api.ImagesClient, []swarm.Node, erro
 	if err != nil {
 		return nil, nil, err
 	}
-	cluster, _ := f.share.joined()
-	_, client, err := cluster.Images(ctx)
+	_, client, err := f.share.cluster.Images(ctx)
 	return client, nodes, err
 }
 

@@ -42,10 +42,6 @@ func (s *Share) MoveName(ctx context.Context, name string, target ocispec.Descri
 
 func (s *Share) setName(ctx context.Context, name string, target ocispec.Descriptor, available []ocispec.Platform, how string) error {
 	s.Changed()
-	cluster, _ := s.joined()
-	if cluster == nil {
-		return nil
-	}
 	ctx, cancel := context.WithTimeout(ctx, nameTimeout)
 	defer cancel()
 	rec := &api.ImageNameRecord{Name: name, Digest: target.Digest.String(), MediaType: target.MediaType, Size: target.Size, How: how}
@@ -53,7 +49,7 @@ func (s *Share) setName(ctx context.Context, name string, target ocispec.Descrip
 		rec.Platforms = append(rec.Platforms, platforms.Format(p))
 	}
 	var reply *api.SetImageNameReply
-	node, client, err := cluster.Images(ctx)
+	node, client, err := s.cluster.Images(ctx)
 	if err == nil {
 		reply, err = client.SetImageName(ctx, &api.SetImageNameRequest{NodeId: node, Name: rec})
 	}
@@ -77,13 +73,9 @@ func (s *Share) setName(ctx context.Context, name string, target ocispec.Descrip
 
 // lookUp is what a name means in the cluster, nil if nothing. Only managers are told.
 func (s *Share) lookUp(ctx context.Context, name string) *api.ImageNameRecord {
-	cluster, _ := s.joined()
-	if cluster == nil {
-		return nil
-	}
 	ctx, cancel := context.WithTimeout(ctx, nameTimeout)
 	defer cancel()
-	_, client, err := cluster.Images(ctx)
+	_, client, err := s.cluster.Images(ctx)
 	if err != nil {
 		return nil
 	}

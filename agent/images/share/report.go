@@ -67,7 +67,7 @@ func (s *Share) Connected() {
 // tell reports what changed since the last time.
 func (s *Share) tell(ctx context.Context) error {
 	s.mu.Lock()
-	cluster, store := s.cluster, s.content
+	store := s.content
 	s.report.all = s.report.all || s.anew
 	s.anew = false
 	var arriving []*api.Arriving
@@ -76,12 +76,9 @@ func (s *Share) tell(ctx context.Context) error {
 	}
 	s.mu.Unlock()
 	r := &s.report
-	if cluster == nil {
-		return nil
-	}
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	node, client, err := cluster.Images(ctx)
+	node, client, err := s.cluster.Images(ctx)
 	if err != nil {
 		return err
 	}

@@ -74,7 +74,7 @@ func (s *Share) serve(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusForbidden)
 		return
 	}
-	_, store := s.joined()
+	store := s.store()
 	ctx := store.Context(r.Context())
 	if !belongs(ctx, store.Store, image, blob) {
 		http.Error(w, "not here", http.StatusNotFound)
@@ -210,13 +210,9 @@ func (s *Share) mayHave(ctx context.Context, node string, image digest.Digest) e
 	if known {
 		return nil
 	}
-	cluster, _ := s.joined()
-	if cluster == nil {
-		return errdefs.ErrUnavailable
-	}
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	_, client, err := cluster.Images(ctx)
+	_, client, err := s.cluster.Images(ctx)
 	if err == nil {
 		_, err = client.MayHaveImage(ctx, &api.MayHaveImageRequest{NodeId: node, Image: image.String()})
 	}

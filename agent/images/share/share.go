@@ -41,11 +41,11 @@ type Content struct {
 
 // Share is one node's part in the exchange. Its zero value is not ready; see New.
 type Share struct {
-	log    *slog.Logger
-	client *http.Client
+	log     *slog.Logger
+	client  *http.Client
+	cluster Cluster
 
 	mu       sync.Mutex
-	cluster  Cluster // nil until Join
 	content  Content
 	arrivals map[digest.Digest]*arrival
 	anew     bool // the managers want to hear all
@@ -58,15 +58,15 @@ type Share struct {
 	report  reporter
 }
 
-// New returns a Share that knows neither store nor cluster yet: the registry alone is asked.
-func New(log *slog.Logger) *Share {
+// New returns a Share that has no content yet.
+func New(cluster Cluster, log *slog.Logger) *Share {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
 	s := &Share{log: log.With("component", "images of others"), arrivals: map[digest.Digest]*arrival{}, arrived: make(chan struct{}, 1), kick: make(chan struct{}, 1),
-		named: make(chan struct{}, 1), uploads: &uploads{peers: map[string]int{}}, grants: &grants{until: map[grant]time.Time{}}}
+		cluster: cluster, named: make(chan struct{}, 1), uploads: &uploads{peers: map[string]int{}}, grants: &grants{until: map[grant]time.Time{}}}
 	s.client = &http.Client{Transport: &http.Transport{
-		DialContext:           func(ctx context.Context, _, addr string) (net.Conn, error) { return s.dial(ctx, addr) },
+		DialContext:           func(ctx context.Context, _, addr string) (net.Conn, error) { return cluster.Dial(ctx, addr) },
 		ResponseHeaderTimeout: headerTimeout,
 		IdleConnTimeout:       idleTimeout,
 		MaxIdleConnsPerHost:   4,
@@ -75,22 +75,17 @@ func New(log *slog.Logger) *Share {
 	return s
 }
 
-// Join says which store and which cluster this is about. It is called once, before Run.
-func (s *Share) Join(c Cluster, content Content) {
+// SetContent names the content store, which is opened with the Share and so after it. It is called once, before the store is used.
+func (s *Share) SetContent(content Content) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.cluster, s.content = c, content
+	s.content = content
 }
 
-func (s *Share) joined() (Cluster, Content) {
+func (s *Share) store() Content {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.cluster, s.content
-}
-
-func (s *Share) dial(ctx context.Context, addr string) (net.Conn, error) {
-	c, _ := s.joined()
-	return c.Dial(ctx, addr)
+	return s.content
 }
 
 // Changed has the managers told soon of what came or went.

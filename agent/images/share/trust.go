@@ -149,8 +149,7 @@ func (v Verifying) signed(ctx context.Context, image string, d digest.Digest, po
 }
 
 func (v Verifying) rule(ctx context.Context, image reference.Named) (*api.ImageRule, error) {
-	cluster, _ := v.share.joined()
-	_, client, err := cluster.Images(ctx)
+	_, client, err := v.share.cluster.Images(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -22,8 +22,8 @@ func (m *Member) SwarmNetCheck(ctx context.Context, repair bool, nodes []string)
 		return []*api.NetCheckNode{own}, err
 	}
 	var reply *api.NetCheckReply
-	asked := n.askManagers(ctx, func(ctx context.Context, ctl api.ControlClient) (err error) {
-		reply, err = ctl.NetCheck(ctx, &api.NetCheckRequest{Repair: repair, Nodes: nodes})
+	asked := n.askManagers(ctx, func(ctx context.Context, ctl api.ControlClient, o ...grpc.CallOption) (err error) {
+		reply, err = ctl.NetCheck(ctx, &api.NetCheckRequest{Repair: repair, Nodes: nodes}, o...)
 		return err
 	})
 	if asked == nil {
@@ -51,15 +51,15 @@ func (c *Cluster) SwarmNetStatus(ctx context.Context) (*api.NetStatusReply, erro
 		return nil, err
 	}
 	var reply *api.NetStatusReply
-	err := n.askManagers(ctx, func(ctx context.Context, ctl api.ControlClient) (err error) {
-		reply, err = ctl.NetStatus(ctx, &api.ListRequest{})
+	err := n.askManagers(ctx, func(ctx context.Context, ctl api.ControlClient, o ...grpc.CallOption) (err error) {
+		reply, err = ctl.NetStatus(ctx, &api.ListRequest{}, o...)
 		return err
 	})
 	return reply, err
 }
 
 // askManagers calls the cluster's control service, of a node that is no manager over a connection of its own.
-func (n *clusterNode) askManagers(ctx context.Context, call func(context.Context, api.ControlClient) error) error {
+func (n *clusterNode) askManagers(ctx context.Context, call func(context.Context, api.ControlClient, ...grpc.CallOption) error) error {
 	if n.manages() {
 		return call(ctx, n.control)
 	}
@@ -70,19 +70,8 @@ func (n *clusterNode) askManagers(ctx context.Context, call func(context.Context
 		return err
 	}
 	defer conn.Close()
-	return api.FromGRPC(call(ctx, &limitedControl{api.NewControlClient(conn)}))
+	return api.FromGRPC(call(ctx, api.NewControlClient(conn), grpc.MaxCallRecvMsgSize(maxClusterReply)))
 }
 
-// limitedControl takes answers as large as those of a large cluster.
-type limitedControl struct{ api.ControlClient }
-
-func (c *limitedControl) NetCheck(ctx context.Context, r *api.NetCheckRequest, o ...grpc.CallOption) (*api.NetCheckReply, error) {
-	return c.ControlClient.NetCheck(ctx, r, append(o, grpc.MaxCallRecvMsgSize(maxClusterReply))...)
-}
-
-func (c *limitedControl) NetStatus(ctx context.Context, r *api.ListRequest, o ...grpc.CallOption) (*api.NetStatusReply, error) {
-	return c.ControlClient.NetStatus(ctx, r, append(o, grpc.MaxCallRecvMsgSize(maxClusterReply))...)
-}
-
-// maxClusterReply bounds what a manager may answer to a node.
+// maxClusterReply bounds what a manager may answer to a node; a large cluster needs it.
 const maxClusterReply = 64 << 20

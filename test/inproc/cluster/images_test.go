@@ -73,7 +73,8 @@ func workerIn(t *testing.T, mgr *node, name, dir string, handler http.Handler) *
 		mgr.mgr.Store().View(func(tx store.ReadTx) { ready = tx.Node(id.NodeID()).GetStatus().GetState() == "ready" })
 		return ready
 	})
-	m := &member{id: id, addr: addr, share: share.New(logger())}
+	m := &member{id: id, addr: addr}
+	m.share = share.New(m, logger())
 	if m.conn, err = transport.DialGRPC(mgr.addr, id.ClientTLS(api.RoleManager)); err != nil {
 		t.Fatal(err)
 	}
@@ -84,7 +85,7 @@ func workerIn(t *testing.T, mgr *node, name, dir string, handler http.Handler) *
 	if err != nil {
 		t.Fatal(err)
 	}
-	m.share.Join(m, share.Content{Store: parts.Content, Context: parts.Context, Arriving: func(d digest.Digest) (*os.File, error) { return image.Arriving(m.images, d) }})
+	m.share.SetContent(share.Content{Store: parts.Content, Context: parts.Context, Arriving: func(d digest.Digest) (*os.File, error) { return image.Arriving(m.images, d) }})
 	mux, err := transport.Listen(transport.Config{Addr: addr, Server: id.ServerTLS(), Client: id.ClientTLS(""), Logger: logger()})
 	if err != nil {
 		t.Fatal(err)
