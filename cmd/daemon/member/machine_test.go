@@ -209,10 +209,16 @@ func (m *machine) add(role string) *machine {
 	other := newMachine(m.t)
 	other.ok(other.SwarmJoin(m.t.Context(), m.invitation(role)))
 	if role == api.RoleManager {
-		m.await("one of two voters", func() bool { return len(m.current().manager.Managers()) == 2 })
-		m.setRole(other, swarm.NodeRoleManager) // a write: once it is committed, the other knows of its vote, too
+		m.awaitVote(other)
 	}
 	return other
+}
+
+// awaitVote returns when this leader's group has the other manager as its second voter.
+func (m *machine) awaitVote(other *machine) {
+	m.t.Helper()
+	m.await("one of two voters", func() bool { return len(m.current().manager.Managers()) == 2 })
+	m.setRole(other, swarm.NodeRoleManager) // a write: once it is committed, the other knows of its vote, too
 }
 
 // atSteps has f called whenever the Member does one of the fake node's steps. Its error is that of the step.

@@ -121,6 +121,7 @@ func TestPromoteAndDemote(t *testing.T) {
 	m := first.add(api.RoleWorker)
 	first.setRole(m, swarm.NodeRoleManager)
 	m.awaitRole(api.RoleManager)
+	first.awaitVote(m)
 	m.wantFiles(ofManager)
 	first.setRole(m, swarm.NodeRoleWorker)
 	m.awaitRole(api.RoleWorker)
