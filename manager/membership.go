@@ -30,8 +30,8 @@ func (s *membership) Join(ctx context.Context, r *api.MemberRequest) (*api.Membe
 	if err := s.noteAddress(ctx, r); err != nil {
 		return nil, err
 	}
+	defer s.m.fire() // keepGroup goes on: it may be a member without a vote by then, or have been demoted meanwhile
 	if err := node.AddVoter(ctx, r.NodeId, r.RaftAddr); err != nil {
-		s.m.fire() // it may be a member without a vote by now: keepGroup goes on
 		return nil, err
 	}
 	s.m.log.Info("manager joined the raft group", "peer", r.NodeId, "addr", r.RaftAddr)

@@ -128,6 +128,17 @@ func TestPromoteAndDemote(t *testing.T) {
 	m.wantFiles(ofWorker)
 }
 
+// TestDemotedBeforeItsVote: the leader takes it out of the group while its request to join is under way, which then puts it back.
+func TestDemotedBeforeItsVote(t *testing.T) {
+	t.Parallel()
+	first := founded(t, swarm.InitRequest{})
+	m := first.add(api.RoleWorker)
+	first.setRole(m, swarm.NodeRoleManager)
+	m.awaitRole(api.RoleManager)
+	first.setRole(m, swarm.NodeRoleWorker)
+	m.awaitRole(api.RoleWorker)
+}
+
 func TestRemovedNodeLeaves(t *testing.T) {
 	t.Parallel()
 	first := founded(t, swarm.InitRequest{})
