@@ -18,7 +18,7 @@ import (
 )
 
 // addContext has the build read its files: the context, the Dockerfile and further contexts. release removes what had to be written for that.
-func (o Options) addContext(opt *client.SolveOpt) (release func(), err error) {
+func addContext(opt *client.SolveOpt, o Options) (release func(), err error) {
 	s := sources{opt: opt}
 	defer func() {
 		if err != nil {

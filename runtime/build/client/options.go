@@ -16,6 +16,8 @@ import (
 )
 
 // Options of a build, as the flags of docker build give them.
+//
+// No method of it may name a type of BuildKit: each package that names Options would compile BuildKit's generic types again.
 type Options struct {
 	Context    string // directory, URL, or "-": Stdin holds a Dockerfile or an archive
 	Dockerfile string // path, or "-": Stdin holds it; "": Dockerfile in the context
@@ -54,13 +56,13 @@ var ErrNameless = errors.New("push the image: it has no name: give one with --ta
 // moby is the exporter into the daemon's images.
 const moby = "moby"
 
-// solve translates the options for BuildKit. release gives back what was opened for them.
-func (o Options) solve() (opt client.SolveOpt, release func(), err error) {
+// solveOptions translates the options for BuildKit. release gives back what was opened for them.
+func solveOptions(o Options) (opt client.SolveOpt, release func(), err error) {
 	if _, err := Names(strings.Join(o.Tags, ",")); err != nil { // BuildKit takes seconds to say that a build did not begin
 		return opt, nil, err
 	}
 	opt = client.SolveOpt{Frontend: "dockerfile.v0", FrontendAttrs: o.attrs()}
-	if release, err = o.addContext(&opt); err != nil {
+	if release, err = addContext(&opt, o); err != nil {
 		return opt, nil, err
 	}
 	defer func() {
@@ -68,7 +70,7 @@ func (o Options) solve() (opt client.SolveOpt, release func(), err error) {
 			release()
 		}
 	}()
-	if opt.Exports, err = o.exports(); err != nil {
+	if opt.Exports, err = exports(o); err != nil {
 		return opt, release, err
 	}
 	if opt.CacheExports, err = build.ParseExportCache(cacheEntries(o.CacheTo)); err != nil {
@@ -80,8 +82,8 @@ func (o Options) solve() (opt client.SolveOpt, release func(), err error) {
 	if o.Network == "host" {
 		opt.AllowedEntitlements = append(opt.AllowedEntitlements, string(entitlements.EntitlementNetworkHost))
 	}
-	attachables, err := o.attachables()
-	opt.Session = append(opt.Session, attachables...)
+	served, err := attachables(o)
+	opt.Session = append(opt.Session, served...)
 	return opt, release, err
 }
 
@@ -97,7 +99,7 @@ func cacheEntries(list []string) []string {
 	return out
 }
 
-func (o Options) attachables() (out []session.Attachable, err error) {
+func attachables(o Options) (out []session.Attachable, err error) {
 	if o.Credentials != nil {
 		out = append(out, Credentials(o.Credentials))
 	}
@@ -123,7 +125,7 @@ func (o Options) attachables() (out []session.Attachable, err error) {
 }
 
 // exports are the outputs. Without any, and for those that name no file, the result becomes one of the daemon's images.
-func (o Options) exports() ([]client.ExportEntry, error) {
+func exports(o Options) ([]client.ExportEntry, error) {
 	list := slices.Clone(o.Outputs)
 	image := func(s string) bool { return strings.Contains(s, "type=image") || strings.Contains(s, "type=registry") }
 	if len(list) == 0 || (o.Load || o.Push) && !slices.ContainsFunc(list, image) {
