@@ -10,12 +10,24 @@ import (
 // Filter returns the items that --filter keeps, never nil. As with Docker, one value of each key must match, and names and ids match by
 // their beginning.
 func (t Table[T]) Filter(o *Options, list []T) ([]T, error) {
+	rows, err := filter(t.Header, o.Filters, t.rows(list))
+	if err != nil {
+		return nil, err
+	}
+	kept := make([]T, len(rows))
+	for i, r := range rows {
+		kept[i] = list[r.index]
+	}
+	return kept, nil
+}
+
+func filter(header, filters []string, rows []row) ([]row, error) {
 	var keys []string
-	for _, h := range t.Header {
+	for _, h := range header {
 		keys = append(keys, strings.ReplaceAll(strings.ToLower(h), " ", "-"))
 	}
 	wanted, unwanted := make([][]*regexp.Regexp, len(keys)), make([][]*regexp.Regexp, len(keys))
-	for _, f := range o.Filters {
+	for _, f := range filters {
 		key, value, ok := strings.Cut(strings.ToLower(f), "=")
 		key, not := strings.CutSuffix(key, "!")
 		column := slices.Index(keys, key)
@@ -35,8 +47,8 @@ func (t Table[T]) Filter(o *Options, list []T) ([]T, error) {
 			wanted[column] = append(wanted[column], re)
 		}
 	}
-	return slices.DeleteFunc(append([]T{}, list...), func(item T) bool {
-		for column, cell := range t.Row(item) {
+	return slices.DeleteFunc(rows, func(r row) bool {
+		for column, cell := range r.cells {
 			matches := func(re *regexp.Regexp) bool { return re.MatchString(cell) }
 			if wanted[column] != nil && !slices.ContainsFunc(wanted[column], matches) || slices.ContainsFunc(unwanted[column], matches) {
 				return true

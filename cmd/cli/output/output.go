@@ -63,49 +63,77 @@ func (o *Options) IsTable() bool {
 	return !o.Quiet && (o.Format == "table" || o.Format == "" && !o.indent)
 }
 
+// row is an item without its type. Generic code is compiled again for each T, so all work is done on rows.
+type row struct {
+	index int // in the list
+	item  any
+	cells []string
+	id    string
+}
+
+func (t Table[T]) rows(list []T) []row {
+	rows := make([]row, len(list))
+	for i, item := range list {
+		cells := t.Row(item)
+		rows[i] = row{index: i, item: item, cells: cells, id: cells[0]}
+		if t.ID != nil {
+			rows[i].id = t.ID(item)
+		}
+	}
+	return rows
+}
+
 // Print writes the list as the options say. JSON is one array.
 func (t Table[T]) Print(w io.Writer, o *Options, list []T) error {
-	list, err := t.Filter(o, list)
+	return o.print(w, t.Header, t.rows(list), t.IndentJSON)
+}
+
+func (o *Options) print(w io.Writer, header []string, rows []row, indentJSON bool) error {
+	rows, err := filter(header, o.Filters, rows)
 	switch {
 	case err != nil:
 		return err
 	case o.Quiet:
-		return t.printIDs(w, list)
+		return printIDs(w, rows)
 	case o.IsTable():
-		return t.printTable(w, list)
-	case o.Format == "json" || o.Format == "":
-		enc := json.NewEncoder(w)
-		if o.Format == "" {
-			enc.SetIndent("", "    ")
-		} else if t.IndentJSON {
-			enc.SetIndent("", "  ")
-		}
-		return enc.Encode(list)
+		return printTable(w, header, rows)
+	case o.Format == "":
+		return printJSON(w, "    ", rows)
+	case o.Format == "json" && indentJSON:
+		return printJSON(w, "  ", rows)
+	case o.Format == "json":
+		return printJSON(w, "", rows)
 	}
-	return printTemplate(w, o.Format, list)
+	return printTemplate(w, o.Format, rows)
 }
 
-func (t Table[T]) printIDs(w io.Writer, list []T) error {
-	id := t.ID
-	if id == nil {
-		id = func(item T) string { return t.Row(item)[0] }
-	}
-	for _, item := range list {
-		if _, err := fmt.Fprintln(w, Line(id(item))); err != nil {
+func printIDs(w io.Writer, rows []row) error {
+	for _, r := range rows {
+		if _, err := fmt.Fprintln(w, Line(r.id)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
+func printJSON(w io.Writer, indent string, rows []row) error {
+	items := make([]any, len(rows))
+	for i, r := range rows {
+		items[i] = r.item
+	}
+	enc := json.NewEncoder(w)
+	enc.SetIndent("", indent)
+	return enc.Encode(items)
+}
+
 func columns(w io.Writer) *tabwriter.Writer { return tabwriter.NewWriter(w, 0, 4, 3, ' ', 0) }
 
-func (t Table[T]) printTable(w io.Writer, list []T) error {
+func printTable(w io.Writer, header []string, rows []row) error {
 	tw := columns(w)
-	fmt.Fprintln(tw, strings.Join(t.Header, "\t"))
-	for _, item := range list {
+	fmt.Fprintln(tw, strings.Join(header, "\t"))
+	for _, r := range rows {
 		var cells []string
-		for _, cell := range t.Row(item) {
+		for _, cell := range r.cells {
 			cells = append(cells, Line(cell))
 		}
 		fmt.Fprintln(tw, strings.Join(cells, "\t"))
@@ -114,15 +142,15 @@ func (t Table[T]) printTable(w io.Writer, list []T) error {
 }
 
 // printTemplate writes a line for each item. As with Docker, "table " in front aligns what \t separates.
-func printTemplate[T any](w io.Writer, format string, list []T) error {
+func printTemplate(w io.Writer, format string, rows []row) error {
 	if !strings.Contains(format, "{{") {
 		return fmt.Errorf("format %q is unknown: want table or json, or a template such as '{{json .}}'", format)
 	}
 	format, aligned := strings.CutPrefix(format, "table ")
 	tmpl, err := templates.Parse(strings.NewReplacer(`\t`, "\t", `\n`, "\n").Replace(format) + "\n")
 	var b strings.Builder
-	for i := 0; i < len(list) && err == nil; i++ {
-		err = tmpl.Execute(&b, list[i])
+	for i := 0; i < len(rows) && err == nil; i++ {
+		err = tmpl.Execute(&b, rows[i].item)
 	}
 	if err != nil {
 		return fmt.Errorf("--format: %w; --format json shows the fields", err)
