@@ -15,32 +15,19 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"skein/cmd/cli/monitoring"
+	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
 	"skein/manager/api"
 )
 
-// addClusterVerbs extends docker's verbs for containers to services and the whole cluster.
-func (a *app) addClusterVerbs(root *cobra.Command) {
-	containers := child(root, "container")
-	for _, parent := range []*cobra.Command{root, containers} {
-		a.addServiceExec(child(parent, "exec"))
-		a.addRunLike(child(parent, "run"))
-	}
-	a.addAllNodes(child(root, "ps"))
-	a.addAllNodes(child(containers, "ls"))
-	a.addClusterTop(child(root, "top"))
-	monitoring.ExtendTop(child(root, "top"), a.daemon())
-}
-
 // taskContainers lists the containers of a service, or with "" of the cluster.
-func (a *app) taskContainers(cmd *cobra.Command, service string, all bool) (list []api.TaskContainer, err error) {
-	err = a.get(cmd, "/skein/containers?"+url.Values{"service": {service}, "all": {strconv.FormatBool(all)}}.Encode(), &list)
+func taskContainers(d daemon.Client, cmd *cobra.Command, service string, all bool) (list []api.TaskContainer, err error) {
+	err = d.Get(cmd, "/skein/containers?"+url.Values{"service": {service}, "all": {strconv.FormatBool(all)}}.Encode(), &list)
 	return list, err
 }
 
-func (a *app) readyContainers(cmd *cobra.Command, service string) ([]api.TaskContainer, error) {
-	list, err := a.taskContainers(cmd, service, false)
+func readyContainers(d daemon.Client, cmd *cobra.Command, service string) ([]api.TaskContainer, error) {
+	list, err := taskContainers(d, cmd, service, false)
 	return slices.DeleteFunc(list, func(c api.TaskContainer) bool { return !c.Ready }), err
 }
 
@@ -55,11 +42,15 @@ func onlyFlags(cmd *cobra.Command, ours string, others ...string) (err error) {
 }
 
 // addServiceExec lets exec take a service where no container has that name.
-func (a *app) addServiceExec(c *cobra.Command) {
+func addServiceExec(d daemon.Client, c *cobra.Command) {
 	all := c.Flags().Bool("all", false, "Run in every healthy task of the service, one after the other")
 	c.Use, c.Short = "exec [OPTIONS] CONTAINER|SERVICE [--] COMMAND [ARG...]", "Execute a command in a container, or in a healthy task of a service"
 	exec := c.RunE
 	c.RunE = func(cmd *cobra.Command, args []string) error {
+		docker, err := d.Docker(cmd)
+		if err != nil {
+			return err
+		}
 		name, command := args[0], args[1:]
 		if command[0] == "--" {
 			command = command[1:]
@@ -70,13 +61,14 @@ func (a *app) addServiceExec(c *cobra.Command) {
 		case name == "":
 			return in(name)
 		case !*all:
-			if _, noContainer = a.docker.Client().ContainerInspect(cmd.Context(), name, client.ContainerInspectOptions{}); !errdefs.IsNotFound(noContainer) {
+			_, noContainer = docker.Client().ContainerInspect(cmd.Context(), name, client.ContainerInspectOptions{})
+			if !errdefs.IsNotFound(noContainer) {
 				return in(name)
 			}
 		case cmd.Flags().Changed("interactive"):
 			return errors.New("--interactive does not go with --all: only one task could read the input")
 		}
-		tasks, err := a.readyContainers(cmd, name)
+		tasks, err := readyContainers(d, cmd, name)
 		switch {
 		case noContainer != nil && err != nil && !errdefs.IsPermissionDenied(err):
 			return noContainer
@@ -112,7 +104,7 @@ func execEach(cmd *cobra.Command, tasks []api.TaskContainer, in func(container s
 	return nil
 }
 
-func (a *app) addAllNodes(c *cobra.Command) {
+func addAllNodes(d daemon.Client, c *cobra.Command) {
 	allNodes := c.Flags().Bool("all-nodes", false, "List the containers of tasks on all nodes")
 	local := c.RunE
 	c.RunE = func(cmd *cobra.Command, args []string) error {
@@ -123,7 +115,7 @@ func (a *app) addAllNodes(c *cobra.Command) {
 		if err := onlyFlags(cmd, "all-nodes", "all", "quiet", "no-trunc", "format", "filter"); err != nil {
 			return err
 		}
-		list, err := a.taskContainers(cmd, "", flag("all") == "true")
+		list, err := taskContainers(d, cmd, "", flag("all") == "true")
 		if err != nil {
 			return err
 		}

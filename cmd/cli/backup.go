@@ -14,16 +14,17 @@ import (
 	"github.com/moby/moby/client"
 	"github.com/spf13/cobra"
 
+	"skein/cmd/cli/daemon"
 	"skein/manager/api/recoverypb"
 	"skein/manager/backup"
 )
 
 // backupCommands are those of `swarm` that docker does not have: they keep a cluster for the day when all its managers are gone.
-func (a *app) backupCommands() []*cobra.Command {
-	return []*cobra.Command{a.recoveryKey(), a.backup(), a.restore(), recoveryCommand(a.daemon())}
+func backupCommands(d daemon.Client) []*cobra.Command {
+	return []*cobra.Command{recoveryKeyCommand(), backupCommand(d), restoreCommand(d), recoveryCommand(d)}
 }
 
-func (a *app) recoveryKey() *cobra.Command {
+func recoveryKeyCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "recovery-key FILE", Short: "Make the key that backups are encrypted to, in a new file", Args: cobra.ExactArgs(1),
 		Long: "Make the key that backups are encrypted to, in a new file. Keep the file outside of the cluster: without it no backup opens.\nIts public key, which is printed, is all that making backups needs.",
@@ -46,7 +47,7 @@ func (a *app) recoveryKey() *cobra.Command {
 	}
 }
 
-func (a *app) backup() *cobra.Command {
+func backupCommand(d daemon.Client) *cobra.Command {
 	var key string
 	var every time.Duration
 	var keep int
@@ -69,7 +70,7 @@ func (a *app) backup() *cobra.Command {
 				return fmt.Errorf("--every must be 1m or more, --keep 1 or more")
 			}
 			for {
-				err := a.saveBackup(cmd, public, in, name, keep)
+				err := saveBackup(d, cmd, public, in, name, keep)
 				if every == 0 || cmd.Context().Err() != nil {
 					return err
 				}
@@ -112,16 +113,16 @@ func publicKey(key string) (string, error) {
 const backupRetry = time.Minute
 
 // saveBackup saves the cluster under a name, or under one of its own if there is none, and then deletes all but the newest backups.
-func (a *app) saveBackup(cmd *cobra.Command, public string, in folder, name string, keep int) error {
+func saveBackup(d daemon.Client, cmd *cobra.Command, public string, in folder, name string, keep int) error {
 	var cluster string
 	if name == "" {
 		var err error
-		if cluster, err = a.clusterID(cmd); err != nil {
+		if cluster, err = clusterID(d, cmd); err != nil {
 			return err
 		}
 		name = backupName{time: time.Now(), cluster: cluster}.String()
 	}
-	content, err := a.request(cmd, http.MethodGet, "/skein/backup?key="+url.QueryEscape(public), nil, nil)
+	content, err := d.Request(cmd, http.MethodGet, "/skein/backup?key="+url.QueryEscape(public), nil, nil)
 	if err != nil {
 		return err
 	}
@@ -147,18 +148,19 @@ func (a *app) saveBackup(cmd *cobra.Command, public string, in folder, name stri
 }
 
 // clusterID asks the daemon which cluster it is in.
-func (a *app) clusterID(cmd *cobra.Command) (string, error) {
-	if err := a.initDocker(cmd); err != nil {
+func clusterID(d daemon.Client, cmd *cobra.Command) (string, error) {
+	docker, err := d.Docker(cmd)
+	if err != nil {
 		return "", err
 	}
-	info, err := a.docker.Client().Info(cmd.Context(), client.InfoOptions{})
+	info, err := docker.Client().Info(cmd.Context(), client.InfoOptions{})
 	if err != nil || info.Info.Swarm.Cluster == nil {
 		return "", err // no manager: it says so when it is asked for a backup
 	}
 	return info.Info.Swarm.Cluster.ID, nil
 }
 
-func (a *app) restore() *cobra.Command {
+func restoreCommand(d daemon.Client) *cobra.Command {
 	var key, advertise, listen, dataPath string
 	var check bool
 	cmd := &cobra.Command{
@@ -199,13 +201,13 @@ func (a *app) restore() *cobra.Command {
 				return checkBackup(cmd.OutOrStdout(), content)
 			}
 			q := url.Values{"advertise-addr": {advertise}, "listen-addr": {listen}, "data-path-addr": {dataPath}}
-			answer, err := a.request(cmd, http.MethodPost, "/skein/restore?"+q.Encode(), nil, content)
+			answer, err := d.Request(cmd, http.MethodPost, "/skein/restore?"+q.Encode(), nil, content)
 			if err != nil {
 				return err
 			}
 			defer answer.Close()
 			var newest time.Time
-			if err := json.NewDecoder(io.LimitReader(answer, maxAnswer)).Decode(&newest); err != nil {
+			if err := json.NewDecoder(io.LimitReader(answer, daemon.MaxAnswer)).Decode(&newest); err != nil {
 				return fmt.Errorf("the cluster is restored, but the daemon's answer cannot be read: %w", err)
 			}
 			_, err = fmt.Fprintf(cmd.OutOrStdout(), "The cluster is restored as it was on %s: what was changed later is lost.\n"+

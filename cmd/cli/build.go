@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"skein/cmd/cli/daemon"
 	"skein/runtime/build/client"
 )
 
@@ -28,24 +29,15 @@ type buildFlags struct {
 	progress, idFile, metadataFile      string
 }
 
-// replaceBuild puts our build in the place of docker's, which needs a plugin for everything but the simplest Dockerfiles.
-func (a *app) replaceBuild(root *cobra.Command) {
-	for _, parent := range []*cobra.Command{root, child(root, "image"), child(root, "builder")} {
-		if old := child(parent, "build"); old != nil {
-			parent.RemoveCommand(old)
-			parent.AddCommand(a.buildCommand())
-		}
-	}
-}
-
-func (a *app) buildCommand() *cobra.Command {
+// buildCommand takes the place of docker's, which needs a plugin for everything but the simplest Dockerfiles.
+func buildCommand(d daemon.Client) *cobra.Command {
 	var f buildFlags
 	cmd := &cobra.Command{
 		Use: "build [OPTIONS] PATH | URL | -", Short: "Build an image from a Dockerfile",
 		Args: cobra.ExactArgs(1), Annotations: map[string]string{"aliases": "skein image build, skein build, skein builder build"},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			f.Context = args[0]
-			return a.build(cmd, &f)
+			return runBuild(d, cmd, &f)
 		},
 	}
 	f.add(cmd.Flags())
@@ -103,13 +95,17 @@ func (f *buildFlags) add(fs *pflag.FlagSet) {
 	fs.StringVar(&f.metadataFile, "metadata-file", "", "Write what is known of the result to this file, as JSON")
 }
 
-func (a *app) build(cmd *cobra.Command, f *buildFlags) error {
+func runBuild(d daemon.Client, cmd *cobra.Command, f *buildFlags) error {
 	if err := f.complete(); err != nil {
 		return err
 	}
-	f.Stdin = a.docker.In()
+	docker, err := d.Docker(cmd)
+	if err != nil {
+		return err
+	}
+	f.Stdin = docker.In()
 	f.Credentials = func(host string) (string, string, error) {
-		c, err := a.docker.ConfigFile().GetAuthConfig(host)
+		c, err := docker.ConfigFile().GetAuthConfig(host)
 		if c.IdentityToken != "" {
 			return "", c.IdentityToken, err
 		}
@@ -118,7 +114,7 @@ func (a *app) build(cmd *cobra.Command, f *buildFlags) error {
 	if f.quiet {
 		f.progress = "quiet"
 	}
-	res, err := a.daemon().Build(cmd, f.Options, f.progress)
+	res, err := client.Build(cmd.Context(), d.Hijacker(cmd), f.Options, os.Stderr, f.progress)
 	if err != nil {
 		return err
 	}
@@ -137,7 +133,7 @@ func (a *app) build(cmd *cobra.Command, f *buildFlags) error {
 		}
 	}
 	if f.quiet && res.ImageID != "" {
-		fmt.Fprintln(a.docker.Out(), res.ImageID)
+		fmt.Fprintln(docker.Out(), res.ImageID)
 	}
 	return nil
 }

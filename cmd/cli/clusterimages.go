@@ -17,6 +17,7 @@ import (
 	"github.com/moby/moby/api/types/registry"
 	"github.com/spf13/cobra"
 
+	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
 )
 
@@ -28,30 +29,23 @@ type clusterImage struct {
 	Nodes                   []string
 }
 
-// addClusterImages lets docker's verbs for images reach beyond the node.
-func (a *app) addClusterImages(image *cobra.Command) {
-	a.addPullOn(child(image, "pull"))
-	a.addClusterList(child(image, "ls"))
-	a.addForget(child(image, "rm"))
-	image.AddCommand(a.policyCommand())
-}
-
-func (a *app) addPullOn(c *cobra.Command) {
+func addPullOn(d daemon.Client, c *cobra.Command) {
 	nodes := c.Flags().String("nodes", "", "Fetch the image ahead on these nodes of the cluster (hostnames with commas, or \"all\")")
 	run := c.RunE
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		if *nodes == "" {
 			return run(cmd, args)
 		}
-		if err := a.initDocker(cmd); err != nil {
+		docker, err := d.Docker(cmd)
+		if err != nil {
 			return err
 		}
-		auth, err := command.RetrieveAuthTokenFromImage(a.docker.ConfigFile(), args[0])
+		auth, err := command.RetrieveAuthTokenFromImage(docker.ConfigFile(), args[0])
 		if err != nil {
 			return err
 		}
 		path := "/skein/images/pull?" + url.Values{"name": {args[0]}, "nodes": {*nodes}}.Encode()
-		answer, err := a.request(cmd, http.MethodPost, path, http.Header{registry.AuthHeader: {auth}}, nil)
+		answer, err := d.Request(cmd, http.MethodPost, path, http.Header{registry.AuthHeader: {auth}}, nil)
 		if err != nil {
 			return err
 		}
@@ -81,7 +75,7 @@ func printPulls(w io.Writer, r io.Reader) error {
 	}
 }
 
-func (a *app) addClusterList(c *cobra.Command) {
+func addClusterList(d daemon.Client, c *cobra.Command) {
 	cluster := c.Flags().Bool("cluster", false, "List the names that images have in the whole cluster, and the nodes that have them")
 	run := c.RunE
 	c.RunE = func(cmd *cobra.Command, args []string) error {
@@ -89,7 +83,7 @@ func (a *app) addClusterList(c *cobra.Command) {
 			return run(cmd, args)
 		}
 		var list []clusterImage
-		if err := a.get(cmd, "/skein/images", &list); err != nil {
+		if err := d.Get(cmd, "/skein/images", &list); err != nil {
 			return err
 		}
 		return clusterImageTable.Print(cmd.OutOrStdout(), listOptions(cmd), list)
@@ -112,7 +106,7 @@ func shortDigest(d string) string {
 	return hex[:min(12, len(hex))]
 }
 
-func (a *app) addForget(c *cobra.Command) {
+func addForget(d daemon.Client, c *cobra.Command) {
 	cluster := c.Flags().Bool("cluster", false, "Forget what the name means in the cluster: its registry is asked again. No image is removed")
 	run := c.RunE
 	c.RunE = func(cmd *cobra.Command, args []string) error {
@@ -120,7 +114,7 @@ func (a *app) addForget(c *cobra.Command) {
 			return run(cmd, args)
 		}
 		for _, name := range args {
-			if err := a.ask(cmd, http.MethodDelete, "/skein/images/"+(&url.URL{Path: name}).EscapedPath(), nil, nil); err != nil {
+			if err := d.Ask(cmd, http.MethodDelete, "/skein/images/"+(&url.URL{Path: name}).EscapedPath(), nil, nil); err != nil {
 				return err
 			}
 			fmt.Fprintln(cmd.OutOrStdout(), "Forgotten: "+name)
@@ -130,12 +124,12 @@ func (a *app) addForget(c *cobra.Command) {
 }
 
 // policyCommand is `skein image policy`: whose images services may run.
-func (a *app) policyCommand() *cobra.Command {
+func policyCommand(d daemon.Client) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "policy", Short: "Show which images services of the cluster may run, by registry and signature", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var policy json.RawMessage
-			if err := a.get(cmd, "/skein/images/policy", &policy); err != nil {
+			if err := d.Get(cmd, "/skein/images/policy", &policy); err != nil {
 				return err
 			}
 			b, err := json.MarshalIndent(policy, "", "  ")
@@ -160,12 +154,12 @@ func (a *app) policyCommand() *cobra.Command {
 			if !json.Valid(b) {
 				return fmt.Errorf("%s is not JSON: see \"Allow only images that you trust\" in docs/images.md", args[0])
 			}
-			return a.ask(cmd, http.MethodPut, "/skein/images/policy", json.RawMessage(b), nil)
+			return d.Ask(cmd, http.MethodPut, "/skein/images/policy", json.RawMessage(b), nil)
 		},
 	}, &cobra.Command{
 		Use: "rm", Short: "Remove the policy: services may run any image", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.ask(cmd, http.MethodPut, "/skein/images/policy", struct{}{}, nil)
+			return d.Ask(cmd, http.MethodPut, "/skein/images/policy", struct{}{}, nil)
 		},
 	})
 	return cmd

@@ -11,12 +11,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/byprefix"
+	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
 )
 
 // addGuards wraps verbs that are complete otherwise.
-func addGuards(a *app, root *cobra.Command) {
-	d, finders := a.daemon(), byprefix.Docker()
+func addGuards(root *cobra.Command, d daemon.Client, docker *command.DockerCli) {
+	finders := byprefix.Docker()
 	for kind, find := range finders {
 		byprefix.Guard(d, child(child(root, kind), "rm"), kind, find)
 	}
@@ -29,12 +30,12 @@ func addGuards(a *app, root *cobra.Command) {
 	for _, group := range []string{"service", "stack", "node", "secret", "config", "network", "volume", "container", "system"} {
 		for _, c := range child(root, group).Commands() {
 			if slices.Contains([]string{"ls", "ps", "services", "inspect", "events"}, c.Name()) {
-				escapeOutput(a.docker, c)
+				escapeOutput(docker, c)
 			}
 		}
 	}
 	for _, name := range []string{"ps", "inspect", "events"} {
-		escapeOutput(a.docker, child(root, name))
+		escapeOutput(docker, child(root, name))
 	}
 }
 

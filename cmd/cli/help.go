@@ -32,7 +32,7 @@ var groups = []struct {
 }
 
 // setHelp gives the root a short help of its own; the verbs keep docker's.
-func setHelp(root *cobra.Command, own map[*cobra.Command]bool) {
+func setHelp(root *cobra.Command, own []*cobra.Command) {
 	byDefault := root.HelpFunc()
 	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
 		if cmd != root {
@@ -43,7 +43,7 @@ func setHelp(root *cobra.Command, own map[*cobra.Command]bool) {
 	})
 }
 
-func writeHelp(w io.Writer, root *cobra.Command, own map[*cobra.Command]bool) {
+func writeHelp(w io.Writer, root *cobra.Command, own []*cobra.Command) {
 	fmt.Fprint(w, intro)
 	shown := map[string]bool{"help": true, "completion": true}
 	section := func(title string, cmds []*cobra.Command) {
@@ -58,7 +58,7 @@ func writeHelp(w io.Writer, root *cobra.Command, own map[*cobra.Command]bool) {
 	}
 	var ours []*cobra.Command
 	for _, c := range root.Commands() {
-		if own[c] && c.IsAvailableCommand() {
+		if slices.Contains(own, c) && c.IsAvailableCommand() {
 			ours = append(ours, c)
 		}
 	}

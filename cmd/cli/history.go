@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
 	"skein/manager/api/jsondiff"
 	"skein/manager/api/redact"
@@ -33,7 +34,7 @@ type revision struct {
 type revisionChange struct{ Path, Old, New string }
 
 // historyCommand is `skein service history`: who changed a service, when and what.
-func (a *app) historyCommand() *cobra.Command {
+func historyCommand(d daemon.Client) *cobra.Command {
 	var o *output.Options
 	var diff string
 	var limit int
@@ -43,20 +44,20 @@ func (a *app) historyCommand() *cobra.Command {
 		Short: "Show the revisions of a service: who changed what, and when",
 		Example: "  skein service history web\n  skein service history web --diff 3 5\n  skein service history web --format json\n" +
 			"  skein service rollback --to 3 web",
-		Args: cobra.RangeArgs(1, 2), ValidArgsFunction: a.daemon().CompleteSpecs("/services"),
+		Args: cobra.RangeArgs(1, 2), ValidArgsFunction: d.CompleteSpecs("/services"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if diff != "" {
 				if err := cmp.Or(onlyFlags(cmd, "diff", "format", "last", redact.Query), checkFormat(o.Format)); err != nil {
 					return err
 				}
-				return a.showDiff(cmd, args, diff, o.Format, show)
+				return showDiff(d, cmd, args, diff, o.Format, show)
 			}
 			if len(args) != 1 {
 				return fmt.Errorf("%q takes one service; a second number belongs to --diff", cmd.CommandPath())
 			}
 			revisions := []revision{}
 			path := revisionsPath(args[0], show) + fmt.Sprint("limit=", limit)
-			if err := a.get(cmd, path, &revisions); err != nil {
+			if err := d.Get(cmd, path, &revisions); err != nil {
 				return err
 			}
 			return revisionTable.Print(cmd.OutOrStdout(), o, revisions)
@@ -79,7 +80,7 @@ func revisionsPath(service string, showCredentials bool) string {
 }
 
 // showDiff shows what changed between two revisions. The second number is the last argument, or stands behind "..".
-func (a *app) showDiff(cmd *cobra.Command, args []string, diff, format string, show bool) error {
+func showDiff(d daemon.Client, cmd *cobra.Command, args []string, diff, format string, show bool) error {
 	from, to, both := strings.Cut(diff, "..")
 	if len(args) == 2 {
 		if both {
@@ -101,13 +102,13 @@ func (a *app) showDiff(cmd *cobra.Command, args []string, diff, format string, s
 	path := revisionsPath(args[0], show) + "number="
 	if !both {
 		var one []revision
-		if err := a.get(cmd, path+fmt.Sprint(numbers[0]), &one); err != nil {
+		if err := d.Get(cmd, path+fmt.Sprint(numbers[0]), &one); err != nil {
 			return err
 		}
 		return printChanges(cmd.OutOrStdout(), format, one[0].Changes)
 	}
 	var pair []revision
-	if err := a.get(cmd, fmt.Sprintf("%s%d,%d", path, numbers[0], numbers[1]), &pair); err != nil {
+	if err := d.Get(cmd, fmt.Sprintf("%s%d,%d", path, numbers[0], numbers[1]), &pair); err != nil {
 		return err
 	}
 	specs := map[uint64]json.RawMessage{}
@@ -184,7 +185,7 @@ func printChanges(w io.Writer, format string, changes []revisionChange) error {
 }
 
 // addRollbackTo lets docker's `service rollback` return to any revision.
-func (a *app) addRollbackTo(c *cobra.Command) {
+func addRollbackTo(d daemon.Client, c *cobra.Command) {
 	to := c.Flags().Uint64("to", 0, "Return to this revision, of those that \"service history\" lists, instead of the previous one")
 	run := c.RunE
 	c.RunE = func(cmd *cobra.Command, args []string) error {
@@ -196,7 +197,7 @@ func (a *app) addRollbackTo(c *cobra.Command) {
 		}
 		path := "/skein/services/" + url.PathEscape(args[0]) + "/rollback"
 		var reply struct{ Warnings []string }
-		if err := a.ask(cmd, http.MethodPost, path, struct{ To uint64 }{*to}, &reply); err != nil {
+		if err := d.Ask(cmd, http.MethodPost, path, struct{ To uint64 }{*to}, &reply); err != nil {
 			return err
 		}
 		for _, warning := range reply.Warnings {

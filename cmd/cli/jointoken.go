@@ -27,14 +27,14 @@ type limitedToken struct {
 const joinTokensPath = "/skein/join-tokens"
 
 // joinTokenCommands are what docker's `swarm join-token` cannot do: tokens that end.
-func (a *app) joinTokenCommands() []*cobra.Command {
+func joinTokenCommands(d daemon.Client) []*cobra.Command {
 	return []*cobra.Command{
-		a.joinTokenCreate(), daemon.ListCommand(a.daemon(), "List the join tokens that are limited in time or uses", joinTokensPath, joinTokenTable),
-		removeCommand(a, "rm TOKEN-ID [TOKEN-ID...]", "Revoke join tokens that are limited in time or uses", joinTokensPath),
+		joinTokenCreate(d), daemon.ListCommand(d, "List the join tokens that are limited in time or uses", joinTokensPath, joinTokenTable),
+		removeCommand(d, "rm TOKEN-ID [TOKEN-ID...]", "Revoke join tokens that are limited in time or uses", joinTokensPath),
 	}
 }
 
-func (a *app) joinTokenCreate() *cobra.Command {
+func joinTokenCreate(d daemon.Client) *cobra.Command {
 	var req struct {
 		Role        string
 		TTL         time.Duration
@@ -45,7 +45,7 @@ func (a *app) joinTokenCreate() *cobra.Command {
 		Use: "create --role worker|manager [--ttl DURATION] [--uses N]", Short: "Make a join token that is limited in time or uses, and print it", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var t limitedToken
-			if err := a.ask(cmd, http.MethodPost, joinTokensPath, req, &t); err != nil {
+			if err := d.Ask(cmd, http.MethodPost, joinTokensPath, req, &t); err != nil {
 				return err
 			}
 			_, err := fmt.Fprintln(cmd.OutOrStdout(), t.Token)

@@ -35,13 +35,13 @@ func listOptions(cmd *cobra.Command) *output.Options {
 }
 
 // removeCommand deletes what the arguments name at one of our own paths, and prints each name.
-func removeCommand(a *app, use, short, path string) *cobra.Command {
+func removeCommand(d daemon.Client, use, short, path string) *cobra.Command {
 	return &cobra.Command{
 		Use: use, Short: short, Args: cobra.MinimumNArgs(1),
-		ValidArgsFunction: daemon.Complete(a.daemon(), path, func(o struct{ ID, Name string }) string { return cmp.Or(o.ID, o.Name) }),
+		ValidArgsFunction: daemon.Complete(d, path, func(o struct{ ID, Name string }) string { return cmp.Or(o.ID, o.Name) }),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			for _, name := range args {
-				if err := a.ask(cmd, http.MethodDelete, path+"/"+url.PathEscape(name), nil, nil); err != nil {
+				if err := d.Ask(cmd, http.MethodDelete, path+"/"+url.PathEscape(name), nil, nil); err != nil {
 					return err
 				}
 				fmt.Fprintln(cmd.OutOrStdout(), name)

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
 )
 
@@ -27,7 +28,7 @@ type clusterRegistry struct {
 
 const registriesPath = "/skein/registries"
 
-func (a *app) registryLogin() *cobra.Command {
+func registryLogin(d daemon.Client) *cobra.Command {
 	var req struct {
 		Host, Username, Password, Helper string
 		CloudIdentity                    bool
@@ -57,7 +58,7 @@ Registries of Amazon, Google and Azure take passwords that last for hours. With 
 					return err
 				}
 			}
-			if err := a.ask(cmd, http.MethodPost, registriesPath, req, nil); err != nil {
+			if err := d.Ask(cmd, http.MethodPost, registriesPath, req, nil); err != nil {
 				return err
 			}
 			_, err := fmt.Fprintf(cmd.OutOrStdout(), "The cluster has a credential for %s.\n", req.Host)
@@ -100,11 +101,11 @@ func readPassword(cmd *cobra.Command, stdin bool) (string, error) {
 	return password, nil
 }
 
-func (a *app) registryLogout() *cobra.Command {
+func registryLogout(d daemon.Client) *cobra.Command {
 	return &cobra.Command{
 		Use: "logout HOST", Short: "Remove the cluster's credential for a registry", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.ask(cmd, http.MethodDelete, registriesPath+"/"+url.PathEscape(args[0]), nil, nil)
+			return d.Ask(cmd, http.MethodDelete, registriesPath+"/"+url.PathEscape(args[0]), nil, nil)
 		},
 	}
 }

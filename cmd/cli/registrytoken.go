@@ -24,17 +24,17 @@ type registryToken struct {
 const registryTokensPath = "/skein/registry/tokens"
 
 // registryCommand is `skein registry`: the registry that every node has, and the cluster's credentials for others.
-func (a *app) registryCommand() *cobra.Command {
+func registryCommand(d daemon.Client) *cobra.Command {
 	cmd := &cobra.Command{Use: "registry", Short: "Manage this node's image registry and the cluster's logins to other registries"}
 	token := &cobra.Command{Use: "token", Short: "Make, list and remove the tokens that clients log in with"}
-	token.AddCommand(a.registryTokenCreate(), daemon.ListCommand(a.daemon(), "List the tokens, without their secrets", registryTokensPath, registryTokenTable),
-		removeCommand(a, "rm TOKEN-ID [TOKEN-ID...]", "Revoke tokens, and the logins made with them", registryTokensPath))
-	cmd.AddCommand(token, a.registryLogin(), a.registryLogout(),
-		daemon.ListCommand(a.daemon(), "List the registries that the cluster has a credential for", registriesPath, registryTable), a.registryPrune())
+	token.AddCommand(registryTokenCreate(d), daemon.ListCommand(d, "List the tokens, without their secrets", registryTokensPath, registryTokenTable),
+		removeCommand(d, "rm TOKEN-ID [TOKEN-ID...]", "Revoke tokens, and the logins made with them", registryTokensPath))
+	cmd.AddCommand(token, registryLogin(d), registryLogout(d),
+		daemon.ListCommand(d, "List the registries that the cluster has a credential for", registriesPath, registryTable), registryPrune(d))
 	return cmd
 }
 
-func (a *app) registryTokenCreate() *cobra.Command {
+func registryTokenCreate(d daemon.Client) *cobra.Command {
 	var req struct {
 		Description string
 		ReadOnly    bool
@@ -44,7 +44,7 @@ func (a *app) registryTokenCreate() *cobra.Command {
 		Use: "create [--read-only] [--ttl DURATION]", Short: "Make a token and print it; docker login takes it as the password of any user", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var t registryToken
-			if err := a.ask(cmd, http.MethodPost, registryTokensPath, req, &t); err != nil {
+			if err := d.Ask(cmd, http.MethodPost, registryTokensPath, req, &t); err != nil {
 				return err
 			}
 			_, err := fmt.Fprintln(cmd.OutOrStdout(), t.Secret)
@@ -69,13 +69,13 @@ var registryTokenTable = output.Table[registryToken]{
 	},
 }
 
-func (a *app) registryPrune() *cobra.Command {
+func registryPrune(d daemon.Client) *cobra.Command {
 	var req struct{ Age time.Duration }
 	cmd := &cobra.Command{
 		Use: "prune", Short: "Delete images from this node's registry that lost their tags to newer ones", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var done struct{ Deleted []string }
-			if err := a.ask(cmd, http.MethodPost, "/skein/registry/prune", req, &done); err != nil {
+			if err := d.Ask(cmd, http.MethodPost, "/skein/registry/prune", req, &done); err != nil {
 				return err
 			}
 			for _, name := range done.Deleted {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/containerd/errdefs"
 	dockercli "github.com/docker/cli/cli"
+	"github.com/docker/cli/cli/command"
 	"github.com/docker/cli/opts"
 	"github.com/moby/moby/api/pkg/stdcopy"
 	"github.com/moby/moby/api/types/container"
@@ -20,6 +21,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"skein/cmd/cli/daemon"
 	"skein/manager/api"
 )
 
@@ -32,14 +34,14 @@ const (
 )
 
 // addRunLike adds run --like, which runs a command as a job of one task.
-func (a *app) addRunLike(c *cobra.Command) {
+func addRunLike(d daemon.Client, c *cobra.Command) {
 	like := c.Flags().String("like", "", "Run COMMAND as one task with the image, environment, networks and secrets of this service; name no IMAGE")
 	run := c.RunE
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		if !cmd.Flags().Changed("like") {
 			return run(cmd, args)
 		}
-		code, err := a.runLike(cmd, *like, args)
+		code, err := runLike(d, cmd, *like, args)
 		if err != nil {
 			return dockercli.StatusError{Cause: err, StatusCode: notRun}
 		}
@@ -50,16 +52,20 @@ func (a *app) addRunLike(c *cobra.Command) {
 	}
 }
 
-func (a *app) runLike(cmd *cobra.Command, service string, command []string) (int, error) {
+func runLike(d daemon.Client, cmd *cobra.Command, service string, command []string) (int, error) {
 	if err := onlyFlags(cmd, "like", "env", "entrypoint", "user", "workdir", "rm"); err != nil {
 		return 0, err
 	}
-	ctx, docker := cmd.Context(), a.docker.Client()
+	cli, err := d.Docker(cmd)
+	if err != nil {
+		return 0, err
+	}
+	ctx, docker := cmd.Context(), cli.Client()
 	model, err := docker.ServiceInspect(ctx, service, client.ServiceInspectOptions{})
 	if err != nil {
 		return 0, err
 	}
-	a.removeOrphanedJobs(ctx)
+	removeOrphanedJobs(ctx, docker)
 	spec := jobLike(model.Service.Spec, command)
 	override(spec.TaskTemplate.ContainerSpec, cmd.Flags())
 	job, err := docker.ServiceCreate(context.WithoutCancel(ctx), client.ServiceCreateOptions{Spec: spec}) // only its answer says what to remove
@@ -70,24 +76,24 @@ func (a *app) runLike(cmd *cobra.Command, service string, command []string) (int
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), removeTimeout)
 		defer cancel()
 		if _, err := docker.ServiceRemove(ctx, job.ID, client.ServiceRemoveOptions{}); err != nil {
-			fmt.Fprintf(a.docker.Err(), "WARNING: remove the job with \"skein service rm %s\": %v\n", spec.Name, err)
+			fmt.Fprintf(cli.Err(), "WARNING: remove the job with \"skein service rm %s\": %v\n", spec.Name, err)
 		}
 	}()
-	task, err := a.awaitTask(ctx, job.ID, func(t swarm.Task) bool { return t.Status.State == swarm.TaskStateRunning || taskEnded(t) })
+	task, err := awaitTask(ctx, cli, job.ID, func(t swarm.Task) bool { return t.Status.State == swarm.TaskStateRunning || taskEnded(t) })
 	if err != nil {
 		return 0, err
 	}
 	if s := task.Status.ContainerStatus; s != nil && s.ContainerID != "" {
-		if err := a.followJob(cmd, job.ID); err != nil && ctx.Err() == nil { // no reason to stop a migration half way
-			fmt.Fprintf(a.docker.Err(), "WARNING: the output is incomplete: %v\n", err)
+		if err := followJob(d, cmd, cli, job.ID); err != nil && ctx.Err() == nil { // no reason to stop a migration half way
+			fmt.Fprintf(cli.Err(), "WARNING: the output is incomplete: %v\n", err)
 		}
 	}
-	if task, err = a.awaitTask(ctx, job.ID, taskEnded); err != nil || task.Status.State == swarm.TaskStateComplete {
+	if task, err = awaitTask(ctx, cli, job.ID, taskEnded); err != nil || task.Status.State == swarm.TaskStateComplete {
 		return 0, err
 	}
 	if s := task.Status.ContainerStatus; s != nil && s.ExitCode > 0 {
 		if !strings.Contains(task.Status.Err, "non-zero exit") {
-			fmt.Fprintln(a.docker.Err(), task.Status.Err)
+			fmt.Fprintln(cli.Err(), task.Status.Err)
 		}
 		return s.ExitCode, nil
 	}
@@ -145,21 +151,21 @@ func taskEnded(t swarm.Task) bool {
 	}, t.Status.State)
 }
 
-func (a *app) tasksOf(ctx context.Context, job string) ([]swarm.Task, error) {
-	list, err := a.docker.Client().TaskList(ctx, client.TaskListOptions{Filters: client.Filters{}.Add("service", job)})
+func tasksOf(ctx context.Context, docker client.APIClient, job string) ([]swarm.Task, error) {
+	list, err := docker.TaskList(ctx, client.TaskListOptions{Filters: client.Filters{}.Add("service", job)})
 	return list.Items, err
 }
 
 // awaitTask waits until the job's task has reached a state, and says why it waits. It sits out an election or a restart of the daemon:
 // giving up would end the task.
-func (a *app) awaitTask(ctx context.Context, job string, reached func(swarm.Task) bool) (swarm.Task, error) {
+func awaitTask(ctx context.Context, cli command.Cli, job string, reached func(swarm.Task) bool) (swarm.Task, error) {
 	for said := ""; ; {
-		tasks, err := a.tasksOf(ctx, job)
+		tasks, err := tasksOf(ctx, cli.Client(), job)
 		if i := slices.IndexFunc(tasks, reached); i >= 0 {
 			return tasks[i], nil
 		}
 		if err == nil && len(tasks) == 0 { // not yet, or the job was removed
-			_, err = a.docker.Client().ServiceInspect(ctx, job, client.ServiceInspectOptions{})
+			_, err = cli.Client().ServiceInspect(ctx, job, client.ServiceInspectOptions{})
 		}
 		why := ""
 		switch {
@@ -175,7 +181,7 @@ func (a *app) awaitTask(ctx context.Context, job string, reached func(swarm.Task
 			why = tasks[0].Status.Err
 		}
 		if why != "" && why != said {
-			fmt.Fprintln(a.docker.Err(), "waiting:", why)
+			fmt.Fprintln(cli.Err(), "waiting:", why)
 			said = why
 		}
 		select {
@@ -187,26 +193,26 @@ func (a *app) awaitTask(ctx context.Context, job string, reached func(swarm.Task
 }
 
 // followJob prints the output of a job's container until it ends. It asks by name: the id may not have reached this manager yet.
-func (a *app) followJob(cmd *cobra.Command, job string) error {
-	list, err := a.taskContainers(cmd, job, true)
+func followJob(d daemon.Client, cmd *cobra.Command, cli command.Cli, job string) error {
+	list, err := taskContainers(d, cmd, job, true)
 	if len(list) == 0 {
 		return cmp.Or(err, errors.New("the job's container is gone"))
 	}
-	logs, err := a.docker.Client().ContainerLogs(cmd.Context(), list[0].Name, client.ContainerLogsOptions{ShowStdout: true, ShowStderr: true, Follow: true})
+	logs, err := cli.Client().ContainerLogs(cmd.Context(), list[0].Name, client.ContainerLogsOptions{ShowStdout: true, ShowStderr: true, Follow: true})
 	if err != nil {
 		return err
 	}
-	_, err = stdcopy.StdCopy(a.docker.Out(), a.docker.Err(), logs)
+	_, err = stdcopy.StdCopy(cli.Out(), cli.Err(), logs)
 	return errors.Join(err, logs.Close())
 }
 
 // removeOrphanedJobs removes the ended jobs of clients that were killed. What fails is left to the next run.
-func (a *app) removeOrphanedJobs(ctx context.Context) {
-	jobs, _ := a.docker.Client().ServiceList(ctx, client.ServiceListOptions{Filters: client.Filters{}.Add("label", likeLabel)})
+func removeOrphanedJobs(ctx context.Context, docker client.APIClient) {
+	jobs, _ := docker.ServiceList(ctx, client.ServiceListOptions{Filters: client.Filters{}.Add("label", likeLabel)})
 	inUse := func(t swarm.Task) bool { return !taskEnded(t) || time.Since(t.UpdatedAt) < orphanAge }
 	for _, job := range jobs.Items {
-		if tasks, _ := a.tasksOf(ctx, job.ID); len(tasks) > 0 && !slices.ContainsFunc(tasks, inUse) {
-			_, _ = a.docker.Client().ServiceRemove(ctx, job.ID, client.ServiceRemoveOptions{})
+		if tasks, _ := tasksOf(ctx, docker, job.ID); len(tasks) > 0 && !slices.ContainsFunc(tasks, inUse) {
+			_, _ = docker.ServiceRemove(ctx, job.ID, client.ServiceRemoveOptions{})
 		}
 	}
 }

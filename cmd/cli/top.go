@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
+	"skein/cmd/cli/daemon"
 	"skein/manager/api"
 )
 
@@ -35,7 +36,7 @@ type usage struct {
 }
 
 // addClusterTop makes top without a container show the tasks of the cluster.
-func (a *app) addClusterTop(c *cobra.Command) {
+func addClusterTop(d daemon.Client, c *cobra.Command) {
 	once := c.Flags().Bool("no-stream", false, "Print the tasks once and quit")
 	service := c.Flags().String("service", "", "Show only the tasks of this service")
 	c.Use, c.Short, c.Args = "top [CONTAINER [ps OPTIONS]]", "Show what the tasks of the cluster use, or the processes of a container", cobra.ArbitraryArgs
@@ -43,7 +44,7 @@ func (a *app) addClusterTop(c *cobra.Command) {
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		switch {
 		case len(args) == 0:
-			return a.clusterTop(cmd, *service, *once)
+			return clusterTop(d, cmd, *service, *once)
 		case *once || *service != "":
 			return errors.New("--no-stream and --service are for the whole cluster: name no container")
 		}
@@ -51,18 +52,22 @@ func (a *app) addClusterTop(c *cobra.Command) {
 	}
 }
 
-func (a *app) clusterTop(cmd *cobra.Command, service string, once bool) error {
-	rows, err := a.sample(cmd, service, nil)
+func clusterTop(d daemon.Client, cmd *cobra.Command, service string, once bool) error {
+	docker, err := d.Docker(cmd)
+	if err != nil {
+		return err
+	}
+	rows, err := sample(d, cmd, service, nil)
 	for pause := topInterval / 4; err == nil; pause = topInterval {
 		select {
 		case <-cmd.Context().Done():
 			return cmd.Context().Err()
 		case <-time.After(pause):
 		}
-		if rows, err = a.sample(cmd, service, rows); err != nil {
+		if rows, err = sample(d, cmd, service, rows); err != nil {
 			break
 		}
-		shown, out := rows, a.docker.Out()
+		shown, out := rows, docker.Out()
 		if height, _ := out.GetTtySize(); !once && height > 2 {
 			shown = rows[:min(len(rows), int(height)-2)]
 			fmt.Fprint(out, "\033[H\033[2J")
@@ -75,8 +80,12 @@ func (a *app) clusterTop(cmd *cobra.Command, service string, once bool) error {
 }
 
 // sample measures the running tasks, the busiest first.
-func (a *app) sample(cmd *cobra.Command, service string, before []usage) ([]usage, error) {
-	tasks, err := a.readyContainers(cmd, service)
+func sample(d daemon.Client, cmd *cobra.Command, service string, before []usage) ([]usage, error) {
+	tasks, err := readyContainers(d, cmd, service)
+	if err != nil {
+		return nil, err
+	}
+	docker, err := d.Docker(cmd)
 	if err != nil {
 		return nil, err
 	}
@@ -90,7 +99,7 @@ func (a *app) sample(cmd *cobra.Command, service string, before []usage) ([]usag
 	for i, t := range tasks {
 		g.Go(func() error {
 			u := usage{TaskContainer: t}
-			u.stats, u.err = a.statsOf(cmd.Context(), t.Name)
+			u.stats, u.err = statsOf(cmd.Context(), docker.Client(), t.Name)
 			if e := earlier[t.Task]; e != nil && u.stats.Read.After(e.Read) {
 				used := float64(u.stats.CPUStats.CPUUsage.TotalUsage) - float64(e.CPUStats.CPUUsage.TotalUsage)
 				u.cpu = max(0, 100*used/float64(u.stats.Read.Sub(e.Read)))
@@ -104,15 +113,15 @@ func (a *app) sample(cmd *cobra.Command, service string, before []usage) ([]usag
 	return rows, cmd.Context().Err()
 }
 
-func (a *app) statsOf(ctx context.Context, name string) (stats container.StatsResponse, err error) {
+func statsOf(ctx context.Context, docker client.APIClient, name string) (stats container.StatsResponse, err error) {
 	ctx, cancel := context.WithTimeout(ctx, topTimeout)
 	defer cancel()
-	res, err := a.docker.Client().ContainerStats(ctx, name, client.ContainerStatsOptions{})
+	res, err := docker.ContainerStats(ctx, name, client.ContainerStatsOptions{})
 	if err != nil {
 		return stats, err
 	}
 	defer res.Body.Close()
-	err = json.NewDecoder(io.LimitReader(res.Body, maxAnswer)).Decode(&stats)
+	err = json.NewDecoder(io.LimitReader(res.Body, daemon.MaxAnswer)).Decode(&stats)
 	return stats, err
 }
 

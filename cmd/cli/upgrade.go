@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"skein/cmd/cli/daemon"
 )
 
 // upgradeStatus is what the daemon says of the cluster's way to a new version.
@@ -20,8 +22,8 @@ type upgradeStatus struct {
 	}
 }
 
-// upgradeCommand is `skein swarm upgrade`: until when the former version can return, and the end of that.
-func (a *app) upgradeCommand() *cobra.Command {
+// swarmUpgradeCommand is `skein swarm upgrade`: until when the former version can return, and the end of that.
+func swarmUpgradeCommand(d daemon.Client) *cobra.Command {
 	var req struct {
 		Finish bool
 		After  time.Duration
@@ -39,7 +41,7 @@ func (a *app) upgradeCommand() *cobra.Command {
 				method, body = http.MethodPost, req
 			}
 			var st upgradeStatus
-			if err := a.ask(cmd, method, "/skein/upgrade", body, &st); err != nil {
+			if err := d.Ask(cmd, method, "/skein/upgrade", body, &st); err != nil {
 				return err
 			}
 			return printUpgrade(cmd.OutOrStdout(), st)

@@ -15,11 +15,11 @@ import (
 const usersPath = "/skein/users"
 
 // userCommand is `skein user`.
-func (a *app) userCommand() *cobra.Command {
+func userCommand(d daemon.Client) *cobra.Command {
 	var change account.UserChange
 	send := func(cmd *cobra.Command, args []string) error {
 		change.Name = args[0]
-		if err := a.ask(cmd, http.MethodPost, usersPath+"/"+cmd.Name(), change, nil); err != nil {
+		if err := d.Ask(cmd, http.MethodPost, usersPath+"/"+cmd.Name(), change, nil); err != nil {
 			return err
 		}
 		_, err := fmt.Fprintln(cmd.OutOrStdout(), change.Name)
@@ -30,7 +30,7 @@ func (a *app) userCommand() *cobra.Command {
 	create.Flags().StringSliceVar(&change.AddRoles, "role", nil, "Role: "+roles)
 	create.Flags().StringArrayVar(&change.AddGrants, "grant", nil, "Grant: "+grants)
 	update := &cobra.Command{Use: "update NAME", Short: "Change a user's roles and grants", Args: cobra.ExactArgs(1), RunE: send}
-	update.ValidArgsFunction = completeUsers(a.daemon())
+	update.ValidArgsFunction = completeUsers(d)
 	update.Flags().StringSliceVar(&change.AddRoles, "role-add", nil, "Add a role: "+roles)
 	update.Flags().StringSliceVar(&change.RemoveRoles, "role-rm", nil, "Remove a role")
 	update.Flags().StringArrayVar(&change.AddGrants, "grant-add", nil, "Add a grant: "+grants)
@@ -39,15 +39,15 @@ func (a *app) userCommand() *cobra.Command {
 		Use: "whoami", Short: "Show who the cluster takes you for", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var u account.User
-			if err := a.get(cmd, "/skein/whoami", &u); err != nil {
+			if err := d.Get(cmd, "/skein/whoami", &u); err != nil {
 				return err
 			}
 			return userTable.Print(cmd.OutOrStdout(), &output.Options{}, []account.User{u})
 		},
 	}
 	cmd := &cobra.Command{Use: "user", Short: "Manage the users of the cluster and their roles"}
-	cmd.AddCommand(create, update, whoami, daemon.ListCommand(a.daemon(), "List users", usersPath, userTable),
-		removeCommand(a, "rm NAME [NAME...]", "Remove users and revoke their tokens", usersPath))
+	cmd.AddCommand(create, update, whoami, daemon.ListCommand(d, "List users", usersPath, userTable),
+		removeCommand(d, "rm NAME [NAME...]", "Remove users and revoke their tokens", usersPath))
 	return cmd
 }
 

@@ -23,37 +23,10 @@ import (
 	"skein/manager/api/account"
 )
 
-const (
-	tokensPath = "/skein/tokens"
-	tokenEnv   = "SKEIN_TOKEN"
-	headersEnv = "DOCKER_CUSTOM_HEADERS"
-)
-
-// userToken is the token of SKEIN_TOKEN, or else the one that docker is set to send.
-func (a *app) userToken() (token string, ok bool) {
-	if token, ok = os.LookupEnv(tokenEnv); ok {
-		return token, true
-	}
-	for pair := range strings.SplitSeq(os.Getenv(headersEnv), ",") {
-		if name, value, _ := strings.Cut(pair, "="); strings.EqualFold(strings.TrimSpace(name), account.TokenHeader) {
-			return value, true
-		}
-	}
-	token, ok = a.docker.ConfigFile().HTTPHeaders[account.TokenHeader]
-	return token, ok
-}
-
-// passToken has docker's verbs send SKEIN_TOKEN. Their configuration would be another way, but login writes that to disk.
-func passToken() error {
-	token, ok := os.LookupEnv(tokenEnv)
-	if !ok {
-		return nil
-	}
-	return os.Setenv(headersEnv, strings.TrimPrefix(os.Getenv(headersEnv)+","+account.TokenHeader+"="+token, ","))
-}
+const tokensPath = "/skein/tokens"
 
 // tokenCommand is `skein token`.
-func (a *app) tokenCommand() *cobra.Command {
+func tokenCommand(d daemon.Client) *cobra.Command {
 	var req account.TokenRequest
 	var dir string
 	create := &cobra.Command{
@@ -61,9 +34,9 @@ func (a *app) tokenCommand() *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			var t account.NewToken
 			if req.User = args[0]; dir != "" {
-				t, err = a.createCertificate(cmd, req, dir)
+				t, err = createCertificate(d, cmd, req, dir)
 			} else {
-				err = a.ask(cmd, http.MethodPost, tokensPath+"/create", req, &t)
+				err = d.Ask(cmd, http.MethodPost, tokensPath+"/create", req, &t)
 			}
 			if err == nil {
 				_, err = fmt.Fprintln(cmd.OutOrStdout(), cmp.Or(t.Secret, t.ID))
@@ -71,20 +44,20 @@ func (a *app) tokenCommand() *cobra.Command {
 			return err
 		},
 	}
-	create.ValidArgsFunction = completeUsers(a.daemon())
+	create.ValidArgsFunction = completeUsers(d)
 	f := create.Flags()
 	f.StringVar(&dir, "cert-dir", "", "Make a client certificate for TCP, in this new directory (DOCKER_CERT_PATH)")
 	f.StringVar(&req.Node, "node", "", "Let everybody on this worker's socket act as the user, without a secret")
 	f.DurationVar(&req.TTL, "ttl", 0, "How long it is good, as 24h; 0: until it is removed")
 	f.StringVar(&req.Description, "description", "", "A word on what it is for")
 	cmd := &cobra.Command{Use: "token", Short: "Manage the tokens and client certificates of users"}
-	cmd.AddCommand(create, daemon.ListCommand(a.daemon(), "List tokens, without their secrets", tokensPath, userTokenTable),
-		removeCommand(a, "rm TOKEN-ID [TOKEN-ID...]", "Revoke tokens, and end their open streams", tokensPath))
+	cmd.AddCommand(create, daemon.ListCommand(d, "List tokens, without their secrets", tokensPath, userTokenTable),
+		removeCommand(d, "rm TOKEN-ID [TOKEN-ID...]", "Revoke tokens, and end their open streams", tokensPath))
 	return cmd
 }
 
 // createCertificate makes a key and a certificate here, and registers the certificate. The token decides how long it is good.
-func (a *app) createCertificate(cmd *cobra.Command, req account.TokenRequest, dir string) (t account.NewToken, err error) {
+func createCertificate(d daemon.Client, cmd *cobra.Command, req account.TokenRequest, dir string) (t account.NewToken, err error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return t, err
@@ -103,7 +76,7 @@ func (a *app) createCertificate(cmd *cobra.Command, req account.TokenRequest, di
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return t, fmt.Errorf("--cert-dir wants a new directory: %w", err)
 	}
-	if err := a.ask(cmd, http.MethodPost, tokensPath+"/create", req, &t); err != nil {
+	if err := d.Ask(cmd, http.MethodPost, tokensPath+"/create", req, &t); err != nil {
 		return t, errors.Join(err, os.Remove(dir))
 	}
 	for name, block := range map[string]*pem.Block{

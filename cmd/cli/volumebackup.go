@@ -7,22 +7,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/volumes"
 )
-
-// addVolumes adds the verbs of `volume` that docker does not have, and lets Docker's know the volumes of all nodes.
-func (a *app) addVolumes(root *cobra.Command) {
-	d, group := a.daemon(), child(root, "volume")
-	group.AddCommand(a.volumeBackup(), a.volumeRestore(), a.volumeMove())
-	group.AddCommand(volumes.Commands(d, completeNodes(d))...)
-	volumes.ExtendList(d, child(group, "ls"))
-	volumes.ExtendInspect(d, child(group, "inspect"))
-	volumes.ExtendRemove(d, child(group, "rm"))
-	volumes.ExtendPrune(d, child(group, "prune"))
-	volumes.ExtendNodeRemove(d, child(child(root, "node"), "rm"))
-	volumes.ExtendNodeUpdate(d, child(child(root, "node"), "update"))
-	volumes.ExtendStackRemove(d, child(child(root, "stack"), "rm"))
-}
 
 // locateFile is locate for what must be a file.
 func locateFile(target string) (folder, string, error) {
@@ -33,12 +20,12 @@ func locateFile(target string) (folder, string, error) {
 	return in, name, err
 }
 
-func (a *app) volumeBackup() *cobra.Command {
+func volumeBackup(d daemon.Client) *cobra.Command {
 	var pause backupPause
 	var node string
 	cmd := &cobra.Command{
 		Use: "backup [OPTIONS] VOLUME FILE|s3://BUCKET/KEY", Short: "Save the files of a volume", Args: cobra.ExactArgs(2),
-		ValidArgsFunction: completeVolume(a.daemon(), cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault)),
+		ValidArgsFunction: completeVolume(d, cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault)),
 		Long:              "Save the files of a volume as a tar archive in zstd; FILE may be - for standard output. A manager finds the volume on any node.\nThe file is not encrypted. " + textBuckets,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var in folder
@@ -49,12 +36,12 @@ func (a *app) volumeBackup() *cobra.Command {
 					return err
 				}
 			}
-			query, err := volumes.Source(a.daemon(), cmd, args[0], node)
+			query, err := volumes.Source(d, cmd, args[0], node)
 			if err != nil {
 				return err
 			}
 			pause.begin(cmd, query)
-			content, err := a.request(cmd, http.MethodGet, volumes.ArchivePath(args[0], "backup", query), nil, nil)
+			content, err := d.Request(cmd, http.MethodGet, volumes.ArchivePath(args[0], "backup", query), nil, nil)
 			if err != nil {
 				return err
 			}
@@ -75,14 +62,14 @@ func (a *app) volumeBackup() *cobra.Command {
 	return cmd
 }
 
-func (a *app) volumeRestore() *cobra.Command {
+func volumeRestore(d daemon.Client) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "restore [OPTIONS] VOLUME FILE|s3://BUCKET/KEY", Short: "Make a volume of a backup, and start its service on it", Args: cobra.ExactArgs(2),
-		ValidArgsFunction: completeVolume(a.daemon(), cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault)),
+		ValidArgsFunction: completeVolume(d, cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault)),
 		Long: "Make a volume of a backup or of any tar archive, plain or in gzip or zstd; FILE may be - for standard input.\n" +
 			"Asked on a manager, it takes the place of a volume that is missing or whose node is gone, and the tasks that wait for that start.\n" + textBuckets,
 	}
-	restorer := volumes.RestoreFlags(a.daemon(), cmd)
+	restorer := volumes.RestoreFlags(d, cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if args[1] == "-" {
 			return restorer.Restore(cmd, args[0], cmd.InOrStdin())

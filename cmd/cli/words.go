@@ -3,6 +3,8 @@ package cli
 import (
 	"regexp"
 	"strings"
+
+	"skein/cmd/cli/daemon"
 )
 
 // noConnection finds what docker's client says of a daemon that does not answer, in its older and newer form: the address, and the cause
@@ -17,15 +19,7 @@ func ourWords(text string) string {
 		if m[4] >= 0 {
 			cause = text[m[4]:m[5]]
 		}
-		return text[:m[0]] + cannotConnect(text[m[2]:m[3]], cause)
+		return text[:m[0]] + daemon.CannotConnect(text[m[2]:m[3]], cause)
 	}
 	return strings.NewReplacer("docker swarm ", "skein swarm ", "docker service ", "skein service ").Replace(text)
-}
-
-func cannotConnect(host, cause string) string {
-	if cause != "" {
-		host += " (" + cause + ")"
-	}
-	return "cannot connect to the Skein daemon at " + host + ": is it running? Start it with \"skein daemon\", or name another with -H or SKEIN_HOST " +
-		"(\"skein dev ls\" lists the nodes of a development cluster)"
 }

@@ -1,78 +1,155 @@
-// Package daemon is what Skein's own commands need of the daemon that the command line names.
+// Package daemon is the command line's client of a daemon: which one it is, who asks, and the requests of Skein's own routes.
+// Docker's routes go through docker/cli's client, on the same address and with the same token.
 package daemon
 
 import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
 	"io"
+	"maps"
+	"net"
 	"net/http"
-	"net/url"
+	"os"
+	"runtime"
+	"sync"
 
+	"github.com/containerd/errdefs/pkg/errhttp"
 	"github.com/docker/cli/cli/command"
+	"github.com/docker/cli/cli/flags"
+	"github.com/docker/cli/cli/version"
+	"github.com/moby/moby/api/types/common"
 	"github.com/spf13/cobra"
 
-	"skein/cmd/cli/output"
+	"skein/manager/api/account"
+	"skein/runtime/errkind"
 )
+
+// MaxAnswer bounds what a daemon may send as one JSON value.
+const MaxAnswer = 64 << 20
 
 // Client connects when it is first used. The daemon's errors have the kinds of package errdefs.
 type Client struct {
-	// Ask sends body, if any, as JSON to one of Skein's own paths, and reads the answer into into, if that is not nil.
-	Ask func(cmd *cobra.Command, method, path string, body, into any) error
-	// Request is Ask for streams. A body that is a reader is sent as it is.
-	Request func(cmd *cobra.Command, method, path string, header http.Header, body any) (io.ReadCloser, error)
-	// Docker has the client for Docker's routes.
+	// Docker has the client for Docker's routes, the terminal and the user's configuration.
 	Docker func(cmd *cobra.Command) (command.Cli, error)
 }
 
-// Get reads one of Skein's own paths.
+// New returns the client of the daemon that the root's flags will name. It reads no file before its first use, so verbs that need no
+// daemon start fast and without a home directory.
+func New(docker *command.DockerCli, options *flags.ClientOptions) Client {
+	var once sync.Once
+	var err error
+	return Client{Docker: func(cmd *cobra.Command) (command.Cli, error) {
+		once.Do(func() { err = initialize(cmd, docker, options) })
+		return docker, err
+	}}
+}
+
+func initialize(cmd *cobra.Command, docker *command.DockerCli, options *flags.ClientOptions) error {
+	if err := passToken(); err != nil {
+		return err
+	}
+	host, err := chooseHost(options.Hosts, options.Context, os.Getenv)
+	if err != nil {
+		return err
+	}
+	if host != "" {
+		options.Hosts, options.Context = []string{host}, ""
+	}
+	options.SetDefaultOptions(cmd.Root().Flags())
+	agent := "Skein/" + version.Version + " (" + runtime.GOOS + ")"
+	return docker.Initialize(options, command.WithBaseContext(cmd.Context()), command.WithUserAgent(agent))
+}
+
+// Get reads the JSON at a path.
 func (c Client) Get(cmd *cobra.Command, path string, into any) error {
 	return c.Ask(cmd, http.MethodGet, path, nil, into)
 }
 
-// ListCommand is "ls" for the array at a path.
-func ListCommand[T any](c Client, short, path string, table output.Table[T]) *cobra.Command {
-	cmd := &cobra.Command{Use: "ls", Aliases: []string{"list"}, Short: short, Args: cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions}
-	o := output.ListFlags(cmd)
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		var list []T
-		if err := c.Get(cmd, path, &list); err != nil {
-			return err
-		}
-		return table.Print(cmd.OutOrStdout(), o, list)
+// Ask sends body, if any, as JSON, and reads the answer into into, if that is not nil.
+func (c Client) Ask(cmd *cobra.Command, method, path string, body, into any) error {
+	answer, err := c.Request(cmd, method, path, nil, body)
+	if err != nil {
+		return err
 	}
-	return cmd
+	defer answer.Close()
+	if into == nil {
+		return nil
+	}
+	return json.NewDecoder(io.LimitReader(answer, MaxAnswer)).Decode(into)
 }
 
-// InspectCommand is "inspect" for the objects at path/NAME.
-func InspectCommand[T any](c Client, short, path string, table output.Table[T]) *cobra.Command {
-	cmd := &cobra.Command{Use: "inspect NAME [NAME...]", Short: short, Args: cobra.MinimumNArgs(1)}
-	cmd.ValidArgsFunction = Complete(c, path, func(item T) string { return table.Row(item)[0] })
-	o := output.InspectFlags(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		list := make([]T, len(args))
-		for i, name := range args {
-			if err := c.Get(cmd, path+"/"+url.PathEscape(name), &list[i]); err != nil {
-				return err
-			}
-		}
-		return table.Print(cmd.OutOrStdout(), o, list)
+// Request is Ask for streams: it returns the answer to read. A body that is a reader is sent as it is.
+func (c Client) Request(cmd *cobra.Command, method, path string, header http.Header, body any) (io.ReadCloser, error) {
+	docker, err := c.Docker(cmd)
+	if err != nil {
+		return nil, err
 	}
-	return cmd
+	content, contentType, err := encode(body)
+	if err != nil {
+		return nil, err
+	}
+	req, err := http.NewRequestWithContext(cmd.Context(), method, "http://skein"+path, content)
+	if err != nil {
+		return nil, err
+	}
+	maps.Copy(req.Header, header)
+	req.Header.Set("Content-Type", contentType)
+	if token, ok := Token(docker); ok {
+		req.Header.Set(account.TokenHeader, token)
+	}
+	client := docker.Client()
+	dial := func(ctx context.Context, _, _ string) (net.Conn, error) { return client.Dialer()(ctx) }
+	resp, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: dial}}).Do(req)
+	var unread inputError
+	switch {
+	case errors.As(err, &unread):
+		return nil, unread.error
+	case err != nil && cmd.Context().Err() != nil:
+		return nil, cmd.Context().Err() // by a signal
+	case err != nil:
+		return nil, errors.New(CannotConnect(client.DaemonHost(), err.Error()))
+	case resp.StatusCode/100 == 2 || resp.StatusCode == http.StatusSwitchingProtocols:
+		return resp.Body, nil
+	}
+	defer resp.Body.Close()
+	return nil, refusal(client.DaemonHost(), resp)
 }
 
-// Complete has the shell offer the names in the array at a path.
-func Complete[T any](c Client, path string, name func(T) string) cobra.CompletionFunc {
-	return func(cmd *cobra.Command, _ []string, _ string) (names []string, _ cobra.ShellCompDirective) {
-		var list []T
-		if c.Get(cmd, path, &list) != nil {
-			return nil, cobra.ShellCompDirectiveError
-		}
-		for _, item := range list {
-			names = append(names, output.Line(name(item)))
-		}
-		return names, cobra.ShellCompDirectiveNoFileComp
+func encode(body any) (content io.Reader, contentType string, err error) {
+	switch body := body.(type) {
+	case nil:
+		return nil, "application/json", nil
+	case io.Reader:
+		return input{body}, "application/octet-stream", nil
 	}
+	b, err := json.Marshal(body)
+	return bytes.NewReader(b), "application/json", err
 }
 
-// CompleteSpecs is Complete for "/services", "/secrets" or "/configs".
-func (c Client) CompleteSpecs(path string) cobra.CompletionFunc {
-	return Complete(c, path, func(o struct{ Spec struct{ Name string } }) string { return o.Spec.Name })
+// input marks the errors of what a request sends, which are not the daemon's.
+type input struct{ io.Reader }
+
+type inputError struct{ error }
+
+func (i input) Read(p []byte) (int, error) {
+	n, err := i.Reader.Read(p)
+	if err != nil && err != io.EOF {
+		err = inputError{err}
+	}
+	return n, err
+}
+
+func refusal(host string, resp *http.Response) error {
+	var e common.ErrorResponse
+	err := json.NewDecoder(io.LimitReader(resp.Body, MaxAnswer)).Decode(&e)
+	switch {
+	case err != nil || e.Message == "":
+		return fmt.Errorf("the daemon at %s answered %s", host, resp.Status)
+	case resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusForbidden:
+		return errkind.Denied("Error response from daemon: %s", e.Message)
+	}
+	return errkind.New(errhttp.ToNative(resp.StatusCode), "Error response from daemon: %s", e.Message)
 }

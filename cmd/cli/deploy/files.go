@@ -93,7 +93,7 @@ func (f *files) project(r *run, source *stack.Source, mode stack.BuildMode) (p p
 
 // build is stack.Options.Builder.
 func (r *run) build(o builder.Options, progress string) error {
-	_, err := r.Build(r.cmd, o, progress)
+	_, err := builder.Build(r.cmd.Context(), r.Hijacker(r.cmd), o, os.Stderr, progress)
 	return err
 }
 

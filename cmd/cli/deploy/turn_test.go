@@ -2,6 +2,7 @@ package deploy
 
 import (
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -11,7 +12,7 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/spf13/cobra"
 
-	"skein/cmd/cli/daemon"
+	"skein/cmd/cli/daemon/daemontest"
 	"skein/manager/api/project"
 )
 
@@ -39,29 +40,27 @@ func TestWaitTurn(t *testing.T) {
 			cmd.SetContext(t.Context())
 			cmd.SetOut(&strings.Builder{})
 			cmd.SetErr(&strings.Builder{})
-			r := newRun(daemon.Client{Docker: noDocker, Ask: func(_ *cobra.Command, _, path string, _, into any) (err error) {
-				switch {
+			r := newRun(daemontest.Client(t, func(req *http.Request) (_ any, err error) {
+				switch path := req.RequestURI; {
 				case strings.HasSuffix(path, "/apply"):
 					if steps <- "apply"; len(c.applies) > 0 {
 						err, c.applies = c.applies[0], c.applies[1:]
 					}
-					into.(*project.Deploy).State = project.Succeeded
-					return err
+					return project.Deploy{Verdict: project.Verdict{State: project.Succeeded}}, err
 				case strings.HasSuffix(path, "&leave"):
 					steps <- "leave"
+					return nil, nil
 				case strings.HasSuffix(path, "&wait"):
 					steps <- "wait"
 					time.Sleep(5 * time.Second)
 				default:
 					steps <- "turn"
 				}
-				if into != nil {
-					*into.(*project.Turn), _ = c.turns[0].(project.Turn)
-					err, _ = c.turns[0].(error)
-					c.turns = c.turns[min(1, len(c.turns)-1):]
-				}
-				return err
-			}}, cmd)
+				turn := c.turns[0]
+				c.turns = c.turns[min(1, len(c.turns)-1):]
+				err, _ = turn.(error)
+				return turn, err
+			}), cmd)
 			r.waitTurn = time.Minute
 			err := r.startInTurn("shop", "apply", func() (any, error) { steps <- "prepare"; time.Sleep(c.build); return nil, nil })
 			close(steps)

@@ -2,16 +2,15 @@ package deploy
 
 import (
 	"errors"
+	"net/http"
 	"strings"
 	"testing"
 	"testing/synctest"
 
 	"github.com/containerd/errdefs"
 	dockercli "github.com/docker/cli/cli"
-	"github.com/docker/cli/cli/command"
-	"github.com/spf13/cobra"
 
-	"skein/cmd/cli/daemon"
+	"skein/cmd/cli/daemon/daemontest"
 	"skein/manager/api/project"
 )
 
@@ -31,13 +30,12 @@ func TestAttach(t *testing.T) {
 		"no leader returns": {[]any{running, errdefs.ErrUnavailable}, 1, "skein deploy attach shop.2"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			cmd := attachCommand(daemon.Client{Docker: noDocker, Ask: func(_ *cobra.Command, _, _ string, _, into any) error {
+			cmd := attachCommand(daemontest.Client(t, func(*http.Request) (any, error) {
 				answer := c.answers[0]
 				c.answers = c.answers[min(1, len(c.answers)-1):]
-				*into.(*project.Deploy), _ = answer.(project.Deploy)
 				err, _ := answer.(error)
-				return err
-			}})
+				return answer, err
+			}))
 			var out strings.Builder
 			cmd.SetOut(&out)
 			cmd.SetErr(&out)
@@ -55,4 +53,3 @@ func TestAttach(t *testing.T) {
 }
 
 // noDocker leaves a verdict without the stack's addresses.
-func noDocker(*cobra.Command) (command.Cli, error) { return nil, errdefs.ErrUnavailable }

@@ -82,7 +82,9 @@ type Note struct {
 	service, remark string
 }
 
-func (n Note) String() string { return printable.Line(fmt.Sprintf("%s:%d: %s", n.file, n.line, n.text)) }
+func (n Note) String() string {
+	return printable.Line(fmt.Sprintf("%s:%d: %s", n.file, n.line, n.text))
+}
 
 // At places a remark in the last of the files that have most of the path: later files override earlier ones.
 func At(files []File, text string, path ...string) Note {

@@ -21,8 +21,8 @@ import (
 
 //go:generate libraries/install
 
-// Command returns `skein ui`. token returns the user's token, if the command line has one.
-func Command(c daemon.Client, token func() (string, bool)) *cobra.Command {
+// Command returns `skein ui`.
+func Command(c daemon.Client) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "ui [OPTIONS]", Short: "Serve the web page, and print an address that logs in once", Args: cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		Long:    "Serve the web page until interrupted, and print an address that logs in once. The page has the rights of this command line.",
@@ -46,7 +46,7 @@ func Command(c daemon.Client, token func() (string, bool)) *cobra.Command {
 			return err
 		}
 		g := newGuard(cert, func(token string) { fmt.Fprintf(cmd.OutOrStdout(), "%s/#login=%s\n", baseURL(l.Addr(), cert), token) })
-		user, _ := token()
+		user, _ := daemon.Token(docker)
 		ctx := cmd.Context()
 		srv := &http.Server{
 			Handler: newServer(docker.Client(), docker.ConfigFile(), user).handler(g), ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute,

@@ -12,9 +12,10 @@ import (
 	"net"
 	"os"
 
+	"github.com/containerd/errdefs"
 	"github.com/moby/buildkit/client"
 	"github.com/moby/buildkit/exporter/containerimage/exptypes"
-	"github.com/moby/buildkit/solver/errdefs"
+	solvererr "github.com/moby/buildkit/solver/errdefs"
 	"github.com/moby/buildkit/util/progress/progressui"
 	"golang.org/x/sync/errgroup"
 )
@@ -43,7 +44,9 @@ func Build(ctx context.Context, d Daemon, o Options, screen io.Writer, mode stri
 	if err != nil {
 		return Result{}, fmt.Errorf("--progress %s: %w", mode, err)
 	}
-	c, err := connect(ctx, d, o.Header)
+	ctx, refuse := context.WithCancelCause(ctx)
+	defer refuse(nil)
+	c, err := connect(ctx, refusing{d, refuse}, o.Header)
 	if err != nil {
 		return Result{}, err
 	}
@@ -63,13 +66,27 @@ func Build(ctx context.Context, d Daemon, o Options, screen io.Writer, mode stri
 		if ctx.Err() != nil {
 			return Result{}, context.Cause(ctx)
 		}
-		for _, s := range errdefs.Sources(err) {
+		for _, s := range solvererr.Sources(err) {
 			_ = s.Print(screen) // the error itself follows
 		}
 		return Result{}, err
 	}
 	m := resp.ExporterResponse
 	return Result{ImageID: m[exptypes.ExporterImageConfigDigestKey], Metadata: m}, nil
+}
+
+// refusing ends a build with the cause for which the daemon denied one of its connections. gRPC would bury it in words of its own.
+type refusing struct {
+	daemon Daemon
+	refuse context.CancelCauseFunc
+}
+
+func (r refusing) DialHijack(ctx context.Context, url, proto string, header map[string][]string) (net.Conn, error) {
+	conn, err := r.daemon.DialHijack(ctx, url, proto, header)
+	if errdefs.IsPermissionDenied(err) {
+		r.refuse(err)
+	}
+	return conn, err
 }
 
 func connect(ctx context.Context, d Daemon, own map[string][]string) (*client.Client, error) {

@@ -1,4 +1,4 @@
-package cli
+package daemon
 
 import (
 	"errors"
@@ -31,4 +31,13 @@ func chooseHost(flag []string, dockerContext string, getenv func(string) string)
 		host = "unix://" + host
 	}
 	return host, nil
+}
+
+// CannotConnect is the message for a daemon that does not answer. The cause may be empty.
+func CannotConnect(host, cause string) string {
+	if cause != "" {
+		host += " (" + cause + ")"
+	}
+	return "cannot connect to the Skein daemon at " + host + ": is it running? Start it with \"skein daemon\", or name another with -H or SKEIN_HOST " +
+		"(\"skein dev ls\" lists the nodes of a development cluster)"
 }
