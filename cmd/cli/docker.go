@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"os"
@@ -115,7 +116,7 @@ func addNodeWarnings(c *cobra.Command, docker *command.DockerCli) {
 		list, err := docker.Client().NodeList(cmd.Context(), client.NodeListOptions{})
 		for _, n := range list.Items {
 			if n.Status.State == swarm.NodeStateReady && n.Status.Message != "" {
-				fmt.Fprintf(docker.Err(), "WARNING: %s: %s\n", nodeName(n.ID, n.Description.Hostname), n.Status.Message)
+				fmt.Fprintf(docker.Err(), "WARNING: %s: %s\n", cmp.Or(n.Description.Hostname, n.ID), n.Status.Message)
 			}
 		}
 		return err

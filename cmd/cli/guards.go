@@ -10,21 +10,21 @@ import (
 	"github.com/docker/cli/cli/command"
 	"github.com/spf13/cobra"
 
-	"skein/cmd/cli/byprefix"
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
+	"skein/cmd/cli/verbs"
 )
 
 // addGuards wraps verbs that are complete otherwise.
 func addGuards(root *cobra.Command, d daemon.Client, docker *command.DockerCli) {
-	finders := byprefix.Docker()
+	finders := dockerFinders()
 	for kind, find := range finders {
-		byprefix.Guard(d, child(child(root, kind), "rm"), kind, find)
+		guardPrefixes(d, child(child(root, kind), "rm"), kind, find)
 	}
-	byprefix.Guard(d, child(root, "rm"), "container", finders["container"])
-	byprefix.Guard(d, child(root, "rmi"), "image", finders["image"])
-	byprefix.Guard(d, child(child(child(root, "swarm"), "join-token"), "rm"), "join token", byprefix.Tokens(d, joinTokensPath))
-	byprefix.Guard(d, child(child(child(root, "registry"), "token"), "rm"), "registry token", byprefix.Tokens(d, registryTokensPath))
+	guardPrefixes(d, child(root, "rm"), "container", finders["container"])
+	guardPrefixes(d, child(root, "rmi"), "image", finders["image"])
+	guardPrefixes(d, child(child(child(root, "swarm"), "join-token"), "rm"), "join token", tokenFinder(d, verbs.JoinTokensPath))
+	guardPrefixes(d, child(child(child(root, "registry"), "token"), "rm"), "registry token", tokenFinder(d, verbs.RegistryTokensPath))
 
 	// Not image ls, which has colours, nor what passes on the output of a container.
 	for _, group := range []string{"service", "stack", "node", "secret", "config", "network", "volume", "container", "system"} {

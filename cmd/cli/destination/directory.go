@@ -1,6 +1,6 @@
 // Package destination keeps backups where their owner wants them: in a directory, or below a prefix of a bucket in S3 and in what speaks its protocol.
 //
-// Both kinds have the same methods, for which cmd/cli, the only user, declares an interface. A backup appears under its name when it is whole: what
+// Both kinds are a Folder. A backup appears under its name when it is whole: what
 // fails leaves nothing. The package knows nothing of what it keeps.
 package destination
 

@@ -1,4 +1,4 @@
-// Package routes is "skein route", and the flags that give a service routes.
+// Package routes is "skein route", the flags that give a service routes, and the choice of their port.
 package routes
 
 import (

@@ -14,7 +14,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 	"github.com/moby/moby/client"
 
-	"skein/cmd/cli/routeport"
+	"skein/cmd/cli/routes"
 	"skein/cmd/cli/stackfile"
 	"skein/manager/api/project"
 )
@@ -64,7 +64,7 @@ func (d *Deployment) Project(ctx context.Context) (p project.Project, err error)
 		if keep {
 			task.ContainerSpec.Image, task.Placement.Platforms = have.TaskTemplate.ContainerSpec.Image, orZero(have.TaskTemplate.Placement).Platforms
 		}
-		routeport.Chooser{Daemon: d.APIClient, Auth: service.RegistryAuth, Warnings: d.cli.Err()}.Set(ctx, &service.Spec, have)
+		routes.PortChooser{Daemon: d.APIClient, Auth: service.RegistryAuth, Warnings: d.cli.Err()}.Set(ctx, &service.Spec, have)
 		p.Services = append(p.Services, service)
 	}
 	return p, nil

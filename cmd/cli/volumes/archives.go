@@ -19,8 +19,8 @@ import (
 	"skein/manager/api/volume"
 )
 
-// ArchivePath is the route that reads or writes the files of a volume.
-func ArchivePath(name, verb string, query url.Values) string {
+// archivePath is the route that reads or writes the files of a volume.
+func archivePath(name, verb string, query url.Values) string {
 	return "/skein/volumes/" + url.PathEscape(name) + "/" + verb + "?" + query.Encode()
 }
 
@@ -31,9 +31,9 @@ func membership(c daemon.Client, cmd *cobra.Command) (swarm.Info, error) {
 	return info.Swarm, err
 }
 
-// Source returns the query that has a manager read a volume on its node: the one that is named, else the one whose copy services use, else
+// sourceQuery returns the query that has a manager read a volume on its node: the one that is named, else the one whose copy services use, else
 // the one that has it. It is empty for the node that is asked.
-func Source(c daemon.Client, cmd *cobra.Command, name, node string) (url.Values, error) {
+func sourceQuery(c daemon.Client, cmd *cobra.Command, name, node string) (url.Values, error) {
 	if node == "" {
 		if own, err := membership(c, cmd); err != nil || !own.ControlAvailable {
 			return url.Values{}, err
@@ -80,15 +80,15 @@ func prefer(copies []volume.Copy, has func(volume.Copy) bool) []volume.Copy {
 	return copies
 }
 
-// Restorer has the flags of a restore.
-type Restorer struct {
+// restorer has the flags of a restore.
+type restorer struct {
 	daemon.Client
 	request volume.Request
 }
 
-// RestoreFlags gives a command the flags that say where a volume is restored.
-func RestoreFlags(c daemon.Client, cmd *cobra.Command) *Restorer {
-	r := &Restorer{Client: c}
+// restoreFlags gives a command the flags that say where a volume is restored.
+func restoreFlags(c daemon.Client, cmd *cobra.Command) *restorer {
+	r := &restorer{Client: c}
 	cmd.Flags().StringVar(&r.request.Node, "node", "", "Node to restore on (default: one that fits the services that miss the volume, else the one that is asked)")
 	cmd.Flags().StringVar(&r.request.From, "from", "", fromUsage)
 	cmd.Flags().BoolVar(&r.request.Force, "replace", false, "Replace a volume that is in order; it is kept aside, and its tasks start again")
@@ -96,13 +96,13 @@ func RestoreFlags(c daemon.Client, cmd *cobra.Command) *Restorer {
 }
 
 // Restore makes a volume of an archive. If it takes the place of one that services need, their tasks start on it.
-func (r *Restorer) Restore(cmd *cobra.Command, name string, archive io.Reader) error {
+func (r *restorer) Restore(cmd *cobra.Command, name string, archive io.Reader) error {
 	r.request.Name = name
 	to, query, err := r.target(cmd)
 	if err != nil {
 		return err
 	}
-	answer, err := r.Request(cmd, http.MethodPost, ArchivePath(name, "restore", query), nil, archive)
+	answer, err := r.Request(cmd, http.MethodPost, archivePath(name, "restore", query), nil, archive)
 	if err != nil {
 		return err
 	}
@@ -128,7 +128,7 @@ func (r *Restorer) Restore(cmd *cobra.Command, name string, archive io.Reader) e
 }
 
 // noteUnused keeps a person from taking a second copy for a service's restored data.
-func (r *Restorer) noteUnused(cmd *cobra.Command, to volume.Outcome) {
+func (r *restorer) noteUnused(cmd *cobra.Command, to volume.Outcome) {
 	v, _ := find(r.Client, cmd, r.request.Name, false) // the restore has succeeded all the same
 	if i := slices.IndexFunc(v.Copies, func(cp volume.Copy) bool { return cp.NodeID != to.NodeID && len(cp.Users) > 0 }); i >= 0 {
 		fmt.Fprintln(cmd.ErrOrStderr(), output.Line(fmt.Sprintf("This is a second copy, on %s. Service %s goes on with the one on %s. To start it on this one: skein volume adopt %s %[1]s",
@@ -137,7 +137,7 @@ func (r *Restorer) noteUnused(cmd *cobra.Command, to volume.Outcome) {
 }
 
 // target asks a manager where the volume goes. Any other node restores it where it is.
-func (r *Restorer) target(cmd *cobra.Command) (to volume.Outcome, query url.Values, _ error) {
+func (r *restorer) target(cmd *cobra.Command) (to volume.Outcome, query url.Values, _ error) {
 	query = url.Values{}
 	if r.request.Force {
 		query.Set("replace", "1")

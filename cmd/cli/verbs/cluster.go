@@ -1,0 +1,121 @@
+package verbs
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/moby/moby/api/types/swarm"
+	"github.com/moby/moby/client"
+	"github.com/spf13/cobra"
+
+	"skein/cmd/cli/daemon"
+	"skein/cmd/cli/output"
+	"skein/manager/control"
+)
+
+const optionPrefix = "skein."
+
+// ClusterCommands returns cluster, freeze, unfreeze and decision.
+func ClusterCommands(d daemon.Client) []*cobra.Command {
+	options := &cobra.Command{Use: "cluster", Short: "Show and change the options of the cluster"}
+	options.AddCommand(listClusterOptions(d), setClusterOptions(d), unsetClusterOptions(d))
+	return []*cobra.Command{options, freezeCommand(d), unfreezeCommand(d), decisionCommand(d)}
+}
+
+type option struct{ Name, Value string }
+
+func listClusterOptions(d daemon.Client) *cobra.Command {
+	cmd := &cobra.Command{Use: "ls", Short: "List the options that are set", Args: cobra.NoArgs}
+	o := output.ListFlags(cmd)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		var cluster swarm.Swarm
+		if err := d.Get(cmd, "/swarm", &cluster); err != nil {
+			return err
+		}
+		var list []option
+		options := optionsOf(cluster.Spec)
+		for _, name := range slices.Sorted(maps.Keys(options)) {
+			if strings.HasPrefix(name, optionPrefix) {
+				list = append(list, option{name, options[name]})
+			}
+		}
+		return output.Table[option]{Header: []string{"NAME", "VALUE"}, Row: func(o option) []string { return []string{o.Name, o.Value} }}.Print(cmd.OutOrStdout(), o, list)
+	}
+	return cmd
+}
+
+func fullOptionName(name string) string { return optionPrefix + strings.TrimPrefix(name, optionPrefix) }
+
+func completeOptions(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
+	return append(control.ClusterOptions(), logDriver, logOpt, heartbeatTick, electionTick, keptEntries), cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveNoSpace
+}
+
+func setClusterOptions(d daemon.Client) *cobra.Command {
+	return &cobra.Command{
+		Use: "set NAME=VALUE [NAME=VALUE...]", Short: `Set options; "skein." in front of a name may be left out`, Args: cobra.MinimumNArgs(1),
+		Example: "skein cluster set rebalance=join node.down-grace=30s", ValidArgsFunction: completeOptions,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return changeOptions(cmd, d, func(labels map[string]string) error {
+				for _, arg := range args {
+					name, value, ok := strings.Cut(arg, "=")
+					if !ok {
+						return fmt.Errorf("option %q has no value: want NAME=VALUE", arg)
+					}
+					labels[fullOptionName(name)] = value
+				}
+				return nil
+			})
+		},
+	}
+}
+
+func unsetClusterOptions(d daemon.Client) *cobra.Command {
+	return &cobra.Command{
+		Use: "unset NAME [NAME...]", Short: "Return options to their defaults", Args: cobra.MinimumNArgs(1), ValidArgsFunction: completeOptions,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return changeOptions(cmd, d, func(labels map[string]string) error {
+				for _, name := range args {
+					if _, ok := labels[fullOptionName(name)]; !ok {
+						return fmt.Errorf(`option %q is not set: see "skein cluster ls"`, name)
+					}
+					delete(labels, fullOptionName(name))
+				}
+				return nil
+			})
+		},
+	}
+}
+
+// changeOptions changes the labels of the cluster.
+func changeOptions(cmd *cobra.Command, d daemon.Client, change func(labels map[string]string) error) error {
+	docker, err := d.Docker(cmd)
+	if err != nil {
+		return err
+	}
+	return untilInSequence(func() error {
+		now, err := docker.Client().SwarmInspect(cmd.Context(), client.SwarmInspectOptions{})
+		if err != nil {
+			return err
+		}
+		spec := now.Swarm.Spec
+		options := optionsOf(spec)
+		if err := cmp.Or(change(options), setOptions(&spec, options)); err != nil {
+			return err
+		}
+		_, err = docker.Client().SwarmUpdate(cmd.Context(), client.SwarmUpdateOptions{Version: now.Swarm.Version, Spec: spec})
+		return err
+	})
+}
+
+// untilInSequence repeats an update when the managers wrote the object between its read and its write.
+func untilInSequence(update func() error) (err error) {
+	for range 10 {
+		if err = update(); err == nil || !strings.Contains(err.Error(), "update out of sequence") {
+			break
+		}
+	}
+	return err
+}

@@ -1,0 +1,73 @@
+package verbs
+
+import (
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"skein/cmd/cli/daemon"
+	"skein/cmd/cli/output"
+)
+
+// limitedToken is what the daemon says of a join token that is limited in time or uses.
+type limitedToken struct {
+	ID          string
+	Token       string `json:",omitempty"`
+	Role        string
+	Description string `json:",omitempty"`
+	CreatedAt   time.Time
+	ExpiresAt   *time.Time `json:",omitempty"`
+	Uses        uint64
+	Used        uint64
+	State       string
+}
+
+// JoinTokensPath lists the join tokens that are limited.
+const JoinTokensPath = "/skein/join-tokens"
+
+// JoinTokenCommands are what docker's `swarm join-token` cannot do: tokens that end.
+func JoinTokenCommands(d daemon.Client) []*cobra.Command {
+	return []*cobra.Command{
+		joinTokenCreate(d), daemon.ListCommand(d, "List the join tokens that are limited in time or uses", JoinTokensPath, joinTokenTable),
+		removeCommand(d, "rm TOKEN-ID [TOKEN-ID...]", "Revoke join tokens that are limited in time or uses", JoinTokensPath),
+	}
+}
+
+func joinTokenCreate(d daemon.Client) *cobra.Command {
+	var req struct {
+		Role        string
+		TTL         time.Duration
+		Uses        uint64
+		Description string
+	}
+	cmd := &cobra.Command{
+		Use: "create --role worker|manager [--ttl DURATION] [--uses N]", Short: "Make a join token that is limited in time or uses, and print it", Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			var t limitedToken
+			if err := d.Ask(cmd, http.MethodPost, JoinTokensPath, req, &t); err != nil {
+				return err
+			}
+			_, err := fmt.Fprintln(cmd.OutOrStdout(), t.Token)
+			return err
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&req.Role, "role", "worker", "Role of the nodes that join with it: worker or manager")
+	f.DurationVar(&req.TTL, "ttl", 0, "How long it is good, as 1h; 0: for ever")
+	f.Uint64Var(&req.Uses, "uses", 0, "How many nodes may join with it; 0: any number")
+	f.StringVar(&req.Description, "description", "", "A word on what it is for")
+	return cmd
+}
+
+var joinTokenTable = output.Table[limitedToken]{
+	Header: []string{"ID", "ROLE", "USED", "EXPIRES", "STATE", "DESCRIPTION"},
+	Row: func(t limitedToken) []string {
+		used := fmt.Sprintf("%d", t.Used)
+		if t.Uses > 0 {
+			used = fmt.Sprintf("%d of %d", t.Used, t.Uses)
+		}
+		return []string{t.ID, t.Role, used, expiry(t.ExpiresAt), t.State, t.Description}
+	},
+}

@@ -1,0 +1,137 @@
+package verbs
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"net/url"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"skein/cmd/cli/daemon"
+	"skein/cmd/cli/output"
+	"skein/manager/api/series"
+)
+
+const (
+	historyRefresh = 3 * time.Second
+	chartWidth     = 20
+)
+
+type historyTop struct {
+	daemon daemon.Client
+	output *output.Options
+	by     string
+	since  time.Duration
+}
+
+// AddTopHistory adds the views from the leader's history to a top that has --service and --no-stream.
+func AddTopHistory(cmd *cobra.Command, d daemon.Client) {
+	t := &historyTop{daemon: d, output: output.ListFlags(cmd)}
+	cmd.Flags().StringVar(&t.by, "by", series.Task, "Show a row for each task, service or node, or one for the cluster")
+	cmd.Flags().DurationVar(&t.since, "since", 15*time.Minute, "Length of the history of services, nodes and the cluster, at most 6h")
+	kinds := []string{series.Task, series.Service, series.Node, series.Cluster}
+	_ = cmd.RegisterFlagCompletionFunc("by", cobra.FixedCompletions(kinds, cobra.ShellCompDirectiveNoFileComp))
+	plain := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		switch given := cmd.Flags().Changed; {
+		case !slices.ContainsFunc([]string{"by", "since", "format", "quiet", "filter"}, given):
+			return plain(cmd, args)
+		case len(args) > 0:
+			return errors.New("--by, --since, --format, --quiet and --filter are for the whole cluster: name no container")
+		case !slices.Contains(kinds, t.by):
+			return fmt.Errorf("--by %q: want task, service, node or cluster", t.by)
+		case given("since") && t.by == series.Task:
+			return errors.New("tasks have no history: use --since with --by service, node or cluster")
+		case given("service") && t.by != series.Task && t.by != series.Service:
+			return errors.New("--service is for --by task and --by service")
+		}
+		return t.run(cmd)
+	}
+}
+
+// run redraws a table on a terminal, and prints anything else once.
+func (t *historyTop) run(cmd *cobra.Command) error {
+	docker, err := t.daemon.Docker(cmd)
+	if err != nil {
+		return err
+	}
+	service, _ := cmd.Flags().GetString("service")
+	once, _ := cmd.Flags().GetBool("no-stream")
+	path := "/skein/series?" + url.Values{"kind": {t.by}, "ref": {service}, "since": {t.since.String()}}.Encode()
+	for table, out := t.table(), docker.Out(); ; {
+		var list []series.Series
+		if err := t.daemon.Get(cmd, path, &list); err != nil {
+			return err
+		}
+		if service != "" && len(list) == 0 {
+			return fmt.Errorf("service %q is unknown or runs no task: see \"skein service ls\"", service)
+		}
+		height, _ := out.GetTtySize()
+		if once || height <= 2 || !t.output.IsTable() {
+			return table.Print(out, t.output, list)
+		}
+		if list, err = table.Filter(t.output, list); err != nil {
+			return err
+		}
+		fmt.Fprint(out, "\033[H\033[2J")
+		if err := table.Print(out, t.output, list[:min(len(list), int(height)-2)]); err != nil {
+			return err
+		}
+		select {
+		case <-cmd.Context().Done():
+			return cmd.Context().Err()
+		case <-time.After(historyRefresh):
+		}
+	}
+}
+
+func (t *historyTop) table() output.Table[series.Series] {
+	header := []string{"NAME", "TASKS", "CPU", "MEMORY", "DISK", "CPU HISTORY", "NOTE"}
+	switch t.by {
+	case series.Task:
+		header = []string{"NAME", "NODE", "CPU", "MEMORY", "NOTE"}
+	case series.Service:
+		header = []string{"NAME", "TASKS", "CPU", "MEMORY", "REQUESTS", "ERRORS", "P95", "CPU HISTORY", "NOTE"}
+	}
+	return output.Table[series.Series]{Header: header, Row: t.row, ID: func(s series.Series) string { return s.ID }}
+}
+
+func (t *historyTop) row(s series.Series) []string {
+	var p series.Point
+	if len(s.Points) > 0 {
+		p = s.Points[len(s.Points)-1]
+	}
+	tasks, cpu, memory, history := strconv.Itoa(p.Tasks), fmt.Sprintf("%.1f%%", 100*p.CPUs), output.Bytes(p.MemoryBytes), chart(s.Points, t.since)
+	switch t.by {
+	case series.Task:
+		return []string{s.Name, s.Node, cpu, memory, s.Problem}
+	case series.Service:
+		p95 := output.Duration(time.Duration(p.P95Seconds * float64(time.Second)))
+		return []string{s.Name, tasks, cpu, memory, fmt.Sprintf("%.1f/s", p.RequestsPerSecond), fmt.Sprintf("%.1f/s", p.ErrorsPerSecond), p95, history, s.Problem}
+	}
+	disk := output.Bytes(p.DiskBytes) + " / " + output.Bytes(p.TotalDiskBytes)
+	return []string{s.Name, tasks, fmt.Sprintf("%s / %.0f%%", cpu, 100*p.TotalCPUs), memory + " / " + output.Bytes(p.TotalMemoryBytes), disk, history, s.Problem}
+}
+
+// chart draws the peaks of CPU use over the period that ends with the last point. A point covers the time since the one before.
+func chart(points []series.Point, period time.Duration) string {
+	peak := 0.05 // so that the noise of an idle task stays flat
+	for _, p := range points {
+		peak = max(peak, p.CPUs)
+	}
+	cells := slices.Repeat([]rune{' '}, chartWidth)
+	column := func(i int) int {
+		age := points[len(points)-1].Time.Sub(points[i].Time)
+		return chartWidth - 1 - min(max(int(age/max(period/chartWidth, 1)), 0), chartWidth-1)
+	}
+	for i, p := range points {
+		for c := min(column(max(i-1, 0))+1, column(i)); c <= column(i); c++ {
+			cells[c] = max(cells[c], '▁'+rune(math.Round(('█'-'▁')*p.CPUs/peak)))
+		}
+	}
+	return string(cells)
+}
