@@ -17,7 +17,7 @@ func hideCredentials(r feature.Request, changes []project.Change, from, to revis
 		if len(c.Fields) == 0 {
 			continue
 		}
-		d := redact.Diff{Before: flat(encode(before[c.Kind][c.Name])), After: flat(encode(after[c.Kind][c.Name]))}
+		d := flat(encode(before[c.Kind][c.Name]), encode(after[c.Kind][c.Name]))
 		for i, f := range c.Fields {
 			c.Fields[i].Old, c.Fields[i].New = d.Hide(f.Path, f.Old, f.New)
 		}

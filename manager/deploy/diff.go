@@ -2,14 +2,10 @@ package deploy
 
 import (
 	"bytes"
-	"cmp"
-	"encoding/json"
-	"fmt"
-	"regexp"
-	"strings"
-	"time"
 
+	"skein/manager/api/jsondiff"
 	"skein/manager/api/project"
+	"skein/manager/api/redact"
 )
 
 // Kinds of changes beside store.KindSecret and store.KindConfig.
@@ -62,59 +58,19 @@ func (r revision) objects() map[string]map[string]any {
 	return all
 }
 
-// fields compares two values as JSON. Empty objects and lists, in which clients differ, count as absent.
+// fields compares two values as JSON.
 func fields(from, to any) (list []project.Field) {
-	x, y := encode(from), encode(to)
-	if bytes.Equal(x, y) {
+	before, after := encode(from), encode(to)
+	if bytes.Equal(before, after) {
 		return nil
 	}
-	a, b := flat(x), flat(y)
-	for _, path := range keys(a, b) {
-		if a[path] != b[path] {
-			list = append(list, project.Field{Path: path, Old: a[path], New: b[path]})
-		}
+	for _, c := range jsondiff.Changes(flat(before, after)) {
+		list = append(list, project.Field(c))
 	}
 	return list
 }
 
-func flat(text []byte) map[string]string {
-	var tree any
-	dec := json.NewDecoder(bytes.NewReader(text))
-	dec.UseNumber()
-	_ = dec.Decode(&tree) // it was just encoded
-	values := map[string]string{}
-	flatten(values, "", tree)
-	return values
-}
-
-var durationField = regexp.MustCompile(`(Delay|Interval|Monitor|Period|Timeout|Window)$`)
-
-func flatten(into map[string]string, path string, v any) {
-	switch v := v.(type) {
-	case nil:
-	case map[string]any:
-		for key, item := range v {
-			flatten(into, strings.TrimPrefix(path+"."+key, "."), item)
-		}
-	case []any:
-		for i, item := range v {
-			text, _ := item.(string)
-			if name, value, ok := strings.Cut(text, "="); ok && strings.HasSuffix(path, ".Env") { // a new variable shifts no other
-				flatten(into, path+"."+name, value)
-			} else {
-				flatten(into, fmt.Sprintf("%s[%d]", path, i), item)
-			}
-		}
-	case json.Number:
-		into[path] = v.String()
-		if n, err := v.Int64(); err == nil && durationField.MatchString(path) {
-			into[path] = time.Duration(n).String()
-		}
-	default:
-		text := fmt.Sprint(v)
-		if strings.HasPrefix(text, `"`) { // or it could be taken for the empty text
-			text = fmt.Sprintf("%q", text)
-		}
-		into[path] = cmp.Or(text, `""`)
-	}
+func flat(before, after []byte) redact.Diff {
+	d, _ := jsondiff.Flatten(before, after, jsondiff.Readable) // they were just encoded
+	return d
 }

@@ -1,12 +1,17 @@
-// Package jsondiff compares two revisions of a service's spec field by field, for its history. Managers and the command line use it.
+// Package jsondiff compares two specs field by field: for a service's history, a plan, and a deploy's decisions. Managers and the command
+// line use it. Empty objects and lists, in which clients differ, count as absent.
 package jsondiff
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
+	"strings"
+	"time"
 
 	"skein/manager/api/redact"
 )
@@ -18,56 +23,100 @@ type Change struct {
 	New  string `json:",omitempty"`
 }
 
-// Compare lists the fields in which two JSON values differ, by path.
+// Style is how paths and values are written. Both are part of answers that programs read.
+type Style int
+
+const (
+	// Literal is that of a service's history: paths and values as in the JSON. An empty text counts as absent.
+	Literal Style = iota
+	// Readable is that of plans: a variable is Env.NAME, a duration has its unit, and the empty text is "".
+	Readable
+)
+
+// Compare lists the fields in which two revisions of a service's history differ.
 func Compare(before, after []byte, showCredentials bool) ([]Change, error) {
-	d := redact.Diff{Before: map[string]string{}, After: map[string]string{}}
-	err := decode(before, d.Before)
-	if err == nil {
-		err = decode(after, d.After)
-	}
+	d, err := Flatten(before, after, Literal)
 	if err != nil {
-		return nil, fmt.Errorf("a spec is not JSON: %w", err)
+		return nil, err
 	}
-	all := maps.Clone(d.Before)
-	maps.Copy(all, d.After)
-	var out []Change
-	for _, path := range slices.Sorted(maps.Keys(all)) {
-		c := Change{path, d.Before[path], d.After[path]}
-		if c.Old == c.New {
-			continue
+	changes := Changes(d)
+	if !showCredentials {
+		for i, c := range changes {
+			changes[i].Old, changes[i].New = d.Hide(c.Path, c.Old, c.New)
 		}
-		if !showCredentials {
-			c.Old, c.New = d.Hide(path, c.Old, c.New)
-		}
-		out = append(out, c)
 	}
-	return out, nil
+	return changes, nil
 }
 
-func decode(text []byte, into map[string]string) error {
+// Changes lists the paths whose values differ, in their order.
+func Changes(d redact.Diff) (changes []Change) {
+	all := maps.Clone(d.Before)
+	maps.Copy(all, d.After)
+	for _, path := range slices.Sorted(maps.Keys(all)) {
+		if d.Before[path] != d.After[path] {
+			changes = append(changes, Change{path, d.Before[path], d.After[path]})
+		}
+	}
+	return changes
+}
+
+// Flatten returns the fields of two JSON values by path.
+func Flatten(before, after []byte, style Style) (redact.Diff, error) {
+	d := redact.Diff{Before: map[string]string{}, After: map[string]string{}}
+	if err := cmp.Or(style.decode(before, d.Before), style.decode(after, d.After)); err != nil {
+		return d, fmt.Errorf("a spec is not JSON: %w", err)
+	}
+	return d, nil
+}
+
+func (s Style) decode(text []byte, into map[string]string) error {
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.UseNumber()
 	var v any
 	err := d.Decode(&v)
-	flatten("", v, into)
+	s.flatten("", v, into)
 	return err
 }
 
-func flatten(path string, v any, into map[string]string) {
+func (s Style) flatten(path string, v any, into map[string]string) {
 	switch v := v.(type) {
+	case nil:
 	case map[string]any:
-		for k, x := range v {
+		for key, item := range v {
 			if path != "" {
-				k = path + "." + k
+				key = path + "." + key
 			}
-			flatten(k, x, into)
+			s.flatten(key, item, into)
 		}
 	case []any:
-		for i, x := range v {
-			flatten(fmt.Sprintf("%s[%d]", path, i), x, into)
+		for i, item := range v {
+			text, _ := item.(string)
+			name, value, ok := strings.Cut(text, "=")
+			if ok && s == Readable && strings.HasSuffix(path, ".Env") { // a new variable shifts no other
+				s.flatten(path+"."+name, value, into)
+			} else {
+				s.flatten(fmt.Sprintf("%s[%d]", path, i), item, into)
+			}
 		}
-	case nil:
 	default:
-		into[path] = fmt.Sprint(v)
+		into[path] = s.value(path, v)
 	}
+}
+
+var durationField = regexp.MustCompile(`(Delay|Interval|Monitor|Period|Timeout|Window)$`)
+
+func (s Style) value(path string, v any) string {
+	text := fmt.Sprint(v)
+	if s == Literal {
+		return text
+	}
+	if number, ok := v.(json.Number); ok && durationField.MatchString(path) {
+		if n, err := number.Int64(); err == nil {
+			return time.Duration(n).String()
+		}
+	}
+	if text == "" || text[0] == '"' { // or it could be taken for the empty text
+		return fmt.Sprintf("%q", text)
+	}
+	return text
 }
