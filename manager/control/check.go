@@ -1,15 +1,52 @@
 package control
 
 import (
+	"cmp"
+	"encoding/json"
+
 	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/project"
 )
 
-// CheckService refuses a spec that no cluster would take. It lets a client check a whole stack before it changes anything.
-func CheckService(spec *swarm.ServiceSpec) error { return validateService(spec) }
+// Check finds the specs that no cluster would take. It lets a client check a whole stack before it changes anything.
+func Check(c project.Check) project.Refusals {
+	refused := project.Refusals{Services: map[string]string{}, Networks: map[string]string{}}
+	for key, spec := range c.Services {
+		if err := checkService(spec); err != nil {
+			refused.Services[key] = err.Error()
+		}
+	}
+	for key, req := range c.Networks {
+		if _, err := networkRecord(cmp.Or(req, &network.CreateRequest{})); err != nil {
+			refused.Networks[key] = err.Error()
+		}
+	}
+	return refused
+}
 
-// CheckNetwork does the same for an overlay network.
-func CheckNetwork(req *network.CreateRequest) error {
-	_, err := networkRecord(req)
-	return err
+// checkService works on a copy: the rules fill in defaults, and want ids that secrets and configs do not have yet.
+func checkService(spec *swarm.ServiceSpec) error {
+	text, err := encode(spec)
+	if err != nil {
+		return err
+	}
+	var own swarm.ServiceSpec
+	if err := json.Unmarshal(text, &own); err != nil {
+		return err
+	}
+	c := cmp.Or(own.TaskTemplate.ContainerSpec, &swarm.ContainerSpec{})
+	for _, r := range c.Secrets {
+		if r != nil {
+			r.SecretID = api.NewID()
+		}
+	}
+	for _, r := range c.Configs {
+		if r != nil {
+			r.ConfigID = api.NewID()
+		}
+	}
+	return validateService(&own)
 }

@@ -1,8 +1,11 @@
 package deploy
 
 import (
+	"net/http"
 	"net/url"
 	"sync"
+
+	"github.com/containerd/errdefs"
 
 	"skein/cmd/cli/stack"
 	"skein/manager/api/project"
@@ -15,6 +18,13 @@ func (r *run) connect(o *stack.Options) {
 		return answer, err
 	})
 	o.Builder = r.build
+	o.Check = func(c project.Check) (refused project.Refusals, _ error) {
+		err := r.Ask(r.cmd, http.MethodPost, stackPath(o.Name, "check"), c, &refused)
+		if tooOld(err) || errdefs.IsPermissionDenied(err) { // an older daemon keeps routes that it does not know to admins
+			return refused, nil
+		}
+		return refused, err
+	}
 	o.TakesBinds = func() (bool, error) {
 		answer, err := leader()
 		return answer.TakesBinds, err

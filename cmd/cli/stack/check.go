@@ -6,23 +6,19 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/containerd/errdefs"
 	"github.com/docker/cli/cli/compose/convert"
-	"github.com/docker/cli/cli/version"
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/api/types/swarm"
-	"github.com/moby/moby/api/types/system"
 	"github.com/moby/moby/client"
 
 	"skein/cmd/cli/stackfile"
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/api/runflags"
-	"skein/manager/control"
 )
 
 // cluster is what a stack is checked against.
@@ -30,18 +26,12 @@ type cluster struct {
 	client.APIClient
 	services          []swarm.Service
 	runFlags, managed bool // see Options
-	// sameRules: the managers' rules are those that are linked into this program. Those of another version may differ.
-	sameRules bool
+	refusals          func(project.Check) (project.Refusals, error)
 }
 
 func inspectCluster(ctx context.Context, c client.APIClient, o Options) (*cluster, error) {
-	server, err := c.ServerVersion(ctx, client.ServerVersionOptions{})
-	if err != nil {
-		return nil, err
-	}
-	same := slices.ContainsFunc(server.Components, func(c system.ComponentVersion) bool { return c.Name == "Skein" && c.Version == version.Version })
 	list, err := c.ServiceList(ctx, client.ServiceListOptions{})
-	return &cluster{c, list.Items, o.RunFlags, o.Managed, same}, err
+	return &cluster{c, list.Items, o.RunFlags, o.Managed, o.Check}, err
 }
 
 // deployed returns the services of a stack by name.
@@ -62,10 +52,17 @@ func (c *cluster) check(ctx context.Context, s *Stack) error {
 	} else {
 		s.withoutManagers()
 	}
+	if err := c.askManagers(s); err != nil {
+		return unanswered{err}
+	}
 	c.checkServices(s)
 	c.checkPorts(s)
 	for key, n := range s.Networks {
-		if err := c.checkNetwork(ctx, n); err != nil {
+		err := c.checkNetwork(ctx, n)
+		if isOutage(err) {
+			return unanswered{err}
+		}
+		if err != nil {
 			s.refuse(err.Error(), "networks", key)
 		}
 	}
@@ -74,7 +71,11 @@ func (c *cluster) check(ctx context.Context, s *Stack) error {
 			if d.External && !s.uses(d.Name) {
 				continue
 			}
-			if err := kind.check(ctx, d, c.managed); err != nil {
+			err := kind.check(ctx, d, c.managed)
+			if isOutage(err) {
+				return unanswered{err}
+			}
+			if err != nil {
 				s.refuse(err.Error(), kind.name+"s", key)
 			}
 		}
@@ -85,10 +86,52 @@ func (c *cluster) check(ctx context.Context, s *Stack) error {
 	return nil
 }
 
-func (c *cluster) checkNetwork(ctx context.Context, n Network) error {
-	if !n.External && c.sameRules {
-		return control.CheckNetwork(new(n.request()))
+// unanswered is a check that did not come to an end. It says nothing of the files.
+type unanswered struct{ error }
+
+func isOutage(err error) bool { return errdefs.IsUnavailable(err) || client.IsErrConnectionFailed(err) }
+
+// checkBatch bounds the specs of one request, in bytes. A stack may be larger than any request, and a daemon that does not know the route
+// answers only if it can drop the body, which Go's server does up to 256 KiB.
+const checkBatch = 128 << 10
+
+// askManagers adds what the managers would refuse of each service and network.
+func (c *cluster) askManagers(s *Stack) error {
+	batch := project.Check{Services: map[string]*swarm.ServiceSpec{}, Networks: map[string]*network.CreateRequest{}}
+	for key, n := range s.Networks {
+		if !n.External {
+			batch.Networks[key] = new(n.request())
+		}
 	}
+	batches, size := []project.Check{batch}, 0
+	for key, spec := range sorted(s.Services) {
+		text, err := json.Marshal(spec)
+		if err != nil {
+			return err
+		}
+		size += len(text)
+		if size > checkBatch {
+			batch, size = project.Check{Services: map[string]*swarm.ServiceSpec{}}, len(text)
+			batches = append(batches, batch)
+		}
+		batch.Services[key] = spec
+	}
+	for _, batch := range batches {
+		refused, err := c.refusals(batch)
+		if err != nil {
+			return err
+		}
+		for key, why := range refused.Services {
+			s.Refused = append(s.Refused, s.refusal(key, errors.New(why)))
+		}
+		for key, why := range refused.Networks {
+			s.refuse(why, "networks", key)
+		}
+	}
+	return nil
+}
+
+func (c *cluster) checkNetwork(ctx context.Context, n Network) error {
 	if !n.External || !container.NetworkMode(n.Name).IsUserDefined() {
 		return nil
 	}
@@ -101,11 +144,6 @@ func (c *cluster) checkNetwork(ctx context.Context, n Network) error {
 
 func (c *cluster) checkServices(s *Stack) {
 	for key, spec := range s.Services {
-		if c.sameRules {
-			if err := control.CheckService(clone(spec)); err != nil {
-				s.Refused = append(s.Refused, s.refusal(key, err))
-			}
-		}
 		if flags := spec.TaskTemplate.ContainerSpec.Labels[runflags.Label]; flags != "" && !c.runFlags && spec.Labels[readerLabel] != "" {
 			s.refuse(fmt.Sprintf("%s needs feature level %d: %s", flags, api.LevelTasks, api.LevelAdvice), "services", key)
 		}
@@ -120,16 +158,6 @@ func (c *cluster) checkServices(s *Stack) {
 			}
 		}
 	}
-}
-
-// clone copies a spec for the managers' rules, which fill in defaults and want ids that secrets and configs do not have yet.
-func clone(spec *swarm.ServiceSpec) (to *swarm.ServiceSpec) {
-	text, err := json.Marshal(spec)
-	if err != nil || json.Unmarshal(text, &to) != nil {
-		return spec // the deploy reports it
-	}
-	setIDs(to.TaskTemplate.ContainerSpec, func(_, _ string) string { return api.NewID() })
-	return to
 }
 
 func (c *cluster) checkPorts(s *Stack) {

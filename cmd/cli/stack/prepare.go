@@ -13,6 +13,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"skein/cmd/cli/stackfile"
+	"skein/manager/api/project"
 	builder "skein/runtime/build/client"
 )
 
@@ -29,6 +30,8 @@ type Options struct {
 	ComposeFirst bool
 	// TakesBinds asks whether the leader takes the files of binds, and TakesAddresses whether it takes the host addresses of ports.
 	TakesBinds, TakesAddresses func() (bool, error)
+	// Check asks what the managers would refuse. Those of an older version name nothing.
+	Check func(project.Check) (project.Refusals, error)
 	// Builder builds one image.
 	Builder func(o builder.Options, progress string) error
 }

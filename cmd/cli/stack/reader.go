@@ -3,13 +3,15 @@ package stack
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 
 	"skein/cmd/cli/stackfile"
 )
 
-// read chooses the reader, and returns a stack that has passed the check. It writes to log what the user must know about the choice.
+// read chooses the reader, and returns a stack that has passed the check. --reader decides, else the stack's last deploy. Only a refusal
+// of the files leads to the other reader, never a request that failed, and log is told of it.
 func (c *cluster) read(ctx context.Context, source *Source, name string, log io.Writer) (*Stack, error) {
 	checked := func(s *Stack, err error) (*Stack, error) {
 		if err != nil {
@@ -29,16 +31,24 @@ func (c *cluster) read(ctx context.Context, source *Source, name string, log io.
 			return checked(s, err)
 		}
 		fmt.Fprintf(log, "docker stack deploy would not take the files, so they are read as by docker compose: %v\n", err)
+		fmt.Fprintln(log, "Later deploys of the stack keep that reader; --reader docker refuses such files instead.")
 		return checked(source.ReadCompose(ctx, name))
 	}
 	s, refusal := checked(source.ReadCompose(ctx, name))
 	if refusal == nil {
 		fmt.Fprint(log, stackfile.Format(source.differences(s)))
-	} else if s, err := checked(source.ReadDocker(name)); err == nil {
-		fmt.Fprintf(log, "%v\nBecause of that, the files are read as by docker stack deploy.\n", refusal)
 		return s, nil
 	}
-	return s, refusal
+	if errors.As(refusal, new(unanswered)) {
+		return s, refusal
+	}
+	other, err := checked(source.ReadDocker(name))
+	if err != nil {
+		return s, refusal
+	}
+	fmt.Fprintf(log, "%v\nBecause of that, the files are read as by docker stack deploy.\n", refusal)
+	fmt.Fprintln(log, "Later deploys of the stack keep that reader; --reader compose refuses such files instead.")
+	return other, nil
 }
 
 // readerOf returns the reader that a stack was deployed with, "" for a new stack.

@@ -3,6 +3,8 @@ package stack
 import (
 	"context"
 	"encoding/json"
+	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -15,6 +17,8 @@ import (
 	"golang.org/x/text/encoding/unicode"
 
 	"skein/cmd/cli/stackfile"
+	"skein/manager/api/project"
+	"skein/manager/control"
 )
 
 func must[T any](v T, err error) T {
@@ -62,9 +66,11 @@ func (daemon) ConfigInspect(context.Context, string, client.ConfigInspectOptions
 	return r, nil
 }
 
+func managersRules(c project.Check) (project.Refusals, error) { return control.Check(c), nil }
+
 // testCluster has a global service "agent" in the stacks docker and compose, named after their readers, and one that publishes port 80.
 func testCluster() *cluster {
-	c := &cluster{APIClient: daemon{}, runFlags: true, sameRules: true, services: make([]swarm.Service, 3)}
+	c := &cluster{APIClient: daemon{}, runFlags: true, refusals: managersRules, services: make([]swarm.Service, 3)}
 	for i, stack := range []string{"docker", "compose"} {
 		s := &c.services[i].Spec
 		s.Name, s.Labels, s.Mode.Global = stack+"_agent", map[string]string{convert.LabelNamespace: stack}, &swarm.GlobalService{}
@@ -89,6 +95,32 @@ func outcome(t *testing.T, c *cluster, name string, in Input) string {
 	return log.String() + stackfile.Format(s.Ignored) + asJSON(s.Services)
 }
 
+func TestAnOutageDoesNotChooseTheReader(t *testing.T) {
+	inDir(t, "a.yml", "services: {web: {image: web}}")
+	c := testCluster()
+	c.refusals = func(project.Check) (project.Refusals, error) {
+		c.refusals = managersRules
+		return project.Refusals{}, errdefs.ErrUnavailable
+	}
+	contains(t, outcome(t, c, "new", Input{}), "refused: unavailable")
+}
+
+func TestALargeStackIsCheckedInParts(t *testing.T) {
+	text := "services:\n"
+	for i := range 10 {
+		text += fmt.Sprintf("  s%d: {image: web, environment: {A: %s}}\n", i, strings.Repeat("a", checkBatch/4))
+	}
+	inDir(t, "a.yml", text)
+	c := testCluster()
+	c.refusals = func(batch project.Check) (project.Refusals, error) {
+		if n := len(batch.Services); n > 3 {
+			t.Errorf("%d services in one request", n)
+		}
+		return project.Refusals{Services: map[string]string{slices.Max(slices.Collect(maps.Keys(batch.Services))): "the last of its request"}}, nil
+	}
+	contains(t, outcome(t, c, "compose", Input{}), "services.s2", "services.s5", "services.s8", "services.s9", "!services.s0")
+}
+
 func TestAStackKeepsItsReader(t *testing.T) {
 	const file = "services:\n  web:\n    image: web:${TAG:-1}\n    privileged: true\n    env_file: env\n"
 	asDocker := []string{"web:1", `A=\"b\"`, "a.yml:4: services.web.privileged: ignored", `!"skein.run"`}
@@ -103,8 +135,8 @@ func TestAStackKeepsItsReader(t *testing.T) {
 		"deployed by docker":     {stack: "docker", want: append(asDocker, ".env: ignored")},
 		"asked to change":        {stack: "docker", reader: "compose", want: asCompose},
 		"asked to change back":   {stack: "compose", reader: "docker", want: asDocker},
-		"with a key of compose":  {stack: "docker", more: "    mem_limit: 1g", want: asCompose},
-		"that only docker takes": {stack: "new", more: "    depends_on: [gone]", want: asDocker},
+		"with a key of compose":  {stack: "docker", more: "    mem_limit: 1g", want: append(asCompose, "--reader docker refuses")},
+		"that only docker takes": {stack: "new", more: "    depends_on: [gone]", want: append(asDocker, "--reader compose refuses")},
 		"with a new mistake":     {stack: "compose", more: "    depends_on: [gone]", want: []string{"refused: a.yml:2: ", "gone"}},
 		"during an upgrade":      {stack: "new", oldLevel: true, want: append(asDocker, "feature level 5")},
 	} {

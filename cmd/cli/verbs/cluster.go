@@ -13,7 +13,6 @@ import (
 
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
-	"skein/manager/control"
 )
 
 const optionPrefix = "skein."
@@ -50,7 +49,7 @@ func listClusterOptions(d daemon.Client) *cobra.Command {
 func fullOptionName(name string) string { return optionPrefix + strings.TrimPrefix(name, optionPrefix) }
 
 func completeOptions(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
-	return append(control.ClusterOptions(), logDriver, logOpt, heartbeatTick, electionTick, keptEntries), cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveNoSpace
+	return slices.Concat(labelOptions, fieldOptions), cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveNoSpace
 }
 
 func setClusterOptions(d daemon.Client) *cobra.Command {

@@ -19,6 +19,16 @@ const (
 	keptEntries   = optionPrefix + "raft.entries-for-slow-followers"
 )
 
+// The names that the shell offers, also without a daemon. The managers decide which labels there are; a test compares the two lists.
+var (
+	fieldOptions = []string{logDriver, logOpt, heartbeatTick, electionTick, keptEntries}
+	labelOptions = []string{
+		"skein.drain.parallelism", "skein.node.down-grace", "skein.node.end-after", "skein.replace.rate", "skein.node.orphan-after",
+		"skein.rebalance", "skein.drain.timeout", "skein.node.down-share", "skein.node.down-hold", "skein.alerts.disk",
+		"skein.node.routes", "skein.routes.trusted-proxies", "skein.freeze", "skein.outbound.allow",
+	}
+)
+
 // optionsOf returns the labels of a spec, with its fields among them.
 func optionsOf(spec swarm.Spec) map[string]string {
 	options := map[string]string{

@@ -1,0 +1,19 @@
+package project
+
+import (
+	"github.com/moby/moby/api/types/network"
+	"github.com/moby/moby/api/types/swarm"
+)
+
+// Check asks what the managers would refuse of services and networks, each by itself. It changes nothing, and needs neither images nor
+// secrets: a client asks it before it builds. The keys are the client's own.
+type Check struct {
+	Services map[string]*swarm.ServiceSpec     `json:",omitempty"` // secrets and configs are named, without ids
+	Networks map[string]*network.CreateRequest `json:",omitempty"`
+}
+
+// Refusals answers a Check: the reason, by the key of each object that would be refused.
+type Refusals struct {
+	Services map[string]string `json:",omitempty"`
+	Networks map[string]string `json:",omitempty"`
+}
