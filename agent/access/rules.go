@@ -69,6 +69,7 @@ var rules = map[string]rule{
 	"GET /skein/stacks/{id}":           {allow: onStack(api.UserRead)},
 	"GET /skein/stacks/{id}/diff":      {allow: onStack(api.UserDeploy)}, // it quotes the environment
 	"GET /skein/stacks/{id}/turn":      {allow: onStack(api.UserDeploy)}, // it takes a place in line
+	"POST /skein/stacks/{id}/check":    {allow: onStack(api.UserDeploy)},
 	"POST /skein/stacks/{id}/plan":     {allow: deployProject},
 	"POST /skein/stacks/{id}/apply":    {allow: deployProject},
 	"POST /skein/stacks/{id}/rollback": {allow: rollBackStack},

@@ -79,7 +79,7 @@ func (c *call) changes() bool {
 	case c.r.Method == http.MethodPost && strings.HasPrefix(c.route.Kind, "moby."): // the builder's gRPC
 		return last == "Solve" || last == "Prune"
 	}
-	return c.r.Method != http.MethodPost || !slices.Contains([]string{"wait", "resize", "plan", "session"}, last)
+	return c.r.Method != http.MethodPost || !slices.Contains([]string{"wait", "resize", "plan", "session"}, last) && c.route.Pattern(c.r.Method) != "POST /skein/stacks/{id}/check"
 }
 
 func auditedRequest(method, p string) string {

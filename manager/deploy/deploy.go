@@ -59,5 +59,6 @@ func New(env feature.Env, cfg control.Config) feature.Feature {
 			return handler(ctx, r)
 		}
 	}
+	f.Routes["POST /skein/stacks/{id}/check"] = check // at any level: a client that deploys piece by piece needs it most
 	return f
 }
