@@ -7,7 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"skein/manager/store"
+	"skein/manager/api"
+	"skein/manager/api/snapshot"
+	"skein/runtime/errkind"
 )
 
 // Contents names what a backup holds.
@@ -19,35 +21,48 @@ type Contents struct {
 	Nodes, Services, Networks, Secrets, Configs []string
 }
 
-// List reads a decrypted backup to its end, as a restore would.
-func List(r io.Reader) (c Contents, err error) {
-	st := store.New(nil)
-	err = st.Restore(r)
-	if err == nil {
-		_, err = io.Copy(io.Discard, r) // the last chunk proves that nothing was cut off
+// List reads a decrypted backup to its end, which proves that nothing was changed or cut off.
+func List(r io.Reader) (Contents, error) {
+	var c Contents
+	if err := snapshot.Read(r, c.add); err != nil {
+		return Contents{}, fmt.Errorf("read the backup: %w", err)
 	}
-	if err != nil {
-		return c, fmt.Errorf("read the backup: %w", err)
-	}
-	c.Newest = st.Time()
-	st.View(func(tx store.ReadTx) {
-		c.ClusterID, c.Restorable = tx.Cluster().GetId(), len(tx.Cluster().GetCaKeyPem()) > 0
-		c.Nodes = names(tx.Nodes(), func(n *store.Node) string { return fmt.Sprintf("%s (%s, %s)", n.Hostname, n.Role, n.RpcAddr) })
-		c.Services = names(tx.Services(), func(s *store.Service) string { return s.Name })
-		c.Networks = names(tx.Networks(), func(n *store.Network) string { return n.Name })
-		c.Secrets = names(tx.Dependencies("secret"), func(d *store.Dependency) string { return d.Name })
-		c.Configs = names(tx.Dependencies("config"), func(d *store.Dependency) string { return d.Name })
-	})
 	if c.ClusterID == "" {
-		return c, errors.New("read the backup: there is no cluster in it")
+		return Contents{}, errors.New("read the backup: there is no cluster in it")
+	}
+	for _, names := range [][]string{c.Nodes, c.Services, c.Networks, c.Secrets, c.Configs} {
+		slices.Sort(names)
 	}
 	return c, nil
 }
 
-func names[T any](objects []T, name func(T) string) (list []string) {
-	for _, o := range objects {
-		list = append(list, name(o))
+func (c *Contents) add(n uint64, m *api.SnapshotChunk) error {
+	switch k := m.Kind.(type) {
+	case nil:
+		return snapshot.Damaged("chunk %d is of an unknown kind", n)
+	case *api.SnapshotChunk_Header:
+		h := k.Header
+		if h.Format != api.FormatV1 || h.Level > api.FeatureLevel {
+			return errkind.NotBuilt("it has format %d and feature level %d, this version of skein reads format %d and level %d: use a newer version",
+				h.Format, h.Level, api.FormatV1, api.FeatureLevel)
+		}
+		if h.TimeUnixNano != 0 {
+			c.Newest = time.Unix(0, h.TimeUnixNano)
+		}
+	case *api.SnapshotChunk_Cluster:
+		c.ClusterID, c.Restorable = k.Cluster.Id, len(k.Cluster.CaKeyPem) > 0
+	case *api.SnapshotChunk_Node:
+		c.Nodes = append(c.Nodes, fmt.Sprintf("%s (%s, %s)", k.Node.Hostname, k.Node.Role, k.Node.RpcAddr))
+	case *api.SnapshotChunk_Service:
+		c.Services = append(c.Services, k.Service.Name)
+	case *api.SnapshotChunk_Network:
+		c.Networks = append(c.Networks, k.Network.Name)
+	case *api.SnapshotChunk_Dependency:
+		if k.Dependency.Kind == "secret" {
+			c.Secrets = append(c.Secrets, k.Dependency.Name)
+		} else {
+			c.Configs = append(c.Configs, k.Dependency.Name)
+		}
 	}
-	slices.Sort(list)
-	return list
+	return nil
 }
