@@ -1,25 +1,13 @@
 package store
 
 import (
-	"bufio"
-	"bytes"
 	"crypto/sha256"
-	"encoding/binary"
-	"errors"
-	"hash"
 	"io"
 
-	"google.golang.org/protobuf/proto"
-
 	"skein/manager/api"
+	"skein/manager/api/snapshot"
 	"skein/manager/store/tasktable"
 )
-
-// A snapshot is a stream of chunks, each a length (4 bytes, big endian) and a SnapshotChunk: header, cluster, nodes, networks,
-// dependencies, services, tasks, quarantine, end. The end holds the SHA-256 of all bytes before it.
-
-// maxChunk bounds one object with all its revisions.
-const maxChunk = 64 << 20
 
 // Snapshot takes a copy-on-write view and returns the function that writes it. The store goes on meanwhile.
 func (s *Store) Snapshot() func(io.Writer) error {
@@ -66,53 +54,48 @@ type frozen struct {
 }
 
 func (f *frozen) write(w io.Writer) error {
-	cw := &chunkWriter{w: bufio.NewWriterSize(w, 1<<16), sum: sha256.New()}
-	cw.put(&api.SnapshotChunk{Kind: &api.SnapshotChunk_Header{Header: f.header}})
+	cw := snapshot.NewWriter(w)
+	cw.Put(&api.SnapshotChunk{Kind: &api.SnapshotChunk_Header{Header: f.header}})
 	if f.cluster != nil {
-		cw.put(&api.SnapshotChunk{Kind: &api.SnapshotChunk_Cluster{Cluster: f.cluster}})
+		cw.Put(&api.SnapshotChunk{Kind: &api.SnapshotChunk_Cluster{Cluster: f.cluster}})
 	}
-	each(f.nodes, func(n *Node) { cw.put(&api.SnapshotChunk{Kind: &api.SnapshotChunk_Node{Node: n}}) })
-	each(f.networks, func(n *Network) { cw.put(&api.SnapshotChunk{Kind: &api.SnapshotChunk_Network{Network: n}}) })
-	each(f.deps, func(d *Dependency) { cw.put(&api.SnapshotChunk{Kind: &api.SnapshotChunk_Dependency{Dependency: d}}) })
+	each(f.nodes, func(n *Node) { cw.Put(&api.SnapshotChunk{Kind: &api.SnapshotChunk_Node{Node: n}}) })
+	each(f.networks, func(n *Network) { cw.Put(&api.SnapshotChunk{Kind: &api.SnapshotChunk_Network{Network: n}}) })
+	each(f.deps, func(d *Dependency) { cw.Put(&api.SnapshotChunk{Kind: &api.SnapshotChunk_Dependency{Dependency: d}}) })
 	each(f.services, func(v *Service) {
-		cw.put(&api.SnapshotChunk{Kind: &api.SnapshotChunk_Service{Service: v.ServiceRecord}})
+		cw.Put(&api.SnapshotChunk{Kind: &api.SnapshotChunk_Service{Service: v.ServiceRecord}})
 		f.past.from(revKey{service: v.Id}, func(k revKey, r *api.PastRevision) bool {
 			if k.service != v.Id {
 				return false
 			}
-			cw.put(&api.SnapshotChunk{Kind: &api.SnapshotChunk_Revision{Revision: r}})
+			cw.Put(&api.SnapshotChunk{Kind: &api.SnapshotChunk_Revision{Revision: r}})
 			return true
 		})
 	})
 	if f.header.Level >= api.LevelPacked {
-		f.tasks.WriteColumns(cw.put)
+		f.tasks.WriteColumns(cw.Put)
 	} else {
-		f.tasks.WriteRecords(cw.put)
+		f.tasks.WriteRecords(cw.Put)
 	}
-	each(f.extra, func(x *api.TaskExtra) { cw.put(&api.SnapshotChunk{Kind: &api.SnapshotChunk_TaskExtra{TaskExtra: x}}) })
+	each(f.extra, func(x *api.TaskExtra) { cw.Put(&api.SnapshotChunk{Kind: &api.SnapshotChunk_TaskExtra{TaskExtra: x}}) })
 	f.homes.from(homeKey{}, func(k homeKey, node string) bool {
-		cw.put(&api.SnapshotChunk{Kind: &api.SnapshotChunk_VolumeHome{VolumeHome: &api.VolumeHome{ServiceId: k.service, Slot: k.slot, Volume: k.volume, NodeId: node}}})
+		cw.Put(&api.SnapshotChunk{Kind: &api.SnapshotChunk_VolumeHome{VolumeHome: &api.VolumeHome{ServiceId: k.service, Slot: k.slot, Volume: k.volume, NodeId: node}}})
 		return true
 	})
 	each(f.attachments, func(a *api.AttachmentRecord) {
-		cw.put(&api.SnapshotChunk{Kind: &api.SnapshotChunk_Attachment{Attachment: a}})
+		cw.Put(&api.SnapshotChunk{Kind: &api.SnapshotChunk_Attachment{Attachment: a}})
 	})
 	each(f.imageNames, func(n *api.ImageNameRecord) {
-		cw.put(&api.SnapshotChunk{Kind: &api.SnapshotChunk_ImageName{ImageName: n}})
+		cw.Put(&api.SnapshotChunk{Kind: &api.SnapshotChunk_ImageName{ImageName: n}})
 	})
 	each(f.registries, func(r *api.RegistryRecord) {
-		cw.put(&api.SnapshotChunk{Kind: &api.SnapshotChunk_Registry{Registry: r}})
+		cw.Put(&api.SnapshotChunk{Kind: &api.SnapshotChunk_Registry{Registry: r}})
 	})
-	each(f.documents, func(d *api.Document) { cw.put(&api.SnapshotChunk{Kind: &api.SnapshotChunk_Document{Document: d}}) })
+	each(f.documents, func(d *api.Document) { cw.Put(&api.SnapshotChunk{Kind: &api.SnapshotChunk_Document{Document: d}}) })
 	for _, q := range f.quarantine {
-		cw.put(&api.SnapshotChunk{Kind: &api.SnapshotChunk_Quarantine{Quarantine: q}})
+		cw.Put(&api.SnapshotChunk{Kind: &api.SnapshotChunk_Quarantine{Quarantine: q}})
 	}
-	end := &api.SnapshotEnd{Chunks: cw.chunks, Sha256: cw.sum.Sum(nil)}
-	cw.put(&api.SnapshotChunk{Kind: &api.SnapshotChunk_End{End: end}})
-	if cw.err != nil {
-		return cw.err
-	}
-	return cw.w.Flush()
+	return cw.Close()
 }
 
 func each[V any](t table[string, V], f func(V)) {
@@ -120,28 +103,6 @@ func each[V any](t table[string, V], f func(V)) {
 		f(v)
 		return true
 	})
-}
-
-type chunkWriter struct {
-	w      *bufio.Writer
-	sum    hash.Hash
-	buf    []byte
-	chunks uint64
-	err    error
-}
-
-func (c *chunkWriter) put(m *api.SnapshotChunk) {
-	if c.err != nil {
-		return
-	}
-	c.buf = append(c.buf[:0], 0, 0, 0, 0)
-	if c.buf, c.err = (proto.MarshalOptions{Deterministic: true}).MarshalAppend(c.buf, m); c.err != nil {
-		return
-	}
-	binary.BigEndian.PutUint32(c.buf, uint32(len(c.buf)-4))
-	c.sum.Write(c.buf)
-	c.chunks++
-	_, c.err = c.w.Write(c.buf)
 }
 
 // Restore replaces everything with a snapshot. On an error the store is as it was.
@@ -158,57 +119,16 @@ func (s *Store) Restore(r io.Reader) error {
 }
 
 func readSnapshot(r io.Reader, highest uint32) (*state, error) {
-	cr := &chunkReader{r: bufio.NewReaderSize(r, 1<<16), sum: sha256.New()}
 	l := &loader{s: newState(), highest: highest}
 	l.tasks = tasktable.NewLoader(l.s.tasks, l.s.restoreGrant)
-	for n := uint64(0); ; n++ {
-		before := cr.sum.Sum(nil)
-		m, err := cr.next()
-		if err != nil {
-			return nil, damaged("chunk %d: %v", n, err)
-		}
-		if end := m.GetEnd(); end != nil {
-			if end.Chunks != n || !bytes.Equal(end.Sha256, before) {
-				return nil, damaged("checksum does not match after %d chunks", n)
-			}
-			if _, err := cr.r.ReadByte(); !errors.Is(err, io.EOF) {
-				return nil, damaged("bytes follow the end")
-			}
-			return l.finish()
-		}
-		if err := l.load(n, m); err != nil {
-			return nil, err
-		}
+	if err := snapshot.Read(r, l.load); err != nil {
+		return nil, err
 	}
+	return l.finish()
 }
 
 func damaged(format string, args ...any) error {
-	return api.Errorf(errDataLoss, "raft snapshot is damaged: "+format, args...)
-}
-
-type chunkReader struct {
-	r   *bufio.Reader
-	sum hash.Hash
-	buf bytes.Buffer
-}
-
-func (c *chunkReader) next() (*api.SnapshotChunk, error) {
-	var head [4]byte
-	if _, err := io.ReadFull(c.r, head[:]); err != nil {
-		return nil, err
-	}
-	size := binary.BigEndian.Uint32(head[:])
-	if size > maxChunk {
-		return nil, errors.New("its length is out of bounds")
-	}
-	c.buf.Reset() // grows with what is read, not with what the length claims
-	if _, err := io.CopyN(&c.buf, c.r, int64(size)); err != nil {
-		return nil, err
-	}
-	c.sum.Write(head[:])
-	c.sum.Write(c.buf.Bytes())
-	m := &api.SnapshotChunk{}
-	return m, proto.Unmarshal(c.buf.Bytes(), m)
+	return snapshot.Damaged(format, args...)
 }
 
 // loader builds a state from chunks.
@@ -219,9 +139,6 @@ type loader struct {
 }
 
 func (l *loader) load(n uint64, m *api.SnapshotChunk) error {
-	if (n == 0) != (m.GetHeader() != nil) {
-		return damaged("chunk %d: the header must come first and once", n)
-	}
 	s := l.s
 	switch k := m.Kind.(type) {
 	case *api.SnapshotChunk_Header:

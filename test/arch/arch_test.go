@@ -43,7 +43,7 @@ var rules = []rule{
 	{pkg: "overlay/...", deny: []string{"ours"}, allow: []string{"skein/overlay/..."}, why: "one node's networks, no orchestration"},
 	{pkg: "manager/...", deny: []string{"skein/agent/...", "skein/runtime/...", "skein/overlay/...", "skein/cmd/..."}, why: "decides; never touches a kernel"},
 	{pkg: "manager/api", deny: []string{"ours"}, why: "what both sides say to each other depends on neither"},
-	{pkg: "manager/store", deny: []string{"ours"}, allow: []string{"skein/manager/api", "skein/manager/allocator", "skein/manager/store/..."}, why: "state has no opinion"},
+	{pkg: "manager/store", deny: []string{"ours"}, allow: []string{"skein/manager/api", "skein/manager/api/snapshot", "skein/manager/allocator", "skein/manager/store/..."}, why: "state has no opinion"},
 	{pkg: "manager/store/tasktable", deny: []string{"ours"}, allow: []string{"skein/manager/api", "skein/manager/allocator"}, why: "a data structure: the rules are the store's"},
 	{pkg: "...", except: []string{"manager/store"}, deny: []string{"skein/manager/store/tasktable"}, why: "tasks are read and changed through the store, which locks and logs"},
 	{pkg: "agent/...", deny: []string{"skein/manager/..."}, allow: []string{"skein/manager/api/..."}, why: "agents and managers meet only through the API"},
