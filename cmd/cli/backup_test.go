@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"skein/manager/backup"
+	"skein/manager/api/backup"
 )
 
 func TestBackup(t *testing.T) {

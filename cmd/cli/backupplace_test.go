@@ -14,7 +14,7 @@ import (
 
 	"skein/agent/dockerapi"
 	"skein/cmd/cli/destination/s3test"
-	"skein/manager/backup"
+	"skein/manager/api/backup"
 )
 
 // volumes is a daemon's part for the volumes "data", whose content is dataContent, and "broken", which ends early.

@@ -16,8 +16,8 @@ import (
 
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/destination"
+	"skein/manager/api/backup"
 	"skein/manager/api/recoverypb"
-	"skein/manager/backup"
 )
 
 // BackupCommands are those of `swarm` that docker does not have: they keep a cluster for the day when all its managers are gone.

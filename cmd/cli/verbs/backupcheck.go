@@ -6,7 +6,7 @@ import (
 	"io"
 
 	"skein/cmd/cli/output"
-	"skein/manager/backup"
+	"skein/manager/api/backup"
 )
 
 // checkBackup lists what a decrypted backup holds. It asks no daemon.

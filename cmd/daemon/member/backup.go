@@ -13,7 +13,7 @@ import (
 
 	"skein/agent/identity"
 	"skein/manager/api"
-	"skein/manager/backup"
+	"skein/manager/api/backup"
 	"skein/manager/keyring"
 	"skein/manager/recovery"
 )

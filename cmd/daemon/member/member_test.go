@@ -19,7 +19,7 @@ import (
 	"skein/agent/identity"
 	"skein/agent/statefile"
 	"skein/manager/api"
-	"skein/manager/backup"
+	"skein/manager/api/backup"
 	"skein/manager/keyring"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"skein/manager/api"
-	"skein/manager/backup"
+	"skein/manager/api/backup"
 	"skein/manager/store/storetest"
 )
 
