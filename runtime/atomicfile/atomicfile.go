@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 )
 
 // Write replaces the file, with mode 0600. When it returns, content and name are on the disk. A crash may leave a file ".NAME-*" beside it.
@@ -62,6 +63,9 @@ func WriteVolatile(path string, content []byte, mode fs.FileMode) error {
 
 // SyncDir writes the names in dir to the disk.
 func SyncDir(dir string) error {
+	if runtime.GOOS == "windows" { // it refuses to sync a directory
+		return nil
+	}
 	d, err := os.Open(dir)
 	if err != nil {
 		return err
