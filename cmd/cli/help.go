@@ -3,6 +3,7 @@ package cli
 import (
 	"fmt"
 	"io"
+	"runtime"
 	"slices"
 	"strings"
 
@@ -14,10 +15,17 @@ const intro = `Usage:  skein [OPTIONS] COMMAND
 Skein makes a few Linux machines one place to run containers. Its verbs are docker's; services run on all machines together.
 
 First steps:
-  skein demo                                          See it all on this machine; nothing is left behind
+`
+
+const firstSteps = `  skein demo                                          See it all on this machine; nothing is left behind
   skein dev up                                        A cluster of three nodes on this machine, to play with
   skein daemon                                        Run this machine's node, then "skein swarm init" or "skein swarm join"
   skein service create --name web -p 80:8080 IMAGE    Run a service, then "skein service scale web=10"
+`
+
+// clientSteps are for a system that cannot be a node.
+const clientSteps = `  skein -H ssh://USER@HOST node ls    Reach a Linux machine that runs "skein daemon"; SKEIN_HOST takes the place of -H
+  skein deploy                        Deploy the Compose file of this directory there
 `
 
 // groups is the order of the root's help; verbs that no group names come last.
@@ -44,7 +52,11 @@ func setHelp(root *cobra.Command, own []*cobra.Command) {
 }
 
 func writeHelp(w io.Writer, root *cobra.Command, own []*cobra.Command) {
-	fmt.Fprint(w, intro)
+	steps := firstSteps
+	if runtime.GOOS != "linux" {
+		steps = clientSteps
+	}
+	fmt.Fprint(w, intro, steps)
 	shown := map[string]bool{"help": true, "completion": true}
 	section := func(title string, cmds []*cobra.Command) {
 		if len(cmds) == 0 {

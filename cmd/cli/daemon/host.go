@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"errors"
+	"runtime"
 	"strings"
 )
 
@@ -38,6 +39,9 @@ func CannotConnect(host, cause string) string {
 	if cause != "" {
 		host += " (" + cause + ")"
 	}
-	return "cannot connect to the Skein daemon at " + host + ": is it running? Start it with \"skein daemon\", or name another with -H or SKEIN_HOST " +
-		"(\"skein dev ls\" lists the nodes of a development cluster)"
+	advice := `Start it with "skein daemon", or name another with -H or SKEIN_HOST ("skein dev ls" lists the nodes of a development cluster)`
+	if runtime.GOOS != "linux" {
+		advice = "A daemon runs on Linux: name one with -H or SKEIN_HOST, as ssh://USER@HOST"
+	}
+	return "cannot connect to the Skein daemon at " + host + ": is it running? " + advice
 }

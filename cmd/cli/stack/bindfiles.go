@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 
 	"skein/manager/api/project"
@@ -88,6 +89,12 @@ func (b *budget) readFile(name string) (f project.File, err error) {
 		f.UID, f.GID = ownerOf(name)
 	}
 	f.Content, err = readData(name)
+	if runtime.GOOS == "windows" { // its files have no modes, and a script must stay one
+		f.Mode = 0o644
+		if bytes.HasPrefix(f.Content, []byte("#!")) {
+			f.Mode = 0o755
+		}
+	}
 	return f, err
 }
 

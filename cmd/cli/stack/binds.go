@@ -36,7 +36,7 @@ func (s *Stack) addBindSettings(settings any) {
 	}
 	for name, value := range object(settings) {
 		source := filepath.Clean(name)
-		if !filepath.IsAbs(source) {
+		if !isAbs(source) {
 			source = filepath.Join(s.dir, name)
 		}
 		switch {
@@ -82,7 +82,7 @@ func (s *Source) boundPaths(ctx context.Context, name string, p *types.Project) 
 		for _, v := range volumes {
 			source, _ := object(v)["source"].(string)
 			b := bound[filepath.Join(s.dir, source)]
-			if b != nil && object(v)["type"] == types.VolumeTypeBind && !filepath.IsAbs(source) {
+			if b != nil && object(v)["type"] == types.VolumeTypeBind && !isAbs(source) {
 				b.relative = true
 			}
 		}
@@ -215,7 +215,10 @@ func (d *Deployment) addBinds(ctx context.Context) error {
 	if len(binds) > 0 && d.Managed && d.TakesBinds != nil {
 		takes, err := d.TakesBinds()
 		if err != nil || takes {
-			s.binds = binds
+			for _, b := range binds {
+				b.Source = nodePath(b.Source)
+				s.binds = append(s.binds, b)
+			}
 			return err
 		}
 	}

@@ -17,6 +17,7 @@ func (c *cluster) read(ctx context.Context, source *Source, name string, log io.
 		if err != nil {
 			return nil, err
 		}
+		s.useNodePaths()
 		return s, c.check(ctx, s)
 	}
 	switch cmp.Or(source.in.Reader, c.readerOf(name)) {

@@ -9,6 +9,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"runtime"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -49,6 +50,8 @@ func Command(c daemon.Client) *cobra.Command {
 				return errors.New("--timeout must be above 0, and --monitor not below")
 			case !o.plan && (!o.list.IsTable() || len(o.list.Filters) > 0):
 				return errors.New("--format, --quiet and --filter go with --plan: choose nodes with --node or --skip")
+			case !o.plan && runtime.GOOS == "windows":
+				return errors.New("installing needs the shell of Linux or macOS: run it there, or in WSL; --plan works here")
 			}
 			return o.run(c, cmd, args[0])
 		},
