@@ -1,0 +1,26 @@
+package endpoint
+
+import (
+	"encoding/json"
+	"time"
+
+	"skein/manager/api/jsondiff"
+)
+
+// Revision is what a service's spec was from a time on.
+type Revision struct {
+	Number    uint64
+	CreatedAt time.Time
+	Author    string            `json:",omitempty"` // the user, the node whose API was used, or "skein" for what managers did by themselves
+	Comment   string            `json:",omitempty"` // the label skein.comment, where it is not that of the revision before
+	Note      string            `json:",omitempty"` // what the managers say of it
+	Current   bool              `json:",omitempty"`
+	Changes   []jsondiff.Change `json:",omitempty"` // against the revision before, as far as that is kept
+	Spec      json.RawMessage   `json:",omitempty"` // where it was asked for
+}
+
+// RollbackRequest asks for a revision of a service to be the current one again.
+type RollbackRequest struct {
+	To      uint64
+	Version uint64 `json:",omitempty"` // of the service it is based on; 0: whatever it is now
+}

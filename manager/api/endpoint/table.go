@@ -1,0 +1,269 @@
+package endpoint
+
+import (
+	"net/netip"
+	"time"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/account"
+	"skein/manager/api/alert"
+	"skein/manager/api/certificate"
+	"skein/manager/api/checkup"
+	"skein/manager/api/cronjob"
+	"skein/manager/api/load"
+	"skein/manager/api/logspb"
+	"skein/manager/api/portforward"
+	"skein/manager/api/project"
+	"skein/manager/api/recoverypb"
+	"skein/manager/api/rollout"
+	"skein/manager/api/rotation"
+	"skein/manager/api/route"
+	"skein/manager/api/series"
+	"skein/manager/api/volume"
+)
+
+// Stacks and deploys
+var (
+	GetStack = add[None, project.Stack]("GET /skein/stacks/{id}", Row{By: Leader, Right: MayReadStack,
+		Doc: "Shows a stack's lock and latest deploy."})
+	PlanStack = add[project.Project, project.Plan]("POST /skein/stacks/{id}/plan", Row{By: Leader, Right: MayApplyProject, Audit: Never,
+		Query: "show-credentials", Doc: "Tells what a deploy of the project would change."})
+	ApplyStack = add[project.Project, project.Deploy]("POST /skein/stacks/{id}/apply", Row{By: Leader, Right: MayApplyProject,
+		Doc: "Starts a deploy. 409 if the stack is locked or busy, or `Plan` is out of date."})
+	RollBackStack = add[project.Rollback, any]("POST /skein/stacks/{id}/rollback", Row{By: Leader, Right: MayRollBackStack,
+		OneOf: []any{project.Deploy{}, project.Plan{}},
+		Query: "plan show-credentials", Doc: "Deploys an earlier revision, or with `plan` tells what that would change."})
+	DiffStack = add[None, []project.Change]("GET /skein/stacks/{id}/diff", Row{By: Leader, Right: MayDeployStack, // it quotes the environment
+		Query: "from to show-credentials", Doc: "Compares two revisions. `to` defaults to the newest, `from` to the one before it."})
+	TakeTurn = add[None, project.Turn]("GET /skein/stacks/{id}/turn", Row{By: Leader, Right: MayDeployStack,
+		Query: "key waited wait leave", Doc: "Takes a place in line for the word `key` and the duration `waited`, or keeps it for 20 s. " +
+			"`wait` waits up to 5 s for the turn, `leave` gives the place up. 409 if the stack is locked."})
+	LockStack = add[project.Lock, project.Stack]("POST /skein/stacks/{id}/lock", Row{By: Leader, Right: MayDeployStack,
+		Doc: "Has deploys of the stack refused. Of the body only `Message` counts."})
+	UnlockStack = add[None, project.Stack]("POST /skein/stacks/{id}/unlock", Row{By: Leader, Right: MayDeployStack,
+		Doc: "Removes a stack's lock."})
+	ListDeploys = add[None, []project.Deploy]("GET /skein/deploys", Row{By: Leader, Right: AnyUser, Shows: ByStack,
+		Query: "stack", Doc: "Lists deploys, the newest first, without services, events and logs."})
+	GetDeploy = add[None, project.Deploy]("GET /skein/deploys/{id}", Row{By: Leader, Right: MayReadDeploy,
+		Query: "after", Doc: "Shows a deploy. Waits up to 20 s for a later `Version` than `after`."})
+	CancelDeploy = add[None, project.Deploy]("POST /skein/deploys/{id}/cancel", Row{By: Leader, Right: MayCancelDeploy,
+		Doc: "Cancels a deploy."})
+)
+
+// Services
+var (
+	GetVerdict = add[None, project.Verdict]("GET /skein/updates/{id}", Row{By: Leader, Right: MayReadService,
+		Query: "since wait", Doc: "Judges a service's update. `since` is its `UpdatedAt` before it; `wait` waits up to 20 s for the end."})
+	PlanUpdate = add[swarm.ServiceSpec, project.Plan]("POST /skein/updates/{id}/plan", Row{By: Leader, Right: MayPlanService, Audit: Never,
+		Query: "show-credentials", Doc: "Tells what an update of the service would change."})
+	ListRevisions = add[None, []Raw[Revision]]("GET /skein/services/{id}/revisions", Row{By: AnyManager,
+		Right: MayDeployService, // their changes quote the environment
+		Query: "before limit number show-credentials", Doc: "Lists revisions, the newest first. Those in `number` come with their spec."})
+	RollBackService = add[RollbackRequest, swarm.ServiceUpdateResponse]("POST /skein/services/{id}/rollback", Row{By: AnyManager,
+		Right: MayRollBackService, Doc: "Makes a revision the current one again."})
+	ListCanaries = add[None, []rollout.Status]("GET /skein/canaries", Row{By: Leader, Right: AnyUser, Shows: ByStack,
+		Doc: "Lists the canary and blue/green updates in progress."})
+	PromoteCanary = add[None, rollout.Status]("POST /skein/canaries/{id}/promote", Row{By: Leader, Right: MayRunService,
+		Doc: "Promotes a service's canary."})
+	AbortCanary = add[None, rollout.Status]("POST /skein/canaries/{id}/abort", Row{By: Leader, Right: MayAbortCanary,
+		Doc: "Aborts a service's canary."})
+	ListCronJobs = add[None, []cronjob.Job]("GET /skein/cron", Row{By: Leader, Right: AnyUser, Shows: ByStack,
+		Doc: "Lists the services that run on a schedule."})
+	GetCronJob = add[None, cronjob.Job]("GET /skein/cron/{id}", Row{By: Leader, Right: MayReadService,
+		Query: "wait", Doc: "Shows a job with its runs. Waits up to 30 s for the end of the run with the number `wait`."})
+	RunCronJob = add[None, *cronjob.Run]("POST /skein/cron/{id}/run", Row{By: Leader, Right: MayRunService,
+		Doc: "Starts a run."})
+	ListLoad = add[None, []load.Status]("GET /skein/load", Row{By: Leader, Right: AnyUser, Shows: ByStack,
+		Doc: "Lists the services that follow their load."})
+	GetLoad = add[None, load.Status]("GET /skein/load/{id}", Row{By: Leader, Right: MayReadService, Shows: ByStack,
+		Doc: "Shows the measurements of a service that follows its load."})
+	ListDecisions = add[None, []api.Decision]("GET /skein/decisions", Row{By: Leader, Right: AnyUser, Shows: ByStack,
+		Doc: "Lists what the cluster did by itself."})
+	Freeze = add[None, struct{}]("POST /skein/decisions/{id}/freeze", Row{By: Leader, Right: MayDeployService,
+		Doc: "Has the cluster decide nothing about a service."})
+	Unfreeze = add[None, struct{}]("POST /skein/decisions/{id}/unfreeze", Row{By: Leader, Right: MayDeployService,
+		Doc: "Lets the cluster decide about a service again."})
+	ListContainers = add[None, []api.TaskContainer]("GET /skein/containers", Row{By: AnyManager, Right: AnyUser, Shows: ByService,
+		Query: "service all", Doc: "Lists the containers of tasks on all nodes; with `all=true` also those that have ended."})
+	ForwardPort = add[None, any]("POST /containers/{id}"+portforward.Verb, Row{By: TaskNode, Right: MayEnterContainer,
+		OneOf: []any{Upgrade{}, None{}},
+		Query: "port", Doc: "Carries one TCP connection to a container. Without the header `Upgrade` it only checks that it would."})
+)
+
+// Secrets and configs
+var (
+	ListSecretVersions = add[None, []rotation.Entry]("GET /skein/secrets/{id}/versions", Row{By: Leader, Right: MayReadSecret,
+		Shows: ByUsedBy, Doc: "Lists a secret's versions, without their content."})
+	UpdateSecret = add[rotation.Update, rotation.Result]("POST /skein/secrets/{id}/update", Row{By: Leader, Right: MayChangeSecret,
+		Doc: "Gives a secret new content."})
+	RollBackSecret = add[rotation.Rollback, rotation.Result]("POST /skein/secrets/{id}/rollback", Row{By: Leader, Right: MayChangeSecret,
+		OptionalBody: true, Doc: "Returns to a version, by default the previous one."})
+	ListConfigVersions = add[None, []rotation.Entry]("GET /skein/configs/{id}/versions", Row{By: Leader, Right: MayReadConfig,
+		Shows: ByUsedBy, Doc: "Lists a config's versions, without their content."})
+	UpdateConfig = add[rotation.Update, rotation.Result]("POST /skein/configs/{id}/update", Row{By: Leader, Right: MayChangeConfig,
+		Doc: "Gives a config new content."})
+	RollBackConfig = add[rotation.Rollback, rotation.Result]("POST /skein/configs/{id}/rollback", Row{By: Leader, Right: MayChangeConfig,
+		OptionalBody: true, Doc: "Returns to a version, by default the previous one."})
+)
+
+// Routes and certificates
+var (
+	ListRoutes = add[None, []route.Status]("GET /skein/routes", Row{By: Leader, Right: AnyUser, Shows: ByStack,
+		Query: "name", Doc: "Lists the proxy's routes. `name` is a route, host or service, and adds the traffic."})
+	ListCertificates = add[None, []certificate.Status]("GET /skein/certificates", Row{By: Leader, Right: AnyUser, Shows: ByStack,
+		Doc: "Lists hosts and own certificates."})
+	GetCertificate = add[None, certificate.Status]("GET /skein/certificates/{id}", Row{By: Leader,
+		Doc: "Shows a host's or an own certificate."})
+	AddCertificate = add[certificate.AddRequest, certificate.Status]("POST /skein/certificates", Row{By: Leader,
+		Doc: "Adds or replaces an own certificate."})
+	RemoveCertificate = add[None, struct{}]("DELETE /skein/certificates/{id}", Row{By: Leader,
+		Doc: "Removes an own or unused certificate, an ordered wildcard, or a customer's domain."})
+	RenewCertificate = add[None, certificate.Status]("POST /skein/certificates/{id}/renew", Row{By: Leader,
+		Doc: "Orders a host's certificate at once."})
+	OrderWildcard = add[None, certificate.Status]("POST /skein/certificates/{id}/order", Row{By: Leader,
+		Doc: "Orders a wildcard for all stacks."})
+	GetACME = add[None, certificate.ACME]("GET /skein/acme", Row{By: Leader,
+		Doc: "Shows the settings of ACME."})
+	EnableACME = add[certificate.ACMERequest, certificate.ACME]("POST /skein/acme", Row{By: Leader,
+		Doc: "Registers an account, and replaces all settings."})
+	DisableACME = add[None, certificate.ACME]("DELETE /skein/acme", Row{By: Leader,
+		Doc: "Stops orders. Certificates and the account stay."})
+)
+
+// Volumes
+var (
+	ListVolumes = add[None, []volume.Volume]("GET "+volume.Path, Row{By: Leader, Right: AnyUser, Shows: ByStack,
+		Query: "name node stack measure", Doc: "Lists the volumes of all nodes. `measure=1` asks the nodes first."})
+	PlaceVolume = add[volume.Request, volume.Outcome]("POST "+volume.Path+"/place", Row{By: Leader,
+		Doc: "Tells the node to restore a volume on. It changes nothing."})
+	AdoptVolume = add[volume.Request, volume.Outcome]("POST "+volume.Path+"/adopt", Row{By: Leader,
+		Doc: "Takes the copy on `Node` for the volume's data."})
+	ResetVolume = add[volume.Request, volume.Outcome]("POST "+volume.Path+"/reset", Row{By: Leader,
+		Doc: "Lets the volume's tasks start with an empty one."})
+	RemoveVolume = add[volume.Request, volume.Outcome]("POST "+volume.Path+"/remove", Row{By: Leader,
+		Doc: "Deletes the copy on `Node`."})
+	MoveVolumes = add[VolumeMove, VolumeMove]("POST /skein/volumes/move", Row{By: Manager,
+		Doc: "Moves volumes to another node."})
+	BackUpVolume = add[None, Bytes]("GET /skein/volumes/{id}/backup", Row{By: NodeInQuery, Audit: Always,
+		Query: "node pause pause-limit", Doc: "Streams a volume. `pause=1` has its containers stand still, for at most `pause-limit`."})
+	RestoreVolume = add[Bytes, any]("POST /skein/volumes/{id}/restore", Row{By: NodeInQuery, OneOf: []any{VolumeRestored{}, None{}},
+		Query: "node replace stack", Doc: "Makes a volume of a backup. `replace=1` puts one aside that is in the way."})
+	ListFiles = add[None, Listing]("GET /skein/volumes/{id}/files", Row{By: NodeInQuery,
+		Query: "node path", Doc: "Lists a directory of a volume."})
+	GetFile = add[None, Bytes]("GET /skein/volumes/{id}/file", Row{By: NodeInQuery, Audit: Always,
+		Query: "node path", Doc: "Streams a regular file of a volume."})
+)
+
+// Images and registries
+var (
+	ListImages = add[None, []ClusterImage]("GET /skein/images", Row{By: Manager,
+		Doc: "Lists the names that images have in the cluster."})
+	ForgetImage = add[None, None]("DELETE /skein/images/{id...}", Row{By: Manager,
+		Doc: "Has a name follow its registry again."})
+	PullImage = add[None, Progress]("POST /skein/images/pull", Row{By: Manager,
+		Query: "name nodes", Doc: "Has nodes fetch an image: `all`, or a list with commas. Takes the header `X-Registry-Auth`."})
+	GetImagePolicy = add[None, Raw[api.ImagePolicy]]("GET /skein/images/policy", Row{By: Manager,
+		Doc: "Shows which images services may run."})
+	SetImagePolicy = add[Raw[api.ImagePolicy], None]("PUT /skein/images/policy", Row{By: Manager,
+		Doc: "Replaces the image policy."})
+	ListRegistries = add[None, []ClusterRegistry]("GET /skein/registries", Row{By: Manager,
+		Doc: "Lists the registries that the cluster has a credential for."})
+	LogIn = add[ClusterLogin, None]("POST /skein/registries", Row{By: Manager,
+		Doc: "Gives the cluster a credential."})
+	LogOut = add[None, None]("DELETE /skein/registries/{id...}", Row{By: Manager,
+		Doc: "Removes the credential for a host."})
+	ListRegistryTokens = add[None, []RegistryToken]("GET /skein/registry/tokens", Row{By: Node,
+		Doc: "Lists the tokens of the node's registry."})
+	CreateRegistryToken = add[RegistryTokenRequest, RegistryToken]("POST /skein/registry/tokens", Row{By: Node, Created: true,
+		Doc: "Makes a token for the registry. In a cluster, ask a manager."})
+	RemoveRegistryToken = add[None, None]("DELETE /skein/registry/tokens/{id}", Row{By: Node,
+		Doc: "Revokes a token of the registry."})
+	PruneRegistry = add[RegistryPruneRequest, RegistryPruned]("POST /skein/registry/prune", Row{By: Node,
+		Doc: "Deletes images that lost their tags and are older than `Age`, at least an hour."})
+)
+
+// Monitoring
+var (
+	AwaitChange = add[None, StateVersion]("GET /skein/changes", Row{By: Leader, Right: AnyUser,
+		Query: "after", Doc: "Answers when the cluster's state has another version than `after`, or after 20 s."})
+	ListSeries = add[None, []series.Series]("GET /skein/series", Row{By: Leader, Right: AnyUser, Shows: ByStack,
+		Query: "kind ref since", Doc: "Tells what the `cluster`, a `node`, a `service` or a `task` used in the duration `since`."})
+	SearchLogs = add[None, logspb.Result[logspb.Line]]("GET /skein/logs", Row{By: Leader, Right: MaySearchLogs,
+		Query: "pattern since until limit service stack", Doc: "Searches the logs of tasks. Times are in RFC 3339."})
+	SearchAudit = add[None, logspb.Result[logspb.AuditEntry]]("GET /skein/audit", Row{By: Leader,
+		Query: "pattern since until limit", Doc: "Searches the audit logs. A node in no cluster searches its own."})
+	ListAlerts = add[None, []alert.Alert]("GET /skein/alerts", Row{By: Leader, Right: AnyUser, Shows: ByStack,
+		Query: "all", Doc: "Lists the alerts that fire; with `all=true` also resolved ones."})
+	ListReceivers = add[None, []alert.Receiver]("GET /skein/receivers", Row{By: Leader,
+		Doc: "Lists the receivers of alerts."})
+	SetReceiver = add[alert.Receiver, struct{}]("POST /skein/receivers/{id}/set", Row{By: Leader,
+		Doc: "Adds or replaces a receiver."})
+	TestReceiver = add[None, struct{}]("POST /skein/receivers/{id}/test", Row{By: Leader,
+		Doc: "Sends a receiver a test."})
+	RemoveReceiver = add[None, struct{}]("DELETE /skein/receivers/{id}", Row{By: Leader,
+		Doc: "Removes a receiver."})
+	CheckSelf = add[None, any]("GET "+checkup.Path, Row{By: NodeInPath, OneOf: []any{checkup.Report{}, []netip.AddrPort{}},
+		Query: "container", Doc: "Reports on the machine, or lists the TCP listeners of a task's container."})
+	CheckNode = add[None, any]("GET "+checkup.Path+"/{id}", Row{By: NodeInPath, OneOf: []any{checkup.Report{}, []netip.AddrPort{}},
+		Query: "container", Doc: "Reports on any node, or lists the TCP listeners of a task's container there."})
+	GetNetStatus = add[None, []NetStatusRow]("GET /skein/net/status", Row{By: Node,
+		Doc: "Tells which node has applied which version of each endpoint table."})
+	CheckNet = add[None, []NetCheckNode]("GET /skein/net/check", Row{By: Node,
+		Query: "node", Doc: "Has nodes, by default all, compare their kernel's networks with the record."})
+	RepairNet = add[None, []NetCheckNode]("POST /skein/net/check", Row{By: Node,
+		Query: "node", Doc: "Has nodes compare their networks, and repair the differences."})
+)
+
+// The cluster
+var (
+	PlanDrain = add[None, project.Plan]("POST /skein/drains/{id}/plan", Row{By: Leader, Audit: Never,
+		Doc: "Tells what draining a node would change."})
+	PlanRebalance = add[None, []TaskMove]("GET /skein/rebalance", Row{By: Manager,
+		Query: "service", Doc: "Lists the moves of tasks that would level the nodes."})
+	Rebalance = add[None, []TaskMove]("POST /skein/rebalance", Row{By: Manager,
+		Query: "service", Doc: "Asks for the moves that level the nodes."})
+	GetUpgrade = add[None, UpgradeStatus]("GET /skein/upgrade", Row{By: Manager,
+		Doc: "Tells how far the cluster is with a new version."})
+	FinishUpgrade = add[UpgradeRequest, UpgradeStatus]("POST /skein/upgrade", Row{By: Manager,
+		Doc: "Ends the time in which the former version can return, at once or later."})
+	ListJoinTokens = add[None, []JoinToken]("GET /skein/join-tokens", Row{By: Manager,
+		Doc: "Lists the join tokens that are limited in time or uses."})
+	CreateJoinToken = add[JoinTokenRequest, JoinToken]("POST /skein/join-tokens", Row{By: Manager, Created: true,
+		Doc: "Makes a limited join token."})
+	RemoveJoinToken = add[None, None]("DELETE /skein/join-tokens/{id}", Row{By: Manager,
+		Doc: "Revokes a limited join token."})
+	BackUpCluster = add[None, Bytes]("GET /skein/backup", Row{By: Manager, Audit: Always,
+		Query: "key", Doc: "Streams the cluster's state, encrypted to a public recovery key."})
+	RestoreCluster = add[Bytes, time.Time]("POST /skein/restore", Row{By: Node, Query: "listen-addr advertise-addr data-path-addr",
+		Doc: "Makes the node the only manager of the cluster in a decrypted backup. Answers with the time of its newest change."})
+	GetRecovery = add[None, recoverypb.Status]("GET /skein/recovery", Row{By: Leader,
+		Doc: "Tells which nodes follow a recovered cluster."})
+	AcceptRecovery = add[None, recoverypb.Status]("POST /skein/recovery/accept", Row{By: Leader,
+		Doc: "Has this cluster give way to one that was recovered from it."})
+	TakeOver = add[None, recoverypb.Status]("POST /skein/recovery/take-over", Row{By: Leader,
+		Doc: "Has a recovered cluster take the nodes that refuse to follow it."})
+	ConfirmRecovery = add[None, recoverypb.Status]("POST /skein/recovery/confirm", Row{By: Leader,
+		Doc: "Removes the tasks that nodes keep although the recovered state does not know them."})
+)
+
+// Users and tokens
+var (
+	WhoAmI = add[None, account.User]("GET /skein/whoami", Row{By: AnyManager, Right: AnyUser,
+		Doc: "Shows the caller's name and rights."})
+	ListUsers = add[None, []account.User]("GET /skein/users", Row{By: Manager,
+		Doc: "Lists users."})
+	CreateUser = add[account.UserChange, struct{}]("POST /skein/users/create", Row{By: Manager,
+		Doc: "Creates a user."})
+	UpdateUser = add[account.UserChange, struct{}]("POST /skein/users/update", Row{By: Manager,
+		Doc: "Changes a user's roles and grants."})
+	RemoveUser = add[None, struct{}]("DELETE /skein/users/{id}", Row{By: Manager,
+		Doc: "Removes a user, and revokes their tokens."})
+	ListTokens = add[None, []account.Token]("GET /skein/tokens", Row{By: Manager,
+		Doc: "Lists the users' tokens."})
+	CreateToken = add[account.TokenRequest, account.NewToken]("POST /skein/tokens/create", Row{By: Manager,
+		Doc: "Makes a token: a secret, a certificate or a node."})
+	RemoveToken = add[None, struct{}]("DELETE /skein/tokens/{id}", Row{By: Manager,
+		Doc: "Revokes a token."})
+)
