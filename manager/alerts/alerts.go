@@ -14,6 +14,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/alert"
+	"skein/manager/api/endpoint"
 	"skein/manager/api/metric"
 	"skein/manager/api/recoverypb"
 	"skein/manager/clones"
@@ -47,17 +48,17 @@ type server struct {
 // New returns the feature that evaluates alerts and keeps their receivers.
 func New(env feature.Env, sources Sources) feature.Feature {
 	s := server{env, sources}
-	return feature.Feature{Name: "alerts", Lead: s.lead, Routes: map[string]feature.Handler{
-		"GET /skein/alerts":               s.list,
-		"GET /skein/receivers":            s.listReceivers,
-		"POST /skein/receivers/{id}/set":  s.setReceiver,
-		"POST /skein/receivers/{id}/test": s.testReceiver,
-		"DELETE /skein/receivers/{id}":    s.removeReceiver,
-	}}
+	return feature.Feature{Name: "alerts", Lead: s.lead, Routes: feature.Routes(
+		endpoint.Bind(endpoint.ListAlerts, s.list),
+		endpoint.Bind(endpoint.ListReceivers, s.listReceivers),
+		endpoint.BindBody(endpoint.SetReceiver, s.setReceiver),
+		endpoint.Bind(endpoint.TestReceiver, s.testReceiver),
+		endpoint.Bind(endpoint.RemoveReceiver, s.removeReceiver),
+	)}
 }
 
 // list has those that fire first, and then the newest.
-func (s server) list(_ context.Context, r feature.Request) (any, error) {
+func (s server) list(_ context.Context, r feature.Request) ([]alert.Alert, error) {
 	list := []alert.Alert{}
 	err := s.Store.View(func(tx store.ReadTx) {
 		for _, d := range firing.List(tx, "") {

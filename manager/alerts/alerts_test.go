@@ -19,6 +19,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/alert"
 	"skein/manager/api/certificate"
+	"skein/manager/api/endpoint"
 	"skein/manager/api/project"
 	"skein/manager/feature"
 	"skein/manager/loop"
@@ -182,7 +183,7 @@ func TestReceiversKeepTheirSecrets(t *testing.T) {
 		`{"URL":"h.test/secret"}`:                                              "invalid URL",
 		`{"URL":"https://h.test/secret","Kinds":["disc"]}`:                     "want one of",
 	} {
-		_, err := s.setReceiver(t.Context(), feature.Request{Ref: "ops", Body: []byte(body)})
+		_, err := endpoint.BindBody(endpoint.SetReceiver, s.setReceiver).Handle(t.Context(), feature.Request{Ref: "ops", Body: []byte(body)})
 		list, _ := s.listReceivers(t.Context(), feature.Request{})
 		if got := fmt.Sprint(err, list); !strings.Contains(got, want) || strings.Contains(got, "secret") {
 			t.Errorf("%s: got %s, want %s", body, got, want)
@@ -200,7 +201,7 @@ func TestOlderManagersGetNoSettingThatTheyWouldIgnore(t *testing.T) {
 	for body, refused := range map[string]bool{
 		`{"URL":"https://discord.com/T"}`: false, `{"URL":"https://h.test#format=teams"}`: true, `{"URL":"smtp://h.test","From":"a@x","To":["b@x"],"Insecure":true}`: true,
 	} {
-		if _, err := s.setReceiver(t.Context(), feature.Request{Ref: "ops", Body: []byte(body)}); (err != nil) != refused || errdefs.IsFailedPrecondition(err) != refused {
+		if _, err := endpoint.BindBody(endpoint.SetReceiver, s.setReceiver).Handle(t.Context(), feature.Request{Ref: "ops", Body: []byte(body)}); (err != nil) != refused || errdefs.IsFailedPrecondition(err) != refused {
 			t.Errorf("%s: %v", body, err)
 		}
 	}

@@ -31,7 +31,7 @@ const (
 	maxName          = 63
 )
 
-func (s server) listReceivers(context.Context, feature.Request) (any, error) {
+func (s server) listReceivers(context.Context, feature.Request) ([]alert.Receiver, error) {
 	list := []alert.Receiver{}
 	err := s.Store.View(func(tx store.ReadTx) {
 		for _, d := range receivers.List(tx, "") {
@@ -45,21 +45,17 @@ func (s server) listReceivers(context.Context, feature.Request) (any, error) {
 	return list, err
 }
 
-func (s server) setReceiver(ctx context.Context, req feature.Request) (any, error) {
+func (s server) setReceiver(ctx context.Context, req feature.Request, r alert.Receiver) (struct{}, error) {
 	if len(req.Body) > maxReceiverBytes {
-		return nil, errkind.Invalid("a receiver has at most %d bytes", maxReceiverBytes)
-	}
-	var r alert.Receiver
-	if err := req.Decode(&r); err != nil {
-		return nil, err
+		return struct{}{}, errkind.Invalid("a receiver has at most %d bytes", maxReceiverBytes)
 	}
 	r.Name = req.Ref
 	if err := check(r); err != nil {
-		return nil, err
+		return struct{}{}, err
 	}
 	format, err := webhook.ChosenFormat(r.URL)
 	if err != nil {
-		return nil, err
+		return struct{}{}, err
 	}
 	_, err = s.Store.Update(ctx, func(tx store.WriteTx) error {
 		if level := tx.Cluster().GetFeatureLevel(); level < api.LevelGates && (format != "" || r.Root != "" || r.Insecure) {
@@ -116,7 +112,7 @@ func findReceiver(tx store.ReadTx, name string) (alert.Receiver, error) {
 	return d.Value, nil
 }
 
-func (s server) removeReceiver(ctx context.Context, req feature.Request) (any, error) {
+func (s server) removeReceiver(ctx context.Context, req feature.Request) (struct{}, error) {
 	_, err := s.Store.Update(ctx, func(tx store.WriteTx) error {
 		_, err := findReceiver(tx, req.Ref)
 		tx.Add(receivers.Delete(req.Ref))
@@ -125,7 +121,7 @@ func (s server) removeReceiver(ctx context.Context, req feature.Request) (any, e
 	return struct{}{}, err
 }
 
-func (s server) testReceiver(ctx context.Context, req feature.Request) (_ any, err error) {
+func (s server) testReceiver(ctx context.Context, req feature.Request) (_ struct{}, err error) {
 	a := ofCluster("test")
 	a.ID, a.State, a.FiredAt, a.Message = "test", alert.Firing, time.Now().UTC(), "a test of receiver "+req.Ref
 	var m webhook.Message
@@ -135,10 +131,10 @@ func (s server) testReceiver(ctx context.Context, req feature.Request) (_ any, e
 		m = message(tx, r, []alert.Alert{a}, a.FiredAt)
 	})
 	if err := cmp.Or(undecodable, err); err != nil {
-		return nil, err
+		return struct{}{}, err
 	}
 	if err := webhook.Try(ctx, s.Store, m); err != nil {
-		return nil, errkind.Invalid("receiver %s: %s", req.Ref, plain(err.Error()))
+		return struct{}{}, errkind.Invalid("receiver %s: %s", req.Ref, plain(err.Error()))
 	}
 	return struct{}{}, nil
 }

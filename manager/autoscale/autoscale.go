@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"skein/manager/api"
+	"skein/manager/api/endpoint"
 	"skein/manager/api/load"
 	"skein/manager/api/route"
 	"skein/manager/autoscale/adjusted"
@@ -50,7 +51,10 @@ type autoscaler struct {
 func New(env feature.Env, proxies Proxies) feature.Feature {
 	a := &autoscaler{Env: env, proxies: proxies, client: outbound.Client(env.Store)}
 	a.newSampler = func() sampler { return usage.NewSampler(env.Store, env.DialNode) }
-	return feature.Feature{Name: "autoscale", Lead: a.lead, Routes: map[string]feature.Handler{"GET /skein/load": a.list, "GET /skein/load/{id}": a.inspect}}
+	return feature.Feature{Name: "autoscale", Lead: a.lead, Routes: feature.Routes(
+		endpoint.Bind(endpoint.ListLoad, a.list),
+		endpoint.Bind(endpoint.GetLoad, a.inspect),
+	)}
 }
 
 // term is the autoscaler while this manager leads.

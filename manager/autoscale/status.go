@@ -14,7 +14,7 @@ import (
 	"skein/runtime/errkind"
 )
 
-func (a *autoscaler) list(context.Context, feature.Request) (any, error) {
+func (a *autoscaler) list(context.Context, feature.Request) ([]load.Status, error) {
 	list := []load.Status{}
 	err := a.Store.View(func(tx store.ReadTx) {
 		for _, svc := range tx.Services() {
@@ -27,7 +27,7 @@ func (a *autoscaler) list(context.Context, feature.Request) (any, error) {
 	return list, err
 }
 
-func (a *autoscaler) inspect(_ context.Context, r feature.Request) (status any, err error) {
+func (a *autoscaler) inspect(_ context.Context, r feature.Request) (status load.Status, err error) {
 	undecodable := a.Store.View(func(tx store.ReadTx) {
 		var svc *store.Service
 		if svc, err = tx.FindService(r.Ref); hasLabels(svc) {

@@ -7,6 +7,7 @@ import (
 	"github.com/containerd/errdefs"
 
 	"skein/manager/api"
+	"skein/manager/api/endpoint"
 	"skein/manager/api/rollout"
 	"skein/manager/api/route"
 	"skein/manager/feature"
@@ -23,14 +24,14 @@ func New(env feature.Env, traffic func(serviceID string) route.Traffic) feature.
 	return feature.Feature{
 		Name: "canaries",
 		Lead: func(ctx context.Context) error { return lead(ctx, env, NewController(env.Store, traffic)) },
-		Routes: map[string]feature.Handler{
-			"GET /skein/canaries": func(context.Context, feature.Request) (list any, _ error) {
+		Routes: feature.Routes(
+			endpoint.Bind(endpoint.ListCanaries, func(context.Context, feature.Request) (list []rollout.Status, _ error) {
 				err := env.Store.View(func(tx store.ReadTx) { list = List(tx) })
 				return list, err
-			},
-			"POST /skein/canaries/{id}/promote": command(env.Store, promote),
-			"POST /skein/canaries/{id}/abort":   command(env.Store, func(s *State, _ *rollout.Settings) { s.Abort("`skein service abort`") }),
-		},
+			}),
+			endpoint.Bind(endpoint.PromoteCanary, command(env.Store, promote)),
+			endpoint.Bind(endpoint.AbortCanary, command(env.Store, func(s *State, _ *rollout.Settings) { s.Abort("`skein service abort`") })),
+		),
 	}
 }
 
@@ -74,8 +75,8 @@ func promote(s *State, set *rollout.Settings) {
 }
 
 // command answers a request by changing the canary of a service.
-func command(s *store.Store, change func(*State, *rollout.Settings)) feature.Handler {
-	return func(ctx context.Context, r feature.Request) (answer any, err error) {
+func command(s *store.Store, change func(*State, *rollout.Settings)) func(context.Context, feature.Request) (rollout.Status, error) {
+	return func(ctx context.Context, r feature.Request) (answer rollout.Status, err error) {
 		for range maxTries {
 			_, err = s.Update(ctx, func(tx store.WriteTx) error {
 				svc, err := tx.FindService(r.Ref)

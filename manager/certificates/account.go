@@ -27,13 +27,13 @@ func (k *keeper) account() (doc store.Document[account], _ error) {
 	return doc, err
 }
 
-func (k *keeper) showAccount(context.Context, feature.Request) (any, error) {
+func (k *keeper) showAccount(context.Context, feature.Request) (certificate.ACME, error) {
 	doc, err := k.account()
 	return doc.Value.ACME, err
 }
 
 // disable keeps the account: CAA records and raised rate limits may name it.
-func (k *keeper) disable(ctx context.Context, _ feature.Request) (any, error) {
+func (k *keeper) disable(ctx context.Context, _ feature.Request) (certificate.ACME, error) {
 	doc, err := k.account()
 	if err != nil || !doc.Value.Enabled {
 		return doc.Value.ACME, err
@@ -43,21 +43,17 @@ func (k *keeper) disable(ctx context.Context, _ feature.Request) (any, error) {
 }
 
 // enable registers while the admin waits, so that wrong settings are refused and never stored.
-func (k *keeper) enable(ctx context.Context, r feature.Request) (any, error) {
-	var req certificate.ACMERequest
-	if err := r.Decode(&req); err != nil {
-		return nil, err
-	}
+func (k *keeper) enable(ctx context.Context, r feature.Request, req certificate.ACMERequest) (certificate.ACME, error) {
 	if err := normalize(&req); err != nil {
-		return nil, err
+		return certificate.ACME{}, err
 	}
 	old, err := k.account()
 	if err != nil {
-		return nil, err
+		return certificate.ACME{}, err
 	}
 	// A binding may be good for one account only: do not spend it on a cluster that cannot store the account.
 	if err := k.commit(ctx, accounts.Delete("")); err != nil {
-		return nil, err
+		return certificate.ACME{}, err
 	}
 	a := account{ACME: certificate.ACME{
 		Enabled: true, Settings: req.Settings, AcceptedBy: cmp.Or(r.Author.User, "root"), AcceptedAt: time.Now().UTC(),
@@ -65,10 +61,10 @@ func (k *keeper) enable(ctx context.Context, r feature.Request) (any, error) {
 	if old.Value.Directory == req.Directory && req.EABKeyID == "" {
 		a.Key, a.Account = old.Value.Key, old.Value.Account
 	} else if a.Key, err = newKey(); err != nil {
-		return nil, err
+		return certificate.ACME{}, err
 	}
 	if err := k.register(ctx, &a, req); err != nil {
-		return nil, errkind.Invalid("ACME directory %s: %s", req.Directory, explain(err))
+		return certificate.ACME{}, errkind.Invalid("ACME directory %s: %s", req.Directory, explain(err))
 	}
 	return a.ACME, k.commit(ctx, accounts.Expect(accountName, old.Version), accounts.Put(accountName, a))
 }

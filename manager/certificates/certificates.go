@@ -10,6 +10,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/certificate"
+	"skein/manager/api/endpoint"
 	"skein/manager/api/route"
 	"skein/manager/feature"
 	"skein/manager/store"
@@ -106,17 +107,17 @@ type keeper struct {
 // New returns the feature.
 func New(env feature.Env, cfg Config, nodes Nodes) feature.Feature {
 	k := &keeper{Env: env, cfg: cfg, nodes: nodes}
-	return feature.Feature{Name: "certificates", Lead: k.lead, Routes: map[string]feature.Handler{
-		"GET /skein/acme":                     k.showAccount,
-		"POST /skein/acme":                    k.enable,
-		"DELETE /skein/acme":                  k.disable,
-		"GET /skein/certificates":             k.list,
-		"GET /skein/certificates/{id}":        k.inspect,
-		"POST /skein/certificates":            k.add,
-		"DELETE /skein/certificates/{id}":     k.remove,
-		"POST /skein/certificates/{id}/renew": k.renew,
-		"POST /skein/certificates/{id}/order": k.orderWildcard,
-	}}
+	return feature.Feature{Name: "certificates", Lead: k.lead, Routes: feature.Routes(
+		endpoint.Bind(endpoint.GetACME, k.showAccount),
+		endpoint.BindBody(endpoint.EnableACME, k.enable),
+		endpoint.Bind(endpoint.DisableACME, k.disable),
+		endpoint.Bind(endpoint.ListCertificates, k.list),
+		endpoint.Bind(endpoint.GetCertificate, k.inspect),
+		endpoint.BindBody(endpoint.AddCertificate, k.add),
+		endpoint.Bind(endpoint.RemoveCertificate, k.remove),
+		endpoint.Bind(endpoint.RenewCertificate, k.renew),
+		endpoint.Bind(endpoint.OrderWildcard, k.orderWildcard),
+	)}
 }
 
 func (k *keeper) commit(ctx context.Context, changes ...*api.Change) error {

@@ -25,33 +25,31 @@ func (k *keeper) statuses() (list []certificate.Status, _ error) {
 	return list, err
 }
 
-func (k *keeper) list(context.Context, feature.Request) (any, error) { return k.statuses() }
+func (k *keeper) list(context.Context, feature.Request) ([]certificate.Status, error) {
+	return k.statuses()
+}
 
-func (k *keeper) inspect(_ context.Context, r feature.Request) (any, error) {
+func (k *keeper) inspect(_ context.Context, r feature.Request) (certificate.Status, error) {
 	list, err := k.statuses()
 	if err != nil {
-		return nil, err
+		return certificate.Status{}, err
 	}
 	for _, s := range list {
 		if strings.EqualFold(s.Name, r.Ref) {
 			return s, nil
 		}
 	}
-	return nil, notFound(r.Ref)
+	return certificate.Status{}, notFound(r.Ref)
 }
 
-func (k *keeper) add(ctx context.Context, r feature.Request) (any, error) {
-	var req certificate.AddRequest
-	if err := r.Decode(&req); err != nil {
-		return nil, err
-	}
+func (k *keeper) add(ctx context.Context, _ feature.Request, req certificate.AddRequest) (certificate.Status, error) {
 	pair, details, err := assemble(req.Files, time.Now())
 	if err != nil {
-		return nil, errkind.Invalid("add certificate: %v", err)
+		return certificate.Status{}, errkind.Invalid("add certificate: %v", err)
 	}
 	name := strings.ToLower(cmp.Or(req.Name, details.Hosts[0]))
 	if ok, _ := regexp.MatchString(`^(\*\.)?[a-z0-9][a-z0-9_.-]{0,252}$`, name); !ok {
-		return nil, errkind.Invalid("invalid name %.300q: give a --name of letters, digits, dots, dashes and underscores", name)
+		return certificate.Status{}, errkind.Invalid("invalid name %.300q: give a --name of letters, digits, dots, dashes and underscores", name)
 	}
 	_, err = k.Store.Update(ctx, func(tx store.WriteTx) error {
 		if names := owned.Names(tx, ""); len(names) >= maxOwned && !slices.Contains(names, name) {
@@ -73,7 +71,7 @@ func findHost(tx store.ReadTx, name string) (host, error) {
 	return host{}, notFound(name)
 }
 
-func (k *keeper) remove(ctx context.Context, r feature.Request) (any, error) {
+func (k *keeper) remove(ctx context.Context, r feature.Request) (struct{}, error) {
 	name := strings.ToLower(r.Ref)
 	_, err := k.Store.Update(ctx, func(tx store.WriteTx) error {
 		if owned.Get(tx, name).Version != 0 {
@@ -104,7 +102,7 @@ func (k *keeper) remove(ctx context.Context, r feature.Request) (any, error) {
 }
 
 // renew ends any wait. It leaves an attempt that is under way alone. For a host under a wildcard it renews that, and answers with it.
-func (k *keeper) renew(ctx context.Context, r feature.Request) (any, error) {
+func (k *keeper) renew(ctx context.Context, r feature.Request) (certificate.Status, error) {
 	name, now := strings.ToLower(r.Ref), time.Now()
 	var status certificate.Status
 	_, err := k.Store.Update(ctx, func(tx store.WriteTx) error {

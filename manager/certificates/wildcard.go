@@ -8,6 +8,7 @@ import (
 	"github.com/containerd/errdefs"
 
 	"skein/manager/api"
+	"skein/manager/api/certificate"
 	"skein/manager/api/route"
 	"skein/manager/feature"
 	"skein/manager/store"
@@ -40,10 +41,10 @@ func (h host) underWildcard(a store.Document[account], now time.Time) bool {
 }
 
 // orderWildcard has a wildcard ordered and renewed without a route, until an admin removes it.
-func (k *keeper) orderWildcard(ctx context.Context, r feature.Request) (any, error) {
+func (k *keeper) orderWildcard(ctx context.Context, r feature.Request) (certificate.Status, error) {
 	r.Ref = strings.ToLower(strings.TrimSuffix(r.Ref, "."))
 	if !route.IsWildcard(r.Ref) {
-		return nil, errkind.Invalid("invalid wildcard %.300q: want one like '*.example.com'; other hosts get their certificate by a route", r.Ref)
+		return certificate.Status{}, errkind.Invalid("invalid wildcard %.300q: want one like '*.example.com'; other hosts get their certificate by a route", r.Ref)
 	}
 	_, err := k.Store.Update(ctx, func(tx store.WriteTx) error {
 		doc, a := records.Get(tx, r.Ref), accounts.Get(tx, accountName)
@@ -66,7 +67,7 @@ func (k *keeper) orderWildcard(ctx context.Context, r feature.Request) (any, err
 		return nil
 	})
 	if err != nil {
-		return nil, err
+		return certificate.Status{}, err
 	}
 	return k.inspect(ctx, r)
 }

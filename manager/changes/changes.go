@@ -1,6 +1,4 @@
 // Package changes lets a client wait for the cluster's state to change, instead of reading it again and again.
-//
-//	GET /skein/changes?after=VERSION → {"Version": N}, as soon as N is another one, or after 20 s
 package changes
 
 import (
@@ -9,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"skein/manager/api/endpoint"
 	"skein/manager/feature"
 	"skein/manager/store"
 	"skein/runtime/errkind"
@@ -16,23 +15,20 @@ import (
 
 const maxWait = 20 * time.Second
 
-type answer struct{ Version uint64 }
-
 // New returns the feature. It costs nothing while nobody waits.
 func New(env feature.Env) feature.Feature {
-	wait := func(ctx context.Context, r feature.Request) (any, error) {
+	wait := func(ctx context.Context, r feature.Request) (now endpoint.StateVersion, _ error) {
 		after, err := strconv.ParseUint(cmp.Or(r.Query.Get("after"), "0"), 10, 64)
 		if err != nil {
-			return nil, errkind.Invalid(`invalid value for "after": want the Version of an earlier answer`)
+			return now, errkind.Invalid(`invalid value for "after": want the Version of an earlier answer`)
 		}
 		limited, cancel := context.WithTimeout(ctx, maxWait)
 		defer cancel()
-		var now answer
 		_ = feature.Await(limited, env.Store, func(tx store.ReadTx) bool { // no change is an answer too
 			now.Version = tx.Version()
 			return now.Version != after
 		})
 		return now, ctx.Err()
 	}
-	return feature.Feature{Name: "changes", Routes: map[string]feature.Handler{"GET /skein/changes": wait}}
+	return feature.Feature{Name: "changes", Routes: feature.Routes(endpoint.Bind(endpoint.AwaitChange, wait))}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"skein/manager/api"
+	"skein/manager/api/endpoint"
 	"skein/manager/feature"
 	"skein/manager/store/storetest"
 )
@@ -20,7 +21,7 @@ func TestWaitsForAChange(t *testing.T) {
 			t.Helper()
 			begun := time.Now()
 			got, err := wait(t.Context(), feature.Request{Query: url.Values{"after": {fmt.Sprint(after)}}})
-			if err != nil || got != (answer{s.Version()}) || time.Since(begun) != want {
+			if err != nil || got != (endpoint.StateVersion{Version: s.Version()}) || time.Since(begun) != want {
 				t.Errorf("after %d: %v, %v in %v, want %d in %v", after, got, err, time.Since(begun), s.Version(), want)
 			}
 		}

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
+	"skein/manager/api/endpoint"
 	"skein/manager/api/jsondiff"
 	"skein/manager/authz"
 	"skein/manager/secrets"
@@ -30,16 +31,7 @@ const (
 )
 
 // Revision is what a service's spec was from a time on.
-type Revision struct {
-	Number    uint64
-	CreatedAt time.Time
-	Author    string           `json:",omitempty"` // the user, the node whose API was used, or "skein" for what managers did by themselves
-	Comment   string           `json:",omitempty"` // the label skein.comment, where it is not that of the revision before
-	Note      string           `json:",omitempty"` // what the managers say of it
-	Current   bool             `json:",omitempty"`
-	Changes   []RevisionChange `json:",omitempty"` // against the revision before, as far as that is kept
-	Spec      json.RawMessage  `json:",omitempty"` // where it was asked for
-}
+type Revision = endpoint.Revision
 
 // RevisionChange is one field of a spec that changed. Old or New is empty where there was, or is, none.
 type RevisionChange = jsondiff.Change

@@ -11,6 +11,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/cronjob"
+	"skein/manager/api/endpoint"
 	"skein/manager/decision"
 	"skein/manager/feature"
 	"skein/manager/loop"
@@ -27,11 +28,11 @@ func New(env feature.Env) feature.Feature {
 	return feature.Feature{
 		Name: "cron",
 		Lead: func(ctx context.Context) error { return loop.Run(ctx, env.Store, &controller{}) },
-		Routes: map[string]feature.Handler{
-			"GET /skein/cron":           s.list,
-			"GET /skein/cron/{id}":      s.inspect,
-			"POST /skein/cron/{id}/run": s.run,
-		},
+		Routes: feature.Routes(
+			endpoint.Bind(endpoint.ListCronJobs, s.list),
+			endpoint.Bind(endpoint.GetCronJob, s.inspect),
+			endpoint.Bind(endpoint.RunCronJob, s.run),
+		),
 	}
 }
 
@@ -73,16 +74,16 @@ func find(tx store.ReadTx, ref string) (*job, error) {
 
 type server struct{ store *store.Store }
 
-func (s server) list(context.Context, feature.Request) (list any, _ error) {
+func (s server) list(context.Context, feature.Request) (list []cronjob.Job, _ error) {
 	err := s.store.View(func(tx store.ReadTx) { list = Jobs(tx) })
 	return list, err
 }
 
 // inspect answers with a job; with ?wait=N once that run has ended, or after maxWait.
-func (s server) inspect(ctx context.Context, r feature.Request) (answer any, err error) {
+func (s server) inspect(ctx context.Context, r feature.Request) (answer cronjob.Job, err error) {
 	number, err := strconv.ParseUint(cmp.Or(r.Query.Get("wait"), "0"), 10, 64)
 	if err != nil {
-		return nil, errkind.Invalid("wait=%.40q: want the number of a run", r.Query.Get("wait"))
+		return cronjob.Job{}, errkind.Invalid("wait=%.40q: want the number of a run", r.Query.Get("wait"))
 	}
 	ctx, cancel := context.WithTimeout(ctx, maxWait)
 	defer cancel()
@@ -98,7 +99,7 @@ func (s server) inspect(ctx context.Context, r feature.Request) (answer any, err
 }
 
 // run adds a run outside the schedule.
-func (s server) run(ctx context.Context, r feature.Request) (run any, err error) {
+func (s server) run(ctx context.Context, r feature.Request) (run *cronjob.Run, err error) {
 	for {
 		_, err = s.store.Update(ctx, func(tx store.WriteTx) error {
 			j, err := find(tx, r.Ref)

@@ -13,6 +13,7 @@ import (
 	"github.com/moby/moby/api/types/events"
 
 	"skein/manager/api"
+	"skein/manager/api/endpoint"
 	"skein/manager/feature"
 	"skein/manager/loop"
 	"skein/manager/store"
@@ -64,14 +65,14 @@ func New(env feature.Env) feature.Feature {
 	return feature.Feature{
 		Name: "decisions",
 		Lead: func(ctx context.Context) error { return loop.Run(ctx, env.Store, pruner{}) },
-		Routes: map[string]feature.Handler{
-			"POST /skein/decisions/{id}/freeze":   setFrozen(env.Store, true),
-			"POST /skein/decisions/{id}/unfreeze": setFrozen(env.Store, false),
-			"GET /skein/decisions": func(context.Context, feature.Request) (list any, _ error) {
+		Routes: feature.Routes(
+			endpoint.Bind(endpoint.Freeze, setFrozen(env.Store, true)),
+			endpoint.Bind(endpoint.Unfreeze, setFrozen(env.Store, false)),
+			endpoint.Bind(endpoint.ListDecisions, func(context.Context, feature.Request) (list []api.Decision, _ error) {
 				err := env.Store.View(func(tx store.ReadTx) { list = List(tx) })
 				return list, err
-			},
-		},
+			}),
+		),
 	}
 }
 

@@ -26,8 +26,8 @@ func Frozen(tx store.ReadTx, s *store.Service) bool {
 // FreezeOf reports whether a changed key says that a service was frozen or unfrozen, and returns its id.
 func FreezeOf(k store.Key) (serviceID string, ok bool) { return frozen.Name(k) }
 
-func setFrozen(s *store.Store, on bool) feature.Handler {
-	return func(ctx context.Context, r feature.Request) (any, error) {
+func setFrozen(s *store.Store, on bool) func(context.Context, feature.Request) (struct{}, error) {
+	return func(ctx context.Context, r feature.Request) (struct{}, error) {
 		_, err := s.Update(ctx, func(tx store.WriteTx) error {
 			svc, err := tx.FindService(r.Ref)
 			if err != nil {

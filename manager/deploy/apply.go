@@ -29,36 +29,33 @@ const (
 	maxDependsOn = 5000 // of all services together: the record must have room to grow
 )
 
-func (s *server) planProject(ctx context.Context, r feature.Request) (any, error) {
-	req, err := readProject(r)
+func (s *server) planProject(ctx context.Context, r feature.Request, p project.Project) (project.Plan, error) {
+	req, err := newRequest(r, p)
 	if err != nil {
-		return nil, err
+		return project.Plan{}, err
 	}
 	return s.showPlan(ctx, r, req)
 }
 
-func (s *server) applyProject(ctx context.Context, r feature.Request) (any, error) {
-	req, err := readProject(r)
+func (s *server) applyProject(ctx context.Context, r feature.Request, p project.Project) (project.Deploy, error) {
+	req, err := newRequest(r, p)
 	if err != nil {
-		return nil, err
+		return project.Deploy{}, err
 	}
 	return s.apply(ctx, req)
 }
 
-func (s *server) showPlan(ctx context.Context, r feature.Request, req *request) (any, error) {
+func (s *server) showPlan(ctx context.Context, r feature.Request, req *request) (project.Plan, error) {
 	p, err := s.plan(ctx, req)
 	if err != nil {
-		return nil, err
+		return project.Plan{}, err
 	}
 	hideCredentials(r, p.plan.Changes, p.before, p.target)
 	return p.plan, nil
 }
 
-func readProject(r feature.Request) (*request, error) {
-	req := &request{stack: r.Ref, author: r.Author, verified: r.Query[project.QueryVerified]}
-	if err := r.Decode(&req.Project); err != nil {
-		return nil, err
-	}
+func newRequest(r feature.Request, p project.Project) (*request, error) {
+	req := &request{Project: p, stack: r.Ref, author: r.Author, verified: r.Query[project.QueryVerified]}
 	if err := checkOptions(r.Ref, req.Options); err != nil {
 		return nil, err
 	}
@@ -128,7 +125,7 @@ func (r *request) checkObjects() (err error) {
 }
 
 // apply starts a deploy, and returns it when the services that wait for nothing are written.
-func (s *server) apply(ctx context.Context, req *request) (any, error) {
+func (s *server) apply(ctx context.Context, req *request) (project.Deploy, error) {
 	var rec *record
 	var err error
 	undecodable := s.Store.View(func(tx store.ReadTx) {
@@ -141,7 +138,7 @@ func (s *server) apply(ctx context.Context, req *request) (any, error) {
 		rec, err = s.start(ctx, req)
 	}
 	if err != nil {
-		return nil, err
+		return project.Deploy{}, err
 	}
 	if _, err := s.advance(ctx, rec.ID, &store.Document[revision]{}); err != nil {
 		s.Log.Warn("first step of a deploy failed, trying again", "deploy", rec.ID, "err", err)

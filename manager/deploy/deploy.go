@@ -9,6 +9,7 @@ import (
 	"github.com/containerd/errdefs"
 
 	"skein/manager/api"
+	"skein/manager/api/endpoint"
 	"skein/manager/api/project"
 	"skein/manager/control"
 	"skein/manager/feature"
@@ -31,25 +32,25 @@ func New(env feature.Env, cfg control.Config) feature.Feature {
 		Lead: func(ctx context.Context) error {
 			return feature.Each(ctx, s.Store, func(tx store.ReadTx) []string { return active.Names(tx, "") }, s.drive)
 		},
-		Routes: map[string]feature.Handler{
-			"GET /skein/stacks/{id}":           s.getStack,
-			"POST /skein/stacks/{id}/plan":     s.planProject,
-			"POST /skein/stacks/{id}/apply":    s.applyProject,
-			"POST /skein/stacks/{id}/rollback": s.rollBack,
-			"GET /skein/stacks/{id}/diff":      s.diff,
-			"GET /skein/stacks/{id}/turn":      s.turn,
-			"POST /skein/stacks/{id}/lock":     s.lock,
-			"POST /skein/stacks/{id}/unlock":   s.unlock,
-			"GET /skein/deploys":               s.list,
-			"GET /skein/deploys/{id}":          s.get,
-			"POST /skein/deploys/{id}/cancel":  s.cancel,
-			"GET /skein/updates/{id}":          s.serviceVerdict,
-			"POST /skein/updates/{id}/plan":    s.planService,
-			"POST /skein/drains/{id}/plan":     s.planDrain,
-			project.RouteNotice:                s.notice,
-			project.RouteStored:                s.stored,
-		},
+		Routes: feature.Routes(
+			endpoint.Bind(endpoint.GetStack, s.getStack),
+			endpoint.BindBody(endpoint.PlanStack, s.planProject),
+			endpoint.BindBody(endpoint.ApplyStack, s.applyProject),
+			endpoint.BindBody(endpoint.RollBackStack, s.rollBack),
+			endpoint.Bind(endpoint.DiffStack, s.diff),
+			endpoint.Bind(endpoint.TakeTurn, s.turn),
+			endpoint.BindBody(endpoint.LockStack, s.lock),
+			endpoint.Bind(endpoint.UnlockStack, s.unlock),
+			endpoint.Bind(endpoint.ListDeploys, s.list),
+			endpoint.Bind(endpoint.GetDeploy, s.get),
+			endpoint.Bind(endpoint.CancelDeploy, s.cancel),
+			endpoint.Bind(endpoint.GetVerdict, s.serviceVerdict),
+			endpoint.BindBody(endpoint.PlanUpdate, s.planService),
+			endpoint.Bind(endpoint.PlanDrain, s.planDrain),
+		),
 	}
+	f.Routes[project.RouteNotice] = s.notice
+	f.Routes[project.RouteStored] = s.stored
 	for pattern, handler := range f.Routes {
 		f.Routes[pattern] = func(ctx context.Context, r feature.Request) (any, error) {
 			if level := s.Store.Level(); level < api.LevelDeploys { // clients then deploy as they did without

@@ -19,16 +19,16 @@ import (
 )
 
 // planDrain answers where the tasks of a node would go if it were drained. It changes nothing.
-func (s *server) planDrain(ctx context.Context, r feature.Request) (any, error) {
+func (s *server) planDrain(ctx context.Context, r feature.Request) (project.Plan, error) {
 	select {
 	case s.planning <- struct{}{}:
 		defer func() { <-s.planning }()
 	case <-ctx.Done():
-		return nil, ctx.Err()
+		return project.Plan{}, ctx.Err()
 	}
 	cluster, err := forecast.Copy(s.Store, time.Now())
 	if err != nil {
-		return nil, err
+		return project.Plan{}, err
 	}
 	ids, before := map[string]string{}, map[string]forecast.Tasks{} // by name; by id
 	var staying []volume.Planned
@@ -49,13 +49,13 @@ func (s *server) planDrain(ctx context.Context, r feature.Request) (any, error) 
 		return nil
 	})
 	if err != nil {
-		return nil, err
+		return project.Plan{}, err
 	}
 	plan := project.Plan{Changes: []project.Change{}, Volumes: staying}
 	if err := cluster.Settle(ctx, keys(before)); errors.Is(err, forecast.ErrTooLong) {
 		plan.Warnings = append(plan.Warnings, err.Error())
 	} else if err != nil {
-		return nil, err
+		return project.Plan{}, err
 	}
 	err = cluster.View(func(tx store.ReadTx) {
 		for _, name := range keys(ids) {

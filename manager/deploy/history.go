@@ -103,7 +103,7 @@ func number(r feature.Request, key string) (uint64, error) {
 	return n, nil
 }
 
-func (s *server) diff(_ context.Context, r feature.Request) (any, error) {
+func (s *server) diff(_ context.Context, r feature.Request) ([]project.Change, error) {
 	from, errFrom := number(r, "from")
 	to, errTo := number(r, "to")
 	if err := cmp.Or(errFrom, errTo); err != nil {
@@ -128,11 +128,7 @@ func (s *server) diff(_ context.Context, r feature.Request) (any, error) {
 	return changes, cmp.Or(errFrom, errTo)
 }
 
-func (s *server) rollBack(ctx context.Context, r feature.Request) (_ any, err error) {
-	var body project.Rollback
-	if err := r.Decode(&body); err != nil {
-		return nil, err
-	}
+func (s *server) rollBack(ctx context.Context, r feature.Request, body project.Rollback) (_ any, err error) {
 	if err := checkOptions(r.Ref, body.Options); err != nil {
 		return nil, err
 	}

@@ -19,7 +19,7 @@ const (
 	maxListed = 1000
 )
 
-func (s *server) list(_ context.Context, r feature.Request) (any, error) {
+func (s *server) list(_ context.Context, r feature.Request) ([]project.Deploy, error) {
 	list, names := []project.Deploy{}, []string{r.Query.Get("stack")}
 	if names[0] == "" {
 		s.Store.View(func(tx store.ReadTx) { names = stacks.Names(tx, "") })
@@ -40,10 +40,10 @@ func (s *server) list(_ context.Context, r feature.Request) (any, error) {
 	return list[:min(len(list), maxListed)], nil
 }
 
-func (s *server) get(ctx context.Context, r feature.Request) (any, error) {
+func (s *server) get(ctx context.Context, r feature.Request) (project.Deploy, error) {
 	after, err := number(r, "after")
 	if err != nil {
-		return nil, err
+		return project.Deploy{}, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, maxWait)
 	defer cancel()
@@ -53,15 +53,15 @@ func (s *server) get(ctx context.Context, r feature.Request) (any, error) {
 		return rec == nil || rec.Version > after || rec.State.Done()
 	}, store.KindDocument)
 	if err != nil && !errors.Is(err, ctx.Err()) { // no news is an answer too
-		return nil, err
+		return project.Deploy{}, err
 	}
 	if rec == nil {
-		return nil, noDeploy(r.Ref)
+		return project.Deploy{}, noDeploy(r.Ref)
 	}
 	return rec.shown(), nil
 }
 
-func (s *server) cancel(ctx context.Context, r feature.Request) (any, error) {
+func (s *server) cancel(ctx context.Context, r feature.Request) (project.Deploy, error) {
 	err := s.update(ctx, func(tx store.WriteTx) error {
 		rec := load(tx, r.Ref)
 		if rec == nil {
@@ -75,12 +75,12 @@ func (s *server) cancel(ctx context.Context, r feature.Request) (any, error) {
 		return nil
 	})
 	if err != nil {
-		return nil, err
+		return project.Deploy{}, err
 	}
 	return s.get(ctx, feature.Request{Ref: r.Ref})
 }
 
-func (s *server) getStack(_ context.Context, r feature.Request) (any, error) {
+func (s *server) getStack(_ context.Context, r feature.Request) (project.Stack, error) {
 	out := project.Stack{Stack: r.Ref, TakesBinds: true}
 	err := s.Store.View(func(tx store.ReadTx) {
 		out.TakesAddresses = tx.Cluster().GetFeatureLevel() >= api.LevelGates
@@ -96,23 +96,19 @@ func errLocked(name string, l *project.Lock) error {
 	return errkind.Conflict("stack %s is locked by %s since %s: %q: \"skein stack unlock %s\" allows deploys again", name, l.Author, l.Time.Format(time.RFC3339), l.Message, name)
 }
 
-func (s *server) lock(ctx context.Context, r feature.Request) (any, error) {
-	var l project.Lock
-	if err := r.Decode(&l); err != nil {
-		return nil, err
-	}
+func (s *server) lock(ctx context.Context, r feature.Request, l project.Lock) (project.Stack, error) {
 	if err := checkOptions(r.Ref, project.Options{Message: l.Message}); err != nil {
-		return nil, err
+		return project.Stack{}, err
 	}
 	l.Author, l.Time = r.Author.String(), time.Now().UTC()
 	return s.setLock(ctx, r, &l)
 }
 
-func (s *server) unlock(ctx context.Context, r feature.Request) (any, error) {
+func (s *server) unlock(ctx context.Context, r feature.Request) (project.Stack, error) {
 	return s.setLock(ctx, r, nil)
 }
 
-func (s *server) setLock(ctx context.Context, r feature.Request, l *project.Lock) (any, error) {
+func (s *server) setLock(ctx context.Context, r feature.Request, l *project.Lock) (project.Stack, error) {
 	err := s.update(ctx, func(tx store.WriteTx) error {
 		doc := stacks.Get(tx, r.Ref)
 		switch {
@@ -129,7 +125,7 @@ func (s *server) setLock(ctx context.Context, r feature.Request, l *project.Lock
 		return nil
 	})
 	if err != nil {
-		return nil, err
+		return project.Stack{}, err
 	}
 	return s.getStack(ctx, r)
 }

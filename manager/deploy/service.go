@@ -16,17 +16,13 @@ import (
 )
 
 // planService answers what an update of one service would do.
-func (s *server) planService(ctx context.Context, r feature.Request) (_ any, err error) {
-	var spec swarm.ServiceSpec
-	if err := r.Decode(&spec); err != nil {
-		return nil, err
-	}
+func (s *server) planService(ctx context.Context, r feature.Request, spec swarm.ServiceSpec) (_ project.Plan, err error) {
 	var svc *store.Service
 	if s.Store.View(func(tx store.ReadTx) { svc, err = tx.FindService(r.Ref) }); err != nil {
-		return nil, err
+		return project.Plan{}, err
 	}
 	if spec.Name = cmp.Or(spec.Name, svc.Name); spec.Name != svc.Name {
-		return nil, errkind.Invalid("service %s cannot be renamed", svc.Name)
+		return project.Plan{}, errkind.Invalid("service %s cannot be renamed", svc.Name)
 	}
 	return s.showPlan(ctx, r, &request{
 		Project: project.Project{Services: []project.Service{{Spec: spec}}, RunJobs: true},
@@ -35,10 +31,10 @@ func (s *server) planService(ctx context.Context, r feature.Request) (_ any, err
 }
 
 // serviceVerdict answers how the newest update of one service stands. It is read from the service and its tasks; nothing is stored.
-func (s *server) serviceVerdict(ctx context.Context, r feature.Request) (any, error) {
+func (s *server) serviceVerdict(ctx context.Context, r feature.Request) (project.Verdict, error) {
 	var since time.Time
 	if text := r.Query.Get("since"); text != "" && since.UnmarshalText([]byte(text)) != nil {
-		return nil, errkind.Invalid("invalid value for \"since\": want a time such as 2006-01-02T15:04:05.999999999Z")
+		return project.Verdict{}, errkind.Invalid("invalid value for \"since\": want a time such as 2006-01-02T15:04:05.999999999Z")
 	}
 	wait, cancel := context.WithTimeout(ctx, maxWait)
 	defer cancel()
@@ -57,7 +53,7 @@ func (s *server) serviceVerdict(ctx context.Context, r feature.Request) (any, er
 		return wake, v.State.Done() || !r.Query.Has("wait"), cmp.Or(undecodable, err)
 	})
 	if err != nil && wait.Err() == nil {
-		return nil, err
+		return project.Verdict{}, err
 	}
 	s.readLogs(ctx, v.Cause, logs)
 	return v, ctx.Err()

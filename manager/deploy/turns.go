@@ -83,14 +83,14 @@ func (l *line) leave(w *waiter) {
 }
 
 // turn answers when it is a client's turn to deploy, or after turnWait. The line only orders those who ask: admit decides who may deploy.
-func (s *server) turn(ctx context.Context, r feature.Request) (any, error) {
+func (s *server) turn(ctx context.Context, r feature.Request) (project.Turn, error) {
 	w := &waiter{stack: r.Ref, author: r.Author.String(), key: r.Query.Get("key")}
 	waited, err := time.ParseDuration(r.Query.Get("waited"))
 	if err != nil || w.key == "" {
-		return nil, errkind.Invalid(`want a word in "key", and a duration such as 90s in "waited"`)
+		return project.Turn{}, errkind.Invalid(`want a word in "key", and a duration such as 90s in "waited"`)
 	}
 	if err := checkOptions(w.stack, project.Options{Key: w.key}); err != nil {
-		return nil, err
+		return project.Turn{}, err
 	}
 	if r.Query.Has("leave") {
 		s.line.leave(w)
@@ -116,7 +116,7 @@ func (s *server) turn(ctx context.Context, r feature.Request) (any, error) {
 		case <-enough:
 			return turn, nil
 		case <-ctx.Done():
-			return nil, ctx.Err()
+			return project.Turn{}, ctx.Err()
 		}
 	}
 }

@@ -27,7 +27,7 @@ type Env struct {
 // Feature is one part. All members but Name are optional.
 type Feature struct {
 	Name string
-	// Routes by pattern, such as "GET /skein/deploys/{id}". agent/gateway lists their kinds, and agent/access who may use them.
+	// Routes, made by the function Routes, answer rows of manager/api/endpoint.
 	Routes map[string]Handler
 	// Lead runs for one term of this manager, from the moment when the cluster is at api.LevelDeploys until ctx is done.
 	Lead func(ctx context.Context) error

@@ -8,6 +8,7 @@ import (
 	"net/url"
 
 	"skein/manager/api"
+	"skein/manager/api/endpoint"
 	"skein/manager/authz"
 	"skein/runtime/errkind"
 )
@@ -29,9 +30,18 @@ func (r Request) Decode(into any) error {
 	dec := json.NewDecoder(bytes.NewReader(r.Body))
 	dec.DisallowUnknownFields()
 	if err := dec.Decode(into); err != nil {
-		return errkind.Invalid("invalid JSON: %v", err)
+		return errkind.Invalid("invalid JSON: %w", err)
 	}
 	return nil
+}
+
+// Routes returns the handlers of rows by their patterns.
+func Routes(bindings ...endpoint.Binding[Request]) map[string]Handler {
+	routes := map[string]Handler{}
+	for _, b := range bindings {
+		routes[b.Row.Pattern()] = b.Handle
+	}
+	return routes
 }
 
 // Server answers the routes of all features.

@@ -10,6 +10,7 @@ import (
 	"github.com/containerd/errdefs"
 
 	"skein/manager/api"
+	"skein/manager/api/endpoint"
 	"skein/manager/api/route"
 	"skein/manager/api/series"
 	"skein/manager/feature"
@@ -45,7 +46,7 @@ func NewHistory(env feature.Env, traffic func(serviceID string) route.Traffic) *
 
 // Feature makes the rounds and answers GET /skein/series.
 func (h *History) Feature() feature.Feature {
-	return feature.Feature{Name: "history", Lead: h.lead, Routes: map[string]feature.Handler{"GET /skein/series": h.list}}
+	return feature.Feature{Name: "history", Lead: h.lead, Routes: feature.Routes(endpoint.Bind(endpoint.ListSeries, h.list))}
 }
 
 // Disk returns the use and size of a node's disk in the last round; 0 if the node did not say.
@@ -99,7 +100,7 @@ func (h *History) current(ctx context.Context) (*round, error) {
 }
 
 // list gives no error for an unknown ref: that would tell users the names in other stacks.
-func (h *History) list(ctx context.Context, req feature.Request) (any, error) {
+func (h *History) list(ctx context.Context, req feature.Request) ([]series.Series, error) {
 	kind, ref := cmp.Or(req.Query.Get("kind"), series.Cluster), req.Query.Get("ref")
 	if !slices.Contains([]string{series.Cluster, series.Node, series.Service, series.Task}, kind) {
 		return nil, errkind.Invalid("kind %.100q: want cluster, node, service or task", kind)

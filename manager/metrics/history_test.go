@@ -53,7 +53,7 @@ func TestHistory(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			return list.([]series.Series)
+			return list
 		}
 		time.Sleep(10*time.Minute + 30*time.Second)
 		if p := ask("kind=service&ref=web&since=3m")[0].Points; len(p) != 4 || p[3].RequestsPerSecond != 7 || !p[3].Time.Equal(time.Now()) {

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc"
 
 	"skein/manager/api"
+	"skein/manager/api/endpoint"
 	"skein/manager/api/recoverypb"
 	"skein/manager/authz"
 	"skein/manager/decision"
@@ -75,12 +76,12 @@ func (r *Recall) Feature() feature.Feature {
 	return feature.Feature{
 		Name:     "recovery",
 		Services: map[*grpc.ServiceDesc]any{&recoverypb.Leader_ServiceDesc: r},
-		Routes: map[string]feature.Handler{
-			"GET /skein/recovery":            func(context.Context, feature.Request) (any, error) { return r.Status(), nil },
-			"POST /skein/recovery/accept":    r.accept,
-			"POST /skein/recovery/take-over": r.beginTakeOver,
-			"POST /skein/recovery/confirm":   r.confirm,
-		},
+		Routes: feature.Routes(
+			endpoint.Bind(endpoint.GetRecovery, func(context.Context, feature.Request) (recoverypb.Status, error) { return r.Status(), nil }),
+			endpoint.Bind(endpoint.AcceptRecovery, r.accept),
+			endpoint.Bind(endpoint.TakeOver, r.beginTakeOver),
+			endpoint.Bind(endpoint.ConfirmRecovery, r.confirm),
+		),
 	}
 }
 
@@ -156,7 +157,7 @@ func (r *Recall) status(each func(*keptOn)) (s recoverypb.Status) {
 }
 
 // confirm has the nodes remove what they have reported. A node that follows later asks again.
-func (r *Recall) confirm(context.Context, feature.Request) (any, error) {
+func (r *Recall) confirm(context.Context, feature.Request) (recoverypb.Status, error) {
 	return r.status(func(k *keptOn) {
 		k.confirmed = nil
 		for _, t := range k.tasks {
@@ -166,13 +167,13 @@ func (r *Recall) confirm(context.Context, feature.Request) (any, error) {
 }
 
 // beginTakeOver tells nodes without a leader that none will come back.
-func (r *Recall) beginTakeOver(context.Context, feature.Request) (any, error) {
+func (r *Recall) beginTakeOver(context.Context, feature.Request) (recoverypb.Status, error) {
 	s := r.Status()
 	if s.Recovered.IsZero() {
-		return nil, errkind.Conflict("this cluster was never recovered: take over on the manager that was restored or forced")
+		return recoverypb.Status{}, errkind.Conflict("this cluster was never recovered: take over on the manager that was restored or forced")
 	}
 	if len(s.Living) > 0 {
-		return nil, errkind.Conflict("the cluster that this one was recovered from has a leader, as node %s says: run \"skein swarm recovery accept\" there, or stop its managers", s.Living[0])
+		return recoverypb.Status{}, errkind.Conflict("the cluster that this one was recovered from has a leader, as node %s says: run \"skein swarm recovery accept\" there, or stop its managers", s.Living[0])
 	}
 	r.mu.Lock()
 	r.takeOver = true
@@ -185,20 +186,20 @@ func (r *Recall) beginTakeOver(context.Context, feature.Request) (any, error) {
 }
 
 // accept sends all nodes of this cluster to its rival, the managers last: nodes take this word only from their own.
-func (r *Recall) accept(ctx context.Context, req feature.Request) (any, error) {
+func (r *Recall) accept(ctx context.Context, req feature.Request) (recoverypb.Status, error) {
 	s := r.Status()
 	r.mu.Lock()
 	c := r.claim()
 	r.mu.Unlock()
 	if c == nil {
-		return nil, errkind.Conflict("no recovered cluster asks for the nodes of this one: accept on a manager of the cluster that is to give way")
+		return recoverypb.Status{}, errkind.Conflict("no recovered cluster asks for the nodes of this one: accept on a manager of the cluster that is to give way")
 	}
 	err := call(ctx, r.cfg.DialNode, c.Manager, func(ctx context.Context, conn *grpc.ClientConn) error {
 		_, err := api.NewAgentClient(conn).Ping(ctx, &api.Empty{})
 		return err
 	})
 	if err != nil && !errdefs.IsPermissionDenied(err) { // it does not take this node for a manager
-		return nil, errkind.Conflict("the manager of the recovered cluster does not answer at %s: %v", c.Manager, err)
+		return recoverypb.Status{}, errkind.Conflict("the manager of the recovered cluster does not answer at %s: %v", c.Manager, err)
 	}
 	r.cfg.Log.Warn("this cluster gives way to a recovered one", "manager", c.Manager, "by", req.Author.String())
 	ctx = context.WithoutCancel(ctx) // half of the nodes are no cluster

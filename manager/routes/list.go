@@ -18,7 +18,7 @@ import (
 const maxNamed = 3 // nodes of a problem, and problems of nodes: each route repeats them
 
 // list shows all routes; with ?name= those of a route, host or service, with their traffic and maintenance page.
-func (p *Proxies) list(_ context.Context, r feature.Request) (any, error) {
+func (p *Proxies) list(_ context.Context, r feature.Request) ([]route.Status, error) {
 	t := cmp.Or(p.term.Load(), &term{}) // there is none below the feature level
 	list := []route.Status{}
 	err := p.view(t, func(tx store.ReadTx) {

@@ -39,7 +39,7 @@ func TestExcludedNodes(t *testing.T) {
 		s := p.env.Store
 		shown := func() string {
 			list, _ := p.list(t.Context(), feature.Request{})
-			return fmt.Sprintf("%q %v", list.([]route.Status)[0].ServedOn, list.([]route.Status)[0].Problems)
+			return fmt.Sprintf("%q %v", list[0].ServedOn, list[0].Problems)
 		}
 		storetest.Commit(t, s, Certificates.Put("key", route.Certificate{}))
 		first, _ := p.FollowCertificates(t.Context(), &api.CertificateVersions{NodeId: nodeA})

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc"
 
 	"skein/manager/api"
+	"skein/manager/api/endpoint"
 	"skein/manager/api/route"
 	"skein/manager/feature"
 	"skein/manager/store"
@@ -55,7 +56,7 @@ func New(env feature.Env) *Proxies {
 func (p *Proxies) Feature() feature.Feature {
 	return feature.Feature{
 		Name: "routes", Lead: p.lead, Services: map[*grpc.ServiceDesc]any{&api.Routes_ServiceDesc: p},
-		Routes: map[string]feature.Handler{"GET /skein/routes": p.list},
+		Routes: feature.Routes(endpoint.Bind(endpoint.ListRoutes, p.list)),
 	}
 }
 

@@ -97,7 +97,7 @@ func TestReportsAreAddedUp(t *testing.T) {
 			}
 		}
 		list, _ := p.list(t.Context(), feature.Request{})
-		if got, want := fmt.Sprint(list.([]route.Status)[0].Problems), "[old: an older version answers no routes a, b: port 80 is taken]"; got != want {
+		if got, want := fmt.Sprint(list[0].Problems), "[old: an older version answers no routes a, b: port 80 is taken]"; got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	})

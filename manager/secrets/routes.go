@@ -7,6 +7,7 @@ import (
 
 	"github.com/containerd/errdefs"
 
+	"skein/manager/api/endpoint"
 	"skein/manager/api/rotation"
 	"skein/manager/authz"
 	"skein/manager/feature"
@@ -20,14 +21,14 @@ const maxTries = 10
 // New returns the feature with the routes of versions.
 func New(env feature.Env) feature.Feature {
 	secret, config := routes{env.Store, store.KindSecret}, routes{env.Store, store.KindConfig}
-	return feature.Feature{Name: "secrets", Routes: map[string]feature.Handler{
-		"GET /skein/secrets/{id}/versions":  secret.history,
-		"POST /skein/secrets/{id}/update":   secret.update,
-		"POST /skein/secrets/{id}/rollback": secret.rollBack,
-		"GET /skein/configs/{id}/versions":  config.history,
-		"POST /skein/configs/{id}/update":   config.update,
-		"POST /skein/configs/{id}/rollback": config.rollBack,
-	}}
+	return feature.Feature{Name: "secrets", Routes: feature.Routes(
+		endpoint.Bind(endpoint.ListSecretVersions, secret.history),
+		endpoint.BindBody(endpoint.UpdateSecret, secret.update),
+		endpoint.BindBody(endpoint.RollBackSecret, secret.rollBack),
+		endpoint.Bind(endpoint.ListConfigVersions, config.history),
+		endpoint.BindBody(endpoint.UpdateConfig, config.update),
+		endpoint.BindBody(endpoint.RollBackConfig, config.rollBack),
+	)}
 }
 
 type routes struct {
@@ -35,7 +36,7 @@ type routes struct {
 	kind  string
 }
 
-func (s routes) history(_ context.Context, r feature.Request) (list any, err error) {
+func (s routes) history(_ context.Context, r feature.Request) (list []rotation.Entry, err error) {
 	undecodable := s.store.View(func(tx store.ReadTx) {
 		var d *store.Dependency
 		if d, err = tx.FindDependency(s.kind, r.Ref); err == nil {
@@ -45,21 +46,13 @@ func (s routes) history(_ context.Context, r feature.Request) (list any, err err
 	return list, cmp.Or(undecodable, err)
 }
 
-func (s routes) update(ctx context.Context, r feature.Request) (any, error) {
-	var body rotation.Update
-	if err := r.Decode(&body); err != nil {
-		return nil, err
-	}
+func (s routes) update(ctx context.Context, r feature.Request, body rotation.Update) (rotation.Result, error) {
 	return s.change(ctx, r, func(tx store.WriteTx, d *store.Dependency) (uint64, error) {
 		return Put(tx, d.Id, body.Data, author(r), time.Now())
 	})
 }
 
-func (s routes) rollBack(ctx context.Context, r feature.Request) (any, error) {
-	var body rotation.Rollback
-	if err := r.Decode(&body); err != nil && len(r.Body) > 0 {
-		return nil, err
-	}
+func (s routes) rollBack(ctx context.Context, r feature.Request, body rotation.Rollback) (rotation.Result, error) {
 	return s.change(ctx, r, func(tx store.WriteTx, d *store.Dependency) (uint64, error) {
 		to := cmp.Or(body.To, historyOf(tx, d.Id).Previous)
 		if to == 0 {

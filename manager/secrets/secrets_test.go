@@ -46,14 +46,16 @@ func (c cluster) service(name, more string) error {
 	return err
 }
 
-func (c cluster) ask(h feature.Handler, body any) error {
+const rollBack = "POST /skein/secrets/{id}/rollback"
+
+func (c cluster) ask(pattern string, body any) error {
 	text, _ := json.Marshal(body)
-	_, err := h(c.t.Context(), feature.Request{Ref: "pw", Body: text})
+	_, err := New(feature.Env{Store: c.store}).Routes[pattern](c.t.Context(), feature.Request{Ref: "pw", Body: text})
 	return err
 }
 
 func (c cluster) put(content string) error {
-	return c.ask(c.update, rotation.Update{Data: []byte(content)})
+	return c.ask("POST /skein/secrets/{id}/update", rotation.Update{Data: []byte(content)})
 }
 
 // want compares each service's name, revision, and the content that its tasks get.
@@ -78,9 +80,9 @@ func TestWhoGetsWhichVersion(t *testing.T) {
 	c.want("file#1=2 job#1=2 web#2=2", c.service("web", ""))
 	c.want("file#1=2 job#1=2 web#3=1", c.service("web", `"Labels":{"skein.secrets.version.pw":"1"},`))
 	c.want("file#1=2 job#1=2 new#1=2 web#3=1", c.service("web", `"Labels":{},`), c.service("new", ""))
-	c.want("file#1=1 job#1=1 new#2=1 web#3=1", c.ask(c.rollBack, rotation.Rollback{}))
+	c.want("file#1=1 job#1=1 new#2=1 web#3=1", c.ask(rollBack, rotation.Rollback{}))
 	c.want("file#1=3 job#1=3 new#3=3 web#4=3", c.put("3"))
-	c.want("file#1=2 job#1=2 new#4=2 web#5=2", c.ask(c.rollBack, rotation.Rollback{To: 2}))
+	c.want("file#1=2 job#1=2 new#4=2 web#5=2", c.ask(rollBack, rotation.Rollback{To: 2}))
 }
 
 func TestRefusals(t *testing.T) {
@@ -88,10 +90,10 @@ func TestRefusals(t *testing.T) {
 	for name, refused := range map[string]bool{
 		"empty":             errdefs.IsInvalidArgument(c.put("")),
 		"too large":         errdefs.IsInvalidArgument(c.put(strings.Repeat("x", store.MaxSecretBytes))),
-		"never updated":     errdefs.IsConflict(c.ask(c.rollBack, rotation.Rollback{})),
-		"no such version":   errdefs.IsNotFound(c.ask(c.rollBack, rotation.Rollback{To: 2})),
+		"never updated":     errdefs.IsConflict(c.ask(rollBack, rotation.Rollback{})),
+		"no such version":   errdefs.IsNotFound(c.ask(rollBack, rotation.Rollback{To: 2})),
 		"the same by label": errdefs.IsNotFound(c.service("web", `"Labels":{"skein.secrets.version.pw":"2"},`)),
-		"as a config":       errdefs.IsNotFound(c.ask(routes{c.store, store.KindConfig}.history, nil)),
+		"as a config":       errdefs.IsNotFound(c.ask("GET /skein/configs/{id}/versions", nil)),
 	} {
 		if !refused {
 			t.Errorf("%s: not refused, or with another kind of error", name)

@@ -1,22 +1,4 @@
 // Package project has the wire types of deploys: what a client sends for a stack, the plan for it, and the deploy that carries it out.
-//
-//	POST /skein/stacks/{name}/plan      Project → Plan
-//	POST /skein/stacks/{name}/apply     Project → Deploy; 409 if the stack is locked or busy, or Options.Plan is out of date
-//	POST /skein/stacks/{name}/rollback  Rollback → Deploy; with ?plan=1 → Plan
-//	GET  /skein/stacks/{name}/diff      ?from=N&to=N → []Change; to defaults to the newest revision, from to the one before it
-//	GET  /skein/stacks/{name}/turn      ?key=WORD&waited=DURATION takes a place in line, or keeps it for 20 s → Turn; 409 if the stack is
-//	                                    locked; &wait waits up to 5 s for the turn, &leave gives the place up
-//	POST /skein/stacks/{name}/lock      Lock (Message) → Stack
-//	POST /skein/stacks/{name}/unlock    → Stack
-//	GET  /skein/stacks/{name}           → Stack
-//	GET  /skein/deploys                 ?stack=NAME → []Deploy, the newest first, without Services, Events and logs
-//	GET  /skein/deploys/{id}            ?after=VERSION waits up to 20 s for a later Version → Deploy
-//	POST /skein/deploys/{id}/cancel     → Deploy
-//	POST /skein/updates/{service}/plan  swarm.ServiceSpec → Plan
-//	GET  /skein/updates/{service}       ?since=TIME&wait=1 → Verdict; since is the service's UpdatedAt before the update (RFC 3339 with
-//	                                    nanoseconds), wait waits up to 20 s for the end
-//
-// Plans and diffs hide credentials, unless the query has show-credentials.
 package project
 
 import (

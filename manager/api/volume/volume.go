@@ -1,10 +1,4 @@
 // Package volume has the wire types of the cluster's volumes.
-//
-//	GET  /skein/clustervolumes         ?name=NAME, node=NODE, stack=STACK; measure=1 asks the nodes first → []Volume
-//	POST /skein/clustervolumes/place   Request → Outcome: the node to restore it on. It changes nothing
-//	POST /skein/clustervolumes/adopt   Request → Outcome: the data is on Request.Node now
-//	POST /skein/clustervolumes/reset   Request → Outcome: its tasks start with an empty one
-//	POST /skein/clustervolumes/remove  Request → Outcome: deletes the copy on Request.Node
 package volume
 
 // Path is that of the list, and begins the other routes.

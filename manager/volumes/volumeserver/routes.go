@@ -38,7 +38,7 @@ func (s *Server) needLevel() error {
 	return api.Errorf(errdefs.ErrFailedPrecondition, "the cluster keeps track of volumes from feature level %d: "+api.LevelAdvice, api.LevelDeploys)
 }
 
-func (s *Server) list(ctx context.Context, r feature.Request) (any, error) {
+func (s *Server) list(ctx context.Context, r feature.Request) ([]volume.Volume, error) {
 	if err := s.needLevel(); err != nil {
 		return nil, err
 	}
@@ -98,21 +98,19 @@ func (s *Server) refresh(ctx context.Context, n *store.Node, r *volumepb.Refresh
 	})
 }
 
-func (s *Server) handle(f func(context.Context, volume.Request) (volume.Outcome, error)) feature.Handler {
-	return func(ctx context.Context, r feature.Request) (any, error) {
-		var req volume.Request
-		if err := r.Decode(&req); err != nil {
-			return nil, err
-		}
+func (s *Server) handle(f verb) func(context.Context, feature.Request, volume.Request) (volume.Outcome, error) {
+	return func(ctx context.Context, _ feature.Request, req volume.Request) (volume.Outcome, error) {
 		if req.Name == "" || len(req.Name) > maxName {
-			return nil, errkind.Invalid("name a volume, in at most %d bytes", maxName)
+			return volume.Outcome{}, errkind.Invalid("name a volume, in at most %d bytes", maxName)
 		}
 		if err := s.needLevel(); err != nil {
-			return nil, err
+			return volume.Outcome{}, err
 		}
 		return f(ctx, req)
 	}
 }
+
+type verb func(context.Context, volume.Request) (volume.Outcome, error)
 
 func (s *Server) place(_ context.Context, r volume.Request) (out volume.Outcome, err error) {
 	undecodable := s.view(func(_ store.ReadTx, c *volumes.Catalog) { out, err = c.Target(r, false) })

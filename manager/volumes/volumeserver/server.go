@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"skein/manager/api/endpoint"
 	"skein/manager/api/volume"
 	"skein/manager/api/volumepb"
 	"skein/manager/feature"
@@ -44,13 +45,13 @@ func (s *Server) Feature() feature.Feature {
 	return feature.Feature{
 		Name:     "volumes",
 		Services: map[*grpc.ServiceDesc]any{&volumepb.Volumes_ServiceDesc: s},
-		Routes: map[string]feature.Handler{
-			"GET " + volume.Path:              s.list,
-			"POST " + volume.Path + "/place":  s.handle(s.place),
-			"POST " + volume.Path + "/adopt":  s.handle(s.adopt),
-			"POST " + volume.Path + "/reset":  s.handle(s.reset),
-			"POST " + volume.Path + "/remove": s.handle(s.remove),
-		},
+		Routes: feature.Routes(
+			endpoint.Bind(endpoint.ListVolumes, s.list),
+			endpoint.BindBody(endpoint.PlaceVolume, s.handle(s.place)),
+			endpoint.BindBody(endpoint.AdoptVolume, s.handle(s.adopt)),
+			endpoint.BindBody(endpoint.ResetVolume, s.handle(s.reset)),
+			endpoint.BindBody(endpoint.RemoveVolume, s.handle(s.remove)),
+		),
 	}
 }
 
