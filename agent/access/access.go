@@ -1,4 +1,5 @@
-// Package access decides what a user may do with the Docker API: one table of routes, deny by default.
+// Package access decides what a user may do with the API, deny by default. It has the table for Docker's routes, and the checks
+// for the rights that the rows of manager/api/endpoint name.
 //
 // What it allows is exactly what it checked: names are replaced by ids, and bodies are decoded and encoded again, so that no spelling means
 // one thing here and another to a handler. It runs on managers only. agent/gateway finds out who the user is, and calls it.
@@ -38,21 +39,21 @@ type request struct {
 	Cluster
 	ctx       context.Context
 	http      *http.Request
-	route     Route
+	route     *Route
 	user      *api.User
 	container *api.TaskContainer
 	stacks    map[string]string   // see stackOf
 	known     map[[2]string]owned // of a project only: what it declares or was looked up for it, by kind and reference
 }
 
-// Check returns an error unless the user may make the request, which it rewrites to what it checked. container is what a route on a
-// container is about, else nil. The answer must pass through the Filter, if there is one.
-func Check(r *http.Request, user *api.User, cluster Cluster, container *api.TaskContainer) (Filter, error) {
+// Check returns an error unless the user may make the request. It rewrites the request and its route to what it checked. container is
+// what a route on a container is about, else nil. The answer must pass through the Filter, if there is one.
+func Check(r *http.Request, route *Route, user *api.User, cluster Cluster, container *api.TaskContainer) (Filter, error) {
 	if user.IsAdmin() {
 		return nil, nil
 	}
-	q := &request{Cluster: cluster, ctx: r.Context(), http: r, route: RouteOf(r), user: user, container: container}
-	rule, ok := rules[q.route.Pattern(r.Method)]
+	q := &request{Cluster: cluster, ctx: r.Context(), http: r, route: route, user: user, container: container}
+	rule, ok := ruleOf(r.Method, *route)
 	// HTTP/2 leads to the builder, past the routes.
 	if !ok || r.ProtoMajor != 1 || q.route.OnContainer() && container == nil {
 		return nil, q.denied("%s %.200s: that needs the role admin", r.Method, r.URL.Path)

@@ -5,9 +5,11 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -19,6 +21,7 @@ import (
 	"google.golang.org/grpc"
 
 	"skein/manager/api"
+	"skein/manager/api/endpoint"
 )
 
 const hostMount = `"Mounts":[{"Type":"bind","Source":"/srv"}]`
@@ -72,14 +75,15 @@ func check(role, grant, line, body string) (*http.Request, Filter, error) {
 	method, path, _ := strings.Cut(line, " ")
 	r := httptest.NewRequest(method, "/v1.50"+path, strings.NewReader(body))
 	var c *api.TaskContainer
-	if rt := RouteOf(r); rt.OnContainer() {
+	rt := RouteOf(r)
+	if rt.OnContainer() {
 		cs := &swarm.ContainerSpec{}
 		if rt.Ref == "shop_agent" {
 			cs.Mounts = []mount.Mount{{Type: mount.TypeBind, Source: "/srv"}}
 		}
 		c = &api.TaskContainer{Stack: strings.Split(rt.Ref, "_")[0], Spec: &swarm.ServiceSpec{TaskTemplate: swarm.TaskSpec{ContainerSpec: cs}}}
 	}
-	f, err := Check(r, &api.User{Name: "ann", Roles: strings.Fields(role), Grants: []string{grant}}, Cluster{
+	f, err := Check(r, &rt, &api.User{Name: "ann", Roles: strings.Fields(role), Grants: []string{grant}}, Cluster{
 		Control: control{}, Features: leader{},
 		Stacks: func() map[string]string {
 			return map[string]string{"id-shop_web": "shop", "id-bank_web": "bank", "id-eu": "shop_eu"}
@@ -217,14 +221,22 @@ func TestAdminRoutes(t *testing.T) {
 func TestHTTP2IsForAdmins(t *testing.T) {
 	r := httptest.NewRequest(http.MethodGet, "/_ping", nil)
 	r.ProtoMajor = 2
-	if _, err := Check(r, &api.User{Roles: []string{"deploy"}}, Cluster{}, nil); !errdefs.IsPermissionDenied(err) {
+	if _, err := Check(r, new(RouteOf(r)), &api.User{Roles: []string{"deploy"}}, Cluster{}, nil); !errdefs.IsPermissionDenied(err) {
 		t.Errorf("%v, want it denied", err)
 	}
 }
 
 // TestEveryRule: no route on an object is open to another stack, and none that changes or enters something is open to a reader.
 func TestEveryRule(t *testing.T) {
-	for pattern := range rules {
+	patterns := slices.Collect(maps.Keys(rules))
+	for _, row := range endpoint.All() {
+		if _, ok := ruleOf(row.Method, Route{Row: row}); ok {
+			patterns = append(patterns, row.Pattern())
+		} else if row.Right != "" || row.Shows != "" {
+			t.Errorf("%s has the right %q and shows %q: one of them has no check", row.Pattern(), row.Right, row.Shows)
+		}
+	}
+	for _, pattern := range patterns {
 		line := strings.Replace(pattern, "{id}", "shop_web", 1)
 		if line != pattern && !strings.Contains(line, "/nodes/") && !strings.Contains(line, "/distribution/") {
 			if _, _, err := check("deploy:bank", "", line, "{}"); !errdefs.IsPermissionDenied(err) && !errdefs.IsNotFound(err) {

@@ -5,18 +5,30 @@ import (
 	"path"
 	"regexp"
 	"strings"
+
+	"skein/manager/api/endpoint"
 )
 
-var routePath = regexp.MustCompile(`^(/v[0-9]{1,3}\.[0-9]{1,4})?/((?:skein/)?[^/]+)(?:/([^/]+)(/.*)?)?$`)
+var (
+	versionPrefix = regexp.MustCompile(`^/v[0-9]{1,3}\.[0-9]{1,4}`)
+	routePath     = regexp.MustCompile(`^/((?:skein/)?[^/]+)(?:/([^/]+)(/.*)?)?$`)
+)
 
 // Route is a request's path in parts: /v1.55/containers/web/logs has the Kind "containers", the Ref "web" and the Verb "/logs".
 type Route struct {
 	Version, Kind, Ref, Verb string
+	// Row is nil unless the route is one of Skein's own. Then it has no Verb.
+	Row *endpoint.Row
 }
 
-// RouteOf splits a request's path. A path that a router would clean first gives the zero Route, which no rule allows.
+// RouteOf finds a request's row, or else splits its path. A path that a router would clean first gives the zero Route,
+// which no rule allows.
 func RouteOf(r *http.Request) Route {
-	p := r.URL.Path
+	version := versionPrefix.FindString(r.URL.Path)
+	p := r.URL.Path[len(version):]
+	if row, ref := endpoint.Find(r.Method, p); row != nil {
+		return Route{Version: version, Kind: routePath.FindStringSubmatch(row.Path)[1], Ref: ref, Row: row}
+	}
 	if strings.HasSuffix(p, "/networks/") { // as some clients list them
 		p = p[:len(p)-1]
 	}
@@ -24,7 +36,7 @@ func RouteOf(r *http.Request) Route {
 	if m == nil || path.Clean(p) != p {
 		return Route{}
 	}
-	rt := Route{Version: m[1], Kind: m[2], Ref: m[3], Verb: m[4]}
+	rt := Route{Version: version, Kind: m[1], Ref: m[2], Verb: m[3]}
 	switch {
 	case rt.Verb == "" && (r.Method == http.MethodPost && rt.Ref != "" || rt.Ref == "json" && rt.Kind == "containers"):
 		rt.Ref, rt.Verb = "", "/"+rt.Ref // create, prune, json
@@ -52,4 +64,9 @@ func (rt Route) OnContainer() bool {
 // Apply gives a request this route's path, in one spelling: what was checked is what the next router sees.
 func (rt Route) Apply(r *http.Request) { r.URL.Path, r.URL.RawPath = rt.path(), "" }
 
-func (rt Route) path() string { return path.Join("/", rt.Version, rt.Kind, rt.Ref, rt.Verb) }
+func (rt Route) path() string {
+	if rt.Row != nil {
+		return rt.Version + rt.Row.PathOf(rt.Ref)
+	}
+	return path.Join("/", rt.Version, rt.Kind, rt.Ref, rt.Verb)
+}

@@ -7,6 +7,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 
 	"skein/manager/api"
+	"skein/manager/api/endpoint"
 	"skein/runtime/errkind"
 )
 
@@ -16,17 +17,58 @@ type rule struct {
 	show  func(*request, Object) bool // nil: all
 }
 
-// rules is the whole table. Every other route is for admins: standalone containers, volumes, whatever else names an image (other
-// stacks run those), nodes, the swarm with its join tokens, backups, users.
+// ruleOf returns false for a route that only admins may use.
+func ruleOf(method string, route Route) (rule, bool) {
+	if route.Row == nil {
+		r, ok := rules[route.Pattern(method)]
+		return r, ok
+	}
+	allow, hasRight := rights[route.Row.Right]
+	show, hasFilter := filters[route.Row.Shows]
+	return rule{allow, show}, hasRight && hasFilter
+}
+
+// rights and filters are what the rows of Skein's own routes name.
+var (
+	rights = map[endpoint.Right]func(*request) error{
+		endpoint.AnyUser:            anyUser,
+		endpoint.MayReadStack:       onStack(api.UserRead),
+		endpoint.MayDeployStack:     onStack(api.UserDeploy),
+		endpoint.MayApplyProject:    deployProject,
+		endpoint.MayRollBackStack:   rollBackStack,
+		endpoint.MayReadDeploy:      onDeploy(api.UserRead),
+		endpoint.MayCancelDeploy:    cancelDeploy,
+		endpoint.MayReadService:     reads("service"),
+		endpoint.MayDeployService:   deploys("service"),
+		endpoint.MayRunService:      runService,
+		endpoint.MayPlanService:     planService,
+		endpoint.MayRollBackService: rollBackService,
+		endpoint.MayAbortCanary:     abortCanary,
+		endpoint.MayReadSecret:      reads("secret"),
+		endpoint.MayChangeSecret:    changeContent("secret"),
+		endpoint.MayReadConfig:      reads("config"),
+		endpoint.MayChangeConfig:    changeContent("config"),
+		endpoint.MaySearchLogs:      searchLogs,
+		endpoint.MayEnterContainer:  enterContainer,
+	}
+	filters = map[endpoint.Shows]func(*request, Object) bool{
+		"":                 nil,
+		endpoint.ByStack:   showByStack,
+		endpoint.ByService: showTask,
+		endpoint.ByUsedBy:  showVersion,
+	}
+)
+
+// rules is the table for Docker's routes. Every other one is for admins: standalone containers, volumes, whatever else names an image
+// (other stacks run those), nodes, the swarm with its join tokens.
 var rules = map[string]rule{
-	"GET /_ping":        {allow: anyUser},
-	"HEAD /_ping":       {allow: anyUser},
-	"GET /version":      {allow: anyUser},
-	"GET /info":         {anyUser, showInfo},
-	"GET /events":       {followEvents, showEvent},
-	"GET /nodes":        {allow: anyUser},
-	"GET /nodes/{id}":   {allow: anyUser},
-	"GET /skein/whoami": {allow: anyUser},
+	"GET /_ping":      {allow: anyUser},
+	"HEAD /_ping":     {allow: anyUser},
+	"GET /version":    {allow: anyUser},
+	"GET /info":       {anyUser, showInfo},
+	"GET /events":     {followEvents, showEvent},
+	"GET /nodes":      {allow: anyUser},
+	"GET /nodes/{id}": {allow: anyUser},
 
 	"GET /distribution/{id}/json": {allow: anyDeployer},
 	"GET /images/{id}/json":       {allow: hidden},
@@ -38,56 +80,16 @@ var rules = map[string]rule{
 	"POST /build":        {allow: otherBuild},
 	"POST /build/cancel": {allow: otherBuild},
 
-	"GET /services":                      {anyUser, showSpec("service")},
-	"GET /services/{id}":                 {reads("service"), showSpec("service")},
-	"GET /services/{id}/logs":            {allow: reads("service")},
-	"POST /services/create":              {allow: createService},
-	"POST /services/{id}/update":         {allow: updateService},
-	"DELETE /services/{id}":              {allow: deploys("service")},
-	"GET /skein/services/{id}/revisions": {allow: deploys("service")}, // their changes quote the environment
-	"POST /skein/services/{id}/rollback": {allow: rollBackService},
-
-	"GET /skein/changes": {allow: anyUser},
-
-	"GET /skein/logs": {allow: searchLogs},
-
-	"GET /skein/cron":           {anyUser, showByStack},
-	"GET /skein/cron/{id}":      {allow: reads("service")},
-	"POST /skein/cron/{id}/run": {allow: runService},
-
-	"GET /skein/decisions":                {anyUser, showByStack},
-	"POST /skein/decisions/{id}/freeze":   {allow: deploys("service")},
-	"POST /skein/decisions/{id}/unfreeze": {allow: deploys("service")},
-
-	"GET /skein/alerts": {anyUser, showByStack},
-	"GET /skein/series": {anyUser, showByStack},
-
-	"GET /skein/clustervolumes": {anyUser, showByStack},
-
-	"GET /skein/certificates": {anyUser, showByStack},
-
-	"GET /skein/stacks/{id}":           {allow: onStack(api.UserRead)},
-	"GET /skein/stacks/{id}/diff":      {allow: onStack(api.UserDeploy)}, // it quotes the environment
-	"GET /skein/stacks/{id}/turn":      {allow: onStack(api.UserDeploy)}, // it takes a place in line
-	"POST /skein/stacks/{id}/check":    {allow: onStack(api.UserDeploy)},
-	"POST /skein/stacks/{id}/plan":     {allow: deployProject},
-	"POST /skein/stacks/{id}/apply":    {allow: deployProject},
-	"POST /skein/stacks/{id}/rollback": {allow: rollBackStack},
-	"POST /skein/stacks/{id}/lock":     {allow: onStack(api.UserDeploy)},
-	"POST /skein/stacks/{id}/unlock":   {allow: onStack(api.UserDeploy)},
-	"GET /skein/deploys":               {anyUser, showByStack},
-	"GET /skein/deploys/{id}":          {allow: onDeploy(api.UserRead)},
-	"POST /skein/deploys/{id}/cancel":  {allow: cancelDeploy},
-	"GET /skein/updates/{id}":          {allow: reads("service")},
-	"POST /skein/updates/{id}/plan":    {allow: planService},
-	"GET /skein/routes":                {anyUser, showByStack},
+	"GET /services":              {anyUser, showSpec("service")},
+	"GET /services/{id}":         {reads("service"), showSpec("service")},
+	"GET /services/{id}/logs":    {allow: reads("service")},
+	"POST /services/create":      {allow: createService},
+	"POST /services/{id}/update": {allow: updateService},
+	"DELETE /services/{id}":      {allow: deploys("service")},
 
 	"GET /tasks":           {anyUser, showTask},
 	"GET /tasks/{id}":      {reads("task"), showTask},
 	"GET /tasks/{id}/logs": {allow: reads("task")},
-
-	"GET /skein/load":      {anyUser, showByStack},
-	"GET /skein/load/{id}": {reads("service"), showByStack},
 
 	"GET /networks":         {anyUser, showNetwork},
 	"GET /networks/{id}":    {reads("network"), showNetwork},
@@ -105,39 +107,26 @@ var rules = map[string]rule{
 	"POST /configs/{id}/update": {allow: updateData("config")},
 	"DELETE /configs/{id}":      {allow: deploys("config")},
 
-	"GET /skein/canaries":               {anyUser, showByStack},
-	"POST /skein/canaries/{id}/promote": {allow: runService},
-	"POST /skein/canaries/{id}/abort":   {allow: abortCanary},
-
-	"GET /skein/secrets/{id}/versions":  {reads("secret"), showVersion},
-	"POST /skein/secrets/{id}/update":   {allow: changeContent("secret")},
-	"POST /skein/secrets/{id}/rollback": {allow: changeContent("secret")},
-	"GET /skein/configs/{id}/versions":  {reads("config"), showVersion},
-	"POST /skein/configs/{id}/update":   {allow: changeContent("config")},
-	"POST /skein/configs/{id}/rollback": {allow: changeContent("config")},
-
-	"GET /skein/containers":              {anyUser, showTask},
-	"GET /containers/json":               {anyUser, showListedContainer},
-	"GET /containers/{id}/json":          {readContainer, showContainer},
-	"GET /containers/{id}/logs":          {allow: readLogs},
-	"GET /containers/{id}/stats":         {allow: readContainer},
-	"GET /containers/{id}/top":           {allow: listProcesses},
-	"POST /containers/{id}/wait":         {allow: readContainer},
-	"POST /containers/{id}/stop":         {allow: controlContainer},
-	"POST /containers/{id}/restart":      {allow: controlContainer},
-	"POST /containers/{id}/kill":         {allow: controlContainer},
-	"POST /containers/{id}/attach":       {allow: enterContainer},
-	"GET /containers/{id}/attach/ws":     {allow: enterContainer},
-	"POST /containers/{id}/resize":       {allow: enterContainer},
-	"GET /containers/{id}/changes":       {allow: enterContainer},
-	"HEAD /containers/{id}/archive":      {allow: enterContainer},
-	"GET /containers/{id}/archive":       {allow: enterContainer},
-	"PUT /containers/{id}/archive":       {allow: enterContainer},
-	"POST /containers/{id}/exec":         {allow: createExec},
-	"POST /containers/{id}/port-forward": {allow: enterContainer},
-	"POST /exec/{id}/start":              {allow: enterContainer},
-	"POST /exec/{id}/resize":             {allow: enterContainer},
-	"GET /exec/{id}/json":                {allow: enterContainer},
+	"GET /containers/json":           {anyUser, showListedContainer},
+	"GET /containers/{id}/json":      {readContainer, showContainer},
+	"GET /containers/{id}/logs":      {allow: readLogs},
+	"GET /containers/{id}/stats":     {allow: readContainer},
+	"GET /containers/{id}/top":       {allow: listProcesses},
+	"POST /containers/{id}/wait":     {allow: readContainer},
+	"POST /containers/{id}/stop":     {allow: controlContainer},
+	"POST /containers/{id}/restart":  {allow: controlContainer},
+	"POST /containers/{id}/kill":     {allow: controlContainer},
+	"POST /containers/{id}/attach":   {allow: enterContainer},
+	"GET /containers/{id}/attach/ws": {allow: enterContainer},
+	"POST /containers/{id}/resize":   {allow: enterContainer},
+	"GET /containers/{id}/changes":   {allow: enterContainer},
+	"HEAD /containers/{id}/archive":  {allow: enterContainer},
+	"GET /containers/{id}/archive":   {allow: enterContainer},
+	"PUT /containers/{id}/archive":   {allow: enterContainer},
+	"POST /containers/{id}/exec":     {allow: createExec},
+	"POST /exec/{id}/start":          {allow: enterContainer},
+	"POST /exec/{id}/resize":         {allow: enterContainer},
+	"GET /exec/{id}/json":            {allow: enterContainer},
 }
 
 func anyUser(*request) error { return nil }

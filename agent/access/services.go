@@ -9,8 +9,8 @@ import (
 	"github.com/moby/moby/api/types/registry"
 	"github.com/moby/moby/api/types/swarm"
 
-	"skein/agent/dockerapi"
 	"skein/manager/api"
+	"skein/manager/api/endpoint"
 	"skein/runtime/errkind"
 )
 
@@ -100,7 +100,7 @@ func rollBackService(q *request) error {
 	if err != nil {
 		return err
 	}
-	return withBody(q, func(b *dockerapi.RollbackRequest) error {
+	return withBody(q, func(b *endpoint.RollbackRequest) error {
 		if b.Version != 0 && b.Version != svc.Version.Index {
 			return outOfSequence(svc)
 		}

@@ -146,19 +146,9 @@ type Swarm interface {
 	SwarmLeave(ctx context.Context, force bool) error
 	// SwarmUnlock lets a manager whose data is locked take part again.
 	SwarmUnlock(ctx context.Context, key string) error
-	// SwarmBackup writes the cluster's state, encrypted to a public recovery key.
-	SwarmBackup(ctx context.Context, key string, w io.Writer) error
-	// SwarmRestore makes this node the only manager of the cluster that a decrypted backup holds; of the request it takes the addresses. It
-	// returns when the newest change in the backup was made.
-	SwarmRestore(ctx context.Context, content io.Reader, req swarm.InitRequest) (newest time.Time, err error)
 	// Control returns the client of the cluster's control service, or an unavailable error with docker's text when this node is no
 	// manager ("This node is not a swarm manager. Use \"docker swarm init\" or \"docker swarm join\" to connect this node to swarm and try again.").
 	Control(ctx context.Context) (api.ControlClient, error)
-	// SwarmNetCheck has nodes (ids or hostnames; none: all) compare their networks in the kernel with the record, and with repair mend them. Every node answers
-	// it, also one that is in no cluster, for itself.
-	SwarmNetCheck(ctx context.Context, repair bool, nodes []string) ([]*api.NetCheckNode, error)
-	// SwarmNetStatus tells which node applied which version of which endpoint table. Every node of a cluster answers it.
-	SwarmNetStatus(ctx context.Context) (*api.NetStatusReply, error)
 	// NodeNetworks lists the cluster's networks that concern this node, be it a worker or a manager.
 	NodeNetworks(ctx context.Context) ([]network.Inspect, error)
 	// Agent returns a client of a node's agent service (logs).

@@ -45,13 +45,9 @@ type Config struct {
 	Logger     *slog.Logger // nil: discard
 	Version    string       // of this program, for the Server header
 
-	VolumeBackups VolumeBackups
-	VolumeMover   VolumeMover
-
-	NodeRegistry NodeRegistry    // nil: the node has none
-	Warnings     func() []string // what is wrong with the node beside what the parts here tell, each beginning with "WARNING: "; may be nil
-	// ClusterImages answers for images on other nodes; nil: nothing is known of them.
-	ClusterImages ClusterImages
+	// RegistryProblem says why clients cannot reach the node's registry where they should; may be nil.
+	RegistryProblem func() error
+	Warnings        func() []string // what is wrong with the node beside what the parts here tell, each beginning with "WARNING: "; may be nil
 }
 
 // handlers is the router's state: its backends and nothing else.
@@ -80,7 +76,7 @@ func New(cfg Config) http.Handler {
 		h.registryRoutes(),
 		h.buildRoutes(),
 		h.systemRoutes(), h.containerRoutes(), h.execRoutes(), h.imageMakerRoutes(), h.imageRoutes(), h.networkRoutes(), h.swarmRoutes(), h.nodeRoutes(),
-		h.serviceRoutes(), h.taskRoutes(), h.skeinRoutes(), h.clusterImageRoutes(), h.volumeRoutes(), h.archiveRoutes(), h.limitRoutes(), h.dependencyRoutes(), missingRoutes(),
+		h.serviceRoutes(), h.taskRoutes(), h.volumeRoutes(), h.archiveRoutes(), h.limitRoutes(), h.dependencyRoutes(), missingRoutes(),
 	} {
 		for _, rt := range table {
 			if taken[rt.pattern] { // an optional backend is there: its route was first

@@ -27,10 +27,7 @@ func (h *handlers) registryRoutes() []route {
 	if h.Registries == nil {
 		return nil
 	}
-	return []route{
-		{"POST /auth", h.login},
-		{"GET /skein/registries", h.clusterRegistryList}, {"POST /skein/registries", h.clusterLogin}, {"DELETE /skein/registries/{host}", h.clusterLogout},
-	}
+	return []route{{"POST /auth", h.login}}
 }
 
 func (h *handlers) login(w http.ResponseWriter, r *http.Request) error {

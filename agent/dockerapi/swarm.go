@@ -26,7 +26,12 @@ func (h *handlers) swarmRoutes() []route {
 
 // control returns the client of the cluster's control service, or docker's text for a node that has none.
 func (h *handlers) control(ctx context.Context) (api.ControlClient, error) {
-	info := h.Swarm.SwarmInfo(ctx)
+	return Control(ctx, h.Swarm)
+}
+
+// Control returns the client of the managers, or Docker's error for a node that is none.
+func Control(ctx context.Context, s Swarm) (api.ControlClient, error) {
+	info := s.SwarmInfo(ctx)
 	switch {
 	case info.ControlAvailable:
 	case info.LocalNodeState == "" || info.LocalNodeState == swarm.LocalNodeStateInactive:
@@ -34,7 +39,7 @@ func (h *handlers) control(ctx context.Context) (api.ControlClient, error) {
 	case info.LocalNodeState == swarm.LocalNodeStateActive:
 		return nil, ErrNotManager
 	}
-	return h.Swarm.Control(ctx)
+	return s.Control(ctx)
 }
 
 func (h *handlers) swarmInspect(w http.ResponseWriter, r *http.Request) error {

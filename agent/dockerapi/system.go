@@ -107,8 +107,8 @@ func (h *handlers) info(w http.ResponseWriter, r *http.Request) error {
 	if h.Builder != nil { // tells buildx that OCI outputs, several platforms and pushes work
 		info.DriverStatus = append(info.DriverStatus, [2]string{"driver-type", "io.containerd.snapshotter.v1"})
 	}
-	if h.NodeRegistry != nil && h.NodeRegistry.Problem() != nil {
-		info.Warnings = append(info.Warnings, "WARNING: "+h.NodeRegistry.Problem().Error())
+	if h.RegistryProblem != nil && h.RegistryProblem() != nil {
+		info.Warnings = append(info.Warnings, "WARNING: "+h.RegistryProblem().Error())
 	}
 	if h.Warnings != nil {
 		info.Warnings = append(info.Warnings, h.Warnings()...)

@@ -13,8 +13,8 @@ import (
 
 	"github.com/moby/moby/api/types/container"
 
-	"skein/agent/dockerapi"
 	"skein/agent/engine/record"
+	"skein/manager/api/endpoint"
 )
 
 func inState(status container.ContainerState) func(record.Container) bool {
@@ -76,7 +76,7 @@ func TestABackupFailsUnlessItsPauseLasts(t *testing.T) {
 		if saved == nil || !strings.Contains(saved.Error(), want) || b.record(id).State.Status != container.StateRunning {
 			t.Errorf("got %v and a container that is %s, want %q", saved, b.record(id).State.Status, want)
 		}
-		if _, err := b.e.Volumes.RestoreVolume(t.Context(), "copy", dockerapi.RestoreOptions{}, &archive); err == nil {
+		if _, err := b.e.Volumes.RestoreVolume(t.Context(), "copy", endpoint.RestoreOptions{}, &archive); err == nil {
 			t.Errorf("%s: what was written passes for a backup", want)
 		}
 	}

@@ -9,8 +9,8 @@ import (
 
 	"github.com/moby/moby/api/types/container"
 
-	"skein/agent/dockerapi"
 	"skein/agent/engine/record"
+	"skein/manager/api/endpoint"
 	"skein/runtime"
 )
 
@@ -62,7 +62,7 @@ func TestPopulateLarge(t *testing.T) {
 	restored := make(chan error, 1)
 	go func() {
 		defer backup.Close()
-		_, err := b.e.Volumes.RestoreVolume(t.Context(), "large", dockerapi.RestoreOptions{}, backup)
+		_, err := b.e.Volumes.RestoreVolume(t.Context(), "large", endpoint.RestoreOptions{}, backup)
 		restored <- err
 	}()
 	if _, err := feed.Write([]byte{0}); err != nil { // once this is read, the restore holds the volume and waits for more

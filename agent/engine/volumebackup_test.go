@@ -11,7 +11,7 @@ import (
 	cerrdefs "github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/container"
 
-	"skein/agent/dockerapi"
+	"skein/manager/api/endpoint"
 )
 
 func TestVolumeBackup(t *testing.T) {
@@ -43,7 +43,7 @@ func TestVolumeBackup(t *testing.T) {
 	if !strings.HasSuffix(calls, "pause resume") || b.record(id).State.Status != container.StateRunning {
 		t.Errorf("the container was not paused, or is still: %s", calls)
 	}
-	if _, err := b.e.Volumes.RestoreVolume(t.Context(), "copy", dockerapi.RestoreOptions{}, bytes.NewReader(whole.Bytes())); err != nil {
+	if _, err := b.e.Volumes.RestoreVolume(t.Context(), "copy", endpoint.RestoreOptions{}, bytes.NewReader(whole.Bytes())); err != nil {
 		t.Fatal(err)
 	}
 	got := b.e.volumes.Path("copy")
@@ -63,11 +63,11 @@ func TestVolumeBackup(t *testing.T) {
 		t.Errorf("sparse file: %+v, %v", st.Sys(), err)
 	}
 
-	if _, err := b.e.Volumes.RestoreVolume(t.Context(), "data", dockerapi.RestoreOptions{}, bytes.NewReader(whole.Bytes())); !cerrdefs.IsConflict(err) {
+	if _, err := b.e.Volumes.RestoreVolume(t.Context(), "data", endpoint.RestoreOptions{}, bytes.NewReader(whole.Bytes())); !cerrdefs.IsConflict(err) {
 		t.Errorf("into a volume with files: %v", err)
 	}
 	for name, bad := range map[string][]byte{"cut": whole.Bytes()[:whole.Len()/2], "text": []byte("no backup")} {
-		if _, err := b.e.Volumes.RestoreVolume(t.Context(), name, dockerapi.RestoreOptions{}, bytes.NewReader(bad)); err == nil {
+		if _, err := b.e.Volumes.RestoreVolume(t.Context(), name, endpoint.RestoreOptions{}, bytes.NewReader(bad)); err == nil {
 			t.Errorf("%s: no error", name)
 		}
 		if v, err := b.e.volumes.Get(name); !cerrdefs.IsNotFound(err) {
@@ -75,7 +75,7 @@ func TestVolumeBackup(t *testing.T) {
 		}
 	}
 
-	replace := dockerapi.RestoreOptions{Replace: true}
+	replace := endpoint.RestoreOptions{Replace: true}
 	if _, err := b.e.Volumes.RestoreVolume(t.Context(), "data", replace, bytes.NewReader(whole.Bytes())); !cerrdefs.IsConflict(err) {
 		t.Errorf("replace under a container: %v", err)
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/felixge/httpsnoop"
 
+	"skein/agent/dockerapi"
 	"skein/manager/api"
 	"skein/manager/api/logspb"
 )
@@ -33,8 +34,8 @@ func (c *call) audit() (done func()) {
 	e := logspb.AuditEntry{Request: auditedRequest(c.r.Method, strings.TrimPrefix(c.r.URL.EscapedPath(), c.route.Version)), Status: http.StatusOK}
 	if changes {
 		query := c.r.URL.Query()
-		if c.r.Method == http.MethodDelete { // the names of images have slashes, and registry tokens lie deeper
-			ref = strings.TrimPrefix(ref+c.route.Verb, "tokens/")
+		if c.r.Method == http.MethodDelete { // the names of images have slashes
+			ref += c.route.Verb
 		}
 		e.Object = cmp.Or(c.NameOf(c.r.Context(), c.route.Kind, ref), query.Get("name"), query.Get("fromImage")) // now: it may be removed
 	}
@@ -72,14 +73,16 @@ func (c *call) audit() (done func()) {
 func (c *call) changes() bool {
 	last := path.Base(c.r.URL.Path)
 	switch {
+	case c.route.Row != nil:
+		return c.route.Row.Audited()
 	case c.r.Method == http.MethodHead:
 		return false
 	case c.r.Method == http.MethodGet:
-		return slices.Contains([]string{"archive", "export", "ws", "backup", "unlockkey"}, last) || c.route.Kind == "skein/volumes" && c.route.Verb == "/file"
+		return slices.Contains([]string{"archive", "export", "ws", "unlockkey"}, last)
 	case c.r.Method == http.MethodPost && strings.HasPrefix(c.route.Kind, "moby."): // the builder's gRPC
 		return last == "Solve" || last == "Prune"
 	}
-	return c.r.Method != http.MethodPost || !slices.Contains([]string{"wait", "resize", "plan", "session"}, last) && c.route.Pattern(c.r.Method) != "POST /skein/stacks/{id}/check"
+	return c.r.Method != http.MethodPost || !slices.Contains([]string{"wait", "resize", "session"}, last)
 }
 
 func auditedRequest(method, p string) string {
@@ -89,15 +92,18 @@ func auditedRequest(method, p string) string {
 	return fmt.Sprintf("%.16s %.256s", method, p)
 }
 
-// serveLocalAudit answers on a node that is in no cluster.
-func (c *call) serveLocalAudit() error {
+// searchOwnAudit answers on a node that is in no cluster.
+func searchOwnAudit(ctx context.Context, c *call) (out logspb.Result[logspb.AuditEntry], _ error) {
+	if c.Audit == nil {
+		return out, dockerapi.ErrNoSwarm
+	}
 	q, err := logspb.ParseQuery(c.r.URL.Query(), true)
 	if err != nil {
-		return err
+		return out, err
 	}
-	found, err := c.Audit.Search(c.r.Context(), q)
+	found, err := c.Audit.Search(ctx, q)
 	if err != nil {
-		return err
+		return out, err
 	}
 	for _, m := range found.Matches {
 		m.Node = c.Hostname
@@ -106,7 +112,5 @@ func (c *call) serveLocalAudit() error {
 	if found.Problem != "" {
 		problems = append(problems, found.Problem)
 	}
-	c.w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(c.w).Encode(found.Answer(q, problems)) // fails when the client is gone
-	return nil
+	return found.AuditEntries(problems), nil
 }

@@ -21,6 +21,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
+	"skein/agent/skeinapi"
 	"skein/manager/api"
 	"skein/manager/api/account"
 	"skein/manager/api/checkup"
@@ -173,13 +174,17 @@ func (w *witness) gateway(role string) *Gateway {
 	case "":
 		cluster = nil
 	}
+	handlers := skeinapi.New(skeinapi.Config{})
+	for row := range handlers {
+		handlers[row] = func(r skeinapi.Request) {
+			w.note("node answers %s", row.PathOf(r.Ref))
+			io.WriteString(r.Writer, everything)
+		}
+	}
 	return New(Config{
-		Cluster: func() *Cluster { return cluster },
-		API: http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
-			w.note("node answers %s", strings.TrimPrefix(r.URL.Path, "/v1.50"))
-			io.WriteString(rw, everything)
-		}),
-		Audit: w,
+		Cluster:  func() *Cluster { return cluster },
+		Handlers: handlers,
+		Audit:    w,
 		NameOf: func(_ context.Context, kind, ref string) string {
 			if !strings.Contains(ref, "shop") {
 				return ""

@@ -3,8 +3,10 @@ package gateway
 import (
 	"cmp"
 	"encoding/json"
+	"reflect"
 
 	"github.com/containerd/errdefs"
+	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
 	"skein/manager/api/project"
@@ -44,7 +46,7 @@ func (c *call) askVerified(m *Manager, req *api.FeatureRequest) (*api.FeatureRep
 // servicesOf reads a body that the leader has found well-formed.
 func (c *call) servicesOf(body []byte) []project.Service {
 	p := project.Project{Services: make([]project.Service, 1)}
-	if c.route.Kind == "skein/updates" {
+	if c.route.Row.In == reflect.TypeFor[swarm.ServiceSpec]() {
 		_ = json.Unmarshal(body, &p.Services[0].Spec)
 	} else {
 		_ = json.Unmarshal(body, &p)

@@ -65,7 +65,8 @@ func TestImagesOfAProjectAreVerified(t *testing.T) {
 			}
 			return "", errkind.Denied("not signed")
 		}}}
-		if _, err := askLeader(c, &Manager{Features: strictLeader{}}); (err == nil) != (len(signed) == 2) {
+		c.cluster = &Cluster{Manager: &Manager{Features: strictLeader{}}}
+		if _, err := askLeader(t.Context(), c); (err == nil) != (len(signed) == 2) {
 			t.Errorf("signed %v: %v", signed, err)
 		}
 	}

@@ -9,13 +9,13 @@ import (
 	"context"
 	"net"
 	"net/http"
-	"slices"
 
 	"github.com/moby/moby/api/types/events"
 	"github.com/moby/moby/api/types/mount"
 
 	"skein/agent/access"
 	"skein/agent/dockerapi"
+	"skein/agent/skeinapi"
 	"skein/manager/api"
 	"skein/manager/api/stackvolume"
 	"skein/runtime/errkind"
@@ -23,8 +23,9 @@ import (
 
 // Config is what New needs. All members but Audit and NameOf are required.
 type Config struct {
-	// API is this node's Docker API.
+	// API is this node's Docker API, and Handlers answer Skein's own routes.
 	API      http.Handler
+	Handlers skeinapi.Handlers
 	Hostname string
 	// Audit may be nil. With it, NameOf returns the name of the object of a route, "" for none.
 	Audit  AuditLog
@@ -98,6 +99,7 @@ func New(cfg Config) *Gateway {
 type call struct {
 	*Config
 	stackDeploys *stackDeploys
+	entrance     http.Handler // that the request came in by
 
 	w       http.ResponseWriter
 	r       *http.Request
@@ -113,7 +115,10 @@ type call struct {
 // handler runs serve, which returns an error only if no answer has begun.
 func (g *Gateway) handler(serve func(*call) error) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		c := &call{Config: &g.cfg, stackDeploys: &g.stackDeploys, w: w, r: r.Clone(r.Context()), route: access.RouteOf(r), cluster: g.cfg.Cluster()}
+		c := &call{
+			Config: &g.cfg, stackDeploys: &g.stackDeploys, entrance: g.handler(serve),
+			w: w, r: r.Clone(r.Context()), route: access.RouteOf(r), cluster: g.cfg.Cluster(),
+		}
 		defer c.audit()()
 		w = c.w
 		if err := serve(c); err != nil {
@@ -137,23 +142,8 @@ func (c *call) manager() (*Manager, error) {
 
 // serveHere answers on this node.
 func (c *call) serveHere() error {
-	if own := ownRoutes[c.route.Pattern(c.r.Method)]; own != nil {
-		return c.serveOwn(own)
-	}
-	if c.cluster == nil && c.Audit != nil && c.route.Pattern(c.r.Method) == "GET /skein/audit" {
-		return c.serveLocalAudit()
-	}
-	if slices.Contains(featureKinds, c.route.Kind) {
-		return c.serveOwn(askLeader)
-	}
-	if c.isCheckup() {
-		return c.serveCheckup()
-	}
-	if c.isPortForward() {
-		return c.servePortForward()
-	}
-	if c.isVolumeData() {
-		return c.serveVolumeData()
+	if c.route.Row != nil {
+		return c.serveRow()
 	}
 	return c.serveAPI()
 }

@@ -24,6 +24,7 @@ import (
 	"skein/agent/dockerapi"
 	"skein/manager/api"
 	"skein/manager/api/account"
+	"skein/manager/api/checkup"
 )
 
 var (
@@ -65,7 +66,7 @@ func newNode(id string, handler http.HandlerFunc) (*Gateway, *Cluster) {
 	}
 	return New(Config{
 		API: handler, Cluster: func() *Cluster { return c }, Emit: func(events.Message) {},
-		Checkup:    func(context.Context, string) (any, error) { return id, nil },
+		Checkup:    func(context.Context, string) (any, error) { return checkup.Report{}, nil },
 		ExecAuthor: func(ref string) (api.Author, bool) { return api.Author{User: "ann"}, ref == execID },
 		TaskOf: func(ref string) (string, bool) {
 			if ref == taskName && id == "far" {

@@ -99,7 +99,7 @@ func (c *call) check(target *api.TaskContainer) (access.Filter, error) {
 		defer func() { _ = rc.SetReadDeadline(time.Time{}) }()
 	}
 	m := c.cluster.Manager
-	filter, err := access.Check(c.r, c.user, access.Cluster{
+	filter, err := access.Check(c.r, &c.route, c.user, access.Cluster{
 		Control: m.Control, Features: m.Features, Stacks: m.Index.Stacks, DriverVolumes: m.Index.DriverVolumes,
 		RequireOnNode: func(cond stackvolume.Condition) { c.volumes = &cond },
 	}, target)
@@ -110,7 +110,6 @@ func (c *call) check(target *api.TaskContainer) (access.Filter, error) {
 	case err == nil && !reads && c.route.Verb != "/resize":
 		c.emit("allow", c.user.Name)
 	}
-	c.route = access.RouteOf(c.r) // with the id that was checked: by now its name may be another object's
 	return filter, err
 }
 

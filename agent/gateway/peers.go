@@ -5,13 +5,13 @@ import (
 	"encoding/json"
 	"net"
 	"net/http"
-	"strings"
 
 	"github.com/containerd/errdefs"
 
 	"skein/agent/dockerapi"
 	"skein/manager/api"
 	"skein/manager/api/account"
+	"skein/manager/api/endpoint"
 	"skein/runtime/errkind"
 )
 
@@ -38,36 +38,30 @@ func (c *call) fromPeer() error {
 	if err != nil {
 		return err
 	}
-	task := c.r.Header.Get(taskHeader)
+	task, fromManager := c.r.Header.Get(taskHeader), role == api.RoleManager && peer.Role == api.RoleManager
 	switch {
 	case c.r.ProtoMajor != 1:
 		return errkind.Denied("nodes relay requests in HTTP/1.1 only")
-	case c.isCheckup() && role == api.RoleManager && peer.Role == api.RoleManager:
-		return c.ownCheckup()
-	case c.isVolumeData() && role == api.RoleManager && peer.Role == api.RoleManager:
-		return c.serveVolumeForManager()
+	case fromManager && c.by() == endpoint.NodeInPath: // a manager of an older version names no author
+		return c.answerRow()
+	case fromManager && c.by() == endpoint.NodeInQuery: // needs the author, and no task
 	case task == "":
 		return c.fromWorker(peer.NodeID)
-	case role != api.RoleManager || peer.Role != api.RoleManager:
+	case !fromManager:
 		return errkind.Denied("node %s is no manager: only managers open containers of other nodes", peer.NodeID)
 	}
-	author, err := c.relayedAuthor()
-	if err != nil {
-		return err
+	var author api.Author
+	if err := json.Unmarshal([]byte(c.r.Header.Get(authorHeader)), &author); err != nil {
+		return errkind.Invalid("header %s: %v", authorHeader, err)
 	}
 	if err := json.Unmarshal([]byte(cmp.Or(c.r.Header.Get(volumesHeader), "null")), &c.volumes); err != nil {
 		return errkind.Invalid("header %s: %v", volumesHeader, err)
 	}
 	c.setAuthor(author)
-	return c.serveTask(task)
-}
-
-// relayedAuthor is the one for whom a manager has allowed the request.
-func (c *call) relayedAuthor() (author api.Author, _ error) {
-	if err := json.Unmarshal([]byte(c.r.Header.Get(authorHeader)), &author); err != nil {
-		return author, errkind.Invalid("header %s: %v", authorHeader, err)
+	if c.by() == endpoint.NodeInQuery {
+		return c.answerRow()
 	}
-	return author, nil
+	return c.serveTask(task)
 }
 
 // fromWorker answers a client of a worker's socket, as the user of its token, or else as the user that the worker may act as.
@@ -92,7 +86,7 @@ func (c *call) fromWorker(node string) error {
 	switch {
 	case !errdefs.IsUnauthorized(err):
 		return err
-	case c.route.OnContainer() || strings.HasPrefix(c.route.Kind, "skein/") && c.route.Kind != "skein/services":
+	case c.route.OnContainer() || c.route.Row != nil && c.route.Kind != "skein/services": // those answer as Docker's routes of services do
 		return errkind.Denied("a worker reaches other nodes only with a user's token: set SKEIN_TOKEN (for docker: DOCKER_CUSTOM_HEADERS=%s=TOKEN), "+
 			"or have an admin run: skein token create USER --node %s", account.TokenHeader, node)
 	}

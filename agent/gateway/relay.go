@@ -14,6 +14,7 @@ import (
 
 	"skein/agent/dockerapi"
 	"skein/manager/api"
+	"skein/manager/api/endpoint"
 )
 
 const (
@@ -85,7 +86,8 @@ func (c *call) outgoing(header http.Header) *http.Request {
 }
 
 func (c *call) mayHijack() bool {
-	return c.isPortForward() || c.route.Kind == "exec" && c.route.Verb == "/start" || c.route.Kind == "containers" && strings.HasPrefix(c.route.Verb, "/attach")
+	return c.route.Row == (*endpoint.Row)(endpoint.ForwardPort) ||
+		c.route.Kind == "exec" && c.route.Verb == "/start" || c.route.Kind == "containers" && strings.HasPrefix(c.route.Verb, "/attach")
 }
 
 // hijacked reports whether raw bytes follow an answer's header, in both directions.

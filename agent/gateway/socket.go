@@ -12,6 +12,7 @@ import (
 	"skein/agent/dockerapi"
 	"skein/manager/api"
 	"skein/manager/api/account"
+	"skein/manager/api/endpoint"
 )
 
 // Socket is the handler of the node's unix socket. Whoever can open that is root on the node, and on a manager an admin of the cluster.
@@ -70,8 +71,8 @@ func (c *call) needsManager() bool {
 
 // aboutCluster reports whether a route is one that managers answer for workers, besides those on containers.
 func (c *call) aboutCluster() bool {
-	return slices.Contains([]string{"services", "tasks", "secrets", "configs", "skein/services", "skein/containers", "skein/whoami"}, c.route.Kind) ||
-		slices.Contains(featureKinds, c.route.Kind) || c.route.Kind == "nodes" && c.r.Method == http.MethodGet
+	return c.by() == endpoint.Leader || c.by() == endpoint.AnyManager ||
+		slices.Contains([]string{"services", "tasks", "secrets", "configs"}, c.route.Kind) || c.route.Kind == "nodes" && c.r.Method == http.MethodGet
 }
 
 // peerUID is the account at the other end of a unix socket, "" if that is not known.

@@ -43,7 +43,7 @@ type RegistryConfig struct {
 	Logger   *slog.Logger
 }
 
-// Registry is this node's registry (dockerapi.NodeRegistry): its content is in the node's image store.
+// Registry is this node's registry (skeinapi.NodeRegistry): its content is in the node's image store.
 type Registry struct {
 	*registryserver.Server
 	cfg     RegistryConfig
@@ -124,7 +124,7 @@ func (r *Registry) ServeCluster(ctx context.Context, c registryserver.Cluster) e
 // SetClusterTokens replaces the tokens that every node of the cluster takes.
 func (r *Registry) SetClusterTokens(list []*api.RegistryToken) { r.tokens.SetCluster(list) }
 
-// Prune implements dockerapi.NodeRegistry.
+// Prune implements skeinapi.NodeRegistry.
 func (r *Registry) Prune(ctx context.Context, age time.Duration) ([]string, error) {
 	gone, err := r.content.Prune(ctx, time.Now().Add(-age))
 	out := make([]string, 0, len(gone))
@@ -134,10 +134,10 @@ func (r *Registry) Prune(ctx context.Context, age time.Duration) ([]string, erro
 	return out, err
 }
 
-// Tokens implements dockerapi.NodeRegistry.
+// Tokens implements skeinapi.NodeRegistry.
 func (r *Registry) Tokens() []registryserver.Token { return r.tokens.List() }
 
-// CreateToken implements dockerapi.NodeRegistry.
+// CreateToken implements skeinapi.NodeRegistry.
 func (r *Registry) CreateToken(ctx context.Context, description string, readOnly bool, ttl time.Duration) (registryserver.Token, error) {
 	t, err := registryserver.NewToken(description, readOnly, ttl)
 	if err != nil {
@@ -156,7 +156,7 @@ func (r *Registry) CreateToken(ctx context.Context, description string, readOnly
 	return t, r.readTokens(ctx, ctl)
 }
 
-// RemoveToken implements dockerapi.NodeRegistry.
+// RemoveToken implements skeinapi.NodeRegistry.
 func (r *Registry) RemoveToken(ctx context.Context, ref string) error {
 	err := r.tokens.Remove(ref)
 	if !errdefs.IsNotFound(err) || !r.cfg.Cluster.Address().IsValid() {

@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"skein/agent/dockerapi"
 	"skein/cmd/cli/destination/s3test"
 	"skein/manager/api/backup"
+	"skein/manager/api/endpoint"
 )
 
 // volumes is a daemon's part for the volumes "data", whose content is dataContent, and "broken", which ends early.
@@ -34,7 +34,7 @@ func (v volumes) SavePaused(ctx context.Context, name string, _ time.Duration, w
 	return v.SaveVolume(ctx, name, true, w)
 }
 
-func (volumes) RestoreVolume(_ context.Context, _ string, _ dockerapi.RestoreOptions, r io.Reader) (string, error) {
+func (volumes) RestoreVolume(_ context.Context, _ string, _ endpoint.RestoreOptions, r io.Reader) (string, error) {
 	b, err := io.ReadAll(r)
 	if err == nil && string(b) != dataContent {
 		err = fmt.Errorf("got %d bytes of something else", len(b))

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -13,8 +14,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"skein/agent/access"
 	"skein/agent/dockerapi"
 	"skein/agent/dockerapi/dockerapitest"
+	"skein/agent/skeinapi"
 	"skein/cmd/cli"
 )
 
@@ -62,7 +65,15 @@ func serve(t *testing.T) string {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
-	h := dockerapi.New(dockerapi.Config{Containers: n, Images: n, Networks: n, System: n, Swarm: c, VolumeBackups: volumes{}, Version: "t"})
+	docker := dockerapi.New(dockerapi.Config{Containers: n, Images: n, Networks: n, System: n, Swarm: c, Version: "t"})
+	own := skeinapi.New(skeinapi.Config{Swarm: c, Member: c, Volumes: volumes{}})
+	h := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { // as a daemon that lacks the leader's routes
+		if route := access.RouteOf(r); own[route.Row] != nil {
+			own[route.Row](skeinapi.Request{Ref: route.Ref, Query: r.URL.Query(), HTTP: r, Writer: w})
+		} else {
+			docker.ServeHTTP(w, r)
+		}
+	})
 	go func() { done <- dockerapi.Serve(ctx, l, h, nil) }()
 	t.Cleanup(func() {
 		cancel()

@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"fmt"
 	"net"
-	"net/http"
 
 	"golang.org/x/sync/errgroup"
 
@@ -13,20 +12,52 @@ import (
 	"skein/agent/engine/listeners"
 	"skein/agent/engine/machine"
 	"skein/agent/gateway"
+	"skein/agent/images"
 	"skein/agent/images/share"
-	"skein/agent/volumes/browse"
+	"skein/agent/skeinapi"
 )
 
-// newGateway puts the gateway in front of this node's API.
-func (d *daemon) newGateway(handler http.Handler, images share.Verifying) *gateway.Gateway {
-	handler = browse.Handler(handler, d.engine.Volumes.OpenVolume)
+// newGateway makes this node's API, Docker's routes and Skein's own, and puts the gateway in front of it.
+func (d *daemon) newGateway() *gateway.Gateway {
+	log := d.log.With("component", "api")
+	login := share.Login{Images: d.images, Credential: d.cluster.RegistryAuth}
+	verifying := d.share.Verifying(d.member, images.Origin{Login: login, Store: d.store})
+	docker := dockerapi.New(dockerapi.Config{
+		Containers:      d.engine.API(),
+		Limits:          d.engine.API(),
+		System:          d.engine.API(),
+		Networks:        d.engine.Networks,
+		Archives:        d.engine.Archives,
+		Volumes:         d.engine.Volumes,
+		Images:          share.WorkerPull{Images: d.share.Named(login), Host: d.registry.Host(), Managers: d.registry.Managers},
+		ImageMaker:      d.images,
+		Registries:      d.images,
+		Builder:         d.builder,
+		RegistryProblem: d.registry.Problem,
+		Swarm:           verifying,
+		Warnings:        func() []string { return append(images.DamagedStores(d.cfg.imagesDir()), d.monitor.warnings()...) },
+		Version:         d.version,
+		Logger:          log,
+	})
+	own := skeinapi.New(skeinapi.Config{
+		Swarm:      verifying,
+		Member:     d.member,
+		Mover:      d.cluster,
+		Volumes:    d.engine.Volumes,
+		OpenVolume: d.engine.Volumes.OpenVolume,
+		Images:     share.FleetLogin{ClusterImages: d.share.Fleet(login, d.member), Credential: d.cluster.RegistryAuth},
+		Registries: d.images,
+		Registry:   d.registry,
+		Version:    d.version,
+		Logger:     log,
+	})
 	checkup := machine.Checkup{
 		StateDir: d.cfg.StateDir, RunDir: d.cfg.RunDir, Reserve: d.cfg.reserve, Engine: d.engine.API(), Network: d.network.Driver, Cluster: d.cluster,
 	}
 	return gateway.New(gateway.Config{
-		Audit: d.logs, NameOf: d.objectName,
-		API: handler, Hostname: d.cfg.Hostname, Emit: d.engine.Bus.ClusterEvent, ExecAuthor: d.engine.API().ExecAuthor, TaskOf: d.engine.API().TaskOf,
-		CheckVolumes: d.engine.Volumes.CheckStack, VerifyImage: images.Verify, Checkup: checkup.Answer,
+		API: docker, Handlers: own, Audit: d.logs, NameOf: d.objectName,
+		Hostname: d.cfg.Hostname, Emit: d.engine.Bus.ClusterEvent, ExecAuthor: d.engine.API().ExecAuthor, TaskOf: d.engine.API().TaskOf,
+		CheckVolumes: d.engine.Volumes.CheckStack, VerifyImage: verifying.Verify, Checkup: checkup.Answer,
 		DialContainer: listeners.Inspect(d.engine.API().ContainerInspect).Dial,
 		Cluster:       d.cluster.ForGateway,
 	})

@@ -12,7 +12,6 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
-	"skein/agent/dockerapi"
 	"skein/agent/engine"
 	"skein/agent/engine/files"
 	"skein/agent/engine/keptlogs"
@@ -91,7 +90,7 @@ func (d *daemon) run(ctx context.Context) (err error) {
 	d.monitor = d.newMonitor()
 	d.registry.Share(d.monitor)
 	d.member = d.newMember()
-	d.gateway = d.newGateway(d.newAPI())
+	d.gateway = d.newGateway()
 	if err := offerDockerSocket(d.cfg); err != nil {
 		d.log.Warn("cannot offer the socket under Docker's path", "err", err)
 	}
@@ -179,30 +178,4 @@ func (d *daemon) newKeeper() *images.Keeper {
 		Logger: d.log.With("component", "images"),
 	}
 	return &images.Keeper{Cleanup: cleanup, TakesCopies: !d.cfg.NoCopies, Named: d.share.NameSet(), TrimCache: d.builder.Trim}
-}
-
-// newAPI returns this node's Docker API, and what verifies the images of services in it.
-func (d *daemon) newAPI() (http.Handler, share.Verifying) {
-	login := share.Login{Images: d.images, Credential: d.cluster.RegistryAuth}
-	verifying := d.share.Verifying(d.member, images.Origin{Login: login, Store: d.store})
-	return dockerapi.New(dockerapi.Config{
-		Containers:    d.engine.API(),
-		Limits:        d.engine.API(),
-		System:        d.engine.API(),
-		Networks:      d.engine.Networks,
-		Archives:      d.engine.Archives,
-		Volumes:       d.engine.Volumes,
-		VolumeBackups: d.engine.Volumes,
-		VolumeMover:   d.cluster,
-		Images:        share.WorkerPull{Images: d.share.Named(login), Host: d.registry.Host(), Managers: d.registry.Managers},
-		ImageMaker:    d.images,
-		Registries:    d.images,
-		ClusterImages: share.FleetLogin{ClusterImages: d.share.Fleet(login, d.member), Credential: d.cluster.RegistryAuth},
-		Builder:       d.builder,
-		NodeRegistry:  d.registry,
-		Swarm:         verifying,
-		Warnings:      func() []string { return append(images.DamagedStores(d.cfg.imagesDir()), d.monitor.warnings()...) },
-		Version:       d.version,
-		Logger:        d.log.With("component", "api"),
-	}), verifying
 }

@@ -5,6 +5,7 @@ package deploy
 import (
 	"cmp"
 	"context"
+	"maps"
 
 	"github.com/containerd/errdefs"
 
@@ -60,6 +61,9 @@ func New(env feature.Env, cfg control.Config) feature.Feature {
 			return handler(ctx, r)
 		}
 	}
-	f.Routes["POST /skein/stacks/{id}/check"] = check // at any level: a client that deploys piece by piece needs it most
+	check := func(_ context.Context, _ feature.Request, c project.Check) (project.Refusals, error) {
+		return control.Check(c), nil
+	}
+	maps.Copy(f.Routes, feature.Routes(endpoint.BindBody(endpoint.CheckStack, check))) // at any level: deploys piece by piece need it most
 	return f
 }

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/peer"
 
 	"skein/manager/api"
+	"skein/manager/api/endpoint"
 	"skein/manager/api/logspb"
 	"skein/manager/feature"
 	"skein/manager/store"
@@ -28,14 +29,17 @@ const (
 
 // New returns the feature.
 func New(env feature.Env) feature.Feature {
-	return feature.Feature{Name: "log search", Routes: map[string]feature.Handler{"GET /skein/logs": handler(env, false), "GET /skein/audit": handler(env, true)}}
+	return feature.Feature{Name: "log search", Routes: feature.Routes(
+		endpoint.Bind(endpoint.SearchLogs, handler(env, false, (*logspb.Found).Lines)),
+		endpoint.Bind(endpoint.SearchAudit, handler(env, true, (*logspb.Found).AuditEntries)),
+	)}
 }
 
-func handler(env feature.Env, audit bool) feature.Handler {
-	return func(ctx context.Context, r feature.Request) (any, error) {
+func handler[T any](env feature.Env, audit bool, answer func(*logspb.Found, []string) T) func(context.Context, feature.Request) (T, error) {
+	return func(ctx context.Context, r feature.Request) (none T, _ error) {
 		q, err := logspb.ParseQuery(r.Query, audit)
 		if err != nil {
-			return nil, err
+			return none, err
 		}
 		s := search{query: q, stacks: map[string]string{}}
 		var nodes []*store.Node
@@ -61,7 +65,7 @@ func handler(env feature.Env, audit bool) feature.Handler {
 		}
 		_ = calls.Wait() // errors are in the answer
 		slices.Sort(s.problems)
-		return s.found.Answer(q, s.problems), nil
+		return answer(&s.found, s.problems), nil
 	}
 }
 

@@ -9,17 +9,17 @@ import (
 
 	"github.com/moby/moby/api/types/events"
 
-	"skein/agent/dockerapi"
 	"skein/agent/engine/containers"
 	"skein/agent/engine/record"
 	"skein/agent/volumes"
 	"skein/manager/api"
+	"skein/manager/api/endpoint"
 	"skein/runtime/errkind"
 )
 
 // RestoreVolume makes a volume of an archive, or fills an empty one that no container runs with. A failure changes nothing. With o.Replace a
 // volume that is in the way gets another name, which is returned; its tasks run on with it until the cluster adopts the new one.
-func (vs *Service) RestoreVolume(ctx context.Context, name string, o dockerapi.RestoreOptions, r io.Reader) (aside string, err error) {
+func (vs *Service) RestoreVolume(ctx context.Context, name string, o endpoint.RestoreOptions, r io.Reader) (aside string, err error) {
 	defer vs.Sync.Changed()
 	if err := vs.cfg.Store.Reload(name); err != nil {
 		return "", err

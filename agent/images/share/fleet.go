@@ -17,12 +17,13 @@ import (
 
 	"skein/agent/dockerapi"
 	"skein/manager/api"
+	"skein/manager/api/endpoint"
 )
 
 // maxPulls is how many nodes are asked at a time to pull an image ahead.
 const maxPulls = 64
 
-// Fleet is what people ask of images on other nodes (dockerapi.ClusterImages).
+// Fleet is what people ask of images on other nodes (skeinapi.ClusterImages).
 type Fleet struct {
 	share  *Share
 	images Named
@@ -58,8 +59,8 @@ func (f Fleet) client(ctx context.Context) (api.ImagesClient, []swarm.Node, erro
 	return client, nodes, err
 }
 
-// ClusterImageList implements dockerapi.ClusterImages.
-func (f Fleet) ClusterImageList(ctx context.Context) ([]dockerapi.ClusterImage, error) {
+// ClusterImageList implements skeinapi.ClusterImages.
+func (f Fleet) ClusterImageList(ctx context.Context) ([]endpoint.ClusterImage, error) {
 	client, nodes, err := f.client(ctx)
 	if err != nil {
 		return nil, err
@@ -72,9 +73,9 @@ func (f Fleet) ClusterImageList(ctx context.Context) ([]dockerapi.ClusterImage, 
 	for _, n := range nodes {
 		names[n.ID] = n.Description.Hostname
 	}
-	out := []dockerapi.ClusterImage{}
+	out := []endpoint.ClusterImage{}
 	for _, row := range reply.Names {
-		img := dockerapi.ClusterImage{Name: familiar(row.Name.Name), Digest: row.Name.Digest, How: row.Name.How, Node: names[row.Name.NodeId],
+		img := endpoint.ClusterImage{Name: familiar(row.Name.Name), Digest: row.Name.Digest, How: row.Name.How, Node: names[row.Name.NodeId],
 			ByManager: row.Name.ByManager, At: time.Unix(0, row.Name.Meta.GetUpdated()).UTC(), Nodes: []string{}}
 		for _, id := range row.Nodes {
 			img.Nodes = append(img.Nodes, names[id])
@@ -92,7 +93,7 @@ func familiar(name string) string {
 	return name
 }
 
-// ClusterImageForget implements dockerapi.ClusterImages.
+// ClusterImageForget implements skeinapi.ClusterImages.
 func (f Fleet) ClusterImageForget(ctx context.Context, name string) error {
 	client, _, err := f.client(ctx)
 	if err != nil {
@@ -102,7 +103,7 @@ func (f Fleet) ClusterImageForget(ctx context.Context, name string) error {
 	return err
 }
 
-// ImagePolicy implements dockerapi.ClusterImages.
+// ImagePolicy implements skeinapi.ClusterImages.
 func (f Fleet) ImagePolicy(ctx context.Context) ([]byte, error) {
 	client, _, err := f.client(ctx)
 	if err != nil {
@@ -118,7 +119,7 @@ func (f Fleet) ImagePolicy(ctx context.Context) ([]byte, error) {
 	return reply.Json, nil
 }
 
-// SetImagePolicy implements dockerapi.ClusterImages.
+// SetImagePolicy implements skeinapi.ClusterImages.
 func (f Fleet) SetImagePolicy(ctx context.Context, policy []byte) error {
 	client, _, err := f.client(ctx)
 	if err != nil {
@@ -128,7 +129,7 @@ func (f Fleet) SetImagePolicy(ctx context.Context, policy []byte) error {
 	return err
 }
 
-// ClusterImagePull implements dockerapi.ClusterImages.
+// ClusterImagePull implements skeinapi.ClusterImages.
 func (f Fleet) ClusterImagePull(ctx context.Context, name string, wanted []string, auth *registry.AuthConfig, emit func(jsonstream.Message)) error {
 	client, all, err := f.client(ctx)
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/moby/moby/api/types/registry"
 
 	"skein/agent/dockerapi"
+	"skein/agent/skeinapi"
 )
 
 // Credential is the cluster's for the registry of an image; nil: there is none.
@@ -34,7 +35,7 @@ func (i Login) Distribution(ctx context.Context, ref string, auth *registry.Auth
 
 // FleetLogin is the images of the cluster, which are pulled ahead with its credential where the user has none.
 type FleetLogin struct {
-	dockerapi.ClusterImages
+	skeinapi.ClusterImages
 	Credential
 }
 

@@ -12,12 +12,13 @@ import (
 
 	"skein/agent/dockerapi"
 	"skein/agent/images/share"
+	"skein/agent/skeinapi"
 )
 
 // remote is a registry that knows one user, and notes who asks.
 type remote struct {
 	dockerapi.Images
-	dockerapi.ClusterImages
+	skeinapi.ClusterImages
 	wants string
 	users []string
 }

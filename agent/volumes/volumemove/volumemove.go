@@ -12,8 +12,8 @@ import (
 	"github.com/containerd/errdefs"
 	"google.golang.org/grpc"
 
-	"skein/agent/dockerapi"
 	"skein/manager/api"
+	"skein/manager/api/endpoint"
 	"skein/manager/api/volumepb"
 )
 
@@ -25,7 +25,7 @@ type Manager struct {
 }
 
 // Move keeps the files safe by its order: all volumes are on the target's disk, then the tasks follow, then the source deletes its own.
-func (m Manager) Move(ctx context.Context, r dockerapi.VolumeMove) (dockerapi.VolumeMove, error) {
+func (m Manager) Move(ctx context.Context, r endpoint.VolumeMove) (endpoint.VolumeMove, error) {
 	req := &api.VolumeMoveRequest{Volumes: r.Volumes, From: r.From, Here: m.NodeID, To: r.To}
 	plan, err := m.Control.MoveVolumes(ctx, req)
 	if err != nil {

@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 
-	"skein/agent/dockerapi"
 	"skein/agent/volumes/volumemove"
+	"skein/manager/api/endpoint"
 	"skein/manager/api/volumepb"
 )
 
@@ -22,8 +22,8 @@ func (n *clusterNode) leaderOfVolumes() (volumepb.VolumesClient, func(), error) 
 	return volumepb.NewVolumesClient(conn), func() { _ = conn.Close() }, nil
 }
 
-// MoveVolumes implements dockerapi.VolumeMover.
-func (c *Cluster) MoveVolumes(ctx context.Context, r dockerapi.VolumeMove) (dockerapi.VolumeMove, error) {
+// MoveVolumes implements skeinapi.VolumeMover.
+func (c *Cluster) MoveVolumes(ctx context.Context, r endpoint.VolumeMove) (endpoint.VolumeMove, error) {
 	n, err := c.managerNode()
 	if err != nil {
 		return r, err

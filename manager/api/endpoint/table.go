@@ -28,6 +28,8 @@ import (
 var (
 	GetStack = add[None, project.Stack]("GET /skein/stacks/{id}", Row{By: Leader, Right: MayReadStack,
 		Doc: "Shows a stack's lock and latest deploy."})
+	CheckStack = add[project.Check, project.Refusals]("POST /skein/stacks/{id}/check", Row{By: Leader, Right: MayDeployStack, Audit: Never,
+		Doc: "Tells what the managers would refuse of services and networks. It does not look at the cluster's state."})
 	PlanStack = add[project.Project, project.Plan]("POST /skein/stacks/{id}/plan", Row{By: Leader, Right: MayApplyProject, Audit: Never,
 		Query: "show-credentials", Doc: "Tells what a deploy of the project would change."})
 	ApplyStack = add[project.Project, project.Deploy]("POST /skein/stacks/{id}/apply", Row{By: Leader, Right: MayApplyProject,

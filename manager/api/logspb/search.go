@@ -88,20 +88,24 @@ type AuditEntry struct {
 	Status  int
 }
 
-// Answer returns the Result for the query's route.
-func (f *Found) Answer(q *Query, problems []string) any {
-	lines, entries := []Line{}, []AuditEntry{}
+// Lines returns the matches of a search in the logs of tasks.
+func (f *Found) Lines(problems []string) Result[Line] {
+	lines := []Line{}
+	for _, m := range f.Matches {
+		lines = append(lines, Line{time.Unix(0, m.Time).UTC(), m.Node, m.Stack, m.Service, m.Task, string(m.Text), m.Stderr})
+	}
+	return Result[Line]{lines, f.More, problems}
+}
+
+// AuditEntries returns the matches of a search in audit logs.
+func (f *Found) AuditEntries(problems []string) Result[AuditEntry] {
+	entries := []AuditEntry{}
 	for _, m := range f.Matches {
 		var e AuditEntry
-		if at := time.Unix(0, m.Time).UTC(); !q.Audit {
-			lines = append(lines, Line{at, m.Node, m.Stack, m.Service, m.Task, string(m.Text), m.Stderr})
-		} else if json.Unmarshal(m.Text, &e) == nil {
-			e.Time, e.Node = at, m.Node
+		if json.Unmarshal(m.Text, &e) == nil {
+			e.Time, e.Node = time.Unix(0, m.Time).UTC(), m.Node
 			entries = append(entries, e)
 		}
 	}
-	if q.Audit {
-		return Result[AuditEntry]{entries, f.More, problems}
-	}
-	return Result[Line]{lines, f.More, problems}
+	return Result[AuditEntry]{entries, f.More, problems}
 }

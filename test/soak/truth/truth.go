@@ -14,8 +14,8 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 	"github.com/moby/moby/client"
 
-	"skein/agent/dockerapi"
 	"skein/cmd/dev"
+	"skein/manager/api/endpoint"
 	"skein/runtime/backoff"
 )
 
@@ -125,7 +125,7 @@ func (w *world) disagreement(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var status []dockerapi.NetStatusRow
+	var status []endpoint.NetStatusRow
 	if err := ask(ctx, w.Managers()[0], "GET", "/skein/net/status", &status); err != nil {
 		return err
 	}
@@ -192,7 +192,7 @@ func (w *world) record(ctx context.Context) (record, error) {
 
 // kernels asks a manager to have all kernels compared.
 func (w *world) kernels(ctx context.Context) error {
-	var list []dockerapi.NetCheckNode
+	var list []endpoint.NetCheckNode
 	if err := ask(ctx, w.Nodes[0], "GET", "/skein/net/check", &list); err != nil {
 		return err
 	}

@@ -1,4 +1,4 @@
-package dockerapi_test
+package skeinapi
 
 import (
 	"context"
@@ -14,6 +14,7 @@ import (
 
 	"skein/agent/dockerapi"
 	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 // keeper is a manager that notes which credential it is given.
@@ -41,7 +42,7 @@ type door struct {
 func (d *door) Login(_ context.Context, a registry.AuthConfig) (string, error) {
 	d.tried = a.Username
 	if a.Password != "good" {
-		return "", api.Errorf(errdefs.ErrUnauthenticated, "incorrect username or password")
+		return "", errkind.New(errdefs.ErrUnauthenticated, "incorrect username or password")
 	}
 	return "", nil
 }
@@ -66,8 +67,7 @@ func TestClusterLogin(t *testing.T) {
 			k, d := &keeper{}, &door{}
 			r := httptest.NewRequest(http.MethodPost, "/skein/registries", strings.NewReader(c.body))
 			r.Header.Set("Content-Type", "application/json")
-			w := httptest.NewRecorder()
-			dockerapi.New(dockerapi.Config{Swarm: k, Registries: d}).ServeHTTP(w, r)
+			w := ask(New(Config{Swarm: k, Registries: d}), r)
 			if w.Code != c.status || d.tried != c.tried || (k.got != nil) != (c.status == 204) || len(k.got.GetAuth()) > 0 != c.secret {
 				t.Errorf("got %d %s, tried %q, kept %v", w.Code, w.Body, d.tried, k.got)
 			}

@@ -1,4 +1,4 @@
-package browse
+package skeinapi
 
 import (
 	"errors"
@@ -9,7 +9,17 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"skein/manager/api/endpoint"
 )
+
+// ask stands for the gateway.
+func ask(h Handlers, r *http.Request) *httptest.ResponseRecorder {
+	w := httptest.NewRecorder()
+	row, ref := endpoint.Find(r.Method, r.URL.Path)
+	h[row](Request{Ref: ref, Query: r.URL.Query(), HTTP: r, Writer: w})
+	return w
+}
 
 func TestStaysInTheVolume(t *testing.T) {
 	dir := t.TempDir()
@@ -20,7 +30,7 @@ func TestStaysInTheVolume(t *testing.T) {
 	); err != nil {
 		t.Fatal(err)
 	}
-	h := Handler(http.NotFoundHandler(), os.OpenRoot)
+	h := New(Config{OpenVolume: os.OpenRoot})
 	for _, c := range []struct {
 		path string
 		code int
@@ -35,10 +45,8 @@ func TestStaysInTheVolume(t *testing.T) {
 		{"files?path=up", 400, "escapes"},
 		{"file?path=pipe", 400, "no regular file"},
 		{"files?path=pipe", 400, "not a directory"},
-		{"backup", 404, "page not found"},
 	} {
-		w := httptest.NewRecorder()
-		h.ServeHTTP(w, httptest.NewRequest("GET", "/v1.55/skein/volumes/v/"+c.path, nil))
+		w := ask(h, httptest.NewRequest("GET", "/skein/volumes/v/"+c.path, nil))
 		if w.Code != c.code || !strings.Contains(w.Body.String(), c.want) {
 			t.Errorf("%s: %d %s, want %d %s", c.path, w.Code, w.Body, c.code, c.want)
 		}
