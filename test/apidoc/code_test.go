@@ -47,20 +47,21 @@ func TestHonouredIsRead(t *testing.T) {
 		if strings.Contains(it.of, "/") {
 			known = parameters
 		}
-		if decision == "honoured" && it.name != itself && !known[it.name] {
+		if decision == "honoured" && it.name != itself && known[it.name] == 0 {
 			t.Errorf("%s of %s is called honoured, but no code reads it", it.name, it.of)
 		}
 	}
 }
 
-// words collects the pattern's group from the product's code in the folders.
-func words(t *testing.T, pattern string, folders ...string) map[string]bool {
-	found, re := map[string]bool{}, regexp.MustCompile(pattern)
+// words counts the pattern's group in the product's code in the folders.
+func words(t *testing.T, pattern string, folders ...string) map[string]int {
+	found, re := map[string]int{}, regexp.MustCompile(pattern)
 	for _, folder := range folders {
 		err := filepath.WalkDir("../../"+folder, func(file string, _ fs.DirEntry, err error) error {
-			if strings.HasSuffix(file, ".go") && !strings.HasSuffix(file, "_test.go") && !strings.HasSuffix(filepath.Dir(file), "test") {
+			if strings.HasSuffix(file, ".go") && !strings.HasSuffix(file, "_test.go") && !strings.HasSuffix(file, ".pb.go") &&
+				!strings.HasSuffix(filepath.Dir(file), "test") {
 				for _, m := range re.FindAllStringSubmatch(read(t, file), -1) {
-					found[m[1]] = true
+					found[m[1]]++
 				}
 			}
 			return err

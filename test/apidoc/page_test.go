@@ -1,4 +1,5 @@
-// Package apidoc makes the tables of docs/api.md from moby's API, and checks their decisions against the code.
+// Package apidoc makes the tables of docs/api.md from moby's API, and checks their decisions against the code. From the table in
+// manager/api/endpoint it makes docs/openapi.yaml and docs/skein-api.md, and checks that each row has one handler.
 package apidoc
 
 import (
@@ -16,7 +17,7 @@ import (
 const page = "../../docs/api.md"
 
 var (
-	update  = flag.Bool("update", false, "rewrite the tables; new names are marked as undecided")
+	update  = flag.Bool("update", false, "rewrite what is generated; new names are marked as undecided")
 	row     = regexp.MustCompile("(?m)^\\| `(.+?)` \\| (.+?) \\| (.+) \\|$")
 	decided = regexp.MustCompile(`^(honoured|(in part|no effect|refused): .+)$`)
 )

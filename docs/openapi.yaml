@@ -1,0 +1,5578 @@
+# Generated from manager/api/endpoint by: go test ./test/apidoc -update
+openapi: 3.1.0
+components:
+  responses:
+    Error:
+      content:
+        application/json:
+          schema:
+            $ref: '#/components/schemas/common.ErrorResponse'
+      description: An error. The status tells its kind.
+  schemas:
+    account.NewToken:
+      description: NewToken is the answer to a TokenRequest.
+      properties:
+        Authority:
+          contentEncoding: base64
+          description: DER; what a client with a certificate trusts
+          type:
+            - string
+            - "null"
+        ID:
+          type: string
+        Secret:
+          description: in this answer only
+          type: string
+      type: object
+    account.Token:
+      description: Token describes a token.
+      properties:
+        CreatedAt:
+          format: date-time
+          type: string
+        Description:
+          type: string
+        ExpiresAt:
+          format: date-time
+          type: string
+        ID:
+          type: string
+        Kind:
+          type: string
+        Node:
+          type: string
+        User:
+          type: string
+      type: object
+    account.TokenRequest:
+      description: 'TokenRequest asks for a token: a secret, unless it has a certificate or a node.'
+      properties:
+        Certificate:
+          contentEncoding: base64
+          description: DER; its key stays with the client
+          type:
+            - string
+            - "null"
+        Description:
+          type: string
+        Node:
+          description: a worker whose socket is to act as the user
+          type: string
+        TTL:
+          description: '0: until it is revoked'
+          format: nanoseconds
+          type: integer
+        User:
+          type: string
+      type: object
+    account.User:
+      description: User is a user with its rights.
+      properties:
+        Grants:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Name:
+          type: string
+        Roles:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+      type: object
+    account.UserChange:
+      description: UserChange creates or updates a user.
+      properties:
+        AddGrants:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        AddRoles:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Name:
+          type: string
+        RemoveGrants:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        RemoveRoles:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+      type: object
+    alert.Alert:
+      description: Alert is one period in which a condition held.
+      properties:
+        FiredAt:
+          format: date-time
+          type: string
+        ID:
+          description: the same when it fires and when it is resolved
+          type: string
+        Kind:
+          type: string
+        Message:
+          description: the cause and figures when it fired
+          type: string
+        Object:
+          description: its name
+          type: string
+        ObjectID:
+          type: string
+        ObjectType:
+          description: node, service, stack, volume, certificate or cluster
+          type: string
+        ResolvedAt:
+          format: date-time
+          type: string
+        Stack:
+          type: string
+        State:
+          type: string
+      type: object
+    alert.Receiver:
+      description: Receiver is a webhook or a mail server that gets alerts.
+      properties:
+        From:
+          description: of mail
+          type: string
+        Insecure:
+          type: boolean
+        Kinds:
+          description: 'empty: all'
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Name:
+          type: string
+        Root:
+          description: Root has certificates in PEM to trust for a mail server instead of the system's. With Insecure any certificate is taken.
+          type: string
+        To:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        URL:
+          description: 'URL is http(s)://HOST/PATH or smtp(s)://[USER:PASSWORD@]HOST[:PORT]. Answers have only its scheme and host, and a webhook''s #format=NAME.'
+          type: string
+      type: object
+    api.Decision:
+      description: Decision is something that the cluster did by itself. It is stored as JSON.
+      properties:
+        Action:
+          description: one word, such as "scale"
+          type: string
+        Object:
+          description: the name of the service, stack, node or host
+          type: string
+        Reason:
+          description: what was done and why, with the numbers
+          type: string
+        ServiceID:
+          type: string
+        Stack:
+          description: its readers see the decision
+          type: string
+        Time:
+          format: date-time
+          type: string
+      type: object
+    api.ImagePolicy:
+      description: ImagePolicy says which images services may run. The first rule whose pattern fits an image holds for it; an image that none fits may run.
+      properties:
+        Rules:
+          items:
+            $ref: '#/components/schemas/api.ImageRule'
+          type:
+            - array
+            - "null"
+      type: object
+    api.ImageRule:
+      description: ImageRule is one rule of a policy.
+      properties:
+        Images:
+          description: Images is a pattern for names without tag, "registry.example/shop/*"; "*" stands for any text, "/" included.
+          type: string
+        Keys:
+          description: 'Keys are public keys in PEM; an image from a registry must be signed with one of them. None: it need not be.'
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Registries:
+          description: 'Registries are the hosts that such images may be from, FromCluster among them; none: any host, but not FromCluster.'
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+      type: object
+    api.TaskContainer:
+      description: TaskContainer is the container of a task, as the managers know it.
+      properties:
+        Created:
+          format: date-time
+          type: string
+        ID:
+          description: empty until its node has reported it
+          type: string
+        Image:
+          type: string
+        Name:
+          type: string
+        Node:
+          description: hostname
+          type: string
+        NodeID:
+          type: string
+        Ready:
+          description: it runs, has passed its health check, is to go on, and its node is up
+          type: boolean
+        Service:
+          type: string
+        ServiceID:
+          type: string
+        Stack:
+          type: string
+        State:
+          description: of the task
+          type: string
+        Task:
+          type: string
+      type: object
+    certificate.ACME:
+      description: ACME is the cluster's account. It is stored.
+      properties:
+        AcceptedAt:
+          format: date-time
+          type: string
+        AcceptedBy:
+          type: string
+        Account:
+          description: URL
+          type: string
+        Challenges:
+          description: 'in order of preference; empty: http-01, tls-alpn-01, dns-01'
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Directory:
+          type: string
+        Email:
+          type: string
+        Enabled:
+          type: boolean
+        Profile:
+          type: string
+        Root:
+          contentEncoding: base64
+          description: 'PEM: trusted for the directory''s HTTPS in place of the system''s roots'
+          type:
+            - string
+            - "null"
+        Terms:
+          description: URL
+          type: string
+      type: object
+    certificate.ACMERequest:
+      description: ACMERequest turns ACME on, or replaces its settings.
+      properties:
+        AcceptTerms:
+          type: boolean
+        Challenges:
+          description: 'in order of preference; empty: http-01, tls-alpn-01, dns-01'
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Directory:
+          type: string
+        EABKey:
+          type: string
+        EABKeyID:
+          description: EABKeyID and EABKey (base64) bind a new account to one that the CA knows. They are not stored.
+          type: string
+        Email:
+          type: string
+        Profile:
+          type: string
+        Root:
+          contentEncoding: base64
+          description: 'PEM: trusted for the directory''s HTTPS in place of the system''s roots'
+          type:
+            - string
+            - "null"
+      type: object
+    certificate.AddRequest:
+      description: AddRequest adds an own certificate, or replaces the one of that name.
+      properties:
+        Files:
+          description: Files hold the certificate, its intermediates and its key between them, in any order, as PEM or DER.
+          items:
+            $ref: '#/components/schemas/certificate.File'
+          type:
+            - array
+            - "null"
+        Name:
+          description: 'empty: the first host of the certificate'
+          type: string
+      type: object
+    certificate.File:
+      description: File is the content of a file, and its name for messages.
+      properties:
+        Data:
+          contentEncoding: base64
+          type:
+            - string
+            - "null"
+        Name:
+          type: string
+      type: object
+    certificate.Status:
+      description: Status describes the certificate of a route's host, or one that an admin added.
+      properties:
+        Domain:
+          description: a customer's domain
+          type: boolean
+        Failures:
+          description: in a row
+          type: integer
+        Hosts:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Issuer:
+          type: string
+        Name:
+          type: string
+        NextAttempt:
+          description: to order or renew
+          format: date-time
+          type: string
+        NotAfter:
+          format: date-time
+          type: string
+        NotBefore:
+          format: date-time
+          type: string
+        Reason:
+          type: string
+        Serial:
+          description: hexadecimal
+          type: string
+        Shared:
+          description: a wildcard that an admin ordered for all stacks
+          type: boolean
+        Source:
+          type: string
+        Stack:
+          description: that has the host
+          type: string
+        State:
+          type: string
+      type: object
+    checkup.Disk:
+      description: Disk is the file system of one of the daemon's directories.
+      properties:
+        Bytes:
+          $ref: '#/components/schemas/checkup.Usage'
+        Inodes:
+          $ref: '#/components/schemas/checkup.Usage'
+        Path:
+          type: string
+        ReadOnly:
+          type: boolean
+        Reserve:
+          description: free bytes below which a manager takes no writes
+          type: integer
+      type: object
+    checkup.Member:
+      description: Member is a node's view of its cluster.
+      properties:
+        Device:
+          description: that carries the tunnels
+          type: string
+        Gossip:
+          additionalProperties:
+            type: boolean
+          description: Gossip has for a sample of node ids whether they answered by UDP.
+          type:
+            - object
+            - "null"
+        MTU:
+          description: of the device, and the lowest to any peer in the last minute
+          type: integer
+        Managers:
+          additionalProperties:
+            type: string
+          description: Managers has by address why no connection could be made, or "".
+          type:
+            - object
+            - "null"
+        NotAfter:
+          description: of its certificate
+          format: date-time
+          type: string
+        NotBefore:
+          description: of its certificate
+          format: date-time
+          type: string
+        PathMTU:
+          description: of the device, and the lowest to any peer in the last minute
+          type: integer
+        Port:
+          description: TCP and UDP, for other nodes
+          type: integer
+        SessionError:
+          type: string
+        SessionReason:
+          $ref: '#/components/schemas/reason.Reason'
+      type: object
+    checkup.Report:
+      description: Report is measured when it is asked for. What could not be measured is zero, and named in Warnings.
+      properties:
+        Began:
+          description: by the node's clock
+          format: date-time
+          type: string
+        CgroupVersion:
+          type: string
+        Conntrack:
+          $ref: '#/components/schemas/checkup.Usage'
+          description: entries
+        Disks:
+          items:
+            $ref: '#/components/schemas/checkup.Disk'
+          type:
+            - array
+            - "null"
+        Ended:
+          description: by the node's clock
+          format: date-time
+          type: string
+        Files:
+          $ref: '#/components/schemas/checkup.Usage'
+          description: descriptors of the daemon
+        Kernel:
+          description: release
+          type: string
+        Member:
+          $ref: '#/components/schemas/checkup.Member'
+          description: nil outside a cluster
+        Memory:
+          $ref: '#/components/schemas/checkup.Usage'
+          description: bytes
+        MissingCgroups:
+          description: controllers
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Warnings:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+      type: object
+    checkup.Usage:
+      description: Usage is how much is left of something. Total is 0 without a limit.
+      properties:
+        Free:
+          type: integer
+        Total:
+          type: integer
+      type: object
+    common.ErrorResponse:
+      properties:
+        message:
+          type: string
+      type: object
+    cronjob.Job:
+      description: Job is a cron job with its runs, the oldest first. In a list it has only the last.
+      properties:
+        Deadline:
+          description: 'of a run with all its retries; 0: none'
+          format: nanoseconds
+          type: integer
+        Frozen:
+          type: boolean
+        History:
+          type: integer
+        Name:
+          type: string
+        Next:
+          format: date-time
+          type: string
+        Overlap:
+          type: string
+        Retries:
+          type: integer
+        RetryDelay:
+          format: nanoseconds
+          type: integer
+        Runs:
+          items:
+            $ref: '#/components/schemas/cronjob.Run'
+          type:
+            - array
+            - "null"
+        Schedule:
+          type: string
+        ServiceID:
+          type: string
+        Stack:
+          type: string
+        StartDeadline:
+          description: 'how late a run may start; 0: any time'
+          format: nanoseconds
+          type: integer
+        Zone:
+          type: string
+      type: object
+    cronjob.Run:
+      description: Run is one execution of a job. It is stored as JSON.
+      properties:
+        Author:
+          description: of a run that a person started
+          type: string
+        Due:
+          format: date-time
+          type: string
+        Ended:
+          format: date-time
+          type: string
+        ExitCode:
+          type: integer
+        Number:
+          type: integer
+        Reason:
+          type: string
+        Started:
+          format: date-time
+          type: string
+        State:
+          type: string
+        Tasks:
+          description: one for each attempt
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+      type: object
+    endpoint.ClusterImage:
+      description: ClusterImage is a name of the cluster with what it means.
+      properties:
+        At:
+          format: date-time
+          type: string
+        ByManager:
+          description: else a registry's word comes first
+          type: boolean
+        Digest:
+          type: string
+        How:
+          description: 'the verb that gave the name: "load", "build", …'
+          type: string
+        Name:
+          type: string
+        Node:
+          description: hostname of the node where that was done
+          type: string
+        Nodes:
+          description: hostnames of those that have the image
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+      type: object
+    endpoint.ClusterLogin:
+      description: 'ClusterLogin gives the cluster a credential: a password or a key of the registry''s cloud, the name of a credential helper, or the identity of the managers'' machines in the cloud.'
+      properties:
+        CloudIdentity:
+          type: boolean
+        Helper:
+          type: string
+        Host:
+          type: string
+        Password:
+          type: string
+        Username:
+          type: string
+      type: object
+    endpoint.ClusterRegistry:
+      description: ClusterRegistry is a registry that the cluster has a credential for. The secret is in no answer.
+      properties:
+        CloudIdentity:
+          description: they, or it, may ask the cloud's metadata address who their machine is
+          type: boolean
+        Helper:
+          description: managers ask docker-credential-HELPER
+          type: string
+        Host:
+          type: string
+        UpdatedAt:
+          format: date-time
+          type: string
+        Username:
+          type: string
+      type: object
+    endpoint.File:
+      description: File is of any type.
+      properties:
+        Mode:
+          description: 'as fs.FileMode prints it: d is a directory, - a regular file, L a link'
+          type: string
+        Modified:
+          format: date-time
+          type: string
+        Name:
+          type: string
+        Size:
+          description: bytes
+          type: integer
+        Target:
+          description: of a link
+          type: string
+      type: object
+    endpoint.JoinToken:
+      description: JoinToken is a join token that is limited in time or uses. Token itself is only in the answer to its making.
+      properties:
+        CreatedAt:
+          format: date-time
+          type: string
+        Description:
+          type: string
+        ExpiresAt:
+          format: date-time
+          type: string
+        ID:
+          type: string
+        Role:
+          type: string
+        State:
+          description: good, expired, used up, revoked
+          type: string
+        Token:
+          type: string
+        Used:
+          type: integer
+        Uses:
+          description: '0: any number'
+          type: integer
+      type: object
+    endpoint.JoinTokenRequest:
+      description: JoinTokenRequest asks for a limited join token.
+      properties:
+        Description:
+          type: string
+        Role:
+          type: string
+        TTL:
+          description: 'nanoseconds; 0: for ever'
+          format: nanoseconds
+          type: integer
+        Uses:
+          description: '0: any number'
+          type: integer
+      type: object
+    endpoint.Listing:
+      description: Listing is a directory, sorted by name.
+      properties:
+        Entries:
+          items:
+            $ref: '#/components/schemas/endpoint.File'
+          type:
+            - array
+            - "null"
+        More:
+          description: it has more than the 10,000 that are listed
+          type: boolean
+      type: object
+    endpoint.NetCheckNode:
+      description: NetCheckNode is what one node's kernel has otherwise than the record says.
+      properties:
+        Differences:
+          items:
+            $ref: '#/components/schemas/endpoint.NetDifference'
+          type:
+            - array
+            - "null"
+        Err:
+          description: why the node was not compared, or not wholly
+          type: string
+        Hostname:
+          type: string
+        Mended:
+          description: differences that the node found and mended by itself since its daemon started
+          type: integer
+        More:
+          description: differences beyond those listed
+          type: integer
+        NodeID:
+          type: string
+        Took:
+          description: seconds
+          type: number
+      type: object
+    endpoint.NetDifference:
+      description: NetDifference is one thing that the kernel has otherwise than the record says.
+      properties:
+        Err:
+          type: string
+        Kind:
+          type: string
+        Mended:
+          type: boolean
+        Object:
+          type: string
+        State:
+          type: string
+        Table:
+          type: string
+      type: object
+    endpoint.NetStatusRow:
+      description: NetStatusRow says which version of an endpoint table a node should have and which it has. Each node has one for the mesh.
+      properties:
+        Addr:
+          description: where its tunnels end
+          type: string
+        Applied:
+          type: integer
+        Behind:
+          description: 'seconds since the desired version is there and not applied; 0: it is applied'
+          type: number
+        Desired:
+          type: integer
+        Err:
+          description: why the table could not be applied
+          type: string
+        Hostname:
+          type: string
+        Live:
+          description: 'the node has a say: drains wait for it'
+          type: boolean
+        Network:
+          description: name
+          type: string
+        NodeID:
+          type: string
+        Notes:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Reason:
+          description: why it has none
+          type: string
+        Silent:
+          description: 'seconds since the node said something to the leader; -1: not since this leader leads'
+          type: number
+        Table:
+          description: network id, or "mesh"
+          type: string
+      type: object
+    endpoint.NodeBuild:
+      description: NodeBuild is a manager, or a worker of an older version.
+      properties:
+        Hostname:
+          type: string
+        Level:
+          type: integer
+        NodeID:
+          type: string
+        Role:
+          type: string
+        Version:
+          type: string
+      type: object
+    endpoint.RegistryPruneRequest:
+      description: RegistryPruneRequest asks for a clean-up.
+      properties:
+        Age:
+          description: nanoseconds
+          format: nanoseconds
+          type: integer
+      type: object
+    endpoint.RegistryPruned:
+      description: 'RegistryPruned is what a clean-up deleted: NAME@DIGEST.'
+      properties:
+        Deleted:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+      type: object
+    endpoint.RegistryToken:
+      description: RegistryToken lets a client into a node's registry. The secret itself is only in the answer to its making.
+      properties:
+        CreatedAt:
+          format: date-time
+          type: string
+        Description:
+          type: string
+        ExpiresAt:
+          format: date-time
+          type: string
+        ID:
+          type: string
+        ReadOnly:
+          description: it may pull, not push or delete
+          type: boolean
+        SHA256:
+          contentEncoding: base64
+          description: of the secret
+          type:
+            - string
+            - "null"
+        Scope:
+          description: '"cluster": every node takes it; "node": this one'
+          type: string
+        Secret:
+          type: string
+      type: object
+    endpoint.RegistryTokenRequest:
+      description: RegistryTokenRequest asks for a token.
+      properties:
+        Description:
+          type: string
+        ReadOnly:
+          type: boolean
+        TTL:
+          description: 'nanoseconds; 0: for ever'
+          format: nanoseconds
+          type: integer
+      type: object
+    endpoint.Revision:
+      description: Revision is what a service's spec was from a time on.
+      properties:
+        Author:
+          description: the user, the node whose API was used, or "skein" for what managers did by themselves
+          type: string
+        Changes:
+          description: against the revision before, as far as that is kept
+          items:
+            $ref: '#/components/schemas/jsondiff.Change'
+          type:
+            - array
+            - "null"
+        Comment:
+          description: the label skein.comment, where it is not that of the revision before
+          type: string
+        CreatedAt:
+          format: date-time
+          type: string
+        Current:
+          type: boolean
+        Note:
+          description: what the managers say of it
+          type: string
+        Number:
+          type: integer
+        Spec:
+          description: where it was asked for
+      type: object
+    endpoint.RollbackRequest:
+      description: RollbackRequest asks for a revision of a service to be the current one again.
+      properties:
+        To:
+          type: integer
+        Version:
+          description: 'of the service it is based on; 0: whatever it is now'
+          type: integer
+      type: object
+    endpoint.StateVersion:
+      description: StateVersion grows with each change of the cluster's state.
+      properties:
+        Version:
+          type: integer
+      type: object
+    endpoint.TaskMove:
+      description: TaskMove is a task that should be replaced elsewhere to level the nodes.
+      properties:
+        FromHostname:
+          type: string
+        FromNode:
+          type: string
+        Moving:
+          description: it was asked for
+          type: boolean
+        ServiceID:
+          type: string
+        ServiceName:
+          type: string
+        Slot:
+          type: integer
+        TaskID:
+          type: string
+        ToHostname:
+          description: where it would go now
+          type: string
+        ToNode:
+          description: where it would go now
+          type: string
+      type: object
+    endpoint.UpgradeRequest:
+      description: UpgradeRequest ends the time in which the former version of Skein can return.
+      properties:
+        After:
+          description: 'nanoseconds from now on; 0: leave it as it is'
+          format: nanoseconds
+          type: integer
+        Finish:
+          description: now
+          type: boolean
+      type: object
+    endpoint.UpgradeStatus:
+      description: UpgradeStatus is how far the cluster is with a new version.
+      properties:
+        Known:
+          description: the highest that all managers know
+          type: integer
+        Level:
+          description: feature level of the cluster
+          type: integer
+        Nodes:
+          items:
+            $ref: '#/components/schemas/endpoint.NodeBuild'
+          type:
+            - array
+            - "null"
+        RisesAt:
+          description: when the cluster goes to that by itself
+          format: date-time
+          type: string
+      type: object
+    endpoint.VolumeMove:
+      description: VolumeMove asks for volumes to be moved to another node, and is answered with the nodes' hostnames.
+      properties:
+        From:
+          description: id or hostname; From may be empty
+          type: string
+        To:
+          description: id or hostname; From may be empty
+          type: string
+        Volumes:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+      type: object
+    endpoint.VolumeRestored:
+      description: VolumeRestored names the volume that a restore has put aside.
+      properties:
+        Aside:
+          type: string
+      type: object
+    jsondiff.Change:
+      description: Change is one field that changed. Old or New is empty where there was, or is, none.
+      properties:
+        New:
+          type: string
+        Old:
+          type: string
+        Path:
+          type: string
+      type: object
+    jsonstream.Error:
+      properties:
+        code:
+          type: integer
+        message:
+          type: string
+      type: object
+    jsonstream.Message:
+      properties:
+        aux: {}
+        errorDetail:
+          $ref: '#/components/schemas/jsonstream.Error'
+        id:
+          type: string
+        progressDetail:
+          $ref: '#/components/schemas/jsonstream.Progress'
+        status:
+          type: string
+        stream:
+          type: string
+      type: object
+    jsonstream.Progress:
+      properties:
+        current:
+          type: integer
+        hidecounts:
+          type: boolean
+        start:
+          type: integer
+        total:
+          type: integer
+        units:
+          type: string
+      type: object
+    load.Allowance:
+      description: Allowance is what a task gets of one resource; 0 is none.
+      properties:
+        Limit:
+          type: integer
+        Reservation:
+          type: integer
+      type: object
+    load.Scaling:
+      description: Scaling is the state of an autoscaled service.
+      properties:
+        Changed:
+          format: date-time
+          type: string
+        Max:
+          description: at present, by the schedule
+          type: integer
+        Min:
+          description: at present, by the schedule
+          type: integer
+        Reason:
+          description: why it has this number of replicas
+          type: string
+        Replicas:
+          type: integer
+        Running:
+          type: integer
+        Signals:
+          items:
+            $ref: '#/components/schemas/load.Signal'
+          type:
+            - array
+            - "null"
+      type: object
+    load.Signal:
+      description: Signal compares one measurement with its target.
+      properties:
+        Missing:
+          description: why Value is unknown or may be too low
+          type: string
+        Name:
+          description: cpu, memory, requests, concurrency, latency, metric or activity
+          type: string
+        Replicas:
+          description: that it asks for
+          type: integer
+        Target:
+          description: CPUs, bytes, requests a second, requests, seconds; Value is for the service, Target for one replica
+          type: number
+        Text:
+          description: the same in words
+          type: string
+        Value:
+          description: CPUs, bytes, requests a second, requests, seconds; Value is for the service, Target for one replica
+          type: number
+      type: object
+    load.Size:
+      description: Size is what each task of a service gets, in billionths of a CPU and in bytes. It is stored as JSON.
+      properties:
+        CPU:
+          $ref: '#/components/schemas/load.Allowance'
+        Memory:
+          $ref: '#/components/schemas/load.Allowance'
+      type: object
+    load.Sizing:
+      description: Sizing is the state of a service whose resources are observed.
+      properties:
+        Current:
+          $ref: '#/components/schemas/load.Size'
+        Mode:
+          type: string
+        PeakCPU:
+          description: of any task within the window
+          type: integer
+        PeakMemory:
+          description: of any task within the window
+          type: integer
+        Reason:
+          type: string
+        Recommended:
+          $ref: '#/components/schemas/load.Size'
+          description: zero until something was measured
+        Spec:
+          $ref: '#/components/schemas/load.Size'
+      type: object
+    load.Status:
+      description: Status is what the leader knows of a service's load.
+      properties:
+        ID:
+          type: string
+        Name:
+          type: string
+        Resources:
+          $ref: '#/components/schemas/load.Sizing'
+        Scaling:
+          $ref: '#/components/schemas/load.Scaling'
+        Stack:
+          type: string
+      type: object
+    logspb.AuditEntry:
+      description: AuditEntry is a request that changes something, or was refused. Without Time and Node it is a line of the audit log.
+      properties:
+        Author:
+          type: string
+        Node:
+          type: string
+        Object:
+          description: its name then
+          type: string
+        Request:
+          description: method and path
+          type: string
+        Status:
+          type: integer
+        Time:
+          format: date-time
+          type: string
+      type: object
+    logspb.Line:
+      description: Line is a line of a task's log.
+      properties:
+        Node:
+          type: string
+        Service:
+          type: string
+        Stack:
+          type: string
+        Stderr:
+          type: boolean
+        Task:
+          type: string
+        Text:
+          type: string
+        Time:
+          format: date-time
+          type: string
+      type: object
+    logspb.ResultOfAuditEntry:
+      description: Result is the answer of GET /skein/logs, with Line, and of GET /skein/audit, with AuditEntry.
+      properties:
+        Items:
+          description: the oldest first
+          items:
+            $ref: '#/components/schemas/logspb.AuditEntry'
+          type:
+            - array
+            - "null"
+        More:
+          description: older ones were left out
+          type: boolean
+        Problems:
+          description: nodes that were not searched, or not completely
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+      type: object
+    logspb.ResultOfLine:
+      description: Result is the answer of GET /skein/logs, with Line, and of GET /skein/audit, with AuditEntry.
+      properties:
+        Items:
+          description: the oldest first
+          items:
+            $ref: '#/components/schemas/logspb.Line'
+          type:
+            - array
+            - "null"
+        More:
+          description: older ones were left out
+          type: boolean
+        Problems:
+          description: nodes that were not searched, or not completely
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+      type: object
+    mount.BindOptions:
+      properties:
+        CreateMountpoint:
+          type: boolean
+        NonRecursive:
+          type: boolean
+        Propagation:
+          type: string
+        ReadOnlyForceRecursive:
+          type: boolean
+        ReadOnlyNonRecursive:
+          type: boolean
+      type: object
+    mount.ClusterOptions:
+      properties: {}
+      type: object
+    mount.Driver:
+      properties:
+        Name:
+          type: string
+        Options:
+          additionalProperties:
+            type: string
+          type:
+            - object
+            - "null"
+      type: object
+    mount.ImageOptions:
+      properties:
+        Subpath:
+          type: string
+      type: object
+    mount.Mount:
+      properties:
+        BindOptions:
+          $ref: '#/components/schemas/mount.BindOptions'
+        ClusterOptions:
+          $ref: '#/components/schemas/mount.ClusterOptions'
+        Consistency:
+          type: string
+        ImageOptions:
+          $ref: '#/components/schemas/mount.ImageOptions'
+        ReadOnly:
+          type: boolean
+        Source:
+          type: string
+        Target:
+          type: string
+        TmpfsOptions:
+          $ref: '#/components/schemas/mount.TmpfsOptions'
+        Type:
+          type: string
+        VolumeOptions:
+          $ref: '#/components/schemas/mount.VolumeOptions'
+      type: object
+    mount.TmpfsOptions:
+      properties:
+        Mode:
+          type: integer
+        Options:
+          items:
+            items:
+              type: string
+            type:
+              - array
+              - "null"
+          type:
+            - array
+            - "null"
+        SizeBytes:
+          type: integer
+      type: object
+    mount.VolumeOptions:
+      properties:
+        DriverConfig:
+          $ref: '#/components/schemas/mount.Driver'
+        Labels:
+          additionalProperties:
+            type: string
+          type:
+            - object
+            - "null"
+        NoCopy:
+          type: boolean
+        Subpath:
+          type: string
+      type: object
+    network.ConfigReference:
+      properties:
+        Network:
+          type: string
+      type: object
+    network.CreateRequest:
+      properties:
+        Attachable:
+          type: boolean
+        ConfigFrom:
+          anyOf:
+            - $ref: '#/components/schemas/network.ConfigReference'
+            - type: "null"
+        ConfigOnly:
+          type: boolean
+        Driver:
+          type: string
+        EnableIPv4:
+          type: boolean
+        EnableIPv6:
+          type: boolean
+        IPAM:
+          anyOf:
+            - $ref: '#/components/schemas/network.IPAM'
+            - type: "null"
+        Ingress:
+          type: boolean
+        Internal:
+          type: boolean
+        Labels:
+          additionalProperties:
+            type: string
+          type:
+            - object
+            - "null"
+        Name:
+          type: string
+        Options:
+          additionalProperties:
+            type: string
+          type:
+            - object
+            - "null"
+        Scope:
+          type: string
+      type: object
+    network.IPAM:
+      properties:
+        Config:
+          items:
+            $ref: '#/components/schemas/network.IPAMConfig'
+          type:
+            - array
+            - "null"
+        Driver:
+          type: string
+        Options:
+          additionalProperties:
+            type: string
+          type:
+            - object
+            - "null"
+      type: object
+    network.IPAMConfig:
+      properties:
+        AuxiliaryAddresses:
+          additionalProperties:
+            type: string
+          type:
+            - object
+            - "null"
+        Gateway:
+          type: string
+        IPRange:
+          type: string
+        Subnet:
+          type: string
+      type: object
+    project.Bind:
+      description: Bind is what a client has found at a path of the project that services bind. Their specs have the bind; the leader, which knows what the stack has bound and written, decides whether the files take its place.
+      properties:
+        Data:
+          type: boolean
+        Decided:
+          description: Decided is what the Compose file says, if anything.
+          type: string
+        Files:
+          description: Files are those that may travel. Without any, Why says why not, and Data that this is no doubt.
+          items:
+            $ref: '#/components/schemas/project.File'
+          type:
+            - array
+            - "null"
+        Path:
+          description: from the project's directory, such as ./conf
+          type: string
+        Relative:
+          description: 'Relative: the Compose file has Path, so Source depends on where the project is checked out.'
+          type: boolean
+        Source:
+          description: as in the specs
+          type: string
+        Why:
+          type: string
+      type: object
+    project.Cause:
+      description: 'Cause is the first thing that went wrong. Its texts may come from a container: escape them for a terminal.'
+      properties:
+        ExitCode:
+          description: 'nil: no process ended'
+          type: integer
+        Logs:
+          description: the task's last 20 lines
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        LogsError:
+          description: why they could not be read
+          type: string
+        Message:
+          description: complete without the other fields
+          type: string
+        Node:
+          description: name, id, host name
+          type: string
+        Service:
+          description: name, id, host name
+          type: string
+        Task:
+          description: name, id, host name
+          type: string
+      type: object
+    project.Change:
+      description: Change is what happens to one object.
+      properties:
+        Action:
+          type: string
+        Fields:
+          description: of an update
+          items:
+            $ref: '#/components/schemas/project.Field'
+          type:
+            - array
+            - "null"
+        Kind:
+          description: network, secret, config, file or service
+          type: string
+        Name:
+          type: string
+        Tasks:
+          items:
+            $ref: '#/components/schemas/project.TaskChange'
+          type:
+            - array
+            - "null"
+      type: object
+    project.Deploy:
+      description: Deploy is one attempt to change a stack, and a revision in its history.
+      properties:
+        Author:
+          type: string
+        Cause:
+          $ref: '#/components/schemas/project.Cause'
+        Ended:
+          format: date-time
+          type: string
+        Events:
+          description: only ever appended to
+          items:
+            $ref: '#/components/schemas/project.Event'
+          type:
+            - array
+            - "null"
+        ID:
+          description: see ID
+          type: string
+        Message:
+          type: string
+        Revision:
+          type: integer
+        Services:
+          items:
+            $ref: '#/components/schemas/project.Progress'
+          type:
+            - array
+            - "null"
+        Source:
+          type: string
+        Stack:
+          type: string
+        Started:
+          format: date-time
+          type: string
+        State:
+          type: string
+        Version:
+          description: grows with each change
+          type: integer
+        Warnings:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+      type: object
+    project.Event:
+      description: Event is a line of a deploy's log, such as "Creating service shop_web".
+      properties:
+        Message:
+          type: string
+        Time:
+          format: date-time
+          type: string
+      type: object
+    project.Field:
+      description: Field is a changed field of a spec. Old or New is empty where there is none. The content of secrets and configs is never shown.
+      properties:
+        New:
+          type: string
+        Old:
+          type: string
+        Path:
+          type: string
+      type: object
+    project.File:
+      description: File is one file of a Bind.
+      properties:
+        Content:
+          contentEncoding: base64
+          type:
+            - string
+            - "null"
+        GID:
+          type: integer
+        Mode:
+          type: integer
+        Name:
+          description: below the bound folder; empty if the file itself is bound
+          type: string
+        UID:
+          type: integer
+      type: object
+    project.Lock:
+      description: Lock refuses deploys of a stack until somebody removes it.
+      properties:
+        Author:
+          type: string
+        Message:
+          type: string
+        Time:
+          format: date-time
+          type: string
+      type: object
+    project.Plan:
+      description: Plan is what a deploy would do. It has no Changes if the stack is as it should be.
+      properties:
+        Changes:
+          items:
+            $ref: '#/components/schemas/project.Change'
+          type:
+            - array
+            - "null"
+        Digest:
+          description: 'Digest stands for the project and the plan: see Options.Plan.'
+          type: string
+        Stack:
+          type: string
+        Volumes:
+          description: Volumes has those of the services that change, those that are left unused, and those whose data is split.
+          items:
+            $ref: '#/components/schemas/volume.Planned'
+          type:
+            - array
+            - "null"
+        Warnings:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+      type: object
+    project.Progress:
+      description: Progress is how far one service of a deploy is.
+      properties:
+        Action:
+          description: 'empty: unchanged'
+          type: string
+        Detail:
+          description: what it waits for
+          type: string
+        Name:
+          type: string
+        Ready:
+          description: tasks
+          type: integer
+        State:
+          type: string
+        Wanted:
+          description: tasks
+          type: integer
+      type: object
+    project.Project:
+      description: Project is a stack as it should be. All names are full ones, such as shop_web, and all objects have the stack's label.
+      properties:
+        Binds:
+          description: Binds are the paths of the project that services bind, for managers that take them (Stack.TakesBinds).
+          items:
+            $ref: '#/components/schemas/project.Bind'
+          type:
+            - array
+            - "null"
+        Checked:
+          description: Checked is the Digest of the Stored specs against which a user's rights were checked. Clients leave it out.
+          type: string
+        Configs:
+          items:
+            $ref: '#/components/schemas/swarm.SecretSpec'
+          type:
+            - array
+            - "null"
+        Key:
+          description: 'Key is a random word that makes the request safe to repeat: it returns the deploy that the key has started.'
+          type: string
+        Message:
+          type: string
+        Networks:
+          description: Networks, Secrets and Configs are the stack's own. External ones are only named, by the services that use them.
+          items:
+            $ref: '#/components/schemas/network.CreateRequest'
+          type:
+            - array
+            - "null"
+        NoRollback:
+          description: NoRollback leaves a failed deploy as it is.
+          type: boolean
+        Notify:
+          description: Notify lists URLs to which the start and the verdict of the stack's deploys are posted. They are never shown.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Plan:
+          description: 'Plan is the Digest of the plan that was agreed to; empty: whatever is needed.'
+          type: string
+        Protected:
+          description: Protected lists the ids of secrets and configs whose content that user may not change, separated by spaces.
+          type: string
+        Prune:
+          description: Prune removes the stack's services that are not listed.
+          type: boolean
+        RunJobs:
+          description: RunJobs runs unchanged jobs again, as docker stack deploy does.
+          type: boolean
+        Secrets:
+          items:
+            $ref: '#/components/schemas/swarm.SecretSpec'
+          type:
+            - array
+            - "null"
+        Services:
+          items:
+            $ref: '#/components/schemas/project.Service'
+          type:
+            - array
+            - "null"
+        StrictBinds:
+          description: StrictBinds refuses a new bind that may be files or data, instead of warning.
+          type: boolean
+        Supersede:
+          description: Supersede ends a deploy in progress instead of being refused.
+          type: boolean
+        Timeout:
+          description: Timeout bounds the deploy. Without one it fails after ten minutes without progress.
+          format: nanoseconds
+          type: integer
+      type: object
+    project.Rollback:
+      description: Rollback asks for an earlier revision of a stack. Hooks and other jobs do not run.
+      properties:
+        Checked:
+          description: Checked is the Digest of the Stored specs against which a user's rights were checked. Clients leave it out.
+          type: string
+        Key:
+          description: 'Key is a random word that makes the request safe to repeat: it returns the deploy that the key has started.'
+          type: string
+        Message:
+          type: string
+        NoRollback:
+          description: NoRollback leaves a failed deploy as it is.
+          type: boolean
+        Plan:
+          description: 'Plan is the Digest of the plan that was agreed to; empty: whatever is needed.'
+          type: string
+        Protected:
+          description: Protected lists the ids of secrets and configs whose content that user may not change, separated by spaces.
+          type: string
+        Supersede:
+          description: Supersede ends a deploy in progress instead of being refused.
+          type: boolean
+        Timeout:
+          description: Timeout bounds the deploy. Without one it fails after ten minutes without progress.
+          format: nanoseconds
+          type: integer
+        To:
+          description: '0: the last good one that differs from the current one'
+          type: integer
+      type: object
+    project.Service:
+      description: Service is a service of a project. Its spec names networks, secrets and configs; managers fill in their ids, and keep ForceUpdate.
+      properties:
+        DependsOn:
+          additionalProperties:
+            type: string
+          description: DependsOn maps names of the project's services to conditions.
+          type:
+            - object
+            - "null"
+        RegistryAuth:
+          description: RegistryAuth is encoded as the header X-Registry-Auth.
+          type: string
+        Spec:
+          $ref: '#/components/schemas/swarm.ServiceSpec'
+      type: object
+    project.Stack:
+      description: Stack is what managers keep of a stack beside its deploys.
+      properties:
+        Latest:
+          description: id of the newest deploy
+          type: string
+        Lock:
+          $ref: '#/components/schemas/project.Lock'
+        Stack:
+          type: string
+        TakesAddresses:
+          description: 'TakesAddresses: published ports may have host addresses.'
+          type: boolean
+        TakesBinds:
+          description: 'TakesBinds: the leader knows Project.Binds. Older ones refuse a project that has them.'
+          type: boolean
+      type: object
+    project.TaskChange:
+      description: TaskChange is what happens to Count tasks of a service.
+      properties:
+        Action:
+          type: string
+        Count:
+          type: integer
+        From:
+          description: host names
+          type: string
+        To:
+          description: host names
+          type: string
+        Unfit:
+          description: Unfit is the scheduler's reason why no node takes them.
+          type: string
+      type: object
+    project.Turn:
+      description: Turn is where a client stands among those that wait to deploy a stack.
+      properties:
+        Ahead:
+          description: clients before it
+          type: integer
+        Busy:
+          description: that deploy is in progress
+          type: boolean
+        Latest:
+          description: id of the stack's newest deploy, if any
+          type: string
+      type: object
+    project.Verdict:
+      description: Verdict is how a deploy or the update of one service stands.
+      properties:
+        Cause:
+          $ref: '#/components/schemas/project.Cause'
+        State:
+          type: string
+      type: object
+    reason.Reason:
+      description: 'Reason is a code with the fields that its comment in codes.go names. The zero value says that there is nothing to explain. The fields may come from another node: treat them as foreign text.'
+      properties:
+        Code:
+          type: string
+        Name:
+          type: string
+        Node:
+          description: a host name
+          type: string
+        Other:
+          description: a second host name
+          type: string
+        Volume:
+          type: string
+      type: object
+    recoverypb.Kept:
+      description: Kept is a task that a node keeps although the recovered state does not know it.
+      properties:
+        Node:
+          type: string
+        Service:
+          type: string
+        Task:
+          type: string
+      type: object
+    recoverypb.Rival:
+      description: Rival is another cluster of the same id.
+      properties:
+        Manager:
+          description: host:port
+          type: string
+        Recovered:
+          format: date-time
+          type: string
+      type: object
+    recoverypb.Status:
+      description: Status is the answer of the routes below /skein/recovery. Nodes are named by their hostnames.
+      properties:
+        Kept:
+          items:
+            $ref: '#/components/schemas/recoverypb.Kept'
+          type:
+            - array
+            - "null"
+        Living:
+          description: Nodes that do not follow this cluster yet. their former cluster has a leader
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Recovered:
+          description: when this cluster was restored or forced
+          format: date-time
+          type: string
+        Refusing:
+          description: they follow after a take-over
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Rival:
+          $ref: '#/components/schemas/recoverypb.Rival'
+          description: Rival is a cluster that was recovered from this one, and asks for its nodes.
+        Unreached:
+          description: Unreached are the nodes that did not hear that this cluster gives way.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Waiting:
+          description: they will follow by themselves
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+      type: object
+    rollout.Status:
+      description: Status is an item of GET /skein/canaries, and answers POST /skein/canaries/{id}/promote and abort.
+      properties:
+        Message:
+          type: string
+        Percent:
+          description: of the requests, for the new version
+          type: integer
+        Service:
+          type: string
+        Stack:
+          type: string
+        Started:
+          format: date-time
+          type: string
+      type: object
+    rotation.Entry:
+      description: Entry is an item of GET /skein/secrets/{id}/versions. It says nothing about the content.
+      properties:
+        Author:
+          type: string
+        CreatedAt:
+          format: date-time
+          type: string
+        Current:
+          type: boolean
+        UsedBy:
+          items:
+            $ref: '#/components/schemas/rotation.User'
+          type:
+            - array
+            - "null"
+        Version:
+          type: integer
+      type: object
+    rotation.Result:
+      description: Result answers both.
+      properties:
+        Changed:
+          description: 'false: the version was current already'
+          type: boolean
+        Name:
+          type: string
+        Restarting:
+          description: services whose rolling update has begun
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Version:
+          type: integer
+      type: object
+    rotation.Rollback:
+      description: Rollback is the body of POST /skein/secrets/{id}/rollback.
+      properties:
+        To:
+          description: '0: the version that was current before'
+          type: integer
+      type: object
+    rotation.Update:
+      description: Update is the body of POST /skein/secrets/{id}/update, and of the same route of configs.
+      properties:
+        Data:
+          contentEncoding: base64
+          type:
+            - string
+            - "null"
+      type: object
+    rotation.User:
+      description: User is a service that asks for a version, or still has tasks with it.
+      properties:
+        Behind:
+          description: that should have it, but their node is down or could not replace the file
+          type: integer
+        OnChange:
+          type: string
+        Service:
+          type: string
+        Stack:
+          type: string
+        Tasks:
+          description: that run with the version
+          type: integer
+      type: object
+    route.Counters:
+      description: 'Counters count attempts: a request that is sent to a second task counts twice.'
+      properties:
+        Errors:
+          description: status 500 or above, a gRPC status that blames the server, or no answer
+          type: integer
+        Latency:
+          description: until the header of the response, without the wait for a task
+          items:
+            type: integer
+          type:
+            - array
+            - "null"
+        Requests:
+          type: integer
+      type: object
+    route.Split:
+      description: Split gives the tasks of some revisions together a share of the requests, and all other tasks the rest. A side without a ready task gets nothing. 0 and 100 overrule sticky sessions.
+      properties:
+        Percent:
+          type: integer
+        Revisions:
+          items:
+            type: integer
+          type:
+            - array
+            - "null"
+      type: object
+    route.Status:
+      description: Status is a route as the API shows it.
+      properties:
+        Allow:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        AllowOf:
+          description: the same for lists of addresses
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        AllowOff:
+          type: boolean
+        Ask:
+          description: 'of AnyHost: the path at which the app agrees to a certificate'
+          type: string
+        ClosedOnOlderNodes:
+          description: Nodes below api.LevelGates ignore what they do not know. Where that would let somebody in, they are sent Maintenance, and this tells the others to disregard it.
+          type: boolean
+        Codes:
+          additionalProperties:
+            type: string
+          description: Codes has the code of each of the problems that has one.
+          type:
+            - object
+            - "null"
+        H2C:
+          description: tasks get all requests by HTTP/2, not only those of gRPC
+          type: boolean
+        HTTPS:
+          type: string
+        Hold:
+          description: how long a request waits for a ready task
+          format: nanoseconds
+          type: integer
+        Host:
+          description: lower case; "*.example.com" stands for one label more
+          type: string
+        IdentityHeaders:
+          description: canonical names of headers that only TrustedProxies may send
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Log:
+          type: boolean
+        Maintenance:
+          type: boolean
+        MaintenancePage:
+          description: HTML
+          type: string
+        MaxBody:
+          description: 'bytes; 0: no limit'
+          type: integer
+        Name:
+          description: host and path
+          type: string
+        PasswordOf:
+          description: 'the routes whose password a client must know: this one, or one above it'
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        PasswordOff:
+          description: the password of a route above does not apply
+          type: boolean
+        Path:
+          description: '"/", or whole segments without a slash at the end'
+          type: string
+        Port:
+          description: 'of the tasks; 0: see OfSpec'
+          type: integer
+        Problems:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Redirect:
+          description: '[SCHEME://]HOST[:PORT][/PATH]; the route then leads to no task'
+          type: string
+        Retries:
+          description: further tasks that are tried
+          type: integer
+        ServedOn:
+          description: 'names nodes; empty: all'
+          type: string
+        Service:
+          type: string
+        ServiceID:
+          type: string
+        Split:
+          $ref: '#/components/schemas/route.Split'
+        Stack:
+          type: string
+        Sticky:
+          type: boolean
+        StripPath:
+          type: boolean
+        Tasks:
+          description: that get requests
+          type: integer
+        Timeout:
+          description: 'from the end of the request to the header of the response; 0: no limit'
+          format: nanoseconds
+          type: integer
+        Traffic:
+          $ref: '#/components/schemas/route.Traffic'
+          description: of the whole service; not in lists
+        TrustedProxies:
+          description: whose X-Forwarded headers are believed
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Users:
+          additionalProperties:
+            type: string
+          description: bcrypt hashes, by name
+          type:
+            - object
+            - "null"
+      type: object
+    route.Traffic:
+      description: Traffic is what all proxies saw of a service. It is about a second old.
+      properties:
+        Complete:
+          description: 'every ready node with a proxy has reported lately: without it, no requests may mean no data'
+          type: boolean
+        Held:
+          description: requests that wait for a task
+          type: integer
+        InFlight:
+          description: open WebSockets and held requests included
+          type: integer
+        Revisions:
+          additionalProperties:
+            $ref: '#/components/schemas/route.Counters'
+          description: 'by the revision of the task, while the service keeps it; 0: requests that found no task'
+          type:
+            - object
+            - "null"
+        Since:
+          description: when the leader began to count
+          format: date-time
+          type: string
+        Total:
+          $ref: '#/components/schemas/route.Counters'
+      type: object
+    series.Point:
+      description: Point is what tasks used. Rates are means since the point before.
+      properties:
+        CPUs:
+          description: 1 is one core
+          type: number
+        DiskBytes:
+          type: integer
+        ErrorsPerSecond:
+          type: number
+        MemoryBytes:
+          description: without cached files
+          type: integer
+        P95Seconds:
+          type: number
+        RequestsPerSecond:
+          description: Of services with routes and the cluster.
+          type: number
+        Tasks:
+          description: that run
+          type: integer
+        Time:
+          format: date-time
+          type: string
+        TotalCPUs:
+          description: Of nodes and the cluster. The disk is the file system of the state directory.
+          type: number
+        TotalDiskBytes:
+          type: integer
+        TotalMemoryBytes:
+          type: integer
+      type: object
+    series.Series:
+      description: Series is the history of one object.
+      properties:
+        ID:
+          type: string
+        Kind:
+          type: string
+        Name:
+          type: string
+        Node:
+          description: the name of a task's node
+          type: string
+        Points:
+          description: the oldest first, at uneven intervals
+          items:
+            $ref: '#/components/schemas/series.Point'
+          type:
+            - array
+            - "null"
+        Problem:
+          description: why the newest figures are incomplete
+          type: string
+        Stack:
+          type: string
+      type: object
+    swarm.AppArmorOpts:
+      properties:
+        Mode:
+          type: string
+      type: object
+    swarm.ConfigReference:
+      properties:
+        ConfigID:
+          type: string
+        ConfigName:
+          type: string
+        File:
+          $ref: '#/components/schemas/swarm.ConfigReferenceFileTarget'
+        Runtime:
+          $ref: '#/components/schemas/swarm.ConfigReferenceRuntimeTarget'
+      type: object
+    swarm.ConfigReferenceFileTarget:
+      properties:
+        GID:
+          type: string
+        Mode:
+          type: integer
+        Name:
+          type: string
+        UID:
+          type: string
+      type: object
+    swarm.ConfigReferenceRuntimeTarget:
+      properties: {}
+      type: object
+    swarm.ContainerSpec:
+      properties:
+        Args:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        CapabilityAdd:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        CapabilityDrop:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Command:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Configs:
+          items:
+            $ref: '#/components/schemas/swarm.ConfigReference'
+          type:
+            - array
+            - "null"
+        DNSConfig:
+          $ref: '#/components/schemas/swarm.DNSConfig'
+        Dir:
+          type: string
+        Env:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Groups:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Healthcheck:
+          $ref: '#/components/schemas/v1.HealthcheckConfig'
+        Hostname:
+          type: string
+        Hosts:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Image:
+          type: string
+        Init:
+          type: boolean
+        Isolation:
+          type: string
+        Labels:
+          additionalProperties:
+            type: string
+          type:
+            - object
+            - "null"
+        Mounts:
+          items:
+            $ref: '#/components/schemas/mount.Mount'
+          type:
+            - array
+            - "null"
+        OomScoreAdj:
+          type: integer
+        OpenStdin:
+          type: boolean
+        Privileges:
+          $ref: '#/components/schemas/swarm.Privileges'
+        ReadOnly:
+          type: boolean
+        Secrets:
+          items:
+            $ref: '#/components/schemas/swarm.SecretReference'
+          type:
+            - array
+            - "null"
+        StopGracePeriod:
+          format: nanoseconds
+          type: integer
+        StopSignal:
+          type: string
+        Sysctls:
+          additionalProperties:
+            type: string
+          type:
+            - object
+            - "null"
+        TTY:
+          type: boolean
+        Ulimits:
+          items:
+            $ref: '#/components/schemas/units.Ulimit'
+          type:
+            - array
+            - "null"
+        User:
+          type: string
+      type: object
+    swarm.CredentialSpec:
+      properties:
+        Config:
+          type: string
+        File:
+          type: string
+        Registry:
+          type: string
+      type: object
+    swarm.DNSConfig:
+      properties:
+        Nameservers:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Options:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Search:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+      type: object
+    swarm.DiscreteGenericResource:
+      properties:
+        Kind:
+          type: string
+        Value:
+          type: integer
+      type: object
+    swarm.Driver:
+      properties:
+        Name:
+          type: string
+        Options:
+          additionalProperties:
+            type: string
+          type:
+            - object
+            - "null"
+      type: object
+    swarm.EndpointSpec:
+      properties:
+        Mode:
+          type: string
+        Ports:
+          items:
+            $ref: '#/components/schemas/swarm.PortConfig'
+          type:
+            - array
+            - "null"
+      type: object
+    swarm.GenericResource:
+      properties:
+        DiscreteResourceSpec:
+          $ref: '#/components/schemas/swarm.DiscreteGenericResource'
+        NamedResourceSpec:
+          $ref: '#/components/schemas/swarm.NamedGenericResource'
+      type: object
+    swarm.GlobalJob:
+      properties: {}
+      type: object
+    swarm.GlobalService:
+      properties: {}
+      type: object
+    swarm.Limit:
+      properties:
+        MemoryBytes:
+          type: integer
+        NanoCPUs:
+          type: integer
+        Pids:
+          type: integer
+      type: object
+    swarm.NamedGenericResource:
+      properties:
+        Kind:
+          type: string
+        Value:
+          type: string
+      type: object
+    swarm.NetworkAttachmentConfig:
+      properties:
+        Aliases:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        DriverOpts:
+          additionalProperties:
+            type: string
+          type:
+            - object
+            - "null"
+        Target:
+          type: string
+      type: object
+    swarm.NetworkAttachmentSpec:
+      properties:
+        ContainerID:
+          type: string
+      type: object
+    swarm.Placement:
+      properties:
+        Constraints:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        MaxReplicas:
+          type: integer
+        Platforms:
+          items:
+            $ref: '#/components/schemas/swarm.Platform'
+          type:
+            - array
+            - "null"
+        Preferences:
+          items:
+            $ref: '#/components/schemas/swarm.PlacementPreference'
+          type:
+            - array
+            - "null"
+      type: object
+    swarm.PlacementPreference:
+      properties:
+        Spread:
+          anyOf:
+            - $ref: '#/components/schemas/swarm.SpreadOver'
+            - type: "null"
+      type: object
+    swarm.Platform:
+      properties:
+        Architecture:
+          type: string
+        OS:
+          type: string
+      type: object
+    swarm.PortConfig:
+      properties:
+        Name:
+          type: string
+        Protocol:
+          type: string
+        PublishMode:
+          type: string
+        PublishedPort:
+          type: integer
+        TargetPort:
+          type: integer
+      type: object
+    swarm.Privileges:
+      properties:
+        AppArmor:
+          $ref: '#/components/schemas/swarm.AppArmorOpts'
+        CredentialSpec:
+          anyOf:
+            - $ref: '#/components/schemas/swarm.CredentialSpec'
+            - type: "null"
+        NoNewPrivileges:
+          type: boolean
+        SELinuxContext:
+          anyOf:
+            - $ref: '#/components/schemas/swarm.SELinuxContext'
+            - type: "null"
+        Seccomp:
+          $ref: '#/components/schemas/swarm.SeccompOpts'
+      type: object
+    swarm.ReplicatedJob:
+      properties:
+        MaxConcurrent:
+          type: integer
+        TotalCompletions:
+          type: integer
+      type: object
+    swarm.ReplicatedService:
+      properties:
+        Replicas:
+          type: integer
+      type: object
+    swarm.ResourceRequirements:
+      properties:
+        Limits:
+          $ref: '#/components/schemas/swarm.Limit'
+        MemorySwappiness:
+          type: integer
+        Reservations:
+          $ref: '#/components/schemas/swarm.Resources'
+        SwapBytes:
+          type: integer
+      type: object
+    swarm.Resources:
+      properties:
+        GenericResources:
+          items:
+            $ref: '#/components/schemas/swarm.GenericResource'
+          type:
+            - array
+            - "null"
+        MemoryBytes:
+          type: integer
+        NanoCPUs:
+          type: integer
+      type: object
+    swarm.RestartPolicy:
+      properties:
+        Condition:
+          type: string
+        Delay:
+          format: nanoseconds
+          type: integer
+        MaxAttempts:
+          type: integer
+        Window:
+          format: nanoseconds
+          type: integer
+      type: object
+    swarm.RuntimePrivilege:
+      properties:
+        description:
+          type: string
+        name:
+          type: string
+        value:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+      type: object
+    swarm.RuntimeSpec:
+      properties:
+        disabled:
+          type: boolean
+        env:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        name:
+          type: string
+        privileges:
+          items:
+            $ref: '#/components/schemas/swarm.RuntimePrivilege'
+          type:
+            - array
+            - "null"
+        remote:
+          type: string
+      type: object
+    swarm.SELinuxContext:
+      properties:
+        Disable:
+          type: boolean
+        Level:
+          type: string
+        Role:
+          type: string
+        Type:
+          type: string
+        User:
+          type: string
+      type: object
+    swarm.SeccompOpts:
+      properties:
+        Mode:
+          type: string
+        Profile:
+          contentEncoding: base64
+          type:
+            - string
+            - "null"
+      type: object
+    swarm.SecretReference:
+      properties:
+        File:
+          anyOf:
+            - $ref: '#/components/schemas/swarm.SecretReferenceFileTarget'
+            - type: "null"
+        SecretID:
+          type: string
+        SecretName:
+          type: string
+      type: object
+    swarm.SecretReferenceFileTarget:
+      properties:
+        GID:
+          type: string
+        Mode:
+          type: integer
+        Name:
+          type: string
+        UID:
+          type: string
+      type: object
+    swarm.SecretSpec:
+      properties:
+        Data:
+          contentEncoding: base64
+          type:
+            - string
+            - "null"
+        Driver:
+          $ref: '#/components/schemas/swarm.Driver'
+        Labels:
+          additionalProperties:
+            type: string
+          type:
+            - object
+            - "null"
+        Name:
+          type: string
+        Templating:
+          $ref: '#/components/schemas/swarm.Driver'
+      type: object
+    swarm.ServiceMode:
+      properties:
+        Global:
+          $ref: '#/components/schemas/swarm.GlobalService'
+        GlobalJob:
+          $ref: '#/components/schemas/swarm.GlobalJob'
+        Replicated:
+          $ref: '#/components/schemas/swarm.ReplicatedService'
+        ReplicatedJob:
+          $ref: '#/components/schemas/swarm.ReplicatedJob'
+      type: object
+    swarm.ServiceSpec:
+      properties:
+        EndpointSpec:
+          $ref: '#/components/schemas/swarm.EndpointSpec'
+        Labels:
+          additionalProperties:
+            type: string
+          type:
+            - object
+            - "null"
+        Mode:
+          $ref: '#/components/schemas/swarm.ServiceMode'
+        Name:
+          type: string
+        RollbackConfig:
+          $ref: '#/components/schemas/swarm.UpdateConfig'
+        TaskTemplate:
+          $ref: '#/components/schemas/swarm.TaskSpec'
+        UpdateConfig:
+          $ref: '#/components/schemas/swarm.UpdateConfig'
+      type: object
+    swarm.ServiceUpdateResponse:
+      properties:
+        Warnings:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+      type: object
+    swarm.SpreadOver:
+      properties:
+        SpreadDescriptor:
+          type: string
+      type: object
+    swarm.TaskSpec:
+      properties:
+        ContainerSpec:
+          $ref: '#/components/schemas/swarm.ContainerSpec'
+        ForceUpdate:
+          type: integer
+        LogDriver:
+          $ref: '#/components/schemas/swarm.Driver'
+        NetworkAttachmentSpec:
+          $ref: '#/components/schemas/swarm.NetworkAttachmentSpec'
+        Networks:
+          items:
+            $ref: '#/components/schemas/swarm.NetworkAttachmentConfig'
+          type:
+            - array
+            - "null"
+        Placement:
+          $ref: '#/components/schemas/swarm.Placement'
+        PluginSpec:
+          $ref: '#/components/schemas/swarm.RuntimeSpec'
+        Resources:
+          $ref: '#/components/schemas/swarm.ResourceRequirements'
+        RestartPolicy:
+          $ref: '#/components/schemas/swarm.RestartPolicy'
+        Runtime:
+          type: string
+      type: object
+    swarm.UpdateConfig:
+      properties:
+        Delay:
+          format: nanoseconds
+          type: integer
+        FailureAction:
+          type: string
+        MaxFailureRatio:
+          type: number
+        Monitor:
+          format: nanoseconds
+          type: integer
+        Order:
+          type: string
+        Parallelism:
+          type: integer
+      type: object
+    units.Ulimit:
+      properties:
+        Hard:
+          type: integer
+        Name:
+          type: string
+        Soft:
+          type: integer
+      type: object
+    v1.HealthcheckConfig:
+      properties:
+        Interval:
+          format: nanoseconds
+          type: integer
+        Retries:
+          type: integer
+        StartInterval:
+          format: nanoseconds
+          type: integer
+        StartPeriod:
+          format: nanoseconds
+          type: integer
+        Test:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Timeout:
+          format: nanoseconds
+          type: integer
+      type: object
+    volume.Copy:
+      description: Copy is a volume on one node.
+      properties:
+        Empty:
+          description: it has no files, and no task has had it
+          type: boolean
+        Generation:
+          type: integer
+        ID:
+          description: ID and Generation are stored with the data. The generation grows when the copy moves to another node or is replaced.
+          type: string
+        Node:
+          description: host name, id
+          type: string
+        NodeID:
+          description: host name, id
+          type: string
+        Size:
+          description: 'bytes when it was last measured; -1: it never was'
+          type: integer
+        State:
+          type: string
+        Users:
+          description: services that exist and start tasks on it
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+      type: object
+    volume.Outcome:
+      description: Outcome says where a volume is after a request.
+      properties:
+        Kept:
+          description: Kept lists the host names of the nodes whose copies have become spare.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Node:
+          type: string
+        NodeID:
+          type: string
+        Replaces:
+          description: 'Replaces: the copy takes the place of one that was missing, lost or away, or with Force of any.'
+          type: boolean
+        Users:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+      type: object
+    volume.Planned:
+      description: Planned is what a deploy or a drain means for one volume.
+      properties:
+        Effect:
+          type: string
+        Kind:
+          type: string
+        Name:
+          type: string
+        Nodes:
+          description: host names
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Note:
+          type: string
+      type: object
+    volume.Request:
+      description: Request names a volume, and nodes by id or host name.
+      properties:
+        Force:
+          description: Force lets place and adopt replace a copy that is usable, and remove forget one that cannot be reached or that a service waits for.
+          type: boolean
+        From:
+          description: From is the node of the copy that is replaced, where there are several.
+          type: string
+        Name:
+          type: string
+        Near:
+          description: Near is the node to prefer if Node is empty.
+          type: string
+        Node:
+          type: string
+      type: object
+    volume.Volume:
+      description: Volume is all data of one name.
+      properties:
+        Copies:
+          items:
+            $ref: '#/components/schemas/volume.Copy'
+          type:
+            - array
+            - "null"
+        Kind:
+          type: string
+        Name:
+          type: string
+        Split:
+          description: 'Split: replicas or services that write to it have different copies.'
+          type: boolean
+        Stack:
+          type: string
+        Waiters:
+          description: services
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Waiting:
+          description: Waiting says why a task cannot start on it, and names the ways out.
+          type: string
+      type: object
+  securitySchemes:
+    certificate:
+      description: On a manager's --api-addr.
+      type: mutualTLS
+    token:
+      description: On a node's socket.
+      in: header
+      name: X-Skein-Token
+      type: apiKey
+info:
+  description: What Skein serves beside the Docker Engine API.
+  title: Skein's own routes
+  version: "1"
+paths:
+  /containers/{id}/port-forward:
+    post:
+      description: Carries one TCP connection to a container. Without the header `Upgrade` it only checks that it would.
+      operationId: ForwardPort
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+        - in: query
+          name: port
+          schema:
+            type: string
+      responses:
+        "101":
+          description: The connection carries the stream.
+        "204":
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Services
+      x-answered-by: the task's node
+      x-audited: true
+      x-right: deploy; the container's grants
+  /skein/acme:
+    delete:
+      description: Stops orders. Certificates and the account stay.
+      operationId: DisableACME
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/certificate.ACME'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Routes and certificates
+      x-answered-by: the leader
+      x-audited: true
+      x-right: admin
+    get:
+      description: Shows the settings of ACME.
+      operationId: GetACME
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/certificate.ACME'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Routes and certificates
+      x-answered-by: the leader
+      x-audited: false
+      x-right: admin
+    post:
+      description: Registers an account, and replaces all settings.
+      operationId: EnableACME
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/certificate.ACMERequest'
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/certificate.ACME'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Routes and certificates
+      x-answered-by: the leader
+      x-audited: true
+      x-right: admin
+  /skein/alerts:
+    get:
+      description: Lists the alerts that fire; with `all=true` also resolved ones.
+      operationId: ListAlerts
+      parameters:
+        - in: query
+          name: all
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: '#/components/schemas/alert.Alert'
+                type:
+                  - array
+                  - "null"
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Monitoring
+      x-answered-by: the leader
+      x-audited: false
+      x-right: any; users see what is in their stacks
+  /skein/audit:
+    get:
+      description: Searches the audit logs. A node in no cluster searches its own.
+      operationId: SearchAudit
+      parameters:
+        - in: query
+          name: pattern
+          schema:
+            type: string
+        - in: query
+          name: since
+          schema:
+            type: string
+        - in: query
+          name: until
+          schema:
+            type: string
+        - in: query
+          name: limit
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/logspb.ResultOfAuditEntry'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Monitoring
+      x-answered-by: the leader
+      x-audited: false
+      x-right: admin
+  /skein/backup:
+    get:
+      description: Streams the cluster's state, encrypted to a public recovery key.
+      operationId: BackUpCluster
+      parameters:
+        - in: query
+          name: key
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/octet-stream: {}
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - The cluster
+      x-answered-by: the node, if it is a manager
+      x-audited: true
+      x-right: admin
+  /skein/canaries:
+    get:
+      description: Lists the canary and blue/green updates in progress.
+      operationId: ListCanaries
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: '#/components/schemas/rollout.Status'
+                type:
+                  - array
+                  - "null"
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Services
+      x-answered-by: the leader
+      x-audited: false
+      x-right: any; users see what is in their stacks
+  /skein/canaries/{id}/abort:
+    post:
+      description: Aborts a service's canary.
+      operationId: AbortCanary
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/rollout.Status'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Services
+      x-answered-by: the leader
+      x-audited: true
+      x-right: deploy; the grants of the service and what it returns to
+  /skein/canaries/{id}/promote:
+    post:
+      description: Promotes a service's canary.
+      operationId: PromoteCanary
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/rollout.Status'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Services
+      x-answered-by: the leader
+      x-audited: true
+      x-right: deploy; the service's grants
+  /skein/certificates:
+    get:
+      description: Lists hosts and own certificates.
+      operationId: ListCertificates
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: '#/components/schemas/certificate.Status'
+                type:
+                  - array
+                  - "null"
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Routes and certificates
+      x-answered-by: the leader
+      x-audited: false
+      x-right: any; users see what is in their stacks
+    post:
+      description: Adds or replaces an own certificate.
+      operationId: AddCertificate
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/certificate.AddRequest'
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/certificate.Status'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Routes and certificates
+      x-answered-by: the leader
+      x-audited: true
+      x-right: admin
+  /skein/certificates/{id}:
+    delete:
+      description: Removes an own or unused certificate, an ordered wildcard, or a customer's domain.
+      operationId: RemoveCertificate
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties: {}
+                type: object
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Routes and certificates
+      x-answered-by: the leader
+      x-audited: true
+      x-right: admin
+    get:
+      description: Shows a host's or an own certificate.
+      operationId: GetCertificate
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/certificate.Status'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Routes and certificates
+      x-answered-by: the leader
+      x-audited: false
+      x-right: admin
+  /skein/certificates/{id}/order:
+    post:
+      description: Orders a wildcard for all stacks.
+      operationId: OrderWildcard
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/certificate.Status'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Routes and certificates
+      x-answered-by: the leader
+      x-audited: true
+      x-right: admin
+  /skein/certificates/{id}/renew:
+    post:
+      description: Orders a host's certificate at once.
+      operationId: RenewCertificate
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/certificate.Status'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Routes and certificates
+      x-answered-by: the leader
+      x-audited: true
+      x-right: admin
+  /skein/changes:
+    get:
+      description: Answers when the cluster's state has another version than `after`, or after 20 s.
+      operationId: AwaitChange
+      parameters:
+        - in: query
+          name: after
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/endpoint.StateVersion'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Monitoring
+      x-answered-by: the leader
+      x-audited: false
+      x-right: any
+  /skein/checkup:
+    get:
+      description: Reports on the machine, or lists the TCP listeners of a task's container.
+      operationId: CheckSelf
+      parameters:
+        - in: query
+          name: container
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                anyOf:
+                  - $ref: '#/components/schemas/checkup.Report'
+                  - items:
+                      type: string
+                    type:
+                      - array
+                      - "null"
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Monitoring
+      x-answered-by: the node, or that of `{id}`
+      x-audited: false
+      x-right: admin
+  /skein/checkup/{id}:
+    get:
+      description: Reports on any node, or lists the TCP listeners of a task's container there.
+      operationId: CheckNode
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+        - in: query
+          name: container
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                anyOf:
+                  - $ref: '#/components/schemas/checkup.Report'
+                  - items:
+                      type: string
+                    type:
+                      - array
+                      - "null"
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Monitoring
+      x-answered-by: the node, or that of `{id}`
+      x-audited: false
+      x-right: admin
+  /skein/clustervolumes:
+    get:
+      description: Lists the volumes of all nodes. `measure=1` asks the nodes first.
+      operationId: ListVolumes
+      parameters:
+        - in: query
+          name: name
+          schema:
+            type: string
+        - in: query
+          name: node
+          schema:
+            type: string
+        - in: query
+          name: stack
+          schema:
+            type: string
+        - in: query
+          name: measure
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: '#/components/schemas/volume.Volume'
+                type:
+                  - array
+                  - "null"
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Volumes
+      x-answered-by: the leader
+      x-audited: false
+      x-right: any; users see what is in their stacks
+  /skein/clustervolumes/adopt:
+    post:
+      description: Takes the copy on `Node` for the volume's data.
+      operationId: AdoptVolume
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/volume.Request'
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/volume.Outcome'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Volumes
+      x-answered-by: the leader
+      x-audited: true
+      x-right: admin
+  /skein/clustervolumes/place:
+    post:
+      description: Tells the node to restore a volume on. It changes nothing.
+      operationId: PlaceVolume
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/volume.Request'
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/volume.Outcome'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Volumes
+      x-answered-by: the leader
+      x-audited: true
+      x-right: admin
+  /skein/clustervolumes/remove:
+    post:
+      description: Deletes the copy on `Node`.
+      operationId: RemoveVolume
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/volume.Request'
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/volume.Outcome'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Volumes
+      x-answered-by: the leader
+      x-audited: true
+      x-right: admin
+  /skein/clustervolumes/reset:
+    post:
+      description: Lets the volume's tasks start with an empty one.
+      operationId: ResetVolume
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/volume.Request'
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/volume.Outcome'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Volumes
+      x-answered-by: the leader
+      x-audited: true
+      x-right: admin
+  /skein/configs/{id}/rollback:
+    post:
+      description: Returns to a version, by default the previous one.
+      operationId: RollBackConfig
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/rotation.Rollback'
+        required: false
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/rotation.Result'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Secrets and configs
+      x-answered-by: the leader
+      x-audited: true
+      x-right: deploy, also for all services with the config
+  /skein/configs/{id}/update:
+    post:
+      description: Gives a config new content.
+      operationId: UpdateConfig
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/rotation.Update'
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/rotation.Result'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Secrets and configs
+      x-answered-by: the leader
+      x-audited: true
+      x-right: deploy, also for all services with the config
+  /skein/configs/{id}/versions:
+    get:
+      description: Lists a config's versions, without their content.
+      operationId: ListConfigVersions
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: '#/components/schemas/rotation.Entry'
+                type:
+                  - array
+                  - "null"
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Secrets and configs
+      x-answered-by: the leader
+      x-audited: false
+      x-right: read, or the config's grant; users see only their stacks in `UsedBy`
+  /skein/containers:
+    get:
+      description: Lists the containers of tasks on all nodes; with `all=true` also those that have ended.
+      operationId: ListContainers
+      parameters:
+        - in: query
+          name: service
+          schema:
+            type: string
+        - in: query
+          name: all
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: '#/components/schemas/api.TaskContainer'
+                type:
+                  - array
+                  - "null"
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Services
+      x-answered-by: a manager
+      x-audited: false
+      x-right: any; users see what is of their stacks' services
+  /skein/cron:
+    get:
+      description: Lists the services that run on a schedule.
+      operationId: ListCronJobs
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: '#/components/schemas/cronjob.Job'
+                type:
+                  - array
+                  - "null"
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Services
+      x-answered-by: the leader
+      x-audited: false
+      x-right: any; users see what is in their stacks
+  /skein/cron/{id}:
+    get:
+      description: Shows a job with its runs. Waits up to 30 s for the end of the run with the number `wait`.
+      operationId: GetCronJob
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+        - in: query
+          name: wait
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/cronjob.Job'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Services
+      x-answered-by: the leader
+      x-audited: false
+      x-right: read, for the service's stack
+  /skein/cron/{id}/run:
+    post:
+      description: Starts a run.
+      operationId: RunCronJob
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/cronjob.Run'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Services
+      x-answered-by: the leader
+      x-audited: true
+      x-right: deploy; the service's grants
+  /skein/decisions:
+    get:
+      description: Lists what the cluster did by itself.
+      operationId: ListDecisions
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: '#/components/schemas/api.Decision'
+                type:
+                  - array
+                  - "null"
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Services
+      x-answered-by: the leader
+      x-audited: false
+      x-right: any; users see what is in their stacks
+  /skein/decisions/{id}/freeze:
+    post:
+      description: Has the cluster decide nothing about a service.
+      operationId: Freeze
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties: {}
+                type: object
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Services
+      x-answered-by: the leader
+      x-audited: true
+      x-right: deploy, for the service's stack
+  /skein/decisions/{id}/unfreeze:
+    post:
+      description: Lets the cluster decide about a service again.
+      operationId: Unfreeze
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties: {}
+                type: object
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Services
+      x-answered-by: the leader
+      x-audited: true
+      x-right: deploy, for the service's stack
+  /skein/deploys:
+    get:
+      description: Lists deploys, the newest first, without services, events and logs.
+      operationId: ListDeploys
+      parameters:
+        - in: query
+          name: stack
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: '#/components/schemas/project.Deploy'
+                type:
+                  - array
+                  - "null"
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Stacks and deploys
+      x-answered-by: the leader
+      x-audited: false
+      x-right: any; users see what is in their stacks
+  /skein/deploys/{id}:
+    get:
+      description: Shows a deploy. Waits up to 20 s for a later `Version` than `after`.
+      operationId: GetDeploy
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+        - in: query
+          name: after
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/project.Deploy'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Stacks and deploys
+      x-answered-by: the leader
+      x-audited: false
+      x-right: read, for the deploy's stack
+  /skein/deploys/{id}/cancel:
+    post:
+      description: Cancels a deploy.
+      operationId: CancelDeploy
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/project.Deploy'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Stacks and deploys
+      x-answered-by: the leader
+      x-audited: true
+      x-right: deploy; the grants of what the stack returns to
+  /skein/drains/{id}/plan:
+    post:
+      description: Tells what draining a node would change.
+      operationId: PlanDrain
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/project.Plan'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - The cluster
+      x-answered-by: the leader
+      x-audited: false
+      x-right: admin
+  /skein/images:
+    get:
+      description: Lists the names that images have in the cluster.
+      operationId: ListImages
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: '#/components/schemas/endpoint.ClusterImage'
+                type:
+                  - array
+                  - "null"
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Images and registries
+      x-answered-by: the node, if it is a manager
+      x-audited: false
+      x-right: admin
+  /skein/images/{id}:
+    delete:
+      description: Has a name follow its registry again.
+      operationId: ForgetImage
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+      responses:
+        "204":
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Images and registries
+      x-answered-by: the node, if it is a manager
+      x-audited: true
+      x-right: admin
+  /skein/images/policy:
+    get:
+      description: Shows which images services may run.
+      operationId: GetImagePolicy
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/api.ImagePolicy'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Images and registries
+      x-answered-by: the node, if it is a manager
+      x-audited: false
+      x-right: admin
+    put:
+      description: Replaces the image policy.
+      operationId: SetImagePolicy
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/api.ImagePolicy'
+        required: true
+      responses:
+        "204":
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Images and registries
+      x-answered-by: the node, if it is a manager
+      x-audited: true
+      x-right: admin
+  /skein/images/pull:
+    post:
+      description: 'Has nodes fetch an image: `all`, or a list with commas. Takes the header `X-Registry-Auth`.'
+      operationId: PullImage
+      parameters:
+        - in: query
+          name: name
+          schema:
+            type: string
+        - in: query
+          name: nodes
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/jsonstream.Message'
+                description: One such object a line.
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Images and registries
+      x-answered-by: the node, if it is a manager
+      x-audited: true
+      x-right: admin
+  /skein/join-tokens:
+    get:
+      description: Lists the join tokens that are limited in time or uses.
+      operationId: ListJoinTokens
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: '#/components/schemas/endpoint.JoinToken'
+                type:
+                  - array
+                  - "null"
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - The cluster
+      x-answered-by: the node, if it is a manager
+      x-audited: false
+      x-right: admin
+    post:
+      description: Makes a limited join token.
+      operationId: CreateJoinToken
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/endpoint.JoinTokenRequest'
+        required: true
+      responses:
+        "201":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/endpoint.JoinToken'
+          description: Created.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - The cluster
+      x-answered-by: the node, if it is a manager
+      x-audited: true
+      x-right: admin
+  /skein/join-tokens/{id}:
+    delete:
+      description: Revokes a limited join token.
+      operationId: RemoveJoinToken
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+      responses:
+        "204":
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - The cluster
+      x-answered-by: the node, if it is a manager
+      x-audited: true
+      x-right: admin
+  /skein/load:
+    get:
+      description: Lists the services that follow their load.
+      operationId: ListLoad
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: '#/components/schemas/load.Status'
+                type:
+                  - array
+                  - "null"
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Services
+      x-answered-by: the leader
+      x-audited: false
+      x-right: any; users see what is in their stacks
+  /skein/load/{id}:
+    get:
+      description: Shows the measurements of a service that follows its load.
+      operationId: GetLoad
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/load.Status'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Services
+      x-answered-by: the leader
+      x-audited: false
+      x-right: read, for the service's stack; users see what is in their stacks
+  /skein/logs:
+    get:
+      description: Searches the logs of tasks. Times are in RFC 3339.
+      operationId: SearchLogs
+      parameters:
+        - in: query
+          name: pattern
+          schema:
+            type: string
+        - in: query
+          name: since
+          schema:
+            type: string
+        - in: query
+          name: until
+          schema:
+            type: string
+        - in: query
+          name: limit
+          schema:
+            type: string
+        - in: query
+          name: service
+          schema:
+            type: string
+        - in: query
+          name: stack
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/logspb.ResultOfLine'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Monitoring
+      x-answered-by: the leader
+      x-audited: false
+      x-right: read, for the stacks that are searched
+  /skein/net/check:
+    get:
+      description: Has nodes, by default all, compare their kernel's networks with the record.
+      operationId: CheckNet
+      parameters:
+        - in: query
+          name: node
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: '#/components/schemas/endpoint.NetCheckNode'
+                type:
+                  - array
+                  - "null"
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Monitoring
+      x-answered-by: the node
+      x-audited: false
+      x-right: admin
+    post:
+      description: Has nodes compare their networks, and repair the differences.
+      operationId: RepairNet
+      parameters:
+        - in: query
+          name: node
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: '#/components/schemas/endpoint.NetCheckNode'
+                type:
+                  - array
+                  - "null"
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Monitoring
+      x-answered-by: the node
+      x-audited: true
+      x-right: admin
+  /skein/net/status:
+    get:
+      description: Tells which node has applied which version of each endpoint table.
+      operationId: GetNetStatus
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: '#/components/schemas/endpoint.NetStatusRow'
+                type:
+                  - array
+                  - "null"
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Monitoring
+      x-answered-by: the node
+      x-audited: false
+      x-right: admin
+  /skein/rebalance:
+    get:
+      description: Lists the moves of tasks that would level the nodes.
+      operationId: PlanRebalance
+      parameters:
+        - in: query
+          name: service
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: '#/components/schemas/endpoint.TaskMove'
+                type:
+                  - array
+                  - "null"
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - The cluster
+      x-answered-by: the node, if it is a manager
+      x-audited: false
+      x-right: admin
+    post:
+      description: Asks for the moves that level the nodes.
+      operationId: Rebalance
+      parameters:
+        - in: query
+          name: service
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: '#/components/schemas/endpoint.TaskMove'
+                type:
+                  - array
+                  - "null"
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - The cluster
+      x-answered-by: the node, if it is a manager
+      x-audited: true
+      x-right: admin
+  /skein/receivers:
+    get:
+      description: Lists the receivers of alerts.
+      operationId: ListReceivers
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: '#/components/schemas/alert.Receiver'
+                type:
+                  - array
+                  - "null"
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Monitoring
+      x-answered-by: the leader
+      x-audited: false
+      x-right: admin
+  /skein/receivers/{id}:
+    delete:
+      description: Removes a receiver.
+      operationId: RemoveReceiver
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties: {}
+                type: object
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Monitoring
+      x-answered-by: the leader
+      x-audited: true
+      x-right: admin
+  /skein/receivers/{id}/set:
+    post:
+      description: Adds or replaces a receiver.
+      operationId: SetReceiver
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/alert.Receiver'
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties: {}
+                type: object
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Monitoring
+      x-answered-by: the leader
+      x-audited: true
+      x-right: admin
+  /skein/receivers/{id}/test:
+    post:
+      description: Sends a receiver a test.
+      operationId: TestReceiver
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties: {}
+                type: object
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Monitoring
+      x-answered-by: the leader
+      x-audited: true
+      x-right: admin
+  /skein/recovery:
+    get:
+      description: Tells which nodes follow a recovered cluster.
+      operationId: GetRecovery
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/recoverypb.Status'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - The cluster
+      x-answered-by: the leader
+      x-audited: false
+      x-right: admin
+  /skein/recovery/accept:
+    post:
+      description: Has this cluster give way to one that was recovered from it.
+      operationId: AcceptRecovery
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/recoverypb.Status'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - The cluster
+      x-answered-by: the leader
+      x-audited: true
+      x-right: admin
+  /skein/recovery/confirm:
+    post:
+      description: Removes the tasks that nodes keep although the recovered state does not know them.
+      operationId: ConfirmRecovery
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/recoverypb.Status'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - The cluster
+      x-answered-by: the leader
+      x-audited: true
+      x-right: admin
+  /skein/recovery/take-over:
+    post:
+      description: Has a recovered cluster take the nodes that refuse to follow it.
+      operationId: TakeOver
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/recoverypb.Status'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - The cluster
+      x-answered-by: the leader
+      x-audited: true
+      x-right: admin
+  /skein/registries:
+    get:
+      description: Lists the registries that the cluster has a credential for.
+      operationId: ListRegistries
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: '#/components/schemas/endpoint.ClusterRegistry'
+                type:
+                  - array
+                  - "null"
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Images and registries
+      x-answered-by: the node, if it is a manager
+      x-audited: false
+      x-right: admin
+    post:
+      description: Gives the cluster a credential.
+      operationId: LogIn
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/endpoint.ClusterLogin'
+        required: true
+      responses:
+        "204":
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Images and registries
+      x-answered-by: the node, if it is a manager
+      x-audited: true
+      x-right: admin
+  /skein/registries/{id}:
+    delete:
+      description: Removes the credential for a host.
+      operationId: LogOut
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+      responses:
+        "204":
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Images and registries
+      x-answered-by: the node, if it is a manager
+      x-audited: true
+      x-right: admin
+  /skein/registry/prune:
+    post:
+      description: Deletes images that lost their tags and are older than `Age`, at least an hour.
+      operationId: PruneRegistry
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/endpoint.RegistryPruneRequest'
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/endpoint.RegistryPruned'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Images and registries
+      x-answered-by: the node
+      x-audited: true
+      x-right: admin
+  /skein/registry/tokens:
+    get:
+      description: Lists the tokens of the node's registry.
+      operationId: ListRegistryTokens
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: '#/components/schemas/endpoint.RegistryToken'
+                type:
+                  - array
+                  - "null"
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Images and registries
+      x-answered-by: the node
+      x-audited: false
+      x-right: admin
+    post:
+      description: Makes a token for the registry. In a cluster, ask a manager.
+      operationId: CreateRegistryToken
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/endpoint.RegistryTokenRequest'
+        required: true
+      responses:
+        "201":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/endpoint.RegistryToken'
+          description: Created.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Images and registries
+      x-answered-by: the node
+      x-audited: true
+      x-right: admin
+  /skein/registry/tokens/{id}:
+    delete:
+      description: Revokes a token of the registry.
+      operationId: RemoveRegistryToken
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+      responses:
+        "204":
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Images and registries
+      x-answered-by: the node
+      x-audited: true
+      x-right: admin
+  /skein/restore:
+    post:
+      description: Makes the node the only manager of the cluster in a decrypted backup. Answers with the time of its newest change.
+      operationId: RestoreCluster
+      parameters:
+        - in: query
+          name: listen-addr
+          schema:
+            type: string
+        - in: query
+          name: advertise-addr
+          schema:
+            type: string
+        - in: query
+          name: data-path-addr
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/octet-stream: {}
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                format: date-time
+                type: string
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - The cluster
+      x-answered-by: the node
+      x-audited: true
+      x-right: admin
+  /skein/routes:
+    get:
+      description: Lists the proxy's routes. `name` is a route, host or service, and adds the traffic.
+      operationId: ListRoutes
+      parameters:
+        - in: query
+          name: name
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: '#/components/schemas/route.Status'
+                type:
+                  - array
+                  - "null"
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Routes and certificates
+      x-answered-by: the leader
+      x-audited: false
+      x-right: any; users see what is in their stacks
+  /skein/secrets/{id}/rollback:
+    post:
+      description: Returns to a version, by default the previous one.
+      operationId: RollBackSecret
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/rotation.Rollback'
+        required: false
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/rotation.Result'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Secrets and configs
+      x-answered-by: the leader
+      x-audited: true
+      x-right: deploy, also for all services with the secret
+  /skein/secrets/{id}/update:
+    post:
+      description: Gives a secret new content.
+      operationId: UpdateSecret
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/rotation.Update'
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/rotation.Result'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Secrets and configs
+      x-answered-by: the leader
+      x-audited: true
+      x-right: deploy, also for all services with the secret
+  /skein/secrets/{id}/versions:
+    get:
+      description: Lists a secret's versions, without their content.
+      operationId: ListSecretVersions
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: '#/components/schemas/rotation.Entry'
+                type:
+                  - array
+                  - "null"
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Secrets and configs
+      x-answered-by: the leader
+      x-audited: false
+      x-right: read, or the secret's grant; users see only their stacks in `UsedBy`
+  /skein/series:
+    get:
+      description: Tells what the `cluster`, a `node`, a `service` or a `task` used in the duration `since`.
+      operationId: ListSeries
+      parameters:
+        - in: query
+          name: kind
+          schema:
+            type: string
+        - in: query
+          name: ref
+          schema:
+            type: string
+        - in: query
+          name: since
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: '#/components/schemas/series.Series'
+                type:
+                  - array
+                  - "null"
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Monitoring
+      x-answered-by: the leader
+      x-audited: false
+      x-right: any; users see what is in their stacks
+  /skein/services/{id}/revisions:
+    get:
+      description: Lists revisions, the newest first. Those in `number` come with their spec.
+      operationId: ListRevisions
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+        - in: query
+          name: before
+          schema:
+            type: string
+        - in: query
+          name: limit
+          schema:
+            type: string
+        - in: query
+          name: number
+          schema:
+            type: string
+        - in: query
+          name: show-credentials
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: '#/components/schemas/endpoint.Revision'
+                type:
+                  - array
+                  - "null"
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Services
+      x-answered-by: a manager
+      x-audited: false
+      x-right: deploy, for the service's stack
+  /skein/services/{id}/rollback:
+    post:
+      description: Makes a revision the current one again.
+      operationId: RollBackService
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/endpoint.RollbackRequest'
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/swarm.ServiceUpdateResponse'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Services
+      x-answered-by: a manager
+      x-audited: true
+      x-right: deploy; the grants of the service and the revision
+  /skein/stacks/{id}:
+    get:
+      description: Shows a stack's lock and latest deploy.
+      operationId: GetStack
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/project.Stack'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Stacks and deploys
+      x-answered-by: the leader
+      x-audited: false
+      x-right: read
+  /skein/stacks/{id}/apply:
+    post:
+      description: Starts a deploy. 409 if the stack is locked or busy, or `Plan` is out of date.
+      operationId: ApplyStack
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/project.Project'
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/project.Deploy'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Stacks and deploys
+      x-answered-by: the leader
+      x-audited: true
+      x-right: deploy; the project's grants
+  /skein/stacks/{id}/diff:
+    get:
+      description: Compares two revisions. `to` defaults to the newest, `from` to the one before it.
+      operationId: DiffStack
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+        - in: query
+          name: from
+          schema:
+            type: string
+        - in: query
+          name: to
+          schema:
+            type: string
+        - in: query
+          name: show-credentials
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: '#/components/schemas/project.Change'
+                type:
+                  - array
+                  - "null"
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Stacks and deploys
+      x-answered-by: the leader
+      x-audited: false
+      x-right: deploy
+  /skein/stacks/{id}/lock:
+    post:
+      description: Has deploys of the stack refused. Of the body only `Message` counts.
+      operationId: LockStack
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/project.Lock'
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/project.Stack'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Stacks and deploys
+      x-answered-by: the leader
+      x-audited: true
+      x-right: deploy
+  /skein/stacks/{id}/plan:
+    post:
+      description: Tells what a deploy of the project would change.
+      operationId: PlanStack
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+        - in: query
+          name: show-credentials
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/project.Project'
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/project.Plan'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Stacks and deploys
+      x-answered-by: the leader
+      x-audited: false
+      x-right: deploy; the project's grants
+  /skein/stacks/{id}/rollback:
+    post:
+      description: Deploys an earlier revision, or with `plan` tells what that would change.
+      operationId: RollBackStack
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+        - in: query
+          name: plan
+          schema:
+            type: string
+        - in: query
+          name: show-credentials
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/project.Rollback'
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                anyOf:
+                  - $ref: '#/components/schemas/project.Deploy'
+                  - $ref: '#/components/schemas/project.Plan'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Stacks and deploys
+      x-answered-by: the leader
+      x-audited: true
+      x-right: deploy; the stack revision's grants
+  /skein/stacks/{id}/turn:
+    get:
+      description: Takes a place in line for the word `key` and the duration `waited`, or keeps it for 20 s. `wait` waits up to 5 s for the turn, `leave` gives the place up. 409 if the stack is locked.
+      operationId: TakeTurn
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+        - in: query
+          name: key
+          schema:
+            type: string
+        - in: query
+          name: waited
+          schema:
+            type: string
+        - in: query
+          name: wait
+          schema:
+            type: string
+        - in: query
+          name: leave
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/project.Turn'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Stacks and deploys
+      x-answered-by: the leader
+      x-audited: false
+      x-right: deploy
+  /skein/stacks/{id}/unlock:
+    post:
+      description: Removes a stack's lock.
+      operationId: UnlockStack
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/project.Stack'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Stacks and deploys
+      x-answered-by: the leader
+      x-audited: true
+      x-right: deploy
+  /skein/tokens:
+    get:
+      description: Lists the users' tokens.
+      operationId: ListTokens
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: '#/components/schemas/account.Token'
+                type:
+                  - array
+                  - "null"
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Users and tokens
+      x-answered-by: the node, if it is a manager
+      x-audited: false
+      x-right: admin
+  /skein/tokens/{id}:
+    delete:
+      description: Revokes a token.
+      operationId: RemoveToken
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties: {}
+                type: object
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Users and tokens
+      x-answered-by: the node, if it is a manager
+      x-audited: true
+      x-right: admin
+  /skein/tokens/create:
+    post:
+      description: 'Makes a token: a secret, a certificate or a node.'
+      operationId: CreateToken
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/account.TokenRequest'
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/account.NewToken'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Users and tokens
+      x-answered-by: the node, if it is a manager
+      x-audited: true
+      x-right: admin
+  /skein/updates/{id}:
+    get:
+      description: Judges a service's update. `since` is its `UpdatedAt` before it; `wait` waits up to 20 s for the end.
+      operationId: GetVerdict
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+        - in: query
+          name: since
+          schema:
+            type: string
+        - in: query
+          name: wait
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/project.Verdict'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Services
+      x-answered-by: the leader
+      x-audited: false
+      x-right: read, for the service's stack
+  /skein/updates/{id}/plan:
+    post:
+      description: Tells what an update of the service would change.
+      operationId: PlanUpdate
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+        - in: query
+          name: show-credentials
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/swarm.ServiceSpec'
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/project.Plan'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Services
+      x-answered-by: the leader
+      x-audited: false
+      x-right: deploy; the grants of the service and the spec
+  /skein/upgrade:
+    get:
+      description: Tells how far the cluster is with a new version.
+      operationId: GetUpgrade
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/endpoint.UpgradeStatus'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - The cluster
+      x-answered-by: the node, if it is a manager
+      x-audited: false
+      x-right: admin
+    post:
+      description: Ends the time in which the former version can return, at once or later.
+      operationId: FinishUpgrade
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/endpoint.UpgradeRequest'
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/endpoint.UpgradeStatus'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - The cluster
+      x-answered-by: the node, if it is a manager
+      x-audited: true
+      x-right: admin
+  /skein/users:
+    get:
+      description: Lists users.
+      operationId: ListUsers
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: '#/components/schemas/account.User'
+                type:
+                  - array
+                  - "null"
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Users and tokens
+      x-answered-by: the node, if it is a manager
+      x-audited: false
+      x-right: admin
+  /skein/users/{id}:
+    delete:
+      description: Removes a user, and revokes their tokens.
+      operationId: RemoveUser
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties: {}
+                type: object
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Users and tokens
+      x-answered-by: the node, if it is a manager
+      x-audited: true
+      x-right: admin
+  /skein/users/create:
+    post:
+      description: Creates a user.
+      operationId: CreateUser
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/account.UserChange'
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties: {}
+                type: object
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Users and tokens
+      x-answered-by: the node, if it is a manager
+      x-audited: true
+      x-right: admin
+  /skein/users/update:
+    post:
+      description: Changes a user's roles and grants.
+      operationId: UpdateUser
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/account.UserChange'
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties: {}
+                type: object
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Users and tokens
+      x-answered-by: the node, if it is a manager
+      x-audited: true
+      x-right: admin
+  /skein/volumes/{id}/backup:
+    get:
+      description: Streams a volume. `pause=1` has its containers stand still, for at most `pause-limit`.
+      operationId: BackUpVolume
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+        - in: query
+          name: node
+          schema:
+            type: string
+        - in: query
+          name: pause
+          schema:
+            type: string
+        - in: query
+          name: pause-limit
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/octet-stream: {}
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Volumes
+      x-answered-by: the node, or that of `node`
+      x-audited: true
+      x-right: admin
+  /skein/volumes/{id}/file:
+    get:
+      description: Streams a regular file of a volume.
+      operationId: GetFile
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+        - in: query
+          name: node
+          schema:
+            type: string
+        - in: query
+          name: path
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/octet-stream: {}
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Volumes
+      x-answered-by: the node, or that of `node`
+      x-audited: true
+      x-right: admin
+  /skein/volumes/{id}/files:
+    get:
+      description: Lists a directory of a volume.
+      operationId: ListFiles
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+        - in: query
+          name: node
+          schema:
+            type: string
+        - in: query
+          name: path
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/endpoint.Listing'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Volumes
+      x-answered-by: the node, or that of `node`
+      x-audited: false
+      x-right: admin
+  /skein/volumes/{id}/restore:
+    post:
+      description: Makes a volume of a backup. `replace=1` puts one aside that is in the way.
+      operationId: RestoreVolume
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+        - in: query
+          name: node
+          schema:
+            type: string
+        - in: query
+          name: replace
+          schema:
+            type: string
+        - in: query
+          name: stack
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/octet-stream: {}
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/endpoint.VolumeRestored'
+          description: Done.
+        "204":
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Volumes
+      x-answered-by: the node, or that of `node`
+      x-audited: true
+      x-right: admin
+  /skein/volumes/move:
+    post:
+      description: Moves volumes to another node.
+      operationId: MoveVolumes
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/endpoint.VolumeMove'
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/endpoint.VolumeMove'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Volumes
+      x-answered-by: the node, if it is a manager
+      x-audited: true
+      x-right: admin
+  /skein/whoami:
+    get:
+      description: Shows the caller's name and rights.
+      operationId: WhoAmI
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/account.User'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Users and tokens
+      x-answered-by: a manager
+      x-audited: false
+      x-right: any
+security:
+  - {}
+  - token: []
+  - certificate: []
