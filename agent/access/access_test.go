@@ -20,6 +20,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 	"google.golang.org/grpc"
 
+	"skein/agent/dockerapi"
 	"skein/manager/api"
 	"skein/manager/api/endpoint"
 )
@@ -253,6 +254,28 @@ func TestEveryRule(t *testing.T) {
 		"/skein/services/shop_web/revisions", "/exec/shop_web/json", "/distribution/a/b/json"} {
 		if _, _, err := check("read", "", "GET "+path, ""); !errdefs.IsPermissionDenied(err) {
 			t.Errorf("%s for a reader: %v", path, err)
+		}
+	}
+}
+
+// hollow has the optional backends of the API, and panics when one is called.
+type hollow struct {
+	dockerapi.Archives
+	dockerapi.Limits
+	dockerapi.Builder
+}
+
+// A request that a rule allows reaches its handler without a router: here the path leads nowhere.
+func TestEveryRuleNamesAHandler(t *testing.T) {
+	docker := dockerapi.New(dockerapi.Config{Archives: hollow{}, Limits: hollow{}, Builder: hollow{}})
+	for pattern := range rules {
+		method, path, _ := strings.Cut(strings.Replace(pattern, "{id}", "web", 1), " ")
+		w, r := httptest.NewRecorder(), httptest.NewRequest(method, path, nil)
+		RouteOf(r).Apply(r)
+		r.URL.Path = "/v1.50/nowhere"
+		docker.ServeHTTP(w, r)
+		if strings.Contains(w.Body.String(), "page not found") && pattern != "GET /images/{id}/json" { // which is always refused
+			t.Errorf("the API has no pattern %s", pattern)
 		}
 	}
 }

@@ -61,8 +61,13 @@ func (rt Route) OnContainer() bool {
 	return rt.Ref != "" && (rt.Kind == "containers" || rt.Kind == "exec")
 }
 
-// Apply gives a request this route's path, in one spelling: what was checked is what the next router sees.
-func (rt Route) Apply(r *http.Request) { r.URL.Path, r.URL.RawPath = rt.path(), "" }
+// Apply gives a request this route's path in one spelling, for another node, and its pattern and id, by which this node's Docker API
+// takes it to its handler: what was checked is what is done.
+func (rt Route) Apply(r *http.Request) {
+	r.URL.Path, r.URL.RawPath = rt.path(), ""
+	r.Pattern = rt.Pattern(r.Method)
+	r.SetPathValue("id", rt.Ref)
+}
 
 func (rt Route) path() string {
 	if rt.Row != nil {

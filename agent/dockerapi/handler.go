@@ -71,7 +71,7 @@ func New(cfg Config) http.Handler {
 	}
 	h := &handlers{Config: cfg}
 	mux := http.NewServeMux()
-	taken := map[string]bool{}
+	byPattern := map[string]http.Handler{}
 	for _, table := range [][]route{
 		h.registryRoutes(),
 		h.buildRoutes(),
@@ -79,15 +79,22 @@ func New(cfg Config) http.Handler {
 		h.serviceRoutes(), h.taskRoutes(), h.volumeRoutes(), h.archiveRoutes(), h.limitRoutes(), h.dependencyRoutes(), missingRoutes(),
 	} {
 		for _, rt := range table {
-			if taken[rt.pattern] { // an optional backend is there: its route was first
+			if byPattern[rt.pattern] != nil { // an optional backend is there: its route was first
 				continue
 			}
-			taken[rt.pattern] = true
-			mux.Handle(rt.pattern, h.wrap(rt.handle))
+			byPattern[rt.pattern] = h.wrap(rt.handle)
+			mux.Handle(rt.pattern, byPattern[rt.pattern])
 		}
 	}
 	mux.Handle("/", h.wrap(func(http.ResponseWriter, *http.Request) error { return errkind.NotFound("page not found") }))
-	return h.front(mux)
+	return h.front(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		// A request whose rights were checked comes with its pattern and {id}, so its path is not read a second time.
+		next, checked := byPattern[r.Pattern]
+		if !checked {
+			next = mux
+		}
+		next.ServeHTTP(w, r)
+	}))
 }
 
 var versionPrefix = regexp.MustCompile(`^/v([0-9]{1,3})\.([0-9]{1,4})(/.*)$`)

@@ -25,7 +25,8 @@ func (h *handlers) imageRoutes() []route {
 		// Names of images have slashes, and net/http's patterns match a rest only at the end.
 		{"GET /images/{rest...}", byVerb(verbs{"json": h.imageInspect, "history": h.imageHistory, "get": h.imageSave, "attestations": h.imageAttestations})},
 		{"POST /images/{rest...}", byVerb(verbs{"tag": h.imageTag, "push": h.imagePush})},
-		{"DELETE /images/{name...}", h.imageRemove},
+		{"DELETE /images/{id...}", h.imageRemove},
+		{"GET /distribution/{id}/json", h.distribution},
 		{"GET /distribution/{rest...}", byVerb(verbs{"json": h.distribution})},
 	}
 }
@@ -33,7 +34,7 @@ func (h *handlers) imageRoutes() []route {
 // verbs are handlers by the last segment of a path.
 type verbs map[string]handler
 
-// byVerb splits {rest...} into {name} and a verb.
+// byVerb splits {rest...} into {id} and a verb.
 func byVerb(v verbs) handler {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		rest := r.PathValue("rest")
@@ -45,7 +46,7 @@ func byVerb(v verbs) handler {
 		if !ok {
 			return errkind.NotFound("page not found")
 		}
-		r.SetPathValue("name", rest[:i])
+		r.SetPathValue("id", rest[:i])
 		return next(w, r)
 	}
 }
@@ -155,7 +156,7 @@ func (h *handlers) imageLoad(w http.ResponseWriter, r *http.Request) error {
 // imageSave streams a tar file. An error before its first byte has its own status, a later one cuts the connection.
 func (h *handlers) imageSave(w http.ResponseWriter, r *http.Request) error {
 	refs := r.URL.Query()["names"]
-	if name := r.PathValue("name"); name != "" {
+	if name := r.PathValue("id"); name != "" {
 		refs = []string{name}
 	}
 	if len(refs) == 0 {
@@ -243,7 +244,7 @@ func (h *handlers) imageAttestations(w http.ResponseWriter, r *http.Request) err
 }
 
 func (h *handlers) imageTag(w http.ResponseWriter, r *http.Request) error {
-	ref, err := pathRef(r, "name")
+	ref, err := pathRef(r, "id")
 	if err != nil {
 		return err
 	}
@@ -277,7 +278,7 @@ func (h *handlers) imageRemove(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (h *handlers) distribution(w http.ResponseWriter, r *http.Request) error {
-	ref, err := pathRef(r, "name")
+	ref, err := pathRef(r, "id")
 	if err != nil {
 		return err
 	}

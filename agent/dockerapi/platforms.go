@@ -24,7 +24,7 @@ func platformsQuery(r *http.Request, key string) (out []ocispec.Platform, _ erro
 
 // variantsQuery reads the image that the path names and the platforms that the query asks for.
 func variantsQuery(r *http.Request, key string) (ref string, only []ocispec.Platform, err error) {
-	if ref, err = pathRef(r, "name"); err == nil {
+	if ref, err = pathRef(r, "id"); err == nil {
 		only, err = platformsQuery(r, key)
 	}
 	return ref, only, err

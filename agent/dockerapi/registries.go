@@ -46,7 +46,7 @@ func (h *handlers) imagePush(w http.ResponseWriter, r *http.Request) error {
 	if h.Registries == nil {
 		return errkind.NotBuilt("pushing an image is not built yet in Skein")
 	}
-	name, err := pathRef(r, "name")
+	name, err := pathRef(r, "id")
 	if err != nil {
 		return err
 	}

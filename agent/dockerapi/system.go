@@ -24,7 +24,8 @@ const infoTimeout = 2 * time.Second
 
 func (h *handlers) systemRoutes() []route {
 	return []route{
-		{"GET /_ping", h.ping}, // net/http serves HEAD by it
+		{"HEAD /_ping", h.ping},
+		{"GET /_ping", h.ping},
 		{"GET /version", h.version},
 		{"GET /info", h.info},
 		{"GET /events", h.events},
