@@ -6,11 +6,10 @@ import (
 	"math"
 	"time"
 
-	"github.com/containerd/errdefs"
-
 	"skein/agent/consent"
 	"skein/manager/api"
 	"skein/manager/api/recoverypb"
+	"skein/runtime/errkind"
 )
 
 // generation is what managers are told of the newest recovery of the cluster that this node knows.
@@ -102,11 +101,11 @@ func (a *Agent) Generation() uint64 {
 // checkCaller refuses the call of a stranger, or of a manager of the past.
 func (a *Agent) checkCaller(generation uint64, proof []byte) error {
 	if !a.proves(generation, proof) {
-		return api.Errorf(errdefs.ErrPermissionDenied, "follow the cluster's managers: the root that this node trusts does not vouch for generation %d", generation)
+		return errkind.Denied("follow the cluster's managers: the root that this node trusts does not vouch for generation %d", generation)
 	}
 	own := a.Generation()
 	if generation < own {
-		return api.Errorf(errdefs.ErrFailedPrecondition, "follow the cluster's managers: this node follows a later recovery, of %s", recoverypb.TimeOf(own).Format(time.RFC3339))
+		return errkind.Precondition("follow the cluster's managers: this node follows a later recovery, of %s", recoverypb.TimeOf(own).Format(time.RFC3339))
 	}
 	return nil
 }
@@ -117,7 +116,7 @@ const maxCallers = 16
 // FollowManagers takes a manager's call: it may have an address that this node does not know. A session that stands is left alone.
 func (a *Agent) FollowManagers(r *api.ManagersCall) error {
 	if len(r.Managers) == 0 || len(r.Managers) > maxCallers {
-		return api.Errorf(errdefs.ErrInvalidArgument, "follow the cluster's managers: the call names %d, want 1 to %d", len(r.Managers), maxCallers)
+		return errkind.Invalid("follow the cluster's managers: the call names %d, want 1 to %d", len(r.Managers), maxCallers)
 	}
 	err := a.checkCaller(r.Generation, r.Proof)
 	if err != nil {

@@ -4,10 +4,10 @@ import (
 	"context"
 	"io"
 
-	"github.com/containerd/errdefs"
 	"google.golang.org/grpc"
 
 	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 // VolumeMover gives away and takes volumes of this node; agent/engine implements it.
@@ -106,7 +106,7 @@ func (r *partReader) Read(p []byte) (int, error) {
 		}
 		part, err := r.stream.Recv()
 		if err == io.EOF {
-			err = api.Errorf(errdefs.ErrUnavailable, "the volume did not come whole")
+			err = errkind.Unavailable("the volume did not come whole")
 		}
 		if err != nil {
 			return 0, err

@@ -4,8 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/containerd/errdefs"
-
 	"skein/manager/api"
 	"skein/manager/store"
 	"skein/runtime/errkind"
@@ -13,7 +11,7 @@ import (
 )
 
 func errNoCaller() error {
-	return api.Errorf(errdefs.ErrUnauthenticated, "request without a caller")
+	return errkind.Unauthenticated("request without a caller")
 }
 
 // standing is what the store knows of a node.
@@ -84,9 +82,9 @@ func (m *Manager) roleNow(id api.NodeIdentity) (role string, certain bool, err e
 	case s.returns && id.Role == api.RoleWorker:
 		return api.RoleWorker, true, nil // the dispatcher takes it back
 	case s.returns && m.IsLeader():
-		return "", true, api.Errorf(errdefs.ErrPermissionDenied, "node %s joined after the state that the cluster was recovered from: it is taken back as a worker first", nodeID)
+		return "", true, errkind.Denied("node %s joined after the state that the cluster was recovered from: it is taken back as a worker first", nodeID)
 	case s.removed, !s.blank && m.IsLeader():
-		return "", true, api.Errorf(errdefs.ErrPermissionDenied, "node %s was removed from the cluster: it must join again", nodeID)
+		return "", true, errkind.Denied("node %s was removed from the cluster: it must join again", nodeID)
 	}
 	unknown := "node " + nodeID + " is not known to this manager"
 	if m.LeaderAddr() != "" {
@@ -109,7 +107,7 @@ func (m *Manager) admitRaft(id api.NodeIdentity, incoming bool) error {
 	s := m.standing(id.NodeID)
 	former := s.former || s.returns && !m.isMember(id.NodeID) && (leader != "" && leader != id.NodeID || len(m.Managers()) == 1)
 	if former && incoming {
-		return api.Errorf(errdefs.ErrPermissionDenied, "raft stream of node %q: its log is of the time before the cluster was recovered: it must come back as a worker first", id.NodeID)
+		return errkind.Denied("raft stream of node %q: its log is of the time before the cluster was recovered: it must come back as a worker first", id.NodeID)
 	}
 	return m.mayStream(id, !former && leader != "" && leader != id.NodeID && !m.isMember(id.NodeID))
 }
@@ -117,7 +115,7 @@ func (m *Manager) admitRaft(id api.NodeIdentity, incoming bool) error {
 // mayStream decides. outsider says that this manager hears from a leader, another node, and the node is not in the group.
 func (m *Manager) mayStream(id api.NodeIdentity, outsider bool) error {
 	denied := func(why string) error {
-		return api.Errorf(errdefs.ErrPermissionDenied, "raft stream of node %q: %s", id.NodeID, why)
+		return errkind.Denied("raft stream of node %q: %s", id.NodeID, why)
 	}
 	switch s := m.standing(id.NodeID); {
 	case id.NodeID == "" || id.ClusterID != m.cfg.ClusterID:

@@ -8,13 +8,12 @@ import (
 	"sync"
 	"time"
 
-	"github.com/containerd/errdefs"
-
 	"skein/manager/api"
 	"skein/manager/api/recoverypb"
 	"skein/manager/authz"
 	"skein/manager/ca"
 	"skein/manager/store"
+	"skein/runtime/errkind"
 )
 
 // prover signs the cluster's generation for agents, once for each root.
@@ -77,7 +76,7 @@ func (m *Manager) standDown(generation uint64) error {
 }
 
 func errPast(generation uint64) error {
-	return api.Errorf(errdefs.ErrFailedPrecondition, "this manager's state is of the time before the cluster was recovered, on %s: it takes part again when a manager of the recovered cluster reaches it; "+
+	return errkind.Precondition("this manager's state is of the time before the cluster was recovered, on %s: it takes part again when a manager of the recovered cluster reaches it; "+
 		"if none does, see \"A manager that cannot take part\" in docs/operations.md",
 		recoverypb.TimeOf(generation).Format(time.RFC3339))
 }

@@ -8,7 +8,6 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
@@ -16,6 +15,7 @@ import (
 	"skein/manager/control"
 	"skein/manager/keyring"
 	"skein/manager/store"
+	"skein/runtime/errkind"
 )
 
 // Defaults of a new cluster. The overlay pool has 2,048 networks of the default size, the mesh pool a /22 for each of 4,096 nodes.
@@ -90,7 +90,7 @@ func (m *Manager) InitCluster(ctx context.Context, s InitSpec) error {
 
 func (m *Manager) initCluster(ctx context.Context, s InitSpec) error {
 	if s.Seed == nil || s.Seed.NodeID != m.cfg.NodeID || s.Seed.ClusterID != m.cfg.ClusterID {
-		return api.Errorf(errdefs.ErrInvalidArgument, "the seed is not that of this node's certificate")
+		return errkind.Invalid("the seed is not that of this node's certificate")
 	}
 	c, err := s.cluster()
 	if err != nil {
@@ -168,7 +168,7 @@ func (s *InitSpec) cluster() (*api.ClusterRecord, error) {
 		c.DataPort = s.DataPort
 	}
 	if c.DataPort > 65535 {
-		return nil, api.Errorf(errdefs.ErrInvalidArgument, "data path port %d: want 1 to 65535", c.DataPort)
+		return nil, errkind.Invalid("data path port %d: want 1 to 65535", c.DataPort)
 	}
 	if c.SpecJson, err = json.Marshal(spec); err != nil {
 		return nil, err

@@ -3,12 +3,12 @@ package manager
 import (
 	"context"
 
-	"github.com/containerd/errdefs"
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
 	"skein/manager/authz"
+	"skein/runtime/errkind"
 )
 
 // Control is a client of the control service for this node's own API socket: without a network, but with the same checks and forwarding as
@@ -56,7 +56,7 @@ func (c *localConn) Invoke(ctx context.Context, method string, args, reply any, 
 			return nil
 		}
 	}
-	return api.Errorf(errdefs.ErrNotImplemented, "%s: no such method here", method)
+	return errkind.NotBuilt("%s: no such method here", method)
 }
 
 func (c *localConn) chain(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
@@ -67,5 +67,5 @@ func (c *localConn) chain(ctx context.Context, req any, info *grpc.UnaryServerIn
 
 // NewStream is not needed by any of them.
 func (c *localConn) NewStream(context.Context, *grpc.StreamDesc, string, ...grpc.CallOption) (grpc.ClientStream, error) {
-	return nil, api.Errorf(errdefs.ErrNotImplemented, "no streams within this process")
+	return nil, errkind.NotBuilt("no streams within this process")
 }

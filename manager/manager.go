@@ -17,7 +17,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/events"
 	"github.com/moby/moby/api/types/swarm"
 	"google.golang.org/grpc"
@@ -41,6 +40,7 @@ import (
 	"skein/manager/recall"
 	"skein/manager/store"
 	"skein/manager/users"
+	"skein/runtime/errkind"
 )
 
 // Config of a Manager. All but Join, Disconnect and Logger are required.
@@ -333,7 +333,7 @@ func (m *Manager) node() (*consensus.Node, error) {
 		return nil, errPast(m.superseded)
 	}
 	if m.raft == nil {
-		return nil, api.Errorf(errdefs.ErrUnavailable, "this manager is starting or stopping; try again")
+		return nil, errkind.Unavailable("this manager is starting or stopping; try again")
 	}
 	return m.raft, nil
 }

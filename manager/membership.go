@@ -4,12 +4,12 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/containerd/errdefs"
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
 	"skein/manager/store"
 	"skein/runtime/backoff"
+	"skein/runtime/errkind"
 )
 
 // membership implements api.MembershipServer, on the leader. authz has checked that a manager asks for itself.
@@ -25,7 +25,7 @@ func (s *membership) Join(ctx context.Context, r *api.MemberRequest) (*api.Membe
 		return nil, err
 	}
 	if s.m.clones.Elsewhere(r.NodeId, r.RaftAddr) { // a clone; or it has moved, and its agent is about to say so
-		return nil, api.Errorf(errdefs.ErrUnavailable, "join the raft group: node %s has a session from another address than %s", r.NodeId, r.RaftAddr)
+		return nil, errkind.Unavailable("join the raft group: node %s has a session from another address than %s", r.NodeId, r.RaftAddr)
 	}
 	if err := s.noteAddress(ctx, r); err != nil {
 		return nil, err
@@ -44,11 +44,11 @@ func (s *membership) noteAddress(ctx context.Context, r *api.MemberRequest) erro
 		n := tx.Node(r.NodeId)
 		switch {
 		case n == nil:
-			return api.Errorf(errdefs.ErrPermissionDenied, "join the raft group: node %s is not part of the cluster", r.NodeId)
+			return errkind.Denied("join the raft group: node %s is not part of the cluster", r.NodeId)
 		case n.Role != api.RoleManager:
-			return api.Errorf(errdefs.ErrPermissionDenied, "join the raft group: node %s is a %s", n.Hostname, n.Role)
+			return errkind.Denied("join the raft group: node %s is a %s", n.Hostname, n.Role)
 		case max(1, r.FeatureLevel) < tx.Cluster().GetFeatureLevel():
-			return api.Errorf(errdefs.ErrFailedPrecondition, "join the raft group: the version of skein on node %s knows feature level %d, the cluster uses level %d: "+
+			return errkind.Precondition("join the raft group: the version of skein on node %s knows feature level %d, the cluster uses level %d: "+
 				"install the version of the other managers on that node", n.Hostname, max(1, r.FeatureLevel), tx.Cluster().GetFeatureLevel())
 		case n.RpcAddr == r.RaftAddr && n.FeatureLevel == r.FeatureLevel:
 			return nil

@@ -7,12 +7,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/containerd/errdefs"
-
 	"skein/manager/api"
 	"skein/manager/consensus"
 	"skein/manager/store"
 	"skein/runtime/backoff"
+	"skein/runtime/errkind"
 )
 
 // Bounds of making the group follow the roles in the store.
@@ -63,7 +62,7 @@ func (m *Manager) settleGroup(ctx context.Context, node *consensus.Node) error {
 		return m.giveVotes(ctx, node, peers)
 	}
 	if len(out) == len(peers) {
-		return api.Errorf(errdefs.ErrFailedPrecondition, "no member of the raft group has the role of a manager: promote one with \"docker node promote\"")
+		return errkind.Precondition("no member of the raft group has the role of a manager: promote one with \"docker node promote\"")
 	}
 	ctx, cancel := context.WithTimeout(ctx, groupStep)
 	defer cancel()
@@ -155,14 +154,14 @@ func (m *Manager) awaitOut(ctx context.Context, nodeID string) error {
 		changed := m.Changed()
 		switch {
 		case !m.IsLeader():
-			return api.NotDone(api.Errorf(errdefs.ErrUnavailable, "renew certificate: this manager is not the leader; try again"))
+			return api.NotDone(errkind.Unavailable("renew certificate: this manager is not the leader; try again"))
 		case !m.isMember(nodeID):
 			return nil
 		}
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return api.Errorf(errdefs.ErrUnavailable, "renew certificate: node %s is still a member of the raft group; try again", nodeID)
+			return errkind.Unavailable("renew certificate: node %s is still a member of the raft group; try again", nodeID)
 		}
 	}
 }

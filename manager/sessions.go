@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
@@ -13,6 +12,7 @@ import (
 	"skein/manager/authz"
 	"skein/manager/clones"
 	"skein/manager/store"
+	"skein/runtime/errkind"
 )
 
 type sessionStream = grpc.BidiStreamingServer[api.AgentMessage, api.ManagerMessage]
@@ -34,7 +34,7 @@ func (s sessions) Session(stream sessionStream) error {
 		if own && recoverypb.AddressOf(md) == m.cfg.RPCAddr { // and no clone of it
 			return m.standDown(generation)
 		}
-		return api.Errorf(errdefs.ErrUnavailable, "this manager's state is of the time before the cluster was recovered, on %s", recoverypb.TimeOf(generation).Format(time.RFC3339))
+		return errkind.Unavailable("this manager's state is of the time before the cluster was recovered, on %s", recoverypb.TimeOf(generation).Format(time.RFC3339))
 	}
 	_, decides := recoverypb.ConsentOf(md)
 	if !decides && generation < m.Generation() && m.recall.Contested() { // a node of an older version follows whoever it meets
@@ -102,6 +102,6 @@ func (f followers) stream(srv any, ss grpc.ServerStream, _ *grpc.StreamServerInf
 }
 
 func errNotFollowed(generation uint64) error {
-	return api.Errorf(errdefs.ErrUnavailable, "this manager leads a cluster that was recovered on %s, which the node does not follow yet: see \"skein swarm recovery\" there",
+	return errkind.Unavailable("this manager leads a cluster that was recovered on %s, which the node does not follow yet: see \"skein swarm recovery\" there",
 		recoverypb.TimeOf(generation).Format(time.RFC3339))
 }

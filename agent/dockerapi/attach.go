@@ -7,11 +7,9 @@ import (
 	"net/http"
 	"sync"
 
-	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/container"
 
 	"skein/agent/dockerapi/conns"
-	"skein/manager/api"
 	"skein/runtime/errkind"
 )
 
@@ -151,13 +149,13 @@ func (h *handlers) execStart(w http.ResponseWriter, r *http.Request) error {
 	case err != nil:
 		return err
 	case ex.Running:
-		return api.Errorf(errdefs.ErrConflict, "Error: Exec command %s is already running", id)
+		return errkind.Conflict("Error: Exec command %s is already running", id)
 	case ex.ExitCode != nil:
-		return api.Errorf(errdefs.ErrConflict, "Error: Exec command %s has already run", id)
+		return errkind.Conflict("Error: Exec command %s has already run", id)
 	case c.State != nil && !c.State.Running:
-		return api.Errorf(errdefs.ErrConflict, "container %s is not running", c.ID)
+		return errkind.Conflict("container %s is not running", c.ID)
 	case c.State != nil && c.State.Paused:
-		return api.Errorf(errdefs.ErrConflict, "Container %s is paused, unpause the container before exec", c.ID)
+		return errkind.Conflict("Container %s is paused, unpause the container before exec", c.ID)
 	}
 	if req.Detach {
 		if err := h.Containers.ExecStart(r.Context(), id, req, Streams{}); err != nil {

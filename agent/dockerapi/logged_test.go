@@ -7,11 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/containerd/errdefs"
-
 	"skein/agent/dockerapi"
 	"skein/agent/dockerapi/dockerapitest"
-	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 // Only the daemon's own failures are errors in its log.
@@ -23,9 +21,9 @@ func TestLevelsOfFailures(t *testing.T) {
 		err   error
 		level string
 	}{
-		{api.Errorf(errdefs.ErrUnavailable, "the cluster has no leader"), "level=WARN"},
+		{errkind.Unavailable("the cluster has no leader"), "level=WARN"},
 		{errors.New("disk on fire"), "level=ERROR"},
-		{api.Errorf(errdefs.ErrInvalidArgument, "no"), ""},
+		{errkind.Invalid("no"), ""},
 	} {
 		log.Reset()
 		c.NetworksErr = w.err

@@ -5,15 +5,13 @@ import (
 	"net/url"
 	"testing"
 
-	"github.com/containerd/errdefs"
-
-	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 // A list without the cluster's networks would tell a client that they are gone.
 func TestNetworksWithoutQuorum(t *testing.T) {
 	_, c, h := newHandler()
-	c.NetworksErr = api.Errorf(errdefs.ErrUnavailable, "the cluster has no leader")
+	c.NetworksErr = errkind.Unavailable("the cluster has no leader")
 	for query, want := range map[string]int{
 		"": http.StatusServiceUnavailable, `{"name":["web"]}`: http.StatusServiceUnavailable, `{"scope":["swarm"]}`: http.StatusServiceUnavailable,
 		`{"driver":["overlay","bridge"]}`: http.StatusServiceUnavailable, `{"scope":["local"]}`: http.StatusOK, `{"driver":["bridge"]}`: http.StatusOK,

@@ -14,13 +14,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/pkg/stdcopy"
 	"github.com/moby/moby/api/types/events"
 
 	"skein/agent/dockerapi"
 	"skein/agent/dockerapi/dockerapitest"
-	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 // serve runs the API on a unix socket, as the daemon does.
@@ -176,14 +175,14 @@ func TestServiceLogs(t *testing.T) {
 	if strings.LastIndex(order, "out of") > strings.Index(order, "err of") {
 		t.Errorf("lines are not in order: %q", order)
 	}
-	c.AgentErr = api.Errorf(errdefs.ErrUnavailable, "connection refused")
+	c.AgentErr = errkind.Unavailable("connection refused")
 	w = do(h, "GET", "/tasks/"+c.Tasks[0].ID+"/logs?stdout=1", "")
 	_, err := stdcopy.StdCopy(io.Discard, io.Discard, w.Body)
 	if err == nil || !strings.Contains(err.Error(), "incomplete log stream") || !strings.Contains(err.Error(), dockerapitest.NodeID+": connection refused") {
 		t.Errorf("unreachable node: %v", err)
 	}
 	// The logs of a removed node are gone for good. That is worth a word only to one who asks for nothing else.
-	c.AgentErr = api.Errorf(errdefs.ErrNotFound, "node gone not found")
+	c.AgentErr = errkind.NotFound("node gone not found")
 	w = do(h, "GET", "/tasks/"+c.Tasks[0].ID+"/logs?stdout=1", "")
 	if _, err = stdcopy.StdCopy(io.Discard, io.Discard, w.Body); err == nil || !strings.Contains(err.Error(), "was removed from the cluster") {
 		t.Errorf("logs of a removed node alone: %v", err)

@@ -234,7 +234,7 @@ func (h *handlers) nodeRemove(_ http.ResponseWriter, r *http.Request) error {
 // decodeObject reads an object that came over the control service.
 func decodeObject(raw []byte, v any, what string) error {
 	if err := json.Unmarshal(raw, v); err != nil {
-		return api.Errorf(errdefs.ErrInternal, "the manager's answer for %s cannot be read: %v", what, err)
+		return errkind.New(errdefs.ErrInternal, "the manager's answer for %s cannot be read: %v", what, err)
 	}
 	return nil
 }

@@ -10,11 +10,9 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/containerd/errdefs"
-
 	"skein/agent/dockerapi"
-	"skein/manager/api"
 	"skein/manager/api/endpoint"
+	"skein/runtime/errkind"
 )
 
 const (
@@ -50,7 +48,7 @@ func (c *call) relay(conn Conn, peer string, header http.Header) error {
 
 	resp, err := http.ReadResponse(up.in, req)
 	if err != nil {
-		return api.Errorf(errdefs.ErrUnavailable, "%s did not answer: %v: the request may have been carried out", peer, err)
+		return errkind.Unavailable("%s did not answer: %v: the request may have been carried out", peer, err)
 	}
 	limit.N = math.MaxInt64
 	switch code := resp.StatusCode; {
@@ -58,7 +56,7 @@ func (c *call) relay(conn Conn, peer string, header http.Header) error {
 		<-sent
 		return dockerapi.Splice(ctx, c.w, streamHead(resp), up)
 	case code < 200, code/100 == 3 && code != http.StatusNotModified: // a client would follow a redirect with its own rights
-		return api.Errorf(errdefs.ErrUnavailable, "%s answered with the unexpected status %d", peer, code)
+		return errkind.Unavailable("%s answered with the unexpected status %d", peer, code)
 	}
 	copyHeaders(c.w.Header(), resp.Header, answerHeaders)
 	c.w.WriteHeader(resp.StatusCode)

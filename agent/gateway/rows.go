@@ -7,8 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/containerd/errdefs"
-
 	"skein/agent/skeinapi"
 	"skein/manager/api"
 	"skein/manager/api/endpoint"
@@ -121,9 +119,9 @@ func (c *call) relayToNode(id string) error {
 	case err == nil:
 		return c.relay(conn, "node "+id, http.Header{authorHeader: {string(author)}})
 	case c.by() == endpoint.NodeInQuery:
-		return errkind.New(errdefs.ErrUnavailable, "volume %s: no connection to its node at %s: %v", c.route.Ref, addr, err)
+		return errkind.Unavailable("volume %s: no connection to its node at %s: %v", c.route.Ref, addr, err)
 	}
-	return errkind.New(errdefs.ErrUnavailable, "no connection to %s: %v", addr, err)
+	return errkind.Unavailable("no connection to %s: %v", addr, err)
 }
 
 func listContainers(_ context.Context, c *call) ([]api.TaskContainer, error) {

@@ -6,13 +6,13 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/containerd/errdefs"
 	"golang.org/x/sys/unix"
 
 	"skein/agent/dockerapi"
 	"skein/manager/api"
 	"skein/manager/api/account"
 	"skein/manager/api/endpoint"
+	"skein/runtime/errkind"
 )
 
 // Socket is the handler of the node's unix socket. Whoever can open that is root on the node, and on a manager an admin of the cluster.
@@ -40,7 +40,7 @@ func (c *call) fromSocket() error {
 	case token == nil: // the node's own answers do not depend on managers
 		return c.serveHere()
 	}
-	return api.Errorf(errdefs.ErrUnavailable, "pass the request on to a manager: %v: try again, or ask on a manager", err)
+	return errkind.Unavailable("pass the request on to a manager: %v: try again, or ask on a manager", err)
 }
 
 // token is the proof of the request's token, nil without one. An empty token is a wrong one: an unset variable must not make an admin.

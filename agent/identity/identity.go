@@ -27,6 +27,7 @@ import (
 	"github.com/containerd/errdefs"
 
 	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 // Files below the state directory.
@@ -89,7 +90,7 @@ func Load(stateDir string, vault Vault) (*Identity, error) {
 	}
 	nodePEM, err := readFile(filepath.Join(dir, nodeFile))
 	if errors.Is(err, os.ErrNotExist) {
-		return nil, api.Errorf(errdefs.ErrNotFound, "load identity: %s holds none: this node is in no cluster", dir)
+		return nil, errkind.NotFound("load identity: %s holds none: this node is in no cluster", dir)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("load identity: %w", err)

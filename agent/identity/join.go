@@ -15,11 +15,11 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/containerd/errdefs"
 	"google.golang.org/grpc"
 
 	"skein/agent/transport"
 	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 // Request is a fresh key and the signing request for it.
@@ -84,7 +84,7 @@ func join(ctx context.Context, addr, token string, o JoinOptions) (*Identity, er
 		return nil, err
 	}
 	if Exists(o.StateDir) {
-		return nil, api.Errorf(errdefs.ErrFailedPrecondition, "This node is already part of a swarm. Use \"docker swarm leave\" to leave this swarm and join another one.")
+		return nil, errkind.Precondition("This node is already part of a swarm. Use \"docker swarm leave\" to leave this swarm and join another one.")
 	}
 	if err := fillAddresses(addr, &o); err != nil {
 		return nil, err
@@ -137,7 +137,7 @@ func fetchRoot(ctx context.Context, addr string, tok api.JoinToken, dial dialFun
 		return nil, errors.New("root certificate: not exactly one PEM certificate")
 	}
 	if !tok.MatchesRoot(root.Raw) {
-		return nil, api.Errorf(errdefs.ErrPermissionDenied, "remote CA does not match the join token's digest: the address is of another cluster, or the token is old (the secret was not sent); compare the address, or get the current token with \"docker swarm join-token worker\" on a manager")
+		return nil, errkind.Denied("remote CA does not match the join token's digest: the address is of another cluster, or the token is old (the secret was not sent); compare the address, or get the current token with \"docker swarm join-token worker\" on a manager")
 	}
 	return root, nil
 }
@@ -192,7 +192,7 @@ func pendingRequest(dir string) (*Request, error) {
 func fillAddresses(manager string, o *JoinOptions) error {
 	host, port, err := net.SplitHostPort(o.RPCAddr)
 	if err != nil {
-		return api.Errorf(errdefs.ErrInvalidArgument, "advertise address %q: want host:port", o.RPCAddr)
+		return errkind.Invalid("advertise address %q: want host:port", o.RPCAddr)
 	}
 	if ip := net.ParseIP(host); host == "" || (ip != nil && ip.IsUnspecified()) {
 		c, err := net.Dial("udp", manager) // sends nothing; asks the kernel for the route

@@ -7,9 +7,8 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/containerd/errdefs"
-
 	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 // ServerTLS is the configuration of this node's port: our newest certificate; clients may come without one (authz and transport decide
@@ -69,7 +68,7 @@ func (i *Identity) verify(t *trust, certs []*x509.Certificate, usage x509.ExtKey
 		return err
 	}
 	if id.ClusterID != i.ClusterID() {
-		return api.Errorf(errdefs.ErrUnauthenticated, "node %s is of cluster %s, we are of %s", id.NodeID, id.ClusterID, i.ClusterID())
+		return errkind.Unauthenticated("node %s is of cluster %s, we are of %s", id.NodeID, id.ClusterID, i.ClusterID())
 	}
 	return nil
 }

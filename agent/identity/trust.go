@@ -11,9 +11,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/containerd/errdefs"
-
 	"skein/manager/api"
+	"skein/runtime/errkind"
 	"skein/runtime/reason"
 )
 
@@ -160,10 +159,10 @@ func splitGossip(b []byte) ([][]byte, error) {
 // Behind the leaf there may be certificates of a root that we do not know yet, signed by one that we do.
 func verifyPeer(t *trust, certs []*x509.Certificate, usage x509.ExtKeyUsage, role string) (api.NodeIdentity, error) {
 	if len(certs) == 0 {
-		return api.NodeIdentity{}, api.Errorf(errdefs.ErrUnauthenticated, "the other side shows no certificate")
+		return api.NodeIdentity{}, errkind.Unauthenticated("the other side shows no certificate")
 	}
 	if len(certs) > maxChain {
-		return api.NodeIdentity{}, api.Errorf(errdefs.ErrUnauthenticated, "the other side shows %d certificates, at most %d are looked at", len(certs), maxChain)
+		return api.NodeIdentity{}, errkind.Unauthenticated("the other side shows %d certificates, at most %d are looked at", len(certs), maxChain)
 	}
 	between := x509.NewCertPool()
 	for _, c := range certs[1:] {
@@ -177,7 +176,7 @@ func verifyPeer(t *trust, certs []*x509.Certificate, usage x509.ExtKeyUsage, rol
 		return api.NodeIdentity{}, err
 	}
 	if role != "" && id.Role != role {
-		return api.NodeIdentity{}, api.Errorf(errdefs.ErrUnauthenticated, "node %s is a %s, want a %s", id.NodeID, id.Role, role)
+		return api.NodeIdentity{}, errkind.Unauthenticated("node %s is a %s, want a %s", id.NodeID, id.Role, role)
 	}
 	return id, nil
 }
@@ -186,7 +185,7 @@ func verifyPeer(t *trust, certs []*x509.Certificate, usage x509.ExtKeyUsage, rol
 func explained(leaf *x509.Certificate, err error) error {
 	var invalid x509.CertificateInvalidError
 	if errors.As(err, &invalid) && invalid.Reason == x509.Expired {
-		err := api.Errorf(errdefs.ErrUnauthenticated, "the other side's certificate is good from %s to %s, and this node's clock says %s: one of the clocks is wrong, or that node was away too long: a manager renews its own certificate, a worker must leave and join again",
+		err := errkind.Unauthenticated("the other side's certificate is good from %s to %s, and this node's clock says %s: one of the clocks is wrong, or that node was away too long: a manager renews its own certificate, a worker must leave and join again",
 			leaf.NotBefore.UTC().Format(time.RFC3339), leaf.NotAfter.UTC().Format(time.RFC3339), time.Now().UTC().Format(time.RFC3339))
 		return reason.CertificateExpired.Mark(err)
 	}

@@ -13,7 +13,6 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"skein/agent/dockerapi"
-	"skein/manager/api"
 	"skein/runtime/errkind"
 	store "skein/runtime/image"
 )
@@ -160,7 +159,7 @@ func referenceMatches(pattern, name string) bool {
 func (b *Backend) get(ctx context.Context, ref string) (store.Image, error) {
 	img, err := b.Store.Get(ctx, ref)
 	if errdefs.IsNotFound(err) {
-		return img, api.Errorf(errdefs.ErrNotFound, "No such image: %s", ref)
+		return img, errkind.NotFound("No such image: %s", ref)
 	}
 	return img, err
 }

@@ -19,7 +19,6 @@ import (
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"skein/agent/dockerapi"
-	"skein/manager/api"
 	"skein/runtime/errkind"
 	"skein/runtime/image/commit"
 )
@@ -201,7 +200,7 @@ func download(ctx context.Context, from string) (io.ReadCloser, error) {
 	}
 	resp, err := http.DefaultClient.Do(r)
 	if err != nil {
-		return nil, api.Errorf(errdefs.ErrUnavailable, "download: %v", err) // it names the address
+		return nil, errkind.Unavailable("download: %v", err) // it names the address
 	}
 	if resp.StatusCode != http.StatusOK {
 		resp.Body.Close()
@@ -209,7 +208,7 @@ func download(ctx context.Context, from string) (io.ReadCloser, error) {
 		if resp.StatusCode == http.StatusNotFound {
 			kind = errdefs.ErrNotFound
 		}
-		return nil, api.Errorf(kind, "download %s: the server answers %s", from, resp.Status)
+		return nil, errkind.New(kind, "download %s: the server answers %s", from, resp.Status)
 	}
 	return resp.Body, nil
 }

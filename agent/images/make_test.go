@@ -24,7 +24,7 @@ import (
 
 	"skein/agent/dockerapi"
 	"skein/agent/dockerapi/dockerapitest"
-	"skein/manager/api"
+	"skein/runtime/errkind"
 	"skein/runtime/image"
 )
 
@@ -40,7 +40,7 @@ func (f *fakeContainers) ContainerInspect(_ context.Context, ref string, _ bool)
 	defer f.mu.Unlock()
 	c, ok := f.all[ref]
 	if !ok {
-		return c, api.Errorf(errdefs.ErrNotFound, "No such container: %s", ref)
+		return c, errkind.NotFound("No such container: %s", ref)
 	}
 	return c, nil
 }

@@ -14,7 +14,6 @@ import (
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"skein/agent/dockerapi"
-	"skein/manager/api"
 	"skein/runtime/errkind"
 	store "skein/runtime/image"
 )
@@ -149,10 +148,10 @@ func (b *Backend) checkUnused(ctx context.Context, ref string, lost []store.Imag
 	for _, img := range lost {
 		for _, u := range uses[img.ID.String()] {
 			if u.active {
-				return api.Errorf(errdefs.ErrConflict, "conflict: unable to delete %s (cannot be forced) - image is being used by running container %s", ref, u.id[:12])
+				return errkind.Conflict("conflict: unable to delete %s (cannot be forced) - image is being used by running container %s", ref, u.id[:12])
 			}
 			if !force {
-				return api.Errorf(errdefs.ErrConflict, "conflict: unable to remove repository reference %q (must force) - container %s is using its referenced image %s", ref, u.id[:12], img.ID.Encoded()[:12])
+				return errkind.Conflict("conflict: unable to remove repository reference %q (must force) - container %s is using its referenced image %s", ref, u.id[:12], img.ID.Encoded()[:12])
 			}
 		}
 	}

@@ -10,11 +10,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/registry"
 
 	"skein/agent/dockerapi"
-	"skein/manager/api"
 	"skein/runtime/errkind"
 )
 
@@ -49,19 +47,19 @@ func (b *Backend) ImageSearch(ctx context.Context, term string, limit int, f doc
 	}
 	resp, err := home.Client.Do(r)
 	if err != nil {
-		return nil, api.Errorf(errdefs.ErrUnavailable, "search registry %s: %v", host, err)
+		return nil, errkind.Unavailable("search registry %s: %v", host, err)
 	}
 	defer resp.Body.Close()
 	switch resp.StatusCode {
 	case http.StatusOK:
 	case http.StatusNotFound:
-		return nil, api.Errorf(errdefs.ErrNotImplemented, "registry %s has no search: look at its web page, or name the image", host)
+		return nil, errkind.NotBuilt("registry %s has no search: look at its web page, or name the image", host)
 	default:
-		return nil, api.Errorf(errdefs.ErrUnavailable, "search registry %s: it answers %s", host, resp.Status)
+		return nil, errkind.Unavailable("search registry %s: it answers %s", host, resp.Status)
 	}
 	var found registry.SearchResults
 	if err := json.NewDecoder(io.LimitReader(resp.Body, maxSearchAnswer)).Decode(&found); err != nil {
-		return nil, api.Errorf(errdefs.ErrUnavailable, "search registry %s: its answer is not a list of images: %v", host, err)
+		return nil, errkind.Unavailable("search registry %s: its answer is not a list of images: %v", host, err)
 	}
 	out := slices.DeleteFunc(found.Results, func(r registry.SearchResult) bool { return !keep(r) })
 	return out[:min(len(out), limit)], nil

@@ -65,7 +65,7 @@ func (s *server) upgrade(ctx context.Context, _ Request, req endpoint.UpgradeReq
 	}
 	st, err := ctl.Upgrade(ctx, &api.UpgradeRequest{Finish: req.Finish, AfterNanos: int64(req.After)})
 	if errdefs.IsNotImplemented(err) {
-		return out, errkind.New(errdefs.ErrFailedPrecondition, "the managers' leader runs an older version of Skein, which cannot tell of "+
+		return out, errkind.Precondition("the managers' leader runs an older version of Skein, which cannot tell of " +
 			"upgrades: install the new one on all managers first; \"skein node ls\" shows their versions")
 	}
 	out = endpoint.UpgradeStatus{Level: st.GetLevel(), Known: st.GetKnown(), RisesAt: timeOrNil(st.GetUntil()), Nodes: []endpoint.NodeBuild{}}

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/registry"
 	"github.com/moby/moby/api/types/swarm"
 	"google.golang.org/grpc"
@@ -42,7 +41,7 @@ type door struct {
 func (d *door) Login(_ context.Context, a registry.AuthConfig) (string, error) {
 	d.tried = a.Username
 	if a.Password != "good" {
-		return "", errkind.New(errdefs.ErrUnauthenticated, "incorrect username or password")
+		return "", errkind.Unauthenticated("incorrect username or password")
 	}
 	return "", nil
 }

@@ -13,8 +13,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/containerd/errdefs"
-
 	"skein/manager/api"
 	"skein/manager/api/alert"
 	"skein/manager/feature"
@@ -59,7 +57,7 @@ func (s server) setReceiver(ctx context.Context, req feature.Request, r alert.Re
 	}
 	_, err = s.Store.Update(ctx, func(tx store.WriteTx) error {
 		if level := tx.Cluster().GetFeatureLevel(); level < api.LevelGates && (format != "" || r.Root != "" || r.Insecure) {
-			return api.Errorf(errdefs.ErrFailedPrecondition, "receiver %s: #format=, --ca-root and --insecure need feature level %d, the cluster has %d: "+api.LevelAdvice, r.Name, api.LevelGates, level)
+			return api.LevelTooLow("receiver %s: #format=, --ca-root and --insecure need feature level %d, the cluster has %d", r.Name, api.LevelGates, level)
 		}
 		if names := receivers.Names(tx, ""); len(names) >= maxReceivers && !slices.Contains(names, r.Name) {
 			return errkind.Conflict("the cluster has %d receivers, which is the limit: remove one", len(names))

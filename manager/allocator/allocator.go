@@ -9,13 +9,11 @@
 package allocator
 
 import (
-	"fmt"
 	"net/netip"
 	"time"
 
-	"github.com/containerd/errdefs"
-
 	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 // Bounds and defaults. They are part of the log's meaning: changing one changes what old entries do, so it needs a feature level.
@@ -133,31 +131,31 @@ func (s *State) SetPools(c *api.ClusterRecord) error {
 	var ula netip.Prefix
 	if c.UlaPrefix != "" {
 		if ula, err = netip.ParsePrefix(c.UlaPrefix); err != nil || !ula.Addr().Is6() || ula.Bits() != 48 || ula != ula.Masked() {
-			return invalid("set the cluster's pools: IPv6 prefix %q is not a /48 such as fd12:3456:789a::/48", c.UlaPrefix)
+			return errkind.Invalid("set the cluster's pools: IPv6 prefix %q is not a /48 such as fd12:3456:789a::/48", c.UlaPrefix)
 		}
 	}
 	bits := int(c.OverlayBits)
 	switch {
 	case bits > 29:
-		return invalid("set the cluster's pools: subnet size /%d does not fit overlay pool %s: choose %d..29", bits, overlay[0], overlay[0].Bits())
+		return errkind.Invalid("set the cluster's pools: subnet size /%d does not fit overlay pool %s: choose %d..29", bits, overlay[0], overlay[0].Bits())
 	case mesh.Bits() > nodeBits-1:
-		return invalid("set the cluster's pools: mesh pool %s is too small: each node needs a /%d of it, so give it a /%d or larger",
+		return errkind.Invalid("set the cluster's pools: mesh pool %s is too small: each node needs a /%d of it, so give it a /%d or larger",
 			mesh, nodeBits, nodeBits-1)
 	case mesh != s.mesh && len(s.indexes) > 0:
-		return precondition("set the cluster's pools: mesh pool %s is in use by %d nodes and cannot become %s", s.mesh, len(s.indexes), mesh)
+		return errkind.Precondition("set the cluster's pools: mesh pool %s is in use by %d nodes and cannot become %s", s.mesh, len(s.indexes), mesh)
 	case ula != s.ula && (len(s.indexes) > 0 || len(s.networks) > 0):
-		return precondition("set the cluster's pools: IPv6 prefix %q is in use by networks or nodes and cannot become %q", s.ula, c.UlaPrefix)
+		return errkind.Precondition("set the cluster's pools: IPv6 prefix %q is in use by networks or nodes and cannot become %q", s.ula, c.UlaPrefix)
 	}
 	for i, p := range overlay {
 		switch {
 		case p.Overlaps(mesh):
-			return invalid("set the cluster's pools: overlay pool %s and mesh pool %s overlap: choose separate ranges", p, mesh)
+			return errkind.Invalid("set the cluster's pools: overlay pool %s and mesh pool %s overlap: choose separate ranges", p, mesh)
 		case bits < p.Bits():
-			return invalid("set the cluster's pools: subnet size /%d does not fit overlay pool %s: choose %d..29", bits, p, p.Bits())
+			return errkind.Invalid("set the cluster's pools: subnet size /%d does not fit overlay pool %s: choose %d..29", bits, p, p.Bits())
 		}
 		for _, q := range overlay[:i] {
 			if p.Overlaps(q) {
-				return invalid("set the cluster's pools: overlay pools %s and %s overlap: choose separate ranges", q, p)
+				return errkind.Invalid("set the cluster's pools: overlay pools %s and %s overlap: choose separate ranges", q, p)
 			}
 		}
 	}
@@ -182,7 +180,7 @@ func overlayPools(c *api.ClusterRecord) ([]netip.Prefix, error) {
 		all = []string{c.OverlayPool}
 	}
 	if all[0] != c.OverlayPool {
-		return nil, invalid("set the cluster's pools: the first of the overlay pools %v is not %s", all, c.OverlayPool)
+		return nil, errkind.Invalid("set the cluster's pools: the first of the overlay pools %v is not %s", all, c.OverlayPool)
 	}
 	var out []netip.Prefix
 	for _, text := range all {
@@ -198,7 +196,7 @@ func overlayPools(c *api.ClusterRecord) ([]netip.Prefix, error) {
 func parsePool(what, text string) (netip.Prefix, error) {
 	p, err := netip.ParsePrefix(text)
 	if err != nil || !p.Addr().Is4() || p != p.Masked() || p.Bits() < 8 {
-		return netip.Prefix{}, invalid("set the cluster's pools: %s pool %q is not an IPv4 range such as %s", what, text, DefaultOverlayPool)
+		return netip.Prefix{}, errkind.Invalid("set the cluster's pools: %s pool %q is not an IPv4 range such as %s", what, text, DefaultOverlayPool)
 	}
 	return p, nil
 }
@@ -211,24 +209,4 @@ func (s *State) SetNextVNI(v uint32) {
 	if v >= firstVNI && v <= maxVNI {
 		s.nextVNI = v
 	}
-}
-
-func invalid(format string, args ...any) error {
-	return errdefs.ErrInvalidArgument.WithMessage(fmt.Sprintf(format, args...))
-}
-
-func precondition(format string, args ...any) error {
-	return errdefs.ErrFailedPrecondition.WithMessage(fmt.Sprintf(format, args...))
-}
-
-func conflict(format string, args ...any) error {
-	return errdefs.ErrConflict.WithMessage(fmt.Sprintf(format, args...))
-}
-
-func exhausted(format string, args ...any) error {
-	return errdefs.ErrResourceExhausted.WithMessage(fmt.Sprintf(format, args...))
-}
-
-func dataLoss(format string, args ...any) error {
-	return errdefs.ErrDataLoss.WithMessage(fmt.Sprintf(format, args...))
 }

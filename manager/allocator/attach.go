@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 // Addresses of containers that are no tasks. Unlike a task's they may be asked for, change one by one, and be IPv6 addresses that belong to no
@@ -45,7 +46,7 @@ func (s *State) SetAttachment(old *api.AttachmentRecord, w *api.AttachmentWish, 
 	case gateway:
 		p := s.meshes[w.NodeId]
 		if p == nil {
-			return nil, invalid("node %s does not exist any more", w.NodeId)
+			return nil, errkind.Invalid("node %s does not exist any more", w.NodeId)
 		}
 		off, err := s.take(p)
 		if err != nil {
@@ -93,7 +94,7 @@ func (s *State) RestoreAttachment(rec *api.AttachmentRecord) error {
 		p := s.pools[n.NetworkId]
 		a, err := netip.ParsePrefix(n.Addr4)
 		if p == nil || err != nil {
-			return dataLoss("container %s: address %q on network %s: no such network or address", rec.Id, n.Addr4, n.NetworkId)
+			return errkind.DataLoss("container %s: address %q on network %s: no such network or address", rec.Id, n.Addr4, n.NetworkId)
 		}
 		if err := s.hold(p, a.Addr()); err != nil {
 			return err
@@ -103,7 +104,7 @@ func (s *State) RestoreAttachment(rec *api.AttachmentRecord) error {
 		}
 		six, err := netip.ParsePrefix(n.Addr6)
 		if err != nil {
-			return dataLoss("container %s: address %q on network %s is invalid", rec.Id, n.Addr6, n.NetworkId)
+			return errkind.DataLoss("container %s: address %q on network %s is invalid", rec.Id, n.Addr6, n.NetworkId)
 		}
 		switch off, ok := p.offset6(six.Addr()); {
 		case !ok:
@@ -122,7 +123,7 @@ func (s *State) RestoreAttachment(rec *api.AttachmentRecord) error {
 		a, _ = netip.ParseAddr(rec.Gateway4)
 	}
 	if !a.IsValid() {
-		return dataLoss("container %s has gateway address %q on node %s: no such node or address", rec.Id, rec.Gateway4, rec.NodeId)
+		return errkind.DataLoss("container %s has gateway address %q on node %s: no such node or address", rec.Id, rec.Gateway4, rec.NodeId)
 	}
 	return s.hold(p, a)
 }
@@ -131,7 +132,7 @@ func (s *State) RestoreAttachment(rec *api.AttachmentRecord) error {
 func (s *State) takeAttached(id string, n *api.AttachedNetwork) (*api.AttachedNetwork, error) {
 	p := s.pools[n.NetworkId]
 	if p == nil {
-		return nil, invalid("network %s does not exist any more", n.NetworkId)
+		return nil, errkind.Invalid("network %s does not exist any more", n.NetworkId)
 	}
 	out := &api.AttachedNetwork{NetworkId: n.NetworkId, Fixed4: n.Addr4 != "", Fixed6: n.Addr6 != ""}
 	want6, err := s.wished6(p, n)
@@ -168,16 +169,16 @@ func (s *State) wished6(p *pool, n *api.AttachedNetwork) (netip.Addr, error) {
 	a, err := netip.ParseAddr(n.Addr6)
 	switch {
 	case err != nil || !a.Is6():
-		return a, invalid("address %q on %s is not an IPv6 address", n.Addr6, p.title)
+		return a, errkind.Invalid("address %q on %s is not an IPv6 address", n.Addr6, p.title)
 	case p.prefixes6() == "":
-		return a, invalid("address %s on %s: the network has no IPv6 addresses", a, p.title)
+		return a, errkind.Invalid("address %s on %s: the network has no IPv6 addresses", a, p.title)
 	case !p.subnet6(a).IsValid():
-		return a, invalid("invalid address %s: it does not belong to subnet %s of %s", a, p.prefixes6(), p.title)
+		return a, errkind.Invalid("invalid address %s: it does not belong to subnet %s of %s", a, p.prefixes6(), p.title)
 	case p.reserved6(a):
-		return a, invalid("invalid address %s: it belongs to %s itself", a, p.title)
+		return a, errkind.Invalid("invalid address %s: it belongs to %s itself", a, p.title)
 	}
 	if _, held := s.fixed6[fixedKey{n.NetworkId, a}]; held {
-		return a, conflict("address %s of %s is already in use", a, p.title)
+		return a, errkind.Conflict("address %s of %s is already in use", a, p.title)
 	}
 	return a, nil
 }
@@ -187,14 +188,14 @@ func (s *State) offsetFor(p *pool, n *api.AttachedNetwork, want6 netip.Addr) (ui
 	if n.Addr4 != "" {
 		a, err := netip.ParseAddr(n.Addr4)
 		if err != nil || !a.Is4() {
-			return 0, invalid("address %q on %s is not an IPv4 address", n.Addr4, p.title)
+			return 0, errkind.Invalid("address %q on %s is not an IPv4 address", n.Addr4, p.title)
 		}
 		off, ok := p.offset4(a)
 		switch {
 		case !ok:
-			return 0, invalid("invalid address %s: it does not belong to subnet %s of %s", a, p.prefixes(), p.title)
+			return 0, errkind.Invalid("invalid address %s: it does not belong to subnet %s of %s", a, p.prefixes(), p.title)
 		case !p.usable(off):
-			return 0, invalid("invalid address %s: it belongs to %s itself", a, p.title)
+			return 0, errkind.Invalid("invalid address %s: it belongs to %s itself", a, p.title)
 		}
 		return off, s.takeAt(p, n.NetworkId, a, a)
 	}
@@ -210,7 +211,7 @@ func (s *State) offsetFor(p *pool, n *api.AttachedNetwork, want6 netip.Addr) (ui
 func (s *State) takeAt(p *pool, poolName string, addr, shown netip.Addr) error {
 	off, ok := p.offset4(addr)
 	if !ok {
-		return invalid("address %s is not of %s", shown, p.title)
+		return errkind.Invalid("address %s is not of %s", shown, p.title)
 	}
 	if !p.has(off) {
 		p.set(off)
@@ -221,7 +222,7 @@ func (s *State) takeAt(p *pool, poolName string, addr, shown netip.Addr) error {
 	items := s.rest.items()
 	i := slices.IndexFunc(items, func(r resting) bool { return r.pool == poolName && r.addr == text })
 	if i < 0 {
-		return conflict("address %s of %s is already in use", shown, p.title)
+		return errkind.Conflict("address %s of %s is already in use", shown, p.title)
 	}
 	all, head := s.rest.all, s.rest.head
 	s.rest.all, s.rest.head = slices.Concat(items[:i], items[i+1:]), 0

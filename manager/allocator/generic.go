@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 // Generic resources are what nodes announce beside CPU and memory: named ones (gpu=GPU-1), of which each goes to one task, or a number of
@@ -49,12 +50,12 @@ func (s *State) ClaimGeneric(taskID, nodeID string, offer []*api.GenericResource
 func (s *State) claimGeneric(taskID, nodeID string, offer []*api.GenericResource, w GenericWish) (*api.GenericResource, error) {
 	at := slices.IndexFunc(offer, func(g *api.GenericResource) bool { return g.Kind == w.Kind })
 	if at < 0 {
-		return nil, exhausted("insufficient resources on this node: it has no %s", w.Kind)
+		return nil, errkind.Exhausted("insufficient resources on this node: it has no %s", w.Kind)
 	}
 	if len(offer[at].Ids) == 0 {
 		k := genericKind{nodeID, w.Kind}
 		if free := offer[at].Count - s.generic.count[k]; free < w.Count {
-			return nil, exhausted("insufficient resources on this node: %d of its %d %s are free, the task reserves %d", max(free, 0), offer[at].Count, w.Kind, w.Count)
+			return nil, errkind.Exhausted("insufficient resources on this node: %d of its %d %s are free, the task reserves %d", max(free, 0), offer[at].Count, w.Kind, w.Count)
 		}
 		Set(s.j, s.generic.count, k, s.generic.count[k]+w.Count)
 		return &api.GenericResource{Kind: w.Kind, Count: w.Count}, nil
@@ -68,7 +69,7 @@ func (s *State) claimGeneric(taskID, nodeID string, offer []*api.GenericResource
 		}
 	}
 	if free := int64(len(got.Ids)); free < w.Count {
-		return nil, exhausted("insufficient resources on this node: %d of its %d %s are free, the task reserves %d", free, len(offer[at].Ids), w.Kind, w.Count)
+		return nil, errkind.Exhausted("insufficient resources on this node: %d of its %d %s are free, the task reserves %d", free, len(offer[at].Ids), w.Kind, w.Count)
 	}
 	return got, nil
 }
@@ -97,7 +98,7 @@ func (s *State) RestoreGeneric(taskID, nodeID string, held []*api.GenericResourc
 		for _, id := range g.Ids {
 			k := genericID{nodeID, g.Kind, id}
 			if other, taken := s.generic.named[k]; taken {
-				return dataLoss("task %s: %s %s of node %s is held by task %s", taskID, g.Kind, id, nodeID, other)
+				return errkind.DataLoss("task %s: %s %s of node %s is held by task %s", taskID, g.Kind, id, nodeID, other)
 			}
 			Set(s.j, s.generic.named, k, taskID)
 		}

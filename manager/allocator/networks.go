@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 // AddNode gives a new node its index of at most so much, and with it its block of the mesh pool.
@@ -20,10 +21,10 @@ func (s *State) AddNode(n *api.NodeRecord, most uint32) error {
 		return s.RestoreNode(n)
 	}
 	if limit < s.maxIndex() {
-		return exhausted("add node %q: all %d node indexes that older versions of Skein know are taken, %d of them are quarantined for %s after their node was removed: "+api.LevelAdvice,
+		return errkind.Exhausted("add node %q: all %d node indexes that older versions of Skein know are taken, %d of them are quarantined for %s after their node was removed: "+api.LevelAdvice,
 			n.Hostname, limit, len(resting), IndexRest)
 	}
-	return exhausted("add node %q: all %d blocks of mesh pool %s are taken, %d of them are quarantined for %s after their node was removed: a larger cluster needs a larger mesh pool at init",
+	return errkind.Exhausted("add node %q: all %d blocks of mesh pool %s are taken, %d of them are quarantined for %s after their node was removed: a larger cluster needs a larger mesh pool at init",
 		n.Hostname, limit, s.mesh, len(resting), IndexRest)
 }
 
@@ -44,11 +45,11 @@ func (s *State) RestoreNode(n *api.NodeRecord) error {
 	for i, index := range append([]uint32{n.Index}, n.Blocks...) {
 		switch {
 		case index == 0 || index > MaxNodeIndex:
-			return dataLoss("node %s: index %d is not in 1..%d", n.Id, index, MaxNodeIndex)
+			return errkind.DataLoss("node %s: index %d is not in 1..%d", n.Id, index, MaxNodeIndex)
 		case s.indexTaken(index):
-			return dataLoss("node %s: index %d is held by node %s", n.Id, index, s.indexes[index]+s.blocks[index])
+			return errkind.DataLoss("node %s: index %d is held by node %s", n.Id, index, s.indexes[index]+s.blocks[index])
 		case uint64(index+1)<<(32-nodeBits) > uint64(1)<<(32-s.mesh.Bits()):
-			return dataLoss("node %s: mesh pool %s has no block %d", n.Id, s.mesh, index)
+			return errkind.DataLoss("node %s: mesh pool %s has no block %d", n.Id, s.mesh, index)
 		case i > 0:
 			s.addBlock(s.meshes[n.Id], index)
 			continue
@@ -135,14 +136,14 @@ func (s *State) AddNetwork(n *api.NetworkRecord) error {
 // RestoreNetwork takes over a network that has all it needs.
 func (s *State) RestoreNetwork(n *api.NetworkRecord) error {
 	if other, used := s.vnis[n.Vni]; used {
-		return dataLoss("network %s: VNI %d is held by network %s", n.Id, n.Vni, other)
+		return errkind.DataLoss("network %s: VNI %d is held by network %s", n.Id, n.Vni, other)
 	}
 	p := &pool{title: fmt.Sprintf("network %q", n.Name), network: n.Id, grows: s.level >= api.LevelNetworks && !n.NoGrowth}
 	nw := network{name: n.Name}
 	for i, r := range rangesOf(n) {
 		part, err := partOf(r, i == 0)
 		if err != nil {
-			return dataLoss("network %s: %v", n.Id, err)
+			return errkind.DataLoss("network %s: %v", n.Id, err)
 		}
 		p.append(part)
 		nw.ranges = append(nw.ranges, span{part.v4, part.v6})
@@ -183,10 +184,10 @@ func (s *State) Held(id string) int {
 func (s *State) chooseVNI(n *api.NetworkRecord) error {
 	if n.Vni != 0 {
 		if other, used := s.vnis[n.Vni]; used {
-			return conflict("create network %q: VNI %d is used by network %q: choose another or none", n.Name, n.Vni, s.networks[other].name)
+			return errkind.Conflict("create network %q: VNI %d is used by network %q: choose another or none", n.Name, n.Vni, s.networks[other].name)
 		}
 		if n.Vni < firstVNI || n.Vni > maxVNI {
-			return invalid("create network %q: VNI %d is not in %d..%d", n.Name, n.Vni, firstVNI, maxVNI)
+			return errkind.Invalid("create network %q: VNI %d is not in %d..%d", n.Name, n.Vni, firstVNI, maxVNI)
 		}
 		return nil
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"skein/manager/api"
+	"skein/runtime/errkind"
 	"skein/runtime/reason"
 )
 
@@ -182,7 +183,7 @@ func (s *State) take(p *pool) (uint32, error) {
 			return 0, err
 		}
 		if off, ok = p.lowest(); !ok {
-			return 0, reason.NetworkIsFull.Mark(exhausted("%s is full: all addresses of %s are taken", p.title, p.prefixes()))
+			return 0, reason.NetworkIsFull.Mark(errkind.Exhausted("%s is full: all addresses of %s are taken", p.title, p.prefixes()))
 		}
 	}
 	p.set(off)
@@ -194,10 +195,10 @@ func (s *State) take(p *pool) (uint32, error) {
 func (s *State) hold(p *pool, addr netip.Addr) error {
 	off, ok := p.offset4(addr)
 	if !ok || !p.usable(off) {
-		return dataLoss("restore addresses: %s is not an address of %s (%s)", addr, p.title, p.prefixes())
+		return errkind.DataLoss("restore addresses: %s is not an address of %s (%s)", addr, p.title, p.prefixes())
 	}
 	if p.has(off) {
-		return dataLoss("restore addresses: %s of %s is held twice", addr, p.title)
+		return errkind.DataLoss("restore addresses: %s of %s is held twice", addr, p.title)
 	}
 	p.set(off)
 	return nil

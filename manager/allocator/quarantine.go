@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 // Names of what rests besides addresses, which carry their pool's name. Object ids hold no colon.
@@ -99,21 +100,21 @@ func (s *State) RestoreQuarantine(q *api.Quarantine) error {
 	switch {
 	case q.Pool == restIndex:
 		if _, err := strconv.ParseUint(q.Addr, 10, 32); err != nil {
-			return dataLoss("restore quarantine: node index %q is not a number", q.Addr)
+			return errkind.DataLoss("restore quarantine: node index %q is not a number", q.Addr)
 		}
 		s.restIdx.push(r)
 		return nil
 	case q.Pool == restSubnet:
 		p, err := netip.ParsePrefix(q.Addr)
 		if err != nil {
-			return dataLoss("restore quarantine: subnet %q: %v", q.Addr, err)
+			return errkind.DataLoss("restore quarantine: subnet %q: %v", q.Addr, err)
 		}
 		s.restNets[p]++
 	default:
 		p := s.poolOf(q.Pool)
 		a, err := netip.ParseAddr(q.Addr)
 		if p == nil || err != nil {
-			return dataLoss("restore quarantine: address %q of pool %q: no such pool or address", q.Addr, q.Pool)
+			return errkind.DataLoss("restore quarantine: address %q of pool %q: no such pool or address", q.Addr, q.Pool)
 		}
 		if err := s.hold(p, a); err != nil {
 			return err

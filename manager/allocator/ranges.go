@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"skein/manager/api"
+	"skein/runtime/errkind"
 	"skein/runtime/reason"
 )
 
@@ -95,7 +96,7 @@ func (s *State) chooseRanges(n *api.NetworkRecord) error {
 		n.Ranges, n.NoIpv6, n.NoGrowth, n.PathMtu, n.Avoid = nil, false, false, 0, nil
 	}
 	if len(n.Ranges) > maxRanges {
-		return invalid("create network %q: it has %d ranges, %d are possible", n.Name, len(n.Ranges), maxRanges)
+		return errkind.Invalid("create network %q: it has %d ranges, %d are possible", n.Name, len(n.Ranges), maxRanges)
 	}
 	all := n.Ranges
 	if len(all) == 0 {
@@ -109,7 +110,7 @@ func (s *State) chooseRanges(n *api.NetworkRecord) error {
 		}
 		v4 := netip.MustParsePrefix(r.Subnet4)
 		if offsets += uint64(size4(v4)); offsets > maxOffsets {
-			return invalid("create network %q: its ranges have more than %d addresses", n.Name, maxOffsets)
+			return errkind.Invalid("create network %q: its ranges have more than %d addresses", n.Name, maxOffsets)
 		}
 		if err := s.chooseSubnet6(n, all[:i], r); err != nil {
 			return err
@@ -128,13 +129,13 @@ func (s *State) chooseRanges(n *api.NetworkRecord) error {
 func (s *State) checkPart(n *api.NetworkRecord, r *api.NetworkRange, first bool) error {
 	p, err := partOf(r, first)
 	if err != nil {
-		return invalid("create network %q: %v", n.Name, err)
+		return errkind.Invalid("create network %q: %v", n.Name, err)
 	}
 	if off, ok := offset(p.v4, parseAddr(r.Gateway4)); ok && (off == 0 || off == size4(p.v4)-1) {
-		return invalid("create network %q: gateway %s is the first or last address of subnet %s, which no host can have", n.Name, r.Gateway4, p.v4)
+		return errkind.Invalid("create network %q: gateway %s is the first or last address of subnet %s, which no host can have", n.Name, r.Gateway4, p.v4)
 	}
 	if p.first > p.last {
-		return invalid("create network %q: range %s of subnet %s has no address for a container", n.Name, r.Range4, p.v4)
+		return errkind.Invalid("create network %q: range %s of subnet %s has no address for a container", n.Name, r.Range4, p.v4)
 	}
 	return nil
 }
@@ -143,7 +144,7 @@ func (s *State) chooseSubnet4(n *api.NetworkRecord, r *api.NetworkRange, own []s
 	if r.Subnet4 == "" {
 		p, ok := s.freeSubnet(s.bits, own, parseAll(n.Avoid))
 		if !ok {
-			return exhausted("create network %q: overlay pool %s has no free /%d left (%d networks): remove unused networks, or name a subnet",
+			return errkind.Exhausted("create network %q: overlay pool %s has no free /%d left (%d networks): remove unused networks, or name a subnet",
 				n.Name, s.pooled(), s.bits, len(s.networks))
 		}
 		r.Subnet4 = p.String()
@@ -152,24 +153,24 @@ func (s *State) chooseSubnet4(n *api.NetworkRecord, r *api.NetworkRange, own []s
 	p, err := netip.ParsePrefix(r.Subnet4)
 	switch {
 	case err != nil || !p.Addr().Is4():
-		return invalid("create network %q: subnet %q is not an IPv4 range such as 192.168.7.0/24", n.Name, r.Subnet4)
+		return errkind.Invalid("create network %q: subnet %q is not an IPv4 range such as 192.168.7.0/24", n.Name, r.Subnet4)
 	case p != p.Masked():
-		return invalid("create network %q: subnet %s has host bits set: did you mean %s?", n.Name, p, p.Masked())
+		return errkind.Invalid("create network %q: subnet %s has host bits set: did you mean %s?", n.Name, p, p.Masked())
 	case p.Bits() < 8 || p.Bits() > 29:
-		return invalid("create network %q: subnet %s: the prefix length must be 8..29", n.Name, p)
+		return errkind.Invalid("create network %q: subnet %s: the prefix length must be 8..29", n.Name, p)
 	case reserved4(p):
-		return invalid("create network %q: subnet %s is not usable: loopback, link-local, multicast and 0.0.0.0/8 are reserved", n.Name, p)
+		return errkind.Invalid("create network %q: subnet %s is not usable: loopback, link-local, multicast and 0.0.0.0/8 are reserved", n.Name, p)
 	case p.Overlaps(s.mesh):
-		return conflict("create network %q: subnet %s overlaps the cluster's mesh pool %s: choose another subnet", n.Name, p, s.mesh)
+		return errkind.Conflict("create network %q: subnet %s overlaps the cluster's mesh pool %s: choose another subnet", n.Name, p, s.mesh)
 	}
 	for _, o := range own {
 		if o.v4.Overlaps(p) {
-			return invalid("create network %q: its subnets %s and %s overlap", n.Name, o.v4, p)
+			return errkind.Invalid("create network %q: its subnets %s and %s overlap", n.Name, o.v4, p)
 		}
 	}
 	if s.level < api.LevelNetworks {
 		if o, v4 := s.overlapping(p); v4.IsValid() {
-			return conflict("create network %q: subnet %s overlaps %s of network %q: choose another subnet", n.Name, p, v4, o)
+			return errkind.Conflict("create network %q: subnet %s overlaps %s of network %q: choose another subnet", n.Name, p, v4, o)
 		}
 	}
 	r.Subnet4 = p.String()
@@ -202,7 +203,7 @@ func (s *State) Apart(ids []string) error {
 			for _, r := range x.ranges {
 				for _, q := range y.ranges {
 					if r.v4.Overlaps(q.v4) || r.v6.IsValid() && q.v6.IsValid() && r.v6.Overlaps(q.v6) {
-						return invalid("networks %s (%s) and %s (%s) have addresses in common: nothing can be on both", x.name, r, y.name, q)
+						return errkind.Invalid("networks %s (%s) and %s (%s) have addresses in common: nothing can be on both", x.name, r, y.name, q)
 					}
 				}
 			}
@@ -317,23 +318,23 @@ func (s *State) chooseSubnet6(n *api.NetworkRecord, before []*api.NetworkRange, 
 	v4bits := bits.Len32(size4(v4) - 1)
 	switch {
 	case err != nil || !p.Addr().Is6() || p.Addr().Is4In6() || p != p.Masked():
-		return invalid("create network %q: subnet %q is not an IPv6 range such as fd00:1234::/64", n.Name, r.Subnet6)
+		return errkind.Invalid("create network %q: subnet %q is not an IPv6 range such as fd00:1234::/64", n.Name, r.Subnet6)
 	case p.Addr().IsLoopback() || p.Addr().IsLinkLocalUnicast() || p.Addr().IsMulticast():
-		return invalid("create network %q: subnet %s is not usable: loopback, link-local and multicast are reserved", n.Name, p)
+		return errkind.Invalid("create network %q: subnet %s is not usable: loopback, link-local and multicast are reserved", n.Name, p)
 	case p.Bits() < 32 || 128-p.Bits() < v4bits:
-		return invalid("create network %q: subnet %s: the prefix length must be 32..%d to hold as many addresses as %s",
+		return errkind.Invalid("create network %q: subnet %s: the prefix length must be 32..%d to hold as many addresses as %s",
 			n.Name, p, 128-v4bits, r.Subnet4)
 	case s.ula.IsValid() && p.Overlaps(s.nodeBlocks6()):
-		return conflict("create network %q: subnet %s overlaps the nodes' blocks %s", n.Name, p, s.nodeBlocks6())
+		return errkind.Conflict("create network %q: subnet %s overlaps the nodes' blocks %s", n.Name, p, s.nodeBlocks6())
 	}
 	for _, o := range before {
 		if q, err := netip.ParsePrefix(o.Subnet6); err == nil && q.Overlaps(p) {
-			return invalid("create network %q: its subnets %s and %s overlap", n.Name, q, p)
+			return errkind.Invalid("create network %q: its subnets %s and %s overlap", n.Name, q, p)
 		}
 	}
 	if s.level < api.LevelNetworks {
 		if o, v6 := s.overlapping(p); v6.IsValid() {
-			return conflict("create network %q: subnet %s overlaps %s of network %q: choose another subnet", n.Name, p, v6, o)
+			return errkind.Conflict("create network %q: subnet %s overlaps %s of network %q: choose another subnet", n.Name, p, v6, o)
 		}
 	}
 	r.Subnet6 = p.String()
@@ -351,7 +352,7 @@ func (s *State) chooseBase6(n *api.NetworkRecord, r *api.NetworkRange, v4, v6 ne
 	}
 	p, err := netip.ParsePrefix(r.Range6)
 	if err != nil || p != p.Masked() || !p.Addr().Is6() || p.Bits() < v6.Bits() || !v6.Contains(p.Addr()) {
-		return invalid("create network %q: range %q is not within subnet %s", n.Name, r.Range6, v6)
+		return errkind.Invalid("create network %q: range %q is not within subnet %s", n.Name, r.Range6, v6)
 	}
 	narrowed := v4
 	if r.Range4 != "" {
@@ -360,7 +361,7 @@ func (s *State) chooseBase6(n *api.NetworkRecord, r *api.NetworkRange, v4, v6 ne
 		}
 	}
 	if 128-p.Bits() < 32-narrowed.Bits() {
-		return invalid("create network %q: range %s has fewer addresses than %s: they are given out in pairs", n.Name, p, narrowed)
+		return errkind.Invalid("create network %q: range %s has fewer addresses than %s: they are given out in pairs", n.Name, p, narrowed)
 	}
 	from, _ := offset(v4, narrowed.Addr())
 	r.Base6 = plus6(p.Addr(), -int64(from)).String()
@@ -408,7 +409,7 @@ func (s *State) freeSubnet6(n *api.NetworkRecord, r *api.NetworkRange, before []
 			return nil
 		}
 	}
-	return exhausted("create network %q: all 65,535 subnets of %s are taken", n.Name, s.ula)
+	return errkind.Exhausted("create network %q: all 65,535 subnets of %s are taken", n.Name, s.ula)
 }
 
 func (s *State) nodeBlocks6() netip.Prefix { return netip.PrefixFrom(s.ula.Addr(), 64) }
@@ -416,7 +417,7 @@ func (s *State) nodeBlocks6() netip.Prefix { return netip.PrefixFrom(s.ula.Addr(
 // grow gives a network that is full a further range: as large as what it has, unless that is more than an eighth of a pool or more than is left.
 func (s *State) grow(p *pool) error {
 	full := func(why string) error {
-		err := exhausted("%s is full: all %d addresses of %s are taken or quarantined for %s after their release: %s", p.title, p.capacity(), p.prefixes(), AddressRest, why)
+		err := errkind.Exhausted("%s is full: all %d addresses of %s are taken or quarantined for %s after their release: %s", p.title, p.capacity(), p.prefixes(), AddressRest, why)
 		return reason.NetworkIsFull.Mark(err)
 	}
 	if p.node != "" && s.level >= api.LevelNetworks {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 // Port is a protocol and a port number on the nodes.
@@ -62,7 +63,7 @@ func (s *State) RestoreService(id, name string, vips []*api.VIP, ports []*api.Po
 		p := s.pools[v.NetworkId]
 		a, err := netip.ParseAddr(v.Addr4)
 		if p == nil || err != nil {
-			return dataLoss("service %s: virtual address %q on network %s: no such network or address", id, v.Addr4, v.NetworkId)
+			return errkind.DataLoss("service %s: virtual address %q on network %s: no such network or address", id, v.Addr4, v.NetworkId)
 		}
 		if err := s.hold(p, a); err != nil {
 			return err
@@ -70,7 +71,7 @@ func (s *State) RestoreService(id, name string, vips []*api.VIP, ports []*api.Po
 	}
 	for _, p := range ports {
 		if err := s.claim(id, p); err != nil {
-			return dataLoss("service %s: %v", id, err)
+			return errkind.DataLoss("service %s: %v", id, err)
 		}
 	}
 	return nil
@@ -96,11 +97,11 @@ func (s *State) setVIPs(req ServiceRequest, old []*api.VIP, now int64) ([]*api.V
 		}
 		p := s.pools[id]
 		if p == nil {
-			return nil, invalid("service %q: network %s does not exist", req.Name, id)
+			return nil, errkind.Invalid("service %q: network %s does not exist", req.Name, id)
 		}
 		off, err := s.take(p)
 		if err != nil {
-			return nil, exhausted("service %q: %v", req.Name, err)
+			return nil, errkind.Exhausted("service %q: %v", req.Name, err)
 		}
 		v := &api.VIP{NetworkId: id, Addr4: p.addr4(off).String()}
 		if a := p.addr6(off); a.IsValid() {
@@ -154,13 +155,13 @@ func (s *State) setPorts(req ServiceRequest, old []*api.PortConfig) ([]*api.Port
 func checkPort(service string, c *api.PortConfig) error {
 	switch {
 	case c.Protocol != "tcp" && c.Protocol != "udp" && c.Protocol != "sctp":
-		return invalid("service %q: port %d: protocol %q is not tcp, udp or sctp", service, c.Target, c.Protocol)
+		return errkind.Invalid("service %q: port %d: protocol %q is not tcp, udp or sctp", service, c.Target, c.Protocol)
 	case c.Mode != ModeIngress && c.Mode != ModeHost:
-		return invalid("service %q: port %d: publish mode %q is not ingress or host", service, c.Target, c.Mode)
+		return errkind.Invalid("service %q: port %d: publish mode %q is not ingress or host", service, c.Target, c.Mode)
 	case c.Target == 0 || c.Target > 65535:
-		return invalid("service %q: target port %d is not in 1..65535", service, c.Target)
+		return errkind.Invalid("service %q: target port %d is not in 1..65535", service, c.Target)
 	case c.Published > 65535:
-		return invalid("service %q: published port %d is not in 1..65535", service, c.Published)
+		return errkind.Invalid("service %q: published port %d is not in 1..65535", service, c.Published)
 	}
 	return nil
 }
@@ -179,7 +180,7 @@ func (s *State) claim(id string, c *api.PortConfig) error {
 			users = map[string]bool{}
 		}
 		if users[id] {
-			return invalid("service %q: port %d/%s is published twice", s.names[id], c.Published, c.Protocol)
+			return errkind.Invalid("service %q: port %d/%s is published twice", s.names[id], c.Published, c.Protocol)
 		}
 		users[id] = true
 		Set(s.j, s.hostWish, k, users)
@@ -194,9 +195,9 @@ func (s *State) claim(id string, c *api.PortConfig) error {
 
 func (s *State) portTaken(id string, c *api.PortConfig, holder, mode string) error {
 	if holder == id {
-		return invalid("service %q: port %d/%s is published twice", s.names[id], c.Published, c.Protocol)
+		return errkind.Invalid("service %q: port %d/%s is published twice", s.names[id], c.Published, c.Protocol)
 	}
-	return conflict("service %q: port %d/%s is already in use by service %q (%s mode): publish another port, or remove it from that service first",
+	return errkind.Conflict("service %q: port %d/%s is already in use by service %q (%s mode): publish another port, or remove it from that service first",
 		s.names[id], c.Published, c.Protocol, s.names[holder], mode)
 }
 
@@ -220,7 +221,7 @@ func (s *State) claimDynamic(req ServiceRequest, c *api.PortConfig, old []*api.P
 			return s.claim(req.ID, c)
 		}
 	}
-	return exhausted("service %q: all dynamic ports %d..%d/%s are taken: publish target port %d on a port of your choice",
+	return errkind.Exhausted("service %q: all dynamic ports %d..%d/%s are taken: publish target port %d on a port of your choice",
 		req.Name, dynamicFirst, dynamicLast, c.Protocol, c.Target)
 }
 

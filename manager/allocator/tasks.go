@@ -4,6 +4,7 @@ import (
 	"net/netip"
 
 	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 // TaskRequest is what a task needs on its node.
@@ -52,7 +53,7 @@ func (s *State) placeTask(req *TaskRequest, g *TaskGrant) error {
 	for _, c := range req.HostPorts {
 		k := nodePort{req.NodeID, Port{c.Protocol, c.Published}}
 		if holder, taken := s.hostUsed[k]; taken {
-			return conflict("host port %d/%s is in use on this node by task %s: place it on another node, or wait until that task ended",
+			return errkind.Conflict("host port %d/%s is in use on this node by task %s: place it on another node, or wait until that task ended",
 				c.Published, c.Protocol, holder)
 		}
 		Set(s.j, s.hostUsed, k, req.TaskID)
@@ -61,7 +62,7 @@ func (s *State) placeTask(req *TaskRequest, g *TaskGrant) error {
 	for _, n := range req.Networks {
 		p := s.pools[n.NetworkID]
 		if p == nil {
-			return invalid("network %s does not exist any more: update the service", n.NetworkID)
+			return errkind.Invalid("network %s does not exist any more: update the service", n.NetworkID)
 		}
 		off, err := s.take(p)
 		if err != nil {
@@ -74,7 +75,7 @@ func (s *State) placeTask(req *TaskRequest, g *TaskGrant) error {
 	}
 	p := s.meshes[req.NodeID]
 	if p == nil {
-		return invalid("node %s does not exist any more", req.NodeID)
+		return errkind.Invalid("node %s does not exist any more", req.NodeID)
 	}
 	off, err := s.take(p)
 	if err != nil {
@@ -113,7 +114,7 @@ func (s *State) RestoreTask(taskID, nodeID string, g *TaskGrant) error {
 	if g.Gateway4.IsValid() {
 		p := s.meshes[nodeID]
 		if p == nil {
-			return dataLoss("a task has a gateway address on node %s, which does not exist", nodeID)
+			return errkind.DataLoss("a task has a gateway address on node %s, which does not exist", nodeID)
 		}
 		if err := s.hold(p, g.Gateway4); err != nil {
 			return err
@@ -122,7 +123,7 @@ func (s *State) RestoreTask(taskID, nodeID string, g *TaskGrant) error {
 	for _, c := range g.HostPorts {
 		k := nodePort{nodeID, Port{c.Protocol, c.Published}}
 		if other, taken := s.hostUsed[k]; taken {
-			return dataLoss("task %s: host port %d/%s of node %s is held by task %s", taskID, c.Published, c.Protocol, nodeID, other)
+			return errkind.DataLoss("task %s: host port %d/%s of node %s is held by task %s", taskID, c.Published, c.Protocol, nodeID, other)
 		}
 		Set(s.j, s.hostUsed, k, taskID)
 	}

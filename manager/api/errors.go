@@ -14,11 +14,6 @@ import (
 	"skein/runtime/reason"
 )
 
-// Errorf returns an error of the given errdefs kind whose text is exactly the message: docker's texts are part of the contract.
-func Errorf(kind error, format string, args ...any) error {
-	return errkind.New(kind, format, args...)
-}
-
 // kinds maps error kinds to codes; the first match wins in both directions.
 var kinds = []struct {
 	kind error

@@ -5,7 +5,7 @@ import (
 	"crypto/x509"
 	"strings"
 
-	"github.com/containerd/errdefs"
+	"skein/runtime/errkind"
 )
 
 // The roles of a node, as the store names them.
@@ -43,11 +43,11 @@ type NodeIdentity struct {
 func IdentityOf(cert *x509.Certificate) (NodeIdentity, error) {
 	s := cert.Subject
 	if len(s.OrganizationalUnit) != 1 || len(s.Organization) != 1 || !ValidID(s.CommonName) {
-		return NodeIdentity{}, Errorf(errdefs.ErrUnauthenticated, "certificate %q is no node certificate: want one CN (node id), one OU (role), one O (cluster id)", s.String())
+		return NodeIdentity{}, errkind.Unauthenticated("certificate %q is no node certificate: want one CN (node id), one OU (role), one O (cluster id)", s.String())
 	}
 	role, ok := strings.CutPrefix(s.OrganizationalUnit[0], certRolePrefix)
 	if !ok || !ValidRole(role) {
-		return NodeIdentity{}, Errorf(errdefs.ErrUnauthenticated, "certificate of node %s has unknown role %q", s.CommonName, s.OrganizationalUnit[0])
+		return NodeIdentity{}, errkind.Unauthenticated("certificate of node %s has unknown role %q", s.CommonName, s.OrganizationalUnit[0])
 	}
 	return NodeIdentity{NodeID: s.CommonName, Role: role, ClusterID: s.Organization[0]}, nil
 }

@@ -7,8 +7,9 @@ import (
 	"encoding/pem"
 	"strings"
 
-	"github.com/containerd/errdefs"
 	"github.com/distribution/reference"
+
+	"skein/runtime/errkind"
 )
 
 // Bounds of a policy.
@@ -42,7 +43,7 @@ func ParseImagePolicy(b []byte) (*ImagePolicy, error) {
 		return p, nil
 	}
 	bad := func(format string, args ...any) (*ImagePolicy, error) {
-		return nil, Errorf(errdefs.ErrInvalidArgument, "image policy: "+format, args...)
+		return nil, errkind.Invalid("image policy: "+format, args...)
 	}
 	if len(b) > maxImagePolicy {
 		return bad("%d bytes are more than the limit of %d", len(b), maxImagePolicy)

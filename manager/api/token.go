@@ -7,7 +7,7 @@ import (
 	"math/big"
 	"strings"
 
-	"github.com/containerd/errdefs"
+	"skein/runtime/errkind"
 )
 
 // A join token is SWMTKN-1-<digest of the root certificate>-<secret>, both in base 36 with leading zeros. The digest proves the cluster
@@ -37,7 +37,7 @@ func NewJoinToken(rootDER []byte) JoinToken {
 // ParseJoinToken reads a token; everything but the canonical form is refused.
 func ParseJoinToken(s string) (JoinToken, error) {
 	bad := func(why string) (JoinToken, error) {
-		return JoinToken{}, Errorf(errdefs.ErrInvalidArgument, "invalid join token: %s; copy the whole token that \"docker swarm join-token worker\" (or manager) prints on a manager", why)
+		return JoinToken{}, errkind.Invalid("invalid join token: %s; copy the whole token that \"docker swarm join-token worker\" (or manager) prints on a manager", why)
 	}
 	if len(s) != tokenLen {
 		return bad("it is not " + tokenLenText + " characters long")

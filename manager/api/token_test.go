@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/containerd/errdefs"
+
+	"skein/runtime/errkind"
 )
 
 func TestJoinToken(t *testing.T) {
@@ -50,7 +52,7 @@ func FuzzParseJoinToken(f *testing.F) {
 func TestErrorsKeepKindAndText(t *testing.T) {
 	for _, kind := range []error{errdefs.ErrNotFound, errdefs.ErrConflict, errdefs.ErrInvalidArgument, errdefs.ErrUnavailable, errdefs.ErrAlreadyExists,
 		errdefs.ErrPermissionDenied, errdefs.ErrUnauthenticated, errdefs.ErrFailedPrecondition, errdefs.ErrNotImplemented, errdefs.ErrResourceExhausted} {
-		err := FromGRPC(ToGRPC(Errorf(kind, "service web not found")))
+		err := FromGRPC(ToGRPC(errkind.New(kind, "service web not found")))
 		if !errors.Is(err, kind) || err.Error() != "service web not found" {
 			t.Errorf("%v crossed the wire as %v (%T)", kind, err, err)
 		}

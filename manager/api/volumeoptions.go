@@ -4,8 +4,9 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/containerd/errdefs"
 	"github.com/docker/go-units"
+
+	"skein/runtime/errkind"
 )
 
 // The options of Docker's local volume driver: what mount(8) is given for a volume whose data is elsewhere.
@@ -25,16 +26,16 @@ func CheckVolumeOptions(opts map[string]string) error {
 		case VolumeType, VolumeDevice, VolumeFlags:
 		case VolumeSize:
 			if n, err := units.RAMInBytes(opts[name]); err != nil || n < 1<<20 || len(opts) > 1 {
-				return Errorf(errdefs.ErrInvalidArgument, "invalid option size=%q: want 1m or more, and no other option: a device has its own size", opts[name])
+				return errkind.Invalid("invalid option size=%q: want 1m or more, and no other option: a device has its own size", opts[name])
 			}
 			return nil
 		default:
-			return Errorf(errdefs.ErrInvalidArgument, "invalid option: %q: the local volume driver has type, device, o and size", name)
+			return errkind.Invalid("invalid option: %q: the local volume driver has type, device, o and size", name)
 		}
 	}
 	for _, name := range []string{VolumeDevice, VolumeType} {
 		if len(opts) > 0 && opts[name] == "" {
-			return Errorf(errdefs.ErrInvalidArgument, "missing required option: %q", name)
+			return errkind.Invalid("missing required option: %q", name)
 		}
 	}
 	return nil

@@ -13,13 +13,13 @@ import (
 	"log/slog"
 	"net"
 
-	"github.com/containerd/errdefs"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
 
 	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 // Caller is who asks: the verified identity of a node, or of nobody (NodeID empty) for the two methods of joining.
@@ -126,17 +126,17 @@ func (a *Authorizer) admit(ctx context.Context, method string, req any) (context
 func (a *Authorizer) check(ctx context.Context, c Caller, method string, req any) error {
 	r, ok := a.table[method]
 	if !ok {
-		return api.Errorf(errdefs.ErrPermissionDenied, "%s: denied: no rule allows this method to anybody", method)
+		return errkind.Denied("%s: denied: no rule allows this method to anybody", method)
 	}
 	if r.who == anyone {
 		return nil
 	}
 	if c.NodeID == "" {
-		return api.Errorf(errdefs.ErrUnauthenticated, "%s: denied: this needs a node certificate; join the cluster first (docker swarm join)", method)
+		return errkind.Unauthenticated("%s: denied: this needs a node certificate; join the cluster first (docker swarm join)", method)
 	}
 	if r.who == certified {
 		if c.Role != api.RoleManager {
-			return api.Errorf(errdefs.ErrPermissionDenied, "%s: denied: node %s has no manager's certificate", method, c.NodeID)
+			return errkind.Denied("%s: denied: node %s has no manager's certificate", method, c.NodeID)
 		}
 		return nil
 	}
@@ -149,10 +149,10 @@ func (a *Authorizer) check(ctx context.Context, c Caller, method string, req any
 		return err
 	}
 	if r.who == managers && role != api.RoleManager {
-		return api.Errorf(errdefs.ErrPermissionDenied, "%s: denied: node %s is a %s, only managers may do this; ask a manager, or promote the node with \"docker node promote\"", method, c.NodeID, role)
+		return errkind.Denied("%s: denied: node %s is a %s, only managers may do this; ask a manager, or promote the node with \"docker node promote\"", method, c.NodeID, role)
 	}
 	if r.speaksFor != nil && r.speaksFor(req) != c.NodeID {
-		return api.Errorf(errdefs.ErrPermissionDenied, "%s: denied: node %s may speak only for itself", method, c.NodeID)
+		return errkind.Denied("%s: denied: node %s may speak only for itself", method, c.NodeID)
 	}
 	return nil
 }
@@ -190,14 +190,14 @@ func (a *Authorizer) identify(ctx context.Context) (Caller, error) {
 		return c, nil
 	}
 	if c.NodeID == "" {
-		return c, api.Errorf(errdefs.ErrPermissionDenied, "forwarded identity denied: it does not come from a manager")
+		return c, errkind.Denied("forwarded identity denied: it does not come from a manager")
 	}
 	role, err := a.effectiveRole(ctx, c.NodeIdentity)
 	if err != nil {
 		return c, err
 	}
 	if role != api.RoleManager {
-		return c, api.Errorf(errdefs.ErrPermissionDenied, "forwarded identity denied: node %s is a %s, only managers may speak for others", c.NodeID, role)
+		return c, errkind.Denied("forwarded identity denied: node %s is a %s, only managers may speak for others", c.NodeID, role)
 	}
 	if carried.NodeID != "" {
 		carried.ClusterID = c.ClusterID
@@ -209,18 +209,18 @@ func (a *Authorizer) identify(ctx context.Context) (Caller, error) {
 func peerCaller(ctx context.Context) (Caller, error) {
 	p, ok := peer.FromContext(ctx)
 	if !ok {
-		return Caller{}, api.Errorf(errdefs.ErrUnauthenticated, "request without a peer")
+		return Caller{}, errkind.Unauthenticated("request without a peer")
 	}
 	c := Caller{Addr: hostOf(p.Addr)}
 	info, ok := p.AuthInfo.(credentials.TLSInfo)
 	if !ok {
-		return c, api.Errorf(errdefs.ErrUnauthenticated, "request over a connection without TLS")
+		return c, errkind.Unauthenticated("request over a connection without TLS")
 	}
 	if len(info.State.PeerCertificates) == 0 {
 		return c, nil
 	}
 	if len(info.State.VerifiedChains) == 0 {
-		return c, api.Errorf(errdefs.ErrUnauthenticated, "the peer's certificate was not verified")
+		return c, errkind.Unauthenticated("the peer's certificate was not verified")
 	}
 	id, err := api.IdentityOf(info.State.PeerCertificates[0])
 	if err != nil {

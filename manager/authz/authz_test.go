@@ -9,7 +9,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/containerd/errdefs"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
@@ -22,6 +21,7 @@ import (
 	"skein/manager/api/recoverypb"
 	"skein/manager/api/usagepb"
 	"skein/manager/api/volumepb"
+	"skein/runtime/errkind"
 )
 
 // services are all that any node registers. A new service belongs here and into the table.
@@ -78,7 +78,7 @@ func authorizer() *Authorizer {
 		case workerID, demotedID:
 			return api.RoleWorker, nil
 		}
-		return "", api.Errorf(errdefs.ErrPermissionDenied, "node %s was removed", id)
+		return "", errkind.Denied("node %s was removed", id)
 	}})
 }
 

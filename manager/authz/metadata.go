@@ -4,10 +4,10 @@ import (
 	"context"
 	"net/netip"
 
-	"github.com/containerd/errdefs"
 	"google.golang.org/grpc/metadata"
 
 	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 // Metadata keys of a forwarded request. All or none are present.
@@ -31,7 +31,7 @@ func callerFromMetadata(md metadata.MD) (*Caller, error) {
 	if len(node) == 0 && len(role) == 0 && len(addr) == 0 {
 		return nil, nil
 	}
-	bad := api.Errorf(errdefs.ErrPermissionDenied, "forwarded identity denied: it is incomplete or malformed")
+	bad := errkind.Denied("forwarded identity denied: it is incomplete or malformed")
 	if len(node) != 1 || len(role) != 1 || len(addr) != 1 {
 		return nil, bad
 	}

@@ -12,11 +12,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
 	"skein/manager/store"
+	"skein/runtime/errkind"
 )
 
 // authority is what signs now, according to a cluster's record.
@@ -39,11 +39,11 @@ func authorityOf(c *store.Cluster) (*authority, error) {
 		a.root, err = ParseRoot(c.CaCertPem, c.CaKeyPem)
 	}
 	if err != nil {
-		return nil, api.Errorf(errdefs.ErrDataLoss, "cluster %s: %v", c.Id, err)
+		return nil, errkind.DataLoss("cluster %s: %v", c.Id, err)
 	}
 	var spec swarm.Spec
 	if err := json.Unmarshal(c.SpecJson, &spec); err != nil {
-		return nil, api.Errorf(errdefs.ErrDataLoss, "cluster %s: its spec is not JSON: %v", c.Id, err)
+		return nil, errkind.DataLoss("cluster %s: its spec is not JSON: %v", c.Id, err)
 	}
 	if spec.CAConfig.NodeCertExpiry != 0 {
 		a.life = spec.CAConfig.NodeCertExpiry
@@ -98,7 +98,7 @@ func Issuer(c *store.Cluster) (subject, key []byte) {
 func (a *authority) sign(ctx context.Context, ext *External, csr *x509.CertificateRequest, id api.NodeIdentity, now time.Time, addrs ...netip.Addr) ([]byte, error) {
 	if len(a.external) == 0 {
 		if a.root.key == nil {
-			return nil, api.Errorf(errdefs.ErrFailedPrecondition, "issue certificate for node %s: the key of the root certificate is not here and no external certificate authority is named: name one with \"docker swarm update --external-ca\", or replace the root with \"docker swarm ca --rotate\"", id.NodeID)
+			return nil, errkind.Precondition("issue certificate for node %s: the key of the root certificate is not here and no external certificate authority is named: name one with \"docker swarm update --external-ca\", or replace the root with \"docker swarm ca --rotate\"", id.NodeID)
 		}
 		return a.root.Issue(csr, id, now, a.life, addrs...)
 	}
@@ -107,7 +107,7 @@ func (a *authority) sign(ctx context.Context, ext *External, csr *x509.Certifica
 		return nil, fmt.Errorf("issue certificate for node %s: %w", id.NodeID, err)
 	}
 	if err := a.check(leaf, csr.PublicKey, id, now); err != nil {
-		return nil, api.Errorf(errdefs.ErrUnavailable, "issue certificate for node %s: the external certificate authority's answer cannot be used: %v", id.NodeID, err)
+		return nil, errkind.Unavailable("issue certificate for node %s: the external certificate authority's answer cannot be used: %v", id.NodeID, err)
 	}
 	return append(certPEM(leaf.Raw), a.root.CertPEM()...), nil
 }

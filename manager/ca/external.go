@@ -19,10 +19,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 // Bounds of asking an external authority.
@@ -164,7 +164,7 @@ func (e *External) sign(ctx context.Context, trust []byte, list []swarm.External
 			break
 		}
 	}
-	return nil, api.Errorf(errdefs.ErrUnavailable, "no external certificate authority signed: %v: see to it that one answers, or name another with \"docker swarm update --external-ca\"", errors.Join(errs...))
+	return nil, errkind.Unavailable("no external certificate authority signed: %v: see to it that one answers, or name another with \"docker swarm update --external-ca\"", errors.Join(errs...))
 }
 
 func (e *External) ask(ctx context.Context, trust []byte, ca swarm.ExternalCA, body []byte) (*x509.Certificate, error) {
@@ -228,10 +228,10 @@ func readReply(code int, data []byte) (*x509.Certificate, error) {
 // checkExternals refuses names of authorities that could never be asked.
 func checkExternals(list []*swarm.ExternalCA) error {
 	bad := func(i int, format string, args ...any) error {
-		return api.Errorf(errdefs.ErrInvalidArgument, "CAConfig.ExternalCAs[%d]%s", i, fmt.Sprintf(format, args...))
+		return errkind.Invalid("CAConfig.ExternalCAs[%d]%s", i, fmt.Sprintf(format, args...))
 	}
 	if len(list) > maxExternals {
-		return api.Errorf(errdefs.ErrInvalidArgument, "CAConfig.ExternalCAs: %d external certificate authorities, at most %d are allowed", len(list), maxExternals)
+		return errkind.Invalid("CAConfig.ExternalCAs: %d external certificate authorities, at most %d are allowed", len(list), maxExternals)
 	}
 	for i, e := range list {
 		if e == nil {

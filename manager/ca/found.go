@@ -8,6 +8,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 // Found makes the root of a new cluster, or takes the one that the user gives or whose key an external authority has, and issues the
@@ -25,7 +26,7 @@ func Found(ctx context.Context, conf swarm.CAConfig, csr *x509.CertificateReques
 		a.life = NodeCertLife
 	}
 	if len(conf.ExternalCAs) > 0 && len(a.external) == 0 {
-		return nil, nil, invalid("CAConfig.ExternalCAs: none of them is for the cluster's root certificate (%s)", root.cert.Subject)
+		return nil, nil, errkind.Invalid("CAConfig.ExternalCAs: none of them is for the cluster's root certificate (%s)", root.cert.Subject)
 	}
 	certPEM, err := a.sign(ctx, NewExternal(nil), csr, id, now)
 	return root, certPEM, err
@@ -36,7 +37,7 @@ func firstRoot(conf swarm.CAConfig, clusterID string, now time.Time) (*Root, err
 	case conf.SigningCACert != "":
 		return givenRoot(conf, now)
 	case conf.SigningCAKey != "":
-		return nil, invalid("CAConfig.SigningCAKey: if a signing CA key is provided, the signing CA cert must also be provided")
+		return nil, errkind.Invalid("CAConfig.SigningCAKey: if a signing CA key is provided, the signing CA cert must also be provided")
 	case len(conf.ExternalCAs) == 0:
 		return NewRoot(clusterID, now)
 	}
@@ -45,5 +46,5 @@ func firstRoot(conf swarm.CAConfig, clusterID string, now time.Time) (*Root, err
 			return givenRoot(swarm.CAConfig{SigningCACert: e.CACert}, now)
 		}
 	}
-	return nil, invalid("CAConfig.ExternalCAs: a new cluster must know the root certificate of its external certificate authority: name it, as in --external-ca protocol=cfssl,url=https://...,cacert=root.pem")
+	return nil, errkind.Invalid("CAConfig.ExternalCAs: a new cluster must know the root certificate of its external certificate authority: name it, as in --external-ca protocol=cfssl,url=https://...,cacert=root.pem")
 }

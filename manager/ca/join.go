@@ -13,6 +13,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/authz"
 	"skein/manager/store"
+	"skein/runtime/errkind"
 )
 
 // grant is what a token gives.
@@ -43,11 +44,11 @@ func (s *Server) grantOf(ctx context.Context, c *store.Cluster, token string) (g
 		why = "the join token's secret is wrong: it was mistyped or has been rotated; run \"docker swarm join-token worker\" (or manager) on a manager for the current one"
 	}
 	if wait := s.guesses.blocked(caller.Addr, s.now()); wait > 0 {
-		return grant{}, api.Errorf(errdefs.ErrResourceExhausted, "join: too many wrong tokens from %s; try again in %s", caller.Addr, wait.Round(time.Second))
+		return grant{}, errkind.Exhausted("join: too many wrong tokens from %s; try again in %s", caller.Addr, wait.Round(time.Second))
 	}
 	s.guesses.charge(caller.Addr, s.now())
 	s.log.Info("join refused: wrong token", "addr", caller.Addr)
-	return grant{}, api.Errorf(errdefs.ErrPermissionDenied, "join: %s", why)
+	return grant{}, errkind.Denied("join: %s", why)
 }
 
 // matches compares in constant time; a stored token that is malformed or empty matches nothing.
@@ -114,7 +115,7 @@ func (s *Server) tryRegister(ctx context.Context, rec *store.Node, g grant) erro
 		old := tx.Node(rec.Id)
 		if old != nil {
 			if old.Role != rec.Role {
-				return api.Errorf(errdefs.ErrPermissionDenied, "join: node %s is a %s of this cluster already; change its role with \"docker node promote\" or \"demote\"", old.Id, old.Role)
+				return errkind.Denied("join: node %s is a %s of this cluster already; change its role with \"docker node promote\" or \"demote\"", old.Id, old.Role)
 			}
 			put, version = proto.Clone(old).(*store.Node), old.Meta.GetVersion()
 			put.Hostname, put.RpcAddr, put.UnderlayAddr = rec.Hostname, rec.RpcAddr, rec.UnderlayAddr
@@ -168,7 +169,7 @@ func (s *Server) useToken(tx store.WriteTx, id string, again bool) error {
 }
 
 func refused(id, why string) error {
-	return api.Errorf(errdefs.ErrPermissionDenied, "join: the join token %s is not good any more: %s; make another with \"skein swarm join-token create\", or use the one of \"docker swarm join-token worker\" (or manager)", id, why)
+	return errkind.Denied("join: the join token %s is not good any more: %s; make another with \"skein swarm join-token create\", or use the one of \"docker swarm join-token worker\" (or manager)", id, why)
 }
 
 // oneFamily refuses a node whose tunnels no other node could reach: each node has tunnels to all others, of one family.
@@ -183,7 +184,7 @@ func oneFamily(tx store.WriteTx, rec *store.Node) error {
 			continue
 		}
 		if a.Is4() != own.Is4() {
-			return api.Errorf(errdefs.ErrInvalidArgument, "join: packets between containers go to %s on this node, but to %s on node %s, and they cannot be of different families: name an address of the cluster's family with --data-path-addr",
+			return errkind.Invalid("join: packets between containers go to %s on this node, but to %s on node %s, and they cannot be of different families: name an address of the cluster's family with --data-path-addr",
 				own, a, n.Hostname)
 		}
 		return nil

@@ -26,9 +26,8 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/containerd/errdefs"
-
 	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 const (
@@ -239,7 +238,7 @@ func (r *Root) until(t time.Time) time.Time {
 // ParseRequest reads a signing request and checks that it is signed with the key it asks a certificate for.
 func ParseRequest(csrPEM []byte) (*x509.CertificateRequest, error) {
 	bad := func(why string) error {
-		return api.Errorf(errdefs.ErrInvalidArgument, "certificate request: %s", why)
+		return errkind.Invalid("certificate request: %s", why)
 	}
 	if len(csrPEM) > maxCSRBytes {
 		return nil, bad("too long")

@@ -8,11 +8,11 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
 	"skein/manager/store"
+	"skein/runtime/errkind"
 )
 
 // Plan is what follows for the certificate authority from a new spec of the cluster: what to change in the cluster's record, and the spec
@@ -33,7 +33,7 @@ func (p *Plan) Note() string { return p.note }
 // changed; the record must not have changed when the plan is applied.
 func (s *Server) PlanConfig(ctx context.Context, c *store.Cluster, want swarm.CAConfig) (*Plan, error) {
 	if want.SigningCAKey != "" && want.SigningCACert == "" {
-		return nil, invalid("CAConfig.SigningCAKey: if a signing CA key is provided, the signing CA cert must also be provided (--ca-cert)")
+		return nil, errkind.Invalid("CAConfig.SigningCAKey: if a signing CA key is provided, the signing CA cert must also be provided (--ca-cert)")
 	}
 	if err := checkExternals(want.ExternalCAs); err != nil {
 		return nil, err
@@ -78,7 +78,7 @@ func (s *Server) PlanConfig(ctx context.Context, c *store.Cluster, want swarm.CA
 func caConfig(c *store.Cluster) (swarm.CAConfig, error) {
 	var spec swarm.Spec
 	if err := json.Unmarshal(c.SpecJson, &spec); err != nil {
-		return swarm.CAConfig{}, api.Errorf(errdefs.ErrDataLoss, "cluster %s: its spec is not JSON: %v", c.Id, err)
+		return swarm.CAConfig{}, errkind.DataLoss("cluster %s: its spec is not JSON: %v", c.Id, err)
 	}
 	return spec.CAConfig, nil
 }
@@ -88,11 +88,11 @@ func givenRoot(want swarm.CAConfig, now time.Time) (*Root, error) {
 	r, err := ParseRoot([]byte(want.SigningCACert), []byte(want.SigningCAKey))
 	switch {
 	case err != nil:
-		return nil, invalid("CAConfig.SigningCACert and SigningCAKey (--ca-cert, --ca-key): %v", err)
+		return nil, errkind.Invalid("CAConfig.SigningCACert and SigningCAKey (--ca-cert, --ca-key): %v", err)
 	case now.After(r.cert.NotAfter) || now.Before(r.cert.NotBefore):
-		return nil, invalid("CAConfig.SigningCACert (--ca-cert): the certificate is good from %s to %s, and now is %s", stamp(r.cert.NotBefore), stamp(r.cert.NotAfter), stamp(now))
+		return nil, errkind.Invalid("CAConfig.SigningCACert (--ca-cert): the certificate is good from %s to %s, and now is %s", stamp(r.cert.NotBefore), stamp(r.cert.NotAfter), stamp(now))
 	case r.cert.KeyUsage != 0 && r.cert.KeyUsage&x509.KeyUsageCertSign == 0:
-		return nil, invalid("CAConfig.SigningCACert (--ca-cert): its key usage does not allow to sign certificates")
+		return nil, errkind.Invalid("CAConfig.SigningCACert (--ca-cert): its key usage does not allow to sign certificates")
 	}
 	return r, nil
 }
@@ -141,10 +141,10 @@ func (s *Server) reachable(ctx context.Context, c *store.Cluster, have, want swa
 		root, err = ParseRoot(c.Rotation.CertPem, c.Rotation.KeyPem)
 	}
 	if err != nil {
-		return api.Errorf(errdefs.ErrDataLoss, "cluster %s: %v", c.Id, err)
+		return errkind.DataLoss("cluster %s: %v", c.Id, err)
 	}
 	if current && len(want.ExternalCAs) > 0 && len(externalsOf(want.ExternalCAs, root.cert, current)) == 0 {
-		return invalid("CAConfig.ExternalCAs: none of them is for the cluster's root certificate (%s): to change to another root, run \"docker swarm ca --rotate --ca-cert <its certificate> --external-ca ...\"", root.cert.Subject)
+		return errkind.Invalid("CAConfig.ExternalCAs: none of them is for the cluster's root certificate (%s): to change to another root, run \"docker swarm ca --rotate --ca-cert <its certificate> --external-ca ...\"", root.cert.Subject)
 	}
 	return s.canSign(ctx, c, root, want, current)
 }
@@ -156,7 +156,7 @@ func (s *Server) canSign(ctx context.Context, c *store.Cluster, root *Root, want
 		return nil
 	}
 	if len(a.external) == 0 {
-		return invalid("CAConfig: there must be a key (--ca-key), or at least one external certificate authority (--external-ca protocol=cfssl,url=...,cacert=...), for the root certificate %s", root.cert.Subject)
+		return errkind.Invalid("CAConfig: there must be a key (--ca-key), or at least one external certificate authority (--external-ca protocol=cfssl,url=...,cacert=...), for the root certificate %s", root.cert.Subject)
 	}
 	req, err := probeRequest()
 	if err != nil {
@@ -164,7 +164,7 @@ func (s *Server) canSign(ctx context.Context, c *store.Cluster, root *Root, want
 	}
 	id := api.NodeIdentity{NodeID: api.NewID(), Role: api.RoleWorker, ClusterID: c.Id}
 	if _, err := a.sign(ctx, s.external, req, id, s.now()); err != nil {
-		return api.Errorf(errdefs.ErrInvalidArgument, "CAConfig.ExternalCAs: there must be at least one valid, reachable external CA for the root certificate %s: %v", root.cert.Subject, err)
+		return errkind.Invalid("CAConfig.ExternalCAs: there must be at least one valid, reachable external CA for the root certificate %s: %v", root.cert.Subject, err)
 	}
 	return nil
 }
@@ -172,7 +172,7 @@ func (s *Server) canSign(ctx context.Context, c *store.Cluster, root *Root, want
 // newRotation begins the change to another root. One that is under way is replaced: nodes still trust the root before both.
 func (s *Server) newRotation(ctx context.Context, c *store.Cluster, next *Root, want swarm.CAConfig) (*api.RootRotation, error) {
 	if c.FeatureLevel < api.LevelMembers { // a leader of an older version would not go on with it
-		return nil, api.Errorf(errdefs.ErrFailedPrecondition, "the cluster's root certificate cannot be replaced: the cluster is at feature level %d, this needs %d: "+api.LevelAdvice,
+		return nil, api.LevelTooLow("the cluster's root certificate cannot be replaced: the cluster is at feature level %d, this needs %d",
 			c.FeatureLevel, api.LevelMembers)
 	}
 	if err := s.canSign(ctx, c, next, want, false); err != nil {
@@ -180,7 +180,7 @@ func (s *Server) newRotation(ctx context.Context, c *store.Cluster, next *Root, 
 	}
 	old, err := ParseRoot(c.CaCertPem, c.CaKeyPem)
 	if err != nil {
-		return nil, api.Errorf(errdefs.ErrDataLoss, "cluster %s: %v", c.Id, err)
+		return nil, errkind.DataLoss("cluster %s: %v", c.Id, err)
 	}
 	cross, err := s.crossSign(ctx, c, old, next)
 	if err != nil {
@@ -204,7 +204,7 @@ func (s *Server) crossSign(ctx context.Context, c *store.Cluster, old, next *Roo
 		return old.CrossSign(next, s.now())
 	}
 	if next.key == nil {
-		return nil, api.Errorf(errdefs.ErrFailedPrecondition, "rotate the root certificate: neither the key of the current root nor that of the new one is here, so nobody can vouch for the new one: change to a root with a key first (docker swarm ca --rotate), then to the other external certificate authority")
+		return nil, errkind.Precondition("rotate the root certificate: neither the key of the current root nor that of the new one is here, so nobody can vouch for the new one: change to a root with a key first (docker swarm ca --rotate), then to the other external certificate authority")
 	}
 	have, err := caConfig(c)
 	if err != nil {
@@ -219,11 +219,7 @@ func (s *Server) crossSign(ctx context.Context, c *store.Cluster, old, next *Roo
 		return nil, fmt.Errorf("cross-sign the new root certificate with the current one, whose key the external certificate authority has (profile %q): %w", crossProfile, err)
 	}
 	if !cert.IsCA || !bytes.Equal(cert.RawSubject, next.cert.RawSubject) || !bytes.Equal(cert.RawSubjectPublicKeyInfo, next.cert.RawSubjectPublicKeyInfo) || cert.CheckSignatureFrom(old.cert) != nil {
-		return nil, api.Errorf(errdefs.ErrUnavailable, "cross-sign the new root certificate: the external certificate authority did not return a CA certificate with the new root's name and key: its profile %q must allow that", crossProfile)
+		return nil, errkind.Unavailable("cross-sign the new root certificate: the external certificate authority did not return a CA certificate with the new root's name and key: its profile %q must allow that", crossProfile)
 	}
 	return certPEM(cert.Raw), nil
-}
-
-func invalid(format string, args ...any) error {
-	return api.Errorf(errdefs.ErrInvalidArgument, format, args...)
 }

@@ -9,10 +9,10 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"skein/manager/api"
 	"skein/manager/authz"
 	"skein/manager/store"
+	"skein/runtime/errkind"
 )
 
 const (
@@ -104,7 +104,7 @@ func (s *Server) IssueCertificate(ctx context.Context, r *api.IssueRequest) (*ap
 func (s *Server) RenewCertificate(ctx context.Context, r *api.IssueRequest) (*api.IssueReply, error) {
 	caller, ok := authz.CallerFrom(ctx)
 	if !ok || caller.NodeID == "" {
-		return nil, api.Errorf(errdefs.ErrUnauthenticated, "renew certificate: the caller has none")
+		return nil, errkind.Unauthenticated("renew certificate: the caller has none")
 	}
 	csr, err := ParseRequest(r.CsrPem)
 	if err != nil {
@@ -118,7 +118,7 @@ func (s *Server) RenewCertificate(ctx context.Context, r *api.IssueRequest) (*ap
 		node = s.node(caller.NodeID)
 	}
 	if node == nil {
-		return nil, api.Errorf(errdefs.ErrPermissionDenied, "renew certificate: node %s was removed from the cluster: it must join again", caller.NodeID)
+		return nil, errkind.Denied("renew certificate: node %s was removed from the cluster: it must join again", caller.NodeID)
 	}
 	return s.issue(ctx, csr, node.Id, node.Role)
 }
@@ -133,7 +133,7 @@ func (s *Server) Reissue(ctx context.Context, csrPEM []byte, nodeID string, sinc
 		return nil, err
 	}
 	if s.node(nodeID) == nil {
-		return nil, api.Errorf(errdefs.ErrFailedPrecondition, "its own state does not have node %s", nodeID)
+		return nil, errkind.Precondition("its own state does not have node %s", nodeID)
 	}
 	return s.issueSince(ctx, csr, nodeID, api.RoleManager, max(0, s.now().Sub(since)-backDate))
 }
@@ -196,7 +196,7 @@ func (s *Server) cluster() (*store.Cluster, error) {
 	var c *store.Cluster
 	s.store.View(func(tx store.ReadTx) { c = tx.Cluster() })
 	if c == nil {
-		return nil, api.Errorf(errdefs.ErrUnavailable, "certificate authority: the cluster's state is not there yet; try again")
+		return nil, errkind.Unavailable("certificate authority: the cluster's state is not there yet; try again")
 	}
 	return c, nil
 }
@@ -204,7 +204,7 @@ func (s *Server) cluster() (*store.Cluster, error) {
 // nodeRecord checks what the node says of itself.
 func nodeRecord(r *api.IssueRequest, role string) (*store.Node, error) {
 	bad := func(format string, args ...any) (*store.Node, error) {
-		return nil, api.Errorf(errdefs.ErrInvalidArgument, "join: "+format, args...)
+		return nil, errkind.Invalid("join: "+format, args...)
 	}
 	if r.Hostname == "" || len(r.Hostname) > maxHostname || !printable(r.Hostname) {
 		return bad("hostname %.64q: want 1 to %d printable characters", r.Hostname, maxHostname)

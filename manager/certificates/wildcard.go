@@ -5,8 +5,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/containerd/errdefs"
-
 	"skein/manager/api"
 	"skein/manager/api/certificate"
 	"skein/manager/api/route"
@@ -51,7 +49,7 @@ func (k *keeper) orderWildcard(ctx context.Context, r feature.Request) (certific
 		trial := job{keeper: k, host: host{name: r.Ref}, settings: a}
 		switch level := tx.Cluster().GetFeatureLevel(); {
 		case level < api.LevelGates:
-			return api.Errorf(errdefs.ErrFailedPrecondition, "a wildcard without a route needs feature level %d, the cluster has %d: "+api.LevelAdvice, api.LevelGates, level)
+			return api.LevelTooLow("a wildcard without a route needs feature level %d, the cluster has %d", api.LevelGates, level)
 		case !a.Value.Enabled:
 			return errkind.Conflict("ACME is off: %s", adviceEnable)
 		case len(trial.challengeTypes()) == 0:

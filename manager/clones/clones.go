@@ -10,9 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/containerd/errdefs"
-
-	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 const (
@@ -95,7 +93,7 @@ func (g *Guard) Admit(nodeID string, m Machine, recorded string, own bool) (Sess
 		if !h.cloned {
 			return Session{}, errOther(nodeID, h.String())
 		}
-		return Session{}, api.Errorf(errdefs.ErrAlreadyExists, "this machine is a clone of node %s, which runs at %s: see \"A cloned machine\" in docs/operations.md", nodeID, h.Machine)
+		return Session{}, errkind.Exists("this machine is a clone of node %s, which runs at %s: see \"A cloned machine\" in docs/operations.md", nodeID, h.Machine)
 	default:
 		h = &holder{Machine: m}
 	}
@@ -106,7 +104,7 @@ func (g *Guard) Admit(nodeID string, m Machine, recorded string, own bool) (Sess
 }
 
 func errOther(nodeID, addr string) error {
-	return api.Errorf(errdefs.ErrUnavailable, "node %s was at %s a moment ago; try again", nodeID, addr)
+	return errkind.Unavailable("node %s was at %s a moment ago; try again", nodeID, addr)
 }
 
 // resists notes the attempt of another machine, and reports whether it must be refused.

@@ -22,6 +22,7 @@ import (
 	"golang.org/x/oauth2"
 
 	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 const (
@@ -105,7 +106,7 @@ func (c *Client) cloudOf(host string) string {
 }
 
 func unknown(host string) error {
-	return api.Errorf(errdefs.ErrInvalidArgument, "registry %s is not one of Amazon ECR, Google or Azure: use a password, or a credential helper", host)
+	return errkind.Invalid("registry %s is not one of Amazon ECR, Google or Azure: use a password, or a credential helper", host)
 }
 
 // refusal is a cloud's answer that is no success.
@@ -140,17 +141,17 @@ func explain(host, with string, err error) error {
 		no = refused(oauth.Response, oauth.Body)
 	case errors.As(err, &no), errdefs.IsInvalidArgument(err):
 	case !errors.As(err, &way):
-		return api.Errorf(errdefs.ErrUnavailable, "get a token for registry %s with %s: %v", host, with, err)
+		return errkind.Unavailable("get a token for registry %s with %s: %v", host, with, err)
 	default:
-		return api.Errorf(errdefs.ErrUnavailable, "get a token for registry %s with %s: %v: can the managers reach the cloud?", host, with, err)
+		return errkind.Unavailable("get a token for registry %s with %s: %v: can the managers reach the cloud?", host, with, err)
 	}
 	if no == nil {
 		return err
 	}
 	if no.busy {
-		return api.Errorf(errdefs.ErrUnavailable, "get a token for registry %s with %s: the cloud is busy or out of order: %v: try again later", host, with, no)
+		return errkind.Unavailable("get a token for registry %s with %s: the cloud is busy or out of order: %v: try again later", host, with, no)
 	}
-	return api.Errorf(errdefs.ErrInvalidArgument, "get a token for registry %s: the cloud refuses %s: %v: check its rights, or give another with \"skein registry login\"", host, with, no)
+	return errkind.Invalid("get a token for registry %s: the cloud refuses %s: %v: check its rights, or give another with \"skein registry login\"", host, with, no)
 }
 
 func short(b []byte) string { return string(b[:min(len(b), maxText)]) }

@@ -8,10 +8,9 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"golang.org/x/oauth2/jwt"
 
-	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 const (
@@ -36,7 +35,7 @@ func (c *Client) googleKey(ctx context.Context, user, file string) (token, error
 		err = json.Unmarshal(b, &key)
 	}
 	if block, _ := pem.Decode([]byte(key.Key)); err != nil || key.Email == "" || block == nil {
-		return token{}, api.Errorf(errdefs.ErrInvalidArgument, "the password for user %s must be the JSON key file of a service account", user)
+		return token{}, errkind.Invalid("the password for user %s must be the JSON key file of a service account", user)
 	}
 	conf := jwt.Config{Email: key.Email, PrivateKeyID: key.ID, PrivateKey: []byte(key.Key), Scopes: []string{googleScope}, TokenURL: googleTokens}
 	t, err := conf.TokenSource(c.oauth(ctx)).Token()

@@ -16,12 +16,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"github.com/hashicorp/raft"
 
-	"skein/manager/api"
 	"skein/manager/api/metric"
 	"skein/manager/store"
+	"skein/runtime/errkind"
 	"skein/runtime/reason"
 )
 
@@ -229,11 +228,6 @@ func (n *Node) die(code int, err error) {
 	<-n.closed
 }
 
-// unavailable is the kind of all errors that say: try again, perhaps on another manager.
-func unavailable(format string, args ...any) error {
-	return api.Errorf(errdefs.ErrUnavailable, format, args...)
-}
-
 // mapError gives raft's errors a kind and the reader a cause.
 func (n *Node) mapError(doing string, err error) error {
 	switch {
@@ -242,22 +236,22 @@ func (n *Node) mapError(doing string, err error) error {
 	case errors.Is(err, raft.ErrNotLeader):
 		return n.notLeader(doing)
 	case errors.Is(err, raft.ErrLeadershipLost), errors.Is(err, raft.ErrAbortedByRestore):
-		return unavailable("%s: this manager lost the leadership meanwhile; whether it was done is unknown: look, then try again", doing)
+		return errkind.Unavailable("%s: this manager lost the leadership meanwhile; whether it was done is unknown: look, then try again", doing)
 	case errors.Is(err, raft.ErrLeadershipTransferInProgress):
-		return unavailable("%s: the leadership is being handed to another manager: try again", doing)
+		return errkind.Unavailable("%s: the leadership is being handed to another manager: try again", doing)
 	case errors.Is(err, raft.ErrRaftShutdown):
-		return unavailable("%s: this manager is stopping", doing)
+		return errkind.Unavailable("%s: this manager is stopping", doing)
 	case errors.Is(err, raft.ErrEnqueueTimeout):
-		return unavailable("%s: this manager is overloaded: try again", doing)
+		return errkind.Unavailable("%s: this manager is overloaded: try again", doing)
 	}
 	return fmt.Errorf("%s: %w", doing, err)
 }
 
 func (n *Node) notLeader(doing string) error {
 	if addr, id := n.raft.LeaderWithID(); addr != "" && string(id) != n.cfg.NodeID {
-		return unavailable("%s: this manager is not the leader; the leader is %s at %s", doing, id, addr)
+		return errkind.Unavailable("%s: this manager is not the leader; the leader is %s at %s", doing, id, addr)
 	}
-	return reason.NoLeader.Mark(unavailable("%s: the cluster has no leader: a majority of its managers must be up and reach each other", doing))
+	return reason.NoLeader.Mark(errkind.Unavailable("%s: the cluster has no leader: a majority of its managers must be up and reach each other", doing))
 }
 
 // wait waits for a future of raft, at most as long as ctx.

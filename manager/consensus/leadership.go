@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 // leadership turns raft's notices into an ordered stream for one reader and knows when reads may be served.
@@ -201,7 +202,7 @@ func (n *Node) handOver(full error) error {
 	if err := wait(ctx, n.handing); err != nil || n.IsLeader() {
 		return full
 	}
-	return api.NotDone(unavailable("write to the cluster: this manager has no room for writes (%v) and handed the leadership to another: try again", full))
+	return api.NotDone(errkind.Unavailable("write to the cluster: this manager has no room for writes (%v) and handed the leadership to another: try again", full))
 }
 
 // awaitTerm waits until the barrier of a term just begun is applied.
@@ -218,7 +219,7 @@ func (n *Node) awaitTerm(ctx context.Context, doing string) error {
 		case <-ctx.Done():
 			return fmt.Errorf("%s: the new leader is not ready: %w", doing, ctx.Err())
 		case <-n.closed:
-			return unavailable("%s: this manager is stopping", doing)
+			return errkind.Unavailable("%s: this manager is stopping", doing)
 		}
 	}
 }

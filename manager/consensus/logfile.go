@@ -11,9 +11,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/containerd/errdefs"
-
-	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 // The layout of a bbolt file, as far as it is looked at. A page begins with its number (8 bytes), flags (2), the number of elements (2) and
@@ -59,7 +57,7 @@ func CheckLog(dir string) error {
 	}
 	c := &logCheck{file: f, size: st.Size()}
 	if err := c.run(); err != nil {
-		return api.Errorf(errdefs.ErrDataLoss, "raft log %s is damaged: %v", path, err)
+		return errkind.DataLoss("raft log %s is damaged: %v", path, err)
 	}
 	return nil
 }

@@ -7,10 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"github.com/hashicorp/raft"
 
-	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 // Peer is a manager of the group.
@@ -38,7 +37,7 @@ func (n *Node) Bootstrap() error {
 	case nil:
 		return nil
 	case raft.ErrCantBootstrap:
-		return api.Errorf(errdefs.ErrFailedPrecondition, "bootstrap a cluster: the raft log in %s belongs to a cluster already", n.cfg.Dir)
+		return errkind.Precondition("bootstrap a cluster: the raft log in %s belongs to a cluster already", n.cfg.Dir)
 	default:
 		return fmt.Errorf("bootstrap a cluster: %w", err)
 	}
@@ -66,7 +65,7 @@ func (n *Node) AddVoter(ctx context.Context, id, addr string) error {
 	if id != n.cfg.NodeID {
 		conn, err := n.cfg.Stream.Dial(raft.ServerAddress(addr), timeLeft(ctx))
 		if err != nil {
-			return unavailable("%s: the leader cannot reach it at %s (%v): check its address and firewall, and that it is running", doing, addr, err)
+			return errkind.Unavailable("%s: the leader cannot reach it at %s (%v): check its address and firewall, and that it is running", doing, addr, err)
 		}
 		_ = conn.Close()
 	}
@@ -104,9 +103,9 @@ func (n *Node) catchUp(ctx context.Context, doing, id, addr string) error {
 		select {
 		case <-look.C:
 		case <-n.closed:
-			return unavailable("%s: this manager is stopping", doing)
+			return errkind.Unavailable("%s: this manager is stopping", doing)
 		case <-ctx.Done():
-			return unavailable("%s: it is not a voter yet, its log has %d of %d entries: it is still catching up; try again (%v)", doing, last, target, ctx.Err())
+			return errkind.Unavailable("%s: it is not a voter yet, its log has %d of %d entries: it is still catching up; try again (%v)", doing, last, target, ctx.Err())
 		}
 	}
 }
@@ -143,7 +142,7 @@ func (n *Node) RemoveServer(ctx context.Context, id string) error {
 	case at < 0:
 		return nil
 	case len(peers) == 1:
-		return api.Errorf(errdefs.ErrFailedPrecondition, "%s: it is the last manager: a cluster needs one", doing)
+		return errkind.Precondition("%s: it is the last manager: a cluster needs one", doing)
 	}
 	return n.mapError(doing, wait(ctx, n.raft.RemoveServer(raft.ServerID(id), 0, timeLeft(ctx))))
 }

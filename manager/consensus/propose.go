@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 // Bounds of proposing. An entry sits in front of the leader's heartbeats on every connection, hence the small ones.
@@ -99,7 +100,7 @@ func (n *Node) Propose(ctx context.Context, txns []*api.Txn) (uint64, []error, e
 	for i, t := range txns {
 		size := proto.Size(t) + 8
 		if size > maxTxnBytes {
-			return 0, nil, api.Errorf(errdefs.ErrInvalidArgument, "%s: one transaction has %d bytes, the limit is %d: make smaller objects", doing, size, maxTxnBytes)
+			return 0, nil, errkind.Invalid("%s: one transaction has %d bytes, the limit is %d: make smaller objects", doing, size, maxTxnBytes)
 		}
 		items[i] = item{req: r, at: i, txn: t, size: size}
 		total += size
@@ -120,7 +121,7 @@ func (n *Node) Propose(ctx context.Context, txns []*api.Txn) (uint64, []error, e
 	case <-r.done:
 		return r.version, r.results, r.err
 	case <-n.closed:
-		return 0, nil, unavailable("%s: this manager is stopping; whether it was done is unknown", doing)
+		return 0, nil, errkind.Unavailable("%s: this manager is stopping; whether it was done is unknown", doing)
 	case <-ctx.Done():
 		return 0, nil, fmt.Errorf("%s: no majority answered in time; whether it was done is unknown: %w", doing, ctx.Err())
 	}
@@ -161,7 +162,7 @@ func (n *Node) propose(batch []item) {
 		results, index, err := n.answer(f)
 		err = n.mapError("write to the cluster", err)
 		if err == nil && len(results) != len(batch) {
-			err = api.Errorf(errdefs.ErrInternal, "write to the cluster: %d results for %d transactions: %v", len(results), len(batch), results)
+			err = errkind.New(errdefs.ErrInternal, "write to the cluster: %d results for %d transactions: %v", len(results), len(batch), results)
 		}
 		n.finish(batch, index, results, err)
 		n.queue.landed()
@@ -200,7 +201,7 @@ func (n *Node) apply(batch []item) (raft.ApplyFuture, error) {
 	}
 	entry, err := n.cfg.Store.EncodeEntry(n.cfg.Now().UnixNano(), txns)
 	if err != nil {
-		return nil, api.Errorf(errdefs.ErrInvalidArgument, "write to the cluster: encode: %v", err)
+		return nil, errkind.Invalid("write to the cluster: encode: %v", err)
 	}
 	return n.raft.Apply(entry, 5*time.Second), nil
 }

@@ -8,10 +8,9 @@ import (
 	"path/filepath"
 	"sync"
 
-	"github.com/containerd/errdefs"
 	"golang.org/x/sys/unix"
 
-	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 // reserve keeps room on the log's disk. While less than its size is free, writes of users are refused; what raft itself must write
@@ -90,7 +89,7 @@ func (r *reserve) check() error {
 			r.log.Error("disk nearly full: writes are refused", "path", r.dir, "free_bytes", free, "reserve_bytes", need)
 		}
 		r.refused = true
-		return api.Errorf(errdefs.ErrResourceExhausted, "raft log on %s: %d MiB free, below the reserve of %d MiB: free some space; reads still work",
+		return errkind.Exhausted("raft log on %s: %d MiB free, below the reserve of %d MiB: free some space; reads still work",
 			r.dir, free>>20, need>>20)
 	}
 	if !r.held {

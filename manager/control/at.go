@@ -8,8 +8,8 @@ import (
 
 	"github.com/containerd/errdefs"
 
-	"skein/manager/api"
 	"skein/manager/api/redact"
+	"skein/runtime/errkind"
 )
 
 // shownBytes is how much of a refused value an error repeats.
@@ -56,9 +56,9 @@ func (a at) unbuilt(value any, format string, args ...any) error {
 
 func (a at) refuse(kind error, value, why string) error {
 	if a.path == "" {
-		return api.Errorf(kind, "invalid %s: %s", a.object, why)
+		return errkind.New(kind, "invalid %s: %s", a.object, why)
 	}
-	return api.Errorf(kind, "invalid %s: %s%s: %s", a.object, a.path, value, why)
+	return errkind.New(kind, "invalid %s: %s%s: %s", a.object, a.path, value, why)
 }
 
 // show is a value as an error repeats it.

@@ -8,6 +8,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/store"
+	"skein/runtime/errkind"
 )
 
 // maxAttach bounds the containers of one request, and so the size of its log entry.
@@ -17,11 +18,11 @@ const maxAttach = 4096
 // is set already is not written again. With full, a wish that cannot be met spoils no other: its container is not in the answer.
 func (s *Server) Attach(ctx context.Context, r *api.AttachRequest) (*api.AttachReply, error) {
 	if len(r.Set)+len(r.Removed) > maxAttach {
-		return nil, invalid("attach: %d containers in one request, the limit is %d", len(r.Set)+len(r.Removed), maxAttach)
+		return nil, errkind.Invalid("attach: %d containers in one request, the limit is %d", len(r.Set)+len(r.Removed), maxAttach)
 	}
 	for _, w := range r.Set {
 		if w.NodeId != r.NodeId {
-			return nil, api.Errorf(errdefs.ErrPermissionDenied, "attach: node %s may speak only for its own containers", r.NodeId)
+			return nil, errkind.Denied("attach: node %s may speak only for its own containers", r.NodeId)
 		}
 	}
 	var open []*api.AttachmentWish

@@ -20,6 +20,7 @@ import (
 	"skein/manager/keyring"
 	"skein/manager/routes"
 	"skein/manager/store"
+	"skein/runtime/errkind"
 )
 
 const (
@@ -137,7 +138,7 @@ func (s *Server) GetCluster(ctx context.Context, _ *api.GetRequest) (*api.Object
 		return nil
 	})
 	if err == nil && c == nil {
-		err = api.Errorf(errdefs.ErrUnavailable, "the cluster's state is not there yet; try again")
+		err = errkind.Unavailable("the cluster's state is not there yet; try again")
 	}
 	if err != nil {
 		return nil, err
@@ -153,7 +154,7 @@ func clusterObject(c *store.Cluster) (*swarm.Swarm, error) {
 	o := &swarm.Swarm{JoinTokens: swarm.JoinTokens{Worker: c.WorkerToken, Manager: c.ManagerToken}}
 	o.ID, o.Meta, o.SubnetSize, o.DataPathPort = c.Id, meta(c.Meta), c.OverlayBits, c.DataPort
 	if err := json.Unmarshal(c.SpecJson, &o.Spec); err != nil {
-		return nil, api.Errorf(errdefs.ErrDataLoss, "cluster %s: its spec is not JSON: %v", c.Id, err)
+		return nil, errkind.DataLoss("cluster %s: its spec is not JSON: %v", c.Id, err)
 	}
 	o.RootRotationInProgress = c.Rotation != nil
 	o.TLSInfo.TrustRoot = string(c.CaCertPem)
@@ -206,7 +207,7 @@ func (s *Server) planUpdate(ctx context.Context, want *swarm.Spec, r *api.Update
 	var old *store.Cluster
 	err := s.read(ctx, func(tx store.ReadTx) error {
 		if old = tx.Cluster(); old == nil {
-			return api.Errorf(errdefs.ErrUnavailable, "the cluster's state is not there yet; try again")
+			return errkind.Unavailable("the cluster's state is not there yet; try again")
 		}
 		if err := cmp.Or(featurelabels.CheckLevel(onCluster, want.Labels, old.FeatureLevel), routes.CheckClusterLabels(tx, want.Labels)); err != nil {
 			return err
@@ -218,7 +219,7 @@ func (s *Server) planUpdate(ctx context.Context, want *swarm.Spec, r *api.Update
 	}
 	var have swarm.Spec
 	if err := json.Unmarshal(old.SpecJson, &have); err != nil {
-		return nil, api.Errorf(errdefs.ErrDataLoss, "cluster %s: its spec is not JSON: %v", old.Id, err)
+		return nil, errkind.DataLoss("cluster %s: its spec is not JSON: %v", old.Id, err)
 	}
 	if string(bytes.TrimSpace(r.SpecJson)) == "{}" { // SDKs rotate keys so; that must not turn the lock off
 		*want = have
@@ -242,7 +243,7 @@ func (s *Server) planUpdate(ctx context.Context, want *swarm.Spec, r *api.Update
 func unlockKey(old []byte, lock, rotate bool) ([]byte, error) {
 	switch {
 	case !lock && rotate:
-		return nil, invalid("cannot rotate the unlock key: managers are not locked; turn that on with \"docker swarm update --autolock=true\"")
+		return nil, errkind.Invalid("cannot rotate the unlock key: managers are not locked; turn that on with \"docker swarm update --autolock=true\"")
 	case !lock:
 		return nil, nil
 	case len(old) == 0 || rotate:
@@ -280,7 +281,7 @@ func updatedCluster(old *store.Cluster, want swarm.Spec, r *api.UpdateRequest) (
 	}
 	root, _ := pem.Decode(c.CaCertPem)
 	if root == nil {
-		return nil, api.Errorf(errdefs.ErrDataLoss, "cluster %s: its root certificate is not PEM", old.Id)
+		return nil, errkind.DataLoss("cluster %s: its root certificate is not PEM", old.Id)
 	}
 	if r.RotateWorkerToken {
 		c.WorkerToken = api.NewJoinToken(root.Bytes).String()

@@ -20,6 +20,7 @@ import (
 	"skein/manager/dispatcher"
 	"skein/manager/store"
 	"skein/manager/store/storetest"
+	"skein/runtime/errkind"
 )
 
 type managers struct {
@@ -701,7 +702,7 @@ func TestUnlockKey(t *testing.T) {
 
 func TestNothingWithoutAQuorum(t *testing.T) {
 	f := setup(t)
-	f.m.err = api.Errorf(errdefs.ErrUnavailable, "no quorum")
+	f.m.err = errkind.Unavailable("no quorum")
 	if _, err := f.srv.ListServices(t.Context(), &api.ListRequest{}); !errdefs.IsUnavailable(err) {
 		t.Errorf("list: %v", err)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/moby/moby/api/types/registry"
 
 	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 // maxRegistryAuth is what the store keeps of credentials.
@@ -56,7 +57,7 @@ func registryAuth(encoded string) ([]byte, error) {
 	}
 	var auth registry.AuthConfig
 	if err != nil || json.Unmarshal(raw, &auth) != nil {
-		return nil, invalid("registry auth: want base64url of a JSON object with username and password, identitytoken or registrytoken")
+		return nil, errkind.Invalid("registry auth: want base64url of a JSON object with username and password, identitytoken or registrytoken")
 	}
 	if auth == (registry.AuthConfig{ServerAddress: auth.ServerAddress}) {
 		return []byte("{}"), nil
@@ -65,14 +66,14 @@ func registryAuth(encoded string) ([]byte, error) {
 		pair, err := base64.StdEncoding.DecodeString(auth.Auth)
 		name, password, ok := strings.Cut(string(pair), ":")
 		if err != nil || !ok {
-			return nil, invalid("registry auth: its field auth is not base64 of USERNAME:PASSWORD")
+			return nil, errkind.Invalid("registry auth: its field auth is not base64 of USERNAME:PASSWORD")
 		}
 		auth.Username, auth.Password = name, password
 	}
 	auth.Auth = ""
 	b, err := json.Marshal(auth)
 	if err == nil && len(b) > maxRegistryAuth {
-		return nil, invalid("registry auth: %d bytes are more than the limit of %d", len(b), maxRegistryAuth)
+		return nil, errkind.Invalid("registry auth: %d bytes are more than the limit of %d", len(b), maxRegistryAuth)
 	}
 	return b, err
 }

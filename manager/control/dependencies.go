@@ -19,6 +19,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/secrets"
 	"skein/manager/store"
+	"skein/runtime/errkind"
 )
 
 const (
@@ -41,7 +42,7 @@ type dependencySpec struct {
 
 func checkKind(kind string) error {
 	if kind != store.KindSecret && kind != store.KindConfig {
-		return invalid("unknown kind of dependency %q: want secret or config", kind)
+		return errkind.Invalid("unknown kind of dependency %q: want secret or config", kind)
 	}
 	return nil
 }
@@ -101,7 +102,7 @@ func (s *Server) CreateDependency(ctx context.Context, r *api.DependencyRequest)
 	}
 	err = s.write(ctx, func(tx store.WriteTx) error {
 		if d, err := tx.FindDependency(r.Kind, rec.Name); err == nil && d.Name == rec.Name {
-			return api.Errorf(errdefs.ErrAlreadyExists, "%s %s already exists", r.Kind, rec.Name)
+			return errkind.Exists("%s %s already exists", r.Kind, rec.Name)
 		}
 		tx.Add(expect(rec.Kind, rec.Id, 0))
 		tx.Add(&api.Change{Kind: &api.Change_PutDependency{PutDependency: rec}})
@@ -130,10 +131,10 @@ func (s *Server) UpdateDependency(ctx context.Context, r *api.DependencyRequest)
 		}
 		var have dependencySpec
 		if err := json.Unmarshal(old.SpecJson, &have); err != nil {
-			return api.Errorf(errdefs.ErrDataLoss, "%s %s: its spec is not JSON: %v", r.Kind, old.Name, err)
+			return errkind.DataLoss("%s %s: its spec is not JSON: %v", r.Kind, old.Name, err)
 		}
 		if spec.Name != old.Name || (spec.Data != nil && !bytes.Equal(spec.Data, old.Data)) || !sameDriver(spec.Templating, have.Templating) {
-			return invalid("%s %s: only updates to Labels are allowed; `skein %[1]s update` changes the content", r.Kind, old.Name)
+			return errkind.Invalid("%s %s: only updates to Labels are allowed; `skein %[1]s update` changes the content", r.Kind, old.Name)
 		}
 		have.Labels = spec.Labels
 		rec := proto.Clone(old).(*api.DependencyRecord)
@@ -213,7 +214,7 @@ func (s *Server) ListDependencies(ctx context.Context, r *api.DependencyListRequ
 		for _, d := range behind(tx.Dependencies(r.Kind), r.After, func(d *store.Dependency) string { return d.Id }) {
 			var spec dependencySpec
 			if err := json.Unmarshal(d.SpecJson, &spec); err != nil {
-				return api.Errorf(errdefs.ErrDataLoss, "%s %s: its spec is not JSON: %v", d.Kind, d.Name, err)
+				return errkind.DataLoss("%s %s: its spec is not JSON: %v", d.Kind, d.Name, err)
 			}
 			if !f.prefix("id", d.Id) || !f.prefix("name", d.Name) || !f.exact("names", d.Name) || !f.labels("label", spec.Labels) {
 				continue
@@ -239,13 +240,13 @@ func dependencyJSON(d *store.Dependency) ([]byte, error) {
 	if d.Kind == store.KindSecret {
 		o := swarm.Secret{ID: d.Id, Meta: meta(d.Meta)}
 		if err := json.Unmarshal(d.SpecJson, &o.Spec); err != nil {
-			return nil, api.Errorf(errdefs.ErrDataLoss, "secret %s: its spec is not JSON: %v", d.Name, err)
+			return nil, errkind.DataLoss("secret %s: its spec is not JSON: %v", d.Name, err)
 		}
 		return encode(o)
 	}
 	o := swarm.Config{ID: d.Id, Meta: meta(d.Meta)}
 	if err := json.Unmarshal(d.SpecJson, &o.Spec); err != nil {
-		return nil, api.Errorf(errdefs.ErrDataLoss, "config %s: its spec is not JSON: %v", d.Name, err)
+		return nil, errkind.DataLoss("config %s: its spec is not JSON: %v", d.Name, err)
 	}
 	o.Spec.Data = d.Data
 	return encode(o)

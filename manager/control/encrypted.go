@@ -4,11 +4,11 @@ import (
 	"encoding/json"
 	"strconv"
 
-	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/network"
 
 	"skein/manager/api"
 	"skein/manager/store"
+	"skein/runtime/errkind"
 )
 
 // optEncrypted is docker's option of an overlay network whose packets are encrypted between nodes. It stands alone or with a truth value.
@@ -29,10 +29,10 @@ func encryptedOption(a at, value string) (bool, error) {
 // mayEncrypt refuses an encrypted network while managers or agents of an older version could take it for a plain one.
 func mayEncrypt(tx store.ReadTx, rec *api.NetworkRecord) error {
 	if rec.Encrypted && rec.Ingress {
-		return api.Errorf(errdefs.ErrNotImplemented, "network %s: the routing mesh cannot be encrypted in this version of skein: publish what needs encryption between nodes with mode=host, or encrypt it in the service", rec.Name)
+		return errkind.NotBuilt("network %s: the routing mesh cannot be encrypted in this version of skein: publish what needs encryption between nodes with mode=host, or encrypt it in the service", rec.Name)
 	}
 	if level := tx.Cluster().GetFeatureLevel(); rec.Encrypted && level < api.LevelNetworks {
-		return api.Errorf(errdefs.ErrFailedPrecondition, "encrypted networks need feature level %d, the cluster has %d: "+api.LevelAdvice, api.LevelNetworks, level)
+		return api.LevelTooLow("encrypted networks need feature level %d, the cluster has %d", api.LevelNetworks, level)
 	}
 	return nil
 }

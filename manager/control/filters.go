@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 // filters are those of a list request: values of one key are alternatives, keys must all agree.
@@ -16,7 +17,7 @@ func newFilters(in map[string]*api.StringList, known ...string) (filters, error)
 	f := filters{}
 	for k, v := range in {
 		if !slices.Contains(known, k) {
-			return nil, invalid("invalid filter '%s'", k)
+			return nil, errkind.Invalid("invalid filter '%s'", k)
 		}
 		if len(v.GetValues()) > 0 {
 			f[k] = v.Values
@@ -64,7 +65,7 @@ func (f filters) labels(key string, have map[string]string) bool {
 func (f filters) oneOf(key string, known ...string) error {
 	for _, v := range f[key] {
 		if !slices.Contains(known, v) {
-			return invalid("invalid filter '%s=%s': want one of %s", key, v, strings.Join(known, ", "))
+			return errkind.Invalid("invalid filter '%s=%s': want one of %s", key, v, strings.Join(known, ", "))
 		}
 	}
 	return nil

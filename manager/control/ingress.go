@@ -1,12 +1,12 @@
 package control
 
 import (
-	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
 	"skein/manager/store"
+	"skein/runtime/errkind"
 )
 
 // The ingress network is the routing mesh as users see it: there is one at most, services publish ports through it, and without it they cannot.
@@ -61,7 +61,7 @@ func ingressNetwork(tx store.ReadTx) *store.Network {
 // onlyIngress refuses a second one.
 func onlyIngress(tx store.ReadTx, rec *api.NetworkRecord) error {
 	if n := ingressNetwork(tx); rec.Ingress && n != nil {
-		return api.Errorf(errdefs.ErrAlreadyExists, "ingress network (%s) is already present: remove it first (docker network rm %s)", n.Id, n.Name)
+		return errkind.Exists("ingress network (%s) is already present: remove it first (docker network rm %s)", n.Id, n.Name)
 	}
 	return nil
 }
@@ -82,7 +82,7 @@ func needsIngress(spec *swarm.ServiceSpec) bool {
 // hasIngress refuses a service that publishes ports through a mesh that there is not.
 func hasIngress(tx store.ReadTx, spec *swarm.ServiceSpec) error {
 	if needsIngress(spec) && ingressNetwork(tx) == nil {
-		return api.Errorf(errdefs.ErrFailedPrecondition, "service %s needs ingress network, but no ingress network is present: create one (docker network create --driver overlay --ingress NAME), or publish its ports in mode host", spec.Name)
+		return errkind.Precondition("service %s needs ingress network, but no ingress network is present: create one (docker network create --driver overlay --ingress NAME), or publish its ports in mode host", spec.Name)
 	}
 	return nil
 }
@@ -94,7 +94,7 @@ func ingressUsers(tx store.ReadTx, n *store.Network) error {
 	}
 	for _, svc := range tx.Services() {
 		if needsIngress(svc.Spec) {
-			return api.Errorf(errdefs.ErrFailedPrecondition, "ingress network %s cannot be removed because service %s depends on it", n.Name, svc.Name)
+			return errkind.Precondition("ingress network %s cannot be removed because service %s depends on it", n.Name, svc.Name)
 		}
 	}
 	return nil

@@ -14,6 +14,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/ca"
 	"skein/manager/store"
+	"skein/runtime/errkind"
 )
 
 // Bounds of limited join tokens. They are kept with the cluster's record, those that have ended so that a refusal can say why.
@@ -33,15 +34,15 @@ func (s *Server) CreateJoinToken(ctx context.Context, r *api.JoinTokenRequest) (
 	var out *api.TokenInfo
 	err := s.changeCluster(ctx, func(c *api.ClusterRecord) error {
 		if c.FeatureLevel < api.LevelMembers { // a manager of an older version would refuse the token, or count no uses
-			return api.Errorf(errdefs.ErrFailedPrecondition, "limited join tokens need feature level %d, the cluster has %d: "+api.LevelAdvice, api.LevelMembers, c.FeatureLevel)
+			return api.LevelTooLow("limited join tokens need feature level %d, the cluster has %d", api.LevelMembers, c.FeatureLevel)
 		}
 		now := s.cfg.Now()
 		root, _ := pem.Decode(c.CaCertPem)
 		if root == nil {
-			return api.Errorf(errdefs.ErrDataLoss, "cluster %s: its root certificate is not PEM", c.Id)
+			return errkind.DataLoss("cluster %s: its root certificate is not PEM", c.Id)
 		}
 		if c.Rotation != nil {
-			return api.Errorf(errdefs.ErrFailedPrecondition, "join token: the cluster's root certificate is being replaced, which will end all tokens: try again when that is done (docker swarm ca)")
+			return errkind.Precondition("join token: the cluster's root certificate is being replaced, which will end all tokens: try again when that is done (docker swarm ca)")
 		}
 		if err := makeRoom(c, now); err != nil {
 			return err
@@ -75,7 +76,7 @@ func validateTokenRequest(r *api.JoinTokenRequest) error {
 	case r.Uses > maxTokenUses:
 		return a.field("Uses").bad(r.Uses, "want 1 to %d", maxTokenUses)
 	case r.TtlNanos == 0 && r.Uses == 0:
-		return invalid("join token: want a limit in time (TTL, --ttl 1h), in uses (Uses, --uses 5), or both; the token of \"docker swarm join-token %s\" has none", r.Role)
+		return errkind.Invalid("join token: want a limit in time (TTL, --ttl 1h), in uses (Uses, --uses 5), or both; the token of \"docker swarm join-token %s\" has none", r.Role)
 	case len(r.Description) > maxTokenText || strings.ContainsFunc(r.Description, func(c rune) bool { return c < ' ' }):
 		return a.field("Description").bad(r.Description, "want at most %d printable bytes", maxTokenText)
 	}
@@ -87,7 +88,7 @@ func makeRoom(c *api.ClusterRecord, now time.Time) error {
 	for len(c.LimitedTokens) >= maxLimitedTokens {
 		i := slices.IndexFunc(c.LimitedTokens, func(l *api.LimitedToken) bool { return ca.TokenState(l, now) != ca.TokenGood })
 		if i < 0 {
-			return api.Errorf(errdefs.ErrResourceExhausted, "join token: there are %d good ones already: revoke some with \"skein swarm join-token rm\"", maxLimitedTokens)
+			return errkind.Exhausted("join token: there are %d good ones already: revoke some with \"skein swarm join-token rm\"", maxLimitedTokens)
 		}
 		c.LimitedTokens = slices.Delete(c.LimitedTokens, i, i+1)
 	}
@@ -101,7 +102,7 @@ func (s *Server) changeCluster(ctx context.Context, f func(*api.ClusterRecord) e
 		err := s.write(ctx, func(tx store.WriteTx) error {
 			old := tx.Cluster()
 			if old == nil {
-				return api.Errorf(errdefs.ErrUnavailable, "the cluster's state is not there yet; try again")
+				return errkind.Unavailable("the cluster's state is not there yet; try again")
 			}
 			c := proto.Clone(old).(*api.ClusterRecord)
 			if err := f(c); err != nil {
@@ -146,12 +147,12 @@ func (s *Server) RemoveJoinToken(ctx context.Context, r *api.GetRequest) (*api.E
 				continue
 			}
 			if found != nil {
-				return api.Errorf(errdefs.ErrInvalidArgument, "join token %s is ambiguous (2 found): give more of its id", r.Ref)
+				return errkind.Invalid("join token %s is ambiguous (2 found): give more of its id", r.Ref)
 			}
 			found = l
 		}
 		if found == nil {
-			return api.Errorf(errdefs.ErrNotFound, "join token %.80s not found: \"skein swarm join-token ls\" lists them", r.Ref)
+			return errkind.NotFound("join token %.80s not found: \"skein swarm join-token ls\" lists them", r.Ref)
 		}
 		if id = found.Id; found.Revoked == 0 {
 			found.Revoked = s.cfg.Now().UnixNano()

@@ -3,7 +3,6 @@ package control
 import (
 	"slices"
 
-	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/swarm"
 
@@ -21,13 +20,13 @@ func checkLevel(tx store.ReadTx, spec *swarm.ServiceSpec) error {
 		return err
 	}
 	if level < api.LevelVolumeGroups && spec.Labels[store.LabelVolumeGroup] != "" {
-		return api.Errorf(errdefs.ErrFailedPrecondition, "service %s: the label %s needs feature level %d, the cluster has %d: "+api.LevelAdvice,
+		return api.LevelTooLow("service %s: the label %s needs feature level %d, the cluster has %d",
 			spec.Name, store.LabelVolumeGroup, api.LevelVolumeGroups, level)
 	}
 	if level >= api.LevelTasks || c == nil || c.Labels[runflags.Label] == "" && !slices.ContainsFunc(c.Mounts, hasSize) {
 		return featurelabels.CheckLevel(onService, spec.Labels, level)
 	}
-	return api.Errorf(errdefs.ErrFailedPrecondition, "service %s: the label %s and volumes with a size need feature level %d, the cluster has %d: "+api.LevelAdvice,
+	return api.LevelTooLow("service %s: the label %s and volumes with a size need feature level %d, the cluster has %d",
 		spec.Name, runflags.Label, api.LevelTasks, level)
 }
 

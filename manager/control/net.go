@@ -4,11 +4,10 @@ import (
 	"context"
 	"slices"
 
-	"github.com/containerd/errdefs"
-
 	"skein/manager/api"
 	"skein/manager/authz"
 	"skein/manager/store"
+	"skein/runtime/errkind"
 )
 
 // NetStatus tells which node applied which version of which table; a worker hears of itself.
@@ -18,7 +17,7 @@ func (s *Server) NetStatus(ctx context.Context, _ *api.ListRequest) (*api.NetSta
 	}
 	o := s.observer()
 	if o == nil {
-		return nil, api.Errorf(errdefs.ErrUnavailable, "network status: the leader is just starting; try again in a moment")
+		return nil, errkind.Unavailable("network status: the leader is just starting; try again in a moment")
 	}
 	all, err := o.NetStatus(ctx)
 	own, worker := s.workerAsks(ctx)
@@ -38,12 +37,12 @@ func (s *Server) NetCheck(ctx context.Context, req *api.NetCheckRequest) (*api.N
 	}
 	o := s.observer()
 	if o == nil {
-		return nil, api.Errorf(errdefs.ErrUnavailable, "network check: the leader is just starting; try again in a moment")
+		return nil, errkind.Unavailable("network check: the leader is just starting; try again in a moment")
 	}
 	if own, worker := s.workerAsks(ctx); worker {
 		for _, n := range req.Nodes {
 			if n != own.Id && n != own.Hostname {
-				return nil, api.Errorf(errdefs.ErrPermissionDenied, "network check of node %s: denied: this node is a worker and may compare itself only: ask at a manager", n)
+				return nil, errkind.Denied("network check of node %s: denied: this node is a worker and may compare itself only: ask at a manager", n)
 			}
 		}
 		req = &api.NetCheckRequest{Repair: req.Repair, Nodes: []string{own.Id}}

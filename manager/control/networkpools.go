@@ -4,7 +4,6 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/network"
 
 	"skein/manager/api"
@@ -130,7 +129,7 @@ func wantsIPv6(rec *api.NetworkRecord) bool {
 // mayHave refuses what managers of older versions would not follow.
 func mayHave(tx store.ReadTx, rec *api.NetworkRecord) error {
 	if level := tx.Cluster().GetFeatureLevel(); level < api.LevelNetworks && (len(rec.Ranges) > 0 || rec.NoIpv6 || rec.NoGrowth) {
-		return api.Errorf(errdefs.ErrFailedPrecondition, "network %s: IP ranges, gateways, auxiliary addresses, several subnets, IPv6 subnets and networks without IPv6 need feature level %d, the cluster has %d: "+api.LevelAdvice,
+		return api.LevelTooLow("network %s: IP ranges, gateways, auxiliary addresses, several subnets, IPv6 subnets and networks without IPv6 need feature level %d, the cluster has %d",
 			rec.Name, api.LevelNetworks, level)
 	}
 	return nil

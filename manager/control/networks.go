@@ -5,13 +5,13 @@ import (
 	"regexp"
 	"strconv"
 
-	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/network"
 
 	"skein/manager/api"
 	"skein/manager/control/hostcheck"
 	"skein/manager/dispatcher"
 	"skein/manager/store"
+	"skein/runtime/errkind"
 )
 
 const (
@@ -41,7 +41,7 @@ func (s *Server) CreateNetwork(ctx context.Context, r *api.CreateRequest) (*api.
 	facts := s.facts(ctx, true)
 	err = s.write(ctx, func(tx store.WriteTx) error {
 		if tx.NetworkByName(rec.Name) != nil {
-			return api.Errorf(errdefs.ErrAlreadyExists, "network with name %s already exists", rec.Name)
+			return errkind.Exists("network with name %s already exists", rec.Name)
 		}
 		if err := onlyIngress(tx, rec); err != nil {
 			return err
@@ -144,7 +144,7 @@ func (s *Server) RemoveNetwork(ctx context.Context, r *api.RemoveRequest) (*api.
 			return err
 		}
 		if users := tx.ServicesUsing(n.Id); len(users) > 0 {
-			return api.Errorf(errdefs.ErrFailedPrecondition, "network %s is in use by service %s: remove the service, or detach it first", n.Name, users[0].Name)
+			return errkind.Precondition("network %s is in use by service %s: remove the service, or detach it first", n.Name, users[0].Name)
 		}
 		tx.Add(&api.Change{Kind: &api.Change_DeleteNetwork{DeleteNetwork: n.Id}})
 		return nil

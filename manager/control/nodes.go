@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/swarm"
 	"google.golang.org/protobuf/proto"
 
@@ -17,6 +16,7 @@ import (
 	"skein/manager/routes"
 	"skein/manager/store"
 	"skein/manager/volumes"
+	"skein/runtime/errkind"
 )
 
 const (
@@ -109,7 +109,7 @@ func (s *Server) UpdateNode(ctx context.Context, r *api.UpdateRequest) (*api.Emp
 			}
 		}
 		if uses := tx.Cluster().GetFeatureLevel(); role == api.RoleManager && old.Role != role && old.FeatureLevel > 0 && old.FeatureLevel < uses {
-			return api.Errorf(errdefs.ErrFailedPrecondition, "promote node %s: its version of skein knows feature level %d, the cluster uses level %d: "+
+			return errkind.Precondition("promote node %s: its version of skein knows feature level %d, the cluster uses level %d: "+
 				"install the version of the managers on it first", old.Hostname, old.FeatureLevel, uses)
 		}
 		n := proto.Clone(old).(*api.NodeRecord)
@@ -145,9 +145,9 @@ func (s *Server) mayDemote(tx store.ReadTx, n *store.Node) error {
 	}
 	switch {
 	case rest == 0:
-		return api.Errorf(errdefs.ErrFailedPrecondition, "attempting to demote the last manager of the swarm: node %s; promote another node first", n.Hostname)
+		return errkind.Precondition("attempting to demote the last manager of the swarm: node %s; promote another node first", n.Hostname)
 	case up <= rest/2:
-		return api.Errorf(errdefs.ErrFailedPrecondition, "can't remove member from the raft: this would result in a loss of quorum: without node %s, %d of the remaining %d managers are reachable", n.Hostname, up, rest)
+		return errkind.Precondition("can't remove member from the raft: this would result in a loss of quorum: without node %s, %d of the remaining %d managers are reachable", n.Hostname, up, rest)
 	}
 	return nil
 }
@@ -200,15 +200,15 @@ func (s *Server) RemoveNode(ctx context.Context, r *api.RemoveRequest) (*api.Emp
 	member, leader, reachable := s.cfg.Managers.ManagerStatus(n.Id)
 	switch up := n.Status.GetState() == "ready"; {
 	case leader:
-		return nil, api.Errorf(errdefs.ErrFailedPrecondition, "node %s is the leader of the raft cluster. It must be demoted to worker before removal (docker node demote)", n.Hostname)
+		return nil, errkind.Precondition("node %s is the leader of the raft cluster. It must be demoted to worker before removal (docker node demote)", n.Hostname)
 	case member && !r.Force:
-		return nil, api.Errorf(errdefs.ErrFailedPrecondition, "node %s is a cluster manager and is a member of the raft cluster. It must be demoted to worker before removal (docker node demote); if it is lost for good, remove it with --force", n.Hostname)
+		return nil, errkind.Precondition("node %s is a cluster manager and is a member of the raft cluster. It must be demoted to worker before removal (docker node demote); if it is lost for good, remove it with --force", n.Hostname)
 	case member && reachable:
-		return nil, api.Errorf(errdefs.ErrFailedPrecondition, "node %s is a cluster manager that is reachable. It must be demoted to worker before removal (docker node demote)", n.Hostname)
+		return nil, errkind.Precondition("node %s is a cluster manager that is reachable. It must be demoted to worker before removal (docker node demote)", n.Hostname)
 	case up && !r.Force:
-		return nil, api.Errorf(errdefs.ErrFailedPrecondition, "node %s is not down and can't be removed: let it leave the swarm first, or use --force", n.Hostname)
+		return nil, errkind.Precondition("node %s is not down and can't be removed: let it leave the swarm first, or use --force", n.Hostname)
 	case stranded != "" && !r.Force:
-		return nil, api.Errorf(errdefs.ErrFailedPrecondition, "node %s has data that would be out of reach: %s. Move it first (skein volume mv), or use --force: tasks that need it then wait until you restore it", n.Hostname, stranded)
+		return nil, errkind.Precondition("node %s has data that would be out of reach: %s. Move it first (skein volume mv), or use --force: tasks that need it then wait until you restore it", n.Hostname, stranded)
 	}
 	if member {
 		if err := s.cfg.Managers.RemoveManager(ctx, n.Id); err != nil {
@@ -235,11 +235,11 @@ func (s *Server) RemoveNode(ctx context.Context, r *api.RemoveRequest) (*api.Emp
 func (s *Server) shutOut(tx store.WriteTx, nodeID string) error {
 	old := tx.Cluster()
 	if old == nil {
-		return api.Errorf(errdefs.ErrUnavailable, "the cluster's state is not there yet; try again")
+		return errkind.Unavailable("the cluster's state is not there yet; try again")
 	}
 	var spec swarm.Spec
 	if err := json.Unmarshal(old.SpecJson, &spec); err != nil {
-		return api.Errorf(errdefs.ErrDataLoss, "cluster %s: its spec is not JSON: %v", old.Id, err)
+		return errkind.DataLoss("cluster %s: its spec is not JSON: %v", old.Id, err)
 	}
 	now := s.cfg.Now()
 	c := proto.Clone(old).(*api.ClusterRecord)

@@ -7,10 +7,9 @@ import (
 	"sort"
 	"strings"
 
-	"github.com/containerd/errdefs"
-
 	"skein/manager/api"
 	"skein/manager/store"
+	"skein/runtime/errkind"
 )
 
 // page is one answer to a list request: of the objects behind those that were answered before, as many as fit.
@@ -93,7 +92,7 @@ func parsePlace(s string) (p place, err error) {
 		return p, nil
 	}
 	if err := json.Unmarshal([]byte(s), &p); err != nil {
-		return p, api.Errorf(errdefs.ErrInvalidArgument, "invalid position in a list of tasks %s: use the one that the previous page returned", shorten(s))
+		return p, errkind.Invalid("invalid position in a list of tasks %s: use the one that the previous page returned", shorten(s))
 	}
 	return p, nil
 }

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
@@ -26,7 +25,7 @@ func checkPreferences(tx store.ReadTx, spec *swarm.ServiceSpec) (warnings []stri
 			return nil, err
 		}
 		if level < api.LevelPreferences && !strings.Contains(attribute, ".labels.") {
-			return nil, api.Errorf(errdefs.ErrFailedPrecondition, "placement preference %q: spreading over anything but labels needs feature level %d, the cluster has %d: "+api.LevelAdvice,
+			return nil, api.LevelTooLow("placement preference %q: spreading over anything but labels needs feature level %d, the cluster has %d",
 				word, api.LevelPreferences, level)
 		}
 		if attribute == "" {

@@ -6,7 +6,6 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/containerd/errdefs"
 	"github.com/distribution/reference"
 	"github.com/moby/moby/api/types/registry"
 	"google.golang.org/protobuf/proto"
@@ -14,6 +13,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/credhelper"
 	"skein/manager/store"
+	"skein/runtime/errkind"
 )
 
 // SetRegistry keeps a credential for a registry, for all services.
@@ -29,7 +29,7 @@ func (s *Server) SetRegistry(ctx context.Context, r *api.RegistryRecord) (*api.E
 	} else {
 		var auth registry.AuthConfig
 		if json.Unmarshal(r.Auth, &auth) != nil || auth.Password == "" && auth.IdentityToken == "" {
-			return nil, invalid("registry %s: want a credential: a user name and password, or an identity token", rec.Host)
+			return nil, errkind.Invalid("registry %s: want a credential: a user name and password, or an identity token", rec.Host)
 		}
 		rec.Username = auth.Username
 	}
@@ -67,7 +67,7 @@ func (s *Server) RemoveRegistry(ctx context.Context, r *api.GetRequest) (*api.Em
 	}
 	err = s.write(ctx, func(tx store.WriteTx) error {
 		if tx.Registry(host) == nil {
-			return api.Errorf(errdefs.ErrNotFound, "the cluster has no credential for registry %s", host)
+			return errkind.NotFound("the cluster has no credential for registry %s", host)
 		}
 		tx.Add(&api.Change{Kind: &api.Change_DeleteRegistry{DeleteRegistry: host}})
 		return nil
@@ -88,7 +88,7 @@ func (s *Server) GetRegistryAuth(ctx context.Context, r *api.RegistryAuthRequest
 		if rec = tx.Registry(host); rec == nil || tx.Node(r.NodeId).GetRole() == api.RoleManager || needsRegistry(tx, r.NodeId, host) {
 			return nil
 		}
-		return api.Errorf(errdefs.ErrPermissionDenied, "node %s has no task with an image from %s", r.NodeId, host)
+		return errkind.Denied("node %s has no task with an image from %s", r.NodeId, host)
 	})
 	if err != nil || rec == nil {
 		return &api.RegistryAuth{}, err
@@ -153,7 +153,7 @@ func registryHost(address string) (string, error) {
 		return "docker.io", nil
 	}
 	if u, err := url.Parse("https://" + host); host == "" || err != nil || u.Host != host || imageRegistry(host+"/x") != host {
-		return "", invalid("registry %.100q: want HOST[:PORT], as in the names of its images", address)
+		return "", errkind.Invalid("registry %.100q: want HOST[:PORT], as in the names of its images", address)
 	}
 	return host, nil
 }

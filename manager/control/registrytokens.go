@@ -5,10 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/containerd/errdefs"
-
 	"skein/manager/api"
 	"skein/manager/store"
+	"skein/runtime/errkind"
 )
 
 const maxRegistryTokens = 200 // they are in the cluster's record, which every change of it rewrites
@@ -16,16 +15,16 @@ const maxRegistryTokens = 200 // they are in the cluster's record, which every c
 // AddRegistryToken lets who has the token into the registry of every node. Those that have expired make room.
 func (s *Server) AddRegistryToken(ctx context.Context, t *api.RegistryToken) (*api.Empty, error) {
 	if !api.ValidID(t.Id) || len(t.SecretSha256) != 32 || len(t.Description) > maxTokenText || strings.ContainsFunc(t.Description, func(c rune) bool { return c < ' ' }) {
-		return nil, invalid("registry token: want an id, the SHA-256 digest of a secret, and at most %d printable bytes of description", maxTokenText)
+		return nil, errkind.Invalid("registry token: want an id, the SHA-256 digest of a secret, and at most %d printable bytes of description", maxTokenText)
 	}
 	err := s.changeCluster(ctx, func(c *api.ClusterRecord) error {
 		if c.FeatureLevel < api.LevelImages {
-			return api.Errorf(errdefs.ErrFailedPrecondition, "registry tokens of the cluster need feature level %d, it has %d: "+api.LevelAdvice, api.LevelImages, c.FeatureLevel)
+			return api.LevelTooLow("registry tokens of the cluster need feature level %d, it has %d", api.LevelImages, c.FeatureLevel)
 		}
 		now := s.cfg.Now().UnixNano()
 		c.RegistryTokens = slices.DeleteFunc(c.RegistryTokens, func(o *api.RegistryToken) bool { return o.Expires != 0 && o.Expires <= now })
 		if len(c.RegistryTokens) >= maxRegistryTokens {
-			return api.Errorf(errdefs.ErrResourceExhausted, "registry token: the cluster has %d already: remove some with \"skein registry token rm\"", maxRegistryTokens)
+			return errkind.Exhausted("registry token: the cluster has %d already: remove some with \"skein registry token rm\"", maxRegistryTokens)
 		}
 		c.RegistryTokens = append(c.RegistryTokens, t)
 		return nil
@@ -57,12 +56,12 @@ func (s *Server) RemoveRegistryToken(ctx context.Context, r *api.GetRequest) (*a
 		named := func(t *api.RegistryToken) bool { return r.Ref != "" && strings.HasPrefix(t.Id, r.Ref) }
 		i := slices.IndexFunc(c.RegistryTokens, named)
 		if i < 0 {
-			return api.Errorf(errdefs.ErrNotFound, "registry token %.80s not found: \"skein registry token ls\" lists them", r.Ref)
+			return errkind.NotFound("registry token %.80s not found: \"skein registry token ls\" lists them", r.Ref)
 		}
 		id = c.RegistryTokens[i].Id
 		c.RegistryTokens = slices.Delete(c.RegistryTokens, i, i+1)
 		if slices.ContainsFunc(c.RegistryTokens, named) {
-			return api.Errorf(errdefs.ErrInvalidArgument, "registry token %s is ambiguous: give more of its id", r.Ref)
+			return errkind.Invalid("registry token %s is ambiguous: give more of its id", r.Ref)
 		}
 		return nil
 	})

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/swarm"
 	"google.golang.org/protobuf/proto"
 
@@ -18,6 +17,7 @@ import (
 	"skein/manager/authz"
 	"skein/manager/secrets"
 	"skein/manager/store"
+	"skein/runtime/errkind"
 	"skein/runtime/reason"
 )
 
@@ -49,7 +49,7 @@ func (s *Server) ListRevisions(ctx context.Context, r *api.RevisionsRequest) (*a
 		limit = maxRevisions
 	}
 	if len(r.Numbers) > limit {
-		return nil, invalid("%d revisions are asked for at once: the limit is %d", len(r.Numbers), limit)
+		return nil, errkind.Invalid("%d revisions are asked for at once: the limit is %d", len(r.Numbers), limit)
 	}
 	var found []*api.Revision // one more than is shown: the last one's changes are against it
 	var current uint64
@@ -114,7 +114,7 @@ func asked(r *api.RevisionsRequest, number uint64) bool {
 }
 
 func noRevision(svc *store.Service, n uint64) error {
-	return api.Errorf(errdefs.ErrNotFound, "service %s has no revision %d: the newest is %d, and the oldest ones go when the history of the service gets too large", svc.Name, n, svc.Revision)
+	return errkind.NotFound("service %s has no revision %d: the newest is %d, and the oldest ones go when the history of the service gets too large", svc.Name, n, svc.Revision)
 }
 
 func revisionObject(rev, before *api.Revision, showCredentials bool) Revision {
@@ -150,30 +150,30 @@ func (s *Server) rolledBack(tx store.ReadTx, old *store.Service, to uint64) (*ap
 		rec.SpecJson, which = found.SpecJson, fmt.Sprintf("revision %d", to)
 		note = "rollback to " + which
 	case old.Previous == nil:
-		return nil, api.Errorf(errdefs.ErrFailedPrecondition, "service %s does not have a previous spec", old.Name)
+		return nil, errkind.Precondition("service %s does not have a previous spec", old.Name)
 	default:
 		rec.SpecJson = old.PreviousSpecJson
 		note = fmt.Sprintf("rollback to revision %d", old.ServiceRecord.Previous)
 	}
 	var spec swarm.ServiceSpec
 	if err := json.Unmarshal(rec.SpecJson, &spec); err != nil {
-		return nil, api.Errorf(errdefs.ErrDataLoss, "service %s: its %s cannot be read: %v", old.Name, which, err)
+		return nil, errkind.DataLoss("service %s: its %s cannot be read: %v", old.Name, which, err)
 	}
 	if bytes.Equal(rec.SpecJson, old.SpecJson) {
-		return nil, api.Errorf(errdefs.ErrFailedPrecondition, "service %s: its %s is the same as its current one", old.Name, which)
+		return nil, errkind.Precondition("service %s: its %s is the same as its current one", old.Name, which)
 	}
 	for _, id := range store.DependencyIDs(&spec) {
 		if tx.Dependency(id) == nil {
-			return nil, api.Errorf(errdefs.ErrFailedPrecondition, "service %s cannot be rolled back: a secret or config of its %s (%s) is not there any more: update the service instead",
+			return nil, errkind.Precondition("service %s cannot be rolled back: a secret or config of its %s (%s) is not there any more: update the service instead",
 				old.Name, which, id)
 		}
 	}
 	if err := secrets.CheckKept(tx, &spec); err != nil {
-		return nil, api.Errorf(errdefs.ErrFailedPrecondition, "service %s cannot be rolled back to its %s: %v", old.Name, which, err)
+		return nil, errkind.Precondition("service %s cannot be rolled back to its %s: %v", old.Name, which, err)
 	}
 	for _, n := range spec.TaskTemplate.Networks {
 		if _, err := networkID(tx, n.Target); err != nil {
-			return nil, api.Errorf(errdefs.ErrFailedPrecondition, "service %s cannot be rolled back: network %s of its %s is not there any more: update the service instead",
+			return nil, errkind.Precondition("service %s cannot be rolled back: network %s of its %s is not there any more: update the service instead",
 				old.Name, n.Target, which)
 		}
 	}

@@ -13,7 +13,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
@@ -22,6 +21,7 @@ import (
 	"skein/manager/control/routecheck"
 	"skein/manager/dispatcher"
 	"skein/manager/store"
+	"skein/runtime/errkind"
 	"skein/runtime/reason"
 )
 
@@ -137,12 +137,8 @@ func expect(kind, id string, version uint64) *api.Change {
 // checkVersion refuses an update that was based on another version than the current one; docker's clients know the text.
 func checkVersion(what string, got, want uint64) error {
 	if got != want {
-		err := api.Errorf(errdefs.ErrConflict, "update out of sequence: %s has version %d by now, the update was made for %d: inspect it and update again", what, want, got)
+		err := errkind.Conflict("update out of sequence: %s has version %d by now, the update was made for %d: inspect it and update again", what, want, got)
 		return reason.OutOfSequence.Mark(err)
 	}
 	return nil
-}
-
-func invalid(format string, args ...any) error {
-	return api.Errorf(errdefs.ErrInvalidArgument, format, args...)
 }

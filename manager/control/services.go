@@ -21,6 +21,7 @@ import (
 	"skein/manager/secrets"
 	"skein/manager/store"
 	"skein/manager/volumes"
+	"skein/runtime/errkind"
 )
 
 // CreateService stores a new service.
@@ -42,7 +43,7 @@ func (s *Server) CreateService(ctx context.Context, r *api.CreateRequest) (*api.
 			spec.Name = freeName(tx)
 		}
 		if tx.ServiceByName(spec.Name) != nil {
-			return api.Errorf(errdefs.ErrAlreadyExists, "name conflicts with an existing object: service %s already exists", spec.Name)
+			return errkind.Exists("name conflicts with an existing object: service %s already exists", spec.Name)
 		}
 		if err := mayKeep(tx, auth); err != nil {
 			return err
@@ -130,10 +131,10 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateRequest) (*api.
 	case "previous":
 	case "revision":
 		if r.RollbackTo == 0 {
-			return nil, invalid("rollback to a revision does not name one: its numbers are in the service's history")
+			return nil, errkind.Invalid("rollback to a revision does not name one: its numbers are in the service's history")
 		}
 	default:
-		return nil, invalid("unrecognized rollback option %q: want \"previous\" or \"revision\"", r.Rollback)
+		return nil, errkind.Invalid("unrecognized rollback option %q: want \"previous\" or \"revision\"", r.Rollback)
 	}
 	auth, err := registryAuth(r.RegistryAuth)
 	if err != nil {
@@ -208,7 +209,7 @@ func mayKeep(tx store.ReadTx, auth []byte) error {
 	if len(auth) <= len("{}") || tx.Cluster().GetFeatureLevel() >= api.LevelHistory {
 		return nil
 	}
-	return api.Errorf(errdefs.ErrFailedPrecondition, "registry credentials of a service (--with-registry-auth) need feature level %d, the cluster has %d: "+api.LevelAdvice,
+	return api.LevelTooLow("registry credentials of a service (--with-registry-auth) need feature level %d, the cluster has %d",
 		api.LevelHistory, tx.Cluster().GetFeatureLevel())
 }
 
@@ -219,10 +220,10 @@ func (s *Server) updated(tx store.ReadTx, old *store.Service, spec *swarm.Servic
 		spec.Name = old.Name
 	}
 	if spec.Name != old.Name {
-		return nil, api.Errorf(errdefs.ErrNotImplemented, "renaming services is not supported: create service %s and remove %s", spec.Name, old.Name)
+		return nil, errkind.NotBuilt("renaming services is not supported: create service %s and remove %s", spec.Name, old.Name)
 	}
 	if modeOf(spec) != modeOf(old.Spec) {
-		return nil, api.Errorf(errdefs.ErrNotImplemented, "service mode change is not allowed: service %s is %s; remove it and create it again", old.Name, modeOf(old.Spec))
+		return nil, errkind.NotBuilt("service mode change is not allowed: service %s is %s; remove it and create it again", old.Name, modeOf(old.Spec))
 	}
 	load.KeepReplicas(spec, old.Spec)
 	if err := resolveNetworks(tx, spec); err != nil {
@@ -391,11 +392,11 @@ func networkID(tx store.ReadTx, ref string) (string, error) {
 	nw, err := tx.FindNetwork(ref)
 	switch {
 	case errdefs.IsNotFound(err):
-		return "", api.Errorf(errdefs.ErrNotFound, "network %s not found", ref)
+		return "", errkind.NotFound("network %s not found", ref)
 	case err != nil:
 		return "", err
 	case nw.Ingress:
-		return "", invalid("Service cannot be explicitly attached to the ingress network %q", nw.Name)
+		return "", errkind.Invalid("Service cannot be explicitly attached to the ingress network %q", nw.Name)
 	}
 	return nw.Id, nil
 }

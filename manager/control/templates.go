@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
@@ -69,6 +68,6 @@ func checkTextLevel(spec *swarm.ServiceSpec, level uint32) error {
 	}
 	env := spec.TaskTemplate.ContainerSpec.Env
 	name, _, _ := strings.Cut(env[slices.IndexFunc(env, envtext.Is)], "=")
-	return api.Errorf(errdefs.ErrFailedPrecondition, "service %s: the variable %.100s is no template: "+asText+". Without that it needs feature level %d, the cluster has %d: "+api.LevelAdvice,
+	return api.LevelTooLow("service %s: the variable %.100s is no template: "+asText+". Without that it needs feature level %d, the cluster has %d",
 		spec.Name, name, api.LevelGates, level)
 }

@@ -6,12 +6,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
 	"skein/manager/levels"
 	"skein/manager/store"
+	"skein/runtime/errkind"
 )
 
 // Upgrade shows how far the cluster is with a new version. Asked to, it raises the feature level now, or sets when that happens.
@@ -41,7 +41,7 @@ func (s *Server) setLevel(tx store.WriteTx, r *api.UpgradeRequest) error {
 	c, known := tx.Cluster(), levels.Known(tx, s.member, api.FeatureLevel)
 	switch {
 	case r.Finish && r.AfterNanos != 0 || r.AfterNanos < 0:
-		return invalid("upgrade the cluster: want one of \"finish\" and a time from now on")
+		return errkind.Invalid("upgrade the cluster: want one of \"finish\" and a time from now on")
 	case known < api.FeatureLevel:
 		var old []string
 		for _, n := range tx.Nodes() {
@@ -49,7 +49,7 @@ func (s *Server) setLevel(tx store.WriteTx, r *api.UpgradeRequest) error {
 				old = append(old, n.Hostname)
 			}
 		}
-		return api.Errorf(errdefs.ErrFailedPrecondition, "upgrade the cluster: these managers run an older version of Skein: %s: install the new one on them first", strings.Join(old, ", "))
+		return errkind.Precondition("upgrade the cluster: these managers run an older version of Skein: %s: install the new one on them first", strings.Join(old, ", "))
 	case known <= c.GetFeatureLevel():
 		return nil // it is done
 	}

@@ -6,13 +6,14 @@ import (
 	"skein/manager/api"
 	"skein/manager/store"
 	"skein/manager/volumes"
+	"skein/runtime/errkind"
 )
 
 // MoveVolumes finds the nodes of a move and checks that nothing is in its way. Asked to apply, it has the services' tasks follow: the caller has
 // copied the volumes.
 func (s *Server) MoveVolumes(ctx context.Context, r *api.VolumeMoveRequest) (*api.VolumeMovePlan, error) {
 	if len(r.Volumes) == 0 {
-		return nil, invalid("name a volume to move")
+		return nil, errkind.Invalid("name a volume to move")
 	}
 	var plan *api.VolumeMovePlan
 	var changes []*api.Change
@@ -27,7 +28,7 @@ func (s *Server) MoveVolumes(ctx context.Context, r *api.VolumeMoveRequest) (*ap
 			return err
 		}
 		if from.Id == to.Id {
-			return invalid("volume %s is on node %s already", r.Volumes[0], to.Hostname)
+			return errkind.Invalid("volume %s is on node %s already", r.Volumes[0], to.Hostname)
 		}
 		plan = &api.VolumeMovePlan{FromNode: from.Id, FromHostname: from.Hostname, FromAddr: from.RpcAddr, ToNode: to.Id, ToHostname: to.Hostname, ToAddr: to.RpcAddr}
 		err = catalog.Move(&api.VolumeMove{Volumes: r.Volumes, FromNode: from.Id, ToNode: to.Id})

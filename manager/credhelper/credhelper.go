@@ -14,10 +14,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/registry"
 
-	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 const (
@@ -36,7 +35,7 @@ var withoutMetadata = []string{"AWS_EC2_METADATA_DISABLED=true", "NO_GCE_CHECK=t
 // Check refuses what is no name of a helper.
 func Check(name string) error {
 	if len(name) > maxName || !validName.MatchString(name) {
-		return api.Errorf(errdefs.ErrInvalidArgument, "credential helper %.100q: want the NAME of a program docker-credential-NAME, as ecr-login", name)
+		return errkind.Invalid("credential helper %.100q: want the NAME of a program docker-credential-NAME, as ecr-login", name)
 	}
 	return nil
 }
@@ -63,11 +62,11 @@ func Get(ctx context.Context, name, host string, cloudIdentity bool) (registry.A
 		cmd.Env = append(os.Environ(), withoutMetadata...)
 	}
 	if err := cmd.Run(); err != nil {
-		return none, api.Errorf(errdefs.ErrUnavailable, "credential helper %s on the leading manager gives none for %s: %v: %q", program, host, err, strings.TrimSpace(errs.String()))
+		return none, errkind.Unavailable("credential helper %s on the leading manager gives none for %s: %v: %q", program, host, err, strings.TrimSpace(errs.String()))
 	}
 	var said struct{ Username, Secret string }
 	if json.Unmarshal(out.Bytes(), &said) != nil || said.Secret == "" {
-		return none, api.Errorf(errdefs.ErrUnavailable, "credential helper %s on the leading manager answers %s with something that is no credential", program, host)
+		return none, errkind.Unavailable("credential helper %s on the leading manager answers %s with something that is no credential", program, host)
 	}
 	if said.Username == tokenUser {
 		return registry.AuthConfig{IdentityToken: said.Secret}, nil

@@ -7,8 +7,6 @@ import (
 	"context"
 	"maps"
 
-	"github.com/containerd/errdefs"
-
 	"skein/manager/api"
 	"skein/manager/api/endpoint"
 	"skein/manager/api/project"
@@ -55,7 +53,7 @@ func New(env feature.Env, cfg control.Config) feature.Feature {
 	for pattern, handler := range f.Routes {
 		f.Routes[pattern] = func(ctx context.Context, r feature.Request) (any, error) {
 			if level := s.Store.Level(); level < api.LevelDeploys { // clients then deploy as they did without
-				return nil, api.Errorf(errdefs.ErrFailedPrecondition, "plans and deploys need feature level %d, the cluster has %d: "+api.LevelAdvice, api.LevelDeploys, level)
+				return nil, api.LevelTooLow("plans and deploys need feature level %d, the cluster has %d", api.LevelDeploys, level)
 			}
 			s.Store.View(func(tx store.ReadTx) { r.Author.Node = cmp.Or(tx.Node(r.Author.Node).GetHostname(), r.Author.Node) })
 			return handler(ctx, r)

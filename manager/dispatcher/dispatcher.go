@@ -18,13 +18,13 @@ import (
 	"sync"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/swarm"
 	"google.golang.org/grpc"
 
 	"skein/manager/api"
 	"skein/manager/elsewhere"
 	"skein/manager/store"
+	"skein/runtime/errkind"
 )
 
 // Times and bounds of sessions. A lease of four beats tells a pause of the collector from a dead node.
@@ -85,7 +85,7 @@ type Config struct {
 }
 
 // errTermEnded ends sessions of a leader that is none any more.
-var errTermEnded = api.Errorf(errdefs.ErrFailedPrecondition, "this manager is not the leader any more")
+var errTermEnded = errkind.Precondition("this manager is not the leader any more")
 
 // Dispatcher serves agents during one term.
 type Dispatcher struct {

@@ -7,17 +7,17 @@ import (
 	"strings"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/swarm"
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
 	"skein/manager/store"
+	"skein/runtime/errkind"
 	"skein/runtime/reason"
 )
 
 func errNodeRemoved(id string) error {
-	return api.Errorf(errdefs.ErrPermissionDenied, "node %s was removed from the cluster", id)
+	return errkind.Denied("node %s was removed from the cluster", id)
 }
 
 // spread is what goes to many nodes: the endpoint tables, and who waits for what.

@@ -8,9 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/containerd/errdefs"
-
 	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 const (
@@ -116,7 +115,7 @@ func checkFacts(node string, f *api.NodeFacts) error {
 	if len(f.NoSession) > maxFactNodes || len(f.Unheard) > maxFactNodes || len(f.Unreached) > maxFactNodes || len(f.Routes) > maxFactRoutes || len(f.Ports) > maxFactPorts ||
 		slices.ContainsFunc(f.Routes, func(r *api.FactRoute) bool { return long(r.Prefix) || long(r.Device) }) ||
 		slices.ContainsFunc(f.Ports, func(p *api.FactPort) bool { return long(p.Protocol) || long(p.Holder) }) {
-		return api.Errorf(errdefs.ErrInvalidArgument, "node %s: its facts are too large: %d routes (at most %d), %d ports (at most %d), or a text of more than %d bytes",
+		return errkind.Invalid("node %s: its facts are too large: %d routes (at most %d), %d ports (at most %d), or a text of more than %d bytes",
 			node, len(f.Routes), maxFactRoutes, len(f.Ports), maxFactPorts, maxFactText)
 	}
 	return nil

@@ -5,11 +5,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
 	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 // leaderTrailer names the leader's address to an agent that asked a follower.
@@ -61,7 +61,7 @@ func (f *Front) Session(stream sessionStream) error {
 			return api.ToGRPC(err)
 		}
 	} else {
-		err = api.Errorf(errdefs.ErrFailedPrecondition, "this manager is not the leader: sessions belong to the leader")
+		err = errkind.Precondition("this manager is not the leader: sessions belong to the leader")
 	}
 	if addr := f.leader(); addr != "" {
 		stream.SetTrailer(metadata.Pairs(leaderTrailer, addr))

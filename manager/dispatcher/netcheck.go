@@ -9,12 +9,12 @@ import (
 	"sync"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"skein/manager/api"
 	"skein/manager/store"
+	"skein/runtime/errkind"
 )
 
 // Bounds of a comparison of the cluster's nodes with the record.
@@ -131,7 +131,7 @@ func (d *Dispatcher) NetCheck(ctx context.Context, req *api.NetCheckRequest) (*a
 	})
 	for _, name := range req.Nodes {
 		if !slices.ContainsFunc(nodes, func(rec *store.Node) bool { return rec.Id == name || rec.Hostname == name }) {
-			return nil, api.Errorf(errdefs.ErrNotFound, "node %s not found", name)
+			return nil, errkind.NotFound("node %s not found", name)
 		}
 	}
 	reply := &api.NetCheckReply{Nodes: make([]*api.NetCheckNode, len(nodes))}

@@ -9,6 +9,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/store"
+	"skein/runtime/errkind"
 )
 
 // States of a node, as the store has them.
@@ -85,10 +86,10 @@ func (d *Dispatcher) register(s *session, h *api.Hello) (*node, error) {
 	}
 	now := time.Now()
 	if !n.starts.take(now) {
-		return nil, api.Errorf(errdefs.ErrResourceExhausted, "node %s began %d sessions in a row: one every %v is taken; is its identity in use on two machines?", n.id, startBurst, startEvery)
+		return nil, errkind.Exhausted("node %s began %d sessions in a row: one every %v is taken; is its identity in use on two machines?", n.id, startBurst, startEvery)
 	}
 	if n.session != nil {
-		n.session.end(api.Errorf(errdefs.ErrAborted, "node %s began another session", s.node))
+		n.session.end(errkind.New(errdefs.ErrAborted, "node %s began another session", s.node))
 	}
 	n.session, n.fenced, n.held = s, false, false
 	n.facts = nil
@@ -196,7 +197,7 @@ func (d *Dispatcher) expire() {
 func (d *Dispatcher) fence(n *node, why string) {
 	n.fenced, n.since = true, time.Now()
 	if n.session != nil {
-		n.session.end(api.Errorf(errdefs.ErrUnavailable, "node %s: %s", n.id, why))
+		n.session.end(errkind.Unavailable("node %s: %s", n.id, why))
 		n.session = nil
 	}
 	d.dirty.drains = true

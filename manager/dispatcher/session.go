@@ -6,10 +6,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/containerd/errdefs"
-
 	"skein/manager/api"
 	"skein/manager/store"
+	"skein/runtime/errkind"
 )
 
 const (
@@ -88,7 +87,7 @@ func (s *session) push(m *api.ManagerMessage, size int) {
 	}
 	s.mu.Unlock()
 	if full {
-		s.end(api.Errorf(errdefs.ErrResourceExhausted, "node %s is too slow: %d messages or %d MiB wait for it", s.node, queueBound, queueBytes>>20))
+		s.end(errkind.Exhausted("node %s is too slow: %d messages or %d MiB wait for it", s.node, queueBound, queueBytes>>20))
 		return
 	}
 	select {
@@ -141,7 +140,7 @@ func (d *Dispatcher) Session(stream sessionStream) error {
 			s.push(heartbeatReply(0), 0)
 		case <-hello.C:
 			if !s.hello.Load() {
-				s.end(api.Errorf(errdefs.ErrInvalidArgument, "node %s said no hello within %v", id, helloBound))
+				s.end(errkind.Invalid("node %s said no hello within %v", id, helloBound))
 			}
 		case <-s.wake:
 			for _, m := range s.take() {
@@ -168,7 +167,7 @@ func (d *Dispatcher) receiveNode(s *session) (err error) {
 }
 
 func errNotMember(id string) error {
-	return api.Errorf(errdefs.ErrPermissionDenied, "node %s is not part of this cluster: it was removed; let it leave and join again", id)
+	return errkind.Denied("node %s is not part of this cluster: it was removed; let it leave and join again", id)
 }
 
 func heartbeatReply(sequence uint64) *api.ManagerMessage {
@@ -183,10 +182,10 @@ func (d *Dispatcher) receive(ctx context.Context, stream sessionStream, s *sessi
 	}
 	hello := first.GetHello()
 	if hello == nil {
-		return api.Errorf(errdefs.ErrInvalidArgument, "node %s: the first message of a session must be a hello", s.node)
+		return errkind.Invalid("node %s: the first message of a session must be a hello", s.node)
 	}
 	if len(hello.DescriptionJson) > api.MaxSpecBytes || len(hello.Acks) > maxHelloAcks {
-		return api.Errorf(errdefs.ErrInvalidArgument, "node %s: hello is too large: description %d bytes (at most %d), %d acks (at most %d)",
+		return errkind.Invalid("node %s: hello is too large: description %d bytes (at most %d), %d acks (at most %d)",
 			s.node, len(hello.DescriptionJson), api.MaxSpecBytes, len(hello.Acks), maxHelloAcks)
 	}
 	if err := d.takeBack(ctx, s, hello); err != nil {
@@ -221,7 +220,7 @@ func (d *Dispatcher) take(ctx context.Context, s *session, n *node, m *api.Agent
 		return nil
 	case *api.AgentMessage_Statuses:
 		if len(k.Statuses.Reports) > api.MaxStatusReports {
-			return api.Errorf(errdefs.ErrInvalidArgument, "node %s: batch of %d reports, at most %d are taken", s.node, len(k.Statuses.Reports), api.MaxStatusReports)
+			return errkind.Invalid("node %s: batch of %d reports, at most %d are taken", s.node, len(k.Statuses.Reports), api.MaxStatusReports)
 		}
 		return d.do(ctx, func() {
 			if n.session == s {
@@ -268,7 +267,7 @@ func (d *Dispatcher) take(ctx context.Context, s *session, n *node, m *api.Agent
 			}
 		})
 	case *api.AgentMessage_Hello:
-		return api.Errorf(errdefs.ErrInvalidArgument, "node %s: second hello in one session", s.node)
+		return errkind.Invalid("node %s: second hello in one session", s.node)
 	}
 	return nil // a kind of a newer agent
 }

@@ -23,6 +23,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/authz"
+	"skein/runtime/errkind"
 	"skein/runtime/reason"
 )
 
@@ -103,7 +104,7 @@ func (f *Forwarder) Unary() grpc.UnaryServerInterceptor {
 func (f *Forwarder) route(ctx context.Context, m method, req any, name string, handler grpc.UnaryHandler) (any, error) {
 	caller, ok := authz.CallerFrom(ctx)
 	if !ok {
-		return nil, api.Errorf(errdefs.ErrUnauthenticated, "%s: request without a caller", name)
+		return nil, errkind.Unauthenticated("%s: request without a caller", name)
 	}
 	if caller.Forwarded {
 		_ = grpc.SetTrailer(ctx, metadata.Pairs(answered, "1"))
@@ -127,7 +128,7 @@ func (f *Forwarder) route(ctx context.Context, m method, req any, name string, h
 			last = nil
 		case caller.Forwarded:
 			_ = grpc.SetTrailer(ctx, metadata.Pairs(notLeader, "1"))
-			return nil, api.Errorf(errdefs.ErrUnavailable, "%s: this manager is not the leader", name)
+			return nil, errkind.Unavailable("%s: this manager is not the leader", name)
 		case addr != "":
 			reply := m.reply()
 			again, err := f.call(ctx, caller, addr, name, req, reply)
@@ -170,9 +171,9 @@ func (f *Forwarder) noLeader(ctx context.Context, name string, last error) error
 		return err // the caller gave up
 	}
 	if last != nil {
-		return api.Errorf(errdefs.ErrUnavailable, "%s: the leader could not be reached for %s: %s; more than half of the managers must run and reach each other%s", name, wait, status.Convert(last).Message(), f.cfg.Advice())
+		return errkind.Unavailable("%s: the leader could not be reached for %s: %s; more than half of the managers must run and reach each other%s", name, wait, status.Convert(last).Message(), f.cfg.Advice())
 	}
-	err := api.Errorf(errdefs.ErrUnavailable, "%s: no leader elected for %s: too few managers are running or can reach each other; more than half of them must; see \"docker node ls\" on the others%s", name, wait, f.cfg.Advice())
+	err := errkind.Unavailable("%s: no leader elected for %s: too few managers are running or can reach each other; more than half of them must; see \"docker node ls\" on the others%s", name, wait, f.cfg.Advice())
 	return reason.NoLeader.Mark(err)
 }
 

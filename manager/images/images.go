@@ -15,11 +15,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"github.com/opencontainers/go-digest"
 
 	"skein/manager/api"
 	"skein/manager/store"
+	"skein/runtime/errkind"
 )
 
 const (
@@ -205,7 +205,7 @@ func (s *Server) mayHave(ctx context.Context, node, image string) error {
 	if may {
 		return nil
 	}
-	return api.Errorf(errdefs.ErrPermissionDenied, "node %s may not have image %s from other nodes: it has no task that needs it; run a service there, or fetch it ahead on a manager with \"skein image pull --nodes\"", node, image)
+	return errkind.Denied("node %s may not have image %s from other nodes: it has no task that needs it; run a service there, or fetch it ahead on a manager with \"skein image pull --nodes\"", node, image)
 }
 
 // PermitImage lets nodes have an image that they are about to be asked to pull.
@@ -220,7 +220,7 @@ func (s *Server) PermitImage(_ context.Context, r *api.PermitImageRequest) (*api
 			}
 		}
 		if len(s.permits)+len(r.NodeIds) > maxPermits {
-			return nil, api.Errorf(errdefs.ErrResourceExhausted, "more than %d nodes and images were to be pulled ahead within %s: try again later", maxPermits, permitFor)
+			return nil, errkind.Exhausted("more than %d nodes and images were to be pulled ahead within %s: try again later", maxPermits, permitFor)
 		}
 	}
 	for _, n := range r.NodeIds {

@@ -3,12 +3,12 @@ package images
 import (
 	"context"
 
-	"github.com/containerd/errdefs"
 	"github.com/distribution/reference"
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
 	"skein/manager/store"
+	"skein/runtime/errkind"
 )
 
 // SetImageName records what a person named on a node. A worker's word never replaces a name that was given on a manager.
@@ -23,7 +23,7 @@ func (s *Server) SetImageName(ctx context.Context, r *api.SetImageNameRequest) (
 	err = s.write(ctx, func(tx store.WriteTx) error {
 		n := tx.Node(r.NodeId)
 		if n == nil {
-			return api.Errorf(errdefs.ErrNotFound, "node %s not found", r.NodeId)
+			return errkind.NotFound("node %s not found", r.NodeId)
 		}
 		rec.ByManager = n.Role == api.RoleManager
 		old := tx.ImageName(name)
@@ -77,7 +77,7 @@ func (s *Server) RemoveImageName(ctx context.Context, r *api.ImageNameRequest) (
 	}
 	err = s.write(ctx, func(tx store.WriteTx) error {
 		if tx.ImageName(name) == nil {
-			return api.Errorf(errdefs.ErrNotFound, "image %s has no name in the cluster: \"skein image ls --cluster\" lists those that have", r.Name)
+			return errkind.NotFound("image %s has no name in the cluster: \"skein image ls --cluster\" lists those that have", r.Name)
 		}
 		tx.Add(&api.Change{Kind: &api.Change_DeleteImageName{DeleteImageName: name}})
 		return nil
@@ -92,11 +92,11 @@ func (s *Server) RemoveImageName(ctx context.Context, r *api.ImageNameRequest) (
 func fullName(name string) (string, error) {
 	n, err := reference.ParseNormalizedNamed(name)
 	if err != nil {
-		return "", api.Errorf(errdefs.ErrInvalidArgument, "image name %.300q: %v: write [HOST[:PORT]/]NAME[:TAG] in lower case", name, err)
+		return "", errkind.Invalid("image name %.300q: %v: write [HOST[:PORT]/]NAME[:TAG] in lower case", name, err)
 	}
 	tagged, ok := reference.TagNameOnly(n).(reference.Tagged)
 	if !ok {
-		return "", api.Errorf(errdefs.ErrInvalidArgument, "image name %.300q has a digest, which means one image already", name)
+		return "", errkind.Invalid("image name %.300q has a digest, which means one image already", name)
 	}
 	return n.Name() + ":" + tagged.Tag(), nil
 }

@@ -5,12 +5,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/containerd/errdefs"
 	"github.com/distribution/reference"
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
 	"skein/manager/store"
+	"skein/runtime/errkind"
 	"skein/runtime/reason"
 )
 
@@ -29,7 +29,7 @@ func (s *Server) SetImagePolicy(ctx context.Context, r *api.Object) (*api.Empty,
 	err = s.write(ctx, func(tx store.WriteTx) error {
 		c := tx.Cluster()
 		if c.GetFeatureLevel() < api.LevelImages {
-			return api.Errorf(errdefs.ErrFailedPrecondition, "an image policy needs feature level %d, the cluster has %d: "+api.LevelAdvice, api.LevelImages, c.GetFeatureLevel())
+			return api.LevelTooLow("an image policy needs feature level %d, the cluster has %d", api.LevelImages, c.GetFeatureLevel())
 		}
 		next := proto.Clone(c).(*api.ClusterRecord)
 		if next.ImagePolicy = r.Json; len(p.Rules) == 0 {
@@ -65,14 +65,14 @@ func trusted(tx store.ReadTx, image string, checked, former bool) error {
 	}
 	n, err := reference.ParseNormalizedNamed(image)
 	if err != nil {
-		return api.Errorf(errdefs.ErrInvalidArgument, "image %.300q: %v", image, err)
+		return errkind.Invalid("image %.300q: %v", image, err)
 	}
 	rule := p.Rule(n)
 	if rule == nil {
 		return nil
 	}
 	deny := func(format string, args ...any) error {
-		err := api.Errorf(errdefs.ErrPermissionDenied, "image %s: the cluster's image policy (rule %q) "+format+"; \"skein image policy\" shows it", append([]any{image, rule.Images}, args...)...)
+		err := errkind.Denied("image %s: the cluster's image policy (rule %q) "+format+"; \"skein image policy\" shows it", append([]any{image, rule.Images}, args...)...)
 		return reason.ImageRefused.About(image).Mark(err)
 	}
 	if slices.Contains(rule.Registries, api.FromCluster) && (ofCluster(tx, n) || former && wasOfCluster(tx, n)) {

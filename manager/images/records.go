@@ -8,12 +8,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"github.com/distribution/reference"
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
 	"skein/manager/store"
+	"skein/runtime/errkind"
 )
 
 // records are the cluster's own images, by digest: those that got a name on a node. No registry need have them. A record outlives the name.
@@ -128,7 +128,7 @@ func (s *Server) FindBaseImage(ctx context.Context, r *api.ImageNameRequest) (*a
 	case err != nil:
 		return nil, err
 	case refusal != nil: // not "denied", which is what a leader of an older version may say of the whole call
-		return nil, api.Errorf(errdefs.ErrFailedPrecondition, "%s", refusal)
+		return nil, errkind.Precondition("%s", refusal)
 	}
 	return out, nil
 }

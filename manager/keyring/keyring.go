@@ -24,10 +24,8 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/containerd/errdefs"
-
-	"skein/manager/api"
 	"skein/runtime/atomicfile"
+	"skein/runtime/errkind"
 )
 
 const (
@@ -74,7 +72,7 @@ func Exists(dir string) bool {
 // Create makes a keyring of one new key in dir, not locked. There must be none.
 func Create(dir string) (*Keyring, error) {
 	if Exists(dir) {
-		return nil, api.Errorf(errdefs.ErrAlreadyExists, "make data keys: %s exists", Path(dir))
+		return nil, errkind.Exists("make data keys: %s exists", Path(dir))
 	}
 	k := &Keyring{path: Path(dir)}
 	if err := k.save(append(k.raw, random()), nil); err != nil {
@@ -114,7 +112,7 @@ func open(dir string, unlock []byte) (*Keyring, error) {
 			return nil, err
 		}
 		if text, err = aead.Open(nil, nil, f.Keys, []byte(fileBound)); err != nil {
-			return nil, api.Errorf(errdefs.ErrUnauthenticated, "swarm could not be unlocked: invalid key provided")
+			return nil, errkind.Unauthenticated("swarm could not be unlocked: invalid key provided")
 		}
 		k.unlock = unlock
 	}
@@ -299,7 +297,7 @@ func ParseUnlockKey(s string) ([]byte, error) {
 	text, ok := strings.CutPrefix(strings.TrimSpace(s), unlockPrefix)
 	key, err := base64.RawStdEncoding.DecodeString(text)
 	if !ok || err != nil || len(key) != keyBytes {
-		return nil, api.Errorf(errdefs.ErrInvalidArgument, "the unlock key is malformed: want %s followed by 43 characters, as \"docker swarm unlock-key\" shows it", unlockPrefix)
+		return nil, errkind.Invalid("the unlock key is malformed: want %s followed by 43 characters, as \"docker swarm unlock-key\" shows it", unlockPrefix)
 	}
 	return key, nil
 }

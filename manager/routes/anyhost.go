@@ -3,7 +3,6 @@ package routes
 import (
 	"slices"
 
-	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
@@ -61,7 +60,7 @@ func CheckAnyHost(tx store.ReadTx, spec *swarm.ServiceSpec) error {
 	c := FindCatchAll(tx)
 	if slices.ContainsFunc(wanted, func(r route.Route) bool { return r.Host == route.AnyHost }) {
 		if level := tx.Cluster().GetFeatureLevel(); level < api.LevelGates {
-			return api.Errorf(errdefs.ErrFailedPrecondition, "service %s: route * needs feature level %d, the cluster has %d: "+api.LevelAdvice, spec.Name, api.LevelGates, level)
+			return api.LevelTooLow("service %s: route * needs feature level %d, the cluster has %d", spec.Name, api.LevelGates, level)
 		}
 		if c.Service != nil && c.Service.Name != spec.Name {
 			return errkind.Conflict("service %s: route *: service %s has it, and only one may: remove it there first", spec.Name, c.Service.Name)

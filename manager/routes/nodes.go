@@ -4,11 +4,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/containerd/errdefs"
-
 	"skein/manager/api"
 	"skein/manager/api/route"
 	"skein/manager/store"
+	"skein/runtime/errkind"
 )
 
 // serving returns the nodes that answer for routes, and whether a label keeps any other from it.
@@ -67,9 +66,9 @@ func checkExclusion(tx store.ReadTx, n *store.Node, before, after bool) error {
 	switch level := tx.Cluster().GetFeatureLevel(); {
 	case before || !after:
 	case level < api.LevelGates:
-		return api.Errorf(errdefs.ErrFailedPrecondition, "label %s=off needs feature level %d, the cluster has %d: "+api.LevelAdvice, route.LabelNodes, api.LevelGates, level)
+		return api.LevelTooLow("label %s=off needs feature level %d, the cluster has %d", route.LabelNodes, api.LevelGates, level)
 	case beforeGates(n):
-		return api.Errorf(errdefs.ErrFailedPrecondition, "label %s=off: node %s has an older version, which would go on answering routes: upgrade it first", route.LabelNodes, n.Hostname)
+		return errkind.Precondition("label %s=off: node %s has an older version, which would go on answering routes: upgrade it first", route.LabelNodes, n.Hostname)
 	}
 	return nil
 }

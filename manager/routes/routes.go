@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"google.golang.org/grpc"
 
 	"skein/manager/api"
@@ -16,6 +15,7 @@ import (
 	"skein/manager/api/route"
 	"skein/manager/feature"
 	"skein/manager/store"
+	"skein/runtime/errkind"
 )
 
 // Documents that other parts write, and remove, and that proxies follow.
@@ -112,7 +112,7 @@ func broadcast(c *chan struct{}) {
 }
 
 func errNotLeading() error {
-	return api.Errorf(errdefs.ErrUnavailable, "routes: this manager is not the leader")
+	return errkind.Unavailable("routes: this manager is not the leader")
 }
 
 // hasProxy reports whether a node is expected to report, and unless a label excludes it, to answer for routes.

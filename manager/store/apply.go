@@ -54,7 +54,7 @@ func (s *Store) Highest() uint32 { return s.highest }
 func (s *Store) Apply(index uint64, entry []byte) []error {
 	var e api.Entry
 	if err := proto.Unmarshal(entry, &e); err != nil {
-		return []error{api.Errorf(errDataLoss, "log entry %d is damaged: %v", index, err)}
+		return []error{errkind.DataLoss("log entry %d is damaged: %v", index, err)}
 	}
 	if e.Format != api.FormatV1 || e.Level > s.highest {
 		return []error{&LevelError{What: fmt.Sprintf("log entry %d", index), Format: e.Format, Level: e.Level, Known: s.highest}}
@@ -62,7 +62,7 @@ func (s *Store) Apply(index uint64, entry []byte) []error {
 	s.mu.Lock()
 	if index <= stateOf(s).version {
 		defer s.mu.Unlock()
-		return []error{api.Errorf(errDataLoss, "log entry %d is not above entry %d, which was applied already", index, stateOf(s).version)}
+		return []error{errkind.DataLoss("log entry %d is not above entry %d, which was applied already", index, stateOf(s).version)}
 	}
 	results, dirty := stateOf(s).apply(index, &e)
 	tasks := stateOf(s).tasks.Len()
@@ -193,7 +193,7 @@ func (s *state) applyPacked(c *api.Change) ([]ItemError, error) {
 	case *api.Change_PackedDesire:
 		return nil, s.desirePacked(k.PackedDesire)
 	}
-	return nil, api.Errorf(errInvalid, "transaction holds a change of a kind that feature level %d does not know", api.FeatureLevel)
+	return nil, errkind.Invalid("transaction holds a change of a kind that feature level %d does not know", api.FeatureLevel)
 }
 
 // expect checks that an object has the version a decision was based on; 0 means that it must not exist.
@@ -227,7 +227,7 @@ func (s *state) expect(e *api.Expect) error {
 			version = s.tasks.Ref(t).Version()
 		}
 	default:
-		return api.Errorf(errInvalid, "expectation of an object of unknown kind %q", e.Kind)
+		return errkind.Invalid("expectation of an object of unknown kind %q", e.Kind)
 	}
 	stale := reason.OutOfSequence.About(e.Kind + " " + e.Id)
 	switch {
@@ -252,14 +252,14 @@ func either(a, b string) string {
 // checkID refuses what cannot be an id. A colon would mix with the names of quarantine pools.
 func checkID(kind, id string) error {
 	if id == "" || len(id) > maxID || strings.ContainsAny(id, ":/ \t\r\n\x00") {
-		return api.Errorf(errInvalid, "%s id %q is not valid: 1 to %d characters without space, colon and slash", kind, id, maxID)
+		return errkind.Invalid("%s id %q is not valid: 1 to %d characters without space, colon and slash", kind, id, maxID)
 	}
 	return nil
 }
 
 func checkSize(kind, id string, b []byte) error {
 	if len(b) > api.MaxSpecBytes {
-		return api.Errorf(errInvalid, "%s %s: its spec has %d bytes, the limit is %d", kind, id, len(b), api.MaxSpecBytes)
+		return errkind.Invalid("%s %s: its spec has %d bytes, the limit is %d", kind, id, len(b), api.MaxSpecBytes)
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 
 	"skein/manager/allocator"
 	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 func (s *state) setCluster(c *Cluster) {
@@ -24,13 +25,13 @@ func (s *state) putCluster(c *api.ClusterRecord) error {
 		return err
 	}
 	if s.cluster != nil && s.cluster.Id != c.Id {
-		return api.Errorf(errPrecondition, "cluster %s exists already and cannot become cluster %s", s.cluster.Id, c.Id)
+		return errkind.Precondition("cluster %s exists already and cannot become cluster %s", s.cluster.Id, c.Id)
 	}
 	if c.FeatureLevel == 0 {
 		c.FeatureLevel = max(1, s.cluster.GetFeatureLevel())
 	}
 	if c.FeatureLevel > api.FeatureLevel || c.FeatureLevel < s.cluster.GetFeatureLevel() {
-		return api.Errorf(errInvalid, "cluster %s: feature level %d is not in %d..%d: it only grows, with the versions of all managers", c.Id, c.FeatureLevel,
+		return errkind.Invalid("cluster %s: feature level %d is not in %d..%d: it only grows, with the versions of all managers", c.Id, c.FeatureLevel,
 			s.cluster.GetFeatureLevel(), api.FeatureLevel)
 	}
 	if err := s.alloc.SetPools(c); err != nil {
@@ -92,7 +93,7 @@ func (s *state) stampStatus(old, st *api.NodeStatus) {
 func (s *state) setNodeStatus(st *api.NodeStatus) error {
 	old := s.nodes.get(st.NodeId)
 	if old == nil {
-		return api.Errorf(errNotFound, "node %s not found", st.NodeId)
+		return errkind.NotFound("node %s not found", st.NodeId)
 	}
 	s.stampStatus(old.Status, st)
 	if proto.Equal(old.Status, st) {
@@ -108,7 +109,7 @@ func (s *state) setNodeStatus(st *api.NodeStatus) error {
 func (s *state) deleteNode(id string) error {
 	n := s.nodes.get(id)
 	if n == nil {
-		return api.Errorf(errNotFound, "node %s not found", id)
+		return errkind.NotFound("node %s not found", id)
 	}
 	for _, t := range s.tasks.OfNode(id) {
 		if !s.tasks.Ref(t).State().Terminal() { // what has ended stays as it ended: a job must not run again
@@ -134,31 +135,31 @@ func (s *state) applyService(rec *api.ServiceRecord) error {
 	}
 	spec, err := decodeSpec(rec.SpecJson)
 	if err != nil {
-		return api.Errorf(errInvalid, "service %s: spec is not valid JSON of a service spec: %v", rec.Id, err)
+		return errkind.Invalid("service %s: spec is not valid JSON of a service spec: %v", rec.Id, err)
 	}
 	old := s.services.get(rec.Id)
 	rec.Name = either(spec.Name, rec.Name)
 	switch holder, taken := s.serviceNames[rec.Name]; {
 	case rec.Name == "":
-		return api.Errorf(errInvalid, "service %s: name must be provided", rec.Id)
+		return errkind.Invalid("service %s: name must be provided", rec.Id)
 	case old != nil && old.Name != rec.Name:
-		return api.Errorf(errInvalid, "service %s: renaming services is not supported: create service %s and remove this one", old.Name, rec.Name)
+		return errkind.Invalid("service %s: renaming services is not supported: create service %s and remove this one", old.Name, rec.Name)
 	case old == nil && s.tasks.HasService(rec.Id):
-		return api.Errorf(errPrecondition, "service %s: id %s was that of a service whose tasks still exist: choose a new id", rec.Name, rec.Id)
+		return errkind.Precondition("service %s: id %s was that of a service whose tasks still exist: choose a new id", rec.Name, rec.Id)
 	case taken && holder != rec.Id:
-		return api.Errorf(errExists, "name conflicts with an existing object: service %s already exists", rec.Name)
+		return errkind.Exists("name conflicts with an existing object: service %s already exists", rec.Name)
 	}
 	if n := len(spec.TaskTemplate.Networks); n > maxNetworks {
-		return api.Errorf(errInvalid, "service %s: attached to %d networks, the limit is %d", rec.Name, n, maxNetworks)
+		return errkind.Invalid("service %s: attached to %d networks, the limit is %d", rec.Name, n, maxNetworks)
 	}
 	for _, id := range networkTargets(spec) {
 		if s.networks.get(id) == nil {
-			return api.Errorf(errNotFound, "service %s: network %s not found", rec.Name, id)
+			return errkind.NotFound("service %s: network %s not found", rec.Name, id)
 		}
 	}
 	if s.level() >= api.LevelNetworks {
 		if err := s.alloc.Apart(networkTargets(spec)); err != nil {
-			return api.Errorf(errInvalid, "service %s: %v", rec.Name, err)
+			return errkind.Invalid("service %s: %v", rec.Name, err)
 		}
 	}
 	if err := s.checkDependencies(rec.Name, spec); err != nil {
@@ -204,7 +205,7 @@ func (s *state) revise(rec *api.ServiceRecord, old *Service, job bool) error {
 		fresh.Author, fresh.Note = rec.Author, rec.Note
 	}
 	if len(fresh.Author) > maxAuthor || len(fresh.Note) > maxNote {
-		return api.Errorf(errInvalid, "service %s: its author has %d bytes, its note %d: the limits are %d and %d", rec.Name, len(fresh.Author), len(fresh.Note), maxAuthor, maxNote)
+		return errkind.Invalid("service %s: its author has %d bytes, its note %d: the limits are %d and %d", rec.Name, len(fresh.Author), len(fresh.Note), maxAuthor, maxNote)
 	}
 	var err error
 	if fresh.RegistryAuth, err = s.credentials(rec, old); err != nil {
@@ -248,7 +249,7 @@ func (s *state) revise(rec *api.ServiceRecord, old *Service, job bool) error {
 func (s *state) deleteService(id string) error {
 	v := s.services.get(id)
 	if v == nil {
-		return api.Errorf(errNotFound, "service %s not found", id)
+		return errkind.NotFound("service %s not found", id)
 	}
 	s.removeService(v)
 	s.forgetPast(id)
@@ -267,7 +268,7 @@ func (s *state) deleteService(id string) error {
 func (s *state) setUpdateStatus(st *api.UpdateStatus) error {
 	old := s.services.get(st.ServiceId)
 	if old == nil {
-		return api.Errorf(errNotFound, "service %s not found", st.ServiceId)
+		return errkind.NotFound("service %s not found", st.ServiceId)
 	}
 	if proto.Equal(old.UpdateStatus, st) {
 		return nil
@@ -288,7 +289,7 @@ func (s *state) putNetwork(n *api.NetworkRecord) error {
 	old := s.networks.get(n.Id)
 	if old != nil {
 		if old.Name != n.Name || n.Driver != old.Driver || n.Internal != old.Internal {
-			return api.Errorf(errPrecondition, "network %s: name, driver and internal cannot change: remove it and create it anew", old.Name)
+			return errkind.Precondition("network %s: name, driver and internal cannot change: remove it and create it anew", old.Name)
 		}
 		n.Vni, n.Subnet4, n.Subnet6 = old.Vni, old.Subnet4, old.Subnet6
 		n.Ranges, n.NoIpv6, n.NoGrowth, n.Avoid = old.Ranges, old.NoIpv6, old.NoGrowth, old.Avoid
@@ -310,16 +311,16 @@ func (s *state) addNetwork(n *api.NetworkRecord) error {
 	}
 	switch _, taken := s.networkNames[n.Name]; {
 	case n.Name == "":
-		return api.Errorf(errInvalid, "network %s: name must be provided", n.Id)
+		return errkind.Invalid("network %s: name must be provided", n.Id)
 	case taken:
-		return api.Errorf(errExists, "network with name %s already exists", n.Name)
+		return errkind.Exists("network with name %s already exists", n.Name)
 	case n.Driver != "overlay":
-		return api.Errorf(errInvalid, "network %s: driver %q is not a driver for cluster networks: use overlay", n.Name, n.Driver)
+		return errkind.Invalid("network %s: driver %q is not a driver for cluster networks: use overlay", n.Name, n.Driver)
 	case nodeNetwork(n.Name):
-		return api.Errorf(errInvalid, "network %s: the name is that of a network every node has: choose another", n.Name)
+		return errkind.Invalid("network %s: the name is that of a network every node has: choose another", n.Name)
 	}
 	if t := s.attached(n.Id, api.TaskOrphaned); t != "" {
-		return api.Errorf(errPrecondition, "network %s: id %s was that of a network task %s still hangs on: choose a new id", n.Name, n.Id, t)
+		return errkind.Precondition("network %s: id %s was that of a network task %s still hangs on: choose a new id", n.Name, n.Id, t)
 	}
 	allocator.Set(s.j, s.networkNames, n.Name, n.Id)
 	return s.alloc.AddNetwork(n)
@@ -393,19 +394,19 @@ func (a *attachment) task() string {
 func (s *state) deleteNetwork(id string) error {
 	n := s.networks.get(id)
 	if n == nil {
-		return api.Errorf(errNotFound, "network %s not found", id)
+		return errkind.NotFound("network %s not found", id)
 	}
 	if users := s.servicesUsing(id); len(users) > 0 {
-		return api.Errorf(errPrecondition, "network %s is in use by service %s: remove the service or detach it first", n.Name, s.services.get(users[0]).Name)
+		return errkind.Precondition("network %s is in use by service %s: remove the service or detach it first", n.Name, s.services.get(users[0]).Name)
 	}
 	if n.Ingress && s.level() >= api.LevelNetworks && s.alloc.Published() > 0 {
-		return api.Errorf(errPrecondition, "ingress network %s cannot be removed: services publish ports through it", n.Name)
+		return errkind.Precondition("ingress network %s cannot be removed: services publish ports through it", n.Name)
 	}
 	if err := s.leaveNetwork(n); err != nil {
 		return err
 	}
 	if t := s.holder(id, api.TaskRunning); t != "" {
-		return api.Errorf(errPrecondition, "network %s is in use by task %s: wait until the service's update is done", n.Name, t)
+		return errkind.Precondition("network %s is in use by task %s: wait until the service's update is done", n.Name, t)
 	}
 	allocator.Unset(s.j, s.networkNames, n.Name)
 	s.alloc.RemoveNetwork(n, s.time)

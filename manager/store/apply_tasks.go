@@ -6,6 +6,7 @@ import (
 	"skein/manager/allocator"
 	"skein/manager/api"
 	"skein/manager/store/tasktable"
+	"skein/runtime/errkind"
 	"skein/runtime/reason"
 )
 
@@ -31,10 +32,10 @@ func (s *state) createTasks(c *api.TaskCreate) error {
 func (s *state) creating(service string, revision uint64) (*Service, error) {
 	svc := s.services.get(service)
 	if svc == nil {
-		return nil, api.Errorf(errNotFound, "service %s not found", service)
+		return nil, errkind.NotFound("service %s not found", service)
 	}
 	if svc.Revs[revision] == nil {
-		return nil, api.Errorf(errConflict, "service %s has no revision %d any more: it was updated meanwhile", svc.Name, revision)
+		return nil, errkind.Conflict("service %s has no revision %d any more: it was updated meanwhile", svc.Name, revision)
 	}
 	return svc, nil
 }
@@ -42,17 +43,17 @@ func (s *state) creating(service string, revision uint64) (*Service, error) {
 func (s *state) createTask(svc *Service, revision uint64, it *api.TaskCreate_Item, later bool) error {
 	slot, node, generation, desired := it.Slot, it.NodeId, it.Generation, it.Desired
 	if slot == 0 && node == "" {
-		return api.Errorf(errInvalid, "service %s: a task needs a slot or a node", svc.Name)
+		return errkind.Invalid("service %s: a task needs a slot or a node", svc.Name)
 	}
 	if node != "" && !s.alloc.HasNode(node) {
-		return api.Errorf(errNotFound, "service %s: node %s not found", svc.Name, node)
+		return errkind.NotFound("service %s: node %s not found", svc.Name, node)
 	}
 	idNode := node
 	if slot != 0 {
 		idNode = ""
 	}
 	if t := s.tasks.Newest(svc.Id, slot, node); t != 0 && s.tasks.Ref(t).Generation() >= generation {
-		return api.Errorf(errConflict, "service %s: slot %d%s has generation %d already", svc.Name, slot, idNode, s.tasks.Ref(t).Generation())
+		return errkind.Conflict("service %s: slot %d%s has generation %d already", svc.Name, slot, idNode, s.tasks.Ref(t).Generation())
 	}
 	if desired == uint32(api.TaskNew) {
 		desired = uint32(api.TaskRunning)
@@ -105,7 +106,7 @@ func (s *state) place(t tasktable.Row, node string) error {
 	service := r.ServiceID()
 	known := s.request(service, r.Revision())
 	if known == nil {
-		return api.Errorf(errNotFound, "service %s or its revision %d is gone", service, r.Revision())
+		return errkind.NotFound("service %s or its revision %d is gone", service, r.Revision())
 	}
 	req := *known
 	req.NodeID = node
@@ -131,14 +132,14 @@ func noneOr(n int, values []string) bool { return len(values) == 0 || len(values
 // placeTasks places each task or refuses it alone. What could not be allocated is said on the task.
 func (s *state) placeTasks(p *api.TaskPlacement) ([]ItemError, error) {
 	if len(p.NodeIds) != len(p.TaskIds) || !noneOr(len(p.TaskIds), p.Refused) || !noneOr(len(p.Refused), p.Codes) {
-		return nil, api.Errorf(errInvalid, "placement of %d tasks names %d nodes and %d reasons", len(p.TaskIds), len(p.NodeIds), len(p.Refused))
+		return nil, errkind.Invalid("placement of %d tasks names %d nodes and %d reasons", len(p.TaskIds), len(p.NodeIds), len(p.Refused))
 	}
 	var refused []ItemError
 	for i, id := range p.TaskIds {
 		why := refusal{column(p.Refused, i), column(p.Codes, i)}
 		t := s.tasks.Lookup(id)
 		if t == 0 {
-			refused = append(refused, ItemError{id, api.Errorf(errNotFound, "task %s not found", id)})
+			refused = append(refused, ItemError{id, errkind.NotFound("task %s not found", id)})
 		} else if err := s.placeItem(t, p.NodeIds[i], why); err != nil {
 			refused = append(refused, ItemError{id, err})
 		}
@@ -150,16 +151,16 @@ func (s *state) placeItem(t tasktable.Row, node string, why refusal) error {
 	r := s.tasks.Ref(t)
 	switch own := r.NodeID(); {
 	case r.State() >= api.TaskAssigned:
-		return api.Errorf(errConflict, "task %s is placed on node %s already", r.Num(), own)
+		return errkind.Conflict("task %s is placed on node %s already", r.Num(), own)
 	case r.Desired() > api.TaskRunning:
-		return api.Errorf(errConflict, "task %s is not wanted any more", r.Num())
+		return errkind.Conflict("task %s is not wanted any more", r.Num())
 	case why.text != "":
 		s.explain(t, why)
 		return nil
 	case own != "" && own != node:
-		return api.Errorf(errConflict, "task %s belongs to node %s", r.Num(), own)
+		return errkind.Conflict("task %s belongs to node %s", r.Num(), own)
 	case !s.alloc.HasNode(node):
-		return api.Errorf(errNotFound, "node %s not found", node)
+		return errkind.NotFound("node %s not found", node)
 	}
 	if err := s.place(t, node); err != nil {
 		s.explain(t, refusalOf(err))
@@ -182,7 +183,7 @@ func (s *state) explain(t tasktable.Row, why refusal) {
 func (s *state) reportTask(r *api.TaskReport) error {
 	t := s.tasks.Lookup(r.TaskId)
 	if t == 0 {
-		return api.Errorf(errNotFound, "task %s not found", r.TaskId)
+		return errkind.NotFound("task %s not found", r.TaskId)
 	}
 	return s.report(t, r, nil)
 }
@@ -193,11 +194,11 @@ func (s *state) report(t tasktable.Row, r *api.TaskReport, container []byte) err
 	state, before := api.TaskState(r.State), row.State()
 	switch own := row.NodeID(); {
 	case state.String() == "unknown":
-		return api.Errorf(errInvalid, "task %s: state %d is not known", row.Num(), r.State)
+		return errkind.Invalid("task %s: state %d is not known", row.Num(), r.State)
 	case before < api.TaskAssigned:
-		return api.Errorf(errDenied, "task %s is not placed on any node: report of node %s refused", row.Num(), r.NodeId)
+		return errkind.Denied("task %s is not placed on any node: report of node %s refused", row.Num(), r.NodeId)
 	case own != r.NodeId:
-		return api.Errorf(errDenied, "task %s belongs to node %s: report of node %s refused", row.Num(), own, r.NodeId)
+		return errkind.Denied("task %s belongs to node %s: report of node %s refused", row.Num(), own, r.NodeId)
 	case state < before || (state == before && sameReport(s.tasks.Ref(t).Status(), r, container)):
 		return nil
 	}
@@ -256,7 +257,7 @@ func (s *state) desireTasks(d *api.TaskDesire) error {
 
 func checkDesired(desired uint32) error {
 	if api.TaskState(desired).String() == "unknown" {
-		return api.Errorf(errInvalid, "desired state %d is not known", desired)
+		return errkind.Invalid("desired state %d is not known", desired)
 	}
 	return nil
 }
@@ -283,7 +284,7 @@ func (s *state) deleteTasks(d *api.TaskDelete) ([]ItemError, error) {
 
 func (s *state) deleteTask(t tasktable.Row) error {
 	if r := s.tasks.Ref(t); r.Live() {
-		return api.Errorf(errPrecondition, "task %s is %s on node %s: it must end before it can be deleted", r.Num(), r.State(),
+		return errkind.Precondition("task %s is %s on node %s: it must end before it can be deleted", r.Num(), r.State(),
 			r.NodeID())
 	}
 	s.removeTask(t)

@@ -8,6 +8,8 @@ import (
 
 	"skein/manager/allocator"
 	"skein/manager/api"
+	"skein/manager/api/snapshot"
+	"skein/runtime/errkind"
 )
 
 // Attachments are the places of containers that are no tasks on the cluster's networks: one record a container, by the container's id. It
@@ -21,7 +23,7 @@ const (
 // putAttachment makes a container's record what the wish says; what stays keeps its addresses.
 func (s *state) putAttachment(w *api.AttachmentWish) error {
 	if s.level() < api.LevelNetworks {
-		return api.Errorf(errPrecondition, "containers cannot be attached to networks of the cluster yet: the cluster is at feature level %d, this needs %d: "+api.LevelAdvice, s.level(), api.LevelNetworks)
+		return api.LevelTooLow("containers cannot be attached to networks of the cluster yet: the cluster is at feature level %d, this needs %d", s.level(), api.LevelNetworks)
 	}
 	old := s.attachments.get(w.Id)
 	if err := s.checkWish(w, old); err != nil {
@@ -54,13 +56,13 @@ func (s *state) checkWish(w *api.AttachmentWish, old *api.AttachmentRecord) erro
 	}
 	switch {
 	case s.nodes.get(w.NodeId) == nil:
-		return api.Errorf(errNotFound, "node %s not found", w.NodeId)
+		return errkind.NotFound("node %s not found", w.NodeId)
 	case old != nil && old.NodeId != w.NodeId:
-		return api.Errorf(errDenied, "container %s belongs to node %s", w.Id, old.NodeId)
+		return errkind.Denied("container %s belongs to node %s", w.Id, old.NodeId)
 	case len(w.Name) > maxAttachedName:
-		return api.Errorf(errInvalid, "container %s: its name has %d bytes, the limit is %d", w.Id, len(w.Name), maxAttachedName)
+		return errkind.Invalid("container %s: its name has %d bytes, the limit is %d", w.Id, len(w.Name), maxAttachedName)
 	case len(w.Networks) > maxNetworks:
-		return api.Errorf(errInvalid, "container %s: attached to %d networks, the limit is %d", w.Name, len(w.Networks), maxNetworks)
+		return errkind.Invalid("container %s: attached to %d networks, the limit is %d", w.Name, len(w.Networks), maxNetworks)
 	}
 	var ids []string
 	for i, a := range w.Networks {
@@ -68,21 +70,21 @@ func (s *state) checkWish(w *api.AttachmentWish, old *api.AttachmentRecord) erro
 		has := slices.ContainsFunc(old.GetNetworks(), func(o *api.AttachedNetwork) bool { return o.NetworkId == a.NetworkId })
 		switch {
 		case n == nil:
-			return api.Errorf(errNotFound, "network %s not found", a.NetworkId)
+			return errkind.NotFound("network %s not found", a.NetworkId)
 		case !has && (n.Ingress || !n.Attachable):
-			return api.Errorf(errDenied, "Could not attach to network %s: network %s not manually attachable", n.Name, n.Name)
+			return errkind.Denied("Could not attach to network %s: network %s not manually attachable", n.Name, n.Name)
 		case len(a.Names) > maxAttachedNames || slices.ContainsFunc(a.Names, func(x string) bool { return len(x) > maxAttachedName }):
-			return api.Errorf(errInvalid, "container %s on network %s: more than %d names, or one of more than %d bytes", w.Name, n.Name, maxAttachedNames, maxAttachedName)
+			return errkind.Invalid("container %s on network %s: more than %d names, or one of more than %d bytes", w.Name, n.Name, maxAttachedNames, maxAttachedName)
 		}
 		for _, b := range w.Networks[:i] {
 			if b.NetworkId == n.Id {
-				return api.Errorf(errInvalid, "container %s: network %s is named twice", w.Name, n.Name)
+				return errkind.Invalid("container %s: network %s is named twice", w.Name, n.Name)
 			}
 		}
 		ids = append(ids, n.Id)
 	}
 	if err := s.alloc.Apart(ids); err != nil {
-		return api.Errorf(errInvalid, "container %s: %v", w.Name, err)
+		return errkind.Invalid("container %s: %v", w.Name, err)
 	}
 	return nil
 }
@@ -94,7 +96,7 @@ func (s *state) deleteAttachment(r *api.AttachmentRef) error {
 	case rec == nil:
 		return nil
 	case rec.NodeId != r.NodeId:
-		return api.Errorf(errDenied, "container %s belongs to node %s", r.Id, rec.NodeId)
+		return errkind.Denied("container %s belongs to node %s", r.Id, rec.NodeId)
 	}
 	s.dropAttachment(rec)
 	return nil
@@ -157,7 +159,7 @@ func (s *state) leaveNetwork(n *api.NetworkRecord) error {
 		if len(users) > few {
 			text += ", …"
 		}
-		return api.Errorf(errPrecondition, "network %s is in use: it has active endpoints of %d containers: %s: stop them, or disconnect them first", n.Name, len(users), text)
+		return errkind.Precondition("network %s is in use: it has active endpoints of %d containers: %s: stop them, or disconnect them first", n.Name, len(users), text)
 	}
 	for _, a := range all {
 		if len(a.Networks) == 1 {
@@ -181,7 +183,7 @@ func (s *state) leaveNetwork(n *api.NetworkRecord) error {
 // loadAttachment takes a record of a snapshot.
 func (s *state) loadAttachment(rec *api.AttachmentRecord) error {
 	if s.nodes.get(rec.NodeId) == nil {
-		return damaged("container %s is on node %s, which does not exist", rec.Id, rec.NodeId)
+		return snapshot.Damaged("container %s is on node %s, which does not exist", rec.Id, rec.NodeId)
 	}
 	s.storeAttachment(rec)
 	return s.alloc.RestoreAttachment(rec)

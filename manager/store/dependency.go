@@ -9,6 +9,7 @@ import (
 
 	"skein/manager/allocator"
 	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 // Bounds of contents, docker's.
@@ -39,15 +40,15 @@ func (s *state) putDependency(d *api.DependencyRecord) error {
 	holder, taken := s.depNames[depName{d.Kind, d.Name}]
 	switch {
 	case d.Kind != KindSecret && d.Kind != KindConfig:
-		return api.Errorf(errInvalid, "dependency %s is of unknown kind %q", d.Id, d.Kind)
+		return errkind.Invalid("dependency %s is of unknown kind %q", d.Id, d.Kind)
 	case old != nil && (old.Kind != d.Kind || old.Name != d.Name || s.level() < api.LevelDeploys && !bytes.Equal(old.Data, d.Data)):
-		return api.Errorf(errPrecondition, "%s %s: only labels can change: make a new one and update the services", old.Kind, old.Name)
+		return errkind.Precondition("%s %s: only labels can change: make a new one and update the services", old.Kind, old.Name)
 	case d.Name == "":
-		return api.Errorf(errInvalid, "%s %s: name must be provided", d.Kind, d.Id)
+		return errkind.Invalid("%s %s: name must be provided", d.Kind, d.Id)
 	case taken && holder != d.Id:
-		return api.Errorf(errExists, "%s %s already exists", d.Kind, d.Name)
+		return errkind.Exists("%s %s already exists", d.Kind, d.Name)
 	case len(d.Data) > MaxConfigBytes || (d.Kind == KindSecret && len(d.Data) > MaxSecretBytes):
-		return api.Errorf(errInvalid, "%s %s: %d bytes are too many", d.Kind, d.Name, len(d.Data))
+		return errkind.Invalid("%s %s: %d bytes are too many", d.Kind, d.Name, len(d.Data))
 	}
 	d.Meta = nextMeta(old.GetMeta(), s.version, s.time)
 	s.storeDependency(d)
@@ -58,7 +59,7 @@ func (s *state) putDependency(d *api.DependencyRecord) error {
 func (s *state) deleteDependency(r *api.DependencyRef) error {
 	d := s.deps.get(r.Id)
 	if d.GetKind() != r.Kind || d == nil {
-		return api.Errorf(errNotFound, "%s %s not found", r.Kind, r.Id)
+		return errkind.NotFound("%s %s not found", r.Kind, r.Id)
 	}
 	if users := DependencyUsers(view{s}, d.Id); len(users) > 0 {
 		return InUse(d, users)
@@ -86,7 +87,7 @@ func InUse(d *Dependency, users []string) error {
 	if len(users) > 1 {
 		s = "s"
 	}
-	return api.Errorf(errInvalid, "%s '%s' is in use by the following service%s: %s", d.Kind, d.Name, s, strings.Join(users, ", "))
+	return errkind.Invalid("%s '%s' is in use by the following service%s: %s", d.Kind, d.Name, s, strings.Join(users, ", "))
 }
 
 // DependencyIDs lists the ids of the secrets and configs that tasks of a spec find as files, each once.
@@ -118,7 +119,7 @@ func (s *state) checkDependencies(service string, spec *swarm.ServiceSpec) error
 	}
 	check := func(kind, id, name string) error {
 		if d := s.deps.get(id); d.GetKind() != kind {
-			return api.Errorf(errNotFound, "service %s: %s %s not found", service, kind, either(name, id))
+			return errkind.NotFound("service %s: %s %s not found", service, kind, either(name, id))
 		}
 		return nil
 	}

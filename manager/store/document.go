@@ -52,7 +52,7 @@ func decode(tx ReadTx, collection, name string, into any) uint64 {
 	}
 	if err := json.Unmarshal(d.Json, into); err != nil {
 		const fix = "run the managers with the version of Skein that wrote it, or restore a backup"
-		Abort(errkind.New(errDataLoss, "the stored document %.200q of collection %s does not decode: %.300v: %s", name, collection, err, fix))
+		Abort(errkind.DataLoss("the stored document %.200q of collection %s does not decode: %.300v: %s", name, collection, err, fix))
 	}
 	return d.Meta.GetVersion()
 }
@@ -115,7 +115,7 @@ func (c Collection[T]) Expect(name string, version uint64) *api.Change {
 
 func needDocuments(s *state) error {
 	if s.level() < api.LevelDeploys {
-		return api.Errorf(errPrecondition, "the cluster is at feature level %d, this needs %d: "+api.LevelAdvice, s.level(), api.LevelDeploys)
+		return api.LevelTooLow("the cluster is at feature level %d, this needs %d", s.level(), api.LevelDeploys)
 	}
 	return nil
 }
@@ -127,9 +127,9 @@ func putDocument(s *state, d *api.Document) error {
 	old := s.documents.get(d.Id)
 	switch {
 	case len(d.Id) > maxDocumentID:
-		return api.Errorf(errInvalid, "%.100q: the name has more than %d bytes", d.Id, maxDocumentID)
+		return errkind.Invalid("%.100q: the name has more than %d bytes", d.Id, maxDocumentID)
 	case len(d.Json) == 0 || len(d.Json) > MaxDocumentBytes:
-		return api.Errorf(errInvalid, "%q has %d bytes: 1 to %d are allowed", d.Id, len(d.Json), MaxDocumentBytes)
+		return errkind.Invalid("%q has %d bytes: 1 to %d are allowed", d.Id, len(d.Json), MaxDocumentBytes)
 	case bytes.Equal(old.GetJson(), d.Json):
 		return nil
 	}

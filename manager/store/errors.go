@@ -4,20 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/containerd/errdefs"
-
 	"skein/manager/api"
-)
-
-// Kinds of the errors transactions are refused with.
-var (
-	errInvalid      = errdefs.ErrInvalidArgument
-	errNotFound     = errdefs.ErrNotFound
-	errExists       = errdefs.ErrAlreadyExists
-	errConflict     = errdefs.ErrConflict
-	errPrecondition = errdefs.ErrFailedPrecondition
-	errDenied       = errdefs.ErrPermissionDenied
-	errDataLoss     = errdefs.ErrDataLoss
 )
 
 // LevelError says that an entry or snapshot was written by a newer version of Skein. Whoever applies must stop the process: going on

@@ -8,6 +8,7 @@ import (
 
 	"skein/manager/allocator"
 	"skein/manager/api"
+	"skein/manager/api/snapshot"
 	"skein/manager/store/tasktable"
 )
 
@@ -115,7 +116,7 @@ func (s *state) dropExtra(r TaskRef) {
 // moveTasks marks running tasks as to be replaced elsewhere. One that is gone or told to end needs nothing.
 func (s *state) moveTasks(m *api.TaskMove) error {
 	if s.level() < api.LevelPlacement {
-		return api.Errorf(errPrecondition, "tasks cannot move yet: the cluster is at feature level %d, this needs %d: "+api.LevelAdvice, s.level(), api.LevelPlacement)
+		return api.LevelTooLow("tasks cannot move yet: the cluster is at feature level %d, this needs %d", s.level(), api.LevelPlacement)
 	}
 	for _, id := range m.TaskIds {
 		t := s.tasks.Lookup(id)
@@ -136,7 +137,7 @@ func (s *state) moveTasks(m *api.TaskMove) error {
 func (s *state) loadExtra(x *api.TaskExtra) error {
 	t := s.tasks.Lookup(x.TaskId)
 	if t == 0 {
-		return damaged("generic resources of task %s, which is not there", x.TaskId)
+		return snapshot.Damaged("generic resources of task %s, which is not there", x.TaskId)
 	}
 	s.extra.put(x.TaskId, x)
 	r := s.tasks.Ref(t)

@@ -5,6 +5,7 @@ import (
 
 	"skein/manager/allocator"
 	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 // Every revision of a service is kept as what it had in place of the next one: most changes are a few bytes of a spec. Only size bounds
@@ -122,7 +123,7 @@ func (s *state) credentials(rec *api.ServiceRecord, old *Service) ([]byte, error
 	case s.level() < api.LevelHistory || string(given) == "{}":
 		return nil, nil
 	case len(given) > maxRegistryAuth:
-		return nil, api.Errorf(errInvalid, "service %s: its registry credentials have %d bytes, %d are possible", rec.Name, len(given), maxRegistryAuth)
+		return nil, errkind.Invalid("service %s: its registry credentials have %d bytes, %d are possible", rec.Name, len(given), maxRegistryAuth)
 	case len(given) > 0 || old == nil:
 		return given, nil
 	}

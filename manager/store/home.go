@@ -9,6 +9,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 // A named local volume of a slot has a home: the node of the slot's first task, or the one it was moved to. The store places the slot's tasks
@@ -101,7 +102,7 @@ func (s *state) settle(service string, slot uint64, node string, volumes []strin
 	}
 	for _, volume := range volumes {
 		if home := s.home(homeKey{service, slot, volume}); home != "" && home != node {
-			return api.Errorf(errConflict, "volume %s of this task lives on node %s", volume, home)
+			return errkind.Conflict("volume %s of this task lives on node %s", volume, home)
 		}
 	}
 	for _, volume := range volumes {
@@ -152,7 +153,7 @@ func (s *state) moveVolumes(m *api.VolumeMove) error {
 // a slot, whose tasks could be placed nowhere then.
 func (s *state) movable(m *api.VolumeMove) ([]homeKey, error) {
 	if m.FromNode == m.ToNode || s.nodes.get(m.ToNode) == nil {
-		return nil, api.Errorf(errInvalid, "volumes cannot move from node %s to node %q: want another node of the cluster", m.FromNode, m.ToNode)
+		return nil, errkind.Invalid("volumes cannot move from node %s to node %q: want another node of the cluster", m.FromNode, m.ToNode)
 	}
 	var keys []homeKey
 	slots := map[homeKey]bool{} // without a volume
@@ -164,13 +165,13 @@ func (s *state) movable(m *api.VolumeMove) ([]homeKey, error) {
 		return true
 	})
 	if len(keys) > 0 && s.level() < api.LevelRecovery {
-		return nil, api.Errorf(errPrecondition, "volumes of services cannot move yet: the cluster is at feature level %d, this needs %d: "+api.LevelAdvice, s.level(), api.LevelRecovery)
+		return nil, api.LevelTooLow("volumes of services cannot move yet: the cluster is at feature level %d, this needs %d", s.level(), api.LevelRecovery)
 	}
 	for _, k := range keys {
 		svc := s.services.get(k.service)
 		for _, other := range HomeVolumes(svc, svc.Revision) {
 			if !slices.Contains(m.Volumes, other) && s.home(homeKey{k.service, k.slot, other}) == m.FromNode {
-				return nil, api.Errorf(errConflict, "%s.%d has volume %s beside %s there: move them with one command", svc.Name, k.slot, other, k.volume)
+				return nil, errkind.Conflict("%s.%d has volume %s beside %s there: move them with one command", svc.Name, k.slot, other, k.volume)
 			}
 		}
 	}
@@ -179,7 +180,7 @@ func (s *state) movable(m *api.VolumeMove) ([]homeKey, error) {
 		k := homeKey{service: r.ServiceID(), slot: r.Slot()}
 		if r.Live() && slots[k] {
 			name := s.services.get(k.service).Name
-			return nil, api.Errorf(errConflict, "%s.%d has the volume and has not ended: stop it with \"docker service scale %s=0\", and scale it up again when the volume has moved", name, k.slot, name)
+			return nil, errkind.Conflict("%s.%d has the volume and has not ended: stop it with \"docker service scale %s=0\", and scale it up again when the volume has moved", name, k.slot, name)
 		}
 	}
 	return keys, nil

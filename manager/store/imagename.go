@@ -4,6 +4,7 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 // Names of images say what a name means in the whole cluster. The name is the record's id.
@@ -23,14 +24,14 @@ type ImageName = api.ImageNameRecord
 // putImageName gives a name another meaning. A worker's word replaces only another worker's.
 func (s *state) putImageName(n *api.ImageNameRecord) error {
 	if s.level() < api.LevelImages {
-		return api.Errorf(errPrecondition, "image %s cannot get a name in the cluster yet: the cluster is at feature level %d, this needs %d: "+api.LevelAdvice, n.Name, s.level(), api.LevelImages)
+		return api.LevelTooLow("image %s cannot get a name in the cluster yet: the cluster is at feature level %d, this needs %d", n.Name, s.level(), api.LevelImages)
 	}
 	if err := checkImageName(n); err != nil {
 		return err
 	}
 	old := s.imageNames.get(n.Name)
 	if old.GetByManager() && !n.ByManager {
-		return api.Errorf(errDenied, "image %s was named on a manager: a worker cannot name another image so", n.Name)
+		return errkind.Denied("image %s was named on a manager: a worker cannot name another image so", n.Name)
 	}
 	if old == nil && s.imageNames.tree.Len() >= MaxImageNames {
 		s.dropOldestImageName()
@@ -44,15 +45,15 @@ func (s *state) putImageName(n *api.ImageNameRecord) error {
 func checkImageName(n *api.ImageNameRecord) error {
 	switch {
 	case n.Name == "" || len(n.Name) > maxImageName:
-		return api.Errorf(errInvalid, "image name %.100q: 1 to %d bytes are allowed", n.Name, maxImageName)
+		return errkind.Invalid("image name %.100q: 1 to %d bytes are allowed", n.Name, maxImageName)
 	case digest.Digest(n.Digest).Validate() != nil:
-		return api.Errorf(errInvalid, "image %s: %.100q is no digest", n.Name, n.Digest)
+		return errkind.Invalid("image %s: %.100q is no digest", n.Name, n.Digest)
 	case len(n.Platforms) > maxImagePlatforms || len(n.How) > maxImageText || len(n.MediaType) > maxImageName || len(n.NodeId) > maxID:
-		return api.Errorf(errInvalid, "image %s: its description is too long", n.Name)
+		return errkind.Invalid("image %s: its description is too long", n.Name)
 	}
 	for _, p := range n.Platforms {
 		if len(p) > maxImageText {
-			return api.Errorf(errInvalid, "image %s: platform %.100q is too long", n.Name, p)
+			return errkind.Invalid("image %s: platform %.100q is too long", n.Name, p)
 		}
 	}
 	return nil
@@ -77,7 +78,7 @@ func (s *state) dropImageName(name string) {
 // deleteImageName forgets a name.
 func (s *state) deleteImageName(name string) error {
 	if s.imageNames.get(name) == nil {
-		return api.Errorf(errNotFound, "image %.300s has no name in the cluster", name)
+		return errkind.NotFound("image %.300s has no name in the cluster", name)
 	}
 	s.dropImageName(name)
 	return nil

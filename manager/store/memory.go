@@ -10,6 +10,7 @@ import (
 	"github.com/containerd/errdefs"
 
 	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 // Store is the cluster's state on this manager. Its methods may be called from any goroutine.
@@ -103,7 +104,7 @@ func (s *Store) Batch(ctx context.Context, txns []*api.Txn) (uint64, []error, er
 	p := s.proposer
 	s.proposerMu.RUnlock()
 	if p == nil {
-		return 0, nil, api.Errorf(errdefs.ErrUnavailable, "this manager takes no writes: it is not part of a cluster, or is starting")
+		return 0, nil, errkind.Unavailable("this manager takes no writes: it is not part of a cluster, or is starting")
 	}
 	packed, unpack := s.pack(trim(txns))
 	version, results, err := p.Propose(ctx, packed)
@@ -111,7 +112,7 @@ func (s *Store) Batch(ctx context.Context, txns []*api.Txn) (uint64, []error, er
 		return version, nil, err
 	}
 	if len(results) != len(packed) {
-		return version, nil, api.Errorf(errdefs.ErrInternal, "proposer returned %d results for %d transactions", len(results), len(packed))
+		return version, nil, errkind.New(errdefs.ErrInternal, "proposer returned %d results for %d transactions", len(results), len(packed))
 	}
 	return version, unpack(results), nil
 }

@@ -5,6 +5,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/store/tasktable"
+	"skein/runtime/errkind"
 )
 
 // Packed kinds of changes say what plain ones say in a few bytes a task. Each is a kind of its own, from api.LevelPacked.
@@ -12,7 +13,7 @@ import (
 // needs refuses a kind of change that the cluster has not agreed on yet.
 func (s *state) needs(level uint32) error {
 	if s.level() < level {
-		return api.Errorf(errPrecondition, "change of a kind of feature level %d: the cluster is at %d", level, s.level())
+		return errkind.Precondition("change of a kind of feature level %d: the cluster is at %d", level, s.level())
 	}
 	return nil
 }
@@ -20,7 +21,7 @@ func (s *state) needs(level uint32) error {
 // slots walks through the tasks that runs name: f gets each one's slot, or its node's index and id, and its generation.
 func (s *state) slots(r *api.TaskRuns, f func(slot uint64, node string, generation uint32) error) error {
 	if len(r.GetRuns())%3 != 0 {
-		return api.Errorf(errInvalid, "tasks of service %s: %d numbers of runs, want three each", r.GetServiceId(), len(r.GetRuns()))
+		return errkind.Invalid("tasks of service %s: %d numbers of runs, want three each", r.GetServiceId(), len(r.GetRuns()))
 	}
 	slot, generation, nodes := int64(0), int64(0), r.GetByNode()
 	for runs := r.GetRuns(); len(runs) > 0; runs = runs[3:] {
@@ -28,10 +29,10 @@ func (s *state) slots(r *api.TaskRuns, f func(slot uint64, node string, generati
 		count := runs[1]
 		switch {
 		case slot < 0 || count < 0 || count > maxRun || generation < 0 || generation > math.MaxUint32:
-			return api.Errorf(errInvalid, "tasks of service %s: run of %d at slot %d, generation %d is out of bounds", r.ServiceId, count, slot, generation)
+			return errkind.Invalid("tasks of service %s: run of %d at slot %d, generation %d is out of bounds", r.ServiceId, count, slot, generation)
 		case slot == 0:
 			if count > int64(len(nodes)) {
-				return api.Errorf(errInvalid, "tasks of service %s: %d by node, only %d nodes named", r.ServiceId, count, len(nodes))
+				return errkind.Invalid("tasks of service %s: %d by node, only %d nodes named", r.ServiceId, count, len(nodes))
 			}
 			for _, n := range nodes[:count] {
 				if err := f(0, s.alloc.NodeAt(n), uint32(generation)); err != nil {
@@ -79,12 +80,12 @@ func (s *state) placePacked(p *api.PackedPlacement) ([]ItemError, error) {
 	service := p.Tasks.GetServiceId()
 	err := s.slots(p.Tasks, func(slot uint64, own string, generation uint32) error {
 		if i >= len(p.Nodes) {
-			return api.Errorf(errInvalid, "placement of more than %d tasks names %d nodes", i, len(p.Nodes))
+			return errkind.Invalid("placement of more than %d tasks names %d nodes", i, len(p.Nodes))
 		}
 		index, why := p.Nodes[i], refusal{}
 		if i++; index == 0 {
 			if len(reasons) == 0 || int(reasons[0]) >= len(p.Texts) || !noneOr(len(p.Texts), p.Codes) {
-				return api.Errorf(errInvalid, "placement: task %d has neither node nor reason", i)
+				return errkind.Invalid("placement: task %d has neither node nor reason", i)
 			}
 			why, reasons = refusal{p.Texts[reasons[0]], column(p.Codes, int(reasons[0]))}, reasons[1:]
 		}
@@ -95,7 +96,7 @@ func (s *state) placePacked(p *api.PackedPlacement) ([]ItemError, error) {
 		return nil
 	})
 	if err == nil && i != len(p.Nodes) {
-		err = api.Errorf(errInvalid, "placement of %d tasks names %d nodes", i, len(p.Nodes))
+		err = errkind.Invalid("placement of %d tasks names %d nodes", i, len(p.Nodes))
 	}
 	return refused, err
 }
@@ -103,7 +104,7 @@ func (s *state) placePacked(p *api.PackedPlacement) ([]ItemError, error) {
 func (s *state) placeAt(service string, slot uint64, own string, generation uint32, node string, why refusal) error {
 	t := s.tasks.At(service, slot, own, generation)
 	if t == 0 {
-		return api.Errorf(errNotFound, "task %s not found", api.TaskID(service, slot, own, generation))
+		return errkind.NotFound("task %s not found", api.TaskID(service, slot, own, generation))
 	}
 	return s.placeItem(t, node, why)
 }
@@ -163,7 +164,7 @@ func (s *state) reportPacked(p *api.PackedReports) ([]ItemError, error) {
 		t := s.tasks.Find(id)
 		r.NodeId = s.alloc.NodeAt(c.node)
 		if t == 0 {
-			err = api.Errorf(errNotFound, "task %s not found", id)
+			err = errkind.NotFound("task %s not found", id)
 		} else {
 			err = s.report(t, r, container)
 		}

@@ -5,6 +5,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/store/tasktable"
+	"skein/runtime/errkind"
 )
 
 // idBytes is the length of a task's id in a packed change.
@@ -38,12 +39,12 @@ func newReportColumns(p *api.PackedReports) (*reportColumns, error) {
 	switch {
 	case len(p.Ids)%idBytes != 0 || !whole(len(p.Nodes)) || !whole(len(p.States)) || !whole(len(p.Messages)) || !whole(len(p.Errs)) ||
 		len(p.Times) != n || !whole(len(p.Pids)) || !whole(len(p.Exits)) || with < 0 || len(p.Containers) != 32*with:
-		return nil, api.Errorf(errInvalid, "packed reports: columns of different lengths")
+		return nil, errkind.Invalid("packed reports: columns of different lengths")
 	}
 	for _, list := range [][]uint32{p.Messages, p.Errs} {
 		for _, k := range list {
 			if int(k) > len(p.Texts) {
-				return nil, api.Errorf(errInvalid, "packed reports: text %d of %d", k, len(p.Texts))
+				return nil, errkind.Invalid("packed reports: text %d of %d", k, len(p.Texts))
 			}
 		}
 	}

@@ -1,6 +1,9 @@
 package store
 
-import "skein/manager/api"
+import (
+	"skein/manager/api"
+	"skein/runtime/errkind"
+)
 
 // The cluster's credentials for registries. The host is the record's id.
 
@@ -17,13 +20,13 @@ func (s *state) putRegistry(r *api.RegistryRecord) error {
 	old := s.registries.get(r.Host)
 	switch {
 	case s.level() < api.LevelImages:
-		return api.Errorf(errPrecondition, "the cluster cannot keep credentials for registries yet: it is at feature level %d, this needs %d: "+api.LevelAdvice, s.level(), api.LevelImages)
+		return api.LevelTooLow("the cluster cannot keep credentials for registries yet: it is at feature level %d, this needs %d", s.level(), api.LevelImages)
 	case r.Host == "" || len(r.Host) > maxRegistryHost:
-		return api.Errorf(errInvalid, "registry %.100q: 1 to %d bytes are allowed", r.Host, maxRegistryHost)
+		return errkind.Invalid("registry %.100q: 1 to %d bytes are allowed", r.Host, maxRegistryHost)
 	case len(r.Auth)+len(r.Username)+len(r.Helper) > maxRegistryAuth:
-		return api.Errorf(errInvalid, "registry %s: its credential has more than %d bytes", r.Host, maxRegistryAuth)
+		return errkind.Invalid("registry %s: its credential has more than %d bytes", r.Host, maxRegistryAuth)
 	case old == nil && s.registries.tree.Len() >= MaxRegistries:
-		return api.Errorf(errPrecondition, "the cluster has credentials for %d registries, which is the limit: remove one that is not needed", MaxRegistries)
+		return errkind.Precondition("the cluster has credentials for %d registries, which is the limit: remove one that is not needed", MaxRegistries)
 	}
 	r.Meta = nextMeta(old.GetMeta(), s.version, s.time)
 	s.registries.put(r.Host, r)
@@ -34,7 +37,7 @@ func (s *state) putRegistry(r *api.RegistryRecord) error {
 // deleteRegistry forgets a credential.
 func (s *state) deleteRegistry(host string) error {
 	if s.registries.get(host) == nil {
-		return api.Errorf(errNotFound, "the cluster has no credential for registry %.300s", host)
+		return errkind.NotFound("the cluster has no credential for registry %.300s", host)
 	}
 	s.registries.del(host)
 	s.changedObject(KindRegistry, host)

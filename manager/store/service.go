@@ -9,6 +9,7 @@ import (
 
 	"skein/manager/allocator"
 	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 // Networks every node has by itself: a service may name them, the allocator has nothing to do for them.
@@ -55,14 +56,14 @@ func newService(rec *api.ServiceRecord, old *Service) (*Service, error) {
 		}
 		spec, err := decodeSpec(r.SpecJson)
 		if err != nil {
-			return nil, api.Errorf(errInvalid, "service %s: revision %d: spec is not valid JSON of a service spec: %v", rec.Id, r.Number, err)
+			return nil, errkind.Invalid("service %s: revision %d: spec is not valid JSON of a service spec: %v", rec.Id, r.Number, err)
 		}
 		v.Revs[r.Number] = spec
 	}
 	v.Spec = v.Revs[rec.Revision]
 	v.Previous = v.Revs[rec.Previous]
 	if v.Spec == nil {
-		return nil, api.Errorf(errDataLoss, "service %s: revision %d is missing", rec.Id, rec.Revision)
+		return nil, errkind.DataLoss("service %s: revision %d is missing", rec.Id, rec.Revision)
 	}
 	return v, nil
 }

@@ -127,10 +127,6 @@ func readSnapshot(r io.Reader, highest uint32) (*state, error) {
 	return l.finish()
 }
 
-func damaged(format string, args ...any) error {
-	return snapshot.Damaged(format, args...)
-}
-
 // loader builds a state from chunks.
 type loader struct {
 	s       *state
@@ -170,7 +166,7 @@ func (l *loader) load(n uint64, m *api.SnapshotChunk) error {
 		return s.alloc.RestoreService(v.Id, v.Name, v.Vips, v.Ports)
 	case *api.SnapshotChunk_Revision:
 		if s.services.get(k.Revision.ServiceId) == nil {
-			return damaged("chunk %d: a revision of service %s, which does not exist", n, k.Revision.ServiceId)
+			return snapshot.Damaged("chunk %d: a revision of service %s, which does not exist", n, k.Revision.ServiceId)
 		}
 		s.putPast(k.Revision)
 	case *api.SnapshotChunk_Task:
@@ -195,7 +191,7 @@ func (l *loader) load(n uint64, m *api.SnapshotChunk) error {
 	case *api.SnapshotChunk_Quarantine:
 		return s.alloc.RestoreQuarantine(k.Quarantine)
 	default:
-		return damaged("chunk %d is of an unknown kind", n)
+		return snapshot.Damaged("chunk %d is of an unknown kind", n)
 	}
 	return nil
 }

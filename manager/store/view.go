@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 // view is a ReadTx, valid while the store's read lock is held.
@@ -189,11 +190,11 @@ func one[V any](kind, ref string, found []V) (V, error) {
 	var none V
 	switch len(found) {
 	case 0:
-		return none, api.Errorf(errNotFound, "%s %s not found", kind, ref)
+		return none, errkind.NotFound("%s %s not found", kind, ref)
 	case 1:
 		return found[0], nil
 	}
-	return none, api.Errorf(errInvalid, "%s %s is ambiguous (%d matches found)", kind, ref, len(found))
+	return none, errkind.Invalid("%s %s is ambiguous (%d matches found)", kind, ref, len(found))
 }
 
 // writeTx collects changes.

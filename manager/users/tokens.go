@@ -6,8 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/containerd/errdefs"
-
 	"skein/manager/api"
 	"skein/manager/store"
 	"skein/runtime/errkind"
@@ -23,7 +21,7 @@ func (s *Server) Authenticate(ctx context.Context, p *api.Proof) (*api.User, err
 	if t := tokenOf(rec, p); t != nil && !expired(t) {
 		return find(rec, t.User)
 	}
-	err = api.Errorf(errdefs.ErrUnauthenticated, `the token is unknown, expired or revoked: an admin makes one with "skein token create"`)
+	err = errkind.Unauthenticated(`the token is unknown, expired or revoked: an admin makes one with "skein token create"`)
 	return nil, reason.UnknownToken.Mark(err)
 }
 
@@ -45,7 +43,7 @@ func (s *Server) AddToken(ctx context.Context, r *api.UserToken) (*api.AddTokenR
 			return expired(t) || t.Proof.Kind == api.ProofNode && tx.Node(t.Proof.Value) == nil
 		})
 		if t := tokenOf(rec, proof); t != nil {
-			return api.Errorf(errdefs.ErrAlreadyExists, `this %s acts as user %s already: end that with "skein token rm %s"`, proof.Kind, t.User, t.Id)
+			return errkind.Exists(`this %s acts as user %s already: end that with "skein token rm %s"`, proof.Kind, t.User, t.Id)
 		}
 		if proof.Kind == api.ProofCertificate {
 			if err := ensureAuthority(rec); err != nil {

@@ -66,7 +66,7 @@ func (s *Server) ChangeUser(ctx context.Context, c *api.UserChange) (*api.Empty,
 		u, err := find(rec, c.Name)
 		switch {
 		case c.Create && err == nil:
-			return api.Errorf(errdefs.ErrAlreadyExists, `user %s already exists: change it with "skein user update"`, c.Name)
+			return errkind.Exists(`user %s already exists: change it with "skein user update"`, c.Name)
 		case c.Create:
 			u = &api.User{Name: c.Name}
 			rec.Users = append(rec.Users, u)
@@ -159,7 +159,7 @@ func (s *Server) change(ctx context.Context, f func(store.ReadTx, *api.AccessRec
 		_, err := s.store.Update(ctx, func(tx store.WriteTx) error {
 			old := tx.Cluster()
 			if level := old.GetFeatureLevel(); level < api.LevelUsers {
-				return api.Errorf(errdefs.ErrFailedPrecondition, "users need feature level %d, the cluster has %d: "+api.LevelAdvice, api.LevelUsers, level)
+				return api.LevelTooLow("users need feature level %d, the cluster has %d", api.LevelUsers, level)
 			}
 			c := proto.CloneOf(old)
 			if c.Access == nil {
@@ -169,7 +169,7 @@ func (s *Server) change(ctx context.Context, f func(store.ReadTx, *api.AccessRec
 				return err
 			}
 			if proto.Size(c.Access) > maxRecordBytes {
-				return api.Errorf(errdefs.ErrResourceExhausted, "users and tokens would take more than %d bytes: remove some", maxRecordBytes)
+				return errkind.Exhausted("users and tokens would take more than %d bytes: remove some", maxRecordBytes)
 			}
 			tx.Add(&api.Change{Kind: &api.Change_Expect{Expect: &api.Expect{Kind: "cluster", Id: old.Id, Version: old.Meta.GetVersion()}}})
 			tx.Add(&api.Change{Kind: &api.Change_PutCluster{PutCluster: c}})

@@ -4,11 +4,10 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/containerd/errdefs"
-
 	"skein/manager/api"
 	"skein/manager/api/volume"
 	"skein/manager/store"
+	"skein/runtime/errkind"
 )
 
 // What people decide: that a volume is on another node, that it starts empty, that it is moved or given up. None of it deletes data.
@@ -35,7 +34,7 @@ func (c *Catalog) replaced(r volume.Request, to string) ([]*Copy, error) {
 		old = broken
 	case len(broken) == 0 && !r.Force:
 	case len(used) > 1 && (len(broken) > 0 || !slices.Contains(used, here)):
-		return nil, api.Errorf(errdefs.ErrInvalidArgument, "volume %s is in use on %s: name the copy that is replaced with --from", r.Name, hosts(used))
+		return nil, errkind.Invalid("volume %s is in use on %s: name the copy that is replaced with --from", r.Name, hosts(used))
 	default:
 		old = data
 	}
@@ -51,7 +50,7 @@ func (c *Catalog) replaced(r volume.Request, to string) ([]*Copy, error) {
 func (c *Catalog) Find(name, node string) (*Copy, error) {
 	all := c.Copies(name)
 	if len(all) == 0 {
-		return nil, api.Errorf(errdefs.ErrNotFound, "no node of the cluster has a volume %.200s: see \"skein volume ls --cluster\"", name)
+		return nil, errkind.NotFound("no node of the cluster has a volume %.200s: see \"skein volume ls --cluster\"", name)
 	}
 	if n, err := c.tx.FindNode(node); err == nil && c.On(name, n.Id) != nil {
 		return c.On(name, n.Id), nil
@@ -59,11 +58,11 @@ func (c *Catalog) Find(name, node string) (*Copy, error) {
 	named := slices.DeleteFunc(slices.Clone(all), func(cp *Copy) bool { return cp.Node != node && cp.Hostname != node })
 	switch len(named) {
 	case 0:
-		return nil, api.Errorf(errdefs.ErrNotFound, "volume %s is not on node %.200s, but on %s", name, node, hosts(all))
+		return nil, errkind.NotFound("volume %s is not on node %.200s, but on %s", name, node, hosts(all))
 	case 1:
 		return named[0], nil
 	}
-	return nil, api.Errorf(errdefs.ErrInvalidArgument, "volume %s is on %d nodes named %s: name one by its id, see \"skein volume inspect --cluster %s\"", name, len(named), node, shell(name))
+	return nil, errkind.Invalid("volume %s is on %d nodes named %s: name one by its id, see \"skein volume inspect --cluster %s\"", name, len(named), node, shell(name))
 }
 
 // Target returns the node on which a volume is to be restored, or to start empty.
@@ -86,7 +85,7 @@ func (c *Catalog) Target(r volume.Request, empty bool) (volume.Outcome, error) {
 		to = c.bestNode(r, old, empty)
 	}
 	if to == nil {
-		return volume.Outcome{}, api.Errorf(errdefs.ErrConflict, "no node that its services may run on is free for volume %s: name one with --node", r.Name)
+		return volume.Outcome{}, errkind.Conflict("no node that its services may run on is free for volume %s: name one with --node", r.Name)
 	}
 	return volume.Outcome{Node: to.Hostname, NodeID: to.Id, Replaces: len(old) > 0}, nil
 }
@@ -130,14 +129,14 @@ func (c *Catalog) Adopt(r volume.Request) (volume.Outcome, error) {
 	}
 	here := c.On(r.Name, to.Id)
 	if reports := c.tx.Document(heard.ID(to.Id)) != nil; reports && (here == nil || !here.present()) {
-		return volume.Outcome{}, api.Errorf(errdefs.ErrNotFound, "node %s has no volume %.200s: put the data there first, with \"skein volume restore\"", to.Hostname, r.Name)
+		return volume.Outcome{}, errkind.NotFound("node %s has no volume %.200s: put the data there first, with \"skein volume restore\"", to.Hostname, r.Name)
 	}
 	old, err := c.replaced(r, to.Id)
 	if err != nil {
 		return volume.Outcome{}, err
 	}
 	if len(old) == 0 && here == nil {
-		return volume.Outcome{}, api.Errorf(errdefs.ErrNotFound, "the cluster misses no volume %.200s", r.Name)
+		return volume.Outcome{}, errkind.NotFound("the cluster misses no volume %.200s", r.Name)
 	}
 	return c.replace(r.Name, old, to, volume.Ready), nil
 }
@@ -146,7 +145,7 @@ func (c *Catalog) Adopt(r volume.Request) (volume.Outcome, error) {
 func (c *Catalog) Reset(r volume.Request) (volume.Outcome, error) {
 	r.Force = true
 	if len(c.Data(r.Name)) == 0 && c.unheard(r.Name) == "" {
-		return volume.Outcome{}, api.Errorf(errdefs.ErrNotFound, "no node of the cluster has had a volume %.200s: see \"skein volume ls --cluster\"", r.Name)
+		return volume.Outcome{}, errkind.NotFound("no node of the cluster has had a volume %.200s: see \"skein volume ls --cluster\"", r.Name)
 	}
 	target, err := c.Target(r, true)
 	if err != nil {
@@ -155,11 +154,11 @@ func (c *Catalog) Reset(r volume.Request) (volume.Outcome, error) {
 	old, _ := c.replaced(r, target.NodeID) // Target has done the same
 	for _, cp := range old {
 		if running := slices.ContainsFunc(c.tasksOn(cp), func(t *store.Task) bool { return t.State == api.TaskRunning }); running && c.State(cp) == volume.Ready {
-			return target, api.Errorf(errdefs.ErrConflict, "volume %s is in order on node %s, and a task runs with it: scale its service to 0 first", r.Name, cp.Hostname)
+			return target, errkind.Conflict("volume %s is in order on node %s, and a task runs with it: scale its service to 0 first", r.Name, cp.Hostname)
 		}
 	}
 	if there := c.On(r.Name, target.NodeID); there != nil && there.present() && !there.Empty {
-		return target, api.Errorf(errdefs.ErrConflict, "node %s has data under the name %s: remove it, use it with \"skein volume adopt\", or name another node", target.Node, r.Name)
+		return target, errkind.Conflict("node %s has data under the name %s: remove it, use it with \"skein volume adopt\", or name another node", target.Node, r.Name)
 	}
 	return c.replace(r.Name, old, c.tx.Node(target.NodeID), volume.New), nil
 }
@@ -228,7 +227,7 @@ func (c *Catalog) Source(r *api.VolumeMoveRequest) (*store.Node, error) {
 		return c.tx.FindNode(r.Here)
 	}
 	if len(data) > 1 {
-		return nil, api.Errorf(errdefs.ErrInvalidArgument, "volume %s is on the %s: name one with --from", name, hosts(data))
+		return nil, errkind.Invalid("volume %s is on the %s: name one with --from", name, hosts(data))
 	}
 	return c.tx.FindNode(data[0].Node)
 }
@@ -245,11 +244,11 @@ func (c *Catalog) Move(m *api.VolumeMove) error {
 			continue
 		}
 		if cp.State != volume.Ready {
-			return api.Errorf(errdefs.ErrConflict, "%s", c.Why(cp))
+			return errkind.Conflict("%s", c.Why(cp))
 		}
 		if tasks := c.tasksOn(cp); len(tasks) > 0 {
 			service := c.tx.Service(tasks[0].ServiceID).Name
-			return api.Errorf(errdefs.ErrConflict, "%s.%d has the volume and has not ended: stop it with \"docker service scale %[1]s=0\", and scale it up again when the volume has moved", service, tasks[0].Slot)
+			return errkind.Conflict("%s.%d has the volume and has not ended: stop it with \"docker service scale %[1]s=0\", and scale it up again when the volume has moved", service, tasks[0].Slot)
 		}
 		if there := c.On(name, m.ToNode); there != nil && !there.counts() { // what was just sent there
 			c.drop(there)
@@ -266,10 +265,10 @@ func (c *Catalog) Move(m *api.VolumeMove) error {
 func (c *Catalog) Forget(cp *Copy, force bool) error {
 	state := c.State(cp)
 	if users := names(c.Users(cp)); len(users) > 0 && !force {
-		return api.Errorf(errdefs.ErrConflict, "volume %s on node %s is %s, and service %s would start without it: add --force to give it up", cp.Name, cp.Hostname, state, users[0])
+		return errkind.Conflict("volume %s on node %s is %s, and service %s would start without it: add --force to give it up", cp.Name, cp.Hostname, state, users[0])
 	}
 	if n := c.tx.Node(cp.Node); n != nil && cp.present() && !force {
-		return api.Errorf(errdefs.ErrUnavailable, "volume %s is on node %s, which is %s: remove it when the node is back, or forget it until then with \"skein volume rm --force --node %[2]s %[4]s\"",
+		return errkind.Unavailable("volume %s is on node %s, which is %s: remove it when the node is back, or forget it until then with \"skein volume rm --force --node %[2]s %[4]s\"",
 			cp.Name, cp.Hostname, cmp.Or(n.Status.GetState(), "away"), shell(cp.Name))
 	}
 	c.drop(cp)

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/swarm"
 
@@ -13,6 +12,7 @@ import (
 	"skein/manager/api/load"
 	"skein/manager/api/rollout"
 	"skein/manager/api/volume"
+	"skein/runtime/errkind"
 )
 
 // isSingle reports whether a service has at most one replica, whatever its load.
@@ -78,7 +78,7 @@ func (c *Catalog) CheckWriters(spec *swarm.ServiceSpec, replacesTasks func() boo
 	switch {
 	case name == "":
 	case hasCanary(spec) && replacesTasks != nil && replacesTasks():
-		return nil, api.Errorf(errdefs.ErrFailedPrecondition, "service %s: %s", spec.Name, CanaryRefused(name))
+		return nil, errkind.Precondition("service %s: %s", spec.Name, CanaryRefused(name))
 	case hasCanary(spec):
 		notices = append(notices, fmt.Sprintf("service %s: %s", spec.Name, CanaryRefused(name)))
 	case startFirst(spec.UpdateConfig) || startFirst(spec.RollbackConfig):

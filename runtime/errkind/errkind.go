@@ -65,6 +65,11 @@ func Exhausted(format string, args ...any) error {
 	return New(errdefs.ErrResourceExhausted, format, args...)
 }
 
+// DataLoss returns an error for stored data that is damaged: status 500.
+func DataLoss(format string, args ...any) error {
+	return New(errdefs.ErrDataLoss, format, args...)
+}
+
 // NotBuilt returns an error that names what Skein does not have: status 501.
 func NotBuilt(format string, args ...any) error {
 	return New(errdefs.ErrNotImplemented, format, args...)

@@ -10,7 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/api/types/swarm"
 	"google.golang.org/grpc"
@@ -18,6 +17,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 // NodeID is the fake cluster's only node; ManagerToken and WorkerToken its tokens.
@@ -80,7 +80,7 @@ func (c *Cluster) SwarmInit(context.Context, swarm.InitRequest) (string, error) 
 
 // SwarmJoin refuses every token.
 func (c *Cluster) SwarmJoin(_ context.Context, req swarm.JoinRequest) error {
-	return api.Errorf(errdefs.ErrInvalidArgument, "join token %q: wrong", req.JoinToken)
+	return errkind.Invalid("join token %q: wrong", req.JoinToken)
 }
 
 // SwarmLeave makes the node a single one.
@@ -107,7 +107,7 @@ var Restored = time.Date(2026, 11, 21, 8, 30, 0, 0, time.UTC)
 func (c *Cluster) SwarmRestore(_ context.Context, content io.Reader, _ swarm.InitRequest) (time.Time, error) {
 	b, err := io.ReadAll(content)
 	if err == nil && !strings.HasPrefix(string(b), "age1") {
-		err = api.Errorf(errdefs.ErrInvalidArgument, "read the backup: %q", b)
+		err = errkind.Invalid("read the backup: %q", b)
 	}
 	return Restored, err
 }
@@ -118,9 +118,9 @@ func (c *Cluster) SwarmUnlock(_ context.Context, key string) error {
 	defer c.mu.Unlock()
 	switch {
 	case c.Swarm.LocalNodeState != swarm.LocalNodeStateLocked:
-		return api.Errorf(errdefs.ErrConflict, "swarm is not locked")
+		return errkind.Conflict("swarm is not locked")
 	case key != UnlockKey:
-		return api.Errorf(errdefs.ErrUnauthenticated, "swarm could not be unlocked: invalid key provided")
+		return errkind.Unauthenticated("swarm could not be unlocked: invalid key provided")
 	}
 	c.Swarm = swarm.Info{NodeID: NodeID, LocalNodeState: swarm.LocalNodeStateActive, ControlAvailable: true}
 	return nil
@@ -141,7 +141,7 @@ func (c *Cluster) ListDependencies(_ context.Context, r *api.DependencyListReque
 
 // GetDependency finds nothing.
 func (c *Cluster) GetDependency(_ context.Context, r *api.DependencyRequest, _ ...grpc.CallOption) (*api.Object, error) {
-	return nil, api.Errorf(errdefs.ErrNotFound, "%s %s not found", r.Kind, r.Ref)
+	return nil, errkind.NotFound("%s %s not found", r.Kind, r.Ref)
 }
 
 // CreateDependency takes every spec.
@@ -155,7 +155,7 @@ func (c *Cluster) Control(context.Context) (api.ControlClient, error) { return c
 // Agent is the cluster itself.
 func (c *Cluster) Agent(_ context.Context, nodeID string) (api.AgentClient, error) {
 	if c.Gone[nodeID] {
-		return nil, api.Errorf(errdefs.ErrNotFound, "node %s not found", nodeID)
+		return nil, errkind.NotFound("node %s not found", nodeID)
 	}
 	return c, c.AgentErr
 }
@@ -487,5 +487,5 @@ func (c *Cluster) GetNetwork(ctx context.Context, r *api.GetRequest, _ ...grpc.C
 			return &api.Object{Json: raw}, nil
 		}
 	}
-	return nil, api.Errorf(errdefs.ErrNotFound, "network %s not found", r.Ref)
+	return nil, errkind.NotFound("network %s not found", r.Ref)
 }

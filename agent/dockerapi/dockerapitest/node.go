@@ -9,7 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/events"
 	"github.com/moby/moby/api/types/image"
@@ -20,7 +19,7 @@ import (
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"skein/agent/dockerapi"
-	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 // Digest is what the fake's registry says of every image.
@@ -77,14 +76,13 @@ func (n *Node) find(ref string) (*Container, error) {
 			return c, nil
 		}
 	}
-	return nil, api.Errorf(errdefs.ErrNotFound, "No such container: %s", ref)
+	return nil, errkind.NotFound("No such container: %s", ref)
 }
 
 // ContainerCreate refuses a name in use, as docker does.
 func (n *Node) ContainerCreate(_ context.Context, name string, req container.CreateRequest, _ string) (container.CreateResponse, error) {
 	if c, err := n.find(name); err == nil {
-		return container.CreateResponse{}, api.Errorf(errdefs.ErrConflict,
-			"Conflict. The container name %q is already in use by container %q. You have to remove (or rename) that container to be able to reuse that name.", "/"+name, c.ID)
+		return container.CreateResponse{}, errkind.Conflict("Conflict. The container name %q is already in use by container %q. You have to remove (or rename) that container to be able to reuse that name.", "/"+name, c.ID)
 	}
 	id := fmt.Sprintf("%064x", len(n.Containers)+1)
 	if name == "" {
@@ -140,7 +138,7 @@ func (n *Node) ContainerKill(_ context.Context, ref, _ string) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if !c.Running {
-		return api.Errorf(errdefs.ErrConflict, "cannot kill container: %s: container %s is not running", ref, c.ID)
+		return errkind.Conflict("cannot kill container: %s: container %s is not running", ref, c.ID)
 	}
 	c.Running = false
 	c.Exit <- container.WaitResponse{StatusCode: 137}
@@ -182,7 +180,7 @@ func (n *Node) ContainerRemove(_ context.Context, ref string, force, _ bool) err
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if c.Running && !force {
-		return api.Errorf(errdefs.ErrConflict, "cannot remove container %q: container is running: stop the container before removing or force remove", "/"+c.Name)
+		return errkind.Conflict("cannot remove container %q: container is running: stop the container before removing or force remove", "/"+c.Name)
 	}
 	delete(n.Containers, c.Name)
 	return nil
@@ -319,7 +317,7 @@ func (n *Node) ExecStart(_ context.Context, id string, _ container.ExecStartRequ
 	x.code = &code
 	n.mu.Unlock()
 	if req.Cmd[0] == "missing" {
-		return api.Errorf(errdefs.ErrInvalidArgument, "exec: %q: executable file not found in $PATH", req.Cmd[0])
+		return errkind.Invalid("exec: %q: executable file not found in $PATH", req.Cmd[0])
 	}
 	if s.Stdout != nil {
 		fmt.Fprintln(s.Stdout, strings.Join(req.Cmd, " "))
@@ -336,7 +334,7 @@ func (n *Node) ExecInspect(_ context.Context, id string) (container.ExecInspectR
 	defer n.mu.Unlock()
 	x, ok := n.execs[id]
 	if !ok {
-		return container.ExecInspectResponse{}, api.Errorf(errdefs.ErrNotFound, "No such exec instance: %s", id)
+		return container.ExecInspectResponse{}, errkind.NotFound("No such exec instance: %s", id)
 	}
 	return container.ExecInspectResponse{ID: id, ContainerID: x.container, ExitCode: x.code, OpenStdin: x.req.AttachStdin, OpenStdout: x.req.AttachStdout,
 		OpenStderr: x.req.AttachStderr}, nil
@@ -368,7 +366,7 @@ func (n *Node) ImageList(context.Context, bool, dockerapi.Filters) ([]image.Summ
 // ImageInspect knows every reference but "missing".
 func (n *Node) ImageInspect(_ context.Context, ref string, _ ...ocispec.Platform) (image.InspectResponse, error) {
 	if strings.Contains(ref, "missing") {
-		return image.InspectResponse{}, api.Errorf(errdefs.ErrNotFound, "No such image: %s", ref)
+		return image.InspectResponse{}, errkind.NotFound("No such image: %s", ref)
 	}
 	return image.InspectResponse{ID: Digest, RepoTags: []string{ref}}, nil
 }
@@ -401,7 +399,7 @@ func (n *Node) ImageLoad(_ context.Context, r io.Reader, emit func(jsonstream.Me
 // ImageSave writes the references; "missing" is not found.
 func (n *Node) ImageSave(_ context.Context, refs []string, w io.Writer, _ ...ocispec.Platform) error {
 	if refs[0] == "missing" {
-		return api.Errorf(errdefs.ErrNotFound, "No such image: %s", refs[0])
+		return errkind.NotFound("No such image: %s", refs[0])
 	}
 	_, err := io.WriteString(w, strings.Join(refs, ","))
 	return err
@@ -429,7 +427,7 @@ func (n *Node) RemoteTags(context.Context, string, *registry.AuthConfig) ([]stri
 
 // LinkRemove finds no link.
 func (n *Node) LinkRemove(_ context.Context, ref, alias string) error {
-	return api.Errorf(errdefs.ErrNotFound, "No such container: %s/%s", ref, alias)
+	return errkind.NotFound("No such container: %s/%s", ref, alias)
 }
 
 // NetworkList is Nets.
@@ -450,7 +448,7 @@ func (n *Node) NetworkCreate(_ context.Context, req network.CreateRequest) (netw
 
 // NetworkRemove refuses docker's own networks.
 func (n *Node) NetworkRemove(_ context.Context, ref string) error {
-	return api.Errorf(errdefs.ErrPermissionDenied, "%s is a pre-defined network and cannot be removed", ref)
+	return errkind.Denied("%s is a pre-defined network and cannot be removed", ref)
 }
 
 // NetworkConnect does nothing.

@@ -11,14 +11,12 @@ import (
 	"sync"
 	"time"
 
-	cerrdefs "github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/container"
 	"golang.org/x/sys/unix"
 
 	"skein/agent/engine/health"
 	"skein/agent/engine/record"
 	"skein/agent/statefile"
-	"skein/manager/api"
 	"skein/runtime/atomicfile"
 	"skein/runtime/errkind"
 	"skein/runtime/reason"
@@ -139,7 +137,7 @@ func (c *Entry) save() error {
 // diskError names the disk and the way out when it is full.
 func (t *Table) diskError(what string, err error) error {
 	if errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) {
-		err := api.Errorf(cerrdefs.ErrResourceExhausted, "%s: disk of %s is full: free some space, or remove containers and images that are not needed", what, t.stateDir)
+		err := errkind.Exhausted("%s: disk of %s is full: free some space, or remove containers and images that are not needed", what, t.stateDir)
 		return reason.DiskFull.Mark(err)
 	}
 	return fmt.Errorf("%s: %w", what, err)

@@ -3,7 +3,6 @@ package execs
 import (
 	"sync"
 
-	cerrdefs "github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/container"
 
 	"skein/manager/api"
@@ -43,7 +42,7 @@ func (t *execTable) add(x *execEntry) error {
 			}
 		}
 		if len(t.m) >= maxExecs {
-			return api.Errorf(cerrdefs.ErrResourceExhausted, "too many exec instances (%d) on this node: start or drop some", maxExecs)
+			return errkind.Exhausted("too many exec instances (%d) on this node: start or drop some", maxExecs)
 		}
 	}
 	t.m[x.id] = x

@@ -15,7 +15,6 @@ import (
 	"skein/agent/engine/record"
 	"skein/agent/engine/spec"
 	"skein/agent/volumes"
-	"skein/manager/api"
 	clustervolume "skein/manager/api/volume"
 	"skein/manager/api/volumepb"
 	"skein/runtime/errkind"
@@ -186,7 +185,7 @@ func (vs *Service) VolumesPrune(ctx context.Context, f dockerapi.Filters) (volum
 	if all {
 		wanted, err := vs.Sync.InUse(ctx)
 		if err != nil {
-			return rep, api.Errorf(cerrdefs.ErrUnavailable, "prune volumes: the managers must say which ones services use: %v: try again, or name them to \"docker volume rm\"", err)
+			return rep, errkind.Unavailable("prune volumes: the managers must say which ones services use: %v: try again, or name them to \"docker volume rm\"", err)
 		}
 		for _, name := range wanted {
 			used[name]++

@@ -16,12 +16,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/peer"
 
 	"skein/agent/identity"
 	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 // CA is a certificate authority; as api.CAServer it also lets nodes join with its tokens and renews anybody's certificate.
@@ -128,7 +128,7 @@ func (ca *CA) IssueCertificate(_ context.Context, r *api.IssueRequest) (*api.Iss
 			return ca.reply(r.CsrPem, api.NodeIDFor(ca.ClusterID, csr.RawSubjectPublicKeyInfo), role)
 		}
 	}
-	return nil, api.ToGRPC(api.Errorf(errdefs.ErrPermissionDenied, "join: wrong token"))
+	return nil, api.ToGRPC(errkind.Denied("join: wrong token"))
 }
 
 // RenewCertificate implements api.CAServer: the caller stays what its certificate says.

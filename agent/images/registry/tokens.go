@@ -15,11 +15,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/containerd/errdefs"
-
 	"skein/agent/statefile"
 	"skein/manager/api"
 	"skein/runtime/atomicfile"
+	"skein/runtime/errkind"
 )
 
 const (
@@ -53,10 +52,10 @@ func (t Token) public() Token {
 // NewToken makes a token that nobody takes yet. A ttl of 0 means for ever.
 func NewToken(description string, readOnly bool, ttl time.Duration) (Token, error) {
 	if len(description) > maxText || strings.ContainsFunc(description, func(c rune) bool { return c < ' ' || c == 0x7f }) {
-		return Token{}, api.Errorf(errdefs.ErrInvalidArgument, "registry token: Description: want at most %d printable bytes", maxText)
+		return Token{}, errkind.Invalid("registry token: Description: want at most %d printable bytes", maxText)
 	}
 	if ttl < 0 {
-		return Token{}, api.Errorf(errdefs.ErrInvalidArgument, "registry token: TTL %v: want a time to come, as 24h, or 0 for ever", ttl)
+		return Token{}, errkind.Invalid("registry token: TTL %v: want a time to come, as 24h, or 0 for ever", ttl)
 	}
 	now := time.Now().UTC()
 	t := Token{ID: api.NewID(), Secret: tokenPrefix + strings.ToLower(rand.Text()), Description: description, ReadOnly: readOnly, CreatedAt: now}
@@ -156,7 +155,7 @@ func (t *Tokens) Add(k Token) error {
 	defer t.mu.Unlock()
 	list := slices.DeleteFunc(slices.Clone(t.list), func(o Token) bool { return !o.good(t.now()) })
 	if len(list) >= maxTokens {
-		return api.Errorf(errdefs.ErrResourceExhausted, "registry token: there are %d already: remove some with \"skein registry token rm\"", maxTokens)
+		return errkind.Exhausted("registry token: there are %d already: remove some with \"skein registry token rm\"", maxTokens)
 	}
 	return t.save(append(list, k))
 }
@@ -186,11 +185,11 @@ func (t *Tokens) Remove(ref string) error {
 	}
 	switch len(found) {
 	case 0:
-		return api.Errorf(errdefs.ErrNotFound, "registry token %.80s not found: \"skein registry token ls\" lists them", ref)
+		return errkind.NotFound("registry token %.80s not found: \"skein registry token ls\" lists them", ref)
 	case 1:
 		return t.save(slices.Delete(slices.Clone(t.list), found[0], found[0]+1))
 	}
-	return api.Errorf(errdefs.ErrInvalidArgument, "registry token %s is ambiguous (%d found): give more of its id", ref, len(found))
+	return errkind.Invalid("registry token %s is ambiguous (%d found): give more of its id", ref, len(found))
 }
 
 // save replaces the file and the list, durably; mu is held.

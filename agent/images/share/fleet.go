@@ -9,7 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"github.com/distribution/reference"
 	"github.com/moby/moby/api/types/jsonstream"
 	"github.com/moby/moby/api/types/registry"
@@ -18,6 +17,7 @@ import (
 	"skein/agent/dockerapi"
 	"skein/manager/api"
 	"skein/manager/api/endpoint"
+	"skein/runtime/errkind"
 )
 
 // maxPulls is how many nodes are asked at a time to pull an image ahead.
@@ -141,7 +141,7 @@ func (f Fleet) ClusterImagePull(ctx context.Context, name string, wanted []strin
 	}
 	named, err := reference.ParseNormalizedNamed(name)
 	if err != nil {
-		return api.Errorf(errdefs.ErrInvalidArgument, "image name %.300q: %v", name, err)
+		return errkind.Invalid("image name %.300q: %v", name, err)
 	}
 	pinned, ok := named.(reference.Digested)
 	image := named.String()
@@ -173,7 +173,7 @@ func digested(image string) (reference.Digested, error) {
 	}
 	d, ok := n.(reference.Digested)
 	if !ok {
-		return nil, api.Errorf(errdefs.ErrInvalidArgument, "image %s has no digest", image)
+		return nil, errkind.Invalid("image %s has no digest", image)
 	}
 	return d, nil
 }
@@ -188,9 +188,9 @@ func choose(all []swarm.Node, wanted []string) ([]swarm.Node, error) {
 		i := slices.IndexFunc(all, func(n swarm.Node) bool { return n.ID == w || n.Description.Hostname == w || n.Spec.Name == w })
 		switch {
 		case i < 0:
-			return nil, api.Errorf(errdefs.ErrNotFound, "node %.100s not found: see \"docker node ls\", or say \"all\"", w)
+			return nil, errkind.NotFound("node %.100s not found: see \"docker node ls\", or say \"all\"", w)
 		case all[i].Status.State != swarm.NodeStateReady:
-			return nil, api.Errorf(errdefs.ErrUnavailable, "node %s is %s: it cannot pull an image now", w, all[i].Status.State)
+			return nil, errkind.Unavailable("node %s is %s: it cannot pull an image now", w, all[i].Status.State)
 		}
 		out = append(out, all[i])
 	}
@@ -235,5 +235,5 @@ func (f Fleet) pullOn(ctx context.Context, nodes []swarm.Node, image string, aut
 	for i, err := range failed {
 		texts[i] = err.Error()
 	}
-	return api.Errorf(errdefs.ErrUnavailable, "%d of %d nodes do not have %s: %s", len(failed), len(nodes), familiar(image), strings.Join(texts[:min(5, len(texts))], "; "))
+	return errkind.Unavailable("%d of %d nodes do not have %s: %s", len(failed), len(nodes), familiar(image), strings.Join(texts[:min(5, len(texts))], "; "))
 }

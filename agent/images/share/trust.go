@@ -19,6 +19,7 @@ import (
 	"skein/agent/dockerapi"
 	"skein/agent/images/trust"
 	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 // Origin asks an image's registry about it. Images are named with their digest.
@@ -117,13 +118,13 @@ func (v Verifying) Verify(ctx context.Context, specJSON []byte, header string) (
 	}
 	if len(rule.Keys) == 0 {
 		if err := v.origin.Has(ctx, image, credentials(header)); err != nil {
-			return "", api.Errorf(errdefs.ErrPermissionDenied, "image %s: the cluster's image policy (rule %q) wants it to be from %s: %s; push it there, or change the policy (\"skein image policy\")",
+			return "", errkind.Denied("image %s: the cluster's image policy (rule %q) wants it to be from %s: %s; push it there, or change the policy (\"skein image policy\")",
 				image, rule.Images, strings.Join(rule.Registries, ", "), oneLine(err))
 		}
 		return image, nil
 	}
 	if err := v.signed(ctx, image, digested.Digest(), rule.Keys, credentials(header)); err != nil {
-		return "", api.Errorf(errdefs.ErrPermissionDenied, "image %s: the cluster's image policy (rule %q) wants a signature: %s; sign it with \"cosign sign --key cosign.key\", or change the policy (\"skein image policy\")",
+		return "", errkind.Denied("image %s: the cluster's image policy (rule %q) wants a signature: %s; sign it with \"cosign sign --key cosign.key\", or change the policy (\"skein image policy\")",
 			image, rule.Images, oneLine(err))
 	}
 	return image, nil

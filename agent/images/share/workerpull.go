@@ -11,7 +11,7 @@ import (
 	"github.com/moby/moby/api/types/registry"
 
 	"skein/agent/dockerapi"
-	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 // WorkerPull lets people on a worker pull what was pushed to other nodes, by the name that it has on every node: localhost:PORT/NAME.
@@ -50,7 +50,7 @@ func (i WorkerPull) ImagePull(ctx context.Context, ref string, auth *registry.Au
 	}
 	err := i.Images.ImagePull(ctx, ref, auth, platform, emit)
 	if errdefs.IsNotFound(err) && len(managers) > 0 && auth == nil {
-		return api.Errorf(errdefs.ErrNotFound, "pull access denied for %s, repository does not exist or may require 'docker login': on a worker, log in to %s with a token of \"skein registry token create\"", ref, i.Host)
+		return errkind.NotFound("pull access denied for %s, repository does not exist or may require 'docker login': on a worker, log in to %s with a token of \"skein registry token create\"", ref, i.Host)
 	}
 	return err
 }

@@ -53,7 +53,7 @@ func (s *server) ask(ctx context.Context, method, path string, header http.Heade
 	}
 	resp, err := s.transport.RoundTrip(req)
 	if err != nil {
-		return nil, errkind.New(errdefs.ErrUnavailable, "cannot reach the daemon at %s: %v", s.docker.DaemonHost(), err)
+		return nil, errkind.Unavailable("cannot reach the daemon at %s: %v", s.docker.DaemonHost(), err)
 	}
 	if resp.StatusCode < http.StatusMultipleChoices || resp.StatusCode == http.StatusNotModified {
 		return resp.Body, nil

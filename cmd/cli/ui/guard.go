@@ -12,8 +12,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/containerd/errdefs"
-
 	"skein/runtime/errkind"
 )
 
@@ -90,11 +88,11 @@ func (g *guard) redeem(token string) (cookie string, s session, err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if !equal(token, g.token) {
-		return "", s, errkind.New(errdefs.ErrUnauthenticated, "this address does not log in: open the last one that skein ui has printed")
+		return "", s, errkind.Unauthenticated("this address does not log in: open the last one that skein ui has printed")
 	}
 	if time.Now().After(g.expires) {
 		g.invite()
-		return "", s, errkind.New(errdefs.ErrUnauthenticated, "this address is used or has expired: skein ui has printed a new one")
+		return "", s, errkind.Unauthenticated("this address is used or has expired: skein ui has printed a new one")
 	}
 	maps.DeleteFunc(g.sessions, func(_ string, s session) bool { return s.life.Err() != nil })
 	cookie, s.key = rand.Text(), rand.Text()
@@ -127,7 +125,7 @@ func (g *guard) sessionOf(r *http.Request) (session, error) {
 			return s, nil
 		}
 	}
-	return session{}, errkind.New(errdefs.ErrUnauthenticated, "you are not logged in: open the address that skein ui has printed")
+	return session{}, errkind.Unauthenticated("you are not logged in: open the address that skein ui has printed")
 }
 
 // private serves next to those who are logged in. Streams and terminals end with their session.

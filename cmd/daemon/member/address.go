@@ -8,9 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/containerd/errdefs"
-
-	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 const defaultPort = 2377
@@ -24,7 +22,7 @@ func chooseAddress(wish, flag string) (a netip.Addr, port string, err error) {
 	}
 	if a, err := netip.ParseAddr(host); err == nil && !a.IsUnspecified() {
 		if a.IsMulticast() || a.Zone() != "" {
-			return a, "", api.Errorf(errdefs.ErrInvalidArgument, "%s %s: not an address at which other nodes reach this one", flag, wish)
+			return a, "", errkind.Invalid("%s %s: not an address at which other nodes reach this one", flag, wish)
 		}
 		return a, port, nil
 	} else if err == nil || host == "" {
@@ -45,7 +43,7 @@ func splitWish(wish, flag string) (host, port string, err error) {
 		return strings.TrimSuffix(strings.TrimPrefix(wish, "["), "]"), "", nil
 	}
 	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
-		return "", "", api.Errorf(errdefs.ErrInvalidArgument, "%s %s: the port must be 1 to 65535", flag, wish)
+		return "", "", errkind.Invalid("%s %s: the port must be 1 to 65535", flag, wish)
 	}
 	return host, port, nil
 }
@@ -60,20 +58,20 @@ func onlyAddress() (netip.Addr, error) {
 	case 1:
 		return all[0].addr, nil
 	case 0:
-		return netip.Addr{}, api.Errorf(errdefs.ErrInvalidArgument, "could not find an address to advertise: this machine has no global address: name one with --advertise-addr")
+		return netip.Addr{}, errkind.Invalid("could not find an address to advertise: this machine has no global address: name one with --advertise-addr")
 	}
 	var texts []string
 	for _, a := range all {
 		texts = append(texts, fmt.Sprintf("%s on %s", a.addr, a.device))
 	}
-	return netip.Addr{}, api.Errorf(errdefs.ErrInvalidArgument, "could not choose an IP address to advertise since this system has multiple addresses (%s) - specify one with --advertise-addr", strings.Join(texts, ", "))
+	return netip.Addr{}, errkind.Invalid("could not choose an IP address to advertise since this system has multiple addresses (%s) - specify one with --advertise-addr", strings.Join(texts, ", "))
 }
 
 // deviceAddress is the only IPv4 address of a device, or where it has none its only global IPv6 address.
 func deviceAddress(name, flag string) (netip.Addr, error) {
 	ifi, err := net.InterfaceByName(name)
 	if err != nil {
-		return netip.Addr{}, api.Errorf(errdefs.ErrInvalidArgument, "%s %q is neither an IP address nor a network device of this machine", flag, name)
+		return netip.Addr{}, errkind.Invalid("%s %q is neither an IP address nor a network device of this machine", flag, name)
 	}
 	addrs, err := ifi.Addrs()
 	if err != nil {
@@ -95,11 +93,11 @@ func deviceAddress(name, flag string) (netip.Addr, error) {
 	}
 	switch len(found) {
 	case 0:
-		return netip.Addr{}, api.Errorf(errdefs.ErrInvalidArgument, "%s: network device %s has no address", flag, name)
+		return netip.Addr{}, errkind.Invalid("%s: network device %s has no address", flag, name)
 	case 1:
 		return found[0], nil
 	}
-	return netip.Addr{}, api.Errorf(errdefs.ErrInvalidArgument, "%s: network device %s has more than one address (%v): name one of them", flag, name, found)
+	return netip.Addr{}, errkind.Invalid("%s: network device %s has more than one address (%v): name one of them", flag, name, found)
 }
 
 type deviceAddr struct {
@@ -206,7 +204,7 @@ func remoteAddress(s string) (string, error) {
 	case err != nil:
 		return "", err
 	case host == "" || strings.ContainsAny(host, "/[] "):
-		return "", api.Errorf(errdefs.ErrInvalidArgument, "manager address %q: want HOST or HOST:PORT", s)
+		return "", errkind.Invalid("manager address %q: want HOST or HOST:PORT", s)
 	case port == "":
 		port = strconv.Itoa(defaultPort)
 	}

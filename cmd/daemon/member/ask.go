@@ -11,6 +11,7 @@ import (
 
 	"skein/manager/api"
 	"skein/runtime/backoff"
+	"skein/runtime/errkind"
 )
 
 // What the engine asks of the cluster (clusternet.Cluster): on a manager in this process, on a worker any manager, with the node's certificate.
@@ -54,7 +55,7 @@ func (c *Cluster) NodeNetwork(ctx context.Context, ref string) (n network.Inspec
 			return err
 		}
 		if len(reply.Json) != 1 {
-			return api.Errorf(errdefs.ErrNotFound, "network %s not found", ref)
+			return errkind.NotFound("network %s not found", ref)
 		}
 		return json.Unmarshal(reply.Json[0], &n)
 	})

@@ -8,7 +8,6 @@ import (
 	"os"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/agent/identity"
@@ -16,6 +15,7 @@ import (
 	"skein/manager/api/backup"
 	"skein/manager/keyring"
 	"skein/manager/recovery"
+	"skein/runtime/errkind"
 )
 
 // SwarmBackup writes all that the cluster knows, encrypted to the public half of a recovery key. The cluster goes on meanwhile.
@@ -44,7 +44,7 @@ func (m *Member) SwarmRestore(ctx context.Context, content io.Reader, req swarm.
 	m.op.Lock()
 	defer m.op.Unlock()
 	if identity.Exists(m.dir) {
-		return newest, api.Errorf(errdefs.ErrUnavailable, "%s", textAlready)
+		return newest, errkind.Unavailable("%s", textAlready)
 	}
 	s, err := m.settingsFor(req.ListenAddr, req.AdvertiseAddr, req.DataPathAddr)
 	if err == nil {

@@ -7,7 +7,6 @@ import (
 	"net/netip"
 	"sync"
 
-	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/agent/identity"
@@ -20,8 +19,8 @@ import (
 )
 
 var (
-	errLocked  = errkind.New(errdefs.ErrUnavailable, "%s", textLocked)
-	errNotPart = errkind.New(errdefs.ErrUnavailable, "%s", textNotPart)
+	errLocked  = errkind.Unavailable("%s", textLocked)
+	errNotPart = errkind.Unavailable("%s", textNotPart)
 )
 
 // Cluster is the cluster that this node is in at the moment, if any. It is made before the node's parts, which ask it, and they before
@@ -160,11 +159,11 @@ func (c *Cluster) managerNode() (*clusterNode, error) {
 	case s.err == errLocked:
 		return nil, errLocked
 	case s.err != nil:
-		return nil, errkind.New(errdefs.ErrUnavailable, "this node cannot take part in its swarm: %v", s.err)
+		return nil, errkind.Unavailable("this node cannot take part in its swarm: %v", s.err)
 	case s.running == nil:
-		return nil, errkind.New(errdefs.ErrUnavailable, "%s", textNotManager)
+		return nil, errkind.Unavailable("%s", textNotManager)
 	case !s.running.manages():
-		return nil, errkind.New(errdefs.ErrUnavailable, "%s", textWorker)
+		return nil, errkind.Unavailable("%s", textWorker)
 	}
 	return s.running, nil
 }

@@ -4,12 +4,11 @@ import (
 	"context"
 	"net/netip"
 
-	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/agent/identity"
 	"skein/manager"
-	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 // founding is a new cluster in the making: its seed, and the first node's identity.
@@ -65,13 +64,13 @@ const (
 
 func checkInit(req swarm.InitRequest) error {
 	if p := req.DataPathPort; p != 0 && (p < minDataPort || p > maxDataPort) {
-		return api.Errorf(errdefs.ErrInvalidArgument, "invalid value for --data-path-port: %d: the port number must be between %d and %d", p, minDataPort, maxDataPort)
+		return errkind.Invalid("invalid value for --data-path-port: %d: the port number must be between %d and %d", p, minDataPort, maxDataPort)
 	}
 	switch req.Availability {
 	case "", swarm.NodeAvailabilityActive, swarm.NodeAvailabilityPause, swarm.NodeAvailabilityDrain:
 		return nil
 	}
-	return api.Errorf(errdefs.ErrInvalidArgument, "invalid Availability: %q: want active, pause or drain", req.Availability)
+	return errkind.Invalid("invalid Availability: %q: want active, pause or drain", req.Availability)
 }
 
 // pools chooses the cluster's address pools: the user's, else the first that no route of this node overlaps.
@@ -97,7 +96,7 @@ func (f *founding) pools(hostname string, routes []netip.Prefix, req swarm.InitR
 	f.spec.OverlayPools = pools
 	for _, p := range pools {
 		if bits != 0 && (bits < uint32(p.Bits()) || bits > maxSubnetBits) {
-			return api.Errorf(errdefs.ErrInvalidArgument, "--default-addr-pool-mask-length %d: networks cut from the pool %s need a mask length from %d to %d", bits, p, p.Bits(), maxSubnetBits)
+			return errkind.Invalid("--default-addr-pool-mask-length %d: networks cut from the pool %s need a mask length from %d to %d", bits, p, p.Bits(), maxSubnetBits)
 		}
 		if bits == 0 && p.Bits() >= manager.DefaultOverlayBits {
 			f.spec.OverlayBits = max(f.spec.OverlayBits, uint32(min(p.Bits()+4, maxSubnetBits)))
@@ -117,7 +116,7 @@ const maxPools = 64
 // checkPools refuses pools that the user cannot mean.
 func checkPools(pools []netip.Prefix, hostname string, busy busyRoutes) error {
 	if len(pools) > maxPools {
-		return api.Errorf(errdefs.ErrInvalidArgument, "--default-addr-pool is given %d times, %d pools are possible", len(pools), maxPools)
+		return errkind.Invalid("--default-addr-pool is given %d times, %d pools are possible", len(pools), maxPools)
 	}
 	for i, p := range pools {
 		if err := checkPool(p); err != nil {
@@ -128,7 +127,7 @@ func checkPools(pools []netip.Prefix, hostname string, busy busyRoutes) error {
 		}
 		for _, q := range pools[:i] {
 			if p.Overlaps(q) {
-				return api.Errorf(errdefs.ErrInvalidArgument, "--default-addr-pool %s overlaps with --default-addr-pool %s: name separate ranges", p, q)
+				return errkind.Invalid("--default-addr-pool %s overlaps with --default-addr-pool %s: name separate ranges", p, q)
 			}
 		}
 	}
@@ -138,13 +137,13 @@ func checkPools(pools []netip.Prefix, hostname string, busy busyRoutes) error {
 func checkPool(p netip.Prefix) error {
 	switch {
 	case !p.IsValid() || !p.Addr().Is4():
-		return api.Errorf(errdefs.ErrInvalidArgument, "--default-addr-pool %s: want an IPv4 prefix, as 10.20.0.0/16", p)
+		return errkind.Invalid("--default-addr-pool %s: want an IPv4 prefix, as 10.20.0.0/16", p)
 	case p != p.Masked():
-		return api.Errorf(errdefs.ErrInvalidArgument, "--default-addr-pool %s: bits are set behind the prefix length: did you mean %s?", p, p.Masked())
+		return errkind.Invalid("--default-addr-pool %s: bits are set behind the prefix length: did you mean %s?", p, p.Masked())
 	case p.Bits() < 8 || p.Bits() > 24:
-		return api.Errorf(errdefs.ErrInvalidArgument, "--default-addr-pool %s: want a prefix length from 8 to 24", p)
+		return errkind.Invalid("--default-addr-pool %s: want a prefix length from 8 to 24", p)
 	case !p.Addr().IsGlobalUnicast() || p.Addr().IsLoopback():
-		return api.Errorf(errdefs.ErrInvalidArgument, "--default-addr-pool %s: these are no addresses for containers", p)
+		return errkind.Invalid("--default-addr-pool %s: these are no addresses for containers", p)
 	}
 	return nil
 }
@@ -173,7 +172,7 @@ func (b busyRoutes) choose(hostname string, pools []string) (netip.Prefix, error
 func (b busyRoutes) check(hostname string, pool netip.Prefix) error {
 	for _, r := range b {
 		if r.prefix.Overlaps(pool) {
-			return api.Errorf(errdefs.ErrInvalidArgument, "address pool %s overlaps with %s of node %s: name another pool with --default-addr-pool", pool, r.what, hostname)
+			return errkind.Invalid("address pool %s overlaps with %s of node %s: name another pool with --default-addr-pool", pool, r.what, hostname)
 		}
 	}
 	return nil

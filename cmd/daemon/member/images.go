@@ -6,7 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"google.golang.org/grpc"
 
 	"skein/agent/identity"
@@ -28,10 +27,10 @@ type imagesConn struct {
 func (c *Cluster) Images(context.Context) (string, api.ImagesClient, error) {
 	n := c.current()
 	if n == nil && identity.Exists(c.dir) {
-		return "", nil, api.Errorf(errdefs.ErrUnavailable, "this node is locked, or cannot take part in its cluster")
+		return "", nil, errkind.Unavailable("this node is locked, or cannot take part in its cluster")
 	}
 	if n == nil {
-		return "", nil, errkind.New(errdefs.ErrUnavailable, "%w", api.ErrNoCluster)
+		return "", nil, errkind.Unavailable("%w", api.ErrNoCluster)
 	}
 	if n.manager != nil {
 		return n.id.NodeID(), n.manager.Images(), nil
@@ -41,7 +40,7 @@ func (c *Cluster) Images(context.Context) (string, api.ImagesClient, error) {
 		addr = known[0]
 	}
 	if addr == "" {
-		return "", nil, api.Errorf(errdefs.ErrUnavailable, "no manager of the cluster is known")
+		return "", nil, errkind.Unavailable("no manager of the cluster is known")
 	}
 	c.images.Lock()
 	defer c.images.Unlock()
@@ -62,7 +61,7 @@ func (c *Cluster) Images(context.Context) (string, api.ImagesClient, error) {
 type workersImages struct{ api.ImagesClient }
 
 func (workersImages) GetImageName(context.Context, *api.ImageNameRequest, ...grpc.CallOption) (*api.ImageNameReply, error) {
-	return nil, api.Errorf(errdefs.ErrPermissionDenied, "only managers may resolve the cluster's image names")
+	return nil, errkind.Denied("only managers may resolve the cluster's image names")
 }
 
 // FindBaseImage finds none: a worker builds on what it has itself, or a registry.

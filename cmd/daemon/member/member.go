@@ -25,6 +25,7 @@ import (
 	"skein/manager"
 	"skein/manager/api"
 	"skein/manager/keyring"
+	"skein/runtime/errkind"
 )
 
 const (
@@ -167,9 +168,9 @@ func (m *Member) SwarmUnlock(_ context.Context, key string) error {
 	defer m.op.Unlock()
 	if !m.locked() {
 		if !identity.Exists(m.dir) {
-			return api.Errorf(errdefs.ErrUnavailable, "%s", textNotManager)
+			return errkind.Unavailable("%s", textNotManager)
 		}
-		return api.Errorf(errdefs.ErrConflict, "swarm is not locked")
+		return errkind.Conflict("swarm is not locked")
 	}
 	keys, err := keyring.Unlock(m.dir, key)
 	if err != nil {
@@ -189,7 +190,7 @@ func (m *Member) SwarmUnlock(_ context.Context, key string) error {
 // start runs this node's part in the cluster until it is stopped. found, when set, makes a new cluster of it.
 func (m *Member) start(id *identity.Identity, s settings, found *founding) error {
 	if m.life.Err() != nil {
-		return api.Errorf(errdefs.ErrUnavailable, "the daemon is ending")
+		return errkind.Unavailable("the daemon is ending")
 	}
 	if err := m.useKeys(id); err != nil {
 		return err
@@ -228,7 +229,7 @@ func (m *Member) SwarmInit(ctx context.Context, req swarm.InitRequest) (string, 
 		return m.recover(ctx, req)
 	}
 	if identity.Exists(m.dir) {
-		return "", api.Errorf(errdefs.ErrUnavailable, "%s", textAlready)
+		return "", errkind.Unavailable("%s", textAlready)
 	}
 	if req.AutoLockManagers { // where clients of old put it
 		req.Spec.EncryptionConfig.AutoLockManagers = true
@@ -257,7 +258,7 @@ func (m *Member) SwarmInit(ctx context.Context, req swarm.InitRequest) (string, 
 func (m *Member) prepare(s settings) error {
 	l, err := net.Listen("tcp", s.Listen)
 	if err != nil {
-		return api.Errorf(errdefs.ErrInvalidArgument, "listen for other nodes: %v: name another address or port with --listen-addr", err)
+		return errkind.Invalid("listen for other nodes: %v: name another address or port with --listen-addr", err)
 	}
 	if err := l.Close(); err != nil {
 		return err
@@ -273,10 +274,10 @@ func (m *Member) SwarmJoin(ctx context.Context, req swarm.JoinRequest) error {
 	m.op.Lock()
 	defer m.op.Unlock()
 	if identity.Exists(m.dir) {
-		return api.Errorf(errdefs.ErrUnavailable, "%s", textAlready)
+		return errkind.Unavailable("%s", textAlready)
 	}
 	if len(req.RemoteAddrs) == 0 {
-		return api.Errorf(errdefs.ErrInvalidArgument, "at least one RemoteAddr is required to join: name a manager's address")
+		return errkind.Invalid("at least one RemoteAddr is required to join: name a manager's address")
 	}
 	s, err := m.settingsFor(req.ListenAddr, req.AdvertiseAddr, req.DataPathAddr)
 	if err != nil {
@@ -332,7 +333,7 @@ func (m *Member) obtainIdentity(ctx context.Context, s settings, req swarm.JoinR
 	}
 	_ = statefile.Remove(m.settingsFile())
 	_ = os.Remove(m.dir) // unless the key is in it
-	return nil, api.Errorf(errdefs.ErrUnavailable, "%v: no manager answered: compare the addresses, and see whether a firewall is between (TCP port %d)", errors.Join(errs...), defaultPort)
+	return nil, errkind.Unavailable("%v: no manager answered: compare the addresses, and see whether a firewall is between (TCP port %d)", errors.Join(errs...), defaultPort)
 }
 
 func (m *Member) askForIdentity(ctx context.Context, remote string, s settings, req swarm.JoinRequest) (*identity.Identity, error) {
@@ -342,7 +343,7 @@ func (m *Member) askForIdentity(ctx context.Context, remote string, s settings, 
 		StateDir: m.dir, Hostname: m.cfg.Hostname, RPCAddr: s.RPCAddr, UnderlayAddr: s.Underlay, Availability: string(req.Availability),
 	})
 	if errdefs.IsNotImplemented(err) {
-		return nil, api.Errorf(errdefs.ErrUnavailable, "join the cluster: the node at %s is a worker: name a manager's address", remote)
+		return nil, errkind.Unavailable("join the cluster: the node at %s is a worker: name a manager's address", remote)
 	}
 	return id, err
 }
@@ -356,10 +357,10 @@ func (m *Member) SwarmLeave(ctx context.Context, force bool) error {
 	}
 	n := m.current()
 	if m.locked() && !force {
-		return api.Errorf(errdefs.ErrUnavailable, "%s If the key is lost, %s.", textLocked, seeManual)
+		return errkind.Unavailable("%s If the key is lost, %s.", textLocked, seeManual)
 	}
 	if n != nil && n.manager != nil && !force {
-		return api.Errorf(errdefs.ErrUnavailable, "You are attempting to leave the swarm on a node that is participating as a manager. Removing this node leaves the swarm with fewer managers; the only way to restore a swarm that has lost consensus is to reinitialize it with `--force-new-cluster`. Use `--force` to suppress this message.")
+		return errkind.Unavailable("You are attempting to leave the swarm on a node that is participating as a manager. Removing this node leaves the swarm with fewer managers; the only way to restore a swarm that has lost consensus is to reinitialize it with `--force-new-cluster`. Use `--force` to suppress this message.")
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanWait) // half-way is no place to stop because the client went
 	defer cancel()

@@ -12,7 +12,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/swarm"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
@@ -30,6 +29,7 @@ import (
 	"skein/manager/api/recoverypb"
 	"skein/manager/authz"
 	"skein/manager/store"
+	"skein/runtime/errkind"
 )
 
 const (
@@ -162,7 +162,7 @@ func (n *clusterNode) ownManager() (generation uint64, led bool) {
 func (n *clusterNode) roleOf(_ context.Context, id api.NodeIdentity) (string, error) {
 	list := n.agent.Managers()
 	if len(list) == 0 {
-		return "", api.Errorf(errdefs.ErrUnavailable, "this node does not know the managers yet; try again")
+		return "", errkind.Unavailable("this node does not know the managers yet; try again")
 	}
 	if slices.ContainsFunc(list, func(p *api.ManagerPeer) bool { return p.NodeId == id.NodeID }) {
 		return api.RoleManager, nil
@@ -330,7 +330,7 @@ func (n *clusterNode) dialAnyManager(context.Context) (*grpc.ClientConn, error) 
 		list = others // this node's own manager may be the one that is going
 	}
 	if len(list) == 0 {
-		return nil, api.Errorf(errdefs.ErrUnavailable, "no manager of the cluster is known")
+		return nil, errkind.Unavailable("no manager of the cluster is known")
 	}
 	return n.dialManager(list[time.Now().UnixNano()%int64(len(list))])
 }
@@ -372,7 +372,7 @@ func (n *clusterNode) joined(ctx context.Context) error {
 		case err := <-n.failed:
 			return fmt.Errorf("join the managers: %w", err)
 		case <-ctx.Done():
-			return api.Errorf(errdefs.ErrUnavailable, "join the managers: no leader was heard of within %v: is %s reachable from the other managers?", joinWait, n.settings.RPCAddr)
+			return errkind.Unavailable("join the managers: no leader was heard of within %v: is %s reachable from the other managers?", joinWait, n.settings.RPCAddr)
 		}
 	}
 	select {
@@ -380,7 +380,7 @@ func (n *clusterNode) joined(ctx context.Context) error {
 		return nil
 	case <-ctx.Done():
 		st := n.agent.Status()
-		return api.Errorf(errdefs.ErrUnavailable, "no session with a manager within %v: %s", joinWait, st.Err)
+		return errkind.Unavailable("no session with a manager within %v: %s", joinWait, st.Err)
 	}
 }
 
@@ -454,7 +454,7 @@ func (n *clusterNode) nodeAddr(id string) (addr string) {
 func (n *clusterNode) agentOf(nodeID string) (api.AgentClient, error) {
 	addr := n.nodeAddr(nodeID)
 	if addr == "" {
-		return nil, api.Errorf(errdefs.ErrNotFound, "node %s not found", nodeID)
+		return nil, errkind.NotFound("node %s not found", nodeID)
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -14,6 +14,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/recovery"
 	"skein/manager/store"
+	"skein/runtime/errkind"
 )
 
 // findLeaderWait is how long other managers have to say that the cluster lives.
@@ -25,11 +26,11 @@ func (m *Member) recover(ctx context.Context, req swarm.InitRequest) (string, er
 	n := m.current()
 	switch {
 	case !identity.Exists(m.dir):
-		return "", api.Errorf(errdefs.ErrFailedPrecondition, "--force-new-cluster makes a cluster from the state of a manager, and this node is in no cluster: leave the flag out, or restore a backup with \"docker swarm restore\"")
+		return "", errkind.Precondition("--force-new-cluster makes a cluster from the state of a manager, and this node is in no cluster: leave the flag out, or restore a backup with \"docker swarm restore\"")
 	case m.locked():
 		return "", errLocked
 	case n != nil && n.manager == nil:
-		return "", api.Errorf(errdefs.ErrFailedPrecondition, "--force-new-cluster makes a cluster from the state of a manager, and this node is a worker: run it on a manager that is left")
+		return "", errkind.Precondition("--force-new-cluster makes a cluster from the state of a manager, and this node is a worker: run it on a manager that is left")
 	case n != nil && len(n.manager.Managers()) > 1 && n.manager.LeaderAddr() != "":
 		ask, cancel := context.WithTimeout(ctx, findLeaderWait)
 		defer cancel()
@@ -95,7 +96,7 @@ func (m *Member) takeState(ctx context.Context, id *identity.Identity, s setting
 }
 
 func errLives(addr string) error {
-	return api.Errorf(errdefs.ErrFailedPrecondition, "the cluster has a leader, through %s: nothing needs to be recovered. A manager that is lost is removed there with \"docker node demote\" and \"docker node rm\"; "+
+	return errkind.Precondition("the cluster has a leader, through %s: nothing needs to be recovered. A manager that is lost is removed there with \"docker node demote\" and \"docker node rm\"; "+
 		"for one whose own state is damaged, %s. To try a backup out, use \"skein swarm restore --check\"", addr, seeManual)
 }
 

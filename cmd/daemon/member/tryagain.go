@@ -7,13 +7,11 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/containerd/errdefs"
-
 	"skein/agent/identity"
 	"skein/agent/statefile"
-	"skein/manager/api"
 	"skein/manager/keyring"
 	"skein/runtime/backoff"
+	"skein/runtime/errkind"
 )
 
 // Pauses before this node tries again to take part in its cluster. What was in the way may pass by itself: an address that is not there yet, a slow
@@ -104,7 +102,7 @@ func (e managerEnd) hold(now time.Time) (time.Duration, error) {
 	}
 	until := e.At.Add(backoff.Doubling{First: holdFirst, Max: holdMax}.At(e.Times - 1))
 	if left := until.Sub(now); left > 0 && left <= holdMax { // more: the clock was set back
-		return left, api.Errorf(errdefs.ErrUnavailable, "this node's manager could not go on: %s: it is started again at %s", e.Reason, until.Format(time.TimeOnly))
+		return left, errkind.Unavailable("this node's manager could not go on: %s: it is started again at %s", e.Reason, until.Format(time.TimeOnly))
 	}
 	return 0, nil
 }

@@ -12,9 +12,8 @@ import (
 	"strings"
 
 	"filippo.io/age"
-	"github.com/containerd/errdefs"
 
-	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 // NewKey makes a recovery key: the text to keep, a comment with the public half and a line with the secret one, and the public half.
@@ -41,14 +40,14 @@ func PublicKey(text string) (string, error) {
 			return id.Recipient().String(), nil
 		}
 	}
-	return "", api.Errorf(errdefs.ErrInvalidArgument, "this is no recovery key: want the text that \"skein swarm recovery-key\" printed, or its public key, which begins with age1")
+	return "", errkind.Invalid("this is no recovery key: want the text that \"skein swarm recovery-key\" printed, or its public key, which begins with age1")
 }
 
 // Seal returns a writer that encrypts to the public half of a recovery key. The backup is whole once it is closed.
 func Seal(w io.Writer, public string) (io.WriteCloser, error) {
 	r, err := age.ParseX25519Recipient(public)
 	if err != nil {
-		return nil, api.Errorf(errdefs.ErrInvalidArgument, "%q is not the public key of a recovery key, which begins with age1", public)
+		return nil, errkind.Invalid("%q is not the public key of a recovery key, which begins with age1", public)
 	}
 	return age.Encrypt(w, r)
 }
@@ -57,15 +56,15 @@ func Seal(w io.Writer, public string) (io.WriteCloser, error) {
 func Open(r io.Reader, key string) (io.Reader, error) {
 	ids, err := age.ParseIdentities(strings.NewReader(key))
 	if err != nil {
-		return nil, api.Errorf(errdefs.ErrInvalidArgument, "the recovery key has no line that begins with AGE-SECRET-KEY-1: name the file that \"skein swarm recovery-key\" made")
+		return nil, errkind.Invalid("the recovery key has no line that begins with AGE-SECRET-KEY-1: name the file that \"skein swarm recovery-key\" made")
 	}
 	in := bufio.NewReader(r)
 	if head, _ := in.Peek(4); string(head) != "age-" {
-		return nil, api.Errorf(errdefs.ErrInvalidArgument, "this is no backup of a cluster")
+		return nil, errkind.Invalid("this is no backup of a cluster")
 	}
 	out, err := age.Decrypt(in, ids...)
 	if err != nil {
-		return nil, api.Errorf(errdefs.ErrInvalidArgument, "the backup does not open: it was made for another recovery key, or is damaged")
+		return nil, errkind.Invalid("the backup does not open: it was made for another recovery key, or is damaged")
 	}
 	return out, nil
 }

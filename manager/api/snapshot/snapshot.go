@@ -13,7 +13,6 @@ import (
 	"hash"
 	"io"
 
-	"github.com/containerd/errdefs"
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
@@ -91,7 +90,7 @@ func Read(r io.Reader, load func(n uint64, m *api.SnapshotChunk) error) error {
 
 // Damaged is the error of a snapshot that is not as it was written.
 func Damaged(format string, args ...any) error {
-	return errkind.New(errdefs.ErrDataLoss, "raft snapshot is damaged: "+format, args...)
+	return errkind.DataLoss("raft snapshot is damaged: "+format, args...)
 }
 
 type reader struct {

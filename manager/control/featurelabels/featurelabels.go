@@ -7,8 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/containerd/errdefs"
-
 	"skein/manager/api"
 	"skein/manager/api/alert"
 	"skein/manager/api/cronjob"
@@ -111,7 +109,7 @@ func CheckLevel(kind string, labels map[string]string, level uint32) error {
 			needed = api.LevelGates
 		}
 		if level < needed && Has(kind, key) {
-			return api.Errorf(errdefs.ErrFailedPrecondition, "label %.100q needs feature level %d, the cluster has %d: "+api.LevelAdvice, key, needed, level)
+			return api.LevelTooLow("label %.100q needs feature level %d, the cluster has %d", key, needed, level)
 		}
 	}
 	return nil

@@ -6,12 +6,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
 	"skein/manager/api/hostaddr"
 	"skein/manager/store"
+	"skein/runtime/errkind"
 )
 
 // checkAddresses refuses host addresses of ports that would not keep clients out.
@@ -20,11 +20,11 @@ func checkAddresses(c *store.Cluster, spec *swarm.ServiceSpec) error {
 		return nil
 	}
 	if keys, level := hostaddr.Keys(spec.Labels), c.GetFeatureLevel(); keys != nil && level < api.LevelGates {
-		return api.Errorf(errdefs.ErrFailedPrecondition, "service %s: a port with a host address (label %.100q) needs feature level %d, the cluster has %d: "+api.LevelAdvice,
+		return api.LevelTooLow("service %s: a port with a host address (label %.100q) needs feature level %d, the cluster has %d",
 			spec.Name, keys[0], api.LevelGates, level)
 	}
 	if keys := hostaddr.Unused(spec); len(keys) > 0 {
-		return api.Errorf(errdefs.ErrInvalidArgument, "service %s: label %.100q names no published port: want %s.PUBLISHED:TARGET/PROTOCOL, or remove the label with its port",
+		return errkind.Invalid("service %s: label %.100q names no published port: want %s.PUBLISHED:TARGET/PROTOCOL, or remove the label with its port",
 			spec.Name, keys[0], hostaddr.Label)
 	}
 	return nil

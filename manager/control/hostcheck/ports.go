@@ -4,12 +4,12 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
 	"skein/manager/dispatcher"
 	"skein/manager/store"
+	"skein/runtime/errkind"
 )
 
 // meshPorts are the ports that a spec publishes on every node.
@@ -50,7 +50,7 @@ func Ports(tx store.ReadTx, rec *api.ServiceRecord, spec *swarm.ServiceSpec, old
 func checkTunnelPorts(c *store.Cluster, name string, ports []swarm.PortConfig) error {
 	for _, p := range ports {
 		if n := p.PublishedPort; protocolOf(p) == "udp" && n != 0 && (n == c.GetDataPort() || n == api.CryptPort || n == api.CryptPort+1) {
-			return api.Errorf(errdefs.ErrConflict, "service %s: port %d/udp is one on which nodes exchange the packets of their containers: publish another port", name, n)
+			return errkind.Conflict("service %s: port %d/udp is one on which nodes exchange the packets of their containers: publish another port", name, n)
 		}
 	}
 	return nil
@@ -71,7 +71,7 @@ func checkPorts(name string, ports []swarm.PortConfig, hosts []dispatcher.NodeFa
 		}
 		for _, f := range hosts {
 			if u := holder(f, protocolOf(p), p.PublishedPort); u != nil {
-				return api.Errorf(errdefs.ErrConflict, "service %s: port %d/%s is already in use on node %s by %s: publish another port, or end that first",
+				return errkind.Conflict("service %s: port %d/%s is already in use on node %s by %s: publish another port, or end that first",
 					name, p.PublishedPort, protocolOf(p), f.Hostname, holderText(u))
 			}
 		}

@@ -12,6 +12,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/dispatcher"
 	"skein/manager/store"
+	"skein/runtime/errkind"
 )
 
 // OptionOverlap allows a subnet to which nodes have other routes: containers of the network do not reach what is there.
@@ -23,7 +24,7 @@ func Routes(c *store.Cluster, rec *api.NetworkRecord, subnets []netip.Prefix, ho
 		for _, p := range subnets {
 			for _, f := range hosts {
 				if r, err := overlapping(f, p); err == nil {
-					return api.Errorf(errdefs.ErrConflict, "network %s: subnet %s overlaps with the route to %s%s of node %s: choose another subnet, or set the label %s=allow if no container of the network has to reach what is there",
+					return errkind.Conflict("network %s: subnet %s overlaps with the route to %s%s of node %s: choose another subnet, or set the label %s=allow if no container of the network has to reach what is there",
 						rec.Name, p, r.Prefix, through(r), f.Hostname, OptionOverlap)
 				}
 			}

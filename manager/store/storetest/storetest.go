@@ -7,10 +7,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/containerd/errdefs"
-
 	"skein/manager/api"
 	"skein/manager/store"
+	"skein/runtime/errkind"
 	"skein/runtime/reason"
 )
 
@@ -49,7 +48,7 @@ func (l *Loopback) SetError(err error) {
 
 // ErrNoLeader is what proposals fail with when there is no leader.
 func ErrNoLeader() error {
-	return reason.NoLeader.Mark(api.Errorf(errdefs.ErrUnavailable, "the cluster has no leader"))
+	return reason.NoLeader.Mark(errkind.Unavailable("the cluster has no leader"))
 }
 
 // Propose implements store.Proposer.

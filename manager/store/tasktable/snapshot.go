@@ -6,10 +6,9 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/containerd/errdefs"
-
 	"skein/manager/allocator"
 	"skein/manager/api"
+	"skein/runtime/errkind"
 )
 
 // Snapshot is the tasks at one moment. It may be written out while the table changes.
@@ -43,7 +42,7 @@ type Loader struct {
 func NewLoader(t *Table, loaded func(Ref) error) *Loader { return &Loader{t: t, loaded: loaded} }
 
 func damaged(format string, args ...any) error {
-	return api.Errorf(errdefs.ErrDataLoss, "raft snapshot is damaged: "+format, args...)
+	return errkind.DataLoss("raft snapshot is damaged: "+format, args...)
 }
 
 // Record loads one task that WriteRecords wrote.

@@ -35,7 +35,7 @@ func (s *Server) needLevel() error {
 	if s.kept() {
 		return nil
 	}
-	return api.Errorf(errdefs.ErrFailedPrecondition, "the cluster keeps track of volumes from feature level %d: "+api.LevelAdvice, api.LevelDeploys)
+	return api.LevelTooLow("the cluster keeps track of volumes from feature level %d", api.LevelDeploys)
 }
 
 func (s *Server) list(ctx context.Context, r feature.Request) ([]volume.Volume, error) {

@@ -117,7 +117,7 @@ func readAll(ctx context.Context, f remotes.Fetcher, d ocispec.Descriptor) ([]by
 		return nil, err
 	}
 	if d.Digest.Algorithm().FromBytes(b) != d.Digest {
-		return nil, errkind.New(errdefs.ErrDataLoss, "document %s does not match its digest", d.Digest)
+		return nil, errkind.DataLoss("document %s does not match its digest", d.Digest)
 	}
 	return b, nil
 }

@@ -10,20 +10,17 @@ import (
 	"runtime/debug"
 	"time"
 
-	"github.com/containerd/errdefs"
 	bolt "go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
+
+	"skein/runtime/errkind"
 )
 
 // LockWait is how long to wait for a database: a daemon that just ended may still hold it.
 const LockWait = 5 * time.Second
 
 // ErrInUse says that a database was still locked after LockWait.
-var ErrInUse = errdefs.ErrFailedPrecondition.WithMessage("another process has it open: stop the other daemon or use another state directory")
-
-func lost(format string, a ...any) error {
-	return errdefs.ErrDataLoss.WithMessage(fmt.Sprintf(format, a...))
-}
+var ErrInUse = errkind.Precondition("another process has it open: stop the other daemon or use another state directory")
 
 // Check returns an error of kind errdefs.ErrDataLoss if a database cannot be read, or is missing although there are files that it
 // should know: they would be removed as leftovers, and the files of containers with them.
@@ -41,7 +38,7 @@ func Check(root string) error {
 		switch {
 		case errors.Is(err, fs.ErrNotExist) || err == nil && st.Size() == 0:
 			if db.used {
-				return lost("database %s is missing", path)
+				return errkind.DataLoss("database %s is missing", path)
 			}
 		case err != nil:
 			return err
@@ -69,12 +66,12 @@ func readThrough(path string) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if r := recover(); r != nil {
-			err = lost("database %s is damaged: %v", path, r)
+			err = errkind.DataLoss("database %s is damaged: %v", path, r)
 		}
 	}()
 	db, err := bolt.Open(path, 0o600, &bolt.Options{Timeout: LockWait, ReadOnly: true, PreLoadFreelist: true})
 	if errors.Is(err, bolterrors.ErrInvalid) || errors.Is(err, bolterrors.ErrChecksum) || errors.Is(err, bolterrors.ErrVersionMismatch) {
-		return lost("database %s is damaged: %v", path, err)
+		return errkind.DataLoss("database %s is damaged: %v", path, err)
 	}
 	if errors.Is(err, bolterrors.ErrTimeout) {
 		return ErrInUse

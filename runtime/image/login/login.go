@@ -10,8 +10,8 @@ import (
 
 	"github.com/containerd/containerd/v2/core/remotes/docker/auth"
 	remoteerrors "github.com/containerd/containerd/v2/core/remotes/errors"
-	"github.com/containerd/errdefs"
 
+	"skein/runtime/errkind"
 	"skein/runtime/image"
 )
 
@@ -50,7 +50,7 @@ func check(ctx context.Context, r *image.Remote, a image.Auth) (string, error) {
 			return "", present(ctx, r, req.Header.Get("Authorization"))
 		}
 	}
-	return "", errdefs.ErrNotImplemented.WithMessage(fmt.Sprintf("registry %s asks for a login of a kind that Skein does not know: %q", r.Name, resp.Header.Get("Www-Authenticate")))
+	return "", errkind.NotBuilt("registry %s asks for a login of a kind that Skein does not know: %q", r.Name, resp.Header.Get("Www-Authenticate"))
 }
 
 // token shows the credential to the registry's token server, and what it gives to the registry.
@@ -91,7 +91,7 @@ func token(ctx context.Context, r *image.Remote, a image.Auth, c auth.Challenge)
 func refused(r *image.Remote, err error) error {
 	var status remoteerrors.ErrUnexpectedStatus
 	if errors.As(err, &status) && (status.StatusCode == http.StatusUnauthorized || status.StatusCode == http.StatusForbidden || status.StatusCode == http.StatusBadRequest) {
-		return errdefs.ErrUnauthenticated.WithMessage(fmt.Sprintf("Get %q: unauthorized: incorrect username or password", r.URL("")))
+		return errkind.Unauthenticated("Get %q: unauthorized: incorrect username or password", r.URL(""))
 	}
 	return err
 }
@@ -124,7 +124,7 @@ func judge(resp *http.Response) error {
 	}
 	text := fmt.Sprintf("login attempt to %s failed with status: %s", resp.Request.URL, resp.Status)
 	if resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusForbidden {
-		return errdefs.ErrUnauthenticated.WithMessage(text)
+		return errkind.Unauthenticated("%s", text)
 	}
-	return errdefs.ErrUnavailable.WithMessage(text)
+	return errkind.Unavailable("%s", text)
 }

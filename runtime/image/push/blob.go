@@ -13,10 +13,10 @@ import (
 
 	"github.com/containerd/containerd/v2/core/content"
 	"github.com/containerd/containerd/v2/core/remotes/docker"
-	"github.com/containerd/errdefs"
 	"github.com/opencontainers/go-digest"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
+	"skein/runtime/errkind"
 	"skein/runtime/image"
 )
 
@@ -370,7 +370,7 @@ func (p *pusher) sendManifest(ctx context.Context, d ocispec.Descriptor, name st
 		}
 		if got := digest.Digest(resp.Header.Get("Docker-Content-Digest")); got != "" && got != d.Digest {
 			resp.Body.Close()
-			return false, errdefs.ErrDataLoss.WithMessage(fmt.Sprintf("registry %s made %s of it", p.remote.Name, got))
+			return false, errkind.DataLoss("registry %s made %s of it", p.remote.Name, got)
 		}
 		p.warnings = warnings(resp.Header)
 		return true, resp.Body.Close()

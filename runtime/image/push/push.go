@@ -19,6 +19,7 @@ import (
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 	"golang.org/x/sync/errgroup"
 
+	"skein/runtime/errkind"
 	"skein/runtime/image"
 )
 
@@ -65,7 +66,7 @@ func Tags(ctx context.Context, s image.Store, repository string) ([]string, erro
 		}
 	}
 	if len(out) == 0 {
-		return nil, missing("An image does not exist locally with the tag: %s", reference.FamiliarName(named))
+		return nil, errkind.NotFound("An image does not exist locally with the tag: %s", reference.FamiliarName(named))
 	}
 	slices.Sort(out)
 	return out, nil
@@ -158,7 +159,7 @@ func (p *pusher) target(ctx context.Context, named reference.Named) (ocispec.Des
 	}
 	img, err := p.Images.Get(ctx, name)
 	if errdefs.IsNotFound(err) {
-		return ocispec.Descriptor{}, missing("An image does not exist locally with the tag: %s", reference.FamiliarString(named))
+		return ocispec.Descriptor{}, errkind.NotFound("An image does not exist locally with the tag: %s", reference.FamiliarString(named))
 	}
 	return img.Target, err
 }
@@ -197,7 +198,7 @@ func (p *pusher) choose(ctx context.Context, target ocispec.Descriptor, platform
 			continue
 		}
 		if !images.IsIndexType(target.MediaType) {
-			return t, Result{}, missing("blob %s is neither on this node nor in the registry: pull the image again", m.Digest)
+			return t, Result{}, errkind.NotFound("blob %s is neither on this node nor in the registry: pull the image again", m.Digest)
 		}
 		t, d, err := p.variant(ctx, target, "")
 		return t, Result{Target: d, Index: &target}, err
@@ -229,7 +230,7 @@ func (p *pusher) variant(ctx context.Context, index ocispec.Descriptor, platform
 		fit = here
 	}
 	if len(fit) == 0 {
-		return tree{}, index, missing("image has no variant for %s on this node: pull or build it first", name)
+		return tree{}, index, errkind.NotFound("image has no variant for %s on this node: pull or build it first", name)
 	}
 	slices.SortStableFunc(fit, func(a, b variant) int {
 		switch {
@@ -241,11 +242,6 @@ func (p *pusher) variant(ctx context.Context, index ocispec.Descriptor, platform
 		return 0
 	})
 	return fit[0].tree, fit[0].manifest, nil
-}
-
-// missing is an error for what is not there, with docker's text.
-func missing(format string, a ...any) error {
-	return errdefs.ErrNotFound.WithMessage(fmt.Sprintf(format, a...))
 }
 
 // reporter passes progress on until the push ends. net/http may still read a body after its answer is there.

@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
 	"skein/manager/store"
+	"skein/runtime/errkind"
 	"skein/test/inproc/sim/check"
 )
 
@@ -188,7 +188,7 @@ func (m *manager) follow() {
 	})
 }
 
-var errUnknown = api.Errorf(errdefs.ErrUnavailable, "this manager lost the leadership meanwhile; whether it was done is unknown: look, then try again")
+var errUnknown = errkind.Unavailable("this manager lost the leadership meanwhile; whether it was done is unknown: look, then try again")
 
 // Propose implements store.Proposer: what a leader, or one that believes to be, gets as an answer.
 func (m *manager) Propose(ctx context.Context, txns []*api.Txn) (uint64, []error, error) {
@@ -197,7 +197,7 @@ func (m *manager) Propose(ctx context.Context, txns []*api.Txn) (uint64, []error
 		return 0, nil, err
 	}
 	if m.term == nil || !m.up {
-		return 0, nil, api.Errorf(errdefs.ErrUnavailable, "the cluster has no leader")
+		return 0, nil, errkind.Unavailable("the cluster has no leader")
 	}
 	if w.leader == m && w.log.depth < 2 && w.chance(0.1) {
 		w.log.depth++ // others are faster
@@ -218,7 +218,7 @@ func (m *manager) Propose(ctx context.Context, txns []*api.Txn) (uint64, []error
 		w.depose(m)
 		return 0, nil, errUnknown
 	case w.chance(0.005): // never sent
-		return 0, nil, api.Errorf(errdefs.ErrUnavailable, "this manager is overloaded: try again")
+		return 0, nil, errkind.Unavailable("this manager is overloaded: try again")
 	}
 	if n := w.cfg.Hooks.LoseAcked; n > 0 && !w.calm && w.r.IntN(n) == 0 {
 		return uint64(m.applied), make([]error, len(txns)), nil

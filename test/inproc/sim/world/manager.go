@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
@@ -15,6 +14,7 @@ import (
 	"skein/manager/loop"
 	"skein/manager/placement"
 	"skein/manager/store"
+	"skein/runtime/errkind"
 )
 
 // term is what a leader runs.
@@ -301,7 +301,7 @@ type group struct {
 
 func (g group) Linearize(context.Context) error {
 	if g.w.leader != g.m {
-		return api.Errorf(errdefs.ErrUnavailable, "read: this manager is not the leader")
+		return errkind.Unavailable("read: this manager is not the leader")
 	}
 	return nil
 }
