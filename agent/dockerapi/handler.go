@@ -16,6 +16,8 @@ import (
 
 	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/common"
+
+	"skein/runtime/reason"
 )
 
 // The range of API versions served: 1.<n>.
@@ -86,7 +88,9 @@ func New(cfg Config) http.Handler {
 			mux.Handle(rt.pattern, byPattern[rt.pattern])
 		}
 	}
-	mux.Handle("/", h.wrap(func(http.ResponseWriter, *http.Request) error { return errkind.NotFound("page not found") }))
+	mux.Handle("/", h.wrap(func(http.ResponseWriter, *http.Request) error {
+		return reason.NoRoute.Mark(errkind.NotFound("page not found"))
+	}))
 	return h.front(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		// A request whose rights were checked comes with its pattern and {id}, so its path is not read a second time.
 		next, checked := byPattern[r.Pattern]
@@ -180,7 +184,7 @@ func (h *handlers) fail(w http.ResponseWriter, r *http.Request, err error) {
 		}
 		panic(http.ErrAbortHandler)
 	}
-	code, text := statusOf(err)
+	code, failure := failureOf(err)
 	if code == http.StatusNotModified {
 		w.WriteHeader(code)
 		return
@@ -192,7 +196,7 @@ func (h *handlers) fail(w http.ResponseWriter, r *http.Request, err error) {
 		}
 		h.Logger.Log(r.Context(), level, "api request failed", "method", r.Method, "path", r.URL.Path, "status", code, "err", err)
 	}
-	_ = writeJSON(w, code, common.ErrorResponse{Message: text})
+	_ = writeJSON(w, code, failure)
 }
 
 // recover keeps one broken request from ending the daemon.

@@ -10,7 +10,6 @@ import (
 
 	"skein/agent/dockerapi/conns"
 
-	"github.com/moby/moby/api/types/common"
 	"github.com/moby/moby/api/types/jsonstream"
 	"github.com/moby/moby/api/types/registry"
 )
@@ -55,8 +54,8 @@ func Pull(w http.ResponseWriter, r *http.Request, pull func(*registry.AuthConfig
 
 // WriteError answers with the status of an error's kind, and its text.
 func WriteError(w http.ResponseWriter, err error) {
-	code, text := statusOf(err)
-	_ = writeJSON(w, code, common.ErrorResponse{Message: text})
+	code, failure := failureOf(err)
+	_ = writeJSON(w, code, failure)
 }
 
 // Upstream is a hijacked connection to another daemon.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"net/http"
 	"net/url"
-	"strings"
 	"time"
 
 	"github.com/containerd/errdefs"
@@ -54,9 +53,6 @@ func (h *handlers) networkPrune(w http.ResponseWriter, r *http.Request) error {
 
 // inUse tells refusals from trouble. Not found: somebody else was faster.
 func inUse(err error) bool {
-	if _, text := statusOf(err); strings.Contains(text, "in use") {
-		return true
-	}
 	kind := api.FromGRPC(err)
 	return errdefs.IsPermissionDenied(kind) || errdefs.IsConflict(kind) || errdefs.IsFailedPrecondition(kind) || errdefs.IsNotFound(kind)
 }

@@ -7,14 +7,13 @@ import (
 	"net/http"
 	"reflect"
 	"slices"
-	"strings"
 
-	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/runtime/errkind"
+	"skein/runtime/reason"
 )
 
 // maxFeatureBody is that of a project with its secrets and configs.
@@ -43,8 +42,8 @@ func askLeader(ctx context.Context, c *call) (any, error) {
 	default:
 		reply, err = m.Features.Write(ctx, req)
 	}
-	if errdefs.IsNotImplemented(err) && strings.Contains(err.Error(), api.Features_ServiceDesc.ServiceName) {
-		return nil, errkind.NotBuilt("the leader is of an older version: %s", api.LevelAdvice)
+	if api.ReasonOf(err).Code == reason.OldLeader {
+		return nil, reason.OldLeader.Mark(errkind.NotBuilt("the leader is of an older version: %s", api.LevelAdvice))
 	}
 	return json.RawMessage(reply.GetJson()), err
 }

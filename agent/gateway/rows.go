@@ -3,14 +3,18 @@ package gateway
 import (
 	"context"
 	"encoding/json"
+	"errors"
+	"net"
 	"net/http"
 	"slices"
+	"syscall"
 	"time"
 
 	"skein/agent/skeinapi"
 	"skein/manager/api"
 	"skein/manager/api/endpoint"
 	"skein/runtime/errkind"
+	"skein/runtime/reason"
 )
 
 const (
@@ -115,13 +119,25 @@ func (c *call) relayToNode(id string) error {
 	ctx, cancel := context.WithTimeout(c.r.Context(), nodeDial)
 	defer cancel()
 	conn, err := c.cluster.DialNode(ctx, id, addr)
-	switch {
-	case err == nil:
+	if err == nil {
 		return c.relay(conn, "node "+id, http.Header{authorHeader: {string(author)}})
-	case c.by() == endpoint.NodeInQuery:
-		return errkind.Unavailable("volume %s: no connection to its node at %s: %v", c.route.Ref, addr, err)
 	}
-	return errkind.Unavailable("no connection to %s: %v", addr, err)
+	failed := errkind.Unavailable("no connection to %s: %v", addr, err)
+	if c.by() == endpoint.NodeInQuery {
+		failed = errkind.Unavailable("volume %s: no connection to its node at %s: %v", c.route.Ref, addr, err)
+	}
+	return dialReason(err, addr).Mark(failed)
+}
+
+func dialReason(err error, addr string) reason.Reason {
+	op, _ := errors.AsType[*net.OpError](err)
+	switch {
+	case errors.Is(err, syscall.ECONNREFUSED):
+		return reason.ConnectionRefused.About(addr)
+	case op != nil && op.Op == "dial":
+		return reason.HostUnreachable.About(addr)
+	}
+	return reason.Of(err)
 }
 
 func listContainers(_ context.Context, c *call) ([]api.TaskContainer, error) {

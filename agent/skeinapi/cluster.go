@@ -13,6 +13,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/endpoint"
 	"skein/runtime/errkind"
+	"skein/runtime/reason"
 )
 
 // Member is what the node's membership does beyond Docker's verbs.
@@ -157,6 +158,7 @@ func (s *server) checkNet(ctx context.Context, r Request) ([]endpoint.NetCheckNo
 		for _, f := range n.GetDifferences() {
 			c.Differences = append(c.Differences, endpoint.NetDifference{
 				Table: f.GetTable(), Kind: f.GetKind(), Object: f.GetObject(), State: f.GetState(), Mended: f.GetMended(), Err: f.GetErr(),
+				Reason: reason.Decode(f.GetReason()),
 			})
 		}
 		out = append(out, c)

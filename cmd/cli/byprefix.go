@@ -12,6 +12,7 @@ import (
 
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
+	"skein/manager/api/printable"
 )
 
 // minPrefix is the length from which the beginning of an id is not typed by accident. A mistyped name of a letter or two is often such a
@@ -40,7 +41,7 @@ func guardPrefixes(d daemon.Client, cmd *cobra.Command, kind string, find finder
 			if err != nil || ref == name || !strings.HasPrefix(id, ref) { // the removal reports what is wrong
 				continue
 			}
-			fmt.Fprintln(cmd.ErrOrStderr(), output.Line(fmt.Sprintf("%.12s is the %s %s (id %.12s)", ref, kind, cmp.Or(name, "without a name"), id)))
+			fmt.Fprintln(cmd.ErrOrStderr(), printable.Line(fmt.Sprintf("%.12s is the %s %s (id %.12s)", ref, kind, cmp.Or(name, "without a name"), id)))
 			if !ask {
 				continue
 			}

@@ -23,8 +23,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
-	"skein/cmd/cli/output"
 	"skein/cmd/cli/verbs"
+	"skein/manager/api/printable"
 )
 
 // Main runs the command line of this process and returns its exit code. Extra are the verbs of the composition root; they get a context
@@ -116,7 +116,7 @@ func Run(ctx context.Context, root *cobra.Command, args []string, stderr io.Writ
 		return 128 + int(sig)
 	}
 	if text := err.Error(); text != "" {
-		fmt.Fprintln(stderr, output.Text(ourWords(hideQuotedValues(text))))
+		fmt.Fprintln(stderr, printable.Text(ourWords(hideQuotedValues(text))))
 	}
 	var st dockercli.StatusError
 	if errors.As(err, &st) && st.StatusCode != 0 {

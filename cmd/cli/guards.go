@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
-	"skein/cmd/cli/output"
 	"skein/cmd/cli/verbs"
+	"skein/manager/api/printable"
 )
 
 // addGuards wraps verbs that are complete otherwise.
@@ -62,7 +62,7 @@ func escapeOutput(docker *command.DockerCli, c *cobra.Command) {
 type escaped struct{ w io.Writer }
 
 func (e escaped) Write(p []byte) (int, error) {
-	_, err := io.WriteString(e.w, output.Text(string(p)))
+	_, err := io.WriteString(e.w, printable.Text(string(p)))
 	if err != nil {
 		return 0, err
 	}

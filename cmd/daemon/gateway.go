@@ -15,6 +15,9 @@ import (
 	"skein/agent/images"
 	"skein/agent/images/share"
 	"skein/agent/skeinapi"
+	"skein/manager/api/checkup"
+	"skein/manager/api/endpoint"
+	"skein/manager/diagnose"
 )
 
 // newGateway makes this node's API, Docker's routes and Skein's own, and puts the gateway in front of it.
@@ -50,17 +53,25 @@ func (d *daemon) newGateway() *gateway.Gateway {
 		Registry:   d.registry,
 		Version:    d.version,
 		Logger:     log,
-	})
-	checkup := machine.Checkup{
+	}, endpoint.Bind(endpoint.Why, why), endpoint.Bind(endpoint.Doctor, doctor))
+	self := machine.Checkup{
 		StateDir: d.cfg.StateDir, RunDir: d.cfg.RunDir, Reserve: d.cfg.reserve, Engine: d.engine.API(), Network: d.network.Driver, Cluster: d.cluster,
 	}
 	return gateway.New(gateway.Config{
 		API: docker, Handlers: own, Audit: d.logs, NameOf: d.objectName,
 		Hostname: d.cfg.Hostname, Emit: d.engine.Bus.ClusterEvent, ExecAuthor: d.engine.API().ExecAuthor, TaskOf: d.engine.API().TaskOf,
-		CheckVolumes: d.engine.Volumes.CheckStack, VerifyImage: verifying.Verify, Checkup: checkup.Answer,
+		CheckVolumes: d.engine.Volumes.CheckStack, VerifyImage: verifying.Verify, Checkup: self.Answer,
 		DialContainer: listeners.Inspect(d.engine.API().ContainerInspect).Dial,
 		Cluster:       d.cluster.ForGateway,
 	})
+}
+
+func why(ctx context.Context, r skeinapi.Request) (checkup.Answer, error) {
+	return diagnose.Why(ctx, diagnose.Through(r.Caller), r.Query.Get("name"))
+}
+
+func doctor(ctx context.Context, r skeinapi.Request) (checkup.Examination, error) {
+	return diagnose.Doctor(ctx, diagnose.Through(r.Caller), r.Query.Get("offline") == "true", r.Query.Get("bundle") == "true")
 }
 
 // serveAPI serves the socket, and --api-addr if there is one.

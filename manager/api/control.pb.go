@@ -2500,8 +2500,9 @@ type NetDifference struct {
 	Object        string                 `protobuf:"bytes,3,opt,name=object,proto3" json:"object,omitempty"`
 	State         string                 `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"` // missing, surplus, or in what it differs
 	Mended        bool                   `protobuf:"varint,5,opt,name=mended,proto3" json:"mended,omitempty"`
-	Err           string                 `protobuf:"bytes,6,opt,name=err,proto3" json:"err,omitempty"`    // why not
-	Peer          uint32                 `protobuf:"varint,7,opt,name=peer,proto3" json:"peer,omitempty"` // index of the node at the other end of a path; 0: it is about no path
+	Err           string                 `protobuf:"bytes,6,opt,name=err,proto3" json:"err,omitempty"`       // why not
+	Peer          uint32                 `protobuf:"varint,7,opt,name=peer,proto3" json:"peer,omitempty"`    // index of the node at the other end of a path; 0: it is about no path
+	Reason        string                 `protobuf:"bytes,8,opt,name=reason,proto3" json:"reason,omitempty"` // package reason
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2583,6 +2584,13 @@ func (x *NetDifference) GetPeer() uint32 {
 		return x.Peer
 	}
 	return 0
+}
+
+func (x *NetDifference) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
 }
 
 type RootCA struct {
@@ -3447,7 +3455,7 @@ const file_control_proto_rawDesc = "" +
 	"\x03err\x18\x05 \x01(\tR\x03err\x12\x1d\n" +
 	"\n" +
 	"took_nanos\x18\x06 \x01(\x03R\ttookNanos\x12\x16\n" +
-	"\x06mended\x18\a \x01(\rR\x06mended\"\xa5\x01\n" +
+	"\x06mended\x18\a \x01(\rR\x06mended\"\xbd\x01\n" +
 	"\rNetDifference\x12\x14\n" +
 	"\x05table\x18\x01 \x01(\tR\x05table\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x16\n" +
@@ -3455,7 +3463,8 @@ const file_control_proto_rawDesc = "" +
 	"\x05state\x18\x04 \x01(\tR\x05state\x12\x16\n" +
 	"\x06mended\x18\x05 \x01(\bR\x06mended\x12\x10\n" +
 	"\x03err\x18\x06 \x01(\tR\x03err\x12\x12\n" +
-	"\x04peer\x18\a \x01(\rR\x04peer\"#\n" +
+	"\x04peer\x18\a \x01(\rR\x04peer\x12\x16\n" +
+	"\x06reason\x18\b \x01(\tR\x06reason\"#\n" +
 	"\x06RootCA\x12\x19\n" +
 	"\bcert_pem\x18\x01 \x01(\fR\acertPem\"\xbd\x01\n" +
 	"\fIssueRequest\x12\x14\n" +

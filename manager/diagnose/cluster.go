@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"io"
+	"net/http"
 	"net/url"
 	"slices"
 	"strings"
@@ -20,6 +21,7 @@ import (
 	"skein/manager/api/certificate"
 	"skein/manager/api/checkup"
 	"skein/manager/api/cronjob"
+	"skein/manager/api/endpoint"
 	"skein/manager/api/route"
 	"skein/manager/api/volume"
 	"skein/runtime/reason"
@@ -34,6 +36,24 @@ const (
 
 // Source sends a GET to the API. Its errors have the kinds of package errdefs, and reasons. It is called concurrently.
 type Source func(ctx context.Context, path string) (io.ReadCloser, error)
+
+// Through returns the Source that sends its requests through a transport.
+func Through(transport http.RoundTripper) Source {
+	return func(ctx context.Context, path string) (io.ReadCloser, error) {
+		req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://skein"+path, nil)
+		if err != nil {
+			return nil, err
+		}
+		resp, err := transport.RoundTrip(req)
+		if err != nil {
+			return nil, err
+		}
+		if resp.StatusCode != http.StatusOK {
+			return nil, endpoint.ReadFailure(resp)
+		}
+		return resp.Body, nil
+	}
+}
 
 // cluster is what one question has read. The functions ask at their first call.
 type cluster struct {

@@ -12,6 +12,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/checkup"
+	"skein/manager/api/endpoint"
 	"skein/runtime/reason"
 )
 
@@ -52,17 +53,8 @@ func (p brokenPaths) blame(finding func(host, peers string) Finding) (found []Fi
 
 // checkNetworks reads "skein net check" and "skein net status".
 func (c *cluster) checkNetworks() (found []Finding) {
-	type node struct {
-		NodeID, Hostname, Err string
-		More                  int
-		Differences           []struct {
-			Table, Kind, Object, State string
-			Reason                     reason.Reason
-		}
-		Notes []string
-	}
 	tunnels, port, addr := brokenPaths{}, "", ""
-	for _, n := range list[node](c, "/skein/net/check") {
+	for _, n := range list[endpoint.NetCheckNode](c, endpoint.CheckNet.Path) {
 		host := cmp.Or(n.Hostname, n.NodeID)
 		if _, known := c.byID[n.NodeID]; n.Err != "" && (!known || c.report(n.NodeID).err == nil || unanswered(host, c.report(n.NodeID).err).Severity == checkup.Advice) {
 			found = append(found, about("node "+host, problem("network", readLog(host), "networks: %s", n.Err))...)
@@ -77,13 +69,13 @@ func (c *cluster) checkNetworks() (found []Finding) {
 				drift = append(drift, d.Kind+" "+d.Object+": "+d.State)
 			}
 		}
-		if count := len(drift) + n.More; count > 0 {
+		if count := len(drift) + int(n.More); count > 0 {
 			fix := run("skein net check --repair --node {}", n.NodeID).WithNote("The node also does that by itself within ten seconds. If it recurs, another program changes these.")
 			fix.Safe = "/skein/net/check?node=" + url.QueryEscape(n.NodeID)
 			found = append(found, about("node "+host, problem("network-drift", fix, "its kernel differs from the cluster's record of the networks (differences: %d)", count).With(slices.Compact(drift)...))...)
 		}
 	}
-	for _, n := range list[node](c, "/skein/net/status") {
+	for _, n := range list[endpoint.NetStatusRow](c, endpoint.GetNetStatus.Path) {
 		if len(n.Notes) > 0 {
 			fix := Fix{}.WithNote("Encrypted networks need /dev/net/tun, and UDP ports 51840 and 51841 open between the nodes.")
 			found = append(found, about("node "+n.Hostname, advice("encryption", fix, "%s", n.Notes[0]).With(n.Notes[1:]...))...)

@@ -73,6 +73,8 @@ const (
 
 // Why a request fails, or a route has a problem.
 const (
+	NoDaemon           Code = "no-daemon" // the client gets no answer
+	NoRoute            Code = "no-route"  // the daemon does not know the path
 	NoLeader           Code = "no-leader"
 	OldLeader          Code = "old-leader" // it does not know the call
 	OldNode            Code = "old-node"   // it does not answer the route for other nodes

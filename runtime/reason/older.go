@@ -88,6 +88,7 @@ var (
 	}
 	errorRules = []rule{
 		{UnknownToken, `the token is unknown`},
+		{NoRoute, `^page not found$`},
 		{NoLeader, `no leader`},
 		{OldLeader, `unknown (service|method .* for service) skein\.api\.v1\.Features`},
 		{OldNode, `is not answered for other nodes`},

@@ -31,9 +31,6 @@ func beyondTheClient(pkgs []pkg) (chains []string) {
 			return
 		}
 		for _, imp := range imports[last] {
-			if last == "skein/cmd/cli/diagnose" && imp == "skein/scheduler" { // until the diagnosis is on the managers
-				continue
-			}
 			follow(append(chain, imp)...)
 		}
 	}

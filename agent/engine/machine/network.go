@@ -11,6 +11,7 @@ import (
 	"skein/manager/api"
 	"skein/overlay"
 	"skein/overlay/link"
+	"skein/runtime/reason"
 )
 
 // Network answers for the node's network in the managers' words.
@@ -83,8 +84,10 @@ func (n Network) CheckNetworks(ctx context.Context, repair bool) (*api.NetCheckN
 		out.Err = err.Error()
 	}
 	for _, b := range blocked {
+		why := reason.Reason{Code: reason.TunnelBlocked, Name: netip.AddrPortFrom(b.Peer.Underlay, b.Port).String(), Node: b.Peer.Hostname}
 		out.Differences = append(out.Differences, &api.NetDifference{
 			Table: "paths", Kind: "tunnel", Object: fmt.Sprintf("%s (%s)", b.Peer.Hostname, b.Peer.Underlay), State: b.State(), Peer: b.Peer.Index,
+			Reason: why.Encode(),
 		})
 	}
 	return out, ctx.Err()

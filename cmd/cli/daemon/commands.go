@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/output"
+	"skein/manager/api/printable"
 )
 
 // ListCommand is "ls" for the array at a path.
@@ -47,7 +48,7 @@ func Complete[T any](c Client, path string, name func(T) string) cobra.Completio
 			return nil, cobra.ShellCompDirectiveError
 		}
 		for _, item := range list {
-			names = append(names, output.Line(name(item)))
+			names = append(names, printable.Line(name(item)))
 		}
 		return names, cobra.ShellCompDirectiveNoFileComp
 	}

@@ -7,7 +7,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"maps"
 	"net"
@@ -16,15 +15,15 @@ import (
 	"runtime"
 	"sync"
 
-	"github.com/containerd/errdefs/pkg/errhttp"
 	"github.com/docker/cli/cli/command"
 	"github.com/docker/cli/cli/flags"
 	"github.com/docker/cli/cli/version"
-	"github.com/moby/moby/api/types/common"
 	"github.com/spf13/cobra"
 
 	"skein/manager/api/account"
+	"skein/manager/api/endpoint"
 	"skein/runtime/errkind"
+	"skein/runtime/reason"
 )
 
 // MaxAnswer bounds what a daemon may send as one JSON value.
@@ -110,12 +109,12 @@ func (c Client) Request(cmd *cobra.Command, method, path string, header http.Hea
 	case err != nil && cmd.Context().Err() != nil:
 		return nil, cmd.Context().Err() // by a signal
 	case err != nil:
-		return nil, errors.New(CannotConnect(client.DaemonHost(), err.Error()))
+		return nil, reason.NoDaemon.Mark(errors.New(CannotConnect(client.DaemonHost(), err.Error())))
 	case resp.StatusCode/100 == 2 || resp.StatusCode == http.StatusSwitchingProtocols:
 		return resp.Body, nil
 	}
-	defer resp.Body.Close()
-	return nil, refusal(client.DaemonHost(), resp)
+	err = endpoint.ReadFailure(resp)
+	return nil, errkind.Reword(err, "Error response from daemon: %v", err)
 }
 
 func encode(body any) (content io.Reader, contentType string, err error) {
@@ -140,16 +139,4 @@ func (i input) Read(p []byte) (int, error) {
 		err = inputError{err}
 	}
 	return n, err
-}
-
-func refusal(host string, resp *http.Response) error {
-	var e common.ErrorResponse
-	err := json.NewDecoder(io.LimitReader(resp.Body, MaxAnswer)).Decode(&e)
-	switch {
-	case err != nil || e.Message == "":
-		return fmt.Errorf("the daemon at %s answered %s", host, resp.Status)
-	case resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusForbidden:
-		return errkind.Denied("Error response from daemon: %s", e.Message)
-	}
-	return errkind.New(errhttp.ToNative(resp.StatusCode), "Error response from daemon: %s", e.Message)
 }

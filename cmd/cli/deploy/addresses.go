@@ -13,10 +13,10 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 	"github.com/moby/moby/client"
 
-	"skein/cmd/cli/output"
 	"skein/manager/api"
 	"skein/manager/api/certificate"
 	"skein/manager/api/hostaddr"
+	"skein/manager/api/printable"
 	"skein/manager/api/route"
 )
 
@@ -64,7 +64,7 @@ func printAddresses(to io.Writer, services []swarm.Service, certificates []certi
 			list = append(list[:maxAddresses-1], fmt.Sprintf("and %d more", n-maxAddresses+1))
 		}
 		for _, address := range list {
-			fmt.Fprintf(w, "  %s\t%s\n", output.Line(s.Spec.Name), output.Line(address))
+			fmt.Fprintf(w, "  %s\t%s\n", printable.Line(s.Spec.Name), printable.Line(address))
 		}
 	}
 }

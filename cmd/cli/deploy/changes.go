@@ -7,8 +7,8 @@ import (
 	"regexp"
 	"strings"
 
-	"skein/cmd/cli/output"
 	"skein/cmd/cli/volumes"
+	"skein/manager/api/printable"
 	"skein/manager/api/project"
 )
 
@@ -38,16 +38,16 @@ func printChanges(w io.Writer, changes []project.Change) {
 	digest := regexp.MustCompile(`(@sha256:[0-9a-f]{12})[0-9a-f]{52}`)
 	value := func(s string) string { return cmp.Or(digest.ReplaceAllString(s, "$1"), "(none)") }
 	for _, c := range changes {
-		fmt.Fprintln(w, cmp.Or(signs[c.Action], "~"), c.Kind, output.Line(c.Name))
+		fmt.Fprintln(w, cmp.Or(signs[c.Action], "~"), c.Kind, printable.Line(c.Name))
 		for _, f := range c.Fields {
 			path := strings.TrimPrefix(f.Path, "TaskTemplate.")
 			if !strings.HasPrefix(path, "ContainerSpec.Labels") { // the service has labels too
 				path = strings.TrimPrefix(path, "ContainerSpec.")
 			}
-			fmt.Fprintln(w, output.Line(fmt.Sprintf("    %s: %s → %s", path, value(f.Old), value(f.New))))
+			fmt.Fprintln(w, printable.Line(fmt.Sprintf("    %s: %s → %s", path, value(f.Old), value(f.New))))
 		}
 		for _, t := range c.Tasks {
-			fmt.Fprintln(w, output.Line(taskLine(t)))
+			fmt.Fprintln(w, printable.Line(taskLine(t)))
 		}
 	}
 }

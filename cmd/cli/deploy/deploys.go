@@ -10,6 +10,7 @@ import (
 
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
+	"skein/manager/api/printable"
 	"skein/manager/api/project"
 )
 
@@ -24,7 +25,7 @@ func deployTable() output.Table[project.Deploy] {
 func cells(d project.Deploy) []string {
 	took, comment := "", d.Message
 	if !d.Ended.IsZero() {
-		took = output.Duration(d.Ended.Sub(d.Started))
+		took = printable.Duration(d.Ended.Sub(d.Started))
 	}
 	if d.Cause != nil {
 		if comment != "" {
@@ -35,7 +36,7 @@ func cells(d project.Deploy) []string {
 	if r := []rune(comment); len(r) > 100 {
 		comment = string(r[:99]) + "…"
 	}
-	return []string{string(d.State), output.Time(d.Started), took, d.Author, d.Source, comment}
+	return []string{string(d.State), printable.Time(d.Started), took, d.Author, d.Source, comment}
 }
 
 func completeStacks(c daemon.Client) cobra.CompletionFunc {
@@ -104,7 +105,7 @@ func cancelCommand(c daemon.Client) *cobra.Command {
 				err = c.Ask(cmd, http.MethodPost, deployPath(d.ID)+"/cancel", nil, nil)
 			}
 			if err == nil {
-				_, err = fmt.Fprintln(cmd.OutOrStdout(), output.Line(d.ID))
+				_, err = fmt.Fprintln(cmd.OutOrStdout(), printable.Line(d.ID))
 			}
 			return err
 		},

@@ -9,9 +9,9 @@ import (
 	"github.com/sirupsen/logrus"
 	"github.com/spf13/cobra"
 
-	"skein/cmd/cli/output"
 	"skein/cmd/cli/stack"
 	"skein/manager/api"
+	"skein/manager/api/printable"
 	"skein/manager/api/project"
 	builder "skein/runtime/build/client"
 )
@@ -110,5 +110,5 @@ func (seen loaderWarnings) Format(e *logrus.Entry) ([]byte, error) {
 		return nil, nil
 	}
 	seen[e.Message] = true
-	return fmt.Appendln(nil, "warning:", output.Text(e.Message)), nil
+	return fmt.Appendln(nil, "warning:", printable.Text(e.Message)), nil
 }

@@ -12,6 +12,7 @@ import (
 
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
+	"skein/manager/api/printable"
 	"skein/manager/api/project"
 )
 
@@ -44,8 +45,8 @@ func historyCommand(c daemon.Client) *cobra.Command {
 		}
 		var s project.Stack
 		if err = c.Get(cmd, "/skein/stacks/"+url.PathEscape(args[0]), &s); s.Lock != nil {
-			line := fmt.Sprintf("Locked by %s %s: %s", s.Lock.Author, output.Time(s.Lock.Time), s.Lock.Message)
-			fmt.Fprintf(cmd.OutOrStdout(), "\n%s\n", output.Line(strings.TrimSuffix(line, ": ")))
+			line := fmt.Sprintf("Locked by %s %s: %s", s.Lock.Author, printable.Time(s.Lock.Time), s.Lock.Message)
+			fmt.Fprintf(cmd.OutOrStdout(), "\n%s\n", printable.Line(strings.TrimSuffix(line, ": ")))
 		}
 		return err
 	}

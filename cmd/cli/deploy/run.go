@@ -15,6 +15,7 @@ import (
 
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
+	"skein/manager/api/printable"
 	"skein/manager/api/project"
 	"skein/manager/api/redact"
 )
@@ -107,7 +108,7 @@ func (r *run) warn(warnings []string) {
 	for _, text := range warnings {
 		if !r.warned[text] {
 			r.warned[text] = true
-			fmt.Fprintln(r.cmd.ErrOrStderr(), output.Text(text))
+			fmt.Fprintln(r.cmd.ErrOrStderr(), printable.Text(text))
 		}
 	}
 }
@@ -120,7 +121,7 @@ func (r *run) result(object any, id string) (err error) {
 	case r.format != "table":
 		err = output.Table[any]{Header: []string{"ID"}, Row: func(any) []string { return []string{id} }}.Print(w, &output.Options{Format: r.format}, []any{object})
 	case r.quiet:
-		_, err = fmt.Fprintln(w, output.Line(id))
+		_, err = fmt.Fprintln(w, printable.Line(id))
 	}
 	return err
 }
@@ -142,7 +143,7 @@ func (r *run) persist(method, path string, body, into any) error {
 			return ctx.Err()
 		case since.IsZero():
 			since = time.Now()
-			fmt.Fprintf(r.cmd.ErrOrStderr(), "%s\nTrying again for up to %v.\n", output.Text(err.Error()), outageLimit)
+			fmt.Fprintf(r.cmd.ErrOrStderr(), "%s\nTrying again for up to %v.\n", printable.Text(err.Error()), outageLimit)
 		case time.Since(since) > outageLimit:
 			return err
 		}

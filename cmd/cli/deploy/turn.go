@@ -11,7 +11,7 @@ import (
 
 	"github.com/containerd/errdefs"
 
-	"skein/cmd/cli/output"
+	"skein/manager/api/printable"
 	"skein/manager/api/project"
 )
 
@@ -82,7 +82,7 @@ func (p place) await(turn project.Turn) (project.Turn, error) {
 	for said := ""; !turn.Come(); {
 		what := fmt.Sprintf("%d before it in line", turn.Ahead)
 		if turn.Busy {
-			what = fmt.Sprintf("deploy %s is in progress, with %s", output.Line(turn.Latest), what)
+			what = fmt.Sprintf("deploy %s is in progress, with %s", printable.Line(turn.Latest), what)
 		}
 		if time.Since(p.since) >= p.waitTurn {
 			return turn, fmt.Errorf("stack %s: this deploy has not got its turn within %v: %s. Nothing was changed; give --wait-turn more time", p.stack, p.waitTurn, what)

@@ -15,8 +15,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
-	"skein/cmd/cli/output"
 	"skein/cmd/cli/stack"
+	"skein/manager/api/printable"
 	"skein/manager/api/project"
 )
 
@@ -85,7 +85,7 @@ func (u *updater) ServiceUpdate(ctx context.Context, id string, o client.Service
 	}
 	if task := &o.Spec.TaskTemplate; o.QueryRegistry {
 		if err := (stack.Images{}).Pin(ctx, u, task, task.ContainerSpec.Image, o.EncodedRegistryAuth); err != nil {
-			fmt.Fprintln(u.run.cmd.ErrOrStderr(), "warning:", output.Line(err.Error()))
+			fmt.Fprintln(u.run.cmd.ErrOrStderr(), "warning:", printable.Line(err.Error()))
 		}
 	}
 	if err := u.run.post(u.run.shown("/skein/updates/"+id+"/plan"), o.Spec, &u.plan); err != nil {

@@ -9,7 +9,7 @@ import (
 
 	dockercli "github.com/docker/cli/cli"
 
-	"skein/cmd/cli/output"
+	"skein/manager/api/printable"
 	"skein/manager/api/project"
 )
 
@@ -48,11 +48,11 @@ func (r *run) follow(d project.Deploy, v *view, enough func(project.Deploy) bool
 }
 
 func goesOn(w io.Writer, d project.Deploy) {
-	fmt.Fprintf(w, "Deploy %s has no verdict yet. To wait for it: skein deploy attach %[1]s\n", output.Line(d.ID))
+	fmt.Fprintf(w, "Deploy %s has no verdict yet. To wait for it: skein deploy attach %[1]s\n", printable.Line(d.ID))
 }
 
 func conclude(w io.Writer, d project.Deploy) error {
-	headline := fmt.Sprintf("Deploy %s %s after %s", output.Line(d.ID), d.State, output.Duration(d.Ended.Sub(d.Started)))
+	headline := fmt.Sprintf("Deploy %s %s after %s", printable.Line(d.ID), d.State, printable.Duration(d.Ended.Sub(d.Started)))
 	if d.State != project.Succeeded {
 		return failure(headline, d.Verdict)
 	}
@@ -65,21 +65,21 @@ func failure(headline string, v project.Verdict) error {
 	var b strings.Builder
 	b.WriteString(headline)
 	if c := v.Cause; c != nil {
-		b.WriteString(": " + output.Line(c.Message))
+		b.WriteString(": " + printable.Line(c.Message))
 		var code string
 		if c.ExitCode != nil {
 			code = fmt.Sprint(*c.ExitCode)
 		}
 		for _, row := range [][2]string{{"service", c.Service}, {"task", c.Task}, {"node", c.Node}, {"exit code", code}, {"no log", c.LogsError}} {
 			if row[1] != "" {
-				fmt.Fprintf(&b, "\n  %-10s %s", row[0]+":", output.Line(row[1]))
+				fmt.Fprintf(&b, "\n  %-10s %s", row[0]+":", printable.Line(row[1]))
 			}
 		}
 		if len(c.Logs) > 0 {
 			b.WriteString("\n  end of its log:")
 		}
 		for _, line := range c.Logs {
-			b.WriteString("\n  | " + output.Line(strings.ReplaceAll(line, "\t", "    ")))
+			b.WriteString("\n  | " + printable.Line(strings.ReplaceAll(line, "\t", "    ")))
 		}
 	}
 	return dockercli.StatusError{Status: b.String(), StatusCode: v.State.ExitCode()}
@@ -103,7 +103,7 @@ func (v *view) show(d project.Deploy) {
 	}
 	v.warn(d.Warnings)
 	for ; v.seenEvents < len(d.Events); v.seenEvents++ {
-		fmt.Fprintln(v.events, output.Line(d.Events[v.seenEvents].Message))
+		fmt.Fprintln(v.events, printable.Line(d.Events[v.seenEvents].Message))
 	}
 	width := 0
 	for _, p := range d.Services {
@@ -118,7 +118,7 @@ func (v *view) show(d project.Deploy) {
 			continue
 		}
 		v.seen[p.Name], v.seenAt[p.Name] = p, time.Now()
-		fmt.Fprintf(v.progress, "  %-*s  %s\n", width, output.Line(p.Name), output.Line(describe(p)))
+		fmt.Fprintf(v.progress, "  %-*s  %s\n", width, printable.Line(p.Name), printable.Line(describe(p)))
 	}
 }
 

@@ -1,8 +1,7 @@
-// Package doctor has the commands "skein doctor" and "skein why". Package diagnose has their checks.
+// Package doctor has the commands "skein doctor" and "skein why". The daemon makes their checks, in manager/diagnose.
 package doctor
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -17,7 +16,10 @@ import (
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
 	"skein/manager/api/checkup"
-	"skein/manager/diagnose"
+	"skein/manager/api/endpoint"
+	"skein/manager/api/printable"
+	"skein/runtime/errkind"
+	"skein/runtime/reason"
 )
 
 // Command is "skein doctor".
@@ -32,11 +34,10 @@ func Command(d daemon.Client) *cobra.Command {
 	offline := cmd.Flags().Bool("offline", false, "Do not ask registries whether images can be pulled")
 	bundle := cmd.Flags().String("bundle", "", "Write a report for support to this new `file`, without secrets, logs or environment values")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		src, err := source(cmd, d)
-		if err := errors.Join(err, findingTable.Print(io.Discard, o, nil)); err != nil { // refuses wrong flags before anything is done
+		if err := findingTable.Print(io.Discard, o, nil); err != nil { // refuses wrong flags before anything is done
 			return err
 		}
-		e, err := diagnose.Doctor(cmd.Context(), src, *offline, *bundle != "")
+		e, err := examine(cmd, d, *offline, *bundle != "")
 		if err != nil {
 			return err
 		}
@@ -44,15 +45,12 @@ func Command(d daemon.Client) *cobra.Command {
 			if err := writeBundle(*bundle, e.Bundle); err != nil {
 				return fmt.Errorf("--bundle wants a new file: %w", err)
 			}
-			fmt.Fprintf(cmd.ErrOrStderr(), "Wrote %s. It has names and addresses: read it before you send it.\n", output.Line(*bundle))
+			fmt.Fprintf(cmd.ErrOrStderr(), "Wrote %s. It has names and addresses: read it before you send it.\n", printable.Line(*bundle))
 		}
 		found, _ := findingTable.Filter(o, e.Findings)
 		if *fix {
 			post := func(path string) error { return d.Ask(cmd, http.MethodPost, path, nil, nil) }
-			found, err = mend(found, post, func() []checkup.Finding {
-				e, _ := diagnose.Doctor(cmd.Context(), src, *offline, false)
-				return e.Findings
-			})
+			found, err = mend(found, post, func() (checkup.Examination, error) { return examine(cmd, d, *offline, false) })
 			found, _ = findingTable.Filter(o, found)
 		}
 		if o.IsTable() {
@@ -65,17 +63,26 @@ func Command(d daemon.Client) *cobra.Command {
 	return cmd
 }
 
-func source(cmd *cobra.Command, d daemon.Client) (diagnose.Source, error) {
-	cli, err := d.Docker(cmd)
-	if err != nil {
-		return nil, err
+func examine(cmd *cobra.Command, d daemon.Client, offline, bundle bool) (e checkup.Examination, err error) {
+	err = d.Get(cmd, fmt.Sprintf("%s?offline=%t&bundle=%t", endpoint.Doctor.Path, offline, bundle), &e)
+	switch {
+	case reason.Is(err, reason.NoDaemon):
+		e.Findings = []checkup.Finding{checkup.NoDaemon(err)}
+	case reason.Is(err, reason.UnknownToken):
+		e.Findings = []checkup.Finding{checkup.RefusedToken(err)}
+	default:
+		return e, orOlder(err)
 	}
-	cli.Client() // it connects at first use, which must not be concurrent
-	return func(ctx context.Context, path string) (io.ReadCloser, error) {
-		bounded := *cmd
-		bounded.SetContext(ctx)
-		return d.Request(&bounded, http.MethodGet, path, nil, nil)
-	}, nil
+	e.Bundle, err = json.Marshal(e)
+	return e, err
+}
+
+// orOlder explains the refusal of a daemon that does not have the route.
+func orOlder(err error) error {
+	if reason.Is(err, reason.NoRoute) {
+		return errkind.NotBuilt("the daemon is of an older version: upgrade and restart it, or ask it with the skein of its version")
+	}
+	return err
 }
 
 func verdict(found []checkup.Finding, err error) error {
@@ -86,7 +93,7 @@ func verdict(found []checkup.Finding, err error) error {
 }
 
 // mend applies the safe fixes and looks again. Findings that they removed are returned as done.
-func mend(found []checkup.Finding, post func(path string) error, again func() []checkup.Finding) (_ []checkup.Finding, failed error) {
+func mend(found []checkup.Finding, post func(path string) error, again func() (checkup.Examination, error)) (_ []checkup.Finding, failed error) {
 	var tried []checkup.Finding
 	for _, f := range found {
 		if f.Fix.Safe == "" {
@@ -99,7 +106,11 @@ func mend(found []checkup.Finding, post func(path string) error, again func() []
 		}
 	}
 	if len(tried) > 0 {
-		found = again()
+		e, err := again()
+		if err != nil {
+			return found, errors.Join(failed, err)
+		}
+		found = e.Findings
 	}
 	for _, f := range tried {
 		if f.Fix.Done = !slices.ContainsFunc(found, func(o checkup.Finding) bool { return o.Fix.Safe == f.Fix.Safe }); f.Fix.Done {

@@ -29,7 +29,9 @@ func TestFixAndExitCode(t *testing.T) {
 		{before: list{safe}, refusal: io.EOF, posts: 1, fails: true, prints: "PROBLEM"},
 	} {
 		posts := 0
-		found, err := mend(c.before, func(string) error { posts++; return c.refusal }, func() list { return c.after })
+		found, err := mend(c.before, func(string) error { posts++; return c.refusal }, func() (checkup.Examination, error) {
+			return checkup.Examination{Findings: c.after}, nil
+		})
 		var b strings.Builder
 		_ = printFindings(&b, found)
 		if err = verdict(found, err); posts != c.posts || (err != nil) != c.fails || !strings.Contains(b.String(), c.prints) {

@@ -7,6 +7,7 @@ import (
 
 	"skein/cmd/cli/output"
 	"skein/manager/api/checkup"
+	"skein/manager/api/printable"
 )
 
 // findingTable serves --filter, --quiet and --format. People get printFindings, which cuts nothing.
@@ -23,7 +24,7 @@ func printFindings(w io.Writer, found []checkup.Finding) error {
 	lines := func(prefix string, texts ...string) {
 		for _, text := range texts {
 			if text != "" {
-				b.WriteString(output.Line(prefix+text) + "\n")
+				b.WriteString(printable.Line(prefix+text) + "\n")
 			}
 		}
 	}

@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"fmt"
+	"net/url"
 	"strings"
 
 	"github.com/moby/moby/api/types/swarm"
@@ -9,7 +10,10 @@ import (
 
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
-	"skein/manager/diagnose"
+	"skein/manager/api/checkup"
+	"skein/manager/api/endpoint"
+	"skein/manager/api/printable"
+	"skein/runtime/reason"
 )
 
 // WhyCommand is "skein why".
@@ -29,11 +33,11 @@ func WhyCommand(d daemon.Client) *cobra.Command {
 	}
 	o := output.ListFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		src, err := source(cmd, d)
-		if err != nil {
-			return err
+		var a checkup.Answer
+		err := orOlder(d.Get(cmd, endpoint.Why.Path+"?name="+url.QueryEscape(args[0]), &a))
+		if reason.Is(err, reason.UnknownToken) {
+			a, err = checkup.Answer{Kind: "cluster", State: "does not answer", Findings: []checkup.Finding{checkup.RefusedToken(err)}}, nil
 		}
-		a, err := diagnose.Why(cmd.Context(), src, args[0])
 		if err == nil {
 			a.Findings, err = findingTable.Filter(o, a.Findings)
 		}
@@ -44,9 +48,9 @@ func WhyCommand(d daemon.Client) *cobra.Command {
 		if !o.IsTable() {
 			return verdict(a.Findings, findingTable.Print(w, o, a.Findings))
 		}
-		fmt.Fprintln(w, output.Line(strings.TrimSpace(a.Kind+" "+a.Name)+": "+a.State))
+		fmt.Fprintln(w, printable.Line(strings.TrimSpace(a.Kind+" "+a.Name)+": "+a.State))
 		for _, d := range a.Decisions {
-			fmt.Fprintf(w, "  %s: %s\n", output.Time(d.Time), output.Line(d.Reason))
+			fmt.Fprintf(w, "  %s: %s\n", printable.Time(d.Time), printable.Line(d.Reason))
 		}
 		fmt.Fprintln(w)
 		if err = printFindings(w, a.Findings); len(a.Findings) == 0 && a.Kind != "node" {

@@ -11,6 +11,7 @@ import (
 	"github.com/docker/cli/templates"
 	"github.com/spf13/cobra"
 
+	"skein/manager/api/printable"
 	"skein/manager/api/redact"
 )
 
@@ -109,7 +110,7 @@ func (o *Options) print(w io.Writer, header []string, rows []row, indentJSON boo
 
 func printIDs(w io.Writer, rows []row) error {
 	for _, r := range rows {
-		if _, err := fmt.Fprintln(w, Line(r.id)); err != nil {
+		if _, err := fmt.Fprintln(w, printable.Line(r.id)); err != nil {
 			return err
 		}
 	}
@@ -134,7 +135,7 @@ func printTable(w io.Writer, header []string, rows []row) error {
 	for _, r := range rows {
 		var cells []string
 		for _, cell := range r.cells {
-			cells = append(cells, Line(cell))
+			cells = append(cells, printable.Line(cell))
 		}
 		fmt.Fprintln(tw, strings.Join(cells, "\t"))
 	}
@@ -156,10 +157,10 @@ func printTemplate(w io.Writer, format string, rows []row) error {
 		return fmt.Errorf("--format: %w; --format json shows the fields", err)
 	}
 	if !aligned {
-		_, err = io.WriteString(w, Text(b.String()))
+		_, err = io.WriteString(w, printable.Text(b.String()))
 		return err
 	}
 	tw := columns(w)
-	fmt.Fprint(tw, Text(b.String()))
+	fmt.Fprint(tw, printable.Text(b.String()))
 	return tw.Flush()
 }

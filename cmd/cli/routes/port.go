@@ -14,7 +14,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 	"github.com/moby/moby/client"
 
-	"skein/cmd/cli/output"
+	"skein/manager/api/printable"
 	"skein/manager/api/route"
 	"skein/manager/api/runflags"
 )
@@ -42,7 +42,7 @@ func (c PortChooser) Set(ctx context.Context, spec *swarm.ServiceSpec, before sw
 		var err error
 		if ports, err = c.exposedByImage(ctx, spec.TaskTemplate.ContainerSpec.Image); err != nil {
 			fmt.Fprintf(c.Warnings, "warning: the routes of service %s lead to port %d, because its image's EXPOSE cannot be read; name their port: %s\n",
-				output.Line(spec.Name), route.HTTPPort, output.Line(strings.TrimPrefix(err.Error(), "Error response from daemon: ")))
+				printable.Line(spec.Name), route.HTTPPort, printable.Line(strings.TrimPrefix(err.Error(), "Error response from daemon: ")))
 		}
 	}
 	if len(ports) == 1 {

@@ -9,11 +9,8 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/containerd/errdefs"
-	"github.com/containerd/errdefs/pkg/errhttp"
-	"github.com/moby/moby/api/types/common"
-
 	"skein/manager/api/account"
+	"skein/manager/api/endpoint"
 	"skein/runtime/errkind"
 )
 
@@ -29,7 +26,7 @@ var (
 		"/skein/alerts", "/skein/audit", "/skein/canaries", "/skein/certificates", "/skein/configs/{id}/versions", "/skein/containers", "/skein/cron",
 		"/skein/cron/{id}", "/skein/decisions", "/skein/deploys", "/skein/deploys/{id}", "/skein/images", "/skein/load", "/skein/net/status", "/skein/routes",
 		"/skein/secrets/{id}/versions", "/skein/series", "/skein/services/{id}/revisions", "/skein/stacks/{id}/diff", "/skein/updates/{id}",
-		"/skein/volumes/{id}/files", "/skein/volumes/{id}/file", "/skein/whoami", "/skein/logs",
+		"/skein/volumes/{id}/files", "/skein/volumes/{id}/file", "/skein/whoami", "/skein/logs", "/skein/why",
 	}
 	writes = []string{
 		"/services/{id}/update", "/nodes/{id}/update", "/containers/{id}/start", "/containers/{id}/stop", "/containers/{id}/restart",
@@ -58,14 +55,7 @@ func (s *server) ask(ctx context.Context, method, path string, header http.Heade
 	if resp.StatusCode < http.StatusMultipleChoices || resp.StatusCode == http.StatusNotModified {
 		return resp.Body, nil
 	}
-	defer resp.Body.Close()
-	var e common.ErrorResponse
-	_ = json.NewDecoder(io.LimitReader(resp.Body, maxJSON)).Decode(&e) // else the status speaks
-	kind := errhttp.ToNative(resp.StatusCode)
-	if resp.StatusCode == http.StatusUnauthorized { // to the page that would mean its own session
-		kind = errdefs.ErrPermissionDenied
-	}
-	return nil, errkind.New(kind, "%s", cmp.Or(e.Message, resp.Status))
+	return nil, endpoint.ReadFailure(resp) // never 401, which to the page would mean its own session
 }
 
 func (s *server) get(ctx context.Context, path string, into any) error {

@@ -80,7 +80,6 @@ func (s *server) routes() map[string]handler {
 		"GET /session":       describe,
 		"GET /terminal/{id}": socket(s.terminal),
 		"GET /changes":       socket(s.changes),
-		"GET /why":           s.why,
 		"POST /pin":          s.pin,
 		"POST /pull":         s.pull,
 		"POST /builds":       s.build,

@@ -17,6 +17,7 @@ import (
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
 	"skein/manager/api"
+	"skein/manager/api/printable"
 )
 
 const help = `Install RELEASE, the directory of a release or a skein binary, on one node after the other: managers first, the leader last of them.
@@ -127,7 +128,7 @@ func (o *options) run(c daemon.Client, cmd *cobra.Command, path string) error {
 	}
 	fmt.Fprintf(out, "Done: these nodes run version %s.\n", release.Version)
 	if !s.risesAt.IsZero() {
-		fmt.Fprintf(out, "The way back closes %s, and new features wait for that. To have them now: skein swarm upgrade --finish\n", output.Time(s.risesAt))
+		fmt.Fprintf(out, "The way back closes %s, and new features wait for that. To have them now: skein swarm upgrade --finish\n", printable.Time(s.risesAt))
 	}
 	return nil
 }

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"skein/cmd/cli/output"
+	"skein/manager/api/printable"
 )
 
 //go:embed node.sh
@@ -88,7 +88,7 @@ func run(ctx context.Context, cmd *exec.Cmd) (string, error) {
 	var stdout, stderr tail
 	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &stdout, &stderr, time.Second
 	if err := cmd.Run(); err != nil && err != exec.ErrWaitDelay { // which is a success whose child lives on
-		return "", fmt.Errorf("%w: %s", cmp.Or(ctx.Err(), err), output.Text(cmp.Or(stderr.String(), stdout.String(), "no output")))
+		return "", fmt.Errorf("%w: %s", cmp.Or(ctx.Err(), err), printable.Text(cmp.Or(stderr.String(), stdout.String(), "no output")))
 	}
 	return stdout.String(), nil
 }

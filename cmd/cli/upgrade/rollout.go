@@ -6,7 +6,7 @@ import (
 	"io"
 	"time"
 
-	"skein/cmd/cli/output"
+	"skein/manager/api/printable"
 )
 
 // pollInterval is how often the cluster is asked. An event stream would end with each daemon that is restarted.
@@ -43,7 +43,7 @@ func (r *rollout) run(ctx context.Context) (state, error) {
 			return s, fmt.Errorf("stopped at node %s: %w\nSee \"journalctl -u skein\" there. Run this command again to go on, or take the node back: skein upgrade --node %s FORMER-RELEASE", n.Name, err, n.ID)
 		}
 		done[n.ID] = true
-		fmt.Fprintf(r.out, "%s: healthy after %s\n", n.Name, output.Duration(time.Since(start)))
+		fmt.Fprintf(r.out, "%s: healthy after %s\n", n.Name, printable.Duration(time.Since(start)))
 	}
 }
 

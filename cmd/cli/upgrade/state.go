@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
-	"skein/cmd/cli/output"
+	"skein/manager/api/printable"
 )
 
 // readTimeout is needed since the socket of a daemon that restarts stays open, and nobody answers there.
@@ -79,7 +79,7 @@ func readState(c daemon.Client, cmd *cobra.Command) (state, error) {
 func nodeOf(from swarm.Node) node {
 	d := from.Description
 	arch := cmp.Or(map[string]string{"x86_64": "amd64", "aarch64": "arm64"}[d.Platform.Architecture], d.Platform.Architecture)
-	n := node{ID: from.ID, Name: output.Line(d.Hostname), Address: from.Status.Addr, Arch: output.Line(arch), Version: output.Line(d.Engine.EngineVersion)}
+	n := node{ID: from.ID, Name: printable.Line(d.Hostname), Address: from.Status.Addr, Arch: printable.Line(arch), Version: printable.Line(d.Engine.EngineVersion)}
 	if m := from.ManagerStatus; m != nil {
 		n.Manager, n.Leader = true, m.Leader
 		if host, _, err := net.SplitHostPort(m.Addr); err == nil && net.ParseIP(host) != nil {

@@ -12,6 +12,7 @@ import (
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
 	"skein/manager/api/certificate"
+	"skein/manager/api/printable"
 )
 
 const acmePath = "/skein/acme"
@@ -79,7 +80,7 @@ func acmeSetCommand(d daemon.Client) *cobra.Command {
 		if err := d.Ask(cmd, http.MethodPost, acmePath, req, &a); err != nil {
 			return err
 		}
-		fmt.Fprintf(cmd.OutOrStdout(), "Registered as %s\nFollow the orders with: skein certificate ls\n", output.Line(a.Account))
+		fmt.Fprintf(cmd.OutOrStdout(), "Registered as %s\nFollow the orders with: skein certificate ls\n", printable.Line(a.Account))
 		return nil
 	}
 	return cmd

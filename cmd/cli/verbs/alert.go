@@ -15,6 +15,7 @@ import (
 	"skein/cmd/cli/output"
 	"skein/cmd/cli/stackfile"
 	"skein/manager/api/alert"
+	"skein/manager/api/printable"
 )
 
 const receiversPath = "/skein/receivers"
@@ -22,7 +23,7 @@ const receiversPath = "/skein/receivers"
 var alertTable = output.Table[alert.Alert]{
 	Header: []string{"ID", "KIND", "OBJECT", "STATE", "FIRED", "MESSAGE"},
 	Row: func(a alert.Alert) []string {
-		return []string{a.ID, a.Kind, a.Object, a.State, output.Time(a.FiredAt), a.Message}
+		return []string{a.ID, a.Kind, a.Object, a.State, printable.Time(a.FiredAt), a.Message}
 	},
 }
 

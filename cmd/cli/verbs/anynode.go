@@ -18,6 +18,7 @@ import (
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
 	"skein/manager/api"
+	"skein/manager/api/printable"
 )
 
 // taskContainers lists the containers of a service, or with "" of the cluster.
@@ -136,7 +137,7 @@ func taskContainerTable(whole bool) output.Table[api.TaskContainer] {
 				c.ID = c.ID[:min(len(c.ID), 12)]
 				c.Image, _, _ = strings.Cut(c.Image, "@")
 			}
-			return []string{c.ID, c.Node, c.Image, output.Time(c.Created), c.State, c.Name}
+			return []string{c.ID, c.Node, c.Image, printable.Time(c.Created), c.State, c.Name}
 		},
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
 	"skein/manager/api/load"
+	"skein/manager/api/printable"
 )
 
 const loadPath = "/skein/load"
@@ -21,7 +22,7 @@ var replicaTable = output.Table[load.Status]{
 		if s == nil {
 			return []string{status.Name, "-", "-", "-", "-", "not autoscaled"}
 		}
-		return []string{status.Name, fmt.Sprintf("%d/%d", s.Running, s.Replicas), strconv.Itoa(s.Min), strconv.Itoa(s.Max), output.Time(s.Changed), s.Reason}
+		return []string{status.Name, fmt.Sprintf("%d/%d", s.Running, s.Replicas), strconv.Itoa(s.Min), strconv.Itoa(s.Max), printable.Time(s.Changed), s.Reason}
 	},
 }
 

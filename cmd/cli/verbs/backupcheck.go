@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"io"
 
-	"skein/cmd/cli/output"
 	"skein/manager/api/backup"
+	"skein/manager/api/printable"
 )
 
 // checkBackup lists what a decrypted backup holds. It asks no daemon.
@@ -15,14 +15,14 @@ func checkBackup(w io.Writer, content io.Reader) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(w, "Cluster %s, as it was on %s\n", output.Line(c.ClusterID), c.Newest.UTC().Format(recoveryTime))
+	fmt.Fprintf(w, "Cluster %s, as it was on %s\n", printable.Line(c.ClusterID), c.Newest.UTC().Format(recoveryTime))
 	for _, kind := range []struct {
 		title string
 		names []string
 	}{{"Nodes", c.Nodes}, {"Services", c.Services}, {"Networks", c.Networks}, {"Secrets", c.Secrets}, {"Configs", c.Configs}} {
 		fmt.Fprintf(w, "%s: %d\n", kind.title, len(kind.names))
 		for _, name := range kind.names {
-			fmt.Fprintf(w, "  %s\n", output.Line(name))
+			fmt.Fprintf(w, "  %s\n", printable.Line(name))
 		}
 	}
 	if !c.Restorable {

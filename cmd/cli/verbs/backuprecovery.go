@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
-	"skein/cmd/cli/output"
+	"skein/manager/api/printable"
 	"skein/manager/api/recoverypb"
 )
 
@@ -47,7 +47,7 @@ func showRecovery(w io.Writer, s recoverypb.Status) error {
 	}
 	if r := s.Rival; r != nil {
 		fmt.Fprintf(w, "A copy of it, recovered on %s, runs at %s and asks for its nodes. They refuse.\n  To give this cluster up for the copy: skein swarm recovery accept\n",
-			r.Recovered.Format(recoveryTime), output.Line(r.Manager))
+			r.Recovered.Format(recoveryTime), printable.Line(r.Manager))
 	}
 	showNodes(w, "Nodes whose former cluster has a leader", s.Living, "They follow only after \"skein swarm recovery accept\" there.")
 	showNodes(w, "Nodes that have had another leader since", s.Refusing, "If its managers are lost for good: skein swarm recovery take-over")
@@ -62,20 +62,20 @@ func showRecovery(w io.Writer, s recoverypb.Status) error {
 
 func showNodes(w io.Writer, title string, nodes []string, advice string) {
 	if len(nodes) > 0 {
-		fmt.Fprintf(w, "%s: %s\n  %s\n", title, output.Line(strings.Join(nodes, ", ")), advice)
+		fmt.Fprintf(w, "%s: %s\n  %s\n", title, printable.Line(strings.Join(nodes, ", ")), advice)
 	}
 }
 
 func showKept(w io.Writer, kept []recoverypb.Kept) {
 	for _, k := range kept {
-		fmt.Fprintln(w, output.Line(fmt.Sprintf("  task %s of service %s, on %s", k.Task, k.Service, k.Node)))
+		fmt.Fprintln(w, printable.Line(fmt.Sprintf("  task %s of service %s, on %s", k.Task, k.Service, k.Node)))
 	}
 }
 
 func showAccepted(w io.Writer, s recoverypb.Status) error {
 	fmt.Fprintln(w, "The nodes follow the recovered cluster in a few seconds. Each manager puts its log aside.")
 	if len(s.Unreached) > 0 {
-		return fmt.Errorf("these nodes did not hear it: %s: run \"skein swarm recovery take-over\" on the recovered cluster", output.Line(strings.Join(s.Unreached, ", ")))
+		return fmt.Errorf("these nodes did not hear it: %s: run \"skein swarm recovery take-over\" on the recovered cluster", printable.Line(strings.Join(s.Unreached, ", ")))
 	}
 	return nil
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
-	"skein/cmd/cli/output"
+	"skein/manager/api/printable"
 	"skein/manager/api/rollout"
 )
 
@@ -23,7 +23,7 @@ func CanaryCommands(d daemon.Client) []*cobra.Command {
 				if err := d.Ask(cmd, http.MethodPost, "/skein/canaries/"+url.PathEscape(args[0])+"/"+verb, nil, &s); err != nil {
 					return err
 				}
-				fmt.Fprintln(cmd.OutOrStdout(), output.Line(s.Service+": "+s.Message))
+				fmt.Fprintln(cmd.OutOrStdout(), printable.Line(s.Service+": "+s.Message))
 				return nil
 			},
 		}

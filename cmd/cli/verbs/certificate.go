@@ -15,6 +15,7 @@ import (
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
 	"skein/manager/api/certificate"
+	"skein/manager/api/printable"
 )
 
 const (
@@ -27,7 +28,7 @@ func CertificateCommand(d daemon.Client) *cobra.Command {
 	table := output.Table[certificate.Status]{
 		Header: []string{"NAME", "SOURCE", "STATE", "EXPIRES", "NEXT ORDER", "REASON"},
 		Row: func(s certificate.Status) []string {
-			return []string{s.Name, s.Source, s.State, output.Time(s.NotAfter), output.Time(s.NextAttempt), s.Reason}
+			return []string{s.Name, s.Source, s.State, printable.Time(s.NotAfter), printable.Time(s.NextAttempt), s.Reason}
 		},
 	}
 	cmd := &cobra.Command{Use: "certificate", Short: "Manage the HTTPS certificates of routes"}
@@ -57,7 +58,7 @@ func addCertificate(d daemon.Client) *cobra.Command {
 			if err := d.Ask(cmd, http.MethodPost, certificatesPath, req, &s); err != nil {
 				return err
 			}
-			fmt.Fprintln(cmd.OutOrStdout(), output.Line(s.Name))
+			fmt.Fprintln(cmd.OutOrStdout(), printable.Line(s.Name))
 			return nil
 		},
 	}
@@ -98,7 +99,7 @@ func forEachCertificate(d daemon.Client, verb, short string, do func(cmd *cobra.
 					failed = errors.Join(failed, err)
 					continue
 				}
-				fmt.Fprintln(cmd.OutOrStdout(), output.Line(name))
+				fmt.Fprintln(cmd.OutOrStdout(), printable.Line(name))
 			}
 			return failed
 		},
@@ -133,7 +134,7 @@ func orderingCommand(d daemon.Client, verb, short string) *cobra.Command {
 		}
 		err := awaitOrder(cmd, d, certificatesPath+"/"+url.PathEscape(s.Name))
 		if s.Domain && errdefs.IsNotFound(err) {
-			return fmt.Errorf("certificate %s was removed, as happens when the app does not want the domain any more: see skein decision ls", output.Line(s.Name))
+			return fmt.Errorf("certificate %s was removed, as happens when the app does not want the domain any more: see skein decision ls", printable.Line(s.Name))
 		}
 		return err
 	})
@@ -148,7 +149,7 @@ func awaitOrder(cmd *cobra.Command, d daemon.Client, path string) error {
 			return err
 		}
 		if s.State != certificate.Ordering && s.State != certificate.Renewing {
-			return errors.New(output.Line(fmt.Sprintf("certificate %s: %s: %s", s.Name, s.State, s.Reason)))
+			return errors.New(printable.Line(fmt.Sprintf("certificate %s: %s: %s", s.Name, s.State, s.Reason)))
 		}
 		select {
 		case <-cmd.Context().Done():

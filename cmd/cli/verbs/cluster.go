@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"net/http"
 	"slices"
 	"strings"
 
@@ -13,6 +14,7 @@ import (
 
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
+	"skein/runtime/reason"
 )
 
 const optionPrefix = "skein."
@@ -104,15 +106,15 @@ func changeOptions(cmd *cobra.Command, d daemon.Client, change func(labels map[s
 		if err := cmp.Or(change(options), setOptions(&spec, options)); err != nil {
 			return err
 		}
-		_, err = docker.Client().SwarmUpdate(cmd.Context(), client.SwarmUpdateOptions{Version: now.Swarm.Version, Spec: spec})
-		return err
+		return d.Ask(cmd, http.MethodPost, fmt.Sprint("/swarm/update?version=", now.Swarm.Version.Index), spec, nil)
 	})
 }
 
 // untilInSequence repeats an update when the managers wrote the object between its read and its write.
 func untilInSequence(update func() error) (err error) {
 	for range 10 {
-		if err = update(); err == nil || !strings.Contains(err.Error(), "update out of sequence") {
+		err = update()
+		if !reason.Is(err, reason.OutOfSequence) {
 			break
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
 	"skein/manager/api/cronjob"
+	"skein/manager/api/printable"
 )
 
 const jobsPath = "/skein/cron"
@@ -25,11 +26,11 @@ var jobTable = output.Table[cronjob.Job]{
 		if len(j.Runs) > 0 {
 			last = j.Runs[len(j.Runs)-1]
 		}
-		next := output.Time(j.Next)
+		next := printable.Time(j.Next)
 		if j.Frozen {
 			next = "frozen"
 		}
-		return []string{j.Name, j.Schedule, j.Zone, next, output.Time(last.Due), last.State}
+		return []string{j.Name, j.Schedule, j.Zone, next, printable.Time(last.Due), last.State}
 	},
 }
 
@@ -38,9 +39,9 @@ var runTable = output.Table[cronjob.Run]{
 	Row: func(r cronjob.Run) []string {
 		took := ""
 		if r.Done() && !r.Started.IsZero() {
-			took = output.Duration(r.Ended.Sub(r.Started))
+			took = printable.Duration(r.Ended.Sub(r.Started))
 		}
-		return []string{fmt.Sprint(r.Number), output.Time(r.Due), r.State, took, strconv.Itoa(len(r.Tasks)), r.Reason}
+		return []string{fmt.Sprint(r.Number), printable.Time(r.Due), r.State, took, strconv.Itoa(len(r.Tasks)), r.Reason}
 	},
 }
 
@@ -128,10 +129,10 @@ func cronRun(d daemon.Client) *cobra.Command {
 			run = job.Runs[i]
 		}
 		if err := printLogs(cmd, run); err != nil {
-			fmt.Fprintln(cmd.ErrOrStderr(), "no output:", output.Line(err.Error()))
+			fmt.Fprintln(cmd.ErrOrStderr(), "no output:", printable.Line(err.Error()))
 		}
 		if run.State != cronjob.Succeeded {
-			return fmt.Errorf("run %d of %s %s: %s", run.Number, args[0], run.State, output.Line(run.Reason))
+			return fmt.Errorf("run %d of %s %s: %s", run.Number, args[0], run.State, printable.Line(run.Reason))
 		}
 		return nil
 	}

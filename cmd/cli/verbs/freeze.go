@@ -9,6 +9,7 @@ import (
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
 	"skein/manager/api"
+	"skein/manager/api/printable"
 )
 
 func freezeCommand(d daemon.Client) *cobra.Command {
@@ -45,7 +46,7 @@ func decisionCommand(d daemon.Client) *cobra.Command {
 	cmd := &cobra.Command{Use: "decision", Short: "Show what the cluster decided by itself, and why"}
 	cmd.AddCommand(daemon.ListCommand(d, "List the last 1,000 decisions", "/skein/decisions", output.Table[api.Decision]{
 		Header: []string{"TIME", "ACTION", "OBJECT", "REASON"},
-		Row:    func(d api.Decision) []string { return []string{output.Time(d.Time), d.Action, d.Object, d.Reason} },
+		Row:    func(d api.Decision) []string { return []string{printable.Time(d.Time), d.Action, d.Object, d.Reason} },
 		ID:     func(d api.Decision) string { return d.Object },
 	}))
 	return cmd

@@ -14,6 +14,7 @@ import (
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
 	"skein/manager/api/logspb"
+	"skein/manager/api/printable"
 )
 
 // GrepCommand is `skein grep`.
@@ -80,7 +81,7 @@ func searching[T any](cmd *cobra.Command, d daemon.Client, path string, scope fu
 		if err := table.Print(cmd.OutOrStdout(), o, result.Items); err != nil || result.Problems == nil {
 			return err
 		}
-		return fmt.Errorf("the search is not complete:\n%s", output.Text(strings.Join(result.Problems, "\n")))
+		return fmt.Errorf("the search is not complete:\n%s", printable.Text(strings.Join(result.Problems, "\n")))
 	}
 	return cmd
 }

@@ -16,6 +16,7 @@ import (
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
 	"skein/manager/api/jsondiff"
+	"skein/manager/api/printable"
 	"skein/manager/api/redact"
 )
 
@@ -173,12 +174,12 @@ func printChanges(w io.Writer, format string, changes []revisionChange) error {
 		return json.NewEncoder(w).Encode(changes)
 	}
 	for _, c := range changes {
-		fmt.Fprintln(w, output.Line(c.Path))
+		fmt.Fprintln(w, printable.Line(c.Path))
 		if c.Old != "" {
-			fmt.Fprintln(w, "  - "+output.Line(c.Old))
+			fmt.Fprintln(w, "  - "+printable.Line(c.Old))
 		}
 		if c.New != "" {
-			fmt.Fprintln(w, "  + "+output.Line(c.New))
+			fmt.Fprintln(w, "  + "+printable.Line(c.New))
 		}
 	}
 	return nil
@@ -201,7 +202,7 @@ func AddRollbackTo(d daemon.Client, c *cobra.Command) {
 			return err
 		}
 		for _, warning := range reply.Warnings {
-			fmt.Fprintln(cmd.ErrOrStderr(), output.Line(warning))
+			fmt.Fprintln(cmd.ErrOrStderr(), printable.Line(warning))
 		}
 		_, err := fmt.Fprintln(cmd.OutOrStdout(), args[0])
 		return err

@@ -20,9 +20,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"skein/cmd/cli/daemon"
-	"skein/cmd/cli/output"
 	"skein/manager/api"
 	"skein/manager/api/portforward"
+	"skein/manager/api/printable"
 )
 
 // maxForwarded bounds the open connections of one port; further ones wait. Each takes one of the daemon's, which all its clients share.
@@ -94,7 +94,7 @@ func (f *forwarder) run(args []string) (err error) {
 		defer listeners[i].Close()
 	}
 	for i, l := range listeners {
-		fmt.Fprintf(f.cmd.OutOrStdout(), "Forwarding %s to port %d of %s\n", l.Addr(), pairs[i].remote, output.Line(f.container))
+		fmt.Fprintf(f.cmd.OutOrStdout(), "Forwarding %s to port %d of %s\n", l.Addr(), pairs[i].remote, printable.Line(f.container))
 	}
 	g, ctx := errgroup.WithContext(f.cmd.Context())
 	for i, l := range listeners {
@@ -220,5 +220,5 @@ func (f *forwarder) upgrade(container string, port uint16) (io.ReadWriteCloser, 
 func (f *forwarder) say(text string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	fmt.Fprintln(f.cmd.ErrOrStderr(), output.Line(text))
+	fmt.Fprintln(f.cmd.ErrOrStderr(), printable.Line(text))
 }

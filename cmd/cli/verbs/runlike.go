@@ -23,6 +23,7 @@ import (
 
 	"skein/cmd/cli/daemon"
 	"skein/manager/api"
+	"skein/runtime/reason"
 )
 
 const (
@@ -92,7 +93,9 @@ func runLike(d daemon.Client, cmd *cobra.Command, service string, command []stri
 		return 0, err
 	}
 	if s := task.Status.ContainerStatus; s != nil && s.ExitCode > 0 {
-		if !strings.Contains(task.Status.Err, "non-zero exit") {
+		ended := api.Task{Task: task}
+		_ = d.Get(cmd, "/tasks/"+task.ID, &ended) // for its reason, which Docker's client drops
+		if code := ended.Why().Code; code != reason.Exited && code != reason.OutOfMemory {
 			fmt.Fprintln(cli.Err(), task.Status.Err)
 		}
 		return s.ExitCode, nil

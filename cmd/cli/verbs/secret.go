@@ -13,6 +13,7 @@ import (
 
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
+	"skein/manager/api/printable"
 	"skein/manager/api/rotation"
 )
 
@@ -91,9 +92,9 @@ func (c versionVerbs) change(cmd *cobra.Command, path string, body any) error {
 	if r.Changed {
 		verb = "is"
 	}
-	fmt.Fprintf(cmd.OutOrStdout(), "%s %s %s at version %d\n", c.kind, output.Line(r.Name), verb, r.Version)
+	fmt.Fprintf(cmd.OutOrStdout(), "%s %s %s at version %d\n", c.kind, printable.Line(r.Name), verb, r.Version)
 	for _, name := range r.Restarting {
-		fmt.Fprintf(cmd.OutOrStdout(), "service %s: update started\n", output.Line(name))
+		fmt.Fprintf(cmd.OutOrStdout(), "service %s: update started\n", printable.Line(name))
 	}
 	return nil
 }
@@ -128,5 +129,5 @@ func versionRow(e rotation.Entry) []string {
 	if e.Current {
 		current = "yes"
 	}
-	return []string{strconv.FormatUint(e.Version, 10), current, output.Time(e.CreatedAt), e.Author, strings.Join(users, ", ")}
+	return []string{strconv.FormatUint(e.Version, 10), current, printable.Time(e.CreatedAt), e.Author, strings.Join(users, ", ")}
 }

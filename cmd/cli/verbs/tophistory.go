@@ -13,6 +13,7 @@ import (
 
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
+	"skein/manager/api/printable"
 	"skein/manager/api/series"
 )
 
@@ -105,16 +106,16 @@ func (t *historyTop) row(s series.Series) []string {
 	if len(s.Points) > 0 {
 		p = s.Points[len(s.Points)-1]
 	}
-	tasks, cpu, memory, history := strconv.Itoa(p.Tasks), fmt.Sprintf("%.1f%%", 100*p.CPUs), output.Bytes(p.MemoryBytes), chart(s.Points, t.since)
+	tasks, cpu, memory, history := strconv.Itoa(p.Tasks), fmt.Sprintf("%.1f%%", 100*p.CPUs), printable.Bytes(p.MemoryBytes), chart(s.Points, t.since)
 	switch t.by {
 	case series.Task:
 		return []string{s.Name, s.Node, cpu, memory, s.Problem}
 	case series.Service:
-		p95 := output.Duration(time.Duration(p.P95Seconds * float64(time.Second)))
+		p95 := printable.Duration(time.Duration(p.P95Seconds * float64(time.Second)))
 		return []string{s.Name, tasks, cpu, memory, fmt.Sprintf("%.1f/s", p.RequestsPerSecond), fmt.Sprintf("%.1f/s", p.ErrorsPerSecond), p95, history, s.Problem}
 	}
-	disk := output.Bytes(p.DiskBytes) + " / " + output.Bytes(p.TotalDiskBytes)
-	return []string{s.Name, tasks, fmt.Sprintf("%s / %.0f%%", cpu, 100*p.TotalCPUs), memory + " / " + output.Bytes(p.TotalMemoryBytes), disk, history, s.Problem}
+	disk := printable.Bytes(p.DiskBytes) + " / " + printable.Bytes(p.TotalDiskBytes)
+	return []string{s.Name, tasks, fmt.Sprintf("%s / %.0f%%", cpu, 100*p.TotalCPUs), memory + " / " + printable.Bytes(p.TotalMemoryBytes), disk, history, s.Problem}
 }
 
 // chart draws the peaks of CPU use over the period that ends with the last point. A point covers the time since the one before.

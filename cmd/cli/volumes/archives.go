@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
-	"skein/cmd/cli/output"
+	"skein/manager/api/printable"
 	"skein/manager/api/volume"
 )
 
@@ -109,7 +109,7 @@ func (r *restorer) Restore(cmd *cobra.Command, name string, archive io.Reader) e
 	defer answer.Close()
 	var done struct{ Aside string }
 	if json.NewDecoder(answer).Decode(&done) == nil { // else nothing was in the way
-		fmt.Fprintln(cmd.ErrOrStderr(), output.Line("The former data is kept as volume "+done.Aside+"."))
+		fmt.Fprintln(cmd.ErrOrStderr(), printable.Line("The former data is kept as volume "+done.Aside+"."))
 	}
 	var out volume.Outcome
 	if to.Replaces {
@@ -131,7 +131,7 @@ func (r *restorer) Restore(cmd *cobra.Command, name string, archive io.Reader) e
 func (r *restorer) noteUnused(cmd *cobra.Command, to volume.Outcome) {
 	v, _ := find(r.Client, cmd, r.request.Name, false) // the restore has succeeded all the same
 	if i := slices.IndexFunc(v.Copies, func(cp volume.Copy) bool { return cp.NodeID != to.NodeID && len(cp.Users) > 0 }); i >= 0 {
-		fmt.Fprintln(cmd.ErrOrStderr(), output.Line(fmt.Sprintf("This is a second copy, on %s. Service %s goes on with the one on %s. To start it on this one: skein volume adopt %s %[1]s",
+		fmt.Fprintln(cmd.ErrOrStderr(), printable.Line(fmt.Sprintf("This is a second copy, on %s. Service %s goes on with the one on %s. To start it on this one: skein volume adopt %s %[1]s",
 			to.Node, v.Copies[i].Users[0], v.Copies[i].Node, v.Name)))
 	}
 }

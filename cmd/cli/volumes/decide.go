@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
-	"skein/cmd/cli/output"
+	"skein/manager/api/printable"
 	"skein/manager/api/volume"
 )
 
@@ -64,5 +64,5 @@ func outcome(name, what string, out volume.Outcome) string {
 	if len(out.Kept) > 0 {
 		text += fmt.Sprintf(" The copy on %s is kept as a spare.", strings.Join(out.Kept, ", "))
 	}
-	return output.Line(text)
+	return printable.Line(text)
 }

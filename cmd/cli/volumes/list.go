@@ -15,6 +15,7 @@ import (
 
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
+	"skein/manager/api/printable"
 	"skein/manager/api/volume"
 	"skein/runtime/errkind"
 )
@@ -52,7 +53,7 @@ func size(bytes int64) string {
 	if bytes < 0 {
 		return ""
 	}
-	return output.Bytes(bytes)
+	return printable.Bytes(bytes)
 }
 
 // ExtendList has --cluster of Docker's volume ls list the volumes of all nodes.
@@ -96,7 +97,7 @@ func ExtendList(c daemon.Client, cmd *cobra.Command) {
 		}
 		for _, v := range all {
 			if v.Waiting != "" {
-				fmt.Fprintln(cmd.ErrOrStderr(), "WARNING:", output.Line(v.Waiting))
+				fmt.Fprintln(cmd.ErrOrStderr(), "WARNING:", printable.Line(v.Waiting))
 			}
 		}
 		return nil
@@ -135,7 +136,7 @@ func withHint(c daemon.Client, cmd *cobra.Command, names []string, failed error,
 			continue
 		}
 		if v, err := find(c, cmd, name, false); err == nil && len(v.Copies) > 0 {
-			fmt.Fprintln(cmd.ErrOrStderr(), output.Line(fmt.Sprintf("Volume %s is on %s: add %s.", name, hosts(v.Copies), flag)))
+			fmt.Fprintln(cmd.ErrOrStderr(), printable.Line(fmt.Sprintf("Volume %s is on %s: add %s.", name, hosts(v.Copies), flag)))
 		}
 	}
 	return failed
@@ -162,7 +163,7 @@ func describe(v volume.Volume, cp volume.Copy) string {
 	if facts = slices.DeleteFunc(facts, func(s string) bool { return s == "" }); len(facts) > 0 {
 		text += " (" + strings.Join(facts, ", ") + ")"
 	}
-	return output.Line(text)
+	return printable.Line(text)
 }
 
 // PrintPlanned prints the volumes of a plan.
@@ -173,9 +174,9 @@ func PrintPlanned(w io.Writer, planned []volume.Planned) {
 		if len(v.Nodes) > 0 {
 			line += " on " + strings.Join(v.Nodes, ", ")
 		}
-		fmt.Fprintln(w, output.Line(line))
+		fmt.Fprintln(w, printable.Line(line))
 		if v.Note != "" {
-			fmt.Fprintln(w, "    "+output.Line(v.Note))
+			fmt.Fprintln(w, "    "+printable.Line(v.Note))
 		}
 	}
 }

@@ -16,8 +16,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
-	"skein/cmd/cli/output"
 	"skein/manager/api"
+	"skein/manager/api/printable"
 	"skein/manager/api/project"
 	"skein/manager/api/volume"
 )
@@ -57,7 +57,7 @@ func ExtendPrune(c daemon.Client, cmd *cobra.Command) {
 		// An older daemon refuses the filter, and so deletes nothing.
 		would, _ := docker.Client().VolumePrune(cmd.Context(), client.VolumePruneOptions{All: all, Filters: filters.Add(volume.FilterDryRun, "true")})
 		if names := would.Report.VolumesDeleted; len(names) > 0 {
-			fmt.Fprintf(cmd.ErrOrStderr(), "This deletes %s in:\n  %s\n", output.Bytes(int64(would.Report.SpaceReclaimed)), output.Text(strings.Join(names, "\n  ")))
+			fmt.Fprintf(cmd.ErrOrStderr(), "This deletes %s in:\n  %s\n", printable.Bytes(int64(would.Report.SpaceReclaimed)), printable.Text(strings.Join(names, "\n  ")))
 		}
 		return prune(cmd, args)
 	}

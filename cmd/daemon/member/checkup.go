@@ -7,6 +7,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/checkup"
+	"skein/runtime/reason"
 )
 
 // checkupProbes bounds the wait for other nodes.
@@ -30,15 +31,18 @@ func (c *Cluster) Checkup(ctx context.Context) (m *checkup.Member, underlay stri
 	for _, peer := range n.agent.Managers() {
 		addr := peer.RpcAddr
 		wg.Go(func() {
-			problem := ""
-			if conn, err := n.mux.Dial(ctx, n.reach(addr), api.ALPNGossip); err != nil { // all versions speak that
-				problem = err.Error()
-			} else {
-				conn.Close()
-			}
+			conn, err := n.mux.Dial(ctx, n.reach(addr), api.ALPNGossip) // all versions speak that
 			mu.Lock()
 			defer mu.Unlock()
-			m.Managers[addr] = problem
+			if err == nil {
+				m.Managers[addr] = ""
+				conn.Close()
+				return
+			}
+			m.Managers[addr] = err.Error()
+			if reason.Is(err, reason.CertificateExpired) && m.SessionError != "" { // gRPC keeps only the text of the session's own error
+				m.SessionReason = reason.Of(err)
+			}
 		})
 	}
 	m.Gossip = n.gossip.Ping(ctx)

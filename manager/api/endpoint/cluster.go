@@ -1,6 +1,10 @@
 package endpoint
 
-import "time"
+import (
+	"time"
+
+	"skein/runtime/reason"
+)
 
 // NetStatusRow says which version of an endpoint table a node should have and which it has. Each node has one for the mesh.
 type NetStatusRow struct {
@@ -37,7 +41,8 @@ type NetDifference struct {
 	Object string
 	State  string
 	Mended bool
-	Err    string `json:",omitempty"`
+	Err    string        `json:",omitempty"`
+	Reason reason.Reason `json:",omitzero"`
 }
 
 // TaskMove is a task that should be replaced elsewhere to level the nodes.

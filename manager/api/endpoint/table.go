@@ -206,6 +206,10 @@ var (
 		Doc: "Sends a receiver a test."})
 	RemoveReceiver = add[None, struct{}]("DELETE /skein/receivers/{id}", Row{By: Leader,
 		Doc: "Removes a receiver."})
+	Why = add[None, checkup.Answer]("GET /skein/why", Row{By: Node, Right: AnyUser,
+		Query: "name", Doc: "Explains a service, node or task from what the caller may read. `name` may begin with its kind and a slash."})
+	Doctor = add[None, checkup.Examination]("GET /skein/doctor", Row{By: Node, Right: AnyUser,
+		Query: "offline bundle", Doc: "Checks the node and, on a manager, the cluster. `offline=true` asks no registry, `bundle=true` adds a report."})
 	CheckSelf = add[None, any]("GET "+checkup.Path, Row{By: NodeInPath, OneOf: []any{checkup.Report{}, []netip.AddrPort{}},
 		Query: "container", Doc: "Reports on the machine, or lists the TCP listeners of a task's container."})
 	CheckNode = add[None, any]("GET "+checkup.Path+"/{id}", Row{By: NodeInPath, OneOf: []any{checkup.Report{}, []netip.AddrPort{}},
