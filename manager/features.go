@@ -1,17 +1,20 @@
 package manager
 
 import (
+	"context"
 	"maps"
+	"sync"
 
 	"skein/manager/alerts"
 	"skein/manager/api"
+	"skein/manager/api/metric"
 	"skein/manager/autoscale"
 	"skein/manager/canary"
 	"skein/manager/certificates"
 	"skein/manager/changes"
 	"skein/manager/control"
 	"skein/manager/cron"
-	"skein/manager/decision"
+	"skein/manager/decisions"
 	"skein/manager/deploy"
 	"skein/manager/feature"
 	"skein/manager/logsearch"
@@ -19,6 +22,7 @@ import (
 	"skein/manager/recall"
 	"skein/manager/routes"
 	"skein/manager/secrets"
+	"skein/manager/store"
 	"skein/manager/volumes/volumeserver"
 	"skein/manager/webhook"
 )
@@ -43,7 +47,7 @@ func addFeatures(m *Manager, controlConfig control.Config) {
 		logsearch.New(env),
 		cron.New(env),
 		autoscale.New(env, proxies),
-		decision.New(env),
+		decisions.New(env),
 		deploy.New(env, controlConfig),
 		webhook.New(env),
 		secrets.New(env),
@@ -53,4 +57,34 @@ func addFeatures(m *Manager, controlConfig control.Config) {
 	for _, f := range m.features {
 		maps.Copy(m.srv.local, f.Services)
 	}
+}
+
+// publish tells the events of features on this manager, until ctx is done.
+func (m *Manager) publish(ctx context.Context) {
+	var wg sync.WaitGroup
+	wg.Go(func() { decisions.Publish(ctx, m.store, m.cfg.Events) })
+	alerts.Publish(ctx, m.store, m.cfg.Events)
+	wg.Wait()
+}
+
+// Collect adds the metrics of a manager. Only the leader reports the cluster's objects, so that sums count them once.
+func Collect(m *Manager, set *metric.Set) {
+	if node, err := m.node(); err == nil {
+		node.Collect(set)
+	}
+	if m.IsLeader() {
+		metrics.Collect(set, m.store, group{m}.quorum())
+		m.store.View(func(tx store.ReadTx) { alerts.Collect(set, tx) })
+	}
+}
+
+// quorum is meaningful on the leader.
+func (g group) quorum() (q metrics.Quorum) {
+	for _, p := range g.m.Managers() {
+		q.Voters++
+		if _, _, reachable := g.ManagerStatus(p.NodeId); reachable {
+			q.Reachable++
+		}
+	}
+	return q
 }

@@ -89,7 +89,7 @@ func (m *Manager) takeBack(ctx context.Context, nodeID string, h *api.Hello) err
 		if tx.Node(nodeID) != nil || !api.MayReturn(tx.Cluster(), nodeID) {
 			return nil
 		}
-		tx.Add(&api.Change{Kind: &api.Change_Expect{Expect: &api.Expect{Kind: "node", Id: nodeID}}})
+		tx.Add(api.Expecting("node", nodeID, 0))
 		tx.Add(&api.Change{Kind: &api.Change_PutNode{PutNode: &api.NodeRecord{
 			Id: nodeID, Hostname: h.Hostname, Role: api.RoleWorker, WasManager: caller.Role == api.RoleManager, Availability: "active",
 			RpcAddr: h.RpcAddr, UnderlayAddr: h.UnderlayAddr, Status: &api.NodeStatus{State: "unknown"},

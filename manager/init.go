@@ -119,7 +119,7 @@ func (m *Manager) initCluster(ctx context.Context, s InitSpec) error {
 	}
 	ingress := &api.NetworkRecord{Id: api.NewID(), Name: ingressName, Driver: "overlay", Ingress: true}
 	_, err = m.store.Update(ctx, func(tx store.WriteTx) error {
-		tx.Add(&api.Change{Kind: &api.Change_Expect{Expect: &api.Expect{Kind: "cluster", Id: c.Id}}})
+		tx.Add(api.Expecting("cluster", c.Id, 0))
 		tx.Add(&api.Change{Kind: &api.Change_PutCluster{PutCluster: c}})
 		tx.Add(&api.Change{Kind: &api.Change_PutNode{PutNode: first}})
 		tx.Add(&api.Change{Kind: &api.Change_PutNetwork{PutNetwork: ingress}})

@@ -83,7 +83,7 @@ func (m *Manager) stepLevel(ctx context.Context, node *consensus.Node, most uint
 		if next, again = levels.Next(old, min(most, m.levelKnown(tx, peers)), time.Now()); next == nil {
 			return nil
 		}
-		tx.Add(&api.Change{Kind: &api.Change_Expect{Expect: &api.Expect{Kind: "cluster", Id: old.Id, Version: old.Meta.GetVersion()}}})
+		tx.Add(api.Expecting("cluster", old.Id, old.Meta.GetVersion()))
 		tx.Add(&api.Change{Kind: &api.Change_PutCluster{PutCluster: next}})
 		return nil
 	})

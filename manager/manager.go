@@ -21,7 +21,6 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 	"google.golang.org/grpc"
 
-	"skein/manager/alerts"
 	"skein/manager/api"
 	"skein/manager/api/load"
 	"skein/manager/authz"
@@ -30,7 +29,6 @@ import (
 	"skein/manager/cloudauth"
 	"skein/manager/consensus"
 	"skein/manager/control"
-	"skein/manager/decision"
 	"skein/manager/dispatcher"
 	"skein/manager/feature"
 	"skein/manager/forward"
@@ -215,8 +213,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	wg.Go(func() { m.keepLocked(ctx) })
 	wg.Go(func() { m.proclaim(ctx) })
 	if m.cfg.Events != nil {
-		wg.Go(func() { decision.Publish(ctx, m.store, m.cfg.Events) })
-		wg.Go(func() { alerts.Publish(ctx, m.store, m.cfg.Events) })
+		wg.Go(func() { m.publish(ctx) })
 	}
 	m.lead(ctx, node)
 	return nil

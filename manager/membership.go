@@ -55,7 +55,7 @@ func (s *membership) noteAddress(ctx context.Context, r *api.MemberRequest) erro
 		}
 		moved := proto.Clone(n).(*api.NodeRecord)
 		moved.RpcAddr, moved.FeatureLevel = r.RaftAddr, r.FeatureLevel
-		tx.Add(&api.Change{Kind: &api.Change_Expect{Expect: &api.Expect{Kind: "node", Id: n.Id, Version: n.Meta.GetVersion()}}})
+		tx.Add(api.Expecting("node", n.Id, n.Meta.GetVersion()))
 		tx.Add(&api.Change{Kind: &api.Change_PutNode{PutNode: moved}})
 		return nil
 	})

@@ -17,10 +17,10 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/certificates"
 	"skein/manager/control"
-	"skein/manager/decision"
 	"skein/manager/deploy"
 	"skein/manager/metrics"
 	"skein/manager/store"
+	"skein/manager/store/decision"
 )
 
 const (

@@ -94,3 +94,8 @@ const (
 
 // CryptPort is the first of the two UDP ports on which nodes exchange encrypted networks' packets.
 const CryptPort = 51840
+
+// Expecting returns the change that fails its transaction unless an object has a version. Version 0: unless it does not exist.
+func Expecting(kind, id string, version uint64) *Change {
+	return &Change{Kind: &Change_Expect{Expect: &Expect{Kind: kind, Id: id, Version: version}}}
+}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"skein/manager/api"
 	"skein/manager/api/load"
 	"skein/manager/outbound"
 	"skein/manager/store/storetest"
@@ -34,7 +35,7 @@ func FuzzParseMetric(f *testing.F) {
 func TestInternalMetricNeedsPermission(t *testing.T) {
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, 7) }))
 	defer srv.Close()
-	for want, labels := range map[string]map[string]string{"internal address": nil, "7 <nil>": {outbound.LabelAllow: "127.0.0.1"}} {
+	for want, labels := range map[string]map[string]string{"internal address": nil, "7 <nil>": {api.LabelOutboundAllow: "127.0.0.1"}} {
 		if got := fmt.Sprint(fetchMetric(t.Context(), outbound.Client(storetest.NewCluster(t, labels)), load.Metric{URL: srv.URL})); !strings.Contains(got, want) {
 			t.Errorf("with %v: %s, want %s", labels, got, want)
 		}

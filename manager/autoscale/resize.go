@@ -11,8 +11,8 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/load"
 	"skein/manager/autoscale/adjusted"
-	"skein/manager/decision"
 	"skein/manager/store"
+	"skein/manager/store/decision"
 )
 
 // Factors on what tasks use.

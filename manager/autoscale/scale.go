@@ -12,8 +12,8 @@ import (
 	"skein/manager/api/load"
 	"skein/manager/api/route"
 	"skein/manager/autoscale/adjusted"
-	"skein/manager/decision"
 	"skein/manager/store"
+	"skein/manager/store/decision"
 )
 
 const (

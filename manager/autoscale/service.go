@@ -14,8 +14,8 @@ import (
 	"skein/manager/api/route"
 	"skein/manager/api/usagepb"
 	"skein/manager/autoscale/adjusted"
-	"skein/manager/decision"
 	"skein/manager/store"
+	"skein/manager/store/decision"
 	"skein/manager/usage"
 	"skein/runtime/reason"
 )

@@ -6,8 +6,8 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/autoscale/adjusted"
-	"skein/manager/decision"
 	"skein/manager/store"
+	"skein/manager/store/decision"
 )
 
 // wakeOnRequests starts a service that is at zero as soon as a request waits for it. It runs beside the rounds, which wait for slow nodes.

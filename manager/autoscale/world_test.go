@@ -18,11 +18,11 @@ import (
 	"skein/manager/api/load"
 	"skein/manager/api/route"
 	"skein/manager/api/usagepb"
-	"skein/manager/decision"
 	"skein/manager/feature"
 	"skein/manager/loop"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
+	"skein/manager/store/decision"
 	"skein/manager/store/storetest"
 	"skein/manager/usage"
 )

@@ -128,7 +128,7 @@ func (s *Server) tryRegister(ctx context.Context, rec *store.Node, g grant) erro
 				return err
 			}
 		}
-		tx.Add(&api.Change{Kind: &api.Change_Expect{Expect: &api.Expect{Kind: "node", Id: rec.Id, Version: version}}})
+		tx.Add(api.Expecting("node", rec.Id, version))
 		tx.Add(&api.Change{Kind: &api.Change_PutNode{PutNode: put}})
 		return nil
 	})
@@ -159,7 +159,7 @@ func (s *Server) useToken(tx store.WriteTx, id string, again bool) error {
 			return refused(id, "it is used up")
 		}
 	}
-	tx.Add(&api.Change{Kind: &api.Change_Expect{Expect: &api.Expect{Kind: "cluster", Id: old.Id, Version: old.Meta.GetVersion()}}})
+	tx.Add(api.Expecting("cluster", old.Id, old.Meta.GetVersion()))
 	if again {
 		return nil
 	}

@@ -49,7 +49,7 @@ func (Keeper) Step(view store.ReadTx, _ loop.Keys, now time.Time) (loop.Changes,
 	return loop.Changes{{
 		Key: store.Key{Kind: store.KindCluster, ID: c.Id},
 		Txn: &api.Txn{Changes: []*api.Change{
-			{Kind: &api.Change_Expect{Expect: &api.Expect{Kind: "cluster", Id: c.Id, Version: old.Meta.GetVersion()}}},
+			api.Expecting("cluster", c.Id, old.Meta.GetVersion()),
 			{Kind: &api.Change_PutCluster{PutCluster: c}},
 		}},
 	}}, next

@@ -7,6 +7,7 @@ import (
 
 	"skein/manager/api/rollout"
 	"skein/manager/api/route"
+	"skein/manager/store/canarystate"
 )
 
 const (
@@ -24,7 +25,7 @@ type sample struct {
 	stable, next route.Counters
 }
 
-func sampleOf(t route.Traffic, state State, now time.Time) sample {
+func sampleOf(t route.Traffic, state canarystate.State, now time.Time) sample {
 	s := sample{at: now}
 	for revision, c := range t.Revisions {
 		if slices.Contains(state.New, revision) {

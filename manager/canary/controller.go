@@ -14,8 +14,9 @@ import (
 	"skein/manager/api/rollout"
 	"skein/manager/api/route"
 	"skein/manager/autoscale/adjusted"
-	"skein/manager/decision"
 	"skein/manager/store"
+	"skein/manager/store/canarystate"
+	"skein/manager/store/decision"
 )
 
 // Controller moves the canaries on during one leadership term. It is no loop.Controller, because traffic cannot be read within a view.
@@ -33,7 +34,7 @@ func NewController(s *store.Store, traffic func(serviceID string) route.Traffic)
 // Round looks at each canary once. What it fails to store, the next round decides again.
 func (c *Controller) Round(ctx context.Context, now time.Time) error {
 	var ids []string
-	c.store.View(func(tx store.ReadTx) { ids = States.Names(tx, "") })
+	c.store.View(func(tx store.ReadTx) { ids = canarystate.States.Names(tx, "") })
 	maps.DeleteFunc(c.seen, func(id string, _ *observation) bool { return !slices.Contains(ids, id) })
 	var errs []error
 	for _, id := range ids {
@@ -50,8 +51,8 @@ func (c *Controller) Round(ctx context.Context, now time.Time) error {
 }
 
 // running returns the canary of a service's current spec; no settings if there is none.
-func running(tx store.ReadTx, svc *store.Service) (doc store.Document[State], set *rollout.Settings) {
-	if doc = States.Get(tx, svc.Id); doc.Value.Phase == Running && slices.Contains(doc.Value.New, svc.Revision) {
+func running(tx store.ReadTx, svc *store.Service) (doc store.Document[canarystate.State], set *rollout.Settings) {
+	if doc = canarystate.States.Get(tx, svc.Id); doc.Value.Phase == canarystate.Running && slices.Contains(doc.Value.New, svc.Revision) {
 		set, _ = rollout.Parse(svc.Spec.Labels)
 	}
 	return doc, set
@@ -60,7 +61,7 @@ func running(tx store.ReadTx, svc *store.Service) (doc store.Document[State], se
 func (c *Controller) look(tx store.ReadTx, id string, traffic route.Traffic, now time.Time) []*api.Change {
 	svc := tx.Service(id)
 	if svc == nil {
-		return Delete(id)
+		return canarystate.Delete(id)
 	}
 	doc, set := running(tx, svc)
 	if set == nil {
@@ -77,9 +78,9 @@ func (c *Controller) look(tx store.ReadTx, id string, traffic route.Traffic, now
 	case reflect.DeepEqual(doc.Value, before):
 		return nil
 	case reason == "":
-		return Put(doc)
+		return canarystate.Put(doc)
 	}
-	return append(Put(doc), decision.Record(decision.About(svc, now, "canary", reason)))
+	return append(canarystate.Put(doc), decision.Record(decision.About(svc, now, "canary", reason)))
 }
 
 // review is one look at a running canary.
@@ -87,7 +88,7 @@ type review struct {
 	tx       store.ReadTx
 	svc      *store.Service
 	set      *rollout.Settings
-	state    *State
+	state    *canarystate.State
 	seen     *observation
 	complete bool // all proxies report
 	now      time.Time
@@ -115,7 +116,7 @@ func (r review) decide() (reason string) {
 		return fmt.Sprintf("the new version gets %d%% of the requests: its tasks are ready", s.Percent)
 	case r.abort(total.fault(r.set, true)):
 	case next < 0:
-		s.Phase = Promoted
+		s.Phase = canarystate.Promoted
 		return "promoted: " + passed
 	default:
 		s.Target = r.set.Steps[next]

@@ -1,3 +1,5 @@
+// Package canary decides how far a canary or blue/green update goes: it sets the new version's share of the requests, compares its answers
+// with the old one's, and promotes or aborts it.
 package canary
 
 import (
@@ -12,6 +14,7 @@ import (
 	"skein/manager/api/route"
 	"skein/manager/feature"
 	"skein/manager/store"
+	"skein/manager/store/canarystate"
 	"skein/runtime/backoff"
 	"skein/runtime/errkind"
 )
@@ -30,14 +33,14 @@ func New(env feature.Env, traffic func(serviceID string) route.Traffic) feature.
 				return list, err
 			}),
 			endpoint.Bind(endpoint.PromoteCanary, command(env.Store, promote)),
-			endpoint.Bind(endpoint.AbortCanary, command(env.Store, func(s *State, _ *rollout.Settings) { s.Abort("`skein service abort`") })),
+			endpoint.Bind(endpoint.AbortCanary, command(env.Store, func(s *canarystate.State, _ *rollout.Settings) { s.Abort("`skein service abort`") })),
 		),
 	}
 }
 
 // lead makes rounds as often as proxies report, and none while there is no canary.
 func lead(ctx context.Context, env feature.Env, c *Controller) error {
-	some := func(tx store.ReadTx) bool { return len(States.Names(tx, "")) > 0 }
+	some := func(tx store.ReadTx) bool { return len(canarystate.States.Names(tx, "")) > 0 }
 	for {
 		if err := feature.Await(ctx, env.Store, some, store.KindDocument); err != nil {
 			return err
@@ -62,20 +65,20 @@ func List(tx store.ReadTx) []rollout.Status {
 	return list
 }
 
-func status(svc *store.Service, s State, set *rollout.Settings) rollout.Status {
+func status(svc *store.Service, s canarystate.State, set *rollout.Settings) rollout.Status {
 	return rollout.Status{Service: svc.Name, Stack: svc.Spec.Labels[api.StackLabel], Percent: s.Percent, Started: s.Started, Message: s.Message(set)}
 }
 
-func promote(s *State, set *rollout.Settings) {
+func promote(s *canarystate.State, set *rollout.Settings) {
 	if set.BlueGreen && s.Percent < s.Target {
 		s.Approved, s.Waiting = true, "the switch, which comes as soon as its tasks are ready"
 	} else {
-		s.Phase = Promoted
+		s.Phase = canarystate.Promoted
 	}
 }
 
 // command answers a request by changing the canary of a service.
-func command(s *store.Store, change func(*State, *rollout.Settings)) func(context.Context, feature.Request) (rollout.Status, error) {
+func command(s *store.Store, change func(*canarystate.State, *rollout.Settings)) func(context.Context, feature.Request) (rollout.Status, error) {
 	return func(ctx context.Context, r feature.Request) (answer rollout.Status, err error) {
 		for range maxTries {
 			_, err = s.Update(ctx, func(tx store.WriteTx) error {
@@ -88,7 +91,7 @@ func command(s *store.Store, change func(*State, *rollout.Settings)) func(contex
 					return errkind.Conflict("service %s has no canary or blue/green update in progress", svc.Name)
 				}
 				change(&doc.Value, set)
-				for _, c := range Put(doc) {
+				for _, c := range canarystate.Put(doc) {
 					tx.Add(c)
 				}
 				answer = status(svc, doc.Value, set)

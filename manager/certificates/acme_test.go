@@ -18,8 +18,8 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/certificate"
 	"skein/manager/certificates/acmetest"
-	"skein/manager/routes"
 	"skein/manager/store"
+	"skein/manager/store/routestate"
 	"skein/manager/store/storetest"
 )
 
@@ -219,7 +219,7 @@ func TestAccount(t *testing.T) {
 	w.issued(shop, 1)
 	w.route()
 	w.check(w.ask("DELETE /skein/certificates/{id}", shop, nil))
-	w.until("the removal", func(tx store.ReadTx) bool { return len(routes.Certificates.Names(tx, "")) == 0 })
+	w.until("the removal", func(tx store.ReadTx) bool { return len(routestate.Certificates.Names(tx, "")) == 0 })
 }
 
 func TestOwnCertificateTakesThePlace(t *testing.T) {

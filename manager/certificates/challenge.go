@@ -13,7 +13,7 @@ import (
 	"github.com/mholt/acmez/v3/acme"
 
 	"skein/manager/api/route"
-	"skein/manager/routes"
+	"skein/manager/store/routestate"
 	"skein/runtime/backoff"
 )
 
@@ -110,7 +110,7 @@ func (j *job) publishOnNodes(ctx context.Context, c acme.Challenge) error {
 			return err
 		}
 	}
-	if err := j.save(ctx, routes.Challenges.Put(j.name, answer)); err != nil {
+	if err := j.save(ctx, routestate.Challenges.Put(j.name, answer)); err != nil {
 		return err
 	}
 	wait, cancel := context.WithTimeout(ctx, deliveryTimeout)

@@ -9,8 +9,8 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/certificate"
 	"skein/manager/api/route"
-	"skein/manager/routes"
 	"skein/manager/store"
+	"skein/manager/store/routestate"
 	"skein/runtime/backoff"
 )
 
@@ -40,7 +40,7 @@ func noRoom(hosts []host, now time.Time) string {
 
 // catchAllStatus has a row if there is a route for any host whose new domains get no certificate.
 func catchAllStatus(tx store.ReadTx, hosts []host, a account, now time.Time) []certificate.Status {
-	c := routes.FindCatchAll(tx)
+	c := routestate.FindCatchAll(tx)
 	s := certificate.Status{Name: route.AnyHost, Source: certificate.SourceACME, State: certificate.Failed, Reason: noRoom(hosts, now)}
 	if !a.Enabled {
 		s.State, s.Reason = certificate.Missing, "ACME is off: "+adviceEnable
@@ -76,7 +76,7 @@ func (k *keeper) admitDomain(ctx context.Context, name string) error {
 	var doc store.Document[record]
 	var wanted bool
 	err := k.Store.View(func(tx store.ReadTx) {
-		c := routes.FindCatchAll(tx)
+		c := routestate.FindCatchAll(tx)
 		doc = records.Get(tx, name)
 		wanted = accounts.Get(tx, accountName).Value.Enabled && c.Asks() && c.Gets(name) && noRoom(readHosts(tx), time.Now()) == ""
 	})

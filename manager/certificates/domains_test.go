@@ -11,8 +11,8 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/certificate"
 	"skein/manager/api/route"
-	"skein/manager/routes"
 	"skein/manager/store"
+	"skein/manager/store/routestate"
 	"skein/manager/store/storetest"
 )
 
@@ -39,7 +39,7 @@ func TestCustomersDomain(t *testing.T) {
 	w.report("stranger.test", shop, shop)
 	w.issued(shop, 1)
 	var marked bool
-	w.store.View(func(tx store.ReadTx) { marked = routes.Certificates.Get(tx, acmePrefix+shop).Value.Domain })
+	w.store.View(func(tx store.ReadTx) { marked = routestate.Certificates.Get(tx, acmePrefix+shop).Value.Domain })
 	if s := w.await(shop, certificate.Valid); !s.Domain || s.Stack != "shop" || !marked || w.asked.Load() != 2 || len(w.recorded()) != 1 {
 		t.Errorf("got %+v, marked %t, %d questions, records %v", s, marked, w.asked.Load(), w.recorded())
 	}

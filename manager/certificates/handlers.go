@@ -11,8 +11,8 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/certificate"
 	"skein/manager/feature"
-	"skein/manager/routes"
 	"skein/manager/store"
+	"skein/manager/store/routestate"
 	"skein/runtime/errkind"
 )
 
@@ -56,7 +56,7 @@ func (k *keeper) add(ctx context.Context, _ feature.Request, req certificate.Add
 			return errkind.Conflict("the cluster has %d own certificates, which is the limit: remove one", maxOwned)
 		}
 		tx.Add(owned.Put(name, details))
-		tx.Add(routes.Certificates.Put(ownPrefix+name, pair))
+		tx.Add(routestate.Certificates.Put(ownPrefix+name, pair))
 		return nil
 	})
 	return ownStatus(name, details, time.Now()), err
@@ -76,7 +76,7 @@ func (k *keeper) remove(ctx context.Context, r feature.Request) (struct{}, error
 	_, err := k.Store.Update(ctx, func(tx store.WriteTx) error {
 		if owned.Get(tx, name).Version != 0 {
 			tx.Add(owned.Delete(name))
-			tx.Add(routes.Certificates.Delete(ownPrefix + name))
+			tx.Add(routestate.Certificates.Delete(ownPrefix + name))
 			return nil
 		}
 		h, err := findHost(tx, name)
@@ -95,7 +95,7 @@ func (k *keeper) remove(ctx context.Context, r feature.Request) (struct{}, error
 		}
 		tx.Add(records.Expect(name, h.version))
 		tx.Add(records.Delete(name))
-		tx.Add(routes.Certificates.Delete(acmePrefix + name))
+		tx.Add(routestate.Certificates.Delete(acmePrefix + name))
 		return nil
 	})
 	return struct{}{}, err

@@ -11,9 +11,9 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/route"
-	"skein/manager/decision"
-	"skein/manager/routes"
 	"skein/manager/store"
+	"skein/manager/store/decision"
+	"skein/manager/store/routestate"
 )
 
 const (
@@ -84,7 +84,7 @@ func (j *job) decided(format string, args ...any) *api.Change {
 func (j *job) endOrder(ctx context.Context) *api.Change {
 	j.withdrawTXT(ctx)
 	j.Order = nil
-	return routes.Challenges.Delete(j.name)
+	return routestate.Challenges.Delete(j.name)
 }
 
 // fail remembers a failure. The order stays if it can still succeed.
@@ -129,13 +129,13 @@ func (j *job) forget(ctx context.Context, changes ...*api.Change) error {
 	if j.Shared {
 		rest = records.Put(j.name, record{Shared: true})
 	}
-	return j.commit(ctx, append(changes, records.Expect(j.name, j.version), rest, routes.Certificates.Delete(acmePrefix+j.name))...)
+	return j.commit(ctx, append(changes, records.Expect(j.name, j.version), rest, routestate.Certificates.Delete(acmePrefix+j.name))...)
 }
 
 // served returns the certificate that the nodes have for the host.
 func (j *job) served() (*x509.Certificate, error) {
 	var chain []byte
-	if err := j.Store.View(func(tx store.ReadTx) { chain = routes.Certificates.Get(tx, acmePrefix+j.name).Value.Chain }); err != nil {
+	if err := j.Store.View(func(tx store.ReadTx) { chain = routestate.Certificates.Get(tx, acmePrefix+j.name).Value.Chain }); err != nil {
 		return nil, err
 	}
 	var b bundle

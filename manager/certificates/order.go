@@ -13,7 +13,7 @@ import (
 	"github.com/mholt/acmez/v3/acme"
 
 	"skein/manager/api/certificate"
-	"skein/manager/routes"
+	"skein/manager/store/routestate"
 )
 
 // orderError is a failure after which only a new order helps.
@@ -149,6 +149,6 @@ func (j *job) download(ctx context.Context, o acme.Order) error {
 	j.Issued = issued{Details: details, Directory: j.settings.Value.Directory, Account: j.Order.Account, At: now}
 	j.Issued.schedule(*cmp.Or(chains[0].RenewalInfo, &acme.RenewalInfo{}), now)
 	j.Failure, j.Requested, pair.Domain = failure{}, false, j.Domain
-	return j.save(ctx, j.endOrder(ctx), routes.Certificates.Put(acmePrefix+j.name, pair),
+	return j.save(ctx, j.endOrder(ctx), routestate.Certificates.Put(acmePrefix+j.name, pair),
 		j.decided("issued by %q, valid until %s, renewal at %s", details.Issuer, stamp(details.NotAfter), stamp(j.Issued.RenewAt)))
 }

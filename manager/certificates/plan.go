@@ -13,6 +13,7 @@ import (
 	"skein/manager/api/route"
 	"skein/manager/routes"
 	"skein/manager/store"
+	"skein/manager/store/routestate"
 )
 
 // host is all that decides what happens to the certificate of one name.
@@ -44,7 +45,7 @@ func readHosts(tx store.ReadTx) (hosts []host) {
 			}
 		}
 	}
-	catchAll, wildcards := routes.FindCatchAll(tx), map[string]*host{}
+	catchAll, wildcards := routestate.FindCatchAll(tx), map[string]*host{}
 	for _, name := range slices.Compact(names) { // a star sorts before all letters and digits
 		var doc store.Document[record]
 		err := store.Try(func() { doc = records.Get(tx, name) })

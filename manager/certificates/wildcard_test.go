@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"skein/manager/api/certificate"
-	"skein/manager/routes"
 	"skein/manager/store"
+	"skein/manager/store/routestate"
 )
 
 const (
@@ -19,7 +19,7 @@ const (
 func (w *world) holds(hosts ...string) {
 	w.Helper()
 	w.until("the certificates", func(tx store.ReadTx) bool {
-		return slices.EqualFunc(routes.Certificates.Names(tx, acmePrefix), hosts, func(name, host string) bool { return name == acmePrefix+host })
+		return slices.EqualFunc(routestate.Certificates.Names(tx, acmePrefix), hosts, func(name, host string) bool { return name == acmePrefix+host })
 	})
 }
 

@@ -30,10 +30,10 @@ import (
 	"skein/manager/api/certificate"
 	"skein/manager/api/route"
 	"skein/manager/certificates/acmetest"
-	"skein/manager/decision"
 	"skein/manager/feature"
-	"skein/manager/routes"
 	"skein/manager/store"
+	"skein/manager/store/decision"
+	"skein/manager/store/routestate"
 	"skein/manager/store/storetest"
 )
 
@@ -106,7 +106,7 @@ func (w *world) check(err error) {
 }
 
 func (w *world) Delivered(context.Context) error {
-	w.store.View(func(tx store.ReadTx) { w.answer.Store(new(routes.Challenges.Get(tx, shop).Value)) })
+	w.store.View(func(tx store.ReadTx) { w.answer.Store(new(routestate.Challenges.Get(tx, shop).Value)) })
 	return nil
 }
 
@@ -215,7 +215,7 @@ func (w *world) decided(words ...string) {
 func (w *world) served(name string) *x509.Certificate {
 	w.Helper()
 	var c route.Certificate
-	w.store.View(func(tx store.ReadTx) { c = routes.Certificates.Get(tx, acmePrefix+name).Value })
+	w.store.View(func(tx store.ReadTx) { c = routestate.Certificates.Get(tx, acmePrefix+name).Value })
 	pair, err := tls.X509KeyPair(c.Chain, c.Key)
 	w.check(err)
 	intermediates := x509.NewCertPool()
@@ -230,7 +230,7 @@ func (w *world) issued(name string, orders int) *x509.Certificate {
 	w.Helper()
 	w.await(name, certificate.Valid)
 	var answers []string
-	w.store.View(func(tx store.ReadTx) { answers = routes.Challenges.Names(tx, "") })
+	w.store.View(func(tx store.ReadTx) { answers = routestate.Challenges.Names(tx, "") })
 	if files := must(os.ReadDir(w.zone)); w.ca.Orders() != orders || len(answers) > 0 || len(files) > 1 {
 		w.Errorf("%d orders, want %d; answers left: %v; in the zone: %v", w.ca.Orders(), orders, answers, files)
 	}

@@ -18,8 +18,8 @@ import (
 	"skein/manager/ca"
 	"skein/manager/control/featurelabels"
 	"skein/manager/keyring"
-	"skein/manager/routes"
 	"skein/manager/store"
+	"skein/manager/store/routestate"
 	"skein/runtime/errkind"
 )
 
@@ -191,7 +191,7 @@ func (s *Server) UpdateCluster(ctx context.Context, r *api.UpdateRequest) (*api.
 			return err
 		}
 		plan.Apply(c)
-		tx.Add(expect("cluster", old.Id, r.Version))
+		tx.Add(api.Expecting("cluster", old.Id, r.Version))
 		tx.Add(&api.Change{Kind: &api.Change_PutCluster{PutCluster: c}})
 		return nil
 	})
@@ -209,7 +209,7 @@ func (s *Server) planUpdate(ctx context.Context, want *swarm.Spec, r *api.Update
 		if old = tx.Cluster(); old == nil {
 			return errkind.Unavailable("the cluster's state is not there yet; try again")
 		}
-		if err := cmp.Or(featurelabels.CheckLevel(onCluster, want.Labels, old.FeatureLevel), routes.CheckClusterLabels(tx, want.Labels)); err != nil {
+		if err := cmp.Or(featurelabels.CheckLevel(onCluster, want.Labels, old.FeatureLevel), routestate.CheckClusterLabels(tx, want.Labels)); err != nil {
 			return err
 		}
 		return checkVersion("the cluster", r.Version, old.Meta.GetVersion())

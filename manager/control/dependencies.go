@@ -17,8 +17,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
-	"skein/manager/secrets"
 	"skein/manager/store"
+	"skein/manager/store/versions"
 	"skein/runtime/errkind"
 )
 
@@ -104,7 +104,7 @@ func (s *Server) CreateDependency(ctx context.Context, r *api.DependencyRequest)
 		if d, err := tx.FindDependency(r.Kind, rec.Name); err == nil && d.Name == rec.Name {
 			return errkind.Exists("%s %s already exists", r.Kind, rec.Name)
 		}
-		tx.Add(expect(rec.Kind, rec.Id, 0))
+		tx.Add(api.Expecting(rec.Kind, rec.Id, 0))
 		tx.Add(&api.Change{Kind: &api.Change_PutDependency{PutDependency: rec}})
 		return nil
 	})
@@ -141,7 +141,7 @@ func (s *Server) UpdateDependency(ctx context.Context, r *api.DependencyRequest)
 		if rec.SpecJson, err = encode(have); err != nil {
 			return err
 		}
-		tx.Add(expect(r.Kind, old.Id, r.Version))
+		tx.Add(api.Expecting(r.Kind, old.Id, r.Version))
 		tx.Add(&api.Change{Kind: &api.Change_PutDependency{PutDependency: rec}})
 		return nil
 	})
@@ -172,7 +172,7 @@ func (s *Server) RemoveDependency(ctx context.Context, r *api.DependencyRequest)
 		if users := store.DependencyUsers(tx, d.Id); len(users) > 0 {
 			return store.InUse(d, users)
 		}
-		secrets.Forget(tx, d)
+		versions.Forget(tx, d)
 		tx.Add(&api.Change{Kind: &api.Change_DeleteDependency{DeleteDependency: &api.DependencyRef{Kind: r.Kind, Id: d.Id}}})
 		return nil
 	})

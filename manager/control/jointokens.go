@@ -108,7 +108,7 @@ func (s *Server) changeCluster(ctx context.Context, f func(*api.ClusterRecord) e
 			if err := f(c); err != nil {
 				return err
 			}
-			tx.Add(expect("cluster", old.Id, old.Meta.GetVersion()))
+			tx.Add(api.Expecting("cluster", old.Id, old.Meta.GetVersion()))
 			tx.Add(&api.Change{Kind: &api.Change_PutCluster{PutCluster: c}})
 			return nil
 		})

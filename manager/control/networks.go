@@ -61,7 +61,7 @@ func (s *Server) CreateNetwork(ctx context.Context, r *api.CreateRequest) (*api.
 		if tx.Cluster().GetFeatureLevel() >= api.LevelNetworks {
 			rec.PathMtu = dispatcher.FitsBetween(facts)
 		}
-		tx.Add(expect("network", rec.Id, 0))
+		tx.Add(api.Expecting("network", rec.Id, 0))
 		tx.Add(&api.Change{Kind: &api.Change_PutNetwork{PutNetwork: rec}})
 		return nil
 	})

@@ -13,8 +13,8 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/ca"
-	"skein/manager/routes"
 	"skein/manager/store"
+	"skein/manager/store/routestate"
 	"skein/manager/volumes"
 	"skein/runtime/errkind"
 )
@@ -97,7 +97,7 @@ func (s *Server) UpdateNode(ctx context.Context, r *api.UpdateRequest) (*api.Emp
 		if err != nil {
 			return err
 		}
-		if err := cmp.Or(checkVersion("node "+old.Hostname, r.Version, old.Meta.GetVersion()), routes.CheckNodeLabels(tx, old, spec.Labels)); err != nil {
+		if err := cmp.Or(checkVersion("node "+old.Hostname, r.Version, old.Meta.GetVersion()), routestate.CheckNodeLabels(tx, old, spec.Labels)); err != nil {
 			return err
 		}
 		if role = string(spec.Role); role == "" {
@@ -117,7 +117,7 @@ func (s *Server) UpdateNode(ctx context.Context, r *api.UpdateRequest) (*api.Emp
 		if n.Availability != old.Availability && spec.Availability == swarm.NodeAvailabilityActive {
 			n.ActiveSince = s.cfg.Now().UnixNano()
 		}
-		tx.Add(expect("node", old.Id, r.Version))
+		tx.Add(api.Expecting("node", old.Id, r.Version))
 		tx.Add(&api.Change{Kind: &api.Change_PutNode{PutNode: n}})
 		return nil
 	})
@@ -216,7 +216,7 @@ func (s *Server) RemoveNode(ctx context.Context, r *api.RemoveRequest) (*api.Emp
 		}
 	}
 	err = s.write(ctx, func(tx store.WriteTx) error {
-		tx.Add(expect("node", n.Id, tx.Node(n.Id).GetMeta().GetVersion()))
+		tx.Add(api.Expecting("node", n.Id, tx.Node(n.Id).GetMeta().GetVersion()))
 		tx.Add(&api.Change{Kind: &api.Change_DeleteNode{DeleteNode: n.Id}})
 		return s.shutOut(tx, n.Id)
 	})
@@ -251,7 +251,7 @@ func (s *Server) shutOut(tx store.WriteTx, nodeID string) error {
 		return err
 	}
 	ca.RotateGossip(c, fresh, now)
-	tx.Add(expect("cluster", old.Id, old.Meta.GetVersion()))
+	tx.Add(api.Expecting("cluster", old.Id, old.Meta.GetVersion()))
 	tx.Add(&api.Change{Kind: &api.Change_PutCluster{PutCluster: c}})
 	return nil
 }

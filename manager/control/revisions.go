@@ -15,8 +15,8 @@ import (
 	"skein/manager/api/endpoint"
 	"skein/manager/api/jsondiff"
 	"skein/manager/authz"
-	"skein/manager/secrets"
 	"skein/manager/store"
+	"skein/manager/store/versions"
 	"skein/runtime/errkind"
 	"skein/runtime/reason"
 )
@@ -168,7 +168,7 @@ func (s *Server) rolledBack(tx store.ReadTx, old *store.Service, to uint64) (*ap
 				old.Name, which, id)
 		}
 	}
-	if err := secrets.CheckKept(tx, &spec); err != nil {
+	if err := versions.CheckKept(tx, &spec); err != nil {
 		return nil, errkind.Precondition("service %s cannot be rolled back to its %s: %v", old.Name, which, err)
 	}
 	for _, n := range spec.TaskTemplate.Networks {

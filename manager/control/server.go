@@ -130,10 +130,6 @@ func (s *Server) observer() Observer {
 	return s.cfg.Observer()
 }
 
-func expect(kind, id string, version uint64) *api.Change {
-	return &api.Change{Kind: &api.Change_Expect{Expect: &api.Expect{Kind: kind, Id: id, Version: version}}}
-}
-
 // checkVersion refuses an update that was based on another version than the current one; docker's clients know the text.
 func checkVersion(what string, got, want uint64) error {
 	if got != want {

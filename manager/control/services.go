@@ -18,8 +18,8 @@ import (
 	"skein/manager/control/routecheck"
 	"skein/manager/images"
 	"skein/manager/orchestrator"
-	"skein/manager/secrets"
 	"skein/manager/store"
+	"skein/manager/store/versions"
 	"skein/manager/volumes"
 	"skein/runtime/errkind"
 )
@@ -51,7 +51,7 @@ func (s *Server) CreateService(ctx context.Context, r *api.CreateRequest) (*api.
 		if err := resolveNetworks(tx, spec); err != nil {
 			return err
 		}
-		if err := secrets.Resolve(tx, spec, nil); err != nil {
+		if err := versions.Resolve(tx, spec, nil); err != nil {
 			return err
 		}
 		if warnings, err = images.Admit(tx, spec, nil, r.CheckedImage); err != nil {
@@ -77,7 +77,7 @@ func (s *Server) CreateService(ctx context.Context, r *api.CreateRequest) (*api.
 		}
 		warnings = append(warnings, hostcheck.AddressWarnings(tx, spec)...)
 		rec.Author = author(ctx)
-		tx.Add(expect("service", rec.Id, 0))
+		tx.Add(api.Expecting("service", rec.Id, 0))
 		tx.Add(&api.Change{Kind: &api.Change_PutService{PutService: rec}})
 		return nil
 	})
@@ -193,7 +193,7 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateRequest) (*api.
 				rec.RegistryAuth = []byte("{}")
 			}
 		}
-		tx.Add(expect("service", old.Id, r.Version))
+		tx.Add(api.Expecting("service", old.Id, r.Version))
 		tx.Add(&api.Change{Kind: &api.Change_PutService{PutService: rec}})
 		return nil
 	})
@@ -229,7 +229,7 @@ func (s *Server) updated(tx store.ReadTx, old *store.Service, spec *swarm.Servic
 	if err := resolveNetworks(tx, spec); err != nil {
 		return nil, err
 	}
-	if err := secrets.Resolve(tx, spec, old.Spec); err != nil {
+	if err := versions.Resolve(tx, spec, old.Spec); err != nil {
 		return nil, err
 	}
 	b, err := encode(spec)

@@ -57,7 +57,7 @@ func (s *Server) setLevel(tx store.WriteTx, r *api.UpgradeRequest) error {
 	if r.AfterNanos != 0 {
 		next = levels.Delay(c, known, s.cfg.Now().Add(time.Duration(r.AfterNanos)))
 	}
-	tx.Add(expect("cluster", c.Id, c.Meta.GetVersion()))
+	tx.Add(api.Expecting("cluster", c.Id, c.Meta.GetVersion()))
 	tx.Add(&api.Change{Kind: &api.Change_PutCluster{PutCluster: next}})
 	return nil
 }

@@ -9,9 +9,9 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/cronjob"
-	"skein/manager/decision"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
+	"skein/manager/store/decision"
 )
 
 const (
@@ -58,7 +58,7 @@ func (j *job) changes() []*api.Change {
 	if j.out == nil && bytes.Equal(put.GetPutDocument().Json, j.tx.Document(records.ID(j.svc.Id)).GetJson()) {
 		return nil
 	}
-	service := &api.Change{Kind: &api.Change_Expect{Expect: &api.Expect{Kind: "service", Id: j.svc.Id, Version: j.svc.Meta.GetVersion()}}}
+	service := api.Expecting("service", j.svc.Id, j.svc.Meta.GetVersion())
 	return append([]*api.Change{service, records.Expect(j.svc.Id, j.version), put}, j.out...)
 }
 

@@ -12,10 +12,10 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/cronjob"
 	"skein/manager/api/endpoint"
-	"skein/manager/decision"
 	"skein/manager/feature"
 	"skein/manager/loop"
 	"skein/manager/store"
+	"skein/manager/store/decision"
 	"skein/runtime/errkind"
 )
 

@@ -8,11 +8,11 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
-	"skein/manager/decision"
 	"skein/manager/placement"
-	"skein/manager/secrets"
 	"skein/manager/store"
+	"skein/manager/store/decision"
 	"skein/manager/store/storetest"
+	"skein/manager/store/versions"
 	"skein/manager/webhook"
 )
 
@@ -340,7 +340,7 @@ func TestRollbackKeepsContentOfOthers(t *testing.T) {
 			if rotated {
 				want = "three"
 				c.must(c.store.Update(c.Context(), func(tx store.WriteTx) error {
-					_, err := secrets.Put(tx, id, []byte(want), "root", time.Now())
+					_, err := versions.Put(tx, id, []byte(want), "root", time.Now())
 					return err
 				}))
 			} else {

@@ -16,10 +16,10 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/api/rollout"
 	"skein/manager/autoscale/adjusted"
-	"skein/manager/canary"
 	"skein/manager/control"
 	"skein/manager/deploy/forecast"
 	"skein/manager/store"
+	"skein/manager/store/canarystate"
 	"skein/runtime/errkind"
 )
 
@@ -224,7 +224,7 @@ func (p *planner) withoutCanary(svc service) *swarm.ServiceSpec {
 	spec := clone(svc.Spec)
 	spec.Labels[rollout.LabelCanary], spec.Labels[rollout.LabelBlueGreen] = "off", "off"
 	p.view(func(tx store.ReadTx) {
-		last := canary.State{Target: slices.Max(settings.Steps)}
+		last := canarystate.State{Target: slices.Max(settings.Steps)}
 		spec.UpdateConfig = &swarm.UpdateConfig{Parallelism: uint64(last.Tasks(adjusted.ReplicasOf(tx, svc.ID, spec))), Order: swarm.UpdateOrderStartFirst}
 	})
 	p.cluster.Together[svc.ID] = true

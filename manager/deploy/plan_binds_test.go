@@ -11,8 +11,8 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
-	"skein/manager/secrets"
 	"skein/manager/store"
+	"skein/manager/store/versions"
 )
 
 // binds gives a service binds: SOURCE:TARGET or SOURCE:TARGET:ro.
@@ -53,7 +53,7 @@ func (c *cluster) sees(service, want string) {
 	}
 	c.store.View(func(tx store.ReadTx) {
 		for _, ref := range cs.Secrets {
-			got = append(got, fmt.Sprintf("%s=%s", ref.File.Name, secrets.ForNode(tx, ref.SecretID).GetData()))
+			got = append(got, fmt.Sprintf("%s=%s", ref.File.Name, versions.ForNode(tx, ref.SecretID).GetData()))
 		}
 	})
 	if strings.Join(got, " ") != want {

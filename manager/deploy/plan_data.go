@@ -13,8 +13,8 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
-	"skein/manager/secrets"
 	"skein/manager/store"
+	"skein/manager/store/versions"
 	"skein/runtime/errkind"
 )
 
@@ -138,7 +138,7 @@ func (p *planner) planContent(ctx context.Context, kind string, want swarm.Secre
 	}
 	if !same {
 		err := p.setContent(ctx, have.Id, func(tx store.WriteTx) error {
-			version, err := secrets.Put(tx, have.Id, content, p.rec.Author, time.Now())
+			version, err := versions.Put(tx, have.Id, content, p.rec.Author, time.Now())
 			changed = append(changed, fields(own, data{kind, own.Name, version})...)
 			return err
 		})
@@ -158,7 +158,7 @@ func (p *planner) planVersions(ctx context.Context) error {
 		switch want, have := p.earlier.Data[id], p.before.Data[id]; {
 		case have == want:
 		case have.Name != "":
-			if err := p.setContent(ctx, id, func(tx store.WriteTx) error { return secrets.Return(tx, id, want.Version) }); err != nil {
+			if err := p.setContent(ctx, id, func(tx store.WriteTx) error { return versions.Return(tx, id, want.Version) }); err != nil {
 				return about(want.Kind, want.Name, err)
 			}
 			p.note(want.Kind, want.Name, project.Update, fields(have, want))

@@ -13,8 +13,8 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/deploy/verdict"
-	"skein/manager/secrets"
 	"skein/manager/store"
+	"skein/manager/store/versions"
 	"skein/runtime/errkind"
 )
 
@@ -139,7 +139,7 @@ func (p *planner) complete(spec *swarm.ServiceSpec, have *store.Service) (err er
 		}
 	})
 	if err == nil {
-		p.view(func(tx store.ReadTx) { secrets.Pin(tx, spec) })
+		p.view(func(tx store.ReadTx) { versions.Pin(tx, spec) })
 	}
 	return err
 }

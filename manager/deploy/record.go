@@ -122,7 +122,7 @@ func noDeploy(id string) error {
 }
 
 func expectService(svc *store.Service) *api.Change {
-	return &api.Change{Kind: &api.Change_Expect{Expect: &api.Expect{Kind: "service", Id: svc.Id, Version: svc.Meta.GetVersion()}}}
+	return api.Expecting("service", svc.Id, svc.Meta.GetVersion())
 }
 
 // maxAttempts bounds how often a transaction is made again because what it read has changed.

@@ -12,8 +12,8 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/cronjob"
-	"skein/manager/secrets"
 	"skein/manager/store"
+	"skein/manager/store/versions"
 )
 
 // revision is a stack at one time. It has no content of secrets or configs, only their versions.
@@ -51,7 +51,7 @@ func capture(tx store.ReadTx, name string) revision {
 	}
 	for _, d := range slices.Concat(tx.Dependencies(store.KindSecret), tx.Dependencies(store.KindConfig)) {
 		if specOf(d).Labels[api.StackLabel] == name {
-			r.Data[d.Id] = data{d.Kind, d.Name, secrets.Current(tx, d.Id)}
+			r.Data[d.Id] = data{d.Kind, d.Name, versions.Current(tx, d.Id)}
 		}
 	}
 	return r

@@ -8,8 +8,8 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
-	"skein/manager/canary"
 	"skein/manager/store"
+	"skein/manager/store/canarystate"
 )
 
 // byDeployer reports whether an author is a user of the cluster who is no admin. Who has the socket is none, nor is a user who was removed.
@@ -46,7 +46,7 @@ func returnOfCancel(tx store.ReadTx, id string, author api.Author) (back project
 // returnOfAbort is what would come back if the canary of a service were aborted now.
 func returnOfAbort(tx store.ReadTx, serviceID string) (back project.Return) {
 	var spec swarm.ServiceSpec
-	if json.Unmarshal(canary.States.Get(tx, serviceID).Value.OldSpec, &spec) == nil { // else there is no canary
+	if json.Unmarshal(canarystate.States.Get(tx, serviceID).Value.OldSpec, &spec) == nil { // else there is no canary
 		back.Specs = append(back.Specs, spec)
 	}
 	return back

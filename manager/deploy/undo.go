@@ -6,8 +6,8 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
-	"skein/manager/decision"
-	"skein/manager/secrets"
+	"skein/manager/store/decision"
+	"skein/manager/store/versions"
 	"skein/runtime/reason"
 )
 
@@ -72,10 +72,10 @@ func (p *pass) stopHook(st *step) bool {
 func (p *pass) returnData(fallback revision) error {
 	for _, id := range keys(fallback.Data) {
 		was, is := fallback.Data[id].Version, p.target.Data[id].Version
-		if was == is || protected(p.Options, id) || p.tx.Dependency(id) == nil || secrets.Current(p.tx, id) != is {
+		if was == is || protected(p.Options, id) || p.tx.Dependency(id) == nil || versions.Current(p.tx, id) != is {
 			continue
 		}
-		if err := secrets.Return(p.tx, id, was); err != nil {
+		if err := versions.Return(p.tx, id, was); err != nil {
 			return err
 		}
 	}

@@ -72,7 +72,7 @@ func (d *Dispatcher) lowerMTUs() {
 			next := proto.Clone(n).(*api.NetworkRecord)
 			next.PathMtu = least
 			txns = append(txns, &api.Txn{Changes: []*api.Change{
-				{Kind: &api.Change_Expect{Expect: &api.Expect{Kind: "network", Id: n.Id, Version: n.Meta.GetVersion()}}},
+				api.Expecting("network", n.Id, n.Meta.GetVersion()),
 				{Kind: &api.Change_PutNetwork{PutNetwork: next}},
 			}})
 		}

@@ -6,14 +6,14 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/rotation"
-	"skein/manager/secrets"
 	"skein/manager/store"
+	"skein/manager/store/versions"
 )
 
 // sendContent sends a secret or config by its key.
 func (s *session) sendContent(tx store.ReadTx, key string) {
 	var rec *api.DependencyRecord
-	if err := store.Try(func() { rec = secrets.ForNode(tx, key) }); err != nil {
+	if err := store.Try(func() { rec = versions.ForNode(tx, key) }); err != nil {
 		slog.Error("a secret or config is not sent", "node", s.node, "err", err)
 	}
 	if rec != nil {

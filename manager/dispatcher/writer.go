@@ -227,7 +227,7 @@ func describe(rec *store.Node, h *api.Hello, level uint32) []*api.Change {
 	}
 	next.Status = ready
 	return []*api.Change{
-		{Kind: &api.Change_Expect{Expect: &api.Expect{Kind: "node", Id: rec.Id, Version: rec.Meta.GetVersion()}}},
+		api.Expecting("node", rec.Id, rec.Meta.GetVersion()),
 		{Kind: &api.Change_PutNode{PutNode: next}},
 	}
 }

@@ -35,7 +35,7 @@ func (s *Server) SetImagePolicy(ctx context.Context, r *api.Object) (*api.Empty,
 		if next.ImagePolicy = r.Json; len(p.Rules) == 0 {
 			next.ImagePolicy = nil
 		}
-		tx.Add(&api.Change{Kind: &api.Change_Expect{Expect: &api.Expect{Kind: "cluster", Id: c.Id, Version: c.Meta.GetVersion()}}})
+		tx.Add(api.Expecting("cluster", c.Id, c.Meta.GetVersion()))
 		tx.Add(&api.Change{Kind: &api.Change_PutCluster{PutCluster: next}})
 		return nil
 	})

@@ -11,8 +11,8 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/rollout"
-	"skein/manager/canary"
 	"skein/manager/store"
+	"skein/manager/store/canarystate"
 	"skein/manager/volumes"
 	"skein/runtime/reason"
 )
@@ -21,40 +21,40 @@ import (
 type canaryPass struct {
 	*pass
 	settings *rollout.Settings // nil: the current spec asks for rolling updates
-	state    canary.State
+	state    canarystate.State
 	version  uint64 // of the state's document
 }
 
 func hasCanary(view store.ReadTx, service string) bool {
-	return view.Document(canary.States.ID(service)) != nil
+	return view.Document(canarystate.States.ID(service)) != nil
 }
 
 // runCanary reports whether it has dealt with the service. It makes at most one change of the state, which brings the next pass about.
 func runCanary(p *pass) bool {
-	doc := canary.States.Get(p.view, p.svc.Id)
+	doc := canarystate.States.Get(p.view, p.svc.Id)
 	c := &canaryPass{p, p.o.facts(p.svc.Spec).canary, doc.Value, doc.Version}
 	if c.version == 0 {
 		return c.begin()
 	}
 	switch s := &c.state; {
-	case s.Phase == canary.Replaced:
+	case s.Phase == canarystate.Replaced:
 		if !c.begin() {
-			c.out.last = canary.Delete(c.svc.Id)
+			c.out.last = canarystate.Delete(c.svc.Id)
 		}
 	case !c.asksFor(s.New):
 		c.replace()
 	case !slices.Contains(s.New, c.svc.Revision):
 		s.New = append(c.kept(s.New), c.svc.Revision)
 		c.save()
-	case s.Phase == canary.Rolling && (c.updating() || slices.ContainsFunc(c.slots, c.isDirty) && !c.standsStill()):
+	case s.Phase == canarystate.Rolling && (c.updating() || slices.ContainsFunc(c.slots, c.isDirty) && !c.standsStill()):
 		return false
-	case s.Phase == canary.Rolling:
-		c.out.last = canary.Delete(c.svc.Id)
-	case s.Phase == canary.Aborted && !c.standsStill():
+	case s.Phase == canarystate.Rolling:
+		c.out.last = canarystate.Delete(c.svc.Id)
+	case s.Phase == canarystate.Aborted && !c.standsStill():
 		c.abort()
-	case s.Phase == canary.Promoted || c.settings == nil || len(c.kept(s.Old)) == 0 || c.replicas() == 0:
+	case s.Phase == canarystate.Promoted || c.settings == nil || len(c.kept(s.Old)) == 0 || c.replicas() == 0:
 		c.finish()
-	case s.Phase == canary.Running && c.data.soleWriter() != "": // it was scaled down to one replica, say
+	case s.Phase == canarystate.Running && c.data.soleWriter() != "": // it was scaled down to one replica, say
 		s.Abort(volumes.CanaryRefused(c.data.soleWriter()))
 		c.save()
 	default:
@@ -64,7 +64,7 @@ func runCanary(p *pass) bool {
 }
 
 func (c *canaryPass) save() {
-	c.out.last = append(c.out.last, canary.Put(store.Document[canary.State]{Name: c.svc.Id, Version: c.version, Value: c.state})...)
+	c.out.last = append(c.out.last, canarystate.Put(store.Document[canarystate.State]{Name: c.svc.Id, Version: c.version, Value: c.state})...)
 }
 
 // kept leaves out the revisions of which no task can be made any more.
@@ -105,7 +105,7 @@ func (c *canaryPass) begin() bool {
 	if slices.Contains(c.state.Old, old[len(old)-1]) {
 		spec = c.state.OldSpec // of the canary that this one replaces: its revision may be gone
 	}
-	c.state = canary.State{Phase: canary.Running, Started: time.Unix(0, c.now).UTC(), Old: old, New: fresh, OldSpec: spec,
+	c.state = canarystate.State{Phase: canarystate.Running, Started: time.Unix(0, c.now).UTC(), Old: old, New: fresh, OldSpec: spec,
 		Replicas: specReplicas(c.svc.Spec), Target: c.settings.Steps[0]}
 	c.say(reason.Canary, c.state.Message(c.settings))
 	c.save()
@@ -159,14 +159,14 @@ func (c *canaryPass) replace() {
 	if c.state.SideBySide() {
 		c.endVersion(c.state.Percent < 100 || c.asksFor(c.state.Old))
 	}
-	c.state.Phase = canary.Replaced
+	c.state.Phase = canarystate.Replaced
 	c.save()
 }
 
 // finish leaves the slots that have no new task to the rolling update.
 func (c *canaryPass) finish() {
 	c.endVersion(false)
-	c.state.Phase = canary.Rolling
+	c.state.Phase = canarystate.Rolling
 	c.say(reason.Rolling, inProgress)
 	c.save()
 }

@@ -11,10 +11,10 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/route"
 	"skein/manager/canary"
-	"skein/manager/decision"
 	"skein/manager/feature"
-	"skein/manager/routes"
 	"skein/manager/store"
+	"skein/manager/store/decision"
+	"skein/manager/store/routestate"
 )
 
 // site is the service web, with four replicas of the image v1, under load.
@@ -48,7 +48,7 @@ func (s *site) newLeader() {
 
 // serve counts the requests of a second as proxies would.
 func (s *site) serve(tx store.ReadTx) {
-	split, sides := routes.Splits.Get(tx, "web").Value, map[bool]*store.Task{}
+	split, sides := routestate.Splits.Get(tx, "web").Value, map[bool]*store.Task{}
 	for _, t := range tx.TasksByService("web") {
 		if running(t) {
 			sides[slices.Contains(split.Revisions, t.Revision)] = t
@@ -90,7 +90,7 @@ func (s *site) after(seconds int, want string, commands ...string) {
 func (s *site) describe() (text string) {
 	s.view(func(tx store.ReadTx) {
 		svc, images, share := tx.Service("web"), map[string]int{}, "even"
-		if split := routes.Splits.Get(tx, "web"); split.Version != 0 || hasCanary(tx, "web") {
+		if split := routestate.Splits.Get(tx, "web"); split.Version != 0 || hasCanary(tx, "web") {
 			share = fmt.Sprint(split.Value.Percent, "%")
 		}
 		if text = share; svc == nil {

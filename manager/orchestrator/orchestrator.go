@@ -19,10 +19,10 @@ import (
 
 	"skein/manager/api/cronjob"
 	"skein/manager/autoscale/adjusted"
-	"skein/manager/canary"
 	"skein/manager/loop"
 	"skein/manager/placement"
 	"skein/manager/store"
+	"skein/manager/store/canarystate"
 	"skein/manager/volumes"
 	"skein/scheduler"
 )
@@ -139,7 +139,7 @@ func (o *Orchestrator) gather(view store.ReadTx, dirty loop.Keys, now time.Time)
 		case store.KindService:
 			g.of(k.ID).whole = true
 		case store.KindDocument:
-			if id, ok := canary.States.Name(k); ok {
+			if id, ok := canarystate.States.Name(k); ok {
 				g.of(id).whole = true
 			}
 			if id, ok := adjusted.Scales.Name(k); ok {

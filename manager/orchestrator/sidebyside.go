@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"skein/manager/api"
-	"skein/manager/canary"
 	"skein/manager/store"
+	"skein/manager/store/canarystate"
 	"skein/runtime/reason"
 )
 
@@ -15,7 +15,7 @@ import (
 // runBoth keeps up the tasks of both versions.
 func (c *canaryPass) runBoth() {
 	fresh := c.side(c.svc, c.isNew)
-	if c.state.Phase == canary.Aborted { // and the rollback was refused
+	if c.state.Phase == canarystate.Aborted { // and the rollback was refused
 		c.endVersion(true)
 	} else if t := firstFailed(fresh); t != nil {
 		c.state.Abort(failureOf(c.view, t.ID))
@@ -29,7 +29,7 @@ func (c *canaryPass) runBoth() {
 	c.keepUp(c.side(c.oldService(), func(t *store.Task) bool {
 		return slices.Contains(c.state.Old, t.Revision) || !c.isNew(t) && t.Desired <= api.TaskRunning
 	}), len(c.slots), nil)
-	if c.o.room == room && c.state.Phase == canary.Running { // else in the next pass: a slot takes one new generation at a time
+	if c.o.room == room && c.state.Phase == canarystate.Running { // else in the next pass: a slot takes one new generation at a time
 		c.keepUp(fresh, c.state.Tasks(c.replicas()), &api.Restarts{Updated: true})
 	}
 }

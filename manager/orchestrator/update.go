@@ -9,8 +9,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
-	"skein/manager/decision"
 	"skein/manager/store"
+	"skein/manager/store/decision"
 	"skein/runtime/reason"
 )
 

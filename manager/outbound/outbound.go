@@ -4,22 +4,18 @@
 package outbound
 
 import (
-	"fmt"
 	"net"
 	"net/http"
 	"net/netip"
 	"net/url"
 	"slices"
-	"strings"
 	"syscall"
 	"time"
 
+	"skein/manager/api"
 	"skein/manager/store"
 	"skein/runtime/errkind"
 )
-
-// LabelAllow of the cluster lists internal addresses and subnets that may be reached all the same.
-const LabelAllow = "skein.outbound.allow"
 
 const timeout = 10 * time.Second
 
@@ -27,27 +23,6 @@ const timeout = 10 * time.Second
 var reserved = []string{
 	"0.0.0.0/8", "100.64.0.0/10", "168.63.129.16", "192.0.0.0/24", "198.18.0.0/15", "240.0.0.0/4",
 	"::/96", "64:ff9b:1::/48", "2001::/32", "2002::/16", "fec0::/10",
-}
-
-// ParseAllowed reads the value of LabelAllow.
-func ParseAllowed(value string) (list []netip.Prefix, _ error) {
-	for _, s := range strings.Fields(strings.ReplaceAll(value, ",", " ")) {
-		p := prefix(s)
-		if !p.IsValid() {
-			return nil, fmt.Errorf("%.100q is no address or subnet: want a list such as 10.1.0.0/16,192.168.0.7", s)
-		}
-		list = append(list, p)
-	}
-	return list, nil
-}
-
-// prefix reads a subnet or an address. Anything else gives one that contains nothing.
-func prefix(s string) netip.Prefix {
-	if a, err := netip.ParseAddr(s); err == nil {
-		return netip.PrefixFrom(a, a.BitLen())
-	}
-	p, _ := netip.ParsePrefix(s)
-	return p
 }
 
 // CheckURL refuses what is no HTTP address. Its error does not quote the URL, which often holds a token.
@@ -61,17 +36,17 @@ func CheckURL(raw string) error {
 // Check returns an error of the kind "permission denied" for an internal address that no administrator has allowed.
 func Check(tx store.ReadTx, a netip.Addr) error {
 	a = plain(a)
-	allowed, _ := ParseAllowed(store.ClusterLabels(tx)[LabelAllow]) // checked when it was set
+	allowed, _ := api.ParseOutboundAllow(store.ClusterLabels(tx)[api.LabelOutboundAllow]) // checked when it was set
 	if !internal(tx, a) || slices.ContainsFunc(allowed, func(p netip.Prefix) bool { return p.Contains(a) }) {
 		return nil
 	}
-	return errkind.Denied("%s is an internal address: an admin allows it with: skein cluster set %s=%s", a, LabelAllow, a)
+	return errkind.Denied("%s is an internal address: an admin allows it with: skein cluster set %s=%s", a, api.LabelOutboundAllow, a)
 }
 
 // plain is the address at which a connection ends.
 func plain(a netip.Addr) netip.Addr {
 	a = a.Unmap().WithZone("")
-	if prefix("64:ff9b::/96").Contains(a) { // NAT64
+	if api.SubnetOrAddr("64:ff9b::/96").Contains(a) { // NAT64
 		return netip.AddrFrom4([4]byte(a.AsSlice()[12:]))
 	}
 	return a
@@ -89,7 +64,7 @@ func internal(tx store.ReadTx, a netip.Addr) bool {
 			ours = append(ours, r.Subnet4, r.Subnet6)
 		}
 	}
-	return !a.IsGlobalUnicast() || a.IsPrivate() || slices.ContainsFunc(ours, func(s string) bool { return prefix(s).Contains(a) })
+	return !a.IsGlobalUnicast() || a.IsPrivate() || slices.ContainsFunc(ours, func(s string) bool { return api.SubnetOrAddr(s).Contains(a) })
 }
 
 // Dialer connects only to addresses that pass Check.

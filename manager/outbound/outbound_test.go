@@ -17,7 +17,7 @@ import (
 
 // TestCheck opens no connection.
 func TestCheck(t *testing.T) {
-	s := storetest.NewCluster(t, map[string]string{LabelAllow: "192.168.7.0/24, 10.1.1.1"})
+	s := storetest.NewCluster(t, map[string]string{api.LabelOutboundAllow: "192.168.7.0/24, 10.1.1.1"})
 	storetest.Commit(t, s, &api.Change{Kind: &api.Change_PutNode{PutNode: &api.NodeRecord{Id: "n", RpcAddr: "203.0.113.5:2377"}}})
 	for refused, list := range map[bool]string{
 		true:  "127.0.0.1 ::1 ::ffff:127.0.0.1 0.0.0.0 :: 169.254.1.1 fe80::1%eth0 10.1.1.2 172.17.0.2 fd00::1 100.64.0.1 224.0.0.1 203.0.113.5 64:ff9b::7f00:1 2002:7f00:1::",
@@ -43,7 +43,7 @@ func TestNamesAndRedirects(t *testing.T) {
 	allowed := &httptest.Server{Listener: l, Config: &http.Server{Handler: http.RedirectHandler(inner.URL, http.StatusFound)}}
 	allowed.Start()
 	defer allowed.Close()
-	client := Client(storetest.NewCluster(t, map[string]string{LabelAllow: "127.0.0.2"}))
+	client := Client(storetest.NewCluster(t, map[string]string{api.LabelOutboundAllow: "127.0.0.2"}))
 	for _, url := range []string{inner.URL, strings.Replace(inner.URL, "127.0.0.1", "localhost", 1), allowed.URL} {
 		if _, err := client.Get(url); !errdefs.IsPermissionDenied(err) || strings.Contains(err.Error(), "127.0.0.2") {
 			t.Errorf("%s: %v, want the internal address refused", url, err)

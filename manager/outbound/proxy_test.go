@@ -13,6 +13,7 @@ import (
 
 	"github.com/containerd/errdefs"
 
+	"skein/manager/api"
 	"skein/manager/store/storetest"
 )
 
@@ -22,7 +23,7 @@ func behind(t *testing.T, proxy, allow string) proxied {
 		t.Fatal(err)
 	}
 	names := map[string]string{"public.test": "203.0.113.7", "inner.test": "10.1.1.1", "both.test": "203.0.113.7 ::ffff:10.1.1.1", "127.0.0.1": "127.0.0.1"}
-	return proxied{store: storetest.NewCluster(t, map[string]string{LabelAllow: allow}), proxy: http.ProxyURL(u),
+	return proxied{store: storetest.NewCluster(t, map[string]string{api.LabelOutboundAllow: allow}), proxy: http.ProxyURL(u),
 		lookup: func(_ context.Context, _, host string) (list []netip.Addr, _ error) {
 			for a := range strings.FieldsSeq(names[host]) {
 				list = append(list, netip.MustParseAddr(a))

@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"skein/manager/api"
-	"skein/manager/decision"
 	"skein/manager/store"
+	"skein/manager/store/decision"
 )
 
 func TestFrozenServiceIsNotPreempted(t *testing.T) {

@@ -10,9 +10,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
-	"skein/manager/decision"
 	"skein/manager/loop"
 	"skein/manager/store"
+	"skein/manager/store/decision"
 	"skein/scheduler"
 )
 
@@ -202,7 +202,7 @@ func (j *joins) write(until int64) loop.Changes {
 	c.LevelledUntil = until
 	return loop.Changes{{
 		Txn: &api.Txn{Changes: []*api.Change{
-			{Kind: &api.Change_Expect{Expect: &api.Expect{Kind: "cluster", Id: c.Id, Version: c.Meta.GetVersion()}}},
+			api.Expecting("cluster", c.Id, c.Meta.GetVersion()),
 			{Kind: &api.Change_PutCluster{PutCluster: c}},
 		}},
 		Key: store.Key{Kind: store.KindCluster, ID: c.Id},

@@ -15,9 +15,9 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/autoscale/adjusted"
-	"skein/manager/decision"
 	"skein/manager/loop"
 	"skein/manager/store"
+	"skein/manager/store/decision"
 	"skein/manager/volumes"
 	"skein/runtime/backoff"
 	"skein/scheduler"

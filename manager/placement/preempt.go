@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"skein/manager/api"
-	"skein/manager/decision"
 	"skein/manager/loop"
 	"skein/manager/store"
+	"skein/manager/store/decision"
 	"skein/scheduler"
 )
 
@@ -56,7 +56,7 @@ func (m *preemption) end(id string, g *group, node string) {
 	t := m.view.Task(id)
 	reason := fmt.Sprintf("preempted: service %s (priority %d) needs its room on node %s", m.name(g.Service), g.priority, m.hostname(node))
 	txn := &api.Txn{Changes: []*api.Change{
-		{Kind: &api.Change_Expect{Expect: &api.Expect{Kind: "task", Id: id, Version: t.Version}}},
+		api.Expecting("task", id, t.Version),
 		{Kind: &api.Change_DesireTasks{DesireTasks: &api.TaskDesire{TaskIds: []string{id}, Desired: uint32(api.TaskShutdown), Reason: reason}}},
 	}}
 	txn.Changes = append(txn.Changes, decision.RecordAbout(m.view, m.view.Service(t.ServiceID), m.now, "preempt", "task "+id+" "+reason)...)

@@ -20,9 +20,9 @@ import (
 	"skein/manager/api/endpoint"
 	"skein/manager/api/recoverypb"
 	"skein/manager/authz"
-	"skein/manager/decision"
 	"skein/manager/feature"
 	"skein/manager/store"
+	"skein/manager/store/decision"
 	"skein/runtime/errkind"
 )
 

@@ -10,6 +10,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/route"
 	"skein/manager/store"
+	"skein/manager/store/routestate"
 	"skein/manager/store/storetest"
 )
 
@@ -20,7 +21,7 @@ func TestCheckAnyHost(t *testing.T) {
 	s := storetest.NewCluster(t, nil)
 	b, _ := json.Marshal(spec("saas", "app", "*"))
 	storetest.Commit(t, s, &api.Change{Kind: &api.Change_PutService{PutService: &api.ServiceRecord{Id: serviceID, Name: "app", SpecJson: b}}},
-		Certificates.Put(route.ACMEPrefix+"customer.test", route.Certificate{Domain: true}), Certificates.Put(route.ACMEPrefix+"unused.test", route.Certificate{}))
+		routestate.Certificates.Put(route.ACMEPrefix+"customer.test", route.Certificate{Domain: true}), routestate.Certificates.Put(route.ACMEPrefix+"unused.test", route.Certificate{}))
 	for _, c := range [][4]string{
 		{"saas", "app", "*,a.test", "<nil>"},
 		{"saas", "second", "*", "only one may"},
@@ -29,7 +30,7 @@ func TestCheckAnyHost(t *testing.T) {
 		{"bank", "web", "customer.test/login", "a customer's domain of service app"},
 		{"bank", "web", "unused.test", "<nil>"},
 	} {
-		s.View(func(tx store.ReadTx) { wantText(t, CheckAnyHost(tx, spec(c[0], c[1], c[2])), c[3]) })
+		s.View(func(tx store.ReadTx) { wantText(t, routestate.CheckAnyHost(tx, spec(c[0], c[1], c[2])), c[3]) })
 	}
 }
 

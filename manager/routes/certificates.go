@@ -9,6 +9,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/route"
 	"skein/manager/store"
+	"skein/manager/store/routestate"
 )
 
 const (
@@ -55,7 +56,7 @@ func (p *Proxies) FollowCertificates(ctx context.Context, r *api.CertificateVers
 }
 
 func eachFollowed(tx store.ReadTx, f func(*api.Document)) {
-	for _, prefix := range []string{Challenges.ID(""), Certificates.ID("")} {
+	for _, prefix := range []string{routestate.Challenges.ID(""), routestate.Certificates.ID("")} {
 		tx.EachDocument(prefix, func(d *api.Document) bool { f(d); return true })
 	}
 }

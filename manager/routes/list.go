@@ -12,6 +12,7 @@ import (
 	"skein/manager/api/route"
 	"skein/manager/feature"
 	"skein/manager/store"
+	"skein/manager/store/routestate"
 	"skein/runtime/reason"
 )
 
@@ -24,12 +25,12 @@ func (p *Proxies) list(_ context.Context, r feature.Request) ([]route.Status, er
 	err := p.view(t, func(tx store.ReadTx) {
 		nodes, ofNodes := servedOn(tx)
 		ofNodes, first := append(ofNodes, t.nodeProblems(tx)...), map[string]string{}
-		for _, svc := range slices.SortedFunc(slices.Values(tx.Services()), olderFirst) {
+		for _, svc := range slices.SortedFunc(slices.Values(tx.Services()), routestate.OlderFirst) {
 			for _, s := range statuses(tx, svc) {
 				if first[s.Name] = cmp.Or(first[s.Name], svc.Name); first[s.Name] != svc.Name {
 					s.AddProblem(reason.RouteTaken, "the older service "+first[s.Name]+" gets the requests")
 				}
-				if s.Host == route.AnyHost && slices.ContainsFunc(tx.Nodes(), beforeGates) {
+				if s.Host == route.AnyHost && slices.ContainsFunc(tx.Nodes(), routestate.BeforeGates) {
 					s.Problems = append(s.Problems, "nodes of an older version do not answer it")
 				}
 				s.ServedOn, s.Problems = nodes, append(s.Problems, ofNodes...)
@@ -56,17 +57,13 @@ func (p *Proxies) list(_ context.Context, r feature.Request) ([]route.Status, er
 	return list, nil
 }
 
-func olderFirst(a, b *store.Service) int {
-	return cmp.Or(cmp.Compare(a.Meta.GetCreated(), b.Meta.GetCreated()), cmp.Compare(a.Id, b.Id))
-}
-
 func statuses(tx store.ReadTx, svc *store.Service) (list []route.Status) {
 	routes := route.OfSpec(svc.Spec)
 	if len(routes) == 0 {
 		return nil
 	}
 	s := route.Status{Service: svc.Name, ServiceID: svc.Id, Stack: svc.Spec.Labels[api.StackLabel]}
-	if split := Splits.Get(tx, svc.Id); split.Version != 0 {
+	if split := routestate.Splits.Get(tx, svc.Id); split.Version != 0 {
 		s.Split = &split.Value
 	}
 	tx.EachTaskOfService(svc.Id, func(t store.TaskRef) bool {
@@ -96,7 +93,7 @@ func (t *term) nodeProblems(tx store.ReadTx) (list []string) {
 	for _, n := range tx.Nodes() {
 		var problems []string
 		if route.Excluded(n.Labels, cluster) {
-			if beforeGates(n) {
+			if routestate.BeforeGates(n) {
 				problems = []string{"an older version answers HTTP in spite of " + route.LabelNodes + "=off"}
 			}
 		} else if r := t.reports[n.Id]; r.fresh() {

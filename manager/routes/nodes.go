@@ -4,10 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"skein/manager/api"
 	"skein/manager/api/route"
 	"skein/manager/store"
-	"skein/runtime/errkind"
 )
 
 // serving returns the nodes that answer for routes, and whether a label keeps any other from it.
@@ -38,37 +36,4 @@ func servedOn(tx store.ReadTx) (names string, problems []string) {
 	}
 	slices.Sort(list)
 	return strings.Join(few(list), ", "), nil
-}
-
-// beforeGates reports whether a node's version answers routes, and knows neither route.LabelNodes nor route.AnyHost.
-func beforeGates(n *store.Node) bool {
-	return n.FeatureLevel >= api.LevelDeploys && n.FeatureLevel < api.LevelGates
-}
-
-// CheckNodeLabels refuses new labels of a node that turn routes off where an older version would not follow.
-func CheckNodeLabels(tx store.ReadTx, n *store.Node, labels map[string]string) error {
-	cluster := store.ClusterLabels(tx)
-	return checkExclusion(tx, n, route.Excluded(n.Labels, cluster), route.Excluded(labels, cluster))
-}
-
-// CheckClusterLabels is the same for new labels of the cluster.
-func CheckClusterLabels(tx store.ReadTx, labels map[string]string) error {
-	old := store.ClusterLabels(tx)
-	for _, n := range tx.Nodes() {
-		if err := checkExclusion(tx, n, route.Excluded(n.Labels, old), route.Excluded(n.Labels, labels)); err != nil {
-			return err
-		}
-	}
-	return checkExclusion(tx, &store.Node{}, route.Excluded(nil, old), route.Excluded(nil, labels)) // one that joins later
-}
-
-func checkExclusion(tx store.ReadTx, n *store.Node, before, after bool) error {
-	switch level := tx.Cluster().GetFeatureLevel(); {
-	case before || !after:
-	case level < api.LevelGates:
-		return api.LevelTooLow("label %s=off needs feature level %d, the cluster has %d", route.LabelNodes, api.LevelGates, level)
-	case beforeGates(n):
-		return errkind.Precondition("label %s=off: node %s has an older version, which would go on answering routes: upgrade it first", route.LabelNodes, n.Hostname)
-	}
-	return nil
 }

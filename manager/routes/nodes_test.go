@@ -14,6 +14,7 @@ import (
 	"skein/manager/api/route"
 	"skein/manager/feature"
 	"skein/manager/store"
+	"skein/manager/store/routestate"
 	"skein/manager/store/storetest"
 )
 
@@ -41,7 +42,7 @@ func TestExcludedNodes(t *testing.T) {
 			list, _ := p.list(t.Context(), feature.Request{})
 			return fmt.Sprintf("%q %v", list[0].ServedOn, list[0].Problems)
 		}
-		storetest.Commit(t, s, Certificates.Put("key", route.Certificate{}))
+		storetest.Commit(t, s, routestate.Certificates.Put("key", route.Certificate{}))
 		first, _ := p.FollowCertificates(t.Context(), &api.CertificateVersions{NodeId: nodeA})
 		has := map[string]uint64{first.Set[0].Id: first.Set[0].Meta.Version}
 		go func() {
@@ -78,11 +79,11 @@ func TestOlderNodesCannotBeExcluded(t *testing.T) {
 		p, _ := leading(t)
 		changeNode(t, p.env.Store, nodeA, func(n *api.NodeRecord) { n.FeatureLevel = api.LevelGates })
 		p.env.Store.View(func(tx store.ReadTx) {
-			wantText(t, CheckNodeLabels(tx, tx.Node(nodeA), labelled("off")), "<nil>")
-			wantText(t, CheckNodeLabels(tx, tx.Node(nodeB), labelled("off")), "node b has an older version")
-			wantText(t, CheckClusterLabels(tx, labelled("off")), "node b has an older version")
+			wantText(t, routestate.CheckNodeLabels(tx, tx.Node(nodeA), labelled("off")), "<nil>")
+			wantText(t, routestate.CheckNodeLabels(tx, tx.Node(nodeB), labelled("off")), "node b has an older version")
+			wantText(t, routestate.CheckClusterLabels(tx, labelled("off")), "node b has an older version")
 		})
 		changeNode(t, p.env.Store, nodeB, func(n *api.NodeRecord) { n.Labels = labelled("on") })
-		p.env.Store.View(func(tx store.ReadTx) { wantText(t, CheckClusterLabels(tx, labelled("off")), "<nil>") })
+		p.env.Store.View(func(tx store.ReadTx) { wantText(t, routestate.CheckClusterLabels(tx, labelled("off")), "<nil>") })
 	})
 }

@@ -15,14 +15,8 @@ import (
 	"skein/manager/api/route"
 	"skein/manager/feature"
 	"skein/manager/store"
+	"skein/manager/store/routestate"
 	"skein/runtime/errkind"
-)
-
-// Documents that other parts write, and remove, and that proxies follow.
-const (
-	Certificates store.Collection[route.Certificate] = route.CertificateCollection
-	Challenges   store.Collection[route.Challenge]   = route.ChallengeCollection
-	Splits       store.Collection[route.Split]       = route.SplitCollection // by service id
 )
 
 // Proxies stands for the proxies of all nodes.
@@ -88,8 +82,8 @@ func (p *Proxies) view(t *term, f func(store.ReadTx)) error {
 // notice wakes those who wait for a change, and forgets what was removed.
 func (t *term) notice(tx store.ReadTx, keys []store.Key, certificates bool) {
 	for _, k := range keys {
-		_, certificate := Certificates.Name(k)
-		_, challenge := Challenges.Name(k)
+		_, certificate := routestate.Certificates.Name(k)
+		_, challenge := routestate.Challenges.Name(k)
 		switch {
 		case certificate || challenge:
 			certificates = true

@@ -13,6 +13,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/route"
 	"skein/manager/feature"
+	"skein/manager/store/routestate"
 	"skein/manager/store/storetest"
 )
 
@@ -57,11 +58,11 @@ func TestCertificatesAreDelivered(t *testing.T) {
 				}
 			}
 		}
-		a, b := map[string]uint64{}, map[string]uint64{Challenges.ID("gone"): 1}
+		a, b := map[string]uint64{}, map[string]uint64{routestate.Challenges.ID("gone"): 1}
 		go follow(nodeA, a)
 		for i := range 3 {
 			synctest.Wait()
-			storetest.Commit(t, p.env.Store, Certificates.Put(fmt.Sprint(i), route.Certificate{Chain: make([]byte, followBytes/2)}), Splits.Put("x", route.Split{}))
+			storetest.Commit(t, p.env.Store, routestate.Certificates.Put(fmt.Sprint(i), route.Certificate{Chain: make([]byte, followBytes/2)}), routestate.Splits.Put("x", route.Split{}))
 		}
 		go func() { delivered <- p.Delivered(t.Context()) }()
 		if synctest.Wait(); len(delivered) > 0 || len(a) != 3 {

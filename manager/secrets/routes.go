@@ -1,3 +1,4 @@
+// Package secrets answers the routes that list, update and roll back the versions of secrets and configs.
 package secrets
 
 import (
@@ -7,11 +8,13 @@ import (
 
 	"github.com/containerd/errdefs"
 
+	"skein/manager/api"
 	"skein/manager/api/endpoint"
 	"skein/manager/api/rotation"
 	"skein/manager/authz"
 	"skein/manager/feature"
 	"skein/manager/store"
+	"skein/manager/store/versions"
 	"skein/runtime/errkind"
 )
 
@@ -40,7 +43,7 @@ func (s routes) history(_ context.Context, r feature.Request) (list []rotation.E
 	undecodable := s.store.View(func(tx store.ReadTx) {
 		var d *store.Dependency
 		if d, err = tx.FindDependency(s.kind, r.Ref); err == nil {
-			list = History(tx, d.Id)
+			list = versions.History(tx, d.Id)
 		}
 	})
 	return list, cmp.Or(undecodable, err)
@@ -48,17 +51,17 @@ func (s routes) history(_ context.Context, r feature.Request) (list []rotation.E
 
 func (s routes) update(ctx context.Context, r feature.Request, body rotation.Update) (rotation.Result, error) {
 	return s.change(ctx, r, func(tx store.WriteTx, d *store.Dependency) (uint64, error) {
-		return Put(tx, d.Id, body.Data, author(r), time.Now())
+		return versions.Put(tx, d.Id, body.Data, author(r), time.Now())
 	})
 }
 
 func (s routes) rollBack(ctx context.Context, r feature.Request, body rotation.Rollback) (rotation.Result, error) {
 	return s.change(ctx, r, func(tx store.WriteTx, d *store.Dependency) (uint64, error) {
-		to := cmp.Or(body.To, historyOf(tx, d.Id).Previous)
+		to := cmp.Or(body.To, versions.Previous(tx, d.Id))
 		if to == 0 {
 			return 0, errkind.Conflict("%s %s has no previous version: it was never updated", d.Kind, d.Name)
 		}
-		return to, Return(tx, d.Id, to)
+		return to, versions.Return(tx, d.Id, to)
 	})
 }
 
@@ -76,13 +79,13 @@ func (s routes) change(ctx context.Context, r feature.Request, choose func(store
 			if err != nil {
 				return err
 			}
-			tx.Add(expect(d.Kind, d.Id, d.Meta))
+			tx.Add(api.Expecting(d.Kind, d.Id, d.Meta.GetVersion()))
 			number, err := choose(tx, d)
 			if err != nil {
 				return err
 			}
-			result = rotation.Result{Name: d.Name, Version: number, Changed: number != Current(tx, d.Id)}
-			result.Restarting, err = Restart(tx, d.Id, number, author(r), nil)
+			result = rotation.Result{Name: d.Name, Version: number, Changed: number != versions.Current(tx, d.Id)}
+			result.Restarting, err = versions.Restart(tx, d.Id, number, author(r), nil)
 			return err
 		})
 		if !errdefs.IsConflict(err) {

@@ -16,6 +16,13 @@ import (
 	"skein/manager/feature"
 	"skein/manager/store"
 	"skein/manager/store/storetest"
+	"skein/manager/store/versions"
+)
+
+// The stored names.
+const (
+	histories store.Collection[any] = "secret-versions"
+	contents  store.Collection[any] = "secret-contents"
 )
 
 // cluster has the secret pw, whose first content is "1".
@@ -38,7 +45,7 @@ func (c cluster) service(name, more string) error {
 		if svc := tx.Service(name); svc != nil {
 			old = svc.Spec
 		}
-		err = errors.Join(err, Resolve(tx, spec, old))
+		err = errors.Join(err, versions.Resolve(tx, spec, old))
 		text, _ := json.Marshal(spec)
 		tx.Add(&api.Change{Kind: &api.Change_PutService{PutService: &api.ServiceRecord{Id: name, Name: name, SpecJson: text}}})
 		return err
@@ -64,7 +71,7 @@ func (c cluster) want(want string, errs ...error) {
 	var got []string
 	c.store.View(func(tx store.ReadTx) {
 		for _, svc := range tx.Services() {
-			got = append(got, fmt.Sprintf("%s#%d=%s", svc.Name, svc.Revision, ForNode(tx, store.DependencyIDs(rotation.ForNodes(svc.Spec))[0]).GetData()))
+			got = append(got, fmt.Sprintf("%s#%d=%s", svc.Name, svc.Revision, versions.ForNode(tx, store.DependencyIDs(rotation.ForNodes(svc.Spec))[0]).GetData()))
 		}
 	})
 	if err := errors.Join(errs...); err != nil || strings.Join(got, " ") != want {
@@ -110,13 +117,13 @@ func TestVersionsAreBoundedAndGoWithTheSecret(t *testing.T) {
 	}
 	_, err := c.store.Update(t.Context(), func(tx store.WriteTx) error {
 		var got []uint64
-		for _, e := range History(tx, "id") {
+		for _, e := range versions.History(tx, "id") {
 			got = append(got, e.Version)
 		}
 		if want := []uint64{30, 29, 28, 27, 26, 25, 24, 23, 22, 21, 20, 19, 18, 17, 16, 15, 14, 13, 12, 11, 2}; !slices.Equal(got, want) || len(contents.Names(tx, "")) != len(want)-1 {
 			t.Errorf("versions %v with contents %v, want %v", got, contents.Names(tx, ""), want)
 		}
-		Forget(tx, tx.Dependency("id"))
+		versions.Forget(tx, tx.Dependency("id"))
 		return nil
 	})
 	c.store.View(func(tx store.ReadTx) {

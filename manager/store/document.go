@@ -110,7 +110,7 @@ func (c Collection[T]) Delete(name string) *api.Change {
 
 // Expect is the change that refuses its transaction unless the document has the version; 0: unless there is none.
 func (c Collection[T]) Expect(name string, version uint64) *api.Change {
-	return &api.Change{Kind: &api.Change_Expect{Expect: &api.Expect{Kind: kindDocument, Id: c.ID(name), Version: version}}}
+	return api.Expecting(kindDocument, c.ID(name), version)
 }
 
 func needDocuments(s *state) error {

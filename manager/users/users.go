@@ -171,7 +171,7 @@ func (s *Server) change(ctx context.Context, f func(store.ReadTx, *api.AccessRec
 			if proto.Size(c.Access) > maxRecordBytes {
 				return errkind.Exhausted("users and tokens would take more than %d bytes: remove some", maxRecordBytes)
 			}
-			tx.Add(&api.Change{Kind: &api.Change_Expect{Expect: &api.Expect{Kind: "cluster", Id: old.Id, Version: old.Meta.GetVersion()}}})
+			tx.Add(api.Expecting("cluster", old.Id, old.Meta.GetVersion()))
 			tx.Add(&api.Change{Kind: &api.Change_PutCluster{PutCluster: c}})
 			return nil
 		})

@@ -15,8 +15,8 @@ import (
 	"testing"
 	"time"
 
+	"skein/manager/api"
 	"skein/manager/feature"
-	"skein/manager/outbound"
 	"skein/manager/store/storetest"
 )
 
@@ -80,7 +80,7 @@ func TestMailIsRepeatedOnlyIfThatCanHelp(t *testing.T) {
 		{"127.0.0.1", "250 ok", "false <nil>"}, {"127.0.0.1", "451 later", "true mail to"}, {"127.0.0.1", "550 unknown", "false mail to"}, {"", "250 ok", "false mail to"},
 	} {
 		addr, _ := mailServer(t, nil, map[string]string{"RCPT": c.reply})
-		s := sender{store: storetest.NewCluster(t, map[string]string{outbound.LabelAllow: c.allow})}
+		s := sender{store: storetest.NewCluster(t, map[string]string{api.LabelOutboundAllow: c.allow})}
 		if got := fmt.Sprint(s.post(t.Context(), "id", Message{URL: "smtp://me:secret@" + addr, Mail: letter})); !strings.HasPrefix(got, c.want) || strings.Contains(got, "secret") {
 			t.Errorf("%+v: got %s", c, got)
 		}
@@ -135,7 +135,7 @@ func TestLoginIsOneThatTheServerOffers(t *testing.T) {
 
 func TestDeferredRecipientAloneIsTriedAgain(t *testing.T) {
 	addr, heard := mailServer(t, nil, map[string]string{"RCPT TO:<grey@x.test>": "450 later|250 ok"})
-	s, m := storetest.NewCluster(t, map[string]string{outbound.LabelAllow: "127.0.0.1"}), *letter
+	s, m := storetest.NewCluster(t, map[string]string{api.LabelOutboundAllow: "127.0.0.1"}), *letter
 	m.To = []string{"grey@x.test", "b@x.test"}
 	storetest.Commit(t, s, Enqueue(Message{URL: "smtp://" + addr, Mail: &m, Time: time.Now()}))
 	if lost := drain(t, s, New(feature.Env{Store: s}).Lead, patience); lost != "[]" {

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"skein/manager/api"
 	"skein/manager/feature"
-	"skein/manager/outbound"
 	"skein/manager/store/storetest"
 )
 
@@ -90,7 +90,7 @@ func (p postfix) mailbox(t *testing.T, user, text string) (all string) {
 
 func TestPostfixAsInstalled(t *testing.T) {
 	p := startPostfix(t)
-	s := storetest.NewCluster(t, map[string]string{outbound.LabelAllow: "127.0.0.0/8"})
+	s := storetest.NewCluster(t, map[string]string{api.LabelOutboundAllow: "127.0.0.0/8"})
 	m := Message{URL: "smtp://" + p.addr, Time: time.Now(),
 		Mail: &Mail{From: "skein@shop.test", To: []string{"ann@mail.test", "left@mail.test", "bob@mail.test"}, Subject: "disk", Text: ".\nthe disk is full"}}
 	storetest.Commit(t, s, Enqueue(m))

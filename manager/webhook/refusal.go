@@ -10,7 +10,7 @@ import (
 	"time"
 	"unicode"
 
-	"skein/manager/decision"
+	"skein/manager/store/decision"
 )
 
 const (

@@ -17,10 +17,10 @@ import (
 	"github.com/containerd/errdefs"
 
 	"skein/manager/api"
-	"skein/manager/decision"
 	"skein/manager/feature"
 	"skein/manager/outbound"
 	"skein/manager/store"
+	"skein/manager/store/decision"
 	"skein/runtime/backoff"
 )
 

@@ -12,10 +12,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"skein/manager/decision"
+	"skein/manager/api"
 	"skein/manager/feature"
 	"skein/manager/outbound"
 	"skein/manager/store"
+	"skein/manager/store/decision"
 	"skein/manager/store/storetest"
 )
 
@@ -73,10 +74,10 @@ func TestInternalAddressNeedsAnAdmin(t *testing.T) {
 	receiver := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { requests.Add(1) }))
 	defer receiver.Close()
 	for want, allow := range []string{"", "127.0.0.1"} {
-		s := storetest.NewCluster(t, map[string]string{outbound.LabelAllow: allow})
+		s := storetest.NewCluster(t, map[string]string{api.LabelOutboundAllow: allow})
 		storetest.Commit(t, s, Enqueue(Message{URL: receiver.URL + "/token", Body: []byte("{}"), Time: time.Now()}))
 		lost := drain(t, s, New(feature.Env{Store: s}).Lead, time.Minute)
-		if int(requests.Load()) != want || strings.Contains(lost, outbound.LabelAllow) != (want == 0) || strings.Contains(lost, "token") {
+		if int(requests.Load()) != want || strings.Contains(lost, api.LabelOutboundAllow) != (want == 0) || strings.Contains(lost, "token") {
 			t.Errorf("allowed %q: %d requests, decisions: %s", allow, requests.Load(), lost)
 		}
 	}
@@ -134,7 +135,7 @@ func TestRefusalIsQuotedAsTextWithoutSecrets(t *testing.T) {
 func TestOnlyAdminsReadInternalServers(t *testing.T) {
 	inner := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "inside", http.StatusBadRequest) }))
 	defer inner.Close()
-	s, m := storetest.NewCluster(t, map[string]string{outbound.LabelAllow: "127.0.0.1"}), Message{URL: inner.URL, Time: time.Now()}
+	s, m := storetest.NewCluster(t, map[string]string{api.LabelOutboundAllow: "127.0.0.1"}), Message{URL: inner.URL, Time: time.Now()}
 	storetest.Commit(t, s, Enqueue(m))
 	if lost := drain(t, s, New(feature.Env{Store: s}).Lead, time.Minute); !strings.Contains(lost, "status 400") || strings.Contains(lost, "inside") {
 		t.Errorf("decisions: %s", lost)

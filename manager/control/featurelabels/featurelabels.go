@@ -16,7 +16,6 @@ import (
 	"skein/manager/api/rollout"
 	"skein/manager/api/rotation"
 	"skein/manager/api/route"
-	"skein/manager/outbound"
 	"skein/runtime/errkind"
 )
 
@@ -45,7 +44,7 @@ var groups = []group{
 	{api.LabelFreeze, "service", single(api.LabelFreeze, onOrOff)},
 	{api.LabelFreeze, "cluster", single(api.LabelFreeze, onOrOff)},
 	{project.LabelHook, "service", single(project.LabelHook, project.CheckHook)},
-	{outbound.LabelAllow, "cluster", single(outbound.LabelAllow, func(v string) error { _, err := outbound.ParseAllowed(v); return err })},
+	{api.LabelOutboundAllow, "cluster", single(api.LabelOutboundAllow, func(v string) error { _, err := api.ParseOutboundAllow(v); return err })},
 }
 
 func (g group) has(key string) bool { return key == g.name || strings.HasPrefix(key, g.name+".") }

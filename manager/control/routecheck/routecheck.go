@@ -13,8 +13,8 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/route"
 	"skein/manager/dispatcher"
-	"skein/manager/routes"
 	"skein/manager/store"
+	"skein/manager/store/routestate"
 	"skein/runtime/errkind"
 	"skein/runtime/reason"
 )
@@ -65,7 +65,7 @@ func Service(tx store.WriteTx, rec *api.ServiceRecord, old *store.Service, hosts
 
 // Hosts refuses a route of spec whose host another stack has, and warns of one that another service of its own stack has.
 func Hosts(tx store.ReadTx, spec *swarm.ServiceSpec) (warnings []string, err error) {
-	if err := routes.CheckAnyHost(tx, spec); err != nil {
+	if err := routestate.CheckAnyHost(tx, spec); err != nil {
 		return nil, err
 	}
 	wanted := route.Of(spec.Labels)

@@ -33,7 +33,7 @@ func TestProposer(t *testing.T, make func(*testing.T) *store.Store) {
 
 func putNode(id string) *api.Txn {
 	return &api.Txn{Changes: []*api.Change{
-		{Kind: &api.Change_Expect{Expect: &api.Expect{Kind: "node", Id: id}}},
+		api.Expecting("node", id, 0),
 		{Kind: &api.Change_PutNode{PutNode: &api.NodeRecord{Id: id, Hostname: id}}},
 	}}
 }

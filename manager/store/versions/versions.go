@@ -1,8 +1,8 @@
-// Package secrets keeps the versions of secrets and configs.
+// Package versions keeps the versions of secrets and configs.
 //
 // The store's record of a secret holds the current content. From the first update on, one document lists the versions, and one more holds
 // the content of each that is not current. A version's content never changes and its number is not used again; a rollback makes it current again.
-package secrets
+package versions
 
 import (
 	"bytes"
@@ -48,6 +48,9 @@ func historyOf(tx store.ReadTx, id string) history {
 
 // Current returns the number of the current version of a secret or config.
 func Current(tx store.ReadTx, id string) uint64 { return historyOf(tx, id).Current }
+
+// Previous returns the number of the version that was current before; 0: there was none.
+func Previous(tx store.ReadTx, id string) uint64 { return historyOf(tx, id).Previous }
 
 // Next returns the number that new content gets.
 func Next(tx store.ReadTx, id string) uint64 {
@@ -107,7 +110,7 @@ func Return(tx store.WriteTx, id string, number uint64) error {
 }
 
 func makeCurrent(tx store.WriteTx, d *store.Dependency, h history, number uint64, data []byte) {
-	tx.Add(expect(d.Kind, d.Id, d.Meta)) // guards the documents too: they change only with the record
+	tx.Add(api.Expecting(d.Kind, d.Id, d.Meta.GetVersion())) // guards the documents too: they change only with the record
 	tx.Add(contents.Put(contentName(d.Id, h.Current), d.Data))
 	h.Previous, h.Current = h.Current, number
 	used := versionsInUse(tx, d.Id)
@@ -123,10 +126,6 @@ func makeCurrent(tx store.WriteTx, d *store.Dependency, h history, number uint64
 	rec := proto.CloneOf(d)
 	rec.Data = data
 	tx.Add(&api.Change{Kind: &api.Change_PutDependency{PutDependency: rec}})
-}
-
-func expect(kind, id string, meta *api.Meta) *api.Change {
-	return &api.Change{Kind: &api.Change_Expect{Expect: &api.Expect{Kind: kind, Id: id, Version: meta.GetVersion()}}}
 }
 
 // Forget removes all versions. It belongs into the transaction that removes the secret or config, before that change.

@@ -1,4 +1,4 @@
-package secrets
+package versions
 
 import (
 	"cmp"
@@ -71,7 +71,7 @@ func Restart(tx store.WriteTx, id string, version uint64, author string, skip fu
 		if rec.SpecJson, err = json.Marshal(spec); err != nil {
 			return nil, err
 		}
-		tx.Add(expect("service", svc.Id, svc.Meta))
+		tx.Add(api.Expecting("service", svc.Id, svc.Meta.GetVersion()))
 		tx.Add(&api.Change{Kind: &api.Change_PutService{PutService: rec}})
 		names = append(names, svc.Name)
 	}

@@ -1,4 +1,4 @@
-package decision
+package decisions
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/feature"
 	"skein/manager/store"
+	"skein/manager/store/decision"
 	"skein/manager/store/storetest"
 )
 
@@ -24,10 +25,10 @@ func TestEachIsOneEventAndTheNewestAreKept(t *testing.T) {
 		go Publish(ctx, s, func(e events.Message) { reasons = append(reasons, e.Actor.Attributes["reason"]) })
 		go func() { _ = New(feature.Env{Store: s}).Run(ctx, s) }()
 		synctest.Wait()
-		storetest.Commit(t, s, Record(api.Decision{Time: time.Now().Add(-time.Hour), Object: "quiet", Reason: "replayed"}))
+		storetest.Commit(t, s, decision.Record(api.Decision{Time: time.Now().Add(-time.Hour), Object: "quiet", Reason: "replayed"}))
 		const n = kept + kept/10
 		for i := range n {
-			storetest.Commit(t, s, Record(api.Decision{Time: time.Now(), Reason: strconv.Itoa(i) + "\x1b\n"}))
+			storetest.Commit(t, s, decision.Record(api.Decision{Time: time.Now(), Reason: strconv.Itoa(i) + "\x1b\n"}))
 			time.Sleep(time.Second)
 		}
 		synctest.Wait()
@@ -35,7 +36,7 @@ func TestEachIsOneEventAndTheNewestAreKept(t *testing.T) {
 			t.Errorf("%d events, want %d from 0 on", len(reasons), n)
 		}
 		s.View(func(tx store.ReadTx) {
-			if list := List(tx); len(list) != kept || list[0].Object != "quiet" || list[kept-1].Reason != strconv.Itoa(n-1) {
+			if list := decision.List(tx); len(list) != kept || list[0].Object != "quiet" || list[kept-1].Reason != strconv.Itoa(n-1) {
 				t.Errorf("%d are kept, the last is %v", len(list), list[len(list)-1])
 			}
 		})

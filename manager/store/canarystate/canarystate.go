@@ -1,8 +1,6 @@
-// Package canary decides how far a canary or blue/green update goes: it sets the new version's share of the requests, compares its answers
-// with the old one's, and promotes or aborts it.
-//
-// It meets the orchestrator in one document per service. The orchestrator creates that, runs the tasks that it asks for, and carries out its end.
-package canary
+// Package canarystate is how far a canary or blue/green update is: one document for each service, in which the orchestrator and the
+// feature canary meet. The orchestrator creates it, runs the tasks that it asks for, and carries out its end.
+package canarystate
 
 import (
 	"encoding/json"
@@ -12,8 +10,8 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/rollout"
 	"skein/manager/api/route"
-	"skein/manager/routes"
 	"skein/manager/store"
+	"skein/manager/store/routestate"
 	"skein/runtime/reason"
 )
 
@@ -74,14 +72,14 @@ func (s State) Message(set *rollout.Settings) string {
 
 // Put returns the changes that store a state, and what proxies need of it, unless the document has changed since it was read.
 func Put(doc store.Document[State]) []*api.Change {
-	split := routes.Splits.Delete(doc.Name)
+	split := routestate.Splits.Delete(doc.Name)
 	if s := doc.Value; s.SideBySide() {
-		split = routes.Splits.Put(doc.Name, route.Split{Revisions: s.New, Percent: s.Percent})
+		split = routestate.Splits.Put(doc.Name, route.Split{Revisions: s.New, Percent: s.Percent})
 	}
 	return []*api.Change{States.Expect(doc.Name, doc.Version), States.Put(doc.Name, doc.Value), split}
 }
 
 // Delete returns the changes that remove both.
 func Delete(serviceID string) []*api.Change {
-	return []*api.Change{States.Delete(serviceID), routes.Splits.Delete(serviceID)}
+	return []*api.Change{States.Delete(serviceID), routestate.Splits.Delete(serviceID)}
 }

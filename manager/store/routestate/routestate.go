@@ -1,0 +1,108 @@
+// Package routestate has what is stored for the proxies, and the rules that changes of services, nodes and the cluster must keep for them.
+package routestate
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/route"
+	"skein/manager/store"
+	"skein/runtime/errkind"
+)
+
+// Documents that other parts write, and remove, and that proxies follow.
+const (
+	Certificates store.Collection[route.Certificate] = route.CertificateCollection
+	Challenges   store.Collection[route.Challenge]   = route.ChallengeCollection
+	Splits       store.Collection[route.Split]       = route.SplitCollection // by service id
+)
+
+// CatchAll is the route for any host.
+type CatchAll struct {
+	route.Route
+	Service *store.Service // nil: there is no such route
+	taken   map[string]bool
+}
+
+// FindCatchAll reads all routes.
+func FindCatchAll(tx store.ReadTx) CatchAll {
+	c := CatchAll{taken: map[string]bool{}}
+	for _, svc := range tx.Services() {
+		for _, r := range route.Of(svc.Spec.Labels) {
+			if c.taken[r.Host] = true; r.Host == route.AnyHost && (c.Service == nil || OlderFirst(svc, c.Service) < 0) {
+				c.Route, c.Service = r, svc
+			}
+		}
+	}
+	return c
+}
+
+// Gets reports whether the requests for a host go to the route: no other has that host, with whatever path.
+func (c CatchAll) Gets(host string) bool {
+	return c.Service != nil && !c.taken[host] && !c.taken[route.Wildcard(host)]
+}
+
+// CheckAnyHost refuses a second service for any host, and a route for the domain of another stack's customer.
+func CheckAnyHost(tx store.ReadTx, spec *swarm.ServiceSpec) error {
+	wanted := route.Of(spec.Labels)
+	if len(wanted) == 0 {
+		return nil
+	}
+	c := FindCatchAll(tx)
+	if slices.ContainsFunc(wanted, func(r route.Route) bool { return r.Host == route.AnyHost }) {
+		if level := tx.Cluster().GetFeatureLevel(); level < api.LevelGates {
+			return api.LevelTooLow("service %s: route * needs feature level %d, the cluster has %d", spec.Name, api.LevelGates, level)
+		}
+		if c.Service != nil && c.Service.Name != spec.Name {
+			return errkind.Conflict("service %s: route *: service %s has it, and only one may: remove it there first", spec.Name, c.Service.Name)
+		}
+	}
+	for _, r := range wanted {
+		if c.Gets(r.Host) && c.Service.Spec.Labels[api.StackLabel] != spec.Labels[api.StackLabel] && Certificates.Get(tx, route.ACMEPrefix+r.Host).Value.Domain {
+			return errkind.Conflict("service %s: route %s: the host is a customer's domain of service %s: an admin frees it with: skein certificate rm %s",
+				spec.Name, r, c.Service.Name, r.Host)
+		}
+	}
+	return nil
+}
+
+// OlderFirst orders services that want the same route.
+func OlderFirst(a, b *store.Service) int {
+	return cmp.Or(cmp.Compare(a.Meta.GetCreated(), b.Meta.GetCreated()), cmp.Compare(a.Id, b.Id))
+}
+
+// BeforeGates reports whether a node's version answers routes, and knows neither route.LabelNodes nor route.AnyHost.
+func BeforeGates(n *store.Node) bool {
+	return n.FeatureLevel >= api.LevelDeploys && n.FeatureLevel < api.LevelGates
+}
+
+// CheckNodeLabels refuses new labels of a node that turn routes off where an older version would not follow.
+func CheckNodeLabels(tx store.ReadTx, n *store.Node, labels map[string]string) error {
+	cluster := store.ClusterLabels(tx)
+	return checkExclusion(tx, n, route.Excluded(n.Labels, cluster), route.Excluded(labels, cluster))
+}
+
+// CheckClusterLabels is the same for new labels of the cluster.
+func CheckClusterLabels(tx store.ReadTx, labels map[string]string) error {
+	old := store.ClusterLabels(tx)
+	for _, n := range tx.Nodes() {
+		if err := checkExclusion(tx, n, route.Excluded(n.Labels, old), route.Excluded(n.Labels, labels)); err != nil {
+			return err
+		}
+	}
+	return checkExclusion(tx, &store.Node{}, route.Excluded(nil, old), route.Excluded(nil, labels)) // one that joins later
+}
+
+func checkExclusion(tx store.ReadTx, n *store.Node, before, after bool) error {
+	switch level := tx.Cluster().GetFeatureLevel(); {
+	case before || !after:
+	case level < api.LevelGates:
+		return api.LevelTooLow("label %s=off needs feature level %d, the cluster has %d", route.LabelNodes, api.LevelGates, level)
+	case BeforeGates(n):
+		return errkind.Precondition("label %s=off: node %s has an older version, which would go on answering routes: upgrade it first", route.LabelNodes, n.Hostname)
+	}
+	return nil
+}
