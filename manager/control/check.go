@@ -2,7 +2,6 @@ package control
 
 import (
 	"cmp"
-	"encoding/json"
 
 	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/api/types/swarm"
@@ -11,11 +10,11 @@ import (
 	"skein/manager/api/project"
 )
 
-// Check finds the specs that no cluster would take. It lets a client check a whole stack before it changes anything.
+// Check finds the specs that no cluster would take, so that a client can check a whole stack before it changes anything. It alters them.
 func Check(c project.Check) project.Refusals {
 	refused := project.Refusals{Services: map[string]string{}, Networks: map[string]string{}}
 	for key, spec := range c.Services {
-		if err := checkService(spec); err != nil {
+		if err := checkService(cmp.Or(spec, &swarm.ServiceSpec{})); err != nil {
 			refused.Services[key] = err.Error()
 		}
 	}
@@ -27,17 +26,9 @@ func Check(c project.Check) project.Refusals {
 	return refused
 }
 
-// checkService works on a copy: the rules fill in defaults, and want ids that secrets and configs do not have yet.
+// checkService makes up the ids that secrets and configs do not have yet.
 func checkService(spec *swarm.ServiceSpec) error {
-	text, err := encode(spec)
-	if err != nil {
-		return err
-	}
-	var own swarm.ServiceSpec
-	if err := json.Unmarshal(text, &own); err != nil {
-		return err
-	}
-	c := cmp.Or(own.TaskTemplate.ContainerSpec, &swarm.ContainerSpec{})
+	c := cmp.Or(spec.TaskTemplate.ContainerSpec, &swarm.ContainerSpec{})
 	for _, r := range c.Secrets {
 		if r != nil {
 			r.SecretID = api.NewID()
@@ -48,5 +39,5 @@ func checkService(spec *swarm.ServiceSpec) error {
 			r.ConfigID = api.NewID()
 		}
 	}
-	return validateService(&own)
+	return validateService(spec)
 }

@@ -66,7 +66,11 @@ func (daemon) ConfigInspect(context.Context, string, client.ConfigInspectOptions
 	return r, nil
 }
 
-func managersRules(c project.Check) (project.Refusals, error) { return control.Check(c), nil }
+func managersRules(c project.Check) (project.Refusals, error) {
+	var received project.Check
+	err := json.Unmarshal([]byte(asJSON(c)), &received)
+	return control.Check(received), err
+}
 
 // testCluster has a global service "agent" in the stacks docker and compose, named after their readers, and one that publishes port 80.
 func testCluster() *cluster {
