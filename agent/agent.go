@@ -15,7 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 
-	"skein/agent/consent"
+	"skein/agent/cluster/consent"
 	"skein/agent/task"
 	"skein/manager/api"
 )

@@ -6,7 +6,7 @@ import (
 	"math"
 	"time"
 
-	"skein/agent/consent"
+	"skein/agent/cluster/consent"
 	"skein/manager/api"
 	"skein/manager/api/recoverypb"
 	"skein/runtime/errkind"

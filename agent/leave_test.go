@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"skein/agent"
-	"skein/agent/tasktest"
+	"skein/agent/task/tasktest"
 	"skein/manager/api"
 )
 

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"skein/agent/consent"
+	"skein/agent/cluster/consent"
 	"skein/manager/api/recoverypb"
 )
 

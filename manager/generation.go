@@ -10,8 +10,8 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/recoverypb"
-	"skein/manager/authz"
-	"skein/manager/ca"
+	"skein/manager/auth/authz"
+	"skein/manager/auth/ca"
 	"skein/manager/store"
 	"skein/runtime/errkind"
 )

@@ -11,9 +11,9 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
-	"skein/manager/ca"
+	"skein/manager/auth/ca"
+	"skein/manager/consensus/keyring"
 	"skein/manager/control"
-	"skein/manager/keyring"
 	"skein/manager/store"
 	"skein/runtime/errkind"
 )

@@ -9,8 +9,8 @@ import (
 	"google.golang.org/grpc"
 
 	"skein/manager/api"
-	"skein/manager/authz"
-	"skein/manager/ca"
+	"skein/manager/auth/authz"
+	"skein/manager/auth/ca"
 	"skein/manager/consensus"
 	"skein/manager/dispatcher"
 	"skein/manager/loop"

@@ -9,8 +9,8 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/consensus"
-	"skein/manager/levels"
 	"skein/manager/store"
+	"skein/manager/store/levels"
 	"skein/runtime/backoff"
 )
 

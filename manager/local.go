@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
-	"skein/manager/authz"
+	"skein/manager/auth/authz"
 	"skein/runtime/errkind"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/recoverypb"
-	"skein/manager/authz"
-	"skein/manager/clones"
+	"skein/manager/auth/authz"
+	"skein/manager/dispatcher/clones"
 	"skein/manager/store"
 	"skein/runtime/errkind"
 )

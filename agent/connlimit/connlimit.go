@@ -1,8 +1,8 @@
 // Package connlimit bounds the connections of an HTTP server that strangers can reach, so that no client keeps the others out.
 //
 // When the port is full, the connection that has been idle longest makes room; without one, newcomers wait in the kernel's queue. The last
-// quarter of the places is kept for clients that have few. A connection in a request is never closed. Used by agent/proxy, agent/gateway
-// and agent/metrics.
+// quarter of the places is kept for clients that have few. A connection in a request is never closed. Used by agent/proxy, agent/api/gateway
+// and agent/telemetry/metrics.
 package connlimit
 
 import (

@@ -13,7 +13,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/network"
 
-	"skein/agent/dockerapi"
+	"skein/agent/api/dockerapi"
 )
 
 func tarOf(t *testing.T, entries ...tar.Header) io.Reader {

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"skein/agent/dockerapi"
+	"skein/agent/api/dockerapi"
 	"skein/agent/engine/record"
 	"skein/agent/engine/streams"
 	"skein/runtime"

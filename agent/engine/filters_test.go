@@ -8,7 +8,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/volume"
 
-	"skein/agent/dockerapi"
+	"skein/agent/api/dockerapi"
 )
 
 func filtersOf(text string) dockerapi.Filters {

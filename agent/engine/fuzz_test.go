@@ -7,7 +7,7 @@ import (
 
 	"github.com/moby/moby/api/types/container"
 
-	"skein/agent/dockerapi"
+	"skein/agent/api/dockerapi"
 )
 
 // FuzzCreate: whatever a client wishes, the container is refused or made, described and removed.

@@ -12,7 +12,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/network"
 
-	"skein/agent/dockerapi"
+	"skein/agent/api/dockerapi"
 	"skein/agent/engine/localnet"
 	"skein/agent/task"
 	"skein/manager/api"

@@ -11,7 +11,7 @@ import (
 	"github.com/moby/moby/api/types/events"
 	"golang.org/x/sys/unix"
 
-	"skein/agent/dockerapi"
+	"skein/agent/api/dockerapi"
 	"skein/agent/engine/containers"
 	"skein/agent/engine/networking"
 	"skein/agent/engine/record"

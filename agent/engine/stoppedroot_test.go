@@ -12,7 +12,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/mount"
 
-	"skein/agent/dockerapi"
+	"skein/agent/api/dockerapi"
 )
 
 // Volumes and binds of a container that does not run are there for a copy, and what it writes is in them.

@@ -1,6 +1,6 @@
 // Package images is what a node does with images beyond pulling and running them: it makes some of containers and tar files, finds others in
 // registries, describes, pushes and removes them, and keeps the node's registry. It stands on the store of runtime/image and asks the
-// engine only what containers there are. It implements the image part of agent/dockerapi.
+// engine only what containers there are. It implements the image part of agent/api/dockerapi.
 package images
 
 import (
@@ -15,7 +15,7 @@ import (
 	"github.com/moby/moby/api/types/registry"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
-	"skein/agent/dockerapi"
+	"skein/agent/api/dockerapi"
 	"skein/manager/api"
 	"skein/runtime/image"
 )

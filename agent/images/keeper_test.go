@@ -11,7 +11,7 @@ import (
 	"github.com/containerd/errdefs"
 	"google.golang.org/grpc"
 
-	"skein/agent/dockerapi"
+	"skein/agent/api/dockerapi"
 	"skein/manager/api"
 	"skein/runtime/image"
 )

@@ -7,7 +7,7 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/container"
 
-	"skein/agent/dockerapi"
+	"skein/agent/api/dockerapi"
 )
 
 // names lists images as "docker images" does, newest first.

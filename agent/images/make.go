@@ -18,7 +18,7 @@ import (
 	"github.com/moby/moby/api/types/jsonstream"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
-	"skein/agent/dockerapi"
+	"skein/agent/api/dockerapi"
 	"skein/runtime/errkind"
 	"skein/runtime/image/commit"
 )

@@ -22,8 +22,8 @@ import (
 	"github.com/moby/moby/api/types/registry"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
-	"skein/agent/dockerapi"
-	"skein/agent/dockerapi/dockerapitest"
+	"skein/agent/api/dockerapi"
+	"skein/agent/api/dockerapi/dockerapitest"
 	"skein/runtime/errkind"
 	"skein/runtime/image"
 )

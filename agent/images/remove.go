@@ -13,7 +13,7 @@ import (
 	"github.com/moby/moby/api/types/mount"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
-	"skein/agent/dockerapi"
+	"skein/agent/api/dockerapi"
 	"skein/runtime/errkind"
 	store "skein/runtime/image"
 )

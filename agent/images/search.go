@@ -12,7 +12,7 @@ import (
 
 	"github.com/moby/moby/api/types/registry"
 
-	"skein/agent/dockerapi"
+	"skein/agent/api/dockerapi"
 	"skein/runtime/errkind"
 )
 

@@ -19,7 +19,7 @@ import (
 	"github.com/opencontainers/go-digest"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
-	"skein/agent/dockerapi"
+	"skein/agent/api/dockerapi"
 	"skein/runtime/image"
 )
 

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"skein/agent/task"
-	"skein/agent/tasktest"
+	"skein/agent/task/tasktest"
 	"skein/manager/api"
 	"skein/runtime/reason"
 )

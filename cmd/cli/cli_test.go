@@ -14,10 +14,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"skein/agent/access"
-	"skein/agent/dockerapi"
-	"skein/agent/dockerapi/dockerapitest"
-	"skein/agent/skeinapi"
+	"skein/agent/api/access"
+	"skein/agent/api/dockerapi"
+	"skein/agent/api/dockerapi/dockerapitest"
+	"skein/agent/api/skeinapi"
 	"skein/cmd/cli"
 )
 

@@ -10,8 +10,8 @@ import (
 	"github.com/opencontainers/go-digest"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
-	"skein/agent/access"
-	"skein/agent/dockerapi"
+	"skein/agent/api/access"
+	"skein/agent/api/dockerapi"
 	"skein/agent/engine/buildstep"
 	"skein/runtime/build"
 	"skein/runtime/image"

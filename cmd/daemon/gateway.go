@@ -8,13 +8,13 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"skein/agent/dockerapi"
+	"skein/agent/api/dockerapi"
+	"skein/agent/api/gateway"
+	"skein/agent/api/skeinapi"
 	"skein/agent/engine/listeners"
 	"skein/agent/engine/machine"
-	"skein/agent/gateway"
 	"skein/agent/images"
 	"skein/agent/images/share"
-	"skein/agent/skeinapi"
 	"skein/manager/api/checkup"
 	"skein/manager/api/endpoint"
 	"skein/manager/diagnose"

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"skein/agent/dockerapi"
+	"skein/agent/api/dockerapi"
 	"skein/agent/engine/tasks"
 	"skein/manager/api"
 )

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc"
 
 	"skein/agent"
-	"skein/agent/dockerapi"
+	"skein/agent/api/dockerapi"
 	"skein/agent/engine"
 	"skein/agent/engine/machine"
 	"skein/agent/engine/tasks"

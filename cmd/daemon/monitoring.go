@@ -11,11 +11,11 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"skein/agent/access"
+	"skein/agent/api/access"
 	"skein/agent/engine"
 	"skein/agent/engine/machine"
-	"skein/agent/metrics"
-	"skein/agent/tracing"
+	"skein/agent/telemetry/metrics"
+	"skein/agent/telemetry/tracing"
 	"skein/cmd/daemon/member"
 	"skein/manager/api/metric"
 )

@@ -12,13 +12,13 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
+	"skein/agent/api/gateway"
 	"skein/agent/engine"
 	"skein/agent/engine/files"
 	"skein/agent/engine/keptlogs"
 	"skein/agent/engine/machine"
 	"skein/agent/engine/secretfiles"
 	"skein/agent/engine/tasks"
-	"skein/agent/gateway"
 	"skein/agent/images"
 	"skein/agent/images/share"
 	"skein/agent/proxy"

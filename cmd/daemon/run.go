@@ -12,9 +12,9 @@ import (
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
 
-	"skein/agent/dockerapi"
+	"skein/agent/api/dockerapi"
 	"skein/agent/images/share"
-	"skein/agent/tracing"
+	"skein/agent/telemetry/tracing"
 	"skein/cmd/daemon/member"
 	"skein/runtime"
 	"skein/runtime/mountns"

@@ -14,7 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"skein/manager/api"
-	"skein/manager/keyring"
+	"skein/manager/consensus/keyring"
 )
 
 // encrypted gives each manager a keyring of its own beside its log.

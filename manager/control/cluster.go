@@ -15,9 +15,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
-	"skein/manager/ca"
+	"skein/manager/auth/ca"
+	"skein/manager/consensus/keyring"
 	"skein/manager/control/featurelabels"
-	"skein/manager/keyring"
 	"skein/manager/store"
 	"skein/manager/store/routestate"
 	"skein/runtime/errkind"

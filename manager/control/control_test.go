@@ -14,8 +14,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
-	"skein/manager/authz"
-	"skein/manager/ca"
+	"skein/manager/auth/authz"
+	"skein/manager/auth/ca"
 	"skein/manager/control"
 	"skein/manager/dispatcher"
 	"skein/manager/store"

@@ -9,9 +9,9 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
-	"skein/manager/autoscale/adjusted"
 	"skein/manager/diagnose"
 	"skein/manager/store"
+	"skein/manager/store/adjusted"
 	"skein/runtime/reason"
 )
 

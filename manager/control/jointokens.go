@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
-	"skein/manager/ca"
+	"skein/manager/auth/ca"
 	"skein/manager/store"
 	"skein/runtime/errkind"
 )

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"skein/manager/api"
-	"skein/manager/authz"
+	"skein/manager/auth/authz"
 	"skein/manager/store"
 	"skein/runtime/errkind"
 )

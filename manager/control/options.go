@@ -12,8 +12,8 @@ import (
 	"skein/manager/control/featurelabels"
 	"skein/manager/control/hostcheck"
 	"skein/manager/dispatcher"
-	"skein/manager/elsewhere"
 	"skein/manager/orchestrator"
+	"skein/manager/orchestrator/elsewhere"
 	"skein/manager/placement"
 	"skein/manager/store"
 )

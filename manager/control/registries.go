@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
-	"skein/manager/credhelper"
+	"skein/manager/images/credhelper"
 	"skein/manager/store"
 	"skein/runtime/errkind"
 )

@@ -13,8 +13,8 @@ import (
 	"github.com/containerd/errdefs"
 
 	"skein/manager/api"
-	"skein/manager/cloudauth"
 	"skein/manager/control"
+	"skein/manager/images/cloudauth"
 )
 
 // cloud answers every request in this process.

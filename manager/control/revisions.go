@@ -14,7 +14,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/endpoint"
 	"skein/manager/api/jsondiff"
-	"skein/manager/authz"
+	"skein/manager/auth/authz"
 	"skein/manager/store"
 	"skein/manager/store/versions"
 	"skein/runtime/errkind"

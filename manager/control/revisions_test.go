@@ -10,7 +10,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
-	"skein/manager/authz"
+	"skein/manager/auth/authz"
 	"skein/manager/control"
 	"skein/manager/store"
 )

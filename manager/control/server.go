@@ -16,10 +16,10 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
-	"skein/manager/ca"
-	"skein/manager/cloudauth"
+	"skein/manager/auth/ca"
 	"skein/manager/control/routecheck"
 	"skein/manager/dispatcher"
+	"skein/manager/images/cloudauth"
 	"skein/manager/store"
 	"skein/runtime/errkind"
 	"skein/runtime/reason"

@@ -7,7 +7,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
-	"skein/manager/ca"
+	"skein/manager/auth/ca"
 	"skein/manager/store"
 )
 

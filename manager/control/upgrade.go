@@ -9,8 +9,8 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
-	"skein/manager/levels"
 	"skein/manager/store"
+	"skein/manager/store/levels"
 	"skein/runtime/errkind"
 )
 

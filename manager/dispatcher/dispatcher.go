@@ -22,7 +22,7 @@ import (
 	"google.golang.org/grpc"
 
 	"skein/manager/api"
-	"skein/manager/elsewhere"
+	"skein/manager/orchestrator/elsewhere"
 	"skein/manager/store"
 	"skein/runtime/errkind"
 )

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"skein/manager/api"
-	"skein/manager/elsewhere"
+	"skein/manager/orchestrator/elsewhere"
 )
 
 // live begins a session that lasts until the test's end.

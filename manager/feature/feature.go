@@ -31,7 +31,7 @@ type Feature struct {
 	Routes map[string]Handler
 	// Lead runs for one term of this manager, from the moment when the cluster is at api.LevelDeploys until ctx is done.
 	Lead func(ctx context.Context) error
-	// Services are offered to nodes. Their methods need rows in manager/authz, and in manager/forward to run on the leader.
+	// Services are offered to nodes. Their methods need rows in manager/auth/authz, and in manager/auth/forward to run on the leader.
 	Services map[*grpc.ServiceDesc]any
 }
 

@@ -9,7 +9,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/endpoint"
-	"skein/manager/authz"
+	"skein/manager/auth/authz"
 	"skein/runtime/errkind"
 )
 

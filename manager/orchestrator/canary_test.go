@@ -10,8 +10,8 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/route"
-	"skein/manager/canary"
 	"skein/manager/feature"
+	"skein/manager/feature/canary"
 	"skein/manager/store"
 	"skein/manager/store/decision"
 	"skein/manager/store/routestate"

@@ -18,10 +18,10 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/cronjob"
-	"skein/manager/autoscale/adjusted"
 	"skein/manager/loop"
 	"skein/manager/placement"
 	"skein/manager/store"
+	"skein/manager/store/adjusted"
 	"skein/manager/store/canarystate"
 	"skein/manager/volumes"
 	"skein/scheduler"

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"skein/manager/api"
-	"skein/manager/autoscale/adjusted"
+	"skein/manager/store/adjusted"
 )
 
 func (p *pass) replicas() int { return adjusted.Replicas(p.view, p.stored) }

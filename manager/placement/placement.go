@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"skein/manager/api"
-	"skein/manager/autoscale/adjusted"
 	"skein/manager/loop"
 	"skein/manager/store"
+	"skein/manager/store/adjusted"
 	"skein/manager/store/decision"
 	"skein/manager/volumes"
 	"skein/runtime/backoff"

@@ -3,8 +3,8 @@ package placement
 import (
 	"github.com/moby/moby/api/types/swarm"
 
-	"skein/manager/autoscale/adjusted"
 	"skein/manager/store"
+	"skein/manager/store/adjusted"
 	"skein/scheduler"
 )
 

@@ -5,8 +5,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"skein/manager/allocator"
 	"skein/manager/api"
+	"skein/manager/store/allocator"
 	"skein/runtime/errkind"
 )
 

@@ -3,8 +3,8 @@ package store
 import (
 	"encoding/hex"
 
-	"skein/manager/allocator"
 	"skein/manager/api"
+	"skein/manager/store/allocator"
 	"skein/manager/store/tasktable"
 	"skein/runtime/errkind"
 	"skein/runtime/reason"

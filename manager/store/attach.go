@@ -6,9 +6,9 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"skein/manager/allocator"
 	"skein/manager/api"
 	"skein/manager/api/snapshot"
+	"skein/manager/store/allocator"
 	"skein/runtime/errkind"
 )
 

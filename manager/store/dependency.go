@@ -7,8 +7,8 @@ import (
 
 	"github.com/moby/moby/api/types/swarm"
 
-	"skein/manager/allocator"
 	"skein/manager/api"
+	"skein/manager/store/allocator"
 	"skein/runtime/errkind"
 )
 

@@ -6,9 +6,9 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 	"google.golang.org/protobuf/proto"
 
-	"skein/manager/allocator"
 	"skein/manager/api"
 	"skein/manager/api/snapshot"
+	"skein/manager/store/allocator"
 	"skein/manager/store/tasktable"
 )
 

@@ -3,8 +3,8 @@ package store
 import (
 	"bytes"
 
-	"skein/manager/allocator"
 	"skein/manager/api"
+	"skein/manager/store/allocator"
 	"skein/runtime/errkind"
 )
 

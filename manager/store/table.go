@@ -6,7 +6,7 @@ import (
 
 	"github.com/google/btree"
 
-	"skein/manager/allocator"
+	"skein/manager/store/allocator"
 )
 
 // degree of the trees: nodes of 32 to 63 rows keep copies for a snapshot small and lookups short.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"skein/agent/dockerapi"
+	"skein/agent/api/dockerapi"
 )
 
 // hollow has every backend, and panics when one is called. The router answers that with 500: the request got through.
@@ -40,7 +40,7 @@ func TestRouterAgrees(t *testing.T) {
 
 // TestHonouredIsRead finds names that no code mentions. What the code does with them is for other tests.
 func TestHonouredIsRead(t *testing.T) {
-	parameters := words(t, `"([\w-]+)"`, "agent/dockerapi")
+	parameters := words(t, `"([\w-]+)"`, "agent/api/dockerapi")
 	selected := words(t, `\.([A-Z]\w*)`, "agent", "manager", "cmd/daemon")
 	for it, decision := range parse(read(t, page)) {
 		known := selected

@@ -17,10 +17,10 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
-	"skein/agent/dockerapi"
-	"skein/agent/dockerapi/dockerapitest"
+	"skein/agent/api/dockerapi"
+	"skein/agent/api/dockerapi/dockerapitest"
 	"skein/manager/api"
-	"skein/manager/ca"
+	"skein/manager/auth/ca"
 	"skein/manager/control"
 	"skein/manager/store"
 	"skein/manager/store/storetest"

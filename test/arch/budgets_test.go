@@ -21,8 +21,8 @@ const (
 // Exceptions, with their size. They may only shrink: who makes one smaller lowers its number, who would make it larger splits it first.
 var (
 	methodExceptions = map[string]int{
-		"agent/dockerapi.handlers":      117, // one for each route of Docker's API
-		"manager/allocator.State":       72,  // one table, changed by one entry of the log at a time
+		"agent/api/dockerapi.handlers":  117, // one for each route of Docker's API
+		"manager/store/allocator.State": 72,  // one table, changed by one entry of the log at a time
 		"manager/control.Server":        61,  // one for each call of the service
 		"manager/dispatcher.Dispatcher": 84,  // sessions, leases and endpoint tables change together, in one round
 		"manager/orchestrator.pass":     86,  // one pass over a service: short steps that share what they found
@@ -32,9 +32,9 @@ var (
 		"runtime/supervisor.container":  66,  // one process from creation to removal, under one lock
 	}
 	lineExceptions = map[string]int{
-		"agent/dockerapi":    5015, // the routes
-		"manager/control":    5598, // checks each field of Docker's specs
-		"runtime/supervisor": 6494, // one protocol, both sides
+		"agent/api/dockerapi": 5015, // the routes
+		"manager/control":     5598, // checks each field of Docker's specs
+		"runtime/supervisor":  6494, // one protocol, both sides
 	}
 )
 

@@ -24,8 +24,8 @@ import (
 	specs "github.com/opencontainers/image-spec/specs-go"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
-	"skein/agent/dockerapi"
-	"skein/agent/dockerapi/dockerapitest"
+	"skein/agent/api/dockerapi"
+	"skein/agent/api/dockerapi/dockerapitest"
 	"skein/agent/engine"
 	"skein/agent/engine/files"
 	"skein/agent/engine/secretfiles"

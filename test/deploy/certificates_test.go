@@ -7,7 +7,7 @@ import (
 	"net/netip"
 	"testing"
 
-	"skein/manager/certificates/acmetest"
+	"skein/manager/feature/certificates/acmetest"
 	"skein/test/lab"
 )
 

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"skein/manager/certificates/acmetest"
+	"skein/manager/feature/certificates/acmetest"
 	"skein/test/images"
 	"skein/test/lab"
 )

@@ -9,7 +9,7 @@ import (
 
 	"github.com/moby/moby/api/types/events"
 
-	"skein/agent/dockerapi"
+	"skein/agent/api/dockerapi"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"github.com/distribution/reference"
 	"github.com/moby/moby/api/types/events"
 
-	"skein/agent/dockerapi"
+	"skein/agent/api/dockerapi"
 )
 
 func eventMatches(m events.Message, f dockerapi.Filters) bool {

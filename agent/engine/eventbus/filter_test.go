@@ -6,7 +6,7 @@ import (
 
 	"github.com/moby/moby/api/types/events"
 
-	"skein/agent/dockerapi"
+	"skein/agent/api/dockerapi"
 )
 
 func filtersOf(text string) dockerapi.Filters {

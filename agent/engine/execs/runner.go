@@ -12,7 +12,7 @@ import (
 	"github.com/moby/moby/api/types/events"
 	"github.com/opencontainers/runtime-spec/specs-go"
 
-	"skein/agent/dockerapi"
+	"skein/agent/api/dockerapi"
 	"skein/agent/engine/accounts"
 	"skein/agent/engine/containers"
 	"skein/agent/engine/files"

@@ -9,7 +9,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/network"
 
-	"skein/agent/dockerapi"
+	"skein/agent/api/dockerapi"
 	"skein/agent/engine/containers"
 	"skein/agent/engine/record"
 	"skein/runtime/errkind"

@@ -4,7 +4,7 @@ package prune
 import (
 	"time"
 
-	"skein/agent/dockerapi"
+	"skein/agent/api/dockerapi"
 	"skein/runtime/errkind"
 )
 

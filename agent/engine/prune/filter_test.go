@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"skein/agent/dockerapi"
+	"skein/agent/api/dockerapi"
 )
 
 func TestPruneFilters(t *testing.T) {

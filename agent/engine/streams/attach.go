@@ -11,7 +11,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/events"
 
-	"skein/agent/dockerapi"
+	"skein/agent/api/dockerapi"
 	"skein/agent/engine/containers"
 	"skein/runtime"
 	"skein/runtime/errkind"

@@ -6,7 +6,7 @@ import (
 	"io/fs"
 	"time"
 
-	"skein/agent/dockerapi"
+	"skein/agent/api/dockerapi"
 	"skein/agent/engine/containers"
 	"skein/agent/engine/logopts"
 	"skein/runtime/errkind"

@@ -18,7 +18,7 @@ import (
 	"skein/runtime/image"
 )
 
-// Data decides whether a task may use volumes and binds; agent/volumesync implements it.
+// Data decides whether a task may use volumes and binds; agent/volumes/volumesync implements it.
 type Data interface {
 	Prepare(ctx context.Context, task string, names []string) (keepsUnnamed bool, err error)
 	Start(ctx context.Context, task string, names []string) error

@@ -10,7 +10,7 @@ import (
 	"github.com/moby/moby/api/types/events"
 	"github.com/moby/moby/api/types/volume"
 
-	"skein/agent/dockerapi"
+	"skein/agent/api/dockerapi"
 	"skein/agent/engine/prune"
 	"skein/agent/engine/record"
 	"skein/agent/engine/spec"

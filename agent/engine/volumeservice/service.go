@@ -18,7 +18,7 @@ import (
 	"skein/agent/engine/spec"
 	"skein/agent/volumes"
 	"skein/agent/volumes/binds"
-	"skein/agent/volumesync"
+	"skein/agent/volumes/volumesync"
 )
 
 // Containers is the table of the node's containers.

@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"skein/agent/identity/identitytest"
+	"skein/agent/cluster/identity/identitytest"
 	"skein/manager/api"
 )
 

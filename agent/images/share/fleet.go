@@ -14,7 +14,7 @@ import (
 	"github.com/moby/moby/api/types/registry"
 	"github.com/moby/moby/api/types/swarm"
 
-	"skein/agent/dockerapi"
+	"skein/agent/api/dockerapi"
 	"skein/manager/api"
 	"skein/manager/api/endpoint"
 	"skein/runtime/errkind"

@@ -7,8 +7,8 @@ import (
 	"github.com/moby/moby/api/types/jsonstream"
 	"github.com/moby/moby/api/types/registry"
 
-	"skein/agent/dockerapi"
-	"skein/agent/skeinapi"
+	"skein/agent/api/dockerapi"
+	"skein/agent/api/skeinapi"
 )
 
 // Credential is the cluster's for the registry of an image; nil: there is none.

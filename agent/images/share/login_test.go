@@ -10,9 +10,9 @@ import (
 	"github.com/moby/moby/api/types/jsonstream"
 	"github.com/moby/moby/api/types/registry"
 
-	"skein/agent/dockerapi"
+	"skein/agent/api/dockerapi"
+	"skein/agent/api/skeinapi"
 	"skein/agent/images/share"
-	"skein/agent/skeinapi"
 )
 
 // remote is a registry that knows one user, and notes who asks.

@@ -11,7 +11,7 @@ import (
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 	"google.golang.org/grpc"
 
-	"skein/agent/dockerapi"
+	"skein/agent/api/dockerapi"
 	"skein/manager/api"
 )
 

@@ -16,7 +16,7 @@ import (
 	"github.com/opencontainers/go-digest"
 	"google.golang.org/grpc"
 
-	"skein/agent/dockerapi"
+	"skein/agent/api/dockerapi"
 	"skein/agent/images/trust"
 	"skein/manager/api"
 	"skein/runtime/errkind"

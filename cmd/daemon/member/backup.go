@@ -10,11 +10,11 @@ import (
 
 	"github.com/moby/moby/api/types/swarm"
 
-	"skein/agent/identity"
+	"skein/agent/cluster/identity"
 	"skein/manager/api"
 	"skein/manager/api/backup"
-	"skein/manager/keyring"
-	"skein/manager/recovery"
+	"skein/manager/consensus/keyring"
+	"skein/manager/consensus/recovery"
 	"skein/runtime/errkind"
 )
 

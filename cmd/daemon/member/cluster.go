@@ -9,12 +9,12 @@ import (
 
 	"github.com/moby/moby/api/types/swarm"
 
-	"skein/agent/identity"
+	"skein/agent/cluster/identity"
 	"skein/manager"
 	"skein/manager/api"
 	"skein/manager/api/metric"
-	"skein/manager/locate"
-	"skein/manager/users"
+	"skein/manager/auth/locate"
+	"skein/manager/auth/users"
 	"skein/runtime/errkind"
 )
 

@@ -5,8 +5,8 @@ import (
 	"log/slog"
 	"time"
 
-	"skein/manager/keyring"
-	"skein/manager/recovery"
+	"skein/manager/consensus/keyring"
+	"skein/manager/consensus/recovery"
 )
 
 // seeManual stands where a worker is told to leave and join again.

@@ -11,11 +11,11 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"skein/agent/identity"
+	"skein/agent/cluster/identity"
 	"skein/manager/api"
-	"skein/manager/ca"
-	"skein/manager/keyring"
-	"skein/manager/recovery"
+	"skein/manager/auth/ca"
+	"skein/manager/consensus/keyring"
+	"skein/manager/consensus/recovery"
 	"skein/manager/store"
 	"skein/manager/store/storetest"
 )

@@ -6,7 +6,7 @@ import (
 
 	"github.com/moby/moby/api/types/swarm"
 
-	"skein/agent/identity"
+	"skein/agent/cluster/identity"
 	"skein/manager"
 	"skein/runtime/errkind"
 )

@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"time"
 
-	"skein/agent/gateway"
-	"skein/agent/transport"
+	"skein/agent/api/gateway"
+	"skein/agent/cluster/transport"
 	"skein/manager/api"
-	"skein/manager/locate"
+	"skein/manager/auth/locate"
 	"skein/manager/store"
 	"skein/runtime/errkind"
 )

@@ -8,8 +8,8 @@ import (
 
 	"google.golang.org/grpc"
 
-	"skein/agent/identity"
-	"skein/agent/transport"
+	"skein/agent/cluster/identity"
+	"skein/agent/cluster/transport"
 	"skein/manager/api"
 	"skein/manager/store"
 	"skein/runtime/errkind"

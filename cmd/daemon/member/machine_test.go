@@ -19,7 +19,7 @@ import (
 	"google.golang.org/grpc"
 
 	"skein/agent"
-	"skein/agent/tasktest"
+	"skein/agent/task/tasktest"
 	"skein/manager/api"
 )
 

@@ -20,11 +20,11 @@ import (
 	"github.com/moby/moby/api/types/events"
 	"github.com/moby/moby/api/types/swarm"
 
-	"skein/agent/identity"
+	"skein/agent/cluster/identity"
 	"skein/agent/statefile"
 	"skein/manager"
 	"skein/manager/api"
-	"skein/manager/keyring"
+	"skein/manager/consensus/keyring"
 	"skein/runtime/errkind"
 )
 

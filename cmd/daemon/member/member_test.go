@@ -16,11 +16,11 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 	"golang.org/x/sys/unix"
 
-	"skein/agent/identity"
+	"skein/agent/cluster/identity"
 	"skein/agent/statefile"
 	"skein/manager/api"
 	"skein/manager/api/backup"
-	"skein/manager/keyring"
+	"skein/manager/consensus/keyring"
 )
 
 const (

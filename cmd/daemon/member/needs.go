@@ -11,7 +11,7 @@ import (
 	"skein/agent"
 	"skein/agent/images/registry"
 	"skein/agent/task"
-	"skein/agent/volumesync"
+	"skein/agent/volumes/volumesync"
 	"skein/manager/api"
 )
 

@@ -9,10 +9,10 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/swarm"
 
-	"skein/agent/identity"
-	"skein/agent/transport"
+	"skein/agent/cluster/identity"
+	"skein/agent/cluster/transport"
 	"skein/manager/api"
-	"skein/manager/recovery"
+	"skein/manager/consensus/recovery"
 	"skein/manager/store"
 	"skein/runtime/errkind"
 )

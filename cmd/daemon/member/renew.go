@@ -7,9 +7,9 @@ import (
 	"log/slog"
 	"time"
 
-	"skein/agent/identity"
+	"skein/agent/cluster/identity"
 	"skein/manager/api"
-	"skein/manager/ca"
+	"skein/manager/auth/ca"
 	"skein/manager/store"
 	"skein/runtime/aligned"
 	"skein/runtime/errkind"

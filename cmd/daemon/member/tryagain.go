@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 	"time"
 
-	"skein/agent/identity"
+	"skein/agent/cluster/identity"
 	"skein/agent/statefile"
-	"skein/manager/keyring"
+	"skein/manager/consensus/keyring"
 	"skein/runtime/backoff"
 	"skein/runtime/errkind"
 )

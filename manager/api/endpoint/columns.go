@@ -3,7 +3,7 @@ package endpoint
 // Answerer is who answers a route. Its values, like those of Right and Shows, are the words of the manual.
 type Answerer string
 
-// A handler for the Leader is bound in a feature of the manager, any other in agent/skeinapi or agent/gateway.
+// A handler for the Leader is bound in a feature of the manager, any other in agent/api/skeinapi or agent/api/gateway.
 const (
 	Node        Answerer = "the node"
 	Manager     Answerer = "the node, if it is a manager"
@@ -14,7 +14,7 @@ const (
 	TaskNode    Answerer = "the task's node"
 )
 
-// Right is what a user who is no admin needs. Each has its check in agent/access; the zero value has none, so only admins may ask.
+// Right is what a user who is no admin needs. Each has its check in agent/api/access; the zero value has none, so only admins may ask.
 type Right string
 
 // Roles are for the stack of the object. Grants are those that deploying the object would need.

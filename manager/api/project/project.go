@@ -106,7 +106,7 @@ type Lock struct {
 	Time    time.Time `json:",omitzero"`
 }
 
-// Stored is what agent/access needs of the leader to check a deploy.
+// Stored is what agent/api/access needs of the leader to check a deploy.
 type Stored struct {
 	Digest string
 	// Specs are those of the stack's services. Fallback are others to which a failed deploy would return.
@@ -127,7 +127,7 @@ type Return struct {
 	Data []string
 }
 
-// Notice is how agent/gateway reports the requests of a docker stack deploy to the leader, before and after each.
+// Notice is how agent/api/gateway reports the requests of a docker stack deploy to the leader, before and after each.
 type Notice struct {
 	Key string // the same for all requests of one command
 	// Pending: a request is under way. Refused: it has failed.
@@ -139,7 +139,7 @@ type Notice struct {
 	Confined bool `json:",omitempty"`
 }
 
-// Routes of the leader for agent/gateway and agent/access. No HTTP request has their patterns.
+// Routes of the leader for agent/api/gateway and agent/api/access. No HTTP request has their patterns.
 const (
 	RouteNotice = "notice of docker stack deploy" // Notice
 	RouteStored = "stored specs of a stack"       // ?to=N for a rollback, ?cancel=DEPLOY or ?abort=SERVICE-ID → Stored

@@ -1,8 +1,8 @@
 package tasktable
 
 import (
-	"skein/manager/allocator"
 	"skein/manager/api"
+	"skein/manager/store/allocator"
 )
 
 // Stamp is the Raft index and the time of the log entry that makes a change.

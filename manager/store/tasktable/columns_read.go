@@ -6,8 +6,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"skein/manager/allocator"
 	"skein/manager/api"
+	"skein/manager/store/allocator"
 )
 
 // columnReader reads tasks from a snapshot's columns.

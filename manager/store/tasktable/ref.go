@@ -5,8 +5,8 @@ import (
 	"net/netip"
 	"strings"
 
-	"skein/manager/allocator"
 	"skein/manager/api"
+	"skein/manager/store/allocator"
 )
 
 // Ref reads a task where it is stored, without building a Task. It is valid until the table changes.

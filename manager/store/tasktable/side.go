@@ -7,8 +7,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"skein/manager/allocator"
 	"skein/manager/api"
+	"skein/manager/store/allocator"
 )
 
 // What is kept aside of a task's row, in this process's memory only: flags, then as they say startAfter, extra (its length and bytes),

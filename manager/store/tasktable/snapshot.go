@@ -6,8 +6,8 @@ import (
 	"net/netip"
 	"slices"
 
-	"skein/manager/allocator"
 	"skein/manager/api"
+	"skein/manager/store/allocator"
 	"skein/runtime/errkind"
 )
 

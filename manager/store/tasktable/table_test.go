@@ -13,8 +13,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"skein/manager/allocator"
 	"skein/manager/api"
+	"skein/manager/store/allocator"
 	"skein/manager/store/tasktable"
 )
 

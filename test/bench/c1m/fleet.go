@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"skein/agent/identity"
+	"skein/agent/cluster/identity"
 	"skein/manager/api"
 )
 

@@ -16,12 +16,12 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/test/bufconn"
 
-	"skein/agent/identity"
-	"skein/agent/transport"
+	"skein/agent/cluster/identity"
+	"skein/agent/cluster/transport"
 	"skein/manager"
 	"skein/manager/api"
 	"skein/manager/consensus"
-	"skein/manager/keyring"
+	"skein/manager/consensus/keyring"
 )
 
 const groupSize = 3

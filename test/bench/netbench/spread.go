@@ -21,7 +21,7 @@ import (
 	"skein/agent"
 	"skein/agent/engine/overlayconfig"
 	"skein/agent/task"
-	"skein/agent/tasktest"
+	"skein/agent/task/tasktest"
 	"skein/manager/api"
 	"skein/manager/dispatcher"
 	"skein/manager/store"

@@ -21,8 +21,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"skein/agent/identity"
-	"skein/agent/transport"
+	"skein/agent/cluster/identity"
+	"skein/agent/cluster/transport"
 	"skein/manager"
 	"skein/manager/api"
 	"skein/manager/store"

@@ -27,9 +27,9 @@ import (
 	"golang.org/x/sys/unix"
 	"google.golang.org/grpc"
 
-	"skein/agent/identity"
+	"skein/agent/cluster/identity"
+	"skein/agent/cluster/transport"
 	"skein/agent/images/share"
-	"skein/agent/transport"
 	"skein/manager/api"
 	"skein/manager/store"
 	"skein/runtime/image"

@@ -11,11 +11,11 @@ import (
 	"github.com/containerd/errdefs"
 	"google.golang.org/grpc/metadata"
 
-	"skein/agent/identity"
-	"skein/agent/transport"
+	"skein/agent/cluster/identity"
+	"skein/agent/cluster/transport"
 	"skein/manager/api"
 	"skein/manager/api/recoverypb"
-	"skein/manager/recovery"
+	"skein/manager/consensus/recovery"
 	"skein/manager/store"
 )
 

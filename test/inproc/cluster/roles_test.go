@@ -9,8 +9,8 @@ import (
 
 	"github.com/moby/moby/api/types/swarm"
 
-	"skein/agent/identity"
-	"skein/agent/transport"
+	"skein/agent/cluster/identity"
+	"skein/agent/cluster/transport"
 	"skein/manager/api"
 )
 

@@ -22,7 +22,7 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/test/bufconn"
 
-	"skein/agent/identity"
+	"skein/agent/cluster/identity"
 	"skein/manager"
 	"skein/manager/api"
 	"skein/manager/store"

@@ -9,8 +9,8 @@ import (
 	"google.golang.org/grpc/credentials"
 
 	"skein/manager/api"
-	"skein/manager/levels"
 	"skein/manager/store"
+	"skein/manager/store/levels"
 )
 
 // install restarts a manager with another version of Skein, and has its agent say so.

@@ -22,7 +22,7 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 
 	"skein/agent"
-	"skein/agent/tasktest"
+	"skein/agent/task/tasktest"
 	"skein/manager/api"
 	"skein/manager/dispatcher"
 	"skein/manager/store"

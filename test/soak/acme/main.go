@@ -20,7 +20,7 @@ import (
 	"time"
 
 	"skein/cmd/dev"
-	"skein/manager/certificates/acmetest"
+	"skein/manager/feature/certificates/acmetest"
 	"skein/test/images"
 	"skein/test/soak/program"
 )

@@ -15,7 +15,7 @@ import (
 	"google.golang.org/grpc"
 
 	"skein/agent/task"
-	"skein/agent/volumesync"
+	"skein/agent/volumes/volumesync"
 	"skein/manager/api"
 	"skein/manager/api/volume"
 	"skein/manager/api/volumepb"

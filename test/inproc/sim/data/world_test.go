@@ -19,15 +19,15 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/route"
 	"skein/manager/api/volumepb"
-	"skein/manager/canary"
 	"skein/manager/control"
-	"skein/manager/cron"
-	"skein/manager/deploy"
 	"skein/manager/feature"
+	"skein/manager/feature/canary"
+	"skein/manager/feature/cron"
+	"skein/manager/feature/deploy"
+	"skein/manager/feature/volumeserver"
 	"skein/manager/loop"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
-	"skein/manager/volumes/volumeserver"
 )
 
 var quiet = slog.New(slog.DiscardHandler)

@@ -1,0 +1,113 @@
+// Package access decides what a user may do with the API, deny by default. It has the table for Docker's routes, and the checks
+// for the rights that the rows of manager/api/endpoint name.
+//
+// What it allows is exactly what it checked: names are replaced by ids, and bodies are decoded and encoded again, so that no spelling means
+// one thing here and another to a handler. It runs on managers only. agent/api/gateway finds out who the user is, and calls it.
+package access
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"io"
+	"net/http"
+
+	"github.com/moby/moby/api/types/mount"
+
+	"skein/manager/api"
+	"skein/manager/api/stackvolume"
+	"skein/runtime/errkind"
+)
+
+// maxBody is that of a project with its secrets and configs.
+const maxBody = 3 << 20
+
+// Cluster is where the objects of a request are looked up.
+type Cluster struct {
+	Control  api.ControlClient
+	Features api.FeaturesClient
+	// Stacks maps the ids of services, networks, secrets and configs to their stacks.
+	Stacks func() map[string]string
+	// DriverVolumes lists the mounts of services that name a volume and have a DriverConfig.
+	DriverVolumes func() []mount.Mount
+	// RequireOnNode gets what the node of the container must check before it answers.
+	RequireOnNode func(stackvolume.Condition)
+}
+
+// request is one request under check.
+type request struct {
+	Cluster
+	ctx       context.Context
+	http      *http.Request
+	route     *Route
+	user      *api.User
+	container *api.TaskContainer
+	stacks    map[string]string   // see stackOf
+	known     map[[2]string]owned // of a project only: what it declares or was looked up for it, by kind and reference
+}
+
+// Check returns an error unless the user may make the request. It rewrites the request and its route to what it checked. container is
+// what a route on a container is about, else nil. The answer must pass through the Filter, if there is one.
+func Check(r *http.Request, route *Route, user *api.User, cluster Cluster, container *api.TaskContainer) (Filter, error) {
+	if user.IsAdmin() {
+		return nil, nil
+	}
+	q := &request{Cluster: cluster, ctx: r.Context(), http: r, route: route, user: user, container: container}
+	rule, ok := ruleOf(r.Method, *route)
+	// HTTP/2 leads to the builder, past the routes.
+	if !ok || r.ProtoMajor != 1 || q.route.OnContainer() && container == nil {
+		return nil, q.denied("%s %.200s: that needs the role admin", r.Method, r.URL.Path)
+	}
+	if err := rule.allow(q); err != nil {
+		return nil, err
+	}
+	q.route.Apply(r)
+	if rule.show == nil {
+		return nil, nil
+	}
+	return func(o Object) bool { return rule.show(q, o) }, nil
+}
+
+func (q *request) denied(format string, args ...any) error {
+	return errkind.Denied("user %s may not "+format, append([]any{q.user.Name}, args...)...)
+}
+
+// needRole returns an error unless the user has a role, deploy or read, for the stack that an object is in.
+func (q *request) needRole(role, stack, what string) error {
+	switch {
+	case q.user.MayDeploy(stack), role == api.UserRead && q.user.MayRead(stack):
+		return nil
+	case stack == "":
+		return q.denied("do this with %s: it is in no stack (label %s)", what, api.StackLabel)
+	}
+	return q.denied("do this with %s: that needs the role %s:%s", what, role, stack)
+}
+
+// needGrant returns an error unless the user has the grant.
+func (q *request) needGrant(kind, name string) error {
+	if q.user.Granted(kind, name) {
+		return nil
+	}
+	return q.denied("use %s %q: an admin allows it with: skein user update %s --grant-add %q", kind, name, q.user.Name, kind+":"+name)
+}
+
+// withBody decodes the request's body, checks it, and replaces it with what was checked.
+func withBody[T any](q *request, check func(*T) error) error {
+	var body T
+	dec := json.NewDecoder(io.LimitReader(q.http.Body, maxBody))
+	dec.DisallowUnknownFields()
+	if err := dec.Decode(&body); err != nil {
+		return errkind.Invalid("invalid JSON, or more than %d bytes: %v", maxBody, err)
+	}
+	if err := check(&body); err != nil {
+		return err
+	}
+	b, err := json.Marshal(body)
+	q.http.Body, q.http.ContentLength, q.http.TransferEncoding = io.NopCloser(bytes.NewReader(b)), int64(len(b)), nil
+	return err
+}
+
+// dropped takes a field that some clients send and that means nothing here. Tag it omitzero.
+type dropped struct{}
+
+func (*dropped) UnmarshalJSON([]byte) error { return nil }

@@ -1,0 +1,104 @@
+// Package alerts notices what needs a person, and says so once when it begins and once when it ends.
+//
+// An alert is a document, written in one transaction with its notifications, so a new leader neither repeats nor loses one. Only the time
+// for which a condition has held is in memory: a new leader starts it again.
+package alerts
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/moby/moby/api/types/events"
+
+	"skein/manager/api"
+	"skein/manager/api/alert"
+	"skein/manager/api/endpoint"
+	"skein/manager/api/metric"
+	"skein/manager/api/recoverypb"
+	"skein/manager/dispatcher/clones"
+	"skein/manager/feature"
+	"skein/manager/feature/metrics"
+	"skein/manager/store"
+)
+
+// Documents of alerts never change, so each change that a watcher sees is one event.
+const (
+	firing   store.Collection[alert.Alert] = "alerts"          // by nameOf
+	resolved store.Collection[alert.Alert] = "alerts-resolved" // by time
+)
+
+func nameOf(a alert.Alert) string { return a.Kind + "/" + a.ObjectType + "/" + a.ObjectID }
+
+// Sources are what the leader knows beyond the store.
+type Sources struct {
+	Quorum func() metrics.Quorum
+	Disk   func(nodeID string) (usedBytes, sizeBytes int64) // 0: unknown
+	// Both may be nil.
+	Recovery func() recoverypb.Status
+	Clones   func() []clones.Clone
+}
+
+type server struct {
+	feature.Env
+	Sources
+}
+
+// New returns the feature that evaluates alerts and keeps their receivers.
+func New(env feature.Env, sources Sources) feature.Feature {
+	s := server{env, sources}
+	return feature.Feature{Name: "alerts", Lead: s.lead, Routes: feature.Routes(
+		endpoint.Bind(endpoint.ListAlerts, s.list),
+		endpoint.Bind(endpoint.ListReceivers, s.listReceivers),
+		endpoint.BindBody(endpoint.SetReceiver, s.setReceiver),
+		endpoint.Bind(endpoint.TestReceiver, s.testReceiver),
+		endpoint.Bind(endpoint.RemoveReceiver, s.removeReceiver),
+	)}
+}
+
+// list has those that fire first, and then the newest.
+func (s server) list(_ context.Context, r feature.Request) ([]alert.Alert, error) {
+	list := []alert.Alert{}
+	err := s.Store.View(func(tx store.ReadTx) {
+		for _, d := range firing.List(tx, "") {
+			list = append(list, d.Value)
+		}
+		slices.SortStableFunc(list, func(a, b alert.Alert) int { return b.FiredAt.Compare(a.FiredAt) })
+		if all, _ := strconv.ParseBool(r.Query.Get("all")); all {
+			for _, d := range slices.Backward(resolved.List(tx, "")) {
+				list = append(list, d.Value)
+			}
+		}
+	})
+	return list, err
+}
+
+// Collect adds the number of alerts that fire.
+func Collect(set *metric.Set, tx store.ReadTx) {
+	for _, kind := range alert.Kinds() {
+		set.Add("skein_alerts_firing", "Alerts that fire.", float64(len(firing.Names(tx, kind+"/"))), "kind", kind)
+	}
+}
+
+// Publish emits an event for each alert that fires or is resolved from now on, until ctx is done.
+func Publish(ctx context.Context, s *store.Store, emit func(events.Message)) {
+	since := time.Now() // the log is replayed at the start
+	feature.Follow(ctx, s, func(a alert.Alert) {
+		if a.FiredAt.After(since) || a.ResolvedAt.After(since) {
+			emit(event(a))
+		}
+	}, firing, resolved)
+}
+
+func event(a alert.Alert) events.Message {
+	at := a.FiredAt
+	if a.State == alert.Resolved {
+		at = a.ResolvedAt
+	}
+	actor := events.Actor{ID: a.ID, Attributes: map[string]string{"kind": a.Kind, "name": a.Object, "message": a.Message}}
+	if a.Stack != "" {
+		actor.Attributes[api.StackLabel] = a.Stack
+	}
+	return events.Message{Type: alert.EventType, Action: events.Action(a.State), Actor: actor, Scope: "swarm", Time: at.Unix(), TimeNano: at.UnixNano()}
+}

@@ -1,0 +1,288 @@
+package deploy
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+	"unicode"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/project"
+	"skein/manager/feature"
+	"skein/manager/feature/deploy/verdict"
+	"skein/manager/feature/outbound"
+	"skein/manager/feature/webhook"
+	"skein/manager/store"
+	"skein/runtime/errkind"
+)
+
+const (
+	maxName      = 200
+	maxText      = 2000 // bytes of a message, a key or a URL
+	maxWebhooks  = 10
+	maxDependsOn = 5000 // of all services together: the record must have room to grow
+)
+
+func (s *server) planProject(ctx context.Context, r feature.Request, p project.Project) (project.Plan, error) {
+	req, err := newRequest(r, p)
+	if err != nil {
+		return project.Plan{}, err
+	}
+	return s.showPlan(ctx, r, req)
+}
+
+func (s *server) applyProject(ctx context.Context, r feature.Request, p project.Project) (project.Deploy, error) {
+	req, err := newRequest(r, p)
+	if err != nil {
+		return project.Deploy{}, err
+	}
+	return s.apply(ctx, req)
+}
+
+func (s *server) showPlan(ctx context.Context, r feature.Request, req *request) (project.Plan, error) {
+	p, err := s.plan(ctx, req)
+	if err != nil {
+		return project.Plan{}, err
+	}
+	hideCredentials(r, p.plan.Changes, p.before, p.target)
+	return p.plan, nil
+}
+
+func newRequest(r feature.Request, p project.Project) (*request, error) {
+	req := &request{Project: p, stack: r.Ref, author: r.Author, verified: r.Query[project.QueryVerified]}
+	if err := checkOptions(r.Ref, req.Options); err != nil {
+		return nil, err
+	}
+	if req.Objects() > project.MaxObjects || len(req.Notify) > maxWebhooks {
+		return nil, errkind.Invalid("stack %s has more than %d objects or %d webhooks: split it", r.Ref, project.MaxObjects, maxWebhooks)
+	}
+	for i, u := range req.Notify {
+		if outbound.CheckURL(u) != nil || len(u) > maxText {
+			return nil, errkind.Invalid("webhook %d: want https://HOST/PATH or http://HOST/PATH, of at most %d bytes", i+1, maxText)
+		}
+		if _, err := webhook.ChosenFormat(u); err != nil {
+			return nil, errkind.Invalid("webhook %d: %v", i+1, err)
+		}
+	}
+	return req, req.checkObjects()
+}
+
+func checkOptions(stack string, o project.Options) error {
+	switch {
+	case stack == "" || len(stack) > maxName || strings.ContainsFunc(stack, unicode.IsControl):
+		return errkind.Invalid("invalid stack name: %.200q", stack)
+	case len(o.Message) > maxText || len(o.Key) > maxText:
+		return errkind.Invalid("the message or the key has more than %d bytes", maxText)
+	case o.Timeout < 0:
+		return errkind.Invalid("the timeout is negative: %s", o.Timeout)
+	}
+	return nil
+}
+
+func (r *request) checkObjects() (err error) {
+	seen := map[[2]string]bool{}
+	check := func(kind string, a swarm.Annotations) {
+		if a.Name == "" || seen[[2]string{kind, a.Name}] || a.Labels[api.StackLabel] != r.stack {
+			err = errkind.Invalid("%s %.200q needs a name of its own, and the label %s=%s", kind, a.Name, api.StackLabel, r.stack)
+		}
+		seen[[2]string{kind, a.Name}] = true
+	}
+	for _, n := range r.Networks {
+		check(kindNetwork, swarm.Annotations{Name: n.Name, Labels: n.Labels})
+	}
+	for _, d := range r.Secrets {
+		check(store.KindSecret, d.Annotations)
+	}
+	for _, d := range r.Configs {
+		check(store.KindConfig, d.Annotations)
+	}
+	for _, s := range r.Services {
+		check(kindService, s.Spec.Annotations)
+	}
+	conditions := []string{project.Started, project.Healthy, project.Completed}
+	total := 0
+	for _, s := range r.Services {
+		if total += len(s.DependsOn); total > maxDependsOn {
+			return errkind.Invalid("stack %s has more than %d entries in depends_on: split it", r.stack, maxDependsOn)
+		}
+		if c := s.Spec.TaskTemplate.ContainerSpec; c == nil || slices.Contains(c.Secrets, nil) || slices.Contains(c.Configs, nil) {
+			return errkind.Invalid("service %.200q has no ContainerSpec, or null among its secrets or configs", s.Spec.Name)
+		}
+		for name, condition := range s.DependsOn {
+			if !seen[[2]string{kindService, name}] || !slices.Contains(conditions, condition) {
+				return errkind.Invalid("service %.200q depends on %.200q with %.200q: want a service of the project, and one of %s",
+					s.Spec.Name, name, condition, strings.Join(conditions, ", "))
+			}
+		}
+	}
+	return err
+}
+
+// apply starts a deploy, and returns it when the services that wait for nothing are written.
+func (s *server) apply(ctx context.Context, req *request) (project.Deploy, error) {
+	var rec *record
+	var err error
+	undecodable := s.Store.View(func(tx store.ReadTx) {
+		if rec = withKey(tx, req.stack, req.Key); rec == nil {
+			err = admit(tx, req.stack, req.Supersede)
+		}
+	})
+	err = cmp.Or(undecodable, err)
+	if rec == nil && err == nil {
+		rec, err = s.start(ctx, req)
+	}
+	if err != nil {
+		return project.Deploy{}, err
+	}
+	if _, err := s.advance(ctx, rec.ID, &store.Document[revision]{}); err != nil {
+		s.Log.Warn("first step of a deploy failed, trying again", "deploy", rec.ID, "err", err)
+	}
+	return s.get(ctx, feature.Request{Ref: rec.ID})
+}
+
+func withKey(tx store.ReadTx, name, key string) *record {
+	if key == "" {
+		return nil
+	}
+	for _, rec := range history(tx, name) {
+		if rec.Options.Key == key {
+			return rec
+		}
+	}
+	return nil
+}
+
+func (s *server) start(ctx context.Context, req *request) (rec *record, _ error) {
+	p, err := s.plan(ctx, req)
+	if err != nil {
+		return nil, err
+	}
+	if req.Plan != "" && req.Plan != p.plan.Digest {
+		return nil, errChanged(req.stack)
+	}
+	err = s.update(ctx, func(tx store.WriteTx) error {
+		if digest(capture(tx, req.stack)) != digest(p.before) {
+			return errChanged(req.stack)
+		}
+		rec = clone(p.rec)
+		rec.Warnings = p.plan.Warnings
+		if err := begin(tx, rec, req.Notify, req.Checked != ""); err != nil {
+			return err
+		}
+		for _, c := range p.prepare {
+			tx.Add(c)
+		}
+		tx.Add(revisions.Put(rec.ID, p.target))
+		rec.save(tx)
+		return nil
+	})
+	return rec, err
+}
+
+// admit refuses a deploy of a stack that is locked or busy.
+func admit(tx store.ReadTx, name string, supersede bool) error {
+	if l := stacks.Get(tx, name).Value.Lock; l != nil {
+		return errLocked(name, l)
+	}
+	if last := loadLatest(tx, name); last != nil && !last.State.Done() && !supersede {
+		return errkind.Conflict("stack %s is being deployed by %s (deploy %s): wait for its verdict, as with --wait-turn 30m, or cancel it", name, last.Author, last.ID)
+	}
+	return nil
+}
+
+// begin makes a record the newest deploy of its stack. The caller saves it. Only a project sets the webhooks.
+func begin(tx store.WriteTx, rec *record, webhooks []string, confined bool) error {
+	if err := admit(tx, rec.Stack, rec.Options.Supersede); err != nil {
+		return err
+	}
+	doc, current, last, now := stacks.Get(tx, rec.Stack), capture(tx, rec.Stack), loadLatest(tx, rec.Stack), time.Now().UTC()
+	st := &doc.Value
+	if rec.Source == project.FromProject || len(current.Services) == 0 {
+		st.Notify = webhooks
+	}
+	st.Revisions = trimHistory(tx, rec.Stack)
+	if last == nil {
+		forgetRemoved(tx)
+		st.Revisions = adopt(tx, rec.Stack, current, now)
+	}
+	rec.Revision = st.latest() + 1
+	rec.ID, rec.State, rec.Message, rec.Started, rec.Progress = project.ID(rec.Stack, rec.Revision), project.Running, rec.Options.Message, now, now
+	st.Revisions = append(st.Revisions, rec.Revision)
+	fallback := current
+	// An older fallback may hold what this user may not deploy. agent/api/access has checked that of the user's own deploy, for a project.
+	if last != nil && (!confined || last.Author == rec.Author && rec.Source != project.FromDocker) {
+		fallback = lastGood(tx, last, current)
+		for _, name := range differing(fallback, current) {
+			rec.include(name).Inherited = true
+		}
+		fallback = withoutPaused(tx, rec.Stack, fallback)
+	}
+	if last != nil && !last.State.Done() {
+		last.end(tx, project.Failed, &project.Cause{Message: "superseded by deploy " + rec.ID + " of " + rec.Author})
+		last.save(tx)
+	}
+	tx.Add(stacks.Expect(rec.Stack, doc.Version))
+	tx.Add(stacks.Put(rec.Stack, *st))
+	tx.Add(fallbacks.Put(rec.Stack, fallback))
+	tx.Add(active.Put(rec.ID, struct{}{}))
+	rec.notify(tx, st.Notify)
+	return nil
+}
+
+// lastGood is the stack as it is, unless the last deploy has left it broken or half done and nobody has changed it since.
+func lastGood(tx store.ReadTx, last *record, current revision) revision {
+	if last.State == project.Succeeded || last.State == project.RolledBack || len(current.Services) == 0 {
+		return current
+	}
+	fallback, target := fallbacks.Get(tx, last.Stack).Value, revisions.Get(tx, last.ID).Value
+	works, hasTarget := true, last.Sending.IsZero() || last.State.Done()
+	for _, name := range differing(fallback, current) {
+		if hasTarget && fields(target.Services[name].Spec, current.Services[name].Spec) != nil {
+			return current
+		}
+		if svc := tx.ServiceByName(name); svc != nil && !svc.Job() {
+			status := verdict.Of(tx, svc, time.Time{}, time.Now())
+			// With nothing to return to, tasks that run are good enough.
+			works = works && (status.Done || len(fallback.Services) == 0 && status.Ready == status.Wanted)
+		}
+	}
+	if works {
+		return current
+	}
+	for id := range fallback.Data { // a secret that was replaced since must not come back: it may have leaked
+		if is, ok := current.Data[id]; ok && hasTarget && is != target.Data[id] {
+			fallback.Data[id] = is
+		}
+	}
+	return fallback
+}
+
+// withoutPaused replaces the specs of failed updates, made by hand, with those of the last deploy that succeeded.
+func withoutPaused(tx store.ReadTx, stack string, fallback revision) revision {
+	good := sync.OnceValue(func() (rev revision) {
+		for _, rec := range history(tx, stack) {
+			if rec.State == project.Succeeded {
+				return revisions.Get(tx, rec.ID).Value
+			}
+		}
+		return rev
+	})
+	fallback.Services = maps.Clone(fallback.Services)
+	for name, s := range fallback.Services {
+		if svc := tx.Service(s.ID); svc != nil && paused(svc) && fields(svc.Spec, s.Spec) == nil && good().Services[name].ID == s.ID {
+			fallback.Services[name] = good().Services[name]
+		}
+	}
+	return fallback
+}
+
+// differing names the services that two revisions do not have alike.
+func differing(a, b revision) []string {
+	return slices.DeleteFunc(keys(a.Services, b.Services), func(name string) bool { return fields(a.Services[name].Spec, b.Services[name].Spec) == nil })
+}

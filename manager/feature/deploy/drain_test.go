@@ -1,0 +1,43 @@
+package deploy
+
+import (
+	"reflect"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"skein/manager/api"
+	"skein/manager/api/project"
+	"skein/manager/feature/deploy/forecast"
+	"skein/manager/store"
+	"skein/manager/store/storetest"
+)
+
+func TestDrainGoesAsPlanned(t *testing.T) {
+	inCluster(t, func(c *cluster) {
+		c.deploy(shop(
+			app("db", "v1", with(`"TaskTemplate":{"Placement":{"Constraints":["node.hostname==n1"]}}`)),
+			app("web", "v1", replicas(12), with(`"UpdateConfig":{"Parallelism":1,"Delay":%d}`, 10*time.Second)),
+		), project.Succeeded)
+		plan := ask[project.Plan](c, "POST /skein/drains/{id}/plan", "n1", nil)
+		if len(plan.Changes) != 2 || plan.Fits() {
+			c.Fatalf("want a database that fits nowhere, and web tasks that move: %+v", plan)
+		}
+		var node *store.Node
+		var before forecast.Tasks
+		web := c.service("web").Id
+		c.store.View(func(tx store.ReadTx) {
+			node, _ = tx.FindNode("n1")
+			node, before = proto.CloneOf(node), forecast.TasksOf(tx, web)
+		})
+		node.Availability = "drain"
+		storetest.Commit(c.T, c.store, &api.Change{Kind: &api.Change_PutNode{PutNode: node}})
+		time.Sleep(10 * time.Minute)
+		c.store.View(func(tx store.ReadTx) {
+			if got, _ := forecast.Compare(tx, before, forecast.TasksOf(tx, web)); !reflect.DeepEqual(got, plan.Changes[1].Tasks) {
+				c.Errorf("happened: %+v\nplanned:  %+v", got, plan.Changes[1].Tasks)
+			}
+		})
+	})
+}

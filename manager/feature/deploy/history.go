@@ -1,0 +1,239 @@
+package deploy
+
+import (
+	"cmp"
+	"context"
+	"encoding/base64"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"skein/manager/api"
+	"skein/manager/api/project"
+	"skein/manager/feature"
+	"skein/manager/store"
+	"skein/runtime/errkind"
+)
+
+const (
+	keptRevisions = 20 // of a stack, and its last good one
+	keptRemoved   = 20 // stacks without services
+)
+
+// history returns the deploys of a stack, the newest first.
+func history(tx store.ReadTx, name string) (list []*record) {
+	for _, n := range slices.Backward(stacks.Get(tx, name).Value.Revisions) {
+		list = append(list, load(tx, project.ID(name, n)))
+	}
+	return list
+}
+
+func forget(tx store.WriteTx, id string) {
+	tx.Add(records.Delete(id))
+	tx.Add(revisions.Delete(id))
+}
+
+// trimHistory makes room for one more revision, and returns those that stay.
+func trimHistory(tx store.WriteTx, name string) (kept []uint64) {
+	list := history(tx, name)
+	good := slices.IndexFunc(list, func(r *record) bool { return r.State == project.Succeeded })
+	for i, rec := range slices.Backward(list) {
+		if i < keptRevisions-1 || i == good {
+			kept = append(kept, rec.Revision)
+		} else {
+			forget(tx, rec.ID)
+		}
+	}
+	return kept
+}
+
+// forgetRemoved bounds the histories of stacks that are gone, as those of a stack for each branch.
+func forgetRemoved(tx store.WriteTx) {
+	inUse := map[string]bool{}
+	for _, svc := range tx.Services() {
+		inUse[svc.Spec.Labels[api.StackLabel]] = true
+	}
+	var gone []store.Document[stack]
+	for _, name := range stacks.Names(tx, "") {
+		_ = store.Try(func() { // one that does not decode stays, and is no matter of this deploy
+			d := stacks.Get(tx, name)
+			if !inUse[name] && d.Value.Lock == nil && active.Get(tx, project.ID(name, d.Value.latest())).Version == 0 {
+				gone = append(gone, d)
+			}
+		})
+	}
+	slices.SortFunc(gone, func(a, b store.Document[stack]) int { return cmp.Compare(b.Version, a.Version) })
+	for _, d := range gone[min(len(gone), keptRemoved):] {
+		for _, n := range d.Value.Revisions {
+			forget(tx, project.ID(d.Name, n))
+		}
+		tx.Add(stacks.Expect(d.Name, d.Version))
+		tx.Add(stacks.Delete(d.Name))
+		tx.Add(fallbacks.Delete(d.Name))
+	}
+}
+
+// adopt makes a stack that is older than its history the first revision, and returns the revisions there are.
+func adopt(tx store.WriteTx, name string, current revision, now time.Time) []uint64 {
+	if len(current.Services) == 0 {
+		return nil
+	}
+	rec := record{Deploy: project.Deploy{ID: project.ID(name, 1), Stack: name, Revision: 1, Source: project.FromCluster, Started: now, Ended: now}}
+	rec.State = project.Succeeded
+	rec.save(tx)
+	tx.Add(revisions.Put(rec.ID, current))
+	return []uint64{1}
+}
+
+func loadRevision(tx store.ReadTx, name string, n uint64) (revision, error) {
+	doc := revisions.Get(tx, project.ID(name, n))
+	if doc.Version == 0 {
+		return doc.Value, errkind.NotFound("stack %.200q has no revision %d: \"skein stack history\" lists those that are kept", name, n)
+	}
+	return doc.Value, nil
+}
+
+// number reads a parameter of the query; 0 without it.
+func number(r feature.Request, key string) (uint64, error) {
+	n, err := strconv.ParseUint(cmp.Or(r.Query.Get(key), "0"), 10, 64)
+	if err != nil {
+		return 0, errkind.Invalid("invalid value for %q: want a number", key)
+	}
+	return n, nil
+}
+
+func (s *server) diff(_ context.Context, r feature.Request) ([]project.Change, error) {
+	from, errFrom := number(r, "from")
+	to, errTo := number(r, "to")
+	if err := cmp.Or(errFrom, errTo); err != nil {
+		return nil, err
+	}
+	var a, b revision
+	err := s.Store.View(func(tx store.ReadTx) {
+		st := stacks.Get(tx, r.Ref).Value
+		to = cmp.Or(to, st.latest(), 1)
+		if i := slices.Index(st.Revisions, to); from == 0 && i > 0 {
+			from = st.Revisions[i-1]
+		}
+		if b, errTo = loadRevision(tx, r.Ref, to); from != 0 {
+			a, errFrom = loadRevision(tx, r.Ref, from)
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	changes := compare(a, b)
+	hideCredentials(r, changes, a, b)
+	return changes, cmp.Or(errFrom, errTo)
+}
+
+func (s *server) rollBack(ctx context.Context, r feature.Request, body project.Rollback) (_ any, err error) {
+	if err := checkOptions(r.Ref, body.Options); err != nil {
+		return nil, err
+	}
+	var req *request
+	undecodable := s.Store.View(func(tx store.ReadTx) { req, body.To, err = earlier(tx, r.Ref, body.To) })
+	if err := cmp.Or(undecodable, err); err != nil {
+		return nil, err
+	}
+	req.author, req.Options = r.Author, body.Options
+	req.Message = cmp.Or(req.Message, fmt.Sprint("rollback to revision ", body.To))
+	if r.Query.Has("plan") {
+		return s.showPlan(ctx, r, req)
+	}
+	return s.apply(ctx, req)
+}
+
+// previousGood is the newest revision that succeeded and differs from the one in force; 0 if there is none.
+func previousGood(tx store.ReadTx, name string) uint64 {
+	var inForce *revision
+	if current := capture(tx, name); len(current.Services) == 0 {
+		inForce = &current
+	}
+	for _, rec := range history(tx, name) {
+		switch rev := revisions.Get(tx, rec.ID).Value; {
+		case rec.State == project.RolledBack:
+		case inForce == nil:
+			inForce = &rev
+		case rec.State == project.Succeeded && len(compare(rev, *inForce)) > 0:
+			return rec.Revision
+		}
+	}
+	return 0
+}
+
+// earlier returns the request that brings a revision back, and its number.
+func earlier(tx store.ReadTx, name string, n uint64) (*request, uint64, error) {
+	if n == 0 {
+		if n = previousGood(tx, name); n == 0 {
+			return nil, 0, errkind.NotFound("stack %.200q has no earlier good revision: \"skein stack history\" lists those that --to takes", name)
+		}
+	}
+	rev, err := loadRevision(tx, name, n)
+	req := &request{Project: project.Project{Prune: true}, stack: name, earlier: &rev}
+	for _, service := range keys(rev.Services) {
+		if svc := rev.Services[service]; !runsWhenWritten(svc.Spec) {
+			auth := base64.URLEncoding.EncodeToString([]byte(cmp.Or(string(svc.Auth), noAuth)))
+			spec := rev.byNames(service)
+			spec.Labels = svc.asked() // a maintenance of that time does not come back
+			req.Services = append(req.Services, project.Service{Spec: *spec, DependsOn: svc.DependsOn, RegistryAuth: auth})
+			req.verified = append(req.verified, api.ImagesOf(svc.Spec)...) // when it was deployed
+		}
+	}
+	for _, id := range keys(rev.Networks) {
+		if nw := rev.Networks[id]; nw.Labels[api.StackLabel] == name && tx.NetworkByName(nw.Name) == nil {
+			req.Networks = append(req.Networks, nw)
+		}
+	}
+	return req, n, err
+}
+
+// checked stands for what agent/api/access sees of the cluster: the stack, and the networks that a rollback would make again.
+func checked(current revision, req *request) string {
+	if req != nil && req.earlier != nil {
+		return digest(current, req.Networks)
+	}
+	return digest(current)
+}
+
+// stored answers agent/api/access.
+func (s *server) stored(_ context.Context, r feature.Request) (any, error) {
+	to, err := number(r, "to")
+	var out project.Stored
+	var req *request
+	undecodable := s.Store.View(func(tx store.ReadTx) {
+		current := capture(tx, r.Ref)
+		for _, svc := range current.Services {
+			out.Specs = append(out.Specs, *svc.Spec)
+		}
+		ours := func(id string) bool { return current.Data[id].Name != "" }
+		for _, svc := range tx.Services() {
+			if current.Services[svc.Name].Spec == nil && slices.ContainsFunc(store.DependencyIDs(svc.Spec), ours) {
+				out.Outside = append(out.Outside, *svc.Spec)
+			}
+		}
+		if last := loadLatest(tx, r.Ref); last != nil && last.Author == r.Author.String() {
+			fallback := withoutPaused(tx, r.Ref, lastGood(tx, last, current))
+			for _, name := range differing(fallback, current) {
+				if spec := fallback.Services[name].Spec; spec != nil {
+					out.Fallback = append(out.Fallback, *spec)
+				}
+			}
+		}
+		if err == nil && r.Query.Has("to") {
+			req, out.To, err = earlier(tx, r.Ref, to)
+		}
+		switch {
+		case r.Query.Has("cancel"):
+			out.Return = returnOfCancel(tx, r.Query.Get("cancel"), r.Author)
+		case r.Query.Has("abort"):
+			out.Return = returnOfAbort(tx, r.Query.Get("abort"))
+		}
+		out.Digest = checked(current, req)
+	})
+	if req != nil {
+		out.Target = &req.Project
+	}
+	return out, cmp.Or(undecodable, err)
+}

@@ -1,0 +1,240 @@
+package deploy
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/project"
+	"skein/manager/api/rollout"
+	"skein/manager/control"
+	"skein/manager/feature/deploy/forecast"
+	"skein/manager/store"
+	"skein/manager/store/adjusted"
+	"skein/manager/store/canarystate"
+	"skein/runtime/errkind"
+)
+
+// maxPlannedNodes bounds the slots of a deploy whose nodes are stored. The others are placed like any task.
+const maxPlannedNodes = 5000
+
+// request is a project, or an earlier revision as one.
+type request struct {
+	project.Project
+	stack    string
+	author   api.Author
+	verified []string  // images
+	earlier  *revision // of a rollback
+	single   bool      // one service, as "service update" would write it
+}
+
+// planner makes one plan, on a copy of the cluster.
+type planner struct {
+	*request
+	cluster *forecast.Cluster
+	writes  *recorder
+	control *control.Server
+
+	plan           project.Plan
+	rec            *record
+	before, target revision
+	prepare        []*api.Change // of networks, secrets and configs
+	fields         map[string][]project.Field
+	ofProject      map[string]bool // paths of the nodes that the files bind by a relative path
+}
+
+// recorder is a store for package control that keeps changes instead of committing them.
+type recorder struct {
+	*store.Store
+	changes []*api.Change
+}
+
+func (r *recorder) Update(_ context.Context, f func(store.WriteTx) error) (_ uint64, err error) {
+	undecodable := r.View(func(tx store.ReadTx) {
+		w := &collector{ReadTx: tx}
+		err = f(w)
+		r.changes = w.changes
+	})
+	return 0, cmp.Or(undecodable, err)
+}
+
+type collector struct {
+	store.ReadTx
+	changes []*api.Change
+}
+
+func (c *collector) Add(change *api.Change) { c.changes = append(c.changes, change) }
+
+// alone is the group of managers of a copy, which is always current.
+type alone struct{ control.Managers }
+
+func (alone) Linearize(context.Context) error { return nil }
+
+// plan changes nothing. Its error is what the cluster would refuse.
+func (s *server) plan(ctx context.Context, req *request) (*planner, error) {
+	select {
+	case s.planning <- struct{}{}:
+		defer func() { <-s.planning }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	cluster, err := forecast.Copy(s.Store, time.Now())
+	if err != nil {
+		return nil, err
+	}
+	p := &planner{request: req, cluster: cluster, writes: &recorder{Store: cluster.Store}, fields: map[string][]project.Field{}}
+	cfg := s.control
+	cfg.Store, cfg.Managers, cfg.Logger = p.writes, alone{cfg.Managers}, slog.New(slog.DiscardHandler)
+	p.control, p.plan = control.New(cfg), project.Plan{Stack: req.stack, Changes: []project.Change{}}
+	undecodable := store.Try(func() { err = p.run(ctx) })
+	if err := cmp.Or(undecodable, err); err != nil {
+		return nil, err
+	}
+	return p, nil
+}
+
+// view reads the copy of the cluster. A document that does not decode ends the whole plan.
+func (p *planner) view(f func(store.ReadTx)) {
+	if err := p.cluster.View(f); err != nil {
+		store.Abort(err)
+	}
+}
+
+func (p *planner) run(ctx context.Context) error {
+	req := p.request
+	p.view(func(tx store.ReadTx) { p.before = capture(tx, req.stack) })
+	if req.Checked != "" && req.Checked != checked(p.before, req) {
+		return errChanged(req.stack)
+	}
+	p.rec = &record{Deploy: project.Deploy{Stack: req.stack, Source: project.FromProject, Author: req.author.String()}, Options: req.Options}
+	if req.earlier != nil {
+		p.rec.Source = project.FromRollback
+	}
+	for _, part := range []func(context.Context) error{p.planNetworks, p.planData, p.planBinds, p.planServices, p.planFiles, p.planTasks, p.planVolumes} {
+		if err := part(ctx); err != nil {
+			return err
+		}
+	}
+	p.view(func(tx store.ReadTx) { p.plan.Digest = p.digest(tx) })
+	return nil
+}
+
+func errChanged(stack string) error {
+	return errkind.Conflict("stack %s: the cluster has changed since the plan was made, or the project has: nothing was changed; make a new plan", stack)
+}
+
+// digest covers what the plan shows and what it does not: whole specs, and contents. With the cluster's key in it, a digest in a log of a
+// build does not help to guess a secret.
+func (p *planner) digest(tx store.ReadTx) string {
+	return digest(tx.Cluster().GetCaKeyPem(), p.plan.Changes, createdEmpty(p.plan.Volumes), p.target.objects(), p.Networks, p.Secrets, p.Configs)
+}
+
+func (p *planner) warn(warnings ...string) {
+	for _, w := range warnings {
+		if !slices.Contains(p.plan.Warnings, w) {
+			p.plan.Warnings = append(p.plan.Warnings, w)
+		}
+	}
+}
+
+// planTasks writes the services to the copy in the order of the deploy, and notes what becomes of their tasks.
+func (p *planner) planTasks(ctx context.Context) error {
+	waves, err := order(p.rec, p.before, p.target)
+	if err != nil {
+		return err
+	}
+	ids, before := map[string]string{}, map[string]forecast.Tasks{}
+	p.view(func(tx store.ReadTx) {
+		for _, st := range p.rec.Steps {
+			if ids[st.Name] = p.target.Services[st.Name].ID; st.Action == project.Remove {
+				ids[st.Name] = p.before.Services[st.Name].ID
+			}
+			before[st.Name] = forecast.TasksOf(tx, ids[st.Name])
+		}
+	})
+	for _, wave := range waves {
+		if err := p.simulate(ctx, wave, ids); errors.Is(err, forecast.ErrTooLong) {
+			p.warn(err.Error())
+		} else if err != nil {
+			return err
+		}
+	}
+	room := maxPlannedNodes
+	p.view(func(tx store.ReadTx) {
+		for _, st := range p.rec.Steps {
+			if st.Action == "" {
+				continue
+			}
+			tasks, nodes := forecast.Compare(tx, before[st.Name], forecast.TasksOf(tx, ids[st.Name]))
+			p.plan.Changes = append(p.plan.Changes, project.Change{Kind: kindService, Name: st.Name, Action: st.Action, Fields: p.shownFields(st.Name, st.Action), Tasks: tasks})
+			if slices.ContainsFunc(tasks, func(t project.TaskChange) bool { return t.Unfit != "" && t.Action == project.Restart }) {
+				p.warn("the update of service " + st.Name + " stops at the tasks that do not fit: later ones are not listed")
+			}
+			if svc, ok := p.target.Services[st.Name]; ok && len(nodes) <= room {
+				svc.Nodes, room = nodes, room-len(nodes)
+				p.target.Services[st.Name] = svc
+			}
+		}
+	})
+	for _, name := range keys(p.cluster.Preempted) {
+		which := "service " + name
+		if p.Checked != "" && ids[name] == "" {
+			which = "another stack"
+		}
+		p.warn(fmt.Sprintf("%d tasks of %s have a lower priority and end to make room", p.cluster.Preempted[name], which))
+	}
+	return nil
+}
+
+func (p *planner) simulate(ctx context.Context, wave []*step, ids map[string]string) error {
+	var changed []string
+	for _, st := range wave {
+		if st.Action == "" {
+			continue
+		}
+		svc := p.target.Services[st.Name]
+		if svc.Spec != nil {
+			svc.Spec = p.withoutCanary(svc)
+		}
+		if _, err := p.cluster.Update(ctx, func(tx store.WriteTx) error { p.rec.write(tx, st, svc); return nil }); err != nil {
+			return about(kindService, st.Name, err)
+		}
+		changed = append(changed, ids[st.Name])
+	}
+	if changed == nil {
+		return nil
+	}
+	return p.cluster.Settle(ctx, changed)
+}
+
+// withoutCanary replaces a canary or blue/green update by a rolling one that needs room in the same way: the copy has no traffic to judge by.
+func (p *planner) withoutCanary(svc service) *swarm.ServiceSpec {
+	settings, _ := rollout.Parse(svc.Spec.Labels) // control has checked them
+	if settings == nil || p.earlier != nil {
+		return svc.Spec
+	}
+	spec := clone(svc.Spec)
+	spec.Labels[rollout.LabelCanary], spec.Labels[rollout.LabelBlueGreen] = "off", "off"
+	p.view(func(tx store.ReadTx) {
+		last := canarystate.State{Target: slices.Max(settings.Steps)}
+		spec.UpdateConfig = &swarm.UpdateConfig{Parallelism: uint64(last.Tasks(adjusted.ReplicasOf(tx, svc.ID, spec))), Order: swarm.UpdateOrderStartFirst}
+	})
+	p.cluster.Together[svc.ID] = true
+	return spec
+}
+
+// about names the object in an error that does not.
+func about(kind, name string, err error) error {
+	if err == nil || strings.Contains(err.Error(), kind+" "+name) {
+		return err
+	}
+	return fmt.Errorf("%s %.200s: %w", kind, name, err)
+}

@@ -1,0 +1,184 @@
+package deploy
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"slices"
+	"time"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/project"
+	"skein/manager/feature/deploy/verdict"
+	"skein/manager/store"
+	"skein/manager/store/versions"
+	"skein/runtime/errkind"
+)
+
+// planServices makes the target revision, and a step for each service.
+func (p *planner) planServices(ctx context.Context) error {
+	p.view(func(tx store.ReadTx) { p.target = capture(tx, p.stack) })
+	for _, want := range p.groupVolumes() {
+		if err := p.planService(ctx, want); err != nil {
+			return about(kindService, want.Spec.Name, err)
+		}
+	}
+	for _, name := range keys(p.before.Services) {
+		if p.Prune && p.rec.step(name) == nil && (p.earlier == nil || p.earlier.Services[name].Spec == nil) {
+			p.rec.include(name).Action = project.Remove
+			delete(p.target.Services, name)
+		}
+	}
+	changes := len(p.plan.Changes) > 0 || slices.ContainsFunc(p.rec.Steps, func(st *step) bool { return st.Action != "" })
+	for _, st := range p.rec.Steps {
+		st.Base = digest(p.before.Services[st.Name].Spec)
+		if changes && st.Action == "" && hookOf(p.target.Services[st.Name].Spec) != "" {
+			st.Action = project.Run
+		}
+	}
+	p.view(func(tx store.ReadTx) { // without the networks that no service is on any more
+		clear(p.target.Networks)
+		for _, svc := range p.target.Services {
+			p.target.add(tx, svc)
+		}
+	})
+	return nil
+}
+
+func hookOf(spec *swarm.ServiceSpec) string {
+	if spec == nil {
+		return ""
+	}
+	return spec.Labels[project.LabelHook]
+}
+
+func (p *planner) planService(ctx context.Context, want project.Service) (err error) {
+	spec, name := clone(&want.Spec), want.Spec.Name
+	var have *store.Service
+	p.view(func(tx store.ReadTx) { have = tx.ServiceByName(name) })
+	if have != nil && p.before.Services[name].Spec == nil {
+		return errkind.Conflict("service %s already exists, and is not part of stack %s: choose another name", name, p.stack)
+	}
+	st := p.rec.include(name)
+	if u := spec.UpdateConfig; u != nil && p.earlier == nil {
+		st.FailureAction = string(u.FailureAction)
+	}
+	if !p.single {
+		if err := p.complete(spec, have); err != nil {
+			return err
+		}
+	}
+	asked := p.keepMaintenance(spec, have)
+	svc, err := p.check(ctx, spec, want.RegistryAuth, have)
+	if err != nil {
+		return err
+	}
+	svc.DependsOn, svc.AskedLabels = want.DependsOn, asked
+	p.view(func(tx store.ReadTx) {
+		if have == nil {
+			// Placement takes services in the order of their ids: a random one would make two plans differ.
+			svc.ID, st.Action = api.TaskID(tx.Cluster().GetId(), stacks.Get(tx, p.stack).Version, name, 0), project.Create
+			p.target.add(tx, svc)
+			return
+		}
+		p.target.add(tx, svc)
+		if st.Action = p.action(tx, have, svc); st.Action != project.Update {
+			svc.Spec = have.Spec
+			p.target.add(tx, svc)
+		}
+	})
+	return nil
+}
+
+// action says what is to be done with a service that exists, and notes its changed fields.
+func (p *planner) action(tx store.ReadTx, have *store.Service, want service) string {
+	changed := fields(p.before.byNames(have.Name), p.target.byNames(have.Name))
+	if !bytes.Equal(want.Auth, have.RegistryAuth(have.Revision)) {
+		changed = append(changed, project.Field{Path: "RegistryAuth", New: "(changed)"})
+	}
+	if p.fields[have.Name] = changed; changed != nil {
+		return project.Update
+	}
+	job := runsWhenWritten(have.Spec)
+	if job && p.RunJobs && hookOf(have.Spec) == "" {
+		return project.Run
+	}
+	if (job || paused(have) && !p.single) && verdict.Of(tx, have, time.Time{}, time.Now()).Failure != nil {
+		return project.Run // its cause may be gone, as with an image that was pushed since
+	}
+	return ""
+}
+
+func paused(svc *store.Service) bool {
+	state := swarm.UpdateState(svc.UpdateStatus.GetState())
+	return state == swarm.UpdateStatePaused || state == swarm.UpdateStateRollbackPaused
+}
+
+// complete fills in what a project leaves to the managers.
+func (p *planner) complete(spec *swarm.ServiceSpec, have *store.Service) (err error) {
+	task := &spec.TaskTemplate
+	if have != nil {
+		task.ForceUpdate = have.Spec.TaskTemplate.ForceUpdate
+	}
+	if hookOf(spec) != "" {
+		asHook(spec)
+	}
+	awaited := func(s project.Service) bool { return s.DependsOn[spec.Name] == project.Completed }
+	if task.RestartPolicy == nil && slices.ContainsFunc(p.Services, awaited) { // by default it would be restarted for ever
+		task.RestartPolicy = &swarm.RestartPolicy{Condition: swarm.RestartPolicyConditionOnFailure}
+	}
+	if slices.ContainsFunc(p.Services, awaited) {
+		ignoreImageCheck(spec, have)
+	}
+	eachData(spec, func(kind, name string, id *string) {
+		if *id = cmp.Or(*id, p.findData(kind, name).GetId()); *id == "" {
+			err = errkind.NotFound("%s not found: %.100s: create it first", kind, name)
+		}
+	})
+	if err == nil {
+		p.view(func(tx store.ReadTx) { versions.Pin(tx, spec) })
+	}
+	return err
+}
+
+func asHook(spec *swarm.ServiceSpec) {
+	if spec.Mode.Global != nil {
+		spec.Mode = swarm.ServiceMode{GlobalJob: &swarm.GlobalJob{}}
+	} else if spec.Mode.GlobalJob == nil && spec.Mode.ReplicatedJob == nil {
+		spec.Mode = swarm.ServiceMode{ReplicatedJob: &swarm.ReplicatedJob{}}
+	}
+	spec.UpdateConfig, spec.RollbackConfig = nil, nil // a hook often extends the service that it prepares for
+	if r := spec.TaskTemplate.RestartPolicy; r == nil || r.MaxAttempts == nil || *r.MaxAttempts == 0 {
+		spec.TaskTemplate.RestartPolicy = &swarm.RestartPolicy{Condition: swarm.RestartPolicyConditionNone}
+	}
+}
+
+// check returns the service as package control would store it.
+func (p *planner) check(ctx context.Context, spec *swarm.ServiceSpec, auth string, have *store.Service) (svc service, _ error) {
+	verified := api.CheckedImages(p.verified)
+	var reply interface{ GetWarnings() []string }
+	var err error
+	if have == nil {
+		reply, err = p.control.CreateService(ctx, &api.CreateRequest{SpecJson: encode(spec), RegistryAuth: auth, CheckedImage: verified})
+	} else {
+		svc.Auth = have.RegistryAuth(have.Revision)
+		reply, err = p.control.UpdateService(ctx, &api.UpdateRequest{
+			Ref: have.Id, Version: have.Meta.GetVersion(), SpecJson: encode(spec), RegistryAuth: auth, CheckedImage: verified,
+		})
+	}
+	if err != nil {
+		return svc, err
+	}
+	p.warn(reply.GetWarnings()...)
+	rec := p.writes.changes[slices.IndexFunc(p.writes.changes, func(c *api.Change) bool { return c.GetPutService() != nil })].GetPutService()
+	if svc.ID, svc.Avoid = rec.Id, rec.Avoid; string(rec.RegistryAuth) == noAuth {
+		svc.Auth = nil
+	} else if rec.RegistryAuth != nil {
+		svc.Auth = rec.RegistryAuth
+	}
+	err = json.Unmarshal(rec.SpecJson, &svc.Spec)
+	return svc, err
+}

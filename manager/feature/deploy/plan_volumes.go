@@ -1,0 +1,75 @@
+package deploy
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api/project"
+	"skein/manager/api/volume"
+	"skein/manager/feature/deploy/volumegroups"
+	"skein/manager/placement"
+	"skein/manager/store"
+	"skein/manager/volumes"
+)
+
+// groupVolumes returns the services of the project with their volume groups.
+func (p *planner) groupVolumes() []project.Service {
+	if p.single || p.earlier != nil { // stored specs have theirs
+		return p.Services
+	}
+	services, others := slices.Clone(p.Services), maps.Clone(p.before.Services)
+	var specs []*swarm.ServiceSpec
+	for i := range services {
+		s := &services[i]
+		s.Spec = *clone(&s.Spec)
+		specs = append(specs, &s.Spec)
+		delete(others, s.Spec.Name)
+	}
+	if !p.Prune { // services of other profiles stay, and share their volumes too
+		for _, name := range keys(others) {
+			spec := clone(others[name].Spec)
+			delete(spec.Labels, store.LabelVolumeGroup)
+			specs = append(specs, spec)
+		}
+	}
+	p.view(func(tx store.ReadTx) {
+		if warnings := volumegroups.Assign(tx, specs, p.ofProject); len(tx.Nodes()) > 1 {
+			p.warn(warnings...)
+		}
+	})
+	return services
+}
+
+// planVolumes says what becomes of data. The copy has all services by now, and the records of volumes as they were.
+func (p *planner) planVolumes(context.Context) error {
+	p.view(func(tx store.ReadTx) {
+		outlook := volumes.Open(tx, placement.Fits).Outlook()
+		for _, name := range keys(p.target.Services) {
+			if st, svc := p.rec.step(name), tx.ServiceByName(name); st != nil && svc != nil {
+				outlook.Add(svc, st.Action != "")
+			}
+		}
+		if len(p.plan.Changes) > 0 {
+			var former []*swarm.ServiceSpec
+			for _, st := range p.rec.Steps {
+				former = append(former, p.before.Services[st.Name].Spec)
+			}
+			outlook.AddUnused(p.stack, former)
+		}
+		p.plan.Volumes = outlook.Planned()
+	})
+	return nil
+}
+
+// createdEmpty lists the volumes that a person must have seen in a plan before it is applied.
+func createdEmpty(planned []volume.Planned) (names []string) {
+	for _, v := range planned {
+		if v.Effect == volume.CreatedEmpty {
+			names = append(names, v.Name)
+		}
+	}
+	return names
+}

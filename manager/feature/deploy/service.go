@@ -1,0 +1,89 @@
+package deploy
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/project"
+	"skein/manager/feature"
+	"skein/manager/feature/deploy/verdict"
+	"skein/manager/store"
+	"skein/runtime/errkind"
+)
+
+// planService answers what an update of one service would do.
+func (s *server) planService(ctx context.Context, r feature.Request, spec swarm.ServiceSpec) (_ project.Plan, err error) {
+	var svc *store.Service
+	if s.Store.View(func(tx store.ReadTx) { svc, err = tx.FindService(r.Ref) }); err != nil {
+		return project.Plan{}, err
+	}
+	if spec.Name = cmp.Or(spec.Name, svc.Name); spec.Name != svc.Name {
+		return project.Plan{}, errkind.Invalid("service %s cannot be renamed", svc.Name)
+	}
+	return s.showPlan(ctx, r, &request{
+		Project: project.Project{Services: []project.Service{{Spec: spec}}, RunJobs: true},
+		stack:   svc.Spec.Labels[api.StackLabel], author: r.Author, verified: r.Query[project.QueryVerified], single: true,
+	})
+}
+
+// serviceVerdict answers how the newest update of one service stands. It is read from the service and its tasks; nothing is stored.
+func (s *server) serviceVerdict(ctx context.Context, r feature.Request) (project.Verdict, error) {
+	var since time.Time
+	if text := r.Query.Get("since"); text != "" && since.UnmarshalText([]byte(text)) != nil {
+		return project.Verdict{}, errkind.Invalid("invalid value for \"since\": want a time such as 2006-01-02T15:04:05.999999999Z")
+	}
+	wait, cancel := context.WithTimeout(ctx, maxWait)
+	defer cancel()
+	var v project.Verdict
+	var logs logSource
+	err := s.follow(wait, func() (wake time.Time, over bool, err error) {
+		undecodable := s.Store.View(func(tx store.ReadTx) {
+			var svc *store.Service
+			if svc, err = tx.FindService(r.Ref); err == nil {
+				status := verdict.Of(tx, svc, since.Add(time.Nanosecond), time.Now())
+				v, wake = verdictOf(status), status.Wake
+				explainEnd(v.Cause, svc)
+				logs = logSourceOf(tx, v.Cause)
+			}
+		})
+		return wake, v.State.Done() || !r.Query.Has("wait"), cmp.Or(undecodable, err)
+	})
+	if err != nil && wait.Err() == nil {
+		return project.Verdict{}, err
+	}
+	s.readLogs(ctx, v.Cause, logs)
+	return v, ctx.Err()
+}
+
+func verdictOf(s verdict.Status) project.Verdict {
+	switch {
+	case s.Failure != nil:
+		return project.Verdict{State: project.Failed, Cause: s.Failure}
+	case s.Returned != nil && s.Done:
+		return project.Verdict{State: project.RolledBack, Cause: s.Returned}
+	case s.Returned != nil:
+		return project.Verdict{State: project.RollingBack, Cause: s.Returned}
+	case s.Done:
+		return project.Verdict{State: project.Succeeded}
+	}
+	return project.Verdict{State: project.Running}
+}
+
+// explainEnd adds the rule to the cause of a task that has ended with 0 and was to be restarted, as one that sets something up.
+func explainEnd(c *project.Cause, svc *store.Service) {
+	if c == nil || c.ExitCode == nil || *c.ExitCode != 0 || svc == nil || svc.Job() {
+		return
+	}
+	if p := svc.Spec.TaskTemplate.RestartPolicy; p != nil && p.Condition != "" && p.Condition != swarm.RestartPolicyConditionAny {
+		return
+	}
+	fix := "give it the restart condition none"
+	if project.ReadAsCompose(svc.Spec.Labels) {
+		fix = `give it restart: "no"`
+	}
+	c.Message += ". Unless a service says otherwise it has to keep running, and is restarted whenever it ends: if this one is meant to end, " + fix
+}

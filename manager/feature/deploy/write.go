@@ -1,0 +1,125 @@
+package deploy
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/project"
+	"skein/manager/feature/webhook"
+	"skein/manager/placement"
+	"skein/manager/store"
+	"skein/runtime/reason"
+)
+
+// noAuth in a write removes a service's registry credentials; none at all would keep them.
+const noAuth = "{}"
+
+var verbs = map[string]string{project.Create: "Creating", project.Update: "Updating", project.Run: "Running", project.Remove: "Removing"}
+
+func (r *record) logStep(st *step, serviceID string) {
+	if st.Action == project.Update {
+		r.log("Updating service %s (id: %s)", st.Name, serviceID)
+	} else {
+		r.log("%s service %s", verbs[st.Action], st.Name)
+	}
+}
+
+// write carries a step out, in the cluster or in its copy.
+func (r *record) write(tx store.WriteTx, st *step, want service) {
+	have := tx.ServiceByName(st.Name)
+	if st.Action == project.Remove {
+		remove(tx, have)
+		return
+	}
+	var back *api.UpdateStatus
+	if r.Source == project.FromRollback {
+		back = rollingBack(reason.StackRollback, "on request")
+	}
+	rec := put(tx, have, want, back)
+	if rec.Author, rec.Note = r.Author, "deploy "+r.ID; st.Action == project.Run && !have.Job() {
+		rec.ForceUpdate = have.ForceUpdate + 1 // a new revision of the same spec: the failures of the paused one do not count
+	}
+	if len(want.Nodes) > 0 {
+		tx.Add(placement.Planned.Put(want.ID, want.Nodes))
+	}
+}
+
+func remove(tx store.WriteTx, svc *store.Service) {
+	tx.Add(expectService(svc))
+	tx.Add(&api.Change{Kind: &api.Change_DeleteService{DeleteService: svc.Id}})
+}
+
+// rollingBack is the status of a service that returns with its stack.
+func rollingBack(code reason.Code, because string) *api.UpdateStatus {
+	return &api.UpdateStatus{
+		State: string(swarm.UpdateStateRollbackStarted), Started: time.Now().UnixNano(),
+		Message: "stack rolled back " + because, Reason: reason.Reason{Code: code}.Encode(),
+	}
+}
+
+// put adds the write of a service, and returns its record to be completed. With a status it is a rollback.
+func put(tx store.WriteTx, have *store.Service, want service, back *api.UpdateStatus) *api.ServiceRecord {
+	rec := &api.ServiceRecord{
+		Id: want.ID, Name: want.Spec.Name, SpecJson: encode(want.Spec), ForceUpdate: want.Spec.TaskTemplate.ForceUpdate,
+		RegistryAuth: []byte(cmp.Or(string(want.Auth), noAuth)), Avoid: want.Avoid,
+	}
+	if have != nil {
+		tx.Add(expectService(have))
+		rec.Id = have.Id
+		if !have.Job() {
+			rec.UpdateStatus = back
+		}
+	}
+	tx.Add(&api.Change{Kind: &api.Change_PutService{PutService: rec}})
+	return rec
+}
+
+// dropPlan lets placement choose freely again.
+func (r *record) dropPlan(tx store.WriteTx) {
+	for _, svc := range revisions.Get(tx, r.ID).Value.Services {
+		if len(svc.Nodes) > 0 {
+			tx.Add(placement.Planned.Delete(svc.ID))
+		}
+	}
+}
+
+// end gives the verdict. The first cause stays. The caller saves the record.
+func (r *record) end(tx store.WriteTx, state project.State, cause *project.Cause) {
+	if r.Cause != nil && cause != nil {
+		r.Cause.Message += "; the rollback did not finish: " + cause.Message
+	}
+	r.State, r.Cause, r.Ended = state, cmp.Or(r.Cause, cause), time.Now().UTC()
+	if !r.Sending.IsZero() {
+		if target := capture(tx, r.Stack); len(encode(target)) <= store.MaxDocumentBytes {
+			tx.Add(revisions.Put(r.ID, target))
+		}
+	}
+	r.dropPlan(tx)
+	tx.Add(active.Delete(r.ID))
+	r.notify(tx, stacks.Get(tx, r.Stack).Value.Notify)
+}
+
+// summary is the deploy without its details. Logs may hold anything, and are for those who ask.
+func (r *record) summary() project.Deploy {
+	d := r.Deploy
+	if d.Events, d.Warnings, d.Cause = nil, nil, clone(d.Cause); d.Cause != nil {
+		d.Cause.Logs = nil
+	}
+	return d
+}
+
+func (r *record) notify(tx store.WriteTx, urls []string) {
+	body := struct {
+		Text string `json:"text"` // what chat services show
+		project.Deploy
+	}{"deploy " + r.ID + " by " + r.Author + ": " + string(r.State), r.summary()}
+	if body.Version = 0; r.Cause != nil {
+		body.Text += ": " + r.Cause.Message
+	}
+	for _, u := range urls {
+		tx.Add(webhook.Enqueue(webhook.Message{URL: u, Body: webhook.Body(u, body.Text, encode(body)), Time: time.Now(), Object: r.ID, Stack: r.Stack}))
+	}
+}

@@ -1,0 +1,119 @@
+// Package logsearch searches the logs of tasks, and the audit logs, of all nodes. Each node filters its own.
+package logsearch
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/containerd/errdefs"
+	"golang.org/x/sync/errgroup"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/peer"
+
+	"skein/manager/api"
+	"skein/manager/api/endpoint"
+	"skein/manager/api/logspb"
+	"skein/manager/feature"
+	"skein/manager/feature/usage"
+	"skein/manager/store"
+)
+
+const (
+	nodesAtOnce = 32
+	nodeTimeout = 30 * time.Second
+)
+
+// New returns the feature.
+func New(env feature.Env) feature.Feature {
+	return feature.Feature{Name: "log search", Routes: feature.Routes(
+		endpoint.Bind(endpoint.SearchLogs, handler(env, false, (*logspb.Found).Lines)),
+		endpoint.Bind(endpoint.SearchAudit, handler(env, true, (*logspb.Found).AuditEntries)),
+	)}
+}
+
+func handler[T any](env feature.Env, audit bool, answer func(*logspb.Found, []string) T) func(context.Context, feature.Request) (T, error) {
+	return func(ctx context.Context, r feature.Request) (none T, _ error) {
+		q, err := logspb.ParseQuery(r.Query, audit)
+		if err != nil {
+			return none, err
+		}
+		s := search{query: q, stacks: map[string]string{}}
+		var nodes []*store.Node
+		env.Store.View(func(tx store.ReadTx) {
+			nodes = tx.Nodes()
+			for _, svc := range tx.Services() {
+				if s.stacks[svc.Id] = svc.Spec.Labels[api.StackLabel]; slices.Contains(q.Stacks, s.stacks[svc.Id]) {
+					q.StackServices = append(q.StackServices, svc.Id)
+				}
+			}
+		})
+		var calls errgroup.Group
+		calls.SetLimit(nodesAtOnce)
+		for _, n := range nodes {
+			calls.Go(func() error {
+				found, err := ask(ctx, env, n, q)
+				if err != nil {
+					found = &logspb.Found{Problem: err.Error()}
+				}
+				s.merge(n, found)
+				return nil
+			})
+		}
+		_ = calls.Wait() // errors are in the answer
+		slices.Sort(s.problems)
+		return answer(&s.found, s.problems), nil
+	}
+}
+
+type search struct {
+	query  *logspb.Query
+	stacks map[string]string // by the id of a service
+
+	mu       sync.Mutex
+	found    logspb.Found
+	problems []string
+}
+
+func (s *search) merge(n *store.Node, found *logspb.Found) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if found.Problem != "" {
+		s.problems = append(s.problems, fmt.Sprintf("node %s: %.200s", n.Hostname, found.Problem))
+	}
+	for _, m := range found.Matches {
+		if stack, ok := s.stacks[m.ServiceId]; ok { // rights follow the service while it exists
+			m.Stack = stack
+		}
+		if m.Node = n.Hostname; s.query.Stacks == nil || slices.Contains(s.query.Stacks, m.Stack) {
+			s.found.Matches = append(s.found.Matches, m)
+		}
+	}
+	s.found.More = s.found.More || found.More
+	s.found.Trim(s.query.Limit)
+}
+
+func ask(ctx context.Context, env feature.Env, n *store.Node, q *logspb.Query) (*logspb.Found, error) {
+	if n.Status.GetState() == "down" {
+		return nil, errors.New("it is down")
+	}
+	conn, err := env.DialNode(n.RpcAddr)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
+	defer cancel()
+	var from peer.Peer
+	found, err := logspb.NewLogsClient(conn).Search(ctx, q, grpc.Peer(&from))
+	switch {
+	case errdefs.IsNotImplemented(api.FromGRPC(err)):
+		return nil, errors.New("it runs an older version of skein: upgrade it")
+	case err == nil && !usage.IsNode(from, n.Id):
+		return nil, fmt.Errorf("another node answers at %s", n.RpcAddr)
+	}
+	return found, api.FromGRPC(err)
+}

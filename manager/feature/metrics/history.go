@@ -1,0 +1,129 @@
+package metrics
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"skein/manager/api"
+	"skein/manager/api/endpoint"
+	"skein/manager/api/route"
+	"skein/manager/api/series"
+	"skein/manager/feature"
+	"skein/manager/feature/usage"
+	"skein/manager/store"
+	"skein/runtime/errkind"
+)
+
+const (
+	// watchedSpeedup is how much more often clients that keep asking get a round.
+	watchedSpeedup = 20
+	// maxPoints keeps an answer below the size of a message between managers.
+	maxPoints = 6000
+)
+
+// History measures the cluster in rounds while this manager leads: seldom by itself, and when a client asks.
+type History struct {
+	store            *store.Store
+	survey, resurvey func(ctx context.Context, tasksByNode map[string][]string) map[string]usage.Report
+	disconnect       func()
+	traffic          func(serviceID string) route.Traffic
+	latest           atomic.Pointer[round]
+	wanted           chan struct{} // capacity 1: a client waits for a round
+}
+
+// NewHistory returns an empty history. traffic is what the proxies counted for a service.
+func NewHistory(env feature.Env, traffic func(serviceID string) route.Traffic) *History {
+	sampler := usage.NewSampler(env.Store, env.DialNode)
+	h := &History{store: env.Store, survey: sampler.Survey, resurvey: sampler.Resurvey, disconnect: sampler.Close, traffic: traffic, wanted: make(chan struct{}, 1)}
+	h.latest.Store(newRound())
+	return h
+}
+
+// Feature makes the rounds and answers GET /skein/series.
+func (h *History) Feature() feature.Feature {
+	return feature.Feature{Name: "history", Lead: h.lead, Routes: feature.Routes(endpoint.Bind(endpoint.ListSeries, h.list))}
+}
+
+// Disk returns the use and size of a node's disk in the last round; 0 if the node did not say.
+func (h *History) Disk(nodeID string) (usedBytes, sizeBytes int64) {
+	if o := h.latest.Load().objects[key{series.Node, nodeID}]; o != nil {
+		return o.now.DiskBytes, o.now.TotalDiskBytes
+	}
+	return 0, 0
+}
+
+func (h *History) lead(ctx context.Context) error {
+	defer h.disconnect()
+	defer func() { close(h.latest.Swap(newRound()).replaced) }()
+	for {
+		last := h.latest.Load()
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-h.wanted:
+		case <-time.After(last.interval):
+		}
+		h.latest.Store(h.measure(ctx, last))
+		select {
+		case <-h.wanted: // who asked meanwhile has this round
+		default:
+		}
+		close(last.replaced)
+	}
+}
+
+// roundWait bounds how long a client waits for new figures before it gets the last ones.
+const roundWait = 15 * time.Second
+
+func (h *History) current(ctx context.Context) (*round, error) {
+	var level uint32
+	if h.store.View(func(tx store.ReadTx) { level = tx.Cluster().GetFeatureLevel() }); level < api.LevelDeploys {
+		return nil, api.LevelTooLow("the cluster is at feature level %d, a history needs %d", level, api.LevelDeploys)
+	}
+	if r := h.latest.Load(); time.Since(r.time) >= r.interval/watchedSpeedup {
+		select {
+		case h.wanted <- struct{}{}:
+		default:
+		}
+		select {
+		case <-r.replaced:
+		case <-time.After(roundWait):
+		case <-ctx.Done():
+		}
+	}
+	return h.latest.Load(), ctx.Err()
+}
+
+// list gives no error for an unknown ref: that would tell users the names in other stacks.
+func (h *History) list(ctx context.Context, req feature.Request) ([]series.Series, error) {
+	kind, ref := cmp.Or(req.Query.Get("kind"), series.Cluster), req.Query.Get("ref")
+	if !slices.Contains([]string{series.Cluster, series.Node, series.Service, series.Task}, kind) {
+		return nil, errkind.Invalid("kind %.100q: want cluster, node, service or task", kind)
+	}
+	since, err := time.ParseDuration(cmp.Or(req.Query.Get("since"), "0"))
+	if err != nil || since < 0 {
+		return nil, errkind.Invalid("since %.100q: want a duration, as 15m", req.Query.Get("since"))
+	}
+	r, err := h.current(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var found []*object
+	for _, o := range r.objects {
+		if named := cmp.Or(o.service, o); o.Kind == kind && (ref == "" || ref == named.ID || ref == named.Name) {
+			found = append(found, o)
+		}
+	}
+	slices.SortFunc(found, func(a, b *object) int {
+		return cmp.Or(cmp.Compare(b.now.CPUs, a.now.CPUs), cmp.Compare(a.Name, b.Name))
+	})
+	list := make([]series.Series, min(len(found), maxPoints))
+	for i := range list {
+		list[i] = found[i].Series
+		list[i].Points = window(found[i].points, r.time.Add(-since), maxPoints/len(list))
+	}
+	return list, nil
+}

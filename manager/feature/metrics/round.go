@@ -1,0 +1,199 @@
+package metrics
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"strconv"
+	"time"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/route"
+	"skein/manager/api/series"
+	"skein/manager/feature/usage"
+	"skein/manager/store"
+	"skein/runtime/backoff"
+)
+
+const (
+	// Rounds grow rarer with the nodes, each of which costs the leader a handshake, and with the tasks that the fullest node must measure.
+	minInterval     = time.Minute
+	maxInterval     = 15 * time.Minute
+	intervalPerNode = 2 * time.Second
+	intervalPerTask = 300 * time.Millisecond
+
+	// maxTasks bounds the leader's memory. Further tasks are counted but not measured.
+	maxTasks = 20_000
+	// firstRate is the time over which the CPU use of a new task is measured.
+	firstRate = time.Second
+)
+
+// round is the history up to one measurement. It does not change once it is the latest.
+type round struct {
+	time     time.Time
+	interval time.Duration // until the next, unless a client asks
+	objects  map[key]*object
+	replaced chan struct{}
+}
+
+type key struct{ kind, id string }
+
+type object struct {
+	series.Series // without its points
+	now           series.Point
+	points        []point
+	service       *object         // of a task
+	requests      *route.Counters // of a service with routes, in this term
+}
+
+func newRound() *round {
+	return &round{interval: minInterval, objects: map[key]*object{}, replaced: make(chan struct{})}
+}
+
+func (r *round) add(s series.Series) *object {
+	o := &object{Series: s}
+	r.objects[key{s.Kind, s.ID}] = o
+	return o
+}
+
+// measure makes the round that follows last. Objects that are gone are not carried over.
+func (h *History) measure(ctx context.Context, last *round) *round {
+	r := newRound()
+	cluster := r.add(series.Series{Kind: series.Cluster, ID: series.Cluster, Name: series.Cluster})
+	tasksByNode := r.listObjects(h.store, cluster)
+	for id, report := range h.surveyWithRates(ctx, tasksByNode) {
+		r.addReport(cluster, r.objects[key{series.Node, id}], tasksByNode[id], report)
+		r.interval = min(max(r.interval, time.Duration(len(tasksByNode))*intervalPerNode, time.Duration(len(tasksByNode[id]))*intervalPerTask), maxInterval)
+	}
+	r.time = time.Now()
+	span := firstRate
+	if !last.time.IsZero() {
+		span = max(r.time.Sub(last.time), time.Millisecond)
+	}
+	var all route.Counters
+	for k, o := range r.objects {
+		if o.requests == nil {
+			continue
+		}
+		*o.requests = h.traffic(o.ID).Total
+		if before := last.objects[k]; before != nil && before.requests != nil {
+			counted := o.requests.Sub(*before.requests)
+			o.setTraffic(counted, span)
+			all = all.Add(counted)
+		}
+	}
+	cluster.setTraffic(all, span)
+	for k, o := range r.objects {
+		if before := last.objects[k]; before != nil && o.Kind != series.Task {
+			o.points = before.points
+		}
+		o.now.Time = r.time
+		o.points = extend(o.points, point{o.now, span})
+	}
+	return r
+}
+
+// listObjects adds nodes, services and running tasks, and returns what to measure.
+func (r *round) listObjects(s *store.Store, cluster *object) (tasksByNode map[string][]string) {
+	var nodes []*store.Node
+	var services []*store.Service
+	s.View(func(tx store.ReadTx) { nodes, services = tx.Nodes(), tx.Services() })
+	tasksByNode, up := map[string][]string{}, map[string]*object{}
+	for _, n := range nodes {
+		o := r.add(series.Series{Kind: series.Node, ID: n.Id, Name: n.Hostname})
+		if n.Status.GetState() == "down" {
+			o.Problem = "it is down"
+			continue
+		}
+		var has struct{ Resources swarm.Resources }
+		_ = json.Unmarshal(n.DescriptionJson, &has) // none before its first session
+		for _, sum := range []*object{o, cluster} {
+			sum.now.TotalCPUs += float64(has.Resources.NanoCPUs) / 1e9
+			sum.now.TotalMemoryBytes += has.Resources.MemoryBytes
+		}
+		tasksByNode[n.Id], up[n.Id] = nil, o
+	}
+	tooMany := fmt.Sprintf("only %d tasks of the cluster are measured", maxTasks)
+	for _, svc := range services {
+		o := r.add(series.Series{Kind: series.Service, ID: svc.Id, Name: svc.Name, Stack: svc.Spec.Labels[api.StackLabel]})
+		if routes, _ := route.Parse(svc.Spec.Labels); len(routes) > 0 {
+			o.requests = &route.Counters{}
+		}
+		addTask := func(t store.TaskRef) bool {
+			node := up[t.NodeID()]
+			if t.State() != api.TaskRunning || node == nil {
+				return true
+			}
+			o.now.Tasks++
+			node.now.Tasks++
+			if cluster.now.Tasks++; cluster.now.Tasks > maxTasks {
+				o.Problem, node.Problem, cluster.Problem = tooMany, tooMany, tooMany
+				return true
+			}
+			task := r.add(series.Series{Kind: series.Task, ID: t.ID(), Name: SlotName(svc, t), Stack: o.Stack, Node: node.Name})
+			task.service, task.now.Tasks = o, 1
+			tasksByNode[node.ID] = append(tasksByNode[node.ID], task.ID)
+			return true
+		}
+		s.View(func(tx store.ReadTx) { tx.EachTaskOfService(svc.Id, addTask) })
+	}
+	return tasksByNode
+}
+
+// SlotName is the name of a task in docker service ps.
+func SlotName(svc *store.Service, t store.TaskRef) string {
+	if t.Slot() == 0 {
+		return svc.Name + "." + t.NodeID()
+	}
+	return svc.Name + "." + strconv.FormatUint(t.Slot(), 10)
+}
+
+// surveyWithRates asks twice about new tasks: a rate takes two readings.
+func (h *History) surveyWithRates(ctx context.Context, tasksByNode map[string][]string) map[string]usage.Report {
+	reports, newByNode := h.survey(ctx, tasksByNode), map[string][]string{}
+	for node, r := range reports {
+		if len(r.New) > 0 {
+			newByNode[node] = r.New
+		}
+	}
+	if len(newByNode) == 0 {
+		return reports
+	}
+	if backoff.Sleep(ctx, firstRate) != nil {
+		return reports
+	}
+	for node, again := range h.resurvey(ctx, newByNode) {
+		maps.Copy(reports[node].Tasks, again.Tasks)
+	}
+	return reports
+}
+
+func (r *round) addReport(cluster, node *object, tasks []string, report usage.Report) {
+	var problem string
+	if report.Err != nil {
+		problem = fmt.Sprintf("node %s is not measured", node.Name)
+		node.Problem, cluster.Problem = fmt.Sprintf("%.200s", report.Err), problem
+	}
+	for _, sum := range []*object{node, cluster} {
+		sum.now.DiskBytes += report.DiskBytes
+		sum.now.TotalDiskBytes += report.TotalDiskBytes
+	}
+	for _, id := range tasks {
+		task, use := r.objects[key{series.Task, id}], report.Tasks[id]
+		if problem != "" {
+			task.Problem, task.service.Problem = problem, problem
+		}
+		for _, sum := range []*object{task, task.service, node, cluster} {
+			sum.now.CPUs += use.CPUs
+			sum.now.MemoryBytes += use.MemoryBytes
+		}
+	}
+}
+
+func (o *object) setTraffic(c route.Counters, span time.Duration) {
+	o.now.RequestsPerSecond, o.now.ErrorsPerSecond = float64(c.Requests)/span.Seconds(), float64(c.Errors)/span.Seconds()
+	o.now.P95Seconds = c.Latency.Quantile(0.95).Seconds()
+}

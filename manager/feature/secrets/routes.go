@@ -1,0 +1,96 @@
+// Package secrets answers the routes that list, update and roll back the versions of secrets and configs.
+package secrets
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/containerd/errdefs"
+
+	"skein/manager/api"
+	"skein/manager/api/endpoint"
+	"skein/manager/api/rotation"
+	"skein/manager/auth/authz"
+	"skein/manager/feature"
+	"skein/manager/store"
+	"skein/manager/store/versions"
+	"skein/runtime/errkind"
+)
+
+// maxTries bounds the tries of a write that meets others, such as the progress of a service's update.
+const maxTries = 10
+
+// New returns the feature with the routes of versions.
+func New(env feature.Env) feature.Feature {
+	secret, config := routes{env.Store, store.KindSecret}, routes{env.Store, store.KindConfig}
+	return feature.Feature{Name: "secrets", Routes: feature.Routes(
+		endpoint.Bind(endpoint.ListSecretVersions, secret.history),
+		endpoint.BindBody(endpoint.UpdateSecret, secret.update),
+		endpoint.BindBody(endpoint.RollBackSecret, secret.rollBack),
+		endpoint.Bind(endpoint.ListConfigVersions, config.history),
+		endpoint.BindBody(endpoint.UpdateConfig, config.update),
+		endpoint.BindBody(endpoint.RollBackConfig, config.rollBack),
+	)}
+}
+
+type routes struct {
+	store *store.Store
+	kind  string
+}
+
+func (s routes) history(_ context.Context, r feature.Request) (list []rotation.Entry, err error) {
+	undecodable := s.store.View(func(tx store.ReadTx) {
+		var d *store.Dependency
+		if d, err = tx.FindDependency(s.kind, r.Ref); err == nil {
+			list = versions.History(tx, d.Id)
+		}
+	})
+	return list, cmp.Or(undecodable, err)
+}
+
+func (s routes) update(ctx context.Context, r feature.Request, body rotation.Update) (rotation.Result, error) {
+	return s.change(ctx, r, func(tx store.WriteTx, d *store.Dependency) (uint64, error) {
+		return versions.Put(tx, d.Id, body.Data, author(r), time.Now())
+	})
+}
+
+func (s routes) rollBack(ctx context.Context, r feature.Request, body rotation.Rollback) (rotation.Result, error) {
+	return s.change(ctx, r, func(tx store.WriteTx, d *store.Dependency) (uint64, error) {
+		to := cmp.Or(body.To, versions.Previous(tx, d.Id))
+		if to == 0 {
+			return 0, errkind.Conflict("%s %s has no previous version: it was never updated", d.Kind, d.Name)
+		}
+		return to, versions.Return(tx, d.Id, to)
+	})
+}
+
+func author(r feature.Request) string {
+	c := authz.Caller{User: r.Author.User}
+	c.NodeID = r.Author.Node
+	return c.Author()
+}
+
+// change has choose make a version current, and updates the services in the same transaction: a leader that dies leaves nothing half done.
+func (s routes) change(ctx context.Context, r feature.Request, choose func(store.WriteTx, *store.Dependency) (uint64, error)) (result rotation.Result, err error) {
+	for range maxTries {
+		_, err = s.store.Update(ctx, func(tx store.WriteTx) error {
+			d, err := tx.FindDependency(s.kind, r.Ref)
+			if err != nil {
+				return err
+			}
+			tx.Add(api.Expecting(d.Kind, d.Id, d.Meta.GetVersion()))
+			number, err := choose(tx, d)
+			if err != nil {
+				return err
+			}
+			result = rotation.Result{Name: d.Name, Version: number, Changed: number != versions.Current(tx, d.Id)}
+			result.Restarting, err = versions.Restart(tx, d.Id, number, author(r), nil)
+			return err
+		})
+		if !errdefs.IsConflict(err) {
+			break
+		}
+	}
+	return result, err
+}
