@@ -14,7 +14,6 @@ import (
 	"skein/manager/feature/autoscale"
 	"skein/manager/feature/canary"
 	"skein/manager/feature/certificates"
-	"skein/manager/feature/changes"
 	"skein/manager/feature/cron"
 	"skein/manager/feature/decisions"
 	"skein/manager/feature/deploy"
@@ -42,7 +41,7 @@ func addFeatures(m *Manager, controlConfig control.Config) {
 		alerts.New(env, alerts.Sources{Quorum: group{m}.quorum, Disk: history.Disk, Recovery: m.recall.Status, Clones: m.clones.List}),
 		m.recall.Feature(),
 		certificates.New(env, m.cfg.ACME, proxies),
-		changes.New(env),
+		feature.Changes(env),
 		volumeserver.New(env).Feature(),
 		logsearch.New(env),
 		cron.New(env),

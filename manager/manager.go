@@ -35,7 +35,7 @@ import (
 	"skein/manager/dispatcher/clones"
 	"skein/manager/feature"
 	"skein/manager/images"
-	"skein/manager/images/cloudauth"
+	"skein/manager/images/login"
 	"skein/manager/placement"
 	"skein/manager/store"
 	"skein/runtime/errkind"
@@ -155,7 +155,7 @@ func New(cfg Config) (*Manager, error) {
 	m.srv.images = images.New(images.Config{Store: m.store, Linearize: group{m}.Linearize, Logger: cfg.Logger})
 	m.srv.users = users.New(m.store, group{m}.Linearize)
 	controlConfig := control.Config{
-		Store: m.store, Managers: group{m}, Observer: m.observer, Authority: m.srv.ca, Clouds: cloudauth.New(nil, nil), Logger: cfg.Logger,
+		Store: m.store, Managers: group{m}, Observer: m.observer, Authority: m.srv.ca, Clouds: login.New(nil, nil), Logger: cfg.Logger,
 		Checks: []func(*swarm.ServiceSpec) error{
 			func(s *swarm.ServiceSpec) error { _, err := placement.RequirementsOf(s); return err },
 			load.CheckSpec,

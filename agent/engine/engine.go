@@ -29,7 +29,6 @@ import (
 	"skein/agent/engine/logopts"
 	"skein/agent/engine/logship"
 	"skein/agent/engine/networking"
-	"skein/agent/engine/pull"
 	"skein/agent/engine/record"
 	"skein/agent/engine/secretfiles"
 	"skein/agent/engine/spec"
@@ -86,7 +85,7 @@ type Engine struct {
 	Attachments *clusternet.Attachments
 	Bus         *eventbus.Bus
 	Networks    *networking.Service
-	Puller      *pull.Puller
+	Puller      *Puller
 	Transients  *transient.Preparer
 	Volumes     *volumeservice.Service
 

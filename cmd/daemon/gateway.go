@@ -11,7 +11,6 @@ import (
 	"skein/agent/api/dockerapi"
 	"skein/agent/api/gateway"
 	"skein/agent/api/skeinapi"
-	"skein/agent/engine/listeners"
 	"skein/agent/engine/machine"
 	"skein/agent/images"
 	"skein/agent/images/share"
@@ -61,7 +60,7 @@ func (d *daemon) newGateway() *gateway.Gateway {
 		API: docker, Handlers: own, Audit: d.logs, NameOf: d.objectName,
 		Hostname: d.cfg.Hostname, Emit: d.engine.Bus.ClusterEvent, ExecAuthor: d.engine.API().ExecAuthor, TaskOf: d.engine.API().TaskOf,
 		CheckVolumes: d.engine.Volumes.CheckStack, VerifyImage: verifying.Verify, Checkup: self.Answer,
-		DialContainer: listeners.Inspect(d.engine.API().ContainerInspect).Dial,
+		DialContainer: machine.Inspect(d.engine.API().ContainerInspect).Dial,
 		Cluster:       d.cluster.ForGateway,
 	})
 }

@@ -14,8 +14,7 @@ import (
 	"skein/agent/api/access"
 	"skein/agent/engine"
 	"skein/agent/engine/machine"
-	"skein/agent/telemetry/metrics"
-	"skein/agent/telemetry/tracing"
+	"skein/agent/telemetry"
 	"skein/cmd/daemon/member"
 	"skein/manager/api/metric"
 )
@@ -38,7 +37,7 @@ func (c *Monitoring) validate() (err error) {
 	if c.addr, _ = netip.ParseAddrPort(c.MetricsAddr); c.MetricsAddr != "" && c.addr.Port() == 0 {
 		return fmt.Errorf("%w %q: want ADDRESS:PORT, as 0.0.0.0:9323", badFlag("metrics-addr"), c.MetricsAddr)
 	}
-	if c.token, err = metrics.ReadToken(c.MetricsTokenFile); err != nil {
+	if c.token, err = telemetry.ReadToken(c.MetricsTokenFile); err != nil {
 		return fmt.Errorf("%w: %w", badFlag("metrics-token-file"), err)
 	}
 	if c.LogFormat != "text" && c.LogFormat != "json" {
@@ -49,7 +48,7 @@ func (c *Monitoring) validate() (err error) {
 
 // monitor connects the node's parts with its metrics and health endpoints.
 type monitor struct {
-	*metrics.Server
+	*telemetry.Server
 	addr    netip.AddrPort
 	cluster *member.Cluster
 	network machine.Network
@@ -60,7 +59,7 @@ type monitor struct {
 
 func (d *daemon) newMonitor() *monitor {
 	o := &monitor{addr: d.cfg.Monitoring.addr, cluster: d.cluster, network: d.network, log: d.log}
-	o.Server = metrics.New(metrics.Config{
+	o.Server = telemetry.New(telemetry.Config{
 		Token: d.cfg.Monitoring.token, Collect: d.collect, Logger: d.log.With("component", "metrics"),
 		Checks: map[string]func() bool{
 			"/healthz":        func() bool { return true },
@@ -85,7 +84,7 @@ func (d *daemon) collect(ctx context.Context, set *metric.Set) {
 
 // observe counts and traces the requests of clients.
 func (o *monitor) observe(api http.Handler) http.Handler {
-	return o.Count(tracing.Handler(api, func(r *http.Request) string { return access.RouteOf(r).Pattern(r.Method) }))
+	return o.Count(telemetry.TraceHandler(api, func(r *http.Request) string { return access.RouteOf(r).Pattern(r.Method) }))
 }
 
 // run lasts while the API is open. A port that is taken is not tried again: its program may only be restarting.

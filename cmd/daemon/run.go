@@ -14,7 +14,7 @@ import (
 
 	"skein/agent/api/dockerapi"
 	"skein/agent/images/share"
-	"skein/agent/telemetry/tracing"
+	"skein/agent/telemetry"
 	"skein/cmd/daemon/member"
 	"skein/runtime"
 	"skein/runtime/mountns"
@@ -26,7 +26,7 @@ func Run(ctx context.Context, cfg Config, version string) error {
 	log := cfg.logger()
 	quietLibraries(log)
 	slog.SetDefault(log)
-	defer tracing.Start(ctx, cfg.Hostname, version, log)()
+	defer telemetry.StartTracing(ctx, cfg.Hostname, version, log)()
 	if err := makeDirs(cfg); err != nil {
 		return err
 	}

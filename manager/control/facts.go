@@ -5,8 +5,7 @@ import (
 
 	"github.com/moby/moby/api/types/swarm"
 
-	"skein/manager/control/hostcheck"
-	"skein/manager/control/routecheck"
+	"skein/manager/control/check"
 	"skein/manager/dispatcher"
 	"skein/manager/store"
 )
@@ -27,7 +26,7 @@ func (s *Server) facts(ctx context.Context, fresh bool) []dispatcher.NodeFacts {
 // portFacts are what nodes say when ports are to be published, or opened for routes.
 func (s *Server) portFacts(ctx context.Context, spec *swarm.ServiceSpec, ports []swarm.PortConfig) []dispatcher.NodeFacts {
 	var opens bool
-	if s.cfg.Store.View(func(tx store.ReadTx) { opens = routecheck.First(tx, spec) }); len(ports) == 0 && !opens {
+	if s.cfg.Store.View(func(tx store.ReadTx) { opens = check.FirstRoute(tx, spec) }); len(ports) == 0 && !opens {
 		return nil
 	}
 	return s.facts(ctx, true)
@@ -37,7 +36,7 @@ func (s *Server) portFacts(ctx context.Context, spec *swarm.ServiceSpec, ports [
 func (s *Server) addedPorts(ref string, spec *swarm.ServiceSpec) (out []swarm.PortConfig) {
 	s.cfg.Store.View(func(tx store.ReadTx) {
 		old, _ := tx.FindService(ref)
-		out = hostcheck.NewPorts(spec, old)
+		out = check.NewPorts(spec, old)
 	})
 	return out
 }

@@ -8,7 +8,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/runflags"
-	"skein/manager/control/featurelabels"
+	"skein/manager/control/check"
 	"skein/manager/store"
 )
 
@@ -24,7 +24,7 @@ func checkLevel(tx store.ReadTx, spec *swarm.ServiceSpec) error {
 			spec.Name, store.LabelVolumeGroup, api.LevelVolumeGroups, level)
 	}
 	if level >= api.LevelTasks || c == nil || c.Labels[runflags.Label] == "" && !slices.ContainsFunc(c.Mounts, hasSize) {
-		return featurelabels.CheckLevel(onService, spec.Labels, level)
+		return check.LabelLevel(onService, spec.Labels, level)
 	}
 	return api.LevelTooLow("service %s: the label %s and volumes with a size need feature level %d, the cluster has %d",
 		spec.Name, runflags.Label, api.LevelTasks, level)

@@ -8,7 +8,7 @@ import (
 	"github.com/moby/moby/api/types/network"
 
 	"skein/manager/api"
-	"skein/manager/control/hostcheck"
+	"skein/manager/control/check"
 	"skein/manager/dispatcher"
 	"skein/manager/store"
 	"skein/runtime/errkind"
@@ -55,7 +55,7 @@ func (s *Server) CreateNetwork(ctx context.Context, r *api.CreateRequest) (*api.
 		if err := mayHave(tx, rec); err != nil {
 			return err
 		}
-		if err := hostcheck.Routes(tx.Cluster(), rec, subnetsOf(rec), facts); err != nil {
+		if err := check.HostRoutes(tx.Cluster(), rec, subnetsOf(rec), facts); err != nil {
 			return err
 		}
 		if tx.Cluster().GetFeatureLevel() >= api.LevelNetworks {

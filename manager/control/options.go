@@ -9,11 +9,9 @@ import (
 	"time"
 
 	"skein/manager/api/volume"
-	"skein/manager/control/featurelabels"
-	"skein/manager/control/hostcheck"
+	"skein/manager/control/check"
 	"skein/manager/dispatcher"
 	"skein/manager/orchestrator"
-	"skein/manager/orchestrator/elsewhere"
 	"skein/manager/placement"
 	"skein/manager/store"
 )
@@ -56,7 +54,7 @@ func options() []option {
 		all = append(all,
 			option{orchestrator.LabelDrainParallelism, on, counts, count},
 			option{orchestrator.LabelDownGrace, on, durations, duration},
-			option{elsewhere.LabelEndAfter, on, "a duration of 1s or more, such as 30m, or off", elsewhere.Valid})
+			option{orchestrator.LabelEndAfter, on, "a duration of 1s or more, such as 30m, or off", orchestrator.ValidEndAfter})
 	}
 	return append(all,
 		option{orchestrator.LabelDrainOrder, onService, "stop-first or start-first", func(v string) bool { return v == "stop-first" || v == "start-first" }},
@@ -80,7 +78,7 @@ func options() []option {
 		}},
 		option{dispatcher.LabelDownHold, onCluster, "a duration such as 30s or 2h, above zero", func(v string) bool { return duration(v) && v != "0" && v != "0s" }},
 		option{optionGrow, onNetwork, "on or off", func(v string) bool { return v == "on" || v == "off" }},
-		option{hostcheck.OptionOverlap, onNetwork, "allow", func(v string) bool { return v == "allow" }},
+		option{check.OptionOverlap, onNetwork, "allow", func(v string) bool { return v == "allow" }},
 		option{optionComment, onService, "at most 1024 bytes of text", func(v string) bool { return len(v) <= 1024 }},
 	)
 }
@@ -93,7 +91,7 @@ func validateOptions(a at, kind string, labels map[string]string) error {
 	}
 	known := options()
 	for _, k := range sortedKeys(labels) {
-		if !strings.HasPrefix(k, optionPrefix) || featurelabels.Has(kind, k) {
+		if !strings.HasPrefix(k, optionPrefix) || check.Has(kind, k) {
 			continue
 		}
 		i := slices.IndexFunc(known, func(o option) bool { return o.name == k && o.on == kind })
@@ -104,7 +102,7 @@ func validateOptions(a at, kind string, labels map[string]string) error {
 			return a.key(k).bad(labels[k], "want %s", known[i].want)
 		}
 	}
-	return featurelabels.Check(kind, labels)
+	return check.Check(kind, labels)
 }
 
 // ClusterOptions lists the names of the cluster's options.
@@ -117,7 +115,7 @@ func optionNames(known []option, kind string) string {
 			names = append(names, o.name)
 		}
 	}
-	if names = append(names, featurelabels.Names(kind)...); len(names) == 0 {
+	if names = append(names, check.Names(kind)...); len(names) == 0 {
 		return "none"
 	}
 	return strings.Join(names, ", ")

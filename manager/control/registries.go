@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
-	"skein/manager/images/credhelper"
+	"skein/manager/images/login"
 	"skein/manager/store"
 	"skein/runtime/errkind"
 )
@@ -103,7 +103,7 @@ func (s *Server) credential(ctx context.Context, rec *store.Registry) ([]byte, e
 	var err error
 	switch {
 	case rec.Helper != "":
-		auth, err = credhelper.Get(ctx, rec.Helper, rec.Host, rec.CloudIdentity)
+		auth, err = login.AskHelper(ctx, rec.Helper, rec.Host, rec.CloudIdentity)
 	case rec.CloudIdentity:
 		auth, err = s.cfg.Clouds.Machine(ctx, rec.Host)
 	case api.IsCloudKey(rec.Host, rec.Username):

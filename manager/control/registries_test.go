@@ -14,7 +14,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/control"
-	"skein/manager/images/cloudauth"
+	"skein/manager/images/login"
 )
 
 // cloud answers every request in this process.
@@ -38,7 +38,7 @@ func TestCloudKey(t *testing.T) {
 		return http.StatusOK, `{"authorizationData": [{"authorizationToken": "` + base64.StdEncoding.EncodeToString([]byte("AWS:for hours")) + `", "expiresAt": 4.1E9}]}`
 	})
 	unasked := cloud(func(r *http.Request) (int, string) { t.Errorf("%s was asked", r.URL); return http.StatusForbidden, "" })
-	srv := control.New(control.Config{Store: f.st, Managers: f.m, Clouds: cloudauth.New(aws, unasked), Logger: slog.New(slog.DiscardHandler)})
+	srv := control.New(control.Config{Store: f.st, Managers: f.m, Clouds: login.New(aws, unasked), Logger: slog.New(slog.DiscardHandler)})
 	set := func(user string) error {
 		_, err := srv.SetRegistry(t.Context(), &api.RegistryRecord{Host: host, Auth: []byte(`{"username":"` + user + `","password":"` + key + `"}`)})
 		return err

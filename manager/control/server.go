@@ -17,9 +17,9 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/auth/ca"
-	"skein/manager/control/routecheck"
+	"skein/manager/control/check"
 	"skein/manager/dispatcher"
-	"skein/manager/images/cloudauth"
+	"skein/manager/images/login"
 	"skein/manager/store"
 	"skein/runtime/errkind"
 	"skein/runtime/reason"
@@ -72,7 +72,7 @@ type Config struct {
 	// Checks refuse specs that later parts cannot carry out: modes, placement.
 	Checks []func(*swarm.ServiceSpec) error
 	// Clouds gets credentials for registries that take only short-lived ones; nil: for none.
-	Clouds *cloudauth.Client
+	Clouds *login.Client
 	Now    func() time.Time
 	Logger *slog.Logger
 }
@@ -117,7 +117,7 @@ func (s *Server) write(ctx context.Context, f func(store.WriteTx) error) error {
 		return api.NotDone(err)
 	}
 	for {
-		if _, err := s.cfg.Store.Update(ctx, f); !routecheck.Overtaken(err) || ctx.Err() != nil {
+		if _, err := s.cfg.Store.Update(ctx, f); !check.Overtaken(err) || ctx.Err() != nil {
 			return err
 		}
 	}

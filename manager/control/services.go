@@ -13,8 +13,7 @@ import (
 	"skein/manager/api/cronjob"
 	"skein/manager/api/hostaddr"
 	"skein/manager/api/load"
-	"skein/manager/control/hostcheck"
-	"skein/manager/control/routecheck"
+	"skein/manager/control/check"
 	"skein/manager/images"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
@@ -36,7 +35,7 @@ func (s *Server) CreateService(ctx context.Context, r *api.CreateRequest) (*api.
 	}
 	named := spec.Name != ""
 	rec := &api.ServiceRecord{Id: api.NewID(), RegistryAuth: auth}
-	facts := s.portFacts(ctx, spec, hostcheck.NewPorts(spec, nil))
+	facts := s.portFacts(ctx, spec, check.NewPorts(spec, nil))
 	var warnings, idle, ofRoutes []string
 	err = s.write(ctx, func(tx store.WriteTx) error {
 		if !named {
@@ -69,13 +68,13 @@ func (s *Server) CreateService(ctx context.Context, r *api.CreateRequest) (*api.
 		if rec.SpecJson, err = encode(spec); err != nil {
 			return err
 		}
-		if ofRoutes, err = routecheck.Service(tx, rec, nil, facts); err != nil {
+		if ofRoutes, err = check.Routes(tx, rec, nil, facts); err != nil {
 			return err
 		}
-		if err := hostcheck.Ports(tx, rec, spec, nil, facts); err != nil {
+		if err := check.Ports(tx, rec, spec, nil, facts); err != nil {
 			return err
 		}
-		warnings = append(warnings, hostcheck.AddressWarnings(tx, spec)...)
+		warnings = append(warnings, check.AddressWarnings(tx, spec)...)
 		rec.Author = author(ctx)
 		tx.Add(api.Expecting("service", rec.Id, 0))
 		tx.Add(&api.Change{Kind: &api.Change_PutService{PutService: rec}})
@@ -180,13 +179,13 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateRequest) (*api.
 		if err != nil {
 			return err
 		}
-		if ofRoutes, err = routecheck.Service(tx, rec, old, facts); err != nil {
+		if ofRoutes, err = check.Routes(tx, rec, old, facts); err != nil {
 			return err
 		}
-		if err := hostcheck.Ports(tx, rec, spec, old, facts); err != nil {
+		if err := check.Ports(tx, rec, spec, old, facts); err != nil {
 			return err
 		}
-		warnings = append(warnings, hostcheck.AddressWarnings(tx, spec)...)
+		warnings = append(warnings, check.AddressWarnings(tx, spec)...)
 		rec.Author = author(ctx)
 		if rec.RegistryAuth = auth; auth == nil && r.RegistryAuthFrom == string(swarm.RegistryAuthFromPreviousSpec) && r.Rollback == "" {
 			if rec.RegistryAuth = old.RegistryAuth(old.ServiceRecord.Previous); rec.RegistryAuth == nil {

@@ -22,7 +22,7 @@ import (
 	"google.golang.org/grpc"
 
 	"skein/manager/api"
-	"skein/manager/orchestrator/elsewhere"
+	"skein/manager/orchestrator"
 	"skein/manager/store"
 	"skein/runtime/errkind"
 )
@@ -122,7 +122,7 @@ type Dispatcher struct {
 		version  uint64
 		services map[string]bool
 	}
-	ends         *elsewhere.Rules // as of endsAt
+	ends         *orchestrator.EndRules // as of endsAt
 	endsStale    bool
 	endsAt       time.Time
 	heldSaid     time.Time           // when many silent nodes were logged
@@ -150,7 +150,7 @@ func New(cfg Config) *Dispatcher {
 		cfg: cfg, writer: newWriter(cfg.Store, cfg.Log), soft: newSoftStates(),
 		calls: make(chan func(), callsBound), done: make(chan struct{}), probes: make(chan struct{}, maxProbes), netChecks: make(chan struct{}, netCheckCalls),
 		nodes: map[string]*node{}, tasks: map[string]*taskEntry{}, attached: map[string]*attachedEntry{}, spread: newSpread(), templates: map[templateKey]*template{}, caution: cautionOf(nil),
-		creds: newCredentials(), ends: elsewhere.New(),
+		creds: newCredentials(), ends: orchestrator.NewEndRules(),
 	}
 }
 

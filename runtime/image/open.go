@@ -27,7 +27,6 @@ import (
 	"github.com/sirupsen/logrus"
 	bolt "go.etcd.io/bbolt"
 
-	"skein/runtime/image/dbcheck"
 	"skein/runtime/image/lazysnap"
 )
 
@@ -120,13 +119,13 @@ func open(cfg Config) (_ *store, err error) {
 			err = errors.Join(err, s.closeFiles())
 		}
 	}()
-	if err := dbcheck.Check(cfg.Root); err != nil {
+	if err := checkDatabase(cfg.Root); err != nil {
 		return nil, err
 	}
-	s.bolt, err = bolt.Open(filepath.Join(cfg.Root, "metadata.db"), 0o600, &bolt.Options{Timeout: dbcheck.LockWait})
+	s.bolt, err = bolt.Open(filepath.Join(cfg.Root, "metadata.db"), 0o600, &bolt.Options{Timeout: databaseLockWait})
 	if err != nil {
 		if errors.Is(err, bolt.ErrTimeout) {
-			return nil, dbcheck.ErrInUse
+			return nil, errDatabaseInUse
 		}
 		return nil, err
 	}

@@ -15,7 +15,6 @@ import (
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 	"golang.org/x/sys/unix"
 
-	"skein/runtime/image/gogc"
 	"skein/runtime/image/lazysnap"
 	"skein/runtime/layer"
 )
@@ -56,7 +55,7 @@ func (s *store) unpack(ctx context.Context, d *details, i int, report func(Progr
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
-	defer gogc.CollectSooner()()
+	defer collectSooner()()
 	used, err := s.extract(ctx, d, i, mounts, report)
 	if err != nil {
 		return err

@@ -11,7 +11,6 @@ import (
 
 	"skein/runtime"
 	"skein/runtime/logs"
-	"skein/runtime/supervisor/quiesce"
 )
 
 const (
@@ -55,7 +54,7 @@ func streamName(kind byte) string {
 // or release: so nothing of a short command is lost before its caller has attached.
 type output struct {
 	pool *sync.Pool
-	halt *quiesce.Halt // interrupts the reading, everything read being passed on
+	halt *halt // interrupts the reading, everything read being passed on
 
 	mu      sync.Mutex
 	subs    map[*subscriber]bool

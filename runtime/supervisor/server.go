@@ -22,7 +22,6 @@ import (
 	"skein/runtime/mountns"
 	"skein/runtime/rootfs"
 	"skein/runtime/sandbox"
-	"skein/runtime/supervisor/quiesce"
 	"skein/runtime/zygote"
 )
 
@@ -111,10 +110,10 @@ type server struct {
 
 // flow is what goes on in a supervisor and stops for an upgrade.
 type flow struct {
-	gate     *quiesce.Gate // what must not be cut in half
-	door     *quiesce.Halt // the taking in of clients
-	pumps    *quiesce.Halt // the reading of output
-	sessions *quiesce.Halt // attached clients
+	gate     *gate // what must not be cut in half
+	door     *halt // the taking in of clients
+	pumps    *halt // the reading of output
+	sessions *halt // attached clients
 	upgrades sync.Mutex
 }
 
@@ -159,7 +158,7 @@ func serve(cfg Config, given *os.File) error {
 
 func newServer(cfg Config) *server {
 	return &server{cfg: cfg, log: cfg.Logger, buffers: newPool(), boot: bootID(), slots: make(chan struct{}, maxConns),
-		flow:       flow{gate: quiesce.NewGate(), door: quiesce.NewHalt(), pumps: quiesce.NewHalt(), sessions: quiesce.NewHalt()},
+		flow:       flow{gate: newGate(), door: newHalt(), pumps: newHalt(), sessions: newHalt()},
 		containers: map[string]*container{}, attached: map[*session]bool{},
 		store: fdStore{m: map[string]int{}}, orphans: newOrphans(), presence: newPresence()}
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -43,9 +44,11 @@ var rules = []rule{
 	{pkg: "overlay/...", deny: []string{"ours"}, allow: []string{"skein/overlay/..."}, why: "one node's networks, no orchestration"},
 	{pkg: "manager/...", deny: []string{"skein/agent/...", "skein/runtime/...", "skein/overlay/...", "skein/cmd/..."}, why: "decides; never touches a kernel"},
 	{pkg: "manager/api", deny: []string{"ours"}, why: "what both sides say to each other depends on neither"},
-	{pkg: "manager/store", deny: []string{"ours"}, allow: []string{"skein/manager/api", "skein/manager/api/snapshot", "skein/manager/store/allocator", "skein/manager/store/..."}, why: "state has no opinion"},
+	{pkg: "manager/store", deny: []string{"ours"}, allow: []string{"skein/manager/api", "skein/manager/api/snapshot", "skein/manager/store/allocator", "skein/manager/store/tasktable"}, why: "state has no opinion"},
 	{pkg: "manager/store/tasktable", deny: []string{"ours"}, allow: []string{"skein/manager/api", "skein/manager/store/allocator"}, why: "a data structure: the rules are the store's"},
 	{pkg: "...", except: []string{"manager/store"}, deny: []string{"skein/manager/store/tasktable"}, why: "tasks are read and changed through the store, which locks and logs"},
+	{pkg: "...", except: []string{"manager", "manager/feature/...", "test/..."}, deny: []string{"skein/manager/feature/..."},
+		allow: []string{"skein/manager/feature"}, why: "features stand on the core; what the core reads of them lies beside the store"},
 	{pkg: "agent/...", deny: []string{"skein/manager/..."}, allow: []string{"skein/manager/api/..."}, why: "agents and managers meet only through the API"},
 	{pkg: "agent/...", except: []string{"agent/engine/...", "agent/images"}, deny: []string{"skein/runtime/...", "skein/overlay/..."},
 		why: "the container engine and the images of the node compose them; the rest can be simulated"},
@@ -135,12 +138,32 @@ func TestImports(t *testing.T) {
 	}
 }
 
+func TestOneFileComposesFeatures(t *testing.T) {
+	files, err := filepath.Glob("../../manager/*.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var composers []string
+	for _, f := range files {
+		source, err := os.ReadFile(f)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !strings.HasSuffix(f, "_test.go") && strings.Contains(string(source), `"skein/manager/feature/`) {
+			composers = append(composers, filepath.Base(f))
+		}
+	}
+	if !slices.Equal(composers, []string{"features.go"}) {
+		t.Errorf("in package manager, %v import features: only features.go may", composers)
+	}
+}
+
 func TestRulesBite(t *testing.T) {
 	for _, c := range []struct{ pkg, imp string }{
 		{"scheduler", "os"}, {"scheduler", "skein/runtime/atomicfile"}, {"runtime/atomicfile", "skein/runtime"},
 		{"scheduler", "skein/manager/api"}, {"runtime/cgroup", "skein/overlay"}, {"overlay/dns", "skein/runtime"},
 		{"manager/control", "skein/agent"}, {"agent", "skein/manager/store"}, {"agent/task", "skein/runtime"}, {"cmd/daemon", "skein/test/lab"},
-		{"agent/engine", "github.com/docker/cli/cli/command"},
+		{"agent/engine", "github.com/docker/cli/cli/command"}, {"manager/orchestrator", "skein/manager/feature/canary"},
 	} {
 		if len(violations([]pkg{{ImportPath: "skein/" + c.pkg, Imports: []string{c.imp}}})) == 0 {
 			t.Errorf("%s may import %s, but must not", c.pkg, c.imp)

@@ -7,7 +7,6 @@ import (
 	"github.com/moby/moby/api/types/registry"
 	"github.com/moby/moby/api/types/swarm"
 
-	"skein/agent/api/dockerapi/pintag"
 	"skein/manager/api"
 	"skein/runtime/errkind"
 )
@@ -108,7 +107,7 @@ func (h *handlers) serviceUpdate(w http.ResponseWriter, r *http.Request) error {
 		return errkind.Invalid("invalid value for \"registryAuthFrom\": %q", string(from))
 	}
 	var warnings []string
-	if rollback == "" && pintag.Affected(r.UserAgent()) {
+	if rollback == "" && needsPinnedTag(r.UserAgent()) {
 		if raw, warnings, err = h.pinTag(r, ctl, ref, raw); err != nil {
 			return err
 		}
@@ -128,7 +127,7 @@ func (h *handlers) pinTag(r *http.Request, ctl api.ControlClient, ref string, sp
 	if err != nil {
 		return nil, nil, err
 	}
-	tag := pintag.Tag(old.GetJson(), spec)
+	tag := pinnedTag(old.GetJson(), spec)
 	if tag == "" {
 		return spec, nil, nil
 	}
@@ -136,7 +135,7 @@ func (h *handlers) pinTag(r *http.Request, ctl api.ControlClient, ref string, sp
 	if err != nil {
 		return spec, []string{"image " + tag + " could not be accessed on a registry to record its digest, so nodes may run different versions of it: " + err.Error()}, nil
 	}
-	pinned, err = pintag.WithImage(spec, tag+"@"+found.Descriptor.Digest.String())
+	pinned, err = withImage(spec, tag+"@"+found.Descriptor.Digest.String())
 	return pinned, nil, err
 }
 

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/keepalive"
 
-	"skein/agent/telemetry/tracing"
+	"skein/agent/telemetry"
 	"skein/manager/api"
 )
 
@@ -27,7 +27,7 @@ const (
 // ServerOptions are the options of a gRPC server on the GRPC listener: its connections' TLS state, size and stream bounds, keepalive.
 func ServerOptions() []grpc.ServerOption {
 	return []grpc.ServerOption{
-		tracing.ServerOption(),
+		telemetry.TraceServerOption(),
 		grpc.Creds(muxCredentials{}),
 		grpc.MaxRecvMsgSize(api.MaxMessageBytes),
 		grpc.MaxConcurrentStreams(maxStreams),
@@ -45,7 +45,7 @@ func ServerOptions() []grpc.ServerOption {
 // ClientOptions are the options of a gRPC client connection to another node; conf decides whom to trust.
 func ClientOptions(conf *tls.Config) []grpc.DialOption {
 	return []grpc.DialOption{
-		tracing.DialOption(),
+		telemetry.TraceDialOption(),
 		grpc.WithTransportCredentials(muxCredentials{client: conf}),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(api.MaxMessageBytes), grpc.MaxCallSendMsgSize(api.MaxMessageBytes)),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: keepaliveTime, Timeout: keepaliveTimeout}),

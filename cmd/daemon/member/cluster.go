@@ -13,7 +13,6 @@ import (
 	"skein/manager"
 	"skein/manager/api"
 	"skein/manager/api/metric"
-	"skein/manager/auth/locate"
 	"skein/manager/auth/users"
 	"skein/runtime/errkind"
 )
@@ -134,13 +133,13 @@ func (c *Cluster) Agent(_ context.Context, nodeID string) (api.AgentClient, erro
 	return n.agentOf(nodeID)
 }
 
-// NameOf is locate.Index.NameOf on a manager, and "" elsewhere.
+// NameOf is users.Index.NameOf on a manager, and "" elsewhere.
 func (c *Cluster) NameOf(kind, ref string) string {
 	n := c.current()
 	if n == nil || n.manager == nil {
 		return ""
 	}
-	return locate.Index{Store: n.manager.Store()}.NameOf(kind, ref)
+	return users.Index{Store: n.manager.Store()}.NameOf(kind, ref)
 }
 
 // APICertificate is what this node shows to a client that has dialled an address of it over TCP. Only a manager has one.

@@ -9,7 +9,7 @@ import (
 	"skein/agent/api/gateway"
 	"skein/agent/cluster/transport"
 	"skein/manager/api"
-	"skein/manager/auth/locate"
+	"skein/manager/auth/users"
 	"skein/manager/store"
 	"skein/runtime/errkind"
 )
@@ -28,7 +28,7 @@ func (n *clusterNode) forGateway() *gateway.Cluster {
 	if n.manages() {
 		c.Role = n.storedRole
 		local := n.manager.Local()
-		c.Manager = &gateway.Manager{Control: n.control, Users: api.NewUsersClient(local), Features: api.NewFeaturesClient(local), Index: locate.Index{Store: n.manager.Store()}, NodeAddr: n.nodeAddr}
+		c.Manager = &gateway.Manager{Control: n.control, Users: api.NewUsersClient(local), Features: api.NewFeaturesClient(local), Index: users.Index{Store: n.manager.Store()}, NodeAddr: n.nodeAddr}
 	}
 	return c
 }

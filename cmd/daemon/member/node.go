@@ -19,9 +19,8 @@ import (
 	"skein/agent"
 	"skein/agent/cluster/identity"
 	"skein/agent/cluster/liveness"
+	"skein/agent/cluster/offline"
 	"skein/agent/cluster/transport"
-	"skein/agent/cluster/unattended"
-	"skein/agent/cluster/unreachable"
 	"skein/agent/images/registry"
 	"skein/agent/volumes/volumesync"
 	"skein/manager"
@@ -52,7 +51,7 @@ type clusterNode struct {
 	server   *transport.Server
 	agent    *agent.Agent
 	gossip   *liveness.Liveness
-	guard    *unreachable.Guard
+	guard    *offline.Guard
 	manager  *manager.Manager // nil on workers
 	control  api.ControlClient
 
@@ -127,7 +126,7 @@ func (n *clusterNode) build(m *Member, packets net.PacketConn) (err error) {
 		n.manager.Register(n.server)
 	}
 	dir, log := filepath.Join(m.dir, "agent"), n.log.With("component", "agent")
-	n.guard = unreachable.New(unreachable.Config{
+	n.guard = offline.New(offline.Config{
 		Network: m.node.Network.Tables(), Silent: m.node.Network.Silent, Led: n.led, File: filepath.Join(dir, "unreachable.json"), Logger: log,
 	})
 	n.agent, err = agent.New(agent.Config{
@@ -263,7 +262,7 @@ func (n *clusterNode) run(node Node) {
 	part("gossip", n.gossip.Run)
 	part("agent", n.agent.Run)
 	part("dead nodes without a leader", n.guard.Run)
-	part("tasks without a daemon", unattended.New(unattended.Config{
+	part("tasks without a daemon", offline.NewTeller(offline.TellerConfig{
 		Assignments: n.agent.Assignments, Reports: n.agent.Reports, Led: n.led, Logger: n.log.With("component", "agent"),
 		Started: node.Containers.Started, HasVolume: node.Containers.HasVolume, EndAfter: node.Containers.EndAfter,
 	}).Run)

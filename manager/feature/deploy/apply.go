@@ -15,7 +15,6 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/feature"
-	"skein/manager/feature/deploy/verdict"
 	"skein/manager/feature/outbound"
 	"skein/manager/feature/webhook"
 	"skein/manager/store"
@@ -247,7 +246,7 @@ func lastGood(tx store.ReadTx, last *record, current revision) revision {
 			return current
 		}
 		if svc := tx.ServiceByName(name); svc != nil && !svc.Job() {
-			status := verdict.Of(tx, svc, time.Time{}, time.Now())
+			status := readStatus(tx, svc, time.Time{}, time.Now())
 			// With nothing to return to, tasks that run are good enough.
 			works = works && (status.Done || len(fallback.Services) == 0 && status.Ready == status.Wanted)
 		}

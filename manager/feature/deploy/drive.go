@@ -11,7 +11,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/api/route"
-	"skein/manager/control/routecheck"
+	"skein/manager/control/check"
 	"skein/manager/store"
 )
 
@@ -117,7 +117,7 @@ func claimHosts(tx *collector) error {
 		if !bytes.Contains(rec.GetSpecJson(), []byte(route.Label)) {
 			continue
 		}
-		if _, err := routecheck.Service(own, rec, tx.Service(rec.Id), nil); err != nil {
+		if _, err := check.Routes(own, rec, tx.Service(rec.Id), nil); err != nil {
 			return err
 		}
 		if own.changes != nil {

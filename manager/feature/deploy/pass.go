@@ -12,7 +12,6 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
-	"skein/manager/feature/deploy/verdict"
 	"skein/manager/store"
 )
 
@@ -29,8 +28,8 @@ type pass struct {
 	tx      *collector
 	now     time.Time
 	target  revision
-	status  map[string]verdict.Status // of the services that were written before this pass
-	started map[string]bool           // tasks that run, but are not healthy yet
+	status  map[string]updateStatus // of the services that were written before this pass
+	started map[string]bool         // tasks that run, but are not healthy yet
 
 	starting          []string // tasks whose start a step waits for
 	wake              time.Time
@@ -46,7 +45,7 @@ func decide(tx store.ReadTx, id string, target *store.Document[revision], starte
 	if tx.Document(revisions.ID(id)).GetMeta().GetVersion() != target.Version {
 		*target = revisions.Get(tx, id)
 	}
-	p := &pass{record: rec, tx: &collector{ReadTx: tx}, now: time.Now().UTC(), target: target.Value, status: map[string]verdict.Status{}, started: started}
+	p := &pass{record: rec, tx: &collector{ReadTx: tx}, now: time.Now().UTC(), target: target.Value, status: map[string]updateStatus{}, started: started}
 	was, cause := encode(rec), rec.Cause
 	switch {
 	case p.State == project.RollingBack:
@@ -169,8 +168,8 @@ func (p *pass) judgeStep(st *step) *failure {
 	return &failure{cause: status.Failure}
 }
 
-func (p *pass) observe(st *step, svc *store.Service, since time.Time) verdict.Status {
-	status := verdict.Of(p.tx, svc, since, p.now)
+func (p *pass) observe(st *step, svc *store.Service, since time.Time) updateStatus {
+	status := readStatus(p.tx, svc, since, p.now)
 	p.status[st.Name] = status
 	p.wakeAt(status.Wake)
 	if status.Ready > st.Most || st.Patient && !status.Patient {
@@ -224,7 +223,7 @@ func (p *pass) awaited(st *step) string {
 	return ""
 }
 
-func (p *pass) haveStarted(status verdict.Status) bool {
+func (p *pass) haveStarted(status updateStatus) bool {
 	if status.Ready+len(status.Assigned) < status.Wanted {
 		return false
 	}

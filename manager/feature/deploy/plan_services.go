@@ -12,7 +12,6 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
-	"skein/manager/feature/deploy/verdict"
 	"skein/manager/store"
 	"skein/manager/store/versions"
 	"skein/runtime/errkind"
@@ -106,7 +105,7 @@ func (p *planner) action(tx store.ReadTx, have *store.Service, want service) str
 	if job && p.RunJobs && hookOf(have.Spec) == "" {
 		return project.Run
 	}
-	if (job || paused(have) && !p.single) && verdict.Of(tx, have, time.Time{}, time.Now()).Failure != nil {
+	if (job || paused(have) && !p.single) && readStatus(tx, have, time.Time{}, time.Now()).Failure != nil {
 		return project.Run // its cause may be gone, as with an image that was pushed since
 	}
 	return ""

@@ -9,7 +9,6 @@ import (
 
 	"skein/manager/api/project"
 	"skein/manager/api/volume"
-	"skein/manager/feature/deploy/volumegroups"
 	"skein/manager/placement"
 	"skein/manager/store"
 	"skein/manager/volumes"
@@ -36,7 +35,7 @@ func (p *planner) groupVolumes() []project.Service {
 		}
 	}
 	p.view(func(tx store.ReadTx) {
-		if warnings := volumegroups.Assign(tx, specs, p.ofProject); len(tx.Nodes()) > 1 {
+		if warnings := assignVolumeGroups(tx, specs, p.ofProject); len(tx.Nodes()) > 1 {
 			p.warn(warnings...)
 		}
 	})

@@ -10,7 +10,6 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/feature"
-	"skein/manager/feature/deploy/verdict"
 	"skein/manager/store"
 	"skein/runtime/errkind"
 )
@@ -44,7 +43,7 @@ func (s *server) serviceVerdict(ctx context.Context, r feature.Request) (project
 		undecodable := s.Store.View(func(tx store.ReadTx) {
 			var svc *store.Service
 			if svc, err = tx.FindService(r.Ref); err == nil {
-				status := verdict.Of(tx, svc, since.Add(time.Nanosecond), time.Now())
+				status := readStatus(tx, svc, since.Add(time.Nanosecond), time.Now())
 				v, wake = verdictOf(status), status.Wake
 				explainEnd(v.Cause, svc)
 				logs = logSourceOf(tx, v.Cause)
@@ -59,7 +58,7 @@ func (s *server) serviceVerdict(ctx context.Context, r feature.Request) (project
 	return v, ctx.Err()
 }
 
-func verdictOf(s verdict.Status) project.Verdict {
+func verdictOf(s updateStatus) project.Verdict {
 	switch {
 	case s.Failure != nil:
 		return project.Verdict{State: project.Failed, Cause: s.Failure}

@@ -1,0 +1,117 @@
+// This file checks the labels that configure the parts above services, such as routes and schedules.
+
+// Package check has the checks of a change that look beyond its own fields: labels of features, routes, and what nodes use.
+package check
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"skein/manager/api"
+	"skein/manager/api/alert"
+	"skein/manager/api/cronjob"
+	"skein/manager/api/hostaddr"
+	"skein/manager/api/load"
+	"skein/manager/api/project"
+	"skein/manager/api/rollout"
+	"skein/manager/api/rotation"
+	"skein/manager/api/route"
+	"skein/runtime/errkind"
+)
+
+// group is a label, and all that begin with its name and a dot.
+type group struct {
+	name string
+	on   string // the kind of object
+	// check gets all labels of an object that has one of the group. It refuses those of the group that it does not know.
+	check func(labels map[string]string) error
+}
+
+var groups = []group{
+	{alert.LabelDisk, "cluster", single(alert.LabelDisk, func(v string) error { _, err := alert.DiskPercent(v); return err })},
+	{load.LabelAutoscale, "service", func(l map[string]string) error { _, err := load.ParseAutoscale(l); return err }},
+	{load.LabelResources, "service", func(l map[string]string) error { _, err := load.ParseResources(l); return err }},
+	{route.Label, "service", func(l map[string]string) error { _, err := route.Parse(l); return err }},
+	{route.LabelNodes, "node", single(route.LabelNodes, onOrOff)},
+	{route.LabelNodes, "cluster", single(route.LabelNodes, onOrOff)},
+	{route.LabelProxies, "cluster", single(route.LabelProxies, func(v string) error { _, err := route.ParseProxies(v); return err })},
+	{hostaddr.Label, "service", hostaddr.Check},
+	{cronjob.Label, "service", func(labels map[string]string) error { _, err := cronjob.Parse(labels); return err }},
+	{rotation.LabelSecrets, "service", rotation.Check},
+	{rotation.LabelConfigs, "service", rotation.Check},
+	{rollout.LabelCanary, "service", rollout.Check},
+	{rollout.LabelBlueGreen, "service", rollout.Check},
+	{api.LabelFreeze, "service", single(api.LabelFreeze, onOrOff)},
+	{api.LabelFreeze, "cluster", single(api.LabelFreeze, onOrOff)},
+	{project.LabelHook, "service", single(project.LabelHook, project.CheckHook)},
+	{api.LabelOutboundAllow, "cluster", single(api.LabelOutboundAllow, func(v string) error { _, err := api.ParseOutboundAllow(v); return err })},
+}
+
+func (g group) has(key string) bool { return key == g.name || strings.HasPrefix(key, g.name+".") }
+
+// single checks a group of one label.
+func single(name string, check func(value string) error) func(map[string]string) error {
+	return func(labels map[string]string) error {
+		for key := range labels {
+			if strings.HasPrefix(key, name+".") {
+				return fmt.Errorf("label %.100q is unknown: use %s", key, name)
+			}
+		}
+		if err := check(labels[name]); err != nil {
+			return fmt.Errorf("label %s=%.100q: %w", name, labels[name], err)
+		}
+		return nil
+	}
+}
+
+func onOrOff(v string) error {
+	if v != "on" && v != "off" {
+		return errkind.Invalid("want on or off")
+	}
+	return nil
+}
+
+// Has reports whether Check decides about a label of a kind of object.
+func Has(kind, key string) bool {
+	return slices.ContainsFunc(groups, func(g group) bool { return g.on == kind && g.has(key) })
+}
+
+// Names lists the groups of labels of a kind of object.
+func Names(kind string) (names []string) {
+	for _, g := range groups {
+		if g.on == kind {
+			names = append(names, g.name)
+		}
+	}
+	return names
+}
+
+// Check returns an error of the kind "invalid" for a label that is wrong.
+func Check(kind string, labels map[string]string) error {
+	keys := slices.Collect(maps.Keys(labels))
+	for _, g := range groups {
+		if g.on != kind || !slices.ContainsFunc(keys, g.has) {
+			continue
+		}
+		if err := g.check(labels); err != nil {
+			return errkind.Invalid("%v", err)
+		}
+	}
+	return nil
+}
+
+// LabelLevel refuses these labels while an older manager may lead, which would ignore them.
+func LabelLevel(kind string, labels map[string]string, level uint32) error {
+	for key := range labels {
+		needed := uint32(api.LevelDeploys)
+		if route.NeedsGates(key) || kind == "cluster" && key == route.LabelProxies {
+			needed = api.LevelGates
+		}
+		if level < needed && Has(kind, key) {
+			return api.LevelTooLow("label %.100q needs feature level %d, the cluster has %d", key, needed, level)
+		}
+	}
+	return nil
+}

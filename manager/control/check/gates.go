@@ -1,0 +1,50 @@
+package check
+
+import (
+	"fmt"
+	"path"
+	"slices"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api/route"
+)
+
+// waysAround warns of a service's own ports and routes that lead behind one of its gates.
+func waysAround(spec *swarm.ServiceSpec) (warnings []string) {
+	routes := route.OfSpec(spec)
+	for _, gate := range routes {
+		if !gate.Gated() || gate.Redirect != "" {
+			continue
+		}
+		leadsThere := func(p swarm.PortConfig) bool { return p.TargetPort == uint32(gate.Port) && p.Protocol != "udp" }
+		if e := spec.EndpointSpec; e != nil && slices.ContainsFunc(e.Ports, leadsThere) {
+			warnings = append(warnings, fmt.Sprintf("route %s has a gate, but service %s also publishes its port %d, which has none", gate, spec.Name, gate.Port))
+		}
+		if address := otherAddress(gate, routes); address != "" {
+			warnings = append(warnings, fmt.Sprintf("route %s has a gate, but %s leads to the same pages: give that a route with the gate too", gate, address))
+		}
+	}
+	return warnings[:min(len(warnings), maxNamed)]
+}
+
+// otherAddress returns an address without a gate under which tasks get the path of a route that has one. A gate on a whole host is not
+// looked at: an app that has two hosts may well tell them apart.
+func otherAddress(gate route.Route, routes []route.Route) string {
+	if gate.Path == "/" || gate.StripPath {
+		return ""
+	}
+	for _, other := range routes {
+		public := gate.Path
+		if other.StripPath {
+			public = path.Join(other.Path, gate.Path)
+		}
+		guards := func(r route.Route) bool {
+			return r.Gated() && r.Covers(public) && (r.Host == other.Host || r.Host == route.Wildcard(other.Host))
+		}
+		if other.Port == gate.Port && other.Covers(public) && !slices.ContainsFunc(routes, guards) {
+			return other.Host + public
+		}
+	}
+	return ""
+}

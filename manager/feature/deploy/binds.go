@@ -1,0 +1,80 @@
+package deploy
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/moby/moby/api/types/mount"
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/project"
+	"skein/manager/api/volume"
+	"skein/manager/store"
+)
+
+// sharedBinds returns the users of each path that a service writes data to, and that another service or replica binds, or a path in or above it.
+func sharedBinds(specs []*swarm.ServiceSpec) map[string][]*swarm.ServiceSpec {
+	specs = slices.DeleteFunc(slices.Clone(specs), func(s *swarm.ServiceSpec) bool { return !mayJoin(s) })
+	users := map[string][]*swarm.ServiceSpec{}
+	for _, writer := range specs {
+		for _, m := range writer.TaskTemplate.ContainerSpec.Mounts {
+			path := volume.DataBind(m)
+			if _, known := users[path]; known || path == "" || strings.Contains(path, "{{") {
+				continue
+			}
+			users[path] = slices.DeleteFunc(slices.Clone(specs), func(s *swarm.ServiceSpec) bool { return !sees(s, path) })
+		}
+	}
+	maps.DeleteFunc(users, func(_ string, by []*swarm.ServiceSpec) bool { return len(by) == 1 && !several(by[0]) })
+	return users
+}
+
+// sees reports whether a service binds a path, or one in or above it. The whole node, as a monitor binds it, does not count.
+func sees(s *swarm.ServiceSpec, path string) bool {
+	return slices.ContainsFunc(s.TaskTemplate.ContainerSpec.Mounts, func(m mount.Mount) bool {
+		return m.Type == mount.TypeBind && m.Source != "/" && (project.Within(m.Source, path) || project.Within(path, m.Source))
+	})
+}
+
+// bindWarnings names the shared paths whose users may run on several nodes. Those outside the project make no group: they may be a network
+// file system, which only the nodes know.
+func bindWarnings(binds map[string][]*swarm.ServiceSpec) (warnings []string) {
+	for _, path := range slices.Sorted(maps.Keys(binds)) {
+		users, first := binds[path], binds[path][0]
+		apart := func(s *swarm.ServiceSpec) bool {
+			group, constraints := s.Labels[store.LabelVolumeGroup], placementOf(s).Constraints
+			chosen := slices.ContainsFunc(constraints, func(c string) bool { return !strings.HasPrefix(c, "node.platform.") })
+			return (group == "" || group != first.Labels[store.LabelVolumeGroup]) && (!chosen || !slices.Equal(constraints, placementOf(first).Constraints))
+		}
+		if !slices.ContainsFunc(users, apart) {
+			continue
+		}
+		var names []string
+		for _, s := range users {
+			names = append(names, s.Name)
+		}
+		warnings = append(warnings, fmt.Sprintf("tasks of %.500s may not see the same files in %s, since each node has its own: to run them on one node, give them the same label %s. "+
+			"If the path is a network file system, set %s=off", strings.Join(names, ", "), path, store.LabelVolumeGroup, store.LabelVolumeHome))
+	}
+	return warnings
+}
+
+// addBinders adds the nodes where members use paths that have no record, as when their tasks have started under an earlier version.
+func (g group) addBinders(tx store.ReadTx, paths []string, homes map[string]string) {
+	for _, s := range g.members {
+		have := tx.ServiceByName(s.Name)
+		if have == nil || !slices.ContainsFunc(paths, func(path string) bool { return sees(have.Spec, path) }) {
+			continue
+		}
+		for _, t := range tx.TasksByService(have.Id) {
+			if t.NodeID != "" && t.Desired <= api.TaskRunning {
+				homes[t.NodeID] = tx.Node(t.NodeID).GetHostname()
+			}
+		}
+	}
+}
+
+func isPath(name string) bool { return strings.HasPrefix(name, "/") }

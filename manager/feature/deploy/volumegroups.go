@@ -1,0 +1,223 @@
+// This file finds the services and replicas of a Compose project that share local volumes or paths of the project, and has them run
+// on one node. Elsewhere each would get an empty one of the same name.
+
+package deploy
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/moby/moby/api/types/mount"
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	loadapi "skein/manager/api/load"
+	"skein/manager/api/project"
+	"skein/manager/api/volume"
+	"skein/manager/store"
+	"skein/manager/volumes"
+)
+
+// group is services that are connected by shared volumes, directly or through others.
+type group struct {
+	volumes []string // and paths
+	members []*swarm.ServiceSpec
+}
+
+// assignVolumeGroups labels the specs of each group. tx is the cluster before the deploy. It returns a warning for each group whose volumes are, or may
+// come to be, on several nodes. ofProject has the bound paths that belong to the project.
+func assignVolumeGroups(tx store.ReadTx, specs []*swarm.ServiceSpec, ofProject map[string]bool) (warnings []string) {
+	shared, binds := sharedVolumes(tx, specs), sharedBinds(specs)
+	for path, users := range binds {
+		if ofProject[path] {
+			shared[path] = users
+			delete(binds, path)
+		}
+	}
+	for _, g := range find(shared) {
+		why := g.wantedApart()
+		if tx.Cluster().GetFeatureLevel() < api.LevelVolumeGroups {
+			why = fmt.Sprintf("keeping them together needs feature level %d: %s", api.LevelVolumeGroups, api.LevelAdvice)
+		}
+		if why == "" {
+			nodes, grouped := g.deployed(tx)
+			if len(nodes) > 1 {
+				why = fmt.Sprintf("they have volumes on %s and %s: bring these to one node with \"skein volume mv\", and deploy again", nodes[0], nodes[1])
+				if slices.ContainsFunc(g.volumes, isPath) {
+					why += `. Of a path, copy the files yourself, and run "skein volume adopt PATH NODE"`
+				}
+			}
+			if why == "" || grouped { // new tasks of a group wait for that; other stacks run as they did
+				g.label()
+			}
+		}
+		if why != "" && len(g.members) > 1 {
+			warnings = append(warnings, fmt.Sprintf("services that name volume %s may not see the same files: %s", strings.Join(g.volumes, ", "), why))
+		}
+	}
+	return append(warnings, bindWarnings(binds)...)
+}
+
+func (g group) label() {
+	name, all := cmp.Or(g.chosenName(), g.ownName()), g.strictest()
+	for _, s := range g.members {
+		if s.Labels[store.LabelVolumeGroup] = name; len(placementOf(s).Constraints) < len(all) {
+			s.Labels[store.LabelGroupConstraints] = strings.Join(all, "\n")
+		}
+	}
+}
+
+// ownName is that of the first volume, or else of the first service: a path may be too long for a label.
+func (g group) ownName() string {
+	if isPath(g.volumes[0]) {
+		return g.members[0].Name
+	}
+	return g.volumes[0]
+}
+
+// chosenName returns the group that the user gave a member, if any.
+func (g group) chosenName() (name string) {
+	for _, s := range g.members {
+		name = cmp.Or(name, s.Labels[store.LabelVolumeGroup])
+	}
+	return name
+}
+
+// find takes the users by volume or path.
+func find(users map[string][]*swarm.ServiceSpec) (groups []group) {
+	taken, paths := map[*swarm.ServiceSpec]bool{}, map[*swarm.ServiceSpec][]string{}
+	var named, binds []string // a group keeps the name of its volume when it gets a path
+	for _, name := range slices.Sorted(maps.Keys(users)) {
+		if !isPath(name) {
+			named = append(named, name)
+			continue
+		}
+		binds = append(binds, name)
+		for _, s := range users[name] {
+			paths[s] = append(paths[s], name)
+		}
+	}
+	for _, first := range append(named, binds...) {
+		var g group
+		for next := []string{first}; len(next) > 0; next = next[1:] {
+			if users[next[0]] != nil {
+				g.volumes = append(g.volumes, next[0])
+			}
+			for _, s := range users[next[0]] {
+				if !taken[s] {
+					taken[s], g.members, next = true, append(g.members, s), slices.Concat(next, store.LocalVolumes(s), paths[s])
+				}
+			}
+			delete(users, next[0])
+		}
+		if g.members != nil {
+			groups = append(groups, g)
+		}
+	}
+	return groups
+}
+
+// sharedVolumes returns the users of each volume that a service writes to. A single one counts too, for the replicas and runs that it has or
+// may get, unless it has had a copy on each node so far.
+func sharedVolumes(tx store.ReadTx, specs []*swarm.ServiceSpec) map[string][]*swarm.ServiceSpec {
+	users, written := map[string][]*swarm.ServiceSpec{}, map[string]bool{}
+	for _, s := range specs {
+		if !mayJoin(s) {
+			continue
+		}
+		for _, v := range store.LocalVolumes(s) {
+			users[v] = append(users[v], s)
+		}
+		for _, m := range s.TaskTemplate.ContainerSpec.Mounts {
+			written[m.Source] = written[m.Source] || m.Type == mount.TypeVolume && !m.ReadOnly
+		}
+	}
+	maps.DeleteFunc(users, func(v string, by []*swarm.ServiceSpec) bool {
+		return !written[v] || strings.Contains(v, "{{") || len(by) == 1 && hasOwnCopies(tx.ServiceByName(by[0].Name), v)
+	})
+	return users
+}
+
+// mayJoin reports whether a service can be in a group.
+func mayJoin(s *swarm.ServiceSpec) bool {
+	automatic := project.ReadAsCompose(s.Labels) && s.Labels[store.LabelVolumeHome] == ""
+	return (automatic || s.Labels[store.LabelVolumeGroup] != "") && s.Mode.Global == nil && s.Mode.GlobalJob == nil
+}
+
+// hasOwnCopies reports whether a service, which may be nil, mounts a volume outside of any group.
+func hasOwnCopies(svc *store.Service, volume string) bool {
+	return svc != nil && svc.Spec.Labels[store.LabelVolumeGroup] == "" && slices.Contains(store.LocalVolumes(svc.Spec), volume)
+}
+
+// wantedApart says what in the specs asks for several nodes, if anything.
+func (g group) wantedApart() string {
+	name, all := g.chosenName(), g.strictest()
+	for _, s := range g.members {
+		if cmp.Or(s.Labels[store.LabelVolumeGroup], name) != name {
+			return "their labels " + store.LabelVolumeGroup + " differ: give them the same"
+		}
+		p := placementOf(s)
+		if slices.ContainsFunc(p.Constraints, func(c string) bool { return !slices.Contains(all, c) }) {
+			return "their constraints differ: give them the same, or use NFS"
+		}
+		hostPort := s.EndpointSpec != nil && slices.ContainsFunc(s.EndpointSpec.Ports, func(p swarm.PortConfig) bool {
+			return p.PublishMode == swarm.PortConfigPublishModeHost && p.PublishedPort != 0
+		})
+		if several(s) && (p.MaxReplicas > 0 || len(p.Preferences) > 0 || hostPort) {
+			return "the placement or a port of " + s.Name + " spreads its replicas: remove that, or use NFS"
+		}
+	}
+	return ""
+}
+
+// deployed returns the host names of the nodes where the members' volumes live, and whether a member is in a group already.
+func (g group) deployed(tx store.ReadTx) (nodes []string, grouped bool) {
+	catalog, wanted, homes := volumes.Open(tx, nil), map[string]bool{}, map[string]string{}
+	paths := slices.DeleteFunc(slices.Clone(g.volumes), func(name string) bool { return !isPath(name) })
+	for _, s := range g.members {
+		for _, v := range append(store.LocalVolumes(s), paths...) {
+			copies := catalog.Shared(v)
+			for _, cp := range copies {
+				if cp.State != volume.Conflict { // a person will keep one of these
+					homes[cp.Node] = cp.Hostname
+				}
+			}
+			wanted[v] = len(copies) == 0 // until its first task starts, a volume has a home and no record
+		}
+	}
+	for _, s := range g.members {
+		if have := tx.ServiceByName(s.Name); have != nil {
+			grouped = grouped || have.Spec.Labels[store.LabelVolumeGroup] != ""
+			tx.EachVolumeHome(have.Id, func(_ uint64, volume, node string) {
+				if wanted[volume] {
+					homes[node] = tx.Node(node).GetHostname()
+				}
+			})
+		}
+	}
+	g.addBinders(tx, slices.DeleteFunc(paths, func(path string) bool { return !wanted[path] }), homes)
+	return slices.Sorted(maps.Values(homes)), grouped || g.chosenName() != ""
+}
+
+// strictest returns the longest of the members' constraints.
+func (g group) strictest() (all []string) {
+	for _, s := range g.members {
+		if own := placementOf(s).Constraints; len(own) > len(all) {
+			all = own
+		}
+	}
+	return all
+}
+
+// several reports whether a service may have more than one replica.
+func several(s *swarm.ServiceSpec) bool {
+	r := s.Mode.Replicated
+	return loadapi.Autoscaled(s) || r != nil && r.Replicas != nil && *r.Replicas > 1
+}
+
+func placementOf(s *swarm.ServiceSpec) swarm.Placement {
+	return *cmp.Or(s.TaskTemplate.Placement, &swarm.Placement{})
+}

@@ -1,0 +1,219 @@
+// This file says which tasks would be replaced on another node if the daemon of theirs stayed away, and after what time their own node
+// shall end them then, so that they do not run twice for long.
+//
+// It errs on the side of running twice: what may have no other place runs on. One value serves a term; not safe for concurrent use.
+
+package orchestrator
+
+import (
+	"encoding/json"
+	"maps"
+	"time"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/load"
+	"skein/manager/placement"
+	"skein/manager/store"
+	"skein/scheduler"
+)
+
+// LabelEndAfter is a label of services, nodes and the cluster, the first that is set counts: a duration, or Off.
+const (
+	LabelEndAfter = "skein.node.end-after"
+	EndAfterOff   = "off"
+)
+
+// defaultEndAfter leaves people a day to see that all daemons of a cluster are gone, with a bad setting say: then nobody replaces what ends.
+const defaultEndAfter = 24 * time.Hour
+
+// ValidEndAfter reports whether the label can have a value.
+func ValidEndAfter(value string) bool {
+	d, err := time.ParseDuration(value)
+	return value == EndAfterOff || err == nil && d >= time.Second
+}
+
+// options are what the labels of a service, a node or the cluster say; nil: nothing.
+type options struct{ endAfter, downGrace *time.Duration }
+
+func optionsOf(labels map[string]string) (o options) {
+	if v := labels[LabelEndAfter]; ValidEndAfter(v) {
+		d, _ := time.ParseDuration(v) // 0 for Off
+		o.endAfter = &d
+	}
+	if d, err := time.ParseDuration(labels[LabelDownGrace]); err == nil && d >= 0 {
+		o.downGrace = &d
+	}
+	return o
+}
+
+func (o options) equal(p options) bool {
+	same := func(a, b *time.Duration) bool { return a == b || a != nil && b != nil && *a == *b }
+	return same(o.endAfter, p.endAfter) && same(o.downGrace, p.downGrace)
+}
+
+type node struct {
+	rec  *store.Node
+	opts options
+	is   scheduler.Node
+}
+
+func nodeOf(rec *store.Node) node {
+	return node{rec: rec, opts: optionsOf(rec.Labels), is: placement.NodeOf(rec)}
+}
+
+type revisionKey struct {
+	service string
+	number  uint64
+}
+
+type revision struct {
+	opts      options // of the service as it is now
+	elsewhere bool    // there are nodes enough for its tasks without one of them
+}
+
+// EndRules are made from the nodes, services and cluster of the last Refresh.
+type EndRules struct {
+	nodes     map[string]node
+	ready     []*scheduler.Node
+	cluster   options
+	led       bool // also without any one of the managers
+	revisions map[revisionKey]revision
+}
+
+// NewEndRules returns rules by which every task runs on, until Refresh.
+func NewEndRules() *EndRules { return &EndRules{revisions: map[revisionKey]revision{}} }
+
+// Refresh looks at the cluster anew and reports whether EndAfter may answer otherwise than before.
+func (r *EndRules) Refresh(tx store.ReadTx) (changed bool) {
+	was := *r
+	r.nodes, r.ready, r.revisions = make(map[string]node, len(was.nodes)), nil, make(map[revisionKey]revision, len(was.revisions))
+	managers, ready := 0, 0
+	for _, rec := range tx.Nodes() {
+		n, known := was.nodes[rec.Id]
+		if n.rec != rec {
+			now := nodeOf(rec)
+			changed = changed || known && (!now.opts.equal(n.opts) || now.is.Role != n.is.Role)
+			n = now
+		}
+		r.nodes[rec.Id] = n
+		if n.is.State == scheduler.Ready {
+			r.ready = append(r.ready, &n.is)
+		}
+		if n.is.Role == api.RoleManager {
+			managers++
+			if s := n.is.State; s != scheduler.Down && s != scheduler.Unknown {
+				ready++
+			}
+		}
+	}
+	r.led = 2*(ready-1) > managers
+	var spec swarm.Spec
+	if c := tx.Cluster(); c == nil || json.Unmarshal(c.SpecJson, &spec) != nil {
+		spec = swarm.Spec{}
+	}
+	r.cluster = optionsOf(spec.Labels)
+	for key := range was.revisions {
+		r.revision(tx, key)
+	}
+	return changed || r.led != was.led || !r.cluster.equal(was.cluster) ||
+		!maps.EqualFunc(r.revisions, was.revisions, func(a, b revision) bool { return a.elsewhere == b.elsewhere && a.opts.equal(b.opts) })
+}
+
+// EndAfter is how long a task outlives the daemon of its node; 0: for ever. Volumes are its node's to know.
+func (r *EndRules) EndAfter(tx store.ReadTx, t *store.Task) time.Duration {
+	if t.Slot == 0 || t.NodeID == "" || r.nodes == nil {
+		return 0
+	}
+	n, known := r.nodes[t.NodeID]
+	if !known { // it joined since
+		rec := tx.Node(t.NodeID)
+		if rec == nil {
+			return 0
+		}
+		n = nodeOf(rec)
+		r.nodes[t.NodeID] = n
+	}
+	if n.is.Role == api.RoleManager && !r.led {
+		return 0
+	}
+	rev := r.revision(tx, revisionKey{t.ServiceID, t.Revision})
+	if !rev.elsewhere {
+		return 0
+	}
+	end, grace := defaultEndAfter, time.Duration(0)
+	for _, o := range []options{r.cluster, n.opts, rev.opts} { // the last counts
+		if o.endAfter != nil {
+			end = *o.endAfter
+		}
+		if o.downGrace != nil {
+			grace = *o.downGrace
+		}
+	}
+	if end == 0 {
+		return 0
+	}
+	return end + grace // until then it is not replaced
+}
+
+// revision returns what is known of a revision, and finds it out when it is asked for first.
+func (r *EndRules) revision(tx store.ReadTx, key revisionKey) revision {
+	if known, ok := r.revisions[key]; ok {
+		return known
+	}
+	svc := tx.Service(key.service)
+	if svc == nil || svc.Revs[key.number] == nil {
+		return revision{}
+	}
+	made := revision{opts: optionsOf(svc.Spec.Labels), elsewhere: svc.Spec.Labels[store.LabelVolumeGroup] == "" && r.placeable(svc.Revs[key.number])}
+	r.revisions[key] = made
+	return made
+}
+
+// placeable reports whether tasks are replaced, and have nodes enough without one of them. Whether there is room on those is not looked at.
+func (r *EndRules) placeable(spec *swarm.ServiceSpec) bool {
+	if p := spec.TaskTemplate.RestartPolicy; p != nil && p.Condition == swarm.RestartPolicyConditionNone {
+		return false
+	}
+	req, err := placement.RequirementsOf(spec)
+	if err != nil {
+		return false
+	}
+	need, perNode := 2, req.MaxPerNode
+	if len(req.Ports) > 0 { // each node has a port once
+		perNode = 1
+	}
+	if m := spec.Mode.Replicated; perNode > 0 && m != nil && m.Replicas != nil {
+		replicas := int(min(*m.Replicas, 1<<30))
+		if load.Autoscaled(spec) {
+			_, replicas = load.Bounds(spec)
+		}
+		need = max(need, (replicas+perNode-1)/perNode+1)
+	}
+	for _, n := range r.ready {
+		if req.MatchesAll(n) && holds(n, req) {
+			if need--; need == 0 {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// holds reports whether an empty node would have what a task reserves.
+func holds(n *scheduler.Node, req *scheduler.Requirements) bool {
+	if req.Reserve.NanoCPUs > n.Total.NanoCPUs || req.Reserve.MemoryBytes > n.Total.MemoryBytes {
+		return false
+	}
+	for _, want := range req.Generic {
+		has := false
+		for _, c := range n.Generic {
+			has = has || c.Kind == want.Kind && c.N >= want.N
+		}
+		if !has {
+			return false
+		}
+	}
+	return true
+}
