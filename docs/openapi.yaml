@@ -6,7 +6,7 @@ components:
       content:
         application/json:
           schema:
-            $ref: '#/components/schemas/common.ErrorResponse'
+            $ref: '#/components/schemas/endpoint.Failure'
       description: An error. The status tells its kind.
   schemas:
     account.NewToken:
@@ -394,6 +394,31 @@ components:
         State:
           type: string
       type: object
+    checkup.Answer:
+      description: Answer explains one object.
+      properties:
+        Decisions:
+          description: the last that the cluster took about a service
+          items:
+            $ref: '#/components/schemas/api.Decision'
+          type:
+            - array
+            - "null"
+        Findings:
+          description: problems first
+          items:
+            $ref: '#/components/schemas/checkup.Finding'
+          type:
+            - array
+            - "null"
+        Kind:
+          description: '"service", "task", "node"; "cluster" if that cannot answer'
+          type: string
+        Name:
+          type: string
+        State:
+          type: string
+      type: object
     checkup.Disk:
       description: Disk is the file system of one of the daemon's directories.
       properties:
@@ -408,6 +433,73 @@ components:
         Reserve:
           description: free bytes below which a manager takes no writes
           type: integer
+      type: object
+    checkup.Examination:
+      description: Examination is what "skein doctor" has found.
+      properties:
+        Bundle:
+          description: Bundle describes the cluster for someone who helps, if that was asked for.
+        Findings:
+          description: problems first
+          items:
+            $ref: '#/components/schemas/checkup.Finding'
+          type:
+            - array
+            - "null"
+      type: object
+    checkup.Finding:
+      description: Finding is one cause.
+      properties:
+        Cause:
+          type: string
+        Check:
+          description: such as "out-of-memory"
+          type: string
+        Details:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Fix:
+          $ref: '#/components/schemas/checkup.Fix'
+        Logs:
+          description: the last lines of a task
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Object:
+          description: such as "service web"
+          type: string
+        Severity:
+          type: string
+      type: object
+    checkup.Fix:
+      description: Fix is what to do about a finding.
+      properties:
+        Command:
+          description: for a POSIX shell
+          type: string
+        Done:
+          description: Done is set by whoever has sent that POST and no longer gets the finding.
+          type: boolean
+        Needs:
+          description: variables in Command that a person must set
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Node:
+          description: 'the machine on which root runs it; empty: where the question was asked'
+          type: string
+        Note:
+          type: string
+        Safe:
+          description: Safe is a path of the API. A POST to it does what Command does, and neither restarts a task nor loses data.
+          type: string
       type: object
     checkup.Member:
       description: Member is a node's view of its cluster.
@@ -506,11 +598,6 @@ components:
           type: integer
         Total:
           type: integer
-      type: object
-    common.ErrorResponse:
-      properties:
-        message:
-          type: string
       type: object
     cronjob.Job:
       description: Job is a cron job with its runs, the oldest first. In a list it has only the last.
@@ -643,6 +730,14 @@ components:
         Username:
           type: string
       type: object
+    endpoint.Failure:
+      description: Failure is the body of an error, on Docker's routes too.
+      properties:
+        message:
+          type: string
+        reason:
+          $ref: '#/components/schemas/reason.Reason'
+      type: object
     endpoint.File:
       description: File is of any type.
       properties:
@@ -752,6 +847,8 @@ components:
           type: boolean
         Object:
           type: string
+        Reason:
+          $ref: '#/components/schemas/reason.Reason'
         State:
           type: string
         Table:
@@ -1461,6 +1558,23 @@ components:
             - array
             - "null"
       type: object
+    project.Check:
+      description: 'Check asks what the managers would refuse of services and networks, each by itself. It changes nothing, and needs neither images nor secrets: a client asks it before it builds. The keys are the client''s own.'
+      properties:
+        Networks:
+          additionalProperties:
+            $ref: '#/components/schemas/network.CreateRequest'
+          type:
+            - object
+            - "null"
+        Services:
+          additionalProperties:
+            $ref: '#/components/schemas/swarm.ServiceSpec'
+          description: secrets and configs are named, without ids
+          type:
+            - object
+            - "null"
+      type: object
     project.Deploy:
       description: Deploy is one attempt to change a stack, and a revision in its history.
       properties:
@@ -1681,6 +1795,22 @@ components:
           description: Timeout bounds the deploy. Without one it fails after ten minutes without progress.
           format: nanoseconds
           type: integer
+      type: object
+    project.Refusals:
+      description: 'Refusals answers a Check: the reason, by the key of each object that would be refused.'
+      properties:
+        Networks:
+          additionalProperties:
+            type: string
+          type:
+            - object
+            - "null"
+        Services:
+          additionalProperties:
+            type: string
+          type:
+            - object
+            - "null"
       type: object
     project.Rollback:
       description: Rollback asks for an earlier revision of a stack. Hooks and other jobs do not run.
@@ -3857,6 +3987,33 @@ paths:
       x-answered-by: the leader
       x-audited: true
       x-right: deploy; the grants of what the stack returns to
+  /skein/doctor:
+    get:
+      description: Checks the node and, on a manager, the cluster. `offline=true` asks no registry, `bundle=true` adds a report.
+      operationId: Doctor
+      parameters:
+        - in: query
+          name: offline
+          schema:
+            type: string
+        - in: query
+          name: bundle
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/checkup.Examination'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Monitoring
+      x-answered-by: the node
+      x-audited: false
+      x-right: any
   /skein/drains/{id}/plan:
     post:
       description: Tells what draining a node would change.
@@ -4909,6 +5066,36 @@ paths:
       x-answered-by: the leader
       x-audited: true
       x-right: deploy; the project's grants
+  /skein/stacks/{id}/check:
+    post:
+      description: Tells what the managers would refuse of services and networks. It does not look at the cluster's state.
+      operationId: CheckStack
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/project.Check'
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/project.Refusals'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Stacks and deploys
+      x-answered-by: the leader
+      x-audited: false
+      x-right: deploy
   /skein/stacks/{id}/diff:
     get:
       description: Compares two revisions. `to` defaults to the newest, `from` to the one before it.
@@ -5570,6 +5757,29 @@ paths:
       tags:
         - Users and tokens
       x-answered-by: a manager
+      x-audited: false
+      x-right: any
+  /skein/why:
+    get:
+      description: Explains a service, node or task from what the caller may read. `name` may begin with its kind and a slash.
+      operationId: Why
+      parameters:
+        - in: query
+          name: name
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/checkup.Answer'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Monitoring
+      x-answered-by: the node
       x-audited: false
       x-right: any
 security:

@@ -115,6 +115,20 @@ func TestDocuments(t *testing.T) {
 	}
 }
 
+func TestArchitectureShowsEveryFolder(t *testing.T) {
+	page, err := os.ReadFile("../../docs/architecture.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, p := range load(t) {
+		parts := strings.Split(p.ImportPath, "/")[1:]
+		folder := path.Join(parts[:min(len(parts), 2)]...)
+		if parts[0] != "test" && !strings.Contains(string(page), "`"+folder+"`") {
+			t.Errorf("docs/architecture.md lacks %s", folder)
+		}
+	}
+}
+
 func TestFaults(t *testing.T) {
 	there := []string{"docs/limits.md", "overlay/dns", "overlay/dns/server.go", "overlay/config.go", "TestMesh"}
 	for _, c := range []struct {
