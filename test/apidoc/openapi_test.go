@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/moby/moby/api/types/common"
 	"github.com/moby/moby/api/types/jsonstream"
 	"go.yaml.in/yaml/v3"
 
@@ -27,7 +28,8 @@ func TestOpenAPIIsCurrent(t *testing.T) {
 		}
 		paths[path][strings.ToLower(r.Method)] = s.operation(r)
 	}
-	failure := object{"description": "An error. The status tells its kind.", "content": s.content(reflect.TypeFor[endpoint.Failure]())}
+	failure := object{"description": "An error. The status tells its kind.", "content": s.content(reflect.TypeFor[common.ErrorResponse]()),
+		"headers": object{endpoint.ReasonHeader: object{"description": "The cause for programs: JSON with `Code`, escaped like a query.", "schema": object{"type": "string"}}}}
 	text := bytes.NewBufferString("# Generated from manager/api/endpoint by: go test ./test/apidoc -update\nopenapi: 3.1.0\n")
 	enc := yaml.NewEncoder(text)
 	enc.SetIndent(2)

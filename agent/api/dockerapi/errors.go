@@ -10,8 +10,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"skein/manager/api"
-	"skein/manager/api/endpoint"
-	"skein/runtime/reason"
 )
 
 // ErrNotModified says that a container already is as asked: started, or stopped. Docker's 304.
@@ -40,16 +38,6 @@ func statusOf(err error) (int, string) {
 	}
 	text := strings.Replace(err.Error(), g.Error(), g.GRPCStatus().Message(), 1)
 	return fromKind(api.FromGRPC(g)), sequenceLast(text)
-}
-
-// failureOf is the status and the body for an error.
-func failureOf(err error) (int, endpoint.Failure) {
-	code, text := statusOf(err)
-	why := api.ReasonOf(err)
-	if why.Code == reason.Other {
-		why = reason.Reason{}
-	}
-	return code, endpoint.Failure{Message: text, Reason: why}
 }
 
 // sequenceLast moves Docker's words for a stale version to the end of the text, where clients look before they retry.

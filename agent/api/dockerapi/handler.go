@@ -184,7 +184,7 @@ func (h *handlers) fail(w http.ResponseWriter, r *http.Request, err error) {
 		}
 		panic(http.ErrAbortHandler)
 	}
-	code, failure := failureOf(err)
+	code, _ := statusOf(err)
 	if code == http.StatusNotModified {
 		w.WriteHeader(code)
 		return
@@ -196,7 +196,7 @@ func (h *handlers) fail(w http.ResponseWriter, r *http.Request, err error) {
 		}
 		h.Logger.Log(r.Context(), level, "api request failed", "method", r.Method, "path", r.URL.Path, "status", code, "err", err)
 	}
-	_ = writeJSON(w, code, failure)
+	WriteError(w, err)
 }
 
 // recover keeps one broken request from ending the daemon.

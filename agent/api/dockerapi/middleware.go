@@ -10,8 +10,12 @@ import (
 
 	"skein/agent/api/dockerapi/conns"
 
+	"github.com/moby/moby/api/types/common"
 	"github.com/moby/moby/api/types/jsonstream"
 	"github.com/moby/moby/api/types/registry"
+
+	"skein/manager/api"
+	"skein/manager/api/endpoint"
 )
 
 // What handlers in front of this API, and beside it, need to answer as it does.
@@ -54,8 +58,9 @@ func Pull(w http.ResponseWriter, r *http.Request, pull func(*registry.AuthConfig
 
 // WriteError answers with the status of an error's kind, and its text.
 func WriteError(w http.ResponseWriter, err error) {
-	code, failure := failureOf(err)
-	_ = writeJSON(w, code, failure)
+	code, text := statusOf(err)
+	endpoint.SetReason(w.Header(), api.ReasonOf(err))
+	_ = writeJSON(w, code, common.ErrorResponse{Message: text})
 }
 
 // Upstream is a hijacked connection to another daemon.

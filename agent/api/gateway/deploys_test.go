@@ -15,6 +15,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/runtime/errkind"
+	"skein/runtime/reason"
 )
 
 func TestRecognizesStackDeploy(t *testing.T) {
@@ -47,7 +48,7 @@ func (strictLeader) Write(_ context.Context, r *api.FeatureRequest, _ ...grpc.Ca
 	query, _ := url.ParseQuery(r.Query)
 	for _, image := range []string{"a", "b"} {
 		if !slices.Contains(query[project.QueryVerified], image) {
-			return nil, errkind.Denied("image %s: the policy wants a signature", image)
+			return nil, reason.ImageRefused.About(image).Mark(errkind.Denied("the policy wants a signature"))
 		}
 	}
 	return &api.FeatureReply{}, nil

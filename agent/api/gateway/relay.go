@@ -24,7 +24,8 @@ const (
 var (
 	requestHeaders = []string{"Accept", "Accept-Encoding", "Content-Type", "Content-Encoding", "User-Agent"}
 	upgradeHeaders = []string{"Connection", "Upgrade", "Origin", "Sec-Websocket-Key", "Sec-Websocket-Version", "Sec-Websocket-Protocol", "Sec-Websocket-Accept"}
-	answerHeaders  = []string{"Api-Version", "Content-Type", "Content-Encoding", "Docker-Experimental", "Ostype", "Server", "X-Docker-Container-Path-Stat"}
+	answerHeaders  = []string{"Api-Version", "Content-Type", "Content-Encoding", "Docker-Experimental", "Ostype", "Server", "X-Docker-Container-Path-Stat",
+		endpoint.ReasonHeader}
 )
 
 // relay sends the request over a connection of its own, and passes the answer on as it comes. httputil.ReverseProxy does not fit:

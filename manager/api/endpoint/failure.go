@@ -5,9 +5,11 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
+	"net/url"
 
 	"github.com/containerd/errdefs"
 	"github.com/containerd/errdefs/pkg/errhttp"
+	"github.com/moby/moby/api/types/common"
 
 	"skein/runtime/errkind"
 	"skein/runtime/reason"
@@ -15,20 +17,24 @@ import (
 
 const maxFailure = 1 << 20
 
-// Failure is the body of an error, on Docker's routes too.
-type Failure struct {
-	Message string        `json:"message"`
-	Reason  reason.Reason `json:"reason,omitzero"`
+// ReasonHeader has the reason of an error, as JSON that is escaped like a query. The body stays as Docker's.
+const ReasonHeader = "Skein-Reason"
+
+// SetReason puts the reason of an error into the header of its answer.
+func SetReason(h http.Header, why reason.Reason) {
+	why.Code = cmp.Or(why.Code, reason.Other) // without any, the other side would read the text
+	h.Set(ReasonHeader, url.QueryEscape(why.Encode()))
 }
 
 // ReadFailure returns the error that an answer tells, with its kind and reason, and closes the answer.
 func ReadFailure(resp *http.Response) error {
 	defer resp.Body.Close()
-	var f Failure
+	var f common.ErrorResponse
 	_ = json.NewDecoder(io.LimitReader(resp.Body, maxFailure)).Decode(&f) // else the status speaks
 	kind := errhttp.ToNative(resp.StatusCode)
 	if resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusForbidden {
 		kind = errdefs.ErrPermissionDenied
 	}
-	return reason.Received(errkind.New(kind, "%s", cmp.Or(f.Message, resp.Status)), f.Reason)
+	why, _ := url.QueryUnescape(resp.Header.Get(ReasonHeader))
+	return reason.Received(errkind.New(kind, "%s", cmp.Or(f.Message, resp.Status)), reason.Decode(why))
 }

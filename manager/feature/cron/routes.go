@@ -3,6 +3,7 @@ package cron
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"strconv"
 	"time"
@@ -87,7 +88,7 @@ func (s server) inspect(ctx context.Context, r feature.Request) (answer cronjob.
 	}
 	ctx, cancel := context.WithTimeout(ctx, maxWait)
 	defer cancel()
-	_ = feature.Await(ctx, s.store, func(tx store.ReadTx) bool {
+	ended := feature.Await(ctx, s.store, func(tx store.ReadTx) bool {
 		var j *job
 		if j, err = find(tx, r.Ref); err != nil {
 			return true
@@ -95,6 +96,9 @@ func (s server) inspect(ctx context.Context, r feature.Request) (answer cronjob.
 		answer = j.describe()
 		return !slices.ContainsFunc(j.Runs, func(r cronjob.Run) bool { return r.Number == number && !r.Done() })
 	}, store.KindDocument)
+	if ended != nil && !errors.Is(ended, ctx.Err()) { // a run that goes on is an answer too
+		return cronjob.Job{}, ended
+	}
 	return answer, err
 }
 

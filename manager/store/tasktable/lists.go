@@ -15,7 +15,7 @@ type taskLists struct {
 	nodes    names[nodeTasks]
 }
 
-// names gives texts numbers, from 1, with a value each.
+// names gives texts numbers, from 1, with a value each. It has no methods: each package that names a task would compile them again.
 type names[V any] struct {
 	number map[string]uint32
 	id     []string // by number
@@ -52,8 +52,8 @@ func newNames[V any]() names[V] {
 	return names[V]{number: map[string]uint32{}, id: []string{""}, val: make([]V, 1)}
 }
 
-// of gives a text its number.
-func (x *names[V]) of(id string) uint32 {
+// numberOf gives a text its number.
+func numberOf[V any](x *names[V], id string) uint32 {
 	if n := x.number[id]; n != 0 {
 		return n
 	}
@@ -71,8 +71,8 @@ func (x *names[V]) of(id string) uint32 {
 	return n
 }
 
-// drop frees the numbers that are unused.
-func (x *names[V]) drop(unused func(*V) bool) {
+// dropUnused frees the numbers that are unused.
+func dropUnused[V any](x *names[V], unused func(*V) bool) {
 	for _, n := range x.empty {
 		if id := x.id[n]; id != "" && unused(&x.val[n]) {
 			delete(x.number, id)
@@ -83,19 +83,19 @@ func (x *names[V]) drop(unused func(*V) bool) {
 	x.empty = x.empty[:0]
 }
 
-func (l *taskLists) service(id string) uint32 { return l.services.of(id) }
+func (l *taskLists) service(id string) uint32 { return numberOf(&l.services, id) }
 
 func (l *taskLists) node(id string) uint32 {
 	if id == "" {
 		return 0
 	}
-	return l.nodes.of(id)
+	return numberOf(&l.nodes, id)
 }
 
 // settle forgets services and nodes without tasks.
 func (l *taskLists) settle() {
-	l.services.drop(func(v *serviceTasks) bool { return v.n == 0 })
-	l.nodes.drop(func(v *nodeTasks) bool { return len(v.rows) == 0 })
+	dropUnused(&l.services, func(v *serviceTasks) bool { return v.n == 0 })
+	dropUnused(&l.nodes, func(v *nodeTasks) bool { return len(v.rows) == 0 })
 }
 
 func (l *taskLists) addToNode(node uint32, id Row) (at uint32) {
