@@ -47,7 +47,7 @@ func TestOneNetworkIsDescribed(t *testing.T) {
 }
 
 // hangingExecs print a word and never end.
-type hangingExecs struct{ execs.Supervisor }
+type hangingExecs struct{ runtime.Supervisor }
 
 func (hangingExecs) Exec(context.Context, string, runtime.Process) (int, error) { return 1, nil }
 

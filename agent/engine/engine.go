@@ -37,7 +37,6 @@ import (
 	"skein/agent/engine/volumeservice"
 	"skein/agent/statefile"
 	"skein/agent/volumes"
-	"skein/overlay"
 	"skein/runtime"
 	"skein/runtime/image"
 	"skein/runtime/logs"
@@ -49,11 +48,8 @@ const positionFile = "last-event"
 // Network is what the engine needs of the overlay driver.
 type Network interface {
 	localnet.Driver
-	Set(ctx context.Context, c overlay.Config) (overlay.Applied, error)
-	AddSandbox(ctx context.Context, s overlay.Sandbox) (nsPath string, err error)
-	RemoveSandbox(ctx context.Context, id string) error
+	networking.Driver
 	Sandboxes() ([]string, error)
-	SandboxPath(id string) string
 }
 
 // Config of an engine. All members are required but Labels, Generic, CDIDirs, PluginDirs and MountPoints.

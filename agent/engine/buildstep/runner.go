@@ -28,23 +28,15 @@ import (
 // defaultHostname is what steps find in the field's builders, too.
 const defaultHostname = "buildkitsandbox"
 
-// Containers prepares the network, files and configuration of a step's container.
-type Containers interface {
-	Prepare(ctx context.Context, c transient.Container) (runtime.Config, error)
-	Process(c transient.Container, id string) (runtime.Process, error)
-	Release(ctx context.Context, c transient.Container) error
-	Events(ctx context.Context) (<-chan runtime.Event, error)
-}
-
 // Runner is a build.Runner.
 type Runner struct {
-	containers Containers
+	containers *transient.Preparer
 	supervisor runtime.Supervisor
 	log        *slog.Logger
 }
 
 // New returns a Runner for an engine that is Ready by the time of the first step.
-func New(containers Containers, s runtime.Supervisor, log *slog.Logger) *Runner {
+func New(containers *transient.Preparer, s runtime.Supervisor, log *slog.Logger) *Runner {
 	return &Runner{containers: containers, supervisor: s, log: log}
 }
 

@@ -15,28 +15,13 @@ import (
 	"skein/agent"
 	"skein/agent/engine/containers"
 	"skein/agent/engine/localnet"
-	"skein/agent/engine/record"
 	"skein/manager/api"
-	"skein/overlay"
 )
-
-// Containers is the table of the node's containers.
-type Containers interface {
-	All() []*containers.Entry
-}
-
-// Local is the node's single-host networks.
-type Local interface {
-	Find(ref string) (*localnet.Network, error)
-	Has(ref string) bool
-	OnGatewayBridge(sb overlay.Sandbox) bool
-	PublishByBridge(ctx context.Context, r record.Container, sb *overlay.Sandbox) error
-}
 
 // Config is what New needs. All members are required.
 type Config struct {
-	Containers Containers
-	Local      Local
+	Containers *containers.Table
+	Local      *localnet.Networks
 	Logger     *slog.Logger
 }
 

@@ -15,6 +15,7 @@ import (
 	"skein/agent/api/dockerapi"
 	"skein/agent/engine/accounts"
 	"skein/agent/engine/containers"
+	"skein/agent/engine/eventbus"
 	"skein/agent/engine/files"
 	"skein/agent/engine/record"
 	"skein/agent/engine/spec"
@@ -22,44 +23,16 @@ import (
 	"skein/manager/api"
 	"skein/runtime"
 	"skein/runtime/errkind"
+	"skein/runtime/image"
 )
-
-// Containers is the table of the node's containers.
-type Containers interface {
-	ByID(id string) *containers.Entry
-	Find(ref string) (*containers.Entry, error)
-}
-
-// Events publishes events.
-type Events interface {
-	EmitContainer(r record.Container, action events.Action, extra map[string]string)
-}
-
-// Images is the image store.
-type Images interface {
-	Mounts(ctx context.Context, key string) ([]runtime.Mount, error)
-}
-
-// Streams connects a client to a process.
-type Streams interface {
-	AttachProcess(ctx context.Context, id, execID string, tty bool, keys string, st runtime.Streams) (detached bool, err error)
-}
-
-// Supervisor is the parent of the containers' processes.
-type Supervisor interface {
-	Attach(ctx context.Context, id, execID string, s runtime.Streams) error
-	Exec(ctx context.Context, id string, p runtime.Process) (pid int, err error)
-	Resize(ctx context.Context, id, execID string, rows, cols uint16) error
-	SignalExec(ctx context.Context, id, execID string, sig int) error
-}
 
 // Config is what New needs. All members are required.
 type Config struct {
-	Containers Containers
-	Events     Events
-	Images     Images
-	Streams    Streams
-	Supervisor Supervisor
+	Containers *containers.Table
+	Events     *eventbus.Bus
+	Images     image.Store
+	Streams    *streams.Service
+	Supervisor runtime.Supervisor
 }
 
 // Runner runs execs and keeps their state in memory until their container is removed.

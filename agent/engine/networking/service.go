@@ -8,37 +8,12 @@ import (
 	"context"
 	"log/slog"
 
-	"github.com/moby/moby/api/types/events"
-	"github.com/moby/moby/api/types/network"
-
-	"skein/agent"
+	"skein/agent/engine/clusternet"
 	"skein/agent/engine/containers"
+	"skein/agent/engine/eventbus"
 	"skein/agent/engine/localnet"
-	"skein/agent/engine/record"
-	"skein/manager/api"
 	"skein/overlay"
 )
-
-// Attachments provides endpoints on cluster networks.
-type Attachments interface {
-	Allocate(ctx context.Context, next record.Container, sb *overlay.Sandbox, nets map[string]*network.EndpointSettings) error
-	Changed()
-	Find(ctx context.Context, ref string) (*network.Inspect, error)
-	List(keep func(id, name string) bool) []network.Inspect
-	NoteTables(t agent.Tables)
-	Reassigned(ctx context.Context, old record.Container, rec *api.AttachmentRecord) (next record.Container, changed bool, err error)
-	Recorded(id string)
-	ResolveEndpoint(ref string, s *network.EndpointSettings) (string, *network.EndpointSettings, error)
-}
-
-// Containers is the table of the node's containers.
-type Containers interface {
-	Acquire(ref string) (*containers.Entry, error)
-	All() []*containers.Entry
-	ByID(id string) *containers.Entry
-	Dir(id string) string
-	Find(ref string) (*containers.Entry, error)
-}
 
 // Driver programs networks and network namespaces in the kernel.
 type Driver interface {
@@ -48,17 +23,12 @@ type Driver interface {
 	Set(ctx context.Context, c overlay.Config) (overlay.Applied, error)
 }
 
-// Events publishes events.
-type Events interface {
-	EmitEndpoint(l *localnet.Network, containerID string, action events.Action)
-}
-
 // Config is what New needs. All members are required.
 type Config struct {
-	Attachments Attachments
-	Containers  Containers
+	Attachments *clusternet.Attachments
+	Containers  *containers.Table
 	Driver      Driver
-	Events      Events
+	Events      *eventbus.Bus
 	Logger      *slog.Logger
 	Local       *localnet.Networks
 	// Clean releases what the last run of an ended container holds.

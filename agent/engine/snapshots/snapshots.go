@@ -23,14 +23,6 @@ import (
 	"skein/runtime/rootfs"
 )
 
-// Store is the part of the image store that has snapshots.
-type Store interface {
-	Get(ctx context.Context, ref string) (image.Image, error)
-	Prepare(ctx context.Context, key string, img image.Image) ([]runtime.Mount, error)
-	Mounts(ctx context.Context, key string) ([]runtime.Mount, error)
-	RemoveSnapshot(ctx context.Context, key string) error
-}
-
 const mountInfix = "-mount-"
 
 func mountKey(id string, i int) string { return id + mountInfix + strconv.Itoa(i) }
@@ -42,7 +34,7 @@ func Owner(key string) string {
 }
 
 // Create makes the snapshots that cannot wait for the container's first start. After an error the caller calls Remove.
-func Create(ctx context.Context, s Store, r record.Container, img image.Image) error {
+func Create(ctx context.Context, s image.Store, r record.Container, img image.Image) error {
 	for i, m := range spec.ImageMounts(r.HostConfig) {
 		mounted, err := s.Get(ctx, m.Source)
 		if cerrdefs.IsNotFound(err) { // on "not found" clients would pull the container's own image
@@ -80,7 +72,7 @@ func writableDir(m runtime.Mount) string {
 }
 
 // Remove deletes all snapshots of a container.
-func Remove(ctx context.Context, s Store, r record.Container) error {
+func Remove(ctx context.Context, s image.Store, r record.Container) error {
 	err := s.RemoveSnapshot(ctx, r.ID)
 	for i := range spec.ImageMounts(r.HostConfig) {
 		err = errors.Join(err, s.RemoveSnapshot(ctx, mountKey(r.ID, i)))
@@ -99,7 +91,7 @@ func (t Trees) Close() {
 }
 
 // Open mounts the container's images, in the order of spec.ImageMounts.
-func Open(ctx context.Context, s Store, r record.Container) (Trees, error) {
+func Open(ctx context.Context, s image.Store, r record.Container) (Trees, error) {
 	var trees Trees
 	for i, m := range spec.ImageMounts(r.HostConfig) {
 		fd, err := open(ctx, s, mountKey(r.ID, i), m)
@@ -112,7 +104,7 @@ func Open(ctx context.Context, s Store, r record.Container) (Trees, error) {
 	return trees, nil
 }
 
-func open(ctx context.Context, s Store, key string, m mount.Mount) (int, error) {
+func open(ctx context.Context, s image.Store, key string, m mount.Mount) (int, error) {
 	mounts, err := s.Mounts(ctx, key)
 	if err != nil {
 		return -1, err

@@ -2,39 +2,19 @@
 package streams
 
 import (
-	"context"
 	"sync"
 
-	"github.com/moby/moby/api/types/events"
-
 	"skein/agent/engine/containers"
-	"skein/agent/engine/record"
+	"skein/agent/engine/eventbus"
 	"skein/runtime"
 	"skein/runtime/logs"
 )
 
-// Containers is the table of the node's containers.
-type Containers interface {
-	Dir(id string) string
-	Find(ref string) (*containers.Entry, error)
-}
-
-// Events publishes events.
-type Events interface {
-	EmitContainer(r record.Container, action events.Action, extra map[string]string)
-}
-
-// Supervisor is the parent of the containers' processes.
-type Supervisor interface {
-	Attach(ctx context.Context, id, execID string, s runtime.Streams) error
-	Resize(ctx context.Context, id, execID string, rows, cols uint16) error
-}
-
 // Config is what New needs. All members are required.
 type Config struct {
-	Containers Containers
-	Events     Events
-	Supervisor Supervisor
+	Containers *containers.Table
+	Events     *eventbus.Bus
+	Supervisor runtime.Supervisor
 	Watcher    *logs.Watcher
 }
 

@@ -10,54 +10,26 @@ import (
 	"strconv"
 
 	"github.com/moby/moby/api/types/container"
-	"github.com/moby/moby/api/types/network"
 
 	"skein/agent/engine/accounts"
 	"skein/agent/engine/clusternet"
+	"skein/agent/engine/containers"
 	"skein/agent/engine/localnet"
 	"skein/agent/engine/logopts"
+	"skein/agent/engine/networking"
 	"skein/agent/engine/record"
 	"skein/agent/engine/spec"
 	"skein/overlay"
 	"skein/runtime"
 )
 
-// Containers is the table of the node's containers.
-type Containers interface {
-	Dir(id string) string
-}
-
-// Driver programs networks and network namespaces in the kernel.
-type Driver interface {
-	AddSandbox(ctx context.Context, s overlay.Sandbox) (nsPath string, err error)
-	RemoveSandbox(ctx context.Context, id string) error
-}
-
-// Local is the node's single-host networks.
-type Local interface {
-	Allocate(r record.Container) (overlay.Sandbox, map[string]*network.EndpointSettings, error)
-	Release(containerID string)
-	GatewayNetwork(ctx context.Context) (*localnet.Network, error)
-}
-
-// Networks is the network side of containers.
-type Networks interface {
-	CheckEndpoints(hc *container.HostConfig, nc *network.NetworkingConfig) (map[string]*network.EndpointSettings, error)
-	WriteFiles(r record.Container) error
-}
-
-// Supervisor is the parent of the containers' processes.
-type Supervisor interface {
-	Events(ctx context.Context, after uint64) (<-chan runtime.Event, error)
-}
-
 // Config is what New needs. All members are required.
 type Config struct {
-	Containers   Containers
-	Driver       Driver
-	Local        Local
-	Networks     Networks
-	Supervisor   Supervisor
+	Containers   *containers.Table
+	Driver       networking.Driver
+	Local        *localnet.Networks
+	Networks     *networking.Service
+	Supervisor   runtime.Supervisor
 	Node         func() spec.Node
 	PositionFile string // has the engine's position in the supervisor's journal
 	// RuntimeConfig builds the configuration that the runtime starts a container with.

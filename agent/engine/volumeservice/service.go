@@ -14,24 +14,13 @@ import (
 	"github.com/moby/moby/api/types/events"
 
 	"skein/agent/engine/containers"
+	"skein/agent/engine/eventbus"
 	"skein/agent/engine/record"
 	"skein/agent/engine/spec"
 	"skein/agent/volumes"
 	"skein/agent/volumes/binds"
 	"skein/agent/volumes/volumesync"
 )
-
-// Containers is the table of the node's containers.
-type Containers interface {
-	Add(r record.Container) (*containers.Entry, error)
-	Find(ref string) (*containers.Entry, error)
-	All() []*containers.Entry
-}
-
-// Events publishes events.
-type Events interface {
-	EmitVolume(name, driver string, action events.Action)
-}
 
 // Lifecycle pauses containers during a backup.
 type Lifecycle interface {
@@ -40,8 +29,8 @@ type Lifecycle interface {
 
 // Config is what New needs. All members are required.
 type Config struct {
-	Containers Containers
-	Events     Events
+	Containers *containers.Table
+	Events     *eventbus.Bus
 	Lifecycle  Lifecycle
 	Node       func() spec.Node
 	Logger     *slog.Logger
