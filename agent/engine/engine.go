@@ -81,7 +81,6 @@ type Engine struct {
 	Attachments *clusternet.Attachments
 	Bus         *eventbus.Bus
 	Networks    *networking.Service
-	Puller      *Puller
 	Transients  *transient.Preparer
 	Volumes     *volumeservice.Service
 

@@ -18,7 +18,6 @@ import (
 
 // wire builds the parts of the engine, each after those that it uses.
 func (e *Engine) wire() {
-	e.Puller = newPuller(pullConfig{Events: e.Bus, Images: e.cfg.Images})
 	e.Volumes = volumeservice.New(volumeservice.Config{Containers: e.containers, Events: e.Bus, Lifecycle: e, Node: e.node, Logger: e.log, Store: e.volumes,
 		Binds: binds.Open(filepath.Join(e.cfg.StateDir, "binds.json"), e.log)})
 	e.Attachments = clusternet.New(clusternet.Config{Containers: e.containers, Local: e.nets, Logger: e.log})

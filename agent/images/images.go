@@ -1,4 +1,4 @@
-// Package images is what a node does with images beyond pulling and running them: it makes some of containers and tar files, finds others in
+// Package images is what a node does with images beyond running them: it pulls them, makes some of containers and tar files, finds others in
 // registries, describes, pushes and removes them, and keeps the node's registry. It stands on the store of runtime/image and asks the
 // engine only what containers there are. It implements the image part of agent/api/dockerapi.
 package images
@@ -11,8 +11,6 @@ import (
 
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/events"
-	"github.com/moby/moby/api/types/jsonstream"
-	"github.com/moby/moby/api/types/registry"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"skein/agent/api/dockerapi"
@@ -27,15 +25,8 @@ type Containers interface {
 	ContainerHold(ctx context.Context, ref string) (release func() error, err error)
 }
 
-// Puller is the part of dockerapi.Images that the engine does, since tasks need it too.
-type Puller interface {
-	ImagePull(ctx context.Context, ref string, auth *registry.AuthConfig, platform string, emit func(jsonstream.Message)) error
-	Distribution(ctx context.Context, ref string, auth *registry.AuthConfig) (registry.DistributionInspect, error)
-}
-
 // Config of a Backend. All members but FindBase, Cluster and Outside are required.
 type Config struct {
-	Puller
 	Store      image.Store
 	Containers Containers
 	// Emit hands an event to everybody who follows this node's events.

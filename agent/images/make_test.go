@@ -90,7 +90,7 @@ func newWorld(t *testing.T) *world {
 		}
 	})
 	w := &world{t: t, containers: &fakeContainers{all: map[string]container.InspectResponse{}}}
-	w.Backend, err = New(Config{Puller: dockerapitest.NewNode(), Store: store, Containers: w.containers, Logger: slog.New(slog.DiscardHandler),
+	w.Backend, err = New(Config{Store: store, Containers: w.containers, Logger: slog.New(slog.DiscardHandler),
 		Emit: func(m events.Message) { w.events = append(w.events, string(m.Type)+" "+string(m.Action)) },
 		Announce: func(_ context.Context, name string, target ocispec.Descriptor, how string) {
 			w.announced = append(w.announced, how+" "+name+" for "+target.Platform.OS)

@@ -29,16 +29,7 @@ func (b *Backend) Push(ctx context.Context, ref string, auth *registry.AuthConfi
 		}
 	}
 	emit(jsonstream.Message{Status: fmt.Sprintf("The push refers to repository [%s]", named.Name())})
-	o := push.Options{Platform: platform, Progress: func(p image.Progress) {
-		m := jsonstream.Message{ID: p.ID, Status: p.Action}
-		if p.Total > 0 {
-			m.Progress = &jsonstream.Progress{Current: p.Current, Total: p.Total}
-		}
-		emit(m)
-	}}
-	if auth != nil {
-		o.Auth = &image.Auth{Username: auth.Username, Password: auth.Password, IdentityToken: auth.IdentityToken, RegistryToken: auth.RegistryToken}
-	}
+	o := push.Options{Auth: storeAuth(auth), Platform: platform, Progress: progressTo(emit)}
 	for _, one := range refs {
 		if err := b.pushOne(ctx, one, o, emit); err != nil {
 			return err

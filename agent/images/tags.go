@@ -30,11 +30,7 @@ func (b *Backend) RemoteTags(ctx context.Context, repository string, auth *regis
 	if err != nil {
 		return nil, errkind.Invalid("invalid reference format: %q: %v", repository, err)
 	}
-	var credential *image.Auth
-	if auth != nil {
-		credential = &image.Auth{Username: auth.Username, Password: auth.Password, IdentityToken: auth.IdentityToken, RegistryToken: auth.RegistryToken}
-	}
-	remote, err := image.RemoteOf(b.Store, reference.Domain(named), credential)
+	remote, err := image.RemoteOf(b.Store, reference.Domain(named), storeAuth(auth))
 	if err != nil {
 		return nil, err
 	}

@@ -162,7 +162,7 @@ func (d *daemon) newTasks(secrets *secretfiles.Store) *tasks.Executor {
 
 func (d *daemon) newImages() (*images.Backend, error) {
 	return images.New(images.Config{
-		Puller: d.engine.Puller, Store: d.store, Containers: d.engine.API(), Emit: d.engine.Bus.ClusterEvent,
+		Store: d.store, Containers: d.engine.API(), Emit: d.engine.Bus.ClusterEvent,
 		Announce: d.share.SetName, FindBase: d.share.FindBase, Cluster: d.cluster, Outside: d.registry.IsOutside,
 		MountPoint: files.IsMountPoint, Logger: d.log.With("component", "images"),
 	})

@@ -114,7 +114,7 @@ func (n *node) serve() {
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	work, err := images.New(images.Config{Puller: n.eng.Puller, Store: n.images, Containers: n.eng.API(), Emit: func(events.Message) {}, MountPoint: files.IsMountPoint,
+	work, err := images.New(images.Config{Store: n.images, Containers: n.eng.API(), Emit: func(events.Message) {}, MountPoint: files.IsMountPoint,
 		Announce: func(context.Context, string, ocispec.Descriptor, string) {}, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		n.t.Fatal(err)

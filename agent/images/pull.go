@@ -1,0 +1,61 @@
+// This file serves docker pull: it turns the image store's progress into Docker's messages.
+
+package images
+
+import (
+	"context"
+	"strings"
+
+	"github.com/moby/moby/api/types/events"
+	"github.com/moby/moby/api/types/jsonstream"
+	"github.com/moby/moby/api/types/registry"
+
+	"skein/runtime/image"
+)
+
+// ImagePull pulls ref and reports progress as docker's stream does.
+func (b *Backend) ImagePull(ctx context.Context, ref string, auth *registry.AuthConfig, platform string, emit func(jsonstream.Message)) error {
+	name, tag, ok := strings.Cut(ref, "@")
+	if !ok {
+		if i := strings.LastIndex(ref, ":"); i > strings.LastIndex(ref, "/") {
+			name, tag = ref[:i], ref[i+1:]
+		} else {
+			tag = "latest"
+		}
+	}
+	emit(jsonstream.Message{Status: "Pulling from " + strings.TrimPrefix(name, "docker.io/"), ID: tag})
+	before, _ := b.Store.Get(ctx, ref)
+	before, _ = before.For(platform)
+	img, err := b.Store.Pull(ctx, ref, image.PullOptions{Auth: storeAuth(auth), Platform: platform, Progress: progressTo(emit)})
+	if err != nil {
+		return err
+	}
+	emit(jsonstream.Message{Status: "Digest: " + img.Target.Digest.String()})
+	if before.ID == img.ID {
+		emit(jsonstream.Message{Status: "Status: Image is up to date for " + ref})
+	} else {
+		emit(jsonstream.Message{Status: "Status: Downloaded newer image for " + ref})
+	}
+	b.emitImage(img.ID.String(), ref, events.ActionPull)
+	return nil
+}
+
+// progressTo turns the store's progress into Docker's messages.
+func progressTo(emit func(jsonstream.Message)) func(image.Progress) {
+	return func(p image.Progress) {
+		m := jsonstream.Message{ID: p.ID, Status: p.Action}
+		if p.Total > 0 {
+			m.Progress = &jsonstream.Progress{Current: p.Current, Total: p.Total}
+		}
+		emit(m)
+	}
+}
+
+// Distribution asks the registry what ref is, for clients that pin digests.
+func (b *Backend) Distribution(ctx context.Context, ref string, auth *registry.AuthConfig) (registry.DistributionInspect, error) {
+	d, platforms, err := b.Store.Resolve(ctx, ref, storeAuth(auth))
+	if err != nil {
+		return registry.DistributionInspect{}, err
+	}
+	return registry.DistributionInspect{Descriptor: d, Platforms: platforms}, nil
+}
