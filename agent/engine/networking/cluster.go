@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 
-	"github.com/moby/moby/api/types/events"
 	"github.com/moby/moby/api/types/network"
 
 	"skein/agent"
@@ -39,46 +38,6 @@ func (nw *Service) SetTables(ctx context.Context, t agent.Tables) map[string]err
 	return bad
 }
 
-// connectCluster attaches a container, running or not, to a network of the cluster. It reports whether the reference means one.
-func (nw *Service) connectCluster(ctx context.Context, ref string, req network.ConnectRequest) (bool, error) {
-	n, err := nw.cfg.Attachments.Find(ctx, ref)
-	if n == nil || err != nil {
-		return err != nil, err
-	}
-	c, err := nw.cfg.Containers.Acquire(req.Container)
-	if err != nil {
-		return true, err
-	}
-	defer c.Op.Unlock()
-	requested := req.EndpointConfig
-	if requested == nil {
-		requested = &network.EndpointSettings{}
-	}
-	l := &localnet.Network{ID: n.ID, Name: n.Name, Driver: driverOverlay}
-	r := c.Record()
-	if err := changeable(r, l); err != nil {
-		return true, err
-	}
-	if _, ok := r.Networks[n.Name]; ok && r.State.Active() { // else the new settings replace the old
-		return true, errkind.Denied("endpoint with name %s already exists in network %s", r.Name, n.Name)
-	}
-	s, err := clusternet.CheckEndpoint(n, requested)
-	if err != nil {
-		return true, err
-	}
-	nets := maps.Clone(r.Networks)
-	if nets == nil {
-		nets = map[string]*network.EndpointSettings{}
-	}
-	delete(nets, network.NetworkNone) // the mode of a container that had no network
-	nets[n.Name] = s
-	if err := nw.setNetworks(ctx, c, nets); err != nil {
-		return true, err
-	}
-	nw.cfg.Events.EmitEndpoint(l, r.ID, events.ActionConnect)
-	return true, nil
-}
-
 // disconnectCluster takes a container off a network of the cluster. What the network is follows from the container's record: the managers need
 // not answer, and the network may be gone.
 func (nw *Service) disconnectCluster(ctx context.Context, ref string, req network.DisconnectRequest) (bool, error) {
@@ -104,17 +63,7 @@ func (nw *Service) disconnectCluster(ctx context.Context, ref string, req networ
 	if s == nil {
 		return true, errkind.Denied("container %s is not connected to network %s", r.ID, name)
 	}
-	l := &localnet.Network{ID: s.NetworkID, Name: name, Driver: driverOverlay}
-	if err := changeable(r, l); err != nil {
-		return true, err
-	}
-	nets := maps.Clone(r.Networks)
-	delete(nets, name)
-	if err := nw.setNetworks(ctx, c, nets); err != nil {
-		return true, err
-	}
-	nw.cfg.Events.EmitEndpoint(l, r.ID, events.ActionDisconnect)
-	return true, nil
+	return true, nw.disconnect(ctx, c, &localnet.Network{ID: s.NetworkID, Name: name, Driver: driverOverlay})
 }
 
 const driverOverlay = "overlay"

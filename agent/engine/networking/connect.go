@@ -1,6 +1,7 @@
 package networking
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -16,13 +17,16 @@ import (
 	"skein/runtime/errkind"
 )
 
-// NetworkConnect attaches a container, running or not, to a further bridge network.
+// NetworkConnect attaches a container, running or not, to a further network of this node or of the cluster.
 func (nw *Service) NetworkConnect(ctx context.Context, ref string, req network.ConnectRequest) error {
-	if done, err := nw.connectCluster(ctx, ref, req); done {
+	n, err := nw.cfg.Attachments.Find(ctx, ref)
+	if err != nil {
 		return err
 	}
-	l, err := nw.cfg.Local.Find(ref)
-	if err != nil {
+	var l *localnet.Network
+	if n != nil {
+		l = &localnet.Network{ID: n.ID, Name: n.Name, Driver: driverOverlay}
+	} else if l, err = nw.cfg.Local.Find(ref); err != nil {
 		return err
 	}
 	c, err := nw.cfg.Containers.Acquire(req.Container)
@@ -37,11 +41,12 @@ func (nw *Service) NetworkConnect(ctx context.Context, ref string, req network.C
 	if _, ok := r.Networks[l.Name]; ok && r.State.Active() { // else the new settings replace the old
 		return errkind.Denied("endpoint with name %s already exists in network %s", r.Name, l.Name)
 	}
-	requested := req.EndpointConfig
-	if requested == nil {
-		requested = &network.EndpointSettings{}
+	s := cmp.Or(req.EndpointConfig, &network.EndpointSettings{})
+	if n != nil {
+		s, err = clusternet.CheckEndpoint(n, s)
+	} else {
+		s, err = l.CheckEndpoint(s)
 	}
-	s, err := l.CheckEndpoint(requested)
 	if err != nil {
 		return err
 	}
@@ -75,6 +80,12 @@ func (nw *Service) NetworkDisconnect(ctx context.Context, ref string, req networ
 	} else if err != nil {
 		return err
 	}
+	return nw.disconnect(ctx, c, l)
+}
+
+// disconnect takes a container off the network l. The caller holds c.Op.
+func (nw *Service) disconnect(ctx context.Context, c *containers.Entry, l *localnet.Network) error {
+	r := c.Record()
 	if err := changeable(r, l); err != nil {
 		return err
 	}
