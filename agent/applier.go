@@ -41,12 +41,7 @@ func newApplier(n Network, current func() (Tables, bool), log *slog.Logger) *app
 	}
 }
 
-func (p *applier) poke() {
-	select {
-	case p.wake <- struct{}{}:
-	default:
-	}
-}
+func (p *applier) poke() { wake(p.wake) }
 
 func (p *applier) run(ctx context.Context) error {
 	retry := time.NewTimer(time.Hour)
@@ -107,10 +102,7 @@ func (p *applier) note(t Tables, errs map[string]error) {
 	maps.DeleteFunc(p.failed, func(id string, _ string) bool { return gone(id) })
 	maps.DeleteFunc(p.unsent, func(id string, _ bool) bool { return gone(id) })
 	if len(p.unsent) > 0 {
-		select {
-		case p.acked <- struct{}{}:
-		default:
-		}
+		wake(p.acked)
 	}
 }
 

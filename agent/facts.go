@@ -53,8 +53,5 @@ func (a *Agent) tellFacts(ctx context.Context, out chan<- *api.NodeFacts) {
 // askFacts has the facts told anew.
 func (a *Agent) askFacts(sequence uint64) {
 	a.asked.Store(sequence)
-	select {
-	case a.ask <- struct{}{}:
-	default: // it is about to look
-	}
+	wake(a.ask)
 }

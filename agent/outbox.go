@@ -39,12 +39,7 @@ func (o *outbox) addOld(r *api.TaskReport) {
 	o.poke()
 }
 
-func (o *outbox) poke() {
-	select {
-	case o.wake <- struct{}{}:
-	default:
-	}
-}
+func (o *outbox) poke() { wake(o.wake) }
 
 // take removes and returns up to n reports, oldest task first, and whether more are left.
 func (o *outbox) take(n int) ([]*api.TaskReport, bool) {

@@ -91,12 +91,12 @@ func (e *Engine) Describe(context.Context) ([]byte, error) {
 		k, v, _ := strings.Cut(l, "=")
 		labels[k] = v
 	}
-	return mustJSON(swarm.NodeDescription{
+	return json.Marshal(swarm.NodeDescription{
 		Hostname:  e.cfg.Hostname,
 		Platform:  swarm.Platform{Architecture: kernel.Machine(), OS: "linux"},
 		Resources: swarm.Resources{NanoCPUs: int64(runtime.NumCPU()) * 1e9, MemoryBytes: kernel.Memory(), GenericResources: e.cfg.Generic},
 		Engine:    swarm.EngineDescription{EngineVersion: e.cfg.Version, Labels: labels, Plugins: describePlugins(plugins(e.cfg))},
-	}), nil
+	})
 }
 
 // plugins lists the node's drivers, built in or not.
@@ -151,15 +151,6 @@ func openFiles() int {
 		return 0
 	}
 	return len(d)
-}
-
-// mustJSON encodes our own plain types, which cannot fail.
-func mustJSON(v any) []byte {
-	b, err := json.Marshal(v)
-	if err != nil {
-		panic(err)
-	}
-	return b
 }
 
 func orEmpty(s []string) []string {

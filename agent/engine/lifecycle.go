@@ -261,11 +261,7 @@ func (e *Engine) untilShutdown(ctx context.Context) (context.Context, context.Ca
 // stop ends the container's process. The caller holds c.Op.
 func (e *Engine) stop(ctx context.Context, c *containers.Entry, o dockerapi.StopOptions) error {
 	r := c.Record()
-	sig := o.Signal
-	if sig == "" {
-		sig = r.Config.StopSignal
-	}
-	n, err := spec.ParseSignal(sig)
+	n, err := spec.ParseSignal(cmp.Or(o.Signal, r.Config.StopSignal))
 	if err != nil {
 		return err
 	}
@@ -367,10 +363,7 @@ func (e *Engine) ContainerKill(ctx context.Context, ref, signal string) error {
 	if err != nil {
 		return err
 	}
-	if signal == "" {
-		signal = "KILL"
-	}
-	n, err := spec.ParseSignal(signal)
+	n, err := spec.ParseSignal(cmp.Or(signal, "KILL"))
 	if err != nil {
 		return err
 	}

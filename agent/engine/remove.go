@@ -77,8 +77,7 @@ func (e *Engine) remove(ctx context.Context, c *containers.Entry, o removal) err
 		if err := c.Update(func(r *record.Container) { r.State.StoppedByUser = true }); err != nil {
 			return err
 		}
-		zero := 0
-		if err := e.stop(ctx, c, dockerapi.StopOptions{Timeout: &zero}); err != nil {
+		if err := e.stop(ctx, c, dockerapi.StopOptions{Timeout: new(0)}); err != nil {
 			return err
 		}
 	}

@@ -1,6 +1,7 @@
 package images
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -118,17 +119,10 @@ func inherit(c *dockerspec.DockerOCIImageConfig, from dockerspec.DockerOCIImageC
 		}
 		c.Entrypoint = from.Entrypoint
 	}
-	for _, s := range []struct {
-		to   *string
-		from string
-	}{{&c.User, from.User}, {&c.WorkingDir, from.WorkingDir}, {&c.StopSignal, from.StopSignal}} {
-		if *s.to == "" {
-			*s.to = s.from
-		}
-	}
-	if c.Healthcheck == nil {
-		c.Healthcheck = from.Healthcheck
-	}
+	c.User = cmp.Or(c.User, from.User)
+	c.WorkingDir = cmp.Or(c.WorkingDir, from.WorkingDir)
+	c.StopSignal = cmp.Or(c.StopSignal, from.StopSignal)
+	c.Healthcheck = cmp.Or(c.Healthcheck, from.Healthcheck)
 	has := map[string]bool{}
 	for _, kv := range c.Env {
 		k, _, _ := strings.Cut(kv, "=")
@@ -172,20 +166,14 @@ func (b *Backend) ImageImport(ctx context.Context, o dockerapi.ImportOptions, em
 		emit(jsonstream.Message{Status: "Downloading from " + o.URL}) // not earlier: it settles the status code
 		o.Body, from = body, o.URL
 	}
-	if o.Comment == "" {
-		o.Comment = "Imported from " + from
-	}
+	o.Comment = cmp.Or(o.Comment, "Imported from "+from)
 	id, err := commit.Import(ctx, b.parts, o.Body, p, commit.Options{Name: o.Name, Comment: o.Comment, Config: cfg})
 	if err != nil {
 		return fmt.Errorf("import an image: %w", err)
 	}
 	b.announce(ctx, o.Name, "import")
 	emit(jsonstream.Message{Status: id.String()})
-	name := o.Name
-	if name == "" {
-		name = id.String()
-	}
-	b.emit(events.ImageEventType, events.ActionImport, id.String(), map[string]string{"name": name})
+	b.emitImage(id.String(), cmp.Or(o.Name, id.String()), events.ActionImport)
 	return nil
 }
 

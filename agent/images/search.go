@@ -1,6 +1,7 @@
 package images
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"io"
@@ -34,9 +35,7 @@ func (b *Backend) ImageSearch(ctx context.Context, term string, limit int, f doc
 		return nil, err
 	}
 	home := hosts[len(hosts)-1] // the ones before are mirrors: they hold images and know no others
-	if limit == 0 {
-		limit = defaultSearchLimit
-	}
+	limit = cmp.Or(limit, defaultSearchLimit)
 	u := url.URL{Scheme: home.Scheme, Host: home.Host, Path: "/v1/search", RawQuery: url.Values{"q": {word}, "n": {strconv.Itoa(limit)}}.Encode()}
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), nil)
 	if err != nil {

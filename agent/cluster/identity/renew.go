@@ -46,14 +46,11 @@ func (i *Identity) Run(ctx context.Context, r Renewal) error {
 			nb, na := i.Validity()
 			wait = renewalDue(nb, na, rand.Float64()).Sub(i.now())
 		}
-		timer := time.NewTimer(max(wait, 0))
 		select {
 		case <-ctx.Done():
-			timer.Stop()
 			return nil
 		case <-i.renew:
-			timer.Stop()
-		case <-timer.C:
+		case <-time.After(max(wait, 0)):
 		}
 		if err := i.attempt(ctx, r.Dial); err != nil {
 			if ctx.Err() != nil {

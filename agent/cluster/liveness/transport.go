@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"skein/runtime/backoff"
 )
 
 const (
@@ -115,12 +117,7 @@ func (t *transport) accept() {
 			if errors.Is(err, net.ErrClosed) || t.ctx.Err() != nil {
 				return
 			}
-			timer := time.NewTimer(acceptPause) // out of descriptors
-			select {
-			case <-t.ctx.Done():
-			case <-timer.C:
-			}
-			timer.Stop()
+			_ = backoff.Sleep(t.ctx, acceptPause) // out of descriptors
 			continue
 		}
 		t.hear()

@@ -3,7 +3,9 @@ package transport
 import (
 	"crypto/tls"
 	"errors"
+	"maps"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -143,10 +145,7 @@ func (p *peerSet) remove(c *Conn) {
 
 func (p *peerSet) disconnect(nodeID string) {
 	p.mu.Lock()
-	var victims []*Conn
-	for c := range p.conns[nodeID] {
-		victims = append(victims, c)
-	}
+	victims := slices.Collect(maps.Keys(p.conns[nodeID]))
 	p.mu.Unlock()
 	for _, c := range victims {
 		_ = c.Close()

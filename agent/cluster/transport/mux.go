@@ -135,9 +135,7 @@ func (m *Mux) Run(ctx context.Context) error {
 			}
 		}
 		w := m.silent.add(raw)
-		wg.Add(1)
-		go func() {
-			defer wg.Done()
+		wg.Go(func() {
 			c, err := m.handshake(ctx, raw, w)
 			if err != nil {
 				m.log.Debug("refuse connection", "peer", raw.RemoteAddr(), "err", err)
@@ -145,7 +143,7 @@ func (m *Mux) Run(ctx context.Context) error {
 				return
 			}
 			m.deliver(c)
-		}()
+		})
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"skein/agent/engine/record"
 	"skein/agent/engine/snapshots"
 	"skein/agent/engine/spec"
+	"skein/manager/api/project"
 	"skein/runtime"
 	"skein/runtime/errkind"
 	"skein/runtime/rootfs"
@@ -146,6 +147,5 @@ func (ar *Service) openWithMounts(ctx context.Context, c *containers.Entry, name
 
 // isWithin reports whether name is dir or in it.
 func isWithin(name, dir string) bool {
-	name, dir = path.Clean("/"+name), path.Clean("/"+dir)
-	return name == dir || strings.HasPrefix(name, strings.TrimSuffix(dir, "/")+"/")
+	return project.Within("/"+name, "/"+dir)
 }

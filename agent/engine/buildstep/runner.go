@@ -6,6 +6,7 @@
 package buildstep
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -75,9 +76,7 @@ func containerOf(s build.Step) (transient.Container, error) {
 		return transient.Container{}, fmt.Errorf("it needs an id, a root filesystem and a command: %w", errdefs.ErrInvalidArgument)
 	}
 	t := transient.Container{ID: s.ID, Root: s.Root, Config: processConfig(s.Process)}
-	if t.Config.Hostname = s.Hostname; s.Hostname == "" {
-		t.Config.Hostname = defaultHostname
-	}
+	t.Config.Hostname = cmp.Or(s.Hostname, defaultHostname)
 	hc := &t.Host
 	hc.Privileged, hc.ReadonlyRootfs, hc.CgroupParent = s.Privileged, s.ReadOnlyRoot, s.CgroupParent
 	// A user namespace's maps cannot be put over the builder's mounts, as kernels know none for overlays.
@@ -105,10 +104,7 @@ func containerOf(s build.Step) (transient.Container, error) {
 }
 
 func processConfig(p build.Process) container.Config {
-	dir := p.Dir
-	if dir == "" {
-		dir = "/"
-	}
+	dir := cmp.Or(p.Dir, "/")
 	return container.Config{Cmd: p.Args, Env: p.Env, User: p.User, WorkingDir: path.Clean(dir), Tty: p.Terminal, OpenStdin: p.Stdin != nil}
 }
 

@@ -1,6 +1,7 @@
 package clusternet
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -12,7 +13,6 @@ import (
 
 	"skein/agent"
 	"skein/agent/engine/overlayconfig"
-	"skein/agent/engine/record"
 	"skein/manager/api"
 	"skein/overlay"
 )
@@ -89,19 +89,11 @@ func (a *Attachments) containersOn(id string) map[string]network.EndpointResourc
 		r := c.Record()
 		for _, l := range r.Sandbox.Legs {
 			if l.NetworkID == id && !r.State.Clean {
-				out[r.ID] = network.EndpointResource{Name: r.Name, EndpointID: endpointID(r), MacAddress: network.HardwareAddr(overlay.StationOfLeg(l)), IPv4Address: l.Addr4, IPv6Address: l.Addr6}
+				out[r.ID] = network.EndpointResource{Name: r.Name, EndpointID: cmp.Or(r.Task, r.ID), MacAddress: network.HardwareAddr(overlay.StationOfLeg(l)), IPv4Address: l.Addr4, IPv6Address: l.Addr6}
 			}
 		}
 	}
 	return out
-}
-
-// endpointID names a container's endpoints.
-func endpointID(r record.Container) string {
-	if r.Task != "" {
-		return r.Task
-	}
-	return r.ID
 }
 
 // peersOf lists the nodes that something of a network is on.

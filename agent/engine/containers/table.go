@@ -2,9 +2,11 @@
 package containers
 
 import (
+	"cmp"
 	"log/slog"
+	"maps"
 	"path/filepath"
-	"sort"
+	"slices"
 	"strings"
 	"sync"
 
@@ -77,12 +79,11 @@ func (t *Table) Acquire(ref string) (*Entry, error) {
 // All returns every container, newest first.
 func (t *Table) All() []*Entry {
 	t.mu.RLock()
-	out := make([]*Entry, 0, len(t.containers))
-	for _, c := range t.containers {
-		out = append(out, c)
-	}
+	out := slices.AppendSeq(make([]*Entry, 0, len(t.containers)), maps.Values(t.containers))
 	t.mu.RUnlock()
-	sortNewest(out)
+	slices.SortFunc(out, func(a, b *Entry) int { // Created and ID never change
+		return cmp.Or(b.rec.Created.Compare(a.rec.Created), cmp.Compare(a.rec.ID, b.rec.ID))
+	})
 	return out
 }
 
@@ -107,16 +108,6 @@ func (t *Table) Remove(c *Entry) {
 	if t.names[c.rec.Name] == c.rec.ID {
 		delete(t.names, c.rec.Name)
 	}
-}
-
-func sortNewest(list []*Entry) {
-	sort.SliceStable(list, func(i, j int) bool {
-		a, b := &list[i].rec, &list[j].rec // Created and ID never change
-		if !a.Created.Equal(b.Created) {
-			return a.Created.After(b.Created)
-		}
-		return a.ID < b.ID
-	})
 }
 
 // Tasks lists the ids of the cluster's tasks that have a container.

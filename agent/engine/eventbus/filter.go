@@ -17,7 +17,7 @@ func eventMatches(m events.Message, f dockerapi.Filters) bool {
 			case "type":
 				ok = ok || string(m.Type) == w
 			case "event":
-				ok = ok || string(m.Action) == w || hasActionPrefix(string(m.Action), w)
+				ok = ok || string(m.Action) == w || strings.HasPrefix(string(m.Action), w+":") // "exec_create" matches "exec_create: sh"
 			case "container":
 				ok = ok || m.Type == events.ContainerEventType && (m.Actor.ID == w || m.Actor.Attributes["name"] == w || len(w) >= 4 && strings.HasPrefix(m.Actor.ID, w))
 			case "image":
@@ -48,9 +48,4 @@ func imageMatches(m events.Message, want string) bool {
 	}
 	ref, err := reference.ParseNormalizedNamed(name)
 	return err == nil && reference.FamiliarName(ref) == want
-}
-
-// hasActionPrefix lets "exec_create" match "exec_create: sh".
-func hasActionPrefix(action, want string) bool {
-	return len(action) > len(want) && action[:len(want)] == want && action[len(want)] == ':'
 }

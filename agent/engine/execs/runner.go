@@ -4,13 +4,13 @@ package execs
 import (
 	"cmp"
 	"context"
+	"maps"
 	"strconv"
 	"strings"
 
 	cerrdefs "github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/events"
-	"github.com/opencontainers/runtime-spec/specs-go"
 
 	"skein/agent/api/dockerapi"
 	"skein/agent/engine/accounts"
@@ -91,9 +91,7 @@ func (xs *Runner) emitExec(r record.Container, action events.Action, x *execEntr
 		action += events.Action(": " + strings.Join(x.req.Cmd, " "))
 	}
 	attrs := map[string]string{"execID": x.id, "author": cmp.Or(x.author.String(), "skein")} // always set: a label of the container must not pose as one
-	for k, v := range extra {
-		attrs[k] = v
-	}
+	maps.Copy(attrs, extra)
 	xs.cfg.Events.EmitContainer(r, action, attrs)
 }
 
@@ -177,24 +175,13 @@ func (xs *Runner) execRun(ctx context.Context, r record.Container, x *execEntry,
 }
 
 func (xs *Runner) execProcess(ctx context.Context, r record.Container, x *execEntry) (runtime.Process, error) {
-	cwd := x.req.WorkingDir
-	if cwd == "" {
-		cwd = r.Config.WorkingDir
-	}
-	if cwd == "" {
-		cwd = "/"
-	}
-	var user specs.User
-	home := "/"
+	cwd := cmp.Or(x.req.WorkingDir, r.Config.WorkingDir, "/")
 	mounts, err := files.RootMounts(ctx, xs.cfg.Images, r)
 	if err != nil {
 		return runtime.Process{}, err
 	}
-	name := x.req.User
-	if name == "" {
-		name = r.Config.User
-	}
-	if user, home, err = accounts.Resolve(mounts, name, r.HostConfig.GroupAdd); err != nil {
+	user, home, err := accounts.Resolve(mounts, cmp.Or(x.req.User, r.Config.User), r.HostConfig.GroupAdd)
+	if err != nil {
 		return runtime.Process{}, err
 	}
 	user.Umask = r.HostConfig.Umask
@@ -219,8 +206,7 @@ func (xs *Runner) ExecInspect(ctx context.Context, id string) (container.ExecIns
 		ProcessConfig: &container.ExecProcessConfig{Tty: x.req.Tty, Entrypoint: x.req.Cmd[0], Arguments: x.req.Cmd[1:], User: x.req.User, Privileged: &x.req.Privileged},
 	}
 	if x.started && !x.running {
-		code := x.exit
-		out.ExitCode = &code
+		out.ExitCode = new(x.exit)
 	}
 	return out, nil
 }

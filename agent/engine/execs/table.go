@@ -1,6 +1,7 @@
 package execs
 
 import (
+	"maps"
 	"sync"
 
 	"github.com/moby/moby/api/types/container"
@@ -36,11 +37,7 @@ func (t *execTable) add(x *execEntry) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if len(t.m) >= maxExecs {
-		for id, old := range t.m {
-			if old.started && !old.running {
-				delete(t.m, id)
-			}
-		}
+		maps.DeleteFunc(t.m, func(_ string, old *execEntry) bool { return old.started && !old.running })
 		if len(t.m) >= maxExecs {
 			return errkind.Exhausted("too many exec instances (%d) on this node: start or drop some", maxExecs)
 		}
@@ -75,11 +72,7 @@ func (t *execTable) ended(id string, exit runtime.Exit) bool {
 func (t *execTable) forget(containerID string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for id, x := range t.m {
-		if x.container == containerID {
-			delete(t.m, id)
-		}
-	}
+	maps.DeleteFunc(t.m, func(_ string, x *execEntry) bool { return x.container == containerID })
 }
 
 func (t *execTable) ids(containerID string) []string {

@@ -3,8 +3,6 @@ package localnet
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"maps"
@@ -16,6 +14,7 @@ import (
 	"github.com/moby/moby/api/types/events"
 	"github.com/moby/moby/api/types/network"
 
+	"skein/agent/engine/record"
 	"skein/runtime/errkind"
 )
 
@@ -87,10 +86,8 @@ func (n *Networks) plannedNetwork(req *network.CreateRequest) (*Network, error) 
 	case req.Ingress:
 		return nil, errkind.Invalid("an ingress network must be a cluster network: create it with driver overlay")
 	}
-	l := &Network{ID: newNetworkID(), Name: req.Name, Driver: req.Driver, Created: time.Now().UTC(), Labels: req.Labels, Attachable: req.Attachable, ConfigOnly: req.ConfigOnly}
-	if l.Driver == "" {
-		l.Driver = DriverBridge
-	}
+	l := &Network{ID: record.NewID(), Name: req.Name, Driver: req.Driver, Created: time.Now().UTC(), Labels: req.Labels, Attachable: req.Attachable, ConfigOnly: req.ConfigOnly}
+	l.Driver = cmp.Or(l.Driver, DriverBridge)
 	if err := checkDriver(l.Driver); err != nil {
 		return nil, err
 	}
@@ -99,12 +96,6 @@ func (n *Networks) plannedNetwork(req *network.CreateRequest) (*Network, error) 
 	}
 	l.Internal, l.Options = req.Internal, req.Options
 	return l, l.complete(req)
-}
-
-func newNetworkID() string {
-	var b [32]byte
-	_, _ = rand.Read(b[:]) // it does not fail
-	return hex.EncodeToString(b[:])
 }
 
 func checkDriver(name string) error {
@@ -133,7 +124,7 @@ func (n *Networks) inheritConfig(l *Network, req *network.CreateRequest) error {
 		return errkind.NotFound("configuration network %q does not exist", req.ConfigFrom.Network)
 	}
 	l.ConfigFrom = c.Name
-	req.Options, req.Internal, req.EnableIPv4, req.EnableIPv6 = c.Options, c.Internal, flag(!c.NoIPv4), &c.IPv6
+	req.Options, req.Internal, req.EnableIPv4, req.EnableIPv6 = c.Options, c.Internal, new(!c.NoIPv4), &c.IPv6
 	req.IPAM = &network.IPAM{}
 	for _, p := range c.Pools {
 		req.IPAM.Config = append(req.IPAM.Config, network.IPAMConfig{Subnet: p.Subnet, IPRange: p.Range, Gateway: p.Gateway, AuxAddress: p.Aux})
@@ -143,8 +134,6 @@ func (n *Networks) inheritConfig(l *Network, req *network.CreateRequest) error {
 	}
 	return nil
 }
-
-func flag(b bool) *bool { return &b }
 
 // complete reads options and IPAM settings into the network.
 func (l *Network) complete(req *network.CreateRequest) error {
@@ -191,9 +180,7 @@ func (l *Network) complete(req *network.CreateRequest) error {
 			l.Device, l.Internal = "dm-"+l.ID[:12], true
 		}
 	default:
-		if l.Device = o.bridge.Name; l.Device == "" {
-			l.Device = "br-" + l.ID[:12]
-		}
+		l.Device = cmp.Or(o.bridge.Name, "br-"+l.ID[:12])
 	}
 	return nil
 }

@@ -22,7 +22,7 @@ func (n *Networks) GatewayNetwork(ctx context.Context) (*Network, error) {
 		return l, err
 	}
 	// Containers of different networks meet here: they must not reach each other.
-	_, err = n.Create(ctx, network.CreateRequest{Name: GatewayBridge, Driver: DriverBridge, EnableIPv6: flag(true),
+	_, err = n.Create(ctx, network.CreateRequest{Name: GatewayBridge, Driver: DriverBridge, EnableIPv6: new(true),
 		Options: map[string]string{optICC: "false", optMasquerade: "true"}})
 	if err != nil && !cerrdefs.IsConflict(err) { // somebody else was faster
 		return nil, err

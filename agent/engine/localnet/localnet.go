@@ -27,6 +27,7 @@ import (
 	"maps"
 	"slices"
 
+	"skein/agent/engine/record"
 	"skein/agent/statefile"
 	"skein/overlay"
 )
@@ -149,7 +150,7 @@ func Load(cfg Config) (*Networks, error) {
 		{Name: "host", Driver: DriverHost},
 		{Name: "none", Driver: DriverNull},
 	} {
-		l.ID, l.Created = newNetworkID(), now
+		l.ID, l.Created = record.NewID(), now
 		if l.Driver == DriverBridge {
 			if err := n.choosePools(l, nil, n.outsideRoutes()); err != nil {
 				return nil, fmt.Errorf("default bridge network: %w", err)

@@ -1,6 +1,7 @@
 package localnet
 
 import (
+	"maps"
 	"net/netip"
 	"slices"
 	"sync"
@@ -65,11 +66,7 @@ func (t *portTable) free(k portKey, at netip.Addr) {
 }
 
 func (t *portTable) drop(k portKey, which func(netip.Addr, string) bool) {
-	for a, h := range t.holder[k] {
-		if which(a, h) {
-			delete(t.holder[k], a)
-		}
-	}
+	maps.DeleteFunc(t.holder[k], which)
 	if len(t.holder[k]) == 0 {
 		delete(t.holder, k)
 	}

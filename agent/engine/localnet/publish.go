@@ -283,9 +283,6 @@ func portsOf(sb overlay.Sandbox) []overlay.HostPort {
 
 func sortedPorts(m network.PortMap) []network.Port {
 	return slices.SortedFunc(maps.Keys(m), func(a, b network.Port) int {
-		if c := cmp.Compare(a.Num(), b.Num()); c != 0 {
-			return c
-		}
-		return cmp.Compare(a.Proto(), b.Proto())
+		return cmp.Or(cmp.Compare(a.Num(), b.Num()), cmp.Compare(a.Proto(), b.Proto()))
 	})
 }

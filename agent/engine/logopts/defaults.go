@@ -1,6 +1,7 @@
 package logopts
 
 import (
+	"cmp"
 	"maps"
 
 	"github.com/moby/moby/api/types/container"
@@ -40,13 +41,8 @@ func (d Defaults) AddsRotation(lc container.LogConfig) bool {
 }
 
 func (d Defaults) merge(lc container.LogConfig) container.LogConfig {
-	driver := d.Driver
-	if driver == "" {
-		driver = JSONFile
-	}
-	if lc.Type == "" {
-		lc.Type = driver
-	}
+	driver := cmp.Or(d.Driver, JSONFile)
+	lc.Type = cmp.Or(lc.Type, driver)
 	options := map[string]string{}
 	if lc.Type == driver {
 		maps.Copy(options, d.Options)

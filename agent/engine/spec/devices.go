@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -79,13 +80,7 @@ func setDevices(spec *specs.Spec, hc *container.HostConfig, nodes map[string]str
 		}
 	}
 	for _, d := range hc.Devices {
-		inside, access := d.PathInContainer, d.CgroupPermissions
-		if inside == "" {
-			inside = d.PathOnHost
-		}
-		if access == "" {
-			access = "rwm"
-		}
+		inside, access := cmp.Or(d.PathInContainer, d.PathOnHost), cmp.Or(d.CgroupPermissions, "rwm")
 		if hc.Privileged {
 			if inside == d.PathOnHost {
 				continue

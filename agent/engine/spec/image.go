@@ -19,9 +19,7 @@ import (
 // mergeImage fills what the user left out from the image's configuration, as docker does.
 func mergeImage(cfg container.Config, img image.Image) (*container.Config, error) {
 	ic := img.Config.Config
-	if cfg.User == "" {
-		cfg.User = ic.User
-	}
+	cfg.User = cmp.Or(cfg.User, ic.User)
 	if len(cfg.Entrypoint) == 0 && len(cfg.Cmd) == 0 {
 		cfg.Cmd = ic.Cmd
 	}
@@ -34,9 +32,7 @@ func mergeImage(cfg container.Config, img image.Image) (*container.Config, error
 		err := errkind.Invalid("no command specified: image %s has neither CMD nor ENTRYPOINT: name a command", cfg.Image)
 		return nil, reason.NoCommand.Mark(err)
 	}
-	if cfg.WorkingDir == "" {
-		cfg.WorkingDir = ic.WorkingDir
-	}
+	cfg.WorkingDir = cmp.Or(cfg.WorkingDir, ic.WorkingDir)
 	if cfg.WorkingDir != "" && !path.IsAbs(cfg.WorkingDir) {
 		return nil, errkind.Invalid("the working directory '%s' is invalid, it needs to be an absolute path", cfg.WorkingDir)
 	}
@@ -54,9 +50,7 @@ func mergeImage(cfg container.Config, img image.Image) (*container.Config, error
 	if len(cfg.Shell) == 0 {
 		cfg.Shell = img.Docker.Shell
 	}
-	if cfg.StopSignal == "" {
-		cfg.StopSignal = ic.StopSignal
-	}
+	cfg.StopSignal = cmp.Or(cfg.StopSignal, ic.StopSignal)
 	labels := maps.Clone(ic.Labels)
 	if labels == nil {
 		labels = map[string]string{}

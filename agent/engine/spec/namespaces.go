@@ -40,15 +40,9 @@ func checkNamespaces(hc *container.HostConfig) error {
 	case hc.ShmSize < 0:
 		return errkind.Invalid("SHM size can not be less than 0")
 	}
-	if hc.IpcMode == "" {
-		hc.IpcMode = container.IPCModePrivate
-	}
-	if hc.CgroupnsMode == "" {
-		hc.CgroupnsMode = container.CgroupnsModePrivate
-	}
-	if hc.ShmSize == 0 {
-		hc.ShmSize = defaultShmSize
-	}
+	hc.IpcMode = cmp.Or(hc.IpcMode, container.IPCModePrivate)
+	hc.CgroupnsMode = cmp.Or(hc.CgroupnsMode, container.CgroupnsModePrivate)
+	hc.ShmSize = cmp.Or(hc.ShmSize, defaultShmSize)
 	return checkSysctls(hc)
 }
 

@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -324,8 +325,7 @@ func memoryLimits(r *container.Resources) *specs.LinuxMemory {
 		m.Reservation = &r.MemoryReservation
 	}
 	if r.MemorySwappiness != nil && *r.MemorySwappiness >= 0 {
-		s := uint64(*r.MemorySwappiness)
-		m.Swappiness = &s
+		m.Swappiness = new(uint64(*r.MemorySwappiness))
 	}
 	if r.OomKillDisable != nil && *r.OomKillDisable {
 		m.DisableOOMKiller = r.OomKillDisable
@@ -349,12 +349,10 @@ func cpuLimits(r *container.Resources) *specs.LinuxCPU {
 		c.Quota = &quota
 	}
 	if r.CPUShares != 0 {
-		s := uint64(r.CPUShares)
-		c.Shares = &s
+		c.Shares = new(uint64(r.CPUShares))
 	}
 	if r.CPURealtimePeriod != 0 {
-		p := uint64(r.CPURealtimePeriod)
-		c.RealtimePeriod = &p
+		c.RealtimePeriod = new(uint64(r.CPURealtimePeriod))
 	}
 	if r.CPURealtimeRuntime != 0 {
 		c.RealtimeRuntime = &r.CPURealtimeRuntime
@@ -375,25 +373,17 @@ func MergeLimits(to, from *container.Resources) error {
 		{&to.NanoCPUs, &from.NanoCPUs}, {&to.CPUPeriod, &from.CPUPeriod}, {&to.CPUQuota, &from.CPUQuota},
 		{&to.CPURealtimePeriod, &from.CPURealtimePeriod}, {&to.CPURealtimeRuntime, &from.CPURealtimeRuntime},
 	} {
-		if *x.from != 0 {
-			*x.to = *x.from
-		}
+		*x.to = cmp.Or(*x.from, *x.to)
 	}
-	if from.CpusetCpus != "" {
-		to.CpusetCpus = from.CpusetCpus
-	}
-	if from.CpusetMems != "" {
-		to.CpusetMems = from.CpusetMems
-	}
+	to.CpusetCpus = cmp.Or(from.CpusetCpus, to.CpusetCpus)
+	to.CpusetMems = cmp.Or(from.CpusetMems, to.CpusetMems)
 	if from.PidsLimit != nil {
 		to.PidsLimit = from.PidsLimit
 		if *from.PidsLimit <= 0 {
 			to.PidsLimit = new(int64(-1)) // a stored 0 stands for the node's default
 		}
 	}
-	if from.BlkioWeight != 0 {
-		to.BlkioWeight = from.BlkioWeight
-	}
+	to.BlkioWeight = cmp.Or(from.BlkioWeight, to.BlkioWeight)
 	to.BlkioDeviceReadBps = mergeThrottles(to.BlkioDeviceReadBps, from.BlkioDeviceReadBps)
 	to.BlkioDeviceWriteBps = mergeThrottles(to.BlkioDeviceWriteBps, from.BlkioDeviceWriteBps)
 	to.BlkioDeviceReadIOps = mergeThrottles(to.BlkioDeviceReadIOps, from.BlkioDeviceReadIOps)

@@ -4,7 +4,9 @@
 package spec
 
 import (
+	"cmp"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/moby/moby/api/types/container"
@@ -41,10 +43,7 @@ func (n Node) Build(r record.Container, parts Parts) (runtime.Config, error) {
 		p.ConsoleSize = Box(&hc.ConsoleSize)
 	}
 	p.Args = append(append([]string{}, r.Config.Entrypoint...), r.Config.Cmd...)
-	p.Cwd = r.Config.WorkingDir
-	if p.Cwd == "" {
-		p.Cwd = "/"
-	}
+	p.Cwd = cmp.Or(r.Config.WorkingDir, "/")
 	user, home, err := accounts.Resolve(parts.Rootfs, r.Config.User, hc.GroupAdd)
 	if err != nil {
 		return runtime.Config{}, err
@@ -114,12 +113,7 @@ func Env(cfg *container.Config, home string, further []string) []string {
 
 // setNetns joins the namespace by path; empty shares the node's.
 func setNetns(spec *specs.Spec, path string) {
-	out := spec.Linux.Namespaces[:0]
-	for _, ns := range spec.Linux.Namespaces {
-		if ns.Type != specs.NetworkNamespace {
-			out = append(out, ns)
-		}
-	}
+	out := slices.DeleteFunc(spec.Linux.Namespaces, func(ns specs.LinuxNamespace) bool { return ns.Type == specs.NetworkNamespace })
 	if path != "" {
 		out = append(out, specs.LinuxNamespace{Type: specs.NetworkNamespace, Path: path})
 	}

@@ -61,13 +61,10 @@ func (t *controller) Quiet(ctx context.Context, limit time.Duration, all bool) e
 		case asking:
 			wait = momentPoll
 		}
-		tick := time.NewTimer(wait)
 		select {
-		case <-tick.C:
+		case <-time.After(wait):
 		case <-changed:
-			tick.Stop()
 		case <-ctx.Done():
-			tick.Stop()
 			return ctx.Err()
 		}
 	}

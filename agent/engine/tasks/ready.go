@@ -66,16 +66,12 @@ func (t *controller) Ready(ctx context.Context) (string, error) {
 		if len(have) == len(want) {
 			return "", nil
 		}
-		tick := time.NewTimer(polls.Next())
 		select {
-		case <-tick.C:
+		case <-time.After(polls.Next()):
 		case <-changed:
-			tick.Stop()
 		case <-limit.C:
-			tick.Stop()
 			return fmt.Sprintf("nothing listens on %s after %v: the target port is another, or the process does not listen", silent(want, have), readyWait), nil
 		case <-ctx.Done():
-			tick.Stop()
 			return "", ctx.Err()
 		}
 	}

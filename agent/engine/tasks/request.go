@@ -2,6 +2,7 @@ package tasks
 
 import (
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -38,8 +39,7 @@ func (t *controller) request() (container.CreateRequest, error) {
 	}
 	cfg.Cmd = cs.Args
 	if cs.StopGracePeriod != nil {
-		secs := int((*cs.StopGracePeriod + time.Second - 1) / time.Second)
-		cfg.StopTimeout = &secs
+		cfg.StopTimeout = new(int((*cs.StopGracePeriod + time.Second - 1) / time.Second))
 	}
 	hc := &container.HostConfig{
 		NetworkMode: "none", ReadonlyRootfs: cs.ReadOnly, Init: cs.Init, GroupAdd: cs.Groups, Sysctls: cs.Sysctls,
@@ -144,9 +144,7 @@ func securityOptions(p *swarm.Privileges) ([]string, error) {
 // labels are the spec's and those by which Docker's clients know a task's container.
 func (t *controller) labels() map[string]string {
 	out := map[string]string{}
-	for k, v := range t.spec.ContainerSpec.Labels {
-		out[k] = v
-	}
+	maps.Copy(out, t.spec.ContainerSpec.Labels)
 	out["com.docker.swarm.task"] = ""
 	out["com.docker.swarm.task.id"] = t.a.TaskId
 	out["com.docker.swarm.task.name"] = t.name()
@@ -210,11 +208,7 @@ func (t *controller) sandbox() (overlay.Sandbox, map[string]*network.EndpointSet
 			GlobalIPv6Address: leg.Addr6.Addr(), GlobalIPv6PrefixLen: max(leg.Addr6.Bits(), 0),
 		}
 	}
-	if t.a.Gateway4 != "" {
-		sb.Gateway4, _ = netip.ParseAddr(t.a.Gateway4)
-	}
-	if t.a.Gateway6 != "" {
-		sb.Gateway6, _ = netip.ParseAddr(t.a.Gateway6)
-	}
+	sb.Gateway4, _ = netip.ParseAddr(t.a.Gateway4)
+	sb.Gateway6, _ = netip.ParseAddr(t.a.Gateway6)
 	return sb, nets, nil
 }

@@ -60,8 +60,7 @@ func NewToken(description string, readOnly bool, ttl time.Duration) (Token, erro
 	now := time.Now().UTC()
 	t := Token{ID: api.NewID(), Secret: tokenPrefix + strings.ToLower(rand.Text()), Description: description, ReadOnly: readOnly, CreatedAt: now}
 	if ttl > 0 {
-		end := now.Add(ttl)
-		t.ExpiresAt = &end
+		t.ExpiresAt = new(now.Add(ttl))
 	}
 	sum := sha256.Sum256([]byte(t.Secret))
 	t.SHA256 = sum[:]
@@ -133,8 +132,7 @@ func (t *Tokens) SetCluster(list []*api.RegistryToken) {
 func FromCluster(k *api.RegistryToken) Token {
 	out := Token{ID: k.Id, SHA256: k.SecretSha256, Description: k.Description, ReadOnly: k.ReadOnly, CreatedAt: time.Unix(0, k.Created).UTC(), Scope: "cluster"}
 	if k.Expires != 0 {
-		end := time.Unix(0, k.Expires).UTC()
-		out.ExpiresAt = &end
+		out.ExpiresAt = new(time.Unix(0, k.Expires).UTC())
 	}
 	return out
 }
