@@ -154,15 +154,6 @@ func timeQuery(q url.Values, key string) (time.Time, error) {
 	return time.Unix(secs, nanos), nil
 }
 
-// uintQuery reads a required unsigned number.
-func uintQuery(q url.Values, key string, bits int) (uint64, error) {
-	n, err := strconv.ParseUint(q.Get(key), 10, bits)
-	if err != nil {
-		return 0, errkind.Invalid("invalid value for %q: %q is no number", key, q.Get(key))
-	}
-	return n, nil
-}
-
 // intQuery reads an optional number.
 func intQuery(q url.Values, key string) (*int, error) {
 	s := q.Get(key)

@@ -23,8 +23,6 @@ var (
 	ErrNotManager = errdefs.ErrUnavailable.WithMessage(`This node is not a swarm manager. Worker nodes can't be used to view or modify cluster state. Please run this command on a manager node or promote the current node to a manager.`)
 	// ErrNotPartOfSwarm is the answer to a leave on a node that belongs to no cluster.
 	ErrNotPartOfSwarm = errdefs.ErrUnavailable.WithMessage(`This node is not part of a swarm`)
-	// ErrSwarmExists is the answer to an init or join on a node that belongs to a cluster.
-	ErrSwarmExists = errdefs.ErrUnavailable.WithMessage(`This node is already part of a swarm. Use "docker swarm leave" to leave this swarm and join another one.`)
 )
 
 // statusOf is the one place where an error becomes a status code and a text for the client. gRPC's own words are taken out of the text.

@@ -2,7 +2,6 @@ package dockerapi
 
 import (
 	"context"
-	"io"
 	"net/http"
 	"strings"
 
@@ -171,8 +170,6 @@ func (h *handlers) imageSave(w http.ResponseWriter, r *http.Request) error {
 
 // tarWriter sets the content type with the first byte.
 type tarWriter struct{ w http.ResponseWriter }
-
-var _ io.Writer = tarWriter{}
 
 func (t tarWriter) Write(p []byte) (int, error) {
 	if !began(t.w) {

@@ -40,7 +40,7 @@ func (h *handlers) networkPrune(w http.ResponseWriter, r *http.Request) error {
 		if builtin(n.Name) || n.Ingress || len(n.Containers) > 0 || !f.MatchLabels(n.Labels) || !before.IsZero() && !n.Created.Before(before) {
 			continue
 		}
-		switch err := h.removeNetwork(r.Context(), n); {
+		switch err := h.removeNetwork(r.Context(), n, n.ID); {
 		case err == nil:
 			report.NetworksDeleted = append(report.NetworksDeleted, n.Name)
 		case inUse(err): // by a service, or by a container that came meanwhile
@@ -57,9 +57,10 @@ func inUse(err error) bool {
 	return errdefs.IsPermissionDenied(kind) || errdefs.IsConflict(kind) || errdefs.IsFailedPrecondition(kind) || errdefs.IsNotFound(kind)
 }
 
-func (h *handlers) removeNetwork(ctx context.Context, n network.Inspect) error {
+// removeNetwork removes n, which the client calls ref: the texts of the node name what the user named.
+func (h *handlers) removeNetwork(ctx context.Context, n network.Inspect, ref string) error {
 	if n.Scope != scopeSwarm {
-		return h.Networks.NetworkRemove(ctx, n.ID)
+		return h.Networks.NetworkRemove(ctx, ref)
 	}
 	ctl, err := h.control(ctx)
 	if err != nil {

@@ -112,18 +112,7 @@ func (h *handlers) clusterNetworks(ctx context.Context, ref string) ([]network.I
 		one := make([]network.Inspect, 1)
 		return one, decodeObject(obj.GetJson(), &one[0], "network "+ref)
 	}
-	var list []network.Inspect
-	err = api.EachPage(ctx, &api.ListRequest{}, lists(ctl.ListNetworks), func(objects [][]byte) error {
-		for _, raw := range objects {
-			var n network.Inspect
-			if err := decodeObject(raw, &n, "a network"); err != nil {
-				return err
-			}
-			list = append(list, n)
-		}
-		return nil
-	})
-	return list, err
+	return listAll[network.Inspect](ctx, &api.ListRequest{}, lists(ctl.ListNetworks), "a network")
 }
 
 func (h *handlers) networkList(w http.ResponseWriter, r *http.Request) error {
@@ -309,14 +298,7 @@ func (h *handlers) networkRemove(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if n.Scope != scopeSwarm {
-		err = h.Networks.NetworkRemove(r.Context(), ref) // its texts name what the user named
-	} else if ctl, cerr := h.control(r.Context()); cerr != nil {
-		err = cerr
-	} else {
-		_, err = ctl.RemoveNetwork(r.Context(), &api.RemoveRequest{Ref: n.ID})
-	}
-	if err != nil {
+	if err := h.removeNetwork(r.Context(), n, ref); err != nil {
 		return err
 	}
 	w.WriteHeader(http.StatusNoContent)

@@ -73,18 +73,8 @@ func (h *handlers) serviceLogs(w http.ResponseWriter, r *http.Request) error {
 	}
 	cs := svc.Spec.TaskTemplate.ContainerSpec
 	list := func(ctx context.Context) ([]tasklogs.Task, error) {
-		var tasks []tasklogs.Task
-		err := api.EachPage(ctx, listRequest(Filters{"service": {svc.ID}}, false), lists(ctl.ListTasks), func(objects [][]byte) error {
-			for _, raw := range objects {
-				var t tasklogs.Task
-				if err := decodeObject(raw, &t, "a task of service "+ref); err != nil {
-					return err
-				}
-				tasks = append(tasks, t)
-			}
-			return nil
-		})
-		return tasks, err
+		req := listRequest(Filters{"service": {svc.ID}}, false)
+		return listAll[tasklogs.Task](ctx, req, lists(ctl.ListTasks), "a task of service "+ref)
 	}
 	return h.streamTaskLogs(w, r, q, cs != nil && cs.TTY, list, q.Follow)
 }

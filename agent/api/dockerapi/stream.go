@@ -215,23 +215,16 @@ type progress struct {
 
 func (p *progress) emit(m jsonstream.Message) {
 	p.mu.Lock()
+	defer p.mu.Unlock()
 	if p.hold {
 		p.hold, p.first = false, []jsonstream.Message{m}
-		p.mu.Unlock()
 		return
 	}
-	p.mu.Unlock()
-	p.write(m)
-}
-
-func (p *progress) write(v any) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, m := range p.first {
-		p.send(m)
+	for _, held := range p.first {
+		p.send(held)
 	}
 	p.first = nil
-	p.send(v)
+	p.send(m)
 }
 
 // begin sends the header, once.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"net/http"
+	"strconv"
 
 	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/swarm"
@@ -132,7 +133,7 @@ func (h *handlers) swarmUpdate(w http.ResponseWriter, r *http.Request) error {
 
 // versionQuery reads the version that an update is based on.
 func versionQuery(r *http.Request, object string) (uint64, error) {
-	n, err := uintQuery(r.URL.Query(), "version", 64)
+	n, err := strconv.ParseUint(r.URL.Query().Get("version"), 10, 64)
 	if err != nil {
 		return 0, errkind.Invalid("invalid %s version '%s': the version of the object that the update is based on is required", object, r.URL.Query().Get("version"))
 	}
@@ -237,4 +238,19 @@ func decodeObject(raw []byte, v any, what string) error {
 		return errkind.New(errdefs.ErrInternal, "the manager's answer for %s cannot be read: %v", what, err)
 	}
 	return nil
+}
+
+// listAll decodes the objects of all pages of a list. what names one of them in an error.
+func listAll[T any](ctx context.Context, req *api.ListRequest, list lister, what string) (all []T, err error) {
+	err = api.EachPage(ctx, req, list, func(objects [][]byte) error {
+		for _, raw := range objects {
+			var one T
+			if err := decodeObject(raw, &one, what); err != nil {
+				return err
+			}
+			all = append(all, one)
+		}
+		return nil
+	})
+	return all, err
 }

@@ -93,9 +93,6 @@ func (h volumeHandlers) volumesPrune(w http.ResponseWriter, r *http.Request) err
 		return err
 	}
 	if apiMinor(r) < pruneAllMinor {
-		if f == nil {
-			f = Filters{}
-		}
 		f["all"] = []string{"true"}
 	}
 	rep, err := h.Volumes.VolumesPrune(r.Context(), f)

@@ -16,16 +16,9 @@ import (
 // Load reads the records in the directory "containers" of stateDir. It changes nothing on disk.
 func Load(stateDir string, log *slog.Logger) (*Table, error) {
 	t := &Table{stateDir: stateDir, log: log, containers: map[string]*Entry{}, names: map[string]string{}, tasks: map[string]*Entry{}}
-	if err := t.load(); err != nil {
-		return nil, err
-	}
-	return t, nil
-}
-
-func (t *Table) load() error {
 	dirs, err := os.ReadDir(filepath.Join(t.stateDir, "containers"))
 	if err != nil {
-		return fmt.Errorf("read container records: %w", err)
+		return nil, fmt.Errorf("read container records: %w", err)
 	}
 	for _, d := range dirs {
 		r, damage, err := record.Read(t.Dir(d.Name()))
@@ -39,7 +32,7 @@ func (t *Table) load() error {
 		}
 		t.addStored(r)
 	}
-	return nil
+	return t, nil
 }
 
 // Names that we give to directories of containers, and to those of build steps, which have no record.

@@ -108,12 +108,6 @@ func (p pool) next(after netip.Addr, used map[netip.Addr]string) netip.Addr {
 // status counts a subnet's addresses.
 func (p pool) status(used map[netip.Addr]string) network.SubnetStatus {
 	busy, inSpan := uint64(0), uint64(0)
-	count := func(a netip.Addr) {
-		busy++
-		if p.span().Contains(a) {
-			inSpan++
-		}
-	}
 	held := map[netip.Addr]bool{p.Gateway: true}
 	for _, a := range []netip.Addr{p.Subnet.Addr(), last(p.Subnet)} {
 		if p.special(a) {
@@ -128,7 +122,10 @@ func (p pool) status(used map[netip.Addr]string) network.SubnetStatus {
 	}
 	for a := range held {
 		if a.IsValid() && p.Subnet.Contains(a) {
-			count(a)
+			busy++
+			if p.span().Contains(a) {
+				inSpan++
+			}
 		}
 	}
 	s := network.SubnetStatus{IPsInUse: busy, DynamicIPsAvailable: math.MaxUint64}

@@ -105,7 +105,11 @@ func (vs *Service) RemoveAnonymous(r record.Container) {
 	vs.use.Lock()
 	removed := vs.removeAnonymousLocked(r)
 	vs.use.Unlock()
-	deleteData(vs.cfg.Logger, removed)
+	for _, del := range removed {
+		if err := del(); err != nil {
+			vs.cfg.Logger.Error("delete an anonymous volume", "err", err)
+		}
+	}
 }
 
 // removeAnonymousLocked returns what deletes the data of the volumes it removed.
@@ -131,14 +135,6 @@ func (vs *Service) removeAnonymousLocked(r record.Container) (removed []func() e
 		vs.cfg.Events.EmitVolume(v.Name, volumes.Local, events.ActionDestroy)
 	}
 	return removed
-}
-
-func deleteData(log *slog.Logger, removed []func() error) {
-	for _, del := range removed {
-		if err := del(); err != nil {
-			log.Error("delete an anonymous volume", "err", err)
-		}
-	}
 }
 
 // Users are the containers that have the volume, running or not.

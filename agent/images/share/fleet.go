@@ -207,7 +207,7 @@ func (f Fleet) pullOn(ctx context.Context, nodes []swarm.Node, image string, aut
 		}
 	}
 	var wg sync.WaitGroup
-	turns, errs := make(chan struct{}, maxPulls), make([]error, len(nodes))
+	turns, failed := make(chan struct{}, maxPulls), make([]string, len(nodes))
 	for i, n := range nodes {
 		turns <- struct{}{}
 		wg.Go(func() {
@@ -219,7 +219,7 @@ func (f Fleet) pullOn(ctx context.Context, nodes []swarm.Node, image string, aut
 				_, err = agent.PullImage(ctx, &api.PullImageRequest{Image: image, RegistryAuth: credentials})
 			}
 			if err = api.FromGRPC(err); err != nil {
-				errs[i] = fmt.Errorf("%s: %w", n.Description.Hostname, err)
+				failed[i] = fmt.Sprintf("%s: %v", n.Description.Hostname, err)
 				emit(jsonstream.Message{ID: n.Description.Hostname, Status: "Failed: " + err.Error()})
 				return
 			}
@@ -227,13 +227,9 @@ func (f Fleet) pullOn(ctx context.Context, nodes []swarm.Node, image string, aut
 		})
 	}
 	wg.Wait()
-	failed := slices.DeleteFunc(errs, func(err error) bool { return err == nil })
+	failed = slices.DeleteFunc(failed, func(text string) bool { return text == "" })
 	if len(failed) == 0 {
 		return nil
 	}
-	texts := make([]string, len(failed))
-	for i, err := range failed {
-		texts[i] = err.Error()
-	}
-	return errkind.Unavailable("%d of %d nodes do not have %s: %s", len(failed), len(nodes), familiar(image), strings.Join(texts[:min(5, len(texts))], "; "))
+	return errkind.Unavailable("%d of %d nodes do not have %s: %s", len(failed), len(nodes), familiar(image), strings.Join(failed[:min(5, len(failed))], "; "))
 }
