@@ -14,9 +14,9 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/moby/moby/api/types/swarm"
-	"golang.org/x/sync/errgroup"
 
 	"skein/agent/engine/archives"
 	"skein/agent/engine/clusternet"
@@ -98,7 +98,7 @@ type Engine struct {
 	lastEvent  uint64 // position in the supervisor's journal
 
 	background context.Context // ends with Run
-	work       errgroup.Group  // follow-ups of exits; waited for by Run
+	work       sync.WaitGroup  // follow-ups of exits; waited for by Run
 	ready      chan struct{}   // closed when reconciliation is done
 }
 
@@ -146,7 +146,7 @@ func (e *Engine) Run(ctx context.Context) error {
 	var cancel context.CancelFunc
 	e.background, cancel = context.WithCancel(ctx)
 	defer cancel()
-	e.work.Go(func() error { return e.logWatcher.Run(e.background) })
+	e.work.Go(func() { _ = e.logWatcher.Run(e.background) })
 	if err := e.reconcile(ctx); err != nil {
 		return fmt.Errorf("reconcile containers: %w", err)
 	}
@@ -159,17 +159,14 @@ func (e *Engine) Run(ctx context.Context) error {
 		e.logShipper.Resume(e.background, c)
 	}
 	close(e.ready)
-	e.work.Go(func() error { return e.Attachments.Run(e.background, e.Networks.Readdress) })
-	e.work.Go(func() error {
-		e.volumes.DeleteLeft(e.background)
-		return nil
-	})
+	e.work.Go(func() { _ = e.Attachments.Run(e.background, e.Networks.Readdress) })
+	e.work.Go(func() { e.volumes.DeleteLeft(e.background) })
 	e.resume()
 	for ev := range ch {
 		e.handleExit(ev)
 	}
 	cancel()
-	_ = e.work.Wait()
+	e.work.Wait()
 	if ctx.Err() == nil {
 		return fmt.Errorf("the supervisor's journal ended: the supervisor is gone")
 	}

@@ -67,16 +67,10 @@ func (e *Engine) ended(c *containers.Entry, exit runtime.Exit) {
 		if r, _, removed, _ := c.Watch(); removed || r.State.Clean {
 			return // replayed, or told twice
 		}
-		e.work.Go(func() error {
-			e.cleanUp(c, 0)
-			return nil
-		})
+		e.work.Go(func() { e.cleanUp(c, 0) })
 		return
 	}
-	e.work.Go(func() error {
-		e.followUp(c, 0)
-		return nil
-	})
+	e.work.Go(func() { e.followUp(c, 0) })
 }
 
 // cleanUp is clean for what nobody waits for.
@@ -91,15 +85,14 @@ func (e *Engine) cleanUp(c *containers.Entry, attempt int) {
 
 // retryLater repeats what could not be done after a run, later each time: a supervisor that died is started again, a full disk is emptied.
 func (e *Engine) retryLater(c *containers.Entry, attempt int, do func(*containers.Entry, int)) {
-	e.work.Go(func() error {
+	e.work.Go(func() {
 		pauses := backoff.Doubling{First: tryAgainFirst, Max: tryAgainMax}
 		if backoff.Sleep(e.background, pauses.At(attempt)) != nil {
-			return nil
+			return
 		}
 		if r, _, removed, _ := c.Watch(); !removed && (!r.State.Clean || r.HostConfig.AutoRemove) {
 			do(c, attempt+1)
 		}
-		return nil
 	})
 }
 
@@ -220,15 +213,15 @@ func (e *Engine) scheduleRestart(ctx context.Context, c *containers.Entry, r rec
 		e.log.Error("record a restart", "container", r.Name, "err", err)
 		return
 	}
-	e.work.Go(func() error {
+	e.work.Go(func() {
 		if backoff.Sleep(ctx, delay) != nil {
-			return nil
+			return
 		}
 		c.Op.Lock()
 		defer c.Op.Unlock()
 		now, _, removed, _ := c.Watch()
 		if removed || now.State.Status != container.StateRestarting || now.State.RestartCount != count {
-			return nil // stopped, started or removed meanwhile
+			return // stopped, started or removed meanwhile
 		}
 		if err := e.start(ctx, c); err != nil && ctx.Err() == nil {
 			e.log.Warn("restart a container", "container", r.Name, "err", err)
@@ -236,7 +229,6 @@ func (e *Engine) scheduleRestart(ctx context.Context, c *containers.Entry, r rec
 				e.scheduleRestart(ctx, c, now)
 			}
 		}
-		return nil
 	})
 }
 

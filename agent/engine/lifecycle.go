@@ -463,8 +463,5 @@ func (e *Engine) startHealth(c *containers.Entry) {
 		},
 	})
 	c.SetHealth(m)
-	e.work.Go(func() error {
-		run()
-		return nil
-	})
+	e.work.Go(run)
 }

@@ -123,11 +123,11 @@ func (e *Engine) removeOrphan(ctx context.Context, s runtime.State) {
 		if err := e.cfg.Supervisor.Signal(ctx, s.ID, 9); err != nil && !cerrdefs.IsNotFound(err) && !cerrdefs.IsFailedPrecondition(err) {
 			e.log.Error("kill orphan", "id", s.ID, "err", err)
 		}
-		after := e.lastEvent     // Run moves it on, perhaps past this end
-		e.work.Go(func() error { // its end comes with the journal; nobody else knows it
+		after := e.lastEvent // Run moves it on, perhaps past this end
+		e.work.Go(func() {   // its end comes with the journal; nobody else knows it
 			ch, err := e.cfg.Supervisor.Events(e.background, after)
 			if err != nil {
-				return nil
+				return
 			}
 			for ev := range ch {
 				if ev.ContainerID == s.ID && ev.ExecID == "" {
@@ -137,7 +137,6 @@ func (e *Engine) removeOrphan(ctx context.Context, s runtime.State) {
 			if err := e.cfg.Supervisor.Delete(context.WithoutCancel(ctx), s.ID); err != nil && !cerrdefs.IsNotFound(err) {
 				e.log.Error("delete orphan", "id", s.ID, "err", err)
 			}
-			return nil
 		})
 		return
 	}
@@ -197,9 +196,6 @@ func (e *Engine) resume() {
 		if r.State.Clean && !restart && !(r.HostConfig.AutoRemove && !r.State.StartedAt.IsZero()) {
 			continue
 		}
-		e.work.Go(func() error {
-			e.followUp(c, 0)
-			return nil
-		})
+		e.work.Go(func() { e.followUp(c, 0) })
 	}
 }

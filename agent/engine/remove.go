@@ -94,12 +94,11 @@ func (e *Engine) remove(ctx context.Context, c *containers.Entry, o removal) err
 	if err := c.DeleteRecord(); err != nil {
 		return fmt.Errorf("remove container %s: %w", r.Name, err)
 	}
-	e.work.Go(func() error { // without its record the directory is nobody's; what a crash leaves of it goes at the next start
+	e.work.Go(func() { // without its record the directory is nobody's; what a crash leaves of it goes at the next start
 		e.logShipper.Drain(r.ID)
 		if err := os.RemoveAll(e.containers.Dir(r.ID)); err != nil {
 			e.log.Error("remove the files of a container", "container", r.Name, "err", err)
 		}
-		return nil
 	})
 	e.containers.Remove(c)
 	if r.Attached {

@@ -44,7 +44,7 @@ type Config struct {
 	SyslogSocket, JournalSocket string
 	Watcher                     *logs.Watcher
 	Logger                      *slog.Logger
-	Go                          func(func() error) // starts a goroutine that the caller waits for
+	Go                          func(func()) // starts a goroutine that the caller waits for
 }
 
 // Shipper sends the logs of a node's containers. Methods are safe for concurrent use, and do nothing for containers with other log drivers.
@@ -121,13 +121,12 @@ func (s *Shipper) follow(ctx context.Context, c Container, out *sender) {
 	before, replaces := s.followers[r.ID]
 	s.followers[r.ID] = follower{cancel, done}
 	s.mu.Unlock()
-	s.cfg.Go(func() error {
+	s.cfg.Go(func() {
 		if c.AwaitEnd(ctx, -1) {
 			close(ended)
 		}
-		return nil
 	})
-	s.cfg.Go(func() error {
+	s.cfg.Go(func() {
 		defer close(done)
 		defer cancel()
 		defer out.close()
@@ -138,7 +137,6 @@ func (s *Shipper) follow(ctx context.Context, c Container, out *sender) {
 		if err := s.ship(ctx, r, out, ended); err != nil {
 			out.log.Error("send the log of a container", "err", err)
 		}
-		return nil
 	})
 }
 

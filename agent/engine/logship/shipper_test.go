@@ -16,12 +16,12 @@ import (
 	"os"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/moby/moby/api/types/container"
 	"github.com/tinylib/msgp/msgp"
-	"golang.org/x/sync/errgroup"
 
 	"skein/agent/engine/logopts"
 	"skein/agent/engine/record"
@@ -49,13 +49,16 @@ func newWorld(t *testing.T, driver string) *world {
 	w := &world{T: t, dir: t.TempDir(), ended: make(chan struct{}), rec: record.Container{
 		ID: "0123456789abcdef", Name: "web", Config: &container.Config{Image: "app", Labels: map[string]string{"_my.team": "a\nb"}},
 		HostConfig: &container.HostConfig{LogConfig: container.LogConfig{Type: driver, Config: map[string]string{}}}, State: record.State{Status: container.StateRunning}}}
-	var work errgroup.Group
+	var work sync.WaitGroup
 	watcher := must(logs.NewWatcher())
-	work.Go(func() error { return watcher.Run(t.Context()) })
+	work.Go(func() { _ = watcher.Run(t.Context()) })
 	w.Shipper = New(Config{Dir: func(string) string { return w.dir }, Hostname: "node", SyslogSocket: w.dir + "/s", JournalSocket: w.dir + "/j",
 		Watcher: watcher, Logger: slog.New(slog.DiscardHandler), Go: work.Go})
 	w.cache = must(logs.Open(logs.Config{Path: logopts.File(w.dir, w.rec), Format: logs.Local, MaxSize: 1000, MaxFiles: 100, Compress: true}))
-	t.Cleanup(func() { _, _ = work.Wait(), w.cache.Close() })
+	t.Cleanup(func() {
+		work.Wait()
+		_ = w.cache.Close()
+	})
 	return w
 }
 
