@@ -89,13 +89,7 @@ func (in *Inspector) listFilter(ctx context.Context, f dockerapi.Filters) (func(
 				h := c.Health()
 				return h == nil && v == "none" || h != nil && string(h.Status) == v
 			})
-		case "before", "since":
-			p, err := in.ageFilter(key, values)
-			if err != nil {
-				return nil, err
-			}
-			preds = append(preds, p)
-		case "publish", "expose", "volume", "is-task":
+		case "before", "since", "publish", "expose", "volume", "is-task":
 			p, err := in.simpleFilter(key, values)
 			if err != nil {
 				return nil, err
@@ -134,6 +128,8 @@ func (in *Inspector) ageFilter(key string, values []string) (func(record.Contain
 
 func (in *Inspector) simpleFilter(key string, values []string) (func(record.Container, *containers.Entry) bool, error) {
 	switch key {
+	case "before", "since":
+		return in.ageFilter(key, values)
 	case "is-task":
 		want, err := strconv.ParseBool(strings.Join(values, ""))
 		if err != nil {
