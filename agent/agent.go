@@ -36,10 +36,8 @@ type Config struct {
 	Dial     func(ctx context.Context, addr string) (*grpc.ClientConn, error)
 	Executor task.Executor
 	Network  Network
-	// OnManagers and OnNode, where set, are told the managers and this node's record (role, availability) whenever they may have
-	// changed. They must not block.
-	OnManagers func([]*api.ManagerPeer)
-	OnNode     func(*api.NodeRecord)
+	// OnNode, where set, is told this node's record (role, availability) whenever it may have changed. It must not block.
+	OnNode func(*api.NodeRecord)
 	// OnCredentials, where set, is told whom to trust and what to encrypt gossip with, at the begin of each session and when it changes. It
 	// must not block.
 	OnCredentials func(*api.Credentials)
@@ -149,13 +147,9 @@ func (a *Agent) Run(ctx context.Context) error {
 	a.status.Since = time.Now()
 	assignments, networks := a.known.assigned()
 	reports := maps.Clone(a.known.reports)
-	managers := a.known.managers
 	a.mu.Unlock()
 	if len(assignments) > 0 {
 		a.tasks.Set(task.Set{Assignments: assignments, Networks: networks, Known: reports})
-	}
-	if len(managers) > 0 && a.cfg.OnManagers != nil {
-		a.cfg.OnManagers(managers)
 	}
 	a.tables.poke() // the data plane first: it must work without managers
 	g, ctx := errgroup.WithContext(ctx)
@@ -263,10 +257,6 @@ func (a *Agent) receive(m *api.ManagerMessage) error {
 		}
 	case *api.ManagerMessage_Table:
 		a.tables.poke()
-	case *api.ManagerMessage_Managers:
-		if a.cfg.OnManagers != nil {
-			a.cfg.OnManagers(k.Managers.Managers)
-		}
 	case *api.ManagerMessage_Facts:
 		a.askFacts(k.Facts.Sequence)
 	case *api.ManagerMessage_Credentials:
