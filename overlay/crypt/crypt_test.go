@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"net"
 	"net/netip"
+	"slices"
 	"testing"
 	"time"
 
@@ -178,14 +179,14 @@ func TestKeys(t *testing.T) {
 	}
 	first.Close()
 	second := start()
-	if got := second.Keys(); !sameKeys(got, keys) {
+	if got := second.Keys(); !slices.Equal(got, keys) {
 		t.Errorf("after a restart %v, before %v", got, keys)
 	}
 	if err := second.Forget(ctx); err != nil {
 		t.Fatal(err)
 	}
 	forgot := second.Keys()
-	if sameKeys(forgot, keys) {
+	if slices.Equal(forgot, keys) {
 		t.Error("the node left and kept its key")
 	}
 	second.Close()
@@ -200,7 +201,7 @@ func TestKeys(t *testing.T) {
 		_ = store.StoreFD(ctx, keysName, fd)
 		unix.Close(fd)
 		k := start()
-		if got := k.Keys(); len(got) != 1 || sameKeys(got, forgot) {
+		if got := k.Keys(); len(got) != 1 || slices.Equal(got, forgot) {
 			t.Errorf("after damage %q: %v", damage, got)
 		}
 		k.Close()

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -131,5 +130,3 @@ func (t *Tunnel) ensureKeys(ctx context.Context) error {
 	}
 	return nil
 }
-
-func sameKeys(a, b []Key) bool { return slices.Equal(a, b) }

@@ -312,7 +312,6 @@ func (s *side) take(n *network, bufs [][]byte, sizes []int, offset int) int {
 		slot, reachable := routes[target]
 		if !ok || !known || !reachable {
 			sizes[i] = 0
-			s.t.lost.noNode.Add(1)
 			continue
 		}
 		seal(b, NodeAddr(s.slot, s.self), NodeAddr(slot, target), s.dataPort, n.vni, s.t.opts.MAC(n.vni, s.self), s.t.opts.MAC(n.vni, target))
@@ -330,10 +329,10 @@ func (s *side) Write(bufs [][]byte, offset int) (int, error) {
 		for end < len(bufs) && s.networkOf(vnis, bufs[end], offset) == n {
 			end++
 		}
-		if n == nil {
-			s.t.lost.refused.Add(uint64(end - start))
-		} else if _, err := n.dev.Write(bufs[start:end], offset+headerLen); err != nil && !errors.Is(err, os.ErrClosed) {
-			s.t.log.Debug("deliver to an encrypted network", "network", n.id, "err", err)
+		if n != nil {
+			if _, err := n.dev.Write(bufs[start:end], offset+headerLen); err != nil && !errors.Is(err, os.ErrClosed) {
+				s.t.log.Debug("deliver to an encrypted network", "network", n.id, "err", err)
+			}
 		}
 		start = end
 	}

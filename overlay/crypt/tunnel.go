@@ -82,7 +82,6 @@ type Tunnel struct {
 	sender   atomic.Pointer[side]                // encrypts what the networks send
 	routes   atomic.Pointer[map[uint32]uint8]    // slot of the key by which a node is addressed
 	vnis     atomic.Pointer[map[uint32]*network] // for what comes in
-	lost     lossCounts
 
 	mu       sync.Mutex
 	closed   bool
@@ -96,9 +95,6 @@ type Tunnel struct {
 	// rotating: switched is when the new key took over sending; zero: it did not.
 	switched time.Time
 }
-
-// lossCounts are packets that were dropped because they could not be encrypted, or were not what they had to be.
-type lossCounts struct{ noNode, refused atomic.Uint64 }
 
 // New takes up what an earlier daemon left in the store. It starts nothing.
 func New(ctx context.Context, opts Options) (*Tunnel, error) {

@@ -62,7 +62,6 @@ func (c *Conn) MainRoutes4() ([]netip.Prefix, error) {
 // Listener is a socket that takes what comes to a port: a listening TCP socket, or a UDP socket without a peer.
 type Listener struct {
 	Protocol string // tcp, udp
-	Addr     netip.Addr
 	Port     uint16
 	Inode    uint32 // 0: the kernel's own
 }
@@ -96,11 +95,6 @@ func Listeners(ns *NS) ([]Listener, error) {
 					return nil
 				}
 				l := Listener{Protocol: proto.name, Port: binary.BigEndian.Uint16(b[4:]), Inode: binary.NativeEndian.Uint32(b[68:])}
-				if family == unix.AF_INET {
-					l.Addr = netip.AddrFrom4([4]byte(b[8:12]))
-				} else {
-					l.Addr = netip.AddrFrom16([16]byte(b[8:24]))
-				}
 				out = append(out, l)
 				return nil
 			})

@@ -43,7 +43,6 @@ type creation struct {
 	*Container
 	opts   CreateOptions
 	spec   *specs.Spec
-	flags  uint64
 	join   []sandbox.NamespacePath
 	trees  []int
 	prog   *zygote.Program
@@ -245,7 +244,7 @@ func (c *creation) compile() error {
 	if c.host, err = sandbox.ProbeProcess(); err != nil {
 		return err
 	}
-	if c.flags, c.join, err = sandbox.Split(c.spec); err != nil {
+	if _, c.join, err = sandbox.Split(c.spec); err != nil {
 		return err
 	}
 	for i, m := range c.spec.Mounts {

@@ -280,7 +280,7 @@ func TestSeccompNotify(t *testing.T) {
 		case <-time.After(20 * time.Second):
 			t.Fatal("no listener came")
 		}
-		if code := c.Wait(); code != 0 {
+		if code := Wait(c.PID()); code != 0 {
 			t.Errorf("ended with %d", code)
 		}
 		if err := c.Delete(true); err != nil {

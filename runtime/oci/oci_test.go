@@ -104,7 +104,7 @@ func (w *world) run(s *specs.Spec) (code int) {
 	if err := c.Start(); err != nil {
 		w.t.Fatal(err)
 	}
-	return c.Wait()
+	return Wait(c.PID())
 }
 
 func (w *world) report() report {
@@ -210,7 +210,7 @@ func TestLifecycle(t *testing.T) {
 	if err := c.Kill(unix.SIGKILL, false); err != nil {
 		t.Error(err)
 	}
-	if code := c.Wait(); code != 137 {
+	if code := Wait(c.PID()); code != 137 {
 		t.Errorf("ended with %d", code)
 	}
 	expect(specs.StateStopped)
@@ -552,7 +552,7 @@ func TestTerminal(t *testing.T) {
 	if strings.TrimSpace(string(got)) != "rows 33 <nil>" {
 		t.Errorf("%q", got)
 	}
-	c.Wait()
+	Wait(c.PID())
 	if err := c.Delete(false); err != nil {
 		t.Error(err)
 	}

@@ -381,9 +381,6 @@ func (c *Container) Processes() ([]int, error) {
 // PID of the first process.
 func (c *Container) PID() int { return c.rec.PID }
 
-// Wait reaps the first process, which must be a child of this one, and returns its exit code.
-func (c *Container) Wait() int { return reap(c.rec.PID) }
-
 // Ended says whether a child has ended, or does within the time.
 func Ended(pid int, within time.Duration) bool {
 	fd, err := unix.PidfdOpen(pid, 0)
