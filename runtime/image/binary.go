@@ -5,12 +5,10 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"io"
 	"path"
 	"sort"
 	"time"
 
-	"github.com/containerd/containerd/v2/core/images"
 	"github.com/containerd/errdefs"
 	"github.com/klauspost/compress/gzip"
 	"github.com/opencontainers/go-digest"
@@ -140,39 +138,4 @@ func tarFiles(files []File) ([]byte, error) {
 		}
 	}
 	return b.Bytes(), tw.Close()
-}
-
-// WriteArchive writes the image as an OCI archive that Load reads, named ref.
-func (a Artifact) WriteArchive(w io.Writer, ref string) error {
-	n, err := parseRef(ref)
-	if err != nil {
-		return err
-	}
-	m := descriptor(a.MediaType, a.Manifest)
-	m.Annotations = map[string]string{images.AnnotationImageName: recordName(n)}
-	index, err := json.Marshal(ocispec.Index{Versioned: specs.Versioned{SchemaVersion: 2}, MediaType: ocispec.MediaTypeImageIndex,
-		Manifests: []ocispec.Descriptor{m}})
-	if err != nil {
-		return err
-	}
-	tw := tar.NewWriter(w)
-	write := func(name string, b []byte) error {
-		if err := tw.WriteHeader(&tar.Header{Typeflag: tar.TypeReg, Name: name, Mode: 0o644, Size: int64(len(b)), ModTime: time.Unix(0, 0)}); err != nil {
-			return err
-		}
-		_, err := tw.Write(b)
-		return err
-	}
-	if err := write(ocispec.ImageLayoutFile, []byte(`{"imageLayoutVersion":"1.0.0"}`)); err != nil {
-		return err
-	}
-	for _, b := range [][]byte{a.Layer, a.Config, a.Manifest} {
-		if err := write("blobs/sha256/"+digest.FromBytes(b).Encoded(), b); err != nil {
-			return err
-		}
-	}
-	if err := write(ocispec.ImageIndexFile, index); err != nil {
-		return err
-	}
-	return tw.Close()
 }

@@ -15,6 +15,7 @@ import (
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"skein/runtime/image"
+	"skein/runtime/image/imagetest"
 )
 
 func TestRemoveFreesContent(t *testing.T) {
@@ -331,7 +332,7 @@ func TestFromBinary(t *testing.T) {
 	s, _ := newStore(t)
 	ctx := testContext(t)
 	var b bytes.Buffer
-	if err := a.WriteArchive(&b, "demo/app:v1"); err != nil {
+	if err := imagetest.WriteArchive(&b, a, "demo/app:v1"); err != nil {
 		t.Fatal(err)
 	}
 	loaded, err := s.Load(ctx, &b)

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skein/runtime/image"
+	"skein/runtime/image/imagetest"
 	"skein/test/lab"
 )
 
@@ -43,7 +44,7 @@ func loadInside(t *testing.T, l *lab.Lab) {
 	}
 	f, err := os.Create(filepath.Join(dir, "image.tar"))
 	if err == nil {
-		err = art.WriteArchive(f, "inside:1")
+		err = imagetest.WriteArchive(f, art, "inside:1")
 	}
 	if err != nil || f.Close() != nil {
 		t.Fatal(err)
