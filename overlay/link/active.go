@@ -39,10 +39,8 @@ func operState(b []byte) byte {
 	if len(b) < unix.SizeofIfInfomsg {
 		return 0
 	}
-	for t, v := range Parse(b[unix.SizeofIfInfomsg:]) {
-		if t == unix.IFLA_OPERSTATE && len(v) > 0 {
-			return v[0]
-		}
+	if v := Attribute(b[unix.SizeofIfInfomsg:], unix.IFLA_OPERSTATE); len(v) > 0 {
+		return v[0]
 	}
 	return 0
 }

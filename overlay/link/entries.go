@@ -141,17 +141,7 @@ type NeighKey struct {
 // Neighs lists the permanent neighbour entries of a device (0: of all).
 func (c *Conn) Neighs(dev int) (map[NeighKey]MAC, error) {
 	out := map[NeighKey]MAC{}
-	err := c.neighs(unix.AF_UNSPEC, dev, func(index int, state uint16, attrs []byte) {
-		var ip netip.Addr
-		var mac MAC
-		for t, v := range Parse(attrs) {
-			switch t {
-			case unix.NDA_DST:
-				ip, _ = netip.AddrFromSlice(v)
-			case unix.NDA_LLADDR:
-				copy(mac[:], v)
-			}
-		}
+	err := c.neighs(unix.AF_UNSPEC, dev, func(index int, state uint16, ip netip.Addr, mac MAC) {
 		if state&unix.NUD_PERMANENT != 0 && ip.IsValid() && !ip.IsMulticast() {
 			out[NeighKey{index, ip}] = mac
 		}
@@ -168,17 +158,7 @@ type FDBKey struct {
 // FDB lists the forwarding entries of a VXLAN device.
 func (c *Conn) FDB(dev int) (map[FDBKey]netip.Addr, error) {
 	out := map[FDBKey]netip.Addr{}
-	err := c.neighs(unix.AF_BRIDGE, dev, func(index int, _ uint16, attrs []byte) {
-		var ip netip.Addr
-		var mac MAC
-		for t, v := range Parse(attrs) {
-			switch t {
-			case unix.NDA_DST:
-				ip, _ = netip.AddrFromSlice(v)
-			case unix.NDA_LLADDR:
-				copy(mac[:], v)
-			}
-		}
+	err := c.neighs(unix.AF_BRIDGE, dev, func(index int, _ uint16, ip netip.Addr, mac MAC) {
 		if ip.IsValid() {
 			out[FDBKey{index, mac}] = ip
 		}
@@ -188,7 +168,7 @@ func (c *Conn) FDB(dev int) (map[FDBKey]netip.Addr, error) {
 
 const sizeofNdMsg = 12
 
-func (c *Conn) neighs(family byte, dev int, each func(index int, state uint16, attrs []byte)) error {
+func (c *Conn) neighs(family byte, dev int, each func(index int, state uint16, ip netip.Addr, mac MAC)) error {
 	body := Attrs{b: make([]byte, sizeofNdMsg)}
 	body.b[0] = family
 	if family == unix.AF_BRIDGE {
@@ -204,7 +184,10 @@ func (c *Conn) neighs(family byte, dev int, each func(index int, state uint16, a
 		if dev != 0 && index != dev {
 			return nil
 		}
-		each(index, binary.NativeEndian.Uint16(b[8:]), b[sizeofNdMsg:])
+		ip, _ := netip.AddrFromSlice(Attribute(b[sizeofNdMsg:], unix.NDA_DST))
+		var mac MAC
+		copy(mac[:], Attribute(b[sizeofNdMsg:], unix.NDA_LLADDR))
+		each(index, binary.NativeEndian.Uint16(b[8:]), ip, mac)
 		return nil
 	})
 	if err != nil {
@@ -281,17 +264,9 @@ func (c *Conn) Addrs() ([]Addr, error) {
 		if t != unix.RTM_NEWADDR || len(b) < unix.SizeofIfAddrmsg {
 			return nil
 		}
-		var local, addr netip.Addr
-		for t, v := range Parse(b[unix.SizeofIfAddrmsg:]) {
-			switch t {
-			case unix.IFA_LOCAL:
-				local, _ = netip.AddrFromSlice(v)
-			case unix.IFA_ADDRESS:
-				addr, _ = netip.AddrFromSlice(v)
-			}
-		}
-		if !local.IsValid() {
-			local = addr
+		local, ok := netip.AddrFromSlice(Attribute(b[unix.SizeofIfAddrmsg:], unix.IFA_LOCAL))
+		if !ok {
+			local, _ = netip.AddrFromSlice(Attribute(b[unix.SizeofIfAddrmsg:], unix.IFA_ADDRESS))
 		}
 		if local.IsValid() {
 			out = append(out, Addr{int(binary.NativeEndian.Uint32(b[4:])), netip.PrefixFrom(local, int(b[1]))})

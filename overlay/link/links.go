@@ -181,19 +181,11 @@ func parseLink(b []byte) Link {
 }
 
 func parseLinkInfo(l *Link, b []byte) {
-	var data []byte
-	for t, v := range Parse(b) {
-		switch t {
-		case unix.IFLA_INFO_KIND:
-			l.Kind = cString(v)
-		case unix.IFLA_INFO_DATA:
-			data = v
-		}
-	}
+	l.Kind = cString(Attribute(b, unix.IFLA_INFO_KIND))
 	if l.Kind != "vxlan" {
 		return
 	}
-	for t, v := range Parse(data) {
+	for t, v := range Parse(Attribute(b, unix.IFLA_INFO_DATA)) {
 		switch t {
 		case unix.IFLA_VXLAN_ID:
 			l.VNI = u32(v)
@@ -225,18 +217,21 @@ func (e End) header() Attrs {
 	return Attrs{b: ifinfo(0, unix.IFF_UP, unix.IFF_UP)}
 }
 
+// addLink creates the device that body describes; data writes the settings of its kind.
+func (c *Conn) addLink(body Attrs, kind string, data func(*Attrs)) error {
+	body.Nest(unix.IFLA_LINKINFO, nil, func(i *Attrs) {
+		i.Str(unix.IFLA_INFO_KIND, kind)
+		i.Nest(unix.IFLA_INFO_DATA, nil, data)
+	})
+	return c.Do([]Message{{Type: unix.RTM_NEWLINK, Flags: unix.NLM_F_CREATE | unix.NLM_F_EXCL, Body: body.b}})
+}
+
 // AddVeth makes a pair whose ends are born and named in their namespaces. The end a is up; b must be set up by a connection into its
 // namespace, because the kernel refuses to open the peer before the pair is tied (ENOTCONN).
 func (c *Conn) AddVeth(a, b End) error {
 	body := a.header()
 	a.vethAttrs(&body)
-	body.Nest(unix.IFLA_LINKINFO, nil, func(i *Attrs) {
-		i.Str(unix.IFLA_INFO_KIND, "veth")
-		i.Nest(unix.IFLA_INFO_DATA, nil, func(d *Attrs) {
-			d.Nest(vethInfoPeer, ifinfo(0, 0, 0), b.vethAttrs)
-		})
-	})
-	err := c.Do([]Message{{Type: unix.RTM_NEWLINK, Flags: unix.NLM_F_CREATE | unix.NLM_F_EXCL, Body: body.b}})
+	err := c.addLink(body, "veth", func(d *Attrs) { d.Nest(vethInfoPeer, ifinfo(0, 0, 0), b.vethAttrs) })
 	if err != nil {
 		return fmt.Errorf("create veth %s: %w", a.Name, err)
 	}
@@ -281,20 +276,16 @@ type VXLAN struct {
 func (c *Conn) AddVXLAN(v VXLAN) error {
 	body := Attrs{b: ifinfo(0, unix.IFF_UP, unix.IFF_UP)}
 	v.attrs(&body)
-	body.Nest(unix.IFLA_LINKINFO, nil, func(i *Attrs) {
-		i.Str(unix.IFLA_INFO_KIND, "vxlan")
-		i.Nest(unix.IFLA_INFO_DATA, nil, func(d *Attrs) {
-			d.U32(unix.IFLA_VXLAN_ID, v.VNI)
-			if v.Local.Is4() {
-				d.Bytes(unix.IFLA_VXLAN_LOCAL, v.Local.AsSlice())
-			} else if v.Local.IsValid() {
-				d.Bytes(unix.IFLA_VXLAN_LOCAL6, v.Local.AsSlice())
-			}
-			d.BE16(unix.IFLA_VXLAN_PORT, v.Port)
-			d.U8(unix.IFLA_VXLAN_LEARNING, 0)
-		})
+	err := c.addLink(body, "vxlan", func(d *Attrs) {
+		d.U32(unix.IFLA_VXLAN_ID, v.VNI)
+		if v.Local.Is4() {
+			d.Bytes(unix.IFLA_VXLAN_LOCAL, v.Local.AsSlice())
+		} else if v.Local.IsValid() {
+			d.Bytes(unix.IFLA_VXLAN_LOCAL6, v.Local.AsSlice())
+		}
+		d.BE16(unix.IFLA_VXLAN_PORT, v.Port)
+		d.U8(unix.IFLA_VXLAN_LEARNING, 0)
 	})
-	err := c.Do([]Message{{Type: unix.RTM_NEWLINK, Flags: unix.NLM_F_CREATE | unix.NLM_F_EXCL, Body: body.b}})
 	if err != nil {
 		return fmt.Errorf("create vxlan %s (vni %d, local %s, port %d): %w", v.Name, v.VNI, v.Local, v.Port, err)
 	}
@@ -306,11 +297,7 @@ func (c *Conn) AddVXLAN(v VXLAN) error {
 func (c *Conn) AddBridge(e End) error {
 	body := e.header()
 	e.attrs(&body)
-	body.Nest(unix.IFLA_LINKINFO, nil, func(i *Attrs) {
-		i.Str(unix.IFLA_INFO_KIND, "bridge")
-		i.Nest(unix.IFLA_INFO_DATA, nil, func(d *Attrs) { d.U8(unix.IFLA_BR_MCAST_SNOOPING, 0) })
-	})
-	err := c.Do([]Message{{Type: unix.RTM_NEWLINK, Flags: unix.NLM_F_CREATE | unix.NLM_F_EXCL, Body: body.b}})
+	err := c.addLink(body, "bridge", func(d *Attrs) { d.U8(unix.IFLA_BR_MCAST_SNOOPING, 0) })
 	if err != nil {
 		return fmt.Errorf("create bridge %s: %w", e.Name, err)
 	}
@@ -431,11 +418,4 @@ func u32(b []byte) uint32 {
 	return binary.NativeEndian.Uint32(b)
 }
 
-func cString(b []byte) string {
-	for i, c := range b {
-		if c == 0 {
-			return string(b[:i])
-		}
-	}
-	return string(b)
-}
+func cString(b []byte) string { return unix.ByteSliceToString(b) }

@@ -54,11 +54,7 @@ func (c *Conn) addChild(e End, parent int, kind string, data func(*Attrs)) error
 	body := Attrs{b: ifinfo(0, 0, 0)}
 	e.attrs(&body)
 	body.U32(unix.IFLA_LINK, uint32(parent))
-	body.Nest(unix.IFLA_LINKINFO, nil, func(i *Attrs) {
-		i.Str(unix.IFLA_INFO_KIND, kind)
-		i.Nest(unix.IFLA_INFO_DATA, nil, data)
-	})
-	err := c.Do([]Message{{Type: unix.RTM_NEWLINK, Flags: unix.NLM_F_CREATE | unix.NLM_F_EXCL, Body: body.b}})
+	err := c.addLink(body, kind, data)
 	if err != nil {
 		return fmt.Errorf("create %s %s on device %d: %w", kind, e.Name, parent, err)
 	}
@@ -70,13 +66,9 @@ func (c *Conn) AddVLAN(e End, parent int, id uint16) error {
 	body := Attrs{b: ifinfo(0, unix.IFF_UP, unix.IFF_UP)}
 	e.attrs(&body)
 	body.U32(unix.IFLA_LINK, uint32(parent))
-	body.Nest(unix.IFLA_LINKINFO, nil, func(i *Attrs) {
-		i.Str(unix.IFLA_INFO_KIND, "vlan")
-		i.Nest(unix.IFLA_INFO_DATA, nil, func(d *Attrs) {
-			d.Bytes(unix.IFLA_VLAN_ID, binary.NativeEndian.AppendUint16(nil, id))
-		})
+	err := c.addLink(body, "vlan", func(d *Attrs) {
+		d.Bytes(unix.IFLA_VLAN_ID, binary.NativeEndian.AppendUint16(nil, id))
 	})
-	err := c.Do([]Message{{Type: unix.RTM_NEWLINK, Flags: unix.NLM_F_CREATE | unix.NLM_F_EXCL, Body: body.b}})
 	if err != nil {
 		return fmt.Errorf("create VLAN %d of device %d as %s: %w", id, parent, e.Name, err)
 	}

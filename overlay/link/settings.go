@@ -77,16 +77,7 @@ func (w *watch) setting(c *Conn, device int, key string) string {
 
 // deviceConf finds the arrays of settings in a device's IFLA_AF_SPEC.
 func deviceConf(spec []byte) (v4, v6 []byte) {
-	return attribute(attribute(spec, unix.AF_INET), inetConf), attribute(attribute(spec, unix.AF_INET6), unix.IFLA_INET6_CONF)
-}
-
-func attribute(list []byte, typ uint16) []byte {
-	for t, v := range Parse(list) {
-		if t == typ {
-			return v
-		}
-	}
-	return nil
+	return Attribute(Attribute(spec, unix.AF_INET), inetConf), Attribute(Attribute(spec, unix.AF_INET6), unix.IFLA_INET6_CONF)
 }
 
 // proxyDelays returns what SetProxyDelay changes, in milliseconds by device.
@@ -94,9 +85,9 @@ func (c *Conn) proxyDelays() (map[int]uint64, error) {
 	out := map[int]uint64{}
 	header := []byte{unix.AF_INET, 0, 0, 0}
 	err := c.Dump(Message{Type: unix.RTM_GETNEIGHTBL, Body: header}, func(_ uint16, b []byte) error {
-		parms := attribute(b[min(len(b), len(header)):], neighTableParms)
-		if delay := attribute(parms, neighParmsProxy); len(delay) == 8 {
-			out[int(u32(attribute(parms, neighParmsDevice)))] = binary.NativeEndian.Uint64(delay)
+		parms := Attribute(b[min(len(b), len(header)):], neighTableParms)
+		if delay := Attribute(parms, neighParmsProxy); len(delay) == 8 {
+			out[int(u32(Attribute(parms, neighParmsDevice)))] = binary.NativeEndian.Uint64(delay)
 		}
 		return nil
 	})

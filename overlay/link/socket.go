@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 	"sync"
 	"time"
 
@@ -103,12 +104,9 @@ func (s *Socket) Do(msgs []Message, ignore ...unix.Errno) error {
 	for start := 0; start < len(msgs); start += chunk {
 		part := msgs[start:min(start+chunk, len(msgs))]
 		err := s.exchange(part, func(i int, errno unix.Errno) {
-			for _, g := range ignore {
-				if g == errno {
-					return
-				}
+			if !slices.Contains(ignore, errno) {
+				errs = append(errs, &MessageError{start + i, errno})
 			}
-			errs = append(errs, &MessageError{start + i, errno})
 		})
 		if err != nil {
 			return err
@@ -356,4 +354,14 @@ func Parse(b []byte) iter.Seq2[uint16, []byte] {
 			b = b[min(align(n), len(b)):]
 		}
 	}
+}
+
+// Attribute is the value of the first attribute of a type in a list, nil if there is none.
+func Attribute(list []byte, typ uint16) []byte {
+	for t, v := range Parse(list) {
+		if t == typ {
+			return v
+		}
+	}
+	return nil
 }

@@ -156,14 +156,8 @@ func parseFlow(b []byte) (f Flow, del link.Message) {
 
 // isOpen reads the state of TCP: ESTABLISHED, FIN_WAIT or CLOSE_WAIT.
 func isOpen(info []byte) bool {
-	for typ, v := range link.Parse(info) {
-		for inner, d := range link.Parse(v) {
-			if typ == ctaProtoinfoTCP && inner == ctaTCPState && len(d) == 1 {
-				return d[0] >= ctEstablishedTCP && d[0] <= ctCloseWaitTCP
-			}
-		}
-	}
-	return false
+	state := link.Attribute(link.Attribute(info, ctaProtoinfoTCP), ctaTCPState)
+	return len(state) == 1 && state[0] >= ctEstablishedTCP && state[0] <= ctCloseWaitTCP
 }
 
 func allFlows() link.Message {
@@ -213,12 +207,8 @@ func (s *Syncer) noFlows() bool {
 	if err != nil || len(b) < 4 {
 		return false
 	}
-	for typ, v := range link.Parse(b[4:]) {
-		if typ == ctaGlobalEntries && len(v) == 4 {
-			return binary.BigEndian.Uint32(v) == 0
-		}
-	}
-	return false
+	entries := link.Attribute(b[4:], ctaGlobalEntries)
+	return len(entries) == 4 && binary.BigEndian.Uint32(entries) == 0
 }
 
 // tuple reads one direction of an entry; ports of protocols without are zero.

@@ -13,10 +13,8 @@ import (
 // Generation is a number that the kernel raises with every change of a table of the namespace.
 func (s *Syncer) Generation() (uint32, error) {
 	_, b, err := s.sock.Get(message(unix.NFT_MSG_GETGEN, 0, unix.NFPROTO_UNSPEC, func(*link.Attrs) {}))
-	for typ, v := range link.Parse(b[min(4, len(b)):]) {
-		if typ == unix.NFTA_GEN_ID {
-			return be32(v), nil
-		}
+	if id := link.Attribute(b[min(4, len(b)):], unix.NFTA_GEN_ID); id != nil {
+		return be32(id), nil
 	}
 	return 0, errors.Join(errors.New("the kernel names no generation of nftables"), err)
 }
@@ -47,11 +45,7 @@ func (s *Syncer) dump(want *Table) (*Table, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	for typ, v := range link.Parse(b[min(4, len(b)):]) {
-		if typ == unix.NFTA_TABLE_FLAGS {
-			t.flags = be32(v)
-		}
-	}
+	t.flags = be32(link.Attribute(b[min(4, len(b)):], unix.NFTA_TABLE_FLAGS))
 	if err := s.dumpChains(t); err != nil {
 		return nil, err
 	}
@@ -77,34 +71,33 @@ func (s *Syncer) dump(want *Table) (*Table, error) {
 func (s *Syncer) dumpChains(t *Table) error {
 	req := message(unix.NFT_MSG_GETCHAIN, 0, t.Family, func(*link.Attrs) {})
 	return s.sock.Dump(req, func(_ uint16, b []byte) error {
-		c := &Chain{}
-		table := ""
-		for typ, v := range link.Parse(b[4:]) {
-			switch typ {
-			case unix.NFTA_CHAIN_TABLE:
-				table = cString(v)
-			case unix.NFTA_CHAIN_NAME:
-				c.Name = cString(v)
-			case unix.NFTA_CHAIN_TYPE:
-				c.Type = cString(v)
-			case unix.NFTA_CHAIN_POLICY:
-				c.drops = be32(v) != policyAccept
-			case unix.NFTA_CHAIN_HOOK:
-				for typ, v := range link.Parse(v) {
-					switch typ {
-					case unix.NFTA_HOOK_HOOKNUM:
-						c.Hook = be32(v)
-					case unix.NFTA_HOOK_PRIORITY:
-						c.Priority = int32(be32(v))
-					}
-				}
-			}
-		}
+		table, c := parseChain(b)
 		if table == t.Name {
 			t.Chains = append(t.Chains, c)
 		}
 		return nil
 	})
+}
+
+// parseChain reads a chain, without its rules, and the name of its table.
+func parseChain(b []byte) (table string, c *Chain) {
+	c = &Chain{}
+	for typ, v := range link.Parse(b[4:]) {
+		switch typ {
+		case unix.NFTA_CHAIN_TABLE:
+			table = cString(v)
+		case unix.NFTA_CHAIN_NAME:
+			c.Name = cString(v)
+		case unix.NFTA_CHAIN_TYPE:
+			c.Type = cString(v)
+		case unix.NFTA_CHAIN_POLICY:
+			c.drops = be32(v) != policyAccept
+		case unix.NFTA_CHAIN_HOOK:
+			c.Hook = be32(link.Attribute(v, unix.NFTA_HOOK_HOOKNUM))
+			c.Priority = int32(be32(link.Attribute(v, unix.NFTA_HOOK_PRIORITY)))
+		}
+	}
+	return table, c
 }
 
 func (s *Syncer) dumpRules(t *Table) error {
@@ -172,14 +165,9 @@ func (s *Syncer) dumpElements(t *Table, set *Set) (map[string]string, error) {
 		a.Str(unix.NFTA_SET_ELEM_LIST_SET, set.Name)
 	})
 	err := s.sock.Dump(req, func(_ uint16, b []byte) error {
-		for typ, v := range link.Parse(b[4:]) {
-			if typ != unix.NFTA_SET_ELEM_LIST_ELEMENTS {
-				continue
-			}
-			for _, e := range link.Parse(v) {
-				k, val := parseElement(e)
-				out[k] = val
-			}
+		for _, e := range link.Parse(link.Attribute(b[4:], unix.NFTA_SET_ELEM_LIST_ELEMENTS)) {
+			k, val := parseElement(e)
+			out[k] = val
 		}
 		return nil
 	})
@@ -187,23 +175,12 @@ func (s *Syncer) dumpElements(t *Table, set *Set) (map[string]string, error) {
 }
 
 func parseElement(b []byte) (key, value string) {
-	for typ, v := range link.Parse(b) {
-		for inner, d := range link.Parse(v) {
-			switch {
-			case typ == unix.NFTA_SET_ELEM_KEY && inner == unix.NFTA_DATA_VALUE:
-				key = string(d)
-			case typ == unix.NFTA_SET_ELEM_DATA && inner == unix.NFTA_DATA_VALUE:
-				value = string(d)
-			case typ == unix.NFTA_SET_ELEM_DATA && inner == unix.NFTA_DATA_VERDICT:
-				for typ, v := range link.Parse(d) {
-					if typ == unix.NFTA_VERDICT_CHAIN {
-						value = cString(v)
-					}
-				}
-			}
-		}
+	key = string(link.Attribute(link.Attribute(b, unix.NFTA_SET_ELEM_KEY), unix.NFTA_DATA_VALUE))
+	data := link.Attribute(b, unix.NFTA_SET_ELEM_DATA)
+	if verdict := link.Attribute(data, unix.NFTA_DATA_VERDICT); verdict != nil {
+		return key, cString(link.Attribute(verdict, unix.NFTA_VERDICT_CHAIN))
 	}
-	return key, value
+	return key, string(link.Attribute(data, unix.NFTA_DATA_VALUE))
 }
 
 func be32(b []byte) uint32 {
@@ -213,7 +190,4 @@ func be32(b []byte) uint32 {
 	return binary.BigEndian.Uint32(b)
 }
 
-func cString(b []byte) string {
-	s, _, _ := strings.Cut(string(b), "\x00")
-	return s
-}
+func cString(b []byte) string { return unix.ByteSliceToString(b) }

@@ -149,28 +149,10 @@ func (c *foreignChain) newRule(what string, r Rule, end int) link.Message {
 func (s *Syncer) foreignChains() ([]*foreignChain, error) {
 	var out []*foreignChain
 	err := s.sock.Dump(message(unix.NFT_MSG_GETCHAIN, 0, unix.NFPROTO_UNSPEC, func(*link.Attrs) {}), func(_ uint16, b []byte) error {
-		c := &foreignChain{family: b[0]}
-		hook, filter := uint32(0), false
-		for typ, v := range link.Parse(b[4:]) {
-			switch typ {
-			case unix.NFTA_CHAIN_TABLE:
-				c.table = cString(v)
-			case unix.NFTA_CHAIN_NAME:
-				c.name = cString(v)
-			case unix.NFTA_CHAIN_TYPE:
-				filter = cString(v) == "filter"
-			case unix.NFTA_CHAIN_POLICY:
-				c.policyDrop = be32(v) == 0
-			case unix.NFTA_CHAIN_HOOK:
-				for typ, v := range link.Parse(v) {
-					if typ == unix.NFTA_HOOK_HOOKNUM {
-						hook = be32(v)
-					}
-				}
-			}
-		}
+		table, chain := parseChain(b)
+		c := &foreignChain{family: b[0], table: table, name: chain.Name, policyDrop: chain.drops}
 		ip := c.family == unix.NFPROTO_IPV4 || c.family == unix.NFPROTO_IPV6 || c.family == unix.NFPROTO_INET
-		if filter && ip && hook == unix.NF_INET_FORWARD && !strings.HasPrefix(c.table, ownTables) {
+		if chain.Type == "filter" && ip && chain.Hook == unix.NF_INET_FORWARD && !strings.HasPrefix(c.table, ownTables) {
 			out = append(out, c)
 		}
 		return nil
@@ -223,25 +205,15 @@ func (s *Syncer) foreignRules(c *foreignChain) error {
 func terminal(list []byte) bool {
 	ends := false
 	for _, e := range link.Parse(list) {
-		name, data := "", []byte(nil)
-		for typ, v := range link.Parse(e) {
-			switch typ {
-			case unix.NFTA_EXPR_NAME:
-				name = cString(v)
-			case unix.NFTA_EXPR_DATA:
-				data = v
-			}
-		}
-		switch name {
+		data := link.Attribute(e, unix.NFTA_EXPR_DATA)
+		switch cString(link.Attribute(e, unix.NFTA_EXPR_NAME)) {
 		case "counter", "log":
 		case "reject":
 			ends = true
 		case "immediate":
 			ends = ends || drops(data)
 		case "target": // of iptables
-			for typ, v := range link.Parse(data) {
-				ends = ends || typ == unix.NFTA_TARGET_NAME && cString(v) == "REJECT"
-			}
+			ends = ends || cString(link.Attribute(data, unix.NFTA_TARGET_NAME)) == "REJECT"
 		default:
 			return false
 		}
@@ -251,20 +223,7 @@ func terminal(list []byte) bool {
 
 // drops tells that an immediate value is the verdict to drop.
 func drops(data []byte) bool {
-	for typ, v := range link.Parse(data) {
-		if typ != unix.NFTA_IMMEDIATE_DATA {
-			continue
-		}
-		for typ, v := range link.Parse(v) {
-			if typ != unix.NFTA_DATA_VERDICT {
-				continue
-			}
-			for typ, v := range link.Parse(v) {
-				if typ == unix.NFTA_VERDICT_CODE {
-					return be32(v) == 0
-				}
-			}
-		}
-	}
-	return false
+	verdict := link.Attribute(link.Attribute(data, unix.NFTA_IMMEDIATE_DATA), unix.NFTA_DATA_VERDICT)
+	code := link.Attribute(verdict, unix.NFTA_VERDICT_CODE)
+	return code != nil && be32(code) == 0
 }
