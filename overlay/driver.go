@@ -15,6 +15,7 @@ import (
 	"github.com/containerd/errdefs"
 
 	"skein/overlay/bridge"
+	"skein/overlay/crypt"
 	"skein/overlay/dns"
 	"skein/overlay/host"
 	"skein/overlay/ident"
@@ -22,13 +23,6 @@ import (
 	"skein/overlay/probe"
 	"skein/runtime/aligned"
 )
-
-// FDStore keeps descriptors while the daemon is away. The supervisor's client is one.
-type FDStore interface {
-	StoreFD(ctx context.Context, name string, fd int) error
-	LoadFDs(ctx context.Context, prefix string) (map[string]int, error)
-	ReleaseFD(ctx context.Context, name string) error
-}
 
 // Options configure a Driver.
 type Options struct {
@@ -39,7 +33,7 @@ type Options struct {
 	// Underlay is the local address of tunnels; invalid: Config.Self.Underlay.
 	Underlay netip.Addr
 	// FDStore keeps DNS sockets over restarts; nil: they are opened again.
-	FDStore FDStore
+	FDStore crypt.FDStore
 	// CheckEvery is the interval at which Run looks for changes of the kernel; zero: five seconds.
 	CheckEvery time.Duration
 	// CryptPort is the first of two UDP ports of encrypted networks; zero: crypt.DefaultPort.

@@ -16,6 +16,7 @@ import (
 	"skein/overlay/ident"
 	"skein/overlay/link"
 	"skein/overlay/nft"
+	"skein/overlay/probe"
 )
 
 // An encrypted network's router namespace has a TUN device where others have their VXLAN: all that leaves goes through overlay/crypt. Routes
@@ -41,13 +42,9 @@ func (c *encryption) open(opts Options, log *slog.Logger) error {
 	ctx, cancel := context.WithTimeout(context.Background(), storeBound)
 	defer cancel()
 	c.keysChanged = make(chan struct{}, 1)
-	var store crypt.FDStore
-	if opts.FDStore != nil {
-		store = opts.FDStore
-	}
 	var err error
 	c.tunnel, err = crypt.New(ctx, crypt.Options{
-		Do: c.host.NS.Do, Store: store, Port: opts.CryptPort, RotateEvery: opts.RotateKeysEvery, Overlap: opts.KeyOverlap, Log: log,
+		Do: c.host.NS.Do, Store: opts.FDStore, Port: opts.CryptPort, RotateEvery: opts.RotateKeysEvery, Overlap: opts.KeyOverlap, Log: log,
 		MAC: func(vni, node uint32) crypt.MAC { return crypt.MAC(ident.NodeMAC(vni, node)) },
 		KeysChanged: func() {
 			select {
@@ -188,10 +185,7 @@ func (c *encryption) tunnelMTU(local netip.Addr) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	headers := 50
-	if local.Is6() {
-		headers = 70
-	}
+	headers := probe.TunnelHeaders(local)
 	return c.underlay.floorMTU(plain+headers-crypt.Overhead(local)-crypt.InnerOverhead) + crypt.InnerOverhead, nil
 }
 

@@ -2,6 +2,7 @@ package overlay
 
 import (
 	"log/slog"
+	"maps"
 	"slices"
 
 	"golang.org/x/sys/unix"
@@ -47,11 +48,7 @@ func (h *heldPorts) update(ports []PublishedPort, t *meshTable) error {
 			}
 		}
 	}
-	for k := range h.served {
-		if !wanted[k] {
-			delete(h.served, k)
-		}
-	}
+	maps.DeleteFunc(h.served, func(k string, _ bool) bool { return !wanted[k] })
 	if len(open) == 0 {
 		h.ports = nil
 		return nil

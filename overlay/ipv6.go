@@ -1,6 +1,7 @@
 package overlay
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -35,10 +36,7 @@ func (d *Driver) dropIPv6(cfg Config) Config {
 
 // sameFamily are the peers to which this node can have tunnels: a device's tunnels are of one family.
 func (d *Driver) sameFamily(cfg Config) []Node {
-	own := cfg.Self.Underlay
-	if d.opts.Underlay.IsValid() {
-		own = d.opts.Underlay
-	}
+	own := cmp.Or(d.opts.Underlay, cfg.Self.Underlay)
 	other := func(p Node) bool { return p.Underlay.Is4() != own.Is4() }
 	if !slices.ContainsFunc(cfg.Peers, other) {
 		return cfg.Peers

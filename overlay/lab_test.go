@@ -17,6 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"skein/overlay/crypt"
 	"skein/overlay/ident"
 	"skein/overlay/link"
 )
@@ -86,7 +87,7 @@ func newLab(t *testing.T, hosts int) *lab {
 	return l
 }
 
-func (l *lab) driver(i int, store FDStore, with ...func(*Options)) *Driver {
+func (l *lab) driver(i int, store crypt.FDStore, with ...func(*Options)) *Driver {
 	l.t.Helper()
 	run := filepath.Join(l.dir, fmt.Sprintf("run%d", i))
 	opts := Options{RunDir: run, NetNS: filepath.Join(l.dir, fmt.Sprintf("h%d", i)), FDStore: store,

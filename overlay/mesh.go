@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -184,11 +185,7 @@ func (m *mesh) readPeers() (err error) {
 	if m.routes, err = m.host.Conn.Routes(); err != nil {
 		return err
 	}
-	for k, r := range m.routes {
-		if r.Dev != m.device {
-			delete(m.routes, k)
-		}
-	}
+	maps.DeleteFunc(m.routes, func(_ link.RouteKey, r link.Route) bool { return r.Dev != m.device })
 	if m.neighs, err = m.host.Conn.Neighs(m.device); err != nil {
 		return err
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net/netip"
 	"slices"
 
@@ -196,11 +197,7 @@ func (r *router) readEntries() (err error) {
 	if r.routes, err = r.conn.Routes(); err != nil {
 		return err
 	}
-	for k, v := range r.routes {
-		if v.Dev != r.vx && v.Dev != ident.Loopback {
-			delete(r.routes, k)
-		}
-	}
+	maps.DeleteFunc(r.routes, func(_ link.RouteKey, v link.Route) bool { return v.Dev != r.vx && v.Dev != ident.Loopback })
 	if r.neighs, err = r.conn.Neighs(r.vx); err != nil {
 		return err
 	}

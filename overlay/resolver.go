@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skein/overlay/bridge"
+	"skein/overlay/crypt"
 	"skein/overlay/dns"
 	"skein/overlay/netns"
 )
@@ -27,7 +28,7 @@ type resolver struct {
 	bridges       *bridge.Networks
 	sandboxes     map[string]*sandbox
 	dir           netns.Dir
-	store         FDStore // may be nil
+	store         crypt.FDStore // may be nil
 	log           *slog.Logger
 	hostResolvers func() []netip.AddrPort // the node's current resolvers for foreign names
 

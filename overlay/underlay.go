@@ -1,6 +1,7 @@
 package overlay
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -22,12 +23,7 @@ type underlay struct {
 }
 
 // addr is the local address of tunnels.
-func (u *underlay) addr() netip.Addr {
-	if u.override.IsValid() {
-		return u.override
-	}
-	return u.cfg.Self.Underlay
-}
+func (u *underlay) addr() netip.Addr { return cmp.Or(u.override, u.cfg.Self.Underlay) }
 
 // mtu is what fits into a tunnel packet: the MTU of the underlay's device, or what paths to other nodes carry, less the headers.
 func (u *underlay) mtu(local netip.Addr) (int, error) {

@@ -1,6 +1,7 @@
 package bridge
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"net/netip"
@@ -174,9 +175,4 @@ func (b Network) addresses() []netip.Prefix {
 	return out
 }
 
-func (b Network) zoneName() string {
-	if b.Network != "" {
-		return b.Network
-	}
-	return b.Name
-}
+func (b Network) zoneName() string { return cmp.Or(b.Network, b.Name) }

@@ -95,10 +95,7 @@ func (n *Networks) makeParent(links map[string]link.Link, b Network) error {
 	case b.External:
 		return fmt.Errorf("parent device %s does not exist on this node: %w", b.Name, errdefs.ErrNotFound)
 	}
-	mtu := b.MTU
-	if mtu == 0 {
-		mtu = defaultMTU
-	}
+	mtu := cmp.Or(b.MTU, defaultMTU)
 	return n.host.Conn.AddBridge(link.End{Name: b.Name, MTU: mtu, Group: ident.UnfinishedGroup})
 }
 

@@ -138,7 +138,7 @@ func (n *Networks) fillPorts(t *nft.Table, six bool) {
 				case routed:
 					targets[nft.TargetKey(a, proto, p.Target)] = ""
 				case p.HostIP.IsValid() && !p.HostIP.IsUnspecified():
-					hostPorts[nft.HostPortKey(p.HostIP, proto, p.Published)] = to
+					hostPorts[nft.TargetKey(p.HostIP, proto, p.Published)] = to
 				default:
 					ports[nft.PortKey(proto, p.Published)] = to
 				}
@@ -171,7 +171,7 @@ func (n *Networks) Stale(f nft.Flow) bool {
 	port := nft.PortKey(f.Protocol, f.Server.Port())
 	to := ""
 	if t := n.tables[six].table; t != nil {
-		if to = t.Set("host_ports").Get(nft.HostPortKey(at, f.Protocol, f.Server.Port())); to == "" {
+		if to = t.Set("host_ports").Get(nft.TargetKey(at, f.Protocol, f.Server.Port())); to == "" {
 			to = t.Set("ports").Get(port)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/netip"
 	"os"
+	"slices"
 	"sync/atomic"
 
 	"github.com/containerd/errdefs"
@@ -164,10 +165,7 @@ func (t *Tunnel) removeNetwork(ctx context.Context, id string) error {
 func (t *Tunnel) Networks() []string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	var out []string
-	for id := range t.nets {
-		out = append(out, id)
-	}
+	out := slices.Collect(maps.Keys(t.nets))
 	for name := range t.stored {
 		if len(name) > len(tunPrefix) && name[:len(tunPrefix)] == tunPrefix {
 			out = append(out, name[len(tunPrefix):])

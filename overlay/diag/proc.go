@@ -49,8 +49,8 @@ func readProc(r io.Reader) ([]Socket, error) {
 		if len(f) < 5 {
 			continue
 		}
-		local, ok1 := procAddr(f[1])
-		remote, ok2 := procAddr(f[2])
+		local, ok1 := ProcAddr(f[1])
+		remote, ok2 := ProcAddr(f[2])
 		state, err := strconv.ParseUint(f[3], 16, 8)
 		if !ok1 || !ok2 || err != nil {
 			continue
@@ -68,8 +68,8 @@ func readProc(r io.Reader) ([]Socket, error) {
 	return out, sc.Err()
 }
 
-// procAddr reads "0100007F:1F90": words of four bytes in the machine's order, little-endian on all that Skein runs on.
-func procAddr(text string) (netip.AddrPort, bool) {
+// ProcAddr reads "0100007F:1F90": words of four bytes in the machine's order, little-endian on all that Skein runs on.
+func ProcAddr(text string) (netip.AddrPort, bool) {
 	host, port, ok := strings.Cut(text, ":")
 	b, err := hex.DecodeString(host)
 	n, perr := strconv.ParseUint(port, 16, 16)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+	"golang.org/x/net/netutil"
 )
 
 const (
@@ -58,7 +59,7 @@ func (s *Server) Add(id string, v *View, udp net.PacketConn, tcp net.Listener, i
 	b.view.Store(v)
 	h := dns.HandlerFunc(func(w dns.ResponseWriter, q *dns.Msg) { s.answer(b, w, q) })
 	// Without a long timeout the UDP server of every container would wake every two seconds.
-	b.servers = []*dns.Server{{PacketConn: udp, Handler: h, UDPSize: udpSize, ReadTimeout: 24 * time.Hour}, {Listener: &limited{Listener: tcp, slots: make(chan struct{}, maxTCP)}, Handler: h}}
+	b.servers = []*dns.Server{{PacketConn: udp, Handler: h, UDPSize: udpSize, ReadTimeout: 24 * time.Hour}, {Listener: netutil.LimitListener(tcp, maxTCP), Handler: h}}
 	for _, srv := range b.servers {
 		started := make(chan struct{})
 		srv.NotifyStartedFunc = sync.OnceFunc(func() { close(started) })
@@ -120,32 +121,6 @@ func (b *box) shutdown() {
 	for _, srv := range b.servers {
 		_ = srv.ShutdownContext(ctx)
 	}
-}
-
-// limited bounds the connections that a listener hands out; more wait in the kernel's queue.
-type limited struct {
-	net.Listener
-	slots chan struct{}
-}
-
-func (l *limited) Accept() (net.Conn, error) {
-	l.slots <- struct{}{}
-	c, err := l.Listener.Accept()
-	if err != nil {
-		<-l.slots
-		return nil, err
-	}
-	return &limitedConn{Conn: c, free: sync.OnceFunc(func() { <-l.slots })}, nil
-}
-
-type limitedConn struct {
-	net.Conn
-	free func()
-}
-
-func (c *limitedConn) Close() error {
-	defer c.free()
-	return c.Conn.Close()
 }
 
 func (s *Server) answer(b *box, w dns.ResponseWriter, q *dns.Msg) {

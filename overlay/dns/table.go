@@ -151,12 +151,7 @@ func (z *Zone) lookup(name string) (Record, bool) {
 }
 
 func (z *Zone) contains(a netip.Addr) bool {
-	for _, p := range z.Subnets {
-		if p.Contains(a) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(z.Subnets, func(p netip.Prefix) bool { return p.Contains(a) })
 }
 
 func canonical(name string) string { return strings.ToLower(strings.Trim(name, ".")) }

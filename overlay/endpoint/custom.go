@@ -1,6 +1,7 @@
 package endpoint
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -41,26 +42,19 @@ func surplusCustom(l link.Link, specs []Spec) bool {
 func (s Spec) innerName(links map[string]link.Link) (string, error) {
 	switch {
 	case s.Custom == nil:
-		return freeName(links), nil
+		return freeName(links, "eth"), nil
 	case s.Custom.Device != "":
 		if _, taken := links[s.Custom.Device]; taken {
 			return "", fmt.Errorf("the container has a device %s already: choose another name", s.Custom.Device)
 		}
 		return s.Custom.Device, nil
-	case s.Custom.DevicePrefix == "":
-		return freeName(links), nil
 	}
-	for i := 0; ; i++ {
-		name := s.Custom.DevicePrefix + strconv.Itoa(i)
-		if _, taken := links[name]; !taken {
-			return name, nil
-		}
-	}
+	return freeName(links, cmp.Or(s.Custom.DevicePrefix, "eth")), nil
 }
 
-func freeName(links map[string]link.Link) string {
+func freeName(links map[string]link.Link, prefix string) string {
 	for i := 0; ; i++ {
-		name := "eth" + strconv.Itoa(i)
+		name := prefix + strconv.Itoa(i)
 		if _, taken := links[name]; !taken {
 			return name
 		}

@@ -3,7 +3,6 @@ package host
 import (
 	"bufio"
 	"cmp"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -14,6 +13,7 @@ import (
 	"github.com/containerd/errdefs"
 	"golang.org/x/sys/unix"
 
+	"skein/overlay/diag"
 	"skein/overlay/link"
 )
 
@@ -140,7 +140,10 @@ func listenInode(ns *link.NS, proto string, at netip.Addr, port uint16) (inode u
 			sc := bufio.NewScanner(f)
 			for sc.Scan() {
 				c := strings.Fields(sc.Text())
-				if len(c) > 9 && strings.HasSuffix(c[1], suffix) && c[3] == state && meets(at, procAddr(c[1])) {
+				if len(c) <= 9 || !strings.HasSuffix(c[1], suffix) || c[3] != state {
+					continue
+				}
+				if local, _ := diag.ProcAddr(c[1]); meets(at, local.Addr()) {
 					n, err := strconv.ParseUint(c[9], 10, 32)
 					inode, found = uint32(n), err == nil
 				}
@@ -161,18 +164,4 @@ func meets(a, b netip.Addr) bool {
 		return true // a socket of both families
 	}
 	return a.Is4() == b.Is4() && (a.IsUnspecified() || b.IsUnspecified())
-}
-
-// procAddr reads an address as /proc/net has it: words of four bytes in the machine's order.
-func procAddr(s string) netip.Addr {
-	text, _, _ := strings.Cut(s, ":")
-	b, err := hex.DecodeString(text)
-	if err != nil || len(b)%4 != 0 {
-		return netip.Addr{}
-	}
-	for i := 0; i < len(b); i += 4 {
-		b[i], b[i+1], b[i+2], b[i+3] = b[i+3], b[i+2], b[i+1], b[i]
-	}
-	a, _ := netip.AddrFromSlice(b)
-	return a.Unmap()
 }

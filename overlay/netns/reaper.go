@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net/netip"
 	"slices"
 	"sync"
@@ -83,10 +84,7 @@ func (q *Reaper) start() {
 func (q *Reaper) run() {
 	for {
 		q.mu.Lock()
-		batch := make([]*Removal, 0, len(q.pending))
-		for _, p := range q.pending {
-			batch = append(batch, p)
-		}
+		batch := slices.Collect(maps.Values(q.pending))
 		q.again = false
 		q.mu.Unlock()
 		gone, err := q.DeleteNow(batch)

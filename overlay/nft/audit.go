@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"fmt"
+	"maps"
 	"net"
 	"net/netip"
 	"slices"
@@ -41,14 +42,14 @@ func (s *Syncer) report(want, have *Table, replace bool) {
 	default:
 		for _, set := range want.Sets {
 			del, add := set.differences()
-			for _, k := range sortedKeys(add) {
+			for _, k := range slices.Sorted(maps.Keys(add)) {
 				state := "missing"
 				if old, there := del[k]; there {
 					state = "differs: is " + set.element(k, old)
 				}
 				s.audit.Add("nft element", name+" "+set.Name+" { "+set.element(k, add[k])+" }", state)
 			}
-			for _, k := range sortedKeys(del) {
+			for _, k := range slices.Sorted(maps.Keys(del)) {
 				if _, changed := add[k]; !changed {
 					s.audit.Add("nft element", name+" "+set.Name+" { "+set.element(k, del[k])+" }", "surplus")
 				}
@@ -102,15 +103,6 @@ func familyName(f byte) string {
 		return "inet"
 	}
 	return fmt.Sprintf("family %d", f)
-}
-
-func sortedKeys(m map[string]string) []string {
-	keys := make([]string, 0, len(m))
-	for k := range m {
-		keys = append(keys, k)
-	}
-	slices.Sort(keys)
-	return keys
 }
 
 // element writes an element as nft lists it.

@@ -31,10 +31,7 @@ type BridgeParams struct {
 // this table, too: then it would give an answer to ::1 that address before the bridge's own device sees it, which drops that, so what the
 // node sends from ::1 is left to its own processes, and refused at once where there is none.
 func BridgeTable(v6family, bridgeFilter bool, bridges []BridgeParams) *Table {
-	f := v4
-	if v6family {
-		f = v6
-	}
+	f := familyOf(v6family)
 	w := f.addrLen / 4
 	value := []Type{f.addrType, TypeService}
 	t := &Table{Family: f.proto, Name: "skein_bridge", Sets: []*Set{
@@ -193,8 +190,3 @@ func (f family) bridgeForward(bridges []BridgeParams) *Chain {
 }
 
 var ret = exprs(&expr.Verdict{Kind: expr.VerdictReturn})
-
-// HostPortKey is the key of host_ports.
-func HostPortKey(a netip.Addr, protocol byte, port uint16) string {
-	return Concat(a.AsSlice(), []byte{protocol}, be16(port))
-}

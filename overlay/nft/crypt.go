@@ -14,10 +14,7 @@ const CryptTableName = "skein_crypt"
 // CryptTable is that table without elements. Its set: vnis, of the encrypted networks here. Nothing on the node makes or takes plain VXLAN packets of
 // them; should anything do, they are dropped on their way in and out.
 func CryptTable(family byte, dataPort uint16) *Table {
-	f := v4
-	if family == IPv6 {
-		f = v6
-	}
+	f := familyOf(family == IPv6)
 	plain := func() []Rule {
 		return []Rule{f.rule(proto(unix.IPPROTO_UDP), dport(dataPort), loadVNI(reg0), in("vnis", reg0), drop)}
 	}

@@ -2,7 +2,9 @@ package nft
 
 import (
 	"encoding/binary"
+	"net"
 	"net/netip"
+	"strings"
 
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
@@ -30,6 +32,13 @@ var (
 	v6 = family{proto: IPv6, addrLen: 16, srcOff: 8, dstOff: 24, icmp: unix.IPPROTO_ICMPV6, portUnreachable: 4, addrType: TypeIPv6,
 		loopback: netip.MustParsePrefix("::1/128"), metadata: netip.MustParsePrefix("fd00:ec2::254/128")}
 )
+
+func familyOf(six bool) family {
+	if six {
+		return v6
+	}
+	return v4
+}
 
 func (f family) rule(parts ...part) Rule {
 	r := Rule{exprs: [][]byte{}}
@@ -62,13 +71,14 @@ func cmp(op expr.CmpOp, reg uint32, data []byte) expr.Any {
 }
 
 func ifname(key expr.MetaKey, op expr.CmpOp, name string) part {
-	data := []byte(name)
-	if n := len(name); name[n-1] == '*' {
-		data = data[:n-1] // a shorter comparison matches the prefix
-	} else {
-		data = append(data, make([]byte, unix.IFNAMSIZ-n)...)
+	return exprs(&expr.Meta{Key: key, Register: reg0}, cmp(op, reg0, ifnameData(name)))
+}
+
+func ifnameData(name string) []byte {
+	if prefix, ok := strings.CutSuffix(name, "*"); ok {
+		return []byte(prefix) // a shorter comparison matches the prefix
 	}
-	return exprs(&expr.Meta{Key: key, Register: reg0}, cmp(op, reg0, data))
+	return append([]byte(name), make([]byte, unix.IFNAMSIZ-len(name))...)
 }
 
 // iif and oif match an interface's name, with * at its end a prefix; the others are their opposites.
@@ -91,10 +101,7 @@ func notICMP(f family) [][]byte {
 	return enc(f, &expr.Meta{Key: expr.MetaKeyL4PROTO, Register: reg0}, cmp(expr.CmpOpNeq, reg0, []byte{f.icmp}))
 }
 
-func dport(port uint16) part {
-	return exprs(&expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: 2, Len: 2, DestRegister: reg0},
-		cmp(expr.CmpOpEq, reg0, binary.BigEndian.AppendUint16(nil, port)))
-}
+func dport(port uint16) part { return portIs(2, port) }
 
 func load(reg, off uint32) part {
 	return func(f family) [][]byte {
@@ -122,10 +129,7 @@ func loadRandom(reg, modulus uint32) part {
 // addrIn matches an address against a prefix, or with op Neq its opposite.
 func addrIn(off func(family) uint32, op expr.CmpOp, p netip.Prefix) part {
 	return func(f family) [][]byte {
-		mask := make([]byte, f.addrLen)
-		for i := range p.Bits() {
-			mask[i/8] |= 0x80 >> (i % 8)
-		}
+		mask := net.CIDRMask(p.Bits(), 8*int(f.addrLen))
 		return enc(f, &expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: off(f), Len: f.addrLen, DestRegister: 1},
 			&expr.Bitwise{SourceRegister: 1, DestRegister: 1, Len: f.addrLen, Mask: mask, Xor: make([]byte, f.addrLen)},
 			cmp(op, 1, p.Masked().Addr().AsSlice()))

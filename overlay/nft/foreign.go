@@ -77,14 +77,8 @@ func (s *Syncer) PassForward(devices []string) (changed bool, err error) {
 }
 
 func passRule(key expr.MetaKey, device string) Rule {
-	data := []byte(device)
-	if n := len(device); device[n-1] == '*' {
-		data = data[:n-1]
-	} else {
-		data = append(data, make([]byte, unix.IFNAMSIZ-n)...)
-	}
 	// Register 1 and these expressions are what iptables writes by itself, so that it still understands its chain.
-	return v4.rule(exprs(&expr.Meta{Key: key, Register: 1}, cmp(expr.CmpOpEq, 1, data)), accept)
+	return v4.rule(exprs(&expr.Meta{Key: key, Register: 1}, cmp(expr.CmpOpEq, 1, ifnameData(device))), accept)
 }
 
 // pass lists what makes a chain as it should be.

@@ -11,10 +11,7 @@ import (
 // address on device, but a server may listen on one of others only. A packet for which no socket exists is therefore offered to these
 // addresses, and what leaves device from one of them gets the gateway address. Nothing is tracked, and the client's address stays.
 func ListenersTable(device string, gateway netip.Addr, others []netip.Addr) *Table {
-	f := v4
-	if gateway.Is6() {
-		f = v6
-	}
+	f := familyOf(gateway.Is6())
 	// The input hook sees IPv4 packets whole, and established TCP connections have their socket by then.
 	input := &Chain{Name: "input", Type: "filter", Hook: unix.NF_INET_LOCAL_IN, Priority: prioAfterSNAT}
 	output := &Chain{Name: "output", Type: "filter", Hook: unix.NF_INET_LOCAL_OUT, Priority: prioRaw}

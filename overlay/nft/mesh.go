@@ -54,10 +54,7 @@ const MeshTableName = "skein_mesh"
 // remembers in the connection mark from which peer it came and routes the answers back there, so that the entry node can undo its
 // translation. The zone of the original direction is the peer too: two entry nodes may bring the same client tuple.
 func MeshTable(v6family bool, p MeshParams) *Table {
-	f := v4
-	if v6family {
-		f = v6
-	}
+	f := familyOf(v6family)
 	b := meshBuilder{f: f, p: p}
 	t := &Table{Family: f.proto, Name: MeshTableName, Sets: []*Set{
 		{Name: "peer_mark", Key: []Type{TypeEther}, Value: []Type{TypeMark}},
@@ -233,10 +230,7 @@ func be16(v uint16) []byte { return binary.BigEndian.AppendUint16(nil, v) }
 // slot → backend, self: address . address of local endpoints; legs is the pattern of the containers' devices. A VIP is also a local route there: it answers pings, and a service
 // without a ready endpoint refuses at once, because the namespace has no listener.
 func VIPTable(v6family bool, legs string, gateway netip.Addr) *Table {
-	f := v4
-	if v6family {
-		f = v6
-	}
+	f := familyOf(v6family)
 	w := f.addrLen / 4
 	t := &Table{Family: f.proto, Name: "skein_vip", Sets: []*Set{
 		{Name: "vips", Key: []Type{f.addrType}, Verdicts: true},

@@ -2,6 +2,7 @@ package nft
 
 import (
 	"encoding/binary"
+	"maps"
 	"slices"
 
 	"golang.org/x/sys/unix"
@@ -158,11 +159,7 @@ func magic(ts []Type) uint32 {
 
 // elements splits a change of a set's elements into messages; the order is fixed so that equal changes look equal.
 func elements(op uint16, t *Table, s *Set, elems map[string]string) []link.Message {
-	keys := make([]string, 0, len(elems))
-	for k := range elems {
-		keys = append(keys, k)
-	}
-	slices.Sort(keys)
+	keys := slices.Sorted(maps.Keys(elems))
 	var msgs []link.Message
 	for part := range slices.Chunk(keys, elementsPerMessage) {
 		msgs = append(msgs, message(op, unix.NLM_F_CREATE, t.Family, func(a *link.Attrs) {

@@ -98,13 +98,7 @@ func sendRaw(ns Namespace, family int, packets []packet) error {
 			return fmt.Errorf("mark raw socket: %w", err)
 		}
 		for _, p := range packets {
-			var to unix.Sockaddr
-			if family == unix.AF_INET {
-				to = &unix.SockaddrInet4{Addr: p.to.As4()}
-			} else {
-				to = &unix.SockaddrInet6{Addr: p.to.As16()}
-			}
-			_ = unix.Sendto(fd, p.data, 0, to)
+			_ = unix.Sendto(fd, p.data, 0, sockaddr(p.to, 0))
 		}
 		return nil
 	})
