@@ -107,7 +107,12 @@ func (h *Host) Open(parent, id string) (*Group, error) {
 	if id == "" || id == "." || id == ".." || id == nodeLeaf || strings.Contains(id, "/") {
 		return nil, fmt.Errorf("cgroup name %q: %w", id, errdefs.ErrInvalidArgument)
 	}
-	g := &Group{host: h, name: filepath.Join(parent, id)}
+	return h.group(filepath.Join(parent, id)), nil
+}
+
+// group has the directories of a name, one in each hierarchy.
+func (h *Host) group(name string) *Group {
+	g := &Group{host: h, name: name}
 	seen := map[string]bool{}
 	for _, c := range v1Controllers() {
 		// Controllers mounted together, like cpu,cpuacct, share a directory.
@@ -119,7 +124,7 @@ func (h *Host) Open(parent, id string) (*Group, error) {
 	if h.v2 != "" {
 		g.v2 = filepath.Join(h.v2, g.name)
 	}
-	return g, nil
+	return g
 }
 
 // Create makes the groups and sets their limits; a failure removes what was made. Resources without a word about processes give the group

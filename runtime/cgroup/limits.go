@@ -1,6 +1,7 @@
 package cgroup
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -350,13 +351,7 @@ func (g *Group) devices(rules []specs.LinuxDeviceCgroup) error {
 	}
 	var lines []string // for one file
 	for i, r := range rules {
-		typ, access := r.Type, r.Access
-		if typ == "" {
-			typ = "a"
-		}
-		if access == "" {
-			access = "rwm"
-		}
+		typ, access := cmp.Or(r.Type, "a"), cmp.Or(r.Access, "rwm")
 		file := "devices.deny"
 		if r.Allow {
 			file = "devices.allow"

@@ -18,17 +18,8 @@ func (h *Host) OpenPath(name string) (*Group, error) {
 	if err := checkParent(name); err != nil {
 		return nil, fmt.Errorf("cgroupsPath: %w", err)
 	}
-	g := &Group{host: h, name: name, foreign: true}
-	seen := map[string]bool{}
-	for _, c := range v1Controllers() {
-		if m, ok := h.v1[c]; ok && !seen[m] {
-			seen[m] = true
-			g.v1 = append(g.v1, Dir{c, filepath.Join(m, name)})
-		}
-	}
-	if h.v2 != "" {
-		g.v2 = filepath.Join(h.v2, name)
-	}
+	g := h.group(name)
+	g.foreign = true
 	return g, nil
 }
 

@@ -14,15 +14,8 @@ import (
 // roots are the directories of parent in every hierarchy.
 func (h *Host) roots(parent string) []string {
 	var out []string
-	seen := map[string]bool{}
-	for _, c := range v1Controllers() {
-		if m, ok := h.v1[c]; ok && !seen[m] {
-			seen[m] = true
-			out = append(out, filepath.Join(m, parent))
-		}
-	}
-	if h.v2 != "" {
-		out = append(out, filepath.Join(h.v2, parent))
+	for _, d := range h.group(parent).Dirs() {
+		out = append(out, d.Path)
 	}
 	return out
 }
@@ -40,15 +33,7 @@ func Join(parent string, pid int) error {
 	if err != nil {
 		return err
 	}
-	g := &Group{host: h, name: filepath.Join(parent, nodeLeaf)}
-	for _, c := range v1Controllers() {
-		if m, ok := h.v1[c]; ok {
-			g.v1 = append(g.v1, Dir{c, filepath.Join(m, g.name)})
-		}
-	}
-	if h.v2 != "" {
-		g.v2 = filepath.Join(h.v2, g.name)
-	}
+	g := h.group(filepath.Join(parent, nodeLeaf))
 	for _, d := range g.Dirs() {
 		if d.Controller == "cpuset" {
 			err = mkdirCpuset(h.v1["cpuset"], g.name)
