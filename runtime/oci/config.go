@@ -69,15 +69,7 @@ func complete(s *specs.Spec, bundle string) {
 const cgroupParent = "/skein-oci"
 
 func isBind(m specs.Mount) bool {
-	if m.Type == "bind" {
-		return true
-	}
-	for _, o := range m.Options {
-		if o == "bind" || o == "rbind" {
-			return true
-		}
-	}
-	return false
+	return m.Type == "bind" || slices.Contains(m.Options, "bind") || slices.Contains(m.Options, "rbind")
 }
 
 func invalid(field, format string, args ...any) error {
@@ -156,8 +148,7 @@ func checkPaths(s *specs.Spec) error {
 
 // checkMapped refuses a user that the container's own user namespace does not have.
 func checkMapped(s *specs.Spec) error {
-	own := slices.ContainsFunc(s.Linux.Namespaces, func(n specs.LinuxNamespace) bool { return n.Type == specs.UserNamespace && n.Path == "" })
-	if !own {
+	if !ownsUser(s) {
 		return nil
 	}
 	has := func(list []specs.LinuxIDMapping, id uint32) bool {
@@ -242,10 +233,7 @@ func checkNamespaces(s *specs.Spec) error {
 		unix.Close(fd)
 	}
 	maps := len(s.Linux.UIDMappings) + len(s.Linux.GIDMappings)
-	own := false
-	for _, n := range s.Linux.Namespaces {
-		own = own || n.Type == specs.UserNamespace && n.Path == ""
-	}
+	own := ownsUser(s)
 	if own && (len(s.Linux.UIDMappings) == 0 || len(s.Linux.GIDMappings) == 0) {
 		return invalid("linux.uidMappings, linux.gidMappings", "a user namespace needs both")
 	}
@@ -256,12 +244,12 @@ func checkNamespaces(s *specs.Spec) error {
 }
 
 func hasUser(s *specs.Spec) bool {
-	for _, n := range s.Linux.Namespaces {
-		if n.Type == specs.UserNamespace {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(s.Linux.Namespaces, func(n specs.LinuxNamespace) bool { return n.Type == specs.UserNamespace })
+}
+
+// ownsUser reports whether the container makes a user namespace rather than joins one.
+func ownsUser(s *specs.Spec) bool {
+	return slices.ContainsFunc(s.Linux.Namespaces, func(n specs.LinuxNamespace) bool { return n.Type == specs.UserNamespace && n.Path == "" })
 }
 
 // maxMaps is the kernel's limit of lines in a map.

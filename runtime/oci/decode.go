@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf16"
@@ -367,17 +368,10 @@ func (o *object) learn(t reflect.Type, prefix []int) {
 
 // find is the field of a key, whose letters may be of the other case, or -1.
 func (o *object) find(key string) int {
-	for i, n := range o.names {
-		if n == key {
-			return i
-		}
+	if i := slices.Index(o.names, key); i >= 0 {
+		return i
 	}
-	for i, n := range o.names {
-		if strings.EqualFold(n, key) {
-			return i
-		}
-	}
-	return -1
+	return slices.IndexFunc(o.names, func(n string) bool { return strings.EqualFold(n, key) })
 }
 
 // skip passes over one value of any kind.

@@ -23,11 +23,7 @@ const maxHookOutput = 4096
 
 // hookState is what hooks read from their standard input.
 func (c *Container) hookState(status specs.ContainerState) []byte {
-	s := specs.State{Version: specs.Version, ID: c.rec.ID, Status: status, Bundle: c.rec.Bundle, Annotations: c.rec.Notes}
-	if status != specs.StateStopped {
-		s.Pid = c.rec.PID
-	}
-	b, _ := json.Marshal(s) // plain strings and numbers
+	b, _ := json.Marshal(c.stateAs(status)) // plain strings and numbers
 	return b
 }
 

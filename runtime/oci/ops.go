@@ -111,7 +111,7 @@ func (c *Container) giveListener(reply, gate int) error {
 		return err
 	}
 	l := c.rec.Listener
-	st := specs.State{Version: specs.Version, ID: c.rec.ID, Status: specs.StateRunning, Pid: c.rec.PID, Bundle: c.rec.Bundle, Annotations: c.rec.Notes}
+	st := c.stateAs(specs.StateRunning)
 	if err := l.handOver(c.rec.PID, int(res.Slot(l.Slot)), st); err != nil {
 		return err
 	}

@@ -210,8 +210,10 @@ func (c *Container) Status() specs.ContainerState {
 }
 
 // State as the specification wants it told.
-func (c *Container) State() specs.State {
-	s := specs.State{Version: specs.Version, ID: c.rec.ID, Status: c.Status(), Bundle: c.rec.Bundle, Annotations: c.rec.Notes}
+func (c *Container) State() specs.State { return c.stateAs(c.Status()) }
+
+func (c *Container) stateAs(status specs.ContainerState) specs.State {
+	s := specs.State{Version: specs.Version, ID: c.rec.ID, Status: status, Bundle: c.rec.Bundle, Annotations: c.rec.Notes}
 	if s.Status != specs.StateStopped {
 		s.Pid = c.rec.PID
 	}
@@ -245,33 +247,13 @@ func (r *Runtime) List() ([]Info, error) {
 }
 
 var bootID = sync.OnceValue(func() string {
-	b, _ := readSmall("/proc/sys/kernel/random/boot_id")
+	b, _ := cgroup.ReadFile("/proc/sys/kernel/random/boot_id")
 	return strings.TrimSpace(string(b))
 })
 
-// readSmall reads a file of the kernel of less than a page, in one call and without a poller.
-func readSmall(file string) ([]byte, error) {
-	fd, err := unix.Open(file, unix.O_RDONLY|unix.O_CLOEXEC, 0)
-	if err != nil {
-		return nil, &os.PathError{Op: "open", Path: file, Err: err}
-	}
-	defer unix.Close(fd)
-	b := make([]byte, 4096)
-	for {
-		n, err := unix.Read(fd, b)
-		if errors.Is(err, unix.EINTR) {
-			continue
-		}
-		if err != nil {
-			return nil, &os.PathError{Op: "read", Path: file, Err: err}
-		}
-		return b[:n], nil
-	}
-}
-
 // procStat is a process's state and start time.
 func procStat(pid int) (state string, ticks uint64, err error) {
-	b, err := readSmall("/proc/" + strconv.Itoa(pid) + "/stat")
+	b, err := cgroup.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
 	if err != nil {
 		return "", 0, err
 	}
