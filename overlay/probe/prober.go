@@ -181,15 +181,12 @@ func (p *prober) carries(ctx context.Context, peer ident.Node, size int) bool {
 		if errors.Is(err, unix.EMSGSIZE) || ctx.Err() != nil {
 			return false
 		}
-		wait := time.NewTimer(pathAnswer)
 		select {
 		case <-answer:
-			wait.Stop()
 			return true
-		case <-wait.C:
+		case <-time.After(pathAnswer):
 		case <-ctx.Done():
 		}
-		wait.Stop()
 		p.mu.Lock()
 		delete(p.heard, seq)
 		p.mu.Unlock()

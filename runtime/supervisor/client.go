@@ -387,15 +387,12 @@ func (c *client) Events(ctx context.Context, after uint64) (<-chan runtime.Event
 					pauses.Reset()
 				}
 			}
-			t := time.NewTimer(pauses.Next())
 			select {
 			case <-ctx.Done():
-				t.Stop()
 				return
 			case <-c.done:
-				t.Stop()
 				return
-			case <-t.C:
+			case <-time.After(pauses.Next()):
 			}
 			if w, stop, err = c.openEvents(ctx, after); err != nil {
 				w = nil

@@ -5,8 +5,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -229,12 +231,10 @@ func (p *process) drain() {
 
 // ends says whether all output has been read within a time.
 func (o *output) ends(limit time.Duration) bool {
-	t := time.NewTimer(limit)
-	defer t.Stop()
 	select {
 	case <-o.done:
 		return true
-	case <-t.C:
+	case <-time.After(limit):
 		return false
 	}
 }
@@ -318,10 +318,7 @@ func (c *container) ended(p *process, exit runtime.Exit) {
 // endExecs waits for the additional processes, which die with the first.
 func (c *container) endExecs() {
 	c.mu.Lock()
-	list := make([]*process, 0, len(c.execs))
-	for _, p := range c.execs {
-		list = append(list, p)
-	}
+	list := slices.Collect(maps.Values(c.execs))
 	c.mu.Unlock()
 	for _, p := range list {
 		_ = sendSignal(p.fd, int(unix.SIGKILL))

@@ -34,9 +34,7 @@ type stdio struct {
 }
 
 func (s *stdio) closeChild() {
-	for _, fd := range s.child {
-		unix.Close(fd)
-	}
+	closeFDs(s.child)
 	s.child = nil
 }
 
@@ -190,12 +188,7 @@ func (c *container) spawn(root *rootMount) (err error) {
 		reap(p.pid)
 		c.srv.orphans.remove(p.pid)
 		start.release()
-		if p.fd != nil {
-			p.fd.Close()
-		}
-		if p.console != nil {
-			p.console.Close()
-		}
+		p.closeAll()
 		return c.setupError(err)
 	}
 	p.out = c.srv.newOutput(false)
@@ -207,11 +200,7 @@ func (c *container) spawn(root *rootMount) (err error) {
 	c.init, c.pending = p, start
 	c.trim(c.filter)
 	c.mu.Unlock()
-	c.srv.work.Add(1)
-	go func() {
-		defer c.srv.work.Done()
-		c.watch(p)
-	}()
+	c.srv.work.Go(func() { c.watch(p) })
 	return nil
 }
 
@@ -485,12 +474,7 @@ func fetchConsole(pidfd *os.File, n int) (*os.File, error) {
 }
 
 func dupFile(f *os.File) (*os.File, error) {
-	got := -1
-	err := control(f, func(fd int) error {
-		var err error
-		got, err = unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, 3)
-		return err
-	})
+	got, err := dupNumber(f)
 	if err != nil {
 		return nil, err
 	}

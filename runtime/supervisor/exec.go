@@ -150,13 +150,6 @@ func (s *server) later(f func()) {
 	})
 }
 
-func errIfNil(err error) error {
-	if err == nil {
-		return zygote.ErrGone
-	}
-	return nil
-}
-
 // joined makes sure that pid is a child of ours in the container's pid namespace: others may have written into the process that says so.
 func (c *container) joined(pid int, init *process) error {
 	claimed := false
@@ -200,11 +193,9 @@ func (s *server) bury(p *process) {
 		s.orphans.remove(p.pid)
 		p.closeAll()
 	})
-	t := time.NewTimer(drainLimit)
-	defer t.Stop()
 	select {
 	case <-gone:
-	case <-t.C:
+	case <-time.After(drainLimit):
 	}
 }
 
@@ -268,11 +259,7 @@ func (c *container) beginExec(np *process, p *runtime.Process, start *pendingSta
 	if err != nil {
 		c.srv.log.Error("cannot save a container's state", "container", c.id, "err", err)
 	}
-	c.srv.work.Add(1)
-	go func() {
-		defer c.srv.work.Done()
-		c.watch(np)
-	}()
+	c.srv.work.Go(func() { c.watch(np) })
 	return nil
 }
 
@@ -281,12 +268,8 @@ func (c *container) compileExec(prog *zygote.Program, p *runtime.Process, io *st
 	if err != nil {
 		return req, out, opened, err
 	}
-	own := -1
-	if err := control(init.fd, func(fd int) error {
-		var err error
-		own, err = unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, 3)
-		return err
-	}); err != nil {
+	own, err := dupNumber(init.fd)
+	if err != nil {
 		return req, out, opened, err
 	}
 	opened = append(opened, own)
@@ -327,12 +310,10 @@ func (c *container) linger(p *process) {
 	p.lingers = true
 	c.mu.Unlock()
 	c.srv.gate.Leave()
-	t := time.NewTimer(attachLimit)
 	select {
 	case <-p.out.start:
-	case <-t.C:
+	case <-time.After(attachLimit):
 	}
-	t.Stop()
 	c.srv.gate.Enter()
 	p.drain()
 }

@@ -1,7 +1,7 @@
 package supervisor
 
 import (
-	"errors"
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -35,12 +35,7 @@ func (c *container) openNamespace(n sandbox.NamespacePath) (int, error) {
 	if o == c || init == nil || st != runtime.Running && st != runtime.Paused {
 		return -1, fmt.Errorf("join %s namespace of container %s: it is not running: %w", n.Type, id, errdefs.ErrFailedPrecondition)
 	}
-	fd := -1
-	err = control(init.fd, func(own int) error {
-		var err error
-		fd, err = unix.FcntlInt(uintptr(own), unix.F_DUPFD_CLOEXEC, 3)
-		return err
-	})
+	fd, err := dupNumber(init.fd)
 	if err != nil {
 		return -1, fmt.Errorf("join %s namespace of container %s: %w", n.Type, id, err)
 	}
@@ -63,7 +58,7 @@ func (c *container) second(start *pendingStart, slot zygote.Slot, deadline time.
 	c.srv.orphans.remove(first)
 	pid := int(start.prog.Result(slot))
 	if pid <= 0 {
-		return 0, errors.Join(ready, errIfNil(ready))
+		return 0, cmp.Or(ready, zygote.ErrGone)
 	}
 	// Processes of a pid namespace that is joined can see the second child: its number is believed only if it is a new child of ours.
 	if err := unix.Waitid(unix.P_PID, pid, nil, unix.WEXITED|unix.WNOHANG|unix.WNOWAIT, nil); err != nil || !c.srv.orphans.claim(pid) {

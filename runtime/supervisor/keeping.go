@@ -156,11 +156,9 @@ func (c *client) settle() {
 	c.mu.Lock()
 	idle := c.kept.idle
 	c.mu.Unlock()
-	t := time.NewTimer(requestLimit)
-	defer t.Stop()
 	select {
 	case <-idle:
-	case <-t.C:
+	case <-time.After(requestLimit):
 	}
 }
 

@@ -155,12 +155,10 @@ func (h *halt) Stop(deadline time.Time, wake func()) bool {
 		if left <= 0 {
 			return false
 		}
-		t := time.NewTimer(min(wakeAgain, left))
 		select {
 		case <-c:
-		case <-t.C:
+		case <-time.After(min(wakeAgain, left)):
 		}
-		t.Stop()
 	}
 }
 

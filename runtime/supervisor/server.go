@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
 	"os"
 	"path/filepath"
@@ -261,12 +262,10 @@ func awaitLock(f *os.File) error {
 			}
 		}
 	}()
-	t := time.NewTimer(requestLimit)
-	defer t.Stop()
 	select {
 	case err := <-got:
 		return err
-	case <-t.C:
+	case <-time.After(requestLimit):
 		return errors.New("it neither answers nor ends")
 	}
 }
@@ -310,11 +309,7 @@ func (s *server) get(id string) (*container, error) {
 func (s *server) all() []*container {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	all := make([]*container, 0, len(s.containers))
-	for _, c := range s.containers {
-		all = append(all, c)
-	}
-	return all
+	return slices.Collect(maps.Values(s.containers))
 }
 
 func (s *server) list() []runtime.State {

@@ -87,14 +87,12 @@ func (s *server) endUnattended(ctx context.Context) {
 		}
 	}
 	for {
-		t := time.NewTimer(s.endDue(ctx))
+		next := s.endDue(ctx)
 		select {
 		case <-ctx.Done():
-			t.Stop()
 			return
 		case <-s.presence.change:
-			t.Stop()
-		case <-t.C:
+		case <-time.After(next):
 		}
 	}
 }
