@@ -14,10 +14,7 @@ import (
 // CheckMount refuses a mount whose type or options this kernel does not know; the error names the field. Nothing is mounted: filesystems
 // that are always there are looked at only when an option is not a usual one, others are asked.
 func CheckMount(m specs.Mount) error {
-	o, err := parseOptions(m.Options)
-	if err != nil {
-		return fmt.Errorf("options: %w", err)
-	}
+	o := parseOptions(m.Options)
 	bind := m.Type == "bind" || o.bind
 	switch {
 	case clean(m.Destination) == ".":
@@ -68,12 +65,7 @@ func ask(typ string, o options) error {
 	}
 	defer unix.Close(fd)
 	for _, kv := range o.data {
-		if kv.flag {
-			err = unix.FsconfigSetFlag(fd, kv.key)
-		} else {
-			err = unix.FsconfigSetString(fd, kv.key, kv.value)
-		}
-		if err != nil {
+		if err := kv.configure(fd); err != nil {
 			return fmt.Errorf("options: %s does not take %q: %w: %w", typ, strings.TrimSuffix(kv.key+"="+kv.value, "="), err, errdefs.ErrInvalidArgument)
 		}
 	}

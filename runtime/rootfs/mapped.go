@@ -38,10 +38,8 @@ func MountMapped(mounts []runtime.Mount, user int, root [2]uint32, lowerdirAppen
 		return -1, fmt.Errorf("root filesystem of %d mounts: only one is built yet: %w", len(mounts), errdefs.ErrNotImplemented)
 	}
 	m := mounts[0]
-	o, err := parseOptions(m.Options)
+	o := parseOptions(m.Options)
 	switch {
-	case err != nil:
-		return -1, fmt.Errorf("root filesystem: %w", err)
 	case m.Type == "bind" || o.bind:
 		return mappedDir(m.Source, user)
 	case m.Type != "overlay":
@@ -120,7 +118,6 @@ func (l *layers) dir(name string) (int, error) {
 }
 
 func (l *layers) set(kv option) error {
-	var err error
 	switch kv.key {
 	case "lowerdir":
 		for _, name := range strings.Split(kv.value, ":") {
@@ -144,12 +141,7 @@ func (l *layers) set(kv option) error {
 		}
 		return nil
 	}
-	if kv.flag {
-		err = unix.FsconfigSetFlag(l.fs, kv.key)
-	} else {
-		err = unix.FsconfigSetString(l.fs, kv.key, kv.value)
-	}
-	if err != nil {
+	if err := kv.configure(l.fs); err != nil {
 		return failure("fsconfig overlay "+kv.key, err)
 	}
 	return nil
@@ -170,8 +162,8 @@ func mappedDir(name string, user int) (int, error) {
 // MakeSysfs makes a sysfs of the caller's network namespace, for Plan.Shared: only who has rights over that namespace can.
 func MakeSysfs(p *zygote.Program, to zygote.Slot, m specs.Mount) {
 	defer p.Scope()()
-	o, err := parseOptions(m.Options)
-	if err != nil || len(o.data) > 0 {
+	o := parseOptions(m.Options)
+	if len(o.data) > 0 {
 		return // refused by Add
 	}
 	f := p.Get("fsopen sysfs", unix.SYS_FSOPEN, "sysfs", unix.FSOPEN_CLOEXEC)

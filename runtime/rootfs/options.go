@@ -23,6 +23,14 @@ type option struct {
 	flag       bool
 }
 
+// configure gives the option to a filesystem that is being made.
+func (kv option) configure(fs int) error {
+	if kv.flag {
+		return unix.FsconfigSetFlag(fs, kv.key)
+	}
+	return unix.FsconfigSetString(fs, kv.key, kv.value)
+}
+
 type attr struct {
 	set, clr uint64
 }
@@ -64,7 +72,7 @@ func attrOf(name string) (attr, bool) {
 }
 
 // parseOptions splits mount options into attributes and data for the filesystem.
-func parseOptions(list []string) (options, error) {
+func parseOptions(list []string) options {
 	var o options
 	for _, s := range list {
 		switch s {
@@ -101,5 +109,5 @@ func parseOptions(list []string) (options, error) {
 		k, v, kv := strings.Cut(s, "=")
 		o.data = append(o.data, option{key: k, value: v, flag: !kv})
 	}
-	return o, nil
+	return o
 }

@@ -1,6 +1,7 @@
 package rootfs
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	goruntime "runtime"
@@ -35,24 +36,18 @@ func Probe() (lowerdirAppend bool) {
 // closed, whoever dies. It takes as many layers as the kernel does (500), however long their paths are. The mount is writable if it has an
 // upper directory, whatever its options say: mount points may still have to be made inside. lowerdirAppend is what Probe said.
 func MountOverlay(m runtime.Mount, lowerdirAppend bool) (int, error) {
-	o, err := parseOptions(m.Options)
-	if err != nil {
-		return -1, fmt.Errorf("overlay: %w", err)
-	}
+	o := parseOptions(m.Options)
 	if m.Type != "overlay" || o.bind {
 		return -1, fmt.Errorf("mount of type %q is no overlay: %w", m.Type, errdefs.ErrInvalidArgument)
 	}
 	defer allowRemount(o.data)
 	o.set &^= unix.MOUNT_ATTR_RDONLY
-	source := m.Source
-	if source == "" {
-		source = "overlay"
-	}
+	source := cmp.Or(m.Source, "overlay")
 	if list, fits := overlayOptions(o.data, lowerdirAppend); fits {
 		return overlayByHandle(source, list, o.set)
 	}
 	fd := -1
-	err = onOwnThread(func() (err error) {
+	err := onOwnThread(func() (err error) {
 		fd, err = overlayByLinks(source, o)
 		return err
 	})
@@ -86,12 +81,7 @@ func overlayByHandle(source string, list []option, attrs uint64) (int, error) {
 		return -1, failure("fsconfig source", err)
 	}
 	for _, kv := range list {
-		if kv.flag {
-			err = unix.FsconfigSetFlag(f, kv.key)
-		} else {
-			err = unix.FsconfigSetString(f, kv.key, kv.value)
-		}
-		if err != nil {
+		if err := kv.configure(f); err != nil {
 			return -1, failure("fsconfig overlay "+kv.key, err)
 		}
 	}

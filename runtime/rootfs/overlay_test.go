@@ -144,10 +144,7 @@ func TestVolatileOverlayIsMountedAgainByAnOlderSupervisor(t *testing.T) {
 	}
 	plain := []runtime.Mount{{Type: "overlay", Options: overlayDirs(t, "s", 1)}}
 	for i := range 3 {
-		o, err := parseOptions(Volatile(plain)[0].Options)
-		if err != nil {
-			t.Fatal(err)
-		}
+		o := parseOptions(Volatile(plain)[0].Options)
 		fd, err := overlayByHandle("overlay", o.data, 0)
 		if err != nil {
 			t.Fatalf("mount %d: %v", i, err)

@@ -41,10 +41,7 @@ func (b *builder) openEarly() error {
 		}
 	}
 	for i, m := range b.plan.Spec.Mounts {
-		o, err := parseOptions(m.Options)
-		if err != nil {
-			return fmt.Errorf("mount %s: %w", m.Destination, err)
-		}
+		o := parseOptions(m.Options)
 		if _, given := b.plan.Trees[i]; given || o.prop != unix.MS_SHARED && o.prop != unix.MS_SLAVE || m.Type != "bind" && !o.bind {
 			continue
 		}

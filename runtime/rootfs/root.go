@@ -27,10 +27,7 @@ func (b *builder) mountRoot() error {
 		return nil
 	}
 	m := b.plan.Rootfs[0]
-	o, err := parseOptions(m.Options)
-	if err != nil {
-		return fmt.Errorf("root filesystem: %w", err)
-	}
+	o := parseOptions(m.Options)
 	if b.plan.Root > 0 {
 		b.Set(b.root, b.plan.Root)
 		b.attachRoot(dst)

@@ -258,10 +258,7 @@ func (b *builder) mend(sub string, parent zygote.Slot, name string) {
 
 func (b *builder) mount(index int, m specs.Mount) error {
 	defer b.Scope()()
-	o, err := parseOptions(m.Options)
-	if err != nil {
-		return fmt.Errorf("mount %s: %w", m.Destination, err)
-	}
+	o := parseOptions(m.Options)
 	if !path.IsAbs(m.Destination) {
 		return fmt.Errorf("mount %q: the destination is not absolute: %w", m.Destination, errdefs.ErrInvalidArgument)
 	}

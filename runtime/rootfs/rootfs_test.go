@@ -26,9 +26,9 @@ func TestOptions(t *testing.T) {
 		{[]string{"rslave", "idmap"}, options{prop: unix.MS_SLAVE, propRec: true, idmap: true}},
 		{[]string{"shared", "private", "tmpcopyup"}, options{copyUp: true}},
 	} {
-		got, err := parseOptions(tc.in)
-		if err != nil || fmt.Sprint(got) != fmt.Sprint(tc.want) {
-			t.Errorf("%q: %+v %v, want %+v", tc.in, got, err, tc.want)
+		got := parseOptions(tc.in)
+		if fmt.Sprint(got) != fmt.Sprint(tc.want) {
+			t.Errorf("%q: %+v, want %+v", tc.in, got, tc.want)
 		}
 	}
 }

@@ -74,8 +74,8 @@ func (t Template) Open(s *specs.Spec, cgroups []CgroupDir) (binds, fds []int) {
 		return nil, nil
 	}
 	for i, m := range s.Mounts {
-		o, err := parseOptions(m.Options)
-		if err != nil || m.Type == "overlay" {
+		o := parseOptions(m.Options)
+		if m.Type == "overlay" {
 			return nil, nil
 		}
 		if m.Type != "bind" && !o.bind {

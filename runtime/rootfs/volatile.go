@@ -18,9 +18,7 @@ func Volatile(mounts []runtime.Mount) []runtime.Mount {
 	for i, m := range mounts {
 		if m.Type == "overlay" {
 			mounts[i].Options = append(slices.Clip(m.Options), volatileOption)
-			if o, err := parseOptions(mounts[i].Options); err == nil { // else the mount reports it
-				allowRemount(o.data)
-			}
+			allowRemount(parseOptions(mounts[i].Options).data)
 		}
 	}
 	return mounts
