@@ -5,8 +5,9 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"path"
-	"sort"
+	"slices"
 	"time"
 
 	"github.com/containerd/errdefs"
@@ -108,11 +109,7 @@ func tarFiles(files []File) ([]byte, error) {
 		}
 		all[name] = f
 	}
-	names := make([]string, 0, len(all))
-	for n := range all {
-		names = append(names, n)
-	}
-	sort.Strings(names)
+	names := slices.Sorted(maps.Keys(all))
 	var b bytes.Buffer
 	tw := tar.NewWriter(&b)
 	for _, n := range names {

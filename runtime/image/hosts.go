@@ -27,10 +27,7 @@ func (w *web) endpoints(ns, home string) ([]docker.RegistryHost, error) {
 
 // registryHosts implements docker.RegistryHosts for clients that bring their own credentials.
 func (w *web) registryHosts(ns string) ([]docker.RegistryHost, error) {
-	home := ns
-	if home == dockerHub {
-		home = dockerHubHost
-	}
+	home := registryHost(ns)
 	hosts, err := w.endpoints(ns, home)
 	if err != nil {
 		return nil, err

@@ -3,6 +3,8 @@ package image
 import (
 	"context"
 	"errors"
+	"maps"
+	"slices"
 	"sync"
 )
 
@@ -147,10 +149,7 @@ func (f *flights) wait() { f.wg.Wait() }
 func (fl *flight) add(w *waiter) {
 	fl.mu.Lock()
 	fl.waiters[w] = struct{}{}
-	past := make([]Progress, 0, len(fl.last))
-	for _, p := range fl.last {
-		past = append(past, p)
-	}
+	past := slices.Collect(maps.Values(fl.last))
 	fl.mu.Unlock()
 	for _, p := range past {
 		w.tell(p)
@@ -160,10 +159,7 @@ func (fl *flight) add(w *waiter) {
 func (fl *flight) tell(p Progress) {
 	fl.mu.Lock()
 	fl.last[p.ID] = p
-	all := make([]*waiter, 0, len(fl.waiters))
-	for w := range fl.waiters {
-		all = append(all, w)
-	}
+	all := slices.Collect(maps.Keys(fl.waiters))
 	fl.mu.Unlock()
 	for _, w := range all {
 		w.tell(p)

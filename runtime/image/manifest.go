@@ -1,11 +1,10 @@
 package image
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
+	"slices"
 	"sort"
 	"strings"
 
@@ -77,8 +76,6 @@ func (d *details) top() string {
 	}
 	return d.chain[len(d.chain)-1].String()
 }
-
-func newReader(b []byte) io.Reader { return bytes.NewReader(b) }
 
 func descriptor(mediaType string, b []byte) ocispec.Descriptor {
 	return ocispec.Descriptor{MediaType: mediaType, Digest: digest.FromBytes(b), Size: int64(len(b))}
@@ -375,12 +372,7 @@ func measure(ctx context.Context, s *store, d *details) error {
 }
 
 func indexOf(ms []ocispec.Descriptor, d digest.Digest) int {
-	for i, m := range ms {
-		if m.Digest == d {
-			return i
-		}
-	}
-	return -1
+	return slices.IndexFunc(ms, func(m ocispec.Descriptor) bool { return m.Digest == d })
 }
 
 // maxDetails bounds the cache; beyond it the documents are read again.

@@ -1,6 +1,7 @@
 package image
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -221,7 +222,7 @@ func (s *store) removeLeftovers(ctx context.Context) error {
 	}
 	probe := []byte("leftovers\n")
 	d := descriptor("text/plain", probe)
-	if err := content.WriteBlob(ctx, s.content, key, newReader(probe), d); err != nil {
+	if err := content.WriteBlob(ctx, s.content, key, bytes.NewReader(probe), d); err != nil {
 		return err
 	}
 	if err := s.content.Delete(ctx, d.Digest); err != nil && !errdefs.IsNotFound(err) {

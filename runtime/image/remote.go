@@ -3,6 +3,7 @@ package image
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -87,9 +88,7 @@ func (r *Remote) authorized(req *http.Request) (*http.Request, error) {
 	if req.URL.Host != r.host.Host {
 		return try, nil
 	}
-	for k, v := range r.host.Header {
-		try.Header[k] = v
-	}
+	maps.Copy(try.Header, r.host.Header)
 	if err := r.host.Authorizer.Authorize(req.Context(), try); err != nil {
 		if try.Body != nil {
 			try.Body.Close()

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -106,12 +107,7 @@ func (w *web) isInsecure(host string) bool {
 	if err != nil {
 		return false
 	}
-	for _, n := range w.nets {
-		if n.Contains(ip.Unmap()) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(w.nets, func(n netip.Prefix) bool { return n.Contains(ip.Unmap()) })
 }
 
 func hostname(hostport string) string {

@@ -8,6 +8,7 @@ package layer
 
 import (
 	"archive/tar"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -57,12 +58,8 @@ type Result struct {
 
 // Apply extracts the uncompressed archive r into the directory dst, which should be empty but for what an earlier Apply left there.
 func Apply(ctx context.Context, dst string, r io.Reader, o Options) (Result, error) {
-	if o.MaxEntries == 0 {
-		o.MaxEntries = DefaultMaxEntries
-	}
-	if o.MaxBytes == 0 {
-		o.MaxBytes = DefaultMaxBytes
-	}
+	o.MaxEntries = cmp.Or(o.MaxEntries, DefaultMaxEntries)
+	o.MaxBytes = cmp.Or(o.MaxBytes, DefaultMaxBytes)
 	root, err := unix.Open(dst, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return Result{}, fmt.Errorf("open layer directory %s: %w", dst, err)

@@ -69,14 +69,7 @@ func (w *Watcher) deliver(b []byte) {
 				d.wake("")
 			}
 		} else if d := w.byWD[ev.Wd]; d != nil {
-			name := string(b[unix.SizeofInotifyEvent:end])
-			for i := range name {
-				if name[i] == 0 {
-					name = name[:i]
-					break
-				}
-			}
-			d.wake(name)
+			d.wake(unix.ByteSliceToString(b[unix.SizeofInotifyEvent:end]))
 		}
 		b = b[end:]
 	}

@@ -12,6 +12,7 @@ package logs
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"fmt"
 	"io"
 	"os"
@@ -109,11 +110,7 @@ func Open(cfg Config) (*Writer, error) {
 	}
 	w.sink.resume()
 	if cfg.NonBlocking {
-		limit := cfg.MaxBuffer
-		if limit == 0 {
-			limit = DefaultBuffer
-		}
-		w.queue = newQueue(limit)
+		w.queue = newQueue(cmp.Or(cfg.MaxBuffer, DefaultBuffer))
 		go w.drain()
 	}
 	return w, nil

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -33,9 +34,7 @@ func (p *pusher) request(ctx context.Context, method string, u *url.URL, header 
 	if err != nil {
 		return nil, err
 	}
-	for k, v := range header {
-		req.Header[k] = v
-	}
+	maps.Copy(req.Header, header)
 	return p.remote.Do(req)
 }
 
@@ -276,9 +275,7 @@ func (u *upload) part(ctx context.Context, method string, to *url.URL, header ht
 		cancel(nil)
 		return nil, err
 	}
-	for k, v := range header {
-		req.Header[k] = v
-	}
+	maps.Copy(req.Header, header)
 	req.Response = u.from // the rules on redirects hold when the registry sends us elsewhere
 	if size > 0 {
 		req.ContentLength = size

@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sort"
 	"strings"
 	"sync"
 
@@ -232,15 +233,7 @@ func (p *pusher) variant(ctx context.Context, index ocispec.Descriptor, platform
 	if len(fit) == 0 {
 		return tree{}, index, errkind.NotFound("image has no variant for %s on this node: pull or build it first", name)
 	}
-	slices.SortStableFunc(fit, func(a, b variant) int {
-		switch {
-		case want.Less(a.platform, b.platform):
-			return -1
-		case want.Less(b.platform, a.platform):
-			return 1
-		}
-		return 0
-	})
+	sort.SliceStable(fit, func(i, j int) bool { return want.Less(fit[i].platform, fit[j].platform) })
 	return fit[0].tree, fit[0].manifest, nil
 }
 

@@ -9,7 +9,6 @@ import (
 	"net/url"
 	"sort"
 	"strconv"
-	"strings"
 
 	"github.com/opencontainers/go-digest"
 	"github.com/opencontainers/image-spec/specs-go"
@@ -78,7 +77,7 @@ func (r *Registry) referrers(w http.ResponseWriter, q *http.Request, name, ref s
 	out := ocispec.Index{Versioned: specs.Versioned{SchemaVersion: 2}, MediaType: ocispec.MediaTypeImageIndex, Manifests: []ocispec.Descriptor{}}
 	var read int64
 	for _, t := range r.names.about(name, subject) {
-		if last != "" && cmpDigest(t.Digest, digest.Digest(last)) <= 0 {
+		if last != "" && t.Digest <= digest.Digest(last) {
 			continue
 		}
 		if read > 0 && read+t.Size > maxReferrers {
@@ -101,8 +100,6 @@ func (r *Registry) referrers(w http.ResponseWriter, q *http.Request, name, ref s
 	}
 	writeJSON(w, ocispec.MediaTypeImageIndex, out)
 }
-
-func cmpDigest(a, b digest.Digest) int { return strings.Compare(string(a), string(b)) }
 
 // describe is a manifest's descriptor in a list of referrers.
 func (r *Registry) describe(ctx context.Context, name string, t Target) (ocispec.Descriptor, error) {

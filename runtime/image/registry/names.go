@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -171,6 +172,6 @@ func (n *names) about(repo string, d digest.Digest) []Target {
 			}
 		}
 	}
-	slices.SortFunc(out, func(a, b Target) int { return cmpDigest(a.Digest, b.Digest) })
+	slices.SortFunc(out, func(a, b Target) int { return cmp.Compare(a.Digest, b.Digest) })
 	return out
 }
