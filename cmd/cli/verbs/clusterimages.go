@@ -19,15 +19,8 @@ import (
 
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
+	"skein/manager/api/endpoint"
 )
-
-// clusterImage is one of GET /skein/images.
-type clusterImage struct {
-	Name, Digest, How, Node string
-	ByManager               bool
-	At                      time.Time
-	Nodes                   []string
-}
 
 // AddPullOn adds image pull --nodes.
 func AddPullOn(d daemon.Client, c *cobra.Command) {
@@ -84,7 +77,7 @@ func AddClusterList(d daemon.Client, c *cobra.Command) {
 		if !*cluster {
 			return run(cmd, args)
 		}
-		var list []clusterImage
+		var list []endpoint.ClusterImage
 		if err := d.Get(cmd, "/skein/images", &list); err != nil {
 			return err
 		}
@@ -92,9 +85,9 @@ func AddClusterList(d daemon.Client, c *cobra.Command) {
 	}
 }
 
-var clusterImageTable = output.Table[clusterImage]{
+var clusterImageTable = output.Table[endpoint.ClusterImage]{
 	Header: []string{"IMAGE", "DIGEST", "FROM", "SET", "NODES"},
-	Row: func(i clusterImage) []string {
+	Row: func(i endpoint.ClusterImage) []string {
 		from := i.How + " on " + i.Node
 		if !i.ByManager {
 			from += " (a worker: its registry comes first)"

@@ -3,26 +3,13 @@ package verbs
 import (
 	"fmt"
 	"net/http"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
+	"skein/manager/api/endpoint"
 )
-
-// limitedToken is what the daemon says of a join token that is limited in time or uses.
-type limitedToken struct {
-	ID          string
-	Token       string `json:",omitempty"`
-	Role        string
-	Description string `json:",omitempty"`
-	CreatedAt   time.Time
-	ExpiresAt   *time.Time `json:",omitempty"`
-	Uses        uint64
-	Used        uint64
-	State       string
-}
 
 // JoinTokensPath lists the join tokens that are limited.
 const JoinTokensPath = "/skein/join-tokens"
@@ -36,16 +23,11 @@ func JoinTokenCommands(d daemon.Client) []*cobra.Command {
 }
 
 func joinTokenCreate(d daemon.Client) *cobra.Command {
-	var req struct {
-		Role        string
-		TTL         time.Duration
-		Uses        uint64
-		Description string
-	}
+	var req endpoint.JoinTokenRequest
 	cmd := &cobra.Command{
 		Use: "create --role worker|manager [--ttl DURATION] [--uses N]", Short: "Make a join token that is limited in time or uses, and print it", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var t limitedToken
+			var t endpoint.JoinToken
 			if err := d.Ask(cmd, http.MethodPost, JoinTokensPath, req, &t); err != nil {
 				return err
 			}
@@ -61,9 +43,9 @@ func joinTokenCreate(d daemon.Client) *cobra.Command {
 	return cmd
 }
 
-var joinTokenTable = output.Table[limitedToken]{
+var joinTokenTable = output.Table[endpoint.JoinToken]{
 	Header: []string{"ID", "ROLE", "USED", "EXPIRES", "STATE", "DESCRIPTION"},
-	Row: func(t limitedToken) []string {
+	Row: func(t endpoint.JoinToken) []string {
 		used := fmt.Sprintf("%d", t.Used)
 		if t.Uses > 0 {
 			used = fmt.Sprintf("%d of %d", t.Used, t.Uses)

@@ -14,6 +14,7 @@ import (
 
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
+	"skein/manager/api/endpoint"
 )
 
 // NetCommand is `skein net`: what the cluster's networks should be, and what the nodes made of it.
@@ -21,23 +22,6 @@ func NetCommand(d daemon.Client) *cobra.Command {
 	cmd := &cobra.Command{Use: "net", Short: "Compare the networks of the cluster with what its nodes applied"}
 	cmd.AddCommand(netStatusCommand(d), netCheckCommand(d))
 	return cmd
-}
-
-// netRow is one line of GET /skein/net/status.
-type netRow struct {
-	NodeID   string
-	Hostname string
-	Addr     string `json:",omitempty"`
-	Table    string
-	Network  string
-	Desired  uint64
-	Applied  uint64
-	Behind   float64
-	Live     bool
-	Reason   string `json:",omitempty"`
-	Silent   float64
-	Err      string   `json:",omitempty"`
-	Notes    []string `json:",omitempty"`
 }
 
 // netNode is one node of /skein/net/check.
@@ -75,7 +59,7 @@ func netStatusCommand(d daemon.Client) *cobra.Command {
 		Long: "Show the version of each endpoint table that each node should have and has applied, for how long it has been behind, and why a node is stale.\n" +
 			"It may be asked on every node of the cluster.",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var rows []netRow
+			var rows []endpoint.NetStatusRow
 			if err := d.Get(cmd, "/skein/net/status", &rows); err != nil {
 				return err
 			}
@@ -86,18 +70,18 @@ func netStatusCommand(d daemon.Client) *cobra.Command {
 	return cmd
 }
 
-var netTable = output.Table[netRow]{
+var netTable = output.Table[endpoint.NetStatusRow]{
 	Header: []string{"NODE", "HOSTNAME", "NETWORK", "DESIRED", "APPLIED", "LAG", "STATE"},
-	Row: func(r netRow) []string {
+	Row: func(r endpoint.NetStatusRow) []string {
 		lag := "-"
 		if r.Applied < r.Desired {
 			lag = shortDuration(r.Behind)
 		}
-		return []string{r.NodeID, r.Hostname, r.Network, fmt.Sprint(r.Desired), fmt.Sprint(r.Applied), lag, r.state()}
+		return []string{r.NodeID, r.Hostname, r.Network, fmt.Sprint(r.Desired), fmt.Sprint(r.Applied), lag, netState(r)}
 	},
 }
 
-func printNet(w io.Writer, o *output.Options, rows []netRow) error {
+func printNet(w io.Writer, o *output.Options, rows []endpoint.NetStatusRow) error {
 	if err := netTable.Print(w, o, rows); err != nil || !o.IsTable() {
 		return err
 	}
@@ -109,8 +93,8 @@ func printNet(w io.Writer, o *output.Options, rows []netRow) error {
 	return nil
 }
 
-// state is a row in words.
-func (r netRow) state() string {
+// netState is a row in words.
+func netState(r endpoint.NetStatusRow) string {
 	switch {
 	case !r.Live && r.Reason == "":
 		return "stale: the node does not report"

@@ -6,11 +6,12 @@ import (
 	"testing"
 
 	"skein/cmd/cli/output"
+	"skein/manager/api/endpoint"
 )
 
 func TestPrintNet(t *testing.T) {
 	var b bytes.Buffer
-	err := printNet(&b, &output.Options{}, []netRow{
+	err := printNet(&b, &output.Options{}, []endpoint.NetStatusRow{
 		{NodeID: "a", Hostname: "n1", Network: "mesh", Desired: 7, Applied: 7, Live: true, Notes: []string{"cannot carry encrypted networks: no tun"}},
 		{NodeID: "b", Hostname: "n2", Network: "front", Desired: 9, Applied: 7, Live: true, Behind: 1.25},
 		{NodeID: "c", Hostname: "n3", Network: "front", Desired: 9, Applied: 7, Behind: 62.5, Reason: "heartbeat failure", Silent: 63},

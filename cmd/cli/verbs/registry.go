@@ -15,24 +15,13 @@ import (
 
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
+	"skein/manager/api/endpoint"
 )
-
-// clusterRegistry is what the daemon says of a registry that the cluster has a credential for.
-type clusterRegistry struct {
-	Host          string
-	Username      string `json:",omitempty"`
-	Helper        string `json:",omitempty"`
-	CloudIdentity bool   `json:",omitempty"`
-	UpdatedAt     time.Time
-}
 
 const registriesPath = "/skein/registries"
 
 func registryLogin(d daemon.Client) *cobra.Command {
-	var req struct {
-		Host, Username, Password, Helper string
-		CloudIdentity                    bool
-	}
+	var req endpoint.ClusterLogin
 	var stdin bool
 	cmd := &cobra.Command{
 		Use: "login HOST", Short: "Store a registry credential that the cluster's services pull with", Args: cobra.ExactArgs(1),
@@ -110,9 +99,9 @@ func registryLogout(d daemon.Client) *cobra.Command {
 	}
 }
 
-var registryTable = output.Table[clusterRegistry]{
+var registryTable = output.Table[endpoint.ClusterRegistry]{
 	Header: []string{"REGISTRY", "USER", "HELPER", "SET"},
-	Row: func(r clusterRegistry) []string {
+	Row: func(r endpoint.ClusterRegistry) []string {
 		return []string{r.Host, r.Username, r.Helper, r.UpdatedAt.Local().Format(time.DateTime)}
 	},
 }

@@ -9,6 +9,7 @@ import (
 
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
+	"skein/manager/api/endpoint"
 )
 
 // registryToken is what the daemon says of a token for its registry.
@@ -36,11 +37,7 @@ func RegistryCommand(d daemon.Client) *cobra.Command {
 }
 
 func registryTokenCreate(d daemon.Client) *cobra.Command {
-	var req struct {
-		Description string
-		ReadOnly    bool
-		TTL         time.Duration
-	}
+	var req endpoint.RegistryTokenRequest
 	cmd := &cobra.Command{
 		Use: "create [--read-only] [--ttl DURATION]", Short: "Make a token and print it; docker login takes it as the password of any user", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -71,11 +68,11 @@ var registryTokenTable = output.Table[registryToken]{
 }
 
 func registryPrune(d daemon.Client) *cobra.Command {
-	var req struct{ Age time.Duration }
+	var req endpoint.RegistryPruneRequest
 	cmd := &cobra.Command{
 		Use: "prune", Short: "Delete images from this node's registry that lost their tags to newer ones", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var done struct{ Deleted []string }
+			var done endpoint.RegistryPruned
 			if err := d.Ask(cmd, http.MethodPost, "/skein/registry/prune", req, &done); err != nil {
 				return err
 			}

@@ -5,29 +5,16 @@ import (
 	"io"
 	"net/http"
 	"text/tabwriter"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
+	"skein/manager/api/endpoint"
 )
-
-// upgradeStatus is what the daemon says of the cluster's way to a new version.
-type upgradeStatus struct {
-	Level, Known uint32
-	RisesAt      *time.Time
-	Nodes        []struct {
-		Hostname, Role, Version string
-		Level                   uint32
-	}
-}
 
 // SwarmUpgradeCommand is `skein swarm upgrade`: until when the former version can return, and the end of that.
 func SwarmUpgradeCommand(d daemon.Client) *cobra.Command {
-	var req struct {
-		Finish bool
-		After  time.Duration
-	}
+	var req endpoint.UpgradeRequest
 	cmd := &cobra.Command{
 		Use: "upgrade [--finish | --after DURATION]", Short: "Show the progress of an upgrade, or finish it", Args: cobra.NoArgs,
 		Long: "Show the cluster's feature level and the versions of its managers. After an upgrade the level stays for a day, so that the former version can return.\n" +
@@ -40,7 +27,7 @@ func SwarmUpgradeCommand(d daemon.Client) *cobra.Command {
 				}
 				method, body = http.MethodPost, req
 			}
-			var st upgradeStatus
+			var st endpoint.UpgradeStatus
 			if err := d.Ask(cmd, method, "/skein/upgrade", body, &st); err != nil {
 				return err
 			}
@@ -54,7 +41,7 @@ func SwarmUpgradeCommand(d daemon.Client) *cobra.Command {
 	return cmd
 }
 
-func printUpgrade(w io.Writer, st upgradeStatus) error {
+func printUpgrade(w io.Writer, st endpoint.UpgradeStatus) error {
 	fmt.Fprintf(w, "The cluster has feature level %d", st.Level)
 	switch {
 	case st.RisesAt != nil:

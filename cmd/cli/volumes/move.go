@@ -8,13 +8,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
+	"skein/manager/api/endpoint"
 )
 
 func moveCommand(d daemon.Client) *cobra.Command {
-	var move struct {
-		Volumes  []string
-		From, To string
-	}
+	var move endpoint.VolumeMove
 	cmd := &cobra.Command{
 		Use: "mv [--from NODE] VOLUME [VOLUME...] NODE", Short: "Move local volumes to another node; tasks of services follow", Args: cobra.MinimumNArgs(2),
 		ValidArgsFunction: completeVolume(d, completeNodes(d)),
