@@ -89,18 +89,18 @@ func visit(c *cobra.Command, do func(*cobra.Command)) {
 func printsJoin(c *cobra.Command, docker *command.DockerCli) {
 	run := c.RunE
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		if err := command.WithOutputStream(ourOutput{os.Stdout})(docker); err != nil {
+		if err := command.WithOutputStream(rewritten(ourWords))(docker); err != nil {
 			return err
 		}
 		return run(cmd, args)
 	}
 }
 
-// ourOutput rewrites docker's words in whole writes.
-type ourOutput struct{ w io.Writer }
+// rewritten is standard output with each whole write passed through a function.
+type rewritten func(string) string
 
-func (o ourOutput) Write(p []byte) (int, error) {
-	if _, err := io.WriteString(o.w, ourWords(string(p))); err != nil {
+func (rewrite rewritten) Write(p []byte) (int, error) {
+	if _, err := io.WriteString(os.Stdout, rewrite(string(p))); err != nil {
 		return 0, err
 	}
 	return len(p), nil

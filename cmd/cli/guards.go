@@ -1,8 +1,6 @@
 package cli
 
 import (
-	"io"
-	"os"
 	"slices"
 	"strings"
 	"unicode"
@@ -50,21 +48,11 @@ func escapeOutput(docker *command.DockerCli, c *cobra.Command) {
 		own := format + config.PsFormat + config.ServicesFormat + config.TasksFormat + config.NodesFormat
 		coloured := strings.ContainsFunc(own, func(r rune) bool { return unicode.IsControl(r) && !unicode.IsSpace(r) })
 		if pretty || format == "pretty" || docker.Out().IsTerminal() && !coloured {
-			err := command.WithOutputStream(escaped{os.Stdout})(docker)
+			err := command.WithOutputStream(rewritten(printable.Text))(docker)
 			if err != nil {
 				return err
 			}
 		}
 		return run(cmd, args)
 	}
-}
-
-type escaped struct{ w io.Writer }
-
-func (e escaped) Write(p []byte) (int, error) {
-	_, err := io.WriteString(e.w, printable.Text(string(p)))
-	if err != nil {
-		return 0, err
-	}
-	return len(p), nil
 }

@@ -3,6 +3,7 @@ package daemon
 import (
 	"net/url"
 
+	"github.com/docker/cli/opts"
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/output"
@@ -57,4 +58,16 @@ func Complete[T any](c Client, path string, name func(T) string) cobra.Completio
 // CompleteSpecs is Complete for "/services", "/secrets" or "/configs".
 func (c Client) CompleteSpecs(path string) cobra.CompletionFunc {
 	return Complete(c, path, func(o struct{ Spec struct{ Name string } }) string { return o.Spec.Name })
+}
+
+// ListOptions reads the flags of one of docker's lists.
+func ListOptions(cmd *cobra.Command) *output.Options {
+	f := cmd.Flags()
+	o := &output.Options{Format: f.Lookup("format").Value.String(), Quiet: f.Lookup("quiet").Value.String() == "true"}
+	for key, values := range f.Lookup("filter").Value.(*opts.FilterOpt).Value() {
+		for value := range values {
+			o.Filters = append(o.Filters, key+"="+value)
+		}
+	}
+	return o
 }

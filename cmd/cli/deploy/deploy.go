@@ -37,7 +37,7 @@ func deployCommand(c daemon.Client) *cobra.Command {
 		}
 		return r.startInTurn(f.Name, "apply", func() (any, error) { return f.planned(r, source, *yes) })
 	}
-	cmd.AddCommand(daemon.ListCommand(c, "List the deploys of all stacks", deploysPath, deployTable()), inspectCommand(c), attachCommand(c), cancelCommand(c))
+	cmd.AddCommand(daemon.ListCommand(c, "List the deploys of all stacks", deploysPath, deployTable), inspectCommand(c), attachCommand(c), cancelCommand(c))
 	cmd.AddCommand(deployRollbackCommand(cmd, f, r))
 	// Docker's help shows a command with verbs only with them.
 	cmd.SetHelpTemplate("{{if .HasSubCommands}}Usage:  skein deploy [OPTIONS] [NAME]\n{{end}}{{.UsageString}}")

@@ -14,11 +14,9 @@ import (
 	"skein/manager/api/project"
 )
 
-func deployTable() output.Table[project.Deploy] {
-	return output.Table[project.Deploy]{
-		Header: []string{"ID", "STACK", "STATE", "STARTED", "TOOK", "AUTHOR", "SOURCE", "COMMENT"},
-		Row:    func(d project.Deploy) []string { return append([]string{d.ID, d.Stack}, cells(d)...) },
-	}
+var deployTable = output.Table[project.Deploy]{
+	Header: []string{"ID", "STACK", "STATE", "STARTED", "TOOK", "AUTHOR", "SOURCE", "COMMENT"},
+	Row:    func(d project.Deploy) []string { return append([]string{d.ID, d.Stack}, cells(d)...) },
 }
 
 // cells are the columns that the list of deploys and a stack's history share.
@@ -75,7 +73,7 @@ func inspectCommand(c daemon.Client) *cobra.Command {
 				return err
 			}
 		}
-		return deployTable().Print(cmd.OutOrStdout(), o, list)
+		return deployTable.Print(cmd.OutOrStdout(), o, list)
 	}
 	return cmd
 }

@@ -32,7 +32,7 @@ func historyCommand(c daemon.Client) *cobra.Command {
 	cmd := &cobra.Command{Use: "history [OPTIONS] STACK", Short: "List the revisions of a stack, with their verdicts", Args: cobra.ExactArgs(1)}
 	o := output.ListFlags(cmd)
 	table := output.Table[project.Deploy]{
-		Header: append([]string{"REVISION"}, deployTable().Header[2:]...),
+		Header: append([]string{"REVISION"}, deployTable.Header[2:]...),
 		Row:    func(d project.Deploy) []string { return append([]string{fmt.Sprint(d.Revision)}, cells(d)...) },
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

@@ -67,7 +67,7 @@ func Command(d daemon.Client) *cobra.Command {
 // inspectCommand asks by a query, since names of routes have slashes.
 func inspectCommand(d daemon.Client) *cobra.Command {
 	cmd := &cobra.Command{Use: "inspect ROUTE|HOST|SERVICE...", Short: "Show the options and traffic of routes", Args: cobra.MinimumNArgs(1)}
-	cmd.ValidArgsFunction = complete(d)
+	cmd.ValidArgsFunction = daemon.Complete(d, path, func(s route.Status) string { return s.Name })
 	o := output.InspectFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, names []string) error {
 		var all []route.Status
@@ -84,8 +84,4 @@ func inspectCommand(d daemon.Client) *cobra.Command {
 		return table.Print(cmd.OutOrStdout(), o, all)
 	}
 	return cmd
-}
-
-func complete(d daemon.Client) cobra.CompletionFunc {
-	return daemon.Complete(d, path, func(s route.Status) string { return s.Name })
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/containerd/errdefs"
 
+	"skein/cmd/cli/daemon"
 	"skein/manager/api/project"
 	builder "skein/runtime/build/client"
 )
@@ -138,7 +139,7 @@ func (d *Deployment) build(b build) error {
 			return err
 		}
 	}
-	b.Credentials, b.Header = d.credentials, map[string][]string{project.StackHeader: {d.Name}}
+	b.Credentials, b.Header = daemon.Logins(d.cli.ConfigFile()), map[string][]string{project.StackHeader: {d.Name}}
 	progress := "quiet"
 	if !d.Quiet {
 		progress = cmp.Or(os.Getenv("BUILDKIT_PROGRESS"), "auto")
@@ -151,12 +152,4 @@ func (d *Deployment) build(b build) error {
 		d.built[tagged(tag)] = b.Tags[0]
 	}
 	return nil
-}
-
-func (d *Deployment) credentials(host string) (user, secret string, err error) {
-	c, err := d.cli.ConfigFile().GetAuthConfig(host)
-	if c.IdentityToken != "" {
-		return "", c.IdentityToken, err
-	}
-	return c.Username, c.Password, err
 }

@@ -84,7 +84,7 @@ func TestOrderOfBuilds(t *testing.T) {
 
 // awayRegistry is a daemon whose registries do not answer.
 type awayRegistry struct {
-	daemon
+	fakeDaemon
 	asked   []string
 	have    swarm.Service
 	updated client.ServiceUpdateOptions

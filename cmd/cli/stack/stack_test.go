@@ -50,18 +50,18 @@ func inDir(t *testing.T, files ...string) {
 	}
 }
 
-// daemon has no networks or secrets, and each config with the content "old".
-type daemon struct{ client.APIClient }
+// fakeDaemon has no networks or secrets, and each config with the content "old".
+type fakeDaemon struct{ client.APIClient }
 
-func (daemon) NetworkInspect(context.Context, string, client.NetworkInspectOptions) (r client.NetworkInspectResult, err error) {
+func (fakeDaemon) NetworkInspect(context.Context, string, client.NetworkInspectOptions) (r client.NetworkInspectResult, err error) {
 	return r, errdefs.ErrNotFound
 }
 
-func (daemon) SecretInspect(context.Context, string, client.SecretInspectOptions) (r client.SecretInspectResult, err error) {
+func (fakeDaemon) SecretInspect(context.Context, string, client.SecretInspectOptions) (r client.SecretInspectResult, err error) {
 	return r, errdefs.ErrNotFound
 }
 
-func (daemon) ConfigInspect(context.Context, string, client.ConfigInspectOptions) (r client.ConfigInspectResult, err error) {
+func (fakeDaemon) ConfigInspect(context.Context, string, client.ConfigInspectOptions) (r client.ConfigInspectResult, err error) {
 	r.Config.Spec.Data = []byte("old")
 	return r, nil
 }
@@ -74,7 +74,7 @@ func managersRules(c project.Check) (project.Refusals, error) {
 
 // testCluster has a global service "agent" in the stacks docker and compose, named after their readers, and one that publishes port 80.
 func testCluster() *cluster {
-	c := &cluster{APIClient: daemon{}, runFlags: true, refusals: managersRules, services: make([]swarm.Service, 3)}
+	c := &cluster{APIClient: fakeDaemon{}, runFlags: true, refusals: managersRules, services: make([]swarm.Service, 3)}
 	for i, stack := range []string{"docker", "compose"} {
 		s := &c.services[i].Spec
 		s.Name, s.Labels, s.Mode.Global = stack+"_agent", map[string]string{convert.LabelNamespace: stack}, &swarm.GlobalService{}

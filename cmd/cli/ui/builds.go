@@ -13,6 +13,7 @@ import (
 
 	"github.com/moby/moby/api/types/jsonstream"
 
+	"skein/cmd/cli/daemon"
 	"skein/runtime/build/client"
 	"skein/runtime/errkind"
 )
@@ -35,7 +36,7 @@ func (s *server) build(w http.ResponseWriter, r *http.Request) error {
 		return errkind.Invalid("receive the build context, of at most 1 GiB: %v", err)
 	}
 	query := r.URL.Query()
-	o := client.Options{Context: dir, Tags: query["tag"], Target: query.Get("target"), Credentials: s.credentials}
+	o := client.Options{Context: dir, Tags: query["tag"], Target: query.Get("target"), Credentials: daemon.Logins(s.config)}
 	if remote := query.Get("url"); remote != "" {
 		if !strings.HasPrefix(remote, "https://") && !strings.HasPrefix(remote, "http://") {
 			return errkind.Invalid("invalid build context %.200q: want the http or https URL of a Git repository or an archive", remote)
@@ -48,14 +49,6 @@ func (s *server) build(w http.ResponseWriter, r *http.Request) error {
 	out := progress{w}
 	_, err = client.Build(r.Context(), s.docker, o, out, "plain")
 	return out.finish(err)
-}
-
-func (s *server) credentials(host string) (user, secret string, err error) {
-	c, err := s.config.GetAuthConfig(host)
-	if c.IdentityToken != "" {
-		return "", c.IdentityToken, err
-	}
-	return c.Username, c.Password, err
 }
 
 // receive writes the parts of a form into dir. The name of each is its escaped path.

@@ -36,11 +36,11 @@ var receiverTable = output.Table[alert.Receiver]{
 
 // AlertCommand is "alert".
 func AlertCommand(d daemon.Client) *cobra.Command {
-	remove := receiverVerb(d, "rm", "Remove receivers", http.MethodDelete, "")
+	remove := removeCommand(d, "rm NAME [NAME...]", "Remove receivers", receiversPath)
 	remove.Aliases = []string{"remove"}
 	receiver := &cobra.Command{Use: "receiver", Short: "Send alerts by webhook or mail"}
 	receiver.AddCommand(daemon.ListCommand(d, "List receivers", receiversPath, receiverTable), setReceiver(d), remove,
-		receiverVerb(d, "test", "Send a test message, and wait until it is taken", http.MethodPost, "/test"))
+		eachCommand(d, "test NAME [NAME...]", "Send a test message, and wait until it is taken", http.MethodPost, receiversPath, "/test"))
 	cmd := &cobra.Command{Use: "alert", Short: "Show what needs attention, and choose who is told"}
 	cmd.AddCommand(listAlerts(d), receiver)
 	return cmd
@@ -61,7 +61,8 @@ func listAlerts(d daemon.Client) *cobra.Command {
 
 func setReceiver(d daemon.Client) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "set NAME URL|-", Short: "Add or replace a receiver; with - the URL is read from standard input", Args: cobra.ExactArgs(2), ValidArgsFunction: completeReceivers(d),
+		Use: "set NAME URL|-", Short: "Add or replace a receiver; with - the URL is read from standard input", Args: cobra.ExactArgs(2),
+		ValidArgsFunction: daemon.Complete(d, receiversPath, func(r alert.Receiver) string { return r.Name }),
 		Example: `  skein alert receiver set chat https://chat.example.com/hooks/TOKEN
   skein alert receiver set team 'https://relay.example.com/TOKEN#format=teams'    # or json, discord, google-chat; default: by the host
   skein alert receiver set ops smtp://USER:PASSWORD@mail.example.com:587 --from skein@example.com --to ops@example.com`,
@@ -116,22 +117,4 @@ func readCertificates(path string) (certificates string, _ error) {
 		return "", fmt.Errorf("%s has no certificate in PEM", path)
 	}
 	return certificates, nil
-}
-
-func receiverVerb(d daemon.Client, verb, short, method, suffix string) *cobra.Command {
-	cmd := &cobra.Command{Use: verb + " NAME [NAME...]", Short: short, Args: cobra.MinimumNArgs(1), ValidArgsFunction: completeReceivers(d)}
-	cmd.RunE = func(cmd *cobra.Command, names []string) error {
-		for _, name := range names {
-			if err := d.Ask(cmd, method, receiversPath+"/"+url.PathEscape(name)+suffix, nil, nil); err != nil {
-				return err
-			}
-			fmt.Fprintln(cmd.OutOrStdout(), name)
-		}
-		return nil
-	}
-	return cmd
-}
-
-func completeReceivers(d daemon.Client) cobra.CompletionFunc {
-	return daemon.Complete(d, receiversPath, func(r alert.Receiver) string { return r.Name })
 }

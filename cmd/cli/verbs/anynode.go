@@ -121,7 +121,7 @@ func AddAllNodes(d daemon.Client, c *cobra.Command) {
 		if err != nil {
 			return err
 		}
-		o := listOptions(cmd)
+		o := daemon.ListOptions(cmd)
 		if o.Quiet = o.Quiet && o.Format != "json"; o.Quiet {
 			list = slices.DeleteFunc(list, func(c api.TaskContainer) bool { return c.ID == "" })
 		}

@@ -104,13 +104,7 @@ func runBuild(d daemon.Client, cmd *cobra.Command, f *buildFlags) error {
 		return err
 	}
 	f.Stdin = docker.In()
-	f.Credentials = func(host string) (string, string, error) {
-		c, err := docker.ConfigFile().GetAuthConfig(host)
-		if c.IdentityToken != "" {
-			return "", c.IdentityToken, err
-		}
-		return c.Username, c.Password, err
-	}
+	f.Credentials = daemon.Logins(docker.ConfigFile())
 	if f.quiet {
 		f.progress = "quiet"
 	}

@@ -3,10 +3,8 @@ package verbs
 import (
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
-	"os"
 	"time"
 
 	"github.com/containerd/errdefs"
@@ -35,7 +33,8 @@ func CertificateCommand(d daemon.Client) *cobra.Command {
 	cmd.AddCommand(
 		daemon.ListCommand(d, "List certificates, and hosts that lack one", certificatesPath, table),
 		daemon.InspectCommand(d, "Show the details of certificates", certificatesPath, table),
-		addCertificate(d), removeCertificate(d), orderCommand(d), renewCommand(d), acmeCommand(d),
+		addCertificate(d), removeCertificate(d), orderCommand(d), acmeCommand(d),
+		orderingCommand(d, "renew", "Order certificates at once, and wait for the outcome"),
 	)
 	return cmd
 }
@@ -67,16 +66,7 @@ func addCertificate(d daemon.Client) *cobra.Command {
 }
 
 func readCertificateFile(cmd *cobra.Command, name string) ([]byte, error) {
-	r := cmd.InOrStdin()
-	if name != "-" {
-		f, err := os.Open(name)
-		if err != nil {
-			return nil, err
-		}
-		defer f.Close()
-		r = f
-	}
-	data, err := io.ReadAll(io.LimitReader(r, certificate.MaxFileBytes+1))
+	data, err := readInput(cmd, name, certificate.MaxFileBytes+1)
 	switch {
 	case err != nil:
 		return nil, err
@@ -118,10 +108,6 @@ func orderCommand(d daemon.Client) *cobra.Command {
 	cmd := orderingCommand(d, "order", "Order wildcard certificates for the routes of all stacks, and keep them renewed")
 	cmd.Use, cmd.Example, cmd.ValidArgsFunction = "order WILDCARD [WILDCARD...]", "  skein certificate order '*.example.com'", cobra.NoFileCompletions
 	return cmd
-}
-
-func renewCommand(d daemon.Client) *cobra.Command {
-	return orderingCommand(d, "renew", "Order certificates at once, and wait for the outcome")
 }
 
 // orderingCommand waits for the certificate that the answer names, which may be the wildcard above a host.

@@ -23,7 +23,9 @@ const optionPrefix = "skein."
 func ClusterCommands(d daemon.Client) []*cobra.Command {
 	options := &cobra.Command{Use: "cluster", Short: "Show and change the options of the cluster"}
 	options.AddCommand(listClusterOptions(d), setClusterOptions(d), unsetClusterOptions(d))
-	return []*cobra.Command{options, freezeCommand(d), unfreezeCommand(d), decisionCommand(d)}
+	freeze := switchCommand(d, "freeze", "Stop what the cluster decides by itself, for services or for all")
+	unfreeze := switchCommand(d, "unfreeze", "Let the cluster decide by itself again")
+	return []*cobra.Command{options, freeze, unfreeze, decisionCommand(d)}
 }
 
 type option struct{ Name, Value string }

@@ -6,9 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net/http"
 	"net/url"
-	"os"
 	"strings"
 	"time"
 
@@ -81,7 +81,7 @@ func AddClusterList(d daemon.Client, c *cobra.Command) {
 		if err := d.Get(cmd, "/skein/images", &list); err != nil {
 			return err
 		}
-		return clusterImageTable.Print(cmd.OutOrStdout(), listOptions(cmd), list)
+		return clusterImageTable.Print(cmd.OutOrStdout(), daemon.ListOptions(cmd), list)
 	}
 }
 
@@ -138,11 +138,7 @@ func PolicyCommand(d daemon.Client) *cobra.Command {
 	cmd.AddCommand(&cobra.Command{
 		Use: "set FILE", Short: "Replace the policy (\"-\" reads it from the standard input)", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			read := func() ([]byte, error) { return os.ReadFile(args[0]) }
-			if args[0] == "-" {
-				read = func() ([]byte, error) { return io.ReadAll(cmd.InOrStdin()) }
-			}
-			b, err := read()
+			b, err := readInput(cmd, args[0], math.MaxInt64)
 			if err != nil {
 				return err
 			}

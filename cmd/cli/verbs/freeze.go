@@ -12,14 +12,6 @@ import (
 	"skein/manager/api/printable"
 )
 
-func freezeCommand(d daemon.Client) *cobra.Command {
-	return switchCommand(d, "freeze", "Stop what the cluster decides by itself, for services or for all")
-}
-
-func unfreezeCommand(d daemon.Client) *cobra.Command {
-	return switchCommand(d, "unfreeze", "Let the cluster decide by itself again")
-}
-
 func switchCommand(d daemon.Client, verb, short string) *cobra.Command {
 	return &cobra.Command{
 		Use: verb + " [SERVICE...]", Short: short, ValidArgsFunction: d.CompleteSpecs("/services"),

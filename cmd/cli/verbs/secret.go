@@ -50,7 +50,7 @@ func (c versionVerbs) update() *cobra.Command {
 	cmd := c.command("update NAME FILE|-", "Make the next version of a "+c.kind+" from a file or STDIN", 2)
 	cmd.Long = cmd.Short + ".\n\nServices that use it restart, unless their label skein." + c.kind + "s.on-change says signal or file."
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		data, err := readVersion(args[1], cmd.InOrStdin())
+		data, err := readInput(cmd, args[1], maxVersion)
 		if err != nil {
 			return fmt.Errorf("read the content of %s %s: %w", c.kind, args[0], err)
 		}
@@ -59,7 +59,9 @@ func (c versionVerbs) update() *cobra.Command {
 	return cmd
 }
 
-func readVersion(file string, in io.Reader) ([]byte, error) {
+// readInput reads at most limit bytes of a file, or with "-" of standard input.
+func readInput(cmd *cobra.Command, file string, limit int64) ([]byte, error) {
+	in := cmd.InOrStdin()
 	if file != "-" {
 		f, err := os.Open(file)
 		if err != nil {
@@ -68,7 +70,7 @@ func readVersion(file string, in io.Reader) ([]byte, error) {
 		defer f.Close()
 		in = f
 	}
-	return io.ReadAll(io.LimitReader(in, maxVersion))
+	return io.ReadAll(io.LimitReader(in, limit))
 }
 
 func (c versionVerbs) rollback() *cobra.Command {

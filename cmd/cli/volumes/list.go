@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/containerd/errdefs"
-	"github.com/docker/cli/opts"
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
@@ -70,14 +69,7 @@ func ExtendList(c daemon.Client, cmd *cobra.Command) {
 		if cluster, _ := cmd.Flags().GetBool("cluster"); !cluster {
 			return local(cmd, args)
 		}
-		o := &output.Options{}
-		o.Quiet, _ = cmd.Flags().GetBool("quiet")
-		o.Format, _ = cmd.Flags().GetString("format")
-		for key, values := range cmd.Flags().Lookup("filter").Value.(*opts.FilterOpt).Value() {
-			for value := range values {
-				o.Filters = append(o.Filters, key+"="+value)
-			}
-		}
+		o := daemon.ListOptions(cmd)
 		query := url.Values{}
 		if !o.Quiet {
 			query.Set("measure", "1")
