@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"bytes"
 	"context"
 	"time"
 
@@ -19,10 +20,7 @@ func (s logSource) TaskLogs(ctx context.Context, req *api.TaskLogsRequest, emit 
 		if l.Stderr {
 			stream = 2
 		}
-		line := l.Line
-		if n := len(line); n > 0 && line[n-1] == '\n' {
-			line = line[:n-1]
-		}
+		line := bytes.TrimSuffix(l.Line, []byte("\n"))
 		return emit(&api.LogChunk{Time: l.Time.UnixNano(), Stream: stream, Line: line})
 	})
 }

@@ -18,6 +18,7 @@ import (
 	"skein/manager/api/printable"
 	"skein/manager/api/project"
 	"skein/manager/api/redact"
+	"skein/runtime/backoff"
 )
 
 const (
@@ -147,10 +148,8 @@ func (r *run) persist(method, path string, body, into any) error {
 		case time.Since(since) > outageLimit:
 			return err
 		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(500 * time.Millisecond):
+		if err := backoff.Sleep(ctx, 500*time.Millisecond); err != nil {
+			return err
 		}
 	}
 }

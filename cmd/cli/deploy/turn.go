@@ -13,6 +13,7 @@ import (
 
 	"skein/manager/api/printable"
 	"skein/manager/api/project"
+	"skein/runtime/backoff"
 )
 
 // keepPlace is how often a command that has its turn says that it is still there, as during its builds.
@@ -103,13 +104,8 @@ func (p place) holding(f func() error) error {
 	ctx, cancel := context.WithCancel(p.cmd.Context())
 	var keeper sync.WaitGroup
 	keeper.Go(func() {
-		for {
-			select {
-			case <-ctx.Done():
-				return
-			case <-time.After(keepPlace):
-				_ = p.Get(p.cmd, p.path(""), nil) // without its place the command may have to wait again
-			}
+		for backoff.Sleep(ctx, keepPlace) == nil {
+			_ = p.Get(p.cmd, p.path(""), nil) // without its place the command may have to wait again
 		}
 	})
 	defer keeper.Wait()

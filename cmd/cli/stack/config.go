@@ -67,10 +67,9 @@ func (s *Source) composeConfig(ctx context.Context, raw bool) ([]byte, error) {
 
 // dropValues removes what compose-go has copied from the environment into secrets or configs.
 func dropValues(section any, key string) {
-	objects, _ := section.(map[string]any)
-	for _, o := range objects {
-		if o, _ := o.(map[string]any); o["environment"] != nil {
-			delete(o, key)
+	for _, o := range object(section) {
+		if object(o)["environment"] != nil {
+			delete(object(o), key)
 		}
 	}
 }

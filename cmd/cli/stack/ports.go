@@ -72,16 +72,14 @@ func portConfigs(p types.ServicePortConfig) (list []swarm.PortConfig, _ error) {
 // reported what is wrong with one.
 func (s *Source) addDockerAddresses(stack *Stack, files []docker.ConfigFile) {
 	env, _ := s.environment(false)
-	lookup := func(name string) (string, bool) { value, ok := env[name]; return value, ok }
 	for name, spec := range stack.Services {
 		addrs := map[string][]netip.Addr{}
 		for _, f := range files {
-			services, _ := f.Config["services"].(map[string]any)
-			service, _ := services[name].(map[string]any)
+			service := object(object(f.Config["services"])[name])
 			entries, _ := service["ports"].([]any)
 			for _, entry := range entries {
 				text, _ := entry.(string)
-				text, _ = template.SubstituteWithOptions(text, lookup, template.WithoutLogging)
+				text, _ = template.SubstituteWithOptions(text, env.Resolve, template.WithoutLogging)
 				parsed, _ := types.ParsePortConfig(text)
 				for _, p := range parsed {
 					a, _ := hostaddr.Parse(p.HostIP)

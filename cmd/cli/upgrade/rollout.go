@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"skein/manager/api/printable"
+	"skein/runtime/backoff"
 )
 
 // pollInterval is how often the cluster is asked. An event stream would end with each daemon that is restarted.
@@ -71,10 +72,8 @@ func (r *rollout) step(ctx context.Context, before state, n node) (state, error)
 		case time.Since(wellSince) >= r.monitor:
 			return now, nil
 		}
-		select {
-		case <-ctx.Done():
-			return now, ctx.Err()
-		case <-time.After(pollInterval):
+		if err := backoff.Sleep(ctx, pollInterval); err != nil {
+			return now, err
 		}
 	}
 }

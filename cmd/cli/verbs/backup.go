@@ -18,6 +18,7 @@ import (
 	"skein/cmd/cli/destination"
 	"skein/manager/api/backup"
 	"skein/manager/api/recoverypb"
+	"skein/runtime/backoff"
 )
 
 // BackupCommands are those of `swarm` that docker does not have: they keep a cluster for the day when all its managers are gone.
@@ -80,10 +81,8 @@ func backupCommand(d daemon.Client) *cobra.Command {
 					pause = backupRetry
 					fmt.Fprintf(cmd.ErrOrStderr(), "%v; trying again in %v\n", err, pause)
 				}
-				select {
-				case <-cmd.Context().Done():
+				if backoff.Sleep(cmd.Context(), pause) != nil {
 					return nil
-				case <-time.After(pause):
 				}
 			}
 		},

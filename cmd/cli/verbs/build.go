@@ -1,6 +1,7 @@
 package verbs
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -86,10 +87,7 @@ func (f *buildFlags) add(fs *pflag.FlagSet) {
 	fs.StringVar(&f.memNodes, "cpuset-mems", "", "Memory nodes for RUN steps (0-3, 0,1)")
 	fs.StringVar(&f.cgroupParent, "cgroup-parent", "", "Control group below which RUN steps run")
 	fs.BoolVarP(&f.quiet, "quiet", "q", false, "Print only the image ID")
-	progress := os.Getenv("BUILDKIT_PROGRESS")
-	if progress == "" {
-		progress = "auto"
-	}
+	progress := cmp.Or(os.Getenv("BUILDKIT_PROGRESS"), "auto")
 	fs.StringVar(&f.progress, "progress", progress, "How to show the progress: auto, tty, plain, quiet or rawjson")
 	fs.StringVar(&f.idFile, "iidfile", "", "Write the image ID to this file")
 	fs.StringVar(&f.metadataFile, "metadata-file", "", "Write what is known of the result to this file, as JSON")

@@ -14,6 +14,7 @@ import (
 	"skein/cmd/cli/output"
 	"skein/manager/api/certificate"
 	"skein/manager/api/printable"
+	"skein/runtime/backoff"
 )
 
 const (
@@ -137,10 +138,8 @@ func awaitOrder(cmd *cobra.Command, d daemon.Client, path string) error {
 		if s.State != certificate.Ordering && s.State != certificate.Renewing {
 			return errors.New(printable.Line(fmt.Sprintf("certificate %s: %s: %s", s.Name, s.State, s.Reason)))
 		}
-		select {
-		case <-cmd.Context().Done():
-			return cmd.Context().Err()
-		case <-time.After(orderPoll):
+		if err := backoff.Sleep(cmd.Context(), orderPoll); err != nil {
+			return err
 		}
 	}
 }

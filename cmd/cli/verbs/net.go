@@ -1,11 +1,13 @@
 package verbs
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -87,7 +89,7 @@ func printNet(w io.Writer, o *output.Options, rows []endpoint.NetStatusRow) erro
 	}
 	for _, r := range rows {
 		for _, n := range r.Notes {
-			fmt.Fprintf(w, "%s: %s\n", nodeName(r.NodeID, r.Hostname), n)
+			fmt.Fprintf(w, "%s: %s\n", cmp.Or(r.Hostname, r.NodeID), n)
 		}
 	}
 	return nil
@@ -116,13 +118,6 @@ func shortDuration(seconds float64) string {
 		return d.Round(time.Millisecond).String()
 	}
 	return d.Round(100 * time.Millisecond).String()
-}
-
-func nodeName(id, hostname string) string {
-	if hostname == "" {
-		return id
-	}
-	return hostname
 }
 
 func netCheckCommand(d daemon.Client) *cobra.Command {
@@ -175,12 +170,7 @@ func (errSaid) Error() string { return "" }
 
 // wrong tells that something differed or was not compared.
 func wrong(list []netNode) bool {
-	for _, n := range list {
-		if n.Err != "" || len(n.Differences)+n.More > 0 {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(list, func(n netNode) bool { return n.Err != "" || len(n.Differences)+n.More > 0 })
 }
 
 func printCheck(w io.Writer, list []netNode) error {
@@ -198,7 +188,7 @@ func printCheck(w io.Writer, list []netNode) error {
 			} else if d.Err != "" {
 				mended = "failed: " + strings.ReplaceAll(d.Err, "\n", "; ")
 			}
-			fmt.Fprintf(tw, "%s\t%s\t%s\t%s\t%s\t%s\n", nodeName(n.NodeID, n.Hostname), d.Table, d.Kind, d.Object, d.State, mended)
+			fmt.Fprintf(tw, "%s\t%s\t%s\t%s\t%s\t%s\n", cmp.Or(n.Hostname, n.NodeID), d.Table, d.Kind, d.Object, d.State, mended)
 		}
 	}
 	if err := tw.Flush(); err != nil {
@@ -206,7 +196,7 @@ func printCheck(w io.Writer, list []netNode) error {
 	}
 	agree := 0
 	for _, n := range list {
-		name := nodeName(n.NodeID, n.Hostname)
+		name := cmp.Or(n.Hostname, n.NodeID)
 		switch {
 		case n.Err != "":
 			fmt.Fprintf(w, "%s: %s\n", name, strings.ReplaceAll(n.Err, "\n", "; "))
@@ -218,7 +208,7 @@ func printCheck(w io.Writer, list []netNode) error {
 	}
 	for _, n := range list {
 		if n.Mended > 0 {
-			fmt.Fprintf(w, "%s: found and mended %d differences by itself since its daemon started; its log names them\n", nodeName(n.NodeID, n.Hostname), n.Mended)
+			fmt.Fprintf(w, "%s: found and mended %d differences by itself since its daemon started; its log names them\n", cmp.Or(n.Hostname, n.NodeID), n.Mended)
 		}
 	}
 	_, err := fmt.Fprintf(w, "%d of %d nodes agree with the record.\n", agree, len(list))

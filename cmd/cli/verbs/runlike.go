@@ -23,6 +23,7 @@ import (
 
 	"skein/cmd/cli/daemon"
 	"skein/manager/api"
+	"skein/runtime/backoff"
 	"skein/runtime/reason"
 )
 
@@ -187,10 +188,8 @@ func awaitTask(ctx context.Context, cli command.Cli, job string, reached func(sw
 			fmt.Fprintln(cli.Err(), "waiting:", why)
 			said = why
 		}
-		select {
-		case <-ctx.Done():
-			return swarm.Task{}, ctx.Err()
-		case <-time.After(taskPoll):
+		if err := backoff.Sleep(ctx, taskPoll); err != nil {
+			return swarm.Task{}, err
 		}
 	}
 }

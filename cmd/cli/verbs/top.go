@@ -19,6 +19,7 @@ import (
 
 	"skein/cmd/cli/daemon"
 	"skein/manager/api"
+	"skein/runtime/backoff"
 )
 
 const (
@@ -59,10 +60,8 @@ func clusterTop(d daemon.Client, cmd *cobra.Command, service string, once bool) 
 	}
 	rows, err := sample(d, cmd, service, nil)
 	for pause := topInterval / 4; err == nil; pause = topInterval {
-		select {
-		case <-cmd.Context().Done():
-			return cmd.Context().Err()
-		case <-time.After(pause):
+		if err := backoff.Sleep(cmd.Context(), pause); err != nil {
+			return err
 		}
 		if rows, err = sample(d, cmd, service, rows); err != nil {
 			break

@@ -15,6 +15,7 @@ import (
 	"skein/cmd/cli/output"
 	"skein/manager/api/printable"
 	"skein/manager/api/series"
+	"skein/runtime/backoff"
 )
 
 const (
@@ -82,10 +83,8 @@ func (t *historyTop) run(cmd *cobra.Command) error {
 		if err := table.Print(out, t.output, list[:min(len(list), int(height)-2)]); err != nil {
 			return err
 		}
-		select {
-		case <-cmd.Context().Done():
-			return cmd.Context().Err()
-		case <-time.After(historyRefresh):
+		if err := backoff.Sleep(cmd.Context(), historyRefresh); err != nil {
+			return err
 		}
 	}
 }

@@ -20,6 +20,7 @@ import (
 	"skein/manager/api/printable"
 	"skein/manager/api/project"
 	"skein/manager/api/volume"
+	"skein/runtime/backoff"
 )
 
 // ExtendRemove gives Docker's volume rm --node. Without it nothing is deleted on another node than the one that is asked.
@@ -180,10 +181,8 @@ func removeWhenFree(c daemon.Client, cmd *cobra.Command, r volume.Request) error
 		if !errdefs.IsConflict(err) || time.Now().After(end) {
 			return err
 		}
-		select {
-		case <-cmd.Context().Done():
-			return cmd.Context().Err()
-		case <-time.After(250 * time.Millisecond):
+		if err := backoff.Sleep(cmd.Context(), 250*time.Millisecond); err != nil {
+			return err
 		}
 	}
 }

@@ -1,9 +1,11 @@
 package member
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"sort"
 	"strconv"
 	"strings"
@@ -140,12 +142,8 @@ func globalAddresses() ([]deviceAddr, error) {
 
 // ownDevice reports devices that carry container addresses.
 func ownDevice(name string) bool {
-	for _, p := range []string{"mesh0", "gw-", "vx-", "skein", "skb-", "docker", "br-", "veth"} {
-		if strings.HasPrefix(name, p) {
-			return true
-		}
-	}
-	return false
+	prefixes := []string{"mesh0", "gw-", "vx-", "skein", "skb-", "docker", "br-", "veth"}
+	return slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(name, p) })
 }
 
 // clientListen is what docker's command line sends when the user says nothing.
@@ -161,12 +159,8 @@ func listenAddress(wish, configured string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if port == "" {
-		port = strconv.Itoa(defaultPort)
-	}
-	if host == "" {
-		host = "0.0.0.0"
-	}
+	port = cmp.Or(port, strconv.Itoa(defaultPort))
+	host = cmp.Or(host, "0.0.0.0")
 	a, err := netip.ParseAddr(host)
 	if err != nil {
 		if a, err = deviceAddress(host, flag); err != nil {

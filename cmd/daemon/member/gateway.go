@@ -20,17 +20,13 @@ func (c *Cluster) ForGateway() *gateway.Cluster {
 	if n == nil {
 		return nil
 	}
-	return n.forGateway()
-}
-
-func (n *clusterNode) forGateway() *gateway.Cluster {
-	c := &gateway.Cluster{NodeID: n.id.NodeID(), Role: n.roleOf, DialManager: n.dialLeaderAPI, DialNode: n.dialNodeAPI}
+	view := &gateway.Cluster{NodeID: n.id.NodeID(), Role: n.roleOf, DialManager: n.dialLeaderAPI, DialNode: n.dialNodeAPI}
 	if n.manages() {
-		c.Role = n.storedRole
+		view.Role = n.storedRole
 		local := n.manager.Local()
-		c.Manager = &gateway.Manager{Control: n.control, Users: api.NewUsersClient(local), Features: api.NewFeaturesClient(local), Index: users.Index{Store: n.manager.Store()}, NodeAddr: n.nodeAddr}
+		view.Manager = &gateway.Manager{Control: n.control, Users: api.NewUsersClient(local), Features: api.NewFeaturesClient(local), Index: users.Index{Store: n.manager.Store()}, NodeAddr: n.nodeAddr}
 	}
-	return c
+	return view
 }
 
 // storedRole is a manager's knowledge of roles. A removed node has none, though its certificate is good.

@@ -1,6 +1,7 @@
 package member
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -33,16 +34,11 @@ func (m *Member) settingsFor(listen, advertise, dataPath string) (settings, erro
 	if err != nil {
 		return settings{}, err
 	}
-	if advertise == "" {
-		advertise = m.cfg.AdvertiseAddr
-	}
-	a, port, err := chooseAddress(advertise, "--advertise-addr")
+	a, port, err := chooseAddress(cmp.Or(advertise, m.cfg.AdvertiseAddr), "--advertise-addr")
 	if err != nil {
 		return settings{}, err
 	}
-	if dataPath == "" {
-		dataPath = m.cfg.DataPathAddr
-	}
+	dataPath = cmp.Or(dataPath, m.cfg.DataPathAddr)
 	d := a
 	if dataPath != "" {
 		if d, _, err = chooseAddress(dataPath, "--data-path-addr"); err != nil {

@@ -11,7 +11,6 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/endpoint"
 	"skein/manager/api/rotation"
-	"skein/manager/auth/authz"
 	"skein/manager/feature"
 	"skein/manager/store"
 	"skein/manager/store/versions"
@@ -51,7 +50,7 @@ func (s routes) history(_ context.Context, r feature.Request) (list []rotation.E
 
 func (s routes) update(ctx context.Context, r feature.Request, body rotation.Update) (rotation.Result, error) {
 	return s.change(ctx, r, func(tx store.WriteTx, d *store.Dependency) (uint64, error) {
-		return versions.Put(tx, d.Id, body.Data, author(r), time.Now())
+		return versions.Put(tx, d.Id, body.Data, r.Author.String(), time.Now())
 	})
 }
 
@@ -63,12 +62,6 @@ func (s routes) rollBack(ctx context.Context, r feature.Request, body rotation.R
 		}
 		return to, versions.Return(tx, d.Id, to)
 	})
-}
-
-func author(r feature.Request) string {
-	c := authz.Caller{User: r.Author.User}
-	c.NodeID = r.Author.Node
-	return c.Author()
 }
 
 // change has choose make a version current, and updates the services in the same transaction: a leader that dies leaves nothing half done.
@@ -85,7 +78,7 @@ func (s routes) change(ctx context.Context, r feature.Request, choose func(store
 				return err
 			}
 			result = rotation.Result{Name: d.Name, Version: number, Changed: number != versions.Current(tx, d.Id)}
-			result.Restarting, err = versions.Restart(tx, d.Id, number, author(r), nil)
+			result.Restarting, err = versions.Restart(tx, d.Id, number, r.Author.String(), nil)
 			return err
 		})
 		if !errdefs.IsConflict(err) {
