@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/moby/moby/client"
 	"github.com/spf13/cobra"
 
 	"skein/cmd/demo/web"
@@ -73,6 +74,7 @@ type show struct {
 	out     io.Writer
 	name    string
 	cluster *dev.Cluster
+	api     *client.Client // of the first node, which is never killed
 	images  *images
 	steps   []step
 	load    loadReport
@@ -88,6 +90,9 @@ type step struct {
 func run(ctx context.Context, out io.Writer, name string, keep bool) (err error) {
 	s := &show{out: out, name: name}
 	err = s.play(ctx)
+	if s.api != nil {
+		s.api.Close()
+	}
 	if s.images != nil {
 		s.images.close()
 	}

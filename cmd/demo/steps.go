@@ -5,8 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
-	"sort"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -25,7 +26,8 @@ func (s *show) up(ctx context.Context) (string, error) {
 		return "", err
 	}
 	s.cluster = c
-	return fmt.Sprintf("%d nodes on %s", len(c.Nodes), c.Subnet), nil
+	s.api, err = c.Nodes[0].Client()
+	return fmt.Sprintf("%d nodes on %s", len(c.Nodes), c.Subnet), err
 }
 
 func (s *show) prepare(context.Context) (string, error) {
@@ -39,24 +41,9 @@ func (s *show) prepare(context.Context) (string, error) {
 	return fmt.Sprintf("%s and %s", s.images.ref(versions[0]), s.images.ref(versions[1])), nil
 }
 
-// api is a client of a living manager.
-func (s *show) api() (*client.Client, error) {
-	for _, n := range s.cluster.Nodes {
-		if n.PID != 0 {
-			return n.Client()
-		}
-	}
-	return nil, errors.New("no node lives")
-}
-
 func (s *show) deploy(ctx context.Context) (string, error) {
-	api, err := s.api()
-	if err != nil {
-		return "", err
-	}
-	defer api.Close()
 	replicas, delay := uint64(3), time.Duration(0)
-	_, err = api.ServiceCreate(ctx, client.ServiceCreateOptions{Spec: swarm.ServiceSpec{
+	_, err := s.api.ServiceCreate(ctx, client.ServiceCreateOptions{Spec: swarm.ServiceSpec{
 		Annotations:  swarm.Annotations{Name: serviceName},
 		TaskTemplate: swarm.TaskSpec{ContainerSpec: &swarm.ContainerSpec{Image: s.images.ref(versions[0])}, RestartPolicy: &swarm.RestartPolicy{Delay: &delay}},
 		Mode:         swarm.ServiceMode{Replicated: &swarm.ReplicatedService{Replicas: &replicas}},
@@ -66,16 +53,16 @@ func (s *show) deploy(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return s.awaitRunning(ctx, api, 3, nil)
+	return s.awaitRunning(ctx, 3, nil)
 }
 
 // awaitRunning polls until n tasks run and nothing else is wanted, and says where. Tasks on nodes in dead do not count.
-func (s *show) awaitRunning(ctx context.Context, api *client.Client, n int, dead map[string]bool) (string, error) {
+func (s *show) awaitRunning(ctx context.Context, n int, dead map[string]bool) (string, error) {
 	tick := time.NewTicker(pollStep)
 	defer tick.Stop()
 	last := ""
 	for {
-		tasks, err := api.TaskList(ctx, client.TaskListOptions{Filters: make(client.Filters).Add("service", serviceName)})
+		tasks, err := s.api.TaskList(ctx, client.TaskListOptions{Filters: make(client.Filters).Add("service", serviceName)})
 		if err == nil {
 			perNode := map[string]int{}
 			running := 0
@@ -98,48 +85,35 @@ func (s *show) awaitRunning(ctx context.Context, api *client.Client, n int, dead
 }
 
 func spreadText(perNode map[string]int) string {
-	var counts []int
-	for _, c := range perNode {
-		counts = append(counts, c)
-	}
-	sort.Sort(sort.Reverse(sort.IntSlice(counts)))
+	counts := slices.Sorted(maps.Values(perNode))
+	slices.Reverse(counts)
 	return "tasks per node: " + strings.Trim(strings.Join(strings.Fields(fmt.Sprint(counts)), " + "), "[]")
 }
 
 func (s *show) scale(ctx context.Context) (string, error) {
-	api, err := s.api()
-	if err != nil {
+	if err := s.update(ctx, func(spec *swarm.ServiceSpec) { *spec.Mode.Replicated.Replicas = 10 }); err != nil {
 		return "", err
 	}
-	defer api.Close()
-	if err := s.update(ctx, api, func(spec *swarm.ServiceSpec) { *spec.Mode.Replicated.Replicas = 10 }); err != nil {
-		return "", err
-	}
-	return s.awaitRunning(ctx, api, 10, nil)
+	return s.awaitRunning(ctx, 10, nil)
 }
 
-func (s *show) update(ctx context.Context, api *client.Client, change func(*swarm.ServiceSpec)) error {
-	in, err := api.ServiceInspect(ctx, serviceName, client.ServiceInspectOptions{})
+func (s *show) update(ctx context.Context, change func(*swarm.ServiceSpec)) error {
+	in, err := s.api.ServiceInspect(ctx, serviceName, client.ServiceInspectOptions{})
 	if err != nil {
 		return err
 	}
 	spec := in.Service.Spec
 	change(&spec)
-	_, err = api.ServiceUpdate(ctx, in.Service.ID, client.ServiceUpdateOptions{Version: in.Service.Version, Spec: spec})
+	_, err = s.api.ServiceUpdate(ctx, in.Service.ID, client.ServiceUpdateOptions{Version: in.Service.Version, Spec: spec})
 	return err
 }
 
 // roll updates to version 2 while clients keep asking all nodes.
 func (s *show) roll(ctx context.Context) (string, error) {
-	api, err := s.api()
-	if err != nil {
-		return "", err
-	}
-	defer api.Close()
 	load := startLoad(s.addresses())
-	err = s.update(ctx, api, func(spec *swarm.ServiceSpec) { spec.TaskTemplate.ContainerSpec.Image = s.images.ref(versions[1]) })
+	err := s.update(ctx, func(spec *swarm.ServiceSpec) { spec.TaskTemplate.ContainerSpec.Image = s.images.ref(versions[1]) })
 	if err == nil {
-		err = s.awaitUpdated(ctx, api)
+		err = s.awaitUpdated(ctx)
 	}
 	s.load = load.stop()
 	if err != nil {
@@ -154,11 +128,11 @@ func (s *show) roll(ctx context.Context) (string, error) {
 	return fmt.Sprintf("%d requests, none failed; answers: %d from v1, %d from v2", s.load.sent, s.load.seen[versions[0]], s.load.seen[versions[1]]), nil
 }
 
-func (s *show) awaitUpdated(ctx context.Context, api *client.Client) error {
+func (s *show) awaitUpdated(ctx context.Context) error {
 	tick := time.NewTicker(pollStep)
 	defer tick.Stop()
 	for {
-		in, err := api.ServiceInspect(ctx, serviceName, client.ServiceInspectOptions{})
+		in, err := s.api.ServiceInspect(ctx, serviceName, client.ServiceInspectOptions{})
 		if err == nil && in.Service.UpdateStatus != nil {
 			switch u := in.Service.UpdateStatus; u.State {
 			case swarm.UpdateStateCompleted:
@@ -177,11 +151,6 @@ func (s *show) awaitUpdated(ctx context.Context, api *client.Client) error {
 
 // killNode kills everything of the last node.
 func (s *show) killNode(ctx context.Context) (string, error) {
-	api, err := s.api()
-	if err != nil {
-		return "", err
-	}
-	defer api.Close()
 	victim := s.cluster.Nodes[len(s.cluster.Nodes)-1]
 	id, err := s.nodeID(ctx, victim)
 	if err != nil {
@@ -190,7 +159,7 @@ func (s *show) killNode(ctx context.Context) (string, error) {
 	if err := s.cluster.Kill(victim); err != nil {
 		return "", err
 	}
-	where, err := s.awaitRunning(ctx, api, 10, map[string]bool{id: true})
+	where, err := s.awaitRunning(ctx, 10, map[string]bool{id: true})
 	if err != nil {
 		return "", err
 	}
@@ -220,12 +189,7 @@ func (s *show) addresses() []string {
 
 // everybodyAnswers asks each node's port until every running task has answered there.
 func (s *show) everybodyAnswers(ctx context.Context) (string, error) {
-	api, err := s.api()
-	if err != nil {
-		return "", err
-	}
-	defer api.Close()
-	in, err := api.ServiceInspect(ctx, serviceName, client.ServiceInspectOptions{})
+	in, err := s.api.ServiceInspect(ctx, serviceName, client.ServiceInspectOptions{})
 	if err != nil {
 		return "", err
 	}
@@ -254,14 +218,7 @@ func (s *show) everybodyAnswers(ctx context.Context) (string, error) {
 	return names(all), nil
 }
 
-func names(m map[string]bool) string {
-	var out []string
-	for n := range m {
-		out = append(out, n)
-	}
-	sort.Strings(out)
-	return strings.Join(out, " ")
-}
+func names(m map[string]bool) string { return strings.Join(slices.Sorted(maps.Keys(m)), " ") }
 
 // ask does one request and returns the web app's host name and version.
 func ask(ctx context.Context, url string, fresh bool) (host, version string, err error) {

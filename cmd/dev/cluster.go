@@ -4,15 +4,17 @@
 package dev
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"net/netip"
 	"os"
 	"path/filepath"
 	"regexp"
-	"sort"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -56,32 +58,24 @@ type Node struct {
 }
 
 // Root is the directory of all clusters.
-func Root() string {
-	if d := os.Getenv("SKEIN_DEV_DIR"); d != "" {
-		return d
-	}
-	return defaultRoot
-}
+func Root() string { return cmp.Or(os.Getenv("SKEIN_DEV_DIR"), defaultRoot) }
 
 func clusterDir(name string) string { return filepath.Join(Root(), name) }
 
 func (c *Cluster) dir() string            { return clusterDir(c.Name) }
 func (c *Cluster) nodeDir(n *Node) string { return filepath.Join(c.dir(), n.Name) }
 func (c *Cluster) runDir(n *Node) string  { return filepath.Join(c.nodeDir(n), "run") }
-func (c *Cluster) cgroup(n *Node) string  { return filepath.Join(cgroupRoot, c.Name, n.Name) }
-func (c *Cluster) fabric() string         { return "skein-" + c.Name + "-fabric" }
 func (c *Cluster) hostDevice() string     { return "skd-" + c.Name }
-func (c *Cluster) port(n *Node) string    { return n.Name }
 func (c *Cluster) hostAddr() netip.Addr   { return lastByte(c.Subnet, hostSuffix) }
 func (c *Cluster) supervisor(n *Node) string {
 	return filepath.Join(c.runDir(n), "skein", "supervisor.sock")
 }
 
 // Fabric is the network namespace of the bridge that joins the nodes; a node's port there has its name.
-func (c *Cluster) Fabric() string { return c.fabric() }
+func (c *Cluster) Fabric() string { return "skein-" + c.Name + "-fabric" }
 
 // Group is the cgroup of everything of a node.
-func (c *Cluster) Group(n *Node) string { return c.cgroup(n) }
+func (c *Cluster) Group(n *Node) string { return filepath.Join(cgroupRoot, c.Name, n.Name) }
 
 // subnet6 is a /64 of the documentation prefix that goes with the IPv4 subnet; addresses end as the IPv4 ones.
 func (c *Cluster) subnet6() netip.Prefix {
@@ -164,12 +158,7 @@ func List() ([]string, error) {
 			names[f[1]] = true
 		}
 	}
-	out := make([]string, 0, len(names))
-	for n := range names {
-		out = append(out, n)
-	}
-	sort.Strings(out)
-	return out, nil
+	return slices.Sorted(maps.Keys(names)), nil
 }
 
 func (c *Cluster) save() error {
@@ -225,7 +214,7 @@ func (c *Cluster) daemonPID(n *Node) int {
 	if err != nil || syscall.Kill(pid, 0) != nil {
 		return 0
 	}
-	if !inCgroup(pid, c.cgroup(n)) || zombie(pid) {
+	if !inCgroup(pid, c.Group(n)) || zombie(pid) {
 		return 0
 	}
 	return pid

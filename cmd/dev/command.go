@@ -1,6 +1,7 @@
 package dev
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -122,15 +123,20 @@ func listNodes() ([]row, error) {
 	return rows, nil
 }
 
+func loadNode(cluster, node string) (*Cluster, *Node, error) {
+	c, err := Load(cluster)
+	if err != nil {
+		return nil, nil, err
+	}
+	n, err := c.Node(node)
+	return c, n, err
+}
+
 func nodeCommand(name *string, verb, short string, do func(*cobra.Command, *Cluster, *Node) error) *cobra.Command {
 	return &cobra.Command{
 		Use: verb + " NODE", Short: short, Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, err := Load(*name)
-			if err != nil {
-				return err
-			}
-			n, err := c.Node(args[0])
+			c, n, err := loadNode(*name, args[0])
 			if err != nil {
 				return err
 			}
@@ -168,20 +174,13 @@ func shellCommand(name *string) *cobra.Command {
 	return &cobra.Command{
 		Use: "shell NODE [-- CMD [ARG...]]", Short: "Run a shell or a command inside a node", Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, err := Load(*name)
-			if err != nil {
-				return err
-			}
-			n, err := c.Node(args[0])
+			c, n, err := loadNode(*name, args[0])
 			if err != nil {
 				return err
 			}
 			argv := args[1:]
 			if len(argv) == 0 {
-				argv = []string{"/bin/sh"}
-				if s := os.Getenv("SHELL"); s != "" {
-					argv = []string{s}
-				}
+				argv = []string{cmp.Or(os.Getenv("SHELL"), "/bin/sh")}
 			}
 			path, err := exec.LookPath(argv[0])
 			if err != nil {

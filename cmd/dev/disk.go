@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -128,16 +129,22 @@ func loopNode(path string, no int) error {
 
 // mountedOn reports whether a file system is mounted on exactly this directory.
 func mountedOn(dir string) (bool, error) {
-	b, err := os.ReadFile("/proc/self/mountinfo")
+	points, err := mountPoints("self")
+	return slices.Contains(points, dir), err
+}
+
+// mountPoints lists where something is mounted for an entry of /proc, the latest mount last.
+func mountPoints(process string) (points []string, _ error) {
+	b, err := os.ReadFile("/proc/" + process + "/mountinfo")
 	if err != nil {
-		return false, err
+		return nil, err
 	}
-	for _, line := range strings.Split(string(b), "\n") {
-		if f := strings.Fields(line); len(f) > 4 && f[4] == dir {
-			return true, nil
+	for line := range strings.Lines(string(b)) {
+		if f := strings.Fields(line); len(f) > 4 {
+			points = append(points, f[4])
 		}
 	}
-	return false, nil
+	return points, nil
 }
 
 // loops names the loop devices that are bound to files below dir.

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -96,21 +97,19 @@ func newMounts(runDir string) error {
 // dropForeign unmounts the copies of what is not this node's and came with the mount namespace: named network namespaces, and other
 // nodes' disks and mount namespaces. They would live for as long as this node does.
 func dropForeign(nodeDir string) error {
-	b, err := os.ReadFile("/proc/thread-self/mountinfo")
+	points, err := mountPoints("thread-self")
 	if err != nil {
 		return err
 	}
-	lines := strings.Split(string(b), "\n")
 	clusters := filepath.Dir(filepath.Dir(nodeDir))
-	for i := len(lines) - 1; i >= 0; i-- { // the latest mount lies on top
-		f := strings.Fields(lines[i])
-		if len(f) <= 4 || strings.HasPrefix(f[4], nodeDir+"/") {
+	for _, point := range slices.Backward(points) { // the latest mount lies on top
+		if strings.HasPrefix(point, nodeDir+"/") {
 			continue
 		}
-		if f[4] == netnsDir || strings.HasPrefix(f[4], netnsDir+"/") || strings.HasPrefix(f[4], clusters+"/") {
+		if point == netnsDir || strings.HasPrefix(point, netnsDir+"/") || strings.HasPrefix(point, clusters+"/") {
 			// ENOENT: its cluster is just being removed.
-			if err := unix.Unmount(f[4], unix.MNT_DETACH); err != nil && !errors.Is(err, unix.EINVAL) && !errors.Is(err, unix.ENOENT) {
-				return fmt.Errorf("unmount %s: %w", f[4], err)
+			if err := unix.Unmount(point, unix.MNT_DETACH); err != nil && !errors.Is(err, unix.EINVAL) && !errors.Is(err, unix.ENOENT) {
+				return fmt.Errorf("unmount %s: %w", point, err)
 			}
 		}
 	}

@@ -12,15 +12,11 @@ func envCommand(name *string) *cobra.Command {
 		Use: "env [NODE]", Short: "Print shell variables that point clients at a node (default n1)", Args: cobra.MaximumNArgs(1),
 		Example: `  eval "$(skein dev env n2)"`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, err := Load(*name)
-			if err != nil {
-				return err
-			}
 			node := "n1"
 			if len(args) == 1 {
 				node = args[0]
 			}
-			n, err := c.Node(node)
+			_, n, err := loadNode(*name, node)
 			if err != nil {
 				return err
 			}

@@ -48,10 +48,10 @@ func within(name string, f func(*link.Conn) error) error {
 
 // buildFabric makes the bridge's namespace and the machine's own leg.
 func (c *Cluster) buildFabric() error {
-	if err := makeNetns(c.fabric()); err != nil {
+	if err := makeNetns(c.Fabric()); err != nil {
 		return err
 	}
-	err := within(c.fabric(), func(h *link.Conn) error {
+	err := within(c.Fabric(), func(h *link.Conn) error {
 		if err := h.AddBridge(link.End{Name: bridgeName}); err != nil && !errors.Is(err, unix.EEXIST) {
 			return err
 		}
@@ -74,7 +74,7 @@ func (c *Cluster) cable(h *link.Conn, device, port string) error {
 	if _, err := h.Link(device); err == nil {
 		return nil
 	}
-	return within(c.fabric(), func(f *link.Conn) error {
+	return within(c.Fabric(), func(f *link.Conn) error {
 		if err := h.AddVeth(link.End{Name: device, Down: true}, link.End{NS: f.NS, Name: port}); err != nil {
 			return fmt.Errorf("cable %s: %w", port, err)
 		}
@@ -102,7 +102,7 @@ func (c *Cluster) buildHost(n *Node) error {
 		if err := setUp(h, "lo", true); err != nil {
 			return err
 		}
-		if err := c.cable(h, "eth0", c.port(n)); err != nil {
+		if err := c.cable(h, "eth0", n.Name); err != nil {
 			return err
 		}
 		a, err := netip.ParseAddr(n.Address)
@@ -137,7 +137,7 @@ func (c *Cluster) readdress(n *Node, to netip.Addr) error {
 
 // setCable cuts or heals a node's link at the bridge's end.
 func (c *Cluster) setCable(n *Node, up bool) error {
-	return within(c.fabric(), func(h *link.Conn) error { return setUp(h, c.port(n), up) })
+	return within(c.Fabric(), func(h *link.Conn) error { return setUp(h, n.Name, up) })
 }
 
 func setUp(h *link.Conn, name string, up bool) error {

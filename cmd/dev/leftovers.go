@@ -33,10 +33,10 @@ func Leftovers(name string) []string {
 			out = append(out, "cgroup "+g)
 		}
 	}
-	mounts, _ := os.ReadFile("/proc/self/mountinfo")
-	for _, line := range strings.Split(string(mounts), "\n") {
-		if f := strings.Fields(line); len(f) > 4 && (strings.HasPrefix(f[4], clusterDir(name)+"/") || strings.HasPrefix(f[4], filepath.Join(netnsDir, "skein-"+name+"-"))) {
-			out = append(out, "mount "+f[4])
+	points, _ := mountPoints("self")
+	for _, point := range points {
+		if strings.HasPrefix(point, clusterDir(name)+"/") || strings.HasPrefix(point, filepath.Join(netnsDir, "skein-"+name+"-")) {
+			out = append(out, "mount "+point)
 		}
 	}
 	for _, l := range loops(clusterDir(name)) {

@@ -21,13 +21,13 @@ import (
 )
 
 const (
-	startWait = time.Minute      // a daemon that does not answer by then is broken
-	killWait  = 10 * time.Second // the kernel has to end everything in a node's cgroup
+	startWait = time.Minute // a daemon that does not answer by then is broken
 	probeStep = 20 * time.Millisecond
 )
 
-// startDaemon runs the node's daemon, in the mount namespace of what still lives of the node, and waits until its API answers.
-func (c *Cluster) startDaemon(ctx context.Context, n *Node) error {
+// Start runs the daemon of a node that has none, in the mount namespace of what still lives of the node, and waits until its API answers.
+// Containers that still live are adopted.
+func (c *Cluster) Start(ctx context.Context, n *Node) error {
 	if err := c.powerOn(n); err != nil {
 		return err
 	}
@@ -43,7 +43,7 @@ func (c *Cluster) startDaemon(ctx context.Context, n *Node) error {
 		}
 	}
 	c.weigh(n)
-	args := []string{"dev-enter", "--netns", netnsPath(n), "--cgroup", c.cgroup(n) + "/daemon"}
+	args := []string{"dev-enter", "--netns", netnsPath(n), "--cgroup", c.Group(n) + "/daemon"}
 	if mounted(c.mounts(n)) {
 		args = append(args, "--mount-ns", c.mounts(n))
 	} else {
@@ -51,7 +51,7 @@ func (c *Cluster) startDaemon(ctx context.Context, n *Node) error {
 	}
 	args = append(args, "--", c.Binary, "daemon",
 		"--hostname", c.Name+"-"+n.Name, "--state-dir", n.StateDir, "--run-dir", "/run/skein", "--socket", "/run/skein/skein.sock",
-		"--advertise-addr", n.Address, "--cgroup-parent", c.cgroup(n), "--insecure-registry", c.Subnet.String(), "--insecure-registry", c.subnet6().String())
+		"--advertise-addr", n.Address, "--cgroup-parent", c.Group(n), "--insecure-registry", c.Subnet.String(), "--insecure-registry", c.subnet6().String())
 	args = append(args, c.Flags...)
 	log, err := os.OpenFile(c.logPath(n), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
@@ -107,7 +107,7 @@ const (
 // A host that cannot weigh has nothing better.
 func (c *Cluster) weigh(n *Node) {
 	_ = cgroup.Weigh(cgroupRoot, clustersShares)
-	_ = cgroup.Weigh(c.cgroup(n)+"/daemon", daemonShares)
+	_ = cgroup.Weigh(c.Group(n)+"/daemon", daemonShares)
 }
 
 // mounts is where the node's mount namespace is kept: a machine keeps its mounts when all of Skein's processes die.
@@ -189,15 +189,15 @@ func tail(path string, lines int) string {
 // off is the file of a node whose link is down because it was killed.
 func (c *Cluster) off(n *Node) string { return filepath.Join(c.nodeDir(n), "off") }
 
-// kill ends everything of the node with SIGKILL: daemon, supervisor, containers. Its link goes down, too: the kernel of a machine without power
+// Kill ends everything of the node with SIGKILL: daemon, supervisor, containers. Its link goes down, too: the kernel of a machine without power
 // answers nobody.
-func (c *Cluster) kill(n *Node) error {
-	if err := cgroup.KillTree(c.cgroup(n)); err != nil {
+func (c *Cluster) Kill(n *Node) error {
+	if err := cgroup.KillTree(c.Group(n)); err != nil {
 		return fmt.Errorf("kill node %s: %w", n.Name, err)
 	}
 	// A killed group is not used again: kernels with cgroup.kill counters (6.18 at least) kill at once what is cloned from a process in
 	// a group that was ever killed into one that was not, which is how containers are made.
-	if err := cgroup.RemoveTree(c.cgroup(n)); err != nil {
+	if err := cgroup.RemoveTree(c.Group(n)); err != nil {
 		return fmt.Errorf("kill node %s: %w", n.Name, err)
 	}
 	for unix.Unmount(c.mounts(n), unix.MNT_DETACH) == nil { // what was mounted goes, too

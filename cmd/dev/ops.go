@@ -97,7 +97,7 @@ func Up(ctx context.Context, o Options) (c *Cluster, err error) {
 		if err := errors.Join(c.buildHost(n), c.buildDisk(n)); err != nil {
 			return nil, errors.Join(err, g.Wait())
 		}
-		g.Go(func() error { return c.startDaemon(gctx, n) })
+		g.Go(func() error { return c.Start(gctx, n) })
 	}
 	if err := g.Wait(); err != nil {
 		return nil, err
@@ -109,7 +109,7 @@ func Up(ctx context.Context, o Options) (c *Cluster, err error) {
 	}
 	for _, n := range c.Nodes[1:] {
 		say(o.Progress, "joining %s as %s (%s)", n.Name, n.Role, n.Address)
-		if err := c.join(ctx, n); err != nil {
+		if err := c.Join(ctx, n); err != nil {
 			return nil, err
 		}
 	}
@@ -204,8 +204,8 @@ func (c *Cluster) init(ctx context.Context, n *Node) error {
 	return nil
 }
 
-// join brings a running node into the cluster through any living manager.
-func (c *Cluster) join(ctx context.Context, n *Node) error {
+// Join brings a running node that is in no cluster into this one through any living manager, in the role it was made with.
+func (c *Cluster) Join(ctx context.Context, n *Node) error {
 	ctx, cancel := context.WithTimeout(ctx, joinWait)
 	defer cancel()
 	token, remotes, err := c.token(ctx, n)
@@ -262,7 +262,7 @@ func (c *Cluster) Add(ctx context.Context, role string) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	return n, c.join(ctx, n)
+	return n, c.Join(ctx, n)
 }
 
 // Spare makes one more machine, whose daemon runs and is in no cluster. The role is the one that Join gives it.
@@ -277,17 +277,8 @@ func (c *Cluster) Spare(ctx context.Context, role string) (*Node, error) {
 	if err := errors.Join(c.buildHost(n), c.buildDisk(n)); err != nil {
 		return nil, err
 	}
-	return n, c.startDaemon(ctx, n)
+	return n, c.Start(ctx, n)
 }
-
-// Join brings a running node that is in no cluster into this one, in the role it was made with.
-func (c *Cluster) Join(ctx context.Context, n *Node) error { return c.join(ctx, n) }
-
-// Kill ends everything of a node with SIGKILL and takes its link down, as a power failure does; Start runs its daemon again.
-func (c *Cluster) Kill(n *Node) error { return c.kill(n) }
-
-// Start runs the daemon of a node that has none. Containers that still live are adopted.
-func (c *Cluster) Start(ctx context.Context, n *Node) error { return c.startDaemon(ctx, n) }
 
 // Cut takes the node's link down, Heal brings it up again.
 func (c *Cluster) Cut(n *Node) error { return c.setCable(n, false) }
@@ -330,17 +321,8 @@ func removeRoots() error {
 
 // remove removes what belongs to one cluster alone.
 func remove(name string) error {
-	var errs []error
 	group := filepath.Join(cgroupRoot, name)
-	if err := cgroup.KillTree(group); err != nil {
-		errs = append(errs, err)
-	}
-	if err := cgroup.RemoveTree(group); err != nil {
-		errs = append(errs, err)
-	}
-	if err := removeDevice("skd-" + name); err != nil {
-		errs = append(errs, err)
-	}
+	errs := []error{cgroup.KillTree(group), cgroup.RemoveTree(group), removeDevice("skd-" + name)}
 	spaces, err := os.ReadDir(netnsDir)
 	if err == nil {
 		for _, s := range spaces {
@@ -356,14 +338,13 @@ func remove(name string) error {
 // removeDir deletes a cluster's directory after whatever may still be mounted below it was unmounted, so that nothing foreign is
 // walked into.
 func removeDir(dir string) error {
-	b, err := os.ReadFile("/proc/self/mountinfo")
+	points, err := mountPoints("self")
 	if err != nil {
 		return err
 	}
-	for _, line := range strings.Split(string(b), "\n") {
-		f := strings.Fields(line)
-		if len(f) > 4 && strings.HasPrefix(f[4], dir+"/") {
-			_ = unix.Unmount(f[4], unix.MNT_DETACH|unix.UMOUNT_NOFOLLOW)
+	for _, point := range points {
+		if strings.HasPrefix(point, dir+"/") {
+			_ = unix.Unmount(point, unix.MNT_DETACH|unix.UMOUNT_NOFOLLOW)
 		}
 	}
 	return os.RemoveAll(dir)
