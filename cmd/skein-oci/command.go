@@ -42,12 +42,29 @@ type command struct {
 }
 
 func commands() []command {
-	return []command{createCommand(), startCommand(), stateCommand(), killCommand(), deleteCommand(), runCommand(), execCommand(), psCommand(),
-		pauseCommand(), resumeCommand(), updateCommand(), listCommand(), featuresCommand()}
+	return []command{
+		createCommand(),
+		plainCommand("start", "execute the process of a created container", true, (*oci.Container).Start),
+		plainCommand("state", "print a container's state as JSON", false, printState),
+		killCommand(), deleteCommand(), runCommand(), execCommand(), psCommand(),
+		plainCommand("pause", "stop all processes of a container where they are", true, (*oci.Container).Pause),
+		plainCommand("resume", "cannot unpause the container", true, (*oci.Container).Resume),
+		updateCommand(), listCommand(), featuresCommand(),
+	}
 }
 
-// errUsage is a wrong command line, explained already.
-var errUsage = errors.New("wrong command line")
+// stringFlag and boolFlag define one flag under several names.
+func stringFlag(f *flag.FlagSet, to *string, value, help string, names ...string) {
+	for _, n := range names {
+		f.StringVar(to, n, value, help)
+	}
+}
+
+func boolFlag(f *flag.FlagSet, to *bool, help string, names ...string) {
+	for _, n := range names {
+		f.BoolVar(to, n, false, help)
+	}
+}
 
 func run(args []string) int {
 	s := &session{failed: failed}

@@ -22,9 +22,7 @@ func runCommand() command {
 		var o createFlags
 		var detach, keep bool
 		o.define(f)
-		for _, n := range []string{"detach", "d"} {
-			f.BoolVar(&detach, n, false, "return once it runs, and leave it")
-		}
+		boolFlag(f, &detach, "return once it runs, and leave it", "detach", "d")
 		f.BoolVar(&keep, "keep", false, "do not delete it when it has ended")
 		return func(args []string) (err error) {
 			if o.ID, err = one(args); err != nil {
@@ -185,26 +183,21 @@ func (l *list) Set(v string) error { *l = append(*l, v); return nil }
 // execFlags are those of exec.
 type execFlags struct {
 	oci.ExecOptions
-	process, cwd, user           string
-	env, caps, groups            list
-	tty, detach, nnp, ignorePaus bool
-	cgroup, label, apparmor      string
+	process, cwd, user      string
+	env, caps, groups       list
+	tty, detach, nnp        bool
+	cgroup, label, apparmor string
 }
 
 func (e *execFlags) define(f *flag.FlagSet) {
-	str := func(to *string, help string, names ...string) {
-		for _, n := range names {
-			f.StringVar(to, n, "", help)
-		}
-	}
-	str(&e.process, "`file` with the process as JSON", "process", "p")
-	str(&e.cwd, "working `directory` inside", "cwd")
-	str(&e.user, "`uid[:gid]` of the process", "user", "u")
-	str(&e.PIDFile, "`file` to write the process's number to", "pid-file")
-	str(&e.ConsoleSocket, "unix `socket` that receives the terminal's master", "console-socket")
-	str(&e.cgroup, "refused: the process joins the container's own group", "cgroup")
-	str(&e.label, "refused: SELinux is not built yet", "process-label")
-	str(&e.apparmor, "refused: AppArmor is not built yet", "apparmor")
+	stringFlag(f, &e.process, "", "`file` with the process as JSON", "process", "p")
+	stringFlag(f, &e.cwd, "", "working `directory` inside", "cwd")
+	stringFlag(f, &e.user, "", "`uid[:gid]` of the process", "user", "u")
+	stringFlag(f, &e.PIDFile, "", "`file` to write the process's number to", "pid-file")
+	stringFlag(f, &e.ConsoleSocket, "", "unix `socket` that receives the terminal's master", "console-socket")
+	stringFlag(f, &e.cgroup, "", "refused: the process joins the container's own group", "cgroup")
+	stringFlag(f, &e.label, "", "refused: SELinux is not built yet", "process-label")
+	stringFlag(f, &e.apparmor, "", "refused: AppArmor is not built yet", "apparmor")
 	for _, n := range []string{"env", "e"} {
 		f.Var(&e.env, n, "`NAME=value` to add to the environment")
 	}
@@ -214,12 +207,8 @@ func (e *execFlags) define(f *flag.FlagSet) {
 	for _, n := range []string{"additional-gids", "g"} {
 		f.Var(&e.groups, n, "supplementary `group` to add")
 	}
-	for _, n := range []string{"tty", "t"} {
-		f.BoolVar(&e.tty, n, false, "with a terminal")
-	}
-	for _, n := range []string{"detach", "d"} {
-		f.BoolVar(&e.detach, n, false, "return once it runs")
-	}
+	boolFlag(f, &e.tty, "with a terminal", "tty", "t")
+	boolFlag(f, &e.detach, "return once it runs", "detach", "d")
 	f.BoolVar(&e.nnp, "no-new-privs", false, "set no_new_privs")
 	f.IntVar(&e.Preserve, "preserve-fds", 0, "pass this `number` of descriptors too, from 3 on")
 }

@@ -23,9 +23,7 @@ type createFlags struct {
 }
 
 func (c *createFlags) define(f *flag.FlagSet) {
-	for _, n := range []string{"bundle", "b"} {
-		f.StringVar(&c.Bundle, n, ".", "`directory` of the bundle")
-	}
+	stringFlag(f, &c.Bundle, ".", "`directory` of the bundle", "bundle", "b")
 	f.StringVar(&c.PIDFile, "pid-file", "", "`file` to write the process's number to")
 	f.StringVar(&c.ConsoleSocket, "console-socket", "", "unix `socket` that receives the terminal's master")
 	f.BoolVar(&c.noPivot, "no-pivot", false, "refused: a root entered by chroot can be left again")
@@ -60,29 +58,20 @@ func createCommand() command {
 	}}
 }
 
-func startCommand() command {
-	return command{"start", "ID", "execute the process of a created container", func(s *session, _ *flag.FlagSet) func([]string) error {
+// plainCommand has no flags, and does one thing with the container that its argument names.
+func plainCommand(name, help string, exclusive bool, do func(*oci.Container) error) command {
+	return command{name, "ID", help, func(s *session, _ *flag.FlagSet) func([]string) error {
 		return func(args []string) error {
 			id, err := one(args)
 			if err != nil {
 				return err
 			}
-			return s.with(id, true, (*oci.Container).Start)
+			return s.with(id, exclusive, do)
 		}
 	}}
 }
 
-func stateCommand() command {
-	return command{"state", "ID", "print a container's state as JSON", func(s *session, _ *flag.FlagSet) func([]string) error {
-		return func(args []string) error {
-			id, err := one(args)
-			if err != nil {
-				return err
-			}
-			return s.with(id, false, func(c *oci.Container) error { return printJSON(c.Info()) })
-		}
-	}}
-}
+func printState(c *oci.Container) error { return printJSON(c.Info()) }
 
 func printJSON(v any) error {
 	e := json.NewEncoder(os.Stdout)
@@ -111,9 +100,7 @@ func parseSignal(name string) (unix.Signal, error) {
 func killCommand() command {
 	return command{"kill", "ID [SIGNAL]", "send a signal (default TERM)", func(s *session, f *flag.FlagSet) func([]string) error {
 		var all bool
-		for _, n := range []string{"all", "a"} {
-			f.BoolVar(&all, n, false, "to all processes of the container")
-		}
+		boolFlag(f, &all, "to all processes of the container", "all", "a")
 		return func(args []string) error {
 			name := "TERM"
 			if len(args) == 2 {
@@ -135,9 +122,7 @@ func killCommand() command {
 func deleteCommand() command {
 	return command{"delete", "ID", "remove a stopped container", func(s *session, f *flag.FlagSet) func([]string) error {
 		var force bool
-		for _, n := range []string{"force", "f"} {
-			f.BoolVar(&force, n, false, "kill it first if it runs; a container that does not exist is fine")
-		}
+		boolFlag(f, &force, "kill it first if it runs; a container that does not exist is fine", "force", "f")
 		return func(args []string) error {
 			id, err := one(args)
 			if err != nil {
@@ -154,40 +139,12 @@ func deleteCommand() command {
 	}}
 }
 
-func pauseCommand() command {
-	return command{"pause", "ID", "stop all processes of a container where they are", func(s *session, _ *flag.FlagSet) func([]string) error {
-		return func(args []string) error {
-			id, err := one(args)
-			if err != nil {
-				return err
-			}
-			return s.with(id, true, (*oci.Container).Pause)
-		}
-	}}
-}
-
-func resumeCommand() command {
-	return command{"resume", "ID", "cannot unpause the container", func(s *session, _ *flag.FlagSet) func([]string) error {
-		return func(args []string) error {
-			id, err := one(args)
-			if err != nil {
-				return err
-			}
-			return s.with(id, true, (*oci.Container).Resume)
-		}
-	}}
-}
-
 func listCommand() command {
 	return command{"list", "", "list containers", func(s *session, f *flag.FlagSet) func([]string) error {
 		var format string
 		var quiet bool
-		for _, n := range []string{"format", "f"} {
-			f.StringVar(&format, n, "table", "`format`: table or json")
-		}
-		for _, n := range []string{"quiet", "q"} {
-			f.BoolVar(&quiet, n, false, "ids only")
-		}
+		stringFlag(f, &format, "table", "`format`: table or json", "format", "f")
+		boolFlag(f, &quiet, "ids only", "quiet", "q")
 		return func(args []string) error {
 			list, err := s.rt.List()
 			if err != nil {
@@ -218,9 +175,7 @@ func listCommand() command {
 func psCommand() command {
 	return command{"ps", "ID", "list the processes of a container", func(s *session, f *flag.FlagSet) func([]string) error {
 		var format string
-		for _, n := range []string{"format", "f"} {
-			f.StringVar(&format, n, "table", "`format`: table or json")
-		}
+		stringFlag(f, &format, "table", "`format`: table or json", "format", "f")
 		return func(args []string) error {
 			id, err := one(args)
 			if err != nil {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"flag"
 	"strconv"
 
@@ -13,19 +14,13 @@ func updateCommand() command {
 	return command{"update", "ID", "change limits of a container", func(s *session, f *flag.FlagSet) func([]string) error {
 		r := &specs.LinuxResources{}
 		var file string
-		for _, n := range []string{"resources", "r"} {
-			f.StringVar(&file, n, "", "`file` with linux.resources as JSON, - for standard input; then no other flag counts")
-		}
+		stringFlag(f, &file, "", "`file` with linux.resources as JSON, - for standard input; then no other flag counts", "resources", "r")
 		mem := func() *specs.LinuxMemory {
-			if r.Memory == nil {
-				r.Memory = &specs.LinuxMemory{}
-			}
+			r.Memory = cmp.Or(r.Memory, &specs.LinuxMemory{})
 			return r.Memory
 		}
 		cpu := func() *specs.LinuxCPU {
-			if r.CPU == nil {
-				r.CPU = &specs.LinuxCPU{}
-			}
+			r.CPU = cmp.Or(r.CPU, &specs.LinuxCPU{})
 			return r.CPU
 		}
 		signed := func(name, help string, set func(*int64)) {
