@@ -117,24 +117,6 @@ func (c *Cluster) buildHost(n *Node) error {
 	})
 }
 
-// readdress replaces the IPv4 address of a node's machine.
-func (c *Cluster) readdress(n *Node, to netip.Addr) error {
-	old, err := netip.ParseAddr(n.Address)
-	if err != nil {
-		return err
-	}
-	return within(n.Namespace, func(h *link.Conn) error {
-		l, err := h.Link("eth0")
-		if err != nil {
-			return fmt.Errorf("link of node %s: %w", n.Name, err)
-		}
-		if err := h.Do([]link.Message{link.DelAddr(l.Index, netip.PrefixFrom(old, c.Subnet.Bits()))}); err != nil {
-			return fmt.Errorf("address %s of node %s: %w", old, n.Name, err)
-		}
-		return address(h, "eth0", netip.PrefixFrom(to, c.Subnet.Bits()))
-	})
-}
-
 // setCable cuts or heals a node's link at the bridge's end.
 func (c *Cluster) setCable(n *Node, up bool) error {
 	return within(c.Fabric(), func(h *link.Conn) error { return setUp(h, n.Name, up) })

@@ -286,16 +286,6 @@ func (c *Cluster) Cut(n *Node) error { return c.setCable(n, false) }
 // Heal brings a cut link up again.
 func (c *Cluster) Heal(n *Node) error { return c.setCable(n, true) }
 
-// Move gives the machine of a node another IPv4 address, with the last byte given; the daemon hears of it when it is started again.
-func (c *Cluster) Move(n *Node, last byte) error {
-	to := lastByte(c.Subnet, last)
-	if err := c.readdress(n, to); err != nil {
-		return err
-	}
-	n.Address = to.String()
-	return c.save()
-}
-
 // Down removes everything of a cluster, whatever state it is in. Idempotent.
 func Down(name string) error {
 	if !validCluster.MatchString(name) {

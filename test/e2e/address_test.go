@@ -1,11 +1,14 @@
 package e2e
 
 import (
+	"net/netip"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"skein/cmd/dev"
+	"skein/overlay/link"
 	"skein/test/lab"
 )
 
@@ -28,7 +31,7 @@ func TestNewAddresses(t *testing.T) {
 			}
 			for i := range l.Nodes {
 				killDaemon(t, l, i)
-				if err := l.Move(l.Nodes[i], byte(100+i)); err != nil {
+				if err := readdress(l.Nodes[i], l.Subnet, byte(100+i)); err != nil {
 					t.Fatal(err)
 				}
 				start(t, l, i)
@@ -57,4 +60,31 @@ func TestNewAddresses(t *testing.T) {
 			kept(t, l, before, "with new addresses")
 		})
 	}
+}
+
+// readdress gives the machine of a node another IPv4 address, with the last byte given; the daemon hears of it when it is started again.
+func readdress(n *dev.Node, subnet netip.Prefix, last byte) error {
+	ns, err := link.OpenNS("/run/netns/" + n.Namespace)
+	if err != nil {
+		return err
+	}
+	defer ns.Close()
+	conn, err := link.Dial(ns)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	eth0, err := conn.Link("eth0")
+	if err != nil {
+		return err
+	}
+	old := netip.PrefixFrom(netip.MustParseAddr(n.Address), subnet.Bits())
+	if err := conn.Do([]link.Message{link.DelAddr(eth0.Index, old)}); err != nil {
+		return err
+	}
+	b := subnet.Addr().As4()
+	b[3] = last
+	to := netip.AddrFrom4(b)
+	n.Address = to.String()
+	return conn.Do([]link.Message{link.AddAddr(eth0.Index, netip.PrefixFrom(to, subnet.Bits()))})
 }
