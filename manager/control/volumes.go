@@ -42,9 +42,7 @@ func (s *Server) MoveVolumes(ctx context.Context, r *api.VolumeMoveRequest) (*ap
 		if err := check(tx); err != nil {
 			return err
 		}
-		for _, c := range changes {
-			tx.Add(c)
-		}
+		tx.Add(changes...)
 		return nil
 	})
 	if err != nil {

@@ -72,9 +72,7 @@ func (s *Server) writeRecords(ctx context.Context, changes []*api.Change) {
 	ctx, cancel := context.WithTimeout(ctx, recordWait)
 	defer cancel()
 	_, err := s.cfg.Store.Update(ctx, func(tx store.WriteTx) error {
-		for _, c := range changes {
-			tx.Add(c)
-		}
+		tx.Add(changes...)
 		return nil
 	})
 	if err != nil && !errdefs.IsConflict(err) {

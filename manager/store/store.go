@@ -74,9 +74,9 @@ type ReadTx interface {
 // WriteTx collects changes on top of a view. Nothing is visible to others before the entry applied.
 type WriteTx interface {
 	ReadTx
-	// Add appends a change to the transaction. Preconditions are explicit: add an Expect change for every object that was read
+	// Add appends changes to the transaction. Preconditions are explicit: add an Expect change for every object that was read
 	// and must not have changed.
-	Add(*api.Change)
+	Add(...*api.Change)
 }
 
 // Kind of object in a dirty key.

@@ -203,4 +203,4 @@ type writeTx struct {
 	changes []*api.Change
 }
 
-func (w *writeTx) Add(c *api.Change) { w.changes = append(w.changes, c) }
+func (w *writeTx) Add(c ...*api.Change) { w.changes = append(w.changes, c...) }

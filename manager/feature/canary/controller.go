@@ -40,9 +40,7 @@ func (c *Controller) Round(ctx context.Context, now time.Time) error {
 	for _, id := range ids {
 		traffic := c.traffic(id)
 		_, err := c.store.Update(ctx, func(tx store.WriteTx) error {
-			for _, change := range c.look(tx, id, traffic, now) {
-				tx.Add(change)
-			}
+			tx.Add(c.look(tx, id, traffic, now)...)
 			return nil
 		})
 		errs = append(errs, err)

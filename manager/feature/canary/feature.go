@@ -91,9 +91,7 @@ func command(s *store.Store, change func(*canarystate.State, *rollout.Settings))
 					return errkind.Conflict("service %s has no canary or blue/green update in progress", svc.Name)
 				}
 				change(&doc.Value, set)
-				for _, c := range canarystate.Put(doc) {
-					tx.Add(c)
-				}
+				tx.Add(canarystate.Put(doc)...)
 				answer = status(svc, doc.Value, set)
 				return nil
 			})

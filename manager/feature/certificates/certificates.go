@@ -122,9 +122,7 @@ func New(env feature.Env, cfg Config, nodes Nodes) feature.Feature {
 
 func (k *keeper) commit(ctx context.Context, changes ...*api.Change) error {
 	_, err := k.Store.Update(ctx, func(tx store.WriteTx) error {
-		for _, c := range changes {
-			tx.Add(c)
-		}
+		tx.Add(changes...)
 		return nil
 	})
 	return err

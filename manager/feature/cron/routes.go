@@ -111,9 +111,7 @@ func (s server) run(ctx context.Context, r feature.Request) (run *cronjob.Run, e
 				return err
 			}
 			run = j.add(j.now, r.Author.String())
-			for _, c := range j.changes() {
-				tx.Add(c)
-			}
+			tx.Add(j.changes()...)
 			return nil
 		})
 		if !errdefs.IsConflict(err) && !errdefs.IsAlreadyExists(err) { // else the controller wrote first

@@ -174,9 +174,7 @@ func (s *server) start(ctx context.Context, req *request) (rec *record, _ error)
 		if err := begin(tx, rec, req.Notify, req.Checked != ""); err != nil {
 			return err
 		}
-		for _, c := range p.prepare {
-			tx.Add(c)
-		}
+		tx.Add(p.prepare...)
 		tx.Add(revisions.Put(rec.ID, p.target))
 		rec.save(tx)
 		return nil

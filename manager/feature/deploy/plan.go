@@ -71,7 +71,7 @@ type collector struct {
 	changes []*api.Change
 }
 
-func (c *collector) Add(change *api.Change) { c.changes = append(c.changes, change) }
+func (c *collector) Add(changes ...*api.Change) { c.changes = append(c.changes, changes...) }
 
 // alone is the group of managers of a copy, which is always current.
 type alone struct{ control.Managers }

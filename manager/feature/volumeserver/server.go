@@ -69,9 +69,7 @@ func (s *Server) decide(ctx context.Context, f func(*volumes.Catalog) error) err
 		if err := f(catalog); err != nil {
 			return err
 		}
-		for _, c := range catalog.Changes() {
-			tx.Add(c)
-		}
+		tx.Add(catalog.Changes()...)
 		return nil
 	})
 	return err

@@ -354,7 +354,7 @@ type renamer struct {
 	id      string
 }
 
-func (r *renamer) Add(c *api.Change) { r.changes = append(r.changes, c) }
+func (r *renamer) Add(c ...*api.Change) { r.changes = append(r.changes, c...) }
 
 // rename: a change that expects that an object is not there makes one.
 func (r *renamer) rename(c *api.Change) {
