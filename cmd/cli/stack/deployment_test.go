@@ -12,6 +12,7 @@ import (
 
 	"github.com/docker/cli/cli/command"
 	"github.com/docker/cli/cli/compose/convert"
+	"github.com/docker/cli/cli/config/configfile"
 	"github.com/docker/cli/cli/streams"
 	"github.com/moby/moby/api/types/swarm"
 	"github.com/moby/moby/client"
@@ -24,6 +25,8 @@ type terminal struct {
 	command.Cli
 	strings.Builder
 }
+
+func (*terminal) ConfigFile() *configfile.ConfigFile { return &configfile.ConfigFile{} }
 
 func (t *terminal) Err() *streams.Out { return streams.NewOut(&t.Builder) }
 func (t *terminal) Out() *streams.Out { return t.Err() }
