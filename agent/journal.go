@@ -70,11 +70,10 @@ func openJournal(path string, replay func(frame)) (*journal, error) {
 		replay(fr)
 		j.size += n
 	}
-	if err := f.Truncate(j.size); err == nil {
-		_, err = f.Seek(j.size, io.SeekStart)
-		if err != nil {
-			return nil, fmt.Errorf("open journal: %w", err)
-		}
+	_, err = f.Seek(j.size, io.SeekStart)
+	if err := errors.Join(err, f.Truncate(j.size)); err != nil { // frames behind a torn one would be lost
+		f.Close()
+		return nil, fmt.Errorf("open journal: %w", err)
 	}
 	j.base = j.size
 	return j, nil

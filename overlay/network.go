@@ -33,11 +33,13 @@ type networks struct {
 func (n *networks) apply(nw *Network, full, peersChanged bool) error {
 	r := n.routers[nw.ID]
 	if r != nil && full { // somebody may have removed the namespace file
-		if cur, err := link.OpenNS(r.file); err != nil || !cur.Same(r.ns) {
+		cur, err := link.OpenNS(r.file)
+		if err != nil || !cur.Same(r.ns) {
 			r.close()
 			delete(n.routers, nw.ID)
 			r = nil
-		} else {
+		}
+		if err == nil {
 			cur.Close()
 		}
 	}

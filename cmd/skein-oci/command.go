@@ -48,7 +48,7 @@ func commands() []command {
 		plainCommand("state", "print a container's state as JSON", false, printState),
 		killCommand(), deleteCommand(), runCommand(), execCommand(), psCommand(),
 		plainCommand("pause", "stop all processes of a container where they are", true, (*oci.Container).Pause),
-		plainCommand("resume", "cannot unpause the container", true, (*oci.Container).Resume),
+		plainCommand("resume", "let the processes of a paused container go on", true, (*oci.Container).Resume),
 		updateCommand(), listCommand(), featuresCommand(),
 	}
 }

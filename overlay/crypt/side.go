@@ -220,10 +220,8 @@ func (s *side) look() error {
 				sec, _ := strconv.ParseInt(value, 10, 64)
 				p.over = time.Since(time.Unix(sec, 0)) > sessionEnds
 			}
-		case "tx_bytes":
-			p.count(&p.sent, value, false)
-		case "rx_bytes":
-			p.count(&p.heard, value, true)
+		case "tx_bytes", "rx_bytes":
+			p.count(value, name == "rx_bytes")
 		}
 	}
 	return nil
@@ -233,9 +231,13 @@ func (s *side) look() error {
 const sessionEnds = 180 * time.Second
 
 // count takes the counter of what was sent or heard.
-func (p *peer) count(counter *uint64, value string, heard bool) {
+func (p *peer) count(value string, heard bool) {
 	if p == nil {
 		return
+	}
+	counter := &p.sent
+	if heard {
+		counter = &p.heard
 	}
 	n, _ := strconv.ParseUint(value, 10, 64)
 	if n != *counter {

@@ -1,7 +1,6 @@
 package supervisor
 
 import (
-	"bytes"
 	"context"
 	"crypto/sha256"
 	"debug/elf"
@@ -210,11 +209,11 @@ func (s *server) check(exe int, st *os.File, answer string) error {
 }
 
 // bounded keeps the beginning of what a program says.
-type bounded struct{ bytes.Buffer }
+type bounded struct{ strings.Builder }
 
 func (b *bounded) Write(p []byte) (int, error) {
 	if room := 4096 - b.Len(); room > 0 {
-		b.Buffer.Write(p[:min(len(p), room)])
+		b.Builder.Write(p[:min(len(p), room)])
 	}
 	return len(p), nil
 }
