@@ -11,6 +11,7 @@ import (
 	"skein/manager/api"
 	"skein/runtime/backoff"
 	"skein/runtime/reason"
+	"skein/runtime/reason/older"
 )
 
 // worker carries out one task. Its fields besides the intent belong to its goroutine.
@@ -149,7 +150,7 @@ func (w *worker) serve(ctx context.Context) stage {
 			if u, ok := errors.AsType[Unreachable](err); !ok || u.Final {
 				return err
 			}
-			w.report(api.TaskStarting, reason.MessageUnreachable, reason.RouteUnreachable.Mark(err))
+			w.report(api.TaskStarting, older.MessageUnreachable, reason.RouteUnreachable.Mark(err))
 		}
 	})
 	switch {
@@ -177,7 +178,7 @@ func (w *worker) unready(ctx context.Context, cause error) stage {
 		return nil
 	}
 	if errors.As(cause, new(Unreachable)) {
-		w.report(api.TaskFailed, reason.MessageUnreachable, reason.RouteUnreachable.Mark(cause))
+		w.report(api.TaskFailed, older.MessageUnreachable, reason.RouteUnreachable.Mark(cause))
 		return nil
 	}
 	return w.fail(fmt.Errorf("wait until ready: %w", cause))
@@ -206,7 +207,7 @@ func (w *worker) observe(ctx context.Context) stage {
 			continue
 		}
 		if errors.As(err, new(Unreachable)) {
-			w.report(api.TaskRunning, reason.MessageUnreachable, reason.RouteUnreachable.Mark(err))
+			w.report(api.TaskRunning, older.MessageUnreachable, reason.RouteUnreachable.Mark(err))
 			continue
 		}
 		// The container's state is not known: that is no reason to end it.
@@ -232,7 +233,7 @@ func (w *worker) drain(ctx context.Context) stage {
 func (w *worker) sick(cause Exit) stage {
 	return func(w *worker, ctx context.Context) stage {
 		if w.inRotation() {
-			w.report(api.TaskRunning, reason.MessageLeaving, reason.Leaving.Mark(errors.New(cause.Err)))
+			w.report(api.TaskRunning, older.MessageLeaving, reason.Leaving.Mark(errors.New(cause.Err)))
 			bounded, cancel := context.WithTimeout(ctx, sickBound)
 			if w.await(bounded, w.outOfRotation) {
 				_ = backoff.Sleep(bounded, drainMargin) // its end is looked at below

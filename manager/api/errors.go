@@ -12,6 +12,7 @@ import (
 
 	"skein/runtime/errkind"
 	"skein/runtime/reason"
+	"skein/runtime/reason/older"
 )
 
 // kinds maps error kinds to codes; the first match wins in both directions.
@@ -85,7 +86,7 @@ func FromGRPC(err error) error {
 			sent = reason.Decode(encoded.Value)
 		}
 	}
-	return reason.Received(errkind.New(kind, "%s", st.Message()), sent)
+	return older.Received(errkind.New(kind, "%s", st.Message()), sent)
 }
 
 // ReasonOf is reason.Of for an error that may hold a status.

@@ -4,6 +4,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/runtime/reason"
+	"skein/runtime/reason/older"
 )
 
 // Task is a task as the API shows it: Docker's fields, and the reason for its status.
@@ -18,7 +19,7 @@ func (t Task) Why() reason.Reason {
 		return t.Reason
 	}
 	placed := t.Status.State != swarm.TaskStateNew && t.Status.State != swarm.TaskStatePending
-	return reason.FromTaskText(placed, t.Status.Message, t.Status.Err)
+	return older.FromTaskText(placed, t.Status.Message, t.Status.Err)
 }
 
 // Why returns the reason of a report, also if an older node has sent it. The report may be nil.
@@ -26,7 +27,7 @@ func (r *TaskReport) Why() reason.Reason {
 	if r.GetReason() != "" {
 		return reason.Decode(r.Reason)
 	}
-	return reason.FromTaskText(TaskState(r.GetState()) >= TaskAssigned, r.GetMessage(), r.GetErr())
+	return older.FromTaskText(TaskState(r.GetState()) >= TaskAssigned, r.GetMessage(), r.GetErr())
 }
 
 // Why returns the reason of a status, also if an older leader has written it. The status may be nil.
@@ -34,5 +35,5 @@ func (s *UpdateStatus) Why() reason.Reason {
 	if s.GetReason() != "" || s.GetMessage() == "" {
 		return reason.Decode(s.GetReason())
 	}
-	return reason.FromUpdateText(s.State == string(swarm.UpdateStateUpdating), s.Message)
+	return older.FromUpdateText(s.State == string(swarm.UpdateStateUpdating), s.Message)
 }

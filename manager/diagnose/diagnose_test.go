@@ -19,6 +19,7 @@ import (
 	"skein/manager/api/checkup"
 	"skein/runtime/errkind"
 	"skein/runtime/reason"
+	"skein/runtime/reason/older"
 )
 
 // world is the API of three healthy managers a, b and c, with one task of the service web on a.
@@ -81,7 +82,7 @@ func (w *world) get(_ context.Context, path string) (io.ReadCloser, error) {
 
 // received is an error as it comes from a node: an older one sends the text alone, a newer one a code and any text.
 func (w *world) received(err error) error {
-	if err = reason.Received(err, reason.Reason{}); w.reworded {
+	if err = older.Received(err, reason.Reason{}); w.reworded {
 		return errkind.Reword(err, "%x", err)
 	}
 	return err

@@ -15,6 +15,7 @@ import (
 	"skein/manager/api/checkup"
 	"skein/manager/api/printable"
 	"skein/runtime/reason"
+	"skein/runtime/reason/older"
 )
 
 const (
@@ -139,7 +140,7 @@ func (r report) check(host string) (found []Finding) {
 	found = append(found, r.checkKernel(host)...)
 	if m := r.Member; m != nil {
 		if m.SessionError != "" {
-			found = append(found, problem("session", sessionFix(host, cmp.Or(m.SessionReason, reason.FromErrorText(m.SessionError)).Code), "no session with the leader: %s", m.SessionError))
+			found = append(found, problem("session", sessionFix(host, cmp.Or(m.SessionReason, older.FromErrorText(m.SessionError)).Code), "no session with the leader: %s", m.SessionError))
 		}
 		if m.NotAfter.Sub(r.Ended) < m.NotAfter.Sub(m.NotBefore)/20 {
 			fix := restart(host).WithNote("Once the certificate has expired, the node must leave and join again.")

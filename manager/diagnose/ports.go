@@ -16,6 +16,7 @@ import (
 	"skein/manager/api/checkup"
 	"skein/manager/api/route"
 	"skein/runtime/reason"
+	"skein/runtime/reason/older"
 )
 
 // listenWait is how long a running task may take to listen at all.
@@ -120,7 +121,7 @@ func (s *service) checkRoutes() (found []Finding) {
 		}
 		for _, text := range r.Problems {
 			fix := Fix{}.WithNote("Routes need ports 80 and 443 free, and this version, on each node.")
-			switch cmp.Or(r.Codes[text], reason.FromErrorText(text).Code) {
+			switch cmp.Or(r.Codes[text], older.FromErrorText(text).Code) {
 			case reason.RouteUnreachable: // checkListeners has that
 				continue
 			case reason.RouteTaken:

@@ -12,7 +12,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/dispatcher"
 	"skein/manager/store"
-	"skein/runtime/reason"
+	"skein/runtime/reason/older"
 )
 
 // endpointIn waits until a table tells a state of an endpoint, and returns the table's version.
@@ -64,7 +64,7 @@ func TestLeavingTaskGetsNoClients(t *testing.T) {
 		p.report(running(tasks[0]))
 		endpointIn(p, "ready", tasks[0])
 		sick := running(tasks[0])
-		sick.Message, sick.Err = reason.MessageLeaving, "unhealthy container"
+		sick.Message, sick.Err = older.MessageLeaving, "unhealthy container"
 		p.report(sick)
 		version := endpointIn(p, "draining", tasks[0])
 		p.ack(id("net"), version)

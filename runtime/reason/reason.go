@@ -75,11 +75,3 @@ func Of(err error) Reason {
 
 // Is reports whether an error has the code.
 func Is(err error, c Code) bool { return Of(err).Code == c }
-
-// Received marks an error from another process with the reason that came with it. Without one, the text has to tell.
-func Received(err error, sent Reason) error {
-	if err != nil && sent.Code == "" {
-		sent = FromErrorText(err.Error())
-	}
-	return sent.Mark(err)
-}

@@ -29,36 +29,3 @@ func TestDecode(t *testing.T) {
 }
 
 // Package diagnose tries the texts of tasks and errors.
-func TestUpdatesOfOlderLeaders(t *testing.T) {
-	const task = "0123456789abcdefghijklmno"
-	for _, c := range []struct {
-		updating bool
-		message  string
-		want     Reason
-	}{
-		{true, "update in progress", Reason{Code: Rolling}},
-		{true, "canary: the new version gets 10% of the requests", Reason{Code: Canary}},
-		{false, "update paused due to failure or early termination of task " + task + ": x", TaskFailed.About(task)},
-		{false, "rollback completed: update rolled back due to `skein service abort`", Reason{Code: CanaryAborted}},
-		{false, "rollback completed: stack rolled back due to failure of deploy shop.2: x", Reason{Code: DeployFailed}},
-		{false, "stack rolled back on request", Reason{Code: StackRollback}},
-		{false, "manually requested rollback", Reason{Code: Requested}},
-		{false, "rollback completed", Reason{}},
-	} {
-		if got := FromUpdateText(c.updating, c.message); got != c.want {
-			t.Errorf("%q: got %+v, want %+v", c.message, got, c.want)
-		}
-	}
-}
-
-func FuzzTexts(f *testing.F) {
-	f.Add("no suitable node (its volume group has x on a and y on b: bring them")
-	f.Add("ulimit nofile")
-	f.Fuzz(func(t *testing.T, text string) {
-		for _, placed := range []bool{true, false} {
-			if r := FromTaskText(placed, "", text); (r.Code == "") != (text == "") || Decode(r.Encode()).Code != r.Code {
-				t.Errorf("%q: got %+v", text, r)
-			}
-		}
-	})
-}

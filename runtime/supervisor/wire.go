@@ -20,6 +20,7 @@ import (
 	"skein/runtime"
 	"skein/runtime/errkind"
 	"skein/runtime/reason"
+	"skein/runtime/reason/older"
 )
 
 // A connection carries one request at a time, {kind, length, payload} frames both ways. Descriptors travel with the frame's first byte.
@@ -103,9 +104,9 @@ func (r *response) err() error {
 		return nil
 	}
 	if k, ok := kinds()[r.Kind]; ok {
-		return reason.Received(errkind.New(k, "%s", r.Error), r.Reason)
+		return older.Received(errkind.New(k, "%s", r.Error), r.Reason)
 	}
-	return reason.Received(errors.New(r.Error), r.Reason)
+	return older.Received(errors.New(r.Error), r.Reason)
 }
 
 // wire is a framed connection. One goroutine reads; writes are serialized.

@@ -30,7 +30,10 @@ type rule struct {
 }
 
 // leaves import nothing of ours and decide nothing: every part but the scheduler may use them.
-var leaves = []string{"skein/runtime/aligned", "skein/runtime/atomicfile", "skein/runtime/backoff", "skein/runtime/errkind", "skein/runtime/reason"}
+var leaves = []string{
+	"skein/runtime/aligned", "skein/runtime/atomicfile", "skein/runtime/backoff", "skein/runtime/errkind", "skein/runtime/reason",
+	"skein/runtime/reason/older",
+}
 
 var rules = []rule{
 	{pkg: "scheduler/...", deny: []string{"ours", "os", "net", "net/...", "io/ioutil"}, allow: []string{"skein/scheduler/...", "net/netip"},
@@ -40,7 +43,7 @@ var rules = []rule{
 	{pkg: "runtime/atomicfile", deny: []string{"ours"}, why: "every part may import it"},
 	{pkg: "runtime/backoff", deny: []string{"ours"}, why: "every part may import it"},
 	{pkg: "runtime/errkind", deny: []string{"ours"}, why: "every part may import it"},
-	{pkg: "runtime/reason", deny: []string{"ours"}, why: "every part may import it"},
+	{pkg: "runtime/reason/...", deny: []string{"ours"}, why: "every part may import it"},
 	{pkg: "overlay/...", deny: []string{"ours"}, allow: []string{"skein/overlay/..."}, why: "one node's networks, no orchestration"},
 	{pkg: "manager/...", deny: []string{"skein/agent/...", "skein/runtime/...", "skein/overlay/...", "skein/cmd/..."}, why: "decides; never touches a kernel"},
 	{pkg: "manager/api", deny: []string{"ours"}, why: "what both sides say to each other depends on neither"},
@@ -52,7 +55,7 @@ var rules = []rule{
 	{pkg: "agent/...", deny: []string{"skein/manager/..."}, allow: []string{"skein/manager/api/..."}, why: "agents and managers meet only through the API"},
 	{pkg: "agent/...", except: []string{"agent/engine/...", "agent/images"}, deny: []string{"skein/runtime/...", "skein/overlay/..."},
 		why: "the container engine and the images of the node compose them; the rest can be simulated"},
-	{pkg: "agent/engine/...", deny: []string{"skein/agent/engine"}, why: "the engine composes its parts; each declares what it needs"},
+	{pkg: "agent/engine/...", deny: []string{"skein/agent/engine"}, why: "the engine composes its parts"},
 	{pkg: "agent/...", deny: []string{"skein/cmd/...", "skein/scheduler/..."}, why: "a node carries out; it is composed above and decides nothing"},
 	{pkg: "cmd/daemon/member", deny: []string{"skein/agent/engine/...", "skein/agent/images", "skein/overlay/...", "skein/runtime/..."},
 		why: "it is given what it needs of the machine, so that it is tested without root"},

@@ -13,6 +13,7 @@ import (
 
 	"skein/runtime/errkind"
 	"skein/runtime/reason"
+	"skein/runtime/reason/older"
 )
 
 const maxFailure = 1 << 20
@@ -36,5 +37,5 @@ func ReadFailure(resp *http.Response) error {
 		kind = errdefs.ErrPermissionDenied
 	}
 	why, _ := url.QueryUnescape(resp.Header.Get(ReasonHeader))
-	return reason.Received(errkind.New(kind, "%s", cmp.Or(f.Message, resp.Status)), reason.Decode(why))
+	return older.Received(errkind.New(kind, "%s", cmp.Or(f.Message, resp.Status)), reason.Decode(why))
 }

@@ -29,7 +29,7 @@ import (
 	"skein/manager/orchestrator"
 	"skein/manager/store"
 	"skein/manager/store/storetest"
-	"skein/runtime/reason"
+	"skein/runtime/reason/older"
 )
 
 // cluster is a leader with four nodes of 4 GiB, in virtual time. The nodes take random times, and a task does what its image is called:
@@ -141,7 +141,7 @@ func nextReport(tx store.ReadTx, t store.TaskRef) *api.TaskReport {
 		if s <= t.State() {
 			return nil
 		}
-		return &api.TaskReport{State: uint32(s), ExitCode: code, Err: err, Reason: reason.FromTaskText(true, "", err).Encode()}
+		return &api.TaskReport{State: uint32(s), ExitCode: code, Err: err, Reason: older.FromTaskText(true, "", err).Encode()}
 	}
 	if !t.Live() {
 		return nil
