@@ -277,8 +277,8 @@ func TestRestartFromDisk(t *testing.T) {
 		t.Errorf("a write after the end: %v", err)
 	}
 	again := h.open(t, "m1", m.dir)
-	if has, err := again.HasState(); !has || err != nil {
-		t.Errorf("HasState %v, %v", has, err)
+	if has, err := raft.HasExistingState(again.logs, again.logs, again.snaps); !has || err != nil {
+		t.Errorf("the log has state: %v, %v", has, err)
 	}
 	if !<-again.LeaderCh() {
 		t.Error("told of a loss")

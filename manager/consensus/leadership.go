@@ -149,16 +149,6 @@ func (n *Node) termBarrier() error {
 	}
 }
 
-// Barrier returns when everything committed before the call is applied here. Leader only.
-func (n *Node) Barrier(ctx context.Context) error {
-	return n.mapError("wait for the log", wait(ctx, n.raft.Barrier(timeLeft(ctx))))
-}
-
-// VerifyLeader asks a majority whether this node still leads.
-func (n *Node) VerifyLeader(ctx context.Context) error {
-	return n.mapError("verify the leadership", wait(ctx, n.raft.VerifyLeader()))
-}
-
 // Linearizable returns when the store shows every write acknowledged before the call: it proves the leadership with a majority and
 // waits until what was committed is applied. Leader only.
 //
@@ -222,17 +212,4 @@ func (n *Node) awaitTerm(ctx context.Context, doing string) error {
 			return errkind.Unavailable("%s: this manager is stopping", doing)
 		}
 	}
-}
-
-// ReadIndex is Linearizable, and tells the version the store has reached at least.
-func (n *Node) ReadIndex(ctx context.Context) (uint64, error) {
-	if err := n.Linearizable(ctx); err != nil {
-		return 0, err
-	}
-	return n.cfg.Store.Version(), nil
-}
-
-// WaitApplied returns when this manager, leader or not, has applied the store version: a follower shows a write it forwarded.
-func (n *Node) WaitApplied(ctx context.Context, version uint64) error {
-	return n.progress.waitVersion(ctx, version)
 }

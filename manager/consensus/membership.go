@@ -19,15 +19,6 @@ type Peer struct {
 	Voter bool
 }
 
-// HasState reports whether the log belongs to a group already.
-func (n *Node) HasState() (bool, error) {
-	has, err := raft.HasExistingState(n.logs, n.logs, n.snaps)
-	if err != nil {
-		return false, fmt.Errorf("read raft log in %s: %w", n.cfg.Dir, err)
-	}
-	return has, nil
-}
-
 // Bootstrap makes a new group with this node as its only member.
 func (n *Node) Bootstrap() error {
 	f := n.raft.BootstrapCluster(raft.Configuration{Servers: []raft.Server{
@@ -161,7 +152,7 @@ func (n *Node) Peers() ([]Peer, error) {
 	return out, nil
 }
 
-// IsLeader reports whether this node believes to lead. Only VerifyLeader and Linearizable make sure.
+// IsLeader reports whether this node believes to lead. Only Linearizable makes sure.
 func (n *Node) IsLeader() bool { return n.raft.State() == raft.Leader }
 
 // Term is the newest term this node knows: on the leader, its own.

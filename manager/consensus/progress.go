@@ -11,7 +11,6 @@ import (
 type progress struct {
 	mu      sync.Mutex
 	pending []uint64 // indexes of our entries, ascending
-	applied uint64   // newest entry or snapshot the store holds
 	changed chan struct{}
 }
 
@@ -38,7 +37,6 @@ func (p *progress) truncated(lo, hi uint64) {
 func (p *progress) reached(index uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.applied = max(p.applied, index)
 	n := 0
 	for n < len(p.pending) && p.pending[n] <= index {
 		n++
@@ -54,17 +52,9 @@ func (p *progress) signal() {
 
 // wait returns when none of our entries up to index is pending.
 func (p *progress) wait(ctx context.Context, index uint64) error {
-	return p.until(ctx, func() bool { return len(p.pending) == 0 || p.pending[0] > index })
-}
-
-func (p *progress) waitVersion(ctx context.Context, version uint64) error {
-	return p.until(ctx, func() bool { return p.applied >= version })
-}
-
-func (p *progress) until(ctx context.Context, done func() bool) error {
 	for {
 		p.mu.Lock()
-		ok, changed := done(), p.changed
+		ok, changed := len(p.pending) == 0 || p.pending[0] > index, p.changed
 		p.mu.Unlock()
 		if ok {
 			return nil

@@ -25,8 +25,6 @@ const (
 	onNode    = "node"
 	onNetwork = "network"
 	onCluster = "cluster"
-	onSecret  = "secret"
-	onConfig  = "config"
 )
 
 // option is one label that means something to Skein. docs/labels.md documents them.

@@ -30,12 +30,6 @@ const (
 	optionComment = "skein.comment"
 )
 
-// Revision is what a service's spec was from a time on.
-type Revision = endpoint.Revision
-
-// RevisionChange is one field of a spec that changed. Old or New is empty where there was, or is, none.
-type RevisionChange = jsondiff.Change
-
 // author names who makes a request.
 func author(ctx context.Context) string {
 	c, _ := authz.CallerFrom(ctx)
@@ -117,8 +111,8 @@ func noRevision(svc *store.Service, n uint64) error {
 	return errkind.NotFound("service %s has no revision %d: the newest is %d, and the oldest ones go when the history of the service gets too large", svc.Name, n, svc.Revision)
 }
 
-func revisionObject(rev, before *api.Revision, showCredentials bool) Revision {
-	out := Revision{Number: rev.Number, CreatedAt: time.Unix(0, rev.Created).UTC(), Author: rev.Author, Note: rev.Note}
+func revisionObject(rev, before *api.Revision, showCredentials bool) endpoint.Revision {
+	out := endpoint.Revision{Number: rev.Number, CreatedAt: time.Unix(0, rev.Created).UTC(), Author: rev.Author, Note: rev.Note}
 	var spec, old swarm.ServiceSpec
 	_ = json.Unmarshal(rev.SpecJson, &spec) // the store has decoded it before
 	if before != nil {

@@ -10,8 +10,9 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
+	"skein/manager/api/endpoint"
+	"skein/manager/api/jsondiff"
 	"skein/manager/auth/authz"
-	"skein/manager/control"
 	"skein/manager/store"
 )
 
@@ -24,12 +25,12 @@ func (f *fixture) raiseLevel() {
 	f.put(&api.Change{Kind: &api.Change_PutCluster{PutCluster: next}})
 }
 
-func (f *fixture) revisions(r *api.RevisionsRequest) (out []control.Revision) {
+func (f *fixture) revisions(r *api.RevisionsRequest) (out []endpoint.Revision) {
 	f.t.Helper()
 	list, err := f.srv.ListRevisions(f.t.Context(), r)
 	f.ok(err)
 	for _, b := range list.Json {
-		var one control.Revision
+		var one endpoint.Revision
 		f.ok(json.Unmarshal(b, &one))
 		out = append(out, one)
 	}
@@ -60,7 +61,7 @@ func TestRevisions(t *testing.T) {
 	if got[3].Changes != nil || got[3].Comment != "begin" || got[2].Comment != "" {
 		t.Errorf("the first revision has changes, or a comment is repeated: %+v", got)
 	}
-	want := control.RevisionChange{Path: "TaskTemplate.ContainerSpec.Image", Old: "web:1", New: "web:2"}
+	want := jsondiff.Change{Path: "TaskTemplate.ContainerSpec.Image", Old: "web:1", New: "web:2"}
 	if len(got[2].Changes) != 1 || got[2].Changes[0] != want {
 		t.Errorf("changes %+v, want %+v alone", got[2].Changes, want)
 	}

@@ -11,8 +11,7 @@ const maxItems = 500
 
 // writer gathers what a pass decides into bounded transactions. What belongs together is added before cut is called.
 type writer struct {
-	service  string
-	expect   *api.Expect // of the service as it was seen; nil when it is gone
+	expect   *api.Expect // of the service as it was seen
 	revision uint64      // of the tasks to create
 	create   []*api.TaskCreate_Item
 	later    bool // their nodes are known, but not whether those have what they need: placement decides
@@ -54,17 +53,11 @@ func (w *writer) add(cs []*api.Change) {
 	if len(cs) == 0 {
 		return
 	}
-	id := w.service
-	if w.expect != nil {
-		id = w.expect.Id
-	}
-	w.changes = append(w.changes, loop.Change{Txn: w.txn(cs), Key: store.Key{Kind: store.KindService, ID: id}})
+	w.changes = append(w.changes, loop.Change{Txn: w.txn(cs), Key: store.Key{Kind: store.KindService, ID: w.expect.Id}})
 }
 
 func (w *writer) txn(cs []*api.Change) *api.Txn {
-	if w.expect != nil {
-		cs = append([]*api.Change{{Kind: &api.Change_Expect{Expect: w.expect}}}, cs...)
-	}
+	cs = append([]*api.Change{{Kind: &api.Change_Expect{Expect: w.expect}}}, cs...)
 	return &api.Txn{Changes: cs}
 }
 

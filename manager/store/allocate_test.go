@@ -258,13 +258,13 @@ func TestTaskRules(t *testing.T) {
 	c.do(report(id, "n1", api.TaskShutdown), deleteTasks(id, "never-was"))
 	var gen uint32
 	c.do(putService("s2", spec("app")))
-	c.View(func(tx store.ReadTx) { gen = store.NextGeneration(tx, "s2", 1, "") })
+	c.View(func(tx store.ReadTx) { gen = nextGeneration(tx, "s2", 1, "") })
 	if uint64(gen) != c.Version() {
 		t.Errorf("generation %d of an empty slot at version %d", gen, c.Version())
 	}
 	c.do(createTask("s2", 1, 1, "", gen))
 	c.View(func(tx store.ReadTx) {
-		if next := store.NextGeneration(tx, "s2", 1, ""); next != gen+1 {
+		if next := nextGeneration(tx, "s2", 1, ""); next != gen+1 {
 			t.Errorf("next generation %d after %d", next, gen)
 		}
 	})

@@ -246,7 +246,7 @@ func (m *model) agree(s *store.Store) (err error) {
 			}
 			check("by the beginning of its id", told(*got), told(*t))
 			ref, ok := tx.TaskRef(t.ID)
-			if !ok || ref.ID() != t.ID || ref.State() != t.State || ref.NodeID() != t.NodeID || ref.StartAfter() != t.StartAfter || ref.HasStatus() != (t.Status != nil) {
+			if !ok || ref.ID() != t.ID || ref.State() != t.State || ref.NodeID() != t.NodeID || ref.StartAfter() != t.StartAfter || (ref.Status() != nil) != (t.Status != nil) {
 				err = errors.Join(err, fmt.Errorf("reference to task %s differs", t.ID))
 			}
 		}

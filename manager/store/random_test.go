@@ -126,7 +126,7 @@ func (g *generator) change() *api.Change {
 		}
 		gen := uint32(g.IntN(5))
 		if g.IntN(2) == 0 {
-			g.View(func(tx store.ReadTx) { gen = store.NextGeneration(tx, svc, slot, node) })
+			g.View(func(tx store.ReadTx) { gen = nextGeneration(tx, svc, slot, node) })
 		}
 		c := createTask(svc, rev, slot, node, gen)
 		if g.IntN(3) == 0 {
@@ -371,4 +371,14 @@ func FuzzApply(f *testing.F) {
 			t.Fatal("snapshot and restore gives another state")
 		}
 	})
+}
+
+// nextGeneration is the generation for a new task of a slot: above the newest, and a number no task that was deleted can have had, so
+// that ids of tasks are never used twice.
+func nextGeneration(tx store.ReadTx, serviceID string, slot uint64, nodeID string) uint32 {
+	g := max(1, uint32(tx.Version()))
+	if t, ok := tx.NewestTask(serviceID, slot, nodeID); ok {
+		g = max(g, t.Generation()+1)
+	}
+	return g
 }

@@ -79,16 +79,6 @@ func (v *Service) withRevisions(keep func(uint64) bool) *Service {
 	return out
 }
 
-// NextGeneration is the generation for a new task of a slot: above the newest, and a number no task that was deleted can have had, so
-// that ids of tasks are never used twice.
-func NextGeneration(tx ReadTx, serviceID string, slot uint64, nodeID string) uint32 {
-	g := max(1, uint32(tx.Version()))
-	if t, ok := tx.NewestTask(serviceID, slot, nodeID); ok {
-		g = max(g, t.Generation()+1)
-	}
-	return g
-}
-
 // serviceRequest is what a spec asks of the allocator.
 func serviceRequest(rec *api.ServiceRecord, spec *swarm.ServiceSpec) allocator.ServiceRequest {
 	req := allocator.ServiceRequest{ID: rec.Id, Name: rec.Name, Networks: networkTargets(spec), VIP: true, Avoid: rec.Avoid}

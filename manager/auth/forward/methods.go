@@ -121,9 +121,3 @@ func methods() map[string]method {
 		api.Images_FindBaseImage_FullMethodName:   read[api.ImageNameReply](),
 	}
 }
-
-// Forwards reports whether a method is answered by the leader only.
-func Forwards(fullMethod string) bool {
-	_, ok := methods()[fullMethod]
-	return ok
-}

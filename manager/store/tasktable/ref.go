@@ -19,9 +19,6 @@ type Ref struct {
 // Ref returns a reference to the task of a row, which must not be 0.
 func (t *Table) Ref(id Row) Ref { return Ref{t, id, t.row(id)} }
 
-// Valid reports whether there is a task: the zero Ref stands for none.
-func (r Ref) Valid() bool { return r.t != nil }
-
 // ID is the task's id; it is made anew by each call.
 func (r Ref) ID() string { return r.r.id().String() }
 
@@ -66,14 +63,6 @@ func (r Ref) Live() bool { return r.r.live() }
 
 // StartAfter is as Task's.
 func (r Ref) StartAfter() int64 { return readSide(r.t.sideOf(r.id)).startAfter }
-
-// HasStatus reports whether anything was said of the task.
-func (r Ref) HasStatus() bool { return readSide(r.t.sideOf(r.id)).flags&sideStatus != 0 }
-
-// Attached reports whether the task has, or had before it ended, an address on any network, or a gateway.
-func (r Ref) Attached() bool {
-	return readSide(r.t.sideOf(r.id)).flags&(sideAddresses|sideGateway) != 0
-}
 
 // Status is the last report on the task, nil if there is none.
 func (r Ref) Status() *api.TaskReport {
