@@ -10,10 +10,6 @@ import (
 	"skein/runtime/reason"
 )
 
-func errNoCaller() error {
-	return errkind.Unauthenticated("request without a caller")
-}
-
 // standing is what the store knows of a node.
 type standing struct {
 	role    string // empty: no record of it

@@ -15,6 +15,7 @@ import (
 	"skein/manager/dispatcher"
 	"skein/manager/loop"
 	"skein/manager/orchestrator"
+	"skein/runtime/errkind"
 )
 
 // lead runs a term whenever this manager is elected, until ctx is done.
@@ -84,7 +85,7 @@ func (m *Manager) term(ctx context.Context, node *consensus.Node) (stop func()) 
 func identify(ctx context.Context) (string, error) {
 	c, ok := authz.CallerFrom(ctx)
 	if !ok || c.NodeID == "" {
-		return "", errNoCaller()
+		return "", errkind.Unauthenticated("request without a caller")
 	}
 	return c.NodeID, nil
 }

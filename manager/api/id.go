@@ -16,7 +16,7 @@ func NewID() string {
 	if _, err := rand.Read(b[:]); err != nil {
 		panic(err) // the kernel's random source does not fail (getrandom(2))
 	}
-	return idFrom(b[:])
+	return idOf(b[:]).String()
 }
 
 // TaskID derives a task's ID from its service, slot (replicated) or node (global) and generation, so that it need not be stored.
@@ -55,8 +55,6 @@ func idOf(b []byte) ID {
 	id.Top = uint8(q0 % 36)
 	return id
 }
-
-func idFrom(b []byte) string { return idOf(b).String() }
 
 // ParseID reads an ID's text.
 func ParseID(s string) (ID, bool) {

@@ -58,7 +58,7 @@ func NodeIDFor(clusterID string, publicKeyDER []byte) string {
 	h := sha256.New()
 	h.Write([]byte("skein node id\x00" + clusterID + "\x00"))
 	h.Write(publicKeyDER)
-	return idFrom(h.Sum(nil)[:17])
+	return idOf(h.Sum(nil)[:17]).String()
 }
 
 // ValidID reports whether s has the form of an object ID.

@@ -37,8 +37,8 @@ const (
 // DefaultClusterSpec is the spec of a cluster that was given none: docker's defaults.
 func DefaultClusterSpec() swarm.Spec {
 	s := swarm.Spec{
-		Orchestration: swarm.OrchestrationConfig{TaskHistoryRetentionLimit: ptr(int64(5))},
-		Raft:          swarm.RaftConfig{SnapshotInterval: 10000, KeepOldSnapshots: ptr(uint64(0)), LogEntriesForSlowFollowers: 500, ElectionTick: 10, HeartbeatTick: 1},
+		Orchestration: swarm.OrchestrationConfig{TaskHistoryRetentionLimit: new(int64(5))},
+		Raft:          swarm.RaftConfig{SnapshotInterval: 10000, KeepOldSnapshots: new(uint64(0)), LogEntriesForSlowFollowers: 500, ElectionTick: 10, HeartbeatTick: 1},
 		Dispatcher:    swarm.DispatcherConfig{HeartbeatPeriod: 5 * time.Second},
 		CAConfig:      swarm.CAConfig{NodeCertExpiry: 90 * 24 * time.Hour},
 	}
@@ -268,7 +268,7 @@ func (s *Server) GetUnlockKey(ctx context.Context, _ *api.Empty) (*api.UnlockKey
 }
 
 func updatedCluster(old *store.Cluster, want swarm.Spec, r *api.UpdateRequest) (*api.ClusterRecord, error) {
-	b, err := encode(want)
+	b, err := json.Marshal(want)
 	if err != nil {
 		return nil, err
 	}

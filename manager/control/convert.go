@@ -38,7 +38,7 @@ func serviceObject(tx store.ReadTx, svc *store.Service) swarm.Service {
 	o := swarm.Service{ID: svc.Id, Meta: meta(svc.Meta), Spec: labelled(*svc.Spec)}
 	o.Spec.Mode = adjusted.Mode(tx, svc)
 	if svc.Previous != nil {
-		o.PreviousSpec = ptr(labelled(*svc.Previous))
+		o.PreviousSpec = new(labelled(*svc.Previous))
 	}
 	if es := svc.Spec.EndpointSpec; es != nil {
 		o.Endpoint.Spec = *es

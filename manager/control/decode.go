@@ -34,11 +34,8 @@ func decodeUpTo(what string, data []byte, limit int, into any) error {
 	return nil
 }
 
-// encode writes canonical JSON: what the store keeps and clients get.
-func encode(v any) ([]byte, error) { return json.Marshal(v) }
-
 func object(v any) (*api.Object, error) {
-	b, err := encode(v)
+	b, err := json.Marshal(v)
 	if err != nil {
 		return nil, err
 	}

@@ -26,7 +26,7 @@ func insertDefaults(spec *swarm.ServiceSpec) error {
 	}
 	if c := full.TaskTemplate.ContainerSpec; c != nil {
 		if c.StopGracePeriod == nil {
-			c.StopGracePeriod = ptr(defaultGrace)
+			c.StopGracePeriod = new(defaultGrace)
 		}
 		if c.DNSConfig == nil {
 			c.DNSConfig = &swarm.DNSConfig{}
@@ -37,10 +37,10 @@ func insertDefaults(spec *swarm.ServiceSpec) error {
 		t.RestartPolicy = &swarm.RestartPolicy{Condition: swarm.RestartPolicyConditionAny}
 	}
 	if t.RestartPolicy.Delay == nil {
-		t.RestartPolicy.Delay = ptr(defaultRestartDelay)
+		t.RestartPolicy.Delay = new(defaultRestartDelay)
 	}
 	if t.RestartPolicy.MaxAttempts == nil {
-		t.RestartPolicy.MaxAttempts = ptr(uint64(0))
+		t.RestartPolicy.MaxAttempts = new(uint64(0))
 	}
 	if t.Resources == nil {
 		t.Resources = &swarm.ResourceRequirements{Limits: &swarm.Limit{}, Reservations: &swarm.Resources{}}
@@ -65,5 +65,3 @@ func insertDefaults(spec *swarm.ServiceSpec) error {
 	*spec = full
 	return nil
 }
-
-func ptr[T any](v T) *T { return &v }

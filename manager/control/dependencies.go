@@ -97,7 +97,7 @@ func (s *Server) CreateDependency(ctx context.Context, r *api.DependencyRequest)
 	}
 	rec := &api.DependencyRecord{Id: api.NewID(), Kind: r.Kind, Name: spec.Name, Data: spec.Data}
 	spec.Data = nil
-	if rec.SpecJson, err = encode(spec); err != nil {
+	if rec.SpecJson, err = json.Marshal(spec); err != nil {
 		return nil, err
 	}
 	err = s.write(ctx, func(tx store.WriteTx) error {
@@ -138,7 +138,7 @@ func (s *Server) UpdateDependency(ctx context.Context, r *api.DependencyRequest)
 		}
 		have.Labels = spec.Labels
 		rec := proto.Clone(old).(*api.DependencyRecord)
-		if rec.SpecJson, err = encode(have); err != nil {
+		if rec.SpecJson, err = json.Marshal(have); err != nil {
 			return err
 		}
 		tx.Add(api.Expecting(r.Kind, old.Id, r.Version))
@@ -242,14 +242,14 @@ func dependencyJSON(d *store.Dependency) ([]byte, error) {
 		if err := json.Unmarshal(d.SpecJson, &o.Spec); err != nil {
 			return nil, errkind.DataLoss("secret %s: its spec is not JSON: %v", d.Name, err)
 		}
-		return encode(o)
+		return json.Marshal(o)
 	}
 	o := swarm.Config{ID: d.Id, Meta: meta(d.Meta)}
 	if err := json.Unmarshal(d.SpecJson, &o.Spec); err != nil {
 		return nil, errkind.DataLoss("config %s: its spec is not JSON: %v", d.Name, err)
 	}
 	o.Spec.Data = d.Data
-	return encode(o)
+	return json.Marshal(o)
 }
 
 // validateDependencies checks what a container spec says of secrets and configs; whether they exist is Apply's business.

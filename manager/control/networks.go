@@ -2,6 +2,7 @@ package control
 
 import (
 	"context"
+	"encoding/json"
 	"regexp"
 	"strconv"
 
@@ -35,7 +36,7 @@ func (s *Server) CreateNetwork(ctx context.Context, r *api.CreateRequest) (*api.
 		return nil, err
 	}
 	rec.Id = api.NewID()
-	if rec.SpecJson, err = encode(req); err != nil {
+	if rec.SpecJson, err = json.Marshal(req); err != nil {
 		return nil, err
 	}
 	facts := s.facts(ctx, true)

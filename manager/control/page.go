@@ -35,7 +35,7 @@ func (p *page) full() bool {
 }
 
 func (p *page) add(place string, v any) error {
-	b, err := encode(v)
+	b, err := json.Marshal(v)
 	if err != nil {
 		return err
 	}

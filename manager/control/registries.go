@@ -116,7 +116,7 @@ func (s *Server) credential(ctx context.Context, rec *store.Registry) ([]byte, e
 	if err != nil {
 		return nil, err
 	}
-	return encode(auth)
+	return json.Marshal(auth)
 }
 
 // needsRegistry reports whether a node has a task that lives and whose image is from the registry.

@@ -3,6 +3,7 @@ package control
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"slices"
 
 	"github.com/containerd/errdefs"
@@ -65,7 +66,7 @@ func (s *Server) CreateService(ctx context.Context, r *api.CreateRequest) (*api.
 		notices, _ := volumes.Open(tx, nil).CheckWriters(spec, nil) // only an update is refused
 		warnings = append(append(warnings, idle...), notices...)
 		rec.Name, rec.ForceUpdate = spec.Name, spec.TaskTemplate.ForceUpdate
-		if rec.SpecJson, err = encode(spec); err != nil {
+		if rec.SpecJson, err = json.Marshal(spec); err != nil {
 			return err
 		}
 		if ofRoutes, err = check.Routes(tx, rec, nil, facts); err != nil {
@@ -231,7 +232,7 @@ func (s *Server) updated(tx store.ReadTx, old *store.Service, spec *swarm.Servic
 	if err := versions.Resolve(tx, spec, old.Spec); err != nil {
 		return nil, err
 	}
-	b, err := encode(spec)
+	b, err := json.Marshal(spec)
 	if err != nil {
 		return nil, err
 	}

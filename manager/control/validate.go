@@ -80,7 +80,7 @@ func validateMode(root at, spec *swarm.ServiceSpec) error {
 	}
 	if r := m.Replicated; r != nil {
 		if r.Replicas == nil {
-			r.Replicas = ptr(uint64(1))
+			r.Replicas = new(uint64(1))
 		}
 		if *r.Replicas > maxReplicas {
 			return a.field("Replicated.Replicas").bad(*r.Replicas, "more than the limit: want 0 to %d", maxReplicas)
@@ -102,13 +102,13 @@ func validateJob(root at, spec *swarm.ServiceSpec) error {
 	}
 	a := root.field("Mode.ReplicatedJob")
 	if j.MaxConcurrent == nil {
-		j.MaxConcurrent = ptr(uint64(1))
+		j.MaxConcurrent = new(uint64(1))
 	}
 	if n := *j.MaxConcurrent; n == 0 || n > maxReplicas {
 		return a.field("MaxConcurrent").bad(n, "want 1 to %d", maxReplicas)
 	}
 	if j.TotalCompletions == nil {
-		j.TotalCompletions = ptr(*j.MaxConcurrent)
+		j.TotalCompletions = new(*j.MaxConcurrent)
 	}
 	if n := *j.TotalCompletions; n > maxReplicas {
 		return a.field("TotalCompletions").bad(n, "more than the limit: want 0 to %d", maxReplicas)

@@ -66,10 +66,3 @@ func (s *spread) setIngress(id string, rec *store.Network) {
 		mesh.changed.any, mesh.changed.network = true, true
 	}
 }
-
-// markAttachments has the containers of a node looked at that are no tasks.
-func (d *Dispatcher) markAttachments(tx store.ReadTx, node string, x *dirty) {
-	for _, a := range tx.AttachmentsOfNode(node) {
-		x.mark(store.KindAttachment, a.Id)
-	}
-}

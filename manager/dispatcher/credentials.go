@@ -28,10 +28,6 @@ type credentials struct {
 	again   *time.Timer          // the next look at those
 }
 
-func newCredentials() *credentials {
-	return &credentials{asked: map[string]time.Time{}}
-}
-
 func (c *credentials) stop() {
 	if c.again != nil {
 		c.again.Stop()

@@ -13,7 +13,6 @@ package dispatcher
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"sync"
 	"time"
@@ -150,7 +149,7 @@ func New(cfg Config) *Dispatcher {
 		cfg: cfg, writer: newWriter(cfg.Store, cfg.Log), soft: newSoftStates(),
 		calls: make(chan func(), callsBound), done: make(chan struct{}), probes: make(chan struct{}, maxProbes), netChecks: make(chan struct{}, netCheckCalls),
 		nodes: map[string]*node{}, tasks: map[string]*taskEntry{}, attached: map[string]*attachedEntry{}, spread: newSpread(), templates: map[templateKey]*template{}, caution: cautionOf(nil),
-		creds: newCredentials(), ends: orchestrator.NewEndRules(),
+		creds: &credentials{asked: map[string]time.Time{}}, ends: orchestrator.NewEndRules(),
 	}
 }
 
@@ -255,6 +254,3 @@ func (d *Dispatcher) Hint(nodeID string) {
 
 // SoftState returns the newest report of a task that is not worth a log entry; nil when the store knows as much.
 func (d *Dispatcher) SoftState(taskID string) *api.TaskReport { return d.soft.get(taskID) }
-
-// isTermEnd reports whether a session ended because its manager is not the leader.
-func isTermEnd(err error) bool { return errors.Is(err, errTermEnded) }

@@ -1,6 +1,7 @@
 package dispatcher
 
 import (
+	"errors"
 	"strconv"
 	"sync/atomic"
 	"time"
@@ -57,7 +58,7 @@ func (f *Front) Session(stream sessionStream) error {
 	var err error
 	if d := f.current.Load(); d != nil {
 		err = d.Session(stream)
-		if !isTermEnd(err) {
+		if !errors.Is(err, errTermEnded) {
 			return api.ToGRPC(err)
 		}
 	} else {

@@ -221,7 +221,9 @@ func (d *Dispatcher) markTasks(tx store.ReadTx, node string, x *dirty) {
 	for _, t := range tx.TasksByNode(node) {
 		x.mark(store.KindTask, t.ID)
 	}
-	d.markAttachments(tx, node, x)
+	for _, a := range tx.AttachmentsOfNode(node) {
+		x.mark(store.KindAttachment, a.Id)
+	}
 }
 
 // tellsMore reports whether an agent has to hear of a change of its node's record.
@@ -239,7 +241,7 @@ func (d *Dispatcher) refreshTask(tx store.ReadTx, id string) {
 	var former *template
 	if e != nil {
 		before, former = e.tables(), e.template
-		d.need(e, -1)
+		d.needNets(e.node, e.nets, -1)
 	}
 	now, ok := d.entryOf(tx, t)
 	switch {
@@ -263,7 +265,7 @@ func (d *Dispatcher) refreshTask(tx store.ReadTx, id string) {
 	}
 	var tables []string
 	if e != nil {
-		d.need(e, +1)
+		d.needNets(e.node, e.nets, +1)
 		d.use(e.template, +1)
 		d.touch(e, id)
 		tables = e.tables()
@@ -327,9 +329,7 @@ func (e *taskEntry) tables() []string {
 	return e.nets
 }
 
-// need counts the tables that a node needs for a task.
-func (d *Dispatcher) need(e *taskEntry, by int) { d.needNets(e.node, e.nets, by) }
-
+// needNets counts the tables that a node needs for a container.
 func (d *Dispatcher) needNets(n *node, nets []string, by int) {
 	for _, id := range nets {
 		n.nets[id] += by

@@ -124,7 +124,9 @@ func readSnapshot(r io.Reader, highest uint32) (*state, error) {
 	if err := snapshot.Read(r, l.load); err != nil {
 		return nil, err
 	}
-	return l.finish()
+	l.s.commit()
+	l.s.dirty = nil
+	return l.s, nil
 }
 
 // loader builds a state from chunks.
@@ -208,10 +210,4 @@ func (s *state) restoreGrant(t TaskRef) error {
 		id = t.ID()
 	}
 	return s.alloc.RestoreTask(id, t.NodeID(), &s.grant)
-}
-
-func (l *loader) finish() (*state, error) {
-	l.s.commit()
-	l.s.dirty = nil
-	return l.s, nil
 }

@@ -92,7 +92,7 @@ func (s *Server) IssueCertificate(ctx context.Context, r *api.IssueRequest) (*ap
 	if err := s.register(ctx, rec, g); err != nil {
 		return nil, err
 	}
-	reply, err := s.issue(ctx, csr, rec.Id, g.role)
+	reply, err := s.issue(ctx, csr, rec.Id, g.role, 0)
 	if err != nil {
 		return nil, err
 	}
@@ -120,7 +120,7 @@ func (s *Server) RenewCertificate(ctx context.Context, r *api.IssueRequest) (*ap
 	if node == nil {
 		return nil, errkind.Denied("renew certificate: node %s was removed from the cluster: it must join again", caller.NodeID)
 	}
-	return s.issue(ctx, csr, node.Id, node.Role)
+	return s.issue(ctx, csr, node.Id, node.Role, 0)
 }
 
 // Reissue gives a manager a certificate on the word of its own store, which may be old: its certificate has expired, so it cannot ask the
@@ -135,7 +135,7 @@ func (s *Server) Reissue(ctx context.Context, csrPEM []byte, nodeID string, sinc
 	if s.node(nodeID) == nil {
 		return nil, errkind.Precondition("its own state does not have node %s", nodeID)
 	}
-	return s.issueSince(ctx, csr, nodeID, api.RoleManager, max(0, s.now().Sub(since)-backDate))
+	return s.issue(ctx, csr, nodeID, api.RoleManager, max(0, s.now().Sub(since)-backDate))
 }
 
 func (s *Server) node(id string) (n *store.Node) {
@@ -144,12 +144,8 @@ func (s *Server) node(id string) (n *store.Node) {
 }
 
 // issue signs with the authority that the cluster has by now.
-func (s *Server) issue(ctx context.Context, csr *x509.CertificateRequest, nodeID, role string) (*api.IssueReply, error) {
-	return s.issueSince(ctx, csr, nodeID, role, 0)
-}
-
-// issueSince makes the certificate begin earlier by a time, unless an external authority decides that.
-func (s *Server) issueSince(ctx context.Context, csr *x509.CertificateRequest, nodeID, role string, earlier time.Duration) (*api.IssueReply, error) {
+// It makes the certificate begin earlier by a time, unless an external authority decides that.
+func (s *Server) issue(ctx context.Context, csr *x509.CertificateRequest, nodeID, role string, earlier time.Duration) (*api.IssueReply, error) {
 	c, err := s.cluster()
 	if err != nil {
 		return nil, err

@@ -83,8 +83,6 @@ func dropUnused[V any](x *names[V], unused func(*V) bool) {
 	x.empty = x.empty[:0]
 }
 
-func (l *taskLists) service(id string) uint32 { return numberOf(&l.services, id) }
-
 func (l *taskLists) node(id string) uint32 {
 	if id == "" {
 		return 0

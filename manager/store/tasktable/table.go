@@ -130,7 +130,7 @@ func (t *Table) mut(id Row) *taskRow {
 
 // create stores a new task, whose node, if it has one, is set afterwards with place.
 func (t *Table) create(r taskRow, service string, node uint32) Row {
-	r.service = t.lists.service(service)
+	r.service = numberOf(&t.lists.services, service)
 	id := t.freeRow()
 	p := t.page(uint32(id-1) / pageRows)
 	r.older, r.onNode, r.node = 0, 0, node
@@ -322,11 +322,7 @@ func (t *Table) tidy(n uint32) {
 
 // each calls f for every row, in no useful order.
 func (t *Table) each(f func(id Row, p *taskPage, r *taskRow)) {
-	eachRow(t.pages, f)
-}
-
-func eachRow(pages []*taskPage, f func(id Row, p *taskPage, r *taskRow)) {
-	for n, p := range pages {
+	for n, p := range t.pages {
 		if p == nil {
 			continue
 		}
