@@ -92,8 +92,7 @@ func (s *Server) attachEach(ctx context.Context, wishes []*api.AttachmentWish) e
 
 // ListNodeNetworks shows the networks that concern a node: attachable ones, and those that something on it is on. Others are no worker's business.
 func (s *Server) ListNodeNetworks(ctx context.Context, r *api.NodeNetworksRequest) (*api.Objects, error) {
-	p := newPage(r.After, r.PageBytes)
-	err := s.read(ctx, func(tx store.ReadTx) error {
+	return s.list(ctx, r.PageBytes, func(tx store.ReadTx, p *page) error {
 		if r.Ref != "" {
 			n, err := tx.FindNetwork(r.Ref)
 			if err != nil {
@@ -115,10 +114,6 @@ func (s *Server) ListNodeNetworks(ctx context.Context, r *api.NodeNetworksReques
 		}
 		return nil
 	})
-	if err != nil {
-		return nil, err
-	}
-	return p.out, nil
 }
 
 // networksOf are the ids of the networks that something on a node is on.

@@ -132,22 +132,13 @@ func validateRaft(a at, want swarm.RaftConfig) error {
 
 // GetCluster shows the cluster with its join tokens.
 func (s *Server) GetCluster(ctx context.Context, _ *api.GetRequest) (*api.Object, error) {
-	var c *store.Cluster
-	err := s.read(ctx, func(tx store.ReadTx) error {
-		c = tx.Cluster()
-		return nil
+	return s.get(ctx, func(tx store.ReadTx) (any, error) {
+		c := tx.Cluster()
+		if c == nil {
+			return nil, errkind.Unavailable("the cluster's state is not there yet; try again")
+		}
+		return clusterObject(c)
 	})
-	if err == nil && c == nil {
-		err = errkind.Unavailable("the cluster's state is not there yet; try again")
-	}
-	if err != nil {
-		return nil, err
-	}
-	out, err := clusterObject(c)
-	if err != nil {
-		return nil, err
-	}
-	return object(out)
 }
 
 func clusterObject(c *store.Cluster) (*swarm.Swarm, error) {

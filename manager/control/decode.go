@@ -34,14 +34,6 @@ func decodeUpTo(what string, data []byte, limit int, into any) error {
 	return nil
 }
 
-func object(v any) (*api.Object, error) {
-	b, err := json.Marshal(v)
-	if err != nil {
-		return nil, err
-	}
-	return &api.Object{Json: b}, nil
-}
-
 // registryAuth reads the header that clients give credentials for an image's registry in; nil without one, "{}" for none. An error does not
 // repeat what is in it.
 func registryAuth(encoded string) ([]byte, error) {

@@ -188,16 +188,13 @@ func (s *Server) GetDependency(ctx context.Context, r *api.DependencyRequest) (*
 	if err := checkKind(r.Kind); err != nil {
 		return nil, err
 	}
-	var d *store.Dependency
-	err := s.read(ctx, func(tx store.ReadTx) (err error) {
-		d, err = tx.FindDependency(r.Kind, r.Ref)
-		return err
+	return s.get(ctx, func(tx store.ReadTx) (any, error) {
+		d, err := tx.FindDependency(r.Kind, r.Ref)
+		if err != nil {
+			return nil, err
+		}
+		return dependencyObject(d)
 	})
-	if err != nil {
-		return nil, err
-	}
-	b, err := dependencyJSON(d)
-	return &api.Object{Json: b}, err
 }
 
 // ListDependencies shows the secrets or the configs that match all filters.
@@ -209,8 +206,7 @@ func (s *Server) ListDependencies(ctx context.Context, r *api.DependencyListRequ
 	if err != nil {
 		return nil, err
 	}
-	p := newPage(r.After, r.PageBytes)
-	err = s.read(ctx, func(tx store.ReadTx) error {
+	return s.list(ctx, r.PageBytes, func(tx store.ReadTx, p *page) error {
 		for _, d := range behind(tx.Dependencies(r.Kind), r.After, func(d *store.Dependency) string { return d.Id }) {
 			var spec dependencySpec
 			if err := json.Unmarshal(d.SpecJson, &spec); err != nil {
@@ -222,34 +218,32 @@ func (s *Server) ListDependencies(ctx context.Context, r *api.DependencyListRequ
 			if p.full() {
 				return nil
 			}
-			b, err := dependencyJSON(d)
+			o, err := dependencyObject(d)
 			if err != nil {
 				return err
 			}
-			p.addJSON(d.Id, b)
+			if err := p.add(d.Id, o); err != nil {
+				return err
+			}
 		}
 		return nil
 	})
-	if err != nil {
-		return nil, err
-	}
-	return p.out, nil
 }
 
-func dependencyJSON(d *store.Dependency) ([]byte, error) {
+func dependencyObject(d *store.Dependency) (any, error) {
 	if d.Kind == store.KindSecret {
 		o := swarm.Secret{ID: d.Id, Meta: meta(d.Meta)}
 		if err := json.Unmarshal(d.SpecJson, &o.Spec); err != nil {
 			return nil, errkind.DataLoss("secret %s: its spec is not JSON: %v", d.Name, err)
 		}
-		return json.Marshal(o)
+		return o, nil
 	}
 	o := swarm.Config{ID: d.Id, Meta: meta(d.Meta)}
 	if err := json.Unmarshal(d.SpecJson, &o.Spec); err != nil {
 		return nil, errkind.DataLoss("config %s: its spec is not JSON: %v", d.Name, err)
 	}
 	o.Spec.Data = d.Data
-	return json.Marshal(o)
+	return o, nil
 }
 
 // validateDependencies checks what a container spec says of secrets and configs; whether they exist is Apply's business.

@@ -159,19 +159,13 @@ func (s *Server) RemoveNetwork(ctx context.Context, r *api.RemoveRequest) (*api.
 
 // GetNetwork shows one overlay network.
 func (s *Server) GetNetwork(ctx context.Context, r *api.GetRequest) (*api.Object, error) {
-	var out network.Inspect
-	err := s.read(ctx, func(tx store.ReadTx) error {
+	return s.get(ctx, func(tx store.ReadTx) (any, error) {
 		n, err := tx.FindNetwork(r.Ref)
 		if err != nil {
-			return err
+			return nil, err
 		}
-		out = networkObject(n)
-		return nil
+		return networkObject(n), nil
 	})
-	if err != nil {
-		return nil, err
-	}
-	return object(out)
 }
 
 // ListNetworks shows the overlay networks that match all filters.
@@ -183,8 +177,7 @@ func (s *Server) ListNetworks(ctx context.Context, r *api.ListRequest) (*api.Obj
 	if err := f.oneOf("type", "custom", "builtin"); err != nil {
 		return nil, err
 	}
-	p := newPage(r.After, r.PageBytes)
-	err = s.read(ctx, func(tx store.ReadTx) error {
+	return s.list(ctx, r.PageBytes, func(tx store.ReadTx, p *page) error {
 		for _, n := range behind(tx.Networks(), r.After, func(n *store.Network) string { return n.Id }) {
 			kind := "custom"
 			if n.Ingress {
@@ -203,10 +196,6 @@ func (s *Server) ListNetworks(ctx context.Context, r *api.ListRequest) (*api.Obj
 		}
 		return nil
 	})
-	if err != nil {
-		return nil, err
-	}
-	return p.out, nil
 }
 
 func networkObject(n *store.Network) network.Inspect {

@@ -26,19 +26,13 @@ const (
 
 // GetNode shows one node.
 func (s *Server) GetNode(ctx context.Context, r *api.GetRequest) (*api.Object, error) {
-	var out swarm.Node
-	err := s.read(ctx, func(tx store.ReadTx) error {
+	return s.get(ctx, func(tx store.ReadTx) (any, error) {
 		n, err := tx.FindNode(r.Ref)
 		if err != nil {
-			return err
+			return nil, err
 		}
-		out = s.nodeObject(tx.Cluster(), n)
-		return nil
+		return s.nodeObject(tx.Cluster(), n), nil
 	})
-	if err != nil {
-		return nil, err
-	}
-	return object(out)
 }
 
 // ListNodes shows the nodes that match all filters.
@@ -53,8 +47,7 @@ func (s *Server) ListNodes(ctx context.Context, r *api.ListRequest) (*api.Object
 	if err := f.oneOf("membership", "accepted", "pending"); err != nil {
 		return nil, err
 	}
-	p := newPage(r.After, r.PageBytes)
-	err = s.read(ctx, func(tx store.ReadTx) error {
+	return s.list(ctx, r.PageBytes, func(tx store.ReadTx, p *page) error {
 		for _, n := range behind(tx.Nodes(), r.After, func(n *store.Node) string { return n.Id }) {
 			o := s.nodeObject(tx.Cluster(), n)
 			names := []string{o.Description.Hostname}
@@ -74,10 +67,6 @@ func (s *Server) ListNodes(ctx context.Context, r *api.ListRequest) (*api.Object
 		}
 		return nil
 	})
-	if err != nil {
-		return nil, err
-	}
-	return p.out, nil
 }
 
 // UpdateNode changes a node's availability, labels, name and role. The role is a wish: the leader and the node follow it.

@@ -14,15 +14,14 @@ import (
 
 // page is one answer to a list request: of the objects behind those that were answered before, as many as fit.
 type page struct {
-	after string // the place of the last one before
-	limit int    // bytes of JSON; 0: all
+	limit int // bytes of JSON; 0: all
 	out   *api.Objects
 	bytes int
 	last  string
 }
 
-func newPage(after string, limit uint32) *page {
-	return &page{after: after, limit: int(limit), out: &api.Objects{}}
+func newPage(limit uint32) *page {
+	return &page{limit: int(limit), out: &api.Objects{}}
 }
 
 // full notes that there is more than fits.
@@ -39,14 +38,10 @@ func (p *page) add(place string, v any) error {
 	if err != nil {
 		return err
 	}
-	p.addJSON(place, b)
-	return nil
-}
-
-func (p *page) addJSON(place string, b []byte) {
 	p.out.Json = append(p.out.Json, b)
 	p.bytes += len(b)
 	p.last = place
+	return nil
 }
 
 // behind is the rest of a list that is in order of ids.

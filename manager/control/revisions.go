@@ -64,7 +64,7 @@ func (s *Server) ListRevisions(ctx context.Context, r *api.RevisionsRequest) (*a
 	if err != nil {
 		return nil, err
 	}
-	out := newPage("", 0)
+	out := newPage(0)
 	for i, rev := range found {
 		if !asked(r, rev.Number) || (i == len(found)-1 && len(found) > limit) {
 			continue

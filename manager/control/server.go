@@ -9,6 +9,7 @@ package control
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"log/slog"
 	"sync"
 	"time"
@@ -107,6 +108,32 @@ func (s *Server) read(ctx context.Context, f func(store.ReadTx) error) error {
 	var err error
 	undecodable := s.cfg.Store.View(func(tx store.ReadTx) { err = f(tx) })
 	return cmp.Or(undecodable, err)
+}
+
+// get answers with the object that find returns from such a view.
+func (s *Server) get(ctx context.Context, find func(store.ReadTx) (any, error)) (*api.Object, error) {
+	var found any
+	err := s.read(ctx, func(tx store.ReadTx) (err error) {
+		found, err = find(tx)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	b, err := json.Marshal(found)
+	if err != nil {
+		return nil, err
+	}
+	return &api.Object{Json: b}, nil
+}
+
+// list answers with the page that fill makes from such a view.
+func (s *Server) list(ctx context.Context, pageBytes uint32, fill func(store.ReadTx, *page) error) (*api.Objects, error) {
+	p := newPage(pageBytes)
+	if err := s.read(ctx, func(tx store.ReadTx) error { return fill(tx, p) }); err != nil {
+		return nil, err
+	}
+	return p.out, nil
 }
 
 // write proposes what f adds. It sees everything acknowledged so far, too: "not found" must be true.

@@ -264,24 +264,17 @@ func (s *Server) RemoveService(ctx context.Context, r *api.RemoveRequest) (*api.
 
 // GetService shows one service.
 func (s *Server) GetService(ctx context.Context, r *api.GetRequest) (*api.Object, error) {
-	var out swarm.Service
-	err := s.read(ctx, func(tx store.ReadTx) error {
+	return s.get(ctx, func(tx store.ReadTx) (any, error) {
 		svc, err := tx.FindService(r.Ref)
 		if err != nil {
-			return err
-		}
-		out = serviceObject(tx, svc)
-		return nil
-	})
-	if err != nil {
-		return nil, err
-	}
-	if r.InsertDefaults {
-		if err := insertDefaults(&out.Spec); err != nil {
 			return nil, err
 		}
-	}
-	return object(out)
+		out := serviceObject(tx, svc)
+		if r.InsertDefaults {
+			err = insertDefaults(&out.Spec)
+		}
+		return out, err
+	})
 }
 
 // ListServices shows the services that match all filters.
@@ -290,8 +283,7 @@ func (s *Server) ListServices(ctx context.Context, r *api.ListRequest) (*api.Obj
 	if err != nil {
 		return nil, err
 	}
-	p := newPage(r.After, r.PageBytes)
-	err = s.read(ctx, func(tx store.ReadTx) error {
+	return s.list(ctx, r.PageBytes, func(tx store.ReadTx, p *page) error {
 		for _, svc := range behind(tx.Services(), r.After, func(s *store.Service) string { return s.Id }) {
 			if !f.prefix("id", svc.Id) || !f.prefix("name", svc.Name) || !f.labels("label", svc.Spec.Labels) ||
 				!f.exact("mode", modeOf(svc.Spec)) || !f.exact("runtime", "container") {
@@ -311,10 +303,6 @@ func (s *Server) ListServices(ctx context.Context, r *api.ListRequest) (*api.Obj
 		}
 		return nil
 	})
-	if err != nil {
-		return nil, err
-	}
-	return p.out, nil
 }
 
 // serviceStatus counts as docker does: running are tasks that run and shall.

@@ -15,20 +15,14 @@ import (
 
 // GetTask shows one task.
 func (s *Server) GetTask(ctx context.Context, r *api.GetRequest) (*api.Object, error) {
-	var out api.Task
 	o := s.observer()
-	err := s.read(ctx, func(tx store.ReadTx) error {
+	return s.get(ctx, func(tx store.ReadTx) (any, error) {
 		t, err := tx.FindTask(r.Ref)
 		if err != nil {
-			return err
+			return nil, err
 		}
-		out = taskObject(tx, t, softState(o, t.ID))
-		return nil
+		return taskObject(tx, t, softState(o, t.ID)), nil
 	})
-	if err != nil {
-		return nil, err
-	}
-	return object(out)
 }
 
 func softState(o Observer, id string) *api.TaskReport {
@@ -51,8 +45,8 @@ func (s *Server) ListTasks(ctx context.Context, r *api.ListRequest) (*api.Object
 	if err != nil {
 		return nil, err
 	}
-	p, o := newPage(r.After, r.PageBytes), s.observer()
-	err = s.read(ctx, func(tx store.ReadTx) (err error) {
+	o := s.observer()
+	return s.list(ctx, r.PageBytes, func(tx store.ReadTx, p *page) (err error) {
 		l := lister{tx: tx, f: f, fresh: map[string]map[uint64]bool{}}
 		l.eachTask(after, func(t store.TaskRef) bool {
 			if !l.matches(t) {
@@ -66,10 +60,6 @@ func (s *Server) ListTasks(ctx context.Context, r *api.ListRequest) (*api.Object
 		})
 		return err
 	})
-	if err != nil {
-		return nil, err
-	}
-	return p.out, nil
 }
 
 // lister is one ListTasks.
