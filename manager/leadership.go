@@ -143,14 +143,7 @@ func (m *Manager) LeaderAddr() string {
 
 // Managers lists the members of the group that have a vote, for agents and for "docker info".
 func (m *Manager) Managers() []*api.ManagerPeer {
-	node, err := m.node()
-	if err != nil {
-		return nil
-	}
-	peers, err := node.Peers()
-	if err != nil {
-		return nil
-	}
+	peers := m.peers()
 	leader, _, _ := m.Leader()
 	var out []*api.ManagerPeer
 	for _, p := range peers {

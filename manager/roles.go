@@ -125,24 +125,24 @@ func (m *Manager) unwanted(nodeID string) bool {
 	return s.removed || s.role == api.RoleWorker
 }
 
-// isMember reports whether the group, as far as this manager knows, has the node.
-func (m *Manager) isMember(nodeID string) bool {
+// peers lists the members of the group as far as this manager knows: none while its log is not open.
+func (m *Manager) peers() []consensus.Peer {
 	node, err := m.node()
 	if err != nil {
-		return false
+		return nil
 	}
-	peers, err := node.Peers()
-	return err == nil && slices.ContainsFunc(peers, func(p consensus.Peer) bool { return p.ID == nodeID })
+	peers, _ := node.Peers() // none while Raft stops
+	return peers
+}
+
+// isMember reports whether the group, as far as this manager knows, has the node.
+func (m *Manager) isMember(nodeID string) bool {
+	return slices.ContainsFunc(m.peers(), func(p consensus.Peer) bool { return p.ID == nodeID })
 }
 
 // isVoter reports whether the group, as far as this manager knows, has the node with a vote.
 func (m *Manager) isVoter(nodeID string) bool {
-	node, err := m.node()
-	if err != nil {
-		return false
-	}
-	peers, err := node.Peers()
-	return err == nil && slices.ContainsFunc(peers, func(p consensus.Peer) bool { return p.ID == nodeID && p.Voter })
+	return slices.ContainsFunc(m.peers(), func(p consensus.Peer) bool { return p.ID == nodeID && p.Voter })
 }
 
 // awaitOut returns when a demoted manager is out of the group: only then may it get a worker's certificate, with which it could not take

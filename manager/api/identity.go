@@ -63,13 +63,5 @@ func NodeIDFor(clusterID string, publicKeyDER []byte) string {
 
 // ValidID reports whether s has the form of an object ID.
 func ValidID(s string) bool {
-	if len(s) != idLength {
-		return false
-	}
-	for i := range len(s) {
-		if c := s[i]; (c < '0' || c > '9') && (c < 'a' || c > 'z') {
-			return false
-		}
-	}
-	return true
+	return len(s) == idLength && isBase36(s)
 }

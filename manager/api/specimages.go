@@ -40,7 +40,7 @@ func RefusedImage(refusal error, spec *swarm.ServiceSpec, auth string, verified 
 		if slices.Contains(verified, image) || why != reason.ImageRefused.About(image) {
 			continue
 		}
-		if registryOf(image) != registryOf(images[0]) {
+		if RegistryOf(image) != RegistryOf(images[0]) {
 			auth = ""
 		}
 		one := swarm.ServiceSpec{TaskTemplate: swarm.TaskSpec{ContainerSpec: &swarm.ContainerSpec{Image: image}}}
@@ -50,7 +50,8 @@ func RefusedImage(refusal error, spec *swarm.ServiceSpec, auth string, verified 
 	return nil, ""
 }
 
-func registryOf(image string) string {
+// RegistryOf is the host that an image's name names, empty for what is no name.
+func RegistryOf(image string) string {
 	n, err := reference.ParseNormalizedNamed(image)
 	if err != nil {
 		return ""

@@ -52,7 +52,7 @@ func serviceObject(tx store.ReadTx, svc *store.Service) swarm.Service {
 		o.Endpoint.VirtualIPs = append(o.Endpoint.VirtualIPs, vip)
 	}
 	if svc.Job() {
-		o.JobStatus = &swarm.JobStatus{JobIteration: *jobIteration(svc.Revision), LastExecution: instant(revisionCreated(svc))}
+		o.JobStatus = &swarm.JobStatus{JobIteration: *jobIteration(svc.Revision), LastExecution: instant(svc.RevisionCreated())}
 	}
 	if u := svc.UpdateStatus; u.GetState() != "" {
 		o.UpdateStatus = &swarm.UpdateStatus{State: swarm.UpdateState(u.State), StartedAt: instantOrNil(u.Started), CompletedAt: instantOrNil(u.Completed), Message: u.Message}
@@ -62,15 +62,6 @@ func serviceObject(tx store.ReadTx, svc *store.Service) swarm.Service {
 
 // jobIteration numbers the executions of a job from 0: each of its revisions is one.
 func jobIteration(revision uint64) *swarm.Version { return &swarm.Version{Index: revision - 1} }
-
-func revisionCreated(svc *store.Service) int64 {
-	for _, r := range svc.Revisions {
-		if r.Number == svc.Revision {
-			return r.Created
-		}
-	}
-	return 0
-}
 
 // labelled has a map of labels, be it empty: clients index it.
 func labelled(spec swarm.ServiceSpec) swarm.ServiceSpec {

@@ -6,7 +6,6 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/distribution/reference"
 	"github.com/moby/moby/api/types/registry"
 	"google.golang.org/protobuf/proto"
 
@@ -82,7 +81,7 @@ func (s *Server) RemoveRegistry(ctx context.Context, r *api.GetRequest) (*api.Em
 
 // GetRegistryAuth gives a node the credential for an image's registry, if it is a manager or has a task with an image from there.
 func (s *Server) GetRegistryAuth(ctx context.Context, r *api.RegistryAuthRequest) (*api.RegistryAuth, error) {
-	host := imageRegistry(r.Image)
+	host := api.RegistryOf(r.Image)
 	var rec *store.Registry
 	err := s.read(ctx, func(tx store.ReadTx) error {
 		if rec = tx.Registry(host); rec == nil || tx.Node(r.NodeId).GetRole() == api.RoleManager || needsRegistry(tx, r.NodeId, host) {
@@ -124,21 +123,12 @@ func needsRegistry(tx store.ReadTx, node, host string) (needs bool) {
 	tx.EachTaskOfNode(node, func(t store.TaskRef) bool {
 		if svc := tx.Service(t.ServiceID()); svc != nil && t.Live() {
 			if spec := svc.Revs[t.Revision()]; spec != nil && spec.TaskTemplate.ContainerSpec != nil {
-				needs = imageRegistry(spec.TaskTemplate.ContainerSpec.Image) == host
+				needs = api.RegistryOf(spec.TaskTemplate.ContainerSpec.Image) == host
 			}
 		}
 		return !needs
 	})
 	return needs
-}
-
-// imageRegistry is the host that an image's name names, empty for what is no name.
-func imageRegistry(image string) string {
-	n, err := reference.ParseNormalizedNamed(image)
-	if err != nil {
-		return ""
-	}
-	return reference.Domain(n)
 }
 
 // registryHost reads a registry's address as docker's clients have it: "registry.example:5000", "https://index.docker.io/v1/".
@@ -152,7 +142,7 @@ func registryHost(address string) (string, error) {
 	case "index.docker.io", "registry-1.docker.io", "docker.io":
 		return "docker.io", nil
 	}
-	if u, err := url.Parse("https://" + host); host == "" || err != nil || u.Host != host || imageRegistry(host+"/x") != host {
+	if u, err := url.Parse("https://" + host); host == "" || err != nil || u.Host != host || api.RegistryOf(host+"/x") != host {
 		return "", errkind.Invalid("registry %.100q: want HOST[:PORT], as in the names of its images", address)
 	}
 	return host, nil

@@ -130,7 +130,9 @@ func (s *strict) object(a at, t reflect.Type) error {
 		ft, known := fields[name]
 		switch {
 		case !known:
-			return unknownField(a, name)
+			name = clip(name)
+			why := fmt.Sprintf("unknown field %q: this version of Skein does not know it; take it out", name)
+			return a.field(name).refuse(errdefs.ErrInvalidArgument, "", why)
 		case seen[name]:
 			return a.field(name).refuse(errdefs.ErrInvalidArgument, "", "the field is given twice: give it once")
 		}
@@ -154,13 +156,6 @@ func spelled(name string, fields map[string]reflect.Type) string {
 		}
 	}
 	return name
-}
-
-func unknownField(a at, name string) error {
-	if len(name) > shownBytes {
-		name = name[:shownBytes] + "…"
-	}
-	return a.field(name).refuse(errdefs.ErrInvalidArgument, "", fmt.Sprintf("unknown field %q: this version of Skein does not know it; take it out", name))
 }
 
 // members checks a map with names of the client's choice.

@@ -3,7 +3,6 @@ package control
 import (
 	"context"
 	"encoding/json"
-	"strconv"
 	"strings"
 
 	"github.com/moby/moby/api/types/swarm"
@@ -83,11 +82,8 @@ func (l *lister) matches(t store.TaskRef) bool {
 // named matches a task's name: that of its service, its slot or node, its id.
 func (l *lister) named(t store.TaskRef, service string) bool {
 	return l.f.match("name", func(want string) bool {
-		where := t.NodeID()
-		if t.Slot() != 0 {
-			where = strconv.FormatUint(t.Slot(), 10)
-		}
-		return strings.HasPrefix(service+"."+where+"."+t.ID(), want)
+		task := api.TemplateTask{ID: t.ID(), Slot: t.Slot(), ServiceName: service, NodeID: t.NodeID()}
+		return strings.HasPrefix(task.Name(), want)
 	})
 }
 

@@ -2,11 +2,8 @@ package control
 
 import (
 	"context"
-	"encoding/json"
 	"strings"
 	"time"
-
-	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
 	"skein/manager/store"
@@ -30,7 +27,8 @@ func (s *Server) Upgrade(ctx context.Context, r *api.UpgradeRequest) (*api.Upgra
 		}
 		for _, n := range tx.Nodes() {
 			if n.Role == api.RoleManager || n.FeatureLevel < api.FeatureLevel {
-				out.Nodes = append(out.Nodes, &api.NodeBuild{NodeId: n.Id, Hostname: n.Hostname, Role: n.Role, Version: version(n), Level: max(1, n.FeatureLevel)})
+				version := description(n).Engine.EngineVersion
+				out.Nodes = append(out.Nodes, &api.NodeBuild{NodeId: n.Id, Hostname: n.Hostname, Role: n.Role, Version: version, Level: max(1, n.FeatureLevel)})
 			}
 		}
 		return nil
@@ -65,13 +63,4 @@ func (s *Server) setLevel(tx store.WriteTx, r *api.UpgradeRequest) error {
 func (s *Server) member(id string) bool {
 	member, _, _ := s.cfg.Managers.ManagerStatus(id)
 	return member
-}
-
-// version is what a node says that it runs.
-func version(n *store.Node) string {
-	var d swarm.NodeDescription
-	if json.Unmarshal(n.DescriptionJson, &d) != nil {
-		return ""
-	}
-	return d.Engine.EngineVersion
 }

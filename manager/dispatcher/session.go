@@ -214,6 +214,13 @@ func (d *Dispatcher) receive(ctx context.Context, stream sessionStream, s *sessi
 
 // take handles one message of a registered agent.
 func (d *Dispatcher) take(ctx context.Context, s *session, n *node, m *api.AgentMessage) error {
+	do := func(f func()) error {
+		return d.do(ctx, func() {
+			if n.session == s { // it may have been replaced meanwhile
+				f()
+			}
+		})
+	}
 	switch k := m.Kind.(type) {
 	case *api.AgentMessage_Heartbeat:
 		s.push(heartbeatReply(k.Heartbeat.Sequence), 0)
@@ -222,50 +229,26 @@ func (d *Dispatcher) take(ctx context.Context, s *session, n *node, m *api.Agent
 		if len(k.Statuses.Reports) > api.MaxStatusReports {
 			return errkind.Invalid("node %s: batch of %d reports, at most %d are taken", s.node, len(k.Statuses.Reports), api.MaxStatusReports)
 		}
-		return d.do(ctx, func() {
-			if n.session == s {
-				d.intake(n, k.Statuses.Reports)
-			}
-		})
+		return do(func() { d.intake(n, k.Statuses.Reports) })
 	case *api.AgentMessage_Ack:
-		return d.do(ctx, func() {
-			if n.session == s {
-				d.ack(n, k.Ack)
-			}
-		})
+		return do(func() { d.ack(n, k.Ack) })
 	case *api.AgentMessage_Tls:
-		return d.do(ctx, func() {
-			if n.session == s {
-				d.noteTLS(n, k.Tls)
-			}
-		})
+		return do(func() { d.noteTLS(n, k.Tls) })
 	case *api.AgentMessage_Addrs:
-		return d.do(ctx, func() {
-			if n.session == s && validAddrs(k.Addrs) {
+		return do(func() {
+			if validAddrs(k.Addrs) {
 				d.writer.said(n.id, &api.Hello{Addrs: k.Addrs})
 			}
 		})
 	case *api.AgentMessage_Crypt:
-		return d.do(ctx, func() {
-			if n.session == s {
-				d.noteCrypt(n, k.Crypt)
-			}
-		})
+		return do(func() { d.noteCrypt(n, k.Crypt) })
 	case *api.AgentMessage_Facts:
 		if err := checkFacts(n.id, k.Facts); err != nil {
 			return err
 		}
-		return d.do(ctx, func() {
-			if n.session == s {
-				d.noteFacts(n, k.Facts)
-			}
-		})
+		return do(func() { d.noteFacts(n, k.Facts) })
 	case *api.AgentMessage_Goodbye:
-		return d.do(ctx, func() {
-			if n.session == s {
-				d.goodbye(n)
-			}
-		})
+		return do(func() { d.goodbye(n) })
 	case *api.AgentMessage_Hello:
 		return errkind.Invalid("node %s: second hello in one session", s.node)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/store"
+	"skein/runtime/backoff"
 )
 
 const (
@@ -128,12 +129,7 @@ func (w *writer) run(ctx context.Context) {
 				}
 				w.log.Warn("write observations", "transactions", len(b.txns), "err", err)
 				w.putBack(b)
-				t := time.NewTimer(writeRetry)
-				select {
-				case <-t.C:
-				case <-ctx.Done():
-				}
-				t.Stop()
+				_ = backoff.Sleep(ctx, writeRetry) // the loop looks at ctx
 				continue
 			}
 			w.settle(b, results)

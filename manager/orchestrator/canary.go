@@ -83,7 +83,7 @@ func (c *canaryPass) isNew(t *store.Task) bool { return slices.Contains(c.state.
 func (c *canaryPass) say(code reason.Code, message string) {
 	st := c.svc.UpdateStatus
 	if st.GetState() != string(swarm.UpdateStateUpdating) || c.superseded(swarm.UpdateStateUpdating) {
-		st = &api.UpdateStatus{Started: max(c.now, c.revisionCreated())}
+		st = &api.UpdateStatus{Started: max(c.now, c.svc.RevisionCreated())}
 	}
 	if st.Message != message {
 		c.setStatus(st, swarm.UpdateStateUpdating, reason.Reason{Code: code}, message)
@@ -178,6 +178,6 @@ func (c *canaryPass) abort() {
 	if specReplicas(c.svc.Spec) != c.state.Replicas {
 		spec.Mode = c.svc.Spec.Mode
 	}
-	st := &api.UpdateStatus{Started: max(c.now, c.revisionCreated())}
+	st := &api.UpdateStatus{Started: max(c.now, c.svc.RevisionCreated())}
 	c.rollBack(mustJSON(spec), &spec, st, cmp.Or(c.state.Reason, reason.Reason{Code: reason.CanaryAborted}), "due to "+c.state.Cause)
 }

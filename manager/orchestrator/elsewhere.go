@@ -6,7 +6,6 @@
 package orchestrator
 
 import (
-	"encoding/json"
 	"maps"
 	"time"
 
@@ -42,15 +41,12 @@ func optionsOf(labels map[string]string) (o options) {
 		d, _ := time.ParseDuration(v) // 0 for Off
 		o.endAfter = &d
 	}
-	if d, err := time.ParseDuration(labels[LabelDownGrace]); err == nil && d >= 0 {
-		o.downGrace = &d
-	}
+	o.downGrace = duration(labels, LabelDownGrace)
 	return o
 }
 
 func (o options) equal(p options) bool {
-	same := func(a, b *time.Duration) bool { return a == b || a != nil && b != nil && *a == *b }
-	return same(o.endAfter, p.endAfter) && same(o.downGrace, p.downGrace)
+	return equal(o.endAfter, p.endAfter) && equal(o.downGrace, p.downGrace)
 }
 
 type node struct {
@@ -109,11 +105,7 @@ func (r *EndRules) Refresh(tx store.ReadTx) (changed bool) {
 		}
 	}
 	r.led = 2*(ready-1) > managers
-	var spec swarm.Spec
-	if c := tx.Cluster(); c == nil || json.Unmarshal(c.SpecJson, &spec) != nil {
-		spec = swarm.Spec{}
-	}
-	r.cluster = optionsOf(spec.Labels)
+	r.cluster = optionsOf(store.ClusterLabels(tx))
 	for key := range was.revisions {
 		r.revision(tx, key)
 	}

@@ -36,7 +36,7 @@ func (p *pass) rollout() bool {
 			return false
 		}
 		state = swarm.UpdateStateUpdating
-		st = &api.UpdateStatus{Started: max(p.now, p.revisionCreated())}
+		st = &api.UpdateStatus{Started: max(p.now, p.svc.RevisionCreated())}
 		p.setStatus(st, state, reason.Reason{Code: reason.Rolling}, inProgress)
 	}
 	for _, s := range p.slots {
@@ -66,18 +66,9 @@ func (p *pass) updating() bool {
 func (p *pass) superseded(state swarm.UpdateState) bool {
 	switch state {
 	case swarm.UpdateStateUpdating, swarm.UpdateStatePaused, swarm.UpdateStateCompleted:
-		return p.revisionCreated() > p.svc.UpdateStatus.Started
+		return p.svc.RevisionCreated() > p.svc.UpdateStatus.Started
 	}
 	return false
-}
-
-func (p *pass) revisionCreated() int64 {
-	for _, r := range p.svc.Revisions {
-		if r.Number == p.svc.Revision {
-			return r.Created
-		}
-	}
-	return 0
 }
 
 // shareOf is what a slot contributes to a rolling update.

@@ -2,11 +2,9 @@ package placement
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"time"
 
-	"github.com/moby/moby/api/types/swarm"
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
@@ -52,7 +50,7 @@ func (j *joins) note(view store.ReadTx, dirty loop.Keys) {
 		*j = joins{services: map[string]bool{}, done: map[string]int64{}}
 	}
 	if c != j.cluster {
-		standard := standardOf(c)
+		standard := store.ClusterLabels(view)[LabelRebalance]
 		all = all || standard != j.standard || c.GetLevelledUntil() < j.until || j.until == 0
 		j.cluster, j.standard, j.until = c, standard, c.GetLevelledUntil()
 	}
@@ -106,15 +104,6 @@ func (j *joins) due(now time.Time) (since int64, next time.Time) {
 		}
 	}
 	return since, next
-}
-
-// standardOf reads the cluster's label.
-func standardOf(c *store.Cluster) string {
-	var spec swarm.Spec
-	if c == nil || json.Unmarshal(c.SpecJson, &spec) != nil {
-		return ""
-	}
-	return spec.Labels[LabelRebalance]
 }
 
 // levelJoins marks the tasks that shall move because nodes joined.

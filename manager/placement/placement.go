@@ -484,9 +484,7 @@ func (w *writer) refuse(t *store.Task, why explanation) {
 		return
 	}
 	if at := time.Unix(0, t.Updated).Add(explainEvery); t.Status != nil && w.now.Before(at) {
-		if w.wake.IsZero() || at.Before(w.wake) {
-			w.wake = at
-		}
+		w.wake = earlier(w.wake, at)
 		return
 	}
 	w.add(t, "", why)

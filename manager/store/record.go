@@ -41,6 +41,16 @@ func isJob(spec *swarm.ServiceSpec) bool {
 	return spec.Mode.ReplicatedJob != nil || spec.Mode.GlobalJob != nil
 }
 
+// RevisionCreated is when the current revision was made, in unix nanoseconds.
+func (v *Service) RevisionCreated() int64 {
+	for _, r := range v.Revisions {
+		if r.Number == v.Revision {
+			return r.Created
+		}
+	}
+	return 0
+}
+
 // Task is one unit of work of a service. Immutable.
 type Task = tasktable.Task
 

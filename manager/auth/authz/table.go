@@ -26,13 +26,6 @@ type rule struct {
 
 // rules is the whole table. A method that is not here is denied to everybody; a test compares it with the services' descriptors.
 func rules() map[string]rule {
-	member := func(req any) string {
-		r, ok := req.(*api.MemberRequest)
-		if !ok {
-			return ""
-		}
-		return r.NodeId
-	}
 	t := map[string]rule{
 		// Joining: the token and the digest are the proof.
 		api.CA_GetRootCA_FullMethodName:        {who: anyone},
@@ -41,8 +34,8 @@ func rules() map[string]rule {
 		// The node is taken from the caller, the request does not name one.
 		api.CA_RenewCertificate_FullMethodName: {who: nodes},
 		api.Dispatcher_Session_FullMethodName:  {who: nodes},
-		api.Membership_Join_FullMethodName:     {who: managers, speaksFor: member},
-		api.Membership_Leave_FullMethodName:    {who: managers, speaksFor: member},
+		api.Membership_Join_FullMethodName:     {who: managers, speaksFor: nodeOf},
+		api.Membership_Leave_FullMethodName:    {who: managers, speaksFor: nodeOf},
 		api.Agent_TaskLogs_FullMethodName:      {who: managers},
 		api.Agent_Ping_FullMethodName:          {who: managers},
 		api.Agent_CheckNetworks_FullMethodName: {who: managers},

@@ -151,13 +151,9 @@ func (r *Root) CrossSign(next *Root, now time.Time) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cross-sign root certificate: %w", err)
 	}
-	until := next.cert.NotAfter
-	if r.cert.NotAfter.Before(until) {
-		until = r.cert.NotAfter
-	}
 	tmpl := &x509.Certificate{
 		SerialNumber: serial, RawSubject: next.cert.RawSubject, SubjectKeyId: next.cert.SubjectKeyId,
-		NotBefore: now.Add(-backDate), NotAfter: until,
+		NotBefore: now.Add(-backDate), NotAfter: r.until(next.cert.NotAfter),
 		KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign, IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true,
 	}
 	der, err := x509.CreateCertificate(rand.Reader, tmpl, r.cert, next.cert.PublicKey, r.key)

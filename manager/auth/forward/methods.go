@@ -13,25 +13,22 @@ type method struct {
 	again bool // it only reads or does the same when repeated: it may be sent again whatever happened
 }
 
-func read[T any, P interface {
+// message is the pointer to a reply.
+type message[T any] interface {
 	*T
 	proto.Message
-}]() method {
+}
+
+func read[T any, P message[T]]() method {
 	return method{reply: func() proto.Message { return P(new(T)) }, again: true}
 }
 
 // idempotent is a write that changes nothing the second time.
-func idempotent[T any, P interface {
-	*T
-	proto.Message
-}]() method {
+func idempotent[T any, P message[T]]() method {
 	return read[T, P]()
 }
 
-func write[T any, P interface {
-	*T
-	proto.Message
-}]() method {
+func write[T any, P message[T]]() method {
 	return method{reply: func() proto.Message { return P(new(T)) }}
 }
 

@@ -6,7 +6,6 @@ package users
 import (
 	"encoding/json"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -136,12 +135,9 @@ func describe(tx store.ReadTx, t store.TaskRef) (api.TaskContainer, bool) {
 	if spec == nil || spec.TaskTemplate.ContainerSpec == nil {
 		return api.TaskContainer{}, false
 	}
-	slot := node.Id
-	if t.Slot() != 0 {
-		slot = strconv.FormatUint(t.Slot(), 10)
-	}
+	task := api.TemplateTask{ID: t.ID(), Slot: t.Slot(), ServiceName: svc.Name, NodeID: node.Id}
 	c := api.TaskContainer{
-		Name: svc.Name + "." + slot + "." + t.ID(), Image: spec.TaskTemplate.ContainerSpec.Image, Task: t.ID(),
+		Name: task.Name(), Image: spec.TaskTemplate.ContainerSpec.Image, Task: t.ID(),
 		Service: svc.Name, ServiceID: svc.Id, Stack: svc.Spec.Labels[api.StackLabel], Spec: spec,
 		Node: node.Hostname, NodeID: node.Id, NodeAddr: node.RpcAddr, State: t.State().String(), Created: time.Unix(0, t.Created()).UTC(),
 		Ready: t.State() == api.TaskRunning && t.Desired() <= api.TaskRunning && node.Status.GetState() == string(swarm.NodeStateReady),

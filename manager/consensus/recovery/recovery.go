@@ -54,9 +54,7 @@ func Read(stateDir string, cipher consensus.Cipher, log *slog.Logger) (*State, e
 	if s.Extent, err = s.log.Load(s.Store); err != nil {
 		return nil, fmt.Errorf("read the cluster's state: %w", err)
 	}
-	known := false
-	s.Store.View(func(tx store.ReadTx) { known = tx.Cluster() != nil })
-	if !known {
+	if s.cluster() == nil {
 		return nil, errors.Join(fmt.Errorf("read the cluster's state: there is none in %s", s.log.Dir), s.Damage)
 	}
 	return s, nil
