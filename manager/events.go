@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"slices"
 	"strconv"
 	"time"
 
@@ -76,9 +77,6 @@ func (h *herald) look(s *store.Store, keys []store.Key, all bool) {
 
 func allKeys(tx store.ReadTx, known map[store.Key]aspect) []store.Key {
 	keys := maps.Clone(known)
-	if keys == nil {
-		keys = map[store.Key]aspect{}
-	}
 	add := func(kind store.Kind, id string) { keys[store.Key{Kind: kind, ID: id}] = aspect{} }
 	for _, o := range tx.Services() {
 		add(store.KindService, o.Id)
@@ -94,11 +92,7 @@ func allKeys(tx store.ReadTx, known map[store.Key]aspect) []store.Key {
 			add(store.KindDependency, o.Id)
 		}
 	}
-	var out []store.Key
-	for k := range keys {
-		out = append(out, k)
-	}
-	return out
+	return slices.Collect(maps.Keys(keys))
 }
 
 // news is the event of one object, if there is one, and remembers what it is now.

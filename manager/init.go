@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
@@ -46,9 +47,7 @@ func NewSeed(ctx context.Context, csrPEM []byte, conf swarm.CAConfig) (*Seed, er
 	}
 	now := time.Now()
 	s := &Seed{ClusterID: api.NewID(), GossipKey: make([]byte, gossipKeyBytes)}
-	if _, err := rand.Read(s.GossipKey); err != nil {
-		return nil, fmt.Errorf("make a cluster: %w", err)
-	}
+	rand.Read(s.GossipKey) // never fails: crypto/rand
 	s.NodeID = api.NodeIDFor(s.ClusterID, csr.RawSubjectPublicKeyInfo)
 	id := api.NodeIdentity{NodeID: s.NodeID, Role: api.RoleManager, ClusterID: s.ClusterID}
 	if s.root, s.CertPEM, err = ca.Found(ctx, conf, csr, id, now); err != nil {
@@ -112,11 +111,8 @@ func (m *Manager) initCluster(ctx context.Context, s InitSpec) error {
 	if err := m.awaitLeading(ctx); err != nil {
 		return err
 	}
-	first := &api.NodeRecord{Id: m.cfg.NodeID, Hostname: s.Hostname, Role: api.RoleManager, Availability: s.Availability,
+	first := &api.NodeRecord{Id: m.cfg.NodeID, Hostname: s.Hostname, Role: api.RoleManager, Availability: cmp.Or(s.Availability, "active"),
 		UnderlayAddr: s.UnderlayAddr, RpcAddr: m.cfg.RPCAddr, FeatureLevel: m.cfg.Level, Status: &api.NodeStatus{State: "unknown"}}
-	if first.Availability == "" {
-		first.Availability = "active"
-	}
 	ingress := &api.NetworkRecord{Id: api.NewID(), Name: ingressName, Driver: "overlay", Ingress: true}
 	_, err = m.store.Update(ctx, func(tx store.WriteTx) error {
 		tx.Add(api.Expecting("cluster", c.Id, 0))
@@ -149,7 +145,7 @@ func (s *InitSpec) cluster() (*api.ClusterRecord, error) {
 		return nil, err
 	}
 	spec.CAConfig.SigningCACert, spec.CAConfig.SigningCAKey = "", "" // the seed has them
-	c := &api.ClusterRecord{OverlayPool: DefaultOverlayPool, MeshPool: DefaultMeshPool, OverlayBits: DefaultOverlayBits, DataPort: DefaultDataPort}
+	c := &api.ClusterRecord{OverlayPool: DefaultOverlayPool, MeshPool: DefaultMeshPool}
 	for i, p := range s.OverlayPools {
 		if i == 0 {
 			c.OverlayPool = p.String()
@@ -161,12 +157,8 @@ func (s *InitSpec) cluster() (*api.ClusterRecord, error) {
 	if s.MeshPool.IsValid() {
 		c.MeshPool = s.MeshPool.String()
 	}
-	if s.OverlayBits != 0 {
-		c.OverlayBits = s.OverlayBits
-	}
-	if s.DataPort != 0 {
-		c.DataPort = s.DataPort
-	}
+	c.OverlayBits = cmp.Or(s.OverlayBits, DefaultOverlayBits)
+	c.DataPort = cmp.Or(s.DataPort, DefaultDataPort)
 	if c.DataPort > 65535 {
 		return nil, errkind.Invalid("data path port %d: want 1 to 65535", c.DataPort)
 	}
@@ -177,9 +169,7 @@ func (s *InitSpec) cluster() (*api.ClusterRecord, error) {
 		c.UnlockKey = keyring.NewUnlockKey()
 	}
 	var ula [6]byte
-	if _, err := rand.Read(ula[1:]); err != nil {
-		return nil, err
-	}
+	rand.Read(ula[1:]) // never fails: crypto/rand
 	ula[0] = 0xfd
 	c.UlaPrefix = netip.PrefixFrom(netip.AddrFrom16([16]byte(append(ula[:], make([]byte, 10)...))), 48).String()
 	if s.Seed == nil {

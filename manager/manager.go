@@ -7,6 +7,7 @@
 package manager
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -87,9 +88,7 @@ func (c *Config) validate() error {
 		c.DialManager == nil || c.DialNode == nil || c.Fatal == nil {
 		return errors.New("manager: NodeID, ClusterID, StateDir, RPCAddr, RaftListener, the dialers and Fatal are required")
 	}
-	if c.Level == 0 {
-		c.Level = api.FeatureLevel
-	}
+	c.Level = cmp.Or(c.Level, api.FeatureLevel)
 	if c.Disconnect == nil {
 		c.Disconnect = func(string) {}
 	}

@@ -1,6 +1,7 @@
 package scheduler
 
 import (
+	"maps"
 	"math/bits"
 	"strconv"
 	"strings"
@@ -171,16 +172,8 @@ func (s *Scheduler) RemoveNode(id string) {
 		sv.count.add(i, -sv.count.get(i), len(s.nodes))
 		delete(sv.failures, i)
 	}
-	for k := range s.ports {
-		if k.node == i {
-			delete(s.ports, k)
-		}
-	}
-	for k := range s.generic {
-		if k.node == i {
-			delete(s.generic, k)
-		}
-	}
+	maps.DeleteFunc(s.ports, func(k portKey, _ int32) bool { return k.node == i })
+	maps.DeleteFunc(s.generic, func(k genericKey, _ int64) bool { return k.node == i })
 }
 
 // Node returns what is known of a node.

@@ -3,6 +3,7 @@ package scheduler
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 )
 
@@ -176,13 +177,5 @@ func (r *Requirements) MatchesAll(n *Node) bool {
 }
 
 func (r *Requirements) runsOn(n *Node) bool {
-	if len(r.Platforms) == 0 {
-		return true
-	}
-	for _, p := range r.Platforms {
-		if n.Platform.runs(p) {
-			return true
-		}
-	}
-	return false
+	return len(r.Platforms) == 0 || slices.ContainsFunc(r.Platforms, n.Platform.runs)
 }

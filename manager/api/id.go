@@ -13,9 +13,7 @@ const idLength = 25
 // NewID returns a random object ID. It is called by proposers, never while a log entry is applied.
 func NewID() string {
 	var b [17]byte
-	if _, err := rand.Read(b[:]); err != nil {
-		panic(err) // the kernel's random source does not fail (getrandom(2))
-	}
+	rand.Read(b[:]) // never fails: crypto/rand
 	return idOf(b[:]).String()
 }
 

@@ -28,9 +28,7 @@ type JoinToken struct {
 // NewJoinToken makes a token with a fresh secret for the cluster whose root certificate (DER) is given.
 func NewJoinToken(rootDER []byte) JoinToken {
 	var b [16]byte
-	if _, err := rand.Read(b[:]); err != nil {
-		panic(err) // the kernel's random source does not fail (getrandom(2))
-	}
+	rand.Read(b[:]) // never fails: crypto/rand
 	return JoinToken{CADigest: sha256.Sum256(rootDER), secret: base36(b[:], tokenSecretLen)}
 }
 

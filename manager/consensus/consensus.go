@@ -7,6 +7,7 @@
 package consensus
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -81,9 +82,7 @@ func (c *Config) fill() error {
 	case c.Logger == nil:
 		c.Logger = slog.Default()
 	}
-	if c.Reserve == 0 {
-		c.Reserve = DefaultReserve
-	}
+	c.Reserve = cmp.Or(c.Reserve, DefaultReserve)
 	if c.Now == nil {
 		c.Now = time.Now
 	}
@@ -94,15 +93,9 @@ func (c *Config) fill() error {
 		c.Timing = Timing{Heartbeat: 800 * time.Millisecond, Election: 800 * time.Millisecond, Lease: 750 * time.Millisecond,
 			Commit: 25 * time.Millisecond, RPC: 5 * time.Second}
 	}
-	if c.SnapshotThreshold == 0 {
-		c.SnapshotThreshold = 8192
-	}
-	if c.SnapshotBytes == 0 {
-		c.SnapshotBytes = minGrowth
-	}
-	if c.TrailingLogs == 0 {
-		c.TrailingLogs = 4096
-	}
+	c.SnapshotThreshold = cmp.Or(c.SnapshotThreshold, 8192)
+	c.SnapshotBytes = cmp.Or(c.SnapshotBytes, minGrowth)
+	c.TrailingLogs = cmp.Or(c.TrailingLogs, 4096)
 	c.Logger = c.Logger.With("component", "consensus")
 	return nil
 }
@@ -197,12 +190,11 @@ func (n *Node) start() error {
 	n.leaders = newLeadership()
 	n.stalls.look(time.Now())
 	n.pulseNow = make(chan struct{}, 1)
-	n.wg.Add(5)
-	go n.snapshotLoop()
-	go n.stallLoop()
-	go n.proposeLoop()
-	go n.leaderLoop()
-	go n.pulseLoop()
+	n.wg.Go(n.snapshotLoop)
+	n.wg.Go(n.stallLoop)
+	n.wg.Go(n.proposeLoop)
+	n.wg.Go(n.leaderLoop)
+	n.wg.Go(n.pulseLoop)
 	return nil
 }
 

@@ -62,7 +62,6 @@ func (g *growth) answered() {
 
 // snapshotLoop takes the snapshots that are asked for, and follows the settings for those that raft takes.
 func (n *Node) snapshotLoop() {
-	defer n.wg.Done()
 	for {
 		select {
 		case <-n.closed:

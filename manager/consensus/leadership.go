@@ -98,12 +98,7 @@ func (l *leadership) current() (ready, moved chan struct{}) {
 
 // leaderLoop follows raft's notices. In a new term it runs a barrier before anybody is told.
 func (n *Node) leaderLoop() {
-	defer n.wg.Done()
-	n.wg.Add(1)
-	go func() {
-		defer n.wg.Done()
-		n.leaders.deliver(n.closed)
-	}()
+	n.wg.Go(func() { n.leaders.deliver(n.closed) })
 	defer n.logs.rest.lead(false)
 	told := false
 	for {

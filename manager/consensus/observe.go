@@ -31,8 +31,7 @@ func (n *Node) Observe(changed func()) *Observer {
 	o := &Observer{node: n, in: make(chan raft.Observation, 64), done: make(chan struct{}), fire: changed, lost: map[string]bool{}}
 	o.raft = raft.NewObserver(o.in, false, o.wants)
 	n.raft.RegisterObserver(o.raft)
-	o.wg.Add(1)
-	go o.run()
+	o.wg.Go(o.run)
 	return o
 }
 
@@ -53,7 +52,6 @@ func (o *Observer) wants(ob *raft.Observation) bool {
 }
 
 func (o *Observer) run() {
-	defer o.wg.Done()
 	for {
 		select {
 		case <-o.done:

@@ -129,7 +129,6 @@ func (n *Node) Propose(ctx context.Context, txns []*api.Txn) (uint64, []error, e
 
 // proposeLoop is the only caller of raft.Apply, so that entries keep the order of the queue.
 func (n *Node) proposeLoop() {
-	defer n.wg.Done()
 	for {
 		batch := n.queue.take()
 		if batch == nil {
@@ -156,9 +155,7 @@ func (n *Node) propose(batch []item) {
 		n.queue.landed()
 		return
 	}
-	n.wg.Add(1)
-	go func() { // at most maxInFlight
-		defer n.wg.Done()
+	n.wg.Go(func() { // at most maxInFlight
 		results, index, err := n.answer(f)
 		err = n.mapError("write to the cluster", err)
 		if err == nil && len(results) != len(batch) {
@@ -166,7 +163,7 @@ func (n *Node) propose(batch []item) {
 		}
 		n.finish(batch, index, results, err)
 		n.queue.landed()
-	}()
+	})
 }
 
 // answer waits for the outcome of an entry.

@@ -21,7 +21,6 @@ const (
 // others' votes are refused until they have noticed, too; so the followers have an order: the one that completes the majority wins at once,
 // and two of them hardly ever stand at the same time.
 func (n *Node) pulseLoop() {
-	defer n.wg.Done()
 	timer := time.NewTimer(n.cfg.Timing.Heartbeat)
 	defer timer.Stop()
 	for {

@@ -100,7 +100,6 @@ func (n *Node) endRest() {
 
 // stallLoop looks until closed.
 func (n *Node) stallLoop() {
-	defer n.wg.Done()
 	for {
 		wait := stallTick
 		if n.alone() {

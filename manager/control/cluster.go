@@ -58,9 +58,7 @@ func InitialClusterSpec(want swarm.Spec) (swarm.Spec, error) {
 
 // fillCluster replaces what the client left out by what there is.
 func fillCluster(want *swarm.Spec, have swarm.Spec) {
-	if want.Name == "" {
-		want.Name = have.Name
-	}
+	want.Name = cmp.Or(want.Name, have.Name)
 	if want.Labels == nil {
 		want.Labels = have.Labels
 	}
@@ -74,15 +72,11 @@ func fillCluster(want *swarm.Spec, have swarm.Spec) {
 	if reflect.DeepEqual(want.CAConfig, swarm.CAConfig{}) {
 		want.CAConfig = have.CAConfig
 	}
-	if want.CAConfig.NodeCertExpiry == 0 {
-		want.CAConfig.NodeCertExpiry = have.CAConfig.NodeCertExpiry
-	}
+	want.CAConfig.NodeCertExpiry = cmp.Or(want.CAConfig.NodeCertExpiry, have.CAConfig.NodeCertExpiry)
 }
 
 func fillRaft(want *swarm.RaftConfig, have swarm.RaftConfig) {
-	if want.KeepOldSnapshots == nil {
-		want.KeepOldSnapshots = have.KeepOldSnapshots
-	}
+	want.KeepOldSnapshots = cmp.Or(want.KeepOldSnapshots, have.KeepOldSnapshots)
 	want.SnapshotInterval = cmp.Or(want.SnapshotInterval, have.SnapshotInterval)
 	want.LogEntriesForSlowFollowers = cmp.Or(want.LogEntriesForSlowFollowers, have.LogEntriesForSlowFollowers)
 	want.ElectionTick, want.HeartbeatTick = cmp.Or(want.ElectionTick, have.ElectionTick), cmp.Or(want.HeartbeatTick, have.HeartbeatTick)

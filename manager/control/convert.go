@@ -1,6 +1,7 @@
 package control
 
 import (
+	"cmp"
 	"encoding/json"
 	"net/netip"
 	"time"
@@ -30,8 +31,7 @@ func instantOrNil(nanos int64) *time.Time {
 	if nanos == 0 {
 		return nil
 	}
-	t := instant(nanos)
-	return &t
+	return new(instant(nanos))
 }
 
 func serviceObject(tx store.ReadTx, svc *store.Service) swarm.Service {
@@ -210,9 +210,7 @@ func description(n *store.Node) swarm.NodeDescription {
 	if len(n.DescriptionJson) > 0 {
 		_ = json.Unmarshal(n.DescriptionJson, &d) // checked when it was taken in
 	}
-	if d.Hostname == "" {
-		d.Hostname = n.Hostname
-	}
+	d.Hostname = cmp.Or(d.Hostname, n.Hostname)
 	return d
 }
 

@@ -1,6 +1,7 @@
 package control
 
 import (
+	"cmp"
 	"encoding/json"
 	"time"
 
@@ -25,29 +26,15 @@ func insertDefaults(spec *swarm.ServiceSpec) error {
 		return err
 	}
 	if c := full.TaskTemplate.ContainerSpec; c != nil {
-		if c.StopGracePeriod == nil {
-			c.StopGracePeriod = new(defaultGrace)
-		}
-		if c.DNSConfig == nil {
-			c.DNSConfig = &swarm.DNSConfig{}
-		}
+		c.StopGracePeriod = cmp.Or(c.StopGracePeriod, new(defaultGrace))
+		c.DNSConfig = cmp.Or(c.DNSConfig, &swarm.DNSConfig{})
 	}
 	t := &full.TaskTemplate
-	if t.RestartPolicy == nil {
-		t.RestartPolicy = &swarm.RestartPolicy{Condition: swarm.RestartPolicyConditionAny}
-	}
-	if t.RestartPolicy.Delay == nil {
-		t.RestartPolicy.Delay = new(defaultRestartDelay)
-	}
-	if t.RestartPolicy.MaxAttempts == nil {
-		t.RestartPolicy.MaxAttempts = new(uint64(0))
-	}
-	if t.Resources == nil {
-		t.Resources = &swarm.ResourceRequirements{Limits: &swarm.Limit{}, Reservations: &swarm.Resources{}}
-	}
-	if t.Placement == nil {
-		t.Placement = &swarm.Placement{}
-	}
+	t.RestartPolicy = cmp.Or(t.RestartPolicy, &swarm.RestartPolicy{Condition: swarm.RestartPolicyConditionAny})
+	t.RestartPolicy.Delay = cmp.Or(t.RestartPolicy.Delay, new(defaultRestartDelay))
+	t.RestartPolicy.MaxAttempts = cmp.Or(t.RestartPolicy.MaxAttempts, new(uint64(0)))
+	t.Resources = cmp.Or(t.Resources, &swarm.ResourceRequirements{Limits: &swarm.Limit{}, Reservations: &swarm.Resources{}})
+	t.Placement = cmp.Or(t.Placement, &swarm.Placement{})
 	for _, u := range []**swarm.UpdateConfig{&full.UpdateConfig, &full.RollbackConfig} {
 		if full.Mode.ReplicatedJob != nil || full.Mode.GlobalJob != nil {
 			break // jobs have none
@@ -59,9 +46,7 @@ func insertDefaults(spec *swarm.ServiceSpec) error {
 			(*u).Monitor = defaultMonitor
 		}
 	}
-	if full.EndpointSpec == nil {
-		full.EndpointSpec = &swarm.EndpointSpec{Mode: swarm.ResolutionModeVIP}
-	}
+	full.EndpointSpec = cmp.Or(full.EndpointSpec, &swarm.EndpointSpec{Mode: swarm.ResolutionModeVIP})
 	*spec = full
 	return nil
 }

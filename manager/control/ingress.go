@@ -1,6 +1,8 @@
 package control
 
 import (
+	"slices"
+
 	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/api/types/swarm"
 
@@ -68,15 +70,9 @@ func onlyIngress(tx store.ReadTx, rec *api.NetworkRecord) error {
 
 // needsIngress reports whether a service publishes ports through the mesh.
 func needsIngress(spec *swarm.ServiceSpec) bool {
-	if spec.EndpointSpec == nil {
-		return false
-	}
-	for _, p := range spec.EndpointSpec.Ports {
-		if p.PublishMode == "" || p.PublishMode == swarm.PortConfigPublishModeIngress {
-			return true
-		}
-	}
-	return false
+	return spec.EndpointSpec != nil && slices.ContainsFunc(spec.EndpointSpec.Ports, func(p swarm.PortConfig) bool {
+		return p.PublishMode == "" || p.PublishMode == swarm.PortConfigPublishModeIngress
+	})
 }
 
 // hasIngress refuses a service that publishes ports through a mesh that there is not.

@@ -89,9 +89,7 @@ func (s *Server) UpdateNode(ctx context.Context, r *api.UpdateRequest) (*api.Emp
 		if err := cmp.Or(checkVersion("node "+old.Hostname, r.Version, old.Meta.GetVersion()), routestate.CheckNodeLabels(tx, old, spec.Labels)); err != nil {
 			return err
 		}
-		if role = string(spec.Role); role == "" {
-			role = old.Role
-		}
+		role = cmp.Or(string(spec.Role), old.Role)
 		if role == api.RoleWorker && old.Role == api.RoleManager {
 			if err := s.mayDemote(tx, old); err != nil {
 				return err
@@ -236,9 +234,7 @@ func (s *Server) shutOut(tx store.WriteTx, nodeID string) error {
 	life := max(spec.CAConfig.NodeCertExpiry, DefaultClusterSpec().CAConfig.NodeCertExpiry) // it may have been shortened since
 	c.Removed = append(c.Removed, &api.RemovedNode{NodeId: nodeID, Until: max(now.Add(life).UnixNano(), tx.Node(nodeID).GetTls().GetNotAfter())})
 	fresh := make([]byte, len(c.GossipKey))
-	if _, err := rand.Read(fresh); err != nil {
-		return err
-	}
+	rand.Read(fresh) // never fails: crypto/rand
 	ca.RotateGossip(c, fresh, now)
 	tx.Add(api.Expecting("cluster", old.Id, old.Meta.GetVersion()))
 	tx.Add(&api.Change{Kind: &api.Change_PutCluster{PutCluster: c}})

@@ -2,6 +2,7 @@ package control
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -38,10 +39,7 @@ func author(ctx context.Context) string {
 
 // ListRevisions shows what a service was, the newest first.
 func (s *Server) ListRevisions(ctx context.Context, r *api.RevisionsRequest) (*api.Objects, error) {
-	limit := int(min(r.Limit, maxRevisions))
-	if limit == 0 {
-		limit = maxRevisions
-	}
+	limit := cmp.Or(int(min(r.Limit, maxRevisions)), maxRevisions)
 	if len(r.Numbers) > limit {
 		return nil, errkind.Invalid("%d revisions are asked for at once: the limit is %d", len(r.Numbers), limit)
 	}

@@ -2,6 +2,7 @@ package control
 
 import (
 	"bytes"
+	"cmp"
 	"encoding"
 	"encoding/base64"
 	"encoding/json"
@@ -300,11 +301,7 @@ func jsonFields(t reflect.Type) map[string]reflect.Type {
 		if f.Anonymous && tag == "" || !f.IsExported() || tag == "-" || len(f.Index) > 1 && hidden(t, f) {
 			continue
 		}
-		name := f.Name
-		if tag != "" {
-			name = tag
-		}
-		out[name] = f.Type
+		out[cmp.Or(tag, f.Name)] = f.Type
 	}
 	return out
 }

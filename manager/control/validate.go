@@ -79,9 +79,7 @@ func validateMode(root at, spec *swarm.ServiceSpec) error {
 		return validateJob(root, spec)
 	}
 	if r := m.Replicated; r != nil {
-		if r.Replicas == nil {
-			r.Replicas = new(uint64(1))
-		}
+		r.Replicas = cmp.Or(r.Replicas, new(uint64(1)))
 		if *r.Replicas > maxReplicas {
 			return a.field("Replicated.Replicas").bad(*r.Replicas, "more than the limit: want 0 to %d", maxReplicas)
 		}
@@ -101,15 +99,11 @@ func validateJob(root at, spec *swarm.ServiceSpec) error {
 		return nil
 	}
 	a := root.field("Mode.ReplicatedJob")
-	if j.MaxConcurrent == nil {
-		j.MaxConcurrent = new(uint64(1))
-	}
+	j.MaxConcurrent = cmp.Or(j.MaxConcurrent, new(uint64(1)))
 	if n := *j.MaxConcurrent; n == 0 || n > maxReplicas {
 		return a.field("MaxConcurrent").bad(n, "want 1 to %d", maxReplicas)
 	}
-	if j.TotalCompletions == nil {
-		j.TotalCompletions = new(*j.MaxConcurrent)
-	}
+	j.TotalCompletions = cmp.Or(j.TotalCompletions, new(*j.MaxConcurrent))
 	if n := *j.TotalCompletions; n > maxReplicas {
 		return a.field("TotalCompletions").bad(n, "more than the limit: want 0 to %d", maxReplicas)
 	}

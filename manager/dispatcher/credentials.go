@@ -2,6 +2,7 @@ package dispatcher
 
 import (
 	"bytes"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -126,10 +127,5 @@ func validTLS(t *api.NodeTLS) bool {
 	if t == nil || len(t.Trust) > maxTrusted || len(t.IssuerSubject) > maxNameBytes || len(t.IssuerKey) > maxNameBytes {
 		return false
 	}
-	for _, sum := range t.Trust {
-		if len(sum) > 64 {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(t.Trust, func(sum []byte) bool { return len(sum) > 64 })
 }

@@ -47,11 +47,9 @@ func (d *Dispatcher) Facts(ctx context.Context, fresh bool) ([]NodeFacts, error)
 		if err := d.call(ctx, func() { d.askFacts(q) }); err != nil {
 			return nil, fmt.Errorf("facts of the nodes: %w", err)
 		}
-		limit := time.NewTimer(factsWait)
-		defer limit.Stop()
 		select {
 		case <-q.done:
-		case <-limit.C:
+		case <-time.After(factsWait):
 		case <-ctx.Done():
 		}
 	}

@@ -1,6 +1,7 @@
 package dispatcher
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -62,10 +63,7 @@ func (d *Dispatcher) netRows() []*api.NetStatusRow {
 		}
 	}
 	slices.SortFunc(rows, func(a, b *api.NetStatusRow) int {
-		if c := strings.Compare(a.NodeId, b.NodeId); c != 0 {
-			return c
-		}
-		return strings.Compare(a.Table, b.Table)
+		return cmp.Or(strings.Compare(a.NodeId, b.NodeId), strings.Compare(a.Table, b.Table))
 	})
 	return rows
 }
@@ -91,10 +89,7 @@ func (d *Dispatcher) netNodes() []*api.NetStatusNode {
 		nodes = append(nodes, r)
 	}
 	slices.SortFunc(nodes, func(a, b *api.NetStatusNode) int {
-		if c := strings.Compare(a.Hostname, b.Hostname); c != 0 {
-			return c
-		}
-		return strings.Compare(a.NodeId, b.NodeId)
+		return cmp.Or(strings.Compare(a.Hostname, b.Hostname), strings.Compare(a.NodeId, b.NodeId))
 	})
 	return nodes
 }
@@ -153,10 +148,7 @@ func (d *Dispatcher) NetCheck(ctx context.Context, req *api.NetCheckRequest) (*a
 		n.Differences = slices.DeleteFunc(n.Differences, func(f *api.NetDifference) bool { return f.Peer != 0 && away[f.Peer] })
 	}
 	slices.SortFunc(reply.Nodes, func(a, b *api.NetCheckNode) int {
-		if c := strings.Compare(a.Hostname, b.Hostname); c != 0 {
-			return c
-		}
-		return strings.Compare(a.NodeId, b.NodeId)
+		return cmp.Or(strings.Compare(a.Hostname, b.Hostname), strings.Compare(a.NodeId, b.NodeId))
 	})
 	return reply, nil
 }

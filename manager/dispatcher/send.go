@@ -258,10 +258,7 @@ func (d *Dispatcher) leastAcked(table string) uint64 {
 
 // sendAssignments sends the nodes concerned what changed for them.
 func (d *Dispatcher) sendAssignments(tx store.ReadTx) {
-	now := d.spread.reassign
-	if len(now) > tellBound {
-		now = now[:tellBound]
-	}
+	now := d.spread.reassign[:min(len(d.spread.reassign), tellBound)]
 	for _, n := range now {
 		n.listed = false
 		if n.session != nil && n.session.greeted {

@@ -1,6 +1,7 @@
 package dispatcher
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"net/netip"
@@ -91,15 +92,9 @@ func (w *writer) said(id string, part *api.Hello) {
 
 // add puts into h what a newer part says.
 func add(h, part *api.Hello) {
-	if part.Tls != nil {
-		h.Tls = part.Tls
-	}
-	if part.Crypt != nil {
-		h.Crypt = part.Crypt
-	}
-	if part.Addrs != nil {
-		h.Addrs = part.Addrs
-	}
+	h.Tls = cmp.Or(part.Tls, h.Tls)
+	h.Crypt = cmp.Or(part.Crypt, h.Crypt)
+	h.Addrs = cmp.Or(part.Addrs, h.Addrs)
 }
 
 // status has a node's status recorded.
@@ -191,14 +186,9 @@ func describe(rec *store.Node, h *api.Hello, level uint32) []*api.Change {
 		ready.Message = rec.Status.GetMessage() // of its paths: its facts decide
 	}
 	next := proto.Clone(rec).(*api.NodeRecord)
-	update := func(field *string, said string) { // what an agent does not say stays as it was registered
-		if said != "" {
-			*field = said
-		}
-	}
-	update(&next.Hostname, h.Hostname)
-	update(&next.UnderlayAddr, h.UnderlayAddr)
-	update(&next.RpcAddr, h.RpcAddr)
+	next.Hostname = cmp.Or(h.Hostname, next.Hostname) // what an agent does not say stays as it was registered
+	next.UnderlayAddr = cmp.Or(h.UnderlayAddr, next.UnderlayAddr)
+	next.RpcAddr = cmp.Or(h.RpcAddr, next.RpcAddr)
 	if len(h.DescriptionJson) > 0 {
 		next.DescriptionJson = h.DescriptionJson
 	}

@@ -9,7 +9,9 @@ package images
 
 import (
 	"context"
+	"encoding/hex"
 	"log/slog"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -158,18 +160,8 @@ func (s *Server) FindContent(ctx context.Context, r *api.FindContentRequest) (*a
 }
 
 func keyOf(d digest.Digest) (k key) {
-	for i := range k {
-		k[i] = unhex(d.Encoded()[2*i])<<4 | unhex(d.Encoded()[2*i+1])
-	}
+	_, _ = hex.Decode(k[:], []byte(d.Encoded())) // it was validated
 	return k
-}
-
-// unhex reads a digit of a digest that was validated.
-func unhex(c byte) byte {
-	if c >= 'a' {
-		return c - 'a' + 10
-	}
-	return c - '0'
 }
 
 // MayHaveImage answers the node that is to send an image.
@@ -214,11 +206,7 @@ func (s *Server) PermitImage(_ context.Context, r *api.PermitImageRequest) (*api
 	defer s.mu.Unlock()
 	now := s.cfg.Now()
 	if len(s.permits)+len(r.NodeIds) > maxPermits {
-		for p, until := range s.permits {
-			if now.After(until) {
-				delete(s.permits, p)
-			}
-		}
+		maps.DeleteFunc(s.permits, func(_ permit, until time.Time) bool { return now.After(until) })
 		if len(s.permits)+len(r.NodeIds) > maxPermits {
 			return nil, errkind.Exhausted("more than %d nodes and images were to be pulled ahead within %s: try again later", maxPermits, permitFor)
 		}

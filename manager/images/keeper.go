@@ -3,6 +3,7 @@ package images
 import (
 	"cmp"
 	"crypto/sha256"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -44,11 +45,7 @@ func newKeeper(now time.Time) *keeper {
 
 // read catches up with the store.
 func (k *keeper) read(tx store.ReadTx, now time.Time) {
-	for id, r := range k.reports {
-		if tx.Node(id) == nil || now.Sub(r.at) > reportLasts {
-			delete(k.reports, id)
-		}
-	}
+	maps.DeleteFunc(k.reports, func(id string, r *report) bool { return tx.Node(id) == nil || now.Sub(r.at) > reportLasts })
 	if k.catalog != nil && k.catalog.version == tx.Version() {
 		return
 	}

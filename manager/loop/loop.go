@@ -7,10 +7,13 @@
 package loop
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -111,13 +114,7 @@ func (d *Driver) Round(ctx context.Context, now time.Time) (time.Time, error) {
 
 // take empties the dirty set, in a deterministic order.
 func (d *Driver) take() Keys {
-	keys := Keys{All: d.all}
-	for k := range d.dirty {
-		keys.Keys = append(keys.Keys, k)
-	}
-	slices.SortFunc(keys.Keys, func(a, b store.Key) int {
-		return compareKeys(&a, &b)
-	})
+	keys := Keys{All: d.all, Keys: slices.SortedFunc(maps.Keys(d.dirty), compareKeys)}
 	clear(d.dirty)
 	d.all = false
 	return keys
@@ -187,17 +184,7 @@ func (d *Driver) next() time.Time {
 	return d.wake
 }
 
-func compareKeys(a, b *store.Key) int {
-	if a.Kind != b.Kind {
-		return int(a.Kind) - int(b.Kind)
-	}
-	for _, s := range [][2]string{{a.ServiceID, b.ServiceID}, {a.ID, b.ID}, {a.NodeID, b.NodeID}} {
-		if s[0] != s[1] {
-			if s[0] < s[1] {
-				return -1
-			}
-			return 1
-		}
-	}
-	return 0
+func compareKeys(a, b store.Key) int {
+	return cmp.Or(cmp.Compare(a.Kind, b.Kind),
+		strings.Compare(a.ServiceID, b.ServiceID), strings.Compare(a.ID, b.ID), strings.Compare(a.NodeID, b.NodeID))
 }

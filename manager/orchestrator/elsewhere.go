@@ -6,7 +6,9 @@
 package orchestrator
 
 import (
+	"cmp"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/moby/moby/api/types/swarm"
@@ -134,15 +136,8 @@ func (r *EndRules) EndAfter(tx store.ReadTx, t *store.Task) time.Duration {
 	if !rev.elsewhere {
 		return 0
 	}
-	end, grace := defaultEndAfter, time.Duration(0)
-	for _, o := range []options{r.cluster, n.opts, rev.opts} { // the last counts
-		if o.endAfter != nil {
-			end = *o.endAfter
-		}
-		if o.downGrace != nil {
-			grace = *o.downGrace
-		}
-	}
+	end := *cmp.Or(rev.opts.endAfter, n.opts.endAfter, r.cluster.endAfter, new(defaultEndAfter))
+	grace := *cmp.Or(rev.opts.downGrace, n.opts.downGrace, r.cluster.downGrace, new(time.Duration))
 	if end == 0 {
 		return 0
 	}
@@ -199,11 +194,7 @@ func holds(n *scheduler.Node, req *scheduler.Requirements) bool {
 		return false
 	}
 	for _, want := range req.Generic {
-		has := false
-		for _, c := range n.Generic {
-			has = has || c.Kind == want.Kind && c.N >= want.N
-		}
-		if !has {
+		if !slices.ContainsFunc(n.Generic, func(c scheduler.Count) bool { return c.Kind == want.Kind && c.N >= want.N }) {
 			return false
 		}
 	}

@@ -64,10 +64,8 @@ func (p *pass) goOnMoving(s *slot) {
 
 // movesAtOnce is how many slots of the service may be on their way off the node; 0 is all of them.
 func (p *pass) movesAtOnce(n *knownNode) int {
-	for _, set := range []*int{n.opts.drainParallelism, p.opts.drainParallelism, p.o.cluster.drainParallelism} {
-		if set != nil {
-			return *set
-		}
+	if set := cmp.Or(n.opts.drainParallelism, p.opts.drainParallelism, p.o.cluster.drainParallelism); set != nil {
+		return *set
 	}
 	if c := p.svc.Spec.UpdateConfig; c != nil {
 		return int(min(c.Parallelism, 1<<31))

@@ -1,6 +1,7 @@
 package orchestrator
 
 import (
+	"cmp"
 	"encoding/json"
 	"strconv"
 	"time"
@@ -114,20 +115,16 @@ func downSince(rec *store.Node) int64 {
 
 // downGrace is how long the service's tasks stay where they are after their node went down.
 func (p *pass) downGrace(n *knownNode) time.Duration {
-	for _, set := range []*time.Duration{p.opts.downGrace, n.opts.downGrace, p.o.cluster.downGrace} {
-		if set != nil {
-			return *set
-		}
+	if set := cmp.Or(p.opts.downGrace, n.opts.downGrace, p.o.cluster.downGrace); set != nil {
+		return *set
 	}
 	return 0
 }
 
 // replaceRate is how many tasks of the service may be replaced in a second, 0 any number.
 func (p *pass) replaceRate() int {
-	for _, set := range []*int{p.opts.replaceRate, p.o.cluster.replaceRate} {
-		if set != nil {
-			return *set
-		}
+	if set := cmp.Or(p.opts.replaceRate, p.o.cluster.replaceRate); set != nil {
+		return *set
 	}
 	return max(leastRate, p.sum.filled.count/rateShare)
 }

@@ -1,6 +1,7 @@
 package orchestrator
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -88,12 +89,7 @@ func (r *Reaper) giveUp(view store.ReadTx, id string, now time.Time) loop.Change
 		r.down.SetNano(id, 0)
 		return nil
 	}
-	after := defaultOrphanAfter
-	if set := nodeOptionsOf(rec).orphanAfter; set != nil {
-		after = *set
-	} else if r.cluster.orphanAfter != nil {
-		after = *r.cluster.orphanAfter
-	}
+	after := *cmp.Or(nodeOptionsOf(rec).orphanAfter, r.cluster.orphanAfter, new(defaultOrphanAfter))
 	if at := since + int64(after); at > now.UnixNano() {
 		r.down.SetNano(id, at)
 		return nil

@@ -1,6 +1,7 @@
 package orchestrator
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -103,9 +104,7 @@ func (p *pass) inherit(t *store.Task) *api.Restarts {
 func (p *pass) inheritUpdate(r *api.Restarts, t *store.Task) {
 	up, failed := p.outcome(t)
 	r.Failed = r.Failed || failed
-	if r.Up == 0 {
-		r.Up = up
-	}
+	r.Up = cmp.Or(r.Up, up)
 }
 
 func (p *pass) countRestart(r *api.Restarts, t *store.Task) {
@@ -138,12 +137,7 @@ func (p *pass) needsReplacement(s *slot, last *store.Task) bool {
 	if len(s.wanted) == 0 {
 		return true
 	}
-	for _, t := range s.wanted {
-		if p.clean(t) {
-			return false
-		}
-	}
-	return !p.paused && p.clean(last)
+	return !slices.ContainsFunc(s.wanted, p.clean) && !p.paused && p.clean(last)
 }
 
 // policy is the restart policy that the task was made with.

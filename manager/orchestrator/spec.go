@@ -1,6 +1,8 @@
 package orchestrator
 
 import (
+	"cmp"
+	"slices"
 	"time"
 
 	"github.com/moby/moby/api/types/swarm"
@@ -80,24 +82,12 @@ func (p *pass) clean(t *store.Task) bool {
 		return true
 	case otherConstraint:
 		if t.NodeID == "" {
-			return equalConstraints(p.o.facts(p.svc.Revs[t.Revision]), p.o.facts(p.svc.Spec))
+			return slices.Equal(p.o.facts(p.svc.Revs[t.Revision]).constraints, p.o.facts(p.svc.Spec).constraints)
 		}
 		n := p.o.node(p.view, t.NodeID)
 		return n == nil || p.matches(p.svc.Revision, &n.node)
 	}
 	return false
-}
-
-func equalConstraints(a, b *specFacts) bool {
-	if len(a.constraints) != len(b.constraints) {
-		return false
-	}
-	for i := range a.constraints {
-		if a.constraints[i] != b.constraints[i] {
-			return false
-		}
-	}
-	return true
 }
 
 // restartPolicy is a restart policy with the defaults filled in.
@@ -114,9 +104,7 @@ func restartPolicyOf(spec *swarm.ServiceSpec) restartPolicy {
 	if p == nil {
 		return r
 	}
-	if p.Condition != "" {
-		r.condition = p.Condition
-	}
+	r.condition = cmp.Or(p.Condition, r.condition)
 	if p.Delay != nil {
 		r.delay = *p.Delay
 	}
@@ -135,17 +123,11 @@ func updateConfig(c *swarm.UpdateConfig) swarm.UpdateConfig {
 	if c != nil {
 		u = *c
 	}
-	if u.FailureAction == "" {
-		u.FailureAction = swarm.UpdateFailureActionPause
-	}
-	if u.Monitor == 0 {
-		u.Monitor = defaultUpdateMonitor
-	}
+	u.FailureAction = cmp.Or(u.FailureAction, swarm.UpdateFailureActionPause)
+	u.Monitor = cmp.Or(u.Monitor, defaultUpdateMonitor)
 	if u.Monitor <= u.Delay {
 		u.Monitor = u.Delay + time.Second
 	}
-	if u.Order == "" {
-		u.Order = swarm.UpdateOrderStopFirst
-	}
+	u.Order = cmp.Or(u.Order, swarm.UpdateOrderStopFirst)
 	return u
 }

@@ -149,18 +149,11 @@ func (p *pass) isDirty(s *slot) bool {
 	if s.skip || newest == nil {
 		return false
 	}
-	for _, t := range s.wanted {
-		if p.clean(t) {
-			return false
-		}
-	}
-	if newest.Revision == p.svc.Revision {
+	if slices.ContainsFunc(s.wanted, p.clean) || newest.Revision == p.svc.Revision {
 		return false
 	}
-	for _, t := range s.leave {
-		if p.clean(t) {
-			return false // it is replaced when it moves
-		}
+	if slices.ContainsFunc(s.leave, p.clean) {
+		return false // it is replaced when it moves
 	}
 	if len(s.wanted) == 0 && len(s.leave) == 0 {
 		return len(s.lost) == 0 && p.finished(s) && !p.clean(newest)

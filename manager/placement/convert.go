@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"net"
@@ -105,10 +106,7 @@ func RequirementsOf(spec *swarm.ServiceSpec) (*scheduler.Requirements, error) {
 	if spec.EndpointSpec != nil {
 		for _, p := range spec.EndpointSpec.Ports {
 			if p.PublishMode == swarm.PortConfigPublishModeHost && p.PublishedPort != 0 {
-				proto := strings.ToLower(string(p.Protocol))
-				if proto == "" {
-					proto = "tcp"
-				}
+				proto := cmp.Or(strings.ToLower(string(p.Protocol)), "tcp")
 				req.Ports = append(req.Ports, scheduler.Port{Protocol: proto, Number: uint16(p.PublishedPort)})
 			}
 		}

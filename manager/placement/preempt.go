@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -54,7 +55,8 @@ func (m *preemption) makeRoom(g *group, missing int) (waits bool) {
 // end tells a victim to end, and why.
 func (m *preemption) end(id string, g *group, node string) {
 	t := m.view.Task(id)
-	reason := fmt.Sprintf("preempted: service %s (priority %d) needs its room on node %s", m.name(g.Service), g.priority, m.hostname(node))
+	host := cmp.Or(m.view.Node(node).GetHostname(), node)
+	reason := fmt.Sprintf("preempted: service %s (priority %d) needs its room on node %s", m.name(g.Service), g.priority, host)
 	txn := &api.Txn{Changes: []*api.Change{
 		api.Expecting("task", id, t.Version),
 		{Kind: &api.Change_DesireTasks{DesireTasks: &api.TaskDesire{TaskIds: []string{id}, Desired: uint32(api.TaskShutdown), Reason: reason}}},
@@ -108,13 +110,6 @@ func (m *preemption) name(service string) string {
 		return svc.Name
 	}
 	return service
-}
-
-func (m *preemption) hostname(node string) string {
-	if n := m.view.Node(node); n != nil && n.Hostname != "" {
-		return n.Hostname
-	}
-	return node
 }
 
 // leastPriority is the lowest that any service has: tasks of this priority preempt nothing.

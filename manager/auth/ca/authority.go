@@ -2,6 +2,7 @@ package ca
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto"
 	"crypto/x509"
@@ -30,7 +31,7 @@ type authority struct {
 
 // authorityOf reads a cluster's record.
 func authorityOf(c *store.Cluster) (*authority, error) {
-	a := &authority{trust: TrustOf(c), life: NodeCertLife}
+	a := &authority{trust: TrustOf(c)}
 	var err error
 	if rot := c.Rotation; rot != nil {
 		a.chain = rot.CrossPem
@@ -45,9 +46,7 @@ func authorityOf(c *store.Cluster) (*authority, error) {
 	if err := json.Unmarshal(c.SpecJson, &spec); err != nil {
 		return nil, errkind.DataLoss("cluster %s: its spec is not JSON: %v", c.Id, err)
 	}
-	if spec.CAConfig.NodeCertExpiry != 0 {
-		a.life = spec.CAConfig.NodeCertExpiry
-	}
+	a.life = cmp.Or(spec.CAConfig.NodeCertExpiry, NodeCertLife)
 	a.external = externalsOf(spec.CAConfig.ExternalCAs, a.root.cert, c.Rotation == nil)
 	return a, nil
 }

@@ -1,6 +1,7 @@
 package ca
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"time"
@@ -22,9 +23,7 @@ func Found(ctx context.Context, conf swarm.CAConfig, csr *x509.CertificateReques
 		return nil, nil, err
 	}
 	a := &authority{root: root, trust: root.CertPEM(), external: externalsOf(conf.ExternalCAs, root.cert, true), life: conf.NodeCertExpiry}
-	if a.life == 0 {
-		a.life = NodeCertLife
-	}
+	a.life = cmp.Or(a.life, NodeCertLife)
 	if len(conf.ExternalCAs) > 0 && len(a.external) == 0 {
 		return nil, nil, errkind.Invalid("CAConfig.ExternalCAs: none of them is for the cluster's root certificate (%s)", root.cert.Subject)
 	}

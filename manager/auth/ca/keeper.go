@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"encoding/pem"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -109,21 +110,12 @@ func NewWanted(c *store.Cluster) Wanted {
 
 // Has reports whether a node's certificate is of the authority that signs now, and the node knows its root.
 func (w Wanted) Has(t *api.NodeTLS) bool {
-	return w.Issued(t) && contains(t.GetTrust(), w.trust[len(w.trust)-1])
+	return w.Issued(t) && slices.ContainsFunc(t.GetTrust(), func(sum []byte) bool { return bytes.Equal(sum, w.trust[len(w.trust)-1]) })
 }
 
 // Issued reports whether a node's certificate is of the authority that signs now.
 func (w Wanted) Issued(t *api.NodeTLS) bool {
 	return len(w.trust) > 0 && len(w.key) > 0 && bytes.Equal(t.GetIssuerKey(), w.key) && bytes.Equal(t.GetIssuerSubject(), w.subject)
-}
-
-func contains(list [][]byte, b []byte) bool {
-	for _, x := range list {
-		if bytes.Equal(x, b) {
-			return true
-		}
-	}
-	return false
 }
 
 // RotateGossip begins to replace the key of memberlist's packets with a fresh one, because a node that knows the present one was removed.

@@ -1,6 +1,7 @@
 package ca
 
 import (
+	"maps"
 	"sync"
 	"time"
 )
@@ -45,11 +46,7 @@ func (l *limiter) key(host string, now time.Time) string {
 	if _, ok := l.until[host]; ok || len(l.until) < l.limit {
 		return host
 	}
-	for h, t := range l.until {
-		if !t.After(now) {
-			delete(l.until, h)
-		}
-	}
+	maps.DeleteFunc(l.until, func(_ string, t time.Time) bool { return !t.After(now) })
 	if len(l.until) < l.limit {
 		return host
 	}

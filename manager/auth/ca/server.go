@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"strconv"
+	"strings"
 	"time"
 
 	"skein/manager/api"
@@ -233,10 +234,5 @@ func nodeRecord(r *api.IssueRequest, role string) (*store.Node, error) {
 }
 
 func printable(s string) bool {
-	for _, r := range s {
-		if r <= ' ' || r == 0x7f || r > 0x7e {
-			return false
-		}
-	}
-	return true
+	return !strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' || r >= 0x7f })
 }

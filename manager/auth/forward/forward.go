@@ -7,6 +7,7 @@
 package forward
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,6 +24,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/auth/authz"
+	"skein/runtime/backoff"
 	"skein/runtime/errkind"
 	"skein/runtime/reason"
 )
@@ -72,9 +74,7 @@ func New(cfg Config) *Forwarder {
 	if cfg.Advice == nil {
 		cfg.Advice = func() string { return "" }
 	}
-	if cfg.Wait == 0 {
-		cfg.Wait = defaultWait
-	}
+	cfg.Wait = cmp.Or(cfg.Wait, defaultWait)
 	return &Forwarder{cfg: cfg, methods: methods()}
 }
 
@@ -152,9 +152,7 @@ func (f *Forwarder) route(ctx context.Context, m method, req any, name string, h
 func pause(ctx context.Context, changed <-chan struct{}, haveLeader bool) error {
 	var tick <-chan time.Time
 	if haveLeader {
-		t := time.NewTimer(retryPause)
-		defer t.Stop()
-		tick = t.C
+		tick = time.After(retryPause)
 	}
 	select {
 	case <-ctx.Done():
@@ -221,12 +219,8 @@ func (f *Forwarder) whileLeading(ctx context.Context, addr string) (_ context.Co
 				return
 			}
 		}
-		t := time.NewTimer(deposedGrace)
-		defer t.Stop()
-		select {
-		case <-t.C:
+		if backoff.Sleep(ctx, deposedGrace) == nil {
 			cancel(errDeposed)
-		case <-ctx.Done():
 		}
 	}()
 	return ctx, func() { cancel(nil); <-ended }

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -57,10 +58,7 @@ func checkTunnelPorts(c *store.Cluster, name string, ports []swarm.PortConfig) e
 }
 
 func protocolOf(p swarm.PortConfig) string {
-	if p.Protocol == "" {
-		return "tcp"
-	}
-	return string(p.Protocol)
+	return cmp.Or(string(p.Protocol), "tcp")
 }
 
 // checkPorts refuses ports that somebody else has on some node: the mesh would take them from him.
