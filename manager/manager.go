@@ -251,15 +251,10 @@ func (m *Manager) keepLocked(ctx context.Context) {
 	defer w.Close()
 	for {
 		var retry <-chan time.Time
-		var key []byte
-		known := false
-		m.store.View(func(tx store.ReadTx) {
-			if c := tx.Cluster(); c != nil {
-				key, known = c.UnlockKey, true
-			}
-		})
-		if known {
-			if err := m.cfg.Keys.Lock(key); err != nil {
+		var c *store.Cluster
+		m.store.View(func(tx store.ReadTx) { c = tx.Cluster() })
+		if c != nil {
+			if err := m.cfg.Keys.Lock(c.UnlockKey); err != nil {
 				m.log.Error("cannot apply the autolock setting to this manager's keys; trying again", "retry_in", lockRetry, "err", err)
 				retry = time.After(lockRetry)
 			}

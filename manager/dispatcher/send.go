@@ -319,13 +319,11 @@ func (o *outgoing) add(tx store.ReadTx, t *store.Task, e *taskEntry) {
 	}
 	e.desired, e.startAfter, e.saidDrain, e.endAfter = t.Desired, t.StartAfter, e.drained, o.d.endAfter(tx, t, e)
 	a := o.d.assignment(tx, t, e)
-	if a.Templated {
-		if !e.templated {
-			e.templated = true
-			if m := o.d.provide(s, tx, e.template); m != nil {
-				o.u.Templates = append(o.u.Templates, m)
-				o.size += e.template.size
-			}
+	if a.Templated && !e.templated {
+		e.templated = true
+		if m := o.d.provide(s, tx, e.template); m != nil {
+			o.u.Templates = append(o.u.Templates, m)
+			o.size += e.template.size
 		}
 	}
 	o.u.Networks = append(o.u.Networks, o.d.newNetworks(s, tx, t)...)

@@ -227,11 +227,7 @@ func (x *index) find(q question, now time.Time) answer {
 		f.from = first
 		first.uploads++
 		return answer{sources: found}
-	case busy:
-		return answer{wait: askAgain}
-	case b.fetchedUpstream(f, now, usable):
-		return answer{wait: askAgain}
-	case now.Sub(x.began) < settling && q.late():
+	case busy, b.fetchedUpstream(f, now, usable), now.Sub(x.began) < settling && q.late():
 		return answer{wait: askAgain}
 	case !q.barred:
 		f.upstream, f.moved = true, now

@@ -63,8 +63,7 @@ func (m *summary) set(at place, n share) {
 	if n.leave && !old.leave {
 		m.leave.add(at)
 	}
-	switch {
-	case n.failed != "":
+	if n.failed != "" {
 		m.failedTask = n.failed
 	}
 	if n.up != old.up {

@@ -21,13 +21,11 @@ func encryption(n *store.Node) scheduler.Plugin {
 }
 
 // encrypting adds what a revision's networks ask of a node.
-func encrypting(view store.ReadTx, spec *swarm.ServiceSpec, req *scheduler.Requirements) *scheduler.Requirements {
+func encrypting(view store.ReadTx, spec *swarm.ServiceSpec, req *scheduler.Requirements) {
 	for _, n := range spec.TaskTemplate.Networks {
 		if rec := view.Network(n.Target); rec != nil && rec.Encrypted {
-			r := *req
-			r.Plugins = append(r.Plugins[:len(r.Plugins):len(r.Plugins)], scheduler.Plugin{Type: encryptionType, Name: wireguard})
-			return &r
+			req.Plugins = append(req.Plugins, scheduler.Plugin{Type: encryptionType, Name: wireguard})
+			return
 		}
 	}
-	return req
 }

@@ -34,7 +34,8 @@ func TestEncrypting(t *testing.T) {
 		with     bool
 		without  bool
 	}{{nil, true, true}, {[]string{"plain"}, true, true}, {[]string{"plain", "secret"}, true, false}} {
-		req := encrypting(view, spec(c.networks...), &scheduler.Requirements{})
+		req := &scheduler.Requirements{}
+		encrypting(view, spec(c.networks...), req)
 		if got := req.MatchesAll(&with); got != c.with {
 			t.Errorf("networks %v: a node with a key matches: %v", c.networks, got)
 		}

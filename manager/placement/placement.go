@@ -308,7 +308,9 @@ func (p *Placement) requirements(view store.ReadTx, t *store.Task) *requirements
 		r.err = err
 	} else {
 		req.Reserve, r.err = reserved(view, svc, svc.Revs[t.Revision])
-		r.Requirements = p.needing(view, svc.Revs[t.Revision], encrypting(view, svc.Revs[t.Revision], req))
+		req.Version = p.needing(view, svc.Revs[t.Revision])
+		encrypting(view, svc.Revs[t.Revision], req)
+		r.Requirements = req
 	}
 	if r.need = r.NeedKey(); r.MaxPerNode > 0 {
 		r.need += t.ServiceID

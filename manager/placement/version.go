@@ -17,21 +17,16 @@ import (
 	"skein/manager/api/runflags"
 	"skein/manager/api/stackvolume"
 	"skein/manager/store"
-	"skein/scheduler"
 )
 
-// needing adds the version that a revision's tasks ask of a node. What agents learn to do for tasks belongs here: one of an older version ignores a
+// needing is the version that a revision's tasks ask of a node. What agents learn to do for tasks belongs here: one of an older version ignores a
 // part of a spec that it does not know, a limit as well as a secret, or refuses the task.
-func (p *Placement) needing(view store.ReadTx, spec *swarm.ServiceSpec, req *scheduler.Requirements) *scheduler.Requirements {
+func (p *Placement) needing(view store.ReadTx, spec *swarm.ServiceSpec) uint32 {
 	if envtext.In(spec) {
-		r := *req
-		r.Version = api.LevelGates
-		return &r
+		return api.LevelGates
 	}
 	if slices.ContainsFunc(rotation.References(spec), rotation.Reference.InPlace) || len(route.Of(spec.Labels)) > 0 {
-		r := *req
-		r.Version = api.LevelDeploys
-		return &r
+		return api.LevelDeploys
 	}
 	t := &spec.TaskTemplate
 	endless := p.endless
@@ -39,11 +34,9 @@ func (p *Placement) needing(view store.ReadTx, spec *swarm.ServiceSpec, req *sch
 		endless = newLogDriver(t.LogDriver)
 	}
 	if c := t.ContainerSpec; !endless && (c == nil || !onlyHere(view, c.Image) && !slices.ContainsFunc(templates(c), newTemplate) && !slices.ContainsFunc(c.Mounts, newMount) && c.Labels[runflags.Label] == "") {
-		return req
+		return 0
 	}
-	r := *req
-	r.Version = api.LevelTasks
-	return &r
+	return api.LevelTasks
 }
 
 // templates are the texts of a container that its node expands.
