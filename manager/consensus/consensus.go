@@ -53,7 +53,6 @@ type Config struct {
 	// The rest has defaults.
 	Reserve           int64                 // bytes; below zero: none
 	FreeSpace         func() (int64, error) // bytes free on the log's disk; the default asks the file system
-	Now               func() time.Time      // time that entries carry
 	Timing            Timing
 	SnapshotThreshold uint64 // entries after which a snapshot is taken
 	SnapshotBytes     int64  // bytes of entries after which one is taken, too; as many as the last snapshot has, if that is larger
@@ -83,9 +82,6 @@ func (c *Config) fill() error {
 		c.Logger = slog.Default()
 	}
 	c.Reserve = cmp.Or(c.Reserve, DefaultReserve)
-	if c.Now == nil {
-		c.Now = time.Now
-	}
 	if c.FreeSpace == nil {
 		c.FreeSpace = func() (int64, error) { return freeSpace(c.Dir) }
 	}

@@ -196,7 +196,7 @@ func (n *Node) apply(batch []item) (raft.ApplyFuture, error) {
 	for i, it := range batch {
 		txns[i] = it.txn
 	}
-	entry, err := n.cfg.Store.EncodeEntry(n.cfg.Now().UnixNano(), txns)
+	entry, err := n.cfg.Store.EncodeEntry(time.Now().UnixNano(), txns)
 	if err != nil {
 		return nil, errkind.Invalid("write to the cluster: encode: %v", err)
 	}

@@ -57,11 +57,6 @@ type Observer interface {
 	Facts(ctx context.Context, fresh bool) ([]dispatcher.NodeFacts, error)
 }
 
-// Authority is what control needs of the certificate authority.
-type Authority interface {
-	PlanConfig(ctx context.Context, c *store.Cluster, want swarm.CAConfig) (*ca.Plan, error)
-}
-
 // Config of a Server. Store and Managers are required.
 type Config struct {
 	Store    Store
@@ -69,7 +64,7 @@ type Config struct {
 	// Observer returns the current dispatcher, nil if there is none. May be nil.
 	Observer func() Observer
 	// Authority works out what a change of the cluster's certificate authority means; nil: one that shows no certificate to external ones.
-	Authority Authority
+	Authority *ca.Server
 	// Checks refuse specs that later parts cannot carry out: modes, placement.
 	Checks []func(*swarm.ServiceSpec) error
 	// Clouds gets credentials for registries that take only short-lived ones; nil: for none.

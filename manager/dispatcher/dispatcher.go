@@ -56,16 +56,9 @@ const (
 	maxProbes   = 64 // at the same time
 )
 
-// Store is what the dispatcher needs of the store.
-type Store interface {
-	View(func(store.ReadTx)) error
-	Batch(ctx context.Context, txns []*api.Txn) (version uint64, results []error, err error)
-	Watch(kinds ...store.Kind) *store.Watcher
-}
-
 // Config of a Dispatcher.
 type Config struct {
-	Store Store
+	Store *store.Store
 	// NodeID is this manager's node, the leader.
 	NodeID string
 	// Term is this term of the leader's: agents refuse older ones.

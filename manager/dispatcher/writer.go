@@ -26,7 +26,7 @@ const (
 // writer carries observations to the store: one batch on its way at a time, the newest observation of each object in it. What waits is
 // bounded by the number of tasks and nodes.
 type writer struct {
-	store Store
+	store *store.Store
 	log   *slog.Logger
 	wake  chan struct{}
 
@@ -37,7 +37,7 @@ type writer struct {
 	statuses map[string]*api.NodeStatus
 }
 
-func newWriter(s Store, log *slog.Logger) *writer {
+func newWriter(s *store.Store, log *slog.Logger) *writer {
 	return &writer{
 		store: s, log: log, wake: make(chan struct{}, 1),
 		reports: map[string]*api.TaskReport{}, hellos: map[string]*api.Hello{}, statuses: map[string]*api.NodeStatus{},

@@ -30,15 +30,9 @@ const (
 	maxPermits   = 100_000
 )
 
-// Store is what the package needs of the store.
-type Store interface {
-	View(func(store.ReadTx)) error
-	Update(context.Context, func(store.WriteTx) error) (uint64, error)
-}
-
 // Config of a Server. Store and Linearize are required.
 type Config struct {
-	Store Store
+	Store *store.Store
 	// Linearize returns when reads of the store see everything that was acknowledged before the call.
 	Linearize func(context.Context) error
 	Now       func() time.Time
