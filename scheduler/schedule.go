@@ -74,17 +74,15 @@ func (p *placer) take(i int32) {
 // few nodes, look at the class once and keep its nodes in a heap.
 func (p *placer) fill(k int) {
 	if p.g.Strategy == Spread && k < p.class.size/16 && p.class.size > p.s.buckets.n/32 {
-		k -= p.walk(k)
+		k -= p.walkWhere(k, nil)
 	}
 	if k > 0 {
 		p.fillFrom(nil, k)
 	}
 }
 
-// walk places up to k tasks on nodes that have as few tasks of the service as any: the first ones found are the best.
-func (p *placer) walk(k int) int { return p.walkWhere(k, nil) }
-
-// walkWhere leaves out the nodes that want does not want; it is asked last, and the node it wants gets a task.
+// walkWhere places up to k tasks on nodes that have as few tasks of the service as any: the first ones found are the best.
+// It leaves out the nodes that want, if not nil, does not want; it is asked last, and the node it wants gets a task.
 func (p *placer) walkWhere(k int, want func(i int32) bool) int {
 	s, sv, done := p.s, p.sv, 0
 	floor := int32(0)

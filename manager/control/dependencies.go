@@ -2,6 +2,7 @@ package control
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -148,13 +149,8 @@ func (s *Server) UpdateDependency(ctx context.Context, r *api.DependencyRequest)
 }
 
 func sameDriver(a, b *swarm.Driver) bool {
-	name := func(d *swarm.Driver) string {
-		if d == nil {
-			return ""
-		}
-		return d.Name
-	}
-	return name(a) == name(b)
+	none := &swarm.Driver{}
+	return cmp.Or(a, none).Name == cmp.Or(b, none).Name
 }
 
 // RemoveDependency removes a secret or config that no service needs.

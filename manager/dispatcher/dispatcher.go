@@ -157,7 +157,7 @@ func (d *Dispatcher) Run(ctx context.Context) error {
 	defer d.flushAt.Stop()
 	d.began = time.Now()
 	d.due = d.began
-	d.turned, d.wheel = d.began, newWheel(d.began)
+	d.turned, d.wheel = d.began, &wheel{began: d.began}
 	d.turn = time.NewTicker(wheelStep)
 	defer d.turn.Stop()
 	d.wg.Go(func() { d.writer.run(ctx) })

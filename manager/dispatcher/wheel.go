@@ -17,8 +17,6 @@ type wheel struct {
 	slots   [wheelSlots][]*node
 }
 
-func newWheel(now time.Time) *wheel { return &wheel{began: now} }
-
 // add has a node returned by the step of an instant, or by the next step; at most a turn ahead.
 func (w *wheel) add(n *node, at time.Time) {
 	step := int((at.Sub(w.began) + wheelStep - 1) / wheelStep)

@@ -165,7 +165,7 @@ func (s *state) applyService(rec *api.ServiceRecord) error {
 	if err := s.checkDependencies(rec.Name, spec); err != nil {
 		return err
 	}
-	if err := s.revise(rec, old, isJob(spec)); err != nil {
+	if err := s.revise(rec, old, IsJob(spec)); err != nil {
 		return err
 	}
 	if s.level() < api.LevelNetworks {

@@ -46,7 +46,7 @@ func HomeVolumes(svc *Service, revision uint64) []string {
 }
 
 func homeVolumes(spec *swarm.ServiceSpec) []string {
-	if spec.Mode.Global != nil || isJob(spec) {
+	if spec.Mode.Global != nil || IsJob(spec) {
 		return nil
 	}
 	return LocalVolumes(spec)

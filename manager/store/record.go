@@ -35,9 +35,10 @@ type Service struct {
 }
 
 // Job reports whether the service's tasks are run to completion and not kept running.
-func (v *Service) Job() bool { return isJob(v.Spec) }
+func (v *Service) Job() bool { return IsJob(v.Spec) }
 
-func isJob(spec *swarm.ServiceSpec) bool {
+// IsJob is Job for any spec.
+func IsJob(spec *swarm.ServiceSpec) bool {
 	return spec.Mode.ReplicatedJob != nil || spec.Mode.GlobalJob != nil
 }
 

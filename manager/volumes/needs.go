@@ -64,7 +64,7 @@ func (c *Catalog) needsOf(svc *store.Service, spec *swarm.ServiceSpec, slot uint
 
 // KeepsUnnamed reports whether the slots of a service keep their unnamed volumes.
 func KeepsUnnamed(spec *swarm.ServiceSpec) bool {
-	return spec != nil && !isJob(spec) && project.ReadAsCompose(spec.Labels)
+	return spec != nil && !store.IsJob(spec) && project.ReadAsCompose(spec.Labels)
 }
 
 // Unnamed returns the unnamed volumes that the slots of a service keep.

@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/moby/moby/api/types/swarm"
-
 	"skein/manager/api"
 	"skein/manager/api/volume"
 	"skein/manager/store"
@@ -338,8 +336,4 @@ func shell(name string) string {
 		return name
 	}
 	return "'" + strings.ReplaceAll(name, "'", `'\''`) + "'"
-}
-
-func isJob(spec *swarm.ServiceSpec) bool {
-	return spec.Mode.ReplicatedJob != nil || spec.Mode.GlobalJob != nil
 }

@@ -12,6 +12,7 @@ import (
 	"skein/manager/api/load"
 	"skein/manager/api/rollout"
 	"skein/manager/api/volume"
+	"skein/manager/store"
 	"skein/runtime/errkind"
 )
 
@@ -28,7 +29,7 @@ func isSingle(spec *swarm.ServiceSpec) bool {
 // SoleWriter returns a volume that only one task of a slot may have at a time, "" if an old and a new task may run side by side. Several
 // replicas on one volume have asked for several writers; those that each have their own have not, unless they ask for a canary.
 func (c *Catalog) SoleWriter(spec *swarm.ServiceSpec) string {
-	if spec == nil || isJob(spec) || spec.Labels[volume.LabelWriters] == volume.WritersMany {
+	if spec == nil || store.IsJob(spec) || spec.Labels[volume.LabelWriters] == volume.WritersMany {
 		return ""
 	}
 	alone := isSingle(spec) || isGlobal(spec)
