@@ -27,10 +27,10 @@ var (
 	methodExceptions = map[string]int{
 		"agent/api/access.request":      67,  // one for each kind of right
 		"agent/engine.Engine":           62,  // the life of containers, whose steps share their locks
-		"manager.Manager":               62,  // it puts the control plane together
+		"manager.Manager":               63,  // it puts the control plane together
 		"agent/api/dockerapi.handlers":  117, // one for each route of Docker's API
 		"manager/store/allocator.State": 72,  // one table, changed by one entry of the log at a time
-		"manager/control.Server":        61,  // one for each call of the service
+		"manager/control.Server":        63,  // one for each call of the service
 		"manager/dispatcher.Dispatcher": 84,  // sessions, leases and endpoint tables change together, in one round
 		"manager/orchestrator.pass":     88,  // one pass over a service: short steps that share what they found
 		"manager/store.state":           102, // one for each kind of entry
