@@ -6,8 +6,13 @@ components:
       content:
         application/json:
           schema:
-            $ref: '#/components/schemas/endpoint.Failure'
+            $ref: '#/components/schemas/common.ErrorResponse'
       description: An error. The status tells its kind.
+      headers:
+        Skein-Reason:
+          description: 'The cause for programs: JSON with `Code`, escaped like a query.'
+          schema:
+            type: string
   schemas:
     account.NewToken:
       description: NewToken is the answer to a TokenRequest.
@@ -599,6 +604,11 @@ components:
         Total:
           type: integer
       type: object
+    common.ErrorResponse:
+      properties:
+        message:
+          type: string
+      type: object
     cronjob.Job:
       description: Job is a cron job with its runs, the oldest first. In a list it has only the last.
       properties:
@@ -729,14 +739,6 @@ components:
           type: string
         Username:
           type: string
-      type: object
-    endpoint.Failure:
-      description: Failure is the body of an error, on Docker's routes too.
-      properties:
-        message:
-          type: string
-        reason:
-          $ref: '#/components/schemas/reason.Reason'
       type: object
     endpoint.File:
       description: File is of any type.
