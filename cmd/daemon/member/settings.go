@@ -128,13 +128,13 @@ func (m *Member) loadSettings() (settings, error) {
 
 func (s settings) check() error {
 	if _, err := netip.ParseAddrPort(s.Listen); err != nil {
-		return fmt.Errorf("Listen: %w", err)
+		return fmt.Errorf("field Listen: %w", err)
 	}
 	if _, err := netip.ParseAddrPort(s.RPCAddr); err != nil {
-		return fmt.Errorf("RPCAddr: %w", err)
+		return fmt.Errorf("field RPCAddr: %w", err)
 	}
 	if _, err := netip.ParseAddr(s.Underlay); err != nil {
-		return fmt.Errorf("Underlay: %w", err)
+		return fmt.Errorf("field Underlay: %w", err)
 	}
 	return nil
 }
