@@ -12,6 +12,7 @@ import (
 	"skein/manager/feature"
 	"skein/manager/feature/alerts"
 	"skein/manager/feature/autoscale"
+	"skein/manager/feature/backups"
 	"skein/manager/feature/canary"
 	"skein/manager/feature/certificates"
 	"skein/manager/feature/cron"
@@ -35,6 +36,9 @@ func addFeatures(m *Manager, controlConfig control.Config) {
 	proxies := routes.New(env)
 	history := metrics.NewHistory(env, proxies.Traffic)
 	m.recall = recall.New(recall.Config{Env: env, RPCAddr: m.cfg.RPCAddr, DialManager: m.cfg.DialManager, Prove: m.prover.prove, Later: m.later})
+	volumes := volumeserver.New(env)
+	saved := backups.New(backups.Config{Env: env, NodeID: m.cfg.NodeID, Adopt: volumes.Adopt})
+	m.ReadBackup = saved.Read
 	m.features = []feature.Feature{
 		proxies.Feature(),
 		history.Feature(),
@@ -42,7 +46,8 @@ func addFeatures(m *Manager, controlConfig control.Config) {
 		m.recall.Feature(),
 		certificates.New(env, m.cfg.ACME, proxies),
 		feature.Changes(env),
-		volumeserver.New(env).Feature(),
+		volumes.Feature(),
+		saved.Feature(),
 		logsearch.New(env),
 		cron.New(env),
 		autoscale.New(env, proxies),
@@ -73,7 +78,10 @@ func Collect(m *Manager, set *metric.Set) {
 	}
 	if m.IsLeader() {
 		metrics.Collect(set, m.store, group{m}.quorum())
-		m.store.View(func(tx store.ReadTx) { alerts.Collect(set, tx) })
+		m.store.View(func(tx store.ReadTx) {
+			alerts.Collect(set, tx)
+			backups.Collect(set, tx)
+		})
 	}
 }
 

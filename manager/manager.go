@@ -12,6 +12,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"path/filepath"
@@ -23,6 +24,7 @@ import (
 	"google.golang.org/grpc"
 
 	"skein/manager/api"
+	"skein/manager/api/backup"
 	"skein/manager/api/load"
 	"skein/manager/auth/authz"
 	"skein/manager/auth/ca"
@@ -114,6 +116,9 @@ type Manager struct {
 	recall   *recall.Recall
 	clones   clones.Guard
 
+	// ReadBackup writes what a target has of a volume. It needs no leader.
+	ReadBackup func(context.Context, backup.Get, io.Writer) error
+
 	past     chan struct{} // closed when the cluster was recovered without this manager
 	pastOnce sync.Once
 
@@ -158,6 +163,7 @@ func New(cfg Config) (*Manager, error) {
 		Checks: []func(*swarm.ServiceSpec) error{
 			func(s *swarm.ServiceSpec) error { _, err := placement.RequirementsOf(s); return err },
 			load.CheckSpec,
+			backup.CheckSpec,
 		},
 	}
 	m.srv.control = control.New(controlConfig)

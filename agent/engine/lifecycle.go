@@ -437,11 +437,14 @@ func (e *Engine) freeze(ctx context.Context, ref string, from, to container.Cont
 	} else if err != nil {
 		return err
 	}
-	if err := c.Update(func(r *record.Container) {
+	done := func(r *record.Container) {
 		if r.State.Active() {
 			r.State.Status = to
 		}
-	}); err != nil {
+	}
+	if c.Record().State.Held { // the app would stand still for the write
+		c.Note(done)
+	} else if err := c.Update(done); err != nil {
 		return err
 	}
 	e.Bus.EmitContainer(r, action, nil)

@@ -92,3 +92,6 @@ func AsideName(name string, now time.Time) string {
 	suffix := now.UTC().Format(".before-20060102-150405")
 	return name[:min(len(name), maxName-len(suffix))] + suffix
 }
+
+// Scratch makes a directory on the file system of the volumes. The caller removes it; if the daemon dies, it goes at the next start.
+func (s *Store) Scratch() (string, error) { return os.MkdirTemp(s.dir, mark+"scratch-") }

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"skein/cmd/cli/destination/s3test"
 	"skein/manager/api/backup"
+	"skein/manager/api/backup/destination/s3test"
 	"skein/manager/api/endpoint"
 )
 

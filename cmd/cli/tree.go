@@ -22,6 +22,7 @@ func ownCommands(d daemon.Client) []*cobra.Command {
 		verbs.AlertCommand(d),
 		verbs.AuditCommand(d),
 		verbs.AutoscaleCommand(d),
+		volumes.BackupsCommand(d),
 		verbs.CertificateCommand(d),
 		verbs.CronCommand(d),
 		doctor.Command(d),

@@ -18,6 +18,7 @@ import (
 	"skein/agent/proxy"
 	"skein/cmd/daemon/member"
 	"skein/manager/api"
+	"skein/manager/api/backuppb"
 	"skein/manager/api/logspb"
 	"skein/manager/api/usagepb"
 	"skein/manager/api/volumepb"
@@ -88,6 +89,7 @@ func (d *daemon) Register(s grpc.ServiceRegistrar, called func(*api.ManagersCall
 	srv.Called, srv.Volumes, srv.Pull = called, d.engine.Volumes, d.images.PullAhead
 	api.RegisterAgentServer(s, srv)
 	volumepb.RegisterNodeVolumesServer(s, d.engine.Volumes.Sync)
+	backuppb.RegisterNodeBackupsServer(s, d.backups)
 	logspb.RegisterLogsServer(s, d.logs)
 	usagepb.RegisterUsageServer(s, taskusage.New(d.engine, d.cfg.StateDir))
 }

@@ -14,6 +14,7 @@ import (
 
 	"skein/agent/api/gateway"
 	"skein/agent/engine"
+	"skein/agent/engine/backups"
 	"skein/agent/engine/files"
 	"skein/agent/engine/keptlogs"
 	"skein/agent/engine/machine"
@@ -45,6 +46,7 @@ type daemon struct {
 	logs       *keptlogs.Store
 	tasks      *tasks.Executor
 	images     *images.Backend
+	backups    *backups.Server
 	builder    builder
 	proxy      *proxy.Proxy
 	monitor    *monitor
@@ -80,6 +82,7 @@ func (d *daemon) run(ctx context.Context) (err error) {
 	if d.images, err = d.newImages(); err != nil {
 		return err
 	}
+	d.backups = d.newBackups(secrets)
 	if d.builder, err = d.newBuilder(); err != nil {
 		return err
 	}
@@ -157,6 +160,20 @@ func (d *daemon) newTasks(secrets *secretfiles.Store) *tasks.Executor {
 		Hostname: d.cfg.Hostname, Engine: d.engine.API(), Images: d.store, Network: d.network.Driver, Secrets: secrets,
 		Data: d.engine.Volumes.Sync, Auth: images.TaskAuth(d.cluster.RegistryAuth), Logger: d.log.With("component", "engine"),
 		KeepLog: func(task string) { d.logs.Keep(d.engine.API().TaskLog(task)) },
+	})
+}
+
+func (d *daemon) newBackups(secrets *secretfiles.Store) *backups.Server {
+	ofTask := func(task string) string {
+		if c := d.engine.TaskContainer(task); c != nil {
+			r, _, _ := c.Watch()
+			return r.ID
+		}
+		return ""
+	}
+	return backups.New(backups.Config{
+		Volumes: d.engine.Volumes, Containers: d.engine.API(), OfTask: ofTask, Images: d.images, Pull: d.images.PullAhead, Secrets: secrets,
+		Reserve: d.cfg.reserve, Hostname: d.cfg.Hostname, Logger: d.log.With("component", "backups"),
 	})
 }
 

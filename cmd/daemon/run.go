@@ -66,6 +66,9 @@ func (d *daemon) serve(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		}
+		if err := d.backups.RemoveLeftovers(ctx); err != nil {
+			d.log.Warn("remove what the verification of a backup has left", "err", err)
+		}
 		d.member.Resume()
 		l, err := dockerapi.ListenKept(ctx, d.supervisor, d.cfg.Socket, d.cfg.SocketGroup)
 		if err != nil {

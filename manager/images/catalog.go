@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/opencontainers/go-digest"
+
 	"skein/manager/api"
 	"skein/manager/store"
 )
@@ -112,4 +114,22 @@ func (c *catalog) need(h *api.HeldImage) (need, bool) {
 func (c *catalog) unused(digest string) bool {
 	_, needed := c.needed[digest]
 	return !needed && !c.own[digest].named
+}
+
+// Own is an image that was made in the cluster. No registry need have it.
+type Own struct {
+	Name   string // REPOSITORY@DIGEST
+	Digest digest.Digest
+	Node   string // where it was made
+}
+
+// OwnInUse lists those that tasks may be started from at any time.
+func OwnInUse(tx store.ReadTx) (list []Own) {
+	c := readCatalog(tx, &memo[[]need]{}, &memo[record]{})
+	for _, n := range c.toCopy {
+		if d := digest.Digest(n.digest); n.current && d.Validate() == nil && d.Algorithm() == digest.SHA256 {
+			list = append(list, Own{n.repository + "@" + n.digest, d, c.own[n.digest].Node})
+		}
+	}
+	return list
 }

@@ -45,7 +45,7 @@ var (
 		"runtime/supervisor":  6658, // one protocol, both sides
 	}
 	folderExceptions = map[string]int{
-		"agent/engine": 31, // Docker's engine has that many parts, and none imports the engine
+		"agent/engine": 32, // Docker's engine has that many parts, and none imports the engine
 		"manager/api":  30, // the wire types of each feature, which the client links one by one
 		"runtime":      19, // six are leaves for all parts, since the top level is fixed
 	}

@@ -30,7 +30,7 @@
 //
 // Files: growth.go with workloads.go, growdata.go, floors.go and plaintasks.go, build.go, pull.go with layers.go,
 // runtime.go (supervisor, crowd), oci.go (commands), cluster.go (cluster, images, CPU and memory counters), container.go (one node),
-// service.go (services), route.go, store.go (the managers' store), table.go.
+// service.go (services), route.go, snapshot.go, store.go (the managers' store), table.go.
 package main
 
 import (
@@ -94,6 +94,7 @@ func steps() []step {
 		{"task-memory", "the store's memory, log and CPU per running task", true, (*bench).taskMemory},
 		{"task-snapshot", "a snapshot of all tasks: bytes, time, entries meanwhile; and back", true, (*bench).taskSnapshot},
 		{"commit", "tasks through three managers: raft over loopback TCP, fsync on", true, (*bench).commits},
+		{"snapshot", "the pause of a volume that gets 1,000 pages a second", true, (*bench).snapshots},
 		{"growth", "costs at the usual size and at ten times that", true, (*bench).growth},
 		{"memory", "idle memory of daemons and supervisors", false, (*bench).idle},
 		{"run", "run --rm IMAGE true, networks none and bridge", false, (*bench).runs},

@@ -23,7 +23,7 @@ const assemble = `set -e
 cd "$1"
 mkdir -p bin etc tmp && chmod 1777 tmp && chmod 755 .
 cp "$(command -v busybox)" bin/ && for a in $(busybox --list); do [ "$a" = busybox ] || ln -s busybox "bin/$a"; done
-files="/usr/bin/flock $2/postgres $2/initdb $2/pg_isready $(cd "$2/../lib" && ls "$PWD"/plpgsql.so "$PWD"/amcheck.so "$PWD"/dict_snowball.so)"
+files="/usr/bin/flock $2/postgres $2/initdb $2/pg_isready $2/psql $2/pg_dump $2/pg_amcheck $(cd "$2/../lib" && ls "$PWD"/plpgsql.so "$PWD"/amcheck.so "$PWD"/dict_snowball.so)"
 cp -L --parents $files $(ldd $files | grep -o '/[^ :]* (' | tr -d '(' | sort -u) .
 cp -rL --parents /usr/share/postgresql /usr/share/zoneinfo/UTC /usr/share/zoneinfo/Etc .
 ln -s "$2" pg

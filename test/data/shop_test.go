@@ -43,6 +43,7 @@ type shop struct {
 	dir      string
 	service  string // its name in the file
 	version  int
+	entry    int // the node that the client talks to
 
 	writing sync.Mutex // held during an insert, and to keep the client still
 	next    int
@@ -94,7 +95,7 @@ func (s *shop) deploy(want string) string {
 // client runs a program of PostgreSQL against the published port.
 func (s *shop) client(ctx context.Context, program string, args ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, filepath.Join(s.programs, program), args...)
-	cmd.Env = []string{"PGHOST=" + s.Nodes[manager].Address, "PGUSER=postgres", "PGCONNECT_TIMEOUT=3"}
+	cmd.Env = []string{"PGHOST=" + s.Nodes[s.entry].Address, "PGUSER=postgres", "PGCONNECT_TIMEOUT=3"}
 	out, err := cmd.CombinedOutput()
 	return string(out), err
 }

@@ -11,6 +11,7 @@ import (
 
 	"skein/agent/api/dockerapi"
 	"skein/manager/api"
+	"skein/manager/api/backup"
 	"skein/manager/api/endpoint"
 	"skein/runtime/errkind"
 	"skein/runtime/reason"
@@ -20,6 +21,8 @@ import (
 type Member interface {
 	// SwarmBackup writes the cluster's state, encrypted to a public recovery key.
 	SwarmBackup(ctx context.Context, key string, w io.Writer) error
+	// ReadBackup writes what a target has of a volume.
+	ReadBackup(ctx context.Context, r backup.Get, w io.Writer) error
 	// SwarmRestore makes this node the only manager of the cluster that a decrypted backup holds; of the request it takes the addresses.
 	// It returns when the newest change in the backup was made.
 	SwarmRestore(ctx context.Context, content io.Reader, req swarm.InitRequest) (newest time.Time, err error)

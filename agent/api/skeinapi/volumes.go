@@ -5,6 +5,7 @@ import (
 	"io"
 	"time"
 
+	"skein/manager/api/backup"
 	"skein/manager/api/endpoint"
 	"skein/runtime/errkind"
 )
@@ -25,6 +26,7 @@ func (s *server) volumeRoutes() []Route {
 	return []Route{
 		endpoint.Bind(endpoint.BackUpVolume, s.backUpVolume),
 		endpoint.Bind(endpoint.RestoreVolume, s.restoreVolume),
+		endpoint.BindBody(endpoint.ReadBackup, s.readBackup),
 		endpoint.BindBody(endpoint.MoveVolumes, s.moveVolumes),
 		endpoint.Bind(endpoint.ListFiles, s.listFiles),
 		endpoint.Bind(endpoint.GetFile, s.getFile),
@@ -54,4 +56,8 @@ func (s *server) restoreVolume(ctx context.Context, r Request) (any, error) {
 
 func (s *server) moveVolumes(ctx context.Context, _ Request, m endpoint.VolumeMove) (endpoint.VolumeMove, error) {
 	return s.Mover.MoveVolumes(ctx, m)
+}
+
+func (s *server) readBackup(ctx context.Context, r Request, get backup.Get) (out endpoint.Bytes, _ error) {
+	return out, s.Member.ReadBackup(ctx, get, r.stream())
 }

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skein/agent/engine/kernel"
+	"skein/manager/api/backup/destination"
 	"skein/manager/api/checkup"
 	"skein/overlay/diag"
 )
@@ -21,7 +22,7 @@ import (
 // Read begins a report, with a Disk for each directory.
 func Read(dirs ...string) checkup.Report {
 	r := checkup.Report{Began: time.Now(), Kernel: read("/proc/sys/kernel/osrelease"), CgroupVersion: kernel.CgroupVersion()}
-	r.MissingCgroups = missingCgroups(read)
+	r.MissingCgroups, r.NoRestic = missingCgroups(read), destination.NeedRestic() != nil
 	for _, dir := range dirs {
 		var s unix.Statfs_t
 		if err := unix.Statfs(dir, &s); err != nil {

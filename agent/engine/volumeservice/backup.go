@@ -12,13 +12,14 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"skein/agent/volumes"
+	"skein/manager/api/backup"
 	"skein/manager/api/checkup"
 	"skein/runtime/errkind"
 	"skein/runtime/layer"
 )
 
 // volumeData is the directory that a backup of a volume consists of: what tar extracts in a volume's directory is its data again.
-const volumeData = "_data"
+const volumeData = backup.DataDir
 
 // SaveVolume writes a volume's files as a tar archive in zstd. Sockets are left out. With pause it is SavePaused with the default limit.
 func (vs *Service) SaveVolume(ctx context.Context, name string, pause bool, w io.Writer) error {
@@ -31,7 +32,9 @@ func (vs *Service) SaveVolume(ctx context.Context, name string, pause bool, w io
 // SavePaused is SaveVolume while the containers that have the volume stand still, so that the files are of one moment, as after a power
 // failure. They go on at the limit, or when the daemon dies. If they have not stood still to the end it fails, and leaves the archive cut short.
 func (vs *Service) SavePaused(ctx context.Context, name string, limit time.Duration, w io.Writer) error {
-	return vs.save(name, w, func(pack func(context.Context) error) error { return vs.whilePaused(ctx, name, limit, pack) })
+	return vs.save(name, w, func(pack func(context.Context) error) error {
+		return vs.whilePaused(ctx, []string{name}, limit, "use a faster destination, or raise --pause-limit", pack)
+	})
 }
 
 // save has around call the function that reads the files. The archive gets its end only if around succeeds.
@@ -43,17 +46,25 @@ func (vs *Service) save(name string, w io.Writer, around func(pack func(context.
 	if err := ownData(v); err != nil {
 		return err
 	}
+	if err := writeArchive(w, filepath.Dir(vs.cfg.Store.Path(name)), around); err != nil {
+		return fmt.Errorf("back up volume %s: %w", name, err)
+	}
+	return nil
+}
+
+// writeArchive packs the directory volumeData in dir.
+func writeArchive(w io.Writer, dir string, around func(pack func(context.Context) error) error) error {
 	z, err := zstd.NewWriter(w)
 	if err != nil {
 		return err
 	}
 	others := func(path string) bool { return path != volumeData && !strings.HasPrefix(path, volumeData+"/") }
 	err = around(func(ctx context.Context) error {
-		return layer.PackFiles(ctx, z, filepath.Dir(vs.cfg.Store.Path(name)), others)
+		return layer.PackFiles(ctx, z, dir, others)
 	})
 	if err != nil {
 		z.Reset(nil) // waits for a write that is under way: w is not ours after the return
-		return fmt.Errorf("back up volume %s: %w", name, err)
+		return err
 	}
 	return z.Close()
 }

@@ -24,18 +24,18 @@ import (
 )
 
 const (
-	// unpacked is where extract keeps an archive's files until it knows which directory of them is the volume.
+	// unpacked is where Extract keeps an archive's files until it knows which directory of them is the volume.
 	unpacked = "archive"
 	// toolRoot is the first entry of docker-volume-backup's archives, which have a directory for each volume below it. Tar drops the slash.
 	toolRoot = "/backup"
 )
 
-// extract unpacks the archive of a volume, so that its files are in the directory volumeData below the empty directory dir.
+// Extract unpacks the archive of a volume, so that its files are in the directory volumeData below the empty directory dir.
 //
 // It takes tar, plain or in gzip, zstd or bzip2. An archive that begins with a directory and has nothing outside of it was made of that
 // directory, which becomes the volume: volumeData in ours, "." of "tar -C /data .", "dbdata" of "tar /dbdata". Any other is the volume as it is.
 // Input that is empty, cut short or no such archive is an error of the kind "invalid". After an error the caller removes what is in dir.
-func extract(ctx context.Context, dir string, r io.Reader) error {
+func Extract(ctx context.Context, dir string, r io.Reader) error {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
 		return err

@@ -14,9 +14,9 @@ import (
 	"skein/runtime/errkind"
 )
 
-// whilePaused calls read while the containers that have a volume stand still, and fails unless they did until read returned. At the limit
-// they go on, also if read is stuck.
-func (vs *Service) whilePaused(ctx context.Context, volume string, limit time.Duration, read func(context.Context) error) error {
+// whilePaused calls read while the containers that have one of the volumes stand still, and fails unless they did until read returned. At
+// the limit they go on, also if read is stuck; advice ends that error.
+func (vs *Service) whilePaused(ctx context.Context, volumes []string, limit time.Duration, advice string, read func(context.Context) error) error {
 	began := time.Now()
 	var releases []func() error
 	release := sync.OnceValue(func() (err error) {
@@ -25,7 +25,7 @@ func (vs *Service) whilePaused(ctx context.Context, volume string, limit time.Du
 		}
 		return err
 	})
-	users := slices.DeleteFunc(vs.Users(volume), func(r record.Container) bool { return !r.State.Active() })
+	users := slices.DeleteFunc(vs.Users(volumes...), func(r record.Container) bool { return !r.State.Active() })
 	for _, r := range users {
 		if r.State.Status == container.StatePaused { // by somebody else, who ends that
 			continue
@@ -38,28 +38,28 @@ func (vs *Service) whilePaused(ctx context.Context, volume string, limit time.Du
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	ranOut := errkind.Conflict("its containers were paused for the limit of %v, and run again: use a faster destination, or raise --pause-limit", limit)
+	ranOut := errkind.Conflict("its containers were paused for the limit of %v, and run again: %s", limit, advice)
 	timer := time.AfterFunc(limit-time.Since(began), func() {
 		if len(releases) == 0 { // nobody waits for this backup
 			return
 		}
 		cancel(ranOut)
-		vs.cfg.Logger.Warn("a backup has reached the limit of its pause, and fails", "volume", volume, "limit", limit, "err", release())
+		vs.cfg.Logger.Warn("a backup has reached the limit of its pause", "volumes", volumes, "limit", limit, "err", release())
 	})
 	err := read(ctx)
 	if !timer.Stop() && len(releases) > 0 {
 		err = ranOut
 	}
 	if err == nil {
-		err = vs.stoodStill(volume, began)
+		err = vs.stoodStill(volumes, began)
 	}
 	return errors.Join(err, release())
 }
 
 // stoodStill fails if a container that may write to a volume runs, or has started since a time.
-func (vs *Service) stoodStill(volume string, since time.Time) error {
-	writes := func(v record.Volume) bool { return v.Name == volume && !v.ReadOnly }
-	for _, r := range vs.Users(volume) {
+func (vs *Service) stoodStill(volumes []string, since time.Time) error {
+	writes := func(v record.Volume) bool { return slices.Contains(volumes, v.Name) && !v.ReadOnly }
+	for _, r := range vs.Users(volumes...) {
 		if slices.ContainsFunc(r.Volumes, writes) && (r.State.Status == container.StateRunning || r.State.StartedAt.After(since)) {
 			return errkind.Conflict("container %s ran meanwhile, so the files are not of one moment: try again", r.Name)
 		}

@@ -24,7 +24,7 @@ func (vs *Service) RestoreVolume(ctx context.Context, name string, o endpoint.Re
 	if err := vs.cfg.Store.Reload(name); err != nil {
 		return "", err
 	}
-	unpack := func(dir string) error { return extract(ctx, dir, r) }
+	unpack := func(dir string) error { return Extract(ctx, dir, r) }
 	old, err := vs.cfg.Store.Get(name)
 	if err != nil {
 		return "", vs.restoreNew(name, o.Stack, unpack)
@@ -115,4 +115,67 @@ func (vs *Service) putAside(v volumes.Volume) (string, error) {
 	}
 	vs.cfg.Events.EmitVolume(aside, volumes.Local, events.ActionCreate)
 	return aside, nil
+}
+
+// Restoring is a volume to be made, and what puts its files into the directory "_data" below an empty one.
+type Restoring struct {
+	Volume volumes.Volume
+	Unpack func(dir string) error
+}
+
+// RestoreTogether makes volumes that belong together: none appears before all are whole. With replace those that are in the way get other
+// names, which are returned.
+func (vs *Service) RestoreTogether(list []Restoring, replace bool) (aside []string, err error) {
+	defer vs.Sync.Changed()
+	var staged []*volumes.Staged
+	var locked []record.Volume
+	for _, r := range list {
+		want, err := vs.successor(r.Volume, replace)
+		if err != nil {
+			return nil, err
+		}
+		s, err := vs.cfg.Store.Stage(want, r.Unpack)
+		if err != nil {
+			return nil, err
+		}
+		defer s.Discard() // else it goes at the next start
+		staged, locked = append(staged, s), append(locked, record.Volume{Name: want.Name})
+	}
+	defer vs.filling.lock(locked)()
+	vs.use.Lock()
+	defer vs.use.Unlock()
+	for _, r := range list { // a restore takes long
+		if _, err := vs.successor(r.Volume, replace); err != nil {
+			return nil, err
+		}
+	}
+	for i, r := range list {
+		if old, err := vs.cfg.Store.Get(r.Volume.Name); err == nil {
+			name, err := vs.putAside(old)
+			if err != nil {
+				return aside, err
+			}
+			aside = append(aside, name)
+		}
+		if err := vs.publish(r.Volume.Name, staged[i]); err != nil {
+			return aside, err
+		}
+	}
+	return aside, nil
+}
+
+// successor returns want with the labels and options of the volume whose place it takes, if it may.
+func (vs *Service) successor(want volumes.Volume, replace bool) (volumes.Volume, error) {
+	if err := vs.cfg.Store.Reload(want.Name); err != nil {
+		return want, err
+	}
+	old, err := vs.cfg.Store.Get(want.Name)
+	switch {
+	case err != nil:
+		return want, nil
+	case !replace:
+		return want, errkind.Conflict("there is a volume %s on this node already: choose another name", want.Name)
+	}
+	want.Labels, want.Options = old.Labels, old.Options
+	return want, errors.Join(ownData(old), vs.onlyTasksRun(old.Name))
 }

@@ -120,6 +120,7 @@ func (s *Source) convert(name string, p *types.Project) *Stack {
 	for key, config := range p.Configs {
 		stack.addData(stack.Configs, "configs", key, types.FileObjectConfig(config))
 	}
+	stack.addVolumeSettings(p)
 	stack.addStackSettings(p.Extensions[extension])
 	return stack
 }

@@ -56,8 +56,10 @@ func (s *Source) ReadDocker(name string) (*Stack, error) {
 		table[key] = useCompose
 	}
 	for _, f := range files {
-		for _, path := range append(match(f.Config, []string{extension}, nil), match(f.Config, []string{"services", "*", extension}, nil)...) {
-			stack.refuse(useCompose, path...) // without it a hook would run for ever
+		for _, pattern := range [][]string{{extension}, {"services", "*", extension}, {"volumes", "*", extension}} {
+			for _, path := range match(f.Config, pattern, nil) {
+				stack.refuse(useCompose, path...) // without it a hook would run for ever
+			}
 		}
 		for _, k := range findKeys(f.Config, table) {
 			stack.ignore(k.advice, k.path...)

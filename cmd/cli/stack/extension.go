@@ -178,8 +178,8 @@ func strayExtensions(value any, path ...string) (found []ignoredKey) {
 	}
 	for key, member := range object(value) {
 		below := append(slices.Clip(path), key)
-		if key == extension && len(path) > 0 && (len(path) != 2 || path[0] != "services") {
-			found = append(found, ignoredKey{below, "it belongs directly under a service, or at the top of the file"})
+		if key == extension && len(path) > 0 && (len(path) != 2 || path[0] != "services" && path[0] != "volumes") {
+			found = append(found, ignoredKey{below, "it belongs directly under a service or a volume, or at the top of the file"})
 		} else if !strings.HasPrefix(key, "x-") {
 			found = append(found, strayExtensions(member, below...)...)
 		}

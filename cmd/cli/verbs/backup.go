@@ -8,15 +8,15 @@ import (
 	"net/http"
 	"net/url"
 	"os"
-	"strings"
 	"time"
 
 	"github.com/moby/moby/client"
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
-	"skein/cmd/cli/destination"
+	"skein/cmd/cli/volumes"
 	"skein/manager/api/backup"
+	"skein/manager/api/backup/destination"
 	"skein/manager/api/recoverypb"
 	"skein/runtime/backoff"
 )
@@ -57,7 +57,7 @@ func backupCommand(d daemon.Client) *cobra.Command {
 		Use: "backup --recovery-key KEY FILE|DIRECTORY|s3://BUCKET/KEY|s3://BUCKET/PREFIX/", Short: "Save the whole cluster, encrypted, while it runs", Args: cobra.ExactArgs(1),
 		Long: "Save services, networks, secrets, configs, nodes and the certificate authority of the cluster. Volumes and images are not in it.\nIn a directory, or below a prefix, each backup gets a name of its own. " + destination.BucketHelp,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			public, err := publicKey(key)
+			public, err := volumes.PublicKey(key)
 			if err != nil {
 				return err
 			}
@@ -94,21 +94,6 @@ func backupCommand(d daemon.Client) *cobra.Command {
 	return cmd
 }
 
-// publicKey is the public half of what --recovery-key says.
-func publicKey(key string) (string, error) {
-	if key == "" {
-		return "", errors.New("a backup is encrypted to a recovery key: make one with \"skein swarm recovery-key FILE\" and name its public key with --recovery-key")
-	}
-	if strings.HasPrefix(key, "age1") {
-		return backup.PublicKey(key)
-	}
-	b, err := os.ReadFile(key)
-	if err != nil {
-		return "", fmt.Errorf("read the recovery key: %w", err)
-	}
-	return backup.PublicKey(string(b))
-}
-
 // backupRetry is the pause after a backup that failed, of those that are made every so often.
 const backupRetry = time.Minute
 
@@ -120,7 +105,7 @@ func saveBackup(d daemon.Client, cmd *cobra.Command, public string, in destinati
 		if cluster, err = clusterID(d, cmd); err != nil {
 			return err
 		}
-		name = backupName{time: time.Now(), cluster: cluster}.String()
+		name = backup.Name{Kind: backup.Cluster, Time: time.Now(), Cluster: cluster}.File()
 	}
 	content, err := d.Request(cmd, http.MethodGet, "/skein/backup?key="+url.QueryEscape(public), nil, nil)
 	if err != nil {
@@ -135,7 +120,7 @@ func saveBackup(d daemon.Client, cmd *cobra.Command, public string, in destinati
 	if keep == 0 {
 		return nil
 	}
-	names, err := in.Names(cmd.Context())
+	names, err := destination.Names(cmd.Context(), in)
 	if err != nil {
 		return err
 	}
@@ -165,7 +150,7 @@ func restoreCommand(d daemon.Client) *cobra.Command {
 	var check bool
 	cmd := &cobra.Command{
 		Use: "restore --recovery-key FILE BACKUP", Short: "Restore a lost cluster on this node from a backup", Args: cobra.ExactArgs(1),
-		Long: "Restore a lost cluster on this node from a backup: a file, s3://BUCKET/KEY, or the newest one in a directory or below s3://BUCKET/PREFIX/.\n" + destination.BucketHelp,
+		Long: "Restore a lost cluster on this node from a backup: a file, s3://BUCKET/KEY, or the newest one in a directory, below s3://BUCKET/PREFIX/\nor in restic:REPOSITORY, whose password is that of RESTIC_PASSWORD.\n" + destination.BucketHelp,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if key == "" {
 				return errors.New("name the file of the recovery key that the backup was made for with --recovery-key")
@@ -179,7 +164,7 @@ func restoreCommand(d daemon.Client) *cobra.Command {
 				return err
 			}
 			if name == "" {
-				names, err := in.Names(cmd.Context())
+				names, err := destination.Names(cmd.Context(), in)
 				if err == nil {
 					name, err = newest(names)
 				}

@@ -4,37 +4,16 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
-	"time"
+
+	"skein/manager/api/backup"
 )
 
-// backupName is the name of a cluster's backup in a folder. Sorted, they are so by time.
-type backupName struct {
-	time    time.Time
-	cluster string // its ID; older backups have none
-}
-
-const backupTime = "20060102T150405.000Z"
-
-var backupNames = regexp.MustCompile(`^skein-(\d{8}T\d{6}\.\d{3}Z)(?:-([0-9a-z]+))?\.backup$`)
-
-func (b backupName) String() string {
-	name := "skein-" + b.time.UTC().Format(backupTime)
-	if b.cluster != "" {
-		name += "-" + b.cluster
-	}
-	return name + ".backup"
-}
-
-// clusterOf returns the cluster of a backup with this name, and whether it is one.
+// clusterOf returns the cluster of a backup with this name, and whether it is one of a cluster's state.
 func clusterOf(name string) (cluster string, ok bool) {
-	m := backupNames.FindStringSubmatch(name)
-	if m == nil {
-		return "", false
-	}
-	return m[2], true
+	n, ok := backup.ParseName(name)
+	return n.Cluster, ok && n.Kind == backup.Cluster
 }
 
 // surplus returns a cluster's backups but the newest, and with them those that name no cluster.

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
-	"skein/cmd/cli/destination"
+	"skein/manager/api/backup/destination"
 )
 
 // locateFile is destination.Locate for what must be a file.

@@ -38,6 +38,15 @@ func (c *Cluster) SwarmBackup(ctx context.Context, key string, w io.Writer) erro
 	return sealed.Close()
 }
 
+// ReadBackup writes what a target has of a volume.
+func (c *Cluster) ReadBackup(ctx context.Context, r backup.Get, w io.Writer) error {
+	n, err := c.managerNode()
+	if err != nil {
+		return err
+	}
+	return n.manager.ReadBackup(ctx, r, w)
+}
+
 // SwarmRestore makes this node the only manager of the cluster that a decrypted backup holds, and returns when the newest change in it was
 // made. The addresses are this node's own.
 func (m *Member) SwarmRestore(ctx context.Context, content io.Reader, req swarm.InitRequest) (newest time.Time, err error) {

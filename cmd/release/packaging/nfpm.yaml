@@ -10,7 +10,7 @@ description: |
   containers on many machines as on one
   A cluster scheduler with its own container runtime and overlay network,
   in one static binary. The docker command line and its SDKs drive it.
-recommends: [ca-certificates]
+recommends: [ca-certificates, restic]
 contents:
   - {src: "${TREE}/bin/skein", dst: /usr/bin/skein, expand: true}
   - {src: "${TREE}/lib/systemd/system/skein.service", dst: /usr/lib/systemd/system/skein.service, expand: true}

@@ -18,13 +18,14 @@ const (
 	QuorumMargin = "quorum-margin"
 	FailedDeploy = "failed-deploy"
 	Volume       = "volume"
+	Backup       = "backup"
 	Recovery     = "recovery"
 	ClonedNode   = "cloned-node"
 )
 
 // Kinds lists the kinds of alerts.
 func Kinds() []string {
-	return []string{NodeDown, CrashLoop, Disk, Certificate, QuorumMargin, FailedDeploy, Volume, Recovery, ClonedNode}
+	return []string{NodeDown, CrashLoop, Disk, Certificate, QuorumMargin, FailedDeploy, Volume, Backup, Recovery, ClonedNode}
 }
 
 // The states of an alert, which are also the actions of its events.

@@ -1,8 +1,8 @@
-// Package backup encrypts backups of a cluster to a recovery key.
+// Package backup has what all sides know of backups: their names, the policies of volumes, the wire types, and their encryption to a recovery key.
 //
 // The key is a pair: who makes backups needs the public half alone, the secret half stays with the operator, outside of the cluster. The file has
-// the format of age (age-encryption.org), so that its tool reads it, too; what is inside is a snapshot of the store, which has a checksum of its
-// own. A file that is cut short or changed does not open. Who uses it: cmd/cli and cmd/daemon.
+// the format of age (age-encryption.org), so that its tool reads it, too; a cluster's has a snapshot of the store inside, which has a checksum of its
+// own. A file that is cut short or changed does not open.
 package backup
 
 import (
@@ -43,13 +43,20 @@ func PublicKey(text string) (string, error) {
 	return "", errkind.Invalid("this is no recovery key: want the text that \"skein swarm recovery-key\" printed, or its public key, which begins with age1")
 }
 
-// Seal returns a writer that encrypts to the public half of a recovery key. The backup is whole once it is closed.
-func Seal(w io.Writer, public string) (io.WriteCloser, error) {
-	r, err := age.ParseX25519Recipient(public)
-	if err != nil {
-		return nil, errkind.Invalid("%q is not the public key of a recovery key, which begins with age1", public)
+// DataDir is the directory that the backup of a volume consists of.
+const DataDir = "_data"
+
+// Seal returns a writer that encrypts to the public halves of keys. The backup is whole once it is closed.
+func Seal(w io.Writer, public ...string) (io.WriteCloser, error) {
+	var recipients []age.Recipient
+	for _, key := range public {
+		r, err := age.ParseX25519Recipient(key)
+		if err != nil {
+			return nil, errkind.Invalid("%q is not the public key of a recovery key, which begins with age1", key)
+		}
+		recipients = append(recipients, r)
 	}
-	return age.Encrypt(w, r)
+	return age.Encrypt(w, recipients...)
 }
 
 // Open decrypts a backup with a recovery key, as NewKey made it. Reading fails where the file was changed or ends early.
@@ -59,7 +66,11 @@ func Open(r io.Reader, key string) (io.Reader, error) {
 		return nil, errkind.Invalid("the recovery key has no line that begins with AGE-SECRET-KEY-1: name the file that \"skein swarm recovery-key\" made")
 	}
 	in := bufio.NewReader(r)
-	if head, _ := in.Peek(4); string(head) != "age-" {
+	head, err := in.Peek(4)
+	if err != nil && err != io.EOF {
+		return nil, err
+	}
+	if string(head) != "age-" {
 		return nil, errkind.Invalid("this is no backup of a cluster")
 	}
 	out, err := age.Decrypt(in, ids...)

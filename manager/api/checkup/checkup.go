@@ -24,6 +24,7 @@ type Report struct {
 	Memory         Usage    // bytes
 	Files          Usage    // descriptors of the daemon
 	Conntrack      Usage    // entries
+	NoRestic       bool     `json:",omitempty"` // that program is not installed
 	Warnings       []string `json:",omitempty"`
 	Member         *Member  `json:",omitempty"` // nil outside a cluster
 }

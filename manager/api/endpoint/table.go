@@ -9,6 +9,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/account"
 	"skein/manager/api/alert"
+	"skein/manager/api/backup"
 	"skein/manager/api/certificate"
 	"skein/manager/api/checkup"
 	"skein/manager/api/cronjob"
@@ -156,6 +157,30 @@ var (
 		Query: "node path", Doc: "Lists a directory of a volume."})
 	GetFile = add[None, Bytes]("GET /skein/volumes/{id}/file", Row{By: NodeInQuery, Audit: Always,
 		Query: "node path", Doc: "Streams a regular file of a volume."})
+)
+
+// Backups
+var (
+	ListBackupTargets = add[None, []backup.Target]("GET /skein/backup-targets", Row{By: Leader,
+		Doc: "Lists the places for backups, without their credentials."})
+	SetBackupTarget = add[backup.Target, struct{}]("POST /skein/backup-targets/{id}/set", Row{By: Leader,
+		Doc: "Tries a target, and adds or replaces it."})
+	RemoveBackupTarget = add[None, struct{}]("DELETE /skein/backup-targets/{id}", Row{By: Leader,
+		Doc: "Forgets a target. Its backups stay."})
+	GetBackupStatus = add[None, []backup.Status]("GET /skein/backups/status", Row{By: Leader, Right: AnyUser, Shows: ByStack,
+		Doc: "Tells how the backups of each volume and of the state are doing, with their last runs."})
+	ListBackups = add[None, []backup.Backup]("GET /skein/backups", Row{By: Leader,
+		Query: "volume target", Doc: "Lists what the targets have, the newest first."})
+	RunBackups = add[backup.Selection, []backup.Outcome]("POST /skein/backups/run", Row{By: Leader,
+		Doc: "Makes backups, and answers when they are made."})
+	VerifyBackups = add[backup.Restore, []backup.Outcome]("POST /skein/backups/verify", Row{By: Leader,
+		Doc: "Tries services on their restored volumes."})
+	RestoreBackups = add[backup.Restore, []backup.Outcome]("POST /skein/backups/restore", Row{By: Leader,
+		Doc: "Restores volumes, and with `All` images."})
+	ReadBackup = add[backup.Get, Bytes]("POST /skein/backups/get", Row{By: Manager,
+		Doc: "Streams the backup of a volume as a tar archive, one file of it, or a dump."})
+	ResumeBackups = add[None, struct{}]("POST /skein/backups/resume", Row{By: Leader,
+		Doc: "Confirms that the cluster which this one was restored from is gone."})
 )
 
 // Images and registries

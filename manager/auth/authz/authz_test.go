@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"skein/manager/api"
+	"skein/manager/api/backuppb"
 	"skein/manager/api/logspb"
 	"skein/manager/api/recoverypb"
 	"skein/manager/api/usagepb"
@@ -28,7 +29,7 @@ import (
 var services = []*grpc.ServiceDesc{
 	&api.CA_ServiceDesc, &api.Control_ServiceDesc, &api.Membership_ServiceDesc, &api.Dispatcher_ServiceDesc, &api.Agent_ServiceDesc, &usagepb.Usage_ServiceDesc,
 	&logspb.Logs_ServiceDesc, &volumepb.Volumes_ServiceDesc, &volumepb.NodeVolumes_ServiceDesc, &recoverypb.Node_ServiceDesc, &recoverypb.Leader_ServiceDesc,
-	&api.Images_ServiceDesc, &api.Users_ServiceDesc, &api.Features_ServiceDesc, &api.Routes_ServiceDesc,
+	&api.Images_ServiceDesc, &api.Users_ServiceDesc, &api.Features_ServiceDesc, &api.Routes_ServiceDesc, &backuppb.NodeBackups_ServiceDesc,
 }
 
 func allMethods() []string {

@@ -2,6 +2,7 @@ package authz
 
 import (
 	"skein/manager/api"
+	"skein/manager/api/backuppb"
 	"skein/manager/api/logspb"
 	"skein/manager/api/recoverypb"
 	"skein/manager/api/usagepb"
@@ -77,6 +78,12 @@ func rules() map[string]rule {
 		api.Control_ListNodeNetworks_FullMethodName: {who: nodes, speaksFor: nodeOf},
 		api.Control_GetRegistryAuth_FullMethodName:  {who: nodes, speaksFor: nodeOf}, // the handler looks for a task that needs it
 		api.Control_Attach_FullMethodName:           {who: nodes, speaksFor: nodeOf},
+	}
+	for _, m := range backuppb.NodeBackups_ServiceDesc.Methods {
+		t["/"+backuppb.NodeBackups_ServiceDesc.ServiceName+"/"+m.MethodName] = rule{who: managers}
+	}
+	for _, s := range backuppb.NodeBackups_ServiceDesc.Streams {
+		t["/"+backuppb.NodeBackups_ServiceDesc.ServiceName+"/"+s.StreamName] = rule{who: managers}
 	}
 	// Users reach Control through a manager's socket; the manager is the caller.
 	for _, m := range []string{

@@ -11,6 +11,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/alert"
+	"skein/manager/api/backup"
 	"skein/manager/api/cronjob"
 	"skein/manager/api/hostaddr"
 	"skein/manager/api/load"
@@ -37,6 +38,7 @@ var groups = []group{
 	{route.LabelNodes, "node", single(route.LabelNodes, onOrOff)},
 	{route.LabelNodes, "cluster", single(route.LabelNodes, onOrOff)},
 	{route.LabelProxies, "cluster", single(route.LabelProxies, func(v string) error { _, err := route.ParseProxies(v); return err })},
+	{backup.Label, "service", func(l map[string]string) error { _, err := backup.Policies(l); return err }},
 	{hostaddr.Label, "service", hostaddr.Check},
 	{cronjob.Label, "service", func(labels map[string]string) error { _, err := cronjob.Parse(labels); return err }},
 	{rotation.LabelSecrets, "service", rotation.Check},
@@ -106,7 +108,7 @@ func Check(kind string, labels map[string]string) error {
 func LabelLevel(kind string, labels map[string]string, level uint32) error {
 	for key := range labels {
 		needed := uint32(api.LevelDeploys)
-		if route.NeedsGates(key) || kind == "cluster" && key == route.LabelProxies {
+		if route.NeedsGates(key) || strings.HasPrefix(key, backup.Label+".") || kind == "cluster" && key == route.LabelProxies {
 			needed = api.LevelGates
 		}
 		if level < needed && Has(kind, key) {

@@ -13,9 +13,11 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/alert"
+	"skein/manager/api/backup"
 	"skein/manager/api/certificate"
 	"skein/manager/api/project"
 	"skein/manager/control"
+	"skein/manager/feature/backups"
 	"skein/manager/feature/certificates"
 	"skein/manager/feature/deploy"
 	"skein/manager/feature/metrics"
@@ -98,6 +100,7 @@ func (s server) find(q metrics.Quorum, now time.Time) *findings {
 			f.disk(n, used, size, int64(threshold))
 		}
 		f.try(tx, alert.Volume, func() { f.volumes(tx) })
+		f.try(tx, alert.Backup, func() { f.backups(backups.Statuses(tx, now)) })
 		f.try(tx, alert.Certificate, func() { f.routeCertificates(certificates.List(tx, now)) })
 		f.clusterCertificates(tx)
 		f.clones(tx, f.doubles.clones)
@@ -127,6 +130,18 @@ func (f *findings) disk(n *store.Node, used, size, threshold int64) {
 		f.raise(a, "the disk of node %s is %d%% full, %s are free. See there: docker system df", n.Hostname, 100*used/size, units.BytesSize(float64(size-used)))
 	case size == 0 || 100*used >= (threshold-diskSlack)*size:
 		f.keep(a)
+	}
+}
+
+func (f *findings) backups(list []backup.Status) {
+	for _, s := range list {
+		a, what := alert.Alert{Kind: alert.Backup, ObjectType: "volume", ObjectID: s.Name, Object: s.Name, Stack: s.Stack}, "volume "+s.Name
+		if s.Kind == backup.Cluster {
+			a.ObjectType, a.ObjectID, what = "cluster", s.Target, "the cluster's state in "+s.Target
+		}
+		if s.Problem != "" {
+			f.raise(a, "%s: %.300s. See: skein backup status", what, s.Problem)
+		}
 	}
 }
 

@@ -7,8 +7,10 @@ import (
 
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/api/volume"
+	"skein/manager/feature/backups"
 	"skein/manager/placement"
 	"skein/manager/store"
 	"skein/manager/volumes"
@@ -59,6 +61,9 @@ func (p *planner) planVolumes(context.Context) error {
 			outlook.AddUnused(p.stack, former)
 		}
 		p.plan.Volumes = outlook.Planned()
+		if !p.single && tx.Cluster().GetFeatureLevel() >= api.LevelGates {
+			p.warn(backups.Annotate(tx, p.stack, p.plan.Volumes)...)
+		}
 	})
 	return nil
 }

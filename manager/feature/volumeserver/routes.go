@@ -117,27 +117,46 @@ func (s *Server) place(_ context.Context, r volume.Request) (out volume.Outcome,
 	return out, cmp.Or(undecodable, err)
 }
 
-func (s *Server) adopt(ctx context.Context, r volume.Request) (out volume.Outcome, err error) {
-	var node *store.Node
-	s.env.Store.View(func(tx store.ReadTx) { node, err = tx.FindNode(r.Node) })
+func (s *Server) adopt(ctx context.Context, r volume.Request) (volume.Outcome, error) {
+	out, err := s.Adopt(ctx, r)
 	if err != nil {
-		return out, err
+		return volume.Outcome{}, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
+	return out[0], nil
+}
+
+// Adopt makes what nodes have of some names the data of those volumes, all or none.
+func (s *Server) Adopt(ctx context.Context, requests ...volume.Request) (outcomes []volume.Outcome, err error) {
+	ctx, cancel := context.WithTimeout(ctx, refreshTimeout*time.Duration(max(1, len(requests))))
 	defer cancel()
-	if err := s.refresh(ctx, node, &volumepb.RefreshRequest{Name: r.Name}); err != nil && !errdefs.IsNotImplemented(err) { // the person's word must do for an older node
-		return out, fmt.Errorf("look for volume %s: %w", r.Name, err)
+	for _, r := range requests {
+		var node *store.Node
+		s.env.Store.View(func(tx store.ReadTx) { node, err = tx.FindNode(r.Node) })
+		if err != nil {
+			return nil, err
+		}
+		if err := s.refresh(ctx, node, &volumepb.RefreshRequest{Name: r.Name}); err != nil && !errdefs.IsNotImplemented(err) { // the person's word must do for an older node
+			return nil, fmt.Errorf("look for volume %s: %w", r.Name, err)
+		}
 	}
-	err = s.decide(ctx, func(c *volumes.Catalog) (err error) {
-		out, err = c.Adopt(r)
-		return err
+	err = s.decide(ctx, func(c *volumes.Catalog) error {
+		for _, r := range requests {
+			out, err := c.Adopt(r)
+			if err != nil {
+				return err
+			}
+			outcomes = append(outcomes, out)
+		}
+		return nil
 	})
 	if err != nil {
-		return out, err
+		return nil, err
 	}
-	s.env.Log.Info("volume adopted", "volume", r.Name, "node", out.Node, "spare", out.Kept, "author", api.AuthorFrom(ctx).String())
-	s.restamp(ctx, r.Name)
-	return out, nil
+	for i, r := range requests {
+		s.env.Log.Info("volume adopted", "volume", r.Name, "node", outcomes[i].Node, "spare", outcomes[i].Kept, "author", api.AuthorFrom(ctx).String())
+		s.restamp(ctx, r.Name)
+	}
+	return outcomes, nil
 }
 
 // restamp has the nodes of a volume store the identities that a decision has given their copies. One that is away does so when it is back.

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"skein/manager/api"
+	"skein/manager/api/backup"
 	"skein/runtime/errkind"
 )
 
@@ -97,6 +98,12 @@ const UnlockKey = "SWMKEY-1-test"
 // SwarmBackup writes the key that it was asked for.
 func (c *Cluster) SwarmBackup(_ context.Context, key string, w io.Writer) error {
 	_, err := io.WriteString(w, key)
+	return err
+}
+
+// ReadBackup writes the path that it was asked for.
+func (c *Cluster) ReadBackup(_ context.Context, r backup.Get, w io.Writer) error {
+	_, err := io.WriteString(w, r.Path)
 	return err
 }
 

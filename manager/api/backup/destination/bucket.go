@@ -17,7 +17,16 @@ const Scheme = "s3://"
 var partSize int64 = 64 << 20
 
 // Bucket is the objects of a bucket whose keys begin with a prefix.
-type Bucket struct{ bucket, prefix string }
+type Bucket struct {
+	bucket, prefix string
+	account        Account
+}
+
+// With returns the bucket with an account of its own, in place of that of the environment.
+func (b Bucket) With(a Account) Bucket {
+	b.account = a
+	return b
+}
 
 // ParseBucket splits s3://BUCKET/KEY at the key's last slash. No name: it is a prefix.
 func ParseBucket(url string) (b Bucket, name string, err error) {
@@ -26,7 +35,7 @@ func ParseBucket(url string) (b Bucket, name string, err error) {
 		return b, "", fmt.Errorf("%q names no bucket: want s3://BUCKET/KEY, or s3://BUCKET/PREFIX/", url)
 	}
 	i := strings.LastIndexByte(key, '/') + 1
-	return Bucket{bucket, key[:i]}, key[i:], nil
+	return Bucket{bucket: bucket, prefix: key[:i]}, key[i:], nil
 }
 
 // Path is how a user names an object.
@@ -34,7 +43,7 @@ func (b Bucket) Path(name string) string { return Scheme + b.bucket + "/" + b.pr
 
 // Save uploads an object of any length, in place of one that has the name, and returns its size in bytes.
 func (b Bucket) Save(ctx context.Context, name string, content io.Reader) (int64, error) {
-	c, err := connect()
+	c, err := b.connect()
 	if err != nil {
 		return 0, fmt.Errorf("save %s: %w", b.Path(name), err)
 	}
@@ -47,7 +56,7 @@ func (b Bucket) Save(ctx context.Context, name string, content io.Reader) (int64
 
 // Open downloads an object.
 func (b Bucket) Open(ctx context.Context, name string) (io.ReadCloser, error) {
-	c, err := connect()
+	c, err := b.connect()
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", b.Path(name), err)
 	}
@@ -65,29 +74,29 @@ func (b Bucket) Open(ctx context.Context, name string) (io.ReadCloser, error) {
 	return d, nil
 }
 
-// Names lists the objects, without those that have another slash in their names.
-func (b Bucket) Names(ctx context.Context) ([]string, error) {
-	c, err := connect()
+// List leaves out the objects that have another slash in their names.
+func (b Bucket) List(ctx context.Context, prefix string) ([]File, error) {
+	c, err := b.connect()
 	if err != nil {
 		return nil, fmt.Errorf("list %s: %w", b.Path(""), err)
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // ends the listing where this returns early
-	var names []string
-	for o := range c.ListObjectsIter(ctx, b.bucket, minio.ListObjectsOptions{Prefix: b.prefix}) {
+	var files []File
+	for o := range c.ListObjectsIter(ctx, b.bucket, minio.ListObjectsOptions{Prefix: b.prefix + prefix}) {
 		if o.Err != nil {
 			return nil, fmt.Errorf("list %s: %w", b.Path(""), c.explain(o.Err))
 		}
 		if name := strings.TrimPrefix(o.Key, b.prefix); name != "" && !strings.Contains(name, "/") {
-			names = append(names, name)
+			files = append(files, File{name, o.Size})
 		}
 	}
-	return names, nil
+	return files, nil
 }
 
 // Remove deletes an object.
 func (b Bucket) Remove(ctx context.Context, name string) error {
-	c, err := connect()
+	c, err := b.connect()
 	if err == nil {
 		err = c.explain(c.RemoveObject(ctx, b.bucket, b.prefix+name, minio.RemoveObjectOptions{}))
 	}

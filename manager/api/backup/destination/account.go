@@ -32,41 +32,79 @@ type client struct {
 	endpoint, key string
 }
 
-// connect finds service, region and key where AWS's tools do: in the environment, else in the profile. A machine's role is not asked for. It is called
-// for each use, so that keys may be replaced while a program makes one backup after the other.
-func connect() (*client, error) {
+// Account is an S3 service and the key for it.
+type Account struct {
+	Endpoint, Region     string `json:",omitempty"`
+	AccessKey, SecretKey string `json:",omitempty"`
+	SessionToken         string `json:",omitempty"`
+	CA                   string `json:",omitempty"` // certificates in PEM that are trusted beside the system's
+}
+
+// FindAccount finds service, region and key where AWS's tools do: in the environment, else in the profile. A machine's role is not asked for.
+func FindAccount() (a Account, _ error) {
 	findHome()
 	profile, err := readProfile()
 	if err != nil {
-		return nil, err
+		return a, err
 	}
-	endpoint := cmp.Or(os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"), profile["endpoint_url"], amazon)
-	u, err := url.Parse(endpoint)
-	if err != nil || u.Host == "" || (u.Scheme != "https" && u.Scheme != "http") || strings.Trim(u.Path, "/") != "" {
-		return nil, fmt.Errorf("the endpoint %q is not the address of an S3 service: set AWS_ENDPOINT_URL to one such as https://s3.example.com", endpoint)
+	a.Endpoint = cmp.Or(os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"), profile["endpoint_url"], amazon)
+	u, err := a.address()
+	if err != nil {
+		return a, err
 	}
 	var provider credentials.Provider = &credentials.FileAWSCredentials{}
 	if os.Getenv("AWS_ACCESS_KEY_ID") != "" {
 		provider = &credentials.EnvAWS{}
 	}
-	creds := credentials.New(provider)
-	key, err := creds.GetWithContext(nil)
+	key, err := credentials.New(provider).GetWithContext(nil)
 	if err == nil && (key.AccessKeyID == "" || key.SecretAccessKey == "") {
 		err = errors.New("it has no key")
 	}
 	if err != nil {
-		return nil, fmt.Errorf("there is no key for %s: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE to a profile that has one (profile %s: %w)", endpoint, profileName(), err)
+		return a, fmt.Errorf("there is no key for %s: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE to a profile that has one (profile %s: %w)", a.Endpoint, profileName(), err)
 	}
-	region := cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"), profile["region"])
-	transport, err := trusting(cmp.Or(os.Getenv("AWS_CA_BUNDLE"), profile["ca_bundle"]), u.Scheme == "https")
+	a.AccessKey, a.SecretKey, a.SessionToken = key.AccessKeyID, key.SecretAccessKey, key.SessionToken
+	a.Region = cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"), profile["region"])
+	if bundle := cmp.Or(os.Getenv("AWS_CA_BUNDLE"), profile["ca_bundle"]); bundle != "" && u.Scheme == "https" {
+		if a.CA, err = readBundle(bundle); err != nil {
+			return a, fmt.Errorf("AWS_CA_BUNDLE, or the profile's ca_bundle: %w", err)
+		}
+	}
+	return a, nil
+}
+
+func (a Account) address() (*url.URL, error) {
+	u, err := url.Parse(a.Endpoint)
+	if err != nil || u.Host == "" || (u.Scheme != "https" && u.Scheme != "http") || strings.Trim(u.Path, "/") != "" {
+		return nil, fmt.Errorf("the endpoint %q is not the address of an S3 service: set AWS_ENDPOINT_URL to one such as https://s3.example.com", a.Endpoint)
+	}
+	return u, nil
+}
+
+// connect uses the bucket's account, else the one that it finds. It is called for each use, so that keys may be replaced while a program
+// makes one backup after the other.
+func (b Bucket) connect() (*client, error) {
+	a := b.account
+	if a == (Account{}) {
+		var err error
+		if a, err = FindAccount(); err != nil {
+			return nil, err
+		}
+	}
+	u, err := a.address()
 	if err != nil {
-		return nil, fmt.Errorf("AWS_CA_BUNDLE, or the profile's ca_bundle: %w", err)
+		return nil, err
 	}
-	c, err := minio.New(u.Host, &minio.Options{Creds: creds, Secure: u.Scheme == "https", Region: region, Transport: releasing{transport}})
+	transport, err := trusting(a.CA, u.Scheme == "https")
 	if err != nil {
-		return nil, fmt.Errorf("the endpoint %q: %w", endpoint, err)
+		return nil, err
 	}
-	return &client{c, endpoint, key.AccessKeyID}, nil
+	creds := credentials.NewStaticV4(a.AccessKey, a.SecretKey, a.SessionToken)
+	c, err := minio.New(u.Host, &minio.Options{Creds: creds, Secure: u.Scheme == "https", Region: a.Region, Transport: releasing{transport}})
+	if err != nil {
+		return nil, fmt.Errorf("the endpoint %q: %w", a.Endpoint, err)
+	}
+	return &client{c, a.Endpoint, a.AccessKey}, nil
 }
 
 // findHome gives a system service the HOME that it lacks. The library looks there for keys and logins, and so do credential processes.
@@ -79,21 +117,23 @@ func findHome() {
 	}
 }
 
-// trusting returns a transport that trusts the certificates in a file, if one is named, beside the system's.
-func trusting(bundle string, secure bool) (*http.Transport, error) {
-	t, err := newTransport(secure)
-	if err != nil || bundle == "" || !secure {
-		return t, err
+func readBundle(path string) (string, error) {
+	text, err := os.ReadFile(path)
+	if err == nil && !x509.NewCertPool().AppendCertsFromPEM(text) {
+		err = fmt.Errorf("%s has no certificate in PEM", path)
 	}
-	text, err := os.ReadFile(bundle)
-	if err != nil {
-		return nil, err
+	return string(text), err
+}
+
+// trusting returns a transport that trusts some certificates beside the system's.
+func trusting(certificates string, secure bool) (*http.Transport, error) {
+	t, err := newTransport(secure)
+	if err != nil || certificates == "" || !secure {
+		return t, err
 	}
 	system, _ := x509.SystemCertPool() // nil where there is none
 	t.TLSClientConfig.RootCAs = cmp.Or(t.TLSClientConfig.RootCAs, system, x509.NewCertPool())
-	if !t.TLSClientConfig.RootCAs.AppendCertsFromPEM(text) {
-		return nil, fmt.Errorf("%s has no certificate in PEM", bundle)
-	}
+	t.TLSClientConfig.RootCAs.AppendCertsFromPEM([]byte(certificates))
 	return t, nil
 }
 

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"skein/cmd/cli/destination/s3test"
+	"skein/manager/api/backup/destination/s3test"
 )
 
 // asService gives the process the environment of a system service, and its user a home with AWS's files.
@@ -49,7 +49,7 @@ func TestEndpointOfAServiceWithoutHome(t *testing.T) {
 		"[default]\r\nservices = own\r\n\r\n[services own]\r\ns3 = \r\n\tendpoint_url=http://b.test\r\n":                                                         "http://b.test",
 	} {
 		asService(t, config)
-		if c, err := connect(); err != nil || c.endpoint != want || c.key != s3test.KeyID {
+		if c, err := (Bucket{}).connect(); err != nil || c.endpoint != want || c.key != s3test.KeyID {
 			t.Errorf("%q: got %+v, %v; want %s", config, c, err, want)
 		}
 	}

@@ -15,8 +15,8 @@ import (
 	"testing"
 	"testing/iotest"
 
-	"skein/cmd/cli/destination"
-	"skein/cmd/cli/destination/s3test"
+	"skein/manager/api/backup/destination"
+	"skein/manager/api/backup/destination/s3test"
 )
 
 func start(t *testing.T) *s3test.Server {
@@ -50,13 +50,7 @@ func large() []byte {
 // TestFolders runs the same things in a directory and below a prefix.
 func TestFolders(t *testing.T) {
 	start(t)
-	for name, f := range map[string]interface {
-		Path(name string) string
-		Save(ctx context.Context, name string, content io.Reader) (int64, error)
-		Open(ctx context.Context, name string) (io.ReadCloser, error)
-		Names(ctx context.Context) ([]string, error)
-		Remove(ctx context.Context, name string) error
-	}{"directory": destination.Directory(t.TempDir()), "bucket": bucket(t, "s3://"+s3test.Name+"/of a/cluster+1/"), "whole bucket": bucket(t, "s3://"+s3test.Name)} {
+	for name, f := range map[string]destination.Folder{"directory": destination.Directory(t.TempDir()), "bucket": bucket(t, "s3://"+s3test.Name+"/of a/cluster+1/"), "whole bucket": bucket(t, "s3://"+s3test.Name)} {
 		t.Run(name, func(t *testing.T) {
 			ctx := t.Context()
 			want := []string{"a b.backup", "c", "d+é", "e"}
@@ -65,7 +59,7 @@ func TestFolders(t *testing.T) {
 					t.Fatalf("save %s: %d, %v", n, size, err)
 				}
 			}
-			if got, err := f.Names(ctx); err != nil || !slices.Equal(got, want) {
+			if got, err := destination.Names(ctx, f); err != nil || !slices.Equal(got, want) {
 				t.Errorf("names: %q, %v", got, err)
 			}
 			r, err := f.Open(ctx, "d+é")
@@ -83,7 +77,7 @@ func TestFolders(t *testing.T) {
 					t.Errorf("content that ends with %v: %v", end, err)
 				}
 			}
-			if got, err := f.Names(ctx); err != nil || !slices.Equal(got, []string{"a b.backup", "d+é", "e"}) {
+			if got, err := destination.Names(ctx, f); err != nil || !slices.Equal(got, []string{"a b.backup", "d+é", "e"}) {
 				t.Errorf("names in the end: %q, %v", got, err)
 			}
 			if _, err := f.Open(ctx, "c"); err == nil || !strings.Contains(err.Error(), f.Path("c")) {
@@ -193,7 +187,7 @@ func TestErrors(t *testing.T) {
 			}
 			b := bucket(t, c.url)
 			_, saved := b.Save(t.Context(), "k", strings.NewReader("x"))
-			_, listed := b.Names(t.Context())
+			_, listed := destination.Names(t.Context(), b)
 			for _, err := range []error{saved, listed} {
 				if c.want == "" && err == nil {
 					continue

@@ -1,6 +1,7 @@
-// Package destination keeps backups where their owner wants them: in a directory, or below a prefix of a bucket in S3 and in what speaks its protocol.
+// Package destination keeps backups where their owner wants them: in a directory, below a prefix of a bucket in S3 and in what speaks its protocol,
+// or in a repository of restic.
 //
-// Both kinds are a Folder. A backup appears under its name when it is whole: what
+// Each is a Folder. A backup appears under its name when it is whole: what
 // fails leaves nothing. The package knows nothing of what it keeps.
 package destination
 
@@ -62,19 +63,22 @@ func (d Directory) removeParts() {
 	}
 }
 
-// Names lists the files.
-func (d Directory) Names(context.Context) ([]string, error) {
+// List lists the files.
+func (d Directory) List(_ context.Context, prefix string) ([]File, error) {
 	list, err := os.ReadDir(string(d))
 	if err != nil {
 		return nil, err
 	}
-	var names []string
+	var files []File
 	for _, e := range list {
-		if e.Type().IsRegular() && !strings.HasPrefix(e.Name(), partPrefix) {
-			names = append(names, e.Name())
+		if !e.Type().IsRegular() || !strings.HasPrefix(e.Name(), prefix) || strings.HasPrefix(e.Name(), partPrefix) {
+			continue
+		}
+		if st, err := e.Info(); err == nil { // else it was removed meanwhile
+			files = append(files, File{e.Name(), st.Size()})
 		}
 	}
-	return names, nil
+	return files, nil
 }
 
 // Remove deletes a file.

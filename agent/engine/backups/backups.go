@@ -1,0 +1,211 @@
+// Package backups does a node's part of the cluster's backups, when a manager asks: it sends snapshots, dumps and images, restores them,
+// tries a service on restored volumes, and keeps the files of a target that is a directory. It decides nothing and stores no credential.
+package backups
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"time"
+
+	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/api/types/jsonstream"
+	"google.golang.org/grpc"
+
+	"skein/agent/api/dockerapi"
+	"skein/agent/engine/secretfiles"
+	"skein/agent/engine/volumeservice"
+	"skein/agent/volumes"
+	"skein/manager/api"
+	"skein/manager/api/backup"
+	"skein/manager/api/backup/destination"
+	"skein/manager/api/backuppb"
+	"skein/runtime/errkind"
+)
+
+// Config is what New needs. All members are required.
+type Config struct {
+	Volumes    *volumeservice.Service
+	Containers dockerapi.Containers
+	// OfTask returns the id of a task's container, "" if there is none.
+	OfTask  func(task string) string
+	Images  dockerapi.Images
+	Pull    func(context.Context, *api.PullImageRequest) error
+	Secrets *secretfiles.Store
+	// Reserve is the free space in bytes that a manager on this node needs.
+	Reserve  int64
+	Hostname string
+	Logger   *slog.Logger
+}
+
+// Server implements backuppb.NodeBackupsServer.
+type Server struct {
+	backuppb.UnimplementedNodeBackupsServer
+	Config
+}
+
+// New returns the server of a node.
+func New(cfg Config) *Server { return &Server{Config: cfg} }
+
+type (
+	pieces = grpc.ServerStreamingServer[backuppb.Piece]
+	upload = grpc.ClientStreamingServer[backuppb.Piece, backuppb.Done]
+)
+
+func repository(r *backuppb.Repository) *destination.Restic {
+	return &destination.Restic{Repository: r.Url, Env: r.Env, Limit: r.Limit}
+}
+
+// SaveVolumes implements backuppb.NodeBackupsServer.
+func (s *Server) SaveVolumes(r *backuppb.SaveRequest, to pieces) error {
+	return api.ToGRPC(s.saveVolumes(to.Context(), r, to))
+}
+
+func (s *Server) saveVolumes(ctx context.Context, r *backuppb.SaveRequest, to pieces) error {
+	asked := time.Now()
+	if r.Repository != nil {
+		if err := destination.NeedRestic(); err != nil { // before the app is paused for nothing
+			return err
+		}
+	}
+	snapshot, err := s.Volumes.Snapshot(ctx, r.Volumes, time.Duration(r.Freeze), s.Reserve)
+	if err != nil {
+		return err
+	}
+	defer func() {
+		if err := snapshot.Remove(); err != nil {
+			s.Logger.Warn("remove a snapshot; it goes at the next start", "err", err)
+		}
+	}()
+	moment := time.Unix(0, r.Time).Add(snapshot.Taken.Sub(asked)) // one clock orders all backups
+	if err := to.Send(&backuppb.Piece{Moment: &backuppb.Moment{Time: moment.UnixNano(), Paused: int64(snapshot.Paused)}}); err != nil {
+		return err
+	}
+	for _, volume := range r.Volumes {
+		if r.Repository == nil {
+			err = backuppb.Send(to, func(w io.Writer) error { return snapshot.Save(ctx, volume, w) })
+		} else {
+			name := backup.Name{Kind: backup.Volume, Subject: volume, Host: r.Host, Time: moment, Cluster: r.Cluster}
+			end := &backuppb.Piece{End: true}
+			if end.Added, err = repository(r.Repository).SaveTree(ctx, name.String(), snapshot.Dir(volume), backup.DataDir); err == nil {
+				err = to.Send(end)
+			}
+		}
+		if err != nil {
+			return fmt.Errorf("volume %s: %w", volume, err)
+		}
+	}
+	return nil
+}
+
+// SaveDump implements backuppb.NodeBackupsServer.
+func (s *Server) SaveDump(r *backuppb.DumpRequest, to pieces) error {
+	id := s.OfTask(r.TaskId)
+	if id == "" {
+		return api.ToGRPC(errkind.NotFound("task %.100s has no container here", r.TaskId))
+	}
+	return api.ToGRPC(backuppb.Send(to, func(w io.Writer) error { return s.exec(to.Context(), id, r.Command, w) }))
+}
+
+// exec fails unless a command exits with 0. Without out, what it prints is part of the error.
+func (s *Server) exec(ctx context.Context, id string, command []string, out io.Writer) error {
+	exec, err := s.Containers.ExecCreate(ctx, id, container.ExecCreateRequest{Cmd: command, AttachStdout: true, AttachStderr: true})
+	if err != nil {
+		return err
+	}
+	said := &destination.Tail{Limit: maxSaid}
+	if out == nil {
+		out = said
+	}
+	sent := &remembering{w: out}
+	err = s.Containers.ExecStart(ctx, exec, container.ExecStartRequest{}, dockerapi.Streams{Stdout: sent, Stderr: said})
+	if err := errors.Join(err, sent.err, ctx.Err()); err != nil {
+		return err
+	}
+	ended, err := s.Containers.ExecInspect(ctx, exec)
+	switch {
+	case err != nil:
+		return err
+	case ended.ExitCode == nil:
+		return fmt.Errorf("the output of %.200q has broken off", command)
+	case *ended.ExitCode != 0:
+		return fmt.Errorf("%.200q exited with %d: %q", command, *ended.ExitCode, said)
+	}
+	return nil
+}
+
+// maxSaid bounds the output of a container in an error, in bytes.
+const maxSaid = 500
+
+// remembering keeps the error of a writer: an exec takes it for a client that has left, and goes on.
+type remembering struct {
+	w   io.Writer
+	err error
+}
+
+func (r *remembering) Write(p []byte) (int, error) {
+	n, err := r.w.Write(p)
+	r.err = errors.Join(r.err, err)
+	return n, err
+}
+
+// SaveImage implements backuppb.NodeBackupsServer.
+func (s *Server) SaveImage(r *backuppb.ImageRequest, to pieces) error {
+	return api.ToGRPC(backuppb.Send(to, func(w io.Writer) error { return s.Images.ImageSave(to.Context(), []string{r.Image}, w) }))
+}
+
+// LoadImage implements backuppb.NodeBackupsServer.
+func (s *Server) LoadImage(from upload) error {
+	content := backuppb.Content(from)
+	err := s.Images.ImageLoad(from.Context(), content, func(jsonstream.Message) {})
+	if err == nil {
+		_, err = io.Copy(io.Discard, content)
+	}
+	if err != nil {
+		return api.ToGRPC(err)
+	}
+	return from.SendAndClose(&backuppb.Done{})
+}
+
+// Restore implements backuppb.NodeBackupsServer.
+func (s *Server) Restore(from grpc.ClientStreamingServer[backuppb.Piece, backuppb.Restored]) error {
+	first, err := from.Recv()
+	if err != nil {
+		return err
+	}
+	ctx, r := from.Context(), first.GetRestore()
+	var list []volumeservice.Restoring
+	for _, v := range r.GetVolumes() {
+		want := volumes.Volume{Name: v.Name}
+		if v.Stack != "" {
+			want.Labels = map[string]string{api.StackLabel: v.Stack}
+		}
+		list = append(list, volumeservice.Restoring{Volume: want, Unpack: func(dir string) error {
+			if r.Repository != nil {
+				return repository(r.Repository).RestoreTree(ctx, v.Snapshot, dir)
+			}
+			return s.unpack(ctx, backuppb.Content(from), dir)
+		}})
+	}
+	answer := &backuppb.Restored{}
+	if r.GetRehearsal() != nil {
+		answer.Proof, err = s.rehearse(ctx, list, r.Rehearsal)
+	} else {
+		answer.Aside, err = s.Volumes.RestoreTogether(list, r.GetReplace())
+	}
+	if err != nil {
+		return api.ToGRPC(err)
+	}
+	return from.SendAndClose(answer)
+}
+
+// unpack reads an archive to its very end: only there does the sender vouch for it.
+func (s *Server) unpack(ctx context.Context, archive io.Reader, dir string) error {
+	if err := volumeservice.Extract(ctx, dir, &roomy{archive, dir, s.Reserve}); err != nil {
+		return err
+	}
+	_, err := io.Copy(io.Discard, archive)
+	return err
+}

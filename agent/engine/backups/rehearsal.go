@@ -1,0 +1,227 @@
+package backups
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/api/types/mount"
+	"github.com/moby/moby/api/types/swarm"
+	"google.golang.org/protobuf/proto"
+
+	"skein/agent/api/dockerapi"
+	"skein/agent/engine/record"
+	"skein/agent/engine/tasks"
+	"skein/agent/engine/volumeservice"
+	"skein/agent/volumes"
+	"skein/manager/api"
+	"skein/manager/api/backup/destination"
+	"skein/manager/api/backuppb"
+	"skein/runtime/backoff"
+	"skein/runtime/errkind"
+)
+
+// scratchLabel is on the container and the volumes of a rehearsal. Its value is the rehearsal's id.
+const scratchLabel = "io.skein.backup.scratch"
+
+const (
+	checkPause = time.Second
+	// stayUp is all that can be asked of a service without a check.
+	stayUp = 10 * time.Second
+)
+
+// rehearse restores volumes as scratch ones, runs a service on them that can reach nothing, and says what it has passed.
+func (s *Server) rehearse(ctx context.Context, list []volumeservice.Restoring, r *backuppb.Rehearsal) (proof string, err error) {
+	id := api.NewID()
+	defer func() {
+		ctx := context.WithoutCancel(ctx)
+		err = errors.Join(err, s.removeScratch(ctx, scratchLabel+"="+id), s.Secrets.Remove(id))
+	}()
+	scratch := map[string]string{}
+	for i, v := range list {
+		scratch[v.Volume.Name] = record.NewID()
+		list[i].Volume = volumes.Volume{Name: scratch[v.Volume.Name], Anonymous: true, Labels: map[string]string{scratchLabel: id}}
+	}
+	if _, err := s.Volumes.RestoreTogether(list, false); err != nil {
+		return "", err
+	}
+	req, err := s.request(ctx, id, r, scratch)
+	if err != nil {
+		return "", err
+	}
+	if err := s.Pull(ctx, &api.PullImageRequest{Image: req.Config.Image}); err != nil {
+		return "", err
+	}
+	made, err := s.Containers.ContainerCreate(ctx, "skein-verify-"+id, req, "")
+	if err != nil {
+		return "", err
+	}
+	for name, as := range scratch { // after a prune the container would have got an empty one, on which a database starts well
+		if v, err := s.Volumes.VolumeInspect(ctx, as); err != nil || v.Labels[scratchLabel] != id {
+			return "", errkind.Conflict("the restored copy of volume %s was removed meanwhile: try again", name)
+		}
+	}
+	if err := s.Containers.ContainerStart(ctx, made.ID); err != nil {
+		return "", err
+	}
+	timeout := time.Duration(r.Timeout)
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("it has not passed within %v", timeout))
+	defer cancel()
+	return s.prove(ctx, made.ID, r.Check)
+}
+
+// request is the service's container without all that reaches beyond it: networks, devices, other namespaces, writable mounts.
+func (s *Server) request(ctx context.Context, id string, r *backuppb.Rehearsal, scratch map[string]string) (req container.CreateRequest, err error) {
+	var a api.Assignment
+	var spec swarm.TaskSpec
+	if err := errors.Join(proto.Unmarshal(r.Assignment, &a), json.Unmarshal(a.SpecJson, &spec)); err != nil || spec.ContainerSpec == nil {
+		return req, errkind.Invalid("the service cannot be read: %v", err)
+	}
+	dependencies := map[string]*api.DependencyRecord{}
+	for _, encoded := range r.Dependencies {
+		d := &api.DependencyRecord{}
+		if err := proto.Unmarshal(encoded, d); err != nil {
+			return req, errkind.Invalid("a secret or config cannot be read: %v", err)
+		}
+		dependencies[d.Id] = d
+	}
+	a.TaskId = id
+	req, files, err := tasks.Rehearsal(&a, spec, s.Hostname, func(id string) *api.DependencyRecord { return dependencies[id] })
+	if err != nil {
+		return req, err
+	}
+	req.Config.Labels = map[string]string{scratchLabel: id}
+	own := req.HostConfig
+	req.HostConfig = &container.HostConfig{
+		NetworkMode: "none", LogConfig: container.LogConfig{Type: "json-file"},
+		ReadonlyRootfs: own.ReadonlyRootfs, Init: own.Init, GroupAdd: own.GroupAdd, ShmSize: own.ShmSize, Tmpfs: own.Tmpfs,
+		CapAdd: own.CapAdd, CapDrop: own.CapDrop, SecurityOpt: own.SecurityOpt, Sysctls: own.Sysctls, UsernsMode: own.UsernsMode,
+		Resources: container.Resources{Memory: own.Memory, NanoCPUs: own.NanoCPUs, PidsLimit: own.PidsLimit, Ulimits: own.Ulimits},
+	}
+	for _, m := range own.Mounts {
+		req.HostConfig.Mounts = append(req.HostConfig.Mounts, s.harmless(ctx, m, scratch))
+	}
+	written, err := s.Secrets.Write(id, files)
+	for _, f := range written {
+		req.HostConfig.Mounts = append(req.HostConfig.Mounts, mount.Mount{Type: mount.TypeBind, Source: f.Source, Target: f.Target, ReadOnly: true})
+	}
+	return req, err
+}
+
+// harmless puts a restored volume, or an empty one, in place of a mount through which data could be changed.
+func (s *Server) harmless(ctx context.Context, m mount.Mount, scratch map[string]string) mount.Mount {
+	empty := mount.Mount{Type: mount.TypeVolume, Target: m.Target}
+	switch {
+	case m.Type == mount.TypeVolume && scratch[m.Source] != "":
+		options := &mount.VolumeOptions{NoCopy: true}
+		if m.VolumeOptions != nil {
+			options.Subpath = m.VolumeOptions.Subpath
+		}
+		m.Source, m.VolumeOptions = scratch[m.Source], options
+	case m.Type == mount.TypeVolume:
+		if _, err := s.Volumes.VolumeInspect(ctx, m.Source); err != nil || !m.ReadOnly {
+			return empty
+		}
+	case m.Type == mount.TypeBind:
+		st, err := os.Stat(m.Source)
+		switch {
+		case err != nil, st.IsDir() && !m.ReadOnly:
+			return empty
+		case !st.IsDir() && !st.Mode().IsRegular(): // a socket takes writes also when it is read-only
+			m.Source = os.DevNull
+		}
+		m.ReadOnly = true
+	}
+	return m
+}
+
+// prove waits for the health check, and then runs check once. Without a health check, check is repeated until it passes.
+func (s *Server) prove(ctx context.Context, id string, check []string) (string, error) {
+	c, err := s.Containers.ContainerInspect(ctx, id, false)
+	if err != nil {
+		return "", err
+	}
+	health := healthCommand(c.Config)
+	switch {
+	case health == nil && check == nil:
+		if err := backoff.Sleep(ctx, stayUp); err != nil {
+			return "", context.Cause(ctx)
+		}
+		return fmt.Sprintf("the service has run for %v; it has no health check, and no check was given", stayUp), s.alive(ctx, id)
+	case health == nil:
+		return "the check has passed", s.await(ctx, id, check)
+	}
+	if err := s.await(ctx, id, health); err != nil || check == nil {
+		return "the health check has passed", err
+	}
+	return "the health check and the check have passed", s.exec(ctx, id, check, nil)
+}
+
+func healthCommand(c *container.Config) []string {
+	if c.Healthcheck == nil || len(c.Healthcheck.Test) < 2 {
+		return nil
+	}
+	how, words := c.Healthcheck.Test[0], c.Healthcheck.Test[1:]
+	switch {
+	case how == "CMD":
+		return words
+	case how != "CMD-SHELL":
+		return nil
+	case len(c.Shell) > 0:
+		return slices.Concat(c.Shell, words)
+	}
+	return slices.Concat([]string{"/bin/sh", "-c"}, words)
+}
+
+// await repeats a command until it passes, or the container has ended.
+func (s *Server) await(ctx context.Context, id string, command []string) (last error) {
+	for {
+		err := s.exec(ctx, id, command, nil)
+		if err == nil {
+			return nil
+		}
+		if ctx.Err() == nil {
+			last = err
+		}
+		if backoff.Sleep(ctx, checkPause) != nil {
+			return errors.Join(context.Cause(ctx), last)
+		}
+		if err := s.alive(ctx, id); err != nil {
+			return err
+		}
+	}
+}
+
+func (s *Server) alive(ctx context.Context, id string) error {
+	c, err := s.Containers.ContainerInspect(ctx, id, false)
+	if err != nil || c.State.Running {
+		return err
+	}
+	said := &destination.Tail{Limit: maxSaid}
+	_ = s.Containers.ContainerLogs(ctx, id, dockerapi.LogOptions{Stdout: true, Stderr: true, Tail: 10}, func(l dockerapi.LogLine) error {
+		_, err := said.Write(l.Line)
+		return err
+	}) // the exit code says enough
+	return fmt.Errorf("the service exited with %d: %q", c.State.ExitCode, said)
+}
+
+// RemoveLeftovers removes what rehearsals have left that a crash cut short. It is called before any may begin.
+func (s *Server) RemoveLeftovers(ctx context.Context) error {
+	return s.removeScratch(ctx, scratchLabel)
+}
+
+// removeScratch goes by label and name together: any user can set a label.
+func (s *Server) removeScratch(ctx context.Context, label string) error {
+	containers, err := s.Containers.ContainerList(ctx, dockerapi.ListOptions{All: true, Filters: dockerapi.Filters{"label": {label}}})
+	for _, c := range containers {
+		if slices.Contains(c.Names, "/skein-verify-"+c.Labels[scratchLabel]) {
+			err = errors.Join(err, s.Containers.ContainerRemove(ctx, c.ID, true, true))
+		}
+	}
+	return errors.Join(err, s.Volumes.RemoveScratch(ctx, label))
+}

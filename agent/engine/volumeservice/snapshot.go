@@ -1,0 +1,88 @@
+package volumeservice
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"skein/agent/api/dockerapi"
+	"skein/agent/volumes"
+	"skein/agent/volumes/snapshot"
+	"skein/runtime/errkind"
+)
+
+// Snapshot is a copy of volumes as of one moment.
+type Snapshot struct {
+	// Taken is when their containers went on, and Paused for how long they had stood still.
+	Taken  time.Time
+	Paused time.Duration
+	dir    string
+}
+
+// Snapshot copies volumes. Their containers stand still for at most limit at a time. reserve is free space that is left alone.
+func (vs *Service) Snapshot(ctx context.Context, names []string, limit time.Duration, reserve int64) (_ *Snapshot, err error) {
+	s := &Snapshot{}
+	if s.dir, err = vs.cfg.Store.Scratch(); err != nil {
+		return nil, err
+	}
+	defer func() {
+		if err != nil {
+			err = fmt.Errorf("snapshot of %s: %w", strings.Join(names, ", "), errors.Join(err, s.Remove()))
+		}
+	}()
+	var sources []snapshot.Source
+	var before []volumes.Volume
+	for _, name := range names {
+		v, err := vs.cfg.Store.Identify(name)
+		if err == nil {
+			err = errors.Join(ownData(v), os.Mkdir(s.Dir(name), 0o700))
+		}
+		if err != nil {
+			return nil, err
+		}
+		before = append(before, v)
+		sources = append(sources, snapshot.Source{From: vs.cfg.Store.Path(name), To: filepath.Join(s.Dir(name), volumeData)})
+	}
+	const advice = `raise the backup's "freeze", give it a "dump" command, or keep the volumes on XFS or btrfs`
+	still := func(ctx context.Context, read func(context.Context) error) error {
+		began := time.Now()
+		err := vs.whilePaused(ctx, names, limit, advice, read)
+		s.Taken, s.Paused = time.Now(), time.Since(began)
+		return err
+	}
+	if err := snapshot.Take(ctx, sources, snapshot.Options{Still: still, Spool: s.dir, Reserve: reserve}); err != nil {
+		return nil, err
+	}
+	for _, v := range before {
+		if now, err := vs.cfg.Store.Get(v.Name); err != nil || now.ID != v.ID {
+			return nil, errkind.Conflict("volume %s was removed or replaced meanwhile: try again", v.Name)
+		}
+	}
+	return s, nil
+}
+
+// Dir has the files of a volume, in its directory "_data".
+func (s *Snapshot) Dir(name string) string { return filepath.Join(s.dir, "volume-"+name) }
+
+// Save writes a volume's files as SaveVolume does.
+func (s *Snapshot) Save(ctx context.Context, name string, w io.Writer) error {
+	return writeArchive(w, s.Dir(name), func(pack func(context.Context) error) error { return pack(ctx) })
+}
+
+// Remove deletes the copy.
+func (s *Snapshot) Remove() error { return os.RemoveAll(s.dir) }
+
+// RemoveScratch removes the unnamed volumes with a label, or with LABEL=VALUE.
+func (vs *Service) RemoveScratch(ctx context.Context, label string) (err error) {
+	for _, v := range vs.cfg.Store.List() {
+		if v.Anonymous && (dockerapi.Filters{"label": {label}}).MatchLabels(v.Labels) {
+			err = errors.Join(err, vs.VolumeRemove(ctx, v.Name, true))
+		}
+	}
+	return err
+}

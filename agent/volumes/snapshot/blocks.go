@@ -1,0 +1,131 @@
+package snapshot
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"io"
+	"os"
+	"runtime"
+	"slices"
+	"sync"
+
+	"github.com/cespare/xxhash/v2"
+	"golang.org/x/sync/errgroup"
+	"golang.org/x/sys/unix"
+)
+
+const (
+	blockBytes = 32 << 10         // has one hash
+	readBytes  = 8 * blockBytes   // stay in the processor's cache until they are hashed
+	spanBytes  = 256 * blockBytes // one worker's share at a time
+	sumBytes   = 8
+	maxWorkers = 4
+	noSum      = 1 // matches no block
+)
+
+var (
+	buffers = sync.Pool{New: func() any { return new([readBytes]byte) }}
+	zeroSum = sync.OnceValue(func() uint64 { return xxhash.Sum64(make([]byte, blockBytes)) })
+)
+
+// sumOf is 0 for a block of zeros. So a new file of sums describes a copy that is all hole, and holes stay holes.
+func sumOf(block []byte) uint64 { return xxhash.Sum64(block) ^ zeroSum() }
+
+// copyBlocks writes the blocks that differ from the copy. It reads the source once, and the copy never: its hashes are on disk.
+func (t *tree) copyBlocks(ctx context.Context, f *file, to, from *os.File, st *unix.Stat_t) error {
+	var had unix.Stat_t
+	if err := unix.Fstat(fd(to), &had); err != nil {
+		return err
+	}
+	if more := (st.Blocks - had.Blocks) * 512; more > 0 {
+		if err := CheckRoom(t.Spool, more, t.Reserve); err != nil {
+			return err
+		}
+	}
+	if !f.summed {
+		if err := empty(to); err != nil {
+			return err
+		}
+	}
+	if err := to.Truncate(st.Size); err != nil {
+		return err
+	}
+	if !f.summed && st.Size <= readBytes { // hashes would cost more than they save
+		return copySpan(to, from, 0, st.Size, make([]byte, readBytes/blockBytes*sumBytes))
+	}
+	sums, err := openAt(t.pool, f.name+".sums", unix.O_RDWR|unix.O_CREAT)
+	if err != nil {
+		return err
+	}
+	defer sums.Close()
+	if f.summed && st.Size < had.Size {
+		if err := cutSums(sums, st.Size); err != nil {
+			return err
+		}
+	}
+	f.summed = true
+	g, spans := errgroup.WithContext(ctx)
+	g.SetLimit(min(runtime.GOMAXPROCS(0), maxWorkers))
+	for at := int64(0); at < st.Size && spans.Err() == nil; at += spanBytes {
+		g.Go(func() error { return syncSpan(to, from, sums, at, min(at+spanBytes, st.Size)) })
+	}
+	return errors.Join(g.Wait(), context.Cause(ctx))
+}
+
+// cutSums follows a copy that was cut to a size.
+func cutSums(sums *os.File, size int64) error {
+	whole := size / blockBytes * sumBytes
+	if err := sums.Truncate(whole); err != nil || size%blockBytes == 0 {
+		return err
+	}
+	_, err := sums.WriteAt([]byte{noSum}, whole)
+	return err
+}
+
+func syncSpan(to, from, sums *os.File, start, end int64) error {
+	known := make([]byte, (end-start+blockBytes-1)/blockBytes*sumBytes)
+	at := start / blockBytes * sumBytes
+	if _, err := sums.ReadAt(known, at); err != nil && err != io.EOF {
+		return err
+	}
+	data, err := unix.Seek(fd(from), start, unix.SEEK_DATA)
+	isHole := errors.Is(err, unix.ENXIO) || err == nil && data >= end
+	if isHole && !slices.ContainsFunc(known, func(b byte) bool { return b != 0 }) {
+		return nil
+	}
+	before := slices.Clone(known)
+	copied := copySpan(to, from, start, end, known)
+	if slices.Equal(known, before) {
+		return copied
+	}
+	_, err = sums.WriteAt(known, at)
+	return errors.Join(copied, err)
+}
+
+// copySpan writes the blocks whose hashes are not those in sums, and puts the new ones there.
+func copySpan(to, from *os.File, start, end int64, sums []byte) error {
+	buffer := buffers.Get().(*[readBytes]byte)
+	defer buffers.Put(buffer)
+	for at := start; at < end; at += readBytes {
+		data := buffer[:min(readBytes, end-at)]
+		n, err := from.ReadAt(data, at)
+		if err != nil && err != io.EOF {
+			return err
+		}
+		clear(data[n:]) // it was cut meanwhile, and the next pass sees that
+		offset := at
+		for block := range slices.Chunk(data, blockBytes) {
+			if sum := sumOf(block); sum != binary.LittleEndian.Uint64(sums) {
+				if _, err := to.WriteAt(block, offset); err != nil {
+					binary.LittleEndian.PutUint64(sums, noSum)
+					return err
+				}
+				binary.LittleEndian.PutUint64(sums, sum)
+			}
+			offset += blockBytes
+			sums = sums[sumBytes:]
+		}
+	}
+	return nil
+}

@@ -1,0 +1,96 @@
+package stack
+
+import (
+	"encoding/json"
+	"slices"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+	"github.com/moby/moby/api/types/mount"
+
+	"skein/manager/api/backup"
+	"skein/manager/api/project"
+)
+
+// addVolumeSettings turns x-skein under volumes into labels of one service each: a volume is no object of the cluster until a task has it.
+func (s *Stack) addVolumeSettings(p *types.Project) {
+	for key, v := range sorted(p.Volumes) {
+		settings, path := v.Extensions[extension], []string{"volumes", key, extension}
+		if settings != nil && object(settings) == nil {
+			s.refuse("want the key backup", path...)
+		}
+		for name, value := range sorted(object(settings)) {
+			switch path := append(slices.Clip(path), name); {
+			case name != "backup":
+				s.refuse("unknown key: a volume has backup", path...)
+			case len(object(value)) == 0:
+				s.refuse(`want keys with values, such as "to: offsite"`, path...)
+			default:
+				s.addBackup(v.Name, object(value), path)
+			}
+		}
+	}
+}
+
+func (s *Stack) addBackup(volume string, policy map[string]any, path []string) {
+	users := s.backupUsers(volume)
+	if named, ok := policy["service"]; ok {
+		if users = []string{labelValue(named)}; !s.mounts(users[0], volume, false) {
+			s.refuse("no service of that name mounts the volume", append(path, "service")...)
+			return
+		}
+	}
+	switch {
+	case len(users) == 0:
+		s.ignore("no service of this deploy mounts the volume", path...)
+		return
+	case len(users) > 1 && (policy["dump"] != nil || policy["check"] != nil):
+		s.refuse(`the command could run in `+strings.Join(users, " or ")+`: say which with "service"`, path...)
+		return
+	}
+	labels := s.Services[users[0]].Labels
+	for key, value := range sorted(policy) {
+		label, path := backup.Label+"."+volume+"."+key, append(slices.Clip(path), key)
+		if key == "service" {
+			continue
+		}
+		if _, twice := labels[label]; twice {
+			s.refuse("the label "+label+" is set twice: keep one", path...)
+		}
+		labels[label] = labelValue(value)
+		if list, ok := value.([]any); ok { // a command
+			words := []string{}
+			for _, word := range list {
+				words = append(words, labelValue(word))
+			}
+			text, _ := json.Marshal(words) // strings always encode
+			labels[label] = string(text)
+		}
+		s.settings[users[0]] = append(s.settings[users[0]], setting{label, path})
+	}
+}
+
+// backupUsers returns the services whose volume it is most: those that keep running and write to it, if there are any.
+func (s *Stack) backupUsers(volume string) []string {
+	var lasting, all []string
+	for name, spec := range sorted(s.Services) {
+		if !s.mounts(name, volume, false) {
+			continue
+		}
+		all = append(all, name)
+		if s.mounts(name, volume, true) && spec.Labels[project.LabelHook] == "" && spec.Mode.ReplicatedJob == nil && spec.Mode.GlobalJob == nil {
+			lasting = append(lasting, name)
+		}
+	}
+	if lasting != nil {
+		return lasting
+	}
+	return all
+}
+
+func (s *Stack) mounts(service, volume string, writable bool) bool {
+	spec := s.Services[service]
+	return spec != nil && slices.ContainsFunc(spec.TaskTemplate.ContainerSpec.Mounts, func(m mount.Mount) bool {
+		return m.Type == mount.TypeVolume && m.Source == volume && (!writable || !m.ReadOnly)
+	})
+}

@@ -1,0 +1,240 @@
+package volumes
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	dockercli "github.com/docker/cli/cli"
+	"github.com/docker/go-units"
+	"github.com/spf13/cobra"
+
+	"skein/cmd/cli/daemon"
+	"skein/cmd/cli/output"
+	"skein/manager/api/backup"
+	"skein/manager/api/endpoint"
+	"skein/manager/api/printable"
+)
+
+// BackupsCommand is "skein backup": the backups that the cluster makes by itself.
+func BackupsCommand(d daemon.Client) *cobra.Command {
+	status := daemon.ListCommand(d, "Show how the backups of each volume are doing", endpoint.GetBackupStatus.Path, statusTable)
+	status.Use, status.Aliases = "status", nil
+	resume := &cobra.Command{
+		Use: "resume", Short: "Confirm that the cluster which this one was restored from is gone, and let backups go on", Args: cobra.NoArgs,
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return d.Ask(cmd, http.MethodPost, endpoint.ResumeBackups.Path, nil, nil)
+		},
+	}
+	cmd := &cobra.Command{Use: "backup", Short: "Manage the backups that the cluster makes"}
+	cmd.AddCommand(targetCommand(d), status, listBackups(d), runBackups(d), verifyBackups(d), restoreBackups(d), getBackup(d), resume)
+	return cmd
+}
+
+var statusTable = output.Table[backup.Status]{
+	Header: []string{"NAME", "TARGET", "SCHEDULE", "KEEP", "LAST", "VERIFIED", "NEXT", "PROBLEM"},
+	Row: func(s backup.Status) []string {
+		name := s.Name
+		if s.Kind == backup.Cluster {
+			name = "(state and images)"
+		}
+		return []string{name, s.Target, s.Schedule, s.Keep, printable.Time(s.Last), printable.Time(s.Verified), printable.Time(s.Next), s.Problem}
+	},
+}
+
+var backupTable = output.Table[backup.Backup]{
+	Header: []string{"FILE", "TARGET", "KIND", "VOLUME", "NODE", "TIME", "SIZE"},
+	Row: func(b backup.Backup) []string {
+		volume, at, size := b.Subject, b.Time.UTC().Format(time.RFC3339Nano), ""
+		if b.Kind == backup.Image {
+			volume, at = "", ""
+		}
+		if b.Size >= 0 {
+			size = units.HumanSize(float64(b.Size))
+		}
+		return []string{b.File, b.Target, string(b.Kind), volume, b.Host, at, size}
+	},
+}
+
+func completeBackedUp(d daemon.Client) cobra.CompletionFunc {
+	return daemon.Complete(d, endpoint.GetBackupStatus.Path, func(s backup.Status) string { return s.Name })
+}
+
+func listBackups(d daemon.Client) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "ls [OPTIONS] [VOLUME]", Aliases: []string{"list"}, Short: "List what the targets have, the newest first", Args: cobra.MaximumNArgs(1),
+		ValidArgsFunction: completeBackedUp(d),
+	}
+	o := output.ListFlags(cmd)
+	target := cmd.Flags().String("target", "", "Look in this target only")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		var list []backup.Backup
+		if err := d.Get(cmd, endpoint.ListBackups.Path+"?"+url.Values{"volume": args, "target": {*target}}.Encode(), &list); err != nil {
+			return err
+		}
+		return backupTable.Print(cmd.OutOrStdout(), o, list)
+	}
+	return cmd
+}
+
+// selector has the flags that say which backups are meant.
+type selector struct {
+	backup.Selection
+	at, keyFile string
+}
+
+func (s *selector) addSubjects(cmd *cobra.Command, all string) {
+	cmd.Flags().StringVar(&s.Stack, "stack", "", "All volumes of a stack that have backups")
+	cmd.Flags().BoolVar(&s.All, "all", false, all)
+}
+
+func (s *selector) addChoice(cmd *cobra.Command) {
+	f := cmd.Flags()
+	f.StringVar(&s.at, "at", "", "Take the newest backup that is not later than a time (2026-05-01T14:00:00Z), or than so long ago (2h)")
+	f.StringVar(&s.Target, "target", "", "Look in this target (default: that of the volume, else all)")
+	f.StringVar(&s.From, "from", "", "Take a backup of this node's copy")
+	f.StringVar(&s.Cluster, "cluster", "", "Take a backup of the cluster with this ID")
+	f.StringVar(&s.keyFile, "recovery-key", "", "File of the recovery key, if the cluster's own key does not open the backup")
+}
+
+func (s *selector) selection(volumes []string) (_ backup.Selection, err error) {
+	s.Volumes = volumes
+	if s.at != "" {
+		if s.At, err = parseMoment(s.at); err != nil {
+			return s.Selection, err
+		}
+	}
+	if s.keyFile != "" {
+		key, err := os.ReadFile(s.keyFile)
+		if err != nil {
+			return s.Selection, fmt.Errorf("read the recovery key: %w", err)
+		}
+		s.Key = string(key)
+	}
+	return s.Selection, nil
+}
+
+// parseMoment takes a time without a zone for this machine's.
+func parseMoment(text string) (time.Time, error) {
+	if ago, err := backup.ParseKeep(text); err == nil && ago.Age > 0 {
+		return time.Now().Add(-ago.Age), nil
+	}
+	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05", "2006-01-02T15:04", time.DateTime, "2006-01-02 15:04", time.DateOnly} {
+		if t, err := time.ParseInLocation(layout, text, time.Local); err == nil {
+			return t, nil
+		}
+	}
+	return time.Time{}, fmt.Errorf("--at %q: want a time such as 2026-05-01T14:00:00Z, or an age such as 2h or 3d", text)
+}
+
+// act sends a request that takes as long as its work, prints what has come of it, and fails if any part has.
+func act(d daemon.Client, cmd *cobra.Command, path string, request any) error {
+	var outcomes []backup.Outcome
+	if err := d.Ask(cmd, http.MethodPost, path, request, &outcomes); err != nil {
+		return err
+	}
+	for _, o := range outcomes {
+		w := cmd.OutOrStdout()
+		if o.Failed {
+			w = cmd.ErrOrStderr()
+		}
+		fmt.Fprintln(w, printable.Line(strings.Join(o.Subjects, ", ")+": "+o.Message))
+	}
+	if slices.ContainsFunc(outcomes, func(o backup.Outcome) bool { return o.Failed }) {
+		return dockercli.StatusError{StatusCode: 1}
+	}
+	return nil
+}
+
+func runBackups(d daemon.Client) *cobra.Command {
+	var s selector
+	cmd := &cobra.Command{Use: "run [OPTIONS] [VOLUME...]", Short: "Make backups now, and wait for them", ValidArgsFunction: completeBackedUp(d)}
+	s.addSubjects(cmd, "All volumes that have backups, and the cluster's state and images")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		s.Volumes = args
+		return act(d, cmd, endpoint.RunBackups.Path, s.Selection)
+	}
+	return cmd
+}
+
+func verifyBackups(d daemon.Client) *cobra.Command {
+	var s selector
+	var r backup.Restore
+	cmd := &cobra.Command{
+		Use: "verify [OPTIONS] [VOLUME...] [-- COMMAND [ARG...]]", Short: "Prove a backup by starting its service on it", ValidArgsFunction: completeBackedUp(d),
+		Long: "Restore a backup into scratch volumes, start the service's image on them without a network, and run its health check and then COMMAND.",
+	}
+	s.addSubjects(cmd, "All volumes that have backups")
+	s.addChoice(cmd)
+	cmd.Flags().StringVar(&r.Node, "node", "", "Node to try it on (default: the volume's)")
+	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+		if dash := cmd.ArgsLenAtDash(); dash >= 0 && dash < len(args) {
+			args, r.Check = args[:dash], args[dash:]
+		}
+		if r.Selection, err = s.selection(args); err != nil {
+			return err
+		}
+		return act(d, cmd, endpoint.VerifyBackups.Path, r)
+	}
+	return cmd
+}
+
+func restoreBackups(d daemon.Client) *cobra.Command {
+	var s selector
+	var r backup.Restore
+	cmd := &cobra.Command{
+		Use: "restore [OPTIONS] [VOLUME...]", Short: "Bring volumes back, and start their services on them", ValidArgsFunction: completeBackedUp(d),
+		Long: "Bring volumes back from their newest backup, or from that of a time. What was there is kept aside, and the tasks start again.",
+	}
+	s.addSubjects(cmd, "All volumes that have backups, and the images that exist only in the cluster")
+	s.addChoice(cmd)
+	cmd.Flags().StringVar(&r.As, "as", "", "Make a new volume of this name, and change nothing else")
+	cmd.Flags().StringVar(&r.Node, "node", "", "Node to restore on (default: the volume's, else one that fits its services)")
+	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+		if r.Selection, err = s.selection(args); err != nil {
+			return err
+		}
+		return act(d, cmd, endpoint.RestoreBackups.Path, r)
+	}
+	return cmd
+}
+
+func getBackup(d daemon.Client) *cobra.Command {
+	var s selector
+	cmd := &cobra.Command{
+		Use: "get [OPTIONS] VOLUME [PATH]", Short: "Print one file of a backup, all of it as a tar archive, or a dump", Args: cobra.RangeArgs(1, 2),
+		ValidArgsFunction: completeBackedUp(d),
+	}
+	s.addChoice(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+		r := backup.Get{Path: cmp.Or(args[1:]...)}
+		if r.Selection, err = s.selection(args[:1]); err != nil {
+			return err
+		}
+		docker, err := d.Docker(cmd)
+		if err != nil {
+			return err
+		}
+		if docker.Out().IsTerminal() {
+			return errors.New("this is data of any kind, and not for a terminal: send it to a file or a program")
+		}
+		content, err := d.Request(cmd, http.MethodPost, endpoint.ReadBackup.Path, nil, r)
+		if err != nil {
+			return err
+		}
+		defer content.Close()
+		if _, err := io.Copy(cmd.OutOrStdout(), content); err != nil {
+			return fmt.Errorf(`the backup has broken off, so what was printed is not whole: %w: see the daemon's log, and "skein backup verify"`, err)
+		}
+		return nil
+	}
+	return cmd
+}

@@ -1,0 +1,144 @@
+package volumes
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"os"
+	"strings"
+
+	"github.com/docker/go-units"
+	"github.com/spf13/cobra"
+
+	"skein/cmd/cli/daemon"
+	"skein/cmd/cli/output"
+	"skein/manager/api/backup"
+	"skein/manager/api/backup/destination"
+	"skein/manager/api/endpoint"
+)
+
+var targetTable = output.Table[backup.Target]{
+	Header: []string{"NAME", "URL", "NODES", "STATE SCHEDULE", "STATE KEEP", "LIMIT", "HELD"},
+	Row: func(t backup.Target) []string {
+		limit, held := "", ""
+		if t.Limit > 0 {
+			limit = units.BytesSize(float64(t.Limit)) + "/s"
+		}
+		if t.Held {
+			held = `see "skein backup resume"`
+		}
+		return []string{t.Name, t.URL, strings.Join(t.Nodes, ", "), t.Schedule, t.Keep, limit, held}
+	},
+}
+
+func targetPath(name string) string {
+	return endpoint.ListBackupTargets.Path + "/" + url.PathEscape(name)
+}
+
+func targetCommand(d daemon.Client) *cobra.Command {
+	remove := &cobra.Command{
+		Use: "rm NAME", Aliases: []string{"remove"}, Short: "Forget a target; its backups stay where they are", Args: cobra.ExactArgs(1),
+		ValidArgsFunction: daemon.Complete(d, endpoint.ListBackupTargets.Path, func(t backup.Target) string { return t.Name }),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return d.Ask(cmd, http.MethodDelete, targetPath(args[0]), nil, nil)
+		},
+	}
+	cmd := &cobra.Command{Use: "target", Short: "Name the places for backups"}
+	cmd.AddCommand(daemon.ListCommand(d, "List targets", endpoint.ListBackupTargets.Path, targetTable), setTargetCommand(d), remove)
+	return cmd
+}
+
+func setTargetCommand(d daemon.Client) *cobra.Command {
+	var t backup.Target
+	var key, limit string
+	var env []string
+	cmd := &cobra.Command{
+		Use: "set [OPTIONS] NAME s3://BUCKET/PREFIX/|DIRECTORY|restic:REPOSITORY", Short: "Add or replace a target", Args: cobra.ExactArgs(2),
+		Long: "Add or replace a target. The cluster tries it, keeps its credentials, and from then on saves its own state and images there.\n" +
+			destination.BucketHelp + "\nFor restic: the password is that of RESTIC_PASSWORD or RESTIC_PASSWORD_FILE.",
+		Example: `  skein backup target set --recovery-key recovery.key offsite s3://backups/shop/
+  skein backup target set --recovery-key recovery.key --node nas1 --node nas2 nas /mnt/backup
+  skein backup target set --recovery-key recovery.key --env B2_ACCOUNT_ID --env B2_ACCOUNT_KEY b2 restic:b2:backups:shop`,
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			t.URL = args[1]
+			if t.RecoveryKey, err = PublicKey(key); err != nil {
+				return err
+			}
+			if limit != "" {
+				if t.Limit, err = units.RAMInBytes(strings.TrimSuffix(limit, "/s")); err != nil {
+					return fmt.Errorf("--limit: %w: want bytes a second, such as 10m", err)
+				}
+			}
+			if err := addCredentials(&t, env); err != nil {
+				return err
+			}
+			if err := d.Ask(cmd, http.MethodPost, targetPath(args[0])+"/set", t, nil); err != nil {
+				return err
+			}
+			_, err = fmt.Fprintln(cmd.OutOrStdout(), args[0])
+			return err
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&key, "recovery-key", "", "Public recovery key (age1…), or a file with it")
+	f.StringArrayVar(&t.Nodes, "node", nil, "Node that has the directory; name several for one that is down")
+	f.StringArrayVar(&env, "env", nil, "Variable of this environment that restic needs for its storage")
+	f.StringVar(&limit, "limit", "", "Send at most so many bytes a second, such as 10m")
+	f.StringVar(&t.Schedule, "state-schedule", backup.DefaultClusterSchedule, `When the cluster's state and images are saved, or "off"`)
+	f.StringVar(&t.Keep, "state-keep", backup.DefaultKeep, "For how long, or how many of, the backups of the state stay")
+	f.BoolVar(&t.NoClusterKey, "no-cluster-key", false, "Encrypt to the recovery key alone: the cluster cannot verify or restore without it")
+	return cmd
+}
+
+// addCredentials takes them from the environment, so that none stands in a command line.
+func addCredentials(t *backup.Target, names []string) (err error) {
+	repository, isRestic := strings.CutPrefix(t.URL, destination.ResticScheme)
+	switch {
+	case !isRestic && len(names) > 0:
+		return errors.New("--env is for a repository of restic")
+	case strings.HasPrefix(t.URL, destination.Scheme):
+		t.Account, err = destination.FindAccount()
+		return err
+	case !isRestic:
+		return nil
+	}
+	password := os.Getenv("RESTIC_PASSWORD")
+	if file := os.Getenv("RESTIC_PASSWORD_FILE"); file != "" {
+		text, err := os.ReadFile(file)
+		if err != nil {
+			return fmt.Errorf("RESTIC_PASSWORD_FILE: %w", err)
+		}
+		password = strings.TrimSpace(strings.TrimPrefix(string(text), "\ufeff"))
+	}
+	if password == "" {
+		return errors.New("set RESTIC_PASSWORD or RESTIC_PASSWORD_FILE, and keep the password with the recovery key")
+	}
+	t.Env = []string{"RESTIC_PASSWORD=" + password}
+	if strings.HasPrefix(repository, "s3:") {
+		names = append(names, "AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY")
+	}
+	for _, name := range names {
+		value, set := os.LookupEnv(name)
+		if !set {
+			return fmt.Errorf("the variable %s is not set", name)
+		}
+		t.Env = append(t.Env, name+"="+value)
+	}
+	return nil
+}
+
+// PublicKey is the public half of what --recovery-key says.
+func PublicKey(key string) (string, error) {
+	if key == "" {
+		return "", errors.New("a backup is encrypted to a recovery key: make one with \"skein swarm recovery-key FILE\" and name its public key with --recovery-key")
+	}
+	if strings.HasPrefix(key, "age1") {
+		return backup.PublicKey(key)
+	}
+	b, err := os.ReadFile(key)
+	if err != nil {
+		return "", fmt.Errorf("read the recovery key: %w", err)
+	}
+	return backup.PublicKey(string(b))
+}

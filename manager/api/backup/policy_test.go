@@ -1,0 +1,73 @@
+package backup
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestPolicies(t *testing.T) {
+	for labels, want := range map[string]string{
+		"v.to=t":                           "[{v t @daily  30d 2s []  [] 5m0s}]",
+		"a.b.to=t a.b.keep=7 a.b.dump=x":   "[{a.b t @daily  7 2s [/bin/sh -c x]  [] 5m0s}]",
+		`v.to=t v.check=["x"] v.keep=36h`:  "36h0m0s 2s []  [x]",
+		"v.to=t v.schedule=off":            "{v t off ",
+		"v.keep=7":                         "names no target",
+		"v=t":                              "is unknown",
+		"v.to=a/b":                         "invalid name",
+		"v.to=t v.kep=7":                   "unknown key",
+		"v.to=t v.keep=0":                  "want an age",
+		"v.to=t v.keep=-1d":                "want an age",
+		"v.to=t v.freeze=2":                "want a duration",
+		"v.to=t v.dump=[]":                 "is empty",
+		"v.to=t v.dump=x v.check=y":        "would never run",
+		"v.to=t v.schedule=":               "label skein.backup.v: ",
+		"v.to=t v.verify=often":            "label skein.backup.v: ",
+		"v.to=t v.timezone=Europe/Nowhere": "Nowhere",
+	} {
+		set := map[string]string{"other": "x"}
+		for label := range strings.FieldsSeq(labels) {
+			key, value, _ := strings.Cut(label, "=")
+			set[Label+"."+key] = value
+		}
+		if got := fmt.Sprint(Policies(set)); !strings.Contains(got, want) {
+			t.Errorf("%s: %s, want %s", labels, got, want)
+		}
+	}
+}
+
+// Names are stored: these must be read for ever.
+var storedNames = map[string]Name{
+	"skein-20260501T140000.250Z.backup":                             {Kind: Cluster, Time: may},
+	"skein-20260501T140000.250Z-c1.backup":                          {Kind: Cluster, Time: may, Cluster: "c1"},
+	"volume-shop_pg-2@db-1.lan-20260501T140000.250Z-c1.tar.zst.age": {Volume, "shop_pg-2", "db-1.lan", may, "c1"},
+	"dump-pg@a-20260501T140000.250Z-c1.zst.age":                     {Dump, "pg", "a", may, "c1"},
+	"image-" + strings.Repeat("a", 64) + "-c1.tar.age":              {Kind: Image, Subject: strings.Repeat("a", 64), Cluster: "c1"},
+}
+
+var may = time.Date(2026, 5, 1, 14, 0, 0, 250e6, time.UTC)
+
+func TestNames(t *testing.T) {
+	for file, want := range storedNames {
+		for _, text := range []string{file, want.String()} {
+			if got, ok := ParseName(text); !ok || got != want || got.File() != file || !strings.HasPrefix(text, got.Prefix()) {
+				t.Errorf("%s is %#v, %v", text, got, ok)
+			}
+		}
+		if _, ok := ParseName(file + ".part"); ok {
+			t.Errorf("a part of %s counts as a backup", file)
+		}
+	}
+}
+
+func FuzzParseName(f *testing.F) {
+	for file := range storedNames {
+		f.Add(file)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		if n, ok := ParseName(text); ok && strings.ContainsAny(n.File(), "/\n") {
+			t.Errorf("%q leaves its folder", n.File())
+		}
+	})
+}

@@ -1,0 +1,102 @@
+package backup
+
+import (
+	"time"
+
+	"skein/manager/api/backup/destination"
+)
+
+// Target is a place for backups.
+type Target struct {
+	Name string
+	// URL is s3://BUCKET/PREFIX/, an absolute path on Nodes, or restic:REPOSITORY. Lists hide a password in it.
+	URL   string
+	Nodes []string `json:",omitempty"`
+	// RecoveryKey is the public key that backups are encrypted to. Unless NoClusterKey, those of volumes and images also open with a key that
+	// the cluster keeps.
+	RecoveryKey  string
+	NoClusterKey bool  `json:",omitempty"`
+	Limit        int64 `json:",omitempty"` // bytes a second
+	// Schedule and Keep are for the cluster's state and its images.
+	Schedule, Keep string
+
+	// Account and Env, that of restic, are never shown.
+	Account destination.Account `json:",omitzero"`
+	Env     []string            `json:",omitempty"`
+
+	// Held is only shown: the cluster was restored, and nobody has confirmed that the original is gone.
+	Held bool `json:",omitempty"`
+}
+
+// Status is how the backups of a volume, or those of the cluster's state in one target, are doing.
+type Status struct {
+	Kind           Kind
+	Name           string // of the volume; "cluster" for the state
+	Service, Stack string `json:",omitempty"`
+	Target         string
+	Schedule, Keep string
+	Last           time.Time `json:",omitzero"` // when the last good backup began
+	Next           time.Time `json:",omitzero"`
+	Verified       time.Time `json:",omitzero"` // when one last proved itself
+	Problem        string    `json:",omitempty"`
+	Runs           []Run     `json:",omitempty"` // the newest first
+}
+
+// Run is one attempt to make a backup, or to verify one.
+type Run struct {
+	Verify  bool `json:",omitempty"`
+	Started time.Time
+	Ended   time.Time     `json:",omitzero"` // zero: it goes on, or its leader has gone
+	Files   []string      `json:",omitempty"`
+	Size    int64         `json:",omitempty"` // bytes that were added to the target
+	Paused  time.Duration `json:",omitempty"` // for how long the app stood still
+	Note    string        `json:",omitempty"`
+	Error   string        `json:",omitempty"`
+}
+
+// Backup is one that a target has.
+type Backup struct {
+	Name
+	Target string
+	File   string
+	Size   int64 // -1: unknown
+}
+
+// Selection names what is backed up, verified or restored.
+type Selection struct {
+	// One of these three. All includes the cluster's state, or in a restore its images.
+	Volumes []string `json:",omitempty"`
+	Stack   string   `json:",omitempty"`
+	All     bool     `json:",omitempty"`
+
+	// The rest chooses among the backups that exist. By default the newest of this cluster counts.
+	At      time.Time `json:",omitzero"` // the newest that is not later
+	Target  string    `json:",omitempty"`
+	From    string    `json:",omitempty"` // host name
+	Cluster string    `json:",omitempty"` // id
+	// Key is the text of the recovery key, for backups that the cluster's own key does not open. It is not stored.
+	Key string `json:",omitempty"`
+}
+
+// Restore asks for volumes to be restored or verified.
+type Restore struct {
+	Selection
+	Node string `json:",omitempty"`
+	// As is the name of a new volume. Without it a restore takes the volume's place, and keeps what was there aside.
+	As string `json:",omitempty"`
+	// Check is run by a verification in place of the policy's.
+	Check []string `json:",omitempty"`
+}
+
+// Get asks for the backup of one volume as a tar archive, for one file in it, or for a dump.
+type Get struct {
+	Selection
+	Path string `json:",omitempty"`
+}
+
+// Outcome is what has come of one set of volumes, of the state, or of the images.
+type Outcome struct {
+	Subjects []string
+	Message  string
+	Failed   bool `json:",omitempty"`
+}

@@ -1,0 +1,59 @@
+package diagnose
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api/backup"
+	"skein/manager/api/backup/destination"
+	"skein/manager/api/endpoint"
+	"skein/manager/api/volume"
+)
+
+// checkBackups finds backups that fail, and data in use that has none.
+func (c *cluster) checkBackups() (found []Finding) {
+	statuses := list[backup.Status](c, endpoint.GetBackupStatus.Path)
+	if statuses == nil { // an older cluster makes none
+		return nil
+	}
+	saved := map[string]bool{}
+	for _, s := range statuses {
+		what, fix := "backups in "+s.Target, run("skein backup run --all")
+		if s.Kind != backup.Cluster {
+			saved[s.Name] = true
+			what, fix = "volume "+s.Name, run("skein backup run {}", s.Name)
+		}
+		if s.Problem != "" {
+			found = append(found, about(what, problem("backup", fix.WithNote("Remove the cause first."), "%s", s.Problem))...)
+		}
+	}
+	var bare []string
+	for _, v := range c.volumes() {
+		if v.Kind == volume.Named && !saved[v.Name] && slices.ContainsFunc(v.Copies, func(cp volume.Copy) bool { return len(cp.Users) > 0 }) {
+			bare = append(bare, v.Name)
+		}
+	}
+	if bare != nil {
+		fix := Fix{}.WithNote(`Name a place with "skein backup target set", and give each volume "x-skein: {backup: {to: TARGET}}".`)
+		found = append(found, about("cluster", advice("no-backup", fix, "volumes that services use have no backup").With(bare...))...)
+	}
+	return append(found, c.checkRestic()...)
+}
+
+// checkRestic asks it of every node: any may get a volume, or come to lead.
+func (c *cluster) checkRestic() []Finding {
+	targets := list[backup.Target](c, endpoint.ListBackupTargets.Path)
+	i := slices.IndexFunc(targets, func(t backup.Target) bool { return strings.HasPrefix(t.URL, destination.ResticScheme) })
+	if i < 0 {
+		return nil
+	}
+	return each(c.nodes, func(n swarm.Node) []Finding {
+		if !c.report(n.ID).NoRestic {
+			return nil
+		}
+		fix := run("apt-get install restic || dnf install restic").On(hostname(n))
+		return about("node "+hostname(n), problem("restic", fix, "restic is not installed, and the target %s needs it", targets[i].Name))
+	})
+}

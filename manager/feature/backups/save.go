@@ -1,0 +1,237 @@
+package backups
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"time"
+
+	"skein/manager/api"
+	"skein/manager/api/backup"
+	"skein/manager/api/backuppb"
+	"skein/manager/api/volume"
+	"skein/manager/store"
+	"skein/manager/store/decision"
+	"skein/manager/volumes"
+	"skein/runtime/errkind"
+)
+
+const (
+	// runLimit ends what hangs where no bytes are counted: a snapshot, restic, a check.
+	runLimit = 24 * time.Hour
+	// recordLimit is for noting the end of a run whose caller has left.
+	recordLimit = 10 * time.Second
+	maxError    = 1000 // characters
+	maxFiles    = 20   // that the history names for a run
+)
+
+// record runs f, and notes that in the job's history. The error is that of the store; the run has f's.
+func (b *Backups) record(ctx context.Context, j *job, verify bool, f func(context.Context, *backup.Run) error) (backup.Run, error) {
+	run := backup.Run{Verify: verify, Started: time.Now().UTC()}
+	if err := b.update(ctx, j, func(s *state) { s.begin(run) }); err != nil { // also proves that this manager still leads
+		return run, err
+	}
+	limited, cancel := context.WithTimeout(ctx, runLimit)
+	defer cancel()
+	if err := f(limited, &run); err != nil {
+		run.Error = decision.OneLine(err.Error(), maxError)
+		b.Log.Warn("a backup has failed", "of", j.volumes(), "target", j.To, "verify", verify, "err", err)
+	}
+	run.Ended, run.Files = time.Now().UTC(), run.Files[:min(len(run.Files), maxFiles)]
+	ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), recordLimit)
+	defer cancel()
+	return run, b.update(ctx, j, func(s *state) { s.end(run) })
+}
+
+// saver is one run of a job.
+type saver struct {
+	*Backups
+	shelf
+	job     *job
+	run     *backup.Run
+	cluster string
+}
+
+// save makes a job's backups, and removes those that are too old. The caller has the target's turn.
+func (b *Backups) save(ctx context.Context, j *job, scheduled bool) (backup.Run, error) {
+	s := &saver{Backups: b, job: j}
+	var before state
+	var refused error
+	err := b.Store.View(func(tx store.ReadTx) {
+		var t *target
+		if t, refused = findTarget(tx, j.To); refused == nil && t.held(tx) {
+			refused = errkind.Conflict("no backup is made in %s: %s", j.To, heldAdvice)
+		} else if refused == nil {
+			s.shelf = b.open(t)
+		}
+		s.cluster, before = tx.Cluster().GetId(), states.Get(tx, j.keys()[0]).Value
+	})
+	if err := cmp.Or(err, refused); err != nil {
+		return backup.Run{}, err
+	}
+	return b.record(ctx, j, false, func(ctx context.Context, run *backup.Run) (err error) {
+		s.run = run
+		switch {
+		case scheduled && before.interrupted() && s.madeSince(ctx, before.Save.Tried):
+			run.Note = "the run before had made it"
+		case j.service == nil:
+			err = s.saveState(ctx)
+		default:
+			err = s.saveVolumes(ctx)
+		}
+		if err != nil {
+			return err
+		}
+		if err := s.expire(ctx); err != nil { // the backup is good all the same
+			run.Note = decision.OneLine("old backups were not removed: "+err.Error(), maxError)
+		}
+		return nil
+	})
+}
+
+// madeSince reports whether the target has all that a run makes from a time on: its leader died before it could say so.
+func (s *saver) madeSince(ctx context.Context, since time.Time) bool {
+	byNode, err := s.places()
+	if s.job.service == nil || err != nil {
+		return false // the state is saved last in its run, and one more of it does no harm
+	}
+	for _, place := range byNode {
+		for _, name := range place.volumes {
+			list, _ := s.list(ctx, backup.Name{Kind: s.job.kind(), Subject: name}.Prefix())
+			made := func(b backup.Backup) bool {
+				return b.Cluster == s.cluster && b.Host == backup.ShortHost(place.host) && b.Time.After(since)
+			}
+			if !slices.ContainsFunc(list, made) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// place is the job's volumes on one node.
+type place struct {
+	host    string
+	volumes []string
+	task    string // of the service, that runs there
+}
+
+// places returns where the job's data is, by node. The error names the data that cannot be reached.
+func (s *saver) places() (byNode map[string]*place, err error) {
+	byNode = map[string]*place{}
+	undecodable := s.Store.View(func(tx store.ReadTx) {
+		c := volumes.Open(tx, nil)
+		for _, name := range s.job.volumes() {
+			used := copies(c, name)
+			if len(used) == 0 {
+				err = errors.Join(err, errkind.Conflict("volume %s has no data: no task has started with it", name))
+			}
+			for _, cp := range used {
+				if state := c.State(cp); state != volume.Ready {
+					err = errors.Join(err, errkind.Unavailable(`volume %s on node %s is %s: see "skein volume ls --cluster"`, name, cp.Hostname, state))
+					continue
+				}
+				byNode[cp.Node] = cmp.Or(byNode[cp.Node], &place{host: cp.Hostname})
+				byNode[cp.Node].volumes = append(byNode[cp.Node].volumes, name)
+			}
+		}
+		for _, t := range tx.TasksByService(s.job.service.Id) {
+			if p := byNode[t.NodeID]; p != nil && t.State == api.TaskRunning && t.Desired == api.TaskRunning {
+				p.task = t.ID
+			}
+		}
+	})
+	return byNode, cmp.Or(undecodable, err)
+}
+
+// saveVolumes saves what it can, also if a copy is out of reach.
+func (s *saver) saveVolumes(ctx context.Context) error {
+	byNode, failed := s.places()
+	for _, node := range slices.Sorted(maps.Keys(byNode)) {
+		if d, ok := s.Folder.(*directory); ok {
+			d.avoid = node
+		}
+		before := len(s.run.Files)
+		err := s.call(ctx, node, func(ctx context.Context, c backuppb.NodeBackupsClient) error {
+			if s.job.Dump != nil {
+				return s.saveDump(ctx, c, byNode[node])
+			}
+			return s.saveSnapshot(ctx, c, byNode[node])
+		})
+		if err != nil { // a part of a snapshot does not fit the older backups of its other volumes
+			failed = errors.Join(failed, err, s.remove(ctx, s.run.Files[before:]))
+			s.run.Files = s.run.Files[:before]
+		}
+	}
+	return failed
+}
+
+func (s *saver) saveSnapshot(ctx context.Context, c backuppb.NodeBackupsClient, p *place) error {
+	asked := time.Now()
+	stream, err := c.SaveVolumes(ctx, &backuppb.SaveRequest{
+		Volumes: p.volumes, Freeze: int64(s.job.Freeze), Time: asked.UnixNano(), Repository: s.repository(), Cluster: s.cluster, Host: p.host,
+	})
+	if err != nil {
+		return err
+	}
+	first, err := stream.Recv()
+	if err != nil {
+		return err
+	}
+	moment := time.Unix(0, first.Moment.GetTime())
+	if moment.Before(asked) || time.Until(moment) > time.Minute { // with a time far ahead it would stay the newest for ever
+		return errkind.Invalid("it dates its snapshot %s, which cannot be", moment.UTC().Format(time.RFC3339))
+	}
+	s.run.Paused = max(s.run.Paused, time.Duration(first.Moment.GetPaused()))
+	for _, volume := range p.volumes {
+		name := backup.Name{Kind: backup.Volume, Subject: volume, Host: p.host, Time: moment, Cluster: s.cluster}
+		if s.restic == nil {
+			err = s.keep(ctx, name, copyFrom(backuppb.Content(stream)))
+		} else {
+			var end *backuppb.Piece
+			if end, err = stream.Recv(); err == nil {
+				s.note(name, end.Added)
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *saver) saveDump(ctx context.Context, c backuppb.NodeBackupsClient, p *place) error {
+	if p.task == "" {
+		return errkind.Conflict(`no task of service %s runs, so nothing can dump volume %s: see "skein why %[1]s"`, s.job.service.Name, s.job.Volume)
+	}
+	name := backup.Name{Kind: backup.Dump, Subject: s.job.Volume, Host: p.host, Time: time.Now(), Cluster: s.cluster}
+	stream, err := c.SaveDump(ctx, &backuppb.DumpRequest{TaskId: p.task, Command: s.job.Dump})
+	if err != nil {
+		return err
+	}
+	return s.keep(ctx, name, func(w io.Writer) error {
+		n, err := io.Copy(w, backuppb.Content(stream))
+		if err == nil && n == 0 {
+			return fmt.Errorf("%.200q has printed nothing: it must write the dump to standard output", s.job.Dump)
+		}
+		return err
+	})
+}
+
+// keep stores one backup of the run.
+func (s *saver) keep(ctx context.Context, name backup.Name, write func(io.Writer) error) error {
+	size, err := s.put(ctx, name, write)
+	if err == nil {
+		s.note(name, size)
+	}
+	return err
+}
+
+func (s *saver) note(name backup.Name, size int64) {
+	s.run.Files = append(s.run.Files, s.file(name))
+	s.run.Size += size
+}

@@ -1,0 +1,228 @@
+package backups
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/klauspost/compress/zstd"
+
+	"skein/manager/api/backup"
+	"skein/manager/api/backup/destination"
+	"skein/manager/api/backuppb"
+	"skein/runtime/backoff"
+	"skein/runtime/errkind"
+)
+
+// stallLimit ends a transfer in which no byte has moved for so long, and any other request to a target.
+const stallLimit = 10 * time.Minute
+
+var errStalled = errkind.Unavailable("nothing has moved for %v: the target or the node hangs", stallLimit)
+
+// shelf is a target that is open: it names, encrypts, paces and lists what its folder holds.
+type shelf struct {
+	*target
+	destination.Folder
+	restic *destination.Restic // the Folder, if it is one
+}
+
+func (b *Backups) open(t *target) shelf {
+	if repository, ok := strings.CutPrefix(t.URL, destination.ResticScheme); ok {
+		r := &destination.Restic{Repository: repository, Env: t.Env, Limit: t.Limit}
+		return shelf{t, r, r}
+	}
+	if len(t.Nodes) > 0 {
+		return shelf{target: t, Folder: &directory{b: b, path: t.URL, nodes: t.Nodes}}
+	}
+	bucket, _, _ := destination.ParseBucket(t.URL) // checked when it was set
+	return shelf{target: t, Folder: bucket.With(t.Account)}
+}
+
+// repository is what a node needs to reach the target by itself; nil for archives, whose credentials stay with the managers.
+func (s shelf) repository() *backuppb.Repository {
+	if s.restic == nil {
+		return nil
+	}
+	return &backuppb.Repository{Url: s.restic.Repository, Env: s.Env, Limit: s.Limit}
+}
+
+func (s shelf) file(n backup.Name) string {
+	if s.restic != nil {
+		return n.String()
+	}
+	return n.File()
+}
+
+// sealed reports whether backups of a kind are encrypted by age. The state always is: nodes learn the password of a repository.
+func (s shelf) sealed(kind backup.Kind) bool { return s.restic == nil || kind == backup.Cluster }
+
+// put stores what write writes, and returns its size.
+func (s shelf) put(ctx context.Context, n backup.Name, write func(io.Writer) error) (int64, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	content, w := io.Pipe()
+	context.AfterFunc(ctx, func() { content.CloseWithError(context.Cause(ctx)) })
+	go func() { w.CloseWithError(s.encode(n.Kind, w, write)) }()
+	paced := watch(ctx, cancel, content)
+	defer paced.stall.Stop()
+	if s.restic == nil {
+		paced.limit = s.Limit
+	}
+	size, err := s.Save(ctx, s.file(n), paced)
+	if err != nil {
+		return 0, cmp.Or(context.Cause(ctx), err)
+	}
+	if s.restic != nil {
+		return size, nil
+	}
+	files, err := s.List(ctx, n.File())
+	if err == nil && !slices.Contains(files, destination.File{Name: n.File(), Size: paced.bytes}) {
+		err = errkind.DataLoss("the target has taken %s, and does not list it with its %d bytes", n.File(), paced.bytes)
+		return 0, errors.Join(err, s.Remove(ctx, n.File()))
+	}
+	return paced.bytes, err
+}
+
+func (s shelf) encode(kind backup.Kind, w io.Writer, write func(io.Writer) error) error {
+	if !s.sealed(kind) {
+		return write(w)
+	}
+	keys := []string{s.RecoveryKey}
+	if own, err := backup.PublicKey(s.ClusterKey); err == nil && kind != backup.Cluster {
+		keys = append(keys, own)
+	}
+	sealed, err := backup.Seal(w, keys...)
+	if err != nil {
+		return err
+	}
+	if kind == backup.Dump {
+		err = compress(sealed, write)
+	} else {
+		err = write(sealed)
+	}
+	if err != nil {
+		return err
+	}
+	return sealed.Close()
+}
+
+func compress(w io.Writer, write func(io.Writer) error) error {
+	z, err := zstd.NewWriter(w, zstd.WithEncoderConcurrency(1))
+	if err == nil {
+		err = write(z)
+	}
+	if err != nil {
+		return err
+	}
+	return z.Close()
+}
+
+// get has read read what put has stored. key is the text of a recovery key, or empty.
+func (s shelf) get(ctx context.Context, n backup.Name, key string, read func(io.Reader) error) (err error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	defer func() {
+		if err != nil {
+			err = fmt.Errorf("%s: %w", s.file(n), cmp.Or(context.Cause(ctx), err))
+		}
+	}()
+	watched := watch(ctx, cancel, nil)
+	defer watched.stall.Stop()
+	file, err := s.Open(ctx, s.file(n))
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	watched.r = file
+	if !s.sealed(n.Kind) {
+		return read(watched)
+	}
+	if key+s.ClusterKey == "" {
+		return errkind.Invalid("the cluster keeps no key for target %s: add --recovery-key", s.Name)
+	}
+	content, err := backup.Open(watched, key+"\n"+s.ClusterKey)
+	if err != nil {
+		return err
+	}
+	if n.Kind == backup.Dump {
+		return decompress(content, read)
+	}
+	return read(content)
+}
+
+func decompress(r io.Reader, read func(io.Reader) error) error {
+	z, err := zstd.NewReader(r, zstd.WithDecoderConcurrency(1))
+	if err != nil {
+		return err
+	}
+	defer z.Close()
+	return read(z)
+}
+
+// list returns the backups whose names begin with prefix, the oldest first.
+func (s shelf) list(ctx context.Context, prefix string) (list []backup.Backup, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, stallLimit)
+	defer cancel()
+	files, err := s.List(ctx, prefix)
+	if err != nil {
+		return nil, fmt.Errorf("target %s: %w", s.Name, err)
+	}
+	for _, f := range files {
+		if n, ok := backup.ParseName(f.Name); ok && s.file(n) == f.Name {
+			list = append(list, backup.Backup{Name: n, Target: s.Name, File: f.Name, Size: f.Size})
+		}
+	}
+	slices.SortFunc(list, func(a, b backup.Backup) int { return backup.Compare(a.Name, b.Name) })
+	return list, nil
+}
+
+func (s shelf) remove(ctx context.Context, files []string) error {
+	ctx, cancel := context.WithTimeout(ctx, stallLimit)
+	defer cancel()
+	if s.restic != nil && len(files) > 0 {
+		return s.restic.RemoveAll(ctx, files)
+	}
+	for _, name := range files {
+		if err := s.Remove(ctx, name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// watched is a reader that keeps to a limit, and cancels its transfer when that stalls.
+type watched struct {
+	ctx   context.Context
+	r     io.Reader
+	stall *time.Timer
+	limit int64 // bytes a second; 0: none
+	bytes int64
+	free  time.Time // from when the limit allows the next byte
+}
+
+func watch(ctx context.Context, cancel context.CancelCauseFunc, r io.Reader) *watched {
+	return &watched{ctx: ctx, r: r, stall: time.AfterFunc(stallLimit, func() { cancel(errStalled) })}
+}
+
+func (w *watched) Read(p []byte) (int, error) {
+	if w.limit > 0 {
+		p = p[:min(int64(len(p)), w.limit)]
+	}
+	n, err := w.r.Read(p)
+	w.stall.Reset(stallLimit)
+	w.bytes += int64(n)
+	if w.limit == 0 || err != nil {
+		return n, err
+	}
+	const burst = 100 * time.Millisecond // makes up for sleeps that take longer than asked
+	if earliest := time.Now().Add(-burst); w.free.Before(earliest) {
+		w.free = earliest
+	}
+	w.free = w.free.Add(time.Duration(n) * time.Second / time.Duration(w.limit))
+	return n, backoff.Sleep(w.ctx, time.Until(w.free))
+}

@@ -1,0 +1,112 @@
+package backups
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/containerd/errdefs"
+
+	"skein/manager/api/backup"
+	"skein/manager/store"
+)
+
+// states are by "TARGET/VOLUME", and by "TARGET/" for the cluster's state.
+const states store.Collection[state] = "backups"
+
+const keptRuns = 20
+
+// state is how the backups of one volume in one target are doing. Which backups exist is the target's to say.
+type state struct {
+	Since        time.Time // when there first was something to save
+	Save, Verify track
+	Proven       []string     `json:",omitempty"` // the files that were last verified
+	Runs         []backup.Run `json:",omitempty"` // the newest first
+	// Images has when the state last needed each image in the target, by the hex digits of its digest.
+	Images map[string]time.Time `json:",omitempty"`
+}
+
+// track follows the attempts of one kind. One that is under way counts as failed, so a leader that dies of it does not repeat it at once.
+type track struct {
+	Good     time.Time `json:",omitzero"` // when the last good one began
+	Tried    time.Time `json:",omitzero"`
+	Failures int       `json:",omitempty"` // since
+	Error    string    `json:",omitempty"`
+}
+
+func (s *state) track(verify bool) *track {
+	if verify {
+		return &s.Verify
+	}
+	return &s.Save
+}
+
+// interrupted reports whether the last attempt to save has no end.
+func (s *state) interrupted() bool {
+	i := slices.IndexFunc(s.Runs, func(r backup.Run) bool { return !r.Verify })
+	return i >= 0 && s.Runs[i].Ended.IsZero()
+}
+
+func (s *state) begin(run backup.Run) {
+	for i, r := range s.Runs {
+		if r.Ended.IsZero() && r.Verify == run.Verify {
+			s.Runs[i].Ended, s.Runs[i].Error = run.Started, "it was interrupted, as by a change of the leader"
+		}
+	}
+	s.Runs = slices.Insert(s.Runs[:min(len(s.Runs), keptRuns-1)], 0, run)
+	t := s.track(run.Verify)
+	t.Tried = run.Started
+	t.Failures++
+}
+
+func (s *state) end(run backup.Run) {
+	if i := slices.IndexFunc(s.Runs, func(r backup.Run) bool { return r.Verify == run.Verify && r.Started.Equal(run.Started) }); i >= 0 {
+		s.Runs[i] = run
+	}
+	t := s.track(run.Verify)
+	if t.Error = run.Error; run.Error != "" {
+		return
+	}
+	t.Good, t.Failures = run.Started, 0
+	if run.Verify {
+		s.Proven = run.Files
+	}
+}
+
+// update changes the states of a job, in one transaction.
+func (b *Backups) update(ctx context.Context, j *job, change func(*state)) error {
+	for {
+		_, err := b.Store.Update(ctx, func(tx store.WriteTx) error {
+			if _, err := findTarget(tx, j.To); err != nil {
+				return err
+			}
+			for _, key := range j.keys() {
+				doc := states.Get(tx, key)
+				if doc.Value.Since.IsZero() {
+					doc.Value.Since = time.Now().UTC()
+				}
+				change(&doc.Value)
+				tx.Add(states.Expect(key, doc.Version), states.Put(key, doc.Value))
+			}
+			return nil
+		})
+		if !errdefs.IsConflict(err) && !errdefs.IsAlreadyExists(err) || ctx.Err() != nil {
+			return err
+		}
+	}
+}
+
+// forgetStates removes those of a target that no job has.
+func forgetStates(tx store.WriteTx, target string, jobs []*job) {
+	used := map[string]bool{}
+	for _, j := range jobs {
+		for _, key := range j.keys() {
+			used[key] = true
+		}
+	}
+	for _, key := range states.Names(tx, target+"/") {
+		if !used[key] {
+			tx.Add(states.Delete(key))
+		}
+	}
+}

@@ -1,0 +1,100 @@
+package backups
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"skein/manager/api/backup"
+	"skein/manager/api/metric"
+	"skein/manager/api/volume"
+	"skein/manager/feature"
+	"skein/manager/store"
+)
+
+// A backup is overdue when the schedule's next time after it has come too, but not sooner than minOverdue.
+const minOverdue = 15 * time.Minute
+
+// Statuses tells how all backups are doing. Lists, alerts, metrics and doctor say what it says.
+func Statuses(tx store.ReadTx, now time.Time) []backup.Status {
+	list := []backup.Status{}
+	for _, j := range jobs(tx) {
+		for i, p := range j.policies {
+			s := backup.Status{Kind: j.kind(), Name: p.Volume, Stack: j.stack(), Target: j.To, Schedule: j.Schedule, Keep: p.Keep.String()}
+			if j.service != nil {
+				s.Service = j.service.Name
+			}
+			if err := store.Try(func() { j.describe(tx, &s, states.Get(tx, j.keys()[i]).Value, now) }); err != nil {
+				s.Problem = err.Error()
+			}
+			list = append(list, s)
+		}
+	}
+	return list
+}
+
+func (j *job) describe(tx store.ReadTx, s *backup.Status, st state, now time.Time) {
+	s.Last, s.Verified, s.Runs = st.Save.Good, st.Verify.Good, st.Runs
+	t, err := findTarget(tx, j.To)
+	if err != nil {
+		s.Problem = err.Error()
+		return
+	}
+	if t.held(tx) {
+		s.Problem = heldAdvice
+		return
+	}
+	s.Next = j.nextSave(tx, st)
+	due := j.due(tx, st)
+	switch {
+	case st.Save.Error != "":
+		s.Problem = "the last backup has failed: " + st.Save.Error
+	case !due.IsZero() && now.After(due.Add(minOverdue)) && now.After(after(j.Schedule, j.Timezone, due)):
+		s.Problem = fmt.Sprintf("the backup that was due at %s is not made yet: runs in %s take too long, or hang", due.UTC().Format(time.RFC3339), j.To)
+	case st.Verify.Error != "":
+		s.Problem = "the last verification has failed: " + st.Verify.Error
+	}
+}
+
+func (b *Backups) status(context.Context, feature.Request) (list []backup.Status, _ error) {
+	err := b.Store.View(func(tx store.ReadTx) { list = Statuses(tx, time.Now()) })
+	return list, err
+}
+
+// Annotate says in a plan which volumes have no backup, and returns warnings for those of a stack that name an unknown target.
+func Annotate(tx store.ReadTx, stack string, planned []volume.Planned) (warnings []string) {
+	saved := map[string]bool{}
+	for _, j := range slices.DeleteFunc(jobs(tx), (*job).isState) {
+		for _, name := range j.volumes() {
+			saved[name] = true
+			if _, err := findTarget(tx, j.To); err != nil && j.stack() == stack {
+				warnings = append(warnings, fmt.Sprintf("volume %s gets no backup: %v", name, err))
+			}
+		}
+	}
+	for i, v := range planned {
+		if v.Kind == volume.Named && !saved[v.Name] && v.Note == "" && (v.Effect == volume.Kept || v.Effect == volume.CreatedEmpty) {
+			planned[i].Note = "it has no backup"
+		}
+	}
+	return warnings
+}
+
+// Collect adds the metrics of backups.
+func Collect(set *metric.Set, tx store.ReadTx) {
+	seconds := func(t time.Time) float64 { return float64(max(0, t.Unix())) }
+	for _, s := range Statuses(tx, time.Now()) {
+		labels := []string{"kind", string(s.Kind), "name", s.Name, "target", s.Target}
+		set.Add("skein_backup_ok", "1 unless a backup has failed, is overdue or is held.", metric.Bool(s.Problem == ""), labels...)
+		set.Add("skein_backup_last_timestamp_seconds", "When the last good backup began; 0: never.", seconds(s.Last), labels...)
+		set.Add("skein_backup_verified_timestamp_seconds", "When a backup last proved itself; 0: never.", seconds(s.Verified), labels...)
+		for _, run := range s.Runs {
+			if !run.Verify && run.Started.Equal(s.Last) {
+				set.Add("skein_backup_size_bytes", "What the last good backup has added to its target.", float64(run.Size), labels...)
+				set.Add("skein_backup_duration_seconds", "How long the last good backup took.", run.Ended.Sub(run.Started).Seconds(), labels...)
+				set.Add("skein_backup_pause_seconds", "How long the app stood still for the last good backup.", run.Paused.Seconds(), labels...)
+			}
+		}
+	}
+}

@@ -1,0 +1,208 @@
+package backups
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"skein/manager/api"
+	"skein/manager/api/backup"
+	"skein/manager/api/backup/destination"
+	"skein/manager/api/backuppb"
+	"skein/manager/api/schedule"
+	"skein/manager/feature"
+	"skein/manager/store"
+	"skein/runtime/errkind"
+)
+
+const (
+	targets store.Collection[target] = "backup-targets"
+
+	maxTargets     = 100
+	maxTargetBytes = 512 << 10 // with a bundle of certificates
+	probeTimeout   = time.Minute
+)
+
+// target is stored. Its Nodes are ids: a node chooses its own host name.
+type target struct {
+	backup.Target
+	// ClusterKey is the secret key that the cluster keeps.
+	ClusterKey string `json:",omitempty"`
+	// Generation is that of the cluster which may write here. A restored one has another, and may be a drill.
+	Generation uint64 `json:",omitempty"`
+}
+
+func (t *target) held(tx store.ReadTx) bool { return t.Generation != tx.Cluster().GetGeneration() }
+
+const heldAdvice = `the cluster was restored, and may be a drill: if the original is gone, run "skein backup resume"`
+
+func findTarget(tx store.ReadTx, name string) (*target, error) {
+	doc := targets.Get(tx, name)
+	if doc.Version == 0 {
+		return nil, errkind.NotFound(`there is no target %.100s: an admin names it with "skein backup target set"`, name)
+	}
+	return &doc.Value, nil
+}
+
+var passwordInURL = regexp.MustCompile(`(://[^/:@]*):[^/]*@`)
+
+func (b *Backups) listTargets(context.Context, feature.Request) ([]backup.Target, error) {
+	list := []backup.Target{}
+	err := b.Store.View(func(tx store.ReadTx) {
+		for _, doc := range targets.List(tx, "") {
+			t := doc.Value.Target
+			t.Account, t.Env, t.Held = destination.Account{}, nil, doc.Value.held(tx)
+			t.URL = passwordInURL.ReplaceAllString(t.URL, "$1:***@")
+			for i, id := range t.Nodes {
+				t.Nodes[i] = cmp.Or(tx.Node(id).GetHostname(), id)
+			}
+			list = append(list, t)
+		}
+	})
+	return list, err
+}
+
+func checkTarget(t *backup.Target) (err error) {
+	t.Schedule, t.Keep, t.Held = cmp.Or(t.Schedule, backup.DefaultClusterSchedule), cmp.Or(t.Keep, backup.DefaultKeep), false
+	if t.RecoveryKey, err = backup.PublicKey(t.RecoveryKey); err != nil {
+		return err
+	}
+	if _, err := backup.ParseKeep(t.Keep); err != nil {
+		return fmt.Errorf("keep %w", err)
+	}
+	if _, err := schedule.Parse(t.Schedule, ""); err != nil && t.Schedule != backup.Off {
+		return err
+	}
+	isBucket, isRestic := strings.HasPrefix(t.URL, destination.Scheme), strings.HasPrefix(t.URL, destination.ResticScheme)
+	hasPassword := slices.ContainsFunc(t.Env, func(v string) bool { return strings.HasPrefix(v, "RESTIC_PASSWORD=") })
+	switch {
+	case !isBucket && !isRestic && !path.IsAbs(t.URL):
+		return fmt.Errorf("%.200q: want s3://BUCKET/PREFIX/, an absolute path, or restic:REPOSITORY", t.URL)
+	case path.IsAbs(t.URL) != (len(t.Nodes) > 0):
+		return fmt.Errorf("a directory needs --node, and nothing else takes it")
+	case isBucket != (t.Account != destination.Account{}):
+		return fmt.Errorf("a bucket needs an account, and nothing else takes one")
+	case t.Account.SessionToken != "":
+		return fmt.Errorf("the key has a session token, and would expire: make one that lasts")
+	case isRestic != hasPassword:
+		return fmt.Errorf("a repository of restic needs RESTIC_PASSWORD, and nothing else takes it")
+	case isRestic && t.NoClusterKey:
+		return fmt.Errorf("the password opens a repository of restic, so the cluster can always read it")
+	case t.Limit < 0:
+		return fmt.Errorf("the limit is below zero")
+	case isBucket:
+		t.URL = strings.TrimSuffix(t.URL, "/") + "/"
+		_, _, err = destination.ParseBucket(t.URL)
+	}
+	return err
+}
+
+// setTarget tries the target while the admin waits, so that wrong settings are refused and never stored.
+func (b *Backups) setTarget(ctx context.Context, r feature.Request, asked backup.Target) (none struct{}, err error) {
+	if level := b.Store.Level(); level < api.LevelGates {
+		return none, api.LevelTooLow("backups need feature level %d, the cluster has %d", api.LevelGates, level)
+	}
+	if len(r.Body) > maxTargetBytes {
+		return none, errkind.Invalid("a target has at most %d bytes", maxTargetBytes)
+	}
+	asked.Name = r.Ref
+	if err := cmp.Or(backup.CheckTargetName(asked.Name), checkTarget(&asked)); err != nil {
+		return none, errkind.Invalid("target %.100s: %v", asked.Name, err)
+	}
+	t := &target{Target: asked}
+	b.Store.View(func(tx store.ReadTx) {
+		for i := 0; i < len(t.Nodes) && err == nil; i++ {
+			var n *store.Node
+			n, err = tx.FindNode(t.Nodes[i])
+			t.Nodes[i] = n.GetId()
+		}
+	})
+	if err == nil {
+		err = b.probe(ctx, t)
+	}
+	if err != nil {
+		return none, errkind.Invalid("target %s: %v", t.Name, err)
+	}
+	_, err = b.Store.Update(ctx, func(tx store.WriteTx) (err error) {
+		old := targets.Get(tx, t.Name)
+		t.ClusterKey, t.Generation = old.Value.ClusterKey, old.Value.Generation
+		if old.Version == 0 {
+			t.Generation = tx.Cluster().GetGeneration()
+			if len(targets.Names(tx, "")) >= maxTargets {
+				return errkind.Exhausted("there are %d targets already: remove one", maxTargets)
+			}
+		}
+		if t.NoClusterKey {
+			t.ClusterKey = ""
+		} else if t.ClusterKey == "" {
+			t.ClusterKey, _, err = backup.NewKey()
+		}
+		if old.Value.URL != t.URL || old.Value.RecoveryKey != t.RecoveryKey { // what was saved does not count here
+			forgetStates(tx, t.Name, nil)
+		}
+		tx.Add(targets.Expect(t.Name, old.Version), targets.Put(t.Name, *t))
+		return err
+	})
+	return none, err
+}
+
+func (b *Backups) probe(ctx context.Context, t *target) error {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	for _, id := range t.Nodes {
+		err := b.call(ctx, id, func(ctx context.Context, c backuppb.NodeBackupsClient) error {
+			_, err := c.MarkDirectory(ctx, &backuppb.File{Directory: t.URL})
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	switch folder := b.open(t).Folder.(type) {
+	case *destination.Restic:
+		return folder.Prepare(ctx)
+	case destination.Bucket:
+		const name = "skein-target"
+		_, err := folder.Save(ctx, name, strings.NewReader("Skein keeps backups here.\n"))
+		if err == nil {
+			_, err = folder.List(ctx, name)
+		}
+		return err
+	}
+	return nil
+}
+
+// removeTarget leaves the backups where they are.
+func (b *Backups) removeTarget(ctx context.Context, r feature.Request) (struct{}, error) {
+	_, err := b.Store.Update(ctx, func(tx store.WriteTx) error {
+		if _, err := findTarget(tx, r.Ref); err != nil {
+			return err
+		}
+		for _, j := range jobs(tx) {
+			if j.service != nil && j.To == r.Ref {
+				return errkind.Conflict("target %s has the backups of volume %s: change that in service %s first", r.Ref, j.Volume, j.service.Name)
+			}
+		}
+		forgetStates(tx, r.Ref, nil)
+		tx.Add(targets.Delete(r.Ref))
+		return nil
+	})
+	return struct{}{}, err
+}
+
+// resume takes an admin's word that the cluster which this one was restored from is gone.
+func (b *Backups) resume(ctx context.Context, _ feature.Request) (struct{}, error) {
+	_, err := b.Store.Update(ctx, func(tx store.WriteTx) error {
+		for _, doc := range targets.List(tx, "") {
+			doc.Value.Generation = tx.Cluster().GetGeneration()
+			tx.Add(targets.Expect(doc.Name, doc.Version), targets.Put(doc.Name, doc.Value))
+		}
+		return nil
+	})
+	return struct{}{}, err
+}
