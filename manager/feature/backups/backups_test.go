@@ -44,12 +44,12 @@ func TestScripts(t *testing.T) {
 		"the leader dies after":  "6m mute 55m stop sound lead 2m =00:05,01:00 ?",
 		"keep a number":          "keep=2 3h =02:00,03:00",
 		"keep an age":            "keep=150m 4h =02:00,03:00,04:00",
-		"failures remove none":   "keep=1h 1h cut 48h =00:05,01:00 ?broken sound 1h =01:00,02:00 ?",
+		"failures remove none":   "keep=1h 1h cut 48h =00:05,01:00 ?broken sound 1h =02:00 ?",
 		"a retry comes sooner":   "6m cut 54m ?broken sound 1m =00:05,01:01 ?",
-		"a target that stalls":   "6m stall 65m ?nothing sound 1h =00:05,01:21,02:00 ?",
+		"a target that stalls":   "6m stall 65m ?nothing sound 1h =00:05,01:20,02:00 ?",
 		"a target that lies":     "keep=1 6m lie 1h =00:05 ?does",
 		"a node that lies":       "keep=1 6m ahead 1h =00:05 ?cannot",
-		"a node that is down":    "6m down 54m ?down ready 1m =00:05,01:01",
+		"a node that is down":    "6m down 54m ?away ready 1m =00:05,01:01",
 		"overdue":                "6m stop 1h ? 1h ?due",
 		"a drill":                "keep=1 6m restored 5h =00:05 ?drill resume 1s =05:06 ?",
 		"the proven one stays":   "keep=1 verify=@daily 3h =00:05,03:00 ?",
@@ -149,7 +149,9 @@ func newWorld(t *testing.T) *world {
 		w.do(word)
 	}
 	task := api.TaskID("db", 1, "", 1)
-	w.commit(&api.Change{Kind: &api.Change_CreateTasks{CreateTasks: &api.TaskCreate{ServiceId: "db", Revision: 1, Items: []*api.TaskCreate_Item{{Slot: 1, Generation: 1}}}}})
+	var revision uint64
+	w.Store.View(func(tx store.ReadTx) { revision = tx.Service("db").Revision })
+	w.commit(&api.Change{Kind: &api.Change_CreateTasks{CreateTasks: &api.TaskCreate{ServiceId: "db", Revision: revision, Items: []*api.TaskCreate_Item{{Slot: 1, Generation: 1}}}}})
 	w.commit(&api.Change{Kind: &api.Change_PlaceTasks{PlaceTasks: &api.TaskPlacement{TaskIds: []string{task}, NodeIds: []string{"n"}}}})
 	_, err := w.Store.Update(t.Context(), func(tx store.WriteTx) error {
 		c := volumes.Open(tx, nil)

@@ -103,7 +103,7 @@ func (s *saver) madeSince(ctx context.Context, since time.Time) bool {
 		for _, name := range place.volumes {
 			list, _ := s.list(ctx, backup.Name{Kind: s.job.kind(), Subject: name}.Prefix())
 			made := func(b backup.Backup) bool {
-				return b.Cluster == s.cluster && b.Host == backup.ShortHost(place.host) && b.Time.After(since)
+				return b.Cluster == s.cluster && b.Host == backup.ShortHost(place.host) && !b.Time.Before(since.Truncate(time.Millisecond))
 			}
 			if !slices.ContainsFunc(list, made) {
 				return false
