@@ -167,7 +167,7 @@ func inDirectory(s *shop) {
 	s.must(os.Rename(dir+"/away", dir+"/.skein-target"))
 	s.goBack()
 	for node := range s.Nodes {
-		if left := s.do(node, "", "ps", "--all", "-q", "--filter", "name=verify") + s.do(node, "", "volume", "ls", "-q", "--filter", "label=io.skein.backup.scratch"); left != "" {
+		if left := s.do(node, "", "ps", "--all", "-q", "--filter", "name=verify") + s.do(node, "", "volume", "ls", "-q", "--filter", "label=com.docker.volume.anonymous"); left != "" {
 			s.t.Errorf("verifications have left %s", left)
 		}
 	}

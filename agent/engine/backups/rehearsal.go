@@ -62,7 +62,7 @@ func (s *Server) rehearse(ctx context.Context, list []volumeservice.Restoring, r
 		return "", err
 	}
 	for name, as := range scratch { // after a prune the container would have got an empty one, on which a database starts well
-		if v, err := s.Volumes.VolumeInspect(ctx, as); err != nil || v.Labels[scratchLabel] != id {
+		if s.Volumes.StoredLabel(as, scratchLabel) != id {
 			return "", errkind.Conflict("the restored copy of volume %s was removed meanwhile: try again", name)
 		}
 	}

@@ -86,3 +86,9 @@ func (vs *Service) RemoveScratch(ctx context.Context, label string) (err error) 
 	}
 	return err
 }
+
+// StoredLabel returns a label of a volume, "" if either is not there. The API shows none of an unnamed volume.
+func (vs *Service) StoredLabel(name, label string) string {
+	v, _ := vs.cfg.Store.Get(name)
+	return v.Labels[label]
+}
