@@ -81,6 +81,9 @@ func (b *Backups) restoreJob(ctx context.Context, j *job, r backup.Restore) (str
 func (b *Backups) destination(j *job, r backup.Restore) (to volume.Outcome, adoptions []volume.Request, err error) {
 	undecodable := b.Store.View(func(tx store.ReadTx) {
 		c := volumes.Open(tx, placement.Fits)
+		if slices.ContainsFunc(targets.List(tx, ""), func(t store.Document[target]) bool { return t.Value.held(tx) }) {
+			r.Node = cmp.Or(r.Node, b.NodeID) // the nodes that a restored state knows are gone, or in a drill the original's
+		}
 		if r.As != "" {
 			if len(c.Copies(r.As)) > 0 {
 				err = errkind.Conflict("there is a volume %.200s already: choose another name", r.As)
