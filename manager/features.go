@@ -12,17 +12,19 @@ import (
 	"skein/manager/feature"
 	"skein/manager/feature/alerts"
 	"skein/manager/feature/autoscale"
-	"skein/manager/feature/backups"
 	"skein/manager/feature/canary"
 	"skein/manager/feature/certificates"
 	"skein/manager/feature/cron"
+	"skein/manager/feature/data/backups"
+	"skein/manager/feature/data/leases"
+	"skein/manager/feature/data/standbys"
+	"skein/manager/feature/data/volumeserver"
 	"skein/manager/feature/decisions"
 	"skein/manager/feature/deploy"
 	"skein/manager/feature/logsearch"
 	"skein/manager/feature/metrics"
 	"skein/manager/feature/routes"
 	"skein/manager/feature/secrets"
-	"skein/manager/feature/volumeserver"
 	"skein/manager/feature/webhook"
 	"skein/manager/store"
 )
@@ -39,6 +41,8 @@ func addFeatures(m *Manager, controlConfig control.Config) {
 	volumes := volumeserver.New(env)
 	saved := backups.New(backups.Config{Env: env, NodeID: m.cfg.NodeID, Adopt: volumes.Adopt})
 	m.ReadBackup = saved.Read
+	writers := leases.New(env)
+	volumes.Describe = standbys.Describe
 	m.features = []feature.Feature{
 		proxies.Feature(),
 		history.Feature(),
@@ -48,6 +52,8 @@ func addFeatures(m *Manager, controlConfig control.Config) {
 		feature.Changes(env),
 		volumes.Feature(),
 		saved.Feature(),
+		writers.Feature(),
+		standbys.New(env, writers).Feature(),
 		logsearch.New(env),
 		cron.New(env),
 		autoscale.New(env, proxies),
@@ -81,6 +87,7 @@ func Collect(m *Manager, set *metric.Set) {
 		m.store.View(func(tx store.ReadTx) {
 			alerts.Collect(set, tx)
 			backups.Collect(set, tx)
+			standbys.Collect(set, tx)
 		})
 	}
 }

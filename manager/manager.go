@@ -26,6 +26,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/backup"
 	"skein/manager/api/load"
+	"skein/manager/api/volume"
 	"skein/manager/auth/authz"
 	"skein/manager/auth/ca"
 	"skein/manager/auth/forward"
@@ -164,6 +165,7 @@ func New(cfg Config) (*Manager, error) {
 			func(s *swarm.ServiceSpec) error { _, err := placement.RequirementsOf(s); return err },
 			load.CheckSpec,
 			backup.CheckSpec,
+			volume.CheckStandbys,
 		},
 	}
 	m.srv.control = control.New(controlConfig)

@@ -105,6 +105,8 @@ type Exit struct {
 	Err string
 	// Unattended says that the supervisor ended it, as EndAfter asked.
 	Unattended bool `json:",omitempty"`
+	// Expired says that the supervisor killed it, as EndAt asked.
+	Expired bool `json:",omitempty"`
 }
 
 // UnknownExit is the code of a process whose end was not seen by anyone.
@@ -164,6 +166,9 @@ type Supervisor interface {
 	// EndAfter has the supervisor end the container when no client has been connected for so long; 0: never, which holds until it is called.
 	// It outlives clients and supervisors.
 	EndAfter(ctx context.Context, id string, after time.Duration) error
+	// EndAt has the supervisor kill the container when the machine has been up for so long, sleep included, whether or not a client is
+	// connected; 0: never. It may be called before Start, and outlives clients and supervisors.
+	EndAt(ctx context.Context, id string, uptime time.Duration) error
 	// Delete removes a stopped (or created) container's cgroups, mounts, state. Its log files stay. Unknown id: not found.
 	Delete(ctx context.Context, id string) error
 	State(ctx context.Context, id string) (State, error)

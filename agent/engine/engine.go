@@ -37,6 +37,7 @@ import (
 	"skein/agent/engine/volumeservice"
 	"skein/agent/statefile"
 	"skein/agent/volumes"
+	"skein/agent/volumes/lease"
 	"skein/runtime"
 	"skein/runtime/image"
 	"skein/runtime/logs"
@@ -83,6 +84,7 @@ type Engine struct {
 	Networks    *networking.Service
 	Transients  *transient.Preparer
 	Volumes     *volumeservice.Service
+	Leases      *lease.Keeper
 
 	cfg        Config
 	log        *slog.Logger

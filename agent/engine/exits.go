@@ -105,6 +105,9 @@ func (e *Engine) markEnded(c *containers.Entry, exit runtime.Exit) bool {
 	if exit.Unattended {
 		text = "ended by its node, whose daemon was gone for too long"
 	}
+	if exit.Expired {
+		text = "ended by its node, which could not renew the lease of its volume: neither the managers nor the standby's node answered in time"
+	}
 	at := exit.At.UTC()
 	if exit.At.IsZero() {
 		at = time.Now().UTC()

@@ -255,6 +255,7 @@ func (s *fakeSupervisor) StoreFD(context.Context, string, int) error            
 func (s *fakeSupervisor) LoadFDs(context.Context, string) (map[string]int, error) {
 	return nil, nil
 }
+func (s *fakeSupervisor) EndAt(context.Context, string, time.Duration) error    { return nil }
 func (s *fakeSupervisor) EndAfter(context.Context, string, time.Duration) error { return nil }
 
 func (s *fakeSupervisor) ReleaseFD(context.Context, string) error { return nil }

@@ -167,7 +167,7 @@ func (e *Engine) launch(ctx context.Context, c *containers.Entry, r record.Conta
 	}
 	e.streams.AwaitClients(ctx, c)
 	begun := time.Now().UTC() // before the process can end: the order of the two tells an old run's end from this one's
-	if err := ctx.Err(); err != nil {
+	if err := cmp.Or(e.Leases.Admit(ctx, r.ID, volumeNames(r)), ctx.Err()); err != nil {
 		return fmt.Errorf("start container %s: %w", r.Name, err)
 	}
 	// From here on the caller's change of mind comes too late: a start that is not waited for may succeed all the same.

@@ -161,8 +161,8 @@ func copyXattrs(d, s int) error {
 	return nil
 }
 
-// syncFilesystem puts all that was written to dir's file system on the disk.
-func syncFilesystem(dir string) error {
+// SyncFilesystem puts all that was written to dir's file system on the disk.
+func SyncFilesystem(dir string) error {
 	f, err := os.Open(dir)
 	if err != nil {
 		return err

@@ -34,6 +34,9 @@ func New(dir string, log *slog.Logger) (*Store, error) {
 		return nil, fmt.Errorf("read volumes: %w", err)
 	}
 	for _, d := range list {
+		if d.Name() == standbyDir {
+			continue
+		}
 		if strings.HasPrefix(d.Name(), mark) {
 			s.left = append(s.left, d.Name())
 			continue

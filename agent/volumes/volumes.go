@@ -300,7 +300,7 @@ func extracted(extract func(dir string) error) func(string) (string, error) {
 		if st, err := os.Lstat(data); err != nil || !st.IsDir() {
 			return "", fmt.Errorf("there is no directory %s in it: %w", dataDir, errdefs.ErrInvalidArgument)
 		}
-		return data, syncFilesystem(data)
+		return data, SyncFilesystem(data)
 	}
 }
 

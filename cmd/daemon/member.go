@@ -90,6 +90,8 @@ func (d *daemon) Register(s grpc.ServiceRegistrar, called func(*api.ManagersCall
 	api.RegisterAgentServer(s, srv)
 	volumepb.RegisterNodeVolumesServer(s, d.engine.Volumes.Sync)
 	backuppb.RegisterNodeBackupsServer(s, d.backups)
+	volumepb.RegisterNodeStandbysServer(s, d.standbys)
+	volumepb.RegisterNodeLeasesServer(s, d.leases)
 	logspb.RegisterLogsServer(s, d.logs)
 	usagepb.RegisterUsageServer(s, taskusage.New(d.engine, d.cfg.StateDir))
 }
@@ -97,7 +99,9 @@ func (d *daemon) Register(s grpc.ServiceRegistrar, called func(*api.ManagersCall
 // Parts implements member.Services.
 func (d *daemon) Parts(l member.Links) map[string]func(context.Context) error {
 	copies := share.Copies{Store: d.images, Host: d.registry.Host(), Off: d.cfg.NoCopies, Log: d.log}
+	d.standbys.Join(member.Client(l.DialNode, volumepb.NewNodeStandbysClient))
 	return map[string]func(context.Context) error{
+		"leases of volumes":       func(ctx context.Context) error { return d.engine.Leases.Run(ctx, l.Leases) },
 		"images":                  func(ctx context.Context) error { return d.share.Serve(ctx, l.Images) },
 		"reports of images":       d.share.Run,
 		"copies of pushed images": func(ctx context.Context) error { return copies.Run(ctx, l.ImageNames) },
@@ -115,7 +119,11 @@ func (d *daemon) Connected() {
 	d.engine.Attachments.Resync()
 	d.share.Connected()
 	d.engine.Volumes.Sync.Connected()
+	d.engine.Leases.Connected()
 }
+
+// Left implements member.Services.
+func (d *daemon) Left(ctx context.Context) error { return d.engine.Leases.Forget(ctx) }
 
 // SetRegistryTokens implements member.Services.
 func (d *daemon) SetRegistryTokens(list []*api.RegistryToken) { d.registry.SetClusterTokens(list) }

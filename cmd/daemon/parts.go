@@ -23,6 +23,8 @@ import (
 	"skein/agent/images"
 	"skein/agent/images/share"
 	"skein/agent/proxy"
+	"skein/agent/volumes/lease"
+	"skein/agent/volumes/standby"
 	"skein/cmd/daemon/member"
 	"skein/manager/api"
 	"skein/overlay"
@@ -47,6 +49,8 @@ type daemon struct {
 	tasks      *tasks.Executor
 	images     *images.Backend
 	backups    *backups.Server
+	standbys   *standby.Server
+	leases     *lease.Server
 	builder    builder
 	proxy      *proxy.Proxy
 	monitor    *monitor
@@ -83,6 +87,8 @@ func (d *daemon) run(ctx context.Context) (err error) {
 		return err
 	}
 	d.backups = d.newBackups(secrets)
+	d.standbys = standby.New(standby.Config{Store: d.engine.Volumes.Store(), Engine: d.engine.Volumes, Reserve: d.cfg.reserve, Logger: d.log.With("component", "standby")})
+	d.leases = lease.NewServer(d.engine.Leases, lease.Path(filepath.Join(d.cfg.StateDir, "engine", "fences.json")))
 	if d.builder, err = d.newBuilder(); err != nil {
 		return err
 	}

@@ -12,7 +12,7 @@ import (
 	"skein/manager/api/volume"
 )
 
-// checkBackups finds backups that fail, and data in use that has none.
+// checkBackups finds backups and standby copies that fail, and data in use that has none.
 func (c *cluster) checkBackups() (found []Finding) {
 	statuses := list[backup.Status](c, endpoint.GetBackupStatus.Path)
 	if statuses == nil { // an older cluster makes none
@@ -31,6 +31,9 @@ func (c *cluster) checkBackups() (found []Finding) {
 	}
 	var bare []string
 	for _, v := range c.volumes() {
+		if v.Standby != nil && v.Standby.Problem != "" {
+			found = append(found, about("volume "+v.Name, problem("standby", run("skein volume inspect --cluster {}", v.Name), "%s", v.Standby.Problem))...)
+		}
 		if v.Kind == volume.Named && !saved[v.Name] && slices.ContainsFunc(v.Copies, func(cp volume.Copy) bool { return len(cp.Users) > 0 }) {
 			bare = append(bare, v.Name)
 		}

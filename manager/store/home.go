@@ -180,7 +180,7 @@ func (s *state) movable(m *api.VolumeMove) ([]homeKey, error) {
 		k := homeKey{service: r.ServiceID(), slot: r.Slot()}
 		if r.Live() && slots[k] {
 			name := s.services.get(k.service).Name
-			return nil, errkind.Conflict("%s.%d has the volume and has not ended: stop it with \"docker service scale %s=0\", and scale it up again when the volume has moved", name, k.slot, name)
+			return nil, errkind.Conflict("%s.%d has the volume and has not ended: add --live, or stop it with \"docker service scale %s=0\", and scale it up again when the volume has moved", name, k.slot, name)
 		}
 	}
 	return keys, nil

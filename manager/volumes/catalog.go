@@ -53,6 +53,10 @@ type Copy struct {
 	Other bool `json:",omitempty"`
 	Empty bool `json:",omitempty"`
 	Size  int64
+	// Standby is the node that has a standby copy, and so may have taken the volume over since the backup that a state is from.
+	Standby string `json:",omitempty"`
+	// Leaving is the host name of the node to which it is being moved. No task starts on it.
+	Leaving string `json:",omitempty"`
 	// Users are the slots that have started on it, by the name of their service. They stay when the service goes.
 	Users map[string][]uint64 `json:",omitempty"`
 }

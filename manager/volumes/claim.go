@@ -88,7 +88,13 @@ func (c *Catalog) misplaced(svc *store.Service, t *store.Task, found []*volumepb
 func (c *Catalog) unusable(svc *store.Service, t *store.Task, found []*volumepb.Found) string {
 	for _, f := range found {
 		cp := c.On(f.Name, t.NodeID)
-		if cp == nil || cp.State.Usable() || cp.State == volume.Spare {
+		if cp == nil || cp.State == volume.Spare {
+			continue
+		}
+		if wait := c.heldBack(cp); wait != "" {
+			return wait
+		}
+		if cp.State.Usable() {
 			continue
 		}
 		needed := slices.ContainsFunc(c.Users(cp), func(u *store.Service) bool { return !roams(u) })

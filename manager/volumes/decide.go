@@ -248,7 +248,7 @@ func (c *Catalog) Move(m *api.VolumeMove) error {
 		}
 		if tasks := c.tasksOn(cp); len(tasks) > 0 {
 			service := c.tx.Service(tasks[0].ServiceID).Name
-			return errkind.Conflict("%s.%d has the volume and has not ended: stop it with \"docker service scale %[1]s=0\", and scale it up again when the volume has moved", service, tasks[0].Slot)
+			return errkind.Conflict("%s.%d has the volume and has not ended: add --live, or stop it with \"docker service scale %[1]s=0\", and scale it up again when the volume has moved", service, tasks[0].Slot)
 		}
 		if there := c.On(name, m.ToNode); there != nil && !there.counts() { // what was just sent there
 			c.drop(there)

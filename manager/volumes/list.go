@@ -28,7 +28,8 @@ func (c *Catalog) List() []volume.Volume {
 		v := of(cp.Name)
 		v.Kind, v.Stack = cp.Kind, cmp.Or(v.Stack, cp.Stack)
 		v.Copies = append(v.Copies, volume.Copy{Node: cp.Hostname, NodeID: cp.Node, ID: cp.Stamp.ID, Generation: cp.Stamp.Generation, State: c.State(cp),
-			Size: cp.Size, Empty: cp.Empty, Users: names(c.Users(cp))})
+			Size: cp.Size, Empty: cp.Empty, Users: names(c.Users(cp)),
+			Bound: slices.ContainsFunc(c.Users(cp), func(svc *store.Service) bool { return !isGlobal(svc.Spec) && !roams(svc) })})
 	}
 	for _, w := range c.Waiting() {
 		v := of(w.Volume)

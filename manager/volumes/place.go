@@ -95,7 +95,7 @@ func (c *Catalog) pick(nodes []string, svc *store.Service, t *store.Task, option
 	}
 	broken := func(node string) *Copy {
 		for _, o := range options {
-			if cp := c.On(o.name, node); !cp.State.Usable() || c.tx.Node(node) == nil {
+			if cp := c.On(o.name, node); !cp.State.Usable() || c.tx.Node(node) == nil || c.heldBack(cp) != "" {
 				return cp
 			}
 		}
@@ -255,7 +255,14 @@ func (c *Catalog) HasData(svc *store.Service) bool {
 
 // Why says why no task starts on a copy, and what a person can do.
 func (c *Catalog) Why(cp *Copy) string {
-	switch c.State(cp) {
+	state := c.State(cp)
+	if wait := c.heldBack(cp); wait != "" && state.Usable() {
+		return wait
+	}
+	if n := c.tx.Node(cp.Standby); n != nil && !state.Usable() && state != volume.Conflict {
+		return fmt.Sprintf(`volume %s on node %s is %s: "skein volume failover %[1]s" starts its tasks on the standby copy on node %[4]s`, cp.Name, cp.Hostname, state, n.Hostname)
+	}
+	switch state {
 	case volume.Lost:
 		return fmt.Sprintf("volume %s was on node %s, which was removed: %s", cp.Name, cp.Hostname, replacements(cp.Name))
 	case volume.Missing:

@@ -256,6 +256,7 @@ func (c *Catalog) retire(cp *Copy) {
 	if cp.Before == nil && cp.Stamp.ID != "" {
 		cp.Before = new(cp.Stamp)
 	}
+	cp.Standby, cp.Leaving = "", ""
 	cp.State, cp.Users, cp.Stamp.Generation = volume.Spare, nil, 0 // so a state from a backup does not take it for the real one
 	c.put(cp)
 }

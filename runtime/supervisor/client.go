@@ -245,6 +245,11 @@ func (c *client) EndAfter(ctx context.Context, id string, after time.Duration) e
 	return err
 }
 
+func (c *client) EndAt(ctx context.Context, id string, uptime time.Duration) error {
+	_, err := c.call(ctx, &request{Op: "endat", ID: id, EndAt: uptime})
+	return err
+}
+
 func (c *client) Delete(ctx context.Context, id string) error {
 	r := &request{Op: "delete", ID: id}
 	_, err := c.call(ctx, r)

@@ -40,6 +40,8 @@ type record struct {
 	Execs    []execRecord
 	EndAfter time.Duration `json:",omitempty"` // see runtime.Supervisor
 	Ending   bool          `json:",omitempty"` // that time is over: the supervisor ends it
+	EndAt    time.Duration `json:",omitempty"` // see runtime.Supervisor
+	Expired  bool          `json:",omitempty"` // that time has come
 	Held     bool          `json:",omitempty"` // its last pause was a Hold
 }
 
@@ -273,7 +275,7 @@ func (c *container) ended(p *process, exit runtime.Exit) {
 		exit.Err = "it was never executed: the supervisor died while it started it"
 		c.rec.State.StartedAt = time.Time{}
 	}
-	exit.Unattended = c.rec.Ending
+	exit.Unattended, exit.Expired = c.rec.Ending, c.rec.Expired
 	pending := c.pending
 	c.pending = nil
 	c.mu.Unlock()

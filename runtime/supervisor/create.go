@@ -492,6 +492,10 @@ func (c *container) start(_ context.Context) (int, error) {
 		c.mu.Unlock()
 		return 0, c.errf(errdefs.ErrFailedPrecondition, "start: it is %s, not created", st)
 	}
+	if c.rec.EndAt != 0 && c.rec.EndAt <= Uptime() {
+		c.mu.Unlock()
+		return 0, c.errf(errdefs.ErrFailedPrecondition, "start: its deadline has passed")
+	}
 	settled := make(chan struct{})
 	c.settled, c.pending = settled, nil
 	c.rec.State.Status, c.rec.State.StartedAt, c.rec.Starting = runtime.Running, time.Now().UTC(), true

@@ -8,7 +8,7 @@
 // the new supervisor; output pipes that nobody kept are found in the processes. Lost with a supervisor: stored descriptors, containers that
 // wait for their start, attached clients, and, when no client keeps them, terminals and open standard inputs. A supervisor of another build is
 // replaced in place, and nothing is lost. While no client is connected it ends those containers that a client said shall end then (EndAfter),
-// and unpauses those that a client had paused for its own work (Hold).
+// and unpauses those that a client had paused for its own work (Hold). It kills a container at its deadline (EndAt), client or no client.
 //
 // Main is run by cmd/skein in a process of its own; Dial and Ensure by the daemon.
 package supervisor

@@ -57,6 +57,7 @@ func (s *server) accept(ctx context.Context) error {
 	defer context.AfterFunc(ctx, func() { s.listener.Close() })()
 	s.conns.Go(func() { s.orphans.run(ctx, s.zygote.PID) })
 	s.conns.Go(func() { s.endUnattended(ctx) })
+	s.conns.Go(func() { s.keepDeadlines(ctx) })
 	s.door.Join()
 	for {
 		conn, err := s.listener.AcceptUnix()
@@ -243,6 +244,8 @@ func (s *server) dispatch(ctx context.Context, w *wire, r *request, fds []int, f
 		err = c.update(r.Resources)
 	case "endafter":
 		err = c.setEndAfter(r.EndAfter)
+	case "endat":
+		err = c.setDeadline(r.EndAt)
 	case "delete":
 		err = c.delete()
 	case "state":

@@ -93,13 +93,14 @@ type server struct {
 	work    sync.WaitGroup // process watchers
 
 	flow
-	conns    sync.WaitGroup
-	slots    chan struct{} // bounds clients
-	locked   *os.File
-	listener *net.UnixListener
-	build    string // names this program
-	keeper   keeper
-	presence *presence
+	conns     sync.WaitGroup
+	slots     chan struct{} // bounds clients
+	locked    *os.File
+	listener  *net.UnixListener
+	build     string // names this program
+	keeper    keeper
+	presence  *presence
+	deadlines chan struct{} // capacity 1: a container has an earlier one
 
 	mu         sync.Mutex
 	attached   map[*session]bool
@@ -161,7 +162,7 @@ func newServer(cfg Config) *server {
 	return &server{cfg: cfg, log: cfg.Logger, buffers: newPool(), boot: bootID(), slots: make(chan struct{}, maxConns),
 		flow:       flow{gate: newGate(), door: newHalt(), pumps: newHalt(), sessions: newHalt()},
 		containers: map[string]*container{}, attached: map[*session]bool{},
-		store: fdStore{m: map[string]int{}}, orphans: newOrphans(), presence: newPresence()}
+		store: fdStore{m: map[string]int{}}, orphans: newOrphans(), presence: newPresence(), deadlines: make(chan struct{}, 1)}
 }
 
 // run serves until shutdown; st is what an earlier program of this process left, or what a

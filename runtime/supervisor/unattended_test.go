@@ -73,3 +73,34 @@ func TestEndAfterOutlives(t *testing.T) {
 		}
 	}
 }
+
+// TestEndAt: a container is killed at its deadline, frozen or not, though a client is connected.
+func TestEndAt(t *testing.T) {
+	e := newEnv(t)
+	for _, id := range []string{"due", "frozen", "extended", "lifted"} {
+		e.start(e.config(id, "sleep"))
+	}
+	e.must(e.sup.Pause(e.ctx, "frozen"))
+	soon := Uptime() + 2*time.Second
+	for _, step := range []struct {
+		id string
+		at time.Duration
+	}{{"extended", soon}, {"extended", soon + time.Hour}, {"lifted", soon}, {"lifted", 0}, {"due", soon}, {"frozen", soon}} {
+		e.must(e.sup.EndAt(e.ctx, step.id, step.at))
+	}
+	for _, id := range []string{"due", "frozen"} {
+		if x := e.wait(id); x.Code != 137 || !x.Expired || Uptime() < soon {
+			t.Errorf("%s: %+v, %v after its deadline", id, x, Uptime()-soon)
+		}
+	}
+	for _, id := range []string{"extended", "lifted"} {
+		if st, err := e.sup.State(e.ctx, id); err != nil || st.Status != runtime.Running {
+			t.Errorf("%s: %+v %v", id, st, err)
+		}
+	}
+	e.must(e.sup.Create(e.ctx, e.config("late", "sleep")))
+	e.must(e.sup.EndAt(e.ctx, "late", soon))
+	if _, err := e.sup.Start(e.ctx, "late"); err == nil {
+		t.Error("a container was started after its deadline")
+	}
+}

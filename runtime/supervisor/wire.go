@@ -55,6 +55,7 @@ type request struct {
 	Cols       uint16                `json:"cols,omitempty"`
 	After      uint64                `json:"after,omitempty"`
 	EndAfter   time.Duration         `json:"endAfter,omitempty"`
+	EndAt      time.Duration         `json:"endAt,omitempty"`
 	Hold       bool                  `json:"hold,omitempty"`
 	Name       string                `json:"name,omitempty"`
 	Force      bool                  `json:"force,omitempty"`

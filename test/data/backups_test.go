@@ -20,7 +20,7 @@ import (
 
 var (
 	snapshots = flag.Int("snapshots", 1, "how many backups TestBackups makes and proves under pgbench")
-	scale     = flag.Int("scale", 1, "pgbench's scale in TestBackups: 70 is 1 GB")
+	scale     = flag.Int("scale", 1, "pgbench's scale: 70 is 1 GB")
 	minio     = flag.String("minio", "", "binary of MinIO, for TestBackups in place of the tests' own S3 server")
 )
 
@@ -121,10 +121,14 @@ func (s *shop) prove() {
 	s.do(manager, "the health check and the check have passed", "backup", "verify", volume, "--", "sh", "-c", check)
 }
 
-func (s *shop) underLoad(f func()) {
+func (s *shop) fill() {
 	if out, err := s.client(s.t.Context(), "pgbench", "-i", "-q", "-s", fmt.Sprint(*scale)); err != nil {
 		s.t.Fatalf("pgbench: %v\n%s", err, out)
 	}
+}
+
+func (s *shop) underLoad(f func()) {
+	s.fill()
 	ctx, cancel := context.WithCancel(s.t.Context())
 	var load sync.WaitGroup
 	defer load.Wait()

@@ -48,6 +48,7 @@ type shop struct {
 	writing sync.Mutex // held during an insert, and to keep the client still
 	next    int
 	rows    []int
+	times   map[int]time.Time // when each was acknowledged; nil: not noted
 }
 
 // try runs one of our commands against a node.
@@ -121,6 +122,9 @@ func (s *shop) write(ctx context.Context) {
 		bounded, cancel := context.WithTimeout(ctx, 5*time.Second)
 		if _, err := s.client(bounded, "psql", "-Xc", fmt.Sprintf("insert into orders values (%d)", s.next)); err == nil {
 			s.rows = append(s.rows, s.next)
+			if s.times != nil {
+				s.times[s.next] = time.Now()
+			}
 		}
 		cancel()
 		s.writing.Unlock()

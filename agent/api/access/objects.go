@@ -14,6 +14,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/runflags"
 	"skein/manager/api/stackvolume"
+	"skein/manager/api/volume"
 )
 
 // owned is a service, task, network, secret or config, with its stack.
@@ -168,6 +169,7 @@ var harmlessGroups = []string{
 	"skein.routes", // but see specCheck.routes
 	"skein.ports",  // they only close addresses of a port
 	"skein.secrets", "skein.configs", "skein.canary", "skein.blue-green",
+	volume.LabelStandby, // only for volumes that the service mounts
 }
 
 func harmless(key string) bool {

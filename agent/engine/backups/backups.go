@@ -18,6 +18,7 @@ import (
 	"skein/agent/engine/secretfiles"
 	"skein/agent/engine/volumeservice"
 	"skein/agent/volumes"
+	"skein/agent/volumes/snapshot"
 	"skein/manager/api"
 	"skein/manager/api/backup"
 	"skein/manager/api/backup/destination"
@@ -203,7 +204,7 @@ func (s *Server) Restore(from grpc.ClientStreamingServer[backuppb.Piece, backupp
 
 // unpack reads an archive to its very end: only there does the sender vouch for it.
 func (s *Server) unpack(ctx context.Context, archive io.Reader, dir string) error {
-	if err := volumeservice.Extract(ctx, dir, &roomy{archive, dir, s.Reserve}); err != nil {
+	if err := volumeservice.Extract(ctx, dir, io.TeeReader(archive, snapshot.RoomGuard(dir, s.Reserve))); err != nil {
 		return err
 	}
 	_, err := io.Copy(io.Discard, archive)

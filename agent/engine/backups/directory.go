@@ -44,26 +44,12 @@ func (s *Server) PutFile(from upload) error {
 	}
 	dir, err := directory(first.File)
 	if err == nil {
-		_, err = dir.Save(from.Context(), first.File.Name, &roomy{backuppb.Content(from), string(dir), s.Reserve})
+		_, err = dir.Save(from.Context(), first.File.Name, io.TeeReader(backuppb.Content(from), snapshot.RoomGuard(string(dir), s.Reserve)))
 	}
 	if err != nil {
 		return api.ToGRPC(err)
 	}
 	return from.SendAndClose(&backuppb.Done{})
-}
-
-// roomy ends with an error before what is read from it fills a disk that apps may write to.
-type roomy struct {
-	r       io.Reader
-	dir     string
-	reserve int64
-}
-
-func (r *roomy) Read(p []byte) (int, error) {
-	if err := snapshot.CheckRoom(r.dir, int64(len(p)), r.reserve); err != nil {
-		return 0, err
-	}
-	return r.r.Read(p)
 }
 
 // GetFile implements backuppb.NodeBackupsServer.

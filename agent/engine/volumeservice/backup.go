@@ -33,7 +33,7 @@ func (vs *Service) SaveVolume(ctx context.Context, name string, pause bool, w io
 // failure. They go on at the limit, or when the daemon dies. If they have not stood still to the end it fails, and leaves the archive cut short.
 func (vs *Service) SavePaused(ctx context.Context, name string, limit time.Duration, w io.Writer) error {
 	return vs.save(name, w, func(pack func(context.Context) error) error {
-		return vs.whilePaused(ctx, []string{name}, limit, "use a faster destination, or raise --pause-limit", pack)
+		return vs.WhilePaused(ctx, []string{name}, limit, "use a faster destination, or raise --pause-limit", pack)
 	})
 }
 

@@ -26,7 +26,7 @@ func (vs *Service) SendVolume(ctx context.Context, name string, send func(labels
 	if err != nil {
 		return errkind.NotFound("get %s: no such volume", name)
 	}
-	if err := errors.Join(ownData(v), vs.movable(name)); err != nil {
+	if err := errors.Join(ownData(v), vs.Movable(name)); err != nil {
 		return err
 	}
 	labels := v.Labels
@@ -38,8 +38,13 @@ func (vs *Service) SendVolume(ctx context.Context, name string, send func(labels
 	if err != nil || !remove {
 		return err
 	}
+	return vs.removeSent(name)
+}
+
+// removeSent deletes a volume that another node has now.
+func (vs *Service) removeSent(name string) error {
 	vs.use.Lock()
-	err = vs.movable(name)
+	err := vs.Movable(name)
 	var del func() error
 	if err == nil {
 		del, err = vs.cfg.Store.Remove(name)
@@ -53,15 +58,18 @@ func (vs *Service) SendVolume(ctx context.Context, name string, send func(labels
 	return del()
 }
 
-func (vs *Service) movable(volume string) error {
-	for _, c := range vs.cfg.Containers.All() {
-		if c.Mounts(volume) {
-			return errkind.Conflict("volume %s: container %s runs with it: stop it first", volume, c.Record().Name)
+// Movable fails if a container runs with one of the volumes, or a standalone one has it.
+func (vs *Service) Movable(names ...string) error {
+	for _, volume := range names {
+		for _, c := range vs.cfg.Containers.All() {
+			if c.Mounts(volume) {
+				return errkind.Conflict("volume %s: container %s runs with it: stop it first", volume, c.Record().Name)
+			}
 		}
-	}
-	for _, r := range vs.Users(volume) {
-		if _, task := r.Config.Labels["com.docker.swarm.task.id"]; !task {
-			return errkind.Conflict("volume %s: container %s uses it: remove the container first", volume, r.Name)
+		for _, r := range vs.Users(volume) {
+			if _, task := r.Config.Labels["com.docker.swarm.task.id"]; !task {
+				return errkind.Conflict("volume %s: container %s uses it: remove the container first", volume, r.Name)
+			}
 		}
 	}
 	return nil

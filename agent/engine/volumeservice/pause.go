@@ -14,9 +14,10 @@ import (
 	"skein/runtime/errkind"
 )
 
-// whilePaused calls read while the containers that have one of the volumes stand still, and fails unless they did until read returned. At
+// WhilePaused calls read while the containers that have one of the volumes stand still, and fails unless they did until read returned. At
 // the limit they go on, also if read is stuck; advice ends that error.
-func (vs *Service) whilePaused(ctx context.Context, volumes []string, limit time.Duration, advice string, read func(context.Context) error) error {
+func (vs *Service) WhilePaused(ctx context.Context, volumes []string, limit time.Duration, advice string, read func(context.Context) error) error {
+	defer vs.pausing.lock(named(volumes...))() // the end of another's pause would be that of this one
 	began := time.Now()
 	var releases []func() error
 	release := sync.OnceValue(func() (err error) {

@@ -19,6 +19,7 @@ import (
 	"skein/agent/engine/spec"
 	"skein/agent/volumes"
 	"skein/agent/volumes/binds"
+	"skein/agent/volumes/lease"
 	"skein/agent/volumes/volumesync"
 )
 
@@ -36,6 +37,7 @@ type Config struct {
 	Logger     *slog.Logger
 	Store      *volumes.Store
 	Binds      *binds.Table
+	Leases     *lease.Keeper
 }
 
 // Service manages this node's volumes. Methods are safe for concurrent use.
@@ -46,13 +48,14 @@ type Service struct {
 	cfg     Config
 	use     sync.Mutex // held from a volume's creation until its container is registered, and over removals
 	filling volumeLocks
+	pausing volumeLocks
 	naming  volumeLocks // as use, for the calls to plugins; taken before the other two
 }
 
 // New returns the Service of one engine.
 func New(cfg Config) *Service {
 	vs := &Service{cfg: cfg}
-	vs.Sync = volumesync.New(&disk{vs: vs}, cfg.Logger)
+	vs.Sync = volumesync.New(&disk{vs: vs}, cfg.Leases, cfg.Logger)
 	return vs
 }
 

@@ -51,7 +51,7 @@ func (vs *Service) Snapshot(ctx context.Context, names []string, limit time.Dura
 	const advice = `raise the backup's "freeze", give it a "dump" command, or keep the volumes on XFS or btrfs`
 	still := func(ctx context.Context, read func(context.Context) error) error {
 		began := time.Now()
-		err := vs.whilePaused(ctx, names, limit, advice, read)
+		err := vs.WhilePaused(ctx, names, limit, advice, read)
 		s.Taken, s.Paused = time.Now(), time.Since(began)
 		return err
 	}

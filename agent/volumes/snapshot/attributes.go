@@ -8,59 +8,96 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"skein/manager/api/volumepb"
 )
 
-// setAttributes gives to from's owner, mode, extended attributes and times, in the order in which none undoes another.
+// setAttributes gives to from's owner, mode, extended attributes and times.
 func setAttributes(to, from *os.File, st *unix.Stat_t) error {
+	xattrs, err := xattrsOf(from)
+	if err != nil {
+		return err
+	}
+	return putAttributes(to, st, xattrs)
+}
+
+// putAttributes goes in the order in which none undoes another.
+func putAttributes(to *os.File, st *unix.Stat_t, xattrs []*volumepb.Xattr) error {
 	if err := unix.Fchown(fd(to), int(st.Uid), int(st.Gid)); err != nil {
 		return err
 	}
-	if err := copyXattrs(fd(to), fd(from)); err != nil {
+	if err := putXattrs(fd(to), xattrs); err != nil {
 		return err
 	}
 	if err := unix.Fchmod(fd(to), st.Mode&0o7777); err != nil {
 		return err
 	}
+	return setTimes(to, st)
+}
+
+func setTimes(to *os.File, st *unix.Stat_t) error {
 	return unix.UtimesNanoAt(unix.AT_FDCWD, procPath(to), []unix.Timespec{st.Atim, st.Mtim}, 0)
 }
 
-func copyXattrs(to, from int) error {
-	want, err := xattrNames(from)
+// setAttributesAt is for a link, a pipe or a device that was just made with the type in st. It is never opened.
+func setAttributesAt(dir *os.File, name string, st *unix.Stat_t) error {
+	err := unix.Fchownat(fd(dir), name, int(st.Uid), int(st.Gid), unix.AT_SYMLINK_NOFOLLOW)
+	if err == nil && st.Mode&unix.S_IFMT != unix.S_IFLNK {
+		err = unix.Fchmodat(fd(dir), name, st.Mode&0o7777, 0)
+	}
 	if err != nil {
 		return err
 	}
+	return unix.UtimesNanoAt(fd(dir), name, []unix.Timespec{st.Atim, st.Mtim}, unix.AT_SYMLINK_NOFOLLOW)
+}
+
+func xattrsOf(f *os.File) (list []*volumepb.Xattr, _ error) {
+	names, err := xattrNames(fd(f))
+	for _, name := range names {
+		value, err := readXattr(func(b []byte) (int, error) { return unix.Fgetxattr(fd(f), name, b) })
+		if err == nil {
+			list = append(list, &volumepb.Xattr{Name: []byte(name), Value: value})
+		} else if !errors.Is(err, unix.ENODATA) {
+			return nil, fmt.Errorf("attribute %.100q: %w", name, err)
+		}
+	}
+	return list, err
+}
+
+func putXattrs(to int, want []*volumepb.Xattr) error {
 	have, err := xattrNames(to)
 	if err != nil {
 		return err
 	}
 	for _, name := range have {
-		if !slices.Contains(want, name) {
+		if !slices.ContainsFunc(want, func(x *volumepb.Xattr) bool { return string(x.Name) == name }) {
 			if err := unix.Fremovexattr(to, name); err != nil {
 				return fmt.Errorf("attribute %.100q: %w", name, err)
 			}
 		}
 	}
-	for _, name := range want {
-		value, err := readXattr(func(b []byte) (int, error) { return unix.Fgetxattr(from, name, b) })
-		if err == nil {
-			err = unix.Fsetxattr(to, name, value, 0)
+	for _, x := range want {
+		if isForeign(string(x.Name)) {
+			continue
 		}
-		if err != nil && !errors.Is(err, unix.ENODATA) {
-			return fmt.Errorf("attribute %.100q: %w", name, err)
+		if err := unix.Fsetxattr(to, string(x.Name), x.Value, 0); err != nil {
+			return fmt.Errorf("attribute %.100q: %w", x.Name, err)
 		}
 	}
 	return nil
 }
 
-// xattrNames leaves out the labels of security modules, which belong to the place and not to the data.
+// isForeign reports whether an attribute is the label of a security module, which belongs to the place and not to the data.
+func isForeign(name string) bool {
+	return name == "" || strings.HasPrefix(name, "security.") && name != "security.capability"
+}
+
 func xattrNames(file int) ([]string, error) {
 	list, err := readXattr(func(b []byte) (int, error) { return unix.Flistxattr(file, b) })
 	if errors.Is(err, unix.ENOTSUP) {
 		return nil, nil
 	}
-	return slices.DeleteFunc(strings.Split(string(list), "\x00"), func(name string) bool {
-		return name == "" || strings.HasPrefix(name, "security.") && name != "security.capability"
-	}), err
+	return slices.DeleteFunc(strings.Split(string(list), "\x00"), isForeign), err
 }
 
 // readXattr tries a small buffer first: most files have no attributes.

@@ -32,6 +32,9 @@ var (
 // sumOf is 0 for a block of zeros. So a new file of sums describes a copy that is all hole, and holes stay holes.
 func sumOf(block []byte) uint64 { return xxhash.Sum64(block) ^ zeroSum() }
 
+// sumsOf is the length of the hashes of so many bytes.
+func sumsOf(size int64) int64 { return (size + blockBytes - 1) / blockBytes * sumBytes }
+
 // copyBlocks writes the blocks that differ from the copy. It reads the source once, and the copy never: its hashes are on disk.
 func (t *tree) copyBlocks(ctx context.Context, f *file, to, from *os.File, st *unix.Stat_t) error {
 	var had unix.Stat_t
@@ -65,10 +68,24 @@ func (t *tree) copyBlocks(ctx context.Context, f *file, to, from *os.File, st *u
 		}
 	}
 	f.summed = true
+	return syncBlocks(ctx, to, from, sums, st.Size)
+}
+
+// sumFile has the hashes of one file's blocks.
+type sumFile interface {
+	io.ReaderAt
+	io.WriterAt
+}
+
+// syncBlocks writes the blocks of a file whose hashes are not those in sums, and puts the new ones there.
+func syncBlocks(ctx context.Context, to io.WriterAt, from *os.File, sums sumFile, size int64) error {
+	if size <= spanBytes {
+		return syncSpan(to, from, sums, 0, size)
+	}
 	g, spans := errgroup.WithContext(ctx)
 	g.SetLimit(min(runtime.GOMAXPROCS(0), maxWorkers))
-	for at := int64(0); at < st.Size && spans.Err() == nil; at += spanBytes {
-		g.Go(func() error { return syncSpan(to, from, sums, at, min(at+spanBytes, st.Size)) })
+	for at := int64(0); at < size && spans.Err() == nil; at += spanBytes {
+		g.Go(func() error { return syncSpan(to, from, sums, at, min(at+spanBytes, size)) })
 	}
 	return errors.Join(g.Wait(), context.Cause(ctx))
 }
@@ -83,8 +100,8 @@ func cutSums(sums *os.File, size int64) error {
 	return err
 }
 
-func syncSpan(to, from, sums *os.File, start, end int64) error {
-	known := make([]byte, (end-start+blockBytes-1)/blockBytes*sumBytes)
+func syncSpan(to io.WriterAt, from *os.File, sums sumFile, start, end int64) error {
+	known := make([]byte, sumsOf(end-start))
 	at := start / blockBytes * sumBytes
 	if _, err := sums.ReadAt(known, at); err != nil && err != io.EOF {
 		return err
@@ -104,7 +121,7 @@ func syncSpan(to, from, sums *os.File, start, end int64) error {
 }
 
 // copySpan writes the blocks whose hashes are not those in sums, and puts the new ones there.
-func copySpan(to, from *os.File, start, end int64, sums []byte) error {
+func copySpan(to io.WriterAt, from *os.File, start, end int64, sums []byte) error {
 	buffer := buffers.Get().(*[readBytes]byte)
 	defer buffers.Put(buffer)
 	for at := start; at < end; at += readBytes {

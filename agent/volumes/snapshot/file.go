@@ -37,12 +37,10 @@ func (t *tree) update(ctx context.Context, dir *os.File, name string, st *unix.S
 		return err
 	}
 	defer to.Close()
-	now := t.versionOf(st)
+	now := versionOf(st, t.timed)
 	f.version = version{}
 	if !t.still && (now.settled || t.clones) {
-		// A write through mmap moves the time only when its page is clean, and a clone would have to write the pages out in the pause.
-		const all = unix.SYNC_FILE_RANGE_WAIT_BEFORE | unix.SYNC_FILE_RANGE_WRITE | unix.SYNC_FILE_RANGE_WAIT_AFTER
-		if err := unix.SyncFileRange(fd(from), 0, 0, all); err != nil {
+		if err := writeOut(from); err != nil {
 			return err
 		}
 	}
@@ -57,6 +55,11 @@ func (t *tree) update(ctx context.Context, dir *os.File, name string, st *unix.S
 		f.version, f.round = now, t.round
 	}
 	return err
+}
+
+// writeOut cleans a file's pages. A write through mmap moves the time only when its page is clean, and a clone would have to do this in the pause.
+func writeOut(f *os.File) error {
+	return unix.SyncFileRange(fd(f), 0, 0, unix.SYNC_FILE_RANGE_WAIT_BEFORE|unix.SYNC_FILE_RANGE_WRITE|unix.SYNC_FILE_RANGE_WAIT_AFTER)
 }
 
 // openRegular opens the file that st describes, and makes st current. It opens no device that has taken the name meanwhile.
@@ -93,13 +96,17 @@ func (t *tree) clone(f *file, to, from *os.File, now version) (bool, error) {
 		err = unix.IoctlFileCloneRange(fd(to), &unix.FileCloneRange{Src_fd: int64(fd(from)), Src_length: probeLength(now.size)})
 	}
 	switch {
-	case errors.Is(err, unix.EOPNOTSUPP), errors.Is(err, unix.ENOTTY), errors.Is(err, unix.EXDEV):
+	case lacksReflinks(err):
 		t.clones = false
 		return false, nil
 	case errors.Is(err, unix.EINVAL): // this file cannot, as one without copy-on-write on btrfs
 		return false, nil
 	}
 	return err == nil, err
+}
+
+func lacksReflinks(err error) bool {
+	return errors.Is(err, unix.EOPNOTSUPP) || errors.Is(err, unix.ENOTTY) || errors.Is(err, unix.EXDEV)
 }
 
 // probeLength is a length that every file system can clone. Zero means the whole file.

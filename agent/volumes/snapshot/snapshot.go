@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 
@@ -90,4 +91,26 @@ func CheckRoom(dir string, size, reserve int64) error {
 	}
 	return reason.DiskFull.Mark(errkind.Exhausted("the disk of %s is too full: %s are free, %s more are needed, and %s stay free for the apps: make room",
 		filepath.Clean(dir), units.BytesSize(float64(free)), units.BytesSize(float64(size)), units.BytesSize(float64(kept))))
+}
+
+// roomStep is how much is written between two looks at the free space.
+const roomStep = 8 << 20
+
+// RoomGuard returns a writer that is to get all that is written into dir. It keeps nothing, and fails as CheckRoom does.
+func RoomGuard(dir string, reserve int64) io.Writer { return &roomGuard{dir: dir, reserve: reserve} }
+
+type roomGuard struct {
+	dir     string
+	reserve int64
+	left    int // bytes until the next look
+}
+
+func (g *roomGuard) Write(p []byte) (int, error) {
+	if g.left -= len(p); g.left < 0 {
+		if err := CheckRoom(g.dir, roomStep, g.reserve); err != nil {
+			return 0, err
+		}
+		g.left = roomStep
+	}
+	return len(p), nil
 }

@@ -29,7 +29,7 @@ type tree struct {
 	pool  *os.File
 	files map[inode]*file
 
-	timed  bool // the file system moves a file's time at a write through mmap
+	timed  bool // see isTimed
 	clones bool // it has reflinks, as far as is known
 	round  int
 	still  bool // nothing writes during this round
@@ -46,8 +46,8 @@ type version struct {
 	settled bool
 }
 
-func (t *tree) versionOf(st *unix.Stat_t) version {
-	return version{st.Ctim, st.Size, t.timed && time.Since(time.Unix(st.Ctim.Unix())) > settleTime}
+func versionOf(st *unix.Stat_t, timed bool) version {
+	return version{st.Ctim, st.Size, timed && time.Since(time.Unix(st.Ctim.Unix())) > settleTime}
 }
 
 func (v version) matches(st *unix.Stat_t) bool {
@@ -82,12 +82,17 @@ func openTree(s Source, o Options) (_ *tree, err error) {
 			return nil, err
 		}
 	}
+	t.timed, err = isTimed(t.from)
+	return t, err
+}
+
+// isTimed reports whether the file system of a directory moves a file's time at a write through mmap.
+func isTimed(dir *os.File) (bool, error) {
 	var fs unix.Statfs_t
-	if err := unix.Fstatfs(fd(t.from), &fs); err != nil {
-		return nil, fmt.Errorf("file system of %s: %w", s.From, err)
+	if err := unix.Fstatfs(fd(dir), &fs); err != nil {
+		return false, fmt.Errorf("file system of %s: %w", dir.Name(), err)
 	}
-	t.timed = fs.Type == unix.EXT4_SUPER_MAGIC || fs.Type == unix.XFS_SUPER_MAGIC || fs.Type == unix.BTRFS_SUPER_MAGIC
-	return t, nil
+	return fs.Type == unix.EXT4_SUPER_MAGIC || fs.Type == unix.XFS_SUPER_MAGIC || fs.Type == unix.BTRFS_SUPER_MAGIC, nil
 }
 
 func (t *tree) close() {
@@ -135,7 +140,7 @@ func (t *tree) directory(ctx context.Context, to, from *os.File, dir *entry, dep
 	if err := unix.Fstat(fd(from), &st); err != nil {
 		return err
 	}
-	now := t.versionOf(&st)
+	now := versionOf(&st, t.timed)
 	names, err := from.Readdirnames(-1)
 	if err != nil {
 		return err
@@ -234,26 +239,27 @@ func (t *tree) create(to, from *os.File, name string, e *entry, st *unix.Stat_t)
 	case unix.S_IFREG:
 		return unix.Linkat(fd(t.pool), t.files[e.inode].name, fd(to), name, 0)
 	}
-	e.version = t.versionOf(st)
+	e.version = versionOf(st, t.timed)
 	var err error
 	if e.kind == unix.S_IFLNK {
-		target := make([]byte, unix.PathMax)
-		n, unread := unix.Readlinkat(fd(from), name, target)
-		if unread != nil {
-			return errors.Join(errReplaced, unread)
+		var target []byte
+		if target, err = readLink(from, name); err == nil {
+			err = unix.Symlinkat(string(target), fd(to), name)
 		}
-		err = unix.Symlinkat(string(target[:n]), fd(to), name)
 	} else {
 		err = unix.Mknodat(fd(to), name, st.Mode, int(st.Rdev))
-	}
-	if err == nil {
-		err = unix.Fchownat(fd(to), name, int(st.Uid), int(st.Gid), unix.AT_SYMLINK_NOFOLLOW)
-	}
-	if err == nil && e.kind != unix.S_IFLNK {
-		err = unix.Fchmodat(fd(to), name, st.Mode&0o7777, 0)
 	}
 	if err != nil {
 		return err
 	}
-	return unix.UtimesNanoAt(fd(to), name, []unix.Timespec{st.Atim, st.Mtim}, unix.AT_SYMLINK_NOFOLLOW)
+	return setAttributesAt(to, name, st)
+}
+
+func readLink(dir *os.File, name string) ([]byte, error) {
+	target := make([]byte, unix.PathMax)
+	n, err := unix.Readlinkat(fd(dir), name, target)
+	if err != nil {
+		return nil, errors.Join(errReplaced, err)
+	}
+	return target[:n], nil
 }

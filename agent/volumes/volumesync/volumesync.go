@@ -49,6 +49,9 @@ type Disk interface {
 	KeepUnnamed(task string) error
 }
 
+// Leases says whether the leases of some volumes go on; agent/volumes/lease implements it.
+type Leases interface{ Check(volumes []string) error }
+
 // Cluster is what a node knows of its cluster.
 type Cluster struct {
 	NodeID string
@@ -62,6 +65,7 @@ type Cluster struct {
 type Syncer struct {
 	volumepb.UnimplementedNodeVolumesServer
 	disk    Disk
+	leases  Leases
 	log     *slog.Logger
 	changed chan struct{} // capacity 1
 	// turn is held from a look at the disk until the answer is stored, so that the leader hears of changes in their order.
@@ -75,8 +79,8 @@ type Syncer struct {
 }
 
 // New returns a Syncer that is in no cluster until Run.
-func New(disk Disk, log *slog.Logger) *Syncer {
-	return &Syncer{disk: disk, log: log, changed: make(chan struct{}, 1), turn: make(chan struct{}, 1)}
+func New(disk Disk, leases Leases, log *slog.Logger) *Syncer {
+	return &Syncer{disk: disk, leases: leases, log: log, changed: make(chan struct{}, 1), turn: make(chan struct{}, 1)}
 }
 
 // Changed says that the disk may have something else. It does not block.
@@ -273,6 +277,9 @@ func (s *Syncer) vacated(id string, names []string) error {
 	s.mu.Unlock()
 	if cluster == nil {
 		return task.Waiting(api.ErrNoCluster.Error())
+	}
+	if err := s.leases.Check(names); err != nil {
+		return task.Waiting(err.Error())
 	}
 	for _, name := range names {
 		holder := ""

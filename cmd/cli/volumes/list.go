@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/containerd/errdefs"
 	"github.com/spf13/cobra"
@@ -46,6 +47,7 @@ type row struct {
 	Kind  volume.Kind
 	Stack string
 	volume.Copy
+	Time time.Time `json:",omitzero"` // of a standby copy
 }
 
 func size(bytes int64) string {
@@ -62,7 +64,11 @@ func ExtendList(c daemon.Client, cmd *cobra.Command) {
 	table := output.Table[row]{
 		Header: []string{"NAME", "NODE", "SIZE", "STATE", "USERS", "STACK"},
 		Row: func(r row) []string {
-			return []string{r.Name, r.Node, size(r.Size), string(r.State), strings.Join(r.Users, ", "), r.Stack}
+			state := string(r.State)
+			if r.State == volume.StandingBy {
+				state += fmt.Sprintf(", %v old", max(0, time.Since(r.Time)).Round(time.Second))
+			}
+			return []string{r.Name, r.Node, size(r.Size), state, strings.Join(r.Users, ", "), r.Stack}
 		},
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -81,7 +87,10 @@ func ExtendList(c daemon.Client, cmd *cobra.Command) {
 		rows := []row{}
 		for _, v := range all {
 			for _, cp := range v.Copies {
-				rows = append(rows, row{v.Name, v.Kind, v.Stack, cp})
+				rows = append(rows, row{v.Name, v.Kind, v.Stack, cp, time.Time{}})
+			}
+			if s := v.Standby; s != nil && s.Node != "" {
+				rows = append(rows, row{v.Name, v.Kind, v.Stack, volume.Copy{Node: s.Node, NodeID: s.NodeID, State: volume.StandingBy, Size: -1}, s.Time})
 			}
 		}
 		if err := table.Print(cmd.OutOrStdout(), o, rows); err != nil || !o.IsTable() {
@@ -90,6 +99,9 @@ func ExtendList(c daemon.Client, cmd *cobra.Command) {
 		for _, v := range all {
 			if v.Waiting != "" {
 				fmt.Fprintln(cmd.ErrOrStderr(), "WARNING:", printable.Line(v.Waiting))
+			}
+			if v.Standby != nil && v.Standby.Problem != "" {
+				fmt.Fprintln(cmd.ErrOrStderr(), "WARNING:", printable.Line("volume "+v.Name+": "+v.Standby.Problem))
 			}
 		}
 		return nil

@@ -2,27 +2,35 @@ package volumes
 
 import (
 	"fmt"
+	"io"
 	"net/http"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
 	"skein/manager/api/endpoint"
+	"skein/manager/api/printable"
+	"skein/manager/api/volume"
 )
 
 func moveCommand(d daemon.Client) *cobra.Command {
 	var move endpoint.VolumeMove
+	var live bool
 	cmd := &cobra.Command{
-		Use: "mv [--from NODE] VOLUME [VOLUME...] NODE", Short: "Move local volumes to another node; tasks of services follow", Args: cobra.MinimumNArgs(2),
+		Use: "mv [OPTIONS] VOLUME [VOLUME...] NODE", Short: "Move local volumes to another node; tasks of services follow", Args: cobra.MinimumNArgs(2),
 		ValidArgsFunction: completeVolume(d, completeNodes(d)),
 		Long: `Move local volumes to another node of the cluster. Ask a manager. Tasks of services that have the volumes are placed there from then on.
-Nothing may run with the volumes meanwhile: scale services to 0 before, and up again afterwards.`,
-		Example: `  skein service scale db=0
-  skein volume mv data worker2
-  skein service scale db=1`,
+Nothing may run with the volumes meanwhile, unless --live is given: then they are copied while their tasks run, and those stop only for the
+last changes. All volumes of the tasks go along.`,
+		Example: `  skein volume mv --live shop_pg worker2`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			move.Volumes, move.To = args[:len(args)-1], args[len(args)-1]
+			if live {
+				return moveRunning(d, cmd, move.Volumes, move.To)
+			}
 			if err := d.Ask(cmd, http.MethodPost, "/skein/volumes/move", move, &move); err != nil {
 				return err
 			}
@@ -31,5 +39,64 @@ Nothing may run with the volumes meanwhile: scale services to 0 before, and up a
 		},
 	}
 	cmd.Flags().StringVar(&move.From, "from", "", "Node that has the volumes (default where services have them, or the one that is asked)")
+	cmd.Flags().BoolVar(&live, "live", false, "Copy while the tasks run, and stop them only for the last changes")
+	cmd.MarkFlagsMutuallyExclusive("from", "live")
 	return cmd
+}
+
+// moveRunning moves volumes to a node, or with "" to any that fits. Those that another has taken along are left out.
+func moveRunning(d daemon.Client, cmd *cobra.Command, names []string, node string) error {
+	var moved []string
+	for _, name := range names {
+		if slices.Contains(moved, name) {
+			continue
+		}
+		var out volume.Handover
+		if err := d.Ask(cmd, http.MethodPost, endpoint.MoveRunningVolume.Path, volume.Request{Name: name, Node: node}, &out); err != nil {
+			return err
+		}
+		moved = append(moved, out.Volumes...)
+		printHandover(cmd.OutOrStdout(), out)
+	}
+	return nil
+}
+
+func failoverCommand(d daemon.Client) *cobra.Command {
+	var r volume.Request
+	cmd := &cobra.Command{
+		Use: "failover [OPTIONS] VOLUME", Short: "Start the tasks of a volume on its standby copy", Args: cobra.ExactArgs(1),
+		ValidArgsFunction: daemon.Complete(d, volume.Path, func(v volume.Volume) string { return v.Name }),
+		Long: `Make the standby copy of a volume the one that tasks start on, with those of all volumes that these tasks have. If the volume's node is up,
+this is a move, and nothing is lost. If it is gone, the command waits until that node has certainly stopped writing, and says how much time
+is lost. The old copy is kept as a spare.`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			r.Name = args[0]
+			var out volume.Handover
+			if err := d.Ask(cmd, http.MethodPost, endpoint.FailOverVolume.Path, r, &out); err != nil {
+				return err
+			}
+			printHandover(cmd.OutOrStdout(), out)
+			return nil
+		},
+	}
+	cmd.Flags().BoolVarP(&r.Force, "force", "f", false, "Take the standby copy as it is, even if it is old or the volume's node may still be writing")
+	return cmd
+}
+
+func printHandover(w io.Writer, h volume.Handover) {
+	lines := []string{fmt.Sprintf("%s: from %s to %s", strings.Join(h.Volumes, ", "), h.From, h.To)}
+	if h.Time.IsZero() {
+		lines = append(lines, fmt.Sprintf("Nothing is lost. No task could run for %v.", h.Stopped.Round(10*time.Millisecond)))
+	} else {
+		lines = append(lines, fmt.Sprintf("The data is as of %s: about %v of writes are lost.", h.Time.Format(time.RFC3339Nano), h.Lost.Round(time.Second)))
+	}
+	if len(h.Users) > 0 {
+		lines = append(lines, fmt.Sprintf("Tasks of %s start there.", strings.Join(h.Users, ", ")))
+	}
+	if h.Kept != "" {
+		lines = append(lines, fmt.Sprintf("The copy on %s is kept as a spare: %s.", h.From, h.Kept))
+	}
+	for _, line := range lines {
+		fmt.Fprintln(w, printable.Line(line))
+	}
 }

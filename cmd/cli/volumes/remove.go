@@ -21,6 +21,7 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/api/volume"
 	"skein/runtime/backoff"
+	"skein/runtime/errkind"
 )
 
 // ExtendRemove gives Docker's volume rm --node. Without it nothing is deleted on another node than the one that is asked.
@@ -86,9 +87,17 @@ func ExtendNodeRemove(c daemon.Client, cmd *cobra.Command) {
 // ExtendNodeUpdate has a drain name the data that stays behind, and the services that stop.
 func ExtendNodeUpdate(c daemon.Client, cmd *cobra.Command) {
 	update := cmd.RunE
+	moves := cmd.Flags().Bool("move-volumes", false, "With --availability drain: first move the volumes that services use to other nodes, while their tasks run")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if availability, _ := cmd.Flags().GetString("availability"); availability != "drain" {
+		if availability, _ := cmd.Flags().GetString("availability"); availability != "drain" && *moves {
+			return errkind.Invalid("--move-volumes needs --availability drain")
+		} else if availability != "drain" {
 			return update(cmd, args)
+		}
+		if *moves {
+			if err := moveAway(c, cmd, args[0]); err != nil {
+				return fmt.Errorf("%w\nThe node is not drained", err)
+			}
 		}
 		var plan project.Plan
 		if all, _ := list(c, cmd, url.Values{"node": {args[0]}}); len(all) > 0 { // the update reports what is wrong
@@ -99,6 +108,21 @@ func ExtendNodeUpdate(c daemon.Client, cmd *cobra.Command) {
 		PrintPlanned(cmd.ErrOrStderr(), plan.Volumes)
 		return update(cmd, args)
 	}
+}
+
+// moveAway moves the named volumes that services would wait for on a drained node.
+func moveAway(c daemon.Client, cmd *cobra.Command, node string) error {
+	all, err := list(c, cmd, url.Values{"node": {node}})
+	if err != nil {
+		return err
+	}
+	var names []string
+	for _, v := range all {
+		if v.Kind == volume.Named && v.Copies[0].Bound {
+			names = append(names, v.Name)
+		}
+	}
+	return moveRunning(c, cmd, names, "")
 }
 
 // containersGone bounds the wait for nodes to remove the containers of tasks that have ended.

@@ -55,6 +55,7 @@ func setTargetCommand(d daemon.Client) *cobra.Command {
 	var env []string
 	cmd := &cobra.Command{
 		Use: "set [OPTIONS] NAME s3://BUCKET/PREFIX/|DIRECTORY|restic:REPOSITORY", Short: "Add or replace a target", Args: cobra.ExactArgs(2),
+		ValidArgsFunction: daemon.Complete(d, endpoint.ListBackupTargets.Path, func(t backup.Target) string { return t.Name }),
 		Long: "Add or replace a target. The cluster tries it, keeps its credentials, and from then on saves its own state and images there.\n" +
 			destination.BucketHelp + "\nFor restic: the password is that of RESTIC_PASSWORD or RESTIC_PASSWORD_FILE.",
 		Example: `  skein backup target set --recovery-key recovery.key offsite s3://backups/shop/

@@ -279,6 +279,7 @@ func (f fakeNode) Remove(context.Context) error { return f.m.step(stepRemove) }
 
 func (fakeNode) Started(string) bool                                   { return true }
 func (fakeNode) HasVolume(context.Context, string) (bool, error)       { return false, nil }
+func (fakeNode) Left(context.Context) error                            { return nil }
 func (fakeNode) EndAfter(context.Context, string, time.Duration) error { return nil }
 func (fakeNode) Tables() agent.Network                                 { return tasktest.NewNetwork() }
 func (fakeNode) Silent(context.Context, []uint32) ([]uint32, error)    { return nil, nil }

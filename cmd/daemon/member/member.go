@@ -381,7 +381,7 @@ func (m *Member) clean(ctx context.Context, n *clusterNode, note string) error {
 	}
 	m.set(nil, errors.New("this node is leaving its cluster"), "")
 	m.node.Proxy.Leave(ctx)
-	err := errors.Join(m.removeTasks(ctx), m.node.Network.Detach(ctx))
+	err := errors.Join(m.removeTasks(ctx), m.node.Network.Detach(ctx), m.node.Services.Left(ctx))
 	if err == nil {
 		if err = m.node.Network.Remove(ctx); err != nil {
 			err = fmt.Errorf("remove the cluster's networks: %w", err)

@@ -11,6 +11,7 @@ import (
 	"skein/agent"
 	"skein/agent/images/registry"
 	"skein/agent/task"
+	"skein/agent/volumes/lease"
 	"skein/agent/volumes/volumesync"
 	"skein/manager/api"
 )
@@ -71,6 +72,8 @@ type Services interface {
 	Parts(Links) map[string]func(context.Context) error
 	// Connected says that a session with the leader has begun. It must not block.
 	Connected()
+	// Left says that the node has left its cluster. It may be repeated.
+	Left(context.Context) error
 	// SetRegistryTokens takes the cluster's tokens for the node's registry.
 	SetRegistryTokens([]*api.RegistryToken)
 }
@@ -80,7 +83,10 @@ type Links struct {
 	// Images and API yield other nodes' connections for images and for relayed requests.
 	Images, API net.Listener
 	Volumes     volumesync.Cluster
-	Registry    registry.Cluster
+	Leases      lease.Cluster
+	// DialNode connects to a node, and to no other that has its address.
+	DialNode func(id, addr string) (*grpc.ClientConn, error)
+	Registry registry.Cluster
 	// ImageNames is nil on a worker. Until ctx ends, it calls f whenever the names of images change, and after the time that f returns.
 	ImageNames func(ctx context.Context, f func(self string, managers []string, names []*api.ImageNameRecord) time.Duration)
 }

@@ -22,10 +22,12 @@ import (
 	"skein/agent/cluster/offline"
 	"skein/agent/cluster/transport"
 	"skein/agent/images/registry"
+	"skein/agent/volumes/lease"
 	"skein/agent/volumes/volumesync"
 	"skein/manager"
 	"skein/manager/api"
 	"skein/manager/api/recoverypb"
+	"skein/manager/api/volumepb"
 	"skein/manager/auth/authz"
 	"skein/manager/store"
 	"skein/runtime/errkind"
@@ -302,9 +304,11 @@ func (n *clusterNode) run(node Node) {
 
 func (n *clusterNode) links() Links {
 	l := Links{
-		Images:  n.mux.Images(),
-		API:     n.mux.API(),
-		Volumes: volumesync.Cluster{NodeID: n.id.NodeID(), Stopping: n.agent.Stopping, Leader: n.leaderOfVolumes},
+		Images:   n.mux.Images(),
+		API:      n.mux.API(),
+		Volumes:  volumesync.Cluster{NodeID: n.id.NodeID(), Stopping: n.agent.Stopping, Leader: leaderOf(n, volumepb.NewVolumesClient)},
+		Leases:   lease.Cluster{NodeID: n.id.NodeID(), Leader: leaderOf(n, volumepb.NewLeasesClient), Node: Client(n.dialPeer, volumepb.NewNodeLeasesClient)},
+		DialNode: n.dialPeer,
 		Registry: registry.Cluster{
 			Address: n.addr.Addr(), Server: n.id.ServerTLS(), Client: n.id.ClientTLS(""),
 			IsManager: func(ctx context.Context, id api.NodeIdentity) bool {

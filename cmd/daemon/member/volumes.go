@@ -2,24 +2,58 @@ package member
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
+	"fmt"
 
+	"google.golang.org/grpc"
+
+	"skein/agent/cluster/transport"
 	"skein/agent/volumes/volumemove"
+	"skein/manager/api"
 	"skein/manager/api/endpoint"
-	"skein/manager/api/volumepb"
 )
 
-// leaderOfVolumes connects for one question. They are few, and a connection that stays is pinged.
-func (n *clusterNode) leaderOfVolumes() (volumepb.VolumesClient, func(), error) {
-	session := n.agent.Status()
-	if !session.Connected {
-		return nil, nil, errors.New("this node has no session")
+// leaderOf connects for one question. They are few, and a connection that stays is pinged.
+func leaderOf[C any](n *clusterNode, client func(grpc.ClientConnInterface) C) func() (C, func(), error) {
+	return func() (none C, _ func(), _ error) {
+		session := n.agent.Status()
+		if !session.Connected {
+			return none, nil, errors.New("this node has no session")
+		}
+		conn, err := n.dialManager(session.Leader)
+		if err != nil {
+			return none, nil, err
+		}
+		return client(conn), func() { _ = conn.Close() }, nil
 	}
-	conn, err := n.dialManager(session.Leader)
-	if err != nil {
-		return nil, nil, err
+}
+
+// Client turns Links.DialNode into what connects to one service of a node.
+func Client[C any](dial func(id, addr string) (*grpc.ClientConn, error), client func(grpc.ClientConnInterface) C) func(id, addr string) (C, func(), error) {
+	return func(id, addr string) (none C, _ func(), _ error) {
+		conn, err := dial(id, addr)
+		if err != nil {
+			return none, nil, err
+		}
+		return client(conn), func() { _ = conn.Close() }, nil
 	}
-	return volumepb.NewVolumesClient(conn), func() { _ = conn.Close() }, nil
+}
+
+func (n *clusterNode) dialPeer(id, addr string) (*grpc.ClientConn, error) {
+	conf := n.id.ClientTLS("")
+	isMember := conf.VerifyConnection
+	conf.VerifyConnection = func(cs tls.ConnectionState) error {
+		if err := isMember(cs); err != nil {
+			return err
+		}
+		peer, err := api.IdentityOf(cs.PeerCertificates[0])
+		if err == nil && peer.NodeID != id {
+			return fmt.Errorf("node %s answers at the address %s of node %s", peer.NodeID, addr, id)
+		}
+		return err
+	}
+	return transport.DialGRPC(addr, conf)
 }
 
 // MoveVolumes implements skeinapi.VolumeMover.

@@ -19,13 +19,14 @@ const (
 	FailedDeploy = "failed-deploy"
 	Volume       = "volume"
 	Backup       = "backup"
+	Standby      = "standby"
 	Recovery     = "recovery"
 	ClonedNode   = "cloned-node"
 )
 
 // Kinds lists the kinds of alerts.
 func Kinds() []string {
-	return []string{NodeDown, CrashLoop, Disk, Certificate, QuorumMargin, FailedDeploy, Volume, Backup, Recovery, ClonedNode}
+	return []string{NodeDown, CrashLoop, Disk, Certificate, QuorumMargin, FailedDeploy, Volume, Backup, Standby, Recovery, ClonedNode}
 }
 
 // The states of an alert, which are also the actions of its events.

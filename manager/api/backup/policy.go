@@ -3,14 +3,11 @@ package backup
 import (
 	"encoding/json"
 	"fmt"
-	"maps"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/schedule"
@@ -107,32 +104,14 @@ func CheckTargetName(name string) error {
 }
 
 // Policies reads the labels of a service, by volume.
-func Policies(labels map[string]string) (list []Policy, _ error) {
-	byVolume := map[string]*Policy{}
-	for _, label := range slices.Sorted(maps.Keys(labels)) {
-		rest, ours := strings.CutPrefix(label, Label+".")
-		dot := strings.LastIndexByte(rest, '.')
-		if !ours && label != Label {
-			continue
-		}
-		if !ours || dot < 1 {
-			return nil, fmt.Errorf("label %.100q is unknown: want %s.VOLUME.to and the like", label, Label)
-		}
-		name := rest[:dot]
-		if byVolume[name] == nil {
-			byVolume[name] = new(DefaultPolicy(name))
-		}
-		if err := byVolume[name].set(rest[dot+1:], labels[label]); err != nil {
-			return nil, fmt.Errorf("label %.200s: %w", label, err)
+func Policies(labels map[string]string) ([]Policy, error) {
+	list, err := volume.Settings(labels, Label, DefaultPolicy, (*Policy).set)
+	for _, p := range list {
+		if err := p.check(); err != nil {
+			return nil, fmt.Errorf("label %s.%.200s: %w", Label, p.Volume, err)
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(byVolume)) {
-		if err := byVolume[name].check(); err != nil {
-			return nil, fmt.Errorf("label %s.%.200s: %w", Label, name, err)
-		}
-		list = append(list, *byVolume[name])
-	}
-	return list, nil
+	return list, err
 }
 
 func (p *Policy) set(key, value string) (err error) {
@@ -199,10 +178,7 @@ func (p *Policy) check() error {
 func CheckSpec(spec *swarm.ServiceSpec) error {
 	policies, _ := Policies(spec.Labels) // checked with the labels
 	for _, p := range policies {
-		mounted := func(m mount.Mount) bool {
-			return m.Source == p.Volume && volume.IsLocal(m) && !strings.Contains(m.Source, "{{")
-		}
-		if c := spec.TaskTemplate.ContainerSpec; c == nil || !slices.ContainsFunc(c.Mounts, mounted) {
+		if !volume.HasLocal(spec, p.Volume) {
 			return errkind.Invalid("label %s.%.200s: the service mounts no local volume of that name: binds, templates and volumes with a driver or a device are not backed up", Label, p.Volume)
 		}
 	}

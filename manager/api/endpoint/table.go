@@ -147,6 +147,10 @@ var (
 		Doc: "Lets the volume's tasks start with an empty one."})
 	RemoveVolume = add[volume.Request, volume.Outcome]("POST "+volume.Path+"/remove", Row{By: Leader,
 		Doc: "Deletes the copy on `Node`."})
+	FailOverVolume = add[volume.Request, volume.Handover]("POST "+volume.Path+"/failover", Row{By: Leader,
+		Doc: "Starts the volume's tasks on its standby copy. `Force` does so where the cluster would ask."})
+	MoveRunningVolume = add[volume.Request, volume.Handover]("POST "+volume.Path+"/move", Row{By: Leader,
+		Doc: "Moves a volume, and those that its tasks have beside it, to `Node` or any that fits. The tasks stop only for the last changes."})
 	MoveVolumes = add[VolumeMove, VolumeMove]("POST /skein/volumes/move", Row{By: Manager,
 		Doc: "Moves volumes to another node."})
 	BackUpVolume = add[None, Bytes]("GET /skein/volumes/{id}/backup", Row{By: NodeInQuery, Audit: Always,

@@ -36,6 +36,9 @@ const (
 	Conflict State = "conflict" // this and another copy may each be the newer one
 	Away     State = "away"     // its node is down
 	Lost     State = "lost"     // its node was removed
+
+	// StandingBy is what lists call a standby copy, which is not among the Copies.
+	StandingBy State = "standby"
 )
 
 // Usable reports whether a task can start on a copy in this state.
@@ -52,6 +55,7 @@ type Volume struct {
 	// Waiting says why a task cannot start on it, and names the ways out.
 	Waiting string   `json:",omitempty"`
 	Waiters []string `json:",omitempty"` // services
+	Standby *Standby `json:",omitempty"`
 }
 
 // Copy is a volume on one node.
@@ -64,6 +68,7 @@ type Copy struct {
 	Size       int64    // bytes when it was last measured; -1: it never was
 	Empty      bool     `json:",omitempty"` // it has no files, and no task has had it
 	Users      []string `json:",omitempty"` // services that exist and start tasks on it
+	Bound      bool     `json:",omitempty"` // one of them runs nowhere without it
 }
 
 // Request names a volume, and nodes by id or host name.

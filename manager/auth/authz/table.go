@@ -65,6 +65,19 @@ func rules() map[string]rule {
 		volumepb.NodeVolumes_Refresh_FullMethodName: {who: managers},
 		volumepb.NodeVolumes_Remove_FullMethodName:  {who: managers},
 
+		volumepb.Leases_Renew_FullMethodName:       {who: nodes, speaksFor: nodeOf},
+		volumepb.NodeLeases_Witness_FullMethodName: {who: nodes, speaksFor: nodeOf},
+		volumepb.NodeLeases_Notify_FullMethodName:  {who: managers},
+		volumepb.NodeLeases_Fence_FullMethodName:   {who: managers},
+
+		volumepb.NodeStandbys_Receive_FullMethodName: {who: nodes}, // the handler wants the id of a round that a manager has announced
+		volumepb.NodeStandbys_Expect_FullMethodName:  {who: managers},
+		volumepb.NodeStandbys_Send_FullMethodName:    {who: managers},
+		volumepb.NodeStandbys_Seal_FullMethodName:    {who: managers},
+		volumepb.NodeStandbys_Promote_FullMethodName: {who: managers},
+		volumepb.NodeStandbys_Drop_FullMethodName:    {who: managers},
+		volumepb.NodeStandbys_Release_FullMethodName: {who: managers},
+
 		// A node that answers for routes gets all their certificates; whether it does is the handler's business.
 		api.Routes_FollowCertificates_FullMethodName: {who: nodes, speaksFor: nodeOf},
 		api.Routes_ReportProxy_FullMethodName:        {who: nodes, speaksFor: nodeOf},

@@ -69,6 +69,7 @@ func methods() map[string]method {
 
 		volumepb.Volumes_Report_FullMethodName: idempotent[volumepb.Answer](),
 		volumepb.Volumes_Claim_FullMethodName:  idempotent[volumepb.Answer](),
+		volumepb.Leases_Renew_FullMethodName:   idempotent[volumepb.LeaseList](),
 
 		api.Control_CreateJoinToken_FullMethodName: write[api.TokenInfo](),
 		api.Control_ListJoinTokens_FullMethodName:  read[api.TokenInfos](),

@@ -19,6 +19,7 @@ import (
 	"skein/manager/api/rollout"
 	"skein/manager/api/rotation"
 	"skein/manager/api/route"
+	"skein/manager/api/volume"
 	"skein/runtime/errkind"
 )
 
@@ -39,6 +40,7 @@ var groups = []group{
 	{route.LabelNodes, "cluster", single(route.LabelNodes, onOrOff)},
 	{route.LabelProxies, "cluster", single(route.LabelProxies, func(v string) error { _, err := route.ParseProxies(v); return err })},
 	{backup.Label, "service", func(l map[string]string) error { _, err := backup.Policies(l); return err }},
+	{volume.LabelStandby, "service", func(l map[string]string) error { _, err := volume.StandbyPolicies(l); return err }},
 	{hostaddr.Label, "service", hostaddr.Check},
 	{cronjob.Label, "service", func(labels map[string]string) error { _, err := cronjob.Parse(labels); return err }},
 	{rotation.LabelSecrets, "service", rotation.Check},
@@ -108,7 +110,8 @@ func Check(kind string, labels map[string]string) error {
 func LabelLevel(kind string, labels map[string]string, level uint32) error {
 	for key := range labels {
 		needed := uint32(api.LevelDeploys)
-		if route.NeedsGates(key) || strings.HasPrefix(key, backup.Label+".") || kind == "cluster" && key == route.LabelProxies {
+		if route.NeedsGates(key) || strings.HasPrefix(key, backup.Label+".") || strings.HasPrefix(key, volume.LabelStandby+".") ||
+			kind == "cluster" && key == route.LabelProxies {
 			needed = api.LevelGates
 		}
 		if level < needed && Has(kind, key) {

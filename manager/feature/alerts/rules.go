@@ -17,8 +17,9 @@ import (
 	"skein/manager/api/certificate"
 	"skein/manager/api/project"
 	"skein/manager/control"
-	"skein/manager/feature/backups"
 	"skein/manager/feature/certificates"
+	"skein/manager/feature/data/backups"
+	"skein/manager/feature/data/standbys"
 	"skein/manager/feature/deploy"
 	"skein/manager/feature/metrics"
 	"skein/manager/store"
@@ -101,6 +102,7 @@ func (s server) find(q metrics.Quorum, now time.Time) *findings {
 		}
 		f.try(tx, alert.Volume, func() { f.volumes(tx) })
 		f.try(tx, alert.Backup, func() { f.backups(backups.Statuses(tx, now)) })
+		f.try(tx, alert.Standby, func() { f.standbys(standbys.Statuses(tx, now)) })
 		f.try(tx, alert.Certificate, func() { f.routeCertificates(certificates.List(tx, now)) })
 		f.clusterCertificates(tx)
 		f.clones(tx, f.doubles.clones)

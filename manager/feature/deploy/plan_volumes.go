@@ -10,7 +10,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/api/volume"
-	"skein/manager/feature/backups"
+	"skein/manager/feature/data/backups"
 	"skein/manager/placement"
 	"skein/manager/store"
 	"skein/manager/volumes"

@@ -78,7 +78,7 @@ func (m *machine) start() {
 	ctx, cancel := context.WithCancel(m.w.ctx)
 	var parts sync.WaitGroup
 	news := make(chan struct{}, 1)
-	d := &daemon{syncer: volumesync.New(disk{m}, quiet), stop: func() { cancel(); parts.Wait() }}
+	d := &daemon{syncer: volumesync.New(disk{m}, nil, quiet), stop: func() { cancel(); parts.Wait() }}
 	d.tasks = task.New(task.Config{Executor: executor{m, d.syncer}, Report: func(r *api.TaskReport) {
 		m.w.locked(func() { m.reports[r.TaskId] = r })
 		select {

@@ -14,6 +14,7 @@ import (
 	"skein/manager/api/backup"
 	"skein/manager/api/backuppb"
 	"skein/manager/api/volume"
+	"skein/manager/feature"
 	"skein/manager/store"
 	"skein/manager/store/decision"
 	"skein/manager/volumes"
@@ -64,7 +65,7 @@ func (b *Backups) save(ctx context.Context, j *job, scheduled bool) (backup.Run,
 	err := b.Store.View(func(tx store.ReadTx) {
 		var t *target
 		if t, refused = findTarget(tx, j.To); refused == nil && t.held(tx) {
-			refused = errkind.Conflict("no backup is made in %s: %s", j.To, heldAdvice)
+			refused = errkind.Conflict("no backup is made in %s: %s", j.To, feature.HeldAdvice)
 		} else if refused == nil {
 			s.shelf = b.open(t)
 		}
@@ -156,7 +157,7 @@ func (s *saver) saveVolumes(ctx context.Context) error {
 			d.avoid = node
 		}
 		before := len(s.run.Files)
-		err := s.call(ctx, node, func(ctx context.Context, c backuppb.NodeBackupsClient) error {
+		err := s.nodes.Call(ctx, node, func(ctx context.Context, c backuppb.NodeBackupsClient) error {
 			if s.job.Dump != nil {
 				return s.saveDump(ctx, c, byNode[node])
 			}

@@ -10,32 +10,38 @@ import (
 
 	"skein/manager/api/backup"
 	"skein/manager/api/project"
+	"skein/manager/api/volume"
 )
+
+var volumeSettings = map[string]struct{ label, example string }{
+	"backup":  {backup.Label, "to: offsite"},
+	"standby": {volume.LabelStandby, "every: 1m"},
+}
 
 // addVolumeSettings turns x-skein under volumes into labels of one service each: a volume is no object of the cluster until a task has it.
 func (s *Stack) addVolumeSettings(p *types.Project) {
 	for key, v := range sorted(p.Volumes) {
 		settings, path := v.Extensions[extension], []string{"volumes", key, extension}
 		if settings != nil && object(settings) == nil {
-			s.refuse("want the key backup", path...)
+			s.refuse("want the key backup or standby", path...)
 		}
 		for name, value := range sorted(object(settings)) {
 			switch path := append(slices.Clip(path), name); {
-			case name != "backup":
-				s.refuse("unknown key: a volume has backup", path...)
+			case volumeSettings[name].label == "":
+				s.refuse("unknown key: a volume has backup and standby", path...)
 			case len(object(value)) == 0:
-				s.refuse(`want keys with values, such as "to: offsite"`, path...)
+				s.refuse(`want keys with values, such as "`+volumeSettings[name].example+`"`, path...)
 			default:
-				s.addBackup(v.Name, object(value), path)
+				s.addVolumeLabels(volumeSettings[name].label+"."+v.Name+".", v.Name, object(value), path)
 			}
 		}
 	}
 }
 
-func (s *Stack) addBackup(volume string, policy map[string]any, path []string) {
-	users := s.backupUsers(volume)
+func (s *Stack) addVolumeLabels(prefix, name string, policy map[string]any, path []string) {
+	users := s.volumeUsers(name)
 	if named, ok := policy["service"]; ok {
-		if users = []string{labelValue(named)}; !s.mounts(users[0], volume, false) {
+		if users = []string{labelValue(named)}; !s.mounts(users[0], name, false) {
 			s.refuse("no service of that name mounts the volume", append(path, "service")...)
 			return
 		}
@@ -44,13 +50,16 @@ func (s *Stack) addBackup(volume string, policy map[string]any, path []string) {
 	case len(users) == 0:
 		s.ignore("no service of this deploy mounts the volume", path...)
 		return
+	case !volume.HasLocal(s.Services[users[0]], name):
+		s.refuse("it is no local volume: one with a driver or a device is not copied", path...)
+		return
 	case len(users) > 1 && (policy["dump"] != nil || policy["check"] != nil):
 		s.refuse(`the command could run in `+strings.Join(users, " or ")+`: say which with "service"`, path...)
 		return
 	}
 	labels := s.Services[users[0]].Labels
 	for key, value := range sorted(policy) {
-		label, path := backup.Label+"."+volume+"."+key, append(slices.Clip(path), key)
+		label, path := prefix+key, append(slices.Clip(path), key)
 		if key == "service" {
 			continue
 		}
@@ -70,8 +79,8 @@ func (s *Stack) addBackup(volume string, policy map[string]any, path []string) {
 	}
 }
 
-// backupUsers returns the services whose volume it is most: those that keep running and write to it, if there are any.
-func (s *Stack) backupUsers(volume string) []string {
+// volumeUsers returns the services whose volume it is most: those that keep running and write to it, if there are any.
+func (s *Stack) volumeUsers(volume string) []string {
 	var lasting, all []string
 	for name, spec := range sorted(s.Services) {
 		if !s.mounts(name, volume, false) {

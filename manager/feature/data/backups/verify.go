@@ -136,7 +136,7 @@ func (b *Backups) stage(tx store.ReadTx, j *job, named string) (*store.Node, err
 		return tx.FindNode(named)
 	}
 	for _, cp := range copies(volumes.Open(tx, nil), j.Volume) {
-		if n := tx.Node(cp.Node); isReady(n) {
+		if n := tx.Node(cp.Node); feature.IsReady(n) {
 			return n, nil
 		}
 	}

@@ -42,7 +42,7 @@ func (j *job) describe(tx store.ReadTx, s *backup.Status, st state, now time.Tim
 		return
 	}
 	if t.held(tx) {
-		s.Problem = heldAdvice
+		s.Problem = feature.HeldAdvice
 		return
 	}
 	s.Next = j.nextSave(tx, st)

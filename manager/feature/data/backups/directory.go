@@ -31,7 +31,7 @@ func (d *directory) listings(ctx context.Context, prefix string) (map[string][]*
 	byNode := map[string][]*backuppb.File{}
 	var errs []error
 	for _, id := range d.nodes {
-		errs = append(errs, d.b.call(ctx, id, func(ctx context.Context, c backuppb.NodeBackupsClient) error {
+		errs = append(errs, d.b.nodes.Call(ctx, id, func(ctx context.Context, c backuppb.NodeBackupsClient) error {
 			answer, err := c.ListFiles(ctx, d.file(prefix), maxListing)
 			if err == nil {
 				byNode[id] = answer.Files
@@ -68,7 +68,7 @@ func (d *directory) Save(ctx context.Context, name string, content io.Reader) (s
 	if len(able) > 1 && able[0] == d.avoid {
 		able = able[1:]
 	}
-	err = d.b.call(ctx, able[0], func(ctx context.Context, c backuppb.NodeBackupsClient) error {
+	err = d.b.nodes.Call(ctx, able[0], func(ctx context.Context, c backuppb.NodeBackupsClient) error {
 		stream, err := c.PutFile(ctx)
 		if err != nil {
 			return err
@@ -105,7 +105,7 @@ func (d *directory) Open(ctx context.Context, name string) (io.ReadCloser, error
 	}
 	content, w := io.Pipe()
 	go func() {
-		w.CloseWithError(d.b.call(ctx, holders[0], func(ctx context.Context, c backuppb.NodeBackupsClient) error {
+		w.CloseWithError(d.b.nodes.Call(ctx, holders[0], func(ctx context.Context, c backuppb.NodeBackupsClient) error {
 			stream, err := c.GetFile(ctx, d.file(name))
 			if err == nil {
 				_, err = io.Copy(w, backuppb.Content(stream))
@@ -119,7 +119,7 @@ func (d *directory) Open(ctx context.Context, name string) (io.ReadCloser, error
 func (d *directory) Remove(ctx context.Context, name string) error {
 	holders, err := d.holders(ctx, name)
 	for _, id := range holders {
-		err = errors.Join(err, d.b.call(ctx, id, func(ctx context.Context, c backuppb.NodeBackupsClient) error {
+		err = errors.Join(err, d.b.nodes.Call(ctx, id, func(ctx context.Context, c backuppb.NodeBackupsClient) error {
 			_, err := c.RemoveFile(ctx, d.file(name))
 			return err
 		}))

@@ -118,7 +118,7 @@ func (b *Backups) send(ctx context.Context, node string, c chosen, req *backuppb
 	for i, v := range req.Volumes {
 		v.Snapshot = c.backups[i].File
 	}
-	err = b.call(ctx, node, func(ctx context.Context, client backuppb.NodeBackupsClient) error {
+	err = b.nodes.Call(ctx, node, func(ctx context.Context, client backuppb.NodeBackupsClient) error {
 		stream, err := client.Restore(ctx)
 		if err != nil {
 			return err

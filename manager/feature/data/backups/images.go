@@ -13,6 +13,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/backup"
 	"skein/manager/api/backuppb"
+	"skein/manager/feature"
 	"skein/manager/images"
 	"skein/manager/store"
 )
@@ -42,7 +43,7 @@ func (s *saver) saveImages(ctx context.Context) (failed error) {
 	if err != nil {
 		return err
 	}
-	nodes = slices.DeleteFunc(nodes, func(n *store.Node) bool { return !isReady(n) })
+	nodes = slices.DeleteFunc(nodes, func(n *store.Node) bool { return !feature.IsReady(n) })
 	for _, img := range needed {
 		name := imageName(img, s.cluster)
 		if !slices.ContainsFunc(saved, func(b backup.Backup) bool { return b.Name == name }) {
@@ -73,7 +74,7 @@ func (s *saver) saveImage(ctx context.Context, img images.Own, name backup.Name,
 	var last error
 	for _, n := range nodes {
 		has := false
-		last = s.call(ctx, n.Id, func(ctx context.Context, c backuppb.NodeBackupsClient) error {
+		last = s.nodes.Call(ctx, n.Id, func(ctx context.Context, c backuppb.NodeBackupsClient) error {
 			stream, err := c.SaveImage(ctx, &backuppb.ImageRequest{Image: img.Name})
 			if err != nil {
 				return err
@@ -120,7 +121,7 @@ func (b *Backups) restoreImages(ctx context.Context, sel backup.Selection) (outc
 
 func (b *Backups) loadImage(ctx context.Context, s shelf, name backup.Name, key string) error {
 	return s.get(ctx, name, key, func(content io.Reader) error {
-		return b.call(ctx, b.NodeID, func(ctx context.Context, c backuppb.NodeBackupsClient) error {
+		return b.nodes.Call(ctx, b.NodeID, func(ctx context.Context, c backuppb.NodeBackupsClient) error {
 			stream, err := c.LoadImage(ctx)
 			if err == nil {
 				_, err = upload(stream, func() error { return backuppb.Send(stream, copyFrom(content)) })

@@ -33,13 +33,11 @@ type target struct {
 	backup.Target
 	// ClusterKey is the secret key that the cluster keeps.
 	ClusterKey string `json:",omitempty"`
-	// Generation is that of the cluster which may write here. A restored one has another, and may be a drill.
+	// Generation is that of the cluster when the target was added: see feature.Held.
 	Generation uint64 `json:",omitempty"`
 }
 
-func (t *target) held(tx store.ReadTx) bool { return t.Generation != tx.Cluster().GetGeneration() }
-
-const heldAdvice = `the cluster was restored, and may be a drill: if the original is gone, run "skein backup resume"`
+func (t *target) held(tx store.ReadTx) bool { return feature.Held(tx, t.Generation) }
 
 func findTarget(tx store.ReadTx, name string) (*target, error) {
 	doc := targets.Get(tx, name)
@@ -155,7 +153,7 @@ func (b *Backups) probe(ctx context.Context, t *target) error {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	for _, id := range t.Nodes {
-		err := b.call(ctx, id, func(ctx context.Context, c backuppb.NodeBackupsClient) error {
+		err := b.nodes.Call(ctx, id, func(ctx context.Context, c backuppb.NodeBackupsClient) error {
 			_, err := c.MarkDirectory(ctx, &backuppb.File{Directory: t.URL})
 			return err
 		})
@@ -198,10 +196,7 @@ func (b *Backups) removeTarget(ctx context.Context, r feature.Request) (struct{}
 // resume takes an admin's word that the cluster which this one was restored from is gone.
 func (b *Backups) resume(ctx context.Context, _ feature.Request) (struct{}, error) {
 	_, err := b.Store.Update(ctx, func(tx store.WriteTx) error {
-		for _, doc := range targets.List(tx, "") {
-			doc.Value.Generation = tx.Cluster().GetGeneration()
-			tx.Add(targets.Expect(doc.Name, doc.Version), targets.Put(doc.Name, doc.Value))
-		}
+		tx.Add(feature.Resume(tx))
 		return nil
 	})
 	return struct{}{}, err

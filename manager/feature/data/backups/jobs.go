@@ -3,10 +3,10 @@ package backups
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	"skein/manager/api"
 	"skein/manager/api/backup"
+	"skein/manager/api/volume"
 	"skein/manager/store"
 )
 
@@ -57,7 +57,7 @@ func (j *job) keys() (keys []string) {
 
 // jobs lists those of volumes, and then those of the state. Where services disagree about a volume, the oldest counts.
 func jobs(tx store.ReadTx) (list []*job) {
-	services := slices.DeleteFunc(slices.Clone(tx.Services()), func(s *store.Service) bool { return !hasPolicy(s) })
+	services := slices.DeleteFunc(slices.Clone(tx.Services()), func(s *store.Service) bool { return !volume.HasSettings(s.Spec.Labels, backup.Label) })
 	slices.SortFunc(services, func(a, b *store.Service) int {
 		return cmp.Or(cmp.Compare(a.Meta.GetCreated(), b.Meta.GetCreated()), cmp.Compare(a.Id, b.Id))
 	})
@@ -95,13 +95,4 @@ func (j *job) add(p backup.Policy) {
 	if j.Check == nil {
 		j.Check = p.Check
 	}
-}
-
-func hasPolicy(s *store.Service) bool {
-	for label := range s.Spec.Labels {
-		if strings.HasPrefix(label, backup.Label+".") {
-			return true
-		}
-	}
-	return false
 }

@@ -2,7 +2,7 @@ package stack
 
 import "testing"
 
-func TestBackupSettings(t *testing.T) {
+func TestVolumeSettings(t *testing.T) {
 	const (
 		file = `services:
   a-reader: {image: a, volumes: ["pg:/d:ro"]}
@@ -24,7 +24,9 @@ volumes:
 		"which service":     {both + "backup: {to: t, dump: x}", "", []string{"refused: a.yml:10: ", "db or web"}},
 		"another's service": {pg + "backup: {to: t, service: web}", "", []string{"refused: a.yml:10: volumes.pg.x-skein.backup.service"}},
 		"a typo":            {pg + "backup:\n        to: t\n        kep: 7", "", []string{"refused: a.yml:12: volumes.pg.x-skein.backup.kep"}},
-		"another setting":   {pg + "standby: {every: 1m}", "", []string{"refused: a.yml:10: ", "unknown key"}},
+		"another setting":   {pg + "mirror: {every: 1m}", "", []string{"refused: a.yml:10: ", "unknown key"}},
+		"a standby":         {pg + "standby: {every: 1m, failover: 30s}", "db", []string{`"skein.standby.new_pg.failover":"30s"`}},
+		"a short lease":     {pg + "standby: {failover: 1s}", "", []string{"refused: a.yml:10: ", "from 10s"}},
 		"no keys":           {pg + "backup: offsite", "", []string{"refused: a.yml:10: "}},
 		"a device":          {file + "  both:\n  pg: {driver_opts: {type: nfs, device: ':/x'}, x-skein: {backup: {to: t}}}", "", []string{"refused: ", "no local volume"}},
 	} {

@@ -7,13 +7,11 @@ import (
 	"sync"
 	"time"
 
-	"skein/manager/api"
 	"skein/manager/api/backuppb"
 	"skein/manager/api/endpoint"
 	"skein/manager/api/volume"
 	"skein/manager/feature"
 	"skein/manager/store"
-	"skein/runtime/errkind"
 )
 
 // Config is what the feature needs beside its manager's Env.
@@ -28,7 +26,7 @@ type Config struct {
 // Backups is the feature of one manager.
 type Backups struct {
 	Config
-	connect func(*store.Node) (_ backuppb.NodeBackupsClient, done func(), _ error)
+	nodes feature.Nodes[backuppb.NodeBackupsClient]
 
 	mu     sync.Mutex
 	turns  map[string]chan struct{} // by target, capacity 1
@@ -37,15 +35,8 @@ type Backups struct {
 
 // New returns the feature of a manager.
 func New(cfg Config) *Backups {
-	b := &Backups{Config: cfg, turns: map[string]chan struct{}{}, pruned: map[string]time.Time{}}
-	b.connect = func(n *store.Node) (backuppb.NodeBackupsClient, func(), error) {
-		conn, err := cfg.DialNode(n.RpcAddr)
-		if err != nil {
-			return nil, nil, err
-		}
-		return backuppb.NewNodeBackupsClient(conn), func() { _ = conn.Close() }, nil
-	}
-	return b
+	nodes := feature.NodesOf(cfg.Env, backuppb.NewNodeBackupsClient)
+	return &Backups{Config: cfg, nodes: nodes, turns: map[string]chan struct{}{}, pruned: map[string]time.Time{}}
 }
 
 // Feature is how it joins its manager.
@@ -84,30 +75,3 @@ func (b *Backups) turn(ctx context.Context, target string) (done func(), _ error
 		return nil, ctx.Err()
 	}
 }
-
-// call has a node do something. Streams that f leaves open end with it.
-func (b *Backups) call(ctx context.Context, nodeID string, f func(context.Context, backuppb.NodeBackupsClient) error) error {
-	var n *store.Node
-	b.Store.View(func(tx store.ReadTx) { n = tx.Node(nodeID) })
-	switch {
-	case n == nil:
-		return errkind.Unavailable("node %s was removed", nodeID)
-	case n.Status.GetState() == "down":
-		return errkind.Unavailable("node %s is down", n.Hostname)
-	case n.FeatureLevel < api.LevelGates:
-		return errkind.NotBuilt("node %s is of an older version: upgrade it", n.Hostname)
-	}
-	client, done, err := b.connect(n)
-	if err == nil {
-		defer done()
-		ctx, cancel := context.WithCancel(ctx)
-		defer cancel()
-		err = f(ctx, client)
-	}
-	if err = api.FromGRPC(err); err != nil {
-		return errkind.Reword(err, "node %s: %v", n.Hostname, err)
-	}
-	return nil
-}
-
-func isReady(n *store.Node) bool { return n.GetStatus().GetState() == "ready" }

@@ -1,0 +1,57 @@
+package volumeservice
+
+import (
+	"errors"
+
+	"github.com/moby/moby/api/types/events"
+
+	"skein/agent/engine/record"
+	"skein/agent/volumes"
+)
+
+// Store has the data.
+func (vs *Service) Store() *volumes.Store { return vs.cfg.Store }
+
+// Promote implements standby.Engine.
+func (vs *Service) Promote(v volumes.Volume) error {
+	defer vs.Sync.Changed()
+	defer vs.filling.lock(named(v.Name))()
+	vs.use.Lock()
+	defer vs.use.Unlock()
+	if err := vs.cfg.Store.Reload(v.Name); err != nil {
+		return err
+	}
+	if old, err := vs.cfg.Store.Get(v.Name); err == nil {
+		if _, err := vs.putAside(old); err != nil {
+			return err
+		}
+	}
+	if err := vs.cfg.Store.PromoteStandby(v); err != nil {
+		return err
+	}
+	vs.cfg.Events.EmitVolume(v.Name, volumes.Local, events.ActionCreate)
+	return nil
+}
+
+// RemoveMoved implements standby.Engine.
+func (vs *Service) RemoveMoved(names []string, check func() error) error {
+	defer vs.filling.lock(named(names...))()
+	err := vs.Movable(names...)
+	if err == nil {
+		err = check()
+	}
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		err = errors.Join(err, vs.removeSent(name))
+	}
+	return err
+}
+
+func named(names ...string) (list []record.Volume) {
+	for _, name := range names {
+		list = append(list, record.Volume{Name: name})
+	}
+	return list
+}

@@ -1,0 +1,112 @@
+package volume
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/runtime/errkind"
+)
+
+// LabelStandby of a service, followed by .VOLUME.KEY, asks for a standby copy of one of its volumes.
+const LabelStandby = "skein.standby"
+
+// StandbyPolicy is how a standby copy is kept.
+type StandbyPolicy struct {
+	Volume string
+	Every  time.Duration
+	Freeze time.Duration
+	// Failover is the duration of the writer's lease; 0: only a person fails over.
+	Failover time.Duration
+	// MaxLoss is how much older than its node's end a copy may be for a failover without asking.
+	MaxLoss time.Duration
+}
+
+// DefaultStandby has the defaults of what labels may leave out.
+func DefaultStandby(volume string) StandbyPolicy {
+	return StandbyPolicy{Volume: volume, Every: time.Minute, Freeze: 2 * time.Second}
+}
+
+const (
+	// minFailover leaves a daemon the time to restart.
+	minFailover = 10 * time.Second
+	// roundsOfLoss make the default of MaxLoss.
+	roundsOfLoss = 10
+)
+
+// StandbyPolicies reads the labels of a service, by volume.
+func StandbyPolicies(labels map[string]string) ([]StandbyPolicy, error) {
+	list, err := Settings(labels, LabelStandby, DefaultStandby, (*StandbyPolicy).set)
+	for i, p := range list {
+		if p.MaxLoss == 0 {
+			list[i].MaxLoss = max(roundsOfLoss*p.Every, time.Minute)
+		}
+	}
+	return list, err
+}
+
+func (p *StandbyPolicy) set(key, value string) (err error) {
+	switch key {
+	case "every":
+		p.Every, err = between(value, time.Second)
+	case "freeze":
+		p.Freeze, err = between(value, time.Millisecond)
+	case "failover":
+		if value != "off" {
+			p.Failover, err = between(value, minFailover)
+		}
+	case "max-loss":
+		p.MaxLoss, err = between(value, time.Second)
+	default:
+		err = errors.New("unknown key: want every, freeze, failover or max-loss")
+	}
+	return err
+}
+
+func between(text string, least time.Duration) (time.Duration, error) {
+	const most = 720 * time.Hour
+	d, err := time.ParseDuration(text)
+	if err != nil || d < least || d > most {
+		return 0, fmt.Errorf("%.100q: want a duration from %v to 720h, such as 30s", text, least)
+	}
+	return d, nil
+}
+
+// CheckStandbys refuses a standby copy of what is no local volume of the service.
+func CheckStandbys(spec *swarm.ServiceSpec) error {
+	policies, _ := StandbyPolicies(spec.Labels) // checked with the labels
+	for _, p := range policies {
+		if !HasLocal(spec, p.Volume) {
+			return errkind.Invalid("label %s.%.200s: the service mounts no local volume of that name: binds, templates and volumes with a driver or a device get no standby copy", LabelStandby, p.Volume)
+		}
+	}
+	return nil
+}
+
+// Standby is how the standby copy of a volume is doing.
+type Standby struct {
+	Node   string        `json:",omitempty"` // host name; empty: there is no whole copy
+	NodeID string        `json:",omitempty"`
+	Time   time.Time     `json:",omitzero"`  // it has all that was written until then
+	Sent   int64         `json:",omitempty"` // bytes of the last round, for all volumes that are copied together
+	Paused time.Duration `json:",omitempty"`
+	// Failover is after how long the cluster fails over by itself; 0: it does not, or not yet.
+	Failover time.Duration `json:",omitempty"`
+	Problem  string        `json:",omitempty"`
+}
+
+// Handover says where some volumes are after a failover or a move.
+type Handover struct {
+	Volumes  []string
+	From, To string   // host names
+	Users    []string `json:",omitempty"`
+	// Time is that of the standby copy, and Lost for how long the old node may have written after it. Both are zero if nothing is lost.
+	Time time.Time     `json:",omitzero"`
+	Lost time.Duration `json:",omitempty"`
+	// Stopped is how long a move has kept tasks from running.
+	Stopped time.Duration `json:",omitempty"`
+	// Kept says why the old copies are still there, as spares.
+	Kept string `json:",omitempty"`
+}

@@ -1,0 +1,245 @@
+// Package leases lets the leader know that a node which it does not hear from has stopped writing to a volume. See ../DESIGN.md.
+package leases
+
+import (
+	"context"
+	"crypto/rand"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"skein/manager/api"
+	"skein/manager/api/volumepb"
+	"skein/manager/feature"
+	"skein/manager/store"
+	"skein/runtime/backoff"
+	"skein/runtime/errkind"
+)
+
+// leases are by "NODE/VOLUME". Who has asked for one removes it.
+const leases store.Collection[lease] = "volume-leases"
+
+type lease struct {
+	ID string
+	Terms
+	// Kept is the generation of the cluster in which the node has said that it keeps the lease; nil: it has not.
+	Kept    *uint64 `json:",omitempty"`
+	Revoked bool    `json:",omitempty"`
+}
+
+// Terms say for how long a node may write after it has last reached the leader or the witness, which is another node.
+type Terms struct {
+	Duration time.Duration
+	Witness  string
+}
+
+func key(node, volume string) string { return node + "/" + volume }
+
+func (l lease) isKept(tx store.ReadTx) bool {
+	return l.Kept != nil && *l.Kept == tx.Cluster().GetGeneration()
+}
+
+// Set returns the changes that give a node a lease, none if it has that one. Zero terms take it away, and the node writes without a bound.
+func Set(tx store.ReadTx, node, volume string, terms Terms) []*api.Change {
+	doc := leases.Get(tx, key(node, volume))
+	switch {
+	case doc.Value.Terms == terms && !doc.Value.Revoked:
+		return nil
+	case terms == Terms{}:
+		return []*api.Change{leases.Delete(doc.Name)}
+	}
+	return []*api.Change{leases.Expect(doc.Name, doc.Version), leases.Put(doc.Name, lease{ID: rand.Text(), Terms: terms})}
+}
+
+// InForce returns the duration of a lease that the node is known to keep, 0 if there is none.
+func InForce(tx store.ReadTx, node, volume string) time.Duration {
+	if l := leases.Get(tx, key(node, volume)).Value; l.isKept(tx) {
+		return l.Duration
+	}
+	return 0
+}
+
+// Server is the feature of one manager.
+type Server struct {
+	volumepb.UnimplementedLeasesServer
+	Nodes feature.Nodes[volumepb.NodeLeasesClient]
+	env   feature.Env
+
+	mu      sync.Mutex // held from a look at a node's leases until their renewal is noted
+	elected time.Time  // zero while this manager does not lead. Another leader may have renewed any lease until then
+	renewed map[string]time.Time
+}
+
+// New returns the feature of a manager.
+func New(env feature.Env) *Server {
+	return &Server{env: env, Nodes: feature.NodesOf(env, volumepb.NewNodeLeasesClient), renewed: map[string]time.Time{}}
+}
+
+// Feature is how it joins its manager.
+func (s *Server) Feature() feature.Feature {
+	return feature.Feature{Name: "leases", Lead: s.lead, Services: map[*grpc.ServiceDesc]any{&volumepb.Leases_ServiceDesc: s}}
+}
+
+// notifyTimeout bounds the wait for a node that fetches its leases.
+const notifyTimeout = 20 * time.Second
+
+func (s *Server) lead(ctx context.Context) error {
+	elect := func(at time.Time) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.elected = at
+	}
+	elect(time.Now())
+	defer elect(time.Time{})
+	return feature.NewJobs(backoff.Doubling{First: time.Second, Max: 30 * time.Second}).Run(ctx, s.env, s.plan, store.KindDocument, store.KindNode)
+}
+
+// plan notifies the nodes that do not keep one of their leases.
+func (s *Server) plan(tx store.ReadTx) (jobs []feature.Job) {
+	for _, doc := range leases.List(tx, "") {
+		node, _, _ := strings.Cut(doc.Name, "/")
+		if doc.Value.isKept(tx) || !feature.IsReady(tx.Node(node)) {
+			continue
+		}
+		jobs = append(jobs, feature.Job{Kind: "lease", Names: []string{node}, Run: func(ctx context.Context) error {
+			ctx, cancel := context.WithTimeout(ctx, notifyTimeout)
+			defer cancel()
+			err := s.Nodes.Call(ctx, node, func(ctx context.Context, c volumepb.NodeLeasesClient) error {
+				_, err := c.Notify(ctx, &volumepb.Done{})
+				return err
+			})
+			s.env.Store.View(func(tx store.ReadTx) {
+				if now := leases.Get(tx, doc.Name); err == nil && now.Version == doc.Version {
+					err = errkind.Unavailable("node %s does not keep the lease %s", node, doc.Name)
+				}
+			})
+			return err
+		}})
+	}
+	return jobs
+}
+
+// Renew implements volumepb.LeasesServer.
+func (s *Server) Renew(ctx context.Context, r *volumepb.LeaseList) (*volumepb.LeaseList, error) {
+	if err := s.env.Linearize(ctx); err != nil { // so the node has asked before another leader was elected
+		return nil, err
+	}
+	answer, changes, err := s.renew(r)
+	if err == nil && changes != nil {
+		_, err = s.env.Store.Update(ctx, func(tx store.WriteTx) error {
+			tx.Add(changes...)
+			return nil
+		})
+	}
+	return answer, err
+}
+
+// renew returns the answer, and the changes that note which leases the node keeps.
+func (s *Server) renew(r *volumepb.LeaseList) (answer *volumepb.LeaseList, changes []*api.Change, _ error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	answer = &volumepb.LeaseList{}
+	err := s.env.Store.View(func(tx store.ReadTx) {
+		for _, doc := range leases.List(tx, key(r.NodeId, "")) {
+			l := doc.Value
+			answer.Leases = append(answer.Leases, &volumepb.Lease{Id: l.ID, Volume: doc.Name[len(r.NodeId)+1:], Duration: int64(l.Duration),
+				Witness: l.Witness, WitnessAddr: tx.Node(l.Witness).GetRpcAddr(), Revoked: l.Revoked})
+			if !l.Revoked {
+				s.renewed[l.ID] = time.Now()
+			}
+			if !l.isKept(tx) && slices.ContainsFunc(r.Leases, func(kept *volumepb.Lease) bool { return kept.Id == l.ID }) {
+				l.Kept = new(tx.Cluster().GetGeneration())
+				changes = append(changes, leases.Expect(doc.Name, doc.Version), leases.Put(doc.Name, l))
+			}
+		}
+	})
+	if len(changes) > 0 { // there are new leases: forget those that are gone
+		s.forget()
+	}
+	return answer, changes, err
+}
+
+// forget keeps the times of renewals for the leases that exist. The caller has the lock.
+func (s *Server) forget() {
+	_ = s.env.Store.View(func(tx store.ReadTx) { // all are kept then
+		renewed := map[string]time.Time{}
+		for _, doc := range leases.List(tx, "") {
+			renewed[doc.Value.ID] = s.renewed[doc.Value.ID]
+		}
+		s.renewed = renewed
+	})
+}
+
+// Unrenewed returns when no leader will have renewed some leases of a node for their duration, if the node stays silent.
+func (s *Server) Unrenewed(node string, volumes []string) (at time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	elected := s.elected
+	if elected.IsZero() {
+		elected = time.Now()
+	}
+	s.env.Store.View(func(tx store.ReadTx) {
+		for _, name := range volumes {
+			l := leases.Get(tx, key(node, name)).Value
+			at = slices.MaxFunc([]time.Time{at, elected.Add(l.Duration), s.renewed[l.ID].Add(l.Duration)}, time.Time.Compare)
+		}
+	})
+	return at
+}
+
+// End revokes the leases that a node has for some volumes, and returns when they have certainly ended. They must be in force. The changes
+// remove them; they belong in the transaction that gives the volumes to another node, which they refuse if a lease was given anew.
+func (s *Server) End(ctx context.Context, node string, volumes []string) (changes []*api.Change, err error) {
+	var revoked []lease
+	_, err = s.env.Store.Update(ctx, func(tx store.WriteTx) error {
+		revoked = nil
+		for _, name := range volumes {
+			doc := leases.Get(tx, key(node, name))
+			if doc.Value.Revoked = true; !doc.Value.isKept(tx) {
+				return errkind.Precondition("volume %s has no lease in force", name)
+			}
+			revoked = append(revoked, doc.Value)
+			tx.Add(leases.Expect(doc.Name, doc.Version), leases.Put(doc.Name, doc.Value))
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	end := s.Unrenewed(node, volumes)
+	for _, l := range revoked {
+		left, err := s.fence(ctx, node, l)
+		if err != nil {
+			return nil, errkind.Reword(err, "the lease of volume %s may still be renewed: %v", volumes[0], err)
+		}
+		end = slices.MaxFunc([]time.Time{end, time.Now().Add(left)}, time.Time.Compare)
+	}
+	if err := backoff.Sleep(ctx, time.Until(end)); err != nil {
+		return nil, err
+	}
+	s.env.Store.View(func(tx store.ReadTx) {
+		for i, name := range volumes {
+			doc := leases.Get(tx, key(node, name))
+			if doc.Value.ID != revoked[i].ID {
+				err = errkind.Precondition("volume %s has got a new lease meanwhile", name)
+			}
+			changes = append(changes, leases.Expect(doc.Name, doc.Version), leases.Delete(doc.Name))
+		}
+	})
+	return changes, err
+}
+
+// fence returns for how long a lease may go on by what its witness has renewed.
+func (s *Server) fence(ctx context.Context, node string, l lease) (left time.Duration, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, notifyTimeout)
+	defer cancel()
+	err := s.Nodes.Call(ctx, l.Witness, func(ctx context.Context, c volumepb.NodeLeasesClient) error {
+		fenced, err := c.Fence(ctx, &volumepb.LeaseList{NodeId: node, Leases: []*volumepb.Lease{{Id: l.ID}}})
+		left = l.Duration - max(0, time.Duration(fenced.GetSilence()))
+		return err
+	})
+	return left, err
+}
