@@ -16,6 +16,7 @@ import (
 	"skein/manager/feature/certificates"
 	"skein/manager/feature/cron"
 	"skein/manager/feature/data/backups"
+	"skein/manager/feature/data/csi"
 	"skein/manager/feature/data/leases"
 	"skein/manager/feature/data/standbys"
 	"skein/manager/feature/data/volumeserver"
@@ -42,7 +43,7 @@ func addFeatures(m *Manager, controlConfig control.Config) {
 	saved := backups.New(backups.Config{Env: env, NodeID: m.cfg.NodeID, Adopt: volumes.Adopt})
 	m.ReadBackup = saved.Read
 	writers := leases.New(env)
-	volumes.Describe = standbys.Describe
+	volumes.Describe = append(volumes.Describe, standbys.Describe, csi.Describe)
 	m.features = []feature.Feature{
 		proxies.Feature(),
 		history.Feature(),
@@ -54,6 +55,7 @@ func addFeatures(m *Manager, controlConfig control.Config) {
 		saved.Feature(),
 		writers.Feature(),
 		standbys.New(env, writers).Feature(),
+		csi.New(env, writers).Feature(),
 		logsearch.New(env),
 		cron.New(env),
 		autoscale.New(env, proxies),

@@ -166,6 +166,7 @@ func New(cfg Config) (*Manager, error) {
 			load.CheckSpec,
 			backup.CheckSpec,
 			volume.CheckStandbys,
+			volume.CheckCluster,
 		},
 	}
 	m.srv.control = control.New(controlConfig)

@@ -14,6 +14,7 @@ import (
 	"skein/agent/engine/machine"
 	"skein/agent/images"
 	"skein/agent/images/share"
+	"skein/cmd/daemon/member"
 	"skein/manager/api/checkup"
 	"skein/manager/api/endpoint"
 	"skein/manager/diagnose"
@@ -31,6 +32,7 @@ func (d *daemon) newGateway() *gateway.Gateway {
 		Networks:        d.engine.Networks,
 		Archives:        d.engine.Archives,
 		Volumes:         d.engine.Volumes,
+		ClusterVolumes:  member.ClusterVolumes{Cluster: d.cluster},
 		Images:          share.WorkerPull{Images: d.share.Named(login), Host: d.registry.Host(), Managers: d.registry.Managers},
 		ImageMaker:      d.images,
 		Registries:      d.images,

@@ -92,6 +92,7 @@ func (d *daemon) Register(s grpc.ServiceRegistrar, called func(*api.ManagersCall
 	backuppb.RegisterNodeBackupsServer(s, d.backups)
 	volumepb.RegisterNodeStandbysServer(s, d.standbys)
 	volumepb.RegisterNodeLeasesServer(s, d.leases)
+	volumepb.RegisterNodeDriversServer(s, d.csi)
 	logspb.RegisterLogsServer(s, d.logs)
 	usagepb.RegisterUsageServer(s, taskusage.New(d.engine, d.cfg.StateDir))
 }
@@ -99,6 +100,7 @@ func (d *daemon) Register(s grpc.ServiceRegistrar, called func(*api.ManagersCall
 // Parts implements member.Services.
 func (d *daemon) Parts(l member.Links) map[string]func(context.Context) error {
 	copies := share.Copies{Store: d.images, Host: d.registry.Host(), Off: d.cfg.NoCopies, Log: d.log}
+	d.csi.Join(l.CSI)
 	d.standbys.Join(member.Client(l.DialNode, volumepb.NewNodeStandbysClient))
 	return map[string]func(context.Context) error{
 		"leases of volumes":       func(ctx context.Context) error { return d.engine.Leases.Run(ctx, l.Leases) },

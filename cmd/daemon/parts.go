@@ -23,6 +23,7 @@ import (
 	"skein/agent/images"
 	"skein/agent/images/share"
 	"skein/agent/proxy"
+	"skein/agent/volumes/csinode"
 	"skein/agent/volumes/lease"
 	"skein/agent/volumes/standby"
 	"skein/cmd/daemon/member"
@@ -46,6 +47,7 @@ type daemon struct {
 	network    machine.Network
 	engine     *engine.Engine
 	logs       *keptlogs.Store
+	csi        *csinode.Server
 	tasks      *tasks.Executor
 	images     *images.Backend
 	backups    *backups.Server
@@ -82,6 +84,7 @@ func (d *daemon) run(ctx context.Context) (err error) {
 	}
 	d.engine.Attachments.SetCluster(d.cluster)
 	d.logs = d.newKeptLogs()
+	d.csi = csinode.New(filepath.Join(d.cfg.RunDir, "csi"), d.engine.Volumes.ReleaseStandIn)
 	d.tasks = d.newTasks(secrets)
 	if d.images, err = d.newImages(); err != nil {
 		return err
@@ -164,7 +167,7 @@ func (d *daemon) newEngine(secrets *secretfiles.Store) (*engine.Engine, error) {
 func (d *daemon) newTasks(secrets *secretfiles.Store) *tasks.Executor {
 	return tasks.New(tasks.Config{
 		Hostname: d.cfg.Hostname, Engine: d.engine.API(), Images: d.store, Network: d.network.Driver, Secrets: secrets,
-		Data: d.engine.Volumes.Sync, Auth: images.TaskAuth(d.cluster.RegistryAuth), Logger: d.log.With("component", "engine"),
+		Data: d.engine.Volumes.Sync, ClusterVolumes: d.csi, Auth: images.TaskAuth(d.cluster.RegistryAuth), Logger: d.log.With("component", "engine"),
 		KeepLog: func(task string) { d.logs.Keep(d.engine.API().TaskLog(task)) },
 	})
 }

@@ -1,6 +1,7 @@
 package control
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/moby/moby/api/types/mount"
@@ -16,7 +17,7 @@ import (
 // with a size no home, and split a volume group.
 func checkLevel(tx store.ReadTx, spec *swarm.ServiceSpec) error {
 	c, level := spec.TaskTemplate.ContainerSpec, tx.Cluster().GetFeatureLevel()
-	if err := checkTextLevel(spec, level); err != nil {
+	if err := cmp.Or(checkTextLevel(spec, level), check.ClusterVolumeLevel(spec, level)); err != nil {
 		return err
 	}
 	if level < api.LevelVolumeGroups && spec.Labels[store.LabelVolumeGroup] != "" {

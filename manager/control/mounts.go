@@ -12,6 +12,8 @@ import (
 	"github.com/distribution/reference"
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api/volume"
 )
 
 const (
@@ -45,11 +47,11 @@ func validateMounts(a at, c *swarm.ContainerSpec) error {
 
 func validateMount(a at, m mount.Mount) error {
 	switch m.Type {
-	case mount.TypeBind, mount.TypeVolume, mount.TypeTmpfs, mount.TypeImage:
-	case mount.TypeCluster, mount.TypeNamedPipe:
-		return a.field("Type").unbuilt(m.Type, "mounts of this type (bind, volume, tmpfs and image are)")
+	case mount.TypeBind, mount.TypeVolume, mount.TypeTmpfs, mount.TypeImage, mount.TypeCluster:
+	case mount.TypeNamedPipe:
+		return a.field("Type").unbuilt(m.Type, "mounts of this type (bind, volume, tmpfs, image and cluster are)")
 	default:
-		return a.field("Type").bad(m.Type, "invalid mount type: want bind, volume, tmpfs or image")
+		return a.field("Type").bad(m.Type, "invalid mount type: want bind, volume, tmpfs, image or cluster")
 	}
 	switch m.Consistency {
 	case "", mount.ConsistencyFull, mount.ConsistencyCached, mount.ConsistencyDelegated, mount.ConsistencyDefault:
@@ -73,6 +75,11 @@ func validateMount(a at, m mount.Mount) error {
 		return validateVolume(a, m)
 	case mount.TypeImage:
 		return validateImageMount(a, m)
+	case mount.TypeCluster:
+		if name := strings.TrimPrefix(m.Source, volume.GroupPrefix); !strings.Contains(name, "{{") && !volumeName.MatchString(name) {
+			return a.field("Source").bad(m.Source, "want the name of a cluster volume, or group:NAME")
+		}
+		return nil
 	}
 	return validateTmpfs(a, m)
 }

@@ -19,6 +19,9 @@ func (c *cluster) checkVolumes() (found []Finding) {
 				found = append(found, about("volume "+v.Name, f)...)
 			}
 		}
+		if v.Problem != "" && v.Waiting == "" {
+			found = append(found, about("volume "+v.Name, problem("volume", run("skein volume inspect {}", v.Name), "%s", v.Problem))...)
+		}
 		if v.Split {
 			fix := run("skein volume adopt {} {}", v.Name, need("NODE")).WithNote("All replicas then use that node's copy; the others are kept as spares. If a copy on each node is meant, set the label skein.volume.home=on.")
 			found = append(found, about("volume "+v.Name, advice("volume-split", fix, "its data is split: each of %d nodes has a copy of its own", len(nodes)).With(nodes...))...)

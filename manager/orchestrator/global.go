@@ -2,9 +2,12 @@ package orchestrator
 
 import (
 	"slices"
+	"time"
 
 	"skein/manager/api"
+	"skein/manager/api/volume"
 	"skein/manager/store"
+	"skein/manager/volumes/disks"
 	"skein/scheduler"
 )
 
@@ -51,6 +54,9 @@ func (p *pass) admit(s *slot) {
 		p.out.cut()
 	case n.node.State == scheduler.Down && n.downSince()+int64(p.downGrace(n)) > p.now:
 		s.wakeAt(n.downSince() + int64(p.downGrace(n)))
+		s.skip = true
+	case n.node.State == scheduler.Drained && disks.NeedsDriver(p.view, volume.DriverOf(p.svc.Spec.TaskTemplate.ContainerSpec).Name, s.node):
+		s.wakeAt(p.now + int64(time.Second)) // a CSI driver goes last
 		s.skip = true
 	case n.node.State != scheduler.Ready || !req.MatchesAll(&n.node):
 		p.shutdown(s, s.wanted...)

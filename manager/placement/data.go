@@ -1,13 +1,19 @@
 package placement
 
 import (
+	"cmp"
+	"slices"
+	"strings"
+
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
 	"skein/manager/loop"
 	"skein/manager/store"
 	"skein/manager/volumes"
+	"skein/manager/volumes/disks"
 	"skein/runtime/reason"
+	"skein/scheduler"
 )
 
 // Fits implements volumes.Fits. A spec that cannot be honoured is refused by placement itself.
@@ -26,10 +32,42 @@ type binding struct {
 	wait   string        // why it can go nowhere
 	reason reason.Reason // of wait, if it has one
 	shares volumeGroup
+	// avoids has the ids of the nodes that do not reach its cluster volumes, with a space before each; csi: it has some.
+	avoids string
+	csi    bool
 }
 
-// bindingOf asks, in this order: the task, the records of its volumes, its volume group, and the homes of volumes that have no record yet.
 func bindingOf(view store.ReadTx, catalog *volumes.Catalog, t *store.Task) binding {
+	b, at := localBinding(view, catalog, t), disks.PlaceOf(view, t)
+	if b.csi = at.Wait.Why != "" || at.Nodes != nil; !b.csi {
+		return b
+	}
+	b.wait = cmp.Or(b.wait, at.Wait.Why)
+	var avoids strings.Builder
+	for _, n := range view.Nodes() {
+		if !slices.Contains(at.Nodes, n.Id) {
+			avoids.WriteString(" " + n.Id)
+		}
+	}
+	b.avoids = avoids.String()
+	return b
+}
+
+// narrow returns the requirements of a revision with those of the binding.
+func (b binding) narrow(of *scheduler.Requirements) *scheduler.Requirements {
+	if b.avoids == "" {
+		return of
+	}
+	r := *of
+	r.Constraints = slices.Clip(r.Constraints)
+	for id := range strings.FieldsSeq(b.avoids) {
+		r.Constraints = append(r.Constraints, scheduler.Constraint{Attribute: "node.id", Value: id, Negated: true})
+	}
+	return &r
+}
+
+// localBinding asks, in this order: the task, the records of its volumes, its volume group, and the homes of volumes that have no record yet.
+func localBinding(view store.ReadTx, catalog *volumes.Catalog, t *store.Task) binding {
 	if t.NodeID != "" {
 		return binding{node: t.NodeID}
 	}

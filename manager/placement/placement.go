@@ -19,6 +19,7 @@ import (
 	"skein/manager/store/adjusted"
 	"skein/manager/store/decision"
 	"skein/manager/volumes"
+	"skein/manager/volumes/disks"
 	"skein/runtime/backoff"
 	"skein/scheduler"
 )
@@ -55,10 +56,11 @@ type Placement struct {
 	endless  bool                          // logs of tasks whose service names no log driver have no bound
 	failures map[string]map[string][]int64 // service → node → times
 
-	changed bool // all pending tasks must be looked at
-	forData bool // one of them has data, so it matters to them what becomes of volumes and of other services
-	waits   waits
-	joins   joins
+	changed  bool // all pending tasks must be looked at
+	forData  bool // one of them has data, so it matters to them what becomes of volumes and of other services
+	forDisks bool // one of them has a cluster volume
+	waits    waits
+	joins    joins
 
 	least      int  // the lowest priority of any service, when known
 	mixed      bool // not all have it
@@ -192,7 +194,7 @@ func (p *Placement) update(view store.ReadTx, keys []store.Key) {
 			p.forget(view, k.ID)
 			p.changed = p.changed || p.forData
 		case store.KindDocument:
-			if _, ok := decision.FreezeOf(k); ok || p.forData && volumes.Concerns(k) {
+			if _, ok := decision.FreezeOf(k); ok || p.forData && (volumes.Concerns(k) || disks.Concerns(k)) {
 				p.changed = true
 			}
 			if id, ok := adjusted.Resizes.Name(k); ok {
@@ -200,6 +202,7 @@ func (p *Placement) update(view store.ReadTx, keys []store.Key) {
 			}
 		case store.KindTask:
 			p.sync(view, k.ID, view.Task(k.ID))
+			p.changed = p.changed || p.forDisks               // a driver may have started, or a task have let go of a volume
 			if p.forData && len(p.pending[k.ServiceID]) > 0 { // a slot may have taken a copy, or left one
 				p.waits.open[k.ServiceID] = struct{}{}
 			}
@@ -405,7 +408,7 @@ func (p *Placement) groups(view store.ReadTx, catalog *volumes.Catalog, now time
 		revision
 		binding
 	}
-	p.forData = p.forData && !p.changed
+	p.forData, p.forDisks = p.forData && !p.changed, p.forDisks && !p.changed
 	byKey := map[key]*group{}
 	var out []*group
 	for service, ids := range p.pending {
@@ -417,12 +420,13 @@ func (p *Placement) groups(view store.ReadTx, catalog *volumes.Catalog, now time
 			if err := store.Try(func() { b = bindingOf(view, catalog, t) }); err != nil {
 				b.wait = err.Error()
 			}
-			p.forData = p.forData || b.wait != "" || b.volume != "" || b.shares.name != ""
+			p.forData = p.forData || b.wait != "" || b.volume != "" || b.shares.name != "" || b.csi
+			p.forDisks = p.forDisks || b.csi
 			k := key{revision{t.ServiceID, t.Revision}, b}
 			g := byKey[k]
 			if g == nil {
 				r := p.requirements(view, t)
-				g = &group{err: r.err, need: r.need + "\x00" + b.node, home: b.volume, shares: b.shares, Group: scheduler.Group{Service: t.ServiceID, Node: b.node, Req: r.Requirements}}
+				g = &group{err: r.err, need: r.need + "\x00" + b.node + b.avoids, home: b.volume, shares: b.shares, Group: scheduler.Group{Service: t.ServiceID, Node: b.node, Req: b.narrow(r.Requirements)}}
 				if b.wait != "" {
 					g.err = cmp.Or(g.err, b.reason.Mark(errors.New(b.wait)))
 				}

@@ -16,13 +16,14 @@ import (
 	"skein/manager/api/route"
 	"skein/manager/api/runflags"
 	"skein/manager/api/stackvolume"
+	"skein/manager/api/volume"
 	"skein/manager/store"
 )
 
 // needing is the version that a revision's tasks ask of a node. What agents learn to do for tasks belongs here: one of an older version ignores a
 // part of a spec that it does not know, a limit as well as a secret, or refuses the task.
 func (p *Placement) needing(view store.ReadTx, spec *swarm.ServiceSpec) uint32 {
-	if envtext.In(spec) {
+	if envtext.In(spec) || volume.NeedsCSI(spec.TaskTemplate.ContainerSpec) {
 		return api.LevelGates
 	}
 	if slices.ContainsFunc(rotation.References(spec), rotation.Reference.InPlace) || len(route.Of(spec.Labels)) > 0 {

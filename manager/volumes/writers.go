@@ -45,6 +45,11 @@ func (c *Catalog) SoleWriter(spec *swarm.ServiceSpec) string {
 	if own := c.Unnamed(spec); len(own) > 0 {
 		return own[0].Name
 	}
+	for _, m := range volume.ClusterMounts(spec.TaskTemplate.ContainerSpec) {
+		if alone || strings.HasPrefix(m.Source, volume.GroupPrefix) || strings.Contains(m.Source, ".Task.Slot") {
+			return m.Source
+		}
+	}
 	if container := spec.TaskTemplate.ContainerSpec; alone && container != nil {
 		if i := slices.IndexFunc(container.Mounts, writesToDirectory); i >= 0 {
 			return container.Mounts[i].Source

@@ -173,7 +173,9 @@ func (s *shop) failOver(f fault, node int, container string) {
 	if s.t.Logf("the old database ended after %v, and the new one started after %v", ended.Sub(began), started.Sub(began)); started.Before(ended) {
 		s.t.Error("there were two writers")
 	}
-	s.until(manager, "is only in the spare copy on node "+s.hostname(node), "alert", "ls")
+	if *allFaults { // alerts take half a minute
+		s.until(manager, "is only in the spare copy on node "+s.hostname(node), "alert", "ls")
+	}
 	moment, err := time.Parse(time.RFC3339, statedMoment.FindStringSubmatch(s.do(manager, "", "volume", "inspect", "--cluster", volume))[1])
 	if s.must(err); began.Sub(moment) > time.Minute {
 		s.t.Errorf("the stated moment is %v before the fault", began.Sub(moment))
@@ -182,8 +184,14 @@ func (s *shop) failOver(f fault, node int, container string) {
 	s.rows = slices.DeleteFunc(s.rows, func(id int) bool { return s.times[id].After(moment) && s.times[id].Before(started) })
 	s.writing.Unlock()
 	s.must(f.end(node))
+	s.awaitOneServer(node)
+	s.do(node, volume, "volume", "ls")
+}
+
+// awaitOneServer waits until a node that is back has ended its task.
+func (s *shop) awaitOneServer(node int) {
+	s.t.Helper()
 	s.until(manager, "ready", "node", "inspect", "--format", "{{.Status.State}}", s.hostname(node))
-	s.until(node, volume, "volume", "ls")
 	s.Eventually(lab.Patience, "the old node has ended its task", func() (bool, string) {
 		nodes, _ := s.servers()
 		return len(nodes) == 1, fmt.Sprint(nodes)

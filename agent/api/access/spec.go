@@ -212,6 +212,10 @@ func (c *specCheck) mount(m mount.Mount) {
 	case mount.TypeImage:
 	case mount.TypeVolume:
 		c.volume(m)
+	case mount.TypeCluster:
+		if !c.ownsName(c.stack, m.Source) {
+			c.need("volume", m.Source)
+		}
 	case project.MountFiles: // see onlyAsFiles
 	case mount.TypeBind:
 		c.bind(m)

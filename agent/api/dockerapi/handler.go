@@ -33,19 +33,20 @@ const (
 
 // Config names the backends behind the API. All are required, except Logger and those that say so.
 type Config struct {
-	Containers Containers
-	Images     Images
-	Networks   Networks
-	System     System
-	Swarm      Swarm
-	Volumes    Volumes      // nil: the node has none
-	Archives   Archives     // nil: nothing can be copied from and to containers
-	ImageMaker ImageMaker   // nil: images come from builds and registries only
-	Limits     Limits       // nil: no statistics, no change of limits
-	Registries Registries   // nil: nothing can be pushed, and nobody can log in
-	Builder    Builder      // nil: no image can be built
-	Logger     *slog.Logger // nil: discard
-	Version    string       // of this program, for the Server header
+	Containers     Containers
+	Images         Images
+	Networks       Networks
+	System         System
+	Swarm          Swarm
+	Volumes        Volumes        // nil: the node has none
+	ClusterVolumes ClusterVolumes // likewise
+	Archives       Archives       // nil: nothing can be copied from and to containers
+	ImageMaker     ImageMaker     // nil: images come from builds and registries only
+	Limits         Limits         // nil: no statistics, no change of limits
+	Registries     Registries     // nil: nothing can be pushed, and nobody can log in
+	Builder        Builder        // nil: no image can be built
+	Logger         *slog.Logger   // nil: discard
+	Version        string         // of this program, for the Server header
 
 	// RegistryProblem says why clients cannot reach the node's registry where they should; may be nil.
 	RegistryProblem func() error

@@ -21,21 +21,27 @@ type Volumes interface {
 const pruneAllMinor = 42
 
 // volumeHandlers serve docker volume.
-type volumeHandlers struct{ Volumes Volumes }
+type volumeHandlers struct {
+	Volumes Volumes
+	Cluster ClusterVolumes // may be nil
+}
 
 // volumeRoutes take the place of the refusals in missingRoutes where the node has volumes.
 func (h *handlers) volumeRoutes() []route {
 	if h.Volumes == nil {
 		return nil
 	}
-	v := volumeHandlers{h.Volumes}
+	v, update := volumeHandlers{h.Volumes, h.ClusterVolumes}, unbuilt("updating a cluster volume")
+	if v.Cluster != nil {
+		update = v.volumeUpdate
+	}
 	return []route{
 		{"GET /volumes", v.volumeList},
 		{"POST /volumes/create", v.volumeCreate},
 		{"POST /volumes/prune", v.volumesPrune},
 		{"GET /volumes/{id}", v.volumeInspect},
 		{"DELETE /volumes/{id}", v.volumeRemove},
-		{"PUT /volumes/{id}", unbuilt("updating a cluster volume")},
+		{"PUT /volumes/{id}", update},
 	}
 }
 
@@ -48,7 +54,7 @@ func (h volumeHandlers) volumeList(w http.ResponseWriter, r *http.Request) error
 	if err != nil {
 		return err
 	}
-	return writeJSON(w, http.StatusOK, volume.ListResponse{Volumes: list, Warnings: []string{}})
+	return writeJSON(w, http.StatusOK, h.withCluster(r.Context(), list, f))
 }
 
 func (h volumeHandlers) volumeCreate(w http.ResponseWriter, r *http.Request) error {
@@ -56,7 +62,11 @@ func (h volumeHandlers) volumeCreate(w http.ResponseWriter, r *http.Request) err
 	if err := readOptionalJSON(w, r, &req); err != nil {
 		return err
 	}
-	v, err := h.Volumes.VolumeCreate(r.Context(), req)
+	create := h.Volumes.VolumeCreate
+	if req.ClusterVolumeSpec != nil && h.Cluster != nil {
+		create = h.Cluster.ClusterVolumeCreate
+	}
+	v, err := create(r.Context(), req)
 	if err != nil {
 		return err
 	}
@@ -68,7 +78,7 @@ func (h volumeHandlers) volumeInspect(w http.ResponseWriter, r *http.Request) er
 	if err != nil {
 		return err
 	}
-	v, err := h.Volumes.VolumeInspect(r.Context(), name)
+	v, err := h.find(r.Context(), name)
 	if err != nil {
 		return err
 	}
@@ -80,7 +90,11 @@ func (h volumeHandlers) volumeRemove(w http.ResponseWriter, r *http.Request) err
 	if err != nil {
 		return err
 	}
-	if err := h.Volumes.VolumeRemove(r.Context(), name, boolQuery(r.URL.Query(), "force")); err != nil {
+	remove := h.Volumes.VolumeRemove
+	if h.isClusterVolume(r.Context(), name) {
+		remove = h.Cluster.ClusterVolumeRemove
+	}
+	if err := remove(r.Context(), name, boolQuery(r.URL.Query(), "force")); err != nil {
 		return err
 	}
 	w.WriteHeader(http.StatusNoContent)

@@ -127,6 +127,8 @@ func (s *Server) harmless(ctx context.Context, m mount.Mount, scratch map[string
 		if _, err := s.Volumes.VolumeInspect(ctx, m.Source); err != nil || !m.ReadOnly {
 			return empty
 		}
+	case m.Type == mount.TypeCluster:
+		return empty
 	case m.Type == mount.TypeBind:
 		st, err := os.Stat(m.Source)
 		switch {

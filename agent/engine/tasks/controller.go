@@ -83,6 +83,9 @@ func (t *controller) Prepare(ctx context.Context) error {
 	if err := t.claimData(ctx, req.HostConfig, img); err != nil {
 		return err
 	}
+	if err := t.addClusterVolumes(ctx, req); err != nil {
+		return err
+	}
 	files, err := t.Secrets.Write(t.a.TaskId, t.files())
 	if err == nil {
 		err = t.throttle.do(ctx, func() error {
@@ -130,6 +133,9 @@ func (t *controller) Start(ctx context.Context) error {
 	r, _, _ := c.Watch()
 	if !r.State.Active() {
 		if err := t.awaitData(ctx, r.HostConfig); err != nil {
+			return err
+		}
+		if err := t.awaitClusterVolumes(ctx, r.HostConfig); err != nil {
 			return err
 		}
 	}

@@ -61,15 +61,16 @@ type Given struct {
 	Files     []record.File
 }
 
-// Config of an Executor. All members are required but Auth, Data and KeepLog.
+// Config of an Executor. All members are required but Auth, Data, ClusterVolumes and KeepLog.
 type Config struct {
 	Engine   Engine
 	Hostname string // of this node, for templates
 	Images   image.Store
 	// Network says whether this node can encrypt: its keys, or why it has none.
-	Network interface{ CryptKeys() ([]crypt.Key, error) }
-	Secrets *secretfiles.Store
-	Data    Data
+	Network        interface{ CryptKeys() ([]crypt.Key, error) }
+	Secrets        *secretfiles.Store
+	Data           Data
+	ClusterVolumes ClusterVolumes
 	// Auth asks the cluster for its credential for the registry of a task's image; nil: there is none. May be nil itself.
 	Auth   func(ctx context.Context, image string) (*image.Auth, error)
 	Logger *slog.Logger
@@ -114,6 +115,11 @@ func (x *Executor) RemoveTask(ctx context.Context, id string) error {
 }
 
 func remove(ctx context.Context, cfg Config, id string) error {
+	if cfg.ClusterVolumes != nil {
+		if err := cfg.ClusterVolumes.RemoveDriver(id); err != nil {
+			return err
+		}
+	}
 	c := cfg.Engine.TaskContainer(id)
 	if c == nil {
 		return nil

@@ -38,7 +38,7 @@ func (vs *Service) apiVolume(v volumes.Volume) volume.Volume {
 // VolumeCreate makes a volume, or finds it.
 func (vs *Service) VolumeCreate(ctx context.Context, req volume.CreateRequest) (volume.Volume, error) {
 	if req.ClusterVolumeSpec != nil {
-		return volume.Volume{}, errkind.NotBuilt("cluster volumes are not supported by this version of skein")
+		return volume.Volume{}, errkind.NotBuilt("a cluster volume needs a swarm: ask a manager")
 	}
 	if err := spec.CheckVolumeDriver(req.Driver, req.DriverOpts); err != nil {
 		return volume.Volume{}, err

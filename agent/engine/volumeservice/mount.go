@@ -27,6 +27,11 @@ func (vs *Service) Prepare(ctx context.Context, c *containers.Entry, rootfs []ru
 		if err := vs.cfg.Store.Mount(ctx, v.Name); err != nil {
 			return err
 		}
+		if !v.NoCopy {
+			if err := vs.dropLostAndFound(v.Name); err != nil {
+				return fmt.Errorf("volume %s: %w", v.Name, err)
+			}
+		}
 		empty, err := vs.cfg.Store.Empty(v.Name)
 		if err != nil {
 			return err

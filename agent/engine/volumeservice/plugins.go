@@ -86,7 +86,9 @@ func (vs *Service) describe(ctx context.Context, v volumes.Volume) volume.Volume
 func (vs *Service) all(ctx context.Context) []volume.Volume {
 	byName := map[string]volume.Volume{}
 	for _, v := range vs.cfg.Store.List() {
-		byName[v.Name] = vs.apiVolume(v)
+		if !standsIn(v) {
+			byName[v.Name] = vs.apiVolume(v)
+		}
 	}
 	for _, p := range vs.plugins(ctx) {
 		list, err := p.List(ctx)

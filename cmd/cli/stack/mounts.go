@@ -11,7 +11,11 @@ import (
 func (c *converter) mounts() (list []mount.Mount) {
 	for _, v := range c.Volumes {
 		m := mount.Mount{Type: mount.Type(v.Type), Source: v.Source, Target: v.Target, ReadOnly: v.ReadOnly, Consistency: mount.Consistency(v.Consistency)}
-		switch {
+		switch declared, named := c.project.Volumes[v.Source]; {
+		case named && (m.Type == mount.TypeCluster || m.Type == mount.TypeVolume && isClusterVolume(declared)):
+			if m.Type, m.Source = mount.TypeCluster, declared.Name; orZero(v.Volume).NoCopy || orZero(v.Volume).Subpath != "" {
+				c.refuse("a cluster volume has neither nocopy nor subpath", "volumes")
+			}
 		case m.Type == mount.TypeVolume:
 			m.Source, m.VolumeOptions = c.project.Volumes[v.Source].Name, c.volumeOptions(v)
 		case v.Bind != nil:

@@ -21,6 +21,9 @@ var volumeSettings = map[string]struct{ label, example string }{
 // addVolumeSettings turns x-skein under volumes into labels of one service each: a volume is no object of the cluster until a task has it.
 func (s *Stack) addVolumeSettings(p *types.Project) {
 	for key, v := range sorted(p.Volumes) {
+		if isClusterVolume(v) && !bool(v.External) {
+			s.declareClusterVolume(p, key, v)
+		}
 		settings, path := v.Extensions[extension], []string{"volumes", key, extension}
 		if settings != nil && object(settings) == nil {
 			s.refuse("want the key backup or standby", path...)

@@ -12,7 +12,7 @@ import (
 	"skein/manager/api/volume"
 )
 
-// Commands returns backup, restore, mv, failover, adopt and reset.
+// Commands returns backup, restore, mv, failover, grow, adopt and reset.
 func Commands(c daemon.Client) []*cobra.Command {
 	complete := func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
 		if len(args) > 0 {
@@ -42,7 +42,7 @@ end and start again on this one. The other copy is kept as a spare; nothing is d
 	for _, cmd := range []*cobra.Command{adopt, reset} {
 		cmd.Flags().StringVar(&r.From, "from", "", fromUsage)
 	}
-	return []*cobra.Command{backupCommand(c), restoreCommand(c), moveCommand(c), failoverCommand(c), adopt, reset}
+	return []*cobra.Command{backupCommand(c), restoreCommand(c), moveCommand(c), failoverCommand(c), growCommand(c), adopt, reset}
 }
 
 const fromUsage = "Node of the copy that is replaced, where there are several"

@@ -97,14 +97,25 @@ func ExtendList(c daemon.Client, cmd *cobra.Command) {
 			return err
 		}
 		for _, v := range all {
-			if v.Waiting != "" {
-				fmt.Fprintln(cmd.ErrOrStderr(), "WARNING:", printable.Line(v.Waiting))
-			}
-			if v.Standby != nil && v.Standby.Problem != "" {
-				fmt.Fprintln(cmd.ErrOrStderr(), "WARNING:", printable.Line("volume "+v.Name+": "+v.Standby.Problem))
-			}
+			warn(cmd.ErrOrStderr(), v)
 		}
 		return nil
+	}
+}
+
+func warn(w io.Writer, v volume.Volume) {
+	problems := []string{v.Problem}
+	if v.Waiting != "" { // which has the problem too
+		fmt.Fprintln(w, "WARNING:", printable.Line(v.Waiting))
+		problems = nil
+	}
+	if v.Standby != nil {
+		problems = append(problems, v.Standby.Problem, v.Standby.FailedOver)
+	}
+	for _, text := range problems {
+		if text != "" {
+			fmt.Fprintln(w, "WARNING:", printable.Line("volume "+v.Name+": "+text))
+		}
 	}
 }
 
@@ -164,6 +175,9 @@ func describe(v volume.Volume, cp volume.Copy) string {
 		facts = append(facts, "used by "+strings.Join(cp.Users, ", "))
 	}
 	text := fmt.Sprintf("%s on %s", v.Name, cp.Node)
+	if v.Kind == volume.Cluster {
+		text = v.Name + " of the driver " + v.Driver
+	}
 	if facts = slices.DeleteFunc(facts, func(s string) bool { return s == "" }); len(facts) > 0 {
 		text += " (" + strings.Join(facts, ", ") + ")"
 	}

@@ -17,6 +17,7 @@ import (
 
 	"skein/cmd/cli/daemon"
 	"skein/manager/api"
+	"skein/manager/api/endpoint"
 	"skein/manager/api/printable"
 	"skein/manager/api/project"
 	"skein/manager/api/volume"
@@ -184,6 +185,10 @@ func announce(c daemon.Client, cmd *cobra.Command, stack string, services []stri
 	}
 	all, err := list(c, cmd, query)
 	for _, v := range all {
+		if v.Kind == volume.Cluster && len(v.Copies) > 0 { // it is one, wherever it is attached
+			v.Copies = v.Copies[:1]
+			v.Copies[0].NodeID = ""
+		}
 		for _, cp := range v.Copies {
 			verb := "Keeping"
 			shared := slices.ContainsFunc(cp.Users, func(name string) bool { return !slices.Contains(services, name) })
@@ -201,7 +206,12 @@ func announce(c daemon.Client, cmd *cobra.Command, stack string, services []stri
 
 func removeWhenFree(c daemon.Client, cmd *cobra.Command, r volume.Request) error {
 	for end := time.Now().Add(containersGone); ; {
-		err := c.Ask(cmd, http.MethodPost, volume.Path+"/remove", r, nil)
+		var err error
+		if r.Node == "" {
+			err = c.Ask(cmd, http.MethodDelete, endpoint.ListCSIVolumes.Path+"/"+url.PathEscape(r.Name), nil, nil)
+		} else {
+			err = c.Ask(cmd, http.MethodPost, volume.Path+"/remove", r, nil)
+		}
 		if !errdefs.IsConflict(err) || time.Now().After(end) {
 			return err
 		}

@@ -11,6 +11,7 @@ import (
 	"skein/agent"
 	"skein/agent/images/registry"
 	"skein/agent/task"
+	"skein/agent/volumes/csinode"
 	"skein/agent/volumes/lease"
 	"skein/agent/volumes/volumesync"
 	"skein/manager/api"
@@ -84,6 +85,7 @@ type Links struct {
 	Images, API net.Listener
 	Volumes     volumesync.Cluster
 	Leases      lease.Cluster
+	CSI         csinode.Cluster
 	// DialNode connects to a node, and to no other that has its address.
 	DialNode func(id, addr string) (*grpc.ClientConn, error)
 	Registry registry.Cluster

@@ -22,6 +22,7 @@ import (
 	"skein/agent/cluster/offline"
 	"skein/agent/cluster/transport"
 	"skein/agent/images/registry"
+	"skein/agent/volumes/csinode"
 	"skein/agent/volumes/lease"
 	"skein/agent/volumes/volumesync"
 	"skein/manager"
@@ -308,6 +309,7 @@ func (n *clusterNode) links() Links {
 		API:      n.mux.API(),
 		Volumes:  volumesync.Cluster{NodeID: n.id.NodeID(), Stopping: n.agent.Stopping, Leader: leaderOf(n, volumepb.NewVolumesClient)},
 		Leases:   lease.Cluster{NodeID: n.id.NodeID(), Leader: leaderOf(n, volumepb.NewLeasesClient), Node: Client(n.dialPeer, volumepb.NewNodeLeasesClient)},
+		CSI:      csinode.Cluster{NodeID: n.id.NodeID(), Leader: leaderOf(n, volumepb.NewClusterVolumesClient)},
 		DialNode: n.dialPeer,
 		Registry: registry.Cluster{
 			Address: n.addr.Addr(), Server: n.id.ServerTLS(), Client: n.id.ClientTLS(""),

@@ -20,13 +20,14 @@ const (
 	Volume       = "volume"
 	Backup       = "backup"
 	Standby      = "standby"
+	Failover     = "failover"
 	Recovery     = "recovery"
 	ClonedNode   = "cloned-node"
 )
 
 // Kinds lists the kinds of alerts.
 func Kinds() []string {
-	return []string{NodeDown, CrashLoop, Disk, Certificate, QuorumMargin, FailedDeploy, Volume, Backup, Standby, Recovery, ClonedNode}
+	return []string{NodeDown, CrashLoop, Disk, Certificate, QuorumMargin, FailedDeploy, Volume, Backup, Standby, Failover, Recovery, ClonedNode}
 }
 
 // The states of an alert, which are also the actions of its events.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/moby/moby/api/types/swarm"
+	dockervolume "github.com/moby/moby/api/types/volume"
 
 	"skein/manager/api"
 	"skein/manager/api/account"
@@ -161,6 +162,20 @@ var (
 		Query: "node path", Doc: "Lists a directory of a volume."})
 	GetFile = add[None, Bytes]("GET /skein/volumes/{id}/file", Row{By: NodeInQuery, Audit: Always,
 		Query: "node path", Doc: "Streams a regular file of a volume."})
+)
+
+// Cluster volumes
+var (
+	ListCSIVolumes = add[None, []dockervolume.Volume]("GET /skein/csi-volumes", Row{By: Leader,
+		Doc: "Lists the volumes of CSI drivers. Docker's routes under `/volumes` do the same as these."})
+	GetCSIVolume = add[None, dockervolume.Volume]("GET /skein/csi-volumes/{id}", Row{By: Leader,
+		Doc: "Describes one."})
+	CreateCSIVolume = add[dockervolume.CreateRequest, dockervolume.Volume]("POST /skein/csi-volumes/create", Row{By: Leader,
+		Doc: "Has its driver create one. The answer does not wait for that."})
+	ChangeCSIVolume = add[volume.Change, struct{}]("POST /skein/csi-volumes/{id}/update", Row{By: Leader,
+		Doc: "Changes its availability, or lets it grow."})
+	RemoveCSIVolume = add[None, struct{}]("DELETE /skein/csi-volumes/{id}", Row{By: Leader,
+		Query: "force", Doc: "Has its driver delete it. With `force=1` the cluster only forgets it."})
 )
 
 // Backups

@@ -95,6 +95,8 @@ type Standby struct {
 	// Failover is after how long the cluster fails over by itself; 0: it does not, or not yet.
 	Failover time.Duration `json:",omitempty"`
 	Problem  string        `json:",omitempty"`
+	// FailedOver says what the last failover has left in a spare copy, for as long as that exists.
+	FailedOver string `json:",omitempty"`
 }
 
 // Handover says where some volumes are after a failover or a move.

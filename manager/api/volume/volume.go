@@ -22,6 +22,7 @@ const (
 	Named   Kind = "volume"
 	Unnamed Kind = "unnamed" // the VOLUME of an image, kept for one slot: see UnnamedName
 	Bind    Kind = "bind"    // a path of the node; its name is that path
+	Cluster Kind = "cluster" // of a CSI driver; its copies are its attachments
 )
 
 // State is that of a copy. The first five are stored, the others follow from its node.
@@ -39,6 +40,11 @@ const (
 
 	// StandingBy is what lists call a standby copy, which is not among the Copies.
 	StandingBy State = "standby"
+
+	// Those of a cluster volume. Pending: its driver is at work.
+	Attached State = "attached"
+	Detached State = "detached"
+	Pending  State = "pending"
 )
 
 // Usable reports whether a task can start on a copy in this state.
@@ -56,6 +62,9 @@ type Volume struct {
 	Waiting string   `json:",omitempty"`
 	Waiters []string `json:",omitempty"` // services
 	Standby *Standby `json:",omitempty"`
+	// Driver and Problem are those of a cluster volume.
+	Driver  string `json:",omitempty"`
+	Problem string `json:",omitempty"`
 }
 
 // Copy is a volume on one node.

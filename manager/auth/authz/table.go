@@ -65,6 +65,11 @@ func rules() map[string]rule {
 		volumepb.NodeVolumes_Refresh_FullMethodName: {who: managers},
 		volumepb.NodeVolumes_Remove_FullMethodName:  {who: managers},
 
+		volumepb.ClusterVolumes_Use_FullMethodName: {who: nodes, speaksFor: nodeOf},
+		volumepb.NodeDrivers_Call_FullMethodName:   {who: managers},
+		volumepb.NodeDrivers_Vacate_FullMethodName: {who: managers},
+		volumepb.NodeDrivers_Clear_FullMethodName:  {who: managers},
+
 		volumepb.Leases_Renew_FullMethodName:       {who: nodes, speaksFor: nodeOf},
 		volumepb.NodeLeases_Witness_FullMethodName: {who: nodes, speaksFor: nodeOf},
 		volumepb.NodeLeases_Notify_FullMethodName:  {who: managers},

@@ -67,9 +67,10 @@ func methods() map[string]method {
 		api.Control_Upgrade_FullMethodName:       idempotent[api.UpgradeStatus](),
 		api.Control_ListRevisions_FullMethodName: read[api.Objects](),
 
-		volumepb.Volumes_Report_FullMethodName: idempotent[volumepb.Answer](),
-		volumepb.Volumes_Claim_FullMethodName:  idempotent[volumepb.Answer](),
-		volumepb.Leases_Renew_FullMethodName:   idempotent[volumepb.LeaseList](),
+		volumepb.Volumes_Report_FullMethodName:     idempotent[volumepb.Answer](),
+		volumepb.Volumes_Claim_FullMethodName:      idempotent[volumepb.Answer](),
+		volumepb.ClusterVolumes_Use_FullMethodName: idempotent[volumepb.UseAnswer](),
+		volumepb.Leases_Renew_FullMethodName:       idempotent[volumepb.LeaseList](),
 
 		api.Control_CreateJoinToken_FullMethodName: write[api.TokenInfo](),
 		api.Control_ListJoinTokens_FullMethodName:  read[api.TokenInfos](),

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/moby/moby/api/types/swarm"
+
 	"skein/manager/api"
 	"skein/manager/api/alert"
 	"skein/manager/api/backup"
@@ -41,6 +43,7 @@ var groups = []group{
 	{route.LabelProxies, "cluster", single(route.LabelProxies, func(v string) error { _, err := route.ParseProxies(v); return err })},
 	{backup.Label, "service", func(l map[string]string) error { _, err := backup.Policies(l); return err }},
 	{volume.LabelStandby, "service", func(l map[string]string) error { _, err := volume.StandbyPolicies(l); return err }},
+	{volume.LabelDeclared, "service", func(l map[string]string) error { _, err := volume.Declared(l); return err }},
 	{hostaddr.Label, "service", hostaddr.Check},
 	{cronjob.Label, "service", func(labels map[string]string) error { _, err := cronjob.Parse(labels); return err }},
 	{rotation.LabelSecrets, "service", rotation.Check},
@@ -117,6 +120,14 @@ func LabelLevel(kind string, labels map[string]string, level uint32) error {
 		if level < needed && Has(kind, key) {
 			return api.LevelTooLow("label %.100q needs feature level %d, the cluster has %d", key, needed, level)
 		}
+	}
+	return nil
+}
+
+// ClusterVolumeLevel refuses cluster volumes and their drivers while an older manager may lead, which would place their tasks anywhere.
+func ClusterVolumeLevel(spec *swarm.ServiceSpec, level uint32) error {
+	if level < api.LevelGates && volume.NeedsCSI(spec.TaskTemplate.ContainerSpec) {
+		return api.LevelTooLow("service %s: cluster volumes and their drivers need feature level %d, the cluster has %d", spec.Name, api.LevelGates, level)
 	}
 	return nil
 }

@@ -103,6 +103,7 @@ func (s server) find(q metrics.Quorum, now time.Time) *findings {
 		f.try(tx, alert.Volume, func() { f.volumes(tx) })
 		f.try(tx, alert.Backup, func() { f.backups(backups.Statuses(tx, now)) })
 		f.try(tx, alert.Standby, func() { f.standbys(standbys.Statuses(tx, now)) })
+		f.try(tx, alert.Failover, func() { f.failovers(standbys.Statuses(tx, now)) })
 		f.try(tx, alert.Certificate, func() { f.routeCertificates(certificates.List(tx, now)) })
 		f.clusterCertificates(tx)
 		f.clones(tx, f.doubles.clones)

@@ -3,6 +3,7 @@ package alerts
 import (
 	"skein/manager/api"
 	"skein/manager/api/alert"
+	"skein/manager/feature/data/csi"
 	"skein/manager/feature/data/standbys"
 	"skein/manager/placement"
 	"skein/manager/store"
@@ -15,12 +16,29 @@ func (f *findings) volumes(tx store.ReadTx) {
 		a := alert.Alert{Kind: alert.Volume, ObjectType: "volume", ObjectID: api.TaskID(w.Volume, 0, "", 0), Object: w.Volume, Stack: w.Service.Spec.Labels[api.StackLabel]}
 		f.raise(a, "%s", w)
 	}
+	for _, v := range csi.Volumes(tx) {
+		a := alert.Alert{Kind: alert.Volume, ObjectType: "volume", ObjectID: api.TaskID(v.Name, 1, "", 0), Object: v.Name, Stack: v.Stack}
+		if v.Waiting != "" {
+			f.raise(a, "%.500s", v.Waiting)
+		} else if v.Problem != "" {
+			f.raise(a, "cluster volume %s: %.500s", v.Name, v.Problem)
+		}
+	}
 }
 
 func (f *findings) standbys(list []standbys.Status) {
 	for _, s := range list {
 		if s.Problem != "" {
 			f.raise(alert.Alert{Kind: alert.Standby, ObjectType: "volume", ObjectID: s.Volume, Object: s.Volume, Stack: s.Stack}, "volume %s: %.500s", s.Volume, s.Problem)
+		}
+	}
+}
+
+func (f *findings) failovers(list []standbys.Status) {
+	for _, s := range list {
+		if s.FailedOver != "" { // each is an alert of its own
+			id := api.TaskID(s.Volume, 0, s.FailedOver, 0)
+			f.raise(alert.Alert{Kind: alert.Failover, ObjectType: "volume", ObjectID: id, Object: s.Volume, Stack: s.Stack}, "volume %s: %s", s.Volume, s.FailedOver)
 		}
 	}
 }

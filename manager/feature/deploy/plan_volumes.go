@@ -11,6 +11,7 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/api/volume"
 	"skein/manager/feature/data/backups"
+	"skein/manager/feature/data/csi"
 	"skein/manager/placement"
 	"skein/manager/store"
 	"skein/manager/volumes"
@@ -48,9 +49,13 @@ func (p *planner) groupVolumes() []project.Service {
 func (p *planner) planVolumes(context.Context) error {
 	p.view(func(tx store.ReadTx) {
 		outlook := volumes.Open(tx, placement.Fits).Outlook()
+		var services []*store.Service
 		for _, name := range keys(p.target.Services) {
 			if st, svc := p.rec.step(name), tx.ServiceByName(name); st != nil && svc != nil {
 				outlook.Add(svc, st.Action != "")
+				if st.Action != "" {
+					services = append(services, svc)
+				}
 			}
 		}
 		if len(p.plan.Changes) > 0 {
@@ -60,7 +65,7 @@ func (p *planner) planVolumes(context.Context) error {
 			}
 			outlook.AddUnused(p.stack, former)
 		}
-		p.plan.Volumes = outlook.Planned()
+		p.plan.Volumes = append(outlook.Planned(), csi.Planned(tx, services)...)
 		if !p.single && tx.Cluster().GetFeatureLevel() >= api.LevelGates {
 			p.warn(backups.Annotate(tx, p.stack, p.plan.Volumes)...)
 		}

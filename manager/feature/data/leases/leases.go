@@ -62,6 +62,11 @@ func InForce(tx store.ReadTx, node, volume string) time.Duration {
 	return 0
 }
 
+// WitnessOf returns the witness of a lease, "" if there is no lease.
+func WitnessOf(tx store.ReadTx, node, volume string) string {
+	return leases.Get(tx, key(node, volume)).Value.Witness
+}
+
 // Server is the feature of one manager.
 type Server struct {
 	volumepb.UnimplementedLeasesServer

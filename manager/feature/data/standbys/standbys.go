@@ -9,6 +9,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/endpoint"
+	"skein/manager/api/volume"
 	"skein/manager/api/volumepb"
 	"skein/manager/feature"
 	"skein/manager/feature/data/leases"
@@ -121,8 +122,10 @@ func (s *set) tidy() (changes []*api.Change) {
 				r.release(node)
 			}
 		}
-		if r.Failover != nil && s.catalog.On(name, r.Failover.From) == nil {
-			r.Failover = nil
+		if r.Failover != nil {
+			if old := s.catalog.On(name, r.Failover.From); old == nil || old.State != volume.Spare {
+				r.Failover = nil
+			}
 		}
 		if r.Move = ""; s.policy == nil && r.Holders == nil {
 			r.Error = ""

@@ -49,11 +49,8 @@ func (s *set) status(cp *volumes.Copy, problem string) Status {
 	}
 	if f := r.Failover; f != nil {
 		if old := s.catalog.On(cp.Name, f.From); old != nil && old.State == volume.Spare {
-			status.Problem = fmt.Sprintf(`it has failed over at %s. What was written after %s is only in the spare copy on node %s. When you miss nothing, run "skein volume rm --force --node %[3]s %s"`,
+			status.FailedOver = fmt.Sprintf(`it has failed over at %s. What was written after %s is only in the spare copy on node %s. When you miss nothing, run "skein volume rm --force --node %[3]s %s"`,
 				stamp(f.At), stamp(f.Time), old.Hostname, cp.Name)
-			if problem != "" {
-				status.Problem = problem + "; " + status.Problem
-			}
 		}
 	}
 	return status

@@ -63,12 +63,12 @@ func (s *Server) selected(r feature.Request) (list []volume.Volume, nodes []*sto
 		name, stack, asked := r.Query.Get("name"), r.Query.Get("stack"), map[string]bool{}
 		list = []volume.Volume{}
 		all := c.List()
-		if s.Describe != nil {
-			all = s.Describe(tx, all)
+		for _, describe := range s.Describe {
+			all = describe(tx, all)
 		}
 		for _, v := range all {
 			v.Copies = slices.DeleteFunc(v.Copies, func(cp volume.Copy) bool { return only != nil && cp.NodeID != only.Id })
-			if name != "" && v.Name != name || stack != "" && v.Stack != stack || only != nil && len(v.Copies) == 0 {
+			if name != "" && v.Name != name || stack != "" && v.Stack != stack || only != nil && (len(v.Copies) == 0 || v.Kind == volume.Cluster) {
 				continue
 			}
 			list = append(list, v)

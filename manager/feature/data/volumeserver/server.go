@@ -24,8 +24,8 @@ type Server struct {
 	env feature.Env
 	// Node connects to a node.
 	Node func(n *store.Node) (_ volumepb.NodeVolumesClient, done func(), _ error)
-	// Describe, if set, adds to a list what other features know.
-	Describe func(store.ReadTx, []volume.Volume) []volume.Volume
+	// Describe adds to a list what other features know.
+	Describe []func(store.ReadTx, []volume.Volume) []volume.Volume
 	// turn has one decision follow the other: two nodes must not both be the first to create a volume, and a record that is not there has no
 	// version to expect.
 	turn chan struct{}
