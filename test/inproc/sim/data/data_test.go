@@ -27,7 +27,7 @@ var (
 const acts = 30
 
 // play runs one history, adds what took place to counts, and returns the violations and the trace.
-func play(t *testing.T, seed uint64, planted defect, counts map[string]int) (broken []string, trace string) {
+func play(t *testing.T, seed uint64, planted defect, counts map[string]int, story func(p *people, seed uint64)) (broken []string, trace string) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		w := &world{ctx: ctx, defect: planted, began: time.Now(), users: rand.New(rand.NewPCG(seed, 1)), luck: rand.New(rand.NewPCG(seed, 2)), counts: map[string]int{},
@@ -49,13 +49,7 @@ func play(t *testing.T, seed uint64, planted defect, counts map[string]int) (bro
 			t.Fatal(err)
 		}
 		time.Sleep(3 * time.Second)
-		p.said(p.deploy(), "deploy")
-		p.said(p.create(), "service create")
-		for range acts {
-			time.Sleep(pick(p, p.upTo(time.Second), p.upTo(8*time.Second)))
-			p.act()
-		}
-		p.heal()
+		story(p, seed)
 		cancel()
 		w.resign()
 		for _, m := range w.machines {
@@ -72,12 +66,23 @@ func play(t *testing.T, seed uint64, planted defect, counts map[string]int) (bro
 	return broken, trace
 }
 
+// operate is what people do with all kinds of local data.
+func operate(p *people, _ uint64) {
+	p.said(p.deploy(), "deploy")
+	p.said(p.create(), "service create")
+	for range acts {
+		time.Sleep(pick(p, p.upTo(time.Second), p.upTo(8*time.Second)))
+		p.act()
+	}
+	p.heal()
+}
+
 func TestHistories(t *testing.T) {
 	counts, failed := map[string]int{}, 0
 	for seed := *from; seed < *from+*seeds && failed < 3; seed++ {
-		if broken, trace := play(t, seed, "", counts); broken != nil {
+		if broken, trace := play(t, seed, "", counts, operate); broken != nil {
 			failed++
-			t.Errorf("%s\nseed %d: %s\nagain: go test ./test/inproc/sim/data -run Histories -seeds 1 -from %[2]d -count 20", trace, seed, broken[0])
+			t.Errorf("%s\nseed %d: %s\nagain: go test ./test/inproc/sim/data -run TestHistories -seeds 1 -from %[2]d -count 20", trace, seed, broken[0])
 		}
 	}
 	t.Log(counts)
@@ -104,7 +109,7 @@ func TestPlantedDefects(t *testing.T) {
 		t.Run(string(planted), func(t *testing.T) {
 			const most = 1000
 			for seed := range uint64(most) {
-				if broken, _ := play(t, seed, planted, map[string]int{}); slices.ContainsFunc(broken, func(s string) bool { return strings.HasPrefix(s, rule) }) {
+				if broken, _ := play(t, seed, planted, map[string]int{}, operate); slices.ContainsFunc(broken, func(s string) bool { return strings.HasPrefix(s, rule) }) {
 					t.Logf("found by seed %d", seed)
 					return
 				}

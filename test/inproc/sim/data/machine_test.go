@@ -11,15 +11,18 @@ import (
 	"sync"
 	"time"
 
+	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/swarm"
 	"google.golang.org/grpc"
 
 	"skein/agent/task"
+	"skein/agent/volumes/lease"
 	"skein/agent/volumes/volumesync"
 	"skein/manager/api"
 	"skein/manager/api/volume"
 	"skein/manager/api/volumepb"
 	"skein/manager/store"
+	"skein/manager/volumes"
 )
 
 // machine is a node: a disk, containers, and while its daemon runs the real task manager and the real volumesync.
@@ -35,7 +38,13 @@ type machine struct {
 	told       map[string]*api.Assignment // its journal
 	daemon     *daemon                    // nil: it does not run
 	cutUntil   time.Time
-	unheard    bool // since the state was restored
+	aloneUntil time.Time // it reaches no other node either
+	unheard    bool      // since the state was restored
+
+	leases, fences leaseFile
+	standby        *standby
+	expected       string // round
+	mounted        int    // see storage
 }
 
 // stored is a volume or a bind on a disk.
@@ -53,13 +62,18 @@ type container struct {
 	running, ended bool
 	job            bool
 	unheard        []*machine // when the leader last answered its claim
+	told           []string   // the nodes that the leader then knew to have a copy or a standby copy
+	onDisk         bool
+	endAt          time.Duration
 	exit           chan struct{}
 }
 
 type daemon struct {
-	tasks  *task.Manager
-	syncer *volumesync.Syncer
-	stop   func()
+	tasks   *task.Manager
+	syncer  *volumesync.Syncer
+	keeper  *lease.Keeper
+	witness *lease.Server
+	stop    func()
 }
 
 // reaches reports whether the node can talk to a leader. The caller has the lock.
@@ -78,8 +92,9 @@ func (m *machine) start() {
 	ctx, cancel := context.WithCancel(m.w.ctx)
 	var parts sync.WaitGroup
 	news := make(chan struct{}, 1)
-	d := &daemon{syncer: volumesync.New(disk{m}, nil, quiet), stop: func() { cancel(); parts.Wait() }}
-	d.tasks = task.New(task.Config{Executor: executor{m, d.syncer}, Report: func(r *api.TaskReport) {
+	keeper := lease.NewKeeper(supervisor{m}, &m.leases, quiet)
+	d := &daemon{syncer: volumesync.New(disk{m}, keeper, quiet), keeper: keeper, witness: lease.NewServer(keeper, &m.fences), stop: func() { cancel(); parts.Wait() }}
+	d.tasks = task.New(task.Config{Executor: executor{m, d.syncer, keeper}, Report: func(r *api.TaskReport) {
 		m.w.locked(func() { m.reports[r.TaskId] = r })
 		select {
 		case news <- struct{}{}:
@@ -94,6 +109,7 @@ func (m *machine) start() {
 	})
 	d.tasks.Set(journal)
 	parts.Go(func() { _ = d.tasks.Run(ctx) })
+	parts.Go(func() { _ = keeper.Run(ctx, m.leaseCluster(id)) })
 	parts.Go(func() {
 		_ = d.syncer.Run(ctx, volumesync.Cluster{NodeID: id, Stopping: m.w.defect.stopping(d.tasks.Stopping), Leader: func() (volumepb.VolumesClient, func(), error) {
 			return toLeader{m}, func() {}, nil
@@ -117,6 +133,7 @@ func (m *machine) stop(reboot bool) {
 		for _, c := range m.containers {
 			if reboot {
 				c.end()
+				m.mounted = 0
 			}
 		}
 	})
@@ -154,6 +171,7 @@ func (m *machine) session(ctx context.Context, d *daemon, id string, news <-chan
 		})
 		if first {
 			d.syncer.Connected()
+			d.keeper.Connected()
 		}
 		if reports != nil && commit(t.ctx, t.store, reports...) != nil {
 			return
@@ -227,8 +245,15 @@ func (l toLeader) Report(ctx context.Context, r *volumepb.ReportRequest, _ ...gr
 func (l toLeader) Claim(ctx context.Context, r *volumepb.ClaimRequest, _ ...grpc.CallOption) (*volumepb.Answer, error) {
 	return l.send(ctx, func(t *term) (*volumepb.Answer, error) {
 		answer, err := t.volumes.Claim(ctx, r)
+		var told []string
+		t.store.View(func(tx store.ReadTx) {
+			for _, cp := range volumes.Open(tx, nil).Data(soloVolume) {
+				told = append(told, cp.Node, cp.Standby)
+			}
+		})
 		l.m.w.locked(func() {
 			if c := l.m.containers[r.TaskId]; c != nil {
+				c.told = told
 				c.unheard = slices.DeleteFunc(slices.Clone(l.m.w.machines), func(m *machine) bool { return !m.unheard })
 			}
 		})
@@ -307,6 +332,9 @@ func (d disk) List(_, _ bool) (list []*volumepb.Found) {
 }
 
 func (d disk) Find(name string) (f *volumepb.Found, _ error) {
+	if strings.HasPrefix(name, volume.LocalName("")) {
+		return nil, nil
+	}
 	d.w.locked(func() { f = d.found(name) })
 	return f, nil
 }
@@ -371,6 +399,7 @@ func (m *machine) put(name string, generation uint64, written bool) *stored {
 type executor struct {
 	*machine
 	syncer *volumesync.Syncer
+	keeper *lease.Keeper
 }
 
 func (executor) Describe(context.Context) ([]byte, error) { return nil, nil }
@@ -394,16 +423,17 @@ func (x executor) Controller(a *api.Assignment, _ map[string]*api.NetworkRecord,
 		return nil, task.Fatal{Err: errors.New("its service is gone")}
 	}
 	for _, m := range c.spec.TaskTemplate.ContainerSpec.Mounts {
-		c.names = append(c.names, m.Source)
+		c.names, c.onDisk = append(c.names, m.Source), m.Type == mount.TypeCluster
 	}
 	return c, nil
 }
 
 type controller struct {
 	executor
-	a     *api.Assignment
-	spec  swarm.ServiceSpec
-	names []string
+	a      *api.Assignment
+	spec   swarm.ServiceSpec
+	names  []string
+	onDisk bool
 }
 
 // end is the end of the container's process, if there is a container. The caller has the lock.
@@ -430,22 +460,39 @@ func (c *controller) Prepare(ctx context.Context) error {
 	if err := c.w.takes(ctx, time.Second); err != nil { // the pull
 		return err
 	}
-	if _, err := c.syncer.Prepare(ctx, c.a.TaskId, c.names); err != nil {
+	if c.onDisk {
+		name, err := c.use(ctx, false)
+		if err != nil {
+			return err
+		}
+		c.names = []string{name}
+	} else if _, err := c.syncer.Prepare(ctx, c.a.TaskId, c.names); err != nil {
 		return err
 	}
 	c.w.locked(func() {
 		for _, name := range c.names {
-			if c.disk[name] == nil {
+			if c.disk[name] == nil && !c.onDisk {
 				c.put(name, 1, false)
 			}
 		}
-		c.containers[c.a.TaskId] = &container{service: c.spec.Name, slot: c.a.Slot, names: c.names, job: c.spec.Mode.ReplicatedJob != nil, exit: make(chan struct{})}
+		c.containers[c.a.TaskId] = &container{service: c.spec.Name, slot: c.a.Slot, names: c.names, onDisk: c.onDisk, job: c.spec.Mode.ReplicatedJob != nil, exit: make(chan struct{})}
 	})
 	return nil
 }
 
 func (c *controller) Start(ctx context.Context) (err error) {
-	if err := c.syncer.Start(ctx, c.a.TaskId, c.names); err != nil {
+	c.w.locked(func() {
+		if own := c.containers[c.a.TaskId]; own != nil {
+			c.names = own.names
+		}
+	})
+	if err = c.syncer.Start(ctx, c.a.TaskId, c.names); err == nil && c.onDisk {
+		_, err = c.use(ctx, true)
+	}
+	if err == nil {
+		err = c.keeper.Admit(ctx, c.a.TaskId, c.names)
+	}
+	if err != nil {
 		return err
 	}
 	c.w.locked(func() {
@@ -453,7 +500,7 @@ func (c *controller) Start(ctx context.Context) (err error) {
 		if err = ctx.Err(); err != nil {
 			return
 		}
-		if own == nil || own.ended || slices.ContainsFunc(c.names, func(name string) bool { return c.disk[name] == nil }) {
+		if own == nil || own.ended || !c.onDisk && slices.ContainsFunc(c.names, func(name string) bool { return c.disk[name] == nil }) {
 			err = errors.New("its container or a volume is gone")
 			return
 		}

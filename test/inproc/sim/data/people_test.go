@@ -39,6 +39,7 @@ type people struct {
 	*world
 	database string // its name in the file
 	backups  [][]byte
+	restored bool
 }
 
 func pick[T any](p *people, from ...T) T { return from[p.users.IntN(len(from))] }
@@ -49,20 +50,25 @@ func (p *people) said(err error, format string, args ...any) {
 	p.locked(func() { p.note("person: %s: %v", fmt.Sprintf(format, args...), err) })
 }
 
-// act does one thing, and counts it if it took place.
+type act struct {
+	name   string
+	weight int
+	do     func() error
+}
+
 func (p *people) act() {
-	acts := []struct {
-		name   string
-		weight int
-		do     func() error
-	}{
+	p.draw([]act{
 		{"deploy", 6, p.deploy}, {"rename", 3, p.rename}, {"stack rm", 2, p.removeStack}, {"stack rollback", 1, p.rollBackStack},
 		{"service create", 3, p.create}, {"service update", 4, p.update}, {"service rollback", 1, p.rollBack}, {"scale", 3, p.scale}, {"service rm", 1, p.removeService},
 		{"canary verdict", 2, p.judgeCanary}, {"cron run", 1, p.runCron},
 		{"drain", 3, p.drain}, {"partition", 3, p.partition}, {"brief partition", 2, p.briefPartition}, {"daemon restart", 2, p.restart}, {"disk away", 1, p.unmount},
 		{"rejoin", 2, p.rejoin}, {"node rm", 2, p.removeNode}, {"leader change", 3, p.changeLeader}, {"backup", 2, p.backUp}, {"restore", 2, p.restoreOld},
 		{"move", 3, p.move}, {"way out", 4, p.wayOut}, {"volume rm", 1, p.removeVolume}, {"prune", 2, p.prune},
-	}
+	})
+}
+
+// draw does one thing, and counts it if it took place.
+func (p *people) draw(acts []act) {
 	var drawn []int
 	for i, a := range acts {
 		drawn = append(drawn, slices.Repeat([]int{i}, a.weight)...)

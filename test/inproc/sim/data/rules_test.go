@@ -22,6 +22,7 @@ const (
 type files struct {
 	serial  int
 	written bool
+	starts  int
 }
 
 // truth is what the people of a history may expect. It knows nothing of the cluster's records.
@@ -75,6 +76,13 @@ func (w *world) holder(name string, f *files) *machine {
 // starts checks the rules for a container that starts now. The caller has the lock.
 func (w *world) starts(m *machine, id string, c *container) {
 	w.counts["starts"]++
+	if w.survives {
+		if c.running = true; c.service == "solo" {
+			w.note("%s: task %.5s starts", m.host, id)
+			w.checkSurvivor(m, c)
+		}
+		return
+	}
 	for _, name := range c.names {
 		f := m.disk[name].files
 		w.note("%s: task %.5s of %s.%d starts on %s #%d", m.host, id, c.service, c.slot, name, f.serial)

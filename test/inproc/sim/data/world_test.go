@@ -23,6 +23,9 @@ import (
 	"skein/manager/feature"
 	"skein/manager/feature/canary"
 	"skein/manager/feature/cron"
+	"skein/manager/feature/data/csi"
+	"skein/manager/feature/data/leases"
+	"skein/manager/feature/data/standbys"
 	"skein/manager/feature/data/volumeserver"
 	"skein/manager/feature/deploy"
 	"skein/manager/loop"
@@ -50,6 +53,11 @@ type world struct {
 	truth    truth
 	known    map[string]bool // the ids of the nodes that had reported to the state that was last restored
 	hidden   map[string]bool // volumes that a disk without its mount has kept from a restored state
+	survives bool            // see survive_test.go
+	drilling bool            // restored states are held
+	drill    bool            // this one is
+	moving   bool
+	storage  storage
 	trace    []string
 	broken   []string // violations
 	counts   map[string]int
@@ -62,6 +70,8 @@ type term struct {
 	store   *store.Store
 	control *control.Server
 	volumes *volumeserver.Server
+	leases  *leases.Server
+	disks   *csi.Server
 	routes  map[string]feature.Handler
 }
 
@@ -143,8 +153,19 @@ func (w *world) elect() {
 	t.volumes.Node = func(n *store.Node) (volumepb.NodeVolumesClient, func(), error) {
 		return toNode{w, n.Id}, func() {}, nil
 	}
+	t.leases = leases.New(env)
+	t.disks = csi.New(env, t.leases)
+	copies := standbys.New(env, w.defect.leases(t.leases))
+	t.leases.Nodes.Connect = func(n *store.Node) (volumepb.NodeLeasesClient, func(), error) { return toNode{w, n.Id}, func() {}, nil }
+	t.disks.Nodes.Connect = func(n *store.Node) (volumepb.NodeDriversClient, func(), error) {
+		return toNode{w, n.Id}, func() {}, nil
+	}
+	copies.Nodes.Connect = func(n *store.Node) (volumepb.NodeStandbysClient, func(), error) {
+		return toNode{w, n.Id}, func() {}, nil
+	}
 	noTraffic := func(string) (none route.Traffic) { return none }
-	for _, f := range []feature.Feature{deploy.New(env, cfg), cron.New(env), canary.New(env, noTraffic), t.volumes.Feature()} {
+	for _, f := range []feature.Feature{deploy.New(env, cfg), cron.New(env), canary.New(env, noTraffic), t.volumes.Feature(),
+		t.leases.Feature(), t.disks.Feature(), copies.Feature()} {
 		maps.Copy(t.routes, f.Routes)
 		parts.Go(func() { _ = f.Run(ctx, t.store) })
 	}
@@ -163,8 +184,8 @@ func (w *world) resign() {
 	t.end()
 }
 
-// lease is how long a node may be silent.
-const lease = 4 * time.Second
+// silence is how long a node may be silent.
+const silence = 4 * time.Second
 
 // watchNodes keeps the status of nodes, and takes back those that a restored state does not know, as the dispatcher does.
 func (w *world) watchNodes(t *term) {
@@ -184,7 +205,7 @@ func (w *world) watchNodes(t *term) {
 				state := n.Status.GetState()
 				if here[n.Id] != "" {
 					state = "ready"
-				} else if time.Since(began) > lease && time.Since(heard[n.Id]) > lease {
+				} else if time.Since(began) > silence && time.Since(heard[n.Id]) > silence {
 					state = "down"
 				}
 				if state != n.Status.GetState() {
@@ -228,8 +249,13 @@ func (w *world) restore(backup []byte) {
 	if err := commit(w.ctx, s, &api.Change{Kind: &api.Change_PutCluster{PutCluster: cluster}}); err != nil {
 		panic(err)
 	}
+	if w.defect == cocky {
+		var resume *api.Change
+		s.View(func(tx store.ReadTx) { resume = feature.Resume(tx) })
+		_ = commit(w.ctx, s, resume) // else the defect is not found
+	}
 	w.locked(func() {
-		w.state = s
+		w.state, w.drill = s, w.drilling
 		w.truth.restored()
 		for _, m := range w.machines {
 			m.unheard = true
@@ -266,7 +292,10 @@ func (w *world) report() string {
 				fmt.Fprintf(&b, "\ntask %.5s of %s.%d on %s: %v, to be %v: %s", t.ID, svc.Name, t.Slot, t.NodeID, t.State, t.Desired, t.Status.GetErr())
 			}
 		}
-		tx.EachDocument("volume", func(d *api.Document) bool {
+		tx.EachDocument("", func(d *api.Document) bool {
+			if !strings.Contains(d.Id, "volume") && !strings.HasPrefix(d.Id, "standbys/") {
+				return true
+			}
 			fmt.Fprintf(&b, "\n%s %s", d.Id, d.Json)
 			return true
 		})
