@@ -263,6 +263,260 @@ components:
         Task:
           type: string
       type: object
+    backup.Backup:
+      description: Backup is one that a target has.
+      properties:
+        Cluster:
+          description: its id; the oldest backups of clusters have none
+          type: string
+        File:
+          type: string
+        Host:
+          description: that had the volume
+          type: string
+        Kind:
+          type: string
+        Size:
+          description: '-1: unknown'
+          type: integer
+        Subject:
+          description: the volume, or the hex digits of the image's digest
+          type: string
+        Target:
+          type: string
+        Time:
+          description: zero for an image
+          format: date-time
+          type: string
+      type: object
+    backup.Get:
+      description: Get asks for the backup of one volume as a tar archive, for one file in it, or for a dump.
+      properties:
+        All:
+          type: boolean
+        At:
+          description: The rest chooses among the backups that exist. By default the newest of this cluster counts. the newest that is not later
+          format: date-time
+          type: string
+        Cluster:
+          description: id
+          type: string
+        From:
+          description: host name
+          type: string
+        Key:
+          description: Key is the text of the recovery key, for backups that the cluster's own key does not open. It is not stored.
+          type: string
+        Path:
+          type: string
+        Stack:
+          type: string
+        Target:
+          type: string
+        Volumes:
+          description: One of these three. All includes the cluster's state, or in a restore its images.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+      type: object
+    backup.Outcome:
+      description: Outcome is what has come of one set of volumes, of the state, or of the images.
+      properties:
+        Failed:
+          type: boolean
+        Message:
+          type: string
+        Subjects:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+      type: object
+    backup.Restore:
+      description: Restore asks for volumes to be restored or verified.
+      properties:
+        All:
+          type: boolean
+        As:
+          description: As is the name of a new volume. Without it a restore takes the volume's place, and keeps what was there aside.
+          type: string
+        At:
+          description: The rest chooses among the backups that exist. By default the newest of this cluster counts. the newest that is not later
+          format: date-time
+          type: string
+        Check:
+          description: Check is run by a verification in place of the policy's.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Cluster:
+          description: id
+          type: string
+        From:
+          description: host name
+          type: string
+        Key:
+          description: Key is the text of the recovery key, for backups that the cluster's own key does not open. It is not stored.
+          type: string
+        Node:
+          type: string
+        Stack:
+          type: string
+        Target:
+          type: string
+        Volumes:
+          description: One of these three. All includes the cluster's state, or in a restore its images.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+      type: object
+    backup.Run:
+      description: Run is one attempt to make a backup, or to verify one.
+      properties:
+        Ended:
+          description: 'zero: it goes on, or its leader has gone'
+          format: date-time
+          type: string
+        Error:
+          type: string
+        Files:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Note:
+          type: string
+        Paused:
+          description: for how long the app stood still
+          format: nanoseconds
+          type: integer
+        Size:
+          description: bytes that were added to the target
+          type: integer
+        Started:
+          format: date-time
+          type: string
+        Verify:
+          type: boolean
+      type: object
+    backup.Selection:
+      description: Selection names what is backed up, verified or restored.
+      properties:
+        All:
+          type: boolean
+        At:
+          description: The rest chooses among the backups that exist. By default the newest of this cluster counts. the newest that is not later
+          format: date-time
+          type: string
+        Cluster:
+          description: id
+          type: string
+        From:
+          description: host name
+          type: string
+        Key:
+          description: Key is the text of the recovery key, for backups that the cluster's own key does not open. It is not stored.
+          type: string
+        Stack:
+          type: string
+        Target:
+          type: string
+        Volumes:
+          description: One of these three. All includes the cluster's state, or in a restore its images.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+      type: object
+    backup.Status:
+      description: Status is how the backups of a volume, or those of the cluster's state in one target, are doing.
+      properties:
+        Keep:
+          type: string
+        Kind:
+          type: string
+        Last:
+          description: when the last good backup began
+          format: date-time
+          type: string
+        Name:
+          description: of the volume; "cluster" for the state
+          type: string
+        Next:
+          format: date-time
+          type: string
+        Problem:
+          type: string
+        Runs:
+          description: the newest first
+          items:
+            $ref: '#/components/schemas/backup.Run'
+          type:
+            - array
+            - "null"
+        Schedule:
+          type: string
+        Service:
+          type: string
+        Stack:
+          type: string
+        Target:
+          type: string
+        Verified:
+          description: when one last proved itself
+          format: date-time
+          type: string
+      type: object
+    backup.Target:
+      description: Target is a place for backups.
+      properties:
+        Account:
+          $ref: '#/components/schemas/destination.Account'
+          description: Account and Env, that of restic, are never shown.
+        Env:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Held:
+          description: 'Held is only shown: the cluster was restored, and nobody has confirmed that the original is gone.'
+          type: boolean
+        Keep:
+          description: Schedule and Keep are for the cluster's state and its images.
+          type: string
+        Limit:
+          description: bytes a second
+          type: integer
+        Name:
+          type: string
+        NoClusterKey:
+          type: boolean
+        Nodes:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        RecoveryKey:
+          description: RecoveryKey is the public key that backups are encrypted to. Unless NoClusterKey, those of volumes and images also open with a key that the cluster keeps.
+          type: string
+        Schedule:
+          description: Schedule and Keep are for the cluster's state and its images.
+          type: string
+        URL:
+          description: URL is s3://BUCKET/PREFIX/, an absolute path on Nodes, or restic:REPOSITORY. Lists hide a password in it.
+          type: string
+      type: object
     certificate.ACME:
       description: ACME is the cluster's account. It is stored.
       properties:
@@ -589,6 +843,9 @@ components:
           type:
             - array
             - "null"
+        NoRestic:
+          description: that program is not installed
+          type: boolean
         Warnings:
           items:
             type: string
@@ -681,6 +938,222 @@ components:
           type:
             - array
             - "null"
+      type: object
+    destination.Account:
+      description: Account is an S3 service and the key for it.
+      properties:
+        AccessKey:
+          type: string
+        CA:
+          description: certificates in PEM that are trusted beside the system's
+          type: string
+        Endpoint:
+          type: string
+        Region:
+          type: string
+        SecretKey:
+          type: string
+        SessionToken:
+          type: string
+      type: object
+    dockervolume.AccessMode:
+      properties:
+        BlockVolume:
+          $ref: '#/components/schemas/dockervolume.TypeBlock'
+        MountVolume:
+          $ref: '#/components/schemas/dockervolume.TypeMount'
+        Scope:
+          type: string
+        Sharing:
+          type: string
+      type: object
+    dockervolume.CapacityRange:
+      properties:
+        LimitBytes:
+          type: integer
+        RequiredBytes:
+          type: integer
+      type: object
+    dockervolume.ClusterVolume:
+      properties:
+        CreatedAt:
+          format: date-time
+          type: string
+        ID:
+          type: string
+        Info:
+          $ref: '#/components/schemas/dockervolume.Info'
+        PublishStatus:
+          items:
+            $ref: '#/components/schemas/dockervolume.PublishStatus'
+          type:
+            - array
+            - "null"
+        Spec:
+          $ref: '#/components/schemas/dockervolume.ClusterVolumeSpec'
+        UpdatedAt:
+          format: date-time
+          type: string
+        Version:
+          $ref: '#/components/schemas/swarm.Version'
+      type: object
+    dockervolume.ClusterVolumeSpec:
+      properties:
+        AccessMode:
+          $ref: '#/components/schemas/dockervolume.AccessMode'
+        AccessibilityRequirements:
+          $ref: '#/components/schemas/dockervolume.TopologyRequirement'
+        Availability:
+          type: string
+        CapacityRange:
+          $ref: '#/components/schemas/dockervolume.CapacityRange'
+        Group:
+          type: string
+        Secrets:
+          items:
+            $ref: '#/components/schemas/dockervolume.Secret'
+          type:
+            - array
+            - "null"
+      type: object
+    dockervolume.CreateRequest:
+      properties:
+        ClusterVolumeSpec:
+          $ref: '#/components/schemas/dockervolume.ClusterVolumeSpec'
+        Driver:
+          type: string
+        DriverOpts:
+          additionalProperties:
+            type: string
+          type:
+            - object
+            - "null"
+        Labels:
+          additionalProperties:
+            type: string
+          type:
+            - object
+            - "null"
+        Name:
+          type: string
+      type: object
+    dockervolume.Info:
+      properties:
+        AccessibleTopology:
+          items:
+            $ref: '#/components/schemas/dockervolume.Topology'
+          type:
+            - array
+            - "null"
+        CapacityBytes:
+          type: integer
+        VolumeContext:
+          additionalProperties:
+            type: string
+          type:
+            - object
+            - "null"
+        VolumeID:
+          type: string
+      type: object
+    dockervolume.PublishStatus:
+      properties:
+        NodeID:
+          type: string
+        PublishContext:
+          additionalProperties:
+            type: string
+          type:
+            - object
+            - "null"
+        State:
+          type: string
+      type: object
+    dockervolume.Secret:
+      properties:
+        Key:
+          type: string
+        Secret:
+          type: string
+      type: object
+    dockervolume.Topology:
+      properties:
+        Segments:
+          additionalProperties:
+            type: string
+          type:
+            - object
+            - "null"
+      type: object
+    dockervolume.TopologyRequirement:
+      properties:
+        Preferred:
+          items:
+            $ref: '#/components/schemas/dockervolume.Topology'
+          type:
+            - array
+            - "null"
+        Requisite:
+          items:
+            $ref: '#/components/schemas/dockervolume.Topology'
+          type:
+            - array
+            - "null"
+      type: object
+    dockervolume.TypeBlock:
+      properties: {}
+      type: object
+    dockervolume.TypeMount:
+      properties:
+        FsType:
+          type: string
+        MountFlags:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+      type: object
+    dockervolume.UsageData:
+      properties:
+        RefCount:
+          type: integer
+        Size:
+          type: integer
+      type: object
+    dockervolume.Volume:
+      properties:
+        ClusterVolume:
+          $ref: '#/components/schemas/dockervolume.ClusterVolume'
+        CreatedAt:
+          type: string
+        Driver:
+          type: string
+        Labels:
+          additionalProperties:
+            type: string
+          type:
+            - object
+            - "null"
+        Mountpoint:
+          type: string
+        Name:
+          type: string
+        Options:
+          additionalProperties:
+            type: string
+          type:
+            - object
+            - "null"
+        Scope:
+          type: string
+        Status:
+          additionalProperties: {}
+          type:
+            - object
+            - "null"
+        UsageData:
+          $ref: '#/components/schemas/dockervolume.UsageData'
       type: object
     endpoint.ClusterImage:
       description: ClusterImage is a name of the cluster with what it means.
@@ -2881,6 +3354,11 @@ components:
         Parallelism:
           type: integer
       type: object
+    swarm.Version:
+      properties:
+        Index:
+          type: integer
+      type: object
     units.Ulimit:
       properties:
         Hard:
@@ -2913,9 +3391,20 @@ components:
           format: nanoseconds
           type: integer
       type: object
+    volume.Change:
+      description: Change is a new spec of a cluster volume, of which the availability and a larger size count.
+      properties:
+        Spec:
+          $ref: '#/components/schemas/dockervolume.ClusterVolumeSpec'
+        Version:
+          type: integer
+      type: object
     volume.Copy:
       description: Copy is a volume on one node.
       properties:
+        Bound:
+          description: one of them runs nowhere without it
+          type: boolean
         Empty:
           description: it has no files, and no task has had it
           type: boolean
@@ -2937,6 +3426,42 @@ components:
           type: string
         Users:
           description: services that exist and start tasks on it
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+      type: object
+    volume.Handover:
+      description: Handover says where some volumes are after a failover or a move.
+      properties:
+        From:
+          description: host names
+          type: string
+        Kept:
+          description: Kept says why the old copies are still there, as spares.
+          type: string
+        Lost:
+          format: nanoseconds
+          type: integer
+        Stopped:
+          description: Stopped is how long a move has kept tasks from running.
+          format: nanoseconds
+          type: integer
+        Time:
+          description: Time is that of the standby copy, and Lost for how long the old node may have written after it. Both are zero if nothing is lost.
+          format: date-time
+          type: string
+        To:
+          description: host names
+          type: string
+        Users:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Volumes:
           items:
             type: string
           type:
@@ -3003,6 +3528,34 @@ components:
         Node:
           type: string
       type: object
+    volume.Standby:
+      description: Standby is how the standby copy of a volume is doing.
+      properties:
+        FailedOver:
+          description: FailedOver says what the last failover has left in a spare copy, for as long as that exists.
+          type: string
+        Failover:
+          description: 'Failover is after how long the cluster fails over by itself; 0: it does not, or not yet.'
+          format: nanoseconds
+          type: integer
+        Node:
+          description: 'host name; empty: there is no whole copy'
+          type: string
+        NodeID:
+          type: string
+        Paused:
+          format: nanoseconds
+          type: integer
+        Problem:
+          type: string
+        Sent:
+          description: bytes of the last round, for all volumes that are copied together
+          type: integer
+        Time:
+          description: it has all that was written until then
+          format: date-time
+          type: string
+      type: object
     volume.Volume:
       description: Volume is all data of one name.
       properties:
@@ -3012,15 +3565,22 @@ components:
           type:
             - array
             - "null"
+        Driver:
+          description: Driver and Problem are those of a cluster volume.
+          type: string
         Kind:
           type: string
         Name:
+          type: string
+        Problem:
           type: string
         Split:
           description: 'Split: replicas or services that write to it have different copies.'
           type: boolean
         Stack:
           type: string
+        Standby:
+          $ref: '#/components/schemas/volume.Standby'
         Waiters:
           description: services
           items:
@@ -3211,6 +3771,262 @@ paths:
       tags:
         - The cluster
       x-answered-by: the node, if it is a manager
+      x-audited: true
+      x-right: admin
+  /skein/backup-targets:
+    get:
+      description: Lists the places for backups, without their credentials.
+      operationId: ListBackupTargets
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: '#/components/schemas/backup.Target'
+                type:
+                  - array
+                  - "null"
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Backups
+      x-answered-by: the leader
+      x-audited: false
+      x-right: admin
+  /skein/backup-targets/{id}:
+    delete:
+      description: Forgets a target. Its backups stay.
+      operationId: RemoveBackupTarget
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties: {}
+                type: object
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Backups
+      x-answered-by: the leader
+      x-audited: true
+      x-right: admin
+  /skein/backup-targets/{id}/set:
+    post:
+      description: Tries a target, and adds or replaces it.
+      operationId: SetBackupTarget
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/backup.Target'
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties: {}
+                type: object
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Backups
+      x-answered-by: the leader
+      x-audited: true
+      x-right: admin
+  /skein/backups:
+    get:
+      description: Lists what the targets have, the newest first.
+      operationId: ListBackups
+      parameters:
+        - in: query
+          name: volume
+          schema:
+            type: string
+        - in: query
+          name: target
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: '#/components/schemas/backup.Backup'
+                type:
+                  - array
+                  - "null"
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Backups
+      x-answered-by: the leader
+      x-audited: false
+      x-right: admin
+  /skein/backups/get:
+    post:
+      description: Streams the backup of a volume as a tar archive, one file of it, or a dump.
+      operationId: ReadBackup
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/backup.Get'
+        required: true
+      responses:
+        "200":
+          content:
+            application/octet-stream: {}
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Backups
+      x-answered-by: the node, if it is a manager
+      x-audited: true
+      x-right: admin
+  /skein/backups/restore:
+    post:
+      description: Restores volumes, and with `All` images.
+      operationId: RestoreBackups
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/backup.Restore'
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: '#/components/schemas/backup.Outcome'
+                type:
+                  - array
+                  - "null"
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Backups
+      x-answered-by: the leader
+      x-audited: true
+      x-right: admin
+  /skein/backups/resume:
+    post:
+      description: Confirms that the cluster which this one was restored from is gone.
+      operationId: ResumeBackups
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties: {}
+                type: object
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Backups
+      x-answered-by: the leader
+      x-audited: true
+      x-right: admin
+  /skein/backups/run:
+    post:
+      description: Makes backups, and answers when they are made.
+      operationId: RunBackups
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/backup.Selection'
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: '#/components/schemas/backup.Outcome'
+                type:
+                  - array
+                  - "null"
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Backups
+      x-answered-by: the leader
+      x-audited: true
+      x-right: admin
+  /skein/backups/status:
+    get:
+      description: Tells how the backups of each volume and of the state are doing, with their last runs.
+      operationId: GetBackupStatus
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: '#/components/schemas/backup.Status'
+                type:
+                  - array
+                  - "null"
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Backups
+      x-answered-by: the leader
+      x-audited: false
+      x-right: any; users see what is in their stacks
+  /skein/backups/verify:
+    post:
+      description: Tries services on their restored volumes.
+      operationId: VerifyBackups
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/backup.Restore'
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: '#/components/schemas/backup.Outcome'
+                type:
+                  - array
+                  - "null"
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Backups
+      x-answered-by: the leader
       x-audited: true
       x-right: admin
   /skein/canaries:
@@ -3573,6 +4389,54 @@ paths:
       x-answered-by: the leader
       x-audited: true
       x-right: admin
+  /skein/clustervolumes/failover:
+    post:
+      description: Starts the volume's tasks on its standby copy. `Force` does so where the cluster would ask.
+      operationId: FailOverVolume
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/volume.Request'
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/volume.Handover'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Volumes
+      x-answered-by: the leader
+      x-audited: true
+      x-right: admin
+  /skein/clustervolumes/move:
+    post:
+      description: Moves a volume, and those that its tasks have beside it, to `Node` or any that fits. The tasks stop only for the last changes.
+      operationId: MoveRunningVolume
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/volume.Request'
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/volume.Handover'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Volumes
+      x-answered-by: the leader
+      x-audited: true
+      x-right: admin
   /skein/clustervolumes/place:
     post:
       description: Tells the node to restore a volume on. It changes nothing.
@@ -3838,6 +4702,135 @@ paths:
       x-answered-by: the leader
       x-audited: true
       x-right: deploy; the service's grants
+  /skein/csi-volumes:
+    get:
+      description: Lists the volumes of CSI drivers. Docker's routes under `/volumes` do the same as these.
+      operationId: ListCSIVolumes
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: '#/components/schemas/dockervolume.Volume'
+                type:
+                  - array
+                  - "null"
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Cluster volumes
+      x-answered-by: the leader
+      x-audited: false
+      x-right: admin
+  /skein/csi-volumes/{id}:
+    delete:
+      description: Has its driver delete it. With `force=1` the cluster only forgets it.
+      operationId: RemoveCSIVolume
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+        - in: query
+          name: force
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties: {}
+                type: object
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Cluster volumes
+      x-answered-by: the leader
+      x-audited: true
+      x-right: admin
+    get:
+      description: Describes one.
+      operationId: GetCSIVolume
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/dockervolume.Volume'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Cluster volumes
+      x-answered-by: the leader
+      x-audited: false
+      x-right: admin
+  /skein/csi-volumes/{id}/update:
+    post:
+      description: Changes its availability, or lets it grow.
+      operationId: ChangeCSIVolume
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/volume.Change'
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties: {}
+                type: object
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Cluster volumes
+      x-answered-by: the leader
+      x-audited: true
+      x-right: admin
+  /skein/csi-volumes/create:
+    post:
+      description: Has its driver create one. The answer does not wait for that.
+      operationId: CreateCSIVolume
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/dockervolume.CreateRequest'
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/dockervolume.Volume'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Cluster volumes
+      x-answered-by: the leader
+      x-audited: true
+      x-right: admin
   /skein/decisions:
     get:
       description: Lists what the cluster did by itself.

@@ -46,7 +46,12 @@ func isText(t reflect.Type) bool {
 
 var typeArgument = regexp.MustCompile(`\[.*\.(\w+)\]`)
 
-func nameOf(t reflect.Type) string { return typeArgument.ReplaceAllString(t.String(), "Of$1") }
+func nameOf(t reflect.Type) string {
+	if t.PkgPath() == "github.com/moby/moby/api/types/volume" { // we have a package of that name too
+		return "docker" + t.String()
+	}
+	return typeArgument.ReplaceAllString(t.String(), "Of$1")
+}
 
 func (s *schemas) of(t reflect.Type) object {
 	t = plain(t)

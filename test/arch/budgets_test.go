@@ -34,19 +34,19 @@ var (
 		"manager/dispatcher.Dispatcher": 84,  // sessions, leases and endpoint tables change together, in one round
 		"manager/orchestrator.pass":     88,  // one pass over a service: short steps that share what they found
 		"manager/store.state":           102, // one for each kind of entry
-		"manager/volumes.Catalog":       78,  // one view with its changes: each rule reads what the ones before it have changed
+		"manager/volumes.Catalog":       82,  // one view with its changes: each rule reads what the ones before it have changed
 		"runtime/image.store":           78,  // the steps of pull, unpack and removal share the leases of one database
-		"runtime/supervisor.container":  66,  // one process from creation to removal, under one lock
+		"runtime/supervisor.container":  67,  // one process from creation to removal, under one lock
 	}
 	lineExceptions = map[string]int{
-		"agent/api/dockerapi": 5214, // the routes
+		"agent/api/dockerapi": 5269, // the routes
 		"manager/control":     5598, // checks each field of Docker's specs
 		"runtime/image":       5241, // one store: pull, unpack and removal share its leases
-		"runtime/supervisor":  6658, // one protocol, both sides
+		"runtime/supervisor":  6698, // one protocol, both sides
 	}
 	folderExceptions = map[string]int{
 		"agent/engine": 32, // Docker's engine has that many parts, and none imports the engine
-		"manager/api":  30, // the wire types of each feature, which the client links one by one
+		"manager/api":  31, // the wire types of each feature, which the client links one by one
 		"runtime":      19, // six are leaves for all parts, since the top level is fixed
 	}
 )

@@ -30,7 +30,7 @@
 //
 // Files: growth.go with workloads.go, growdata.go, floors.go and plaintasks.go, build.go, pull.go with layers.go,
 // runtime.go (supervisor, crowd), oci.go (commands), cluster.go (cluster, images, CPU and memory counters), container.go (one node),
-// service.go (services), route.go, snapshot.go, store.go (the managers' store), table.go.
+// service.go (services), route.go, snapshot.go and move.go (volumes), store.go (the managers' store), table.go.
 package main
 
 import (
@@ -105,6 +105,7 @@ func steps() []step {
 		{"build", "a Dockerfile of five instructions: cold, unchanged, one file changed", false, (*bench).builds},
 		pullStep(),
 		{"route", "HTTP/1.1, 32 connections, 1 KiB: a route beside Caddy and HAProxy", false, (*bench).routes},
+		{"move", "a volume of 1 and of 10 GiB moves while its task runs; a standby copy", false, (*bench).moves},
 		{"failover", "a killed node's tasks run elsewhere", false, (*bench).failover},
 	}
 }

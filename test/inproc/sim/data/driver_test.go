@@ -29,6 +29,15 @@ func (s *storage) writes(m *machine) bool {
 	return m.mounted != 0 && (!s.attaches || s.node == m.id && m.mounted == s.attachment)
 }
 
+// crashSoon ends the database of a machine that has lost its disk, as its next write would. The caller has the lock.
+func (m *machine) crashSoon() {
+	for _, c := range m.containers {
+		if c.onDisk && c.running {
+			time.AfterFunc(50*time.Second, func() { m.w.locked(c.end) })
+		}
+	}
+}
+
 func (n toNode) Call(ctx context.Context, r *volumepb.DriverCall, _ ...grpc.CallOption) (*volumepb.DriverReply, error) {
 	return onNode(ctx, n, 400*time.Millisecond, func(m *machine, _ *daemon) (reply *volumepb.DriverReply, err error) {
 		n.w.locked(func() {
@@ -83,6 +92,7 @@ func (w *world) drive(m *machine, method string, request []byte) (proto.Message,
 	case "ControllerUnpublishVolume":
 		if w.acts("detaches a disk"); proto.Unmarshal(request, &about) == nil && about.NodeId == s.node {
 			w.note("the disk is detached from %s", s.node)
+			w.machine(s.node).crashSoon()
 			s.node = ""
 		}
 	case "NodePublishVolume":
