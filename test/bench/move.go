@@ -75,9 +75,6 @@ func (b *bench) move(ctx context.Context, name string, size int) error {
 			return err
 		}
 	}
-	if _, err := b.skein(ctx, "volume", "rm", name); err != nil { // the writer has outlived the task, so the old copy was kept
-		return err
-	}
 	_, err = b.skein(ctx, "service", "rm", name)
 	return err
 }

@@ -129,9 +129,15 @@ func (d *Disk) On(node string) *Attachment {
 	return nil
 }
 
-// Reaches reports whether a node with a topology can have the volume.
+// Reaches reports whether a node with a topology can have the volume, or while that is not created, is one that it was asked for.
 func (d *Disk) Reaches(node map[string]string) bool {
-	return len(d.Info.AccessibleTopology) == 0 || slices.ContainsFunc(d.Info.AccessibleTopology, func(t docker.Topology) bool {
+	var places []docker.Topology
+	if asked := d.ClusterVolumeSpec.AccessibilityRequirements; d.Info != nil {
+		places = d.Info.AccessibleTopology
+	} else if asked != nil {
+		places = slices.Concat(asked.Preferred, asked.Requisite)
+	}
+	return len(places) == 0 || slices.ContainsFunc(places, func(t docker.Topology) bool {
 		for key, value := range t.Segments {
 			if node[key] != value {
 				return false

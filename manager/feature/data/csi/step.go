@@ -70,7 +70,7 @@ func (s *Server) planDisk(tx store.ReadTx, d *disks.Disk) (jobs []feature.Job) {
 func (s *Server) newStep(tx store.ReadTx, d *disks.Disk, a *disks.Attachment) *step {
 	st := &step{Server: s, disk: d, at: a}
 	for _, p := range disks.Running(tx, d.Driver, "") {
-		if p.Controller != nil && (st.controller == nil || tx.Task(st.controller.Task).Desired != api.TaskRunning) {
+		if p.Controller != nil && (st.controller == nil || suits(tx, d, p) > suits(tx, d, *st.controller)) {
 			st.controller = &p
 		}
 		if p.OnNode == nil {
@@ -91,6 +91,17 @@ func (s *Server) newStep(tx store.ReadTx, d *disks.Disk, a *disks.Attachment) *s
 		st.secrets[ref.Key], st.unready = string(secret.GetData()), cmp.Or(st.unready, err)
 	}
 	return st
+}
+
+// suits ranks the controllers of a volume. A driver for the nodes' own disks has one on each node, and that knows only the volumes there.
+func suits(tx store.ReadTx, d *disks.Disk, p disks.Plugin) (rank int) {
+	if p.OnNode != nil && d.Reaches(p.OnNode.Topology) {
+		rank += 2
+	}
+	if tx.Task(p.Task).Desired == api.TaskRunning {
+		rank++
+	}
+	return rank
 }
 
 // do notes how a step has gone, for lists, alerts and tasks that wait.
