@@ -84,7 +84,7 @@ func (d *daemon) run(ctx context.Context) (err error) {
 	}
 	d.engine.Attachments.SetCluster(d.cluster)
 	d.logs = d.newKeptLogs()
-	d.csi = csinode.New(filepath.Join(d.cfg.RunDir, "csi"), d.engine.Volumes.ReleaseStandIn)
+	d.csi = csinode.New(filepath.Join(d.cfg.RunDir, csiDir), d.engine.Volumes.ReleaseStandIn)
 	d.tasks = d.newTasks(secrets)
 	if d.images, err = d.newImages(); err != nil {
 		return err

@@ -29,9 +29,12 @@ const serviceFile = "/etc/systemd/system/skein.service"
 // secretsDir has the secrets and configs of tasks, in the run directory. An older daemon's are found under the same name.
 const secretsDir = "dependencies"
 
+// csiDir has the sockets and mounts of CSI drivers, in the run directory.
+const csiDir = "csi"
+
 // What the daemon has in its two directories, as patterns. All else in them is not ours.
 var (
-	inRunDir   = []string{"skein.sock*", "supervisor.sock", "netns", secretsDir, "kernel-settings"}
+	inRunDir   = []string{"skein.sock*", "supervisor.sock", "netns", secretsDir, csiDir, "kernel-settings"}
 	inStateDir = []string{"engine", "images", "images" + images.DamagedSuffix + "*", "build", "registry", "cluster", "cluster.before-*", "audit", "supervisor", "mounts", "daemon.lock"}
 )
 
@@ -137,7 +140,7 @@ func uninstall(ctx context.Context, c Config) error {
 	if err := volumes.UnmountAll(filepath.Join(c.StateDir, "engine", "volumes")); err != nil {
 		return err
 	}
-	for _, dir := range []string{"netns", secretsDir} {
+	for _, dir := range []string{"netns", secretsDir, csiDir} {
 		if err := mountns.Unmount(filepath.Join(c.RunDir, dir)); err != nil {
 			return err
 		}

@@ -288,7 +288,6 @@ func TestBadServices(t *testing.T) {
 		{"invalid", c(`"Mounts":[{"Type":"bind","Target":"/b"}]`), "source must not be empty"},
 		{"invalid", c(`"Mounts":[{"Type":"tmpfs","Source":"x","Target":"/b"}]`), "source must be empty"},
 		{"invalid", c(`"Mounts":[{"Type":"volume","Source":"vol","Target":"/b"},{"Type":"tmpfs","Target":"/b/"}]`), "duplicate mount point"},
-		{"unbuilt", c(`"Mounts":[{"Type":"cluster","Source":"v","Target":"/b"}]`), "cluster"},
 		{"invalid", c(`"Mounts":[{"Type":"floppy","Target":"/b"}]`), "mount type"},
 		{"invalid", c(`"Privileges":{"Seccomp":{"Mode":"lax"}}`), `Seccomp.Mode = "lax": unknown seccomp mode`},
 		{"invalid", c(`"Privileges":{"Seccomp":{"Mode":"custom","Profile":"eA=="}}`), "no JSON"},

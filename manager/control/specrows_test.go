@@ -211,7 +211,7 @@ func mountRows() map[string][]row {
 	volume := []string{m + `Type="volume"`, m + `Source="vol"`}
 	tmpfs := []string{m + `Type="tmpfs"`, m + `Source=""`}
 	all := map[string][]row{
-		m + "Type": {kept(`"bind"`), bad(`"floppy"`, "want bind, volume, tmpfs or image"), bad(`"cluster"`, "not supported"), kept(`"image"`, m+`Source="tools:1"`), bad(`"npipe"`, "not supported"), bad(`""`, "want bind, volume, tmpfs or image")},
+		m + "Type": {kept(`"bind"`), bad(`"floppy"`, "want bind, volume, tmpfs, image or cluster"), kept(`"image"`, m+`Source="tools:1"`), bad(`"npipe"`, "not supported"), bad(`""`, "want bind, volume, tmpfs, image or cluster")},
 		m + "Source": {kept(`"/x"`), kept(`"vol"`, m+`Type="volume"`), kept(`""`, m+`Type="volume"`), kept(`"v-{{.Task.Slot}}"`, m+`Type="volume"`), bad(`""`, "source must not be empty"), bad(`"rel"`, "must be an absolute path"),
 			bad(`"/abs"`, "must not be an absolute path", m+`Type="volume"`), bad(`"a b"`, "invalid volume name", m+`Type="volume"`), bad(`"x"`, "source must be empty", m+`Type="tmpfs"`), bad(`"/{{.X}}"`, "invalid template")},
 		m + "Target":                               {kept(`"/data"`), bad(`"rel"`, "must be an absolute path"), bad(`"/"`, "below /"), bad(`"/x/.."`, "below /"), bad(`""`, "must be an absolute path")},

@@ -16,6 +16,7 @@ import (
 type hollow struct {
 	dockerapi.Volumes
 	dockerapi.Archives
+	dockerapi.ClusterVolumes
 	dockerapi.ImageMaker
 	dockerapi.Limits
 	dockerapi.Registries
@@ -24,7 +25,7 @@ type hollow struct {
 
 func TestRouterAgrees(t *testing.T) {
 	var b hollow
-	router := dockerapi.New(dockerapi.Config{Volumes: b, Archives: b, ImageMaker: b, Limits: b, Registries: b, Builder: b})
+	router := dockerapi.New(dockerapi.Config{Volumes: b, ClusterVolumes: b, Archives: b, ImageMaker: b, Limits: b, Registries: b, Builder: b})
 	for it, decision := range parse(read(t, page)) {
 		if it.name != itself {
 			continue

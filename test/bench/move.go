@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -86,7 +87,7 @@ func appendRandom(path string, size int) error {
 	}
 	defer f.Close()
 	_, err = io.CopyN(f, rand.NewChaCha8([32]byte{byte(rand.Int())}), int64(size))
-	return err
+	return errors.Join(err, f.Sync()) // the managers share this disk
 }
 
 // whileWriting writes 100 pages a second into two files. stop returns the most private memory that a daemon has had meanwhile.

@@ -59,6 +59,20 @@ type applier struct {
 	dirNames []string
 	file     *os.File
 	fileAt   place
+	unwaited int // bytes on their way to the disk
+}
+
+// write keeps pace with the disk. Gigabytes that are flushed at once would hold up every other fsync for seconds, a manager's too.
+func (a *applier) write(f *os.File, data []byte, offset int64) error {
+	const small, batch = 64 << 10, 16 << 20
+	if _, err := f.WriteAt(data, offset); err != nil || len(data) < small {
+		return err
+	}
+	if a.unwaited += len(data); a.unwaited < batch {
+		return unix.SyncFileRange(fd(f), offset, int64(len(data)), unix.SYNC_FILE_RANGE_WRITE)
+	}
+	a.unwaited = 0
+	return writeOut(f)
 }
 
 func (a *applier) forget() {
@@ -136,8 +150,7 @@ func (a *applier) apply(c *volumepb.Change) error {
 	case volumepb.Change_RESIZE:
 		return f.Truncate(c.Number)
 	case volumepb.Change_WRITE:
-		_, err = f.WriteAt(c.Data, c.Number)
-		return err
+		return a.write(f, c.Data, c.Number)
 	case volumepb.Change_ATTRIBUTES:
 		return putAttributes(f, statOf(c), c.Xattrs)
 	}

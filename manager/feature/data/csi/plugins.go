@@ -138,12 +138,14 @@ func (s *Server) probe(ctx context.Context, driver volume.Driver, p disks.Plugin
 
 // probeController returns one that can do nothing for a driver that has none.
 func (s *Server) probeController(ctx context.Context, p disks.Plugin, can []*spec.PluginCapability) (*disks.Controller, error) {
-	c, exists := &disks.Controller{}, false
+	c, exists, online := &disks.Controller{}, false, false
 	for _, has := range can {
 		exists = exists || has.GetService().GetType() == spec.PluginCapability_Service_CONTROLLER_SERVICE
 		c.Topology = c.Topology || has.GetService().GetType() == spec.PluginCapability_Service_VOLUME_ACCESSIBILITY_CONSTRAINTS
 		c.GrowsOffline = c.GrowsOffline || has.GetVolumeExpansion().GetType() == spec.PluginCapability_VolumeExpansion_OFFLINE
+		online = online || has.GetVolumeExpansion().GetType() == spec.PluginCapability_VolumeExpansion_ONLINE
 	}
+	c.GrowsOffline = c.GrowsOffline && !online // Hetzner's names both
 	if !exists {
 		return c, nil
 	}
