@@ -109,7 +109,8 @@ func call(ctx context.Context, method string, req any) (Caller, error) {
 func TestEvilCallers(t *testing.T) {
 	joining := []string{api.CA_GetRootCA_FullMethodName, api.CA_IssueCertificate_FullMethodName}
 	node := append([]string{api.CA_RenewCertificate_FullMethodName, api.Dispatcher_Session_FullMethodName,
-		api.Control_NetStatus_FullMethodName, api.Control_NetCheck_FullMethodName, api.Images_MayHaveImage_FullMethodName, recoverypb.Leader_Report_FullMethodName}, joining...)
+		api.Control_NetStatus_FullMethodName, api.Control_NetCheck_FullMethodName, api.Images_MayHaveImage_FullMethodName, recoverypb.Leader_Report_FullMethodName,
+		volumepb.NodeStandbys_Receive_FullMethodName}, joining...)
 	former := []string{api.Agent_FollowManagers_FullMethodName, recoverypb.Node_Announce_FullMethodName} // the signature in the request decides
 	for _, tc := range []struct {
 		name    string
