@@ -156,6 +156,8 @@ func TestEnds(t *testing.T) {
 				time.Sleep(3 * time.Minute)
 				if got := n.take(); !strings.HasSuffix(got, tt.want) {
 					t.Fatalf("reports:\n%s\nwant end:\n%s", got, tt.want)
+				} else if tt.name == "ends early" && strings.Contains(got, "running") {
+					t.Fatalf("a task that was never ready is called running:\n%s", got)
 				}
 				if got := n.exec.Starts("t1"); got != tt.starts {
 					t.Fatalf("started %d times, want %d", got, tt.starts)

@@ -161,6 +161,9 @@ func (w *worker) serve(ctx context.Context) stage {
 	case err != nil:
 		return w.unready(ctx, err)
 	}
+	if st, err := w.ctl.State(ctx); err == nil && st.Ended { // called running for a moment, it would get requests
+		return w.ended(st.Exit)
+	}
 	if note != "" { // clients show the error of a task that runs, too, and no message
 		w.report(api.TaskRunning, "started: "+note, reason.NotListening.Mark(errors.New(note)))
 	} else {

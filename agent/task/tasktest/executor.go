@@ -273,7 +273,7 @@ func (c *controller) Ready(ctx context.Context) (string, error) {
 	case <-ctx.Done():
 		return "", ctx.Err()
 	case <-x.gone:
-		return "", errors.New("container ended before it was ready")
+		return "", nil // as the real one
 	case <-t.C:
 		return c.script.Note, c.script.ReadyErr
 	}
