@@ -174,6 +174,7 @@ func TestDraining(t *testing.T) {
 			f.Close()
 		} else {
 			held[name] = f
+			defer f.Close()
 		}
 	}
 	if len(held) != 3 {

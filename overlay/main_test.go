@@ -21,7 +21,8 @@ func TestMain(m *testing.M) {
 	fds := descriptors()
 	code := m.Run()
 	deadline := time.Now().Add(10 * time.Second) // idle TCP connections of DNS clients end after their time
-	for runtime.NumGoroutine() > 2 && time.Now().Before(deadline) {
+	for (runtime.NumGoroutine() > 2 || descriptors() > fds+3) && time.Now().Before(deadline) {
+		runtime.GC() // it closes the files of daemons that tests have "killed", and must not do so by chance
 		time.Sleep(20 * time.Millisecond)
 	}
 	if n := runtime.NumGoroutine(); n > 2 && code == 0 {
