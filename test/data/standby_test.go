@@ -151,7 +151,8 @@ func (s *shop) started(node int) (at time.Time) {
 	s.t.Helper()
 	s.Eventually(lab.Patience, "the database starts on "+s.hostname(node), func() (bool, string) {
 		id, _ := s.try(node, "ps", "-q", "--filter", "name=shop_db")
-		out, err := s.try(node, "inspect", "--format", "{{.State.StartedAt}}", strings.TrimSpace(id))
+		out, _ := s.try(node, "inspect", "--format", "{{.State.StartedAt}}", strings.TrimSpace(id))
+		var err error
 		if at, err = time.Parse(time.RFC3339Nano, strings.TrimSpace(out)); err != nil {
 			time.Sleep(200 * time.Millisecond) // each try is a process
 		}
