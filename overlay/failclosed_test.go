@@ -62,6 +62,7 @@ func (l *secretLab) start(i int, opts ...func(*Options)) {
 		_ = d.Run(ctx)
 	}()
 	l.stop[i] = func() { cancel(); <-done }
+	l.t.Cleanup(l.stop[i]) // before its driver is closed: Run would open what nobody closes
 }
 
 func (l *secretLab) end(i int) {
