@@ -250,17 +250,21 @@ func (w *world) checkSurvivor(m *machine, c *container) {
 
 func TestSurvivalHistories(t *testing.T) {
 	counts, failed := map[string]int{}, 0
-	for seed := *from; seed < *from+*seeds/4 && failed < 3; seed++ {
+	unseen := func() []string {
+		return slices.DeleteFunc([]string{"handovers", "live move", "failover", "dead machine", "no managers", "restore", "resume"}, func(name string) bool {
+			return *seeds < 60 || counts[name] > 0
+		})
+	}
+	// The order of goroutines has a say in a history, so it may take more seeds to have seen everything.
+	for seed := *from; failed < 3 && (seed < *from+*seeds/4 || seed < *from+4**seeds && len(unseen()) > 0); seed++ {
 		if broken, trace := play(t, seed, "", counts, survive); broken != nil {
 			failed++
 			t.Errorf("%s\nseed %d: %s\nagain: go test ./test/inproc/sim/data -run Survival -seeds 4 -from %[2]d -count 20", trace, seed, broken[0])
 		}
 	}
 	t.Log(counts)
-	for _, name := range []string{"handovers", "live move", "failover", "dead machine", "no managers", "restore", "resume"} {
-		if *seeds >= 60 && counts[name] == 0 {
-			t.Errorf("no history has a %s", name)
-		}
+	if names := unseen(); len(names) > 0 {
+		t.Errorf("no history has: %q", names)
 	}
 }
 
