@@ -30,7 +30,7 @@ func (l *lab) identities(name string, ns *link.NS, into map[string]string) {
 	for k, r := range routes {
 		into[fmt.Sprintf("%s: route %v", name, k)] = fmt.Sprint(r)
 	}
-	rules, err := c.Rules()
+	rules, err := c.Rules(ownRule)
 	l.must(err)
 	for k, r := range rules {
 		into[fmt.Sprintf("%s: rule %v", name, k)] = fmt.Sprint(r)

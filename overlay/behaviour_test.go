@@ -606,7 +606,7 @@ func TestTeardownLeavesNothing(t *testing.T) {
 			t.Errorf("device left: %s (%s)", name, k.Kind)
 		}
 	}
-	rules, err := c.Rules()
+	rules, err := c.Rules(ownRule)
 	l.must(err)
 	routes, err := c.Routes()
 	l.must(err)

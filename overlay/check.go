@@ -127,6 +127,7 @@ func (d *Driver) checkMesh(a *link.Audit) error {
 	if !d.have {
 		return nil
 	}
+	d.underlay.locate()
 	left, err := d.networks.leftRouters()
 	for _, f := range left {
 		a.Add("namespace", f, "surplus")

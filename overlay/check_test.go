@@ -200,7 +200,7 @@ func (l *lab) entriesOf(ns *link.NS) (out []damage) {
 			return c.Do([]link.Message{link.DelRoute(k, now[k])})
 		}})
 	}
-	rules, err := c.Rules()
+	rules, err := c.Rules(ownRule)
 	l.must(err)
 	for k, r := range rules {
 		out = append(out, damage{"rule", fmt.Sprintf("%d:", k.Pref), func() error { return c.Do([]link.Message{link.DelRule(k, r)}) }})

@@ -125,6 +125,8 @@ type Sandbox struct {
 	Legs []Leg
 	// Gateway, when valid, adds the gateway leg (eth for published ports and egress) with this address of the node's block.
 	Gateway4, Gateway6 netip.Addr
+	// Metadata lets the gateway leg reach a cloud's metadata service.
+	Metadata bool `json:",omitempty"`
 	// Bridge, when set, attaches to a single-host bridge network instead of or beside overlay legs.
 	Bridges []BridgeLeg
 	// DNS answers on 127.0.0.11:53 inside the namespace when true.

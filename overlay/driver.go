@@ -22,6 +22,7 @@ import (
 	"skein/overlay/netns"
 	"skein/overlay/probe"
 	"skein/runtime/aligned"
+	"skein/runtime/backoff"
 )
 
 // Options configure a Driver.
@@ -141,6 +142,7 @@ func (d *Driver) open() error {
 	if err := d.encryption.open(d.opts, d.log); err != nil {
 		return err
 	}
+	d.firewall.Assume(ident.MeshDevice, ident.GatewayPrefix+"*")
 	return d.mesh.adoptGateways()
 }
 
@@ -184,6 +186,9 @@ func (d *Driver) Set(ctx context.Context, cfg Config) (Applied, error) {
 	peersChanged := !full && (cfg.Self != d.cfg.Self || cfg.DataPort != d.cfg.DataPort || cfg.MeshPool != d.cfg.MeshPool ||
 		cfg.MeshPool6 != d.cfg.MeshPool6 || !slices.Equal(cfg.Peers, d.cfg.Peers))
 	d.cfg, d.have = cfg, true
+	if full || peersChanged {
+		d.underlay.locate()
+	}
 	return d.apply(ctx, full, peersChanged), nil
 }
 
@@ -227,22 +232,42 @@ func (d *Driver) passFirewalls(full bool) error {
 // mendWithin is the promise: what somebody deletes is back in this time.
 const mendWithin = 10 * time.Second
 
-// Run mends what changes in the kernel until ctx is done. Large nodes are looked at less often than CheckEvery says, but often enough
-// for the promise.
+// damageSettles is the wait between the kernel's notice of a deletion and the repair.
+const damageSettles = 20 * time.Millisecond
+
+// Run mends what changes in the kernel until ctx is done: at once what the kernel announces in the node's namespace. For the rest, large nodes
+// are looked at less often than CheckEvery says, but often enough for the promise.
 func (d *Driver) Run(ctx context.Context) error {
 	var tunnel sync.WaitGroup
 	tunnel.Go(func() { _ = d.encryption.tunnel.Run(ctx) }) // returns nothing but nil, when ctx is done
 	tunnel.Go(func() { d.watchLost(ctx) })
 	tunnel.Go(func() { d.measurePaths(ctx) })
+	damage := make(chan struct{}, 1)
+	tunnel.Go(func() {
+		err := d.host.WatchDamage(ctx, func() {
+			select {
+			case damage <- struct{}{}:
+			default:
+			}
+		})
+		if err != nil {
+			d.log.Warn("what other programs delete is repaired only after some seconds", "err", err)
+		}
+	})
 	defer tunnel.Wait()
 	timer := time.NewTimer(d.opts.CheckEvery)
 	defer timer.Stop()
 	var comparison time.Duration // how long the last one took
+	var last time.Time           // and when it ended
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-timer.C:
+		case <-damage: // programs change many things in a row, and some never stop: comparisons get a tenth of the time
+			if backoff.Sleep(ctx, max(damageSettles, min(10*comparison, d.opts.CheckEvery)-time.Since(last))) != nil {
+				return nil
+			}
 		}
 		start := time.Now()
 		compared, err := d.checkIfChanged(ctx)
@@ -251,7 +276,7 @@ func (d *Driver) Run(ctx context.Context) error {
 		}
 		took := time.Since(start)
 		if compared {
-			comparison = took
+			comparison, last = took, time.Now()
 		}
 		if rest := 500 * took; rest <= d.opts.CheckEvery {
 			timer.Reset(aligned.Next(d.opts.CheckEvery))

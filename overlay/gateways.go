@@ -17,7 +17,10 @@ import (
 )
 
 // gateway is what a gateway endpoint has of each family.
-type gateway struct{ v4, v6 netip.Addr }
+type gateway struct {
+	v4, v6   netip.Addr
+	metadata bool
+}
 
 // adoptGateways finds the gateway endpoints that exist.
 func (m *mesh) adoptGateways() error {
@@ -129,6 +132,9 @@ func (m *mesh) addGateway(g gateway) {
 	for i, t := range m.tables {
 		if a := pick(i == 1, g.v4, g.v6); t != nil && a.IsValid() {
 			t.Set("self").Put(nft.SelfKey(a), "")
+			if g.metadata {
+				t.Set("metadata").Put(nft.AddrKey(a), "")
+			}
 		}
 	}
 }
@@ -139,16 +145,20 @@ func (m *mesh) fillGateways() {
 		if t == nil {
 			continue
 		}
-		self, targets := map[string]string{}, make(map[string]string, len(t.targets))
+		self, metadata, targets := map[string]string{}, map[string]string{}, make(map[string]string, len(t.targets))
 		for _, g := range m.gateways {
 			if a := pick(i == 1, g.v4, g.v6); a.IsValid() {
 				self[nft.SelfKey(a)] = ""
+				if g.metadata {
+					metadata[nft.AddrKey(a)] = ""
+				}
 			}
 		}
 		for k := range t.targets {
 			targets[k] = ""
 		}
 		t.Set("self").Replace(self)
+		t.Set("metadata").Replace(metadata)
 		t.Set("targets").Replace(targets)
 	}
 }

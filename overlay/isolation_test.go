@@ -3,10 +3,13 @@ package overlay
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"net"
 	"net/netip"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"skein/overlay/ident"
 	"skein/overlay/link"
@@ -120,8 +123,9 @@ func TestMetadataIsClosed(t *testing.T) {
 	l.must(l.sw.Do(func() (err error) { ln, err = net.Listen("tcp", ":80"); return err }))
 	defer ln.Close()
 	at := []string{"169.254.169.254:80", "[fd00:ec2::254]:80"}
+	connect := open
 	open := func(ns *link.NS, at string) bool {
-		f, err := open(ns, "tcp", at)
+		f, err := connect(ns, "tcp", at)
 		if err == nil {
 			f.Close()
 		}
@@ -131,7 +135,17 @@ func TestMetadataIsClosed(t *testing.T) {
 		if !open(h.ns, a) {
 			t.Errorf("control: the node does not reach %s", a)
 		}
-		unreachable(t, t1, a)
+		if _, err := connect(t1, "tcp", a); !errors.Is(err, unix.ECONNREFUSED) {
+			t.Errorf("a container's call to %s: %v, want it refused", a, err)
+		}
+	}
+	allowed := webSandbox(1)
+	allowed.Metadata = true
+	l.sandbox(h, allowed)
+	for _, a := range at {
+		if !open(t1, a) {
+			t.Errorf("a container that is allowed to does not reach %s", a)
+		}
 	}
 	if !open(t1, "192.0.2.254:80") || !open(t1, "[2001:db8:1::fe]:80") {
 		t.Error("control: the container reaches nothing there")

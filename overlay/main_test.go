@@ -6,9 +6,12 @@ import (
 	"path/filepath"
 	"runtime"
 	"runtime/pprof"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // TestMain fails when the tests leave goroutines, descriptors or namespace mounts behind.
@@ -35,7 +38,9 @@ func TestMain(m *testing.M) {
 		links, _ := filepath.Glob("/proc/self/fd/*")
 		for _, l := range links {
 			to, _ := os.Readlink(l)
-			fmt.Fprintln(os.Stderr, l, to)
+			fd, _ := strconv.Atoi(filepath.Base(l))
+			at, _ := unix.Getsockname(fd) // nil for a file
+			fmt.Fprintf(os.Stderr, "%s %s %#v\n", l, to, at)
 		}
 		code = 1
 	}

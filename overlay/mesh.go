@@ -192,7 +192,7 @@ func (m *mesh) readPeers() (err error) {
 	if m.fdb, err = m.host.Conn.FDB(m.device); err != nil {
 		return err
 	}
-	m.rules, err = m.host.Conn.Rules()
+	m.rules, err = m.host.Conn.Rules(ownRule)
 	return err
 }
 
@@ -392,7 +392,7 @@ func (m *mesh) remove() error {
 	err := m.host.DeleteLinks(func(name string, _ link.Link) bool {
 		return name == ident.MeshDevice || strings.HasPrefix(name, ident.GatewayPrefix)
 	})
-	rules, e := conn.Rules()
+	rules, e := conn.Rules(ownRule)
 	err = errors.Join(err, e, conn.Do(link.Diff(nil, rules, link.SetRule, link.DelRule)))
 	routes, e := conn.Routes()
 	err = errors.Join(err, e, conn.Do(link.Diff(nil, routes, link.SetRoute, link.DelRoute)))

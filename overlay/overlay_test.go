@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"os/exec"
 	"sync"
 	"syscall"
 	"testing"
@@ -177,9 +178,10 @@ func TestRefusedConfigs(t *testing.T) {
 			t.Errorf("sandbox %+v: %v, want invalid argument", s, err)
 		}
 	}
-	// A tunnel address that this node does not have is an error of the tables, not of the config.
+	// A tunnel address that this node neither has nor has a route to is an error of the tables, not of the config.
 	c := good()
 	c.Self.Underlay = addr("203.0.113.1")
+	l.must(h.ns.Do(exec.Command("ip", "route", "add", "unreachable", "203.0.113.1").Run))
 	applied, err := h.Set(context.Background(), c)
 	if err != nil || applied["mesh"] == nil {
 		t.Errorf("foreign tunnel address: %v, %v", applied, err)

@@ -82,12 +82,12 @@ func (l *lab) tunnelOf(h *labHost, network string) (out link.Link) {
 
 // isProbe tells a probe of a path, or the answer to one, by a tunnel packet's content: an echo between nodes and nothing but zeros behind it.
 func isProbe(b []byte) bool {
-	const vxlanHeader, ethHeader, echoSize = 8, 14, 36
-	if len(b) < vxlanHeader+ethHeader+echoSize || binary.BigEndian.Uint32(b[4:])>>8 != ident.MeshVNI {
+	const vxlanHeader, ethHeader, bareEcho, echoSize = 8, 14, 28, 36
+	if len(b) < vxlanHeader+ethHeader+bareEcho || binary.BigEndian.Uint32(b[4:])>>8 != ident.MeshVNI {
 		return false
 	}
 	ip := b[vxlanHeader+ethHeader:]
 	src, dst := netip.AddrFrom4([4]byte(ip[12:])), netip.AddrFrom4([4]byte(ip[16:]))
-	return ip[0] == 0x45 && ip[9] == unix.IPPROTO_ICMP && binary.BigEndian.Uint16(ip[2:]) == echoSize && labPool.Contains(src) && labPool.Contains(dst) &&
-		len(bytes.Trim(ip[echoSize-8:], "\x00")) == 0
+	return ip[0] == 0x45 && ip[9] == unix.IPPROTO_ICMP && binary.BigEndian.Uint16(ip[2:]) <= echoSize && labPool.Contains(src) && labPool.Contains(dst) &&
+		len(bytes.Trim(ip[bareEcho:], "\x00")) == 0
 }

@@ -24,6 +24,11 @@ const (
 	treeEnd    = treeNodes + (ident.MaxNode+2)>>4
 )
 
+// ownRule knows a rule of the tree by its mark. The last has none.
+func ownRule(k link.RuleKey) bool {
+	return k.Mark&ident.MarkMask == ident.MarkBase || k.Pref == treeEnd && k.Mask == 0
+}
+
 // addPeerRule adds what leads to one node's table.
 func addPeerRule(rules map[link.RuleKey]link.Rule, node uint32) {
 	rules[link.RuleKey{Pref: treeTop, Mark: ident.MarkBase | node&^0xff, Mask: 0xffffff00}] = link.Rule{Goto: treeGroups + node>>8}

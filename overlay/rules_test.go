@@ -89,7 +89,7 @@ func TestManyPeers(t *testing.T) {
 	cfg.Peers = cfg.Peers[297:300]
 	set()
 	to(300)
-	if rules, err := c.Rules(); err != nil || len(rules) > 2*(3+3*3) {
+	if rules, err := c.Rules(ownRule); err != nil || len(rules) > 2*(3+3*3) {
 		t.Errorf("%d rules are left, %v", len(rules), err)
 	}
 }

@@ -147,7 +147,7 @@ func (d *Driver) addSandbox(ctx context.Context, s Sandbox, ns *netns.Namespace)
 		d.sandboxes[s.ID].applied = d.states
 	}
 	delete(d.waiting, s.ID)
-	if err := d.mesh.setGateway(s.ID, gateway{s.Gateway4, s.Gateway6}); err != nil {
+	if err := d.mesh.setGateway(s.ID, gateway{s.Gateway4, s.Gateway6, s.Metadata}); err != nil {
 		return err
 	}
 	if len(s.Bridges) > 0 || old != nil && len(old.spec.Bridges) > 0 {

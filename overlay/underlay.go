@@ -20,10 +20,18 @@ type underlay struct {
 	host     *host.Host
 	paths    *probe.Paths
 	override netip.Addr // Options.Underlay
+	private  netip.Addr // behind 1:1 NAT, where the advertised address is on no device
 }
 
 // addr is the local address of tunnels.
-func (u *underlay) addr() netip.Addr { return cmp.Or(u.override, u.cfg.Self.Underlay) }
+func (u *underlay) addr() netip.Addr { return cmp.Or(u.override, u.private, u.cfg.Self.Underlay) }
+
+// locate finds out whether the node is behind NAT: what it sends towards its own address then has another source.
+func (u *underlay) locate() {
+	if u.private = u.host.SourceFor(u.cfg.Self.Underlay); u.private == u.cfg.Self.Underlay {
+		u.private = netip.Addr{}
+	}
+}
 
 // mtu is what fits into a tunnel packet: the MTU of the underlay's device, or what paths to other nodes carry, less the headers.
 func (u *underlay) mtu(local netip.Addr) (int, error) {

@@ -16,6 +16,7 @@ import (
 	"github.com/moby/sys/capability"
 	"github.com/moby/sys/signal"
 
+	"skein/manager/api"
 	"skein/manager/api/runflags"
 )
 
@@ -43,6 +44,9 @@ func validateContainer(a at, c *swarm.ContainerSpec) error {
 		if err := check(a, c); err != nil {
 			return err
 		}
+	}
+	if v, ok := c.Labels[api.LabelMetadata]; ok && v != api.MetadataAllow {
+		return a.field("Labels").key(api.LabelMetadata).bad(v, "want %s, or leave the label out", api.MetadataAllow)
 	}
 	if err := runflags.Check(c.Labels[runflags.Label]); err != nil {
 		return a.field("Labels").key(runflags.Label).bad(c.Labels[runflags.Label], "%v", err)

@@ -240,12 +240,12 @@ func TestHostResolvers(t *testing.T) {
 	stub, real := filepath.Join(dir, "stub"), filepath.Join(dir, "real")
 	os.WriteFile(stub, []byte("# x\nnameserver 127.0.0.53\noptions edns0\n"), 0o644)
 	os.WriteFile(real, []byte("nameserver 192.0.2.1\nnameserver bad\nnameserver fd00::1\nsearch a b\n"), 0o644)
-	got := HostResolvers(filepath.Join(dir, "none"), stub, real)
+	got := HostResolvers(filepath.Join(dir, "none"), real, stub)
 	if fmt.Sprint(got) != "[192.0.2.1:53 [fd00::1]:53]" {
 		t.Errorf("got %v", got)
 	}
-	if got := HostResolvers(stub, filepath.Join(dir, "none")); fmt.Sprint(got) != "[127.0.0.53:53]" {
-		t.Errorf("nothing but a stub: %v", got)
+	if got := HostResolvers(stub, real); fmt.Sprint(got) != "[127.0.0.53:53]" {
+		t.Errorf("the stub: %v", got)
 	}
 	if got := HostResolvers(filepath.Join(dir, "none")); got != nil {
 		t.Errorf("no file: %v", got)

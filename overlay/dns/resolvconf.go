@@ -97,10 +97,17 @@ func onlyStub(c Conf) bool {
 	return true
 }
 
-// HostResolvers are the node's resolvers, at most as many as are asked.
+// HostResolvers are the node's resolvers, at most as many as are asked. systemd-resolved's stub is one: only it knows which server has which domain.
 func HostResolvers(files ...string) []netip.AddrPort {
+	if len(files) == 0 {
+		files = []string{hostConf, managedConf}
+	}
+	var servers []netip.Addr
+	for i := 0; i < len(files) && len(servers) == 0; i++ {
+		servers = ReadConf(files[i]).Nameservers
+	}
 	var out []netip.AddrPort
-	for _, a := range HostConf(files...).Nameservers {
+	for _, a := range servers {
 		if len(out) < maxUpstreams {
 			out = append(out, netip.AddrPortFrom(a, 53))
 		}

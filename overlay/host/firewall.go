@@ -1,9 +1,11 @@
 package host
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 
 	"skein/overlay/ident"
 )
@@ -13,6 +15,7 @@ type Firewall struct {
 	host        *Host
 	log         *slog.Logger
 	passed      []string // devices that have accept rules; nil: unknown
+	trusted     []string // devices that firewalld was told of
 	legacyDrops []string // legacy firewalls that were logged already
 }
 
@@ -27,7 +30,7 @@ func (w *Firewall) Pass(devices []string, full bool) error {
 	}
 	first := len(w.passed) == 0
 	changed, err := w.host.NFT.PassForward(devices)
-	if err != nil {
+	if err = errors.Join(err, w.passFirewalld(devices)); err != nil {
 		w.passed = nil
 		return err
 	}
@@ -43,6 +46,24 @@ func (w *Firewall) Pass(devices []string, full bool) error {
 	}
 	return w.reportLegacy()
 }
+
+// passFirewalld asks firewalld only if its table is in this namespace: D-Bus may lead to that of another.
+func (w *Firewall) passFirewalld(devices []string) error {
+	if runs, err := w.host.NFT.HasFirewalld(); !runs {
+		return err
+	}
+	gone := slices.DeleteFunc(slices.Clone(w.trusted), func(d string) bool { return slices.Contains(devices, d) })
+	if err := w.host.trust(devices, gone); err != nil {
+		return fmt.Errorf(`firewalld: %w: add the devices %s to its zone %s`, err, strings.Join(devices, ", "), firewalldZone)
+	}
+	if !w.host.dryRun() {
+		w.trusted = devices
+	}
+	return nil
+}
+
+// Assume says that an earlier daemon may have passed these devices.
+func (w *Firewall) Assume(devices ...string) { w.trusted = slices.Concat(w.trusted, devices) }
 
 // reportLegacy reports legacy firewalls that drop container traffic.
 func (w *Firewall) reportLegacy() error {

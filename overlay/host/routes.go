@@ -3,6 +3,7 @@ package host
 import (
 	"cmp"
 	"errors"
+	"net"
 	"net/netip"
 	"slices"
 	"strings"
@@ -122,6 +123,22 @@ func (h *Host) Addrs() ([]netip.Addr, error) {
 
 // errNoUnderlay is for a node whose tunnel address is on none of its devices.
 var errNoUnderlay = errors.New("no device of this node has the tunnel address")
+
+// SourceFor returns an address itself if the node has it, and else the one from which the node sends there. It is invalid without a route.
+func (h *Host) SourceFor(to netip.Addr) (from netip.Addr) {
+	if _, err := h.DeviceMTU(to); !errors.Is(err, errNoUnderlay) {
+		return to
+	}
+	_ = h.NS.Do(func() error { // without a route there is no source
+		c, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(netip.AddrPortFrom(to, 9))) // which sends nothing
+		if err != nil {
+			return err
+		}
+		from = c.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap()
+		return c.Close()
+	})
+	return from
+}
 
 // DeviceMTU is the MTU of the device with an address.
 func (h *Host) DeviceMTU(local netip.Addr) (int, error) {

@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Protocol marks every route and rule of ours (rtm_protocol); 0x5c is free in the kernel's list.
+// Protocol marks every route of ours (rtm_protocol); 0x5c is free in the kernel's list.
 const Protocol = 0x5c
 
 // RouteKey names a route; there is one of ours per key.
@@ -286,6 +286,7 @@ type RuleKey struct {
 	Mark uint32
 	Mask uint32
 	Not  bool
+	Old  bool // of an older version, which gave it Protocol
 }
 
 // Rule is what a policy rule does: look up Table, or go on at the rule with preference Goto, or nothing.
@@ -294,8 +295,9 @@ type Rule struct {
 	Goto  uint32
 }
 
-// Rules lists our policy rules.
-func (c *Conn) Rules() (map[RuleKey]Rule, error) {
+// Rules lists our policy rules. They have the kernel's protocol, since systemd-networkd deletes all others that it does not know. So mine tells
+// them from the kernel's own.
+func (c *Conn) Rules(mine func(RuleKey) bool) (map[RuleKey]Rule, error) {
 	out := map[RuleKey]Rule{}
 	for _, fam := range []byte{unix.AF_INET, unix.AF_INET6} {
 		body := make([]byte, unix.SizeofRtMsg)
@@ -304,7 +306,7 @@ func (c *Conn) Rules() (map[RuleKey]Rule, error) {
 			if t != unix.RTM_NEWRULE || len(b) < unix.SizeofRtMsg {
 				return nil
 			}
-			if k, r, ours := parseRule(b); ours {
+			if k, r, ours := parseRule(b); ours && (k.Old || mine(k)) {
 				k.V6 = fam == unix.AF_INET6
 				out[k] = r
 			}
@@ -335,7 +337,8 @@ func parseRule(b []byte) (k RuleKey, r Rule, ours bool) {
 		case unix.FRA_GOTO:
 			r.Goto = u32(v)
 		case unix.FRA_PROTOCOL:
-			ours = len(v) == 1 && v[0] == Protocol
+			k.Old = len(v) == 1 && v[0] == Protocol
+			ours = k.Old || len(v) == 1 && v[0] == unix.RTPROT_KERNEL
 		}
 	}
 	return k, r, ours
@@ -374,7 +377,11 @@ func ruleBody(k RuleKey, r Rule) []byte {
 		a.U32(unix.FRA_FWMARK, k.Mark)
 		a.U32(unix.FRA_FWMASK, k.Mask)
 	}
-	a.U8(unix.FRA_PROTOCOL, Protocol)
+	if k.Old {
+		a.U8(unix.FRA_PROTOCOL, Protocol)
+	} else {
+		a.U8(unix.FRA_PROTOCOL, unix.RTPROT_KERNEL)
+	}
 	return a.b
 }
 

@@ -14,7 +14,7 @@ import (
 )
 
 // An accept in one table does not keep another table from dropping the packet. So where somebody's firewall drops by default what is forwarded
-// (ufw, firewalld, a chain written by hand), containers would be cut off. PassForward puts rules that accept our devices at the end of such a
+// (ufw, Docker, a chain written by hand), containers would be cut off. PassForward puts rules that accept our devices at the end of such a
 // chain: what the firewall refuses by a rule of its own stays refused, only its default does not hold for containers, whose own tables say
 // what may reach them. The rules carry a comment by which they are found again and taken out.
 
@@ -42,6 +42,23 @@ func (c *foreignChain) String() string {
 // ownTables is how our tables' names begin.
 const ownTables = "skein_"
 
+// firewalldTable may be changed by firewalld alone.
+const firewalldTable = "firewalld"
+
+// HasFirewalld reports whether firewalld filters this namespace.
+func (s *Syncer) HasFirewalld() (found bool, _ error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	err := s.sock.Dump(message(unix.NFT_MSG_GETTABLE, 0, unix.NFPROTO_INET, func(*link.Attrs) {}), func(_ uint16, b []byte) error {
+		found = found || cString(link.Attribute(b[4:], unix.NFTA_TABLE_NAME)) == firewalldTable
+		return nil
+	})
+	return found, err
+}
+
+// Port is the netlink port of the syncer's own changes.
+func (s *Syncer) Port() uint32 { return s.sock.Port() }
+
 // PassForward makes every foreign chain that drops forwarded packets by default accept what comes from or goes to the devices, which may be
 // patterns ("skgw-*"), and takes our rules out of chains that do not. It tells whether anything changed.
 func (s *Syncer) PassForward(devices []string) (changed bool, err error) {
@@ -61,6 +78,9 @@ func (s *Syncer) PassForward(devices []string) (changed bool, err error) {
 	}
 	var errs []string
 	for _, c := range chains {
+		if c.table == firewalldTable {
+			continue
+		}
 		msgs := c.pass(want, s.audit)
 		if len(msgs) == 0 || s.audit != nil && s.audit.Dry() {
 			continue

@@ -46,6 +46,7 @@ const MeshTableName = "skein_mesh"
 //	pubs       proto . port → pick chain     slots      proto . port . slot → address . port
 //	published  proto . port                  targets    address . proto . port that the mesh may reach here
 //	self       address . address of each local gateway leg
+//	metadata   addresses of local gateway legs that may call a cloud's metadata service
 //	nodes      underlay addresses of all nodes
 //	bound      proto . port that answers on some addresses only
 //	bound_at   address . proto . port of these
@@ -64,6 +65,7 @@ func MeshTable(v6family bool, p MeshParams) *Table {
 		{Name: "published", Key: []Type{TypeProto, TypeService}},
 		{Name: "targets", Key: []Type{f.addrType, TypeProto, TypeService}},
 		{Name: "self", Key: []Type{f.addrType, f.addrType}},
+		{Name: "metadata", Key: []Type{f.addrType}},
 		{Name: "nodes", Key: []Type{f.addrType}},
 		{Name: "bound", Key: []Type{TypeProto, TypeService}},
 		{Name: "bound_at", Key: []Type{f.addrType, TypeProto, TypeService}},
@@ -168,7 +170,8 @@ func (b meshBuilder) forward() *Chain {
 	w := b.f.addrLen / 4
 	return &Chain{Name: "forward", Type: "filter", Hook: unix.NF_INET_FORWARD, Priority: prioFilter, Rules: b.rules(
 		[]part{ctEstablished, accept},
-		[]part{iif(b.p.Gateways), dstMetadata, drop},
+		[]part{dstMetadata, iif(b.p.Gateways), loadSrc(1), notIn("metadata", 1), proto(unix.IPPROTO_TCP), resetTCP},
+		[]part{dstMetadata, iif(b.p.Gateways), loadSrc(1), notIn("metadata", 1), unreachable},
 		[]part{iif(b.p.Device), oif(b.p.Gateways), loadDst(reg0), loadProto(reg0 + w), loadDport(reg0 + w + 1), in("targets", reg0), accept},
 		[]part{iif(b.p.Device), drop},
 		[]part{oif(b.p.Gateways), ctNotDNAT, drop},
@@ -212,7 +215,7 @@ func TargetKey(a netip.Addr, protocol byte, port uint16) string {
 // SelfKey is the key of self.
 func SelfKey(a netip.Addr) string { return Concat(a.AsSlice(), a.AsSlice()) }
 
-// AddrKey is the key of nodes and vips.
+// AddrKey is the key of nodes, metadata and vips.
 func AddrKey(a netip.Addr) string { return string(a.AsSlice()) }
 
 // MarkValue is a value of peer_mark.

@@ -169,7 +169,7 @@ func (p *prober) search(ctx context.Context, peer ident.Node, full int) int {
 func (p *prober) carries(ctx context.Context, peer ident.Node, size int) bool {
 	for range pathTries {
 		p.mu.Lock()
-		p.seq++
+		p.seq = max(p.seq+1, 1) // 0 is for announce
 		seq, answer := p.seq, make(chan struct{})
 		if p.heard == nil {
 			p.mu.Unlock()
@@ -177,6 +177,7 @@ func (p *prober) carries(ctx context.Context, peer ident.Node, size int) bool {
 		}
 		p.heard[seq] = answer
 		p.mu.Unlock()
+		p.announce(peer)
 		err := unix.Sendto(p.udp, p.packet(peer, seq, size), 0, sockaddr(peer.Underlay, p.port))
 		if errors.Is(err, unix.EMSGSIZE) || ctx.Err() != nil {
 			return false
@@ -192,6 +193,14 @@ func (p *prober) carries(ctx context.Context, peer ident.Node, size int) bool {
 		p.mu.Unlock()
 	}
 	return false
+}
+
+// announce sends an ordinary echo request with the probes' id. Conntrack does not see what is in a hand-made tunnel packet, and would call its
+// answer invalid, which ufw and firewalld drop.
+func (p *prober) announce(peer ident.Node) {
+	echo := []byte{8, 0, 0, 0, byte(p.id >> 8), byte(p.id), 0, 0}
+	binary.BigEndian.PutUint16(echo[2:], internetSum(0, echo))
+	_ = unix.Sendto(p.icmp, echo, unix.MSG_DONTWAIT, sockaddr(ident.NodeAddr(p.pool, peer.Index), 0)) // the probe will show what is wrong
 }
 
 // packet is a tunnel packet's content, so long that the packet has the given size: an echo request to the peer's address on the mesh.

@@ -15,6 +15,7 @@ import (
 	"skein/agent/engine/cdi"
 	"skein/agent/engine/generic"
 	"skein/agent/engine/spec"
+	"skein/manager/api"
 	"skein/manager/api/runflags"
 	"skein/overlay"
 	"skein/runtime/errkind"
@@ -176,7 +177,7 @@ func (t *controller) sandbox() (overlay.Sandbox, map[string]*network.EndpointSet
 	if t.onHost() {
 		return overlay.Sandbox{}, nets, nil
 	}
-	sb := overlay.Sandbox{DNS: true}
+	sb := overlay.Sandbox{DNS: true, Metadata: t.spec.ContainerSpec.Labels[api.LabelMetadata] == api.MetadataAllow}
 	if d := t.spec.ContainerSpec.DNSConfig; d != nil {
 		sb.SearchDNS = d.Search
 		for _, n := range d.Nameservers {

@@ -3,11 +3,13 @@ package registry
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"net"
 	"net/http"
 	"net/netip"
 	"slices"
 	"strconv"
+	"syscall"
 
 	"golang.org/x/net/netutil"
 
@@ -41,6 +43,9 @@ func (s *Server) Join(c Cluster) (leave func()) {
 		return forget
 	}
 	l, err := net.Listen("tcp", address)
+	if errors.Is(err, syscall.EADDRNOTAVAIL) {
+		l, err = listenBehindNAT(address)
+	}
 	s.note(address, err)
 	if err == nil {
 		s.serveOn(tls.NewListener(netutil.LimitListener(l, maxConns), forHTTP(c.Server)))
@@ -79,4 +84,14 @@ func (s *Server) fromManager(r *http.Request) bool {
 	}
 	id, err := api.IdentityOf(r.TLS.PeerCertificates[0])
 	return err == nil && c.IsManager(r.Context(), id)
+}
+
+// listenBehindNAT listens at the address from which this node sends to its public one.
+func listenBehindNAT(public string) (net.Listener, error) {
+	c, err := net.Dial("udp", public) // which sends nothing
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	return net.ListenTCP("tcp", &net.TCPAddr{IP: c.LocalAddr().(*net.UDPAddr).IP, Port: c.RemoteAddr().(*net.UDPAddr).Port})
 }
