@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -12,12 +13,14 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/moby/moby/api/types/swarm"
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 
 	"skein/agent/cluster/consent"
 	"skein/agent/task"
 	"skein/manager/api"
+	"skein/manager/api/volume"
 )
 
 // Config of an Agent.
@@ -170,6 +173,14 @@ func (a *Agent) Leave(ctx context.Context) error {
 	case <-ctx.Done():
 		return fmt.Errorf("say goodbye to the managers: %w", context.Cause(ctx))
 	}
+}
+
+// Retire stops the tasks of a machine that shuts down, but for CSI drivers: volumes may need them to the end.
+func (a *Agent) Retire(ctx context.Context) {
+	a.tasks.Retire(ctx, func(t *api.Assignment) bool {
+		var spec swarm.TaskSpec
+		return json.Unmarshal(t.SpecJson, &spec) == nil && volume.DriverOf(spec.ContainerSpec).Name != ""
+	})
 }
 
 // Status returns how the session and the tables stand.

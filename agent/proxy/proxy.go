@@ -67,6 +67,17 @@ func (p *Proxy) Leave(ctx context.Context) { p.set(ctx, agent.Table{}, false) }
 // Close lets open requests end, for a few seconds. New connections wait for the next daemon.
 func (p *Proxy) Close() { p.ports.close() }
 
+// Retire is Close for a machine that shuts down. No daemon follows, so connections are refused instead of kept waiting.
+func (p *Proxy) Retire(ctx context.Context) {
+	defer p.ports.close()
+	p.ports.mu.Lock()
+	defer p.ports.mu.Unlock()
+	p.ports.closing.Store(true)
+	for i := range p.ports.all {
+		p.ports.release(ctx, &p.ports.all[i])
+	}
+}
+
 func (p *Proxy) set(ctx context.Context, mesh agent.Table, listen bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

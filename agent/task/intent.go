@@ -15,6 +15,7 @@ type intent struct {
 	a        *api.Assignment
 	again    *api.Assignment // assigned once more while it was being removed
 	removed  bool            // not in the set any more
+	retiring bool            // the machine shuts down
 	last     *api.TaskReport // latest report
 	at       api.TaskState   // observed state: only grows
 	wantedAt time.Time       // since when stopping is wanted
@@ -117,6 +118,11 @@ func (i *intent) disarm() {
 }
 
 func (i *intent) stopWantedLocked() bool {
+	return i.retiring || i.dismissedLocked()
+}
+
+// dismissedLocked reports whether the managers want the task to stop.
+func (i *intent) dismissedLocked() bool {
 	return i.removed || api.TaskState(i.a.Desired) >= api.TaskShutdown
 }
 

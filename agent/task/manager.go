@@ -61,6 +61,7 @@ type Manager struct {
 	cancels   map[string]context.CancelFunc // of the workers that were started
 	networks  map[string]*api.NetworkRecord
 	connected bool
+	retiring  bool
 	lostAt    time.Time // since when no manager confirms drains
 	wg        sync.WaitGroup
 	sweep     chan struct{}
@@ -182,7 +183,7 @@ func (m *Manager) assignLocked(a *api.Assignment, known *api.TaskReport) {
 	w := newWorker(m.cfg, a, maps.Clone(m.networks), known)
 	m.workers[a.TaskId] = w
 	w.setSession(m.connected, m.lostAt)
-	if m.ctx != nil {
+	if m.ctx != nil && !m.retiring {
 		m.startLocked(w)
 	}
 }

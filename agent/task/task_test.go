@@ -310,6 +310,33 @@ func TestSick(t *testing.T) {
 	}
 }
 
+// At a shutdown a task leaves rotation, finishes with its clients and stops. It counts as failed whatever its exit code, so it is replaced.
+func TestRetire(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		n := newNode(t, func(*api.Assignment) tasktest.Script { return tasktest.Script{ClientsTime: time.Second} })
+		defer n.halt()
+		n.m.Connected(true)
+		n.m.Set(task.Set{Assignments: []*api.Assignment{assign("t1", api.TaskRunning, meshed), assign("driver", api.TaskRunning)}})
+		time.Sleep(10 * time.Second)
+		retired := make(chan time.Duration)
+		go func() {
+			n.m.Retire(t.Context(), func(a *api.Assignment) bool { return a.TaskId == "driver" })
+			retired <- time.Since(n.began)
+		}()
+		time.Sleep(2 * time.Second)
+		if r := n.lastOf("t1"); r.Why().Code != reason.Leaving || len(n.exec.Running()) != 2 {
+			t.Fatalf("before it is out of rotation: %v, and %v run", r, n.exec.Running())
+		}
+		n.m.Update([]*api.Assignment{assign("t1", api.TaskRunning, meshed, drained), assign("new", api.TaskRunning)}, nil, nil)
+		if at := <-retired; at != 13150*time.Millisecond {
+			t.Errorf("retired after %v: %v", at, n.exec.Events())
+		}
+		if r := n.lastOf("t1"); api.TaskState(r.State) != api.TaskFailed || r.Err != "task: its node was shut down" || !slices.Equal(n.exec.Running(), []string{"driver"}) {
+			t.Errorf("last report: %v, and %v run", r, n.exec.Running())
+		}
+	})
+}
+
 func TestDiesWhileDraining(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		n := newNode(t, nil)

@@ -21,7 +21,8 @@ type worker struct {
 	log      *slog.Logger
 	networks map[string]*api.NetworkRecord
 	intent
-	ctl Controller
+	ctl  Controller
+	over chan struct{} // closed when the task has ended
 }
 
 // errLost ends a task that ran before the daemon or the machine was restarted.
@@ -31,7 +32,7 @@ var errLost = errors.New("task: its container is gone from this node")
 type stage func(*worker, context.Context) stage
 
 func newWorker(cfg Config, a *api.Assignment, networks map[string]*api.NetworkRecord, known *api.TaskReport) *worker {
-	w := &worker{cfg: cfg, id: a.TaskId, networks: networks, log: cfg.Log.With("task", a.TaskId, "service", a.ServiceName)}
+	w := &worker{cfg: cfg, id: a.TaskId, networks: networks, over: make(chan struct{}), log: cfg.Log.With("task", a.TaskId, "service", a.ServiceName)}
 	w.intent.init(a, known)
 	return w
 }
@@ -44,6 +45,7 @@ func (w *worker) run(ctx context.Context) {
 			next = next(w, ctx)
 		}
 	}
+	close(w.over)
 	if !w.await(ctx, w.removable) {
 		return
 	}
@@ -395,6 +397,9 @@ func (w *worker) reportExit(state api.TaskState, message string, err error, exit
 }
 
 func (w *worker) newReport(state api.TaskState, message string, err error) *api.TaskReport {
+	if state == api.TaskShutdown && w.retired() {
+		state, message, err = api.TaskFailed, "failed", errRetired
+	}
 	r := &api.TaskReport{TaskId: w.id, State: uint32(state), Time: time.Now().UnixNano(), Message: message, NodeId: w.assignment().NodeId}
 	if err != nil && err.Error() != "" {
 		r.Err = err.Error()

@@ -58,6 +58,8 @@ type daemon struct {
 	monitor    *monitor
 	member     *member.Member
 	gateway    *gateway.Gateway
+
+	shutsDown bool // the machine does
 }
 
 // run makes the parts, serves, and closes them in the opposite order.

@@ -21,7 +21,7 @@ import (
 	"skein/runtime/supervisor"
 )
 
-// Run runs the daemon until ctx is done. Containers, their network and the supervisor live on.
+// Run runs the daemon until ctx is done. Containers, their network and the supervisor live on, unless the machine shuts down.
 func Run(ctx context.Context, cfg Config, version string) error {
 	log := cfg.logger()
 	quietLibraries(log)
@@ -50,12 +50,29 @@ func Run(ctx context.Context, cfg Config, version string) error {
 	defer sup.Close()
 	cluster := member.NewCluster(cfg.clusterDir())
 	d := &daemon{cfg: cfg, version: version, log: log, supervisor: sup, cluster: cluster, share: share.New(cluster, log)}
-	return d.run(ctx)
+	if err := d.run(ctx); err != nil || !d.shutsDown {
+		return err
+	}
+	ctx = context.WithoutCancel(ctx)
+	return errors.Join(stopContainers(ctx, cfg, sup), sup.Shutdown(ctx, true))
 }
 
 // serve runs all parts. The data plane starts first; the API opens once engine and membership are as they were before the restart.
-func (d *daemon) serve(ctx context.Context) error {
+func (d *daemon) serve(told context.Context) error {
+	ctx, end := context.WithCancel(context.WithoutCancel(told))
+	defer end()
 	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error {
+		defer end()
+		select {
+		case <-ctx.Done():
+		case <-told.Done():
+			if d.shutsDown = machineStops(); d.shutsDown {
+				d.retire(ctx)
+			}
+		}
+		return nil
+	})
 	g.Go(func() error { return ended("network", d.network.Driver.Run(ctx)) })
 	g.Go(func() error { return ended("engine", d.engine.Run(ctx)) })
 	g.Go(func() error { d.logs.Run(ctx); return nil })
@@ -75,6 +92,7 @@ func (d *daemon) serve(ctx context.Context) error {
 			return err
 		}
 		d.log.Info("ready", "socket", d.cfg.Socket, "hostname", d.cfg.Hostname)
+		notify("READY=1")
 		keeper := d.newKeeper()
 		if d.cfg.ImageCleanup != 0 {
 			g.Go(func() error { return ended("images", keeper.Cleanup.Run(ctx)) })

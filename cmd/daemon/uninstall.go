@@ -15,9 +15,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
 
-	"skein/agent/engine"
 	"skein/agent/images"
-	"skein/agent/volumes"
 	"skein/manager/api"
 	"skein/overlay"
 	"skein/runtime/cgroup"
@@ -124,7 +122,7 @@ func uninstall(ctx context.Context, c Config) error {
 		return err
 	}
 	defer sup.Close()
-	if err := engine.StopAll(ctx, sup, filepath.Join(c.StateDir, "engine")); err != nil {
+	if err := stopContainers(ctx, c, sup); err != nil {
 		return err
 	}
 	network, err := overlay.New(overlay.Options{RunDir: c.RunDir, FDStore: sup, CryptPort: api.CryptPort, Logger: log.With("component", "overlay")})
@@ -137,10 +135,7 @@ func uninstall(ctx context.Context, c Config) error {
 	if err := sup.Shutdown(ctx, true); err != nil {
 		return err
 	}
-	if err := volumes.UnmountAll(filepath.Join(c.StateDir, "engine", "volumes")); err != nil {
-		return err
-	}
-	for _, dir := range []string{"netns", secretsDir, csiDir} {
+	for _, dir := range []string{"netns", secretsDir} {
 		if err := mountns.Unmount(filepath.Join(c.RunDir, dir)); err != nil {
 			return err
 		}

@@ -9,15 +9,17 @@ import (
 
 // unit keeps containers alive when the daemon stops: only the main process is signalled, and an OOM kill of one container is not the
 // service's failure (systemd.service(5), systemd.kill(5)). systemd never gives up: what stopped the daemon, a full disk or an
-// address that comes late, may pass by itself. The kernel takes a container before the daemon when memory runs out.
+// address that comes late, may pass by itself. The kernel takes a container before the daemon when memory runs out. What it comes after is still
+// there while it stops the containers at a shutdown.
 const unit = `[Unit]
 Description=Skein container cluster node
-After=network-online.target
+After=network-online.target remote-fs.target nss-lookup.target firewalld.service ufw.service apparmor.service
 Wants=network-online.target
 StartLimitIntervalSec=0
 
 [Service]
-Type=exec
+Type=notify
+TimeoutStartSec=infinity
 ExecStart=%s daemon
 Restart=always
 RestartSec=1

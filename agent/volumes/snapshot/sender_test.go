@@ -74,7 +74,7 @@ func nothing() error { return nil }
 // Each round is applied in part, as by a daemon that is killed, and then again from its beginning.
 func TestRemoteCopyIsOfOneMoment(t *testing.T) {
 	onFileSystems(t, func(t *testing.T, dir string) {
-		for seed := range uint64(30) {
+		for seed := range seeds(30) {
 			r, luck := newRemote(t, dir), rand.New(rand.NewPCG(seed, 0))
 			changeSome := func() {
 				for range 12 {

@@ -158,7 +158,7 @@ func (a *app) change(r *rand.Rand) {
 
 func TestCopyIsOfOneMoment(t *testing.T) {
 	onFileSystems(t, func(t *testing.T, dir string) {
-		for seed := range uint64(40) {
+		for seed := range seeds(40) {
 			a, r := newApp(dir), rand.New(rand.NewPCG(seed, 0))
 			for range 30 {
 				a.change(r)
@@ -238,4 +238,12 @@ func TestGivesUp(t *testing.T) {
 	if err := CheckRoom(a.dir, 1, 1<<60); !reason.Is(err, reason.DiskFull) {
 		t.Errorf("without room: %v", err)
 	}
+}
+
+// seeds are fewer with -short, which the race detector runs with.
+func seeds(n uint64) uint64 {
+	if testing.Short() {
+		return n / 5
+	}
+	return n
 }

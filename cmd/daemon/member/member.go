@@ -221,6 +221,13 @@ func (m *Member) Close() {
 	n.stop()
 }
 
+// Retire stops this node's tasks for the machine's shutdown.
+func (m *Member) Retire(ctx context.Context) {
+	if n := m.current(); n != nil {
+		n.agent.Retire(ctx)
+	}
+}
+
 // SwarmInit makes a new cluster with this node as its only manager.
 func (m *Member) SwarmInit(ctx context.Context, req swarm.InitRequest) (string, error) {
 	m.op.Lock()
