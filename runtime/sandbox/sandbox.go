@@ -27,6 +27,7 @@ type Host struct {
 	Bounding       uint64
 	LowerdirAppend bool   // overlays take layers one by one, see rootfs.Probe
 	FilesHard      uint64 // hard limit of open files
+	AppArmor       bool   // see LoadAppArmor
 }
 
 // Probe looks at this process and kernel.
@@ -202,6 +203,7 @@ func Compile(p *zygote.Program, in Input) (Output, error) {
 	}
 	gate := zygote.FileFD(3)
 	p.Enter()
+	takeProfile(p, in.Host)
 	fd := gate + 1
 	fd = joinGroups(p, fd, in.Tasks, in.HasCgroup)
 	at, err := out.place(p, s, join, flags, fd)

@@ -182,6 +182,9 @@ func (s *server) run(st *state) error {
 	if s.host, err = sandbox.Probe(); err != nil {
 		return err
 	}
+	if err := s.host.LoadAppArmor(); err != nil {
+		s.log.Warn("the host's AppArmor profiles may attach to programs in containers", "err", err)
+	}
 	if s.nulls, err = rootfs.NewNulls(); err != nil {
 		return err
 	}

@@ -42,7 +42,7 @@ var (
 		"agent/api/dockerapi": 5269, // the routes
 		"manager/control":     5598, // checks each field of Docker's specs
 		"runtime/image":       5241, // one store: pull, unpack and removal share its leases
-		"runtime/supervisor":  6698, // one protocol, both sides
+		"runtime/supervisor":  6701, // one protocol, both sides
 	}
 	folderExceptions = map[string]int{
 		"agent/engine": 32, // Docker's engine has that many parts, and none imports the engine

@@ -92,7 +92,7 @@ func compile(ctx context.Context, arch, out, pkg string) error {
 
 // tools copies the host's programs that driverChecks run, with their libraries. One that is missing fails its check.
 func tools(ctx context.Context, root string) error {
-	for _, name := range []string{"smbd", "smbpasswd", "mkfs.xfs", "mkfs.ext4"} {
+	for _, name := range []string{"smbd", "smbpasswd", "mkfs.xfs", "mkfs.ext4", "apparmor_parser"} {
 		program, err := exec.LookPath(name)
 		if err != nil {
 			continue
@@ -101,7 +101,10 @@ func tools(ctx context.Context, root string) error {
 		if err != nil {
 			return fmt.Errorf("ldd %s: %w", program, err)
 		}
-		for _, file := range append(regexp.MustCompile(`/\S+`).FindAllString(string(libraries), -1), program) {
+		if err := copyFile(filepath.Join(root, "usr/sbin", name), program, 0o755); err != nil {
+			return err
+		}
+		for _, file := range regexp.MustCompile(`/\S+`).FindAllString(string(libraries), -1) {
 			if err := copyFile(filepath.Join(root, file), file, 0o755); err != nil {
 				return err
 			}

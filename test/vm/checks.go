@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"strconv"
 	"strings"
 	"time"
@@ -30,7 +31,7 @@ func checks() []check {
 
 // nodeChecks use one node.
 func nodeChecks(prefix string) []check {
-	list := []check{{"info", info}, {"exit code", exitCode}, {"init and seccomp", initAndSeccomp}, {"limits", limits}, {"limits changed", limitsChanged}, {"OOM kill", oom}, {"OOM kill of a child", oomChild},
+	list := []check{{"info", info}, {"exit code", exitCode}, {"init and seccomp", initAndSeccomp}, {"AppArmor", appArmor}, {"limits", limits}, {"limits changed", limitsChanged}, {"OOM kill", oom}, {"OOM kill of a child", oomChild},
 		{"process count", pidsLimit}, {"cgroup view", cgroupView}, {"devices", devices}, {"pause", pauseCheck}, {"exec", execCheck}, {"stats", stats}, {"stop and rm", stopRemove},
 		{"bridge network", bridgeNetwork}, {"daemon killed", daemonKilled}, {"supervisor killed", supervisorKilled}}
 	for i := range list {
@@ -69,6 +70,23 @@ func exitCode(g *guest) error {
 func initAndSeccomp(g *guest) error {
 	out, err := g.sk(3, "run", "--rm", "--init", "bb", "sh", "-c", "echo $PPID $(grep Seccomp: /proc/self/status); unshare -U true 2>/dev/null || exit 3")
 	return errors.Join(err, expect("parent and seccomp mode", out, "1 Seccomp: 2"))
+}
+
+// appArmor gives the host a profile for a path that the image has too. It allows nothing, and must not attach in a container.
+func appArmor(g *guest) error {
+	const strict = "echo 'profile strict /bin/busybox { }' | apparmor_parser -K"
+	if out, err := exec.Command("sh", "-c", strict+" --replace").CombinedOutput(); err != nil {
+		return fmt.Errorf("load a profile, by Debian's package apparmor: %w: %s", err, out)
+	}
+	defer func() { _ = os.WriteFile("/sys/kernel/security/apparmor/.remove", []byte("strict"), 0) }() // no shell works until then
+	if exec.Command("cat", "/etc/passwd").Run() == nil {
+		return errors.New("control: the profile does not attach on the host")
+	}
+	const want = "skein-default (enforce)"
+	return g.with([]string{"--security-opt", "no-new-privileges", "bb", "sh", "-c", "sleep 1000; true"}, func(id string, pid int, _ string) error {
+		out, err := g.sk(0, "exec", id, "cat", "/proc/self/attr/current")
+		return errors.Join(err, expect("profile of an exec", out, want), expect("profile", read("/proc", strconv.Itoa(pid), "attr/current"), want))
+	})
 }
 
 // running starts a container and returns its id, its process and its group.

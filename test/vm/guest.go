@@ -54,7 +54,7 @@ func prepare() error {
 		return fmt.Errorf("switch root: %w", err)
 	}
 	for _, m := range []struct{ typ, dir, opts string }{{"proc", "/proc", ""}, {"sysfs", "/sys", ""}, {"devtmpfs", "/dev", ""}, {"devpts", "/dev/pts", "gid=5,mode=620,ptmxmode=666"},
-		{"tmpfs", "/dev/shm", ""}, {"tmpfs", "/run", ""}, {"tmpfs", "/tmp", ""}, {"cgroup2", "/sys/fs/cgroup", "nsdelegate"}, {"bpf", "/sys/fs/bpf", ""}} {
+		{"tmpfs", "/dev/shm", ""}, {"tmpfs", "/run", ""}, {"tmpfs", "/tmp", ""}, {"cgroup2", "/sys/fs/cgroup", "nsdelegate"}, {"bpf", "/sys/fs/bpf", ""}, {"securityfs", "/sys/kernel/security", ""}} {
 		_ = os.MkdirAll(m.dir, 0o755)
 		if err := unix.Mount(m.typ, m.dir, m.typ, 0, m.opts); err != nil {
 			return fmt.Errorf("mount %s: %w", m.dir, err)

@@ -1,6 +1,6 @@
 // Command vm boots a Linux kernel under QEMU and runs the node inside: on pure cgroup v2 and on a kernel that is not the host's.
 //
-//	apt-get install qemu-system-x86 busybox-static samba xfsprogs e2fsprogs
+//	apt-get install qemu-system-x86 busybox-static apparmor samba xfsprogs e2fsprogs
 //	apt-get download linux-image-6.1.0-NN-cloud-amd64
 //	dpkg -x linux-image-*.deb DIR
 //	go run ./test/vm --root DIR [--run REGEXP] [--unit ./runtime/cgroup,...]

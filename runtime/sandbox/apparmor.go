@@ -1,0 +1,53 @@
+package sandbox
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"skein/runtime/zygote"
+)
+
+const profileName = "skein-default"
+
+// profile forbids nothing, and "file" makes each program inherit it. A process without a profile would get the one that the host has for the
+// path that it executes, whatever program the image has there.
+const profile = `profile ` + profileName + ` flags=(attach_disconnected,mediate_deleted) {
+  file, network, capability, signal, ptrace, unix, mount, remount, umount, pivot_root, change_profile,
+}
+`
+
+// LoadAppArmor has the host's containers run under one profile, if AppArmor is on.
+func (h *Host) LoadAppArmor() error {
+	if on, _ := os.ReadFile("/sys/module/apparmor/parameters/enabled"); !strings.HasPrefix(string(on), "Y") {
+		return nil
+	}
+	parser, err := exec.LookPath("apparmor_parser")
+	if err != nil {
+		return nil // then the host has loaded no profiles either
+	}
+	cmd := exec.Command(parser, "--replace", "--skip-cache")
+	cmd.Stdin = strings.NewReader(profile)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("load the AppArmor profile %s: %w: %s", profileName, err, out)
+	}
+	h.AppArmor = true
+	return nil
+}
+
+// takeProfile asks for the profile at execve. It must come while the process sees the host's /proc. A profile that somebody has unloaded is no
+// reason not to start: it protects nothing.
+func takeProfile(p *zygote.Program, h Host) {
+	if !h.AppArmor {
+		return
+	}
+	defer p.Scope()()
+	const request = "exec " + profileName
+	fd := p.NewSlot()
+	p.TryInto(fd, "open the AppArmor attribute", unix.SYS_OPENAT, unix.AT_FDCWD, "/proc/thread-self/attr/apparmor/exec", unix.O_WRONLY|unix.O_CLOEXEC)
+	p.Try("take the AppArmor profile", unix.SYS_WRITE, fd, request, len(request))
+	p.Try("close", unix.SYS_CLOSE, fd)
+}
