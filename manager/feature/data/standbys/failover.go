@@ -50,6 +50,8 @@ func (s *set) asks(list []*volumes.Copy, now time.Time) string {
 		return bindAdvice(s.boundBind())
 	case s.unfit(standby, list[0].Node) != "":
 		return fmt.Sprintf("node %s, which has the standby copy, %s", standby.Hostname, s.unfit(standby, list[0].Node))
+	case s.tx.Node(list[0].Node).GetAvailability() == "drain":
+		return fmt.Sprintf("node %s is drained, so it is expected back with all writes", list[0].Hostname)
 	case !s.leased(list):
 		return fmt.Sprintf("node %s has no lease for it, and may still be writing: switch that machine off first", list[0].Hostname)
 	case s.policy != nil && s.lost(list, last.Time, now) > s.policy.MaxLoss:
