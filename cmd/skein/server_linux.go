@@ -9,6 +9,7 @@ import (
 	"skein/cmd/daemon"
 	"skein/cmd/demo"
 	"skein/cmd/dev"
+	"skein/cmd/migratehelper"
 	"skein/runtime/supervisor"
 )
 
@@ -26,5 +27,5 @@ func superviseIfAsked() {
 
 // serverVerbs are those that run a node on this machine.
 func serverVerbs() []*cobra.Command {
-	return []*cobra.Command{daemon.Command(version), dev.Command(), dev.EnterCommand(), demo.Command()}
+	return []*cobra.Command{daemon.Command(version), dev.Command(), dev.EnterCommand(), demo.Command(), migratehelper.Command()}
 }

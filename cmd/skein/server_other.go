@@ -20,5 +20,5 @@ func serverVerbs() []*cobra.Command {
 	verb := func(name string, hidden bool) *cobra.Command {
 		return &cobra.Command{Use: name, Short: "Needs Linux", Hidden: hidden, DisableFlagParsing: true, RunE: refuse}
 	}
-	return []*cobra.Command{verb("daemon", false), verb("dev", false), verb("demo", false), verb("dev-enter", true), verb("supervisor", true)}
+	return []*cobra.Command{verb("daemon", false), verb("dev", false), verb("demo", false), verb("dev-enter", true), verb("migrate-helper", true), verb("supervisor", true)}
 }

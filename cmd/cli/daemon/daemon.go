@@ -4,6 +4,7 @@ package daemon
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -16,8 +17,10 @@ import (
 	"sync"
 
 	"github.com/docker/cli/cli/command"
+	"github.com/docker/cli/cli/config"
 	"github.com/docker/cli/cli/flags"
 	"github.com/docker/cli/cli/version"
+	"github.com/moby/moby/client"
 	"github.com/spf13/cobra"
 
 	"skein/manager/api/account"
@@ -50,6 +53,12 @@ func initialize(cmd *cobra.Command, docker *command.DockerCli, options *flags.Cl
 	if err := passToken(); err != nil {
 		return err
 	}
+	if options.ConfigDir != "" {
+		config.SetDir(options.ConfigDir)
+	}
+	if len(options.Hosts) == 0 && cmp.Or(options.Context, os.Getenv("SKEIN_HOST"), os.Getenv("DOCKER_HOST")) == "" {
+		options.Context = CurrentContext()
+	}
 	host, err := chooseHost(options.Hosts, options.Context, os.Getenv)
 	if err != nil {
 		return err
@@ -59,7 +68,13 @@ func initialize(cmd *cobra.Command, docker *command.DockerCli, options *flags.Cl
 	}
 	options.SetDefaultOptions(cmd.Root().Flags())
 	agent := "Skein/" + version.Version + " (" + runtime.GOOS + ")"
-	return docker.Initialize(options, command.WithBaseContext(cmd.Context()), command.WithUserAgent(agent))
+	if err := docker.Initialize(options, command.WithBaseContext(cmd.Context()), command.WithUserAgent(agent)); err != nil {
+		return err
+	}
+	if machine, ok := MachineOf(docker, docker.CurrentContext()); ok {
+		return command.WithAPIClientOptions(client.WithDialContext(machine.Dial))(docker)
+	}
+	return nil
 }
 
 // Get reads the JSON at a path.
@@ -99,8 +114,8 @@ func (c Client) Request(cmd *cobra.Command, method, path string, header http.Hea
 	if token, ok := Token(docker); ok {
 		req.Header.Set(account.TokenHeader, token)
 	}
-	client := docker.Client()
-	dial := func(ctx context.Context, _, _ string) (net.Conn, error) { return client.Dialer()(ctx) }
+	api := docker.Client()
+	dial := func(ctx context.Context, _, _ string) (net.Conn, error) { return api.Dialer()(ctx) }
 	resp, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: dial}}).Do(req)
 	var unread inputError
 	switch {
@@ -109,7 +124,7 @@ func (c Client) Request(cmd *cobra.Command, method, path string, header http.Hea
 	case err != nil && cmd.Context().Err() != nil:
 		return nil, cmd.Context().Err() // by a signal
 	case err != nil:
-		return nil, reason.NoDaemon.Mark(errors.New(CannotConnect(client.DaemonHost(), err.Error())))
+		return nil, reason.NoDaemon.Mark(errors.New(CannotConnect(docker.DockerEndpoint().Host, err.Error())))
 	case resp.StatusCode/100 == 2 || resp.StatusCode == http.StatusSwitchingProtocols:
 		return resp.Body, nil
 	}

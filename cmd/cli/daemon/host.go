@@ -10,7 +10,7 @@ import (
 const DefaultHost = "unix:///run/skein/skein.sock"
 
 // chooseHost says which daemon docker's verbs talk to: the flag -H, SKEIN_HOST, DOCKER_HOST, or this machine's. An empty result leaves it to
-// the docker context that was named on the command line. Docker's current context counts for nothing: it names docker daemons, and a command
+// the context that the command line names, or Skein's current one. Docker's current context counts for nothing: it names docker daemons, and a command
 // that means Skein must never reach one by surprise.
 func chooseHost(flag []string, dockerContext string, getenv func(string) string) (string, error) {
 	if dockerContext != "" && dockerContext != "default" {
@@ -41,7 +41,7 @@ func CannotConnect(host, cause string) string {
 	}
 	advice := `Start it with "skein daemon", or name another with -H or SKEIN_HOST ("skein dev ls" lists the nodes of a development cluster)`
 	if runtime.GOOS != "linux" {
-		advice = "A daemon runs on Linux: name one with -H or SKEIN_HOST, as ssh://USER@HOST"
+		advice = "A daemon runs on Linux: set one up with \"skein machine add USER@HOST\", or name one with -H or SKEIN_HOST, as ssh://USER@HOST"
 	}
 	return "cannot connect to the Skein daemon at " + host + ": is it running? " + advice
 }

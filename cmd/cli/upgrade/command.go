@@ -78,7 +78,7 @@ func Command(c daemon.Client) *cobra.Command {
 
 func (o *options) run(c daemon.Client, cmd *cobra.Command, path string) error {
 	ctx, out := cmd.Context(), cmd.OutOrStdout()
-	release, err := openRelease(ctx, path)
+	release, err := OpenRelease(ctx, path)
 	if err != nil {
 		return err
 	}

@@ -36,8 +36,8 @@ type File struct {
 	SHA256 string
 }
 
-// openRelease reads a directory that cmd/release wrote, or asks a binary what it is.
-func openRelease(ctx context.Context, path string) (*Release, error) {
+// OpenRelease reads a directory that cmd/release wrote, or asks a binary what it is.
+func OpenRelease(ctx context.Context, path string) (*Release, error) {
 	path, err := filepath.Abs(path)
 	if err != nil {
 		return nil, err
