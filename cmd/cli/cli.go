@@ -63,7 +63,7 @@ func newRoot(ver string) (*cobra.Command, *cliflags.ClientOptions) {
 	options, _ := dockercli.SetupRootCommand(root)
 	root.Annotations = nil // docker's pointer to its guides
 	root.SetVersionTemplate("Skein version {{.Version}}\n")
-	root.Flags().Lookup("context").Usage = "Docker context to connect with"
+	root.Flags().Lookup("context").Usage = `Context to connect with (default: that of "skein context use")`
 	root.Flags().Lookup("host").Usage = "Daemon to connect to (default SKEIN_HOST, DOCKER_HOST, or " + daemon.DefaultHost + ")"
 	root.Flags().BoolP("version", "v", false, "Print the version and quit")
 	return root, options

@@ -113,7 +113,7 @@ func TestVerbs(t *testing.T) {
 		{args: "--context default ps", env: []string{"SKEIN_HOST=", "DOCKER_HOST="}, code: 1, want: "unix:///run/skein/skein.sock", not: "/var/run/docker.sock"},
 		{args: "--context nope ps", code: 1, want: "nope"},
 		{args: "ps", env: []string{"DOCKER_CONTEXT=nope"}, want: "web"},
-		{args: "context use x", code: 1, want: "does not follow docker's current context"},
+		{args: "context use x", code: 1, want: "there is no context"},
 		{args: "images", want: "busybox"},
 		{args: "image ls --format json", want: `"Repository":"busybox"`},
 		{args: "pull localhost:5000/a:1", want: "Pulling localhost:5000/a:1"},

@@ -14,6 +14,8 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 	"github.com/moby/moby/client"
 	"github.com/spf13/cobra"
+
+	"skein/cmd/cli/daemon"
 )
 
 // unsupported are docker's verbs for what Skein does not do (engine plugins, checkpoints) or that live in plugins of docker's client.
@@ -47,8 +49,13 @@ func adaptDocker(root *cobra.Command, docker *command.DockerCli) {
 		addClientOnly(c)
 	}
 	if c := child(child(root, "context"), "use"); c != nil {
-		c.RunE = func(*cobra.Command, []string) error {
-			return fmt.Errorf("skein does not follow docker's current context: name one with --context before the verb, or a daemon with -H or SKEIN_HOST")
+		c.Short, c.Long = "Choose the context of skein; that of docker stays as it is", ""
+		c.RunE = func(cmd *cobra.Command, args []string) error {
+			if err := daemon.UseContext(docker, args[0]); err != nil {
+				return err
+			}
+			_, err := fmt.Fprintln(cmd.OutOrStdout(), args[0])
+			return err
 		}
 	}
 }

@@ -19,12 +19,14 @@ First steps:
 
 const firstSteps = `  skein demo                                          See it all on this machine; nothing is left behind
   skein dev up                                        A cluster of three nodes on this machine, to play with
+  skein machine add USER@HOST...                      Make a cluster of Linux machines, by SSH
   skein daemon                                        Run this machine's node, then "skein swarm init" or "skein swarm join"
   skein service create --name web -p 80:8080 IMAGE    Run a service, then "skein service scale web=10"
 `
 
 // clientSteps are for a system that cannot be a node.
-const clientSteps = `  skein -H ssh://USER@HOST node ls    Reach a Linux machine that runs "skein daemon"; SKEIN_HOST takes the place of -H
+const clientSteps = `  skein machine add USER@HOST...      Make a cluster of Linux machines, by SSH
+  skein -H ssh://USER@HOST node ls    Reach one that there is; SKEIN_HOST takes the place of -H
   skein deploy                        Deploy the Compose file of this directory there
 `
 

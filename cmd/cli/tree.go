@@ -9,6 +9,8 @@ import (
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/deploy"
 	"skein/cmd/cli/doctor"
+	"skein/cmd/cli/machine"
+	"skein/cmd/cli/migrate"
 	"skein/cmd/cli/routes"
 	"skein/cmd/cli/ui"
 	"skein/cmd/cli/upgrade"
@@ -27,6 +29,8 @@ func ownCommands(d daemon.Client) []*cobra.Command {
 		verbs.CronCommand(d),
 		doctor.Command(d),
 		verbs.GrepCommand(d),
+		machine.Command(d),
+		migrate.Command(d),
 		verbs.NetCommand(d),
 		verbs.RebalanceCommand(d),
 		verbs.RegistryCommand(d),

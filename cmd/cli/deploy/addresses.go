@@ -36,7 +36,8 @@ func (r *run) showAddresses(stack string) {
 	services, _ := daemon.ServiceList(ctx, client.ServiceListOptions{Filters: client.Filters{}.Add("label", api.StackLabel+"="+stack)})
 	var certificates []certificate.Status
 	if slices.ContainsFunc(services.Items, func(s swarm.Service) bool { return len(route.Of(s.Spec.Labels)) > 0 }) {
-		_ = r.Get(r.cmd, "/skein/certificates", &certificates)
+		_ = r.Get(r.cmd, certificatesPath, &certificates)
+		certificates = r.offerCertificates(services.Items, certificates)
 	}
 	var info client.SystemInfoResult
 	if slices.ContainsFunc(services.Items, func(s swarm.Service) bool { return len(s.Endpoint.Ports) > 0 }) {

@@ -29,7 +29,7 @@ func deployCommand(c daemon.Client) *cobra.Command {
 		Example: "  skein deploy\n  skein deploy -f compose.yaml -f prod.yaml --strict shop",
 	}
 	f, r := fileFlags(cmd), newRun(c, cmd).withStartFlags().withCredentialsFlag()
-	yes := cmd.Flags().BoolP("yes", "y", false, "Do not ask on a terminal before services are removed")
+	yes := cmd.Flags().BoolP("yes", "y", false, "Ask nothing on a terminal: remove services, and do not offer certificates")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		source, err := f.open(cmd, args)
 		if err != nil {
@@ -56,6 +56,9 @@ func (f *files) planned(r *run, source *stack.Source, yes bool) (p project.Proje
 	docker, err := r.Docker(r.cmd)
 	if err != nil {
 		return p, err
+	}
+	if !yes && docker.In().IsTerminal() {
+		r.noteHosts()
 	}
 	options := r.startOptions()
 	if !yes && docker.In().IsTerminal() && slices.ContainsFunc(plan.Changes, removesService) {

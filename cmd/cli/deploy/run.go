@@ -41,6 +41,7 @@ type run struct {
 	quiet, detach bool
 	credentials   bool // are shown
 	warned        map[string]bool
+	hostsBefore   map[string]bool // of all routes, before the deploy; nil: nobody is there to be asked
 }
 
 func newRun(c daemon.Client, cmd *cobra.Command) *run {

@@ -1,0 +1,151 @@
+# Runs as root on a machine. Each verb can be run again after it was cut off.
+set -eu
+export PATH=$PATH:/usr/local/bin:/usr/sbin:/sbin LC_ALL=C
+has() { command -v "$1" >/dev/null; }
+opened=/etc/skein/firewall # what we have added to the firewall, one rule a line
+
+firewall_kind() {
+	if has firewall-cmd && firewall-cmd -q --state 2>/dev/null; then
+		echo firewalld
+	elif has ufw && grep -qs '^ENABLED=yes' /etc/ufw/ufw.conf; then
+		echo ufw
+	fi
+}
+
+free_kib() {
+	dir=$1
+	while [ ! -d "$dir" ]; do dir=$(dirname "$dir"); done
+	df -Pk "$dir" | awk 'NR == 2 { print $4 }'
+}
+
+facts() {
+	echo "hostname=$(uname -n)"
+	echo "system=$(uname -s)"
+	echo "kernel=$(uname -r)"
+	echo "arch=$(uname -m)"
+	echo "boot=$(cat /proc/sys/kernel/random/boot_id)"
+	echo "ssh=$SSH_CONNECTION"
+	echo "firewall=$(firewall_kind)"
+	echo "free=$(for dir in /usr/bin /var/tmp /var/lib/skein; do echo "$(free_kib $dir) $dir"; done | sort -n | head -n 1)"
+	[ ! -d /run/systemd/system ] || echo systemd=yes
+	if has dpkg; then echo format=deb; elif has rpm; then echo format=rpm; fi
+	case $(dpkg-query -Wf '${db:Status-Status}' skein 2>/dev/null) in
+	installed | '' | not-installed | config-files) ! has skein || echo installed=yes ;;
+	esac
+	! systemctl -q is-active skein 2>/dev/null || echo running=yes
+	[ ! -e /var/lib/skein/cluster/certificates/node.pem ] || echo member=yes
+	! grep -qs ':0949 0*:0000 0A' /proc/net/tcp /proc/net/tcp6 || echo port2377=yes
+	! has ip || ip -o -4 addr show scope global | awk '$2 !~ /^(docker|br-|skein|skgw|virbr|cni|podman|lxc|lxd)/ { sub("/.*", "", $4); print "address=" $4 }'
+}
+
+# reach PORT ADDRESS... prints the addresses that take no connection.
+reach() {
+	port=$1
+	shift
+	for address; do
+		timeout 4 bash -c ': >"/dev/tcp/$0/$1"' "$address" "$port" 2>/dev/null || echo "closed=$address" &
+	done
+	wait
+}
+
+# quietly goes on if the login ends: a package manager must not be cut off. Its output is shown if it fails.
+quietly() {
+	log=$(mktemp)
+	status=0
+	"$@" </dev/null >"$log" 2>&1 || status=$?
+	[ $status = 0 ] || tail -n 15 "$log" >&2
+	rm -f "$log"
+	return $status
+}
+
+# A new machine often installs updates, and has the lock.
+apt() { quietly env DEBIAN_FRONTEND=noninteractive apt-get -y -o DPkg::Lock::Timeout=300 "$@"; }
+
+# install FORMAT SHA256 installs the standard input.
+install() {
+	dir=$(mktemp -d /var/tmp/skein.XXXXXX)
+	trap 'rm -rf "$dir"' EXIT
+	chmod 755 "$dir"
+	cat >"$dir/skein.$1"
+	echo "$2  $dir/skein.$1" | sha256sum -c >/dev/null
+	case $1 in
+	deb) apt install --reinstall --no-install-recommends --no-remove "$dir/skein.deb" ;;
+	rpm) quietly rpm -U --replacepkgs "$dir/skein.rpm" ;;
+	esac
+}
+
+start() {
+	timeout 120 systemctl -q enable --now skein || { journalctl -qu skein -n 10 -o cat >&2; exit 1; }
+}
+
+# rules prints, for the nodes at these addresses, lines of: source, protocol, ports.
+rules() {
+	[ $# = 0 ] || echo "any tcp 80,443"
+	for address; do
+		echo "$address tcp 2377,2378"
+		echo "$address udp 2377,4789,51840,51841"
+	done
+}
+
+# change add|remove reads rules. firewalld is not reloaded: that would drop what an admin has not saved.
+change() {
+	verb=$1
+	set --
+	while read -r from protocol ports; do
+		if [ "$kind" = ufw ]; then
+			quietly ufw $([ "$verb" = add ] || echo delete) allow proto "$protocol" from "$from" to any port "$ports" comment skein
+			continue
+		fi
+		case $from in
+		any) source= ;;
+		*:*) source="family=ipv6 source address=$from" ;;
+		*) source="family=ipv4 source address=$from" ;;
+		esac
+		for port in $(echo "$ports" | tr , ' '); do
+			set -- "$@" "--$verb-rich-rule=rule $source port port=$port protocol=$protocol accept"
+		done
+	done
+	[ $# != 0 ] || return 0
+	for zone in $({ firewall-cmd --get-default-zone; firewall-cmd --get-active-zones; } | awk '/^[^ ]/ && $1 !~ /^(trusted|docker|libvirt)/ { print $1 }' | sort -u); do
+		quietly firewall-cmd --permanent --zone="$zone" "$@"
+		quietly firewall-cmd --zone="$zone" "$@"
+	done
+}
+
+# firewall ADDRESS... opens the cluster's ports to exactly these nodes. It switches no firewall on, and touches no other rule.
+firewall() {
+	kind=$(firewall_kind)
+	[ -n "$kind" ] || return 0
+	mkdir -p /etc/skein
+	rules "$@" >>$opened
+	rules "$@" | change add
+	sort -u $opened | grep -vxF "$(rules "$@")" | change remove
+	rules "$@" >$opened.new
+	mv $opened.new $opened
+	[ $# != 0 ] || rm $opened
+}
+
+uninstall() {
+	firewall
+	if dpkg -s skein >/dev/null 2>&1; then
+		apt remove skein
+	elif rpm -q skein >/dev/null 2>&1; then
+		quietly rpm -e skein
+	elif has skein; then
+		systemctl -q disable --now skein
+		skein daemon uninstall
+	fi
+}
+
+# The login ends first.
+reboot() { systemd-run -q --on-active=1 --timer-property=AccuracySec=100ms systemctl reboot; }
+
+verb() { skein -H unix:///run/skein/skein.sock "$@"; }
+
+case $1 in
+install | firewall | uninstall) # not beside one that was cut off, and goes on
+	exec 9>/run/skein-machine.lock
+	flock 9
+	;;
+esac
+"$@" 9>&-
