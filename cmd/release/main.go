@@ -1,6 +1,6 @@
 // Command release builds all that is shipped: static binaries, packages, archives, bills of materials and checksums.
 //
-//	go run ./cmd/release [-version 1.2.3] [-arch amd64,arm64] [-o dist]
+//	go run ./cmd/release [-version 1.2.3] [-arch amd64,arm64] [-clients darwin,windows] [-sign KEY] [-o dist]
 //
 // It runs in the root of a clone, and needs git and npm. The files in the packages have the time of the commit, or SOURCE_DATE_EPOCH.
 package main
@@ -25,6 +25,9 @@ import (
 
 type release struct {
 	version, maintainer string
+	key                 string   // of SSH, which signs the checksums
+	binary              string   // for Linux, that was built before
+	clients             []string // systems other than Linux
 	time                time.Time
 	out                 string // gets the results
 	tree                string // what is installed below /usr
@@ -35,8 +38,12 @@ func main() {
 	flag.StringVar(&r.version, "version", "", "version, as 1.2.3 or 1.2.3-rc.1 (default: the commit's tag, or one made of its time)")
 	flag.StringVar(&r.maintainer, "maintainer", "Skein maintainers <root@localhost>", "whom the packages name")
 	arch := flag.String("arch", "amd64,arm64", "architectures")
+	clients := flag.String("clients", "darwin,windows", "other systems that get the client")
+	flag.StringVar(&r.key, "sign", "", "SSH key that signs the checksums")
+	flag.StringVar(&r.binary, "binary", "", "package this skein instead of building one; name its -version and -arch")
 	dir := flag.String("o", "dist", "directory of the release; an earlier release in it is replaced")
 	flag.Parse()
+	r.clients = strings.FieldsFunc(*clients, func(c rune) bool { return c == ',' })
 	syscall.Umask(0o022) // packages take their modes from the files
 	if flag.NArg() > 0 {
 		flag.Usage()
@@ -66,10 +73,14 @@ func (r *release) run(dir string, archs []string) error {
 	}
 	defer os.RemoveAll(tmp)
 	r.out, r.tree = filepath.Join(tmp, "out"), filepath.Join(tmp, "usr")
-	if _, err := command(nil, "go", "generate", "./cmd/cli/ui"); err != nil {
-		return err
+	if r.binary != "" && len(archs) > 1 {
+		return errors.New("-binary is for one -arch")
+	} else if r.binary == "" {
+		if _, err := command(nil, "go", "generate", "./cmd/cli/ui"); err != nil {
+			return err
+		}
 	}
-	if err := r.writeManuals(); err != nil {
+	if err := errors.Join(r.writeManuals(), r.writeHostFiles(), r.writeInstaller()); err != nil {
 		return err
 	}
 	manifest := upgrade.Release{Version: r.version, FeatureLevel: api.FeatureLevel}
@@ -80,11 +91,17 @@ func (r *release) run(dir string, archs []string) error {
 			return err
 		}
 		manifest.Files = append(manifest.Files, files...)
+		if err := r.buildClients(arch); err != nil {
+			return err
+		}
 	}
 	if err := writeJSON(filepath.Join(r.out, upgrade.ManifestFile), manifest); err != nil {
 		return err
 	}
-	return publish(r.out, dir)
+	if err := publish(r.out, dir); err != nil {
+		return err
+	}
+	return r.sign(filepath.Join(dir, "SHA256SUMS"))
 }
 
 // identify settles version and time.
@@ -118,12 +135,23 @@ func (r *release) identify() error {
 	return nil
 }
 
+func (r *release) compile(target []string, to string) error {
+	_, err := command(target, "go", "build", "-trimpath", "-ldflags=-s -w -X main.version="+r.version, "-o", to, "./cmd/skein")
+	return err
+}
+
 // build makes the files of one architecture, and returns those that "skein upgrade" installs.
 func (r *release) build(arch string) ([]upgrade.File, error) {
 	name, binary := "skein_"+r.version+"_"+arch, filepath.Join(r.tree, "bin/skein")
 	base := filepath.Join(r.out, name)
 	target := []string{"CGO_ENABLED=0", "GOOS=linux", "GOARCH=" + arch}
-	if _, err := command(target, "go", "build", "-trimpath", "-ldflags=-s -w -X main.version="+r.version, "-o", base, "./cmd/skein"); err != nil {
+	var err error
+	if r.binary != "" {
+		_, err = command(nil, "cp", r.binary, base)
+	} else {
+		err = r.compile(target, base)
+	}
+	if err != nil {
 		return nil, err
 	}
 	if err := errors.Join(os.RemoveAll(binary), os.MkdirAll(filepath.Dir(binary), 0o755), os.Link(base, binary)); err != nil {

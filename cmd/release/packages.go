@@ -20,6 +20,11 @@ func (r *release) writeUnit(binary string) error {
 	return writeFile(filepath.Join(r.tree, "lib/systemd/system/skein.service"), []byte(daemon.Unit(binary)))
 }
 
+// writeHostFiles adds what keeps the host's own programs away from Skein's devices.
+func (r *release) writeHostFiles() error {
+	return os.CopyFS(filepath.Join(r.tree, "lib"), os.DirFS("cmd/release/packaging/host"))
+}
+
 // writePackage writes the tree as a .deb or an .rpm, as the file's name says.
 func (r *release) writePackage(file, arch string) error {
 	env := []string{"ARCH=" + arch, "VERSION=" + r.version, "MAINTAINER=" + r.maintainer, "TREE=" + r.tree, fmt.Sprint("SOURCE_DATE_EPOCH=", r.time.Unix())}

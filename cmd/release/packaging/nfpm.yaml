@@ -14,6 +14,9 @@ recommends: [ca-certificates, restic]
 contents:
   - {src: "${TREE}/bin/skein", dst: /usr/bin/skein, expand: true}
   - {src: "${TREE}/lib/systemd/system/skein.service", dst: /usr/lib/systemd/system/skein.service, expand: true}
+  - {src: "${TREE}/lib/systemd/network/*", dst: /usr/lib/systemd/network/, expand: true}
+  - {src: "${TREE}/lib/sysctl.d/*", dst: /usr/lib/sysctl.d/, expand: true}
+  - {src: "${TREE}/lib/NetworkManager/conf.d/*", dst: /usr/lib/NetworkManager/conf.d/, expand: true}
   - {src: "${TREE}/share/man/man1/*", dst: /usr/share/man/man1/, expand: true}
   - {dst: /usr/share/doc/skein, type: dir}
   - {src: "${TREE}/share/doc/skein/*", dst: /usr/share/doc/skein/, expand: true}
