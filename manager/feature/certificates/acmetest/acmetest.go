@@ -58,10 +58,11 @@ type Interceptor func(w http.ResponseWriter, r *http.Request, next http.Handler)
 
 // CA is a running server.
 type CA struct {
-	Directory string
-	Root      []byte         // PEM, of its HTTPS
-	Issuers   *x509.CertPool // of its certificates
-	DB        *db.MemoryStore
+	Directory  string
+	Root       []byte         // PEM, of its HTTPS
+	Issuers    *x509.CertPool // of its certificates
+	IssuerRoot []byte         // the same in PEM
+	DB         *db.MemoryStore
 
 	orders         atomic.Int64
 	interceptor    atomic.Pointer[Interceptor]
@@ -102,6 +103,7 @@ func Start(cfg Config) (*CA, error) {
 	c.server = &httptest.Server{Listener: listener, TLS: identity, Config: &http.Server{Handler: c.wrap(front.Handler()), ErrorLog: quiet}}
 	c.server.StartTLS()
 	c.Issuers.AddCert(issuer.GetRootCert(0).Cert)
+	c.IssuerRoot = issuer.GetRootCert(0).PEM()
 	c.Root = pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.server.Certificate().Raw})
 	c.Directory = c.server.URL + wfe.DirectoryPath + "?" + rand.Text() // acmez caches directories by URL, and ports are used again
 	return c, nil

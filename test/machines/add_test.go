@@ -1,0 +1,80 @@
+package machines
+
+import (
+	"bufio"
+	"os/exec"
+	"strings"
+	"testing"
+)
+
+func (r *rig) install() {
+	r.laptop.put(r.release+"/key.pub", "/tmp/releaser.pub")
+	r.ann("curl -fsSO "+releaseURL+"/install.sh && ssh-keygen -qt ed25519 -N '' -f other && sh install.sh "+releaseURL+" other.pub", false, "not signed by the key")
+	r.ann("sh install.sh "+releaseURL+" /tmp/releaser.pub", true, "Installed")
+}
+
+// provider has the rig's internet drop packets to d, as a security group does.
+func (r *rig) provider(match string) {
+	script := "table bridge provider; flush table bridge provider"
+	if match != "" {
+		script += "; table bridge provider { chain f { type filter hook forward priority 0; ip daddr 203.0.113.4 " + match + " drop; }; }"
+	}
+	if out, err := exec.Command("nft", script).CombinedOutput(); err != nil {
+		r.Fatalf("nft: %v: %s", err, out)
+	}
+}
+
+// With badMachines each failure names machine, cause and fix, and the same command works once that is mended.
+func badMachines(t *testing.T) {
+	r := newRig(t)
+	r.install()
+	d := r.boot("d", "203.0.113.4")
+	d.must("useradd -m bob")
+	r.ann("skein machine add -y bob@d", false, "machine bob@d", "Permission denied", "ssh-copy-id", "Nothing was changed")
+	d.must("install -D -o bob /root/.ssh/authorized_keys /home/bob/.ssh/authorized_keys")
+	r.ann("skein machine add -y bob@d", false, "machine bob@d", "cannot become root", "NOPASSWD")
+	d.must(`echo 'bob ALL=(ALL) NOPASSWD:ALL' >/etc/sudoers.d/bob
+		printf '#!/bin/sh\n[ "$1" != -r ] || exec echo 4.19.0\nexec /usr/bin/uname "$@"\n' | install /dev/stdin /usr/local/bin/uname; fallocate -l 3300M /var/filler`)
+	r.ann("skein machine add -y bob@d", false, "machine bob@d: its kernel 4.19.0 is too old: install Linux 5.15", "is full", "enlarge")
+	d.must("rm /usr/local/bin/uname /var/filler")
+	r.ann("skein machine add bob@d </dev/null", false, "found the cluster", "nothing was changed")
+	d.must("! command -v skein")
+	if !*long {
+		return
+	}
+	r.boot("a", "203.0.113.1")
+	const add = "skein machine add -y root@a bob@d"
+	r.provider("tcp dport 2377")
+	r.ann(add, false, "machine root@a does not reach TCP 2377 of machine bob@d", "security group")
+	r.provider("udp dport 4789")
+	r.ann(add, false, "tunnel d (203.0.113.4)", "security group")
+	r.provider("tcp dport 443")
+	r.ann(add, true, "machine bob@d does not answer this computer on TCP 443")
+	r.provider("")
+	r.ann("skein -H ssh://bob@d info --format '{{.Swarm.LocalNodeState}}'", true, "active")
+	r.killed()
+}
+
+// killed adds two more machines, and kills the command with its logins each time that it has come further.
+func (r *rig) killed() {
+	b, _ := r.boot("b", "203.0.113.2"), r.boot("c", "10.1.0.3")
+	b.must("systemctl enable --now firewalld")
+	const add = "skein machine add -y --name second --managers 2 root@b root@c"
+	for _, at := range []struct{ line, then string }{
+		{"MACHINE", "0"}, {"installing", "0.2"}, {"installing", "1.5"}, {"WARNING", "3"}, {"WARNING", "5"}, {"WARNING", "1.5"},
+		{"founding", "0.1"}, {"joining", "0.2"}, {"joining", "0.6"}, {"Trying", "0.1"}, {"becoming", "0.1"},
+	} {
+		cmd := r.laptop.command(asAnn(add))
+		out, err := cmd.StdoutPipe()
+		r.check(err)
+		r.check(cmd.Start())
+		last := ""
+		for lines := bufio.NewScanner(out); !strings.Contains(last, at.line) && lines.Scan(); {
+			last = lines.Text()
+		}
+		_, hit := r.laptop.try("sleep " + at.then + "; pkill -KILL -u ann -x skein; pkill -KILL -u ann -x ssh || true")
+		r.Logf("%s s after %q: killed %v (%v)", at.then, last, hit, cmd.Wait())
+	}
+	r.ann(add, true, "skein context use second")
+	r.ann("skein --context second machine ls --format '{{.Spec.Role}} {{.Status.State}}' | uniq -c | xargs; skein --context second net check", true, "2 manager ready\n")
+}

@@ -1,0 +1,108 @@
+package machines
+
+import (
+	"os/exec"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// block returns the first block of code in a language on the manual's first page.
+func (r *rig) block(language string) string {
+	found := regexp.MustCompile("(?s)```" + language + "\n(.*?)```").FindStringSubmatch(r.read("../../docs/getting-started.md"))
+	if found == nil {
+		r.Fatalf("the page has no block of %s", language)
+	}
+	return found[1]
+}
+
+// writeApp gives ann the page's Compose file, and an app that needs no registry.
+func (r *rig) writeApp() {
+	busybox, err := exec.LookPath("busybox")
+	r.check(err)
+	r.laptop.put(busybox, "/tmp/busybox")
+	r.ann(`mkdir -p shop/bin && cd shop && cp /tmp/busybox bin/ && echo Hello >index.html && printf %s `+quote(r.block("yaml"))+` >compose.yaml
+		printf 'FROM scratch\nCOPY . /\nRUN ["/bin/busybox", "--install", "-s", "/bin"]\nSTOPSIGNAL KILL\nCMD ["httpd", "-f", "-p", "8080"]\n' >Dockerfile`, true)
+}
+
+// firstPage types the page's commands at a terminal, and answers each question with yes.
+func (r *rig) firstPage() {
+	r.writeApp()
+	commands, dir := strings.Split(strings.TrimSpace(r.block("sh")), "\n"), "."
+	if len(commands) > 5 {
+		r.Errorf("the page has %d commands", len(commands))
+	}
+	var said string
+	for _, line := range commands {
+		if to, ok := strings.CutPrefix(line, "cd "); ok {
+			dir = to
+			continue
+		}
+		said += r.ann("cd "+dir+"; echo y | script -qec "+quote(line)+" /dev/null", true) + "\n"
+	}
+	for _, want := range []string{"open ufw", "open firewalld", "203.0.113.3 (NAT)", "in plain text", "Do you accept its terms", "https://shop.example.com", "\nHello"} {
+		if !strings.Contains(said, want) {
+			r.Fatalf("the commands have not said %q", want)
+		}
+	}
+}
+
+// healthy waits until doctor is quiet and each node serves the app from all tasks.
+func (r *rig) healthy() {
+	r.Helper()
+	r.annAwaits(`skein net check; skein doctor; for node in a b c; do for i in 1 2 3 4 5 6; do
+		curl -fsS -m 5 --connect-to shop.example.com:443:$node:443 https://shop.example.com; done; done`)
+}
+
+// TestMachines runs its rigs in turn: they have the same addresses.
+func TestMachines(t *testing.T) {
+	t.Run("cluster", cluster)
+	t.Run("bad", badMachines)
+	if *long {
+		t.Run("migration", migration)
+	}
+}
+
+func cluster(t *testing.T) {
+	r := newRig(t)
+	a, b, c := r.three()
+	r.firstPage()
+	r.ann("skein machine ls --format '{{.Spec.Role}} {{.Status.State}}' | uniq -c", true, "3 manager ready")
+	r.healthy()
+	r.ann(`timeout 2 bash -c ": >/dev/tcp/a/2377" || timeout 2 bash -c ": >/dev/tcp/b/2377"`, false) // the laptop is no node
+	r.metadata()
+	r.shutdown(b)
+	if *long {
+		r.underTraffic(a, b, c)
+		r.removal(a, b, c)
+	}
+}
+
+func (r *rig) metadata() {
+	const call = " -- wget -qO- http://169.254.169.254/"
+	r.ann("skein exec shop_web"+call, false, "Connection refused")
+	r.ann("skein service create -q --name cloud --container-label skein.cloud.metadata=allow shop-web && skein exec cloud"+call+" && skein service rm cloud", true, "identity")
+}
+
+// shutdown reboots a machine behind the cluster's back. A task and a plain container each get their own signal, and their time.
+func (r *rig) shutdown(m *machine) {
+	const polite = ` --stop-signal USR1 --mount type=bind,src=/srv,dst=/srv shop-web sh -c 'trap "sleep 1; echo \$0 >>/srv/stopped; exit" USR1; touch /srv/$0; while :; do sleep 0.1; done' `
+	r.ann("skein service create -q --name polite --restart-condition on-failure --constraint node.hostname=="+m.name+polite+"task", true)
+	m.must("skein run -d --restart always" + polite + "plain")
+	m.await("ls /srv/task /srv/plain")
+	m.must("systemctl restart skein && skein ps && ! ls /srv/stopped && rm /srv/task /srv/plain")
+	m.reboot()
+	if got := m.must("sort /srv/stopped"); got != "plain\ntask" {
+		r.Errorf("stopped by their own signal: %q", got)
+	}
+	m.await("ls /srv/task /srv/plain")
+	m.must(`skein rm -f $(skein ps -q --no-trunc --filter ancestor=shop-web | grep -vxF "$(skein ps -q --no-trunc --filter label=com.docker.swarm.task.id)")`)
+	r.ann("skein service rm polite", true)
+	r.healthy()
+}
+
+func (m *machine) reboot() {
+	const id = "cat /proc/sys/kernel/random/boot_id"
+	before := m.must(id + "; systemd-run -q --on-active=1 --timer-property=AccuracySec=100ms systemctl reboot")
+	m.await("[ $(" + id + ") != " + before + " ] && systemctl is-active skein")
+}
