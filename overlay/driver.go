@@ -222,8 +222,12 @@ func (d *Driver) apply(ctx context.Context, full, peersChanged bool) Applied {
 
 // passFirewalls lets the traffic of the mesh and the bridges through foreign firewalls.
 func (d *Driver) passFirewalls(full bool) error {
-	devices := d.bridges.Devices()
-	if d.have {
+	devices, meshed := d.bridges.Devices(), d.have
+	if !meshed { // that of an earlier daemon carries traffic before the first Set
+		_, err := d.host.Conn.Link(ident.MeshDevice)
+		meshed = err == nil
+	}
+	if meshed {
 		devices = append(devices, ident.MeshDevice, ident.GatewayPrefix+"*")
 	}
 	return d.firewall.Pass(devices, full)

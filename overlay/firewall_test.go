@@ -97,6 +97,10 @@ func TestForeignFirewalls(t *testing.T) {
 			if r, err := h.Compare(ctx, false); err != nil || len(r.Findings) != 0 {
 				t.Errorf("after that: %v, %v", r.Findings, err)
 			}
+			h.Close()
+			h.Driver = l.driver(1, nil)
+			l.must(h.SetBridges(ctx, nil)) // as a daemon does before it has the cluster's tables
+			l.spread(l.cl, "tcp4", "192.0.2.1:8082", 2, clientAddr)
 			l.must(h.Leave(ctx))
 			if changed, err := h.host.NFT.PassForward(nil); err != nil || changed {
 				t.Errorf("rules were left in the foreign chain after leaving (%v), %v", changed, err)

@@ -132,7 +132,7 @@ func TestEntriesRoundTrip(t *testing.T) {
 	check("routes", len(Diff(routes, haveR, SetRoute, DelRoute)), err)
 	haveN, err := c.Neighs(a0.Index)
 	check("neighbours", len(Diff(neighs, haveN, SetNeigh, DelNeigh)), err)
-	haveL, err := c.Rules(func(k RuleKey) bool { return k.Mask != 0 })
+	haveL, err := c.Rules(func(k RuleKey) bool { return k.Pref >= 90 && k.Pref <= 99 })
 	check("rules", len(Diff(rules, haveL, SetRule, DelRule)), err)
 	haveF, err := pc.FDB(vx.Index)
 	check("fdb", len(Diff(fdb, haveF, SetFDB, DelFDB)), err)
@@ -142,7 +142,7 @@ func TestEntriesRoundTrip(t *testing.T) {
 	apply(Diff(nil, haveR, SetRoute, DelRoute), c)
 	apply(Diff(nil, haveL, SetRule, DelRule), c)
 	haveR, _ = c.Routes()
-	haveL, _ = c.Rules(func(k RuleKey) bool { return k.Mask != 0 })
+	haveL, _ = c.Rules(func(k RuleKey) bool { return k.Pref >= 90 && k.Pref <= 99 })
 	if len(haveR)+len(haveL) != 0 {
 		t.Errorf("left over: %v %v", haveR, haveL)
 	}

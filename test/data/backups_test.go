@@ -198,6 +198,9 @@ func loseAll(s *shop) {
 	s.saveTo("succeeded", "to: offsite", `{x-skein: {backup: {to: offsite, schedule: "off"}}}`)
 	s.do(manager, "", "backup", "target", "rm", "nas")
 	s.do(manager, "", "backup", "target", "rm", "kept")
+	s.shell("", "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=shop -addext subjectAltName=DNS:shop.example.com -keyout own.key -out own.pem")
+	s.do(manager, "shop.example.com", "certificate", "add", "own.pem", "own.key")
+	certificate := s.do(manager, "", "certificate", "inspect", "--format", "{{.Serial}}", "shop.example.com")
 	s.writing.Lock()
 	defer s.writing.Unlock()
 	s.do(manager, "shop_notes, shop_pg: saved in offsite", "backup", "run", "--all")
@@ -213,6 +216,7 @@ func loseAll(s *shop) {
 	s.fails("may be a drill", "backup", "run", volume)
 	s.do(s.entry, "", "backup", "resume")
 	s.until(s.entry, "swordfishshop_notes", "exec", "shop_db", "--", "cat", "/run/secrets/word", "/notes/name")
+	s.do(s.entry, certificate, "certificate", "inspect", "--format", "{{.Serial}}", "shop.example.com")
 	s.do(s.entry, "saved in offsite", "backup", "run", volume)
 }
 

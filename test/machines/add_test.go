@@ -78,3 +78,28 @@ func (r *rig) killed() {
 	r.ann(add, true, "skein context use second")
 	r.ann("skein --context second machine ls --format '{{.Spec.Role}} {{.Status.State}}' | uniq -c | xargs; skein --context second net check", true, "2 manager ready\n")
 }
+
+// privateNetwork has two machines that the laptop knows by names of its SSH configuration, behind a jump host.
+func privateNetwork(t *testing.T) {
+	r := newRig(t)
+	r.install()
+	r.boot("a", "203.0.113.1")
+	one, _ := r.boot("one", "10.1.0.4"), r.boot("two", "10.1.0.5")
+	r.ann(`printf 'Host first\nHostName 10.1.0.4\nHost second\nHostName 10.1.0.5\nHost first second\nUser root\nProxyJump root@a\n' >.ssh/config`, true)
+	if out := r.ann("skein machine add -y first second", true, "10.1.0.4", "10.1.0.5"); strings.Contains(out, "WARNING") {
+		t.Error("a private network gets a warning")
+	}
+	r.ann("skein machine reboot -y", true, "one at a time: two, one", "All are back")
+
+	r.writeApp()
+	r.ann(`skein build -q -t app shop; skein service create -q --name files --mount type=bind,src=/srv,dst=/srv --constraint node.hostname==one app
+		skein service update -q --constraint-rm node.hostname==one files`, true)
+	one.must("skein run --rm -v idle:/v app sh -c 'echo kept >/v/f'")
+	r.annAwaits("skein volume ls --cluster | grep idle")
+	r.ann("skein machine rm -y one", false, "second becomes a manager", `moving volume idle`, `its data "/srv" would stay behind`)
+	r.ann("skein service rm files; skein machine rm -y --force one | { grep -m 1 uninstalling; sleep 0.3; pkill -KILL -u ann -x skein; }", true)
+	r.ann("skein machine rm -y --force one", true, "removed")
+	one.must("! command -v skein")
+	r.ann("skein machine ls --format '{{.Description.Hostname}} {{.Spec.Role}}'; skein service create -q --name again --mount src=idle,dst=/v app; skein exec again -- cat /v/f", true, "two manager", "kept")
+	r.ann("skein machine rm -y two", false, "add one first")
+}

@@ -59,6 +59,7 @@ func TestMachines(t *testing.T) {
 	t.Run("cluster", cluster)
 	t.Run("bad", badMachines)
 	if *long {
+		t.Run("private", privateNetwork)
 		t.Run("migration", migration)
 	}
 }

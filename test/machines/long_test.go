@@ -88,13 +88,20 @@ func (r *rig) underTraffic(a, b, c *machine) {
 		script string
 	}{
 		{a, "ufw reload"}, {b, "firewall-cmd --reload"}, {b, "systemctl restart firewalld"}, {a, "networkctl reconfigure eth0"}, {c, "networkctl reconfigure eth0"},
-		{b, "systemctl restart systemd-networkd"}, {c, "curl -fsO " + releaseURL + "/" + r.deb() + " && dpkg -i " + r.deb()},
+		{b, "systemctl restart systemd-networkd"}, {a, "systemctl restart skein"}, {b, "systemctl restart skein"},
+		{c, "curl -fsO " + releaseURL + "/" + r.deb() + " && dpkg -i " + r.deb()},
 	} {
 		r.Log(time.Now().Format(time.TimeOnly), step.script)
 		step.on.must("cd /tmp; " + step.script)
 		r.healthy()
 	}
 	r.resolved(c)
+	// udev cannot run here. This is what it calls for a new device, with the default of Red Hat's family.
+	c.must(`echo 'net.ipv4.conf.*.rp_filter = 1' >/etc/sysctl.d/50-host.conf; /lib/systemd/systemd-sysctl --prefix=/net/ipv4/conf/skein-mesh
+		grep -x 0 /proc/sys/net/ipv4/conf/skein-mesh/rp_filter`)
+	c.must(`printf '[Match]\nName=*\n[Network]\nDHCP=yes\n' >/etc/systemd/network/z.network; systemctl restart systemd-networkd`)
+	c.await("networkctl list skein-mesh | grep unmanaged")
+	r.healthy()
 	for i, m := range []*machine{a, b, c} {
 		down.Store(int32(i + 1))
 		r.ann("skein machine reboot -y "+m.name, true, "All are back")

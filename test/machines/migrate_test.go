@@ -82,7 +82,23 @@ const oldProject = `services:
 
 // oldHost has Debian's Docker, with a Swarm of five stacks and a Compose project.
 func (r *rig) oldHost() *machine {
-	old := r.boot("old", "203.0.113.5")
+	old := r.withDocker("old", "203.0.113.5")
+	old.put(r.postgres(), "/tmp/pg.tar")
+	old.put(filepath.Join(os.Getenv("DOCKER_CONFIG"), "cli-plugins/docker-compose"), "/usr/local/bin/docker-compose")
+	old.must(`docker swarm init; docker network create -d overlay shared; head -c 300 /dev/urandom >/root/token
+		tar -C /tmp/bb -c . | docker import -c 'ENV PATH=/bin' - bb:1; docker import -c 'ENV PATH=/bin' /tmp/pg.tar pg:1`)
+	for i, text := range oldStacks {
+		old.must(fmt.Sprintf("printf %%s %s >/root/s.yaml; docker stack deploy --resolve-image never -c /root/s.yaml s%d", quote(fmt.Sprintf(oldStack, i, text)), i))
+	}
+	old.must("printf %s " + quote(oldProject) + " | docker-compose -p plain -f - up -d")
+	old.must(`cd /var/lib/docker/volumes; until [ -d s2_files/_data ]; do sleep 0.2; done; cd s2_files/_data; echo files >index.html; mkdir -m 750 dir
+		head -c 50M /dev/urandom >dir/big; ln dir/big hard; ln -s /etc/shadow link; mkfifo pipe; chown -hR 12:34 dir link`)
+	return old
+}
+
+// withDocker boots a machine that has Debian's Docker, and busybox in /tmp/bb.
+func (r *rig) withDocker(name, address string) *machine {
+	old := r.boot(name, address)
 	debs, _ := filepath.Glob(r.release + "/*.deb") // the pattern is well formed
 	for _, deb := range debs {
 		old.put(deb, "/tmp/debs/"+filepath.Base(deb))
@@ -90,16 +106,7 @@ func (r *rig) oldHost() *machine {
 	busybox, err := exec.LookPath("busybox")
 	r.check(err)
 	old.put(busybox, "/tmp/bb/bin/busybox")
-	old.put(r.postgres(), "/tmp/pg.tar")
-	old.put(filepath.Join(os.Getenv("DOCKER_CONFIG"), "cli-plugins/docker-compose"), "/usr/local/bin/docker-compose")
-	old.must(`dpkg -i /tmp/debs/*.deb; docker swarm init; docker network create -d overlay shared; head -c 300 /dev/urandom >/root/token
-		chroot /tmp/bb /bin/busybox --install -s /bin; tar -C /tmp/bb -c . | docker import -c 'ENV PATH=/bin' - bb:1; docker import -c 'ENV PATH=/bin' /tmp/pg.tar pg:1`)
-	for i, text := range oldStacks {
-		old.must(fmt.Sprintf("printf %%s %s >/root/s.yaml; docker stack deploy --resolve-image never -c /root/s.yaml s%d", quote(fmt.Sprintf(oldStack, i, text)), i))
-	}
-	old.must("printf %s " + quote(oldProject) + " | docker-compose -p plain -f - up -d")
-	old.must(`cd /var/lib/docker/volumes; until [ -d s2_files/_data ]; do sleep 0.2; done; cd s2_files/_data; echo files >index.html; mkdir -m 750 dir
-		head -c 50M /dev/urandom >dir/big; ln dir/big hard; ln -s /etc/shadow link; mkfifo pipe; chown -hR 12:34 dir link`)
+	old.must("dpkg -i /tmp/debs/*.deb; chroot /tmp/bb /bin/busybox --install -s /bin")
 	return old
 }
 
@@ -140,12 +147,26 @@ func migration(t *testing.T) {
 	}
 	old.must(strings.ReplaceAll(r.ann("cat migrated/way-back.txt", true), " -H ssh://root@old", ""))
 	r.annAwaits(fmt.Sprintf(answers, "old"))
+	r.otherNode(a, old)
 	r.besideDocker(old)
+}
+
+// otherNode moves a service without a stack, whose volume and image are on a worker of the Swarm.
+func (r *rig) otherNode(a, old *machine) {
+	worker := r.withDocker("d", "203.0.113.4")
+	worker.must("docker swarm join old:2377 --token " + old.must("docker swarm join-token -q worker") + "; tar -C /tmp/bb -c . | docker import -c 'ENV PATH=/bin' - far:1")
+	old.must(`docker service create -q --no-resolve-image --name far --constraint node.hostname==d --stop-signal KILL --mount src=notes,dst=/n far:1 sh -c 'hostname >>/n/x; sleep 1d'`)
+	r.ann("skein migrate --stack services ssh://root@old", true, "name the Docker of d with --node", "constraints: node.hostname==d")
+	r.ann("skein migrate --stack services --carry -y --node ssh://root@d ssh://root@old", true, "Copying image far:1", "Copying the rest")
+	if got, want := a.must("cat $(skein volume inspect -f {{.Mountpoint}} notes)/x"), worker.must("cat /var/lib/docker/volumes/notes/_data/x"); got != want {
+		r.Errorf("the volume has %q, want %q", got, want)
+	}
+	worker.must("docker swarm leave")
 }
 
 // besideDocker makes the old host a node, while its Docker goes on with the Compose project.
 func (r *rig) besideDocker(old *machine) {
-	r.ann("skein machine add -y root@old", false, "docker swarm leave")
+	r.ann("skein machine add -y root@old", false, "have Docker leave")
 	old.must("docker swarm leave --force")
 	r.ann("skein machine add -y root@old && skein service create -q --name beside --constraint node.hostname==old -p 9100:80 --stop-signal KILL bb:1 httpd -f -h /etc", true)
 	const all = "skein net check; for url in a:9100/hosts old:9100/hosts old:9005; do curl -fsS -m 5 http://$url; done"

@@ -28,6 +28,7 @@ type removal struct {
 	rest  []swarm.Node
 	entry *host // a manager that stays, or the heir
 	heir  *host // a worker that becomes a manager in its place
+	force bool
 }
 
 func removeCommand(d daemon.Client) *cobra.Command {
@@ -36,6 +37,7 @@ func removeCommand(d daemon.Client) *cobra.Command {
 		Long: "Move the machine's volumes and tasks to other nodes, take it out of the cluster, and remove the package. What is left in /var/lib/skein stays.",
 	}
 	agreed := consentFlags(cmd)
+	force := cmd.Flags().Bool("force", false, "Leave data behind that cannot be moved; tasks that need it wait")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		nodes, err := listNodes(d, cmd)
 		if err != nil {
@@ -48,7 +50,7 @@ func removeCommand(d daemon.Client) *cobra.Command {
 		if err := r.host.readFacts(cmd.Context()); err != nil {
 			return fmt.Errorf("%w\nIf it is gone for good: skein node rm --force %s", err, nameOf(r.node))
 		}
-		r.out = cmd.OutOrStdout()
+		r.out, r.force = cmd.OutOrStdout(), *force
 		fmt.Fprintf(r.out, "Machine %s (%s) hands over its volumes and tasks, leaves the cluster, and loses the package. Its own containers stop.\n", nameOf(r.node), r.host)
 		if r.heir != nil {
 			fmt.Fprintf(r.out, "Machine %s becomes a manager in its place.\n", r.heir)
@@ -134,7 +136,7 @@ func (r *removal) carryOut(ctx context.Context, docker command.Cli) error {
 		return err
 	}
 	err := await(ctx, 15*time.Second, func(ctx context.Context) error { // until it counts as down
-		_, err := c.NodeRemove(ctx, r.node.ID, client.NodeRemoveOptions{})
+		_, err := c.NodeRemove(ctx, r.node.ID, client.NodeRemoveOptions{Force: r.force})
 		return err
 	})
 	if err == nil {
@@ -155,8 +157,11 @@ func (r *removal) leave(ctx context.Context, c cluster) error {
 	if _, err := r.entry.run(ctx, nil, "verb", "node", "update", "--availability", "drain", "--move-volumes", id); err != nil {
 		return r.host.failed("drain it", err)
 	}
-	if err := errors.Join(c.awaitEmpty(ctx, id, drainLimit), r.stranded(ctx, c)); err != nil {
+	if err := c.awaitEmpty(ctx, id, drainLimit); err != nil {
 		return r.host.failed("drain it", err)
+	}
+	if err := r.moveRest(ctx); err != nil {
+		return r.host.failed("it stays in the cluster, drained", err)
 	}
 	r.say(name, "leaving the cluster")
 	if err := c.setRole(ctx, id, swarm.NodeRoleWorker); err != nil {
@@ -170,16 +175,29 @@ func (r *removal) leave(ctx context.Context, c cluster) error {
 	}))
 }
 
-// stranded names the data that a service needs and that no move has taken along, such as a bind.
-func (r *removal) stranded(ctx context.Context, c cluster) error {
+// moveRest moves the volumes that no service has taken along. Without --force it refuses to leave data behind, such as a bind.
+func (r *removal) moveRest(ctx context.Context) error {
 	var all []volume.Volume
-	if err := c.via.get(ctx, volume.Path+"?node="+r.node.ID, &all); err != nil {
+	if err := r.entry.get(ctx, volume.Path+"?node="+r.node.ID, &all); err != nil {
 		return err
 	}
 	var errs []error
 	for _, v := range all {
-		if len(v.Copies) > 0 && v.Copies[0].Bound {
-			errs = append(errs, fmt.Errorf(`a service needs its data %q, which cannot be moved for you: see "skein volume ls --cluster"`, v.Name))
+		i := slices.IndexFunc(v.Copies, func(cp volume.Copy) bool {
+			return cp.NodeID == r.node.ID && (!cp.Empty || len(cp.Users) > 0) && !slices.Contains([]volume.State{volume.New, volume.Spare, volume.StandingBy}, cp.State)
+		})
+		if i < 0 || v.Kind == volume.Cluster {
+			continue
+		}
+		err := errors.New("only named volumes are moved")
+		if v.Kind == volume.Named {
+			r.say(nameOf(r.node), "moving volume %s", v.Name)
+			_, err = r.entry.run(ctx, nil, "verb", "volume", "mv", "--from", r.node.ID, "--", v.Name, r.entry.nodeID)
+		}
+		if err != nil && r.force {
+			r.say(nameOf(r.node), "%s stays behind: %v", v.Name, err)
+		} else if err != nil {
+			errs = append(errs, fmt.Errorf("its data %q would stay behind: %w. Copy it yourself, and add --force", v.Name, err))
 		}
 	}
 	return errors.Join(errs...)

@@ -36,6 +36,15 @@ binary)
 		sync "$file"
 		mv "$file" "$exe"
 	fi
+	# systemd would wait for ever for an earlier version to say that it is ready.
+	silent=/etc/systemd/system/skein.service.d/skein-upgrade.conf
+	if "$exe" daemon unit | grep -qx Type=notify; then
+		rm -f $silent
+	else
+		mkdir -p ${silent%/*}
+		printf '[Service]\nType=exec\n' >$silent
+	fi
+	systemctl daemon-reload
 	systemctl restart skein.service
 	;;
 esac
