@@ -85,6 +85,7 @@ func TestCheck(t *testing.T) {
 		{"killed", job{code: 7, startsTried: 1, startsDone: 1, killed: true}, exited(137, ""), run(logRun{lines: 2}), ""},
 		{"an unknown code that somebody saw", three, exited(255, "exit code unknown"), run(logRun{lines: 3}), "exit code 255"},
 		{"its last line is lost", job{code: 7, startsTried: 1, startsDone: 1, stopped: true, unseen: true}, exited(7, ""), run(logRun{lines: 3}), ""},
+		{"all its lines are lost", job{code: 7, lines: 3, startsTried: 1, startsDone: 1, unseen: true}, exited(255, "exit code unknown"), run(), ""},
 		{"an unknown code", job{code: 7, lines: 3, startsTried: 1, startsDone: 1, unseen: true}, exited(255, "exit code unknown"), run(logRun{lines: 3}), ""},
 		{"still called running", three, container.State{Status: container.StateRunning, Running: true}, run(logRun{lines: 3}), "state"},
 	} {

@@ -89,7 +89,11 @@ func readHistory(name, log string, gaps bool) (history, error) {
 func (j *job) check(s *container.State, h history) error {
 	var errs []error
 	fail := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
-	if n := len(h.runs); n < j.startsDone && !j.killed || n > j.startsTried {
+	unknown, least := s.ExitCode == 255 && strings.Contains(s.Error, "unknown"), j.startsDone
+	if unknown && j.unseen { // the supervisor may have taken all of a short run's output with it
+		least--
+	}
+	if n := len(h.runs); n < least && !j.killed || n > j.startsTried {
 		fail("%d runs in the log, %d of %d starts were acknowledged", n, j.startsDone, j.startsTried)
 	}
 	if s.Status == container.StateCreated {
@@ -111,7 +115,6 @@ func (j *job) check(s *container.State, h history) error {
 		last = h.runs[len(h.runs)-1]
 	}
 	whole := last.ended || j.lines > 0 && last.lines == j.lines
-	unknown := s.ExitCode == 255 && strings.Contains(s.Error, "unknown")
 	switch {
 	case unknown && j.unseen:
 	case s.ExitCode == 125 && j.unseen && strings.Contains(s.Error, "never executed") && len(h.runs) < j.startsTried: // the start was not done
