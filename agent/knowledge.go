@@ -234,7 +234,7 @@ func (k *knowledge) mergeTable(u *api.TableUpdate) error {
 			delete(k.tabs, u.Table)
 			return fmt.Errorf("table %s is not the one that the managers mean", u.Table)
 		}
-		t.handed, t.Version = nil, u.Version
+		t.handed, t.Version, t.Underlay = nil, u.Version, u.Underlay
 		return nil
 	case u.Full && u.Part == 0:
 		t = &table{Table: Table{Nodes: map[uint32]*api.NodeEndpoint{}, Services: map[string]*api.ServiceEndpoint{}, Endpoints: map[string]*api.TaskEndpoint{}}}
@@ -250,7 +250,7 @@ func (k *knowledge) mergeTable(u *api.TableUpdate) error {
 		return fmt.Errorf("change of table %s to version %d came before its content", u.Table, u.Version)
 	}
 	t.handed = nil
-	t.Version, t.digest = u.Version, u.Digest
+	t.Version, t.digest, t.Underlay = u.Version, u.Digest, u.Underlay
 	if u.Full {
 		t.parts++
 	}
@@ -296,7 +296,7 @@ func (k *knowledge) digests() []*api.TableDigest {
 // hand returns an immutable copy, the same one while nothing changes.
 func (t *table) hand() Table {
 	if t.handed == nil {
-		t.handed = &Table{Version: t.Version, Network: t.Network, Nodes: maps.Clone(t.Nodes), Services: maps.Clone(t.Services), Endpoints: maps.Clone(t.Endpoints)}
+		t.handed = &Table{Version: t.Version, Network: t.Network, Underlay: t.Underlay, Nodes: maps.Clone(t.Nodes), Services: maps.Clone(t.Services), Endpoints: maps.Clone(t.Endpoints)}
 	}
 	return *t.handed
 }
@@ -361,7 +361,7 @@ func (k *knowledge) frames() []frame {
 	}
 	for id, t := range k.tabs {
 		say(&api.ManagerMessage{Kind: &api.ManagerMessage_Table{Table: &api.TableUpdate{
-			Table: id, Version: t.Version, Digest: t.digest, Full: true, Network: t.Network, Nodes: slices.Collect(maps.Values(t.Nodes)),
+			Table: id, Version: t.Version, Digest: t.digest, Full: true, Network: t.Network, Underlay: t.Underlay, Nodes: slices.Collect(maps.Values(t.Nodes)),
 			Services: slices.Collect(maps.Values(t.Services)), Endpoints: slices.Collect(maps.Values(t.Endpoints)),
 		}}})
 	}

@@ -31,6 +31,7 @@ type Tables struct {
 type Table struct {
 	Version   uint64
 	Network   *api.NetworkRecord // of the mesh: the ingress network; nil or without id if there is none
+	Underlay  *api.Underlay      // of the mesh; nil below api.LevelGates
 	Nodes     map[uint32]*api.NodeEndpoint
 	Services  map[string]*api.ServiceEndpoint
 	Endpoints map[string]*api.TaskEndpoint

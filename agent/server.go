@@ -17,7 +17,7 @@ type LogSource interface {
 
 // NetChecker compares this node's networks in the kernel with the record; agent/engine/machine implements it.
 type NetChecker interface {
-	CheckNetworks(ctx context.Context, repair bool) (*api.NetCheckNode, error)
+	CheckNetworks(ctx context.Context, r *api.NetCheckRequest) (*api.NetCheckNode, error)
 }
 
 // maxLogLine is the longest line that crosses the wire in one chunk; longer ones are cut into several by the source.
@@ -44,7 +44,7 @@ func (s *Server) CheckNetworks(ctx context.Context, r *api.NetCheckRequest) (*ap
 	if s.net == nil {
 		return s.UnimplementedAgentServer.CheckNetworks(ctx, r)
 	}
-	out, err := s.net.CheckNetworks(ctx, r.Repair)
+	out, err := s.net.CheckNetworks(ctx, r)
 	return out, api.ToGRPC(err)
 }
 

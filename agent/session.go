@@ -158,7 +158,7 @@ func retryDelay(without, spread time.Duration) time.Duration {
 func (a *Agent) session(ctx context.Context, addr string) (had bool, leader string, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	watchdog := time.AfterFunc(welcomeBound, func() { cancel(errSilent) })
+	watchdog := time.AfterFunc(welcomeBound+a.patience(), func() { cancel(errSilent) })
 	defer watchdog.Stop()
 
 	hello, err := a.hello(ctx)
@@ -206,15 +206,16 @@ func (a *Agent) session(ctx context.Context, addr string) (had bool, leader stri
 		return true, "", err
 	}
 	wake(a.news)
+	delay := &delayMeter{told: welcome.Node.GetDelay().Duration()}
 	received := make(chan error, 1)
 	go func() { // ends with the stream's context, which ends with this call
-		received <- a.receiveAll(stream, func() { watchdog.Reset(lease) })
+		received <- a.receiveAll(stream, delay, func() { watchdog.Reset(lease + a.patience()) })
 		cancel(nil)
 	}()
 	go a.watchDescription(ctx, hello.DescriptionJson, cancel)
 	addrs := make(chan *api.NodeAddrs)
 	go a.tellAddrs(ctx, hello.Addrs, addrs)
-	sendErr := a.send(ctx, stream, every, addrs)
+	sendErr := a.send(ctx, stream, every, delay, addrs)
 	cancel(nil)
 	recvErr := <-received
 	if c := context.Cause(ctx); errors.Is(c, errSilent) {
@@ -261,13 +262,14 @@ func (a *Agent) hello(ctx context.Context) (*api.Hello, error) {
 
 type sessionStream = grpc.BidiStreamingClient[api.AgentMessage, api.ManagerMessage]
 
-func (a *Agent) receiveAll(stream sessionStream, alive func()) error {
+func (a *Agent) receiveAll(stream sessionStream, delay *delayMeter, alive func()) error {
 	for {
 		m, err := stream.Recv()
 		if err != nil {
 			return err
 		}
 		alive()
+		delay.answered(m.GetHeartbeat(), time.Now())
 		a.mu.Lock()
 		a.termAt = time.Now()
 		a.callers = nil // who calls a node whose leader lives may be a clone of it
@@ -280,14 +282,13 @@ func (a *Agent) receiveAll(stream sessionStream, alive func()) error {
 }
 
 // send says what there is to say until the session ends.
-func (a *Agent) send(ctx context.Context, stream sessionStream, every time.Duration, addrs <-chan *api.NodeAddrs) error {
+func (a *Agent) send(ctx context.Context, stream sessionStream, every time.Duration, delay *delayMeter, addrs <-chan *api.NodeAddrs) error {
 	beat := time.NewTicker(every)
 	defer beat.Stop()
 	var last time.Time
 	hold := time.NewTimer(0) // reports wait for it, so that a busy node sends batches
 	defer hold.Stop()
 	<-hold.C
-	var sequence uint64
 	leaving := a.leaving
 	facts := make(chan *api.NodeFacts)
 	go a.tellFacts(ctx, facts)
@@ -297,8 +298,7 @@ func (a *Agent) send(ctx context.Context, stream sessionStream, every time.Durat
 		case <-ctx.Done():
 			return cause(ctx, ctx.Err())
 		case <-beat.C:
-			sequence++
-			m = &api.AgentMessage{Kind: &api.AgentMessage_Heartbeat{Heartbeat: &api.Heartbeat{Sequence: sequence}}}
+			m = &api.AgentMessage{Kind: &api.AgentMessage_Heartbeat{Heartbeat: delay.beat(time.Now())}}
 		case now := <-addrs:
 			m = &api.AgentMessage{Kind: &api.AgentMessage_Addrs{Addrs: now}}
 		case <-a.tables.acked:

@@ -12,6 +12,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
+	"skein/manager/api/site"
 	"skein/manager/auth/ca"
 	"skein/manager/consensus/keyring"
 	"skein/manager/control"
@@ -70,6 +71,8 @@ type InitSpec struct {
 	Hostname     string
 	UnderlayAddr string
 	Availability string
+	// CanEncrypt says that this node has WireGuard. The cluster then encrypts as soon as a node has a public address.
+	CanEncrypt bool
 }
 
 // CheckInit refuses a spec that InitCluster would refuse, before anything is made.
@@ -168,6 +171,9 @@ func (s *InitSpec) cluster() (*api.ClusterRecord, error) {
 	if spec.EncryptionConfig.AutoLockManagers {
 		c.UnlockKey = keyring.NewUnlockKey()
 	}
+	c.EncryptIfPublic = s.CanEncrypt
+	label := spec.Labels[site.LabelEncryption]
+	c.Encrypted = label == "on" || label == "" && s.CanEncrypt && site.PublicText(s.UnderlayAddr)
 	var ula [6]byte
 	rand.Read(ula[1:]) // never fails: crypto/rand
 	ula[0] = 0xfd

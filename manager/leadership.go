@@ -45,7 +45,7 @@ func (m *Manager) term(ctx context.Context, node *consensus.Node) (stop func()) 
 	var wg sync.WaitGroup
 	d := dispatcher.New(dispatcher.Config{
 		Store: m.store, NodeID: m.cfg.NodeID, Term: node.Term(), Identify: identify, Log: m.cfg.Logger.With("component", "dispatcher"),
-		Dial:  func(_ context.Context, addr string) (*grpc.ClientConn, error) { return m.cfg.DialNode(addr) },
+		Dial:  func(_ context.Context, id, addr string) (*grpc.ClientConn, error) { return m.cfg.DialNode(id, addr) },
 		Prove: m.prover.prove, TakeBack: m.takeBack, Waits: m.recall.Waits,
 	})
 	m.clones.Begin()

@@ -59,8 +59,8 @@ type Config struct {
 	DialRaft func(ctx context.Context, addr string) (net.Conn, error)
 	// DialManager makes a gRPC connection that trusts managers of this cluster only.
 	DialManager func(addr string) (*grpc.ClientConn, error)
-	// DialNode makes a gRPC connection that trusts any node of this cluster.
-	DialNode func(addr string) (*grpc.ClientConn, error)
+	// DialNode makes a gRPC connection to a node. Without an id it goes straight to the address, and trusts any node of this cluster.
+	DialNode func(id, addr string) (*grpc.ClientConn, error)
 	// Join are addresses of managers to ask for membership while this manager's log belongs to no group yet.
 	Join []string
 	// Known returns further addresses of managers, as heard lately; may be nil.
@@ -160,7 +160,7 @@ func New(cfg Config) (*Manager, error) {
 	m.srv.images = images.New(images.Config{Store: m.store, Linearize: group{m}.Linearize, Logger: cfg.Logger})
 	m.srv.users = users.New(m.store, group{m}.Linearize)
 	controlConfig := control.Config{
-		Store: m.store, Managers: group{m}, Observer: m.observer, Authority: m.srv.ca, Clouds: login.New(nil, nil), Logger: cfg.Logger,
+		Store: m.store, Managers: group{m}, Observer: m.observer, Reaches: m.reaches, Authority: m.srv.ca, Clouds: login.New(nil, nil), Logger: cfg.Logger,
 		Checks: []func(*swarm.ServiceSpec) error{
 			func(s *swarm.ServiceSpec) error { _, err := placement.RequirementsOf(s); return err },
 			load.CheckSpec,

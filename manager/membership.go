@@ -3,10 +3,14 @@ package manager
 import (
 	"context"
 	"fmt"
+	"time"
 
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/peer"
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
+	"skein/manager/auth/authz"
 	"skein/manager/store"
 	"skein/runtime/backoff"
 	"skein/runtime/errkind"
@@ -162,4 +166,20 @@ func (g group) RemoveManager(ctx context.Context, nodeID string) error {
 		return err
 	}
 	return node.RemoveServer(ctx, nodeID)
+}
+
+// reaches is control.Config.Reaches.
+func (m *Manager) reaches(ctx context.Context, n *store.Node) bool {
+	conn, err := m.cfg.DialNode("", n.RpcAddr)
+	if err != nil {
+		return false
+	}
+	defer conn.Close()
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	var from peer.Peer
+	if _, err = api.NewAgentClient(conn).Ping(ctx, &api.Empty{}, grpc.Peer(&from)); err != nil {
+		return false
+	}
+	return authz.IsNode(from, n.Id)
 }

@@ -28,9 +28,29 @@ type Config struct {
 	MeshPool6 netip.Prefix
 	// NodeAddrs are further addresses of nodes, of both families: a client that has one is a process of a node.
 	NodeAddrs []netip.Addr
-	// Keys are the other nodes' keys of encrypted networks by index, a node's oldest first.
-	Keys map[uint32][]crypt.Key
+	// Keys are the nodes' WireGuard keys by index, a node's oldest first.
+	Keys       map[uint32][]crypt.Key
+	Encryption Encryption
+	// PlainSites are those whose nodes may talk to each other in plain.
+	PlainSites []string
+	// Relays are the nodes that all others can call.
+	Relays []uint32
+	// NodePort, if set, is the port at which other nodes call this one over the mesh.
+	NodePort uint16
+	// KernelWireGuard lets the tunnel be the kernel's.
+	KernelWireGuard bool
 }
+
+// Encryption says whether all VXLAN packets travel in WireGuard. Those of encrypted networks always do.
+type Encryption uint8
+
+// While encryption starts or stops, a node takes packets both ways.
+const (
+	EncryptionOff Encryption = iota
+	EncryptionStarting
+	EncryptionOn
+	EncryptionStopping
+)
 
 // Node is a cluster member as the network sees it.
 type Node = ident.Node

@@ -66,7 +66,7 @@ func (w *drift) suspect(d *Driver) bool {
 	changed = changed || err != nil || mounted > 0 || d.operations != w.operations
 	w.operations = d.operations
 	return changed || w.clean == nil || time.Since(w.cleanAt) > compareAnyway || w.clean.Changed() ||
-		len(d.waiting) > 0 || d.mesh.held.freed() || d.bridges.LacksMacvlans() || d.resolver.hostChanged()
+		len(d.waiting) > 0 || d.mesh.held.freed() || d.bridges.LacksMacvlans() || d.resolver.hostChanged() || len(d.encryption.tunnel.Differences()) > 0
 }
 
 // open watches what is not watched yet, and reports whether there was any.

@@ -37,13 +37,15 @@ type Options struct {
 	FDStore crypt.FDStore
 	// CheckEvery is the interval at which Run looks for changes of the kernel; zero: five seconds.
 	CheckEvery time.Duration
-	// CryptPort is the first of two UDP ports of encrypted networks; zero: crypt.DefaultPort.
+	// CryptPort is WireGuard's UDP port; zero: crypt.DefaultPort.
 	CryptPort uint16
-	// RotateKeysEvery is how long a key of encrypted networks is used; zero: crypt's choice.
+	// RotateKeysEvery is how long a WireGuard key is used; zero: crypt's choice.
 	RotateKeysEvery time.Duration
-	// KeyOverlap is how long a replaced key is still good; zero: crypt's choice.
+	// KeyOverlap is how long its successor is published before it is used; zero: crypt's choice.
 	KeyOverlap time.Duration
-	Logger     *slog.Logger
+	// UserspaceWireGuard overrules Config.KernelWireGuard.
+	UserspaceWireGuard bool
+	Logger             *slog.Logger
 }
 
 // Driver programs the networks of one node. Its methods are safe for concurrent use; they are carried out one after the other.
@@ -58,9 +60,10 @@ type Driver struct {
 	reaper *netns.Reaper
 	paths  *probe.Paths
 
-	lostWake chan struct{} // something may have been lost
-	leaving  atomic.Int32  // sandboxes that wait to be removed
-	mended   atomic.Uint64 // differences that Check mended
+	lostWake            chan struct{} // something may have been lost
+	waysWake, pathsWake chan struct{} // there may be new ones to probe
+	leaving             atomic.Int32  // sandboxes that wait to be removed
+	mended              atomic.Uint64 // differences that Check mended
 
 	ids idLocks // taken before mu
 
@@ -109,14 +112,14 @@ func New(opts Options) (*Driver, error) {
 // assemble connects the parts of a driver, each to those before it.
 func assemble(opts Options, h *host.Host) *Driver {
 	log, dir := opts.Logger.With("component", "overlay"), netns.Dir(filepath.Join(opts.RunDir, "netns"))
-	d := &Driver{opts: opts, log: log, host: h, dir: dir, lostWake: make(chan struct{}, 1),
+	d := &Driver{opts: opts, log: log, host: h, dir: dir, lostWake: make(chan struct{}, 1), waysWake: make(chan struct{}, 1), pathsWake: make(chan struct{}, 1),
 		sandboxes: map[string]*sandbox{}, waiting: map[string]Sandbox{}}
 	cfg, flows := &d.cfg, host.NewPortFlows(h)
 	d.paths = probe.NewPaths(h.NS, log)
 	d.settings = host.NewSettings(h, filepath.Join(opts.RunDir, "kernel-settings"), log)
 	d.firewall = host.NewFirewall(h, log)
 	d.bridges = bridge.New(h, d.settings, flows, dir)
-	d.underlay = &underlay{cfg: cfg, host: h, paths: d.paths, override: opts.Underlay}
+	d.underlay = &underlay{cfg: cfg, host: h, paths: d.paths, ways: &ways{cfg: cfg}, override: opts.Underlay}
 	d.mesh = &mesh{cfg: cfg, host: h, underlay: d.underlay, settings: d.settings, flows: flows, bridges: d.bridges, log: log,
 		held: heldPorts{host: h, bridges: d.bridges, log: log}}
 	d.encryption = &encryption{cfg: cfg, host: h, underlay: d.underlay}
@@ -142,7 +145,7 @@ func (d *Driver) open() error {
 	if err := d.encryption.open(d.opts, d.log); err != nil {
 		return err
 	}
-	d.firewall.Assume(ident.MeshDevice, ident.GatewayPrefix+"*")
+	d.firewall.Assume(ident.MeshDevice, ident.TunnelDevice, ident.GatewayPrefix+"*")
 	return d.mesh.adoptGateways()
 }
 
@@ -178,13 +181,16 @@ func (d *Driver) Set(ctx context.Context, cfg Config) (Applied, error) {
 		return nil, err
 	}
 	cfg = d.dropIPv6(cfg)
-	cfg.Peers = d.sameFamily(cfg)
+	cfg.Peers, cfg.KernelWireGuard = d.sameFamily(cfg), cfg.KernelWireGuard && !d.opts.UserspaceWireGuard
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.operations++
 	full := !d.have
 	peersChanged := !full && (cfg.Self != d.cfg.Self || cfg.DataPort != d.cfg.DataPort || cfg.MeshPool != d.cfg.MeshPool ||
-		cfg.MeshPool6 != d.cfg.MeshPool6 || !slices.Equal(cfg.Peers, d.cfg.Peers))
+		cfg.MeshPool6 != d.cfg.MeshPool6 || cfg.Encryption != d.cfg.Encryption || !slices.Equal(cfg.Peers, d.cfg.Peers))
+	if full || peersChanged || !slices.Equal(cfg.PlainSites, d.cfg.PlainSites) {
+		poke(d.waysWake)
+	}
 	d.cfg, d.have = cfg, true
 	if full || peersChanged {
 		d.underlay.locate()
@@ -193,12 +199,14 @@ func (d *Driver) Set(ctx context.Context, cfg Config) (Applied, error) {
 }
 
 // apply brings everything of d.cfg into the kernel; with full it trusts nothing that it remembers. peersChanged is true if the
-// nodes, the data port or the mesh pools differ from the last config.
+// nodes, the data port, the mesh pools or the encryption differ from the last config.
 func (d *Driver) apply(ctx context.Context, full, peersChanged bool) Applied {
 	out := Applied{}
+	if err := d.encryption.apply(full); err != nil { // no error of the mesh, for which all drains of the cluster would wait
+		d.log.Error("no encrypted tunnel to other nodes", "err", err)
+	}
 	out["mesh"] = d.mesh.apply(full, peersChanged)
 	d.networks.removeRouters(full)
-	d.encryption.apply(full, d.networks.hasRouter)
 	for i := range d.cfg.Networks {
 		nw := &d.cfg.Networks[i]
 		if out[nw.ID] = ctx.Err(); out[nw.ID] == nil {
@@ -209,7 +217,7 @@ func (d *Driver) apply(ctx context.Context, full, peersChanged bool) Applied {
 		d.log.Error("cannot allow container traffic in the host firewall", "err", err)
 	}
 	d.resolver.update()
-	d.pokeLost()
+	poke(d.lostWake)
 	d.updateSandboxes(ctx)
 	d.takeWaiting(ctx)
 	for table, err := range out {
@@ -230,7 +238,15 @@ func (d *Driver) passFirewalls(full bool) error {
 	if meshed {
 		devices = append(devices, ident.MeshDevice, ident.GatewayPrefix+"*")
 	}
-	return d.firewall.Pass(devices, full)
+	var local []string // table skein_crypt says what they may bring
+	_, err := d.host.Conn.Link(ident.TunnelDevice)
+	if err == nil {
+		local = append(local, ident.TunnelDevice)
+	}
+	if err == nil && d.cfg.NodePort != 0 {
+		local = append(local, ident.MeshDevice)
+	}
+	return d.firewall.Pass(devices, local, full)
 }
 
 // mendWithin is the promise: what somebody deletes is back in this time.
@@ -243,17 +259,14 @@ const damageSettles = 20 * time.Millisecond
 // are looked at less often than CheckEvery says, but often enough for the promise.
 func (d *Driver) Run(ctx context.Context) error {
 	var tunnel sync.WaitGroup
-	tunnel.Go(func() { _ = d.encryption.tunnel.Run(ctx) }) // returns nothing but nil, when ctx is done
+	tunnel.Go(func() { d.encryption.tunnel.Run(ctx) })
+	tunnel.Go(func() { d.followTunnel(ctx) })
+	tunnel.Go(func() { d.proveWays(ctx) })
 	tunnel.Go(func() { d.watchLost(ctx) })
 	tunnel.Go(func() { d.measurePaths(ctx) })
 	damage := make(chan struct{}, 1)
 	tunnel.Go(func() {
-		err := d.host.WatchDamage(ctx, func() {
-			select {
-			case damage <- struct{}{}:
-			default:
-			}
-		})
+		err := d.host.WatchDamage(ctx, func() { poke(damage) })
 		if err != nil {
 			d.log.Warn("what other programs delete is repaired only after some seconds", "err", err)
 		}

@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net/netip"
 	"os"
+	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -16,16 +18,13 @@ import (
 	"skein/overlay/ident"
 	"skein/overlay/link"
 	"skein/overlay/nft"
-	"skein/overlay/probe"
+	"skein/overlay/wg"
 )
-
-// An encrypted network's router namespace has a TUN device where others have their VXLAN: all that leaves goes through overlay/crypt. Routes
-// are the same; devices and neighbours are crypt's own.
 
 // storeBound bounds how long the descriptor store may take.
 const storeBound = 10 * time.Second
 
-// encryption carries the encrypted networks and keeps their packets from travelling in plain.
+// encryption routes the nodes' inner addresses into the tunnel, and keeps off the wire what must travel there.
 type encryption struct {
 	cfg      *Config
 	host     *host.Host
@@ -33,33 +32,41 @@ type encryption struct {
 
 	tunnel      *crypt.Tunnel
 	keysChanged chan struct{}
-	guards      [2]*nft.Table // drop plain packets, for IPv4 and IPv6; nil: absent
-	guardPort   uint16
-	err         error // why encrypted networks cannot be applied
+	changed     chan struct{} // see crypt.Options
+	guards      [2]guard      // for IPv4 and IPv6
+	routed      tunnelRoutes  // as last written
+	err         error         // why there is no tunnel
 }
 
-func (c *encryption) open(opts Options, log *slog.Logger) error {
+// guard is table skein_crypt of one family; zero: absent.
+type guard struct {
+	*nft.Table
+	params nft.CryptParams
+}
+
+// tunnelRoutes is what the routes into the tunnel depend on.
+type tunnelRoutes struct {
+	wanted, v6 bool
+	device     int // 0: none
+	self       uint32
+	slot       uint8
+}
+
+func (c *encryption) open(opts Options, log *slog.Logger) (err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), storeBound)
 	defer cancel()
-	c.keysChanged = make(chan struct{}, 1)
-	var err error
+	c.keysChanged, c.changed = make(chan struct{}, 1), make(chan struct{}, 1)
 	c.tunnel, err = crypt.New(ctx, crypt.Options{
-		Do: c.host.NS.Do, Store: opts.FDStore, Port: opts.CryptPort, RotateEvery: opts.RotateKeysEvery, Overlap: opts.KeyOverlap, Log: log,
-		MAC: func(vni, node uint32) crypt.MAC { return crypt.MAC(ident.NodeMAC(vni, node)) },
-		KeysChanged: func() {
-			select {
-			case c.keysChanged <- struct{}{}:
-			default: // it will be read once, after both
-			}
-		},
+		Conn: c.host.Conn, Store: opts.FDStore, Port: opts.CryptPort, RotateEvery: opts.RotateKeysEvery, Overlap: opts.KeyOverlap, Log: log,
+		KeysChanged: func() { poke(c.keysChanged) }, Changed: func() { poke(c.changed) },
 	})
 	return err
 }
 
-// CryptKeys are this node's public keys for encrypted networks, or why it can carry none.
+// CryptKeys are this node's public keys, or why it cannot encrypt.
 func (d *Driver) CryptKeys() ([]crypt.Key, error) {
-	if err := d.encryption.tunnel.Probe(); err != nil {
-		return nil, err
+	if err := wg.Usable(); err != nil {
+		return nil, fmt.Errorf("this node cannot encrypt: %w", err)
 	}
 	return d.encryption.tunnel.Keys(), nil
 }
@@ -67,78 +74,92 @@ func (d *Driver) CryptKeys() ([]crypt.Key, error) {
 // CryptKeysChanged has a value when CryptKeys returns others than before.
 func (d *Driver) CryptKeysChanged() <-chan struct{} { return d.encryption.keysChanged }
 
-// apply sets up the guards and then the tunnel. A failure is reported for each encrypted network, by ensureDevice.
-func (c *encryption) apply(full bool, inUse func(network string) bool) {
-	if c.err = c.guard(full); c.err == nil {
-		c.err = c.applyTunnel(inUse)
-	}
+// Tunnel is for relaying its packets and for questions about its paths.
+func (d *Driver) Tunnel() *crypt.Tunnel { return d.encryption.tunnel }
+
+// wanted reports whether anything here is encrypted.
+func (c *encryption) wanted() bool {
+	return c.cfg.Encryption != EncryptionOff || slices.ContainsFunc(c.cfg.Networks, func(nw Network) bool { return nw.Encrypted })
 }
 
-// remove ends the tunnel, forgets its keys and deletes the guards.
+// apply sets up the guards, the tunnel and the routes. Whatever fails, packets for the tunnel go nowhere else.
+func (c *encryption) apply(full bool) error {
+	ctx, cancel := context.WithTimeout(context.Background(), storeBound)
+	defer cancel()
+	audit, guarded := c.host.Audit(), c.guard(full)
+	if audit != nil {
+		for _, d := range c.tunnel.Differences() {
+			audit.Add("WireGuard", d.Object, d.State)
+		}
+		if have, _ := c.host.Conn.Link(ident.TunnelDevice); c.routed.device != 0 && (have.Index != c.routed.device || !have.Up) {
+			audit.Add("device", ident.TunnelDevice, "missing or down")
+		}
+		if audit.Dry() {
+			return errors.Join(guarded, c.err, c.writeRoutes(c.routed))
+		}
+	}
+	device, err := c.applyTunnel(ctx, full)
+	ways := c.underlay.ways
+	if audit == nil { // a comparison would take the step for a difference
+		slots, e := c.tunnel.Advance(ctx, time.Now())
+		ways.update(slots)
+		err = errors.Join(err, e)
+	}
+	self := c.cfg.Self.Index
+	if want := (tunnelRoutes{c.wanted(), c.underlay.addr().Is6(), device, self, ways.slots[self]}); full || c.err != nil || want != c.routed {
+		c.routed, err = want, errors.Join(err, c.writeRoutes(want))
+	}
+	c.err = errors.Join(guarded, err)
+	return c.err
+}
+
+// remove ends the tunnel, forgets its keys and deletes routes and guards.
 func (c *encryption) remove() error {
 	ctx, cancel := context.WithTimeout(context.Background(), storeBound)
 	defer cancel()
-	err := errors.Join(c.tunnel.Forget(ctx), c.host.NFT.Delete(nft.IPv4, nft.CryptTableName))
+	c.guards, c.routed, c.err = [2]guard{}, tunnelRoutes{}, nil
+	clear(c.underlay.ways.plain)
+	err := errors.Join(c.tunnel.Forget(ctx), c.writeRoutes(c.routed), c.host.NFT.Delete(nft.IPv4, nft.CryptTableName))
 	if c.host.IPv6 {
 		err = errors.Join(err, c.host.NFT.Delete(nft.IPv6, nft.CryptTableName))
 	}
-	c.guards = [2]*nft.Table{}
 	return err
 }
 
-// applyTunnel tells the tunnel who takes part, and ends it when nothing here is encrypted any more.
-func (c *encryption) applyTunnel(inUse func(network string) bool) error {
-	ctx, cancel := context.WithTimeout(context.Background(), storeBound)
-	defer cancel()
-	nodes, encrypted := map[uint32]bool{}, map[string]bool{}
+// applyTunnel tells the tunnel who takes part, and returns its device. A node that is alone has none, and so no open port.
+func (c *encryption) applyTunnel(ctx context.Context, full bool) (int, error) {
+	if !c.wanted() || len(c.cfg.Peers) == 0 {
+		return 0, c.tunnel.Stop(ctx)
+	}
+	local, self := c.underlay.addr(), c.cfg.Self.Index
+	mtu, err := c.underlay.tunnelMTU()
+	if err != nil {
+		return 0, err
+	}
+	shares := map[uint32]bool{}
 	for i := range c.cfg.Networks {
-		nw := &c.cfg.Networks[i]
-		if !nw.Encrypted {
-			continue
-		}
-		encrypted[nw.ID] = true
-		for j := range nw.Endpoints {
-			nodes[nw.Endpoints[j].Node] = true
+		if nw := &c.cfg.Networks[i]; nw.Encrypted {
+			for j := range nw.Endpoints {
+				shares[nw.Endpoints[j].Node] = true
+			}
 		}
 	}
-	var err error
-	for _, id := range c.tunnel.Networks() {
-		if inUse(id) {
-			encrypted[id] = true // a container hangs on it
-		}
-		if !encrypted[id] {
-			err = errors.Join(err, c.tunnel.RemoveNetwork(ctx, id))
-		}
-	}
-	if len(encrypted) == 0 {
-		return errors.Join(err, c.tunnel.Stop(ctx))
-	}
-	local := c.underlay.addr()
-	mtu, e := c.tunnelMTU(local)
-	if e != nil {
-		return errors.Join(err, e)
-	}
-	cfg := crypt.Config{Self: c.cfg.Self.Index, Underlay: local, DataPort: c.cfg.DataPort, MTU: mtu}
+	cfg := crypt.Config{Self: self, Underlay: local, MTU: mtu, Kernel: c.cfg.KernelWireGuard, Published: c.cfg.Keys[self], Relays: c.cfg.Relays}
 	for _, p := range c.cfg.Peers {
-		if nodes[p.Index] {
-			cfg.Nodes = append(cfg.Nodes, crypt.Node{Index: p.Index, Underlay: p.Underlay, Keys: c.cfg.Keys[p.Index]})
+		if c.cfg.Encryption != EncryptionOff || shares[p.Index] {
+			cfg.Nodes = append(cfg.Nodes, crypt.Node{Index: p.Index, Name: p.Hostname, Underlay: p.Underlay, Keys: c.cfg.Keys[p.Index]})
 		}
 	}
-	e = c.tunnel.Set(ctx, cfg)
-	if errors.Is(e, unix.EADDRINUSE) {
-		e = c.nameHolder(e)
+	device, err := c.tunnel.Set(ctx, cfg, full)
+	if errors.Is(err, unix.EADDRINUSE) {
+		err = c.nameHolder(err)
 	}
-	return errors.Join(err, e)
+	return device, err
 }
 
 // nameHolder adds to an error who has the tunnel's port.
 func (c *encryption) nameHolder(e error) error {
-	listeners, err := c.host.Listeners(func(protocol string, port uint16) bool {
-		return protocol == "udp" && port >= c.tunnel.Port() && port < c.tunnel.Port()+crypt.Slots
-	})
-	if err != nil {
-		return e
-	}
+	listeners, _ := c.host.Listeners(func(protocol string, port uint16) bool { return protocol == "udp" && port == c.tunnel.Port() })
 	for _, l := range listeners {
 		if l.PID != os.Getpid() {
 			e = fmt.Errorf("%w: UDP port %d is held by %s (pid %d): have it use another port", e, l.Port, l.Holder, l.PID)
@@ -147,113 +168,75 @@ func (c *encryption) nameHolder(e error) error {
 	return e
 }
 
-// guard has the node drop plain packets of encrypted networks, whoever made them.
-func (c *encryption) guard(full bool) error {
-	vnis := map[string]string{}
+// writeRoutes leads the halves of each range of inner addresses into the tunnel, and the whole range nowhere: a deleted device takes its routes
+// along, and the packets would follow the default route.
+func (c *encryption) writeRoutes(r tunnelRoutes) error {
+	want, inner := map[link.RouteKey]link.Route{}, []netip.Prefix{}
+	var addrs []link.Message
+	for _, v6 := range []bool{false, true} {
+		for slot, all := range crypt.Ranges(v6) {
+			if inner = append(inner, all); !r.wanted || v6 && !r.v6 {
+				continue
+			}
+			if want[link.RouteKey{Dst: all}] = (link.Route{Blackhole: true}); r.device == 0 {
+				continue
+			}
+			addrs = append(addrs, link.AddAddr(r.device, ident.Single(crypt.NodeAddr(uint8(slot), r.self, v6))))
+			for _, first := range []uint32{0, (ident.MaxNode + 2) / 2} {
+				half := netip.PrefixFrom(crypt.NodeAddr(uint8(slot), first, v6), all.Bits()+1)
+				want[link.RouteKey{Dst: half}] = link.Route{Dev: r.device, Src: crypt.NodeAddr(r.slot, r.self, v6)}
+			}
+		}
+	}
+	// They are written unseen, since packets are lost from a change of the key until they have its address.
+	if err := c.host.Conn.Do(append(addrs, link.Diff(want, nil, link.SetRoute, link.DelRoute)...)); err != nil {
+		return fmt.Errorf("write routes into the tunnel: %w", err)
+	}
+	if r.device != 0 {
+		return nil
+	}
+	have, err := c.host.Conn.Routes()
+	maps.DeleteFunc(have, func(k link.RouteKey, _ link.Route) bool { return r.wanted || !slices.Contains(inner, k.Dst) })
+	return errors.Join(err, c.host.Conn.Do(link.Diff(nil, have, link.SetRoute, link.DelRoute), unix.ESRCH))
+}
+
+// guard has the node drop plain packets that must not be, whoever made them.
+func (c *encryption) guard(full bool) (err error) {
+	for i, family := range []byte{nft.IPv4, nft.IPv6} {
+		g, v6 := &c.guards[i], family == nft.IPv6
+		switch {
+		case v6 && !c.host.IPv6:
+		case c.wanted():
+			err = errors.Join(err, c.fillGuard(g, v6, full))
+		case full || g.Table != nil:
+			*g, err = guard{}, errors.Join(err, c.host.NFT.Delete(family, nft.CryptTableName))
+		}
+	}
+	return err
+}
+
+func (c *encryption) fillGuard(g *guard, v6, full bool) error {
+	p := nft.CryptParams{Tunnel: ident.TunnelDevice, Mesh: ident.MeshDevice, Gateways: ident.GatewayPrefix + "*", Inner: crypt.Ranges(v6),
+		DataPort: c.cfg.DataPort, NodePort: c.cfg.NodePort, Strict: c.cfg.Encryption == EncryptionOn, Pool: c.cfg.MeshPool, MarkBase: ident.MarkBase, MarkMask: ident.MarkMask}
+	if v6 {
+		p.Pool = ident.NodesPool6(c.cfg.MeshPool6)
+	}
+	if g.Table == nil || g.params != p {
+		*g, full = guard{nft.CryptTable(v6, p), p}, true
+	}
+	vnis, plain := map[string]string{}, map[string]string{}
 	for i := range c.cfg.Networks {
 		if nw := &c.cfg.Networks[i]; nw.Encrypted {
 			vnis[nft.VNIKey(nw.VNI)] = ""
 		}
 	}
-	var err error
-	for i, family := range []byte{nft.IPv4, nft.IPv6} {
-		if family == nft.IPv6 && !c.host.IPv6 {
-			continue
+	for _, peer := range c.cfg.Peers {
+		if c.cfg.exempt(peer) && peer.Underlay.Is6() == v6 {
+			plain[nft.AddrKey(peer.Underlay)] = ""
 		}
-		if len(vnis) == 0 {
-			if full || c.guards[i] != nil {
-				err = errors.Join(err, c.host.NFT.Delete(family, nft.CryptTableName))
-			}
-			c.guards[i] = nil
-			continue
-		}
-		if c.guards[i] == nil || c.guardPort != c.cfg.DataPort {
-			c.guards[i] = nft.CryptTable(family, c.cfg.DataPort)
-			err = errors.Join(err, c.host.NFT.Load(c.guards[i]))
-		}
-		c.guards[i].Set("vnis").Replace(vnis)
-		_, e := c.host.NFT.Sync(c.guards[i], full)
-		err = errors.Join(err, e)
 	}
-	c.guardPort = c.cfg.DataPort
+	g.Set("vnis").Replace(vnis)
+	g.Set("plain").Replace(plain)
+	_, err := c.host.NFT.Sync(g.Table, full)
 	return err
-}
-
-// tunnelMTU is what fits into an encrypted packet.
-func (c *encryption) tunnelMTU(local netip.Addr) (int, error) {
-	plain, err := c.underlay.mtu(local)
-	if err != nil {
-		return 0, err
-	}
-	headers := probe.TunnelHeaders(local)
-	return c.underlay.floorMTU(plain+headers-crypt.Overhead(local)-crypt.InnerOverhead) + crypt.InnerOverhead, nil
-}
-
-// ensureDevice makes an encrypted network's device. One that is no tunnel has no place there.
-func (c *encryption) ensureDevice(r *router, nw *Network) (index, mtu int, err error) {
-	if c.err != nil {
-		return 0, 0, c.err
-	}
-	if mtu, err = c.tunnelMTU(c.underlay.addr()); err != nil {
-		return 0, 0, err
-	}
-	mtu -= crypt.InnerOverhead
-	if nw.MTU > 0 {
-		mtu = min(mtu, nw.MTU)
-	}
-	have, err := r.conn.Link(ident.VXLANDevice)
-	if err != nil && !errors.Is(err, unix.ENODEV) {
-		return 0, 0, err
-	}
-	if err == nil && have.Kind != tunKind {
-		if err := r.conn.DelLink(ident.VXLANDevice); err != nil {
-			return 0, 0, err
-		}
-	}
-	audit := c.host.Audit()
-	if audit != nil && audit.Dry() && have.Kind != tunKind {
-		audit.Add("device", ident.VXLANDevice, "missing")
-		return 0, 0, fmt.Errorf("its tunnel device is missing")
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), storeBound)
-	defer cancel()
-	if err := c.tunnel.AddNetwork(ctx, nw.ID, ident.VXLANDevice, nw.VNI, r.ns.Do); err != nil {
-		return 0, 0, err
-	}
-	now, err := r.conn.Link(ident.VXLANDevice)
-	if err != nil {
-		return 0, 0, err
-	}
-	if audit != nil && now.Index != have.Index {
-		audit.Add("device", ident.VXLANDevice, "missing")
-	}
-	if now.MTU != mtu {
-		if err := r.conn.SetMTU(now.Index, mtu); err != nil {
-			return 0, 0, err
-		}
-	}
-	if err := r.conn.Do([]link.Message{link.Up(now.Index)}); err != nil {
-		return 0, 0, err
-	}
-	return now.Index, mtu, r.ns.Sysctl(map[string]string{"ipv4/conf/" + ident.VXLANDevice + "/rp_filter": "0"})
-}
-
-// tunKind is the kernel's name of the kind of an encrypted network's device.
-const tunKind = "tun"
-
-// setEndpoints tells the tunnel where a network's endpoints are.
-func (c *encryption) setEndpoints(nw *Network) {
-	if !nw.Encrypted {
-		return
-	}
-	where := make(map[netip.Addr]uint32, len(nw.Endpoints))
-	for i := range nw.Endpoints {
-		e := &nw.Endpoints[i]
-		for _, a := range []netip.Addr{e.Addr4, e.Addr6} {
-			if a.IsValid() && e.Node != c.cfg.Self.Index {
-				where[a] = e.Node
-			}
-		}
-	}
-	c.tunnel.SetEndpoints(nw.ID, where)
 }

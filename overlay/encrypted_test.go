@@ -102,7 +102,7 @@ func (w *wire) check(words ...string) {
 			continue
 		}
 		switch port := binary.BigEndian.Uint16(p[header+2:]); port {
-		case testCryptPort, testCryptPort + 1:
+		case testCryptPort:
 			encrypted++
 		case dataPort:
 			if isProbe(p[header+8:]) {

@@ -224,6 +224,8 @@ func TestEncryptedGuard(t *testing.T) {
 	l.reaches(0, 1, time.Minute)
 	inbox := make([]int, 2)
 	for i, h := range l.hosts {
+		l.stop[i]()
+		l.must(h.networks.routers[l.nw.ID].conn.DelLink(ident.VXLANDevice)) // which has the VNI
 		l.must(h.host.Conn.AddVXLAN(link.VXLAN{End: link.End{Name: "plain", MAC: ident.NodeMAC(7, uint32(i+1)), MTU: 1400}, VNI: l.nw.VNI, Local: h.addr, Port: dataPort}))
 		dev := mustLink(t, h.host.Conn, "plain")
 		l.must(h.host.Conn.Do([]link.Message{link.SetFDB(link.FDBKey{Dev: dev, MAC: ident.NodeMAC(7, uint32(2-i))}, l.hosts[1-i].addr)}))
@@ -268,7 +270,9 @@ func TestEncryptedGuard(t *testing.T) {
 		t.Error("without guards nothing crosses either: this test shows nothing")
 	}
 	for _, h := range l.hosts {
-		l.must(h.Check(context.Background()))
+		if err := h.Check(context.Background()); !errors.Is(err, unix.EEXIST) {
+			t.Errorf("a check while another device has the VNI: %v", err)
+		}
 	}
 	if crosses() {
 		t.Error("the guards were not put up again")

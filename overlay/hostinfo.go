@@ -17,7 +17,7 @@ type Facts struct {
 	Ports  []PortUse
 	// UnderlayMTU is that of the device that carries tunnels; 0: not known.
 	UnderlayMTU int
-	// NoSession are the nodes that share an encrypted network with this one and do not answer.
+	// NoSession are the nodes with which this one should have a WireGuard session, and has none.
 	NoSession []uint32
 	// PathMTU is the largest packet, outer headers included, that reaches all nodes that were tried; 0: not known. PathPeer is the index of
 	// the one for which that is the largest.
@@ -25,6 +25,11 @@ type Facts struct {
 	PathPeer uint32
 	// Unheard are the nodes from which no tunnel packet arrives, Unreached those whose packets arrive and that this node's do not reach.
 	Unheard, Unreached []uint32
+	// Encryption is that of the config, and Unswitched are the nodes to which the way that it starts to use has carried nothing yet.
+	Encryption Encryption
+	Unswitched []uint32
+	// TunnelErr says why there is no WireGuard tunnel.
+	TunnelErr error
 }
 
 // FactRoute is a route of the node that Skein did not create.
@@ -48,6 +53,7 @@ func (d *Driver) Facts() (Facts, error) {
 	f.NoSession = d.encryption.tunnel.Missing()
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	f.Encryption, f.Unswitched, f.TunnelErr = d.cfg.Encryption, d.underlay.ways.unswitched(), d.encryption.err
 	if d.have {
 		if mtu, err := d.host.DeviceMTU(d.underlay.addr()); err == nil {
 			f.UnderlayMTU = mtu

@@ -185,7 +185,7 @@ func (l *lab) defaultRoute(ns *link.NS, dev, via string) {
 
 // baseConfig is a cluster of all hosts without networks.
 func (l *lab) baseConfig(h *labHost) Config {
-	cfg := Config{DataPort: dataPort, MeshPool: labPool, MeshPool6: labPool6}
+	cfg := Config{DataPort: dataPort, MeshPool: labPool, MeshPool6: labPool6, KernelWireGuard: true}
 	for _, o := range l.hosts {
 		cfg.NodeAddrs = append(cfg.NodeAddrs, addr(fmt.Sprintf("2001:db8:1::%d", o.index)))
 		n := Node{Index: o.index, Hostname: fmt.Sprintf("h%d", o.index), Underlay: o.addr}

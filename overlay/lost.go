@@ -39,14 +39,6 @@ func (d *Driver) watchLost(ctx context.Context) {
 	}
 }
 
-// pokeLost has watchLost look at once.
-func (d *Driver) pokeLost() {
-	select {
-	case d.lostWake <- struct{}{}:
-	default:
-	}
-}
-
 // lostNodes are the nodes that have lost endpoints.
 func (c *Config) lostNodes() []uint32 {
 	var out []uint32

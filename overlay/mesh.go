@@ -99,7 +99,7 @@ func (m *mesh) setUp() error {
 	if err := m.settings.RelaxReversePath(); err != nil {
 		return err
 	}
-	dev, mtu, err := m.underlay.ensureVXLAN(m.host.Conn, ident.MeshDevice, ident.MeshVNI, m.cfg.Mesh.MTU)
+	dev, mtu, err := m.underlay.ensureVXLAN(m.host.Conn, ident.MeshDevice, &Network{VNI: ident.MeshVNI, MTU: m.cfg.Mesh.MTU})
 	if err != nil {
 		return err
 	}
@@ -128,7 +128,7 @@ func (m *mesh) applyPeers() error {
 	for _, p := range m.cfg.Peers {
 		via, mac := ident.NodeAddr(m.cfg.MeshPool, p.Index), ident.NodeMAC(ident.MeshVNI, p.Index)
 		neighs[link.NeighKey{Dev: m.device, IP: via}] = mac
-		fdb[link.FDBKey{Dev: m.device, MAC: mac}] = p.Underlay
+		fdb[link.FDBKey{Dev: m.device, MAC: mac}] = m.underlay.ways.to(p, false)
 		routes[link.RouteKey{Dst: ident.NodeBlock(m.cfg.MeshPool, p.Index)}] = link.Route{Dev: m.device, Via: via, Src: own}
 		routes[link.RouteKey{Dst: netip.PrefixFrom(netip.IPv4Unspecified(), 0), Table: ident.TableBase + p.Index}] = link.Route{Dev: m.device, Via: via}
 		addPeerRule(rules, p.Index)
@@ -198,7 +198,7 @@ func (m *mesh) readPeers() (err error) {
 
 func (m *mesh) params(v6 bool) nft.MeshParams {
 	self := m.cfg.Self.Index
-	p := nft.MeshParams{Device: ident.MeshDevice, Gateways: ident.GatewayPrefix + "*", DataPort: m.cfg.DataPort, MarkBase: ident.MarkBase, MarkMask: ident.MarkMask}
+	p := nft.MeshParams{Device: ident.MeshDevice, Tunnel: ident.TunnelDevice, Gateways: ident.GatewayPrefix + "*", DataPort: m.cfg.DataPort, MarkBase: ident.MarkBase, MarkMask: ident.MarkMask}
 	if v6 {
 		p.Node, p.Pool = ident.NodeAddr6(m.cfg.MeshPool6, self), ident.NodesPool6(m.cfg.MeshPool6)
 	} else {
@@ -303,6 +303,7 @@ func (m *mesh) fillPortsOf(t *meshTable, v6 bool, live map[netip.Addr]bool) {
 	published := make(map[string]string, len(m.cfg.Mesh.Ports))
 	want := make(map[string]share, len(m.cfg.Mesh.Ports))
 	bound, boundAt := map[string]string{}, map[string]string{}
+	near := m.cfg.neighbours()
 	for _, p := range m.portsByPrecedence() {
 		proto, ok := host.Protocol(p.Protocol)
 		if !ok || proto == unix.IPPROTO_SCTP && !m.host.SCTP() {
@@ -322,13 +323,13 @@ func (m *mesh) fillPortsOf(t *meshTable, v6 bool, live map[netip.Addr]bool) {
 				boundAt[nft.TargetKey(a, proto, p.Published)] = ""
 			}
 		}
-		var backends []string
+		var ready candidates
 		for _, b := range p.Backends {
 			a := pick(v6, b.Addr4, b.Addr6)
 			if !a.IsValid() || p.Local && b.Node != m.cfg.Self.Index {
 				continue
 			}
-			backends = append(backends, nft.AddrPort(a, p.Target))
+			ready = ready.with(nft.AddrPort(a, p.Target), near[b.Node])
 			live[a] = true
 			if b.Node == m.cfg.Self.Index {
 				current[nft.TargetKey(a, proto, p.Target)] = a
@@ -339,8 +340,8 @@ func (m *mesh) fillPortsOf(t *meshTable, v6 bool, live map[netip.Addr]bool) {
 				current[nft.TargetKey(a, proto, p.Target)] = a
 			}
 		}
-		if len(backends) > 0 {
-			want[key] = share{backends, func(i int) string { return nft.MeshSlotKey(proto, p.Published, i) }}
+		if len(ready.backends) > 0 {
+			want[key] = share{ready.backends, func(i int) string { return nft.MeshSlotKey(proto, p.Published, i) }}
 		}
 	}
 	m.addTargets(current, v6)

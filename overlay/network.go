@@ -51,7 +51,7 @@ func (n *networks) apply(nw *Network, full, peersChanged bool) error {
 		n.routers[nw.ID] = r
 		full = true
 	}
-	if !full && r.applied != nil && !peersChanged && sameNetwork(r.applied, nw) {
+	if !full && r.applied != nil && !peersChanged && r.ways == n.underlay.ways.version && sameNetwork(r.applied, nw) {
 		return nil
 	}
 	if full || r.applied == nil || r.applied.MTU != nw.MTU || r.applied.VNI != nw.VNI || peersChanged {
@@ -71,7 +71,7 @@ func (n *networks) apply(nw *Network, full, peersChanged bool) error {
 	if err := r.endNetworkFlows(nw); err != nil {
 		return fmt.Errorf("network %q: %w", nw.Name, err)
 	}
-	r.applied = nw
+	r.applied, r.ways = nw, n.underlay.ways.version
 	return nil
 }
 
@@ -105,11 +105,10 @@ func (n *networks) setUpRouter(r *router, nw *Network) error {
 	if err != nil {
 		return err
 	}
-	ensure := func() (int, int, error) { return n.underlay.ensureVXLAN(r.conn, ident.VXLANDevice, nw.VNI, nw.MTU) }
-	if nw.Encrypted {
-		ensure = func() (int, int, error) { return n.encryption.ensureDevice(r, nw) }
+	if nw.Encrypted && n.encryption.err != nil {
+		return n.encryption.err
 	}
-	vx, mtu, err := ensure()
+	vx, mtu, err := n.underlay.ensureVXLAN(r.conn, ident.VXLANDevice, nw)
 	if err != nil {
 		return err
 	}
@@ -147,7 +146,7 @@ func (n *networks) applyEntries(r *router, nw *Network) error {
 	fdb := map[link.FDBKey]netip.Addr{}
 	nodes := make(map[uint32]netip.Addr, len(n.cfg.Peers))
 	for _, p := range n.cfg.Peers {
-		nodes[p.Index] = p.Underlay
+		nodes[p.Index] = n.underlay.ways.to(p, nw.Encrypted)
 	}
 	for i := range nw.Endpoints {
 		e := &nw.Endpoints[i]
@@ -156,15 +155,11 @@ func (n *networks) applyEntries(r *router, nw *Network) error {
 			continue
 		}
 		mac := ident.NodeMAC(nw.VNI, e.Node)
-		if !nw.Encrypted {
-			fdb[link.FDBKey{Dev: r.vx, MAC: mac}] = under
-		}
+		fdb[link.FDBKey{Dev: r.vx, MAC: mac}] = under
 		for _, a := range []netip.Addr{e.Addr4, e.Addr6} {
 			if a.IsValid() {
 				via := ident.NodeVia(e.Node, a.Is6())
-				if !nw.Encrypted {
-					neighs[link.NeighKey{Dev: r.vx, IP: via}] = mac
-				}
+				neighs[link.NeighKey{Dev: r.vx, IP: via}] = mac
 				routes[link.RouteKey{Dst: ident.Single(a)}] = link.Route{Dev: r.vx, Via: via}
 			}
 		}
@@ -187,7 +182,6 @@ func (n *networks) applyEntries(r *router, nw *Network) error {
 		return fmt.Errorf("write routes to other nodes: %w", err)
 	}
 	r.routes, r.neighs, r.fdb = routes, neighs, fdb
-	n.encryption.setEndpoints(nw)
 	return nil
 }
 
@@ -232,7 +226,7 @@ func (n *networks) applyVIPs(r *router, nw *Network, full bool) error {
 }
 
 func (n *networks) fillVIPs(t *vipTable, nw *Network, v6 bool) {
-	backends := make(map[string][]string, len(nw.Services))
+	ready, near := make(map[string]candidates, len(nw.Services)), n.cfg.neighbours()
 	self := map[string]string{}
 	for i := range nw.Endpoints {
 		e := &nw.Endpoints[i]
@@ -241,7 +235,7 @@ func (n *networks) fillVIPs(t *vipTable, nw *Network, v6 bool) {
 			continue
 		}
 		if e.State == Ready && e.ServiceID != "" {
-			backends[e.ServiceID] = append(backends[e.ServiceID], nft.AddrKey(a))
+			ready[e.ServiceID] = ready[e.ServiceID].with(nft.AddrKey(a), near[e.Node])
 		}
 		if e.Node == n.cfg.Self.Index {
 			self[nft.SelfKey(a)] = ""
@@ -250,8 +244,8 @@ func (n *networks) fillVIPs(t *vipTable, nw *Network, v6 bool) {
 	want := make(map[string]share, len(nw.Services))
 	for _, s := range nw.Services {
 		vip := pick(v6, s.VIP4, s.VIP6)
-		if !s.DNSRR && vip.IsValid() && len(backends[s.ID]) > 0 {
-			want[nft.AddrKey(vip)] = share{backends[s.ID], func(i int) string { return nft.VIPSlotKey(vip, i) }}
+		if !s.DNSRR && vip.IsValid() && len(ready[s.ID].backends) > 0 {
+			want[nft.AddrKey(vip)] = share{ready[s.ID].backends, func(i int) string { return nft.VIPSlotKey(vip, i) }}
 		}
 	}
 	t.dealer.update(want)

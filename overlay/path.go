@@ -2,10 +2,12 @@ package overlay
 
 import (
 	"context"
+	"net/netip"
 	"slices"
 	"time"
 
 	"skein/overlay/probe"
+	"skein/runtime/backoff"
 )
 
 // pathFirst is the delay before paths are first measured.
@@ -22,6 +24,10 @@ func (d *Driver) measurePaths(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
+		case <-d.pathsWake:
+			if backoff.Sleep(ctx, pathFirst) != nil {
+				return
+			}
 		case <-timer.C:
 		}
 		if changed, err := d.pathRound(ctx); err != nil && ctx.Err() == nil {
@@ -38,9 +44,9 @@ func (d *Driver) measurePaths(ctx context.Context) {
 // pathRound measures the paths to some peers. It reports whether the lowest path MTU changed.
 func (d *Driver) pathRound(ctx context.Context) (changed bool, err error) {
 	d.mu.Lock()
-	t, full := d.mesh.tunnels(), 0
+	t, full := d.tunnels(), 0
 	if d.have {
-		full, err = d.host.DeviceMTU(t.Local)
+		full, err = d.host.DeviceMTU(d.underlay.addr())
 	}
 	d.mu.Unlock()
 	if err != nil {
@@ -53,7 +59,7 @@ func (d *Driver) pathRound(ctx context.Context) (changed bool, err error) {
 // answer.
 func BlockedPaths(ctx context.Context, d *Driver, only ...uint32) ([]BlockedPath, error) {
 	d.mu.Lock()
-	t := d.mesh.tunnels()
+	t := d.tunnels()
 	d.mu.Unlock()
 	if len(only) > 0 {
 		t.Peers = slices.DeleteFunc(slices.Clone(t.Peers), func(n Node) bool { return !slices.Contains(only, n.Index) })
@@ -62,10 +68,55 @@ func BlockedPaths(ctx context.Context, d *Driver, only ...uint32) ([]BlockedPath
 }
 
 // tunnels describes the mesh for probes. It has no peers until the mesh device exists.
-func (m *mesh) tunnels() probe.Tunnels {
-	t := probe.Tunnels{Self: m.cfg.Self.Index, Local: m.underlay.addr(), Port: m.cfg.DataPort, Pool: m.cfg.MeshPool}
-	if m.device != 0 {
-		t.Peers = m.cfg.Peers
+func (d *Driver) tunnels() probe.Tunnels {
+	t := probe.Tunnels{Self: d.cfg.Self.Index, Local: d.underlay.source(false), Port: d.cfg.DataPort, Pool: d.cfg.MeshPool,
+		Inner: map[uint32]netip.Addr{}, WireGuard: d.encryption.tunnel}
+	if d.mesh.device != 0 {
+		t.Peers = d.cfg.Peers
+	}
+	for _, p := range t.Peers {
+		if to := d.underlay.ways.to(p, false); to != p.Underlay {
+			t.Inner[p.Index] = to
+		}
 	}
 	return t
+}
+
+// Path is the way of the mesh and of ordinary networks to a peer.
+type Path struct {
+	Peer      Node
+	Encrypted bool
+	Addr      netip.Addr // where its packets go, unless there is a relay
+	Relay     uint32
+	MTU       int // outer headers included; 0: not measured yet
+	Sent      int
+	probe.Sample
+}
+
+// pathProbes is how many probes Paths sends to each peer, and allProbes about how many to all.
+const pathProbes, allProbes = 100, 1000
+
+// Paths measures delay and loss to each peer, which takes a second or two.
+func (d *Driver) Paths(ctx context.Context) (paths []Path, _ error) {
+	d.mu.Lock()
+	t := d.tunnels()
+	d.mu.Unlock()
+	if len(t.Peers) == 0 {
+		return nil, nil
+	}
+	var targets []probe.Target
+	for _, p := range t.Peers {
+		targets = append(targets, t.Target(p))
+	}
+	count := min(pathProbes, 3+allProbes/len(targets))
+	samples, err := d.paths.Sample(ctx, t, targets, count)
+	for i, s := range samples {
+		peer := t.Peers[i]
+		p := Path{Peer: peer, Encrypted: t.Inner[peer.Index].IsValid(), Addr: peer.Underlay, MTU: d.paths.Size(peer.Index), Sent: count, Sample: s}
+		if by := d.encryption.tunnel.Path(peer.Index).Path; p.Encrypted {
+			p.Addr, p.Relay = by.Addr.Addr(), by.Relay
+		}
+		paths = append(paths, p)
+	}
+	return paths, err
 }

@@ -31,6 +31,7 @@ type router struct {
 	vips [2]*vipTable
 	// applied is the network as it was last applied without error.
 	applied *Network
+	ways    uint64 // their version then
 }
 
 type vipTable struct {
@@ -83,9 +84,6 @@ func (r *router) watch(a *link.Audit) {
 	r.ns.Watch(a)
 	r.nft.Watch(a)
 }
-
-// hasRouter reports whether a network's router exists. It outlives the network's config until its last endpoint is gone.
-func (n *networks) hasRouter(id string) bool { return n.routers[id] != nil }
 
 func (n *networks) watch(a *link.Audit) {
 	for _, r := range n.routers {
@@ -177,7 +175,7 @@ func (n *networks) removeRouter(r *router, force bool) bool {
 		}
 	}
 	for name, l := range links {
-		if l.Kind == "vxlan" || l.Kind == tunKind || l.Kind == "veth" {
+		if l.Kind == "vxlan" || l.Kind == "tun" || l.Kind == "veth" {
 			err = errors.Join(err, r.conn.DelLink(name))
 		}
 	}

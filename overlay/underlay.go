@@ -12,6 +12,7 @@ import (
 	"skein/overlay/ident"
 	"skein/overlay/link"
 	"skein/overlay/probe"
+	"skein/overlay/wg"
 )
 
 // underlay is the network between the nodes. It gives tunnels their local address and their MTU.
@@ -19,6 +20,7 @@ type underlay struct {
 	cfg      *Config
 	host     *host.Host
 	paths    *probe.Paths
+	ways     *ways
 	override netip.Addr // Options.Underlay
 	private  netip.Addr // behind 1:1 NAT, where the advertised address is on no device
 }
@@ -33,13 +35,45 @@ func (u *underlay) locate() {
 	}
 }
 
-// mtu is what fits into a tunnel packet: the MTU of the underlay's device, or what paths to other nodes carry, less the headers.
+// source is the local address of a VXLAN device. Where packets may take the tunnel it is left to their routes.
+func (u *underlay) source(encryptedNetwork bool) netip.Addr {
+	switch local := u.addr(); {
+	case !encryptedNetwork && u.cfg.Encryption == EncryptionOff:
+		return local
+	case !encryptedNetwork && local.Is6():
+		return netip.IPv6Unspecified()
+	}
+	return netip.IPv4Unspecified()
+}
+
+// mtu is what fits into a plain VXLAN packet: the MTU of the underlay's device, or what paths to other nodes carry, less the headers.
 func (u *underlay) mtu(local netip.Addr) (int, error) {
 	mtu, err := u.host.DeviceMTU(local)
 	if err != nil || mtu <= probe.TunnelHeaders(local)+576 {
 		return 0, errors.Join(err, fmt.Errorf("no device of this node that can carry tunnels has the address %s: advertise an address that is local", local))
 	}
-	return u.floorMTU(u.paths.Fit(min(mtu, 65535)-probe.TunnelHeaders(local), local)), nil
+	return u.paths.Fit(min(mtu, 65535)-probe.TunnelHeaders(local), local), nil
+}
+
+// tunnelMTU is that of the WireGuard device.
+func (u *underlay) tunnelMTU() (int, error) {
+	local := u.addr()
+	plain, err := u.mtu(local)
+	return u.floorMTU(plain-wg.Overhead(local)) + probe.TunnelHeaders(local), err
+}
+
+// deviceMTU is that of a VXLAN device with a source: the wish, 0 for none, unless less fits.
+func (u *underlay) deviceMTU(source netip.Addr, wish int) (mtu int, err error) {
+	switch {
+	case source.IsUnspecified():
+		mtu, err = u.tunnelMTU()
+		mtu = min(mtu-probe.TunnelHeaders(source), cmp.Or(wish, mtu))
+	case wish == 0:
+		mtu, err = u.mtu(source)
+	default:
+		mtu = u.paths.Fit(wish, source)
+	}
+	return u.floorMTU(mtu), err
 }
 
 // minMTU6 is what every IPv6 link carries (RFC 8200 section 5): the kernel takes IPv6 off a device with less.
@@ -54,20 +88,21 @@ func (u *underlay) floorMTU(mtu int) int {
 }
 
 // ensureVXLAN makes the device where to lives, or makes it again when it is not as it should be. Its UDP socket is the node's.
-func (u *underlay) ensureVXLAN(to *link.Conn, name string, vni uint32, mtu int) (index, gotMTU int, err error) {
-	local := u.addr()
-	if mtu == 0 {
-		if mtu, err = u.mtu(local); err != nil {
-			return 0, 0, err
-		}
+func (u *underlay) ensureVXLAN(to *link.Conn, name string, nw *Network) (index, mtu int, err error) {
+	local, vni := u.source(nw.Encrypted), nw.VNI
+	if mtu, err = u.deviceMTU(local, nw.MTU); err != nil {
+		return 0, 0, err
 	}
-	mtu = u.floorMTU(u.paths.Fit(mtu, local))
 	want := link.Link{Name: name, Kind: "vxlan", VNI: vni, Local: local, Port: u.cfg.DataPort, MAC: ident.NodeMAC(vni, u.cfg.Self.Index), MTU: mtu, Up: true}
 	have, err := to.Link(name)
 	if err != nil && !errors.Is(err, unix.ENODEV) {
 		return 0, 0, err
 	}
 	exists := err == nil
+	same := have.Local == local || local.IsUnspecified() && !have.Local.IsValid()                    // the kernel does not list that one
+	if same || have.Kind == "vxlan" && !nw.Encrypted && to.SetVXLANLocal(have.Index, local) == nil { // it refuses another family
+		have.Local = local
+	}
 	want.Index, want.Master, want.Alias = have.Index, have.Master, have.Alias
 	noFilter := map[string]string{"ipv4/conf/" + name + "/rp_filter": "0"}
 	if exists && have == want {
@@ -81,7 +116,7 @@ func (u *underlay) ensureVXLAN(to *link.Conn, name string, vni uint32, mtu int) 
 			return 0, 0, err
 		}
 	}
-	err = u.host.Conn.AddVXLAN(link.VXLAN{End: link.End{NS: to.NS, Name: name, MAC: want.MAC, MTU: mtu}, VNI: vni, Local: local, Port: u.cfg.DataPort})
+	err = u.host.Conn.AddVXLAN(link.VXLAN{End: link.End{NS: to.NS, Name: name, MAC: want.MAC, MTU: mtu}, VNI: vni, Local: local, Port: u.cfg.DataPort, Privileged: nw.Encrypted})
 	if err != nil {
 		return 0, 0, err
 	}

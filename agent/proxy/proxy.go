@@ -57,12 +57,12 @@ func New(cfg Config) *Proxy {
 // SetTables implements agent.Network. When it returns, no request is given to a task that the tables have out of rotation.
 func (p *Proxy) SetTables(ctx context.Context, t agent.Tables) map[string]error {
 	errs := p.cfg.Network.SetTables(ctx, t)
-	p.set(ctx, t.Mesh, !t.NoRoutes)
+	p.set(ctx, t, !t.NoRoutes)
 	return errs
 }
 
 // Leave drops routes, ports and certificates: the node is in no cluster any more.
-func (p *Proxy) Leave(ctx context.Context) { p.set(ctx, agent.Table{}, false) }
+func (p *Proxy) Leave(ctx context.Context) { p.set(ctx, agent.Tables{}, false) }
 
 // Close lets open requests end, for a few seconds. New connections wait for the next daemon.
 func (p *Proxy) Close() { p.ports.close() }
@@ -78,11 +78,12 @@ func (p *Proxy) Retire(ctx context.Context) {
 	}
 }
 
-func (p *Proxy) set(ctx context.Context, mesh agent.Table, listen bool) {
+func (p *Proxy) set(ctx context.Context, tables agent.Tables, listen bool) {
+	mesh := tables.Mesh
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	old := p.table.Load()
-	t := old.next(mesh, p.cfg.Logger)
+	t := old.next(mesh, mesh.Nodes[tables.NodeIndex].GetSite(), p.cfg.Logger)
 	if t.emptied = old.emptied; !old.active() {
 		t.emptied = make(chan struct{})
 	} else if !t.active() {

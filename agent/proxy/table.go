@@ -46,6 +46,7 @@ type target struct {
 // pool hands out backends in turn.
 type pool struct {
 	backends []*backend
+	near     []*backend // those of them in this node's site
 	turn     atomic.Uint32
 }
 
@@ -64,7 +65,7 @@ func (t *table) trusts(a netip.Addr) bool {
 }
 
 // next builds the table that follows t. Counters and connections to tasks are carried over.
-func (t *table) next(mesh agent.Table, log *slog.Logger) *table {
+func (t *table) next(mesh agent.Table, site string, log *slog.Logger) *table {
 	n := &table{hosts: map[string][]*target{}, services: map[string]*service{}, backends: map[backendKey]*backend{}, replaced: make(chan struct{})}
 	for id, rec := range mesh.Services {
 		if len(rec.RoutesJson) == 0 {
@@ -78,7 +79,7 @@ func (t *table) next(mesh agent.Table, log *slog.Logger) *table {
 		return n
 	}
 	for _, e := range mesh.Endpoints {
-		n.addEndpoint(e, t)
+		n.addEndpoint(e, site != "" && mesh.Nodes[e.NodeIndex].GetSite() == site, t)
 	}
 	for _, targets := range n.hosts {
 		slices.SortFunc(targets, func(a, b *target) int {
@@ -106,7 +107,7 @@ func (t *table) addService(rec *api.ServiceEndpoint, old *service) error {
 	return nil
 }
 
-func (t *table) addEndpoint(e *api.TaskEndpoint, old *table) {
+func (t *table) addEndpoint(e *api.TaskEndpoint, near bool, old *table) {
 	s := t.services[e.ServiceId]
 	if s == nil || len(e.RoutePorts) != len(s.targets) {
 		return
@@ -123,7 +124,7 @@ func (t *table) addEndpoint(e *api.TaskEndpoint, old *table) {
 			if b == nil {
 				b = newBackend(key)
 			}
-			to.add(b)
+			to.add(b, near)
 		}
 		if b == nil {
 			continue
@@ -160,9 +161,12 @@ func (to *target) stripped() string {
 	return strings.TrimSuffix(to.Path, "/")
 }
 
-func (to *target) add(b *backend) {
+func (to *target) add(b *backend, near bool) {
 	p := to.poolOf(b)
 	p.backends = append(p.backends, b)
+	if near {
+		p.near = append(p.near, b)
+	}
 	if to.Sticky {
 		to.sticky[b.cookie] = b
 	}
@@ -199,16 +203,18 @@ func (to *target) pick(s session, tried []*backend) *backend {
 	return second.pick(tried, 0)
 }
 
-// pick prefers a backend that has not failed lately. It passes over those of revisions below the oldest.
+// pick prefers a backend that has not failed lately, and then one in this node's site. It passes over those of revisions below the oldest.
 func (p *pool) pick(tried []*backend, oldest uint64) (failing *backend) {
 	turn := p.turn.Add(1)
-	for i := range uint32(len(p.backends)) {
-		switch b := p.backends[(turn+i)%uint32(len(p.backends))]; {
-		case b.revision < oldest, slices.Contains(tried, b):
-		case b.failing():
-			failing = b
-		default:
-			return b
+	for _, list := range [...][]*backend{p.near, p.backends} {
+		for i := range uint32(len(list)) {
+			switch b := list[(turn+i)%uint32(len(list))]; {
+			case b.revision < oldest, slices.Contains(tried, b):
+			case b.failing():
+				failing = b
+			default:
+				return b
+			}
 		}
 	}
 	return failing

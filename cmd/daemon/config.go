@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/docker/go-units"
 	"github.com/moby/moby/api/types/swarm"
@@ -27,36 +28,38 @@ import (
 type Config struct {
 	KeptLogs KeptLogs
 
-	StateDir      string
-	RunDir        string
-	Socket        string
-	SocketGroup   string
-	DockerSocket  string
-	APIAddr       string
-	APINames      []string
-	ListenAddr    string
-	AdvertiseAddr string
-	DataPathAddr  string
-	Hostname      string
-	CgroupParent  string
-	UsernsRemap   string
-	Insecure      []string
-	Mirrors       []string
-	Labels        []string
-	Generic       []string
-	LogLevel      string
-	Monitoring    Monitoring
-	LogDriver     string
-	LogOptions    []string
-	CDIDirs       []string
-	PluginDirs    []string
-	DiskReserve   string
-	BuildCache    string
-	RegistryPort  int
-	NoCopies      bool
-	ImageCleanup  int
-	ACMEDNSHook   string
-	ACMEPrivate   bool
+	StateDir           string
+	RunDir             string
+	Socket             string
+	SocketGroup        string
+	DockerSocket       string
+	APIAddr            string
+	APINames           []string
+	ListenAddr         string
+	AdvertiseAddr      string
+	DataPathAddr       string
+	Hostname           string
+	CgroupParent       string
+	UsernsRemap        string
+	Insecure           []string
+	Mirrors            []string
+	Labels             []string
+	Generic            []string
+	LogLevel           string
+	Monitoring         Monitoring
+	LogDriver          string
+	LogOptions         []string
+	CDIDirs            []string
+	PluginDirs         []string
+	DiskReserve        string
+	BuildCache         string
+	RegistryPort       int
+	NoCopies           bool
+	ImageCleanup       int
+	ACMEDNSHook        string
+	ACMEPrivate        bool
+	UserspaceWireGuard bool
+	WireGuardKeyLife   time.Duration
 
 	reserve    int64 // DiskReserve in bytes
 	buildCache int64 // BuildCache in bytes; 0: a tenth of the disk
@@ -84,6 +87,8 @@ func (c *Config) flags(f *pflag.FlagSet) {
 	f.StringVar(&c.ListenAddr, "listen-addr", "0.0.0.0:2377", "address for other nodes, used once the node is in a cluster: gRPC, Raft and gossip streams over TCP in mutual TLS, memberlist's encrypted packets over UDP")
 	f.StringVar(&c.AdvertiseAddr, "advertise-addr", "", "address or interface under which other nodes reach this one (default: chosen at init and join)")
 	f.StringVar(&c.DataPathAddr, "data-path-addr", "", "address for VXLAN packets (default: the advertised one)")
+	f.BoolVar(&c.UserspaceWireGuard, "userspace-wireguard", false, "encrypt in the daemon even if the kernel has WireGuard")
+	f.DurationVar(&c.WireGuardKeyLife, "wireguard-key-life", 12*time.Hour, "time after which the node replaces its WireGuard key")
 	f.StringVar(&c.Hostname, "hostname", host, "name of this node")
 	f.StringVar(&c.CgroupParent, "cgroup-parent", "/skein", "cgroup below which all of this node's groups are made")
 	f.StringVar(&c.UsernsRemap, "userns-remap", "", "run containers in user namespaces with the ranges of USER[:GROUP] (or \"default\": dockremap) in /etc/subuid and /etc/subgid")
@@ -181,6 +186,9 @@ func (c *Config) validate() error {
 	}
 	if err := c.acme().Check(); err != nil {
 		return err
+	}
+	if c.WireGuardKeyLife < 5*time.Second {
+		return fmt.Errorf("%w %v: want at least 5s", badFlag("wireguard-key-life"), c.WireGuardKeyLife)
 	}
 	if c.Socket == "" {
 		c.Socket = filepath.Join(c.RunDir, "skein.sock")

@@ -74,6 +74,7 @@ func (d *daemon) run(ctx context.Context) (err error) {
 	defer d.registry.Close()
 	driver, err := overlay.New(overlay.Options{
 		RunDir: d.cfg.RunDir, FDStore: d.supervisor, CryptPort: api.CryptPort, Logger: d.log.With("component", "overlay"),
+		UserspaceWireGuard: d.cfg.UserspaceWireGuard, RotateKeysEvery: d.cfg.WireGuardKeyLife,
 	})
 	if err != nil {
 		return fmt.Errorf("network: %w", err)

@@ -2061,6 +2061,7 @@ type NetStatusReply struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Rows          []*NetStatusRow        `protobuf:"bytes,1,rep,name=rows,proto3" json:"rows,omitempty"`
 	Nodes         []*NetStatusNode       `protobuf:"bytes,2,rep,name=nodes,proto3" json:"nodes,omitempty"`
+	Encryption    string                 `protobuf:"bytes,3,opt,name=encryption,proto3" json:"encryption,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2107,6 +2108,13 @@ func (x *NetStatusReply) GetNodes() []*NetStatusNode {
 		return x.Nodes
 	}
 	return nil
+}
+
+func (x *NetStatusReply) GetEncryption() string {
+	if x != nil {
+		return x.Encryption
+	}
+	return ""
 }
 
 type NetStatusRow struct {
@@ -2219,6 +2227,11 @@ type NetStatusNode struct {
 	Reason        string                 `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`                               // why it has none
 	SilentNanos   int64                  `protobuf:"varint,6,opt,name=silent_nanos,json=silentNanos,proto3" json:"silent_nanos,omitempty"` // since its last word to this leader, -1: it said none
 	Notes         []string               `protobuf:"bytes,7,rep,name=notes,proto3" json:"notes,omitempty"`                                 // what else there is to know of its networks
+	Site          string                 `protobuf:"bytes,8,opt,name=site,proto3" json:"site,omitempty"`
+	BehindNat     bool                   `protobuf:"varint,9,opt,name=behind_nat,json=behindNat,proto3" json:"behind_nat,omitempty"`
+	CannotEncrypt string                 `protobuf:"bytes,10,opt,name=cannot_encrypt,json=cannotEncrypt,proto3" json:"cannot_encrypt,omitempty"` // why
+	WaitsFor      []string               `protobuf:"bytes,11,rep,name=waits_for,json=waitsFor,proto3" json:"waits_for,omitempty"`                // hostnames of those that keep it from ending a switch of encryption
+	PlainSite     bool                   `protobuf:"varint,12,opt,name=plain_site,json=plainSite,proto3" json:"plain_site,omitempty"`            // its site is exempted from encryption
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2302,11 +2315,47 @@ func (x *NetStatusNode) GetNotes() []string {
 	return nil
 }
 
+func (x *NetStatusNode) GetSite() string {
+	if x != nil {
+		return x.Site
+	}
+	return ""
+}
+
+func (x *NetStatusNode) GetBehindNat() bool {
+	if x != nil {
+		return x.BehindNat
+	}
+	return false
+}
+
+func (x *NetStatusNode) GetCannotEncrypt() string {
+	if x != nil {
+		return x.CannotEncrypt
+	}
+	return ""
+}
+
+func (x *NetStatusNode) GetWaitsFor() []string {
+	if x != nil {
+		return x.WaitsFor
+	}
+	return nil
+}
+
+func (x *NetStatusNode) GetPlainSite() bool {
+	if x != nil {
+		return x.PlainSite
+	}
+	return false
+}
+
 // NetCheckRequest has nodes compare their kernels with the record, and with repair make them agree.
 type NetCheckRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Repair        bool                   `protobuf:"varint,1,opt,name=repair,proto3" json:"repair,omitempty"`
-	Nodes         []string               `protobuf:"bytes,2,rep,name=nodes,proto3" json:"nodes,omitempty"` // ids or hostnames; empty: all
+	Nodes         []string               `protobuf:"bytes,2,rep,name=nodes,proto3" json:"nodes,omitempty"`  // ids or hostnames; empty: all
+	Paths         bool                   `protobuf:"varint,3,opt,name=paths,proto3" json:"paths,omitempty"` // measure the paths to other nodes instead
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2355,6 +2404,13 @@ func (x *NetCheckRequest) GetNodes() []string {
 	return nil
 }
 
+func (x *NetCheckRequest) GetPaths() bool {
+	if x != nil {
+		return x.Paths
+	}
+	return false
+}
+
 type NetCheckReply struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Nodes         []*NetCheckNode        `protobuf:"bytes,1,rep,name=nodes,proto3" json:"nodes,omitempty"`
@@ -2399,6 +2455,131 @@ func (x *NetCheckReply) GetNodes() []*NetCheckNode {
 	return nil
 }
 
+// NetPath is the way from a node to another, as it was measured.
+type NetPath struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Peer          uint32                 `protobuf:"varint,1,opt,name=peer,proto3" json:"peer,omitempty"` // index
+	Encrypted     bool                   `protobuf:"varint,2,opt,name=encrypted,proto3" json:"encrypted,omitempty"`
+	Addr          string                 `protobuf:"bytes,3,opt,name=addr,proto3" json:"addr,omitempty"`    // where packets go, unless there is a relay
+	Relay         uint32                 `protobuf:"varint,4,opt,name=relay,proto3" json:"relay,omitempty"` // index
+	Mtu           uint32                 `protobuf:"varint,5,opt,name=mtu,proto3" json:"mtu,omitempty"`     // outer headers included; 0: not known
+	Sent          uint32                 `protobuf:"varint,6,opt,name=sent,proto3" json:"sent,omitempty"`
+	Answered      uint32                 `protobuf:"varint,7,opt,name=answered,proto3" json:"answered,omitempty"`
+	DelayNanos    int64                  `protobuf:"varint,8,opt,name=delay_nanos,json=delayNanos,proto3" json:"delay_nanos,omitempty"` // round trip
+	Kernel        bool                   `protobuf:"varint,9,opt,name=kernel,proto3" json:"kernel,omitempty"`                           // the kernel's WireGuard encrypts it at this end
+	PeerName      string                 `protobuf:"bytes,10,opt,name=peer_name,json=peerName,proto3" json:"peer_name,omitempty"`       // the leader adds both
+	RelayName     string                 `protobuf:"bytes,11,opt,name=relay_name,json=relayName,proto3" json:"relay_name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NetPath) Reset() {
+	*x = NetPath{}
+	mi := &file_control_proto_msgTypes[38]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NetPath) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NetPath) ProtoMessage() {}
+
+func (x *NetPath) ProtoReflect() protoreflect.Message {
+	mi := &file_control_proto_msgTypes[38]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NetPath.ProtoReflect.Descriptor instead.
+func (*NetPath) Descriptor() ([]byte, []int) {
+	return file_control_proto_rawDescGZIP(), []int{38}
+}
+
+func (x *NetPath) GetPeer() uint32 {
+	if x != nil {
+		return x.Peer
+	}
+	return 0
+}
+
+func (x *NetPath) GetEncrypted() bool {
+	if x != nil {
+		return x.Encrypted
+	}
+	return false
+}
+
+func (x *NetPath) GetAddr() string {
+	if x != nil {
+		return x.Addr
+	}
+	return ""
+}
+
+func (x *NetPath) GetRelay() uint32 {
+	if x != nil {
+		return x.Relay
+	}
+	return 0
+}
+
+func (x *NetPath) GetMtu() uint32 {
+	if x != nil {
+		return x.Mtu
+	}
+	return 0
+}
+
+func (x *NetPath) GetSent() uint32 {
+	if x != nil {
+		return x.Sent
+	}
+	return 0
+}
+
+func (x *NetPath) GetAnswered() uint32 {
+	if x != nil {
+		return x.Answered
+	}
+	return 0
+}
+
+func (x *NetPath) GetDelayNanos() int64 {
+	if x != nil {
+		return x.DelayNanos
+	}
+	return 0
+}
+
+func (x *NetPath) GetKernel() bool {
+	if x != nil {
+		return x.Kernel
+	}
+	return false
+}
+
+func (x *NetPath) GetPeerName() string {
+	if x != nil {
+		return x.PeerName
+	}
+	return ""
+}
+
+func (x *NetPath) GetRelayName() string {
+	if x != nil {
+		return x.RelayName
+	}
+	return ""
+}
+
 // NetCheckNode is what one node found, or why it did not.
 type NetCheckNode struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2409,13 +2590,14 @@ type NetCheckNode struct {
 	Err           string                 `protobuf:"bytes,5,opt,name=err,proto3" json:"err,omitempty"`    // not compared, or not all
 	TookNanos     int64                  `protobuf:"varint,6,opt,name=took_nanos,json=tookNanos,proto3" json:"took_nanos,omitempty"`
 	Mended        uint32                 `protobuf:"varint,7,opt,name=mended,proto3" json:"mended,omitempty"` // differences that this node's own checks found and mended since its daemon started
+	Paths         []*NetPath             `protobuf:"bytes,8,rep,name=paths,proto3" json:"paths,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *NetCheckNode) Reset() {
 	*x = NetCheckNode{}
-	mi := &file_control_proto_msgTypes[38]
+	mi := &file_control_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2427,7 +2609,7 @@ func (x *NetCheckNode) String() string {
 func (*NetCheckNode) ProtoMessage() {}
 
 func (x *NetCheckNode) ProtoReflect() protoreflect.Message {
-	mi := &file_control_proto_msgTypes[38]
+	mi := &file_control_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2440,7 +2622,7 @@ func (x *NetCheckNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetCheckNode.ProtoReflect.Descriptor instead.
 func (*NetCheckNode) Descriptor() ([]byte, []int) {
-	return file_control_proto_rawDescGZIP(), []int{38}
+	return file_control_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *NetCheckNode) GetNodeId() string {
@@ -2492,6 +2674,13 @@ func (x *NetCheckNode) GetMended() uint32 {
 	return 0
 }
 
+func (x *NetCheckNode) GetPaths() []*NetPath {
+	if x != nil {
+		return x.Paths
+	}
+	return nil
+}
+
 // NetDifference is one thing that the kernel has otherwise than the record says.
 type NetDifference struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2509,7 +2698,7 @@ type NetDifference struct {
 
 func (x *NetDifference) Reset() {
 	*x = NetDifference{}
-	mi := &file_control_proto_msgTypes[39]
+	mi := &file_control_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2521,7 +2710,7 @@ func (x *NetDifference) String() string {
 func (*NetDifference) ProtoMessage() {}
 
 func (x *NetDifference) ProtoReflect() protoreflect.Message {
-	mi := &file_control_proto_msgTypes[39]
+	mi := &file_control_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2534,7 +2723,7 @@ func (x *NetDifference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetDifference.ProtoReflect.Descriptor instead.
 func (*NetDifference) Descriptor() ([]byte, []int) {
-	return file_control_proto_rawDescGZIP(), []int{39}
+	return file_control_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *NetDifference) GetTable() string {
@@ -2602,7 +2791,7 @@ type RootCA struct {
 
 func (x *RootCA) Reset() {
 	*x = RootCA{}
-	mi := &file_control_proto_msgTypes[40]
+	mi := &file_control_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2614,7 +2803,7 @@ func (x *RootCA) String() string {
 func (*RootCA) ProtoMessage() {}
 
 func (x *RootCA) ProtoReflect() protoreflect.Message {
-	mi := &file_control_proto_msgTypes[40]
+	mi := &file_control_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2627,7 +2816,7 @@ func (x *RootCA) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RootCA.ProtoReflect.Descriptor instead.
 func (*RootCA) Descriptor() ([]byte, []int) {
-	return file_control_proto_rawDescGZIP(), []int{40}
+	return file_control_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *RootCA) GetCertPem() []byte {
@@ -2645,13 +2834,14 @@ type IssueRequest struct {
 	RpcAddr       string                 `protobuf:"bytes,4,opt,name=rpc_addr,json=rpcAddr,proto3" json:"rpc_addr,omitempty"`
 	UnderlayAddr  string                 `protobuf:"bytes,5,opt,name=underlay_addr,json=underlayAddr,proto3" json:"underlay_addr,omitempty"`
 	Availability  string                 `protobuf:"bytes,6,opt,name=availability,proto3" json:"availability,omitempty"`
+	Encrypts      bool                   `protobuf:"varint,7,opt,name=encrypts,proto3" json:"encrypts,omitempty"` // its version can send all traffic through WireGuard
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *IssueRequest) Reset() {
 	*x = IssueRequest{}
-	mi := &file_control_proto_msgTypes[41]
+	mi := &file_control_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2663,7 +2853,7 @@ func (x *IssueRequest) String() string {
 func (*IssueRequest) ProtoMessage() {}
 
 func (x *IssueRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_control_proto_msgTypes[41]
+	mi := &file_control_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2676,7 +2866,7 @@ func (x *IssueRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IssueRequest.ProtoReflect.Descriptor instead.
 func (*IssueRequest) Descriptor() ([]byte, []int) {
-	return file_control_proto_rawDescGZIP(), []int{41}
+	return file_control_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *IssueRequest) GetToken() string {
@@ -2721,6 +2911,13 @@ func (x *IssueRequest) GetAvailability() string {
 	return ""
 }
 
+func (x *IssueRequest) GetEncrypts() bool {
+	if x != nil {
+		return x.Encrypts
+	}
+	return false
+}
+
 type IssueReply struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	NodeId        string                 `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
@@ -2736,7 +2933,7 @@ type IssueReply struct {
 
 func (x *IssueReply) Reset() {
 	*x = IssueReply{}
-	mi := &file_control_proto_msgTypes[42]
+	mi := &file_control_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2748,7 +2945,7 @@ func (x *IssueReply) String() string {
 func (*IssueReply) ProtoMessage() {}
 
 func (x *IssueReply) ProtoReflect() protoreflect.Message {
-	mi := &file_control_proto_msgTypes[42]
+	mi := &file_control_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2761,7 +2958,7 @@ func (x *IssueReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IssueReply.ProtoReflect.Descriptor instead.
 func (*IssueReply) Descriptor() ([]byte, []int) {
-	return file_control_proto_rawDescGZIP(), []int{42}
+	return file_control_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *IssueReply) GetNodeId() string {
@@ -2824,7 +3021,7 @@ type MemberRequest struct {
 
 func (x *MemberRequest) Reset() {
 	*x = MemberRequest{}
-	mi := &file_control_proto_msgTypes[43]
+	mi := &file_control_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2836,7 +3033,7 @@ func (x *MemberRequest) String() string {
 func (*MemberRequest) ProtoMessage() {}
 
 func (x *MemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_control_proto_msgTypes[43]
+	mi := &file_control_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2849,7 +3046,7 @@ func (x *MemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberRequest.ProtoReflect.Descriptor instead.
 func (*MemberRequest) Descriptor() ([]byte, []int) {
-	return file_control_proto_rawDescGZIP(), []int{43}
+	return file_control_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *MemberRequest) GetNodeId() string {
@@ -2882,7 +3079,7 @@ type MemberReply struct {
 
 func (x *MemberReply) Reset() {
 	*x = MemberReply{}
-	mi := &file_control_proto_msgTypes[44]
+	mi := &file_control_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2894,7 +3091,7 @@ func (x *MemberReply) String() string {
 func (*MemberReply) ProtoMessage() {}
 
 func (x *MemberReply) ProtoReflect() protoreflect.Message {
-	mi := &file_control_proto_msgTypes[44]
+	mi := &file_control_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2907,7 +3104,7 @@ func (x *MemberReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberReply.ProtoReflect.Descriptor instead.
 func (*MemberReply) Descriptor() ([]byte, []int) {
-	return file_control_proto_rawDescGZIP(), []int{44}
+	return file_control_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *MemberReply) GetManagers() []*ManagerPeer {
@@ -2931,7 +3128,7 @@ type VolumePart struct {
 
 func (x *VolumePart) Reset() {
 	*x = VolumePart{}
-	mi := &file_control_proto_msgTypes[45]
+	mi := &file_control_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2943,7 +3140,7 @@ func (x *VolumePart) String() string {
 func (*VolumePart) ProtoMessage() {}
 
 func (x *VolumePart) ProtoReflect() protoreflect.Message {
-	mi := &file_control_proto_msgTypes[45]
+	mi := &file_control_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2956,7 +3153,7 @@ func (x *VolumePart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumePart.ProtoReflect.Descriptor instead.
 func (*VolumePart) Descriptor() ([]byte, []int) {
-	return file_control_proto_rawDescGZIP(), []int{45}
+	return file_control_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *VolumePart) GetName() string {
@@ -3005,7 +3202,7 @@ type ManagersCall struct {
 
 func (x *ManagersCall) Reset() {
 	*x = ManagersCall{}
-	mi := &file_control_proto_msgTypes[46]
+	mi := &file_control_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3017,7 +3214,7 @@ func (x *ManagersCall) String() string {
 func (*ManagersCall) ProtoMessage() {}
 
 func (x *ManagersCall) ProtoReflect() protoreflect.Message {
-	mi := &file_control_proto_msgTypes[46]
+	mi := &file_control_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3030,7 +3227,7 @@ func (x *ManagersCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ManagersCall.ProtoReflect.Descriptor instead.
 func (*ManagersCall) Descriptor() ([]byte, []int) {
-	return file_control_proto_rawDescGZIP(), []int{46}
+	return file_control_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ManagersCall) GetGeneration() uint64 {
@@ -3064,7 +3261,7 @@ type PullImageRequest struct {
 
 func (x *PullImageRequest) Reset() {
 	*x = PullImageRequest{}
-	mi := &file_control_proto_msgTypes[47]
+	mi := &file_control_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3076,7 +3273,7 @@ func (x *PullImageRequest) String() string {
 func (*PullImageRequest) ProtoMessage() {}
 
 func (x *PullImageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_control_proto_msgTypes[47]
+	mi := &file_control_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3089,7 +3286,7 @@ func (x *PullImageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PullImageRequest.ProtoReflect.Descriptor instead.
 func (*PullImageRequest) Descriptor() ([]byte, []int) {
-	return file_control_proto_rawDescGZIP(), []int{47}
+	return file_control_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *PullImageRequest) GetImage() string {
@@ -3121,7 +3318,7 @@ type TaskLogsRequest struct {
 
 func (x *TaskLogsRequest) Reset() {
 	*x = TaskLogsRequest{}
-	mi := &file_control_proto_msgTypes[48]
+	mi := &file_control_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3133,7 +3330,7 @@ func (x *TaskLogsRequest) String() string {
 func (*TaskLogsRequest) ProtoMessage() {}
 
 func (x *TaskLogsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_control_proto_msgTypes[48]
+	mi := &file_control_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3146,7 +3343,7 @@ func (x *TaskLogsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskLogsRequest.ProtoReflect.Descriptor instead.
 func (*TaskLogsRequest) Descriptor() ([]byte, []int) {
-	return file_control_proto_rawDescGZIP(), []int{48}
+	return file_control_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *TaskLogsRequest) GetTaskId() string {
@@ -3209,7 +3406,7 @@ type LogChunk struct {
 
 func (x *LogChunk) Reset() {
 	*x = LogChunk{}
-	mi := &file_control_proto_msgTypes[49]
+	mi := &file_control_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3221,7 +3418,7 @@ func (x *LogChunk) String() string {
 func (*LogChunk) ProtoMessage() {}
 
 func (x *LogChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_control_proto_msgTypes[49]
+	mi := &file_control_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3234,7 +3431,7 @@ func (x *LogChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogChunk.ProtoReflect.Descriptor instead.
 func (*LogChunk) Descriptor() ([]byte, []int) {
-	return file_control_proto_rawDescGZIP(), []int{49}
+	return file_control_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *LogChunk) GetTime() int64 {
@@ -3421,10 +3618,13 @@ const file_control_proto_rawDesc = "" +
 	"\ato_node\x18\a \x01(\tR\x06toNode\x12\x1f\n" +
 	"\vto_hostname\x18\b \x01(\tR\n" +
 	"toHostname\x12\x16\n" +
-	"\x06moving\x18\t \x01(\bR\x06moving\"s\n" +
+	"\x06moving\x18\t \x01(\bR\x06moving\"\x93\x01\n" +
 	"\x0eNetStatusReply\x12.\n" +
 	"\x04rows\x18\x01 \x03(\v2\x1a.skein.api.v1.NetStatusRowR\x04rows\x121\n" +
-	"\x05nodes\x18\x02 \x03(\v2\x1b.skein.api.v1.NetStatusNodeR\x05nodes\"\xd4\x01\n" +
+	"\x05nodes\x18\x02 \x03(\v2\x1b.skein.api.v1.NetStatusNodeR\x05nodes\x12\x1e\n" +
+	"\n" +
+	"encryption\x18\x03 \x01(\tR\n" +
+	"encryption\"\xd4\x01\n" +
 	"\fNetStatusRow\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x14\n" +
 	"\x05table\x18\x02 \x01(\tR\x05table\x12\x18\n" +
@@ -3433,7 +3633,7 @@ const file_control_proto_rawDesc = "" +
 	"\x04live\x18\x05 \x01(\bR\x04live\x12\x10\n" +
 	"\x03err\x18\x06 \x01(\tR\x03err\x12\x18\n" +
 	"\anetwork\x18\a \x01(\tR\anetwork\x12!\n" +
-	"\fbehind_nanos\x18\b \x01(\x03R\vbehindNanos\"\xbd\x01\n" +
+	"\fbehind_nanos\x18\b \x01(\x03R\vbehindNanos\"\xd3\x02\n" +
 	"\rNetStatusNode\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x1a\n" +
 	"\bhostname\x18\x02 \x01(\tR\bhostname\x12\x12\n" +
@@ -3441,12 +3641,36 @@ const file_control_proto_rawDesc = "" +
 	"\x04live\x18\x04 \x01(\bR\x04live\x12\x16\n" +
 	"\x06reason\x18\x05 \x01(\tR\x06reason\x12!\n" +
 	"\fsilent_nanos\x18\x06 \x01(\x03R\vsilentNanos\x12\x14\n" +
-	"\x05notes\x18\a \x03(\tR\x05notes\"?\n" +
+	"\x05notes\x18\a \x03(\tR\x05notes\x12\x12\n" +
+	"\x04site\x18\b \x01(\tR\x04site\x12\x1d\n" +
+	"\n" +
+	"behind_nat\x18\t \x01(\bR\tbehindNat\x12%\n" +
+	"\x0ecannot_encrypt\x18\n" +
+	" \x01(\tR\rcannotEncrypt\x12\x1b\n" +
+	"\twaits_for\x18\v \x03(\tR\bwaitsFor\x12\x1d\n" +
+	"\n" +
+	"plain_site\x18\f \x01(\bR\tplainSite\"U\n" +
 	"\x0fNetCheckRequest\x12\x16\n" +
 	"\x06repair\x18\x01 \x01(\bR\x06repair\x12\x14\n" +
-	"\x05nodes\x18\x02 \x03(\tR\x05nodes\"A\n" +
+	"\x05nodes\x18\x02 \x03(\tR\x05nodes\x12\x14\n" +
+	"\x05paths\x18\x03 \x01(\bR\x05paths\"A\n" +
 	"\rNetCheckReply\x120\n" +
-	"\x05nodes\x18\x01 \x03(\v2\x1a.skein.api.v1.NetCheckNodeR\x05nodes\"\xdf\x01\n" +
+	"\x05nodes\x18\x01 \x03(\v2\x1a.skein.api.v1.NetCheckNodeR\x05nodes\"\x9c\x02\n" +
+	"\aNetPath\x12\x12\n" +
+	"\x04peer\x18\x01 \x01(\rR\x04peer\x12\x1c\n" +
+	"\tencrypted\x18\x02 \x01(\bR\tencrypted\x12\x12\n" +
+	"\x04addr\x18\x03 \x01(\tR\x04addr\x12\x14\n" +
+	"\x05relay\x18\x04 \x01(\rR\x05relay\x12\x10\n" +
+	"\x03mtu\x18\x05 \x01(\rR\x03mtu\x12\x12\n" +
+	"\x04sent\x18\x06 \x01(\rR\x04sent\x12\x1a\n" +
+	"\banswered\x18\a \x01(\rR\banswered\x12\x1f\n" +
+	"\vdelay_nanos\x18\b \x01(\x03R\n" +
+	"delayNanos\x12\x16\n" +
+	"\x06kernel\x18\t \x01(\bR\x06kernel\x12\x1b\n" +
+	"\tpeer_name\x18\n" +
+	" \x01(\tR\bpeerName\x12\x1d\n" +
+	"\n" +
+	"relay_name\x18\v \x01(\tR\trelayName\"\x8c\x02\n" +
 	"\fNetCheckNode\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x1a\n" +
 	"\bhostname\x18\x02 \x01(\tR\bhostname\x12=\n" +
@@ -3455,7 +3679,8 @@ const file_control_proto_rawDesc = "" +
 	"\x03err\x18\x05 \x01(\tR\x03err\x12\x1d\n" +
 	"\n" +
 	"took_nanos\x18\x06 \x01(\x03R\ttookNanos\x12\x16\n" +
-	"\x06mended\x18\a \x01(\rR\x06mended\"\xbd\x01\n" +
+	"\x06mended\x18\a \x01(\rR\x06mended\x12+\n" +
+	"\x05paths\x18\b \x03(\v2\x15.skein.api.v1.NetPathR\x05paths\"\xbd\x01\n" +
 	"\rNetDifference\x12\x14\n" +
 	"\x05table\x18\x01 \x01(\tR\x05table\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x16\n" +
@@ -3466,14 +3691,15 @@ const file_control_proto_rawDesc = "" +
 	"\x04peer\x18\a \x01(\rR\x04peer\x12\x16\n" +
 	"\x06reason\x18\b \x01(\tR\x06reason\"#\n" +
 	"\x06RootCA\x12\x19\n" +
-	"\bcert_pem\x18\x01 \x01(\fR\acertPem\"\xbd\x01\n" +
+	"\bcert_pem\x18\x01 \x01(\fR\acertPem\"\xd9\x01\n" +
 	"\fIssueRequest\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\tR\x05token\x12\x17\n" +
 	"\acsr_pem\x18\x02 \x01(\fR\x06csrPem\x12\x1a\n" +
 	"\bhostname\x18\x03 \x01(\tR\bhostname\x12\x19\n" +
 	"\brpc_addr\x18\x04 \x01(\tR\arpcAddr\x12#\n" +
 	"\runderlay_addr\x18\x05 \x01(\tR\funderlayAddr\x12\"\n" +
-	"\favailability\x18\x06 \x01(\tR\favailability\"\xcc\x01\n" +
+	"\favailability\x18\x06 \x01(\tR\favailability\x12\x1a\n" +
+	"\bencrypts\x18\a \x01(\bR\bencrypts\"\xcc\x01\n" +
 	"\n" +
 	"IssueReply\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x12\n" +
@@ -3599,7 +3825,7 @@ func file_control_proto_rawDescGZIP() []byte {
 	return file_control_proto_rawDescData
 }
 
-var file_control_proto_msgTypes = make([]protoimpl.MessageInfo, 53)
+var file_control_proto_msgTypes = make([]protoimpl.MessageInfo, 54)
 var file_control_proto_goTypes = []any{
 	(*NodeNetworksRequest)(nil),   // 0: skein.api.v1.NodeNetworksRequest
 	(*AttachRequest)(nil),         // 1: skein.api.v1.AttachRequest
@@ -3639,156 +3865,158 @@ var file_control_proto_goTypes = []any{
 	(*NetStatusNode)(nil),         // 35: skein.api.v1.NetStatusNode
 	(*NetCheckRequest)(nil),       // 36: skein.api.v1.NetCheckRequest
 	(*NetCheckReply)(nil),         // 37: skein.api.v1.NetCheckReply
-	(*NetCheckNode)(nil),          // 38: skein.api.v1.NetCheckNode
-	(*NetDifference)(nil),         // 39: skein.api.v1.NetDifference
-	(*RootCA)(nil),                // 40: skein.api.v1.RootCA
-	(*IssueRequest)(nil),          // 41: skein.api.v1.IssueRequest
-	(*IssueReply)(nil),            // 42: skein.api.v1.IssueReply
-	(*MemberRequest)(nil),         // 43: skein.api.v1.MemberRequest
-	(*MemberReply)(nil),           // 44: skein.api.v1.MemberReply
-	(*VolumePart)(nil),            // 45: skein.api.v1.VolumePart
-	(*ManagersCall)(nil),          // 46: skein.api.v1.ManagersCall
-	(*PullImageRequest)(nil),      // 47: skein.api.v1.PullImageRequest
-	(*TaskLogsRequest)(nil),       // 48: skein.api.v1.TaskLogsRequest
-	(*LogChunk)(nil),              // 49: skein.api.v1.LogChunk
-	nil,                           // 50: skein.api.v1.DependencyListRequest.FiltersEntry
-	nil,                           // 51: skein.api.v1.ListRequest.FiltersEntry
-	nil,                           // 52: skein.api.v1.VolumePart.LabelsEntry
-	(*AttachmentWish)(nil),        // 53: skein.api.v1.AttachmentWish
-	(*AttachmentRecord)(nil),      // 54: skein.api.v1.AttachmentRecord
-	(*RegistryToken)(nil),         // 55: skein.api.v1.RegistryToken
-	(*RegistryRecord)(nil),        // 56: skein.api.v1.RegistryRecord
-	(*ManagerPeer)(nil),           // 57: skein.api.v1.ManagerPeer
+	(*NetPath)(nil),               // 38: skein.api.v1.NetPath
+	(*NetCheckNode)(nil),          // 39: skein.api.v1.NetCheckNode
+	(*NetDifference)(nil),         // 40: skein.api.v1.NetDifference
+	(*RootCA)(nil),                // 41: skein.api.v1.RootCA
+	(*IssueRequest)(nil),          // 42: skein.api.v1.IssueRequest
+	(*IssueReply)(nil),            // 43: skein.api.v1.IssueReply
+	(*MemberRequest)(nil),         // 44: skein.api.v1.MemberRequest
+	(*MemberReply)(nil),           // 45: skein.api.v1.MemberReply
+	(*VolumePart)(nil),            // 46: skein.api.v1.VolumePart
+	(*ManagersCall)(nil),          // 47: skein.api.v1.ManagersCall
+	(*PullImageRequest)(nil),      // 48: skein.api.v1.PullImageRequest
+	(*TaskLogsRequest)(nil),       // 49: skein.api.v1.TaskLogsRequest
+	(*LogChunk)(nil),              // 50: skein.api.v1.LogChunk
+	nil,                           // 51: skein.api.v1.DependencyListRequest.FiltersEntry
+	nil,                           // 52: skein.api.v1.ListRequest.FiltersEntry
+	nil,                           // 53: skein.api.v1.VolumePart.LabelsEntry
+	(*AttachmentWish)(nil),        // 54: skein.api.v1.AttachmentWish
+	(*AttachmentRecord)(nil),      // 55: skein.api.v1.AttachmentRecord
+	(*RegistryToken)(nil),         // 56: skein.api.v1.RegistryToken
+	(*RegistryRecord)(nil),        // 57: skein.api.v1.RegistryRecord
+	(*ManagerPeer)(nil),           // 58: skein.api.v1.ManagerPeer
 }
 var file_control_proto_depIdxs = []int32{
-	53, // 0: skein.api.v1.AttachRequest.set:type_name -> skein.api.v1.AttachmentWish
-	54, // 1: skein.api.v1.AttachReply.attachments:type_name -> skein.api.v1.AttachmentRecord
-	55, // 2: skein.api.v1.RegistryTokens.tokens:type_name -> skein.api.v1.RegistryToken
+	54, // 0: skein.api.v1.AttachRequest.set:type_name -> skein.api.v1.AttachmentWish
+	55, // 1: skein.api.v1.AttachReply.attachments:type_name -> skein.api.v1.AttachmentRecord
+	56, // 2: skein.api.v1.RegistryTokens.tokens:type_name -> skein.api.v1.RegistryToken
 	6,  // 3: skein.api.v1.TokenInfos.tokens:type_name -> skein.api.v1.TokenInfo
-	50, // 4: skein.api.v1.DependencyListRequest.filters:type_name -> skein.api.v1.DependencyListRequest.FiltersEntry
-	51, // 5: skein.api.v1.ListRequest.filters:type_name -> skein.api.v1.ListRequest.FiltersEntry
-	56, // 6: skein.api.v1.Registries.registries:type_name -> skein.api.v1.RegistryRecord
+	51, // 4: skein.api.v1.DependencyListRequest.filters:type_name -> skein.api.v1.DependencyListRequest.FiltersEntry
+	52, // 5: skein.api.v1.ListRequest.filters:type_name -> skein.api.v1.ListRequest.FiltersEntry
+	57, // 6: skein.api.v1.Registries.registries:type_name -> skein.api.v1.RegistryRecord
 	27, // 7: skein.api.v1.UpgradeStatus.nodes:type_name -> skein.api.v1.NodeBuild
 	32, // 8: skein.api.v1.RebalanceReply.moves:type_name -> skein.api.v1.TaskMovePlan
 	34, // 9: skein.api.v1.NetStatusReply.rows:type_name -> skein.api.v1.NetStatusRow
 	35, // 10: skein.api.v1.NetStatusReply.nodes:type_name -> skein.api.v1.NetStatusNode
-	38, // 11: skein.api.v1.NetCheckReply.nodes:type_name -> skein.api.v1.NetCheckNode
-	39, // 12: skein.api.v1.NetCheckNode.differences:type_name -> skein.api.v1.NetDifference
-	57, // 13: skein.api.v1.MemberReply.managers:type_name -> skein.api.v1.ManagerPeer
-	52, // 14: skein.api.v1.VolumePart.labels:type_name -> skein.api.v1.VolumePart.LabelsEntry
-	14, // 15: skein.api.v1.DependencyListRequest.FiltersEntry.value:type_name -> skein.api.v1.StringList
-	14, // 16: skein.api.v1.ListRequest.FiltersEntry.value:type_name -> skein.api.v1.StringList
-	12, // 17: skein.api.v1.Control.GetCluster:input_type -> skein.api.v1.GetRequest
-	20, // 18: skein.api.v1.Control.UpdateCluster:input_type -> skein.api.v1.UpdateRequest
-	7,  // 19: skein.api.v1.Control.GetUnlockKey:input_type -> skein.api.v1.Empty
-	13, // 20: skein.api.v1.Control.ListNodes:input_type -> skein.api.v1.ListRequest
-	12, // 21: skein.api.v1.Control.GetNode:input_type -> skein.api.v1.GetRequest
-	20, // 22: skein.api.v1.Control.UpdateNode:input_type -> skein.api.v1.UpdateRequest
-	24, // 23: skein.api.v1.Control.RemoveNode:input_type -> skein.api.v1.RemoveRequest
-	13, // 24: skein.api.v1.Control.ListServices:input_type -> skein.api.v1.ListRequest
-	12, // 25: skein.api.v1.Control.GetService:input_type -> skein.api.v1.GetRequest
-	18, // 26: skein.api.v1.Control.CreateService:input_type -> skein.api.v1.CreateRequest
-	20, // 27: skein.api.v1.Control.UpdateService:input_type -> skein.api.v1.UpdateRequest
-	24, // 28: skein.api.v1.Control.RemoveService:input_type -> skein.api.v1.RemoveRequest
-	13, // 29: skein.api.v1.Control.ListTasks:input_type -> skein.api.v1.ListRequest
-	12, // 30: skein.api.v1.Control.GetTask:input_type -> skein.api.v1.GetRequest
-	13, // 31: skein.api.v1.Control.ListNetworks:input_type -> skein.api.v1.ListRequest
-	12, // 32: skein.api.v1.Control.GetNetwork:input_type -> skein.api.v1.GetRequest
-	18, // 33: skein.api.v1.Control.CreateNetwork:input_type -> skein.api.v1.CreateRequest
-	24, // 34: skein.api.v1.Control.RemoveNetwork:input_type -> skein.api.v1.RemoveRequest
-	9,  // 35: skein.api.v1.Control.ListDependencies:input_type -> skein.api.v1.DependencyListRequest
-	8,  // 36: skein.api.v1.Control.GetDependency:input_type -> skein.api.v1.DependencyRequest
-	56, // 37: skein.api.v1.Control.SetRegistry:input_type -> skein.api.v1.RegistryRecord
-	7,  // 38: skein.api.v1.Control.ListRegistries:input_type -> skein.api.v1.Empty
-	12, // 39: skein.api.v1.Control.RemoveRegistry:input_type -> skein.api.v1.GetRequest
-	16, // 40: skein.api.v1.Control.GetRegistryAuth:input_type -> skein.api.v1.RegistryAuthRequest
-	8,  // 41: skein.api.v1.Control.CreateDependency:input_type -> skein.api.v1.DependencyRequest
-	8,  // 42: skein.api.v1.Control.UpdateDependency:input_type -> skein.api.v1.DependencyRequest
-	8,  // 43: skein.api.v1.Control.RemoveDependency:input_type -> skein.api.v1.DependencyRequest
-	13, // 44: skein.api.v1.Control.NetStatus:input_type -> skein.api.v1.ListRequest
-	36, // 45: skein.api.v1.Control.NetCheck:input_type -> skein.api.v1.NetCheckRequest
-	21, // 46: skein.api.v1.Control.ListRevisions:input_type -> skein.api.v1.RevisionsRequest
-	4,  // 47: skein.api.v1.Control.CreateJoinToken:input_type -> skein.api.v1.JoinTokenRequest
-	7,  // 48: skein.api.v1.Control.ListJoinTokens:input_type -> skein.api.v1.Empty
-	12, // 49: skein.api.v1.Control.RemoveJoinToken:input_type -> skein.api.v1.GetRequest
-	55, // 50: skein.api.v1.Control.AddRegistryToken:input_type -> skein.api.v1.RegistryToken
-	7,  // 51: skein.api.v1.Control.ListRegistryTokens:input_type -> skein.api.v1.Empty
-	12, // 52: skein.api.v1.Control.RemoveRegistryToken:input_type -> skein.api.v1.GetRequest
-	28, // 53: skein.api.v1.Control.Rebalance:input_type -> skein.api.v1.RebalanceRequest
-	25, // 54: skein.api.v1.Control.Upgrade:input_type -> skein.api.v1.UpgradeRequest
-	29, // 55: skein.api.v1.Control.MoveVolumes:input_type -> skein.api.v1.VolumeMoveRequest
-	0,  // 56: skein.api.v1.Control.ListNodeNetworks:input_type -> skein.api.v1.NodeNetworksRequest
-	1,  // 57: skein.api.v1.Control.Attach:input_type -> skein.api.v1.AttachRequest
-	7,  // 58: skein.api.v1.CA.GetRootCA:input_type -> skein.api.v1.Empty
-	41, // 59: skein.api.v1.CA.IssueCertificate:input_type -> skein.api.v1.IssueRequest
-	41, // 60: skein.api.v1.CA.RenewCertificate:input_type -> skein.api.v1.IssueRequest
-	43, // 61: skein.api.v1.Membership.Join:input_type -> skein.api.v1.MemberRequest
-	43, // 62: skein.api.v1.Membership.Leave:input_type -> skein.api.v1.MemberRequest
-	48, // 63: skein.api.v1.Agent.TaskLogs:input_type -> skein.api.v1.TaskLogsRequest
-	7,  // 64: skein.api.v1.Agent.Ping:input_type -> skein.api.v1.Empty
-	36, // 65: skein.api.v1.Agent.CheckNetworks:input_type -> skein.api.v1.NetCheckRequest
-	46, // 66: skein.api.v1.Agent.FollowManagers:input_type -> skein.api.v1.ManagersCall
-	45, // 67: skein.api.v1.Agent.SendVolume:input_type -> skein.api.v1.VolumePart
-	45, // 68: skein.api.v1.Agent.ReceiveVolume:input_type -> skein.api.v1.VolumePart
-	47, // 69: skein.api.v1.Agent.PullImage:input_type -> skein.api.v1.PullImageRequest
-	10, // 70: skein.api.v1.Control.GetCluster:output_type -> skein.api.v1.Object
-	7,  // 71: skein.api.v1.Control.UpdateCluster:output_type -> skein.api.v1.Empty
-	22, // 72: skein.api.v1.Control.GetUnlockKey:output_type -> skein.api.v1.UnlockKey
-	11, // 73: skein.api.v1.Control.ListNodes:output_type -> skein.api.v1.Objects
-	10, // 74: skein.api.v1.Control.GetNode:output_type -> skein.api.v1.Object
-	7,  // 75: skein.api.v1.Control.UpdateNode:output_type -> skein.api.v1.Empty
-	7,  // 76: skein.api.v1.Control.RemoveNode:output_type -> skein.api.v1.Empty
-	11, // 77: skein.api.v1.Control.ListServices:output_type -> skein.api.v1.Objects
-	10, // 78: skein.api.v1.Control.GetService:output_type -> skein.api.v1.Object
-	19, // 79: skein.api.v1.Control.CreateService:output_type -> skein.api.v1.Created
-	23, // 80: skein.api.v1.Control.UpdateService:output_type -> skein.api.v1.Updated
-	7,  // 81: skein.api.v1.Control.RemoveService:output_type -> skein.api.v1.Empty
-	11, // 82: skein.api.v1.Control.ListTasks:output_type -> skein.api.v1.Objects
-	10, // 83: skein.api.v1.Control.GetTask:output_type -> skein.api.v1.Object
-	11, // 84: skein.api.v1.Control.ListNetworks:output_type -> skein.api.v1.Objects
-	10, // 85: skein.api.v1.Control.GetNetwork:output_type -> skein.api.v1.Object
-	19, // 86: skein.api.v1.Control.CreateNetwork:output_type -> skein.api.v1.Created
-	7,  // 87: skein.api.v1.Control.RemoveNetwork:output_type -> skein.api.v1.Empty
-	11, // 88: skein.api.v1.Control.ListDependencies:output_type -> skein.api.v1.Objects
-	10, // 89: skein.api.v1.Control.GetDependency:output_type -> skein.api.v1.Object
-	7,  // 90: skein.api.v1.Control.SetRegistry:output_type -> skein.api.v1.Empty
-	15, // 91: skein.api.v1.Control.ListRegistries:output_type -> skein.api.v1.Registries
-	7,  // 92: skein.api.v1.Control.RemoveRegistry:output_type -> skein.api.v1.Empty
-	17, // 93: skein.api.v1.Control.GetRegistryAuth:output_type -> skein.api.v1.RegistryAuth
-	19, // 94: skein.api.v1.Control.CreateDependency:output_type -> skein.api.v1.Created
-	7,  // 95: skein.api.v1.Control.UpdateDependency:output_type -> skein.api.v1.Empty
-	7,  // 96: skein.api.v1.Control.RemoveDependency:output_type -> skein.api.v1.Empty
-	33, // 97: skein.api.v1.Control.NetStatus:output_type -> skein.api.v1.NetStatusReply
-	37, // 98: skein.api.v1.Control.NetCheck:output_type -> skein.api.v1.NetCheckReply
-	11, // 99: skein.api.v1.Control.ListRevisions:output_type -> skein.api.v1.Objects
-	6,  // 100: skein.api.v1.Control.CreateJoinToken:output_type -> skein.api.v1.TokenInfo
-	5,  // 101: skein.api.v1.Control.ListJoinTokens:output_type -> skein.api.v1.TokenInfos
-	7,  // 102: skein.api.v1.Control.RemoveJoinToken:output_type -> skein.api.v1.Empty
-	7,  // 103: skein.api.v1.Control.AddRegistryToken:output_type -> skein.api.v1.Empty
-	3,  // 104: skein.api.v1.Control.ListRegistryTokens:output_type -> skein.api.v1.RegistryTokens
-	7,  // 105: skein.api.v1.Control.RemoveRegistryToken:output_type -> skein.api.v1.Empty
-	31, // 106: skein.api.v1.Control.Rebalance:output_type -> skein.api.v1.RebalanceReply
-	26, // 107: skein.api.v1.Control.Upgrade:output_type -> skein.api.v1.UpgradeStatus
-	30, // 108: skein.api.v1.Control.MoveVolumes:output_type -> skein.api.v1.VolumeMovePlan
-	11, // 109: skein.api.v1.Control.ListNodeNetworks:output_type -> skein.api.v1.Objects
-	2,  // 110: skein.api.v1.Control.Attach:output_type -> skein.api.v1.AttachReply
-	40, // 111: skein.api.v1.CA.GetRootCA:output_type -> skein.api.v1.RootCA
-	42, // 112: skein.api.v1.CA.IssueCertificate:output_type -> skein.api.v1.IssueReply
-	42, // 113: skein.api.v1.CA.RenewCertificate:output_type -> skein.api.v1.IssueReply
-	44, // 114: skein.api.v1.Membership.Join:output_type -> skein.api.v1.MemberReply
-	7,  // 115: skein.api.v1.Membership.Leave:output_type -> skein.api.v1.Empty
-	49, // 116: skein.api.v1.Agent.TaskLogs:output_type -> skein.api.v1.LogChunk
-	7,  // 117: skein.api.v1.Agent.Ping:output_type -> skein.api.v1.Empty
-	38, // 118: skein.api.v1.Agent.CheckNetworks:output_type -> skein.api.v1.NetCheckNode
-	7,  // 119: skein.api.v1.Agent.FollowManagers:output_type -> skein.api.v1.Empty
-	45, // 120: skein.api.v1.Agent.SendVolume:output_type -> skein.api.v1.VolumePart
-	45, // 121: skein.api.v1.Agent.ReceiveVolume:output_type -> skein.api.v1.VolumePart
-	7,  // 122: skein.api.v1.Agent.PullImage:output_type -> skein.api.v1.Empty
-	70, // [70:123] is the sub-list for method output_type
-	17, // [17:70] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	39, // 11: skein.api.v1.NetCheckReply.nodes:type_name -> skein.api.v1.NetCheckNode
+	40, // 12: skein.api.v1.NetCheckNode.differences:type_name -> skein.api.v1.NetDifference
+	38, // 13: skein.api.v1.NetCheckNode.paths:type_name -> skein.api.v1.NetPath
+	58, // 14: skein.api.v1.MemberReply.managers:type_name -> skein.api.v1.ManagerPeer
+	53, // 15: skein.api.v1.VolumePart.labels:type_name -> skein.api.v1.VolumePart.LabelsEntry
+	14, // 16: skein.api.v1.DependencyListRequest.FiltersEntry.value:type_name -> skein.api.v1.StringList
+	14, // 17: skein.api.v1.ListRequest.FiltersEntry.value:type_name -> skein.api.v1.StringList
+	12, // 18: skein.api.v1.Control.GetCluster:input_type -> skein.api.v1.GetRequest
+	20, // 19: skein.api.v1.Control.UpdateCluster:input_type -> skein.api.v1.UpdateRequest
+	7,  // 20: skein.api.v1.Control.GetUnlockKey:input_type -> skein.api.v1.Empty
+	13, // 21: skein.api.v1.Control.ListNodes:input_type -> skein.api.v1.ListRequest
+	12, // 22: skein.api.v1.Control.GetNode:input_type -> skein.api.v1.GetRequest
+	20, // 23: skein.api.v1.Control.UpdateNode:input_type -> skein.api.v1.UpdateRequest
+	24, // 24: skein.api.v1.Control.RemoveNode:input_type -> skein.api.v1.RemoveRequest
+	13, // 25: skein.api.v1.Control.ListServices:input_type -> skein.api.v1.ListRequest
+	12, // 26: skein.api.v1.Control.GetService:input_type -> skein.api.v1.GetRequest
+	18, // 27: skein.api.v1.Control.CreateService:input_type -> skein.api.v1.CreateRequest
+	20, // 28: skein.api.v1.Control.UpdateService:input_type -> skein.api.v1.UpdateRequest
+	24, // 29: skein.api.v1.Control.RemoveService:input_type -> skein.api.v1.RemoveRequest
+	13, // 30: skein.api.v1.Control.ListTasks:input_type -> skein.api.v1.ListRequest
+	12, // 31: skein.api.v1.Control.GetTask:input_type -> skein.api.v1.GetRequest
+	13, // 32: skein.api.v1.Control.ListNetworks:input_type -> skein.api.v1.ListRequest
+	12, // 33: skein.api.v1.Control.GetNetwork:input_type -> skein.api.v1.GetRequest
+	18, // 34: skein.api.v1.Control.CreateNetwork:input_type -> skein.api.v1.CreateRequest
+	24, // 35: skein.api.v1.Control.RemoveNetwork:input_type -> skein.api.v1.RemoveRequest
+	9,  // 36: skein.api.v1.Control.ListDependencies:input_type -> skein.api.v1.DependencyListRequest
+	8,  // 37: skein.api.v1.Control.GetDependency:input_type -> skein.api.v1.DependencyRequest
+	57, // 38: skein.api.v1.Control.SetRegistry:input_type -> skein.api.v1.RegistryRecord
+	7,  // 39: skein.api.v1.Control.ListRegistries:input_type -> skein.api.v1.Empty
+	12, // 40: skein.api.v1.Control.RemoveRegistry:input_type -> skein.api.v1.GetRequest
+	16, // 41: skein.api.v1.Control.GetRegistryAuth:input_type -> skein.api.v1.RegistryAuthRequest
+	8,  // 42: skein.api.v1.Control.CreateDependency:input_type -> skein.api.v1.DependencyRequest
+	8,  // 43: skein.api.v1.Control.UpdateDependency:input_type -> skein.api.v1.DependencyRequest
+	8,  // 44: skein.api.v1.Control.RemoveDependency:input_type -> skein.api.v1.DependencyRequest
+	13, // 45: skein.api.v1.Control.NetStatus:input_type -> skein.api.v1.ListRequest
+	36, // 46: skein.api.v1.Control.NetCheck:input_type -> skein.api.v1.NetCheckRequest
+	21, // 47: skein.api.v1.Control.ListRevisions:input_type -> skein.api.v1.RevisionsRequest
+	4,  // 48: skein.api.v1.Control.CreateJoinToken:input_type -> skein.api.v1.JoinTokenRequest
+	7,  // 49: skein.api.v1.Control.ListJoinTokens:input_type -> skein.api.v1.Empty
+	12, // 50: skein.api.v1.Control.RemoveJoinToken:input_type -> skein.api.v1.GetRequest
+	56, // 51: skein.api.v1.Control.AddRegistryToken:input_type -> skein.api.v1.RegistryToken
+	7,  // 52: skein.api.v1.Control.ListRegistryTokens:input_type -> skein.api.v1.Empty
+	12, // 53: skein.api.v1.Control.RemoveRegistryToken:input_type -> skein.api.v1.GetRequest
+	28, // 54: skein.api.v1.Control.Rebalance:input_type -> skein.api.v1.RebalanceRequest
+	25, // 55: skein.api.v1.Control.Upgrade:input_type -> skein.api.v1.UpgradeRequest
+	29, // 56: skein.api.v1.Control.MoveVolumes:input_type -> skein.api.v1.VolumeMoveRequest
+	0,  // 57: skein.api.v1.Control.ListNodeNetworks:input_type -> skein.api.v1.NodeNetworksRequest
+	1,  // 58: skein.api.v1.Control.Attach:input_type -> skein.api.v1.AttachRequest
+	7,  // 59: skein.api.v1.CA.GetRootCA:input_type -> skein.api.v1.Empty
+	42, // 60: skein.api.v1.CA.IssueCertificate:input_type -> skein.api.v1.IssueRequest
+	42, // 61: skein.api.v1.CA.RenewCertificate:input_type -> skein.api.v1.IssueRequest
+	44, // 62: skein.api.v1.Membership.Join:input_type -> skein.api.v1.MemberRequest
+	44, // 63: skein.api.v1.Membership.Leave:input_type -> skein.api.v1.MemberRequest
+	49, // 64: skein.api.v1.Agent.TaskLogs:input_type -> skein.api.v1.TaskLogsRequest
+	7,  // 65: skein.api.v1.Agent.Ping:input_type -> skein.api.v1.Empty
+	36, // 66: skein.api.v1.Agent.CheckNetworks:input_type -> skein.api.v1.NetCheckRequest
+	47, // 67: skein.api.v1.Agent.FollowManagers:input_type -> skein.api.v1.ManagersCall
+	46, // 68: skein.api.v1.Agent.SendVolume:input_type -> skein.api.v1.VolumePart
+	46, // 69: skein.api.v1.Agent.ReceiveVolume:input_type -> skein.api.v1.VolumePart
+	48, // 70: skein.api.v1.Agent.PullImage:input_type -> skein.api.v1.PullImageRequest
+	10, // 71: skein.api.v1.Control.GetCluster:output_type -> skein.api.v1.Object
+	7,  // 72: skein.api.v1.Control.UpdateCluster:output_type -> skein.api.v1.Empty
+	22, // 73: skein.api.v1.Control.GetUnlockKey:output_type -> skein.api.v1.UnlockKey
+	11, // 74: skein.api.v1.Control.ListNodes:output_type -> skein.api.v1.Objects
+	10, // 75: skein.api.v1.Control.GetNode:output_type -> skein.api.v1.Object
+	7,  // 76: skein.api.v1.Control.UpdateNode:output_type -> skein.api.v1.Empty
+	7,  // 77: skein.api.v1.Control.RemoveNode:output_type -> skein.api.v1.Empty
+	11, // 78: skein.api.v1.Control.ListServices:output_type -> skein.api.v1.Objects
+	10, // 79: skein.api.v1.Control.GetService:output_type -> skein.api.v1.Object
+	19, // 80: skein.api.v1.Control.CreateService:output_type -> skein.api.v1.Created
+	23, // 81: skein.api.v1.Control.UpdateService:output_type -> skein.api.v1.Updated
+	7,  // 82: skein.api.v1.Control.RemoveService:output_type -> skein.api.v1.Empty
+	11, // 83: skein.api.v1.Control.ListTasks:output_type -> skein.api.v1.Objects
+	10, // 84: skein.api.v1.Control.GetTask:output_type -> skein.api.v1.Object
+	11, // 85: skein.api.v1.Control.ListNetworks:output_type -> skein.api.v1.Objects
+	10, // 86: skein.api.v1.Control.GetNetwork:output_type -> skein.api.v1.Object
+	19, // 87: skein.api.v1.Control.CreateNetwork:output_type -> skein.api.v1.Created
+	7,  // 88: skein.api.v1.Control.RemoveNetwork:output_type -> skein.api.v1.Empty
+	11, // 89: skein.api.v1.Control.ListDependencies:output_type -> skein.api.v1.Objects
+	10, // 90: skein.api.v1.Control.GetDependency:output_type -> skein.api.v1.Object
+	7,  // 91: skein.api.v1.Control.SetRegistry:output_type -> skein.api.v1.Empty
+	15, // 92: skein.api.v1.Control.ListRegistries:output_type -> skein.api.v1.Registries
+	7,  // 93: skein.api.v1.Control.RemoveRegistry:output_type -> skein.api.v1.Empty
+	17, // 94: skein.api.v1.Control.GetRegistryAuth:output_type -> skein.api.v1.RegistryAuth
+	19, // 95: skein.api.v1.Control.CreateDependency:output_type -> skein.api.v1.Created
+	7,  // 96: skein.api.v1.Control.UpdateDependency:output_type -> skein.api.v1.Empty
+	7,  // 97: skein.api.v1.Control.RemoveDependency:output_type -> skein.api.v1.Empty
+	33, // 98: skein.api.v1.Control.NetStatus:output_type -> skein.api.v1.NetStatusReply
+	37, // 99: skein.api.v1.Control.NetCheck:output_type -> skein.api.v1.NetCheckReply
+	11, // 100: skein.api.v1.Control.ListRevisions:output_type -> skein.api.v1.Objects
+	6,  // 101: skein.api.v1.Control.CreateJoinToken:output_type -> skein.api.v1.TokenInfo
+	5,  // 102: skein.api.v1.Control.ListJoinTokens:output_type -> skein.api.v1.TokenInfos
+	7,  // 103: skein.api.v1.Control.RemoveJoinToken:output_type -> skein.api.v1.Empty
+	7,  // 104: skein.api.v1.Control.AddRegistryToken:output_type -> skein.api.v1.Empty
+	3,  // 105: skein.api.v1.Control.ListRegistryTokens:output_type -> skein.api.v1.RegistryTokens
+	7,  // 106: skein.api.v1.Control.RemoveRegistryToken:output_type -> skein.api.v1.Empty
+	31, // 107: skein.api.v1.Control.Rebalance:output_type -> skein.api.v1.RebalanceReply
+	26, // 108: skein.api.v1.Control.Upgrade:output_type -> skein.api.v1.UpgradeStatus
+	30, // 109: skein.api.v1.Control.MoveVolumes:output_type -> skein.api.v1.VolumeMovePlan
+	11, // 110: skein.api.v1.Control.ListNodeNetworks:output_type -> skein.api.v1.Objects
+	2,  // 111: skein.api.v1.Control.Attach:output_type -> skein.api.v1.AttachReply
+	41, // 112: skein.api.v1.CA.GetRootCA:output_type -> skein.api.v1.RootCA
+	43, // 113: skein.api.v1.CA.IssueCertificate:output_type -> skein.api.v1.IssueReply
+	43, // 114: skein.api.v1.CA.RenewCertificate:output_type -> skein.api.v1.IssueReply
+	45, // 115: skein.api.v1.Membership.Join:output_type -> skein.api.v1.MemberReply
+	7,  // 116: skein.api.v1.Membership.Leave:output_type -> skein.api.v1.Empty
+	50, // 117: skein.api.v1.Agent.TaskLogs:output_type -> skein.api.v1.LogChunk
+	7,  // 118: skein.api.v1.Agent.Ping:output_type -> skein.api.v1.Empty
+	39, // 119: skein.api.v1.Agent.CheckNetworks:output_type -> skein.api.v1.NetCheckNode
+	7,  // 120: skein.api.v1.Agent.FollowManagers:output_type -> skein.api.v1.Empty
+	46, // 121: skein.api.v1.Agent.SendVolume:output_type -> skein.api.v1.VolumePart
+	46, // 122: skein.api.v1.Agent.ReceiveVolume:output_type -> skein.api.v1.VolumePart
+	7,  // 123: skein.api.v1.Agent.PullImage:output_type -> skein.api.v1.Empty
+	71, // [71:124] is the sub-list for method output_type
+	18, // [18:71] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_control_proto_init() }
@@ -3804,7 +4032,7 @@ func file_control_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_control_proto_rawDesc), len(file_control_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   53,
+			NumMessages:   54,
 			NumExtensions: 0,
 			NumServices:   4,
 		},

@@ -23,6 +23,59 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// Encryption of all traffic between nodes. While it starts or stops, nodes take packets both ways.
+type Encryption int32
+
+const (
+	Encryption_OFF      Encryption = 0
+	Encryption_STARTING Encryption = 1
+	Encryption_ON       Encryption = 2
+	Encryption_STOPPING Encryption = 3
+)
+
+// Enum value maps for Encryption.
+var (
+	Encryption_name = map[int32]string{
+		0: "OFF",
+		1: "STARTING",
+		2: "ON",
+		3: "STOPPING",
+	}
+	Encryption_value = map[string]int32{
+		"OFF":      0,
+		"STARTING": 1,
+		"ON":       2,
+		"STOPPING": 3,
+	}
+)
+
+func (x Encryption) Enum() *Encryption {
+	p := new(Encryption)
+	*p = x
+	return p
+}
+
+func (x Encryption) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Encryption) Descriptor() protoreflect.EnumDescriptor {
+	return file_dispatcher_proto_enumTypes[0].Descriptor()
+}
+
+func (Encryption) Type() protoreflect.EnumType {
+	return &file_dispatcher_proto_enumTypes[0]
+}
+
+func (x Encryption) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Encryption.Descriptor instead.
+func (Encryption) EnumDescriptor() ([]byte, []int) {
+	return file_dispatcher_proto_rawDescGZIP(), []int{0}
+}
+
 type AgentMessage struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Kind:
@@ -220,15 +273,18 @@ func (*AgentMessage_Addrs) isAgentMessage_Kind() {}
 // NodeFacts are what a node sees of its surroundings. The leader keeps the newest of each node that has a session; they are in no log.
 type NodeFacts struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Routes        []*FactRoute           `protobuf:"bytes,1,rep,name=routes,proto3" json:"routes,omitempty"`                                // of other people: where packets of the node go
-	Ports         []*FactPort            `protobuf:"bytes,2,rep,name=ports,proto3" json:"ports,omitempty"`                                  // of other people: what listens on the node, and what its containers that are no tasks publish
-	UnderlayMtu   uint32                 `protobuf:"varint,3,opt,name=underlay_mtu,json=underlayMtu,proto3" json:"underlay_mtu,omitempty"`  // of the device that carries tunnels; 0: not known
-	PathMtu       uint32                 `protobuf:"varint,4,opt,name=path_mtu,json=pathMtu,proto3" json:"path_mtu,omitempty"`              // largest packet, outer headers included, that reaches all nodes it was tried with; 0: not known
-	PathPeer      uint32                 `protobuf:"varint,5,opt,name=path_peer,json=pathPeer,proto3" json:"path_peer,omitempty"`           // index of the node that it was measured to
-	Answers       uint64                 `protobuf:"varint,6,opt,name=answers,proto3" json:"answers,omitempty"`                             // sequence of the newest request
-	NoSession     []uint32               `protobuf:"varint,7,rep,packed,name=no_session,json=noSession,proto3" json:"no_session,omitempty"` // indexes of nodes that share an encrypted network with this one and do not answer its WireGuard
-	Unheard       []uint32               `protobuf:"varint,8,rep,packed,name=unheard,proto3" json:"unheard,omitempty"`                      // indexes of nodes from which no tunnel packet arrives here
-	Unreached     []uint32               `protobuf:"varint,9,rep,packed,name=unreached,proto3" json:"unreached,omitempty"`                  // indexes of nodes whose tunnel packets arrive, and that this node's do not reach
+	Routes        []*FactRoute           `protobuf:"bytes,1,rep,name=routes,proto3" json:"routes,omitempty"`                                        // of other people: where packets of the node go
+	Ports         []*FactPort            `protobuf:"bytes,2,rep,name=ports,proto3" json:"ports,omitempty"`                                          // of other people: what listens on the node, and what its containers that are no tasks publish
+	UnderlayMtu   uint32                 `protobuf:"varint,3,opt,name=underlay_mtu,json=underlayMtu,proto3" json:"underlay_mtu,omitempty"`          // of the device that carries tunnels; 0: not known
+	PathMtu       uint32                 `protobuf:"varint,4,opt,name=path_mtu,json=pathMtu,proto3" json:"path_mtu,omitempty"`                      // largest packet, outer headers included, that reaches all nodes it was tried with; 0: not known
+	PathPeer      uint32                 `protobuf:"varint,5,opt,name=path_peer,json=pathPeer,proto3" json:"path_peer,omitempty"`                   // index of the node that it was measured to
+	Answers       uint64                 `protobuf:"varint,6,opt,name=answers,proto3" json:"answers,omitempty"`                                     // sequence of the newest request
+	NoSession     []uint32               `protobuf:"varint,7,rep,packed,name=no_session,json=noSession,proto3" json:"no_session,omitempty"`         // indexes of nodes that do not answer its WireGuard
+	Unheard       []uint32               `protobuf:"varint,8,rep,packed,name=unheard,proto3" json:"unheard,omitempty"`                              // indexes of nodes from which no tunnel packet arrives here
+	Unreached     []uint32               `protobuf:"varint,9,rep,packed,name=unreached,proto3" json:"unreached,omitempty"`                          // indexes of nodes whose tunnel packets arrive, and that this node's do not reach
+	Encryption    Encryption             `protobuf:"varint,10,opt,name=encryption,proto3,enum=skein.api.v1.Encryption" json:"encryption,omitempty"` // as it was applied
+	Unswitched    []uint32               `protobuf:"varint,11,rep,packed,name=unswitched,proto3" json:"unswitched,omitempty"`                       // indexes of nodes to which the way that a switch leads to has carried nothing yet
+	TunnelErr     string                 `protobuf:"bytes,12,opt,name=tunnel_err,json=tunnelErr,proto3" json:"tunnel_err,omitempty"`                // why the node has no WireGuard tunnel
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -324,6 +380,27 @@ func (x *NodeFacts) GetUnreached() []uint32 {
 		return x.Unreached
 	}
 	return nil
+}
+
+func (x *NodeFacts) GetEncryption() Encryption {
+	if x != nil {
+		return x.Encryption
+	}
+	return Encryption_OFF
+}
+
+func (x *NodeFacts) GetUnswitched() []uint32 {
+	if x != nil {
+		return x.Unswitched
+	}
+	return nil
+}
+
+func (x *NodeFacts) GetTunnelErr() string {
+	if x != nil {
+		return x.TunnelErr
+	}
+	return ""
 }
 
 type FactRoute struct {
@@ -542,7 +619,8 @@ type Hello struct {
 	FeatureLevel    uint32                 `protobuf:"varint,9,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"` // the highest this node's binary knows
 	Crypt           *NodeCrypt             `protobuf:"bytes,10,opt,name=crypt,proto3" json:"crypt,omitempty"`
 	Addrs           *NodeAddrs             `protobuf:"bytes,11,opt,name=addrs,proto3" json:"addrs,omitempty"`
-	Role            string                 `protobuf:"bytes,20,opt,name=role,proto3" json:"role,omitempty"` // in which the node's part runs; its certificate may be newer. Empty: not said, by older versions
+	Delay           *NodeDelay             `protobuf:"bytes,12,opt,name=delay,proto3" json:"delay,omitempty"` // not sent: the leader carries that of a heartbeat to the store in it
+	Role            string                 `protobuf:"bytes,20,opt,name=role,proto3" json:"role,omitempty"`   // in which the node's part runs; its certificate may be newer. Empty: not said, by older versions
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -650,6 +728,13 @@ func (x *Hello) GetCrypt() *NodeCrypt {
 func (x *Hello) GetAddrs() *NodeAddrs {
 	if x != nil {
 		return x.Addrs
+	}
+	return nil
+}
+
+func (x *Hello) GetDelay() *NodeDelay {
+	if x != nil {
+		return x.Delay
 	}
 	return nil
 }
@@ -762,6 +847,7 @@ func (x *NodeAddrs) GetAddrs() []string {
 type Heartbeat struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Sequence      uint64                 `protobuf:"varint,1,opt,name=sequence,proto3" json:"sequence,omitempty"`
+	Delay         *NodeDelay             `protobuf:"bytes,2,opt,name=delay,proto3" json:"delay,omitempty"` // when it has changed much
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -801,6 +887,13 @@ func (x *Heartbeat) GetSequence() uint64 {
 		return x.Sequence
 	}
 	return 0
+}
+
+func (x *Heartbeat) GetDelay() *NodeDelay {
+	if x != nil {
+		return x.Delay
+	}
+	return nil
 }
 
 type StatusBatch struct {
@@ -1919,6 +2012,7 @@ type TableUpdate struct {
 	Part             uint32                 `protobuf:"varint,13,opt,name=part,proto3" json:"part,omitempty"`      // of a full table, from 0
 	Digest           uint64                 `protobuf:"fixed64,14,opt,name=digest,proto3" json:"digest,omitempty"` // names the content after this update, for Hello; with the last part
 	Same             bool                   `protobuf:"varint,15,opt,name=same,proto3" json:"same,omitempty"`
+	Underlay         *Underlay              `protobuf:"bytes,16,opt,name=underlay,proto3" json:"underlay,omitempty"` // with each update of the mesh table, from feature level LevelGates
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -2058,6 +2152,66 @@ func (x *TableUpdate) GetSame() bool {
 	return false
 }
 
+func (x *TableUpdate) GetUnderlay() *Underlay {
+	if x != nil {
+		return x.Underlay
+	}
+	return nil
+}
+
+// Underlay says how packets travel between nodes.
+type Underlay struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Encryption    Encryption             `protobuf:"varint,1,opt,name=encryption,proto3,enum=skein.api.v1.Encryption" json:"encryption,omitempty"`
+	PlainSites    []string               `protobuf:"bytes,2,rep,name=plain_sites,json=plainSites,proto3" json:"plain_sites,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Underlay) Reset() {
+	*x = Underlay{}
+	mi := &file_dispatcher_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Underlay) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Underlay) ProtoMessage() {}
+
+func (x *Underlay) ProtoReflect() protoreflect.Message {
+	mi := &file_dispatcher_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Underlay.ProtoReflect.Descriptor instead.
+func (*Underlay) Descriptor() ([]byte, []int) {
+	return file_dispatcher_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *Underlay) GetEncryption() Encryption {
+	if x != nil {
+		return x.Encryption
+	}
+	return Encryption_OFF
+}
+
+func (x *Underlay) GetPlainSites() []string {
+	if x != nil {
+		return x.PlainSites
+	}
+	return nil
+}
+
 type NodeEndpoint struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Index         uint32                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
@@ -2066,13 +2220,16 @@ type NodeEndpoint struct {
 	Hostname      string                 `protobuf:"bytes,4,opt,name=hostname,proto3" json:"hostname,omitempty"`
 	Addrs         []string               `protobuf:"bytes,5,rep,name=addrs,proto3" json:"addrs,omitempty"` // other addresses of the node, of both families: a client on it may have any of them
 	Keys          []*CryptKey            `protobuf:"bytes,6,rep,name=keys,proto3" json:"keys,omitempty"`   // of encrypted networks
+	Site          string                 `protobuf:"bytes,8,opt,name=site,proto3" json:"site,omitempty"`
+	RelayAddr     string                 `protobuf:"bytes,9,opt,name=relay_addr,json=relayAddr,proto3" json:"relay_addr,omitempty"`      // the rpc_addr of a manager
+	InsidePort    uint32                 `protobuf:"varint,10,opt,name=inside_port,json=insidePort,proto3" json:"inside_port,omitempty"` // see NodeCrypt
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *NodeEndpoint) Reset() {
 	*x = NodeEndpoint{}
-	mi := &file_dispatcher_proto_msgTypes[23]
+	mi := &file_dispatcher_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2084,7 +2241,7 @@ func (x *NodeEndpoint) String() string {
 func (*NodeEndpoint) ProtoMessage() {}
 
 func (x *NodeEndpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[23]
+	mi := &file_dispatcher_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2097,7 +2254,7 @@ func (x *NodeEndpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeEndpoint.ProtoReflect.Descriptor instead.
 func (*NodeEndpoint) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{23}
+	return file_dispatcher_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *NodeEndpoint) GetIndex() uint32 {
@@ -2142,6 +2299,27 @@ func (x *NodeEndpoint) GetKeys() []*CryptKey {
 	return nil
 }
 
+func (x *NodeEndpoint) GetSite() string {
+	if x != nil {
+		return x.Site
+	}
+	return ""
+}
+
+func (x *NodeEndpoint) GetRelayAddr() string {
+	if x != nil {
+		return x.RelayAddr
+	}
+	return ""
+}
+
+func (x *NodeEndpoint) GetInsidePort() uint32 {
+	if x != nil {
+		return x.InsidePort
+	}
+	return 0
+}
+
 // ServiceEndpoint: in a network table the VIP and names of a service on that network; in the mesh table its published ports.
 type ServiceEndpoint struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2160,7 +2338,7 @@ type ServiceEndpoint struct {
 
 func (x *ServiceEndpoint) Reset() {
 	*x = ServiceEndpoint{}
-	mi := &file_dispatcher_proto_msgTypes[24]
+	mi := &file_dispatcher_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2172,7 +2350,7 @@ func (x *ServiceEndpoint) String() string {
 func (*ServiceEndpoint) ProtoMessage() {}
 
 func (x *ServiceEndpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[24]
+	mi := &file_dispatcher_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2185,7 +2363,7 @@ func (x *ServiceEndpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceEndpoint.ProtoReflect.Descriptor instead.
 func (*ServiceEndpoint) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{24}
+	return file_dispatcher_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ServiceEndpoint) GetServiceId() string {
@@ -2262,7 +2440,7 @@ type BoundPort struct {
 
 func (x *BoundPort) Reset() {
 	*x = BoundPort{}
-	mi := &file_dispatcher_proto_msgTypes[25]
+	mi := &file_dispatcher_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2274,7 +2452,7 @@ func (x *BoundPort) String() string {
 func (*BoundPort) ProtoMessage() {}
 
 func (x *BoundPort) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[25]
+	mi := &file_dispatcher_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2287,7 +2465,7 @@ func (x *BoundPort) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BoundPort.ProtoReflect.Descriptor instead.
 func (*BoundPort) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{25}
+	return file_dispatcher_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *BoundPort) GetPort() *PortConfig {
@@ -2324,7 +2502,7 @@ type TaskEndpoint struct {
 
 func (x *TaskEndpoint) Reset() {
 	*x = TaskEndpoint{}
-	mi := &file_dispatcher_proto_msgTypes[26]
+	mi := &file_dispatcher_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2336,7 +2514,7 @@ func (x *TaskEndpoint) String() string {
 func (*TaskEndpoint) ProtoMessage() {}
 
 func (x *TaskEndpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[26]
+	mi := &file_dispatcher_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2349,7 +2527,7 @@ func (x *TaskEndpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskEndpoint.ProtoReflect.Descriptor instead.
 func (*TaskEndpoint) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{26}
+	return file_dispatcher_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *TaskEndpoint) GetTaskId() string {
@@ -2451,7 +2629,7 @@ const file_dispatcher_proto_rawDesc = "" +
 	"\x05facts\x18\a \x01(\v2\x17.skein.api.v1.NodeFactsH\x00R\x05facts\x12/\n" +
 	"\x05crypt\x18\b \x01(\v2\x17.skein.api.v1.NodeCryptH\x00R\x05crypt\x12/\n" +
 	"\x05addrs\x18\t \x01(\v2\x17.skein.api.v1.NodeAddrsH\x00R\x05addrsB\x06\n" +
-	"\x04kind\"\xb6\x02\n" +
+	"\x04kind\"\xaf\x03\n" +
 	"\tNodeFacts\x12/\n" +
 	"\x06routes\x18\x01 \x03(\v2\x17.skein.api.v1.FactRouteR\x06routes\x12,\n" +
 	"\x05ports\x18\x02 \x03(\v2\x16.skein.api.v1.FactPortR\x05ports\x12!\n" +
@@ -2462,7 +2640,16 @@ const file_dispatcher_proto_rawDesc = "" +
 	"\n" +
 	"no_session\x18\a \x03(\rR\tnoSession\x12\x18\n" +
 	"\aunheard\x18\b \x03(\rR\aunheard\x12\x1c\n" +
-	"\tunreached\x18\t \x03(\rR\tunreached\";\n" +
+	"\tunreached\x18\t \x03(\rR\tunreached\x128\n" +
+	"\n" +
+	"encryption\x18\n" +
+	" \x01(\x0e2\x18.skein.api.v1.EncryptionR\n" +
+	"encryption\x12\x1e\n" +
+	"\n" +
+	"unswitched\x18\v \x03(\rR\n" +
+	"unswitched\x12\x1d\n" +
+	"\n" +
+	"tunnel_err\x18\f \x01(\tR\ttunnelErr\";\n" +
 	"\tFactRoute\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x16\n" +
 	"\x06device\x18\x02 \x01(\tR\x06device\"d\n" +
@@ -2473,7 +2660,7 @@ const file_dispatcher_proto_rawDesc = "" +
 	"\x03pid\x18\x04 \x01(\x03R\x03pid\"*\n" +
 	"\fFactsRequest\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\"\t\n" +
-	"\aGoodbye\"\xe3\x03\n" +
+	"\aGoodbye\"\x92\x04\n" +
 	"\x05Hello\x12\x1a\n" +
 	"\bhostname\x18\x01 \x01(\tR\bhostname\x12)\n" +
 	"\x10description_json\x18\x02 \x01(\fR\x0fdescriptionJson\x12#\n" +
@@ -2486,15 +2673,17 @@ const file_dispatcher_proto_rawDesc = "" +
 	"\rfeature_level\x18\t \x01(\rR\ffeatureLevel\x12-\n" +
 	"\x05crypt\x18\n" +
 	" \x01(\v2\x17.skein.api.v1.NodeCryptR\x05crypt\x12-\n" +
-	"\x05addrs\x18\v \x01(\v2\x17.skein.api.v1.NodeAddrsR\x05addrs\x12\x12\n" +
+	"\x05addrs\x18\v \x01(\v2\x17.skein.api.v1.NodeAddrsR\x05addrs\x12-\n" +
+	"\x05delay\x18\f \x01(\v2\x17.skein.api.v1.NodeDelayR\x05delay\x12\x12\n" +
 	"\x04role\x18\x14 \x01(\tR\x04role\";\n" +
 	"\vTableDigest\x12\x14\n" +
 	"\x05table\x18\x01 \x01(\tR\x05table\x12\x16\n" +
 	"\x06digest\x18\x02 \x01(\x06R\x06digest\"!\n" +
 	"\tNodeAddrs\x12\x14\n" +
-	"\x05addrs\x18\x01 \x03(\tR\x05addrs\"'\n" +
+	"\x05addrs\x18\x01 \x03(\tR\x05addrs\"V\n" +
 	"\tHeartbeat\x12\x1a\n" +
-	"\bsequence\x18\x01 \x01(\x04R\bsequence\"A\n" +
+	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12-\n" +
+	"\x05delay\x18\x02 \x01(\v2\x17.skein.api.v1.NodeDelayR\x05delay\"A\n" +
 	"\vStatusBatch\x122\n" +
 	"\areports\x18\x01 \x03(\v2\x18.skein.api.v1.TaskReportR\areports\"L\n" +
 	"\bTableAck\x12\x14\n" +
@@ -2590,7 +2779,7 @@ const file_dispatcher_proto_rawDesc = "" +
 	"\rregistry_auth\x18\x14 \x01(\fR\fregistryAuth\x12#\n" +
 	"\rdrain_timeout\x18\x15 \x01(\x03R\fdrainTimeout\x12\x1b\n" +
 	"\tend_after\x18\x16 \x01(\x03R\bendAfter\x12\x16\n" +
-	"\x06routed\x18\x1e \x01(\bR\x06routed\"\x94\x04\n" +
+	"\x06routed\x18\x1e \x01(\bR\x06routed\"\xc8\x04\n" +
 	"\vTableUpdate\x12\x14\n" +
 	"\x05table\x18\x01 \x01(\tR\x05table\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x12\n" +
@@ -2607,14 +2796,27 @@ const file_dispatcher_proto_rawDesc = "" +
 	"\x04more\x18\f \x01(\bR\x04more\x12\x12\n" +
 	"\x04part\x18\r \x01(\rR\x04part\x12\x16\n" +
 	"\x06digest\x18\x0e \x01(\x06R\x06digest\x12\x12\n" +
-	"\x04same\x18\x0f \x01(\bR\x04same\"\xc6\x01\n" +
+	"\x04same\x18\x0f \x01(\bR\x04same\x122\n" +
+	"\bunderlay\x18\x10 \x01(\v2\x16.skein.api.v1.UnderlayR\bunderlay\"e\n" +
+	"\bUnderlay\x128\n" +
+	"\n" +
+	"encryption\x18\x01 \x01(\x0e2\x18.skein.api.v1.EncryptionR\n" +
+	"encryption\x12\x1f\n" +
+	"\vplain_sites\x18\x02 \x03(\tR\n" +
+	"plainSites\"\x9a\x02\n" +
 	"\fNodeEndpoint\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\rR\x05index\x12\x17\n" +
 	"\anode_id\x18\x02 \x01(\tR\x06nodeId\x12#\n" +
 	"\runderlay_addr\x18\x03 \x01(\tR\funderlayAddr\x12\x1a\n" +
 	"\bhostname\x18\x04 \x01(\tR\bhostname\x12\x14\n" +
 	"\x05addrs\x18\x05 \x03(\tR\x05addrs\x12*\n" +
-	"\x04keys\x18\x06 \x03(\v2\x16.skein.api.v1.CryptKeyR\x04keysJ\x04\b\a\x10\b\"\xa7\x02\n" +
+	"\x04keys\x18\x06 \x03(\v2\x16.skein.api.v1.CryptKeyR\x04keys\x12\x12\n" +
+	"\x04site\x18\b \x01(\tR\x04site\x12\x1d\n" +
+	"\n" +
+	"relay_addr\x18\t \x01(\tR\trelayAddr\x12\x1f\n" +
+	"\vinside_port\x18\n" +
+	" \x01(\rR\n" +
+	"insidePortJ\x04\b\a\x10\b\"\xa7\x02\n" +
 	"\x0fServiceEndpoint\x12\x1d\n" +
 	"\n" +
 	"service_id\x18\x01 \x01(\tR\tserviceId\x12\x12\n" +
@@ -2648,7 +2850,13 @@ const file_dispatcher_proto_rawDesc = "" +
 	"\brevision\x18\n" +
 	" \x01(\x04R\brevision\x12A\n" +
 	"\x10bound_host_ports\x18\v \x03(\v2\x17.skein.api.v1.BoundPortR\x0eboundHostPorts\x12$\n" +
-	"\x0eno_bound_ports\x18\f \x01(\bR\fnoBoundPorts2U\n" +
+	"\x0eno_bound_ports\x18\f \x01(\bR\fnoBoundPorts*9\n" +
+	"\n" +
+	"Encryption\x12\a\n" +
+	"\x03OFF\x10\x00\x12\f\n" +
+	"\bSTARTING\x10\x01\x12\x06\n" +
+	"\x02ON\x10\x02\x12\f\n" +
+	"\bSTOPPING\x10\x032U\n" +
 	"\n" +
 	"Dispatcher\x12G\n" +
 	"\aSession\x12\x1a.skein.api.v1.AgentMessage\x1a\x1c.skein.api.v1.ManagerMessage(\x010\x01B\x13Z\x11skein/manager/apib\x06proto3"
@@ -2665,102 +2873,111 @@ func file_dispatcher_proto_rawDescGZIP() []byte {
 	return file_dispatcher_proto_rawDescData
 }
 
-var file_dispatcher_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
+var file_dispatcher_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_dispatcher_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_dispatcher_proto_goTypes = []any{
-	(*AgentMessage)(nil),     // 0: skein.api.v1.AgentMessage
-	(*NodeFacts)(nil),        // 1: skein.api.v1.NodeFacts
-	(*FactRoute)(nil),        // 2: skein.api.v1.FactRoute
-	(*FactPort)(nil),         // 3: skein.api.v1.FactPort
-	(*FactsRequest)(nil),     // 4: skein.api.v1.FactsRequest
-	(*Goodbye)(nil),          // 5: skein.api.v1.Goodbye
-	(*Hello)(nil),            // 6: skein.api.v1.Hello
-	(*TableDigest)(nil),      // 7: skein.api.v1.TableDigest
-	(*NodeAddrs)(nil),        // 8: skein.api.v1.NodeAddrs
-	(*Heartbeat)(nil),        // 9: skein.api.v1.Heartbeat
-	(*StatusBatch)(nil),      // 10: skein.api.v1.StatusBatch
-	(*TableAck)(nil),         // 11: skein.api.v1.TableAck
-	(*ManagerMessage)(nil),   // 12: skein.api.v1.ManagerMessage
-	(*Credentials)(nil),      // 13: skein.api.v1.Credentials
-	(*DependencyUpdate)(nil), // 14: skein.api.v1.DependencyUpdate
-	(*Welcome)(nil),          // 15: skein.api.v1.Welcome
-	(*HeartbeatReply)(nil),   // 16: skein.api.v1.HeartbeatReply
-	(*ManagerList)(nil),      // 17: skein.api.v1.ManagerList
-	(*ManagerPeer)(nil),      // 18: skein.api.v1.ManagerPeer
-	(*AssignmentUpdate)(nil), // 19: skein.api.v1.AssignmentUpdate
-	(*Template)(nil),         // 20: skein.api.v1.Template
-	(*Assignment)(nil),       // 21: skein.api.v1.Assignment
-	(*TableUpdate)(nil),      // 22: skein.api.v1.TableUpdate
-	(*NodeEndpoint)(nil),     // 23: skein.api.v1.NodeEndpoint
-	(*ServiceEndpoint)(nil),  // 24: skein.api.v1.ServiceEndpoint
-	(*BoundPort)(nil),        // 25: skein.api.v1.BoundPort
-	(*TaskEndpoint)(nil),     // 26: skein.api.v1.TaskEndpoint
-	(*NodeTLS)(nil),          // 27: skein.api.v1.NodeTLS
-	(*NodeCrypt)(nil),        // 28: skein.api.v1.NodeCrypt
-	(*TaskReport)(nil),       // 29: skein.api.v1.TaskReport
-	(*RegistryToken)(nil),    // 30: skein.api.v1.RegistryToken
-	(*DependencyRecord)(nil), // 31: skein.api.v1.DependencyRecord
-	(*NodeRecord)(nil),       // 32: skein.api.v1.NodeRecord
-	(*NetworkRecord)(nil),    // 33: skein.api.v1.NetworkRecord
-	(*PortConfig)(nil),       // 34: skein.api.v1.PortConfig
-	(*Attachment)(nil),       // 35: skein.api.v1.Attachment
-	(*GenericResource)(nil),  // 36: skein.api.v1.GenericResource
-	(*CryptKey)(nil),         // 37: skein.api.v1.CryptKey
+	(Encryption)(0),          // 0: skein.api.v1.Encryption
+	(*AgentMessage)(nil),     // 1: skein.api.v1.AgentMessage
+	(*NodeFacts)(nil),        // 2: skein.api.v1.NodeFacts
+	(*FactRoute)(nil),        // 3: skein.api.v1.FactRoute
+	(*FactPort)(nil),         // 4: skein.api.v1.FactPort
+	(*FactsRequest)(nil),     // 5: skein.api.v1.FactsRequest
+	(*Goodbye)(nil),          // 6: skein.api.v1.Goodbye
+	(*Hello)(nil),            // 7: skein.api.v1.Hello
+	(*TableDigest)(nil),      // 8: skein.api.v1.TableDigest
+	(*NodeAddrs)(nil),        // 9: skein.api.v1.NodeAddrs
+	(*Heartbeat)(nil),        // 10: skein.api.v1.Heartbeat
+	(*StatusBatch)(nil),      // 11: skein.api.v1.StatusBatch
+	(*TableAck)(nil),         // 12: skein.api.v1.TableAck
+	(*ManagerMessage)(nil),   // 13: skein.api.v1.ManagerMessage
+	(*Credentials)(nil),      // 14: skein.api.v1.Credentials
+	(*DependencyUpdate)(nil), // 15: skein.api.v1.DependencyUpdate
+	(*Welcome)(nil),          // 16: skein.api.v1.Welcome
+	(*HeartbeatReply)(nil),   // 17: skein.api.v1.HeartbeatReply
+	(*ManagerList)(nil),      // 18: skein.api.v1.ManagerList
+	(*ManagerPeer)(nil),      // 19: skein.api.v1.ManagerPeer
+	(*AssignmentUpdate)(nil), // 20: skein.api.v1.AssignmentUpdate
+	(*Template)(nil),         // 21: skein.api.v1.Template
+	(*Assignment)(nil),       // 22: skein.api.v1.Assignment
+	(*TableUpdate)(nil),      // 23: skein.api.v1.TableUpdate
+	(*Underlay)(nil),         // 24: skein.api.v1.Underlay
+	(*NodeEndpoint)(nil),     // 25: skein.api.v1.NodeEndpoint
+	(*ServiceEndpoint)(nil),  // 26: skein.api.v1.ServiceEndpoint
+	(*BoundPort)(nil),        // 27: skein.api.v1.BoundPort
+	(*TaskEndpoint)(nil),     // 28: skein.api.v1.TaskEndpoint
+	(*NodeTLS)(nil),          // 29: skein.api.v1.NodeTLS
+	(*NodeCrypt)(nil),        // 30: skein.api.v1.NodeCrypt
+	(*TaskReport)(nil),       // 31: skein.api.v1.TaskReport
+	(*NodeDelay)(nil),        // 32: skein.api.v1.NodeDelay
+	(*RegistryToken)(nil),    // 33: skein.api.v1.RegistryToken
+	(*DependencyRecord)(nil), // 34: skein.api.v1.DependencyRecord
+	(*NodeRecord)(nil),       // 35: skein.api.v1.NodeRecord
+	(*NetworkRecord)(nil),    // 36: skein.api.v1.NetworkRecord
+	(*PortConfig)(nil),       // 37: skein.api.v1.PortConfig
+	(*Attachment)(nil),       // 38: skein.api.v1.Attachment
+	(*GenericResource)(nil),  // 39: skein.api.v1.GenericResource
+	(*CryptKey)(nil),         // 40: skein.api.v1.CryptKey
 }
 var file_dispatcher_proto_depIdxs = []int32{
-	6,  // 0: skein.api.v1.AgentMessage.hello:type_name -> skein.api.v1.Hello
-	9,  // 1: skein.api.v1.AgentMessage.heartbeat:type_name -> skein.api.v1.Heartbeat
-	10, // 2: skein.api.v1.AgentMessage.statuses:type_name -> skein.api.v1.StatusBatch
-	11, // 3: skein.api.v1.AgentMessage.ack:type_name -> skein.api.v1.TableAck
-	27, // 4: skein.api.v1.AgentMessage.tls:type_name -> skein.api.v1.NodeTLS
-	5,  // 5: skein.api.v1.AgentMessage.goodbye:type_name -> skein.api.v1.Goodbye
-	1,  // 6: skein.api.v1.AgentMessage.facts:type_name -> skein.api.v1.NodeFacts
-	28, // 7: skein.api.v1.AgentMessage.crypt:type_name -> skein.api.v1.NodeCrypt
-	8,  // 8: skein.api.v1.AgentMessage.addrs:type_name -> skein.api.v1.NodeAddrs
-	2,  // 9: skein.api.v1.NodeFacts.routes:type_name -> skein.api.v1.FactRoute
-	3,  // 10: skein.api.v1.NodeFacts.ports:type_name -> skein.api.v1.FactPort
-	29, // 11: skein.api.v1.Hello.statuses:type_name -> skein.api.v1.TaskReport
-	11, // 12: skein.api.v1.Hello.acks:type_name -> skein.api.v1.TableAck
-	27, // 13: skein.api.v1.Hello.tls:type_name -> skein.api.v1.NodeTLS
-	7,  // 14: skein.api.v1.Hello.tables:type_name -> skein.api.v1.TableDigest
-	28, // 15: skein.api.v1.Hello.crypt:type_name -> skein.api.v1.NodeCrypt
-	8,  // 16: skein.api.v1.Hello.addrs:type_name -> skein.api.v1.NodeAddrs
-	29, // 17: skein.api.v1.StatusBatch.reports:type_name -> skein.api.v1.TaskReport
-	15, // 18: skein.api.v1.ManagerMessage.welcome:type_name -> skein.api.v1.Welcome
-	19, // 19: skein.api.v1.ManagerMessage.assignments:type_name -> skein.api.v1.AssignmentUpdate
-	22, // 20: skein.api.v1.ManagerMessage.table:type_name -> skein.api.v1.TableUpdate
-	17, // 21: skein.api.v1.ManagerMessage.managers:type_name -> skein.api.v1.ManagerList
-	16, // 22: skein.api.v1.ManagerMessage.heartbeat:type_name -> skein.api.v1.HeartbeatReply
-	14, // 23: skein.api.v1.ManagerMessage.dependencies:type_name -> skein.api.v1.DependencyUpdate
-	13, // 24: skein.api.v1.ManagerMessage.credentials:type_name -> skein.api.v1.Credentials
-	4,  // 25: skein.api.v1.ManagerMessage.facts:type_name -> skein.api.v1.FactsRequest
-	30, // 26: skein.api.v1.Credentials.registry_tokens:type_name -> skein.api.v1.RegistryToken
-	31, // 27: skein.api.v1.DependencyUpdate.set:type_name -> skein.api.v1.DependencyRecord
-	32, // 28: skein.api.v1.Welcome.node:type_name -> skein.api.v1.NodeRecord
-	18, // 29: skein.api.v1.ManagerList.managers:type_name -> skein.api.v1.ManagerPeer
-	21, // 30: skein.api.v1.AssignmentUpdate.set:type_name -> skein.api.v1.Assignment
-	33, // 31: skein.api.v1.AssignmentUpdate.networks:type_name -> skein.api.v1.NetworkRecord
-	20, // 32: skein.api.v1.AssignmentUpdate.templates:type_name -> skein.api.v1.Template
-	34, // 33: skein.api.v1.Template.ports:type_name -> skein.api.v1.PortConfig
-	35, // 34: skein.api.v1.Assignment.attachments:type_name -> skein.api.v1.Attachment
-	34, // 35: skein.api.v1.Assignment.ports:type_name -> skein.api.v1.PortConfig
-	36, // 36: skein.api.v1.Assignment.generic:type_name -> skein.api.v1.GenericResource
-	33, // 37: skein.api.v1.TableUpdate.network:type_name -> skein.api.v1.NetworkRecord
-	23, // 38: skein.api.v1.TableUpdate.nodes:type_name -> skein.api.v1.NodeEndpoint
-	24, // 39: skein.api.v1.TableUpdate.services:type_name -> skein.api.v1.ServiceEndpoint
-	26, // 40: skein.api.v1.TableUpdate.endpoints:type_name -> skein.api.v1.TaskEndpoint
-	37, // 41: skein.api.v1.NodeEndpoint.keys:type_name -> skein.api.v1.CryptKey
-	34, // 42: skein.api.v1.ServiceEndpoint.ports:type_name -> skein.api.v1.PortConfig
-	25, // 43: skein.api.v1.ServiceEndpoint.bound_ports:type_name -> skein.api.v1.BoundPort
-	34, // 44: skein.api.v1.BoundPort.port:type_name -> skein.api.v1.PortConfig
-	34, // 45: skein.api.v1.TaskEndpoint.host_ports:type_name -> skein.api.v1.PortConfig
-	25, // 46: skein.api.v1.TaskEndpoint.bound_host_ports:type_name -> skein.api.v1.BoundPort
-	0,  // 47: skein.api.v1.Dispatcher.Session:input_type -> skein.api.v1.AgentMessage
-	12, // 48: skein.api.v1.Dispatcher.Session:output_type -> skein.api.v1.ManagerMessage
-	48, // [48:49] is the sub-list for method output_type
-	47, // [47:48] is the sub-list for method input_type
-	47, // [47:47] is the sub-list for extension type_name
-	47, // [47:47] is the sub-list for extension extendee
-	0,  // [0:47] is the sub-list for field type_name
+	7,  // 0: skein.api.v1.AgentMessage.hello:type_name -> skein.api.v1.Hello
+	10, // 1: skein.api.v1.AgentMessage.heartbeat:type_name -> skein.api.v1.Heartbeat
+	11, // 2: skein.api.v1.AgentMessage.statuses:type_name -> skein.api.v1.StatusBatch
+	12, // 3: skein.api.v1.AgentMessage.ack:type_name -> skein.api.v1.TableAck
+	29, // 4: skein.api.v1.AgentMessage.tls:type_name -> skein.api.v1.NodeTLS
+	6,  // 5: skein.api.v1.AgentMessage.goodbye:type_name -> skein.api.v1.Goodbye
+	2,  // 6: skein.api.v1.AgentMessage.facts:type_name -> skein.api.v1.NodeFacts
+	30, // 7: skein.api.v1.AgentMessage.crypt:type_name -> skein.api.v1.NodeCrypt
+	9,  // 8: skein.api.v1.AgentMessage.addrs:type_name -> skein.api.v1.NodeAddrs
+	3,  // 9: skein.api.v1.NodeFacts.routes:type_name -> skein.api.v1.FactRoute
+	4,  // 10: skein.api.v1.NodeFacts.ports:type_name -> skein.api.v1.FactPort
+	0,  // 11: skein.api.v1.NodeFacts.encryption:type_name -> skein.api.v1.Encryption
+	31, // 12: skein.api.v1.Hello.statuses:type_name -> skein.api.v1.TaskReport
+	12, // 13: skein.api.v1.Hello.acks:type_name -> skein.api.v1.TableAck
+	29, // 14: skein.api.v1.Hello.tls:type_name -> skein.api.v1.NodeTLS
+	8,  // 15: skein.api.v1.Hello.tables:type_name -> skein.api.v1.TableDigest
+	30, // 16: skein.api.v1.Hello.crypt:type_name -> skein.api.v1.NodeCrypt
+	9,  // 17: skein.api.v1.Hello.addrs:type_name -> skein.api.v1.NodeAddrs
+	32, // 18: skein.api.v1.Hello.delay:type_name -> skein.api.v1.NodeDelay
+	32, // 19: skein.api.v1.Heartbeat.delay:type_name -> skein.api.v1.NodeDelay
+	31, // 20: skein.api.v1.StatusBatch.reports:type_name -> skein.api.v1.TaskReport
+	16, // 21: skein.api.v1.ManagerMessage.welcome:type_name -> skein.api.v1.Welcome
+	20, // 22: skein.api.v1.ManagerMessage.assignments:type_name -> skein.api.v1.AssignmentUpdate
+	23, // 23: skein.api.v1.ManagerMessage.table:type_name -> skein.api.v1.TableUpdate
+	18, // 24: skein.api.v1.ManagerMessage.managers:type_name -> skein.api.v1.ManagerList
+	17, // 25: skein.api.v1.ManagerMessage.heartbeat:type_name -> skein.api.v1.HeartbeatReply
+	15, // 26: skein.api.v1.ManagerMessage.dependencies:type_name -> skein.api.v1.DependencyUpdate
+	14, // 27: skein.api.v1.ManagerMessage.credentials:type_name -> skein.api.v1.Credentials
+	5,  // 28: skein.api.v1.ManagerMessage.facts:type_name -> skein.api.v1.FactsRequest
+	33, // 29: skein.api.v1.Credentials.registry_tokens:type_name -> skein.api.v1.RegistryToken
+	34, // 30: skein.api.v1.DependencyUpdate.set:type_name -> skein.api.v1.DependencyRecord
+	35, // 31: skein.api.v1.Welcome.node:type_name -> skein.api.v1.NodeRecord
+	19, // 32: skein.api.v1.ManagerList.managers:type_name -> skein.api.v1.ManagerPeer
+	22, // 33: skein.api.v1.AssignmentUpdate.set:type_name -> skein.api.v1.Assignment
+	36, // 34: skein.api.v1.AssignmentUpdate.networks:type_name -> skein.api.v1.NetworkRecord
+	21, // 35: skein.api.v1.AssignmentUpdate.templates:type_name -> skein.api.v1.Template
+	37, // 36: skein.api.v1.Template.ports:type_name -> skein.api.v1.PortConfig
+	38, // 37: skein.api.v1.Assignment.attachments:type_name -> skein.api.v1.Attachment
+	37, // 38: skein.api.v1.Assignment.ports:type_name -> skein.api.v1.PortConfig
+	39, // 39: skein.api.v1.Assignment.generic:type_name -> skein.api.v1.GenericResource
+	36, // 40: skein.api.v1.TableUpdate.network:type_name -> skein.api.v1.NetworkRecord
+	25, // 41: skein.api.v1.TableUpdate.nodes:type_name -> skein.api.v1.NodeEndpoint
+	26, // 42: skein.api.v1.TableUpdate.services:type_name -> skein.api.v1.ServiceEndpoint
+	28, // 43: skein.api.v1.TableUpdate.endpoints:type_name -> skein.api.v1.TaskEndpoint
+	24, // 44: skein.api.v1.TableUpdate.underlay:type_name -> skein.api.v1.Underlay
+	0,  // 45: skein.api.v1.Underlay.encryption:type_name -> skein.api.v1.Encryption
+	40, // 46: skein.api.v1.NodeEndpoint.keys:type_name -> skein.api.v1.CryptKey
+	37, // 47: skein.api.v1.ServiceEndpoint.ports:type_name -> skein.api.v1.PortConfig
+	27, // 48: skein.api.v1.ServiceEndpoint.bound_ports:type_name -> skein.api.v1.BoundPort
+	37, // 49: skein.api.v1.BoundPort.port:type_name -> skein.api.v1.PortConfig
+	37, // 50: skein.api.v1.TaskEndpoint.host_ports:type_name -> skein.api.v1.PortConfig
+	27, // 51: skein.api.v1.TaskEndpoint.bound_host_ports:type_name -> skein.api.v1.BoundPort
+	1,  // 52: skein.api.v1.Dispatcher.Session:input_type -> skein.api.v1.AgentMessage
+	13, // 53: skein.api.v1.Dispatcher.Session:output_type -> skein.api.v1.ManagerMessage
+	53, // [53:54] is the sub-list for method output_type
+	52, // [52:53] is the sub-list for method input_type
+	52, // [52:52] is the sub-list for extension type_name
+	52, // [52:52] is the sub-list for extension extendee
+	0,  // [0:52] is the sub-list for field type_name
 }
 
 func init() { file_dispatcher_proto_init() }
@@ -2795,13 +3012,14 @@ func file_dispatcher_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_dispatcher_proto_rawDesc), len(file_dispatcher_proto_rawDesc)),
-			NumEnums:      0,
-			NumMessages:   27,
+			NumEnums:      1,
+			NumMessages:   28,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
 		GoTypes:           file_dispatcher_proto_goTypes,
 		DependencyIndexes: file_dispatcher_proto_depIdxs,
+		EnumInfos:         file_dispatcher_proto_enumTypes,
 		MessageInfos:      file_dispatcher_proto_msgTypes,
 	}.Build()
 	File_dispatcher_proto = out.File

@@ -24,6 +24,7 @@ const (
 	ALPNGossip = "skein-gossip"
 	ALPNImages = "skein-images"
 	ALPNAPI    = "skein-api"
+	ALPNRelay  = "skein-relay"
 )
 
 // ValidRole reports whether role is one of the two.

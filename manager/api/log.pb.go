@@ -1153,36 +1153,38 @@ func (x *Meta) GetUpdated() int64 {
 }
 
 type ClusterRecord struct {
-	state          protoimpl.MessageState `protogen:"open.v1"`
-	Id             string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Meta           *Meta                  `protobuf:"bytes,2,opt,name=meta,proto3" json:"meta,omitempty"`
-	SpecJson       []byte                 `protobuf:"bytes,3,opt,name=spec_json,json=specJson,proto3" json:"spec_json,omitempty"` // canonical JSON of moby swarm.Spec
-	CaCertPem      []byte                 `protobuf:"bytes,4,opt,name=ca_cert_pem,json=caCertPem,proto3" json:"ca_cert_pem,omitempty"`
-	CaKeyPem       []byte                 `protobuf:"bytes,5,opt,name=ca_key_pem,json=caKeyPem,proto3" json:"ca_key_pem,omitempty"`
-	WorkerToken    string                 `protobuf:"bytes,6,opt,name=worker_token,json=workerToken,proto3" json:"worker_token,omitempty"`
-	ManagerToken   string                 `protobuf:"bytes,7,opt,name=manager_token,json=managerToken,proto3" json:"manager_token,omitempty"`
-	OverlayPool    string                 `protobuf:"bytes,8,opt,name=overlay_pool,json=overlayPool,proto3" json:"overlay_pool,omitempty"`   // "10.0.0.0/9"
-	MeshPool       string                 `protobuf:"bytes,9,opt,name=mesh_pool,json=meshPool,proto3" json:"mesh_pool,omitempty"`            // "10.192.0.0/10"
-	UlaPrefix      string                 `protobuf:"bytes,10,opt,name=ula_prefix,json=ulaPrefix,proto3" json:"ula_prefix,omitempty"`        // "fdxx:xxxx:xxxx::/48"
-	OverlayBits    uint32                 `protobuf:"varint,11,opt,name=overlay_bits,json=overlayBits,proto3" json:"overlay_bits,omitempty"` // 20
-	DataPort       uint32                 `protobuf:"varint,12,opt,name=data_port,json=dataPort,proto3" json:"data_port,omitempty"`          // VXLAN UDP port, 4789
-	FeatureLevel   uint32                 `protobuf:"varint,13,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"`
-	GossipKey      []byte                 `protobuf:"bytes,14,opt,name=gossip_key,json=gossipKey,proto3" json:"gossip_key,omitempty"`        // 32 bytes, memberlist packets
-	UnlockKey      []byte                 `protobuf:"bytes,16,opt,name=unlock_key,json=unlockKey,proto3" json:"unlock_key,omitempty"`        // managers encrypt their data keys with it; empty: they are not locked
-	Removed        []*RemovedNode         `protobuf:"bytes,15,rep,name=removed,proto3" json:"removed,omitempty"`                             // nodes whose certificate may still be good: refused everywhere
-	Rotation       *RootRotation          `protobuf:"bytes,17,opt,name=rotation,proto3" json:"rotation,omitempty"`                           // under way; absent: none
-	ForceRotate    uint64                 `protobuf:"varint,18,opt,name=force_rotate,json=forceRotate,proto3" json:"force_rotate,omitempty"` // the spec's CAConfig.ForceRotate that was followed last
-	LimitedTokens  []*LimitedToken        `protobuf:"bytes,19,rep,name=limited_tokens,json=limitedTokens,proto3" json:"limited_tokens,omitempty"`
-	GossipRotation *GossipRotation        `protobuf:"bytes,20,opt,name=gossip_rotation,json=gossipRotation,proto3" json:"gossip_rotation,omitempty"` // under way; absent: gossip_key alone is good
-	OverlayPools   []string               `protobuf:"bytes,22,rep,name=overlay_pools,json=overlayPools,proto3" json:"overlay_pools,omitempty"`       // from feature level LevelNetworks: all of them, the first being overlay_pool; empty: that one
-	ImagePolicy    []byte                 `protobuf:"bytes,23,opt,name=image_policy,json=imagePolicy,proto3" json:"image_policy,omitempty"`          // from feature level LevelImages: JSON of the trust policy for images; empty: none
-	Generation     uint64                 `protobuf:"varint,24,opt,name=generation,proto3" json:"generation,omitempty"`                              // from feature level LevelRecovery: unix seconds of the last recovery without a majority; 0: there was none
-	RegistryTokens []*RegistryToken       `protobuf:"bytes,25,rep,name=registry_tokens,json=registryTokens,proto3" json:"registry_tokens,omitempty"` // from feature level LevelImages
-	Access         *AccessRecord          `protobuf:"bytes,26,opt,name=access,proto3" json:"access,omitempty"`                                       // from feature level LevelUsers
-	LevelHold      *LevelHold             `protobuf:"bytes,30,opt,name=level_hold,json=levelHold,proto3" json:"level_hold,omitempty"`                // absent: all managers know no higher level than feature_level
-	LevelledUntil  int64                  `protobuf:"varint,21,opt,name=levelled_until,json=levelledUntil,proto3" json:"levelled_until,omitempty"`   // services that wish so were levelled for nodes that joined until then (unix nanos); 0: none wishes it
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Id              string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Meta            *Meta                  `protobuf:"bytes,2,opt,name=meta,proto3" json:"meta,omitempty"`
+	SpecJson        []byte                 `protobuf:"bytes,3,opt,name=spec_json,json=specJson,proto3" json:"spec_json,omitempty"` // canonical JSON of moby swarm.Spec
+	CaCertPem       []byte                 `protobuf:"bytes,4,opt,name=ca_cert_pem,json=caCertPem,proto3" json:"ca_cert_pem,omitempty"`
+	CaKeyPem        []byte                 `protobuf:"bytes,5,opt,name=ca_key_pem,json=caKeyPem,proto3" json:"ca_key_pem,omitempty"`
+	WorkerToken     string                 `protobuf:"bytes,6,opt,name=worker_token,json=workerToken,proto3" json:"worker_token,omitempty"`
+	ManagerToken    string                 `protobuf:"bytes,7,opt,name=manager_token,json=managerToken,proto3" json:"manager_token,omitempty"`
+	OverlayPool     string                 `protobuf:"bytes,8,opt,name=overlay_pool,json=overlayPool,proto3" json:"overlay_pool,omitempty"`   // "10.0.0.0/9"
+	MeshPool        string                 `protobuf:"bytes,9,opt,name=mesh_pool,json=meshPool,proto3" json:"mesh_pool,omitempty"`            // "10.192.0.0/10"
+	UlaPrefix       string                 `protobuf:"bytes,10,opt,name=ula_prefix,json=ulaPrefix,proto3" json:"ula_prefix,omitempty"`        // "fdxx:xxxx:xxxx::/48"
+	OverlayBits     uint32                 `protobuf:"varint,11,opt,name=overlay_bits,json=overlayBits,proto3" json:"overlay_bits,omitempty"` // 20
+	DataPort        uint32                 `protobuf:"varint,12,opt,name=data_port,json=dataPort,proto3" json:"data_port,omitempty"`          // VXLAN UDP port, 4789
+	FeatureLevel    uint32                 `protobuf:"varint,13,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"`
+	GossipKey       []byte                 `protobuf:"bytes,14,opt,name=gossip_key,json=gossipKey,proto3" json:"gossip_key,omitempty"`        // 32 bytes, memberlist packets
+	UnlockKey       []byte                 `protobuf:"bytes,16,opt,name=unlock_key,json=unlockKey,proto3" json:"unlock_key,omitempty"`        // managers encrypt their data keys with it; empty: they are not locked
+	Removed         []*RemovedNode         `protobuf:"bytes,15,rep,name=removed,proto3" json:"removed,omitempty"`                             // nodes whose certificate may still be good: refused everywhere
+	Rotation        *RootRotation          `protobuf:"bytes,17,opt,name=rotation,proto3" json:"rotation,omitempty"`                           // under way; absent: none
+	ForceRotate     uint64                 `protobuf:"varint,18,opt,name=force_rotate,json=forceRotate,proto3" json:"force_rotate,omitempty"` // the spec's CAConfig.ForceRotate that was followed last
+	LimitedTokens   []*LimitedToken        `protobuf:"bytes,19,rep,name=limited_tokens,json=limitedTokens,proto3" json:"limited_tokens,omitempty"`
+	GossipRotation  *GossipRotation        `protobuf:"bytes,20,opt,name=gossip_rotation,json=gossipRotation,proto3" json:"gossip_rotation,omitempty"`       // under way; absent: gossip_key alone is good
+	OverlayPools    []string               `protobuf:"bytes,22,rep,name=overlay_pools,json=overlayPools,proto3" json:"overlay_pools,omitempty"`             // from feature level LevelNetworks: all of them, the first being overlay_pool; empty: that one
+	ImagePolicy     []byte                 `protobuf:"bytes,23,opt,name=image_policy,json=imagePolicy,proto3" json:"image_policy,omitempty"`                // from feature level LevelImages: JSON of the trust policy for images; empty: none
+	Generation      uint64                 `protobuf:"varint,24,opt,name=generation,proto3" json:"generation,omitempty"`                                    // from feature level LevelRecovery: unix seconds of the last recovery without a majority; 0: there was none
+	RegistryTokens  []*RegistryToken       `protobuf:"bytes,25,rep,name=registry_tokens,json=registryTokens,proto3" json:"registry_tokens,omitempty"`       // from feature level LevelImages
+	Access          *AccessRecord          `protobuf:"bytes,26,opt,name=access,proto3" json:"access,omitempty"`                                             // from feature level LevelUsers
+	LevelHold       *LevelHold             `protobuf:"bytes,30,opt,name=level_hold,json=levelHold,proto3" json:"level_hold,omitempty"`                      // absent: all managers know no higher level than feature_level
+	Encrypted       bool                   `protobuf:"varint,31,opt,name=encrypted,proto3" json:"encrypted,omitempty"`                                      // from feature level LevelGates: all live nodes have reached each other through WireGuard, see manager/store/encryption
+	EncryptIfPublic bool                   `protobuf:"varint,32,opt,name=encrypt_if_public,json=encryptIfPublic,proto3" json:"encrypt_if_public,omitempty"` // it was founded by a version that encrypts as soon as a node has a public address
+	LevelledUntil   int64                  `protobuf:"varint,21,opt,name=levelled_until,json=levelledUntil,proto3" json:"levelled_until,omitempty"`         // services that wish so were levelled for nodes that joined until then (unix nanos); 0: none wishes it
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *ClusterRecord) Reset() {
@@ -1395,6 +1397,20 @@ func (x *ClusterRecord) GetLevelHold() *LevelHold {
 		return x.LevelHold
 	}
 	return nil
+}
+
+func (x *ClusterRecord) GetEncrypted() bool {
+	if x != nil {
+		return x.Encrypted
+	}
+	return false
+}
+
+func (x *ClusterRecord) GetEncryptIfPublic() bool {
+	if x != nil {
+		return x.EncryptIfPublic
+	}
+	return false
 }
 
 func (x *ClusterRecord) GetLevelledUntil() int64 {
@@ -2218,6 +2234,7 @@ type NodeRecord struct {
 	Crypt           *NodeCrypt             `protobuf:"bytes,18,opt,name=crypt,proto3" json:"crypt,omitempty"`                                    // as its agent said last; from level LevelNetworks; absent: it cannot carry encrypted networks
 	WasManager      bool                   `protobuf:"varint,21,opt,name=was_manager,json=wasManager,proto3" json:"was_manager,omitempty"`       // from level LevelRecovery: the cluster was recovered without it. It gets the role again when it has returned as a worker
 	Blocks          []uint32               `protobuf:"varint,20,rep,packed,name=blocks,proto3" json:"blocks,omitempty"`                          // indexes of further blocks of the mesh pool, set by Apply when the others are full; from level LevelNetworks
+	Delay           *NodeDelay             `protobuf:"bytes,22,opt,name=delay,proto3" json:"delay,omitempty"`                                    // as its agent said last; from level LevelGates
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -2392,11 +2409,20 @@ func (x *NodeRecord) GetBlocks() []uint32 {
 	return nil
 }
 
+func (x *NodeRecord) GetDelay() *NodeDelay {
+	if x != nil {
+		return x.Delay
+	}
+	return nil
+}
+
 // NodeCrypt is what a node encrypts its packets of encrypted networks with. It has two keys while it replaces one.
 type NodeCrypt struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Keys          []*CryptKey            `protobuf:"bytes,1,rep,name=keys,proto3" json:"keys,omitempty"`
-	Err           string                 `protobuf:"bytes,2,opt,name=err,proto3" json:"err,omitempty"` // why it cannot encrypt; it has no keys then
+	Err           string                 `protobuf:"bytes,2,opt,name=err,proto3" json:"err,omitempty"`                                  // why it cannot encrypt; it has no keys then
+	AllTraffic    bool                   `protobuf:"varint,3,opt,name=all_traffic,json=allTraffic,proto3" json:"all_traffic,omitempty"` // its version can send all traffic through WireGuard
+	InsidePort    uint32                 `protobuf:"varint,4,opt,name=inside_port,json=insidePort,proto3" json:"inside_port,omitempty"` // of its node-to-node listener on the mesh; 0: it does not listen there
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2445,6 +2471,65 @@ func (x *NodeCrypt) GetErr() string {
 	return ""
 }
 
+func (x *NodeCrypt) GetAllTraffic() bool {
+	if x != nil {
+		return x.AllTraffic
+	}
+	return false
+}
+
+func (x *NodeCrypt) GetInsidePort() uint32 {
+	if x != nil {
+		return x.InsidePort
+	}
+	return 0
+}
+
+// NodeDelay is the round trip between a node and the leader, roughly; 0 for a near node.
+type NodeDelay struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Millis        uint32                 `protobuf:"varint,1,opt,name=millis,proto3" json:"millis,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeDelay) Reset() {
+	*x = NodeDelay{}
+	mi := &file_log_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeDelay) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeDelay) ProtoMessage() {}
+
+func (x *NodeDelay) ProtoReflect() protoreflect.Message {
+	mi := &file_log_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeDelay.ProtoReflect.Descriptor instead.
+func (*NodeDelay) Descriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *NodeDelay) GetMillis() uint32 {
+	if x != nil {
+		return x.Millis
+	}
+	return 0
+}
+
 // CryptKey is one of a node's WireGuard keys; the private half never leaves the node.
 type CryptKey struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2457,7 +2542,7 @@ type CryptKey struct {
 
 func (x *CryptKey) Reset() {
 	*x = CryptKey{}
-	mi := &file_log_proto_msgTypes[23]
+	mi := &file_log_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2469,7 +2554,7 @@ func (x *CryptKey) String() string {
 func (*CryptKey) ProtoMessage() {}
 
 func (x *CryptKey) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[23]
+	mi := &file_log_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2482,7 +2567,7 @@ func (x *CryptKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CryptKey.ProtoReflect.Descriptor instead.
 func (*CryptKey) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{23}
+	return file_log_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *CryptKey) GetSlot() uint32 {
@@ -2518,7 +2603,7 @@ type NodeStatus struct {
 
 func (x *NodeStatus) Reset() {
 	*x = NodeStatus{}
-	mi := &file_log_proto_msgTypes[24]
+	mi := &file_log_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2530,7 +2615,7 @@ func (x *NodeStatus) String() string {
 func (*NodeStatus) ProtoMessage() {}
 
 func (x *NodeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[24]
+	mi := &file_log_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2543,7 +2628,7 @@ func (x *NodeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatus.ProtoReflect.Descriptor instead.
 func (*NodeStatus) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{24}
+	return file_log_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *NodeStatus) GetNodeId() string {
@@ -2602,7 +2687,7 @@ type ServiceRecord struct {
 
 func (x *ServiceRecord) Reset() {
 	*x = ServiceRecord{}
-	mi := &file_log_proto_msgTypes[25]
+	mi := &file_log_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2614,7 +2699,7 @@ func (x *ServiceRecord) String() string {
 func (*ServiceRecord) ProtoMessage() {}
 
 func (x *ServiceRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[25]
+	mi := &file_log_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2627,7 +2712,7 @@ func (x *ServiceRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceRecord.ProtoReflect.Descriptor instead.
 func (*ServiceRecord) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{25}
+	return file_log_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ServiceRecord) GetId() string {
@@ -2770,7 +2855,7 @@ type Revision struct {
 
 func (x *Revision) Reset() {
 	*x = Revision{}
-	mi := &file_log_proto_msgTypes[26]
+	mi := &file_log_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2782,7 +2867,7 @@ func (x *Revision) String() string {
 func (*Revision) ProtoMessage() {}
 
 func (x *Revision) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[26]
+	mi := &file_log_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2795,7 +2880,7 @@ func (x *Revision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revision.ProtoReflect.Descriptor instead.
 func (*Revision) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{26}
+	return file_log_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Revision) GetNumber() uint64 {
@@ -2859,7 +2944,7 @@ type PastRevision struct {
 
 func (x *PastRevision) Reset() {
 	*x = PastRevision{}
-	mi := &file_log_proto_msgTypes[27]
+	mi := &file_log_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2871,7 +2956,7 @@ func (x *PastRevision) String() string {
 func (*PastRevision) ProtoMessage() {}
 
 func (x *PastRevision) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[27]
+	mi := &file_log_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2884,7 +2969,7 @@ func (x *PastRevision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PastRevision.ProtoReflect.Descriptor instead.
 func (*PastRevision) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{27}
+	return file_log_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *PastRevision) GetServiceId() string {
@@ -2961,7 +3046,7 @@ type VIP struct {
 
 func (x *VIP) Reset() {
 	*x = VIP{}
-	mi := &file_log_proto_msgTypes[28]
+	mi := &file_log_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2973,7 +3058,7 @@ func (x *VIP) String() string {
 func (*VIP) ProtoMessage() {}
 
 func (x *VIP) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[28]
+	mi := &file_log_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2986,7 +3071,7 @@ func (x *VIP) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VIP.ProtoReflect.Descriptor instead.
 func (*VIP) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{28}
+	return file_log_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *VIP) GetNetworkId() string {
@@ -3023,7 +3108,7 @@ type PortConfig struct {
 
 func (x *PortConfig) Reset() {
 	*x = PortConfig{}
-	mi := &file_log_proto_msgTypes[29]
+	mi := &file_log_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3035,7 +3120,7 @@ func (x *PortConfig) String() string {
 func (*PortConfig) ProtoMessage() {}
 
 func (x *PortConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[29]
+	mi := &file_log_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3048,7 +3133,7 @@ func (x *PortConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PortConfig.ProtoReflect.Descriptor instead.
 func (*PortConfig) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{29}
+	return file_log_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *PortConfig) GetProtocol() string {
@@ -3100,7 +3185,7 @@ type UpdateStatus struct {
 
 func (x *UpdateStatus) Reset() {
 	*x = UpdateStatus{}
-	mi := &file_log_proto_msgTypes[30]
+	mi := &file_log_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3112,7 +3197,7 @@ func (x *UpdateStatus) String() string {
 func (*UpdateStatus) ProtoMessage() {}
 
 func (x *UpdateStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[30]
+	mi := &file_log_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3125,7 +3210,7 @@ func (x *UpdateStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateStatus.ProtoReflect.Descriptor instead.
 func (*UpdateStatus) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{30}
+	return file_log_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *UpdateStatus) GetServiceId() string {
@@ -3198,7 +3283,7 @@ type NetworkRecord struct {
 
 func (x *NetworkRecord) Reset() {
 	*x = NetworkRecord{}
-	mi := &file_log_proto_msgTypes[31]
+	mi := &file_log_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3210,7 +3295,7 @@ func (x *NetworkRecord) String() string {
 func (*NetworkRecord) ProtoMessage() {}
 
 func (x *NetworkRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[31]
+	mi := &file_log_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3223,7 +3308,7 @@ func (x *NetworkRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkRecord.ProtoReflect.Descriptor instead.
 func (*NetworkRecord) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{31}
+	return file_log_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *NetworkRecord) GetId() string {
@@ -3378,7 +3463,7 @@ type NetworkRange struct {
 
 func (x *NetworkRange) Reset() {
 	*x = NetworkRange{}
-	mi := &file_log_proto_msgTypes[32]
+	mi := &file_log_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3390,7 +3475,7 @@ func (x *NetworkRange) String() string {
 func (*NetworkRange) ProtoMessage() {}
 
 func (x *NetworkRange) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[32]
+	mi := &file_log_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3403,7 +3488,7 @@ func (x *NetworkRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkRange.ProtoReflect.Descriptor instead.
 func (*NetworkRange) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{32}
+	return file_log_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *NetworkRange) GetSubnet4() string {
@@ -3490,7 +3575,7 @@ type TaskCreate struct {
 
 func (x *TaskCreate) Reset() {
 	*x = TaskCreate{}
-	mi := &file_log_proto_msgTypes[33]
+	mi := &file_log_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3502,7 +3587,7 @@ func (x *TaskCreate) String() string {
 func (*TaskCreate) ProtoMessage() {}
 
 func (x *TaskCreate) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[33]
+	mi := &file_log_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3515,7 +3600,7 @@ func (x *TaskCreate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskCreate.ProtoReflect.Descriptor instead.
 func (*TaskCreate) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{33}
+	return file_log_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *TaskCreate) GetServiceId() string {
@@ -3560,7 +3645,7 @@ type TaskPlacement struct {
 
 func (x *TaskPlacement) Reset() {
 	*x = TaskPlacement{}
-	mi := &file_log_proto_msgTypes[34]
+	mi := &file_log_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3572,7 +3657,7 @@ func (x *TaskPlacement) String() string {
 func (*TaskPlacement) ProtoMessage() {}
 
 func (x *TaskPlacement) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[34]
+	mi := &file_log_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3585,7 +3670,7 @@ func (x *TaskPlacement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskPlacement.ProtoReflect.Descriptor instead.
 func (*TaskPlacement) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{34}
+	return file_log_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *TaskPlacement) GetTaskIds() []string {
@@ -3636,7 +3721,7 @@ type TaskReport struct {
 
 func (x *TaskReport) Reset() {
 	*x = TaskReport{}
-	mi := &file_log_proto_msgTypes[35]
+	mi := &file_log_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3648,7 +3733,7 @@ func (x *TaskReport) String() string {
 func (*TaskReport) ProtoMessage() {}
 
 func (x *TaskReport) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[35]
+	mi := &file_log_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3661,7 +3746,7 @@ func (x *TaskReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskReport.ProtoReflect.Descriptor instead.
 func (*TaskReport) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{35}
+	return file_log_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *TaskReport) GetTaskId() string {
@@ -3757,7 +3842,7 @@ type Restarts struct {
 
 func (x *Restarts) Reset() {
 	*x = Restarts{}
-	mi := &file_log_proto_msgTypes[36]
+	mi := &file_log_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3769,7 +3854,7 @@ func (x *Restarts) String() string {
 func (*Restarts) ProtoMessage() {}
 
 func (x *Restarts) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[36]
+	mi := &file_log_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3782,7 +3867,7 @@ func (x *Restarts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Restarts.ProtoReflect.Descriptor instead.
 func (*Restarts) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{36}
+	return file_log_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Restarts) GetAttempts() uint64 {
@@ -3845,7 +3930,7 @@ type TaskDesire struct {
 
 func (x *TaskDesire) Reset() {
 	*x = TaskDesire{}
-	mi := &file_log_proto_msgTypes[37]
+	mi := &file_log_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3857,7 +3942,7 @@ func (x *TaskDesire) String() string {
 func (*TaskDesire) ProtoMessage() {}
 
 func (x *TaskDesire) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[37]
+	mi := &file_log_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3870,7 +3955,7 @@ func (x *TaskDesire) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskDesire.ProtoReflect.Descriptor instead.
 func (*TaskDesire) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{37}
+	return file_log_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *TaskDesire) GetTaskIds() []string {
@@ -3905,7 +3990,7 @@ type TaskMove struct {
 
 func (x *TaskMove) Reset() {
 	*x = TaskMove{}
-	mi := &file_log_proto_msgTypes[38]
+	mi := &file_log_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3917,7 +4002,7 @@ func (x *TaskMove) String() string {
 func (*TaskMove) ProtoMessage() {}
 
 func (x *TaskMove) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[38]
+	mi := &file_log_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3930,7 +4015,7 @@ func (x *TaskMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskMove.ProtoReflect.Descriptor instead.
 func (*TaskMove) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{38}
+	return file_log_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *TaskMove) GetTaskIds() []string {
@@ -3956,7 +4041,7 @@ type TaskDelete struct {
 
 func (x *TaskDelete) Reset() {
 	*x = TaskDelete{}
-	mi := &file_log_proto_msgTypes[39]
+	mi := &file_log_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3968,7 +4053,7 @@ func (x *TaskDelete) String() string {
 func (*TaskDelete) ProtoMessage() {}
 
 func (x *TaskDelete) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[39]
+	mi := &file_log_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3981,7 +4066,7 @@ func (x *TaskDelete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskDelete.ProtoReflect.Descriptor instead.
 func (*TaskDelete) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{39}
+	return file_log_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *TaskDelete) GetTaskIds() []string {
@@ -4019,7 +4104,7 @@ type TaskRecord struct {
 
 func (x *TaskRecord) Reset() {
 	*x = TaskRecord{}
-	mi := &file_log_proto_msgTypes[40]
+	mi := &file_log_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4031,7 +4116,7 @@ func (x *TaskRecord) String() string {
 func (*TaskRecord) ProtoMessage() {}
 
 func (x *TaskRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[40]
+	mi := &file_log_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4044,7 +4129,7 @@ func (x *TaskRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskRecord.ProtoReflect.Descriptor instead.
 func (*TaskRecord) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{40}
+	return file_log_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *TaskRecord) GetId() string {
@@ -4193,7 +4278,7 @@ type TaskExtra struct {
 
 func (x *TaskExtra) Reset() {
 	*x = TaskExtra{}
-	mi := &file_log_proto_msgTypes[41]
+	mi := &file_log_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4205,7 +4290,7 @@ func (x *TaskExtra) String() string {
 func (*TaskExtra) ProtoMessage() {}
 
 func (x *TaskExtra) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[41]
+	mi := &file_log_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4218,7 +4303,7 @@ func (x *TaskExtra) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskExtra.ProtoReflect.Descriptor instead.
 func (*TaskExtra) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{41}
+	return file_log_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *TaskExtra) GetTaskId() string {
@@ -4261,7 +4346,7 @@ type GenericResource struct {
 
 func (x *GenericResource) Reset() {
 	*x = GenericResource{}
-	mi := &file_log_proto_msgTypes[42]
+	mi := &file_log_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4273,7 +4358,7 @@ func (x *GenericResource) String() string {
 func (*GenericResource) ProtoMessage() {}
 
 func (x *GenericResource) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[42]
+	mi := &file_log_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4286,7 +4371,7 @@ func (x *GenericResource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GenericResource.ProtoReflect.Descriptor instead.
 func (*GenericResource) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{42}
+	return file_log_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *GenericResource) GetKind() string {
@@ -4322,7 +4407,7 @@ type VolumeMove struct {
 
 func (x *VolumeMove) Reset() {
 	*x = VolumeMove{}
-	mi := &file_log_proto_msgTypes[43]
+	mi := &file_log_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4334,7 +4419,7 @@ func (x *VolumeMove) String() string {
 func (*VolumeMove) ProtoMessage() {}
 
 func (x *VolumeMove) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[43]
+	mi := &file_log_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4347,7 +4432,7 @@ func (x *VolumeMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeMove.ProtoReflect.Descriptor instead.
 func (*VolumeMove) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{43}
+	return file_log_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *VolumeMove) GetVolumes() []string {
@@ -4385,7 +4470,7 @@ type VolumeHome struct {
 
 func (x *VolumeHome) Reset() {
 	*x = VolumeHome{}
-	mi := &file_log_proto_msgTypes[44]
+	mi := &file_log_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4397,7 +4482,7 @@ func (x *VolumeHome) String() string {
 func (*VolumeHome) ProtoMessage() {}
 
 func (x *VolumeHome) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[44]
+	mi := &file_log_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4410,7 +4495,7 @@ func (x *VolumeHome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeHome.ProtoReflect.Descriptor instead.
 func (*VolumeHome) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{44}
+	return file_log_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *VolumeHome) GetServiceId() string {
@@ -4454,7 +4539,7 @@ type Attachment struct {
 
 func (x *Attachment) Reset() {
 	*x = Attachment{}
-	mi := &file_log_proto_msgTypes[45]
+	mi := &file_log_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4466,7 +4551,7 @@ func (x *Attachment) String() string {
 func (*Attachment) ProtoMessage() {}
 
 func (x *Attachment) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[45]
+	mi := &file_log_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4479,7 +4564,7 @@ func (x *Attachment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attachment.ProtoReflect.Descriptor instead.
 func (*Attachment) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{45}
+	return file_log_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Attachment) GetNetworkId() string {
@@ -4540,7 +4625,7 @@ type SnapshotChunk struct {
 
 func (x *SnapshotChunk) Reset() {
 	*x = SnapshotChunk{}
-	mi := &file_log_proto_msgTypes[46]
+	mi := &file_log_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4552,7 +4637,7 @@ func (x *SnapshotChunk) String() string {
 func (*SnapshotChunk) ProtoMessage() {}
 
 func (x *SnapshotChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[46]
+	mi := &file_log_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4565,7 +4650,7 @@ func (x *SnapshotChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotChunk.ProtoReflect.Descriptor instead.
 func (*SnapshotChunk) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{46}
+	return file_log_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *SnapshotChunk) GetKind() isSnapshotChunk_Kind {
@@ -4862,7 +4947,7 @@ type SnapshotHeader struct {
 
 func (x *SnapshotHeader) Reset() {
 	*x = SnapshotHeader{}
-	mi := &file_log_proto_msgTypes[47]
+	mi := &file_log_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4874,7 +4959,7 @@ func (x *SnapshotHeader) String() string {
 func (*SnapshotHeader) ProtoMessage() {}
 
 func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[47]
+	mi := &file_log_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4887,7 +4972,7 @@ func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotHeader.ProtoReflect.Descriptor instead.
 func (*SnapshotHeader) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{47}
+	return file_log_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *SnapshotHeader) GetFormat() uint32 {
@@ -4937,7 +5022,7 @@ type Quarantine struct {
 
 func (x *Quarantine) Reset() {
 	*x = Quarantine{}
-	mi := &file_log_proto_msgTypes[48]
+	mi := &file_log_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4949,7 +5034,7 @@ func (x *Quarantine) String() string {
 func (*Quarantine) ProtoMessage() {}
 
 func (x *Quarantine) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[48]
+	mi := &file_log_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4962,7 +5047,7 @@ func (x *Quarantine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Quarantine.ProtoReflect.Descriptor instead.
 func (*Quarantine) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{48}
+	return file_log_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Quarantine) GetPool() string {
@@ -4996,7 +5081,7 @@ type SnapshotEnd struct {
 
 func (x *SnapshotEnd) Reset() {
 	*x = SnapshotEnd{}
-	mi := &file_log_proto_msgTypes[49]
+	mi := &file_log_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5008,7 +5093,7 @@ func (x *SnapshotEnd) String() string {
 func (*SnapshotEnd) ProtoMessage() {}
 
 func (x *SnapshotEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[49]
+	mi := &file_log_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5021,7 +5106,7 @@ func (x *SnapshotEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotEnd.ProtoReflect.Descriptor instead.
 func (*SnapshotEnd) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{49}
+	return file_log_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *SnapshotEnd) GetChunks() uint64 {
@@ -5052,7 +5137,7 @@ type TaskRuns struct {
 
 func (x *TaskRuns) Reset() {
 	*x = TaskRuns{}
-	mi := &file_log_proto_msgTypes[50]
+	mi := &file_log_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5064,7 +5149,7 @@ func (x *TaskRuns) String() string {
 func (*TaskRuns) ProtoMessage() {}
 
 func (x *TaskRuns) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[50]
+	mi := &file_log_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5077,7 +5162,7 @@ func (x *TaskRuns) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskRuns.ProtoReflect.Descriptor instead.
 func (*TaskRuns) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{50}
+	return file_log_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *TaskRuns) GetServiceId() string {
@@ -5113,7 +5198,7 @@ type PackedCreate struct {
 
 func (x *PackedCreate) Reset() {
 	*x = PackedCreate{}
-	mi := &file_log_proto_msgTypes[51]
+	mi := &file_log_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5125,7 +5210,7 @@ func (x *PackedCreate) String() string {
 func (*PackedCreate) ProtoMessage() {}
 
 func (x *PackedCreate) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[51]
+	mi := &file_log_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5138,7 +5223,7 @@ func (x *PackedCreate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PackedCreate.ProtoReflect.Descriptor instead.
 func (*PackedCreate) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{51}
+	return file_log_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *PackedCreate) GetTasks() *TaskRuns {
@@ -5176,7 +5261,7 @@ type PackedPlacement struct {
 
 func (x *PackedPlacement) Reset() {
 	*x = PackedPlacement{}
-	mi := &file_log_proto_msgTypes[52]
+	mi := &file_log_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5188,7 +5273,7 @@ func (x *PackedPlacement) String() string {
 func (*PackedPlacement) ProtoMessage() {}
 
 func (x *PackedPlacement) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[52]
+	mi := &file_log_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5201,7 +5286,7 @@ func (x *PackedPlacement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PackedPlacement.ProtoReflect.Descriptor instead.
 func (*PackedPlacement) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{52}
+	return file_log_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *PackedPlacement) GetTasks() *TaskRuns {
@@ -5259,7 +5344,7 @@ type PackedReports struct {
 
 func (x *PackedReports) Reset() {
 	*x = PackedReports{}
-	mi := &file_log_proto_msgTypes[53]
+	mi := &file_log_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5271,7 +5356,7 @@ func (x *PackedReports) String() string {
 func (*PackedReports) ProtoMessage() {}
 
 func (x *PackedReports) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[53]
+	mi := &file_log_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5284,7 +5369,7 @@ func (x *PackedReports) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PackedReports.ProtoReflect.Descriptor instead.
 func (*PackedReports) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{53}
+	return file_log_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *PackedReports) GetIds() []byte {
@@ -5374,7 +5459,7 @@ type PackedDelete struct {
 
 func (x *PackedDelete) Reset() {
 	*x = PackedDelete{}
-	mi := &file_log_proto_msgTypes[54]
+	mi := &file_log_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5386,7 +5471,7 @@ func (x *PackedDelete) String() string {
 func (*PackedDelete) ProtoMessage() {}
 
 func (x *PackedDelete) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[54]
+	mi := &file_log_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5399,7 +5484,7 @@ func (x *PackedDelete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PackedDelete.ProtoReflect.Descriptor instead.
 func (*PackedDelete) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{54}
+	return file_log_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *PackedDelete) GetTasks() []*TaskRuns {
@@ -5420,7 +5505,7 @@ type PackedDesire struct {
 
 func (x *PackedDesire) Reset() {
 	*x = PackedDesire{}
-	mi := &file_log_proto_msgTypes[55]
+	mi := &file_log_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5432,7 +5517,7 @@ func (x *PackedDesire) String() string {
 func (*PackedDesire) ProtoMessage() {}
 
 func (x *PackedDesire) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[55]
+	mi := &file_log_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5445,7 +5530,7 @@ func (x *PackedDesire) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PackedDesire.ProtoReflect.Descriptor instead.
 func (*PackedDesire) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{55}
+	return file_log_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *PackedDesire) GetTasks() []*TaskRuns {
@@ -5474,7 +5559,7 @@ type TaskNames struct {
 
 func (x *TaskNames) Reset() {
 	*x = TaskNames{}
-	mi := &file_log_proto_msgTypes[56]
+	mi := &file_log_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5486,7 +5571,7 @@ func (x *TaskNames) String() string {
 func (*TaskNames) ProtoMessage() {}
 
 func (x *TaskNames) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[56]
+	mi := &file_log_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5499,7 +5584,7 @@ func (x *TaskNames) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskNames.ProtoReflect.Descriptor instead.
 func (*TaskNames) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{56}
+	return file_log_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *TaskNames) GetServices() []string {
@@ -5540,7 +5625,7 @@ type AddressForm struct {
 
 func (x *AddressForm) Reset() {
 	*x = AddressForm{}
-	mi := &file_log_proto_msgTypes[57]
+	mi := &file_log_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5552,7 +5637,7 @@ func (x *AddressForm) String() string {
 func (*AddressForm) ProtoMessage() {}
 
 func (x *AddressForm) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[57]
+	mi := &file_log_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5565,7 +5650,7 @@ func (x *AddressForm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressForm.ProtoReflect.Descriptor instead.
 func (*AddressForm) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{57}
+	return file_log_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *AddressForm) GetNetworkId() string {
@@ -5654,7 +5739,7 @@ type TaskColumns struct {
 
 func (x *TaskColumns) Reset() {
 	*x = TaskColumns{}
-	mi := &file_log_proto_msgTypes[58]
+	mi := &file_log_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5666,7 +5751,7 @@ func (x *TaskColumns) String() string {
 func (*TaskColumns) ProtoMessage() {}
 
 func (x *TaskColumns) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[58]
+	mi := &file_log_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5679,7 +5764,7 @@ func (x *TaskColumns) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskColumns.ProtoReflect.Descriptor instead.
 func (*TaskColumns) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{58}
+	return file_log_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *TaskColumns) GetCount() uint32 {
@@ -5880,7 +5965,7 @@ type AttachmentWish struct {
 
 func (x *AttachmentWish) Reset() {
 	*x = AttachmentWish{}
-	mi := &file_log_proto_msgTypes[59]
+	mi := &file_log_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5892,7 +5977,7 @@ func (x *AttachmentWish) String() string {
 func (*AttachmentWish) ProtoMessage() {}
 
 func (x *AttachmentWish) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[59]
+	mi := &file_log_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5905,7 +5990,7 @@ func (x *AttachmentWish) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachmentWish.ProtoReflect.Descriptor instead.
 func (*AttachmentWish) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{59}
+	return file_log_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *AttachmentWish) GetId() string {
@@ -5965,7 +6050,7 @@ type AttachedNetwork struct {
 
 func (x *AttachedNetwork) Reset() {
 	*x = AttachedNetwork{}
-	mi := &file_log_proto_msgTypes[60]
+	mi := &file_log_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5977,7 +6062,7 @@ func (x *AttachedNetwork) String() string {
 func (*AttachedNetwork) ProtoMessage() {}
 
 func (x *AttachedNetwork) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[60]
+	mi := &file_log_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5990,7 +6075,7 @@ func (x *AttachedNetwork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachedNetwork.ProtoReflect.Descriptor instead.
 func (*AttachedNetwork) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{60}
+	return file_log_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *AttachedNetwork) GetNetworkId() string {
@@ -6052,7 +6137,7 @@ type AttachmentRecord struct {
 
 func (x *AttachmentRecord) Reset() {
 	*x = AttachmentRecord{}
-	mi := &file_log_proto_msgTypes[61]
+	mi := &file_log_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6064,7 +6149,7 @@ func (x *AttachmentRecord) String() string {
 func (*AttachmentRecord) ProtoMessage() {}
 
 func (x *AttachmentRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[61]
+	mi := &file_log_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6077,7 +6162,7 @@ func (x *AttachmentRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachmentRecord.ProtoReflect.Descriptor instead.
 func (*AttachmentRecord) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{61}
+	return file_log_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *AttachmentRecord) GetId() string {
@@ -6146,7 +6231,7 @@ type AttachmentRef struct {
 
 func (x *AttachmentRef) Reset() {
 	*x = AttachmentRef{}
-	mi := &file_log_proto_msgTypes[62]
+	mi := &file_log_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6158,7 +6243,7 @@ func (x *AttachmentRef) String() string {
 func (*AttachmentRef) ProtoMessage() {}
 
 func (x *AttachmentRef) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[62]
+	mi := &file_log_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6171,7 +6256,7 @@ func (x *AttachmentRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachmentRef.ProtoReflect.Descriptor instead.
 func (*AttachmentRef) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{62}
+	return file_log_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *AttachmentRef) GetId() string {
@@ -6200,7 +6285,7 @@ type Document struct {
 
 func (x *Document) Reset() {
 	*x = Document{}
-	mi := &file_log_proto_msgTypes[63]
+	mi := &file_log_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6212,7 +6297,7 @@ func (x *Document) String() string {
 func (*Document) ProtoMessage() {}
 
 func (x *Document) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[63]
+	mi := &file_log_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6225,7 +6310,7 @@ func (x *Document) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Document.ProtoReflect.Descriptor instead.
 func (*Document) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{63}
+	return file_log_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Document) GetId() string {
@@ -6263,7 +6348,7 @@ type TaskCreate_Item struct {
 
 func (x *TaskCreate_Item) Reset() {
 	*x = TaskCreate_Item{}
-	mi := &file_log_proto_msgTypes[68]
+	mi := &file_log_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6275,7 +6360,7 @@ func (x *TaskCreate_Item) String() string {
 func (*TaskCreate_Item) ProtoMessage() {}
 
 func (x *TaskCreate_Item) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[68]
+	mi := &file_log_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6288,7 +6373,7 @@ func (x *TaskCreate_Item) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskCreate_Item.ProtoReflect.Descriptor instead.
 func (*TaskCreate_Item) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{33, 0}
+	return file_log_proto_rawDescGZIP(), []int{34, 0}
 }
 
 func (x *TaskCreate_Item) GetSlot() uint64 {
@@ -6424,7 +6509,7 @@ const file_log_proto_rawDesc = "" +
 	"\x04Meta\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x18\n" +
 	"\acreated\x18\x02 \x01(\x03R\acreated\x12\x18\n" +
-	"\aupdated\x18\x03 \x01(\x03R\aupdated\"\xc7\b\n" +
+	"\aupdated\x18\x03 \x01(\x03R\aupdated\"\x91\t\n" +
 	"\rClusterRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12&\n" +
 	"\x04meta\x18\x02 \x01(\v2\x12.skein.api.v1.MetaR\x04meta\x12\x1b\n" +
@@ -6459,7 +6544,9 @@ const file_log_proto_rawDesc = "" +
 	"\x0fregistry_tokens\x18\x19 \x03(\v2\x1b.skein.api.v1.RegistryTokenR\x0eregistryTokens\x122\n" +
 	"\x06access\x18\x1a \x01(\v2\x1a.skein.api.v1.AccessRecordR\x06access\x126\n" +
 	"\n" +
-	"level_hold\x18\x1e \x01(\v2\x17.skein.api.v1.LevelHoldR\tlevelHold\x12%\n" +
+	"level_hold\x18\x1e \x01(\v2\x17.skein.api.v1.LevelHoldR\tlevelHold\x12\x1c\n" +
+	"\tencrypted\x18\x1f \x01(\bR\tencrypted\x12*\n" +
+	"\x11encrypt_if_public\x18  \x01(\bR\x0fencryptIfPublic\x12%\n" +
 	"\x0elevelled_until\x18\x15 \x01(\x03R\rlevelledUntil\"\xb5\x01\n" +
 	"\fAccessRecord\x12(\n" +
 	"\x05users\x18\x01 \x03(\v2\x12.skein.api.v1.UserR\x05users\x12/\n" +
@@ -6520,7 +6607,7 @@ const file_log_proto_rawDesc = "" +
 	"\tnot_after\x18\x04 \x01(\x03R\bnotAfter\"<\n" +
 	"\vRemovedNode\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x14\n" +
-	"\x05until\x18\x02 \x01(\x03R\x05until\"\xe3\x05\n" +
+	"\x05until\x18\x02 \x01(\x03R\x05until\"\x92\x06\n" +
 	"\n" +
 	"NodeRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12&\n" +
@@ -6544,13 +6631,20 @@ const file_log_proto_rawDesc = "" +
 	"\x05crypt\x18\x12 \x01(\v2\x17.skein.api.v1.NodeCryptR\x05crypt\x12\x1f\n" +
 	"\vwas_manager\x18\x15 \x01(\bR\n" +
 	"wasManager\x12\x16\n" +
-	"\x06blocks\x18\x14 \x03(\rR\x06blocks\x1a9\n" +
+	"\x06blocks\x18\x14 \x03(\rR\x06blocks\x12-\n" +
+	"\x05delay\x18\x16 \x01(\v2\x17.skein.api.v1.NodeDelayR\x05delay\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"I\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8b\x01\n" +
 	"\tNodeCrypt\x12*\n" +
 	"\x04keys\x18\x01 \x03(\v2\x16.skein.api.v1.CryptKeyR\x04keys\x12\x10\n" +
-	"\x03err\x18\x02 \x01(\tR\x03err\"Q\n" +
+	"\x03err\x18\x02 \x01(\tR\x03err\x12\x1f\n" +
+	"\vall_traffic\x18\x03 \x01(\bR\n" +
+	"allTraffic\x12\x1f\n" +
+	"\vinside_port\x18\x04 \x01(\rR\n" +
+	"insidePort\"#\n" +
+	"\tNodeDelay\x12\x16\n" +
+	"\x06millis\x18\x01 \x01(\rR\x06millis\"Q\n" +
 	"\bCryptKey\x12\x12\n" +
 	"\x04slot\x18\x01 \x01(\rR\x04slot\x12\x1d\n" +
 	"\n" +
@@ -6943,7 +7037,7 @@ func file_log_proto_rawDescGZIP() []byte {
 	return file_log_proto_rawDescData
 }
 
-var file_log_proto_msgTypes = make([]protoimpl.MessageInfo, 69)
+var file_log_proto_msgTypes = make([]protoimpl.MessageInfo, 70)
 var file_log_proto_goTypes = []any{
 	(*Entry)(nil),            // 0: skein.api.v1.Entry
 	(*Txn)(nil),              // 1: skein.api.v1.Txn
@@ -6968,52 +7062,53 @@ var file_log_proto_goTypes = []any{
 	(*RemovedNode)(nil),      // 20: skein.api.v1.RemovedNode
 	(*NodeRecord)(nil),       // 21: skein.api.v1.NodeRecord
 	(*NodeCrypt)(nil),        // 22: skein.api.v1.NodeCrypt
-	(*CryptKey)(nil),         // 23: skein.api.v1.CryptKey
-	(*NodeStatus)(nil),       // 24: skein.api.v1.NodeStatus
-	(*ServiceRecord)(nil),    // 25: skein.api.v1.ServiceRecord
-	(*Revision)(nil),         // 26: skein.api.v1.Revision
-	(*PastRevision)(nil),     // 27: skein.api.v1.PastRevision
-	(*VIP)(nil),              // 28: skein.api.v1.VIP
-	(*PortConfig)(nil),       // 29: skein.api.v1.PortConfig
-	(*UpdateStatus)(nil),     // 30: skein.api.v1.UpdateStatus
-	(*NetworkRecord)(nil),    // 31: skein.api.v1.NetworkRecord
-	(*NetworkRange)(nil),     // 32: skein.api.v1.NetworkRange
-	(*TaskCreate)(nil),       // 33: skein.api.v1.TaskCreate
-	(*TaskPlacement)(nil),    // 34: skein.api.v1.TaskPlacement
-	(*TaskReport)(nil),       // 35: skein.api.v1.TaskReport
-	(*Restarts)(nil),         // 36: skein.api.v1.Restarts
-	(*TaskDesire)(nil),       // 37: skein.api.v1.TaskDesire
-	(*TaskMove)(nil),         // 38: skein.api.v1.TaskMove
-	(*TaskDelete)(nil),       // 39: skein.api.v1.TaskDelete
-	(*TaskRecord)(nil),       // 40: skein.api.v1.TaskRecord
-	(*TaskExtra)(nil),        // 41: skein.api.v1.TaskExtra
-	(*GenericResource)(nil),  // 42: skein.api.v1.GenericResource
-	(*VolumeMove)(nil),       // 43: skein.api.v1.VolumeMove
-	(*VolumeHome)(nil),       // 44: skein.api.v1.VolumeHome
-	(*Attachment)(nil),       // 45: skein.api.v1.Attachment
-	(*SnapshotChunk)(nil),    // 46: skein.api.v1.SnapshotChunk
-	(*SnapshotHeader)(nil),   // 47: skein.api.v1.SnapshotHeader
-	(*Quarantine)(nil),       // 48: skein.api.v1.Quarantine
-	(*SnapshotEnd)(nil),      // 49: skein.api.v1.SnapshotEnd
-	(*TaskRuns)(nil),         // 50: skein.api.v1.TaskRuns
-	(*PackedCreate)(nil),     // 51: skein.api.v1.PackedCreate
-	(*PackedPlacement)(nil),  // 52: skein.api.v1.PackedPlacement
-	(*PackedReports)(nil),    // 53: skein.api.v1.PackedReports
-	(*PackedDelete)(nil),     // 54: skein.api.v1.PackedDelete
-	(*PackedDesire)(nil),     // 55: skein.api.v1.PackedDesire
-	(*TaskNames)(nil),        // 56: skein.api.v1.TaskNames
-	(*AddressForm)(nil),      // 57: skein.api.v1.AddressForm
-	(*TaskColumns)(nil),      // 58: skein.api.v1.TaskColumns
-	(*AttachmentWish)(nil),   // 59: skein.api.v1.AttachmentWish
-	(*AttachedNetwork)(nil),  // 60: skein.api.v1.AttachedNetwork
-	(*AttachmentRecord)(nil), // 61: skein.api.v1.AttachmentRecord
-	(*AttachmentRef)(nil),    // 62: skein.api.v1.AttachmentRef
-	(*Document)(nil),         // 63: skein.api.v1.Document
-	nil,                      // 64: skein.api.v1.NodeRecord.LabelsEntry
-	nil,                      // 65: skein.api.v1.NetworkRecord.LabelsEntry
-	nil,                      // 66: skein.api.v1.NetworkRange.Aux4Entry
-	nil,                      // 67: skein.api.v1.NetworkRange.Aux6Entry
-	(*TaskCreate_Item)(nil),  // 68: skein.api.v1.TaskCreate.Item
+	(*NodeDelay)(nil),        // 23: skein.api.v1.NodeDelay
+	(*CryptKey)(nil),         // 24: skein.api.v1.CryptKey
+	(*NodeStatus)(nil),       // 25: skein.api.v1.NodeStatus
+	(*ServiceRecord)(nil),    // 26: skein.api.v1.ServiceRecord
+	(*Revision)(nil),         // 27: skein.api.v1.Revision
+	(*PastRevision)(nil),     // 28: skein.api.v1.PastRevision
+	(*VIP)(nil),              // 29: skein.api.v1.VIP
+	(*PortConfig)(nil),       // 30: skein.api.v1.PortConfig
+	(*UpdateStatus)(nil),     // 31: skein.api.v1.UpdateStatus
+	(*NetworkRecord)(nil),    // 32: skein.api.v1.NetworkRecord
+	(*NetworkRange)(nil),     // 33: skein.api.v1.NetworkRange
+	(*TaskCreate)(nil),       // 34: skein.api.v1.TaskCreate
+	(*TaskPlacement)(nil),    // 35: skein.api.v1.TaskPlacement
+	(*TaskReport)(nil),       // 36: skein.api.v1.TaskReport
+	(*Restarts)(nil),         // 37: skein.api.v1.Restarts
+	(*TaskDesire)(nil),       // 38: skein.api.v1.TaskDesire
+	(*TaskMove)(nil),         // 39: skein.api.v1.TaskMove
+	(*TaskDelete)(nil),       // 40: skein.api.v1.TaskDelete
+	(*TaskRecord)(nil),       // 41: skein.api.v1.TaskRecord
+	(*TaskExtra)(nil),        // 42: skein.api.v1.TaskExtra
+	(*GenericResource)(nil),  // 43: skein.api.v1.GenericResource
+	(*VolumeMove)(nil),       // 44: skein.api.v1.VolumeMove
+	(*VolumeHome)(nil),       // 45: skein.api.v1.VolumeHome
+	(*Attachment)(nil),       // 46: skein.api.v1.Attachment
+	(*SnapshotChunk)(nil),    // 47: skein.api.v1.SnapshotChunk
+	(*SnapshotHeader)(nil),   // 48: skein.api.v1.SnapshotHeader
+	(*Quarantine)(nil),       // 49: skein.api.v1.Quarantine
+	(*SnapshotEnd)(nil),      // 50: skein.api.v1.SnapshotEnd
+	(*TaskRuns)(nil),         // 51: skein.api.v1.TaskRuns
+	(*PackedCreate)(nil),     // 52: skein.api.v1.PackedCreate
+	(*PackedPlacement)(nil),  // 53: skein.api.v1.PackedPlacement
+	(*PackedReports)(nil),    // 54: skein.api.v1.PackedReports
+	(*PackedDelete)(nil),     // 55: skein.api.v1.PackedDelete
+	(*PackedDesire)(nil),     // 56: skein.api.v1.PackedDesire
+	(*TaskNames)(nil),        // 57: skein.api.v1.TaskNames
+	(*AddressForm)(nil),      // 58: skein.api.v1.AddressForm
+	(*TaskColumns)(nil),      // 59: skein.api.v1.TaskColumns
+	(*AttachmentWish)(nil),   // 60: skein.api.v1.AttachmentWish
+	(*AttachedNetwork)(nil),  // 61: skein.api.v1.AttachedNetwork
+	(*AttachmentRecord)(nil), // 62: skein.api.v1.AttachmentRecord
+	(*AttachmentRef)(nil),    // 63: skein.api.v1.AttachmentRef
+	(*Document)(nil),         // 64: skein.api.v1.Document
+	nil,                      // 65: skein.api.v1.NodeRecord.LabelsEntry
+	nil,                      // 66: skein.api.v1.NetworkRecord.LabelsEntry
+	nil,                      // 67: skein.api.v1.NetworkRange.Aux4Entry
+	nil,                      // 68: skein.api.v1.NetworkRange.Aux6Entry
+	(*TaskCreate_Item)(nil),  // 69: skein.api.v1.TaskCreate.Item
 }
 var file_log_proto_depIdxs = []int32{
 	1,  // 0: skein.api.v1.Entry.txns:type_name -> skein.api.v1.Txn
@@ -7021,29 +7116,29 @@ var file_log_proto_depIdxs = []int32{
 	2,  // 2: skein.api.v1.Change.expect:type_name -> skein.api.v1.Expect
 	9,  // 3: skein.api.v1.Change.put_cluster:type_name -> skein.api.v1.ClusterRecord
 	21, // 4: skein.api.v1.Change.put_node:type_name -> skein.api.v1.NodeRecord
-	24, // 5: skein.api.v1.Change.node_status:type_name -> skein.api.v1.NodeStatus
-	25, // 6: skein.api.v1.Change.put_service:type_name -> skein.api.v1.ServiceRecord
-	30, // 7: skein.api.v1.Change.update_status:type_name -> skein.api.v1.UpdateStatus
-	31, // 8: skein.api.v1.Change.put_network:type_name -> skein.api.v1.NetworkRecord
-	33, // 9: skein.api.v1.Change.create_tasks:type_name -> skein.api.v1.TaskCreate
-	34, // 10: skein.api.v1.Change.place_tasks:type_name -> skein.api.v1.TaskPlacement
-	35, // 11: skein.api.v1.Change.report_task:type_name -> skein.api.v1.TaskReport
-	37, // 12: skein.api.v1.Change.desire_tasks:type_name -> skein.api.v1.TaskDesire
-	39, // 13: skein.api.v1.Change.delete_tasks:type_name -> skein.api.v1.TaskDelete
+	25, // 5: skein.api.v1.Change.node_status:type_name -> skein.api.v1.NodeStatus
+	26, // 6: skein.api.v1.Change.put_service:type_name -> skein.api.v1.ServiceRecord
+	31, // 7: skein.api.v1.Change.update_status:type_name -> skein.api.v1.UpdateStatus
+	32, // 8: skein.api.v1.Change.put_network:type_name -> skein.api.v1.NetworkRecord
+	34, // 9: skein.api.v1.Change.create_tasks:type_name -> skein.api.v1.TaskCreate
+	35, // 10: skein.api.v1.Change.place_tasks:type_name -> skein.api.v1.TaskPlacement
+	36, // 11: skein.api.v1.Change.report_task:type_name -> skein.api.v1.TaskReport
+	38, // 12: skein.api.v1.Change.desire_tasks:type_name -> skein.api.v1.TaskDesire
+	40, // 13: skein.api.v1.Change.delete_tasks:type_name -> skein.api.v1.TaskDelete
 	6,  // 14: skein.api.v1.Change.put_dependency:type_name -> skein.api.v1.DependencyRecord
 	7,  // 15: skein.api.v1.Change.delete_dependency:type_name -> skein.api.v1.DependencyRef
-	38, // 16: skein.api.v1.Change.move_tasks:type_name -> skein.api.v1.TaskMove
-	51, // 17: skein.api.v1.Change.packed_create:type_name -> skein.api.v1.PackedCreate
-	52, // 18: skein.api.v1.Change.packed_placement:type_name -> skein.api.v1.PackedPlacement
-	53, // 19: skein.api.v1.Change.packed_reports:type_name -> skein.api.v1.PackedReports
-	54, // 20: skein.api.v1.Change.packed_delete:type_name -> skein.api.v1.PackedDelete
-	55, // 21: skein.api.v1.Change.packed_desire:type_name -> skein.api.v1.PackedDesire
-	59, // 22: skein.api.v1.Change.put_attachment:type_name -> skein.api.v1.AttachmentWish
-	62, // 23: skein.api.v1.Change.delete_attachment:type_name -> skein.api.v1.AttachmentRef
+	39, // 16: skein.api.v1.Change.move_tasks:type_name -> skein.api.v1.TaskMove
+	52, // 17: skein.api.v1.Change.packed_create:type_name -> skein.api.v1.PackedCreate
+	53, // 18: skein.api.v1.Change.packed_placement:type_name -> skein.api.v1.PackedPlacement
+	54, // 19: skein.api.v1.Change.packed_reports:type_name -> skein.api.v1.PackedReports
+	55, // 20: skein.api.v1.Change.packed_delete:type_name -> skein.api.v1.PackedDelete
+	56, // 21: skein.api.v1.Change.packed_desire:type_name -> skein.api.v1.PackedDesire
+	60, // 22: skein.api.v1.Change.put_attachment:type_name -> skein.api.v1.AttachmentWish
+	63, // 23: skein.api.v1.Change.delete_attachment:type_name -> skein.api.v1.AttachmentRef
 	4,  // 24: skein.api.v1.Change.put_image_name:type_name -> skein.api.v1.ImageNameRecord
 	5,  // 25: skein.api.v1.Change.put_registry:type_name -> skein.api.v1.RegistryRecord
-	43, // 26: skein.api.v1.Change.move_volumes:type_name -> skein.api.v1.VolumeMove
-	63, // 27: skein.api.v1.Change.put_document:type_name -> skein.api.v1.Document
+	44, // 26: skein.api.v1.Change.move_volumes:type_name -> skein.api.v1.VolumeMove
+	64, // 27: skein.api.v1.Change.put_document:type_name -> skein.api.v1.Document
 	8,  // 28: skein.api.v1.ImageNameRecord.meta:type_name -> skein.api.v1.Meta
 	8,  // 29: skein.api.v1.RegistryRecord.meta:type_name -> skein.api.v1.Meta
 	8,  // 30: skein.api.v1.DependencyRecord.meta:type_name -> skein.api.v1.Meta
@@ -7059,63 +7154,64 @@ var file_log_proto_depIdxs = []int32{
 	12, // 40: skein.api.v1.AccessRecord.tokens:type_name -> skein.api.v1.UserToken
 	13, // 41: skein.api.v1.UserToken.proof:type_name -> skein.api.v1.Proof
 	8,  // 42: skein.api.v1.NodeRecord.meta:type_name -> skein.api.v1.Meta
-	64, // 43: skein.api.v1.NodeRecord.labels:type_name -> skein.api.v1.NodeRecord.LabelsEntry
-	24, // 44: skein.api.v1.NodeRecord.status:type_name -> skein.api.v1.NodeStatus
+	65, // 43: skein.api.v1.NodeRecord.labels:type_name -> skein.api.v1.NodeRecord.LabelsEntry
+	25, // 44: skein.api.v1.NodeRecord.status:type_name -> skein.api.v1.NodeStatus
 	19, // 45: skein.api.v1.NodeRecord.tls:type_name -> skein.api.v1.NodeTLS
 	22, // 46: skein.api.v1.NodeRecord.crypt:type_name -> skein.api.v1.NodeCrypt
-	23, // 47: skein.api.v1.NodeCrypt.keys:type_name -> skein.api.v1.CryptKey
-	8,  // 48: skein.api.v1.ServiceRecord.meta:type_name -> skein.api.v1.Meta
-	28, // 49: skein.api.v1.ServiceRecord.vips:type_name -> skein.api.v1.VIP
-	29, // 50: skein.api.v1.ServiceRecord.ports:type_name -> skein.api.v1.PortConfig
-	30, // 51: skein.api.v1.ServiceRecord.update_status:type_name -> skein.api.v1.UpdateStatus
-	26, // 52: skein.api.v1.ServiceRecord.revisions:type_name -> skein.api.v1.Revision
-	29, // 53: skein.api.v1.ServiceRecord.avoid:type_name -> skein.api.v1.PortConfig
-	8,  // 54: skein.api.v1.NetworkRecord.meta:type_name -> skein.api.v1.Meta
-	65, // 55: skein.api.v1.NetworkRecord.labels:type_name -> skein.api.v1.NetworkRecord.LabelsEntry
-	32, // 56: skein.api.v1.NetworkRecord.ranges:type_name -> skein.api.v1.NetworkRange
-	66, // 57: skein.api.v1.NetworkRange.aux4:type_name -> skein.api.v1.NetworkRange.Aux4Entry
-	67, // 58: skein.api.v1.NetworkRange.aux6:type_name -> skein.api.v1.NetworkRange.Aux6Entry
-	68, // 59: skein.api.v1.TaskCreate.items:type_name -> skein.api.v1.TaskCreate.Item
-	29, // 60: skein.api.v1.TaskReport.ports:type_name -> skein.api.v1.PortConfig
-	35, // 61: skein.api.v1.TaskRecord.status:type_name -> skein.api.v1.TaskReport
-	45, // 62: skein.api.v1.TaskRecord.attachments:type_name -> skein.api.v1.Attachment
-	29, // 63: skein.api.v1.TaskRecord.host_ports:type_name -> skein.api.v1.PortConfig
-	36, // 64: skein.api.v1.TaskRecord.restarts:type_name -> skein.api.v1.Restarts
-	42, // 65: skein.api.v1.TaskExtra.generic:type_name -> skein.api.v1.GenericResource
-	47, // 66: skein.api.v1.SnapshotChunk.header:type_name -> skein.api.v1.SnapshotHeader
-	9,  // 67: skein.api.v1.SnapshotChunk.cluster:type_name -> skein.api.v1.ClusterRecord
-	21, // 68: skein.api.v1.SnapshotChunk.node:type_name -> skein.api.v1.NodeRecord
-	25, // 69: skein.api.v1.SnapshotChunk.service:type_name -> skein.api.v1.ServiceRecord
-	31, // 70: skein.api.v1.SnapshotChunk.network:type_name -> skein.api.v1.NetworkRecord
-	40, // 71: skein.api.v1.SnapshotChunk.task:type_name -> skein.api.v1.TaskRecord
-	48, // 72: skein.api.v1.SnapshotChunk.quarantine:type_name -> skein.api.v1.Quarantine
-	49, // 73: skein.api.v1.SnapshotChunk.end:type_name -> skein.api.v1.SnapshotEnd
-	6,  // 74: skein.api.v1.SnapshotChunk.dependency:type_name -> skein.api.v1.DependencyRecord
-	27, // 75: skein.api.v1.SnapshotChunk.revision:type_name -> skein.api.v1.PastRevision
-	44, // 76: skein.api.v1.SnapshotChunk.volume_home:type_name -> skein.api.v1.VolumeHome
-	56, // 77: skein.api.v1.SnapshotChunk.task_names:type_name -> skein.api.v1.TaskNames
-	58, // 78: skein.api.v1.SnapshotChunk.task_columns:type_name -> skein.api.v1.TaskColumns
-	41, // 79: skein.api.v1.SnapshotChunk.task_extra:type_name -> skein.api.v1.TaskExtra
-	61, // 80: skein.api.v1.SnapshotChunk.attachment:type_name -> skein.api.v1.AttachmentRecord
-	4,  // 81: skein.api.v1.SnapshotChunk.image_name:type_name -> skein.api.v1.ImageNameRecord
-	5,  // 82: skein.api.v1.SnapshotChunk.registry:type_name -> skein.api.v1.RegistryRecord
-	63, // 83: skein.api.v1.SnapshotChunk.document:type_name -> skein.api.v1.Document
-	50, // 84: skein.api.v1.PackedCreate.tasks:type_name -> skein.api.v1.TaskRuns
-	50, // 85: skein.api.v1.PackedPlacement.tasks:type_name -> skein.api.v1.TaskRuns
-	50, // 86: skein.api.v1.PackedDelete.tasks:type_name -> skein.api.v1.TaskRuns
-	50, // 87: skein.api.v1.PackedDesire.tasks:type_name -> skein.api.v1.TaskRuns
-	57, // 88: skein.api.v1.TaskNames.forms:type_name -> skein.api.v1.AddressForm
-	29, // 89: skein.api.v1.AddressForm.ports:type_name -> skein.api.v1.PortConfig
-	60, // 90: skein.api.v1.AttachmentWish.networks:type_name -> skein.api.v1.AttachedNetwork
-	8,  // 91: skein.api.v1.AttachmentRecord.meta:type_name -> skein.api.v1.Meta
-	60, // 92: skein.api.v1.AttachmentRecord.networks:type_name -> skein.api.v1.AttachedNetwork
-	8,  // 93: skein.api.v1.Document.meta:type_name -> skein.api.v1.Meta
-	36, // 94: skein.api.v1.TaskCreate.Item.restarts:type_name -> skein.api.v1.Restarts
-	95, // [95:95] is the sub-list for method output_type
-	95, // [95:95] is the sub-list for method input_type
-	95, // [95:95] is the sub-list for extension type_name
-	95, // [95:95] is the sub-list for extension extendee
-	0,  // [0:95] is the sub-list for field type_name
+	23, // 47: skein.api.v1.NodeRecord.delay:type_name -> skein.api.v1.NodeDelay
+	24, // 48: skein.api.v1.NodeCrypt.keys:type_name -> skein.api.v1.CryptKey
+	8,  // 49: skein.api.v1.ServiceRecord.meta:type_name -> skein.api.v1.Meta
+	29, // 50: skein.api.v1.ServiceRecord.vips:type_name -> skein.api.v1.VIP
+	30, // 51: skein.api.v1.ServiceRecord.ports:type_name -> skein.api.v1.PortConfig
+	31, // 52: skein.api.v1.ServiceRecord.update_status:type_name -> skein.api.v1.UpdateStatus
+	27, // 53: skein.api.v1.ServiceRecord.revisions:type_name -> skein.api.v1.Revision
+	30, // 54: skein.api.v1.ServiceRecord.avoid:type_name -> skein.api.v1.PortConfig
+	8,  // 55: skein.api.v1.NetworkRecord.meta:type_name -> skein.api.v1.Meta
+	66, // 56: skein.api.v1.NetworkRecord.labels:type_name -> skein.api.v1.NetworkRecord.LabelsEntry
+	33, // 57: skein.api.v1.NetworkRecord.ranges:type_name -> skein.api.v1.NetworkRange
+	67, // 58: skein.api.v1.NetworkRange.aux4:type_name -> skein.api.v1.NetworkRange.Aux4Entry
+	68, // 59: skein.api.v1.NetworkRange.aux6:type_name -> skein.api.v1.NetworkRange.Aux6Entry
+	69, // 60: skein.api.v1.TaskCreate.items:type_name -> skein.api.v1.TaskCreate.Item
+	30, // 61: skein.api.v1.TaskReport.ports:type_name -> skein.api.v1.PortConfig
+	36, // 62: skein.api.v1.TaskRecord.status:type_name -> skein.api.v1.TaskReport
+	46, // 63: skein.api.v1.TaskRecord.attachments:type_name -> skein.api.v1.Attachment
+	30, // 64: skein.api.v1.TaskRecord.host_ports:type_name -> skein.api.v1.PortConfig
+	37, // 65: skein.api.v1.TaskRecord.restarts:type_name -> skein.api.v1.Restarts
+	43, // 66: skein.api.v1.TaskExtra.generic:type_name -> skein.api.v1.GenericResource
+	48, // 67: skein.api.v1.SnapshotChunk.header:type_name -> skein.api.v1.SnapshotHeader
+	9,  // 68: skein.api.v1.SnapshotChunk.cluster:type_name -> skein.api.v1.ClusterRecord
+	21, // 69: skein.api.v1.SnapshotChunk.node:type_name -> skein.api.v1.NodeRecord
+	26, // 70: skein.api.v1.SnapshotChunk.service:type_name -> skein.api.v1.ServiceRecord
+	32, // 71: skein.api.v1.SnapshotChunk.network:type_name -> skein.api.v1.NetworkRecord
+	41, // 72: skein.api.v1.SnapshotChunk.task:type_name -> skein.api.v1.TaskRecord
+	49, // 73: skein.api.v1.SnapshotChunk.quarantine:type_name -> skein.api.v1.Quarantine
+	50, // 74: skein.api.v1.SnapshotChunk.end:type_name -> skein.api.v1.SnapshotEnd
+	6,  // 75: skein.api.v1.SnapshotChunk.dependency:type_name -> skein.api.v1.DependencyRecord
+	28, // 76: skein.api.v1.SnapshotChunk.revision:type_name -> skein.api.v1.PastRevision
+	45, // 77: skein.api.v1.SnapshotChunk.volume_home:type_name -> skein.api.v1.VolumeHome
+	57, // 78: skein.api.v1.SnapshotChunk.task_names:type_name -> skein.api.v1.TaskNames
+	59, // 79: skein.api.v1.SnapshotChunk.task_columns:type_name -> skein.api.v1.TaskColumns
+	42, // 80: skein.api.v1.SnapshotChunk.task_extra:type_name -> skein.api.v1.TaskExtra
+	62, // 81: skein.api.v1.SnapshotChunk.attachment:type_name -> skein.api.v1.AttachmentRecord
+	4,  // 82: skein.api.v1.SnapshotChunk.image_name:type_name -> skein.api.v1.ImageNameRecord
+	5,  // 83: skein.api.v1.SnapshotChunk.registry:type_name -> skein.api.v1.RegistryRecord
+	64, // 84: skein.api.v1.SnapshotChunk.document:type_name -> skein.api.v1.Document
+	51, // 85: skein.api.v1.PackedCreate.tasks:type_name -> skein.api.v1.TaskRuns
+	51, // 86: skein.api.v1.PackedPlacement.tasks:type_name -> skein.api.v1.TaskRuns
+	51, // 87: skein.api.v1.PackedDelete.tasks:type_name -> skein.api.v1.TaskRuns
+	51, // 88: skein.api.v1.PackedDesire.tasks:type_name -> skein.api.v1.TaskRuns
+	58, // 89: skein.api.v1.TaskNames.forms:type_name -> skein.api.v1.AddressForm
+	30, // 90: skein.api.v1.AddressForm.ports:type_name -> skein.api.v1.PortConfig
+	61, // 91: skein.api.v1.AttachmentWish.networks:type_name -> skein.api.v1.AttachedNetwork
+	8,  // 92: skein.api.v1.AttachmentRecord.meta:type_name -> skein.api.v1.Meta
+	61, // 93: skein.api.v1.AttachmentRecord.networks:type_name -> skein.api.v1.AttachedNetwork
+	8,  // 94: skein.api.v1.Document.meta:type_name -> skein.api.v1.Meta
+	37, // 95: skein.api.v1.TaskCreate.Item.restarts:type_name -> skein.api.v1.Restarts
+	96, // [96:96] is the sub-list for method output_type
+	96, // [96:96] is the sub-list for method input_type
+	96, // [96:96] is the sub-list for extension type_name
+	96, // [96:96] is the sub-list for extension extendee
+	0,  // [0:96] is the sub-list for field type_name
 }
 
 func init() { file_log_proto_init() }
@@ -7157,7 +7253,7 @@ func file_log_proto_init() {
 		(*Change_PutDocument)(nil),
 		(*Change_DeleteDocument)(nil),
 	}
-	file_log_proto_msgTypes[46].OneofWrappers = []any{
+	file_log_proto_msgTypes[47].OneofWrappers = []any{
 		(*SnapshotChunk_Header)(nil),
 		(*SnapshotChunk_Cluster)(nil),
 		(*SnapshotChunk_Node)(nil),
@@ -7183,7 +7279,7 @@ func file_log_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_log_proto_rawDesc), len(file_log_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   69,
+			NumMessages:   70,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

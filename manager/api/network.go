@@ -1,5 +1,7 @@
 package api
 
+import "time"
+
 // encryptionBytes is what WireGuard adds to a packet on an IPv4 underlay. Nodes know by themselves when theirs is IPv6.
 const encryptionBytes = 60
 
@@ -17,3 +19,9 @@ func (n *NetworkRecord) EffectiveMTU() int {
 	}
 	return int(max(n.GetMtu(), path))
 }
+
+// Switching reports whether encryption starts or stops.
+func (e Encryption) Switching() bool { return e == Encryption_STARTING || e == Encryption_STOPPING }
+
+// Duration is zero for nil.
+func (d *NodeDelay) Duration() time.Duration { return time.Duration(d.GetMillis()) * time.Millisecond }

@@ -74,6 +74,7 @@ const (
 	LevelVolumeGroups = 7
 	// LevelGates is the level of managers and nodes that keep clients out where a spec says so: published ports have host addresses, and
 	// routes have passwords, lists of addresses, redirects and customers' domains. An older one would ignore these, and let everybody in.
+	// From it on the cluster can encrypt all traffic, and nodes have sites.
 	LevelGates = 8
 )
 
@@ -92,7 +93,7 @@ const (
 	ListPageBytes    = 1 << 20 // of the objects of one answer to a list request, but for the last of them
 )
 
-// CryptPort is the first of the two UDP ports on which nodes exchange encrypted networks' packets.
+// CryptPort is WireGuard's UDP port. Older nodes use the next one too.
 const CryptPort = 51840
 
 // Expecting returns the change that fails its transaction unless an object has a version. Version 0: unless it does not exist.

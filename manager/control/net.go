@@ -25,8 +25,9 @@ func (s *Server) NetStatus(ctx context.Context, _ *api.ListRequest) (*api.NetSta
 		return all, err
 	}
 	return &api.NetStatusReply{
-		Rows:  slices.DeleteFunc(slices.Clone(all.Rows), func(r *api.NetStatusRow) bool { return r.NodeId != own.Id }),
-		Nodes: slices.DeleteFunc(slices.Clone(all.Nodes), func(n *api.NetStatusNode) bool { return n.NodeId != own.Id }),
+		Encryption: all.Encryption,
+		Rows:       slices.DeleteFunc(slices.Clone(all.Rows), func(r *api.NetStatusRow) bool { return r.NodeId != own.Id }),
+		Nodes:      slices.DeleteFunc(slices.Clone(all.Nodes), func(n *api.NetStatusNode) bool { return n.NodeId != own.Id }),
 	}, nil
 }
 
@@ -45,7 +46,7 @@ func (s *Server) NetCheck(ctx context.Context, req *api.NetCheckRequest) (*api.N
 				return nil, errkind.Denied("network check of node %s: denied: this node is a worker and may compare itself only: ask at a manager", n)
 			}
 		}
-		req = &api.NetCheckRequest{Repair: req.Repair, Nodes: []string{own.Id}}
+		req = &api.NetCheckRequest{Repair: req.Repair, Paths: req.Paths, Nodes: []string{own.Id}}
 	}
 	return o.NetCheck(ctx, req)
 }

@@ -12,8 +12,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
+	"skein/manager/api/site"
 	"skein/manager/auth/ca"
 	"skein/manager/store"
+	"skein/manager/store/encryption"
 	"skein/manager/store/routestate"
 	"skein/manager/volumes"
 	"skein/runtime/errkind"
@@ -78,6 +80,9 @@ func (s *Server) UpdateNode(ctx context.Context, r *api.UpdateRequest) (*api.Emp
 	if err := validateNode(&spec); err != nil {
 		return nil, err
 	}
+	if err := s.mayPromote(ctx, r.Ref, spec.Role); err != nil {
+		return nil, err
+	}
 	s.roles.Lock() // two demotions side by side could take the last two managers
 	defer s.roles.Unlock()
 	role := ""
@@ -86,7 +91,8 @@ func (s *Server) UpdateNode(ctx context.Context, r *api.UpdateRequest) (*api.Emp
 		if err != nil {
 			return err
 		}
-		if err := cmp.Or(checkVersion("node "+old.Hostname, r.Version, old.Meta.GetVersion()), routestate.CheckNodeLabels(tx, old, spec.Labels)); err != nil {
+		if err := cmp.Or(checkVersion("node "+old.Hostname, r.Version, old.Meta.GetVersion()), routestate.CheckNodeLabels(tx, old, spec.Labels),
+			encryption.CheckLevel(tx, spec.Labels, site.Label)); err != nil {
 			return err
 		}
 		role = cmp.Or(string(spec.Role), old.Role)
@@ -113,6 +119,21 @@ func (s *Server) UpdateNode(ctx context.Context, r *api.UpdateRequest) (*api.Emp
 	}
 	s.log.Info("node updated", "node", r.Ref, "availability", spec.Availability, "role", role)
 	return &api.Empty{}, nil
+}
+
+// mayPromote refuses a worker that is reached only through the tunnel.
+func (s *Server) mayPromote(ctx context.Context, ref string, role swarm.NodeRole) error {
+	var n *store.Node
+	s.cfg.Store.View(func(tx store.ReadTx) {
+		if role == swarm.NodeRoleManager && encryption.Of(tx) != api.Encryption_OFF {
+			n, _ = tx.FindNode(ref) // the write says that there is none
+		}
+	})
+	if n.GetRole() != api.RoleWorker || s.cfg.Reaches == nil || s.cfg.Reaches(ctx, n) {
+		return nil
+	}
+	return errkind.Precondition("promote node %s: it does not answer at %s, and every node must be able to call a manager: "+
+		"open or forward that TCP port and advertise the public address, or leave it a worker", n.Hostname, n.RpcAddr)
 }
 
 // mayDemote refuses what would leave the cluster without a manager, or without a majority of those that remain.

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"skein/manager/api/site"
 	"skein/manager/api/volume"
 	"skein/manager/control/check"
 	"skein/manager/dispatcher"
@@ -75,6 +76,9 @@ func options() []option {
 			return err == nil && n >= 0 && n <= 100
 		}},
 		option{dispatcher.LabelDownHold, onCluster, "a duration such as 30s or 2h, above zero", func(v string) bool { return duration(v) && v != "0" && v != "0s" }},
+		option{site.Label, onNode, "a name of at most 63 letters, digits, dots, dashes and underscores", site.ValidName},
+		option{site.LabelEncryption, onCluster, "on or off", func(v string) bool { return v == "on" || v == "off" }},
+		option{site.LabelPlain, onCluster, "names of sites, with commas", site.ValidList},
 		option{optionGrow, onNetwork, "on or off", func(v string) bool { return v == "on" || v == "off" }},
 		option{check.OptionOverlap, onNetwork, "allow", func(v string) bool { return v == "allow" }},
 		option{optionComment, onService, "at most 1024 bytes of text", func(v string) bool { return len(v) <= 1024 }},

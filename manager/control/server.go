@@ -65,6 +65,8 @@ type Config struct {
 	Observer func() Observer
 	// Authority works out what a change of the cluster's certificate authority means; nil: one that shows no certificate to external ones.
 	Authority *ca.Server
+	// Reaches reports whether a node answers at the address that it advertises. May be nil.
+	Reaches func(context.Context, *store.Node) bool
 	// Checks refuse specs that later parts cannot carry out: modes, placement.
 	Checks []func(*swarm.ServiceSpec) error
 	// Clouds gets credentials for registries that take only short-lived ones; nil: for none.

@@ -75,9 +75,11 @@ func (c *cluster) checkNetworks() (found []Finding) {
 			found = append(found, about("node "+host, problem("network-drift", fix, "its kernel differs from the cluster's record of the networks (differences: %d)", count).With(slices.Compact(drift)...))...)
 		}
 	}
-	for _, n := range list[endpoint.NetStatusRow](c, endpoint.GetNetStatus.Path) {
+	rows := list[endpoint.NetStatusRow](c, endpoint.GetNetStatus.Path)
+	found = append(found, checkEncryption(rows)...)
+	for _, n := range rows {
 		if len(n.Notes) > 0 {
-			fix := Fix{}.WithNote("Encrypted networks need /dev/net/tun, and UDP ports 51840 and 51841 open between the nodes.")
+			fix := Fix{}.WithNote("Encryption needs the kernel module wireguard or tun, and UDP port 51840 open between the nodes.")
 			found = append(found, about("node "+n.Hostname, advice("encryption", fix, "%s", n.Notes[0]).With(n.Notes[1:]...))...)
 		}
 	}

@@ -27,7 +27,7 @@ func validCrypt(c *api.NodeCrypt) bool {
 // maxUnencrypted bounds how many nodes are named.
 const maxUnencrypted = 5
 
-// unencrypted names the nodes that a node shares encrypted networks with and has no session with.
+// unencrypted names the nodes with which a node should have a WireGuard session, and has none.
 func (d *Dispatcher) unencrypted(n *node) []string {
 	var out []string
 	for i, index := range n.facts.GetNoSession() {
@@ -35,7 +35,7 @@ func (d *Dispatcher) unencrypted(n *node) []string {
 		switch {
 		case i == maxUnencrypted:
 			return append(out, fmt.Sprintf("encrypted networks: no session with %d more nodes", len(n.facts.NoSession)-i))
-		case other == nil:
+		case other == nil, d.nodes[other.NodeId] != nil && !d.nodes[other.NodeId].hasSay(): // that it is down is said elsewhere
 		case len(other.Keys) == 0:
 			out = append(out, fmt.Sprintf("encrypted networks: node %s has no key", other.Hostname))
 		default:

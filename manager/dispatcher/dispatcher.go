@@ -66,7 +66,7 @@ type Config struct {
 	// Identify returns the node that a session's certificate names.
 	Identify func(ctx context.Context) (nodeID string, err error)
 	// Dial reaches a node's api.Agent service, for probes. The connection is closed after use.
-	Dial func(ctx context.Context, addr string) (*grpc.ClientConn, error)
+	Dial func(ctx context.Context, nodeID, addr string) (*grpc.ClientConn, error)
 	// Prove signs the cluster's generation; may be nil.
 	Prove func(*store.Cluster) []byte
 	// TakeBack makes a record of a node that api.MayReturn; may be nil.
@@ -125,7 +125,9 @@ type Dispatcher struct {
 	asked        uint64 // the last query's sequence
 	mtu          uint32 // what networks were compared with last, at mtuAt
 	mtuAt        time.Time
-	mtuBusy      bool // their records are on the way
+	mtuBusy      bool             // their records are on the way
+	switchAt     <-chan time.Time // when a switch of encryption is looked at
+	switchBegan  time.Time
 	flushAt      *time.Timer
 	told         int           // nodes that the round sent something
 	flushed      time.Time     // when the last round ended
@@ -187,6 +189,8 @@ func (d *Dispatcher) loop(ctx context.Context) {
 			d.schedule()
 		case <-d.flushAt.C:
 			d.flush()
+		case <-d.switchAt:
+			d.advanceSwitch()
 		case <-d.turn.C:
 			d.expire()
 			d.notePaths(time.Now())

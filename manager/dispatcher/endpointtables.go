@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
+	"skein/manager/api/site"
 	"skein/manager/store"
 	"skein/runtime/errkind"
 	"skein/runtime/reason"
@@ -48,12 +49,13 @@ type table struct {
 	version   uint64    // store version of its newest content
 	at        time.Time // when this leader made that version
 	network   *store.Network
+	underlay  *api.Underlay  // of the mesh
 	nodes     map[uint32]int // endpoints per node index (mesh: one for being a node)
 	services  map[string]*api.ServiceEndpoint
 	endpoints map[string]*api.TaskEndpoint
 	draining  map[string]uint64 // endpoint → version since which it is out of rotation; 0: with the next one
 	changed   tableChanges
-	wide      bool              // the mesh: something is published, so that every node has to know all nodes
+	wide      bool              // the mesh: something is published or all is encrypted, so that every node has to know all nodes
 	sums      map[string]uint64 // of each record that was sent
 	sum       uint64            // of them all: names the content
 	encoded   []part            // the whole table; nil: not made since its last change
@@ -106,9 +108,9 @@ func (t *table) lists(index uint32) bool {
 	return t.nodes[index] > 0
 }
 
-// widen has the mesh list all nodes as long as something is published.
+// widen has the mesh list all nodes as long as something is published, or all is encrypted.
 func (s *spread) widen(t *table) {
-	wide := len(t.services)+len(t.endpoints) > 0
+	wide := len(t.services)+len(t.endpoints) > 0 || t.underlay.GetEncryption() != api.Encryption_OFF
 	if t.id != api.MeshTable || t.wide == wide {
 		return
 	}
@@ -137,7 +139,11 @@ func (s *spread) setNetwork(id string, rec *store.Network) {
 }
 
 func (s *spread) setNode(rec *store.Node) {
-	e := &api.NodeEndpoint{Index: rec.Index, NodeId: rec.Id, UnderlayAddr: rec.UnderlayAddr, Hostname: rec.Hostname, Addrs: rec.Addrs, Keys: rec.Crypt.GetKeys()}
+	e := &api.NodeEndpoint{Index: rec.Index, NodeId: rec.Id, UnderlayAddr: rec.UnderlayAddr, Hostname: rec.Hostname, Addrs: rec.Addrs, Keys: rec.Crypt.GetKeys(),
+		Site: rec.Labels[site.Label], InsidePort: rec.Crypt.GetInsidePort()}
+	if rec.Role == api.RoleManager && !hasLeft(rec) {
+		e.RelayAddr = rec.RpcAddr
+	}
 	old := s.nodes[rec.Index]
 	if proto.Equal(old, e) {
 		return
@@ -159,6 +165,11 @@ func (s *spread) removeNode(index uint32) {
 	}
 	s.tables[api.MeshTable].ref(index, -1)
 	delete(s.nodes, index)
+	for _, t := range s.tables { // its key must go at once, whatever becomes of its endpoints
+		if t.nodes[index] > 0 {
+			t.changeNode(index)
+		}
+	}
 }
 
 // setService brings a service's records in the tables up to date; it tells whether its tasks' endpoints have to be looked at.

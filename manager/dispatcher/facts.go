@@ -110,7 +110,7 @@ func (d *Dispatcher) noteFacts(n *node, f *api.NodeFacts) {
 
 func checkFacts(node string, f *api.NodeFacts) error {
 	long := func(s string) bool { return len(s) > maxFactText }
-	if len(f.NoSession) > maxFactNodes || len(f.Unheard) > maxFactNodes || len(f.Unreached) > maxFactNodes || len(f.Routes) > maxFactRoutes || len(f.Ports) > maxFactPorts ||
+	if len(f.NoSession) > maxFactNodes || len(f.Unswitched) > maxFactNodes || len(f.TunnelErr) > maxText || len(f.Unheard) > maxFactNodes || len(f.Unreached) > maxFactNodes || len(f.Routes) > maxFactRoutes || len(f.Ports) > maxFactPorts ||
 		slices.ContainsFunc(f.Routes, func(r *api.FactRoute) bool { return long(r.Prefix) || long(r.Device) }) ||
 		slices.ContainsFunc(f.Ports, func(p *api.FactPort) bool { return long(p.Protocol) || long(p.Holder) }) {
 		return errkind.Invalid("node %s: its facts are too large: %d routes (at most %d), %d ports (at most %d), or a text of more than %d bytes",

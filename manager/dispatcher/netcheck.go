@@ -14,7 +14,10 @@ import (
 	"google.golang.org/grpc/status"
 
 	"skein/manager/api"
+	"skein/manager/api/checkup"
+	"skein/manager/api/site"
 	"skein/manager/store"
+	"skein/manager/store/encryption"
 	"skein/runtime/errkind"
 )
 
@@ -29,7 +32,9 @@ const (
 // NetStatus compares per node and table the desired version with the one applied there, and tells how each node stands.
 func (d *Dispatcher) NetStatus(ctx context.Context) (*api.NetStatusReply, error) {
 	reply := &api.NetStatusReply{}
-	if err := d.call(ctx, func() { reply.Rows, reply.Nodes = d.netRows(), d.netNodes() }); err != nil {
+	if err := d.call(ctx, func() {
+		reply.Rows, reply.Nodes, reply.Encryption = d.netRows(), d.netNodes(), strings.ToLower(d.encryption().String())
+	}); err != nil {
 		return nil, fmt.Errorf("net status: %w", err)
 	}
 	return reply, nil
@@ -75,14 +80,16 @@ func (d *Dispatcher) netNodes() []*api.NetStatusNode {
 		if hasLeft(n.rec) {
 			continue
 		}
-		r := &api.NetStatusNode{NodeId: n.id, Hostname: n.rec.Hostname, Addr: n.rec.UnderlayAddr, Live: n.hasSay(), SilentNanos: -1}
+		r := &api.NetStatusNode{NodeId: n.id, Hostname: n.rec.Hostname, Addr: n.rec.UnderlayAddr, Live: n.hasSay(), SilentNanos: -1,
+			Site: n.rec.Labels[site.Label], BehindNat: n.behindNAT, CannotEncrypt: encryption.Obstacle(n.rec), WaitsFor: checkup.Few(d.waitsFor(n))}
+		r.PlainSite = slices.Contains(d.spread.tables[api.MeshTable].underlay.GetPlainSites(), r.Site)
 		if seen := n.seen.at(); !seen.IsZero() {
 			r.SilentNanos = max(0, now.Sub(seen).Nanoseconds())
 		}
 		if !r.Live {
 			r.Reason = n.whySilent()
 		}
-		if e := n.rec.Crypt.GetErr(); e != "" {
+		if e := cmp.Or(n.rec.Crypt.GetErr(), n.facts.GetTunnelErr()); e != "" {
 			r.Notes = append(r.Notes, "cannot carry encrypted networks: "+e)
 		}
 		r.Notes = append(r.Notes, d.unencrypted(n)...)
@@ -117,9 +124,14 @@ func (d *Dispatcher) NetCheck(ctx context.Context, req *api.NetCheckRequest) (*a
 		return nil, ctx.Err()
 	}
 	var nodes []*store.Node
+	names := map[uint32]string{}
 	d.cfg.Store.View(func(tx store.ReadTx) {
 		for _, rec := range tx.Nodes() {
-			if !hasLeft(rec) && (len(req.Nodes) == 0 || slices.Contains(req.Nodes, rec.Id) || slices.Contains(req.Nodes, rec.Hostname)) {
+			if hasLeft(rec) {
+				continue
+			}
+			names[rec.Index] = rec.Hostname
+			if len(req.Nodes) == 0 || slices.Contains(req.Nodes, rec.Id) || slices.Contains(req.Nodes, rec.Hostname) {
 				nodes = append(nodes, rec)
 			}
 		}
@@ -129,6 +141,9 @@ func (d *Dispatcher) NetCheck(ctx context.Context, req *api.NetCheckRequest) (*a
 			return nil, errkind.NotFound("node %s not found", name)
 		}
 	}
+	if req.Paths && len(nodes) > netCheckNodes {
+		return nil, errkind.Invalid("paths are measured from at most %d nodes at once: name some with --node", netCheckNodes)
+	}
 	reply := &api.NetCheckReply{Nodes: make([]*api.NetCheckNode, len(nodes))}
 	turn := make(chan struct{}, netCheckNodes)
 	var wg sync.WaitGroup
@@ -136,7 +151,7 @@ func (d *Dispatcher) NetCheck(ctx context.Context, req *api.NetCheckRequest) (*a
 		turn <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-turn }()
-			reply.Nodes[i] = d.netCheckNode(ctx, rec, req.Repair)
+			reply.Nodes[i] = d.netCheckNode(ctx, rec, &api.NetCheckRequest{Repair: req.Repair, Paths: req.Paths})
 		})
 	}
 	wg.Wait()
@@ -146,6 +161,10 @@ func (d *Dispatcher) NetCheck(ctx context.Context, req *api.NetCheckRequest) (*a
 	}
 	for _, n := range reply.Nodes { // that no path leads to a node that is away has been said
 		n.Differences = slices.DeleteFunc(n.Differences, func(f *api.NetDifference) bool { return f.Peer != 0 && away[f.Peer] })
+		n.Paths = slices.DeleteFunc(n.Paths, func(p *api.NetPath) bool { return names[p.Peer] == "" })
+		for _, p := range n.Paths {
+			p.PeerName, p.RelayName = names[p.Peer], names[p.Relay]
+		}
 	}
 	slices.SortFunc(reply.Nodes, func(a, b *api.NetCheckNode) int {
 		return cmp.Or(strings.Compare(a.Hostname, b.Hostname), strings.Compare(a.NodeId, b.NodeId))
@@ -154,9 +173,9 @@ func (d *Dispatcher) NetCheck(ctx context.Context, req *api.NetCheckRequest) (*a
 }
 
 // netCheckNode asks one node.
-func (d *Dispatcher) netCheckNode(ctx context.Context, rec *store.Node, repair bool) *api.NetCheckNode {
+func (d *Dispatcher) netCheckNode(ctx context.Context, rec *store.Node, req *api.NetCheckRequest) *api.NetCheckNode {
 	began := time.Now()
-	out, err := d.askNetCheck(ctx, rec.RpcAddr, repair)
+	out, err := d.askNetCheck(ctx, rec, req)
 	if err != nil {
 		out = &api.NetCheckNode{Err: notAnswered(rec, err)}
 	}
@@ -164,11 +183,11 @@ func (d *Dispatcher) netCheckNode(ctx context.Context, rec *store.Node, repair b
 	return out
 }
 
-func (d *Dispatcher) askNetCheck(ctx context.Context, addr string, repair bool) (*api.NetCheckNode, error) {
-	if d.cfg.Dial == nil || addr == "" {
+func (d *Dispatcher) askNetCheck(ctx context.Context, rec *store.Node, req *api.NetCheckRequest) (*api.NetCheckNode, error) {
+	if d.cfg.Dial == nil || rec.RpcAddr == "" {
 		return nil, errors.New("its address is not known")
 	}
-	conn, err := d.cfg.Dial(ctx, addr)
+	conn, err := d.cfg.Dial(ctx, rec.Id, rec.RpcAddr)
 	if err != nil {
 		return nil, err
 	}
@@ -181,7 +200,7 @@ func (d *Dispatcher) askNetCheck(ctx context.Context, addr string, repair bool) 
 	}
 	ctx, done := context.WithTimeout(ctx, netCheckBound)
 	defer done()
-	return agent.CheckNetworks(ctx, &api.NetCheckRequest{Repair: repair})
+	return agent.CheckNetworks(ctx, req)
 }
 
 // notAnswered says why a node was not compared.

@@ -9,6 +9,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/store"
+	"skein/manager/store/encryption"
 	"skein/runtime/errkind"
 )
 
@@ -21,23 +22,24 @@ const (
 
 // node is what this leader knows of one node.
 type node struct {
-	id      string
-	rec     *store.Node // newest seen
-	seen    moment      // of the last message; written by the session's reader
-	session *session    // nil: none
-	fenced  bool        // its lease ended: it has no say
-	held    bool        // fenced, and not declared down since many others are silent, too
-	leased  bool        // is in the wheel
-	probing bool
-	since   time.Time // of being fenced
-	lost    time.Time // when this leader declared it down
-	starts  allowance // of sessions
-	acked   map[string]*api.TableAck
-	facts   *api.NodeFacts // nil: not said in this session
-	nets    map[string]int // live tasks here per network: the tables it needs
-	changed []string       // tasks whose assignment may have changed
-	removed []string       // tasks that it was sent and that are not its any more
-	listed  bool           // among those that are to be told
+	id        string
+	rec       *store.Node // newest seen
+	seen      moment      // of the last message; written by the session's reader
+	session   *session    // nil: none
+	fenced    bool        // its lease ended: it has no say
+	held      bool        // fenced, and not declared down since many others are silent, too
+	leased    bool        // is in the wheel
+	probing   bool
+	behindNAT bool      // as of its last session
+	since     time.Time // of being fenced
+	lost      time.Time // when this leader declared it down
+	starts    allowance // of sessions
+	acked     map[string]*api.TableAck
+	facts     *api.NodeFacts // nil: not said in this session
+	nets      map[string]int // live tasks here per network: the tables it needs
+	changed   []string       // tasks whose assignment may have changed
+	removed   []string       // tasks that it was sent and that are not its any more
+	listed    bool           // among those that are to be told
 }
 
 // allowance lets sessions of a node begin in a burst, then one in a while: an agent that loses each at once, or two machines with one
@@ -88,11 +90,14 @@ func (d *Dispatcher) register(s *session, h *api.Hello) (*node, error) {
 	if !n.starts.take(now) {
 		return nil, errkind.Exhausted("node %s began %d sessions in a row: one every %v is taken; is its identity in use on two machines?", n.id, startBurst, startEvery)
 	}
+	if d.encryption() != api.Encryption_OFF && !h.Crypt.GetAllTraffic() {
+		return nil, encryption.TooOld(n.rec.Hostname)
+	}
 	if n.session != nil {
 		n.session.end(errkind.New(errdefs.ErrAborted, "node %s began another session", s.node))
 	}
 	n.session, n.fenced, n.held = s, false, false
-	n.facts = nil
+	n.facts, n.behindNAT = nil, s.behindNAT
 	if n.seen.at().IsZero() {
 		d.came = now
 	}
@@ -166,7 +171,7 @@ func (d *Dispatcher) expire() {
 	for _, n := range d.wheel.due(now) {
 		n.leased = false
 		seen := n.seen.at()
-		end := seen.Add(n.session.pace() * lease)
+		end := seen.Add(n.session.pace()*lease + n.patience())
 		switch {
 		case d.nodes[n.id] != n || (n.fenced && !n.held):
 		case len(d.nodes) == 1 && n.session != nil && n.session.own && !d.endsStale: // alone: the wheel stands still
@@ -226,10 +231,10 @@ func hasLeft(rec *store.Node) bool {
 	return rec.Status.GetState() == nodeDown && rec.Status.GetMessage() == left
 }
 
-// probe asks a suspected node directly, and fences it when it does not answer.
+// probe asks a suspected node directly, and fences it when it does not answer. Gossip is too quick for a far node: its lease decides.
 func (d *Dispatcher) probe(id string) {
 	n := d.nodes[id]
-	if n == nil || n.fenced || n.probing || n.rec.RpcAddr == "" || d.cfg.Dial == nil || id == d.cfg.NodeID {
+	if n == nil || n.fenced || n.probing || n.rec.RpcAddr == "" || d.cfg.Dial == nil || id == d.cfg.NodeID || n.patience() > 0 {
 		return
 	}
 	select {
@@ -240,7 +245,7 @@ func (d *Dispatcher) probe(id string) {
 	n.probing = true
 	addr, began := n.rec.RpcAddr, time.Now()
 	d.wg.Go(func() {
-		alive := d.answers(d.ctx, addr)
+		alive := d.answers(d.ctx, id, addr)
 		<-d.probes
 		_ = d.do(d.ctx, func() {
 			n.probing = false
@@ -253,14 +258,14 @@ func (d *Dispatcher) probe(id string) {
 
 // answers pings a node. A refused connection answers fast, yet a daemon that restarts refuses too: it is asked again until the time of
 // all tries is over.
-func (d *Dispatcher) answers(ctx context.Context, addr string) bool {
+func (d *Dispatcher) answers(ctx context.Context, id, addr string) bool {
 	ctx, cancel := context.WithTimeout(ctx, pingTries*pingTimeout)
 	defer cancel()
 	again := time.NewTicker(pingPause)
 	defer again.Stop()
 	for ctx.Err() == nil {
 		try, done := context.WithTimeout(ctx, pingTimeout)
-		err := d.ping(try, addr)
+		err := d.ping(try, id, addr)
 		done()
 		if err == nil {
 			return true
@@ -273,8 +278,8 @@ func (d *Dispatcher) answers(ctx context.Context, addr string) bool {
 	return d.ctx.Err() != nil // the term ended: nothing is decided
 }
 
-func (d *Dispatcher) ping(ctx context.Context, addr string) error {
-	conn, err := d.cfg.Dial(ctx, addr)
+func (d *Dispatcher) ping(ctx context.Context, id, addr string) error {
+	conn, err := d.cfg.Dial(ctx, id, addr)
 	if err != nil {
 		return err
 	}

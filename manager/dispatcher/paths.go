@@ -26,6 +26,9 @@ func (d *Dispatcher) notePaths(now time.Time) {
 	d.pathsAt = now
 	port := uint32(0)
 	d.cfg.Store.View(func(tx store.ReadTx) { port = tx.Cluster().GetDataPort() })
+	if d.encryption() == api.Encryption_ON {
+		port = api.CryptPort
+	}
 	for _, n := range d.nodes {
 		if n.session == nil || n.facts == nil || n.rec.Status.GetState() != nodeReady {
 			continue

@@ -131,6 +131,7 @@ func (d *Dispatcher) round(tx store.ReadTx, x *dirty) {
 	}
 	if x.all || len(x.keys[store.KindCluster]) > 0 || len(x.keys[store.KindNode]) > 0 {
 		d.spreadCredentials(tx)
+		d.refreshUnderlay(tx)
 	}
 	d.sendTables(tx.Version())
 	d.settleDrains()
@@ -194,7 +195,7 @@ func (d *Dispatcher) refreshNode(tx store.ReadTx, id string, x *dirty) (managers
 		n = newNode(rec)
 		d.nodes[id] = n
 		if !n.fenced {
-			d.lease(n, time.Now().Add(grace))
+			d.lease(n, time.Now().Add(grace+n.patience()))
 		}
 		d.spread.setNode(rec)
 		d.markTasks(tx, id, x)
@@ -229,7 +230,7 @@ func (d *Dispatcher) markTasks(tx store.ReadTx, node string, x *dirty) {
 // tellsMore reports whether an agent has to hear of a change of its node's record.
 func tellsMore(old, rec *store.Node) bool {
 	return old.Role != rec.Role || old.Availability != rec.Availability || old.Name != rec.Name || old.Hostname != rec.Hostname ||
-		old.UnderlayAddr != rec.UnderlayAddr || !maps.Equal(old.Labels, rec.Labels)
+		old.UnderlayAddr != rec.UnderlayAddr || old.Delay.GetMillis() != rec.Delay.GetMillis() || !maps.Equal(old.Labels, rec.Labels)
 }
 
 // refreshTask brings one task's entry, endpoints, and its node's needs up to date.

@@ -70,7 +70,7 @@ func (d *Dispatcher) subscribe(n *node) {
 		}
 		s.tables[id] = true
 		if t.sum != 0 && s.holds[id] == t.sum {
-			s.push(tableMessage(&api.TableUpdate{Table: id, Version: t.version, Same: true, Digest: t.sum}), 0)
+			s.push(tableMessage(&api.TableUpdate{Table: id, Version: t.version, Same: true, Digest: t.sum, Underlay: t.underlay}), 0)
 		} else {
 			s.pushAll(t.full(d.spread.nodes))
 		}
@@ -107,7 +107,7 @@ func tableMessage(u *api.TableUpdate) *api.ManagerMessage {
 
 // delta is what changed since the version before. It keeps the digest up to date: a sum over the records, which their order does not change.
 func (t *table) delta(nodes map[uint32]*api.NodeEndpoint) *api.TableUpdate {
-	u := &api.TableUpdate{Table: t.id, Version: t.version}
+	u := &api.TableUpdate{Table: t.id, Version: t.version, Underlay: t.underlay}
 	if t.changed.network {
 		u.Network = t.network
 		t.note("n", t.network)
@@ -170,7 +170,7 @@ func (t *table) full(nodes map[uint32]*api.NodeEndpoint) []part {
 	cut := func(more bool) {
 		u.More = more
 		if !more {
-			u.Digest = t.sum
+			u.Digest, u.Underlay = t.sum, t.underlay
 		}
 		m, n := encoded(tableMessage(u))
 		t.encoded = append(t.encoded, part{m, n})

@@ -33,7 +33,8 @@ type session struct {
 	queue []*api.ManagerMessage
 	bytes int
 
-	hello atomic.Bool // was said
+	hello     atomic.Bool // was said
+	behindNAT bool        // set before it is registered
 
 	once sync.Once
 	gone chan struct{} // closed by end
@@ -192,6 +193,7 @@ func (d *Dispatcher) receive(ctx context.Context, stream sessionStream, s *sessi
 		return err
 	}
 	s.hello.Store(true)
+	s.behindNAT = callsThroughNAT(ctx, hello)
 	var n *node
 	if err := d.call(ctx, func() { n, err = d.register(s, hello) }); err != nil {
 		return err
@@ -224,6 +226,9 @@ func (d *Dispatcher) take(ctx context.Context, s *session, n *node, m *api.Agent
 	switch k := m.Kind.(type) {
 	case *api.AgentMessage_Heartbeat:
 		s.push(heartbeatReply(k.Heartbeat.Sequence), 0)
+		if delay := k.Heartbeat.Delay; delay != nil {
+			return do(func() { d.writer.said(n.id, &api.Hello{Delay: delay}) })
+		}
 		return nil
 	case *api.AgentMessage_Statuses:
 		if len(k.Statuses.Reports) > api.MaxStatusReports {

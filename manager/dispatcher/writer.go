@@ -94,6 +94,7 @@ func (w *writer) said(id string, part *api.Hello) {
 func add(h, part *api.Hello) {
 	h.Tls = cmp.Or(part.Tls, h.Tls)
 	h.Crypt = cmp.Or(part.Crypt, h.Crypt)
+	h.Delay = cmp.Or(part.Delay, h.Delay)
 	h.Addrs = cmp.Or(part.Addrs, h.Addrs)
 }
 
@@ -207,6 +208,9 @@ func describe(rec *store.Node, h *api.Hello, level uint32) []*api.Change {
 	}
 	if h.Addrs != nil && validAddrs(h.Addrs) && level >= api.LevelNetworks {
 		next.Addrs = h.Addrs.Addrs
+	}
+	if h.Delay != nil && level >= api.LevelGates {
+		next.Delay = &api.NodeDelay{Millis: h.Delay.Millis}
 	}
 	if proto.Equal(next, rec) {
 		return []*api.Change{{Kind: &api.Change_NodeStatus{NodeStatus: ready}}}

@@ -19,7 +19,7 @@ type Nodes[C any] struct {
 // NodesOf returns the Nodes of a generated client.
 func NodesOf[C any](env Env, client func(grpc.ClientConnInterface) C) Nodes[C] {
 	return Nodes[C]{env.Store, func(n *store.Node) (none C, _ func(), _ error) {
-		conn, err := env.DialNode(n.RpcAddr)
+		conn, err := env.DialNode(n.Id, n.RpcAddr)
 		if err != nil {
 			return none, nil, err
 		}

@@ -20,7 +20,7 @@ type Env struct {
 	// Linearize returns when the store has all that was committed, and an error if this manager does not lead.
 	Linearize func(context.Context) error
 	// DialNode connects to a node's RpcAddr. The caller closes the connection.
-	DialNode func(addr string) (*grpc.ClientConn, error)
+	DialNode func(id, addr string) (*grpc.ClientConn, error)
 	Log      *slog.Logger
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"skein/manager/api"
+	"skein/manager/api/site"
 	"skein/manager/store"
 	"skein/runtime/errkind"
 )
@@ -118,10 +119,10 @@ func (s *Server) FindContent(ctx context.Context, r *api.FindContentRequest) (*a
 	if d.Validate() != nil || d.Algorithm() != digest.SHA256 {
 		return &api.FindContentReply{Upstream: !r.UpstreamFailed}, nil // rare, and not shared
 	}
-	addrs, known := map[string]string{}, map[string]bool{}
+	addrs, sites, known := map[string]string{}, map[string]string{}, map[string]bool{}
 	s.cfg.Store.View(func(tx store.ReadTx) {
 		for _, n := range tx.Nodes() {
-			known[n.Id] = true
+			known[n.Id], sites[n.Id] = true, n.Labels[site.Label]
 			if n.GetStatus().GetState() == "ready" {
 				addrs[n.Id] = n.RpcAddr
 			}
@@ -135,7 +136,7 @@ func (s *Server) FindContent(ctx context.Context, r *api.FindContentRequest) (*a
 		}
 	}
 	a := s.index.find(question{
-		node: r.NodeId, blob: keyOf(d), failed: r.Failed, barred: r.UpstreamFailed,
+		node: r.NodeId, blob: keyOf(d), failed: r.Failed, barred: r.UpstreamFailed, sites: sites,
 		ready: func(id string) bool { return addrs[id] != "" },
 		late: func() bool {
 			for id := range addrs {

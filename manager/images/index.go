@@ -171,8 +171,9 @@ func (x *index) sweep(now time.Time) {
 type question struct {
 	node   string
 	blob   key
-	failed []string // nodes that did not deliver it
-	barred bool     // nor did the registry
+	failed []string          // nodes that did not deliver it
+	barred bool              // nor did the registry
+	sites  map[string]string // by node
 	// ready reports whether a node can be reached; late whether some that can have not reported yet.
 	ready func(node string) bool
 	late  func() bool
@@ -197,6 +198,11 @@ func (x *index) find(q question, now time.Time) answer {
 	me.gets[b] = struct{}{}
 	f := b.begin(me, q.barred, now)
 	usable := func(n *holder) bool { return n != me && !slices.Contains(q.failed, n.id) && q.ready(n.id) }
+	near := func(n *holder) bool { return q.sites[me.id] != "" && q.sites[n.id] == q.sites[me.id] && usable(n) }
+	serves := usable
+	if slices.ContainsFunc(b.holders, near) || slices.ContainsFunc(b.before(f, now), near) { // one copy crosses to a site
+		serves = near
+	}
 	busy := false
 	var found []source
 	var first *holder
@@ -211,13 +217,13 @@ func (x *index) find(q question, now time.Time) answer {
 		found = append(found, source{n.id, arriving})
 	}
 	for _, n := range byLoad(b.holders) {
-		if usable(n) && len(found) < maxSources {
+		if serves(n) && len(found) < maxSources {
 			offer(n, false)
 		}
 	}
 	if len(found) == 0 {
 		for _, n := range byLoad(b.before(f, now)) {
-			if usable(n) && len(found) < maxSources {
+			if serves(n) && len(found) < maxSources {
 				offer(n, true)
 			}
 		}

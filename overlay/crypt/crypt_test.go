@@ -1,129 +1,30 @@
 package crypt
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
-	"net"
+	"errors"
+	"log/slog"
 	"net/netip"
 	"slices"
 	"testing"
 	"time"
 
-	"golang.org/x/net/ipv6"
+	"skein/overlay/ident"
+	"skein/overlay/link"
+
 	"golang.org/x/sys/unix"
-	"golang.zx2c4.com/wireguard/conn"
 )
 
 func TestNodeAddr(t *testing.T) {
 	seen := map[netip.Addr]bool{}
 	for _, node := range []uint32{1, 255, 256, 0x3f01, 1<<14 - 2} {
 		for slot := range uint8(Slots) {
-			a := NodeAddr(slot, node)
-			gotSlot, gotNode, ok := nodeOf(a.As4())
-			if !ok || gotSlot != slot || gotNode != node || seen[a] || !a.IsLinkLocalUnicast() || a == netip.MustParseAddr("169.254.169.254") {
-				t.Errorf("node %d, slot %d: %s is node %d, slot %d", node, slot, a, gotNode, gotSlot)
+			a := NodeAddr(slot, node, false)
+			if !Ranges(false)[slot].Contains(a) || !Ranges(true)[slot].Contains(NodeAddr(slot, node, true)) || seen[a] || !a.IsLinkLocalUnicast() || a == netip.MustParseAddr("169.254.169.254") {
+				t.Errorf("node %d, slot %d: %s", node, slot, a)
 			}
 			seen[a] = true
-		}
-	}
-}
-
-func packetOf(content []byte) []byte {
-	b := append(make([]byte, headerLen), content...)
-	seal(b, NodeAddr(0, 1), NodeAddr(1, 300), 4789, 0xabcdef, MAC{2, 0, 0, 0, 0, 1}, MAC{2, 0, 0, 0, 0, 2})
-	return b
-}
-
-func TestPacket(t *testing.T) {
-	four := append([]byte{0x45, 0, 0, 20, 0, 0, 0, 0, 64, 6, 0, 0}, 10, 0, 0, 1, 10, 0, 0, 2)
-	six := append([]byte{0x60, 0, 0, 0, 0, 0, 59, 64}, make([]byte, 32)...)
-	for _, content := range [][]byte{four, six} {
-		b := packetOf(content)
-		vni, slot, node, ok := open(b, 4789)
-		if !ok || vni != 0xabcdef || slot != 1 || node != 300 {
-			t.Errorf("% x: VNI %x, slot %d, node %d, %v", b, vni, slot, node, ok)
-		}
-		if ipChecksum(b[:ipv4Len]) != 0 {
-			t.Errorf("checksum of % x", b[:ipv4Len])
-		}
-		if _, ok := destination(content); !ok {
-			t.Errorf("no destination in % x", content)
-		}
-	}
-	bad := map[string]func(b []byte) []byte{
-		"other port":    func(b []byte) []byte { b[22] ^= 1; return b },
-		"no VNI":        func(b []byte) []byte { b[28] = 0; return b },
-		"a fragment":    func(b []byte) []byte { b[6] |= 0x20; return b },
-		"TCP":           func(b []byte) []byte { b[9] = 6; return b },
-		"another block": func(b []byte) []byte { b[17] = 1; return b },
-		"ARP":           func(b []byte) []byte { b[49] = 6; return b },
-		"short":         func(b []byte) []byte { return b[:headerLen+minInnerIPv4-1] },
-		"no IPv4":       func(b []byte) []byte { b[headerLen] = 0x60; return b },
-	}
-	for name, f := range bad {
-		if _, _, _, ok := open(f(packetOf(four)), 4789); ok {
-			t.Errorf("%s was taken", name)
-		}
-	}
-}
-
-func FuzzOpen(f *testing.F) {
-	f.Add(packetOf(append([]byte{0x45}, make([]byte, 30)...)))
-	f.Fuzz(func(t *testing.T, b []byte) {
-		if _, _, node, ok := open(b, 4789); ok && (len(b) < headerLen+minInnerIPv4 || node >= 1<<14) {
-			t.Errorf("took % x", b)
-		}
-		destination(b)
-	})
-}
-
-func TestGather(t *testing.T) {
-	sizes := []int{100, 100, 40, 100, 200, 200, 0}
-	for i := range 130 {
-		_ = i
-		sizes = append(sizes, 1000)
-	}
-	var bufs [][]byte
-	for i, n := range sizes {
-		bufs = append(bufs, bytes.Repeat([]byte{byte(i)}, n))
-	}
-	for _, join := range []bool{false, true} {
-		b := newBind(-1, 0)
-		msgs := *b.msgs.New().(*[]ipv6.Message)
-		var batches [][][]byte
-		for rest := bufs; len(rest) > 0; {
-			k := min(len(rest), conn.IdealBatchSize)
-			n := gather(msgs, rest[:k], &net.UDPAddr{}, join)
-			for _, m := range msgs[:n] {
-				batches = append(batches, append([][]byte(nil), m.Buffers...))
-			}
-			rest = rest[k:]
-		}
-		var got [][]byte
-		for _, m := range batches {
-			total := 0
-			for i, p := range m {
-				total += len(p)
-				if i > 0 && (len(p) > len(m[0]) || len(m[i-1]) < len(m[0])) {
-					t.Errorf("segments of %d after %d and first %d bytes", len(p), len(m[i-1]), len(m[0]))
-				}
-			}
-			if len(m) > maxSegments || total > maxUDP || !join && len(m) > 1 {
-				t.Errorf("%d segments, %d bytes", len(m), total)
-			}
-			got = append(got, m...)
-		}
-		if len(got) != len(bufs) {
-			t.Fatalf("%d datagrams of %d", len(got), len(bufs))
-		}
-		for i := range got {
-			if !bytes.Equal(got[i], bufs[i]) {
-				t.Errorf("datagram %d differs", i)
-			}
-		}
-		if join && len(batches) > 12 {
-			t.Errorf("%d messages for %d datagrams", len(batches), len(bufs))
 		}
 	}
 }
@@ -165,7 +66,7 @@ func TestKeys(t *testing.T) {
 	store, ctx := memory{map[string]int{}}, context.Background()
 	start := func() *Tunnel {
 		t.Helper()
-		k, err := New(ctx, Options{Do: func(f func() error) error { return f() }, Store: store})
+		k, err := New(ctx, options(t, store))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -220,31 +121,48 @@ func mustJSON(t *testing.T, v any) []byte {
 	return b
 }
 
-// Without anybody to talk to, a key is replaced in steps all the same.
+// options are those of a tunnel in a namespace of its own.
+func options(t *testing.T, store FDStore) Options {
+	t.Helper()
+	ns, err := link.NewNS()
+	if errors.Is(err, unix.EPERM) {
+		t.Skip("needs CAP_SYS_ADMIN and CAP_NET_ADMIN")
+	}
+	conn, e := link.Dial(ns)
+	if err = errors.Join(err, e, conn.SetUp(ident.Loopback, true)); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { conn.Close(); ns.Close() })
+	return Options{Conn: conn, Store: store, Log: slog.New(slog.DiscardHandler), KeysChanged: func() {}, Changed: func() {}, RotateEvery: time.Hour, Overlap: time.Minute}
+}
+
+// A successor is used only when the managers have published it for a while, and on the same port.
 func TestRotateAlone(t *testing.T) {
-	ctx := context.Background()
-	k, err := New(ctx, Options{Do: func(f func() error) error { return f() }, Port: 21850, MAC: func(_, _ uint32) MAC { return MAC{} }, RotateEvery: time.Hour, Overlap: time.Minute})
+	ctx := t.Context()
+	k, err := New(ctx, options(t, nil))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer k.Close()
-	if err := k.Set(ctx, Config{Self: 1, Underlay: netip.MustParseAddr("127.0.0.1"), DataPort: 4789, MTU: 1400}); err != nil {
-		t.Fatal(err)
-	}
-	first := k.Keys()[0]
-	now := time.Now()
-	steps := []struct {
-		after time.Duration
-		keys  int
-		said  bool
-	}{{0, 1, false}, {time.Hour + time.Second, 2, true}, {time.Hour + 2*time.Second, 2, false}, {time.Hour + 30*time.Second, 2, false}, {time.Hour + 63*time.Second, 1, true}, {time.Hour + 64*time.Second, 1, false}}
-	for _, s := range steps {
-		_, changed, err := k.settle(ctx, now.Add(s.after))
-		if err != nil || changed != s.said || len(k.Keys()) != s.keys {
-			t.Errorf("after %v: %d keys, changed %v, %v", s.after, len(k.Keys()), changed, err)
+	cfg := Config{Self: 1, Underlay: netip.MustParseAddr("127.0.0.1"), MTU: 1400}
+	first, now := k.Keys()[0], time.Now()
+	for _, s := range []struct {
+		after   time.Duration
+		publish bool
+		keys    int
+		slot    uint8
+	}{{0, true, 1, 0}, {time.Hour, false, 2, 0}, {70 * time.Minute, false, 2, 0}, {80 * time.Minute, true, 2, 0}, {82 * time.Minute, true, 1, 1}} {
+		if s.publish {
+			cfg.Published = k.Keys()
+		}
+		_, set := k.Set(ctx, cfg, false)
+		_, settled := k.settle(ctx, now.Add(s.after))
+		slots, err := k.Advance(ctx, now.Add(s.after))
+		if err = errors.Join(set, settled, err); err != nil || len(k.Keys()) != s.keys || slots[1] != s.slot {
+			t.Errorf("after %v: %d keys, slot %d, %v; want %d and %d", s.after, len(k.Keys()), slots[1], err, s.keys, s.slot)
 		}
 	}
-	if last := k.Keys()[0]; last.Public == first.Public || last.Slot == first.Slot || last.Port == first.Port {
+	if last := k.Keys()[0]; last.Public == first.Public || last.Port != first.Port {
 		t.Errorf("key %v after %v", last, first)
 	}
 }

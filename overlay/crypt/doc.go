@@ -1,10 +1,5 @@
-// Package crypt carries a node's encrypted networks to other nodes inside WireGuard.
+// Package crypt keeps a node's WireGuard tunnel to the other nodes: its keys, its device, and a session with each peer.
 //
-// A Tunnel owns this node's WireGuard keys, one UDP socket per key, and for each encrypted network a TUN device in that network's router
-// namespace. What a container sends over such a device is read here, put into the VXLAN packet that other nodes expect, and encrypted; there
-// is no other way out of the namespace, so nothing leaves plainly, whatever dies. What comes out of WireGuard goes to the device of
-// its VNI, and to nothing else.
-//
-// Private keys are made on the node and rest, like the devices and sockets, in the supervisor's store of descriptors: they survive the daemon
-// and are on no disk. Sessions are agreed anew when the daemon starts. Used by overlay.
+// It does not decide what travels in the tunnel: whatever is routed to a node's inner address (NodeAddr) does. Private keys are made on the node
+// and rest in the supervisor's store of descriptors, so they survive the daemon and are on no disk. Used by overlay.
 package crypt

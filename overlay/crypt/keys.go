@@ -28,6 +28,9 @@ type ownKey struct {
 	Slot    uint8
 	Private []byte
 	Created time.Time
+
+	key    *ecdh.PrivateKey
+	public [32]byte
 }
 
 func newKey(slot uint8, now time.Time) (ownKey, error) {
@@ -35,16 +38,7 @@ func newKey(slot uint8, now time.Time) (ownKey, error) {
 	if err != nil {
 		return ownKey{}, fmt.Errorf("make a key: %w", err)
 	}
-	return ownKey{Slot: slot, Private: k.Bytes(), Created: now}, nil
-}
-
-func (k ownKey) public() ([32]byte, error) {
-	var out [32]byte
-	p, err := ecdh.X25519().NewPrivateKey(k.Private)
-	if err != nil || k.Slot >= Slots {
-		return out, fmt.Errorf("stored key is damaged: %w", err)
-	}
-	return [32]byte(p.PublicKey().Bytes()), nil
+	return ownKey{Slot: slot, Private: k.Bytes(), Created: now, key: k, public: [32]byte(k.PublicKey().Bytes())}, nil
 }
 
 // maxKeys bounds what is read back from the store.
@@ -65,20 +59,22 @@ func loadKeys(fd int) ([]ownKey, error) {
 	if len(keys) == 0 || len(keys) > Slots || len(keys) == Slots && keys[0].Slot == keys[1].Slot {
 		return nil, fmt.Errorf("read keys: the %d stored keys are not a valid set for this node", len(keys))
 	}
-	for _, k := range keys {
-		if _, err := k.public(); err != nil {
-			return nil, err
+	for i := range keys {
+		k := &keys[i]
+		if k.key, err = ecdh.X25519().NewPrivateKey(k.Private); err != nil || k.Slot >= Slots {
+			return nil, fmt.Errorf("stored key is damaged: %w", err)
 		}
+		k.public = [32]byte(k.key.PublicKey().Bytes())
 	}
 	return keys, nil
 }
 
 // storeKeys has the store keep the keys in memory.
-func (t *Tunnel) storeKeys(ctx context.Context) error {
+func (t *Tunnel) storeKeys(ctx context.Context, keys []ownKey) error {
 	if t.opts.Store == nil {
 		return nil
 	}
-	b, err := json.Marshal(t.keys)
+	b, err := json.Marshal(keys)
 	if err != nil {
 		return err
 	}
@@ -103,30 +99,26 @@ func (t *Tunnel) Keys() []Key {
 	defer t.mu.Unlock()
 	out := make([]Key, 0, len(t.keys))
 	for _, k := range t.keys {
-		p, err := k.public()
-		if err != nil { // they were looked at when they were made or loaded
-			panic(err)
-		}
-		out = append(out, Key{Slot: k.Slot, Public: p, Port: t.port(k.Slot)})
+		out = append(out, Key{Slot: k.Slot, Public: k.public, Port: t.opts.Port})
 	}
 	return out
 }
 
-func (t *Tunnel) port(slot uint8) uint16 { return t.opts.Port + uint16(slot) }
-
-// ensureKeys makes the first key. The caller holds mu.
-func (t *Tunnel) ensureKeys(ctx context.Context) error {
-	if len(t.keys) > 0 {
-		return nil
+// setKeys stores the keys before anybody uses them. The caller holds mu.
+func (t *Tunnel) setKeys(ctx context.Context, keys []ownKey) error {
+	if err := t.storeKeys(ctx, keys); err != nil {
+		return err
 	}
+	t.keys, t.published = keys, time.Time{}
+	t.opts.KeysChanged()
+	return nil
+}
+
+// firstKey replaces all keys by a new one. The caller holds mu.
+func (t *Tunnel) firstKey(ctx context.Context) error {
 	k, err := newKey(0, time.Now())
 	if err != nil {
 		return err
 	}
-	t.keys = []ownKey{k}
-	if err := t.storeKeys(ctx); err != nil {
-		t.keys = nil
-		return err
-	}
-	return nil
+	return t.setKeys(ctx, []ownKey{k})
 }

@@ -3,7 +3,6 @@ package host
 import (
 	"context"
 	"slices"
-	"strings"
 
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
@@ -42,7 +41,8 @@ func takesOurs(n link.Notice, byOthers bool) bool {
 	case unix.RTM_DELROUTE:
 		return byOthers && len(n.Body) >= unix.SizeofRtMsg && n.Body[5] == link.Protocol
 	case unix.RTM_DELLINK: // whose notice names no port
-		return len(n.Body) >= unix.SizeofIfInfomsg && strings.TrimRight(string(link.Attribute(n.Body[unix.SizeofIfInfomsg:], unix.IFLA_IFNAME)), "\x00") == ident.MeshDevice
+		name := unix.ByteSliceToString(link.Attribute(n.Body[min(len(n.Body), unix.SizeofIfInfomsg):], unix.IFLA_IFNAME))
+		return name == ident.MeshDevice || name == ident.TunnelDevice
 	}
 	return false
 }

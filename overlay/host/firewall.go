@@ -22,14 +22,15 @@ type Firewall struct {
 // NewFirewall returns a Firewall that has not read the kernel yet.
 func NewFirewall(h *Host, log *slog.Logger) *Firewall { return &Firewall{host: h, log: log} }
 
-// Pass makes the firewalls accept exactly these devices, and keeps the slice. Without full it does nothing if they are the same, in the same order.
+// Pass makes the firewalls accept exactly these devices, those in local for the node's own packets. Without full it does nothing if they are the same, in the same order.
 // Legacy firewalls (ip_tables without nftables) are reported, not changed.
-func (w *Firewall) Pass(devices []string, full bool) error {
+func (w *Firewall) Pass(forwarded, local []string, full bool) error {
+	devices := slices.Concat(forwarded, local)
 	if !full && slices.Equal(devices, w.passed) {
 		return nil
 	}
 	first := len(w.passed) == 0
-	changed, err := w.host.NFT.PassForward(devices)
+	changed, err := w.host.NFT.PassForward(forwarded, local...)
 	if err = errors.Join(err, w.passFirewalld(devices)); err != nil {
 		w.passed = nil
 		return err
@@ -37,7 +38,7 @@ func (w *Firewall) Pass(devices []string, full bool) error {
 	w.passed = devices
 	switch {
 	case changed && len(devices) > 0:
-		w.log.Warn("host firewall drops forwarded packets by default; added rules that accept container traffic", "devices", devices)
+		w.log.Warn("host firewall drops packets by default; added rules that accept container traffic", "devices", devices)
 	case changed:
 		w.log.Info("removed the rules for container traffic from the host firewall")
 	}

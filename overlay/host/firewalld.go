@@ -40,7 +40,7 @@ func (h *Host) trust(devices, gone []string) error {
 			zoneOf[strings.Replace(device, "+", "*", 1)] = zone
 		}
 	}
-	for _, device := range slices.Concat(devices, gone) {
+	for _, device := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(devices, gone)))) {
 		method, state := "addInterface", "missing"
 		if slices.Contains(gone, device) {
 			method, state = "removeInterface", "surplus"

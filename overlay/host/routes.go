@@ -68,7 +68,7 @@ func (h *Host) addresses() ([]link.Addr, error) {
 }
 
 func ours(l link.Link) bool {
-	return l.Name == ident.MeshDevice || strings.HasPrefix(l.Name, ident.GatewayPrefix) || strings.HasPrefix(l.Name, ident.BridgePrefix) ||
+	return l.Name == ident.MeshDevice || l.Name == ident.TunnelDevice || strings.HasPrefix(l.Name, ident.GatewayPrefix) || strings.HasPrefix(l.Name, ident.BridgePrefix) ||
 		strings.HasPrefix(l.Alias, ident.BridgeAlias)
 }
 

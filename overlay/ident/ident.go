@@ -17,11 +17,13 @@ type Node struct {
 	Index    uint32
 	Hostname string
 	Underlay netip.Addr // where its VXLAN packets go
+	Site     string     // empty: none
 }
 
 // Names of devices and files. All that Skein makes in a node's namespace starts with "sk", except bridges, which their users name.
 const (
 	MeshDevice    = "skein-mesh"
+	TunnelDevice  = "skein-wg"
 	GatewayPrefix = "skgw-" // host end of a gateway endpoint
 	BridgePrefix  = "skbp-" // host end of a bridge endpoint
 	OverlayPrefix = "c-"    // router end of an overlay endpoint; lives in a router namespace

@@ -19,10 +19,11 @@ type RouteKey struct {
 
 // Route is the rest of a route.
 type Route struct {
-	Dev   int
-	Via   netip.Addr // invalid: on the link itself
-	Src   netip.Addr // preferred source, may be invalid
-	Local bool       // the destination is this namespace
+	Dev       int
+	Via       netip.Addr // invalid: on the link itself
+	Src       netip.Addr // preferred source, may be invalid
+	Local     bool       // the destination is this namespace
+	Blackhole bool       // packets are dropped; it has no device
 }
 
 // Routes lists our routes of the namespace in all tables.
@@ -70,6 +71,9 @@ func parseRoute(b []byte) (RouteKey, Route) {
 			r.Src, _ = netip.AddrFromSlice(v)
 		}
 	}
+	if b[7] == unix.RTN_BLACKHOLE {
+		r = Route{Blackhole: true}
+	}
 	if k.Table == unix.RT_TABLE_MAIN || k.Table == unix.RT_TABLE_LOCAL {
 		k.Table = 0
 	}
@@ -102,6 +106,8 @@ func routeBody(k RouteKey, r Route) []byte {
 	a.b[7] = unix.RTN_UNICAST
 	table := k.Table
 	switch {
+	case r.Blackhole:
+		a.b[7] = unix.RTN_BLACKHOLE
 	case r.Local:
 		a.b[6], a.b[7] = unix.RT_SCOPE_HOST, unix.RTN_LOCAL
 		if table == 0 {
@@ -122,7 +128,9 @@ func routeBody(k RouteKey, r Route) []byte {
 	if k.Dst.Bits() > 0 {
 		a.Bytes(unix.RTA_DST, k.Dst.Addr().AsSlice())
 	}
-	a.U32(unix.RTA_OIF, uint32(r.Dev))
+	if !r.Blackhole {
+		a.U32(unix.RTA_OIF, uint32(r.Dev))
+	}
 	if r.Via.IsValid() {
 		a.Bytes(unix.RTA_GATEWAY, r.Via.AsSlice())
 	}

@@ -52,6 +52,9 @@ func routeClass() *class {
 		name: func(w *watch, c *Conn, o object) string {
 			k, r := parseRoute(o.body)
 			s := k.Dst.String()
+			if r.Blackhole {
+				s = "blackhole " + s
+			}
 			if r.Local {
 				s = "local " + s
 			}

@@ -270,6 +270,8 @@ type VXLAN struct {
 	VNI   uint32
 	Local netip.Addr // underlay address of this node
 	Port  uint16
+	// Privileged packets come from source ports below 1024, from which only root can send.
+	Privileged bool
 }
 
 // AddVXLAN makes the device in v.NS; its UDP socket lives in the connection's namespace.
@@ -278,10 +280,9 @@ func (c *Conn) AddVXLAN(v VXLAN) error {
 	v.attrs(&body)
 	err := c.addLink(body, "vxlan", func(d *Attrs) {
 		d.U32(unix.IFLA_VXLAN_ID, v.VNI)
-		if v.Local.Is4() {
-			d.Bytes(unix.IFLA_VXLAN_LOCAL, v.Local.AsSlice())
-		} else if v.Local.IsValid() {
-			d.Bytes(unix.IFLA_VXLAN_LOCAL6, v.Local.AsSlice())
+		vxlanLocal(d, v.Local)
+		if v.Privileged {
+			d.BE32(unix.IFLA_VXLAN_PORT_RANGE, 512<<16|1023)
 		}
 		d.BE16(unix.IFLA_VXLAN_PORT, v.Port)
 		d.U8(unix.IFLA_VXLAN_LEARNING, 0)
@@ -290,6 +291,41 @@ func (c *Conn) AddVXLAN(v VXLAN) error {
 		return fmt.Errorf("create vxlan %s (vni %d, local %s, port %d): %w", v.Name, v.VNI, v.Local, v.Port, err)
 	}
 	return nil
+}
+
+func vxlanLocal(d *Attrs, local netip.Addr) {
+	if local.Is4() {
+		d.Bytes(unix.IFLA_VXLAN_LOCAL, local.AsSlice())
+	} else if local.IsValid() {
+		d.Bytes(unix.IFLA_VXLAN_LOCAL6, local.AsSlice())
+	}
+}
+
+// SetVXLANLocal changes the source of a device's packets within its family. With the unspecified address, their routes choose it.
+func (c *Conn) SetVXLANLocal(index int, local netip.Addr) error {
+	body := Attrs{b: ifinfo(index, 0, 0)}
+	body.Nest(unix.IFLA_LINKINFO, nil, func(i *Attrs) {
+		i.Str(unix.IFLA_INFO_KIND, "vxlan")
+		i.Nest(unix.IFLA_INFO_DATA, nil, func(d *Attrs) { vxlanLocal(d, local) })
+	})
+	return c.Do([]Message{{Type: unix.RTM_NEWLINK, Body: body.b}})
+}
+
+// AddWireGuard makes a device of the kernel's WireGuard.
+func (c *Conn) AddWireGuard(e End) error {
+	body := e.header()
+	e.attrs(&body)
+	if err := c.addLink(body, "wireguard", func(*Attrs) {}); err != nil {
+		return fmt.Errorf("create WireGuard device %s: %w", e.Name, err)
+	}
+	return nil
+}
+
+// SetQueue is the request that says how many packets may wait for a device.
+func SetQueue(index int, packets uint32) Message {
+	body := Attrs{b: ifinfo(index, 0, 0)}
+	body.U32(unix.IFLA_TXQLEN, packets)
+	return Message{Type: unix.RTM_NEWLINK, Body: body.b}
 }
 
 // AddBridge makes a bridge without spanning tree. It floods multicast: without a querier a snooping bridge does the same, and

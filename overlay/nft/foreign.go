@@ -21,10 +21,11 @@ import (
 // passComment begins the comment of our rules in foreign chains.
 const passComment = "skein forward "
 
-// foreignChain is somebody else's base chain that sees forwarded packets.
+// foreignChain is somebody else's base chain that filters packets.
 type foreignChain struct {
 	family      byte
 	table, name string
+	hook        uint32
 	policyDrop  bool
 	rules       []foreignRule
 }
@@ -60,8 +61,9 @@ func (s *Syncer) HasFirewalld() (found bool, _ error) {
 func (s *Syncer) Port() uint32 { return s.sock.Port() }
 
 // PassForward makes every foreign chain that drops forwarded packets by default accept what comes from or goes to the devices, which may be
-// patterns ("skgw-*"), and takes our rules out of chains that do not. It tells whether anything changed.
-func (s *Syncer) PassForward(devices []string) (changed bool, err error) {
+// patterns ("skgw-*"), and takes our rules out of chains that do not. For the devices in local it does the same with the
+// node's own packets. It tells whether anything changed.
+func (s *Syncer) PassForward(devices []string, local ...string) (changed bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	chains, err := s.foreignChains()
@@ -71,17 +73,21 @@ func (s *Syncer) PassForward(devices []string) (changed bool, err error) {
 	if len(chains) == 0 {
 		return false, nil
 	}
-	want := map[string]Rule{}
+	want := map[uint32]map[string]Rule{unix.NF_INET_FORWARD: {}, unix.NF_INET_LOCAL_IN: {}, unix.NF_INET_LOCAL_OUT: {}}
 	for _, d := range devices {
-		want["iifname "+d] = passRule(expr.MetaKeyIIFNAME, d)
-		want["oifname "+d] = passRule(expr.MetaKeyOIFNAME, d)
+		want[unix.NF_INET_FORWARD]["iifname "+d] = passRule(expr.MetaKeyIIFNAME, d)
+		want[unix.NF_INET_FORWARD]["oifname "+d] = passRule(expr.MetaKeyOIFNAME, d)
+	}
+	for _, d := range local {
+		want[unix.NF_INET_LOCAL_IN]["iifname "+d] = passRule(expr.MetaKeyIIFNAME, d)
+		want[unix.NF_INET_LOCAL_OUT]["oifname "+d] = passRule(expr.MetaKeyOIFNAME, d)
 	}
 	var errs []string
 	for _, c := range chains {
 		if c.table == firewalldTable {
 			continue
 		}
-		msgs := c.pass(want, s.audit)
+		msgs := c.pass(want[c.hook], s.audit)
 		if len(msgs) == 0 || s.audit != nil && s.audit.Dry() {
 			continue
 		}
@@ -159,14 +165,15 @@ func (c *foreignChain) newRule(what string, r Rule, end int) link.Message {
 	})
 }
 
-// foreignChains lists base chains of others at the hook of forwarded packets, with their rules.
+// foreignChains lists base chains of others at the hooks for input, output and forwarding, with their rules.
 func (s *Syncer) foreignChains() ([]*foreignChain, error) {
 	var out []*foreignChain
 	err := s.sock.Dump(message(unix.NFT_MSG_GETCHAIN, 0, unix.NFPROTO_UNSPEC, func(*link.Attrs) {}), func(_ uint16, b []byte) error {
 		table, chain := parseChain(b)
-		c := &foreignChain{family: b[0], table: table, name: chain.Name, policyDrop: chain.drops}
+		c := &foreignChain{family: b[0], table: table, name: chain.Name, hook: chain.Hook, policyDrop: chain.drops}
 		ip := c.family == unix.NFPROTO_IPV4 || c.family == unix.NFPROTO_IPV6 || c.family == unix.NFPROTO_INET
-		if chain.Type == "filter" && ip && chain.Hook == unix.NF_INET_FORWARD && !strings.HasPrefix(c.table, ownTables) {
+		filters := c.hook == unix.NF_INET_FORWARD || c.hook == unix.NF_INET_LOCAL_IN || c.hook == unix.NF_INET_LOCAL_OUT
+		if chain.Type == "filter" && ip && filters && !strings.HasPrefix(c.table, ownTables) {
 			out = append(out, c)
 		}
 		return nil

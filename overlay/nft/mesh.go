@@ -29,6 +29,7 @@ func PickChain(n int) string { return fmt.Sprintf("pick%d", n) }
 // MeshParams are what the static rules of the routing mesh depend on.
 type MeshParams struct {
 	Device   string       // the mesh VXLAN device
+	Tunnel   string       // the WireGuard device
 	Gateways string       // pattern of gateway legs' host devices, "skgw-*"
 	Node     netip.Addr   // this node's own mesh address
 	Pool     netip.Prefix // of all nodes' blocks
@@ -148,7 +149,7 @@ func (b meshBuilder) dnatOut() *Chain {
 func (b meshBuilder) input() *Chain {
 	published := []part{ctNew, ctNotDNAT, loadProto(reg0), loadDport(reg0 + 1), in("published", reg0)}
 	return &Chain{Name: "input", Type: "filter", Hook: unix.NF_INET_LOCAL_IN, Priority: prioFilter, Rules: b.rules(
-		[]part{proto(unix.IPPROTO_UDP), dport(b.p.DataPort), loadSrc(1), notIn("nodes", 1), drop},
+		[]part{proto(unix.IPPROTO_UDP), dport(b.p.DataPort), loadSrc(1), notIn("nodes", 1), iifNot(b.p.Tunnel), drop},
 		b.otherAddr(),
 		append([]part{proto(unix.IPPROTO_TCP)}, append(published, resetTCP)...),
 		append([]part{proto(unix.IPPROTO_UDP)}, append(published, unreachable)...),

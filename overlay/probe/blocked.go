@@ -3,7 +3,6 @@ package probe
 import (
 	"context"
 	"fmt"
-	"net/netip"
 	"slices"
 	"sync"
 	"time"
@@ -59,7 +58,7 @@ func (p *Paths) Blocked(ctx context.Context, t Tunnels) ([]BlockedPath, error) {
 	}
 	var out []BlockedPath
 	for i, peer := range peers {
-		b := BlockedPath{Peer: peer, Port: t.Port, Heard: pr.hears(peer)}
+		b := BlockedPath{Peer: peer, Port: t.portTo(peer), Heard: pr.hears(peer)}
 		if silent[i] {
 			out = append(out, b)
 		}
@@ -85,17 +84,17 @@ const silentAfter = 2
 func (p *Paths) noteBlocked(b BlockedPath, carries bool) {
 	p.mu.Lock()
 	if p.silent == nil {
-		p.silent = map[netip.Addr]silence{}
+		p.silent = map[uint32]silence{}
 	}
-	was := p.silent[b.Peer.Underlay]
+	was := p.silent[b.Peer.Index]
 	if carries {
-		delete(p.silent, b.Peer.Underlay)
+		delete(p.silent, b.Peer.Index)
 	} else {
 		now := silence{peer: b.Peer.Index, failures: was.failures + 1, heard: was.heard}
 		if b.Heard {
 			now.heard = time.Now()
 		}
-		p.silent[b.Peer.Underlay] = now
+		p.silent[b.Peer.Index] = now
 	}
 	p.mu.Unlock()
 	switch {

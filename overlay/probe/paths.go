@@ -3,6 +3,7 @@
 package probe
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"maps"
@@ -37,6 +38,26 @@ type Tunnels struct {
 	Port  uint16       // UDP
 	Pool  netip.Prefix // of mesh addresses
 	Peers []ident.Node
+	// Inner are the addresses of the peers whose packets travel in WireGuard.
+	Inner map[uint32]netip.Addr
+	// WireGuard's packets may be fragmented, so it measures its own paths.
+	WireGuard interface {
+		Carries(ctx context.Context, node uint32, payload int) bool
+		Port() uint16
+	}
+}
+
+// Target is where a peer's packets go.
+func (t Tunnels) Target(peer ident.Node) Target {
+	return Target{peer.Index, cmp.Or(t.Inner[peer.Index], peer.Underlay)}
+}
+
+// portTo is the UDP port that firewalls see on the way to a peer.
+func (t Tunnels) portTo(peer ident.Node) uint16 {
+	if t.Inner[peer.Index].IsValid() {
+		return t.WireGuard.Port()
+	}
+	return t.Port
 }
 
 // Paths measures the paths to other nodes and remembers the results. Safe for concurrent use, except that calls of Measure and Close
@@ -46,12 +67,12 @@ type Paths struct {
 	log *slog.Logger
 
 	mu    sync.Mutex
-	sizes map[netip.Addr]int // largest packet that reached a peer, by its tunnel address
-	least int                // of all; 0: not known
-	peer  uint32             // whose that is
-	next  int                // peer that the next round begins with
+	sizes map[uint32]int // largest packet that reached a peer, by its index
+	least int            // of all; 0: not known
+	peer  uint32         // whose that is
+	next  int            // peer that the next round begins with
 
-	silent   map[netip.Addr]silence
+	silent   map[uint32]silence
 	listener *prober // hears peers between two rounds, while one is silent; belongs to the rounds
 }
 
@@ -87,10 +108,10 @@ func (p *Paths) Measure(ctx context.Context, t Tunnels, full int) (changed bool,
 			defer func() { <-tokens }()
 			size := pr.measure(ctx, peer, full)
 			if size > 0 {
-				p.note(peer.Underlay, size)
+				p.note(peer.Index, size)
 			}
-			b := BlockedPath{Peer: peer, Port: t.Port, Heard: pr.hears(peer) || p.listener.hears(peer)}
-			p.noteBlocked(b, size > 0 || ctx.Err() != nil || pr.carries(ctx, peer, minPathMTU))
+			b := BlockedPath{Peer: peer, Port: t.portTo(peer), Heard: pr.hears(peer) || p.listener.hears(peer)}
+			p.noteBlocked(b, size > 0 && !t.Inner[peer.Index].IsValid() || ctx.Err() != nil || pr.carries(ctx, peer, minPathMTU))
 		})
 	}
 	wg.Wait()
@@ -117,35 +138,35 @@ func (p *Paths) some(peers []ident.Node) []ident.Node {
 	return out
 }
 
-func (p *Paths) note(a netip.Addr, size int) {
+func (p *Paths) note(node uint32, size int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.sizes == nil {
-		p.sizes = map[netip.Addr]int{}
+		p.sizes = map[uint32]int{}
 	}
-	p.sizes[a] = size
+	p.sizes[node] = size
 }
 
 // settle forgets nodes that are no longer peers, and finds the lowest path MTU.
 func (p *Paths) settle(peers []ident.Node) (least, was int, hostname string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	sizes := map[netip.Addr]int{}
+	sizes := map[uint32]int{}
 	was, p.peer = p.least, 0
 	p.least = 0
 	for _, n := range peers {
-		size, ok := p.sizes[n.Underlay]
+		size, ok := p.sizes[n.Index]
 		if !ok {
 			continue
 		}
-		sizes[n.Underlay] = size
+		sizes[n.Index] = size
 		if p.least == 0 || size < p.least {
 			p.least, p.peer, hostname = size, n.Index, n.Hostname
 		}
 	}
 	p.sizes = sizes
-	maps.DeleteFunc(p.silent, func(a netip.Addr, _ silence) bool {
-		return !slices.ContainsFunc(peers, func(n ident.Node) bool { return n.Underlay == a })
+	maps.DeleteFunc(p.silent, func(node uint32, _ silence) bool {
+		return !slices.ContainsFunc(peers, func(n ident.Node) bool { return n.Index == node })
 	})
 	return p.least, was, hostname
 }
@@ -155,6 +176,13 @@ func (p *Paths) MTU() (size int, peer uint32) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.least, p.peer
+}
+
+// Size returns the path MTU to a peer, 0 if unknown.
+func (p *Paths) Size(peer uint32) int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.sizes[peer]
 }
 
 // Fit lowers the MTU of a tunnel device to what all paths carry.

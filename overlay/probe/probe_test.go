@@ -14,7 +14,7 @@ import (
 
 // What a probe looks like to the other side is an echo request of its own size.
 func TestProbePacket(t *testing.T) {
-	p := &prober{self: 1, pool: netip.MustParsePrefix("10.192.0.0/10"), local: netip.MustParseAddr("192.0.2.1"), id: 7}
+	p := &prober{Tunnels: Tunnels{Self: 1, Pool: netip.MustParsePrefix("10.192.0.0/10"), Local: netip.MustParseAddr("192.0.2.1")}, id: 7}
 	b := p.packet(ident.Node{Index: 2, Underlay: netip.MustParseAddr("192.0.2.2")}, 9, 1500)
 	if len(b) != 1500-20-8 {
 		t.Fatalf("%d bytes", len(b))

@@ -19,14 +19,11 @@ import (
 // prober sends probes and receives the answers. A path may silently drop packets that fit the devices at both ends, so a probe looks like
 // real traffic: a full-size tunnel packet that must not be fragmented. It holds a small echo request and padding.
 type prober struct {
-	self  uint32
-	pool  netip.Prefix
-	port  uint16
-	local netip.Addr
-	udp   int
-	icmp  int
-	id    uint16
-	done  chan struct{}
+	Tunnels
+	udp  int
+	icmp int
+	id   uint16
+	done chan struct{}
 
 	mu    sync.Mutex
 	seq   uint16
@@ -35,7 +32,7 @@ type prober struct {
 }
 
 func openProber(ns *link.NS, t Tunnels) (*prober, error) {
-	p := &prober{self: t.Self, pool: t.Pool, port: t.Port, local: t.Local, udp: -1, icmp: -1, id: uint16(rand.Uint32()),
+	p := &prober{Tunnels: t, udp: -1, icmp: -1, id: uint16(rand.Uint32()),
 		done: make(chan struct{}), heard: map[uint16]chan struct{}{}, asked: map[netip.Addr]bool{}}
 	err := ns.Do(func() (err error) {
 		family, level, option, never := unix.AF_INET, unix.IPPROTO_IP, unix.IP_MTU_DISCOVER, unix.IP_PMTUDISC_PROBE
@@ -54,6 +51,7 @@ func openProber(ns *link.NS, t Tunnels) (*prober, error) {
 		if p.icmp, err = unix.Socket(unix.AF_INET, unix.SOCK_RAW|unix.SOCK_CLOEXEC, unix.IPPROTO_ICMP); err != nil {
 			return err
 		}
+		_ = unix.SetsockoptInt(p.icmp, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, 2<<20) // all peers may probe at once
 		tv := unix.NsecToTimeval(int64(pathAnswer))
 		if err = unix.SetsockoptTimeval(p.icmp, unix.SOL_SOCKET, unix.SO_RCVTIMEO, &tv); err != nil {
 			return err
@@ -125,12 +123,12 @@ func (p *prober) hears(peer ident.Node) bool {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.asked[ident.NodeAddr(p.pool, peer.Index)]
+	return p.asked[ident.NodeAddr(p.Pool, peer.Index)]
 }
 
 // measure finds the largest packet up to full that reaches a peer; 0 when nothing does. Less than full counts when it was found twice.
 func (p *prober) measure(ctx context.Context, peer ident.Node, full int) int {
-	if p.carries(ctx, peer, full) {
+	if p.fits(ctx, peer, full) {
 		return full
 	}
 	first := p.search(ctx, peer, full)
@@ -138,7 +136,7 @@ func (p *prober) measure(ctx context.Context, peer ident.Node, full int) int {
 		return 0
 	}
 	switch second := p.search(ctx, peer, full); {
-	case p.carries(ctx, peer, full):
+	case p.fits(ctx, peer, full):
 		return full
 	case second == first:
 		return first
@@ -148,7 +146,7 @@ func (p *prober) measure(ctx context.Context, peer ident.Node, full int) int {
 
 // search halves the range until the size is found.
 func (p *prober) search(ctx context.Context, peer ident.Node, full int) int {
-	if !p.carries(ctx, peer, minPathMTU) {
+	if !p.fits(ctx, peer, minPathMTU) {
 		return 0
 	}
 	good, bad := minPathMTU, full
@@ -156,7 +154,7 @@ func (p *prober) search(ctx context.Context, peer ident.Node, full int) int {
 		if ctx.Err() != nil {
 			return 0
 		}
-		if mid := (good + bad) / 2; p.carries(ctx, peer, mid) {
+		if mid := (good + bad) / 2; p.fits(ctx, peer, mid) {
 			good = mid
 		} else {
 			bad = mid
@@ -165,32 +163,48 @@ func (p *prober) search(ctx context.Context, peer ident.Node, full int) int {
 	return good
 }
 
+// fits reports whether a packet of a size crosses the underlay to the peer in one piece.
+func (p *prober) fits(ctx context.Context, peer ident.Node, size int) bool {
+	if p.Inner[peer.Index].IsValid() {
+		return p.WireGuard.Carries(ctx, peer.Index, size-TunnelHeaders(p.Local)+vxlanHeader+ethHeader)
+	}
+	return p.carries(ctx, peer, size)
+}
+
 // carries reports whether a packet of a size reaches the peer; one that is lost is sent again.
 func (p *prober) carries(ctx context.Context, peer ident.Node, size int) bool {
-	for range pathTries {
-		p.mu.Lock()
-		p.seq = max(p.seq+1, 1) // 0 is for announce
-		seq, answer := p.seq, make(chan struct{})
-		if p.heard == nil {
-			p.mu.Unlock()
-			return false
-		}
-		p.heard[seq] = answer
+	return p.ask(ctx, p.Target(peer), size, pathTries, pathAnswer)
+}
+
+// ask sends one probe up to so many times. The answer of a far peer may come after the next try.
+func (p *prober) ask(ctx context.Context, to Target, size, tries int, wait time.Duration) bool {
+	p.mu.Lock()
+	p.seq = max(p.seq+1, 1) // 0 is for announce
+	seq, answer := p.seq, make(chan struct{})
+	if p.heard == nil {
 		p.mu.Unlock()
+		return false
+	}
+	p.heard[seq] = answer
+	p.mu.Unlock()
+	defer func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		delete(p.heard, seq)
+	}()
+	peer := ident.Node{Index: to.Node}
+	for range tries {
 		p.announce(peer)
-		err := unix.Sendto(p.udp, p.packet(peer, seq, size), 0, sockaddr(peer.Underlay, p.port))
+		err := unix.Sendto(p.udp, p.packet(peer, seq, size), 0, sockaddr(to.Addr, p.Port))
 		if errors.Is(err, unix.EMSGSIZE) || ctx.Err() != nil {
 			return false
 		}
 		select {
 		case <-answer:
 			return true
-		case <-time.After(pathAnswer):
+		case <-time.After(wait):
 		case <-ctx.Done():
 		}
-		p.mu.Lock()
-		delete(p.heard, seq)
-		p.mu.Unlock()
 	}
 	return false
 }
@@ -200,7 +214,7 @@ func (p *prober) carries(ctx context.Context, peer ident.Node, size int) bool {
 func (p *prober) announce(peer ident.Node) {
 	echo := []byte{8, 0, 0, 0, byte(p.id >> 8), byte(p.id), 0, 0}
 	binary.BigEndian.PutUint16(echo[2:], internetSum(0, echo))
-	_ = unix.Sendto(p.icmp, echo, unix.MSG_DONTWAIT, sockaddr(ident.NodeAddr(p.pool, peer.Index), 0)) // the probe will show what is wrong
+	_ = unix.Sendto(p.icmp, echo, unix.MSG_DONTWAIT, sockaddr(ident.NodeAddr(p.Pool, peer.Index), 0)) // the probe will show what is wrong
 }
 
 // packet is a tunnel packet's content, so long that the packet has the given size: an echo request to the peer's address on the mesh.
@@ -208,13 +222,13 @@ func (p *prober) packet(peer ident.Node, seq uint16, size int) []byte {
 	b := make([]byte, vxlanHeader, size)
 	b[0] = 0x08 // the VNI is valid
 	binary.BigEndian.PutUint32(b[4:], ident.MeshVNI<<8)
-	to, from := ident.NodeMAC(ident.MeshVNI, peer.Index), ident.NodeMAC(ident.MeshVNI, p.self)
+	to, from := ident.NodeMAC(ident.MeshVNI, peer.Index), ident.NodeMAC(ident.MeshVNI, p.Self)
 	b = append(append(b, to[:]...), from[:]...)
 	b = binary.BigEndian.AppendUint16(b, 0x0800)
 	ip := make([]byte, echoSize)
 	ip[0], ip[8], ip[9] = 0x45, 64, unix.IPPROTO_ICMP
 	binary.BigEndian.PutUint16(ip[2:], echoSize)
-	src, dst := ident.NodeAddr(p.pool, p.self).As4(), ident.NodeAddr(p.pool, peer.Index).As4()
+	src, dst := ident.NodeAddr(p.Pool, p.Self).As4(), ident.NodeAddr(p.Pool, peer.Index).As4()
 	copy(ip[12:], src[:])
 	copy(ip[16:], dst[:])
 	binary.BigEndian.PutUint16(ip[10:], internetSum(0, ip[:20]))
@@ -223,6 +237,6 @@ func (p *prober) packet(peer ident.Node, seq uint16, size int) []byte {
 	binary.BigEndian.PutUint16(ip[26:], seq)
 	binary.BigEndian.PutUint16(ip[22:], internetSum(0, ip[20:]))
 	b = append(b, ip...)
-	outer := TunnelHeaders(p.local) - vxlanHeader - ethHeader
+	outer := TunnelHeaders(p.Local) - vxlanHeader - ethHeader
 	return b[:size-outer]
 }

@@ -45,9 +45,9 @@ func badMachines(t *testing.T) {
 	r.boot("a", "203.0.113.1")
 	const add = "skein machine add -y root@a bob@d"
 	r.provider("tcp dport 2377")
-	r.ann(add, false, "machine root@a does not reach TCP 2377 of machine bob@d", "security group")
-	r.provider("udp dport 4789")
-	r.ann(add, false, "tunnel d (203.0.113.4)", "security group")
+	r.ann(add+" --managers 2", false, "machine root@a does not reach TCP 2377 of machine bob@d", "security group")
+	r.provider("udp dport 51840")
+	r.ann(add, true, "nothing passes UDP 51840 between a and d", "security group")
 	r.provider("tcp dport 443")
 	r.ann(add, true, "machine bob@d does not answer this computer on TCP 443")
 	r.provider("")
@@ -61,7 +61,7 @@ func (r *rig) killed() {
 	b.must("systemctl enable --now firewalld")
 	const add = "skein machine add -y --name second --managers 2 root@b root@c"
 	for _, at := range []struct{ line, then string }{
-		{"MACHINE", "0"}, {"installing", "0.2"}, {"installing", "1.5"}, {"WARNING", "3"}, {"WARNING", "5"}, {"WARNING", "1.5"},
+		{"MACHINE", "0"}, {"installing", "0.2"}, {"installing", "1.5"}, {"is encrypted", "3"}, {"is encrypted", "5"}, {"is encrypted", "1.5"},
 		{"founding", "0.1"}, {"joining", "0.2"}, {"joining", "0.6"}, {"Trying", "0.1"}, {"becoming", "0.1"},
 	} {
 		cmd := r.laptop.command(asAnn(add))

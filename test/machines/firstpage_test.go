@@ -40,7 +40,7 @@ func (r *rig) firstPage() {
 		}
 		said += r.ann("cd "+dir+"; echo y | script -qec "+quote(line)+" /dev/null", true) + "\n"
 	}
-	for _, want := range []string{"open ufw", "open firewalld", "203.0.113.3 (NAT)", "in plain text", "Do you accept its terms", "https://shop.example.com", "\nHello"} {
+	for _, want := range []string{"open ufw", "open firewalld", "203.0.113.3 (NAT)", "is encrypted", "Do you accept its terms", "https://shop.example.com", "\nHello"} {
 		if !strings.Contains(said, want) {
 			r.Fatalf("the commands have not said %q", want)
 		}

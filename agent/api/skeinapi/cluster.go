@@ -28,7 +28,7 @@ type Member interface {
 	SwarmRestore(ctx context.Context, content io.Reader, req swarm.InitRequest) (newest time.Time, err error)
 	// SwarmNetCheck has nodes (ids or hostnames; none: all) compare their networks in the kernel with the record, and with repair mend
 	// them. Every node answers it, also one that is in no cluster, for itself.
-	SwarmNetCheck(ctx context.Context, repair bool, nodes []string) ([]*api.NetCheckNode, error)
+	SwarmNetCheck(ctx context.Context, r *api.NetCheckRequest) ([]*api.NetCheckNode, error)
 	// SwarmNetStatus tells which node applied which version of which endpoint table. Every node of a cluster answers it.
 	SwarmNetStatus(ctx context.Context) (*api.NetStatusReply, error)
 }
@@ -43,6 +43,7 @@ func (s *server) clusterRoutes() []Route {
 		endpoint.BindBody(endpoint.CreateJoinToken, s.createJoinToken),
 		endpoint.Bind(endpoint.RemoveJoinToken, s.removeJoinToken),
 		endpoint.Bind(endpoint.GetNetStatus, s.netStatus),
+		endpoint.Bind(endpoint.GetNetPaths, s.netPaths),
 		endpoint.Bind(endpoint.CheckNet, s.checkNet),
 		endpoint.Bind(endpoint.RepairNet, s.checkNet),
 	}
@@ -143,7 +144,8 @@ func (s *server) netStatus(ctx context.Context, _ Request) ([]endpoint.NetStatus
 			out.Silent = time.Duration(silent).Seconds()
 		}
 		if row.GetTable() == api.MeshTable {
-			out.Notes = n.GetNotes()
+			out.Notes, out.Site, out.PlainSite, out.BehindNAT = n.GetNotes(), n.GetSite(), n.GetPlainSite(), n.GetBehindNat()
+			out.Encryption, out.CannotEncrypt, out.WaitsFor = reply.GetEncryption(), n.GetCannotEncrypt(), n.GetWaitsFor()
 		}
 		rows = append(rows, out)
 	}
@@ -151,7 +153,7 @@ func (s *server) netStatus(ctx context.Context, _ Request) ([]endpoint.NetStatus
 }
 
 func (s *server) checkNet(ctx context.Context, r Request) ([]endpoint.NetCheckNode, error) {
-	nodes, err := s.Member.SwarmNetCheck(ctx, r.HTTP.Method == http.MethodPost, r.Query["node"])
+	nodes, err := s.Member.SwarmNetCheck(ctx, &api.NetCheckRequest{Repair: r.HTTP.Method == http.MethodPost, Nodes: r.Query["node"]})
 	out := []endpoint.NetCheckNode{}
 	for _, n := range nodes {
 		c := endpoint.NetCheckNode{
@@ -165,6 +167,21 @@ func (s *server) checkNet(ctx context.Context, r Request) ([]endpoint.NetCheckNo
 			})
 		}
 		out = append(out, c)
+	}
+	return out, err
+}
+
+func (s *server) netPaths(ctx context.Context, r Request) ([]endpoint.NetPath, error) {
+	nodes, err := s.Member.SwarmNetCheck(ctx, &api.NetCheckRequest{Paths: true, Nodes: r.Query["node"]})
+	out := []endpoint.NetPath{}
+	for _, n := range nodes {
+		if n.GetErr() != "" {
+			out = append(out, endpoint.NetPath{From: n.Hostname, Err: n.Err})
+		}
+		for _, p := range n.GetPaths() {
+			out = append(out, endpoint.NetPath{From: n.Hostname, To: p.PeerName, Addr: p.Addr, Relay: p.RelayName, Encrypted: p.Encrypted, Kernel: p.Encrypted && p.Kernel,
+				Delay: time.Duration(p.DelayNanos).Seconds(), Sent: p.Sent, Lost: p.Sent - min(p.Sent, p.Answered), MTU: p.Mtu})
+		}
 	}
 	return out, err
 }

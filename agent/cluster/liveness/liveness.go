@@ -46,8 +46,10 @@ type Config struct {
 	// Packets is a UDP socket, Streams the gossip part of the node-to-node listener. Run closes both.
 	Packets net.PacketConn
 	Streams net.Listener
-	// Dial opens a stream to another node's listener.
-	Dial func(ctx context.Context, addr string) (net.Conn, error)
+	// Dial opens a stream to another node's listener. The id is empty if it is not known.
+	Dial func(ctx context.Context, nodeID, addr string) (net.Conn, error)
+	// Inside, where set, may name another address for the packets to a node.
+	Inside func(nodeID string) (netip.AddrPort, bool)
 	// Keys encrypt packets: the cluster's gossip keys, 32 bytes each; the first is used, all are accepted.
 	Keys [][]byte
 	// Peers returns addresses to join: the managers'.

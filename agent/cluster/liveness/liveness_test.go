@@ -78,7 +78,7 @@ func (p *port) Accept() (net.Conn, error) {
 	}
 }
 
-func (p *port) dial(ctx context.Context, addr string) (net.Conn, error) {
+func (p *port) dial(ctx context.Context, _, addr string) (net.Conn, error) {
 	p.w.mu.Lock()
 	o := p.w.nodes[addr]
 	lost := o == nil || o.cut || p.cut

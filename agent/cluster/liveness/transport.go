@@ -57,14 +57,29 @@ func (t *transport) WriteTo(b []byte, addr string) (time.Time, error) {
 	return time.Now(), err
 }
 
+// WriteToAddress implements memberlist.NodeAwareTransport.
+func (t *transport) WriteToAddress(b []byte, to memberlist.Address) (time.Time, error) {
+	if t.cfg.Inside != nil {
+		if at, ok := t.cfg.Inside(to.Name); ok {
+			to.Addr = at.String()
+		}
+	}
+	return t.WriteTo(b, to.Addr)
+}
+
 // PacketCh implements memberlist.Transport.
 func (t *transport) PacketCh() <-chan *memberlist.Packet { return t.packets }
 
 // DialTimeout implements memberlist.Transport.
 func (t *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
+	return t.DialAddressTimeout(memberlist.Address{Addr: addr}, timeout)
+}
+
+// DialAddressTimeout implements memberlist.NodeAwareTransport.
+func (t *transport) DialAddressTimeout(to memberlist.Address, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(t.ctx, timeout)
 	defer cancel()
-	return t.cfg.Dial(ctx, addr)
+	return t.cfg.Dial(ctx, to.Name, to.Addr)
 }
 
 // StreamCh implements memberlist.Transport.

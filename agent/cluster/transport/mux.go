@@ -5,6 +5,7 @@
 //	"skein-gossip" memberlist streams, only with a certificate
 //	"skein-images" blobs of images, only with a certificate
 //	"skein-api"    relayed requests of the Docker API, only with a certificate
+//	"skein-relay"  WireGuard's packets where UDP does not pass, only with a certificate
 //
 // It guarantees that a connection it hands out has finished its handshake, that unfinished handshakes and strangers are bounded in number
 // and time, and that no connection waits for a protocol that nobody serves here. It does not decide what a peer may do: authz and the
@@ -83,7 +84,7 @@ func Listen(cfg Config) (*Mux, error) {
 		return nil, fmt.Errorf("listen for nodes on %s: %w", cfg.Addr, err)
 	}
 	server := cfg.Server.Clone()
-	server.NextProtos = []string{api.ALPNGRPC, api.ALPNRaft, api.ALPNGossip, api.ALPNImages, api.ALPNAPI}
+	server.NextProtos = []string{api.ALPNGRPC, api.ALPNRaft, api.ALPNGossip, api.ALPNImages, api.ALPNAPI, api.ALPNRelay}
 	m := &Mux{
 		ln: ln, server: server, client: cfg.Client, log: cfg.Logger.With("component", "transport"),
 		nodeID: cfg.NodeID, queues: map[string]*queue{}, done: make(chan struct{}),
@@ -113,6 +114,9 @@ func (m *Mux) Images() net.Listener { return m.queues[api.ALPNImages] }
 
 // API yields connections of nodes that relay a request of the Docker API. Accept returns *Conn.
 func (m *Mux) API() net.Listener { return m.queues[api.ALPNAPI] }
+
+// Relay yields connections of nodes that want their packets relayed. Accept returns *Conn.
+func (m *Mux) Relay() net.Listener { return m.queues[api.ALPNRelay] }
 
 // Run accepts connections until ctx is done or Close is called, then waits for the handshakes under way.
 func (m *Mux) Run(ctx context.Context) error {
@@ -228,13 +232,19 @@ func (m *Mux) Dial(ctx context.Context, addr, alpn string) (net.Conn, error) {
 
 // Dial opens a TLS connection of one protocol. conf decides whom to trust.
 func Dial(ctx context.Context, addr, alpn string, conf *tls.Config) (net.Conn, error) {
+	return DialBy(ctx, func(ctx context.Context, addr string) (net.Conn, error) {
+		return (&net.Dialer{KeepAlive: tcpKeepAlive}).DialContext(ctx, "tcp", addr)
+	}, addr, alpn, conf)
+}
+
+// DialBy is Dial over the connection that dial makes.
+func DialBy(ctx context.Context, dial func(context.Context, string) (net.Conn, error), addr, alpn string, conf *tls.Config) (net.Conn, error) {
 	if _, ok := ctx.Deadline(); !ok {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, dialTimeout)
 		defer cancel()
 	}
-	d := net.Dialer{KeepAlive: tcpKeepAlive}
-	raw, err := d.DialContext(ctx, "tcp", addr)
+	raw, err := dial(ctx, addr)
 	if err != nil {
 		return nil, err
 	}

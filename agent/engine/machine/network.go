@@ -10,6 +10,7 @@ import (
 	"skein/agent/engine/overlayconfig"
 	"skein/manager/api"
 	"skein/overlay"
+	"skein/overlay/ident"
 	"skein/overlay/link"
 	"skein/runtime/reason"
 )
@@ -67,8 +68,11 @@ func (n Network) Silent(ctx context.Context, nodes []uint32) (out []uint32, err 
 }
 
 // CheckNetworks compares this node's networks in the kernel with the record (agent.NetChecker).
-func (n Network) CheckNetworks(ctx context.Context, repair bool) (*api.NetCheckNode, error) {
-	began := time.Now()
+func (n Network) CheckNetworks(ctx context.Context, r *api.NetCheckRequest) (*api.NetCheckNode, error) {
+	if r.Paths {
+		return n.paths(ctx)
+	}
+	began, repair := time.Now(), r.Repair
 	report, err := n.Driver.Compare(ctx, repair)
 	out := &api.NetCheckNode{More: uint32(report.More), TookNanos: time.Since(began).Nanoseconds(), Mended: uint32(n.Driver.Mended())}
 	if err != nil {
@@ -91,4 +95,28 @@ func (n Network) CheckNetworks(ctx context.Context, repair bool) (*api.NetCheckN
 		})
 	}
 	return out, ctx.Err()
+}
+
+func (n Network) paths(ctx context.Context) (*api.NetCheckNode, error) {
+	paths, err := n.Driver.Paths(ctx)
+	out := &api.NetCheckNode{}
+	for _, p := range paths {
+		addr, _ := p.Addr.MarshalText() // never fails
+		out.Paths = append(out.Paths, &api.NetPath{Peer: p.Peer.Index, PeerName: p.Peer.Hostname, Encrypted: p.Encrypted, Kernel: n.Driver.Tunnel().InKernel(),
+			Addr: string(addr), Relay: p.Relay, Mtu: uint32(p.MTU), Sent: uint32(p.Sent), Answered: uint32(p.Answered), DelayNanos: int64(p.Delay)})
+	}
+	return out, err
+}
+
+// Inside implements underlay.Tunnel.
+func (n Network) Inside(meshPool netip.Prefix, node uint32) (netip.Addr, bool) {
+	return ident.NodeAddr(meshPool, node), n.Driver.Tunnel().Path(node).Works
+}
+
+// UseRelay implements underlay.Tunnel.
+func (n Network) UseRelay(send func(via, to uint32, packet []byte)) { n.Driver.Tunnel().UseRelay(send) }
+
+// Relayed implements underlay.Tunnel.
+func (n Network) Relayed(via, from uint32, packet []byte) {
+	n.Driver.Tunnel().Relayed(via, from, packet)
 }

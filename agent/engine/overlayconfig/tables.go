@@ -20,7 +20,10 @@ import (
 // FromTables returns what the tables ask of the overlay. Records that cannot be read are left out; the errors are by the table that they are of.
 func FromTables(t agent.Tables) (overlay.Config, map[string]error) {
 	bad := map[string]error{}
-	cfg := overlay.Config{DataPort: uint16(t.DataPort)}
+	cfg := overlay.Config{DataPort: uint16(t.DataPort), Keys: map[uint32][]crypt.Key{}}
+	if u := t.Mesh.Underlay; u != nil { // until then a former version may return, and would find its port taken by the kernel's device
+		cfg.Encryption, cfg.PlainSites, cfg.KernelWireGuard = overlay.Encryption(u.Encryption), u.PlainSites, true
+	}
 	var err error
 	if cfg.MeshPool, err = netip.ParsePrefix(t.MeshPool); err != nil {
 		bad[api.MeshTable] = fmt.Errorf("mesh pool %q: %w", t.MeshPool, err)
@@ -47,16 +50,19 @@ func FromTables(t agent.Tables) (overlay.Config, map[string]error) {
 				cfg.NodeAddrs = append(cfg.NodeAddrs, a)
 			}
 		}
-		node := overlay.Node{Index: n.Index, Hostname: n.Hostname, Underlay: a}
+		if keys := cryptKeys(n.Keys); len(keys) > 0 {
+			cfg.Keys[n.Index] = keys
+		}
+		encrypted := cfg.Encryption != overlay.EncryptionOff
+		if encrypted && n.RelayAddr != "" {
+			cfg.Relays = append(cfg.Relays, n.Index)
+		}
+		node := overlay.Node{Index: n.Index, Hostname: n.Hostname, Underlay: a, Site: n.Site}
 		if n.Index == t.NodeIndex {
-			cfg.Self = node
-		} else {
-			if keys := cryptKeys(n.Keys); len(keys) > 0 {
-				if cfg.Keys == nil {
-					cfg.Keys = map[uint32][]crypt.Key{}
-				}
-				cfg.Keys[n.Index] = keys
+			if cfg.Self = node; encrypted {
+				cfg.NodePort = uint16(n.InsidePort)
 			}
+		} else {
 			cfg.Peers = append(cfg.Peers, node)
 		}
 	}

@@ -211,7 +211,7 @@ func (f *fetch) copy(ctx context.Context, w io.Writer, src *api.ContentSource, o
 	if limit == 0 {
 		limit = maxDocument
 	}
-	body, err := f.s.open(ctx, src.Addr, f.image, f.blob.Digest, offset)
+	body, err := f.s.open(ctx, src, f.image, f.blob.Digest, offset)
 	if err != nil {
 		return 0, err
 	}
@@ -256,8 +256,8 @@ func (f *fetch) copy(ctx context.Context, w io.Writer, src *api.ContentSource, o
 }
 
 // open asks a node for a blob of an image from an offset on.
-func (s *Share) open(ctx context.Context, addr string, image, blob digest.Digest, offset int64) (io.ReadCloser, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+"/"+image.String()+"/"+blob.String(), nil)
+func (s *Share) open(ctx context.Context, src *api.ContentSource, image, blob digest.Digest, offset int64) (io.ReadCloser, error) {
+	req, err := http.NewRequestWithContext(context.WithValue(ctx, sourceKey{}, src), http.MethodGet, "http://"+src.NodeId+"/"+image.String()+"/"+blob.String(), nil)
 	if err != nil {
 		return nil, err
 	}

@@ -45,7 +45,7 @@ func (n *nodes) FindContent(_ context.Context, r *api.FindContentRequest, _ ...g
 	return out, nil
 }
 
-func (n *nodes) Dial(_ context.Context, addr string) (net.Conn, error) {
+func (n *nodes) Dial(_ context.Context, _, addr string) (net.Conn, error) {
 	mine, theirs := net.Pipe()
 	n.wg.Go(func() {
 		defer theirs.Close()

@@ -27,7 +27,7 @@ type Cluster interface {
 	// Images is a client of the managers' images service and this node's id. It fails with a kind "unavailable" outside a cluster.
 	Images(ctx context.Context) (nodeID string, client api.ImagesClient, err error)
 	// Dial opens a connection for images to another node's port. It must trust nodes of this cluster only.
-	Dial(ctx context.Context, addr string) (net.Conn, error)
+	Dial(ctx context.Context, nodeID, addr string) (net.Conn, error)
 }
 
 // Content is the node's content store.
@@ -58,6 +58,9 @@ type Share struct {
 	report  reporter
 }
 
+// sourceKey has the node of a request in its context. Connections are kept by the node's id, since nodes behind NAT may share an address.
+type sourceKey struct{}
+
 // New returns a Share that has no content yet.
 func New(cluster Cluster, log *slog.Logger) *Share {
 	if log == nil {
@@ -66,7 +69,10 @@ func New(cluster Cluster, log *slog.Logger) *Share {
 	s := &Share{log: log.With("component", "images of others"), arrivals: map[digest.Digest]*arrival{}, arrived: make(chan struct{}, 1), kick: make(chan struct{}, 1),
 		cluster: cluster, named: make(chan struct{}, 1), uploads: &uploads{peers: map[string]int{}}, grants: &grants{until: map[grant]time.Time{}}}
 	s.client = &http.Client{Transport: &http.Transport{
-		DialContext:           func(ctx context.Context, _, addr string) (net.Conn, error) { return cluster.Dial(ctx, addr) },
+		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			src := ctx.Value(sourceKey{}).(*api.ContentSource)
+			return cluster.Dial(ctx, src.NodeId, src.Addr)
+		},
 		ResponseHeaderTimeout: headerTimeout,
 		IdleConnTimeout:       idleTimeout,
 		MaxIdleConnsPerHost:   4,

@@ -21,7 +21,7 @@ import (
 type Manager struct {
 	NodeID   string
 	Control  api.ControlClient
-	DialNode func(addr string) (*grpc.ClientConn, error)
+	DialNode func(id, addr string) (*grpc.ClientConn, error)
 }
 
 // Move keeps the files safe by its order: all volumes are on the target's disk, then the tasks follow, then the source deletes its own.
@@ -33,12 +33,12 @@ func (m Manager) Move(ctx context.Context, r endpoint.VolumeMove) (endpoint.Volu
 	}
 	req.From, req.To = plan.FromNode, plan.ToNode
 	r.From, r.To = plan.FromHostname, plan.ToHostname
-	source, err := m.DialNode(plan.FromAddr)
+	source, err := m.DialNode(plan.FromNode, plan.FromAddr)
 	if err != nil {
 		return r, err
 	}
 	defer source.Close()
-	target, err := m.DialNode(plan.ToAddr)
+	target, err := m.DialNode(plan.ToNode, plan.ToAddr)
 	if err != nil {
 		return r, err
 	}

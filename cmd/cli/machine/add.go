@@ -150,7 +150,7 @@ func (a *adding) carryOut(ctx context.Context, docker command.Cli) error {
 	if err := each(a.hosts, func(h *host) error { return a.install(ctx, h) }); err != nil {
 		return err
 	}
-	if err := openFirewalls(ctx, all, a.addresses()); err != nil {
+	if err := openFirewalls(ctx, all, a.addresses(), a.encrypted); err != nil {
 		return err
 	}
 	c := through(a.entry)
@@ -166,7 +166,7 @@ func (a *adding) carryOut(ctx context.Context, docker command.Cli) error {
 		return err
 	}
 	fmt.Fprintln(a.out, "Trying the paths between the nodes")
-	if err := tryPaths(ctx, c, a.hosts, all); err != nil {
+	if err := a.tryPaths(ctx, c, all); err != nil {
 		return err
 	}
 	for _, h := range a.promoted {
@@ -175,7 +175,7 @@ func (a *adding) carryOut(ctx context.Context, docker command.Cli) error {
 			return h.failed("make it a manager", err)
 		}
 	}
-	for _, warning := range tryWebPorts(ctx, a.hosts) {
+	for _, warning := range append(a.relayed(ctx), tryWebPorts(ctx, a.hosts)...) {
 		fmt.Fprintln(a.out, "WARNING:", warning)
 	}
 	return a.leaveContext(docker, all)

@@ -7,12 +7,9 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-)
 
-// isPublic also knows the range that providers and Tailscale use inside.
-func isPublic(a netip.Addr) bool {
-	return a.IsGlobalUnicast() && !a.IsPrivate() && !netip.MustParsePrefix("100.64.0.0/10").Contains(a)
-}
+	"skein/manager/api/site"
+)
 
 func (h *host) ownAddresses() (all []netip.Addr) {
 	for _, text := range h.facts["address"] {
@@ -51,7 +48,7 @@ func neighbours(ctx context.Context, anchor *host, at netip.Addr, hosts []*host)
 	for _, h := range hosts {
 		own := h.ownAddresses()
 		i := slices.IndexFunc(own, func(a netip.Addr) bool { return network.Contains(a) && a != at && !slices.Contains(found, a) })
-		if i < 0 || isPublic(at) {
+		if i < 0 || site.Public(at) {
 			return nil
 		}
 		_, port := h.login()

@@ -14,6 +14,7 @@ import (
 
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/remote"
+	"skein/manager/api/endpoint"
 	"skein/manager/api/printable"
 )
 
@@ -118,10 +119,20 @@ func (c cluster) awaitEmpty(ctx context.Context, id string, limit time.Duration)
 	})
 }
 
-// openFirewalls opens the cluster's ports on the hosts to the nodes at the addresses, and to no others.
-func openFirewalls(ctx context.Context, hosts []*host, addresses []netip.Addr) error {
+// encrypts asks a manager whether its cluster encrypts all traffic.
+func (h *host) encrypts(ctx context.Context) (bool, error) {
+	var rows []endpoint.NetStatusRow
+	err := h.get(ctx, endpoint.GetNetStatus.Path, &rows)
+	return slices.ContainsFunc(rows, func(r endpoint.NetStatusRow) bool { return r.Encryption == "on" }), err
+}
+
+// openFirewalls opens the cluster's ports on the hosts to the nodes at the addresses, and to no others unless one calls out.
+func openFirewalls(ctx context.Context, hosts []*host, addresses []netip.Addr, encrypted bool) error {
 	return each(hosts, func(h *host) error {
 		args := []string{"firewall"}
+		if encrypted && mixed(addresses) {
+			args = append(args, "any")
+		}
 		for _, a := range addresses {
 			if a.IsValid() {
 				args = append(args, a.WithZone("").String())

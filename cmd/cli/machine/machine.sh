@@ -82,6 +82,10 @@ start() {
 rules() {
 	[ $# = 0 ] || echo "any tcp 80,443"
 	for address; do
+		if [ "$address" = any ]; then
+			printf 'any tcp 2377\nany udp 51840\n'
+			continue
+		fi
 		echo "$address tcp 2377,2378"
 		echo "$address udp 2377,4789,51840,51841"
 	done

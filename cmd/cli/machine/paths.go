@@ -18,12 +18,13 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/endpoint"
 	"skein/manager/api/printable"
+	"skein/manager/api/site"
 )
 
 const clusterPort = 2377
 
 // The machines' own ufw and firewalld are open by then.
-const providerAdvice = "A firewall is in the way, most likely the provider's (a security group): allow TCP 2377 and UDP 2377, 4789, 51840 and 51841 between the nodes"
+const providerAdvice = "A firewall is in the way, most likely the provider's (a security group): allow TCP 2377 and UDP 51840 between the nodes, and without encryption also UDP 2377 and 4789"
 
 // tryTCP connects from one machine to the cluster's port of others.
 func tryTCP(ctx context.Context, from *host, to []*host) error {
@@ -43,12 +44,17 @@ func tryTCP(ctx context.Context, from *host, to []*host) error {
 }
 
 // tryPaths tries TCP between the named machines and all, both ways, and has the nodes try their tunnels.
-func tryPaths(ctx context.Context, c cluster, named, all []*host) error {
+func (p *plan) tryPaths(ctx context.Context, c cluster, all []*host) error {
+	named := p.hosts
+	uncalled := func(h *host) bool {
+		return p.encrypted && h != p.entry && !p.manages(h) && !slices.Contains(p.promoted, h)
+	} // but through the tunnel
 	err := each(all, func(h *host) error {
+		to := named
 		if slices.Contains(named, h) {
-			return tryTCP(ctx, h, all)
+			to = all
 		}
-		return tryTCP(ctx, h, named)
+		return tryTCP(ctx, h, slices.DeleteFunc(slices.Clone(to), uncalled))
 	})
 	if err != nil {
 		return err
@@ -60,6 +66,24 @@ func tryPaths(ctx context.Context, c cluster, named, all []*host) error {
 		err = await(ctx, 10*time.Second, func(ctx context.Context) error { return tryTunnels(ctx, c.via, named) })
 	}
 	return errors.Join(err, c.removeProbe(context.WithoutCancel(ctx)))
+}
+
+// relayed warns of machines whose UDP does not get to the manager. They work, only slower.
+func (p *plan) relayed(ctx context.Context) (warnings []string) {
+	var paths []endpoint.NetPath
+	if !p.encrypted {
+		return nil
+	}
+	if err := p.entry.get(ctx, endpoint.GetNetPaths.Path+"?node="+p.entry.nodeID, &paths); err != nil {
+		return []string{err.Error()}
+	}
+	for _, path := range paths {
+		if path.Relay != "" {
+			warnings = append(warnings, printable.Line(fmt.Sprintf("nothing passes UDP %d between %s and %s, so a manager relays their traffic, which is slower: "+
+				"allow that port in the provider's firewall (a security group)", api.CryptPort, path.From, path.To)))
+		}
+	}
+	return warnings
 }
 
 // probeService has no task, and publishes a port: nodes have tunnels to each other only while something does.
@@ -140,7 +164,7 @@ func tryWebPorts(ctx context.Context, hosts []*host) (warnings []string) {
 		for _, port := range []string{"80", "443"} {
 			all.Go(func() {
 				at := h.outside(ctx)
-				if !isPublic(at) {
+				if !site.Public(at) {
 					return
 				}
 				conn, err := (&net.Dialer{Timeout: 3 * time.Second}).DialContext(ctx, "tcp", net.JoinHostPort(at.String(), port))

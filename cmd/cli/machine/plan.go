@@ -14,17 +14,19 @@ import (
 
 	"skein/cmd/cli/remote"
 	"skein/manager/api/printable"
+	"skein/manager/api/site"
 )
 
 // plan is what "machine add" is about to do.
 type plan struct {
-	hosts    []*host      // that the user has named
-	entry    *host        // a manager, or the machine that founds the cluster
-	nodes    []swarm.Node // that the cluster has
-	others   []*host      // those of them that the user has not named, as far as ssh reaches them
-	promoted []*host
-	version  string // that gets installed
-	warnings []string
+	hosts     []*host      // that the user has named
+	entry     *host        // a manager, or the machine that founds the cluster
+	nodes     []swarm.Node // that the cluster has
+	others    []*host      // those of them that the user has not named, as far as ssh reaches them
+	promoted  []*host
+	version   string // that gets installed
+	warnings  []string
+	encrypted bool // the cluster is, or will be
 }
 
 // survey looks at the machines, one after the other: ssh may have a question for each.
@@ -75,8 +77,22 @@ func newPlan(ctx context.Context, hosts []*host, ofContext *remote.Machine, mana
 	if err := chooseAddresses(ctx, p.entry, hosts); err != nil {
 		return nil, err
 	}
+	var err error
+	if p.encrypted = slices.ContainsFunc(p.addresses(), site.Public); p.entry.manages {
+		p.encrypted, err = p.entry.encrypts(ctx)
+	}
 	p.chooseManagers(managers)
-	return p, nil
+	return p, err
+}
+
+// callsOut reports whether other nodes cannot call a machine, as one at home.
+func (p *plan) callsOut(h *host) bool {
+	return p.encrypted && mixed(p.addresses()) && !site.Public(h.address)
+}
+
+// mixed reports whether some addresses are public and some are not.
+func mixed(all []netip.Addr) bool {
+	return slices.ContainsFunc(all, site.Public) && slices.ContainsFunc(all, func(a netip.Addr) bool { return a.IsValid() && !site.Public(a) })
 }
 
 func (p *plan) named(m remote.Machine) *host {
@@ -135,16 +151,20 @@ func sensibleManagers(nodes int) int {
 }
 
 func (p *plan) chooseManagers(want int) {
-	all := slices.Concat(p.hosts, p.others)
+	all := slices.DeleteFunc(slices.Concat(p.hosts, p.others), p.callsOut)
 	if want == 0 {
 		want = sensibleManagers(len(all))
 	}
 	have := max(1, len(slices.DeleteFunc(slices.Clone(p.nodes), func(n swarm.Node) bool { return !isManager(n) })))
 	for _, h := range all {
-		if have+len(p.promoted) < want && h != p.entry && !slices.ContainsFunc(p.nodes, func(n swarm.Node) bool { return n.ID == h.nodeID && isManager(n) }) {
+		if have+len(p.promoted) < want && h != p.entry && !p.manages(h) {
 			p.promoted = append(p.promoted, h)
 		}
 	}
+}
+
+func (p *plan) manages(h *host) bool {
+	return slices.ContainsFunc(p.nodes, func(n swarm.Node) bool { return n.ID == h.nodeID && isManager(n) })
 }
 
 // addresses are those of all nodes, old and new.
@@ -189,6 +209,8 @@ func (p *plan) print(out io.Writer) error {
 		steps, address := p.steps(h), h.address.String()
 		if own := h.ownAddresses(); len(own) > 0 && h.address.Is4() && !slices.Contains(own, h.address) {
 			address += " (NAT)"
+		} else if p.callsOut(h) {
+			address += " (calls out)"
 		}
 		if len(steps) > 0 || slices.Contains(p.hosts, h) {
 			fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", h, printable.Line(h.facts.get("hostname")), address, printable.Line(strings.Join(append(steps, "try its paths"), ", ")))
@@ -198,8 +220,13 @@ func (p *plan) print(out io.Writer) error {
 		return err
 	}
 	fmt.Fprintln(out, "\nWhere ufw or firewalld is on, it opens the cluster's ports to the nodes, and TCP 80 and 443 to all. Its other rules stay.")
-	if all := p.addresses(); len(all) > 1 && slices.ContainsFunc(all, isPublic) {
-		p.warn("the nodes meet over public addresses, and requests travel between them in plain text: put the machines on a private network or a VPN, and name those addresses with --address")
+	switch all := p.addresses(); {
+	case p.encrypted && mixed(all):
+		fmt.Fprintln(out, "Traffic between the nodes is encrypted. TCP 2377 and UDP 51840 are opened to all, since a machine calls out from an address that may change.")
+	case p.encrypted:
+		fmt.Fprintln(out, "Traffic between the nodes is encrypted.")
+	case len(all) > 1 && slices.ContainsFunc(all, site.Public):
+		p.warn(`the nodes meet over public addresses, and requests travel between them in plain text: run "skein cluster set encryption=on" first`)
 	}
 	for _, warning := range p.warnings {
 		fmt.Fprintln(out, "WARNING:", printable.Line(warning))

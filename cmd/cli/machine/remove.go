@@ -132,10 +132,14 @@ func (r *removal) carryOut(ctx context.Context, docker command.Cli) error {
 		}
 		addresses = append(addresses, addressOf(n))
 	}
-	if err := openFirewalls(ctx, hosts, addresses); err != nil {
+	encrypted, err := r.entry.encrypts(ctx)
+	if err == nil {
+		err = openFirewalls(ctx, hosts, addresses, encrypted)
+	}
+	if err != nil {
 		return err
 	}
-	err := await(ctx, 15*time.Second, func(ctx context.Context) error { // until it counts as down
+	err = await(ctx, 15*time.Second, func(ctx context.Context) error { // until it counts as down
 		_, err := c.NodeRemove(ctx, r.node.ID, client.NodeRemoveOptions{Force: r.force})
 		return err
 	})

@@ -2,6 +2,7 @@ package verbs
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -14,6 +15,7 @@ import (
 
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
+	"skein/manager/api/site"
 	"skein/runtime/reason"
 )
 
@@ -57,22 +59,45 @@ func completeOptions(*cobra.Command, []string, string) ([]string, cobra.ShellCom
 }
 
 func setClusterOptions(d daemon.Client) *cobra.Command {
-	return &cobra.Command{
+	cmd := &cobra.Command{
 		Use: "set NAME=VALUE [NAME=VALUE...]", Short: `Set options; "skein." in front of a name may be left out`, Args: cobra.MinimumNArgs(1),
-		Example: "skein cluster set rebalance=join node.down-grace=30s", ValidArgsFunction: completeOptions,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return changeOptions(cmd, d, func(labels map[string]string) error {
-				for _, arg := range args {
-					name, value, ok := strings.Cut(arg, "=")
-					if !ok {
-						return fmt.Errorf("option %q has no value: want NAME=VALUE", arg)
-					}
-					labels[fullOptionName(name)] = value
-				}
-				return nil
-			})
-		},
+		Example: "skein cluster set rebalance=join node.down-grace=30s\nskein cluster set encryption=on", ValidArgsFunction: completeOptions,
 	}
+	dry := cmd.Flags().Bool("dry-run", false, "Show the plan of encryption=on or off, and change nothing")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		set := map[string]string{}
+		for _, arg := range args {
+			name, value, ok := strings.Cut(arg, "=")
+			if !ok {
+				return fmt.Errorf("option %q has no value: want NAME=VALUE", arg)
+			}
+			set[fullOptionName(name)] = value
+		}
+		change := func(labels map[string]string) error { maps.Copy(labels, set); return nil }
+		want := set[site.LabelEncryption]
+		if want != "on" && want != "off" {
+			if *dry {
+				return errors.New("--dry-run: only encryption=on and encryption=off have a plan")
+			}
+			return changeOptions(cmd, d, change)
+		}
+		nodes, err := readNodes(cmd, d)
+		if err != nil {
+			return err
+		}
+		if err := planSwitch(cmd.OutOrStdout(), nodes, want); err != nil {
+			return err
+		}
+		if *dry {
+			fmt.Fprintf(cmd.OutOrStdout(), "Nothing was changed: encryption between nodes is %s.\n", nodes[0].Encryption)
+			return nil
+		}
+		if err := changeOptions(cmd, d, change); err != nil {
+			return err
+		}
+		return awaitSwitch(cmd, d, want)
+	}
+	return cmd
 }
 
 func unsetClusterOptions(d daemon.Client) *cobra.Command {

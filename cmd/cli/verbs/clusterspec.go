@@ -24,7 +24,8 @@ var (
 	fieldOptions = []string{logDriver, logOpt, heartbeatTick, electionTick, keptEntries}
 	labelOptions = []string{
 		"skein.drain.parallelism", "skein.node.down-grace", "skein.node.end-after", "skein.replace.rate", "skein.node.orphan-after",
-		"skein.rebalance", "skein.drain.timeout", "skein.node.down-share", "skein.node.down-hold", "skein.alerts.disk",
+		"skein.rebalance", "skein.drain.timeout", "skein.node.down-share", "skein.node.down-hold", "skein.encryption", "skein.encryption.plain-sites",
+		"skein.alerts.disk",
 		"skein.node.routes", "skein.routes.trusted-proxies", "skein.freeze", "skein.outbound.allow",
 	}
 )

@@ -22,7 +22,7 @@ import (
 // NetCommand is `skein net`: what the cluster's networks should be, and what the nodes made of it.
 func NetCommand(d daemon.Client) *cobra.Command {
 	cmd := &cobra.Command{Use: "net", Short: "Compare the networks of the cluster with what its nodes applied"}
-	cmd.AddCommand(netStatusCommand(d), netCheckCommand(d))
+	cmd.AddCommand(netStatusCommand(d), netCheckCommand(d), netPathsCommand(d))
 	return cmd
 }
 
@@ -57,15 +57,18 @@ func checkFormat(format string) error {
 func netStatusCommand(d daemon.Client) *cobra.Command {
 	var o *output.Options
 	cmd := &cobra.Command{
-		Use: "status", Short: "Show the version of each endpoint table that each node has applied", Args: cobra.NoArgs,
+		Use: "status", Short: "Show the endpoint tables that each node has applied, and the paths between nodes", Args: cobra.NoArgs,
 		Long: "Show the version of each endpoint table that each node should have and has applied, for how long it has been behind, and why a node is stale.\n" +
-			"It may be asked on every node of the cluster.",
+			"Then measure the paths between the nodes, as \"net paths\" does. It may be asked on every node of the cluster.",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var rows []endpoint.NetStatusRow
 			if err := d.Get(cmd, "/skein/net/status", &rows); err != nil {
 				return err
 			}
-			return printNet(cmd.OutOrStdout(), o, rows)
+			if err := printNet(cmd.OutOrStdout(), o, rows); err != nil || !o.IsTable() {
+				return err
+			}
+			return printUnderlay(cmd, d, o, meshRows(rows))
 		},
 	}
 	o = output.ListFlags(cmd)

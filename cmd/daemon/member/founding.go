@@ -28,7 +28,7 @@ var (
 func (m *Member) newFounding(ctx context.Context, s settings, req swarm.InitRequest) (*founding, error) {
 	f := &founding{spec: manager.InitSpec{
 		Spec: req.Spec, Hostname: m.cfg.Hostname, UnderlayAddr: s.Underlay, Availability: string(req.Availability),
-		DataPort: req.DataPathPort,
+		DataPort: req.DataPathPort, CanEncrypt: len(m.node.Host.CryptKeys().GetKeys()) > 0,
 	}}
 	routes, err := m.node.Host.Routes()
 	if err != nil {

@@ -3,7 +3,6 @@ package member
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"skein/agent/api/gateway"
@@ -55,16 +54,10 @@ func (n *clusterNode) dialLeaderAPI(ctx context.Context) (gateway.Conn, error) {
 	return conn.(*transport.Conn), nil
 }
 
-// dialNodeAPI checks who answers: a node names its own address, and may name another's.
 func (n *clusterNode) dialNodeAPI(ctx context.Context, id, addr string) (gateway.Conn, error) {
-	dialled, err := n.mux.Dial(ctx, addr, api.ALPNAPI)
+	conn, err := n.dialStream(ctx, id, addr, api.ALPNAPI)
 	if err != nil {
 		return nil, err
 	}
-	conn := dialled.(*transport.Conn)
-	if got := conn.Peer().NodeID; got != id {
-		conn.Close()
-		return nil, fmt.Errorf("node %s answers at its address %s", got, addr)
-	}
-	return conn, nil
+	return conn.(*transport.Conn), nil
 }

@@ -9,7 +9,6 @@ import (
 	"google.golang.org/grpc"
 
 	"skein/agent/cluster/identity"
-	"skein/agent/cluster/transport"
 	"skein/manager/api"
 	"skein/manager/store"
 	"skein/runtime/errkind"
@@ -70,12 +69,12 @@ func (workersImages) FindBaseImage(context.Context, *api.ImageNameRequest, ...gr
 }
 
 // Dial opens a connection for images to another node's port.
-func (c *Cluster) Dial(ctx context.Context, addr string) (net.Conn, error) {
+func (c *Cluster) Dial(ctx context.Context, nodeID, addr string) (net.Conn, error) {
 	n := c.current()
 	if n == nil {
 		return nil, errNotPart
 	}
-	return transport.Dial(ctx, n.reach(addr), api.ALPNImages, n.id.ClientTLS(""))
+	return n.dialStream(ctx, nodeID, addr, api.ALPNImages)
 }
 
 // ManagersOfWorker lists the addresses of the managers on a worker, and none elsewhere.

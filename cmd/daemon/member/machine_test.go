@@ -293,10 +293,14 @@ func (fakeNode) Parts(Links) map[string]func(context.Context) error    { return 
 func (fakeNode) Connected()                                            {}
 func (fakeNode) SetRegistryTokens([]*api.RegistryToken)                {}
 
-func (fakeNode) CheckNetworks(context.Context, bool) (*api.NetCheckNode, error) {
+func (fakeNode) CheckNetworks(context.Context, *api.NetCheckRequest) (*api.NetCheckNode, error) {
 	return &api.NetCheckNode{}, nil
 }
 
 func (fakeNode) Follow(context.Context, string, func(context.Context) (*grpc.ClientConn, error)) error {
 	return nil
 }
+
+func (fakeNode) Inside(netip.Prefix, uint32) (netip.Addr, bool) { return netip.Addr{}, false }
+func (fakeNode) UseRelay(func(via, to uint32, packet []byte))   {}
+func (fakeNode) Relayed(_, _ uint32, _ []byte)                  {}

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc"
 
 	"skein/agent"
+	"skein/agent/cluster/underlay"
 	"skein/agent/images/registry"
 	"skein/agent/task"
 	"skein/agent/volumes/csinode"
@@ -37,6 +38,7 @@ type Containers interface {
 // Network is the cluster's networks on this node.
 type Network interface {
 	agent.NetChecker
+	underlay.Tunnel
 	// Tables returns what applies the cluster's tables. It is called for each agent.
 	Tables() agent.Network
 	// Silent returns those of the nodes, by index, whose tunnel carries nothing.

@@ -15,30 +15,30 @@ const clusterAnswer = 90 * time.Second
 
 // SwarmNetCheck has the nodes of the cluster compare their kernels with the record, or without a cluster this node alone. When no manager answers,
 // this node is compared all the same.
-func (m *Member) SwarmNetCheck(ctx context.Context, repair bool, nodes []string) ([]*api.NetCheckNode, error) {
+func (m *Member) SwarmNetCheck(ctx context.Context, r *api.NetCheckRequest) ([]*api.NetCheckNode, error) {
 	n := m.current()
 	if n == nil {
-		own, err := m.ownNetCheck(ctx, "", repair)
+		own, err := m.ownNetCheck(ctx, "", r)
 		return []*api.NetCheckNode{own}, err
 	}
 	var reply *api.NetCheckReply
 	asked := n.askManagers(ctx, func(ctx context.Context, ctl api.ControlClient, o ...grpc.CallOption) (err error) {
-		reply, err = ctl.NetCheck(ctx, &api.NetCheckRequest{Repair: repair, Nodes: nodes}, o...)
+		reply, err = ctl.NetCheck(ctx, r, o...)
 		return err
 	})
 	if asked == nil {
 		return reply.Nodes, nil
 	}
-	if ctx.Err() != nil || len(nodes) > 0 {
+	if ctx.Err() != nil || len(r.Nodes) > 0 || r.Paths {
 		return nil, asked
 	}
-	own, err := m.ownNetCheck(ctx, n.id.NodeID(), repair)
+	own, err := m.ownNetCheck(ctx, n.id.NodeID(), r)
 	others := &api.NetCheckNode{Hostname: "(other nodes)", Err: fmt.Sprintf("not compared: %v", api.FromGRPC(asked))}
 	return []*api.NetCheckNode{own, others}, err
 }
 
-func (m *Member) ownNetCheck(ctx context.Context, id string, repair bool) (*api.NetCheckNode, error) {
-	own, err := m.node.Network.CheckNetworks(ctx, repair)
+func (m *Member) ownNetCheck(ctx context.Context, id string, r *api.NetCheckRequest) (*api.NetCheckNode, error) {
+	own, err := m.node.Network.CheckNetworks(ctx, r)
 	own.NodeId, own.Hostname = id, m.cfg.Hostname
 	return own, err
 }

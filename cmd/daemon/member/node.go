@@ -21,6 +21,7 @@ import (
 	"skein/agent/cluster/liveness"
 	"skein/agent/cluster/offline"
 	"skein/agent/cluster/transport"
+	"skein/agent/cluster/underlay"
 	"skein/agent/images/registry"
 	"skein/agent/volumes/csinode"
 	"skein/agent/volumes/lease"
@@ -54,6 +55,7 @@ type clusterNode struct {
 	server   *transport.Server
 	agent    *agent.Agent
 	gossip   *liveness.Liveness
+	underlay *underlay.Underlay
 	guard    *offline.Guard
 	manager  *manager.Manager // nil on workers
 	control  api.ControlClient
@@ -69,7 +71,7 @@ type clusterNode struct {
 	expelled  chan error            // capacity 1: the cluster removed this node
 
 	mu           sync.Mutex
-	conns        map[string]*grpc.ClientConn // to agents, by address; nil after stop
+	conns        map[string]*grpc.ClientConn // to agents, by node and address; nil after stop
 	wanted       string                      // role in the store, empty before the first session
 	wasManager   bool                        // as the store says
 	refusedSince time.Time                   // since when managers refuse this node; zero: they do not
@@ -129,8 +131,9 @@ func (n *clusterNode) build(m *Member, packets net.PacketConn) (err error) {
 		n.manager.Register(n.server)
 	}
 	dir, log := filepath.Join(m.dir, "agent"), n.log.With("component", "agent")
+	n.underlay = underlay.New(underlay.Config{Network: m.node.Network.Tables(), Tunnel: m.node.Network, Callers: n.mux.Relay(), DialRelay: n.dialRelay, Log: log})
 	n.guard = offline.New(offline.Config{
-		Network: m.node.Network.Tables(), Silent: m.node.Network.Silent, Led: n.led, File: filepath.Join(dir, "unreachable.json"), Logger: log,
+		Network: n.underlay, Silent: m.node.Network.Silent, Led: n.led, File: filepath.Join(dir, "unreachable.json"), Logger: log,
 	})
 	n.agent, err = agent.New(agent.Config{
 		NodeID: n.id.NodeID(), Hostname: m.cfg.Hostname, UnderlayAddr: n.settings.Underlay, RPCAddr: n.settings.RPCAddr, Role: n.role,
@@ -138,7 +141,7 @@ func (n *clusterNode) build(m *Member, packets net.PacketConn) (err error) {
 		Dial:   func(_ context.Context, addr string) (*grpc.ClientConn, error) { return n.dialManager(addr) },
 		OnNode: n.noteRecord, OnRefused: n.noteRefusal, OnCredentials: n.noteCredentials,
 		TLS: n.id.TLS, ProvesGeneration: n.id.ProvesGeneration, OwnManager: n.ownManager,
-		Addrs: m.node.Host.Addrs, Crypt: m.node.Host.CryptKeys, Facts: m.node.Host.Facts,
+		Addrs: m.node.Host.Addrs, Crypt: func() *api.NodeCrypt { return n.withInsidePort(m.node.Host.CryptKeys()) }, Facts: m.node.Host.Facts,
 	})
 	if err != nil {
 		return err
@@ -195,19 +198,15 @@ func (n *clusterNode) managerConfig(m *Member) manager.Config {
 }
 
 func (n *clusterNode) dialManager(addr string) (*grpc.ClientConn, error) {
-	return transport.DialGRPC(n.reach(addr), n.id.ClientTLS(api.RoleManager), append(n.dialOptions(addr), grpc.WithChainUnaryInterceptor(n.addHeaders))...)
+	return transport.DialGRPC(n.reach(addr), n.id.ClientTLS(api.RoleManager), append(n.dialOptions(addr == n.settings.RPCAddr), grpc.WithChainUnaryInterceptor(n.addHeaders))...)
 }
 
 func (n *clusterNode) addHeaders(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 	return invoke(metadata.AppendToOutgoingContext(ctx, n.agent.Headers()...), method, req, reply, conn, opts...)
 }
 
-func (n *clusterNode) dialNode(addr string) (*grpc.ClientConn, error) {
-	return n.mux.DialGRPC(n.reach(addr), n.dialOptions(addr)...)
-}
-
-func (n *clusterNode) dialOptions(addr string) []grpc.DialOption {
-	if addr != n.settings.RPCAddr {
+func (n *clusterNode) dialOptions(own bool) []grpc.DialOption {
+	if !own {
 		return nil
 	}
 	return []grpc.DialOption{transport.WithoutPings()}
@@ -224,8 +223,11 @@ func (n *clusterNode) reach(addr string) string {
 func (n *clusterNode) liveness(packets net.PacketConn) (*liveness.Liveness, error) {
 	return liveness.New(liveness.Config{
 		NodeID: n.id.NodeID(), Advertise: n.addr, Packets: packets, Streams: n.mux.Gossip(), Keys: n.id.GossipKeys(),
-		Dial:  func(ctx context.Context, addr string) (net.Conn, error) { return n.mux.Dial(ctx, addr, api.ALPNGossip) },
-		Peers: n.managers,
+		Dial: func(ctx context.Context, id, addr string) (net.Conn, error) {
+			return n.dialStream(ctx, id, addr, api.ALPNGossip)
+		},
+		Inside: n.underlay.Inside,
+		Peers:  n.managers,
 		OnDead: func(nodeID string) {
 			n.guard.Suspect(nodeID)
 			if n.manager != nil {
@@ -262,6 +264,7 @@ func (n *clusterNode) run(node Node) {
 		})
 	}
 	part("transport", n.mux.Run)
+	part("relay", n.underlay.Run)
 	part("gossip", n.gossip.Run)
 	part("agent", n.agent.Run)
 	part("dead nodes without a leader", n.guard.Run)
@@ -308,9 +311,9 @@ func (n *clusterNode) links() Links {
 		Images:   n.mux.Images(),
 		API:      n.mux.API(),
 		Volumes:  volumesync.Cluster{NodeID: n.id.NodeID(), Stopping: n.agent.Stopping, Leader: leaderOf(n, volumepb.NewVolumesClient)},
-		Leases:   lease.Cluster{NodeID: n.id.NodeID(), Leader: leaderOf(n, volumepb.NewLeasesClient), Node: Client(n.dialPeer, volumepb.NewNodeLeasesClient)},
+		Leases:   lease.Cluster{NodeID: n.id.NodeID(), Leader: leaderOf(n, volumepb.NewLeasesClient), Node: Client(n.dialNode, volumepb.NewNodeLeasesClient)},
 		CSI:      csinode.Cluster{NodeID: n.id.NodeID(), Leader: leaderOf(n, volumepb.NewClusterVolumesClient)},
-		DialNode: n.dialPeer,
+		DialNode: n.dialNode,
 		Registry: registry.Cluster{
 			Address: n.addr.Addr(), Server: n.id.ServerTLS(), Client: n.id.ClientTLS(""),
 			IsManager: func(ctx context.Context, id api.NodeIdentity) bool {
@@ -377,7 +380,7 @@ func (n *clusterNode) joined(ctx context.Context) error {
 		case err := <-n.failed:
 			return fmt.Errorf("join the managers: %w", err)
 		case <-ctx.Done():
-			return errkind.Unavailable("join the managers: no leader was heard of within %v: is %s reachable from the other managers?", joinWait, n.settings.RPCAddr)
+			return errkind.Unavailable("join the managers: no leader was heard of within %v: is %s reachable from the other managers? A manager must be; a machine behind NAT can be a worker", joinWait, n.settings.RPCAddr)
 		}
 	}
 	select {
@@ -455,7 +458,7 @@ func (n *clusterNode) nodeAddr(id string) (addr string) {
 	return addr
 }
 
-// agentOf returns a client of a node's agent service. Connections are kept per address.
+// agentOf returns a client of a node's agent service. Connections are kept.
 func (n *clusterNode) agentOf(nodeID string) (api.AgentClient, error) {
 	addr := n.nodeAddr(nodeID)
 	if addr == "" {
@@ -466,13 +469,13 @@ func (n *clusterNode) agentOf(nodeID string) (api.AgentClient, error) {
 	if n.conns == nil {
 		return nil, errors.New("this node is leaving the cluster")
 	}
-	c := n.conns[addr]
+	c := n.conns[nodeID+addr]
 	if c == nil {
 		var err error
-		if c, err = n.dialNode(addr); err != nil {
+		if c, err = n.dialNode(nodeID, addr); err != nil {
 			return nil, fmt.Errorf("reach node %s: %w", nodeID, err)
 		}
-		n.conns[addr] = c
+		n.conns[nodeID+addr] = c
 	}
 	return api.NewAgentClient(c), nil
 }

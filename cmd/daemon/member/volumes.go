@@ -2,15 +2,11 @@ package member
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
-	"fmt"
 
 	"google.golang.org/grpc"
 
-	"skein/agent/cluster/transport"
 	"skein/agent/volumes/volumemove"
-	"skein/manager/api"
 	"skein/manager/api/endpoint"
 )
 
@@ -38,22 +34,6 @@ func Client[C any](dial func(id, addr string) (*grpc.ClientConn, error), client 
 		}
 		return client(conn), func() { _ = conn.Close() }, nil
 	}
-}
-
-func (n *clusterNode) dialPeer(id, addr string) (*grpc.ClientConn, error) {
-	conf := n.id.ClientTLS("")
-	isMember := conf.VerifyConnection
-	conf.VerifyConnection = func(cs tls.ConnectionState) error {
-		if err := isMember(cs); err != nil {
-			return err
-		}
-		peer, err := api.IdentityOf(cs.PeerCertificates[0])
-		if err == nil && peer.NodeID != id {
-			return fmt.Errorf("node %s answers at the address %s of node %s", peer.NodeID, addr, id)
-		}
-		return err
-	}
-	return transport.DialGRPC(addr, conf)
 }
 
 // MoveVolumes implements skeinapi.VolumeMover.

@@ -1,6 +1,7 @@
 package endpoint
 
 import (
+	"strings"
 	"time"
 
 	"skein/runtime/reason"
@@ -21,6 +22,38 @@ type NetStatusRow struct {
 	Silent   float64  // seconds since the node said something to the leader; -1: not since this leader leads
 	Err      string   `json:",omitempty"` // why the table could not be applied
 	Notes    []string `json:",omitempty"`
+
+	// The row of the mesh also has:
+	Site          string   `json:",omitempty"`
+	PlainSite     bool     `json:",omitempty"` // the site is exempted from encryption
+	BehindNAT     bool     `json:",omitempty"`
+	Encryption    string   `json:",omitempty"` // of the cluster: off, starting, on or stopping
+	CannotEncrypt string   `json:",omitempty"` // why
+	WaitsFor      []string `json:",omitempty"` // nodes that it does not reach the new way while encryption starts or stops; itself if it has not begun
+}
+
+// Waiting is WaitsFor in words.
+func (r NetStatusRow) Waiting() string {
+	switch {
+	case len(r.WaitsFor) == 0:
+		return ""
+	case r.WaitsFor[0] == r.Hostname:
+		return r.Hostname + " has not begun"
+	}
+	return r.Hostname + " does not reach " + strings.Join(r.WaitsFor, ", ")
+}
+
+// NetPath is the way of packets from one node to another, or why a node measured none.
+type NetPath struct {
+	From, To   string // hostnames
+	Addr       string `json:",omitempty"` // where they go, if directly
+	Relay      string `json:",omitempty"` // the manager that carries them over TCP
+	Encrypted  bool
+	Kernel     bool    // by the kernel's WireGuard, at the end From
+	Delay      float64 // seconds, there and back
+	Sent, Lost uint32  // probes
+	MTU        uint32  // outer headers included; 0: not measured yet
+	Err        string  `json:",omitempty"`
 }
 
 // NetCheckNode is what one node's kernel has otherwise than the record says.

@@ -260,6 +260,8 @@ var (
 		Query: "container", Doc: "Reports on any node, or lists the TCP listeners of a task's container there."})
 	GetNetStatus = add[None, []NetStatusRow]("GET /skein/net/status", Row{By: Node,
 		Doc: "Tells which node has applied which version of each endpoint table."})
+	GetNetPaths = add[None, []NetPath]("GET /skein/net/paths", Row{By: Node,
+		Query: "node", Doc: "Has nodes, by default all, measure their paths to the others."})
 	CheckNet = add[None, []NetCheckNode]("GET /skein/net/check", Row{By: Node,
 		Query: "node", Doc: "Has nodes, by default all, compare their kernel's networks with the record."})
 	RepairNet = add[None, []NetCheckNode]("POST /skein/net/check", Row{By: Node,

@@ -239,3 +239,13 @@ func hostOf(a net.Addr) string {
 	}
 	return a.String()
 }
+
+// IsNode reports whether the peer of a call has the certificate of a node, which may name another's address as its own.
+func IsNode(p peer.Peer, id string) bool {
+	info, _ := p.AuthInfo.(credentials.TLSInfo)
+	if len(info.State.PeerCertificates) == 0 {
+		return false
+	}
+	who, err := api.IdentityOf(info.State.PeerCertificates[0])
+	return err == nil && who.NodeID == id
+}

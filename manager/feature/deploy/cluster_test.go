@@ -75,7 +75,7 @@ func inEditedCluster(t *testing.T, edit func(text, code *string), test func(*clu
 // elect begins a term that has nothing of the last one but the store.
 func (c *cluster) elect() {
 	cfg := control.Config{Store: c.store, Managers: alone{}, Observer: func() control.Observer { return softStates{c: c} }, Logger: slog.New(slog.DiscardHandler)}
-	f := New(feature.Env{Store: c.store, Log: cfg.Logger, DialNode: func(addr string) (*grpc.ClientConn, error) {
+	f := New(feature.Env{Store: c.store, Log: cfg.Logger, DialNode: func(_, addr string) (*grpc.ClientConn, error) {
 		return grpc.NewClient("passthrough:"+addr, grpc.WithTransportCredentials(insecure.NewCredentials()),
 			grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return c.logs.DialContext(ctx) }))
 	}}, cfg)

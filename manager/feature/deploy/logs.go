@@ -21,8 +21,8 @@ const (
 
 // logSource is the node that has the logs of a task, and the environment to hide in them.
 type logSource struct {
-	addr string // "": there are none
-	env  []string
+	node, addr string // "": there are none
+	env        []string
 }
 
 // logSourceOf needs the view in which the cause was found: in a later one its task may be gone.
@@ -34,7 +34,7 @@ func logSourceOf(tx store.ReadTx, c *project.Cause) logSource {
 	if t == nil || t.State == api.TaskRejected {
 		return logSource{}
 	}
-	return logSource{tx.Node(t.NodeID).GetRpcAddr(), store.EnvOf(tx, t)}
+	return logSource{t.NodeID, tx.Node(t.NodeID).GetRpcAddr(), store.EnvOf(tx, t)}
 }
 
 // readLogs adds the last lines of its task to a cause, or why they cannot be had.
@@ -43,7 +43,7 @@ func (s *server) readLogs(ctx context.Context, c *project.Cause, from logSource)
 		return
 	}
 	var err error
-	if c.Logs, err = s.tail(ctx, from.addr, c.Task); err != nil && !errors.Is(err, io.EOF) {
+	if c.Logs, err = s.tail(ctx, from, c.Task); err != nil && !errors.Is(err, io.EOF) {
 		c.LogsError = fmt.Sprintf("node %s: %.500s", c.Node, api.FromGRPC(err).Error())
 	}
 	for i, line := range c.Logs {
@@ -51,10 +51,10 @@ func (s *server) readLogs(ctx context.Context, c *project.Cause, from logSource)
 	}
 }
 
-func (s *server) tail(ctx context.Context, addr, task string) (lines []string, _ error) {
+func (s *server) tail(ctx context.Context, from logSource, task string) (lines []string, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, logsTimeout)
 	defer cancel()
-	conn, err := s.DialNode(addr)
+	conn, err := s.DialNode(from.node, from.addr)
 	if err != nil {
 		return nil, err
 	}

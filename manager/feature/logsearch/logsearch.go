@@ -17,8 +17,8 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/endpoint"
 	"skein/manager/api/logspb"
+	"skein/manager/auth/authz"
 	"skein/manager/feature"
-	"skein/manager/feature/usage"
 	"skein/manager/store"
 )
 
@@ -100,7 +100,7 @@ func ask(ctx context.Context, env feature.Env, n *store.Node, q *logspb.Query) (
 	if n.Status.GetState() == "down" {
 		return nil, errors.New("it is down")
 	}
-	conn, err := env.DialNode(n.RpcAddr)
+	conn, err := env.DialNode(n.Id, n.RpcAddr)
 	if err != nil {
 		return nil, err
 	}
@@ -112,7 +112,7 @@ func ask(ctx context.Context, env feature.Env, n *store.Node, q *logspb.Query) (
 	switch {
 	case errdefs.IsNotImplemented(api.FromGRPC(err)):
 		return nil, errors.New("it runs an older version of skein: upgrade it")
-	case err == nil && !usage.IsNode(from, n.Id):
+	case err == nil && !authz.IsNode(from, n.Id):
 		return nil, fmt.Errorf("another node answers at %s", n.RpcAddr)
 	}
 	return found, api.FromGRPC(err)

@@ -51,7 +51,7 @@ func samplerOf(t *testing.T, ids ...string) (*Sampler, func() []*grpc.ClientConn
 	}
 	var mu sync.Mutex
 	var made []*grpc.ClientConn
-	s := NewSampler(cluster, func(addr string) (*grpc.ClientConn, error) { // it never connects
+	s := NewSampler(cluster, func(_, addr string) (*grpc.ClientConn, error) { // it never connects
 		conn, err := grpc.NewClient("passthrough:///127.0.0.1:1", grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithUnaryInterceptor(nodes[addr]))
 		mu.Lock()
 		defer mu.Unlock()

@@ -12,12 +12,11 @@ import (
 	"github.com/containerd/errdefs"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
-	"skein/manager/api"
 	"skein/manager/api/usagepb"
+	"skein/manager/auth/authz"
 	"skein/manager/store"
 )
 
@@ -54,7 +53,7 @@ type Round struct {
 // Sampler keeps connections and CPU counters from one round to the next. It is for one goroutine.
 type Sampler struct {
 	store *store.Store
-	dial  func(addr string) (*grpc.ClientConn, error)
+	dial  func(id, addr string) (*grpc.ClientConn, error)
 	nodes map[string]*node
 }
 
@@ -64,7 +63,7 @@ type node struct {
 }
 
 // NewSampler returns a sampler without connections.
-func NewSampler(s *store.Store, dial func(addr string) (*grpc.ClientConn, error)) *Sampler {
+func NewSampler(s *store.Store, dial func(id, addr string) (*grpc.ClientConn, error)) *Sampler {
 	return &Sampler{store: s, dial: dial, nodes: map[string]*node{}}
 }
 
@@ -114,7 +113,7 @@ func (s *Sampler) call(ctx context.Context, id string, n *node, tasks []*usagepb
 		return nil, errors.New("it is down")
 	}
 	if n.conn == nil {
-		if n.conn, err = s.dial(rec.RpcAddr); err != nil {
+		if n.conn, err = s.dial(id, rec.RpcAddr); err != nil {
 			return nil, err
 		}
 	}
@@ -123,23 +122,13 @@ func (s *Sampler) call(ctx context.Context, id string, n *node, tasks []*usagepb
 	if status.Code(err) == codes.Unimplemented || errdefs.IsNotImplemented(err) {
 		return nil, ErrOldNode
 	}
-	if err == nil && !IsNode(from, id) {
+	if err == nil && !authz.IsNode(from, id) {
 		err = fmt.Errorf("another node answers at %s", rec.RpcAddr)
 	}
 	if err != nil {
 		n.disconnect() // its address may have changed
 	}
 	return reply, err
-}
-
-// IsNode reports whether the peer of a call has the certificate of a node, which may name another's address as its own.
-func IsNode(p peer.Peer, id string) bool {
-	info, _ := p.AuthInfo.(credentials.TLSInfo)
-	if len(info.State.PeerCertificates) == 0 {
-		return false
-	}
-	who, err := api.IdentityOf(info.State.PeerCertificates[0])
-	return err == nil && who.NodeID == id
 }
 
 // take turns a node's counters into rates.

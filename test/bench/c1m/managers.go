@@ -142,7 +142,7 @@ func (c *cluster) start(dir, addr string, join ...string) (*member, error) {
 			return transport.Dial(ctx, a, api.ALPNRaft, id.ClientTLS(api.RoleManager))
 		},
 		DialManager: func(a string) (*grpc.ClientConn, error) { return transport.DialGRPC(a, id.ClientTLS(api.RoleManager)) },
-		DialNode:    func(a string) (*grpc.ClientConn, error) { return transport.DialGRPC(a, id.ClientTLS("")) },
+		DialNode:    func(_, a string) (*grpc.ClientConn, error) { return transport.DialGRPC(a, id.ClientTLS("")) },
 		Disconnect:  mux.Disconnect,
 		Fatal: func(code int, err error) {
 			select {

@@ -223,7 +223,7 @@ func (f *fleet) dispatcher() *bufconn.Listener {
 			md, _ := metadata.FromIncomingContext(ctx)
 			return md.Get("node")[0], nil
 		},
-		Dial: func(_ context.Context, addr string) (*grpc.ClientConn, error) { // nobody is to be found there: nodes are not probed
+		Dial: func(_ context.Context, _, addr string) (*grpc.ClientConn, error) { // nobody is to be found there: nodes are not probed
 			return grpc.NewClient("passthrough:///"+addr, grpc.WithTransportCredentials(insecure.NewCredentials()),
 				grpc.WithContextDialer(func(context.Context, string) (net.Conn, error) { return nil, os.ErrNotExist }))
 		},

@@ -76,7 +76,7 @@ func start(t *testing.T, dir, addr string, join ...string) *node {
 			return transport.Dial(ctx, a, api.ALPNRaft, id.ClientTLS(api.RoleManager))
 		},
 		DialManager: func(a string) (*grpc.ClientConn, error) { return transport.DialGRPC(a, id.ClientTLS(api.RoleManager)) },
-		DialNode:    func(a string) (*grpc.ClientConn, error) { return transport.DialGRPC(a, id.ClientTLS("")) },
+		DialNode:    func(_, a string) (*grpc.ClientConn, error) { return transport.DialGRPC(a, id.ClientTLS("")) },
 		Disconnect:  n.mux.Disconnect,
 		Fatal:       func(code int, err error) { t.Errorf("fatal %d: %v", code, err) },
 	})

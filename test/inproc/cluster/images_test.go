@@ -50,7 +50,7 @@ func (m *member) Images(context.Context) (string, api.ImagesClient, error) {
 	return m.id.NodeID(), api.NewImagesClient(m.conn), nil
 }
 
-func (m *member) Dial(ctx context.Context, addr string) (net.Conn, error) {
+func (m *member) Dial(ctx context.Context, _, addr string) (net.Conn, error) {
 	return transport.Dial(ctx, addr, api.ALPNImages, m.id.ClientTLS(""))
 }
 

@@ -302,7 +302,7 @@ func (m *member) start(join ...string) {
 		NodeID: self.NodeID, ClusterID: self.ClusterID, StateDir: m.dir, RPCAddr: m.name, RaftListener: d.raft, Join: join, Level: m.level, Logger: logger(),
 		DialRaft:    func(ctx context.Context, to string) (net.Conn, error) { return f.dialRaft(ctx, m.name, to, self) },
 		DialManager: func(to string) (*grpc.ClientConn, error) { return dial(to, api.RoleManager) },
-		DialNode:    func(to string) (*grpc.ClientConn, error) { return dial(to, "") },
+		DialNode:    func(_, to string) (*grpc.ClientConn, error) { return dial(to, "") },
 		Fatal:       func(code int, err error) { t.Errorf("%s: fatal %d: %v", m.name, code, err) },
 	})
 	if err != nil {

@@ -134,7 +134,7 @@ func (c *cluster) leadIn(name string, number uint64) {
 			md, _ := metadata.FromIncomingContext(ctx)
 			return md.Get("node")[0], nil
 		},
-		Dial: func(ctx context.Context, addr string) (*grpc.ClientConn, error) { return c.dial(addr, nil) },
+		Dial: func(ctx context.Context, _, addr string) (*grpc.ClientConn, error) { return c.dial(addr, nil) },
 	})
 	ctx, cancel := context.WithCancel(context.Background())
 	c.term, c.termDone = cancel, make(chan struct{})

@@ -15,8 +15,8 @@ import (
 // oneDifference is a node whose kernel lacks a route.
 type oneDifference struct{}
 
-func (oneDifference) CheckNetworks(_ context.Context, repair bool) (*api.NetCheckNode, error) {
-	return &api.NetCheckNode{Differences: []*api.NetDifference{{Table: "mesh", Kind: "route", Object: "10.192.8.0/22", State: "missing", Mended: repair}}}, nil
+func (oneDifference) CheckNetworks(_ context.Context, r *api.NetCheckRequest) (*api.NetCheckNode, error) {
+	return &api.NetCheckNode{Differences: []*api.NetDifference{{Table: "mesh", Kind: "route", Object: "10.192.8.0/22", State: "missing", Mended: r.Repair}}}, nil
 }
 
 // All nodes are asked; those that do not answer, or cannot, are named, and none is waited for longer than the bound.

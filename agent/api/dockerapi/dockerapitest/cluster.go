@@ -450,8 +450,8 @@ func (c *Cluster) SwarmNetStatus(context.Context) (*api.NetStatusReply, error) {
 }
 
 // SwarmNetCheck finds one route missing, and mends it.
-func (c *Cluster) SwarmNetCheck(_ context.Context, repair bool, _ []string) ([]*api.NetCheckNode, error) {
-	return []*api.NetCheckNode{{NodeId: NodeID, Hostname: "one", Differences: []*api.NetDifference{{Table: "network front", Kind: "route", Object: "10.0.0.5/32", State: "missing", Mended: repair}}}}, nil
+func (c *Cluster) SwarmNetCheck(_ context.Context, r *api.NetCheckRequest) ([]*api.NetCheckNode, error) {
+	return []*api.NetCheckNode{{NodeId: NodeID, Hostname: "one", Differences: []*api.NetDifference{{Table: "network front", Kind: "route", Object: "10.0.0.5/32", State: "missing", Mended: r.Repair}}}}, nil
 }
 
 // Ping answers.

@@ -136,7 +136,7 @@ func newWorld(t *testing.T) *world {
 		NodeID: "n", Adopt: func(context.Context, ...volume.Request) ([]volume.Outcome, error) { return nil, nil },
 		Env: feature.Env{
 			Store: s, Log: slog.New(slog.DiscardHandler), Linearize: func(context.Context) error { return nil },
-			DialNode: func(string) (*grpc.ClientConn, error) {
+			DialNode: func(_, _ string) (*grpc.ClientConn, error) {
 				dial := func(ctx context.Context, _ string) (net.Conn, error) { return ln.DialContext(ctx) }
 				return grpc.NewClient("passthrough:n", grpc.WithContextDialer(dial), grpc.WithTransportCredentials(insecure.NewCredentials()))
 			},

@@ -148,7 +148,7 @@ func (w *world) elect() {
 	t := &term{ctx: ctx, store: w.state, routes: map[string]feature.Handler{}, end: func() { cancel(); parts.Wait() }}
 	cfg := control.Config{Store: t.store, Managers: managers{}, Logger: quiet}
 	env := feature.Env{Store: t.store, Log: quiet, Linearize: func(context.Context) error { return ctx.Err() },
-		DialNode: func(string) (*grpc.ClientConn, error) { return nil, errors.New("nodes have no logs") }}
+		DialNode: func(_, _ string) (*grpc.ClientConn, error) { return nil, errors.New("nodes have no logs") }}
 	t.volumes = volumeserver.New(env)
 	t.volumes.Node = func(n *store.Node) (volumepb.NodeVolumesClient, func(), error) {
 		return toNode{w, n.Id}, func() {}, nil

@@ -1,8 +1,9 @@
-package crypt
+package wg
 
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"net/netip"
 	"os"
@@ -68,8 +69,8 @@ func (e *endpoint) DstToBytes() []byte {
 	return b
 }
 
-// openSocket opens the UDP socket in the calling thread's namespace.
-func openSocket(at netip.AddrPort) (fd int, err error) {
+// OpenSocket opens the UDP socket in the calling thread's namespace.
+func OpenSocket(at netip.AddrPort) (fd int, err error) {
 	family, ip := unix.AF_INET, at.Addr().Unmap()
 	var sa unix.Sockaddr
 	if ip.Is4() {
@@ -102,8 +103,8 @@ func openSocket(at netip.AddrPort) (fd int, err error) {
 	return fd, nil
 }
 
-// socketAt tells whether a stored socket is bound to the address.
-func socketAt(fd int, at netip.AddrPort) bool {
+// SocketAt reports whether a stored socket is bound to the address.
+func SocketAt(fd int, at netip.AddrPort) bool {
 	sa, err := unix.Getsockname(fd)
 	if err != nil {
 		return false
@@ -202,11 +203,11 @@ func (b *bind) ParseEndpoint(s string) (conn.Endpoint, error) {
 	return e, nil
 }
 
-// forget drops what is remembered of an address.
-func (b *bind) forget(a netip.AddrPort) {
+// keepOnly drops what is remembered of other addresses.
+func (b *bind) keepOnly(used map[netip.AddrPort]bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	delete(b.known, a)
+	maps.DeleteFunc(b.known, func(a netip.AddrPort, _ *endpoint) bool { return !used[a] })
 }
 
 func (b *bind) endpointOf(a netip.AddrPort) *endpoint {

@@ -1,0 +1,79 @@
+// Package encryption says from the store alone whether the traffic between nodes is encrypted, or on its way there or back.
+//
+// The cluster's record has what all nodes have reached. What is wanted follows from a label, or from the nodes' addresses. While the two
+// differ the cluster switches, so a new leader goes on where the last one stopped. Used by the dispatcher, control and the CA.
+package encryption
+
+import (
+	"cmp"
+	"slices"
+
+	"skein/manager/api"
+	"skein/manager/api/site"
+	"skein/manager/store"
+	"skein/runtime/errkind"
+)
+
+// Of returns the cluster's stage.
+func Of(tx store.ReadTx) api.Encryption {
+	switch is, want := tx.Cluster().GetEncrypted(), wanted(tx); {
+	case is && want:
+		return api.Encryption_ON
+	case is:
+		return api.Encryption_STOPPING
+	case want:
+		return api.Encryption_STARTING
+	}
+	return api.Encryption_OFF
+}
+
+// wanted never ends encryption by itself.
+func wanted(tx store.ReadTx) bool {
+	c := tx.Cluster()
+	if label, set := store.ClusterLabels(tx)[site.LabelEncryption]; set {
+		return label == "on"
+	}
+	if c.GetEncrypted() || !c.GetEncryptIfPublic() {
+		return c.GetEncrypted()
+	}
+	nodes := tx.Nodes()
+	return slices.ContainsFunc(nodes, func(n *store.Node) bool { return site.PublicText(n.UnderlayAddr) }) &&
+		!slices.ContainsFunc(nodes, func(n *store.Node) bool { return Obstacle(n) != "" })
+}
+
+// Obstacle says why a node cannot take part; empty if it can, or has not said yet.
+func Obstacle(n *store.Node) string {
+	if n.FeatureLevel != 0 && !n.Crypt.GetAllTraffic() {
+		return `its version of Skein is too old: upgrade it, or remove it with "skein node rm"`
+	}
+	return n.Crypt.GetErr()
+}
+
+// CheckClusterLabels refuses labels that a manager or node would not follow.
+func CheckClusterLabels(tx store.ReadTx, labels map[string]string) error {
+	if err := cmp.Or(CheckLevel(tx, labels, site.LabelEncryption), CheckLevel(tx, labels, site.LabelPlain)); err != nil {
+		return err
+	}
+	if labels[site.LabelEncryption] != "on" || Of(tx) != api.Encryption_OFF {
+		return nil
+	}
+	for _, n := range tx.Nodes() {
+		if why := Obstacle(n); why != "" {
+			return errkind.Precondition("cannot turn encryption on: node %s: %s", n.Hostname, why)
+		}
+	}
+	return nil
+}
+
+// CheckLevel refuses one of package site's labels while an older manager could lead.
+func CheckLevel(tx store.ReadTx, labels map[string]string, label string) error {
+	if level := tx.Cluster().GetFeatureLevel(); labels[label] != "" && level < api.LevelGates {
+		return api.LevelTooLow("%s needs feature level %d, the cluster has %d", label, api.LevelGates, level)
+	}
+	return nil
+}
+
+// TooOld is the refusal of a node that would send in plain.
+func TooOld(hostname string) error {
+	return errkind.Invalid("this cluster encrypts all traffic between nodes, which the version of Skein on %s cannot: upgrade it", hostname)
+}

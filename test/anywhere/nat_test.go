@@ -1,0 +1,105 @@
+package anywhere
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"skein/test/lab"
+)
+
+// A public manager, a public worker, and two workers that have the same address behind different routers, of which one blocks UDP.
+func TestNAT(t *testing.T) {
+	t.Parallel()
+	const manager, rented, natted, blocked = 0, 1, 2, 3
+	r := &rig{lab.New(t, "an", 1, 3, "--wireguard-key-life", "20s"), t}
+	for node := blocked; node >= manager; node-- {
+		r.run(node, "skein swarm leave --force")
+	}
+	r.rent(manager)
+	r.rent(rented)
+	routers := map[int]string{natted: r.behindNAT(natted), blocked: r.behindNAT(blocked)}
+	r.sh(routers[blocked], "nft add rule router extra ip protocol udp drop")
+	usual := func(a, b int) string {
+		if b == blocked {
+			return "relayed"
+		}
+		return "direct"
+	}
+	r.unreadable(func() {
+		token := r.run(manager, "skein swarm init --advertise-addr %s >/dev/null; skein swarm join-token -q worker", public(manager))
+		for i, addr := range []string{public(rented), home, home} {
+			r.run(i+1, "skein swarm join --advertise-addr %s --token %s %s", addr, token, public(manager))
+		}
+		r.pathsAre(usual)
+		r.deploy(manager, "")
+		r.allConnect()
+		t.Log("\n" + r.run(manager, "skein net status"))
+		r.says("skein net check", "4 of 4 nodes agree")
+		r.underLoad("a rolling update, and new keys", func() {
+			keys := func(node int) int { return strings.Count(r.log(node), "replaced the node's WireGuard key") }
+			before := []int{keys(0), keys(1), keys(2), keys(3)}
+			r.run(manager, "skein service update -q --env-add A=b web")
+			for node := range r.Nodes {
+				r.Eventually(lab.Patience, "a new key", func() (bool, string) { return keys(node) > before[node], r.name(node) })
+			}
+		})
+		r.reachesWorkers(natted, blocked)
+		r.refused(manager, "skein node promote "+r.name(natted), "every node must be able to call a manager")
+
+		for node, router := range routers {
+			began := time.Now()
+			r.sh(router, "ip addr flush dev eth0; ip addr add %s/24 dev eth0", public(100+node))
+			for other := range r.Nodes {
+				r.pings(other, node)
+			}
+			r.says(r.execOn(node), marker)
+			t.Logf("a new address of %s has healed after %v", r.name(node), time.Since(began))
+		}
+		r.pathsAre(usual)
+		r.underLoad("UDP is let through", func() {
+			r.sh(routers[blocked], "nft flush chain router extra")
+			r.pathsAre(func(a, b int) string { return map[bool]string{true: "relayed", false: "direct"}[a == natted] })
+		})
+	})
+	if got, err := lab.Get("http://"+r.Nodes[manager].Address+":8080/", lab.Patience); !strings.HasSuffix(got, fmt.Sprintln("", r.HostAddr())) {
+		t.Errorf("a task sees the client as %q: %v", got, err)
+	}
+	out, _ := r.try(manager, "skein doctor --offline")
+	if t.Log(out); strings.Contains(out, "plain text") {
+		t.Error("doctor warns of plain text")
+	}
+}
+
+// pings waits until one node reaches another's address on the mesh.
+func (r *rig) pings(from, to int) {
+	r.t.Helper()
+	r.Eventually(lab.Patience, r.name(from)+" pings "+r.name(to), func() (bool, string) { return r.ping(from, to), "" })
+}
+
+func (r *rig) ping(from, to int) bool {
+	own := strings.Fields(r.sh(r.Nodes[to].Namespace, "ip -4 -br addr show skein-mesh"))[2]
+	return r.sh(r.Nodes[from].Namespace, "busybox ping -c 1 -W 1 %s >/dev/null 2>&1 || echo lost", strings.TrimSuffix(own, "/32")) == ""
+}
+
+func (r *rig) execOn(node int) string {
+	return fmt.Sprintf("timeout 3 skein exec $(skein service ps -q -f desired-state=running -f node=%s web) sh -c 'cat /marker'", r.name(node))
+}
+
+// reachesWorkers uses all that calls a worker.
+func (r *rig) reachesWorkers(a, b int) {
+	r.t.Helper()
+	for _, node := range []int{a, b} {
+		r.says(r.execOn(node), marker)
+		r.says("skein service logs web", "start "+r.name(node)+" "+marker)
+	}
+	r.t.Log(r.run(0, "skein top --help; skein top | cat"))
+	r.run(0, `skein service create -q --name db --constraint node.hostname==%s --mount src=data,dst=/data app sh -c 'cat /marker >>/data/file; exec /webapp'
+		skein service update -q --constraint-rm node.hostname==%[1]s db`, r.name(a))
+	r.run(0, "skein volume mv data %s", r.name(b))
+	if got := r.run(b, "skein run --rm -v data:/data:ro $(skein ps -f name=web --format '{{.Image}}') sh -c 'cat /data/file'"); !strings.Contains(got, marker) {
+		r.t.Errorf("the moved volume has %q", got)
+	}
+	r.run(0, "skein service rm db")
+}
