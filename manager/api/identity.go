@@ -27,6 +27,11 @@ const (
 	ALPNRelay  = "skein-relay"
 )
 
+// Protocols lists them all.
+func Protocols() []string {
+	return []string{ALPNGRPC, ALPNRaft, ALPNGossip, ALPNImages, ALPNAPI, ALPNRelay}
+}
+
 // ValidRole reports whether role is one of the two.
 func ValidRole(role string) bool { return role == RoleManager || role == RoleWorker }
 

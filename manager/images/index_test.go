@@ -199,3 +199,15 @@ func TestChaos(t *testing.T) {
 		}
 	}
 }
+
+// One copy crosses to a site, unless the node that gets it fails.
+func TestCopiesStayInTheirSite(t *testing.T) {
+	w, sites := newWorld(t, 0, 1), map[string]string{"east": "e", "west1": "w", "west2": "w"}
+	w.x.add(w.x.node("east"), key{1})
+	for _, c := range []struct{ node, failed, want string }{{"west1", "", "east"}, {"west2", "", "west1"}, {"west2", "west1", "east"}} {
+		a := w.x.find(question{node: c.node, blob: key{1}, failed: []string{c.failed}, sites: sites, ready: func(string) bool { return true }}, w.now)
+		if len(a.sources) != 1 || a.sources[0].node != c.want {
+			t.Errorf("%+v: %+v", c, a)
+		}
+	}
+}

@@ -151,7 +151,7 @@ func TestRotateAlone(t *testing.T) {
 		publish bool
 		keys    int
 		slot    uint8
-	}{{0, true, 1, 0}, {time.Hour, false, 2, 0}, {70 * time.Minute, false, 2, 0}, {80 * time.Minute, true, 2, 0}, {82 * time.Minute, true, 1, 1}} {
+	}{{0, true, 1, 0}, {time.Hour, false, 2, 0}, {70 * time.Minute, false, 2, 0}, {80 * time.Minute, true, 2, 0}, {82 * time.Minute, true, 2, 1}, {83 * time.Minute, true, 1, 1}} {
 		if s.publish {
 			cfg.Published = k.Keys()
 		}

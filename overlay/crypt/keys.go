@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -93,15 +94,19 @@ func (t *Tunnel) storeKeys(ctx context.Context, keys []ownKey) error {
 	return nil
 }
 
-// Keys are this node's public keys, the one in use first.
+// Keys are this node's public keys, the oldest first.
 func (t *Tunnel) Keys() []Key {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	out := make([]Key, 0, len(t.keys))
+	out := slices.Clone(t.retired)
 	for _, k := range t.keys {
-		out = append(out, Key{Slot: k.Slot, Public: k.public, Port: t.opts.Port})
+		out = append(out, t.publicOf(k))
 	}
 	return out
+}
+
+func (t *Tunnel) publicOf(k ownKey) Key {
+	return Key{Slot: k.Slot, Public: k.public, Port: t.opts.Port}
 }
 
 // setKeys stores the keys before anybody uses them. The caller holds mu.
@@ -109,7 +114,7 @@ func (t *Tunnel) setKeys(ctx context.Context, keys []ownKey) error {
 	if err := t.storeKeys(ctx, keys); err != nil {
 		return err
 	}
-	t.keys, t.published = keys, time.Time{}
+	t.keys, t.published, t.retired = keys, time.Time{}, nil
 	t.opts.KeysChanged()
 	return nil
 }

@@ -87,7 +87,9 @@ func (t *Tunnel) takePeers(d *device, have wg.State, now time.Time) {
 		}
 		if !slices.Contains(p.Keys, p.active) {
 			p.active, p.session = p.Keys[0], session{since: now, due: now}
-			if t.cfg.Self > n.Index && now.After(t.greetAll) {
+			if _, successor := have.Peers[p.active.Public]; successor { // its node begins
+				p.due = now.Add(firstRetry)
+			} else if t.cfg.Self > n.Index && now.After(t.greetAll) {
 				p.due = now.Add(settleEvery)
 			}
 		}

@@ -44,7 +44,11 @@ func (t *Tunnel) settle(ctx context.Context, now time.Time) (next time.Duration,
 	}
 	// Nodes that booted together must not change their keys at one moment: each would greet the other's old one.
 	life := t.opts.RotateEvery - t.opts.RotateEvery/1024*time.Duration(t.keys[0].public[0])
-	if len(t.keys) == 1 && now.Sub(t.keys[0].Created) >= life {
+	if t.retired != nil && now.Sub(t.retiredAt) >= t.opts.Overlap/2 {
+		t.retired = nil
+		t.opts.KeysChanged()
+	}
+	if len(t.keys) == 1 && t.retired == nil && now.Sub(t.keys[0].Created) >= life {
 		err = t.addKey(ctx, now)
 	}
 	err = errors.Join(err, t.sync(d, now))
@@ -60,7 +64,7 @@ func (t *Tunnel) settle(ctx context.Context, now time.Time) (next time.Duration,
 	for _, p := range t.peers {
 		if p.pending() {
 			next = min(next, max(p.due.Sub(now), settleEvery/4), missingAfter/2)
-		} else if len(p.Keys) > 1 && !p.probes() { // only its handshake says that it uses the new key
+		} else if newest := p.Keys[len(p.Keys)-1]; p.active != newest && (!p.probes() || p.signer().theirs == newest) { // its handshake may come
 			next = min(next, firstRetry)
 		}
 	}
@@ -94,13 +98,15 @@ func (t *Tunnel) Advance(ctx context.Context, now time.Time) (slots map[uint32]u
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if d := t.dev.Load(); d != nil && t.successorKnown(now) {
+		old := t.publicOf(t.keys[0])
 		if err = t.setKeys(ctx, t.keys[1:]); err == nil {
+			t.retired, t.retiredAt = []Key{old}, now
 			for _, p := range t.peers {
 				p.session = session{after: now, since: now, due: now}
 			}
-			err = t.sync(d, now)
-			t.poke()
 			t.log.Info("replaced the node's WireGuard key")
+			err = d.SetKey(t.keys[0].Private)
+			t.poke()
 		}
 	}
 	slots = map[uint32]uint8{t.cfg.Self: t.keys[0].Slot}

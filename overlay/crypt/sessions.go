@@ -37,11 +37,11 @@ func (t *Tunnel) follow(d *device, p *peer, have wg.State, now time.Time) (chang
 	if moved && p.status.Works {
 		t.log.Info("new path to a node", "node", p.Name, "address", p.status.Path.Addr, "relayed", p.status.Path.Relay != 0)
 	}
-	if newest := p.Keys[len(p.Keys)-1]; p.active != newest && (p.signer().theirs == newest || !have.Peers[newest.Public].Handshake.IsZero()) {
-		p.active, p.session = newest, session{since: now, due: now.Add(2 * firstRetry)} // the peer begins
+	if newest := p.Keys[len(p.Keys)-1]; p.active != newest && !have.Peers[newest.Public].Handshake.IsZero() {
+		p.active, p.session = newest, session{since: now} // any earlier, and both would begin a session
 		t.opts.Changed()
 	}
-	if p.status.Works != was.Works {
+	if p.status.Works != was.Works || moved {
 		t.opts.Changed()
 	}
 	is := have.Peers[p.active.Public]

@@ -53,8 +53,8 @@ type Options struct {
 	RotateEvery time.Duration
 	// Overlap is how long the successor is published at least before it is used; zero: thirty seconds, or less for short-lived keys.
 	Overlap time.Duration
-	// KeysChanged is called when Keys returns something else. Changed is called when Advance should be, and when a path begins or ends to
-	// work. Neither may block or call the Tunnel.
+	// KeysChanged is called when Keys returns something else. Changed is called when Advance should be, and when a path has
+	// changed. Neither may block or call the Tunnel.
 	KeysChanged, Changed func()
 	Log                  *slog.Logger
 }
@@ -96,6 +96,8 @@ type Tunnel struct {
 	applied   bool      // the kernel has cfg; with none, no device
 	keys      []ownKey  // the one in use first
 	published time.Time // since when the second is
+	retired   []Key     // the key before, which stays published until the peers have their new sessions
+	retiredAt time.Time
 	greetAll  time.Time // until then sessions are begun with everybody: an earlier daemon's died with it, and nobody else knows
 	stored    map[string]int
 	peers     map[uint32]*peer

@@ -84,7 +84,7 @@ func (r *rig) ping(from, to int) bool {
 }
 
 func (r *rig) execOn(node int) string {
-	return fmt.Sprintf("timeout 3 skein exec $(skein service ps -q -f desired-state=running -f node=%s web) sh -c 'cat /marker'", r.name(node))
+	return fmt.Sprintf("timeout 3 skein exec $(skein service ps --no-trunc --format '{{.Name}}.{{.ID}}' -f desired-state=running -f node=%s web) sh -c 'cat /marker'", r.name(node))
 }
 
 // reachesWorkers uses all that calls a worker.
@@ -94,7 +94,9 @@ func (r *rig) reachesWorkers(a, b int) {
 		r.says(r.execOn(node), marker)
 		r.says("skein service logs web", "start "+r.name(node)+" "+marker)
 	}
-	r.t.Log(r.run(0, "skein top --help; skein top | cat"))
+	if out := r.run(0, "skein top --by node --no-stream --format json"); strings.Contains(out, "Problem") || !strings.Contains(out, r.name(b)) {
+		r.t.Errorf("metrics: %s", out)
+	}
 	r.run(0, `skein service create -q --name db --constraint node.hostname==%s --mount src=data,dst=/data app sh -c 'cat /marker >>/data/file; exec /webapp'
 		skein service update -q --constraint-rm node.hostname==%[1]s db`, r.name(a))
 	r.run(0, "skein volume mv data %s", r.name(b))

@@ -106,12 +106,14 @@ func TestSites(t *testing.T) {
 		}
 	}
 	r.underLoad("the site's tasks go", func() {
-		r.run(0, "skein service update -q --constraint-add node.labels.skein.site==east web")
+		r.run(0, "skein service update -d --constraint-add node.labels.skein.site==east web")
+		r.says("skein service ps --format '{{.CurrentState}}' web | grep -c Running", "2")
+		r.reaches(3, 2)
 	})
 
 	trouble := func() (n int) {
 		for node := range 3 {
-			n += strings.Count(r.log(node), "node is down") + strings.Count(r.log(node), "entering leader state")
+			n += strings.Count(r.log(node), "node is down") + strings.Count(r.log(node), "msg=leading")
 		}
 		return n
 	}

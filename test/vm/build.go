@@ -20,7 +20,7 @@ func moduleDirs(arch string) []string {
 		arch = "x86"
 	}
 	return []string{"net", "fs/overlayfs", "fs/nls", "drivers/net/vxlan", "drivers/net/veth.ko", "drivers/net/dummy.ko", "drivers/net/tun.ko", "lib", "crypto", "arch/" + arch + "/crypto",
-		"drivers/net/ipvlan", "drivers/block/loop.ko", "fs/xfs", "fs/quota", "fs/nfs", "fs/nfsd", "fs/nfs_common", "fs/lockd", "fs/fscache", "fs/netfs", "fs/smb"}
+		"drivers/net/wireguard", "drivers/net/ipvlan", "drivers/block/loop.ko", "fs/xfs", "fs/quota", "fs/nfs", "fs/nfsd", "fs/nfs_common", "fs/lockd", "fs/fscache", "fs/netfs", "fs/smb"}
 }
 
 // build makes the initramfs in file.

@@ -23,6 +23,7 @@ func checks() []check {
 	list = append(list, check{"plain end", func(g *guest) error { return g.endDaemon("/skein") }})
 	list = append(list, sizeLimits("xfs", "mkfs.xfs -q"), sizeLimits("ext4", "mkfs.ext4 -q -O quota,project"))
 	list = append(list, clusterChecks()...)
+	list = append(list, check{"WireGuard", wireGuard}, check{"bench tunnel", benchTunnel})
 	list = append(list, check{"setup delegated daemon", startDelegated})
 	list = append(list, nodeChecks("delegated ")...)
 	return append(list, check{"delegated end", func(g *guest) error { return g.endDaemon("/system.slice/skein.service") }},

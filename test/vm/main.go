@@ -22,6 +22,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"log"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -29,6 +30,8 @@ import (
 	"runtime"
 	"strings"
 	"time"
+
+	"skein/test/bench/netbench"
 )
 
 type config struct {
@@ -45,6 +48,12 @@ func main() {
 	}
 	if len(os.Args) > 1 && os.Args[1] == "checks" {
 		os.Exit(guestChecks())
+	}
+	if len(os.Args) > 1 && os.Args[1] == "bench" {
+		if err := netbench.Main(os.Args[2:]); err != nil {
+			log.Fatal(err)
+		}
+		return
 	}
 	var c config
 	flag.StringVar(&c.root, "root", os.Getenv("SKEIN_VM_ROOT"), "directory with the extracted package of a kernel, and of qemu unless it is installed")

@@ -22,7 +22,7 @@ func (i *Identity) ServerTLS() *tls.Config {
 func (i *Identity) serverTLS(t *trust) *tls.Config {
 	return &tls.Config{
 		MinVersion:             tls.VersionTLS13,
-		NextProtos:             []string{api.ALPNGRPC, api.ALPNRaft, api.ALPNGossip, api.ALPNImages, api.ALPNAPI},
+		NextProtos:             api.Protocols(),
 		SessionTicketsDisabled: true, // a resumed session would outlive a removed node's certificate
 		ClientAuth:             tls.VerifyClientCertIfGiven,
 		ClientCAs:              t.pool,

@@ -84,7 +84,7 @@ func Listen(cfg Config) (*Mux, error) {
 		return nil, fmt.Errorf("listen for nodes on %s: %w", cfg.Addr, err)
 	}
 	server := cfg.Server.Clone()
-	server.NextProtos = []string{api.ALPNGRPC, api.ALPNRaft, api.ALPNGossip, api.ALPNImages, api.ALPNAPI, api.ALPNRelay}
+	server.NextProtos = api.Protocols()
 	m := &Mux{
 		ln: ln, server: server, client: cfg.Client, log: cfg.Logger.With("component", "transport"),
 		nodeID: cfg.NodeID, queues: map[string]*queue{}, done: make(chan struct{}),

@@ -1,6 +1,6 @@
 // Package netbench measures the overlay network alone: no managers, no containers' processes. It needs root.
 //
-//	go run ./test/bench net                                     # all parts, about four minutes
+//	go run ./test/bench net                                     # all parts, about eight minutes
 //	go run ./test/bench net -only paths -rounds 40 -slice 100ms
 //	go run ./test/bench net -only setup -containers 1200
 //	go run ./test/bench net -only spread -nodes 50 -endpoints 5000
@@ -12,6 +12,8 @@
 // time per operation, and the ratios that have bars. On a busy machine trust those of the least p50 and of CPU time.
 //
 //	paths   request/response, new connections, one stream, for each way from client to server (list: paths.go)
+//	tunnel  the same for an encrypted cluster, beside WireGuard that is set up by hand
+//	idle    what a real daemon costs with 3 and with 30 nodes, plain and encrypted
 //	setup   a container's legs, addresses and DNS, one after the other up to -containers; with rests, from the warm pool
 //	change  one endpoint of -endpoints leaves and comes back, as applied by the kernel
 //	spread  the same from a task's exit until -nodes simulated nodes applied it, over real sessions
@@ -47,11 +49,13 @@ type options struct {
 	endpoints  int
 	changes    int
 	profile    string
+	idleNodes  []int
+	idleFor    time.Duration
 }
 
 // Main measures as the arguments say.
 func Main(args []string) error {
-	var o options
+	o := options{idleNodes: []int{3, 30}, idleFor: 20 * time.Second}
 	fs := flag.NewFlagSet("net", flag.ContinueOnError)
 	fs.StringVar(&o.only, "only", "", "parts to measure, separated by commas (default: all)")
 	fs.IntVar(&o.rounds, "rounds", 15, "rounds over all paths")
@@ -87,7 +91,7 @@ type part struct {
 	run  func(context.Context, *bench) error
 }
 
-var parts = []part{{"paths", paths}, {"setup", setup}, {"change", change}, {"spread", spread}, {"dns", queries}}
+var parts = []part{{"paths", paths}, {"tunnel", tunnel}, {"idle", idle}, {"setup", setup}, {"change", change}, {"spread", spread}, {"dns", queries}}
 
 type bench struct {
 	options

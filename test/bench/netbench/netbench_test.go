@@ -15,7 +15,8 @@ func TestParts(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("needs root: makes network namespaces")
 	}
-	o := options{rounds: 1, slice: 5 * time.Millisecond, metrics: "rr,udp,conn,stream", containers: 6, nodes: 3, endpoints: 50, changes: 4}
+	o := options{rounds: 1, slice: 5 * time.Millisecond, metrics: "rr,udp,conn,stream", containers: 6, nodes: 3, endpoints: 50, changes: 4,
+		idleNodes: []int{2}, idleFor: 100 * time.Millisecond}
 	t.Setenv("TMPDIR", t.TempDir())
 	if err := run(t.Context(), o); err != nil {
 		t.Fatal(err)

@@ -42,6 +42,8 @@ var compared = []struct{ what, to, bar string }{
 	{direct, rawNodes, "0.75 for request/response"},
 	{vip, direct, "0.93"},
 	{encrypted, rawNodes, "0.15 for one stream"},
+	{tunnelled, handMade, "0.8"},
+	{tunnelled, handVXLAN, "0.8"},
 	{vipHere, directHere, "0.93"},
 	{ownNode, process, ""},
 	{otherNode, process, "0.45 for request/response"},
@@ -49,10 +51,13 @@ var compared = []struct{ what, to, bar string }{
 	{otherNode, plainSNAT, "0.85, then 0.95"},
 }
 
-func paths(ctx context.Context, b *bench) (err error) {
+func paths(ctx context.Context, b *bench) error { return b.compare(ctx, pathWorld) }
+
+// compare measures the ways of a world in turns.
+func (b *bench) compare(ctx context.Context, build func(context.Context, *world) ([]way, error)) (err error) {
 	w := newWorld(b)
 	defer func() { err = errors.Join(err, w.close()) }()
-	ways, err := pathWorld(ctx, w)
+	ways, err := build(ctx, w)
 	if err != nil {
 		return err
 	}
@@ -153,14 +158,11 @@ func us(ns float64) string { return fmt.Sprintf("%.1f µs", ns/1e3) }
 
 // pathWorld is two nodes of the product, two plain ones and a client, each pair that talks on a cable of its own.
 func pathWorld(ctx context.Context, w *world) ([]way, error) {
-	ns := map[string]*link.NS{}
-	for _, name := range []string{"cl", "h1", "h2", "p1", "p2", "pc"} {
-		var err error
-		if ns[name], err = w.namespace(name); err != nil {
-			return nil, err
-		}
+	ns, err := w.namespaces("cl", "h1", "h2", "p1", "p2", "pc")
+	if err != nil {
+		return nil, err
 	}
-	err := errors.Join(
+	err = errors.Join(
 		w.cable(ns["cl"], "h1", "198.51.100.7/24", ns["h1"], "cl", "198.51.100.1/24"),
 		w.cable(ns["cl"], "h2", "198.51.101.7/24", ns["h2"], "cl", "198.51.101.1/24"),
 		w.cable(ns["cl"], "p1", "198.51.102.7/24", ns["p1"], "cl", "198.51.102.1/24"),
@@ -171,7 +173,7 @@ func pathWorld(ctx context.Context, w *world) ([]way, error) {
 	if err != nil {
 		return nil, err
 	}
-	boxes, err := pathBoxes(ctx, w)
+	boxes, err := pathBoxes(ctx, w, overlay.EncryptionOff)
 	if err != nil {
 		return nil, err
 	}
@@ -199,7 +201,7 @@ func pathWorld(ctx context.Context, w *world) ([]way, error) {
 }
 
 // pathBoxes sets the drivers of h1 and h2 up and returns the containers: the client and the server on h1, the server on h2.
-func pathBoxes(ctx context.Context, w *world) ([]*link.NS, error) {
+func pathBoxes(ctx context.Context, w *world, encryption overlay.Encryption) ([]*link.NS, error) {
 	nw := overlay.Network{ID: "benchfront", Name: "front", VNI: 4101, Subnet4: prefix("10.10.0.0/24"),
 		Services: []overlay.Service{{ID: "far", Names: []string{"far"}, VIP4: addr("10.10.0.2")}, {ID: "near", Names: []string{"near"}, VIP4: addr("10.10.0.3")}},
 		Endpoints: []overlay.Endpoint{
@@ -227,8 +229,12 @@ func pathBoxes(ctx context.Context, w *world) ([]*link.NS, error) {
 			return nil, err
 		}
 	}
-	for i, d := range drivers {
-		cfg := overlay.Config{Self: nodes[i], Peers: nodes[1-i : 2-i], Networks: []overlay.Network{nw, secret}, Mesh: mesh, DataPort: dataPort, MeshPool: meshPool, Keys: keys}
+	for i, d := range slices.Backward(drivers) { // the first begins the session
+		cfg := overlay.Config{Self: nodes[i], Peers: nodes[1-i : 2-i], Networks: []overlay.Network{nw, secret}, Mesh: mesh, DataPort: dataPort, MeshPool: meshPool, Keys: keys,
+			Encryption: encryption, KernelWireGuard: true}
+		if encryption == overlay.EncryptionOn {
+			cfg.NodePort = 2377
+		}
 		if err := set(ctx, d, cfg); err != nil {
 			return nil, err
 		}

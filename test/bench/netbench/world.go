@@ -49,6 +49,16 @@ func (w *world) namespace(name string) (*link.NS, error) {
 	return ns, w.adopt(ns, true)
 }
 
+func (w *world) namespaces(names ...string) (all map[string]*link.NS, err error) {
+	all = map[string]*link.NS{}
+	for _, name := range names {
+		if all[name], err = w.namespace(name); err != nil {
+			return nil, err
+		}
+	}
+	return all, nil
+}
+
 // adopt opens a connection into a namespace.
 func (w *world) adopt(ns *link.NS, fresh bool) error {
 	c, err := link.Dial(ns)
