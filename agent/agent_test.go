@@ -175,7 +175,7 @@ func TestSilentManagerIsLeft(t *testing.T) {
 func TestHealedLinkSparesNobody(t *testing.T) {
 	var mu sync.Mutex
 	var session time.Time
-	cut := true
+	cut := false
 	hears := func() bool {
 		mu.Lock()
 		defer mu.Unlock()
@@ -195,9 +195,10 @@ func TestHealedLinkSparesNobody(t *testing.T) {
 			return s.Context().Err()
 		}
 		mu.Lock()
-		session = time.Now()
+		first := session.IsZero() // it shows that the node is near, and ends with the cut
+		session, cut = time.Now(), first
 		mu.Unlock()
-		if err := welcome(s); err != nil {
+		if err := welcome(s); err != nil || first {
 			return err
 		}
 		return listen(s, func(*api.AgentMessage) {})
@@ -212,7 +213,7 @@ func TestHealedLinkSparesNobody(t *testing.T) {
 		mu.Lock()
 		defer mu.Unlock()
 		// An attempt that was under way (1 s), a pause (1 s), and one redirect.
-		if took := session.Sub(healed); session.IsZero() || took > 2200*time.Millisecond {
+		if took := session.Sub(healed); took < 0 || took > 2200*time.Millisecond {
 			t.Errorf("session %v after the link was healed", took)
 		}
 	})

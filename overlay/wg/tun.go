@@ -32,7 +32,7 @@ func Usable() error {
 func OpenTUN(name string) (int, error) {
 	fd, err := unix.Open(tunPath, unix.O_RDWR|unix.O_CLOEXEC|unix.O_NONBLOCK, 0)
 	if err != nil {
-		return -1, fmt.Errorf("open %s: %w", tunPath, err)
+		return -1, fmt.Errorf("open %s: %w: load the kernel module tun", tunPath, err)
 	}
 	req, err := unix.NewIfreq(name)
 	if err == nil {

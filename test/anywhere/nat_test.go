@@ -99,9 +99,7 @@ func (r *rig) reachesWorkers(a, b int) {
 	}
 	r.run(0, `skein service create -q --name db --constraint node.hostname==%s --mount src=data,dst=/data app sh -c 'cat /marker >>/data/file; exec /webapp'
 		skein service update -q --constraint-rm node.hostname==%[1]s db`, r.name(a))
-	r.run(0, "skein volume mv data %s", r.name(b))
-	if got := r.run(b, "skein run --rm -v data:/data:ro $(skein ps -f name=web --format '{{.Image}}') sh -c 'cat /data/file'"); !strings.Contains(got, marker) {
-		r.t.Errorf("the moved volume has %q", got)
-	}
+	r.run(0, "skein volume mv --live data %s", r.name(b))
+	r.says("skein exec db sh -c 'cat /data/file' | grep -o "+marker+" | wc -l", "2") // once from each node
 	r.run(0, "skein service rm db")
 }

@@ -16,6 +16,9 @@ import (
 // wireGuard has two nodes with the kernel's WireGuard and one with wireguard-go. Packets between the first two go on while their daemons are
 // killed, away and started again.
 func wireGuard(g *guest) (err error) {
+	if err := script("modprobe tun"); err != nil { // no udev here makes its device file
+		return err
+	}
 	ctx := context.Background()
 	c, err := dev.Up(ctx, dev.Options{Name: "wg", Managers: 1, Workers: 1, Binary: "/bin/skein"})
 	if err != nil {
