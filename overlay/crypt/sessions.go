@@ -37,7 +37,9 @@ func (t *Tunnel) follow(d *device, p *peer, have wg.State, now time.Time) (chang
 	if moved && p.status.Works {
 		t.log.Info("new path to a node", "node", p.Name, "address", p.status.Path.Addr, "relayed", p.status.Path.Relay != 0)
 	}
-	if newest := p.Keys[len(p.Keys)-1]; p.active != newest && !have.Peers[newest.Public].Handshake.IsZero() {
+	newest := p.Keys[len(p.Keys)-1]
+	crossed := !p.up && p.signer().theirs == newest // both have changed their keys, and each greets the other's old one
+	if p.active != newest && (crossed || !have.Peers[newest.Public].Handshake.IsZero()) {
 		p.active, p.session = newest, session{since: now} // any earlier, and both would begin a session
 		t.opts.Changed()
 	}

@@ -104,7 +104,7 @@ func (p *Paths) Relayed(via, from uint32, packet []byte) {
 		return
 	}
 	if c, err := p.proxy(from); err == nil {
-		_, _ = c.Write(packet) // lost, as on a wire
+		_, _ = c.WriteToUDPAddrPort(packet, p.opts.At) // lost, as on a wire
 	}
 }
 
@@ -122,7 +122,7 @@ func (p *Paths) proxy(index uint32) (c *net.UDPConn, err error) {
 		loopback.IP = net.IPv6loopback
 	}
 	err = p.opts.Do(func() (err error) {
-		c, err = net.DialUDP("udp", loopback, net.UDPAddrFromAddrPort(p.opts.At))
+		c, err = net.ListenUDP("udp", loopback) // not connected: the kernel's WireGuard chooses its source address itself
 		return err
 	})
 	if err != nil {
@@ -141,11 +141,11 @@ func (p *Paths) proxy(index uint32) (c *net.UDPConn, err error) {
 func (p *Paths) forward(index uint32, c *net.UDPConn) {
 	buf := make([]byte, 1<<16)
 	for {
-		n, err := c.Read(buf)
+		n, from, err := c.ReadFromUDPAddrPort(buf)
 		if errors.Is(err, net.ErrClosed) {
 			return
 		}
-		if err == nil {
+		if err == nil && from.Port() == p.opts.At.Port() {
 			p.transmit(index, p.Status(index).Path, buf[:n])
 		}
 	}

@@ -51,8 +51,8 @@ func wireGuard(g *guest) (err error) {
 		restarted <- errors.Join(restart(ctx, c, c.Nodes[1]), restart(ctx, c, c.Nodes[0]), connected())
 	}()
 	sent := 0
-	for ; len(restarted) == 0; sent += 200 {
-		out, _, e := command(time.Minute, "nsenter", "--net=/run/netns/"+c.Nodes[0].Namespace, "ping", "-q", "-c", "200", "-i", "0.01", "-w", "40", "10.192.8.1")
+	for ; len(restarted) == 0; sent += 200 { // each follows the answer to the last, so ping's own small buffer drops none
+		out, _, e := command(time.Minute, "nsenter", "--net=/run/netns/"+c.Nodes[0].Namespace, "ping", "-q", "-c", "200", "-A", "-w", "40", "10.192.8.1")
 		if !strings.Contains(out, "200 packets transmitted, 200 packets received") {
 			err = errors.Join(err, e, errors.New(out))
 		}
