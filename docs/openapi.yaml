@@ -143,6 +143,9 @@ components:
         ResolvedAt:
           format: date-time
           type: string
+        Silenced:
+          description: in lists
+          type: boolean
         Stack:
           type: string
         State:
@@ -154,6 +157,10 @@ components:
         From:
           description: of mail
           type: string
+        Heartbeat:
+          description: Heartbeat, if set, is how often the receiver is told that the cluster has a leader. It then gets no alerts.
+          format: nanoseconds
+          type: integer
         Insecure:
           type: boolean
         Kinds:
@@ -176,6 +183,34 @@ components:
             - "null"
         URL:
           description: 'URL is http(s)://HOST/PATH or smtp(s)://[USER:PASSWORD@]HOST[:PORT]. Answers have only its scheme and host, and a webhook''s #format=NAME.'
+          type: string
+      type: object
+    alert.Silence:
+      description: Silence keeps alerts from firing for a time.
+      properties:
+        Author:
+          type: string
+        ID:
+          type: string
+        Kind:
+          description: 'empty: all'
+          type: string
+        Object:
+          description: 'the name of an alert''s object or stack; empty: all'
+          type: string
+        Until:
+          format: date-time
+          type: string
+      type: object
+    alert.SilenceRequest:
+      description: SilenceRequest asks for a Silence.
+      properties:
+        For:
+          format: nanoseconds
+          type: integer
+        Kind:
+          type: string
+        Object:
           type: string
       type: object
     api.Decision:
@@ -656,6 +691,13 @@ components:
     checkup.Answer:
       description: Answer explains one object.
       properties:
+        Checked:
+          description: what was looked at
+          items:
+            type: string
+          type:
+            - array
+            - "null"
         Decisions:
           description: the last that the cluster took about a service
           items:
@@ -671,7 +713,7 @@ components:
             - array
             - "null"
         Kind:
-          description: '"service", "task", "node"; "cluster" if that cannot answer'
+          description: '"service", "task", "node", "stack", "route"; "cluster" if that cannot answer'
           type: string
         Name:
           type: string
@@ -691,6 +733,58 @@ components:
           type: boolean
         Reserve:
           description: free bytes below which a manager takes no writes
+          type: integer
+      type: object
+    checkup.Evidence:
+      description: Evidence is what a node has seen of a task. Counts are since its start. Of a task that has ended only Lookups are known.
+      properties:
+        Backlog:
+          description: connections that it has not accepted
+          type: integer
+        FailedConnects:
+          description: attempts that were refused, or given up
+          type: integer
+        Files:
+          description: of the process that is nearest to its limit of open files
+          type: integer
+        Lookups:
+          description: names that it could not resolve lately
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        MaxFiles:
+          description: of the process that is nearest to its limit of open files
+          type: integer
+        MemoryKills:
+          type: integer
+        Mounts:
+          items:
+            $ref: '#/components/schemas/checkup.Mount'
+          type:
+            - array
+            - "null"
+        Periods:
+          description: 'of its CPU limit: those in which it ran, and those in which it had to wait'
+          type: integer
+        RefusedForks:
+          description: by its limit of processes
+          type: integer
+        Throttled:
+          description: 'of its CPU limit: those in which it ran, and those in which it had to wait'
+          type: integer
+        UID:
+          description: of its newest process
+          type: integer
+        Unanswered:
+          description: connections that it still tries to open
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Zombies:
           type: integer
       type: object
     checkup.Examination:
@@ -801,6 +895,27 @@ components:
           type: string
         SessionReason:
           $ref: '#/components/schemas/reason.Reason'
+      type: object
+    checkup.Mount:
+      description: Mount is a mount as the task sees it.
+      properties:
+        Empty:
+          type: boolean
+        Full:
+          type: boolean
+        GID:
+          type: integer
+        Mode:
+          type: integer
+        ReadOnly:
+          type: boolean
+        Size:
+          description: bytes of its file system
+          type: integer
+        Target:
+          type: string
+        UID:
+          type: integer
       type: object
     checkup.Report:
       description: Report is measured when it is asked for. What could not be measured is zero, and named in Warnings.
@@ -1329,6 +1444,41 @@ components:
         Table:
           type: string
       type: object
+    endpoint.NetPath:
+      description: NetPath is the way of packets from one node to another, or why a node measured none.
+      properties:
+        Addr:
+          description: where they go, if directly
+          type: string
+        Delay:
+          description: seconds, there and back
+          type: number
+        Encrypted:
+          type: boolean
+        Err:
+          type: string
+        From:
+          description: hostnames
+          type: string
+        Kernel:
+          description: by the kernel's WireGuard, at the end From
+          type: boolean
+        Lost:
+          description: probes
+          type: integer
+        MTU:
+          description: 'outer headers included; 0: not measured yet'
+          type: integer
+        Relay:
+          description: the manager that carries them over TCP
+          type: string
+        Sent:
+          description: probes
+          type: integer
+        To:
+          description: hostnames
+          type: string
+      type: object
     endpoint.NetStatusRow:
       description: NetStatusRow says which version of an endpoint table a node should have and which it has. Each node has one for the mesh.
       properties:
@@ -1340,8 +1490,16 @@ components:
         Behind:
           description: 'seconds since the desired version is there and not applied; 0: it is applied'
           type: number
+        BehindNAT:
+          type: boolean
+        CannotEncrypt:
+          description: why
+          type: string
         Desired:
           type: integer
+        Encryption:
+          description: 'of the cluster: off, starting, on or stopping'
+          type: string
         Err:
           description: why the table could not be applied
           type: string
@@ -1361,15 +1519,28 @@ components:
           type:
             - array
             - "null"
+        PlainSite:
+          description: the site is exempted from encryption
+          type: boolean
         Reason:
           description: why it has none
           type: string
         Silent:
           description: 'seconds since the node said something to the leader; -1: not since this leader leads'
           type: number
+        Site:
+          description: 'The row of the mesh also has:'
+          type: string
         Table:
           description: network id, or "mesh"
           type: string
+        WaitsFor:
+          description: nodes that it does not reach the new way while encryption starts or stops; itself if it has not begun
+          items:
+            type: string
+          type:
+            - array
+            - "null"
       type: object
     endpoint.NodeBuild:
       description: NodeBuild is a manager, or a worker of an older version.
@@ -1564,6 +1735,98 @@ components:
       properties:
         Aside:
           type: string
+      type: object
+    health.App:
+      description: App is a stack, or a service that belongs to none.
+      properties:
+        Deploy:
+          $ref: '#/components/schemas/health.Deploy'
+          description: the latest
+        Name:
+          type: string
+        Services:
+          items:
+            $ref: '#/components/schemas/health.Service'
+          type:
+            - array
+            - "null"
+        Stack:
+          type: string
+        State:
+          type: string
+      type: object
+    health.Deploy:
+      description: Deploy is the short form of a project.Deploy.
+      properties:
+        Author:
+          type: string
+        Revision:
+          type: integer
+        Started:
+          format: date-time
+          type: string
+        State:
+          type: string
+      type: object
+    health.Reason:
+      description: Reason is one thing that keeps a service from being healthy.
+      properties:
+        Code:
+          type: string
+        Text:
+          description: 'may quote a container: escape it for display'
+          type: string
+      type: object
+    health.Service:
+      description: Service is the judgement of one.
+      properties:
+        ID:
+          type: string
+        LastBackup:
+          description: LastBackup is the oldest among the last good backups of its volumes; zero if one has none.
+          format: date-time
+          type: string
+        Name:
+          type: string
+        Reasons:
+          description: those for which it is down first
+          items:
+            $ref: '#/components/schemas/health.Reason'
+          type:
+            - array
+            - "null"
+        Running:
+          description: tasks; a job wants none
+          type: integer
+        State:
+          type: string
+        Traffic:
+          $ref: '#/components/schemas/health.Traffic'
+        Unsure:
+          description: Unsure are the codes that are no reason, and not known to be over either.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Wanted:
+          description: tasks; a job wants none
+          type: integer
+      type: object
+    health.Traffic:
+      description: Traffic is what the routes of a service have counted lately.
+      properties:
+        Errors:
+          description: status 500 or above, or no answer
+          type: integer
+        Median:
+          format: nanoseconds
+          type: integer
+        Rejected:
+          description: status 400 to 499
+          type: integer
+        Requests:
+          type: integer
       type: object
     jsondiff.Change:
       description: Change is one field that changed. Old or New is empty where there was, or is, none.
@@ -2568,6 +2831,9 @@ components:
           type:
             - array
             - "null"
+        Rejected:
+          description: status 400 to 499
+          type: integer
         Requests:
           type: integer
       type: object
@@ -3692,7 +3958,7 @@ paths:
       x-right: admin
   /skein/alerts:
     get:
-      description: Lists the alerts that fire; with `all=true` also resolved ones.
+      description: Lists the alerts that fire; with `all=true` also silenced and resolved ones.
       operationId: ListAlerts
       parameters:
         - in: query
@@ -3706,6 +3972,28 @@ paths:
               schema:
                 items:
                   $ref: '#/components/schemas/alert.Alert'
+                type:
+                  - array
+                  - "null"
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Monitoring
+      x-answered-by: the leader
+      x-audited: false
+      x-right: any; users see what is in their stacks
+  /skein/apps:
+    get:
+      description: Tells whether each stack and service is healthy, degraded or down, and why.
+      operationId: ListApps
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: '#/components/schemas/health.App'
                 type:
                   - array
                   - "null"
@@ -4318,6 +4606,34 @@ paths:
                     type:
                       - array
                       - "null"
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Monitoring
+      x-answered-by: the node, or that of `{id}`
+      x-audited: false
+      x-right: admin
+  /skein/checkup/{id}/task:
+    get:
+      description: Tells what a node's kernel and DNS server have seen of a task's container.
+      operationId: ExamineTask
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+        - in: query
+          name: container
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/checkup.Evidence'
           description: Done.
         default:
           $ref: '#/components/responses/Error'
@@ -5347,6 +5663,33 @@ paths:
       x-answered-by: the node
       x-audited: true
       x-right: admin
+  /skein/net/paths:
+    get:
+      description: Has nodes, by default all, measure their paths to the others.
+      operationId: GetNetPaths
+      parameters:
+        - in: query
+          name: node
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: '#/components/schemas/endpoint.NetPath'
+                type:
+                  - array
+                  - "null"
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Monitoring
+      x-answered-by: the node
+      x-audited: false
+      x-right: admin
   /skein/net/status:
     get:
       description: Tells which node has applied which version of each endpoint table.
@@ -6007,6 +6350,76 @@ paths:
       x-answered-by: a manager
       x-audited: true
       x-right: deploy; the grants of the service and the revision
+  /skein/silences:
+    get:
+      description: Lists the silences that have not ended.
+      operationId: ListSilences
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: '#/components/schemas/alert.Silence'
+                type:
+                  - array
+                  - "null"
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Monitoring
+      x-answered-by: the leader
+      x-audited: false
+      x-right: admin
+    post:
+      description: Keeps alerts from firing for a time.
+      operationId: AddSilence
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/alert.SilenceRequest'
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/alert.Silence'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Monitoring
+      x-answered-by: the leader
+      x-audited: true
+      x-right: admin
+  /skein/silences/{id}:
+    delete:
+      description: Ends a silence.
+      operationId: RemoveSilence
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties: {}
+                type: object
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Monitoring
+      x-answered-by: the leader
+      x-audited: true
+      x-right: admin
   /skein/stacks/{id}:
     get:
       description: Shows a stack's lock and latest deploy.
@@ -6756,7 +7169,7 @@ paths:
       x-right: any
   /skein/why:
     get:
-      description: Explains a service, node or task from what the caller may read. `name` may begin with its kind and a slash.
+      description: Explains a service, node, task, stack, host name or URL from what the caller may read. `name` may begin with its kind and a slash.
       operationId: Why
       parameters:
         - in: query

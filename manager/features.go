@@ -11,6 +11,7 @@ import (
 	"skein/manager/control"
 	"skein/manager/feature"
 	"skein/manager/feature/alerts"
+	"skein/manager/feature/apps"
 	"skein/manager/feature/autoscale"
 	"skein/manager/feature/canary"
 	"skein/manager/feature/certificates"
@@ -38,6 +39,8 @@ func addFeatures(m *Manager, controlConfig control.Config) {
 	env := feature.Env{Store: m.store, Control: m.Control(), Linearize: group{m}.Linearize, DialNode: m.cfg.DialNode, Log: m.cfg.Logger}
 	proxies := routes.New(env)
 	history := metrics.NewHistory(env, proxies.Traffic)
+	judge := &apps.Judge{Store: m.store, Counted: proxies.Totals, LastKill: history.LastKill}
+	m.collectHealth = judge.Collect
 	m.recall = recall.New(recall.Config{Env: env, RPCAddr: m.cfg.RPCAddr, DialManager: m.cfg.DialManager, Prove: m.prover.prove, Later: m.later})
 	volumes := volumeserver.New(env)
 	saved := backups.New(backups.Config{Env: env, NodeID: m.cfg.NodeID, Adopt: volumes.Adopt})
@@ -47,7 +50,8 @@ func addFeatures(m *Manager, controlConfig control.Config) {
 	m.features = []feature.Feature{
 		proxies.Feature(),
 		history.Feature(),
-		alerts.New(env, alerts.Sources{Quorum: group{m}.quorum, Disk: history.Disk, Recovery: m.recall.Status, Clones: m.clones.List}),
+		judge.Feature(),
+		alerts.New(env, alerts.Sources{Quorum: group{m}.quorum, Disk: history.Disk, Apps: judge.Apps, Recovery: m.recall.Status, Clones: m.clones.List}),
 		m.recall.Feature(),
 		certificates.New(env, m.cfg.ACME, proxies),
 		feature.Changes(env),
@@ -86,6 +90,7 @@ func Collect(m *Manager, set *metric.Set) {
 	}
 	if m.IsLeader() {
 		metrics.Collect(set, m.store, group{m}.quorum())
+		m.collectHealth(set)
 		m.store.View(func(tx store.ReadTx) {
 			alerts.Collect(set, tx)
 			backups.Collect(set, tx)

@@ -26,6 +26,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/backup"
 	"skein/manager/api/load"
+	"skein/manager/api/metric"
 	"skein/manager/api/volume"
 	"skein/manager/auth/authz"
 	"skein/manager/auth/ca"
@@ -103,19 +104,20 @@ func (c *Config) validate() error {
 
 // Manager is one manager. New makes it, Register offers its services, Run makes it work.
 type Manager struct {
-	cfg      Config
-	log      *slog.Logger
-	store    *store.Store
-	authz    *authz.Authorizer
-	fwd      *forward.Forwarder
-	front    *dispatcher.Front
-	srv      services
-	streams  *streams
-	ready    chan struct{} // closed when the log is open
-	prover   prover
-	features []feature.Feature
-	recall   *recall.Recall
-	clones   clones.Guard
+	cfg           Config
+	log           *slog.Logger
+	store         *store.Store
+	authz         *authz.Authorizer
+	fwd           *forward.Forwarder
+	front         *dispatcher.Front
+	srv           services
+	streams       *streams
+	ready         chan struct{} // closed when the log is open
+	prover        prover
+	features      []feature.Feature
+	collectHealth func(*metric.Set)
+	recall        *recall.Recall
+	clones        clones.Guard
 
 	// ReadBackup writes what a target has of a volume. It needs no leader.
 	ReadBackup func(context.Context, backup.Get, io.Writer) error

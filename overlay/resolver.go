@@ -39,6 +39,9 @@ type resolver struct {
 	resolvers []netip.AddrPort      // the node's, at the last update
 }
 
+// FailedLookups is dns.Server.Failed.
+func (d *Driver) FailedLookups(id string) []string { return d.resolver.server.Failed(id) }
+
 // load fetches the sockets of an earlier daemon.
 func (r *resolver) load() (err error) {
 	if r.store == nil {

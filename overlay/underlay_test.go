@@ -275,10 +275,14 @@ func TestUnderlayRelay(t *testing.T) {
 			})
 			h.Tunnel().UseRelay(func(_, _ uint32, _ []byte) {})
 		}
+		sender, echo := l.pair(l.tasks[0], l.tasks[1], addr("10.10.0.12")) // the two ends have different MTUs, of which only a new connection learns
+		defer sender.Close()
+		defer echo.Close()
+		work.Go(func() { _, _ = io.Copy(echo, echo) })
 		sent := bytes.Repeat([]byte("plaintext"), 1<<15)
-		work.Go(func() { _, _ = client.Write(sent) })
-		_ = client.SetDeadline(time.Now().Add(time.Minute))
-		if _, err := io.CopyN(io.Discard, client, int64(len(sent))); err != nil {
+		work.Go(func() { _, _ = sender.Write(sent) })
+		_ = sender.SetDeadline(time.Now().Add(time.Minute))
+		if _, err := io.CopyN(io.Discard, sender, int64(len(sent))); err != nil {
 			t.Errorf("large packets on the narrow path: %v", err)
 		}
 	})

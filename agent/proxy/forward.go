@@ -17,6 +17,7 @@ import (
 	"syscall"
 	"time"
 
+	"skein/manager/api/checkup"
 	"skein/manager/api/route"
 )
 
@@ -45,7 +46,7 @@ var (
 	errClosed     = &refusal{http.StatusBadGateway, "the service takes no connection on the port of its route"}
 	errNoAnswer   = &refusal{http.StatusBadGateway, "the service gave no valid answer"}
 	errLate       = &refusal{http.StatusGatewayTimeout, "the service did not answer in time"}
-	errClientGone = &refusal{499, "the client closed the connection"} // nginx's status, for the access log
+	errClientGone = &refusal{route.ClientGone, "the client closed the connection"} // nginx's status, for the access log
 )
 
 // silent takes what net/http says of broken peers: anybody could fill the log with it.
@@ -158,7 +159,7 @@ func (x *exchange) RoundTrip(out *http.Request) (*http.Response, error) {
 				return nil, err
 			}
 			if !wait.until(t.replaced, len(tried) > 0) {
-				to.service.traffic.count(0, time.Since(wait.since), true)
+				x.count(0, wait.since, http.StatusServiceUnavailable)
 				return nil, cmp.Or(err, error(errNoTask))
 			}
 			tried = nil
@@ -193,16 +194,26 @@ func (x *exchange) attempt(out *http.Request, b *backend, held bool) (err error)
 	began, traffic := time.Now(), x.to.service.traffic
 	if x.answer, err = transport.RoundTrip(out); err != nil {
 		if !errors.Is(err, errConnect) || !held && !b.starting(startGrace) {
-			misplaced := x.grpc && !x.to.H2C && !traffic.grpc.Load() // anybody can send gRPC to a web server
-			traffic.count(b.revision, time.Since(began), x.refusal(err).status >= 500 && !misplaced)
+			status := x.refusal(err).status
+			if x.grpc && !x.to.H2C && !traffic.grpc.Load() { // anybody can send gRPC to a web server
+				status = http.StatusBadRequest
+			}
+			x.count(b.revision, began, status)
 		}
 		return err
 	}
-	traffic.count(b.revision, time.Since(began), x.answer.StatusCode >= 500)
+	x.count(b.revision, began, x.answer.StatusCode)
 	if x.grpc {
 		traffic.grpc.Store(true)
 	}
 	return nil
+}
+
+// count leaves out the requests of "skein why": asking must not change the answer, nor end a canary.
+func (x *exchange) count(revision uint64, began time.Time, status int) {
+	if x.grpc || x.in.UserAgent() != checkup.ProbeAgent {
+		x.to.service.traffic.count(revision, time.Since(began), status)
+	}
 }
 
 // fitAnswer keeps what httputil or the server would change.

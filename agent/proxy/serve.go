@@ -77,6 +77,7 @@ func (x *exchange) serve(g gates) {
 	case to.Redirect != "":
 		x.redirect()
 	case to.MaxBody > 0 && r.ContentLength > to.MaxBody:
+		x.count(0, time.Now(), errBodySize.status)
 		x.fail(w, r, errBodySize)
 	default:
 		x.forward()

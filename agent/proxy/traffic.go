@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"net/http"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,15 +18,16 @@ type traffic struct {
 	revisions map[uint64]*route.Counters
 }
 
-func (t *traffic) count(revision uint64, latency time.Duration, failed bool) {
+func (t *traffic) count(revision uint64, latency time.Duration, status int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	c := t.of(revision)
 	c.Requests++
 	c.Latency.Observe(latency)
-	if failed {
+	if status >= http.StatusInternalServerError {
 		c.Errors++
 	}
+	c.Statuses.Observe(status)
 }
 
 // countLateError is for a request that was counted as a success when its header came.

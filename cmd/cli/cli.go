@@ -85,10 +85,10 @@ func New(ver string, extra ...*cobra.Command) *cobra.Command {
 	extendImages(child(root, "image"), d)
 	extendSwarm(child(root, "swarm"), d)
 	extendVolumes(root, d)
-	own := append(ownCommands(d), extra...)
+	own := slices.Concat(ownCommands(d), appCommands(root, d, docker), extra)
 	root.AddCommand(own...)
 	addGuards(root, d, docker)
-	setHelp(root, own)
+	setHelp(root)
 	// Docker's verbs expect their client to be set up. Ours ask for it when they need it.
 	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
 		for c := cmd; c != nil; c = c.Parent() {

@@ -21,13 +21,14 @@ const firstSteps = `  skein demo                                          See it
   skein dev up                                        A cluster of three nodes on this machine, to play with
   skein machine add USER@HOST...                      Make a cluster of Linux machines, by SSH
   skein daemon                                        Run this machine's node, then "skein swarm init" or "skein swarm join"
-  skein service create --name web -p 80:8080 IMAGE    Run a service, then "skein service scale web=10"
+  skein deploy                                        Deploy the Compose file of this directory, then "skein status"
+  skein service create --name web -p 80:8080 IMAGE    Run a single service, then "skein scale web=10"
 `
 
 // clientSteps are for a system that cannot be a node.
 const clientSteps = `  skein machine add USER@HOST...      Make a cluster of Linux machines, by SSH
   skein -H ssh://USER@HOST node ls    Reach one that there is; SKEIN_HOST takes the place of -H
-  skein deploy                        Deploy the Compose file of this directory there
+  skein deploy                        Deploy the Compose file of this directory there, then "skein status"
 `
 
 // groups is the order of the root's help; verbs that no group names come last.
@@ -35,25 +36,29 @@ var groups = []struct {
 	title string
 	names []string
 }{
-	{"Cluster", []string{"swarm", "node", "service", "stack", "secret", "config", "network"}},
-	{"Containers of one node", []string{"run", "ps", "exec", "logs", "stop", "start", "rm", "inspect", "container"}},
-	{"Images", []string{"images", "pull", "push", "build", "login", "logout", "image"}},
+	{"Run apps", []string{"status", "deploy", "plan", "logs", "exec", "restart", "scale", "rollback", "ui"}},
+	{"Find out what is wrong", []string{"why", "doctor", "alert", "top", "grep", "audit"}},
+	{"Parts of apps", []string{"stack", "service", "route", "certificate", "secret", "config", "cron", "autoscale", "network"}},
+	{"Keep data", []string{"volume", "backup"}},
+	{"Cluster", []string{"machine", "node", "swarm", "cluster", "net", "upgrade", "user", "token", "migrate", "daemon", "dev", "demo"}},
+	{"Containers of one node", []string{"run", "ps", "stop", "start", "rm", "inspect", "container"}},
+	{"Images", []string{"images", "pull", "push", "build", "login", "logout", "image", "registry"}},
 	{"Information", []string{"version", "info", "events", "system"}},
 }
 
 // setHelp gives the root a short help of its own; the verbs keep docker's.
-func setHelp(root *cobra.Command, own []*cobra.Command) {
+func setHelp(root *cobra.Command) {
 	byDefault := root.HelpFunc()
 	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
 		if cmd != root {
 			byDefault(cmd, args)
 			return
 		}
-		writeHelp(cmd.OutOrStdout(), root, own)
+		writeHelp(cmd.OutOrStdout(), root)
 	})
 }
 
-func writeHelp(w io.Writer, root *cobra.Command, own []*cobra.Command) {
+func writeHelp(w io.Writer, root *cobra.Command) {
 	steps := firstSteps
 	if runtime.GOOS != "linux" {
 		steps = clientSteps
@@ -70,13 +75,6 @@ func writeHelp(w io.Writer, root *cobra.Command, own []*cobra.Command) {
 			fmt.Fprintf(w, "  %-11s %s\n", c.Name(), c.Short)
 		}
 	}
-	var ours []*cobra.Command
-	for _, c := range root.Commands() {
-		if slices.Contains(own, c) && c.IsAvailableCommand() {
-			ours = append(ours, c)
-		}
-	}
-	section("Skein", ours)
 	for _, g := range groups {
 		var cmds []*cobra.Command
 		for _, name := range g.names {

@@ -4,8 +4,10 @@ import (
 	"slices"
 
 	"github.com/docker/cli/cli/command"
+	"github.com/docker/cli/cli/command/commands"
 	"github.com/spf13/cobra"
 
+	"skein/cmd/cli/apps"
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/deploy"
 	"skein/cmd/cli/doctor"
@@ -86,6 +88,18 @@ func extendContainers(root *cobra.Command, d daemon.Client) {
 	verbs.AddClusterTop(d, child(root, "top"))
 	verbs.AddTopHistory(child(root, "top"), d)
 	root.AddCommand(verbs.ForwardCommand(d))
+}
+
+// appCommands lets logs and restart take apps, and returns the verbs that take nothing else.
+func appCommands(root *cobra.Command, d daemon.Client, docker *command.DockerCli) []*cobra.Command {
+	apps.ExtendLogs(d, child(root, "logs"), func() *cobra.Command {
+		other := &cobra.Command{}
+		commands.AddCommands(other, docker) // docker/cli makes no single command
+		return child(child(other, "service"), "logs")
+	})
+	apps.ExtendRestart(d, child(root, "restart"))
+	service := child(root, "service")
+	return []*cobra.Command{apps.StatusCommand(d), apps.ScaleCommand(d, child(service, "scale")), apps.RollbackCommand(d, child(service, "rollback"))}
 }
 
 // extendImages lets docker's verbs for images reach beyond the node.

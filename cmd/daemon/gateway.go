@@ -61,14 +61,14 @@ func (d *daemon) newGateway() *gateway.Gateway {
 	return gateway.New(gateway.Config{
 		API: docker, Handlers: own, Audit: d.logs, NameOf: d.objectName,
 		Hostname: d.cfg.Hostname, Emit: d.engine.Bus.ClusterEvent, ExecAuthor: d.engine.API().ExecAuthor, TaskOf: d.engine.API().TaskOf,
-		CheckVolumes: d.engine.Volumes.CheckStack, VerifyImage: verifying.Verify, Checkup: self.Answer,
+		CheckVolumes: d.engine.Volumes.CheckStack, VerifyImage: verifying.Verify, Checkup: self.Answer, Examine: self.Examine,
 		DialContainer: machine.Inspect(d.engine.API().ContainerInspect).Dial,
 		Cluster:       d.cluster.ForGateway,
 	})
 }
 
 func why(ctx context.Context, r skeinapi.Request) (checkup.Answer, error) {
-	return diagnose.Why(ctx, diagnose.Through(r.Caller), r.Query.Get("name"))
+	return diagnose.Why(ctx, diagnose.Through(r.Caller), new(net.Dialer).DialContext, r.Query.Get("name"))
 }
 
 func doctor(ctx context.Context, r skeinapi.Request) (checkup.Examination, error) {

@@ -15,6 +15,7 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/pkg/stdcopy"
 	"github.com/moby/moby/api/types/swarm"
+	"github.com/moby/moby/api/types/system"
 	"golang.org/x/sync/errgroup"
 
 	"skein/manager/api"
@@ -22,6 +23,7 @@ import (
 	"skein/manager/api/checkup"
 	"skein/manager/api/cronjob"
 	"skein/manager/api/endpoint"
+	"skein/manager/api/health"
 	"skein/manager/api/route"
 	"skein/manager/api/volume"
 	"skein/runtime/reason"
@@ -31,7 +33,7 @@ const (
 	answerWait = 2 * time.Minute  // net check may take 90 s
 	extraWait  = 15 * time.Second // for logs and registries, without which there is an answer too
 	atOnce     = 16
-	maxLogs    = 64 << 10
+	maxLogs    = 256 << 10
 )
 
 // Source sends a GET to the API. Its errors have the kinds of package errdefs, and reasons. It is called concurrently.
@@ -59,6 +61,8 @@ func Through(transport http.RoundTripper) Source {
 type cluster struct {
 	ctx   context.Context
 	src   Source
+	dial  Dial
+	asked string // the route that the question is about, if any
 	now   time.Time
 	nodes []swarm.Node // by host name
 	byID  map[string]swarm.Node
@@ -68,6 +72,8 @@ type cluster struct {
 	certificates func() []certificate.Status
 	volumes      func() []volume.Volume
 	jobs         func() []cronjob.Job
+	apps         func() []health.App
+	allServices  func() []swarm.Service
 
 	mu      sync.Mutex
 	reports map[string]func() report // by node id
@@ -77,6 +83,7 @@ type cluster struct {
 func newCluster(ctx context.Context, src Source) *cluster {
 	c := &cluster{ctx: ctx, src: src, now: time.Now(), byID: map[string]swarm.Node{}, reports: map[string]func() report{}}
 	c.tasks, c.routes = lazy[api.Task](c, "/tasks"), lazy[route.Status](c, "/skein/routes")
+	c.apps, c.allServices = lazy[health.App](c, endpoint.ListApps.Path), lazy[swarm.Service](c, "/services")
 	c.volumes = lazy[volume.Volume](c, volume.Path)
 	c.certificates, c.jobs = lazy[certificate.Status](c, "/skein/certificates"), lazy[cronjob.Job](c, "/skein/cron")
 	return c
@@ -130,6 +137,13 @@ func (c *cluster) tasksBy(filter, id string) (tasks []api.Task, err error) {
 	return tasks, err
 }
 
+// labels are the cluster's, as far as the caller may see them.
+func (c *cluster) labels() map[string]string {
+	var info system.Info
+	_ = c.get("/info", &info)
+	return orZero(info.Swarm.Cluster).Spec.Labels
+}
+
 func hostname(n swarm.Node) string { return cmp.Or(n.Description.Hostname, n.ID) }
 
 func (c *cluster) hostOf(id string) string { return cmp.Or(hostname(c.byID[id]), id) }
@@ -144,10 +158,10 @@ func (c *cluster) ref(n swarm.Node) string {
 }
 
 // logs returns the last lines of a task, if they can be had.
-func (c *cluster) logs(t api.Task) []string {
+func (c *cluster) logs(t api.Task, query string) []string {
 	ctx, cancel := context.WithTimeout(c.ctx, extraWait)
 	defer cancel()
-	body, err := c.src(ctx, "/tasks/"+t.ID+"/logs?stdout=1&stderr=1&tail=10")
+	body, err := c.src(ctx, "/tasks/"+t.ID+"/logs?stdout=1&stderr=1&"+query)
 	if err != nil {
 		return nil
 	}

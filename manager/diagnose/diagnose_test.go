@@ -118,7 +118,7 @@ func TestWhyNamesAPausedTask(t *testing.T) {
 	w := newWorld()
 	set(&w.tasks[0].Status, `{"Err":"its container is paused","ContainerStatus":{"ContainerID":"c1"}}`)
 	for _, name := range []string{"web", "web.1"} {
-		a, err := Why(t.Context(), w.get, name)
+		a, err := Why(t.Context(), w.get, nil, name)
 		if got := summary(a.Findings); err != nil || got != "problem paused a$ skein unpause c1" {
 			t.Errorf("%s: %q, %v", name, got, err)
 		}
@@ -165,7 +165,7 @@ func TestDoctor(t *testing.T) {
 		"manager's port":     {reports(`{"Member":{"Managers":{"b:2377":"i/o timeout"}}}`), "problem firewall b$ iptables -I INPUT -p tcp --dport 2377 -j ACCEPT"},
 		"clock behind":       {skew(-time.Minute, "a"), "problem clock a$ timedatectl set-ntp true"},
 		"the caller's clock": {skew(time.Minute, "a", "b", "c"), ""},
-		"crash loop":         {crashes(time.Second), `problem crash $ skein service update --env-add "${SETTING:?}" web`},
+		"crash loop":         {crashes(time.Second), `problem crash $`},
 		"crashes long ago":   {crashes(time.Hour), ""},
 		"no limit":           {func(w *world) { w.web.Spec.TaskTemplate.Resources = nil }, `advice no-limit $ skein service update --limit-memory "${SIZE:?}" web`},
 		"old node":           {answers(checkup.Path+"/id-c", errkind.Denied("GET is not answered for other nodes")), "advice unchecked $"},
@@ -254,7 +254,7 @@ func TestWhy(t *testing.T) {
 		w.paths["/tasks/t0"] = &w.tasks[0]
 		for range 2 {
 			for _, name := range []string{"web", "service/web", "web.1", "web.1.t0", "t0"} {
-				a, err := Why(t.Context(), w.get, name)
+				a, err := Why(t.Context(), w.get, nil, name)
 				if err != nil || len(a.Findings) != 1 || !strings.Contains(summary(a.Findings), c.want) {
 					t.Fatalf("%s, %q, reworded %v: got %q, %v; want %q", name, c.err, w.reworded, summary(a.Findings), err, c.want)
 				}
@@ -266,7 +266,7 @@ func TestWhy(t *testing.T) {
 		}
 	}
 	for _, name := range []string{"", "..", "node/", "x/web", "node/web", "web.2", ".1", "nothing"} {
-		if _, err := Why(t.Context(), newWorld().get, name); !errdefs.IsNotFound(err) && !errdefs.IsInvalidArgument(err) {
+		if _, err := Why(t.Context(), newWorld().get, nil, name); !errdefs.IsNotFound(err) && !errdefs.IsInvalidArgument(err) {
 			t.Errorf("%q: got %v", name, err)
 		}
 	}

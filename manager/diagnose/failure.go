@@ -32,16 +32,17 @@ func (s *service) exitFailure(t api.Task, log string) Finding {
 			fix = s.update("--health-timeout {}", 4*cmp.Or(h.Timeout, 30*time.Second))
 		}
 		return problem("unhealthy", fix, "the health check failed, %s after the task was created", printable.Duration(t.Status.Timestamp.Sub(t.CreatedAt)))
-	case why == reason.OutOfMemory && limit.MemoryBytes > 0:
-		return problem("out-of-memory", s.update("--limit-memory {}", mebibytes(2*limit.MemoryBytes)), "the kernel killed it at its memory limit of %s", printable.Bytes(limit.MemoryBytes))
 	case why == reason.OutOfMemory:
-		return problem("out-of-memory", s.update("--reserve-memory {}", need("SIZE")), "the kernel killed it when node %s had no memory left", s.hostOf(t.NodeID))
+		return s.outOfMemory("out-of-memory", "it", t)
 	case spec.ReadOnly && strings.Contains(log, "read-only file system"):
 		return problem("read-only", s.update("--read-only=false").WithNote("Or mount a tmpfs or volume where it writes."), "the program writes to its read-only root file system, and exits with %d", code)
 	case limit.Pids > 0 && containsAny(log, "resource temporarily unavailable", "can't fork", "cannot fork"):
 		return problem("pids-limit", s.update("--limit-pids {}", 4*limit.Pids), "the program reaches its limit of %d processes and threads, and exits with %d", limit.Pids, code)
 	}
-	fix := s.update("--env-add {}", need("SETTING")).WithNote("SETTING is NAME=VALUE, if its log asks for one; --image and --args change the program.")
+	var fix Fix
+	if containsAny(log, "environ", "is not set", "must be set", "not specified", "unbound variable", "parameter not set") {
+		fix = s.update("--env-add {}", need("SETTING")).WithNote("SETTING is the NAME=VALUE that its log asks for.")
+	}
 	return problem("crash", fix, "the program exits with %d", code)
 }
 
@@ -87,11 +88,12 @@ func (s *service) startFailure(t api.Task) Finding {
 		fix := s.update("--constraint-add node.hostname=={}", need("NODE")).WithNote("Name a node that has it.")
 		return problem("device", fix, "node %s lacks a device that the task needs", host)
 	case reason.CommandNotFound, reason.CommandNotRun, reason.NoCommand:
+		const script = "If it is a script that is there, its first line names a missing interpreter, or ends in CRLF."
 		if len(spec.Command) > 0 {
-			fix := s.update("--entrypoint {}", "").WithNote("That runs the image's own entrypoint.")
+			fix := s.update("--entrypoint {}", "").WithNote("That runs the image's own entrypoint. " + script)
 			return problem("command", fix, "the service's entrypoint is missing in the image, or cannot be executed")
 		}
-		return problem("command", s.update("--entrypoint {}", need("PROGRAM")), "the command is missing in the image, or cannot be executed")
+		return problem("command", s.update("--entrypoint {}", need("PROGRAM")).WithNote(script), "the command is missing in the image, or cannot be executed")
 	}
 	return problem("start", s.update("--force").WithNote("It tries again: remove the cause first."), "node %s cannot run the task", host)
 }

@@ -1,7 +1,7 @@
-// Package diagnose finds out what is wrong with a cluster, and which command fixes it. It only reads the API, with its caller's rights, so it
-// runs on the node that is asked: also on a worker, and while there is no leader.
+// Package diagnose finds out what is wrong with a cluster, and which command fixes it. It reads the API with its caller's rights, and
+// calls the routes that it sees there. So it runs on the node that is asked: also on a worker, and while there is no leader.
 //
-// Why explains one object, Doctor all, and Cause a task for an alert. They go by reason codes, never by the wording of a message;
+// Why explains one object, Doctor all, and Cause a task for an alert. They go by reason codes, never by the wording of one of Skein's messages;
 // "go run ./test/soak faults" compares them with real daemons. Texts may come from containers: escape them for display.
 package diagnose
 

@@ -57,9 +57,8 @@ func (s *service) checkListeners() (found []Finding) {
 		return nil
 	}
 	t := slices.MaxFunc(s.running, func(a, b api.Task) int { return a.CreatedAt.Compare(b.CreatedAt) })
-	var sockets []netip.AddrPort
-	path := checkup.Path + "/" + t.NodeID + "?container=" + url.QueryEscape(orZero(t.Status.ContainerStatus).ContainerID)
-	if err := s.src.get(s.ctx, extraWait, path, &sockets); err != nil {
+	sockets, err := s.listeners(t)
+	if err != nil {
 		if why := t.Why().Code; why == reason.RouteUnreachable {
 			found = append(found, s.unreachable(t).With(t.Status.Err))
 		} else if why == reason.NotListening {
@@ -100,6 +99,11 @@ func (s *service) checkListeners() (found []Finding) {
 		})
 	}
 	return found
+}
+
+func (c *cluster) listeners(t api.Task) (sockets []netip.AddrPort, _ error) {
+	err := c.src.get(c.ctx, extraWait, checkup.Path+"/"+t.NodeID+"?container="+url.QueryEscape(orZero(t.Status.ContainerStatus).ContainerID), &sockets)
+	return sockets, err
 }
 
 // unreachable is the finding for a task of which its node says so.

@@ -10,11 +10,11 @@ import (
 
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/swarm"
-	"github.com/moby/moby/api/types/system"
 
 	"skein/manager/api"
 	"skein/manager/api/checkup"
 	"skein/manager/api/cronjob"
+	"skein/manager/api/health"
 	"skein/manager/api/printable"
 	"skein/runtime/reason"
 )
@@ -27,6 +27,8 @@ const (
 	slowStart = 30 * time.Second
 	// maxCauses bounds how many distinct errors of one service are explained.
 	maxCauses = 10
+	// lastWords are the lines in which a program says why it ends, with a stack trace.
+	lastWords = 30
 )
 
 // service is one with its tasks.
@@ -96,6 +98,9 @@ func (s *service) state() string {
 	if r := s.Spec.Mode.Replicated; r != nil {
 		state = fmt.Sprintf("%d of %d replicas run", len(s.running), orZero(r.Replicas))
 	}
+	if h := s.health().State; h == health.Degraded || h == health.Down {
+		state += "; " + string(h)
+	}
 	if u := s.UpdateStatus; u != nil && u.State != swarm.UpdateStateCompleted {
 		state += "; update: " + strings.ReplaceAll(string(u.State), "_", " ")
 	}
@@ -123,7 +128,7 @@ func (s *service) check() []Finding {
 	case u.State == swarm.UpdateStateRollbackCompleted:
 		found = append(found, advice("rolled-back", Fix{}.WithNote("What was changed: skein service history %s", quote(s.Spec.Name)), "the last update was taken back: %s", u.Message))
 	}
-	return about("service "+s.Spec.Name, slices.Concat(found, s.checkListeners(), s.checkRoutes())...)
+	return about("service "+s.Spec.Name, slices.Concat(found, s.checkListeners(), s.checkRoutes(), s.checkHealth(found))...)
 }
 
 // wanted reports whether a slot is more than history.
@@ -183,9 +188,12 @@ func (s *service) checkSlots(slots [][]api.Task) (found []Finding) {
 		names := alike[key(t)]
 		f := s.explain(t, len(names))
 		f = f.With(strings.TrimSuffix(fmt.Sprintf("%s: %s: %s", strings.Join(checkup.Few(names), ", "), t.Status.State, t.Status.Err), ": "))
-		if u := orZero(s.UpdateStatus); u.State == swarm.UpdateStatePaused && s.PreviousSpec != nil && len(f.Fix.Needs) > 0 {
+		if u := orZero(s.UpdateStatus); u.State == swarm.UpdateStatePaused && s.PreviousSpec != nil && (len(f.Fix.Needs) > 0 || f.Fix.Command == "" && f.Severity == checkup.Problem) {
 			f.Cause += "; the update is paused"
-			f.Fix = run("skein service rollback {}", s.Spec.Name).WithNote("Or go forward: %s", f.Fix.Command)
+			forward := f.Fix.Command
+			if f.Fix = run("skein service rollback {}", s.Spec.Name); forward != "" {
+				f.Fix = f.Fix.WithNote("Or go forward: %s", forward)
+			}
 		}
 		if i := slices.IndexFunc(found, func(o Finding) bool { return o.Cause == f.Cause }); i >= 0 {
 			found[i] = found[i].With(f.Details[len(f.Details)-1])
@@ -207,9 +215,16 @@ func (s *service) explain(t api.Task, count int) Finding {
 	case why == reason.RouteUnreachable:
 		return s.unreachable(t)
 	case exited(t):
-		logs := s.logs(t)
-		f := s.exitFailure(t, strings.ToLower(strings.Join(logs, "\n")))
-		f.Logs = logs
+		q := s.inquire(t)
+		q.ailing, q.log = true, s.logs(t, fmt.Sprint("tail=", lastWords))
+		f := s.exitFailure(t, strings.ToLower(strings.Join(q.log, "\n")))
+		if f.Check == "crash" || f.Check == "unhealthy" {
+			if causes := problemsFirst(q.causes()); checkup.HasProblem(causes) {
+				causes[0].Cause = f.Cause + ": " + causes[0].Cause
+				f = causes[0]
+			}
+		}
+		f.Logs = lastLines(q.log)
 		return f
 	case t.Status.Err == "":
 		return advice("slow-start", Fix{}.WithNote("A task prepares while its image is pulled, and starts until its health check passes."),
@@ -242,11 +257,10 @@ func (s *service) checkCron() (found []Finding, last [][]api.Task) {
 }
 
 func (s *service) unfreeze() Fix {
-	var info system.Info
 	switch {
 	case s.Spec.Labels[api.LabelFreeze] == "on":
 		return s.update("--detach --label-rm {}", api.LabelFreeze)
-	case s.get("/info", &info) == nil && orZero(info.Swarm.Cluster).Spec.Labels[api.LabelFreeze] == "on":
+	case s.labels()[api.LabelFreeze] == "on":
 		return run("skein unfreeze").WithNote("That ends the freeze of the whole cluster.")
 	}
 	return run("skein unfreeze {}", s.Spec.Name)

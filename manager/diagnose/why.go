@@ -14,19 +14,22 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/checkup"
 	"skein/manager/api/printable"
+	"skein/manager/api/spelling"
 	"skein/runtime/errkind"
 )
 
-// Why explains a service, a node or a task, looked for in that order. The name may begin with "service/", "node/" or "task/".
-func Why(ctx context.Context, src Source, name string) (checkup.Answer, error) {
+// Why explains a service, a node, a task, a stack or a route, looked for in that order. The name may begin with its kind and a slash.
+// A route is named by a host or a URL.
+func Why(ctx context.Context, src Source, dial Dial, name string) (checkup.Answer, error) {
 	kind, ref, typed := strings.Cut(name, "/")
-	if !typed {
-		ref = name
+	if !slices.Contains([]string{"service", "node", "task", "stack", "route"}, kind) || !typed {
+		kind, ref = "route", name
 	}
-	if strings.Trim(ref, ".") == "" || strings.Contains(ref, "/") || typed && !slices.Contains([]string{"service", "node", "task"}, kind) {
-		return checkup.Answer{}, errkind.Invalid("invalid name %.200q: want NAME, service/NAME, node/NAME or task/NAME", name)
+	if strings.Trim(ref, ".") == "" || strings.Contains(ref, "/") && kind != "route" {
+		return checkup.Answer{}, errkind.Invalid("invalid name %.200q: want NAME, a URL, or service/NAME, node/NAME, task/NAME or stack/NAME", name)
 	}
 	c := newCluster(ctx, src)
+	c.dial = dial
 	if err := c.readNodes(); err != nil {
 		if found := c.refused(err); found != nil {
 			return checkup.Answer{Kind: "cluster", State: "does not answer", Findings: found}, nil
@@ -37,7 +40,7 @@ func Why(ctx context.Context, src Source, name string) (checkup.Answer, error) {
 	for _, k := range []struct {
 		kind string
 		why  func(string) (checkup.Answer, error)
-	}{{"service", c.whyService}, {"node", c.whyNode}, {"task", c.whyTask}} {
+	}{{"service", c.whyService}, {"node", c.whyNode}, {"task", c.whyTask}, {"stack", c.whyStack}, {"route", c.whyRoute}} {
 		if typed && k.kind != kind {
 			continue
 		}
@@ -50,7 +53,8 @@ func Why(ctx context.Context, src Source, name string) (checkup.Answer, error) {
 			refusal = cmp.Or(refusal, err)
 		}
 	}
-	return checkup.Answer{}, cmp.Or(refusal, errkind.NotFound(`no service, node or task is named %.200q: see "skein service ls" and "skein node ls"`, name))
+	return checkup.Answer{}, cmp.Or(refusal, errkind.NotFound(`no service, node or task is named %.200q, nor a stack or route%s: see "skein status" and "skein node ls"`,
+		name, spelling.Hint(ref, c.names())))
 }
 
 func (c *cluster) readService(ref string) (*service, error) {
@@ -68,6 +72,7 @@ func (c *cluster) whyService(ref string) (checkup.Answer, error) {
 		return checkup.Answer{}, err
 	}
 	a := checkup.Answer{Name: s.Spec.Name, State: s.state(), Findings: s.check()}
+	a.Findings, a.Checked = s.investigate(append(a.Findings, s.otherReasons(a.Findings)...))
 	for _, cert := range c.certificates() {
 		if s.serves(cert) {
 			a.Findings = append(a.Findings, checkCertificate(cert)...)

@@ -17,6 +17,7 @@ import (
 // States of TCP sockets (include/net/tcp_states.h); unconnected UDP sockets are Closed.
 const (
 	Established = 1
+	SynSent     = 2
 	FinWait1    = 4
 	Closed      = 7
 	CloseWait   = 8

@@ -33,6 +33,7 @@ type Server struct {
 
 	mu    sync.Mutex
 	boxes map[string]*box
+	ended []*failures
 	wg    sync.WaitGroup
 }
 
@@ -41,6 +42,7 @@ type box struct {
 	inside   func(func() error) error
 	forwards atomic.Int64
 	servers  []*dns.Server
+	failed   *failures
 }
 
 // NewServer makes a server without sockets. node runs a function in the node's network namespace.
@@ -55,9 +57,9 @@ func (s *Server) Add(id string, v *View, udp net.PacketConn, tcp net.Listener, i
 	if s.boxes[id] != nil {
 		return fmt.Errorf("serve DNS for %s: it is served already", id)
 	}
-	b := &box{inside: inside}
+	b := &box{inside: inside, failed: &failures{id: id}}
 	b.view.Store(v)
-	h := dns.HandlerFunc(func(w dns.ResponseWriter, q *dns.Msg) { s.answer(b, w, q) })
+	h := dns.HandlerFunc(func(w dns.ResponseWriter, q *dns.Msg) { s.answer(b, noting{w, b.failed}, q) })
 	// Without a long timeout the UDP server of every container would wake every two seconds.
 	b.servers = []*dns.Server{{PacketConn: udp, Handler: h, UDPSize: udpSize, ReadTimeout: 24 * time.Hour}, {Listener: netutil.LimitListener(tcp, maxTCP), Handler: h}}
 	for _, srv := range b.servers {
@@ -95,7 +97,9 @@ func (s *Server) Serves(id string) bool {
 func (s *Server) Remove(id string) {
 	s.mu.Lock()
 	b := s.boxes[id]
-	delete(s.boxes, id)
+	if delete(s.boxes, id); b != nil && b.failed.names() != nil {
+		s.ended = append(s.ended[max(0, len(s.ended)-maxEnded+1):], b.failed)
+	}
 	s.mu.Unlock()
 	if b != nil {
 		b.shutdown()

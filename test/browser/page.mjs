@@ -152,6 +152,19 @@ const steps = {
     await page.locator('main button:focus', {hasText: 'Scale'}).waitFor();
   },
 
+  async 'find a service by its app'() {
+    await follow('Apps', page);
+    await row('shop', 'healthy').waitFor();
+    await check('apps');
+    await follow('shop');
+    await row('shop_web', '5/5').waitFor();
+    await check('app');
+    await press('Why?');
+    await see('shop: healthy', 'dialog');
+    await finish('Close');
+    await follow('shop_web');
+  },
+
   async 'search the logs of all replicas'() {
     await follow('Logs');
     await see(markup, '.log');

@@ -17,6 +17,7 @@ import (
 	"skein/agent/api/dockerapi"
 	"skein/agent/api/skeinapi"
 	"skein/manager/api"
+	"skein/manager/api/checkup"
 	"skein/manager/api/stackvolume"
 	"skein/runtime/errkind"
 )
@@ -42,6 +43,7 @@ type Config struct {
 	DialContainer func(ctx context.Context, ref string, port uint16) (*net.TCPConn, error)
 	// Checkup returns this node's report, or the listeners of a container: see package checkup.
 	Checkup func(ctx context.Context, container string) (any, error)
+	Examine func(ctx context.Context, container string) (checkup.Evidence, error)
 	// Cluster returns nil while this node is in none.
 	Cluster func() *Cluster
 	Emit    func(events.Message)

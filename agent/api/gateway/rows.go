@@ -12,6 +12,7 @@ import (
 
 	"skein/agent/api/skeinapi"
 	"skein/manager/api"
+	"skein/manager/api/checkup"
 	"skein/manager/api/endpoint"
 	"skein/runtime/errkind"
 	"skein/runtime/reason"
@@ -36,6 +37,7 @@ var bindings = []endpoint.Binding[*call]{
 	endpoint.Bind(endpoint.ListContainers, listContainers),
 	endpoint.Bind(endpoint.CheckSelf, checkSelf),
 	endpoint.Bind(endpoint.CheckNode, checkSelf),
+	endpoint.Bind(endpoint.ExamineTask, examineTask),
 	endpoint.Bind(endpoint.ForwardPort, forwardPort),
 	endpoint.Bind(endpoint.SearchAudit, searchOwnAudit),
 }
@@ -157,4 +159,12 @@ func checkSelf(ctx context.Context, c *call) (any, error) {
 		}
 	}
 	return c.Checkup(ctx, container)
+}
+
+func examineTask(ctx context.Context, c *call) (checkup.Evidence, error) {
+	container := c.r.URL.Query().Get("container")
+	if task, _ := c.TaskOf(container); task == "" {
+		return checkup.Evidence{}, errkind.NotFound("No such container: %.200s", container)
+	}
+	return c.Examine(ctx, container)
 }

@@ -12,8 +12,8 @@ import (
 
 // Meter measures the container of a process again and again. Finding its cgroups takes half as long as reading them.
 type Meter struct {
-	cpu, memory, memoryStat string // files
-	cpuV1                   bool
+	cpu, memory, memoryStat, kills string // files
+	cpuV1                          bool
 }
 
 // NewMeter finds the cgroups of a process. ok is false if it is gone.
@@ -27,6 +27,7 @@ func (g groups) meter() Meter {
 		cpu:        g.file("cpuacct", "cpuacct.usage", "cpu.stat"),
 		memory:     g.file("memory", "memory.usage_in_bytes", "memory.current"),
 		memoryStat: g.file("memory", "memory.stat", "memory.stat"),
+		kills:      g.file("memory", "memory.oom_control", "memory.events"),
 		cpuV1:      g["cpuacct"] != "",
 	}
 }
@@ -56,6 +57,12 @@ func (m Meter) Usage() (cpuNanos, memoryBytes int64) {
 	cached := valueOf(stat, "active_file ") + valueOf(stat, "inactive_file ")
 	cached = max(cached, valueOf(stat, "total_active_file ")+valueOf(stat, "total_inactive_file ")) // version 1 names those of subgroups so
 	return cpuNanos, all - min(cached, all)
+}
+
+// Kills is how many of the container's processes the kernel has killed for lack of memory.
+func (m Meter) Kills() int64 {
+	var buf [512]byte
+	return valueOf(readOnce(m.kills, buf[:]), "oom_kill ")
 }
 
 // readOnce reads a file that the kernel hands out in one piece, so no further call need find its end. A file that is gone is empty.

@@ -34,12 +34,12 @@ type Server struct {
 	start    time.Time
 
 	mu     sync.Mutex
-	meters map[string]stats.Meter // by task: each runs once
+	meters map[string]meter // by task: each runs once
 }
 
 // New returns a server for the tasks of an engine, and the disk of a directory.
 func New(e Engine, stateDir string) *Server {
-	return &Server{engine: e, stateDir: stateDir, start: time.Now(), meters: map[string]stats.Meter{}}
+	return &Server{engine: e, stateDir: stateDir, start: time.Now(), meters: map[string]meter{}}
 }
 
 // Sample measures the tasks that run. Those that wait for their start get their limits too.
@@ -58,7 +58,7 @@ func (s *Server) Sample(ctx context.Context, req *usagepb.SampleRequest) (*usage
 		r, _, _ := c.Watch()
 		sample := &usagepb.TaskSample{Id: t.Id, ClockNanos: s.start.UnixNano() + int64(time.Since(s.start))}
 		if r.State.Active() {
-			sample.CpuNanos, sample.MemoryBytes = s.meter(t.Id, r.State.Pid).Usage()
+			s.measure(sample, r)
 		}
 		if err := s.resize(ctx, r, t.Limits, sample.MemoryBytes); err != nil {
 			sample.LimitsError = err.Error()
@@ -70,22 +70,35 @@ func (s *Server) Sample(ctx context.Context, req *usagepb.SampleRequest) (*usage
 	return reply, nil
 }
 
-func (s *Server) meter(task string, pid int) stats.Meter {
+// meter dates the kernel's kills, of which there is only a count.
+type meter struct {
+	stats.Meter
+	kills, killNanos int64
+}
+
+func (s *Server) measure(sample *usagepb.TaskSample, r record.Container) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	m, ok := s.meters[task]
+	m, ok := s.meters[sample.Id]
 	if !ok {
-		if m, ok = stats.NewMeter(pid); ok {
-			s.meters[task] = m
+		if m.Meter, ok = stats.NewMeter(r.State.Pid); !ok {
+			return
+		}
+		if r.State.StartedAt.Before(s.start) { // its kills may be months old
+			m.kills = m.Kills()
 		}
 	}
-	return m
+	if kills := m.Kills(); kills > m.kills {
+		m.kills, m.killNanos = kills, sample.ClockNanos
+	}
+	sample.CpuNanos, sample.MemoryBytes = m.Usage()
+	sample.KillNanos, s.meters[sample.Id] = m.killNanos, m
 }
 
 func (s *Server) forgetRemoved() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	maps.DeleteFunc(s.meters, func(task string, _ stats.Meter) bool { return s.engine.TaskContainer(task) == nil })
+	maps.DeleteFunc(s.meters, func(task string, _ meter) bool { return s.engine.TaskContainer(task) == nil })
 }
 
 func (s *Server) resize(ctx context.Context, r record.Container, want *usagepb.Limits, usedBytes int64) error {

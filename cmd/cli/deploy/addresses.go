@@ -52,22 +52,26 @@ func printAddresses(to io.Writer, services []swarm.Service, certificates []certi
 	w := tabwriter.NewWriter(to, 0, 0, 2, ' ', 0)
 	defer w.Flush()
 	for _, s := range services {
-		var list []string
-		for _, r := range route.Of(s.Spec.Labels) {
-			if r.Host != route.AnyHost {
-				list = append(list, routeURL(r, certificates))
-			}
-		}
-		for i, p := range s.Endpoint.Ports {
-			list = append(list, portAddress(s, p, node, hostaddr.At(&s.Spec, i)))
-		}
-		if n := len(list); n > maxAddresses {
-			list = append(list[:maxAddresses-1], fmt.Sprintf("and %d more", n-maxAddresses+1))
-		}
-		for _, address := range list {
+		for _, address := range Addresses(s, certificates, node) {
 			fmt.Fprintf(w, "  %s\t%s\n", printable.Line(s.Spec.Name), printable.Line(address))
 		}
 	}
+}
+
+// Addresses are where a service answers.
+func Addresses(s swarm.Service, certificates []certificate.Status, node string) (list []string) {
+	for _, r := range route.Of(s.Spec.Labels) {
+		if r.Host != route.AnyHost {
+			list = append(list, routeURL(r, certificates))
+		}
+	}
+	for i, p := range s.Endpoint.Ports {
+		list = append(list, portAddress(s, p, node, hostaddr.At(&s.Spec, i)))
+	}
+	if n := len(list); n > maxAddresses {
+		list = append(list[:maxAddresses-1], fmt.Sprintf("and %d more", n-maxAddresses+1))
+	}
+	return list
 }
 
 func routeURL(r route.Route, certificates []certificate.Status) string {

@@ -58,8 +58,8 @@ func (b *rollback) do(stack string) error {
 	})
 }
 
-// rollbackCommand is stack rollback.
-func rollbackCommand(c daemon.Client) *cobra.Command {
+// RollbackCommand is stack rollback.
+func RollbackCommand(c daemon.Client) *cobra.Command {
 	cmd := &cobra.Command{Use: "rollback [OPTIONS] STACK", Short: rollbackShort, Long: rollbackLong + exitCodes, Args: cobra.ExactArgs(1)}
 	b := rollbackFlags(newRun(c, cmd).withStartFlags().withCredentialsFlag(), cmd)
 	cmd.RunE = func(_ *cobra.Command, args []string) error { return b.do(args[0]) }

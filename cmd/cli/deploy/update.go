@@ -50,6 +50,24 @@ func ExtendServiceUpdate(c daemon.Client, docker *command.DockerCli, cmd *cobra.
 	}
 }
 
+// Restart replaces a service's tasks as an update does, and waits for the verdict.
+func Restart(c daemon.Client, cmd *cobra.Command, id string) error {
+	docker, err := c.Docker(cmd)
+	if err != nil {
+		return err
+	}
+	u := &updater{run: newRun(c, cmd), APIClient: docker.Client()}
+	if _, err := u.ServiceInspect(cmd.Context(), id, client.ServiceInspectOptions{}); err != nil {
+		return err
+	}
+	next := client.ServiceUpdateOptions{Version: u.before.Version, Spec: u.before.Spec}
+	next.Spec.TaskTemplate.ForceUpdate++
+	if _, err := u.ServiceUpdate(cmd.Context(), id, next); err != nil {
+		return err
+	}
+	return u.conclude(nil)
+}
+
 // updater sits between Docker's command and the daemon.
 type updater struct {
 	client.APIClient

@@ -20,8 +20,8 @@ func TestFixAndExitCode(t *testing.T) {
 		fails         bool
 		prints        string
 	}{
-		{prints: "Nothing is wrong."},
-		{before: list{advice}, prints: "Nothing is wrong."},
+		{prints: "No problem found."},
+		{before: list{advice}, prints: "No problem found."},
 		{before: list{unsafe}, fails: true, prints: `| \x1b[2J`},
 		{before: append(slices.Repeat(list{advice}, 10), unsafe), fails: true, prints: "ADVICE 7 more"},
 		{before: list{safe, advice}, after: list{advice}, posts: 1, prints: "FIXED"},

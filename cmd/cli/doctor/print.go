@@ -51,7 +51,7 @@ func printFindings(w io.Writer, found []checkup.Finding) error {
 		b.WriteString("\n")
 	}
 	if !checkup.HasProblem(found) {
-		b.WriteString("Nothing is wrong.")
+		b.WriteString("No problem found.")
 	}
 	_, err := fmt.Fprintln(w, strings.TrimSpace(b.String()))
 	return err

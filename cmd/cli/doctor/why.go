@@ -19,9 +19,9 @@ import (
 // WhyCommand is "skein why".
 func WhyCommand(d daemon.Client) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "why TASK|SERVICE|NODE", Short: "Show why something does not work, and the command that mends it", Args: cobra.ExactArgs(1),
+		Use: "why STACK|SERVICE|TASK|NODE|HOST|URL", Short: "Show why something does not work, and the command that mends it", Args: cobra.ExactArgs(1),
 		Long: "Show the cause, its numbers and the command that mends it. A task is an id or a name such as web.2.\n" +
-			"Where names collide, write service/NAME or node/NAME. The exit code is 1 when there is a problem.",
+			"Where names collide, write stack/NAME, service/NAME or node/NAME. The exit code is 1 when there is a problem.",
 		ValidArgsFunction: func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
 			if len(args) > 0 {
 				return nil, cobra.ShellCompDirectiveNoFileComp
@@ -53,7 +53,10 @@ func WhyCommand(d daemon.Client) *cobra.Command {
 			fmt.Fprintf(w, "  %s: %s\n", printable.Time(d.Time), printable.Line(d.Reason))
 		}
 		fmt.Fprintln(w)
-		if err = printFindings(w, a.Findings); len(a.Findings) == 0 && a.Kind != "node" {
+		if err = printFindings(w, a.Findings); !checkup.HasProblem(a.Findings) && a.Kind != "node" {
+			for _, what := range a.Checked {
+				fmt.Fprintln(w, "  checked:", printable.Line(what))
+			}
 			fmt.Fprintln(w, `If requests fail all the same, "skein doctor" checks the nodes and the paths between them.`)
 		}
 		return verdict(a.Findings, err)

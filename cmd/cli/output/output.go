@@ -21,6 +21,8 @@ type Table[T any] struct {
 	Header []string
 	// Row returns a cell for each column. They are escaped when printed.
 	Row func(T) []string
+	// Unprinted is how many of the last columns serve only as keys of --filter.
+	Unprinted int
 	// ID is what --quiet prints; nil: the first cell.
 	ID func(T) string
 	// IndentJSON gives each field a line.
@@ -86,10 +88,10 @@ func (t Table[T]) rows(list []T) []row {
 
 // Print writes the list as the options say. JSON is one array.
 func (t Table[T]) Print(w io.Writer, o *Options, list []T) error {
-	return o.print(w, t.Header, t.rows(list), t.IndentJSON)
+	return o.print(w, t.Header, len(t.Header)-t.Unprinted, t.rows(list), t.IndentJSON)
 }
 
-func (o *Options) print(w io.Writer, header []string, rows []row, indentJSON bool) error {
+func (o *Options) print(w io.Writer, header []string, printed int, rows []row, indentJSON bool) error {
 	rows, err := filter(header, o.Filters, rows)
 	switch {
 	case err != nil:
@@ -97,7 +99,7 @@ func (o *Options) print(w io.Writer, header []string, rows []row, indentJSON boo
 	case o.Quiet:
 		return printIDs(w, rows)
 	case o.IsTable():
-		return printTable(w, header, rows)
+		return printTable(w, header[:printed], rows)
 	case o.Format == "":
 		return printJSON(w, "    ", rows)
 	case o.Format == "json" && indentJSON:
@@ -134,7 +136,7 @@ func printTable(w io.Writer, header []string, rows []row) error {
 	fmt.Fprintln(tw, strings.Join(header, "\t"))
 	for _, r := range rows {
 		var cells []string
-		for _, cell := range r.cells {
+		for _, cell := range r.cells[:len(header)] {
 			cells = append(cells, printable.Line(cell))
 		}
 		fmt.Fprintln(tw, strings.Join(cells, "\t"))

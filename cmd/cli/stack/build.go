@@ -142,7 +142,7 @@ func (d *Deployment) build(b build) error {
 	b.Credentials, b.Header = daemon.Logins(d.cli.ConfigFile()), map[string][]string{project.StackHeader: {d.Name}}
 	progress := "quiet"
 	if !d.Quiet {
-		progress = cmp.Or(os.Getenv("BUILDKIT_PROGRESS"), "auto")
+		progress = cmp.Or(os.Getenv("BUILDKIT_PROGRESS"), builder.Brief)
 		fmt.Fprintln(d.cli.Err(), "Building", tagged(tags[0]))
 	}
 	if err := d.Builder(b.Options, progress); err != nil {

@@ -4,7 +4,12 @@ import (
 	"fmt"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
+
+	"skein/manager/api/spelling"
+
+	"github.com/compose-spec/compose-go/v2/schema"
 )
 
 // sources are the keys of a service that the fields of a spec come from.
@@ -69,9 +74,25 @@ func Locate(files []File, err error) error {
 	if service := find(`service "([^"]+)"`); path == nil && service != nil {
 		path = append([]string{"services"}, service...)
 	}
-	if path = append(path, find(`(?i)additional propert(?:y |ies ')([\w-]+)`)...); len(path) == 0 {
+	unknown, hint := find(`(?i)additional propert(?:y |ies ')([\w-]+)`), ""
+	if unknown != nil {
+		hint = keyHint(unknown[0])
+	}
+	if path = append(path, unknown...); len(path) == 0 {
 		return err
 	}
 	n := At(files, "", path...)
-	return fmt.Errorf("%s:%d: %s", n.file, n.line, strings.TrimPrefix(err.Error(), "validating "+n.file+": "))
+	return fmt.Errorf("%s:%d: %s%s", n.file, n.line, strings.TrimPrefix(err.Error(), "validating "+n.file+": "), hint)
+}
+
+// keyHint names the key of Compose that is nearest to an unknown one. One that exists stands in the wrong place, and gets no hint.
+func keyHint(key string) string {
+	var keys []string
+	for _, m := range regexp.MustCompile(`"([a-z_]+)": *\{`).FindAllStringSubmatch(schema.Schema, -1) {
+		keys = append(keys, m[1])
+	}
+	if slices.Contains(keys, key) {
+		return ""
+	}
+	return spelling.Hint(key, keys)
 }

@@ -23,7 +23,7 @@ var (
 		"/info", "/nodes", "/nodes/{id}", "/services", "/services/{id}", "/tasks", "/tasks/{id}", "/containers/json", "/containers/{id}/json",
 		"/containers/{id}/stats", "/images/json", "/images/{id}/json", "/images/{id}/history", "/volumes", "/volumes/{id}", "/networks", "/networks/{id}",
 		"/secrets", "/configs",
-		"/skein/alerts", "/skein/audit", "/skein/canaries", "/skein/certificates", "/skein/configs/{id}/versions", "/skein/containers", "/skein/cron",
+		"/skein/alerts", "/skein/apps", "/skein/audit", "/skein/canaries", "/skein/certificates", "/skein/configs/{id}/versions", "/skein/containers", "/skein/cron",
 		"/skein/cron/{id}", "/skein/decisions", "/skein/deploys", "/skein/deploys/{id}", "/skein/images", "/skein/load", "/skein/net/status", "/skein/routes",
 		"/skein/secrets/{id}/versions", "/skein/series", "/skein/services/{id}/revisions", "/skein/stacks/{id}/diff", "/skein/updates/{id}",
 		"/skein/volumes/{id}/files", "/skein/volumes/{id}/file", "/skein/whoami", "/skein/logs", "/skein/why",

@@ -23,6 +23,9 @@ const receiversPath = "/skein/receivers"
 var alertTable = output.Table[alert.Alert]{
 	Header: []string{"ID", "KIND", "OBJECT", "STATE", "FIRED", "MESSAGE"},
 	Row: func(a alert.Alert) []string {
+		if a.Silenced {
+			a.State = "silenced"
+		}
 		return []string{a.ID, a.Kind, a.Object, a.State, printable.Time(a.FiredAt), a.Message}
 	},
 }
@@ -30,6 +33,9 @@ var alertTable = output.Table[alert.Alert]{
 var receiverTable = output.Table[alert.Receiver]{
 	Header: []string{"NAME", "SERVER", "TO", "KINDS"},
 	Row: func(r alert.Receiver) []string {
+		if r.Heartbeat != 0 {
+			r.Kinds = []string{"a heartbeat every " + r.Heartbeat.String()}
+		}
 		return []string{r.Name, r.URL, strings.Join(r.To, ","), cmp.Or(strings.Join(r.Kinds, ","), "all")}
 	},
 }
@@ -42,13 +48,13 @@ func AlertCommand(d daemon.Client) *cobra.Command {
 	receiver.AddCommand(daemon.ListCommand(d, "List receivers", receiversPath, receiverTable), setReceiver(d), remove,
 		eachCommand(d, "test NAME [NAME...]", "Send a test message, and wait until it is taken", http.MethodPost, receiversPath, "/test"))
 	cmd := &cobra.Command{Use: "alert", Short: "Show what needs attention, and choose who is told"}
-	cmd.AddCommand(listAlerts(d), receiver)
+	cmd.AddCommand(listAlerts(d), receiver, silenceCommand(d))
 	return cmd
 }
 
 func listAlerts(d daemon.Client) *cobra.Command {
 	cmd := &cobra.Command{Use: "ls", Aliases: []string{"list"}, Short: "List the alerts that fire", Args: cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions}
-	o, all := output.ListFlags(cmd), cmd.Flags().BoolP("all", "a", false, "Also show resolved alerts")
+	o, all := output.ListFlags(cmd), cmd.Flags().BoolP("all", "a", false, "Also show silenced and resolved alerts")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		var list []alert.Alert
 		if err := d.Get(cmd, fmt.Sprint("/skein/alerts?all=", *all), &list); err != nil {
@@ -72,6 +78,7 @@ func setReceiver(d daemon.Client) *cobra.Command {
 	cmd.Flags().StringSliceVar(&r.To, "to", nil, "Recipients of mail")
 	root := cmd.Flags().String("ca-root", "", "PEM file with the certificate of the mail server, or of its CA, to trust instead of the system's")
 	cmd.Flags().BoolVar(&r.Insecure, "insecure", false, "Do not check the mail server's certificate, even with a password")
+	cmd.Flags().DurationVar(&r.Heartbeat, "heartbeat", 0, "Send no alerts, but a sign of life so often, to a service that tells you when it stops")
 	cmd.Flags().StringSliceVar(&r.Kinds, "kind", nil, "Send only these: "+strings.Join(alert.Kinds(), ", "))
 	_ = cmd.RegisterFlagCompletionFunc("kind", cobra.FixedCompletions(alert.Kinds(), cobra.ShellCompDirectiveNoFileComp))
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

@@ -1,6 +1,7 @@
 package verbs
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -35,9 +36,11 @@ func GrepCommand(d daemon.Client) *cobra.Command {
 func AuditCommand(d daemon.Client) *cobra.Command {
 	cmd := &cobra.Command{Use: "audit [PATTERN]", Short: "Show who changed what, and who was refused", Args: cobra.MaximumNArgs(1), ValidArgsFunction: d.CompleteSpecs("/services")}
 	return searching(cmd, d, "/skein/audit", func([]string) url.Values { return url.Values{} }, output.Table[logspb.AuditEntry]{
-		Header: []string{"TIME", "AUTHOR", "NODE", "OBJECT", "REQUEST", "RESULT"},
+		Header: []string{"TIME", "AUTHOR", "ACTION", "OBJECT", "RESULT", "NODE", "REQUEST"}, Unprinted: 1,
 		Row: func(e logspb.AuditEntry) []string {
-			return []string{stamp(e.Time), e.Author, e.Node, e.Object, e.Request, strings.ToLower(http.StatusText(e.Status))}
+			did, object := action(e.Request)
+			result := strings.ToLower(http.StatusText(e.Status))
+			return []string{stamp(e.Time), e.Author, did, cmp.Or(e.Object, fmt.Sprintf("%.40s", object)), result, e.Node, e.Request}
 		},
 		ID: func(e logspb.AuditEntry) string { return e.Request },
 	})

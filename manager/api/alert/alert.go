@@ -23,12 +23,20 @@ const (
 	Failover     = "failover"
 	Recovery     = "recovery"
 	ClonedNode   = "cloned-node"
+	ServiceDown  = "service-down"
+	Requests     = "requests"
+	Cron         = "cron"
+	Memory       = "memory"
+	VolumeSplit  = "volume-split"
 )
 
 // Kinds lists the kinds of alerts.
 func Kinds() []string {
-	return []string{NodeDown, CrashLoop, Disk, Certificate, QuorumMargin, FailedDeploy, Volume, Backup, Standby, Failover, Recovery, ClonedNode}
+	return append([]string{NodeDown, CrashLoop, Disk, Certificate, QuorumMargin, FailedDeploy, Volume, Backup, Standby, Failover, Recovery, ClonedNode}, NewerKinds()...)
 }
+
+// NewerKinds are those that managers know from api.LevelGates on.
+func NewerKinds() []string { return []string{ServiceDown, Requests, Cron, Memory, VolumeSplit} }
 
 // The states of an alert, which are also the actions of its events.
 const (
@@ -51,6 +59,22 @@ type Alert struct {
 	Message    string // the cause and figures when it fired
 	FiredAt    time.Time
 	ResolvedAt time.Time `json:",omitzero"`
+	Silenced   bool      `json:",omitempty"` // in lists
+}
+
+// Silence keeps alerts from firing for a time.
+type Silence struct {
+	ID     string
+	Object string `json:",omitempty"` // the name of an alert's object or stack; empty: all
+	Kind   string `json:",omitempty"` // empty: all
+	Until  time.Time
+	Author string
+}
+
+// SilenceRequest asks for a Silence.
+type SilenceRequest struct {
+	Object, Kind string `json:",omitempty"`
+	For          time.Duration
 }
 
 // LabelDisk of the cluster is the percentage of a node's disk from which it has an alert.
@@ -73,6 +97,8 @@ type Receiver struct {
 	From  string   `json:",omitempty"` // of mail
 	To    []string `json:",omitempty"`
 	Kinds []string `json:",omitempty"` // empty: all
+	// Heartbeat, if set, is how often the receiver is told that the cluster has a leader. It then gets no alerts.
+	Heartbeat time.Duration `json:",omitempty"`
 	// Root has certificates in PEM to trust for a mail server instead of the system's. With Insecure any certificate is taken.
 	Root     string `json:",omitempty"`
 	Insecure bool   `json:",omitempty"`

@@ -11,11 +11,12 @@ import (
 
 // Answer explains one object.
 type Answer struct {
-	Kind      string // "service", "task", "node"; "cluster" if that cannot answer
+	Kind      string // "service", "task", "node", "stack", "route"; "cluster" if that cannot answer
 	Name      string
 	State     string
 	Findings  []Finding      // problems first
 	Decisions []api.Decision `json:",omitempty"` // the last that the cluster took about a service
+	Checked   []string       `json:",omitempty"` // what was looked at
 }
 
 // Examination is what "skein doctor" has found.

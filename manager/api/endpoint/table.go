@@ -14,6 +14,7 @@ import (
 	"skein/manager/api/certificate"
 	"skein/manager/api/checkup"
 	"skein/manager/api/cronjob"
+	"skein/manager/api/health"
 	"skein/manager/api/load"
 	"skein/manager/api/logspb"
 	"skein/manager/api/portforward"
@@ -240,8 +241,16 @@ var (
 		Query: "pattern since until limit service stack", Doc: "Searches the logs of tasks. Times are in RFC 3339."})
 	SearchAudit = add[None, logspb.Result[logspb.AuditEntry]]("GET /skein/audit", Row{By: Leader,
 		Query: "pattern since until limit", Doc: "Searches the audit logs. A node in no cluster searches its own."})
+	ListApps = add[None, []health.App]("GET /skein/apps", Row{By: Leader, Right: AnyUser, Shows: ByStack,
+		Doc: "Tells whether each stack and service is healthy, degraded or down, and why."})
 	ListAlerts = add[None, []alert.Alert]("GET /skein/alerts", Row{By: Leader, Right: AnyUser, Shows: ByStack,
-		Query: "all", Doc: "Lists the alerts that fire; with `all=true` also resolved ones."})
+		Query: "all", Doc: "Lists the alerts that fire; with `all=true` also silenced and resolved ones."})
+	ListSilences = add[None, []alert.Silence]("GET /skein/silences", Row{By: Leader,
+		Doc: "Lists the silences that have not ended."})
+	AddSilence = add[alert.SilenceRequest, alert.Silence]("POST /skein/silences", Row{By: Leader,
+		Doc: "Keeps alerts from firing for a time."})
+	RemoveSilence = add[None, struct{}]("DELETE /skein/silences/{id}", Row{By: Leader,
+		Doc: "Ends a silence."})
 	ListReceivers = add[None, []alert.Receiver]("GET /skein/receivers", Row{By: Leader,
 		Doc: "Lists the receivers of alerts."})
 	SetReceiver = add[alert.Receiver, struct{}]("POST /skein/receivers/{id}/set", Row{By: Leader,
@@ -251,13 +260,15 @@ var (
 	RemoveReceiver = add[None, struct{}]("DELETE /skein/receivers/{id}", Row{By: Leader,
 		Doc: "Removes a receiver."})
 	Why = add[None, checkup.Answer]("GET /skein/why", Row{By: Node, Right: AnyUser,
-		Query: "name", Doc: "Explains a service, node or task from what the caller may read. `name` may begin with its kind and a slash."})
+		Query: "name", Doc: "Explains a service, node, task, stack, host name or URL from what the caller may read. `name` may begin with its kind and a slash."})
 	Doctor = add[None, checkup.Examination]("GET /skein/doctor", Row{By: Node, Right: AnyUser,
 		Query: "offline bundle", Doc: "Checks the node and, on a manager, the cluster. `offline=true` asks no registry, `bundle=true` adds a report."})
 	CheckSelf = add[None, any]("GET "+checkup.Path, Row{By: NodeInPath, OneOf: []any{checkup.Report{}, []netip.AddrPort{}},
 		Query: "container", Doc: "Reports on the machine, or lists the TCP listeners of a task's container."})
 	CheckNode = add[None, any]("GET "+checkup.Path+"/{id}", Row{By: NodeInPath, OneOf: []any{checkup.Report{}, []netip.AddrPort{}},
 		Query: "container", Doc: "Reports on any node, or lists the TCP listeners of a task's container there."})
+	ExamineTask = add[None, checkup.Evidence]("GET "+checkup.Path+"/{id}/task", Row{By: NodeInPath,
+		Query: "container", Doc: "Tells what a node's kernel and DNS server have seen of a task's container."})
 	GetNetStatus = add[None, []NetStatusRow]("GET /skein/net/status", Row{By: Node,
 		Doc: "Tells which node has applied which version of each endpoint table."})
 	GetNetPaths = add[None, []NetPath]("GET /skein/net/paths", Row{By: Node,

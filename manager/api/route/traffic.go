@@ -41,6 +41,7 @@ func (h Histogram) Quantile(q float64) time.Duration {
 type Counters struct {
 	Requests uint64
 	Errors   uint64    // status 500 or above, a gRPC status that blames the server, or no answer
+	Statuses Statuses  `json:",omitzero"`
 	Latency  Histogram // until the header of the response, without the wait for a task
 }
 
@@ -48,6 +49,9 @@ type Counters struct {
 func (c Counters) Add(d Counters) Counters {
 	c.Requests += d.Requests
 	c.Errors += d.Errors
+	for i, n := range d.Statuses {
+		c.Statuses[i] += n
+	}
 	for i, n := range d.Latency {
 		c.Latency[i] += n
 	}
@@ -58,6 +62,9 @@ func (c Counters) Add(d Counters) Counters {
 func (c Counters) Sub(earlier Counters) Counters {
 	c.Requests -= min(c.Requests, earlier.Requests)
 	c.Errors -= min(c.Errors, earlier.Errors)
+	for i, n := range earlier.Statuses {
+		c.Statuses[i] -= min(c.Statuses[i], n)
+	}
 	for i, n := range earlier.Latency {
 		c.Latency[i] -= min(c.Latency[i], n)
 	}

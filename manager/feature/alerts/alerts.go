@@ -15,11 +15,13 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/alert"
 	"skein/manager/api/endpoint"
+	"skein/manager/api/health"
 	"skein/manager/api/metric"
 	"skein/manager/api/recoverypb"
 	"skein/manager/dispatcher/clones"
 	"skein/manager/feature"
 	"skein/manager/feature/metrics"
+	"skein/manager/feature/webhook"
 	"skein/manager/store"
 )
 
@@ -35,6 +37,7 @@ func nameOf(a alert.Alert) string { return a.Kind + "/" + a.ObjectType + "/" + a
 type Sources struct {
 	Quorum func() metrics.Quorum
 	Disk   func(nodeID string) (usedBytes, sizeBytes int64) // 0: unknown
+	Apps   func(now time.Time) ([]health.App, error)
 	// Both may be nil.
 	Recovery func() recoverypb.Status
 	Clones   func() []clones.Clone
@@ -43,13 +46,17 @@ type Sources struct {
 type server struct {
 	feature.Env
 	Sources
+	post func(context.Context, *store.Store, webhook.Message) error
 }
 
 // New returns the feature that evaluates alerts and keeps their receivers.
 func New(env feature.Env, sources Sources) feature.Feature {
-	s := server{env, sources}
+	s := server{env, sources, webhook.Try}
 	return feature.Feature{Name: "alerts", Lead: s.lead, Routes: feature.Routes(
 		endpoint.Bind(endpoint.ListAlerts, s.list),
+		endpoint.Bind(endpoint.ListSilences, s.listSilences),
+		endpoint.BindBody(endpoint.AddSilence, s.addSilence),
+		endpoint.Bind(endpoint.RemoveSilence, s.removeSilence),
 		endpoint.Bind(endpoint.ListReceivers, s.listReceivers),
 		endpoint.BindBody(endpoint.SetReceiver, s.setReceiver),
 		endpoint.Bind(endpoint.TestReceiver, s.testReceiver),
@@ -61,11 +68,15 @@ func New(env feature.Env, sources Sources) feature.Feature {
 func (s server) list(_ context.Context, r feature.Request) ([]alert.Alert, error) {
 	list := []alert.Alert{}
 	err := s.Store.View(func(tx store.ReadTx) {
+		all, _ := strconv.ParseBool(r.Query.Get("all"))
+		quiet := inForce(tx, time.Now())
 		for _, d := range firing.List(tx, "") {
-			list = append(list, d.Value)
+			if d.Value.Silenced = silenced(d.Value, quiet); all || !d.Value.Silenced {
+				list = append(list, d.Value)
+			}
 		}
 		slices.SortStableFunc(list, func(a, b alert.Alert) int { return b.FiredAt.Compare(a.FiredAt) })
-		if all, _ := strconv.ParseBool(r.Query.Get("all")); all {
+		if all {
 			for _, d := range slices.Backward(resolved.List(tx, "")) {
 				list = append(list, d.Value)
 			}

@@ -21,7 +21,9 @@ import (
 	"skein/manager/api/certificate"
 	"skein/manager/api/endpoint"
 	"skein/manager/api/project"
+	"skein/manager/api/route"
 	"skein/manager/feature"
+	"skein/manager/feature/apps"
 	"skein/manager/feature/metrics"
 	"skein/manager/feature/webhook"
 	"skein/manager/loop"
@@ -33,10 +35,13 @@ import (
 // world is a cluster with node n, service web and a receiver, under virtual time.
 type world struct {
 	server
-	t                  *testing.T
-	events             chan string
-	diskPercent, fewer atomic.Int64  // 0 percent is unknown; fewer managers than three
-	life               time.Duration // of tasks; 0: for ever
+	t                         *testing.T
+	events                    chan string
+	diskPercent, fewer        atomic.Int64  // 0 percent is unknown; fewer managers than three
+	life                      time.Duration // of tasks; 0: for ever
+	judge                     apps.Judge
+	failing, requests, failed atomic.Uint64 // of ten requests a second; both counts in this term
+	killed                    atomic.Int64  // Unix time; negative: not measured
 }
 
 func simulate(t *testing.T, test func(*world)) {
@@ -47,6 +52,11 @@ func simulate(t *testing.T, test func(*world)) {
 		w.Env = feature.Env{Store: s, Log: slog.Default()}
 		w.Quorum = func() metrics.Quorum { return metrics.Quorum{Voters: 3, Reachable: 3 - int(w.fewer.Load())} }
 		w.Disk = func(string) (int64, int64) { return w.diskPercent.Load(), 100 * min(w.diskPercent.Load(), 1) }
+		w.Apps, w.judge.Store = w.judge.Apps, s
+		w.judge.Counted = func() map[string]route.Counters {
+			return map[string]route.Counters{"web": {Requests: w.requests.Load(), Errors: w.failed.Load()}}
+		}
+		w.judge.LastKill = func(string) (time.Time, bool) { return time.Unix(w.killed.Load(), 0), w.killed.Load() >= 0 }
 		storetest.NewCluster(t, nil).View(func(tx store.ReadTx) { w.commit(&api.Change{Kind: &api.Change_PutCluster{PutCluster: tx.Cluster()}}) })
 		w.node("n", "ready")
 		w.commit(receivers.Put("chat", alert.Receiver{URL: "https://chat.test"}), receivers.Put("deaf", alert.Receiver{URL: "https://deaf.test", Kinds: []string{"none"}}))
@@ -73,9 +83,14 @@ func (w *world) term(length time.Duration, want ...string) {
 	for _, c := range orchestrator.Controllers() {
 		all.Go(func() { _ = loop.Run(ctx, w.Store, c) })
 	}
+	w.requests.Store(0)
+	w.failed.Store(0)
+	all.Go(func() { _ = w.judge.Feature().Lead(ctx) })
 	all.Go(func() { _ = w.lead(ctx) })
 	for range length / time.Second {
 		w.runTasks()
+		w.requests.Add(10)
+		w.failed.Add(w.failing.Load())
 		time.Sleep(time.Second)
 		synctest.Wait()
 	}
@@ -120,12 +135,16 @@ func TestFiresAndResolvesOnceAcrossLeaders(t *testing.T) {
 		"quorum-margin":         func(w *world, phase int) { w.fewer.Store([]int64{1, 1, 0}[phase]) },
 		"crash-loop at once":    func(w *world, phase int) { w.life = []time.Duration{1, 1, 0}[phase] },
 		"crash-loop after time": func(w *world, phase int) { w.life = []time.Duration{2, 4, 0}[phase] * time.Minute },
+		"requests":              func(w *world, phase int) { w.failing.Store([]uint64{10, 1, 0}[phase]) },
+		"memory":                func(w *world, phase int) { w.killed.Store([]int64{time.Now().Unix(), -1, 0}[phase]) },
 		"certificate": func(w *world, phase int) {
 			left := []time.Duration{time.Hour, -time.Hour, 90 * day}[phase]
 			w.commit(store.Collection[certificate.Details]("own-certificates").Put("a.test", certificate.Details{NotBefore: time.Now().Add(-90 * day), NotAfter: time.Now().Add(left)}))
 		},
 		"failed-deploy": func(w *world, phase int) {
 			state := []project.State{project.RolledBack, project.Running, project.Succeeded}[phase]
+			w.commit(&api.Change{Kind: &api.Change_PutService{PutService: &api.ServiceRecord{Id: "shop", SpecJson: []byte(
+				`{"Name":"shop_a","Labels":{"com.docker.stack.namespace":"shop"},"Mode":{"Replicated":{"Replicas":0}},"TaskTemplate":{"ContainerSpec":{}}}`)}}})
 			w.commit(store.Collection[map[string][]int]("stacks").Put("shop", map[string][]int{"Revisions": {1}}),
 				store.Collection[project.Deploy]("deploys").Put("shop.1", project.Deploy{Verdict: project.Verdict{State: state}, Ended: time.Now()}))
 		},

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"skein/manager/api"
 	"skein/manager/api/alert"
 	"skein/manager/feature/metrics"
 	"skein/manager/store"
@@ -23,6 +24,8 @@ const (
 	// noticed the nodes and managers that are missing.
 	fireAfter    = 15 * time.Second
 	resolveAfter = 30 * time.Second
+	downAfter    = time.Minute     // outlasts the restart of a task
+	failingAfter = 2 * time.Minute // outlasts the time for which one burst of errors is counted
 
 	maxPerTick   = 25  // bounds a transaction and a notification; the rest follows
 	maxOfKind    = 250 // that fire at once
@@ -39,13 +42,15 @@ type evaluator struct {
 }
 
 func (s server) lead(ctx context.Context) error {
-	e := evaluator{server: s, found: &findings{}}
+	e, beats := evaluator{server: s, found: &findings{}}, heartbeats{server: s}
+	defer beats.posts.Wait()
 	for {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-aligned.After(tick):
 		}
+		beats.send(ctx, time.Now())
 		if err := e.step(ctx, time.Now()); err != nil && ctx.Err() == nil {
 			s.Log.Warn("cannot record alerts, trying again", "err", err)
 		}
@@ -99,14 +104,20 @@ func (e *evaluator) due(tx store.ReadTx, now time.Time) (names []string) {
 			}
 		}
 	}
+	quiet, mixed := inForce(tx, now), tx.Cluster().GetFeatureLevel() < api.LevelGates // an older leader would never resolve a kind that it does not know
 	for _, name := range slices.Sorted(maps.Keys(e.found.raised)) {
 		kind := e.found.raised[name].Kind
-		if tx.Document(firing.ID(name)) != nil || count[kind] >= maxOfKind {
+		if tx.Document(firing.ID(name)) != nil || count[kind] >= maxOfKind || silenced(e.found.raised[name], quiet) || mixed && slices.Contains(alert.NewerKinds(), kind) {
 			continue
 		}
-		if count[kind]++; kind == alert.FailedDeploy || kind == alert.Recovery || kind == alert.ClonedNode {
+		switch count[kind]++; kind {
+		case alert.FailedDeploy, alert.Recovery, alert.ClonedNode:
 			disagree(name, 0) // it does not pass by itself
-		} else {
+		case alert.ServiceDown:
+			disagree(name, downAfter)
+		case alert.Requests:
+			disagree(name, failingAfter)
+		default:
 			disagree(name, fireAfter)
 		}
 	}

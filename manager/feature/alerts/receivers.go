@@ -27,6 +27,7 @@ const (
 	maxReceivers     = 10
 	maxReceiverBytes = 32 << 10
 	maxName          = 63
+	minHeartbeat     = 2 * tick
 )
 
 func (s server) listReceivers(context.Context, feature.Request) ([]alert.Receiver, error) {
@@ -56,8 +57,8 @@ func (s server) setReceiver(ctx context.Context, req feature.Request, r alert.Re
 		return struct{}{}, err
 	}
 	_, err = s.Store.Update(ctx, func(tx store.WriteTx) error {
-		if level := tx.Cluster().GetFeatureLevel(); level < api.LevelGates && (format != "" || r.Root != "" || r.Insecure) {
-			return api.LevelTooLow("receiver %s: #format=, --ca-root and --insecure need feature level %d, the cluster has %d", r.Name, api.LevelGates, level)
+		if level := tx.Cluster().GetFeatureLevel(); level < api.LevelGates && (format != "" || r.Root != "" || r.Insecure || r.Heartbeat != 0) {
+			return api.LevelTooLow("receiver %s: #format=, --heartbeat, --ca-root and --insecure need feature level %d, the cluster has %d", r.Name, api.LevelGates, level)
 		}
 		if names := receivers.Names(tx, ""); len(names) >= maxReceivers && !slices.Contains(names, r.Name) {
 			return errkind.Conflict("the cluster has %d receivers, which is the limit: remove one", len(names))
@@ -74,8 +75,8 @@ func check(r alert.Receiver) error {
 		return errkind.Invalid("receiver %.100q: want a name of up to %d lower-case letters, digits, - and _", r.Name, maxName)
 	}
 	for _, kind := range r.Kinds {
-		if !slices.Contains(alert.Kinds(), kind) {
-			return errkind.Invalid("kind %.100q: want one of %s", kind, strings.Join(alert.Kinds(), ", "))
+		if err := checkKind(kind); err != nil {
+			return err
 		}
 	}
 	u, err := url.Parse(r.URL)
@@ -83,6 +84,8 @@ func check(r alert.Receiver) error {
 		return errkind.Invalid("invalid URL: want https://HOST/PATH or smtp://USER:PASSWORD@HOST:PORT, with special characters percent-encoded")
 	}
 	switch isMail := strings.HasPrefix(u.Scheme, "smtp"); {
+	case r.Heartbeat != 0 && (isMail || len(r.Kinds) > 0 || r.Heartbeat < minHeartbeat):
+		return errkind.Invalid("--heartbeat: want %v or more, the URL of a webhook, and no --kind", minHeartbeat)
 	case isMail != (r.From != "") || isMail != (len(r.To) > 0):
 		return errkind.Invalid("a mail server needs --from and --to, and a webhook takes neither")
 	case !isMail && (r.Root != "" || r.Insecure), r.Root != "" && r.Insecure:
@@ -98,6 +101,13 @@ func check(r alert.Receiver) error {
 		if a, err := mail.ParseAddress(address); err != nil || a.Address != address {
 			return errkind.Invalid("mail address %.100q: want NAME@DOMAIN", address)
 		}
+	}
+	return nil
+}
+
+func checkKind(kind string) error {
+	if !slices.Contains(alert.Kinds(), kind) {
+		return errkind.Invalid("kind %.100q: want one of %s", kind, strings.Join(alert.Kinds(), ", "))
 	}
 	return nil
 }
@@ -131,7 +141,7 @@ func (s server) testReceiver(ctx context.Context, req feature.Request) (_ struct
 	if err := cmp.Or(undecodable, err); err != nil {
 		return struct{}{}, err
 	}
-	if err := webhook.Try(ctx, s.Store, m); err != nil {
+	if err := s.post(ctx, s.Store, m); err != nil {
 		return struct{}{}, errkind.Invalid("receiver %s: %s", req.Ref, plain(err.Error()))
 	}
 	return struct{}{}, nil
@@ -146,7 +156,7 @@ func notify(tx store.WriteTx, changed []alert.Alert, now time.Time) {
 			continue
 		}
 		unwanted := func(a alert.Alert) bool { return len(d.Value.Kinds) > 0 && !slices.Contains(d.Value.Kinds, a.Kind) }
-		if list := slices.DeleteFunc(slices.Clone(changed), unwanted); len(list) > 0 {
+		if list := slices.DeleteFunc(slices.Clone(changed), unwanted); len(list) > 0 && d.Value.Heartbeat == 0 {
 			tx.Add(webhook.Enqueue(message(tx, d.Value, list, now.Add(time.Duration(i))))) // the time tells mails through one server apart
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"log/slog"
-	"strings"
 	"time"
 
 	"github.com/docker/go-units"
@@ -16,7 +15,6 @@ import (
 	"skein/manager/api/backup"
 	"skein/manager/api/certificate"
 	"skein/manager/api/project"
-	"skein/manager/control"
 	"skein/manager/feature/certificates"
 	"skein/manager/feature/data/backups"
 	"skein/manager/feature/data/standbys"
@@ -31,15 +29,11 @@ const (
 
 	diskSlack = 3 // percent below the threshold at which the alert ends
 
-	crashes     = 3
-	crashWindow = 15 * time.Minute // for tasks that live too long for the orchestrator to count them as crashes
-	crashCalm   = 5 * time.Minute  // a task that runs so long ends the alert
-
 	rootNotice = 30 * day
 	nodeNotice = 7 * day // or a tenth of the lifetime; nodes renew before a fifth is left
 
-	rollbackNotice = day       // a service that was rolled back is in order, but somebody should hear of it
-	removedNotice  = time.Hour // likewise a stack without services
+	rollbackNotice = day         // a service that was rolled back is in order, but somebody should hear of it
+	removedNotice  = time.Minute // likewise a first deploy that left no service
 
 	maxMessage = 400 // characters
 )
@@ -91,9 +85,7 @@ func (s server) find(q metrics.Quorum, now time.Time) *findings {
 	if q.Voters > 1 && q.Margin() <= 0 {
 		f.raise(ofCluster(alert.QuorumMargin), "%d of %d managers are reachable: if one more fails, the cluster takes no changes. See: docker node ls", q.Reachable, q.Voters)
 	}
-	var services []*store.Service
 	s.Store.View(func(tx store.ReadTx) {
-		services = tx.Services()
 		threshold, _ := alert.DiskPercent(store.ClusterLabels(tx)[alert.LabelDisk]) // checked when it was set
 		for _, n := range tx.Nodes() {
 			f.nodeDown(n)
@@ -101,18 +93,23 @@ func (s server) find(q metrics.Quorum, now time.Time) *findings {
 			f.disk(n, used, size, int64(threshold))
 		}
 		f.try(tx, alert.Volume, func() { f.volumes(tx) })
+		f.try(tx, alert.VolumeSplit, func() { f.splits(tx) })
 		f.try(tx, alert.Backup, func() { f.backups(backups.Statuses(tx, now)) })
 		f.try(tx, alert.Standby, func() { f.standbys(standbys.Statuses(tx, now)) })
 		f.try(tx, alert.Failover, func() { f.failovers(standbys.Statuses(tx, now)) })
 		f.try(tx, alert.Certificate, func() { f.routeCertificates(certificates.List(tx, now)) })
 		f.clusterCertificates(tx)
 		f.clones(tx, f.doubles.clones)
-		f.try(tx, alert.FailedDeploy, func() { f.deploys(deploy.Latest(tx), services) })
+		f.try(tx, alert.FailedDeploy, func() { f.deploys(deploy.Latest(tx), tx.Services()) })
 	})
-	for _, svc := range services { // a view each: writes wait for views
-		s.Store.View(func(tx store.ReadTx) {
-			metrics.EachSlot(tx, svc.Id, func(tasks []store.TaskRef) { f.crashLoop(tx, svc, tasks) })
-		})
+	list, err := s.Apps(now)
+	if err != nil {
+		s.Log.Error("services are judged only in part", "err", err)
+	}
+	for _, app := range list {
+		for _, svc := range app.Services {
+			f.service(svc, app.Stack, err == nil)
+		}
 	}
 	return f
 }
@@ -216,37 +213,4 @@ func (f *findings) update(svc *store.Service) {
 	if failed {
 		f.raise(a, "the update of service %s failed: %.250s. See: skein why %[1]s", svc.Name, status.Message)
 	}
-}
-
-// crashLoop looks at the tasks of one slot. A new spec ends the alert, since restarts are counted anew.
-func (f *findings) crashLoop(tx store.ReadTx, svc *store.Service, tasks []store.TaskRef) {
-	newest := tasks[len(tasks)-1]
-	age := func(nanos int64) time.Duration { return f.now.Sub(time.Unix(0, nanos)) }
-	calm := newest.State() == api.TaskRunning && age(newest.Started()) >= crashCalm
-	stopped := newest.Desired() == api.TaskRemove || (newest.Desired() > api.TaskComplete || newest.State().Terminal()) && !hasFailed(newest)
-	if calm || stopped {
-		return
-	}
-	restarts := metrics.Restarts(tasks)
-	if restarts.GetAttempts() < crashes {
-		return
-	}
-	a := ofService(alert.CrashLoop, svc)
-	if _, known := f.raised[nameOf(a)]; known {
-		return
-	}
-	failures, cause := 0, "it ends soon after its start"
-	for _, t := range tasks {
-		if hasFailed(t) && age(t.Updated()) < crashWindow {
-			failures++
-			cause = strings.TrimSuffix(control.Cause(tx, svc, t.Task())+": "+t.Status().GetErr(), ": ")
-		}
-	}
-	if f.keep(a); failures >= crashes || restarts.Crashes >= crashes && (failures > 0 || len(tasks) == 1) {
-		f.raise(a, "task %s was restarted %d times: %.300s. See: skein why %s", metrics.SlotName(svc, newest), restarts.Attempts, cause, svc.Name)
-	}
-}
-
-func hasFailed(t store.TaskRef) bool {
-	return t.State() == api.TaskFailed || t.State() == api.TaskRejected
 }

@@ -42,3 +42,12 @@ func (f *findings) failovers(list []standbys.Status) {
 		}
 	}
 }
+
+func (f *findings) splits(tx store.ReadTx) {
+	for _, v := range volumes.Open(tx, placement.Fits).List() {
+		if v.Split {
+			f.raise(alert.Alert{Kind: alert.VolumeSplit, ObjectType: "volume", ObjectID: api.TaskID(v.Name, 0, "", 0), Object: v.Name, Stack: v.Stack},
+				"the data of volume %s is split: tasks on different nodes write to copies of their own. See: skein doctor", v.Name)
+		}
+	}
+}

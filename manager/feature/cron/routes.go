@@ -50,6 +50,14 @@ func Jobs(tx store.ReadTx) []cronjob.Job {
 	return list
 }
 
+// Runs returns a cron job with all its runs; none for another service.
+func Runs(tx store.ReadTx, svc *store.Service) cronjob.Job {
+	if j := load(tx, svc, time.Now()); j != nil {
+		return j.describe()
+	}
+	return cronjob.Job{}
+}
+
 func (j *job) describe() cronjob.Job {
 	for _, r := range j.inState(cronjob.Running) {
 		if t := j.task(r); t != nil {

@@ -55,6 +55,14 @@ func (h *History) Disk(nodeID string) (usedBytes, sizeBytes int64) {
 	return 0, 0
 }
 
+// LastKill says when the kernel last killed a process in a service's running tasks, and whether the last round has measured them all.
+func (h *History) LastKill(serviceID string) (at time.Time, measured bool) {
+	if o := h.latest.Load().objects[key{series.Service, serviceID}]; o != nil {
+		return o.lastKill, o.Problem == ""
+	}
+	return at, false
+}
+
 func (h *History) lead(ctx context.Context) error {
 	defer h.disconnect()
 	defer func() { close(h.latest.Swap(newRound()).replaced) }()

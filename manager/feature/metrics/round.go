@@ -47,6 +47,7 @@ type object struct {
 	points        []point
 	service       *object         // of a task
 	requests      *route.Counters // of a service with routes, in this term
+	lastKill      time.Time       // of a service
 }
 
 func newRound() *round {
@@ -185,6 +186,9 @@ func (r *round) addReport(cluster, node *object, tasks []string, report usage.Re
 		task, use := r.objects[key{series.Task, id}], report.Tasks[id]
 		if problem != "" {
 			task.Problem, task.service.Problem = problem, problem
+		}
+		if use.LastKill.After(task.service.lastKill) {
+			task.service.lastKill = use.LastKill
 		}
 		for _, sum := range []*object{task, task.service, node, cluster} {
 			sum.now.CPUs += use.CPUs

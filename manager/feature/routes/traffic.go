@@ -96,3 +96,16 @@ func (p *Proxies) Traffic(serviceID string) (sum route.Traffic) {
 	})
 	return sum
 }
+
+// Totals is Traffic's Total of each service that had requests.
+func (p *Proxies) Totals() map[string]route.Counters {
+	totals := map[string]route.Counters{}
+	if t := p.term.Load(); t != nil {
+		p.view(t, func(store.ReadTx) {
+			for id, counted := range t.traffic {
+				totals[id] = counted.Total
+			}
+		})
+	}
+	return totals
+}

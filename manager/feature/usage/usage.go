@@ -39,9 +39,10 @@ type Task struct {
 
 // Use is what a task uses.
 type Use struct {
-	CPUs        float64 // the mean since the round before
-	MemoryBytes int64   // without cached files
-	LimitsError string  // why it does not have the limits that were sent
+	CPUs        float64   // the mean since the round before
+	MemoryBytes int64     // without cached files
+	LimitsError string    // why it does not have the limits that were sent
+	LastKill    time.Time // of one of its processes, for lack of memory
 }
 
 // Round is the result of asking all nodes once.
@@ -144,7 +145,11 @@ func (n *node) take(asked []*usagepb.Task, reply *usagepb.SampleReply, into map[
 		samples[now.Id] = now
 		if was := n.last[now.Id]; was != nil && now.ClockNanos > was.ClockNanos && now.CpuNanos >= was.CpuNanos {
 			cpus := float64(now.CpuNanos-was.CpuNanos) / float64(now.ClockNanos-was.ClockNanos)
-			into[now.Id] = Use{CPUs: min(cpus, maxCPUs), MemoryBytes: min(now.MemoryBytes, maxMemoryBytes), LimitsError: fmt.Sprintf("%.200s", now.LimitsError)}
+			use := Use{CPUs: min(cpus, maxCPUs), MemoryBytes: min(now.MemoryBytes, maxMemoryBytes), LimitsError: fmt.Sprintf("%.200s", now.LimitsError)}
+			if now.KillNanos > 0 {
+				use.LastKill = time.Now().Add(-time.Duration(max(0, now.ClockNanos-now.KillNanos)))
+			}
+			into[now.Id] = use
 		}
 	}
 	n.last = samples

@@ -12,6 +12,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/usagepb"
+	"skein/manager/auth/authz"
 )
 
 func TestCountersBecomeRatesOfOwnTasks(t *testing.T) {
@@ -41,7 +42,7 @@ func TestOnlyTheNodeItselfIsBelieved(t *testing.T) {
 	id := api.NodeIDFor("c", []byte("key"))
 	cert := &x509.Certificate{Subject: pkix.Name{CommonName: id, Organization: []string{"c"}, OrganizationalUnit: []string{api.CertRole(api.RoleWorker)}}}
 	p := peer.Peer{AuthInfo: credentials.TLSInfo{State: tls.ConnectionState{PeerCertificates: []*x509.Certificate{cert}}}}
-	if own, other, none := IsNode(p, id), IsNode(p, "other"), IsNode(peer.Peer{}, id); !own || other || none {
+	if own, other, none := authz.IsNode(p, id), authz.IsNode(p, "other"), authz.IsNode(peer.Peer{}, id); !own || other || none {
 		t.Errorf("itself %v, another %v, no certificate %v", own, other, none)
 	}
 }

@@ -40,6 +40,10 @@ func Build(ctx context.Context, d Daemon, o Options, screen io.Writer, mode stri
 		return Result{}, err
 	}
 	defer release()
+	brief := mode == Brief
+	if brief {
+		mode = "auto"
+	}
 	display, err := progressui.NewDisplay(screen, progressui.DisplayMode(mode))
 	if err != nil {
 		return Result{}, fmt.Errorf("--progress %s: %w", mode, err)
@@ -59,7 +63,13 @@ func Build(ctx context.Context, d Daemon, o Options, screen io.Writer, mode stri
 		return err
 	})
 	g.Go(func() error {
-		_, err := display.UpdateFrom(context.WithoutCancel(ctx), status) // the last words too
+		shown := status
+		if brief {
+			if shown = noteworthy(status); shown == nil {
+				return nil
+			}
+		}
+		_, err := display.UpdateFrom(context.WithoutCancel(ctx), shown) // the last words too
 		return err
 	})
 	if err := g.Wait(); err != nil {

@@ -25,6 +25,7 @@ var standIns = map[string]string{
 // bench is a cluster of a manager and two workers, each with a small disk of its own, and a shell to work it.
 type bench struct {
 	*dev.Cluster
+	diskMiB int
 	dir     string
 	env     map[string]string
 	servers []*http.Server
@@ -49,7 +50,7 @@ func (b *bench) start(ctx context.Context, name, binary string) (err error) {
 	if err := errors.Join(err, dev.Down(name)); err != nil {
 		return err
 	}
-	if b.Cluster, err = dev.Up(ctx, dev.Options{Name: name, Managers: 1, Workers: 2, Binary: skein, DiskMiB: 512}); err != nil {
+	if b.Cluster, err = dev.Up(ctx, dev.Options{Name: name, Managers: 1, Workers: 2, Binary: skein, DiskMiB: b.diskMiB}); err != nil {
 		return err
 	}
 	b.env = map[string]string{

@@ -31,20 +31,27 @@ func Run(ctx context.Context, args []string) (broken int, err error) {
 	fs := program.Flags("faults", &name, "faults", &binary)
 	only := fs.String("faults", "", "names of the faults to plant, with commas (default: all)")
 	verbose := fs.Bool("v", false, "print each finding in full")
+	reported := fs.String("reported", "", "plant the faults of this file instead, as test/soak/faults/reported/second.txt")
 	_ = fs.Parse(args)
 	chosen := strings.FieldsFunc(*only, func(r rune) bool { return r == ',' })
 	for _, name := range chosen {
-		if !slices.ContainsFunc(slices.Concat(serviceFaults, nodeFaults), func(f fault) bool { return f.name == name }) {
+		if *reported == "" && !slices.ContainsFunc(slices.Concat(serviceFaults, nodeFaults), func(f fault) bool { return f.name == name }) {
 			return 0, fmt.Errorf("unknown fault %q: see list.go", name)
 		}
 	}
-	b := &bench{}
+	b := &bench{diskMiB: 512}
+	if *reported != "" {
+		b.diskMiB = 0 // their images are large
+	}
 	defer func() { err = errors.Join(err, b.close(name)) }()
 	if err := b.start(ctx, name, binary); err != nil {
 		return 0, err
 	}
 	if err := await(ctx, func() error { _, err := b.sh(ctx, "", doctor); return err }); err != nil {
 		return 0, fmt.Errorf("before any fault: %w", err)
+	}
+	if *reported != "" {
+		return b.tryReported(ctx, *reported, chosen)
 	}
 	s := &score{verbose: *verbose}
 	plant := func(list []fault, atOnce int) {

@@ -7,6 +7,7 @@ import {sentence} from './format.js';
 import {button, code, empty, failure, heading, icon, select} from './parts.js';
 import {href, place, state} from './route.js';
 import {dropUnused, me, redraw, refresh, stayCurrent} from './store.js';
+import {apps} from './views/apps.js';
 import {containers} from './views/containers.js';
 import {deploys} from './views/deploys.js';
 import {activity} from './views/events.js';
@@ -25,6 +26,7 @@ import {volumes} from './views/volumes.js';
 // Each is [name, view, icon]. A view gets the rest of the place as arguments.
 const ofCluster = [
   ['overview', overview, 'M3 3h6v8H3zM12 3h5v4h-5zM12 10h5v7h-5zM3 14h6v3H3z'],
+  ['apps', apps, 'M3 4h14v12H3zM3 8h14M5.5 6h.1'],
   ['map', map, 'M3 5l4.5-2 5 2L17 3v12l-4.5 2-5-2L3 17zM7.5 3v12M12.5 5v12'],
   ['services', services, 'M10 3l7 3.5-7 3.5-7-3.5zM3 10l7 3.5 7-3.5M3 13.5l7 3.5 7-3.5'],
   ['deploys', deploys, 'M10 13V3M6 7l4-4 4 4M3 13v4h14v-4'],

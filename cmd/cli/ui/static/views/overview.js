@@ -2,6 +2,7 @@ import {h} from '../dom.js';
 import {count, number, sortBy, sum} from '../format.js';
 import {card, heading, link, load, optional} from '../parts.js';
 import {href} from '../route.js';
+import {appsPath, appTable, worstFirst} from './apps.js';
 import {deployTable} from './deploys.js';
 import {alertTable, clusterCharts} from './metrics.js';
 import {nodeTable} from './nodes.js';
@@ -44,9 +45,11 @@ export const overview = () => [
   load(['/api/nodes', servicesPath], (nodes, all) => {
     const services = all.filter(s => !isJob(s));
     const alerts = optional('/api/skein/alerts');
+    const apps = optional(appsPath);
     return [
-      tiles(nodes, services),
+      apps.length > 0 && card('Apps', appTable(worstFirst(apps).slice(0, maxRows)), more(apps, 'apps')),
       alerts.length > 0 && card('Alerts', alertTable(alerts)),
+      tiles(nodes, services),
       clusterCharts(),
       h('div.columns', {key: 'lists'}, // those in trouble first
         card('Services', serviceTable(sortBy(services, s => `${isWell(s)} ${s.Spec.Name}`).slice(0, maxRows), {brief: true}), more(services, 'services')),

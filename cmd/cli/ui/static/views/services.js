@@ -6,6 +6,7 @@ import {logs} from '../logs.js';
 import {badge, button, card, code, facts, heading, json, lines, link, load, meter, note, optional, pairs, tabs, time} from '../parts.js';
 import {me, read} from '../store.js';
 import {table} from '../table.js';
+import {judgement} from './apps.js';
 import {restart, rollBack, rollBackTo, scale, update} from './change.js';
 import {decisionTable} from './events.js';
 import {charts} from './metrics.js';
@@ -22,7 +23,8 @@ const updateWords = {updating: 'updating', paused: 'paused', rollback_started: '
 export function health(s) {
   const {RunningTasks: running, DesiredTasks: desired} = s.ServiceStatus;
   if (isJob(s)) return running ? 'running' : 'idle';
-  return updateWords[s.UpdateStatus?.State] ?? (!desired ? 'stopped' : running >= desired ? 'running' : running ? 'degraded' : 'down');
+  const state = judgement(s.ID)?.State ?? (running >= desired ? 'healthy' : running ? 'degraded' : 'down');
+  return updateWords[s.UpdateStatus?.State] ?? (state !== 'healthy' ? state : desired ? 'running' : 'stopped');
 }
 
 export const serviceTable = (list, {brief} = {}) => table('services', list, {

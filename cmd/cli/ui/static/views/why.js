@@ -18,6 +18,6 @@ const finding = ({Fix: fix = {}, ...f}) => h('div.change',
   fix.Note && muted(plain(fix.Note)));
 
 export const why = (kind, id) => button('Why?', () => dialog(`The state of this ${kind}`, async () => {
-  const {Name, Kind, State, Findings} = await get(url`/api/skein/why?name=${kind}/${id}`);
-  return {body: [h('p', `${Name || Kind}: ${plain(State)}`), Findings?.length ? Findings.map(finding) : note('good', 'Nothing wrong was found.')]};
+  const {Name, Kind, State, Findings, Checked} = await get(url`/api/skein/why?name=${kind}/${id}`);
+  return {body: [h('p', `${Name || Kind}: ${plain(State)}`), Findings?.length ? Findings.map(finding) : note('good', 'No problem found.', lines(Checked?.map(what => `Checked: ${plain(what)}`)))]};
 }));

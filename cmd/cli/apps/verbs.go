@@ -1,0 +1,228 @@
+// Package apps has the verbs that take a stack or a service by its name alone: status, logs, restart, scale and rollback. They find what is
+// meant, and leave the work to the verbs of services and stacks.
+package apps
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/containerd/errdefs"
+	"github.com/moby/moby/api/types/mount"
+	"github.com/moby/moby/api/types/swarm"
+	"github.com/moby/moby/client"
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"skein/cmd/cli/daemon"
+	"skein/cmd/cli/deploy"
+	"skein/manager/api"
+	"skein/manager/api/printable"
+	"skein/manager/api/route"
+	"skein/manager/api/spelling"
+)
+
+// target is what a name stands for.
+type target struct {
+	stack    bool
+	services []swarm.Service // by name
+}
+
+type unknownName struct{ name, hint string }
+
+func (e unknownName) Error() string {
+	return fmt.Sprintf(`no stack or service is named %.100q%s: see "skein status"`, e.name, e.hint)
+}
+
+// find takes whole names only: these verbs change things.
+func find(d daemon.Client, cmd *cobra.Command, name string) (t target, _ error) {
+	var all, named []swarm.Service
+	if err := d.Get(cmd, "/services", &all); err != nil {
+		return t, err
+	}
+	slices.SortFunc(all, func(a, b swarm.Service) int { return cmp.Compare(a.Spec.Name, b.Spec.Name) })
+	var names []string
+	for _, s := range all {
+		stack := s.Spec.Labels[api.StackLabel]
+		if names = append(names, s.Spec.Name, stack); s.Spec.Name == name {
+			named = append(named, s)
+		} else if stack == name && name != "" {
+			t = target{true, append(t.services, s)}
+		}
+	}
+	switch {
+	case t.stack && named != nil:
+		return t, fmt.Errorf(`both a stack and a service are named %s: use the verbs of "skein stack" or "skein service"`, name)
+	case !t.stack && named == nil:
+		return t, unknownName{name, spelling.Hint(name, names)}
+	}
+	t.services = append(t.services, named...)
+	return t, nil
+}
+
+// delegate runs another verb with the flags that were given to this one.
+func delegate(cmd, to *cobra.Command, args ...string) error {
+	if err := copyFlags(cmd, to); err != nil {
+		return err
+	}
+	return to.RunE(to, args)
+}
+
+func copyFlags(cmd, to *cobra.Command) (err error) {
+	cmd.Flags().Visit(func(f *pflag.Flag) {
+		if to.Flags().Lookup(f.Name) == nil {
+			err = fmt.Errorf("--%s does not go with a service", f.Name)
+		} else if err == nil {
+			err = to.Flags().Set(f.Name, f.Value.String())
+		}
+	})
+	to.SetContext(cmd.Context())
+	return err
+}
+
+// orApp has a verb for containers take the names of apps, where no container has them.
+func orApp(d daemon.Client, c *cobra.Command, do func(*cobra.Command, target) error) {
+	c.Use = strings.Replace(c.Use, "CONTAINER", "CONTAINER|SERVICE|STACK", 1)
+	dockers := c.RunE
+	c.RunE = func(cmd *cobra.Command, args []string) error {
+		docker, err := d.Docker(cmd)
+		if err != nil {
+			return err
+		}
+		var containers []string
+		var errs []error
+		for _, name := range args {
+			c, failed := docker.Client().ContainerInspect(cmd.Context(), name, client.ContainerInspectOptions{})
+			byPrefix := failed == nil && c.Container.Name != "/"+name && len(name) < 12 // as "db" may be
+			if !errdefs.IsNotFound(failed) && !byPrefix {
+				containers = append(containers, name)
+				continue
+			}
+			t, err := find(d, cmd, name)
+			switch unknown, _ := errors.AsType[unknownName](err); {
+			case err == nil:
+				errs = append(errs, do(cmd, t))
+			case t.stack:
+				errs = append(errs, err)
+			case unknown.hint != "" && failed != nil:
+				errs = append(errs, fmt.Errorf("%w%s", failed, unknown.hint))
+			default:
+				containers = append(containers, name)
+			}
+		}
+		if containers != nil {
+			errs = append(errs, dockers(cmd, containers))
+		}
+		return errors.Join(errs...)
+	}
+}
+
+// ExtendLogs needs a "service logs" for each service, since one keeps its argument while it follows.
+func ExtendLogs(d daemon.Client, logs *cobra.Command, serviceLogs func() *cobra.Command) {
+	logs.Short = "Fetch the logs of a container, service or stack"
+	orApp(d, logs, func(cmd *cobra.Command, t target) error {
+		follow, _ := cmd.Flags().GetBool("follow")
+		errs := make([]error, len(t.services))
+		var all sync.WaitGroup
+		for i, s := range t.services {
+			one := serviceLogs()
+			if err := copyFlags(cmd, one); err != nil {
+				return err
+			}
+			if all.Go(func() { errs[i] = one.RunE(one, []string{s.ID}) }); !follow {
+				all.Wait()
+			}
+		}
+		all.Wait()
+		return errors.Join(errs...)
+	})
+}
+
+// ExtendRestart replaces tasks as an update would, one service after the other. The jobs of a stack do not run again.
+func ExtendRestart(d daemon.Client, restart *cobra.Command) {
+	restart.Short = "Restart containers, services or stacks"
+	orApp(d, restart, func(cmd *cobra.Command, t target) error {
+		if cmd.Flags().NFlag() > 0 {
+			return errors.New("--signal and --timeout do not go with a service, which has a stop signal and a grace period of its own")
+		}
+		for _, s := range t.services {
+			if job := s.Spec.Mode.ReplicatedJob != nil || s.Spec.Mode.GlobalJob != nil; job && t.stack {
+				continue
+			}
+			if err := deploy.Restart(d, cmd, s.ID); err != nil {
+				return err
+			}
+			fmt.Fprintln(cmd.OutOrStdout(), printable.Line(s.Spec.Name))
+		}
+		return nil
+	})
+}
+
+// ScaleCommand is "scale".
+func ScaleCommand(d daemon.Client, serviceScale *cobra.Command) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "scale SERVICE|STACK=REPLICAS...", Short: "Set the replicas of a service or stack", Args: cobra.MinimumNArgs(1), ValidArgsFunction: complete(d),
+		Long: "Set the replicas of a service or stack. In a stack, 0 and 1 hold for all replicated services;\n" +
+			"more is for those with routes that write to no volume. The next deploy returns to the file's numbers.",
+	}
+	cmd.Flags().BoolP("detach", "d", false, "Do not wait for the tasks")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		var pairs []string
+		for _, arg := range args {
+			name, count, _ := strings.Cut(arg, "=")
+			n, err := strconv.ParseUint(count, 10, 32)
+			if err != nil {
+				return fmt.Errorf("invalid argument %.100q: want NAME=REPLICAS, as web=3", arg)
+			}
+			t, err := find(d, cmd, name)
+			if err != nil {
+				return err
+			}
+			chosen := slices.DeleteFunc(t.services, func(s swarm.Service) bool {
+				return t.stack && (s.Spec.Mode.Replicated == nil || n > 1 && !webTier(s.Spec))
+			})
+			if len(chosen) == 0 {
+				return fmt.Errorf("stack %s has no replicated service with a route and without data of its own: name a service", name)
+			}
+			for _, s := range chosen {
+				pairs = append(pairs, s.Spec.Name+"="+count)
+			}
+		}
+		return delegate(cmd, serviceScale, pairs...)
+	}
+	return cmd
+}
+
+func webTier(spec swarm.ServiceSpec) bool {
+	writes := func(m mount.Mount) bool { return !m.ReadOnly && m.Type != mount.TypeTmpfs }
+	return len(route.OfSpec(&spec)) > 0 && !slices.ContainsFunc(spec.TaskTemplate.ContainerSpec.Mounts, writes)
+}
+
+// RollbackCommand is "rollback".
+func RollbackCommand(d daemon.Client, serviceRollback *cobra.Command) *cobra.Command {
+	cmd := deploy.RollbackCommand(d)
+	cmd.Use, cmd.Short, cmd.ValidArgsFunction = "rollback [OPTIONS] STACK|SERVICE", "Return a stack or service to an earlier revision", complete(d)
+	ofStack := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		switch t, err := find(d, cmd, args[0]); {
+		case err != nil:
+			return err
+		case t.stack:
+			return ofStack(cmd, args)
+		}
+		return delegate(cmd, serviceRollback, args...)
+	}
+	return cmd
+}
+
+func complete(d daemon.Client) cobra.CompletionFunc {
+	return func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
+		apps, _ := daemon.Complete(d, "/services", func(s swarm.Service) string { return cmp.Or(s.Spec.Labels[api.StackLabel], s.Spec.Name) })(cmd, args, typed)
+		services, directive := d.CompleteSpecs("/services")(cmd, args, typed)
+		return slices.Compact(slices.Sorted(slices.Values(append(apps, services...)))), directive
+	}
+}

@@ -1,0 +1,143 @@
+package diagnose
+
+import (
+	"cmp"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/containerd/errdefs"
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/checkup"
+	"skein/manager/api/cronjob"
+	"skein/manager/api/endpoint"
+	"skein/manager/api/health"
+	"skein/manager/api/printable"
+	"skein/manager/api/route"
+)
+
+// health is the leader's judgement; zero if it is too old to have one.
+func (s *service) health() health.Service {
+	for _, app := range s.apps() {
+		if i := slices.IndexFunc(app.Services, func(h health.Service) bool { return h.ID == s.ID }); i >= 0 {
+			return app.Services[i]
+		}
+	}
+	return health.Service{}
+}
+
+// checkHealth has the reasons that the states of tasks do not show, beyond those that are known.
+func (s *service) checkHealth(known []Finding) (found []Finding) {
+	add := func(check string, fix Fix, r health.Reason, same ...string) {
+		if !slices.ContainsFunc(known, func(f Finding) bool { return slices.Contains(same, f.Check) }) {
+			found = append(found, problem(check, fix, "%s", r.Text))
+		}
+	}
+	for _, r := range s.health().Reasons {
+		switch r.Code {
+		case health.Requests, health.Slow:
+			add(string(r.Code), Fix{}, r)
+		case health.Memory:
+			add("memory-kill", s.outOfMemory("", "", api.Task{Task: swarm.Task{Spec: s.Spec.TaskTemplate}}).Fix, r, "out-of-memory")
+		case health.JobFailed:
+			add("cron", Fix{}, r, "cron")
+		case health.JobHangs:
+			add("cron-hangs", s.update("--detach --label-add {}={}", cronjob.Label+".deadline", need("DURATION")).WithNote("A run that takes longer is ended."), r)
+		}
+	}
+	return found
+}
+
+// otherReasons keeps "why" from finding nothing in a service that is not healthy. Doctor reports volumes and backups by themselves.
+func (s *service) otherReasons(known []Finding) (found []Finding) {
+	for _, r := range s.health().Reasons {
+		if r.Code == health.Volume || r.Code == health.Backup {
+			found = append(found, problem(string(r.Code), Fix{}.WithNote(`"skein doctor" has the ways out.`), "%s", r.Text))
+		} else if r.Code != health.Starting && !checkup.HasProblem(known) {
+			found = append(found, problem(string(r.Code), Fix{}, "%s", r.Text))
+		}
+	}
+	return found
+}
+
+// lastChange tells of an update within the last day, if the caller may see it.
+func (s *service) lastChange() []Finding {
+	var revisions []endpoint.Revision
+	if s.get("/skein/services/"+s.ID+"/revisions?limit=1", &revisions) != nil || len(revisions) == 0 {
+		return nil
+	}
+	r := revisions[0]
+	if len(r.Changes) == 0 || s.now.Sub(r.CreatedAt) > 24*time.Hour {
+		return nil
+	}
+	var changes []string
+	for _, c := range r.Changes {
+		changes = append(changes, c.Path) // no values: people pass findings on
+	}
+	fix := Fix{}.WithNote("The values: skein service history %s. If it worked before: skein rollback %s", quote(s.Spec.Name), quote(cmp.Or(s.Spec.Labels[stackLabel], s.Spec.Name)))
+	return []Finding{advice("last-change", fix, "revision %d of %s changed %s", r.Number, strings.ToLower(printable.Time(r.CreatedAt)), strings.Join(checkup.Few(changes), ", "))}
+}
+
+func (c *cluster) whyStack(name string) (checkup.Answer, error) {
+	i := slices.IndexFunc(c.apps(), func(a health.App) bool { return a.Stack == name })
+	if i < 0 {
+		return checkup.Answer{}, errdefs.ErrNotFound
+	}
+	app := c.apps()[i]
+	a := checkup.Answer{Name: name, State: string(app.State)}
+	var mu sync.Mutex
+	a.Findings = each(app.Services, func(h health.Service) []Finding {
+		one, err := c.whyService(h.ID)
+		if err != nil {
+			return about("service "+h.Name, problem("unchecked", Fix{}, "it was not checked: %v", err))
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		a.Checked = append(a.Checked, h.Name+": "+strings.Join(one.Checked, "; "))
+		return one.Findings
+	})
+	slices.Sort(a.Checked)
+	return a, nil
+}
+
+// whyRoute explains the service that gets the requests for HOST[/PATH] or a URL.
+func (c *cluster) whyRoute(address string) (checkup.Answer, error) {
+	if !strings.Contains(address, "://") {
+		address = "http://" + address
+	}
+	u, err := url.Parse(address)
+	if err != nil {
+		return checkup.Answer{}, errdefs.ErrNotFound
+	}
+	name := strings.ToLower(u.Hostname())
+	for _, host := range []string{name, route.Wildcard(name), route.AnyHost} {
+		routes := where(c.routes(), func(r route.Status) bool { return r.Host == host && r.Covers(cmp.Or(u.Path, "/")) })
+		if len(routes) > 0 && (host == name || route.IsDomain(name)) {
+			r := slices.MaxFunc(routes, func(a, b route.Status) int { return len(a.Path) - len(b.Path) })
+			c.asked = r.Name
+			a, err := c.whyService(r.ServiceID)
+			a.Name, a.State = r.Name, fmt.Sprintf("leads to service %s: %s", r.Service, a.State)
+			return a, err
+		}
+	}
+	return checkup.Answer{}, errdefs.ErrNotFound
+}
+
+// names are what a misspelt one may mean.
+func (c *cluster) names() (names []string) {
+	for _, s := range c.allServices() {
+		names = append(names, s.Spec.Name, s.Spec.Labels[stackLabel])
+	}
+	for _, r := range c.routes() {
+		names = append(names, r.Name)
+	}
+	for _, n := range c.nodes {
+		names = append(names, hostname(n))
+	}
+	return names
+}

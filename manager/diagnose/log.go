@@ -1,0 +1,61 @@
+package diagnose
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"skein/manager/api/checkup"
+)
+
+// constantly is how many errors in the last lines make a problem of a service that seems to work.
+const constantly = 10
+
+var (
+	complaint = regexp.MustCompile(`(?i)error\b|exception|fatal|panic|critical|\bcrit\b|emerg|failed|denied|refused|forbidden|timed out|invalid|cannot|can't|could not|unable to|too (many|large|long)|no such|not (found|allowed|permitted)|(?-i:\bE[A-Z]{4,}\b)`)
+	// stackFrame also takes lines of an access log, in which clients choose the words.
+	stackFrame = regexp.MustCompile(`^(\s|\d+: 0x|#\d+ |During handling|The above exception)|HTTP/[\d.]+" \d`)
+	digits     = regexp.MustCompile(`\d+`)
+)
+
+// said returns the lines of the log in which a word begins with one of the phrases.
+func (q *inquiry) said(phrases ...string) []string {
+	return where(q.log, regexp.MustCompile(`(?i)\b(`+strings.Join(phrases, "|")+")").MatchString)
+}
+
+// complaints counts the lines that report an error, and returns the last few that differ in more than numbers.
+func complaints(log []string) (count int, last []string) {
+	lines := where(log, func(line string) bool { return complaint.MatchString(line) && !stackFrame.MatchString(line) })
+	seen := map[string]bool{}
+	for _, line := range slices.Backward(lines) {
+		if kind := digits.ReplaceAllString(line, ""); !seen[kind] && len(last) < often {
+			last, seen[kind] = slices.Insert(last, 0, line), true
+		}
+	}
+	return len(lines), last
+}
+
+// lastLines are those of a task that has ended, with the errors that a long stack trace would push out.
+func lastLines(log []string) []string {
+	end := tail(log, 10)
+	_, earlier := complaints(log)
+	return append(where(earlier, func(line string) bool { return !slices.Contains(end, line) }), end...)
+}
+
+// checkLog quotes the errors that no other finding does.
+func (q *inquiry) checkLog(known []Finding) []Finding {
+	count, lines := complaints(q.log)
+	lines = where(lines, func(line string) bool {
+		return !slices.ContainsFunc(known, func(f Finding) bool { return slices.Contains(f.Logs, line) })
+	})
+	if len(lines) == 0 || !q.ailing && count < often {
+		return nil
+	}
+	f := advice("log", Fix{}.WithNote("All of it: skein logs %s", quote(q.Spec.Name)), "%s reports errors, in %d of its last %d lines", q.taskName(q.task), count, len(q.log))
+	if f.Logs = lines; count >= constantly {
+		f.Severity = checkup.Problem
+	}
+	return []Finding{f}
+}
+
+func tail(lines []string, n int) []string { return lines[max(0, len(lines)-n):] }

@@ -1,0 +1,188 @@
+package diagnose
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/cookiejar"
+	"net/netip"
+	"net/url"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/moby/moby/api/types/swarm"
+	"golang.org/x/net/html"
+
+	"skein/manager/api/checkup"
+	"skein/manager/api/route"
+)
+
+const (
+	probeWait    = 5 * time.Second
+	maxProbed    = 3 // routes of a service
+	maxRedirects = 8
+)
+
+// Dial opens the connections of requests to routes. It is only given addresses of the cluster's nodes, with port 80 or 443.
+type Dial func(ctx context.Context, network, address string) (net.Conn, error)
+
+// outcome is how a request through a node has ended.
+type outcome struct {
+	node      swarm.Node
+	status    int      // 0: no answer
+	location  *url.URL // of a redirect that was not followed
+	redirects int
+	last      *url.URL   // that was asked for
+	assets    []*url.URL // scripts and styles of the same host that the page needs
+	err       error
+}
+
+// request follows redirects within the route, as a browser would.
+func (c *cluster) request(n swarm.Node, r route.Route, to url.URL) (o outcome) {
+	jar, _ := cookiejar.New(nil) // cannot fail
+	transport := &http.Transport{DisableKeepAlives: true, MaxResponseHeaderBytes: maxLogs,
+		TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, // certificates have a check of their own, and nothing secret is sent
+		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
+			ctx, cancel := context.WithTimeout(ctx, probeWait/2)
+			defer cancel()
+			_, port, _ := net.SplitHostPort(address)
+			return c.dial(ctx, network, net.JoinHostPort(n.Status.Addr, port))
+		}}
+	client := http.Client{Transport: transport, Jar: jar, Timeout: probeWait, CheckRedirect: func(next *http.Request, via []*http.Request) error {
+		if o.redirects = len(via); next.URL.Host != to.Host || !r.Covers(next.URL.Path) || len(via) >= maxRedirects {
+			o.location = next.URL
+			return http.ErrUseLastResponse
+		}
+		o.last = next.URL
+		return nil
+	}}
+	resp, err := client.Do((&http.Request{URL: &to, Header: http.Header{"User-Agent": {checkup.ProbeAgent}}}).WithContext(c.ctx))
+	if o.node, o.err = n, err; err == nil {
+		o.status, o.assets = resp.StatusCode, assetsOf(resp)
+		resp.Body.Close()
+	}
+	return o
+}
+
+func assetsOf(page *http.Response) (list []*url.URL) {
+	if page.StatusCode != http.StatusOK || !strings.HasPrefix(page.Header.Get("Content-Type"), "text/html") {
+		return nil
+	}
+	base, tokens := page.Request.URL, html.NewTokenizer(io.LimitReader(page.Body, maxLogs))
+	for len(list) < maxProbed && tokens.Next() != html.ErrorToken {
+		tag, attrs := tokens.Token(), map[string]string{}
+		for _, a := range tag.Attr {
+			attrs[a.Key] = a.Val
+		}
+		link := cmp.Or(attrs["src"], attrs["href"])
+		switch u, err := base.Parse(link); {
+		case err != nil || link == "":
+		case tag.Data == "base":
+			base = u
+		case u.Host == page.Request.URL.Host && u.Scheme == page.Request.URL.Scheme && (tag.Data == "script" || attrs["rel"] == "stylesheet"):
+			list = append(list, u)
+		}
+	}
+	return list
+}
+
+// checkAssets finds a page that loads, and stays blank. Outside the route it calls nothing: that may be another stack's.
+func (s *service) checkAssets(r route.Route, page outcome) []Finding {
+	for _, u := range page.assets {
+		if r.Covers(u.Path) {
+			if o := s.request(page.node, r, *u); o.status >= http.StatusBadRequest {
+				return []Finding{problem("asset", Fix{}, "the page of %s needs %.100s, which gets %d %s", r, u.Path, o.status, http.StatusText(o.status))}
+			}
+		} else if !slices.ContainsFunc(s.routes(), func(o route.Status) bool { return o.Host == r.Host && o.Covers(u.Path) }) {
+			return []Finding{problem("asset", Fix{}.WithNote("Tell the app its base path."), "the page of %s needs %.100s, which is outside the route's path", r, u.Path)}
+		}
+	}
+	return nil
+}
+
+// probeRoutes sends two requests for each route through each node that serves routes. It wakes no service, and passes no gate.
+func (s *service) probeRoutes() (found []Finding, sent int) {
+	if len(s.running) == 0 || len(route.OfSpec(&s.Spec)) == 0 {
+		return nil, 0
+	}
+	routes := where(s.routes(), func(r route.Status) bool {
+		plain := r.Redirect == "" && !r.Maintenance && !r.H2C && len(r.PasswordOf)+len(r.AllowOf) == 0 && !strings.Contains(r.Host, "*")
+		return r.ServiceID == s.ID && plain && (s.asked == "" || s.asked == r.Name)
+	})
+	labels := s.labels()
+	nodes := where(s.nodes, func(n swarm.Node) bool {
+		a, _ := netip.ParseAddr(n.Status.Addr)
+		return n.Status.State == swarm.NodeStateReady && !route.Excluded(n.Spec.Labels, labels) && (a.IsGlobalUnicast() || len(s.nodes) == 1)
+	})
+	routes, nodes = routes[:min(len(routes), maxProbed)], nodes[:min(len(nodes), atOnce)]
+	return each(routes, func(r route.Status) []Finding {
+		to := url.URL{Scheme: "http", Host: r.Host, Path: r.Path}
+		outcomes := make([]outcome, 2*len(nodes))
+		var all sync.WaitGroup
+		for i := range outcomes {
+			all.Go(func() { outcomes[i] = s.request(nodes[i/2], r.Route, to) })
+		}
+		all.Wait()
+		return s.judgeProbes(r.Route, outcomes)
+	}), 2 * len(nodes) * len(routes)
+}
+
+func (s *service) judgeProbes(r route.Route, outcomes []outcome) (found []Finding) {
+	var reached []outcome
+	for _, o := range outcomes {
+		if failed, ok := errors.AsType[*net.OpError](o.err); !ok || failed.Op != "dial" {
+			reached = append(reached, o)
+		} else if len(found) == 0 {
+			fix := Fix{}.WithNote("Open ports 80 and 443 in its firewall. If no client calls it: skein node update --label-add %s=off %s", route.LabelNodes, quote(s.ref(o.node)))
+			found = append(found, problem("node-closed", fix, "node %s takes no connections for %s: %v", hostname(o.node), r, failed))
+		}
+	}
+	if len(reached) == 0 {
+		return found
+	}
+	worst := slices.MaxFunc(reached, func(a, b outcome) int { return cmp.Or(a.status, 600) - cmp.Or(b.status, 600) })
+	alike := len(where(reached, func(o outcome) bool { return o.status == worst.status }))
+	f := problem("probe", Fix{}, "%d of %d test requests for %s got %d %s", alike, len(reached), r, worst.status, http.StatusText(worst.status))
+	switch seen := s.health().Traffic; {
+	case worst.redirects >= maxRedirects:
+		fix := Fix{}.WithNote("Behind a route an app sees plain HTTP: have it trust X-Forwarded-Proto.")
+		f = problem("redirect", fix, "%s is a redirect loop: it leads to %s again and again", r, bare(worst.location))
+	case worst.location != nil && internal(worst.location, r):
+		f = problem("redirect", Fix{}.WithNote("Tell the app its public address."), "%s redirects to %s, which clients cannot reach", r, bare(worst.location))
+	case worst.status == 0 && worst.last != nil && worst.last.Scheme == "https" && !os.IsTimeout(worst.err):
+		fix := Fix{}.WithNote("If a proxy in front takes HTTPS, the route needs trusted-proxies and the app must trust X-Forwarded-Proto, or clients are sent in a loop.")
+		if f = problem("redirect", fix, "%s redirects to HTTPS, which the nodes do not serve for it: %v", r, errors.Unwrap(worst.err)); len(r.TrustedProxies) > 0 {
+			f.Severity = checkup.Advice
+		}
+	case worst.status == 0:
+		f.Cause = fmt.Sprintf("%d of %d test requests for %s got no answer: %v", alike, len(reached), r, errors.Unwrap(worst.err))
+	case worst.status < 400, worst.status == http.StatusUnauthorized:
+		return append(found, s.checkAssets(r, worst)...)
+	case alike < len(reached) && worst.status != http.StatusTooManyRequests: // the tasks differ
+	case seen.Requests > 2*(seen.Errors+seen.Statuses[worst.status]), worst.status < 500 && seen.Statuses[worst.status] < often: // many apps serve nothing at the route's own path
+		f.Severity = checkup.Advice
+	case worst.status == http.StatusNotFound && r.Path != "/" && !r.StripPath:
+		f.Fix = Fix{}.WithNote("The app gets the path with its prefix %s. If it expects none, give the route strip-path.", r.Path)
+	}
+	return append(found, f)
+}
+
+// bare leaves out the query, which may hold a token.
+func bare(u *url.URL) string { return fmt.Sprintf("%s://%s%.100s", u.Scheme, u.Host, u.Path) }
+
+// internal reports whether an address means something only beside the task.
+func internal(u *url.URL, r route.Route) bool {
+	a, err := netip.ParseAddr(u.Hostname())
+	if u.Hostname() == r.Host {
+		return u.Port() == fmt.Sprint(r.Port) && r.Port != 80 && r.Port != 443
+	}
+	return err != nil && !strings.Contains(u.Hostname(), ".") || a.IsLoopback() || a.IsUnspecified()
+}

@@ -1,0 +1,42 @@
+package diagnose
+
+import (
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+
+	"skein/manager/api/checkup"
+	"skein/manager/api/printable"
+	"skein/manager/api/route"
+)
+
+// checkStatuses explains the statuses that a fifth of the clients have got lately.
+func (s *service) checkStatuses() (found []Finding) {
+	seen, routes := s.health().Traffic, route.OfSpec(&s.Spec)
+	for _, status := range slices.Sorted(maps.Keys(seen.Statuses)) {
+		n := seen.Statuses[status]
+		if n < often || 5*n < seen.Requests || len(routes) == 0 {
+			continue
+		}
+		f := problem("status", Fix{}, "%d of the last %d requests got %d %s", n, seen.Requests, status, http.StatusText(status))
+		switch status {
+		case http.StatusUnauthorized, http.StatusNotFound: // scanners get these from any site
+			f.Severity = checkup.Advice
+		case route.ClientGone:
+			f.Cause = fmt.Sprintf("%d of the last %d clients gave up before the answer came", n, seen.Requests)
+		case http.StatusRequestEntityTooLarge:
+			for _, r := range where(routes, func(r route.Route) bool { return r.MaxBody > 0 }) {
+				f = f.With(fmt.Sprintf("route %s has a max-body of %s", r, printable.Bytes(r.MaxBody)))
+			}
+		case http.StatusGatewayTimeout:
+			for _, r := range where(routes, func(r route.Route) bool { return r.Timeout > 0 }) {
+				f = f.With(fmt.Sprintf("route %s has a timeout of %v", r, r.Timeout))
+			}
+		case http.StatusBadGateway:
+			f.Fix = f.Fix.WithNote("A route answers so when the task closes the connection, or speaks no plain HTTP on that port.")
+		}
+		found = append(found, f)
+	}
+	return found
+}

@@ -1,0 +1,92 @@
+package alerts
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"time"
+
+	"skein/manager/api"
+	"skein/manager/api/alert"
+	"skein/manager/feature"
+	"skein/manager/store"
+	"skein/runtime/errkind"
+)
+
+const (
+	silences store.Collection[alert.Silence] = "alert-silences" // by ID
+
+	maxSilences = 200
+	maxSilence  = 366 * day
+)
+
+// inForce skips a silence that does not decode: alerts then fire.
+func inForce(tx store.ReadTx, now time.Time) []alert.Silence {
+	list := []alert.Silence{}
+	for _, id := range silences.Names(tx, "") {
+		var s alert.Silence
+		if store.Try(func() { s = silences.Get(tx, id).Value }) == nil && s.Until.After(now) {
+			list = append(list, s)
+		}
+	}
+	return list
+}
+
+func silenced(a alert.Alert, by []alert.Silence) bool {
+	return slices.ContainsFunc(by, func(s alert.Silence) bool {
+		return (s.Kind == "" || s.Kind == a.Kind) && slices.Contains([]string{"", a.Object, a.Stack}, s.Object)
+	})
+}
+
+func (s server) listSilences(context.Context, feature.Request) (list []alert.Silence, _ error) {
+	err := s.Store.View(func(tx store.ReadTx) { list = inForce(tx, time.Now()) })
+	return list, err
+}
+
+// addSilence replaces one for the same object and kind, and deletes those that have ended.
+func (s server) addSilence(ctx context.Context, req feature.Request, r alert.SilenceRequest) (alert.Silence, error) {
+	switch {
+	case r.For <= 0 || r.For > maxSilence:
+		return alert.Silence{}, errkind.Invalid("a silence of %v: want more than none, and at most a year", r.For)
+	case len(r.Object) > maxMessage:
+		return alert.Silence{}, errkind.Invalid("object %.100q: want at most %d bytes", r.Object, maxMessage)
+	case r.Kind != "":
+		if err := checkKind(r.Kind); err != nil {
+			return alert.Silence{}, err
+		}
+	}
+	now := time.Now().UTC()
+	added := alert.Silence{ID: fmt.Sprintf("%.6x", sha256.Sum256([]byte(r.Kind+"/"+r.Object))), Object: r.Object, Kind: r.Kind, Until: now.Add(r.For), Author: req.Author.String()}
+	_, err := s.Store.Update(ctx, func(tx store.WriteTx) error {
+		if level := tx.Cluster().GetFeatureLevel(); level < api.LevelGates {
+			return api.LevelTooLow("a silence needs feature level %d, the cluster has %d", api.LevelGates, level)
+		}
+		kept := map[string]bool{added.ID: true}
+		for _, other := range inForce(tx, now) {
+			kept[other.ID] = true
+		}
+		if len(kept) > maxSilences {
+			return errkind.Conflict("the cluster has %d silences, which is the limit: remove one", maxSilences)
+		}
+		for _, id := range silences.Names(tx, "") {
+			if !kept[id] {
+				tx.Add(silences.Delete(id))
+			}
+		}
+		tx.Add(silences.Put(added.ID, added))
+		return nil
+	})
+	return added, err
+}
+
+func (s server) removeSilence(ctx context.Context, req feature.Request) (struct{}, error) {
+	_, err := s.Store.Update(ctx, func(tx store.WriteTx) error {
+		if tx.Document(silences.ID(req.Ref)) == nil {
+			return errkind.NotFound(`silence %.100q not found: see "skein alert silence ls"`, req.Ref)
+		}
+		tx.Add(silences.Delete(req.Ref))
+		return nil
+	})
+	return struct{}{}, err
+}

@@ -1,0 +1,156 @@
+package apps
+
+import (
+	"cmp"
+	"strings"
+	"time"
+
+	"skein/manager/api"
+	"skein/manager/api/cronjob"
+	"skein/manager/api/health"
+	"skein/manager/control"
+	"skein/manager/feature/cron"
+	"skein/manager/feature/metrics"
+	"skein/manager/store"
+	"skein/manager/store/adjusted"
+	"skein/runtime/reason"
+)
+
+const (
+	// startPatience is how long a task may pull its image and pass its health check before it counts as missing.
+	startPatience = 10 * time.Minute
+	killNotice    = 15 * time.Minute
+
+	crashes     = 3
+	crashWindow = 15 * time.Minute // for tasks that live too long for the orchestrator to count them as crashes
+	crashCalm   = 5 * time.Minute  // a task that runs so long ends the loop
+)
+
+// tasks counts the slots that serve, and names what keeps one of the others from it.
+func (v *verdict) tasks(tx store.ReadTx) {
+	var done int
+	var obstacle string
+	metrics.EachSlot(tx, v.ID, func(slot []store.TaskRef) {
+		v.crashLoop(tx, slot)
+		v.killed(slot)
+		switch newest := slot[len(slot)-1]; {
+		case newest.Desired() == api.TaskRemove:
+		case serves(tx, slot):
+			v.Running++
+			v.Wanted++
+		case newest.State() == api.TaskComplete: // and its policy starts no other
+			done++
+		case !stopped(newest):
+			if v.Wanted++; obstacle == "" {
+				obstacle = v.obstacle(tx, slot)
+			}
+		}
+	})
+	switch mode := v.svc.Spec.Mode; {
+	case cronjob.Is(v.svc.Spec):
+		v.Wanted = 0
+		v.runs(cron.Runs(tx, v.svc))
+	case mode.ReplicatedJob != nil || mode.GlobalJob != nil: // whoever started it gets its result
+		v.Wanted = 0
+	case mode.Replicated != nil:
+		v.Wanted = max(0, adjusted.Replicas(tx, v.svc)-done)
+	}
+	switch {
+	case v.Running >= v.Wanted:
+	case v.Running == 0 && obstacle == "":
+		v.add(health.Down, health.Starting, "its tasks are starting")
+		v.doubt(health.NoTask)
+	case v.Running == 0:
+		v.add(health.Down, health.NoTask, "no task runs: %s", obstacle)
+	case obstacle != "":
+		v.add(health.Degraded, health.FewTasks, "%d of %d tasks run: %s", v.Running, v.Wanted, obstacle)
+	}
+}
+
+func serves(tx store.ReadTx, slot []store.TaskRef) bool {
+	for _, t := range slot {
+		if t.State() == api.TaskRunning && t.Desired() <= api.TaskComplete && !lost(tx, t) && t.Status().Why().Code != reason.Paused {
+			return true
+		}
+	}
+	return false
+}
+
+func lost(tx store.ReadTx, t store.TaskRef) bool {
+	return tx.Node(t.NodeID()).GetStatus().GetState() == "down"
+}
+
+func failed(t store.TaskRef) bool {
+	return t.State() == api.TaskFailed || t.State() == api.TaskRejected
+}
+
+// stopped reports whether the newest task of a slot was meant to end.
+func stopped(t store.TaskRef) bool {
+	return t.Desired() == api.TaskRemove || (t.Desired() > api.TaskComplete || t.State().Terminal()) && !failed(t)
+}
+
+// obstacle is empty for a slot that is just starting.
+func (v *verdict) obstacle(tx store.ReadTx, slot []store.TaskRef) string {
+	t := slot[len(slot)-1]
+	switch {
+	case failed(t):
+		return v.cause(tx, t)
+	case lost(tx, t):
+		return "node " + tx.Node(t.NodeID()).Hostname + " is down"
+	case t.State() == api.TaskRunning:
+		return "a task is paused"
+	case t.Status().GetErr() != "" && t.State() < api.TaskAssigned:
+		return t.Status().Err
+	case len(slot) > 1 && metrics.Restarts(slot).GetAttempts() > 0 && (failed(slot[len(slot)-2]) || slot[len(slot)-2].State() == api.TaskComplete):
+		return v.cause(tx, slot[len(slot)-2])
+	case v.age(t.Task().Created) > startPatience:
+		return cmp.Or(t.Status().GetErr(), "a task does not get ready")
+	}
+	return ""
+}
+
+func (v *verdict) cause(tx store.ReadTx, t store.TaskRef) string {
+	return strings.TrimSuffix(control.Cause(tx, v.svc, t.Task())+": "+t.Status().GetErr(), ": ")
+}
+
+// crashLoop ends with a new spec, since restarts are counted anew.
+func (v *verdict) crashLoop(tx store.ReadTx, slot []store.TaskRef) {
+	newest := slot[len(slot)-1]
+	if v.Has(health.CrashLoop) || stopped(newest) || newest.State() == api.TaskRunning && v.age(newest.Started()) >= crashCalm {
+		return
+	}
+	restarts := metrics.Restarts(slot)
+	if restarts.GetAttempts() < crashes {
+		return
+	}
+	failures, cause := 0, "it ends soon after its start"
+	for _, t := range slot {
+		if failed(t) && v.age(t.Updated()) < crashWindow {
+			failures, cause = failures+1, v.cause(tx, t)
+		}
+	}
+	v.doubt(health.CrashLoop)
+	v.doubt(health.NoTask) // it runs between two crashes
+	if failures >= crashes || restarts.Crashes >= crashes && (failures > 0 || len(slot) == 1) {
+		v.add(health.Degraded, health.CrashLoop, "task %s was restarted %d times: %.280s", metrics.SlotName(v.svc, newest), restarts.Attempts, cause)
+	}
+}
+
+// killed looks at the task that the slot's newest has replaced without a change of the spec.
+func (v *verdict) killed(slot []store.TaskRef) {
+	if len(slot) < 2 {
+		return
+	}
+	t := slot[len(slot)-2]
+	if failed(t) && v.age(t.Updated()) < killNotice && t.Status().Why().Code == reason.OutOfMemory && metrics.Restarts(slot).GetAttempts() > 0 {
+		v.add(health.Degraded, health.Memory, "the kernel killed task %s for lack of memory", metrics.SlotName(v.svc, t))
+	}
+}
+
+func (v *verdict) kills(last time.Time, measured bool) {
+	if v.now.Sub(last) < killNotice && last.UnixNano() > v.svc.UpdateStatus.GetCompleted() {
+		v.add(health.Degraded, health.Memory, "the kernel killed a process inside a running task for lack of memory")
+	} else if !measured {
+		v.doubt(health.Memory)
+	}
+}

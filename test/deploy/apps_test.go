@@ -1,0 +1,69 @@
+package deploy
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+)
+
+// A site whose tasks all run answers with 502. Its owner sees that, finds the change, and takes it back, by the stack's name alone.
+func TestAppByItsName(t *testing.T) {
+	u := newUser(t)
+	t.Cleanup(func() { u.try("skein stack rm kiosk") })
+	u.write("compose.yaml", `name: kiosk
+services:
+  web:
+    image: $APP:v1
+    environment: [STATUS]
+    deploy: {update_config: {monitor: 1ms}, labels: {skein.routes: "kiosk.test:8080"}}
+  store:
+    image: $APP:v2
+    deploy: {update_config: {monitor: 1ms}}
+`)
+	u.run("skein deploy", 0)
+	u.run("skein status --filter app=kiosk", 0, "healthy", "2/2", "http://kiosk.test", "revision 1")
+	u.await("skein why https://kiosk.test/cart?x=1", "leads to service kiosk_web", "No problem found", "requests of its own", "1 of 1 running tasks")
+	u.run("skein status kiosk_web --format {{.Traffic.Requests}}.", 0, "0.")
+	u.await("skein logs kiosk", "serving v1", "serving v2")
+	for _, verb := range []string{"status", "why", "logs", "restart", "rollback"} {
+		u.run("skein "+verb+" kiosk_wbe", 1, `did you mean "kiosk_web"`)
+	}
+	u.run("sed s/environment/enviroment/ compose.yaml >bad.yaml; skein plan -f bad.yaml", 1, `did you mean "environment"`)
+
+	u.run("STATUS=502 skein deploy", 0)
+	u.eventually("the site is called down", func() (bool, string) {
+		req, _ := http.NewRequest(http.MethodGet, u.url(1, 80), nil)
+		req.Host = "kiosk.test"
+		if resp, err := new(http.Transport).RoundTrip(req); err == nil {
+			resp.Body.Close()
+		}
+		out, _ := u.try("skein status kiosk")
+		return containsAll(out, []string{"Stack kiosk is down", "requests failed"}), out
+	})
+	t.Log("\n" + u.run("skein status; skein status kiosk; skein why kiosk", 1, "502 Bad Gateway", "Env", "skein rollback kiosk"))
+	u.run("skein user create kiosk-stranger --role read:elsewhere", 0)
+	if out := u.run("export SKEIN_TOKEN=$(skein token create kiosk-stranger); skein status; skein why kiosk.tes", 1); strings.Contains(out, "kiosk_") || strings.Contains(out, "kiosk.test") {
+		t.Errorf("a stranger sees the app:\n%s", out)
+	}
+	u.run("skein rollback kiosk", 0)
+	u.run("skein status kiosk", 0, "Stack kiosk is healthy")
+
+	u.run("skein scale -d kiosk=2", 0)
+	u.await("skein status kiosk --format {{.Name}}={{.Running}}/{{.Wanted}}", "kiosk_store=1/1", "kiosk_web=2/2")
+	const tasks = "skein stack ps -q -f desired-state=running kiosk"
+	u.run(fmt.Sprintf("%s >old && skein restart kiosk && ! %[1]s | grep -f old", tasks), 0, "kiosk_store\nkiosk_web")
+	u.run("skein rollback -d kiosk_store", 0)
+	t.Log("\n" + u.await("skein audit kiosk --filter 'request=POST *'", "deploy stack", "update service"))
+	u.run("id=$(skein alert silence add kiosk --kind requests) && skein alert silence ls && skein alert silence rm $id", 0, "kiosk", "requests")
+}
+
+// The node's DNS server knows what a task that has ended did not find.
+func TestWhyNamesAMissingNetwork(t *testing.T) {
+	u := newUser(t)
+	t.Cleanup(func() { u.try("skein service rm apart-db apart-app") })
+	u.run(`skein network create -d overlay --internal apart-front && skein network create -d overlay apart-back &&
+		skein service create -d --name apart-db --network apart-back $APP:v1 &&
+		skein service create -d --name apart-app --network apart-front --entrypoint /app $APP:v1 get http://apart-db:8080`, 0)
+	u.await("skein why apart-app; [ $? = 1 ]", "they share no network", "--network-add apart-back apart-app")
+}
