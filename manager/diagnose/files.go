@@ -69,6 +69,8 @@ func (q *inquiry) checkMount(m mount.Mount) []Finding {
 		state := map[bool]string{true: "is empty", false: "lacks a file that the program needs"}[is.Empty]
 		fix := Fix{}.WithNote("A mount hides what the image has at its place, and each node has files of its own.")
 		return []Finding{q.weigh(problem("mount-content", fix, "%s %s on node %s", what, state, q.hostOf(q.task.NodeID)), missing)}
+	case q.ailing && is.Empty && m.Type != mount.TypeTmpfs:
+		return []Finding{advice("mount-content", Fix{}, "%s is empty on node %s", what, q.hostOf(q.task.NodeID))}
 	}
 	return nil
 }
@@ -99,7 +101,7 @@ func (q *inquiry) checkSpace() []Finding {
 		if shm {
 			fix = q.update("--mount-add type=tmpfs,dst=/dev/shm,tmpfs-size={}", mebibytes(4*int64(m.Size)))
 		}
-		return []Finding{q.weigh(problem("mount-full", fix, "%s of %s is full, at %s", m.Target, q.taskName(q.task), printable.Bytes(int64(m.Size))), lines)}
+		return []Finding{q.weigh(problem("mount-full", fix, "%s of %s is full: it has no bytes or no inodes left, at a size of %s", m.Target, q.taskName(q.task), printable.Bytes(int64(m.Size))), lines)}
 	}
 	return nil
 }

@@ -22,14 +22,16 @@ func (s *service) checkStatuses() (found []Finding) {
 		f := problem("status", Fix{}, "%d of the last %d requests got %d %s", n, seen.Requests, status, http.StatusText(status))
 		switch status {
 		case http.StatusUnauthorized, http.StatusNotFound: // scanners get these from any site
-			f.Severity = checkup.Advice
+			if f.Severity = checkup.Advice; status == http.StatusUnauthorized && len(s.running) > 1 && !routes[0].Sticky {
+				f.Fix = f.Fix.WithNote("If each task keeps sessions of its own, the route must be sticky.")
+			}
 		case route.ClientGone:
 			f.Cause = fmt.Sprintf("%d of the last %d clients gave up before the answer came", n, seen.Requests)
 		case http.StatusRequestEntityTooLarge:
 			for _, r := range where(routes, func(r route.Route) bool { return r.MaxBody > 0 }) {
 				f = f.With(fmt.Sprintf("route %s has a max-body of %s", r, printable.Bytes(r.MaxBody)))
 			}
-		case http.StatusGatewayTimeout:
+		case http.StatusGatewayTimeout, http.StatusRequestTimeout:
 			for _, r := range where(routes, func(r route.Route) bool { return r.Timeout > 0 }) {
 				f = f.With(fmt.Sprintf("route %s has a timeout of %v", r, r.Timeout))
 			}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"net/netip"
 	"os"
 	"slices"
@@ -41,7 +42,7 @@ func (c Checkup) Examine(ctx context.Context, container string) (checkup.Evidenc
 	e.Periods, e.Throttled, e.MemoryKills, e.RefusedForks = strain.Periods, strain.Throttled, strain.MemoryKills, strain.RefusedForks
 	e.Zombies = strain.Zombies
 	readProcesses(&e, strain.Processes[:min(len(strain.Processes), maxProcesses)])
-	targets := []string{"/", "/dev/shm"}
+	targets := slices.AppendSeq([]string{"/", "/dev/shm"}, maps.Keys(found.HostConfig.Tmpfs))
 	for _, m := range found.Mounts {
 		targets = append(targets, m.Destination)
 	}
