@@ -12,6 +12,7 @@ import (
 
 	"skein/overlay/ident"
 	"skein/overlay/link"
+	"skein/overlay/reach"
 
 	"golang.org/x/sys/unix"
 )
@@ -164,5 +165,20 @@ func TestRotateAlone(t *testing.T) {
 	}
 	if last := k.Keys()[0]; last.Public == first.Public || last.Port != first.Port {
 		t.Errorf("key %v after %v", last, first)
+	}
+}
+
+func TestLowerIndexChangesItsKeyFirst(t *testing.T) {
+	now, keys := time.Now(), []Key{{Slot: 0}, {Slot: 1}}
+	for _, c := range []struct {
+		peer   uint32
+		active int
+		goes   bool
+	}{{1, 0, false}, {1, 1, true}, {3, 0, true}} {
+		p := &peer{Node: Node{Index: c.peer, Keys: keys}, active: keys[c.active], status: reach.Status{Works: true}}
+		k := &Tunnel{cfg: Config{Self: 2}, keys: make([]ownKey, Slots), published: now, peers: map[uint32]*peer{c.peer: p}}
+		if k.successorKnown(now) != c.goes || !k.successorKnown(now.Add(overlapMax)) {
+			t.Errorf("%+v", c)
+		}
 	}
 }

@@ -86,7 +86,7 @@ func (t *Tunnel) takePeers(d *device, have wg.State, now time.Time) {
 			taken[k.Public] = true
 		}
 		if !slices.Contains(p.Keys, p.active) {
-			p.active, p.session = p.Keys[0], session{since: now, due: now}
+			p.active, p.session = p.Keys[0], session{after: p.after, since: now, due: now}
 			if _, successor := have.Peers[p.active.Public]; successor { // its node begins
 				p.due = now.Add(firstRetry)
 			} else if t.cfg.Self > n.Index && now.After(t.greetAll) {

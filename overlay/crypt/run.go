@@ -42,7 +42,7 @@ func (t *Tunnel) settle(ctx context.Context, now time.Time) (next time.Duration,
 	if d == nil {
 		return next, nil
 	}
-	// Nodes that booted together must not change their keys at one moment: each would greet the other's old one.
+	// Nodes that booted together would have to wait for each other.
 	life := t.opts.RotateEvery - t.opts.RotateEvery/1024*time.Duration(t.keys[0].public[0])
 	if t.retired != nil && now.Sub(t.retiredAt) >= t.opts.Overlap/2 {
 		t.retired = nil
@@ -85,7 +85,9 @@ func (t *Tunnel) successorKnown(now time.Time) bool {
 		return false
 	}
 	for _, p := range t.peers {
-		if p.probes() && p.signer().own != t.keys[1].public {
+		// Two nodes that change at one moment greet each other's old key, so the one with the lower index goes first.
+		first := p.Index < t.cfg.Self && p.status.Works && p.active != p.Keys[len(p.Keys)-1]
+		if first || p.probes() && p.signer().own != t.keys[1].public {
 			return now.Sub(t.published) >= overlapMax
 		}
 	}

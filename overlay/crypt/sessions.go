@@ -38,9 +38,12 @@ func (t *Tunnel) follow(d *device, p *peer, have wg.State, now time.Time) (chang
 		t.log.Info("new path to a node", "node", p.Name, "address", p.status.Path.Addr, "relayed", p.status.Path.Relay != 0)
 	}
 	newest := p.Keys[len(p.Keys)-1]
-	crossed := !p.up && p.signer().theirs == newest // both have changed their keys, and each greets the other's old one
-	if p.active != newest && (crossed || !have.Peers[newest.Public].Handshake.IsZero()) {
-		p.active, p.session = newest, session{since: now} // any earlier, and both would begin a session
+	crossed := !p.up && p.signer().theirs == newest                                       // both have changed their keys, and each greets the other's old one
+	if p.active != newest && (crossed || !have.Peers[newest.Public].Handshake.IsZero()) { // any earlier, and both would begin a session
+		p.active, p.session = newest, session{after: p.after, since: now}
+		if t.cfg.Self > p.Index {
+			p.due = now.Add(settleEvery)
+		}
 		t.opts.Changed()
 	}
 	if p.status.Works != was.Works || moved {

@@ -18,6 +18,7 @@ import (
 const (
 	Established = 1
 	SynSent     = 2
+	SynRecv     = 3
 	FinWait1    = 4
 	Closed      = 7
 	CloseWait   = 8

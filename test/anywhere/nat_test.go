@@ -13,7 +13,7 @@ import (
 func TestNAT(t *testing.T) {
 	t.Parallel()
 	const manager, rented, natted, blocked = 0, 1, 2, 3
-	r := &rig{lab.New(t, "an", 1, 3, "--wireguard-key-life", "20s"), t}
+	r := &rig{lab.New(t, "an", 1, 3), t}
 	for node := blocked; node >= manager; node-- {
 		r.run(node, "skein swarm leave --force")
 	}
@@ -37,14 +37,7 @@ func TestNAT(t *testing.T) {
 		r.allConnect()
 		t.Log("\n" + r.run(manager, "skein net status"))
 		r.says("skein net check", "4 of 4 nodes agree")
-		r.underLoad("a rolling update, and new keys", func() {
-			keys := func(node int) int { return strings.Count(r.log(node), "replaced the node's WireGuard key") }
-			before := []int{keys(0), keys(1), keys(2), keys(3)}
-			r.run(manager, "skein service update -q --env-add A=b web")
-			for node := range r.Nodes {
-				r.Eventually(lab.Patience, "a new key", func() (bool, string) { return keys(node) > before[node], r.name(node) })
-			}
-		})
+		r.underLoad("a rolling update", func() { r.run(manager, "skein service update -q --env-add A=b web") })
 		r.reachesWorkers(natted, blocked)
 		r.refused(manager, "skein node promote "+r.name(natted), "every node must be able to call a manager")
 
@@ -58,6 +51,7 @@ func TestNAT(t *testing.T) {
 			t.Logf("a new address of %s has healed after %v", r.name(node), time.Since(began))
 		}
 		r.pathsAre(usual)
+		r.changesKeys()
 		r.underLoad("UDP is let through", func() {
 			r.sh(routers[blocked], "nft flush chain router extra")
 			r.pathsAre(func(a, b int) string { return map[bool]string{true: "relayed", false: "direct"}[a == natted] })
@@ -70,6 +64,24 @@ func TestNAT(t *testing.T) {
 	if t.Log(out); strings.Contains(out, "plain text") {
 		t.Error("doctor warns of plain text")
 	}
+}
+
+// changesKeys restarts all daemons with short-lived keys, which are then due at the same time.
+func (r *rig) changesKeys() {
+	r.t.Helper()
+	r.Flags = append(r.Flags, "--wireguard-key-life", "20s")
+	for node := range r.Nodes {
+		r.restart(node)
+	}
+	r.allConnect()
+	r.underLoad("new keys", func() {
+		keys := func(node int) int { return strings.Count(r.log(node), "replaced the node's WireGuard key") }
+		before := []int{keys(0), keys(1), keys(2), keys(3)}
+		for node := range r.Nodes {
+			r.Eventually(lab.Patience, "a new key", func() (bool, string) { return keys(node) > before[node], r.name(node) })
+		}
+		r.allConnect()
+	})
 }
 
 // pings waits until one node reaches another's address on the mesh.

@@ -37,11 +37,14 @@ func wireGuard(g *guest) (err error) {
 	connected := func() error {
 		var paths string
 		err := until(time.Minute, "six encrypted paths", func() bool {
-			paths, _ = manager.sk(0, "net", "paths")
+			out, err := manager.sk(0, "net", "paths")
+			paths = fmt.Sprintln(out, err)
 			return strings.Count(paths, "direct") == 6 && strings.Count(paths, "yes, kernel") == 4 && strings.Count(paths, "yes, userspace") == 2
 		})
-		g.note("%s", paths)
-		return err
+		if err != nil {
+			return fmt.Errorf("%w:\n%s", err, paths)
+		}
+		return nil
 	}
 	if err := connected(); err != nil {
 		return err

@@ -13,6 +13,8 @@ import (
 const (
 	// idleAfter is the silence after which a connection on which the server had the last word counts as one that is merely kept for later.
 	idleAfter = 10 * time.Second
+	// handshakeMax is how long a half-open connection is waited for. A far client takes it for open, and its request is on the way.
+	handshakeMax = 3 * time.Second
 	// ephemeralFirst is the first port that the kernel gives to those who do not ask for one: who connects to the outside has such a port.
 	ephemeralFirst = 32768
 	quietPoll      = 20 * time.Millisecond // the kernel announces no end of a connection; grows to quietPollMax
@@ -50,7 +52,7 @@ func (t *controller) Quiet(ctx context.Context, limit time.Duration, all bool) e
 		if removed || !r.State.Active() {
 			return nil
 		}
-		list, err := ns.TCP(diag.Listen, diag.Established, diag.CloseWait, diag.FinWait1, diag.LastAck, diag.Closing)
+		list, err := ns.TCP(diag.Listen, diag.SynRecv, diag.Established, diag.CloseWait, diag.FinWait1, diag.LastAck, diag.Closing)
 		if err != nil {
 			return err
 		}
@@ -125,6 +127,10 @@ func (c *crowd) look(now time.Time, list []diag.Socket) doing {
 			continue
 		}
 		switch s.State {
+		case diag.SynRecv:
+			if waited < handshakeMax {
+				out = served
+			}
 		case diag.FinWait1, diag.LastAck, diag.Closing:
 			if s.Unsent > 1 { // the end itself counts as one
 				out = served

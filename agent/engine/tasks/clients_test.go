@@ -34,6 +34,7 @@ func TestBusy(t *testing.T) {
 	}{
 		{"a request is under way", sock(diag.Established, us, them, quiet(second, 2*second)), true},
 		{"a long request is under way", sock(diag.Established, us, them, quiet(time.Minute, time.Hour)), true},
+		{"the end of a handshake is on its way", sock(diag.SynRecv, us, them), true},
 		{"just answered", sock(diag.Established, us, them, quiet(2*second, second)), true},
 		{"a stream", sock(diag.Established, us, them, quiet(time.Hour, second)), true},
 		{"kept for later", sock(diag.Established, us, them, quiet(20*second, 20*second)), false},
