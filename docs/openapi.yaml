@@ -738,6 +738,13 @@ components:
     checkup.Evidence:
       description: Evidence is what a node has seen of a task. Counts are since its start. Of a task that has ended only Lookups are known.
       properties:
+        Awaited:
+          description: servers with an open connection that has been silent for a second
+          items:
+            type: string
+          type:
+            - array
+            - "null"
         Backlog:
           description: connections that it has not accepted
           type: integer
@@ -1822,11 +1829,15 @@ components:
         Median:
           format: nanoseconds
           type: integer
-        Rejected:
-          description: status 400 to 499
-          type: integer
         Requests:
           type: integer
+        Statuses:
+          additionalProperties:
+            type: integer
+          description: see route.Statuses
+          type:
+            - object
+            - "null"
       type: object
     jsondiff.Change:
       description: Change is one field that changed. Old or New is empty where there was, or is, none.
@@ -2831,11 +2842,14 @@ components:
           type:
             - array
             - "null"
-        Rejected:
-          description: status 400 to 499
-          type: integer
         Requests:
           type: integer
+        Statuses:
+          items:
+            type: integer
+          type:
+            - array
+            - "null"
       type: object
     route.Split:
       description: Split gives the tasks of some revisions together a share of the requests, and all other tasks the rest. A side without a ready task gets nothing. 0 and 100 overrule sticky sessions.

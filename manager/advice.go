@@ -27,5 +27,5 @@ func (m *Manager) advice() string {
 	}
 	return fmt.Sprintf("; if the other managers are lost for good, \"docker swarm init --force-new-cluster\" here makes a cluster of this manager's state "+
 		"(its newest change was %s, what other managers did later is lost; %d entries are not known to be committed and would be kept): "+
-		"see \"A cluster that lost its quorum\" in docs/operations.md", age, e.Last-min(e.Last, e.Committed))
+		"see \"A cluster that lost its quorum\" in docs/operate/recovery.md", age, e.Last-min(e.Last, e.Committed))
 }

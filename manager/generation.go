@@ -77,7 +77,7 @@ func (m *Manager) standDown(generation uint64) error {
 
 func errPast(generation uint64) error {
 	return errkind.Precondition("this manager's state is of the time before the cluster was recovered, on %s: it takes part again when a manager of the recovered cluster reaches it; "+
-		"if none does, see \"A manager that cannot take part\" in docs/operations.md",
+		"if none does, see \"A manager that cannot take part\" in docs/operate/recovery.md",
 		recoverypb.TimeOf(generation).Format(time.RFC3339))
 }
 

@@ -28,7 +28,7 @@ const (
 	onCluster = "cluster"
 )
 
-// option is one label that means something to Skein. docs/labels.md documents them.
+// option is one label that means something to Skein. docs/reference/labels.md documents them.
 type option struct {
 	name  string
 	on    string // the kind of object

@@ -8,9 +8,9 @@ import (
 	"testing"
 )
 
-// docs/labels.md documents the options that there are, each for the kinds of objects that it belongs to, and no others.
+// docs/reference/labels.md documents the options that there are, each for the kinds of objects that it belongs to, and no others.
 func TestOptionsAreDocumented(t *testing.T) {
-	text, err := os.ReadFile("../../docs/labels.md")
+	text, err := os.ReadFile("../../docs/reference/labels.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -28,6 +28,6 @@ func TestOptionsAreDocumented(t *testing.T) {
 	slices.Sort(written)
 	slices.Sort(known)
 	if !slices.Equal(written, known) {
-		t.Errorf("docs/labels.md has\n%s\nthere are\n%s", strings.Join(written, "\n"), strings.Join(known, "\n"))
+		t.Errorf("docs/reference/labels.md has\n%s\nthere are\n%s", strings.Join(written, "\n"), strings.Join(known, "\n"))
 	}
 }

@@ -135,7 +135,7 @@ func rightOf(r declared) string {
 const generatedBelow = "<!-- generated below: go test ./test/apidoc -update -->\n"
 
 func TestPageOfOwnRoutesIsCurrent(t *testing.T) {
-	const file = "docs/skein-api.md"
+	const file = "docs/reference/skein-api.md"
 	head, _, _ := strings.Cut(read(t, "../../"+file), generatedBelow)
 	page, group := bytes.NewBufferString(head+generatedBelow), ""
 	for _, r := range table(t) {

@@ -1,5 +1,6 @@
-// Package apidoc makes the tables of docs/api.md from moby's API, and checks their decisions against the code. From the table in
-// manager/api/endpoint it makes docs/openapi.yaml and docs/skein-api.md, and checks that each row has one handler.
+// Package apidoc makes the tables of docs/reference/docker-api.md from moby's API, and checks their decisions against the code. From the table in
+// manager/api/endpoint it makes docs/openapi.yaml and docs/reference/skein-api.md, and checks that each row has one handler.
+// It also makes the pages of the commands and of the daemon's settings.
 package apidoc
 
 import (
@@ -14,7 +15,7 @@ import (
 	"testing"
 )
 
-const page = "../../docs/api.md"
+const page = "../../docs/reference/docker-api.md"
 
 var (
 	update  = flag.Bool("update", false, "rewrite what is generated; new names are marked as undecided")
@@ -63,7 +64,7 @@ func TestEverythingIsDecided(t *testing.T) {
 		"\n## Fields of requests\n\n| Type | Fields | Decision |\n|---|---|---|\n" + d.rows(fields(d))
 	for it, decision := range parse(want) {
 		if !decided.MatchString(decision) {
-			t.Errorf("%s of %s is %s: honour it or refuse it, and say so in docs/api.md", it.name, it.of, decision)
+			t.Errorf("%s of %s is %s: honour it or refuse it, and say so in docs/reference/docker-api.md", it.name, it.of, decision)
 		}
 	}
 	if *update {
@@ -71,6 +72,6 @@ func TestEverythingIsDecided(t *testing.T) {
 			t.Fatal(err)
 		}
 	} else if have != want {
-		t.Error("docs/api.md is out of date: run go test ./test/apidoc -update")
+		t.Error("docs/reference/docker-api.md is out of date: run go test ./test/apidoc -update")
 	}
 }

@@ -1,4 +1,4 @@
-// Package apps deploys real programs behind routes on three nodes, again and again, while clients check every answer. See docs/testing.md.
+// Package apps deploys real programs behind routes on three nodes, again and again, while clients check every answer. See docs/contributing/testing.md.
 package apps
 
 import (
@@ -83,6 +83,10 @@ func TestDeploysUnderTraffic(t *testing.T) {
 				return last == fmt.Sprint(version) || t.Failed(), fmt.Sprint("by ", last)
 			})
 		}
+	}
+	// The disk is that of the machine that tests, and a busy one can silence a node.
+	if alerts := skein(t, l, 0, "alert", "ls", "--all", "--format", `{{if not (eq .Kind "disk" "node-down")}}{{.Message}}{{end}}`); strings.TrimSpace(alerts) != "" {
+		t.Errorf("apps that work have raised alerts:\n%s", alerts)
 	}
 	stop()
 

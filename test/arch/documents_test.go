@@ -130,12 +130,12 @@ func TestArchitectureShowsEveryFolder(t *testing.T) {
 }
 
 func TestFaults(t *testing.T) {
-	there := []string{"docs/limits.md", "overlay/dns", "overlay/dns/server.go", "overlay/config.go", "TestMesh"}
+	there := []string{"docs/reference/limits.md", "overlay/dns", "overlay/dns/server.go", "overlay/config.go", "TestMesh"}
 	for _, c := range []struct {
 		text string
 		want int
 	}{
-		{"[Limits](../docs/limits.md#volumes), [elsewhere](https://example.com/no.md), [below](#here)", 0},
+		{"[Limits](../docs/reference/limits.md#volumes), [elsewhere](https://example.com/no.md), [below](#here)", 0},
 		{"[Limits](limits.md)", 1},
 		{"`config.go`, `overlay/dns/server.go`, `dns/server.go`, `overlay/dns`, `go test ./overlay/dns/... -run TestMesh`", 0},
 		{"`gone.go`", 1},

@@ -44,7 +44,7 @@ volumes:
   notes: %s
 `
 
-// TestBackups follows docs/backups.md with each kind of target, and then loses all machines.
+// TestBackups follows docs/guides/backups.md with each kind of target, and then loses all machines.
 func TestBackups(t *testing.T) {
 	lab.NeedRoot(t)
 	for _, program := range []string{"age", "restic"} {

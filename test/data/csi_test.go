@@ -57,7 +57,7 @@ cp -L --parents $files /etc/mke2fs.conf $(ldd $files | grep -o '/[^ :]* (' | tr 
 tar -cf ../driver.tar .
 `
 
-// TestClusterVolumes follows docs/csi.md.
+// TestClusterVolumes follows docs/guides/cluster-volumes.md.
 func TestClusterVolumes(t *testing.T) {
 	lab.NeedRoot(t)
 	t.Parallel()

@@ -1,4 +1,4 @@
-// Package data runs Debian's PostgreSQL on a real cluster while an operator does what has cost data elsewhere. See docs/testing.md.
+// Package data runs Debian's PostgreSQL on a real cluster while an operator does what has cost data elsewhere. See docs/contributing/testing.md.
 package data
 
 import (

@@ -44,7 +44,7 @@ volumes:
   notes:
 `
 
-// TestStandby follows docs/standby.md.
+// TestStandby follows docs/guides/standby.md.
 func TestStandby(t *testing.T) {
 	lab.NeedRoot(t)
 	t.Parallel()

@@ -9,7 +9,7 @@ import (
 
 // block returns the first block of code in a language on the manual's first page.
 func (r *rig) block(language string) string {
-	found := regexp.MustCompile("(?s)```" + language + "\n(.*?)```").FindStringSubmatch(r.read("../../docs/getting-started.md"))
+	found := regexp.MustCompile("(?s)```" + language + "\n(.*?)```").FindStringSubmatch(r.read("../../docs/start/getting-started.md"))
 	if found == nil {
 		r.Fatalf("the page has no block of %s", language)
 	}

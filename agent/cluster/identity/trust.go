@@ -189,6 +189,6 @@ func explained(leaf *x509.Certificate, err error) error {
 			leaf.NotBefore.UTC().Format(time.RFC3339), leaf.NotAfter.UTC().Format(time.RFC3339), time.Now().UTC().Format(time.RFC3339))
 		return reason.CertificateExpired.Mark(err)
 	}
-	failed := fmt.Errorf("the other side's certificate is not of this cluster, or its root certificate was replaced while this node was away (then it must join again: see docs/operations.md): %w", err)
+	failed := fmt.Errorf("the other side's certificate is not of this cluster, or its root certificate was replaced while this node was away (then it must join again: see docs/operate/nodes.md): %w", err)
 	return reason.CertificateRefused.Mark(failed)
 }

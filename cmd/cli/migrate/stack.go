@@ -113,7 +113,7 @@ func (s *stack) mount(service, id string, to, m object, name string) {
 		out.put("source", source)
 		s.note(service, "it binds %s of its host, which is not copied: put that on the nodes", source)
 	case out["type"] == "cluster":
-		s.note(service, "its cluster volume %s is left out: see docs/csi.md", source)
+		s.note(service, "its cluster volume %s is left out: see docs/guides/cluster-volumes.md", source)
 		return
 	case source != "":
 		name = cmp.Or(name, source)

@@ -97,11 +97,11 @@ func TestEveryKeyIsDecided(t *testing.T) {
 	decided := strings.Fields(`version name include models services.*.extends services.*.profiles services.*.env_file services.*.label_file
 		services.*.routes services.*.depends_on.*.required
 		networks.*.external.name volumes.*.external.name secrets.*.external.name configs.*.external.name`) // by the loader
-	docs := string(must(os.ReadFile("../../../docs/stacks.md")))
+	docs := string(must(os.ReadFile("../../../docs/reference/compose.md")))
 	for key := range ignored {
 		decided = append(decided, "services.*."+key)
 		if !strings.Contains(docs, "`"+key[strings.LastIndex(key, ".")+1:]+"`") {
-			t.Errorf("docs/stacks.md does not name %s", key)
+			t.Errorf("docs/reference/compose.md does not name %s", key)
 		}
 	}
 	for key := range sorted(open) {

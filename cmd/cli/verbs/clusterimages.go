@@ -144,7 +144,7 @@ func PolicyCommand(d daemon.Client) *cobra.Command {
 			}
 			b = bytes.TrimPrefix(b, []byte("\ufeff")) // that some editors write
 			if !json.Valid(b) {
-				return fmt.Errorf("%s is not JSON: see \"Allow only images that you trust\" in docs/images.md", args[0])
+				return fmt.Errorf("%s is not JSON: see \"Allow only images that you trust\" in docs/concepts/images.md", args[0])
 			}
 			return d.Ask(cmd, http.MethodPut, "/skein/images/policy", json.RawMessage(b), nil)
 		},

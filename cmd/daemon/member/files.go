@@ -10,7 +10,7 @@ import (
 )
 
 // seeManual stands where a worker is told to leave and join again.
-const seeManual = "see \"A manager that cannot take part\" in docs/operations.md"
+const seeManual = "see \"A manager that cannot take part\" in docs/operate/recovery.md"
 
 // files treats a manager's files as what may be the only copy of its cluster: they are put aside rather than deleted, and they renew
 // the manager's certificate when nobody else can.

@@ -19,6 +19,12 @@ contents:
   - {src: "${TREE}/lib/NetworkManager/conf.d/*", dst: /usr/lib/NetworkManager/conf.d/, expand: true}
   - {src: "${TREE}/share/man/man1/*", dst: /usr/share/man/man1/, expand: true}
   - {dst: /usr/share/doc/skein, type: dir}
+  - {dst: /usr/share/doc/skein/start, type: dir}
+  - {dst: /usr/share/doc/skein/guides, type: dir}
+  - {dst: /usr/share/doc/skein/operate, type: dir}
+  - {dst: /usr/share/doc/skein/concepts, type: dir}
+  - {dst: /usr/share/doc/skein/reference, type: dir}
+  - {dst: /usr/share/doc/skein/contributing, type: dir}
   - {src: "${TREE}/share/doc/skein/*", dst: /usr/share/doc/skein/, expand: true}
   - {src: "${TREE}/share/bash-completion/completions/skein", dst: /usr/share/bash-completion/completions/skein, expand: true}
   - {src: "${TREE}/share/fish/vendor_completions.d/skein.fish", dst: /usr/share/fish/vendor_completions.d/skein.fish, expand: true}

@@ -93,7 +93,7 @@ func (g *Guard) Admit(nodeID string, m Machine, recorded string, own bool) (Sess
 		if !h.cloned {
 			return Session{}, errOther(nodeID, h.String())
 		}
-		return Session{}, errkind.Exists("this machine is a clone of node %s, which runs at %s: see \"A cloned machine\" in docs/operations.md", nodeID, h.Machine)
+		return Session{}, errkind.Exists("this machine is a clone of node %s, which runs at %s: see \"A cloned machine\" in docs/operate/recovery.md", nodeID, h.Machine)
 	default:
 		h = &holder{Machine: m}
 	}

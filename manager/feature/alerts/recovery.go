@@ -56,7 +56,7 @@ func (f *findings) recovery(s recoverypb.Status) {
 func (f *findings) clones(tx store.ReadTx, list []clones.Clone) {
 	for _, c := range list {
 		if n := tx.Node(c.NodeID); n != nil {
-			f.raise(ofNode(alert.ClonedNode, n), "the machine at %s has the identity of node %s, which runs at %s: it is refused. See \"A cloned machine\" in docs/operations.md", c.Copy, n.Hostname, c.Original)
+			f.raise(ofNode(alert.ClonedNode, n), "the machine at %s has the identity of node %s, which runs at %s: it is refused. See \"A cloned machine\" in docs/operate/recovery.md", c.Copy, n.Hostname, c.Original)
 		}
 	}
 }

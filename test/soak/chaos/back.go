@@ -12,7 +12,7 @@ import (
 )
 
 // back has a cluster of each former release upgraded, kills the new daemons, and goes back with the former binary alone, as
-// docs/operations.md says.
+// docs/operate/upgrade.md says.
 func back(ctx context.Context, args []string) (broken int, err error) {
 	o := options{managers: 1, workers: 1, grace: 10 * time.Minute}
 	var newer string

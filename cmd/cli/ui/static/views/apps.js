@@ -22,7 +22,7 @@ export function judgement(id) {
 const address = r => (r.Host.includes('*') ? r.Name : h('a', {href: `http://${r.Name}`, target: '_blank', rel: 'noreferrer'}, r.Name));
 const addresses = services => lines(optional('/api/skein/routes').filter(r => services.some(s => s.ID === r.ServiceID)).map(address));
 const tasks = services => `${number(sum(services, s => s.Running))}/${number(sum(services, s => s.Wanted))}`;
-const reasons = services => services.flatMap(s => s.Reasons?.map(r => [link(s.Name, 'services', s.Name), ': ', plain(r.Text)]) ?? []);
+const reasons = services => services.flatMap(s => s.Reasons?.map(r => link(`${s.Name}: ${plain(r.Text)}`, 'services', s.Name)) ?? []);
 
 export const worstFirst = list => sortBy(list, app => `${['down', 'degraded', 'healthy'].indexOf(app.State)} ${app.Name}`);
 
