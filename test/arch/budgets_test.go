@@ -46,9 +46,10 @@ var (
 		"runtime/supervisor":  6701, // one protocol, both sides
 	}
 	folderExceptions = map[string]int{
-		"agent/engine": 32, // Docker's engine has that many parts, and none imports the engine
-		"manager/api":  34, // the wire types of each feature, which the client links one by one
-		"runtime":      19, // six are leaves for all parts, since the top level is fixed
+		"agent/engine":    32, // Docker's engine has that many parts, and none imports the engine
+		"manager/api":     34, // the wire types of each feature, which the client links one by one
+		"manager/feature": 16, // one for each feature
+		"runtime":         19, // six are leaves for all parts, since the top level is fixed
 	}
 )
 
