@@ -22,13 +22,16 @@ import (
 )
 
 // health is the leader's judgement; zero if it is too old to have one.
-func (s *service) health() health.Service {
-	for _, app := range s.apps() {
-		if i := slices.IndexFunc(app.Services, func(h health.Service) bool { return h.ID == s.ID }); i >= 0 {
-			return app.Services[i]
+func (s *service) health() health.Service { return s.judged()[s.ID] }
+
+func byService(apps []health.App) map[string]health.Service {
+	byID := map[string]health.Service{}
+	for _, app := range apps {
+		for _, s := range app.Services {
+			byID[s.ID] = s
 		}
 	}
-	return health.Service{}
+	return byID
 }
 
 // checkHealth has the reasons that the states of tasks do not show, beyond those that are known.

@@ -73,6 +73,7 @@ type cluster struct {
 	volumes      func() []volume.Volume
 	jobs         func() []cronjob.Job
 	apps         func() []health.App
+	judged       func() map[string]health.Service // by id
 	allServices  func() []swarm.Service
 
 	mu      sync.Mutex
@@ -84,6 +85,7 @@ func newCluster(ctx context.Context, src Source) *cluster {
 	c := &cluster{ctx: ctx, src: src, now: time.Now(), byID: map[string]swarm.Node{}, reports: map[string]func() report{}}
 	c.tasks, c.routes = lazy[api.Task](c, "/tasks"), lazy[route.Status](c, "/skein/routes")
 	c.apps, c.allServices = lazy[health.App](c, endpoint.ListApps.Path), lazy[swarm.Service](c, "/services")
+	c.judged = sync.OnceValue(func() map[string]health.Service { return byService(c.apps()) })
 	c.volumes = lazy[volume.Volume](c, volume.Path)
 	c.certificates, c.jobs = lazy[certificate.Status](c, "/skein/certificates"), lazy[cronjob.Job](c, "/skein/cron")
 	return c

@@ -74,3 +74,13 @@ func TestHeartbeatNeedsAQuorum(t *testing.T) {
 		}
 	})
 }
+
+func TestServiceThatIsNotRestarted(t *testing.T) {
+	simulate(t, func(w *world) {
+		w.commit(&api.Change{Kind: &api.Change_PutService{PutService: &api.ServiceRecord{Id: "web", SpecJson: []byte(
+			`{"Name":"web","Mode":{"Replicated":{"Replicas":1}},"TaskTemplate":{"ContainerSpec":{"Image":"app"},"RestartPolicy":{"Condition":"none"}}}`)}}})
+		w.term(time.Minute)
+		w.node("n", "down")
+		w.term(5*time.Minute, "firing node-down", "firing service-down")
+	})
+}

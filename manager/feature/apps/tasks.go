@@ -30,6 +30,7 @@ const (
 func (v *verdict) tasks(tx store.ReadTx) {
 	var done int
 	var obstacle string
+	var abandoned bool // a slot has had no task for a while
 	metrics.EachSlot(tx, v.ID, func(slot []store.TaskRef) {
 		v.crashLoop(tx, slot)
 		v.killed(slot)
@@ -44,6 +45,8 @@ func (v *verdict) tasks(tx store.ReadTx) {
 			if v.Wanted++; obstacle == "" {
 				obstacle = v.obstacle(tx, slot)
 			}
+		default:
+			abandoned = abandoned || lost(tx, newest) || newest.State().Terminal() && v.age(newest.Updated()) > time.Minute
 		}
 	})
 	switch mode := v.svc.Spec.Mode; {
@@ -53,7 +56,10 @@ func (v *verdict) tasks(tx store.ReadTx) {
 	case mode.ReplicatedJob != nil || mode.GlobalJob != nil: // whoever started it gets its result
 		v.Wanted = 0
 	case mode.Replicated != nil:
-		v.Wanted = max(0, adjusted.Replicas(tx, v.svc)-done)
+		filled := v.Wanted
+		if v.Wanted = max(0, adjusted.Replicas(tx, v.svc)-done); filled < v.Wanted && abandoned {
+			obstacle = cmp.Or(obstacle, "a task has ended with its node, and none has replaced it")
+		}
 	}
 	switch {
 	case v.Running >= v.Wanted:
@@ -69,12 +75,15 @@ func (v *verdict) tasks(tx store.ReadTx) {
 
 func serves(tx store.ReadTx, slot []store.TaskRef) bool {
 	for _, t := range slot {
-		if t.State() == api.TaskRunning && t.Desired() <= api.TaskComplete && !lost(tx, t) && t.Status().Why().Code != reason.Paused {
+		if t.State() == api.TaskRunning && t.Desired() <= api.TaskComplete && !lost(tx, t) && !paused(t.Status()) {
 			return true
 		}
 	}
 	return false
 }
+
+// paused spares the many tasks without an error the search for a reason.
+func paused(r *api.TaskReport) bool { return r.GetErr() != "" && r.Why().Code == reason.Paused }
 
 func lost(tx store.ReadTx, t store.TaskRef) bool {
 	return tx.Node(t.NodeID()).GetStatus().GetState() == "down"
