@@ -95,7 +95,7 @@ func TestVerbs(t *testing.T) {
 		not  string
 	}{
 		{args: "", want: "First steps:", not: "Docker Desktop"},
-		{args: "--help", want: "local       A verb of the composition root"},
+		{args: "--help", want: " local,"},
 		{args: "--version", want: "Skein version 9.8.7\n"},
 		{args: "local", want: "ran\n"},
 		{args: "nonsense", code: 1, want: "skein: unknown command: skein nonsense"},

@@ -39,7 +39,7 @@ func TestEveryGroupRefusesUnknownVerbs(t *testing.T) {
 func TestNearestVerb(t *testing.T) {
 	for words, want := range map[string]string{
 		"token revoke ID": "token rm", "user delete bob --force": "user rm", "token revoke --help": "token rm", "deplyo -f a.yaml": "deploy", "services": "service",
-		"scale web=2": "service scale", "rollback": "deploy rollback", "service udpate": "service update", "swarm join-token revoke ID": "swarm join-token rm", "deploy rolback shop": "deploy rollback",
+		"demote a": "node demote", "satus": "status", "service udpate": "service update", "swarm join-token revoke ID": "swarm join-token rm", "deploy rolback shop": "deploy rollback",
 	} {
 		code, text := runWords(words)
 		if code != 1 || !strings.Contains(text, "'skein "+want+"'") {
