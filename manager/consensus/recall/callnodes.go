@@ -104,7 +104,7 @@ func (r *Recall) round(ctx context.Context, claim *recoverypb.Claim, nodes []*st
 		return
 	}
 	forEach(nodes, func(n *store.Node) {
-		err := call(ctx, r.dialer(n.Id), n.RpcAddr, func(ctx context.Context, conn *grpc.ClientConn) error {
+		err := call(ctx, r.dialer(whoever), n.RpcAddr, func(ctx context.Context, conn *grpc.ClientConn) error {
 			_, err := api.NewAgentClient(conn).FollowManagers(ctx, &api.ManagersCall{Generation: claim.Generation, Proof: claim.Proof, Managers: []string{claim.Manager}})
 			return err
 		})
@@ -117,7 +117,7 @@ func (r *Recall) round(ctx context.Context, claim *recoverypb.Claim, nodes []*st
 // announce returns a node's answer. One that gives none stands in nobody's way.
 func (r *Recall) announce(ctx context.Context, claim *recoverypb.Claim, n *store.Node) recoverypb.Answer_State {
 	var answer *recoverypb.Answer
-	err := call(ctx, r.dialer(n.Id), n.RpcAddr, func(ctx context.Context, conn *grpc.ClientConn) (err error) {
+	err := call(ctx, r.dialer(whoever), n.RpcAddr, func(ctx context.Context, conn *grpc.ClientConn) (err error) {
 		answer, err = recoverypb.NewNodeClient(conn).Announce(ctx, claim)
 		return err
 	})
@@ -203,6 +203,9 @@ func call(ctx context.Context, dial func(string) (*grpc.ClientConn, error), addr
 	defer conn.Close()
 	return api.FromGRPC(f(ctx, conn))
 }
+
+// whoever takes any node at an address: since the state of a backup, its machine may have joined again under another id.
+const whoever = ""
 
 func (r *Recall) dialer(nodeID string) func(string) (*grpc.ClientConn, error) {
 	return func(addr string) (*grpc.ClientConn, error) { return r.cfg.DialNode(nodeID, addr) }

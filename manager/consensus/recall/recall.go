@@ -194,7 +194,7 @@ func (r *Recall) accept(ctx context.Context, req feature.Request) (recoverypb.St
 	if c == nil {
 		return recoverypb.Status{}, errkind.Conflict("no recovered cluster asks for the nodes of this one: accept on a manager of the cluster that is to give way")
 	}
-	err := call(ctx, r.dialer(""), c.Manager, func(ctx context.Context, conn *grpc.ClientConn) error {
+	err := call(ctx, r.dialer(whoever), c.Manager, func(ctx context.Context, conn *grpc.ClientConn) error {
 		_, err := api.NewAgentClient(conn).Ping(ctx, &api.Empty{})
 		return err
 	})
