@@ -129,9 +129,10 @@ const steps = {
     await skein('deploy -f testdata/compose.yaml');
     await follow('shop_web');
     await press('Update');
-    await fill('env', 'NODE={{.Node.Hostname}}\nVERSION=v2');
+    await fill('env', 'NODE={{.Node.Hostname}}\n# pasted\nexport VERSION=v2');
     await answer('Show plan');
     await see('v2', 'ins');
+    await see('The next deploy of stack shop takes this back', 'dialog');
     await check('plan');
     assert.doesNotMatch(await skein('service inspect shop_web'), /VERSION=v2/);
     await finish('Update');
@@ -230,7 +231,11 @@ const steps = {
 
   async 'browse a volume'() {
     await skein(`run --network none --name writer -v data:/v box:1 sh -c 'mkdir "/v/a #1"; cd /v/a*; echo "${markup} ü" >"${markup}.html"; ln -s /etc link'`);
+    await skein('service create -d --name keeper --constraint node.role==worker --mount src=kept,dst=/v box:1 sleep 1h');
     await go('volumes');
+    await row('kept', 'ready', 'keeper').waitFor();
+    await check('volumes');
+    await skein('service rm keeper');
     await follow('data');
     await follow('a #1');
     await press(`${markup}.html`);
@@ -250,6 +255,15 @@ const steps = {
       await see(text, 'main');
       await check(place.split('/')[0]);
     }
+  },
+
+  async 'check the cluster, and choose a time'() {
+    await go('overview');
+    await Promise.all([page.waitForRequest(/since=6h/), page.getByLabel('Time', {exact: true}).selectOption('6h')]);
+    await press('Check all');
+    await see('service hungry', 'dialog');
+    await check('doctor');
+    await finish('Close');
   },
 
   async 'search kept logs and the audit log'() {

@@ -26,7 +26,7 @@ var (
 		"/skein/alerts", "/skein/apps", "/skein/audit", "/skein/canaries", "/skein/certificates", "/skein/configs/{id}/versions", "/skein/containers", "/skein/cron",
 		"/skein/cron/{id}", "/skein/decisions", "/skein/deploys", "/skein/deploys/{id}", "/skein/images", "/skein/load", "/skein/net/status", "/skein/routes",
 		"/skein/secrets/{id}/versions", "/skein/series", "/skein/services/{id}/revisions", "/skein/stacks/{id}/diff", "/skein/updates/{id}",
-		"/skein/volumes/{id}/files", "/skein/volumes/{id}/file", "/skein/whoami", "/skein/logs", "/skein/why",
+		"/skein/volumes/{id}/files", "/skein/volumes/{id}/file", "/skein/whoami", "/skein/logs", "/skein/why", "/skein/doctor", "/skein/clustervolumes",
 	}
 	writes = []string{
 		"/services/{id}/update", "/nodes/{id}/update", "/containers/{id}/start", "/containers/{id}/stop", "/containers/{id}/restart",

@@ -4,6 +4,7 @@ import {getExact, post, url} from '../api.js';
 import {dialog, field, notify} from '../dialog.js';
 import {imageName} from '../format.js';
 import {planStep} from './plan.js';
+import {stackOf} from './tasks.js';
 
 const inspect = id => getExact(url`/api/services/${id}`);
 const maxTries = 5;
@@ -28,13 +29,14 @@ function propose(service, spec, verb, {warnings, send = version => post(url`/api
   }, {warnings});
 }
 
+const undone = s => (stackOf(s) ? [`The next deploy of stack ${stackOf(s)} takes this back: change its file too.`] : []);
 const open = (verb, {ID, Spec}, first) => dialog(`${verb} ${Spec.Name}`, async () => first(await inspect(ID)));
 const withTemplate = (spec, change) => ({...spec, TaskTemplate: {...spec.TaskTemplate, ...change}});
 
 export const scale = service => open('Scale', service, s => ({
   body: field('Replicas', 'replicas', {type: 'number', min: 0, required: true, value: s.Spec.Mode.Replicated.Replicas}),
   verb: 'Show plan',
-  submit: ({replicas}) => propose(s, {...s.Spec, Mode: {Replicated: {Replicas: replicas.valueAsNumber}}}, 'Scale'),
+  submit: ({replicas}) => propose(s, {...s.Spec, Mode: {Replicated: {Replicas: replicas.valueAsNumber}}}, 'Scale', {warnings: undone(s)}),
 }));
 
 export const restart = service => open('Restart', service, s =>
@@ -54,12 +56,12 @@ export const update = service => open('Update', service, s => {
     async submit({image, resolve, env}) {
       const name = image.value.trim();
       const pinned = name !== shownImage || resolve.checked ? await post(url`/pin?image=${name}`) : old;
-      const Env = env.value === env.defaultValue ? old.Env : [...multiline, ...env.value.split('\n').filter(line => line.trim())];
+      const Env = env.value === env.defaultValue ? old.Env : [...multiline, ...env.value.split('\n').filter(line => !/^\s*(#|$)/.test(line)).map(line => line.replace(/^export +/, ''))];
       const spec = withTemplate(s.Spec, {
         ContainerSpec: {...old, Image: pinned.Image, Env},
         Placement: pinned.Platforms ? {...Placement, Platforms: pinned.Platforms} : Placement,
       });
-      return propose(s, spec, 'Update', {warnings: pinned.Warnings});
+      return propose(s, spec, 'Update', {warnings: [...pinned.Warnings ?? [], ...undone(s)]});
     },
   };
 });

@@ -4,38 +4,52 @@ import {url} from '../api.js';
 import {chart} from '../chart.js';
 import {h} from '../dom.js';
 import {bytes, number, plain} from '../format.js';
-import {badge, empty, link, load, note, optional, time} from '../parts.js';
+import {badge, empty, link, load, muted, note, optional, select, time} from '../parts.js';
+import {state} from '../route.js';
+import {redraw} from '../store.js';
 import {table} from '../table.js';
 
 const byteSteps = Array.from({length: 50}, (_, power) => 2 ** power);
 
+const spans = [['15m', 'Last 15 minutes'], ['1h', 'Last hour'], ['6h', 'Last 6 hours']];
+const chosen = () => state('charts', {span: '1h'});
+
 // Nothing, where the daemon is too old or the user may not see them.
-export const clusterCharts = () => chartsOf(optional('/api/skein/series?since=1h', {slow: true})[0]);
+export const clusterCharts = () => chartsOf(optional(url`/api/skein/series?since=${chosen().span}`, {slow: true})[0]);
 
-export const charts = (kind, id) => load(url`/api/skein/series?kind=${kind}&ref=${id}&since=1h`,
-  ([series]) => [chartsOf(series), !series?.Points?.length && empty('Nothing is measured yet.')], {slow: true});
+// limits are those of one task.
+export const charts = (kind, id, limits) => load(url`/api/skein/series?kind=${kind}&ref=${id}&since=${chosen().span}`,
+  ([series]) => [chartsOf(series, limits), !series?.Points?.length && empty('Nothing is measured yet.')], {slow: true});
 
-function chartsOf(series) {
+function chartsOf(series, limits = {}) {
   const points = series?.Points ?? [];
   const last = points.at(-1);
-  const of = field => [points.map(p => Date.parse(p.Time) / 1000), points.map(p => p[field] ?? 0)];
-  const requests = points.some(p => p.RequestsPerSecond);
-  return [series?.Problem && note('warn', plain(series.Problem)), last && h('div.charts', {key: 'charts'},
-    chart('CPU of tasks', of('CPUs'), n => `${number(n * 100)} %`, {total: last.TotalCPUs}),
-    chart('Memory of tasks', of('MemoryBytes'), bytes, {total: last.TotalMemoryBytes, steps: byteSteps}),
-    last.TotalDiskBytes && chart('Disk', of('DiskBytes'), bytes, {total: last.TotalDiskBytes, steps: byteSteps}),
-    requests && [
-      chart('Requests', of('RequestsPerSecond'), n => `${number(n)}/s`),
-      chart('Errors', of('ErrorsPerSecond'), n => `${number(n)}/s`),
-      chart('Latency, 95th percentile', of('P95Seconds'), n => `${number(n * 1000)} ms`),
-    ])];
+  const problem = series?.Problem && note('warn', plain(series.Problem));
+  if (!last) return problem;
+  const times = points.map(p => Date.parse(p.Time) / 1000);
+  const marks = optional('/api/skein/deploys').filter(d => series.Kind !== 'service' || d.Stack === series.Stack)
+    .map(d => Date.parse(d.Started) / 1000).filter(t => t >= times[0] && t <= times.at(-1));
+  const draw = (title, field, format, total, steps) => chart(title, [times, points.map(p => p[field] ?? 0)], format, {total: total || undefined, steps, marks});
+  return [
+    problem,
+    h('div.tools', {key: 'span'}, select('Time', spans, chosen().span, span => ((chosen().span = span), redraw())), muted('Dashed lines mark the limit, and deploys.')),
+    h('div.charts', {key: 'charts'},
+      draw('CPU of tasks', 'CPUs', n => `${number(n * 100)} %`, last.TotalCPUs || (last.Tasks * limits.NanoCPUs) / 1e9),
+      draw('Memory of tasks', 'MemoryBytes', bytes, last.TotalMemoryBytes || last.Tasks * limits.MemoryBytes, byteSteps),
+      last.TotalDiskBytes && draw('Disk', 'DiskBytes', bytes, last.TotalDiskBytes, byteSteps),
+      points.some(p => p.RequestsPerSecond) && [
+        draw('Requests', 'RequestsPerSecond', n => `${number(n)}/s`),
+        draw('Errors', 'ErrorsPerSecond', n => `${number(n)}/s`),
+        draw('Latency, 95th percentile', 'P95Seconds', n => `${number(n * 1000)} ms`),
+      ]),
+  ];
 }
 
-const placeOf = a => ({node: ['nodes', a.ObjectID], service: ['services', a.Object], stack: ['deploys'], certificate: ['routes']})[a.ObjectType] ?? ['nodes'];
+const placeOf = a => ({node: ['nodes', a.ObjectID], service: ['services', a.Object], stack: ['deploys'], certificate: ['routes'], volume: ['volumes']})[a.ObjectType] ?? ['nodes'];
 
 export const alertTable = list => table('alerts', list, {
   Alert: a => a.Kind.replace('-', '\u00a0'),
-  State: a => badge(a.State, a.State === 'firing' ? 'bad' : 'good'),
+  State: a => (a.Silenced ? badge('silenced', 'warn') : badge(a.State, a.State === 'firing' ? 'bad' : 'good')),
   Object: a => link(a.Object || a.ObjectType, ...placeOf(a)),
   Since: a => time(a.ResolvedAt ?? a.FiredAt),
   Message: a => plain(a.Message),

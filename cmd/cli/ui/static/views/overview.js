@@ -8,6 +8,7 @@ import {alertTable, clusterCharts} from './metrics.js';
 import {nodeTable} from './nodes.js';
 import {health, isJob, isRolling, serviceTable} from './services.js';
 import {hostname, servicesPath} from './tasks.js';
+import {doctor} from './why.js';
 
 const maxRows = 8;
 const maxEndedDeploys = 4;
@@ -41,7 +42,7 @@ function tiles(nodes, services) {
 }
 
 export const overview = () => [
-  heading('Overview'),
+  heading('Overview', {actions: doctor()}),
   load(['/api/nodes', servicesPath], (nodes, all) => {
     const services = all.filter(s => !isJob(s));
     const alerts = optional('/api/skein/alerts');

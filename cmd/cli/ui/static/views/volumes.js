@@ -2,7 +2,7 @@ import {request, url, withKey} from '../api.js';
 import {confirmed, dialog} from '../dialog.js';
 import {h} from '../dom.js';
 import {bytes, number, plain, sortBy} from '../format.js';
-import {button, code, empty, heading, icon, lines, link, load, muted, note, optional, output, time} from '../parts.js';
+import {badge, button, card, code, empty, heading, icon, lines, link, load, muted, note, optional, output, time} from '../parts.js';
 import {me} from '../store.js';
 import {size, table} from '../table.js';
 import {containerLink, containersPath} from './containers.js';
@@ -10,15 +10,23 @@ import {containerLink, containersPath} from './containers.js';
 const maxPreview = 256 << 10; // bytes
 
 export const volumes = (name, ...path) => (name ? files(name, path) : [
-  heading('Volumes', {about: `On ${me().info.Name}`}),
-  load('/api/volumes', ({Volumes}) => table('volumes', sortBy(Volumes ?? [], v => v.Name), {
+  heading('Volumes'),
+  me().cluster && card('Of the cluster', load('/api/skein/clustervolumes', ofCluster)),
+  card(`On ${me().info.Name}`, load('/api/volumes', ({Volumes}) => table('volumes', sortBy(Volumes ?? [], v => v.Name), {
     Volume: v => link(v.Name, 'volumes', v.Name),
     Driver: v => v.Driver,
     'Used by': v => lines(optional(containersPath).filter(c => c.Mounts?.some(m => m.Name === v.Name)).map(containerLink)),
     Created: v => time(v.CreatedAt),
     Actions: v => confirmed('Remove', v.Name, 'Its files are deleted. This cannot be undone.', () => request('DELETE', url`/api/volumes/${v.Name}`)),
-  })),
+  }))),
 ]);
+
+const ofCluster = list => table('volumes of the cluster', list, {
+  Volume: v => [plain(v.Name), ' ', v.Split && badge('split', 'warn')],
+  Copies: v => lines(v.Copies.map(c => [badge(c.State), ` ${plain(c.Node)}`, c.Size >= 0 && `, ${bytes(c.Size)}`])),
+  'Used by': v => lines([...new Set(v.Copies.flatMap(c => c.Users ?? []))].map(name => link(name, 'services', name))),
+  Problem: list.some(v => v.Waiting || v.Problem) && (v => plain(v.Waiting ?? v.Problem ?? '')),
+});
 
 function files(volume, path) {
   const address = e => url`/api/skein/volumes/${volume}/file?path=${[...path, e.Name].join('/')}`;

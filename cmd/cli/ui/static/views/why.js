@@ -1,4 +1,4 @@
-// The answer of skein why. It may ask nodes, so it is asked once, at a click.
+// The answers of skein why and doctor. They may ask nodes, so each is asked once, at a click.
 
 import {get, url} from '../api.js';
 import {dialog} from '../dialog.js';
@@ -12,7 +12,7 @@ const finding = ({Fix: fix = {}, ...f}) => h('div.change',
   lines(f.Details?.map(plain)),
   f.Logs && output('Last lines of the task', plain(f.Logs.join('\n'))),
   fix.Command && [
-    muted('To mend it, ', fix.Needs && `set ${fix.Needs.join(', ')} and `, 'run', fix.Node && ` as root on ${fix.Node}`, ':'),
+    muted('To fix it, ', fix.Needs && `set ${fix.Needs.join(', ')} and `, 'run', fix.Node && ` as root on ${fix.Node}`, ':'),
     output('Command', plain(fix.Command)),
   ],
   fix.Note && muted(plain(fix.Note)));
@@ -20,4 +20,9 @@ const finding = ({Fix: fix = {}, ...f}) => h('div.change',
 export const why = (kind, id) => button('Why?', () => dialog(`The state of this ${kind}`, async () => {
   const {Name, Kind, State, Findings, Checked} = await get(url`/api/skein/why?name=${kind}/${id}`);
   return {body: [h('p', `${Name || Kind}: ${plain(State)}`), Findings?.length ? Findings.map(finding) : note('good', 'No problem found.', lines(Checked?.map(what => `Checked: ${plain(what)}`)))]};
+}));
+
+export const doctor = () => button('Check all', () => dialog('The state of the cluster', async () => {
+  const {Findings} = await get('/api/skein/doctor?offline=true');
+  return {body: [!Findings.some(f => f.Severity === 'problem') && note('good', 'No problem found.'), Findings.map(finding)]};
 }));
