@@ -10,9 +10,7 @@ import (
 	"time"
 
 	"github.com/containerd/errdefs"
-	"github.com/moby/moby/api/types/swarm"
 
-	"skein/manager/api"
 	"skein/manager/api/checkup"
 	"skein/manager/api/cronjob"
 	"skein/manager/api/endpoint"
@@ -37,7 +35,7 @@ func byService(apps []health.App) map[string]health.Service {
 // checkHealth has the reasons that the states of tasks do not show, beyond those that are known.
 func (s *service) checkHealth(known []Finding) (found []Finding) {
 	add := func(check string, fix Fix, r health.Reason, same ...string) {
-		if !slices.ContainsFunc(known, func(f Finding) bool { return slices.Contains(same, f.Check) }) {
+		if !hasCheck(known, same...) {
 			found = append(found, problem(check, fix, "%s", r.Text))
 		}
 	}
@@ -46,7 +44,7 @@ func (s *service) checkHealth(known []Finding) (found []Finding) {
 		case health.Requests, health.Slow:
 			add(string(r.Code), Fix{}, r)
 		case health.Memory:
-			add("memory-kill", s.outOfMemory("", "", api.Task{Task: swarm.Task{Spec: s.Spec.TaskTemplate}}).Fix, r, "out-of-memory")
+			add("memory-kill", s.moreMemory(s.Spec.TaskTemplate), r, "out-of-memory")
 		case health.JobFailed:
 			add("cron", Fix{}, r, "cron")
 		case health.JobHangs:

@@ -74,6 +74,8 @@ type cluster struct {
 	jobs         func() []cronjob.Job
 	apps         func() []health.App
 	judged       func() map[string]health.Service // by id
+	decisions    func() []api.Decision
+	labels       func() map[string]string
 	allServices  func() []swarm.Service
 
 	mu      sync.Mutex
@@ -86,6 +88,7 @@ func newCluster(ctx context.Context, src Source) *cluster {
 	c.tasks, c.routes = lazy[api.Task](c, "/tasks"), lazy[route.Status](c, "/skein/routes")
 	c.apps, c.allServices = lazy[health.App](c, endpoint.ListApps.Path), lazy[swarm.Service](c, "/services")
 	c.judged = sync.OnceValue(func() map[string]health.Service { return byService(c.apps()) })
+	c.decisions, c.labels = lazy[api.Decision](c, "/skein/decisions"), sync.OnceValue(c.readLabels)
 	c.volumes = lazy[volume.Volume](c, volume.Path)
 	c.certificates, c.jobs = lazy[certificate.Status](c, "/skein/certificates"), lazy[cronjob.Job](c, "/skein/cron")
 	return c
@@ -139,8 +142,8 @@ func (c *cluster) tasksBy(filter, id string) (tasks []api.Task, err error) {
 	return tasks, err
 }
 
-// labels are the cluster's, as far as the caller may see them.
-func (c *cluster) labels() map[string]string {
+// readLabels returns the cluster's, as far as the caller may see them.
+func (c *cluster) readLabels() map[string]string {
 	var info system.Info
 	_ = c.get("/info", &info)
 	return orZero(info.Swarm.Cluster).Spec.Labels

@@ -64,7 +64,7 @@ func (e *examination) examine(offline bool) []Finding {
 		}
 		return slices.Concat(found, alone(), e.checkLocal(""))
 	}
-	e.services = list[swarm.Service](e.cluster, "/services")
+	e.services = e.allServices()
 	slices.SortFunc(e.services, func(a, b swarm.Service) int { return strings.Compare(a.Spec.Name, b.Spec.Name) })
 	checks := []func() []Finding{
 		func() []Finding { return e.checkLocal(e.info.Swarm.NodeID) }, e.checkNodes, e.checkQuorum, e.checkNetworks, e.checkServices, e.checkVolumes,

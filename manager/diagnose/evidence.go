@@ -94,7 +94,7 @@ func (s *service) investigate(known []Finding) (found []Finding, checked []strin
 	for _, f := range known {
 		if !slices.Contains([]string{"requests", "slow", "memory-kill", "cron-hangs", "status", "probe"}, f.Check) {
 			found = append(found, f)
-		} else if !slices.ContainsFunc(causes, func(o Finding) bool { return o.Check == f.Check }) {
+		} else if !hasCheck(causes, f.Check) {
 			effects = append(effects, f)
 		}
 	}
@@ -135,12 +135,17 @@ func (s *service) samples() []api.Task {
 	return all[:min(len(all), maxExamined)]
 }
 
-func firstOfEachCheck(list []Finding) []Finding {
-	seen := map[string]bool{}
-	return where(problemsFirst(list), func(f Finding) bool {
-		defer func() { seen[f.Check] = true }()
-		return !seen[f.Check]
-	})
+func firstOfEachCheck(list []Finding) (first []Finding) {
+	for _, f := range problemsFirst(list) {
+		if !hasCheck(first, f.Check) {
+			first = append(first, f)
+		}
+	}
+	return first
+}
+
+func hasCheck(list []Finding, checks ...string) bool {
+	return slices.ContainsFunc(list, func(f Finding) bool { return slices.Contains(checks, f.Check) })
 }
 
 func (q *inquiry) checkLimits() (found []Finding) {
@@ -174,7 +179,14 @@ func (q *inquiry) checkLimits() (found []Finding) {
 
 func (s *service) outOfMemory(check, victim string, t api.Task) Finding {
 	if limit := limits(t.Spec).MemoryBytes; limit > 0 {
-		return problem(check, s.update("--limit-memory {}", mebibytes(2*limit)), "the kernel killed %s at its memory limit of %s", victim, printable.Bytes(limit))
+		return problem(check, s.moreMemory(t.Spec), "the kernel killed %s at its memory limit of %s", victim, printable.Bytes(limit))
 	}
-	return problem(check, s.update("--reserve-memory {}", need("SIZE")), "the kernel killed %s when node %s had no memory left", victim, s.hostOf(t.NodeID))
+	return problem(check, s.moreMemory(t.Spec), "the kernel killed %s when node %s had no memory left", victim, s.hostOf(t.NodeID))
+}
+
+func (s *service) moreMemory(spec swarm.TaskSpec) Fix {
+	if limit := limits(spec).MemoryBytes; limit > 0 {
+		return s.update("--limit-memory {}", mebibytes(2*limit))
+	}
+	return s.update("--reserve-memory {}", need("SIZE"))
 }

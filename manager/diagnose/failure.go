@@ -35,7 +35,7 @@ func (s *service) exitFailure(t api.Task, log string) Finding {
 	case why == reason.OutOfMemory:
 		return s.outOfMemory("out-of-memory", "it", t)
 	case spec.ReadOnly && strings.Contains(log, "read-only file system"):
-		return problem("read-only", s.update("--read-only=false").WithNote("Or mount a tmpfs or volume where it writes."), "the program writes to its read-only root file system, and exits with %d", code)
+		return problem("read-only", s.writableRoot(), "the program writes to its read-only root file system, and exits with %d", code)
 	case limit.Pids > 0 && containsAny(log, "resource temporarily unavailable", "can't fork", "cannot fork"):
 		return problem("pids-limit", s.update("--limit-pids {}", 4*limit.Pids), "the program reaches its limit of %d processes and threads, and exits with %d", limit.Pids, code)
 	}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -17,12 +16,12 @@ import (
 
 const secretsDir = "/run/secrets"
 
-var absolutePath = regexp.MustCompile(`(?:^|[\s'"=(])(/[\w./@+-]+)`)
+var absolutePath = pattern(`(?:^|[\s'"=(])(/[\w./@+-]+)`)
 
 // naming returns the lines that name a directory, or a file below it.
 func naming(lines []string, dir string) []string {
 	return where(lines, func(line string) bool {
-		return slices.ContainsFunc(absolutePath.FindAllStringSubmatch(line, -1), func(m []string) bool { return strings.HasPrefix(m[1]+"/", path.Clean(dir)+"/") })
+		return slices.ContainsFunc(absolutePath().FindAllStringSubmatch(line, -1), func(m []string) bool { return strings.HasPrefix(m[1]+"/", path.Clean(dir)+"/") })
 	})
 }
 
@@ -36,17 +35,20 @@ func (q *inquiry) checkFiles() (found []Finding) {
 		found = append(found, q.checkMount(m)...)
 	}
 	if lines := q.said("read-only file system", "erofs", "no usable temporary directory"); len(lines) > 0 && q.spec.ReadOnly && len(found) == 0 {
-		fix := q.update("--read-only=false").WithNote("Or mount a tmpfs or volume where it writes.")
-		found = append(found, q.weigh(problem("read-only", fix, "the program writes to its read-only root file system"), lines))
+		found = append(found, q.weigh(problem("read-only", q.writableRoot(), "the program writes to its read-only root file system"), lines))
 	}
 	return slices.Concat(found, q.checkSpace(), q.checkSecrets())
+}
+
+func (s *service) writableRoot() Fix {
+	return s.update("--read-only=false").WithNote("Or mount a tmpfs or volume where it writes.")
 }
 
 func (q *inquiry) checkMount(m mount.Mount) []Finding {
 	is, what := q.seen(m.Target), strings.TrimSpace(string(m.Type)+" "+m.Source)+" at "+m.Target
 	denied := q.said("permission denied", "eacces", "operation not permitted", "readonly database", "unable to open database file")
 	refused, missing := q.said("read-only file system", "erofs"), naming(q.said("no such file", "enoent", "cannot find module", "not found"), m.Target)
-	if len(q.spec.Mounts) > 1 || slices.ContainsFunc(slices.Concat(denied, refused), absolutePath.MatchString) { // else there is no other that it can mean
+	if len(q.spec.Mounts) > 1 || slices.ContainsFunc(slices.Concat(denied, refused), absolutePath().MatchString) { // else there is no other that it can mean
 		denied, refused = naming(denied, m.Target), naming(refused, m.Target)
 	}
 	busy := naming(q.said("resource busy", "ebusy", "cross-device", "exdev"), m.Target)

@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"skein/manager/api/checkup"
 )
@@ -12,11 +13,16 @@ import (
 const constantly = 10
 
 var (
-	complaint = regexp.MustCompile(`(?i)error\b|exception|fatal|panic|critical|\bcrit\b|emerg|failed|denied|refused|forbidden|timed out|invalid|cannot|can't|could not|unable to|too (many|large|long)|no such|not (found|allowed|permitted)|(?-i:\bE[A-Z]{4,}\b)`)
+	complaint = pattern(`(?i)error\b|exception|fatal|panic|critical|\bcrit\b|emerg|failed|denied|refused|forbidden|timed out|invalid|cannot|can't|could not|unable to|too (many|large|long)|no such|not (found|allowed|permitted)|(?-i:\bE[A-Z]{4,}\b)`)
 	// stackFrame also takes lines of an access log, in which clients choose the words.
-	stackFrame = regexp.MustCompile(`^(\s|\d+: 0x|#\d+ |During handling|The above exception)|HTTP/[\d.]+" \d`)
-	digits     = regexp.MustCompile(`\d+`)
+	stackFrame = pattern(`^(\s|\d+: 0x|#\d+ |During handling|The above exception)|HTTP/[\d.]+" \d`)
+	digits     = pattern(`\d+`)
 )
+
+// pattern compiles at the first use, not at the start of every command.
+func pattern(text string) func() *regexp.Regexp {
+	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(text) })
+}
 
 // said returns the lines of the log in which a word begins with one of the phrases.
 func (q *inquiry) said(phrases ...string) []string {
@@ -25,10 +31,10 @@ func (q *inquiry) said(phrases ...string) []string {
 
 // complaints counts the lines that report an error, and returns the last few that differ in more than numbers.
 func complaints(log []string) (count int, last []string) {
-	lines := where(log, func(line string) bool { return complaint.MatchString(line) && !stackFrame.MatchString(line) })
+	lines := where(log, func(line string) bool { return complaint().MatchString(line) && !stackFrame().MatchString(line) })
 	seen := map[string]bool{}
 	for _, line := range slices.Backward(lines) {
-		if kind := digits.ReplaceAllString(line, ""); !seen[kind] && len(last) < often {
+		if kind := digits().ReplaceAllString(line, ""); !seen[kind] && len(last) < often {
 			last, seen[kind] = slices.Insert(last, 0, line), true
 		}
 	}

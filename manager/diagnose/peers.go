@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"regexp"
@@ -39,7 +40,7 @@ func (s *service) network(a swarm.NetworkAttachmentConfig) (n network.Inspect) {
 // called are the other services that the task's variables, arguments or log name: by their full name, or within reach by any.
 func (q *inquiry) called() []swarm.Service {
 	words := map[string]bool{}
-	for _, word := range hostWord.FindAllString(q.mentions(), -1) {
+	for _, word := range hostWord().FindAllString(q.mentions(), -1) {
 		words[word] = true
 	}
 	return where(q.allServices(), func(o swarm.Service) bool {
@@ -49,8 +50,8 @@ func (q *inquiry) called() []swarm.Service {
 }
 
 var (
-	hostWord = regexp.MustCompile(`[\w-]+`)
-	loopback = regexp.MustCompile(`(?:localhost|127\.0\.0\.1|::1)\b`)
+	hostWord = pattern(`[\w-]+`)
+	loopback = pattern(`(?:localhost|127\.0\.0\.1|::1)\b`)
 )
 
 func (q *inquiry) mentions() string {
@@ -71,7 +72,7 @@ func (q *inquiry) checkLookups() []Finding {
 			return []Finding{q.weigh(problem("no-shared-network", fix, "it cannot resolve service %s: they share no network", o.Spec.Name), lines)}
 		}
 	}
-	f := problem("lookup", Fix{}, "%s cannot resolve %s", q.taskName(q.task), map[bool]string{true: "a name"}[len(q.Lookups) == 0]+strings.Join(checkup.Few(q.Lookups), ", "))
+	f := problem("lookup", Fix{}, "%s cannot resolve %s", q.taskName(q.task), cmp.Or(strings.Join(checkup.Few(q.Lookups), ", "), "a name"))
 	var known []string
 	for _, o := range where(q.allServices(), q.sharesNetwork) {
 		known = append(known, namesOf(o)...)
@@ -113,7 +114,7 @@ func (q *inquiry) checkConnections() (found []Finding) {
 	case slices.ContainsFunc(lines, func(line string) bool { return strings.Contains(line, "::1") }) && !slices.ContainsFunc(lines, func(line string) bool { return strings.Contains(line, "127.0.0.1") }):
 		fix := Fix{}.WithNote("Call 127.0.0.1 for a server in the task that has only IPv4, and another service by its name.")
 		found = append(found, q.weigh(problem("localhost", fix, "%s calls localhost by IPv6, and nothing in the task listens there", name), lines))
-	case len(lines) > 0 && (slices.ContainsFunc(lines, loopback.MatchString) || slices.ContainsFunc(slices.Concat(q.spec.Env, q.spec.Args), loopback.MatchString)):
+	case len(lines) > 0 && (slices.ContainsFunc(lines, loopback().MatchString) || slices.ContainsFunc(slices.Concat(q.spec.Env, q.spec.Args), loopback().MatchString)):
 		fix := Fix{}.WithNote("Call another service by its name, on a network that both have.")
 		found = append(found, q.weigh(problem("localhost", fix, "connections of %s are refused, and it names localhost: that is the task itself, not its node or another service", name), lines))
 	case len(lines) > 0:
@@ -150,7 +151,7 @@ func (c *cluster) describe(list []netip.AddrPort) string {
 
 // checkAliases finds a name that the task uses, and that two services have on one of its networks.
 func (q *inquiry) checkAliases(peers []swarm.Service) []Finding {
-	words, owners := hostWord.FindAllString(q.mentions(), -1), map[[2]string]string{}
+	words, owners := hostWord().FindAllString(q.mentions(), -1), map[[2]string]string{}
 	for _, o := range peers {
 		for _, n := range o.Spec.TaskTemplate.Networks {
 			shared := slices.ContainsFunc(q.Spec.TaskTemplate.Networks, func(own swarm.NetworkAttachmentConfig) bool { return own.Target == n.Target })

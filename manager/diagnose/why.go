@@ -78,7 +78,7 @@ func (c *cluster) whyService(ref string) (checkup.Answer, error) {
 			a.Findings = append(a.Findings, checkCertificate(cert)...)
 		}
 	}
-	decisions := where(list[api.Decision](c, "/skein/decisions"), func(d api.Decision) bool { return d.ServiceID == s.ID })
+	decisions := where(c.decisions(), func(d api.Decision) bool { return d.ServiceID == s.ID })
 	slices.SortStableFunc(decisions, func(a, b api.Decision) int { return b.Time.Compare(a.Time) })
 	a.Decisions = decisions[:min(len(decisions), 3)]
 	return a, nil

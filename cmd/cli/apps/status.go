@@ -91,13 +91,12 @@ func StatusCommand(d daemon.Client) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		show := showAll
+		var shown []service
 		if len(args) > 0 {
-			show = func(cmd *cobra.Command, o *output.Options, apps []app) ([]service, error) {
-				return showOne(cmd, o, apps, args[0])
-			}
+			shown, err = showOne(cmd, o, apps, args[0])
+		} else {
+			shown, err = showAll(cmd, o, apps)
 		}
-		shown, err := show(cmd, o, apps)
 		if err != nil || !o.IsTable() {
 			return err
 		}
@@ -171,7 +170,7 @@ func read(d daemon.Client, cmd *cobra.Command) (apps []app, _ error) {
 			if is := byID[s.ID]; is.Spec.TaskTemplate.ContainerSpec != nil {
 				s.Image, _, _ = strings.Cut(is.Spec.TaskTemplate.ContainerSpec.Image, "@")
 				s.Addresses, s.UpdatedAt = deploy.Addresses(is, certificates, cmp.Or(info.Swarm.NodeAddr, "NODE")), is.UpdatedAt
-				s.job = is.Spec.Mode.ReplicatedJob != nil || is.Spec.Mode.GlobalJob != nil
+				s.job = isJob(is.Spec)
 			}
 		}
 	}

@@ -150,7 +150,7 @@ func ExtendRestart(d daemon.Client, restart *cobra.Command) {
 			return errors.New("--signal and --timeout do not go with a service, which has a stop signal and a grace period of its own")
 		}
 		for _, s := range t.services {
-			if job := s.Spec.Mode.ReplicatedJob != nil || s.Spec.Mode.GlobalJob != nil; job && t.stack {
+			if t.stack && isJob(s.Spec) {
 				continue
 			}
 			if err := deploy.Restart(d, cmd, s.ID); err != nil {
@@ -195,6 +195,10 @@ func ScaleCommand(d daemon.Client, serviceScale *cobra.Command) *cobra.Command {
 		return delegate(cmd, serviceScale, pairs...)
 	}
 	return cmd
+}
+
+func isJob(spec swarm.ServiceSpec) bool {
+	return spec.Mode.ReplicatedJob != nil || spec.Mode.GlobalJob != nil
 }
 
 func webTier(spec swarm.ServiceSpec) bool {

@@ -49,13 +49,13 @@ func (v *verdict) tasks(tx store.ReadTx) {
 			abandoned = abandoned || lost(tx, newest) || newest.State().Terminal() && v.age(newest.Updated()) > time.Minute
 		}
 	})
-	switch mode := v.svc.Spec.Mode; {
+	switch {
 	case cronjob.Is(v.svc.Spec):
 		v.Wanted = 0
 		v.runs(cron.Runs(tx, v.svc))
-	case mode.ReplicatedJob != nil || mode.GlobalJob != nil: // whoever started it gets its result
+	case v.svc.Job(): // whoever started it gets its result
 		v.Wanted = 0
-	case mode.Replicated != nil:
+	case v.svc.Spec.Mode.Replicated != nil:
 		filled := v.Wanted
 		if v.Wanted = max(0, adjusted.Replicas(tx, v.svc)-done); filled < v.Wanted && abandoned {
 			obstacle = cmp.Or(obstacle, "a task has ended with its node, and none has replaced it")
