@@ -1749,6 +1749,10 @@ components:
         Deploy:
           $ref: '#/components/schemas/health.Deploy'
           description: the latest
+        LastBackup:
+          description: LastBackup is that of Service, over all its volumes that should have backups.
+          format: date-time
+          type: string
         Name:
           type: string
         Services:

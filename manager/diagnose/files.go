@@ -34,7 +34,7 @@ func (q *inquiry) checkFiles() (found []Finding) {
 	for _, m := range q.spec.Mounts {
 		found = append(found, q.checkMount(m)...)
 	}
-	if lines := q.said("read-only file system", "erofs", "no usable temporary directory"); len(lines) > 0 && q.spec.ReadOnly && len(found) == 0 {
+	if lines := q.said("read-only file system", "erofs", "no usable temporary directory"); len(lines) > 0 && q.spec.ReadOnly && !hasCheck(found, "mount-read-only") {
 		found = append(found, q.weigh(problem("read-only", q.writableRoot(), "the program writes to its read-only root file system"), lines))
 	}
 	return slices.Concat(found, q.checkSpace(), q.checkSecrets())

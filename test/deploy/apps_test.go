@@ -49,12 +49,14 @@ services:
 	u.run("skein rollback kiosk", 0)
 	u.run("skein status kiosk", 0, "Stack kiosk is healthy")
 
+	u.run("skein scale -d kiosk=0 && skein status kiosk --format {{.Name}}={{.Wanted}}", 0, "kiosk_store=1", "kiosk_web=0")
 	u.run("skein scale -d kiosk=2", 0)
 	u.await("skein status kiosk --format {{.Name}}={{.Running}}/{{.Wanted}}", "kiosk_store=1/1", "kiosk_web=2/2")
 	const tasks = "skein stack ps -q -f desired-state=running kiosk"
 	u.run(fmt.Sprintf("%s >old && skein restart kiosk && ! %[1]s | grep -f old", tasks), 0, "kiosk_store\nkiosk_web")
 	u.run("skein rollback -d kiosk_store", 0)
 	t.Log("\n" + u.await("skein audit kiosk --filter 'request=POST *'", "deploy stack", "update service"))
+	u.run(`skein alert silence add ""`, 1, "the name is empty")
 	u.run("id=$(skein alert silence add kiosk --kind requests) && skein alert silence ls && skein alert silence rm $id", 0, "kiosk", "requests")
 }
 
@@ -66,4 +68,13 @@ func TestWhyNamesAMissingNetwork(t *testing.T) {
 		skein service create -d --name apart-db --network apart-back $APP:v1 &&
 		skein service create -d --name apart-app --network apart-front --entrypoint /app $APP:v1 get http://apart-db:8080`, 0)
 	u.await("skein why apart-app; [ $? = 1 ]", "they share no network", "--network-add apart-back apart-app")
+}
+
+func TestServerWithoutATaskIsDown(t *testing.T) {
+	u := newUser(t)
+	t.Cleanup(func() { u.try("skein service rm idle-ended idle-nowhere") })
+	u.run(fmt.Sprintf(`skein service create -d --name idle-ended -p %d:8080 --restart-condition on-failure --entrypoint /app $APP:v1 exit 0 &&
+		skein service create -d --name idle-nowhere -p %d:8080 --mode global --constraint node.labels.none==1 $APP:v1`, u.port(), u.port()), 0)
+	u.await("skein status idle-ended", "down", "the program has ended")
+	u.await("skein status idle-nowhere", "down", "no node has one")
 }

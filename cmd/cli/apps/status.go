@@ -54,12 +54,8 @@ var appTable = output.Table[app]{
 	Row: func(a app) []string {
 		var running, wanted int
 		var addresses []string
-		var oldest time.Time
 		for _, s := range a.Services {
 			running, wanted, addresses = running+s.Running, wanted+s.Wanted, append(addresses, s.Addresses...)
-			if !s.LastBackup.IsZero() && (oldest.IsZero() || s.LastBackup.Before(oldest)) {
-				oldest = s.LastBackup
-			}
 		}
 		address := append(addresses, "-")[max(0, slices.IndexFunc(addresses, func(a string) bool { return strings.HasPrefix(a, "http") }))]
 		if len(addresses) > 1 {
@@ -71,7 +67,7 @@ var appTable = output.Table[app]{
 				version += ", " + string(d.State)
 			}
 		}
-		return []string{a.Name, string(a.State), fmt.Sprintf("%d/%d", running, wanted), address, version, deployed, ago(oldest)}
+		return []string{a.Name, string(a.State), fmt.Sprintf("%d/%d", running, wanted), address, version, deployed, ago(a.LastBackup)}
 	},
 }
 

@@ -166,16 +166,15 @@ func ExtendRestart(d daemon.Client, restart *cobra.Command) {
 func ScaleCommand(d daemon.Client, serviceScale *cobra.Command) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "scale SERVICE|STACK=REPLICAS...", Short: "Set the replicas of a service or stack", Args: cobra.MinimumNArgs(1), ValidArgsFunction: complete(d),
-		Long: "Set the replicas of a service or stack. In a stack, 0 and 1 hold for all replicated services;\n" +
-			"more is for those with routes that write to no volume. The next deploy returns to the file's numbers.",
+		Long: "Set the replicas of a service or stack. Of a stack, only the services with routes that write to no volume change.\n" +
+			"The next deploy returns to the file's numbers.",
 	}
 	cmd.Flags().BoolP("detach", "d", false, "Do not wait for the tasks")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		var pairs []string
 		for _, arg := range args {
 			name, count, _ := strings.Cut(arg, "=")
-			n, err := strconv.ParseUint(count, 10, 32)
-			if err != nil {
+			if _, err := strconv.ParseUint(count, 10, 32); err != nil {
 				return fmt.Errorf("invalid argument %.100q: want NAME=REPLICAS, as web=3", arg)
 			}
 			t, err := find(d, cmd, name)
@@ -183,7 +182,7 @@ func ScaleCommand(d daemon.Client, serviceScale *cobra.Command) *cobra.Command {
 				return err
 			}
 			chosen := slices.DeleteFunc(t.services, func(s swarm.Service) bool {
-				return t.stack && (s.Spec.Mode.Replicated == nil || n > 1 && !webTier(s.Spec))
+				return t.stack && (s.Spec.Mode.Replicated == nil || !webTier(s.Spec))
 			})
 			if len(chosen) == 0 {
 				return fmt.Errorf("stack %s has no replicated service with a route and without data of its own: name a service", name)

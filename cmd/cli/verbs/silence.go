@@ -2,6 +2,7 @@ package verbs
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"net/http"
 	"strings"
@@ -33,7 +34,9 @@ func silenceCommand(d daemon.Client) *cobra.Command {
 	add.Flags().DurationVar(&r.For, "for", time.Hour, "How long")
 	add.Flags().StringVar(&r.Kind, "kind", "", "Only one of: "+strings.Join(alert.Kinds(), ", "))
 	add.RunE = func(cmd *cobra.Command, args []string) error {
-		r.Object = append(args, "")[0]
+		if r.Object = append(args, "")[0]; r.Object == "" && len(args) > 0 { // as from a variable that is not set
+			return errors.New("the name is empty: leave it out to silence all alerts")
+		}
 		var s alert.Silence
 		if err := d.Ask(cmd, http.MethodPost, path, r, &s); err != nil {
 			return err

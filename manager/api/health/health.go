@@ -75,6 +75,8 @@ type App struct {
 	State    State
 	Services []Service
 	Deploy   Deploy `json:",omitzero"` // the latest
+	// LastBackup is that of Service, over all its volumes that should have backups.
+	LastBackup time.Time `json:",omitzero"`
 }
 
 // Deploy is the short form of a project.Deploy.

@@ -44,8 +44,9 @@ func (j *Judge) Feature() feature.Feature {
 // verdict is a judgement in the making.
 type verdict struct {
 	health.Service
-	svc *store.Service
-	now time.Time
+	svc     *store.Service
+	now     time.Time
+	backups []time.Time // the last good one of each volume that should have any; zero: none
 }
 
 func (v *verdict) add(state health.State, code health.Code, format string, args ...any) {
@@ -79,7 +80,7 @@ func (j *Judge) Apps(now time.Time) ([]health.App, error) {
 	})
 	counted, byName := j.Counted(), map[string]*verdict{}
 	for _, svc := range services {
-		v := &verdict{health.Service{Name: svc.Name, ID: svc.Id, State: health.Healthy}, svc, now}
+		v := &verdict{Service: health.Service{Name: svc.Name, ID: svc.Id, State: health.Healthy}, svc: svc, now: now}
 		byName[svc.Name] = v
 		err = cmp.Or(err, j.Store.View(v.tasks)) // a view each: writes wait for views
 		v.requests(j.traffic.lately(svc, counted[svc.Id], now))
@@ -105,9 +106,12 @@ func group(verdicts map[string]*verdict, deploys map[string]project.Deploy) []he
 		d := deploys[k.stack]
 		app := health.App{Name: k.name, Stack: k.stack, State: stateOf(of), Deploy: health.Deploy{Revision: d.Revision, State: d.State, Author: d.Author, Started: d.Started}}
 		slices.SortFunc(of, func(a, b *verdict) int { return cmp.Compare(a.Name, b.Name) })
+		var backups []time.Time
 		for _, v := range of {
-			app.Services = append(app.Services, v.Service)
+			v.LastBackup = oldest(v.backups)
+			app.Services, backups = append(app.Services, v.Service), append(backups, v.backups...)
 		}
+		app.LastBackup = oldest(backups)
 		list = append(list, app)
 	}
 	slices.SortFunc(list, func(a, b health.App) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(b.Stack, a.Stack)) })
@@ -121,8 +125,8 @@ func stateOf(services []*verdict) health.State {
 		return health.Healthy
 	}
 	for _, called := range []func(*verdict) bool{
-		func(v *verdict) bool { return len(route.OfSpec(v.svc.Spec)) > 0 },
-		func(v *verdict) bool { return v.svc.Spec.EndpointSpec != nil && len(v.svc.Spec.EndpointSpec.Ports) > 0 },
+		(*verdict).routed,
+		(*verdict).publishes,
 		func(v *verdict) bool { return v.Wanted > 0 },
 	} {
 		if slices.ContainsFunc(services, func(v *verdict) bool { return called(v) && v.State != health.Down }) {

@@ -80,3 +80,18 @@ func TestStateOfAStack(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestOneVolumeWithoutABackup(t *testing.T) {
+	now := time.Now()
+	of := func(backups ...time.Time) *verdict {
+		return &verdict{backups: backups, svc: &store.Service{Spec: &swarm.ServiceSpec{}}}
+	}
+	services := map[string]*verdict{"web": of(), "files": of(now, now.Add(time.Hour))}
+	if got := group(services, nil)[0].LastBackup; !got.Equal(now) {
+		t.Errorf("last backup %v, want %v", got, now)
+	}
+	services["db"] = of(time.Time{})
+	if got := group(services, nil)[0].LastBackup; !got.IsZero() {
+		t.Errorf("last backup %v, though the database has none", got)
+	}
+}

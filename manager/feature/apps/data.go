@@ -1,6 +1,7 @@
 package apps
 
 import (
+	"slices"
 	"time"
 
 	"skein/manager/api/health"
@@ -32,17 +33,21 @@ func judgeVolumes(tx store.ReadTx, byName map[string]*verdict) {
 }
 
 func judgeBackups(tx store.ReadTx, byName map[string]*verdict, now time.Time) {
-	seen := map[*verdict]bool{}
 	for _, s := range backups.Statuses(tx, now) {
 		v := byName[s.Service]
 		if v == nil {
 			continue
 		}
-		if !seen[v] || s.Last.Before(v.LastBackup) {
-			v.LastBackup, seen[v] = s.Last, true
-		}
+		v.backups = append(v.backups, s.Last)
 		if s.Problem != "" {
 			v.add(health.Degraded, health.Backup, "backup of volume %s: %s", s.Name, s.Problem)
 		}
 	}
+}
+
+func oldest(times []time.Time) time.Time {
+	if len(times) == 0 {
+		return time.Time{}
+	}
+	return slices.MinFunc(times, time.Time.Compare)
 }

@@ -8,6 +8,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/cronjob"
 	"skein/manager/api/health"
+	"skein/manager/api/route"
 	"skein/manager/control"
 	"skein/manager/feature/cron"
 	"skein/manager/feature/metrics"
@@ -39,7 +40,10 @@ func (v *verdict) tasks(tx store.ReadTx) {
 		case serves(tx, slot):
 			v.Running++
 			v.Wanted++
-		case newest.State() == api.TaskComplete: // and its policy starts no other
+		case newest.State() == api.TaskComplete && v.called(): // and its policy starts no other
+			v.Wanted++
+			obstacle = cmp.Or(obstacle, "the program has ended, and its restart policy does not start it again")
+		case newest.State() == api.TaskComplete:
 			done++
 		case !stopped(newest):
 			if v.Wanted++; obstacle == "" {
@@ -60,6 +64,8 @@ func (v *verdict) tasks(tx store.ReadTx) {
 		if v.Wanted = max(0, adjusted.Replicas(tx, v.svc)-done); filled < v.Wanted && abandoned {
 			obstacle = cmp.Or(obstacle, "a task has ended with its node, and none has replaced it")
 		}
+	case v.Wanted == 0 && v.called(): // it is global
+		v.Wanted, obstacle = 1, "no node has one"
 	}
 	switch {
 	case v.Running >= v.Wanted:
@@ -72,6 +78,15 @@ func (v *verdict) tasks(tx store.ReadTx) {
 		v.add(health.Degraded, health.FewTasks, "%d of %d tasks run: %s", v.Running, v.Wanted, obstacle)
 	}
 }
+
+func (v *verdict) routed() bool { return len(route.OfSpec(v.svc.Spec)) > 0 }
+
+func (v *verdict) publishes() bool {
+	return v.svc.Spec.EndpointSpec != nil && len(v.svc.Spec.EndpointSpec.Ports) > 0
+}
+
+// called reports whether clients expect an answer of the service.
+func (v *verdict) called() bool { return v.routed() || v.publishes() }
 
 func serves(tx store.ReadTx, slot []store.TaskRef) bool {
 	for _, t := range slot {
