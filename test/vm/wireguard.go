@@ -1,16 +1,21 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"strings"
 	"time"
 
+	"golang.org/x/net/icmp"
+	"golang.org/x/net/ipv4"
 	"golang.org/x/sys/unix"
 
 	"skein/cmd/dev"
+	"skein/overlay/link"
 )
 
 // wireGuard has two nodes with the kernel's WireGuard and one with wireguard-go. Packets between the first two go on while their daemons are
@@ -49,19 +54,53 @@ func wireGuard(g *guest) (err error) {
 	if err := connected(); err != nil {
 		return err
 	}
+	peer, err := dialICMP(c.Nodes[0], "10.192.8.1")
+	if err != nil {
+		return err
+	}
+	defer peer.Close()
 	restarted := make(chan error, 1)
 	go func() {
 		restarted <- errors.Join(restart(ctx, c, c.Nodes[1]), restart(ctx, c, c.Nodes[0]), connected())
 	}()
-	sent := 0
-	for ; len(restarted) == 0; sent += 200 { // each follows the answer to the last, so ping's own small buffer drops none
-		out, _, e := command(time.Minute, "nsenter", "--net=/run/netns/"+c.Nodes[0].Namespace, "ping", "-q", "-c", "200", "-A", "-w", "40", "10.192.8.1")
-		if !strings.Contains(out, "200 packets transmitted, 200 packets received") {
-			err = errors.Join(err, e, errors.New(out))
-		}
-	}
+	sent, err := echoes(peer, func() bool { return len(restarted) > 0 })
 	g.note("%d packets over two kills", sent)
 	return errors.Join(err, <-restarted)
+}
+
+func dialICMP(from *dev.Node, to string) (conn *net.IPConn, err error) {
+	ns, err := link.OpenNS("/run/netns/" + from.Namespace)
+	if err != nil {
+		return nil, err
+	}
+	defer ns.Close()
+	err = ns.Do(func() (err error) {
+		conn, err = net.DialIP("ip4:icmp", nil, &net.IPAddr{IP: net.ParseIP(to)})
+		return err
+	})
+	return conn, err
+}
+
+// echoes sends each request after the answer to the last, and fails at the first that gets none. The totals of busybox's ping do not tell a lost
+// packet from one that was on its way when ping ended.
+func echoes(peer *net.IPConn, done func() bool) (sent int, _ error) {
+	answer := make([]byte, 1500)
+	for ; !done(); sent++ {
+		mark := fmt.Appendf(nil, "echo %d", sent)
+		request, err := (&icmp.Message{Type: ipv4.ICMPTypeEcho, Body: &icmp.Echo{Seq: sent, Data: mark}}).Marshal(nil)
+		if err != nil {
+			return sent, err
+		}
+		_, err = peer.Write(request)
+		err = errors.Join(err, peer.SetReadDeadline(time.Now().Add(5*time.Second)))
+		for n := 0; err == nil && (!bytes.HasSuffix(answer[:n], mark) || answer[0] != byte(ipv4.ICMPTypeEchoReply)); {
+			n, _, err = peer.ReadFrom(answer)
+		}
+		if err != nil {
+			return sent, fmt.Errorf("%s: %w", mark, err)
+		}
+	}
+	return sent, nil
 }
 
 // restart keeps the daemon away until its peers' probes have given up on it.
