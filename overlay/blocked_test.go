@@ -87,3 +87,31 @@ func TestBlockedPaths(t *testing.T) {
 		}
 	}
 }
+
+// duringProbe calls a function when the probe first looks at its context, which is after it has listed the peers.
+type duringProbe struct {
+	context.Context
+	once func()
+}
+
+func (d duringProbe) Err() error {
+	d.once()
+	return d.Context.Err()
+}
+
+func TestRemovedNodeIsNotBlocked(t *testing.T) {
+	l := newLab(t, 2)
+	l.setAll(nil, webMesh(1))
+	h := l.hosts[0]
+	alone := h.cfg
+	alone.Peers = nil
+	l.cut(2)
+	remove := sync.OnceFunc(func() {
+		if _, err := h.Set(t.Context(), alone); err != nil {
+			t.Error(err)
+		}
+	})
+	if found, err := BlockedPaths(duringProbe{t.Context(), remove}, h.Driver); len(found) > 0 || err != nil {
+		t.Errorf("blocked: %+v, %v", found, err)
+	}
+}

@@ -64,7 +64,11 @@ func BlockedPaths(ctx context.Context, d *Driver, only ...uint32) ([]BlockedPath
 	if len(only) > 0 {
 		t.Peers = slices.DeleteFunc(slices.Clone(t.Peers), func(n Node) bool { return !slices.Contains(only, n.Index) })
 	}
-	return d.paths.Blocked(ctx, t)
+	blocked, err := d.paths.Blocked(ctx, t)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	// A node that was removed meanwhile is silent, but no firewall is to blame.
+	return slices.DeleteFunc(blocked, func(b BlockedPath) bool { return !slices.Contains(d.cfg.Peers, b.Peer) }), err
 }
 
 // tunnels describes the mesh for probes. It has no peers until the mesh device exists.
