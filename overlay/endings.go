@@ -16,7 +16,7 @@ import (
 // What is in the connection tracking table decides where a client's packets go, whatever the slots say. So entries are ended
 //
 //   - of a backend that takes no new clients: those of UDP, which have no end of their own and would lead to a process that is about to
-//     stop, and those that never saw an answer. The client's next packet is dealt again.
+//     stop. The client's next packet is dealt again.
 //   - of a published port that leads elsewhere than before: those of UDP and SCTP that still go the old way, be it to no backend at all. Each
 //     packet of the client would keep them.
 //   - of a backend that is gone, or whose node does not answer (lost.go): all. Clients of TCP get a reset (probe.Reset): they may be waiting for an
@@ -119,8 +119,8 @@ func (r *router) endNetworkFlows(nw *Network) error {
 	return errors.Join(err, end(r.ns, r.nft, gone...))
 }
 
-// movable flows lose nothing when they are dealt again.
-func movable(f nft.Flow) bool { return f.Protocol == unix.IPPROTO_UDP || !f.Answered }
+// movable flows can be dealt again. A connection that is just opening cannot: its answer may pass before its entry is deleted.
+func movable(f nft.Flow) bool { return f.Protocol == unix.IPPROTO_UDP }
 
 // end ends all flows to backends, and tells their clients.
 func end(ns *link.NS, flows *nft.Syncer, backends ...netip.Addr) error {

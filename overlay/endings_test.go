@@ -276,3 +276,17 @@ func (f *flow) until(right func(name string, err error) bool) error {
 		time.Sleep(20 * time.Millisecond) // refusals come at once
 	}
 }
+
+func TestOpeningConnectionStaysWithALeavingBackend(t *testing.T) {
+	l := newLab(t, 2)
+	l.setAll([]Network{webNetwork(Ready, Ready)}, webMesh(2)) // without its sandbox, task2 does not answer yet
+	l.serve(l.sandbox(l.hosts[0], webSandbox(1)), "task1", 80)
+	if _, _, err := getWithin(l.cl, time.Second, "192.0.2.1:8080"); err == nil {
+		t.Fatal("a backend without a sandbox has answered")
+	}
+	l.setAll([]Network{webNetwork(Ready, Draining)}, leaving(webMesh(1), 2))
+	kept, err := l.hosts[0].host.NFT.EndAnyFlows(func(f nft.Flow) bool { return f.Server.Port() == 8080 })
+	if len(kept) != 1 || err != nil {
+		t.Errorf("entries after its backend has left: %v, %v; want the one of the handshake", kept, err)
+	}
+}

@@ -18,7 +18,6 @@ const (
 	ctGetStats       = unix.NFNL_SUBSYS_CTNETLINK<<8 | 5
 	ctaTupleOrig     = 1
 	ctaTupleReply    = 2
-	ctaStatus        = 3
 	ctaProtoinfo     = 4
 	ctaProtoinfoTCP  = 1
 	ctaTCPState      = 1
@@ -41,7 +40,6 @@ const (
 	ctaFilterProto   = 1 << 3
 	ctaFilterDstPort = 1 << 5
 	ctaGlobalEntries = 1
-	ctSeenReply      = 1 << 1 // in ctaStatus
 )
 
 // Flow is a connection tracking entry: who asked whom, and who answers.
@@ -50,7 +48,6 @@ type Flow struct {
 	Client, Server netip.AddrPort // as the client knows them
 	Backend        netip.Addr
 	BackendPort    uint16
-	Answered       bool // the backend has answered at least once
 	Open           bool // of TCP: neither side has reset it, nor have both closed it
 }
 
@@ -134,11 +131,8 @@ func (s *Syncer) endFlows(req link.Message, which func(Flow) bool) ([]Flow, erro
 // parseFlow reads an entry of a dump, and makes the message that deletes it.
 func parseFlow(b []byte) (f Flow, del link.Message) {
 	var id link.Attrs
-	f.Answered = true // the kernel tells the status always
 	for typ, v := range link.Parse(b[4:]) {
 		switch typ {
-		case ctaStatus:
-			f.Answered = len(v) != 4 || binary.BigEndian.Uint32(v)&ctSeenReply != 0
 		case ctaTupleOrig:
 			id.Bytes(ctaTupleOrig|unix.NLA_F_NESTED, v)
 			f.Client, f.Server, f.Protocol = tuple(v)

@@ -48,7 +48,7 @@ func TestProbe(t *testing.T) {
 
 // An unconnected namespace has nobody to tell.
 func TestResetWithoutFlows(t *testing.T) {
-	if err := Reset(failing{}, []nft.Flow{{Protocol: unix.IPPROTO_UDP, Answered: true, Client: netip.MustParseAddrPort("192.0.2.1:1")}}); err != nil {
+	if err := Reset(failing{}, []nft.Flow{{Protocol: unix.IPPROTO_UDP, Client: netip.MustParseAddrPort("192.0.2.1:1")}}); err != nil {
 		t.Error(err)
 	}
 }
