@@ -86,7 +86,7 @@ func TestBehindHAProxy(t *testing.T) {
 		defer file.Close()
 		l.Close()
 		cmd.ExtraFiles, fronts[i].addr = append(cmd.ExtraFiles, file), l.Addr().String()
-		text += fmt.Sprintf("listen l%d\n bind fd@%d\n server node %s check check-send-proxy inter 200ms fall 1000 %s\n", i, 3+i, f.addr, f.options)
+		text += fmt.Sprintf("listen l%d\n bind fd@%d\n server node %s check check-send-proxy inter 200ms rise 1 fall 1000 %s\n", i, 3+i, f.addr, f.options)
 	}
 	r.must(os.WriteFile(config, []byte(text), 0o600))
 	cmd.Stderr = t.Output()
