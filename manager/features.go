@@ -25,6 +25,7 @@ import (
 	"skein/manager/feature/deploy"
 	"skein/manager/feature/logsearch"
 	"skein/manager/feature/metrics"
+	"skein/manager/feature/previews"
 	"skein/manager/feature/routes"
 	"skein/manager/feature/secrets"
 	"skein/manager/feature/webhook"
@@ -65,6 +66,7 @@ func addFeatures(m *Manager, controlConfig control.Config) {
 		autoscale.New(env, proxies),
 		decisions.New(env),
 		deploy.New(env, controlConfig),
+		previews.Previews{Env: env, Traffic: proxies.Traffic, Held: proxies.Held, Restore: saved.RestoreFor, RemoveVolume: volumes.Remove}.Feature(),
 		webhook.New(env),
 		secrets.New(env),
 		canary.New(env, proxies.Traffic),

@@ -10,11 +10,12 @@ import (
 // StackLabel names the stack of a service, network, secret or config.
 const StackLabel = "com.docker.stack.namespace"
 
-// The roles of a user. Deploy and read hold for all stacks, or with ":STACK" for one.
+// The roles of a user. All but admin hold for all stacks, or with ":STACK" for one.
 const (
-	UserAdmin  = "admin"
-	UserDeploy = "deploy"
-	UserRead   = "read"
+	UserAdmin   = "admin"
+	UserDeploy  = "deploy"
+	UserPreview = "preview"
+	UserRead    = "read"
 )
 
 // The kinds of a Proof.
@@ -37,6 +38,9 @@ func (u *User) IsAdmin() bool { return slices.Contains(u.Roles, UserAdmin) }
 func (u *User) MayDeploy(stack string) bool {
 	return u.IsAdmin() || stack != "" && u.has(UserDeploy, stack)
 }
+
+// MayPreview reports whether the user may make, change and remove previews of a stack.
+func (u *User) MayPreview(stack string) bool { return u.IsAdmin() || u.has(UserPreview, stack) }
 
 // MayRead reports whether the user may look at a stack, or with "" at what is in none.
 func (u *User) MayRead(stack string) bool { return u.MayDeploy(stack) || u.has(UserRead, stack) }

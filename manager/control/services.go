@@ -69,6 +69,9 @@ func (s *Server) CreateService(ctx context.Context, r *api.CreateRequest) (*api.
 		if rec.SpecJson, err = json.Marshal(spec); err != nil {
 			return err
 		}
+		if err := check.Preview(tx, rec); err != nil {
+			return err
+		}
 		if ofRoutes, err = check.Routes(tx, rec, nil, facts); err != nil {
 			return err
 		}
@@ -178,6 +181,9 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateRequest) (*api.
 			warnings = images.NotKept(tx, old, rec.GetSpecJson())
 		}
 		if err != nil {
+			return err
+		}
+		if err := check.Preview(tx, rec); err != nil {
 			return err
 		}
 		if ofRoutes, err = check.Routes(tx, rec, old, facts); err != nil {
@@ -311,8 +317,8 @@ func (s *Server) serviceStatus(tx store.ReadTx, svc *store.Service) *swarm.Servi
 		return jobStatus(tx, svc)
 	}
 	st := &swarm.ServiceStatus{}
-	if m := adjusted.Mode(tx, svc).Replicated; m != nil && m.Replicas != nil {
-		st.DesiredTasks = *m.Replicas
+	if svc.Spec.Mode.Replicated != nil {
+		st.DesiredTasks = uint64(adjusted.Replicas(tx, svc))
 	}
 	global := svc.Spec.Mode.Global != nil
 	tx.EachTaskOfService(svc.Id, func(t store.TaskRef) bool {

@@ -142,6 +142,9 @@ func (o *Orchestrator) gather(view store.ReadTx, dirty loop.Keys, now time.Time)
 			if id, ok := canarystate.States.Name(k); ok {
 				g.of(id).whole = true
 			}
+			if id, ok := adjusted.Sleepers.Name(k); ok {
+				g.of(id).whole = true
+			}
 			if id, ok := adjusted.Scales.Name(k); ok {
 				g.of(id).whole = true
 			}

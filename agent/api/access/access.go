@@ -52,6 +52,10 @@ func Check(r *http.Request, route *Route, user *api.User, cluster Cluster, conta
 	if user.IsAdmin() {
 		return nil, nil
 	}
+	user, err := withPreviews(r.Context(), cluster.Features, user)
+	if err != nil {
+		return nil, err
+	}
 	q := &request{Cluster: cluster, ctx: r.Context(), http: r, route: route, user: user, container: container}
 	rule, ok := ruleOf(r.Method, *route)
 	// HTTP/2 leads to the builder, past the routes.

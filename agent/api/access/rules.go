@@ -34,6 +34,7 @@ var (
 		endpoint.AnyUser:            anyUser,
 		endpoint.MayReadStack:       onStack(api.UserRead),
 		endpoint.MayDeployStack:     onStack(api.UserDeploy),
+		endpoint.MayPreview:         onPreview,
 		endpoint.MayApplyProject:    deployProject,
 		endpoint.MayRollBackStack:   rollBackStack,
 		endpoint.MayReadDeploy:      onDeploy(api.UserRead),

@@ -17,9 +17,9 @@ import (
 
 const exitCodes = "\n\nExit code: 0 succeeded, 1 failed, 2 rolled back. Ctrl-C detaches; the deploy goes on."
 
-// Commands returns deploy, plan and apply.
+// Commands returns deploy, plan, apply and preview.
 func Commands(c daemon.Client) []*cobra.Command {
-	return []*cobra.Command{deployCommand(c), planCommand(c), applyCommand(c)}
+	return []*cobra.Command{deployCommand(c), planCommand(c), applyCommand(c), previewCommand(c)}
 }
 
 func deployCommand(c daemon.Client) *cobra.Command {
@@ -31,7 +31,7 @@ func deployCommand(c daemon.Client) *cobra.Command {
 	f, r := fileFlags(cmd), newRun(c, cmd).withStartFlags().withCredentialsFlag()
 	yes := cmd.Flags().BoolP("yes", "y", false, "Ask nothing on a terminal: remove services, and do not offer certificates")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		source, err := f.open(cmd, args)
+		source, err := f.openToDeploy(r, args)
 		if err != nil {
 			return err
 		}

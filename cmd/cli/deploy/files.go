@@ -23,6 +23,7 @@ type files struct {
 	stack.Options
 	in      stack.Input
 	noBuild bool
+	preview previewFlags
 }
 
 func readerFlags(cmd *cobra.Command) *files {
@@ -41,6 +42,7 @@ func fileFlags(cmd *cobra.Command) *files {
 	fs.BoolVar(&f.Prune, "prune", true, "Remove the stack's services that are not in the files")
 	fs.BoolVar(&f.RegistryAuth, "with-registry-auth", false, "Send your logins to registries to the nodes")
 	fs.StringVar(&f.ResolveImage, "resolve-image", "always", "Ask what the tags of images mean: always, changed or never")
+	f.preview.add(fs)
 	return f
 }
 
@@ -57,6 +59,18 @@ func (f *files) open(cmd *cobra.Command, args []string) (*stack.Source, error) {
 		f.Name = args[0]
 	} else if err == nil {
 		f.Name, err = source.Name(cmd.Context())
+	}
+	if err == nil {
+		f.Name, err = f.preview.stackOf(cmd.Flags(), f.Name)
+	}
+	return source, err
+}
+
+// openToDeploy is open, and makes the preview that the flags name.
+func (f *files) openToDeploy(r *run, args []string) (*stack.Source, error) {
+	source, err := f.open(r.cmd, args)
+	if err == nil {
+		f.Preview, err = f.preview.open(r, f.Name)
 	}
 	return source, err
 }
@@ -86,6 +100,9 @@ func (f *files) project(r *run, source *stack.Source, mode stack.BuildMode) (p p
 	}
 	p, err = d.Project(r.cmd.Context())
 	if err != nil {
+		return p, err
+	}
+	if err := f.preview.seed(r, f.Preview, source); err != nil {
 		return p, err
 	}
 	return p, r.checkReplaces(f.Options, d.Before(), p)

@@ -21,7 +21,7 @@ func planCommand(c daemon.Client) *cobra.Command {
 	}
 	f, r := fileFlags(cmd), newRun(c, cmd).withOutputFlags("Print only the plan's digest, for apply --plan").withCredentialsFlag()
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		source, err := f.open(cmd, args)
+		source, err := f.openToDeploy(r, args)
 		if err != nil {
 			return err
 		}
@@ -54,7 +54,7 @@ func applyCommand(c daemon.Client) *cobra.Command {
 	f, r := fileFlags(cmd), newRun(c, cmd).withStartFlags()
 	cmd.Flags().StringVar(&r.options.Plan, "plan", "", "Digest of the plan (default: the stack's last plan on this machine)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		source, err := f.open(cmd, args)
+		source, err := f.openToDeploy(r, args)
 		if err != nil {
 			return err
 		}

@@ -128,6 +128,9 @@ func (d *Deployment) build(b build) error {
 	switch d.Build {
 	case BuildForPlan:
 		b.Tags, b.CacheTo = []string{strings.ToLower(d.Name+"-"+key) + ":plan"}, nil
+		if d.Preview != nil { // so that the name goes with it
+			b.Tags[0] = tags[0] + ":plan"
+		}
 	case BuildPlanned:
 		b.NoCache, b.NoCacheStages, b.Pull = false, nil, false
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"maps"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/loader"
@@ -37,6 +38,9 @@ func (s *Source) loadModel(ctx context.Context, name string, raw bool, more ...f
 		o.SkipNormalization, o.SkipResolveEnvironment, o.SkipInterpolation = true, true, raw
 		if o.Profiles = s.in.Profiles; len(o.Profiles) == 0 {
 			o.Profiles = strings.Fields(strings.ReplaceAll(m.details.Environment["COMPOSE_PROFILES"], ",", " "))
+		}
+		if s.preview != nil {
+			o.Profiles = append(slices.Clip(o.Profiles), previewProfile)
 		}
 		for _, f := range more {
 			f(o)
@@ -89,8 +93,13 @@ func (s *Source) ReadCompose(ctx context.Context, name string) (*Stack, error) {
 	if err != nil {
 		return nil, stackfile.Locate(s.located, err)
 	}
+	if s.preview != nil {
+		s.preview.rename(p)
+	}
 	stack := s.convert(name, p)
-	stack.bound = bound
+	if stack.bound = bound; s.preview != nil {
+		s.preview.confine(stack)
+	}
 	stack.addBindSettings(object(p.Extensions[extension])[bindsKey])
 	for _, k := range keys {
 		if _, off := p.DisabledServices[k.path[1]]; !off {

@@ -13,6 +13,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"skein/cmd/cli/stackfile"
+	"skein/manager/api/preview"
 	"skein/manager/api/project"
 	builder "skein/runtime/build/client"
 )
@@ -32,6 +33,8 @@ type Options struct {
 	TakesBinds, TakesAddresses func() (bool, error)
 	// Check asks what the managers would refuse. Those of an older version name nothing.
 	Check func(project.Check) (project.Refusals, error)
+	// Preview is the one whose stack Name is, if any.
+	Preview *preview.Preview
 	// Builder builds one image.
 	Builder func(o builder.Options, progress string) error
 }
@@ -60,6 +63,12 @@ func Prepare(ctx context.Context, cli command.Cli, source *Source, o Options) (*
 	if o.ComposeFirst && source.in.Reader == "" && c.readerOf(o.Name) == "" {
 		source.in.Reader = readerCompose
 	}
+	if o.Preview != nil {
+		if source.in.Reader == readerDocker {
+			return nil, errors.New("--preview needs --reader compose")
+		}
+		source.in.Reader, source.preview = readerCompose, &previewer{Preview: *o.Preview, builds: o.Build != BuildNone}
+	}
 	d := &Deployment{cluster: c, Options: o, cli: cli, built: map[string]string{}}
 	if err := d.prepare(ctx, source); err != nil {
 		return nil, fmt.Errorf("%w\nstack %s was not deployed: nothing was changed", err, o.Name)
@@ -80,6 +89,9 @@ func (d *Deployment) prepare(ctx context.Context, source *Source) (err error) {
 		return err
 	case d.Strict && len(d.stack.Ignored) > 0:
 		return errors.New("--strict refuses files with ignored keys")
+	}
+	if source.preview != nil {
+		source.preview.replaceBinds(d.stack)
 	}
 	if notes := d.stack.splitVolumes(d.Managed); len(notes) > 0 {
 		if nodes, _ := d.NodeList(ctx, client.NodeListOptions{}); len(nodes.Items) != 1 {

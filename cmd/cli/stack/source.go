@@ -41,6 +41,7 @@ type Source struct {
 	files   []stackfile.File
 	located []stackfile.File // with those that they include
 	vars    types.Mapping    // of the env files, once they are read
+	preview *previewer       // nil: the files are taken as they are
 }
 
 // Open reads the files.

@@ -25,7 +25,7 @@ func UserCommand(d daemon.Client) *cobra.Command {
 		_, err := fmt.Fprintln(cmd.OutOrStdout(), change.Name)
 		return err
 	}
-	const roles, grants = "admin, deploy[:STACK] or read[:STACK]", "KIND:NAME that the user's services may use, as network:proxy or path:/srv/data"
+	const roles, grants = "admin, deploy[:STACK], preview[:STACK] or read[:STACK]", "KIND:NAME that the user's services may use, as network:proxy or path:/srv/data"
 	create := &cobra.Command{Use: "create NAME --role ROLE", Short: "Create a user", Args: cobra.ExactArgs(1), RunE: send}
 	create.Flags().StringSliceVar(&change.AddRoles, "role", nil, "Role: "+roles)
 	create.Flags().StringArrayVar(&change.AddGrants, "grant", nil, "Grant: "+grants)

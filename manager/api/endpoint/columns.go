@@ -22,6 +22,7 @@ const (
 	AnyUser            Right = "any"
 	MayReadStack       Right = "read"
 	MayDeployStack     Right = "deploy"
+	MayPreview         Right = "preview"
 	MayApplyProject    Right = "deploy; the project's grants"
 	MayRollBackStack   Right = "deploy; the stack revision's grants"
 	MayReadDeploy      Right = "read, for the deploy's stack"

@@ -18,6 +18,7 @@ import (
 	"skein/manager/api/load"
 	"skein/manager/api/logspb"
 	"skein/manager/api/portforward"
+	"skein/manager/api/preview"
 	"skein/manager/api/project"
 	"skein/manager/api/recoverypb"
 	"skein/manager/api/rollout"
@@ -55,6 +56,14 @@ var (
 		Query: "after", Doc: "Shows a deploy. Waits up to 20 s for a later `Version` than `after`."})
 	CancelDeploy = add[None, project.Deploy]("POST /skein/deploys/{id}/cancel", Row{By: Leader, Right: MayCancelDeploy,
 		Doc: "Cancels a deploy."})
+	ListPreviews = add[None, []preview.Preview]("GET /skein/previews", Row{By: Leader, Right: AnyUser, Shows: ByStack,
+		Doc: "Lists previews."})
+	OpenPreview = add[preview.Request, preview.Preview]("POST /skein/previews/{id}/open", Row{By: Leader, Right: MayPreview,
+		Doc: "Makes the stack `STACK--NAME` a preview before its first deploy, or moves its end."})
+	SeedPreview = add[preview.Seed, backup.Outcome]("POST /skein/previews/{id}/seed", Row{By: Leader, Right: MayPreview,
+		Doc: "Makes a volume of a preview from a backup, unless it exists."})
+	RemovePreview = add[None, struct{}]("DELETE /skein/previews/{id}", Row{By: Leader, Right: MayPreview,
+		Doc: "Removes a preview with all that it made. 409 if that takes more than two minutes; it goes on."})
 )
 
 // Services

@@ -29,7 +29,7 @@ const (
 var (
 	validName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_.@-]{0,63}$`)
 	// A stack owns the names that begin with "STACK_": with underscores, one role's names could be among another's.
-	validRole  = regexp.MustCompile(`^(admin|(deploy|read)(:[a-zA-Z0-9][a-zA-Z0-9.-]{0,62})?)$`)
+	validRole  = regexp.MustCompile(`^(admin|(deploy|preview|read)(:[a-zA-Z0-9][a-zA-Z0-9.-]{0,62})?)$`)
 	grantKinds = []string{
 		"cap", "config", "device", "host-port", "image", "image-ro", "label", "log-driver", "network", "path", "path-ro", "route", "secret", "security",
 		"subnet", "sysctl", "ulimit", "volume", "volume-driver",
@@ -77,7 +77,7 @@ func (s *Server) ChangeUser(ctx context.Context, c *api.UserChange) (*api.Empty,
 			return err
 		}
 		if len(u.Roles) == 0 {
-			return errkind.Invalid("user %s needs a role: admin, deploy[:STACK] or read[:STACK]", u.Name)
+			return errkind.Invalid("user %s needs a role: admin, deploy[:STACK], preview[:STACK] or read[:STACK]", u.Name)
 		}
 		u.Grants, err = edit(u, u.Grants, c.AddGrants, c.RemoveGrants)
 		return err
@@ -102,7 +102,7 @@ func validate(c *api.UserChange) error {
 	}
 	for _, role := range c.AddRoles {
 		if !validRole.MatchString(role) {
-			return errkind.Invalid("invalid role %.80q: want admin, deploy[:STACK] or read[:STACK], with letters, digits, . and - in STACK", role)
+			return errkind.Invalid("invalid role %.80q: want admin, deploy[:STACK], preview[:STACK] or read[:STACK], with letters, digits, . and - in STACK", role)
 		}
 	}
 	for _, grant := range c.AddGrants {

@@ -17,6 +17,7 @@ import (
 	"skein/manager/api/cronjob"
 	"skein/manager/api/hostaddr"
 	"skein/manager/api/load"
+	"skein/manager/api/preview"
 	"skein/manager/api/project"
 	"skein/manager/api/rollout"
 	"skein/manager/api/rotation"
@@ -53,6 +54,8 @@ var groups = []group{
 	{api.LabelFreeze, "service", single(api.LabelFreeze, onOrOff)},
 	{api.LabelFreeze, "cluster", single(api.LabelFreeze, onOrOff)},
 	{project.LabelHook, "service", single(project.LabelHook, project.CheckHook)},
+	{preview.LabelDomain, "cluster", single(preview.LabelDomain, preview.CheckDomain)},
+	{preview.LabelAllow, "cluster", single(preview.LabelAllow, func(v string) error { _, err := preview.ParseAllow(v); return err })},
 	{api.LabelOutboundAllow, "cluster", single(api.LabelOutboundAllow, func(v string) error { _, err := api.ParseOutboundAllow(v); return err })},
 }
 
@@ -114,7 +117,7 @@ func LabelLevel(kind string, labels map[string]string, level uint32) error {
 	for key := range labels {
 		needed := uint32(api.LevelDeploys)
 		if route.NeedsGates(key) || strings.HasPrefix(key, backup.Label+".") || strings.HasPrefix(key, volume.LabelStandby+".") ||
-			kind == "cluster" && key == route.LabelProxies {
+			kind == "cluster" && slices.Contains([]string{route.LabelProxies, preview.LabelDomain, preview.LabelAllow}, key) {
 			needed = api.LevelGates
 		}
 		if level < needed && Has(kind, key) {

@@ -30,7 +30,7 @@ const (
 // Proxies count the requests to routes.
 type Proxies interface {
 	Traffic(serviceID string) route.Traffic
-	// Held has a value when a request waits for a task.
+	// Held is closed when a request next waits for a task.
 	Held() <-chan struct{}
 }
 

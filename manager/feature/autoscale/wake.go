@@ -12,11 +12,12 @@ import (
 
 // wakeOnRequests starts a service that is at zero as soon as a request waits for it. It runs beside the rounds, which wait for slow nodes.
 func (a *autoscaler) wakeOnRequests(ctx context.Context) {
-	for {
+	for held := a.proxies.Held(); ; {
 		select {
 		case <-ctx.Done():
 			return
-		case <-a.proxies.Held():
+		case <-held:
+			held = a.proxies.Held()
 		}
 		versions := map[*store.Service]uint64{}
 		a.Store.View(func(tx store.ReadTx) {

@@ -65,12 +65,25 @@ func forgetRemoved(tx store.WriteTx) {
 	}
 	slices.SortFunc(gone, func(a, b store.Document[stack]) int { return cmp.Compare(b.Version, a.Version) })
 	for _, d := range gone[min(len(gone), keptRemoved):] {
-		for _, n := range d.Value.Revisions {
-			forget(tx, project.ID(d.Name, n))
-		}
-		tx.Add(stacks.Expect(d.Name, d.Version))
-		tx.Add(stacks.Delete(d.Name))
-		tx.Add(fallbacks.Delete(d.Name))
+		forgetStack(tx, d)
+	}
+}
+
+func forgetStack(tx store.WriteTx, d store.Document[stack]) {
+	for _, n := range d.Value.Revisions {
+		forget(tx, project.ID(d.Name, n))
+	}
+	tx.Add(stacks.Expect(d.Name, d.Version), stacks.Delete(d.Name), fallbacks.Delete(d.Name))
+}
+
+// Forget deletes the history of a stack. A deploy in progress ends where it is.
+func Forget(tx store.WriteTx, name string) {
+	if last := loadLatest(tx, name); last != nil {
+		last.dropPlan(tx)
+		tx.Add(active.Delete(last.ID))
+	}
+	if d := stacks.Get(tx, name); d.Version != 0 {
+		forgetStack(tx, d)
 	}
 }
 

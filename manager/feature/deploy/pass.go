@@ -190,6 +190,7 @@ func (p *pass) startSteps() {
 		}
 		st.State, st.Written, p.Progress = project.Running, p.now, p.now
 		p.wakeAt(p.now)
+		p.wakeService(st)
 		if svc := p.target.Services[st.Name]; st.Action != "" {
 			p.write(p.tx, st, svc)
 			p.logStep(st, svc.ID)

@@ -118,7 +118,7 @@ func (p *planner) run(ctx context.Context) error {
 	if req.earlier != nil {
 		p.rec.Source = project.FromRollback
 	}
-	for _, part := range []func(context.Context) error{p.planNetworks, p.planData, p.planBinds, p.planServices, p.planFiles, p.planTasks, p.planVolumes} {
+	for _, part := range []func(context.Context) error{p.planPreview, p.planNetworks, p.planData, p.planBinds, p.planServices, p.planFiles, p.planTasks, p.planVolumes} {
 		if err := part(ctx); err != nil {
 			return err
 		}

@@ -23,7 +23,7 @@ import (
 type Proxies struct {
 	api.UnimplementedRoutesServer
 	env    feature.Env
-	held   chan struct{}
+	held   atomic.Pointer[chan struct{}]
 	agreed chan string          // capacity route.MaxReportedDomains
 	term   atomic.Pointer[term] // nil while another manager leads
 }
@@ -43,7 +43,9 @@ type term struct {
 
 // New returns the proxies as a manager sees them.
 func New(env feature.Env) *Proxies {
-	return &Proxies{env: env, held: make(chan struct{}, 1), agreed: make(chan string, route.MaxReportedDomains)}
+	p := &Proxies{env: env, agreed: make(chan string, route.MaxReportedDomains)}
+	p.held.Store(new(make(chan struct{})))
+	return p
 }
 
 // Feature joins them to the manager.

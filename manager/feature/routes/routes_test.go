@@ -88,10 +88,11 @@ func TestReportsAreAddedUp(t *testing.T) {
 			node, want string
 		}{{0, nodeA, "false 3 2 1"}, {0, nodeB, "true 6 4 2"}, {reportLife, nodeB, "false 9 6 1"}, {0, nodeA, "true 12 8 2"}} {
 			time.Sleep(step.after)
+			held := p.Held()
 			if _, err := p.ReportProxy(t.Context(), &api.ProxyReport{NodeId: step.node, Json: b}); err != nil {
 				t.Fatal(err)
 			}
-			<-p.Held()
+			<-held
 			sum := p.Traffic(serviceID)
 			if got := fmt.Sprint(sum.Complete, sum.Total.Requests, sum.Revisions[1].Requests, sum.Held); got != step.want || len(sum.Revisions) != 1 {
 				t.Errorf("got %s and %d revisions, want %s and 1", got, len(sum.Revisions), step.want)

@@ -51,10 +51,7 @@ func (p *Proxies) ReportProxy(_ context.Context, r *api.ProxyReport) (*api.Empty
 		t.reports[r.NodeId] = rep
 	})
 	if held {
-		select {
-		case p.held <- struct{}{}:
-		default:
-		}
+		close(*p.held.Swap(new(make(chan struct{}))))
 	}
 	return &api.Empty{}, nil
 }
@@ -71,8 +68,8 @@ func (t *term) count(svc *store.Service, revisions map[uint64]route.Counters) {
 	maps.DeleteFunc(sum.Revisions, func(n uint64, _ route.Counters) bool { return n != 0 && svc.Revs[n] == nil })
 }
 
-// Held has a value after a node reported a request that waits for a task. It is for one receiver; Traffic names the service.
-func (p *Proxies) Held() <-chan struct{} { return p.held }
+// Held is closed when a node next reports a request that waits for a task. Traffic names the service.
+func (p *Proxies) Held() <-chan struct{} { return *p.held.Load() }
 
 // Traffic returns what was counted for a service in this leader's term. It must not be called inside a view of the store.
 func (p *Proxies) Traffic(serviceID string) (sum route.Traffic) {

@@ -18,6 +18,8 @@ import (
 const (
 	Scales  store.Collection[Scale]  = "autoscale.replicas"
 	Resizes store.Collection[Resize] = "autoscale.sizes"
+	// Sleepers has the revision at which a service of a preview went to sleep. Any other is awake.
+	Sleepers store.Collection[uint64] = "asleep"
 )
 
 // Scale is the autoscaler's last choice of replicas.
@@ -33,7 +35,18 @@ type Resize struct {
 }
 
 // Replicas returns how many tasks a replicated service is to have.
-func Replicas(tx store.ReadTx, svc *store.Service) int { return ReplicasOf(tx, svc.Id, svc.Spec) }
+func Replicas(tx store.ReadTx, svc *store.Service) int {
+	if Asleep(tx, svc) {
+		return 0
+	}
+	return ReplicasOf(tx, svc.Id, svc.Spec)
+}
+
+// Asleep reports whether a service has no tasks until its preview is asked for.
+func Asleep(tx store.ReadTx, svc *store.Service) bool {
+	doc := Sleepers.Get(tx, svc.Id)
+	return doc.Version != 0 && doc.Value == svc.Revision
+}
 
 // ReplicasOf returns how many tasks a replicated service would have with a spec. The service need not exist.
 func ReplicasOf(tx store.ReadTx, serviceID string, spec *swarm.ServiceSpec) int {

@@ -44,12 +44,9 @@ func (b *Backups) restoreJob(ctx context.Context, j *job, r backup.Restore) (str
 	if err != nil {
 		return "", err
 	}
-	c, err := b.choose(ctx, j, r.Selection)
+	c, err := b.chooseFiles(ctx, j, r.Selection)
 	if err != nil {
 		return "", err
-	}
-	if c.backups[0].Kind == backup.Dump {
-		return "", errkind.Invalid(`its backup is a dump, which only its program reads: pass it what "skein backup get %s" prints`, j.Volume)
 	}
 	req := &backuppb.RestoreRequest{Replace: r.As == ""}
 	for _, name := range j.volumes() {
@@ -75,6 +72,35 @@ func (b *Backups) restoreJob(ctx context.Context, j *job, r backup.Restore) (str
 		done += "; the copy on " + strings.Join(adopted[0].Kept, ", ") + " is kept as a spare"
 	}
 	return done, nil
+}
+
+func (b *Backups) chooseFiles(ctx context.Context, j *job, sel backup.Selection) (chosen, error) {
+	c, err := b.choose(ctx, j, sel)
+	if err == nil && c.backups[0].Kind == backup.Dump {
+		err = errkind.Invalid(`its backup is a dump, which only its program reads: pass it what "skein backup get %s" prints`, j.Volume)
+	}
+	return c, err
+}
+
+// RestoreFor makes the new volume r.As for another stack, and says how. The cluster knows the volume when it returns.
+func (b *Backups) RestoreFor(ctx context.Context, stack string, r backup.Restore) (string, error) {
+	list, err := b.selected(r.Selection, false)
+	if err != nil {
+		return "", err
+	}
+	to, _, err := b.destination(list[0], r)
+	if err != nil {
+		return "", err
+	}
+	c, err := b.chooseFiles(ctx, list[0], r.Selection)
+	if err != nil {
+		return "", err
+	}
+	if _, err := b.send(ctx, to.NodeID, c, &backuppb.RestoreRequest{Volumes: []*backuppb.RestoredVolume{{Name: r.As, Stack: stack}}}, r.Key); err != nil {
+		return "", err
+	}
+	_, err = b.Adopt(context.WithoutCancel(ctx), volume.Request{Name: r.As, Node: to.NodeID})
+	return fmt.Sprintf("restored on node %s from %s", to.Node, c), err
 }
 
 // destination returns the node that gets a job's volumes, and what makes them the services' data afterwards.

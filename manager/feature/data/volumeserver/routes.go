@@ -197,8 +197,8 @@ func (s *Server) reset(ctx context.Context, r volume.Request) (out volume.Outcom
 	return out, err
 }
 
-// remove has the node delete its copy, or forgets one that no node can be asked for.
-func (s *Server) remove(ctx context.Context, r volume.Request) (out volume.Outcome, err error) {
+// Remove has the node delete its copy, or forgets one that no node can be asked for.
+func (s *Server) Remove(ctx context.Context, r volume.Request) (out volume.Outcome, err error) {
 	var node *store.Node
 	err = s.decide(ctx, func(c *volumes.Catalog) error {
 		cp, err := c.Find(r.Name, r.Node)

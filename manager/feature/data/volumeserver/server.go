@@ -52,7 +52,7 @@ func (s *Server) Feature() feature.Feature {
 			endpoint.BindBody(endpoint.PlaceVolume, s.handle(s.place)),
 			endpoint.BindBody(endpoint.AdoptVolume, s.handle(s.adopt)),
 			endpoint.BindBody(endpoint.ResetVolume, s.handle(s.reset)),
-			endpoint.BindBody(endpoint.RemoveVolume, s.handle(s.remove)),
+			endpoint.BindBody(endpoint.RemoveVolume, s.handle(s.Remove)),
 		),
 	}
 }

@@ -1,0 +1,120 @@
+package deploy
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/containerd/errdefs"
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"skein/cmd/cli/daemon"
+	"skein/cmd/cli/output"
+	"skein/cmd/cli/stack"
+	"skein/manager/api/backup"
+	"skein/manager/api/preview"
+	"skein/manager/api/printable"
+)
+
+const previewsPath = "/skein/previews"
+
+func previewPath(stack string) string { return previewsPath + "/" + url.PathEscape(stack) }
+
+// previewFlags make a deploy one of a preview.
+type previewFlags struct {
+	name string
+	preview.Request
+	backups []string
+}
+
+func (f *previewFlags) add(fs *pflag.FlagSet) {
+	fs.StringVar(&f.name, "preview", "", "Deploy a copy of the stack under this name, such as a branch")
+	fs.DurationVar(&f.Idle, "sleep-after", 0, "A preview sleeps after this time without a request (default 30m)")
+	fs.DurationVar(&f.Lifetime, "remove-after", 0, "A preview is removed this long after its last deploy (default 168h)")
+	fs.StringArrayVar(&f.backups, "from-backup", nil, "A preview's volume starts as the stack's backup of it: VOLUME[@TIME]")
+}
+
+// stackOf returns the stack that is deployed.
+func (f *previewFlags) stackOf(fs *pflag.FlagSet, of string) (string, error) {
+	switch {
+	case f.name != "":
+		return preview.StackOf(of, f.name), nil
+	case fs.Changed("preview"): // as by a variable that is not set: the branch must not go to production
+		return "", errors.New("--preview has an empty name: nothing was deployed")
+	case f.Request != preview.Request{} || f.backups != nil:
+		return "", errors.New("--sleep-after, --remove-after and --from-backup need --preview NAME")
+	}
+	return of, nil
+}
+
+// open makes or renews the preview. It comes first, since it gives the right to deploy its stack. Without --preview it does nothing.
+func (f *previewFlags) open(r *run, name string) (*preview.Preview, error) {
+	if f.name == "" {
+		return nil, nil
+	}
+	var p preview.Preview
+	err := r.Ask(r.cmd, http.MethodPost, previewPath(name)+"/open", f.Request, &p)
+	if errdefs.IsNotFound(err) {
+		err = fmt.Errorf("%w\n--preview needs this version on the daemon and the leader: upgrade them", err)
+	}
+	return &p, err
+}
+
+// seed makes the volumes that start as backups.
+func (f *previewFlags) seed(r *run, p *preview.Preview, source *stack.Source) error {
+	if f.backups == nil {
+		return nil
+	}
+	originals, err := source.VolumeNames(r.cmd.Context(), p.Of)
+	if err != nil {
+		return err
+	}
+	for _, flag := range f.backups {
+		key, at, timed := strings.Cut(flag, "@")
+		seed := preview.Seed{Volume: p.Stack + "_" + key, From: originals[key]}
+		if timed {
+			seed.At, err = time.Parse(time.RFC3339, at)
+		}
+		if err != nil || seed.From == "" {
+			return fmt.Errorf("--from-backup %q: want a key under volumes in the files, perhaps with a time: pg@2026-05-01T14:00:00Z", flag)
+		}
+		var done backup.Outcome
+		if err := r.Ask(r.cmd, http.MethodPost, previewPath(p.Stack)+"/seed", seed, &done); err != nil {
+			return fmt.Errorf("volume %s: %w", seed.Volume, err)
+		}
+		fmt.Fprintf(r.log(), "Volume %s: %s\n", printable.Line(seed.Volume), printable.Line(done.Message))
+	}
+	return nil
+}
+
+func previewCommand(c daemon.Client) *cobra.Command {
+	table := output.Table[preview.Preview]{
+		Header: []string{"STACK", "OF", "NAME", "STATE", "ENDS", "HOSTS"},
+		Row: func(p preview.Preview) []string {
+			return []string{p.Stack, p.Of, p.Name, strings.TrimSuffix(p.State+": "+p.Problem, ": "), printable.Time(p.Ends), strings.Join(p.Hosts, ", ")}
+		},
+	}
+	remove := &cobra.Command{
+		Use: "rm STACK [NAME]", Aliases: []string{"remove"}, Short: "Remove a preview with its volumes", Args: cobra.RangeArgs(1, 2),
+		Example:           "  skein preview rm shop feature/login\n  skein preview rm shop--pr-7",
+		ValidArgsFunction: daemon.Complete(c, previewsPath, func(p preview.Preview) string { return p.Stack }),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			name := args[0]
+			if len(args) == 2 {
+				name = preview.StackOf(name, args[1])
+			}
+			err := c.Ask(cmd, http.MethodDelete, previewPath(name), nil, nil)
+			if err == nil {
+				fmt.Fprintln(cmd.OutOrStdout(), name)
+			}
+			return err
+		},
+	}
+	cmd := &cobra.Command{Use: "preview", Short: "Manage the copies that deploy --preview makes"}
+	cmd.AddCommand(daemon.ListCommand(c, "List previews", previewsPath, table), remove)
+	return cmd
+}
