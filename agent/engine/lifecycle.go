@@ -22,6 +22,7 @@ import (
 	"skein/agent/engine/record"
 	"skein/agent/engine/spec"
 	"skein/agent/task"
+	"skein/overlay/diag"
 	"skein/runtime"
 	"skein/runtime/errkind"
 	"skein/runtime/image"
@@ -458,7 +459,7 @@ func (e *Engine) startHealth(c *containers.Entry) {
 		return
 	}
 	m, run := health.New(e.background, health.Config{
-		Container: r, Prober: e.execs,
+		Container: r, Prober: e.execs, Listens: func() bool { return diag.Listens(r.State.Pid) },
 		Paused: func() bool { return c.Record().State.Status == container.StatePaused },
 		Changed: func(status container.HealthStatus) {
 			e.Bus.EmitContainer(r, events.Action("health_status: "+string(status)), nil)

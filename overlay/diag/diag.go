@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -142,4 +143,15 @@ func parse(b []byte) (Socket, error) {
 		}
 	}
 	return s, nil
+}
+
+// Listens reports whether the namespace of a process is known to have a TCP port open beyond its loopback.
+func Listens(pid int) bool {
+	ns, err := Of(pid)
+	if err != nil {
+		return false
+	}
+	defer ns.Close()
+	list, _ := ns.TCP(Listen)
+	return slices.ContainsFunc(list, func(s Socket) bool { return !s.Local.Addr().IsLoopback() })
 }

@@ -30,6 +30,7 @@ type Config struct {
 	Container record.Container // must have a health check
 	Prober    Prober
 	Paused    func() bool
+	Listens   func() bool // on a port that others can reach
 	Changed   func(container.HealthStatus)
 }
 
@@ -66,13 +67,18 @@ func (h *Monitor) run(ctx context.Context) {
 	cfg := r.HealthCheck()
 	interval, timeout := cmp.Or(cfg.Interval, defaultProbe), Timeout(cfg)
 	retries := cmp.Or(cfg.Retries, defaultProbeRetries)
-	begun := time.Now()
+	begun, early := time.Now(), probedEarly(r)
 	for {
 		wait := interval
 		if inStart := time.Since(begun) < cfg.StartPeriod; inStart && h.status() == container.Starting {
 			wait = min(wait, cmp.Or(cfg.StartInterval, 5*time.Second))
 		}
-		if backoff.Sleep(ctx, wait) != nil {
+		due := time.Now().Add(wait)
+		if early && h.status() == container.Starting && h.passesEarly(ctx, begun, due) {
+			h.cfg.Changed(h.status())
+			continue
+		}
+		if backoff.Sleep(ctx, time.Until(due)) != nil {
 			return
 		}
 		if h.cfg.Paused() {
