@@ -3,10 +3,12 @@ package overlay
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
 
 	"golang.org/x/sys/unix"
 
+	"skein/overlay/host"
 	"skein/overlay/ident"
 	"skein/overlay/link"
 	"skein/overlay/nft"
@@ -22,50 +24,57 @@ import (
 //   - of a backend that is gone, or whose node does not answer (lost.go): all. Clients of TCP get a reset (probe.Reset): they may be waiting for an
 //     answer and would never send a packet to find out.
 
-// endings are which backends of published ports there were and are.
+// endings are which backends of published ports there were and are. Looking for flows costs a walk of the kernel's whole table, so no other
+// task is looked for.
 type endings struct {
 	backends map[netip.Addr]bool // now
-	dealt    map[netip.Addr]bool // when the flows were looked at last; nil: not in this daemon's life
-	known    map[netip.Addr]bool // as dealt, and those that leave or are lost
+	udp      map[netip.Addr]bool // those of UDP ports, when the flows were looked at last
+	dealt    map[netip.Addr]bool // those that may have flows; nil: not looked at in this daemon's life
 }
 
 // endFlows ends what led to backends that left with the change under way.
 func (m *mesh) endFlows() error {
 	e := &m.ends
-	known := map[netip.Addr]bool{}
-	note := func(list []Backend) {
+	known, udp := map[netip.Addr]bool{}, map[netip.Addr]bool{}
+	note := func(in map[netip.Addr]bool, list []Backend) {
 		for _, b := range list {
-			known[b.Addr4], known[b.Addr6] = true, true
+			in[b.Addr4], in[b.Addr6] = true, true
 		}
+		delete(in, netip.Addr{})
 	}
 	for _, p := range m.cfg.Mesh.Ports {
-		note(p.Backends)
-		note(p.Soon)
+		note(known, p.Backends)
+		note(known, p.Soon)
+		if proto, _ := host.Protocol(p.Protocol); proto == unix.IPPROTO_UDP {
+			note(udp, p.Backends)
+		}
 	}
-	note(m.cfg.Mesh.Leaving)
-	note(m.cfg.Mesh.Lost)
+	note(known, m.cfg.Mesh.Leaving)
+	note(known, m.cfg.Mesh.Lost)
+	if e.dealt == nil { // what left while no daemon was here
+		err := m.endStrays(known)
+		if err == nil {
+			e.dealt, e.udp = known, udp
+		}
+		return err
+	}
+	maps.Copy(e.dealt, e.backends)
 	var left, gone []netip.Addr
 	for a := range e.dealt {
-		if !e.backends[a] && known[a] {
+		if !known[a] {
+			gone = append(gone, a)
+		} else if e.udp[a] && !udp[a] {
 			left = append(left, a)
 		}
 	}
-	for a := range e.known {
-		if !known[a] {
-			gone = append(gone, a)
-		}
-	}
-	var err error
-	if e.dealt == nil { // what left while no daemon was here
-		err = m.endStrays(known)
-	} else {
-		_, err = m.host.NFT.EndFlows(movable, left...)
-		err = errors.Join(err, end(m.host.NS, m.host.NFT, gone...))
-	}
-	if err != nil {
+	_, err := m.host.NFT.EndDealtFlows(movable, left...)
+	if err := errors.Join(err, end(m.host.NS, m.host.NFT, gone...)); err != nil {
 		return err
 	}
-	e.dealt, e.known = e.backends, known
+	for _, a := range gone {
+		delete(e.dealt, a)
+	}
+	e.udp = udp
 	return nil
 }
 
@@ -115,16 +124,16 @@ func (r *router) endNetworkFlows(nw *Network) error {
 			}
 		}
 	}
-	_, err := r.nft.EndFlows(func(f nft.Flow) bool { return f.Dealt() && movable(f) }, left...)
+	_, err := r.nft.EndDealtFlows(movable, left...)
 	return errors.Join(err, end(r.ns, r.nft, gone...))
 }
 
 // movable flows can be dealt again. A connection that is just opening cannot: its answer may pass before its entry is deleted.
 func movable(f nft.Flow) bool { return f.Protocol == unix.IPPROTO_UDP }
 
-// end ends all flows to backends, and tells their clients.
+// end ends all flows that were dealt to backends, and tells their clients.
 func end(ns *link.NS, flows *nft.Syncer, backends ...netip.Addr) error {
-	ended, err := flows.EndFlows(func(nft.Flow) bool { return true }, backends...)
+	ended, err := flows.EndDealtFlows(func(nft.Flow) bool { return true }, backends...)
 	if err == nil {
 		err = probe.Reset(ns, ended)
 	}

@@ -23,6 +23,9 @@ const (
 	ctaTCPState      = 1
 	ctEstablishedTCP = 3
 	ctCloseWaitTCP   = 5
+	ctaStatus        = 3
+	ctaStatusMask    = 26
+	ctDstNAT         = 1 << 5 // in ctaStatus
 	ctaZone          = 18
 	ctaFilter        = 25
 	ctaTupleIP       = 1
@@ -57,15 +60,24 @@ func (f Flow) Dealt() bool { return f.Server.Addr() != f.Backend }
 // ForgetFlows deletes the connection tracking entries whose answers come from one of addrs, so that clients of something that is gone are
 // refused or dealt anew instead of waiting for ever. With protocol not zero only entries of that protocol.
 func (s *Syncer) ForgetFlows(protocol byte, addrs ...netip.Addr) (int, error) {
-	ended, err := s.EndFlows(func(f Flow) bool { return protocol == 0 || f.Protocol == protocol }, addrs...)
+	ended, err := s.endFlowsOf(addrs, nil, func(f Flow) bool { return protocol == 0 || f.Protocol == protocol })
 	return len(ended), err
 }
 
-// EndFlows deletes those entries that which is true for, of the ones whose answers come from one of addrs, and returns them.
+// EndDealtFlows deletes those entries that which is true for, of the ones that were dealt to one of addrs, and returns them. The kernel
+// leaves the others out, which on a node that serves routes are nearly all.
+func (s *Syncer) EndDealtFlows(which func(Flow) bool, addrs ...netip.Addr) ([]Flow, error) {
+	var translated link.Attrs
+	translated.Bytes(ctaStatus, binary.BigEndian.AppendUint32(nil, ctDstNAT))
+	translated.Bytes(ctaStatusMask, binary.BigEndian.AppendUint32(nil, ctDstNAT))
+	return s.endFlowsOf(addrs, translated.Encoded(), func(f Flow) bool { return f.Dealt() && which(f) })
+}
+
+// endFlowsOf looks at the entries whose answers come from one of addrs.
 //
 // The kernel's table is one for all namespaces, and looking through it takes milliseconds even when it is empty: the namespace's entries
 // are counted first, and any number of addresses is looked for at once.
-func (s *Syncer) EndFlows(which func(Flow) bool, addrs ...netip.Addr) ([]Flow, error) {
+func (s *Syncer) endFlowsOf(addrs []netip.Addr, filter []byte, which func(Flow) bool) ([]Flow, error) {
 	if len(addrs) == 0 {
 		return nil, nil
 	}
@@ -73,16 +85,18 @@ func (s *Syncer) EndFlows(which func(Flow) bool, addrs ...netip.Addr) ([]Flow, e
 	for _, a := range addrs {
 		gone[a] = true
 	}
+	req := flowsOf(addrs)
+	req.Body = append(req.Body, filter...)
 	// The kernel may not know the filter.
-	return s.endFlows(flowsOf(addrs), func(f Flow) bool { return gone[f.Backend] && which(f) })
+	return s.endFlows(req, func(f Flow) bool { return gone[f.Backend] && which(f) })
 }
 
-// EndAnyFlows is EndFlows for entries of all backends.
+// EndAnyFlows deletes all entries that which is true for, and returns them.
 func (s *Syncer) EndAnyFlows(which func(Flow) bool) ([]Flow, error) {
 	return s.endFlows(allFlows(), which)
 }
 
-// EndFlowsTo is EndFlows for entries of clients that sent to one of ports, at whatever address. Ports are as PortKey has them.
+// EndFlowsTo is EndAnyFlows for entries of clients that sent to one of ports, at whatever address. Ports are as PortKey has them.
 func (s *Syncer) EndFlowsTo(which func(Flow) bool, ports ...string) ([]Flow, error) {
 	if len(ports) == 0 {
 		return nil, nil
