@@ -35,6 +35,7 @@ const (
 	// Thousands of nodes take longer: as long as one that was not heard of yet came back within herdPause, the others may be on their way,
 	// too, up to herdBound after the term began.
 	herdPause  = 2 * time.Second
+	herdShare  = 250 * time.Millisecond // of each node in that pause: the more there are, the slower the slowest is
 	herdBound  = 45 * time.Second
 	helloBound = 5 * time.Second
 	// gather is the least time between two rounds of updates: a burst of reports becomes one table version. A round that had much to do is
@@ -106,6 +107,7 @@ type Dispatcher struct {
 	pathsAt      time.Time // when nodes' paths were looked at last
 	turned       time.Time // of the wheel
 	turn         *time.Ticker
+	starved      starvation
 	caution      caution
 	logDriver    *swarm.Driver // of tasks whose service names none
 	drainTimeout int64         // of services that say nothing; see drainTimeoutOf
@@ -158,7 +160,7 @@ func (d *Dispatcher) Run(ctx context.Context) error {
 	d.flushAt = time.NewTimer(0)
 	defer d.flushAt.Stop()
 	d.began = time.Now()
-	d.due = d.began
+	d.due, d.starved.due = d.began, d.began.Add(wheelStep)
 	d.turned, d.wheel = d.began, &wheel{began: d.began}
 	d.turn = time.NewTicker(wheelStep)
 	defer d.turn.Stop()

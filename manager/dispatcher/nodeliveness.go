@@ -154,9 +154,14 @@ func (d *Dispatcher) await(n *node, at time.Time) {
 	}
 	if d.wheel.count == 0 || d.wheel.resting {
 		d.wheel.resting = false
-		d.turn.Reset(wheelStep)
+		d.turnIn(wheelStep)
 	}
 	d.wheel.add(n, at)
+}
+
+func (d *Dispatcher) turnIn(wait time.Duration) {
+	d.turn.Reset(wait)
+	d.starved.due = time.Now().Add(wait)
 }
 
 // expire looks at the leases that may have ended.
@@ -164,10 +169,12 @@ func (d *Dispatcher) expire() {
 	now := time.Now()
 	stalled := now.Sub(d.turned) > heartbeat // this process did not run: it cannot say who was silent
 	d.turned = now
+	d.starved.note(now)
 	if d.endsStale && now.Sub(d.endsAt) >= endsEvery {
 		d.dirty.drains = true // a round without any change
 		d.schedule()
 	}
+	herd := min(max(herdPause, time.Duration(len(d.nodes))*herdShare), 2*grace)
 	for _, n := range d.wheel.due(now) {
 		n.leased = false
 		seen := n.seen.at()
@@ -181,12 +188,14 @@ func (d *Dispatcher) expire() {
 			d.recheck(n, now)
 		case !seen.IsZero() && end.After(now):
 			d.lease(n, now.Add(min(end.Sub(now), lease))) // a longer lease ends with its session
+		case d.doubts(n, now):
+			d.lease(n, now.Add(heartbeat))
 		case !seen.IsZero():
 			d.absent(n, fmt.Sprintf("heartbeat failure: nothing heard for %v", end.Sub(seen)), now)
 		case d.cfg.Waits != nil && d.cfg.Waits(n.id):
 			d.lease(n, now.Add(heartbeat))
-		case now.Sub(d.came) < herdPause && now.Sub(d.began) < herdBound:
-			d.lease(n, d.came.Add(herdPause))
+		case now.Sub(d.came) < herd && now.Sub(d.began) < herdBound:
+			d.lease(n, d.came.Add(herd))
 		default:
 			d.absent(n, fmt.Sprintf("no session with the leader within %v", max(grace, now.Sub(d.began).Round(time.Second))), now)
 		}
@@ -194,7 +203,7 @@ func (d *Dispatcher) expire() {
 	if d.wheel.count == 0 {
 		d.turn.Stop()
 	} else {
-		d.turn.Reset(d.wheel.rest())
+		d.turnIn(d.wheel.rest())
 	}
 }
 
@@ -249,7 +258,7 @@ func (d *Dispatcher) probe(id string) {
 		<-d.probes
 		_ = d.do(d.ctx, func() {
 			n.probing = false
-			if !alive && d.nodes[id] == n && !n.fenced && n.seen.at().Before(began) {
+			if !alive && d.nodes[id] == n && !n.fenced && n.seen.at().Before(began) && !d.doubts(n, time.Now()) {
 				d.absent(n, "suspected by its peers and does not answer", time.Now())
 			}
 		})

@@ -32,9 +32,9 @@ func TestOwnNode(t *testing.T) {
 			}
 			if beat(20); end == "its session ends" {
 				own.cancel()
-				time.Sleep(3 * time.Second)
+				time.Sleep(44 * time.Second) // the judge runs there
 				want("m", "ready")
-				time.Sleep(2 * time.Second)
+				time.Sleep(3 * time.Second)
 			} else {
 				l.node("w")
 				defer l.dial("w").hello(&api.Hello{Hostname: "w"}).cancel()
