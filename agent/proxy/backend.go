@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
-	"fmt"
 	"net"
 	"net/http"
 	"net/netip"
@@ -49,6 +48,7 @@ type backend struct {
 	backendKey
 	host, cookie string
 	since        time.Time
+	node         *peer
 	http1        *direct
 	http2        *http.Transport
 
@@ -63,9 +63,9 @@ type backend struct {
 	draining   sync.Once
 }
 
-func newBackend(key backendKey) *backend {
+func newBackend(key backendKey, node *peer) *backend {
 	sum := sha256.Sum256([]byte(key.task))
-	b := &backend{backendKey: key, host: key.addr.String(), cookie: hex.EncodeToString(sum[:8]), since: time.Now()}
+	b := &backend{backendKey: key, node: node, host: key.addr.String(), cookie: hex.EncodeToString(sum[:8]), since: time.Now()}
 	b.streams, b.endStreams = context.WithCancel(context.Background())
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
 		c, err := b.dial(ctx)
@@ -82,21 +82,6 @@ func newBackend(key backendKey) *backend {
 		ResponseHeaderTimeout: key.timeout, ExpectContinueTimeout: continueWait, MaxResponseHeaderBytes: maxHeaderBytes,
 	}
 	return b
-}
-
-func (b *backend) dial(ctx context.Context) (*watchedConn, error) {
-	dialer := net.Dialer{Timeout: dialTimeout}
-	c, err := dialer.DialTCP(ctx, "tcp", netip.AddrPort{}, b.addr)
-	if err != nil {
-		if ctx.Err() == nil {
-			b.failedAt.Store(new(time.Now()))
-		}
-		return nil, fmt.Errorf("%w: %w", errConnect, err)
-	}
-	b.reached.Store(true)
-	b.failedAt.Store(nil)
-	b.conns.Store(c, nil)
-	return &watchedConn{TCPConn: c, closed: func() { b.conns.Delete(c) }}, nil
 }
 
 func (b *backend) failing() bool {

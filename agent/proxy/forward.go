@@ -145,7 +145,7 @@ func (x *exchange) RoundTrip(out *http.Request) (*http.Response, error) {
 	var err error
 	wait := hold{x: x}
 	defer wait.end()
-	for failures := 0; ; {
+	for failures, detours := 0, 0; ; {
 		t := x.proxy.table.Load()
 		to := t.find(x.host, x.in.URL.Path)
 		if to == nil || to.Path != x.to.Path {
@@ -168,11 +168,18 @@ func (x *exchange) RoundTrip(out *http.Request) (*http.Response, error) {
 		wait.end()
 		if err = x.attempt(out, b, !wait.since.IsZero()); err == nil {
 			x.keepSession(session)
-			x.fitAnswer()
+			if x.fitAnswer(); to.Compress {
+				compress(x.in, x.answer)
+			}
 			if x.endless() {
 				x.unstream = context.AfterFunc(b.streams, x.cancel)
 			}
 			return x.answer, nil
+		}
+		out = out.Clone(out.Context())                                            // the transport may still be reading the old one
+		if errors.Is(err, errSlow) && detours < maxDetours && x.repeatable(err) { // without another task it comes back to this one, and waits
+			detours++
+			continue
 		}
 		if !b.starting(to.Hold) {
 			failures++
@@ -180,7 +187,7 @@ func (x *exchange) RoundTrip(out *http.Request) (*http.Response, error) {
 		if failures > to.Retries || !x.repeatable(err) {
 			return nil, err
 		}
-		tried, out = append(tried, b), out.Clone(out.Context()) // the transport may still be reading the old one
+		tried = append(tried, b)
 	}
 }
 
@@ -193,7 +200,7 @@ func (x *exchange) attempt(out *http.Request, b *backend, held bool) (err error)
 	x.backend, out.URL.Host, out.Trailer = b, b.host, x.in.Trailer // a clone of the trailer would stay empty
 	began, traffic := time.Now(), x.to.service.traffic
 	if x.answer, err = transport.RoundTrip(out); err != nil {
-		if !errors.Is(err, errConnect) || !held && !b.starting(startGrace) {
+		if !errors.Is(err, errConnect) || !held && !b.starting(startGrace) && !errors.Is(err, errSlow) {
 			status := x.refusal(err).status
 			if x.grpc && !x.to.H2C && !traffic.grpc.Load() { // anybody can send gRPC to a web server
 				status = http.StatusBadRequest

@@ -21,8 +21,9 @@ type table struct {
 	hosts    map[string][]*target // the longest path first
 	services map[string]*service
 	backends map[backendKey]*backend // also those that drain
-	replaced chan struct{}           // closed when there is a newer one
-	emptied  chan struct{}           // closed when a later one has no route
+	nodes    map[uint32]*peer
+	replaced chan struct{} // closed when there is a newer one
+	emptied  chan struct{} // closed when a later one has no route
 }
 
 // service is a decoded record of the mesh table.
@@ -66,7 +67,7 @@ func (t *table) trusts(a netip.Addr) bool {
 
 // next builds the table that follows t. Counters and connections to tasks are carried over.
 func (t *table) next(mesh agent.Table, site string, log *slog.Logger) *table {
-	n := &table{hosts: map[string][]*target{}, services: map[string]*service{}, backends: map[backendKey]*backend{}, replaced: make(chan struct{})}
+	n := &table{hosts: map[string][]*target{}, services: map[string]*service{}, backends: map[backendKey]*backend{}, nodes: map[uint32]*peer{}, replaced: make(chan struct{})}
 	for id, rec := range mesh.Services {
 		if len(rec.RoutesJson) == 0 {
 			continue
@@ -117,12 +118,15 @@ func (t *table) addEndpoint(e *api.TaskEndpoint, near bool, old *table) {
 		return
 	}
 	s.drains = s.drains || e.State == stateDraining
+	if t.nodes[e.NodeIndex] == nil {
+		t.nodes[e.NodeIndex] = cmp.Or(old.nodes[e.NodeIndex], &peer{})
+	}
 	for i, to := range s.targets {
 		key := backendKey{e.TaskId, netip.AddrPortFrom(addr, uint16(e.RoutePorts[i])), e.Revision, to.Timeout}
 		b := cmp.Or(t.backends[key], old.backends[key])
 		if e.State == stateReady {
 			if b == nil {
-				b = newBackend(key)
+				b = newBackend(key, t.nodes[e.NodeIndex])
 			}
 			to.add(b, near)
 		}
@@ -203,8 +207,9 @@ func (to *target) pick(s session, tried []*backend) *backend {
 	return second.pick(tried, 0)
 }
 
-// pick prefers a backend that has not failed lately, and then one in this node's site. It passes over those of revisions below the oldest.
-func (p *pool) pick(tried []*backend, oldest uint64) (failing *backend) {
+// pick prefers a backend that has not failed lately and whose node answers, and then one in this node's site. It passes over those of revisions below the oldest.
+func (p *pool) pick(tried []*backend, oldest uint64) *backend {
+	var slow, failing *backend
 	turn := p.turn.Add(1)
 	for _, list := range [...][]*backend{p.near, p.backends} {
 		for i := range uint32(len(list)) {
@@ -212,10 +217,12 @@ func (p *pool) pick(tried []*backend, oldest uint64) (failing *backend) {
 			case b.revision < oldest, slices.Contains(tried, b):
 			case b.failing():
 				failing = b
+			case b.node.slow():
+				slow = cmp.Or(slow, b)
 			default:
 				return b
 			}
 		}
 	}
-	return failing
+	return cmp.Or(slow, failing)
 }

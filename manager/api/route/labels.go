@@ -32,11 +32,11 @@ const (
 	maxRetries   = 10
 )
 
-const options = "host, path, port, https, protocol, strip-path, sticky, max-body, timeout, hold, retries, trusted-proxies, identity-headers, " +
+const options = "host, path, port, https, protocol, strip-path, sticky, compress, max-body, timeout, hold, retries, trusted-proxies, identity-headers, " +
 	"redirect, password, allow, ask, log, maintenance or maintenance-page"
 
 // gateOptions are unknown below api.LevelGates.
-var gateOptions = []string{"identity-headers", "redirect", "password", "allow"}
+var gateOptions = []string{"identity-headers", "redirect", "password", "allow", "compress"}
 
 // NeedsGates reports whether a label of a service needs api.LevelGates.
 func NeedsGates(key string) bool {
@@ -180,6 +180,8 @@ func (r *Route) set(option, v string) (err error) {
 		r.StripPath, err = parseSwitch(v)
 	case "sticky":
 		r.Sticky, err = parseSwitch(v)
+	case "compress":
+		r.Compress, err = parseSwitch(v)
 	case "log":
 		r.Log, err = parseSwitch(v)
 	case "maintenance":

@@ -35,6 +35,7 @@ type Route struct {
 	H2C             bool           `json:",omitempty"` // tasks get all requests by HTTP/2, not only those of gRPC
 	StripPath       bool           `json:",omitempty"`
 	Sticky          bool           `json:",omitempty"`
+	Compress        bool           `json:",omitempty"`
 	Log             bool           `json:",omitempty"`
 	MaxBody         int64          `json:",omitempty"` // bytes; 0: no limit
 	Timeout         time.Duration  // from the end of the request to the header of the response; 0: no limit

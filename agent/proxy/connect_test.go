@@ -1,0 +1,37 @@
+package proxy
+
+import (
+	"fmt"
+	"net"
+	"strings"
+	"testing"
+
+	"golang.org/x/sys/unix"
+)
+
+// silentTask is on node 2, and answers no SYN: its queue is full.
+func (r *rig) silentTask(service, id string) {
+	r.must(unix.Listen(r.closedTask("none", id), 0))
+	e := r.mesh.Endpoints[id]
+	c, err := net.Dial("tcp", fmt.Sprint("127.0.0.1:", e.RoutePorts[0]))
+	r.must(err)
+	r.t.Cleanup(func() { c.Close() })
+	e.ServiceId, e.NodeIndex = service, 2
+	r.apply()
+}
+
+// Without retries and without a hold, only the detour saves a request.
+func TestSlowConnectGoesElsewhere(t *testing.T) {
+	r := newRig(t)
+	r.service("web", "shop.test retries=0 hold=0s", nil)
+	r.silentTask("web", "dead1")
+	r.silentTask("web", "dead2")
+	r.task("web", "alive", 1, nil)
+	r.table.Load().nodes[0].usual.Store(int64(dialTimeout)) // a busy machine must not make that one slow
+	for range 6 {
+		r.want(r.ask("http://shop.test/", strings.NewReader("order")), "200 alive / order")
+	}
+	if r.table.Load().nodes[2].slowAt.Load() == nil {
+		t.Error("no request has tried the dead node")
+	}
+}
