@@ -45,6 +45,7 @@ type Orchestrator struct {
 	again    map[string]bool     // services whose last pass stopped at a bound; whether they must be looked at whole
 	unfit    map[string][]string // node → tasks for which it has no room any more
 	cluster  clusterOptions
+	ration   ration
 	room     int   // tasks that this step may still create
 	step     int64 // counts steps: nodes are read once in each
 }

@@ -32,7 +32,7 @@ func (p *pass) replaceLost() {
 		}
 		replace := p.needsReplacement(s, last) && p.mayReplace(last)
 		if replace {
-			if later, ok := p.sum.rate.take(p.now, p.replaceRate()); !ok {
+			if later, ok := p.turnToReplace(last); !ok {
 				s.wakeAt(later)
 				continue
 			}

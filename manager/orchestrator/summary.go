@@ -1,6 +1,7 @@
 package orchestrator
 
 import (
+	"cmp"
 	"math/bits"
 	"slices"
 
@@ -37,8 +38,8 @@ type share struct {
 type sums struct {
 	made, busy, coming, dirtySlots, leaving, moving, failed int
 
-	failedTask string // one that failed
-	lastUp     int64  // when the last updated slot came up
+	failedTask      string // one that failed
+	firstUp, lastUp int64  // when the first and the last updated slot came up
 }
 
 func newSummary(svc *store.Service, old *summary) *summary {
@@ -70,7 +71,7 @@ func (m *summary) set(at place, n share) {
 		delete(m.recent, at)
 		if n.up != 0 {
 			m.recent[at] = n.up
-			m.lastUp = max(m.lastUp, n.up)
+			m.firstUp, m.lastUp = min(cmp.Or(m.firstUp, n.up), n.up), max(m.lastUp, n.up)
 		}
 	}
 	if n == (share{}) {

@@ -45,6 +45,7 @@ func (p *pass) rollout() bool {
 	if p.tooManyFailures(&cfg) {
 		return p.react(&cfg, st, state)
 	}
+	cfg.Parallelism = p.parallelism(&cfg, state)
 	p.startSlots(&cfg)
 	p.complete(&cfg, st, state)
 	return false

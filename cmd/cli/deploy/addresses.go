@@ -17,14 +17,15 @@ import (
 	"skein/manager/api/certificate"
 	"skein/manager/api/hostaddr"
 	"skein/manager/api/printable"
+	"skein/manager/api/project"
 	"skein/manager/api/route"
 )
 
 // maxAddresses are shown of a service, which may publish a range of a thousand ports.
 const maxAddresses = 10
 
-// showAddresses prints where a stack answers. The deploy has succeeded whatever happens here, so what cannot be asked is left out.
-func (r *run) showAddresses(stack string) {
+// showAddresses prints where a stack answers. The verdict does not depend on that, so what cannot be asked is left out.
+func (r *run) showAddresses(d project.Deploy) {
 	if r.log() == io.Discard {
 		return
 	}
@@ -33,11 +34,13 @@ func (r *run) showAddresses(stack string) {
 		return
 	}
 	ctx, daemon := r.cmd.Context(), docker.Client()
-	services, _ := daemon.ServiceList(ctx, client.ServiceListOptions{Filters: client.Filters{}.Add("label", api.StackLabel+"="+stack)})
+	services, _ := daemon.ServiceList(ctx, client.ServiceListOptions{Filters: client.Filters{}.Add("label", api.StackLabel+"="+d.Stack)})
 	var certificates []certificate.Status
 	if slices.ContainsFunc(services.Items, func(s swarm.Service) bool { return len(route.Of(s.Spec.Labels)) > 0 }) {
 		_ = r.Get(r.cmd, certificatesPath, &certificates)
-		certificates = r.offerCertificates(services.Items, certificates)
+		if d.State.Done() {
+			certificates = r.offerCertificates(services.Items, certificates)
+		}
 	}
 	var info client.SystemInfoResult
 	if slices.ContainsFunc(services.Items, func(s swarm.Service) bool { return len(s.Endpoint.Ports) > 0 }) {

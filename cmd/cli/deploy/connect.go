@@ -29,6 +29,10 @@ func (r *run) connect(o *stack.Options) {
 		answer, err := leader()
 		return answer.TakesBinds, err
 	}
+	o.TakesBatches = func() (bool, error) {
+		answer, err := leader()
+		return answer.TakesBatches, err
+	}
 	o.TakesAddresses = func() (bool, error) {
 		answer, err := leader()
 		return answer.TakesAddresses, err

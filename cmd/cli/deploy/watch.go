@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -16,7 +17,12 @@ import (
 // attach shows a deploy from its beginning, and returns its verdict unless the flags say to detach.
 func (r *run) attach(d project.Deploy) error {
 	v := &view{events: r.log(), progress: r.log(), warn: r.warn}
-	d, err := r.follow(d, v, func(project.Deploy) bool { return r.detach })
+	d, err := r.follow(d, v, func(d project.Deploy) bool { return r.detach || serves(d) })
+	if err == nil && !r.detach && !d.State.Done() {
+		fmt.Fprintln(r.log(), "The new version runs, and is watched for failures.")
+		r.showAddresses(d)
+		d, err = r.follow(d, v, func(project.Deploy) bool { return false })
+	}
 	if err != nil {
 		goesOn(r.cmd.ErrOrStderr(), d)
 		return err
@@ -30,9 +36,20 @@ func (r *run) attach(d project.Deploy) error {
 		return nil
 	}
 	if err = conclude(r.log(), d); err == nil {
-		r.showAddresses(d.Stack)
+		r.showAddresses(d)
 	}
 	return err
+}
+
+// serves reports whether all tasks that a deploy starts are ready, so that only its verdict is left.
+func serves(d project.Deploy) bool {
+	ready := func(p project.Progress) bool {
+		return p.State == project.Running && p.Wanted > 0 && p.Ready >= p.Wanted && p.Detail == ""
+	}
+	behind := func(p project.Progress) bool {
+		return !ready(p) && p.State != project.Succeeded && p.Action != project.Remove
+	}
+	return d.State == project.Running && slices.ContainsFunc(d.Services, ready) && !slices.ContainsFunc(d.Services, behind)
 }
 
 // follow shows a deploy until it ends or has come far enough. It returns the last that it has seen, also with an error.

@@ -31,6 +31,8 @@ type Options struct {
 	ComposeFirst bool
 	// TakesBinds asks whether the leader takes the files of binds, and TakesAddresses whether it takes the host addresses of ports.
 	TakesBinds, TakesAddresses func() (bool, error)
+	// TakesBatches asks whether updates can grow. It may be nil.
+	TakesBatches func() (bool, error)
 	// Check asks what the managers would refuse. Those of an older version name nothing.
 	Check func(project.Check) (project.Refusals, error)
 	// Preview is the one whose stack Name is, if any.

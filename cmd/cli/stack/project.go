@@ -37,6 +37,11 @@ func (d *Deployment) Project(ctx context.Context) (p project.Project, err error)
 		for other, condition := range s.dependsOn[key] {
 			service.DependsOn[s.Services[other].Name] = condition
 		}
+		if d.ComposeFirst && d.TakesBatches != nil && slices.Contains(s.unpaced, key) {
+			if service.Batches, err = d.TakesBatches(); err != nil {
+				return p, err
+			}
+		}
 		task, have := &service.Spec.TaskTemplate, deployed[spec.Name].Spec
 		task.ContainerSpec, task.Placement = new(*task.ContainerSpec), new(orZero(task.Placement)) // the stack stays as it was read
 		image := task.ContainerSpec.Image

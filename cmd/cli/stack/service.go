@@ -55,6 +55,9 @@ func (c *converter) spec() *swarm.ServiceSpec {
 	}
 	c.addPorts(spec)
 	c.addSettings(spec)
+	if u := orZero(c.Deploy.UpdateConfig); u.Parallelism == nil && u.Delay == 0 && orZero(spec.UpdateConfig).Order == swarm.UpdateOrderStartFirst {
+		c.stack.unpaced = append(c.stack.unpaced, c.Name)
+	}
 	c.addDependencies()
 	c.addBuild()
 	return spec

@@ -33,6 +33,7 @@ type Stack struct {
 	notBuilt  map[string]string // by image: services with a build that no profile enables
 	settings  map[string][]setting
 	notify    []string
+	unpaced   []string // start-first services for which the files name neither parallelism nor delay
 
 	binding
 }

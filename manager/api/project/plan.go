@@ -30,6 +30,8 @@ type Change struct {
 	Action string
 	Fields []Field      `json:",omitempty"` // of an update
 	Tasks  []TaskChange `json:",omitempty"`
+	// Batch is how many tasks are replaced at once at most, if that number grows.
+	Batch uint64 `json:",omitempty"`
 }
 
 // Field is a changed field of a spec. Old or New is empty where there is none. The content of secrets and configs is never shown.

@@ -78,6 +78,8 @@ type Service struct {
 	Spec swarm.ServiceSpec
 	// DependsOn maps names of the project's services to conditions.
 	DependsOn map[string]string `json:",omitempty"`
+	// Batches lets a start-first update replace more and more tasks at once, for managers that take it (Stack.TakesBatches).
+	Batches bool `json:",omitempty"`
 	// RegistryAuth is encoded as the header X-Registry-Auth.
 	RegistryAuth string `json:",omitempty"`
 }
@@ -97,6 +99,8 @@ type Stack struct {
 	TakesBinds bool `json:",omitempty"`
 	// TakesAddresses: published ports may have host addresses.
 	TakesAddresses bool `json:",omitempty"`
+	// TakesBatches: all managers know Service.Batches.
+	TakesBatches bool `json:",omitempty"`
 }
 
 // Lock refuses deploys of a stack until somebody removes it.

@@ -12,7 +12,10 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/api/rollout"
+	"skein/manager/orchestrator"
 	"skein/manager/store"
+	"skein/manager/store/adjusted"
 	"skein/manager/store/versions"
 	"skein/runtime/errkind"
 )
@@ -83,6 +86,9 @@ func (p *planner) planService(ctx context.Context, want project.Service) (err er
 			p.target.add(tx, svc)
 			return
 		}
+		if want.Batches {
+			svc.Batch = largestBatch(tx, have, svc.Spec)
+		}
 		p.target.add(tx, svc)
 		if st.Action = p.action(tx, have, svc); st.Action != project.Update {
 			svc.Spec = have.Spec
@@ -90,6 +96,16 @@ func (p *planner) planService(ctx context.Context, want project.Service) (err er
 		}
 	})
 	return nil
+}
+
+// largestBatch is a quarter of the replicas, since most tasks reserve none of the memory that they need. 0: the update keeps its pace.
+func largestBatch(tx store.ReadTx, have *store.Service, spec *swarm.ServiceSpec) uint64 {
+	canary, _ := rollout.Parse(spec.Labels) // control has checked them
+	replicas := adjusted.ReplicasOf(tx, have.Id, spec)
+	if replicas < 3 || canary != nil || !orchestrator.MayGrow(tx, spec) || !orchestrator.ReplacesTasks(have.Spec, spec) {
+		return 0
+	}
+	return uint64(max(2, (replicas+3)/4))
 }
 
 // action says what is to be done with a service that exists, and notes its changed fields.

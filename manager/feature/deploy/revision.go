@@ -32,6 +32,7 @@ type service struct {
 	DependsOn map[string]string `json:",omitempty"`
 	Avoid     []*api.PortConfig `json:",omitempty"`
 	Nodes     map[uint64]string `json:",omitempty"`
+	Batch     uint64            `json:",omitempty"`
 
 	AskedLabels map[string]string `json:",omitempty"` // those of the project, if Spec has others: see keepMaintenance
 }

@@ -9,6 +9,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/feature/webhook"
+	"skein/manager/orchestrator"
 	"skein/manager/placement"
 	"skein/manager/store"
 	"skein/runtime/reason"
@@ -41,6 +42,9 @@ func (r *record) write(tx store.WriteTx, st *step, want service) {
 	rec := put(tx, have, want, back)
 	if rec.Author, rec.Note = r.Author, "deploy "+r.ID; st.Action == project.Run && !have.Job() {
 		rec.ForceUpdate = have.ForceUpdate + 1 // a new revision of the same spec: the failures of the paused one do not count
+	}
+	if want.Batch > 0 {
+		tx.Add(orchestrator.Batches.Put(want.ID, want.Batch))
 	}
 	if len(want.Nodes) > 0 {
 		tx.Add(placement.Planned.Put(want.ID, want.Nodes))
@@ -77,9 +81,12 @@ func put(tx store.WriteTx, have *store.Service, want service, back *api.UpdateSt
 	return rec
 }
 
-// dropPlan lets placement choose freely again.
+// dropPlan lets placement choose freely again, and updates go by their specs.
 func (r *record) dropPlan(tx store.WriteTx) {
 	for _, svc := range revisions.Get(tx, r.ID).Value.Services {
+		if svc.Batch > 0 {
+			tx.Add(orchestrator.Batches.Delete(svc.ID))
+		}
 		if len(svc.Nodes) > 0 {
 			tx.Add(placement.Planned.Delete(svc.ID))
 		}
