@@ -23,9 +23,9 @@ import (
 
 // engine is one that builds, asked as SDKs and the docker CLI without buildx do.
 type engine struct {
-	name string
-	http *http.Client
-	cpu  func() time.Duration
+	name, socket string
+	http         *http.Client
+	cpu          func() time.Duration
 }
 
 // file is one of a build's context.
@@ -179,8 +179,8 @@ func (b *bench) dockerd(ctx context.Context) (e *engine, stop func(), err error)
 		fmt.Println("  no dockerd to compare with: name one by -dockerd")
 		return nil, func() {}, nil
 	}
-	dir := filepath.Join(b.dir, "dockerd")
-	if err := os.Mkdir(dir, 0o700); err != nil {
+	dir, err := os.MkdirTemp(b.dir, "d")
+	if err != nil {
 		return nil, nil, err
 	}
 	log, err := os.Create(filepath.Join(dir, "log"))
@@ -213,7 +213,7 @@ func (b *bench) dockerd(ctx context.Context) (e *engine, stop func(), err error)
 		stop()
 		return nil, nil, err
 	}
-	e = &engine{name: "dockerd", http: overSocket(sock), cpu: func() time.Duration { return usage(groupPath("cpuacct", group)) }}
+	e = &engine{name: "dockerd", socket: sock, http: overSocket(sock), cpu: func() time.Duration { return usage(groupPath("cpuacct", group)) }}
 	for limit := time.Now().Add(upTime); ; time.Sleep(50 * time.Millisecond) {
 		body, err := e.call(ctx, http.MethodGet, "/info", nil, nil)
 		if err == nil {

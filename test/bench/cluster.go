@@ -42,7 +42,7 @@ func newBench(ctx context.Context, o options) (b *bench, err error) {
 	if b.dir, err = os.MkdirTemp("", "skein-bench-"); err != nil {
 		return b, err
 	}
-	b.opts.binary, err = images.BuildAll(ctx, b.dir, o.binary, map[string]string{"noop": "skein/test/bench/noop"})
+	b.opts.binary, err = images.BuildAll(ctx, b.dir, o.binary, map[string]string{"noop": "skein/test/bench/noop", "page": "skein/test/bench/page"})
 	return b, err
 }
 
@@ -51,7 +51,7 @@ func (b *bench) up(ctx context.Context, managers, workers int) (err error) {
 	if err := dev.Down(b.opts.name); err != nil { // of a run that was killed
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, upTime)
+	ctx, cancel := context.WithTimeout(ctx, upTime+time.Duration(workers)*time.Second)
 	defer cancel()
 	if b.Cluster, err = dev.Up(ctx, dev.Options{Name: b.opts.name, Managers: managers, Workers: workers, Binary: b.opts.binary}); err != nil {
 		return err
@@ -66,13 +66,13 @@ func (b *bench) up(ctx context.Context, managers, workers int) (err error) {
 	return b.serve()
 }
 
-// serve offers the same program as noop:v1 and noop:v2.
+// serve offers the same program as noop:v1 and noop:v2, and page:v1.
 func (b *bench) serve() (err error) {
 	noop := images.Program{Path: "/noop", File: filepath.Join(b.dir, "noop")}
 	v1, v2 := noop, noop
 	v1.Ref, v1.Env = "noop:v1", []string{"V=v1"}
 	v2.Ref, v2.Env = "noop:v2", []string{"V=v2"}
-	b.images, b.repo, err = images.Serve(b.HostAddr(), v1, v2)
+	b.images, b.repo, err = images.Serve(b.HostAddr(), v1, v2, images.Program{Ref: "page:v1", Path: "/page", File: filepath.Join(b.dir, "page")})
 	return err
 }
 

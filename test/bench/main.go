@@ -30,7 +30,8 @@
 //
 // Files: growth.go with workloads.go, growdata.go, floors.go and plaintasks.go, build.go, pull.go with layers.go,
 // runtime.go (supervisor, crowd), oci.go (commands), cluster.go (cluster, images, CPU and memory counters), container.go (one node),
-// service.go (services), route.go, snapshot.go and move.go (volumes), store.go (the managers' store), table.go.
+// service.go (services), deploy.go, route.go with proxies.go, nodes.go and bystander.go with site.go and visitor.go,
+// snapshot.go and move.go (volumes), store.go (the managers' store), table.go.
 package main
 
 import (
@@ -70,6 +71,7 @@ type options struct {
 	workloads  string
 	usual      bool
 	passes     int
+	nodes      string
 }
 
 // step is one measurement.
@@ -96,15 +98,18 @@ func steps() []step {
 		{"commit", "tasks through three managers: raft over loopback TCP, fsync on", true, (*bench).commits},
 		{"snapshot", "the pause of a volume that gets 1,000 pages a second", true, (*bench).snapshots},
 		{"growth", "costs at the usual size and at ten times that", true, (*bench).growth},
+		{"nodes", "a routed service on clusters of real daemons", true, (*bench).nodes},
 		{"memory", "idle memory of daemons and supervisors", false, (*bench).idle},
 		{"run", "run --rm IMAGE true, networks none and bridge", false, (*bench).runs},
 		{"exec", "exec in a running container", false, (*bench).execs},
 		{"density", "memory per idle container", false, (*bench).density},
 		{"scale", "service scale 1→n until all run", false, (*bench).scale},
 		{"update", "rolling update of 10 tasks, 2 at a time", false, (*bench).update},
+		{"deploy", "from an edit to the new version, beside docker compose", false, (*bench).deploys},
+		{"bystander", "what an update of 20 tasks costs a node that runs none of them", false, (*bench).bystander},
 		{"build", "a Dockerfile of five instructions: cold, unchanged, one file changed", false, (*bench).builds},
 		pullStep(),
-		{"route", "HTTP/1.1, 32 connections, 1 KiB: a route beside Caddy and HAProxy", false, (*bench).routes},
+		{"route", "32 requests at once, for 1 KiB: a route beside Traefik, Caddy, HAProxy and nginx", false, (*bench).routes},
 		{"move", "a volume of 1 and of 10 GiB moves while its task runs; a standby copy", false, (*bench).moves},
 		{"failover", "a killed node's tasks run elsewhere", false, (*bench).failover},
 	}
@@ -149,6 +154,7 @@ func byFlags() error {
 	flag.StringVar(&o.old, "old", "", "an older skein executable that growth and pull measure too")
 	flag.StringVar(&o.workloads, "workloads", "", "workloads of growth, separated by commas (default: all)")
 	flag.IntVar(&o.passes, "passes", 0, "clusters on which growth measures each workload; 0: up to five for the short ones")
+	flag.StringVar(&o.nodes, "nodes", "4,40", "sizes of the clusters of the nodes measurement")
 	flag.BoolVar(&o.usual, "usual", false, "growth measures the usual size only")
 	flag.BoolVar(&o.keep, "keep", false, "leave the cluster up")
 	flag.StringVar(&o.profile, "profile", "", "record profiles with perf to this path, one file per measurement")

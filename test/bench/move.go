@@ -9,7 +9,6 @@ import (
 	"io"
 	"math/rand/v2"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -23,7 +22,7 @@ import (
 
 // skein runs a command against the first node.
 func (b *bench) skein(ctx context.Context, args ...string) (string, error) {
-	out, err := exec.CommandContext(ctx, b.opts.binary, append([]string{"-H", "unix://" + b.Nodes[0].Socket}, args...)...).CombinedOutput()
+	out, err := b.cli(ctx, args...).CombinedOutput()
 	if err != nil {
 		err = fmt.Errorf("skein %s: %w: %s", strings.Join(args, " "), err, out)
 	}

@@ -11,112 +11,107 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/moby/moby/api/types/swarm"
-	"github.com/moby/moby/client"
 
 	"skein/cmd/dev"
 	"skein/manager/api/route"
-	"skein/test/images"
 	"skein/test/lab"
 )
 
 const (
-	routeRounds  = 9
-	routeSeconds = 2
+	routeRounds   = 5
+	routeRequests = 10_000
 )
 
-// Both keep connections to the task, add X-Forwarded-For and write no log, as the route does.
-const (
-	caddyConfig = `{
-	admin off
-	auto_https off
-}
-:%d {
-	reverse_proxy %s
-}
-`
-	haproxyConfig = `listen page
-	bind :%d
-	mode http
-	option forwardfor
-	http-reuse always
-	timeout connect 2s
-	timeout client 60s
-	timeout server 60s
-	server task %s
-`
-)
+// load is one kind of requests.
+type load struct{ name, scheme, args string }
 
-// proxyRun is a proxy and its rounds.
+var loads = []load{
+	{"HTTP GET", "http", "--h1 -c32"},
+	{"HTTPS GET", "https", "--h1 -c32"},
+	{"HTTPS POST of 2 kB", "https", "--h1 -c32 -d body"},
+	{"HTTP/2 GET", "https", "-c8 -m4"},
+	{"HTTP/2 POST of 2 kB", "https", "-c8 -m4 -d body"},
+}
+
+// proxyRun is a proxy that runs.
 type proxyRun struct {
-	name, config string
-	args         []string // the file of config follows
-	port, pid    int
-	rates        []float64
-	p99          []time.Duration
-	cpu, total   []time.Duration // per request: of the proxy, and with task and wrk
+	name  string
+	ports map[string]int // by scheme
+	pid   int
 }
 
-// routes has wrk ask one task through a route, and in turns through Caddy and HAProxy in the namespace and cgroup of the task's daemon.
+// routes has h2load ask one task through a route, and in turns through other proxies in the namespace and cgroup of the task's daemon.
 func (b *bench) routes(ctx context.Context) (err error) {
-	for _, tool := range []string{"wrk", "caddy", "haproxy"} {
-		if _, err := exec.LookPath(tool); err != nil {
-			fmt.Printf("  left out: %s is not installed\n", tool)
-			return nil
-		}
+	if !installed("h2load") || !installed("openssl") {
+		return nil
 	}
-	node := b.Nodes[0]
-	task, err := b.servePage(ctx, node)
+	task, err := b.servePage(ctx)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, b.remove(ctx, "page")) }()
-	runs := []*proxyRun{
-		{name: "skein", port: route.HTTPPort, pid: node.PID},
-		{name: "caddy", port: 8081, config: caddyConfig, args: []string{"run", "--adapter", "caddyfile", "--config"}},
-		{name: "haproxy", port: 8082, config: haproxyConfig, args: []string{"-db", "-f"}},
-	}
-	for _, p := range runs[1:] {
-		stop, err := b.startProxy(ctx, node, p, task)
+	runs := []*proxyRun{{"skein", map[string]int{"http": route.HTTPPort, "https": route.HTTPSPort}, b.Nodes[0].PID}}
+	for i, peer := range peerProxies {
+		if !installed(peer.name) {
+			continue
+		}
+		p := &proxyRun{name: peer.name, ports: map[string]int{"http": 8081 + i, "https": 8441 + i}}
+		stop, err := b.startProxy(ctx, p, peer, task)
 		if err != nil {
 			return fmt.Errorf("%s: %w", p.name, err)
 		}
 		defer stop()
+		runs = append(runs, p)
 	}
-	for i := range routeRounds * len(runs) {
-		if err := b.proxyRound(ctx, node, runs[i%len(runs)]); err != nil {
-			return err
+	for _, l := range loads {
+		walls, costs := make([][]time.Duration, len(runs)), make([][]time.Duration, len(runs))
+		for round := range routeRounds * len(runs) {
+			i := round % len(runs)
+			wall, cost, err := b.proxyRound(ctx, runs[i], l)
+			if err != nil {
+				return err
+			}
+			walls[i], costs[i] = append(walls[i], wall), append(costs[i], cost)
 		}
-	}
-	for _, p := range runs {
-		fmt.Printf("  %-8s median of %d rounds: %6.0f requests/s  p99 %9s  CPU %3d µs a request, %3d with task and wrk  skein has %.2f × its rate\n",
-			p.name, routeRounds, middle(p.rates), ms(middle(p.p99)), middle(p.cpu).Microseconds(), middle(p.total).Microseconds(), middle(runs[0].rates)/middle(p.rates))
+		for i, p := range runs {
+			fmt.Printf("  %-20s %-8s %6.0f requests/s  CPU %3d µs a request  skein takes %.2f of that\n",
+				l.name, p.name, routeRequests/middle(walls[i]).Seconds(), middle(costs[i]).Microseconds(), ratio(middle(costs[0]), middle(costs[i])))
+		}
 	}
 	return nil
 }
 
+func installed(program string) bool {
+	_, err := exec.LookPath(program)
+	if err != nil {
+		fmt.Printf("  left out: %s is not installed\n", program)
+	}
+	return err == nil
+}
+
 func middle[T cmp.Ordered](list []T) T { return slices.Sorted(slices.Values(list))[len(list)/2] }
 
-// servePage runs the service on a node, whose address is the route's host, and returns the task's address.
-func (b *bench) servePage(ctx context.Context, node *dev.Node) (string, error) {
-	file := filepath.Join(b.dir, "page")
-	if err := images.Build(ctx, file, "skein/test/bench/page"); err != nil {
-		return "", err
+// servePage runs the site with a certificate on the first node, and returns the task's address.
+func (b *bench) servePage(ctx context.Context) (string, error) {
+	node, cert := b.Nodes[0], filepath.Join(b.dir, "site.pem")
+	for _, cmd := range []*exec.Cmd{
+		exec.CommandContext(ctx, "openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN="+siteHost,
+			"-addext", "subjectAltName=DNS:"+siteHost, "-out", cert, "-keyout", cert+".key"),
+		b.cli(ctx, "certificate", "add", cert, cert+".key"),
+	} {
+		if _, err := timed(cmd); err != nil {
+			return "", err
+		}
 	}
-	registry, repo, err := images.Serve(b.HostAddr(), images.Program{Ref: "page:v1", Path: "/page", File: file})
-	if err != nil {
-		return "", err
-	}
-	defer registry.Close()
-	_, err = b.apis[0].ServiceCreate(ctx, client.ServiceCreateOptions{Spec: swarm.ServiceSpec{
-		Annotations: swarm.Annotations{Name: "page", Labels: map[string]string{route.Label: node.Address + ":8080"}},
-		TaskTemplate: swarm.TaskSpec{
-			ContainerSpec: &swarm.ContainerSpec{Image: repo + "/page:v1"}, Placement: &swarm.Placement{Constraints: []string{"node.hostname==" + b.Name + "-" + node.Name}},
-		},
-	}})
-	if err != nil {
+	err := b.createSite(ctx, 1, func(s *swarm.ServiceSpec) {
+		s.Labels[route.Label] += "," + node.Address + ":8080"
+		s.TaskTemplate.Placement = &swarm.Placement{Constraints: []string{"node.hostname==" + b.hostname(node)}}
+	})
+	if err := errors.Join(err, os.WriteFile(filepath.Join(b.dir, "body"), make([]byte, 2000), 0o600)); err != nil {
 		return "", err
 	}
 	return taskBehind(ctx, node, route.HTTPPort)
@@ -132,18 +127,19 @@ func taskBehind(ctx context.Context, node *dev.Node, port int) (string, error) {
 	}
 }
 
-func (b *bench) startProxy(ctx context.Context, node *dev.Node, p *proxyRun, task string) (stop func(), err error) {
-	file := filepath.Join(b.dir, p.name+".conf")
-	if err := os.WriteFile(file, fmt.Appendf(nil, p.config, p.port, task), 0o600); err != nil {
+func (b *bench) startProxy(ctx context.Context, p *proxyRun, peer peerProxy, task string) (stop func(), err error) {
+	node, file := b.Nodes[0], filepath.Join(b.dir, p.name+".yaml") // Traefik goes by the ending
+	fill := strings.NewReplacer("CONFIG", file, "DIR", b.dir, "PLAIN", fmt.Sprint(p.ports["http"]), "SECURE", fmt.Sprint(p.ports["https"]), "TASK", task).Replace
+	if err := os.WriteFile(file, []byte(fill(peer.config)), 0o600); err != nil {
 		return nil, err
 	}
-	cmd := exec.Command("ip", slices.Concat([]string{"netns", "exec", node.Namespace, p.name}, p.args, []string{file})...)
+	cmd := exec.Command("ip", append([]string{"netns", "exec", node.Namespace, p.name}, strings.Fields(fill(peer.args))...)...)
 	cmd.Env = append(os.Environ(), "XDG_CONFIG_HOME="+b.dir, "XDG_DATA_HOME="+b.dir)
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
 	p.pid, stop = cmd.Process.Pid, func() { _ = cmd.Process.Kill(); _ = cmd.Wait() }
-	if _, err = taskBehind(ctx, node, p.port); err == nil {
+	if _, err = taskBehind(ctx, node, p.ports["http"]); err == nil {
 		err = os.WriteFile(b.daemonProcs(node), []byte(strconv.Itoa(p.pid)), 0)
 	}
 	if err != nil {
@@ -157,31 +153,20 @@ func (b *bench) daemonProcs(node *dev.Node) string {
 	return filepath.Join(b.group("cpu"), node.Name, "daemon", "cgroup.procs")
 }
 
-// taskCPU is what the first node has used outside its daemon's cgroup.
-func (b *bench) taskCPU() time.Duration {
-	node := filepath.Join(b.group("cpuacct"), b.Nodes[0].Name)
-	return usage(node) - usage(filepath.Join(node, "daemon"))
-}
+// loadReport does not match if requests failed.
+var loadReport = regexp.MustCompile(`(?s)finished in (\S+),.*status codes: ` + strconv.Itoa(routeRequests) + ` 2xx`)
 
-// wrkReport does not match if requests failed: wrk then has a line before the rate.
-var wrkReport = regexp.MustCompile(`99%\s+(\S+)\s+(\d+) requests in .*\nRequests/sec:\s+(\S+)`)
-
-// proxyRound runs wrk in the cgroup of another node. Outside the cluster's it would get little CPU, and measure its own waiting.
-func (b *bench) proxyRound(ctx context.Context, node *dev.Node, p *proxyRun) error {
-	before, taskBefore := look(node.Name, p.pid).cpu, b.taskCPU()
-	url := fmt.Sprintf("http://%s:%d/", node.Address, p.port)
-	wrk := exec.CommandContext(ctx, "sh", "-c", `echo $$ >"$0" && exec wrk "$@"`, b.daemonProcs(b.Nodes[1]), "--latency", "-t1", "-c32", fmt.Sprint("-d", routeSeconds), url)
-	out, err := wrk.CombinedOutput()
-	m := wrkReport.FindStringSubmatch(string(out))
+// proxyRound runs h2load in the cgroup of another node. Outside the cluster's it would get little CPU, and measure its own waiting.
+func (b *bench) proxyRound(ctx context.Context, p *proxyRun, l load) (wall, costOfOne time.Duration, _ error) {
+	before := look("", p.pid).cpu
+	line := fmt.Sprintf(`echo $$ >"$0" && exec h2load %s -n%d --connect-to=%s:%d %s://%s/`, l.args, routeRequests, b.Nodes[0].Address, p.ports[l.scheme], l.scheme, siteHost)
+	cmd := exec.CommandContext(ctx, "sh", "-c", line, b.daemonProcs(b.Nodes[1]))
+	cmd.Dir = b.dir
+	out, err := cmd.CombinedOutput()
+	m := loadReport.FindSubmatch(out)
 	if m == nil {
-		return errors.Join(err, fmt.Errorf("wrk through %s:\n%s", p.name, out))
+		return 0, 0, errors.Join(err, fmt.Errorf("%s through %s:\n%s", l.name, p.name, out))
 	}
-	p99, err1 := time.ParseDuration(m[1])
-	requests, err2 := strconv.Atoi(m[2])
-	rate, err3 := strconv.ParseFloat(m[3], 64)
-	p.rates, p.p99 = append(p.rates, rate), append(p.p99, p99)
-	own, n := look(node.Name, p.pid).cpu-before, time.Duration(max(requests, 1))
-	others := b.taskCPU() - taskBefore + wrk.ProcessState.UserTime() + wrk.ProcessState.SystemTime()
-	p.cpu, p.total = append(p.cpu, own/n), append(p.total, (own+others)/n)
-	return errors.Join(err1, err2, err3)
+	wall, err = time.ParseDuration(string(m[1]))
+	return wall, (look("", p.pid).cpu - before) / routeRequests, err
 }

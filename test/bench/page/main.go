@@ -4,6 +4,7 @@ package main
 import (
 	"bytes"
 	"fmt"
+	"io"
 	"log"
 	"net/http"
 )
@@ -11,6 +12,7 @@ import (
 func main() {
 	page := bytes.Repeat([]byte("x"), 1024)
 	log.Fatal(http.ListenAndServe(":8080", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_, _ = io.Copy(io.Discard, r.Body)
 		w.Header().Set("Content-Type", "text/plain")
 		if r.URL.Path == "/address" {
 			fmt.Fprint(w, r.Context().Value(http.LocalAddrContextKey))
