@@ -46,7 +46,9 @@ func (s *service) checkHealth(known []Finding) (found []Finding) {
 		case health.Memory:
 			add("memory-kill", s.moreMemory(s.Spec.TaskTemplate), r, "out-of-memory")
 		case health.JobFailed:
-			add("cron", Fix{}, r, "cron")
+			if cronjob.Is(&s.Spec) { // of another job, checkSlots explains the task
+				add("cron", Fix{}, r, "cron")
+			}
 		case health.JobHangs:
 			add("cron-hangs", s.update("--detach --label-add {}={}", cronjob.Label+".deadline", need("DURATION")).WithNote("A run that takes longer is ended."), r)
 		}

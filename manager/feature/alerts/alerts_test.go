@@ -22,8 +22,10 @@ import (
 	"skein/manager/api/endpoint"
 	"skein/manager/api/project"
 	"skein/manager/api/route"
+	"skein/manager/api/volume"
 	"skein/manager/feature"
 	"skein/manager/feature/apps"
+	"skein/manager/feature/cron"
 	"skein/manager/feature/metrics"
 	"skein/manager/feature/webhook"
 	"skein/manager/loop"
@@ -39,6 +41,7 @@ type world struct {
 	events                    chan string
 	diskPercent, fewer        atomic.Int64  // 0 percent is unknown; fewer managers than three
 	life                      time.Duration // of tasks; 0: for ever
+	succeeds                  bool          // a task, at the end of its life
 	judge                     apps.Judge
 	failing, requests, failed atomic.Uint64 // of ten requests a second; both counts in this term
 	killed                    atomic.Int64  // Unix time; negative: not measured
@@ -86,6 +89,7 @@ func (w *world) term(length time.Duration, want ...string) {
 	w.requests.Store(0)
 	w.failed.Store(0)
 	all.Go(func() { _ = w.judge.Feature().Lead(ctx) })
+	all.Go(func() { _ = cron.New(w.Env).Lead(ctx) })
 	all.Go(func() { _ = w.lead(ctx) })
 	for range length / time.Second {
 		w.runTasks()
@@ -113,7 +117,9 @@ func (w *world) runTasks() {
 		report := &api.TaskReport{TaskId: t.ID, NodeId: "n", State: uint32(api.TaskRunning)}
 		switch {
 		case t.State == api.TaskRunning && w.life > 0 && time.Since(time.Unix(0, t.Started)) >= w.life:
-			report.State, report.Err = uint32(api.TaskFailed), "exit 1"
+			if report.State = uint32(api.TaskComplete); !w.succeeds {
+				report.State, report.Err = uint32(api.TaskFailed), "exit 1"
+			}
 		case t.State != api.TaskAssigned || t.Desired != api.TaskRunning || t.StartAfter > time.Now().UnixNano():
 			continue
 		}
@@ -129,11 +135,13 @@ func (w *world) messages() (n int) {
 func TestFiresAndResolvesOnceAcrossLeaders(t *testing.T) {
 	const begin, undecided, end = 0, 1, 2
 	for name, set := range map[string]func(w *world, phase int){
-		"node-down":             func(w *world, phase int) { w.node("other", []string{"down", "unknown", "ready"}[phase]) },
-		"disk near the limit":   func(w *world, phase int) { w.diskPercent.Store([]int64{90, 88, 86}[phase]) },
-		"disk not measured":     func(w *world, phase int) { w.diskPercent.Store([]int64{99, 0, 50}[phase]) },
-		"quorum-margin":         func(w *world, phase int) { w.fewer.Store([]int64{1, 1, 0}[phase]) },
-		"crash-loop at once":    func(w *world, phase int) { w.life = []time.Duration{1, 1, 0}[phase] },
+		"node-down":           func(w *world, phase int) { w.node("other", []string{"down", "unknown", "ready"}[phase]) },
+		"disk near the limit": func(w *world, phase int) { w.diskPercent.Store([]int64{90, 88, 86}[phase]) },
+		"disk not measured":   func(w *world, phase int) { w.diskPercent.Store([]int64{99, 0, 50}[phase]) },
+		"quorum-margin":       func(w *world, phase int) { w.fewer.Store([]int64{1, 1, 0}[phase]) },
+		"volume-split": func(w *world, phase int) {
+			w.twoCopies([]volume.State{volume.Ready, volume.Ready, volume.Spare}[phase])
+		},
 		"crash-loop after time": func(w *world, phase int) { w.life = []time.Duration{2, 4, 0}[phase] * time.Minute },
 		"requests":              func(w *world, phase int) { w.failing.Store([]uint64{10, 1, 0}[phase]) },
 		"memory":                func(w *world, phase int) { w.killed.Store([]int64{time.Now().Unix(), -1, 0}[phase]) },

@@ -23,7 +23,7 @@ func (f *findings) service(s health.Service, stack string, complete bool) {
 	for _, r := range s.Reasons {
 		switch kind := kindOf[r.Code]; {
 		case kind == "":
-		case kind == alert.Requests && s.Has(health.NoTask), kind == alert.ServiceDown && s.Has(health.CrashLoop): // one cause, one alert
+		case kind == alert.Requests && s.Has(health.NoTask): // one cause, one alert
 			f.keep(of(kind))
 		default:
 			f.raise(of(kind), "%s. See: skein why %s", r.Text, s.Name)

@@ -95,3 +95,15 @@ func TestOneVolumeWithoutABackup(t *testing.T) {
 		t.Errorf("last backup %v, though the database has none", got)
 	}
 }
+
+func TestRefusalsAreHealthy(t *testing.T) {
+	for _, status := range []int{401, 404} {
+		v, counted := &verdict{}, route.Counters{Requests: 100}
+		for range counted.Requests {
+			counted.Statuses.Observe(status)
+		}
+		if v.requests(counted); v.summary() != "" || v.Traffic.Statuses[status] != 100 {
+			t.Errorf("%d: %q, %v", status, v.summary(), v.Traffic)
+		}
+	}
+}

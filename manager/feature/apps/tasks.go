@@ -2,6 +2,7 @@ package apps
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 	"time"
 
@@ -25,21 +26,26 @@ const (
 	crashes     = 3
 	crashWindow = 15 * time.Minute // for tasks that live too long for the orchestrator to count them as crashes
 	crashCalm   = 5 * time.Minute  // a task that runs so long ends the loop
+	shortLife   = 10 * time.Second // up to which the orchestrator counts the end of a task as a crash
 )
 
 // tasks counts the slots that serve, and names what keeps one of the others from it.
 func (v *verdict) tasks(tx store.ReadTx) {
-	var done int
+	var done, fleeting int
 	var obstacle string
 	var abandoned bool // a slot has had no task for a while
 	metrics.EachSlot(tx, v.ID, func(slot []store.TaskRef) {
 		v.crashLoop(tx, slot)
 		v.killed(slot)
+		v.givenUp(tx, slot[len(slot)-1])
 		switch newest := slot[len(slot)-1]; {
 		case newest.Desired() == api.TaskRemove:
 		case serves(tx, slot):
 			v.Running++
 			v.Wanted++
+			if v.betweenCrashes(slot) {
+				fleeting++
+			}
 		case newest.State() == api.TaskComplete && v.called(): // and its policy starts no other
 			v.Wanted++
 			obstacle = cmp.Or(obstacle, "the program has ended, and its restart policy does not start it again")
@@ -57,7 +63,7 @@ func (v *verdict) tasks(tx store.ReadTx) {
 	case cronjob.Is(v.svc.Spec):
 		v.Wanted = 0
 		v.runs(cron.Runs(tx, v.svc))
-	case v.svc.Job(): // whoever started it gets its result
+	case v.svc.Job():
 		v.Wanted = 0
 	case v.svc.Spec.Mode.Replicated != nil:
 		filled := v.Wanted
@@ -68,6 +74,8 @@ func (v *verdict) tasks(tx store.ReadTx) {
 		v.Wanted, obstacle = 1, "no node has one"
 	}
 	switch {
+	case v.Wanted > 0 && v.Running > 0 && v.Running == fleeting:
+		v.add(health.Down, health.NoTask, "no task runs for more than a few seconds")
 	case v.Running >= v.Wanted:
 	case v.Running == 0 && obstacle == "":
 		v.add(health.Down, health.Starting, "its tasks are starting")
@@ -158,6 +166,12 @@ func (v *verdict) crashLoop(tx store.ReadTx, slot []store.TaskRef) {
 	if failures >= crashes || restarts.Crashes >= crashes && (failures > 0 || len(slot) == 1) {
 		v.add(health.Degraded, health.CrashLoop, "task %s was restarted %d times: %.280s", metrics.SlotName(v.svc, newest), restarts.Attempts, cause)
 	}
+}
+
+// betweenCrashes reports whether a slot that serves has yet to outlive the tasks before it, which ended at once.
+func (v *verdict) betweenCrashes(slot []store.TaskRef) bool {
+	return v.Has(health.CrashLoop) && metrics.Restarts(slot).GetCrashes() >= crashes && v.age(slot[len(slot)-1].Started()) <= shortLife &&
+		!slices.ContainsFunc(slot[:len(slot)-1], func(t store.TaskRef) bool { return t.State() == api.TaskRunning && !stopped(t) }) // start-first
 }
 
 // killed looks at the task that the slot's newest has replaced without a change of the spec.
