@@ -57,7 +57,7 @@ func (q *inquiry) weigh(f Finding, lines []string) Finding {
 }
 
 func (q *inquiry) causes() []Finding {
-	return slices.Concat(q.checkLimits(), q.checkFiles(), q.checkLookups(), q.checkConnections())
+	return slices.Concat(q.checkLimits(), q.checkFiles(), q.checkLookups(), q.checkCalls(), q.checkConnections(), q.checkSettings())
 }
 
 // investigate asks what check does not, because it is costly: it sends requests, and examines running tasks. It also lists what it has checked.

@@ -56,21 +56,31 @@ func TestProbes(t *testing.T) {
 	for name, c := range map[string]struct {
 		statuses               []int
 		location, closed, want string
+		grpc                   bool
 	}{
 		"well":              {statuses: []int{200}},
 		"a login elsewhere": {statuses: []int{302}, location: "https://login.test/"},
 		"nothing at /":      {statuses: []int{404}, want: "advice probe $"},
 		"tasks differ":      {statuses: []int{200, 403}, want: "problem probe $"},
 		"bad gateway":       {statuses: []int{502}, want: "problem probe $"},
+		"only gRPC":         {statuses: []int{502}, grpc: true},
 		"loop":              {statuses: []int{302}, location: "/", want: "problem redirect $"},
 		"its own port":      {statuses: []int{302}, location: "http://a.test:8080/", want: "problem redirect $"},
 		"firewall":          {statuses: []int{200}, closed: "192.0.2.2:80", want: "problem node-closed $"},
 	} {
 		var count atomic.Int64
-		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if c.grpc && r.ProtoMajor == 2 {
+				w.Header().Set("Content-Type", r.Header.Get("Content-Type"))
+				return
+			}
 			w.Header().Set("Location", c.location)
 			w.WriteHeader(c.statuses[int(count.Add(1))%len(c.statuses)])
 		}))
+		server.Config.Protocols = new(http.Protocols)
+		server.Config.Protocols.SetHTTP1(true)
+		server.Config.Protocols.SetUnencryptedHTTP2(true)
+		server.Start()
 		t.Cleanup(server.Close)
 		w := newWorld()
 		w.nodes[0].Status.Addr, w.nodes[1].Status.Addr, w.nodes[2].Status.Addr = "192.0.2.1", "192.0.2.2", "127.0.0.1"

@@ -8,10 +8,13 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/mount"
 
 	"skein/manager/api/checkup"
+	"skein/manager/api/health"
 	"skein/manager/api/printable"
+	"skein/manager/api/runflags"
 )
 
 const secretsDir = "/run/secrets"
@@ -31,13 +34,16 @@ func (q *inquiry) seen(target string) checkup.Mount {
 }
 
 func (q *inquiry) checkFiles() (found []Finding) {
+	found = q.checkNoexec()
 	for _, m := range q.spec.Mounts {
-		found = append(found, q.checkMount(m)...)
+		if m.Type != mount.TypeTmpfs || !hasCheck(found, "mount-noexec") {
+			found = append(found, q.checkMount(m)...)
+		}
 	}
 	if lines := q.said("read-only file system", "erofs", "no usable temporary directory"); len(lines) > 0 && q.spec.ReadOnly && !hasCheck(found, "mount-read-only") {
 		found = append(found, q.weigh(problem("read-only", q.writableRoot(), "the program writes to its read-only root file system"), lines))
 	}
-	return slices.Concat(found, q.checkSpace(), q.checkSecrets())
+	return slices.Concat(found, q.checkSpace(), q.checkSecrets(), q.checkUnmounted())
 }
 
 func (s *service) writableRoot() Fix {
@@ -71,8 +77,52 @@ func (q *inquiry) checkMount(m mount.Mount) []Finding {
 		state := map[bool]string{true: "is empty", false: "lacks a file that the program needs"}[is.Empty]
 		fix := Fix{}.WithNote("A mount hides what the image has at its place, and each node has files of its own.")
 		return []Finding{q.weigh(problem("mount-content", fix, "%s %s on node %s", what, state, q.hostOf(q.task.NodeID)), missing)}
+	case m.ReadOnly && m.Type == mount.TypeVolume && q.health().Has(health.Requests) && !slices.ContainsFunc(q.log, complaint().MatchString):
+		return []Finding{advice("mount-read-only", Fix{}, "%s is read-only, in case the requests that fail write there", what)}
 	case q.ailing && is.Empty && m.Type != mount.TypeTmpfs:
 		return []Finding{advice("mount-content", Fix{}, "%s is empty on node %s", what, q.hostOf(q.task.NodeID))}
+	}
+	return nil
+}
+
+// checkNoexec finds a refusal on a tmpfs that its mode does not explain. A tmpfs is noexec unless it has the option exec.
+func (q *inquiry) checkNoexec() []Finding {
+	host := container.HostConfig{Tmpfs: map[string]string{}}
+	_ = runflags.Apply(q.spec.Labels[runflags.Label], &container.Config{}, &host) // managers have checked it
+	for _, m := range where(q.spec.Mounts, func(m mount.Mount) bool { return m.Type == mount.TypeTmpfs }) {
+		host.Tmpfs[m.Target] = strings.Join(slices.Concat(orZero(m.TmpfsOptions).Options...), ",")
+	}
+	for _, is := range q.Mounts {
+		options, tmpfs := host.Tmpfs[is.Target]
+		if !tmpfs || slices.Contains(strings.Split(options, ","), "exec") || is.ReadOnly || q.shutOut(is, true) {
+			continue
+		}
+		if lines := naming(q.said("permission denied", "eacces", "failed to map segment"), is.Target); len(lines) > 0 {
+			fix := Fix{}.WithNote("If it runs or loads that file, give the tmpfs the option exec.")
+			return []Finding{q.weigh(problem("mount-noexec", fix, "the program is refused a file in %s, where it may write: that tmpfs is mounted noexec", is.Target), lines)}
+		}
+	}
+	return nil
+}
+
+// checkUnmounted finds a missing file at a place where another service of the stack has a volume.
+func (q *inquiry) checkUnmounted() []Finding {
+	missing := where(q.said("no such file", "enoent"), func(line string) bool {
+		return !slices.ContainsFunc(q.spec.Mounts, func(m mount.Mount) bool { return naming([]string{line}, m.Target) != nil })
+	})
+	if len(missing) == 0 {
+		return nil
+	}
+	for _, o := range q.allServices() {
+		if o.ID == q.ID || o.Spec.Labels[stackLabel] != q.Spec.Labels[stackLabel] {
+			continue
+		}
+		for _, m := range orZero(o.Spec.TaskTemplate.ContainerSpec).Mounts {
+			if lines := naming(missing, m.Target); m.Type == mount.TypeVolume && m.Source != "" && len(lines) > 0 {
+				fix := Fix{}.WithNote("If they are to share those files, mount the volume in both.")
+				return []Finding{q.weigh(problem("mount-missing", fix, "the program misses a file in %s, and does not mount volume %s, which service %s has there", m.Target, m.Source, o.Spec.Name), lines)}
+			}
+		}
 	}
 	return nil
 }

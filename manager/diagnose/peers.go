@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/api/types/swarm"
 
@@ -127,6 +128,35 @@ func (q *inquiry) checkConnections() (found []Finding) {
 	}
 	if q.Backlog > 0 {
 		found = append(found, q.weigh(problem("backlog", Fix{}, "%s has not accepted %d connections: it hangs, or all its workers are busy", name, q.Backlog), nil))
+	}
+	return found
+}
+
+// checkCalls finds calls that fail though their server is well.
+func (q *inquiry) checkCalls() (found []Finding) {
+	if !runs(q.task) { // the same words then mean an address that it cannot listen on, or a server that has just gone
+		return nil
+	}
+	name := q.taskName(q.task)
+	if q.stalls && q.Backlog > 0 && slices.ContainsFunc(q.Awaited, func(a netip.AddrPort) bool { return a.Addr().IsLoopback() && q.listensAt(fmt.Sprint(a.Port())) }) {
+		var c container.InspectResponse // what waits may be a health check, also one of the image
+		if q.src.get(q.ctx, extraWait, "/containers/"+orZero(q.task.Status.ContainerStatus).ContainerID+"/json", &c) == nil && orZero(c.State).Health == nil {
+			fix := Fix{}.WithNote("Give it more workers or threads, or do without that call.")
+			found = append(found, problem("calls-itself", fix, "%s waits for an answer from itself, and has no worker free to give it", name))
+		}
+	}
+	lines := where(q.said("cannot assign requested address", "eaddrnotavail"), func(line string) bool { return !containsAny(line, "bind", "listen", "::", "localhost") })
+	if len(lines) >= often {
+		fix := Fix{}.WithNote("A closed connection keeps its port for a minute: have the program reuse connections. A call of an IPv6 address without IPv6 fails in the same way.")
+		f := problem("local-ports", fix, "%s cannot open connections: it seems to have used up its local ports", name)
+		if ports := q.spec.Sysctls["net.ipv4.ip_local_port_range"]; ports != "" {
+			f = f.With("its sysctl net.ipv4.ip_local_port_range is " + ports)
+		}
+		found = append(found, q.weigh(f, lines))
+	}
+	if lines := q.said("connection (is|already|is already|has been) closed", "server has gone away", "after connection closed"); q.ailing && len(lines) >= often {
+		fix := Fix{}.WithNote("Servers close idle connections, and all at a restart: have the program connect again. Until then: skein restart %s", quote(q.Spec.Name))
+		found = append(found, q.weigh(problem("closed-connection", fix, "%s keeps using a closed connection", name), lines))
 	}
 	return found
 }

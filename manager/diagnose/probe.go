@@ -13,6 +13,7 @@ import (
 	"net/netip"
 	"net/url"
 	"os"
+	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -45,10 +46,9 @@ type outcome struct {
 	err       error
 }
 
-// request follows redirects within the route, as a browser would.
-func (c *cluster) request(n swarm.Node, r route.Route, to url.URL) (o outcome) {
-	jar, _ := cookiejar.New(nil) // cannot fail
-	transport := &http.Transport{DisableKeepAlives: true, MaxResponseHeaderBytes: maxLogs,
+// via connects to a node, whichever host is asked for.
+func (c *cluster) via(n swarm.Node) *http.Transport {
+	return &http.Transport{DisableKeepAlives: true, MaxResponseHeaderBytes: maxLogs,
 		TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, // certificates have a check of their own, and nothing secret is sent
 		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
 			ctx, cancel := context.WithTimeout(ctx, probeWait/2)
@@ -56,7 +56,33 @@ func (c *cluster) request(n swarm.Node, r route.Route, to url.URL) (o outcome) {
 			_, port, _ := net.SplitHostPort(address)
 			return c.dial(ctx, network, net.JoinHostPort(n.Status.Addr, port))
 		}}
-	client := http.Client{Transport: transport, Jar: jar, Timeout: probeWait, CheckRedirect: func(next *http.Request, via []*http.Request) error {
+}
+
+// speaksGRPC reports whether a server that gave a GET no valid answer takes gRPC. Any answer will do, also that it lacks the method.
+func (c *cluster) speaksGRPC(r route.Route, get outcome) bool {
+	transport := c.via(get.node)
+	defer transport.CloseIdleConnections()
+	transport.Protocols = new(http.Protocols)
+	transport.Protocols.SetHTTP2(true)
+	transport.Protocols.SetUnencryptedHTTP2(true)
+	ctx, cancel := context.WithTimeout(c.ctx, probeWait)
+	defer cancel()
+	const kind, emptyMessage = "application/grpc", "\x00\x00\x00\x00\x00"
+	call := http.Request{Method: http.MethodPost, Body: io.NopCloser(strings.NewReader(emptyMessage)),
+		URL:    &url.URL{Scheme: cmp.Or(orZero(get.last).Scheme, "http"), Host: r.Host, Path: path.Join(r.Path, "grpc.health.v1.Health/Check")},
+		Header: http.Header{"User-Agent": {checkup.ProbeAgent}, "Content-Type": {kind}, "Te": {"trailers"}}}
+	resp, err := transport.RoundTrip(call.WithContext(ctx))
+	if err != nil {
+		return false
+	}
+	resp.Body.Close()
+	return resp.StatusCode == http.StatusOK && strings.HasPrefix(resp.Header.Get("Content-Type"), kind)
+}
+
+// request follows redirects within the route, as a browser would.
+func (c *cluster) request(n swarm.Node, r route.Route, to url.URL) (o outcome) {
+	jar, _ := cookiejar.New(nil) // cannot fail
+	client := http.Client{Transport: c.via(n), Jar: jar, Timeout: probeWait, CheckRedirect: func(next *http.Request, via []*http.Request) error {
 		if o.redirects = len(via); next.URL.Host != to.Host || !r.Covers(next.URL.Path) || len(via) >= maxRedirects {
 			o.location = next.URL
 			return http.ErrUseLastResponse
@@ -152,6 +178,8 @@ func (s *service) judgeProbes(r route.Route, outcomes []outcome) (found []Findin
 	alike := len(where(reached, func(o outcome) bool { return o.status == worst.status }))
 	f := problem("probe", Fix{}, "%d of %d test requests for %s got %d %s", alike, len(reached), r, worst.status, http.StatusText(worst.status))
 	switch seen := s.health().Traffic; {
+	case worst.redirects >= maxRedirects && r.Path != "/" && !r.StripPath && strings.Count(worst.location.Path, r.Path) >= maxRedirects:
+		f = problem("redirect", s.update("--route {}", r.String()+",strip-path"), "%s is a redirect loop: the app adds the prefix %s each time, so it expects paths without it", r, r.Path)
 	case worst.redirects >= maxRedirects:
 		fix := Fix{}.WithNote("Behind a route an app sees plain HTTP: have it trust X-Forwarded-Proto.")
 		f = problem("redirect", fix, "%s is a redirect loop: it leads to %s again and again", r, bare(worst.location))
@@ -167,8 +195,12 @@ func (s *service) judgeProbes(r route.Route, outcomes []outcome) (found []Findin
 	case worst.status < 400, worst.status == http.StatusUnauthorized:
 		return append(found, s.checkAssets(r, worst)...)
 	case alike < len(reached) && worst.status != http.StatusTooManyRequests: // the tasks differ
+	case worst.status == http.StatusBadGateway && seen.Errors+seen.Statuses[http.StatusBadRequest] == 0 && s.speaksGRPC(r, worst): // a proxy counts a vain call as 400
+		return found
 	case seen.Requests > 2*(seen.Errors+seen.Statuses[worst.status]), worst.status < 500 && seen.Statuses[worst.status] < often: // many apps serve nothing at the route's own path
 		f.Severity = checkup.Advice
+	case worst.status == http.StatusBadRequest, worst.status == http.StatusMisdirectedRequest:
+		f.Fix = Fix{}.WithNote("Apps refuse a plain GET when %s is not among their allowed hosts, or when port %d expects TLS.", r.Host, r.Port)
 	case worst.status == http.StatusNotFound && r.Path != "/" && !r.StripPath:
 		f.Fix = Fix{}.WithNote("The app gets the path with its prefix %s. If it expects none, give the route strip-path.", r.Path)
 	}

@@ -219,7 +219,11 @@ func (s *service) explain(t api.Task, count int) Finding {
 		q.ailing, q.log = true, s.logs(t, fmt.Sprint("tail=", lastWords))
 		f := s.exitFailure(t, strings.ToLower(strings.Join(q.log, "\n")))
 		if f.Check == "crash" || f.Check == "unhealthy" {
-			if causes := problemsFirst(q.causes()); checkup.HasProblem(causes) {
+			causes := q.causes()
+			if f.Check == "unhealthy" {
+				causes = append(q.checkProbeAddress(), causes...)
+			}
+			if causes = problemsFirst(causes); checkup.HasProblem(causes) {
 				causes[0].Cause = f.Cause + ": " + causes[0].Cause
 				f = causes[0]
 			}

@@ -24,6 +24,8 @@ func (s *service) checkStatuses() (found []Finding) {
 		case http.StatusUnauthorized, http.StatusNotFound: // scanners get these from any site
 			if f.Severity = checkup.Advice; status == http.StatusUnauthorized && len(s.running) > 1 && !routes[0].Sticky {
 				f.Fix = f.Fix.WithNote("If each task keeps sessions of its own, the route must be sticky.")
+			} else if status == http.StatusNotFound && slices.ContainsFunc(s.routes(), func(o route.Status) bool { return o.Host == routes[0].Host && o.ServiceID != s.ID }) {
+				f.Fix = f.Fix.WithNote("Another service shares host %s, and may lack a route for those paths. The route's option log shows them.", routes[0].Host)
 			}
 		case route.ClientGone:
 			f.Cause = fmt.Sprintf("%d of the last %d clients gave up before the answer came", n, seen.Requests)
