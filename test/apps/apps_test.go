@@ -20,12 +20,16 @@ var deploys = flag.Int("deploys", 2, "how many deploys follow the first, under t
 
 func TestMain(m *testing.M) { os.Exit(lab.Main(m)) }
 
-// skein runs a command of the manager's user, who is in the folder of the apps.
-func skein(t *testing.T, l *lab.Lab, version int, args ...string) string {
-	t.Helper()
+// command is one of the manager's user, who is in the folder of the apps.
+func command(t *testing.T, l *lab.Lab, version int, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(t.Context(), l.Binary, append([]string{"-H", "unix://" + l.Nodes[0].Socket}, args...)...)
 	cmd.Dir, cmd.Env = "testdata", append(os.Environ(), fmt.Sprint("VERSION=", version))
-	out, err := cmd.CombinedOutput()
+	return cmd
+}
+
+func skein(t *testing.T, l *lab.Lab, version int, args ...string) string {
+	t.Helper()
+	out, err := command(t, l, version, args...).CombinedOutput()
 	if err != nil {
 		t.Fatalf("skein %s: %v\n%s", strings.Join(args, " "), err, out)
 	}
@@ -89,6 +93,9 @@ func TestDeploysUnderTraffic(t *testing.T) {
 		t.Errorf("apps that work have raised alerts:\n%s", alerts)
 	}
 	stop()
+	if *quiet > 0 && !t.Failed() {
+		staysQuiet(t, l, &written)
+	}
 
 	visits := 0
 	for _, c := range clients {
