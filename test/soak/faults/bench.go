@@ -26,13 +26,14 @@ var standIns = map[string]string{
 type bench struct {
 	*dev.Cluster
 	diskMiB int
+	tools   []string // that the faults need
 	dir     string
 	env     map[string]string
 	servers []*http.Server
 }
 
 func (b *bench) start(ctx context.Context, name, binary string) (err error) {
-	for _, tool := range []string{"curl", "iptables"} {
+	for _, tool := range b.tools {
 		if _, err := exec.LookPath(tool); err != nil {
 			return err
 		}

@@ -39,9 +39,9 @@ func Run(ctx context.Context, args []string) (broken int, err error) {
 			return 0, fmt.Errorf("unknown fault %q: see list.go", name)
 		}
 	}
-	b := &bench{diskMiB: 512}
+	b := &bench{diskMiB: 512, tools: []string{"curl", "iptables"}}
 	if *reported != "" {
-		b.diskMiB = 0 // their images are large
+		b = &bench{tools: []string{"curl"}} // no small disks: their images are large
 	}
 	defer func() { err = errors.Join(err, b.close(name)) }()
 	if err := b.start(ctx, name, binary); err != nil {
