@@ -136,9 +136,10 @@ func TestIdle(t *testing.T) {
 	n := newNodeWith(t, dir, build.Config{IdleAfter: time.Millisecond})
 	defer n.close(t)
 	n.makeBase(t)
-	df := files{"Dockerfile": threeSteps, "a": "1"}
-	for i, want := range []int{2, 0, 0} {
-		if got := n.ran(func() { n.must(t, df, client.Options{}) }); got != want {
+	folder := t.TempDir() // BuildKit keeps its copy of a folder, with checksums, for the next build
+	for i, want := range []int{2, 0, 1, 0} {
+		write(t, folder, files{"Dockerfile": threeSteps, "a": strings.Repeat("a", 1+i/2)})
+		if got := n.ran(func() { n.must(t, nil, client.Options{Context: folder}) }); got != want {
 			t.Errorf("build %d ran %d steps, want %d", i, got, want)
 		}
 		db, err := bolt.Open(filepath.Join(dir, "build/records.db"), 0o600, &bolt.Options{Timeout: time.Minute}) // its lock is free when the builder has closed it

@@ -108,7 +108,7 @@ func openSolver(ctx context.Context, b *Builder) (_ *solver, err error) {
 func (s *solver) close() error {
 	s.server.Stop()
 	s.worker.retire()
-	err := s.control.Close()
+	err := errors.Join(forgetChecksums(s.worker.MetadataStore), s.control.Close())
 	_ = os.Remove(s.worker.MountPoolRoot) // only if it is empty: what is still mounted there are layers
 	return err
 }
