@@ -96,6 +96,9 @@ func TestDeploysUnderTraffic(t *testing.T) {
 	if *quiet > 0 && !t.Failed() {
 		staysQuiet(t, l, &written)
 	}
+	if *withPreview && !t.Failed() {
+		previewApps(t, l, &written)
+	}
 
 	visits := 0
 	for _, c := range clients {

@@ -77,25 +77,41 @@ func (l *ledger) note(in *map[string]string, id, value string) {
 // visitor reaches all apps through one node, and keeps its connections as a browser does.
 type visitor struct {
 	address string
+	host    func(string) string // what stands for one of the file
 	http    *http.Client
 	grpc    *grpc.ClientConn
 	written *ledger
 }
 
 func newVisitor(t *testing.T, node string, written *ledger) *visitor {
-	v := &visitor{address: net.JoinHostPort(node, "80"), written: written}
+	return newVisitorOf(t, node, written, func(host string) string { return host })
+}
+
+func newVisitorOf(t *testing.T, node string, written *ledger, host func(string) string) *visitor {
+	v := &visitor{address: net.JoinHostPort(node, "80"), host: host, written: written}
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "tcp", v.address)
 	}
-	v.http = &http.Client{Timeout: lab.Patience, Transport: &http.Transport{DialContext: dial}}
+	v.http = &http.Client{Timeout: lab.Patience, Transport: renaming{&http.Transport{DialContext: dial}, host}}
 	var err error
-	v.grpc, err = grpc.NewClient("passthrough:"+v.address, grpc.WithAuthority("grpc.test"), grpc.WithTransportCredentials(insecure.NewCredentials()),
+	v.grpc, err = grpc.NewClient("passthrough:"+v.address, grpc.WithAuthority(host("grpc.test")), grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithNoProxy(), grpc.WithDisableRetry())
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { v.grpc.Close(); v.http.CloseIdleConnections() })
 	return v
+}
+
+type renaming struct {
+	*http.Transport
+	host func(string) string
+}
+
+func (r renaming) RoundTrip(req *http.Request) (*http.Response, error) {
+	req = req.Clone(req.Context())
+	req.Host = r.host(req.URL.Host)
+	return r.Transport.RoundTrip(req)
 }
 
 // visits use POST where they can: neither Go's client nor the proxy repeats one, so no failure is hidden.
@@ -266,8 +282,8 @@ func (v *visitor) socket() (version string, err error) {
 		return "", err
 	}
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(lab.Patience))                      // it is open
-	config, _ := websocket.NewConfig("ws://live.test/", "http://live.test") // both are well formed
+	_ = conn.SetDeadline(time.Now().Add(lab.Patience))                                    // it is open
+	config, _ := websocket.NewConfig("ws://"+v.host("live.test")+"/", "http://live.test") // both are well formed
 	ws, err := websocket.NewClient(config, conn)
 	if err != nil {
 		return "", err

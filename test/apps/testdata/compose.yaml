@@ -5,9 +5,11 @@ x-two: &two
   update_config: {order: start-first, monitor: 1s}
 x-django: &django
   image: apps-django
+  environment: {SITE: shop.test}
   depends_on: {postgres: {condition: service_healthy}}
 x-wordpress: &wordpress
   image: apps-wordpress
+  environment: {SITE: "http://blog.test"}
   depends_on: {mariadb: {condition: service_healthy}}
 
 # No route names its port: it is that of EXPOSE or expose.

@@ -1,5 +1,7 @@
+import os
+
 SECRET_KEY = "test"
-ALLOWED_HOSTS = ["shop.test", "127.0.0.1"]
+ALLOWED_HOSTS = [os.environ.get("SITE", ""), "127.0.0.1"]
 INSTALLED_APPS = ["shop"]
 ROOT_URLCONF = "shop.urls"
 USE_I18N = False
