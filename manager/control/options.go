@@ -108,7 +108,10 @@ func validateOptions(a at, kind string, labels map[string]string) error {
 }
 
 // ClusterOptions lists the names of the cluster's options.
-func ClusterOptions() []string { return strings.Split(optionNames(options(), onCluster), ", ") }
+func ClusterOptions() []string { return Options(onCluster) }
+
+// Options lists the names of the options of a kind of object, such as "service".
+func Options(kind string) []string { return strings.Split(optionNames(options(), kind), ", ") }
 
 func optionNames(known []option, kind string) string {
 	var names []string

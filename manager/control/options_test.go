@@ -16,7 +16,8 @@ func TestOptionsAreDocumented(t *testing.T) {
 	}
 	var written, known []string
 	row := regexp.MustCompile("(?m)^\\| `(skein\\.[a-z.-]+)(?:=[^`]*)?` \\| ([^|]*) \\|")
-	for _, m := range row.FindAllStringSubmatch(string(text), -1) {
+	tables, _, _ := strings.Cut(string(text), "## All labels") // test/apidoc makes that list
+	for _, m := range row.FindAllStringSubmatch(tables, -1) {
 		on, _, _ := strings.Cut(m[2], " (")
 		for kind := range strings.SplitSeq(on, ", ") {
 			written = append(written, m[1]+" of a "+kind)
