@@ -1,0 +1,73 @@
+cluster 0
+database
+image app
+echo '  web: {image: app, volumes: ["uploads:/uploads"]}' >>compose.yaml
+yaml backup: >>compose.yaml
+echo '  uploads: {x-skein: {backup: {to: offsite, schedule: "off"}}}' >>compose.yaml
+@run target set
+@run backup status
+said 'shop_pg +offsite +0 \* '
+# No scheduled backup may save the damage that follows.
+skein service update -d --label-add skein.backup.shop_pg.schedule=off --label-rm skein.backup.shop_pg.verify shop_db
+sql 'create table orders as select 42 n'
+skein exec shop_web -- sh -c 'mkdir /uploads/2026; echo logo >/uploads/2026/logo.png'
+@run backup ls
+said shop_pg
+skein backup run shop_uploads
+
+@run backup verify
+said verified
+@run pg_amcheck
+said verified
+
+restored() { await '^42$' sql 'table orders'; }
+sql 'delete from orders'
+@run backup restore shop_pg
+restored
+sql 'delete from orders'
+refused 'no such backup' skein backup restore --at 2h shop_pg
+fill '--at 2h' '--at 1s'
+@run --at 2h
+restored
+sql 'delete from orders'
+skein exec shop_web -- rm -r /uploads/2026
+@run --stack
+restored
+await '^logo$' skein exec shop_web -- cat /uploads/2026/logo.png
+@run --as trial
+prints PG_VERSION skein run --rm -v trial:/trial app ls /trial
+@run logo.png
+prints '^logo$' cat logo.png
+
+skein backup run --all
+dev down
+cluster 0
+skein swarm leave --force
+@run backup resume
+restored
+
+# A directory as the target gives the files that are opened below.
+save_to() {
+	skein service update -d --label-add "skein.backup.shop_pg.to=$1" "${@:2}" shop_db
+	skein backup run shop_pg
+}
+mkdir /mnt/backup
+export RESTIC_PASSWORD=sesame
+skein backup target set --recovery-key recovery.key --node "$(skein info -f '{{.Swarm.NodeID}}')" folder /mnt/backup
+skein backup target set --recovery-key recovery.key repository restic:/mnt/restic
+save_to repository
+save_to folder
+save_to folder --label-add 'skein.backup.shop_pg.dump=["pg_dumpall", "-U", "postgres"]'
+sql 'drop table orders'
+@run psql
+prints '^42$' sql 'table orders'
+
+fill volume-shop_pg@NODE-TIME-CLUSTER.tar.zst.age "$(find /mnt/backup -name 'volume-shop_pg@*.tar.zst.age')"
+fill dump-shop_pg@NODE-TIME-CLUSTER.zst.age "$(find /mnt/backup -name 'dump-shop_pg@*.zst.age')"
+fill REPOSITORY /mnt/restic
+@run tar --zstd
+prints PG_VERSION ls _data
+@run zstd -d
+said '^42$'
+@run restic
+said volume-shop_pg@

@@ -1,0 +1,26 @@
+# The tests' own driver stands in for Hetzner's.
+cluster 0
+postgres_image
+mkdir root pool
+programs=$(command -v mkfs.xfs xfs_growfs mkfs.ext4)
+cp -L --parents $programs /etc/mke2fs.conf $(ldd $programs | grep -o '/[^ :]* (' | tr -d '(' | sort -u) root
+tar -c -C root . -C "$TOOLS" loopdisk | skein import -c 'ENV PATH=/usr/sbin:/sbin' - loopdisk
+skein service create -d --name driver --mode global --container-label skein.csi.driver=hetzner --container-label skein.run=--privileged \
+	-e NODE=n1 --mount "type=bind,src=$PWD/pool,dst=/pool" loopdisk /loopdisk
+await 1/1 replicas driver
+
+export DB_PASSWORD=sesame
+@run volume ls
+said '^pg .*10GiB +attached'
+db=$(docker ps -qf name=db.1) # the word db could also begin the id of the driver's container
+await SELECT sql 'create table orders as select 42' "$db"
+size() { skein exec "$db" -- df -h /var/lib/postgresql/data; }
+prints ' (9|10)\..G .*G ' size
+@run volume grow
+await ' (19|20)\..G .*G ' size
+prints '^42$' sql 'table orders' "$db"
+
+yaml x-cluster-spec >compose.yaml
+skein deploy shop
+await '^1$' sql 'select 1'
+prints '^shop_pg .*10GiB +attached' skein volume ls --cluster

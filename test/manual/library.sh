@@ -1,0 +1,139 @@
+# shellcheck shell=bash
+# What the scripts of pages can call. README.md describes the main ones.
+set -Eeuo pipefail
+exec 3>&1
+mkdir .docker work
+[ -z "$PLUGINS" ] || ln -s "$PLUGINS/cli-plugins" .docker/
+cd work
+declare -A placeholders=()
+typing='' keys=''
+trap '[ "$BASH_SUBSHELL" != 0 ] || echo "FAILED: $BASH_COMMAND" >&3' ERR
+trap 'exit 1' TERM
+trap finish EXIT
+
+finish() {
+	if [ $? != 0 ]; then
+		[ -z "$typing" ] || cat ~/said
+		tail -n 8 "$SKEIN_DEV_DIR/$CLUSTER"/*/daemon.log || true
+	fi >&3
+	jobs -pr | xargs -r kill
+	dev down
+	find ~ -name '*.disk' -exec losetup -nO NAME -j {} \; | xargs -r losetup -d # those of test/data/loopdisk
+}
+
+fail() {
+	echo "FAILED: $*" >&3
+	exit 1
+}
+
+# type_in COMMANDS is what @run becomes.
+type_in() {
+	local word
+	typing=$1
+	for word in "${!placeholders[@]}"; do typing=${typing//"$word"/"${placeholders[$word]}"}; done
+	echo "[${SECONDS}s] \$ $typing"
+	if [ -n "$keys" ]; then
+		script -qec "set -e; $typing" /dev/null <<<"$keys"
+	else
+		eval "$typing"
+	fi >~/said 2>&1
+	typing='' keys=''
+	uniq ~/said | tail -n 25
+}
+
+# An update reads an object and then writes it. When the cluster writes it in between, the API wants the user to repeat the command.
+client() {
+	if [[ ${3-} != @(update|scale|rollback) ]]; then
+		command "$@"
+		return
+	fi
+	for _ in 1 2 3 4 5; do
+		command "$@" 2>&1 | tee ~/update && return
+		grep -q 'update out of sequence' ~/update || break
+	done
+	return 1
+}
+skein() { client skein "$@"; }
+docker() { client docker "$@"; }
+
+fill() { placeholders[$1]=$2; }
+answer() { keys=$(printf '%s\n' "$@"); }
+yaml() { awk -v RS='```' -v text="$1" 'sub(/^yaml\n/, "") && index($0, text) { printf "%s", $0; found = 1; exit } END { exit !found }' "$PAGE"; }
+
+matches() { got=$("${@:2}" 2>&1) && grep -Eq -- "$1" <<<"$got"; }
+prints() { matches "$@" || fail "${*:2}: want $1 in: $got"; }
+said() { for pattern; do prints "$pattern" cat ~/said; done; }
+refused() { if got=$("${@:2}" 2>&1) || ! grep -Eq -- "$1" <<<"$got"; then fail "${*:2}: want a failure with $1 in: $got"; fi; }
+
+await() {
+	local end=$((SECONDS + PATIENCE))
+	until matches "$@"; do
+		[ $SECONDS -lt $end ] || fail "${*:2}: waited for $1 in: $got"
+		sleep 0.4
+	done
+}
+
+dev() { skein dev --name "$CLUSTER" "$@"; }
+on() { eval "$(dev env "$1")"; }
+status() { curl -sS -m 60 -o /dev/null -w '%{http_code}' "$@"; }
+replicas() { skein service ls --filter "name=$1" --format '{{.Replicas}}'; }
+node_of() { skein service ps --filter desired-state=running --format '{{.Node}}' "$1"; }
+sql() { skein exec "${2:-shop_db}" -- psql -U postgres -Atc "$1"; }
+
+cluster() {
+	local n flags=("${@:2}")
+	dev up --managers 1 --workers "$1" "${flags[@]/#/--daemon-flag=}" >/dev/null
+	on n1
+	for n in $(seq $(($1 + 1))); do
+		ip -n "skein-$CLUSTER-n$n" route add default via "${NODE_ADDRESS%.*}.254"
+		await ready skein node inspect -f '{{.Status.State}}' "$CLUSTER-n$n"
+	done
+	skein cluster set node.down-grace=1h >/dev/null # a busy machine can silence a node
+}
+
+image() {
+	local root
+	root=$(mktemp -d)
+	cp -a "$TOOLS/root/bin" "$root"
+	mkdir "$root/www"
+	echo "$1" | tee "$root"/www/{index.html,api,admin,metrics} >/dev/null
+	echo "${2:-exec httpd -f -v -p 8080 -h /www}" >"$root/start"
+	tar -C "$root" -c . | skein import -c 'ENV PATH=/bin' -c 'EXPOSE 8080' -c 'STOPSIGNAL KILL' -c 'CMD ["sh", "/start"]' - "$1" >/dev/null
+}
+
+# Like the official image, this one wants a password, and reads it only when its volume is empty.
+postgres_image() {
+	cat >~/start <<-'END'
+		set -e
+		mkdir -p "$PGDATA" /var/run/postgresql
+		chown postgres "$PGDATA" /var/run/postgresql
+		chmod 700 "$PGDATA"
+		if [ ! -f "$PGDATA/PG_VERSION" ]; then
+			echo "${POSTGRES_PASSWORD:?}" >/tmp/password
+			su postgres -c "/pg/initdb --no-sync --wal-segsize 1 -A trust --pwfile /tmp/password $PGDATA"
+			echo host all all all scram-sha-256 >>"$PGDATA/pg_hba.conf"
+		fi
+		exec start-stop-daemon -S -n none -c postgres -x /pg/postgres -- -h '*' -c jit=off -c fsync=off
+	END
+	tar -c -C "$TOOLS/root" . -C ~ start -C / ".$(readlink "$TOOLS/root/pg")/pg_dumpall" |
+		skein import -c 'ENV PATH=/bin:/pg PGDATA=/var/lib/postgresql/data' -c 'STOPSIGNAL INT' -c 'CMD ["sh", "/start"]' - postgres:17 >/dev/null
+}
+
+database() {
+	postgres_image
+	export DB_PASSWORD=old
+	PAGE=${PAGE%/*}/volumes.md yaml pg_isready | sed '/^volumes:/,$d' >compose.yaml
+}
+
+# test/machines has real SSH.
+local_ssh() {
+	mkdir ~/bin
+	cat >~/bin/ssh <<-END
+		#!/bin/sh -e
+		while [ "\$1" != $1 ]; do shift; done
+		shift
+		DOCKER_HOST=$DOCKER_HOST exec sh -c "\$*"
+	END
+	chmod +x ~/bin/ssh
+	PATH=~/bin:$PATH
+}

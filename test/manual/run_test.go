@@ -1,0 +1,132 @@
+package manual
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"hash/crc32"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"syscall"
+	"testing"
+	"time"
+
+	"skein/cmd/dev"
+	"skein/test/images"
+	"skein/test/lab"
+)
+
+var long = flag.Bool("long", false, "also the slow pages")
+
+// slow are the pages that run only with -long.
+var slow = []string{"start/one-machine", "guides/backups", "guides/cluster-volumes", "guides/standby", "guides/volumes"}
+
+// pageEnv names the page in the process that runs it.
+const pageEnv = "MANUAL_PAGE"
+
+func TestMain(m *testing.M) {
+	if os.Getenv(pageEnv) != "" {
+		os.Exit(m.Run())
+	}
+	_ = flag.Set("test.parallel", "5") // they mostly wait; the command line overrides it
+	os.Exit(lab.Main(m))
+}
+
+// TestPages gives each page a cluster of its own: most call their app "shop", and many change the whole cluster.
+func TestPages(t *testing.T) {
+	if name := os.Getenv(pageEnv); name != "" {
+		follow(t, name)
+		return
+	}
+	lab.NeedRoot(t)
+	tools := makeTools(t)
+	for _, name := range pages(t) {
+		if program(t, name) != "" && (*long || !slices.Contains(slow, name)) {
+			t.Run(filepath.Base(name), func(t *testing.T) {
+				t.Parallel()
+				runApart(t, name, tools)
+			})
+		}
+	}
+}
+
+// makeTools returns a directory with what all pages share: programs, and the files of PostgreSQL's image.
+func makeTools(t *testing.T) string {
+	for _, name := range []string{"age", "busybox", "curl", "docker", "git", "jq", "openssl", "restic", "script", "zstd"} {
+		if _, err := exec.LookPath(name); err != nil {
+			t.Skip("needs the program " + name)
+		}
+	}
+	found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/pg_amcheck") // the pattern is well formed
+	if len(found) == 0 {
+		t.Skip("needs Debian's package postgresql")
+	}
+	dir := t.TempDir()
+	_, err := images.PostgreSQL(t.Context(), dir, filepath.Dir(found[len(found)-1]))
+	check(t, err)
+	check(t, lab.BuildSkein(filepath.Join(dir, "skein")))
+	if *long {
+		check(t, images.Build(t.Context(), filepath.Join(dir, "loopdisk"), "skein/test/data/loopdisk"))
+	}
+	library, err := os.ReadFile("library.sh") // read here, so that go test drops its cached result after a change
+	check(t, err)
+	check(t, os.WriteFile(filepath.Join(dir, "library.sh"), library, 0o600))
+	return dir
+}
+
+// runApart runs this test again for one page, in a network without a way out, with its own mounts and none of the user's settings.
+func runApart(t *testing.T, name, tools string) {
+	page, err := filepath.Abs("../../docs/" + name + ".md")
+	check(t, err)
+	cluster := fmt.Sprintf("m%05x", crc32.ChecksumIEEE([]byte(page))>>12) // checkouts can test at once
+	check(t, dev.Down(cluster))                                           // of a run that was killed
+	home := t.TempDir()
+	ctx, cancel := context.WithTimeout(t.Context(), 5*lab.Patience)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, os.Args[0], "-test.run=^TestPages$")
+	cmd.Env = []string{pageEnv + "=" + name, "PAGE=" + page, "CLUSTER=" + cluster, "TOOLS=" + tools, "HOME=" + home, "TMPDIR=" + home,
+		"PATH=" + tools + ":" + os.Getenv("PATH"), "SKEIN_DEV_DIR=" + dev.Root(), "GORACE=" + os.Getenv("GORACE"),
+		"DOCKER_HOST=unix://" + home + "/no-cluster-yet", "PLUGINS=" + os.Getenv("DOCKER_CONFIG"), fmt.Sprint("PATIENCE=", lab.Patience.Seconds())}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWNS, Setsid: true}
+	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM) }
+	cmd.WaitDelay = 10 * time.Second
+	said, err := cmd.CombinedOutput()
+	t.Logf("%s", said)
+	if err != nil {
+		t.Errorf("docs/%s.md: %v", name, err)
+	}
+	check(t, dev.Down(cluster))
+	for _, left := range dev.Leftovers(cluster) {
+		t.Errorf("left behind: %s", left)
+	}
+}
+
+// ownMachine lets a page write to /etc, /mnt and /srv. It drops the copies of other clusters' mounts, which would keep those alive.
+const ownMachine = `
+findmnt -rno TARGET | grep -e ^/run/netns/ -e "^$SKEIN_DEV_DIR/" | tac | xargs -r umount -l 2>/dev/null || true
+mount -t tmpfs tmpfs /mnt
+mount -t tmpfs tmpfs /srv
+mkdir /mnt/etc /mnt/work
+mount -t overlay overlay -o lowerdir=/etc,upperdir=/mnt/etc,workdir=/mnt/work /etc
+rm -rf /etc/hosts /etc/resolv.conf /etc/skein /etc/docker /etc/cdi
+echo nameserver 127.0.0.1 >/etc/resolv.conf
+ip link set lo up
+ip address add ` + internet + ` dev lo
+`
+
+// follow is the process that runApart starts.
+func follow(t *testing.T, name string) {
+	mine, _ := os.Readlink("/proc/self/ns/mnt")
+	if parents, err := os.Readlink(fmt.Sprintf("/proc/%d/ns/mnt", os.Getppid())); err != nil || parents == mine {
+		t.Fatalf("%s is set, but this process has the machine's mounts: unset it", pageEnv)
+	}
+	bash := func(script string, env ...string) {
+		cmd := exec.Command("bash", "-ec", script)
+		cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = os.Getenv("HOME"), append(os.Environ(), env...), os.Stdout, os.Stdout
+		check(t, cmd.Run())
+	}
+	bash(ownMachine)
+	bash(`. "$TOOLS/library.sh"`+"\n"+program(t, name), serveInternet(t)...)
+}
