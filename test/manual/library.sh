@@ -7,7 +7,7 @@ mkdir .docker work
 cd work
 declare -A placeholders=()
 typing='' keys=''
-trap '[ "$BASH_SUBSHELL" != 0 ] || echo "FAILED: $BASH_COMMAND" >&3' ERR
+trap '[ "$BASH_SUBSHELL" != 0 ] || fail "$BASH_COMMAND"' ERR
 trap 'exit 1' TERM
 trap finish EXIT
 
@@ -45,7 +45,7 @@ type_in() {
 client() {
 	if [[ ${3-} != @(update|scale|rollback) ]]; then
 		command "$@"
-		return
+		return $? # in a trap, a bare return has the status from before it
 	fi
 	for _ in 1 2 3 4 5; do
 		command "$@" 2>&1 | tee ~/update && return
