@@ -78,3 +78,12 @@ func TestServerWithoutATaskIsDown(t *testing.T) {
 	u.await("skein status idle-ended", "down", "the program has ended")
 	u.await("skein status idle-nowhere", "down", "no node has one")
 }
+
+func TestExecTakesAServiceBeforeThePrefixOfAnID(t *testing.T) {
+	u := newUser(t)
+	name := u.run("skein run -dq $APP:v1", 0)[:8]
+	u.await("skein exec "+name+" -- /app get http://127.0.0.1:8080", "v1 ")
+	u.run("skein service create -d --name "+name+" $APP:v2", 0)
+	u.await("skein exec "+name+" -- /app get http://127.0.0.1:8080", "v2 ")
+	u.run("skein service rm "+name+" && skein rm -f "+name, 0)
+}

@@ -97,7 +97,7 @@ func orApp(d daemon.Client, c *cobra.Command, do func(*cobra.Command, target) er
 		var errs []error
 		for _, name := range args {
 			c, failed := docker.Client().ContainerInspect(cmd.Context(), name, client.ContainerInspectOptions{})
-			byPrefix := failed == nil && c.Container.Name != "/"+name && len(name) < 12 // as "db" may be
+			byPrefix := failed == nil && daemon.ByPrefix(name, c.Container.Name)
 			if !errdefs.IsNotFound(failed) && !byPrefix {
 				containers = append(containers, name)
 				continue

@@ -71,3 +71,6 @@ func ListOptions(cmd *cobra.Command) *output.Options {
 	}
 	return o
 }
+
+// ByPrefix reports whether a word has found a container only because its id begins so, as "db" may. A service of that name comes first.
+func ByPrefix(word, containerName string) bool { return containerName != "/"+word && len(word) < 12 }

@@ -62,8 +62,8 @@ func AddServiceExec(d daemon.Client, c *cobra.Command) {
 		case name == "":
 			return in(name)
 		case !*all:
-			_, noContainer = docker.Client().ContainerInspect(cmd.Context(), name, client.ContainerInspectOptions{})
-			if !errdefs.IsNotFound(noContainer) {
+			found, err := docker.Client().ContainerInspect(cmd.Context(), name, client.ContainerInspectOptions{})
+			if noContainer = err; !errdefs.IsNotFound(err) && (err != nil || !hidesService(cmd, docker.Client(), name, found)) {
 				return in(name)
 			}
 		case cmd.Flags().Changed("interactive"):
@@ -82,6 +82,15 @@ func AddServiceExec(d daemon.Client, c *cobra.Command) {
 		}
 		return execEach(cmd, tasks, in)
 	}
+}
+
+// hidesService reports whether a word is the name of a service, and only by chance the beginning of a container's id.
+func hidesService(cmd *cobra.Command, docker client.APIClient, word string, found client.ContainerInspectResult) bool {
+	if !daemon.ByPrefix(word, found.Container.Name) {
+		return false
+	}
+	s, err := docker.ServiceInspect(cmd.Context(), word, client.ServiceInspectOptions{})
+	return err == nil && s.Service.Spec.Name == word
 }
 
 // execEach goes on after a failure, and ends with the exit code of the first.

@@ -12,13 +12,12 @@ await 1/1 replicas driver
 export DB_PASSWORD=sesame
 @run volume ls
 said '^pg .*10GiB +attached'
-db=$(docker ps -qf name=db.1) # the word db could also begin the id of the driver's container
-await SELECT sql 'create table orders as select 42' "$db"
-size() { skein exec "$db" -- df -h /var/lib/postgresql/data; }
+await SELECT sql 'create table orders as select 42' db
+size() { skein exec db -- df -h /var/lib/postgresql/data; }
 prints ' (9|10)\..G .*G ' size
 @run volume grow
 await ' (19|20)\..G .*G ' size
-prints '^42$' sql 'table orders' "$db"
+prints '^42$' sql 'table orders' db
 
 yaml x-cluster-spec >compose.yaml
 skein deploy shop
