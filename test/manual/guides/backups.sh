@@ -35,6 +35,7 @@ skein exec shop_web -- rm -r /uploads/2026
 restored
 await '^logo$' skein exec shop_web -- cat /uploads/2026/logo.png
 @run --as trial
+said 'as trial'
 prints PG_VERSION skein run --rm -v trial:/trial app ls /trial
 @run logo.png
 prints '^logo$' cat logo.png

@@ -61,6 +61,9 @@ func (b *Backups) restoreJob(ctx context.Context, j *job, r backup.Restore) (str
 		return "", err
 	}
 	done := fmt.Sprintf("restored on node %s from %s", to.Node, c)
+	if r.As != "" {
+		done += ", as " + r.As
+	}
 	if len(answer.Aside) > 0 {
 		done += "; the former data is kept as " + strings.Join(answer.Aside, ", ")
 	}
