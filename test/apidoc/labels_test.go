@@ -32,6 +32,8 @@ var labelPages = map[string]string{
 	"skein.node.routes":            "[Nodes that serve](../guides/certificates.md#nodes-that-serve)",
 	"skein.outbound.allow":         "[Decisions and freeze](../concepts/freeze.md)",
 	"skein.ports.*":                "[Host addresses](../concepts/networking.md#host-addresses)",
+	"skein.preview.allow":          "[Previews](../guides/previews.md#what-is-different)",
+	"skein.preview.domain":         "[Previews](../guides/previews.md)",
 	"skein.resources.*":            "[Scaling](../guides/scaling.md#limits-and-reservations)",
 	"skein.routes.*":               "[Routes](../guides/routes.md#labels)",
 	"skein.routes.trusted-proxies": "[Proxies and load balancers](../guides/routes.md#proxies-and-load-balancers)",
