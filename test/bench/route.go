@@ -128,13 +128,15 @@ func taskBehind(ctx context.Context, node *dev.Node, port int) (string, error) {
 }
 
 func (b *bench) startProxy(ctx context.Context, p *proxyRun, peer peerProxy, task string) (stop func(), err error) {
-	node, file := b.Nodes[0], filepath.Join(b.dir, p.name+".yaml") // Traefik goes by the ending
+	node, file := b.Nodes[0], filepath.Join(b.dir, "for-"+p.name+".yaml") // Traefik goes by the ending
 	fill := strings.NewReplacer("CONFIG", file, "DIR", b.dir, "PLAIN", fmt.Sprint(p.ports["http"]), "SECURE", fmt.Sprint(p.ports["https"]), "TASK", task).Replace
 	if err := os.WriteFile(file, []byte(fill(peer.config)), 0o600); err != nil {
 		return nil, err
 	}
 	cmd := exec.Command("ip", append([]string{"netns", "exec", node.Namespace, p.name}, strings.Fields(fill(peer.args))...)...)
 	cmd.Env = append(os.Environ(), "XDG_CONFIG_HOME="+b.dir, "XDG_DATA_HOME="+b.dir)
+	var said strings.Builder
+	cmd.Stdout, cmd.Stderr = &said, &said
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
@@ -144,8 +146,9 @@ func (b *bench) startProxy(ctx context.Context, p *proxyRun, peer peerProxy, tas
 	}
 	if err != nil {
 		stop()
+		return nil, fmt.Errorf("%w\n%s", err, &said)
 	}
-	return stop, err
+	return stop, nil
 }
 
 // daemonProcs is the file by which a process gets the share of the CPU that a node's daemon has.
