@@ -87,10 +87,16 @@ func (s *Store) Rename(name string, to Volume) error {
 	return errors.Join(writeRecord(dir, v), atomicfile.SyncDir(s.dir))
 }
 
-// AsideName returns the name under which a volume that is replaced is kept.
-func AsideName(name string, now time.Time) string {
-	suffix := now.UTC().Format(".before-20060102-150405")
-	return name[:min(len(name), maxName-len(suffix))] + suffix
+// AsideName returns the name under which a volume that is replaced is kept. Further ones of the same second are numbered.
+func (s *Store) AsideName(name string, now time.Time) string {
+	stamp := now.UTC().Format(".before-20060102-150405")
+	for n, suffix := 2, stamp; ; n++ {
+		aside := name[:min(len(name), maxName-len(suffix))] + suffix
+		if _, err := s.Get(aside); err != nil {
+			return aside
+		}
+		suffix = fmt.Sprintf("%s-%d", stamp, n)
+	}
 }
 
 // Scratch makes a directory on the file system of the volumes. The caller removes it; if the daemon dies, it goes at the next start.

@@ -109,7 +109,7 @@ func (vs *Service) putAside(v volumes.Volume) (string, error) {
 	if err := vs.onlyTasksRun(v.Name); err != nil {
 		return "", err
 	}
-	aside := volumes.AsideName(v.Name, time.Now())
+	aside := vs.cfg.Store.AsideName(v.Name, time.Now())
 	if err := vs.cfg.Store.Rename(v.Name, volumes.Volume{Name: aside}); err != nil { // without labels: it is no part of a stack
 		return "", err
 	}

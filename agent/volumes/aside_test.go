@@ -1,0 +1,24 @@
+package volumes
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestPutAsideThriceInASecond(t *testing.T) {
+	s, now := open(t, t.TempDir()), time.Now()
+	for _, name := range []string{"data", strings.Repeat("a", maxName)} {
+		for range 3 {
+			if _, _, err := s.Create(Volume{Name: name}); err != nil {
+				t.Fatal(err)
+			}
+			if err := s.Rename(name, Volume{Name: s.AsideName(name, now)}); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	if kept := s.List(); len(kept) != 6 {
+		t.Errorf("kept %v, want six", kept)
+	}
+}
