@@ -57,7 +57,8 @@ func Locate(files []File, err error) error {
 	if err == nil {
 		return nil
 	}
-	if m := regexp.MustCompile(`failed to parse (.+?): `).FindStringSubmatch(err.Error()); m != nil { // of include or extends
+	alone := slices.ContainsFunc(files, func(f File) bool { return f.Alone })                                   // an error may quote any text of it
+	if m := regexp.MustCompile(`failed to parse (.+?): `).FindStringSubmatch(err.Error()); m != nil && !alone { // of include or extends
 		if st, _ := os.Stat(m[1]); st != nil && st.Mode().IsRegular() {
 			if _, cause := Open(m[1]); cause != nil {
 				return cause

@@ -16,9 +16,10 @@ import (
 
 // File is one Compose file.
 type File struct {
-	Name string
-	Text []byte
-	root yaml.Node
+	Name  string
+	Text  []byte
+	Alone bool // it is not from this machine, whose files must stay closed to it
+	root  yaml.Node
 }
 
 // Read reads the file that the user calls name.
