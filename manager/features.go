@@ -41,7 +41,7 @@ func addFeatures(m *Manager, controlConfig control.Config) {
 	proxies := routes.New(env)
 	history := metrics.NewHistory(env, proxies.Traffic)
 	judge := &apps.Judge{Store: m.store, Counted: proxies.Totals, LastKill: history.LastKill}
-	m.collectHealth = judge.Collect
+	m.collectHealth, m.followHistory = judge.Collect, history.Follow
 	m.recall = recall.New(recall.Config{Env: env, RPCAddr: m.cfg.RPCAddr, DialManager: m.cfg.DialManager, Prove: m.prover.prove, Later: m.later})
 	volumes := volumeserver.New(env)
 	saved := backups.New(backups.Config{Env: env, NodeID: m.cfg.NodeID, Adopt: volumes.Adopt})
@@ -77,10 +77,11 @@ func addFeatures(m *Manager, controlConfig control.Config) {
 	}
 }
 
-// publish tells the events of features on this manager, until ctx is done.
+// publish tells the events of features on this manager, and copies the history of the leader, until ctx is done.
 func (m *Manager) publish(ctx context.Context) {
 	var wg sync.WaitGroup
 	wg.Go(func() { decisions.Publish(ctx, m.store, m.cfg.Events) })
+	wg.Go(func() { m.followHistory(ctx, api.NewFeaturesClient(m.Local())) })
 	alerts.Publish(ctx, m.store, m.cfg.Events)
 	wg.Wait()
 }

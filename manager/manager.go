@@ -116,6 +116,7 @@ type Manager struct {
 	prover        prover
 	features      []feature.Feature
 	collectHealth func(*metric.Set)
+	followHistory func(context.Context, api.FeaturesClient)
 	recall        *recall.Recall
 	clones        clones.Guard
 

@@ -31,7 +31,8 @@ type History struct {
 	disconnect       func()
 	traffic          func(serviceID string) route.Traffic
 	latest           atomic.Pointer[round]
-	wanted           chan struct{} // capacity 1: a client waits for a round
+	copied           atomic.Pointer[round] // of earlier terms; only its points count
+	wanted           chan struct{}         // capacity 1: a client waits for a round
 }
 
 // NewHistory returns an empty history. traffic is what the proxies counted for a service.
@@ -39,12 +40,15 @@ func NewHistory(env feature.Env, traffic func(serviceID string) route.Traffic) *
 	sampler := usage.NewSampler(env.Store, env.DialNode)
 	h := &History{store: env.Store, survey: sampler.Survey, resurvey: sampler.Resurvey, disconnect: sampler.Close, traffic: traffic, wanted: make(chan struct{}, 1)}
 	h.latest.Store(newRound())
+	h.copied.Store(newRound())
 	return h
 }
 
 // Feature makes the rounds and answers GET /skein/series.
 func (h *History) Feature() feature.Feature {
-	return feature.Feature{Name: "history", Lead: h.lead, Routes: feature.Routes(endpoint.Bind(endpoint.ListSeries, h.list))}
+	routes := feature.Routes(endpoint.Bind(endpoint.ListSeries, h.list))
+	routes[routeCopy] = h.answerCopy
+	return feature.Feature{Name: "history", Lead: h.lead, Routes: routes}
 }
 
 // Disk returns the use and size of a node's disk in the last round; 0 if the node did not say.
@@ -65,7 +69,10 @@ func (h *History) LastKill(serviceID string) (at time.Time, measured bool) {
 
 func (h *History) lead(ctx context.Context) error {
 	defer h.disconnect()
-	defer func() { close(h.latest.Swap(newRound()).replaced) }()
+	defer func() {
+		h.copied.Store(h.past())
+		close(h.latest.Swap(newRound()).replaced)
+	}()
 	for {
 		last := h.latest.Load()
 		select {
@@ -74,7 +81,11 @@ func (h *History) lead(ctx context.Context) error {
 		case <-h.wanted:
 		case <-time.After(last.interval):
 		}
-		h.latest.Store(h.measure(ctx, last))
+		next := h.measure(ctx, last)
+		if ctx.Err() != nil { // it was cut short, and would stay in the history as a dip
+			return ctx.Err()
+		}
+		h.latest.Store(next)
 		select {
 		case <-h.wanted: // who asked meanwhile has this round
 		default:

@@ -32,7 +32,7 @@ func extend(points []point, p point) []point {
 	for _, q := range points {
 		age, last := p.Time.Sub(q.Time), len(out)-1
 		switch period := resolution(age); {
-		case age > retention:
+		case age > retention, age < 0: // the clock of a former leader may have been ahead
 		case last >= 0 && out[last].Time.Truncate(period).Equal(q.Time.Truncate(period)):
 			out[last] = merge(out[last], q)
 		default:

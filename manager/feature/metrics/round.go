@@ -87,8 +87,9 @@ func (h *History) measure(ctx context.Context, last *round) *round {
 		}
 	}
 	cluster.setTraffic(all, span)
+	past := h.past()
 	for k, o := range r.objects {
-		if before := last.objects[k]; before != nil && o.Kind != series.Task {
+		if before := past.objects[k]; before != nil && o.Kind != series.Task {
 			o.points = before.points
 		}
 		o.now.Time = r.time
