@@ -14,6 +14,20 @@ components:
           schema:
             type: string
   schemas:
+    account.Link:
+      description: Link is the answer.
+      properties:
+        URL:
+          type: string
+      type: object
+    account.LinkRequest:
+      description: LinkRequest asks for an address that logs a user in once.
+      properties:
+        TTL:
+          description: nanoseconds
+          format: nanoseconds
+          type: integer
+      type: object
     account.NewToken:
       description: NewToken is the answer to a TokenRequest.
       properties:
@@ -28,6 +42,52 @@ components:
         Secret:
           description: in this answer only
           type: string
+      type: object
+    account.Page:
+      description: 'Page is how the managers serve the web page. It is stored: add fields, change none.'
+      properties:
+        ClientID:
+          description: These are for logins by OpenID Connect. The secret is never shown.
+          type: string
+        ClientSecret:
+          description: These are for logins by OpenID Connect. The secret is never shown.
+          type: string
+        Host:
+          description: 'empty: the page is off'
+          type: string
+        Issuer:
+          description: These are for logins by OpenID Connect. The secret is never shown.
+          type: string
+        SessionLife:
+          description: 'nanoseconds; 0: DefaultSessionLife'
+          format: nanoseconds
+          type: integer
+      type: object
+    account.StackFile:
+      description: 'StackFile is the Compose file that was last sent from the page. It is stored: add fields, change none.'
+      properties:
+        Author:
+          description: The leader sets these.
+          type: string
+        Deploy:
+          description: id of the one that it started
+          type: string
+        Profiles:
+          description: the value of COMPOSE_PROFILES
+          type: string
+        Saved:
+          format: date-time
+          type: string
+        Text:
+          description: 'empty: there is none'
+          type: string
+        Variables:
+          description: 'only their names: values are often secret'
+          items:
+            type: string
+          type:
+            - array
+            - "null"
       type: object
     account.Token:
       description: Token describes a token.
@@ -5730,6 +5790,67 @@ paths:
       x-answered-by: the node
       x-audited: false
       x-right: admin
+  /skein/page:
+    get:
+      description: Shows the settings of the page that managers serve, without the client's secret.
+      operationId: GetPage
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/account.Page'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - The web page
+      x-answered-by: the leader
+      x-audited: false
+      x-right: admin
+  /skein/page/disable:
+    post:
+      description: Turns the page off, and ends all sessions.
+      operationId: DisablePage
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties: {}
+                type: object
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - The web page
+      x-answered-by: the leader
+      x-audited: true
+      x-right: admin
+  /skein/page/enable:
+    post:
+      description: Turns the page on, and replaces all settings. Another host ends all sessions.
+      operationId: EnablePage
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/account.Page'
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/account.Page'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - The web page
+      x-answered-by: the leader
+      x-audited: true
+      x-right: admin
   /skein/rebalance:
     get:
       description: Lists the moves of tasks that would level the nodes.
@@ -6562,6 +6683,60 @@ paths:
       x-answered-by: the leader
       x-audited: false
       x-right: deploy
+  /skein/stacks/{id}/file:
+    get:
+      description: Shows the Compose file that was last sent from the page.
+      operationId: GetStackFile
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/account.StackFile'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - The web page
+      x-answered-by: the leader
+      x-audited: false
+      x-right: deploy
+    post:
+      description: Keeps a file for the next edit, or without `Text` forgets it. It deploys nothing.
+      operationId: SaveStackFile
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/account.StackFile'
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties: {}
+                type: object
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - The web page
+      x-answered-by: the leader
+      x-audited: true
+      x-right: deploy
   /skein/stacks/{id}/lock:
     post:
       description: Has deploys of the stack refused. Of the body only `Message` counts.
@@ -6953,6 +7128,36 @@ paths:
       tags:
         - Users and tokens
       x-answered-by: the node, if it is a manager
+      x-audited: true
+      x-right: admin
+  /skein/users/{id}/link:
+    post:
+      description: Makes an address that logs a user in once.
+      operationId: CreateLink
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/account.LinkRequest'
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/account.Link'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - The web page
+      x-answered-by: the leader
       x-audited: true
       x-right: admin
   /skein/users/create:

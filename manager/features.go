@@ -7,6 +7,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/metric"
+	"skein/manager/auth/page"
 	"skein/manager/consensus/recall"
 	"skein/manager/control"
 	"skein/manager/feature"
@@ -25,6 +26,7 @@ import (
 	"skein/manager/feature/deploy"
 	"skein/manager/feature/logsearch"
 	"skein/manager/feature/metrics"
+	"skein/manager/feature/outbound"
 	"skein/manager/feature/previews"
 	"skein/manager/feature/routes"
 	"skein/manager/feature/secrets"
@@ -68,6 +70,7 @@ func addFeatures(m *Manager, controlConfig control.Config) {
 		deploy.New(env, controlConfig),
 		previews.Previews{Env: env, Traffic: proxies.Traffic, Held: proxies.Held, Restore: saved.RestoreFor, RemoveVolume: volumes.Remove}.Feature(),
 		webhook.New(env),
+		page.New(env, outbound.ProxyClient(m.store, outbound.Options{ReadInternal: true})),
 		secrets.New(env),
 		canary.New(env, proxies.Traffic),
 	}

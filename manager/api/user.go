@@ -23,6 +23,8 @@ const (
 	ProofSecret      = "secret"
 	ProofCertificate = "certificate"
 	ProofNode        = "node"
+	ProofLink        = "link"    // to the web page
+	ProofSession     = "session" // there
 )
 
 // NewProof returns the proof of a secret, or of a certificate in DER.

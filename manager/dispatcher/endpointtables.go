@@ -174,7 +174,11 @@ func (s *spread) removeNode(index uint32) {
 
 // setService brings a service's records in the tables up to date; it tells whether its tasks' endpoints have to be looked at.
 func (s *spread) setService(id string, svc *store.Service) bool {
-	old, now := s.services[id], serviceRecords(svc, s.routes[id].json)
+	return s.setRecords(id, serviceRecords(svc, s.routes[id].json))
+}
+
+func (s *spread) setRecords(id string, now map[string]*api.ServiceEndpoint) bool {
+	old := s.services[id]
 	for table := range old {
 		if t := s.tables[table]; t != nil && now[table] == nil {
 			delete(t.services, id)

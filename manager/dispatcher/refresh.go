@@ -7,6 +7,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/store"
+	"skein/manager/store/routestate"
 )
 
 // dirty is what must be looked at in the next round.
@@ -31,6 +32,8 @@ func (x *dirty) add(keys []store.Key, overflow bool) {
 			x.mark(k.Kind, k.ID)
 		} else if service, ok := splits.Name(k); ok {
 			x.mark(store.KindService, service)
+		} else if _, ok := routestate.Pages.Name(k); ok {
+			x.mark(store.KindCluster, "")
 		}
 	}
 }
@@ -169,6 +172,9 @@ func (d *Dispatcher) refresh(tx store.ReadTx, x *dirty) (managers bool) {
 				x.mark(store.KindTask, t.ID)
 			}
 		}
+	}
+	if len(x.keys[store.KindCluster]) > 0 { // after the services: when all is marked, it is taken for one that is gone
+		d.spread.setPage(tx)
 	}
 	for _, id := range x.keys[store.KindTask] {
 		d.refreshTask(tx, id)

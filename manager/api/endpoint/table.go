@@ -339,3 +339,19 @@ var (
 	RemoveToken = add[None, struct{}]("DELETE /skein/tokens/{id}", Row{By: Manager,
 		Doc: "Revokes a token."})
 )
+
+// The web page
+var (
+	GetPage = add[None, account.Page]("GET /skein/page", Row{By: Leader,
+		Doc: "Shows the settings of the page that managers serve, without the client's secret."})
+	EnablePage = add[account.Page, account.Page]("POST /skein/page/enable", Row{By: Leader,
+		Doc: "Turns the page on, and replaces all settings. Another host ends all sessions."})
+	DisablePage = add[None, struct{}]("POST /skein/page/disable", Row{By: Leader,
+		Doc: "Turns the page off, and ends all sessions."})
+	CreateLink = add[account.LinkRequest, account.Link]("POST /skein/users/{id}/link", Row{By: Leader,
+		Doc: "Makes an address that logs a user in once."})
+	GetStackFile = add[None, account.StackFile]("GET /skein/stacks/{id}/file", Row{By: Leader, Right: MayDeployStack,
+		Doc: "Shows the Compose file that was last sent from the page."})
+	SaveStackFile = add[account.StackFile, struct{}]("POST /skein/stacks/{id}/file", Row{By: Leader, Right: MayDeployStack,
+		Doc: "Keeps a file for the next edit, or without `Text` forgets it. It deploys nothing."})
+)

@@ -34,6 +34,12 @@ func nameInCluster(tx store.ReadTx, kind, ref string) string {
 		return d.GetName()
 	case "join-tokens":
 		return idWithPrefix(tx.Cluster().GetLimitedTokens(), ref)
+	case "tokens":
+		for _, t := range tx.Cluster().GetAccess().GetTokens() {
+			if t.Id == ref && isOfPage(t) { // nobody has ever seen its id
+				return t.Proof.Kind + " of " + t.User
+			}
+		}
 	case "registry":
 		return idWithPrefix(tx.Cluster().GetRegistryTokens(), ref)
 	}

@@ -54,7 +54,8 @@ func (s *Server) ListUsers(ctx context.Context, _ *api.Empty) (*api.AccessRecord
 	if err != nil {
 		return nil, err
 	}
-	return &api.AccessRecord{Users: rec.GetUsers(), Tokens: rec.GetTokens()}, nil
+	over := func(t *api.UserToken) bool { return isOfPage(t) && expired(t) } // unlike other tokens, nobody has to renew these
+	return &api.AccessRecord{Users: rec.GetUsers(), Tokens: slices.DeleteFunc(slices.Clone(rec.GetTokens()), over)}, nil
 }
 
 // ChangeUser creates a user, or changes its roles and grants.

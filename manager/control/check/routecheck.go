@@ -4,6 +4,7 @@
 package check
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"reflect"
@@ -26,6 +27,12 @@ const (
 	claims    store.Collection[uint64] = "route-claims"
 	lastClaim string                   = "last"
 )
+
+func addClaim(tx store.WriteTx) {
+	last := claims.Get(tx, lastClaim)
+	tx.Add(claims.Expect(lastClaim, last.Version))
+	tx.Add(claims.Put(lastClaim, last.Value+1))
+}
 
 // Overtaken reports whether the store refused a transaction because another one added a route first. It is to be made anew.
 func Overtaken(err error) bool {
@@ -58,15 +65,13 @@ func Routes(tx store.WriteTx, rec *api.ServiceRecord, old *store.Service, hosts 
 	if warnings, err = Hosts(tx, &spec); err != nil {
 		return nil, err
 	}
-	last := claims.Get(tx, lastClaim)
-	tx.Add(claims.Expect(lastClaim, last.Version))
-	tx.Add(claims.Put(lastClaim, last.Value+1))
+	addClaim(tx)
 	return slices.Concat(open, warnings, takenPorts(tx, &spec, hosts)), nil
 }
 
 // Hosts refuses a route of spec whose host another stack has, and warns of one that another service of its own stack has.
 func Hosts(tx store.ReadTx, spec *swarm.ServiceSpec) (warnings []string, err error) {
-	if err := routestate.CheckAnyHost(tx, spec); err != nil {
+	if err := cmp.Or(sparePage(tx, spec), routestate.CheckAnyHost(tx, spec)); err != nil {
 		return nil, err
 	}
 	wanted := route.Of(spec.Labels)

@@ -9,6 +9,7 @@ import (
 	"skein/manager/api/route"
 	"skein/manager/dispatcher"
 	"skein/manager/store"
+	"skein/manager/store/routestate"
 	"skein/runtime/errkind"
 )
 
@@ -22,7 +23,7 @@ func FirstRoute(tx store.ReadTx, spec *swarm.ServiceSpec) bool {
 }
 
 func anyRoute(tx store.ReadTx) bool {
-	return slices.ContainsFunc(tx.Services(), func(s *store.Service) bool { return len(route.Of(s.Spec.Labels)) > 0 })
+	return routestate.Page(tx).Host != "" || slices.ContainsFunc(tx.Services(), func(s *store.Service) bool { return len(route.Of(s.Spec.Labels)) > 0 })
 }
 
 func publishes(spec *swarm.ServiceSpec, port uint32) bool {

@@ -88,6 +88,8 @@ func (k *keeper) remove(ctx context.Context, r feature.Request) (struct{}, error
 			tx.Add(records.Expect(name, h.version))
 			tx.Add(records.Put(name, h.record))
 			return nil
+		case h.page:
+			return errkind.Conflict("the web page is served at %s: disable that first, or get a new certificate with: skein certificate renew", name)
 		case h.service != nil && !h.Domain:
 			return errkind.Conflict("service %s has a route for %s: remove that first, or get a new certificate with: skein certificate renew", h.service.Name, name)
 		case h.Order != nil:

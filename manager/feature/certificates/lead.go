@@ -8,6 +8,7 @@ import (
 
 	"skein/manager/feature"
 	"skein/manager/store"
+	"skein/manager/store/routestate"
 	"skein/runtime/backoff"
 )
 
@@ -73,6 +74,9 @@ func (k *keeper) lead(ctx context.Context) error {
 }
 
 func matters(key store.Key) bool {
+	if _, isPage := routestate.Pages.Name(key); isPage {
+		return true
+	}
 	_, isAccount := accounts.Name(key)
 	_, isRecord := records.Name(key)
 	_, isOwn := owned.Name(key)

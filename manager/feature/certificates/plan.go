@@ -20,6 +20,7 @@ import (
 type host struct {
 	name        string
 	service     *store.Service                      // that has a route for it; nil: none
+	page        bool                                // the managers serve their web page there
 	own         store.Document[certificate.Details] // the own certificate that covers it longest
 	wildcard    *host                               // above it, if a certificate is wanted for that
 	version     uint64                              // of record
@@ -35,6 +36,10 @@ func readHosts(tx store.ReadTx) (hosts []host) {
 			services[h.Name] = tx.Service(h.ServiceID)
 		}
 	}
+	page := routestate.Page(tx).Host
+	if page != "" {
+		services[page] = nil
+	}
 	names := append(records.Names(tx, ""), sortedKeys(services)...)
 	slices.Sort(names)
 	own := map[string]store.Document[certificate.Details]{}
@@ -49,7 +54,7 @@ func readHosts(tx store.ReadTx) (hosts []host) {
 	for _, name := range slices.Compact(names) { // a star sorts before all letters and digits
 		var doc store.Document[record]
 		err := store.Try(func() { doc = records.Get(tx, name) })
-		h := host{name: name, service: services[name], own: own[name], version: doc.Version, record: doc.Value, undecodable: err}
+		h := host{name: name, service: services[name], page: name == page, own: own[name], version: doc.Version, record: doc.Value, undecodable: err}
 		above := route.Wildcard(name)
 		if h.wildcard = wildcards[above]; own[above].Value.NotAfter.After(h.own.Value.NotAfter) {
 			h.own = own[above]
@@ -57,7 +62,7 @@ func readHosts(tx store.ReadTx) (hosts []host) {
 		switch {
 		case name == above && h.wanted():
 			wildcards[name] = new(h)
-		case h.service != nil:
+		case h.service != nil, h.page:
 			h.Domain = false // a route has taken it over
 		case h.Domain && catchAll.Asks() && catchAll.Gets(name):
 			h.service = catchAll.Service
@@ -80,7 +85,7 @@ func isFull(hosts []host) bool {
 	return count(hosts, func(h host) bool { return h.version != 0 && !h.Domain }) >= maxRecords
 }
 
-func (h host) wanted() bool { return h.service != nil || h.Shared }
+func (h host) wanted() bool { return h.service != nil || h.page || h.Shared }
 
 func (h host) hasCertificate() bool { return !h.Issued.NotAfter.IsZero() }
 

@@ -29,7 +29,7 @@ type CatchAll struct {
 
 // FindCatchAll reads all routes.
 func FindCatchAll(tx store.ReadTx) CatchAll {
-	c := CatchAll{taken: map[string]bool{}}
+	c := CatchAll{taken: map[string]bool{Page(tx).Host: true}}
 	for _, svc := range tx.Services() {
 		for _, r := range route.Of(svc.Spec.Labels) {
 			if c.taken[r.Host] = true; r.Host == route.AnyHost && (c.Service == nil || OlderFirst(svc, c.Service) < 0) {

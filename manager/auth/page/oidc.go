@@ -1,0 +1,136 @@
+package page
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/coreos/go-oidc/v3/oidc"
+	"golang.org/x/oauth2"
+
+	"skein/manager/api/account"
+	"skein/runtime/errkind"
+)
+
+// discoveryLife keeps a stranger who begins logins from sending the leader to the provider each time.
+const discoveryLife = 10 * time.Minute
+
+// discovery is what a provider has said of itself.
+type discovery struct {
+	*oidc.Provider
+	issuer string
+	time   time.Time
+}
+
+func (s *server) discover(ctx context.Context, issuer string) (*discovery, error) {
+	if !isSecure(issuer) {
+		return nil, errkind.Invalid("invalid issuer %.200q: want https://HOST[/PATH]", issuer)
+	}
+	p, err := oidc.NewProvider(oidc.ClientContext(ctx, s.client), issuer)
+	if err != nil {
+		return nil, errkind.Precondition("ask the OpenID provider %s for its settings: %.500v", issuer, err)
+	}
+	if e := p.Endpoint(); !isSecure(e.AuthURL) || !isSecure(e.TokenURL) {
+		return nil, errkind.Precondition("the OpenID provider %s names endpoints without HTTPS: correct its public address", issuer)
+	}
+	d := &discovery{p, issuer, time.Now()}
+	s.discovered.Store(d)
+	return d, nil
+}
+
+func isSecure(address string) bool {
+	u, err := url.Parse(address)
+	return err == nil && (u.Scheme == "https" || u.Scheme == "http" && net.ParseIP(u.Hostname()).IsLoopback())
+}
+
+func (s *server) provider(ctx context.Context, p account.Page) (*discovery, error) {
+	if p.Issuer == "" {
+		return nil, errkind.Precondition("the page has no OpenID provider: ask an admin for a link")
+	}
+	if d := s.discovered.Load(); d != nil && d.issuer == p.Issuer && time.Since(d.time) < discoveryLife {
+		return d, nil
+	}
+	return s.discover(ctx, p.Issuer)
+}
+
+func (d *discovery) config(p account.Page) *oauth2.Config {
+	return &oauth2.Config{
+		ClientID: p.ClientID, ClientSecret: p.ClientSecret, Endpoint: d.Endpoint(), RedirectURL: p.URL() + account.CallbackPath,
+		Scopes: []string{oidc.ScopeOpenID, "email"},
+	}
+}
+
+// derive makes state, nonce and PKCE's verifier of the secret in a browser's cookie. So nothing is kept for a stranger, and a login
+// outlasts its leader.
+func derive(seed, purpose string) string {
+	sum := sha256.Sum256([]byte(purpose + " " + seed))
+	return base64.RawURLEncoding.EncodeToString(sum[:])
+}
+
+func (s *server) beginLogin(ctx context.Context, p account.Page, l account.Login) (any, error) {
+	d, err := s.provider(ctx, p)
+	if err != nil {
+		return nil, err
+	}
+	challenge := oauth2.S256ChallengeOption(derive(l.Seed, "verifier"))
+	return account.Link{URL: d.config(p).AuthCodeURL(derive(l.Seed, "state"), oidc.Nonce(derive(l.Seed, "nonce")), challenge)}, nil
+}
+
+// claims are those of an ID token or of the user's info.
+type claims struct {
+	Email    string `json:"email"`
+	Verified any    `json:"email_verified"` // some providers send a string
+}
+
+// identify returns the mail address that the provider vouches for.
+func (s *server) identify(ctx context.Context, p account.Page, l account.Login) (string, error) {
+	if l.Seed == "" || l.State != derive(l.Seed, "state") {
+		return "", errkind.Unauthenticated("this login was not begun in this browser, or took too long: begin again")
+	}
+	d, err := s.provider(ctx, p)
+	if err != nil {
+		return "", err
+	}
+	c, err := d.exchange(oidc.ClientContext(ctx, s.client), p, l)
+	if err != nil {
+		return "", errkind.Unauthenticated("the OpenID provider has not confirmed the login: %.300v", err)
+	}
+	if c.Verified != true && c.Verified != "true" || !strings.Contains(c.Email, "@") { // without an @ it could be a user like "admin"
+		return "", errkind.Denied("the OpenID provider has not verified the mail address %.100q: verify it there, or ask an admin for a link", c.Email)
+	}
+	return c.Email, nil
+}
+
+func (d *discovery) exchange(ctx context.Context, p account.Page, l account.Login) (c claims, _ error) {
+	token, err := d.config(p).Exchange(ctx, l.Code, oauth2.VerifierOption(derive(l.Seed, "verifier")))
+	if refused, ok := errors.AsType[*oauth2.RetrieveError](err); ok { // a stranger reads this, and the body may quote our secret
+		return c, fmt.Errorf("%s %s", refused.Response.Status, refused.ErrorCode)
+	} else if err != nil {
+		return c, err
+	}
+	raw, _ := token.Extra("id_token").(string)
+	id, err := d.Verifier(&oidc.Config{ClientID: p.ClientID}).Verify(ctx, raw)
+	if err != nil {
+		return c, err
+	}
+	if id.Nonce != derive(l.Seed, "nonce") {
+		return c, errors.New("its token is for another login")
+	}
+	if err := id.Claims(&c); err != nil || c.Email != "" && c.Verified != nil {
+		return c, err
+	}
+	info, err := d.UserInfo(ctx, oauth2.StaticTokenSource(token))
+	if err != nil {
+		return c, err
+	}
+	if info.Subject != id.Subject {
+		return c, errors.New("it describes another person than its token")
+	}
+	return claims{info.Email, info.EmailVerified}, nil
+}
