@@ -13,6 +13,9 @@ type gates = route.Guards[*target]
 
 // gatesBefore looks at all routes of the host, not only at the one that gets the request.
 func (t *table) gatesBefore(to *target, host, path string) gates {
+	if to.isPage() { // an app with a wildcard above it must not lock the team out
+		return gates{}
+	}
 	wildcard := route.Wildcard(host)
 	if to.Host != host && to.Host != wildcard {
 		return route.GuardsOf(path, t.hosts[host], t.hosts[wildcard], t.hosts[to.Host])

@@ -7,6 +7,8 @@ package proxy
 import (
 	"context"
 	"log/slog"
+	"net"
+	"net/http"
 	"net/netip"
 	"sync"
 	"sync/atomic"
@@ -28,6 +30,7 @@ type Config struct {
 	Network  agent.Network // gets each table first: it makes the way to the tasks
 	Store    FDStore
 	HostInfo func(context.Context) (*api.NodeFacts, error) // says who has which port
+	DialPage func(context.Context) (net.Conn, error)       // connects to the API of a manager
 	Logger   *slog.Logger
 }
 
@@ -38,6 +41,7 @@ type Proxy struct {
 	certs     *certificates
 	ports     *ports
 	passwords *password.Checker
+	page      *http.Transport
 	news      chan struct{} // capacity 1: the leader should get a report at once
 	open      atomic.Int64  // requests
 	mu        sync.Mutex    // orders changes of the table
@@ -46,6 +50,7 @@ type Proxy struct {
 // New returns a proxy without routes.
 func New(cfg Config) *Proxy {
 	p := &Proxy{cfg: cfg, news: make(chan struct{}, 1), certs: newCertificates(cfg.Store, cfg.Logger), passwords: password.NewChecker()}
+	p.page = newPageTransport(cfg.DialPage)
 	p.certs.domains = newDomains(p)
 	p.table.Store(&table{replaced: make(chan struct{})})
 	p.ports = newPorts(cfg, p, withoutName(p.certs.tlsConfig()), p.reportSoon)

@@ -67,6 +67,8 @@ func (x *exchange) serve(g gates) {
 		http.Redirect(w, r, "https://"+x.client.hostName()+pathAndQuery(r.URL, ""), http.StatusPermanentRedirect)
 	case open > 2*int64(p.ports.maxConns):
 		x.fail(w, r, errBusy)
+	case to.isPage():
+		x.forwardToPage()
 	case !x.logIn(g): // it has answered
 	case to.Maintenance && !to.ClosedOnOlderNodes:
 		w.Header().Set("Content-Type", "text/html; charset=utf-8")

@@ -82,6 +82,7 @@ func (t *table) next(mesh agent.Table, site string, log *slog.Logger) *table {
 	for _, e := range mesh.Endpoints {
 		n.addEndpoint(e, site != "" && mesh.Nodes[e.NodeIndex].GetSite() == site, t)
 	}
+	n.reservePage()
 	for _, targets := range n.hosts {
 		slices.SortFunc(targets, func(a, b *target) int {
 			return cmp.Or(len(b.Path)-len(a.Path), cmp.Compare(a.service.Created, b.service.Created), cmp.Compare(a.service.record.ServiceId, b.service.record.ServiceId))

@@ -40,7 +40,7 @@ var groups = []struct {
 	{"Find out what is wrong", []string{"why", "doctor", "alert", "top", "grep", "audit"}},
 	{"Parts of apps", []string{"stack", "preview", "service", "route", "certificate", "secret", "config", "cron", "autoscale", "network"}},
 	{"Keep data", []string{"volume", "backup"}},
-	{"Cluster", []string{"machine", "node", "swarm", "cluster", "net", "upgrade", "user", "token", "migrate", "daemon", "dev", "demo"}},
+	{"Cluster", []string{"machine", "node", "swarm", "cluster", "net", "upgrade", "user", "token", "page", "migrate", "daemon", "dev", "demo"}},
 	{"Containers of one node", []string{"run", "ps", "stop", "start", "rm", "inspect", "container"}},
 	{"Images", []string{"images", "pull", "push", "build", "login", "logout", "image", "registry"}},
 	{"Information", []string{"version", "info", "events", "system"}},

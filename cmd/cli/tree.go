@@ -39,6 +39,8 @@ func ownCommands(d daemon.Client) []*cobra.Command {
 		routes.Command(d),
 		verbs.TokenCommand(d),
 		ui.Command(d),
+		ui.PageCommand(d),
+		ui.ReaderCommand(),
 		upgrade.Command(d),
 		verbs.UserCommand(d),
 		doctor.WhyCommand(d),

@@ -75,7 +75,7 @@ func doctor(ctx context.Context, r skeinapi.Request) (checkup.Examination, error
 	return diagnose.Doctor(ctx, diagnose.Through(r.Caller), r.Query.Get("offline") == "true", r.Query.Get("bundle") == "true")
 }
 
-// serveAPI serves the socket, and --api-addr if there is one.
+// serveAPI serves the sockets, and --api-addr if there is one.
 func (d *daemon) serveAPI(ctx context.Context, socket net.Listener) error {
 	log := d.log.With("component", "api")
 	g, ctx := errgroup.WithContext(ctx)
@@ -83,6 +83,7 @@ func (d *daemon) serveAPI(ctx context.Context, socket net.Listener) error {
 		return dockerapi.Serve(ctx, socket, d.monitor.OnSocket(d.monitor.observe(d.gateway.Socket())), log)
 	})
 	g.Go(func() error { d.monitor.run(ctx); return nil })
+	g.Go(func() error { return d.serveSessions(ctx) })
 	if d.cfg.APIAddr != "" {
 		g.Go(func() error {
 			l, err := net.Listen("tcp", d.cfg.APIAddr)

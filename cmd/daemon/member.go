@@ -10,6 +10,7 @@ import (
 
 	"skein/agent"
 	"skein/agent/api/dockerapi"
+	"skein/agent/api/gateway"
 	"skein/agent/engine"
 	"skein/agent/engine/machine"
 	"skein/agent/engine/tasks"
@@ -111,7 +112,7 @@ func (d *daemon) Parts(l member.Links) map[string]func(context.Context) error {
 		"volumes":                 func(ctx context.Context) error { return d.engine.Volumes.Sync.Run(ctx, l.Volumes) },
 		"relayed API requests": func(ctx context.Context) error {
 			peers, handler := d.gateway.Peers(l.API)
-			return dockerapi.Serve(ctx, peers, handler, d.log.With("component", "api"))
+			return dockerapi.Serve(ctx, peers, gateway.WithPage(handler, d.newPage()), d.log.With("component", "api"))
 		},
 	}
 }

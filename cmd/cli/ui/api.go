@@ -17,7 +17,7 @@ import (
 // apiPrefix is before the daemon's paths.
 const apiPrefix = "/api"
 
-// The daemon's routes that the page uses. No other is passed on, so that a browser never holds join tokens, keys or backups.
+// The daemon's routes that the page uses. No other is passed on, so that a browser never holds join tokens, keys or the cluster's backup.
 var (
 	reads = []string{
 		"/info", "/nodes", "/nodes/{id}", "/services", "/services/{id}", "/tasks", "/tasks/{id}", "/containers/json", "/containers/{id}/json",
@@ -27,14 +27,18 @@ var (
 		"/skein/cron/{id}", "/skein/decisions", "/skein/deploys", "/skein/deploys/{id}", "/skein/images", "/skein/load", "/skein/net/status", "/skein/routes",
 		"/skein/secrets/{id}/versions", "/skein/series", "/skein/services/{id}/revisions", "/skein/stacks/{id}/diff", "/skein/updates/{id}",
 		"/skein/volumes/{id}/files", "/skein/volumes/{id}/file", "/skein/whoami", "/skein/logs", "/skein/why", "/skein/doctor", "/skein/clustervolumes",
+		"/skein/stacks/{id}", "/skein/stacks/{id}/file", "/skein/tokens", "/skein/volumes/{id}/backup", "/skein/backups", "/skein/backups/status",
 	}
 	writes = []string{
 		"/services/{id}/update", "/nodes/{id}/update", "/containers/{id}/start", "/containers/{id}/stop", "/containers/{id}/restart",
 		"/skein/canaries/{id}/promote", "/skein/canaries/{id}/abort", "/skein/certificates/{id}/renew", "/skein/cron/{id}/run", "/skein/deploys/{id}/cancel",
 		"/skein/drains/{id}/plan", "/skein/services/{id}/rollback", "/skein/stacks/{id}/rollback", "/skein/updates/{id}/plan",
+		"/skein/stacks/{id}/plan", "/skein/stacks/{id}/apply", "/skein/stacks/{id}/file", "/secrets/create",
+		"/skein/clustervolumes/place", "/skein/clustervolumes/adopt", "/skein/volumes/{id}/restore", "/skein/backups/run", "/skein/backups/restore",
 	}
-	removals = []string{"/containers/{id}", "/images/{id...}", "/volumes/{id}"}
-	streams  = []string{"/events", "/services/{id}/logs", "/tasks/{id}/logs", "/containers/{id}/logs"}
+	removals     = []string{"/services/{id}", "/secrets/{id}", "/configs/{id}", "/networks/{id}", "/skein/tokens/{id}"}
+	nodeRemovals = []string{"/containers/{id}", "/images/{id...}", "/volumes/{id}"}
+	streams      = []string{"/events", "/services/{id}/logs", "/tasks/{id}/logs", "/containers/{id}/logs"}
 )
 
 // ask sends a request to the daemon. No header of the browser gets there. The caller closes the answer.

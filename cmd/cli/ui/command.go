@@ -1,5 +1,5 @@
-// Package ui is `skein ui`: a web page that the command line serves. It asks the daemon over the command line's own connection, so the page
-// has the rights of whoever started it, and no daemon listens for browsers. See DESIGN.md.
+// Package ui is the web page. `skein ui` serves it with the rights of whoever started that; managers serve it to the team, with the
+// rights of whoever has logged in. Either way it is a client of the API. See DESIGN.md.
 package ui
 
 import (

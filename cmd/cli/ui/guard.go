@@ -64,6 +64,11 @@ func (g *guard) checkOrigin(r *http.Request) error {
 	if !known {
 		return errkind.Denied("the page does not answer to host %.100q: open the address that skein ui has printed", r.Host)
 	}
+	return sameOrigin(r, own)
+}
+
+// sameOrigin does not rely on SameSite, for which sibling host names are one site.
+func sameOrigin(r *http.Request, own string) error {
 	reads := (r.Method == http.MethodGet || r.Method == http.MethodHead) && r.Header.Get("Upgrade") == ""
 	if origin := r.Header.Get("Origin"); origin != own && (origin != "" || !reads) {
 		return errkind.Denied("origin %.100q is refused: want %s", origin, own)
@@ -138,12 +143,16 @@ func (g *guard) private(next handler) handler {
 		ctx, cancel := context.WithCancel(r.Context())
 		defer cancel()
 		defer context.AfterFunc(s.life, cancel)()
-		r = r.Clone(ctx)
-		query := r.URL.Query()
-		query.Del(keyName)
-		r.URL.RawQuery = query.Encode()
-		return next(w, r)
+		return next(w, withoutKey(ctx, r))
 	}
+}
+
+func withoutKey(ctx context.Context, r *http.Request) *http.Request {
+	r = r.Clone(ctx)
+	query := r.URL.Query()
+	query.Del(keyName)
+	r.URL.RawQuery = query.Encode()
+	return r
 }
 
 func equal(a, b string) bool { return subtle.ConstantTimeCompare([]byte(a), []byte(b)) == 1 }

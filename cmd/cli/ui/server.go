@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io/fs"
+	"maps"
 	"net"
 	"net/http"
 	"time"
@@ -52,21 +53,28 @@ func newServer(docker client.APIClient, config *configfile.ConfigFile, token str
 
 func (s *server) handler(g *guard) http.Handler {
 	mux := http.NewServeMux()
-	mux.Handle("GET /{$}", handler(index))
-	mux.Handle("GET /static/", http.FileServerFS(static))
+	mux.Handle("GET /login", handler(func(w http.ResponseWriter, _ *http.Request) error { return writeJSON(w, ways{}) }))
 	mux.Handle("POST /login", handler(g.login))
 	mux.Handle("POST /logout", handler(g.logout))
-	for pattern, h := range s.routes() {
-		mux.Handle(pattern, g.private(h))
+	for pattern, serve := range ownRoutes() {
+		mux.Handle(pattern, g.private(func(w http.ResponseWriter, r *http.Request) error { return serve(s, w, r) }))
 	}
+	return frame(mux, g.checkOrigin)
+}
+
+// frame adds the files of the page, and what holds for all answers.
+func frame(mux *http.ServeMux, checkOrigin func(*http.Request) error) http.Handler {
+	mux.Handle("GET /{$}", handler(index))
+	mux.Handle("GET /static/", http.FileServerFS(static))
 	return handler(func(w http.ResponseWriter, r *http.Request) error {
 		h := w.Header()
 		h.Set("Content-Security-Policy", dataPolicy)
 		h.Set("X-Content-Type-Options", "nosniff")
 		h.Set("Cross-Origin-Resource-Policy", "same-origin")
+		h.Set("Cross-Origin-Opener-Policy", "same-origin")
 		h.Set("Referrer-Policy", "same-origin")
 		h.Set("Cache-Control", "no-store")
-		if err := g.checkOrigin(r); err != nil {
+		if err := checkOrigin(r); err != nil {
 			return err
 		}
 		mux.ServeHTTP(w, r)
@@ -74,30 +82,47 @@ func (s *server) handler(g *guard) http.Handler {
 	})
 }
 
-// routes are those that need a session.
-func (s *server) routes() map[string]handler {
-	routes := map[string]handler{
+// ways are those to log in.
+type ways struct {
+	Team     bool   // managers serve the page
+	Provider string // host name of the OpenID provider
+}
+
+// route answers a request that has a session.
+type route func(*server, http.ResponseWriter, *http.Request) error
+
+// clusterRoutes are for both ways to serve the page.
+func clusterRoutes() map[string]route {
+	routes := map[string]route{
 		"GET /session":       describe,
-		"GET /terminal/{id}": socket(s.terminal),
-		"GET /changes":       socket(s.changes),
-		"POST /pin":          s.pin,
-		"POST /pull":         s.pull,
-		"POST /builds":       s.build,
-		"GET /builds":        s.builds,
-		"GET /builds/{id}":   s.buildLog,
+		"GET /terminal/{id}": socket((*server).terminal),
+		"GET /changes":       socket((*server).changes),
+		"POST /pin":          (*server).pin,
 	}
-	for _, path := range reads {
-		routes["GET "+apiPrefix+path] = s.pass
-	}
-	for _, path := range writes {
-		routes["POST "+apiPrefix+path] = s.pass
-	}
-	for _, path := range removals {
-		routes["DELETE "+apiPrefix+path] = s.pass
+	for method, paths := range map[string][]string{"GET ": reads, "POST ": writes, "DELETE ": removals} {
+		for _, path := range paths {
+			routes[method+apiPrefix+path] = (*server).pass
+		}
 	}
 	for _, path := range streams {
-		routes["GET "+apiPrefix+path] = socket(s.follow)
+		routes["GET "+apiPrefix+path] = socket((*server).follow)
 	}
+	return routes
+}
+
+// ownRoutes are those of skein ui. It adds what is done in this process or to one node: the team does not choose which manager answers.
+func ownRoutes() map[string]route {
+	routes := map[string]route{
+		"POST /compose":    (*server).compose,
+		"POST /pull":       (*server).pull,
+		"POST /builds":     (*server).build,
+		"GET /builds":      (*server).builds,
+		"GET /builds/{id}": (*server).buildLog,
+	}
+	for _, path := range nodeRemovals {
+		routes["DELETE "+apiPrefix+path] = (*server).pass
+	}
+	maps.Copy(routes, clusterRoutes())
 	return routes
 }
 
@@ -113,7 +138,7 @@ func index(w http.ResponseWriter, _ *http.Request) error {
 	return nil
 }
 
-func describe(w http.ResponseWriter, _ *http.Request) error {
+func describe(_ *server, w http.ResponseWriter, _ *http.Request) error {
 	_, err := fs.Stat(static, "static/lib")
 	return writeJSON(w, struct{ Libraries bool }{err == nil})
 }

@@ -108,7 +108,7 @@ func TestRequests(t *testing.T) {
 	check("GET /api/services/a%2Flogs", "", 400, "slash")
 	check("POST /pull?image=UPPER", "", 400, "lowercase")
 	check("GET /", "Host: other.test:7000", 403, "host")
-	for pattern := range s.routes() {
+	for pattern := range ownRoutes() {
 		line := strings.NewReplacer("{id}", "a", "{id...}", "a").Replace(pattern)
 		check(line, "Cookie: ", 401, "not logged in")
 		check(line, keyName+": ", 401, "not logged in")

@@ -19,14 +19,14 @@ const changePause = 200 * time.Millisecond
 
 // socket serves a WebSocket: a browser has only six plain connections to a host for all its tabs. What serve writes goes out in binary
 // messages. A last message of text has its error, and is empty if there is none.
-func socket(serve func(*http.Request, *websocket.Conn) error) handler {
-	return func(w http.ResponseWriter, r *http.Request) error {
+func socket(serve func(*server, *http.Request, *websocket.Conn) error) route {
+	return func(s *server, w http.ResponseWriter, r *http.Request) error {
 		websocket.Server{Handler: func(ws *websocket.Conn) { // the guard has checked the origin
 			defer ws.Close()
 			defer context.AfterFunc(r.Context(), func() { _ = ws.SetDeadline(time.Now()) })()
 			ws.PayloadType, ws.MaxPayloadBytes = websocket.BinaryFrame, maxJSON
 			last := ""
-			if err := serve(r, ws); err != nil {
+			if err := serve(s, r, ws); err != nil {
 				last = err.Error()
 			}
 			_ = websocket.Message.Send(ws, last) // fails when the browser is gone

@@ -14,6 +14,7 @@ var actions = map[string]string{
 	"POST upgrade": "finish upgrade", "POST rebalance": "rebalance", "POST auth": "check login", "POST commit": "commit container",
 	"POST decisions/*/freeze": "freeze service", "POST decisions/*/unfreeze": "unfreeze service", "PUT images/policy": "set image policy",
 	"PUT containers/*/archive": "copy into container", "GET containers/*/archive": "copy from container",
+	"POST login": "log in", "POST logout": "log out", "POST users/*/link": "make link for user", "POST stacks/*/file": "keep file of stack",
 }
 
 // action puts a request of the audit log into words, and returns the object as its path names it.

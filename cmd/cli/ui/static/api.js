@@ -1,9 +1,10 @@
-// Requests to `skein ui`. Paths below /api are the daemon's.
+// Requests to `skein ui`, or to the manager that serves the page. Paths below /api are the daemon's.
 
 const keyName = 'Skein-Key';
 
-// ended says why there is no session; Libraries, whether the build has xterm and uPlot.
-export const session = {ended: '', Libraries: false};
+// ended says why there is no session; Libraries, whether the build has xterm and uPlot; Team, whether managers serve the page.
+export const session = {ended: '', Libraries: false, Team: false, Provider: ''};
+let logins = 0;
 
 // A template that escapes its values: url`/api/services/${name}`.
 export const url = (parts, ...values) => String.raw({raw: parts}, ...values.map(encodeURIComponent));
@@ -13,15 +14,16 @@ export const withKey = path => `${path}${path.includes('?') ? '&' : '?'}${keyNam
 
 // Throws an error with the daemon's message and status.
 export async function request(method, path, body, signal) {
-  if (body && !(body instanceof FormData)) body = JSON.stringify(body);
+  if (body && !(body instanceof FormData || body instanceof Blob)) body = JSON.stringify(body);
+  const login = logins;
   const send = () => fetch(path, {method, body, signal, headers: {[keyName]: localStorage.getItem(keyName)}});
   // Chromium drops its requests when the machine gets a network interface, as with each new container.
   const answer = await (method === 'GET' ? send().catch(send) : send()).catch(error => {
-    throw new Error(error.name === 'TimeoutError' ? 'the daemon does not answer' : 'skein ui does not answer: is it still running?');
+    throw new Error(error.name === 'TimeoutError' ? 'the daemon does not answer' : session.Team ? 'the cluster does not answer' : 'skein ui does not answer: is it still running?');
   });
   if (answer.ok) return answer;
-  const {message} = await answer.json().catch(() => ({message: answer.statusText}));
-  if (answer.status === 401) session.ended ||= message;
+  const {message} = await answer.json().catch(() => ({message: answer.status === 502 ? 'no manager answers' : answer.statusText || `status ${answer.status}`}));
+  if (answer.status === 401 && login === logins) session.ended ||= message; // a late answer says nothing of the next session
   if (message === 'page not found') throw Object.assign(new Error('the daemon is of an older version, which does not have this'), {status: 501});
   throw Object.assign(new Error(message.replace(/^\/skein\.api\S+: /, '')), {status: answer.status}); // without the name of a gRPC method
 }
@@ -30,25 +32,37 @@ export const get = async (path, signal) => (await request('GET', path, null, sig
 export const post = async (path, body) => JSON.parse((await (await request('POST', path, body)).text()) || 'null');
 
 // For what is sent back: a spec may have integers that a Number would round.
-export async function getExact(path) {
-  return JSON.parse(await (await request('GET', path)).text(), (name, value, context) => {
+export const getExact = path => request('GET', path).then(exact);
+
+export async function exact(answer) {
+  return JSON.parse(await answer.text(), (name, value, context) => {
     if (!Number.isInteger(value) || Number.isSafeInteger(value)) return value;
     if (!JSON.rawJSON) throw new Error(`this browser would round the value of ${name}: use a newer one, or the command line`);
     return JSON.rawJSON(context.source);
   });
 }
 
-// Without a token, or with a used one, an earlier session may still hold.
-export async function logIn(token) {
-  session.ended = '';
-  if (token) await post('/login', {Token: token}).then(({Key}) => localStorage.setItem(keyName, Key), error => (session.ended = error.message));
-  await get('/session').then(found => Object.assign(session, found, {ended: ''}), error => (session.ended ||= error.message));
+// proof is a link's {Token}, or the provider's {Code, State} or {refusal}. Without a good one an earlier session may still hold.
+// Returns why the proof was refused.
+export async function logIn(proof) {
+  let refusal = proof?.refusal;
+  let ended = '';
+  try {
+    Object.assign(session, await get('/login'));
+    if (proof && !refusal) await post('/login', proof).then(({Key}) => localStorage.setItem(keyName, Key), error => (refusal = error.message));
+    Object.assign(session, await get('/session'));
+  } catch (error) {
+    ended = refusal ?? error.message;
+  }
+  logins++;
+  session.ended = ended;
+  return refusal;
 }
 
 export async function logOut() {
-  await post('/logout');
+  const failure = await post('/logout').then(() => null, error => error);
   localStorage.removeItem(keyName);
-  session.ended = 'you have logged out';
+  session.ended = failure && failure.status !== 401 ? 'you have logged out of this browser, but the session could not be revoked' : 'you have logged out';
 }
 
 // Opens a WebSocket. ended resolves to its error, or to '' at a clean end.

@@ -61,7 +61,8 @@ export function dialog(title, first) {
     busy = false;
     if (!element.open) return;
     draw();
-    if (!error) focus();
+    if (error) element.querySelector('form:not([hidden]) [role=alert]').scrollIntoView({block: 'nearest'});
+    else focus();
   }
 
   element.setAttribute('aria-labelledby', 'dialog-title');
@@ -75,9 +76,11 @@ export function confirmed(verb, object, consequence, work) {
   return button(verb, () => dialog(`${verb} ${object}?`, () => ({body: h('p', consequence), verb, danger: true, submit: async () => void (await work())})));
 }
 
-export function field(label, name, {hint, rows, ...props} = {}) {
+// options are [value, text].
+export function field(label, name, {hint, rows, options, ...props} = {}) {
   const common = {name, spellcheck: 'false', autocapitalize: 'off', autocomplete: 'off'};
   return h('label.field', h('span', label),
+    options ? h('select', {name}, options.map(([value, text]) => h('option', {value}, text))) :
     rows ? h('textarea', {...common, rows, placeholder: props.placeholder}, props.value) : h('input', {...common, ...props}),
     hint && h('small.muted', hint));
 }

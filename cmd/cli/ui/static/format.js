@@ -2,7 +2,7 @@
 
 export const number = n => n.toLocaleString('en', {maximumFractionDigits: n < 10 ? 2 : n < 100 ? 1 : 0});
 export const count = (n, noun) => `${number(n)} ${noun}${n === 1 ? '' : 's'}`;
-export const sentence = text => (text.startsWith('skein ') ? text : text.charAt(0).toUpperCase() + text.slice(1));
+export const sentence = text => (/^(skein |compose\.yaml)/.test(text) ? text : text.charAt(0).toUpperCase() + text.slice(1));
 export const shortID = id => id.replace('sha256:', '').slice(0, 12);
 export const imageName = (image = '') => (image.startsWith('sha256:') ? shortID(image) : image.split('@')[0]);
 export const sum = (list, value) => list.reduce((total, item) => total + value(item), 0);

@@ -1,22 +1,24 @@
 // The frame of the page: login, navigation and the choice of a view.
 
 import {logIn, logOut, session} from './api.js';
-import {action} from './dialog.js';
+import {action, notify} from './dialog.js';
 import {batched, h, patch} from './dom.js';
 import {sentence} from './format.js';
-import {button, code, empty, failure, heading, icon, select} from './parts.js';
+import {button, empty, failure, heading, icon, select} from './parts.js';
 import {href, place, state} from './route.js';
-import {dropUnused, me, redraw, refresh, stayCurrent} from './store.js';
+import {dropUnused, forget, me, outage, redraw, refresh, stayCurrent} from './store.js';
 import {apps} from './views/apps.js';
 import {containers} from './views/containers.js';
 import {deploys} from './views/deploys.js';
 import {activity} from './views/events.js';
 import {image, images} from './views/images.js';
 import {jobs} from './views/jobs.js';
+import {login, sessions, takeProof} from './views/login.js';
 import {map} from './views/map.js';
 import {networks} from './views/networks.js';
 import {nodes} from './views/nodes.js';
 import {overview} from './views/overview.js';
+import {noQuorum} from './views/quorum.js';
 import {routes} from './views/routes.js';
 import {secrets} from './views/secrets.js';
 import {services} from './views/services.js';
@@ -36,18 +38,20 @@ const ofCluster = [
   ['secrets', secrets, 'M4 9h12v8H4zM7 9V6a3 3 0 0 1 6 0v3M10 12v2'],
 ];
 const ofBoth = [
+  ['volumes', volumes, 'M4 5c0-3 12-3 12 0s-12 3-12 0v10c0 3 12 3 12 0V5M4 10c0 3 12 3 12 0'],
   ['networks', networks, 'M8 3h4v4H8zM3 13h4v4H3zM13 13h4v4h-4zM10 7v3M5 13v-3h10v3'],
   ['events', activity, 'M2 10h4l2-6 4 12 2-6h4'],
 ];
 const ofNode = [
   ['containers', containers, 'M10 2l7 4v8l-7 4-7-4V6zM3 6l7 4 7-4M10 10v8'],
   ['images', images, 'M3 7h10v10H3zM7 7V3h10v10h-4'],
-  ['volumes', volumes, 'M4 5c0-3 12-3 12 0s-12 3-12 0v10c0 3 12 3 12 0V5M4 10c0 3 12 3 12 0'],
 ];
-const views = new Map([...ofCluster, ...ofBoth, ...ofNode, ['task', task], ['image', image]]);
+const ofTeam = [['sessions', sessions, 'M10 3a3 3 0 1 0 0 6 3 3 0 0 0 0-6M4 17c0-7 12-7 12 0']];
+const views = new Map([...ofTeam, ...ofCluster, ...ofBoth, ...ofNode, ['task', task], ['image', image]]);
 
 const app = document.getElementById('app');
 const brand = () => h('a.brand', {href: '#/'}, h('img', {src: '/static/icon.svg', alt: '', width: 26, height: 26}), 'Skein');
+const leave = () => action('Log out', () => logOut().then(redraw));
 const focusContent = () => document.querySelector('main').focus({preventScroll: true});
 
 const membership = word => ({inactive: 'In no cluster', active: 'A worker. Ask a manager to see the cluster.'})[word] ?? `The cluster's state here: ${word}`;
@@ -69,22 +73,21 @@ function sidebar(user, current) {
     brand(),
     h('button.menu', {'aria-expanded': String(menu.open), onclick: () => ((menu.open = !menu.open), redraw())}, icon('M3 5h14M3 10h14M3 15h14'), 'Menu'),
     h('nav', {'aria-label': 'Main'}, user.cluster
-      ? [group('Cluster', [...ofCluster, ...ofBoth]), user.admin && group(`Node ${user.info.Name}`, ofNode)]
+      ? [group('Cluster', [...ofCluster, ...ofBoth]), user.admin && (session.Team ? group('Team', ofTeam) : group(`Node ${user.info.Name}`, ofNode))]
       : group(user.info.Name, [...ofNode, ...ofBoth])),
     h('div.account',
       h('p.muted', user.name ?? membership(user.info.Swarm?.LocalNodeState)),
       select('Theme', [['auto', 'Auto'], ['light', 'Light'], ['dark', 'Dark']], localStorage.getItem('theme'), setTheme),
-      action('Log out', () => logOut().then(redraw))));
+      leave()));
 }
 
 function page() {
-  if (session.ended) {
-    return h('main.welcome', brand(), h('h1', 'Log in'), h('p', sentence(session.ended), '.'), h('p.muted', code('skein ui'), ' prints an address that logs in once.'));
-  }
+  if (session.ended) return h('main.welcome', brand(), login());
+  if (outage()) return h('main.stack.alone', brand(), noQuorum(outage(), leave()));
   const user = me();
   if (!user.known) return h('main.welcome', brand(), h('h1', 'Connecting…'), user.error && failure(user.error));
   const [first, ...rest] = place();
-  const name = first || (user.cluster ? 'overview' : 'containers');
+  const name = first || (session.Team ? 'apps' : user.cluster ? 'overview' : 'containers');
   return [sidebar(user, {task: 'services', image: 'images'}[name] ?? name), h('main.stack', {key: location.hash, tabindex: -1}, content(name, rest))];
 }
 
@@ -103,6 +106,7 @@ let drawn; // the address
 function draw() {
   if (loggingIn) return;
   const inTabs = document.activeElement.closest('.tabs');
+  if (session.ended) document.querySelector('dialog')?.close();
   patch(app, page());
   stayCurrent();
   dropUnused();
@@ -116,10 +120,10 @@ function draw() {
 }
 
 async function enter() {
-  const token = location.hash.match(/^#login=(.*)/)?.[1];
-  if (token) history.replaceState(null, '', '#/');
   loggingIn = true;
-  await logIn(token);
+  const refusal = await logIn(takeProof());
+  if (refusal && !session.ended) notify(`${sentence(refusal)}. You are still logged in as before.`, 'warn');
+  forget();
   loggingIn = false;
   redraw();
 }

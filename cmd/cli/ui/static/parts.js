@@ -27,6 +27,13 @@ const tones = {
   bad: ['failed', 'rejected', 'orphaned', 'down', 'unreachable', 'unhealthy', 'dead', 'expired', 'blocked', 'stale', 'critical'],
 };
 
+// A link to an object of a kind that the managers name; only the text if it has no view.
+export function linkTo(kind, name, text) {
+  const own = {service: 'services', stack: 'apps', node: 'nodes', task: 'task', network: 'networks'}[kind];
+  const list = {cluster: 'nodes', route: 'routes', certificate: 'routes', volume: 'volumes', backup: 'volumes'}[kind];
+  return own && name ? link(text, own, name) : list ? link(text, list) : text;
+}
+
 export const badge = (word, tone = Object.keys(tones).find(t => tones[t].includes(word))) => h('span.badge', {class: tone}, word);
 
 export function time(value) {

@@ -29,6 +29,20 @@ export function dropUnused() {
   }
 }
 
+// What one user has seen is not for the next.
+export function forget() {
+  entries.clear();
+  events.length = 0;
+  following.life?.abort();
+  following = {};
+}
+
+// What the manager that serves the page has found out, if it has no quorum.
+export function outage() {
+  const standing = session.Team && read('/standing').data;
+  return standing && !standing.Quorum && standing;
+}
+
 async function load(entry) {
   entry.stale = true;
   if (entry.busy) return;
@@ -59,13 +73,14 @@ export function me() {
   const {data: info, error} = read('/api/info');
   const member = Boolean(info?.Swarm?.NodeID);
   const who = member ? read('/api/skein/whoami', {slow: true}) : {};
-  const roles = who.data?.Roles ?? ['admin']; // a socket has all rights
+  const roles = who.data?.Roles ?? (session.Team ? [] : ['admin']); // a socket has all rights
   const admin = roles.includes('admin');
   return {
     info, error, admin,
     known: Boolean(info && (!member || who.data || who.error)),
     name: who.data?.Name,
     cluster: Boolean(info?.Swarm?.ControlAvailable || who.data),
+    deploysAny: admin || roles.some(role => role.startsWith('deploy')),
     mayDeploy: stack => admin || roles.includes('deploy') || roles.includes(`deploy:${stack}`),
   };
 }
@@ -98,7 +113,7 @@ let following = {};
 
 // Follows the daemon while the page is seen. A hidden tab asks nothing.
 export function stayCurrent() {
-  const scope = document.hidden || session.ended || !me().known ? '' : me().cluster ? 'cluster' : 'node';
+  const scope = document.hidden || session.ended || outage() || !me().known ? '' : me().cluster ? 'cluster' : 'node';
   if (scope === following.scope) return;
   following.life?.abort();
   following = {scope, life: new AbortController()};

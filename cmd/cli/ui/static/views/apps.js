@@ -2,9 +2,11 @@
 
 import {h} from '../dom.js';
 import {number, plain, sortBy, sum} from '../format.js';
-import {badge, card, code, heading, lines, link, load, note, optional, time} from '../parts.js';
+import {badge, button, card, heading, lines, link, load, note, optional, time} from '../parts.js';
+import {me} from '../store.js';
 import {table} from '../table.js';
 import {deployTable} from './deploys.js';
+import {editFile, removeStack} from './stack.js';
 import {why} from './why.js';
 
 export const appsPath = '/api/skein/apps';
@@ -33,10 +35,13 @@ export const appTable = list => table('apps', list.map(app => ({...app, ID: app.
   Tasks: app => tasks(app.Services),
   Deployed: app => time(app.Deploy?.Started),
   Cause: list.some(app => app.State !== 'healthy') && (app => lines(reasons(app.Services).slice(0, 2))),
-}, {none: ['No apps yet. Start one with ', code('skein deploy'), '.']});
+}, {none: 'No apps yet.'});
 
 const stack = app => [
-  heading(app.Name, {status: badge(app.State), actions: why('stack', app.Name)}),
+  heading(app.Name, {status: badge(app.State), actions: [
+    why('stack', app.Name),
+    me().mayDeploy(app.Name) && [button('Remove', () => removeStack(app.Name)), button('Edit file', () => editFile(app.Name), 'primary')],
+  ]}),
   app.State !== 'healthy' && note(app.State === 'down' ? 'bad' : 'warn', lines(reasons(app.Services))),
   card('Services', table('services of the app', app.Services, {
     Service: s => link(s.Name, 'services', s.Name),
@@ -50,7 +55,8 @@ const stack = app => [
 ];
 
 export function apps(name) {
-  if (!name) return [heading('Apps'), load(appsPath, list => appTable(worstFirst(list)))];
+  const actions = me().deploysAny && button('Deploy a file', () => editFile(), 'primary');
+  if (!name) return [heading('Apps', {actions}), load(appsPath, list => appTable(worstFirst(list)))];
   return load(appsPath, list => {
     const found = list.find(app => app.Stack === name);
     return found ? stack(found) : [heading(name), note('warn', 'There is no such stack, or you may not see it.')];

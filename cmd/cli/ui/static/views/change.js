@@ -39,6 +39,20 @@ export const scale = service => open('Scale', service, s => ({
   submit: ({replicas}) => propose(s, {...s.Spec, Mode: {Replicated: {Replicas: replicas.valueAsNumber}}}, 'Scale', {warnings: undone(s)}),
 }));
 
+export const addRoute = service => open('Add a route to', service, s => ({
+  body: [
+    field('Address', 'address', {required: true, placeholder: 'shop.example.com', hint: 'HOST or HOST/PATH. Its name must lead to a node.'}),
+    field('Port of the tasks', 'port', {type: 'number', min: 1, max: 65535, required: true}),
+  ],
+  verb: 'Show plan',
+  submit({address, port}) {
+    let n = 0;
+    while (s.Spec.Labels?.[`skein.routes.${n}.host`]) n++;
+    const Labels = {...s.Spec.Labels, [`skein.routes.${n}.host`]: address.value.trim(), [`skein.routes.${n}.port`]: port.value};
+    return propose(s, {...s.Spec, Labels}, 'Add', {warnings: undone(s)});
+  },
+}));
+
 export const restart = service => open('Restart', service, s =>
   propose(s, withTemplate(s.Spec, {ForceUpdate: (s.Spec.TaskTemplate.ForceUpdate ?? 0) + 1}), 'Restart'));
 

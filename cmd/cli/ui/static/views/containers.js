@@ -1,4 +1,4 @@
-import {post, request, url} from '../api.js';
+import {post, request, session, url} from '../api.js';
 import {action, confirmed} from '../dialog.js';
 import {bytes, imageName, number, plain, sortBy} from '../format.js';
 import {logs} from '../logs.js';
@@ -20,7 +20,7 @@ function controls(id, name, status, labels) {
   if (['running', 'paused', 'restarting'].includes(status)) return [verb('Stop', 'Stopped'), verb('Restart', 'Restarted')];
   return [
     verb('Start', 'Started'),
-    confirmed('Remove', name, 'Its files and its log are deleted. Its volumes stay.', () => request('DELETE', url`/api/containers/${id}`).then(() => go('containers'))),
+    !session.Team && confirmed('Remove', name, 'Its files and its log are deleted. Its volumes stay.', () => request('DELETE', url`/api/containers/${id}`).then(() => go('containers'))),
   ];
 }
 

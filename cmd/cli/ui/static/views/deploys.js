@@ -2,14 +2,16 @@ import {post, url} from '../api.js';
 import {confirmed, dialog} from '../dialog.js';
 import {h} from '../dom.js';
 import {duration, plain} from '../format.js';
-import {badge, button, card, code, empty, heading, link, load, meter, note, output, tabs, time} from '../parts.js';
+import {badge, button, card, code, empty, heading, link, load, meter, note, optional, output, tabs, time} from '../parts.js';
 import {go} from '../route.js';
 import {me} from '../store.js';
 import {table} from '../table.js';
 import {cause, changes, planStep} from './plan.js';
+import {editFile} from './stack.js';
 import {withHostnames} from './tasks.js';
 
 const stateBadge = ({State}) => badge(State === 'running' ? 'deploying' : State);
+const isLatest = d => optional(url`/api/skein/stacks/${d.Stack}`).Latest === d.ID;
 const took = d => d.Ended && duration(new Date(d.Ended) - new Date(d.Started));
 
 export const deployTable = (list, {brief} = {}) => table('deploys', list, {
@@ -23,9 +25,10 @@ export const deployTable = (list, {brief} = {}) => table('deploys', list, {
 
 export const deploys = (id, tab) => (id ? load(url`/api/skein/deploys/${id}`, d => deploy(d, tab)) : [heading('Deploys'), load('/api/skein/deploys', deployTable)]);
 
+// Without a revision it is to the last good one.
 function rollBack({Stack, Revision: To}) {
   const path = url`/api/skein/stacks/${Stack}/rollback`;
-  dialog(`Roll ${Stack} back to revision ${To}`, () =>
+  dialog(`Roll ${Stack} back${To ? ` to revision ${To}` : ''}`, () =>
     planStep(post(`${path}?plan=1`, {To}), 'Roll back', async plan => go('deploys', (await post(path, {To, Plan: plan.Digest})).ID)));
 }
 
@@ -34,10 +37,12 @@ function deploy(d, tab) {
   return [
     heading(`Deploy ${d.ID}`, {
       status: h('span', {role: 'status'}, stateBadge(d)),
-      about: ['Started ', time(d.Started), d.Author && ` by ${withHostnames(d.Author)}`, d.Ended && ` · took ${took(d)}`, d.Message && ` · ${d.Message}`],
+      about: [link(d.Stack, 'apps', d.Stack), ' · started ', time(d.Started), d.Author && ` by ${withHostnames(d.Author)}`, d.Ended && ` · took ${took(d)}`, d.Message && ` · ${d.Message}`],
       actions: mine && [
         d.State === 'running' && confirmed('Stop', `deploy ${d.ID}`, 'It is cancelled, and ends as a failed deploy does.', () => post(url`/api/skein/deploys/${d.ID}/cancel`)),
         d.State === 'succeeded' && button('Roll back to this', () => rollBack(d)),
+        d.State === 'failed' && d.Revision > 1 && isLatest(d) && button('Roll back', () => rollBack({Stack: d.Stack})),
+        d.Cause && isLatest(d) && button('Edit file', () => editFile(d.Stack)),
       ],
     }),
     cause(d.Cause),

@@ -4,7 +4,7 @@ import {url} from '../api.js';
 import {chart} from '../chart.js';
 import {h} from '../dom.js';
 import {bytes, number, plain} from '../format.js';
-import {badge, empty, link, load, muted, note, optional, select, time} from '../parts.js';
+import {badge, empty, linkTo, load, muted, note, optional, select, time} from '../parts.js';
 import {state} from '../route.js';
 import {redraw} from '../store.js';
 import {table} from '../table.js';
@@ -45,12 +45,13 @@ function chartsOf(series, limits = {}) {
   ];
 }
 
-const placeOf = a => ({node: ['nodes', a.ObjectID], service: ['services', a.Object], stack: ['deploys'], certificate: ['routes'], volume: ['volumes']})[a.ObjectType] ?? ['nodes'];
+// A message is written for mail too, so it may end with the command that shows its object. Here the link does that.
+const withoutPointer = text => text.replace(/ See: (skein|docker) [\w -]+$/, '');
 
 export const alertTable = list => table('alerts', list, {
   Alert: a => a.Kind.replace('-', '\u00a0'),
   State: a => (a.Silenced ? badge('silenced', 'warn') : badge(a.State, a.State === 'firing' ? 'bad' : 'good')),
-  Object: a => link(a.Object || a.ObjectType, ...placeOf(a)),
+  Object: a => linkTo(a.ObjectType, a.ObjectType === 'node' ? a.ObjectID : a.Object, a.Object || a.ObjectType),
   Since: a => time(a.ResolvedAt ?? a.FiredAt),
-  Message: a => plain(a.Message),
+  Message: a => withoutPointer(plain(a.Message)),
 });

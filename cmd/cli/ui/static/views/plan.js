@@ -16,7 +16,7 @@ function taskChange(t) {
 }
 
 export const changes = list => list.map(c =>
-  h('div.change', h('div.title', h('b', `${sentence(c.Kind)} ${c.Name}`), badge(c.Action)), fieldChanges(c.Fields), (c.Tasks ?? []).map(taskChange)));
+  h('div.change', h('div.title', h('b', `${sentence(c.Kind)} ${c.Name}`), badge(c.Action, c.Action === 'remove' && 'bad')), fieldChanges(c.Fields), (c.Tasks ?? []).map(taskChange)));
 
 const plannedVolume = v => `volume ${v.Name}: ${v.Effect}${v.Nodes ? ` on ${v.Nodes.join(', ')}` : ''}${v.Note ? `; ${v.Note}` : ''}`;
 
@@ -34,7 +34,7 @@ export async function planStep(planning, verb, submit, {warnings = [], none = 'N
       [...warnings, ...(plan.Warnings ?? []), ...(plan.Volumes ?? []).filter(v => v.Effect !== 'kept' || v.Note).map(plannedVolume)].map(text => note('warn', sentence(text))),
     ],
     verb: danger ? `${verb} anyway` : verb,
-    danger,
+    danger: danger || plan.Changes?.some(c => c.Kind === 'service' && c.Action === 'remove'),
     submit: async () => void (await submit(plan)),
   };
 }

@@ -1,6 +1,6 @@
 import {post, url} from '../api.js';
 import {action} from '../dialog.js';
-import {badge, card, code, heading, lines, link, load, time} from '../parts.js';
+import {badge, card, heading, lines, link, load, time} from '../parts.js';
 import {me} from '../store.js';
 import {table} from '../table.js';
 
@@ -15,7 +15,7 @@ export const routes = () => [
     Tasks: r => [r.Tasks, r.Split && `, ${r.Split.Percent} % to the new version`],
     HTTPS: r => r.HTTPS,
     Problems: r => lines(r.Problems),
-  }, {none: ['No routes. Give a service one with ', code('--route'), '.']}))),
+  }, {none: ['No routes. Add one to a ', link('service', 'services'), '.']}))),
   card('Certificates', load('/api/skein/certificates', list => table('certificates', list, {
     Certificate: c => c.Name,
     State: c => badge(c.State),

@@ -1,16 +1,35 @@
 // Secrets and configs. The daemon gives no client the value of a secret.
 
-import {url} from '../api.js';
+import {post, url} from '../api.js';
+import {dialog, field, notify} from '../dialog.js';
 import {count, sortBy} from '../format.js';
-import {badge, card, heading, lines, link, load, time} from '../parts.js';
+import {badge, button, card, heading, lines, link, load, time} from '../parts.js';
+import {me} from '../store.js';
 import {table} from '../table.js';
-import {servicesPath, withHostnames} from './tasks.js';
+import {servicesPath, stackLabel, withHostnames} from './tasks.js';
 
 export const secrets = (kind, name) => (name ? versions(kind, name) : [
-  heading('Secrets and configs', {about: 'Values are never shown.'}),
+  heading('Secrets and configs', {about: 'Values are never shown.', actions: me().deploysAny && button('Add a secret', add, 'primary')}),
   card('Secrets', list('secrets', c => c?.Secrets?.map(r => r.SecretID))),
   card('Configs', list('configs', c => c?.Configs?.map(r => r.ConfigID))),
 ]);
+
+const base64 = text => btoa(Array.from(new TextEncoder().encode(text), byte => String.fromCharCode(byte)).join(''));
+
+const add = () => dialog('Add a secret', () => ({
+  body: [
+    field('Stack', 'stack', {required: !me().admin}),
+    field('Name', 'secret', {required: true, hint: 'In a stack it becomes STACK_NAME. A file takes it with {external: true, name: STACK_NAME}.'}),
+    field('Value', 'value', {rows: 4, hint: 'Exactly as typed, also a line break at its end.'}),
+  ],
+  verb: 'Add',
+  async submit(fields) {
+    const [stack, name] = [fields.stack.value.trim(), fields.secret.value.trim()];
+    const Name = stack && !name.startsWith(`${stack}_`) ? `${stack}_${name}` : name;
+    await post('/api/secrets/create', {Name, Labels: stack ? {[stackLabel]: stack} : {}, Data: base64(fields.value.value)});
+    notify(`Added the secret ${Name}.`);
+  },
+}));
 
 const list = (kind, usedIDs) => load([`/api/${kind}`, servicesPath], (all, services) => table(kind, sortBy(all, o => o.Spec.Name), {
   Name: o => link(o.Spec.Name, 'secrets', kind, o.Spec.Name),

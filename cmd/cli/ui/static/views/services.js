@@ -7,7 +7,7 @@ import {badge, button, card, code, facts, heading, json, lines, link, load, mete
 import {me, read} from '../store.js';
 import {table} from '../table.js';
 import {judgement} from './apps.js';
-import {restart, rollBack, rollBackTo, scale, update} from './change.js';
+import {addRoute, restart, rollBack, rollBackTo, scale, update} from './change.js';
 import {decisionTable} from './events.js';
 import {charts} from './metrics.js';
 import {cause, fieldChanges} from './plan.js';
@@ -54,6 +54,7 @@ function service(s, tab) {
       about: [`${number(s.ServiceStatus.RunningTasks)} of ${count(s.ServiceStatus.DesiredTasks, 'task')} running · `, code(imageName(s.Spec.TaskTemplate.ContainerSpec?.Image))],
       actions: [why('service', s.ID), mine && [
         s.Spec.Mode.Replicated && button('Scale', () => scale(s)),
+        !isJob(s) && button('Add route', () => addRoute(s)),
         button('Restart', () => restart(s)),
         s.PreviousSpec && button('Roll back', () => rollBack(s)),
         button('Update', () => update(s), 'primary'),

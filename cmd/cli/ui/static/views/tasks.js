@@ -10,7 +10,8 @@ import {why} from './why.js';
 
 export const servicesPath = '/api/services?status=true';
 export const tasksPath = (kind, id) => url`/api/tasks?filters=${JSON.stringify({[kind]: {[id]: true}})}`;
-export const stackOf = object => object.Spec.Labels?.['com.docker.stack.namespace'];
+export const stackLabel = 'com.docker.stack.namespace';
+export const stackOf = object => object.Spec.Labels?.[stackLabel];
 export const hostname = node => node.Description?.Hostname ?? node.ID;
 export const runs = task => task.Status.State === 'running';
 const ended = task => ['complete', 'shutdown', 'failed', 'rejected', 'remove', 'orphaned'].includes(task.Status.State);

@@ -1,10 +1,11 @@
-import {request, url, withKey} from '../api.js';
+import {request, session, url, withKey} from '../api.js';
 import {confirmed, dialog} from '../dialog.js';
 import {h} from '../dom.js';
 import {bytes, number, plain, sortBy} from '../format.js';
 import {badge, button, card, code, empty, heading, icon, lines, link, load, muted, note, optional, output, time} from '../parts.js';
 import {me} from '../store.js';
 import {size, table} from '../table.js';
+import {backUp, restore} from './backups.js';
 import {containerLink, containersPath} from './containers.js';
 
 const maxPreview = 256 << 10; // bytes
@@ -12,7 +13,7 @@ const maxPreview = 256 << 10; // bytes
 export const volumes = (name, ...path) => (name ? files(name, path) : [
   heading('Volumes'),
   me().cluster && card('Of the cluster', load('/api/skein/clustervolumes', ofCluster)),
-  card(`On ${me().info.Name}`, load('/api/volumes', ({Volumes}) => table('volumes', sortBy(Volumes ?? [], v => v.Name), {
+  me().admin && !session.Team && card(`On ${me().info.Name}`, load('/api/volumes', ({Volumes}) => table('volumes', sortBy(Volumes ?? [], v => v.Name), {
     Volume: v => link(v.Name, 'volumes', v.Name),
     Driver: v => v.Driver,
     'Used by': v => lines(optional(containersPath).filter(c => c.Mounts?.some(m => m.Name === v.Name)).map(containerLink)),
@@ -26,6 +27,7 @@ const ofCluster = list => table('volumes of the cluster', list, {
   Copies: v => lines(v.Copies.map(c => [badge(c.State), ` ${plain(c.Node)}`, c.Size >= 0 && `, ${bytes(c.Size)}`])),
   'Used by': v => lines([...new Set(v.Copies.flatMap(c => c.Users ?? []))].map(name => link(name, 'services', name))),
   Problem: list.some(v => v.Waiting || v.Problem) && (v => plain(v.Waiting ?? v.Problem ?? '')),
+  Actions: me().admin && (v => v.Kind === 'volume' && h('div.actions', button('Back up', () => backUp(v)), button('Restore', () => restore(v)))),
 });
 
 function files(volume, path) {

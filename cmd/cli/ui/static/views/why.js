@@ -1,20 +1,19 @@
 // The answers of skein why and doctor. They may ask nodes, so each is asked once, at a click.
 
-import {get, url} from '../api.js';
+import {get, session, url} from '../api.js';
 import {dialog} from '../dialog.js';
 import {h} from '../dom.js';
 import {plain} from '../format.js';
-import {badge, button, lines, muted, note, output} from '../parts.js';
+import {badge, button, lines, linkTo, muted, note, output} from '../parts.js';
 
 const finding = ({Fix: fix = {}, ...f}) => h('div.change',
-  h('div.title', badge(f.Severity, f.Severity === 'problem' ? 'bad' : 'warn'), muted(f.Object)),
+  h('div.title', badge(f.Severity, f.Severity === 'problem' ? 'bad' : 'warn'), linkTo(f.Object.split(' ')[0], f.Object.split(' ')[1], f.Object)),
   h('b', plain(f.Cause)),
   lines(f.Details?.map(plain)),
   f.Logs && output('Last lines of the task', plain(f.Logs.join('\n'))),
-  fix.Command && [
+  fix.Command && h('details', {open: !session.Team}, h('summary', 'On the command line'),
     muted('To fix it, ', fix.Needs && `set ${fix.Needs.join(', ')} and `, 'run', fix.Node && ` as root on ${fix.Node}`, ':'),
-    output('Command', plain(fix.Command)),
-  ],
+    output('Command', plain(fix.Command))),
   fix.Note && muted(plain(fix.Note)));
 
 export const why = (kind, id) => button('Why?', () => dialog(`The state of this ${kind}`, async () => {

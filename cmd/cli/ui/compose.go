@@ -1,0 +1,113 @@
+package ui
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+	"sync"
+
+	"github.com/containerd/errdefs"
+	"github.com/docker/cli/cli/command"
+	"github.com/moby/moby/client"
+	"github.com/sirupsen/logrus"
+
+	"skein/cmd/cli/stack"
+	"skein/manager/api/account"
+	"skein/manager/api/project"
+	"skein/runtime/errkind"
+)
+
+// typedFile is a Compose file from the page.
+type typedFile struct {
+	Stack, Text string
+	Variables   []string // NAME=VALUE
+}
+
+// composed is what the browser then plans and applies, as any client does.
+type composed struct {
+	Project project.Project
+	Notes   string // lines
+}
+
+func (s *server) compose(w http.ResponseWriter, r *http.Request) error {
+	var f typedFile
+	if err := readJSON(w, r, &f); err != nil {
+		return err
+	}
+	c, err := s.read(r.Context(), f)
+	if err != nil {
+		return errkind.Invalid("%v", err)
+	}
+	return writeJSON(w, c)
+}
+
+// loaderLog is held while a file is read: the loader warns of unset variables in the log of the whole process.
+var loaderLog sync.Mutex
+
+type bareMessage struct{}
+
+func (bareMessage) Format(e *logrus.Entry) ([]byte, error) { return []byte(e.Message + "\n"), nil }
+
+// read changes nothing in the cluster.
+func (s *server) read(ctx context.Context, f typedFile) (c composed, _ error) {
+	if len(f.Text) > account.MaxStackFile {
+		return c, fmt.Errorf("the file has more than %d bytes: deploy it from the command line", account.MaxStackFile)
+	}
+	var notes bytes.Buffer
+	loaderLog.Lock()
+	defer loaderLog.Unlock()
+	defer logrus.SetOutput(logrus.StandardLogger().Out)
+	logrus.SetOutput(&notes)
+	logrus.SetFormatter(bareMessage{})
+	cli, err := command.NewDockerCli(command.WithCombinedStreams(&notes))
+	if err != nil {
+		return c, err
+	}
+	options, err := s.deployOptions(ctx, f.Stack)
+	if err != nil {
+		return c, err
+	}
+	d, err := stack.PrepareText(ctx, connected{cli, s.docker}, stack.Text{Content: f.Text, Variables: f.Variables}, options)
+	if err != nil {
+		return c, err
+	}
+	c.Project, err = d.Project(ctx)
+	c.Notes = strings.TrimSpace(notes.String())
+	return c, err
+}
+
+// connected keeps docker's command line from looking for a daemon in this machine's configuration.
+type connected struct {
+	command.Cli
+	docker client.APIClient
+}
+
+func (c connected) Client() client.APIClient { return c.docker }
+
+// deployOptions are the defaults of skein deploy.
+func (s *server) deployOptions(ctx context.Context, name string) (stack.Options, error) {
+	var leader project.Stack
+	path := "/skein/stacks/" + url.PathEscape(name)
+	err := s.get(ctx, path, &leader)
+	return stack.Options{
+		Name: name, ResolveImage: "always", Prune: true, RunFlags: true, Managed: true, Build: stack.BuildNone,
+		TakesBinds:     func() (bool, error) { return leader.TakesBinds, nil },
+		TakesAddresses: func() (bool, error) { return leader.TakesAddresses, nil },
+		Check: func(c project.Check) (refused project.Refusals, _ error) {
+			body, _ := json.Marshal(c) // plain data
+			answer, err := s.ask(ctx, http.MethodPost, path+"/check", nil, bytes.NewReader(body))
+			if errdefs.IsNotFound(err) { // an older daemon: the plan will tell
+				return refused, nil
+			} else if err != nil {
+				return refused, err
+			}
+			defer answer.Close()
+			err = json.NewDecoder(answer).Decode(&refused)
+			return refused, err
+		},
+	}, err
+}

@@ -1,0 +1,61 @@
+// Saving and restoring a volume of the cluster: with a file of the browser's, or with the target that its stack names.
+
+import {get, post, url, withKey} from '../api.js';
+import {dialog, field} from '../dialog.js';
+import {h} from '../dom.js';
+import {plain, sentence} from '../format.js';
+import {badge, muted, note} from '../parts.js';
+
+// A cluster that is too old for targets has none.
+const targetOf = v => get('/api/skein/backups/status').then(list => list?.find(s => s.Service && s.Name === v.Name)?.Target, () => undefined);
+const outcomes = list => ({body: list.map(o => note(o.Failed ? 'bad' : 'good', `${o.Subjects.join(', ')}: ${plain(o.Message)}`))});
+
+export const backUp = v => dialog(`Back up ${v.Name}`, async () => {
+  const target = await targetOf(v);
+  const download = (c, pause, text) => h('a', {href: withKey(url`/api/skein/volumes/${v.Name}/backup?node=${c.NodeID}&pause=${pause}`), download: `${v.Name}.tar.zst`}, text);
+  const offer = c => h('p', `The copy on ${plain(c.Node)} `, badge(c.State), ' ', download(c, 0, 'Download'), ' · ', download(c, 1, 'Pause and download'));
+  return {
+    body: [
+      v.Copies.filter(c => ['ready', 'spare', 'conflict'].includes(c.State)).map(offer),
+      muted('A download is not encrypted. For a database, pause: its containers then stand still, so that all files are of one moment.'),
+    ],
+    verb: target && `Save to ${target}`,
+    submit: async () => outcomes(await post('/api/skein/backups/run', {Volumes: [v.Name]})),
+  };
+});
+
+export const restore = v => dialog(`Restore ${v.Name}`, async () => {
+  let problem; // a file must work while the target does not
+  const listed = (await targetOf(v)) && await get(url`/api/skein/backups?volume=${v.Name}`).catch(error => void (problem = error.message));
+  const saved = listed?.filter(b => b.Kind === 'volume') ?? [];
+  const inUse = v.Copies.filter(c => c.State !== 'spare');
+  return {
+    body: [
+      problem && note('warn', sentence(problem)),
+      saved.length > 0 && field('Backup', 'backup', {options: [['', 'The file below'], ...saved.map((b, i) => [i, `${new Date(b.Time).toLocaleString()}, of ${b.Host}, in ${b.Target}`])]}),
+      field('File', 'file', {type: 'file', hint: 'A tar archive, plain or in gzip or zstd.'}),
+      inUse.length > 1 && field('Copy that the file replaces', 'from', {options: inUse.map(c => [c.NodeID, c.Node])}),
+      note('warn', 'The tasks of the volume start again on the restored data. What it has now is kept aside.'),
+    ],
+    verb: 'Restore',
+    danger: true,
+    async submit({backup, file: {files: [file]}, from}) {
+      const b = saved[backup?.value];
+      if (!b === !file) throw new Error(saved.length ? 'choose either a backup or a file' : 'choose a file');
+      if (file) return fromFile(v, file, from?.value);
+      return outcomes(await post('/api/skein/backups/restore', {Volumes: [v.Name], At: b.Time, Target: b.Target, From: b.Host, Cluster: b.Cluster}));
+    },
+  };
+});
+
+// The steps of skein volume restore --replace.
+async function fromFile({Name, Stack = ''}, file, From) {
+  const to = await post('/api/skein/clustervolumes/place', {Name, From, Force: true});
+  const done = await post(url`/api/skein/volumes/${Name}/restore?node=${to.NodeID}&replace=1&stack=${Stack}`, file);
+  if (to.Replaces) {
+    await post('/api/skein/clustervolumes/adopt', {Name, From, Node: to.NodeID, Force: true}).catch(error => {
+      throw new Error(`the volume is restored on ${to.Node}, but its services do not know: ${error.message}: run "skein volume adopt ${Name} ${to.Node}"`);
+    });
+  }
+  return {body: note('good', `${Name} is restored on ${to.Node}.`, done?.Aside && ` The former data is kept as volume ${done.Aside}.`)};
+}
