@@ -9,12 +9,21 @@ import (
 	"skein/manager/api/route"
 )
 
-// maxPageConns leaves most of a manager's connections to other uses. A tab that is seen holds two or three.
-const maxPageConns = 256
+const (
+	// maxPageConns leaves most of a manager's connections to other uses. A tab that is seen holds two or three.
+	maxPageConns = 256
+	// maxPageDials keeps a flood of requests from using up the handshakes that a manager allows this node.
+	maxPageDials = 16
+)
 
 func newPageTransport(dial func(context.Context) (net.Conn, error)) *http.Transport {
+	dials := make(chan struct{}, maxPageDials)
 	return &http.Transport{
-		DialContext:     func(ctx context.Context, _, _ string) (net.Conn, error) { return dial(ctx) },
+		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			dials <- struct{}{} // each has a timeout
+			defer func() { <-dials }()
+			return dial(ctx)
+		},
 		MaxConnsPerHost: maxPageConns, DisableCompression: true,
 		DisableKeepAlives: true, // one to a manager that has lost power would swallow the request that asks what is wrong
 	}

@@ -56,6 +56,7 @@ async function load(entry) {
     } catch (error) {
       entry.error = error;
       if (error.status < 500) entry.data = undefined; // in an outage the last answer stays, under the error
+      else if (entry.path !== '/standing' && entries.has('/standing')) load(entries.get('/standing')); // it may know why
     }
     redraw();
     // A large answer is asked for less often: the page must not slow down the update that it shows.
