@@ -1,13 +1,14 @@
-// Starts skein ui and Chromium, for page.mjs and speed.mjs.
+// Starts skein ui and Chromium, for the walks and speed.mjs.
 
 import {spawn} from 'node:child_process';
 import {createInterface} from 'node:readline';
 import {chromium} from 'playwright-core';
 
-const patience = 180_000; // ms
+const patience = Number(process.env.PATIENCE ?? 180_000); // ms
 export const desk = {width: 1360, height: 860};
 
-export const browser = await chromium.launch({executablePath: process.env.CHROMIUM, timeout: 2 * patience, args: ['--disable-gpu', '--disable-quic']});
+const args = ['--disable-gpu', '--disable-quic', '--no-proxy-server', '--host-resolver-rules=MAP *.test 127.0.0.1', '--ignore-certificate-errors'];
+export const browser = await chromium.launch({executablePath: process.env.CHROMIUM, timeout: 2 * patience, args});
 
 // Runs skein ui until this process ends, and returns the address that it prints.
 export async function serve(env = {}) {

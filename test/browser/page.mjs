@@ -1,74 +1,16 @@
 // A user's walk through the page, on a cluster of a manager and two workers. browser_test.go runs it.
-// With SHOTS=DIR it saves each view at desk and phone size, light and dark, and has axe check all four.
 
 import assert from 'node:assert/strict';
-import {execFile} from 'node:child_process';
 import {existsSync} from 'node:fs';
 import fs from 'node:fs/promises';
-import {promisify} from 'node:util';
-import axe from 'axe-core';
-import {browser, desk, newPage, serve} from './driver.mjs';
+import {newPage, serve} from './driver.mjs';
+import {markup, person, skein, walk} from './walk.mjs';
 
 const {env} = process;
-const markup = '<img src=x>';
-const looks = ['desk-light', 'phone-dark', 'desk-dark', 'phone-light'];
-const problems = [];
-const page = await newPage();
+const {page, go, see, row, press, follow, answer, finish, fill, check} = await person('127.0.0.1');
 let changeNotices = 0;
-let views = 0;
 
-page.on('pageerror', error => problems.push(error.stack));
-page.on('console', m => m.type() === 'error' && !/^Failed to load resource|^WebSocket connection/.test(m.text()) && problems.push(m.text()));
-page.on('request', r => new URL(r.url()).hostname === '127.0.0.1' || problems.push(`request to ${r.url()}`));
 page.on('websocket', socket => socket.url().includes('/changes') && socket.on('framereceived', ({payload}) => typeof payload !== 'string' && changeNotices++));
-
-// The API wants the first repeated. The second is a node that took over 15 s for a new network, on a machine that others overload.
-const passing = /update out of sequence|its network is not ready/;
-
-async function skein(line, more, tries = 4) {
-  const run = () => promisify(execFile)('sh', ['-c', `"$SKEIN" ${line}`], {env: {...env, PASSWORD: 'hunter2', ...more}});
-  return run().then(({stdout}) => stdout.trim(), error => {
-    if (tries === 1 || !passing.test(error.stderr)) throw error;
-    console.log(`again, after: ${error.stderr}`);
-    return skein(line, more, tries - 1);
-  });
-}
-
-const go = place => page.evaluate(hash => location.hash === hash || new Promise(done => ((onhashchange = () => done()), (location.hash = hash))), `#/${place}`);
-const see = (text, within = 'body') => page.locator(within).getByText(text).filter({visible: true}).first().waitFor();
-const row = (...texts) => texts.reduce((rows, hasText) => rows.filter({hasText}), page.locator('tbody tr')).first();
-const press = (name, within = page.locator('main')) => within.getByRole('button', {name, exact: true}).click();
-const follow = (name, within = page.locator('main')) => within.getByRole('link', {name, exact: true}).first().click();
-const answer = name => press(name, page.locator('dialog'));
-const finish = name => answer(name).then(() => page.locator('dialog').waitFor({state: 'detached'}));
-const fill = (name, text) => page.locator(`[name=${name}]`).fill(text);
-
-// Checks the present view. Without SHOTS, views take turns in the four looks.
-async function check(name) {
-  await page.locator('.loading').first().waitFor({state: 'detached'});
-  if (!(await page.evaluate(() => 'axe' in window))) await page.evaluate(axe.source);
-  for (const look of env.SHOTS ? looks : [looks[views++ % looks.length]]) {
-    const [size, colorScheme] = look.split('-');
-    await page.setViewportSize(size === 'desk' ? desk : {width: 390, height: 844});
-    await page.emulateMedia({colorScheme});
-    let found;
-    for (let tries = 0; tries < 3 && found?.length !== 0; tries++) found = await page.evaluate(faults); // a live view may change under axe
-    problems.push(...found.map(fault => `${name}, ${look}: ${fault}`));
-    if (env.SHOTS) await page.screenshot({path: `${env.SHOTS}/${name}-${look}.png`});
-  }
-  await page.setViewportSize(desk);
-}
-
-// Runs in the page.
-async function faults() {
-  const {violations} = await window.axe.run({preload: false, resultTypes: ['violations']}).catch(error => ({violations: [{id: error.message, nodes: [{}]}]}));
-  return [
-    ...violations.map(({id, nodes: [node]}) => `${id}: ${node.html} ${node.failureSummary}`),
-    document.documentElement.scrollWidth > innerWidth && 'the page is wider than the screen',
-    document.querySelector('img[src=x]') && 'text has become markup',
-    document.body.innerText.match(/.*(\bundefined\b|\bNaN\b|\[object |hunter2).*/)?.[0],
-  ].filter(Boolean);
-}
 
 async function useTerminal(box, worker) {
   await press('Connect');
@@ -163,6 +105,12 @@ const steps = {
     await press('Why?');
     await see('shop: healthy', 'dialog');
     await finish('Close');
+    await press('Edit file');
+    await see('Paste the file of the stack');
+    await fill('text', 'services: {other: {image: "box:1", command: [echo, $HOME]}}');
+    await answer('Show plan');
+    await see('"HOME" variable is not set', 'dialog');
+    await finish('Cancel');
     await follow('shop_web');
   },
 
@@ -311,16 +259,4 @@ const steps = {
   },
 };
 
-for (const [name, step] of Object.entries(steps)) {
-  const begun = Date.now();
-  try {
-    await step();
-  } catch (error) {
-    problems.push(`${name}: ${error.stack}\nThe page says:\n${await page.locator('body').innerText()}`);
-    break;
-  }
-  console.log(`ok ${name} (${((Date.now() - begun) / 1000).toFixed(1)} s)`);
-}
-console.log(problems.join('\n\n'));
-await browser.close();
-process.exit(problems.length ? 1 : 0);
+await walk(steps);
