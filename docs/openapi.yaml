@@ -2291,6 +2291,74 @@ components:
         Subnet:
           type: string
       type: object
+    preview.Preview:
+      description: Preview is one as the API shows it.
+      properties:
+        Allowed:
+          description: KIND:NAME
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Author:
+          type: string
+        Domain:
+          type: string
+        Ends:
+          format: date-time
+          type: string
+        Hosts:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Idle:
+          description: without a request, until it sleeps
+          format: nanoseconds
+          type: integer
+        Lifetime:
+          description: from this request to its removal
+          format: nanoseconds
+          type: integer
+        Name:
+          type: string
+        Of:
+          type: string
+        Problem:
+          description: what its removal waits for
+          type: string
+        Stack:
+          description: 'its own: see StackOf'
+          type: string
+        State:
+          type: string
+      type: object
+    preview.Request:
+      description: Request makes a preview, or renews one. A zero keeps what it has, or gives a new one the default.
+      properties:
+        Idle:
+          description: without a request, until it sleeps
+          format: nanoseconds
+          type: integer
+        Lifetime:
+          description: from this request to its removal
+          format: nanoseconds
+          type: integer
+      type: object
+    preview.Seed:
+      description: Seed asks for a volume of a preview that starts as a backup of another.
+      properties:
+        At:
+          description: the newest backup that is not later
+          format: date-time
+          type: string
+        From:
+          type: string
+        Volume:
+          type: string
+      type: object
     project.Bind:
       description: Bind is what a client has found at a path of the project that services bind. Their specs have the bind; the leader, which knows what the stack has bound and written, decides whether the files take its place.
       properties:
@@ -2352,6 +2420,9 @@ components:
       properties:
         Action:
           type: string
+        Batch:
+          description: Batch is how many tasks are replaced at once at most, if that number grows.
+          type: integer
         Fields:
           description: of an update
           items:
@@ -2659,6 +2730,9 @@ components:
     project.Service:
       description: Service is a service of a project. Its spec names networks, secrets and configs; managers fill in their ids, and keep ForceUpdate.
       properties:
+        Batches:
+          description: Batches lets a start-first update replace more and more tasks at once, for managers that take it (Stack.TakesBatches).
+          type: boolean
         DependsOn:
           additionalProperties:
             type: string
@@ -2684,6 +2758,9 @@ components:
           type: string
         TakesAddresses:
           description: 'TakesAddresses: published ports may have host addresses.'
+          type: boolean
+        TakesBatches:
+          description: 'TakesBatches: all managers know Service.Batches.'
           type: boolean
         TakesBinds:
           description: 'TakesBinds: the leader knows Project.Binds. Older ones refuse a project that has them.'
@@ -2958,6 +3035,8 @@ components:
           type:
             - object
             - "null"
+        Compress:
+          type: boolean
         H2C:
           description: tasks get all requests by HTTP/2, not only those of gRPC
           type: boolean
@@ -5851,6 +5930,113 @@ paths:
       x-answered-by: the leader
       x-audited: true
       x-right: admin
+  /skein/previews:
+    get:
+      description: Lists previews.
+      operationId: ListPreviews
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: '#/components/schemas/preview.Preview'
+                type:
+                  - array
+                  - "null"
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Stacks and deploys
+      x-answered-by: the leader
+      x-audited: false
+      x-right: any; users see what is in their stacks
+  /skein/previews/{id}:
+    delete:
+      description: Removes a preview with all that it made. 409 if that takes more than two minutes; it goes on.
+      operationId: RemovePreview
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties: {}
+                type: object
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Stacks and deploys
+      x-answered-by: the leader
+      x-audited: true
+      x-right: preview
+  /skein/previews/{id}/open:
+    post:
+      description: Makes the stack `STACK--NAME` a preview before its first deploy, or moves its end.
+      operationId: OpenPreview
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/preview.Request'
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/preview.Preview'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Stacks and deploys
+      x-answered-by: the leader
+      x-audited: true
+      x-right: preview
+  /skein/previews/{id}/seed:
+    post:
+      description: Makes a volume of a preview from a backup, unless it exists.
+      operationId: SeedPreview
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/preview.Seed'
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/backup.Outcome'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Stacks and deploys
+      x-answered-by: the leader
+      x-audited: true
+      x-right: preview
   /skein/rebalance:
     get:
       description: Lists the moves of tasks that would level the nodes.
