@@ -26,7 +26,7 @@ var (
 		"skein.drain.parallelism", "skein.node.down-grace", "skein.node.end-after", "skein.replace.rate", "skein.node.orphan-after",
 		"skein.rebalance", "skein.drain.timeout", "skein.node.down-share", "skein.node.down-hold", "skein.encryption", "skein.encryption.plain-sites",
 		"skein.alerts.disk",
-		"skein.node.routes", "skein.routes.trusted-proxies", "skein.freeze", "skein.outbound.allow",
+		"skein.node.routes", "skein.routes.trusted-proxies", "skein.freeze", "skein.preview.domain", "skein.preview.allow", "skein.outbound.allow",
 	}
 )
 
