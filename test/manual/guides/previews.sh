@@ -2,7 +2,7 @@ cluster 0
 database
 image app
 cat >>compose.yaml <<'END'
-  web: {image: app, routes: [shop.example.com], depends_on: [db]}
+  web: {image: app, routes: ["shop.example.com:8080"], depends_on: [db]}
 volumes: {pg: {x-skein: {backup: {to: offsite, schedule: "off"}}}}
 END
 skein swarm recovery-key recovery.key
