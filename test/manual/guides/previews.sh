@@ -24,7 +24,7 @@ SKEIN_TOKEN=$(skein token create previews)
 export SKEIN_TOKEN BRANCH=feature/Login
 @run --wait-turn
 said shop-example-com--feature-login-
-refused 'may not' sql 'table users'
+refused 'that you may see' sql 'table users'
 @run rm shop "$BRANCH"
 unset SKEIN_TOKEN
 prints '^$' skein preview ls -q
