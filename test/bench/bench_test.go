@@ -33,7 +33,7 @@ func TestRuntimeSteps(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, s := range steps() {
-		if !s.alone || s.name == "growth" { // it starts clusters of its own
+		if !s.alone || s.name == "growth" || s.name == "nodes" { // they start clusters of their own
 			continue
 		}
 		if b.opts.rounds = 1; s.name == "oci" {
