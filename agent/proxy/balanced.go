@@ -2,8 +2,6 @@ package proxy
 
 import (
 	"bufio"
-	"context"
-	"crypto/tls"
 	"errors"
 	"net"
 	"net/http"
@@ -36,6 +34,7 @@ type halfCloser interface {
 }
 
 // balancedConn is a connection of a load balancer. Its first Read takes the header off, within the server's deadline for a request.
+// Its addresses stay those of the socket, by which connlimit knows it.
 type balancedConn struct {
 	halfCloser
 	limit  *connlimit.Listener
@@ -75,23 +74,12 @@ func (c *balancedConn) readHeader() error {
 	return nil
 }
 
-type balancedKey struct{}
-
-// withBalancedConn is for http.Server. The addresses of the connection stay those of the socket, by which connlimit knows it.
-func withBalancedConn(ctx context.Context, c net.Conn) context.Context {
-	if secure, ok := c.(*tls.Conn); ok {
-		c = secure.NetConn()
-	}
-	if balanced, ok := c.(*balancedConn); ok {
-		return context.WithValue(ctx, balancedKey{}, balanced)
-	}
-	return ctx
-}
-
 // peerOf returns who opened the connection of a request: to this node, or to its load balancer.
 func peerOf(r *http.Request) netip.Addr {
-	if c, ok := r.Context().Value(balancedKey{}).(*balancedConn); ok && c.client.IsValid() {
-		return c.client
+	if c := connOf(r); c != nil {
+		if balanced, ok := c.halfCloser.(*balancedConn); ok && balanced.client.IsValid() {
+			return balanced.client
+		}
 	}
 	peer, _ := netip.ParseAddrPort(r.RemoteAddr) // the server wrote it
 	return plain(peer.Addr())

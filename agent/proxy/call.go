@@ -34,15 +34,14 @@ type call struct {
 
 // ask returns the final response, and passes on those before it, such as 103 Early Hints.
 func (c *call) ask() (*http.Response, error) {
-	if err := c.writeHeader(); err != nil {
-		return nil, err
-	}
+	c.writeHeader()
 	c.held = c.req.Body != nil
-	switch {
-	case !c.held:
-		c.written(true)
-	case !strings.EqualFold(c.req.Header.Get("Expect"), "100-continue"):
+	if c.held && !strings.EqualFold(c.req.Header.Get("Expect"), "100-continue") {
 		c.upload()
+	} else if err := c.conn.w.Flush(); err != nil {
+		return nil, err
+	} else if !c.held {
+		c.written(true)
 	}
 	for {
 		if c.held && !c.speaksWithin(continueWait) {
@@ -94,7 +93,8 @@ func (c *call) chunked() bool {
 	return c.req.Body != nil && (c.req.ContentLength < 0 || len(c.req.Trailer) > 0)
 }
 
-func (c *call) writeHeader() error {
+// writeHeader does not flush.
+func (c *call) writeHeader() {
 	r, w := c.req, c.conn.w
 	target := strings.TrimPrefix(r.URL.RequestURI(), "http://"+r.Host)
 	fmt.Fprintf(w, "%s %s HTTP/1.1\r\nHost: %s\r\n", r.Method, target, r.Host)
@@ -112,7 +112,6 @@ func (c *call) writeHeader() error {
 		fmt.Fprintf(w, "Content-Length: %d\r\n", r.ContentLength)
 	}
 	_, _ = w.WriteString("\r\n")
-	return w.Flush()
 }
 
 // upload sends the body in the background, and closes it at the end.
@@ -135,8 +134,7 @@ func (c *call) writeBody(body io.Reader) bool {
 	}
 	buffer := buffers.Get()
 	defer buffers.Put(buffer)
-	for {
-		n, err := body.Read(buffer)
+	for n, err := c.readFirst(body, buffer); ; n, err = body.Read(buffer) {
 		if err != nil && err != io.EOF {
 			c.conn.Close() // the task must not take what it has for the whole
 			return false
@@ -151,6 +149,20 @@ func (c *call) writeBody(body io.Reader) bool {
 			return failed == nil
 		}
 	}
+}
+
+// readFirst lets the header wait a moment for the body, so that a small request is one write. A client may wait for an answer to the header.
+func (c *call) readFirst(body io.Reader, buffer []byte) (int, error) {
+	flushed := make(chan struct{})
+	alone := time.AfterFunc(flushAfter, func() {
+		defer close(flushed)
+		_ = c.conn.w.Flush() // the next one has the error too
+	})
+	n, err := body.Read(buffer)
+	if !alone.Stop() {
+		<-flushed
+	}
+	return n, err
 }
 
 // written begins the time that the task has for its answer.

@@ -55,6 +55,7 @@ var silent = log.New(io.Discard, "", 0)
 // exchange is one request on its way.
 type exchange struct {
 	response response
+	reverse  httputil.ReverseProxy
 	proxy    *Proxy
 	in       *http.Request
 	host     string
@@ -81,8 +82,8 @@ func (x *exchange) forward() {
 		x.in.Header.Del("Upgrade")
 	}
 	x.response.in = x.in
-	reverse := httputil.ReverseProxy{Rewrite: x.rewrite, Transport: x, ErrorHandler: x.fail, FlushInterval: flushAfter, BufferPool: &buffers, ErrorLog: silent}
-	reverse.ServeHTTP(&x.response, x.in)
+	x.reverse = httputil.ReverseProxy{Rewrite: x.rewrite, Transport: x, ErrorHandler: x.fail, FlushInterval: flushAfter, BufferPool: &buffers, ErrorLog: silent}
+	x.reverse.ServeHTTP(&x.response, x.in)
 }
 
 func (x *exchange) rewrite(r *httputil.ProxyRequest) {
@@ -226,6 +227,9 @@ func (x *exchange) count(revision uint64, began time.Time, status int) {
 // fitAnswer keeps what httputil or the server would change.
 func (x *exchange) fitAnswer() {
 	a := x.answer
+	if body, ok := a.Body.(*directBody); ok && a.ContentLength <= int64(body.conn.r.Buffered()) {
+		x.reverse.FlushInterval = 0 // all of it is here, and a timer is costly; one of unknown length is flushed in any case
+	}
 	if a.Header["Content-Type"] == nil {
 		x.response.Header()["Content-Type"] = nil // or the server would guess one
 	}

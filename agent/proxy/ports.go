@@ -197,9 +197,9 @@ func (ps *ports) serve(p *port, tcp *net.TCPListener) {
 	bounded := connlimit.New(timeoutListener{tcp}, ps.maxConns, ps.trusted)
 	server := &http.Server{
 		Handler: ps.handler, Protocols: &protocols, ReadHeaderTimeout: headerTimeout, IdleTimeout: clientIdle, MaxHeaderBytes: maxHeaderBytes, ErrorLog: silent,
-		ConnState: bounded.ConnState, ConnContext: withBalancedConn,
+		ConnState: bounded.ConnState, ConnContext: withConn,
 	}
-	var l net.Listener = balancedListener{bounded, ps.balancer}
+	var l net.Listener = gatheringListener{balancedListener{bounded, ps.balancer}}
 	if p.number == route.HTTPSPort {
 		l = tls.NewListener(l, ps.tls)
 	}
