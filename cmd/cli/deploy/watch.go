@@ -17,7 +17,11 @@ import (
 // attach shows a deploy from its beginning, and returns its verdict unless the flags say to detach.
 func (r *run) attach(d project.Deploy) error {
 	v := &view{events: r.log(), progress: r.log(), warn: r.warn}
-	d, err := r.follow(d, v, func(d project.Deploy) bool { return r.detach || serves(d) })
+	troubled := false // a task whose wait for its port is over counts as ready, until its node repeats the complaint
+	d, err := r.follow(d, v, func(d project.Deploy) bool {
+		troubled = troubled || slices.ContainsFunc(d.Services, func(p project.Progress) bool { return p.State == project.Running && p.Detail != "" })
+		return r.detach || !troubled && serves(d)
+	})
 	if err == nil && !r.detach && !d.State.Done() {
 		fmt.Fprintln(r.log(), "The new version runs, and is watched for failures.")
 		r.showAddresses(d)
