@@ -39,7 +39,7 @@ type ACME = certificates.Config
 
 // addFeatures puts the parts above services together.
 func addFeatures(m *Manager, controlConfig control.Config) {
-	env := feature.Env{Store: m.store, Control: m.Control(), Linearize: group{m}.Linearize, DialNode: m.cfg.DialNode, Log: m.cfg.Logger}
+	env := feature.Env{Store: m.store, Control: m.Control(), Linearize: group{m}.Linearize, DialNode: m.cfg.DialNode, Log: m.cfg.Logger.With("component", "manager")}
 	proxies := routes.New(env)
 	history := metrics.NewHistory(env, proxies.Traffic)
 	judge := &apps.Judge{Store: m.store, Counted: proxies.Totals, LastKill: history.LastKill}

@@ -73,7 +73,7 @@ func (d *daemon) run(ctx context.Context) (err error) {
 	}
 	defer d.registry.Close()
 	driver, err := overlay.New(overlay.Options{
-		RunDir: d.cfg.RunDir, FDStore: d.supervisor, CryptPort: api.CryptPort, Logger: d.log.With("component", "overlay"),
+		RunDir: d.cfg.RunDir, FDStore: d.supervisor, CryptPort: api.CryptPort, Logger: d.log,
 		UserspaceWireGuard: d.cfg.UserspaceWireGuard, RotateKeysEvery: d.cfg.WireGuardKeyLife,
 	})
 	if err != nil {
@@ -116,7 +116,7 @@ func (d *daemon) run(ctx context.Context) (err error) {
 func (d *daemon) openStore() (image.Store, error) {
 	store, err := images.OpenStore(image.Config{
 		Root: d.cfg.imagesDir(), Exchange: d.share, Insecure: d.cfg.Insecure, Certs: registryCerts, Mirrors: mirrors(d.cfg.Mirrors),
-		Transport: d.registryTransport, Logger: d.log.With("component", "image"),
+		Transport: d.registryTransport, Logger: d.log,
 	}, buildDir(d.cfg.StateDir), d.log)
 	if err != nil {
 		return nil, err

@@ -125,7 +125,7 @@ func uninstall(ctx context.Context, c Config) error {
 	if err := stopContainers(ctx, c, sup); err != nil {
 		return err
 	}
-	network, err := overlay.New(overlay.Options{RunDir: c.RunDir, FDStore: sup, CryptPort: api.CryptPort, Logger: log.With("component", "overlay")})
+	network, err := overlay.New(overlay.Options{RunDir: c.RunDir, FDStore: sup, CryptPort: api.CryptPort, Logger: log})
 	if err != nil {
 		return err
 	}

@@ -84,7 +84,7 @@ func (m *Member) startNode(id *identity.Identity, s settings, found *founding) (
 		return nil, fmt.Errorf("advertised address %q: %w", s.RPCAddr, err)
 	}
 	mux, err := transport.Listen(transport.Config{
-		Addr: s.Listen, NodeID: id.NodeID(), Server: id.ServerTLS(), Client: id.ClientTLS(""), Logger: m.log.With("component", "transport"),
+		Addr: s.Listen, NodeID: id.NodeID(), Server: id.ServerTLS(), Client: id.ClientTLS(""), Logger: m.log,
 	})
 	if err != nil {
 		return nil, err
@@ -193,7 +193,7 @@ func (n *clusterNode) managerConfig(m *Member) manager.Config {
 		Reserve: m.cfg.Reserve, Keys: m.keys, Certificate: n.id.Certificate, ACME: acme,
 		Events: m.cfg.Events,
 		Fatal:  m.endManager,
-		Logger: n.log.With("component", "manager"),
+		Logger: n.log,
 	}
 }
 
@@ -289,7 +289,7 @@ func (n *clusterNode) run(node Node) {
 	part("address in the certificate", n.keepAddressCertified)
 	part("credentials", n.keepCredentials)
 	part("certificate renewal", func(ctx context.Context) error {
-		return n.id.Run(ctx, identity.Renewal{Dial: n.dialAnyManager, Renewed: n.noteRenewal, Logger: n.log.With("component", "identity")})
+		return n.id.Run(ctx, identity.Renewal{Dial: n.dialAnyManager, Renewed: n.noteRenewal, Logger: n.log})
 	})
 	part("rpc server", func(ctx context.Context) error { return n.server.Serve(ctx, n.mux) })
 	if n.manager != nil {
