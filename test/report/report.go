@@ -64,6 +64,11 @@ func (r *report) end(last event, events []event) {
 			fine[e.Test] = true
 		}
 	}
+	for _, e := range events { // a race that is found after a test has passed is printed under its name
+		if e.Output == "WARNING: DATA RACE\n" {
+			delete(fine, e.Test)
+		}
+	}
 	var lines []string
 	for _, e := range events {
 		if e.Output != "" && !fine[e.Test] && !strings.HasPrefix(e.Output, "=== ") {
