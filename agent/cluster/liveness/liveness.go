@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"net"
 	"net/netip"
 	"slices"
@@ -36,6 +37,11 @@ const (
 	rejoinEvery     = 10 * time.Second // managers that are not members are asked: heals partitions
 	rejoinFirst     = time.Second      // while this node is alone
 	maxJoinPerRound = 5
+
+	// With more than fewMembers a suspicion lasts so long that the lease is as quick. And a wrong one goes to all members, which makes busy
+	// ones miss more probes, until they do nothing else. So there all times are calmPace times as long.
+	fewMembers = 32
+	calmPace   = 4
 )
 
 // Config of a Liveness.
@@ -130,21 +136,29 @@ func (l *Liveness) SetKeys(keys [][]byte) error {
 // Run takes part until ctx ends. It does not say goodbye then: the daemon may only be restarting.
 func (l *Liveness) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
 	t := newTransport(ctx, l.cfg)
 	defer t.stop()
+	defer cancel() // before stop waits
 	if err := l.awaitOthers(ctx, t); err != nil {
 		return err
 	}
-	list, err := memberlist.Create(l.config(t))
+	if err := l.watch(ctx, t, 1, fewMembers); err != nil {
+		return err
+	}
+	return l.watch(ctx, t, calmPace, math.MaxInt)
+}
+
+// watch runs a memberlist, whose times are fixed, until it has more than so many members. Only then it returns nil.
+func (l *Liveness) watch(ctx context.Context, t *transport, pace time.Duration, members int) error {
+	former := l.peers.reset(l.cfg.NodeID)
+	list, err := memberlist.Create(l.config(t, pace))
 	if err != nil {
-		cancel() // before stop waits
 		return fmt.Errorf("liveness: %w", err)
 	}
 	l.list.Store(list)
-	l.keepJoined(ctx, list)
+	_, _ = list.Join(former[:min(len(former), maxJoinPerRound)]) // the managers are asked next, and may be away
+	l.keepJoined(ctx, list, members)
 	l.list.Store(nil)
-	cancel()
 	if err := list.Shutdown(); err != nil {
 		return fmt.Errorf("liveness: shut down: %w", err)
 	}
@@ -169,12 +183,12 @@ func (l *Liveness) awaitOthers(ctx context.Context, t *transport) error {
 	return nil
 }
 
-func (l *Liveness) config(t *transport) *memberlist.Config {
+func (l *Liveness) config(t *transport, pace time.Duration) *memberlist.Config {
 	c := memberlist.DefaultLANConfig()
 	c.Name, c.Transport, c.Keyring = l.cfg.NodeID, t, l.keys
 	c.AdvertiseAddr, c.AdvertisePort = l.cfg.Advertise.Addr().String(), int(l.cfg.Advertise.Port())
-	c.ProbeInterval, c.ProbeTimeout = probeInterval, probeTimeout
-	c.SuspicionMult, c.GossipInterval, c.AwarenessMaxMultiplier = suspicionMult, gossipInterval, awarenessMax
+	c.ProbeInterval, c.ProbeTimeout = pace*probeInterval, pace*probeTimeout
+	c.SuspicionMult, c.GossipInterval, c.AwarenessMaxMultiplier = suspicionMult, pace*gossipInterval, awarenessMax
 	c.DeadNodeReclaimTime = reclaimAfter
 	c.EnableCompression = false // it allocates 64 KiB for each probe of some dozen bytes; compressed packets are read all the same
 	c.Events = events{l.cfg, &l.peers}
@@ -182,8 +196,8 @@ func (l *Liveness) config(t *transport) *memberlist.Config {
 	return c
 }
 
-// keepJoined joins the managers that are not members.
-func (l *Liveness) keepJoined(ctx context.Context, list *memberlist.Memberlist) {
+// keepJoined joins the managers that are not members, until there are more than so many.
+func (l *Liveness) keepJoined(ctx context.Context, list *memberlist.Memberlist, members int) {
 	for {
 		missing := l.missing(list)
 		if len(missing) > 0 {
@@ -195,7 +209,7 @@ func (l *Liveness) keepJoined(ctx context.Context, list *memberlist.Memberlist) 
 		if list.NumMembers() < 2 {
 			wait = rejoinFirst
 		}
-		if backoff.Sleep(ctx, wait) != nil {
+		if list.NumMembers() > members || backoff.Sleep(ctx, wait) != nil {
 			return
 		}
 	}

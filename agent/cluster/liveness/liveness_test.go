@@ -18,6 +18,7 @@ import (
 type wire struct {
 	mu    sync.Mutex
 	nodes map[string]*port
+	sent  int // packets
 }
 
 type packet struct {
@@ -60,6 +61,7 @@ func (p *port) ReadFrom(b []byte) (int, net.Addr, error) {
 func (p *port) WriteTo(b []byte, to net.Addr) (int, error) {
 	p.w.mu.Lock()
 	defer p.w.mu.Unlock()
+	p.w.sent++
 	if o := p.w.nodes[to.String()]; o != nil && !o.cut && !p.cut {
 		select {
 		case o.in <- packet{append([]byte(nil), b...), p.LocalAddr()}:
@@ -182,4 +184,38 @@ func TestConfigIsChecked(t *testing.T) {
 			t.Errorf("%+v was accepted", cfg)
 		}
 	}
+}
+
+// The change of pace is no death, and a real one is still told.
+func TestLargeClusterIsCalm(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &wire{nodes: map[string]*port{}}
+		var ports []*port
+		for i := 1; i <= 36; i++ {
+			ports = append(ports, w.node(t, i))
+			time.Sleep(time.Second)
+		}
+		time.Sleep(2 * time.Minute)
+		w.mu.Lock()
+		w.sent = 0
+		w.mu.Unlock()
+		time.Sleep(10 * time.Second)
+		w.mu.Lock()
+		if each := w.sent / len(ports); each > 15 {
+			t.Errorf("a node sends %d packets in 10 s", each)
+		}
+		ports[35].cut = true
+		w.mu.Unlock()
+		time.Sleep(2 * time.Minute)
+		for i := range ports {
+			if _, dead := ports[0].diedAt(fmt.Sprint("n", i+1)); dead != (i == 35) {
+				t.Errorf("n%d is called dead: %v", i+1, dead)
+			}
+		}
+		for _, p := range ports {
+			p.cancel()
+			<-p.stopped
+		}
+		time.Sleep(time.Minute) // memberlist's timers end
+	})
 }

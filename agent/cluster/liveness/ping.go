@@ -11,7 +11,8 @@ import (
 
 const (
 	pingPeers = 16
-	pingTries = 8 // of probeTimeout each
+	pingTries = 8
+	pingFor   = pingTries * probeTimeout // fewer tries fit at the calm pace
 )
 
 // peers are the addresses of living members by node id. Memberlist's own records change while they are read.
@@ -28,12 +29,26 @@ func (p *peers) set(n *memberlist.Node, alive bool) {
 	}
 }
 
+// reset forgets all members, and returns the others as Join takes them.
+func (p *peers) reset(self string) (others []string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	delete(p.addrs, self)
+	for id, addr := range p.addrs {
+		others = append(others, id+"/"+addr.String())
+	}
+	clear(p.addrs)
+	return others
+}
+
 // Ping reports for up to 16 other members, by node id, whether they answer by UDP. Gossip hides a closed port by falling back to TCP.
 func (l *Liveness) Ping(ctx context.Context) map[string]bool {
 	list := l.list.Load()
 	if list == nil {
 		return nil
 	}
+	ctx, cancel := context.WithTimeout(ctx, pingFor)
+	defer cancel()
 	l.peers.mu.Lock()
 	addrs := maps.Clone(l.peers.addrs)
 	l.peers.mu.Unlock()

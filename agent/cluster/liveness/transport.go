@@ -29,7 +29,6 @@ type transport struct {
 	streams chan net.Conn
 	heard   chan struct{} // closed by hear, when another node has sent something
 	hear    func()
-	once    sync.Once
 	wg      sync.WaitGroup
 }
 
@@ -85,17 +84,12 @@ func (t *transport) DialAddressTimeout(to memberlist.Address, timeout time.Durat
 // StreamCh implements memberlist.Transport.
 func (t *transport) StreamCh() <-chan net.Conn { return t.streams }
 
-// Shutdown implements memberlist.Transport.
-func (t *transport) Shutdown() error {
-	t.stop()
-	return nil
-}
+// Shutdown implements memberlist.Transport. The sockets stay for the next memberlist.
+func (t *transport) Shutdown() error { return nil }
 
 func (t *transport) stop() {
-	t.once.Do(func() {
-		_ = t.cfg.Packets.Close()
-		_ = t.cfg.Streams.Close()
-	})
+	_ = t.cfg.Packets.Close()
+	_ = t.cfg.Streams.Close()
 	t.wg.Wait()
 	for { // streams nobody took
 		select {
