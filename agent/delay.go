@@ -12,12 +12,17 @@ import (
 // delayBeats is how many heartbeats make one measurement. The fastest counts: the others have waited for a processor.
 const delayBeats = 5
 
+// calmRounds is how many measurements in a row lower the delay. That of an overloaded node goes up and down, and each change costs an entry
+// of the log and a new welcome.
+const calmRounds = 6
+
 // delayMeter measures the round trip to the leader by the heartbeats of one session.
 type delayMeter struct {
 	mu       sync.Mutex
 	sequence uint64
 	sent     time.Time
 	trips    []time.Duration
+	calm     int           // measurements in a row that were far below told
 	told     time.Duration // to the managers
 }
 
@@ -32,8 +37,11 @@ func (m *delayMeter) beat(now time.Time) *api.Heartbeat {
 	}
 	delay := slices.Min(m.trips)
 	m.trips = m.trips[:0]
-	if delay > max(site.Near, m.told*3/2) || delay < m.told/2 {
-		if m.told = delay; delay < site.Near {
+	if m.calm++; delay >= m.told/2 {
+		m.calm = 0
+	}
+	if delay > max(site.Near, m.told*3/2) || m.calm == calmRounds {
+		if m.told, m.calm = delay, 0; delay < site.Near {
 			m.told = 0
 		}
 		beat.Delay = &api.NodeDelay{Millis: uint32(m.told.Milliseconds())}
