@@ -67,7 +67,7 @@ func (t *table) trusts(a netip.Addr) bool {
 
 // next builds the table that follows t. Counters and connections to tasks are carried over.
 func (t *table) next(mesh agent.Table, site string, log *slog.Logger) *table {
-	n := &table{hosts: map[string][]*target{}, services: map[string]*service{}, backends: map[backendKey]*backend{}, nodes: map[uint32]*peer{}, replaced: make(chan struct{})}
+	n := &table{hosts: map[string][]*target{}, services: map[string]*service{}, backends: make(map[backendKey]*backend, len(t.backends)), nodes: map[uint32]*peer{}, replaced: make(chan struct{})}
 	for id, rec := range mesh.Services {
 		if len(rec.RoutesJson) == 0 {
 			continue

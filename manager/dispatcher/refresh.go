@@ -100,7 +100,7 @@ type taskEntry struct {
 // flush is one round: look at what changed, tell tables before the assignments that need them, then greet some of the new sessions.
 func (d *Dispatcher) flush() {
 	began := time.Now()
-	d.told = 0
+	d.told, d.flood = 0, 0
 	d.dirty.add(d.watcher.Take())
 	x := d.dirty
 	if x.all || x.drains || x.count > 0 || len(d.greets)+len(d.spread.reassign) > 0 {
@@ -108,7 +108,7 @@ func (d *Dispatcher) flush() {
 		d.cfg.Store.View(func(tx store.ReadTx) { d.round(tx, &x) })
 	}
 	d.flushed = time.Now()
-	d.pause = pauseAfter(began.Sub(d.due), d.flushed.Sub(began), d.told)
+	d.pause = max(pauseAfter(began.Sub(d.due), d.flushed.Sub(began), d.told), min(d.flood, floodLimit))
 	if len(d.greets)+len(d.spread.reassign) > 0 {
 		d.schedule()
 	}

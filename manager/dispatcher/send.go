@@ -30,9 +30,9 @@ func (d *Dispatcher) sendTables(version uint64) {
 				t.draining[id] = version
 			}
 		}
-		delta := t.delta(d.spread.nodes)
+		delta, endpoints := t.delta(d.spread.nodes), len(t.changed.endpoints)
 		t.changed, t.encoded = newTableChanges(), nil
-		d.sendDelta(t, delta)
+		d.flood += time.Duration(endpoints) * d.sendDelta(t, delta)
 	}
 	for n := range d.spread.resubscribe {
 		if n.session != nil && n.session.greeted {
@@ -42,9 +42,11 @@ func (d *Dispatcher) sendTables(version uint64) {
 	clear(d.spread.resubscribe)
 }
 
-// sendDelta tells a table's holders what changed; what is too large for one message is told as the whole table, in parts.
-func (d *Dispatcher) sendDelta(t *table, delta *api.TableUpdate) {
+// sendDelta tells a table's holders what changed; what is too large for one message is told as the whole table, in parts. It returns
+// the pause for each endpoint.
+func (d *Dispatcher) sendDelta(t *table, delta *api.TableUpdate) time.Duration {
 	var parts []part
+	holders := 0
 	for _, n := range d.nodes {
 		if n.session == nil || !n.session.tables[t.id] {
 			continue
@@ -57,7 +59,9 @@ func (d *Dispatcher) sendDelta(t *table, delta *api.TableUpdate) {
 			}
 		}
 		n.session.pushAll(parts)
+		holders++
 	}
+	return min(time.Duration(max(0, holders-fewHolders))*holderCost, endpointCost)
 }
 
 // subscribe sends a node the tables that it needs and does not hold, and takes back the others.

@@ -179,6 +179,7 @@ func networkConfig(t agent.Table) (overlay.Network, error) {
 			Ports: namedPorts(s.Ports),
 		})
 	}
+	n.Endpoints = slices.Grow(n.Endpoints, len(t.Endpoints))
 	for _, id := range slices.Sorted(maps.Keys(t.Endpoints)) {
 		ep := t.Endpoints[id]
 		n.Endpoints = append(n.Endpoints, overlay.Endpoint{
