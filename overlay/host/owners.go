@@ -4,6 +4,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -44,15 +45,19 @@ func (o *socketOwners) of(inodes []uint32) map[uint32]owner {
 	}
 	if len(missing) > 0 {
 		procs, _ := filepath.Glob("/proc/[0-9]*")
-		for _, p := range procs {
+		for _, p := range slices.Insert(procs, 0, "/proc/"+strconv.Itoa(os.Getpid())) { // most are its own, and the others may be thousands
+			if len(missing) == 0 {
+				break
+			}
 			fds, err := os.ReadDir(p + "/fd")
 			if err != nil {
 				continue
 			}
 			for _, fd := range fds {
 				target, err := os.Readlink(p + "/fd/" + fd.Name())
-				if n, ok := missing[target]; err == nil && ok && found[n].pid == 0 {
+				if n, ok := missing[target]; err == nil && ok {
 					found[n] = ownerOf(p)
+					delete(missing, target)
 				}
 			}
 		}
