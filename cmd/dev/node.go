@@ -99,6 +99,7 @@ func (c *Cluster) mountRun(n *Node) error {
 // Shares of the processor, of 1024 that a process or group has unless told.
 const (
 	clustersShares = 16 << 10 // all development clusters against everything else on this machine
+	managerShares  = 16 << 10 // a manager against a worker: with an equal share among dozens of busy nodes the leader loses its lease
 	daemonShares   = 10 << 10 // a node's daemon and supervisor against each of its containers
 )
 
@@ -108,6 +109,9 @@ const (
 func (c *Cluster) weigh(n *Node) {
 	_ = cgroup.Weigh(cgroupRoot, clustersShares)
 	_ = cgroup.Weigh(c.Group(n)+"/daemon", daemonShares)
+	if n.Role == "manager" {
+		_ = cgroup.Weigh(c.Group(n), managerShares)
+	}
 }
 
 // mounts is where the node's mount namespace is kept: a machine keeps its mounts when all of Skein's processes die.
