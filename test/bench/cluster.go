@@ -164,6 +164,10 @@ func look(node string, pid int) process {
 	cmd, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
 	if args := strings.Split(string(cmd), "\x00"); len(args) > 1 && strings.HasSuffix(args[0], "skein") {
 		p.role = args[1]
+	} else if name := filepath.Base(args[0]); name == "dockerd" {
+		p.role = "daemon"
+	} else if name == "containerd" {
+		p.role = "supervisor"
 	} else if len(cmd) == 0 {
 		p.role = "zygote"
 	}
@@ -214,12 +218,17 @@ func (b *bench) record(name string) (stop func(), err error) {
 		return func() {}, nil
 	}
 	cmd := exec.Command("perf", "record", "-q", "-a", "-g", "-e", "cpu-clock", "-F", "997", "-G", "skein-dev/"+b.Name, "-o", b.opts.profile+"-"+name+".perf")
-	cmd.Stderr = os.Stderr
-	if err := cmd.Start(); err != nil {
+	cmd.Args, cmd.Stderr = append(cmd.Args, "sh", "-c", "echo; exec cat"), os.Stderr // perf takes seconds to begin, and records while this runs
+	in, errIn := cmd.StdinPipe()
+	out, errOut := cmd.StdoutPipe()
+	if err = errors.Join(errIn, errOut, cmd.Start()); err == nil {
+		_, err = out.Read(make([]byte, 1))
+	}
+	if err != nil {
 		return nil, fmt.Errorf("record a profile: %w", err)
 	}
 	return func() {
-		_ = cmd.Process.Signal(os.Interrupt)
+		in.Close()
 		_ = cmd.Wait()
 	}, nil
 }

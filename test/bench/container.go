@@ -13,6 +13,10 @@ import (
 
 // idle prints what the nodes' own processes hold.
 func (b *bench) idle(context.Context) error {
+	time.Sleep(settleTime)
+	before := b.cpu()
+	time.Sleep(idleTime)
+	fmt.Printf("  CPU %s a node and second\n", ms((b.cpu()-before)/(idleTime/time.Second)/time.Duration(len(b.Nodes))))
 	ps, err := b.processes()
 	for _, p := range ps {
 		if p.role == "daemon" || p.role == "supervisor" {

@@ -30,7 +30,7 @@
 //
 // Files: growth.go with workloads.go, growdata.go, floors.go and plaintasks.go, build.go, pull.go with layers.go,
 // runtime.go (supervisor, crowd), oci.go (commands), cluster.go (cluster, images, CPU and memory counters), container.go (one node),
-// service.go (services), deploy.go, route.go with proxies.go, nodes.go and bystander.go with site.go and visitor.go,
+// service.go (services) with swarm.go, deploy.go, route.go with proxies.go, nodes.go and bystander.go with site.go and visitor.go,
 // snapshot.go and move.go (volumes), store.go (the managers' store), table.go.
 package main
 
@@ -99,7 +99,8 @@ func steps() []step {
 		{"snapshot", "the pause of a volume that gets 1,000 pages a second", true, (*bench).snapshots},
 		{"growth", "costs at the usual size and at ten times that", true, (*bench).growth},
 		{"nodes", "a routed service on clusters of real daemons", true, (*bench).nodes},
-		{"memory", "idle memory of daemons and supervisors", false, (*bench).idle},
+		{"swarm", "memory, scale, update and failover, on Docker Swarm", true, (*bench).dockerSwarm},
+		{"memory", "idle memory and CPU of daemons and supervisors", false, (*bench).idle},
 		{"run", "run --rm IMAGE true, networks none and bridge", false, (*bench).runs},
 		{"exec", "exec in a running container", false, (*bench).execs},
 		{"density", "memory per idle container", false, (*bench).density},
@@ -148,7 +149,7 @@ func byFlags() error {
 	flag.IntVar(&o.crowd, "crowd", 1000, "containers of the crowd measurement")
 	flag.StringVar(&o.crun, "crun", "", "further crun executables, separated by commas")
 	flag.StringVar(&o.runc, "runc", "", "further runc executables, separated by commas")
-	flag.StringVar(&o.dockerd, "dockerd", "dockerd", "docker engine whose classic builder build is compared with, where it is installed")
+	flag.StringVar(&o.dockerd, "dockerd", "dockerd", "docker engine of the steps build, deploy and swarm, where it is installed")
 	flag.StringVar(&o.containerd, "containerd", "containerd", "containerd whose pull is compared with, where it is installed; its ctr is beside it")
 	flag.IntVar(&o.million, "million", 1_000_000, "tasks of task-memory, task-snapshot and commit, a multiple of 1,000")
 	flag.StringVar(&o.old, "old", "", "an older skein executable that growth and pull measure too")

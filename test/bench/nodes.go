@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -136,20 +137,26 @@ func (c sized) lose(ctx context.Context, doomed []*dev.Node, tasks uint64) error
 
 // countDown reads the managers' logs, since a node that was called down is soon ready again.
 func (c sized) countDown(ctx context.Context, living []*dev.Node) {
-	var logs string
+	var downs []string
+	terms := 0
 	for _, n := range c.Nodes[:3] {
 		text, _ := os.ReadFile(filepath.Join(filepath.Dir(n.StateDir), "daemon.log"))
+		terms += strings.Count(string(text), "msg=leading ")
 		for line := range strings.Lines(string(text)) {
 			if strings.Contains(line, "node is down") {
-				logs += line
+				downs = append(downs, line)
 			}
 		}
 	}
 	wrongly := 0
-	for i := range living {
-		if info, err := c.apis[i].Info(ctx, client.InfoOptions{}); err != nil || strings.Contains(logs, info.Info.Swarm.NodeID) {
+	for i, n := range living {
+		info, err := c.apis[i].Info(ctx, client.InfoOptions{})
+		if err != nil {
+			fmt.Printf("    %s: %v\n", n.Name, err)
+		} else if at := slices.IndexFunc(downs, func(line string) bool { return strings.Contains(line, info.Info.Swarm.NodeID) }); at >= 0 {
+			fmt.Printf("    %s: %s", n.Name, downs[at])
 			wrongly++
 		}
 	}
-	fmt.Printf("    nodes were called down %d times; living ones among them: %d\n", strings.Count(logs, "\n"), wrongly)
+	fmt.Printf("    leaders: %d; nodes were called down %d times; living ones among them: %d\n", terms, len(downs), wrongly)
 }

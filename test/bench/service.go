@@ -213,17 +213,11 @@ func (b *bench) failover(ctx context.Context) error {
 	if err := b.await(ctx, "safe", b.image("v1"), 6); err != nil {
 		return err
 	}
-	nodes, err := b.apis[0].NodeList(ctx, client.NodeListOptions{})
+	info, err := b.apis[len(b.apis)-1].Info(ctx, client.InfoOptions{})
 	if err != nil {
 		return err
 	}
-	victim := b.Nodes[len(b.Nodes)-1]
-	id := ""
-	for _, n := range nodes.Items {
-		if n.Description.Hostname == b.Name+"-"+victim.Name {
-			id = n.ID
-		}
-	}
+	victim, id := b.Nodes[len(b.Nodes)-1], info.Info.Swarm.NodeID
 	cpu, begun := b.cpu(), time.Now()
 	if err := b.Kill(victim); err != nil {
 		return err

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -64,9 +65,14 @@ func (b *bench) rollSite(ctx context.Context) error {
 	if err := b.change(ctx, "page", func(s *swarm.ServiceSpec) { s.TaskTemplate.ForceUpdate++ }); err != nil {
 		return err
 	}
-	completed := func(s swarm.Service) bool {
-		u := s.UpdateStatus
-		return u != nil && u.CompletedAt != nil && u.CompletedAt.After(began)
+	var u *swarm.UpdateStatus
+	ended := func(s swarm.Service) bool {
+		u = s.UpdateStatus
+		return u != nil && (u.State == swarm.UpdateStatePaused || u.CompletedAt != nil && u.CompletedAt.After(began))
 	}
-	return b.until(ctx, func() error { return b.siteIs(ctx, completed) })
+	err := b.until(ctx, func() error { return b.siteIs(ctx, ended) })
+	if err == nil && u.State == swarm.UpdateStatePaused {
+		return errors.New(u.Message)
+	}
+	return err
 }

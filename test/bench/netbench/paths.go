@@ -25,6 +25,8 @@ type way struct {
 // Names of ways that others are compared with.
 const (
 	rawNodes   = "node to node, raw"
+	bareNodes  = "node to node, hand-made VXLAN"
+	bareBoxes  = "container to container, hand-made VXLAN"
 	direct     = "container to container, other node"
 	vip        = "container to VIP, backend on other node"
 	encrypted  = "the same on an encrypted network"
@@ -40,6 +42,8 @@ const (
 // compared are the ratios that have bars.
 var compared = []struct{ what, to, bar string }{
 	{direct, rawNodes, "0.75 for request/response"},
+	{direct, bareNodes, "0.85 for one stream"},
+	{direct, bareBoxes, "0.85"},
 	{vip, direct, "0.93"},
 	{encrypted, rawNodes, "0.15 for one stream"},
 	{tunnelled, handMade, "0.8"},
@@ -167,7 +171,6 @@ func pathWorld(ctx context.Context, w *world) ([]way, error) {
 		w.cable(ns["cl"], "h2", "198.51.101.7/24", ns["h2"], "cl", "198.51.101.1/24"),
 		w.cable(ns["cl"], "p1", "198.51.102.7/24", ns["p1"], "cl", "198.51.102.1/24"),
 		w.cable(ns["h1"], "eth0", "192.0.2.1/24", ns["h2"], "eth0", "192.0.2.2/24"),
-		w.cable(ns["p1"], "eth0", "192.0.3.1/24", ns["p2"], "eth0", "192.0.3.2/24"),
 		w.cable(ns["p2"], "leg", "10.99.2.1/24", ns["pc"], "eth0", "10.99.2.2/24"),
 	)
 	if err != nil {
@@ -185,7 +188,8 @@ func pathWorld(ctx context.Context, w *world) ([]way, error) {
 		return nil, err
 	}
 	at := netip.MustParseAddrPort
-	return []way{
+	bare, err := w.bareWays()
+	return append([]way{
 		{rawNodes, ns["h1"], at("192.0.2.2:90")},
 		{direct, boxes[0], at("10.10.0.12:80")},
 		{vip, boxes[0], at("10.10.0.2:80")},
@@ -197,7 +201,7 @@ func pathWorld(ctx context.Context, w *world) ([]way, error) {
 		{otherNode, ns["cl"], at("198.51.100.1:8080")},
 		{fullSNAT, ns["cl"], at("198.51.100.1:8090")},
 		{plainSNAT, ns["cl"], at("198.51.102.1:8080")},
-	}, nil
+	}, bare...), err
 }
 
 // pathBoxes sets the drivers of h1 and h2 up and returns the containers: the client and the server on h1, the server on h2.
@@ -260,25 +264,8 @@ func pathBoxes(ctx context.Context, w *world, encryption overlay.Encryption) ([]
 // plainNodes makes p1 and p2 what a node of a cluster with full SNAT is at least: a VXLAN between them, on p1 a translated and masqueraded
 // port, on p2 connection tracking with its egress masqueraded, as every container host has. Tunnel packets are not tracked.
 func (w *world) plainNodes(ns map[string]*link.NS) error {
-	macs := []link.MAC{{2, 0, 0, 0, 0, 1}, {2, 0, 0, 0, 0, 2}}
-	for i, n := range []*link.NS{ns["p1"], ns["p2"]} {
-		local, far := netip.AddrFrom4([4]byte{192, 0, 3, byte(1 + i)}), netip.AddrFrom4([4]byte{192, 0, 3, byte(2 - i)})
-		own, other := netip.AddrFrom4([4]byte{10, 99, 0, byte(1 + i)}), netip.AddrFrom4([4]byte{10, 99, 0, byte(2 - i)})
-		c := w.conns[n]
-		if err := c.AddVXLAN(link.VXLAN{End: link.End{Name: "vx", MAC: macs[i], MTU: 1450}, VNI: 77, Local: local, Port: dataPort + 1}); err != nil {
-			return err
-		}
-		l, err := c.Link("vx")
-		if err != nil {
-			return err
-		}
-		err = c.Do([]link.Message{link.AddAddr(l.Index, netip.PrefixFrom(own, 24)), link.SetFDB(link.FDBKey{Dev: l.Index, MAC: macs[1-i]}, far),
-			link.SetNeigh(link.NeighKey{Dev: l.Index, IP: other}, macs[1-i])})
-		if err != nil {
-			return err
-		}
-	}
 	return errors.Join(
+		w.handVXLAN(ns["p1"], ns["p2"]),
 		w.route(ns["p1"], "10.99.2.0/24", "vx", "10.99.0.2"),
 		w.route(ns["p2"], "0.0.0.0/0", "eth0", "192.0.3.1"),
 		w.route(ns["pc"], "0.0.0.0/0", "eth0", "10.99.2.1"),
