@@ -122,6 +122,7 @@ func (m *Mux) Relay() net.Listener { return m.queues[api.ALPNRelay] }
 func (m *Mux) Run(ctx context.Context) error {
 	stop := context.AfterFunc(ctx, func() { _ = m.Close() })
 	defer stop()
+	defer m.Close() // waits for a Close under way: Accept may fail before the port is free
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	for {
