@@ -1,0 +1,66 @@
+package orchestrator
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/moby/moby/api/types/swarm"
+	"google.golang.org/protobuf/proto"
+
+	"skein/manager/api"
+	"skein/manager/store"
+	"skein/manager/store/decision"
+	"skein/runtime/reason"
+)
+
+// react pauses, or rolls back. A rollback is never rolled back.
+func (p *pass) react(cfg *swarm.UpdateConfig, st *api.UpdateStatus, state swarm.UpdateState) bool {
+	p.paused = true
+	why, because := reason.TaskFailed.About(p.sum.failedTask), "due to "+failureOf(p.view, p.sum.failedTask)
+	switch {
+	case state == swarm.UpdateStateRollbackStarted:
+		p.setStatus(st, swarm.UpdateStateRollbackPaused, why, "rollback paused "+because)
+	case cfg.FailureAction != swarm.UpdateFailureActionRollback:
+		p.setStatus(st, swarm.UpdateStatePaused, why, "update paused "+because)
+	case len(p.svc.PreviousSpecJson) == 0:
+		p.setStatus(st, swarm.UpdateStatePaused, why, "update paused "+because+"; there is no previous spec to roll back to")
+	default:
+		p.rollBack(p.svc.PreviousSpecJson, p.svc.Previous, st, why, because)
+		return true
+	}
+	return false
+}
+
+func failureOf(view store.ReadTx, task string) string {
+	text := "failure or early termination of task " + task
+	if t := view.Task(task); t != nil && t.Status.GetErr() != "" {
+		text += fmt.Sprintf(": %.300s", t.Status.Err) // an image that cannot be had, say
+	}
+	return text
+}
+
+// authorSkein is the author of what managers write by themselves.
+const authorSkein = "skein"
+
+// rollBack makes an earlier spec the current one, as a new revision; tasks that still have it are clean again. If that is refused, the update
+// pauses.
+func (p *pass) rollBack(specJSON []byte, spec *swarm.ServiceSpec, st *api.UpdateStatus, why reason.Reason, because string) {
+	message := "update rolled back " + because
+	rec := proto.Clone(p.svc.ServiceRecord).(*api.ServiceRecord)
+	rec.SpecJson = specJSON
+	rec.PendingRollback = ""
+	if p.counts { // as with Swarm: what failed is not what a rollback by hand returns to
+		rec.Author, rec.Note, rec.ForgetPrevious = authorSkein, message, true
+	}
+	if spec != nil {
+		rec.ForceUpdate = spec.TaskTemplate.ForceUpdate
+	}
+	rec.UpdateStatus = &api.UpdateStatus{
+		ServiceId: rec.Id, State: string(swarm.UpdateStateRollbackStarted), Started: p.now, Message: message, Reason: why.Encode(),
+	}
+	p.out.last = []*api.Change{{Kind: &api.Change_PutService{PutService: rec}}}
+	p.out.last = append(p.out.last, decision.RecordAbout(p.view, p.svc, time.Unix(0, p.now), "rollback", message)...)
+	p.out.instead = func(refused error) []*api.Change { // a secret of that spec was removed, say
+		return p.status(st, swarm.UpdateStatePaused, why, fmt.Sprintf("update paused %s; cannot roll back: %v", because, refused))
+	}
+}
