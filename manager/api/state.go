@@ -43,7 +43,7 @@ const (
 	// FormatV1 is the layout of Entry and of snapshot chunks.
 	FormatV1 = 1
 	// FeatureLevel is the highest level this binary writes and reads.
-	FeatureLevel = 8
+	FeatureLevel = 9
 	// LevelHistory is the level from which services keep all their revisions with their registry credentials, writes name their authors, nodes know since when they
 	// have their status, and restarts are counted on tasks.
 	LevelHistory = 2
@@ -76,6 +76,9 @@ const (
 	// routes have passwords, lists of addresses, redirects and customers' domains. An older one would ignore these, and let everybody in.
 	// From it on the cluster can encrypt all traffic, and nodes have sites.
 	LevelGates = 8
+	// LevelRollouts is the level of managers that keep what a true verdict and a safe rollback need, and of nodes that say why a task ended
+	// and confirm that one still runs.
+	LevelRollouts = 9
 )
 
 // LevelAdvice ends the errors of what needs a higher feature level than the cluster has.
