@@ -24,6 +24,56 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// Predecessor is the condition of the task that a new one replaces, at the time when the new one was created.
+type Predecessor int32
+
+const (
+	Predecessor_NOT_RUNNING Predecessor = 0 // or the slot had no task
+	Predecessor_SERVING     Predecessor = 1
+	Predecessor_UNREACHABLE Predecessor = 2 // it was running when its node was marked down, and may come back
+)
+
+// Enum value maps for Predecessor.
+var (
+	Predecessor_name = map[int32]string{
+		0: "NOT_RUNNING",
+		1: "SERVING",
+		2: "UNREACHABLE",
+	}
+	Predecessor_value = map[string]int32{
+		"NOT_RUNNING": 0,
+		"SERVING":     1,
+		"UNREACHABLE": 2,
+	}
+)
+
+func (x Predecessor) Enum() *Predecessor {
+	p := new(Predecessor)
+	*p = x
+	return p
+}
+
+func (x Predecessor) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Predecessor) Descriptor() protoreflect.EnumDescriptor {
+	return file_log_proto_enumTypes[0].Descriptor()
+}
+
+func (Predecessor) Type() protoreflect.EnumType {
+	return &file_log_proto_enumTypes[0]
+}
+
+func (x Predecessor) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Predecessor.Descriptor instead.
+func (Predecessor) EnumDescriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{0}
+}
+
 // Entry is the payload of one Raft log entry: a list of small transactions, each applied atomically or refused alone.
 type Entry struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3829,13 +3879,14 @@ func (x *TaskReport) GetReason() string {
 // Restarts is what a task inherits from those before it in its slot, so that nothing must be read from ended tasks that may be gone.
 type Restarts struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Attempts      uint64                 `protobuf:"varint,1,opt,name=attempts,proto3" json:"attempts,omitempty"`  // times a task that ended by itself was replaced
-	Crashes       uint32                 `protobuf:"varint,2,opt,name=crashes,proto3" json:"crashes,omitempty"`    // of these the last ones in a row after a short life
-	Times         []int64                `protobuf:"varint,3,rep,packed,name=times,proto3" json:"times,omitempty"` // entry times (unix nanos) of the last attempts, where the policy has a window; bounded
-	Updated       bool                   `protobuf:"varint,4,opt,name=updated,proto3" json:"updated,omitempty"`    // the first task of this revision in the slot replaced one of another: the slot was updated
-	Failed        bool                   `protobuf:"varint,5,opt,name=failed,proto3" json:"failed,omitempty"`      // one of this revision failed within the update's monitor period
-	Up            int64                  `protobuf:"varint,6,opt,name=up,proto3" json:"up,omitempty"`              // when the first one of this revision came up, unix nanos; 0: none did yet
-	Moved         int64                  `protobuf:"varint,7,opt,name=moved,proto3" json:"moved,omitempty"`        // since when the slot is being moved off a node, unix nanos; 0: it is not, or its new task runs
+	Attempts      uint64                 `protobuf:"varint,1,opt,name=attempts,proto3" json:"attempts,omitempty"`                                     // times a task that ended by itself was replaced
+	Crashes       uint32                 `protobuf:"varint,2,opt,name=crashes,proto3" json:"crashes,omitempty"`                                       // of these the last ones in a row after a short life
+	Times         []int64                `protobuf:"varint,3,rep,packed,name=times,proto3" json:"times,omitempty"`                                    // entry times (unix nanos) of the last attempts, where the policy has a window; bounded
+	Updated       bool                   `protobuf:"varint,4,opt,name=updated,proto3" json:"updated,omitempty"`                                       // the first task of this revision in the slot replaced one of another: the slot was updated
+	Failed        bool                   `protobuf:"varint,5,opt,name=failed,proto3" json:"failed,omitempty"`                                         // one of this revision failed within the update's monitor period
+	Up            int64                  `protobuf:"varint,6,opt,name=up,proto3" json:"up,omitempty"`                                                 // when the first one of this revision came up, unix nanos; 0: none did yet
+	Moved         int64                  `protobuf:"varint,7,opt,name=moved,proto3" json:"moved,omitempty"`                                           // since when the slot is being moved off a node, unix nanos; 0: it is not, or its new task runs
+	Predecessor   Predecessor            `protobuf:"varint,8,opt,name=predecessor,proto3,enum=skein.api.v1.Predecessor" json:"predecessor,omitempty"` // of this task alone, not inherited; from feature level LevelRollouts
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3917,6 +3968,13 @@ func (x *Restarts) GetMoved() int64 {
 		return x.Moved
 	}
 	return 0
+}
+
+func (x *Restarts) GetPredecessor() Predecessor {
+	if x != nil {
+		return x.Predecessor
+	}
+	return Predecessor_NOT_RUNNING
 }
 
 type TaskDesire struct {
@@ -6793,7 +6851,7 @@ const file_log_proto_rawDesc = "" +
 	"\x05ports\x18\t \x03(\v2\x18.skein.api.v1.PortConfigR\x05ports\x12\x17\n" +
 	"\anode_id\x18\n" +
 	" \x01(\tR\x06nodeId\x12\x16\n" +
-	"\x06reason\x18\v \x01(\tR\x06reasonJ\x04\b\f\x10\r\"\xae\x01\n" +
+	"\x06reason\x18\v \x01(\tR\x06reasonJ\x04\b\f\x10\r\"\xeb\x01\n" +
 	"\bRestarts\x12\x1a\n" +
 	"\battempts\x18\x01 \x01(\x04R\battempts\x12\x18\n" +
 	"\acrashes\x18\x02 \x01(\rR\acrashes\x12\x14\n" +
@@ -6801,7 +6859,8 @@ const file_log_proto_rawDesc = "" +
 	"\aupdated\x18\x04 \x01(\bR\aupdated\x12\x16\n" +
 	"\x06failed\x18\x05 \x01(\bR\x06failed\x12\x0e\n" +
 	"\x02up\x18\x06 \x01(\x03R\x02up\x12\x14\n" +
-	"\x05moved\x18\a \x01(\x03R\x05moved\"Y\n" +
+	"\x05moved\x18\a \x01(\x03R\x05moved\x12;\n" +
+	"\vpredecessor\x18\b \x01(\x0e2\x19.skein.api.v1.PredecessorR\vpredecessor\"Y\n" +
 	"\n" +
 	"TaskDesire\x12\x19\n" +
 	"\btask_ids\x18\x01 \x03(\tR\ataskIds\x12\x18\n" +
@@ -7023,7 +7082,11 @@ const file_log_proto_rawDesc = "" +
 	"\bDocument\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12&\n" +
 	"\x04meta\x18\x02 \x01(\v2\x12.skein.api.v1.MetaR\x04meta\x12\x12\n" +
-	"\x04json\x18\x03 \x01(\fR\x04jsonB\x13Z\x11skein/manager/apib\x06proto3"
+	"\x04json\x18\x03 \x01(\fR\x04json*<\n" +
+	"\vPredecessor\x12\x0f\n" +
+	"\vNOT_RUNNING\x10\x00\x12\v\n" +
+	"\aSERVING\x10\x01\x12\x0f\n" +
+	"\vUNREACHABLE\x10\x02B\x13Z\x11skein/manager/apib\x06proto3"
 
 var (
 	file_log_proto_rawDescOnce sync.Once
@@ -7037,181 +7100,184 @@ func file_log_proto_rawDescGZIP() []byte {
 	return file_log_proto_rawDescData
 }
 
+var file_log_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
 var file_log_proto_msgTypes = make([]protoimpl.MessageInfo, 70)
 var file_log_proto_goTypes = []any{
-	(*Entry)(nil),            // 0: skein.api.v1.Entry
-	(*Txn)(nil),              // 1: skein.api.v1.Txn
-	(*Expect)(nil),           // 2: skein.api.v1.Expect
-	(*Change)(nil),           // 3: skein.api.v1.Change
-	(*ImageNameRecord)(nil),  // 4: skein.api.v1.ImageNameRecord
-	(*RegistryRecord)(nil),   // 5: skein.api.v1.RegistryRecord
-	(*DependencyRecord)(nil), // 6: skein.api.v1.DependencyRecord
-	(*DependencyRef)(nil),    // 7: skein.api.v1.DependencyRef
-	(*Meta)(nil),             // 8: skein.api.v1.Meta
-	(*ClusterRecord)(nil),    // 9: skein.api.v1.ClusterRecord
-	(*AccessRecord)(nil),     // 10: skein.api.v1.AccessRecord
-	(*User)(nil),             // 11: skein.api.v1.User
-	(*UserToken)(nil),        // 12: skein.api.v1.UserToken
-	(*Proof)(nil),            // 13: skein.api.v1.Proof
-	(*LevelHold)(nil),        // 14: skein.api.v1.LevelHold
-	(*RootRotation)(nil),     // 15: skein.api.v1.RootRotation
-	(*LimitedToken)(nil),     // 16: skein.api.v1.LimitedToken
-	(*RegistryToken)(nil),    // 17: skein.api.v1.RegistryToken
-	(*GossipRotation)(nil),   // 18: skein.api.v1.GossipRotation
-	(*NodeTLS)(nil),          // 19: skein.api.v1.NodeTLS
-	(*RemovedNode)(nil),      // 20: skein.api.v1.RemovedNode
-	(*NodeRecord)(nil),       // 21: skein.api.v1.NodeRecord
-	(*NodeCrypt)(nil),        // 22: skein.api.v1.NodeCrypt
-	(*NodeDelay)(nil),        // 23: skein.api.v1.NodeDelay
-	(*CryptKey)(nil),         // 24: skein.api.v1.CryptKey
-	(*NodeStatus)(nil),       // 25: skein.api.v1.NodeStatus
-	(*ServiceRecord)(nil),    // 26: skein.api.v1.ServiceRecord
-	(*Revision)(nil),         // 27: skein.api.v1.Revision
-	(*PastRevision)(nil),     // 28: skein.api.v1.PastRevision
-	(*VIP)(nil),              // 29: skein.api.v1.VIP
-	(*PortConfig)(nil),       // 30: skein.api.v1.PortConfig
-	(*UpdateStatus)(nil),     // 31: skein.api.v1.UpdateStatus
-	(*NetworkRecord)(nil),    // 32: skein.api.v1.NetworkRecord
-	(*NetworkRange)(nil),     // 33: skein.api.v1.NetworkRange
-	(*TaskCreate)(nil),       // 34: skein.api.v1.TaskCreate
-	(*TaskPlacement)(nil),    // 35: skein.api.v1.TaskPlacement
-	(*TaskReport)(nil),       // 36: skein.api.v1.TaskReport
-	(*Restarts)(nil),         // 37: skein.api.v1.Restarts
-	(*TaskDesire)(nil),       // 38: skein.api.v1.TaskDesire
-	(*TaskMove)(nil),         // 39: skein.api.v1.TaskMove
-	(*TaskDelete)(nil),       // 40: skein.api.v1.TaskDelete
-	(*TaskRecord)(nil),       // 41: skein.api.v1.TaskRecord
-	(*TaskExtra)(nil),        // 42: skein.api.v1.TaskExtra
-	(*GenericResource)(nil),  // 43: skein.api.v1.GenericResource
-	(*VolumeMove)(nil),       // 44: skein.api.v1.VolumeMove
-	(*VolumeHome)(nil),       // 45: skein.api.v1.VolumeHome
-	(*Attachment)(nil),       // 46: skein.api.v1.Attachment
-	(*SnapshotChunk)(nil),    // 47: skein.api.v1.SnapshotChunk
-	(*SnapshotHeader)(nil),   // 48: skein.api.v1.SnapshotHeader
-	(*Quarantine)(nil),       // 49: skein.api.v1.Quarantine
-	(*SnapshotEnd)(nil),      // 50: skein.api.v1.SnapshotEnd
-	(*TaskRuns)(nil),         // 51: skein.api.v1.TaskRuns
-	(*PackedCreate)(nil),     // 52: skein.api.v1.PackedCreate
-	(*PackedPlacement)(nil),  // 53: skein.api.v1.PackedPlacement
-	(*PackedReports)(nil),    // 54: skein.api.v1.PackedReports
-	(*PackedDelete)(nil),     // 55: skein.api.v1.PackedDelete
-	(*PackedDesire)(nil),     // 56: skein.api.v1.PackedDesire
-	(*TaskNames)(nil),        // 57: skein.api.v1.TaskNames
-	(*AddressForm)(nil),      // 58: skein.api.v1.AddressForm
-	(*TaskColumns)(nil),      // 59: skein.api.v1.TaskColumns
-	(*AttachmentWish)(nil),   // 60: skein.api.v1.AttachmentWish
-	(*AttachedNetwork)(nil),  // 61: skein.api.v1.AttachedNetwork
-	(*AttachmentRecord)(nil), // 62: skein.api.v1.AttachmentRecord
-	(*AttachmentRef)(nil),    // 63: skein.api.v1.AttachmentRef
-	(*Document)(nil),         // 64: skein.api.v1.Document
-	nil,                      // 65: skein.api.v1.NodeRecord.LabelsEntry
-	nil,                      // 66: skein.api.v1.NetworkRecord.LabelsEntry
-	nil,                      // 67: skein.api.v1.NetworkRange.Aux4Entry
-	nil,                      // 68: skein.api.v1.NetworkRange.Aux6Entry
-	(*TaskCreate_Item)(nil),  // 69: skein.api.v1.TaskCreate.Item
+	(Predecessor)(0),         // 0: skein.api.v1.Predecessor
+	(*Entry)(nil),            // 1: skein.api.v1.Entry
+	(*Txn)(nil),              // 2: skein.api.v1.Txn
+	(*Expect)(nil),           // 3: skein.api.v1.Expect
+	(*Change)(nil),           // 4: skein.api.v1.Change
+	(*ImageNameRecord)(nil),  // 5: skein.api.v1.ImageNameRecord
+	(*RegistryRecord)(nil),   // 6: skein.api.v1.RegistryRecord
+	(*DependencyRecord)(nil), // 7: skein.api.v1.DependencyRecord
+	(*DependencyRef)(nil),    // 8: skein.api.v1.DependencyRef
+	(*Meta)(nil),             // 9: skein.api.v1.Meta
+	(*ClusterRecord)(nil),    // 10: skein.api.v1.ClusterRecord
+	(*AccessRecord)(nil),     // 11: skein.api.v1.AccessRecord
+	(*User)(nil),             // 12: skein.api.v1.User
+	(*UserToken)(nil),        // 13: skein.api.v1.UserToken
+	(*Proof)(nil),            // 14: skein.api.v1.Proof
+	(*LevelHold)(nil),        // 15: skein.api.v1.LevelHold
+	(*RootRotation)(nil),     // 16: skein.api.v1.RootRotation
+	(*LimitedToken)(nil),     // 17: skein.api.v1.LimitedToken
+	(*RegistryToken)(nil),    // 18: skein.api.v1.RegistryToken
+	(*GossipRotation)(nil),   // 19: skein.api.v1.GossipRotation
+	(*NodeTLS)(nil),          // 20: skein.api.v1.NodeTLS
+	(*RemovedNode)(nil),      // 21: skein.api.v1.RemovedNode
+	(*NodeRecord)(nil),       // 22: skein.api.v1.NodeRecord
+	(*NodeCrypt)(nil),        // 23: skein.api.v1.NodeCrypt
+	(*NodeDelay)(nil),        // 24: skein.api.v1.NodeDelay
+	(*CryptKey)(nil),         // 25: skein.api.v1.CryptKey
+	(*NodeStatus)(nil),       // 26: skein.api.v1.NodeStatus
+	(*ServiceRecord)(nil),    // 27: skein.api.v1.ServiceRecord
+	(*Revision)(nil),         // 28: skein.api.v1.Revision
+	(*PastRevision)(nil),     // 29: skein.api.v1.PastRevision
+	(*VIP)(nil),              // 30: skein.api.v1.VIP
+	(*PortConfig)(nil),       // 31: skein.api.v1.PortConfig
+	(*UpdateStatus)(nil),     // 32: skein.api.v1.UpdateStatus
+	(*NetworkRecord)(nil),    // 33: skein.api.v1.NetworkRecord
+	(*NetworkRange)(nil),     // 34: skein.api.v1.NetworkRange
+	(*TaskCreate)(nil),       // 35: skein.api.v1.TaskCreate
+	(*TaskPlacement)(nil),    // 36: skein.api.v1.TaskPlacement
+	(*TaskReport)(nil),       // 37: skein.api.v1.TaskReport
+	(*Restarts)(nil),         // 38: skein.api.v1.Restarts
+	(*TaskDesire)(nil),       // 39: skein.api.v1.TaskDesire
+	(*TaskMove)(nil),         // 40: skein.api.v1.TaskMove
+	(*TaskDelete)(nil),       // 41: skein.api.v1.TaskDelete
+	(*TaskRecord)(nil),       // 42: skein.api.v1.TaskRecord
+	(*TaskExtra)(nil),        // 43: skein.api.v1.TaskExtra
+	(*GenericResource)(nil),  // 44: skein.api.v1.GenericResource
+	(*VolumeMove)(nil),       // 45: skein.api.v1.VolumeMove
+	(*VolumeHome)(nil),       // 46: skein.api.v1.VolumeHome
+	(*Attachment)(nil),       // 47: skein.api.v1.Attachment
+	(*SnapshotChunk)(nil),    // 48: skein.api.v1.SnapshotChunk
+	(*SnapshotHeader)(nil),   // 49: skein.api.v1.SnapshotHeader
+	(*Quarantine)(nil),       // 50: skein.api.v1.Quarantine
+	(*SnapshotEnd)(nil),      // 51: skein.api.v1.SnapshotEnd
+	(*TaskRuns)(nil),         // 52: skein.api.v1.TaskRuns
+	(*PackedCreate)(nil),     // 53: skein.api.v1.PackedCreate
+	(*PackedPlacement)(nil),  // 54: skein.api.v1.PackedPlacement
+	(*PackedReports)(nil),    // 55: skein.api.v1.PackedReports
+	(*PackedDelete)(nil),     // 56: skein.api.v1.PackedDelete
+	(*PackedDesire)(nil),     // 57: skein.api.v1.PackedDesire
+	(*TaskNames)(nil),        // 58: skein.api.v1.TaskNames
+	(*AddressForm)(nil),      // 59: skein.api.v1.AddressForm
+	(*TaskColumns)(nil),      // 60: skein.api.v1.TaskColumns
+	(*AttachmentWish)(nil),   // 61: skein.api.v1.AttachmentWish
+	(*AttachedNetwork)(nil),  // 62: skein.api.v1.AttachedNetwork
+	(*AttachmentRecord)(nil), // 63: skein.api.v1.AttachmentRecord
+	(*AttachmentRef)(nil),    // 64: skein.api.v1.AttachmentRef
+	(*Document)(nil),         // 65: skein.api.v1.Document
+	nil,                      // 66: skein.api.v1.NodeRecord.LabelsEntry
+	nil,                      // 67: skein.api.v1.NetworkRecord.LabelsEntry
+	nil,                      // 68: skein.api.v1.NetworkRange.Aux4Entry
+	nil,                      // 69: skein.api.v1.NetworkRange.Aux6Entry
+	(*TaskCreate_Item)(nil),  // 70: skein.api.v1.TaskCreate.Item
 }
 var file_log_proto_depIdxs = []int32{
-	1,  // 0: skein.api.v1.Entry.txns:type_name -> skein.api.v1.Txn
-	3,  // 1: skein.api.v1.Txn.changes:type_name -> skein.api.v1.Change
-	2,  // 2: skein.api.v1.Change.expect:type_name -> skein.api.v1.Expect
-	9,  // 3: skein.api.v1.Change.put_cluster:type_name -> skein.api.v1.ClusterRecord
-	21, // 4: skein.api.v1.Change.put_node:type_name -> skein.api.v1.NodeRecord
-	25, // 5: skein.api.v1.Change.node_status:type_name -> skein.api.v1.NodeStatus
-	26, // 6: skein.api.v1.Change.put_service:type_name -> skein.api.v1.ServiceRecord
-	31, // 7: skein.api.v1.Change.update_status:type_name -> skein.api.v1.UpdateStatus
-	32, // 8: skein.api.v1.Change.put_network:type_name -> skein.api.v1.NetworkRecord
-	34, // 9: skein.api.v1.Change.create_tasks:type_name -> skein.api.v1.TaskCreate
-	35, // 10: skein.api.v1.Change.place_tasks:type_name -> skein.api.v1.TaskPlacement
-	36, // 11: skein.api.v1.Change.report_task:type_name -> skein.api.v1.TaskReport
-	38, // 12: skein.api.v1.Change.desire_tasks:type_name -> skein.api.v1.TaskDesire
-	40, // 13: skein.api.v1.Change.delete_tasks:type_name -> skein.api.v1.TaskDelete
-	6,  // 14: skein.api.v1.Change.put_dependency:type_name -> skein.api.v1.DependencyRecord
-	7,  // 15: skein.api.v1.Change.delete_dependency:type_name -> skein.api.v1.DependencyRef
-	39, // 16: skein.api.v1.Change.move_tasks:type_name -> skein.api.v1.TaskMove
-	52, // 17: skein.api.v1.Change.packed_create:type_name -> skein.api.v1.PackedCreate
-	53, // 18: skein.api.v1.Change.packed_placement:type_name -> skein.api.v1.PackedPlacement
-	54, // 19: skein.api.v1.Change.packed_reports:type_name -> skein.api.v1.PackedReports
-	55, // 20: skein.api.v1.Change.packed_delete:type_name -> skein.api.v1.PackedDelete
-	56, // 21: skein.api.v1.Change.packed_desire:type_name -> skein.api.v1.PackedDesire
-	60, // 22: skein.api.v1.Change.put_attachment:type_name -> skein.api.v1.AttachmentWish
-	63, // 23: skein.api.v1.Change.delete_attachment:type_name -> skein.api.v1.AttachmentRef
-	4,  // 24: skein.api.v1.Change.put_image_name:type_name -> skein.api.v1.ImageNameRecord
-	5,  // 25: skein.api.v1.Change.put_registry:type_name -> skein.api.v1.RegistryRecord
-	44, // 26: skein.api.v1.Change.move_volumes:type_name -> skein.api.v1.VolumeMove
-	64, // 27: skein.api.v1.Change.put_document:type_name -> skein.api.v1.Document
-	8,  // 28: skein.api.v1.ImageNameRecord.meta:type_name -> skein.api.v1.Meta
-	8,  // 29: skein.api.v1.RegistryRecord.meta:type_name -> skein.api.v1.Meta
-	8,  // 30: skein.api.v1.DependencyRecord.meta:type_name -> skein.api.v1.Meta
-	8,  // 31: skein.api.v1.ClusterRecord.meta:type_name -> skein.api.v1.Meta
-	20, // 32: skein.api.v1.ClusterRecord.removed:type_name -> skein.api.v1.RemovedNode
-	15, // 33: skein.api.v1.ClusterRecord.rotation:type_name -> skein.api.v1.RootRotation
-	16, // 34: skein.api.v1.ClusterRecord.limited_tokens:type_name -> skein.api.v1.LimitedToken
-	18, // 35: skein.api.v1.ClusterRecord.gossip_rotation:type_name -> skein.api.v1.GossipRotation
-	17, // 36: skein.api.v1.ClusterRecord.registry_tokens:type_name -> skein.api.v1.RegistryToken
-	10, // 37: skein.api.v1.ClusterRecord.access:type_name -> skein.api.v1.AccessRecord
-	14, // 38: skein.api.v1.ClusterRecord.level_hold:type_name -> skein.api.v1.LevelHold
-	11, // 39: skein.api.v1.AccessRecord.users:type_name -> skein.api.v1.User
-	12, // 40: skein.api.v1.AccessRecord.tokens:type_name -> skein.api.v1.UserToken
-	13, // 41: skein.api.v1.UserToken.proof:type_name -> skein.api.v1.Proof
-	8,  // 42: skein.api.v1.NodeRecord.meta:type_name -> skein.api.v1.Meta
-	65, // 43: skein.api.v1.NodeRecord.labels:type_name -> skein.api.v1.NodeRecord.LabelsEntry
-	25, // 44: skein.api.v1.NodeRecord.status:type_name -> skein.api.v1.NodeStatus
-	19, // 45: skein.api.v1.NodeRecord.tls:type_name -> skein.api.v1.NodeTLS
-	22, // 46: skein.api.v1.NodeRecord.crypt:type_name -> skein.api.v1.NodeCrypt
-	23, // 47: skein.api.v1.NodeRecord.delay:type_name -> skein.api.v1.NodeDelay
-	24, // 48: skein.api.v1.NodeCrypt.keys:type_name -> skein.api.v1.CryptKey
-	8,  // 49: skein.api.v1.ServiceRecord.meta:type_name -> skein.api.v1.Meta
-	29, // 50: skein.api.v1.ServiceRecord.vips:type_name -> skein.api.v1.VIP
-	30, // 51: skein.api.v1.ServiceRecord.ports:type_name -> skein.api.v1.PortConfig
-	31, // 52: skein.api.v1.ServiceRecord.update_status:type_name -> skein.api.v1.UpdateStatus
-	27, // 53: skein.api.v1.ServiceRecord.revisions:type_name -> skein.api.v1.Revision
-	30, // 54: skein.api.v1.ServiceRecord.avoid:type_name -> skein.api.v1.PortConfig
-	8,  // 55: skein.api.v1.NetworkRecord.meta:type_name -> skein.api.v1.Meta
-	66, // 56: skein.api.v1.NetworkRecord.labels:type_name -> skein.api.v1.NetworkRecord.LabelsEntry
-	33, // 57: skein.api.v1.NetworkRecord.ranges:type_name -> skein.api.v1.NetworkRange
-	67, // 58: skein.api.v1.NetworkRange.aux4:type_name -> skein.api.v1.NetworkRange.Aux4Entry
-	68, // 59: skein.api.v1.NetworkRange.aux6:type_name -> skein.api.v1.NetworkRange.Aux6Entry
-	69, // 60: skein.api.v1.TaskCreate.items:type_name -> skein.api.v1.TaskCreate.Item
-	30, // 61: skein.api.v1.TaskReport.ports:type_name -> skein.api.v1.PortConfig
-	36, // 62: skein.api.v1.TaskRecord.status:type_name -> skein.api.v1.TaskReport
-	46, // 63: skein.api.v1.TaskRecord.attachments:type_name -> skein.api.v1.Attachment
-	30, // 64: skein.api.v1.TaskRecord.host_ports:type_name -> skein.api.v1.PortConfig
-	37, // 65: skein.api.v1.TaskRecord.restarts:type_name -> skein.api.v1.Restarts
-	43, // 66: skein.api.v1.TaskExtra.generic:type_name -> skein.api.v1.GenericResource
-	48, // 67: skein.api.v1.SnapshotChunk.header:type_name -> skein.api.v1.SnapshotHeader
-	9,  // 68: skein.api.v1.SnapshotChunk.cluster:type_name -> skein.api.v1.ClusterRecord
-	21, // 69: skein.api.v1.SnapshotChunk.node:type_name -> skein.api.v1.NodeRecord
-	26, // 70: skein.api.v1.SnapshotChunk.service:type_name -> skein.api.v1.ServiceRecord
-	32, // 71: skein.api.v1.SnapshotChunk.network:type_name -> skein.api.v1.NetworkRecord
-	41, // 72: skein.api.v1.SnapshotChunk.task:type_name -> skein.api.v1.TaskRecord
-	49, // 73: skein.api.v1.SnapshotChunk.quarantine:type_name -> skein.api.v1.Quarantine
-	50, // 74: skein.api.v1.SnapshotChunk.end:type_name -> skein.api.v1.SnapshotEnd
-	6,  // 75: skein.api.v1.SnapshotChunk.dependency:type_name -> skein.api.v1.DependencyRecord
-	28, // 76: skein.api.v1.SnapshotChunk.revision:type_name -> skein.api.v1.PastRevision
-	45, // 77: skein.api.v1.SnapshotChunk.volume_home:type_name -> skein.api.v1.VolumeHome
-	57, // 78: skein.api.v1.SnapshotChunk.task_names:type_name -> skein.api.v1.TaskNames
-	59, // 79: skein.api.v1.SnapshotChunk.task_columns:type_name -> skein.api.v1.TaskColumns
-	42, // 80: skein.api.v1.SnapshotChunk.task_extra:type_name -> skein.api.v1.TaskExtra
-	62, // 81: skein.api.v1.SnapshotChunk.attachment:type_name -> skein.api.v1.AttachmentRecord
-	4,  // 82: skein.api.v1.SnapshotChunk.image_name:type_name -> skein.api.v1.ImageNameRecord
-	5,  // 83: skein.api.v1.SnapshotChunk.registry:type_name -> skein.api.v1.RegistryRecord
-	64, // 84: skein.api.v1.SnapshotChunk.document:type_name -> skein.api.v1.Document
-	51, // 85: skein.api.v1.PackedCreate.tasks:type_name -> skein.api.v1.TaskRuns
-	51, // 86: skein.api.v1.PackedPlacement.tasks:type_name -> skein.api.v1.TaskRuns
-	51, // 87: skein.api.v1.PackedDelete.tasks:type_name -> skein.api.v1.TaskRuns
-	51, // 88: skein.api.v1.PackedDesire.tasks:type_name -> skein.api.v1.TaskRuns
-	58, // 89: skein.api.v1.TaskNames.forms:type_name -> skein.api.v1.AddressForm
-	30, // 90: skein.api.v1.AddressForm.ports:type_name -> skein.api.v1.PortConfig
-	61, // 91: skein.api.v1.AttachmentWish.networks:type_name -> skein.api.v1.AttachedNetwork
-	8,  // 92: skein.api.v1.AttachmentRecord.meta:type_name -> skein.api.v1.Meta
-	61, // 93: skein.api.v1.AttachmentRecord.networks:type_name -> skein.api.v1.AttachedNetwork
-	8,  // 94: skein.api.v1.Document.meta:type_name -> skein.api.v1.Meta
-	37, // 95: skein.api.v1.TaskCreate.Item.restarts:type_name -> skein.api.v1.Restarts
-	96, // [96:96] is the sub-list for method output_type
-	96, // [96:96] is the sub-list for method input_type
-	96, // [96:96] is the sub-list for extension type_name
-	96, // [96:96] is the sub-list for extension extendee
-	0,  // [0:96] is the sub-list for field type_name
+	2,  // 0: skein.api.v1.Entry.txns:type_name -> skein.api.v1.Txn
+	4,  // 1: skein.api.v1.Txn.changes:type_name -> skein.api.v1.Change
+	3,  // 2: skein.api.v1.Change.expect:type_name -> skein.api.v1.Expect
+	10, // 3: skein.api.v1.Change.put_cluster:type_name -> skein.api.v1.ClusterRecord
+	22, // 4: skein.api.v1.Change.put_node:type_name -> skein.api.v1.NodeRecord
+	26, // 5: skein.api.v1.Change.node_status:type_name -> skein.api.v1.NodeStatus
+	27, // 6: skein.api.v1.Change.put_service:type_name -> skein.api.v1.ServiceRecord
+	32, // 7: skein.api.v1.Change.update_status:type_name -> skein.api.v1.UpdateStatus
+	33, // 8: skein.api.v1.Change.put_network:type_name -> skein.api.v1.NetworkRecord
+	35, // 9: skein.api.v1.Change.create_tasks:type_name -> skein.api.v1.TaskCreate
+	36, // 10: skein.api.v1.Change.place_tasks:type_name -> skein.api.v1.TaskPlacement
+	37, // 11: skein.api.v1.Change.report_task:type_name -> skein.api.v1.TaskReport
+	39, // 12: skein.api.v1.Change.desire_tasks:type_name -> skein.api.v1.TaskDesire
+	41, // 13: skein.api.v1.Change.delete_tasks:type_name -> skein.api.v1.TaskDelete
+	7,  // 14: skein.api.v1.Change.put_dependency:type_name -> skein.api.v1.DependencyRecord
+	8,  // 15: skein.api.v1.Change.delete_dependency:type_name -> skein.api.v1.DependencyRef
+	40, // 16: skein.api.v1.Change.move_tasks:type_name -> skein.api.v1.TaskMove
+	53, // 17: skein.api.v1.Change.packed_create:type_name -> skein.api.v1.PackedCreate
+	54, // 18: skein.api.v1.Change.packed_placement:type_name -> skein.api.v1.PackedPlacement
+	55, // 19: skein.api.v1.Change.packed_reports:type_name -> skein.api.v1.PackedReports
+	56, // 20: skein.api.v1.Change.packed_delete:type_name -> skein.api.v1.PackedDelete
+	57, // 21: skein.api.v1.Change.packed_desire:type_name -> skein.api.v1.PackedDesire
+	61, // 22: skein.api.v1.Change.put_attachment:type_name -> skein.api.v1.AttachmentWish
+	64, // 23: skein.api.v1.Change.delete_attachment:type_name -> skein.api.v1.AttachmentRef
+	5,  // 24: skein.api.v1.Change.put_image_name:type_name -> skein.api.v1.ImageNameRecord
+	6,  // 25: skein.api.v1.Change.put_registry:type_name -> skein.api.v1.RegistryRecord
+	45, // 26: skein.api.v1.Change.move_volumes:type_name -> skein.api.v1.VolumeMove
+	65, // 27: skein.api.v1.Change.put_document:type_name -> skein.api.v1.Document
+	9,  // 28: skein.api.v1.ImageNameRecord.meta:type_name -> skein.api.v1.Meta
+	9,  // 29: skein.api.v1.RegistryRecord.meta:type_name -> skein.api.v1.Meta
+	9,  // 30: skein.api.v1.DependencyRecord.meta:type_name -> skein.api.v1.Meta
+	9,  // 31: skein.api.v1.ClusterRecord.meta:type_name -> skein.api.v1.Meta
+	21, // 32: skein.api.v1.ClusterRecord.removed:type_name -> skein.api.v1.RemovedNode
+	16, // 33: skein.api.v1.ClusterRecord.rotation:type_name -> skein.api.v1.RootRotation
+	17, // 34: skein.api.v1.ClusterRecord.limited_tokens:type_name -> skein.api.v1.LimitedToken
+	19, // 35: skein.api.v1.ClusterRecord.gossip_rotation:type_name -> skein.api.v1.GossipRotation
+	18, // 36: skein.api.v1.ClusterRecord.registry_tokens:type_name -> skein.api.v1.RegistryToken
+	11, // 37: skein.api.v1.ClusterRecord.access:type_name -> skein.api.v1.AccessRecord
+	15, // 38: skein.api.v1.ClusterRecord.level_hold:type_name -> skein.api.v1.LevelHold
+	12, // 39: skein.api.v1.AccessRecord.users:type_name -> skein.api.v1.User
+	13, // 40: skein.api.v1.AccessRecord.tokens:type_name -> skein.api.v1.UserToken
+	14, // 41: skein.api.v1.UserToken.proof:type_name -> skein.api.v1.Proof
+	9,  // 42: skein.api.v1.NodeRecord.meta:type_name -> skein.api.v1.Meta
+	66, // 43: skein.api.v1.NodeRecord.labels:type_name -> skein.api.v1.NodeRecord.LabelsEntry
+	26, // 44: skein.api.v1.NodeRecord.status:type_name -> skein.api.v1.NodeStatus
+	20, // 45: skein.api.v1.NodeRecord.tls:type_name -> skein.api.v1.NodeTLS
+	23, // 46: skein.api.v1.NodeRecord.crypt:type_name -> skein.api.v1.NodeCrypt
+	24, // 47: skein.api.v1.NodeRecord.delay:type_name -> skein.api.v1.NodeDelay
+	25, // 48: skein.api.v1.NodeCrypt.keys:type_name -> skein.api.v1.CryptKey
+	9,  // 49: skein.api.v1.ServiceRecord.meta:type_name -> skein.api.v1.Meta
+	30, // 50: skein.api.v1.ServiceRecord.vips:type_name -> skein.api.v1.VIP
+	31, // 51: skein.api.v1.ServiceRecord.ports:type_name -> skein.api.v1.PortConfig
+	32, // 52: skein.api.v1.ServiceRecord.update_status:type_name -> skein.api.v1.UpdateStatus
+	28, // 53: skein.api.v1.ServiceRecord.revisions:type_name -> skein.api.v1.Revision
+	31, // 54: skein.api.v1.ServiceRecord.avoid:type_name -> skein.api.v1.PortConfig
+	9,  // 55: skein.api.v1.NetworkRecord.meta:type_name -> skein.api.v1.Meta
+	67, // 56: skein.api.v1.NetworkRecord.labels:type_name -> skein.api.v1.NetworkRecord.LabelsEntry
+	34, // 57: skein.api.v1.NetworkRecord.ranges:type_name -> skein.api.v1.NetworkRange
+	68, // 58: skein.api.v1.NetworkRange.aux4:type_name -> skein.api.v1.NetworkRange.Aux4Entry
+	69, // 59: skein.api.v1.NetworkRange.aux6:type_name -> skein.api.v1.NetworkRange.Aux6Entry
+	70, // 60: skein.api.v1.TaskCreate.items:type_name -> skein.api.v1.TaskCreate.Item
+	31, // 61: skein.api.v1.TaskReport.ports:type_name -> skein.api.v1.PortConfig
+	0,  // 62: skein.api.v1.Restarts.predecessor:type_name -> skein.api.v1.Predecessor
+	37, // 63: skein.api.v1.TaskRecord.status:type_name -> skein.api.v1.TaskReport
+	47, // 64: skein.api.v1.TaskRecord.attachments:type_name -> skein.api.v1.Attachment
+	31, // 65: skein.api.v1.TaskRecord.host_ports:type_name -> skein.api.v1.PortConfig
+	38, // 66: skein.api.v1.TaskRecord.restarts:type_name -> skein.api.v1.Restarts
+	44, // 67: skein.api.v1.TaskExtra.generic:type_name -> skein.api.v1.GenericResource
+	49, // 68: skein.api.v1.SnapshotChunk.header:type_name -> skein.api.v1.SnapshotHeader
+	10, // 69: skein.api.v1.SnapshotChunk.cluster:type_name -> skein.api.v1.ClusterRecord
+	22, // 70: skein.api.v1.SnapshotChunk.node:type_name -> skein.api.v1.NodeRecord
+	27, // 71: skein.api.v1.SnapshotChunk.service:type_name -> skein.api.v1.ServiceRecord
+	33, // 72: skein.api.v1.SnapshotChunk.network:type_name -> skein.api.v1.NetworkRecord
+	42, // 73: skein.api.v1.SnapshotChunk.task:type_name -> skein.api.v1.TaskRecord
+	50, // 74: skein.api.v1.SnapshotChunk.quarantine:type_name -> skein.api.v1.Quarantine
+	51, // 75: skein.api.v1.SnapshotChunk.end:type_name -> skein.api.v1.SnapshotEnd
+	7,  // 76: skein.api.v1.SnapshotChunk.dependency:type_name -> skein.api.v1.DependencyRecord
+	29, // 77: skein.api.v1.SnapshotChunk.revision:type_name -> skein.api.v1.PastRevision
+	46, // 78: skein.api.v1.SnapshotChunk.volume_home:type_name -> skein.api.v1.VolumeHome
+	58, // 79: skein.api.v1.SnapshotChunk.task_names:type_name -> skein.api.v1.TaskNames
+	60, // 80: skein.api.v1.SnapshotChunk.task_columns:type_name -> skein.api.v1.TaskColumns
+	43, // 81: skein.api.v1.SnapshotChunk.task_extra:type_name -> skein.api.v1.TaskExtra
+	63, // 82: skein.api.v1.SnapshotChunk.attachment:type_name -> skein.api.v1.AttachmentRecord
+	5,  // 83: skein.api.v1.SnapshotChunk.image_name:type_name -> skein.api.v1.ImageNameRecord
+	6,  // 84: skein.api.v1.SnapshotChunk.registry:type_name -> skein.api.v1.RegistryRecord
+	65, // 85: skein.api.v1.SnapshotChunk.document:type_name -> skein.api.v1.Document
+	52, // 86: skein.api.v1.PackedCreate.tasks:type_name -> skein.api.v1.TaskRuns
+	52, // 87: skein.api.v1.PackedPlacement.tasks:type_name -> skein.api.v1.TaskRuns
+	52, // 88: skein.api.v1.PackedDelete.tasks:type_name -> skein.api.v1.TaskRuns
+	52, // 89: skein.api.v1.PackedDesire.tasks:type_name -> skein.api.v1.TaskRuns
+	59, // 90: skein.api.v1.TaskNames.forms:type_name -> skein.api.v1.AddressForm
+	31, // 91: skein.api.v1.AddressForm.ports:type_name -> skein.api.v1.PortConfig
+	62, // 92: skein.api.v1.AttachmentWish.networks:type_name -> skein.api.v1.AttachedNetwork
+	9,  // 93: skein.api.v1.AttachmentRecord.meta:type_name -> skein.api.v1.Meta
+	62, // 94: skein.api.v1.AttachmentRecord.networks:type_name -> skein.api.v1.AttachedNetwork
+	9,  // 95: skein.api.v1.Document.meta:type_name -> skein.api.v1.Meta
+	38, // 96: skein.api.v1.TaskCreate.Item.restarts:type_name -> skein.api.v1.Restarts
+	97, // [97:97] is the sub-list for method output_type
+	97, // [97:97] is the sub-list for method input_type
+	97, // [97:97] is the sub-list for extension type_name
+	97, // [97:97] is the sub-list for extension extendee
+	0,  // [0:97] is the sub-list for field type_name
 }
 
 func init() { file_log_proto_init() }
@@ -7278,13 +7344,14 @@ func file_log_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_log_proto_rawDesc), len(file_log_proto_rawDesc)),
-			NumEnums:      0,
+			NumEnums:      1,
 			NumMessages:   70,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
 		GoTypes:           file_log_proto_goTypes,
 		DependencyIndexes: file_log_proto_depIdxs,
+		EnumInfos:         file_log_proto_enumTypes,
 		MessageInfos:      file_log_proto_msgTypes,
 	}.Build()
 	File_log_proto = out.File
