@@ -82,6 +82,8 @@ type Exit struct {
 	Err  string
 	// Sick, if set, is how its health check has failed; Err has the details. From Wait it means that it has not ended yet, and is to be.
 	Sick reason.Code
+	// Cause is set if the node or an operator ended it.
+	Cause reason.Cause
 }
 
 // Info identifies the running container.

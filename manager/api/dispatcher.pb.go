@@ -1797,6 +1797,7 @@ type Assignment struct {
 	DrainTimeout      int64                  `protobuf:"varint,21,opt,name=drain_timeout,json=drainTimeout,proto3" json:"drain_timeout,omitempty"` // with desired >= SHUTDOWN: nanoseconds to wait for clients' connections; 0: as the node does by itself, below 0: not at all
 	EndAfter          int64                  `protobuf:"varint,22,opt,name=end_after,json=endAfter,proto3" json:"end_after,omitempty"`             // nanoseconds: without a daemon for so long, the node ends the task, which is replaced on another node; 0: it runs on
 	Routed            bool                   `protobuf:"varint,30,opt,name=routed,proto3" json:"routed,omitempty"`                                 // the proxies send it requests
+	Monitors          []int64                `protobuf:"varint,31,rep,packed,name=monitors,proto3" json:"monitors,omitempty"`                      // nanoseconds, ascending: when the task has run for each of them, its node reports that in TaskReport.ran
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -1990,6 +1991,13 @@ func (x *Assignment) GetRouted() bool {
 		return x.Routed
 	}
 	return false
+}
+
+func (x *Assignment) GetMonitors() []int64 {
+	if x != nil {
+		return x.Monitors
+	}
+	return nil
 }
 
 // TableUpdate carries the endpoint table of one network, or with table "mesh" the nodes and everything published.
@@ -2751,7 +2759,7 @@ const file_dispatcher_proto_rawDesc = "" +
 	"\x13service_labels_json\x18\x05 \x01(\fR\x11serviceLabelsJson\x12.\n" +
 	"\x05ports\x18\x06 \x03(\v2\x18.skein.api.v1.PortConfigR\x05ports\x12\"\n" +
 	"\fdependencies\x18\a \x03(\tR\fdependencies\x12#\n" +
-	"\rregistry_auth\x18\b \x01(\fR\fregistryAuth\"\x86\x06\n" +
+	"\rregistry_auth\x18\b \x01(\fR\fregistryAuth\"\xa2\x06\n" +
 	"\n" +
 	"Assignment\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x1d\n" +
@@ -2779,7 +2787,8 @@ const file_dispatcher_proto_rawDesc = "" +
 	"\rregistry_auth\x18\x14 \x01(\fR\fregistryAuth\x12#\n" +
 	"\rdrain_timeout\x18\x15 \x01(\x03R\fdrainTimeout\x12\x1b\n" +
 	"\tend_after\x18\x16 \x01(\x03R\bendAfter\x12\x16\n" +
-	"\x06routed\x18\x1e \x01(\bR\x06routed\"\xc8\x04\n" +
+	"\x06routed\x18\x1e \x01(\bR\x06routed\x12\x1a\n" +
+	"\bmonitors\x18\x1f \x03(\x03R\bmonitors\"\xc8\x04\n" +
 	"\vTableUpdate\x12\x14\n" +
 	"\x05table\x18\x01 \x01(\tR\x05table\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x12\n" +

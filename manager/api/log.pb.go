@@ -3753,18 +3753,21 @@ func (x *TaskPlacement) GetCodes() []string {
 
 // TaskReport is an agent's (or, for ORPHANED, the dispatcher's) observation. State never goes back.
 type TaskReport struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	TaskId        string                 `protobuf:"bytes,1,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
-	State         uint32                 `protobuf:"varint,2,opt,name=state,proto3" json:"state,omitempty"`
-	Time          int64                  `protobuf:"varint,3,opt,name=time,proto3" json:"time,omitempty"`
-	Message       string                 `protobuf:"bytes,4,opt,name=message,proto3" json:"message,omitempty"`
-	Err           string                 `protobuf:"bytes,5,opt,name=err,proto3" json:"err,omitempty"`
-	ContainerId   string                 `protobuf:"bytes,6,opt,name=container_id,json=containerId,proto3" json:"container_id,omitempty"`
-	Pid           int32                  `protobuf:"varint,7,opt,name=pid,proto3" json:"pid,omitempty"`
-	ExitCode      int32                  `protobuf:"varint,8,opt,name=exit_code,json=exitCode,proto3" json:"exit_code,omitempty"`
-	Ports         []*PortConfig          `protobuf:"bytes,9,rep,name=ports,proto3" json:"ports,omitempty"`
-	NodeId        string                 `protobuf:"bytes,10,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"` // who says so; refused when it is not the task's node
-	Reason        string                 `protobuf:"bytes,11,opt,name=reason,proto3" json:"reason,omitempty"`               // message and err for programs: an encoded reason.Reason
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	TaskId      string                 `protobuf:"bytes,1,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
+	State       uint32                 `protobuf:"varint,2,opt,name=state,proto3" json:"state,omitempty"`
+	Time        int64                  `protobuf:"varint,3,opt,name=time,proto3" json:"time,omitempty"`
+	Message     string                 `protobuf:"bytes,4,opt,name=message,proto3" json:"message,omitempty"`
+	Err         string                 `protobuf:"bytes,5,opt,name=err,proto3" json:"err,omitempty"`
+	ContainerId string                 `protobuf:"bytes,6,opt,name=container_id,json=containerId,proto3" json:"container_id,omitempty"`
+	Pid         int32                  `protobuf:"varint,7,opt,name=pid,proto3" json:"pid,omitempty"`
+	ExitCode    int32                  `protobuf:"varint,8,opt,name=exit_code,json=exitCode,proto3" json:"exit_code,omitempty"`
+	Ports       []*PortConfig          `protobuf:"bytes,9,rep,name=ports,proto3" json:"ports,omitempty"`
+	NodeId      string                 `protobuf:"bytes,10,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"` // who says so; refused when it is not the task's node
+	Reason      string                 `protobuf:"bytes,11,opt,name=reason,proto3" json:"reason,omitempty"`               // message and err for programs: an encoded reason.Reason
+	// Nanoseconds for which the task has run at least since it became RUNNING, by its node's clock. 0: not said. A node says it only of
+	// a task whose assignment has monitors, so from feature level LevelRollouts.
+	Ran           int64 `protobuf:"varint,13,opt,name=ran,proto3" json:"ran,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3874,6 +3877,13 @@ func (x *TaskReport) GetReason() string {
 		return x.Reason
 	}
 	return ""
+}
+
+func (x *TaskReport) GetRan() int64 {
+	if x != nil {
+		return x.Ran
+	}
+	return 0
 }
 
 // Restarts is what a task inherits from those before it in its slot, so that nothing must be read from ended tasks that may be gone.
@@ -5396,6 +5406,7 @@ type PackedReports struct {
 	Bare          []uint32               `protobuf:"varint,9,rep,packed,name=bare,proto3" json:"bare,omitempty"`     // reports without container, by number, from 0
 	Pids          []int32                `protobuf:"zigzag32,10,rep,packed,name=pids,proto3" json:"pids,omitempty"`
 	Exits         []int32                `protobuf:"zigzag32,11,rep,packed,name=exits,proto3" json:"exits,omitempty"`
+	Ran           []int64                `protobuf:"varint,12,rep,packed,name=ran,proto3" json:"ran,omitempty"` // from feature level LevelRollouts
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5503,6 +5514,13 @@ func (x *PackedReports) GetPids() []int32 {
 func (x *PackedReports) GetExits() []int32 {
 	if x != nil {
 		return x.Exits
+	}
+	return nil
+}
+
+func (x *PackedReports) GetRan() []int64 {
+	if x != nil {
+		return x.Ran
 	}
 	return nil
 }
@@ -5791,6 +5809,7 @@ type TaskColumns struct {
 	Exits         []int32                `protobuf:"zigzag32,24,rep,packed,name=exits,proto3" json:"exits,omitempty"`
 	Statuses      [][]byte               `protobuf:"bytes,25,rep,name=statuses,proto3" json:"statuses,omitempty"` // TaskReport, where the columns have no place for all of it
 	Extras        [][]byte               `protobuf:"bytes,26,rep,name=extras,proto3" json:"extras,omitempty"`     // TaskRecord, of fields that have no column
+	Ran           []int64                `protobuf:"zigzag64,27,rep,packed,name=ran,proto3" json:"ran,omitempty"` // runs; from feature level LevelRollouts
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6003,6 +6022,13 @@ func (x *TaskColumns) GetStatuses() [][]byte {
 func (x *TaskColumns) GetExtras() [][]byte {
 	if x != nil {
 		return x.Extras
+	}
+	return nil
+}
+
+func (x *TaskColumns) GetRan() []int64 {
+	if x != nil {
+		return x.Ran
 	}
 	return nil
 }
@@ -6837,7 +6863,7 @@ const file_log_proto_rawDesc = "" +
 	"\btask_ids\x18\x01 \x03(\tR\ataskIds\x12\x19\n" +
 	"\bnode_ids\x18\x02 \x03(\tR\anodeIds\x12\x18\n" +
 	"\arefused\x18\x03 \x03(\tR\arefused\x12\x14\n" +
-	"\x05codes\x18\x04 \x03(\tR\x05codes\"\xb4\x02\n" +
+	"\x05codes\x18\x04 \x03(\tR\x05codes\"\xc6\x02\n" +
 	"\n" +
 	"TaskReport\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x14\n" +
@@ -6851,7 +6877,8 @@ const file_log_proto_rawDesc = "" +
 	"\x05ports\x18\t \x03(\v2\x18.skein.api.v1.PortConfigR\x05ports\x12\x17\n" +
 	"\anode_id\x18\n" +
 	" \x01(\tR\x06nodeId\x12\x16\n" +
-	"\x06reason\x18\v \x01(\tR\x06reasonJ\x04\b\f\x10\r\"\xeb\x01\n" +
+	"\x06reason\x18\v \x01(\tR\x06reason\x12\x10\n" +
+	"\x03ran\x18\r \x01(\x03R\x03ranJ\x04\b\f\x10\r\"\xeb\x01\n" +
 	"\bRestarts\x12\x1a\n" +
 	"\battempts\x18\x01 \x01(\x04R\battempts\x12\x18\n" +
 	"\acrashes\x18\x02 \x01(\rR\acrashes\x12\x14\n" +
@@ -6986,7 +7013,7 @@ const file_log_proto_rawDesc = "" +
 	"\x05nodes\x18\x02 \x03(\rR\x05nodes\x12\x18\n" +
 	"\areasons\x18\x03 \x03(\rR\areasons\x12\x14\n" +
 	"\x05texts\x18\x04 \x03(\tR\x05texts\x12\x14\n" +
-	"\x05codes\x18\x05 \x03(\tR\x05codes\"\x89\x02\n" +
+	"\x05codes\x18\x05 \x03(\tR\x05codes\"\x9b\x02\n" +
 	"\rPackedReports\x12\x10\n" +
 	"\x03ids\x18\x01 \x01(\fR\x03ids\x12\x14\n" +
 	"\x05nodes\x18\x02 \x03(\rR\x05nodes\x12\x16\n" +
@@ -7001,7 +7028,8 @@ const file_log_proto_rawDesc = "" +
 	"\x04bare\x18\t \x03(\rR\x04bare\x12\x12\n" +
 	"\x04pids\x18\n" +
 	" \x03(\x11R\x04pids\x12\x14\n" +
-	"\x05exits\x18\v \x03(\x11R\x05exits\"<\n" +
+	"\x05exits\x18\v \x03(\x11R\x05exits\x12\x10\n" +
+	"\x03ran\x18\f \x03(\x03R\x03ran\"<\n" +
 	"\fPackedDelete\x12,\n" +
 	"\x05tasks\x18\x01 \x03(\v2\x16.skein.api.v1.TaskRunsR\x05tasks\"V\n" +
 	"\fPackedDesire\x12,\n" +
@@ -7019,7 +7047,7 @@ const file_log_proto_rawDesc = "" +
 	"\x05base6\x18\x04 \x01(\fR\x05base6\x12\x14\n" +
 	"\x05bits6\x18\x05 \x01(\rR\x05bits6\x12\x18\n" +
 	"\aaliases\x18\x06 \x03(\tR\aaliases\x12.\n" +
-	"\x05ports\x18\a \x03(\v2\x18.skein.api.v1.PortConfigR\x05ports\"\xc3\x05\n" +
+	"\x05ports\x18\a \x03(\v2\x18.skein.api.v1.PortConfigR\x05ports\"\xd5\x05\n" +
 	"\vTaskColumns\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\rR\x05count\x12\x1a\n" +
 	"\bservices\x18\x02 \x03(\rR\bservices\x12\x14\n" +
@@ -7051,7 +7079,8 @@ const file_log_proto_rawDesc = "" +
 	"\x04pids\x18\x17 \x03(\x11R\x04pids\x12\x14\n" +
 	"\x05exits\x18\x18 \x03(\x11R\x05exits\x12\x1a\n" +
 	"\bstatuses\x18\x19 \x03(\fR\bstatuses\x12\x16\n" +
-	"\x06extras\x18\x1a \x03(\fR\x06extras\"\xba\x01\n" +
+	"\x06extras\x18\x1a \x03(\fR\x06extras\x12\x10\n" +
+	"\x03ran\x18\x1b \x03(\x12R\x03ran\"\xba\x01\n" +
 	"\x0eAttachmentWish\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x17\n" +
 	"\anode_id\x18\x02 \x01(\tR\x06nodeId\x12\x12\n" +

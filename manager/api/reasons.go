@@ -30,6 +30,35 @@ func (r *TaskReport) Why() reason.Reason {
 	return older.FromTaskText(TaskState(r.GetState()) >= TaskAssigned, r.GetMessage(), r.GetErr())
 }
 
+// Cause returns who ended the task, or "" if it has not ended.
+func (t Task) Cause() reason.Cause {
+	return endCause(t.Status.State, t.Reason, t.Status.Err)
+}
+
+// Cause returns who ended the report's task, or "" if it has not ended. The report may be nil.
+func (r *TaskReport) Cause() reason.Cause {
+	state := TaskState(r.GetState())
+	if !state.Terminal() {
+		return ""
+	}
+	return endCause(swarm.TaskState(state.String()), reason.Decode(r.Reason), r.Err)
+}
+
+func endCause(state swarm.TaskState, why reason.Reason, errText string) reason.Cause {
+	switch state {
+	case swarm.TaskStateComplete, swarm.TaskStateFailed, swarm.TaskStateRejected:
+		if why.Cause == reason.ByNode || why.Cause == reason.ByOperator {
+			return why.Cause
+		}
+		return older.CauseFromTaskText(errText)
+	case swarm.TaskStateShutdown, swarm.TaskStateRemove:
+		return reason.ByOperator
+	case swarm.TaskStateOrphaned:
+		return reason.ByNode
+	}
+	return ""
+}
+
 // Why returns the reason of a status, also if an older leader has written it. The status may be nil.
 func (s *UpdateStatus) Why() reason.Reason {
 	if s.GetReason() != "" || s.GetMessage() == "" {

@@ -66,6 +66,10 @@ func (d *Dispatcher) intake(n *node, reports []*api.TaskReport) {
 			}
 			r.NodeId, r.Message = n.id, clip(printable.Line(r.Message))
 			r.Reason = cleanReason(r.Reason)
+			r.Ran = max(r.Ran, t.Status.GetRan()) // a node that lost power may have forgotten what it has confirmed
+			if tx.Cluster().GetFeatureLevel() < api.LevelRollouts {
+				r.Ran = 0 // older managers would apply the report differently
+			}
 			if r.Err != "" { // it may quote the spec or the task's output, and goes to terminals, alerts and webhooks as it is stored
 				r.Err = clip(printable.Line(redact.Text(clip(r.Err), store.EnvOf(tx, t)...)))
 			}
@@ -82,13 +86,16 @@ func (d *Dispatcher) intake(n *node, reports []*api.TaskReport) {
 // told reports whether the store knows all that a report says.
 func told(t *store.Task, r *api.TaskReport) bool {
 	s := t.Status
+	if r.Ran > s.GetRan() {
+		return false
+	}
 	return s != nil && s.State == r.State && s.Message == r.Message && s.Err == r.Err && s.ContainerId == r.ContainerId && s.Pid == r.Pid
 }
 
 // cleanReason bounds what a node has sent, and keeps it text.
 func cleanReason(encoded string) string {
 	r := reason.Decode(encoded)
-	for _, field := range []*string{(*string)(&r.Code), &r.Name, &r.Volume, &r.Node, &r.Other} {
+	for _, field := range []*string{(*string)(&r.Code), (*string)(&r.Cause), &r.Name, &r.Volume, &r.Node, &r.Other} {
 		*field = fmt.Sprintf("%.300s", printable.Line(*field))
 	}
 	return r.Encode()

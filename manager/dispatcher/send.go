@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
+	"skein/manager/orchestrator"
 	"skein/manager/store"
 )
 
@@ -432,6 +433,7 @@ func (d *Dispatcher) assignment(tx store.ReadTx, t *store.Task, e *taskEntry) *a
 		return a
 	}
 	a.Templated, a.Routed = true, e.routed
+	a.Monitors = orchestrator.MonitorPeriods(tx, t)
 	if e.stopping {
 		a.DrainTimeout = d.drainTimeoutFor(tx, t, e)
 	}

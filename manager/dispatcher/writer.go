@@ -63,7 +63,7 @@ func (w *writer) reportLocked(r *api.TaskReport) {
 	old := w.reports[r.TaskId]
 	if old == nil {
 		w.order = append(w.order, r.TaskId)
-	} else if old.State > r.State {
+	} else if old.State > r.State || (old.State == r.State && old.Ran > r.Ran) {
 		return
 	}
 	w.reports[r.TaskId] = r

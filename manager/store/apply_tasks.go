@@ -218,7 +218,7 @@ func (s *state) observe(t tasktable.Row, r *api.TaskReport, container []byte) {
 
 // sameReport reports whether b says nothing that a did not say; the time alone is nothing new.
 func sameReport(a, b *api.TaskReport, container []byte) bool {
-	if a == nil || len(a.Ports) != len(b.Ports) {
+	if a == nil || b.Ran > a.Ran || len(a.Ports) != len(b.Ports) {
 		return false
 	}
 	for i, p := range a.Ports {

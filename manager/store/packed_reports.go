@@ -38,7 +38,7 @@ func newReportColumns(p *api.PackedReports) (*reportColumns, error) {
 	with := n - len(p.Bare)
 	switch {
 	case len(p.Ids)%idBytes != 0 || !whole(len(p.Nodes)) || !whole(len(p.States)) || !whole(len(p.Messages)) || !whole(len(p.Errs)) ||
-		len(p.Times) != n || !whole(len(p.Pids)) || !whole(len(p.Exits)) || with < 0 || len(p.Containers) != 32*with:
+		len(p.Times) != n || !whole(len(p.Pids)) || !whole(len(p.Exits)) || !whole(len(p.Ran)) || with < 0 || len(p.Containers) != 32*with:
 		return nil, errkind.Invalid("packed reports: columns of different lengths")
 	}
 	for _, list := range [][]uint32{p.Messages, p.Errs} {
@@ -78,6 +78,7 @@ func (c *reportColumns) next(i int) (id api.ID, r *api.TaskReport, container []b
 	r = &c.report
 	r.State, r.Time, r.Message, r.Err = column(p.States, i), c.time, c.text(column(p.Messages, i)), c.text(column(p.Errs, i))
 	r.Pid, r.ExitCode, r.Reason = column(p.Pids, i), column(p.Exits, i), ""
+	r.Ran = column(p.Ran, i)
 	if len(c.bare) > 0 && int(c.bare[0]) == i {
 		c.bare = c.bare[1:]
 	} else if len(c.containers) >= 32 {
@@ -129,6 +130,7 @@ func (k *reportPacker) add(r *api.TaskReport, node uint32) bool {
 	p.Nodes, p.States = append(p.Nodes, node), append(p.States, r.State)
 	p.Messages, p.Errs = append(p.Messages, k.text(r.Message)), append(p.Errs, k.text(r.Err))
 	p.Pids, p.Exits = append(p.Pids, r.Pid), append(p.Exits, r.ExitCode)
+	p.Ran = append(p.Ran, r.Ran)
 	return true
 }
 
@@ -137,6 +139,7 @@ func (k *reportPacker) change() *api.Change {
 	p := k.p
 	p.Nodes, p.States, p.Messages, p.Errs = same(p.Nodes), same(p.States), same(p.Messages), same(p.Errs)
 	p.Pids, p.Exits = same(p.Pids), same(p.Exits)
+	p.Ran = same(p.Ran)
 	return &api.Change{Kind: &api.Change_PackedReports{PackedReports: p}}
 }
 

@@ -19,7 +19,19 @@ type Reason struct {
 	Volume string `json:",omitempty"`
 	Node   string `json:",omitempty"` // a host name
 	Other  string `json:",omitempty"` // a second host name
+	// Cause is set for a task that its node or an operator has ended. Read it with the Cause method of the task or its report.
+	Cause Cause `json:",omitempty"`
 }
+
+// Cause says who ended a task. Its values are stored and sent to other versions.
+type Cause string
+
+// Only what the app has caused counts against a version.
+const (
+	ByApp      Cause = "app"      // it exited, ran out of memory, failed its health check, or could not be started
+	ByNode     Cause = "node"     // its machine was shut down, lost power or lost track of it
+	ByOperator Cause = "operator" // a person stopped its container, or asked for a drain, an update or fewer replicas
+)
 
 // Encode returns the form in which a reason is stored and sent; "" for the zero value.
 func (r Reason) Encode() string {

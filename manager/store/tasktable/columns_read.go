@@ -59,6 +59,7 @@ type cursor struct {
 	containers int
 	pids       int
 	exits      int
+	ran        int
 	statuses   int
 	extras     int
 	bad        bool
@@ -245,6 +246,9 @@ func (k *cursor) status(flags uint32, row *taskRow) (*api.TaskReport, []byte, er
 	}
 	if flags&colExit != 0 {
 		r.ExitCode = take(k, c.Exits, &k.exits)
+	}
+	if flags&colRan != 0 {
+		r.Ran = take(k, c.Ran, &k.ran)
 	}
 	return r, container, nil
 }

@@ -29,6 +29,7 @@ const (
 	colContainerID
 	colPid
 	colExit
+	colRan
 )
 
 // columnWriter writes tasks as columns.
@@ -288,6 +289,10 @@ func (w *columnWriter) said(d side, r *taskRow) (flags uint32) {
 		flags |= colExit
 		c.Exits = append(c.Exits, s.ExitCode)
 	}
+	if s.Ran != 0 {
+		flags |= colRan
+		c.Ran = append(c.Ran, s.Ran)
+	}
 	return flags
 }
 
@@ -303,7 +308,7 @@ func (w *columnWriter) text(s string) uint32 {
 
 // runColumns are those columns that are written in runs.
 func runColumns(c *api.TaskColumns) []*[]int64 {
-	return []*[]int64{&c.Slots, &c.Generations, &c.Revisions, &c.States, &c.Desired, &c.Created, &c.Flags, &c.Started, &c.Texts}
+	return []*[]int64{&c.Slots, &c.Generations, &c.Revisions, &c.States, &c.Desired, &c.Created, &c.Flags, &c.Started, &c.Texts, &c.Ran}
 }
 
 // inRuns gives each value once, followed by how often it comes.

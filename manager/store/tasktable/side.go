@@ -179,6 +179,7 @@ const (
 	saidExit
 	saidByNode // the task's node said it
 	saidReason
+	saidRan
 )
 
 // PendingMessage is what the Docker API shows of a task that waits.
@@ -241,6 +242,10 @@ func appendStatus(b []byte, row *taskRow, node string, r *api.TaskReport, contai
 	if r.ExitCode != 0 {
 		b[at] |= saidExit
 		b = binary.AppendVarint(b, int64(r.ExitCode))
+	}
+	if r.Ran != 0 {
+		b[at+1] |= saidRan >> 8
+		b = binary.AppendVarint(b, r.Ran)
 	}
 	return b
 }
@@ -322,6 +327,10 @@ func readStatus(r *api.TaskReport, s side, row *taskRow, id, node string, text f
 	}
 	if flags&saidExit != 0 {
 		r.ExitCode = int32(varint())
+	}
+	r.Ran = 0
+	if flags&saidRan != 0 {
+		r.Ran = varint()
 	}
 	return nil
 }

@@ -160,6 +160,18 @@ func FromTaskText(placed bool, message, text string) (r reason.Reason) {
 	return r
 }
 
+// endedByNode matches the errors that nodes below feature level 9 give to a task which they have lost or ended themselves.
+const endedByNode = `^task: (non-zero exit \(\d+\): )?` +
+	`(exit (code|status) unknown|ended by its node|its node was shut down|its container is gone from this node)`
+
+// CauseFromTaskText reads who ended a task from its error. Nodes below feature level 9 do not tell an operator's kill from a crash.
+func CauseFromTaskText(text string) reason.Cause {
+	if compiled(endedByNode).MatchString(text) {
+		return reason.ByNode
+	}
+	return reason.ByApp
+}
+
 // FromUpdateText reads the message of an update's status. updating: it is in that state, where any other message is a canary's.
 func FromUpdateText(updating bool, message string) reason.Reason {
 	r := match(message, updateRules)
