@@ -115,6 +115,7 @@ func (e *Engine) markEnded(c *containers.Entry, exit runtime.Exit) bool {
 	marked, err := c.EndRun(func(r *record.Container) {
 		r.State.Status, r.State.Pid, r.State.ExitCode = container.StateExited, 0, code
 		r.State.OOMKilled, r.State.Error, r.State.FinishedAt = exit.OOMKilled, text, at
+		r.State.EndedBy = endCause(r.State, exit)
 		if wantsRestart(*r) && !r.HostConfig.AutoRemove {
 			r.State.Status = container.StateRestarting // at once: who waits for the end does not take this for it
 		}

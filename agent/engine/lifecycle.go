@@ -338,6 +338,9 @@ func (e *Engine) ContainerRestart(ctx context.Context, ref string, o dockerapi.S
 		if !r.State.Active() {
 			return errTaskEnded(r)
 		}
+		if err := c.Update(func(r *record.Container) { r.State.StoppedByUser = true }); err != nil {
+			return err
+		}
 		return e.stop(ctx, c, o)
 	}
 	if c.Record().State.Active() {

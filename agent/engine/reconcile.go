@@ -57,7 +57,7 @@ func (e *Engine) adopt(ctx context.Context, c *containers.Entry, alive map[strin
 		e.adoptRunning(ctx, c, r, st)
 	case r.Damage != "": // its state was not on the disk
 	case r.State.Active() && known && st.Status == runtime.Stopped:
-		e.markEnded(c, st.Exit)
+		e.markEndedWithoutDaemon(c, st.Exit)
 	case r.State.Active():
 		e.markEnded(c, runtime.Exit{Code: runtime.UnknownExit})
 	case known && st.Status == runtime.Stopped && !st.StartedAt.IsZero() && r.State.StartedAt.Before(st.CreatedAt):
@@ -114,7 +114,7 @@ func (e *Engine) markMissed(c *containers.Entry, st runtime.State) {
 	if err != nil {
 		e.log.Error("record a run", "container", c.Record().Name, "err", err)
 	}
-	e.markEnded(c, st.Exit)
+	e.markEndedWithoutDaemon(c, st.Exit)
 }
 
 func (e *Engine) removeOrphan(ctx context.Context, s runtime.State) {

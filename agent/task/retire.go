@@ -13,7 +13,7 @@ import (
 )
 
 // errRetired is the failure of a task that the managers still want. Its own exit code of 0 would pass for the end of its work.
-var errRetired = errors.New("task: its node was shut down")
+var errRetired = endedByNode.Mark(errors.New("task: its node was shut down"))
 
 // Retire is for a machine that shuts down. Its tasks leave rotation, finish with their clients and stop, as they do when the managers want that.
 // Those that stay are left alone, and no new one starts. It returns when they have ended, or ctx has.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync"
 	"time"
 
 	"skein/manager/api"
@@ -23,10 +24,17 @@ type worker struct {
 	intent
 	ctl  Controller
 	over chan struct{} // closed when the task has ended
+
+	runningSince   time.Time  // when it became RUNNING; zero before
+	unhealthySince time.Time  // when its health check gave it up; zero before
+	publishing     sync.Mutex // keeps the reports of several goroutines in order
 }
 
 // errLost ends a task that ran before the daemon or the machine was restarted.
-var errLost = errors.New("task: its container is gone from this node")
+var errLost = endedByNode.Mark(errors.New("task: its container is gone from this node"))
+
+// endedByNode is the reason of a task that its node has ended or lost, and whose exit code says nothing.
+var endedByNode = reason.Reason{Code: reason.Other, Cause: reason.ByNode}
 
 // stage is a step of a task's life; it returns the next one, nil at the end.
 type stage func(*worker, context.Context) stage
@@ -34,6 +42,7 @@ type stage func(*worker, context.Context) stage
 func newWorker(cfg Config, a *api.Assignment, networks map[string]*api.NetworkRecord, known *api.TaskReport) *worker {
 	w := &worker{cfg: cfg, id: a.TaskId, networks: networks, over: make(chan struct{}), log: cfg.Log.With("task", a.TaskId, "service", a.ServiceName)}
 	w.intent.init(a, known)
+	w.runningSince = runningSince(known)
 	return w
 }
 
@@ -194,7 +203,7 @@ func (w *worker) observe(ctx context.Context) stage {
 	for tries := 0; ; tries++ {
 		var exit Exit
 		err := w.step(ctx, func(ctx context.Context) (err error) {
-			exit, err = w.ctl.Wait(ctx)
+			exit, err = w.waitAndConfirm(ctx)
 			return err
 		})
 		switch {
@@ -237,6 +246,7 @@ func (w *worker) drain(ctx context.Context) stage {
 // sick ends a container that runs but was given up: as soon as no new clients are sent to it, without a wait for those that it has.
 func (w *worker) sick(cause Exit) stage {
 	return func(w *worker, ctx context.Context) stage {
+		w.unhealthySince = time.Now()
 		if w.inRotation() {
 			w.report(api.TaskRunning, older.MessageLeaving, reason.Leaving.Mark(errors.New(cause.Err)))
 			bounded, cancel := context.WithTimeout(ctx, sickBound)
@@ -253,6 +263,7 @@ func (w *worker) sick(cause Exit) stage {
 			exit = st.Exit
 		}
 		exit.Err, exit.Sick = cause.Err, cause.Sick
+		exit.Cause = "" // the stop above was for the app's own failure
 		return w.ended(exit)
 	}
 }
@@ -289,7 +300,8 @@ func (w *worker) ended(exit Exit) stage {
 	case exit.Code == 0 && exit.Err == "":
 		w.reportExit(api.TaskComplete, "finished", nil, exit)
 	default:
-		w.reportExit(api.TaskFailed, "failed", exitCode(exit).Mark(exitError(exit)), exit)
+		why := reason.Reason{Code: exitCode(exit), Cause: exit.Cause}
+		w.reportExit(api.TaskFailed, "failed", why.Mark(exitError(exit)), exit)
 	}
 	return nil
 }
@@ -390,6 +402,12 @@ func (w *worker) report(state api.TaskState, message string, err error) {
 func (w *worker) reportExit(state api.TaskState, message string, err error, exit Exit) {
 	r := w.newReport(state, message, err)
 	r.ExitCode = int32(exit.Code)
+	if state != api.TaskShutdown { // the time that a task took to stop proves nothing
+		r.Ran = w.ranUntil(exit)
+	}
+	if state == api.TaskComplete && exit.Cause != "" { // many programs exit with 0 when they are stopped
+		r.Reason = reason.Reason{Code: reason.Exited, Cause: exit.Cause}.Encode()
+	}
 	if !exit.At.IsZero() {
 		r.Time = exit.At.UnixNano()
 	}
@@ -413,6 +431,13 @@ func (w *worker) newReport(state api.TaskState, message string, err error) *api.
 }
 
 func (w *worker) publish(r *api.TaskReport) {
+	w.publishing.Lock()
+	defer w.publishing.Unlock()
+	w.publishLocked(r)
+}
+
+func (w *worker) publishLocked(r *api.TaskReport) {
+	r.Ran = max(r.Ran, w.latest().GetRan())
 	if w.remember(r) {
 		w.cfg.Report(r)
 	}

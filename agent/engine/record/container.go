@@ -10,6 +10,7 @@ import (
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"skein/overlay"
+	"skein/runtime/reason"
 )
 
 // Container is the record of one container.
@@ -52,6 +53,8 @@ type State struct {
 	StoppedByUser bool // no restart policy applies
 	Clean         bool // runtime state and sandbox of the last run are removed
 	Held          bool `json:",omitempty"` // its pause is the daemon's own, and ends with the daemon
+	// EndedBy says who ended the last run. It is empty if that ended by itself.
+	EndedBy reason.Cause `json:",omitempty"`
 }
 
 // Published lists the ports that are reached by addresses of this node.

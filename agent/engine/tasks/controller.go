@@ -16,6 +16,7 @@ import (
 	"skein/agent/task"
 	"skein/manager/api"
 	"skein/runtime/errkind"
+	"skein/runtime/reason"
 )
 
 // controller carries out one task (task.Controller).
@@ -57,7 +58,7 @@ func (t *controller) State(context.Context) (task.State, error) {
 }
 
 func exitOf(r record.Container) task.Exit {
-	return task.Exit{Code: r.State.ExitCode, OOM: r.State.OOMKilled, At: r.State.FinishedAt, Err: r.State.Error}
+	return task.Exit{Code: r.State.ExitCode, OOM: r.State.OOMKilled, At: r.State.FinishedAt, Err: r.State.Error, Cause: r.State.EndedBy}
 }
 
 // Prepare makes image and container present. Transient trouble is an ordinary error, to be retried.
@@ -119,7 +120,8 @@ func (t *controller) checkEncryption() error {
 func (t *controller) mustContainer() (Container, error) {
 	c := t.Engine.TaskContainer(t.a.TaskId)
 	if c == nil {
-		return nil, errkind.NotFound("task %s: its container was removed", t.a.TaskId)
+		removed := reason.Reason{Code: reason.Other, Cause: reason.ByOperator}
+		return nil, removed.Mark(errkind.NotFound("task %s: its container was removed", t.a.TaskId))
 	}
 	return c, nil
 }

@@ -47,6 +47,8 @@ type cluster struct {
 	due  map[string]time.Time
 	mu   sync.Mutex
 	ran  []string // "SERVICE running" and "SERVICE complete"
+
+	silent map[string]bool // nodes whose reports do not arrive
 }
 
 func inCluster(t *testing.T, test func(*cluster)) { inEditedCluster(t, nil, test) }
@@ -107,18 +109,29 @@ func (c *cluster) TaskLogs(r *api.TaskLogsRequest, stream grpc.ServerStreamingSe
 	return nil
 }
 
-func (c *cluster) Kinds() []store.Kind { return []store.Kind{store.KindTask} }
+func (c *cluster) Kinds() []store.Kind { return []store.Kind{store.KindTask, store.KindNode} }
 
 // Step is the nodes.
 func (c *cluster) Step(tx store.ReadTx, _ loop.Keys, now time.Time) (changes loop.Changes, wake time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	tx.EachTask(func(t store.TaskRef) bool {
+		if c.silent[t.NodeID()] {
+			return true
+		}
 		r := nextReport(tx, t)
 		if r == nil {
+			confirmation, next := orchestrator.DueReport(tx, t.Task(), now.UnixNano())
+			if confirmation != nil {
+				changes = append(changes, loop.Change{Txn: &api.Txn{Changes: []*api.Change{{Kind: &api.Change_ReportTask{ReportTask: confirmation}}}}})
+			}
+			if due := time.Unix(0, next); next != 0 && (wake.IsZero() || due.Before(wake)) {
+				wake = due
+			}
 			return true
 		}
 		r.TaskId, r.NodeId = t.ID(), t.NodeID()
+		r.Ran = t.Status().GetRan()
 		if c.due[r.TaskId].IsZero() {
 			c.due[r.TaskId] = now.Add(time.Duration(1+c.rand.IntN(4)) * 50 * time.Millisecond)
 		}
