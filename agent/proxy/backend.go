@@ -60,7 +60,7 @@ type backend struct {
 	// A task's node cannot tell a slow request from a WebSocket, and waits for both. So the proxy ends the streams.
 	streams    context.Context
 	endStreams func()
-	draining   sync.Once
+	draining   bool // their end is scheduled; only for the goroutine that builds tables
 }
 
 func newBackend(key backendKey, node *peer) *backend {

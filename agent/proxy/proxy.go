@@ -98,7 +98,7 @@ func (p *Proxy) set(ctx context.Context, tables agent.Tables, listen bool) {
 	p.table.Store(t)
 	close(old.replaced)
 	for key, b := range old.backends {
-		b.follow(mesh.Endpoints[key.task].GetState(), t.backends[key] != nil)
+		b.follow(mesh.Endpoints[key.task].GetState(), t.backends[key] == b)
 	}
 	p.ports.set(ctx, listen && t.active(), mesh.Services)
 }

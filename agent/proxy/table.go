@@ -126,7 +126,7 @@ func (t *table) addEndpoint(e *api.TaskEndpoint, near bool, old *table) {
 		key := backendKey{e.TaskId, netip.AddrPortFrom(addr, uint16(e.RoutePorts[i])), e.Revision, to.Timeout}
 		b := cmp.Or(t.backends[key], old.backends[key])
 		if e.State == stateReady {
-			if b == nil {
+			if b == nil || b.draining { // a task that returns to rotation must not inherit the end of its streams
 				b = newBackend(key, t.nodes[e.NodeIndex])
 			}
 			to.add(b, near)
@@ -135,8 +135,9 @@ func (t *table) addEndpoint(e *api.TaskEndpoint, near bool, old *table) {
 			continue
 		}
 		t.backends[key] = b
-		if e.State == stateDraining && s.StreamGrace > 0 {
-			b.draining.Do(func() { time.AfterFunc(s.StreamGrace, b.endStreams) })
+		if e.State == stateDraining && s.StreamGrace > 0 && !b.draining {
+			b.draining = true
+			time.AfterFunc(s.StreamGrace, b.endStreams)
 		}
 	}
 }

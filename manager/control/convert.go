@@ -11,6 +11,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/diagnose"
+	"skein/manager/orchestrator"
 	"skein/manager/store"
 	"skein/manager/store/adjusted"
 	"skein/runtime/reason"
@@ -91,9 +92,11 @@ func taskObject(tx store.ReadTx, t *store.Task, soft *api.TaskReport) api.Task {
 		if spec := svc.Revs[t.Revision]; spec != nil {
 			o.Spec = spec.TaskTemplate
 		}
+		if ref, stored := tx.TaskRef(t.ID); stored {
+			o.DesiredState = swarm.TaskState(shownDesire(tx, svc, ref).String())
+		}
 		if svc.Job() {
 			o.JobIteration = jobIteration(t.Revision)
-			o.DesiredState = swarm.TaskState(shownDesire(svc, t.Desired).String())
 			o.Slot = max(o.Slot-1, 0) // docker counts the slots of jobs from 0
 		}
 	}
@@ -123,12 +126,19 @@ func taskObject(tx store.ReadTx, t *store.Task, soft *api.TaskReport) api.Task {
 	return api.Task{Task: o, Reason: why}
 }
 
-// shownDesire is the state that docker shows as wanted: tasks of jobs are wanted to complete.
-func shownDesire(svc *store.Service, desired api.TaskState) api.TaskState {
-	if svc != nil && svc.Job() && desired == api.TaskRunning {
+// shownDesire is the state that docker shows as wanted: tasks of jobs are wanted to complete, and those of a dead node to shut down.
+// Clients count the tasks that are running and wanted so, and must not count one that is only kept in case its node comes back.
+func shownDesire(tx store.ReadTx, svc *store.Service, t store.TaskRef) api.TaskState {
+	if svc != nil && svc.Job() && t.Desired() == api.TaskRunning {
 		return api.TaskComplete
 	}
-	return desired
+	if orchestrator.Unreachable(tx, t, time.Now()) {
+		return api.TaskShutdown
+	}
+	if orchestrator.AwaitsNodeAsStandIn(t) {
+		return api.TaskRunning
+	}
+	return t.Desired()
 }
 
 func taskStatus(t *store.Task, soft *api.TaskReport) (swarm.TaskStatus, reason.Reason) {

@@ -322,7 +322,7 @@ func (s *Server) serviceStatus(tx store.ReadTx, svc *store.Service) *swarm.Servi
 	}
 	global := svc.Spec.Mode.Global != nil
 	tx.EachTaskOfService(svc.Id, func(t store.TaskRef) bool {
-		if t.Desired() <= api.TaskRunning {
+		if shownDesire(tx, svc, t) <= api.TaskRunning {
 			if global {
 				st.DesiredTasks++
 			}

@@ -75,7 +75,7 @@ func (l *lister) matches(t store.TaskRef) bool {
 	}
 	return l.f.exact("service", t.ServiceID(), name) && l.f.match("node", func(ref string) bool { return l.onNode(t, ref) }) &&
 		l.f.match("id", func(want string) bool { return strings.HasPrefix(t.ID(), want) }) && l.named(t, name) && l.labelled(t, svc) &&
-		l.f.exact("desired-state", shownDesire(svc, t.Desired()).String()) && l.f.exact("runtime", "container") &&
+		l.f.exact("desired-state", shownDesire(l.tx, svc, t).String()) && l.f.exact("runtime", "container") &&
 		(!l.f.on("_up-to-date") || (svc != nil && l.upToDate(svc, t.Revision())))
 }
 

@@ -43,6 +43,10 @@ func (s *service) unplaced(t api.Task, count int) Finding {
 	}
 	switch why.Code {
 	case reason.NoCPU, reason.NoMemory:
+		if why.Name != "" {
+			fix := s.update("--update-order stop-first").WithNote("The replica is down while it restarts.")
+			return problem("no-room-beside", fix, "no node has room for the new task while the old one runs")
+		}
 		return s.noRoom(t, usable, why.Code, count)
 	case reason.NoResource:
 		fix := s.update("--generic-resource-rm {}", why.Name).WithNote("If it needs them, start the daemon of a node that has them with --node-generic-resource.")

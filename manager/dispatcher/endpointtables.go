@@ -32,12 +32,15 @@ type spread struct {
 	resubscribe map[*node]struct{}  // nodes whose needed tables may have changed
 	reassign    []*node             // nodes with changed assignments, in their turn
 	ingress     string              // id of the ingress network, whose record goes with the mesh
+
+	keepsFallback map[string]bool // services whose old tasks stand by, out of rotation
 }
 
 func newSpread() *spread {
 	s := &spread{
 		tables: map[string]*table{}, nodes: map[uint32]*api.NodeEndpoint{}, services: map[string]map[string]*api.ServiceEndpoint{},
 		stopping: map[string]struct{}{}, resubscribe: map[*node]struct{}{}, routes: map[string]routed{},
+		keepsFallback: map[string]bool{},
 	}
 	s.tables[api.MeshTable] = newTable(api.MeshTable)
 	return s
@@ -281,7 +284,7 @@ func (d *Dispatcher) endpoint(tx store.ReadTx, t *store.Task, table string) *api
 	switch {
 	case n.rec.Status.GetState() == nodeDown:
 		e.State = stateLost
-	case leaving(t) || t.Desired >= api.TaskShutdown:
+	case leaving(t) || t.Desired >= api.TaskShutdown || d.standsBy(tx, t):
 		e.State = stateDraining
 	case t.State == api.TaskRunning:
 		e.State = stateReady

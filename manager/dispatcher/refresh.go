@@ -8,6 +8,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/store"
 	"skein/manager/store/routestate"
+	"skein/manager/store/updatestate"
 )
 
 // dirty is what must be looked at in the next round.
@@ -31,6 +32,8 @@ func (x *dirty) add(keys []store.Key, overflow bool) {
 		if k.Kind != store.KindDocument {
 			x.mark(k.Kind, k.ID)
 		} else if service, ok := splits.Name(k); ok {
+			x.mark(store.KindService, service)
+		} else if service, ok := updatestate.KeepsFallback.Name(k); ok {
 			x.mark(store.KindService, service)
 		} else if _, ok := routestate.Pages.Name(k); ok {
 			x.mark(store.KindCluster, "")
@@ -176,6 +179,7 @@ func (d *Dispatcher) refresh(tx store.ReadTx, x *dirty) (managers bool) {
 	if len(x.keys[store.KindCluster]) > 0 { // after the services: when all is marked, it is taken for one that is gone
 		d.spread.setPage(tx)
 	}
+	d.refreshFallbacks(tx, x)
 	for _, id := range x.keys[store.KindTask] {
 		d.refreshTask(tx, id)
 	}

@@ -14,17 +14,13 @@ const Batches store.Collection[uint64] = "update-batches"
 // waits beside the one that it replaces.
 func (p *pass) parallelism(cfg *swarm.UpdateConfig, state swarm.UpdateState) uint64 {
 	most := Batches.Get(p.view, p.svc.Id).Value
-	if most == 0 || cfg.Parallelism != 1 || state != swarm.UpdateStateUpdating || p.sum.firstUp == 0 || p.sum.failed > 0 || !p.keepsServing(cfg) {
-		return cfg.Parallelism
-	}
-	if trusted := p.sum.firstUp + int64(cfg.Monitor); trusted > p.now {
-		p.wakeAt(trusted)
+	if most == 0 || cfg.Parallelism != 1 || state != swarm.UpdateStateUpdating || p.sum.passed == 0 || p.sum.failed > 0 || !p.keepsServing(cfg) {
 		return cfg.Parallelism
 	}
 	return min(most, uint64(1+p.sum.made-p.sum.coming))
 }
 
-// keepsServing reports whether no old task has to end before its successor runs: see giveWay.
+// keepsServing reports whether no old task has to end before its successor runs: see mayGiveWay.
 func (p *pass) keepsServing(cfg *swarm.UpdateConfig) bool {
 	req := p.o.facts(p.svc.Spec).req
 	return p.data.order(cfg.Order) == swarm.UpdateOrderStartFirst && req != nil && req.MaxPerNode == 0 && len(req.Ports) == 0

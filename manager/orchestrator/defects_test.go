@@ -146,7 +146,7 @@ func TestCrashLoopSlowsDown(t *testing.T) {
 
 // A leader change moves nothing and creates nothing, whatever state the nodes are in.
 func TestLeaderChangeMovesNothing(t *testing.T) {
-	sc := play(t, "node a", "node b", "node c", "service web replicas=7", "service g global", "agents", "node c unknown")
+	sc := play(t, "node a", "node b", "node c", "service web replicas=7", "service g global", "agents", "advance 5s", "node c unknown")
 	before := len(sc.tasks())
 	version := sc.store.Version()
 	for range 3 {

@@ -55,13 +55,30 @@ func (p *pass) admit(s *slot) {
 	case n.node.State == scheduler.Down && n.downSince()+int64(p.downGrace(n)) > p.now:
 		s.wakeAt(n.downSince() + int64(p.downGrace(n)))
 		s.skip = true
-	case n.node.State == scheduler.Drained && disks.NeedsDriver(p.view, volume.DriverOf(p.svc.Spec.TaskTemplate.ContainerSpec).Name, s.node):
-		s.wakeAt(p.now + int64(time.Second)) // a CSI driver goes last
+	case n.node.State == scheduler.Drained && p.neededInDrain(s):
+		s.wakeAt(p.now + int64(time.Second))
 		s.skip = true
 	case n.node.State != scheduler.Ready || !req.MatchesAll(&n.node):
 		p.shutdown(s, s.wanted...)
-		p.shutdown(s, s.lost...)
+		p.retireLost(s)
 		s.skip = true
 		p.out.cut()
 	}
+}
+
+// neededInDrain reports whether a global task must go on while its node is drained. Log shippers and proxies serve the replicated tasks
+// until those have ended, and a CSI driver goes after all that use its volumes.
+func (p *pass) neededInDrain(s *slot) bool {
+	if disks.NeedsDriver(p.view, volume.DriverOf(p.svc.Spec.TaskTemplate.ContainerSpec).Name, s.node) {
+		return true
+	}
+	if p.svc.Job() || !slices.ContainsFunc(s.lost, p.serves) {
+		return false
+	}
+	replicasLeft := false
+	p.view.EachTaskOfNode(s.node, func(t store.TaskRef) bool {
+		replicasLeft = t.Live() && t.Slot() != 0
+		return !replicasLeft
+	})
+	return replicasLeft
 }

@@ -45,21 +45,10 @@ func (p *pass) movesGently(t *store.Task, n *knownNode) bool {
 		p.conditionAllows(p.policy(t), t)
 }
 
-// goOnMoving: a move that has begun is not taken back when its node takes tasks again, if the task would have to be replaced anyway.
-func (p *pass) goOnMoving(s *slot) {
-	n := len(s.wanted)
-	if n < 2 || s.wanted[n-1].Restarts.GetMoved() == 0 || s.wanted[n-1].Desired == api.TaskRunning {
-		return
-	}
-	wanted := s.wanted
-	s.wanted = nil
-	for i, t := range wanted {
-		if i < n-1 && t.State == api.TaskRunning && !p.clean(t) {
-			s.leave = append(s.leave, t)
-		} else {
-			s.wanted = append(s.wanted, t)
-		}
-	}
+// drained reports whether a task is on a node that was ordered to give up its tasks.
+func (p *pass) drained(t *store.Task) bool {
+	n := p.o.node(p.view, t.NodeID)
+	return n != nil && n.node.State == scheduler.Drained
 }
 
 // movesAtOnce is how many slots of the service may be on their way off the node; 0 is all of them.
@@ -111,7 +100,7 @@ func (p *pass) moveSlots() {
 		if len(s.leave) == 0 {
 			continue // its turn was noted before it changed; the key of that change is on its way
 		}
-		inherited := p.inherit(s.newest())
+		inherited := p.inherit(p.replaced(s))
 		if inherited == nil {
 			inherited = &api.Restarts{}
 		}
@@ -153,7 +142,7 @@ func (p *pass) move(s *slot) (waits, moving bool) {
 	}
 	p.leaveOne(s)
 	if p.cannotMove(s) {
-		if !p.asked(s.leave[0]) {
+		if p.drained(s.leave[0]) {
 			p.shutdown(s, s.leave...) // a drained node ends with no tasks
 			p.out.cut()
 		}
@@ -169,24 +158,31 @@ func (p *pass) move(s *slot) (waits, moving bool) {
 		p.out.cut()
 		return false, false
 	}
-	if s.pulling {
-		if (next.State >= api.TaskReady || noRoom(next)) && !p.othersDown(s, next) {
-			p.shutdown(s, s.leave...)
-			p.out.cut()
-		}
-		return false, false
-	}
-	if next.State == api.TaskRunning || (next.State >= api.TaskReady && p.mustWait(s)) || (len(s.leave) > 0 && !p.onItsWay(s, next) && !p.asked(s.leave[0])) {
+	if len(s.leave) > 0 && p.mayLeave(s, s.leave[0], next) {
 		p.shutdown(s, s.leave...)
 		p.out.cut()
 	}
-	return false, next.State < api.TaskRunning && p.onItsWay(s, next)
+	return false, !s.pulling && next.State < api.TaskRunning && p.onItsWay(s, next)
+}
+
+// mayLeave reports whether a task that goes on until its successor can take over is stopped now.
+func (p *pass) mayLeave(s *slot, old, next *store.Task) bool {
+	if p.drained(old) && (p.serves(next) || !p.onItsWay(s, next)) {
+		return true // a drain is an order
+	}
+	if !p.mustWait(s) {
+		return p.mayStop(s, old, next, swarm.UpdateOrderStartFirst)
+	}
+	if s.pulling && (p.prepared(next) || noRoom(next)) && p.othersDown(s, next) {
+		return false
+	}
+	return p.mayStop(s, old, next, swarm.UpdateOrderStopFirst)
 }
 
 // cannotMove reports whether the slot's next task failed elsewhere as often as the restart policy allows.
 func (p *pass) cannotMove(s *slot) bool {
 	last := s.newest()
-	return len(s.leave) > 0 && len(s.wanted) == 0 && len(s.lost) == 0 && ownEnd(last) && !p.mayReplace(last)
+	return len(s.leave) > 0 && len(s.wanted) == 0 && len(s.lost) == 0 && p.ownEnd(last) && !p.mayReplace(last)
 }
 
 // movesBeside: the slot's only other task waits to take over.
@@ -217,6 +213,9 @@ func (p *pass) leaveOne(s *slot) {
 // onItsWay reports whether the slot's next task is still worth waiting for.
 func (p *pass) onItsWay(s *slot, next *store.Task) bool {
 	began := next.Restarts.GetMoved()
+	if began == 0 && len(s.leave) > 0 {
+		began = next.Created // an update made it before the drain began
+	}
 	if began == 0 {
 		return false
 	}

@@ -17,12 +17,14 @@ import (
 
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/manager/api"
 	"skein/manager/api/cronjob"
 	"skein/manager/loop"
 	"skein/manager/placement"
 	"skein/manager/store"
 	"skein/manager/store/adjusted"
 	"skein/manager/store/canarystate"
+	"skein/manager/store/updatestate"
 	"skein/manager/volumes"
 	"skein/scheduler"
 )
@@ -121,6 +123,9 @@ func (o *Orchestrator) gather(view store.ReadTx, dirty loop.Keys, now time.Time)
 		for id := range o.services {
 			g.of(id).whole = true
 		}
+		for _, id := range updatestate.DefaultOrder.Names(view, "") { // its service may have been removed under the last leader
+			g.of(id).whole = true
+		}
 		if first {
 			for _, n := range view.Nodes() {
 				o.fit(view, n.Id)
@@ -141,6 +146,9 @@ func (o *Orchestrator) gather(view store.ReadTx, dirty loop.Keys, now time.Time)
 			g.of(k.ID).whole = true
 		case store.KindDocument:
 			if id, ok := canarystate.States.Name(k); ok {
+				g.of(id).whole = true
+			}
+			if id, ok := updatestate.KeepsFallback.Name(k); ok {
 				g.of(id).whole = true
 			}
 			if id, ok := adjusted.Sleepers.Name(k); ok {
@@ -221,13 +229,19 @@ func (o *Orchestrator) reconcile(view store.ReadTx, w *work, now int64) loop.Cha
 		for _, s := range w.slots {
 			o.agenda.SetNano(s, 0)
 		}
-		return nil
+		return forgetOrder(view, w.service)
 	}
 	sum := o.services[svc.Id]
 	if sum == nil || sum.version != svc.Meta.GetVersion() {
 		sum = newSummary(svc, sum)
 		o.services[svc.Id] = sum
 		w.whole = true
+	}
+	if len(sum.blocked) > 0 {
+		w.slots = append(w.slots, sum.blocked...)
+		slices.SortFunc(w.slots, place.compare)
+		w.slots = slices.Compact(w.slots)
+		sum.blocked = nil
 	}
 	p := o.newPass(view, svc, sum, now)
 	if w.whole || hasCanary(view, svc.Id) || !p.loadSlots(w.slots) {
@@ -238,6 +252,15 @@ func (o *Orchestrator) reconcile(view store.ReadTx, w *work, now int64) loop.Cha
 	p.run()
 	p.remember()
 	return p.out.finish()
+}
+
+// forgetOrder deletes the note on the update order of a service that is gone.
+func forgetOrder(view store.ReadTx, service string) loop.Changes {
+	if !updatestate.Has(view, updatestate.DefaultOrder, service) {
+		return nil
+	}
+	txn := &api.Txn{Changes: []*api.Change{updatestate.DefaultOrder.Delete(service)}}
+	return loop.Changes{{Txn: txn, Key: store.Key{Kind: store.KindService, ID: service}}}
 }
 
 // node decodes a node, nil when it is gone.

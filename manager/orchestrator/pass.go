@@ -3,9 +3,12 @@ package orchestrator
 import (
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"skein/manager/api"
 	"skein/manager/placement"
 	"skein/manager/store"
+	"skein/runtime/reason"
 	"skein/scheduler"
 )
 
@@ -28,6 +31,11 @@ type pass struct {
 	monitor int64
 	out     writer
 	wake    int64 // for the service as such
+
+	marksPredecessors bool               // all managers know Restarts.Predecessor
+	rolling           bool               // an update or a rollback is in progress
+	failedUpdate      bool               // an update, not a rollback, is paused
+	inPlace           *placement.InPlace // nil until it is needed
 }
 
 // slot is the place of one replica, or of a global service's task on one node.
@@ -38,17 +46,21 @@ type slot struct {
 	leave   []*store.Task // run on a node that they shall leave once another runs elsewhere
 	lost    []*store.Task // should run but ended, or their node is down, drained or unfit
 	ending  map[*store.Task]bool
-	pulling bool // what leaves goes on until the next task of the slot has its image
+	pulling bool // what leaves goes on until the next task of the slot has its node and its image
 	done    bool // of a job: completed in its current execution
 	skip    bool // left as it is in this pass: dealt with already, or its node takes part in nothing
 	paused  bool // its node keeps what it has, also what waits there to run, and gets nothing new
 	wake    int64
+
+	unreachable *store.Task // ran on a node that is down, and may go on if that comes back
+	blocked     bool        // it waits for something in other slots, so every pass looks at it
 }
 
 func (o *Orchestrator) newPass(view store.ReadTx, svc *store.Service, sum *summary, now int64) *pass {
 	p := &pass{o: o, view: view, svc: svc, stored: svc, sum: sum, now: now, classes: map[uint64]class{}, opts: o.facts(svc.Spec).opts}
 	p.data = dataRules{view: view, svc: svc}
 	p.counts = view.Cluster().GetFeatureLevel() >= api.LevelHistory
+	p.marksPredecessors = view.Cluster().GetFeatureLevel() >= api.LevelRollouts
 	p.out.expect = &api.Expect{Kind: "service", Id: svc.Id, Version: svc.Meta.Version}
 	return p
 }
@@ -137,9 +149,8 @@ func (p *pass) classify(at place, tasks []*store.Task) *slot {
 			s.wanted = join(s.wanted, one)
 		}
 	}
-	if p.pulls(s); !s.pulling {
-		p.goOnMoving(s)
-	}
+	p.findUnreachable(s)
+	p.pulls(s)
 	return s
 }
 
@@ -228,9 +239,11 @@ func (p *pass) leaving(s *slot) bool {
 	return false
 }
 
-// ownEnd reports whether the task ended by itself, not because it was told to.
-func ownEnd(t *store.Task) bool {
-	return t.State == api.TaskComplete || t.State == api.TaskFailed || t.State == api.TaskRejected
+// ownEnd reports whether the task ended by itself: not because it was told to, and not with its node. A person who kills a container
+// gets the restart policy's delay and attempts, as with Docker. A job that a reboot ends has used up an attempt too: it may have done its work.
+func (p *pass) ownEnd(t *store.Task) bool {
+	ended := t.State == api.TaskComplete || t.State == api.TaskFailed || t.State == api.TaskRejected
+	return ended && (EndCause(t) != reason.ByNode || p.svc.Job())
 }
 
 // run does all that is to be done about the slots that were loaded.
@@ -246,13 +259,13 @@ func (p *pass) run() {
 			return
 		}
 	}
+	p.withdrawSuccessors()
 	if p.rollout() {
 		return
 	}
 	p.replaceLost()
 	p.moveSlots()
 	p.fill()
-	p.giveWay()
 	p.endSurplus()
 	p.promote()
 }
@@ -261,11 +274,14 @@ func (p *pass) run() {
 func (p *pass) remember() {
 	for _, s := range p.slots {
 		p.o.agenda.SetNano(s.place, s.wake)
+		if s.blocked {
+			p.sum.blocked = append(p.sum.blocked, s.place)
+		}
 	}
 	p.o.agenda.SetNano(place{service: p.svc.Id}, p.wake)
 }
 
-// create makes the slot's next task, of the current revision. It waits at READY, with its image and network prepared, for startAfter, for
+// create makes the slot's next task. It waits at READY, with its image and network prepared, for startAfter, for
 // the end of those that leave, and of those it must not run beside.
 func (p *pass) create(s *slot, startAfter int64, inherited *api.Restarts) {
 	item := &api.TaskCreate_Item{Slot: s.slot, NodeId: s.node, Desired: uint32(api.TaskRunning), StartAfter: startAfter, Restarts: inherited,
@@ -273,18 +289,23 @@ func (p *pass) create(s *slot, startAfter int64, inherited *api.Restarts) {
 	if n := len(s.tasks); n > 0 {
 		item.Generation = max(item.Generation, s.tasks[n-1].Generation+1)
 	}
-	if startAfter > p.now || p.leaving(s) || p.mustWait(s) {
+	if startAfter > p.now || s.unreachable != nil || p.waitsForStop(s) || p.mustWait(s) {
 		item.Desired = uint32(api.TaskReady)
+	}
+	if predecessor := p.predecessorOf(s); predecessor != api.Predecessor_NOT_RUNNING {
+		item.Restarts = &api.Restarts{Predecessor: predecessor}
+		proto.Merge(item.Restarts, inherited)
 	}
 	if !p.counts {
 		item.Restarts = nil
 	}
-	p.out.revision = p.svc.Revision
-	if req := p.o.facts(p.svc.Spec).req; s.node != "" && req != nil {
+	revision := p.nextRevision(s)
+	spec := p.svc.Revs[revision]
+	if req := p.o.facts(spec).req; s.node != "" && req != nil {
 		n := p.o.node(p.view, s.node)
-		p.out.later = p.out.later || placement.Reserved(p.view, p.svc, p.svc.Spec) != (scheduler.Resources{}) || len(req.Generic) > 0 || n != nil && n.node.Version < api.FeatureLevel
+		p.out.later = p.out.later || placement.Reserved(p.view, p.svc, spec) != (scheduler.Resources{}) || len(req.Generic) > 0 || n != nil && n.node.Version < api.FeatureLevel
 	}
-	p.out.create = append(p.out.create, item)
+	p.out.createTask(revision, item)
 	p.o.room--
 	if s.slot != 0 {
 		p.sum.filled.set(s.slot, true)
@@ -308,6 +329,10 @@ func (p *pass) shutdown(s *slot, tasks ...*store.Task) {
 		}
 		s.ending[t] = true
 		p.out.shutdown = append(p.out.shutdown, t.ID)
+	}
+	if sh := p.sum.shares[s.place]; sh.serving { // later slots of this pass must not count on these tasks
+		p.noteServing(s, &sh)
+		p.sum.set(s.place, sh)
 	}
 }
 
@@ -337,41 +362,12 @@ func (p *pass) promote() {
 			case t.Desired >= api.TaskRunning || s.ending[t]:
 			case t.StartAfter > p.now:
 				s.wakeAt(t.StartAfter)
-			case !p.leaving(s) && !p.mustWait(s):
+			case p.waitsForStop(s) || p.mustWait(s):
+			case s.unreachable == nil || p.takeOver(s, t):
 				p.out.run = append(p.out.run, t.ID)
 				p.out.cut()
 			}
 		}
-	}
-}
-
-// endSurplus leaves one task to a slot once the right one runs.
-func (p *pass) endSurplus() {
-	for _, s := range p.slots {
-		if s.skip || len(s.wanted) < 2 {
-			continue
-		}
-		keep := -1
-		clean := 0
-		for i, t := range s.wanted {
-			if !p.clean(t) {
-				continue
-			}
-			clean++
-			if keep < 0 || t.State >= s.wanted[keep].State {
-				keep = i
-			}
-		}
-		if keep < 0 {
-			continue
-		}
-		runs := s.wanted[keep].State == api.TaskRunning
-		for i, t := range s.wanted {
-			if i != keep && (runs || (clean > 1 && p.clean(t))) {
-				p.shutdown(s, t)
-			}
-		}
-		p.out.cut()
 	}
 }
 

@@ -10,24 +10,27 @@ import (
 	"skein/manager/store"
 )
 
-// A stop-first update that brings another image ends a slot's task only when its successor is READY: the image is on the node by then. One that
-// cannot be had stops nothing. The waiting successor is told from others, as in a move, by its Restarts.Moved.
+// A stop-first update that brings another image, or needs other room, ends a slot's task only when its successor is READY: it has a node and
+// its image by then. An image or room that cannot be had stops nothing.
+// The waiting successor is told from others, as in a move, by its Restarts.Moved.
 
 // lookAgain is when a slot that waits for others is looked at again: they are looked at alone when they change.
 const lookAgain = time.Second
 
-// untilPulled returns the task that goes on until the slot's next one is prepared, nil if the slot need not wait: the image is the same, nothing
-// runs, or the update goes on whatever fails.
-func (p *pass) untilPulled(s *slot) *store.Task {
-	if !p.counts || updateConfig(p.svc.Spec.UpdateConfig).FailureAction == swarm.UpdateFailureActionContinue {
-		return nil
-	}
+// untilPrepared returns the task that goes on until the slot's next one is prepared, nil if the slot need not wait: nothing runs there, or
+// the next task needs no pull and fits in place of the old one.
+func (p *pass) untilPrepared(s *slot) *store.Task {
 	all := slices.Concat(s.wanted, s.leave)
-	i := slices.IndexFunc(all, func(t *store.Task) bool { return t.State == api.TaskRunning && p.otherImage(t) })
-	if i < 0 {
+	i := slices.IndexFunc(all, func(t *store.Task) bool { return t.State == api.TaskRunning })
+	if i < 0 || !p.counts {
 		return nil
 	}
-	return all[i]
+	old := all[i]
+	awaitsImage := p.otherImage(old) && updateConfig(p.svc.Spec.UpdateConfig).FailureAction != swarm.UpdateFailureActionContinue
+	if !awaitsImage && p.mayStop(s, old, nil, swarm.UpdateOrderStopFirst) {
+		return nil
+	}
+	return old
 }
 
 // otherImage reports whether the service names another image by now than when the task was made. Many of those that cannot be had have no digest:
@@ -50,7 +53,7 @@ func (p *pass) pulls(s *slot) {
 		return
 	}
 	next := s.tasks[len(s.tasks)-1]
-	if next.Revision != p.svc.Revision || next.Restarts.GetMoved() == 0 || !next.Restarts.GetUpdated() || next.Desired != api.TaskReady {
+	if next.Desired != api.TaskReady || next.Restarts.GetMoved() == 0 || isStandIn(next) || !p.clean(next) {
 		return
 	}
 	for _, from := range []*[]*store.Task{&s.wanted, &s.leave} {
@@ -58,7 +61,7 @@ func (p *pass) pulls(s *slot) {
 			return // it moves, whether the update goes on or not
 		}
 		for i, t := range *from {
-			if t != next && t.State == api.TaskRunning && p.otherImage(t) {
+			if t != next && t.State == api.TaskRunning && !p.clean(t) {
 				*from = slices.Delete(slices.Clone(*from), i, i+1)
 				s.leave, s.pulling = append(slices.Clone(s.leave), t), true
 				return
@@ -75,15 +78,11 @@ func noRoom(next *store.Task) bool {
 // othersDown reports whether a slot's task must go on because as many others as may be down at once are: they failed while its successor was
 // prepared. It does not wait for those that do not come up.
 func (p *pass) othersDown(s *slot, next *store.Task) bool {
-	config := p.svc.Spec.UpdateConfig
-	if swarm.UpdateState(p.svc.UpdateStatus.GetState()) == swarm.UpdateStateRollbackStarted {
-		config = rollbackConfig(p.svc)
-	}
 	others := p.sum.coming
 	if p.sum.shares[s.place].coming {
 		others--
 	}
-	limit := updateConfig(config).Parallelism
+	limit := p.config().Parallelism
 	if limit == 0 || uint64(others) < limit || p.now >= next.Restarts.GetMoved()+int64(movePatience) {
 		return false
 	}

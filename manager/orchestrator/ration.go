@@ -22,7 +22,7 @@ type ration struct {
 
 // turnToReplace reports whether a lost task may be replaced now, and else when to ask again.
 func (p *pass) turnToReplace(lost *store.Task) (later int64, ok bool) {
-	if !ownEnd(lost) && cmp.Or(p.opts.replaceRate, p.o.cluster.replaceRate) == nil {
+	if !p.ownEnd(lost) && cmp.Or(p.opts.replaceRate, p.o.cluster.replaceRate) == nil {
 		r := &p.o.ration
 		if r.step != p.o.step {
 			r.step, r.limit = p.o.step, rationOf(p.view, p.now)

@@ -68,7 +68,7 @@ func (p *pass) fill() {
 		if p.full() {
 			return
 		}
-		p.create(s, 0, p.inherit(s.newest()))
+		p.create(s, 0, p.inherit(p.replaced(s)))
 		p.out.cut()
 	}
 }
@@ -82,7 +82,7 @@ func (p *pass) fillNumbers() {
 		if p.full() {
 			return
 		}
-		p.create(s, 0, p.inherit(s.newest()))
+		p.create(s, 0, p.inherit(p.replaced(s)))
 		p.out.cut()
 	}
 	for number := uint64(0); p.sum.filled.count < p.replicas(); {

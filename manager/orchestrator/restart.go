@@ -20,12 +20,14 @@ func (p *pass) replaceLost() {
 			continue
 		}
 		last := s.lost[len(s.lost)-1]
-		if ownEnd(last) && p.movesBeside(s) {
+		if p.ownEnd(last) && p.movesBeside(s) {
 			// What was about to move ended by itself: that is a failure like any other, and the policy's delay and attempts hold.
 			p.shutdown(s, s.wanted...)
 			s.wanted = nil
 		}
-		if ownEnd(last) && last.StartAfter > p.now {
+		// The restart delay is for a version that failed. The one that a rollback brings back starts at once.
+		delayed := !p.rollsBack() || p.clean(last)
+		if delayed && p.ownEnd(last) && last.StartAfter > p.now {
 			// It failed while it was prepared: the replacement would fail at once, so the delay runs out first.
 			s.wakeAt(last.StartAfter)
 			continue
@@ -37,13 +39,13 @@ func (p *pass) replaceLost() {
 				continue
 			}
 		}
-		p.shutdown(s, s.lost...)
+		p.retireLost(s)
 		if replace {
-			inherited := p.inherit(s.newest())
+			inherited := p.inherit(p.replaced(s))
 			startAfter := int64(0)
-			if last.StartAfter > p.now {
+			if delayed && last.StartAfter > p.now {
 				startAfter = last.StartAfter
-			} else if ownEnd(last) {
+			} else if delayed && p.ownEnd(last) {
 				startAfter = p.now + int64(max(p.policy(last).delay, crashPause(inherited)))
 			}
 			p.create(s, startAfter, inherited)
@@ -81,10 +83,11 @@ func (p *pass) inherit(t *store.Task) *api.Restarts {
 		return nil
 	}
 	r := &api.Restarts{}
-	if old := t.Restarts; old != nil && p.clean(t) {
+	if old := t.Restarts; old != nil && p.continues(t) {
 		r = proto.Clone(old).(*api.Restarts)
+		r.Predecessor = api.Predecessor_NOT_RUNNING
 	}
-	if t.Revision != p.svc.Revision { // what was read of an update is over; the next one is this replacement
+	if !p.ofThisUpdate(t) { // what was read of an update is over; the next one is this replacement
 		r.Updated, r.Failed, r.Up = true, false, 0
 	} else {
 		p.inheritUpdate(r, t)
@@ -92,7 +95,7 @@ func (p *pass) inherit(t *store.Task) *api.Restarts {
 	if t.State == api.TaskRunning || t.Started != 0 {
 		r.Moved = 0
 	}
-	if ownEnd(t) && p.clean(t) {
+	if p.ownEnd(t) && p.continues(t) {
 		p.countRestart(r, t)
 	}
 	if proto.Size(r) == 0 {
@@ -109,10 +112,10 @@ func (p *pass) inheritUpdate(r *api.Restarts, t *store.Task) {
 
 func (p *pass) countRestart(r *api.Restarts, t *store.Task) {
 	r.Attempts++
-	if t.Started != 0 && t.Updated-t.Started > int64(shortLife) {
-		r.Crashes = 0
-	} else {
+	if FailedWithin(t, int64(shortLife)) {
 		r.Crashes++
+	} else {
+		r.Crashes = 0
 	}
 	policy := p.policy(t)
 	if policy.window == 0 || policy.maxAttempts == 0 {
@@ -152,11 +155,11 @@ func (p *pass) policy(t *store.Task) restartPolicy {
 func (p *pass) mayReplace(t *store.Task) bool {
 	policy := p.policy(t)
 	switch {
-	case !ownEnd(t) && t.State < api.TaskStarting:
+	case !p.ownEnd(t) && t.State < api.TaskStarting:
 		return true
 	case !p.conditionAllows(policy, t):
 		return false
-	case !ownEnd(t) || policy.maxAttempts == 0 || !p.clean(t):
+	case !p.ownEnd(t) || policy.maxAttempts == 0 || !p.continues(t):
 		return true
 	}
 	return p.attempts(t, policy) < policy.maxAttempts
@@ -175,7 +178,7 @@ func (p *pass) conditionAllows(policy restartPolicy, t *store.Task) bool {
 // attempts counts how often a task of today's spec was started again in the slot after it had ended by itself, within the policy's window
 // before t ended.
 func (p *pass) attempts(t *store.Task, policy restartPolicy) uint64 {
-	if t.Restarts == nil || !p.clean(t) {
+	if t.Restarts == nil || !p.continues(t) {
 		return 0
 	}
 	if policy.window == 0 {
@@ -194,9 +197,9 @@ func (p *pass) attempts(t *store.Task, policy restartPolicy) uint64 {
 // itself and may be replaced always is, in the same transaction that retires it; one without a successor was the last.
 func (p *pass) finished(s *slot) bool {
 	t := s.newest()
-	if t == nil || len(s.wanted) > 0 || len(s.leave) > 0 || len(s.lost) > 0 || (!ownEnd(t) && t.State < api.TaskStarting) {
+	if t == nil || len(s.wanted) > 0 || len(s.leave) > 0 || len(s.lost) > 0 || (!p.ownEnd(t) && t.State < api.TaskStarting) {
 		return false
 	}
 	policy := p.policy(t)
-	return !p.conditionAllows(policy, t) || (ownEnd(t) && policy.maxAttempts > 0)
+	return !p.conditionAllows(policy, t) || (p.ownEnd(t) && policy.maxAttempts > 0)
 }

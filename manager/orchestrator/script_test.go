@@ -13,11 +13,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
 	"skein/manager/placement"
 	"skein/manager/store"
+	"skein/manager/store/updatestate"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write the observed output into testdata")
@@ -26,9 +28,10 @@ var rewrite = flag.Bool("rewrite", false, "write the observed output into testda
 // virtual clock. Commands:
 //
 //	node NAME [ready|down|active|pause|drain|cpu=2|mem=1G|level=4|label.zone=x|remove]...
-//	service NAME [image=|secret=|replicas=|global|job=CONCURRENT/TOTAL|globaljob|restart=|delay=|attempts=|window=|constraint=|mem=|hostport=|logsize=|u.NAME=|r.NAME=|force=|label=|priority=]...  create or change
+//	service NAME [image=|secret=|volume=|replicas=|global|job=CONCURRENT/TOTAL|globaljob|restart=|delay=|attempts=|window=|constraint=|mem=|hostport=|logsize=|u.NAME=|r.NAME=|force=|label=|priority=]...  create or change
 //	rollback NAME        as control does it by hand
 //	remove NAME
+//	fallback NAME, defaultorder NAME   what a deploy notes in package updatestate
 //	secret NAME, rmsecret NAME
 //	history N            retention limit
 //	status TASK STATE [text]   what the agent says; TASK is web.1 (newest) or web.1#2
@@ -76,7 +79,8 @@ func runScript(t *testing.T, text string) string {
 		for line := range strings.SplitSeq(commands, "\n") {
 			if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
 				sc.command(line)
-				next := sc.settle()
+				sc.settle()
+				next := earliestWake(sc.loops[:len(sc.loops)-1]) // the last one plays the nodes
 				sc.diff()
 				if !next.IsZero() && strings.HasPrefix(line, "status") {
 					fmt.Fprintf(&sc.out, "wake at +%v\n", next.Sub(sc.now))
@@ -102,6 +106,10 @@ func (sc *script) command(line string) {
 		sc.service(args[1], args[2:])
 	case "rollback":
 		sc.rollback(args[1])
+	case "fallback":
+		sc.do(updatestate.KeepsFallback.Put(args[1], true))
+	case "defaultorder":
+		sc.do(updatestate.DefaultOrder.Put(args[1], true))
 	case "secret":
 		sc.do(&api.Change{Kind: &api.Change_PutDependency{PutDependency: &api.DependencyRecord{Id: args[1], Name: args[1], Kind: store.KindSecret}}})
 	case "rmsecret":
@@ -245,6 +253,8 @@ func setSpec(t testing.TB, spec *swarm.ServiceSpec, arg string) {
 		if value != "" {
 			tt.ContainerSpec.Secrets = []*swarm.SecretReference{{SecretID: value, SecretName: value, File: &swarm.SecretReferenceFileTarget{Name: value}}}
 		}
+	case "volume":
+		tt.ContainerSpec.Mounts = []mount.Mount{{Type: mount.TypeVolume, Source: value, Target: "/data"}}
 	case "replicas":
 		spec.Mode.Replicated = &swarm.ReplicatedService{Replicas: &n}
 	case "global":

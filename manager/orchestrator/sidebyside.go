@@ -36,7 +36,7 @@ func (c *canaryPass) runBoth() {
 
 func firstFailed(p *pass) *store.Task {
 	for _, s := range p.slots {
-		if i := slices.IndexFunc(s.lost, ownEnd); i >= 0 {
+		if i := slices.IndexFunc(s.lost, func(t *store.Task) bool { return EndCause(t) == reason.ByApp }); i >= 0 {
 			return s.lost[i]
 		}
 	}
@@ -75,6 +75,7 @@ func (c *canaryPass) keepUp(p *pass, slots int, inherited *api.Restarts) {
 		p.create(s, 0, inherited)
 		p.out.cut()
 	}
+	p.withdrawSuccessors()
 	p.replaceLost()
 	p.moveSlots()
 	p.fill()

@@ -68,7 +68,7 @@ func (s *sim) step() {
 	s.loseQuorum(s.fails > 0 && s.r.IntN(10) == 0)
 	s.settle()
 	for s.now = s.now.Add(500 * time.Millisecond); ; {
-		next := s.next()
+		next := earliestWake(s.loops)
 		if next.IsZero() || next.After(s.now) {
 			break
 		}

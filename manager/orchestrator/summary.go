@@ -1,7 +1,6 @@
 package orchestrator
 
 import (
-	"cmp"
 	"math/bits"
 	"slices"
 
@@ -21,6 +20,8 @@ type summary struct {
 	recent map[place]int64
 	sums
 	rate rate
+	// blocked are the slots that the next pass must look at, whichever others have changed.
+	blocked []place
 }
 
 // share is what one slot contributes to the sums.
@@ -33,13 +34,20 @@ type share struct {
 	moving bool   // being moved, and not up yet
 	failed string // task that ended within the monitor period, or never ran
 	up     int64  // when the updated slot came up
+
+	serving    bool // one of its tasks serves
+	servingOld bool // one of an earlier version does
+	inFlight   bool // one task starts or stops, or two run side by side
+	watched    bool // its new task has yet to pass its monitor time
+	passed     bool // a new task has
+	stranded   bool // it has no node, through no fault of the update
 }
 
 type sums struct {
-	made, busy, coming, dirtySlots, leaving, moving, failed int
+	made, busy, coming, dirtySlots, leaving, moving, failed  int
+	serving, servingOld, inFlight, watched, passed, stranded int
 
-	failedTask      string // one that failed
-	firstUp, lastUp int64  // when the first and the last updated slot came up
+	failedTask string // one that failed
 }
 
 func newSummary(svc *store.Service, old *summary) *summary {
@@ -71,7 +79,6 @@ func (m *summary) set(at place, n share) {
 		delete(m.recent, at)
 		if n.up != 0 {
 			m.recent[at] = n.up
-			m.firstUp, m.lastUp = min(cmp.Or(m.firstUp, n.up), n.up), max(m.lastUp, n.up)
 		}
 	}
 	if n == (share{}) {
@@ -85,7 +92,10 @@ func (m *summary) count(s *share, by int) {
 	for _, c := range []struct {
 		on bool
 		n  *int
-	}{{s.made, &m.made}, {s.busy, &m.busy}, {s.coming, &m.coming}, {s.dirty, &m.dirtySlots}, {s.leave, &m.leaving}, {s.moving, &m.moving}, {s.failed != "", &m.failed}} {
+	}{
+		{s.made, &m.made}, {s.busy, &m.busy}, {s.coming, &m.coming}, {s.dirty, &m.dirtySlots}, {s.leave, &m.leaving}, {s.moving, &m.moving}, {s.failed != "", &m.failed},
+		{s.serving, &m.serving}, {s.servingOld, &m.servingOld}, {s.inFlight, &m.inFlight}, {s.watched, &m.watched}, {s.passed, &m.passed}, {s.stranded, &m.stranded},
+	} {
 		if c.on {
 			*c.n += by
 		}

@@ -16,14 +16,12 @@ func (p *pass) rollout() bool {
 	st := p.svc.UpdateStatus
 	state := swarm.UpdateState(st.GetState())
 	void := p.superseded(state)
-	config := p.svc.Spec.UpdateConfig
-	if state == swarm.UpdateStateRollbackStarted || state == swarm.UpdateStateRollbackPaused {
-		config = rollbackConfig(p.svc)
-	}
-	cfg := updateConfig(config)
+	cfg := p.config()
 	p.monitor = int64(cfg.Monitor)
 	if p.standsStill() {
 		p.paused = true
+		p.failedUpdate = state == swarm.UpdateStatePaused
+		p.countShares()
 		return false
 	}
 	if !p.updating() || void {
@@ -35,16 +33,39 @@ func (p *pass) rollout() bool {
 		st = &api.UpdateStatus{Started: max(p.now, p.svc.RevisionCreated())}
 		p.setStatus(st, state, reason.Reason{Code: reason.Rolling}, inProgress)
 	}
-	for _, s := range p.slots {
-		p.sum.set(s.place, p.shareOf(s))
-	}
+	p.countShares()
 	if p.tooManyFailures(&cfg) {
+		p.failedUpdate = state == swarm.UpdateStateUpdating
 		return p.react(&cfg, st, state)
 	}
+	p.rolling = true
 	cfg.Parallelism = p.parallelism(&cfg, state)
 	p.startSlots(&cfg)
 	p.complete(&cfg, st, state)
 	return false
+}
+
+// config returns the settings in force: those of the rollback, if there is one, or else of updates.
+func (p *pass) config() swarm.UpdateConfig {
+	state := swarm.UpdateState(p.svc.UpdateStatus.GetState())
+	if state == swarm.UpdateStateRollbackStarted || state == swarm.UpdateStateRollbackPaused {
+		return updateConfig(rollbackConfig(p.svc))
+	}
+	return updateConfig(p.svc.Spec.UpdateConfig)
+}
+
+// order is the order in force, as far as the service's data allows it.
+func (p *pass) order() swarm.UpdateOrder { return p.data.order(p.config().Order) }
+
+// rollsBack reports whether a rollback is in progress.
+func (p *pass) rollsBack() bool {
+	return swarm.UpdateState(p.svc.UpdateStatus.GetState()) == swarm.UpdateStateRollbackStarted
+}
+
+func (p *pass) countShares() {
+	for _, s := range p.slots {
+		p.sum.set(s.place, p.shareOf(s))
+	}
 }
 
 // standsStill reports whether a rolling update or rollback waits for the next change.
@@ -78,9 +99,6 @@ func (p *pass) shareOf(s *slot) share {
 	if len(fresh) > 0 && (fresh[0] != s.tasks[0] || fresh[0].Restarts.GetUpdated()) { // else the slot comes from scaling up
 		sh.made = true
 		for _, t := range fresh {
-			if t.Revision != p.svc.Revision {
-				continue // an old task that was restarted beside a canary
-			}
 			up, failed := p.outcome(t)
 			if r := t.Restarts; r != nil {
 				failed = failed || r.Failed
@@ -99,17 +117,24 @@ func (p *pass) shareOf(s *slot) share {
 			sh.up = fresh[len(fresh)-1].Updated
 		}
 		sh.busy, sh.coming = sh.up == 0, sh.up == 0
+		p.noteEvidence(s, fresh, &sh)
 	}
 	if s.paused && !slices.ContainsFunc(s.wanted, func(t *store.Task) bool { return t.State >= api.TaskAssigned }) {
 		sh.busy, sh.coming = false, false // nothing comes up there
+		sh.watched = false
 	}
 	switch {
 	case s.paused:
 	case p.isDirty(s):
 		sh.dirty = true
+		sh.made, sh.busy = false, false // an earlier attempt may have been called off
+	case p.stranded(s):
+		sh.stranded = true
+		sh.busy, sh.coming, sh.watched = false, false, false
 	case len(s.lost) > 0 && len(s.wanted) == 0:
 		sh.coming = true // replaced in this pass
 	}
+	p.noteServing(s, &sh)
 	return sh
 }
 
@@ -121,23 +146,28 @@ func (p *pass) needless(s *slot, fresh []*store.Task) bool {
 
 // outcome says of a task when it came up, or ended without having, and whether it failed in the eyes of an update.
 func (p *pass) outcome(t *store.Task) (up int64, failed bool) {
-	if !ownEnd(t) {
+	if EndCause(t) != reason.ByApp {
 		return t.Started, false
 	}
 	if t.Started == 0 {
-		return t.Updated, true
+		return t.Updated, FailedWithin(t, p.monitor)
 	}
-	return t.Started, t.Updated-t.Started <= p.monitor
+	return t.Started, FailedWithin(t, p.monitor)
 }
 
-// fresh are the slot's tasks of the current revision.
-func (p *pass) fresh(s *slot) []*store.Task {
-	for i, t := range s.tasks {
-		if t.Revision == p.svc.Revision {
-			return s.tasks[i:]
+// fresh are the slot's tasks that this update has made.
+func (p *pass) fresh(s *slot) (tasks []*store.Task) {
+	for _, t := range s.tasks {
+		if p.ofThisUpdate(t) && t.Desired < api.TaskRemove {
+			tasks = append(tasks, t)
 		}
 	}
-	return nil
+	return tasks
+}
+
+// ofThisUpdate reports whether a task was made for the current spec. Scaling makes a new revision, and the update goes on through it.
+func (p *pass) ofThisUpdate(t *store.Task) bool {
+	return t.Revision == p.svc.Revision
 }
 
 // isDirty: no task of the slot is what the spec asks for, and this update has not tried yet. What is lost is replaced anyway.
@@ -146,7 +176,9 @@ func (p *pass) isDirty(s *slot) bool {
 	if s.skip || newest == nil {
 		return false
 	}
-	if slices.ContainsFunc(s.wanted, p.clean) || newest.Revision == p.svc.Revision {
+	// A new task that was stopped beside the old one, by a drain say, was no attempt.
+	calledOff := newest.Desired > api.TaskRunning && !p.ownEnd(newest) && len(s.wanted) > 0
+	if slices.ContainsFunc(s.wanted, p.clean) || p.ofThisUpdate(newest) && !calledOff {
 		return false
 	}
 	if slices.ContainsFunc(s.leave, p.clean) {
@@ -213,19 +245,22 @@ func (p *pass) startSlots(cfg *swarm.UpdateConfig) {
 		if !ok {
 			return
 		}
-		p.startSlot(p.at(at), p.data.order(cfg.Order))
-		p.sum.set(at, share{made: true, busy: true, coming: true})
+		s := p.at(at)
+		p.startSlot(s, p.order())
+		sh := share{made: true, busy: true, coming: true}
+		p.noteServing(s, &sh)
+		p.sum.set(at, sh)
 		busy++
 	}
 }
 
-// startSlot makes the slot's new task. Stop-first ends the old ones now, or when the new one has another image and is prepared; it runs when they ended.
+// startSlot makes the slot's new task. Stop-first ends the old ones now, or when the new one is prepared; it runs when they ended.
 // Start-first keeps one of them until the new one runs.
 func (p *pass) startSlot(s *slot, order swarm.UpdateOrder) {
 	keep, inherited := (*store.Task)(nil), &api.Restarts{Updated: true}
 	if order == swarm.UpdateOrderStartFirst {
 		for _, t := range slices.Concat(s.wanted, s.leave) {
-			if noRoom(t) {
+			if noRoom(t) || s.unreachable != nil {
 				continue // it serves nobody, and could take the node that the new one needs
 			}
 			if keep == nil || (t.State == api.TaskRunning && keep.State != api.TaskRunning) {
@@ -234,7 +269,7 @@ func (p *pass) startSlot(s *slot, order swarm.UpdateOrder) {
 		}
 	}
 	if order != swarm.UpdateOrderStartFirst {
-		if keep = p.untilPulled(s); keep != nil {
+		if keep = p.untilPrepared(s); keep != nil {
 			s.pulling, inherited.Moved = true, p.now
 		}
 	}
@@ -243,7 +278,7 @@ func (p *pass) startSlot(s *slot, order swarm.UpdateOrder) {
 			p.shutdown(s, t)
 		}
 	}
-	p.shutdown(s, s.lost...)
+	p.retireLost(s)
 	if s.pulling {
 		s.wanted, s.leave = nil, []*store.Task{keep}
 	}
@@ -252,14 +287,16 @@ func (p *pass) startSlot(s *slot, order swarm.UpdateOrder) {
 	p.out.cut()
 }
 
-// complete ends the update when every slot is up and was watched for the monitor period.
+// complete ends the update when every slot that has a node is up and was watched for the monitor period.
 func (p *pass) complete(cfg *swarm.UpdateConfig, st *api.UpdateStatus, state swarm.UpdateState) {
 	if p.sum.dirtySlots > 0 || p.sum.coming > 0 {
 		return
 	}
-	if over := p.sum.lastUp + int64(cfg.Monitor); cfg.FailureAction != swarm.UpdateFailureActionContinue && p.sum.lastUp > 0 && over > p.now {
-		p.wakeAt(over)
+	if p.sum.watched > 0 && (cfg.FailureAction != swarm.UpdateFailureActionContinue || p.keepsFallback()) {
 		return
+	}
+	if p.sum.stranded > 0 && p.sum.serving == 0 {
+		return // nothing shows that this version runs
 	}
 	switch why := st.Why(); {
 	case state != swarm.UpdateStateRollbackStarted:

@@ -54,9 +54,41 @@ func (w *world) newTerm() {
 		d.watcher.Close()
 	}
 	w.loops = nil
-	for _, c := range Controllers() {
+	for _, c := range append(Controllers(), &monitorReports{}) {
 		w.loops = append(w.loops, &driven{Driver: loop.NewDriver(w.store, c), watcher: w.store.Watch(c.Kinds()...)})
 	}
+}
+
+// monitorReports plays the part of nodes that confirms how long their tasks have run.
+type monitorReports struct{ due loop.Agenda[string] }
+
+func (*monitorReports) Name() string        { return "monitor reports" }
+func (*monitorReports) Kinds() []store.Kind { return []store.Kind{store.KindTask, store.KindNode} }
+
+func (m *monitorReports) Step(view store.ReadTx, dirty loop.Keys, now time.Time) (changes loop.Changes, _ time.Time) {
+	var tasks []*store.Task
+	if dirty.All {
+		tasks = view.Tasks()
+	}
+	for _, id := range m.due.Due(now) {
+		tasks = append(tasks, view.Task(id))
+	}
+	for _, key := range dirty.Keys {
+		tasks = append(tasks, view.Task(key.ID))
+		tasks = append(tasks, view.TasksByNode(key.ID)...)
+	}
+	for _, t := range tasks {
+		if t == nil || OnDownNode(view, t) {
+			continue
+		}
+		report, next := DueReport(view, t, now.UnixNano())
+		m.due.SetNano(t.ID, next)
+		if report != nil {
+			txn := &api.Txn{Changes: []*api.Change{{Kind: &api.Change_ReportTask{ReportTask: report}}}}
+			changes = append(changes, loop.Change{Txn: txn, Key: store.Key{Kind: store.KindTask, ID: t.ID}})
+		}
+	}
+	return changes, m.due.Next()
 }
 
 func (w *world) do(changes ...*api.Change) {
@@ -93,16 +125,17 @@ func (w *world) settle() time.Time {
 			busy = busy || w.store.Version() != before || len(keys) > 0 || (!wake.IsZero() && !wake.After(w.now))
 		}
 		if !busy {
-			return w.next()
+			return earliestWake(w.loops)
 		}
 	}
 	w.t.Fatal("the controllers do not come to rest")
 	return time.Time{}
 }
 
-func (w *world) next() time.Time {
+// earliestWake is the next instant that one of the loops wants.
+func earliestWake(loops []*driven) time.Time {
 	var next time.Time
-	for _, d := range w.loops {
+	for _, d := range loops {
 		if !d.wake.IsZero() && (next.IsZero() || d.wake.Before(next)) {
 			next = d.wake
 		}

@@ -11,10 +11,10 @@ const maxItems = 500
 
 // writer gathers what a pass decides into bounded transactions. What belongs together is added before cut is called.
 type writer struct {
-	expect   *api.Expect // of the service as it was seen
-	revision uint64      // of the tasks to create
-	create   []*api.TaskCreate_Item
-	later    bool // their nodes are known, but not whether those have what they need: placement decides
+	expect   *api.Expect       // of the service as it was seen
+	create   []*api.TaskCreate // one for each revision
+	created  int               // tasks in create
+	later    bool              // their nodes are known, but not whether those have what they need: placement decides
 	shutdown []string
 	remove   []string
 	run      []string
@@ -23,9 +23,20 @@ type writer struct {
 	changes  loop.Changes
 }
 
+func (w *writer) createTask(revision uint64, item *api.TaskCreate_Item) {
+	w.created++
+	for _, create := range w.create {
+		if create.Revision == revision {
+			create.Items = append(create.Items, item)
+			return
+		}
+	}
+	w.create = append(w.create, &api.TaskCreate{ServiceId: w.expect.Id, Revision: revision, Items: []*api.TaskCreate_Item{item}})
+}
+
 // cut begins a new transaction when the current one is large enough.
 func (w *writer) cut() {
-	if len(w.create)+len(w.shutdown)+len(w.remove)+len(w.run) >= maxItems {
+	if w.created+len(w.shutdown)+len(w.remove)+len(w.run) >= maxItems {
 		w.flush()
 	}
 }
@@ -40,11 +51,11 @@ func (w *writer) flush() {
 	desire(w.shutdown, api.TaskShutdown)
 	desire(w.remove, api.TaskRemove)
 	desire(w.run, api.TaskRunning)
-	if len(w.create) > 0 {
-		cs = append(cs, &api.Change{Kind: &api.Change_CreateTasks{CreateTasks: &api.TaskCreate{
-			ServiceId: w.expect.Id, Revision: w.revision, Items: w.create, Defer: w.later,
-		}}})
+	for _, create := range w.create {
+		create.Defer = w.later
+		cs = append(cs, &api.Change{Kind: &api.Change_CreateTasks{CreateTasks: create}})
 	}
+	w.created = 0
 	w.shutdown, w.remove, w.run, w.create, w.later = nil, nil, nil, nil, false
 	w.add(cs)
 }

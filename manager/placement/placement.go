@@ -370,6 +370,9 @@ func (p *Placement) schedule(view store.ReadTx, now time.Time) (loop.Changes, ti
 			}
 		}
 		why := g.why(view, refused)
+		if len(nodes) < g.Count && g.err == nil {
+			why = suggestStopFirst(view, g.tasks[len(nodes)], why)
+		}
 		if missing := g.missing(len(nodes)); missing > 0 && g.err == nil && room.makeRoom(g, missing) {
 			why.text += "; tasks of a lower priority end to make room"
 		}
@@ -440,12 +443,13 @@ func (p *Placement) groups(view store.ReadTx, catalog *volumes.Catalog, now time
 	}
 	slices.SortFunc(out, func(a, b *group) int {
 		x, y := a.tasks[0], b.tasks[0]
-		return cmp.Or(cmp.Compare(b.priority, a.priority), cmp.Compare(x.Created, y.Created), cmp.Compare(x.ServiceID, y.ServiceID), cmp.Compare(x.Revision, y.Revision), cmp.Compare(x.NodeID, y.NodeID), cmp.Compare(x.Slot, y.Slot))
+		return cmp.Or(cmp.Compare(b.priority, a.priority), cmp.Compare(claimRank(x), claimRank(y)),
+			cmp.Compare(x.Created, y.Created), cmp.Compare(x.ServiceID, y.ServiceID), cmp.Compare(x.Revision, y.Revision), cmp.Compare(x.NodeID, y.NodeID), cmp.Compare(x.Slot, y.Slot))
 	})
 	return out
 }
 
-// due returns those of a service's pending tasks that are to be decided on, by slot.
+// due returns those of a service's pending tasks that are to be decided on, by their claim and their slot.
 func (p *Placement) due(view store.ReadTx, ids map[string]struct{}, now time.Time) (tasks []*store.Task) {
 	for id := range ids {
 		t := view.Task(id)
@@ -457,7 +461,7 @@ func (p *Placement) due(view store.ReadTx, ids map[string]struct{}, now time.Tim
 		}
 	}
 	slices.SortFunc(tasks, func(a, b *store.Task) int {
-		return cmp.Or(cmp.Compare(a.Slot, b.Slot), cmp.Compare(a.Generation, b.Generation))
+		return cmp.Or(cmp.Compare(claimRank(a), claimRank(b)), cmp.Compare(a.Slot, b.Slot), cmp.Compare(a.Generation, b.Generation))
 	})
 	return tasks
 }

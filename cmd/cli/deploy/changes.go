@@ -49,7 +49,9 @@ func printChanges(w io.Writer, changes []project.Change) {
 		for _, t := range c.Tasks {
 			fmt.Fprintln(w, printable.Line(taskLine(t)))
 		}
-		if c.Batch > 0 {
+		if c.StopFirst {
+			fmt.Fprintln(w, "    stop-first: there is no room for an extra task, so each replica stops before its replacement starts")
+		} else if c.Batch > 0 {
 			fmt.Fprintf(w, "    one at a time until the first has passed its monitor time, then up to %d at once\n", c.Batch)
 		}
 	}

@@ -33,6 +33,10 @@ func (r *run) connect(o *stack.Options) {
 		answer, err := leader()
 		return answer.TakesBatches, err
 	}
+	o.TakesDefaultOrder = func() (bool, error) {
+		answer, err := leader()
+		return answer.TakesDefaultOrder, err
+	}
 	o.TakesAddresses = func() (bool, error) {
 		answer, err := leader()
 		return answer.TakesAddresses, err

@@ -33,6 +33,8 @@ type Options struct {
 	TakesBinds, TakesAddresses func() (bool, error)
 	// TakesBatches asks whether updates can grow. It may be nil.
 	TakesBatches func() (bool, error)
+	// TakesDefaultOrder asks whether managers can be told that Skein chose an update order. It may be nil.
+	TakesDefaultOrder func() (bool, error)
 	// Check asks what the managers would refuse. Those of an older version name nothing.
 	Check func(project.Check) (project.Refusals, error)
 	// Preview is the one whose stack Name is, if any.

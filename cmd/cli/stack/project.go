@@ -42,6 +42,11 @@ func (d *Deployment) Project(ctx context.Context) (p project.Project, err error)
 				return p, err
 			}
 		}
+		if d.TakesDefaultOrder != nil && slices.Contains(s.unordered, key) {
+			if service.DefaultOrder, err = d.TakesDefaultOrder(); err != nil {
+				return p, err
+			}
+		}
 		task, have := &service.Spec.TaskTemplate, deployed[spec.Name].Spec
 		task.ContainerSpec, task.Placement = new(*task.ContainerSpec), new(orZero(task.Placement)) // the stack stays as it was read
 		image := task.ContainerSpec.Image

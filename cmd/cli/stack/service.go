@@ -58,6 +58,9 @@ func (c *converter) spec() *swarm.ServiceSpec {
 	if u := orZero(c.Deploy.UpdateConfig); u.Parallelism == nil && u.Delay == 0 && orZero(spec.UpdateConfig).Order == swarm.UpdateOrderStartFirst {
 		c.stack.unpaced = append(c.stack.unpaced, c.Name)
 	}
+	if orZero(c.Deploy.UpdateConfig).Order == "" && orZero(spec.UpdateConfig).Order == swarm.UpdateOrderStartFirst {
+		c.stack.unordered = append(c.stack.unordered, c.Name)
+	}
 	c.addDependencies()
 	c.addBuild()
 	return spec

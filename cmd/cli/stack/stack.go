@@ -34,6 +34,7 @@ type Stack struct {
 	settings  map[string][]setting
 	notify    []string
 	unpaced   []string // start-first services for which the files name neither parallelism nor delay
+	unordered []string // start-first services for which the files name no order
 
 	binding
 }

@@ -95,8 +95,9 @@ func (s *server) deployOptions(ctx context.Context, name string) (stack.Options,
 	err := s.get(ctx, path, &leader)
 	return stack.Options{
 		Name: name, ResolveImage: "always", Prune: true, RunFlags: true, Managed: true, Build: stack.BuildNone,
-		TakesBinds:     func() (bool, error) { return leader.TakesBinds, nil },
-		TakesAddresses: func() (bool, error) { return leader.TakesAddresses, nil },
+		TakesBinds:        func() (bool, error) { return leader.TakesBinds, nil },
+		TakesDefaultOrder: func() (bool, error) { return leader.TakesDefaultOrder, nil },
+		TakesAddresses:    func() (bool, error) { return leader.TakesAddresses, nil },
 		Check: func(c project.Check) (refused project.Refusals, _ error) {
 			body, _ := json.Marshal(c) // plain data
 			answer, err := s.ask(ctx, http.MethodPost, path+"/check", nil, bytes.NewReader(body))

@@ -32,6 +32,8 @@ type Change struct {
 	Tasks  []TaskChange `json:",omitempty"`
 	// Batch is how many tasks are replaced at once at most, if that number grows.
 	Batch uint64 `json:",omitempty"`
+	// StopFirst: the order is start-first, but tasks stop before their successors start, since there is no room for an extra one.
+	StopFirst bool `json:",omitempty"`
 }
 
 // Field is a changed field of a spec. Old or New is empty where there is none. The content of secrets and configs is never shown.

@@ -80,6 +80,8 @@ type Service struct {
 	DependsOn map[string]string `json:",omitempty"`
 	// Batches lets a start-first update replace more and more tasks at once, for managers that take it (Stack.TakesBatches).
 	Batches bool `json:",omitempty"`
+	// DefaultOrder: the files name no update order, so start-first may give way to stop-first where there is no room (Stack.TakesDefaultOrder).
+	DefaultOrder bool `json:",omitempty"`
 	// RegistryAuth is encoded as the header X-Registry-Auth.
 	RegistryAuth string `json:",omitempty"`
 }
@@ -101,6 +103,8 @@ type Stack struct {
 	TakesAddresses bool `json:",omitempty"`
 	// TakesBatches: all managers know Service.Batches.
 	TakesBatches bool `json:",omitempty"`
+	// TakesDefaultOrder: all managers know Service.DefaultOrder.
+	TakesDefaultOrder bool `json:",omitempty"`
 }
 
 // Lock refuses deploys of a stack until somebody removes it.

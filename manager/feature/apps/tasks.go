@@ -13,6 +13,7 @@ import (
 	"skein/manager/control"
 	"skein/manager/feature/cron"
 	"skein/manager/feature/metrics"
+	"skein/manager/orchestrator"
 	"skein/manager/store"
 	"skein/manager/store/adjusted"
 	"skein/runtime/reason"
@@ -39,19 +40,19 @@ func (v *verdict) tasks(tx store.ReadTx) {
 		v.killed(slot)
 		v.givenUp(tx, slot[len(slot)-1])
 		switch newest := slot[len(slot)-1]; {
-		case newest.Desired() == api.TaskRemove:
 		case serves(tx, slot):
 			v.Running++
 			v.Wanted++
 			if v.betweenCrashes(slot) {
 				fleeting++
 			}
+		case newest.Desired() == api.TaskRemove:
 		case newest.State() == api.TaskComplete && v.called(): // and its policy starts no other
 			v.Wanted++
 			obstacle = cmp.Or(obstacle, "the program has ended, and its restart policy does not start it again")
 		case newest.State() == api.TaskComplete:
 			done++
-		case !stopped(newest):
+		case !stopped(newest) && !orchestrator.Unreachable(tx, newest, v.now):
 			if v.Wanted++; obstacle == "" {
 				obstacle = v.obstacle(tx, slot)
 			}

@@ -14,6 +14,7 @@ import (
 	"skein/manager/api/route"
 	"skein/manager/api/usagepb"
 	"skein/manager/feature/usage"
+	"skein/manager/orchestrator"
 	"skein/manager/store"
 	"skein/manager/store/adjusted"
 	"skein/manager/store/decision"
@@ -44,7 +45,7 @@ func (s *service) refresh(tx store.ReadTx) (tasks []usage.Task) {
 		return nil
 	}
 	tx.EachTaskOfService(s.id, func(t store.TaskRef) bool {
-		if t.Live() && t.Desired() <= api.TaskRunning {
+		if t.Live() && t.Desired() <= api.TaskRunning && !orchestrator.Unreachable(tx, t, time.Now()) {
 			tasks = append(tasks, usage.Task{ID: t.ID(), NodeID: t.NodeID(), Limits: s.limitsOf(t, svc.Revs[t.Revision()], resize.Value)})
 		}
 		return true
@@ -149,7 +150,7 @@ func observe(tx store.ReadTx, svc *store.Service, used usage.Round, now time.Tim
 			if at := time.Unix(0, t.Updated()); at.After(o.killed) && t.Status().Why().Code == reason.OutOfMemory {
 				o.killed = at
 			}
-		case !t.Live() || t.Desired() != api.TaskRunning:
+		case !t.Live() || t.Desired() != api.TaskRunning || orchestrator.Unreachable(tx, t, now):
 		case t.State() < api.TaskRunning:
 			o.starting = true
 		default:

@@ -33,6 +33,7 @@ type service struct {
 	Avoid     []*api.PortConfig `json:",omitempty"`
 	Nodes     map[uint64]string `json:",omitempty"`
 	Batch     uint64            `json:",omitempty"`
+	Rules     updateRules       `json:",omitzero"`
 
 	AskedLabels map[string]string `json:",omitempty"` // those of the project, if Spec has others: see keepMaintenance
 }

@@ -85,6 +85,7 @@ func (s *server) getStack(_ context.Context, r feature.Request) (project.Stack, 
 	err := s.Store.View(func(tx store.ReadTx) {
 		out.TakesAddresses = tx.Cluster().GetFeatureLevel() >= api.LevelGates
 		out.TakesBatches = out.TakesAddresses
+		out.TakesDefaultOrder = tx.Cluster().GetFeatureLevel() >= api.LevelRollouts
 		st := stacks.Get(tx, r.Ref).Value
 		if out.Lock = st.Lock; st.latest() != 0 {
 			out.Latest = project.ID(r.Ref, st.latest())

@@ -12,6 +12,7 @@ import (
 	"skein/manager/orchestrator"
 	"skein/manager/placement"
 	"skein/manager/store"
+	"skein/manager/store/updatestate"
 	"skein/runtime/reason"
 )
 
@@ -43,6 +44,7 @@ func (r *record) write(tx store.WriteTx, st *step, want service) {
 	if rec.Author, rec.Note = r.Author, "deploy "+r.ID; st.Action == project.Run && !have.Job() {
 		rec.ForceUpdate = have.ForceUpdate + 1 // a new revision of the same spec: the failures of the paused one do not count
 	}
+	r.writeUpdateRules(tx, want)
 	if want.Batch > 0 {
 		tx.Add(orchestrator.Batches.Put(want.ID, want.Batch))
 	}
@@ -84,6 +86,9 @@ func put(tx store.WriteTx, have *store.Service, want service, back *api.UpdateSt
 // dropPlan lets placement choose freely again, and updates go by their specs.
 func (r *record) dropPlan(tx store.WriteTx) {
 	for _, svc := range revisions.Get(tx, r.ID).Value.Services {
+		if svc.Rules.KeepsFallback {
+			tx.Add(updatestate.KeepsFallback.Delete(svc.ID))
+		}
 		if svc.Batch > 0 {
 			tx.Add(orchestrator.Batches.Delete(svc.ID))
 		}

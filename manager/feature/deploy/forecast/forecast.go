@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"math"
 	"slices"
 	"time"
 
@@ -39,6 +40,8 @@ type Cluster struct {
 	Preempted map[string]int
 	// Together has the ids of services whose new tasks start only if all have a node, so that the old ones make no room for them.
 	Together map[string]bool
+	// StopFirst has the ids of start-first services of which a running task ended to make room for its successor.
+	StopFirst map[string]bool
 
 	now                 time.Time
 	drivers             []*loop.Driver
@@ -52,7 +55,7 @@ func Copy(from *store.Store, now time.Time) (*Cluster, error) {
 	if err := from.Snapshot()(&snapshot); err != nil {
 		return nil, err
 	}
-	c := &Cluster{now: now, Preempted: map[string]int{}, Together: map[string]bool{}}
+	c := &Cluster{now: now, Preempted: map[string]int{}, Together: map[string]bool{}, StopFirst: map[string]bool{}}
 	c.Store = store.New(c)
 	if err := c.Restore(&snapshot); err != nil {
 		return nil, err
@@ -151,8 +154,13 @@ func (n nodes) Step(tx store.ReadTx, dirty loop.Keys, _ time.Time) (changes loop
 			state = api.TaskComplete
 		case t.Version() > n.Base && tx.TaskExtra(t.ID()).GetReason() != "":
 			n.Preempted[svc.Name]++
+		case t.Version() > n.Base && givesWay(tx, t):
+			n.StopFirst[svc.Id] = true
 		}
 		report := &api.TaskReport{TaskId: t.ID(), NodeId: t.NodeID(), State: uint32(state)}
+		if state == api.TaskRunning {
+			report.Ran = math.MaxInt64 // no task fails here, so each has passed its monitor time
+		}
 		changes = append(changes, loop.Change{Txn: &api.Txn{Changes: []*api.Change{{Kind: &api.Change_ReportTask{ReportTask: report}}}}})
 		return true
 	}
@@ -166,4 +174,14 @@ func (n nodes) Step(tx store.ReadTx, dirty loop.Keys, _ time.Time) (changes loop
 		}
 	}
 	return changes, time.Time{}
+}
+
+// givesWay reports whether a running task was told to stop for a successor that was meant to start first.
+func givesWay(tx store.ReadTx, t store.TaskRef) bool {
+	if t.State() != api.TaskRunning || t.Desired() != api.TaskShutdown {
+		return false
+	}
+	next, _ := tx.NewestTask(t.ServiceID(), t.Slot(), t.NodeID())
+	waits := next.Desired() == api.TaskRunning && next.State() < api.TaskRunning
+	return waits && next.Task().Restarts.GetPredecessor() == api.Predecessor_SERVING
 }

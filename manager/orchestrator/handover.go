@@ -1,0 +1,203 @@
+package orchestrator
+
+import (
+	"slices"
+	"time"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/placement"
+	"skein/manager/store"
+	"skein/manager/store/updatestate"
+	"skein/runtime/reason"
+	"skein/scheduler"
+)
+
+// This file owns one rule: a serving task is not stopped unless something can take its place. Updates, rollbacks, moves and replacements
+// after a partition all ask mayStop. Only orders go past it: scaling down, removal, and a drain whose tasks have nowhere to go.
+
+// roomPoll is how often a slot without room asks again. Another service may free some, and that does not touch this slot.
+const roomPoll = 5 * time.Second
+
+// mayStop reports whether old may be stopped now for next, its successor. next is nil if it is about to be created.
+func (p *pass) mayStop(s *slot, old, next *store.Task, order swarm.UpdateOrder) bool {
+	switch {
+	case next == nil:
+		return order == swarm.UpdateOrderStopFirst && p.takeRoomOf(s, old)
+	case p.serves(next):
+		return !p.isFallback(s, old)
+	case order == swarm.UpdateOrderStartFirst:
+		return noRoom(next) && p.mayGiveWay(s, old) && p.takeRoomOf(s, old)
+	case noRoom(next):
+		return p.takeRoomOf(s, old)
+	}
+	return p.prepared(next)
+}
+
+// serves reports whether a task runs, is meant to, and can be reached.
+func (p *pass) serves(t *store.Task) bool {
+	return t.State == api.TaskRunning && t.Desired == api.TaskRunning && p.reachable(t) && t.Status.Why().Code != reason.Leaving
+}
+
+// prepared reports whether a task has all that it needs to start.
+func (p *pass) prepared(t *store.Task) bool {
+	return t.State >= api.TaskReady && t.State < api.TaskRunning && p.reachable(t)
+}
+
+// reachable reports whether a task has a node that is not marked down.
+func (p *pass) reachable(t *store.Task) bool {
+	n := p.o.node(p.view, t.NodeID)
+	return n != nil && n.node.State != scheduler.Down
+}
+
+// takeRoomOf reports whether the successor of old would fit in its place, and if so counts that room as taken.
+func (p *pass) takeRoomOf(s *slot, old *store.Task) bool {
+	if !p.room().Fits(old) {
+		s.wakeAt(p.now + int64(roomPoll))
+		return false
+	}
+	p.room().Promise(old)
+	return true
+}
+
+func (p *pass) room() *placement.InPlace {
+	if p.inPlace == nil {
+		p.inPlace = placement.NewInPlace(p.view, p.svc)
+	}
+	return p.inPlace
+}
+
+// keepsFallback reports whether the update in progress must leave an old task running until a new one has passed its monitor time.
+func (p *pass) keepsFallback() bool {
+	return p.rolling && !p.rollsBack() && p.order() == swarm.UpdateOrderStartFirst && updatestate.Has(p.view, updatestate.KeepsFallback, p.svc.Id)
+}
+
+// isFallback reports whether old is the task that such an update keeps.
+func (p *pass) isFallback(s *slot, old *store.Task) bool {
+	if p.sum.passed > 0 || !p.isLastOld(s, old) || !p.keepsFallback() {
+		return false
+	}
+	s.blocked = true
+	return true
+}
+
+// isLastOld reports whether a task serves an earlier version, and no other slot does.
+func (p *pass) isLastOld(s *slot, t *store.Task) bool {
+	return p.sum.servingOld == 1 && p.sum.shares[s.place].servingOld && p.serves(t) && !p.clean(t)
+}
+
+// mayGiveWay reports whether a start-first slot whose new task finds no node may go on stop-first.
+func (p *pass) mayGiveWay(s *slot, old *store.Task) bool {
+	if p.paused || p.clean(old) || !p.reachable(old) {
+		return false
+	}
+	if old.State != api.TaskRunning {
+		return true
+	}
+	othersServe := p.sum.serving > 1
+	if (othersServe || p.sum.inFlight > 0) && p.isFallback(s, old) {
+		return false
+	}
+	if p.room().ByLimitOrPort(old) {
+		return true // no further room would help, so the update would wait for ever
+	}
+	if !updatestate.Has(p.view, updatestate.DefaultOrder, p.svc.Id) {
+		return false
+	}
+	// A slot that is in the middle of its own handover may be about to free the extra room.
+	s.blocked = true
+	return othersServe && p.sum.inFlight == 0
+}
+
+// endSurplus leaves one task to each slot that has several side by side, as soon as mayStop agrees.
+func (p *pass) endSurplus() {
+	for _, s := range p.slots {
+		if s.skip || len(s.wanted) < 2 {
+			continue
+		}
+		keep := p.survivor(s)
+		for _, t := range s.wanted {
+			if t == keep || s.ending[t] || s.ending[keep] {
+				continue
+			}
+			duplicate := p.clean(t) && t.State < api.TaskRunning
+			if duplicate || p.replaces(s, t, keep) {
+				p.shutdown(s, t)
+			}
+		}
+		p.out.cut()
+	}
+}
+
+// replaces reports whether keep takes the place of a task beside it now.
+func (p *pass) replaces(s *slot, t, keep *store.Task) bool {
+	if !p.clean(keep) {
+		// The update has yet to deal with the slot, or has failed. One task that serves is enough meanwhile.
+		return p.serves(keep) && p.serves(t)
+	}
+	return p.mayStop(s, t, keep, swarm.UpdateOrderStartFirst)
+}
+
+// survivor returns the one of a slot's wanted tasks that is to stay.
+func (p *pass) survivor(s *slot) *store.Task {
+	oldest, newest := s.wanted[0], s.wanted[len(s.wanted)-1]
+	if p.failedUpdate && p.sum.passed == 0 && p.isLastOld(s, oldest) {
+		return oldest // the only task of a version that is known to work
+	}
+	if isStandIn(newest) && (p.clean(newest) || !p.clean(oldest)) {
+		return newest
+	}
+	var keep *store.Task
+	for _, t := range s.wanted {
+		if !p.clean(t) {
+			continue
+		}
+		if keep == nil || p.serves(t) || !p.serves(keep) && t.State >= keep.State {
+			keep = t
+		}
+	}
+	if keep == nil {
+		return oldest
+	}
+	return keep
+}
+
+// withdrawSuccessors takes back the tasks that were not told to start and are not needed any more, because the task that they were to
+// replace has come back or the spec has moved on. They are removed, since an update would read them in the history as an attempt.
+func (p *pass) withdrawSuccessors() {
+	for _, s := range p.slots {
+		if s.skip && !s.paused || len(s.tasks) < 2 || len(s.wanted) == 0 {
+			continue
+		}
+		old, next := s.wanted[0], s.newest()
+		if old.State != api.TaskRunning || next.Desired != api.TaskReady {
+			continue
+		}
+		outdated := !p.clean(next) && !p.clean(old)
+		if !isStandIn(next) && !outdated {
+			continue
+		}
+		isNext := func(t *store.Task) bool { return t == next }
+		s.tasks = slices.DeleteFunc(slices.Clone(s.tasks), isNext)
+		s.wanted = slices.DeleteFunc(slices.Clone(s.wanted), isNext)
+		s.lost = slices.DeleteFunc(slices.Clone(s.lost), isNext)
+		p.out.remove = append(p.out.remove, next.ID)
+		p.out.cut()
+	}
+}
+
+// waitsForStop reports whether the slot's next task must wait because another one is still stopping. Start-first tasks run side by side
+// anyway, so a long request on an old task delays no update and no rollback.
+func (p *pass) waitsForStop(s *slot) bool {
+	if !p.leaving(s) {
+		return false
+	}
+	if p.svc.Job() || p.order() == swarm.UpdateOrderStopFirst {
+		return true
+	}
+	if p.opts.drainOrder == swarm.UpdateOrderStopFirst {
+		return !p.rolling
+	}
+	return false
+}

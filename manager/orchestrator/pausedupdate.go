@@ -1,0 +1,101 @@
+package orchestrator
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/moby/moby/api/types/mount"
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/store"
+	"skein/manager/volumes"
+)
+
+// While a failed update is paused, the current spec is known to be bad. A task of an earlier version that crashes, moves or loses its node
+// is therefore replaced by one of its own version.
+
+// replaced returns the task whose version and restart history the slot's next task takes over; nil if the slot has none.
+func (p *pass) replaced(s *slot) *store.Task {
+	if p.failedUpdate {
+		for _, t := range slices.Backward(s.tasks) {
+			if t.Desired <= api.TaskRunning && p.keepsVersion(t) {
+				return t
+			}
+		}
+	}
+	return s.newest()
+}
+
+// nextRevision is the revision of the slot's next task.
+func (p *pass) nextRevision(s *slot) uint64 {
+	if t := p.replaced(s); t != nil && p.keepsVersion(t) {
+		return t.Revision
+	}
+	return p.svc.Revision
+}
+
+// continues reports whether the successor of a task has the same version.
+func (p *pass) continues(t *store.Task) bool { return p.clean(t) || p.keepsVersion(t) }
+
+// keepsVersion reports whether a task is of an earlier version, which its successor must have too.
+func (p *pass) keepsVersion(t *store.Task) bool {
+	if !p.failedUpdate || p.clean(t) {
+		return false
+	}
+	spec := p.svc.Revs[t.Revision]
+	if spec == nil {
+		return false
+	}
+	removed := func(id string) bool { return p.view.Dependency(id) == nil }
+	return !slices.ContainsFunc(store.DependencyIDs(spec), removed) && !p.newVersionHadData(t, spec)
+}
+
+// newVersionHadData reports whether the new version may have mounted a volume of an old task. It may have changed the format of the data,
+// which the old version could then damage.
+func (p *pass) newVersionHadData(old *store.Task, spec *swarm.ServiceSpec) bool {
+	shared, ofSlot := commonVolumes(spec, p.svc.Spec)
+	if shared {
+		// The task that had the volume may be gone from the history, so only tasks that never started are proof.
+		tried, started := p.newTasksAmong(p.view.TasksByService(p.svc.Id))
+		return started || !tried
+	}
+	if ofSlot || len(volumes.Open(p.view, nil).Unnamed(spec)) > 0 {
+		_, started := p.newTasksAmong(p.view.TasksBySlot(p.svc.Id, old.Slot, old.NodeID))
+		return started
+	}
+	return false
+}
+
+// newTasksAmong reports whether any of the tasks is of the new version, and whether one of those may have started.
+func (p *pass) newTasksAmong(tasks []*store.Task) (tried, started bool) {
+	for _, t := range tasks {
+		if !p.clean(t) {
+			continue
+		}
+		tried = true
+		if t.State >= api.TaskAssigned && t.State != api.TaskRejected {
+			return true, true
+		}
+	}
+	return tried, false
+}
+
+// commonVolumes reports whether two specs mount the same data: a volume that slots can share, and one that belongs to a slot.
+func commonVolumes(old, current *swarm.ServiceSpec) (shared, ofSlot bool) {
+	if old.TaskTemplate.ContainerSpec == nil || current.TaskTemplate.ContainerSpec == nil {
+		return false, false
+	}
+	for _, m := range current.TaskTemplate.ContainerSpec.Mounts {
+		hasData := m.Type == mount.TypeVolume || m.Type == mount.TypeCluster || m.Type == mount.TypeBind && !m.ReadOnly
+		inBoth := slices.ContainsFunc(old.TaskTemplate.ContainerSpec.Mounts, func(o mount.Mount) bool { return o.Source == m.Source })
+		switch {
+		case !hasData || !inBoth || m.Source == "":
+		case strings.Contains(m.Source, ".Task."):
+			ofSlot = true
+		default:
+			shared = true
+		}
+	}
+	return shared, ofSlot
+}

@@ -1,0 +1,69 @@
+package orchestrator
+
+import (
+	"slices"
+
+	"skein/manager/api"
+	"skein/manager/store"
+	"skein/scheduler"
+)
+
+// This file reads from a slot's tasks what the other slots of a rolling update must know of it.
+
+// noteServing fills in who serves in the slot, as it will be after the stops of this pass.
+func (p *pass) noteServing(s *slot, sh *share) {
+	sh.serving, sh.servingOld, sh.inFlight = false, false, false
+	for _, t := range s.tasks {
+		switch {
+		case !t.Live() || !p.reachable(t):
+		case p.serves(t) && !s.ending[t]:
+			sh.inFlight = sh.inFlight || sh.serving
+			sh.serving = true
+			sh.servingOld = sh.servingOld || !p.clean(t)
+		case t.Desired > api.TaskRunning || s.ending[t]:
+			sh.inFlight = true
+		}
+	}
+	if sh.busy && (!sh.serving || s.newest().Live()) {
+		sh.inFlight = true
+	}
+}
+
+// noteEvidence fills in whether one of the tasks that the update made has passed its monitor time, or is still being watched.
+func (p *pass) noteEvidence(s *slot, fresh []*store.Task, sh *share) {
+	wanted := false
+	for _, t := range fresh {
+		passed, lookAgain := PassedMonitor(p.view, t, p.monitor, p.now)
+		if passed {
+			sh.passed = true
+			return
+		}
+		if lookAgain != 0 {
+			s.wakeAt(lookAgain)
+		}
+		wanted = wanted || t.Desired <= api.TaskRunning
+	}
+	sh.watched = wanted && sh.failed == ""
+}
+
+// stranded reports whether a slot has no node through no fault of the update. Such a slot takes no turn from the others.
+func (p *pass) stranded(s *slot) bool {
+	if !p.marksPredecessors || len(s.leave) > 0 || len(s.wanted) != 1 {
+		return false
+	}
+	next := s.wanted[0]
+	if !noRoom(next) {
+		return next.Live() && p.clean(next) && !p.reachable(next)
+	}
+	if next.Restarts.GetPredecessor() != api.Predecessor_SERVING {
+		return true
+	}
+	// A task was stopped for this one. If the update went on, it could take down one slot after the other. That is only not its
+	// doing if the node of that task has left since.
+	i := slices.Index(s.tasks, next)
+	if i == 0 {
+		return false
+	}
+	n := p.o.node(p.view, s.tasks[i-1].NodeID)
+	return n == nil || n.node.State != scheduler.Ready
+}

@@ -1,0 +1,117 @@
+package orchestrator
+
+import (
+	"slices"
+	"time"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/volume"
+	"skein/manager/store"
+	"skein/manager/volumes"
+)
+
+// A node that is marked down may only be cut off, and an order to stop cannot be taken back. So its running tasks get no such order at
+// first. Each gets a stand-in, which is prepared at READY; if the task comes back before the stand-in is told to start, it stays.
+
+// reunionTime is how long after one node has come back the others of the same partition are waited for. Without it the first one to
+// reconnect would be given the work of all the others.
+const reunionTime = 5 * time.Second
+
+func isStandIn(t *store.Task) bool {
+	return t.Restarts.GetPredecessor() == api.Predecessor_UNREACHABLE
+}
+
+// AwaitsNodeAsStandIn reports whether a task is a stand-in that is held at READY only until it is prepared on a node.
+func AwaitsNodeAsStandIn(t store.TaskRef) bool {
+	return t.Desired() == api.TaskReady && isStandIn(t.Task())
+}
+
+// Unreachable reports whether a task is only still wanted because its node may come back. It does not count as one of its service's.
+func Unreachable(view store.ReadTx, t store.TaskRef, now time.Time) bool {
+	if t.State() != api.TaskRunning || t.Desired() != api.TaskRunning || downSince(view.Node(t.NodeID())) == 0 {
+		return false
+	}
+	svc := view.Service(t.ServiceID())
+	if svc == nil || svc.Job() {
+		return false
+	}
+	o := New()
+	o.cluster.read(view.Cluster())
+	p := &pass{o: o, view: view, svc: svc, now: now.UnixNano(), opts: serviceOptionsOf(svc.Spec.Labels), data: dataRules{view: view, svc: svc}}
+	return p.isLost(&slot{}, t.Task())
+}
+
+// mayComeBack reports whether a lost task may go on if its node returns.
+func (p *pass) mayComeBack(t *store.Task) bool {
+	if !p.marksPredecessors || p.svc.Job() || t.State != api.TaskRunning {
+		return false
+	}
+	node, spec := p.view.Node(t.NodeID), p.svc.Revs[t.Revision]
+	if downSince(node) == 0 || node.Availability == string(swarm.NodeAvailabilityDrain) || spec == nil {
+		return false
+	}
+	// The rule of one writer comes first. A cluster volume is only fenced for a task that was told to stop, and a stand-in takes its
+	// data while it is prepared. Data that stays on its node is safe: whatever hands it to another node stops its tasks.
+	if volume.NeedsCSI(spec.TaskTemplate.ContainerSpec) {
+		return false
+	}
+	return t.Slot == 0 || p.data.soleWriter() == "" || volumes.Open(p.view, nil).Stays(p.svc, t)
+}
+
+// findUnreachable picks the lost task that the slot keeps in case it comes back. It counts as lost only until it has a stand-in.
+func (p *pass) findUnreachable(s *slot) {
+	if len(s.lost) == 0 || slices.ContainsFunc(slices.Concat(s.wanted, s.leave), p.serves) {
+		return
+	}
+	i := slices.IndexFunc(s.lost, p.mayComeBack)
+	if i < 0 {
+		return
+	}
+	s.unreachable = s.lost[i]
+	next := s.newest()
+	hasStandIn := next != s.unreachable && (next.Desired <= api.TaskRunning || isStandIn(next) && p.ownEnd(next))
+	if hasStandIn || !p.mayReplace(s.unreachable) {
+		s.lost = slices.Delete(slices.Clone(s.lost), i, i+1)
+	}
+}
+
+// retireLost stops the lost tasks of a slot, but for the one that may come back.
+func (p *pass) retireLost(s *slot) {
+	for _, t := range s.lost {
+		if t != s.unreachable {
+			p.shutdown(s, t)
+		}
+	}
+}
+
+// takeOver reports whether next may be told to start in a slot whose task is unreachable. Stop-first, that task is told to stop in the
+// same transaction. Start-first, it is stopped when next serves.
+func (p *pass) takeOver(s *slot, next *store.Task) bool {
+	if !p.prepared(next) {
+		return false
+	}
+	back := p.view.Node(next.NodeID).GetStatus().GetSince()
+	if until := back + int64(reunionTime); back > downSince(p.view.Node(s.unreachable.NodeID)) && until > p.now {
+		s.wakeAt(until)
+		return false
+	}
+	if p.mayStop(s, s.unreachable, next, p.order()) {
+		p.shutdown(s, s.unreachable)
+	}
+	return true
+}
+
+// predecessorOf says what a task that is created now replaces.
+func (p *pass) predecessorOf(s *slot) api.Predecessor {
+	switch {
+	case !p.marksPredecessors:
+		return api.Predecessor_NOT_RUNNING
+	case s.unreachable != nil:
+		return api.Predecessor_UNREACHABLE
+	case slices.ContainsFunc(s.wanted, p.serves) || slices.ContainsFunc(s.leave, p.serves):
+		return api.Predecessor_SERVING
+	}
+	return api.Predecessor_NOT_RUNNING
+}

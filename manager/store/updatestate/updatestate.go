@@ -1,0 +1,18 @@
+// Package updatestate holds what a deploy tells the orchestrator, placement and the dispatcher about the rolling updates of a service.
+// None of it is part of the spec, so that an unchanged file still gives an empty plan. It is written from api.LevelRollouts on.
+package updatestate
+
+import "skein/manager/store"
+
+// KeepsFallback lists, by service id and for the length of a deploy, the start-first updates that keep their last old task running
+// until a new one has passed its monitor time. Such a task is out of rotation while its successor serves.
+const KeepsFallback store.Collection[bool] = "update-keeps-fallback"
+
+// DefaultOrder lists, by service id, the services whose order is start-first because Skein chose so, not their file. Where there is no
+// room for an extra task, they are updated stop-first. It outlasts the deploy, because rollbacks and rotations need the same room.
+const DefaultOrder store.Collection[bool] = "update-default-order"
+
+// Has reports whether one of these collections lists a service.
+func Has(tx store.ReadTx, list store.Collection[bool], serviceID string) bool {
+	return tx.Document(list.ID(serviceID)) != nil
+}
