@@ -104,6 +104,8 @@ func Cause(svc swarm.Service, t api.Task, node swarm.Node) string {
 	switch {
 	case t.Why().Code == reason.RouteUnreachable:
 		return s.unreachable(t).Cause
+	case interrupted(t):
+		return s.interruption(t).Cause
 	case exited(t):
 		return s.exitFailure(t, "").Cause
 	}

@@ -68,8 +68,23 @@ func failed(t api.Task) bool {
 	return t.Status.State == swarm.TaskStateFailed || t.Status.State == swarm.TaskStateRejected
 }
 
+// exited reports whether a task's program ran and ended by itself.
 func exited(t api.Task) bool {
-	return t.Status.State == swarm.TaskStateComplete || failed(t) && t.Why().Code.Ran()
+	return t.Cause() == reason.ByApp && (t.Status.State == swarm.TaskStateComplete || t.Why().Code.Ran())
+}
+
+// interrupted reports whether a task's node or an operator has ended it, which says nothing about its program.
+func interrupted(t api.Task) bool {
+	return t.Cause() == reason.ByNode || t.Cause() == reason.ByOperator
+}
+
+// interruption explains such a task.
+func (s *service) interruption(t api.Task) Finding {
+	fix := s.update("--force").WithNote("That runs it again, if its restart policy does not.")
+	if t.Cause() == reason.ByOperator {
+		return problem("interrupted", fix, "its container on node %s was stopped by hand", s.hostOf(t.NodeID))
+	}
+	return problem("interrupted", fix, "node %s ended the task or lost it, as in a reboot", s.hostOf(t.NodeID))
 }
 
 func ended(t api.Task) bool {
@@ -165,7 +180,7 @@ func (s *service) witness(slot []api.Task) (api.Task, bool) {
 		return slot[1], period < loopWindow && s.now.Sub(t.Status.Timestamp) < 2*period
 	case t.Status.Err != "":
 		return t, true
-	case len(slot) > 1 && sameSpec(t, slot[1]) && (failed(slot[1]) || exited(slot[1]) && !s.isJob()):
+	case len(slot) > 1 && sameSpec(t, slot[1]) && !interrupted(slot[1]) && (failed(slot[1]) || exited(slot[1]) && !s.isJob()):
 		return slot[1], true
 	}
 	return t, t.DesiredState == swarm.TaskStateRunning && s.now.Sub(t.Status.Timestamp) > slowStart
@@ -214,6 +229,8 @@ func (s *service) explain(t api.Task, count int) Finding {
 		return s.unavailable(s.byID[t.NodeID])
 	case why == reason.RouteUnreachable:
 		return s.unreachable(t)
+	case interrupted(t):
+		return s.interruption(t)
 	case exited(t):
 		q := s.inquire(t)
 		q.ailing, q.log = true, s.logs(t, fmt.Sprint("tail=", lastWords))

@@ -47,6 +47,9 @@ func (s *server) notice(ctx context.Context, r feature.Request) (any, error) {
 		}
 		if n.Service != "" && len(n.Service)+len(n.FailureAction) <= maxName && len(rec.Steps) < project.MaxObjects {
 			st := rec.include(n.Service)
+			if st.Footing == nil {
+				st.Footing = footingOf(tx, tx.ServiceByName(n.Service))
+			}
 			if st.Written, st.FailureAction = now, n.FailureAction; n.Removes {
 				st.Action = project.Remove
 				rec.logStep(st, "")

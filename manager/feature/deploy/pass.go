@@ -134,6 +134,9 @@ func (p *pass) judgeStep(st *step) *failure {
 		if svc = p.tx.ServiceByName(st.Name); svc != nil {
 			have = svc.Spec
 		}
+		if st.Footing == nil && st.changes() {
+			st.Footing = footingOf(p.tx, svc)
+		}
 		if st.State = project.Waiting; st.Action != "" && digest(have) != st.Base {
 			return failuref(byOthers, "service %s has changed since the plan was made", st.Name)
 		}
@@ -160,7 +163,7 @@ func (p *pass) judgeStep(st *step) *failure {
 		return failuref(byOthers, "service %s was changed during the deploy", st.Name)
 	case status.Failure == nil:
 		return nil
-	case st.Action == "" && !st.Inherited:
+	case !st.changes():
 		return &failure{status.Failure, "the deploy has not changed " + st.Name}
 	case st.FailureAction != "" && st.FailureAction != string(swarm.UpdateFailureActionRollback):
 		return &failure{status.Failure, st.Name + " has failure_action: " + st.FailureAction}
@@ -170,6 +173,9 @@ func (p *pass) judgeStep(st *step) *failure {
 
 func (p *pass) observe(st *step, svc *store.Service, since time.Time) updateStatus {
 	status := readStatus(p.tx, svc, since, p.now)
+	if p.excusesShortage(st, svc, status) {
+		status.excuse(st.changes() && p.State != project.RollingBack)
+	}
 	p.status[st.Name] = status
 	p.wakeAt(status.Wake)
 	if status.Ready > st.Most || st.Patient && !status.Patient {
@@ -213,9 +219,11 @@ func (p *pass) awaited(st *step) string {
 			met = !other.Written.IsZero()
 		case !observed || other.State == project.Failed:
 		case condition == project.Completed:
-			met = status.Completed >= status.Wanted
+			met = status.Completed >= status.Wanted || status.Excused > 0 && status.Done && !st.changes()
 		default:
-			met = status.Done || status.Ready >= status.Wanted && !status.Patient || condition == project.Started && p.haveStarted(status)
+			needed := status.awaitedSlots(st)
+			done := status.Done && (status.Excused == 0 || status.Ready > 0)
+			met = done || status.Ready >= needed && !status.Patient || condition == project.Started && p.haveStarted(status, needed)
 		}
 		if !met {
 			return strings.TrimSuffix("waits for "+other.Name+": "+condition, ": ")
@@ -224,8 +232,8 @@ func (p *pass) awaited(st *step) string {
 	return ""
 }
 
-func (p *pass) haveStarted(status updateStatus) bool {
-	if status.Ready+len(status.Assigned) < status.Wanted {
+func (p *pass) haveStarted(status updateStatus, needed int) bool {
+	if status.Ready+len(status.Assigned) < needed {
 		return false
 	}
 	p.starting = append(p.starting, status.Assigned...)
@@ -238,9 +246,11 @@ func (p *pass) overdue() *failure {
 	var late *step
 	var grace time.Duration
 	patient := false
+	changeIsLate := false
 	for _, st := range p.Steps {
 		if st.State == p.State || st.State == project.Waiting && p.State == project.Running {
 			late, patient, grace = cmp.Or(late, st), patient || st.Patient, max(grace, pauses(p.service(st.Name)))
+			changeIsLate = changeIsLate || st.changes()
 		}
 	}
 	deadline, what := p.Progress.Add(maxStall+grace), fmt.Sprint("no progress for ", maxStall+grace)
@@ -257,6 +267,9 @@ func (p *pass) overdue() *failure {
 	if f.cause.Service = late.Name; len(p.status[late.Name].Assigned) > 0 {
 		t := p.tx.Task(p.status[late.Name].Assigned[0])
 		f.cause.Task, f.cause.Node = t.ID, p.tx.Node(t.NodeID).GetHostname()
+	}
+	if !changeIsLate {
+		f.stays = "the deploy has not changed " + late.Name
 	}
 	if p.Options.Supersede && p.Options.Timeout == 0 {
 		f.stays = "the tasks of a stack deploy may wait for their nodes without limit"

@@ -64,6 +64,8 @@ type step struct {
 	Written  time.Time         `json:",omitzero"`
 	Most     int               `json:",omitempty"` // the highest Ready so far
 	Patient  bool              `json:",omitempty"` // see verdict.Status
+	// Footing is how the service stood before the deploy. It is nil if an older leader has written the service.
+	Footing *footing `json:",omitempty"`
 	// Inherited: an earlier deploy that failed has changed the service, and a rollback takes that back too.
 	Inherited bool `json:",omitempty"`
 	// FailureAction is what the user said; stored specs have a default there.

@@ -44,6 +44,9 @@ func (s *server) serviceVerdict(ctx context.Context, r feature.Request) (project
 			var svc *store.Service
 			if svc, err = tx.FindService(r.Ref); err == nil {
 				status := readStatus(tx, svc, since.Add(time.Nanosecond), time.Now())
+				if !svc.Job() && (status.Returned != nil || !addsReplicas(svc)) {
+					status.excuse(status.Returned == nil)
+				}
 				v, wake = verdictOf(status), status.Wake
 				explainEnd(v.Cause, svc)
 				logs = logSourceOf(tx, v.Cause)

@@ -32,6 +32,13 @@ const (
 type updateStatus struct {
 	Wanted, Ready, Completed int      // slots; completed ones are ready too
 	Assigned                 []string // ids of tasks that their nodes are to start
+	// Placed slots have a task of the current spec on a node. In Passed ones it has outlived its monitor time, or completed.
+	Placed, Passed int
+	// NoNode slots have no task on any node that is up. The task of an Abandoned one was ended by its node or an operator, and the restart
+	// policy starts no other. Excused is how many of both kinds are left out of the verdict: see excuse.
+	NoNode, Abandoned, Excused int
+	// Settled is Done, but for the slots of those two kinds.
+	Settled bool
 	// Done: the tasks have run for the monitor period, and no update is in progress.
 	Done bool
 	// Patient: it may rightly take any time, as a job that runs or a canary that waits to be promoted.
@@ -52,7 +59,7 @@ type reading struct {
 	since, now  time.Time
 	upToDate    func(*store.Task) bool
 	rerouted    bool
-	stable      int
+	abandoned   *store.Task   // of one of the Abandoned slots
 	broken      []*store.Task // the newest task of each slot that has failed
 	firstFailed *store.Task
 }
@@ -70,6 +77,8 @@ func readStatus(tx store.ReadTx, svc *store.Service, since, now time.Time) updat
 		}
 	}
 	if updating := r.readUpdate(); updating || r.Failure != nil {
+		// An update does not end while no slot has a node, but there is nothing left to watch.
+		r.Settled = r.Failure == nil && r.NoNode == r.Wanted
 		return r.updateStatus
 	}
 	var ratio float32
@@ -78,8 +87,16 @@ func readStatus(tx store.ReadTx, svc *store.Service, since, now time.Time) updat
 	}
 	if float32(len(r.broken)) > ratio*float32(r.Wanted) {
 		r.Failure = r.cause(cmp.Or(r.firstFailed, r.broken[0]))
-	} else if r.Done = r.stable+len(r.broken) == r.Wanted && r.Ready <= r.Wanted; r.Done {
+		return r.updateStatus
+	}
+	lacking := r.NoNode + r.Abandoned
+	r.Settled = r.Passed+len(r.broken)+lacking == r.Wanted && r.Ready <= r.Wanted
+	r.Done = r.Settled && lacking == 0
+	if r.Done {
 		r.Detail = ""
+	}
+	if r.Settled && r.Abandoned > 0 { // waiting would not bring it back
+		r.Failure = r.cause(r.abandoned)
 	}
 	return r.updateStatus
 }
@@ -109,19 +126,37 @@ func (r *reading) countWanted() (nodes map[string]bool) {
 	default:
 		nodes = map[string]bool{}
 		req, err := placement.RequirementsOf(r.svc.Spec)
+		down := 0
 		for _, rec := range r.tx.Nodes() {
-			if n := placement.NodeOf(rec); err == nil && n.State == scheduler.Ready && req.MatchesAll(&n) {
+			switch n := placement.NodeOf(rec); {
+			case err != nil || !req.MatchesAll(&n):
+			case n.State == scheduler.Ready:
 				nodes[rec.Id] = true
+			case n.State == scheduler.Down:
+				down++
 			}
 		}
 		r.Wanted = len(nodes)
+		if r.Wanted == 0 && down > 0 && !r.svc.Job() { // it should run, so it does not succeed without a task
+			r.Wanted = down
+			r.NoNode = down
+			r.Detail = "all nodes that may run it are down"
+		}
 	}
 	return nodes
 }
 
 func (r *reading) readSlot(tasks []*store.Task) {
-	// While the slot awaits its update, what became of the same spec in an earlier revision says nothing.
 	newest := tasks[len(tasks)-1]
+	if lacksNode(r.tx, tasks, orchestrator.OnDownNode) {
+		r.NoNode++
+		r.Detail = newest.Status.GetErr()
+		if newest.Live() {
+			r.Detail = "node " + r.tx.Node(newest.NodeID).GetHostname() + " is down"
+		}
+		return
+	}
+	// While the slot awaits its update, what became of the same spec in an earlier revision says nothing.
 	outdated := slices.ContainsFunc(tasks, func(t *store.Task) bool { return (t == newest || t.Desired <= api.TaskRunning) && !r.upToDate(t) })
 	tasks = slices.DeleteFunc(tasks, func(t *store.Task) bool {
 		return !r.upToDate(t) || outdated && t.Revision != r.svc.Revision && t.Desired > api.TaskRunning
@@ -135,16 +170,24 @@ func (r *reading) readSlot(tasks []*store.Task) {
 		}
 	}
 	t := tasks[len(tasks)-1]
-	if i := slices.IndexFunc(tasks, func(t *store.Task) bool { return t.State == api.TaskRunning && t.Desired == api.TaskRunning }); i >= 0 {
+	if i := slices.IndexFunc(tasks, r.runs); i >= 0 {
 		t = tasks[i]
 	}
+	if t.State >= api.TaskAssigned {
+		r.Placed++
+	}
 	switch {
-	case t.State == api.TaskComplete && !r.failed(t):
-		r.Completed, r.Ready, r.stable = r.Completed+1, r.Ready+1, r.stable+1
-	case t.State == api.TaskRunning && t.Desired == api.TaskRunning && r.svc.Job():
+	case t.State == api.TaskComplete && r.mayEnd():
+		r.Completed++
+		r.Ready++
+		r.Passed++
+	case r.runs(t) && r.svc.Job():
 		r.Patient = true
-	case t.State == api.TaskRunning && t.Desired == api.TaskRunning && t.Status.Why().Code != reason.Leaving:
+	case r.runs(t) && t.Status.Why().Code != reason.Leaving:
 		r.monitor(t)
+	case r.isAbandoned(t):
+		r.Abandoned++
+		r.abandoned = t
 	case r.givenUp(t):
 		r.broken = append(r.broken, t)
 	case t.State < api.TaskAssigned:
@@ -157,6 +200,24 @@ func (r *reading) readSlot(tasks []*store.Task) {
 	}
 }
 
+// runs reports whether a task runs, is meant to, and is on a node that is up.
+func (r *reading) runs(t *store.Task) bool {
+	return t.State == api.TaskRunning && t.Desired == api.TaskRunning && !orchestrator.OnDownNode(r.tx, t)
+}
+
+// isAbandoned reports whether the newest task of a slot was ended by its node or an operator, and gets no successor. A job's task is
+// never abandoned but given up, because its work is not done.
+func (r *reading) isAbandoned(t *store.Task) bool {
+	if r.svc.Job() || t.Desired <= api.TaskRunning || orchestrator.EndCause(t) == reason.ByApp {
+		return false
+	}
+	if t.State.Terminal() && t.State != api.TaskShutdown {
+		return true // a successor would have come with the desired state
+	}
+	policy := r.svc.Spec.TaskTemplate.RestartPolicy
+	return t.Started != 0 && policy != nil && policy.Condition == swarm.RestartPolicyConditionNone
+}
+
 func (r *reading) recent(unixNano int64) bool { return !time.Unix(0, unixNano).Before(r.since) }
 
 func (r *reading) monitor(t *store.Task) {
@@ -164,9 +225,10 @@ func (r *reading) monitor(t *store.Task) {
 	if u := r.svc.Spec.UpdateConfig; u != nil && u.Monitor > 0 && (u.Monitor < period || r.recent(t.Created)) {
 		period = u.Monitor
 	}
-	over := time.Unix(0, t.Started).Add(period)
-	if judged := r.routesJudged(t); judged.After(over) {
-		over = judged
+	passed, lookAgain := orchestrator.PassedMonitor(r.tx, t, int64(period), r.now.UnixNano())
+	over := r.routesJudged(t)
+	if due := time.Unix(0, lookAgain); due.After(over) {
+		over = due
 	}
 	if unreachable(t) {
 		r.Detail = t.Status.Err
@@ -178,18 +240,23 @@ func (r *reading) monitor(t *store.Task) {
 		if over.After(r.Wake) {
 			r.Wake = over
 		}
+	case !passed: // its node has yet to report
 	case unreachable(t):
 		r.broken = append(r.broken, t)
 	default:
-		r.stable++
+		r.Passed++
 	}
 }
 
 // failed reports whether a task has ended by itself, and was not meant to.
 func (r *reading) failed(t *store.Task) bool {
+	return orchestrator.EndCause(t) == reason.ByApp && (t.State != api.TaskComplete || !r.mayEnd())
+}
+
+// mayEnd reports whether the service's tasks are allowed to exit with 0.
+func (r *reading) mayEnd() bool {
 	p := r.svc.Spec.TaskTemplate.RestartPolicy
-	mayEnd := r.svc.Job() || p != nil && p.Condition != "" && p.Condition != swarm.RestartPolicyConditionAny
-	return t.State == api.TaskFailed || t.State == api.TaskRejected || t.State == api.TaskComplete && !mayEnd
+	return r.svc.Job() || p != nil && p.Condition != "" && p.Condition != swarm.RestartPolicyConditionAny
 }
 
 // givenUp reports whether a slot with this newest task is not worth waiting for.

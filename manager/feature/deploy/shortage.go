@@ -1,0 +1,162 @@
+// This file decides whether a deploy is to blame for the tasks that a service lacks. It is not if they had no node before it began, or
+// lost their node since. It is if it asks for larger tasks, or more of them, than the cluster has room for.
+
+package deploy
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/project"
+	"skein/manager/orchestrator"
+	"skein/manager/store"
+)
+
+// footing is how a service stood when a deploy began.
+type footing struct {
+	Wanted int // slots
+	NoNode int // slots that had no node, or were about to lose it to a drain
+	Nodes  int // nodes that took tasks
+	// Fitted is set once the new version has had all the room that it needs. What it loses after that is not due to its size.
+	Fitted bool `json:",omitempty"`
+}
+
+// footingOf returns how a service stands now. svc is nil if it does not exist yet.
+func footingOf(tx store.ReadTx, svc *store.Service) *footing {
+	f := &footing{Nodes: countUsableNodes(tx)}
+	if svc == nil {
+		return f
+	}
+	r := &reading{tx: tx, svc: svc}
+	nodes := r.countWanted()
+	f.Wanted = r.Wanted
+	f.NoNode = r.NoNode
+	losesNode := func(tx store.ReadTx, t *store.Task) bool {
+		return orchestrator.OnDownNode(tx, t) || tx.Node(t.NodeID).GetAvailability() == string(swarm.NodeAvailabilityDrain)
+	}
+	for _, tasks := range slotsOf(tx, svc.Id) {
+		if (nodes == nil || nodes[tasks[0].NodeID]) && lacksNode(tx, tasks, losesNode) {
+			f.NoNode++
+		}
+	}
+	return f
+}
+
+func countUsableNodes(tx store.ReadTx) int {
+	usable := 0
+	for _, n := range tx.Nodes() {
+		if n.Availability == string(swarm.NodeAvailabilityActive) && n.Status.GetState() != string(swarm.NodeStateDown) {
+			usable++
+		}
+	}
+	return usable
+}
+
+// lacksNode reports whether a slot wants a task and has none on any node. A task for which nodeIsLost holds has no node.
+func lacksNode(tx store.ReadTx, tasks []*store.Task, nodeIsLost func(store.ReadTx, *store.Task) bool) bool {
+	waits := false
+	for _, t := range tasks {
+		if t.Live() && !nodeIsLost(tx, t) {
+			return false
+		}
+		if t.Desired <= api.TaskRunning {
+			refused := t.State < api.TaskAssigned && t.Status.GetErr() != ""
+			waits = t.Live() || refused
+		}
+	}
+	return waits
+}
+
+// neededSlots returns for how many slots a deploy has to find room: those that had a node before, and all that it adds.
+func (f footing) neededSlots(asked int) int {
+	kept := min(asked, f.Wanted-f.NoNode)
+	added := max(0, asked-f.Wanted)
+	return kept + added
+}
+
+// lostNode reports whether a node has died or was drained since a deploy began.
+func (f footing) lostNode(tx store.ReadTx, began time.Time) bool {
+	diedSince := func(n *store.Node) bool {
+		return n.Status.GetState() == string(swarm.NodeStateDown) && n.Status.Since > began.UnixNano()
+	}
+	return countUsableNodes(tx) < f.Nodes || slices.ContainsFunc(tx.Nodes(), diedSince)
+}
+
+// changes reports whether the deploy answers for the step's service.
+func (st *step) changes() bool { return st.Action != "" || st.Inherited }
+
+// excusesShortage reports whether the deploy is not to blame for the slots of a service that have no node.
+func (p *pass) excusesShortage(st *step, svc *store.Service, status updateStatus) bool {
+	if !st.changes() {
+		return true
+	}
+	if svc.Job() || st.Footing == nil { // a job has to do all its work, and an older leader has noted no footing
+		return false
+	}
+	before := *st.Footing
+	lostNode := before.lostNode(p.tx, p.Started)
+	if p.State == project.RollingBack {
+		return lostNode || status.Placed >= before.neededSlots(min(status.Wanted, before.Wanted))
+	}
+	if st.Inherited && before.Nodes == len(p.tx.Nodes()) {
+		// No node is missing, so the shortage is that of the failed deploy before. Repeating that deploy must not make it good.
+		before.NoNode = 0
+	}
+	asked := status.Wanted
+	if replicas, ok := replicasOfSpec(p.target.Services[st.Name].Spec); ok {
+		asked = min(asked, replicas) // a person or the autoscaler has added the rest
+	}
+	if status.Placed >= before.neededSlots(asked) {
+		st.Footing.Fitted = true
+	}
+	return st.Footing.Fitted || lostNode && asked <= before.Wanted
+}
+
+func replicasOfSpec(spec *swarm.ServiceSpec) (int, bool) {
+	if spec == nil || spec.Mode.Replicated == nil || spec.Mode.Replicated.Replicas == nil {
+		return 0, false
+	}
+	return int(*spec.Mode.Replicated.Replicas), true
+}
+
+// excuse takes the slots out of the verdict that have no node, or whose task was ended for good by its node or an operator. With
+// needsProof, at least one other task must have passed its monitor time.
+func (s *updateStatus) excuse(needsProof bool) {
+	s.Excused = s.NoNode + s.Abandoned
+	if s.Excused == 0 || !s.Settled || needsProof && s.Passed == 0 {
+		return
+	}
+	s.Done = true
+	s.Failure = nil
+	var lacks []string
+	if s.NoNode == 1 {
+		lacks = append(lacks, "1 task still waits for a node")
+	} else if s.NoNode > 1 {
+		lacks = append(lacks, fmt.Sprintf("%d tasks still wait for a node", s.NoNode))
+	}
+	if s.Abandoned > 0 {
+		lacks = append(lacks, fmt.Sprintf("%d stopped, and the restart policy starts no replacement", s.Abandoned))
+	}
+	s.Detail = strings.Join(lacks, "; ")
+}
+
+// awaitedSlots returns how many slots must be ready before a step starts that depends on the service. A service that the deploy changes
+// needs at least one: its new tasks would fail without their database, and the version would be blamed.
+func (s updateStatus) awaitedSlots(dependent *step) int {
+	if s.Wanted > 0 && dependent.changes() {
+		return max(1, s.Wanted-s.Excused)
+	}
+	return s.Wanted - s.Excused
+}
+
+// addsReplicas reports whether the last change of a service created it or scaled it up.
+func addsReplicas(svc *store.Service) bool {
+	now, _ := replicasOfSpec(svc.Spec)
+	before, _ := replicasOfSpec(svc.Previous)
+	return svc.Previous == nil || now > before
+}
