@@ -93,6 +93,7 @@ func (w *world) reword() {
 	w.reworded = true
 	for i, t := range w.tasks {
 		w.tasks[i].Reason = t.Why()
+		w.tasks[i].Reason.Cause = t.Cause()
 		w.tasks[i].Status.Err = fmt.Sprintf("%x", t.Status.Err)
 	}
 }
@@ -144,6 +145,12 @@ func TestDoctor(t *testing.T) {
 			w.task("running", "", ago)
 		}
 	}
+	reboots := func(w *world) {
+		crashes(time.Second)(w)
+		for i := range w.tasks[:2] {
+			w.tasks[i].Status.Err = "task: non-zero exit (255): exit code unknown: nobody saw the process end"
+		}
+	}
 	const blocked = `"Differences":[{"Table":"paths","Object":"c (fd00::3)","State":"let UDP port 4790 in"}]`
 	for name, c := range map[string]struct {
 		plant func(*world)
@@ -166,6 +173,7 @@ func TestDoctor(t *testing.T) {
 		"clock behind":       {skew(-time.Minute, "a"), "problem clock a$ timedatectl set-ntp true"},
 		"the caller's clock": {skew(time.Minute, "a", "b", "c"), ""},
 		"crash loop":         {crashes(time.Second), `problem crash $`},
+		"two reboots":        {reboots, ""},
 		"crashes long ago":   {crashes(time.Hour), ""},
 		"no limit":           {func(w *world) { w.web.Spec.TaskTemplate.Resources = nil }, `advice no-limit $ skein service update --limit-memory "${SIZE:?}" web`},
 		"old node":           {answers(checkup.Path+"/id-c", errkind.Denied("GET is not answered for other nodes")), "advice unchecked $"},
@@ -243,6 +251,7 @@ func TestWhy(t *testing.T) {
 		{`{}`, "preparing", "registry r.test has a certificate that is not trusted", "/etc/docker/certs.d/r.test/ca.crt"},
 		{`{}`, "preparing", "registry r.test is unreachable", "problem registry $"},
 		{`{}`, "preparing", "pull r.test/web: no space left on device", "problem disk a$"},
+		{`{}`, "failed", "task: non-zero exit (255): exit code unknown: nobody saw the process end", "problem interrupted"},
 		{`{}`, "preparing", "", "advice slow-start"},
 		{`{"ContainerSpec":{"Ulimits":[{"Name":"nofile"}]}}`, "rejected", "ulimit nofile: the hard limit 9 is above", "--ulimit-rm nofile web"},
 		{`{}`, "rejected", "bind source path does not exist: /not/in/the/spec", "problem start $"},

@@ -92,6 +92,7 @@ type taskEntry struct {
 	endAfter   uint32 // seconds
 	templated  bool   // its template counts there
 	saidDrain  bool
+	monitors   bool // its node could be asked to confirm monitor times
 
 	mesh     bool
 	routed   bool // proxies send it requests, or did
@@ -159,6 +160,7 @@ func (d *Dispatcher) refresh(tx store.ReadTx, x *dirty) (managers bool) {
 	d.endsStale = d.endsStale || len(x.keys[store.KindCluster])+len(x.keys[store.KindNode])+len(x.keys[store.KindService]) > 0
 	if len(x.keys[store.KindCluster]) > 0 {
 		d.refreshCluster(tx)
+		d.refreshLevel(tx, x)
 	}
 	for _, id := range x.keys[store.KindNetwork] {
 		d.spread.setNetwork(id, tx.Network(id))
@@ -226,6 +228,18 @@ func (d *Dispatcher) refreshNode(tx store.ReadTx, id string, x *dirty) (managers
 		}
 	}
 	return old.Role != rec.Role || (rec.Role == api.RoleManager && (old.RpcAddr != rec.RpcAddr || hasLeft(old) != hasLeft(rec)))
+}
+
+// refreshLevel looks at all tasks again when the cluster reaches the level at which nodes confirm monitor times. Otherwise an update that
+// is under way would wait for reports that no node was asked for.
+func (d *Dispatcher) refreshLevel(tx store.ReadTx, x *dirty) {
+	before := d.level
+	d.level = tx.Cluster().GetFeatureLevel()
+	if before < api.LevelRollouts && d.level >= api.LevelRollouts {
+		for id := range d.tasks {
+			x.mark(store.KindTask, id)
+		}
+	}
 }
 
 func (d *Dispatcher) markTasks(tx store.ReadTx, node string, x *dirty) {

@@ -323,6 +323,7 @@ func (o *outgoing) add(tx store.ReadTx, t *store.Task, e *taskEntry) {
 		e.sent, e.templated = s, false
 	}
 	e.desired, e.startAfter, e.saidDrain, e.endAfter = t.Desired, t.StartAfter, e.drained, o.d.endAfter(tx, t, e)
+	e.monitors = orchestrator.ConfirmsMonitors(tx, t.NodeID)
 	a := o.d.assignment(tx, t, e)
 	if a.Templated && !e.templated {
 		e.templated = true
@@ -343,13 +344,18 @@ func (d *Dispatcher) sendChanged(tx store.ReadTx, n *node) {
 	o := outgoing{d: d, s: n.session}
 	o.begin()
 	o.u.Removed = n.removed
+	monitors := orchestrator.ConfirmsMonitors(tx, n.id)
 	for _, id := range n.changed {
 		e := d.tasks[id]
 		if e == nil || e.node != n {
 			continue
 		}
 		t := tx.Task(id)
-		if t == nil || (e.sent == n.session && e.desired == t.Desired && e.startAfter == t.StartAfter && e.saidDrain == e.drained && e.endAfter == d.endAfter(tx, t, e)) {
+		if t == nil {
+			continue
+		}
+		sameOrders := e.desired == t.Desired && e.startAfter == t.StartAfter && e.saidDrain == e.drained
+		if e.sent == n.session && sameOrders && e.monitors == monitors && e.endAfter == d.endAfter(tx, t, e) {
 			continue
 		}
 		o.add(tx, t, e)

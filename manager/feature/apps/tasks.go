@@ -158,7 +158,7 @@ func (v *verdict) crashLoop(tx store.ReadTx, slot []store.TaskRef) {
 	}
 	failures, cause := 0, "it ends soon after its start"
 	for _, t := range slot {
-		if failed(t) && v.age(t.Updated()) < crashWindow {
+		if failed(t) && t.Status().Cause() == reason.ByApp && v.age(t.Updated()) < crashWindow {
 			failures, cause = failures+1, v.cause(tx, t)
 		}
 	}

@@ -89,7 +89,7 @@ func (w *world) report(t *tasktable.Task, row tasktable.Row) {
 	t.Status = &api.TaskReport{
 		TaskId: t.ID, NodeId: pick(w, "", t.NodeID), State: uint32(t.State), Time: w.Int64N(1000), Message: pick(w, "", "started", "other"),
 		Err: strings.Repeat("e", w.IntN(40)), Reason: pick(w, "", "why"), ContainerId: pick(w, "", "short", fmt.Sprintf("%064x", w.Uint64())),
-		Pid: w.Int32N(3), ExitCode: w.Int32N(3) - 1, Ports: pick(w, nil, t.HostPorts),
+		Pid: w.Int32N(3), ExitCode: w.Int32N(3) - 1, Ports: pick(w, nil, t.HostPorts), Ran: w.Int64N(3) * 5e9,
 	}
 	w.table.SetStatus(row, t.Status, nil, w.now)
 }

@@ -129,6 +129,21 @@ func (c *Cluster) longestPause(serviceIDs []string) (pause time.Duration) {
 	return pause
 }
 
+// confirmation returns the report that an update waits for, of a task that already ran when the store was copied. It is nil for others.
+func confirmation(tx store.ReadTx, t store.TaskRef) *api.TaskReport {
+	svc := tx.Service(t.ServiceID())
+	updating := svc != nil && svc.UpdateStatus != nil && svc.UpdateStatus.Completed == 0
+	if !updating || t.State() != api.TaskRunning {
+		return nil
+	}
+	report, _ := orchestrator.DueReport(tx, t.Task(), math.MaxInt64)
+	return report
+}
+
+func reporting(report *api.TaskReport) loop.Change {
+	return loop.Change{Txn: &api.Txn{Changes: []*api.Change{{Kind: &api.Change_ReportTask{ReportTask: report}}}}}
+}
+
 // nodes is the controller that stands for all agents.
 type nodes struct{ *Cluster }
 
@@ -145,6 +160,9 @@ func (n nodes) Step(tx store.ReadTx, dirty loop.Keys, _ time.Time) (changes loop
 	}
 	obey := func(t store.TaskRef) bool {
 		state := min(t.Desired(), api.TaskShutdown)
+		if report := confirmation(tx, t); report != nil {
+			changes = append(changes, reporting(report))
+		}
 		if !t.Live() || state <= t.State() || state == api.TaskRunning && held[t.ServiceID()] {
 			return true
 		}
@@ -161,7 +179,7 @@ func (n nodes) Step(tx store.ReadTx, dirty loop.Keys, _ time.Time) (changes loop
 		if state == api.TaskRunning {
 			report.Ran = math.MaxInt64 // no task fails here, so each has passed its monitor time
 		}
-		changes = append(changes, loop.Change{Txn: &api.Txn{Changes: []*api.Change{{Kind: &api.Change_ReportTask{ReportTask: report}}}}})
+		changes = append(changes, reporting(report))
 		return true
 	}
 	if dirty.All {

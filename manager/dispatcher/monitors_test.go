@@ -1,0 +1,34 @@
+package dispatcher_test
+
+import (
+	"testing"
+	"time"
+
+	"skein/manager/api"
+)
+
+// A task that runs while the cluster is upgraded gets its monitors then, and running times are stored only from then on.
+func TestMonitorsFollowTheFeatureLevel(t *testing.T) {
+	bubble(t, func(l *lab) {
+		l.node("w1")
+		task := l.tasks("web", "w1")[0]
+		p := l.dial("w1").hello(&api.Hello{FeatureLevel: api.FeatureLevel})
+		confirm := func(ran, want time.Duration) {
+			t.Helper()
+			report := running(task)
+			report.Ran = int64(ran)
+			p.report(report)
+			time.Sleep(200 * time.Millisecond)
+			if stored := time.Duration(l.task(task).Status.Ran); stored != want {
+				t.Errorf("after a report of %v the store has %v, want %v", ran, stored, want)
+			}
+		}
+		assignment(p, task, func(a *api.Assignment) bool { return len(a.Monitors) == 0 })
+		confirm(5*time.Second, 0)
+
+		l.changeCluster(func(c *api.ClusterRecord) { c.FeatureLevel = api.LevelRollouts })
+		assignment(p, task, func(a *api.Assignment) bool { return len(a.Monitors) == 1 })
+		confirm(5*time.Second, 5*time.Second)
+		confirm(0, 5*time.Second)
+	})
+}
