@@ -42,7 +42,7 @@ func (p *pass) serves(t *store.Task) bool {
 
 // prepared reports whether a task has all that it needs to start.
 func (p *pass) prepared(t *store.Task) bool {
-	return t.State >= api.TaskReady && t.State < api.TaskRunning && p.reachable(t)
+	return t.State >= api.TaskReady && t.State < api.TaskRunning && t.StartAfter <= p.now && p.reachable(t)
 }
 
 // reachable reports whether a task has a node that is not marked down.

@@ -48,7 +48,7 @@ func (p *pass) noteEvidence(s *slot, fresh []*store.Task, sh *share) {
 
 // stranded reports whether a slot has no node through no fault of the update. Such a slot takes no turn from the others.
 func (p *pass) stranded(s *slot) bool {
-	if !p.marksPredecessors || len(s.leave) > 0 || len(s.wanted) != 1 {
+	if !p.marksPredecessors || len(s.leave) > 0 || len(s.wanted) != 1 || p.leaving(s) {
 		return false
 	}
 	next := s.wanted[0]
@@ -60,10 +60,11 @@ func (p *pass) stranded(s *slot) bool {
 	}
 	// A task was stopped for this one. If the update went on, it could take down one slot after the other. That is only not its
 	// doing if the node of that task has left since.
-	i := slices.Index(s.tasks, next)
-	if i == 0 {
-		return false
+	for _, t := range slices.Backward(s.tasks) {
+		if t.Started != 0 {
+			n := p.o.node(p.view, t.NodeID)
+			return n == nil || n.node.State != scheduler.Ready
+		}
 	}
-	n := p.o.node(p.view, s.tasks[i-1].NodeID)
-	return n == nil || n.node.State != scheduler.Ready
+	return false
 }

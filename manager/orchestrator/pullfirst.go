@@ -56,6 +56,9 @@ func (p *pass) pulls(s *slot) {
 	if next.Desired != api.TaskReady || next.Restarts.GetMoved() == 0 || isStandIn(next) || !p.clean(next) {
 		return
 	}
+	if p.order() == swarm.UpdateOrderStartFirst {
+		return
+	}
 	for _, from := range []*[]*store.Task{&s.wanted, &s.leave} {
 		if from == &s.leave && p.standsStill() {
 			return // it moves, whether the update goes on or not

@@ -105,12 +105,18 @@ func (p *pass) takeOver(s *slot, next *store.Task) bool {
 
 // predecessorOf says what a task that is created now replaces.
 func (p *pass) predecessorOf(s *slot) api.Predecessor {
+	// The successor of a drained task has no claim to its room, which is on a node that takes no tasks.
+	leavesRoom := func(t *store.Task) bool { return p.serves(t) && !p.drained(t) }
+	// A successor that lost its node before it ran hands its claim on.
+	hadClaim := func(t *store.Task) bool {
+		return t.Started == 0 && !p.ownEnd(t) && t.Restarts.GetPredecessor() == api.Predecessor_SERVING
+	}
 	switch {
 	case !p.marksPredecessors:
 		return api.Predecessor_NOT_RUNNING
 	case s.unreachable != nil:
 		return api.Predecessor_UNREACHABLE
-	case slices.ContainsFunc(s.wanted, p.serves) || slices.ContainsFunc(s.leave, p.serves):
+	case slices.ContainsFunc(s.wanted, leavesRoom), slices.ContainsFunc(s.leave, leavesRoom), slices.ContainsFunc(s.lost, hadClaim):
 		return api.Predecessor_SERVING
 	}
 	return api.Predecessor_NOT_RUNNING

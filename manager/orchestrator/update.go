@@ -258,6 +258,7 @@ func (p *pass) startSlots(cfg *swarm.UpdateConfig) {
 // Start-first keeps one of them until the new one runs.
 func (p *pass) startSlot(s *slot, order swarm.UpdateOrder) {
 	keep, inherited := (*store.Task)(nil), &api.Restarts{Updated: true}
+	s.pulling = false // an earlier attempt is over
 	if order == swarm.UpdateOrderStartFirst {
 		for _, t := range slices.Concat(s.wanted, s.leave) {
 			if noRoom(t) || s.unreachable != nil {

@@ -150,6 +150,11 @@ func (w *world) pass(d time.Duration) {
 			if to := min(t.Desired, api.TaskShutdown); t.Live() && t.State < to && !w.stuck {
 				w.report(t.ID, to, "")
 			}
+			var due *api.TaskReport
+			w.Store.View(func(tx store.ReadTx) { due, _ = orchestrator.DueReport(tx, t, time.Now().UnixNano()) })
+			if due != nil && t.Desired == api.TaskRunning {
+				storetest.Commit(w.t, w.Store, &api.Change{Kind: &api.Change_ReportTask{ReportTask: due}})
+			}
 		}
 		bucket := 10 // 8 ms
 		if w.rate > 100*len(w.running("web")) {

@@ -102,7 +102,8 @@ func keyOf(t *store.Task) slotKey {
 }
 
 type slotSeen struct {
-	tasks map[string]*seen
+	retired retirement // the last time that an update took its running task down
+	tasks   map[string]*seen
 	// ends by themselves of tasks of a revision that were replaced, and when.
 	replaced map[uint64][]time.Time
 	// revisions of which a task ran or ended, deleted ones too.

@@ -8,6 +8,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/store"
+	"skein/runtime/reason"
 )
 
 // release takes from a task what it does not hold any more, and forgets one that is gone.
@@ -77,6 +78,7 @@ func (c *Checker) task(tx store.ReadTx, id string) *seen {
 	if ended(t.State) && s.ended.IsZero() {
 		s.ended = c.now
 		s.own = t.Desired <= api.TaskRunning && (t.State == api.TaskComplete || t.State == api.TaskFailed || t.State == api.TaskRejected)
+		s.own = s.own && t.Status.Cause() != reason.ByNode
 		c.completed(s)
 	}
 	if running {

@@ -78,12 +78,16 @@ func (c *Checker) updatesAfter(before []progress) {
 			// An update replaces: a slot that only ends was scaled away.
 			if s := c.tasks[id]; s != nil && s.Desired == api.TaskShutdown && was == s && c.replacedBy(s, svc.rec.Revision) && !c.runs(keyOf(s.Task)) {
 				slots[keyOf(s.Task)] = true
+				c.slotOf(keyOf(s.Task)).retired = retirement{svc.rec.Revision, s.NodeID}
 			}
 		}
 		coming := 0
 		for _, s := range p.coming {
 			if slots[keyOf(s.Task)] || c.runs(keyOf(s.Task)) {
 				continue // the slot is counted already, or its old task serves until this one is prepared
+			}
+			if c.lacksNode(s) {
+				continue
 			}
 			n := c.nodeOf(s.NodeID)
 			if s.Desired <= api.TaskRunning && !ended(s.State) && (n.rec == nil || n.rec.Availability != "pause") {
@@ -94,6 +98,25 @@ func (c *Checker) updatesAfter(before []progress) {
 			c.bad("I10", "the update of service %s takes %d running slots down while %d slots are not up yet, %d may be at once", p.service, retired, coming, parallelism)
 		}
 	}
+}
+
+// retirement is the end of a running task on a node, for a revision.
+type retirement struct {
+	revision uint64
+	node     string
+}
+
+// lacksNode reports whether a new task has no working node, or only just got one, through no fault of the update. It holds up no other slot.
+func (c *Checker) lacksNode(s *seen) bool {
+	takesTasks := func(id string) bool {
+		n := c.nodeOf(id).rec
+		return n.GetStatus().GetState() == "ready" && n.Availability == "active"
+	}
+	if live(s.Task) && c.now.Sub(s.placed) > notice {
+		return c.nodeOf(s.NodeID).rec.GetStatus().GetState() == "down"
+	}
+	retired := c.slotOf(keyOf(s.Task)).retired
+	return retired.revision != s.Revision || !takesTasks(retired.node)
 }
 
 // runs reports whether the slot still has a task that runs and shall.
