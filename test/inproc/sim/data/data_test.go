@@ -28,6 +28,11 @@ const acts = 30
 
 // play runs one history, adds what took place to counts, and returns the violations and the trace.
 func play(t *testing.T, seed uint64, planted defect, counts map[string]int, story func(p *people, seed uint64)) (broken []string, trace string) {
+	return playWorld(t, seed, planted, counts, nil, story)
+}
+
+// playWorld is play for both kinds of history. For one of volumes, r is nil.
+func playWorld(t *testing.T, seed uint64, planted defect, counts map[string]int, r *rollouts, story func(*people, uint64)) (broken []string, trace string) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		w := &world{ctx: ctx, defect: planted, began: time.Now(), users: rand.New(rand.NewPCG(seed, 1)), luck: rand.New(rand.NewPCG(seed, 2)), counts: map[string]int{},
@@ -39,7 +44,13 @@ func play(t *testing.T, seed uint64, planted defect, counts map[string]int, stor
 			t.Fatal(err)
 		}
 		p := &people{world: w, database: "db"}
-		for i := range 3 + w.users.IntN(2) {
+		nodes := 3 + w.users.IntN(2)
+		if r != nil {
+			r.people = p
+			w.rollouts = r
+			nodes = r.script.nodes
+		}
+		for i := range nodes {
 			w.machines = append(w.machines, &machine{w: w, host: fmt.Sprint("n", i), disk: map[string]*stored{}, unmounted: map[string]*stored{},
 				containers: map[string]*container{}, reports: map[string]*api.TaskReport{}, told: map[string]*api.Assignment{}})
 			p.join(w.machines[i])
@@ -138,6 +149,12 @@ func (d defect) answer(a *volumepb.Answer) *volumepb.Answer {
 }
 
 func (d defect) controller(c loop.Controller) loop.Controller {
+	if c.Name() == "orchestrator" && d == givesUp {
+		return givingUpController{c}
+	}
+	if c.Name() == "placement" && d == crowds {
+		return crowdingController{c}
+	}
 	if c.Name() == "placement" && (d == forgets || d == spreads) {
 		return blindController{c, d}
 	}

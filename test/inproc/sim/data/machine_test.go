@@ -21,6 +21,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/volume"
 	"skein/manager/api/volumepb"
+	"skein/manager/orchestrator"
 	"skein/manager/store"
 	"skein/manager/volumes"
 )
@@ -65,6 +66,7 @@ type container struct {
 	told           []string   // the nodes that the leader then knew to have a copy or a standby copy
 	onDisk         bool
 	endAt          time.Duration
+	endedAt        time.Time
 	exit           chan struct{}
 }
 
@@ -95,7 +97,7 @@ func (m *machine) start() {
 	keeper := lease.NewKeeper(supervisor{m}, &m.leases, quiet)
 	d := &daemon{syncer: volumesync.New(disk{m}, keeper, quiet), keeper: keeper, witness: lease.NewServer(keeper, &m.fences), stop: func() { cancel(); parts.Wait() }}
 	d.tasks = task.New(task.Config{Executor: executor{m, d.syncer, keeper}, Report: func(r *api.TaskReport) {
-		m.w.locked(func() { m.reports[r.TaskId] = r })
+		m.w.locked(func() { m.reports[r.TaskId] = m.w.defect.report(r) })
 		select {
 		case news <- struct{}{}:
 		default:
@@ -109,12 +111,14 @@ func (m *machine) start() {
 	})
 	d.tasks.Set(journal)
 	parts.Go(func() { _ = d.tasks.Run(ctx) })
-	parts.Go(func() { _ = keeper.Run(ctx, m.leaseCluster(id)) })
-	parts.Go(func() {
-		_ = d.syncer.Run(ctx, volumesync.Cluster{NodeID: id, Stopping: m.w.defect.stopping(d.tasks.Stopping), Leader: func() (volumepb.VolumesClient, func(), error) {
-			return toLeader{m}, func() {}, nil
-		}})
-	})
+	if m.w.rollouts == nil { // those histories have no volumes
+		parts.Go(func() { _ = keeper.Run(ctx, m.leaseCluster(id)) })
+		parts.Go(func() {
+			_ = d.syncer.Run(ctx, volumesync.Cluster{NodeID: id, Stopping: m.w.defect.stopping(d.tasks.Stopping), Leader: func() (volumepb.VolumesClient, func(), error) {
+				return toLeader{m}, func() {}, nil
+			}})
+		})
+	}
 	parts.Go(func() {
 		for m.w.takes(ctx, time.Second) == nil {
 			m.session(ctx, d, id, news)
@@ -203,9 +207,10 @@ func (m *machine) exchange(s *store.Store, id string) (set []*api.Assignment, ch
 			} else if svc := tx.Service(t.ServiceID); svc != nil {
 				a.SpecJson = encode(svc.Revs[t.Revision])
 			}
+			a.Monitors = orchestrator.MonitorPeriods(tx, t)
 			set = append(set, a)
 			r := reports[t.ID]
-			if state := api.TaskState(r.GetState()); r != nil && t.Live() && state >= t.State && (state != t.State || r.Err != t.Status.GetErr()) &&
+			if state := api.TaskState(r.GetState()); r != nil && t.Live() && state >= t.State && (state != t.State || r.Err != t.Status.GetErr() || r.Ran > t.Status.GetRan()) &&
 				(r.Err != "" || state == api.TaskReady || state >= api.TaskRunning) {
 				changes = append(changes, &api.Change{Kind: &api.Change_ReportTask{ReportTask: r}})
 			}
@@ -425,6 +430,9 @@ func (x executor) Controller(a *api.Assignment, _ map[string]*api.NetworkRecord,
 	for _, m := range c.spec.TaskTemplate.ContainerSpec.Mounts {
 		c.names, c.onDisk = append(c.names, m.Source), m.Type == mount.TypeCluster
 	}
+	if x.w.rollouts != nil {
+		return appController{c}, nil
+	}
 	return c, nil
 }
 
@@ -440,6 +448,7 @@ type controller struct {
 func (c *container) end() {
 	if c != nil && !c.ended {
 		c.running, c.ended, c.has = false, true, nil
+		c.endedAt = time.Now()
 		close(c.exit)
 	}
 }

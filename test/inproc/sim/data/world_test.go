@@ -17,10 +17,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
-	"skein/manager/api/route"
 	"skein/manager/api/volumepb"
 	"skein/manager/control"
 	"skein/manager/feature"
+	"skein/manager/feature/autoscale"
 	"skein/manager/feature/canary"
 	"skein/manager/feature/cron"
 	"skein/manager/feature/data/csi"
@@ -28,6 +28,8 @@ import (
 	"skein/manager/feature/data/standbys"
 	"skein/manager/feature/data/volumeserver"
 	"skein/manager/feature/deploy"
+	"skein/manager/feature/routes"
+	"skein/manager/feature/secrets"
 	"skein/manager/loop"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
@@ -41,6 +43,8 @@ type world struct {
 	defect defect
 	began  time.Time
 	users  *rand.Rand // of the one goroutine that plays people and faults
+
+	rollouts *rollouts // nil in a history of volumes
 
 	log   sync.Mutex
 	index uint64 // grows across restores, as that of Raft does
@@ -72,6 +76,7 @@ type term struct {
 	volumes *volumeserver.Server
 	leases  *leases.Server
 	disks   *csi.Server
+	proxies *routes.Proxies
 	routes  map[string]feature.Handler
 }
 
@@ -121,7 +126,11 @@ func (p *proposer) Propose(ctx context.Context, txns []*api.Txn) (uint64, []erro
 		return 0, nil, err
 	}
 	p.w.index++
-	return p.w.index, p.store.Apply(p.w.index, entry), nil
+	results := p.store.Apply(p.w.index, entry)
+	if r := p.w.rollouts; r != nil {
+		r.inspect(r.judgeStops)
+	}
+	return p.w.index, results, nil
 }
 
 func (w *world) newStore() *store.Store {
@@ -163,9 +172,14 @@ func (w *world) elect() {
 	copies.Nodes.Connect = func(n *store.Node) (volumepb.NodeStandbysClient, func(), error) {
 		return toNode{w, n.Id}, func() {}, nil
 	}
-	noTraffic := func(string) (none route.Traffic) { return none }
-	for _, f := range []feature.Feature{deploy.New(env, cfg), cron.New(env), canary.New(env, noTraffic), t.volumes.Feature(),
-		t.leases.Feature(), t.disks.Feature(), copies.Feature()} {
+	t.proxies = routes.New(env)
+	features := []feature.Feature{deploy.New(env, cfg), canary.New(env, t.proxies.Traffic)}
+	if w.rollouts != nil {
+		features = append(features, t.proxies.Feature(), autoscale.New(env, t.proxies), secrets.New(env))
+	} else {
+		features = append(features, cron.New(env), t.volumes.Feature(), t.leases.Feature(), t.disks.Feature(), copies.Feature())
+	}
+	for _, f := range features {
 		maps.Copy(t.routes, f.Routes)
 		parts.Go(func() { _ = f.Run(ctx, t.store) })
 	}
@@ -219,7 +233,7 @@ func (w *world) watchNodes(t *term) {
 		})
 		for id, host := range here {
 			changes = append(changes, &api.Change{Kind: &api.Change_PutNode{PutNode: &api.NodeRecord{
-				Id: id, Hostname: host, Role: api.RoleWorker, Availability: "active", FeatureLevel: api.FeatureLevel, DescriptionJson: []byte("{}"),
+				Id: id, Hostname: host, Role: api.RoleWorker, Availability: "active", FeatureLevel: api.FeatureLevel, DescriptionJson: w.describe(host),
 			}}})
 		}
 		if changes != nil {

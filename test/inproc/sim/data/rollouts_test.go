@@ -1,0 +1,177 @@
+package data
+
+import (
+	"flag"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"skein/manager/api"
+	"skein/manager/loop"
+	"skein/manager/store"
+)
+
+var (
+	scripts = flag.String("scripts", "testdata/*.script", "the files that TestRolloutScripts plays")
+	shrinks = flag.Int("shrinks", 1, "how many failing rollout histories to shrink for each rule")
+)
+
+// replays is how often a script is played before it counts as passing, since a seed does not repeat every race.
+const replays = 3
+
+func (s script) play(t *testing.T, planted defect, counts map[string]int) (broken []string, trace string) {
+	r := newRollouts(s)
+	return playWorld(t, s.seed, planted, counts, r, r.run)
+}
+
+func (s script) breaks(t *testing.T, planted defect, rule string) bool {
+	broken, _ := s.play(t, planted, map[string]int{})
+	return slices.ContainsFunc(broken, func(violation string) bool { return strings.HasPrefix(violation, rule) })
+}
+
+func (s script) shrinkFor(t *testing.T, planted defect, rule string) script {
+	return s.shrink(func(simpler script) bool {
+		for range replays {
+			if simpler.breaks(t, planted, rule) {
+				return true
+			}
+		}
+		return false
+	})
+}
+
+func TestRollouts(t *testing.T) {
+	counts := map[string]int{}
+	failures := map[string]int{}
+	for seed := *from; seed < *from+*seeds; seed++ {
+		s := generateScript(seed)
+		broken, trace := s.play(t, "", counts)
+		if broken == nil {
+			continue
+		}
+		rule, _, _ := strings.Cut(broken[0], ":")
+		failures[rule]++
+		if failures[rule] <= *shrinks {
+			s = s.shrinkFor(t, "", rule)
+		}
+		t.Errorf("this script fails; replay it with -run RolloutScripts -scripts FILE\n# %s\n%v", broken[0], s)
+		if testing.Verbose() {
+			t.Log(trace)
+		}
+	}
+	t.Logf("took place: %v\nfailed histories by rule: %v", counts, failures)
+	for _, name := range []string{
+		"deploy", "update", "scale", "stack-rollback", "service-rollback", "rotated", "autoscaled", "drain", "reboot", "cut", "leader",
+		"stops judged", "good succeeded", "crashes rolled back",
+	} {
+		if *seeds >= 60 && counts[name] == 0 {
+			t.Errorf("no history has %q", name)
+		}
+	}
+}
+
+func TestRolloutScripts(t *testing.T) {
+	files, err := filepath.Glob(*scripts)
+	if len(files) == 0 {
+		t.Fatalf("no file matches %s (error: %v)", *scripts, err)
+	}
+	for _, file := range files {
+		t.Run(filepath.Base(file), func(t *testing.T) {
+			text, err := os.ReadFile(file)
+			if err != nil {
+				t.Fatal(err)
+			}
+			s, err := parseScript(string(text))
+			if err != nil {
+				t.Fatal(err)
+			}
+			for range replays {
+				if broken, trace := s.play(t, "", map[string]int{}); broken != nil {
+					t.Fatalf("%s\n%s", trace, broken[0])
+				}
+			}
+		})
+	}
+}
+
+const (
+	givesUp   defect = "tasks are stopped when their node is marked down"
+	skips     defect = "a rollback goes to the first revision"
+	blamesApp defect = "nodes report a reboot as a crash"
+	vouches   defect = "nodes confirm the monitor time at once"
+	crowds    defect = "replacements all go to one node"
+)
+
+func TestPlantedDefectsOfRollouts(t *testing.T) {
+	for planted, rule := range map[defect]string{givesUp: keepsServing, skips: lastGood, blamesApp: ownFaults, vouches: hasEvidence, crowds: keepsSpread} {
+		t.Run(string(planted), func(t *testing.T) {
+			const most = 2000
+			for seed := range uint64(most) {
+				s := generateScript(seed)
+				if planted.mayShowIn(s) && s.breaks(t, planted, rule) && !s.breaks(t, "", rule) {
+					t.Logf("found by\n%v", s.shrinkFor(t, planted, rule))
+					return
+				}
+			}
+			t.Errorf("%d histories show no violation of rule %s", most, rule)
+		})
+	}
+}
+
+// mayShowIn saves playing the scripts that never reach a defect.
+func (d defect) mayShowIn(s script) bool {
+	verb := map[defect]string{skips: "stack-rollback", blamesApp: "reboot"}[d]
+	return verb == "" || slices.ContainsFunc(s.steps[2:], func(next step) bool { return next.verb == verb })
+}
+
+func (d defect) rollbackTarget() uint64 {
+	if d == skips {
+		return 1
+	}
+	return 0
+}
+
+func (d defect) report(r *api.TaskReport) *api.TaskReport {
+	if d == vouches && api.TaskState(r.State) == api.TaskRunning {
+		r = proto.CloneOf(r)
+		r.Ran = int64(monitorTime)
+	}
+	return r
+}
+
+// givingUpController plants givesUp in the orchestrator.
+type givingUpController struct{ loop.Controller }
+
+func (c givingUpController) Step(view store.ReadTx, dirty loop.Keys, now time.Time) (loop.Changes, time.Time) {
+	changes, wake := c.Controller.Step(view, dirty, now)
+	for _, t := range view.Tasks() {
+		if t.Desired == api.TaskRunning && view.Node(t.NodeID).GetStatus().GetState() == "down" {
+			stop := &api.Change_DesireTasks{DesireTasks: &api.TaskDesire{TaskIds: []string{t.ID}, Desired: uint32(api.TaskShutdown)}}
+			changes = append(changes, loop.Change{Txn: &api.Txn{Changes: []*api.Change{{Kind: stop}}}})
+		}
+	}
+	return changes, wake
+}
+
+// crowdingController plants crowds in placement.
+type crowdingController struct{ loop.Controller }
+
+func (c crowdingController) Step(view store.ReadTx, dirty loop.Keys, now time.Time) (loop.Changes, time.Time) {
+	changes, wake := c.Controller.Step(view, dirty, now)
+	for _, proposed := range changes {
+		for _, part := range proposed.Txn.GetChanges() {
+			placed := part.GetPlaceTasks()
+			for i, node := range placed.GetNodeIds() {
+				if node != "" && view.Task(placed.TaskIds[i]).Restarts.GetUpdated() {
+					placed.NodeIds[i] = view.Nodes()[0].Id
+				}
+			}
+		}
+	}
+	return changes, wake
+}
