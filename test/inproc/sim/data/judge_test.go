@@ -27,6 +27,9 @@ const (
 // clearSample is how many answers of each version leave no doubt that one fails all requests and the other does not.
 const clearSample = 40
 
+// inTransit is how long a decision may be on its way into the log. News that is younger may have overtaken it.
+const inTransit = 30 * time.Millisecond
+
 // images has the image of each service.
 type images map[string]string
 
@@ -131,8 +134,7 @@ func believedRunning(tx store.ReadTx, p *process) bool {
 	if !exists || p.readyAt.IsZero() {
 		return false
 	}
-	// A decision is a few milliseconds on its way into the log, and the report of an end may overtake it.
-	justHeard := t.State().Terminal() && time.Since(time.Unix(0, t.Task().Updated)) < 30*time.Millisecond
+	justHeard := t.State().Terminal() && time.Since(time.Unix(0, t.Task().Updated)) < inTransit
 	return t.Desired() == api.TaskRunning && (t.State() == api.TaskRunning || justHeard)
 }
 
@@ -188,7 +190,8 @@ func (r *rollouts) faultOfStop(tx store.ReadTx, stopped *process) string {
 	givesWay := r.order == "default" && r.variant == "tight" && stopped.service == web && othersServe
 	deploying := r.open != nil && r.open.deployID != "" && r.open.fromRest && r.open.image == imageOf(svc) && stopped.image != r.open.image
 	status := tx.Node(stopped.machine.id).Status
-	down := status.GetState() == "down" && time.Since(time.Unix(0, status.GetSince())) > 30*time.Millisecond
+	down := status.GetState() == "down"
+	knownDown := down && time.Since(time.Unix(0, status.GetSince())) > inTransit
 	switch {
 	case startFirst && deploying && !down && !oldRemains && !newPassed:
 		return "it is the last of its version, and no new task has passed its monitor time"
@@ -198,7 +201,7 @@ func (r *rollouts) faultOfStop(tx store.ReadTx, stopped *process) string {
 		return "its replacement is not ready"
 	case behaviour(imageOf(svc)) == tooLarge && !prepared:
 		return "its replacement fits nowhere"
-	case down && !prepared:
+	case knownDown && !prepared:
 		return "it is only cut off, and no node has a replacement"
 	}
 	return ""

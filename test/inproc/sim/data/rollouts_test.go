@@ -4,6 +4,7 @@ import (
 	"flag"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -31,6 +32,10 @@ func (s script) play(t *testing.T, planted defect, counts map[string]int) (broke
 
 func (s script) breaks(t *testing.T, planted defect, rule string) bool {
 	broken, _ := s.play(t, planted, map[string]int{})
+	return hasRule(broken, rule)
+}
+
+func hasRule(broken []string, rule string) bool {
 	return slices.ContainsFunc(broken, func(violation string) bool { return strings.HasPrefix(violation, rule) })
 }
 
@@ -46,7 +51,10 @@ func (s script) shrinkFor(t *testing.T, planted defect, rule string) script {
 }
 
 func TestRollouts(t *testing.T) {
+	// The live heap is a few megabytes, so at the default pace the collector would hardly ever rest.
+	defer debug.SetGCPercent(debug.SetGCPercent(800))
 	counts := map[string]int{}
+	shrunk := map[string]int{}
 	failures := map[string]int{}
 	for seed := *from; seed < *from+*seeds; seed++ {
 		s := generateScript(seed)
@@ -55,8 +63,13 @@ func TestRollouts(t *testing.T) {
 			continue
 		}
 		rule, _, _ := strings.Cut(broken[0], ":")
-		failures[rule]++
-		if failures[rule] <= *shrinks {
+		for _, each := range []string{keepsServing, lastGood, ownFaults, hasEvidence, keepsSpread, comesBack} {
+			if hasRule(broken, each) {
+				failures[each]++
+			}
+		}
+		if shrunk[rule] < *shrinks {
+			shrunk[rule]++
 			s = s.shrinkFor(t, "", rule)
 		}
 		t.Errorf("this script fails; replay it with -run RolloutScripts -scripts FILE\n# %s\n%v", broken[0], s)
