@@ -252,6 +252,9 @@ func (r *rollouts) followChange(tx store.ReadTx, c *change, deploy project.Deplo
 			swarm.UpdateStateRollbackPaused:    project.Failed,
 			swarm.UpdateStateRollbackCompleted: project.RolledBack,
 		}[updateState(svc)]
+		if deploy.State == project.Succeeded && !c.undoneAt.IsZero() {
+			deploy.State = project.RolledBack // the status is that of a rotation which has followed the rollback
+		}
 	}
 	if !deploy.State.Done() {
 		return

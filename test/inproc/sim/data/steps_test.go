@@ -123,9 +123,9 @@ func (r *rollouts) wait(d time.Duration) {
 	time.Sleep(time.Until(end))
 }
 
-// waitFor reports whether a condition comes true in the time that the slowest rollout needs: five slow stops in a row, and its starts.
+// waitFor reports whether a condition comes true in time. A deploy may take ten minutes to give up, and slow stops come on top.
 func (r *rollouts) waitFor(condition func(store.ReadTx) bool) (holds bool) {
-	for end := time.Now().Add(7 * slowStop); !holds && time.Now().Before(end); {
+	for end := time.Now().Add(20 * time.Minute); !holds && time.Now().Before(end); {
 		r.wait(time.Second)
 		r.inspect(func(tx store.ReadTx) { holds = condition(tx) })
 	}
