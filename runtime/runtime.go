@@ -107,6 +107,8 @@ type Exit struct {
 	Unattended bool `json:",omitempty"`
 	// Expired says that the supervisor killed it, as EndAt asked.
 	Expired bool `json:",omitempty"`
+	// Unwatched says that it ended while no supervisor ran, and that the kernel still had its exit code.
+	Unwatched bool `json:",omitempty"`
 }
 
 // UnknownExit is the code of a process whose end was not seen by anyone.

@@ -19,6 +19,8 @@ func endCause(state record.State, exit runtime.Exit) reason.Cause {
 		return reason.ByNode
 	case state.StoppedByUser:
 		return reason.ByOperator
+	case exit.Unwatched && killedFromOutside(exit): // it went down together with its supervisor
+		return reason.ByNode
 	}
 	return ""
 }

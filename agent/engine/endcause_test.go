@@ -22,6 +22,8 @@ func TestWhoEndedARun(t *testing.T) {
 		{"killed alone", runtime.Exit{Code: 137}, false, ""},
 		{"killed with the daemon", runtime.Exit{Code: 137}, true, reason.ByNode},
 		{"out of memory without a daemon", runtime.Exit{Code: 137, OOMKilled: true}, true, ""},
+		{"killed with the supervisor", runtime.Exit{Code: 137, Unwatched: true}, false, reason.ByNode},
+		{"crash without a supervisor", runtime.Exit{Code: 3, Unwatched: true}, false, ""},
 		{"nobody saw it", runtime.Exit{Code: runtime.UnknownExit}, false, reason.ByNode},
 		{"lease expired", runtime.Exit{Code: 137, Expired: true}, false, reason.ByNode},
 		{"daemon gone for too long", runtime.Exit{Unattended: true}, true, reason.ByNode},

@@ -178,6 +178,7 @@ func (c *container) overwrite(path string, b []byte) error {
 func (c *container) watch(p *process) {
 	var code int
 	var err error
+	unwatched := !p.ours && alreadyEnded(p.fd)
 	if p.ours {
 		code, err = awaitEnd(p.fd)
 	} else {
@@ -189,7 +190,7 @@ func (c *container) watch(p *process) {
 		c.srv.log.Error("cannot learn how a process ended", "container", c.id, "exec", p.id, "pid", p.pid, "err", err)
 		code = runtime.UnknownExit
 	}
-	c.record(p, runtime.Exit{Code: code, At: time.Now().UTC()})
+	c.record(p, runtime.Exit{Code: code, At: time.Now().UTC(), Unwatched: unwatched})
 }
 
 // reap lets go of a process whose end is recorded. Until then the kernel keeps its exit code, for the next supervisor if this one dies.

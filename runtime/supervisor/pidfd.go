@@ -113,6 +113,20 @@ type siginfo struct {
 
 const cldExited = 1
 
+// alreadyEnded reports whether a process has ended, without waiting for it.
+func alreadyEnded(f *os.File) bool {
+	rc, err := f.SyscallConn()
+	if err != nil {
+		return false
+	}
+	ended := false
+	err = rc.Control(func(fd uintptr) {
+		readable, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, 0)
+		ended = err == nil && readable > 0
+	})
+	return err == nil && ended
+}
+
 // awaitOther waits for the end of a process whose parent is somebody else and returns its exit code, which the kernel keeps with the
 // handle once it was reaped (6.15); otherwise it is unknown.
 func awaitOther(f *os.File) (int, error) {

@@ -132,7 +132,7 @@ func (v *view) show(d project.Deploy) {
 	}
 	for _, p := range d.Services {
 		was, shown := v.seen[p.Name]
-		untouched := !shown && p.Action == "" && (p.State == project.Succeeded || p.State == project.Waiting)
+		untouched := !shown && p.Action == "" && (p.State == project.Succeeded && p.Detail == "" || p.State == project.Waiting)
 		uncounted := p.Wanted == 0 && p.Detail == "" && !p.State.Done()
 		onlyCount := p.State == was.State && p.Detail == was.Detail && p.Ready < p.Wanted
 		if p == was || untouched || uncounted || onlyCount && time.Since(v.seenAt[p.Name]) < countInterval {
