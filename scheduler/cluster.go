@@ -36,8 +36,9 @@ type Scheduler struct {
 
 // service counts the tasks of one service that are meant to run, by node.
 type service struct {
-	count    tally
-	failures map[int32]int32
+	count     tally
+	limitOnly tally // see CountAgainstLimit
+	failures  map[int32]int32
 
 	// No ready node of floorOf has fewer tasks of the service than floor, while the epoch is the same.
 	floor      int32
@@ -170,6 +171,7 @@ func (s *Scheduler) RemoveNode(id string) {
 	}
 	for _, sv := range s.services {
 		sv.count.add(i, -sv.count.get(i), len(s.nodes))
+		sv.limitOnly.add(i, -sv.limitOnly.get(i), len(s.nodes))
 		delete(sv.failures, i)
 	}
 	maps.DeleteFunc(s.ports, func(k portKey, _ int32) bool { return k.node == i })
@@ -272,7 +274,7 @@ func (s *Scheduler) SetFailures(svc, node string, n int) {
 
 // RemoveService forgets a service that has no task left.
 func (s *Scheduler) RemoveService(id string) {
-	if sv := s.services[id]; sv != nil && sv.count.nodes == 0 {
+	if sv := s.services[id]; sv != nil && sv.count.nodes == 0 && sv.limitOnly.nodes == 0 {
 		delete(s.services, id)
 	}
 }

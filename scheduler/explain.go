@@ -92,7 +92,7 @@ type Refusal struct {
 // Fits reports whether one more task of the group could be placed on the node.
 func (s *Scheduler) Fits(g *Group, node int32) bool {
 	return node >= 0 && s.nodes[node].ID != "" && (g.Node == "" || g.Node == s.nodes[node].ID) &&
-		s.refusal(node, g.Req, s.service(g.Service).count.get(node)) == fits
+		s.refusal(node, g.Req, s.service(g.Service).againstLimit(node)) == fits
 }
 
 // Refusals tells, for a group that did not fit, what the nodes refused it for. There are none if it has no node to ask.
@@ -103,7 +103,7 @@ func (s *Scheduler) Refusals(g *Group) []Refusal {
 		if s.nodes[i].ID == "" || (g.Node != "" && s.nodes[i].ID != g.Node) {
 			continue
 		}
-		if r := s.refusal(int32(i), g.Req, sv.count.get(int32(i))); r != fits {
+		if r := s.refusal(int32(i), g.Req, sv.againstLimit(int32(i))); r != fits {
 			counts[s.detail(int32(i), r, g.Req)]++
 		}
 	}

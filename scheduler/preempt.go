@@ -53,7 +53,7 @@ func (s *Scheduler) preemptable(g *Group) []int32 {
 	s.class(g.Req).nodes.each(s.ready, func(i int32) {
 		n := &s.nodes[i]
 		if (g.Node != "" && g.Node != n.ID) || want.NanoCPUs > n.Total.NanoCPUs || want.MemoryBytes > n.Total.MemoryBytes ||
-			(g.Req.MaxPerNode > 0 && int(sv.count.get(i)) >= g.Req.MaxPerNode) {
+			(g.Req.MaxPerNode > 0 && int(sv.againstLimit(i)) >= g.Req.MaxPerNode) {
 			return
 		}
 		short := 0.0

@@ -43,7 +43,7 @@ func (s *Scheduler) Place(g *Group) []string {
 	switch {
 	case g.Node != "":
 		i, known := s.index[g.Node]
-		for known && len(p.out) < g.Count && s.refusal(i, g.Req, p.sv.count.get(i)) == fits {
+		for known && len(p.out) < g.Count && s.refusal(i, g.Req, p.sv.againstLimit(i)) == fits {
 			p.take(i)
 		}
 	case len(g.Req.Spread) > 0:
@@ -93,7 +93,7 @@ func (p *placer) walkWhere(k int, want func(i int32) bool) int {
 		for i := s.buckets.head[b]; i >= 0; {
 			next := s.buckets.next[i]
 			if p.class.nodes.has(i) && sv.failures[i] == 0 {
-				if n := sv.count.get(i); n <= floor && s.lacking(i, p.g.Req, n) == fits && (want == nil || want(i)) {
+				if n := sv.count.get(i); n <= floor && s.lacking(i, p.g.Req, n+p.sv.limitOnly.get(i)) == fits && (want == nil || want(i)) {
 					p.take(i)
 					if done++; done == k {
 						return done
@@ -115,7 +115,7 @@ func (p *placer) fillFrom(members []int32, k int) int {
 	consider := func(i int32) {
 		n := p.sv.count.get(i)
 		low = min(low, n)
-		if s.lacking(i, p.g.Req, n) == fits {
+		if s.lacking(i, p.g.Req, n+p.sv.limitOnly.get(i)) == fits {
 			h = append(h, p.key(i, n))
 		}
 	}
@@ -146,7 +146,7 @@ func (p *placer) fillFrom(members []int32, k int) int {
 		p.take(i)
 		done++
 		n := p.sv.count.get(i)
-		if s.lacking(i, p.g.Req, n) == fits {
+		if s.lacking(i, p.g.Req, n+p.sv.limitOnly.get(i)) == fits {
 			h[0] = p.key(i, n)
 		} else {
 			// Identical tasks only take more: this node is out for the rest of the group.

@@ -158,7 +158,7 @@ func (p *Placement) planJoins(view store.ReadTx, since int64, now time.Time) (ch
 		move := &api.TaskMove{Reason: "moved to level the nodes: " + p.joins.who(view)}
 		for _, m := range moves {
 			move.TaskIds = append(move.TaskIds, m.Task.ID)
-			from := p.held[m.Task.ID]
+			from := p.held[m.Task.ID].Holding
 			to := from
 			to.Node = m.To
 			undo = append(undo, from, to)

@@ -48,13 +48,15 @@ type refusal struct {
 // Placement is the controller's value for one leadership term.
 type Placement struct {
 	sched    *scheduler.Scheduler
-	held     map[string]scheduler.Holding   // by task
+	held     map[string]holding             // by task
 	pending  map[string]map[string]struct{} // service → tasks
 	decided  []string                       // by the last Step; whether they were placed is seen in the next
 	refused  map[string]refusal             // by task
 	reqs     map[revision]*requirements
 	endless  bool                          // logs of tasks whose service names no log driver have no bound
 	failures map[string]map[string][]int64 // service → node → times
+
+	successors map[string]slotID // placed tasks because of which an older one of their slot does not count for the spread
 
 	changed  bool // all pending tasks must be looked at
 	forData  bool // one of them has data, so it matters to them what becomes of volumes and of other services
@@ -74,8 +76,9 @@ type revision struct {
 
 type requirements struct {
 	*scheduler.Requirements
-	need string // equal for revisions whose tasks find room in the same situations
-	err  error
+	need   string // equal for revisions whose tasks find room in the same situations
+	err    error
+	hasRun bool // a task of the revision was seen running
 }
 
 // New returns a controller that knows nothing yet.
@@ -151,9 +154,9 @@ func (p *Placement) noteRefused(view store.ReadTx, now time.Time) time.Time {
 
 func (p *Placement) reset(view store.ReadTx) {
 	*p = Placement{
-		sched: scheduler.New(), held: map[string]scheduler.Holding{}, pending: map[string]map[string]struct{}{},
+		sched: scheduler.New(), held: map[string]holding{}, pending: map[string]map[string]struct{}{},
 		reqs: map[revision]*requirements{}, failures: map[string]map[string][]int64{}, refused: map[string]refusal{}, changed: true, waits: newWaits(),
-		endless: endlessLogs(view),
+		endless: endlessLogs(view), successors: map[string]slotID{},
 	}
 	for _, n := range view.Nodes() {
 		p.sched.SetNode(NodeOf(n))
@@ -231,41 +234,40 @@ func (p *Placement) forget(view store.ReadTx, id string) {
 	}
 }
 
-// sync makes the mirror agree with one task, and with those that it may have told to make way.
+// sync makes the mirror agree with one task, and with those that it replaces.
 func (p *Placement) sync(view store.ReadTx, id string, t *store.Task) {
 	p.mirror(view, id, t)
-	if t == nil || !replacesPrepared(t.Restarts) {
+	slot, replaces := p.successors[id]
+	if !replaces {
 		return
 	}
-	for _, before := range view.TasksBySlot(t.ServiceID, t.Slot, "") {
-		if _, holds := p.held[before.ID]; holds && before.Generation < t.Generation {
-			p.mirror(view, before.ID, before)
+	delete(p.successors, id) // mirror notes it again if it still holds
+	for _, other := range view.TasksBySlot(slot.service, slot.number, "") {
+		if _, holds := p.held[other.ID]; holds && other.ID != id {
+			p.mirror(view, other.ID, other)
 		}
 	}
 }
 
 func (p *Placement) mirror(view store.ReadTx, id string, t *store.Task) {
 	old, had := p.held[id]
-	var now scheduler.Holding
-	live := t != nil && t.Live()
-	if live {
-		now = scheduler.Holding{Service: t.ServiceID, Node: t.NodeID, Meant: t.Desired <= api.TaskRunning && !makesWay(view, t), Req: old.Req}
-		if now.Req == nil {
-			now.Req = p.requirements(view, t).Requirements
+	var now holding
+	if t != nil && t.Live() {
+		need := p.requirements(view, t)
+		need.hasRun = need.hasRun || t.State == api.TaskRunning
+		now.Holding = scheduler.Holding{Service: t.ServiceID, Node: t.NodeID, Meant: t.Desired <= api.TaskRunning, Req: cmp.Or(old.Req, need.Requirements)}
+		if next := placedSuccessor(view, t); next != nil {
+			now = now.replacedBy(next, next.NodeID)
+			p.successors[next.ID] = slotID{t.ServiceID, t.Slot}
 		}
 	}
 	if now != old {
+		p.setHolding(id, now)
 		if had {
-			p.sched.Release(old)
-			delete(p.held, id)
 			p.waits.freed[old.Node] = struct{}{}
 			if t != nil && failed(t) {
 				p.failed(t)
 			}
-		}
-		if live {
-			p.sched.Hold(now)
-			p.held[id] = now
 		}
 	}
 	p.setPending(old.Service, id, t)
@@ -340,6 +342,7 @@ func (p *Placement) failed(t *store.Task) {
 type group struct {
 	scheduler.Group
 	tasks    []*store.Task
+	waiting  []*choice // taken out of tasks by place
 	need     string
 	home     string // volume that the node is the home of
 	shares   volumeGroup
@@ -366,7 +369,10 @@ func (p *Placement) schedule(view store.ReadTx, now time.Time) (loop.Changes, ti
 			p.rankFailures(g.Service, now)
 			if nodes = p.placeTogether(&homes, g); len(nodes) < g.Count {
 				refused = explain(&g.Group, p.sched.Refusals(&g.Group))
-				blocked[g.need] = refused
+				// A later group may still fit: into room that waiting tasks gave back, or into its own slots' places within the limit.
+				if len(g.waiting) == 0 && g.Req.MaxPerNode == 0 {
+					blocked[g.need] = refused
+				}
 			}
 		}
 		why := g.why(view, refused)
@@ -376,12 +382,13 @@ func (p *Placement) schedule(view store.ReadTx, now time.Time) (loop.Changes, ti
 		if missing := g.missing(len(nodes)); missing > 0 && g.err == nil && room.makeRoom(g, missing) {
 			why.text += "; tasks of a lower priority end to make room"
 		}
-		if len(nodes) < g.Count {
+		if len(nodes) < g.Count || len(g.waiting) > 0 {
 			p.waits.add(g)
 		}
+		p.explainWaiting(&w, g)
 		for k, t := range g.tasks {
 			if k < len(nodes) {
-				p.held[t.ID] = scheduler.Holding{Service: t.ServiceID, Node: nodes[k], Req: g.Req, Meant: true}
+				p.held[t.ID] = holding{Holding: g.on(nodes[k])}
 				p.decided = append(p.decided, t.ID)
 				w.add(t, nodes[k], explanation{})
 			} else {

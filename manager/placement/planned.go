@@ -2,34 +2,66 @@ package placement
 
 import (
 	"log/slog"
+	"slices"
+
 	"skein/manager/store"
+	"skein/scheduler"
 )
 
 // Planned maps the slots of a service, named by its id, to the nodes that the plan of a deploy has shown. Without it the nodes would depend
 // on which task happens to start first. It exists while the deploy runs.
 const Planned store.Collection[map[uint64]string] = "planned-nodes"
 
-// place returns nodes for the first tasks of a group, which it reorders. A slot's first attempt gets its planned node if it fits there.
-func (p *Placement) place(view store.ReadTx, g *group) []string {
+// followPlan gives a slot's first attempt its planned node if it fits there, unless the plan would by now make the spread worse.
+func (p *Placement) followPlan(view store.ReadTx, g *group, choices []*choice) {
 	if g.Node != "" {
-		return p.sched.Place(&g.Group)
+		return
 	}
 	var planned map[uint64]string
 	if err := store.Try(func() { planned = Planned.Get(view, g.Service).Value }); err != nil {
 		slog.Error("tasks are placed without their plan", "service", g.Service, "err", err)
 	}
-	var nodes []string
-	for i, t := range g.tasks {
-		if planned[t.Slot] == "" || t.Restarts.GetAttempts() > 0 {
+	var destinations []string // of slots that change their node
+	for _, c := range choices {
+		one := g.Group
+		one.Node = planned[c.task.Slot]
+		one.Count = 1
+		if one.Node == "" || c.task.Restarts.GetAttempts() > 0 {
 			continue
 		}
-		one := g.Group
-		if one.Node, one.Count = planned[t.Slot], 1; len(p.sched.Place(&one)) == 1 {
-			g.tasks[i], g.tasks[len(nodes)] = g.tasks[len(nodes)], t
-			nodes = append(nodes, one.Node)
+		p.countOld(c, one.Node)
+		if len(p.sched.Place(&one)) == 0 {
+			p.countOld(c, "")
+			continue
+		}
+		c.node = one.Node
+		if c.old != nil && c.old.NodeID != c.node {
+			destinations = append(destinations, c.node)
 		}
 	}
-	rest := g.Group
-	rest.Count -= len(nodes)
-	return append(nodes, p.sched.Place(&rest)...)
+	// Scaling, a rollback or a node that came back may have outdated the plan.
+	slices.Sort(destinations)
+	outdated := slices.ContainsFunc(slices.Compact(destinations), func(node string) bool { return p.hasBetterNode(g, node) })
+	if outdated {
+		for _, c := range choices {
+			p.revoke(g, c)
+		}
+	}
+}
+
+// hasBetterNode reports whether a task of the group that was just given a node would fit on a less crowded one.
+func (p *Placement) hasBetterNode(g *group, node string) bool {
+	if g.Strategy != scheduler.Spread || g.shares.name != "" {
+		return false
+	}
+	p.sched.Release(g.on(node))
+	defer p.sched.Hold(g.on(node))
+	one := g.Group
+	one.Count = 1
+	best := p.sched.Place(&one)
+	if len(best) == 0 {
+		return false
+	}
+	p.sched.Release(g.on(best[0]))
+	return p.lessCrowded(g, best[0], node)
 }

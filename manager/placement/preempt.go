@@ -64,10 +64,9 @@ func (m *preemption) end(id string, g *group, node string) {
 	txn.Changes = append(txn.Changes, decision.RecordAbout(m.view, m.view.Service(t.ServiceID), m.now, "preempt", "task "+id+" "+reason)...)
 	m.w.changes = append(m.w.changes, loop.Change{Txn: txn, Key: store.Key{Kind: store.KindService, ID: t.ServiceID}})
 	h := m.p.held[id]
-	m.p.sched.Release(h)
 	h.Meant = false
-	m.p.sched.Hold(h)
-	m.p.held[id] = h
+	h.limitOnly = false
+	m.p.setHolding(id, h)
 	m.p.decided = append(m.p.decided, id) // the next step sees whether it was carried out
 }
 
@@ -84,7 +83,7 @@ func (m *preemption) running(node string) []scheduler.Running {
 			if m.isFrozen(r.ServiceID()) {
 				priority = MaxPriority
 			}
-			out = append(out, scheduler.Running{ID: id, Priority: priority, Req: h.Req, Meant: h.Meant})
+			out = append(out, scheduler.Running{ID: id, Priority: priority, Req: h.Req, Meant: h.Meant || h.limitOnly})
 		}
 		return true
 	})

@@ -34,10 +34,8 @@ func (p *Placement) resize(view store.ReadTx, id string) {
 	}
 	for _, t := range view.TasksByService(id) {
 		if h, holds := p.held[t.ID]; holds {
-			p.sched.Release(h)
 			h.Req = p.requirements(view, t).Requirements
-			p.sched.Hold(h)
-			p.held[t.ID] = h
+			p.setHolding(t.ID, h)
 		}
 	}
 	p.changed = true

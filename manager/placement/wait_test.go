@@ -138,7 +138,7 @@ func benchmarkFreed(b *testing.B, full bool) {
 	}
 	w.now = w.now.Add(time.Minute)
 	step(loop.Keys{All: true})
-	h := p.held[p.decided[0]]
+	h := p.held[p.decided[0]].Holding
 	p.decided, p.changed = nil, false
 	for b.Loop() {
 		p.sched.Release(h) // what was there ended

@@ -1,0 +1,76 @@
+package orchestrator
+
+import (
+	"cmp"
+	"slices"
+
+	"skein/manager/placement"
+	"skein/manager/store"
+	"skein/manager/store/updatestate"
+	"skein/scheduler"
+)
+
+// What a slot is worth to its service. A scale-down removes the lowest first.
+const (
+	worthNothing  = iota // it has no task on a node that is up
+	worthStarting        // its task has a node, and does not serve yet
+	worthLeaving         // its task serves, but has to leave its node
+	worthServing
+	worthFallback // it serves the version that the deploy in progress would roll back to
+)
+
+// scaleDown removes the slots that are too many: first those that do not serve, then so that the others are spread best.
+func (p *pass) scaleDown() {
+	var present []*slot
+	for _, s := range p.slots {
+		switch {
+		case s.newest() == nil:
+		case s.slot == 0:
+			p.remove(s) // left over from another mode
+		default:
+			present = append(present, s)
+		}
+	}
+	wanted := p.replicas()
+	if len(present) <= wanted {
+		return
+	}
+	replicas := make([]placement.Replica, len(present))
+	for i, s := range present {
+		replicas[i] = p.replicaOf(s)
+	}
+	if updatestate.Has(p.view, updatestate.KeepsFallback, p.svc.Id) && !p.rollsBack() {
+		if i := slices.IndexFunc(present, p.servesEarlierVersion); i >= 0 {
+			replicas[i].Worth = worthFallback
+		}
+	}
+	req := cmp.Or(p.o.facts(p.svc.Spec).req, &scheduler.Requirements{})
+	for _, i := range slices.Backward(placement.KeepOrder(req, replicas)[wanted:]) {
+		p.remove(present[i])
+	}
+}
+
+func (p *pass) servesEarlierVersion(s *slot) bool {
+	return slices.ContainsFunc(s.wanted, func(t *store.Task) bool { return p.serves(t) && !p.clean(t) })
+}
+
+// replicaOf describes a slot. One with several tasks counts on the node of the newest, where it will end up.
+func (p *pass) replicaOf(s *slot) placement.Replica {
+	replica := placement.Replica{Slot: s.slot, Worth: worthNothing}
+	for _, t := range slices.Concat(s.leave, s.wanted) {
+		if t.NodeID != "" && p.reachable(t) {
+			replica.Node = &p.o.node(p.view, t.NodeID).node
+			replica.Worth = worthStarting
+		}
+	}
+	switch {
+	case slices.ContainsFunc(s.wanted, p.serves):
+		replica.Worth = worthServing
+	case slices.ContainsFunc(s.leave, p.serves):
+		replica.Worth = worthLeaving
+		if s.pulling { // it only waits for its update
+			replica.Worth = worthServing
+		}
+	}
+	return replica
+}
