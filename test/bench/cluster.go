@@ -30,6 +30,8 @@ type bench struct {
 	images *http.Server
 	repo   string
 	apis   []*client.Client
+
+	timings *timings // nil unless two builds are compared
 }
 
 func newBench(ctx context.Context, o options) (b *bench, err error) {

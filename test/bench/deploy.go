@@ -54,12 +54,20 @@ func (s *shop) edit(network, check, deploy string) error {
 	return errors.Join(s.write("index.html", fmt.Sprint(s.edits)), s.write("compose.yaml", fmt.Sprintf(shopFile, network, check, deploy)))
 }
 
-// deploys measures from an edit to the new version, in turns with docker compose on a dockerd where that is installed.
-func (b *bench) deploys(ctx context.Context) (err error) {
+func (b *bench) newShop() (*shop, error) {
 	s := &shop{bench: b, folder: filepath.Join(b.dir, "shop")}
 	busybox, err := os.ReadFile("/bin/busybox")
 	if err := errors.Join(err, os.Mkdir(s.folder, 0o755), s.write("busybox", string(busybox)), s.write("Dockerfile", shopDockerfile)); err != nil {
-		return fmt.Errorf("%w: the app needs Debian's busybox-static", err)
+		return nil, fmt.Errorf("%w: the app needs Debian's busybox-static", err)
+	}
+	return s, nil
+}
+
+// deploys measures from an edit to the new version, in turns with docker compose on a dockerd where that is installed.
+func (b *bench) deploys(ctx context.Context) error {
+	s, err := b.newShop()
+	if err != nil {
+		return err
 	}
 	docker, stop, err := b.dockerd(ctx)
 	if err != nil {
@@ -92,8 +100,8 @@ func (s *shop) loop(ctx context.Context, docker *engine, check string, rounds in
 			serving, verdicts, peer = append(serving, serves), append(verdicts, verdict), append(peer, took)
 		}
 	}
-	row("check with "+check+": both serve", serving, 0)
-	row("… the verdict", verdicts, 0)
+	s.report("check with "+check+": both serve", serving, 0)
+	s.report("… the verdict", verdicts, 0)
 	if docker != nil {
 		row(fmt.Sprintf("… compose up --wait, of which that is %.2f", ratio(middle(serving), middle(peer))), peer, 0)
 	}

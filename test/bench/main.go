@@ -30,7 +30,7 @@
 //
 // Files: growth.go with workloads.go, growdata.go, floors.go and plaintasks.go, build.go, pull.go with layers.go,
 // runtime.go (supervisor, crowd), oci.go (commands), cluster.go (cluster, images, CPU and memory counters), container.go (one node),
-// service.go (services) with swarm.go, deploy.go, route.go with proxies.go, nodes.go and bystander.go with site.go and visitor.go,
+// service.go (services) with swarm.go, deploy.go, rollouts.go, route.go with proxies.go, nodes.go and bystander.go with site.go and visitor.go,
 // snapshot.go and move.go (volumes), store.go (the managers' store), table.go.
 package main
 
@@ -98,6 +98,7 @@ func steps() []step {
 		{"commit", "tasks through three managers: raft over loopback TCP, fsync on", true, (*bench).commits},
 		{"snapshot", "the pause of a volume that gets 1,000 pages a second", true, (*bench).snapshots},
 		{"growth", "costs at the usual size and at ten times that", true, (*bench).growth},
+		{"rollouts", "scaling, rolling updates, and from an edit to the new version, beside -old", true, (*bench).rollouts},
 		{"nodes", "a routed service on clusters of real daemons", true, (*bench).nodes},
 		{"swarm", "memory, scale, update and failover, on Docker Swarm", true, (*bench).dockerSwarm},
 		{"memory", "idle memory and CPU of daemons and supervisors", false, (*bench).idle},
@@ -152,9 +153,9 @@ func byFlags() error {
 	flag.StringVar(&o.dockerd, "dockerd", "dockerd", "docker engine of the steps build, deploy and swarm, where it is installed")
 	flag.StringVar(&o.containerd, "containerd", "containerd", "containerd whose pull is compared with, where it is installed; its ctr is beside it")
 	flag.IntVar(&o.million, "million", 1_000_000, "tasks of task-memory, task-snapshot and commit, a multiple of 1,000")
-	flag.StringVar(&o.old, "old", "", "an older skein executable that growth and pull measure too")
+	flag.StringVar(&o.old, "old", "", "an older skein executable that growth, rollouts and pull measure too")
 	flag.StringVar(&o.workloads, "workloads", "", "workloads of growth, separated by commas (default: all)")
-	flag.IntVar(&o.passes, "passes", 0, "clusters on which growth measures each workload; 0: up to five for the short ones")
+	flag.IntVar(&o.passes, "passes", 0, "clusters on which growth measures each workload; 0: up to five for the short ones. Also those of rollouts; 0: two")
 	flag.StringVar(&o.nodes, "nodes", "4,40", "sizes of the clusters of the nodes measurement")
 	flag.BoolVar(&o.usual, "usual", false, "growth measures the usual size only")
 	flag.BoolVar(&o.keep, "keep", false, "leave the cluster up")

@@ -156,7 +156,7 @@ func (b *bench) scale(ctx context.Context) error {
 			return err
 		}
 	}
-	row(fmt.Sprintf("scale 1→%d", b.opts.tasks), walls, cpu)
+	b.report(fmt.Sprintf("scale 1→%d", b.opts.tasks), walls, cpu)
 	n := time.Duration(scaleRounds * (b.opts.tasks - 1))
 	fmt.Printf("  CPU per task: %s in all; daemons %s, supervisors %s\n", ms(cpu/n), ms(roles["daemon"]/n), ms(roles["supervisor"]/n))
 	return nil
@@ -194,7 +194,7 @@ func (b *bench) update(ctx context.Context) error {
 			}
 			walls = append(walls, time.Since(begun))
 		}
-		row("update of 10, 2 at a time, "+string(order), walls, b.cpu()-cpu)
+		b.report("update of 10, 2 at a time, "+string(order), walls, b.cpu()-cpu)
 		if err := b.remove(ctx, "roll"); err != nil {
 			return err
 		}
