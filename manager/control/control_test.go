@@ -487,6 +487,16 @@ func TestTasks(t *testing.T) {
 	}
 	update(`{"TaskTemplate":{"ContainerSpec":{"Image":"i:1"},"Networks":[{"Target":"front"}]},"Mode":{"Replicated":{"Replicas":5}}}`)
 	count(2, "service", "web", "_up-to-date", "true")
+	// Docker's progress display waits for a removed task, but never takes it for a missing replica.
+	f.put(&api.Change{Kind: &api.Change_DesireTasks{DesireTasks: &api.TaskDesire{TaskIds: []string{one}, Desired: uint32(api.TaskRemove)}}})
+	for replicas, want := range map[string]swarm.TaskState{"0": swarm.TaskStateRunning, "1": swarm.TaskStateRemove} {
+		update(`{"TaskTemplate":{"ContainerSpec":{"Image":"i:1"},"Networks":[{"Target":"front"}]},"Mode":{"Replicated":{"Replicas":` + replicas + `}}}`)
+		o, err := f.srv.ListTasks(t.Context(), &api.ListRequest{Filters: filter("id", one, "_up-to-date", "true")})
+		if shown := list[swarm.Task](f, o, err)[0].DesiredState; shown != want {
+			t.Errorf("%s replicas: the progress display gets %s, want %s", replicas, shown, want)
+		}
+		count(1, "desired-state", "remove")
+	}
 	update(`{"TaskTemplate":{"ContainerSpec":{"Image":"i:2"},"Networks":[{"Target":"front"}]},"Mode":{"Replicated":{"Replicas":5}}}`)
 	count(0, "service", "web", "_up-to-date", "true")
 	if got = task(one); got.Spec.ContainerSpec.Image != "i:1" {

@@ -46,7 +46,7 @@ func (s *Server) ListTasks(ctx context.Context, r *api.ListRequest) (*api.Object
 	}
 	o := s.observer()
 	return s.list(ctx, r.PageBytes, func(tx store.ReadTx, p *page) (err error) {
-		l := lister{tx: tx, f: f, fresh: map[string]map[uint64]bool{}}
+		l := lister{tx: tx, f: f, fresh: map[string]map[uint64]bool{}, complete: map[string]bool{}}
 		l.eachTask(after, func(t store.TaskRef) bool {
 			if !l.matches(t) {
 				return true
@@ -54,7 +54,11 @@ func (s *Server) ListTasks(ctx context.Context, r *api.ListRequest) (*api.Object
 			if p.full() {
 				return false
 			}
-			err = p.add(placeOf(t).String(), taskObject(tx, t.Task(), softState(o, t.ID())))
+			shown := taskObject(tx, t.Task(), softState(o, t.ID()))
+			if l.delaysConvergence(t) {
+				shown.DesiredState = swarm.TaskStateRunning
+			}
+			err = p.add(placeOf(t).String(), shown)
 			return err == nil
 		})
 		return err
@@ -66,6 +70,8 @@ type lister struct {
 	tx    store.ReadTx
 	f     filters
 	fresh map[string]map[uint64]bool // service → revision → its tasks are what the current spec asks for
+
+	complete map[string]bool // service → all its replicas run
 }
 
 func (l *lister) matches(t store.TaskRef) bool {
