@@ -64,6 +64,7 @@ func extendServices(root *cobra.Command, d daemon.Client, docker *command.Docker
 	routes.ChoosePorts(docker, create, update)
 	verbs.AddAddresses(create, update, docker)
 	deploy.ExtendServiceUpdate(d, docker, update)
+	deploy.ExtendServiceScale(d, docker, child(service, "scale"))
 	verbs.ShowAddresses(child(service, "ls"), docker)
 	verbs.AddRollbackTo(d, child(service, "rollback"))
 	service.AddCommand(verbs.CanaryCommands(d)...)
@@ -127,6 +128,7 @@ func extendVolumes(root *cobra.Command, d daemon.Client) {
 	volumes.ExtendRemove(d, child(group, "rm"))
 	volumes.ExtendPrune(d, child(group, "prune"))
 	volumes.ExtendNodeRemove(d, child(child(root, "node"), "rm"))
+	deploy.ExtendNodeUpdate(d, child(child(root, "node"), "update")) // innermost: what a drain stops depends on where the volumes are by then
 	volumes.ExtendNodeUpdate(d, child(child(root, "node"), "update"))
 	volumes.ExtendStackRemove(d, child(child(root, "stack"), "rm"))
 }

@@ -14,12 +14,12 @@ import (
 // connect gives a deploy what it asks of the daemon beyond Docker's API.
 func (r *run) connect(o *stack.Options) {
 	leader := sync.OnceValues(func() (answer project.Stack, _ error) {
-		err := r.Get(r.cmd, "/skein/stacks/"+url.PathEscape(o.Name), &answer)
+		err := r.read(http.MethodGet, "/skein/stacks/"+url.PathEscape(o.Name), nil, &answer)
 		return answer, err
 	})
 	o.Builder = r.build
 	o.Check = func(c project.Check) (refused project.Refusals, _ error) {
-		err := r.Ask(r.cmd, http.MethodPost, stackPath(o.Name, "check"), c, &refused)
+		err := r.read(http.MethodPost, stackPath(o.Name, "check"), c, &refused)
 		if tooOld(err) || errdefs.IsPermissionDenied(err) { // an older daemon keeps routes that it does not know to admins
 			return refused, nil
 		}

@@ -29,7 +29,7 @@ func deployCommand(c daemon.Client) *cobra.Command {
 		Example: "  skein deploy\n  skein deploy -f compose.yaml -f prod.yaml --strict shop",
 	}
 	f, r := fileFlags(cmd), newRun(c, cmd).withStartFlags().withCredentialsFlag()
-	yes := cmd.Flags().BoolP("yes", "y", false, "Ask nothing on a terminal: remove services, and do not offer certificates")
+	yes := cmd.Flags().BoolP("yes", "y", false, "Ask nothing on a terminal: remove services, deploy what does not fit, and do not offer certificates")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		source, err := f.openToDeploy(r, args)
 		if err != nil {
@@ -61,14 +61,21 @@ func (f *files) planned(r *run, source *stack.Source, yes bool) (p project.Proje
 		r.noteHosts()
 	}
 	options := r.startOptions()
-	if !yes && docker.In().IsTerminal() && slices.ContainsFunc(plan.Changes, removesService) {
+	removes := slices.ContainsFunc(plan.Changes, removesService)
+	asks := !yes && docker.In().IsTerminal() && (removes || len(misfits(plan)) > 0)
+	if asks {
 		r.printPlan(r.cmd.ErrOrStderr(), plan)
-		if err := confirm(r.cmd); err != nil {
+	} else {
+		r.printPlan(r.log(), plan)
+	}
+	if err := r.checkFits(f.Strict, plan); err != nil {
+		return p, err
+	}
+	if asks {
+		if err := confirm(r.cmd, removes); err != nil {
 			return p, err
 		}
 		options.Plan = plan.Digest
-	} else {
-		r.printPlan(r.log(), plan)
 	}
 	fmt.Fprintln(r.log())
 	p.Options = options
@@ -77,10 +84,15 @@ func (f *files) planned(r *run, source *stack.Source, yes bool) (p project.Proje
 
 func removesService(c project.Change) bool { return c.Kind == "service" && c.Action == project.Remove }
 
-func confirm(cmd *cobra.Command) error {
-	yes, err := output.Confirm(cmd, "\nThis removes services. Go on?")
+func confirm(cmd *cobra.Command, removes bool) error {
+	question, declined := "\nDeploy anyway?", "nothing was changed"
+	if removes {
+		question = "\nThis removes services. Go on?"
+		declined += "; --prune=false keeps services that are not in the files"
+	}
+	yes, err := output.Confirm(cmd, question)
 	if yes || err != nil {
 		return err
 	}
-	return errors.New("nothing was changed; --prune=false keeps services that are not in the files")
+	return errors.New(declined)
 }

@@ -2,6 +2,7 @@ package deploy
 
 import (
 	"fmt"
+	"net/http"
 	"net/url"
 	"os"
 	"strings"
@@ -77,7 +78,7 @@ func (f *files) openToDeploy(r *run, args []string) (*stack.Source, error) {
 
 // project checks the files and builds their images.
 func (f *files) project(r *run, source *stack.Source, mode stack.BuildMode) (p project.Project, err error) {
-	docker, err := r.Docker(r.cmd)
+	docker, err := r.patientDocker()
 	if err != nil {
 		return p, err
 	}
@@ -116,7 +117,7 @@ func (r *run) build(o builder.Options, progress string) error {
 
 // probe fails if the managers do not carry out deploys.
 func (r *run) probe(stack string) error {
-	return r.Get(r.cmd, deploysPath+"?stack="+url.QueryEscape(stack), nil)
+	return r.read(http.MethodGet, deploysPath+"?stack="+url.QueryEscape(stack), nil, nil)
 }
 
 // loaderWarnings prints what the loaders log as plain lines, each once.

@@ -71,7 +71,7 @@ func isVerb(root *cobra.Command, word string) bool {
 }
 
 func (r *run) servicesOf(stack string) ([]swarm.Service, error) {
-	docker, err := r.Docker(r.cmd)
+	docker, err := r.patientDocker()
 	if err != nil {
 		return nil, err
 	}

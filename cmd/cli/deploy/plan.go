@@ -66,6 +66,9 @@ func applyCommand(c daemon.Client) *cobra.Command {
 		}
 		return r.startInTurn(f.Name, "apply", func() (any, error) {
 			p, err := f.project(r, source, stack.BuildPlanned)
+			if err == nil {
+				err = r.checkFitsIfStrict(f.Options, p)
+			}
 			p.Options = r.startOptions()
 			return p, err
 		})

@@ -57,7 +57,8 @@ func (f *previewFlags) open(r *run, name string) (*preview.Preview, error) {
 		return nil, nil
 	}
 	var p preview.Preview
-	err := r.Ask(r.cmd, http.MethodPost, previewPath(name)+"/open", f.Request, &p)
+	// A second request only renews the preview, so it can be repeated like a read.
+	err := r.read(http.MethodPost, previewPath(name)+"/open", f.Request, &p)
 	if errdefs.IsNotFound(err) {
 		err = fmt.Errorf("%w\n--preview needs this version on the daemon and the leader: upgrade them", err)
 	}

@@ -42,6 +42,8 @@ type run struct {
 	credentials   bool // are shown
 	warned        map[string]bool
 	hostsBefore   map[string]bool // of all routes, before the deploy; nil: nobody is there to be asked
+
+	reachedManager bool // the daemon is known to be a manager, so its outages are worth waiting for
 }
 
 func newRun(c daemon.Client, cmd *cobra.Command) *run {
@@ -149,7 +151,7 @@ func (r *run) persist(method, path string, body, into any) error {
 		case time.Since(since) > outageLimit:
 			return err
 		}
-		if err := backoff.Sleep(ctx, 500*time.Millisecond); err != nil {
+		if err := backoff.Sleep(ctx, retryPause); err != nil {
 			return err
 		}
 	}

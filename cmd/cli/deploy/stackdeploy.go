@@ -71,7 +71,7 @@ func ReplaceStackDeploy(c daemon.Client, cmd *cobra.Command) {
 
 func (r *run) stackDeploy(source *stack.Source, o stack.Options) error {
 	ctx := r.cmd.Context()
-	docker, err := r.Docker(r.cmd)
+	docker, err := r.patientDocker()
 	if err != nil {
 		return err
 	}
@@ -100,6 +100,9 @@ func (r *run) stackDeploy(source *stack.Source, o stack.Options) error {
 		return err
 	}
 	if err := r.checkReplaces(o, d.Before(), p); err != nil {
+		return err
+	}
+	if err := r.checkFitsIfStrict(o, p); err != nil {
 		return err
 	}
 	plain := r.options == project.Options{} && !o.Strict && !d.HasSettings()

@@ -59,7 +59,7 @@ func (r *run) startInTurn(stack, verb string, prepare func() (request any, _ err
 // inTurn calls start at the command's turn, and again if a deploy that did not wait has got in between.
 func (p place) inTurn(start func() error) error {
 	var turn project.Turn
-	err := p.Get(p.cmd, p.path(""), &turn)
+	err := p.read(http.MethodGet, p.path(""), nil, &turn)
 	if tooOld(err) {
 		return fmt.Errorf("%w\n--wait-turn needs this version on the daemon and the leader: upgrade them, or deploy without it", err)
 	} else if err != nil {

@@ -2,6 +2,7 @@ package deploy
 
 import (
 	"maps"
+	"net/http"
 	"path"
 	"slices"
 
@@ -18,7 +19,7 @@ func (r *run) plan(stack string, p project.Project) (plan project.Plan, _ error)
 	if err != nil {
 		return plan, err
 	}
-	if err := r.post(r.shown(stackPath(stack, "plan")), p, &plan); err != nil {
+	if err := r.read(http.MethodPost, r.shown(stackPath(stack, "plan")), p, &plan); err != nil {
 		return plan, err
 	}
 	for _, s := range p.Services {

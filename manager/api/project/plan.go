@@ -34,6 +34,8 @@ type Change struct {
 	Batch uint64 `json:",omitempty"`
 	// StopFirst: the order is start-first, but tasks stop before their successors start, since there is no room for an extra one.
 	StopFirst bool `json:",omitempty"`
+	// AlreadyUnfit is how many of the tasks that no node takes are in slots that have no node before the deploy either.
+	AlreadyUnfit int `json:",omitempty"`
 }
 
 // Field is a changed field of a spec. Old or New is empty where there is none. The content of secrets and configs is never shown.

@@ -14,6 +14,20 @@ import (
 	"skein/manager/store/storetest"
 )
 
+func TestPlanCountsSlotsThatHadNoNode(t *testing.T) {
+	for name, lose := range map[string]func(*cluster, string){"dead": (*cluster).killNode, "drained": (*cluster).drainNode} {
+		inCluster(t, func(c *cluster) {
+			c.deploy(shop(app("web", "v1", replicas(4), oneOnEachNode)), project.Succeeded)
+			lose(c, "n3")
+			time.Sleep(time.Minute)
+			plan := ask[project.Plan](c, "POST /skein/stacks/{id}/plan", "shop", shop(app("web", "v2", replicas(5), oneOnEachNode)))
+			if web := plan.Changes[0]; web.AlreadyUnfit != 1 {
+				c.Errorf("%s node: want its slot counted, and not the new one: %+v", name, web)
+			}
+		})
+	}
+}
+
 func TestDrainGoesAsPlanned(t *testing.T) {
 	inCluster(t, func(c *cluster) {
 		c.deploy(shop(

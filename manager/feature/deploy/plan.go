@@ -173,10 +173,12 @@ func (p *planner) planTasks(ctx context.Context) error {
 			if st.Action == "" {
 				continue
 			}
-			tasks, nodes := forecast.Compare(tx, before[st.Name], forecast.TasksOf(tx, ids[st.Name]))
+			after := forecast.TasksOf(tx, ids[st.Name])
+			tasks, nodes := forecast.Compare(tx, before[st.Name], after)
 			p.plan.Changes = append(p.plan.Changes, project.Change{
 				Kind: kindService, Name: st.Name, Action: st.Action, Fields: p.shownFields(st.Name, st.Action), Tasks: tasks, Batch: p.target.Services[st.Name].Batch,
-				StopFirst: p.cluster.StopFirst[ids[st.Name]],
+				StopFirst:    p.cluster.StopFirst[ids[st.Name]],
+				AlreadyUnfit: forecast.AlreadyUnfit(tx, before[st.Name], after),
 			})
 			if slices.ContainsFunc(tasks, func(t project.TaskChange) bool { return t.Unfit != "" && t.Action == project.Restart }) {
 				p.warn("the update of service " + st.Name + " stops at the tasks that do not fit: later ones are not listed")

@@ -6,6 +6,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/orchestrator"
 	"skein/manager/store"
 )
 
@@ -31,6 +32,22 @@ func TasksOf(tx store.ReadTx, serviceID string) Tasks {
 		}
 	}
 	return tasks
+}
+
+// AlreadyUnfit counts the slots that have no node afterwards, and had none before, or one that is down.
+func AlreadyUnfit(tx store.ReadTx, before, after Tasks) (count int) {
+	for at, t := range after {
+		old := before[at]
+		if old == nil || t.State >= api.TaskAssigned {
+			continue
+		}
+		// A waiting task beside one that serves is what an earlier update left that did not fit either.
+		hadNone := old.State < api.TaskAssigned && old.Restarts.GetPredecessor() != api.Predecessor_SERVING
+		if hadNone || orchestrator.OnDownNode(tx, old) {
+			count++
+		}
+	}
+	return count
 }
 
 // Compare returns what happened between two sets of tasks, and the ids of the nodes that numbered slots got.
