@@ -2420,6 +2420,9 @@ components:
       properties:
         Action:
           type: string
+        AlreadyUnfit:
+          description: AlreadyUnfit is how many of the tasks that no node takes are in slots that have no node before the deploy either.
+          type: integer
         Batch:
           description: Batch is how many tasks are replaced at once at most, if that number grows.
           type: integer
@@ -2435,6 +2438,9 @@ components:
           type: string
         Name:
           type: string
+        StopFirst:
+          description: 'StopFirst: the order is start-first, but tasks stop before their successors start, since there is no room for an extra one.'
+          type: boolean
         Tasks:
           items:
             $ref: '#/components/schemas/project.TaskChange'
@@ -2733,6 +2739,9 @@ components:
         Batches:
           description: Batches lets a start-first update replace more and more tasks at once, for managers that take it (Stack.TakesBatches).
           type: boolean
+        DefaultOrder:
+          description: 'DefaultOrder: the files name no update order, so start-first may give way to stop-first where there is no room (Stack.TakesDefaultOrder).'
+          type: boolean
         DependsOn:
           additionalProperties:
             type: string
@@ -2764,6 +2773,9 @@ components:
           type: boolean
         TakesBinds:
           description: 'TakesBinds: the leader knows Project.Binds. Older ones refuse a project that has them.'
+          type: boolean
+        TakesDefaultOrder:
+          description: 'TakesDefaultOrder: all managers know Service.DefaultOrder.'
           type: boolean
       type: object
     project.TaskChange:
@@ -2807,6 +2819,9 @@ components:
     reason.Reason:
       description: 'Reason is a code with the fields that its comment in codes.go names. The zero value says that there is nothing to explain. The fields may come from another node: treat them as foreign text.'
       properties:
+        Cause:
+          description: Cause is set for a task that its node or an operator has ended. Read it with the Cause method of the task or its report.
+          type: string
         Code:
           type: string
         Name:
