@@ -28,7 +28,7 @@ var programs = []struct {
 	about string
 }{
 	{"acme", acme.Run, "certificates take one order each while leaders are killed in the challenge"},
-	{"chaos", chaos.Run, "random faults while clients count failed requests; also measure, damage, quorum, restore"},
+	{"chaos", chaos.Run, "random faults while clients count failed requests; also rollouts, measure, damage, quorum, restore"},
 	{"endure", endure.Run, "one node under hundreds of kills, without memory, with a thousand containers"},
 	{"faults", faults.Run, "why and doctor name 40 planted faults, and their commands mend them"},
 	{"flow", flow.Run, "every change of a service under clients: no request may fail"},

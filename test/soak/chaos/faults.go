@@ -96,7 +96,7 @@ func killDaemon(n *dev.Node) error {
 
 // start waits for the old process to be gone: it may still be dying.
 func (w *world) start(ctx context.Context, n *dev.Node) error {
-	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, w.limit(30*time.Second))
 	defer cancel()
 	var err error
 	for range 40 {

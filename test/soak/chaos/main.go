@@ -4,6 +4,7 @@
 //	go run ./test/soak chaos -name cha -minutes 5 -seed 7
 //	go run ./test/soak chaos -name cha -faults kill-leader,pause-leader -rounds 10
 //	go run ./test/soak chaos -list
+//	go run ./test/soak chaos rollouts -minutes 60
 //	go run ./test/soak chaos measure -n 200 -parts leader-kill
 //	go run ./test/soak chaos measure -parts load -minutes 10
 //	go run ./test/soak chaos damage -seeds 300
@@ -18,6 +19,7 @@
 // Files: world.go (cluster, services, what was acknowledged), load.go (clients of published ports), faults.go (what is broken), calm.go
 // (changes without a fault: no request may fail), check.go (what must hold), leaks.go (what a node holds of kernel objects), measure.go
 // (figures: how long failures last), damage.go (one damaged file of a node's state), disaster.go (managers and their disks are gone for good), back.go (the former release after a crash), burden.go (what must not happen on a busy machine).
+// The files rollout*.go overlap operations on real stacks with faults, and package rules judges those rounds.
 package chaos
 
 import (
@@ -80,9 +82,9 @@ func Run(ctx context.Context, args []string) (broken int, err error) {
 
 // runVerb does what the program can besides breaking a cluster at random.
 func runVerb(ctx context.Context, name string, args []string) (int, error) {
-	verb := map[string]program.Func{"measure": measure, "damage": damage, "quorum": quorum, "restore": restore, "back": back, "burn": runBurn}[name]
+	verb := map[string]program.Func{"rollouts": rollouts, "measure": measure, "damage": damage, "quorum": quorum, "restore": restore, "back": back, "burn": runBurn}[name]
 	if verb == nil {
-		return 0, fmt.Errorf("there is no command %q: want measure, damage, quorum, restore or back", name)
+		return 0, fmt.Errorf("there is no command %q: want rollouts, measure, damage, quorum, restore or back", name)
 	}
 	return verb(ctx, args)
 }

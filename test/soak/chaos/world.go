@@ -67,20 +67,32 @@ type world struct {
 	before    map[string]int             // pid of each container before a fault that may not restart any
 }
 
-func newWorld(ctx context.Context, o options) (*world, error) {
+// emptyWorld returns a world that has no cluster yet.
+func emptyWorld(o options) *world {
 	w := &world{opts: o, rand: newRand(o.seed), begun: time.Now(), services: map[string]*service{}, down_: map[string]bool{}, version: map[string]string{},
 		heals: map[string][]time.Duration{}, writes: map[string][]time.Duration{}}
 	w.say("seed %d", o.seed)
+	return w
+}
+
+// up starts the cluster's nodes.
+func (w *world) up(ctx context.Context, binary string) (err error) {
+	o := w.opts
+	if err := dev.Down(o.name); err != nil { // of a run that was killed
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
+	defer cancel()
+	w.Cluster, err = dev.Up(ctx, dev.Options{Name: o.name, Managers: o.managers, Workers: o.workers, Binary: binary})
+	return err
+}
+
+func newWorld(ctx context.Context, o options) (*world, error) {
+	w := emptyWorld(o)
 	if err := w.build(ctx); err != nil {
 		return nil, err
 	}
-	if err := dev.Down(o.name); err != nil { // of a run that was killed
-		return nil, err
-	}
-	uctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
-	defer cancel()
-	var err error
-	if w.Cluster, err = dev.Up(uctx, dev.Options{Name: o.name, Managers: o.managers, Workers: o.workers, Binary: filepath.Join(w.dir, "skein")}); err != nil {
+	if err := w.up(ctx, filepath.Join(w.dir, "skein")); err != nil {
 		return nil, err
 	}
 	if err := errors.Join(w.serveImages(), w.deploy(ctx)); err != nil {
