@@ -92,7 +92,7 @@ func (r *rollouts) run(*people, uint64) {
 	if _, err := r.term.control.CreateDependency(r.ctx, &api.DependencyRequest{Kind: store.KindSecret, SpecJson: encode(secret)}); err != nil {
 		panic(err)
 	}
-	if _, err := r.apply(images{web: "good:0", worker: "good:0"}); err != nil {
+	if _, err := r.apply(images{web: "good:0", worker: "good:0"}, false); err != nil {
 		panic(err)
 	}
 	time.Sleep(3 * time.Second)
@@ -272,8 +272,8 @@ func (r *rollouts) fileSpec(service, image string) swarm.ServiceSpec {
 	return spec
 }
 
-func (r *rollouts) apply(file images) (deployID string, _ error) {
-	shop := project.Project{Options: project.Options{Supersede: true}}
+func (r *rollouts) apply(file images, supersede bool) (deployID string, _ error) {
+	shop := project.Project{Options: project.Options{Supersede: supersede}}
 	for _, name := range shopServices {
 		service := project.Service{Spec: r.fileSpec(name, file[name]), Batches: r.order == "default"}
 		service.DefaultOrder = r.order == "default"
@@ -301,7 +301,7 @@ func (r *rollouts) rollOut(s step) (err error) {
 	if s.verb == "deploy" {
 		file := maps.Clone(c.before)
 		file[c.service] = c.image
-		c.deployID, err = r.apply(file)
+		c.deployID, err = r.apply(file, !c.fromRest)
 	} else {
 		err = r.updateService(c.service, func(spec *swarm.ServiceSpec, _ *api.UpdateRequest) { setImage(spec, c.image) })
 	}
