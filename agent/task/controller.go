@@ -54,6 +54,9 @@ type Controller interface {
 	Ready(ctx context.Context) (note string, err error)
 	// Wait returns when the container's process ended, or when its health check gave it up though it runs (Exit.Sick).
 	Wait(ctx context.Context) (Exit, error)
+	// Alive reports whether the container's process exists right now: Wait learns of an exit late if the daemon or the supervisor was
+	// stalled. Unlike the other methods, it is called from a second goroutine while Wait runs.
+	Alive() bool
 	// Quiet returns when no client's connection is open to the container, it has ended, or limit is over. Asked only once no new clients are sent to it.
 	// Unless all is set, a connection on which one short request follows the other is not waited for: it would never end. And an open request
 	// of a route gets that route's timeout, if it is longer than a limit above 0.

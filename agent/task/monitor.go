@@ -14,13 +14,6 @@ import (
 	"skein/runtime/reason"
 )
 
-// LivenessChecker is a Controller that can ask the kernel about its process. Wait learns of an exit late if the daemon or the supervisor
-// was stalled, and the task must not be confirmed meanwhile.
-type LivenessChecker interface {
-	// Alive reports whether the task's process exists right now. It is called while Wait runs.
-	Alive() bool
-}
-
 // runningSince returns when a task became RUNNING at the latest, given the last report of a former daemon. It is zero if that is unknown.
 func runningSince(known *api.TaskReport) time.Time {
 	if api.TaskState(known.GetState()) != api.TaskRunning {
@@ -60,7 +53,7 @@ func (w *worker) confirmMonitors(ctx context.Context) {
 			return
 		case <-time.After(time.Duration(period) - time.Since(w.runningSince)):
 		}
-		if checker, ok := w.ctl.(LivenessChecker); ok && !checker.Alive() {
+		if !w.ctl.Alive() {
 			return
 		}
 		w.confirm(period)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"skein/agent/task"
+	"skein/agent/task/tasktest"
 	"skein/manager/api"
 	"skein/runtime/reason"
 )
@@ -29,6 +30,17 @@ func TestEachMonitorTimeIsConfirmedOnce(t *testing.T) {
 		if r := n.lastOf("t2"); r.Ran != int64(time.Minute) {
 			t.Errorf("a task that got its monitors late: %v", r)
 		}
+	})
+}
+
+func TestDeadProcessIsNotConfirmed(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		n := newNode(t, func(*api.Assignment) tasktest.Script { return tasktest.Script{DiesUnseen: true} })
+		defer n.halt()
+		n.m.Set(task.Set{Assignments: []*api.Assignment{assign("t1", api.TaskRunning, monitored)}})
+		n.take()
+		time.Sleep(time.Hour)
+		n.want("")
 	})
 }
 

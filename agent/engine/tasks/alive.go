@@ -6,7 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Alive implements task.LivenessChecker.
+// Alive asks the kernel whether the task's process exists, since the record may lag behind.
 func (t *controller) Alive() bool {
 	c := t.Engine.TaskContainer(t.a.TaskId)
 	if c == nil {

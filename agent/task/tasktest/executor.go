@@ -29,6 +29,7 @@ type Script struct {
 	ClientsTime  time.Duration // how long clients stay after the task left rotation
 	ShutdownTime time.Duration
 	ShutdownErrs []error
+	DiesUnseen   bool // its process is gone, and Wait has not learned of it
 }
 
 // Executor is a fake node. The zero value is not usable; call NewExecutor.
@@ -342,3 +343,5 @@ func (c *controller) Remove(context.Context) error {
 }
 
 func (c *controller) Info() task.Info { return c.info }
+
+func (c *controller) Alive() bool { return !c.script.DiesUnseen }

@@ -563,3 +563,6 @@ func (c *controller) Shutdown(ctx context.Context) error {
 
 func (c *controller) Remove(ctx context.Context) error { return c.RemoveTask(ctx, c.a.TaskId) }
 func (*controller) Info() task.Info                    { return task.Info{} }
+
+// Alive is always true, because Wait learns of a model container's end at once.
+func (*controller) Alive() bool { return true }
