@@ -12,6 +12,7 @@ import (
 	"skein/manager/control"
 	"skein/manager/feature"
 	"skein/manager/feature/alerts"
+	"skein/manager/feature/answers"
 	"skein/manager/feature/apps"
 	"skein/manager/feature/autoscale"
 	"skein/manager/feature/canary"
@@ -67,7 +68,7 @@ func addFeatures(m *Manager, controlConfig control.Config) {
 		cron.New(env),
 		autoscale.New(env, proxies),
 		decisions.New(env),
-		deploy.New(env, controlConfig),
+		deploy.New(env, controlConfig, answers.Source{Traffic: proxies.Traffic, Probe: answers.ProbeHTTP, NodeID: m.cfg.NodeID}),
 		previews.Previews{Env: env, Traffic: proxies.Traffic, Held: proxies.Held, Restore: saved.RestoreFor, RemoveVolume: volumes.Remove}.Feature(),
 		webhook.New(env),
 		page.New(env, outbound.ProxyClient(m.store, outbound.Options{ReadInternal: true})),

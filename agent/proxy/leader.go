@@ -76,6 +76,8 @@ func (p *Proxy) report(ctx context.Context, leader api.RoutesClient, nodeID stri
 	for due := true; ; {
 		r := route.Report{Services: map[string]route.ServiceReport{}, Problems: p.ports.problems(), Domains: p.certs.domains.agreed()}
 		for id, s := range p.table.Load().services {
+			// The leader blames an update for failed requests only once it has heard that all nodes are alive.
+			due = due || s.Updating
 			if counts, busy := s.traffic.take(); busy {
 				r.Services[id] = counts
 			}

@@ -28,7 +28,7 @@ import (
 
 const (
 	probeWait    = 5 * time.Second
-	maxProbed    = 3 // routes of a service
+	maxProbed    = route.MaxTested
 	maxRedirects = 8
 )
 
@@ -98,6 +98,18 @@ func (c *cluster) request(n swarm.Node, r route.Route, to url.URL) (o outcome) {
 	return o
 }
 
+// SendTestRequest asks for a route through the node with the given address. The status is 0 if there was no answer in time.
+// reached is false if the node took no connection, or has no HTTPS to follow a redirect with.
+func SendTestRequest(ctx context.Context, dial Dial, address string, r route.Route) (status int, reached bool) {
+	c := &cluster{ctx: ctx, dial: dial}
+	o := c.request(swarm.Node{Status: swarm.NodeStatus{Addr: address}}, r, url.URL{Scheme: "http", Host: r.Host, Path: r.Path})
+	if failed, ok := errors.AsType[*net.OpError](o.err); ok && failed.Op == "dial" {
+		return 0, false
+	}
+	// A proxy answers for a task that breaks the connection, so any error but a timeout is the node's.
+	return o.status, o.err == nil || os.IsTimeout(o.err)
+}
+
 func assetsOf(page *http.Response) (list []*url.URL) {
 	if page.StatusCode != http.StatusOK || !strings.HasPrefix(page.Header.Get("Content-Type"), "text/html") {
 		return nil
@@ -140,13 +152,12 @@ func (s *service) probeRoutes() (found []Finding, sent int) {
 		return nil, 0
 	}
 	routes := where(s.routes(), func(r route.Status) bool {
-		plain := r.Redirect == "" && !r.Maintenance && !r.H2C && len(r.PasswordOf)+len(r.AllowOf) == 0 && !strings.Contains(r.Host, "*")
-		return r.ServiceID == s.ID && plain && (s.asked == "" || s.asked == r.Name)
+		return r.ServiceID == s.ID && r.Testable() && (s.asked == "" || s.asked == r.Name)
 	})
 	labels := s.labels()
 	nodes := where(s.nodes, func(n swarm.Node) bool {
 		a, _ := netip.ParseAddr(n.Status.Addr)
-		return n.Status.State == swarm.NodeStateReady && !route.Excluded(n.Spec.Labels, labels) && (a.IsGlobalUnicast() || len(s.nodes) == 1)
+		return n.Status.State == swarm.NodeStateReady && !route.Excluded(n.Spec.Labels, labels) && route.TestableThrough(a, len(s.nodes))
 	})
 	routes, nodes = routes[:min(len(routes), maxProbed)], nodes[:min(len(nodes), atOnce)]
 	return each(routes, func(r route.Status) []Finding {

@@ -168,7 +168,8 @@ func TestCanaryAborts(t *testing.T) {
 		"a rollback":     {func(s *site) { s.after(5, "10%"); s.play("rollback web") }, 2, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newSite(t, "canary.max-latency=200ms", "canary.min-requests=10", "canary.timeout=30s")
+			s := newSite(t, "canary.max-latency=200ms", "canary.max-errors=2%", "canary.min-requests=10", "canary.timeout=30s")
+			s.after(5, "") // a node that has just come up excuses failures
 			before := s.runningIDs()
 			s.play("service web image=v2")
 			tc.trouble(s)
@@ -176,6 +177,53 @@ func TestCanaryAborts(t *testing.T) {
 			if !slices.Equal(s.runningIDs(), before) {
 				t.Error("tasks of the old version were replaced")
 			}
+		})
+	}
+}
+
+func TestCanaryNeedsClearEvidence(t *testing.T) {
+	strayFailure := func(s *site) {
+		s.after(4, "10%")
+		s.failing["v2"] = 1
+		s.after(1, "")
+		s.failing["v2"] = 0
+	}
+	coldStart := func(s *site) {
+		s.rate = 100
+		s.failing["v2"] = 1
+		s.after(2, "")
+		s.failing["v2"] = 0
+	}
+	nodeFault := func(s *site) {
+		strayFailure(s)
+		s.play("node c", "node c down")
+	}
+	allFail := func(s *site) { s.failing["v2"] = 1 }
+	someFail := func(s *site) {
+		s.rate = 500
+		s.failing["v2"] = 20
+	}
+	for name, tc := range map[string]struct {
+		label   string
+		trouble func(*site)
+		want    string
+	}{
+		"a stray failure":                 {"canary=on", strayFailure, updated},
+		"a stray failure with max-errors": {"canary.max-errors=0", strayFailure, rolledBack},
+		"a node's fault with max-errors":  {"canary.max-errors=0", nodeFault, updated},
+		"a cold start":                    {"canary=on", coldStart, updated},
+		"one in twenty fails":             {"canary=on", someFail, rolledBack},
+		"all fail":                        {"canary=on", allFail, rolledBack},
+		"all fail in short steps":         {"canary.interval=1s", allFail, rolledBack},
+		"turned off":                      {"compare-answers=off", allFail, updated},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSite(t, "canary.interval=5s", tc.label)
+			s.rate = 10
+			s.after(10, "")
+			s.play("service web image=v2")
+			tc.trouble(s)
+			s.after(60, tc.want)
 		})
 	}
 }

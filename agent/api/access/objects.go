@@ -168,7 +168,7 @@ var harmlessGroups = []string{
 	"skein.autoscale", "skein.resources",
 	"skein.routes", // but see specCheck.routes
 	"skein.ports",  // they only close addresses of a port
-	"skein.secrets", "skein.configs", "skein.canary", "skein.blue-green",
+	"skein.secrets", "skein.configs", "skein.canary", "skein.blue-green", "skein.compare-answers",
 	volume.LabelStandby, // only for volumes that the service mounts
 }
 

@@ -21,6 +21,21 @@ const (
 	LabelBlueGreen = "skein.blue-green"
 )
 
+// LabelCompareAnswers, set to off, keeps failed requests from failing a deploy, or a canary without max-errors.
+const LabelCompareAnswers = "skein.compare-answers"
+
+// ComparesAnswers reports whether a service leaves that comparison on.
+func ComparesAnswers(labels map[string]string) bool { return labels[LabelCompareAnswers] != "off" }
+
+// HasMaxErrors reports whether the MaxErrors of the settings comes from the labels, and is not the default.
+func HasMaxErrors(labels map[string]string, s *Settings) bool {
+	group := LabelCanary
+	if s.BlueGreen {
+		group = LabelBlueGreen
+	}
+	return labels[group+".max-errors"] != ""
+}
+
 // Settings are the labels with their defaults. Blue/green is a canary with the one step 100.
 type Settings struct {
 	BlueGreen   bool

@@ -79,6 +79,11 @@ type Traffic struct {
 	Revisions map[uint64]Counters // by the revision of the task, while the service keeps it; 0: requests that found no task
 	InFlight  int                 // open WebSockets and held requests included
 	Held      int                 // requests that wait for a task
+
+	// Earlier is Revisions as it was some seconds ago, or on a quiet site some requests ago. It is shared, and must not be changed.
+	Earlier map[uint64]Counters `json:"-"`
+	// Silence is the age of the oldest among the last reports of the ready nodes. Any of them may have been dead for so long.
+	Silence time.Duration `json:"-"`
 }
 
 // How often a node reports while routes exist.

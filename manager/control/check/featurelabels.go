@@ -51,6 +51,7 @@ var groups = []group{
 	{rotation.LabelConfigs, "service", rotation.Check},
 	{rollout.LabelCanary, "service", rollout.Check},
 	{rollout.LabelBlueGreen, "service", rollout.Check},
+	{rollout.LabelCompareAnswers, "service", single(rollout.LabelCompareAnswers, onOrOff)},
 	{api.LabelFreeze, "service", single(api.LabelFreeze, onOrOff)},
 	{api.LabelFreeze, "cluster", single(api.LabelFreeze, onOrOff)},
 	{project.LabelHook, "service", single(project.LabelHook, project.CheckHook)},

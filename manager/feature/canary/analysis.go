@@ -7,14 +7,14 @@ import (
 
 	"skein/manager/api/rollout"
 	"skein/manager/api/route"
+	"skein/manager/feature/answers"
 	"skein/manager/store/canarystate"
 )
 
 const (
-	// window is how far back the latest requests are looked at by themselves: hours without errors must not hide a minute full of them.
+	// window is how far back the latest requests are looked at by themselves: hours of quick answers must not hide a minute of slow ones.
 	window = 30 * time.Second
-	// Before the end of a step, fewer errors, or fewer requests for a percentile, count as chance.
-	enoughErrors   = 5
+	// Before the end of a step, fewer requests for a percentile count as chance.
 	enoughRequests = 40
 	quantile       = 0.95
 )
@@ -41,17 +41,9 @@ func (s sample) since(earlier sample) sample {
 	return sample{s.at, s.stable.Sub(earlier.stable), s.next.Sub(earlier.next)}
 }
 
-func errorRate(c route.Counters) float64 {
-	return 100 * float64(c.Errors) / float64(max(c.Requests, 1))
-}
-
-// fault says why the new version is worse than allowed, or nothing. What the old one does as badly is not held against it: the cause is
+// tooSlow says why the new version is slower than allowed, or nothing. What the old one does as badly is not held against it: the cause is
 // elsewhere. With final set, it decides on however few requests there were.
-func (s sample) fault(set *rollout.Settings, final bool) string {
-	if (final || s.next.Errors >= enoughErrors) && errorRate(s.next) > errorRate(s.stable)+set.MaxErrors {
-		return fmt.Sprintf("%d of %d requests failed (%.1f%%), against %d of %d with the old version; max-errors is %v%%",
-			s.next.Errors, s.next.Requests, errorRate(s.next), s.stable.Errors, s.stable.Requests, set.MaxErrors)
-	}
+func (s sample) tooSlow(set *rollout.Settings, final bool) string {
 	next, stable := s.next.Latency.Quantile(quantile), s.stable.Latency.Quantile(quantile)
 	limit := set.MaxLatency
 	if stable > limit {
@@ -76,6 +68,12 @@ type observation struct {
 	first   sample
 	recent  []sample  // those of the window
 	blocked time.Time // since when it waits for tasks or requests; zero: it does not
+
+	baseline     answers.Count // of the old version before the step
+	answers      answers.Series
+	surroundings answers.Surroundings
+	heard        time.Time // when all nodes were last known to be alive
+	disturbed    time.Time // when failures last had another explanation
 }
 
 func (o *observation) add(s sample) {

@@ -13,6 +13,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/rollout"
 	"skein/manager/api/route"
+	"skein/manager/feature/answers"
 	"skein/manager/store"
 	"skein/manager/store/adjusted"
 	"skein/manager/store/canarystate"
@@ -68,9 +69,11 @@ func (c *Controller) look(tx store.ReadTx, id string, traffic route.Traffic, now
 	before := doc.Value
 	s, at := sampleOf(traffic, before, now), step{before.Started.UnixNano(), before.Target, before.Percent}
 	if o := c.seen[id]; o == nil || o.step != at {
-		c.seen[id] = &observation{step: at, first: s}
+		c.seen[id] = &observation{step: at, first: s, baseline: answers.Baseline(traffic, before.Old)}
 	}
 	c.seen[id].add(s)
+	c.seen[id].answers.Literal = rollout.HasMaxErrors(svc.Spec.Labels, set)
+	c.seen[id].readAnswers(tx, svc, before, traffic, now)
 	reason := review{tx, svc, set, &doc.Value, c.seen[id], traffic.Complete, now}.decide()
 	switch {
 	case reflect.DeepEqual(doc.Value, before):
@@ -97,7 +100,7 @@ func (r review) decide() (reason string) {
 	s, total := r.state, r.seen.total()
 	s.Waiting = ""
 	measuring := s.Percent == s.Target
-	if r.abort(cmp.Or(total.fault(r.set, false), r.seen.latest().fault(r.set, false))) ||
+	if r.abort(cmp.Or(r.tooManyErrors(false), total.tooSlow(r.set, false), r.seen.latest().tooSlow(r.set, false))) ||
 		measuring && r.now.Sub(r.seen.first.at) < r.set.Interval || r.blocked() {
 		return ""
 	}
@@ -112,7 +115,9 @@ func (r review) decide() (reason string) {
 	case !measuring:
 		s.Percent = s.Target
 		return fmt.Sprintf("the new version gets %d%% of the requests: its tasks are ready", s.Percent)
-	case r.abort(total.fault(r.set, true)):
+	case r.abort(cmp.Or(r.tooManyErrors(true), total.tooSlow(r.set, true))):
+	case r.inDoubt():
+		s.Waiting = "more requests, since some have failed"
 	case next < 0:
 		s.Phase = canarystate.Promoted
 		return "promoted: " + passed

@@ -25,6 +25,7 @@ import (
 	"skein/manager/control"
 	"skein/manager/dispatcher"
 	"skein/manager/feature"
+	"skein/manager/feature/answers"
 	"skein/manager/loop"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
@@ -42,6 +43,7 @@ type cluster struct {
 	routes  map[string]feature.Handler
 	logs    *bufconn.Listener
 	resign  func()
+	answers answers.Source // for the next term
 
 	rand *rand.Rand
 	due  map[string]time.Time
@@ -80,7 +82,7 @@ func (c *cluster) elect() {
 	f := New(feature.Env{Store: c.store, Log: cfg.Logger, DialNode: func(_, addr string) (*grpc.ClientConn, error) {
 		return grpc.NewClient("passthrough:"+addr, grpc.WithTransportCredentials(insecure.NewCredentials()),
 			grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return c.logs.DialContext(ctx) }))
-	}}, cfg)
+	}}, cfg, c.answers)
 	ctx, cancel := context.WithCancel(c.Context())
 	var term sync.WaitGroup
 	term.Go(func() { _ = f.Run(ctx, c.store) })

@@ -12,20 +12,22 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/control"
 	"skein/manager/feature"
+	"skein/manager/feature/answers"
 	"skein/manager/store"
 )
 
 type server struct {
 	feature.Env
-	control control.Config
+	control   control.Config
+	listeners listeners
 	// planning admits one plan at a time: each has a copy of the store.
 	planning chan struct{}
 	line     line
 }
 
-// New returns the feature. Plans are checked by a control server with the given configuration.
-func New(env feature.Env, cfg control.Config) feature.Feature {
-	s := &server{Env: env, control: cfg, planning: make(chan struct{}, 1)}
+// New returns the feature. Plans are checked by a control server with the given configuration. Without a source, deploys compare no answers.
+func New(env feature.Env, cfg control.Config, source answers.Source) feature.Feature {
+	s := &server{Env: env, control: cfg, listeners: listeners{source: source, byDeploy: map[string]*listener{}}, planning: make(chan struct{}, 1)}
 	f := feature.Feature{
 		Name: "deploys",
 		Lead: func(ctx context.Context) error {

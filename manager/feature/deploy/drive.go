@@ -21,6 +21,8 @@ const minPause = 100 * time.Millisecond
 // drive takes a deploy to its verdict.
 func (s *server) drive(ctx context.Context, id string) error {
 	var target store.Document[revision]
+	_, release := s.listeners.hold(id) // what it has heard must last from pass to pass
+	defer release()
 	return s.follow(ctx, func() (time.Time, bool, error) {
 		wake, err := s.advance(ctx, id, &target)
 		var over bool
@@ -60,20 +62,32 @@ func (s *server) follow(ctx context.Context, look func() (wake time.Time, over b
 
 // advance makes and commits one pass over a deploy, and returns when the next one is due.
 func (s *server) advance(ctx context.Context, id string, target *store.Document[revision]) (wake time.Time, err error) {
+	heard, release := s.listeners.hold(id)
+	defer release()
+	select {
+	case heard.turn <- struct{}{}:
+		defer func() { <-heard.turn }()
+	case <-ctx.Done():
+		return time.Time{}, ctx.Err()
+	}
 	var refusals []error
 	var logs project.Cause
 	var started map[string]bool
 	for range maxAttempts {
 		var p *pass
 		var source logSource
+		heard.readTraffic(s.Store, id)
 		undecodable := s.Store.View(func(tx store.ReadTx) {
-			if p = decide(tx, id, target, started, refusals); p != nil {
+			if p = decide(tx, id, target, heard, started, refusals); p != nil {
 				err = claimHosts(p.tx)
 				source = logSourceOf(tx, p.Cause)
 			}
 		})
 		if p == nil || undecodable != nil {
 			return time.Time{}, undecodable
+		}
+		if heard.sendQueued(ctx) { // before this pass is committed, since it may replace the version that is to be asked
+			continue
 		}
 		if err != nil {
 			refusals = append(refusals, err)

@@ -31,13 +31,15 @@ type pass struct {
 	status  map[string]updateStatus // of the services that were written before this pass
 	started map[string]bool         // tasks that run, but are not healthy yet
 
+	listener *listener
+
 	starting          []string // tasks whose start a step waits for
 	wake              time.Time
 	changed, newCause bool
 }
 
 // decide returns nil for a deploy that is over. target is a cache. refusals are the store's answers to the passes just before.
-func decide(tx store.ReadTx, id string, target *store.Document[revision], started map[string]bool, refusals []error) *pass {
+func decide(tx store.ReadTx, id string, target *store.Document[revision], heard *listener, started map[string]bool, refusals []error) *pass {
 	rec := load(tx, id)
 	if rec == nil || rec.State.Done() {
 		return nil
@@ -46,6 +48,7 @@ func decide(tx store.ReadTx, id string, target *store.Document[revision], starte
 		*target = revisions.Get(tx, id)
 	}
 	p := &pass{record: rec, tx: &collector{ReadTx: tx}, now: time.Now().UTC(), target: target.Value, status: map[string]updateStatus{}, started: started}
+	p.listener = heard
 	was, cause := encode(rec), rec.Cause
 	switch {
 	case p.State == project.RollingBack:
@@ -55,7 +58,10 @@ func decide(tx store.ReadTx, id string, target *store.Document[revision], starte
 	case !p.Sending.IsZero() && refusals == nil:
 		p.closeSending()
 	default:
+		p.noteBaselines()
+		p.listen()
 		p.run(refusals)
+		p.pauseRegressed()
 	}
 	p.changed, p.newCause = !bytes.Equal(encode(rec), was), cause == nil && rec.Cause != nil
 	return p
@@ -176,6 +182,7 @@ func (p *pass) observe(st *step, svc *store.Service, since time.Time) updateStat
 	if p.excusesShortage(st, svc, status) {
 		status.excuse(st.changes() && p.State != project.RollingBack)
 	}
+	p.judgeAnswers(st, svc, &status)
 	p.status[st.Name] = status
 	p.wakeAt(status.Wake)
 	if status.Ready > st.Most || st.Patient && !status.Patient {

@@ -66,6 +66,8 @@ type step struct {
 	Patient  bool              `json:",omitempty"` // see verdict.Status
 	// Footing is how the service stood before the deploy. It is nil if an older leader has written the service.
 	Footing *footing `json:",omitempty"`
+	// Answers is nil for a service whose answers are not compared.
+	Answers *comparison `json:",omitempty"`
 	// Inherited: an earlier deploy that failed has changed the service, and a rollback takes that back too.
 	Inherited bool `json:",omitempty"`
 	// FailureAction is what the user said; stored specs have a default there.

@@ -34,11 +34,11 @@ type term struct {
 	ended <-chan struct{}
 
 	mu       sync.Mutex
-	reports  map[string]report         // the last one of each node
-	traffic  map[string]*route.Traffic // by service id
-	followed map[string]uint64         // by node: the version of the store whose certificates it has
-	changed  chan struct{}             // closed and replaced when certificates or challenges change
-	progress chan struct{}             // the same for followed, and for nodes
+	reports  map[string]report // the last one of each node
+	traffic  map[string]*tally // by service id
+	followed map[string]uint64 // by node: the version of the store whose certificates it has
+	changed  chan struct{}     // closed and replaced when certificates or challenges change
+	progress chan struct{}     // the same for followed, and for nodes
 }
 
 // New returns the proxies as a manager sees them.
@@ -59,7 +59,7 @@ func (p *Proxies) Feature() feature.Feature {
 func (p *Proxies) lead(ctx context.Context) error {
 	w := p.env.Store.Watch(store.KindDocument, store.KindNode, store.KindService, store.KindCluster)
 	defer w.Close()
-	t := &term{since: time.Now(), ended: ctx.Done(), reports: map[string]report{}, traffic: map[string]*route.Traffic{},
+	t := &term{since: time.Now(), ended: ctx.Done(), reports: map[string]report{}, traffic: map[string]*tally{},
 		followed: map[string]uint64{}, changed: make(chan struct{}), progress: make(chan struct{})}
 	p.term.Store(t)
 	defer p.term.CompareAndSwap(t, nil)

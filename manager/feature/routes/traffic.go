@@ -1,6 +1,7 @@
 package routes
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"maps"
@@ -56,12 +57,42 @@ func (p *Proxies) ReportProxy(_ context.Context, r *api.ProxyReport) (*api.Empty
 	return &api.Empty{}, nil
 }
 
+// tally is the traffic of a service, with the reading that will be its next Earlier.
+type tally struct {
+	route.Traffic
+	mark         map[uint64]route.Counters
+	markTime     time.Time
+	markRequests uint64
+}
+
+// moveMark keeps Earlier one to two spans behind. A span has both a least time and a least number of requests.
+func (t *tally) moveMark(now time.Time) {
+	const spanTime, spanRequests = 10 * time.Second, 20
+	if now.Sub(t.markTime) < spanTime || t.Total.Requests-t.markRequests < spanRequests {
+		return
+	}
+	t.Earlier = t.mark
+	t.mark = maps.Clone(t.Revisions)
+	t.markTime = now
+	t.markRequests = t.Total.Requests
+}
+
+// silenceOf returns for how long a ready node has not reported. One that has stayed ready beyond the life of a report is alive.
+func (t *term) silenceOf(n *store.Node) time.Duration {
+	silence := time.Since(cmp.Or(t.reports[n.Id].at, t.since))
+	if !hasProxy(n) || silence >= reportLife {
+		return 0
+	}
+	return silence
+}
+
 func (t *term) count(svc *store.Service, revisions map[uint64]route.Counters) {
 	sum := t.traffic[svc.Id]
 	if sum == nil {
-		sum = &route.Traffic{Revisions: map[uint64]route.Counters{}}
+		sum = &tally{Traffic: route.Traffic{Revisions: map[uint64]route.Counters{}}}
 		t.traffic[svc.Id] = sum
 	}
+	sum.moveMark(time.Now())
 	for n, c := range revisions {
 		sum.Total, sum.Revisions[n] = sum.Total.Add(c), sum.Revisions[n].Add(c)
 	}
@@ -80,9 +111,11 @@ func (p *Proxies) Traffic(serviceID string) (sum route.Traffic) {
 	p.view(t, func(tx store.ReadTx) {
 		if counted := t.traffic[serviceID]; counted != nil {
 			sum.Total, sum.Revisions = counted.Total, maps.Clone(counted.Revisions)
+			sum.Earlier = counted.Earlier
 		}
 		sum.Since, sum.Complete = t.since, true
 		for _, n := range tx.Nodes() {
+			sum.Silence = max(sum.Silence, t.silenceOf(n))
 			if r := t.reports[n.Id]; r.fresh() {
 				sum.InFlight += r.Services[serviceID].InFlight
 				sum.Held += r.Services[serviceID].Held

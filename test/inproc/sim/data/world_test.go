@@ -20,6 +20,7 @@ import (
 	"skein/manager/api/volumepb"
 	"skein/manager/control"
 	"skein/manager/feature"
+	"skein/manager/feature/answers"
 	"skein/manager/feature/autoscale"
 	"skein/manager/feature/canary"
 	"skein/manager/feature/cron"
@@ -173,7 +174,7 @@ func (w *world) elect() {
 		return toNode{w, n.Id}, func() {}, nil
 	}
 	t.proxies = routes.New(env)
-	features := []feature.Feature{deploy.New(env, cfg), canary.New(env, t.proxies.Traffic)}
+	features := []feature.Feature{deploy.New(env, cfg, answers.Source{}), canary.New(env, t.proxies.Traffic)}
 	if w.rollouts != nil {
 		features = append(features, t.proxies.Feature(), autoscale.New(env, t.proxies), secrets.New(env))
 	} else {

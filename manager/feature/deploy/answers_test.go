@@ -1,0 +1,292 @@
+package deploy
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"skein/manager/api"
+	"skein/manager/api/project"
+	"skein/manager/api/route"
+	"skein/manager/feature/answers"
+	"skein/manager/store"
+	"skein/manager/store/storetest"
+)
+
+// proxies stands for the routes of the service web. A task answers as its image is called: errors, cold, flaky, or with success.
+type proxies struct {
+	*cluster
+	lock      sync.Mutex
+	counted   map[uint64]route.Counters
+	requests  int
+	probes    int
+	deadSince time.Time // of a node whose death makes all requests fail; zero: there is none
+}
+
+// withProxies runs a test in which clients send so many requests a second.
+func withProxies(t *testing.T, rate int, test func(*proxies)) {
+	inCluster(t, func(c *cluster) {
+		p := &proxies{cluster: c}
+		c.answers = answers.Source{Traffic: p.traffic, Probe: p.probe}
+		p.changeLeader(0)
+		go func() {
+			for {
+				select {
+				case <-c.Context().Done():
+					return
+				case <-time.After(route.ReportBusy):
+					p.count(rate)
+				}
+			}
+		}()
+		test(p)
+	})
+}
+
+func (p *proxies) changeLeader(gap time.Duration) {
+	p.resign()
+	time.Sleep(gap)
+	p.locked(func() { p.counted = map[uint64]route.Counters{} })
+	p.elect()
+}
+
+func (p *proxies) locked(f func()) {
+	p.lock.Lock()
+	defer p.lock.Unlock()
+	f()
+}
+
+func (p *proxies) traffic(string) route.Traffic {
+	traffic := route.Traffic{Complete: true}
+	p.locked(func() {
+		traffic.Revisions = maps.Clone(p.counted)
+		if !p.deadSince.IsZero() {
+			traffic.Silence = time.Since(p.deadSince)
+		}
+	})
+	return traffic
+}
+
+func (p *proxies) probe(context.Context, *store.Node, route.Route) answers.Outcome {
+	p.lock.Lock()
+	defer p.lock.Unlock()
+	p.probes++
+	if _, failed := p.request(); failed {
+		return answers.Failed
+	}
+	return answers.Answered
+}
+
+func (p *proxies) count(requests int) {
+	p.lock.Lock()
+	defer p.lock.Unlock()
+	for range requests {
+		revision, failed := p.request()
+		c := p.counted[revision]
+		c.Requests++
+		if failed {
+			c.Errors++
+		}
+		p.counted[revision] = c
+	}
+}
+
+// request goes to the slots in turn, and there to the newest task.
+func (p *proxies) request() (revision uint64, failed bool) {
+	p.requests++
+	failed = true
+	p.store.View(func(tx store.ReadTx) {
+		web := tx.ServiceByName("shop_web")
+		tasks := newestServing(tx, web)
+		if len(tasks) == 0 {
+			return
+		}
+		t := tasks[p.requests%len(tasks)]
+		image := web.Revs[t.Revision].TaskTemplate.ContainerSpec.Image
+		isCold := image == "cold" && time.Since(time.Unix(0, t.Started)) < 2*time.Second
+		flakes := strings.HasPrefix(image, "flaky") && p.requests%3 == 0
+		db := tx.ServiceByName("shop_db")
+		lacksDatabase := db != nil && len(newestServing(tx, db)) == 0
+		revision = t.Revision
+		failed = strings.HasPrefix(image, "errors") || isCold || flakes || lacksDatabase || !p.deadSince.IsZero()
+	})
+	return revision, failed
+}
+
+func newestServing(tx store.ReadTx, svc *store.Service) (tasks []*store.Task) {
+	if svc == nil {
+		return nil
+	}
+	for _, slot := range slotsOf(tx, svc.Id) {
+		for _, t := range slices.Backward(slot) {
+			if t.State == api.TaskRunning && t.Desired == api.TaskRunning {
+				tasks = append(tasks, t)
+				break
+			}
+		}
+	}
+	return tasks
+}
+
+func routedWeb(image string, options ...option) project.Service {
+	routed := with(`"Labels":{"skein.routes.0.host":"a.test","skein.routes.0.port":"80"}`)
+	return app("web", image, append([]option{routed, onFailure("")}, options...)...)
+}
+
+// establish deploys a version, and lets it serve for a while.
+func (p *proxies) establish(services ...project.Service) {
+	p.Helper()
+	p.deploy(shop(services...), project.Succeeded)
+	time.Sleep(20 * time.Second)
+}
+
+// atEachRate runs a test without traffic, with little and with much.
+func atEachRate(t *testing.T, name string, test func(*proxies)) {
+	for _, rate := range []int{0, 1, 30} {
+		t.Run(fmt.Sprint(name, " at ", rate), func(t *testing.T) { withProxies(t, rate, test) })
+	}
+}
+
+var noComparison = with(`"Labels":{"skein.compare-answers":"off"}`)
+
+func TestAnswersDecideTheVerdict(t *testing.T) {
+	shortMonitor := with(`"UpdateConfig":{"Monitor":%d}`, 100*time.Millisecond)
+	for name, tc := range map[string]struct {
+		from, to string
+		option   option
+		want     project.State
+	}{
+		"errors":                  {"v1", "errors", replicas(1), project.RolledBack},
+		"errors of many replicas": {"v1", "errors", replicas(6), project.RolledBack},
+		"errors, stop-first":      {"v1", "errors", with(`"UpdateConfig":{"Order":"stop-first"}`), project.RolledBack},
+		"errors, short monitor":   {"v1", "errors", shortMonitor, project.RolledBack},
+		"errors, rollback":        {"v1", "errors", onFailure("rollback"), project.RolledBack},
+		"errors, continue":        {"v1", "errors", onFailure("continue"), project.Failed},
+		"turned off":              {"v1", "errors", noComparison, project.Succeeded},
+		"both fail always":        {"errors1", "errors2", replicas(2), project.Succeeded},
+		"both fail sometimes":     {"flaky1", "flaky2", replicas(2), project.Succeeded},
+		"a fix":                   {"errors", "v2", replicas(2), project.Succeeded},
+		"cold starts":             {"v1", "cold", replicas(20), project.Succeeded},
+		"cold, short monitor":     {"v1", "cold", shortMonitor, project.Succeeded},
+	} {
+		atEachRate(t, name, func(p *proxies) {
+			p.establish(routedWeb(tc.from, tc.option))
+			p.deploy(shop(routedWeb(tc.to, tc.option)), tc.want)
+			if tc.want == project.RolledBack {
+				p.is(shop(routedWeb(tc.from, tc.option)))
+			}
+		})
+	}
+}
+
+func TestAnswersFailADeployWhileTheOldTaskRuns(t *testing.T) {
+	atEachRate(t, "", func(p *proxies) {
+		p.establish(routedWeb("v1"))
+		p.takeRuns()
+		d := p.deploy(shop(routedWeb("errors")), project.RolledBack)
+		if runs := p.takeRuns(); runs != "web running" || len(d.Cause.Logs) == 0 {
+			p.Errorf("want only the bad task to start, and its log: %s, %+v", runs, d.Cause)
+		}
+	})
+}
+
+func TestAnswersCostNoTime(t *testing.T) {
+	atEachRate(t, "", func(p *proxies) {
+		p.establish(routedWeb("v1"))
+		without := p.deploy(shop(routedWeb("v2", noComparison)), project.Succeeded)
+		compared := p.deploy(shop(routedWeb("v3")), project.Succeeded)
+		if took, base := compared.Ended.Sub(compared.Started), without.Ended.Sub(without.Started); took > base*11/10 {
+			p.Errorf("took %v of virtual time, against %v", took, base)
+		}
+	})
+}
+
+func TestAnswersAreJudgedByTheNextLeader(t *testing.T) {
+	for _, at := range []time.Duration{50 * time.Millisecond, time.Second, 3500 * time.Millisecond} {
+		for image, want := range map[string]project.State{"errors": project.RolledBack, "v2": project.Succeeded} {
+			atEachRate(t, fmt.Sprint(image, " ", at), func(p *proxies) {
+				p.establish(routedWeb("v1"))
+				d := p.apply(shop(routedWeb(image)))
+				time.Sleep(at)
+				p.changeLeader(time.Minute)
+				p.await(d, want)
+			})
+		}
+	}
+}
+
+func TestAnswersDuringANodesFault(t *testing.T) {
+	for image, want := range map[string]project.State{"errors": project.RolledBack, "v2": project.Succeeded} {
+		atEachRate(t, image, func(p *proxies) {
+			p.establish(routedWeb("v1"))
+			d := p.apply(shop(routedWeb(image)))
+			time.Sleep(2 * time.Second)
+			p.locked(func() { p.deadSince = time.Now() })
+			time.Sleep(6 * time.Second)
+			storetest.Commit(p.T, p.store, &api.Change{Kind: &api.Change_NodeStatus{NodeStatus: &api.NodeStatus{NodeId: "n3", State: "down"}}})
+			p.locked(func() { p.deadSince = time.Time{} })
+			p.await(d, want)
+		})
+	}
+}
+
+func TestAnswersCountOnceTheDatabaseIsBack(t *testing.T) {
+	for image, want := range map[string]project.State{"errors": project.RolledBack, "v2": project.Succeeded} {
+		atEachRate(t, image, func(p *proxies) {
+			p.establish(routedWeb("v1"), app("db", "v1"))
+			d := p.apply(shop(routedWeb(image), app("db", "v1")))
+			time.Sleep(time.Second)
+			p.send(app("db", "hang"))
+			time.Sleep(40 * time.Second)
+			p.send(app("db", "v1"))
+			p.await(d, want)
+		})
+	}
+}
+
+func TestAnswersPauseAnUpdate(t *testing.T) {
+	withProxies(t, 30, func(p *proxies) {
+		options := []option{replicas(3), onFailure("pause"), with(`"UpdateConfig":{"Delay":%d}`, 20*time.Second)}
+		p.establish(routedWeb("v1", options...))
+		p.takeRuns()
+		p.deploy(shop(routedWeb("errors", options...)), project.Failed)
+		time.Sleep(time.Minute)
+		if runs := p.takeRuns(); runs != "web running" || !paused(p.service("web")) {
+			p.Errorf("the update went on: %s", runs)
+		}
+	})
+}
+
+func TestAnswersOfARepeatedDeploy(t *testing.T) {
+	for _, action := range []string{"pause", "continue"} {
+		atEachRate(t, action, func(p *proxies) {
+			p.establish(routedWeb("v1"))
+			for range 3 {
+				p.deploy(shop(routedWeb("errors", onFailure(action))), project.Failed)
+				time.Sleep(time.Minute)
+			}
+			p.deploy(shop(routedWeb("v2")), project.Succeeded)
+		})
+	}
+}
+
+func TestAnswersBehindAnAllowlist(t *testing.T) {
+	guarded := with(`"Labels":{"skein.routes.0.allow":"10.0.0.0/8"}`)
+	for rate, want := range map[int]project.State{0: project.Succeeded, 1: project.RolledBack, 30: project.RolledBack} {
+		withProxies(t, rate, func(p *proxies) {
+			p.establish(routedWeb("v1", guarded))
+			d := p.apply(shop(routedWeb("errors", guarded)))
+			time.Sleep(time.Second)
+			p.changeLeader(time.Minute)
+			saysSo := strings.Contains(string(encode(p.await(d, want).Events)), "not compare")
+			if p.probes > 0 || saysSo != (rate == 0) {
+				p.Errorf("at %d: %d test requests; says that it did not compare: %v", rate, p.probes, saysSo)
+			}
+		})
+	}
+}
