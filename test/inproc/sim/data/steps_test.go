@@ -303,6 +303,7 @@ func (r *rollouts) rollOut(s step) (err error) {
 		file[c.service] = c.image
 		c.deployID, err = r.apply(file, !c.fromRest)
 	} else {
+		c.written = true
 		err = r.updateService(c.service, func(spec *swarm.ServiceSpec, _ *api.UpdateRequest) { setImage(spec, c.image) })
 	}
 	if err == nil {
