@@ -10,6 +10,7 @@ package placement
 import (
 	"cmp"
 	"errors"
+	"reflect"
 	"slices"
 	"time"
 
@@ -53,8 +54,8 @@ type Placement struct {
 	decided  []string                       // by the last Step; whether they were placed is seen in the next
 	refused  map[string]refusal             // by task
 	reqs     map[revision]*requirements
-	endless  bool                          // logs of tasks whose service names no log driver have no bound
-	failures map[string]map[string][]int64 // service → node → times
+	endless  bool                            // logs of tasks whose service names no log driver have no bound
+	failures map[string]map[string][]failure // by service and node
 
 	successors map[string]slotID // placed tasks because of which an older one of their slot does not count for the spread
 
@@ -155,7 +156,7 @@ func (p *Placement) noteRefused(view store.ReadTx, now time.Time) time.Time {
 func (p *Placement) reset(view store.ReadTx) {
 	*p = Placement{
 		sched: scheduler.New(), held: map[string]holding{}, pending: map[string]map[string]struct{}{},
-		reqs: map[revision]*requirements{}, failures: map[string]map[string][]int64{}, refused: map[string]refusal{}, changed: true, waits: newWaits(),
+		reqs: map[revision]*requirements{}, failures: map[string]map[string][]failure{}, refused: map[string]refusal{}, changed: true, waits: newWaits(),
 		endless: endlessLogs(view), successors: map[string]slotID{},
 	}
 	for _, n := range view.Nodes() {
@@ -331,11 +332,11 @@ func failed(t *store.Task) bool {
 func (p *Placement) failed(t *store.Task) {
 	nodes := p.failures[t.ServiceID]
 	if nodes == nil {
-		nodes = map[string][]int64{}
+		nodes = map[string][]failure{}
 		p.failures[t.ServiceID] = nodes
 	}
-	times := append(nodes[t.NodeID], t.Updated)
-	nodes[t.NodeID] = times[max(0, len(times)-maxFailures):]
+	failures := append(nodes[t.NodeID], failure{at: t.Updated, revision: t.Revision})
+	nodes[t.NodeID] = failures[max(0, len(failures)-maxFailures):]
 }
 
 // group is the pending tasks of one revision, or one task that belongs to a node.
@@ -366,7 +367,7 @@ func (p *Placement) schedule(view store.ReadTx, now time.Time) (loop.Changes, ti
 		var nodes []string
 		refused, full := blocked[g.need]
 		if !full && g.err == nil {
-			p.rankFailures(g.Service, now)
+			p.rankFailures(view, g.tasks[0], now)
 			if nodes = p.placeTogether(&homes, g); len(nodes) < g.Count {
 				refused = explain(&g.Group, p.sched.Refusals(&g.Group))
 				// A later group may still fit: into room that waiting tasks gave back, or into its own slots' places within the limit.
@@ -402,14 +403,39 @@ func (p *Placement) schedule(view store.ReadTx, now time.Time) (loop.Changes, ti
 	return w.changes, w.wake
 }
 
-func (p *Placement) rankFailures(service string, now time.Time) {
-	for node, times := range p.failures[service] {
-		times = slices.DeleteFunc(times, func(at int64) bool { return now.UnixNano()-at > int64(failureWindow) })
-		p.sched.SetFailures(service, node, len(times))
-		if p.failures[service][node] = times; len(times) == 0 {
-			delete(p.failures[service], node)
+// failure is the end of a task, held against its node.
+type failure struct {
+	at       int64
+	revision uint64
+}
+
+// rankFailures tells the scheduler how often the container of a task has lately failed on each node. The crashes of another version say
+// nothing about the node, and would crowd a rollback or a fix onto the other nodes.
+func (p *Placement) rankFailures(view store.ReadTx, t *store.Task, now time.Time) {
+	svc := view.Service(t.ServiceID)
+	nodes := p.failures[t.ServiceID]
+	for node, failures := range nodes {
+		failures = slices.DeleteFunc(failures, func(f failure) bool { return now.UnixNano()-f.at > int64(failureWindow) })
+		count := 0
+		for _, f := range failures {
+			if f.revision == t.Revision || sameContainer(svc, f.revision, t.Revision) {
+				count++
+			}
+		}
+		p.sched.SetFailures(t.ServiceID, node, count)
+		nodes[node] = failures
+		if len(failures) == 0 {
+			delete(nodes, node)
 		}
 	}
+}
+
+// sameContainer reports whether two revisions are known to run the same container, as they do before and after scaling.
+func sameContainer(svc *store.Service, a, b uint64) bool {
+	if svc == nil || svc.Revs[a] == nil || svc.Revs[b] == nil {
+		return false
+	}
+	return reflect.DeepEqual(svc.Revs[a].TaskTemplate.ContainerSpec, svc.Revs[b].TaskTemplate.ContainerSpec)
 }
 
 // groups are in the order of their priority, then of their oldest task, so that nothing waits for ever behind what comes new.
