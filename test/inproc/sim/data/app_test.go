@@ -13,6 +13,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/rotation"
 	"skein/manager/api/route"
+	"skein/manager/feature/answers"
 	"skein/manager/store"
 	"skein/manager/store/versions"
 	"skein/runtime/reason"
@@ -225,6 +226,23 @@ func (r *rollouts) sendTraffic() {
 		// A leader that has only just begun refuses it, as it would a real proxy's.
 		_, _ = r.term.proxies.ReportProxy(r.ctx, &api.ProxyReport{NodeId: id, Json: encode(report)})
 	}
+}
+
+// probe answers a test request that the leader sends through a node's proxy.
+func (r *rollouts) probe(_ context.Context, node *store.Node, _ route.Route) (outcome answers.Outcome) {
+	r.inspect(func(tx store.ReadTx) {
+		targets := r.inRotation(tx)
+		r.requests++
+		switch {
+		case !r.machine(node.Id).reaches():
+			outcome = answers.Unreached
+		case len(targets) == 0 || behaviour(targets[r.requests%len(targets)].image) == answersErrors:
+			outcome = answers.Failed
+		default:
+			outcome = answers.Answered
+		}
+	})
+	return outcome
 }
 
 // inRotation returns the processes that get requests: the newest of each slot, or all in a canary. The caller has the lock.

@@ -112,7 +112,7 @@ func (s script) randomDisturbance(random *rand.Rand) step {
 		next.value = fmt.Sprint(1 + random.IntN(5))
 	case "traffic":
 		next.target = web
-		next.value = oneOf(random, "10", "40", "80")
+		next.value = oneOf(random, "0", "10", "40", "80")
 	case "leader":
 		next.target = "away"
 		next.value = oneOf(random, "1", "7")

@@ -174,7 +174,11 @@ func (w *world) elect() {
 		return toNode{w, n.Id}, func() {}, nil
 	}
 	t.proxies = routes.New(env)
-	features := []feature.Feature{deploy.New(env, cfg, answers.Source{}), canary.New(env, t.proxies.Traffic)}
+	var source answers.Source
+	if w.rollouts != nil {
+		source = answers.Source{Traffic: t.proxies.Traffic, Probe: w.rollouts.probe}
+	}
+	features := []feature.Feature{deploy.New(env, cfg, source), canary.New(env, t.proxies.Traffic)}
 	if w.rollouts != nil {
 		features = append(features, t.proxies.Feature(), autoscale.New(env, t.proxies), secrets.New(env))
 	} else {
