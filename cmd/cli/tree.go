@@ -102,7 +102,7 @@ func appCommands(root *cobra.Command, d daemon.Client, docker *command.DockerCli
 	})
 	apps.ExtendRestart(d, child(root, "restart"))
 	service := child(root, "service")
-	return []*cobra.Command{apps.StatusCommand(d), apps.ScaleCommand(d, child(service, "scale")), apps.RollbackCommand(d, child(service, "rollback"))}
+	return []*cobra.Command{apps.StatusCommand(d), apps.ScaleCommand(d, child(service, "scale")), apps.RollbackCommand(d, docker, child(service, "rollback"))}
 }
 
 // extendImages lets docker's verbs for images reach beyond the node.

@@ -2730,7 +2730,8 @@ type ServiceRecord struct {
 	// Of a write: what nodes authenticate with at the image's registry, JSON of moby registry.AuthConfig; "{}" for none. Apply moves it into the
 	// revision. Not given: those of the newest revision with the same spec, else of the current one.
 	RegistryAuth  []byte        `protobuf:"bytes,17,opt,name=registry_auth,json=registryAuth,proto3" json:"registry_auth,omitempty"`
-	Avoid         []*PortConfig `protobuf:"bytes,18,rep,name=avoid,proto3" json:"avoid,omitempty"` // of a write: ports that something else on some node holds, not to be chosen. From feature level LevelNetworks
+	Avoid         []*PortConfig `protobuf:"bytes,18,rep,name=avoid,proto3" json:"avoid,omitempty"`     // of a write: ports that something else on some node holds, not to be chosen. From feature level LevelNetworks
+	Lineage       *Lineage      `protobuf:"bytes,19,opt,name=lineage,proto3" json:"lineage,omitempty"` // set by the writer, from feature level LevelRollouts
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2891,6 +2892,143 @@ func (x *ServiceRecord) GetAvoid() []*PortConfig {
 	return nil
 }
 
+func (x *ServiceRecord) GetLineage() *Lineage {
+	if x != nil {
+		return x.Lineage
+	}
+	return nil
+}
+
+// Lineage is what rollbacks need to know of a service's history. Package orchestrator keeps it.
+type Lineage struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Revision       uint64                 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`                                   // for which it was written; it says nothing of any other
+	UpdateRevision uint64                 `protobuf:"varint,2,opt,name=update_revision,json=updateRevision,proto3" json:"update_revision,omitempty"` // with which the newest update began; later ones only scale
+	KeepsPrevious  bool                   `protobuf:"varint,3,opt,name=keeps_previous,json=keepsPrevious,proto3" json:"keeps_previous,omitempty"`    // the revision before this one did not become the previous one
+	Changes        []*SpecChange          `protobuf:"bytes,4,rep,name=changes,proto3" json:"changes,omitempty"`                                      // that rollbacks can undo, the oldest first
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *Lineage) Reset() {
+	*x = Lineage{}
+	mi := &file_log_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Lineage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Lineage) ProtoMessage() {}
+
+func (x *Lineage) ProtoReflect() protoreflect.Message {
+	mi := &file_log_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Lineage.ProtoReflect.Descriptor instead.
+func (*Lineage) Descriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *Lineage) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *Lineage) GetUpdateRevision() uint64 {
+	if x != nil {
+		return x.UpdateRevision
+	}
+	return 0
+}
+
+func (x *Lineage) GetKeepsPrevious() bool {
+	if x != nil {
+		return x.KeepsPrevious
+	}
+	return false
+}
+
+func (x *Lineage) GetChanges() []*SpecChange {
+	if x != nil {
+		return x.Changes
+	}
+	return nil
+}
+
+// SpecChange is the step to a revision from the one before it.
+type SpecChange struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Revision      uint64                 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	FromGood      bool                   `protobuf:"varint,2,opt,name=from_good,json=fromGood,proto3" json:"from_good,omitempty"`          // the revision before it worked
+	SameVersion   bool                   `protobuf:"varint,3,opt,name=same_version,json=sameVersion,proto3" json:"same_version,omitempty"` // a rotation or a restart by hand, which is undone only until it has succeeded
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SpecChange) Reset() {
+	*x = SpecChange{}
+	mi := &file_log_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SpecChange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SpecChange) ProtoMessage() {}
+
+func (x *SpecChange) ProtoReflect() protoreflect.Message {
+	mi := &file_log_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SpecChange.ProtoReflect.Descriptor instead.
+func (*SpecChange) Descriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *SpecChange) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *SpecChange) GetFromGood() bool {
+	if x != nil {
+		return x.FromGood
+	}
+	return false
+}
+
+func (x *SpecChange) GetSameVersion() bool {
+	if x != nil {
+		return x.SameVersion
+	}
+	return false
+}
+
 type Revision struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Number        uint64                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
@@ -2905,7 +3043,7 @@ type Revision struct {
 
 func (x *Revision) Reset() {
 	*x = Revision{}
-	mi := &file_log_proto_msgTypes[27]
+	mi := &file_log_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2917,7 +3055,7 @@ func (x *Revision) String() string {
 func (*Revision) ProtoMessage() {}
 
 func (x *Revision) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[27]
+	mi := &file_log_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2930,7 +3068,7 @@ func (x *Revision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revision.ProtoReflect.Descriptor instead.
 func (*Revision) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{27}
+	return file_log_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Revision) GetNumber() uint64 {
@@ -2994,7 +3132,7 @@ type PastRevision struct {
 
 func (x *PastRevision) Reset() {
 	*x = PastRevision{}
-	mi := &file_log_proto_msgTypes[28]
+	mi := &file_log_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3006,7 +3144,7 @@ func (x *PastRevision) String() string {
 func (*PastRevision) ProtoMessage() {}
 
 func (x *PastRevision) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[28]
+	mi := &file_log_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3019,7 +3157,7 @@ func (x *PastRevision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PastRevision.ProtoReflect.Descriptor instead.
 func (*PastRevision) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{28}
+	return file_log_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *PastRevision) GetServiceId() string {
@@ -3096,7 +3234,7 @@ type VIP struct {
 
 func (x *VIP) Reset() {
 	*x = VIP{}
-	mi := &file_log_proto_msgTypes[29]
+	mi := &file_log_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3108,7 +3246,7 @@ func (x *VIP) String() string {
 func (*VIP) ProtoMessage() {}
 
 func (x *VIP) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[29]
+	mi := &file_log_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3121,7 +3259,7 @@ func (x *VIP) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VIP.ProtoReflect.Descriptor instead.
 func (*VIP) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{29}
+	return file_log_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *VIP) GetNetworkId() string {
@@ -3158,7 +3296,7 @@ type PortConfig struct {
 
 func (x *PortConfig) Reset() {
 	*x = PortConfig{}
-	mi := &file_log_proto_msgTypes[30]
+	mi := &file_log_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3170,7 +3308,7 @@ func (x *PortConfig) String() string {
 func (*PortConfig) ProtoMessage() {}
 
 func (x *PortConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[30]
+	mi := &file_log_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3183,7 +3321,7 @@ func (x *PortConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PortConfig.ProtoReflect.Descriptor instead.
 func (*PortConfig) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{30}
+	return file_log_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *PortConfig) GetProtocol() string {
@@ -3235,7 +3373,7 @@ type UpdateStatus struct {
 
 func (x *UpdateStatus) Reset() {
 	*x = UpdateStatus{}
-	mi := &file_log_proto_msgTypes[31]
+	mi := &file_log_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3247,7 +3385,7 @@ func (x *UpdateStatus) String() string {
 func (*UpdateStatus) ProtoMessage() {}
 
 func (x *UpdateStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[31]
+	mi := &file_log_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3260,7 +3398,7 @@ func (x *UpdateStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateStatus.ProtoReflect.Descriptor instead.
 func (*UpdateStatus) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{31}
+	return file_log_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *UpdateStatus) GetServiceId() string {
@@ -3333,7 +3471,7 @@ type NetworkRecord struct {
 
 func (x *NetworkRecord) Reset() {
 	*x = NetworkRecord{}
-	mi := &file_log_proto_msgTypes[32]
+	mi := &file_log_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3345,7 +3483,7 @@ func (x *NetworkRecord) String() string {
 func (*NetworkRecord) ProtoMessage() {}
 
 func (x *NetworkRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[32]
+	mi := &file_log_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3358,7 +3496,7 @@ func (x *NetworkRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkRecord.ProtoReflect.Descriptor instead.
 func (*NetworkRecord) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{32}
+	return file_log_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *NetworkRecord) GetId() string {
@@ -3513,7 +3651,7 @@ type NetworkRange struct {
 
 func (x *NetworkRange) Reset() {
 	*x = NetworkRange{}
-	mi := &file_log_proto_msgTypes[33]
+	mi := &file_log_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3525,7 +3663,7 @@ func (x *NetworkRange) String() string {
 func (*NetworkRange) ProtoMessage() {}
 
 func (x *NetworkRange) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[33]
+	mi := &file_log_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3538,7 +3676,7 @@ func (x *NetworkRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkRange.ProtoReflect.Descriptor instead.
 func (*NetworkRange) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{33}
+	return file_log_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *NetworkRange) GetSubnet4() string {
@@ -3625,7 +3763,7 @@ type TaskCreate struct {
 
 func (x *TaskCreate) Reset() {
 	*x = TaskCreate{}
-	mi := &file_log_proto_msgTypes[34]
+	mi := &file_log_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3637,7 +3775,7 @@ func (x *TaskCreate) String() string {
 func (*TaskCreate) ProtoMessage() {}
 
 func (x *TaskCreate) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[34]
+	mi := &file_log_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3650,7 +3788,7 @@ func (x *TaskCreate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskCreate.ProtoReflect.Descriptor instead.
 func (*TaskCreate) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{34}
+	return file_log_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *TaskCreate) GetServiceId() string {
@@ -3695,7 +3833,7 @@ type TaskPlacement struct {
 
 func (x *TaskPlacement) Reset() {
 	*x = TaskPlacement{}
-	mi := &file_log_proto_msgTypes[35]
+	mi := &file_log_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3707,7 +3845,7 @@ func (x *TaskPlacement) String() string {
 func (*TaskPlacement) ProtoMessage() {}
 
 func (x *TaskPlacement) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[35]
+	mi := &file_log_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3720,7 +3858,7 @@ func (x *TaskPlacement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskPlacement.ProtoReflect.Descriptor instead.
 func (*TaskPlacement) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{35}
+	return file_log_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *TaskPlacement) GetTaskIds() []string {
@@ -3774,7 +3912,7 @@ type TaskReport struct {
 
 func (x *TaskReport) Reset() {
 	*x = TaskReport{}
-	mi := &file_log_proto_msgTypes[36]
+	mi := &file_log_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3786,7 +3924,7 @@ func (x *TaskReport) String() string {
 func (*TaskReport) ProtoMessage() {}
 
 func (x *TaskReport) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[36]
+	mi := &file_log_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3799,7 +3937,7 @@ func (x *TaskReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskReport.ProtoReflect.Descriptor instead.
 func (*TaskReport) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{36}
+	return file_log_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *TaskReport) GetTaskId() string {
@@ -3903,7 +4041,7 @@ type Restarts struct {
 
 func (x *Restarts) Reset() {
 	*x = Restarts{}
-	mi := &file_log_proto_msgTypes[37]
+	mi := &file_log_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3915,7 +4053,7 @@ func (x *Restarts) String() string {
 func (*Restarts) ProtoMessage() {}
 
 func (x *Restarts) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[37]
+	mi := &file_log_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3928,7 +4066,7 @@ func (x *Restarts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Restarts.ProtoReflect.Descriptor instead.
 func (*Restarts) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{37}
+	return file_log_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Restarts) GetAttempts() uint64 {
@@ -3998,7 +4136,7 @@ type TaskDesire struct {
 
 func (x *TaskDesire) Reset() {
 	*x = TaskDesire{}
-	mi := &file_log_proto_msgTypes[38]
+	mi := &file_log_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4010,7 +4148,7 @@ func (x *TaskDesire) String() string {
 func (*TaskDesire) ProtoMessage() {}
 
 func (x *TaskDesire) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[38]
+	mi := &file_log_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4023,7 +4161,7 @@ func (x *TaskDesire) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskDesire.ProtoReflect.Descriptor instead.
 func (*TaskDesire) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{38}
+	return file_log_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *TaskDesire) GetTaskIds() []string {
@@ -4058,7 +4196,7 @@ type TaskMove struct {
 
 func (x *TaskMove) Reset() {
 	*x = TaskMove{}
-	mi := &file_log_proto_msgTypes[39]
+	mi := &file_log_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4070,7 +4208,7 @@ func (x *TaskMove) String() string {
 func (*TaskMove) ProtoMessage() {}
 
 func (x *TaskMove) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[39]
+	mi := &file_log_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4083,7 +4221,7 @@ func (x *TaskMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskMove.ProtoReflect.Descriptor instead.
 func (*TaskMove) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{39}
+	return file_log_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *TaskMove) GetTaskIds() []string {
@@ -4109,7 +4247,7 @@ type TaskDelete struct {
 
 func (x *TaskDelete) Reset() {
 	*x = TaskDelete{}
-	mi := &file_log_proto_msgTypes[40]
+	mi := &file_log_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4121,7 +4259,7 @@ func (x *TaskDelete) String() string {
 func (*TaskDelete) ProtoMessage() {}
 
 func (x *TaskDelete) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[40]
+	mi := &file_log_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4134,7 +4272,7 @@ func (x *TaskDelete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskDelete.ProtoReflect.Descriptor instead.
 func (*TaskDelete) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{40}
+	return file_log_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *TaskDelete) GetTaskIds() []string {
@@ -4172,7 +4310,7 @@ type TaskRecord struct {
 
 func (x *TaskRecord) Reset() {
 	*x = TaskRecord{}
-	mi := &file_log_proto_msgTypes[41]
+	mi := &file_log_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4184,7 +4322,7 @@ func (x *TaskRecord) String() string {
 func (*TaskRecord) ProtoMessage() {}
 
 func (x *TaskRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[41]
+	mi := &file_log_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4197,7 +4335,7 @@ func (x *TaskRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskRecord.ProtoReflect.Descriptor instead.
 func (*TaskRecord) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{41}
+	return file_log_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *TaskRecord) GetId() string {
@@ -4346,7 +4484,7 @@ type TaskExtra struct {
 
 func (x *TaskExtra) Reset() {
 	*x = TaskExtra{}
-	mi := &file_log_proto_msgTypes[42]
+	mi := &file_log_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4358,7 +4496,7 @@ func (x *TaskExtra) String() string {
 func (*TaskExtra) ProtoMessage() {}
 
 func (x *TaskExtra) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[42]
+	mi := &file_log_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4371,7 +4509,7 @@ func (x *TaskExtra) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskExtra.ProtoReflect.Descriptor instead.
 func (*TaskExtra) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{42}
+	return file_log_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *TaskExtra) GetTaskId() string {
@@ -4414,7 +4552,7 @@ type GenericResource struct {
 
 func (x *GenericResource) Reset() {
 	*x = GenericResource{}
-	mi := &file_log_proto_msgTypes[43]
+	mi := &file_log_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4426,7 +4564,7 @@ func (x *GenericResource) String() string {
 func (*GenericResource) ProtoMessage() {}
 
 func (x *GenericResource) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[43]
+	mi := &file_log_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4439,7 +4577,7 @@ func (x *GenericResource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GenericResource.ProtoReflect.Descriptor instead.
 func (*GenericResource) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{43}
+	return file_log_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *GenericResource) GetKind() string {
@@ -4475,7 +4613,7 @@ type VolumeMove struct {
 
 func (x *VolumeMove) Reset() {
 	*x = VolumeMove{}
-	mi := &file_log_proto_msgTypes[44]
+	mi := &file_log_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4487,7 +4625,7 @@ func (x *VolumeMove) String() string {
 func (*VolumeMove) ProtoMessage() {}
 
 func (x *VolumeMove) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[44]
+	mi := &file_log_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4500,7 +4638,7 @@ func (x *VolumeMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeMove.ProtoReflect.Descriptor instead.
 func (*VolumeMove) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{44}
+	return file_log_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *VolumeMove) GetVolumes() []string {
@@ -4538,7 +4676,7 @@ type VolumeHome struct {
 
 func (x *VolumeHome) Reset() {
 	*x = VolumeHome{}
-	mi := &file_log_proto_msgTypes[45]
+	mi := &file_log_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4550,7 +4688,7 @@ func (x *VolumeHome) String() string {
 func (*VolumeHome) ProtoMessage() {}
 
 func (x *VolumeHome) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[45]
+	mi := &file_log_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4563,7 +4701,7 @@ func (x *VolumeHome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeHome.ProtoReflect.Descriptor instead.
 func (*VolumeHome) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{45}
+	return file_log_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *VolumeHome) GetServiceId() string {
@@ -4607,7 +4745,7 @@ type Attachment struct {
 
 func (x *Attachment) Reset() {
 	*x = Attachment{}
-	mi := &file_log_proto_msgTypes[46]
+	mi := &file_log_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4619,7 +4757,7 @@ func (x *Attachment) String() string {
 func (*Attachment) ProtoMessage() {}
 
 func (x *Attachment) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[46]
+	mi := &file_log_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4632,7 +4770,7 @@ func (x *Attachment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attachment.ProtoReflect.Descriptor instead.
 func (*Attachment) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{46}
+	return file_log_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Attachment) GetNetworkId() string {
@@ -4693,7 +4831,7 @@ type SnapshotChunk struct {
 
 func (x *SnapshotChunk) Reset() {
 	*x = SnapshotChunk{}
-	mi := &file_log_proto_msgTypes[47]
+	mi := &file_log_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4705,7 +4843,7 @@ func (x *SnapshotChunk) String() string {
 func (*SnapshotChunk) ProtoMessage() {}
 
 func (x *SnapshotChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[47]
+	mi := &file_log_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4718,7 +4856,7 @@ func (x *SnapshotChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotChunk.ProtoReflect.Descriptor instead.
 func (*SnapshotChunk) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{47}
+	return file_log_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *SnapshotChunk) GetKind() isSnapshotChunk_Kind {
@@ -5015,7 +5153,7 @@ type SnapshotHeader struct {
 
 func (x *SnapshotHeader) Reset() {
 	*x = SnapshotHeader{}
-	mi := &file_log_proto_msgTypes[48]
+	mi := &file_log_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5027,7 +5165,7 @@ func (x *SnapshotHeader) String() string {
 func (*SnapshotHeader) ProtoMessage() {}
 
 func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[48]
+	mi := &file_log_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5040,7 +5178,7 @@ func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotHeader.ProtoReflect.Descriptor instead.
 func (*SnapshotHeader) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{48}
+	return file_log_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *SnapshotHeader) GetFormat() uint32 {
@@ -5090,7 +5228,7 @@ type Quarantine struct {
 
 func (x *Quarantine) Reset() {
 	*x = Quarantine{}
-	mi := &file_log_proto_msgTypes[49]
+	mi := &file_log_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5102,7 +5240,7 @@ func (x *Quarantine) String() string {
 func (*Quarantine) ProtoMessage() {}
 
 func (x *Quarantine) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[49]
+	mi := &file_log_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5115,7 +5253,7 @@ func (x *Quarantine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Quarantine.ProtoReflect.Descriptor instead.
 func (*Quarantine) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{49}
+	return file_log_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Quarantine) GetPool() string {
@@ -5149,7 +5287,7 @@ type SnapshotEnd struct {
 
 func (x *SnapshotEnd) Reset() {
 	*x = SnapshotEnd{}
-	mi := &file_log_proto_msgTypes[50]
+	mi := &file_log_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5161,7 +5299,7 @@ func (x *SnapshotEnd) String() string {
 func (*SnapshotEnd) ProtoMessage() {}
 
 func (x *SnapshotEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[50]
+	mi := &file_log_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5174,7 +5312,7 @@ func (x *SnapshotEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotEnd.ProtoReflect.Descriptor instead.
 func (*SnapshotEnd) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{50}
+	return file_log_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *SnapshotEnd) GetChunks() uint64 {
@@ -5205,7 +5343,7 @@ type TaskRuns struct {
 
 func (x *TaskRuns) Reset() {
 	*x = TaskRuns{}
-	mi := &file_log_proto_msgTypes[51]
+	mi := &file_log_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5217,7 +5355,7 @@ func (x *TaskRuns) String() string {
 func (*TaskRuns) ProtoMessage() {}
 
 func (x *TaskRuns) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[51]
+	mi := &file_log_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5230,7 +5368,7 @@ func (x *TaskRuns) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskRuns.ProtoReflect.Descriptor instead.
 func (*TaskRuns) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{51}
+	return file_log_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *TaskRuns) GetServiceId() string {
@@ -5266,7 +5404,7 @@ type PackedCreate struct {
 
 func (x *PackedCreate) Reset() {
 	*x = PackedCreate{}
-	mi := &file_log_proto_msgTypes[52]
+	mi := &file_log_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5278,7 +5416,7 @@ func (x *PackedCreate) String() string {
 func (*PackedCreate) ProtoMessage() {}
 
 func (x *PackedCreate) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[52]
+	mi := &file_log_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5291,7 +5429,7 @@ func (x *PackedCreate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PackedCreate.ProtoReflect.Descriptor instead.
 func (*PackedCreate) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{52}
+	return file_log_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *PackedCreate) GetTasks() *TaskRuns {
@@ -5329,7 +5467,7 @@ type PackedPlacement struct {
 
 func (x *PackedPlacement) Reset() {
 	*x = PackedPlacement{}
-	mi := &file_log_proto_msgTypes[53]
+	mi := &file_log_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5341,7 +5479,7 @@ func (x *PackedPlacement) String() string {
 func (*PackedPlacement) ProtoMessage() {}
 
 func (x *PackedPlacement) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[53]
+	mi := &file_log_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5354,7 +5492,7 @@ func (x *PackedPlacement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PackedPlacement.ProtoReflect.Descriptor instead.
 func (*PackedPlacement) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{53}
+	return file_log_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *PackedPlacement) GetTasks() *TaskRuns {
@@ -5413,7 +5551,7 @@ type PackedReports struct {
 
 func (x *PackedReports) Reset() {
 	*x = PackedReports{}
-	mi := &file_log_proto_msgTypes[54]
+	mi := &file_log_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5425,7 +5563,7 @@ func (x *PackedReports) String() string {
 func (*PackedReports) ProtoMessage() {}
 
 func (x *PackedReports) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[54]
+	mi := &file_log_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5438,7 +5576,7 @@ func (x *PackedReports) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PackedReports.ProtoReflect.Descriptor instead.
 func (*PackedReports) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{54}
+	return file_log_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *PackedReports) GetIds() []byte {
@@ -5535,7 +5673,7 @@ type PackedDelete struct {
 
 func (x *PackedDelete) Reset() {
 	*x = PackedDelete{}
-	mi := &file_log_proto_msgTypes[55]
+	mi := &file_log_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5547,7 +5685,7 @@ func (x *PackedDelete) String() string {
 func (*PackedDelete) ProtoMessage() {}
 
 func (x *PackedDelete) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[55]
+	mi := &file_log_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5560,7 +5698,7 @@ func (x *PackedDelete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PackedDelete.ProtoReflect.Descriptor instead.
 func (*PackedDelete) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{55}
+	return file_log_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *PackedDelete) GetTasks() []*TaskRuns {
@@ -5581,7 +5719,7 @@ type PackedDesire struct {
 
 func (x *PackedDesire) Reset() {
 	*x = PackedDesire{}
-	mi := &file_log_proto_msgTypes[56]
+	mi := &file_log_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5593,7 +5731,7 @@ func (x *PackedDesire) String() string {
 func (*PackedDesire) ProtoMessage() {}
 
 func (x *PackedDesire) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[56]
+	mi := &file_log_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5606,7 +5744,7 @@ func (x *PackedDesire) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PackedDesire.ProtoReflect.Descriptor instead.
 func (*PackedDesire) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{56}
+	return file_log_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *PackedDesire) GetTasks() []*TaskRuns {
@@ -5635,7 +5773,7 @@ type TaskNames struct {
 
 func (x *TaskNames) Reset() {
 	*x = TaskNames{}
-	mi := &file_log_proto_msgTypes[57]
+	mi := &file_log_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5647,7 +5785,7 @@ func (x *TaskNames) String() string {
 func (*TaskNames) ProtoMessage() {}
 
 func (x *TaskNames) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[57]
+	mi := &file_log_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5660,7 +5798,7 @@ func (x *TaskNames) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskNames.ProtoReflect.Descriptor instead.
 func (*TaskNames) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{57}
+	return file_log_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *TaskNames) GetServices() []string {
@@ -5701,7 +5839,7 @@ type AddressForm struct {
 
 func (x *AddressForm) Reset() {
 	*x = AddressForm{}
-	mi := &file_log_proto_msgTypes[58]
+	mi := &file_log_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5713,7 +5851,7 @@ func (x *AddressForm) String() string {
 func (*AddressForm) ProtoMessage() {}
 
 func (x *AddressForm) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[58]
+	mi := &file_log_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5726,7 +5864,7 @@ func (x *AddressForm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressForm.ProtoReflect.Descriptor instead.
 func (*AddressForm) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{58}
+	return file_log_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *AddressForm) GetNetworkId() string {
@@ -5816,7 +5954,7 @@ type TaskColumns struct {
 
 func (x *TaskColumns) Reset() {
 	*x = TaskColumns{}
-	mi := &file_log_proto_msgTypes[59]
+	mi := &file_log_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5828,7 +5966,7 @@ func (x *TaskColumns) String() string {
 func (*TaskColumns) ProtoMessage() {}
 
 func (x *TaskColumns) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[59]
+	mi := &file_log_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5841,7 +5979,7 @@ func (x *TaskColumns) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskColumns.ProtoReflect.Descriptor instead.
 func (*TaskColumns) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{59}
+	return file_log_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *TaskColumns) GetCount() uint32 {
@@ -6049,7 +6187,7 @@ type AttachmentWish struct {
 
 func (x *AttachmentWish) Reset() {
 	*x = AttachmentWish{}
-	mi := &file_log_proto_msgTypes[60]
+	mi := &file_log_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6061,7 +6199,7 @@ func (x *AttachmentWish) String() string {
 func (*AttachmentWish) ProtoMessage() {}
 
 func (x *AttachmentWish) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[60]
+	mi := &file_log_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6074,7 +6212,7 @@ func (x *AttachmentWish) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachmentWish.ProtoReflect.Descriptor instead.
 func (*AttachmentWish) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{60}
+	return file_log_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *AttachmentWish) GetId() string {
@@ -6134,7 +6272,7 @@ type AttachedNetwork struct {
 
 func (x *AttachedNetwork) Reset() {
 	*x = AttachedNetwork{}
-	mi := &file_log_proto_msgTypes[61]
+	mi := &file_log_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6146,7 +6284,7 @@ func (x *AttachedNetwork) String() string {
 func (*AttachedNetwork) ProtoMessage() {}
 
 func (x *AttachedNetwork) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[61]
+	mi := &file_log_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6159,7 +6297,7 @@ func (x *AttachedNetwork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachedNetwork.ProtoReflect.Descriptor instead.
 func (*AttachedNetwork) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{61}
+	return file_log_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *AttachedNetwork) GetNetworkId() string {
@@ -6221,7 +6359,7 @@ type AttachmentRecord struct {
 
 func (x *AttachmentRecord) Reset() {
 	*x = AttachmentRecord{}
-	mi := &file_log_proto_msgTypes[62]
+	mi := &file_log_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6233,7 +6371,7 @@ func (x *AttachmentRecord) String() string {
 func (*AttachmentRecord) ProtoMessage() {}
 
 func (x *AttachmentRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[62]
+	mi := &file_log_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6246,7 +6384,7 @@ func (x *AttachmentRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachmentRecord.ProtoReflect.Descriptor instead.
 func (*AttachmentRecord) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{62}
+	return file_log_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *AttachmentRecord) GetId() string {
@@ -6315,7 +6453,7 @@ type AttachmentRef struct {
 
 func (x *AttachmentRef) Reset() {
 	*x = AttachmentRef{}
-	mi := &file_log_proto_msgTypes[63]
+	mi := &file_log_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6327,7 +6465,7 @@ func (x *AttachmentRef) String() string {
 func (*AttachmentRef) ProtoMessage() {}
 
 func (x *AttachmentRef) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[63]
+	mi := &file_log_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6340,7 +6478,7 @@ func (x *AttachmentRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachmentRef.ProtoReflect.Descriptor instead.
 func (*AttachmentRef) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{63}
+	return file_log_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *AttachmentRef) GetId() string {
@@ -6369,7 +6507,7 @@ type Document struct {
 
 func (x *Document) Reset() {
 	*x = Document{}
-	mi := &file_log_proto_msgTypes[64]
+	mi := &file_log_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6381,7 +6519,7 @@ func (x *Document) String() string {
 func (*Document) ProtoMessage() {}
 
 func (x *Document) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[64]
+	mi := &file_log_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6394,7 +6532,7 @@ func (x *Document) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Document.ProtoReflect.Descriptor instead.
 func (*Document) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{64}
+	return file_log_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *Document) GetId() string {
@@ -6432,7 +6570,7 @@ type TaskCreate_Item struct {
 
 func (x *TaskCreate_Item) Reset() {
 	*x = TaskCreate_Item{}
-	mi := &file_log_proto_msgTypes[69]
+	mi := &file_log_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6444,7 +6582,7 @@ func (x *TaskCreate_Item) String() string {
 func (*TaskCreate_Item) ProtoMessage() {}
 
 func (x *TaskCreate_Item) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[69]
+	mi := &file_log_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6457,7 +6595,7 @@ func (x *TaskCreate_Item) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskCreate_Item.ProtoReflect.Descriptor instead.
 func (*TaskCreate_Item) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{34, 0}
+	return file_log_proto_rawDescGZIP(), []int{36, 0}
 }
 
 func (x *TaskCreate_Item) GetSlot() uint64 {
@@ -6739,7 +6877,7 @@ const file_log_proto_rawDesc = "" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x18\n" +
 	"\amessage\x18\x03 \x01(\tR\amessage\x12\x14\n" +
-	"\x05since\x18\x04 \x01(\x03R\x05since\"\xa4\x05\n" +
+	"\x05since\x18\x04 \x01(\x03R\x05since\"\xd5\x05\n" +
 	"\rServiceRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12&\n" +
 	"\x04meta\x18\x02 \x01(\v2\x12.skein.api.v1.MetaR\x04meta\x12\x12\n" +
@@ -6759,7 +6897,18 @@ const file_log_proto_rawDesc = "" +
 	"\x04note\x18\x0f \x01(\tR\x04note\x12'\n" +
 	"\x0fforget_previous\x18\x10 \x01(\bR\x0eforgetPrevious\x12#\n" +
 	"\rregistry_auth\x18\x11 \x01(\fR\fregistryAuth\x12.\n" +
-	"\x05avoid\x18\x12 \x03(\v2\x18.skein.api.v1.PortConfigR\x05avoid\"\xaa\x01\n" +
+	"\x05avoid\x18\x12 \x03(\v2\x18.skein.api.v1.PortConfigR\x05avoid\x12/\n" +
+	"\alineage\x18\x13 \x01(\v2\x15.skein.api.v1.LineageR\alineage\"\xa9\x01\n" +
+	"\aLineage\x12\x1a\n" +
+	"\brevision\x18\x01 \x01(\x04R\brevision\x12'\n" +
+	"\x0fupdate_revision\x18\x02 \x01(\x04R\x0eupdateRevision\x12%\n" +
+	"\x0ekeeps_previous\x18\x03 \x01(\bR\rkeepsPrevious\x122\n" +
+	"\achanges\x18\x04 \x03(\v2\x18.skein.api.v1.SpecChangeR\achanges\"h\n" +
+	"\n" +
+	"SpecChange\x12\x1a\n" +
+	"\brevision\x18\x01 \x01(\x04R\brevision\x12\x1b\n" +
+	"\tfrom_good\x18\x02 \x01(\bR\bfromGood\x12!\n" +
+	"\fsame_version\x18\x03 \x01(\bR\vsameVersion\"\xaa\x01\n" +
 	"\bRevision\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x1b\n" +
 	"\tspec_json\x18\x02 \x01(\fR\bspecJson\x12\x18\n" +
@@ -7130,7 +7279,7 @@ func file_log_proto_rawDescGZIP() []byte {
 }
 
 var file_log_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_log_proto_msgTypes = make([]protoimpl.MessageInfo, 70)
+var file_log_proto_msgTypes = make([]protoimpl.MessageInfo, 72)
 var file_log_proto_goTypes = []any{
 	(Predecessor)(0),         // 0: skein.api.v1.Predecessor
 	(*Entry)(nil),            // 1: skein.api.v1.Entry
@@ -7160,49 +7309,51 @@ var file_log_proto_goTypes = []any{
 	(*CryptKey)(nil),         // 25: skein.api.v1.CryptKey
 	(*NodeStatus)(nil),       // 26: skein.api.v1.NodeStatus
 	(*ServiceRecord)(nil),    // 27: skein.api.v1.ServiceRecord
-	(*Revision)(nil),         // 28: skein.api.v1.Revision
-	(*PastRevision)(nil),     // 29: skein.api.v1.PastRevision
-	(*VIP)(nil),              // 30: skein.api.v1.VIP
-	(*PortConfig)(nil),       // 31: skein.api.v1.PortConfig
-	(*UpdateStatus)(nil),     // 32: skein.api.v1.UpdateStatus
-	(*NetworkRecord)(nil),    // 33: skein.api.v1.NetworkRecord
-	(*NetworkRange)(nil),     // 34: skein.api.v1.NetworkRange
-	(*TaskCreate)(nil),       // 35: skein.api.v1.TaskCreate
-	(*TaskPlacement)(nil),    // 36: skein.api.v1.TaskPlacement
-	(*TaskReport)(nil),       // 37: skein.api.v1.TaskReport
-	(*Restarts)(nil),         // 38: skein.api.v1.Restarts
-	(*TaskDesire)(nil),       // 39: skein.api.v1.TaskDesire
-	(*TaskMove)(nil),         // 40: skein.api.v1.TaskMove
-	(*TaskDelete)(nil),       // 41: skein.api.v1.TaskDelete
-	(*TaskRecord)(nil),       // 42: skein.api.v1.TaskRecord
-	(*TaskExtra)(nil),        // 43: skein.api.v1.TaskExtra
-	(*GenericResource)(nil),  // 44: skein.api.v1.GenericResource
-	(*VolumeMove)(nil),       // 45: skein.api.v1.VolumeMove
-	(*VolumeHome)(nil),       // 46: skein.api.v1.VolumeHome
-	(*Attachment)(nil),       // 47: skein.api.v1.Attachment
-	(*SnapshotChunk)(nil),    // 48: skein.api.v1.SnapshotChunk
-	(*SnapshotHeader)(nil),   // 49: skein.api.v1.SnapshotHeader
-	(*Quarantine)(nil),       // 50: skein.api.v1.Quarantine
-	(*SnapshotEnd)(nil),      // 51: skein.api.v1.SnapshotEnd
-	(*TaskRuns)(nil),         // 52: skein.api.v1.TaskRuns
-	(*PackedCreate)(nil),     // 53: skein.api.v1.PackedCreate
-	(*PackedPlacement)(nil),  // 54: skein.api.v1.PackedPlacement
-	(*PackedReports)(nil),    // 55: skein.api.v1.PackedReports
-	(*PackedDelete)(nil),     // 56: skein.api.v1.PackedDelete
-	(*PackedDesire)(nil),     // 57: skein.api.v1.PackedDesire
-	(*TaskNames)(nil),        // 58: skein.api.v1.TaskNames
-	(*AddressForm)(nil),      // 59: skein.api.v1.AddressForm
-	(*TaskColumns)(nil),      // 60: skein.api.v1.TaskColumns
-	(*AttachmentWish)(nil),   // 61: skein.api.v1.AttachmentWish
-	(*AttachedNetwork)(nil),  // 62: skein.api.v1.AttachedNetwork
-	(*AttachmentRecord)(nil), // 63: skein.api.v1.AttachmentRecord
-	(*AttachmentRef)(nil),    // 64: skein.api.v1.AttachmentRef
-	(*Document)(nil),         // 65: skein.api.v1.Document
-	nil,                      // 66: skein.api.v1.NodeRecord.LabelsEntry
-	nil,                      // 67: skein.api.v1.NetworkRecord.LabelsEntry
-	nil,                      // 68: skein.api.v1.NetworkRange.Aux4Entry
-	nil,                      // 69: skein.api.v1.NetworkRange.Aux6Entry
-	(*TaskCreate_Item)(nil),  // 70: skein.api.v1.TaskCreate.Item
+	(*Lineage)(nil),          // 28: skein.api.v1.Lineage
+	(*SpecChange)(nil),       // 29: skein.api.v1.SpecChange
+	(*Revision)(nil),         // 30: skein.api.v1.Revision
+	(*PastRevision)(nil),     // 31: skein.api.v1.PastRevision
+	(*VIP)(nil),              // 32: skein.api.v1.VIP
+	(*PortConfig)(nil),       // 33: skein.api.v1.PortConfig
+	(*UpdateStatus)(nil),     // 34: skein.api.v1.UpdateStatus
+	(*NetworkRecord)(nil),    // 35: skein.api.v1.NetworkRecord
+	(*NetworkRange)(nil),     // 36: skein.api.v1.NetworkRange
+	(*TaskCreate)(nil),       // 37: skein.api.v1.TaskCreate
+	(*TaskPlacement)(nil),    // 38: skein.api.v1.TaskPlacement
+	(*TaskReport)(nil),       // 39: skein.api.v1.TaskReport
+	(*Restarts)(nil),         // 40: skein.api.v1.Restarts
+	(*TaskDesire)(nil),       // 41: skein.api.v1.TaskDesire
+	(*TaskMove)(nil),         // 42: skein.api.v1.TaskMove
+	(*TaskDelete)(nil),       // 43: skein.api.v1.TaskDelete
+	(*TaskRecord)(nil),       // 44: skein.api.v1.TaskRecord
+	(*TaskExtra)(nil),        // 45: skein.api.v1.TaskExtra
+	(*GenericResource)(nil),  // 46: skein.api.v1.GenericResource
+	(*VolumeMove)(nil),       // 47: skein.api.v1.VolumeMove
+	(*VolumeHome)(nil),       // 48: skein.api.v1.VolumeHome
+	(*Attachment)(nil),       // 49: skein.api.v1.Attachment
+	(*SnapshotChunk)(nil),    // 50: skein.api.v1.SnapshotChunk
+	(*SnapshotHeader)(nil),   // 51: skein.api.v1.SnapshotHeader
+	(*Quarantine)(nil),       // 52: skein.api.v1.Quarantine
+	(*SnapshotEnd)(nil),      // 53: skein.api.v1.SnapshotEnd
+	(*TaskRuns)(nil),         // 54: skein.api.v1.TaskRuns
+	(*PackedCreate)(nil),     // 55: skein.api.v1.PackedCreate
+	(*PackedPlacement)(nil),  // 56: skein.api.v1.PackedPlacement
+	(*PackedReports)(nil),    // 57: skein.api.v1.PackedReports
+	(*PackedDelete)(nil),     // 58: skein.api.v1.PackedDelete
+	(*PackedDesire)(nil),     // 59: skein.api.v1.PackedDesire
+	(*TaskNames)(nil),        // 60: skein.api.v1.TaskNames
+	(*AddressForm)(nil),      // 61: skein.api.v1.AddressForm
+	(*TaskColumns)(nil),      // 62: skein.api.v1.TaskColumns
+	(*AttachmentWish)(nil),   // 63: skein.api.v1.AttachmentWish
+	(*AttachedNetwork)(nil),  // 64: skein.api.v1.AttachedNetwork
+	(*AttachmentRecord)(nil), // 65: skein.api.v1.AttachmentRecord
+	(*AttachmentRef)(nil),    // 66: skein.api.v1.AttachmentRef
+	(*Document)(nil),         // 67: skein.api.v1.Document
+	nil,                      // 68: skein.api.v1.NodeRecord.LabelsEntry
+	nil,                      // 69: skein.api.v1.NetworkRecord.LabelsEntry
+	nil,                      // 70: skein.api.v1.NetworkRange.Aux4Entry
+	nil,                      // 71: skein.api.v1.NetworkRange.Aux6Entry
+	(*TaskCreate_Item)(nil),  // 72: skein.api.v1.TaskCreate.Item
 }
 var file_log_proto_depIdxs = []int32{
 	2,  // 0: skein.api.v1.Entry.txns:type_name -> skein.api.v1.Txn
@@ -7212,27 +7363,27 @@ var file_log_proto_depIdxs = []int32{
 	22, // 4: skein.api.v1.Change.put_node:type_name -> skein.api.v1.NodeRecord
 	26, // 5: skein.api.v1.Change.node_status:type_name -> skein.api.v1.NodeStatus
 	27, // 6: skein.api.v1.Change.put_service:type_name -> skein.api.v1.ServiceRecord
-	32, // 7: skein.api.v1.Change.update_status:type_name -> skein.api.v1.UpdateStatus
-	33, // 8: skein.api.v1.Change.put_network:type_name -> skein.api.v1.NetworkRecord
-	35, // 9: skein.api.v1.Change.create_tasks:type_name -> skein.api.v1.TaskCreate
-	36, // 10: skein.api.v1.Change.place_tasks:type_name -> skein.api.v1.TaskPlacement
-	37, // 11: skein.api.v1.Change.report_task:type_name -> skein.api.v1.TaskReport
-	39, // 12: skein.api.v1.Change.desire_tasks:type_name -> skein.api.v1.TaskDesire
-	41, // 13: skein.api.v1.Change.delete_tasks:type_name -> skein.api.v1.TaskDelete
+	34, // 7: skein.api.v1.Change.update_status:type_name -> skein.api.v1.UpdateStatus
+	35, // 8: skein.api.v1.Change.put_network:type_name -> skein.api.v1.NetworkRecord
+	37, // 9: skein.api.v1.Change.create_tasks:type_name -> skein.api.v1.TaskCreate
+	38, // 10: skein.api.v1.Change.place_tasks:type_name -> skein.api.v1.TaskPlacement
+	39, // 11: skein.api.v1.Change.report_task:type_name -> skein.api.v1.TaskReport
+	41, // 12: skein.api.v1.Change.desire_tasks:type_name -> skein.api.v1.TaskDesire
+	43, // 13: skein.api.v1.Change.delete_tasks:type_name -> skein.api.v1.TaskDelete
 	7,  // 14: skein.api.v1.Change.put_dependency:type_name -> skein.api.v1.DependencyRecord
 	8,  // 15: skein.api.v1.Change.delete_dependency:type_name -> skein.api.v1.DependencyRef
-	40, // 16: skein.api.v1.Change.move_tasks:type_name -> skein.api.v1.TaskMove
-	53, // 17: skein.api.v1.Change.packed_create:type_name -> skein.api.v1.PackedCreate
-	54, // 18: skein.api.v1.Change.packed_placement:type_name -> skein.api.v1.PackedPlacement
-	55, // 19: skein.api.v1.Change.packed_reports:type_name -> skein.api.v1.PackedReports
-	56, // 20: skein.api.v1.Change.packed_delete:type_name -> skein.api.v1.PackedDelete
-	57, // 21: skein.api.v1.Change.packed_desire:type_name -> skein.api.v1.PackedDesire
-	61, // 22: skein.api.v1.Change.put_attachment:type_name -> skein.api.v1.AttachmentWish
-	64, // 23: skein.api.v1.Change.delete_attachment:type_name -> skein.api.v1.AttachmentRef
+	42, // 16: skein.api.v1.Change.move_tasks:type_name -> skein.api.v1.TaskMove
+	55, // 17: skein.api.v1.Change.packed_create:type_name -> skein.api.v1.PackedCreate
+	56, // 18: skein.api.v1.Change.packed_placement:type_name -> skein.api.v1.PackedPlacement
+	57, // 19: skein.api.v1.Change.packed_reports:type_name -> skein.api.v1.PackedReports
+	58, // 20: skein.api.v1.Change.packed_delete:type_name -> skein.api.v1.PackedDelete
+	59, // 21: skein.api.v1.Change.packed_desire:type_name -> skein.api.v1.PackedDesire
+	63, // 22: skein.api.v1.Change.put_attachment:type_name -> skein.api.v1.AttachmentWish
+	66, // 23: skein.api.v1.Change.delete_attachment:type_name -> skein.api.v1.AttachmentRef
 	5,  // 24: skein.api.v1.Change.put_image_name:type_name -> skein.api.v1.ImageNameRecord
 	6,  // 25: skein.api.v1.Change.put_registry:type_name -> skein.api.v1.RegistryRecord
-	45, // 26: skein.api.v1.Change.move_volumes:type_name -> skein.api.v1.VolumeMove
-	65, // 27: skein.api.v1.Change.put_document:type_name -> skein.api.v1.Document
+	47, // 26: skein.api.v1.Change.move_volumes:type_name -> skein.api.v1.VolumeMove
+	67, // 27: skein.api.v1.Change.put_document:type_name -> skein.api.v1.Document
 	9,  // 28: skein.api.v1.ImageNameRecord.meta:type_name -> skein.api.v1.Meta
 	9,  // 29: skein.api.v1.RegistryRecord.meta:type_name -> skein.api.v1.Meta
 	9,  // 30: skein.api.v1.DependencyRecord.meta:type_name -> skein.api.v1.Meta
@@ -7248,65 +7399,67 @@ var file_log_proto_depIdxs = []int32{
 	13, // 40: skein.api.v1.AccessRecord.tokens:type_name -> skein.api.v1.UserToken
 	14, // 41: skein.api.v1.UserToken.proof:type_name -> skein.api.v1.Proof
 	9,  // 42: skein.api.v1.NodeRecord.meta:type_name -> skein.api.v1.Meta
-	66, // 43: skein.api.v1.NodeRecord.labels:type_name -> skein.api.v1.NodeRecord.LabelsEntry
+	68, // 43: skein.api.v1.NodeRecord.labels:type_name -> skein.api.v1.NodeRecord.LabelsEntry
 	26, // 44: skein.api.v1.NodeRecord.status:type_name -> skein.api.v1.NodeStatus
 	20, // 45: skein.api.v1.NodeRecord.tls:type_name -> skein.api.v1.NodeTLS
 	23, // 46: skein.api.v1.NodeRecord.crypt:type_name -> skein.api.v1.NodeCrypt
 	24, // 47: skein.api.v1.NodeRecord.delay:type_name -> skein.api.v1.NodeDelay
 	25, // 48: skein.api.v1.NodeCrypt.keys:type_name -> skein.api.v1.CryptKey
 	9,  // 49: skein.api.v1.ServiceRecord.meta:type_name -> skein.api.v1.Meta
-	30, // 50: skein.api.v1.ServiceRecord.vips:type_name -> skein.api.v1.VIP
-	31, // 51: skein.api.v1.ServiceRecord.ports:type_name -> skein.api.v1.PortConfig
-	32, // 52: skein.api.v1.ServiceRecord.update_status:type_name -> skein.api.v1.UpdateStatus
-	28, // 53: skein.api.v1.ServiceRecord.revisions:type_name -> skein.api.v1.Revision
-	31, // 54: skein.api.v1.ServiceRecord.avoid:type_name -> skein.api.v1.PortConfig
-	9,  // 55: skein.api.v1.NetworkRecord.meta:type_name -> skein.api.v1.Meta
-	67, // 56: skein.api.v1.NetworkRecord.labels:type_name -> skein.api.v1.NetworkRecord.LabelsEntry
-	34, // 57: skein.api.v1.NetworkRecord.ranges:type_name -> skein.api.v1.NetworkRange
-	68, // 58: skein.api.v1.NetworkRange.aux4:type_name -> skein.api.v1.NetworkRange.Aux4Entry
-	69, // 59: skein.api.v1.NetworkRange.aux6:type_name -> skein.api.v1.NetworkRange.Aux6Entry
-	70, // 60: skein.api.v1.TaskCreate.items:type_name -> skein.api.v1.TaskCreate.Item
-	31, // 61: skein.api.v1.TaskReport.ports:type_name -> skein.api.v1.PortConfig
-	0,  // 62: skein.api.v1.Restarts.predecessor:type_name -> skein.api.v1.Predecessor
-	37, // 63: skein.api.v1.TaskRecord.status:type_name -> skein.api.v1.TaskReport
-	47, // 64: skein.api.v1.TaskRecord.attachments:type_name -> skein.api.v1.Attachment
-	31, // 65: skein.api.v1.TaskRecord.host_ports:type_name -> skein.api.v1.PortConfig
-	38, // 66: skein.api.v1.TaskRecord.restarts:type_name -> skein.api.v1.Restarts
-	44, // 67: skein.api.v1.TaskExtra.generic:type_name -> skein.api.v1.GenericResource
-	49, // 68: skein.api.v1.SnapshotChunk.header:type_name -> skein.api.v1.SnapshotHeader
-	10, // 69: skein.api.v1.SnapshotChunk.cluster:type_name -> skein.api.v1.ClusterRecord
-	22, // 70: skein.api.v1.SnapshotChunk.node:type_name -> skein.api.v1.NodeRecord
-	27, // 71: skein.api.v1.SnapshotChunk.service:type_name -> skein.api.v1.ServiceRecord
-	33, // 72: skein.api.v1.SnapshotChunk.network:type_name -> skein.api.v1.NetworkRecord
-	42, // 73: skein.api.v1.SnapshotChunk.task:type_name -> skein.api.v1.TaskRecord
-	50, // 74: skein.api.v1.SnapshotChunk.quarantine:type_name -> skein.api.v1.Quarantine
-	51, // 75: skein.api.v1.SnapshotChunk.end:type_name -> skein.api.v1.SnapshotEnd
-	7,  // 76: skein.api.v1.SnapshotChunk.dependency:type_name -> skein.api.v1.DependencyRecord
-	29, // 77: skein.api.v1.SnapshotChunk.revision:type_name -> skein.api.v1.PastRevision
-	46, // 78: skein.api.v1.SnapshotChunk.volume_home:type_name -> skein.api.v1.VolumeHome
-	58, // 79: skein.api.v1.SnapshotChunk.task_names:type_name -> skein.api.v1.TaskNames
-	60, // 80: skein.api.v1.SnapshotChunk.task_columns:type_name -> skein.api.v1.TaskColumns
-	43, // 81: skein.api.v1.SnapshotChunk.task_extra:type_name -> skein.api.v1.TaskExtra
-	63, // 82: skein.api.v1.SnapshotChunk.attachment:type_name -> skein.api.v1.AttachmentRecord
-	5,  // 83: skein.api.v1.SnapshotChunk.image_name:type_name -> skein.api.v1.ImageNameRecord
-	6,  // 84: skein.api.v1.SnapshotChunk.registry:type_name -> skein.api.v1.RegistryRecord
-	65, // 85: skein.api.v1.SnapshotChunk.document:type_name -> skein.api.v1.Document
-	52, // 86: skein.api.v1.PackedCreate.tasks:type_name -> skein.api.v1.TaskRuns
-	52, // 87: skein.api.v1.PackedPlacement.tasks:type_name -> skein.api.v1.TaskRuns
-	52, // 88: skein.api.v1.PackedDelete.tasks:type_name -> skein.api.v1.TaskRuns
-	52, // 89: skein.api.v1.PackedDesire.tasks:type_name -> skein.api.v1.TaskRuns
-	59, // 90: skein.api.v1.TaskNames.forms:type_name -> skein.api.v1.AddressForm
-	31, // 91: skein.api.v1.AddressForm.ports:type_name -> skein.api.v1.PortConfig
-	62, // 92: skein.api.v1.AttachmentWish.networks:type_name -> skein.api.v1.AttachedNetwork
-	9,  // 93: skein.api.v1.AttachmentRecord.meta:type_name -> skein.api.v1.Meta
-	62, // 94: skein.api.v1.AttachmentRecord.networks:type_name -> skein.api.v1.AttachedNetwork
-	9,  // 95: skein.api.v1.Document.meta:type_name -> skein.api.v1.Meta
-	38, // 96: skein.api.v1.TaskCreate.Item.restarts:type_name -> skein.api.v1.Restarts
-	97, // [97:97] is the sub-list for method output_type
-	97, // [97:97] is the sub-list for method input_type
-	97, // [97:97] is the sub-list for extension type_name
-	97, // [97:97] is the sub-list for extension extendee
-	0,  // [0:97] is the sub-list for field type_name
+	32, // 50: skein.api.v1.ServiceRecord.vips:type_name -> skein.api.v1.VIP
+	33, // 51: skein.api.v1.ServiceRecord.ports:type_name -> skein.api.v1.PortConfig
+	34, // 52: skein.api.v1.ServiceRecord.update_status:type_name -> skein.api.v1.UpdateStatus
+	30, // 53: skein.api.v1.ServiceRecord.revisions:type_name -> skein.api.v1.Revision
+	33, // 54: skein.api.v1.ServiceRecord.avoid:type_name -> skein.api.v1.PortConfig
+	28, // 55: skein.api.v1.ServiceRecord.lineage:type_name -> skein.api.v1.Lineage
+	29, // 56: skein.api.v1.Lineage.changes:type_name -> skein.api.v1.SpecChange
+	9,  // 57: skein.api.v1.NetworkRecord.meta:type_name -> skein.api.v1.Meta
+	69, // 58: skein.api.v1.NetworkRecord.labels:type_name -> skein.api.v1.NetworkRecord.LabelsEntry
+	36, // 59: skein.api.v1.NetworkRecord.ranges:type_name -> skein.api.v1.NetworkRange
+	70, // 60: skein.api.v1.NetworkRange.aux4:type_name -> skein.api.v1.NetworkRange.Aux4Entry
+	71, // 61: skein.api.v1.NetworkRange.aux6:type_name -> skein.api.v1.NetworkRange.Aux6Entry
+	72, // 62: skein.api.v1.TaskCreate.items:type_name -> skein.api.v1.TaskCreate.Item
+	33, // 63: skein.api.v1.TaskReport.ports:type_name -> skein.api.v1.PortConfig
+	0,  // 64: skein.api.v1.Restarts.predecessor:type_name -> skein.api.v1.Predecessor
+	39, // 65: skein.api.v1.TaskRecord.status:type_name -> skein.api.v1.TaskReport
+	49, // 66: skein.api.v1.TaskRecord.attachments:type_name -> skein.api.v1.Attachment
+	33, // 67: skein.api.v1.TaskRecord.host_ports:type_name -> skein.api.v1.PortConfig
+	40, // 68: skein.api.v1.TaskRecord.restarts:type_name -> skein.api.v1.Restarts
+	46, // 69: skein.api.v1.TaskExtra.generic:type_name -> skein.api.v1.GenericResource
+	51, // 70: skein.api.v1.SnapshotChunk.header:type_name -> skein.api.v1.SnapshotHeader
+	10, // 71: skein.api.v1.SnapshotChunk.cluster:type_name -> skein.api.v1.ClusterRecord
+	22, // 72: skein.api.v1.SnapshotChunk.node:type_name -> skein.api.v1.NodeRecord
+	27, // 73: skein.api.v1.SnapshotChunk.service:type_name -> skein.api.v1.ServiceRecord
+	35, // 74: skein.api.v1.SnapshotChunk.network:type_name -> skein.api.v1.NetworkRecord
+	44, // 75: skein.api.v1.SnapshotChunk.task:type_name -> skein.api.v1.TaskRecord
+	52, // 76: skein.api.v1.SnapshotChunk.quarantine:type_name -> skein.api.v1.Quarantine
+	53, // 77: skein.api.v1.SnapshotChunk.end:type_name -> skein.api.v1.SnapshotEnd
+	7,  // 78: skein.api.v1.SnapshotChunk.dependency:type_name -> skein.api.v1.DependencyRecord
+	31, // 79: skein.api.v1.SnapshotChunk.revision:type_name -> skein.api.v1.PastRevision
+	48, // 80: skein.api.v1.SnapshotChunk.volume_home:type_name -> skein.api.v1.VolumeHome
+	60, // 81: skein.api.v1.SnapshotChunk.task_names:type_name -> skein.api.v1.TaskNames
+	62, // 82: skein.api.v1.SnapshotChunk.task_columns:type_name -> skein.api.v1.TaskColumns
+	45, // 83: skein.api.v1.SnapshotChunk.task_extra:type_name -> skein.api.v1.TaskExtra
+	65, // 84: skein.api.v1.SnapshotChunk.attachment:type_name -> skein.api.v1.AttachmentRecord
+	5,  // 85: skein.api.v1.SnapshotChunk.image_name:type_name -> skein.api.v1.ImageNameRecord
+	6,  // 86: skein.api.v1.SnapshotChunk.registry:type_name -> skein.api.v1.RegistryRecord
+	67, // 87: skein.api.v1.SnapshotChunk.document:type_name -> skein.api.v1.Document
+	54, // 88: skein.api.v1.PackedCreate.tasks:type_name -> skein.api.v1.TaskRuns
+	54, // 89: skein.api.v1.PackedPlacement.tasks:type_name -> skein.api.v1.TaskRuns
+	54, // 90: skein.api.v1.PackedDelete.tasks:type_name -> skein.api.v1.TaskRuns
+	54, // 91: skein.api.v1.PackedDesire.tasks:type_name -> skein.api.v1.TaskRuns
+	61, // 92: skein.api.v1.TaskNames.forms:type_name -> skein.api.v1.AddressForm
+	33, // 93: skein.api.v1.AddressForm.ports:type_name -> skein.api.v1.PortConfig
+	64, // 94: skein.api.v1.AttachmentWish.networks:type_name -> skein.api.v1.AttachedNetwork
+	9,  // 95: skein.api.v1.AttachmentRecord.meta:type_name -> skein.api.v1.Meta
+	64, // 96: skein.api.v1.AttachmentRecord.networks:type_name -> skein.api.v1.AttachedNetwork
+	9,  // 97: skein.api.v1.Document.meta:type_name -> skein.api.v1.Meta
+	40, // 98: skein.api.v1.TaskCreate.Item.restarts:type_name -> skein.api.v1.Restarts
+	99, // [99:99] is the sub-list for method output_type
+	99, // [99:99] is the sub-list for method input_type
+	99, // [99:99] is the sub-list for extension type_name
+	99, // [99:99] is the sub-list for extension extendee
+	0,  // [0:99] is the sub-list for field type_name
 }
 
 func init() { file_log_proto_init() }
@@ -7348,7 +7501,7 @@ func file_log_proto_init() {
 		(*Change_PutDocument)(nil),
 		(*Change_DeleteDocument)(nil),
 	}
-	file_log_proto_msgTypes[47].OneofWrappers = []any{
+	file_log_proto_msgTypes[49].OneofWrappers = []any{
 		(*SnapshotChunk_Header)(nil),
 		(*SnapshotChunk_Cluster)(nil),
 		(*SnapshotChunk_Node)(nil),
@@ -7374,7 +7527,7 @@ func file_log_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_log_proto_rawDesc), len(file_log_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   70,
+			NumMessages:   72,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

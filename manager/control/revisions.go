@@ -16,6 +16,7 @@ import (
 	"skein/manager/api/endpoint"
 	"skein/manager/api/jsondiff"
 	"skein/manager/auth/authz"
+	"skein/manager/orchestrator"
 	"skein/manager/store"
 	"skein/manager/store/versions"
 	"skein/runtime/errkind"
@@ -45,12 +46,14 @@ func (s *Server) ListRevisions(ctx context.Context, r *api.RevisionsRequest) (*a
 	}
 	var found []*api.Revision // one more than is shown: the last one's changes are against it
 	var current uint64
+	var lastGood *uint64
 	err := s.read(ctx, func(tx store.ReadTx) error {
 		svc, err := tx.FindService(r.Ref)
 		if err != nil {
 			return err
 		}
 		current = svc.Revision
+		lastGood = lastGoodNumber(tx, svc)
 		found = pick(tx, svc, r, limit)
 		for _, n := range r.Numbers {
 			if !slices.ContainsFunc(found, func(f *api.Revision) bool { return f.Number == n }) {
@@ -73,6 +76,9 @@ func (s *Server) ListRevisions(ctx context.Context, r *api.RevisionsRequest) (*a
 		}
 		one := revisionObject(rev, before, r.ShowCredentials)
 		one.Current = rev.Number == current
+		if one.Current {
+			one.LastGood = lastGood
+		}
 		if len(r.Numbers) > 0 {
 			one.Spec = rev.SpecJson
 		}
@@ -123,11 +129,50 @@ func revisionObject(rev, before *api.Revision, showCredentials bool) endpoint.Re
 	return out
 }
 
-// rolledBack is the record with the spec of a revision again, 0 for the one before the current.
-func (s *Server) rolledBack(tx store.ReadTx, old *store.Service, to uint64) (*api.ServiceRecord, error) {
+// lastGoodNumber is the value of endpoint.Revision.LastGood.
+func lastGoodNumber(tx store.ReadTx, svc *store.Service) *uint64 {
+	if !orchestrator.KeepsLineage(tx, svc) {
+		return nil
+	}
+	if target := orchestrator.LastGood(tx, svc); target != nil {
+		return &target.Revision
+	}
+	return new(uint64)
+}
+
+// requestedLastGood returns the last good version if that is what a rollback asks for, and nil if it asks for a revision as it was.
+// The caller's rights were checked for the named or the previous revision, so it never returns another version.
+func requestedLastGood(tx store.ReadTx, svc *store.Service, r *api.UpdateRequest) (*orchestrator.RollbackTarget, error) {
+	target := orchestrator.LastGood(tx, svc)
+	if r.Rollback == endpoint.RollbackLastGood {
+		if target == nil || target.Revision != r.RollbackTo {
+			return nil, errkind.Conflict("revision %d is not the last good one of service %s: read its history and try again", r.RollbackTo, svc.Name)
+		}
+		return target, nil
+	}
+	// Docker's rollback undoes the last write, whatever it was. It needs help only if that write fell into an unfinished update.
+	overlapped := r.RollbackTo == 0 && svc.Lineage.GetKeepsPrevious()
+	if overlapped && target != nil && orchestrator.SameVersion(target.Spec, svc.Previous) {
+		return target, nil
+	}
+	return nil, nil
+}
+
+// rolledBack is the record with the earlier spec that a request asks for.
+func (s *Server) rolledBack(tx store.ReadTx, old *store.Service, request *api.UpdateRequest) (*api.ServiceRecord, error) {
+	lastGood, err := requestedLastGood(tx, old, request)
+	if err != nil {
+		return nil, err
+	}
+	to := request.RollbackTo
 	rec := proto.Clone(old.ServiceRecord).(*api.ServiceRecord)
 	which, note := "previous spec", ""
 	switch {
+	case lastGood != nil:
+		lastGood.WriteTo(rec)
+		to = lastGood.Revision
+		which = fmt.Sprintf("revision %d", to)
+		note = "rollback to " + which
 	case to != 0:
 		var found *api.Revision
 		tx.Revisions(old.Id, func(r *api.Revision) bool {
@@ -170,6 +215,7 @@ func (s *Server) rolledBack(tx store.ReadTx, old *store.Service, to uint64) (*ap
 		}
 	}
 	rec.ForceUpdate, rec.Note = spec.TaskTemplate.ForceUpdate, note
+	orchestrator.NoteRollback(tx, old, rec, cmp.Or(to, old.ServiceRecord.Previous))
 	if !old.Job() {
 		rec.UpdateStatus = &api.UpdateStatus{
 			ServiceId: old.Id, State: string(swarm.UpdateStateRollbackStarted), Started: s.cfg.Now().UnixNano(), Message: "manually requested rollback",

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
+	"skein/manager/api/endpoint"
 	"skein/manager/api/cronjob"
 	"skein/manager/api/hostaddr"
 	"skein/manager/api/load"
@@ -132,7 +133,7 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateRequest) (*api.
 			return nil, err
 		}
 	case "previous":
-	case "revision":
+	case "revision", endpoint.RollbackLastGood:
 		if r.RollbackTo == 0 {
 			return nil, errkind.Invalid("rollback to a revision does not name one: its numbers are in the service's history")
 		}
@@ -177,7 +178,7 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateRequest) (*api.
 			warnings = append(warnings, adjusted.Warnings(tx, old, spec)...)
 			rec, err = s.updated(tx, old, spec)
 		} else {
-			rec, err = s.rolledBack(tx, old, r.RollbackTo)
+			rec, err = s.rolledBack(tx, old, r)
 			warnings = images.NotKept(tx, old, rec.GetSpecJson())
 		}
 		if err != nil {
@@ -194,7 +195,10 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateRequest) (*api.
 		}
 		warnings = append(warnings, check.AddressWarnings(tx, spec)...)
 		rec.Author = author(ctx)
-		if rec.RegistryAuth = auth; auth == nil && r.RegistryAuthFrom == string(swarm.RegistryAuthFromPreviousSpec) && r.Rollback == "" {
+		if auth != nil {
+			rec.RegistryAuth = auth
+		}
+		if auth == nil && r.RegistryAuthFrom == string(swarm.RegistryAuthFromPreviousSpec) && r.Rollback == "" {
 			if rec.RegistryAuth = old.RegistryAuth(old.ServiceRecord.Previous); rec.RegistryAuth == nil {
 				rec.RegistryAuth = []byte("{}")
 			}
@@ -246,6 +250,7 @@ func (s *Server) updated(tx store.ReadTx, old *store.Service, spec *swarm.Servic
 		rec.UpdateStatus = nil // it spoke of the spec before
 	}
 	rec.SpecJson, rec.ForceUpdate = b, spec.TaskTemplate.ForceUpdate
+	orchestrator.NoteUpdate(tx, old, rec)
 	return rec, nil
 }
 

@@ -2,7 +2,6 @@ package orchestrator
 
 import (
 	"cmp"
-	"encoding/json"
 	"maps"
 	"slices"
 	"time"
@@ -173,11 +172,14 @@ func (c *canaryPass) finish() {
 
 // abort rolls back to the spec before the canary, but not what was scaled since.
 func (c *canaryPass) abort() {
-	var spec swarm.ServiceSpec
-	_ = json.Unmarshal(c.state.OldSpec, &spec) // begin encoded it
-	if specReplicas(c.svc.Spec) != c.state.Replicas {
-		spec.Mode = c.svc.Spec.Mode
+	old := decodeSpec(c.state.OldSpec)
+	target := LastGood(c.view, c.svc)
+	if target == nil || !SameVersion(target.Spec, old) {
+		// The canary began in the middle of another update. The tasks that serve beside it are the ones to keep.
+		scaled := Settings{replicasSetting: specReplicas(c.svc.Spec)}
+		settings := scaled.Undo(SettingsOf(old), Settings{replicasSetting: c.state.Replicas})
+		target = &RollbackTarget{Spec: settings.ApplyTo(old)}
 	}
 	st := &api.UpdateStatus{Started: max(c.now, c.svc.RevisionCreated())}
-	c.rollBack(mustJSON(spec), &spec, st, cmp.Or(c.state.Reason, reason.Reason{Code: reason.CanaryAborted}), "due to "+c.state.Cause)
+	c.rollBack(target, st, cmp.Or(c.state.Reason, reason.Reason{Code: reason.CanaryAborted}), "due to "+c.state.Cause)
 }

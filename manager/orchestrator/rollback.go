@@ -1,6 +1,7 @@
 package orchestrator
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -25,7 +26,8 @@ func (p *pass) react(cfg *swarm.UpdateConfig, st *api.UpdateStatus, state swarm.
 	case len(p.svc.PreviousSpecJson) == 0:
 		p.setStatus(st, swarm.UpdateStatePaused, why, "update paused "+because+"; there is no previous spec to roll back to")
 	default:
-		p.rollBack(p.svc.PreviousSpecJson, p.svc.Previous, st, why, because)
+		target := cmp.Or(LastGood(p.view, p.svc), &RollbackTarget{Spec: p.svc.Previous})
+		p.rollBack(target, st, why, because)
 		return true
 	}
 	return false
@@ -39,21 +41,19 @@ func failureOf(view store.ReadTx, task string) string {
 	return text
 }
 
-// authorSkein is the author of what managers write by themselves.
-const authorSkein = "skein"
+// AuthorSkein is the author of what managers write by themselves.
+const AuthorSkein = "skein"
 
 // rollBack makes an earlier spec the current one, as a new revision; tasks that still have it are clean again. If that is refused, the update
 // pauses.
-func (p *pass) rollBack(specJSON []byte, spec *swarm.ServiceSpec, st *api.UpdateStatus, why reason.Reason, because string) {
+func (p *pass) rollBack(target *RollbackTarget, st *api.UpdateStatus, why reason.Reason, because string) {
 	message := "update rolled back " + because
 	rec := proto.Clone(p.svc.ServiceRecord).(*api.ServiceRecord)
-	rec.SpecJson = specJSON
+	target.WriteTo(rec)
+	NoteRollback(p.view, p.svc, rec, target.Revision)
 	rec.PendingRollback = ""
 	if p.counts { // as with Swarm: what failed is not what a rollback by hand returns to
-		rec.Author, rec.Note, rec.ForgetPrevious = authorSkein, message, true
-	}
-	if spec != nil {
-		rec.ForceUpdate = spec.TaskTemplate.ForceUpdate
+		rec.Author, rec.Note, rec.ForgetPrevious = AuthorSkein, message, true
 	}
 	rec.UpdateStatus = &api.UpdateStatus{
 		ServiceId: rec.Id, State: string(swarm.UpdateStateRollbackStarted), Started: p.now, Message: message, Reason: why.Encode(),

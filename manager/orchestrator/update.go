@@ -80,11 +80,11 @@ func (p *pass) updating() bool {
 	return state == swarm.UpdateStateUpdating || state == swarm.UpdateStateRollbackStarted
 }
 
-// superseded: a spec written after an update began or ended makes its status void.
+// superseded: a spec written after an update began or ended makes its status void, unless it only scales the update.
 func (p *pass) superseded(state swarm.UpdateState) bool {
 	switch state {
 	case swarm.UpdateStateUpdating, swarm.UpdateStatePaused, swarm.UpdateStateCompleted:
-		return p.svc.RevisionCreated() > p.svc.UpdateStatus.Started
+		return UpdateRevision(p.svc) == p.svc.Revision && p.svc.RevisionCreated() > p.svc.UpdateStatus.Started
 	}
 	return false
 }
@@ -167,7 +167,7 @@ func (p *pass) fresh(s *slot) (tasks []*store.Task) {
 
 // ofThisUpdate reports whether a task was made for the current spec. Scaling makes a new revision, and the update goes on through it.
 func (p *pass) ofThisUpdate(t *store.Task) bool {
-	return t.Revision == p.svc.Revision
+	return t.Revision >= UpdateRevision(p.svc)
 }
 
 // isDirty: no task of the slot is what the spec asks for, and this update has not tried yet. What is lost is replaced anyway.

@@ -197,6 +197,9 @@ func (s *state) revise(rec *api.ServiceRecord, old *Service, job bool) error {
 	rec.Meta = nextMeta(nil, s.version, s.time)
 	rec.Revision, rec.Previous, rec.PreviousSpecJson = 1, 0, nil
 	rec.Revisions = nil
+	if s.level() < api.LevelRollouts {
+		rec.Lineage = nil
+	}
 	if rec.UpdateStatus != nil {
 		rec.UpdateStatus.ServiceId = rec.Id
 	}
@@ -221,7 +224,11 @@ func (s *state) revise(rec *api.ServiceRecord, old *Service, job bool) error {
 	rec.Revision, rec.Previous, rec.PreviousSpecJson = old.Revision, old.ServiceRecord.Previous, old.PreviousSpecJson
 	changed := job || !bytes.Equal(rec.SpecJson, old.SpecJson) || rec.ForceUpdate != old.ForceUpdate
 	if changed {
-		rec.Revision, rec.Previous, rec.PreviousSpecJson = old.Revision+1, old.Revision, old.SpecJson
+		rec.Revision = old.Revision + 1
+		keepsPrevious := rec.Lineage.GetRevision() == rec.Revision && rec.Lineage.GetKeepsPrevious()
+		if !keepsPrevious {
+			rec.Previous, rec.PreviousSpecJson = old.Revision, old.SpecJson
+		}
 		fresh.Number = rec.Revision
 		if s.level() >= api.LevelHistory {
 			s.remember(old, rec.SpecJson)

@@ -76,7 +76,11 @@ func (s *server) rollBack(ctx context.Context, r Request, req endpoint.RollbackR
 		}
 		r.Ref, req.Version = svc.ID, svc.Version.Index
 	}
-	reply, err := ctl.UpdateService(ctx, &api.UpdateRequest{Ref: r.Ref, Version: req.Version, Rollback: "revision", RollbackTo: req.To})
+	kind := "revision"
+	if req.LastGood {
+		kind = endpoint.RollbackLastGood
+	}
+	reply, err := ctl.UpdateService(ctx, &api.UpdateRequest{Ref: r.Ref, Version: req.Version, Rollback: kind, RollbackTo: req.To})
 	return swarm.ServiceUpdateResponse{Warnings: reply.GetWarnings()}, err
 }
 

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/docker/cli/cli/command"
 	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/swarm"
@@ -206,7 +207,7 @@ func webTier(spec swarm.ServiceSpec) bool {
 }
 
 // RollbackCommand is "rollback".
-func RollbackCommand(d daemon.Client, serviceRollback *cobra.Command) *cobra.Command {
+func RollbackCommand(d daemon.Client, docker *command.DockerCli, serviceRollback *cobra.Command) *cobra.Command {
 	cmd := deploy.RollbackCommand(d)
 	cmd.Use, cmd.Short, cmd.ValidArgsFunction = "rollback [OPTIONS] STACK|SERVICE", "Return a stack or service to an earlier revision", complete(d)
 	ofStack := cmd.RunE
@@ -216,6 +217,9 @@ func RollbackCommand(d daemon.Client, serviceRollback *cobra.Command) *cobra.Com
 			return err
 		case t.stack:
 			return ofStack(cmd, args)
+		}
+		if err := deploy.ReturnToLastGood(d, docker, cmd); err != nil {
+			return err
 		}
 		return delegate(cmd, serviceRollback, args...)
 	}

@@ -15,6 +15,7 @@ type Revision struct {
 	Comment   string            `json:",omitempty"` // the label skein.comment, where it is not that of the revision before
 	Note      string            `json:",omitempty"` // what the managers say of it
 	Current   bool              `json:",omitempty"`
+	LastGood  *uint64           `json:",omitempty"` // of the current revision: the last one that worked before it; 0: none; nil: not known
 	Changes   []jsondiff.Change `json:",omitempty"` // against the revision before, as far as that is kept
 	Spec      json.RawMessage   `json:",omitempty"` // where it was asked for
 }
@@ -23,4 +24,9 @@ type Revision struct {
 type RollbackRequest struct {
 	To      uint64
 	Version uint64 `json:",omitempty"` // of the service it is based on; 0: whatever it is now
+	// LastGood: To is Revision.LastGood, and scaling by hand and rotations since that revision stay.
+	LastGood bool `json:",omitempty"`
 }
+
+// RollbackLastGood is what api.UpdateRequest.Rollback says for RollbackRequest.LastGood.
+const RollbackLastGood = "last-good"

@@ -53,6 +53,7 @@ const (
 	FromProject  = "deploy"
 	FromRollback = "rollback"
 	FromDocker   = "docker stack deploy"
+	FromUpdate   = "service update"
 	FromCluster  = "existing" // the stack as it ran before its first recorded deploy
 )
 

@@ -12,6 +12,7 @@ import (
 	"skein/manager/api/endpoint"
 	"skein/manager/api/rotation"
 	"skein/manager/feature"
+	"skein/manager/orchestrator"
 	"skein/manager/store"
 	"skein/manager/store/versions"
 	"skein/runtime/errkind"
@@ -78,7 +79,7 @@ func (s routes) change(ctx context.Context, r feature.Request, choose func(store
 				return err
 			}
 			result = rotation.Result{Name: d.Name, Version: number, Changed: number != versions.Current(tx, d.Id)}
-			result.Restarting, err = versions.Restart(tx, d.Id, number, r.Author.String(), nil)
+			result.Restarting, err = versions.Restart(tx, d.Id, number, r.Author.String(), orchestrator.NoteUpdate)
 			return err
 		})
 		if !errdefs.IsConflict(err) {

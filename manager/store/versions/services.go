@@ -54,11 +54,12 @@ func referencesTo(spec *swarm.ServiceSpec, id string) []rotation.Reference {
 	return slices.DeleteFunc(rotation.References(spec), func(r rotation.Reference) bool { return r.ID != id })
 }
 
-// Restart gives the version to the services that restart and have another, and returns their names. skip may be nil.
-func Restart(tx store.WriteTx, id string, version uint64, author string, skip func(*store.Service) bool) (names []string, err error) {
+// Restart gives the version to the services that restart and have another, and returns their names. Each record passes through
+// note before it is written.
+func Restart(tx store.WriteTx, id string, version uint64, author string, note func(store.ReadTx, *store.Service, *api.ServiceRecord)) (names []string, err error) {
 	for _, svc := range tx.Services() {
 		refs := slices.DeleteFunc(referencesTo(svc.Spec, id), func(r rotation.Reference) bool { return r.Version == 0 || r.Version == version })
-		if len(refs) == 0 || skip != nil && skip(svc) {
+		if len(refs) == 0 {
 			continue
 		}
 		spec, d := *svc.Spec, tx.Dependency(id)
@@ -71,6 +72,7 @@ func Restart(tx store.WriteTx, id string, version uint64, author string, skip fu
 		if rec.SpecJson, err = json.Marshal(spec); err != nil {
 			return nil, err
 		}
+		note(tx, svc, rec)
 		tx.Add(api.Expecting("service", svc.Id, svc.Meta.GetVersion()))
 		tx.Add(&api.Change{Kind: &api.Change_PutService{PutService: rec}})
 		names = append(names, svc.Name)

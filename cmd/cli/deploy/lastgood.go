@@ -1,0 +1,44 @@
+package deploy
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+
+	"github.com/docker/cli/cli/command"
+	"github.com/moby/moby/client"
+	"github.com/spf13/cobra"
+
+	"skein/cmd/cli/daemon"
+	"skein/manager/api/endpoint"
+)
+
+// ReturnToLastGood makes Docker's service rollback, when it runs next, return to the last version that worked.
+func ReturnToLastGood(c daemon.Client, docker *command.DockerCli, cmd *cobra.Command) error {
+	return command.WithAPIClient(&lastGoodClient{APIClient: docker.Client(), daemon: c, cmd: cmd})(docker)
+}
+
+// lastGoodClient sits between Docker's command and the daemon.
+type lastGoodClient struct {
+	client.APIClient
+	daemon daemon.Client
+	cmd    *cobra.Command
+}
+
+func (c *lastGoodClient) ServiceUpdate(ctx context.Context, id string, o client.ServiceUpdateOptions) (result client.ServiceUpdateResult, _ error) {
+	path := "/skein/services/" + id
+	var newest []endpoint.Revision
+	if err := c.daemon.Get(c.cmd, path+"/revisions?limit=1", &newest); err != nil {
+		return result, err
+	}
+	if len(newest) == 0 || newest[0].LastGood == nil {
+		// Jobs, and clusters with older managers, only know the previous spec.
+		return c.APIClient.ServiceUpdate(ctx, id, o)
+	}
+	request := endpoint.RollbackRequest{To: *newest[0].LastGood, Version: o.Version.Index, LastGood: true}
+	if request.To == 0 {
+		return result, fmt.Errorf(`service %s has no earlier good version: "skein service history %[1]s" lists the revisions that --to takes`, o.Spec.Name)
+	}
+	err := c.daemon.Ask(c.cmd, http.MethodPost, path+"/rollback", request, &result)
+	return result, err
+}
