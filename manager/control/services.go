@@ -11,8 +11,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
-	"skein/manager/api/endpoint"
 	"skein/manager/api/cronjob"
+	"skein/manager/api/endpoint"
 	"skein/manager/api/hostaddr"
 	"skein/manager/api/load"
 	"skein/manager/control/check"

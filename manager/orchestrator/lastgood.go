@@ -66,7 +66,7 @@ func (t *RollbackTarget) WriteTo(rec *api.ServiceRecord) {
 // Proven reports whether the current spec counts as good: its update has completed, it needed none, or a rollback has returned to it.
 func Proven(tx store.ReadTx, svc *store.Service) bool {
 	if state := stateOf(svc); state != "" {
-		return state != swarm.UpdateStateUpdating && state != swarm.UpdateStatePaused
+		return state != swarm.UpdateStateUpdating && !UpdateFailed(tx, svc)
 	}
 	if svc.Previous == nil || !ReplacesTasks(svc.Previous, svc.Spec) {
 		return true
@@ -81,10 +81,20 @@ func Proven(tx store.ReadTx, svc *store.Service) bool {
 	return proven
 }
 
+// UpdateFailed reports whether an update is paused for a failure. It also pauses for a task that was meant to end and exited with 0.
+func UpdateFailed(tx store.ReadTx, svc *store.Service) bool {
+	if stateOf(svc) != swarm.UpdateStatePaused {
+		return false
+	}
+	ended := tx.Task(svc.UpdateStatus.Why().Name)
+	mayEnd := restartPolicyOf(svc.Spec).condition != swarm.RestartPolicyConditionAny
+	return !mayEnd || ended == nil || ended.State != api.TaskComplete
+}
+
 // WorkingSettings returns the settings of a service without the rotations whose rollout has failed.
 func WorkingSettings(tx store.ReadTx, svc *store.Service) Settings {
 	settings := SettingsOf(svc.Spec)
-	if stateOf(svc) != swarm.UpdateStatePaused {
+	if !UpdateFailed(tx, svc) {
 		return settings
 	}
 	for _, change := range slices.Backward(Changes(tx, svc)) {

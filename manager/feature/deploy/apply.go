@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 	"unicode"
 
@@ -17,6 +16,7 @@ import (
 	"skein/manager/feature"
 	"skein/manager/feature/outbound"
 	"skein/manager/feature/webhook"
+	"skein/manager/orchestrator"
 	"skein/manager/store"
 	"skein/runtime/errkind"
 )
@@ -203,7 +203,9 @@ func begin(tx store.WriteTx, rec *record, webhooks []string, confined bool) erro
 	if rec.Source == project.FromProject || len(current.Services) == 0 {
 		st.Notify = webhooks
 	}
-	st.Revisions = trimHistory(tx, rec.Stack)
+	st.Revisions = append(trimHistory(tx, rec.Stack), storeUpdates(tx, rec.Stack, now)...)
+	rec.Before = new(current.settings())
+	rec.Seen = serviceRevisions(tx, current)
 	if last == nil {
 		forgetRemoved(tx)
 		st.Revisions = adopt(tx, rec.Stack, current, now)
@@ -218,7 +220,7 @@ func begin(tx store.WriteTx, rec *record, webhooks []string, confined bool) erro
 		for _, name := range differing(fallback, current) {
 			rec.include(name).Inherited = true
 		}
-		fallback = withoutPaused(tx, rec.Stack, fallback)
+		fallback = withoutUnproven(tx, fallback)
 	}
 	if last != nil && !last.State.Done() {
 		last.end(tx, project.Failed, &project.Cause{Message: "superseded by deploy " + rec.ID + " of " + rec.Author})
@@ -240,7 +242,7 @@ func lastGood(tx store.ReadTx, last *record, current revision) revision {
 	fallback, target := fallbacks.Get(tx, last.Stack).Value, revisions.Get(tx, last.ID).Value
 	works, hasTarget := true, last.Sending.IsZero() || last.State.Done()
 	for _, name := range differing(fallback, current) {
-		if hasTarget && fields(target.Services[name].Spec, current.Services[name].Spec) != nil {
+		if hasTarget && !orchestrator.SameVersion(target.Services[name].Spec, current.Services[name].Spec) {
 			return current
 		}
 		if svc := tx.ServiceByName(name); svc != nil && !svc.Job() {
@@ -253,28 +255,25 @@ func lastGood(tx store.ReadTx, last *record, current revision) revision {
 	if works {
 		return current
 	}
-	for id := range fallback.Data { // a secret that was replaced since must not come back: it may have leaked
-		if is, ok := current.Data[id]; ok && hasTarget && is != target.Data[id] {
-			fallback.Data[id] = is
-		}
+	if !hasTarget {
+		return fallback
 	}
-	return fallback
+	// What was scaled since stays. A secret that was replaced since must not come back: it may have leaked.
+	return fallback.with(current.settings().undo(fallback.settings(), target.settings()))
 }
 
-// withoutPaused replaces the specs of failed updates, made by hand, with those of the last deploy that succeeded.
-func withoutPaused(tx store.ReadTx, stack string, fallback revision) revision {
-	good := sync.OnceValue(func() (rev revision) {
-		for _, rec := range history(tx, stack) {
-			if rec.State == project.Succeeded {
-				return revisions.Get(tx, rec.ID).Value
-			}
-		}
-		return rev
-	})
+// withoutUnproven replaces the specs of updates by hand that have not succeeded with the last ones that worked.
+func withoutUnproven(tx store.ReadTx, fallback revision) revision {
 	fallback.Services = maps.Clone(fallback.Services)
 	for name, s := range fallback.Services {
-		if svc := tx.Service(s.ID); svc != nil && paused(svc) && fields(svc.Spec, s.Spec) == nil && good().Services[name].ID == s.ID {
-			fallback.Services[name] = good().Services[name]
+		svc := tx.Service(s.ID)
+		if svc == nil || fields(svc.Spec, s.Spec) != nil || orchestrator.Proven(tx, svc) {
+			continue
+		}
+		good := orchestrator.LastGood(tx, svc)
+		// A rotation that is still under way may yet succeed.
+		if good != nil && (paused(svc) || !orchestrator.SameVersion(good.Spec, svc.Spec)) {
+			fallback.Services[name] = service{ID: s.ID, Spec: good.Spec, Auth: good.RegistryAuth}
 		}
 	}
 	return fallback

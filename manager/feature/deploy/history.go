@@ -101,10 +101,17 @@ func adopt(tx store.WriteTx, name string, current revision, now time.Time) []uin
 
 func loadRevision(tx store.ReadTx, name string, n uint64) (revision, error) {
 	doc := revisions.Get(tx, project.ID(name, n))
-	if doc.Version == 0 {
-		return doc.Value, errkind.NotFound("stack %.200q has no revision %d: \"skein stack history\" lists those that are kept", name, n)
+	if doc.Version != 0 {
+		return doc.Value, nil
 	}
-	return doc.Value, nil
+	if update := unstoredUpdate(tx, project.ID(name, n)); update.record != nil {
+		return update.content, nil
+	}
+	return revision{}, noRevision(name, n)
+}
+
+func noRevision(name string, n uint64) error {
+	return errkind.NotFound("stack %.200q has no revision %d: \"skein stack history\" lists those that are kept", name, n)
 }
 
 // number reads a parameter of the query; 0 without it.
@@ -125,6 +132,9 @@ func (s *server) diff(_ context.Context, r feature.Request) ([]project.Change, e
 	var a, b revision
 	err := s.Store.View(func(tx store.ReadTx) {
 		st := stacks.Get(tx, r.Ref).Value
+		for _, update := range slices.Backward(unstoredUpdates(tx, r.Ref)) {
+			st.Revisions = append(st.Revisions, update.Revision)
+		}
 		to = cmp.Or(to, st.latest(), 1)
 		if i := slices.Index(st.Revisions, to); from == 0 && i > 0 {
 			from = st.Revisions[i-1]
@@ -158,33 +168,20 @@ func (s *server) rollBack(ctx context.Context, r feature.Request, body project.R
 	return s.apply(ctx, req)
 }
 
-// previousGood is the newest revision that succeeded and differs from the one in force; 0 if there is none.
-func previousGood(tx store.ReadTx, name string) uint64 {
-	var inForce *revision
-	if current := capture(tx, name); len(current.Services) == 0 {
-		inForce = &current
-	}
-	for _, rec := range history(tx, name) {
-		switch rev := revisions.Get(tx, rec.ID).Value; {
-		case rec.State == project.RolledBack:
-		case inForce == nil:
-			inForce = &rev
-		case rec.State == project.Succeeded && len(compare(rev, *inForce)) > 0:
-			return rec.Revision
-		}
-	}
-	return 0
-}
-
 // earlier returns the request that brings a revision back, and its number.
 func earlier(tx store.ReadTx, name string, n uint64) (*request, uint64, error) {
+	points := returnPoints(tx, name)
 	if n == 0 {
-		if n = previousGood(tx, name); n == 0 {
+		if n = previousGood(points, capture(tx, name)); n == 0 {
 			return nil, 0, errkind.NotFound("stack %.200q has no earlier good revision: \"skein stack history\" lists those that --to takes", name)
 		}
 	}
-	rev, err := loadRevision(tx, name, n)
-	req := &request{Project: project.Project{Prune: true}, stack: name, earlier: &rev}
+	i := slices.IndexFunc(points, func(p returnPoint) bool { return p.Revision == n })
+	if i < 0 || points[i].content.Services == nil { // docker stack deploy has no content while it is sending
+		return nil, 0, noRevision(name, n)
+	}
+	rev := points[i].content
+	req := &request{Project: project.Project{Prune: true}, stack: name, earlier: &rev, settings: points[i].settings}
 	for _, service := range keys(rev.Services) {
 		if svc := rev.Services[service]; !runsWhenWritten(svc.Spec) {
 			auth := base64.URLEncoding.EncodeToString([]byte(cmp.Or(string(svc.Auth), noAuth)))
@@ -199,7 +196,7 @@ func earlier(tx store.ReadTx, name string, n uint64) (*request, uint64, error) {
 			req.Networks = append(req.Networks, nw)
 		}
 	}
-	return req, n, err
+	return req, n, nil
 }
 
 // checked stands for what agent/api/access sees of the cluster: the stack, and the networks that a rollback would make again.
@@ -227,7 +224,7 @@ func (s *server) stored(_ context.Context, r feature.Request) (any, error) {
 			}
 		}
 		if last := loadLatest(tx, r.Ref); last != nil && last.Author == r.Author.String() {
-			fallback := withoutPaused(tx, r.Ref, lastGood(tx, last, current))
+			fallback := withoutUnproven(tx, lastGood(tx, last, current))
 			for _, name := range differing(fallback, current) {
 				if spec := fallback.Services[name].Spec; spec != nil {
 					out.Fallback = append(out.Fallback, *spec)

@@ -143,7 +143,7 @@ func (p *pass) judgeStep(st *step) *failure {
 		if st.Footing == nil && st.changes() {
 			st.Footing = footingOf(p.tx, svc)
 		}
-		if st.State = project.Waiting; st.Action != "" && digest(have) != st.Base {
+		if st.State = project.Waiting; st.Action != "" && !p.stillAsPlanned(st, have) {
 			return failuref(byOthers, "service %s has changed since the plan was made", st.Name)
 		}
 		return nil

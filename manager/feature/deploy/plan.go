@@ -31,9 +31,10 @@ type request struct {
 	project.Project
 	stack    string
 	author   api.Author
-	verified []string  // images
-	earlier  *revision // of a rollback
-	single   bool      // one service, as "service update" would write it
+	verified []string      // images
+	earlier  *revision     // of a rollback
+	settings stackSettings // that the rollback leaves
+	single   bool          // one service, as "service update" would write it
 }
 
 // planner makes one plan, on a copy of the cluster.

@@ -13,6 +13,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/api/rollout"
+	"skein/manager/api/rotation"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
 	"skein/manager/store/adjusted"
@@ -73,12 +74,14 @@ func (p *planner) planService(ctx context.Context, want project.Service) (err er
 			return err
 		}
 	}
+	namesReplicas := p.keepReplicas(spec, have)
 	asked := p.keepMaintenance(spec, have)
 	svc, err := p.check(ctx, spec, want.RegistryAuth, have)
 	if err != nil {
 		return err
 	}
 	svc.DependsOn, svc.AskedLabels = want.DependsOn, asked
+	svc.NamesReplicas = namesReplicas
 	p.view(func(tx store.ReadTx) {
 		svc.Rules = p.planUpdateRules(tx, want, svc.Spec)
 		if have == nil {
@@ -156,6 +159,14 @@ func (p *planner) complete(spec *swarm.ServiceSpec, have *store.Service) (err er
 	})
 	if err == nil {
 		p.view(func(tx store.ReadTx) { versions.Pin(tx, spec) })
+	}
+	if err == nil && p.earlier != nil {
+		// The current version of a secret may be one whose rollout has failed.
+		for _, ref := range rotation.References(spec) {
+			if version, ok := p.settings.Services[spec.Name][ref.ID]; ok {
+				rotation.SetVersion(spec, ref.Kind, ref.Name, version)
+			}
+		}
 	}
 	return err
 }

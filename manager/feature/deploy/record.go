@@ -49,6 +49,11 @@ type record struct {
 	Sending time.Time `json:",omitzero"`
 	// Cancelled names who did.
 	Cancelled string `json:",omitempty"`
+	// Before has the settings that the deploy found, and Seen the revisions of the services by their ids. Older managers wrote neither.
+	Before *stackSettings    `json:",omitempty"`
+	Seen   map[string]uint64 `json:",omitempty"`
+	// Abandons has, by the name of the service, the version that a rollback of that service has left.
+	Abandons map[string]string `json:",omitempty"`
 }
 
 // written is a condition of steps beside those of projects: the other service has its new spec.

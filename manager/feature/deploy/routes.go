@@ -26,6 +26,9 @@ func (s *server) list(_ context.Context, r feature.Request) ([]project.Deploy, e
 	}
 	for _, name := range names {
 		err := s.Store.View(func(tx store.ReadTx) {
+			for _, update := range unstoredUpdates(tx, name) {
+				list = append(list, update.summary())
+			}
 			for _, rec := range history(tx, name) {
 				list = append(list, rec.summary())
 			}
@@ -50,8 +53,11 @@ func (s *server) get(ctx context.Context, r feature.Request) (project.Deploy, er
 	var rec *record
 	err = feature.Await(ctx, s.Store, func(tx store.ReadTx) bool {
 		rec = load(tx, r.Ref)
+		if rec == nil {
+			rec = unstoredUpdate(tx, r.Ref).record
+		}
 		return rec == nil || rec.Version > after || rec.State.Done()
-	}, store.KindDocument)
+	}, store.KindDocument, store.KindService)
 	if err != nil && !errors.Is(err, ctx.Err()) { // no news is an answer too
 		return project.Deploy{}, err
 	}

@@ -6,6 +6,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/orchestrator"
 	"skein/manager/store/decision"
 	"skein/manager/store/versions"
 	"skein/runtime/reason"
@@ -32,9 +33,10 @@ func (p *pass) fail(f failure) {
 	p.State, p.Cause, p.Progress = project.RollingBack, f.cause, p.now
 	p.log("Rolling back: %s", f.cause.Message)
 	p.dropPlan(p.tx)
+	data := capture(p.tx, p.Stack).settings().undo(fallback.settings(), p.target.settings()).Data
 	for _, st := range slices.Backward(p.Steps) { // ports are handed back as they were handed over
 		if !p.stopHook(st) && (st.Inherited || st.Action != "" && !st.Written.IsZero()) {
-			p.undo(st, fallback.Services[st.Name])
+			p.undo(st, fallback.Services[st.Name], data)
 		}
 	}
 	if p.Cancelled == "" {
@@ -83,8 +85,11 @@ func (p *pass) returnData(fallback revision) error {
 }
 
 // undo returns one service to what it was, unless somebody else has changed it since.
-func (p *pass) undo(st *step, was service) {
+func (p *pass) undo(st *step, was service, data orchestrator.Settings) {
 	have, wrote := p.service(st.Name), p.target.Services[st.Name].Spec
+	if was.Spec != nil {
+		was.Spec = p.undoneSpec(have, was.Spec, wrote, data)
+	}
 	switch {
 	case have == nil && (was.Spec == nil || wrote != nil), was.Spec != nil && runsWhenWritten(was.Spec):
 		return
@@ -99,7 +104,10 @@ func (p *pass) undo(st *step, was service) {
 	default:
 		was.ID = api.NewID() // if it is made again: tasks with the old one may still be stopping
 		rec := put(p.tx, have, was, rollingBack(reason.DeployFailed, "due to failure of deploy "+p.ID+": "+p.Cause.Message))
-		rec.Author, rec.Note, rec.ForgetPrevious = "skein", "rollback of deploy "+p.ID, true
+		rec.Author, rec.Note, rec.ForgetPrevious = orchestrator.AuthorSkein, "rollback of deploy "+p.ID, true
+		if have != nil {
+			orchestrator.NoteRollback(p.tx, have, rec, 0)
+		}
 		p.log("Rolling back service %s", st.Name)
 	}
 	st.State, st.Written, st.Most = project.RollingBack, p.now, 0

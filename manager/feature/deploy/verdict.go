@@ -159,7 +159,7 @@ func (r *reading) readSlot(tasks []*store.Task) {
 	// While the slot awaits its update, what became of the same spec in an earlier revision says nothing.
 	outdated := slices.ContainsFunc(tasks, func(t *store.Task) bool { return (t == newest || t.Desired <= api.TaskRunning) && !r.upToDate(t) })
 	tasks = slices.DeleteFunc(tasks, func(t *store.Task) bool {
-		return !r.upToDate(t) || outdated && t.Revision != r.svc.Revision && t.Desired > api.TaskRunning
+		return !r.upToDate(t) || outdated && t.Revision < orchestrator.UpdateRevision(r.svc) && t.Desired > api.TaskRunning
 	})
 	if len(tasks) == 0 {
 		return

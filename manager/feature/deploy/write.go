@@ -40,9 +40,17 @@ func (r *record) write(tx store.WriteTx, st *step, want service) {
 	if r.Source == project.FromRollback {
 		back = rollingBack(reason.StackRollback, "on request")
 	}
+	want.Spec = r.keepAdjustments(have, want.Spec)
 	rec := put(tx, have, want, back)
 	if rec.Author, rec.Note = r.Author, "deploy "+r.ID; st.Action == project.Run && !have.Job() {
 		rec.ForceUpdate = have.ForceUpdate + 1 // a new revision of the same spec: the failures of the paused one do not count
+	}
+	switch {
+	case have == nil:
+	case back != nil:
+		orchestrator.NoteRollback(tx, have, rec, 0)
+	default:
+		orchestrator.NoteDeploy(tx, have, rec)
 	}
 	r.writeUpdateRules(tx, want)
 	if want.Batch > 0 {

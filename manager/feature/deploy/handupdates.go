@@ -1,0 +1,255 @@
+package deploy
+
+import (
+	"cmp"
+	"encoding/json"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/project"
+	"skein/manager/api/route"
+	"skein/manager/orchestrator"
+	"skein/manager/store"
+)
+
+// This file makes revisions of a stack from the updates of its services since the last deploy. They are read from the services' own
+// histories, so no client can bypass them, and are stored when the next deploy begins.
+
+// maxSearched bounds the revisions of one service that are searched for updates.
+const maxSearched = 200
+
+// entry is a revision of a stack with its record.
+type entry struct {
+	*record
+	content revision
+}
+
+// handUpdate is a change of a service's version that no deploy has made.
+type handUpdate struct {
+	written       *api.Revision
+	before, after service
+	state         project.State
+}
+
+// isRollback: managers leave a note on rollbacks, and none on the updates that clients send.
+func (u handUpdate) isRollback() bool { return u.written.Note != "" }
+
+// serviceRevisions returns the value of record.Seen.
+func serviceRevisions(tx store.ReadTx, current revision) map[string]uint64 {
+	seen := map[string]uint64{}
+	for _, svc := range current.Services {
+		seen[svc.ID] = tx.Service(svc.ID).Revision
+	}
+	return seen
+}
+
+// unstoredUpdates returns the revisions of a stack that follow its last deploy, the newest first.
+func unstoredUpdates(tx store.ReadTx, name string) (entries []entry) {
+	last := loadLatest(tx, name)
+	if last == nil || tx.Cluster().GetFeatureLevel() < api.LevelRollouts {
+		return nil
+	}
+	if !last.Sending.IsZero() && !last.State.Done() {
+		return nil // The writes of docker stack deploy cannot be told from others yet.
+	}
+	deployed := entry{last, revisions.Get(tx, last.ID).Value}
+	content := capture(tx, name)
+	var updates []handUpdate
+	for _, service := range keys(content.Services) {
+		updates = append(updates, updatesSince(tx, tx.ServiceByName(service), deployed)...)
+	}
+	slices.SortStableFunc(updates, func(a, b handUpdate) int { return cmp.Compare(b.written.Created, a.written.Created) })
+
+	room := store.MaxDocumentBytes // for all of them, since one transaction stores them
+	for i, update := range updates {
+		number := last.Revision + uint64(len(updates)-i)
+		e := entry{update.record(name, number), content.withUpdate(tx, update.after, deployed.content)}
+		room -= len(encode(e.content))
+		if room < 0 || len(entries) == keptRevisions {
+			break
+		}
+		entries = append(entries, e)
+		if update.state != project.RolledBack {
+			content.add(tx, update.before)
+		}
+	}
+	return entries
+}
+
+// withUpdate returns a copy of a captured stack in which one service is replaced, completed with what only the last deploy's file knew.
+func (r revision) withUpdate(tx store.ReadTx, updated service, deployed revision) revision {
+	r.Services = maps.Clone(r.Services)
+	r.Networks = maps.Clone(r.Networks)
+	r.add(tx, updated)
+	for name, svc := range r.Services {
+		ofFile := deployed.Services[name]
+		svc.NamesReplicas = ofFile.NamesReplicas
+		svc.DependsOn = ofFile.DependsOn
+		if inMaintenance(svc.Spec.Labels) && !inMaintenance(ofFile.asked()) {
+			svc.AskedLabels = withoutMaintenance(svc.Spec.Labels)
+		}
+		r.Services[name] = svc
+	}
+	return r
+}
+
+func (u handUpdate) record(stack string, number uint64) *record {
+	name := u.after.Spec.Name
+	rec := &record{Deploy: project.Deploy{
+		ID:       project.ID(stack, number),
+		Stack:    stack,
+		Revision: number,
+		Version:  1, // Clients wait for a version above 0.
+		Verdict:  project.Verdict{State: u.state},
+		Source:   project.FromUpdate,
+		Author:   u.written.Author,
+		Message:  "update of service " + name,
+		Started:  time.Unix(0, u.written.Created).UTC(),
+	}}
+	if u.state.Done() {
+		rec.Ended = rec.Started // A service does not keep when its earlier updates ended.
+	}
+	rec.Before = &stackSettings{Services: map[string]orchestrator.Settings{name: orchestrator.SettingsOf(u.before.Spec)}}
+	if u.isRollback() {
+		rec.Message = "rollback of service " + name
+		rec.Abandons = map[string]string{name: versionInStack(u.before.Spec)}
+	}
+	return rec
+}
+
+// updatesSince returns the updates by hand of one service since a deploy began, the newest first.
+func updatesSince(tx store.ReadTx, svc *store.Service, deployed entry) (updates []handUpdate) {
+	if runsWhenWritten(svc.Spec) {
+		return nil
+	}
+	var written []*api.Revision // ends with the one that the deploy found
+	tx.Revisions(svc.Id, func(r *api.Revision) bool {
+		written = append(written, r)
+		return deployed.precedes(svc, r) && len(written) < maxSearched
+	})
+	rolledBackLater := false
+	for i, r := range written[:len(written)-1] {
+		update := handUpdate{written: r, before: serviceAt(svc, written[i+1]), after: serviceAt(svc, r)}
+		version := versionInStack(update.after.Spec)
+		duringDeploy := !deployed.State.Done() || r.Created <= deployed.Ended.UnixNano()
+		switch {
+		case version == versionInStack(update.before.Spec):
+		case duringDeploy && version == versionInStack(deployed.content.Services[svc.Name].Spec):
+		case r.Author == orchestrator.AuthorSkein:
+			rolledBackLater = true
+		case update.isRollback():
+			rolledBackLater = true
+			update.state = project.Succeeded
+			if r.Number >= orchestrator.UpdateRevision(svc) {
+				update.state = stateOfNewest(tx, svc)
+			}
+			updates = append(updates, update)
+		default:
+			update.state = stateOfUpdate(tx, svc, r.Number, rolledBackLater)
+			updates = append(updates, update)
+		}
+	}
+	return updates
+}
+
+// precedes reports whether a deploy began before a revision of a service was written.
+func (r *record) precedes(svc *store.Service, written *api.Revision) bool {
+	if seen, ok := r.Seen[svc.Id]; ok {
+		return written.Number > seen
+	}
+	return written.Created >= r.Started.UnixNano()
+}
+
+func serviceAt(svc *store.Service, r *api.Revision) service {
+	found := service{ID: svc.Id, Auth: r.RegistryAuth}
+	_ = json.Unmarshal(r.SpecJson, &found.Spec) // The store has decoded it before.
+	return found
+}
+
+// stateOfUpdate reads from a service's lineage what became of the update to a revision.
+func stateOfUpdate(tx store.ReadTx, svc *store.Service, number uint64, rolledBackLater bool) project.State {
+	changes := orchestrator.Changes(tx, svc)
+	i := slices.IndexFunc(changes, func(c *api.SpecChange) bool { return c.Revision == number })
+	if i < 0 && rolledBackLater {
+		return project.RolledBack
+	}
+	if i < 0 {
+		return project.Succeeded // It is older than the lineage, or of a cron job.
+	}
+	for _, next := range changes[i+1:] {
+		if next.FromGood {
+			return project.Succeeded
+		}
+		if !next.SameVersion {
+			return project.Failed
+		}
+	}
+	if rolledBackLater {
+		return project.Succeeded // The rollback has returned to it.
+	}
+	return stateOfNewest(tx, svc)
+}
+
+func stateOfNewest(tx store.ReadTx, svc *store.Service) project.State {
+	switch {
+	case orchestrator.UpdateFailed(tx, svc), svc.UpdateStatus.GetState() == string(swarm.UpdateStateRollbackPaused):
+		return project.Failed
+	case !orchestrator.Proven(tx, svc), svc.UpdateStatus.GetState() == string(swarm.UpdateStateRollbackStarted):
+		return project.Running
+	}
+	return project.Succeeded
+}
+
+// storeUpdates writes the unstored updates of a stack, and returns their numbers in ascending order.
+func storeUpdates(tx store.WriteTx, name string, now time.Time) (numbers []uint64) {
+	for _, e := range slices.Backward(unstoredUpdates(tx, name)) {
+		if !e.State.Done() {
+			e.State = project.Failed
+			e.Cause = &project.Cause{Message: "superseded by the next deploy"}
+			e.Ended = now
+		}
+		e.Version = 0 // There is no document yet.
+		e.save(tx)
+		tx.Add(revisions.Put(e.ID, e.content))
+		numbers = append(numbers, e.Revision)
+	}
+	return numbers
+}
+
+// unstoredUpdate returns the one with an id; its record is nil if there is none.
+func unstoredUpdate(tx store.ReadTx, id string) entry {
+	stack, _ := project.ParseID(id)
+	for _, e := range unstoredUpdates(tx, stack) {
+		if e.ID == id {
+			return e
+		}
+	}
+	return entry{}
+}
+
+// versionInStack is orchestrator.VersionOf without maintenance, which a rollback of the stack neither begins nor ends.
+func versionInStack(spec *swarm.ServiceSpec) string {
+	if spec == nil {
+		return ""
+	}
+	plain := *spec
+	plain.Labels = withoutMaintenance(route.Number(spec.Labels))
+	return orchestrator.VersionOf(&plain)
+}
+
+func inMaintenance(labels map[string]string) bool {
+	return slices.ContainsFunc(route.Of(labels), func(r route.Route) bool { return r.Maintenance })
+}
+
+func withoutMaintenance(labels map[string]string) map[string]string {
+	rest := maps.Clone(labels)
+	maps.DeleteFunc(rest, func(key, _ string) bool {
+		_, option := route.SplitLabel(key)
+		return route.IsLabel(key) && option == "maintenance"
+	})
+	return rest
+}

@@ -1,0 +1,132 @@
+package deploy
+
+import (
+	"maps"
+	"slices"
+
+	"skein/manager/api/project"
+	"skein/manager/orchestrator"
+	"skein/manager/store"
+)
+
+// This file says what a rollback of a stack returns to.
+
+// returnPoint is a revision as a rollback would bring it back: with the settings that people have adjusted since.
+type returnPoint struct {
+	entry
+	settings stackSettings
+}
+
+// returnPoints returns all revisions of a stack, the newest first.
+func returnPoints(tx store.ReadTx, name string) (points []returnPoint) {
+	entries := unstoredUpdates(tx, name)
+	newestDeploy := len(entries)
+	for _, rec := range history(tx, name) {
+		entries = append(entries, entry{rec, revisions.Get(tx, rec.ID).Value})
+	}
+	settings := capture(tx, name).settings()
+	for service := range settings.Services {
+		settings.Services[service] = orchestrator.WorkingSettings(tx, tx.ServiceByName(service))
+	}
+	for i, e := range entries {
+		// Older managers did not note what a deploy found. The fallback tells for the newest one, and the revision before for the others.
+		var before stackSettings
+		older := slices.IndexFunc(entries[i+1:], entry.tookEffect)
+		switch {
+		case e.Before != nil:
+			before = *e.Before
+		case i == newestDeploy:
+			before = fallbacks.Get(tx, name).Value.settings()
+		case older >= 0:
+			before = entries[i+1+older].content.settings()
+		}
+		after := e.content.settings()
+		own := settings
+		if !e.tookEffect() {
+			own = settings.undo(after, before) // Whoever asks for it by number wants its changes made again.
+		}
+		points = append(points, returnPoint{entry{e.record, e.content.with(own)}, own})
+		// The rollback of an update may be an entry too. Undoing that has made the update's changes again.
+		if e.tookEffect() || e.Source == project.FromUpdate {
+			settings = settings.undo(before, after)
+		}
+	}
+	return points
+}
+
+func (e entry) tookEffect() bool { return e.State != project.RolledBack }
+
+// previousGood is the newest revision that succeeded, differs from the one in force, and that nobody has rolled back from; 0 if there is none.
+func previousGood(points []returnPoint, current revision) uint64 {
+	var inForce *revision
+	if len(current.Services) == 0 {
+		inForce = &current
+	}
+	var abandoned abandonedVersions
+	leftByRollback := false
+	for _, point := range points {
+		if !point.tookEffect() {
+			continue
+		}
+		if inForce == nil {
+			inForce = new(point.content.with(current.settings())) // It differs from the point after a rotation that failed.
+		}
+		if leftByRollback {
+			abandoned.stacks = append(abandoned.stacks, point.content)
+		}
+		if point.State == project.Succeeded && !alike(point.content, *inForce) && !abandoned.has(point.content) {
+			return point.Revision
+		}
+		leftByRollback = point.Source == project.FromRollback
+		if leftByRollback {
+			// A rollback has the jobs of the newer revision, so its original may not be alike. That is no step back either.
+			abandoned.stacks = append(abandoned.stacks, point.content)
+		}
+		abandoned.services = append(abandoned.services, point.Abandons)
+	}
+	return 0
+}
+
+// abandonedVersions is what people have rolled back from.
+type abandonedVersions struct {
+	stacks   []revision
+	services []map[string]string // see record.Abandons
+}
+
+func (a abandonedVersions) has(r revision) bool {
+	for _, versions := range a.services {
+		for name, version := range versions {
+			if versionInStack(r.Services[name].Spec) == version {
+				return true
+			}
+		}
+	}
+	return slices.ContainsFunc(a.stacks, func(left revision) bool { return alike(left.withoutJobs(), r.withoutJobs()) })
+}
+
+func (r revision) withoutJobs() revision {
+	r.Services = maps.Clone(r.Services)
+	maps.DeleteFunc(r.Services, func(_ string, svc service) bool { return runsWhenWritten(svc.Spec) })
+	return r
+}
+
+// alike reports whether two revisions have the same services, and agree on the secrets and configs that both have.
+func alike(a, b revision) bool {
+	if !slices.Equal(keys(a.Services), keys(b.Services)) {
+		return false
+	}
+	for name, inA := range a.Services {
+		inB := b.Services[name]
+		sameVersion := versionInStack(a.byNames(name)) == versionInStack(b.byNames(name))
+		sameSettings := fields(orchestrator.SettingsOf(inB.Spec).ApplyTo(inA.Spec), inA.Spec) == nil
+		if !sameVersion || !sameSettings || inMaintenance(inA.asked()) != inMaintenance(inB.asked()) {
+			return false
+		}
+	}
+	for id, d := range a.Data {
+		if other, shared := b.Data[id]; shared && other != d {
+			return false
+		}
+	}
+	return true
+}
