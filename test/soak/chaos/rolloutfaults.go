@@ -14,6 +14,7 @@ import (
 var nodeFaults = []event{
 	{name: "reboot", about: "a node loses power for 1 to 16 s", victim: anyNode, run: reboot},
 	{name: "reboot-leader", about: "the leader loses power for 1 to 16 s", victim: leadingNode, run: reboot},
+	{name: "dead-node", about: "the pinned service's node is dead until the operation has ended", victim: nodeOf(pinnedService), run: stayDead},
 	{name: "kill-daemon", about: "a daemon is killed, and its containers run on", victim: anyNode, run: crashDaemon},
 	{name: "kill-leader", about: "the leader's daemon is killed", victim: leadingNode, run: crashDaemon},
 	{name: "cut", about: "a node's link is cut for 1 to 16 s", victim: anyNode, run: partition},
@@ -52,6 +53,15 @@ func reboot(ctx context.Context, r *rolloutRound) error {
 		return err
 	}
 	backoff.Sleep(ctx, r.plan.faultTime)
+	return r.startVictim(ctx)
+}
+
+// stayDead shows that an operation comes to its verdict without waiting for the node.
+func stayDead(ctx context.Context, r *rolloutRound) error {
+	if err := r.powerOffVictim(); err != nil {
+		return err
+	}
+	r.operating.Wait()
 	return r.startVictim(ctx)
 }
 

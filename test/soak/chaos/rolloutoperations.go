@@ -20,6 +20,7 @@ var operations = []event{
 	{name: "canary", about: "a good version, through a canary", run: deploying(rules.Good, canaryService)},
 	{name: "canary-errors", about: "a canary that answers every request with 500", run: deploying(rules.AnswersErrors, canaryService)},
 	{name: "update", about: "service update to a good version", run: updateWeb},
+	{name: "update-crash", about: "service update to a crashing version, which has to roll back", run: updateWebToCrash},
 	{name: "update-rollback", about: "service update, then stack rollback", run: undoing(updateWeb)},
 	{name: "rollback", about: "a good deploy, then stack rollback", run: undoing(deployWeb)},
 	{name: "rollback-twice", about: "two good deploys, then two rollbacks", run: undoing(deployWeb, deployWeb)},
@@ -61,12 +62,23 @@ func deploying(behavior rules.Behavior, service string, others ...string) action
 }
 
 func updateWeb(ctx context.Context, r *rolloutRound) error {
+	r.updateService(ctx, rules.Good)
+	return nil
+}
+
+func updateWebToCrash(ctx context.Context, r *rolloutRound) error {
+	r.updateService(ctx, rules.Crashes, "--update-failure-action", "rollback")
+	return nil
+}
+
+func (r *rolloutRound) updateService(ctx context.Context, behavior rules.Behavior, flags ...string) {
 	version := r.newName("v")
-	rollout := rules.Rollout{Command: rules.Update, Service: webService, Behavior: rules.Good}
-	if r.rollOut(ctx, rollout, "service", "update", "--quiet", "--env-add", "VERSION="+version, webService) == 0 {
+	rollout := rules.Rollout{Command: rules.Update, Service: webService, Behavior: behavior}
+	args := []string{"service", "update", "--quiet", "--env-add", "VERSION=" + version, "--env-add", "BEHAVIOR=" + string(behavior)}
+	args = append(args, flags...)
+	if r.rollOut(ctx, rollout, append(args, webService)...) == 0 {
 		r.expectVersions(map[string]string{webService: version})
 	}
-	return nil
 }
 
 // undoing returns an action that makes changes to the web service, and then rolls back each one that succeeded.

@@ -19,6 +19,8 @@ type rolloutRound struct {
 	victim  *dev.Node // nil in a round without a fault
 	console *dev.Node // the manager on which commands run; never the victim
 
+	operating sync.WaitGroup // done when the operation has ended
+
 	// world.mu guards these fields while the operations run.
 	seen       rules.Round
 	newSecret  string
@@ -106,19 +108,20 @@ func (r *rolloutRound) chooseVictim(ctx context.Context) (err error) {
 }
 
 func (r *rolloutRound) overlapEvents(ctx context.Context) {
-	var events sync.WaitGroup
-	start := func(e event, delay time.Duration) {
-		events.Go(func() {
+	var others sync.WaitGroup
+	start := func(group *sync.WaitGroup, e event, delay time.Duration) {
+		group.Go(func() {
 			backoff.Sleep(ctx, delay)
 			if err := e.run(ctx, r); err != nil {
 				r.require(rules.Works, fmt.Errorf("%s: %w", e.name, err))
 			}
 		})
 	}
-	start(r.plan.operation, 0)
-	start(r.plan.side, r.plan.sideDelay)
-	start(r.plan.fault, r.plan.faultDelay)
-	events.Wait()
+	start(&r.operating, r.plan.operation, 0)
+	start(&others, r.plan.side, r.plan.sideDelay)
+	start(&others, r.plan.fault, r.plan.faultDelay)
+	r.operating.Wait()
+	others.Wait()
 }
 
 // expectSecret notes which secrets are right after the round's rotation, if it had one.

@@ -17,7 +17,7 @@ import (
 
 const (
 	lateCrashDelay = 2 * time.Second // well within the monitor time of the stacks
-	workerStopTime = 2 * time.Second
+	workerStopTime = 7 * time.Second // longer than the 5 s for which "service scale" watches in any case
 )
 
 func main() {

@@ -132,8 +132,8 @@ func (j *judge) checkVerdicts() {
 	for _, rollout := range j.Rollouts {
 		good := rollout.Behavior == Good
 		succeeded := rollout.ExitCode == 0
-		// A service update may pause instead, and a version that fits nowhere may be refused.
-		mustRollBack := !good && rollout.Command == Deploy && rollout.Behavior != TooLarge
+		// A version that fits nowhere may be refused.
+		mustRollBack := !good && rollout.Behavior != TooLarge
 
 		var broken Rule
 		switch {
