@@ -51,7 +51,7 @@ func runCanary(p *pass) bool {
 		c.out.last = canarystate.Delete(c.svc.Id)
 	case s.Phase == canarystate.Aborted && !c.standsStill():
 		c.abort()
-	case s.Phase == canarystate.Promoted || c.settings == nil || len(c.kept(s.Old)) == 0 || c.replicas() == 0:
+	case s.Phase == canarystate.Promoted && !c.awaitsMonitor() || c.settings == nil || len(c.kept(s.Old)) == 0 || c.replicas() == 0:
 		c.finish()
 	case s.Phase == canarystate.Running && c.data.soleWriter() != "": // it was scaled down to one replica, say
 		s.Abort(volumes.CanaryRefused(c.data.soleWriter()))

@@ -34,6 +34,30 @@ func (c *canaryPass) runBoth() {
 	}
 }
 
+// awaitsMonitor reports whether an automatic promotion must leave the old tasks running, because new ones serve but none has passed its
+// monitor time. The length of the steps does not show that: the new tasks may have been down for most of it.
+func (c *canaryPass) awaitsMonitor() bool {
+	if c.state.Approved {
+		return false
+	}
+	unproven := false
+	for _, t := range c.view.TasksByService(c.svc.Id) {
+		if !c.isNew(t) {
+			continue
+		}
+		passed, lookAgain := PassedMonitor(c.view, t, int64(c.config().Monitor), c.now)
+		if passed {
+			return false
+		}
+		if lookAgain != 0 {
+			c.wakeAt(lookAgain)
+		}
+		// A task that has crashed meanwhile counts too, so that runBoth aborts the canary.
+		unproven = unproven || c.serves(t) || EndCause(t) == reason.ByApp && t.Desired <= api.TaskRunning
+	}
+	return unproven
+}
+
 func firstFailed(p *pass) *store.Task {
 	for _, s := range p.slots {
 		if i := slices.IndexFunc(s.lost, func(t *store.Task) bool { return EndCause(t) == reason.ByApp }); i >= 0 {

@@ -73,6 +73,7 @@ func promote(s *canarystate.State, set *rollout.Settings) {
 	if set.BlueGreen && s.Percent < s.Target {
 		s.Approved, s.Waiting = true, "the switch, which comes as soon as its tasks are ready"
 	} else {
+		s.Approved = true
 		s.Phase = canarystate.Promoted
 	}
 }

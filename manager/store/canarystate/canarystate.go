@@ -39,7 +39,7 @@ type State struct {
 	Replicas uint64          // in the new spec, at the start
 	Target   int             // percent of the requests that new tasks are started for
 	Percent  int             // that they get
-	Approved bool            `json:",omitempty"` // blue/green may switch
+	Approved bool            `json:",omitempty"` // by a person: blue/green may switch, and old tasks need not await the monitor time
 	Waiting  string          `json:",omitempty"` // for what, other than time
 	Cause    string          `json:",omitempty"` // of the abort; it follows "due to"
 	Reason   reason.Reason   `json:",omitzero"`  // of the abort, if a task has failed
