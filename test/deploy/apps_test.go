@@ -16,7 +16,7 @@ services:
   web:
     image: $APP:v1
     environment: [STATUS]
-    deploy: {update_config: {monitor: 1ms}, labels: {skein.routes: "kiosk.test:8080"}}
+    deploy: {update_config: {monitor: 1ms}, labels: {skein.routes: "kiosk.test:8080", skein.compare-answers: "off"}}
   store:
     image: $APP:v2
     deploy: {update_config: {monitor: 1ms}}

@@ -1,4 +1,5 @@
 import os
+import random
 
 from django.http import HttpResponse, JsonResponse
 from django.urls import path
@@ -14,4 +15,12 @@ def orders(request):
     return HttpResponse(bytes(order.content), headers={"X-Order": order.id, "X-Version": os.environ["VERSION"]})
 
 
-urlpatterns = [path("orders", orders), path("health", lambda request: HttpResponse(Order.objects.exists()))]
+def front_page(request):
+    """Fails now and then by chance, and always if COLUMN names none."""
+    if random.random() < float(os.environ.get("ERROR_RATE", 0)):
+        return HttpResponse("background error", status=500)
+    list(Order.objects.values_list(os.environ.get("COLUMN", "id"))[:1])
+    return HttpResponse(os.environ["VERSION"])
+
+
+urlpatterns = [path("", front_page), path("orders", orders), path("health", lambda request: HttpResponse(Order.objects.exists()))]
