@@ -19,6 +19,8 @@ const (
 	recovery = 5 * time.Second
 	// unnoticed is how long a node may have been dead when it is marked down.
 	unnoticed = 15 * time.Second
+	// maxGuess is how long a service that the app is not known to need may excuse failures. It is enough for a restart.
+	maxGuess = time.Minute
 )
 
 // Circumstances are what could explain failed requests, other than the new version.
@@ -49,16 +51,16 @@ func Serves(tx store.ReadTx, t store.TaskRef) bool {
 type Surroundings struct {
 	// Needs names the services that the app is known to depend on.
 	Needs []string
-	// Many files declare no dependencies, so each service of the stack that was seen to be ready is taken for one. A service that has
-	// been broken all along is not: it would excuse everything.
-	wasReady map[string]bool
+	// Many files declare no dependencies, so each service of the stack that was ready a moment ago is taken for one. A service that
+	// stays broken is not: it would excuse everything.
+	lastReady map[string]time.Time
 }
 
 // Look returns the circumstances of a service whose new version has the given revisions.
 func (s *Surroundings) Look(tx store.ReadTx, svc *store.Service, next []uint64, now time.Time) Circumstances {
 	c := Circumstances{Now: now, Cold: coldShare(tx, svc, next, now)}
-	if s.wasReady == nil {
-		s.wasReady = map[string]bool{}
+	if s.lastReady == nil {
+		s.lastReady = map[string]time.Time{}
 	}
 	var fault int64
 	for _, n := range tx.Nodes() { // any node counts: a proxy that was cut off reports its failures when it is back
@@ -72,9 +74,9 @@ func (s *Surroundings) Look(tx store.ReadTx, svc *store.Service, next []uint64, 
 		}
 		state := readService(tx, other, now)
 		fault = max(fault, state.nodeFault)
-		needed := s.wasReady[other.Name] || slices.Contains(s.Needs, other.Name)
+		needed := now.Sub(s.lastReady[other.Name]) < maxGuess || slices.Contains(s.Needs, other.Name)
 		if state.ready {
-			s.wasReady[other.Name] = true
+			s.lastReady[other.Name] = now
 		} else if needed && state.wanted && other.Id != svc.Id {
 			c.Awaited = other.Name
 		}

@@ -188,10 +188,13 @@ func (p *pass) compare(st *step, svc *store.Service, status *updateStatus) {
 		return
 	}
 	open := found.Finding == answers.Suspect || w.needsTests(c, found, true) || w.awaitsCounts(c, found, p.now)
-	if !open || status.Wanted == 0 || w.outOfPatience(p.now) {
+	if !open || status.Wanted == 0 || w.outOfPatience(found, p.now) {
 		p.closeComparison(st, found)
 	} else if found.Finding == answers.Suspect {
 		status.Detail = "some requests failed, waiting for more answers"
+		if awaited := w.circumstances.Awaited; awaited != "" {
+			status.Detail = "requests fail while " + awaited + " is not ready"
+		}
 	}
 }
 

@@ -249,6 +249,28 @@ func TestAnswersCountOnceTheDatabaseIsBack(t *testing.T) {
 	}
 }
 
+func TestAnswersAreNotExcusedForEver(t *testing.T) {
+	for name, option := range map[string]option{"unrelated": replicas(1), "dependency": after("pinned", project.Healthy)} {
+		for image, want := range map[string]project.State{"errors": project.RolledBack, "v2": project.Succeeded} {
+			t.Run(name+" "+image, func(t *testing.T) {
+				withProxies(t, 10, func(p *proxies) {
+					const placement = `"TaskTemplate":{"Placement":{"Constraints":[%q]}}`
+					pinned := app("pinned", "v1", with(placement, "node.hostname==n3"))
+					elsewhere := with(placement, "node.hostname!=n3")
+					p.establish(routedWeb("v1", option, elsewhere), pinned)
+					d := p.apply(shop(routedWeb(image, option, elsewhere), pinned))
+					time.Sleep(time.Second)
+					storetest.Commit(p.T, p.store, &api.Change{Kind: &api.Change_NodeStatus{NodeStatus: &api.NodeStatus{NodeId: "n3", State: "down"}}})
+					d = p.await(d, want)
+					if took := d.Ended.Sub(d.Started); name == "unrelated" && took > maxDisturbed {
+						p.Errorf("took %v of virtual time", took)
+					}
+				})
+			})
+		}
+	}
+}
+
 func TestAnswersPauseAnUpdate(t *testing.T) {
 	withProxies(t, 30, func(p *proxies) {
 		options := []option{replicas(3), onFailure("pause"), with(`"UpdateConfig":{"Delay":%d}`, 20*time.Second)}

@@ -145,8 +145,13 @@ func (w *watch) awaitsCounts(c *comparison, found result, now time.Time) bool {
 }
 
 // outOfPatience reports whether a service whose tasks are done has waited long enough for answers.
-func (w *watch) outOfPatience(now time.Time) bool {
+func (w *watch) outOfPatience(found result, now time.Time) bool {
 	w.doneSince = cmp.Or(w.doneSince, now)
 	waited := now.Sub(w.doneSince)
-	return min(waited, now.Sub(w.calmSince)) >= maxDoubt || waited >= maxDisturbed
+	if min(waited, now.Sub(w.calmSince)) >= maxDoubt {
+		return true
+	}
+	// An excuse is no evidence that the version works. One that fails most requests waits for the excuse to end, or for the deploy's timeout.
+	mostlyFails := found.Finding == answers.Suspect && 2*found.New.Failed > found.New.Requests
+	return waited >= maxDisturbed && !mostlyFails
 }
