@@ -22,6 +22,7 @@ var labelPages = map[string]string{
 	"skein.canary.*":               "[Canary and blue/green](../guides/canary.md#labels)",
 	"skein.cloud.metadata":         "[Machines](../operate/machines.md)",
 	"skein.cluster-volume.*":       "[Cluster volumes](../guides/cluster-volumes.md#use-a-volume); a deploy makes it of `x-cluster-spec`",
+	"skein.compare-answers":        "[How a deploy compares answers](../concepts/answers.md#turn-the-comparison-off)",
 	"skein.configs.*":              "[Secrets and configs](../guides/secrets.md)",
 	"skein.cron.*":                 "[Cron jobs](../guides/cron.md)",
 	"skein.csi.driver":             "[Cluster volumes](../guides/cluster-volumes.md#run-a-driver)",
