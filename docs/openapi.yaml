@@ -1702,6 +1702,9 @@ components:
           type: string
         Current:
           type: boolean
+        LastGood:
+          description: 'of the current revision: the last one that worked before it; 0: none; nil: not known'
+          type: integer
         Note:
           description: what the managers say of it
           type: string
@@ -1713,6 +1716,9 @@ components:
     endpoint.RollbackRequest:
       description: RollbackRequest asks for a revision of a service to be the current one again.
       properties:
+        LastGood:
+          description: 'LastGood: To is Revision.LastGood, and scaling by hand and rotations since that revision stay.'
+          type: boolean
         To:
           type: integer
         Version:

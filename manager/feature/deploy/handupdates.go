@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/moby/moby/api/types/swarm"
@@ -67,7 +68,7 @@ func unstoredUpdates(tx store.ReadTx, name string) (entries []entry) {
 	room := store.MaxDocumentBytes // for all of them, since one transaction stores them
 	for i, update := range updates {
 		number := last.Revision + uint64(len(updates)-i)
-		e := entry{update.record(name, number), content.withUpdate(tx, update.after, deployed.content)}
+		e := entry{update.record(tx, name, number), content.withUpdate(tx, update.after, deployed.content)}
 		room -= len(encode(e.content))
 		if room < 0 || len(entries) == keptRevisions {
 			break
@@ -97,7 +98,7 @@ func (r revision) withUpdate(tx store.ReadTx, updated service, deployed revision
 	return r
 }
 
-func (u handUpdate) record(stack string, number uint64) *record {
+func (u handUpdate) record(tx store.ReadTx, stack string, number uint64) *record {
 	name := u.after.Spec.Name
 	rec := &record{Deploy: project.Deploy{
 		ID:       project.ID(stack, number),
@@ -112,6 +113,10 @@ func (u handUpdate) record(stack string, number uint64) *record {
 	}}
 	if u.state.Done() {
 		rec.Ended = rec.Started // A service does not keep when its earlier updates ended.
+	}
+	// A service's history names nodes by id, and deploys by host name.
+	if node := tx.Node(strings.TrimPrefix(rec.Author, "node ")); node != nil {
+		rec.Author = api.Author{Node: node.Hostname}.String()
 	}
 	rec.Before = &stackSettings{Services: map[string]orchestrator.Settings{name: orchestrator.SettingsOf(u.before.Spec)}}
 	if u.isRollback() {
