@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -136,6 +137,10 @@ func lastGoodNumber(tx store.ReadTx, svc *store.Service) *uint64 {
 	}
 	if target := orchestrator.LastGood(tx, svc); target != nil {
 		return &target.Revision
+	}
+	sameSettings := maps.Equal(orchestrator.SettingsOf(svc.Previous), orchestrator.SettingsOf(svc.Spec))
+	if sameSettings && orchestrator.SameVersion(svc.Previous, svc.Spec) {
+		return nil // There is only a restart to undo. That does no harm, so clients may use Docker's rollback.
 	}
 	return new(uint64)
 }
