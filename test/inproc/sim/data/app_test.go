@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/moby/moby/api/types/swarm"
+
 	"skein/agent/task"
 	"skein/manager/api"
 	"skein/manager/api/rotation"
@@ -79,6 +81,14 @@ func (r *rollouts) serving(service string) (list []*process) {
 	return list
 }
 
+// secretOf returns the content that a task with this spec gets, or "" if it has no secret.
+func secretOf(tx store.ReadTx, spec *swarm.ServiceSpec) (content string) {
+	for _, ref := range rotation.References(spec) {
+		content = string(versions.ForNode(tx, ref.Key()).GetData())
+	}
+	return content
+}
+
 // appController is the task.Controller of a process.
 type appController struct{ *controller }
 
@@ -116,12 +126,11 @@ func (c appController) Prepare(ctx context.Context) error {
 		taskID:    c.a.TaskId,
 		image:     c.spec.TaskTemplate.ContainerSpec.Image,
 	}
-	c.w.state.View(func(tx store.ReadTx) {
-		for _, ref := range rotation.References(&c.spec) {
-			p.secret = string(versions.ForNode(tx, ref.Key()).GetData())
-		}
-	})
-	c.w.locked(func() {
+	c.w.rollouts.inspect(func(tx store.ReadTx) {
+		p.secret = secretOf(tx, &c.spec)
+		// A node that is cut off may start a task whose order to stop was given before it ever served.
+		t, exists := tx.TaskRef(p.taskID)
+		p.unwanted = !exists || t.Desired() > api.TaskRunning
 		c.containers[p.taskID] = p.container
 		c.w.rollouts.processes = append(c.w.rollouts.processes, p)
 	})

@@ -80,6 +80,9 @@ func (r *rollouts) beginChange() (before images, fromRest bool) {
 		fromRest = !deploying && r.atRest(tx, web) && r.atRest(tx, worker)
 		r.open = nil
 		r.previous = nil
+		if secretOf(tx, stackService(tx, web).Spec) != r.rotating {
+			r.rotating = "" // It went back unfinished. If a deploy brings that content, it may go back with the deploy.
+		}
 	})
 	return before, fromRest
 }
