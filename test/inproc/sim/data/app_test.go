@@ -238,7 +238,11 @@ func (r *rollouts) sendTraffic() {
 }
 
 // probe answers a test request that the leader sends through a node's proxy.
-func (r *rollouts) probe(_ context.Context, node *store.Node, _ route.Route) (outcome answers.Outcome) {
+func (r *rollouts) probe(ctx context.Context, node *store.Node, _ route.Route) (outcome answers.Outcome) {
+	// Without a duration, a new leader's first answers would be no younger than its term.
+	if r.takes(ctx, 10*time.Millisecond) != nil {
+		return answers.Unreached
+	}
 	r.inspect(func(tx store.ReadTx) {
 		targets := r.inRotation(tx)
 		r.requests++
