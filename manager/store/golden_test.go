@@ -163,7 +163,9 @@ func writeGolden(t *testing.T, dir string) {
 		s.TaskTemplate.ContainerSpec = &swarm.ContainerSpec{Mounts: []mount.Mount{{Type: mount.TypeVolume, Source: "data"}}}
 	})), createTask("moved", 1, 1, "", 1))
 	c.do(place(api.TaskID("moved", 1, "", 1), "n0"))
-	c.do(report(api.TaskID("moved", 1, "", 1), "n0", api.TaskShutdown))
+	ended := report(api.TaskID("moved", 1, "", 1), "n0", api.TaskShutdown)
+	ended.GetReportTask().Ran = int64(7 * time.Second)
+	c.do(ended)
 	c.do(&api.Change{Kind: &api.Change_MoveVolumes{MoveVolumes: &api.VolumeMove{Volumes: []string{"data"}, FromNode: "n0", ToNode: "n1"}}})
 	c.do(notes.Put("kept", note{"a"}), notes.Put("gone", note{"b"}))
 	c.do(notes.Expect("never", 0), notes.Delete("gone"))
