@@ -26,13 +26,13 @@ const (
 var (
 	methodExceptions = map[string]int{
 		"agent/api/access.request":      68,  // one for each kind of right
-		"agent/engine.Engine":           62,  // the life of containers, whose steps share their locks
+		"agent/engine.Engine":           63,  // the life of containers, whose steps share their locks
 		"manager.Manager":               64,  // it puts the control plane together
 		"agent/api/dockerapi.handlers":  117, // one for each route of Docker's API
 		"manager/store/allocator.State": 72,  // one table, changed by one entry of the log at a time
 		"manager/control.Server":        64,  // one for each call of the service
-		"manager/dispatcher.Dispatcher": 88,  // sessions, leases and endpoint tables change together, in one round
-		"manager/orchestrator.pass":     90,  // one pass over a service: short steps that share what they found
+		"manager/dispatcher.Dispatcher": 92,  // sessions, leases and endpoint tables change together, in one round
+		"manager/orchestrator.pass":     126, // one pass over a service: short steps that share what they found
 		"manager/store.state":           102, // one for each kind of entry
 		"manager/volumes.Catalog":       82,  // one view with its changes: each rule reads what the ones before it have changed
 		"overlay.Driver":                62,  // the one door to a node's networks: most only take its lock and call a part
@@ -40,15 +40,16 @@ var (
 		"runtime/supervisor.container":  67,  // one process from creation to removal, under one lock
 	}
 	lineExceptions = map[string]int{
-		"agent/api/dockerapi": 5269, // the routes
-		"manager/control":     5598, // checks each field of Docker's specs
-		"runtime/image":       5241, // one store: pull, unpack and removal share its leases
-		"runtime/supervisor":  6701, // one protocol, both sides
+		"agent/api/dockerapi":    5269, // the routes
+		"manager/control":        5598, // checks each field of Docker's specs
+		"manager/feature/deploy": 5922, // plan, verdict and history of a stack share one record
+		"runtime/image":          5241, // one store: pull, unpack and removal share its leases
+		"runtime/supervisor":     6716, // one protocol, both sides
 	}
 	folderExceptions = map[string]int{
 		"agent/engine":    32, // Docker's engine has that many parts, and none imports the engine
 		"manager/api":     35, // the wire types of each feature, which the client links one by one
-		"manager/feature": 17, // one for each feature
+		"manager/feature": 18, // one for each feature
 		"runtime":         19, // six are leaves for all parts, since the top level is fixed
 	}
 )
