@@ -105,9 +105,9 @@ func (p *pass) mayGiveWay(s *slot, old *store.Task) bool {
 	if !updatestate.Has(p.view, updatestate.DefaultOrder, p.svc.Id) {
 		return false
 	}
-	// A slot that is in the middle of its own handover may be about to free the extra room.
+	// A slot that is in the middle of its own handover may be about to free the extra room, or may just have, before placement has seen it.
 	s.blocked = true
-	return othersServe && p.sum.inFlight == 0
+	return othersServe && p.sum.inFlight == 0 && !p.room().FitsBeside(old)
 }
 
 // endSurplus leaves one task to each slot that has several side by side, as soon as mayStop agrees.

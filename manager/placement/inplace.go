@@ -60,6 +60,17 @@ func (r *InPlace) Fits(old *store.Task) bool {
 	})
 }
 
+// FitsBeside reports whether the successor of old has room on some node while old still runs.
+func (r *InPlace) FitsBeside(old *store.Task) bool {
+	next := &store.Task{ServiceID: old.ServiceID, Slot: old.Slot, Revision: r.svc.Revision}
+	bound := bindingOf(r.view, r.catalog, next)
+	group := &scheduler.Group{Service: r.svc.Id, Node: bound.node, Req: bound.narrow(r.requirements(r.svc.Id, r.svc.Revision))}
+	if bound.shares.name != "" {
+		group.Node = old.NodeID
+	}
+	return slices.ContainsFunc(r.view.Nodes(), func(node *store.Node) bool { return r.fitsOn(node, group, nil) })
+}
+
 // ByLimitOrPort reports whether old keeps its successor off its node by the limit of replicas or by a host port.
 func (r *InPlace) ByLimitOrPort(old *store.Task) bool {
 	need := r.requirements(r.svc.Id, r.svc.Revision)
