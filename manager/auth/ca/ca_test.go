@@ -194,6 +194,9 @@ func TestWrongTokens(t *testing.T) {
 func TestGuessingIsLimitedPerHost(t *testing.T) {
 	f := setup(t)
 	wrong := f.cluster().WorkerToken[:84] + "0"
+	if wrong == f.cluster().WorkerToken { // the random token may end in that very digit
+		wrong = wrong[:84] + "1"
+	}
 	limited := 0
 	for range 1000 {
 		_, err := f.srv.IssueCertificate(from("198.51.100.66"), request2(wrong))
