@@ -33,7 +33,7 @@ func TestRuntimeSteps(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, s := range steps() {
-		if !s.alone || selects("growth,nodes,swarm", s.name) { // they start clusters of their own
+		if s.cluster != noCluster {
 			continue
 		}
 		if b.opts.rounds = 1; s.name == "oci" {

@@ -76,44 +76,53 @@ type options struct {
 
 // step is one measurement.
 type step struct {
-	name  string
-	what  string
-	alone bool // needs no cluster
-	run   func(*bench, context.Context) error
+	name    string
+	what    string
+	cluster clusterUse
+	run     func(*bench, context.Context) error
 }
 
-func ociStep() step { return step{"oci", "OCI commands", true, (*bench).oci} }
+// clusterUse says which cluster a step measures.
+type clusterUse int
+
+const (
+	noCluster     clusterUse = iota
+	sharedCluster            // the one of three managers that is started before the first such step
+	ownClusters              // the step starts and removes them
+)
+
+func ociStep() step { return step{"oci", "OCI commands", noCluster, (*bench).oci} }
 
 func pullStep() step {
-	return step{"pull", "pull and unpack of 300 MB, in gzip and zstd", false, (*bench).pulls}
+	return step{"pull", "pull and unpack of 300 MB, in gzip and zstd", sharedCluster, (*bench).pulls}
 }
 
 func steps() []step {
 	return []step{
-		{"supervisor", "one container after the other, with small and large heap; processes in a container", true, (*bench).supervisors},
+		{"supervisor", "one container after the other, with small and large heap; processes in a container", noCluster, (*bench).supervisors},
 		ociStep(),
-		{"crowd", "containers at once", true, (*bench).crowd},
-		{"task-memory", "the store's memory, log and CPU per running task", true, (*bench).taskMemory},
-		{"task-snapshot", "a snapshot of all tasks: bytes, time, entries meanwhile; and back", true, (*bench).taskSnapshot},
-		{"commit", "tasks through three managers: raft over loopback TCP, fsync on", true, (*bench).commits},
-		{"snapshot", "the pause of a volume that gets 1,000 pages a second", true, (*bench).snapshots},
-		{"growth", "costs at the usual size and at ten times that", true, (*bench).growth},
-		{"rollouts", "scaling, rolling updates, and from an edit to the new version, beside -old", true, (*bench).rollouts},
-		{"nodes", "a routed service on clusters of real daemons", true, (*bench).nodes},
-		{"swarm", "memory, scale, update and failover, on Docker Swarm", true, (*bench).dockerSwarm},
-		{"memory", "idle memory and CPU of daemons and supervisors", false, (*bench).idle},
-		{"run", "run --rm IMAGE true, networks none and bridge", false, (*bench).runs},
-		{"exec", "exec in a running container", false, (*bench).execs},
-		{"density", "memory per idle container", false, (*bench).density},
-		{"scale", "service scale 1→n until all run", false, (*bench).scale},
-		{"update", "rolling update of 10 tasks, 2 at a time", false, (*bench).update},
-		{"deploy", "from an edit to the new version, beside docker compose", false, (*bench).deploys},
-		{"bystander", "what an update of 20 tasks costs a node that runs none of them", false, (*bench).bystander},
-		{"build", "a Dockerfile of five instructions: cold, unchanged, one file changed", false, (*bench).builds},
+		{"crowd", "containers at once", noCluster, (*bench).crowd},
+		{"task-memory", "the store's memory, log and CPU per running task", noCluster, (*bench).taskMemory},
+		{"task-snapshot", "a snapshot of all tasks: bytes, time, entries meanwhile; and back", noCluster, (*bench).taskSnapshot},
+		{"commit", "tasks through three managers: raft over loopback TCP, fsync on", noCluster, (*bench).commits},
+		{"snapshot", "the pause of a volume that gets 1,000 pages a second", noCluster, (*bench).snapshots},
+		{"growth", "costs at the usual size and at ten times that", ownClusters, (*bench).growth},
+		{"rollouts", "scaling, rolling updates, and from an edit to the new version, beside -old", ownClusters, (*bench).rollouts},
+		{"nodes", "a routed service on clusters of real daemons", ownClusters, (*bench).nodes},
+		{"swarm", "memory, scale, update and failover, on Docker Swarm", ownClusters, (*bench).dockerSwarm},
+		{"memory", "idle memory and CPU of daemons and supervisors", sharedCluster, (*bench).idle},
+		{"run", "run --rm IMAGE true, networks none and bridge", sharedCluster, (*bench).runs},
+		{"exec", "exec in a running container", sharedCluster, (*bench).execs},
+		{"density", "memory per idle container", sharedCluster, (*bench).density},
+		{"scale", "service scale 1→n until all run", sharedCluster, (*bench).scale},
+		{"update", "rolling update of 10 tasks, 2 at a time", sharedCluster, (*bench).update},
+		{"deploy", "from an edit to the new version, beside docker compose", sharedCluster, (*bench).deploys},
+		{"bystander", "what an update of 20 tasks costs a node that runs none of them", sharedCluster, (*bench).bystander},
+		{"build", "a Dockerfile of five instructions: cold, unchanged, one file changed", sharedCluster, (*bench).builds},
 		pullStep(),
-		{"route", "32 requests at once, for 1 KiB: a route beside Traefik, Caddy, HAProxy and nginx", false, (*bench).routes},
-		{"move", "a volume of 1 and of 10 GiB moves while its task runs; a standby copy", false, (*bench).moves},
-		{"failover", "a killed node's tasks run elsewhere", false, (*bench).failover},
+		{"route", "32 requests at once, for 1 KiB: a route beside Traefik, Caddy, HAProxy and nginx", sharedCluster, (*bench).routes},
+		{"move", "a volume of 1 and of 10 GiB moves while its task runs; a standby copy", sharedCluster, (*bench).moves},
+		{"failover", "a killed node's tasks run elsewhere", sharedCluster, (*bench).failover},
 	}
 }
 
@@ -180,7 +189,7 @@ func measure(ctx context.Context, o options) (err error) {
 		if !selects(o.only, s.name) {
 			continue
 		}
-		if !s.alone && b.Cluster == nil {
+		if s.cluster == sharedCluster && b.Cluster == nil {
 			begun := time.Now()
 			if err := b.up(ctx, 3, 0); err != nil {
 				return err
