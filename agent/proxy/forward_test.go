@@ -284,6 +284,36 @@ func TestClientStaysWithOneVersion(t *testing.T) {
 	r.want(r.ask("http://shop.test/", nil), "200 blue")
 }
 
+// A deploy takes its old task out of rotation, which ends its streams, and a rollback brings it back.
+func TestTaskReturnsToRotation(t *testing.T) {
+	r := newRig(t)
+	r.service("web", "shop.test", nil)
+	record := r.mesh.Services["web"]
+	r.mesh.Services["web"] = &api.ServiceEndpoint{ServiceId: "web", RoutesJson: append([]byte(`{"StreamGrace":1,`), record.RoutesJson[1:]...)}
+	began, end := make(chan struct{}), make(chan struct{})
+	r.task("web", "old", 1, func(w http.ResponseWriter, req *http.Request) {
+		w.Header().Set("Content-Type", "text/event-stream")
+		_, _ = flushed{w}.Write([]byte("first"))
+		began <- struct{}{}
+		select {
+		case <-end:
+			fmt.Fprint(w, " last")
+		case <-req.Context().Done():
+		}
+	})
+	const request = "GET / HTTP/1.0\r\nHost: shop.test\r\n\r\n"
+	before := r.raw(request)
+	<-began
+	r.state("old", stateDraining)
+	r.want(before()+"$", "first$")
+
+	r.state("old", stateReady)
+	after := r.raw(request)
+	<-began
+	close(end)
+	r.want(after(), "first last")
+}
+
 // The only task is replaced while it has a request and a stream.
 func TestRequestOutlastsStreamAndHold(t *testing.T) {
 	r := newRig(t)
