@@ -82,9 +82,27 @@ func (p *pass) isFallback(s *slot, old *store.Task) bool {
 	return true
 }
 
-// isLastOld reports whether a task serves an earlier version, and no other slot does.
+// isLastOld reports whether a task serves an earlier version, and no other slot does. Tasks of an unfinished update are earlier ones too
+// once a rotation or a second update follows it, so they count only if no task of the last good version is left.
 func (p *pass) isLastOld(s *slot, t *store.Task) bool {
-	return p.sum.servingOld == 1 && p.sum.shares[s.place].servingOld && p.serves(t) && !p.clean(t)
+	own := p.sum.shares[s.place]
+	if p.sum.servingGood > 0 {
+		return p.sum.servingGood == 1 && own.servingGood && p.servesLastGood(t)
+	}
+	return p.sum.servingOld == 1 && own.servingOld && p.servesOld(t)
+}
+
+// servesOld reports whether a task serves a version other than the current one.
+func (p *pass) servesOld(t *store.Task) bool { return p.serves(t) && !p.clean(t) }
+
+// servesLastGood reports whether a task serves the version that an unfinished update would be rolled back to. The lineage keeps that
+// one as the previous spec, however many changes have followed.
+func (p *pass) servesLastGood(t *store.Task) bool {
+	spec := p.svc.Revs[t.Revision]
+	if spec == nil || p.svc.Previous == nil || p.rollsBack() || !p.servesOld(t) {
+		return false
+	}
+	return p.o.facts(spec).task == p.o.facts(p.svc.Previous).task
 }
 
 // mayGiveWay reports whether a start-first slot whose new task finds no node may go on stop-first.
@@ -141,11 +159,14 @@ func (p *pass) replaces(s *slot, t, keep *store.Task) bool {
 
 // survivor returns the one of a slot's wanted tasks that is to stay.
 func (p *pass) survivor(s *slot) *store.Task {
-	oldest, newest := s.wanted[0], s.wanted[len(s.wanted)-1]
-	if p.failedUpdate && p.sum.passed == 0 && p.isLastOld(s, oldest) {
-		return oldest // the only task of a version that is known to work
+	bestOld, newest := s.wanted[0], s.wanted[len(s.wanted)-1]
+	if i := slices.IndexFunc(s.wanted, p.servesLastGood); i >= 0 {
+		bestOld = s.wanted[i]
 	}
-	if isStandIn(newest) && (p.clean(newest) || !p.clean(oldest)) {
+	if p.failedUpdate && p.sum.passed == 0 && p.isLastOld(s, bestOld) {
+		return bestOld // the only task of a version that is known to work
+	}
+	if isStandIn(newest) && (p.clean(newest) || !p.clean(bestOld)) {
 		return newest
 	}
 	var keep *store.Task
@@ -158,7 +179,7 @@ func (p *pass) survivor(s *slot) *store.Task {
 		}
 	}
 	if keep == nil {
-		return oldest
+		return bestOld
 	}
 	return keep
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // While a failed update is paused, the current spec is known to be bad. A task of an earlier version that crashes, moves or loses its node
-// is therefore replaced by one of its own version.
+// is therefore replaced by one of its own version, and a slot that is added gets the last good one.
 
 // replaced returns the task whose version and restart history the slot's next task takes over; nil if the slot has none.
 func (p *pass) replaced(s *slot) *store.Task {
@@ -29,7 +29,11 @@ func (p *pass) replaced(s *slot) *store.Task {
 
 // nextRevision is the revision of the slot's next task.
 func (p *pass) nextRevision(s *slot) uint64 {
-	if t := p.replaced(s); t != nil && p.keepsVersion(t) {
+	t := p.replaced(s)
+	if t == nil && p.failedUpdate && UpdateFailed(p.view, p.svc) {
+		t = &store.Task{Slot: s.slot, NodeID: s.node, Revision: p.svc.ServiceRecord.Previous}
+	}
+	if t != nil && p.keepsVersion(t) {
 		return t.Revision
 	}
 	return p.svc.Revision

@@ -12,7 +12,7 @@ import (
 
 // noteServing fills in who serves in the slot, as it will be after the stops of this pass.
 func (p *pass) noteServing(s *slot, sh *share) {
-	sh.serving, sh.servingOld, sh.inFlight = false, false, false
+	sh.serving, sh.servingOld, sh.servingGood, sh.inFlight = false, false, false, false
 	for _, t := range s.tasks {
 		switch {
 		case !t.Live() || !p.reachable(t):
@@ -20,6 +20,7 @@ func (p *pass) noteServing(s *slot, sh *share) {
 			sh.inFlight = sh.inFlight || sh.serving
 			sh.serving = true
 			sh.servingOld = sh.servingOld || !p.clean(t)
+			sh.servingGood = sh.servingGood || p.servesLastGood(t)
 		case t.Desired > api.TaskRunning || s.ending[t]:
 			sh.inFlight = true
 		}

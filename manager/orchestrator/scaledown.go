@@ -40,7 +40,11 @@ func (p *pass) scaleDown() {
 		replicas[i] = p.replicaOf(s)
 	}
 	if updatestate.Has(p.view, updatestate.KeepsFallback, p.svc.Id) && !p.rollsBack() {
-		if i := slices.IndexFunc(present, p.servesEarlierVersion); i >= 0 {
+		i := slotWith(present, p.servesLastGood)
+		if i < 0 {
+			i = slotWith(present, p.servesOld)
+		}
+		if i >= 0 {
 			replicas[i].Worth = worthFallback
 		}
 	}
@@ -50,8 +54,9 @@ func (p *pass) scaleDown() {
 	}
 }
 
-func (p *pass) servesEarlierVersion(s *slot) bool {
-	return slices.ContainsFunc(s.wanted, func(t *store.Task) bool { return p.serves(t) && !p.clean(t) })
+// slotWith returns the index of the first slot that has a matching wanted task, or -1.
+func slotWith(slots []*slot, matches func(*store.Task) bool) int {
+	return slices.IndexFunc(slots, func(s *slot) bool { return slices.ContainsFunc(s.wanted, matches) })
 }
 
 // replicaOf describes a slot. One with several tasks counts on the node of the newest, where it will end up.

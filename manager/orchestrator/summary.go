@@ -35,17 +35,19 @@ type share struct {
 	failed string // task that ended within the monitor period, or never ran
 	up     int64  // when the updated slot came up
 
-	serving    bool // one of its tasks serves
-	servingOld bool // one of an earlier version does
-	inFlight   bool // one task starts or stops, or two run side by side
-	watched    bool // its new task has yet to pass its monitor time
-	passed     bool // a new task has
-	stranded   bool // it has no node, through no fault of the update
+	serving     bool // one of its tasks serves
+	servingOld  bool // one of an earlier version does
+	servingGood bool // one of the last good version does
+	inFlight    bool // one task starts or stops, or two run side by side
+	watched     bool // its new task has yet to pass its monitor time
+	passed      bool // a new task has
+	stranded    bool // it has no node, through no fault of the update
 }
 
 type sums struct {
-	made, busy, coming, dirtySlots, leaving, moving, failed  int
-	serving, servingOld, inFlight, watched, passed, stranded int
+	made, busy, coming, dirtySlots, leaving, moving, failed int
+	serving, servingOld, servingGood                        int
+	inFlight, watched, passed, stranded                     int
 
 	failedTask string // one that failed
 }
@@ -94,7 +96,8 @@ func (m *summary) count(s *share, by int) {
 		n  *int
 	}{
 		{s.made, &m.made}, {s.busy, &m.busy}, {s.coming, &m.coming}, {s.dirty, &m.dirtySlots}, {s.leave, &m.leaving}, {s.moving, &m.moving}, {s.failed != "", &m.failed},
-		{s.serving, &m.serving}, {s.servingOld, &m.servingOld}, {s.inFlight, &m.inFlight}, {s.watched, &m.watched}, {s.passed, &m.passed}, {s.stranded, &m.stranded},
+		{s.serving, &m.serving}, {s.servingOld, &m.servingOld}, {s.servingGood, &m.servingGood},
+		{s.inFlight, &m.inFlight}, {s.watched, &m.watched}, {s.passed, &m.passed}, {s.stranded, &m.stranded},
 	} {
 		if c.on {
 			*c.n += by

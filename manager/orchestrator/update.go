@@ -267,6 +267,10 @@ func (p *pass) startSlot(s *slot, order swarm.UpdateOrder) {
 			if keep == nil || (t.State == api.TaskRunning && keep.State != api.TaskRunning) {
 				keep = t
 			}
+			if p.servesLastGood(t) {
+				keep = t
+				break
+			}
 		}
 	}
 	if order != swarm.UpdateOrderStartFirst {

@@ -103,6 +103,13 @@ func TestScalingLeavesAnUpdatePaused(t *testing.T) {
 		if svc := c.service("web"); !paused(svc) || svc.UpdateStatus.Started != before.Started {
 			c.Errorf("the status was %v, and is %v", before, svc.UpdateStatus)
 		}
+		c.store.View(func(tx store.ReadTx) {
+			svc := tx.ServiceByName("shop_web")
+			added := tx.TasksBySlot(svc.Id, 5, "")
+			if len(added) != 1 || svc.Revs[added[0].Revision].TaskTemplate.ContainerSpec.Image != "a" {
+				c.Errorf("want one task of the good version in the added slot, got %v", added)
+			}
+		})
 	})
 }
 
