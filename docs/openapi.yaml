@@ -1684,6 +1684,9 @@ components:
     endpoint.Revision:
       description: Revision is what a service's spec was from a time on.
       properties:
+        Adjusts:
+          description: 'of the current revision: it differs from the previous spec in replicas or secrets, and not in its version'
+          type: boolean
         Author:
           description: the user, the node whose API was used, or "skein" for what managers did by themselves
           type: string

@@ -48,6 +48,7 @@ func (s *Server) ListRevisions(ctx context.Context, r *api.RevisionsRequest) (*a
 	var found []*api.Revision // one more than is shown: the last one's changes are against it
 	var current uint64
 	var lastGood *uint64
+	var adjusts bool
 	err := s.read(ctx, func(tx store.ReadTx) error {
 		svc, err := tx.FindService(r.Ref)
 		if err != nil {
@@ -55,6 +56,7 @@ func (s *Server) ListRevisions(ctx context.Context, r *api.RevisionsRequest) (*a
 		}
 		current = svc.Revision
 		lastGood = lastGoodNumber(tx, svc)
+		adjusts = orchestrator.SameVersion(svc.Previous, svc.Spec) && !sameSettings(svc.Previous, svc.Spec)
 		found = pick(tx, svc, r, limit)
 		for _, n := range r.Numbers {
 			if !slices.ContainsFunc(found, func(f *api.Revision) bool { return f.Number == n }) {
@@ -79,6 +81,7 @@ func (s *Server) ListRevisions(ctx context.Context, r *api.RevisionsRequest) (*a
 		one.Current = rev.Number == current
 		if one.Current {
 			one.LastGood = lastGood
+			one.Adjusts = adjusts
 		}
 		if len(r.Numbers) > 0 {
 			one.Spec = rev.SpecJson
@@ -138,11 +141,14 @@ func lastGoodNumber(tx store.ReadTx, svc *store.Service) *uint64 {
 	if target := orchestrator.LastGood(tx, svc); target != nil {
 		return &target.Revision
 	}
-	sameSettings := maps.Equal(orchestrator.SettingsOf(svc.Previous), orchestrator.SettingsOf(svc.Spec))
-	if sameSettings && orchestrator.SameVersion(svc.Previous, svc.Spec) {
+	if sameSettings(svc.Previous, svc.Spec) && orchestrator.SameVersion(svc.Previous, svc.Spec) {
 		return nil // There is only a restart to undo. That does no harm, so clients may use Docker's rollback.
 	}
 	return new(uint64)
+}
+
+func sameSettings(a, b *swarm.ServiceSpec) bool {
+	return maps.Equal(orchestrator.SettingsOf(a), orchestrator.SettingsOf(b))
 }
 
 // requestedLastGood returns the last good version if that is what a rollback asks for, and nil if it asks for a revision as it was.

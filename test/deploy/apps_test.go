@@ -55,6 +55,8 @@ services:
 	const tasks = "skein stack ps -q -f desired-state=running kiosk"
 	u.run(fmt.Sprintf("%s >old && skein restart kiosk && ! %[1]s | grep -f old", tasks), 0, "kiosk_store\nkiosk_web")
 	u.run("skein rollback -d kiosk_store", 0)
+	u.run("skein scale -d kiosk_store=2 && skein rollback -d kiosk_store", 0, "undoes its last scaling")
+	u.run("skein service inspect kiosk_store --format {{.Spec.Mode.Replicated.Replicas}}.", 0, "1.")
 	t.Log("\n" + u.await("skein audit kiosk --filter 'request=POST *'", "deploy stack", "update service"))
 	u.run(`skein alert silence add ""`, 1, "the name is empty")
 	u.run("id=$(skein alert silence add kiosk --kind requests) && skein alert silence ls && skein alert silence rm $id", 0, "kiosk", "requests")

@@ -2,6 +2,7 @@ package deploy
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 
@@ -10,12 +11,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
+	"skein/cmd/cli/output"
 	"skein/manager/api/endpoint"
 )
 
 // ReturnToLastGood makes Docker's service rollback, when it runs next, return to the last version that worked.
 func ReturnToLastGood(c daemon.Client, docker *command.DockerCli, cmd *cobra.Command) error {
-	return command.WithAPIClient(&lastGoodClient{APIClient: docker.Client(), daemon: c, cmd: cmd})(docker)
+	return command.WithAPIClient(&lastGoodClient{APIClient: docker.Client(), daemon: c, cmd: cmd, ask: docker.In().IsTerminal()})(docker)
 }
 
 // lastGoodClient sits between Docker's command and the daemon.
@@ -23,6 +25,7 @@ type lastGoodClient struct {
 	client.APIClient
 	daemon daemon.Client
 	cmd    *cobra.Command
+	ask    bool // a person is there to answer
 }
 
 func (c *lastGoodClient) ServiceUpdate(ctx context.Context, id string, o client.ServiceUpdateOptions) (result client.ServiceUpdateResult, _ error) {
@@ -36,9 +39,28 @@ func (c *lastGoodClient) ServiceUpdate(ctx context.Context, id string, o client.
 		return c.APIClient.ServiceUpdate(ctx, id, o)
 	}
 	request := endpoint.RollbackRequest{To: *newest[0].LastGood, Version: o.Version.Index, LastGood: true}
+	if request.To == 0 && newest[0].Adjusts {
+		if err := c.confirmUndoOfAdjustment(o.Spec.Name); err != nil {
+			return result, err
+		}
+		return c.APIClient.ServiceUpdate(ctx, id, o)
+	}
 	if request.To == 0 {
 		return result, fmt.Errorf(`service %s has no earlier good version: "skein service history %[1]s" lists the revisions that --to takes`, o.Spec.Name)
 	}
 	err := c.daemon.Ask(c.cmd, http.MethodPost, path+"/rollback", request, &result)
 	return result, err
+}
+
+// confirmUndoOfAdjustment announces that scaling or a rotation is the only change left to roll back.
+func (c *lastGoodClient) confirmUndoOfAdjustment(service string) error {
+	fmt.Fprintf(c.cmd.ErrOrStderr(), "warning: service %s has no earlier good version, so this undoes its last scaling or secret rotation\n", service)
+	if !c.ask {
+		return nil
+	}
+	yes, err := output.Confirm(c.cmd, "Go on?")
+	if yes || err != nil {
+		return err
+	}
+	return errors.New("nothing was changed")
 }

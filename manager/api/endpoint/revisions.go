@@ -16,6 +16,7 @@ type Revision struct {
 	Note      string            `json:",omitempty"` // what the managers say of it
 	Current   bool              `json:",omitempty"`
 	LastGood  *uint64           `json:",omitempty"` // of the current revision: the last one that worked before it; 0: none; nil: not known
+	Adjusts   bool              `json:",omitempty"` // of the current revision: it differs from the previous spec in replicas or secrets, and not in its version
 	Changes   []jsondiff.Change `json:",omitempty"` // against the revision before, as far as that is kept
 	Spec      json.RawMessage   `json:",omitempty"` // where it was asked for
 }
