@@ -29,18 +29,17 @@ func (c *canaryPass) runBoth() {
 	c.keepUp(c.side(c.oldService(), func(t *store.Task) bool {
 		return slices.Contains(c.state.Old, t.Revision) || !c.isNew(t) && t.Desired <= api.TaskRunning
 	}), len(c.slots), nil)
-	if c.o.room == room && c.state.Phase == canarystate.Running { // else in the next pass: a slot takes one new generation at a time
+	if c.o.room == room && c.state.Phase != canarystate.Aborted { // else in the next pass: a slot takes one new generation at a time
 		c.keepUp(fresh, c.state.Tasks(c.replicas()), &api.Restarts{Updated: true})
 	}
 }
 
-// awaitsMonitor reports whether an automatic promotion must leave the old tasks running, because new ones serve but none has passed its
+// awaitsMonitor reports whether an automatic promotion must leave the old tasks running, because no new one has passed its
 // monitor time. The length of the steps does not show that: the new tasks may have been down for most of it.
 func (c *canaryPass) awaitsMonitor() bool {
 	if c.state.Approved {
 		return false
 	}
-	unproven := false
 	for _, t := range c.view.TasksByService(c.svc.Id) {
 		if !c.isNew(t) {
 			continue
@@ -52,10 +51,8 @@ func (c *canaryPass) awaitsMonitor() bool {
 		if lookAgain != 0 {
 			c.wakeAt(lookAgain)
 		}
-		// A task that has crashed meanwhile counts too, so that runBoth aborts the canary.
-		unproven = unproven || c.serves(t) || EndCause(t) == reason.ByApp && t.Desired <= api.TaskRunning
 	}
-	return unproven
+	return true
 }
 
 func firstFailed(p *pass) *store.Task {

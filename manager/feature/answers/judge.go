@@ -65,6 +65,12 @@ func (v Verdict) Describe(noun string) string {
 		v.New.Failed, v.New.Requests, noun, 100*v.New.rate(), v.Old.Failed, v.Old.Requests)
 }
 
+// MostlyFails reports whether the new version is in doubt and has failed most of its requests. An excuse for those failures is no
+// evidence that it works, so waiting for more answers must not end in its favour.
+func (v Verdict) MostlyFails() bool {
+	return v.Finding == Suspect && 2*v.New.Failed > v.New.Requests
+}
+
 // Judge compares two versions. baseline is what the old one answered before the samples, which are in the order of time.
 // All nodes are known to have been alive at the time heard.
 func Judge(rule Rule, baseline Count, samples []Sample, heard time.Time) Verdict {

@@ -74,6 +74,7 @@ type observation struct {
 	surroundings answers.Surroundings
 	heard        time.Time // when all nodes were last known to be alive
 	disturbed    time.Time // when failures last had another explanation
+	disturbedNow bool      // a node's fault or a missing service would explain them now
 }
 
 func (o *observation) add(s sample) {

@@ -144,6 +144,8 @@ func (r review) blocked() bool {
 			r.state.Waiting, lack = "the counters of all nodes", "not all nodes report their requests"
 		} else if requests < r.set.MinRequests {
 			r.state.Waiting, lack = "more requests", fmt.Sprintf("it had %d requests; min-requests is %d", requests, r.set.MinRequests)
+		} else if lack = r.lackingEvidence(); lack != "" {
+			r.state.Waiting = "more requests, since most have failed"
 		}
 	}
 	switch {
@@ -161,10 +163,13 @@ func (r review) blocked() bool {
 func (r review) lackingTasks() string {
 	ready, why := map[uint64]bool{}, "" // by slot
 	for _, t := range r.tx.TasksByService(r.svc.Id) {
+		ref, _ := r.tx.TaskRef(t.ID)
 		switch {
 		case t.Desired > api.TaskRunning || !slices.Contains(r.state.New, t.Revision):
-		case t.State == api.TaskRunning:
+		case answers.Serves(r.tx, ref):
 			ready[t.Slot] = true
+		case t.State == api.TaskRunning:
+			why = ": node " + r.tx.Node(t.NodeID).GetHostname() + " is down"
 		case t.Status.GetErr() != "":
 			why = fmt.Sprintf(": %.300s", t.Status.Err)
 		}

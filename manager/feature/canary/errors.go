@@ -18,7 +18,8 @@ func (o *observation) readAnswers(tx store.ReadTx, svc *store.Service, state can
 	circumstances := o.surroundings.Look(tx, svc, state.New, now)
 	o.answers.Read(traffic, state.Old, state.New, circumstances)
 	o.heard = now.Add(-traffic.Silence)
-	if circumstances.Disturbed() || circumstances.Cold > 0 {
+	o.disturbedNow = circumstances.Disturbed()
+	if o.disturbedNow || circumstances.Cold > 0 {
 		o.disturbed = now
 	}
 }
@@ -61,5 +62,18 @@ func (r review) tooManyErrors(final bool) string {
 func (r review) inDoubt() bool {
 	extended := r.now.Sub(r.seen.first.at) - r.set.Interval
 	patient := min(extended, r.now.Sub(r.seen.disturbed)) < maxDoubt && extended < r.set.Timeout
-	return patient && r.judgeAnswers(true).Finding == answers.Suspect
+	finding := r.judgeAnswers(true).Finding
+	// A fault may have kept all requests from the new version for the whole step.
+	unheard := finding == answers.NotCompared && r.seen.disturbedNow
+	return patient && (finding == answers.Suspect || unheard)
+}
+
+// lackingEvidence says so if the new version has failed most of its requests, and only had an excuse for that. One failure of one
+// request is chance.
+func (r review) lackingEvidence() string {
+	verdict := r.judgeAnswers(true)
+	if !verdict.MostlyFails() || verdict.New.Failed < answers.DeployRule.Failures {
+		return ""
+	}
+	return "nothing shows that it works: " + verdict.Describe("requests")
 }

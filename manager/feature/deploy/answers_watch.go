@@ -151,7 +151,5 @@ func (w *watch) outOfPatience(found result, now time.Time) bool {
 	if min(waited, now.Sub(w.calmSince)) >= maxDoubt {
 		return true
 	}
-	// An excuse is no evidence that the version works. One that fails most requests waits for the excuse to end, or for the deploy's timeout.
-	mostlyFails := found.Finding == answers.Suspect && 2*found.New.Failed > found.New.Requests
-	return waited >= maxDisturbed && !mostlyFails
+	return waited >= maxDisturbed && !found.MostlyFails() // that waits for the excuse to end, or for the deploy's timeout
 }
