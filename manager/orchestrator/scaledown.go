@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"skein/manager/api"
 	"skein/manager/placement"
 	"skein/manager/store"
 	"skein/manager/store/updatestate"
@@ -39,6 +40,7 @@ func (p *pass) scaleDown() {
 	for i, s := range present {
 		replicas[i] = p.replicaOf(s)
 	}
+	p.valueHandovers(present, replicas, wanted)
 	if updatestate.Has(p.view, updatestate.KeepsFallback, p.svc.Id) && !p.rollsBack() {
 		i := slotWith(present, p.servesLastGood)
 		if i < 0 {
@@ -51,6 +53,33 @@ func (p *pass) scaleDown() {
 	req := cmp.Or(p.o.facts(p.svc.Spec).req, &scheduler.Requirements{})
 	for _, i := range slices.Backward(placement.KeepOrder(req, replicas)[wanted:]) {
 		p.remove(present[i])
+	}
+}
+
+// valueHandovers lets the slots that a stop-first update has just taken down count as serving. Removing them first would leave their zone
+// or node empty for good, to spare a moment. If they could be all that stays, the slots that serve still come first.
+func (p *pass) valueHandovers(slots []*slot, replicas []placement.Replica, wanted int) {
+	nodes := map[int]*scheduler.Node{} // by index of the slot
+	for i, s := range slots {
+		if !p.updating() || len(s.wanted) != 1 || replicas[i].Worth > worthStarting {
+			continue
+		}
+		if s.wanted[0].Restarts.GetPredecessor() != api.Predecessor_SERVING || noRoom(s.wanted[0]) {
+			continue
+		}
+		// A new task that has no node yet most likely gets that of the old one.
+		for _, t := range s.tasks {
+			if t.Live() && p.reachable(t) {
+				nodes[i] = &p.o.node(p.view, t.NodeID).node
+			}
+		}
+	}
+	if len(nodes) >= wanted {
+		return
+	}
+	for i, node := range nodes {
+		replicas[i].Node = node
+		replicas[i].Worth = worthServing
 	}
 }
 

@@ -32,7 +32,7 @@ var (
 		"manager/store/allocator.State": 72,  // one table, changed by one entry of the log at a time
 		"manager/control.Server":        64,  // one for each call of the service
 		"manager/dispatcher.Dispatcher": 92,  // sessions, leases and endpoint tables change together, in one round
-		"manager/orchestrator.pass":     127, // one pass over a service: short steps that share what they found
+		"manager/orchestrator.pass":     128, // one pass over a service: short steps that share what they found
 		"manager/store.state":           102, // one for each kind of entry
 		"manager/volumes.Catalog":       82,  // one view with its changes: each rule reads what the ones before it have changed
 		"overlay.Driver":                62,  // the one door to a node's networks: most only take its lock and call a part
