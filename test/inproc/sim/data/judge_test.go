@@ -65,6 +65,9 @@ type change struct {
 type balance struct {
 	skew int
 	at   time.Time
+	// grewInUpdate: replicas were added since, beside an update that had moved others. They were placed for its success, and a rollback
+	// moves no task that serves.
+	grewInUpdate bool
 }
 
 // beginChange gives up what was expected of the last change, because a person now overrides it.
@@ -151,7 +154,8 @@ func (r *rollouts) judgeStops(tx store.ReadTx) {
 		if exists && t.Desired() <= api.TaskRunning {
 			continue
 		}
-		served := p.serves() && exists && t.State() == api.TaskRunning
+		// A task that came up while the order was on its way did not serve when that was given.
+		served := p.serves() && exists && t.State() == api.TaskRunning && time.Since(time.Unix(0, t.Task().Started)) > inTransit
 		p.unwanted = true
 		r.note("%v is ordered to stop", p)
 		drained := tx.Node(p.machine.id).Availability == "drain" || time.Since(r.drainSeen[p.machine]) < time.Second
@@ -228,7 +232,7 @@ func (r *rollouts) judge() {
 		for _, service := range shopServices {
 			r.judgeReplicas(tx, service)
 			if r.atRest(tx, service) {
-				r.judgeSpread(service)
+				r.judgeSpread(tx, service)
 			}
 		}
 		if r.atRest(tx, web) {
@@ -334,7 +338,7 @@ func (r *rollouts) judgeSecret() {
 	}
 }
 
-func (r *rollouts) judgeSpread(service string) {
+func (r *rollouts) judgeSpread(tx store.ReadTx, service string) {
 	domain := func(m *machine) string {
 		if r.variant == "zones" && service == web {
 			return zoneOf(m.host)
@@ -354,7 +358,8 @@ func (r *rollouts) judgeSpread(service string) {
 	r.balance[service] = now
 	// A better choice is only certain if every node had room, and was known to be up, all the time.
 	hadChoice := r.variant != "tight" && before.at.After(r.lastFault.Add(silence))
-	if hadChoice && now.skew > max(before.skew, 1) {
+	outdatedByRollback := before.grewInUpdate && updateState(stackService(tx, service)) == swarm.UpdateStateRollbackCompleted
+	if hadChoice && !outdatedByRollback && now.skew > max(before.skew, 1) {
 		r.violate(keepsSpread, "%s runs as %v, and the difference was %d before", service, tasks, before.skew)
 	}
 }

@@ -344,10 +344,18 @@ func (r *rollouts) scaleTo(service string, replicas int) error {
 	err := r.updateService(service, func(spec *swarm.ServiceSpec, _ *api.UpdateRequest) {
 		spec.Mode.Replicated.Replicas = new(uint64(replicas))
 	})
-	if err == nil {
-		r.scaled[service] = replicas
+	if err != nil {
+		return err
 	}
-	return err
+	r.inspect(func(tx store.ReadTx) {
+		if replicas > r.scaled[service] && isUpdating(stackService(tx, service)) {
+			last := r.balance[service]
+			last.grewInUpdate = true
+			r.balance[service] = last
+		}
+	})
+	r.scaled[service] = replicas
+	return nil
 }
 
 func (r *rollouts) rotate() error {
