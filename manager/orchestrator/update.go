@@ -2,6 +2,7 @@ package orchestrator
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/moby/moby/api/types/swarm"
 
@@ -10,12 +11,17 @@ import (
 	"skein/runtime/reason"
 )
 
-// rollout drives the rolling update. It returns true when the spec is rolled back: everything else waits for the next pass. How far the
+// rollout drives the rolling update. It returns true when a rollback begins or resumes: everything else waits for the next pass. How far the
 // update is, is read from the tasks: those of the current revision in slots that had older ones were made by it.
 func (p *pass) rollout() bool {
 	st := p.svc.UpdateStatus
 	state := swarm.UpdateState(st.GetState())
 	void := p.superseded(state)
+	if state == swarm.UpdateStateRollbackCompleted && slices.ContainsFunc(p.slots, p.isDirty) {
+		// A node has come back with tasks of the version that was rolled back. To replace them is the rest of that rollback.
+		p.setStatus(st, swarm.UpdateStateRollbackStarted, st.Why(), resumedMessage(st))
+		return true
+	}
 	cfg := p.config()
 	p.monitor = int64(cfg.Monitor)
 	if p.standsStill() {
@@ -214,7 +220,18 @@ func (p *pass) tooManyFailures(cfg *swarm.UpdateConfig) bool {
 		float32(p.sum.failed)/float32(p.sum.made+p.sum.dirtySlots) > cfg.MaxFailureRatio
 }
 
-const inProgress = "update in progress"
+const (
+	inProgress        = "update in progress"
+	rollbackCompleted = "rollback completed"
+)
+
+// resumedMessage is the message of a completed rollback that has to go on. The cause of a failure stays, for complete to repeat it.
+func resumedMessage(st *api.UpdateStatus) string {
+	if st.Why().Code.Failure() {
+		return strings.TrimPrefix(st.Message, rollbackCompleted+": ")
+	}
+	return "rollback in progress"
+}
 
 func (p *pass) setStatus(old *api.UpdateStatus, state swarm.UpdateState, why reason.Reason, message string) {
 	p.out.last = p.status(old, state, why, message)
@@ -307,8 +324,8 @@ func (p *pass) complete(cfg *swarm.UpdateConfig, st *api.UpdateStatus, state swa
 	case state != swarm.UpdateStateRollbackStarted:
 		p.setStatus(st, swarm.UpdateStateCompleted, reason.Reason{Code: reason.Rolling}, "update completed")
 	case why.Code.Failure(): // the status is all that Docker's clients show
-		p.setStatus(st, swarm.UpdateStateRollbackCompleted, why, "rollback completed: "+st.Message)
+		p.setStatus(st, swarm.UpdateStateRollbackCompleted, why, rollbackCompleted+": "+st.Message)
 	default:
-		p.setStatus(st, swarm.UpdateStateRollbackCompleted, why, "rollback completed")
+		p.setStatus(st, swarm.UpdateStateRollbackCompleted, why, rollbackCompleted)
 	}
 }
