@@ -23,7 +23,11 @@ func (r *run) attach(d project.Deploy) error {
 		return r.detach || !troubled && serves(d)
 	})
 	if err == nil && !r.detach && !d.State.Done() {
-		fmt.Fprintln(r.log(), "The new version runs, and is watched for failures.")
+		version := "new"
+		if d.Source == project.FromRollback {
+			version = "earlier"
+		}
+		fmt.Fprintf(r.log(), "The %s version runs, and is watched for failures.\n", version)
 		r.showAddresses(d)
 		d, err = r.follow(d, v, func(project.Deploy) bool { return false })
 	}

@@ -156,6 +156,7 @@ func (r *reading) readSlot(tasks []*store.Task) {
 		}
 		return
 	}
+	makesRoom := slices.ContainsFunc(tasks, func(t *store.Task) bool { return t.Live() && t.Desired > api.TaskRunning })
 	// While the slot awaits its update, what became of the same spec in an earlier revision says nothing.
 	outdated := slices.ContainsFunc(tasks, func(t *store.Task) bool { return (t == newest || t.Desired <= api.TaskRunning) && !r.upToDate(t) })
 	tasks = slices.DeleteFunc(tasks, func(t *store.Task) bool {
@@ -190,6 +191,7 @@ func (r *reading) readSlot(tasks []*store.Task) {
 		r.abandoned = t
 	case r.givenUp(t):
 		r.broken = append(r.broken, t)
+	case t.State < api.TaskAssigned && makesRoom: // it lacks a node only until the old task has stopped
 	case t.State < api.TaskAssigned:
 		r.Detail = cmp.Or(t.Status.GetErr(), r.Detail)
 	case t.State < api.TaskRunning && t.Desired == api.TaskRunning:
