@@ -2952,6 +2952,13 @@ components:
           type: boolean
         Name:
           type: string
+        Paused:
+          description: Paused lists the services whose tasks keep their content, because an update has failed and is paused.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
         Restarting:
           description: services whose rolling update has begun
           items:

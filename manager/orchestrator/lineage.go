@@ -29,11 +29,13 @@ func NoteUpdate(tx store.ReadTx, old *store.Service, rec *api.ServiceRecord) {
 		return
 	}
 	spec := decodeSpec(rec.SpecJson)
-	if !onlyScales(old.Spec, spec) {
+	onlyRotates := SameVersion(old.Spec, spec) && rec.ForceUpdate == old.ForceUpdate
+	if !onlyScales(old.Spec, spec) && !(onlyRotates && HoldsRotations(tx, old)) {
 		addChange(tx, old, rec, SameVersion(old.Spec, spec))
 		return
 	}
-	// Scaling is no change that a rollback undoes, and an update or rollback that has not succeeded goes on through it.
+	// Neither scaling nor a rotation that is held is a change that a rollback undoes. An update or rollback that has not succeeded goes on
+	// through it, or stays paused.
 	rollsBack := stateOf(old) == swarm.UpdateStateRollbackStarted || stateOf(old) == swarm.UpdateStateRollbackPaused
 	if rollsBack || !Proven(tx, old) {
 		rec.UpdateStatus = old.UpdateStatus
@@ -42,10 +44,32 @@ func NoteUpdate(tx store.ReadTx, old *store.Service, rec *api.ServiceRecord) {
 	}
 }
 
-// NoteDeploy completes the record that a deploy writes. All that it changes goes back with it, settings included.
-func NoteDeploy(tx store.ReadTx, old *store.Service, rec *api.ServiceRecord) {
-	if beginLineage(tx, old, rec) {
-		addChange(tx, old, rec, false)
+// HoldsRotations reports whether a new version of a secret or config must not start an update, because that would replace the good tasks
+// that still serve by those of a version that has failed. If none is left, or only an earlier rotation has failed, the new content may
+// be the fix and is rolled out.
+func HoldsRotations(tx store.ReadTx, svc *store.Service) bool {
+	if !KeepsLineage(tx, svc) || !UpdateFailed(tx, svc) {
+		return false
+	}
+	failed := taskVersionOf(svc.Spec)
+	differs := map[uint64]bool{} // by revision
+	for number, spec := range svc.Revs {
+		differs[number] = taskVersionOf(spec) != failed
+	}
+	return slices.ContainsFunc(tx.TasksByService(svc.Id), func(t *store.Task) bool {
+		return t.State == api.TaskRunning && t.Desired == api.TaskRunning && differs[t.Revision]
+	})
+}
+
+// NoteDeploy completes the record that a deploy writes. All that it changes goes back with it, settings included. afterFailure says that
+// the deploy of the old spec has failed, which its tasks need not show: they may be healthy and answer with errors.
+func NoteDeploy(tx store.ReadTx, old *store.Service, rec *api.ServiceRecord, afterFailure bool) {
+	if !beginLineage(tx, old, rec) {
+		return
+	}
+	addChange(tx, old, rec, false)
+	if changes := rec.Lineage.Changes; afterFailure && len(changes) > 1 {
+		changes[len(changes)-1].FromGood = false
 	}
 }
 

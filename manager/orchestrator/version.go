@@ -69,12 +69,7 @@ func VersionOf(spec *swarm.ServiceSpec) string {
 	if spec == nil {
 		return ""
 	}
-	neutral := SettingsOf(spec)
-	for key := range neutral {
-		neutral[key] = 1
-	}
-	plain := neutral.ApplyTo(spec)
-	plain.TaskTemplate.ForceUpdate = 0
+	plain := withoutSettings(spec)
 	tasks := fingerprint(plain)
 
 	rest := swarm.ServiceSpec{
@@ -89,6 +84,19 @@ func VersionOf(spec *swarm.ServiceSpec) string {
 		rest.TaskTemplate.Placement = &swarm.Placement{Constraints: p.Constraints}
 	}
 	return fmt.Sprintf("%.16x", sha256.Sum256(append(mustJSON(rest), tasks...)))
+}
+
+// taskVersionOf is VersionOf for the parts of a spec that tasks are made of.
+func taskVersionOf(spec *swarm.ServiceSpec) string { return fingerprint(withoutSettings(spec)) }
+
+func withoutSettings(spec *swarm.ServiceSpec) *swarm.ServiceSpec {
+	neutral := SettingsOf(spec)
+	for key := range neutral {
+		neutral[key] = 1
+	}
+	plain := neutral.ApplyTo(spec)
+	plain.TaskTemplate.ForceUpdate = 0
+	return plain
 }
 
 // SameVersion reports whether two specs differ at most in settings and forced restarts.

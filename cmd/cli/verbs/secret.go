@@ -98,6 +98,11 @@ func (c versionVerbs) change(cmd *cobra.Command, path string, body any) error {
 	for _, name := range r.Restarting {
 		fmt.Fprintf(cmd.OutOrStdout(), "service %s: update started\n", printable.Line(name))
 	}
+	for _, name := range r.Paused {
+		const warning = `warning: service %s keeps the former content, because its last update has failed and is paused. ` +
+			`It gets the new one with "skein rollback %[1]s" or the next deploy`
+		fmt.Fprintf(cmd.ErrOrStderr(), warning+"\n", printable.Line(name))
+	}
 	return nil
 }
 

@@ -18,6 +18,8 @@ type Result struct {
 	Version    uint64
 	Changed    bool     // false: the version was current already
 	Restarting []string `json:",omitempty"` // services whose rolling update has begun
+	// Paused lists the services whose tasks keep their content, because an update has failed and is paused.
+	Paused []string `json:",omitempty"`
 }
 
 // Entry is an item of GET /skein/secrets/{id}/versions. It says nothing about the content.

@@ -293,8 +293,26 @@ func TestAnswersOfARepeatedDeploy(t *testing.T) {
 				time.Sleep(time.Minute)
 			}
 			p.deploy(shop(routedWeb("v2")), project.Succeeded)
+			p.play("service-rollback")
+			if image := p.service("web").Spec.TaskTemplate.ContainerSpec.Image; image != "v1" {
+				p.Errorf("the rollback of the service returns to %s", image)
+			}
 		})
 	}
+}
+
+func TestRotationLeavesAFailedDeployPaused(t *testing.T) {
+	withProxies(t, 30, func(p *proxies) {
+		options := []option{replicas(2), onFailure("pause"), usesKey}
+		p.establish(routedWeb("v1", replicas(2)))
+		p.deploy(withSecret(shop(routedWeb("errors", options...)), "first"), project.Failed)
+		time.Sleep(time.Minute)
+		p.takeRuns()
+		p.play("rotate")
+		if runs := p.takeRuns(); runs != "" || !paused(p.service("web")) {
+			p.Errorf("the update went on: %s", runs)
+		}
+	})
 }
 
 func TestAnswersBehindAnAllowlist(t *testing.T) {

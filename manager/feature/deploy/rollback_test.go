@@ -43,8 +43,11 @@ func TestWhatARollbackBringsBack(t *testing.T) {
 		{"deploy a; deploy b; deploy sick; service-rollback", "a x1 key1"},
 		{"deploy a; deploy b; deploy c; rollback; service-rollback", "a x1 key1"},
 		{"deploy a; update b; scale 3; as-released; service-rollback", "a x3 key1"},
+		{"deploy a replicas=2; update sick; rotate; service-rollback", "a x2 key2"},
+		{"deploy a; deploy sick failure=continue; deploy c; service-rollback", "a x1 key1"},
 
 		// A stack by hand.
+		{"deploy a replicas=2; deploy sick replicas=2 failure=pause; rotate; rollback", "a x2 key2"},
 		{"deploy a; deploy b; update c; rollback", "b x1 key1"},
 		{"deploy a; deploy b; rotate; scale 3; update c; rollback", "b x3 key2"},
 		{"deploy a; deploy b; rotate; scale 3; update c; rollback; rollback", "a x3 key2"},

@@ -50,7 +50,7 @@ func (r *record) write(tx store.WriteTx, st *step, want service) {
 	case back != nil:
 		orchestrator.NoteRollback(tx, have, rec, 0)
 	default:
-		orchestrator.NoteDeploy(tx, have, rec)
+		orchestrator.NoteDeploy(tx, have, rec, st.Inherited)
 	}
 	r.writeUpdateRules(tx, want)
 	if want.Batch > 0 {

@@ -79,7 +79,14 @@ func (s routes) change(ctx context.Context, r feature.Request, choose func(store
 				return err
 			}
 			result = rotation.Result{Name: d.Name, Version: number, Changed: number != versions.Current(tx, d.Id)}
-			result.Restarting, err = versions.Restart(tx, d.Id, number, r.Author.String(), orchestrator.NoteUpdate)
+			written, err := versions.Restart(tx, d.Id, number, r.Author.String(), orchestrator.NoteUpdate)
+			for _, name := range written {
+				if orchestrator.HoldsRotations(tx, tx.ServiceByName(name)) {
+					result.Paused = append(result.Paused, name)
+				} else {
+					result.Restarting = append(result.Restarting, name)
+				}
+			}
 			return err
 		})
 		if !errdefs.IsConflict(err) {
