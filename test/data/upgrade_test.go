@@ -59,9 +59,16 @@ func TestUpgrade(t *testing.T) {
 	s.do(manager, "succeeded", "deploy", "--yes", "shop")
 	data := s.firsts("/data/first", "/own/first")
 
+	// Releases with volume groups keep the three replicas on one node.
+	splitNodes := strings.Fields(s.do(manager, "", "service", "ps", "--format", "{{.Node}}", "shop_split"))
+	splitCopies := len(slices.Compact(slices.Sorted(slices.Values(splitNodes))))
+
 	s.switchTo(current)
-	s.until(manager, "each of 3 nodes has a copy", "doctor", "--offline")
-	s.until(manager, strings.Repeat("ready\n", 13), "volume", "ls", "--cluster", "--format", "{{.State}}") // 5 copies, a bind, 7 unnamed
+	if splitCopies > 1 {
+		s.until(manager, "each of 3 nodes has a copy", "doctor", "--offline")
+	}
+	const otherCopies = 10 // two named volumes, a bind, and seven anonymous volumes
+	s.until(manager, strings.Repeat("ready\n", otherCopies+splitCopies), "volume", "ls", "--cluster", "--format", "{{.State}}")
 	for node := range s.Nodes {
 		s.do(node, "", "system", "prune", "--all", "--force")
 	}
