@@ -32,13 +32,33 @@ func (r *rolloutRound) settle(ctx context.Context) (map[string]rules.Service, er
 		if err := r.checkDatabase(ctx, since); err != nil {
 			return err
 		}
-		return r.collectAnswers(ctx, services)
+		if err := r.collectAnswers(ctx, services); err != nil {
+			return err
+		}
+		return r.checkSameTasks(ctx, nodes, services)
 	})
 	if err != nil {
 		return nil, fmt.Errorf("after %v: %w", patience, err)
 	}
 	r.note("the cluster has settled")
 	return services, nil
+}
+
+// checkSameTasks lists the tasks again. After a short loss of power the managers list dead tasks as running until their node has reported,
+// and the next round would be blamed for their end.
+func (r *rolloutRound) checkSameTasks(ctx context.Context, nodes map[string]*dev.Node, earlier map[string]rules.Service) error {
+	services, err := r.steadyServices(ctx, nodes)
+	if err != nil {
+		return err
+	}
+	for name, service := range services {
+		for _, task := range earlier[name].Tasks {
+			if !slices.Contains(service.Tasks, task) {
+				return fmt.Errorf("task %s of %s has ended meanwhile", task.ID, name)
+			}
+		}
+	}
+	return nil
 }
 
 // steadyServices returns the replicated services, or an error if one of them is still changing.
