@@ -45,6 +45,8 @@ type Copy struct {
 	Hostname string // which outlives the node's record
 	State    volume.State
 	Stamp    Stamp
+	// Origin is the generation in which a person last let the volume start empty; 0: nobody has. See Identity.
+	Origin uint64 `json:",omitempty"`
 	// Before is the stamp that the data has until its node has stored the new one.
 	Before *Stamp `json:",omitempty"`
 	// Unchecked: whatever the node has of this name is the copy. So it is after a move, and on a node of an older version.

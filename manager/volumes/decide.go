@@ -179,6 +179,7 @@ func (c *Catalog) replace(name string, old []*Copy, to *store.Node, state volume
 		}
 	}
 	next.State, next.Stamp, next.Before = state, stamp, nil
+	next.Origin = originOf(stamp, old, state)
 	next.Unchecked, next.Other, next.Empty = true, false, false
 	c.put(next)
 	out := volume.Outcome{Node: to.Hostname, NodeID: to.Id, Replaces: len(old) > 0}

@@ -1,0 +1,35 @@
+package volumes
+
+import (
+	"crypto/sha256"
+	"fmt"
+
+	"skein/manager/api/volume"
+)
+
+// Identity names the data of a copy. It stays the same through moves, failovers and restores. A volume that is created again or reset has
+// another one, so its backups are never taken for newer ones of the former data.
+func (c *Copy) Identity() string {
+	const bytes = 4 // Only the identities of one volume's name are ever compared.
+	sum := sha256.Sum256(fmt.Appendf(nil, "%s %d", c.Stamp.ID, c.Origin))
+	return fmt.Sprintf("%x", sum[:bytes])
+}
+
+// originOf returns the Origin of a copy that takes the place of others with a stamp and a state.
+func originOf(stamp Stamp, replaced []*Copy, state volume.State) uint64 {
+	if state == volume.New {
+		return stamp.Generation
+	}
+	var origin uint64
+	for _, cp := range replaced {
+		if cp.Stamp.ID == stamp.ID {
+			origin = max(origin, cp.Origin)
+		}
+	}
+	return origin
+}
+
+// InOrder reports whether a copy is known to be usable now. A restored state does not know that until the copy's node has reported.
+func (c *Catalog) InOrder(cp *Copy) bool {
+	return c.State(cp) == volume.Ready && !c.isBehind(cp.Node)
+}
