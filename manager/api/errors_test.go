@@ -1,6 +1,7 @@
 package api
 
 import (
+	"errors"
 	"fmt"
 	"syscall"
 	"testing"
@@ -23,6 +24,7 @@ func TestReasonsCrossTheWire(t *testing.T) {
 		{"with fields", ToGRPC(fmt.Errorf("create: %w", refused.Mark(errkind.Denied("any words")))), refused},
 		{"passed on", ToGRPC(fmt.Errorf("leader: %w", ToGRPC(refused.Mark(errkind.Denied("any words"))))), refused},
 		{"an errno", ToGRPC(errkind.Denied("write: %w", syscall.ENOSPC)), reason.Reason{Code: reason.DiskFull}},
+		{"joined with another error", ToGRPC(errors.Join(reason.PauseLimit.Mark(errkind.Denied("any words")), nil)), reason.Reason{Code: reason.PauseLimit}},
 		{"the text of a newer node is not read", ToGRPC(errkind.Denied("service no leader")), reason.Reason{Code: reason.Other}},
 		{"an older node", status.Error(codes.PermissionDenied, `image web:1: the cluster's image policy (rule "*") refuses it`), refused},
 	} {

@@ -87,6 +87,7 @@ const (
 	CertificateExpired Code = "certificate-expired" // or a clock is wrong
 	TunnelBlocked      Code = "tunnel-blocked"      // Name: address and UDP port of the peer Node
 	RouteTaken         Code = "route-taken"         // by an older service
+	PauseLimit         Code = "pause-limit"         // a backup or standby round paused the app for as long as it may, and did not finish
 )
 
 // Ran reports whether a task has ended after its process ran.

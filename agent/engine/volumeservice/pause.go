@@ -12,6 +12,7 @@ import (
 
 	"skein/agent/engine/record"
 	"skein/runtime/errkind"
+	"skein/runtime/reason"
 )
 
 // WhilePaused calls read while the containers that have one of the volumes stand still, and fails unless they did until read returned. At
@@ -39,7 +40,7 @@ func (vs *Service) WhilePaused(ctx context.Context, volumes []string, limit time
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	ranOut := errkind.Conflict("its containers were paused for the limit of %v, and run again: %s", limit, advice)
+	ranOut := reason.PauseLimit.Mark(errkind.Conflict("its containers were paused for the limit of %v, and run again: %s", limit, advice))
 	timer := time.AfterFunc(limit-time.Since(began), func() {
 		if len(releases) == 0 { // nobody waits for this backup
 			return
