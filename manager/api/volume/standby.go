@@ -92,6 +92,10 @@ type Standby struct {
 	Time   time.Time     `json:",omitzero"`  // it has all that was written until then
 	Sent   int64         `json:",omitempty"` // bytes of the last round, for all volumes that are copied together
 	Paused time.Duration `json:",omitempty"`
+	// Loss is the most that a failover to the standby copy would lose now. It is 0 while the source is in order, because the rest is sent first.
+	Loss time.Duration `json:",omitempty"`
+	// With lists the other volumes that are copied and fail over together with this one.
+	With []string `json:",omitempty"`
 	// Failover is after how long the cluster fails over by itself; 0: it does not, or not yet.
 	Failover time.Duration `json:",omitempty"`
 	Problem  string        `json:",omitempty"`

@@ -2,6 +2,7 @@ package standbys
 
 import (
 	"fmt"
+	"reflect"
 	"slices"
 	"time"
 
@@ -31,9 +32,19 @@ func Statuses(tx store.ReadTx, now time.Time) (all []Status) {
 		}
 		problem := s.problem(list, now)
 		for _, cp := range list {
-			if status := s.status(cp, problem); s.policy != nil || status.Standby != (volume.Standby{}) {
-				all = append(all, status)
+			status := s.status(cp, problem)
+			if s.policy == nil && reflect.ValueOf(status.Standby).IsZero() {
+				continue
 			}
+			if status.Node != "" && !s.inOrder(list) {
+				status.Loss = max(0, now.Sub(status.Time))
+			}
+			for _, other := range list {
+				if other != cp {
+					status.With = append(status.With, other.Name)
+				}
+			}
+			all = append(all, status)
 		}
 	}, func(name string, err error) {
 		all = append(all, Status{Volume: name, Standby: volume.Standby{Problem: err.Error()}})
