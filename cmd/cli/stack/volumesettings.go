@@ -53,6 +53,9 @@ func (s *Stack) addVolumeLabels(prefix, name string, policy map[string]any, path
 	case len(users) == 0:
 		s.ignore("no service of this deploy mounts the volume", path...)
 		return
+	case volume.IsTemplate(name) && !volume.HasLocal(s.Services[users[0]], name):
+		s.refuse("a volume whose name is a template is only copied if it is local and each replica has its own, as with data-{{.Task.Slot}}", path...)
+		return
 	case !volume.HasLocal(s.Services[users[0]], name):
 		s.refuse("it is no local volume: one with a driver or a device is not copied", path...)
 		return

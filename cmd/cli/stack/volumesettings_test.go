@@ -31,6 +31,8 @@ volumes:
 		"a cluster volume":   {csi + "{capacity_range: {required_bytes: 1G}, access_mode: {mount_volume: {fs_type: xfs}}}}", "db", []string{`"Type":"cluster","Source":"new_pg"`, `RequiredBytes\":1073741824`, `FsType\":\"xfs`}},
 		"a typo in its spec": {csi + "{capacity: 1G}}", "", []string{"refused: a.yml:8: volumes.pg.x-cluster-spec", "capacity"}},
 		"a block device":     {csi + "{access_mode: {block_volume: {}}}}", "", []string{"refused: ", "block devices"}},
+		"a volume per slot":  {pg + "backup: {to: t}\n    name: 'pg-{{.Task.Slot}}'", "db", []string{`"skein.backup.pg-{{.Task.Slot}}.to":"t"`}},
+		"a volume per node":  {pg + "backup: {to: t}\n    name: 'pg-{{.Node.ID}}'", "", []string{"refused: ", "each replica has its own"}},
 		"no keys":            {pg + "backup: offsite", "", []string{"refused: a.yml:10: "}},
 		"a device":           {file + "  both:\n  pg: {driver_opts: {type: nfs, device: ':/x'}, x-skein: {backup: {to: t}}}", "", []string{"refused: ", "no local volume"}},
 	} {

@@ -32,7 +32,7 @@ const (
 
 // Policy is how one volume is backed up.
 type Policy struct {
-	Volume   string
+	Volume   string // may be a template by slot
 	To       string // a target
 	Schedule string
 	Timezone string
@@ -179,7 +179,8 @@ func CheckSpec(spec *swarm.ServiceSpec) error {
 	policies, _ := Policies(spec.Labels) // checked with the labels
 	for _, p := range policies {
 		if !volume.HasLocal(spec, p.Volume) {
-			return errkind.Invalid("label %s.%.200s: the service mounts no local volume of that name: binds, templates and volumes with a driver or a device are not backed up", Label, p.Volume)
+			return errkind.Invalid("label %s.%.200s: the service mounts no local volume of that name: binds, volumes with a driver or a device, and "+
+				"templates other than by {{.Task.Slot}} of a replicated service are not backed up", Label, p.Volume)
 		}
 	}
 	return nil

@@ -3,6 +3,7 @@ package volume
 import (
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -46,8 +47,38 @@ func HasSettings(labels map[string]string, group string) bool {
 	return false
 }
 
-// HasLocal reports whether a service mounts a local volume by this very name.
+// HasLocal reports whether a service mounts a local volume by this very name. The name may be a template that gives each slot a volume of
+// its own. A global service has no slots: the id of its node stands for one.
 func HasLocal(spec *swarm.ServiceSpec, name string) bool {
+	hasSlots := spec.Mode.Global == nil && spec.Mode.GlobalJob == nil
+	if IsTemplate(name) && !(hasSlots && isPerSlot(name)) {
+		return false
+	}
 	c := spec.TaskTemplate.ContainerSpec
-	return c != nil && slices.ContainsFunc(c.Mounts, func(m mount.Mount) bool { return m.Source == name && IsLocal(m) && !strings.Contains(name, "{{") })
+	return c != nil && slices.ContainsFunc(c.Mounts, func(m mount.Mount) bool { return m.Source == name && IsLocal(m) })
+}
+
+// IsTemplate reports whether the name of a volume is filled in for each task.
+func IsTemplate(name string) bool { return strings.Contains(name, "{{") }
+
+var (
+	templateAction = regexp.MustCompile(`(?s){{.*?}}`)
+	templateField  = regexp.MustCompile(`[$.][\w.]*`)
+)
+
+// isPerSlot reports whether a template names one volume for each slot, whichever task fills the slot and wherever it runs.
+func isPerSlot(template string) bool {
+	usesSlot := false
+	for _, action := range templateAction.FindAllString(template, -1) {
+		for _, field := range templateField.FindAllString(action, -1) {
+			switch field {
+			case ".Task.Slot":
+				usesSlot = true
+			case ".Service.Name":
+			default:
+				return false
+			}
+		}
+	}
+	return usesSlot
 }

@@ -79,7 +79,8 @@ func CheckStandbys(spec *swarm.ServiceSpec) error {
 	policies, _ := StandbyPolicies(spec.Labels) // checked with the labels
 	for _, p := range policies {
 		if !HasLocal(spec, p.Volume) {
-			return errkind.Invalid("label %s.%.200s: the service mounts no local volume of that name: binds, templates and volumes with a driver or a device get no standby copy", LabelStandby, p.Volume)
+			return errkind.Invalid("label %s.%.200s: the service mounts no local volume of that name: binds, volumes with a driver or a device, and "+
+				"templates other than by {{.Task.Slot}} of a replicated service get no standby copy", LabelStandby, p.Volume)
 		}
 	}
 	return nil

@@ -117,9 +117,14 @@ func Check(kind string, labels map[string]string) error {
 func LabelLevel(kind string, labels map[string]string, level uint32) error {
 	for key := range labels {
 		needed := uint32(api.LevelDeploys)
-		if route.NeedsGates(key) || strings.HasPrefix(key, backup.Label+".") || strings.HasPrefix(key, volume.LabelStandby+".") ||
+		protectsVolume := strings.HasPrefix(key, backup.Label+".") || strings.HasPrefix(key, volume.LabelStandby+".")
+		if route.NeedsGates(key) || protectsVolume ||
 			kind == "cluster" && slices.Contains([]string{route.LabelProxies, preview.LabelDomain, preview.LabelAllow}, key) {
 			needed = api.LevelGates
+		}
+		// An older manager would take the template for the name of a volume, and copy nothing.
+		if protectsVolume && volume.IsTemplate(key) {
+			needed = api.LevelRollouts
 		}
 		if level < needed && Has(kind, key) {
 			return api.LevelTooLow("label %.100q needs feature level %d, the cluster has %d", key, needed, level)
