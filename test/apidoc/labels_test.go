@@ -26,6 +26,7 @@ var labelPages = map[string]string{
 	"skein.configs.*":              "[Secrets and configs](../guides/secrets.md)",
 	"skein.cron.*":                 "[Cron jobs](../guides/cron.md)",
 	"skein.csi.driver":             "[Cluster volumes](../guides/cluster-volumes.md#run-a-driver)",
+	"skein.csi.fence":              "[Cluster volumes](../guides/cluster-volumes.md#a-dead-machine)",
 	"skein.csi.role":               "[Cluster volumes](../guides/cluster-volumes.md#run-a-driver)",
 	"skein.csi.socket":             "[Cluster volumes](../guides/cluster-volumes.md#run-a-driver)",
 	"skein.freeze":                 "[Decisions and freeze](../concepts/freeze.md)",
@@ -47,7 +48,7 @@ var labelPages = map[string]string{
 
 // otherLabels has the kind of object for labels that are not in the managers' tables.
 var otherLabels = map[string]string{
-	"skein.cloud.metadata": "container", "skein.csi.driver": "container", "skein.csi.role": "container", "skein.csi.socket": "container",
+	"skein.cloud.metadata": "container", "skein.csi.driver": "container", "skein.csi.fence": "container", "skein.csi.role": "container", "skein.csi.socket": "container",
 	"skein.run": "container", "skein.volume.stack": "volume", "skein.volume.unnamed": "volume",
 }
 

@@ -22,7 +22,7 @@ const driverStack = `services:
     image: loopdisk:local
     command: [/loopdisk]
     privileged: true
-    labels: {skein.csi.driver: loopdisk}
+    labels: {skein.csi.driver: loopdisk, skein.csi.fence: detach}
     environment: {NODE: "{{.Node.Hostname}}"}
     volumes: ["%s:/pool"]
     deploy: {mode: global, update_config: {monitor: 1s}}

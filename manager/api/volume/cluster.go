@@ -22,6 +22,16 @@ const (
 	LabelDriver       = "skein.csi.driver" // its name
 	LabelDriverRole   = "skein.csi.role"   // node, controller, or both
 	LabelDriverSocket = "skein.csi.socket" // where it listens, in its container
+	LabelDriverFence  = "skein.csi.fence"  // a Fence
+)
+
+// Fence is how a volume is taken from a node that does not answer and may still be writing.
+type Fence string
+
+// The fences.
+const (
+	FenceDetach Fence = "detach" // the driver's detach cuts the node off from the storage
+	FenceLease  Fence = "lease"  // the node ends the task itself when its lease runs out
 )
 
 // Driver is what the labels of a service's containers say.
@@ -29,6 +39,7 @@ type Driver struct {
 	Name             string
 	Node, Controller bool
 	Socket           string
+	Fence            Fence // empty: not declared
 }
 
 // DriverOf returns the driver that a service's tasks are. Its name is empty if they are none.
@@ -37,7 +48,13 @@ func DriverOf(c *swarm.ContainerSpec) Driver {
 		return Driver{}
 	}
 	role := c.Labels[LabelDriverRole]
-	return Driver{c.Labels[LabelDriver], role != "controller", role != "node", cmp.Or(c.Labels[LabelDriverSocket], "/csi/csi.sock")}
+	return Driver{
+		Name:       c.Labels[LabelDriver],
+		Node:       role != "controller",
+		Controller: role != "node",
+		Socket:     cmp.Or(c.Labels[LabelDriverSocket], "/csi/csi.sock"),
+		Fence:      Fence(c.Labels[LabelDriverFence]),
+	}
 }
 
 // GroupPrefix begins the source of a mount that takes any volume of a group.
@@ -134,18 +151,18 @@ func CheckCluster(spec *swarm.ServiceSpec) error {
 		return nil
 	}
 	for key, value := range c.Labels {
-		if err := checkDriverLabel(key, value, c.Labels[LabelDriver] != ""); err != nil {
+		if err := checkDriverLabel(key, value, DriverOf(c)); err != nil {
 			return errkind.Invalid("label %.100s=%.100q: %v", key, value, err)
 		}
 	}
 	return nil
 }
 
-func checkDriverLabel(key, value string, isDriver bool) error {
+func checkDriverLabel(key, value string, driver Driver) error {
 	switch {
 	case !strings.HasPrefix(key, "skein.csi."):
 		return nil
-	case !isDriver:
+	case driver.Name == "":
 		return fmt.Errorf("it needs the label %s", LabelDriver)
 	case key == LabelDriver && (!plainName.MatchString(value) || value == "local"):
 		return errors.New("want a name of letters, digits, _ . -")
@@ -153,8 +170,12 @@ func checkDriverLabel(key, value string, isDriver bool) error {
 		return errors.New("want node, controller or both")
 	case key == LabelDriverSocket && (!path.IsAbs(value) || path.Clean(value) != value || path.Dir(value) == "/"):
 		return errors.New("want an absolute path in a directory of its own, such as /csi/csi.sock")
-	case key != LabelDriver && key != LabelDriverRole && key != LabelDriverSocket:
-		return errors.New("it is unknown: there are driver, role and socket")
+	case key == LabelDriverFence && driver.Fence != FenceDetach && driver.Fence != FenceLease:
+		return errors.New("want detach or lease")
+	case key == LabelDriverFence && !driver.Controller:
+		return errors.New("it belongs to the driver's controller, which detaches volumes")
+	case !slices.Contains([]string{LabelDriver, LabelDriverRole, LabelDriverSocket, LabelDriverFence}, key):
+		return errors.New("it is unknown: there are driver, role, socket and fence")
 	}
 	return nil
 }

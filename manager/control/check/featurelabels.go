@@ -138,5 +138,9 @@ func ClusterVolumeLevel(spec *swarm.ServiceSpec, level uint32) error {
 	if level < api.LevelGates && volume.NeedsCSI(spec.TaskTemplate.ContainerSpec) {
 		return api.LevelTooLow("service %s: cluster volumes and their drivers need feature level %d, the cluster has %d", spec.Name, api.LevelGates, level)
 	}
+	// An older manager would ignore this label, and refuse every later update of the service.
+	if level < api.LevelRollouts && volume.DriverOf(spec.TaskTemplate.ContainerSpec).Fence != "" {
+		return api.LevelTooLow("service %s: label %s needs feature level %d, the cluster has %d", spec.Name, volume.LabelDriverFence, api.LevelRollouts, level)
+	}
 	return nil
 }

@@ -60,8 +60,12 @@ type Attachment struct {
 	// Tasks were let have it, and whether they write. Those that have ended do not count.
 	Tasks map[string]bool `json:",omitempty"`
 	Grown int64           `json:",omitempty"`
-	// Fences: the driver can take the volume from the node.
-	Fences  bool   `json:",omitempty"`
+	// NeedsDetach says that the driver was asked to attach the volume. Despite its stored name, it does not say that the detach is a fence:
+	// see Disk.DetachFences.
+	NeedsDetach bool `json:"Fences,omitempty"`
+	// NeverPublished says that no task was let start on it yet, so the node cannot have written.
+	NeverPublished bool `json:",omitempty"`
+
 	Staging string `json:",omitempty"`
 	Target  string `json:",omitempty"`
 }
@@ -77,7 +81,11 @@ type Plugin struct {
 }
 
 // Controller is what a driver can do for the whole cluster.
-type Controller struct{ Creates, Attaches, Grows, GrowsOffline, Topology bool }
+type Controller struct {
+	Creates, Attaches, Grows, GrowsOffline, Topology bool
+	// Fence is empty in the records of older versions.
+	Fence volume.Fence `json:",omitempty"`
+}
 
 // OnNode is what a driver can do on a node, and how it knows that.
 type OnNode struct {

@@ -22,6 +22,7 @@ import (
 type view struct {
 	store.ReadTx
 	down     string
+	removed  string
 	docs     map[string]*api.Document
 	services map[string]*store.Service
 	tasks    map[string]*store.Task
@@ -53,6 +54,9 @@ func (v *view) Service(id string) *store.Service         { return v.services[id]
 func (v *view) ServiceByName(name string) *store.Service { return v.services[name] }
 
 func (v *view) Node(id string) *store.Node {
+	if id == v.removed {
+		return nil
+	}
 	return &store.Node{Id: id, Hostname: id, Availability: "active", Status: &api.NodeStatus{State: map[bool]string{false: "ready", true: "down"}[id == v.down]}}
 }
 

@@ -253,7 +253,7 @@ func (d *Disk) refuse(tx store.ReadTx, t *store.Task, writes bool) (out Decision
 func (d *Disk) admit(tx store.ReadTx, t *store.Task, writes, unmounted bool) bool {
 	a := d.On(t.NodeID)
 	if a == nil {
-		a = &Attachment{Node: t.NodeID}
+		a = &Attachment{Node: t.NodeID, NeverPublished: true}
 		d.Attachments = append(d.Attachments, a)
 	}
 	live := a.Live(tx)

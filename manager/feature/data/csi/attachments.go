@@ -3,24 +3,18 @@ package csi
 import (
 	"context"
 	"slices"
-	"time"
 
 	spec "github.com/container-storage-interface/spec/lib/go/csi"
 	docker "github.com/moby/moby/api/types/volume"
 	"google.golang.org/grpc/codes"
 
 	"skein/manager/api"
-	"skein/manager/api/volume"
 	"skein/manager/api/volumepb"
 	"skein/manager/feature"
-	"skein/manager/feature/data/leases"
 	"skein/manager/store"
 	"skein/manager/volumes/disks"
 	"skein/runtime/errkind"
 )
-
-// leaseTime is that of the sole writer of a volume that its driver cannot take from a node.
-const leaseTime = 30 * time.Second
 
 // nextOf returns what is to be done for an attachment, if anything.
 func nextOf(tx store.ReadTx, d *disks.Disk, a *disks.Attachment) (kind string, run func(*step, context.Context) error) {
@@ -34,8 +28,8 @@ func nextOf(tx store.ReadTx, d *disks.Disk, a *disks.Attachment) (kind string, r
 		return "release", (*step).release
 	case a.State == docker.StatePending && up:
 		return "attach", (*step).attach
-	case a.State == docker.StatePublished && up && terms(tx, d, a) != (leases.Terms{}) && leases.Set(tx, a.Node, volume.LocalName(d.ID), terms(tx, d, a)) != nil:
-		return "lease", (*step).lease
+	case a.State == docker.StatePublished && up && leaseChanges(tx, d, a) != nil:
+		return "lease", (*step).updateLease
 	case a.State == docker.StatePublished && up && a.Grown < d.Grown:
 		return "grow", (*step).growOnNode
 	case inUse:
@@ -88,34 +82,6 @@ func (s *step) release(ctx context.Context) error {
 	})
 }
 
-// terms returns the lease that a node needs: none if the driver can take the volume away, if others may write beside it, or if no other
-// node could take over.
-func terms(tx store.ReadTx, d *disks.Disk, a *disks.Attachment) leases.Terms {
-	if a.Fences || !d.Exclusive() || d.Access().Sharing == docker.SharingReadOnly {
-		return leases.Terms{}
-	}
-	others := slices.DeleteFunc(d.Nodes(tx), func(id string) bool { return id == a.Node })
-	witness := leases.WitnessOf(tx, a.Node, volume.LocalName(d.ID))
-	if len(others) > 0 && !slices.Contains(others, witness) {
-		witness = others[0]
-	}
-	if witness == "" {
-		return leases.Terms{}
-	}
-	return leases.Terms{Duration: leaseTime, Witness: witness}
-}
-
-func (s *step) lease(ctx context.Context) error {
-	return s.advance(ctx, func(tx store.WriteTx, d *disks.Disk, a *disks.Attachment) error {
-		tx.Add(leases.Set(tx, a.Node, volume.LocalName(d.ID), terms(tx, d, a))...)
-		return nil
-	})
-}
-
-func withoutLease(tx store.ReadTx, d *disks.Disk, a *disks.Attachment) []*api.Change {
-	return leases.Set(tx, a.Node, volume.LocalName(d.ID), leases.Terms{})
-}
-
 // vacate unmounts whatever the node has of the volume, and returns its directories.
 func (s *step) vacate(ctx context.Context) (paths *volumepb.Paths, _ error) {
 	node, can, err := s.nodeClient()
@@ -150,7 +116,8 @@ func (s *step) attach(ctx context.Context) error {
 	paths, err := s.vacate(ctx)
 	if err == nil {
 		err = s.advance(ctx, func(_ store.WriteTx, _ *disks.Disk, a *disks.Attachment) error {
-			a.PluginNode, a.Fences = onNode.ID, can.Attaches
+			a.PluginNode = onNode.ID
+			a.NeedsDetach = can.Attaches
 			return nil
 		})
 	}
@@ -177,7 +144,8 @@ func (s *step) attach(ctx context.Context) error {
 	}
 	return s.advance(ctx, func(tx store.WriteTx, d *disks.Disk, a *disks.Attachment) error {
 		a.State, a.Context, a.Staging, a.Target = docker.StatePublished, r.PublishContext, r.StagingTargetPath, r.TargetPath
-		tx.Add(leases.Set(tx, a.Node, volume.LocalName(d.ID), terms(tx, d, a))...)
+		a.NeverPublished = false
+		tx.Add(leaseChanges(tx, d, a)...)
 		return nil
 	})
 }
@@ -217,19 +185,28 @@ func (s *step) unmount(ctx context.Context) error {
 	})
 }
 
-func (s *step) unpublish(ctx context.Context) error {
-	if !s.at.Fences {
+// unpublish has the driver detach the volume from the node, if it was asked to attach it.
+func (s *step) unpublish(ctx context.Context, reason spec.ControllerUnpublishVolumeRequest_Reason) error {
+	if !s.at.NeedsDetach {
 		return nil
 	}
 	controller, _, err := s.controllerClient()
-	if err == nil {
-		_, err = controller.ControllerUnpublishVolume(ctx, &spec.ControllerUnpublishVolumeRequest{VolumeId: s.disk.Info.VolumeID, NodeId: s.at.PluginNode, Secrets: s.secrets})
+	if err != nil {
+		return err
 	}
+	_, err = controller.ControllerUnpublishVolume(ctx, &spec.ControllerUnpublishVolumeRequest{
+		VolumeId: s.disk.Info.VolumeID,
+		NodeId:   s.at.PluginNode,
+		Secrets:  s.secrets,
+		Reason:   reason,
+	})
 	return err
 }
 
+// detach follows the node's unmount, so a volume or a node that the driver no longer knows is no obstacle.
 func (s *step) detach(ctx context.Context) error {
-	if err := s.unpublish(ctx); err != nil && !refusedWith(err, codes.NotFound) { // its node has unmounted it
+	err := s.unpublish(ctx, spec.ControllerUnpublishVolumeRequest_NODE_CLEANUP_SUCCEEDED)
+	if err != nil && !refusedWith(err, codes.NotFound) {
 		return err
 	}
 	return s.forget(ctx)
@@ -239,38 +216,6 @@ func (s *step) forget(ctx context.Context) error {
 	return s.advance(ctx, func(tx store.WriteTx, d *disks.Disk, gone *disks.Attachment) error {
 		d.Attachments = slices.DeleteFunc(d.Attachments, func(a *disks.Attachment) bool { return a == gone })
 		tx.Add(withoutLease(tx, d, gone)...)
-		return nil
-	})
-}
-
-// fence takes a volume from a node that does not answer: by a detach that the driver has confirmed, by the end of a lease, or on the word of a
-// person who has removed the node.
-func (s *step) fence(ctx context.Context) (err error) {
-	local := volume.LocalName(s.disk.ID)
-	var n *store.Node
-	var leased bool
-	s.env.Store.View(func(tx store.ReadTx) { n, leased = tx.Node(s.at.Node), leases.InForce(tx, s.at.Node, local) > 0 })
-	var ended []*api.Change
-	switch {
-	case s.at.PluginNode == "": // it was never asked for
-	case s.at.Fences:
-		if err = s.unpublish(ctx); n == nil && refusedWith(err, codes.NotFound) {
-			err = nil
-		}
-	case leased:
-		if ended, err = s.leases.End(ctx, s.at.Node, []string{local}); n == nil && ctx.Err() == nil {
-			err = nil
-		}
-	case n != nil && s.disk.Exclusive() && s.disk.Access().Sharing != docker.SharingReadOnly:
-		err = errkind.Precondition(`node %s is down and may still be writing, and the driver cannot detach the volume: bring the node back, or switch it off and run "skein node rm --force %[1]s"`, n.Hostname)
-	}
-	if err != nil {
-		return err
-	}
-	s.env.Log.Warn("cluster volume taken from a node that is down", "volume", s.disk.Name, "node", s.at.Node)
-	return s.advance(ctx, func(tx store.WriteTx, _ *disks.Disk, a *disks.Attachment) error {
-		a.State, a.Tasks = disks.StateFenced, nil
-		tx.Add(ended...)
 		return nil
 	})
 }

@@ -85,7 +85,7 @@ func (s *Server) planPlugins(tx store.ReadTx) (jobs []feature.Job) {
 			}
 			driver := volume.DriverOf(svc.Revs[t.Revision].TaskTemplate.ContainerSpec)
 			key := driver.Name + "/" + t.NodeID + "/" + svc.Id
-			if known := tx.Task(disks.Plugins.Get(tx, key).Value.Task); driver.Name == "" || known != nil && known.State == api.TaskRunning && known.Desired == api.TaskRunning {
+			if driver.Name == "" || isProbed(tx, disks.Plugins.Get(tx, key).Value) {
 				continue
 			}
 			jobs = append(jobs, feature.Job{Kind: "driver " + t.ID, Names: []string{key}, Nodes: []string{t.NodeID}, Run: func(ctx context.Context) error {
@@ -103,6 +103,15 @@ func (s *Server) planPlugins(tx store.ReadTx) (jobs []feature.Job) {
 		}
 	}
 	return jobs
+}
+
+// isProbed reports whether the record of a plugin is complete, and is that of a task which is to go on running.
+func isProbed(tx store.ReadTx, p disks.Plugin) bool {
+	if p.Controller != nil && p.Controller.Fence == "" {
+		return false // An older version has stored it.
+	}
+	t := tx.Task(p.Task)
+	return t != nil && t.State == api.TaskRunning && t.Desired == api.TaskRunning
 }
 
 func (s *Server) add(ctx context.Context, changes ...*api.Change) error {
@@ -129,6 +138,11 @@ func (s *Server) probe(ctx context.Context, driver volume.Driver, p disks.Plugin
 		if p.Controller, err = s.probeController(ctx, p, can.Capabilities); err != nil {
 			return p, err
 		}
+		info, err := identity.GetPluginInfo(ctx, &spec.GetPluginInfoRequest{})
+		if err != nil && !refusedWith(err, codes.Unimplemented) {
+			return p, err
+		}
+		p.Controller.Fence = disks.FenceOfDriver(info.GetName(), driver.Fence, p.Controller.Attaches)
 	}
 	if driver.Node {
 		p.OnNode, err = s.probeNode(ctx, p)

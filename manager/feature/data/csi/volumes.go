@@ -170,7 +170,7 @@ func (s *step) search(ctx context.Context) error {
 		d.Generation, d.Deleting = tx.Cluster().GetGeneration(), false // the name may have been given to new data since
 		d.Asked = d.Asked || existing(d) == ""
 		plugins := disks.Plugins.List(tx, d.Driver+"/")
-		fences := slices.ContainsFunc(plugins, func(p store.Document[disks.Plugin]) bool {
+		attaches := slices.ContainsFunc(plugins, func(p store.Document[disks.Plugin]) bool {
 			return p.Value.Controller != nil && p.Value.Controller.Attaches
 		})
 		for _, doc := range plugins {
@@ -182,7 +182,11 @@ func (s *step) search(ctx context.Context) error {
 				d.Attachments = append(d.Attachments, &disks.Attachment{Node: p.Node})
 			}
 			if a := d.On(p.Node); a.State != docker.StatePublished {
-				a.State, a.PluginNode, a.Fences, a.Tasks = docker.StatePendingNodeUnpublish, p.OnNode.ID, fences, nil
+				a.State = docker.StatePendingNodeUnpublish
+				a.PluginNode = p.OnNode.ID
+				a.NeedsDetach = attaches
+				a.NeverPublished = false // It may have been since the backup.
+				a.Tasks = nil
 			}
 		}
 		return nil

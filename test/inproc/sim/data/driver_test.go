@@ -20,8 +20,14 @@ import (
 // storage is a CSI driver's one disk.
 type storage struct {
 	attaches   bool   // as a cloud does. Otherwise any node can mount it, as with NFS
+	pretends   bool   // it announces attach and detach, and its detach cuts nobody off
 	node       string // that it is attached to
 	attachment int    // counts them. A mount of an earlier one is dead
+}
+
+// storageOf returns the kind of driver for a history. Those with seed%3 == 0 have none.
+func storageOf(seed uint64) storage {
+	return storage{attaches: seed%3 == 1, pretends: seed%6 == 2}
 }
 
 // writes reports whether what a node has mounted still reaches the disk. The caller has the lock.
@@ -61,6 +67,11 @@ func (w *world) drive(m *machine, method string, request []byte) (proto.Message,
 	s := &w.storage
 	var about csi.ControllerUnpublishVolumeRequest // which begins as that to publish does
 	switch method {
+	case "GetPluginInfo":
+		if s.attaches {
+			return &csi.GetPluginInfoResponse{Name: "csi.hetzner.cloud"}, nil
+		}
+		return &csi.GetPluginInfoResponse{Name: "share.example.com"}, nil
 	case "GetPluginCapabilities":
 		return &csi.GetPluginCapabilitiesResponse{Capabilities: []*csi.PluginCapability{
 			{Type: &csi.PluginCapability_Service_{Service: &csi.PluginCapability_Service{Type: csi.PluginCapability_Service_CONTROLLER_SERVICE}}},
@@ -70,7 +81,7 @@ func (w *world) drive(m *machine, method string, request []byte) (proto.Message,
 			return &csi.ControllerServiceCapability{Type: &csi.ControllerServiceCapability_Rpc{Rpc: &csi.ControllerServiceCapability_RPC{Type: call}}}
 		}
 		list := []*csi.ControllerServiceCapability{can(csi.ControllerServiceCapability_RPC_CREATE_DELETE_VOLUME)}
-		if s.attaches {
+		if s.attaches || s.pretends {
 			list = append(list, can(csi.ControllerServiceCapability_RPC_PUBLISH_UNPUBLISH_VOLUME))
 		}
 		return &csi.ControllerGetCapabilitiesResponse{Capabilities: list}, nil
@@ -90,11 +101,18 @@ func (w *world) drive(m *machine, method string, request []byte) (proto.Message,
 			w.note("the disk is attached to %s", s.node)
 		}
 	case "ControllerUnpublishVolume":
-		if w.acts("detaches a disk"); proto.Unmarshal(request, &about) == nil && about.NodeId == s.node {
-			w.note("the disk is detached from %s", s.node)
-			w.machine(s.node).crashSoon()
-			s.node = ""
+		w.acts("detaches a disk")
+		if err := proto.Unmarshal(request, &about); err != nil || about.Reason == csi.ControllerUnpublishVolumeRequest_UNKNOWN {
+			return nil, errors.New("the detach has no reason")
 		}
+		if about.NodeId != s.node {
+			break
+		}
+		w.note("the disk is detached from %s", s.node)
+		if s.attaches {
+			w.machine(s.node).crashSoon()
+		}
+		s.node = ""
 	case "NodePublishVolume":
 		if s.attaches && s.node != m.id {
 			return nil, errors.New("it is not attached here")

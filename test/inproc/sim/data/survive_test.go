@@ -36,7 +36,7 @@ func survive(p *people, seed uint64) {
 	if seed%3 == 0 {
 		spec.Labels[volume.LabelStandby+".solo.every"], spec.Labels[volume.LabelStandby+".solo.failover"] = "10s", leaseTime.String()
 	} else {
-		p.locked(func() { p.storage.attaches = seed%3 == 1 })
+		p.locked(func() { p.storage = storageOf(seed) })
 		c.Mounts[0].Type, spec.Labels[volume.LabelDeclared+".solo.spec"] = mount.TypeCluster, `{"Driver": "d"}`
 		p.must(swarm.ServiceSpec{Annotations: swarm.Annotations{Name: "driver"}, Mode: swarm.ServiceMode{Global: &swarm.GlobalService{}},
 			TaskTemplate: swarm.TaskSpec{ContainerSpec: &swarm.ContainerSpec{Image: "v1", Labels: map[string]string{volume.LabelDriver: "d"}}}})
