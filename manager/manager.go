@@ -52,6 +52,8 @@ type Config struct {
 	NodeID, ClusterID string
 	// StateDir holds the Raft log and snapshots, in its directory "raft".
 	StateDir string
+	// ResticDir is the destination.Restic.Dir of this node; may be empty.
+	ResticDir string
 	// RPCAddr is host:port at which other nodes reach this node's port, as its node record says.
 	RPCAddr string
 	// RaftListener yields other managers' Raft streams; its connections have Peer() api.NodeIdentity.

@@ -114,6 +114,8 @@ func (c *Config) flags(f *pflag.FlagSet) {
 // clusterDir has all that the node keeps of its cluster.
 func (c *Config) clusterDir() string { return filepath.Join(c.StateDir, "cluster") }
 
+func (c *Config) resticDir() string { return filepath.Join(c.StateDir, "engine", "restic") }
+
 func (c *Config) imagesDir() string { return filepath.Join(c.StateDir, "images") }
 
 func (c *Config) acme() manager.ACME {

@@ -185,7 +185,7 @@ func (d *daemon) newBackups(secrets *secretfiles.Store) *backups.Server {
 	}
 	return backups.New(backups.Config{
 		Volumes: d.engine.Volumes, Containers: d.engine.API(), OfTask: ofTask, Images: d.images, Pull: d.images.PullAhead, Secrets: secrets,
-		Reserve: d.cfg.reserve, Hostname: d.cfg.Hostname, Logger: d.log.With("component", "backups"),
+		Reserve: d.cfg.reserve, ResticDir: d.cfg.resticDir(), Hostname: d.cfg.Hostname, Logger: d.log.With("component", "backups"),
 	})
 }
 

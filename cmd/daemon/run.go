@@ -16,6 +16,7 @@ import (
 	"skein/agent/images/share"
 	"skein/agent/telemetry"
 	"skein/cmd/daemon/member"
+	"skein/manager/api/backup/destination"
 	"skein/runtime"
 	"skein/runtime/mountns"
 	"skein/runtime/supervisor"
@@ -39,6 +40,7 @@ func Run(ctx context.Context, cfg Config, version string) error {
 		return err
 	}
 	defer unlock()
+	defer destination.AwaitRestic(cfg.resticDir())
 	// Not dumpable: nothing of this node may read keys from our memory through /proc.
 	if err := unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0); err != nil {
 		return fmt.Errorf("become non-dumpable: %w", err)

@@ -36,9 +36,11 @@ type Config struct {
 	Pull    func(context.Context, *api.PullImageRequest) error
 	Secrets *secretfiles.Store
 	// Reserve is the free space in bytes that a manager on this node needs.
-	Reserve  int64
-	Hostname string
-	Logger   *slog.Logger
+	Reserve int64
+	// ResticDir is the destination.Restic.Dir of this node.
+	ResticDir string
+	Hostname  string
+	Logger    *slog.Logger
 }
 
 // Server implements backuppb.NodeBackupsServer.
@@ -55,8 +57,8 @@ type (
 	upload = grpc.ClientStreamingServer[backuppb.Piece, backuppb.Done]
 )
 
-func repository(r *backuppb.Repository) *destination.Restic {
-	return &destination.Restic{Repository: r.Url, Env: r.Env, Limit: r.Limit}
+func (s *Server) repository(r *backuppb.Repository) *destination.Restic {
+	return &destination.Restic{Repository: r.Url, Env: r.Env, Limit: r.Limit, Dir: s.ResticDir}
 }
 
 // SaveVolumes implements backuppb.NodeBackupsServer.
@@ -90,7 +92,7 @@ func (s *Server) saveVolumes(ctx context.Context, r *backuppb.SaveRequest, to pi
 		} else {
 			name := backup.Name{Kind: backup.Volume, Subject: volume, Host: r.Host, Time: moment, Cluster: r.Cluster}
 			end := &backuppb.Piece{End: true}
-			if end.Added, err = repository(r.Repository).SaveTree(ctx, name.String(), snapshot.Dir(volume), backup.DataDir); err == nil {
+			if end.Added, err = s.repository(r.Repository).SaveTree(ctx, name.String(), snapshot.Dir(volume), backup.DataDir); err == nil {
 				err = to.Send(end)
 			}
 		}
@@ -185,7 +187,7 @@ func (s *Server) Restore(from grpc.ClientStreamingServer[backuppb.Piece, backupp
 		}
 		list = append(list, volumeservice.Restoring{Volume: want, Unpack: func(dir string) error {
 			if r.Repository != nil {
-				return repository(r.Repository).RestoreTree(ctx, v.Snapshot, dir)
+				return s.repository(r.Repository).RestoreTree(ctx, v.Snapshot, dir)
 			}
 			return s.unpack(ctx, backuppb.Content(from), dir)
 		}})

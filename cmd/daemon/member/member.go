@@ -41,11 +41,12 @@ type Config struct {
 	Hostname string
 	// The daemon's flags; what a request to init or join says comes first.
 	ListenAddr, AdvertiseAddr, DataPathAddr string
-	// Reserve, ACME and Events are for the manager, see manager.Config.
-	Reserve int64
-	ACME    manager.ACME
-	Events  func(events.Message)
-	Logger  *slog.Logger
+	// Reserve, ResticDir, ACME and Events are for the manager, see manager.Config.
+	Reserve   int64
+	ResticDir string
+	ACME      manager.ACME
+	Events    func(events.Message)
+	Logger    *slog.Logger
 }
 
 // Member changes this node's place in a cluster: none, worker or manager (dockerapi.Swarm). One operation at a time.

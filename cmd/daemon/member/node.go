@@ -190,7 +190,7 @@ func (n *clusterNode) managerConfig(m *Member) manager.Config {
 		RaftListener: n.mux.Raft(),
 		DialRaft:     func(ctx context.Context, addr string) (net.Conn, error) { return n.mux.Dial(ctx, addr, api.ALPNRaft) },
 		DialManager:  n.dialManager, DialNode: n.dialNode, Join: n.settings.Seeds, Known: n.managers, Disconnect: n.mux.Disconnect,
-		Reserve: m.cfg.Reserve, Keys: m.keys, Certificate: n.id.Certificate, ACME: acme,
+		Reserve: m.cfg.Reserve, ResticDir: m.cfg.ResticDir, Keys: m.keys, Certificate: n.id.Certificate, ACME: acme,
 		Events: m.cfg.Events,
 		Fatal:  m.endManager,
 		Logger: n.log,

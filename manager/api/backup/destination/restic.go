@@ -7,13 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"os/exec"
 	"slices"
-	"strconv"
 	"strings"
-
-	"skein/runtime/errkind"
 )
 
 // ResticScheme stands before a repository as restic names it.
@@ -21,7 +16,6 @@ const ResticScheme = "restic:"
 
 const (
 	resticHost    = "skein" // of all snapshots that are ours. Each has its name as its only tag
-	maxComplaint  = 2000    // bytes of what restic says
 	maxResticLine = 64 << 10
 )
 
@@ -32,64 +26,8 @@ type Restic struct {
 	Env []string
 	// Limit bounds uploads, in bytes a second.
 	Limit int64
-}
-
-// NeedRestic fails unless this machine has the program.
-func NeedRestic() error {
-	if _, err := exec.LookPath("restic"); err != nil {
-		return errkind.Precondition("restic is not installed: install the package restic")
-	}
-	return nil
-}
-
-// call is one run of restic.
-type call struct {
-	args []string
-	dir  string
-	in   io.Reader
-	out  io.Writer
-}
-
-func (r *Restic) run(ctx context.Context, c call) error {
-	if err := NeedRestic(); err != nil {
-		return err
-	}
-	ctx, kill := context.WithCancelCause(ctx)
-	defer kill(nil)
-	args := []string{"--no-cache", "--quiet", "--limit-upload", strconv.FormatInt((r.Limit+1023)/1024, 10)}
-	cmd := exec.CommandContext(ctx, "restic", append(args, c.args...)...)
-	cmd.Env = slices.Concat(os.Environ(), r.Env, []string{"RESTIC_REPOSITORY=" + r.Repository}) // not an argument: it may hold a password
-	complaint := &Tail{Limit: maxComplaint}
-	cmd.Dir, cmd.Stdout, cmd.Stderr = c.dir, c.out, complaint
-	if c.in != nil {
-		in, err := cmd.StdinPipe()
-		if err != nil {
-			return err
-		}
-		go func() {
-			if _, err := io.Copy(ignoringErrors{in}, c.in); err != nil {
-				kill(err) // at the end of its input it would store the part for the whole
-				return
-			}
-			in.Close()
-		}()
-	}
-	err := runTied(cmd)
-	switch {
-	case err == nil:
-		return nil
-	case ctx.Err() != nil:
-		return context.Cause(ctx)
-	}
-	return fmt.Errorf("restic %s: %w: %q", c.args[0], err, complaint)
-}
-
-// ignoringErrors leaves it to restic to say why it reads no more.
-type ignoringErrors struct{ w io.Writer }
-
-func (i ignoringErrors) Write(p []byte) (int, error) {
-	_, _ = i.w.Write(p)
-	return len(p), nil
+	// Dir is where this node keeps restic's cache and the record of its runs, for all repositories. A client has none.
+	Dir string
 }
 
 // Prepare makes the repository unless it is there.
@@ -116,10 +54,12 @@ func (r *Restic) SaveTree(ctx context.Context, name, dir, top string) (int64, er
 
 func (r *Restic) backup(ctx context.Context, name string, c call) (int64, error) {
 	said := &Tail{Limit: maxResticLine}
-	c.args, c.out = append([]string{"backup", "--json", "--host", resticHost, "--tag", name}, c.args...), said
-	err := r.run(ctx, c)
-	const incomplete = 3 // it has made a snapshot that lacks files
-	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() == incomplete {
+	c.args = append([]string{"backup", "--json", "--host", resticHost, "--tag", name}, c.args...)
+	c.out = said
+	c.lock = sharedLock
+	c.cached = true
+	err := r.runLocking(ctx, c)
+	if exitCode(err) == exitIncomplete {
 		return 0, errors.Join(err, r.Remove(ctx, name))
 	}
 	var summary struct {
@@ -145,7 +85,7 @@ func (r *Restic) List(ctx context.Context, prefix string) (files []File, _ error
 // snapshots returns their ids by name.
 func (r *Restic) snapshots(ctx context.Context) (map[string][]string, error) {
 	var out bytes.Buffer
-	if err := r.run(ctx, call{args: []string{"snapshots", "--no-lock", "--json", "--host", resticHost}, out: &out}); err != nil {
+	if err := r.run(ctx, call{args: []string{"snapshots", "--json", "--host", resticHost}, out: &out, cached: true}); err != nil {
 		return nil, err
 	}
 	var list []struct {
@@ -181,9 +121,17 @@ func (r *Restic) Dump(ctx context.Context, name, path string, w io.Writer) error
 	return r.run(ctx, call{args: latest("dump", name, "/"+path), out: w})
 }
 
-// RestoreTree puts what SaveTree stored into dir.
+// RestoreTree puts what SaveTree stored into dir, which nothing else may use meanwhile. Sparse files stay sparse, but a restic before 0.15
+// needs room for their full length until the restore has ended.
 func (r *Restic) RestoreTree(ctx context.Context, name, dir string) error {
-	return r.run(ctx, call{args: latest("restore", name, "--target", dir)})
+	args := latest("restore", name, "--target", dir)
+	if installedRestic(ctx).atLeast(sparseRestic) {
+		return r.run(ctx, call{args: append(args, "--sparse")})
+	}
+	if err := r.run(ctx, call{args: args}); err != nil {
+		return err
+	}
+	return punchHoles(ctx, dir)
 }
 
 // Remove forgets a snapshot. Prune frees its space.
@@ -201,11 +149,8 @@ func (r *Restic) RemoveAll(ctx context.Context, names []string) error {
 	if err != nil || len(ids) == 0 {
 		return err
 	}
-	if err := r.run(ctx, call{args: []string{"unlock"}}); err != nil { // only the locks of runs that were killed
-		return err
-	}
 	for some := range slices.Chunk(ids, 1000) {
-		if err := r.run(ctx, call{args: append([]string{"forget"}, some...)}); err != nil {
+		if err := r.runLocking(ctx, call{args: append([]string{"forget"}, some...), lock: exclusiveLock, cached: true}); err != nil {
 			return err
 		}
 	}
@@ -213,4 +158,6 @@ func (r *Restic) RemoveAll(ctx context.Context, names []string) error {
 }
 
 // Prune deletes the data that no snapshot needs.
-func (r *Restic) Prune(ctx context.Context) error { return r.run(ctx, call{args: []string{"prune"}}) }
+func (r *Restic) Prune(ctx context.Context) error {
+	return r.runLocking(ctx, call{args: []string{"prune"}, lock: exclusiveLock, cached: true})
+}

@@ -19,6 +19,8 @@ type Config struct {
 	feature.Env
 	// NodeID is this manager's.
 	NodeID string
+	// ResticDir is the destination.Restic.Dir of this node.
+	ResticDir string
 	// Adopt makes restored copies the data of their volumes, all or none.
 	Adopt func(context.Context, ...volume.Request) ([]volume.Outcome, error)
 }

@@ -33,7 +33,7 @@ type shelf struct {
 
 func (b *Backups) open(t *target) shelf {
 	if repository, ok := strings.CutPrefix(t.URL, destination.ResticScheme); ok {
-		r := &destination.Restic{Repository: repository, Env: t.Env, Limit: t.Limit}
+		r := &destination.Restic{Repository: repository, Env: t.Env, Limit: t.Limit, Dir: b.ResticDir}
 		return shelf{t, r, r}
 	}
 	if len(t.Nodes) > 0 {

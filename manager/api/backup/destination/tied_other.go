@@ -1,7 +1,0 @@
-//go:build !linux
-
-package destination
-
-import "os/exec"
-
-func runTied(cmd *exec.Cmd) error { return cmd.Run() }
