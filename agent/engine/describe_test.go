@@ -59,7 +59,7 @@ func (hangingExecs) Attach(_ context.Context, _, _ string, s runtime.Streams) er
 func TestTimedOutProbeKeepsItsOutput(t *testing.T) {
 	b := newBench(t)
 	r := b.record(b.run("one", container.HostConfig{}))
-	runner := execs.New(execs.Config{Events: b.e.Bus, Images: b.e.cfg.Images, Supervisor: hangingExecs{b.e.cfg.Supervisor}})
+	runner := execs.New(execs.Config{Containers: b.e.containers, Events: b.e.Bus, Images: b.e.cfg.Images, Supervisor: hangingExecs{b.e.cfg.Supervisor}})
 	if got := runner.Probe(t.Context(), r, []string{"check"}, time.Millisecond).Output; got != "Health check exceeded timeout (1ms): connecting" {
 		t.Errorf("got %q", got)
 	}

@@ -188,7 +188,7 @@ func dead(pid int) bool {
 func (c *container) readoptProcess(cs *containerState, e execRecord) *process {
 	ps := cs.take(e)
 	p := &process{id: e.ID, pid: e.PID, done: make(chan struct{}), fd: file(ps.Handle, "pidfd"), stdin: file(ps.Stdin, "stdin"), console: file(ps.Console, "console")}
-	p.out = c.srv.newOutput(e.ID != "" && len(ps.Streams)+max(0, ps.Console+1) > 0)
+	p.out = c.srv.newOutput(e.ID, e.ID != "" && len(ps.Streams)+max(0, ps.Console+1) > 0)
 	log := c.log
 	if e.ID != "" {
 		log = nil

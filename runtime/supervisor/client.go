@@ -440,7 +440,7 @@ func forward(ctx context.Context, w *wire, after uint64, out chan<- runtime.Even
 	}
 }
 
-// Attach copies both ways until the outputs ended, the connection broke, or ctx is done.
+// Attach copies both ways until the outputs ended, the connection broke, or ctx is done. It returns nil only if all output has arrived.
 func (c *client) Attach(ctx context.Context, id, execID string, s runtime.Streams) error {
 	r := &request{Op: "attach", ID: id, ExecID: execID, Stdin: s.Stdin != nil, Stdout: s.Stdout != nil, Stderr: s.Stderr != nil, CloseStdin: s.CloseStdin}
 	w, stop, err := c.open(ctx, r)
@@ -470,7 +470,11 @@ func (c *client) Attach(ctx context.Context, id, execID string, s runtime.Stream
 		case frameStderr:
 			_, err = s.Stderr.Write(b)
 		case frameResponse:
-			return nil
+			var end response
+			if err := json.Unmarshal(b, &end); err != nil {
+				return fmt.Errorf("container %s: attach: %w", id, err)
+			}
+			return end.err()
 		}
 		if err != nil {
 			return fmt.Errorf("container %s: attach: %w", id, err)

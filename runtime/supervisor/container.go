@@ -219,7 +219,8 @@ const drainLimit = 3 * time.Second
 // clientLimit is how long clients that do not read may hold up the end of what they are attached to.
 const clientLimit = time.Second
 
-// drain waits for the rest of the output: first with its clients, then without those that do not read.
+// drain reads the rest of the output of a process that has ended. It takes a bounded time: what slow clients have not taken by then is set
+// aside, and they get it after the end was recorded.
 func (p *process) drain() {
 	p.out.release()
 	if p.out.ends(clientLimit) {

@@ -191,7 +191,7 @@ func (c *container) spawn(root *rootMount) (err error) {
 		p.closeAll()
 		return c.setupError(err)
 	}
-	p.out = c.srv.newOutput(false)
+	p.out = c.srv.newOutput("", false)
 	p.out.add(io.stdout, frameStdout, c.log, nil)
 	p.out.add(io.stderr, frameStderr, c.log, nil)
 	p.out.pump()

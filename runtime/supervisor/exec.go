@@ -243,7 +243,7 @@ func (c *container) beginExec(np *process, p *runtime.Process, start *pendingSta
 	if _, err := start.execs.Failed(start.prog); err != nil {
 		return err
 	}
-	np.out = c.srv.newOutput(!p.Detach)
+	np.out = c.srv.newOutput(p.ID, !p.Detach)
 	np.out.add(io.stdout, frameStdout, nil, nil)
 	np.out.add(io.stderr, frameStderr, nil, nil)
 	np.out.pump()

@@ -321,7 +321,7 @@ func (c *container) takeOver(cs *containerState) error {
 
 // takeProcess continues a process: its output, its clients, the wait for its end.
 func (c *container) takeProcess(ps *processState) {
-	p := &process{id: ps.ID, pid: ps.PID, ours: ps.Ours, lingers: ps.Lingers, done: make(chan struct{}), out: c.srv.newOutput(ps.Held),
+	p := &process{id: ps.ID, pid: ps.PID, ours: ps.Ours, lingers: ps.Lingers, done: make(chan struct{}), out: c.srv.newOutput(ps.ID, ps.Held),
 		fd: file(ps.Handle, "pidfd")}
 	switch {
 	case ps.Console >= 0:

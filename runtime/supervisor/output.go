@@ -5,6 +5,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -14,9 +15,13 @@ import (
 )
 
 const (
-	// queuedChunks bounds what waits for a slow client; then the container waits, at most stallLimit, before the client is dropped.
+	// queuedChunks bounds what waits for a slow client while the process runs. Beyond it, the process waits.
 	queuedChunks = 16
-	stallLimit   = 30 * time.Second
+	// stallLimit is how long a container's first process waits for a client before that client is dropped. An exec waits without a limit.
+	stallLimit = 30 * time.Second
+	// restLimit bounds the bytes that are kept for a slow client after the process has ended. It is twice what two pipes of the largest
+	// usual size hold, so only a background process that goes on writing reaches it.
+	restLimit = 4 << 20
 )
 
 // chunk is output on its way to a client.
@@ -32,6 +37,11 @@ type subscriber struct {
 	late           []chunk       // while the reading is interrupted: what comes after chunks
 	gone           chan struct{} // closed by the client's side
 	cut            func()        // ends the client's connection
+	missedStart    bool          // it came too late for the beginning of held output
+
+	// rest is what did not fit into chunks after the process had ended. The client reads it once chunks is closed.
+	rest      []chunk
+	restBytes int
 }
 
 // stream is one descriptor that output is read from.
@@ -55,6 +65,8 @@ func streamName(kind byte) string {
 type output struct {
 	pool *sync.Pool
 	halt *halt // interrupts the reading, everything read being passed on
+	// patient is set for an exec. Its output has no log, so a client that is dropped could never get it.
+	patient bool
 
 	mu      sync.Mutex
 	subs    map[*subscriber]bool
@@ -62,13 +74,19 @@ type output struct {
 	stopped bool
 	start   chan struct{} // closed when reading may begin
 	begun   bool
-	hurry   chan struct{} // closed when clients are not waited for any more
+	awaited bool          // it was held for a first client, who has not come yet
+	missed  bool          // output was discarded before that client came
+	hurry   chan struct{} // closed when clients are not waited for any more: what they have no room for is set aside
 	done    chan struct{} // closed when all streams ended
 	streams []*stream
 }
 
-func (s *server) newOutput(held bool) *output {
-	o := &output{pool: s.buffers, halt: s.pumps, subs: map[*subscriber]bool{}, start: make(chan struct{}), hurry: make(chan struct{}), done: make(chan struct{})}
+// newOutput returns the output of the process with this exec id, which is empty for a container's first process.
+func (s *server) newOutput(execID string, held bool) *output {
+	o := &output{
+		pool: s.buffers, halt: s.pumps, patient: execID != "", awaited: held,
+		subs: map[*subscriber]bool{}, start: make(chan struct{}), hurry: make(chan struct{}), done: make(chan struct{}),
+	}
 	if !held {
 		o.release()
 	}
@@ -180,10 +198,7 @@ func (o *output) copy(s *stream) {
 	for {
 		b, n, err := o.read(rc)
 		if n > 0 {
-			if s.log != nil {
-				_, _ = s.log.Write((*b)[:n])
-			}
-			o.broadcast(s.kind, (*b)[:n])
+			o.deliver(s, (*b)[:n])
 		}
 		o.pool.Put(b)
 		if errors.Is(err, os.ErrDeadlineExceeded) && !o.isStopped() {
@@ -192,10 +207,36 @@ func (o *output) copy(s *stream) {
 				continue
 			}
 		}
+		if errors.Is(err, os.ErrDeadlineExceeded) {
+			o.copyBuffered(s, rc)
+			return
+		}
 		if err != nil || n == 0 {
 			return // end of file; a terminal ends with EIO
 		}
 	}
+}
+
+// copyBuffered passes on what a stream holds when reading is stopped. On a stalled machine that may still be the process's own output.
+func (o *output) copyBuffered(s *stream, rc syscall.RawConn) {
+	b := o.pool.Get().(*[]byte)
+	defer o.pool.Put(b)
+	for total := 0; total < restLimit/2; {
+		n := 0
+		_ = rc.Control(func(fd uintptr) { n, _ = unix.Read(int(fd), *b) }) // the descriptor does not block, and any error is the end
+		if n <= 0 {
+			return
+		}
+		o.deliver(s, (*b)[:n])
+		total += n
+	}
+}
+
+func (o *output) deliver(s *stream, b []byte) {
+	if s.log != nil {
+		_, _ = s.log.Write(b)
+	}
+	o.broadcast(s.kind, b)
 }
 
 // read waits without holding a buffer.
@@ -228,6 +269,9 @@ func (o *output) read(rc interface {
 
 func (o *output) broadcast(kind byte, b []byte) {
 	o.mu.Lock()
+	if o.awaited {
+		o.missed = true
+	}
 	subs := make([]*subscriber, 0, len(o.subs))
 	for s := range o.subs {
 		if kind == frameStdout && s.stdout || kind == frameStderr && s.stderr {
@@ -250,6 +294,10 @@ func (o *output) broadcast(kind byte, b []byte) {
 
 // send gives a client a chunk, or drops the client; false: neither, the reading shall be interrupted.
 func (o *output) send(s *subscriber, c chunk) bool {
+	if o.hasRest(s) { // the chunk must not overtake it
+		o.setAside(s, c)
+		return true
+	}
 	select {
 	case s.chunks <- c:
 		return true
@@ -257,19 +305,41 @@ func (o *output) send(s *subscriber, c chunk) bool {
 		return true
 	default:
 	}
-	t := time.NewTimer(stallLimit)
-	defer t.Stop()
+	var stalled <-chan time.Time
+	if !o.patient {
+		stalled = time.After(stallLimit)
+	}
 	select {
 	case s.chunks <- c:
 	case <-s.gone:
 	case <-o.halt.Asked():
 		return false
 	case <-o.hurry:
-		o.drop(s)
-	case <-t.C:
+		o.setAside(s, c)
+	case <-stalled:
 		o.drop(s)
 	}
 	return true
+}
+
+func (o *output) hasRest(s *subscriber) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return s.restBytes > 0
+}
+
+// setAside keeps a chunk for a slow client, so that the end of the process is recorded without waiting for that client.
+func (o *output) setAside(s *subscriber, c chunk) {
+	o.mu.Lock()
+	s.restBytes += len(c.data)
+	fits := s.restBytes <= restLimit
+	if fits {
+		s.rest = append(s.rest, c)
+	}
+	o.mu.Unlock()
+	if !fits {
+		o.drop(s)
+	}
 }
 
 // setLate notes, while the reading is interrupted, which clients a chunk is still to be given to.
@@ -285,7 +355,7 @@ func (o *output) setLate(subs []*subscriber, c chunk, late bool) {
 	}
 }
 
-// drop ends a client that takes nothing.
+// drop ends a client that is too slow. It gets no final frame, and so learns that its output is incomplete.
 func (o *output) drop(s *subscriber) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -300,6 +370,8 @@ func (o *output) subscribe(stdout, stderr bool, cut func()) *subscriber {
 	s := &subscriber{stdout: stdout, stderr: stderr, cut: cut, chunks: make(chan chunk, queuedChunks), gone: make(chan struct{})}
 	o.mu.Lock()
 	defer o.mu.Unlock()
+	s.missedStart = o.awaited && o.missed
+	o.awaited = false
 	if o.ended {
 		close(s.chunks)
 	} else {

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"os"
 	"time"
 
@@ -113,7 +114,7 @@ func (x *session) output(ctx context.Context) (over bool) {
 		select {
 		case ch, ok := <-x.sub.chunks:
 			if x.final = !ok; x.final {
-				x.out = frame(frameResponse, []byte("{}"))
+				x.out = x.lastFrames()
 			} else {
 				x.out = frame(ch.kind, ch.data)
 			}
@@ -121,6 +122,21 @@ func (x *session) output(ctx context.Context) (over bool) {
 			return false
 		}
 	}
+}
+
+// lastFrames is what a client gets when the output has ended: what was set aside for it, and whether it has got everything.
+func (x *session) lastFrames() []byte {
+	var out []byte
+	for _, ch := range x.sub.rest {
+		out = append(out, frame(ch.kind, ch.data)...)
+	}
+	x.sub.rest = nil
+	var end response
+	if x.sub.missedStart {
+		end = toResponse(fmt.Errorf("the first output was discarded, because no client attached within %v", attachLimit))
+	}
+	payload, _ := json.Marshal(end) // only strings
+	return append(out, frame(frameResponse, payload)...)
 }
 
 // frame is a frame as it crosses the socket.

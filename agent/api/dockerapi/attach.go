@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"sync"
+	"time"
 
 	"github.com/moby/moby/api/types/container"
 
@@ -144,18 +145,14 @@ func (h *handlers) execStart(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	c, err := h.Containers.ContainerInspect(r.Context(), ex.ContainerID, false)
 	switch {
-	case err != nil:
-		return err
 	case ex.Running:
 		return errkind.Conflict("Error: Exec command %s is already running", id)
 	case ex.ExitCode != nil:
 		return errkind.Conflict("Error: Exec command %s has already run", id)
-	case c.State != nil && !c.State.Running:
-		return errkind.Conflict("container %s is not running", c.ID)
-	case c.State != nil && c.State.Paused:
-		return errkind.Conflict("Container %s is paused, unpause the container before exec", c.ID)
+	}
+	if err := h.Containers.ExecCheck(r.Context(), id); err != nil {
+		return err
 	}
 	if req.Detach {
 		if err := h.Containers.ExecStart(r.Context(), id, req, Streams{}); err != nil {
@@ -172,14 +169,30 @@ func (h *handlers) execStart(w http.ResponseWriter, r *http.Request) error {
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	go conns.WatchHangup(ctx, conn.conn, ex.OpenStdin, conn.ended, cancel)
+	// A reader that stalls must not hold up a daemon that shuts down.
+	defer context.AfterFunc(ctx, func() { _ = conn.conn.SetWriteDeadline(time.Now().Add(lastWordsWait)) })()
 	s := streams(conn.in, conn.conn, req.Tty, ex.OpenStdin, ex.OpenStdout, ex.OpenStderr)
+	if !isRelayed(r) { // a node that relays may have died, while its client still waits
+		s.ClientLeft = func() bool { return conns.HasHungUp(conn.conn) }
+	}
 	if err := h.Containers.ExecStart(ctx, id, req, s); err != nil {
-		// The exit code is in the exec's record; docker puts the text into the stream.
-		_, text := statusOf(err)
-		_, _ = io.WriteString(streams(nil, conn.conn, req.Tty, false, true, true).Stdout, text+"\r\n")
+		writeExecError(conn.conn, req.Tty, err)
 		h.Logger.Debug("exec ended", "exec", id, "err", err)
 	}
+	conns.AwaitSent(ctx, conn.conn)
 	return nil
+}
+
+// lastWordsWait is how long an exec that is cancelled may still write to its client.
+const lastWordsWait = time.Second
+
+// writeExecError tells the client why an exec has failed. The exit code is in the exec's record.
+func writeExecError(conn io.Writer, tty bool, err error) {
+	if tty && errors.Is(err, ErrOutputLost) {
+		return // a terminal has only one stream, where the text would pass for output of the command
+	}
+	_, text := statusOf(err)
+	_, _ = io.WriteString(streams(nil, conn, tty, false, false, true).Stderr, text+"\r\n")
 }
 
 func (h *handlers) execInspect(w http.ResponseWriter, r *http.Request) error {

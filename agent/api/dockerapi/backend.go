@@ -4,6 +4,7 @@ package dockerapi
 
 import (
 	"context"
+	"errors"
 	"io"
 	"time"
 
@@ -47,6 +48,8 @@ type Containers interface {
 	ContainerTop(ctx context.Context, ref string, args []string) (container.TopResponse, error)
 	ContainerPrune(ctx context.Context, f Filters) (container.PruneReport, error)
 	ExecCreate(ctx context.Context, ref string, req container.ExecCreateRequest) (id string, err error)
+	// ExecCheck returns an error if the exec's container is not running, or a person has paused it.
+	ExecCheck(ctx context.Context, id string) error
 	ExecStart(ctx context.Context, id string, req container.ExecStartRequest, s Streams) error // detach: s is zero
 	ExecInspect(ctx context.Context, id string) (container.ExecInspectResponse, error)
 	ExecResize(ctx context.Context, id string, rows, cols uint16) error
@@ -98,7 +101,12 @@ type AttachOptions struct {
 type Streams struct {
 	Stdin          io.Reader
 	Stdout, Stderr io.Writer
+	// ClientLeft reports whether the client itself has closed its connection, and so wants no more output. It may be nil.
+	ClientLeft func() bool
 }
+
+// ErrOutputLost is in the error of an exec that has run, but whose client has not got all of its output.
+var ErrOutputLost = errors.New("the output of the command is incomplete")
 
 // Images is this node's images.
 // Platforms narrow a call to those variants of an image; one that is not on the node is not found.

@@ -34,6 +34,13 @@ func withConn(ctx context.Context, c net.Conn) context.Context {
 	return context.WithValue(ctx, connKey{}, c)
 }
 
+type relayedKey struct{}
+
+// Relayed marks the context of a request that another node passes on for its client.
+func Relayed(ctx context.Context) context.Context { return context.WithValue(ctx, relayedKey{}, true) }
+
+func isRelayed(r *http.Request) bool { return r.Context().Value(relayedKey{}) != nil }
+
 // Front gives a handler what all of this API have: headers, the check of the version, and an answer and a log line for an error or a
 // panic. log may be nil.
 func Front(log *slog.Logger, version string, serve func(http.ResponseWriter, *http.Request) error) http.Handler {
@@ -89,6 +96,7 @@ func Splice(ctx context.Context, w http.ResponseWriter, head string, upstream Up
 	}()
 	_, _ = io.Copy(client.conn, upstream) // a raw stream has no way to report an error
 	upstream.Close()
+	conns.AwaitSent(ctx, client.conn)
 	client.close()
 	return nil
 }

@@ -110,7 +110,7 @@ func TestAttachHalfClose(t *testing.T) {
 func TestExec(t *testing.T) {
 	n, _, h := newHandler()
 	sock := serve(t, h)
-	for cmd, want := range map[string]string{"date": "date\n", "missing": "exec: \"missing\": executable file not found in $PATH\r\n"} {
+	for cmd, want := range map[string]string{"date": "date\n|", "missing": "|exec: \"missing\": executable file not found in $PATH\r\n"} {
 		w := do(h, "POST", "/containers/web/exec", `{"Cmd":["`+cmd+`"],"AttachStdout":true,"AttachStderr":true}`)
 		if w.Code != 201 {
 			t.Fatalf("%d %s", w.Code, w.Body)
@@ -120,9 +120,9 @@ func TestExec(t *testing.T) {
 		if resp.StatusCode != 101 {
 			t.Fatalf("%s", resp.Status)
 		}
-		var out bytes.Buffer
-		if _, err := stdcopy.StdCopy(&out, &out, br); err != nil || out.String() != want {
-			t.Errorf("%s: %q %v", cmd, out.String(), err)
+		var out, errOut bytes.Buffer
+		if _, err := stdcopy.StdCopy(&out, &errOut, br); err != nil || out.String()+"|"+errOut.String() != want {
+			t.Errorf("%s: %q %q %v", cmd, out.String(), errOut.String(), err)
 		}
 	}
 	_ = n

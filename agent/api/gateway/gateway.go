@@ -90,6 +90,7 @@ type Conn interface {
 type Gateway struct {
 	cfg          Config
 	stackDeploys stackDeploys
+	brokenExecs  brokenExecs
 }
 
 // New returns a Gateway. It starts nothing.
@@ -101,6 +102,7 @@ func New(cfg Config) *Gateway {
 type call struct {
 	*Config
 	stackDeploys *stackDeploys
+	brokenExecs  *brokenExecs
 	entrance     http.Handler // that the request came in by
 
 	w       http.ResponseWriter
@@ -118,7 +120,7 @@ type call struct {
 func (g *Gateway) handler(serve func(*call) error) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		c := &call{
-			Config: &g.cfg, stackDeploys: &g.stackDeploys, entrance: g.handler(serve),
+			Config: &g.cfg, stackDeploys: &g.stackDeploys, brokenExecs: &g.brokenExecs, entrance: g.handler(serve),
 			w: w, r: r.Clone(r.Context()), route: access.RouteOf(r), cluster: g.cfg.Cluster(),
 		}
 		defer c.audit()()

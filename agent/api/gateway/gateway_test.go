@@ -58,6 +58,11 @@ func (index) Container(ref string) (api.TaskContainer, error) {
 	return api.TaskContainer{Name: ref, Task: task, NodeID: "far"}, nil
 }
 
+func (i index) OfTask(id string) (api.TaskContainer, bool) {
+	t, _ := i.Container(taskName)
+	return t, id == task
+}
+
 // newNode is a manager with a standalone container. The node "far" has the task, too, with an exec of ann.
 func newNode(id string, handler http.HandlerFunc) (*Gateway, *Cluster) {
 	c := &Cluster{
@@ -169,6 +174,7 @@ func relayTo(t *testing.T, handler http.HandlerFunc) http.Handler {
 	far, _ := newNode("far", handler)
 	addr := servePeer(t, far, manager)
 	g, c := newNode("manager", ok)
+	g.cfg.ExecAuthor = func(string) (api.Author, bool) { return api.Author{}, false }
 	c.DialNode = func(context.Context, string, string) (Conn, error) {
 		conn, err := net.Dial("tcp", addr)
 		tcp, _ := conn.(*net.TCPConn)

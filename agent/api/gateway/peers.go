@@ -30,6 +30,7 @@ func (g *Gateway) Peers(l net.Listener) (net.Listener, http.Handler) {
 func (c *call) fromPeer() error {
 	// One request a connection: what a client sends into a stream can never be read as a further request of the node that relays it.
 	c.w.Header().Set("Connection", "close")
+	c.r = c.r.WithContext(dockerapi.Relayed(c.r.Context()))
 	if c.cluster == nil {
 		return dockerapi.ErrNotPartOfSwarm
 	}

@@ -31,6 +31,10 @@ var (
 // relay sends the request over a connection of its own, and passes the answer on as it comes. httputil.ReverseProxy does not fit:
 // Docker's streams need no upgrade, and a client may send input before the answer.
 func (c *call) relay(conn Conn, peer string, header http.Header) error {
+	if c.route.Kind == "exec" && c.route.Verb == "/json" && c.brokenExecs.has(c.route.Ref) {
+		conn.Close()
+		return errkind.DataLoss("%v: the connection to its node broke off: run it again", dockerapi.ErrOutputLost)
+	}
 	limit := &io.LimitedReader{R: conn, N: maxAnswerHeader}
 	up := upstream{conn, bufio.NewReader(limit)}
 	ctx, req := c.r.Context(), c.outgoing(header)
@@ -55,7 +59,7 @@ func (c *call) relay(conn Conn, peer string, header http.Header) error {
 	switch code := resp.StatusCode; {
 	case c.mayHijack() && hijacked(resp):
 		<-sent
-		return dockerapi.Splice(ctx, c.w, streamHead(resp), up)
+		return dockerapi.Splice(ctx, c.w, streamHead(resp), c.watchExec(up))
 	case code < 200, code/100 == 3 && code != http.StatusNotModified: // a client would follow a redirect with its own rights
 		return errkind.Unavailable("%s answered with the unexpected status %d", peer, code)
 	}

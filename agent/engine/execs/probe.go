@@ -18,7 +18,7 @@ import (
 // probeOutputBytes bounds the output that is kept of one probe.
 const probeOutputBytes = 4096
 
-// Probe runs a health check's command once, and kills it after timeout.
+// Probe runs a health check's command once, and kills it after timeout. A pause that the daemon holds does not count against the check.
 func (xs *Runner) Probe(ctx context.Context, r record.Container, cmd []string, timeout time.Duration) *container.HealthcheckResult {
 	res := &container.HealthcheckResult{Start: time.Now()}
 	defer func() { res.End = time.Now() }()
@@ -33,16 +33,20 @@ func (xs *Runner) Probe(ctx context.Context, r record.Container, cmd []string, t
 		xs.table.mu.Unlock()
 	}()
 	xs.emitExec(r, events.ActionExecCreate, x, true, nil)
-	p, err := xs.execProcess(ctx, r, x)
+	var p runtime.Process
+	c, err := xs.cfg.Containers.Find(r.ID)
 	if err == nil {
-		_, err = xs.cfg.Supervisor.Exec(ctx, r.ID, p)
+		p, err = xs.execProcess(ctx, r, x)
+	}
+	if err == nil {
+		_, err = xs.execAfterPause(ctx, c, p)
 	}
 	if err != nil {
 		res.ExitCode, res.Output = -1, "OCI runtime exec failed: exec failed: unable to start container process: "+Reason(err, r.ID, x.id)
 		return res
 	}
 	xs.emitExec(r, events.ActionExecStart, x, true, nil)
-	limit, cancel := context.WithTimeout(ctx, timeout)
+	limit, cancel := withRunningTimeout(ctx, c, timeout)
 	defer cancel()
 	out := &cappedBuffer{}
 	_ = xs.cfg.Supervisor.Attach(limit, r.ID, x.id, runtime.Streams{Stdout: out, Stderr: out}) // its end is what counts
@@ -52,7 +56,7 @@ func (xs *Runner) Probe(ctx context.Context, r record.Container, cmd []string, t
 	case <-limit.Done():
 		_ = xs.cfg.Supervisor.SignalExec(ctx, r.ID, x.id, 9)
 		res.ExitCode = -1
-		if errors.Is(limit.Err(), context.DeadlineExceeded) {
+		if errors.Is(context.Cause(limit), context.DeadlineExceeded) {
 			res.Output = fmt.Sprintf("Health check exceeded timeout (%v)", timeout)
 			if said := out.String(); said != "" {
 				res.Output += ": " + said

@@ -4,6 +4,7 @@ package execs
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"strconv"
 	"strings"
@@ -56,7 +57,7 @@ func (xs *Runner) ExecCreate(ctx context.Context, ref string, req container.Exec
 		return "", errkind.Invalid("No exec command specified")
 	}
 	r := c.Record()
-	if r.State.Status == container.StatePaused {
+	if r.State.PausedByUser() {
 		return "", errkind.Conflict("container %s is paused, unpause the container before exec", r.ID)
 	}
 	if r.State.Status == container.StateRestarting {
@@ -106,7 +107,28 @@ func (xs *Runner) HandleExit(ev runtime.Event) {
 	}
 }
 
+// ExecCheck returns an error if the exec's container is not running, or a person has paused it.
+func (xs *Runner) ExecCheck(_ context.Context, id string) error {
+	x, err := xs.table.get(id)
+	if err != nil {
+		return err
+	}
+	c, err := xs.cfg.Containers.Find(x.container)
+	if err != nil {
+		return err
+	}
+	state := c.Record().State
+	switch {
+	case state.PausedByUser():
+		return errkind.Conflict("Container %s is paused, unpause the container before exec", x.container)
+	case !state.Active() && state.Status != container.StateRestarting:
+		return errkind.Conflict("container %s is not running", x.container)
+	}
+	return nil
+}
+
 // ExecStart runs an exec. With streams it returns when the process has ended and its output is drained, or the client has detached.
+// If the client has not got all output, the error has dockerapi.ErrOutputLost, and the exec's exit code is not 0.
 func (xs *Runner) ExecStart(ctx context.Context, id string, req container.ExecStartRequest, s dockerapi.Streams) error {
 	x, err := xs.table.get(id)
 	if err != nil {
@@ -124,7 +146,7 @@ func (xs *Runner) ExecStart(ctx context.Context, id string, req container.ExecSt
 	}
 	x.started, x.running = true, true
 	xs.table.mu.Unlock()
-	if err := xs.execRun(ctx, r, x, req); err != nil {
+	if err := xs.execRun(ctx, c, x, req); err != nil {
 		xs.table.ended(id, runtime.Exit{Code: execCode(err)})
 		return err
 	}
@@ -141,18 +163,35 @@ func (xs *Runner) ExecStart(ctx context.Context, id string, req container.ExecSt
 		xs.emitExec(r, events.ActionExecDetach, x, false, nil)
 		return nil
 	}
-	if err != nil && !cerrdefs.IsNotFound(err) {
+	if cerrdefs.IsNotFound(err) && st.Stdout == nil && st.Stderr == nil {
+		err = nil // it has ended before the attach, and nobody wants its output
+	}
+	if err == nil {
+		select {
+		case <-x.done:
+			return nil
+		case <-ctx.Done():
+			err = ctx.Err()
+		}
+	}
+	if !awaitsOutput(s) {
 		return err
 	}
-	select {
-	case <-x.done:
-	case <-ctx.Done():
+	xs.table.markOutputLost(x)
+	return fmt.Errorf("%w: %v: run it again", dockerapi.ErrOutputLost, err)
+}
+
+// awaitsOutput reports whether a client relies on its stream. One that does not may poll for the exit code, and gets that of the process.
+func awaitsOutput(s dockerapi.Streams) bool {
+	if s.Stdout == nil && s.Stderr == nil {
+		return false
 	}
-	return nil
+	return s.ClientLeft == nil || !s.ClientLeft()
 }
 
 // execRun executes the process.
-func (xs *Runner) execRun(ctx context.Context, r record.Container, x *execEntry, req container.ExecStartRequest) error {
+func (xs *Runner) execRun(ctx context.Context, c *containers.Entry, x *execEntry, req container.ExecStartRequest) error {
+	r := c.Record()
 	p, err := xs.execProcess(ctx, r, x)
 	if err != nil {
 		return err
@@ -162,7 +201,7 @@ func (xs *Runner) execRun(ctx context.Context, r record.Container, x *execEntry,
 	if req.ConsoleSize != nil {
 		p.ConsoleSize = spec.Box(req.ConsoleSize)
 	}
-	pid, err := xs.cfg.Supervisor.Exec(ctx, r.ID, p)
+	pid, err := xs.execAfterPause(ctx, c, p)
 	if err != nil {
 		return processError{"OCI runtime exec failed: exec failed: unable to start container process: " + Reason(err, r.ID, x.id), err}
 	}
@@ -202,11 +241,8 @@ func (xs *Runner) ExecInspect(ctx context.Context, id string) (container.ExecIns
 	defer xs.table.mu.Unlock()
 	out := container.ExecInspectResponse{
 		ID: x.id, Running: x.running, OpenStdin: x.req.AttachStdin, OpenStdout: x.req.AttachStdout, OpenStderr: x.req.AttachStderr,
-		ContainerID: x.container, Pid: x.pid,
+		ContainerID: x.container, Pid: x.pid, ExitCode: x.exitCode(),
 		ProcessConfig: &container.ExecProcessConfig{Tty: x.req.Tty, Entrypoint: x.req.Cmd[0], Arguments: x.req.Cmd[1:], User: x.req.User, Privileged: &x.req.Privileged},
-	}
-	if x.started && !x.running {
-		out.ExitCode = new(x.exit)
 	}
 	return out, nil
 }

@@ -25,7 +25,23 @@ type execEntry struct {
 	started       bool
 	running       bool
 	exit          int
+	outputLost    bool // its client has not got all of its output
 	done          chan struct{}
+}
+
+// exitOutputLost is the exit code of an exec that has not failed by itself, but whose output is incomplete.
+const exitOutputLost = 255
+
+// exitCode is nil while there is none. The caller holds the table's lock.
+func (x *execEntry) exitCode() *int {
+	switch {
+	case x.outputLost && x.exit == 0:
+		// This holds while the process still runs, too: clients ask as soon as their stream ends, and take a missing code for 0.
+		return new(exitOutputLost)
+	case x.started && !x.running:
+		return new(x.exit)
+	}
+	return nil
 }
 
 // maxExecs bounds what a client that never starts its execs can make us remember, per node.
@@ -67,6 +83,12 @@ func (t *execTable) ended(id string, exit runtime.Exit) bool {
 	x.running, x.exit, x.pid = false, exit.Code, 0
 	close(x.done)
 	return true
+}
+
+func (t *execTable) markOutputLost(x *execEntry) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	x.outputLost = true
 }
 
 func (t *execTable) forget(containerID string) {

@@ -71,6 +71,12 @@ func (s State) Active() bool {
 	return s.Status == container.StateRunning || s.Status == container.StatePaused
 }
 
+// PausedByDaemon reports whether the container is paused for work of the daemon, such as a backup. That pause ends by itself.
+func (s State) PausedByDaemon() bool { return s.Status == container.StatePaused && s.Held }
+
+// PausedByUser reports whether the container is paused until somebody unpauses it.
+func (s State) PausedByUser() bool { return s.Status == container.StatePaused && !s.Held }
+
 // Bindings are the ports that a container publishes.
 func (r Container) Bindings() network.PortMap {
 	out := network.PortMap{}

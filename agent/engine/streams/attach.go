@@ -8,7 +8,6 @@ import (
 	"time"
 
 	cerrdefs "github.com/containerd/errdefs"
-	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/events"
 
 	"skein/agent/api/dockerapi"
@@ -27,7 +26,7 @@ func (ss *Service) ContainerAttach(ctx context.Context, ref string, o dockerapi.
 	}
 	attempts := c.Attempts()
 	r := c.Record()
-	if r.State.Status == container.StatePaused {
+	if r.State.PausedByUser() {
 		return errkind.Conflict("container %s is paused, unpause the container before attach", r.ID)
 	}
 	if _, err := ParseKeys(o.DetachKeys); err != nil {

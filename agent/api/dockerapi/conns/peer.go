@@ -67,6 +67,36 @@ func hungUp(fd uintptr) bool {
 	return err == nil && n > 0 && p[0].Revents&(unix.POLLHUP|unix.POLLERR) != 0
 }
 
+// HasHungUp reports whether the client has closed a connection altogether. It is false for one that was closed on this side.
+func HasHungUp(c net.Conn) (gone bool) {
+	control(c, func(fd uintptr) { gone = hungUp(fd) })
+	return gone
+}
+
+// AwaitSent returns when all that was written to a TCP connection has left this machine, the client is gone, or ctx is done. Call it before
+// closing: the kernel gives up on a closed connection whose reader stalls for some minutes. It has no event for this, so it is polled.
+func AwaitSent(ctx context.Context, c net.Conn) {
+	pauses := backoff.Doubling{First: time.Millisecond, Max: time.Second}
+	for {
+		unsent := 0 // stays so on any error, as for a unix socket
+		control(c, func(fd uintptr) { unsent, _ = unix.IoctlGetInt(int(fd), unix.SIOCOUTQNSD) })
+		if unsent == 0 || HasHungUp(c) || backoff.Sleep(ctx, pauses.Next()) != nil {
+			return
+		}
+	}
+}
+
+// control calls f with the descriptor of a connection, unless it has none or is closed.
+func control(c net.Conn, f func(fd uintptr)) {
+	sc, ok := c.(syscall.Conn)
+	if !ok {
+		return
+	}
+	if raw, err := sc.SyscallConn(); err == nil {
+		_ = raw.Control(f)
+	}
+}
+
 // readWait bounds how long output waits for a client to read the header before it.
 const readWait = time.Second
 

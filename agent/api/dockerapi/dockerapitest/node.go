@@ -306,6 +306,9 @@ func (n *Node) ExecCreate(_ context.Context, ref string, req container.ExecCreat
 	return id, nil
 }
 
+// ExecCheck finds nothing wrong.
+func (n *Node) ExecCheck(context.Context, string) error { return nil }
+
 // ExecStart prints the command line, then echoes the input. The command "missing" fails.
 func (n *Node) ExecStart(_ context.Context, id string, _ container.ExecStartRequest, s dockerapi.Streams) error {
 	n.mu.Lock()

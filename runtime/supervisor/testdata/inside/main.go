@@ -210,6 +210,19 @@ func run(cmd string, a []string) int {
 		}
 		w.Flush()
 		return 1
+	case "clog": // numbered lines until standard output stays full, then their number to standard error
+		_ = syscall.SetNonblock(1, true)
+		n := 0
+		for full := 0; full < 20; {
+			if _, err := syscall.Write(1, fmt.Appendf(nil, "%-1000d\n", n)); err == nil {
+				n++
+				full = 0
+			} else {
+				full++
+				time.Sleep(10 * time.Millisecond)
+			}
+		}
+		fmt.Fprintln(os.Stderr, n)
 	case "fork": // until it fails
 		n := 0
 		for ; n < 1000; n++ {
