@@ -1169,6 +1169,7 @@ type UpdateRequest struct {
 	RollbackTo         uint64                 `protobuf:"varint,9,opt,name=rollback_to,json=rollbackTo,proto3" json:"rollback_to,omitempty"`                     // with rollback "revision": its number
 	CheckedImage       string                 `protobuf:"bytes,11,opt,name=checked_image,json=checkedImage,proto3" json:"checked_image,omitempty"`               // as of CreateRequest
 	RegistryAuthFrom   string                 `protobuf:"bytes,10,opt,name=registry_auth_from,json=registryAuthFrom,proto3" json:"registry_auth_from,omitempty"` // "previous-spec": without credentials, those of the previous revision; else of the current one
+	FromFile           bool                   `protobuf:"varint,12,opt,name=from_file,json=fromFile,proto3" json:"from_file,omitempty"`                          // docker stack deploy sends the spec: backup and standby policies that it leaves out stay
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -1278,6 +1279,13 @@ func (x *UpdateRequest) GetRegistryAuthFrom() string {
 		return x.RegistryAuthFrom
 	}
 	return ""
+}
+
+func (x *UpdateRequest) GetFromFile() bool {
+	if x != nil {
+		return x.FromFile
+	}
+	return false
 }
 
 type RevisionsRequest struct {
@@ -3545,7 +3553,7 @@ const file_control_proto_rawDesc = "" +
 	"\rchecked_image\x18\x03 \x01(\tR\fcheckedImage\"5\n" +
 	"\aCreated\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
-	"\bwarnings\x18\x02 \x03(\tR\bwarnings\"\x9b\x03\n" +
+	"\bwarnings\x18\x02 \x03(\tR\bwarnings\"\xb8\x03\n" +
 	"\rUpdateRequest\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\tR\x03ref\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x1b\n" +
@@ -3559,7 +3567,8 @@ const file_control_proto_rawDesc = "" +
 	"rollbackTo\x12#\n" +
 	"\rchecked_image\x18\v \x01(\tR\fcheckedImage\x12,\n" +
 	"\x12registry_auth_from\x18\n" +
-	" \x01(\tR\x10registryAuthFrom\"\x97\x01\n" +
+	" \x01(\tR\x10registryAuthFrom\x12\x1b\n" +
+	"\tfrom_file\x18\f \x01(\bR\bfromFile\"\x97\x01\n" +
 	"\x10RevisionsRequest\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\tR\x03ref\x12\x18\n" +
 	"\anumbers\x18\x02 \x03(\x04R\anumbers\x12\x16\n" +

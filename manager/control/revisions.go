@@ -169,11 +169,12 @@ func requestedLastGood(tx store.ReadTx, svc *store.Service, r *api.UpdateRequest
 	return nil, nil
 }
 
-// rolledBack is the record with the earlier spec that a request asks for.
-func (s *Server) rolledBack(tx store.ReadTx, old *store.Service, request *api.UpdateRequest) (*api.ServiceRecord, error) {
+// rolledBack is the record with the earlier spec that a request asks for. Other services that take over policies of volumes are
+// written to tx.
+func (s *Server) rolledBack(tx store.WriteTx, old *store.Service, request *api.UpdateRequest) (_ *api.ServiceRecord, warnings []string, _ error) {
 	lastGood, err := requestedLastGood(tx, old, request)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	to := request.RollbackTo
 	rec := proto.Clone(old.ServiceRecord).(*api.ServiceRecord)
@@ -193,39 +194,43 @@ func (s *Server) rolledBack(tx store.ReadTx, old *store.Service, request *api.Up
 			return r.Number > to
 		})
 		if found == nil {
-			return nil, noRevision(old, to)
+			return nil, nil, noRevision(old, to)
 		}
 		rec.SpecJson, which = found.SpecJson, fmt.Sprintf("revision %d", to)
 		note = "rollback to " + which
 	case old.Previous == nil:
-		return nil, errkind.Precondition("service %s does not have a previous spec", old.Name)
+		return nil, nil, errkind.Precondition("service %s does not have a previous spec", old.Name)
 	default:
 		rec.SpecJson = old.PreviousSpecJson
 		note = fmt.Sprintf("rollback to revision %d", old.ServiceRecord.Previous)
 	}
 	var spec swarm.ServiceSpec
 	if err := json.Unmarshal(rec.SpecJson, &spec); err != nil {
-		return nil, errkind.DataLoss("service %s: its %s cannot be read: %v", old.Name, which, err)
+		return nil, nil, errkind.DataLoss("service %s: its %s cannot be read: %v", old.Name, which, err)
 	}
 	if bytes.Equal(rec.SpecJson, old.SpecJson) {
-		return nil, errkind.Precondition("service %s: its %s is the same as its current one", old.Name, which)
+		return nil, nil, errkind.Precondition("service %s: its %s is the same as its current one", old.Name, which)
 	}
 	for _, id := range store.DependencyIDs(&spec) {
 		if tx.Dependency(id) == nil {
-			return nil, errkind.Precondition("service %s cannot be rolled back: a secret or config of its %s (%s) is not there any more: update the service instead",
+			return nil, nil, errkind.Precondition("service %s cannot be rolled back: a secret or config of its %s (%s) is not there any more: update the service instead",
 				old.Name, which, id)
 		}
 	}
 	if err := versions.CheckKept(tx, &spec); err != nil {
-		return nil, errkind.Precondition("service %s cannot be rolled back to its %s: %v", old.Name, which, err)
+		return nil, nil, errkind.Precondition("service %s cannot be rolled back to its %s: %v", old.Name, which, err)
 	}
 	for _, n := range spec.TaskTemplate.Networks {
 		if _, err := networkID(tx, n.Target); err != nil {
-			return nil, errkind.Precondition("service %s cannot be rolled back: network %s of its %s is not there any more: update the service instead",
+			return nil, nil, errkind.Precondition("service %s cannot be rolled back: network %s of its %s is not there any more: update the service instead",
 				old.Name, n.Target, which)
 		}
 	}
 	rec.ForceUpdate, rec.Note = spec.TaskTemplate.ForceUpdate, note
+	policyWrites, warnings := orchestrator.KeepProtection(tx, old, rec)
+	for _, write := range policyWrites {
+		tx.Add(write.Expect, write.Put)
+	}
 	orchestrator.NoteRollback(tx, old, rec, cmp.Or(to, old.ServiceRecord.Previous))
 	if !old.Job() {
 		rec.UpdateStatus = &api.UpdateStatus{
@@ -233,5 +238,5 @@ func (s *Server) rolledBack(tx store.ReadTx, old *store.Service, request *api.Up
 			Reason: reason.Reason{Code: reason.Requested}.Encode(),
 		}
 	}
-	return rec, nil
+	return rec, warnings, nil
 }

@@ -176,10 +176,15 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateRequest) (*api.
 			}
 			warnings = append(append(warnings, idle...), notices...)
 			warnings = append(warnings, adjusted.Warnings(tx, old, spec)...)
-			rec, err = s.updated(tx, old, spec)
+			complete := spec
+			if r.FromFile {
+				complete, notices = keepUnmentionedPolicies(tx, old, spec)
+				warnings = append(warnings, notices...)
+			}
+			rec, err = s.updated(tx, old, complete)
 		} else {
-			rec, err = s.rolledBack(tx, old, r)
-			warnings = images.NotKept(tx, old, rec.GetSpecJson())
+			rec, warnings, err = s.rolledBack(tx, old, r)
+			warnings = append(warnings, images.NotKept(tx, old, rec.GetSpecJson())...)
 		}
 		if err != nil {
 			return err

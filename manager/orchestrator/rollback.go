@@ -3,6 +3,7 @@ package orchestrator
 import (
 	"cmp"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/moby/moby/api/types/swarm"
@@ -50,6 +51,7 @@ func (p *pass) rollBack(target *RollbackTarget, st *api.UpdateStatus, why reason
 	message := "update rolled back " + because
 	rec := proto.Clone(p.svc.ServiceRecord).(*api.ServiceRecord)
 	target.WriteTo(rec)
+	policyWrites, warnings := KeepProtection(p.view, p.svc, rec)
 	NoteRollback(p.view, p.svc, rec, target.Revision)
 	rec.PendingRollback = ""
 	if p.counts { // as with Swarm: what failed is not what a rollback by hand returns to
@@ -59,8 +61,16 @@ func (p *pass) rollBack(target *RollbackTarget, st *api.UpdateStatus, why reason
 		ServiceId: rec.Id, State: string(swarm.UpdateStateRollbackStarted), Started: p.now, Message: message, Reason: why.Encode(),
 	}
 	p.out.last = []*api.Change{{Kind: &api.Change_PutService{PutService: rec}}}
-	p.out.last = append(p.out.last, decision.RecordAbout(p.view, p.svc, time.Unix(0, p.now), "rollback", message)...)
+	var othersUnchanged []*api.Change
+	for _, write := range policyWrites {
+		p.out.last = append(p.out.last, write.Expect, write.Put)
+		othersUnchanged = append(othersUnchanged, write.Expect)
+	}
+	explanation := strings.Join(append([]string{message}, warnings...), "; ")
+	p.out.last = append(p.out.last, decision.RecordAbout(p.view, p.svc, time.Unix(0, p.now), "rollback", explanation)...)
 	p.out.instead = func(refused error) []*api.Change { // a secret of that spec was removed, say
-		return p.status(st, swarm.UpdateStatePaused, why, fmt.Sprintf("update paused %s; cannot roll back: %v", because, refused))
+		pause := p.status(st, swarm.UpdateStatePaused, why, fmt.Sprintf("update paused %s; cannot roll back: %v", because, refused))
+		// If only another service has changed meanwhile, the pause is refused too, and the next pass rolls back.
+		return append(othersUnchanged, pause...)
 	}
 }

@@ -7,10 +7,12 @@ import (
 
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/manager/api/protection"
 	"skein/manager/api/rotation"
 )
 
 // This file splits a spec into its version, which a rollback brings back, and its settings, which people adjust between versions.
+// The backup and standby policies of volumes are no part of a version either: see protection.go.
 
 // Settings are the number of replicas, and the versions of secrets and configs by their ids.
 type Settings map[string]uint64
@@ -94,7 +96,7 @@ func withoutSettings(spec *swarm.ServiceSpec) *swarm.ServiceSpec {
 	for key := range neutral {
 		neutral[key] = 1
 	}
-	plain := neutral.ApplyTo(spec)
+	plain := neutral.ApplyTo(protection.Without(spec))
 	plain.TaskTemplate.ForceUpdate = 0
 	return plain
 }
@@ -102,7 +104,7 @@ func withoutSettings(spec *swarm.ServiceSpec) *swarm.ServiceSpec {
 // SameVersion reports whether two specs differ at most in settings and forced restarts.
 func SameVersion(a, b *swarm.ServiceSpec) bool { return VersionOf(a) == VersionOf(b) }
 
-// onlyScales reports whether two specs differ at most in the number of replicas.
+// onlyScales reports whether two specs differ at most in the number of replicas and the policies of volumes.
 func onlyScales(from, to *swarm.ServiceSpec) bool {
 	return SameVersion(from, to) && !ReplacesTasks(from, to)
 }

@@ -138,6 +138,7 @@ func TestRefusals(t *testing.T) {
 		{"sysctl", create, cs(`"Sysctls":{"kernel.shmmax":"1"}`), "sysctl:kernel.shmmax"},
 		{"ulimit", create, cs(`"Ulimits":[{"Name":"rtprio"}]`), "ulimit:rtprio"},
 		{"host namespace", create, cs(`"Labels":{"skein.run":"--pid host"}`), "label:skein.run=--pid host"},
+		{"backups", create, top(`"Labels":{"skein.backup.shop_pg.to":"t","skein.backup.shop_old.enabled":"off"}`), "label:skein.backup.shop_pg.to=t"},
 		{"priority", create, top(`"Labels":{"skein.priority":"9"}`), "label:skein.priority=9"},
 		{"container in another stack", create, cs(`"Labels":{"` + api.StackLabel + `":"bank"}`), ""},
 		{"secret by id under an own name", create, cs(`"Secrets":[{"SecretID":"id-bank_key","SecretName":"shop_key"}]`), "secret:bank_key"},

@@ -12,6 +12,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
+	"skein/manager/api/backup"
 	"skein/manager/api/runflags"
 	"skein/manager/api/stackvolume"
 	"skein/manager/api/volume"
@@ -173,6 +174,10 @@ var harmlessGroups = []string{
 }
 
 func harmless(key string) bool {
+	// Ending backups takes the grants for the labels that go, which checkStored asks for.
+	if _, setting, ok := volume.SplitLabel(key, backup.Label); ok && setting == volume.KeyEnabled {
+		return true
+	}
 	return slices.Contains(harmlessOptions, key) || slices.ContainsFunc(harmlessGroups, func(g string) bool { return strings.HasPrefix(key+".", g+".") })
 }
 

@@ -75,6 +75,13 @@ func (h *handlers) serviceInspect(w http.ResponseWriter, r *http.Request) error 
 	return writeRaw(w, obj.GetJson())
 }
 
+type stackDeployKey struct{}
+
+// AsStackDeploy marks a request as part of a docker stack deploy, whose specs come from a file and not from the service as it is.
+func AsStackDeploy(r *http.Request) *http.Request {
+	return r.WithContext(context.WithValue(r.Context(), stackDeployKey{}, true))
+}
+
 func (h *handlers) serviceUpdate(w http.ResponseWriter, r *http.Request) error {
 	ctl, ref, err := h.onObject(r)
 	if err != nil {
@@ -114,6 +121,7 @@ func (h *handlers) serviceUpdate(w http.ResponseWriter, r *http.Request) error {
 	}
 	upd, err := ctl.UpdateService(r.Context(), &api.UpdateRequest{
 		Ref: ref, Version: version, SpecJson: withoutParameters(raw), RegistryAuth: auth, RegistryAuthFrom: authFrom, Rollback: rollback,
+		FromFile: r.Context().Value(stackDeployKey{}) != nil,
 	})
 	if err != nil {
 		return err

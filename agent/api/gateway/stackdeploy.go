@@ -17,10 +17,12 @@ import (
 	"time"
 
 	"github.com/containerd/errdefs"
+	"github.com/moby/moby/api/types/swarm"
 
 	"skein/agent/api/dockerapi"
 	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/api/protection"
 )
 
 const (
@@ -117,7 +119,7 @@ func (c *call) serveAPI() error {
 		return err
 	}
 	w := &statusWriter{ResponseWriter: c.w}
-	if c.API.ServeHTTP(w, c.r); err == nil {
+	if c.API.ServeHTTP(w, dockerapi.AsStackDeploy(c.r)); err == nil {
 		_ = notify(project.Notice{Refused: w.status >= http.StatusBadRequest && c.r.Method != http.MethodGet}) // else the leader stops waiting by itself
 	}
 	return nil
@@ -130,12 +132,14 @@ func (c *call) announcement() project.Notice {
 	}
 	var spec struct {
 		Name         string
+		Labels       map[string]string
 		UpdateConfig struct{ FailureAction string }
 	}
 	var read bytes.Buffer
 	_ = json.NewDecoder(io.TeeReader(io.LimitReader(c.r.Body, api.MaxSpecBytes), &read)).Decode(&spec) // the handler says what is wrong
 	c.r.Body = io.NopCloser(io.MultiReader(&read, c.r.Body))
 	n.Service, n.FailureAction = cmp.Or(c.route.Ref, spec.Name), spec.UpdateConfig.FailureAction
+	n.Mentions = protection.Mentioned(&swarm.ServiceSpec{Annotations: swarm.Annotations{Labels: spec.Labels}})
 	return n
 }
 

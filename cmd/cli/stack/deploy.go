@@ -15,15 +15,43 @@ import (
 	"github.com/docker/cli/cli/compose/convert"
 	"github.com/moby/moby/api/types/swarm"
 	"github.com/moby/moby/client"
+
+	"skein/manager/api/protection"
 )
 
 // Apply creates or updates the stack by Docker's API, for managers that do not take its Project.
 func (d *Deployment) Apply(ctx context.Context) error {
 	// Secrets go first: only managers can tell that one has changed. Pruned services free their ports.
-	for _, step := range []func(context.Context) error{d.applyData, d.createNetworks, d.prune, d.applyServices} {
+	for _, step := range []func(context.Context) error{d.keepProtection, d.applyData, d.createNetworks, d.prune, d.applyServices} {
 		if err := step(ctx); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+// keepProtection adds the backup and standby policies that the files leave out, as managers do for a Project.
+func (d *Deployment) keepProtection(context.Context) error {
+	if !d.Managed || d.TakesDefaultOrder == nil {
+		return nil
+	}
+	// Managers answer yes from the feature level on that also lets a file end a policy.
+	if canEnd, err := d.TakesDefaultOrder(); !canEnd {
+		return err
+	}
+	change := protection.Change{After: slices.Collect(maps.Values(d.stack.Services))}
+	for name, s := range d.deployed(d.Name) {
+		change.Before = append(change.Before, &s.Spec)
+		if !d.Prune && d.stack.Services[strings.TrimPrefix(name, d.Name+"_")] == nil {
+			change.Untouched = append(change.Untouched, &s.Spec)
+		}
+	}
+	decision := protection.Deploy(change)
+	for _, spec := range d.stack.Services {
+		spec.Labels = decision.ApplyTo(spec).Labels
+	}
+	for _, warning := range decision.Warnings() {
+		fmt.Fprintln(d.cli.Err(), "warning:", warning)
 	}
 	return nil
 }

@@ -32,13 +32,26 @@ func (s *Stack) addVolumeSettings(p *types.Project) {
 			switch path := append(slices.Clip(path), name); {
 			case volumeSettings[name].label == "":
 				s.refuse("unknown key: a volume has backup and standby", path...)
+			case volume.IsOff(labelValue(value)):
+				s.endPolicy(volumeSettings[name].label+"."+v.Name+"."+volume.KeyEnabled, v.Name, path)
 			case len(object(value)) == 0:
-				s.refuse(`want keys with values, such as "`+volumeSettings[name].example+`"`, path...)
+				s.refuse(`want off, or keys with values, such as "`+volumeSettings[name].example+`"`, path...)
 			default:
 				s.addVolumeLabels(volumeSettings[name].label+"."+v.Name+".", v.Name, object(value), path)
 			}
 		}
 	}
+}
+
+// endPolicy says that a volume's backups or standby copy are to end. Managers apply that to whichever service has the settings.
+func (s *Stack) endPolicy(label, name string, path []string) {
+	users := s.volumeUsers(name)
+	if len(users) == 0 {
+		s.ignore("no service of this deploy mounts the volume", path...)
+		return
+	}
+	s.Services[users[0]].Labels[label] = "off"
+	s.settings[users[0]] = append(s.settings[users[0]], setting{label, path})
 }
 
 func (s *Stack) addVolumeLabels(prefix, name string, policy map[string]any, path []string) {

@@ -33,6 +33,9 @@ volumes:
 		"a block device":     {csi + "{access_mode: {block_volume: {}}}}", "", []string{"refused: ", "block devices"}},
 		"a volume per slot":  {pg + "backup: {to: t}\n    name: 'pg-{{.Task.Slot}}'", "db", []string{`"skein.backup.pg-{{.Task.Slot}}.to":"t"`}},
 		"a volume per node":  {pg + "backup: {to: t}\n    name: 'pg-{{.Node.ID}}'", "", []string{"refused: ", "each replica has its own"}},
+		"backups ended":      {pg + "backup: off", "db", []string{`"skein.backup.new_pg.enabled":"off"`}},
+		"a standby ended":    {pg + "standby: false", "db", []string{`"skein.standby.new_pg.enabled":"off"`}},
+		"off with settings":  {pg + "backup: {to: t, enabled: off}", "", []string{"refused: ", "contradicts"}},
 		"no keys":            {pg + "backup: offsite", "", []string{"refused: a.yml:10: "}},
 		"a device":           {file + "  both:\n  pg: {driver_opts: {type: nfs, device: ':/x'}, x-skein: {backup: {to: t}}}", "", []string{"refused: ", "no local volume"}},
 	} {

@@ -105,7 +105,7 @@ func CheckTargetName(name string) error {
 
 // Policies reads the labels of a service, by volume.
 func Policies(labels map[string]string) ([]Policy, error) {
-	list, err := volume.Settings(labels, Label, DefaultPolicy, (*Policy).set)
+	list, err := volume.Policies(labels, Label, DefaultPolicy, (*Policy).set)
 	for _, p := range list {
 		if err := p.check(); err != nil {
 			return nil, fmt.Errorf("label %s.%.200s: %w", Label, p.Volume, err)

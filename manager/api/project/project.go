@@ -143,6 +143,8 @@ type Notice struct {
 	// Service is the name or id of the one that is about to be written or removed. FailureAction is what its spec says, without a default.
 	Service, FailureAction string `json:",omitempty"`
 	Removes                bool   `json:",omitempty"`
+	// Mentions names the backup and standby policies that the spec holds or ends: see protection.Mentioned.
+	Mentions []string `json:",omitempty"`
 	// Confined: the user is no admin.
 	Confined bool `json:",omitempty"`
 }

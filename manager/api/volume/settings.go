@@ -15,19 +15,17 @@ import (
 func Settings[T any](labels map[string]string, group string, defaults func(volume string) T, set func(to *T, key, value string) error) (list []T, _ error) {
 	byVolume := map[string]*T{}
 	for _, label := range slices.Sorted(maps.Keys(labels)) {
-		rest, ours := strings.CutPrefix(label, group+".")
-		dot := strings.LastIndexByte(rest, '.')
-		if !ours && label != group {
+		if !strings.HasPrefix(label+".", group+".") {
 			continue
 		}
-		if !ours || dot < 1 {
+		name, key, ok := SplitLabel(label, group)
+		if !ok {
 			return nil, fmt.Errorf("label %.100q is unknown: want %s.VOLUME.KEY", label, group)
 		}
-		name := rest[:dot]
 		if byVolume[name] == nil {
 			byVolume[name] = new(defaults(name))
 		}
-		if err := set(byVolume[name], rest[dot+1:], labels[label]); err != nil {
+		if err := set(byVolume[name], key, labels[label]); err != nil {
 			return nil, fmt.Errorf("label %.200s: %w", label, err)
 		}
 	}
@@ -35,6 +33,45 @@ func Settings[T any](labels map[string]string, group string, defaults func(volum
 		list = append(list, *byVolume[name])
 	}
 	return list, nil
+}
+
+// SplitLabel reads GROUP.VOLUME.KEY.
+func SplitLabel(label, group string) (volume, key string, ok bool) {
+	rest, ours := strings.CutPrefix(label, group+".")
+	dot := strings.LastIndexByte(rest, '.')
+	if !ours || dot < 1 {
+		return "", "", false
+	}
+	return rest[:dot], rest[dot+1:], true
+}
+
+// KeyEnabled with the value "off" is how a file ends the backups or the standby copy of a volume.
+const KeyEnabled = "enabled"
+
+// IsOff reports whether a value turns a policy off. YAML has two words for that.
+func IsOff(value string) bool { return value == "off" || value == "false" }
+
+// Policies is Settings for backups and standby copies. It leaves out the volumes for which they are turned off.
+func Policies[T any](labels map[string]string, group string, defaults func(volume string) T, set func(to *T, key, value string) error) ([]T, error) {
+	settings := maps.Clone(labels)
+	for _, label := range slices.Sorted(maps.Keys(labels)) {
+		name, key, ok := SplitLabel(label, group)
+		if !ok {
+			continue
+		}
+		off := group + "." + name + "." + KeyEnabled
+		if _, turnedOff := labels[off]; !turnedOff {
+			continue
+		}
+		if !IsOff(labels[off]) {
+			return nil, fmt.Errorf("label %.200s: want off, or remove the label", off)
+		}
+		if key != KeyEnabled {
+			return nil, fmt.Errorf("label %.200s contradicts %.200s=off: remove one of them", label, off)
+		}
+		delete(settings, label)
+	}
+	return Settings(settings, group, defaults, set)
 }
 
 // HasSettings reports whether there are labels of a group. It costs less than Settings.

@@ -38,7 +38,7 @@ const (
 
 // StandbyPolicies reads the labels of a service, by volume.
 func StandbyPolicies(labels map[string]string) ([]StandbyPolicy, error) {
-	list, err := Settings(labels, LabelStandby, DefaultStandby, (*StandbyPolicy).set)
+	list, err := Policies(labels, LabelStandby, DefaultStandby, (*StandbyPolicy).set)
 	for i, p := range list {
 		if p.MaxLoss == 0 {
 			list[i].MaxLoss = max(roundsOfLoss*p.Every, time.Minute)

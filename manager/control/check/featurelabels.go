@@ -122,8 +122,8 @@ func LabelLevel(kind string, labels map[string]string, level uint32) error {
 			kind == "cluster" && slices.Contains([]string{route.LabelProxies, preview.LabelDomain, preview.LabelAllow}, key) {
 			needed = api.LevelGates
 		}
-		// An older manager would take the template for the name of a volume, and copy nothing.
-		if protectsVolume && volume.IsTemplate(key) {
+		// An older manager would take a template for the name of a volume. After a key that it does not know, it would read no policy at all.
+		if protectsVolume && (volume.IsTemplate(key) || strings.HasSuffix(key, "."+volume.KeyEnabled)) {
 			needed = api.LevelRollouts
 		}
 		if level < needed && Has(kind, key) {

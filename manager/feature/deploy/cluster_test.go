@@ -56,8 +56,12 @@ type cluster struct {
 func inCluster(t *testing.T, test func(*cluster)) { inEditedCluster(t, nil, test) }
 
 func inEditedCluster(t *testing.T, edit func(text, code *string), test func(*cluster)) {
+	inClusterOf(t, func(t *testing.T) *store.Store { return storetest.NewEditedCluster(t, nil, edit) }, test)
+}
+
+func inClusterOf(t *testing.T, newStore func(*testing.T) *store.Store, test func(*cluster)) {
 	synctest.Test(t, func(t *testing.T) {
-		c := &cluster{T: t, store: storetest.NewEditedCluster(t, nil, edit), logs: bufconn.Listen(1 << 16), rand: rand.New(rand.NewPCG(1, 1)), due: map[string]time.Time{}}
+		c := &cluster{T: t, store: newStore(t), logs: bufconn.Listen(1 << 16), rand: rand.New(rand.NewPCG(1, 1)), due: map[string]time.Time{}}
 		for i := range 4 {
 			id := fmt.Sprint("n", i)
 			storetest.Commit(t, c.store, &api.Change{Kind: &api.Change_PutNode{PutNode: &api.NodeRecord{

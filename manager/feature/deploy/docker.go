@@ -33,7 +33,9 @@ func (s *server) notice(ctx context.Context, r feature.Request) (any, error) {
 			if !n.Pending {
 				return nil
 			}
+			policies := foundPolicies(tx, r.Ref, rec)
 			rec = &record{Deploy: project.Deploy{Stack: r.Ref, Source: project.FromDocker, Author: r.Author.String()}, Options: options}
+			rec.Policies = policies
 			if err := begin(tx, rec, nil, n.Confined); err != nil {
 				return err
 			}
@@ -50,6 +52,7 @@ func (s *server) notice(ctx context.Context, r feature.Request) (any, error) {
 			if st.Footing == nil {
 				st.Footing = footingOf(tx, tx.ServiceByName(n.Service))
 			}
+			st.Mentions = n.Mentions
 			if st.Written, st.FailureAction = now, n.FailureAction; n.Removes {
 				st.Action = project.Remove
 				rec.logStep(st, "")
@@ -83,6 +86,12 @@ func (p *pass) closeSending() {
 			p.logStep(st, target.Services[st.Name].ID)
 		}
 	}
+	decision := p.protectAfterSending()
+	for name, svc := range target.Services {
+		svc.Spec = decision.ApplyTo(svc.Spec)
+		target.Services[name] = svc
+	}
+	p.Policies = nil
 	p.tx.Add(revisions.Put(p.ID, target))
 	p.Sending, p.Progress = time.Time{}, p.now
 	p.wakeAt(p.now)

@@ -74,7 +74,9 @@ func previousGood(points []returnPoint, current revision) uint64 {
 		if leftByRollback {
 			abandoned.stacks = append(abandoned.stacks, point.content)
 		}
-		if point.State == project.Succeeded && !alike(point.content, *inForce) && !abandoned.has(point.content) {
+		// A deploy that has only changed the policies of volumes is a step too. Skipping it would bring back an older version unasked.
+		differs := !alike(point.content, *inForce) || fields(policyLabels(point.content), policyLabels(*inForce)) != nil
+		if point.State == project.Succeeded && differs && !abandoned.has(point.content) {
 			return point.Revision
 		}
 		leftByRollback = point.Source == project.FromRollback

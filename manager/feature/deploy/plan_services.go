@@ -24,13 +24,13 @@ import (
 // planServices makes the target revision, and a step for each service.
 func (p *planner) planServices(ctx context.Context) error {
 	p.view(func(tx store.ReadTx) { p.target = capture(tx, p.stack) })
-	for _, want := range p.groupVolumes() {
+	for _, want := range p.keepProtection(p.groupVolumes()) {
 		if err := p.planService(ctx, want); err != nil {
 			return about(kindService, want.Spec.Name, err)
 		}
 	}
 	for _, name := range keys(p.before.Services) {
-		if p.Prune && p.rec.step(name) == nil && (p.earlier == nil || p.earlier.Services[name].Spec == nil) {
+		if p.rec.step(name) == nil && p.prunes(name) {
 			p.rec.include(name).Action = project.Remove
 			delete(p.target.Services, name)
 		}
@@ -49,6 +49,11 @@ func (p *planner) planServices(ctx context.Context) error {
 		}
 	})
 	return nil
+}
+
+// prunes reports whether a service that the request does not have is removed. A rollback leaves the jobs of its revision as they are.
+func (p *planner) prunes(name string) bool {
+	return p.Prune && (p.earlier == nil || p.earlier.Services[name].Spec == nil)
 }
 
 func hookOf(spec *swarm.ServiceSpec) string {

@@ -54,6 +54,8 @@ type record struct {
 	Seen   map[string]uint64 `json:",omitempty"`
 	// Abandons has, by the name of the service, the version that a rollback of that service has left.
 	Abandons map[string]string `json:",omitempty"`
+	// Policies has the backup and standby labels that docker stack deploy found, by the name of the service, until it has sent everything.
+	Policies map[string]map[string]string `json:",omitempty"`
 }
 
 // written is a condition of steps beside those of projects: the other service has its new spec.
@@ -77,6 +79,8 @@ type step struct {
 	Inherited bool `json:",omitempty"`
 	// FailureAction is what the user said; stored specs have a default there.
 	FailureAction string `json:",omitempty"`
+	// Mentions is project.Notice.Mentions.
+	Mentions []string `json:",omitempty"`
 }
 
 func (r *record) step(name string) *step {

@@ -2,11 +2,16 @@ package deploy
 
 import (
 	"cmp"
+	"maps"
 	"slices"
+
+	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/api/protection"
 	"skein/manager/orchestrator"
+	"skein/manager/store"
 	"skein/manager/store/decision"
 	"skein/manager/store/versions"
 	"skein/runtime/reason"
@@ -33,12 +38,7 @@ func (p *pass) fail(f failure) {
 	p.State, p.Cause, p.Progress = project.RollingBack, f.cause, p.now
 	p.log("Rolling back: %s", f.cause.Message)
 	p.dropPlan(p.tx)
-	data := capture(p.tx, p.Stack).settings().undo(fallback.settings(), p.target.settings()).Data
-	for _, st := range slices.Backward(p.Steps) { // ports are handed back as they were handed over
-		if !p.stopHook(st) && (st.Inherited || st.Action != "" && !st.Written.IsZero()) {
-			p.undo(st, fallback.Services[st.Name], data)
-		}
-	}
+	p.undoSteps(fallback)
 	if p.Cancelled == "" {
 		p.tx.Add(decision.Record(api.Decision{Time: p.now, Action: "rollback", Object: p.ID, Stack: p.Stack, Reason: f.cause.Message}))
 	}
@@ -84,23 +84,70 @@ func (p *pass) returnData(fallback revision) error {
 	return nil
 }
 
-// undo returns one service to what it was, unless somebody else has changed it since.
-func (p *pass) undo(st *step, was service, data orchestrator.Settings) {
-	have, wrote := p.service(st.Name), p.target.Services[st.Name].Spec
-	if was.Spec != nil {
-		was.Spec = p.undoneSpec(have, was.Spec, wrote, data)
+// undoSteps returns the services that the deploy has changed to what they were.
+func (p *pass) undoSteps(fallback revision) {
+	data := capture(p.tx, p.Stack).settings().undo(fallback.settings(), p.target.settings()).Data
+	var undone []*step
+	returning := map[string]*swarm.ServiceSpec{}  // nil: the service is removed
+	for _, st := range slices.Backward(p.Steps) { // ports are handed back as they were handed over
+		if p.stopHook(st) {
+			returning[st.Name] = nil
+			continue
+		}
+		if !st.Inherited && (st.Action == "" || st.Written.IsZero()) {
+			continue
+		}
+		if spec, returns := p.returnOf(st, fallback.Services[st.Name], data); returns {
+			returning[st.Name] = spec
+			undone = append(undone, st)
+		}
 	}
+	policies := p.protectAfterUndo(returning)
+	for _, st := range undone {
+		was := fallback.Services[st.Name]
+		was.Spec = policies.ApplyTo(returning[st.Name])
+		p.undo(st, was)
+	}
+}
+
+// returnOf returns the spec that a service goes back to, nil if it is to be removed. It does not return if it is a job, or if somebody
+// else has changed or removed it.
+func (p *pass) returnOf(st *step, was service, data orchestrator.Settings) (_ *swarm.ServiceSpec, returns bool) {
+	have, wrote := p.service(st.Name), p.target.Services[st.Name].Spec
+	if was.Spec == nil {
+		return nil, have != nil
+	}
+	removedByOthers := have == nil && wrote != nil
+	if removedByOthers || runsWhenWritten(was.Spec) {
+		return nil, false
+	}
+	was.Spec = p.undoneSpec(have, was.Spec, wrote, data)
+	if have == nil || st.Inherited {
+		return was.Spec, true
+	}
+	asWritten := wrote != nil && fields(have.Spec.TaskTemplate, wrote.TaskTemplate) == nil
+	if !asWritten && !p.hasReturned(have, was) {
+		p.log("Leaving service %s: somebody else has changed it", st.Name)
+		return nil, false
+	}
+	return was.Spec, true
+}
+
+// hasReturned reports whether a service has rolled back by itself, apart from the policies of its volumes.
+func (p *pass) hasReturned(have *store.Service, was service) bool {
+	sameSpec := fields(protection.Without(have.Spec), protection.Without(was.Spec)) == nil
+	return sameSpec && (p.status[have.Name].Returned != nil || slices.Equal(have.RegistryAuth(have.Revision), was.Auth))
+}
+
+// undo writes what one service was.
+func (p *pass) undo(st *step, was service) {
+	have := p.service(st.Name)
 	switch {
-	case have == nil && (was.Spec == nil || wrote != nil), was.Spec != nil && runsWhenWritten(was.Spec):
-		return
 	case was.Spec == nil:
 		remove(p.tx, have)
 		p.log("Removing service %s", st.Name)
-	case have != nil && fields(have.Spec, was.Spec) == nil && (p.status[st.Name].Returned != nil || slices.Equal(have.RegistryAuth(have.Revision), was.Auth)):
-		// It has rolled back by itself.
-	case have != nil && !st.Inherited && (wrote == nil || fields(have.Spec.TaskTemplate, wrote.TaskTemplate) != nil):
-		p.log("Leaving service %s: somebody else has changed it", st.Name)
-		return
+	case have != nil && p.hasReturned(have, was) && maps.Equal(protection.Labels(have.Spec), protection.Labels(was.Spec)):
+		// Nothing is left to write.
 	default:
 		was.ID = api.NewID() // if it is made again: tasks with the old one may still be stopping
 		rec := put(p.tx, have, was, rollingBack(reason.DeployFailed, "due to failure of deploy "+p.ID+": "+p.Cause.Message))
