@@ -63,7 +63,7 @@ func TestRollouts(t *testing.T) {
 			continue
 		}
 		rule, _, _ := strings.Cut(broken[0], ":")
-		for _, each := range []string{keepsServing, lastGood, ownFaults, hasEvidence, keepsSpread, comesBack} {
+		for _, each := range []string{keepsServing, lastGood, ownFaults, hasEvidence, keepsSpread, staysProtected, comesBack} {
 			if hasRule(broken, each) {
 				failures[each]++
 			}
@@ -80,7 +80,7 @@ func TestRollouts(t *testing.T) {
 	t.Logf("took place: %v\nfailed histories by rule: %v", counts, failures)
 	for _, name := range []string{
 		"deploy", "update", "scale", "stack-rollback", "service-rollback", "rotated", "autoscaled", "drain", "reboot", "cut", "leader",
-		"stops judged", "good succeeded", "crashes rolled back",
+		"stops judged", "good succeeded", "crashes rolled back", "policies kept",
 	} {
 		if *seeds >= 60 && counts[name] == 0 {
 			t.Errorf("no history has %q", name)
@@ -121,7 +121,10 @@ const (
 )
 
 func TestPlantedDefectsOfRollouts(t *testing.T) {
-	for planted, rule := range map[defect]string{givesUp: keepsServing, skips: lastGood, blamesApp: ownFaults, vouches: hasEvidence, crowds: keepsSpread} {
+	for planted, rule := range map[defect]string{
+		givesUp: keepsServing, skips: lastGood, blamesApp: ownFaults, vouches: hasEvidence, crowds: keepsSpread,
+		restoresLabels: staysProtected, endsUnasked: staysProtected,
+	} {
 		t.Run(string(planted), func(t *testing.T) {
 			const most = 2000
 			// The search for a rare defect begins where it was last found, to save time.

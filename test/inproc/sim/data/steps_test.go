@@ -33,6 +33,7 @@ type rollouts struct {
 	script
 	expectations
 
+	policies  policies
 	processes []*process
 	serial    int // numbers images and secrets
 	rate      int // requests a second
@@ -188,6 +189,8 @@ func (r *rollouts) perform(s step) error {
 		return r.rotate()
 	case "drain", "reboot", "restart", "cut":
 		return r.disturbNodes(s, time.Duration(number)*time.Second)
+	case "policy":
+		r.policies.file = s
 	case "traffic":
 		r.rate = number
 	case "slow-stops":
@@ -256,6 +259,7 @@ func (r *rollouts) fileSpec(service, image string) swarm.ServiceSpec {
 		RollbackConfig: &swarm.UpdateConfig{Parallelism: 1, Monitor: monitorTime, Order: update.Order},
 	}
 	setImage(&spec, image)
+	r.addPolicies(&spec, service)
 	if service != web {
 		return spec
 	}
@@ -283,7 +287,11 @@ func (r *rollouts) apply(file images, supersede bool) (deployID string, _ error)
 		}
 	}
 	var started project.Deploy
+	r.beginDeployOfPolicies()
 	err := r.call("POST /skein/stacks/{id}/apply", "shop", shop, &started)
+	if err == nil && started.State == project.Running {
+		r.inspect(r.judgeDeployOfPolicies)
+	}
 	return started.ID, err
 }
 
@@ -329,7 +337,7 @@ func (r *rollouts) undoStack() error {
 // undoService is Docker's rollback. It undoes the last change of any kind, so also a scale or a rotation.
 func (r *rollouts) undoService(service string) error {
 	r.beginChange()
-	err := r.updateService(service, func(_ *swarm.ServiceSpec, request *api.UpdateRequest) { request.Rollback = "previous" })
+	err := r.updateService(service, func(spec *swarm.ServiceSpec, request *api.UpdateRequest) { r.rollBackService(service, spec, request) })
 	r.inspect(func(tx store.ReadTx) {
 		r.scaled[service] = int(*stackService(tx, service).Spec.Mode.Replicated.Replicas)
 		if service == web {

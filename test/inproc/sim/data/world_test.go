@@ -130,6 +130,7 @@ func (p *proposer) Propose(ctx context.Context, txns []*api.Txn) (uint64, []erro
 	results := p.store.Apply(p.w.index, entry)
 	if r := p.w.rollouts; r != nil {
 		r.inspect(r.judgeStops)
+		r.inspect(r.judgeProtection)
 	}
 	return p.w.index, results, nil
 }
