@@ -42,21 +42,38 @@ func (c *cluster) checkBackups() (found []Finding) {
 		fix := Fix{}.WithNote(`Name a place with "skein backup target set", and give each volume "x-skein: {backup: {to: TARGET}}".`)
 		found = append(found, about("cluster", advice("no-backup", fix, "volumes that services use have no backup").With(bare...))...)
 	}
-	return append(found, c.checkRestic()...)
+	targets := list[backup.Target](c, endpoint.ListBackupTargets.Path+"?check=true")
+	return slices.Concat(found, checkVersioning(targets), c.checkRestic(targets))
+}
+
+// checkVersioning finds buckets that grow for ever, because they keep what retention removes.
+func checkVersioning(targets []backup.Target) (found []Finding) {
+	for _, t := range targets {
+		if t.Warning != "" {
+			fix := Fix{}.WithNote("Lifecycle rules are set at the bucket's provider.")
+			found = append(found, about("backups in "+t.Name, advice("bucket-versions", fix, "%s", t.Warning))...)
+		}
+	}
+	return found
 }
 
 // checkRestic asks it of every node: any may get a volume, or come to lead.
-func (c *cluster) checkRestic() []Finding {
-	targets := list[backup.Target](c, endpoint.ListBackupTargets.Path)
+func (c *cluster) checkRestic(targets []backup.Target) []Finding {
 	i := slices.IndexFunc(targets, func(t backup.Target) bool { return strings.HasPrefix(t.URL, destination.ResticScheme) })
 	if i < 0 {
 		return nil
 	}
 	return each(c.nodes, func(n swarm.Node) []Finding {
-		if !c.report(n.ID).NoRestic {
-			return nil
+		switch report := c.report(n.ID); {
+		case report.NoRestic:
+			fix := run("apt-get install restic || dnf install restic").On(hostname(n))
+			return about("node "+hostname(n), problem("restic", fix, "restic is not installed, and the target %s needs it", targets[i].Name))
+		case report.OutdatedRestic != "":
+			// It still works in a repository that it has created. If it does not, the failed backup is the problem.
+			fix := Fix{}.WithNote("On this node, " + destination.ResticUpgradeAdvice + ".")
+			cause := "restic %s is too old: it cannot open the target %s if a newer restic has created that repository"
+			return about("node "+hostname(n), advice("restic", fix, cause, report.OutdatedRestic, targets[i].Name))
 		}
-		fix := run("apt-get install restic || dnf install restic").On(hostname(n))
-		return about("node "+hostname(n), problem("restic", fix, "restic is not installed, and the target %s needs it", targets[i].Name))
+		return nil
 	})
 }

@@ -3,6 +3,7 @@
 package machine
 
 import (
+	"context"
 	"fmt"
 	"net"
 	"net/netip"
@@ -23,6 +24,7 @@ import (
 func Read(dirs ...string) checkup.Report {
 	r := checkup.Report{Began: time.Now(), Kernel: read("/proc/sys/kernel/osrelease"), CgroupVersion: kernel.CgroupVersion()}
 	r.MissingCgroups, r.NoRestic = missingCgroups(read), destination.NeedRestic() != nil
+	r.OutdatedRestic = destination.OutdatedRestic(context.Background())
 	for _, dir := range dirs {
 		var s unix.Statfs_t
 		if err := unix.Statfs(dir, &s); err != nil {

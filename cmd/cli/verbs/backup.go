@@ -155,9 +155,9 @@ func restoreCommand(d daemon.Client) *cobra.Command {
 			if key == "" {
 				return errors.New("name the file of the recovery key that the backup was made for with --recovery-key")
 			}
-			secret, err := os.ReadFile(key)
+			secret, err := volumes.ReadRecoveryKey(key)
 			if err != nil {
-				return fmt.Errorf("read the recovery key: %w", err)
+				return err
 			}
 			in, name, err := destination.Locate(args[0])
 			if err != nil {
@@ -178,7 +178,7 @@ func restoreCommand(d daemon.Client) *cobra.Command {
 				return err
 			}
 			defer f.Close()
-			content, err := backup.Open(f, string(secret))
+			content, err := backup.Open(f, secret)
 			if err != nil {
 				return err
 			}

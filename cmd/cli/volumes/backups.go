@@ -7,7 +7,6 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -113,11 +112,9 @@ func (s *selector) selection(volumes []string) (_ backup.Selection, err error) {
 		}
 	}
 	if s.keyFile != "" {
-		key, err := os.ReadFile(s.keyFile)
-		if err != nil {
-			return s.Selection, fmt.Errorf("read the recovery key: %w", err)
+		if s.Key, err = ReadRecoveryKey(s.keyFile); err != nil {
+			return s.Selection, err
 		}
-		s.Key = string(key)
 	}
 	return s.Selection, nil
 }

@@ -13,9 +13,11 @@ import (
 
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
+	"skein/cmd/cli/stackfile"
 	"skein/manager/api/backup"
 	"skein/manager/api/backup/destination"
 	"skein/manager/api/endpoint"
+	"skein/manager/api/printable"
 )
 
 var targetTable = output.Table[backup.Target]{
@@ -77,6 +79,7 @@ func setTargetCommand(d daemon.Client) *cobra.Command {
 			if err := d.Ask(cmd, http.MethodPost, targetPath(args[0])+"/set", t, nil); err != nil {
 				return err
 			}
+			printTargetWarning(d, cmd, args[0])
 			_, err = fmt.Fprintln(cmd.OutOrStdout(), args[0])
 			return err
 		},
@@ -90,6 +93,19 @@ func setTargetCommand(d daemon.Client) *cobra.Command {
 	f.StringVar(&t.Keep, "state-keep", backup.DefaultKeep, "For how long, or how many of, the backups of the state stay")
 	f.BoolVar(&t.NoClusterKey, "no-cluster-key", false, "Encrypt to the recovery key alone: the cluster cannot verify or restore without it")
 	return cmd
+}
+
+// printTargetWarning does not fail: the target is set, and "skein doctor" shows the same warning.
+func printTargetWarning(d daemon.Client, cmd *cobra.Command, name string) {
+	var targets []backup.Target
+	if d.Get(cmd, endpoint.ListBackupTargets.Path, &targets) != nil {
+		return
+	}
+	for _, t := range targets {
+		if t.Name == name && t.Warning != "" {
+			fmt.Fprintln(cmd.ErrOrStderr(), "WARNING:", printable.Line(t.Warning))
+		}
+	}
 }
 
 // addCredentials takes them from the environment, so that none stands in a command line.
@@ -106,11 +122,11 @@ func addCredentials(t *backup.Target, names []string) (err error) {
 	}
 	password := os.Getenv("RESTIC_PASSWORD")
 	if file := os.Getenv("RESTIC_PASSWORD_FILE"); file != "" {
-		text, err := os.ReadFile(file)
+		text, err := readText(file)
 		if err != nil {
 			return fmt.Errorf("RESTIC_PASSWORD_FILE: %w", err)
 		}
-		password = strings.TrimSpace(strings.TrimPrefix(string(text), "\ufeff"))
+		password = strings.TrimSpace(text) // as restic reads the same file
 	}
 	if password == "" {
 		return errors.New("set RESTIC_PASSWORD or RESTIC_PASSWORD_FILE, and keep the password with the recovery key")
@@ -137,9 +153,28 @@ func PublicKey(key string) (string, error) {
 	if strings.HasPrefix(key, "age1") {
 		return backup.PublicKey(key)
 	}
-	b, err := os.ReadFile(key)
+	text, err := ReadRecoveryKey(key)
+	if err != nil {
+		return "", err
+	}
+	return backup.PublicKey(text)
+}
+
+// ReadRecoveryKey returns the text of a key file, however an editor has saved it.
+func ReadRecoveryKey(path string) (string, error) {
+	text, err := readText(path)
 	if err != nil {
 		return "", fmt.Errorf("read the recovery key: %w", err)
 	}
-	return backup.PublicKey(string(b))
+	return text, nil
+}
+
+func readText(path string) (string, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	text, err := stackfile.Text(path, f)
+	return string(text), err
 }

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"unicode"
 
 	"filippo.io/age"
 
@@ -26,10 +27,19 @@ func NewKey() (text, public string, err error) {
 	return fmt.Sprintf("# Recovery key of a skein cluster. Keep it outside of the cluster: whoever has it and a backup has everything.\n# public key: %s\n%s\n", public, id), public, nil
 }
 
+// keyLines returns the lines of a key's text without the spaces and byte order marks that editors and password managers put around them.
+func keyLines(text string) []string {
+	isPadding := func(r rune) bool { return unicode.IsSpace(r) || r == '\ufeff' }
+	var lines []string
+	for line := range strings.Lines(text) {
+		lines = append(lines, strings.TrimFunc(line, isPadding))
+	}
+	return lines
+}
+
 // PublicKey finds the public half of a recovery key in a text: the half itself, or all that NewKey made.
 func PublicKey(text string) (string, error) {
-	for line := range strings.Lines(text) {
-		line = strings.TrimSpace(line)
+	for _, line := range keyLines(text) {
 		if key, ok := strings.CutPrefix(line, "# public key: "); ok {
 			line = key
 		}
@@ -61,7 +71,7 @@ func Seal(w io.Writer, public ...string) (io.WriteCloser, error) {
 
 // Open decrypts a backup with a recovery key, as NewKey made it. Reading fails where the file was changed or ends early.
 func Open(r io.Reader, key string) (io.Reader, error) {
-	ids, err := age.ParseIdentities(strings.NewReader(key))
+	ids, err := age.ParseIdentities(strings.NewReader(strings.Join(keyLines(key), "\n")))
 	if err != nil {
 		return nil, errkind.Invalid("the recovery key has no line that begins with AGE-SECRET-KEY-1: name the file that \"skein swarm recovery-key\" made")
 	}

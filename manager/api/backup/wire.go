@@ -26,6 +26,8 @@ type Target struct {
 
 	// Held is only shown: the cluster was restored, and nobody has confirmed that the original is gone.
 	Held bool `json:",omitempty"`
+	// Warning is only shown: why removing old backups may free no space in the bucket, and the fix.
+	Warning string `json:",omitempty"`
 }
 
 // Status is how the backups of a volume, or those of the cluster's state in one target, are doing.

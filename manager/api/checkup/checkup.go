@@ -25,6 +25,7 @@ type Report struct {
 	Files          Usage    // descriptors of the daemon
 	Conntrack      Usage    // entries
 	NoRestic       bool     `json:",omitempty"` // that program is not installed
+	OutdatedRestic string   `json:",omitempty"` // its version, if that is too old
 	Warnings       []string `json:",omitempty"`
 	Member         *Member  `json:",omitempty"` // nil outside a cluster
 }

@@ -191,7 +191,7 @@ var (
 // Backups
 var (
 	ListBackupTargets = add[None, []backup.Target]("GET /skein/backup-targets", Row{By: Leader,
-		Doc: "Lists the places for backups, without their credentials."})
+		Query: "check", Doc: "Lists the places for backups, without their credentials. With `check` it asks each bucket again for its versioning and lifecycle rules."})
 	SetBackupTarget = add[backup.Target, struct{}]("POST /skein/backup-targets/{id}/set", Row{By: Leader,
 		Doc: "Tries a target, and adds or replaces it."})
 	RemoveBackupTarget = add[None, struct{}]("DELETE /skein/backup-targets/{id}", Row{By: Leader,

@@ -100,7 +100,7 @@ func (b Bucket) connect() (*client, error) {
 		return nil, err
 	}
 	creds := credentials.NewStaticV4(a.AccessKey, a.SecretKey, a.SessionToken)
-	c, err := minio.New(u.Host, &minio.Options{Creds: creds, Secure: u.Scheme == "https", Region: a.Region, Transport: releasing{transport}})
+	c, err := minio.New(u.Host, &minio.Options{Creds: creds, Secure: u.Scheme == "https", Region: a.Region, Transport: releasing{transport, b.meter}})
 	if err != nil {
 		return nil, fmt.Errorf("the endpoint %q: %w", a.Endpoint, err)
 	}

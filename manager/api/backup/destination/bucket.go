@@ -20,11 +20,19 @@ var partSize int64 = 64 << 20
 type Bucket struct {
 	bucket, prefix string
 	account        Account
+	meter          func(io.Reader) io.Reader
 }
 
 // With returns the bucket with an account of its own, in place of that of the environment.
 func (b Bucket) With(a Account) Bucket {
 	b.account = a
+	return b
+}
+
+// Metered returns the bucket with each request's body read through meter, also when the request is repeated. That is where bytes leave the
+// machine: Save reads its content a whole part ahead.
+func (b Bucket) Metered(meter func(body io.Reader) io.Reader) Bucket {
+	b.meter = meter
 	return b
 }
 

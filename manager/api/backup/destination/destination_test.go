@@ -202,3 +202,24 @@ func TestErrors(t *testing.T) {
 		t.Error("a URL without a bucket was taken")
 	}
 }
+
+// TestMeterSeesEachSending has a part refused once, after its body has arrived.
+func TestMeterSeesEachSending(t *testing.T) {
+	s := start(t)
+	var refused atomic.Bool
+	s.Fail = func(r *http.Request) string {
+		if r.Method != http.MethodPut || refused.Swap(true) {
+			return ""
+		}
+		_, _ = io.Copy(io.Discard, r.Body)
+		return "SlowDown"
+	}
+	sent := &destination.Tail{Limit: 1 << 20}
+	b := bucket(t, "s3://"+s3test.Name).Metered(func(body io.Reader) io.Reader { return io.TeeReader(body, sent) })
+	if _, err := b.Save(t.Context(), "k", strings.NewReader("the content")); err != nil {
+		t.Fatal(err)
+	}
+	if n := strings.Count(sent.String(), "the content"); n != 2 {
+		t.Errorf("the meter has seen the content %d times, want 2", n)
+	}
+}

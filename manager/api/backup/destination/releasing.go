@@ -8,7 +8,10 @@ import (
 
 // releasing is a transport that reads no more of a request's body once it has returned. Go's may go on after an early refusal, while minio
 // rewinds the same reader for its next try.
-type releasing struct{ http.RoundTripper }
+type releasing struct {
+	http.RoundTripper
+	meter func(io.Reader) io.Reader // may be nil
+}
 
 // RoundTrip implements http.RoundTripper.
 func (t releasing) RoundTrip(req *http.Request) (*http.Response, error) {
@@ -19,6 +22,13 @@ func (t releasing) RoundTrip(req *http.Request) (*http.Response, error) {
 	defer body.release()
 	req = req.Clone(req.Context())
 	req.Body = body
+	if t.meter != nil {
+		// The meter may sleep, so it stands outside of the body's lock.
+		req.Body = struct {
+			io.Reader
+			io.Closer
+		}{t.meter(body), body}
+	}
 	return t.RoundTripper.RoundTrip(req)
 }
 

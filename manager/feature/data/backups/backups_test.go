@@ -102,18 +102,6 @@ func TestWhatIsRestored(t *testing.T) {
 	})
 }
 
-func TestLimit(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		start := time.Now()
-		r := watch(t.Context(), func(error) {}, strings.NewReader(strings.Repeat("x", 10_000)))
-		defer r.stall.Stop()
-		r.limit = 1000
-		if _, err := io.Copy(io.Discard, r); err != nil || time.Since(start).Round(time.Second) != 10*time.Second {
-			t.Errorf("took %v: %v", time.Since(start), err)
-		}
-	})
-}
-
 type world struct {
 	*Backups
 	t      *testing.T

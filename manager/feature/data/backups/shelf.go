@@ -8,21 +8,14 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/klauspost/compress/zstd"
 
 	"skein/manager/api/backup"
 	"skein/manager/api/backup/destination"
 	"skein/manager/api/backuppb"
-	"skein/runtime/backoff"
 	"skein/runtime/errkind"
 )
-
-// stallLimit ends a transfer in which no byte has moved for so long, and any other request to a target.
-const stallLimit = 10 * time.Minute
-
-var errStalled = errkind.Unavailable("nothing has moved for %v: the target or the node hangs", stallLimit)
 
 // shelf is a target that is open: it names, encrypts, paces and lists what its folder holds.
 type shelf struct {
@@ -68,24 +61,42 @@ func (s shelf) put(ctx context.Context, n backup.Name, write func(io.Writer) err
 	content, w := io.Pipe()
 	context.AfterFunc(ctx, func() { content.CloseWithError(context.Cause(ctx)) })
 	go func() { w.CloseWithError(s.encode(n.Kind, w, write)) }()
-	paced := watch(ctx, cancel, content)
-	defer paced.stall.Stop()
-	if s.restic == nil {
-		paced.limit = s.Limit
-	}
-	size, err := s.Save(ctx, s.file(n), paced)
+	sent, size, err := s.send(ctx, cancel, s.file(n), content)
 	if err != nil {
 		return 0, cmp.Or(context.Cause(ctx), err)
 	}
 	if s.restic != nil {
 		return size, nil
 	}
+	ctx, cancelCheck := context.WithTimeoutCause(ctx, stallLimit, errStalled)
+	defer cancelCheck()
 	files, err := s.List(ctx, n.File())
-	if err == nil && !slices.Contains(files, destination.File{Name: n.File(), Size: paced.bytes}) {
-		err = errkind.DataLoss("the target has taken %s, and does not list it with its %d bytes", n.File(), paced.bytes)
+	if err == nil && !slices.Contains(files, destination.File{Name: n.File(), Size: sent}) {
+		err = errkind.DataLoss("the target has taken %s, and does not list it with its %d bytes", n.File(), sent)
 		return 0, errors.Join(err, s.Remove(ctx, n.File()))
 	}
-	return paced.bytes, err
+	return sent, err
+}
+
+// send saves a file within the target's limit, and calls cancel if it stalls. It returns the bytes of content, and the size that the folder reports.
+func (s shelf) send(ctx context.Context, cancel context.CancelCauseFunc, file string, content io.Reader) (sent, size int64, err error) {
+	patience := stallLimit
+	if s.restic != nil {
+		patience += resticBacklog(s.Limit)
+	}
+	t := startTransfer(ctx, cancel, patience, s.Limit)
+	defer t.stop()
+
+	counted := &counting{r: t.watched(content)}
+	switch folder := s.Folder.(type) {
+	case destination.Bucket:
+		size, err = folder.Metered(t.paced).Save(ctx, file, counted)
+	case *destination.Restic: // keeps to the limit by itself
+		size, err = folder.Save(ctx, file, counted)
+	default:
+		size, err = folder.Save(ctx, file, t.paced(counted))
+	}
+	return counted.bytes.Load(), size, err
 }
 
 func (s shelf) encode(kind backup.Kind, w io.Writer, write func(io.Writer) error) error {
@@ -131,14 +142,14 @@ func (s shelf) get(ctx context.Context, n backup.Name, key string, read func(io.
 			err = fmt.Errorf("%s: %w", s.file(n), cmp.Or(context.Cause(ctx), err))
 		}
 	}()
-	watched := watch(ctx, cancel, nil)
-	defer watched.stall.Stop()
+	t := startTransfer(ctx, cancel, stallLimit, 0)
+	defer t.stop()
 	file, err := s.Open(ctx, s.file(n))
 	if err != nil {
 		return err
 	}
 	defer file.Close()
-	watched.r = file
+	watched := t.watched(file)
 	if !s.sealed(n.Kind) {
 		return read(watched)
 	}
@@ -193,36 +204,4 @@ func (s shelf) remove(ctx context.Context, files []string) error {
 		}
 	}
 	return nil
-}
-
-// watched is a reader that keeps to a limit, and cancels its transfer when that stalls.
-type watched struct {
-	ctx   context.Context
-	r     io.Reader
-	stall *time.Timer
-	limit int64 // bytes a second; 0: none
-	bytes int64
-	free  time.Time // from when the limit allows the next byte
-}
-
-func watch(ctx context.Context, cancel context.CancelCauseFunc, r io.Reader) *watched {
-	return &watched{ctx: ctx, r: r, stall: time.AfterFunc(stallLimit, func() { cancel(errStalled) })}
-}
-
-func (w *watched) Read(p []byte) (int, error) {
-	if w.limit > 0 {
-		p = p[:min(int64(len(p)), w.limit)]
-	}
-	n, err := w.r.Read(p)
-	w.stall.Reset(stallLimit)
-	w.bytes += int64(n)
-	if w.limit == 0 || err != nil {
-		return n, err
-	}
-	const burst = 100 * time.Millisecond // makes up for sleeps that take longer than asked
-	if earliest := time.Now().Add(-burst); w.free.Before(earliest) {
-		w.free = earliest
-	}
-	w.free = w.free.Add(time.Duration(n) * time.Second / time.Duration(w.limit))
-	return n, backoff.Sleep(w.ctx, time.Until(w.free))
 }

@@ -49,12 +49,19 @@ func findTarget(tx store.ReadTx, name string) (*target, error) {
 
 var passwordInURL = regexp.MustCompile(`(://[^/:@]*):[^/]*@`)
 
-func (b *Backups) listTargets(context.Context, feature.Request) ([]backup.Target, error) {
+func (b *Backups) listTargets(ctx context.Context, r feature.Request) ([]backup.Target, error) {
+	var warnings map[string]string
+	if r.Query.Has("check") {
+		warnings = b.refreshWarnings(ctx)
+	}
 	list := []backup.Target{}
 	err := b.Store.View(func(tx store.ReadTx) {
 		for _, doc := range targets.List(tx, "") {
 			t := doc.Value.Target
 			t.Account, t.Env, t.Held = destination.Account{}, nil, doc.Value.held(tx)
+			if warning, checked := warnings[t.Name]; checked {
+				t.Warning = warning
+			}
 			t.URL = passwordInURL.ReplaceAllString(t.URL, "$1:***@")
 			for i, id := range t.Nodes {
 				t.Nodes[i] = cmp.Or(tx.Node(id).GetHostname(), id)
@@ -126,6 +133,7 @@ func (b *Backups) setTarget(ctx context.Context, r feature.Request, asked backup
 	if err != nil {
 		return none, errkind.Invalid("target %s: %v", t.Name, err)
 	}
+	t.Warning, _ = b.open(t).versioningWarning(ctx) // a bucket that takes backups is never refused for this
 	_, err = b.Store.Update(ctx, func(tx store.WriteTx) (err error) {
 		old := targets.Get(tx, t.Name)
 		t.ClusterKey, t.Generation = old.Value.ClusterKey, old.Value.Generation

@@ -37,6 +37,8 @@ type Server struct {
 	Fail func(r *http.Request) string
 	// CutAfter ends each download after so many bytes; 0: none.
 	CutAfter int
+	// Versioning is the bucket's status, and LifecycleRules its rules in XML. They are only reported.
+	Versioning, LifecycleRules string
 
 	mu      sync.Mutex
 	objects map[string][]byte
@@ -87,7 +89,7 @@ func (s *Server) Uploads() int {
 }
 
 var status = map[string]int{"SlowDown": http.StatusServiceUnavailable, "NoSuchBucket": http.StatusNotFound, "NoSuchKey": http.StatusNotFound,
-	"NoSuchUpload": http.StatusNotFound, "BadDigest": http.StatusBadRequest, "InvalidRange": http.StatusRequestedRangeNotSatisfiable, "PreconditionFailed": http.StatusPreconditionFailed}
+	"NoSuchUpload": http.StatusNotFound, "NoSuchLifecycleConfiguration": http.StatusNotFound, "BadDigest": http.StatusBadRequest, "InvalidRange": http.StatusRequestedRangeNotSatisfiable, "PreconditionFailed": http.StatusPreconditionFailed}
 
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	err := s.serve(w, r)
@@ -137,6 +139,12 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) error {
 			XMLName xml.Name `xml:"LocationConstraint"`
 			Region  string   `xml:",chardata"`
 		}{Region: Region})
+	case key == "" && q.Has("versioning"):
+		fmt.Fprintf(w, "<VersioningConfiguration><Status>%s</Status></VersioningConfiguration>", s.Versioning)
+	case key == "" && q.Has("lifecycle") && s.LifecycleRules == "":
+		return errors.New("NoSuchLifecycleConfiguration")
+	case key == "" && q.Has("lifecycle"):
+		fmt.Fprintf(w, "<LifecycleConfiguration>%s</LifecycleConfiguration>", s.LifecycleRules)
 	case key == "":
 		s.list(w, q.Get("prefix"), q.Get("continuation-token"))
 	case r.Method == http.MethodDelete && q.Has("uploadId"):
