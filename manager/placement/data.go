@@ -35,10 +35,17 @@ type binding struct {
 	// avoids has the ids of the nodes that do not reach its cluster volumes, with a space before each; csi: it has some.
 	avoids string
 	csi    bool
+	// diskLimit says why it avoids those nodes.
+	diskLimit string
+}
+
+// DiskPlace returns where a pending task may go because of its cluster volumes, or why they and its constraints leave it no node.
+func DiskPlace(view store.ReadTx, t *store.Task) disks.Place {
+	return disks.PlaceWithin(view, t, func(node *store.Node) bool { return Fits(view.Service(t.ServiceID).Revs[t.Revision], node) })
 }
 
 func bindingOf(view store.ReadTx, catalog *volumes.Catalog, t *store.Task) binding {
-	b, at := localBinding(view, catalog, t), disks.PlaceOf(view, t)
+	b, at := localBinding(view, catalog, t), DiskPlace(view, t)
 	if b.csi = at.Wait.Why != "" || at.Nodes != nil; !b.csi {
 		return b
 	}
@@ -50,6 +57,7 @@ func bindingOf(view store.ReadTx, catalog *volumes.Catalog, t *store.Task) bindi
 		}
 	}
 	b.avoids = avoids.String()
+	b.diskLimit = at.Limit
 	return b
 }
 
@@ -61,9 +69,31 @@ func (b binding) narrow(of *scheduler.Requirements) *scheduler.Requirements {
 	r := *of
 	r.Constraints = slices.Clip(r.Constraints)
 	for id := range strings.FieldsSeq(b.avoids) {
-		r.Constraints = append(r.Constraints, scheduler.Constraint{Attribute: "node.id", Value: id, Negated: true})
+		r.Constraints = append(r.Constraints, avoiding(id))
 	}
 	return &r
+}
+
+func avoiding(nodeID string) scheduler.Constraint {
+	return scheduler.Constraint{Attribute: "node.id", Value: nodeID, Negated: true}
+}
+
+// explain is the function of that name, with the cluster volumes in place of the constraints that narrow has added. No user wrote those.
+func (b binding) explain(g *scheduler.Group, list []scheduler.Refusal) explanation {
+	added := map[string]bool{}
+	for id := range strings.FieldsSeq(b.avoids) {
+		added[avoiding(id).String()] = true
+	}
+	own := slices.DeleteFunc(slices.Clone(list), func(r scheduler.Refusal) bool { return r.Rule == scheduler.Violates && added[r.Name] })
+	why := explain(g, own)
+	switch {
+	case len(own) == len(list):
+	case len(own) == 0:
+		why.text = "no suitable node (" + b.diskLimit + ")"
+	default:
+		why.text = strings.TrimSuffix(why.text, ")") + "; " + b.diskLimit + ")"
+	}
+	return why
 }
 
 // localBinding asks, in this order: the task, the records of its volumes, its volume group, and the homes of volumes that have no record yet.

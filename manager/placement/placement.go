@@ -347,6 +347,7 @@ type group struct {
 	need     string
 	home     string // volume that the node is the home of
 	shares   volumeGroup
+	bound    binding
 	priority int
 	err      error
 }
@@ -369,7 +370,7 @@ func (p *Placement) schedule(view store.ReadTx, now time.Time) (loop.Changes, ti
 		if !full && g.err == nil {
 			p.rankFailures(view, g.tasks[0], now)
 			if nodes = p.placeTogether(&homes, g); len(nodes) < g.Count {
-				refused = explain(&g.Group, p.sched.Refusals(&g.Group))
+				refused = g.bound.explain(&g.Group, p.sched.Refusals(&g.Group))
 				// A later group may still fit: into room that waiting tasks gave back, or into its own slots' places within the limit.
 				if len(g.waiting) == 0 && g.Req.MaxPerNode == 0 {
 					blocked[g.need] = refused
@@ -462,7 +463,7 @@ func (p *Placement) groups(view store.ReadTx, catalog *volumes.Catalog, now time
 			g := byKey[k]
 			if g == nil {
 				r := p.requirements(view, t)
-				g = &group{err: r.err, need: r.need + "\x00" + b.node + b.avoids, home: b.volume, shares: b.shares, Group: scheduler.Group{Service: t.ServiceID, Node: b.node, Req: b.narrow(r.Requirements)}}
+				g = &group{err: r.err, need: r.need + "\x00" + b.node + b.avoids + b.diskLimit, bound: b, home: b.volume, shares: b.shares, Group: scheduler.Group{Service: t.ServiceID, Node: b.node, Req: b.narrow(r.Requirements)}}
 				if b.wait != "" {
 					g.err = cmp.Or(g.err, b.reason.Mark(errors.New(b.wait)))
 				}

@@ -220,7 +220,7 @@ func (p *Placement) explainWaiting(w *writer, g *group) {
 		if !known {
 			own := g.Group
 			own.Node = c.old.NodeID
-			why = explain(&own, p.sched.Refusals(&own))
+			why = g.bound.explain(&own, p.sched.Refusals(&own))
 			why.text += "; it waits for the room of the task that it replaces, to keep the replicas spread"
 			byNode[own.Node] = why
 		}

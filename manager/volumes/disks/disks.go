@@ -145,14 +145,7 @@ func (d *Disk) Reaches(node map[string]string) bool {
 	} else if asked != nil {
 		places = slices.Concat(asked.Preferred, asked.Requisite)
 	}
-	return len(places) == 0 || slices.ContainsFunc(places, func(t docker.Topology) bool {
-		for key, value := range t.Segments {
-			if node[key] != value {
-				return false
-			}
-		}
-		return true
-	})
+	return len(places) == 0 || slices.ContainsFunc(places, func(zone docker.Topology) bool { return inZone(zone, node) })
 }
 
 // Nodes returns those that can mount the volume now.

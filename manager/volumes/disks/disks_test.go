@@ -53,6 +53,9 @@ func (v *view) Task(id string) *store.Task               { return v.tasks[id] }
 func (v *view) Service(id string) *store.Service         { return v.services[id] }
 func (v *view) ServiceByName(name string) *store.Service { return v.services[name] }
 
+func (v *view) Services() []*store.Service { return slices.Collect(maps.Values(v.services)) }
+func (v *view) Nodes() []*store.Node       { return []*store.Node{v.Node("a"), v.Node("b")} }
+
 func (v *view) Node(id string) *store.Node {
 	if id == v.removed {
 		return nil

@@ -1,6 +1,7 @@
 package disks
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -111,6 +112,8 @@ func Choose(tx store.ReadTx, all []store.Document[Disk], w Want) string {
 type Place struct {
 	Nodes []string // nil: it has none
 	Wait  Wait
+	// Limit says which volumes keep it to Nodes.
+	Limit string
 }
 
 // PlaceOf returns where a pending task may go.
@@ -123,16 +126,26 @@ func PlaceOf(tx store.ReadTx, t *store.Task) (p Place) {
 		d := &doc.Value
 		nodes := d.Nodes(tx)
 		if len(nodes) == 0 {
-			return Place{Wait: d.blocked("the driver %s of cluster volume %s runs on no node that reaches the volume: see its service", d.Driver, d.Name)}
+			wait := d.blocked("the driver %s of cluster volume %s runs on no node that reaches the volume: see its service", d.Driver, d.Name)
+			if where := d.whereabouts(); where != "" {
+				wait.Why = where + ", and " + wait.Why
+			}
+			return Place{Wait: wait}
 		}
+		limit := cmp.Or(d.whereabouts(), fmt.Sprintf("cluster volume %s needs the driver %s", d.Name, d.Driver))
 		if at := d.keptOn(tx); at != "" {
 			nodes = []string{at}
+			limit = fmt.Sprintf("cluster volume %s is in use on node %s", d.Name, hostname(tx, at))
 		}
-		if i > 0 {
+		if i == 0 {
+			p.Limit = limit
+		} else {
+			p.Limit += ", and " + limit
 			nodes = slices.DeleteFunc(nodes, func(id string) bool { return !slices.Contains(p.Nodes, id) })
 		}
-		if p.Nodes = nodes; len(nodes) == 0 {
-			return Place{Wait: d.blocked("no node reaches both cluster volume %s and the task's others", d.Name)}
+		p.Nodes = nodes
+		if len(nodes) == 0 {
+			return Place{Wait: d.blocked("no node reaches both cluster volume %s and the task's others: %s", d.Name, p.Limit)}
 		}
 	}
 	return p

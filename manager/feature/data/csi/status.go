@@ -10,6 +10,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/volume"
+	"skein/manager/placement"
 	"skein/manager/store"
 	"skein/manager/volumes/disks"
 )
@@ -64,7 +65,7 @@ func eachWait(tx store.ReadTx, f func(svc *store.Service, name, why string)) {
 			}
 			var wait disks.Wait
 			if t.NodeID == "" {
-				wait = disks.PlaceOf(tx, t).Wait
+				wait = placement.DiskPlace(tx, t).Wait
 			} else {
 				wait = disks.Use(tx, t, true, nil, func(d *disks.Disk) string { return held(tx, d) }).Wait
 			}
@@ -93,9 +94,11 @@ func Planned(tx store.ReadTx, services []*store.Service) (list []volume.Planned)
 			p, doc := volume.Planned{Name: m.Source, Kind: volume.Cluster, Effect: volume.Kept}, disks.Disks.Get(tx, m.Source)
 			i := slices.IndexFunc(declared, func(r docker.CreateRequest) bool { return r.Name == m.Source })
 			switch {
+			case i < 0 && isForecast(&doc.Value):
+				continue // The service that declares it lists it.
 			case doc.Version == 0 && i < 0:
 				p.Effect, p.Note = volume.Unavailable, "there is no cluster volume of that name, and its tasks wait for one"
-			case doc.Version == 0:
+			case i >= 0 && (doc.Version == 0 || isForecast(&doc.Value)):
 				p.Effect, p.Note = volume.CreatedEmpty, "by the driver "+declared[i].Driver
 			case i >= 0 && differs(declared[i], doc.Value.CreateRequest):
 				p.Note = "it exists with other settings than those of the file, and keeps them: only a larger size takes effect"

@@ -23,8 +23,7 @@ type step struct {
 	controller *disks.Plugin     // nil: none runs
 	plugin     *disks.Plugin     // on the node of at
 	secrets    map[string]string
-	topologies []*spec.Topology // of all nodes
-	unready    error            // why no call can be made
+	unready    error // why no call can be made
 }
 
 // planDisk returns a job for each attachment that needs one, or else for the volume. They take turns, as CSI asks: so one that fails and
@@ -73,14 +72,8 @@ func (s *Server) newStep(tx store.ReadTx, d *disks.Disk, a *disks.Attachment) *s
 		if p.Controller != nil && (st.controller == nil || suits(tx, d, p) > suits(tx, d, *st.controller)) {
 			st.controller = &p
 		}
-		if p.OnNode == nil {
-			continue
-		}
-		if a != nil && p.Node == a.Node {
+		if p.OnNode != nil && a != nil && p.Node == a.Node {
 			st.plugin = &p
-		}
-		if len(p.OnNode.Topology) > 0 {
-			st.topologies = append(st.topologies, &spec.Topology{Segments: p.OnNode.Topology})
 		}
 	}
 	for _, ref := range d.ClusterVolumeSpec.Secrets {

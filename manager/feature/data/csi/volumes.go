@@ -9,10 +9,11 @@ import (
 	spec "github.com/container-storage-interface/spec/lib/go/csi"
 	docker "github.com/moby/moby/api/types/volume"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api/volume"
+	"skein/manager/placement"
 	"skein/manager/store"
+	"skein/manager/volumes"
 	"skein/manager/volumes/disks"
 	"skein/runtime/errkind"
 )
@@ -26,28 +27,35 @@ func (s *step) size() *spec.CapacityRange {
 	return nil
 }
 
-// topology is what the volume's spec asks for, else wherever the driver runs.
-func (s *step) topology() *spec.TopologyRequirement {
+// mayRun goes by the constraints of a service, and by the node of its local volumes.
+func mayRun(tx store.ReadTx) disks.MayRun {
+	return func(svc *store.Service, node *store.Node) bool {
+		local := volumes.Open(tx, placement.Fits).Place(&store.Task{ServiceID: svc.Id, Revision: svc.Revision, Slot: 1})
+		return placement.Fits(svc.Spec, node) && (local.Node == "" || local.Node == node.Id)
+	}
+}
+
+// zones returns where the driver is to create the volume, nil if that is up to the driver.
+func (s *step) zones() (*spec.TopologyRequirement, error) {
+	var zones docker.TopologyRequirement
+	var ready bool
+	err := s.env.Store.View(func(tx store.ReadTx) { zones, ready = s.disk.ZonesForCreation(tx, mayRun(tx)) })
+	switch {
+	case err != nil:
+		return nil, err
+	case !ready && !s.disk.Deleting:
+		return nil, errkind.Precondition("the driver %s runs on no node on which the volume's services may run, so its zone is not known: "+
+			"check their constraints, and those of the driver", s.disk.Driver)
+	case len(zones.Requisite) == 0 && len(zones.Preferred) == 0:
+		return nil, nil
+	}
 	convert := func(list []docker.Topology) (out []*spec.Topology) {
-		for _, t := range list {
-			out = append(out, &spec.Topology{Segments: t.Segments})
+		for _, zone := range list {
+			out = append(out, &spec.Topology{Segments: zone.Segments})
 		}
 		return out
 	}
-	asked := cmp.Or(s.disk.ClusterVolumeSpec.AccessibilityRequirements, &docker.TopologyRequirement{})
-	r := &spec.TopologyRequirement{Requisite: convert(asked.Requisite), Preferred: convert(asked.Preferred)}
-	if r.Requisite != nil || r.Preferred != nil {
-		return r
-	}
-	for _, t := range s.topologies {
-		if !slices.ContainsFunc(r.Requisite, func(o *spec.Topology) bool { return proto.Equal(o, t) }) {
-			r.Requisite = append(r.Requisite, t)
-		}
-	}
-	if r.Requisite == nil {
-		return nil
-	}
-	return r
+	return &spec.TopologyRequirement{Requisite: convert(zones.Requisite), Preferred: convert(zones.Preferred)}, nil
 }
 
 // provide returns the storage of a volume, which the driver makes unless it has it.
@@ -65,6 +73,10 @@ func (s *step) provide(ctx context.Context) (*docker.Info, error) {
 	if err == nil && !can.Creates {
 		err = errkind.Invalid("the driver %s creates no volumes: name its storage with --opt %s=ID", d.Driver, volume.OptionExisting)
 	}
+	var zones *spec.TopologyRequirement
+	if err == nil && can.Topology {
+		zones, err = s.zones()
+	}
 	if err == nil && !d.Asked {
 		err = s.update(ctx, d.Name, func(_ store.WriteTx, d *disks.Disk) error {
 			d.Asked = true
@@ -75,9 +87,7 @@ func (s *step) provide(ctx context.Context) (*docker.Info, error) {
 		return nil, err
 	}
 	r := &spec.CreateVolumeRequest{Name: "skein-" + d.ID, CapacityRange: s.size(), VolumeCapabilities: []*spec.VolumeCapability{s.capability()}, Parameters: d.DriverOpts, Secrets: s.secrets}
-	if can.Topology {
-		r.AccessibilityRequirements = s.topology()
-	}
+	r.AccessibilityRequirements = zones
 	made, err := client.CreateVolume(ctx, r)
 	if err != nil {
 		return nil, err

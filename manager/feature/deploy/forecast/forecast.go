@@ -13,6 +13,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
+	"skein/manager/feature/data/csi"
 	"skein/manager/loop"
 	"skein/manager/orchestrator"
 	"skein/manager/placement"
@@ -61,7 +62,7 @@ func Copy(from *store.Store, now time.Time) (*Cluster, error) {
 		return nil, err
 	}
 	c.Base, c.watcher = c.Version(), c.Watch(store.KindService, store.KindTask)
-	for _, ctl := range []loop.Controller{orchestrator.New(), placement.New(), nodes{c}} {
+	for _, ctl := range []loop.Controller{csi.Forecast{}, orchestrator.New(), placement.New(), nodes{c}} {
 		c.drivers = append(c.drivers, loop.NewDriver(c.Store, ctl))
 	}
 	return c, nil
