@@ -29,6 +29,16 @@ func (s *Store) Identify(name string) (Volume, error) {
 func (s *Store) Stamp(name, id string, generation uint64) error {
 	_, err := s.update(name, func(v Volume) Volume {
 		v.ID, v.Generation = id, generation
+		v.Restored = false
+		return v
+	})
+	return err
+}
+
+// markRestored notes that a volume was filled from an archive.
+func (s *Store) markRestored(name string) error {
+	_, err := s.update(name, func(v Volume) Volume {
+		v.Restored = true
 		return v
 	})
 	return err
@@ -42,7 +52,7 @@ func (s *Store) update(name string, identity func(Volume) Volume) (Volume, error
 		return old, fmt.Errorf("get %s: no such volume: %w", name, errdefs.ErrNotFound)
 	}
 	v := identity(old)
-	if v.ID == old.ID && v.Generation == old.Generation {
+	if v.ID == old.ID && v.Generation == old.Generation && v.Restored == old.Restored {
 		return v, nil
 	}
 	if err := writeRecord(filepath.Join(s.dir, name), v); err != nil {

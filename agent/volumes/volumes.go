@@ -49,6 +49,8 @@ type Volume struct {
 	// ID and Generation are the identity by which the cluster knows the data: see manager/volumes. Only a named volume with data here has one.
 	ID         string `json:",omitempty"`
 	Generation uint64 `json:",omitempty"`
+	// Restored says that a person has made it of an archive, and that the cluster has not stamped it since.
+	Restored bool `json:",omitempty"`
 }
 
 // Local is the name of the driver that is built in.
@@ -287,7 +289,7 @@ func (s *Store) Restore(name string, extract func(dir string) error) error {
 	if err := fill(filepath.Join(s.dir, name), extracted(extract)); err != nil {
 		return fmt.Errorf("restore volume %s: %w", name, err)
 	}
-	return nil
+	return s.markRestored(name)
 }
 
 // extracted makes an argument of fill.

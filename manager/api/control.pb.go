@@ -1837,6 +1837,7 @@ type VolumeMovePlan struct {
 	ToNode        string                 `protobuf:"bytes,4,opt,name=to_node,json=toNode,proto3" json:"to_node,omitempty"`
 	ToHostname    string                 `protobuf:"bytes,5,opt,name=to_hostname,json=toHostname,proto3" json:"to_hostname,omitempty"`
 	ToAddr        string                 `protobuf:"bytes,6,opt,name=to_addr,json=toAddr,proto3" json:"to_addr,omitempty"`
+	Anonymous     []string               `protobuf:"bytes,7,rep,name=anonymous,proto3" json:"anonymous,omitempty"` // volumes that the caller must move too, and name when it applies the move
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1911,6 +1912,13 @@ func (x *VolumeMovePlan) GetToAddr() string {
 		return x.ToAddr
 	}
 	return ""
+}
+
+func (x *VolumeMovePlan) GetAnonymous() []string {
+	if x != nil {
+		return x.Anonymous
+	}
+	return nil
 }
 
 type RebalanceReply struct {
@@ -3605,7 +3613,7 @@ const file_control_proto_rawDesc = "" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12\x12\n" +
 	"\x04here\x18\x03 \x01(\tR\x04here\x12\x0e\n" +
 	"\x02to\x18\x04 \x01(\tR\x02to\x12\x14\n" +
-	"\x05apply\x18\x05 \x01(\bR\x05apply\"\xc2\x01\n" +
+	"\x05apply\x18\x05 \x01(\bR\x05apply\"\xe0\x01\n" +
 	"\x0eVolumeMovePlan\x12\x1b\n" +
 	"\tfrom_node\x18\x01 \x01(\tR\bfromNode\x12#\n" +
 	"\rfrom_hostname\x18\x02 \x01(\tR\ffromHostname\x12\x1b\n" +
@@ -3613,7 +3621,8 @@ const file_control_proto_rawDesc = "" +
 	"\ato_node\x18\x04 \x01(\tR\x06toNode\x12\x1f\n" +
 	"\vto_hostname\x18\x05 \x01(\tR\n" +
 	"toHostname\x12\x17\n" +
-	"\ato_addr\x18\x06 \x01(\tR\x06toAddr\"B\n" +
+	"\ato_addr\x18\x06 \x01(\tR\x06toAddr\x12\x1c\n" +
+	"\tanonymous\x18\a \x03(\tR\tanonymous\"B\n" +
 	"\x0eRebalanceReply\x120\n" +
 	"\x05moves\x18\x01 \x03(\v2\x1a.skein.api.v1.TaskMovePlanR\x05moves\"\x91\x02\n" +
 	"\fTaskMovePlan\x12\x17\n" +

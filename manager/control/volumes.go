@@ -2,6 +2,7 @@ package control
 
 import (
 	"context"
+	"slices"
 
 	"skein/manager/api"
 	"skein/manager/store"
@@ -31,7 +32,12 @@ func (s *Server) MoveVolumes(ctx context.Context, r *api.VolumeMoveRequest) (*ap
 			return errkind.Invalid("volume %s is on node %s already", r.Volumes[0], to.Hostname)
 		}
 		plan = &api.VolumeMovePlan{FromNode: from.Id, FromHostname: from.Hostname, FromAddr: from.RpcAddr, ToNode: to.Id, ToHostname: to.Hostname, ToAddr: to.RpcAddr}
-		err = catalog.Move(&api.VolumeMove{Volumes: r.Volumes, FromNode: from.Id, ToNode: to.Id})
+		move := &api.VolumeMove{Volumes: r.Volumes, FromNode: from.Id, ToNode: to.Id}
+		if !r.Apply { // A caller that has not copied them is refused when it applies the move.
+			plan.Anonymous = catalog.AnonymousLeftBehind(move)
+			move.Volumes = slices.Concat(r.Volumes, plan.Anonymous)
+		}
+		err = catalog.Move(move)
 		changes = catalog.Changes()
 		return err
 	}

@@ -55,6 +55,11 @@ type Copy struct {
 	Other bool `json:",omitempty"`
 	Empty bool `json:",omitempty"`
 	Size  int64
+	// PresumedSince is set while only its stamp makes a copy the newest: a recovered state has learned of it, and no task has started on it.
+	// It is the oldest generation that can dispute that.
+	PresumedSince uint64 `json:",omitempty"`
+	// Restore is set for a copy that a person has made of an archive.
+	Restore RestoreState `json:",omitempty"`
 	// Standby is the node that has a standby copy, and so may have taken the volume over since the backup that a state is from.
 	Standby string `json:",omitempty"`
 	// Leaving is the host name of the node to which it is being moved. No task starts on it.

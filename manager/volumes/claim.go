@@ -52,6 +52,7 @@ func (c *Catalog) Claim(r *volumepb.ClaimRequest) *volumepb.Answer {
 			cp.Stamp, cp.Before = c.newStamp(f.Name, r.NodeId), &Stamp{f.Id, f.Generation}
 		}
 		cp.Empty = false
+		c.noteStart(cp)
 		c.bind(cp, svc, t.Slot)
 		c.put(cp)
 		answer.Stamps = appendStamp(answer.Stamps, cp, f)
@@ -78,7 +79,7 @@ func (c *Catalog) misplaced(svc *store.Service, t *store.Task, found []*volumepb
 		case !o.own && here != nil && len(here.Users[svc.Name]) > 0: // beside another replica, on that one's data
 		default:
 			c.stop(t.ID)
-			return fmt.Sprintf("volume %s is on %s", n.Name, hosts(o.copies))
+			return fmt.Sprintf("volume %s is on %s", n.Name, c.hosts(o.copies))
 		}
 	}
 	return ""

@@ -10,13 +10,13 @@ import (
 	"skein/runtime/errkind"
 )
 
-// What people decide: that a volume is on another node, that it starts empty, that it is moved or given up. None of it deletes data.
+// What people decide: that a volume is on another node, that it starts empty, that it is given up. None of it deletes data.
 
 // replaced returns the copies whose place one on a node takes. to may be "".
 func (c *Catalog) replaced(r volume.Request, to string) ([]*Copy, error) {
 	var old []*Copy
 	data := c.Data(r.Name)
-	used := slices.DeleteFunc(slices.Clone(data), func(cp *Copy) bool { return len(c.Users(cp)) == 0 })
+	used := c.inUse(data)
 	if len(used) > 0 {
 		data = used
 	}
@@ -34,16 +34,23 @@ func (c *Catalog) replaced(r volume.Request, to string) ([]*Copy, error) {
 		old = broken
 	case len(broken) == 0 && !r.Force:
 	case len(used) > 1 && (len(broken) > 0 || !slices.Contains(used, here)):
-		return nil, errkind.Invalid("volume %s is in use on %s: name the copy that is replaced with --from", r.Name, hosts(used))
+		return nil, errkind.Invalid("volume %s is in use on %s: name the copy that is replaced with --from", r.Name, c.hosts(used))
 	default:
 		old = data
 	}
 	for _, cp := range c.Copies(r.Name) {
-		if cp.State == volume.Conflict && !slices.Contains(old, cp) && slices.ContainsFunc(old, func(o *Copy) bool { return o.Stamp.ID == cp.Stamp.ID }) {
+		// Replacing one side of a conflict settles it, so the other sides are replaced too.
+		sameData := slices.ContainsFunc(old, func(o *Copy) bool { return o.Stamp.ID == cp.Stamp.ID })
+		if cp.State == volume.Conflict && sameData && !slices.Contains(old, cp) {
 			old = append(old, cp)
 		}
 	}
 	return old, nil
+}
+
+// inUse returns those of some copies that a service starts tasks on.
+func (c *Catalog) inUse(list []*Copy) []*Copy {
+	return slices.DeleteFunc(slices.Clone(list), func(cp *Copy) bool { return len(c.Users(cp)) == 0 })
 }
 
 // Find returns the copy of a volume on a node, which may have been removed.
@@ -58,11 +65,11 @@ func (c *Catalog) Find(name, node string) (*Copy, error) {
 	named := slices.DeleteFunc(slices.Clone(all), func(cp *Copy) bool { return cp.Node != node && cp.Hostname != node })
 	switch len(named) {
 	case 0:
-		return nil, errkind.NotFound("volume %s is not on node %.200s, but on %s", name, node, hosts(all))
+		return nil, errkind.NotFound("volume %s is not on node %.200s, but on %s", name, node, c.hosts(all))
 	case 1:
 		return named[0], nil
 	}
-	return nil, errkind.Invalid("volume %s is on %d nodes named %s: name one by its id, see \"skein volume inspect --cluster %s\"", name, len(named), node, shell(name))
+	return nil, errkind.Invalid("volume %s is on the %s: name one by its id", name, c.hosts(named))
 }
 
 // Target returns the node on which a volume is to be restored, or to start empty.
@@ -153,8 +160,9 @@ func (c *Catalog) Reset(r volume.Request) (volume.Outcome, error) {
 	}
 	old, _ := c.replaced(r, target.NodeID) // Target has done the same
 	for _, cp := range old {
-		if running := slices.ContainsFunc(c.tasksOn(cp), func(t *store.Task) bool { return t.State == api.TaskRunning }); running && c.State(cp) == volume.Ready {
-			return target, errkind.Conflict("volume %s is in order on node %s, and a task runs with it: scale its service to 0 first", r.Name, cp.Hostname)
+		running := slices.ContainsFunc(c.tasksOn(cp), func(t *store.Task) bool { return t.State == api.TaskRunning })
+		if running && c.State(cp) == volume.Ready {
+			return target, errkind.Conflict("volume %s is in order on node %s, and a task runs with it: scale its service to 0 first", r.Name, c.nodeName(cp))
 		}
 	}
 	if there := c.On(r.Name, target.NodeID); there != nil && there.present() && !there.Empty {
@@ -178,9 +186,18 @@ func (c *Catalog) replace(name string, old []*Copy, to *store.Node, state volume
 			stamp = Stamp{cp.Stamp.ID, cp.Stamp.Generation + 1}
 		}
 	}
-	next.State, next.Stamp, next.Before = state, stamp, nil
+	next.State = state
+	next.Stamp = stamp
+	next.Before = nil
 	next.Origin = originOf(stamp, old, state)
-	next.Unchecked, next.Other, next.Empty = true, false, false
+	next.Unchecked = true
+	next.Other = false
+	next.Empty = false
+	// This is a decision, so nothing about the copy is open any more.
+	next.PresumedSince = 0
+	if next.Restore == RestoreWaiting {
+		next.Restore = RestorePassedOver
+	}
 	c.put(next)
 	out := volume.Outcome{Node: to.Hostname, NodeID: to.Id, Replaces: len(old) > 0}
 	for _, cp := range old {
@@ -190,7 +207,7 @@ func (c *Catalog) replace(name string, old []*Copy, to *store.Node, state volume
 		next.Kind = cp.Kind
 		c.succeed(next, cp)
 		if c.On(name, cp.Node) != nil {
-			out.Kept = append(out.Kept, cp.Hostname)
+			out.Kept = append(out.Kept, c.nodeName(cp))
 		}
 	}
 	c.put(next)
@@ -212,65 +229,15 @@ func names(services []*store.Service) (out []string) {
 	return out
 }
 
-// Source returns the node that a move takes volumes from: the one that is named, else the one where services use the first, else the one that
-// was asked if it has that, else the one that has it.
-func (c *Catalog) Source(r *api.VolumeMoveRequest) (*store.Node, error) {
-	if r.From != "" {
-		return c.tx.FindNode(r.From)
-	}
-	name := r.Volumes[0]
-	data := slices.DeleteFunc(c.Data(name), func(cp *Copy) bool { return c.tx.Node(cp.Node) == nil })
-	if used := slices.DeleteFunc(slices.Clone(data), func(cp *Copy) bool { return len(c.Users(cp)) == 0 }); len(used) > 0 {
-		data = used
-	} else if homes := c.homesOf(name); homes != nil {
-		data = homes
-	} else if len(data) == 0 || slices.Contains(nodesOf(data), r.Here) {
-		return c.tx.FindNode(r.Here)
-	}
-	if len(data) > 1 {
-		return nil, errkind.Invalid("volume %s is on the %s: name one with --from", name, hosts(data))
-	}
-	return c.tx.FindNode(data[0].Node)
-}
-
-// Move records that the caller has copied volumes to another node. It is refused while a task has one of them.
-func (c *Catalog) Move(m *api.VolumeMove) error {
-	if err := c.tx.CheckVolumeMove(m); err != nil {
-		return err
-	}
-	c.more = append(c.more, &api.Change{Kind: &api.Change_MoveVolumes{MoveVolumes: m}})
-	for _, name := range m.Volumes {
-		cp := c.On(name, m.FromNode)
-		if cp == nil || cp.State == volume.Spare {
-			continue
-		}
-		if cp.State != volume.Ready {
-			return errkind.Conflict("%s", c.Why(cp))
-		}
-		if tasks := c.tasksOn(cp); len(tasks) > 0 {
-			service := c.tx.Service(tasks[0].ServiceID).Name
-			return errkind.Conflict("%s.%d has the volume and has not ended: add --live, or stop it with \"docker service scale %[1]s=0\", and scale it up again when the volume has moved", service, tasks[0].Slot)
-		}
-		if there := c.On(name, m.ToNode); there != nil && !there.counts() { // what was just sent there
-			c.drop(there)
-		}
-		c.replace(name, []*Copy{cp}, c.tx.Node(m.ToNode), volume.Ready)
-		moved := c.On(name, m.ToNode)
-		moved.Size, moved.Empty = cp.Size, cp.Empty
-		c.put(moved)
-	}
-	return nil
-}
-
 // Forget drops the record of a copy that its node cannot delete. Tasks that wait for it start with an empty one.
 func (c *Catalog) Forget(cp *Copy, force bool) error {
 	state := c.State(cp)
 	if users := names(c.Users(cp)); len(users) > 0 && !force {
-		return errkind.Conflict("volume %s on node %s is %s, and service %s would start without it: add --force to give it up", cp.Name, cp.Hostname, state, users[0])
+		return errkind.Conflict("volume %s on node %s is %s, and service %s would start without it: add --force to give it up", cp.Name, c.nodeName(cp), state, users[0])
 	}
 	if n := c.tx.Node(cp.Node); n != nil && cp.present() && !force {
-		return errkind.Unavailable("volume %s is on node %s, which is %s: remove it when the node is back, or forget it until then with \"skein volume rm --force --node %[2]s %[4]s\"",
-			cp.Name, cp.Hostname, cmp.Or(n.Status.GetState(), "away"), shell(cp.Name))
+		return errkind.Unavailable("volume %s is on node %s, which is %s: remove it when the node is back, or forget it until then with \"skein volume rm --force --node %s %s\"",
+			cp.Name, c.nodeName(cp), cmp.Or(n.Status.GetState(), "away"), c.nodeArgument(cp), shell(cp.Name))
 	}
 	c.drop(cp)
 	c.settleRivals(cp)

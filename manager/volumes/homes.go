@@ -132,7 +132,8 @@ func widen(tx store.ReadTx, move *api.VolumeMove) map[string]bool {
 	return services
 }
 
-// Adopter is the controller that records the volumes on nodes of older versions, and forgets removed nodes.
+// Adopter is the controller that records the volumes on nodes of older versions, forgets removed nodes, and puts restored copies in the
+// place of theirs.
 type Adopter struct{ all bool }
 
 // Name implements loop.Controller.
@@ -168,10 +169,15 @@ func (a *Adopter) Step(tx store.ReadTx, dirty loop.Keys, now time.Time) (loop.Ch
 			gone[id] = tx.Node(id) == nil
 		}
 	}
+	nodeRemoved := false
 	for _, id := range slices.Sorted(maps.Keys(gone)) {
 		if gone[id] {
 			c.forgetNode(id)
+			nodeRemoved = true
 		}
+	}
+	if all || nodeRemoved {
+		c.useAllRestored()
 	}
 	var again time.Time
 	if a.all = len(c.changed) >= maxChanged; a.all {

@@ -132,7 +132,7 @@ func (c *Catalog) choose(svc *store.Service, t *store.Task, n Need) (o option, w
 	o.copies = c.free(svc, t, all)
 	unused := !slices.ContainsFunc(o.copies, func(cp *Copy) bool { return len(c.Users(cp)) > 0 })
 	if len(o.copies) > 1 && unused && n.Writes && isSingle(svc.Spec) {
-		return o, fmt.Sprintf("volume %s is on %s, and it is not known which copy is meant: name it with \"skein volume adopt %s NODE\"", n.Name, hosts(o.copies), shell(n.Name))
+		return o, fmt.Sprintf("volume %s is on %s, and it is not known which copy is meant: name it with \"skein volume adopt %s NODE\"", n.Name, c.hosts(o.copies), shell(n.Name))
 	}
 	return o, ""
 }
@@ -260,20 +260,20 @@ func (c *Catalog) Why(cp *Copy) string {
 		return wait
 	}
 	if n := c.tx.Node(cp.Standby); n != nil && !state.Usable() && state != volume.Conflict {
-		return fmt.Sprintf(`volume %s on node %s is %s: "skein volume failover %[1]s" starts its tasks on the standby copy on node %[4]s`, cp.Name, cp.Hostname, state, n.Hostname)
+		return fmt.Sprintf(`volume %s on node %s is %s: "skein volume failover %[1]s" starts its tasks on the standby copy on node %[4]s`, cp.Name, c.nodeName(cp), state, n.Hostname)
 	}
 	switch state {
 	case volume.Lost:
-		return fmt.Sprintf("volume %s was on node %s, which was removed: %s", cp.Name, cp.Hostname, replacements(cp.Name))
+		return fmt.Sprintf("volume %s was on node %s, which was removed: %s", cp.Name, c.nodeName(cp), replacements(cp.Name))
 	case volume.Missing:
-		return fmt.Sprintf("volume %s is missing on node %s: %s", cp.Name, cp.Hostname, replacements(cp.Name))
+		return fmt.Sprintf("volume %s is missing on node %s: %s", cp.Name, c.nodeName(cp), replacements(cp.Name))
 	case volume.Away:
-		return fmt.Sprintf("volume %s is on node %s, which is down: %s", cp.Name, cp.Hostname, WaysOut(cp.Name, true))
+		return fmt.Sprintf("volume %s is on node %s, which is down: %s", cp.Name, c.nodeName(cp), WaysOut(cp.Name, true))
 	case volume.Conflict:
 		rivals := slices.DeleteFunc(c.Copies(cp.Name), func(o *Copy) bool { return o.Stamp.ID != cp.Stamp.ID || o.State != volume.Conflict })
-		return fmt.Sprintf(`volume %s is on %s, and may not be the newest there: name the right copy with "skein volume adopt %s NODE"`, cp.Name, hosts(rivals), shell(cp.Name))
+		return fmt.Sprintf(`volume %s is on %s, and may not be the newest there: name the right copy with "skein volume adopt %s NODE"`, cp.Name, c.hosts(rivals), shell(cp.Name))
 	}
-	return fmt.Sprintf("volume %s is on node %s, which does not take the task: %s", cp.Name, cp.Hostname, WaysOut(cp.Name, false))
+	return fmt.Sprintf("volume %s is on node %s, which does not take the task: %s", cp.Name, c.nodeName(cp), WaysOut(cp.Name, false))
 }
 
 // WaysOut says what a person can do for a task that cannot run on the node of its volume.
@@ -307,9 +307,9 @@ func (c *Catalog) apart(a, b *Copy, group bool) string {
 		who = "its volume group has"
 	}
 	if a.Name == b.Name {
-		return fmt.Sprintf("%s %s on %s and %s on %s: name the one to use with \"skein volume adopt %s NODE\"", who, a.Name, a.Hostname, b.Name, b.Hostname, shell(a.Name))
+		return fmt.Sprintf("%s %s on %s and %s on %s: name the one to use with \"skein volume adopt %s NODE\"", who, a.Name, c.nodeName(a), b.Name, c.nodeName(b), shell(a.Name))
 	}
-	return fmt.Sprintf("%s %s on %s and %s on %s: bring them to one node with \"skein volume mv\"", who, a.Name, a.Hostname, b.Name, b.Hostname)
+	return fmt.Sprintf("%s %s on %s and %s on %s: bring them to one node with \"skein volume mv\"", who, a.Name, c.nodeName(a), b.Name, c.nodeName(b))
 }
 
 func nodesOf(list []*Copy) (nodes []string) {
@@ -317,24 +317,6 @@ func nodesOf(list []*Copy) (nodes []string) {
 		nodes = append(nodes, cp.Node)
 	}
 	return nodes
-}
-
-// maxHosts bounds the nodes that a message names.
-const maxHosts = 4
-
-func hosts(list []*Copy) string {
-	var names []string
-	for _, cp := range list {
-		names = append(names, cp.Hostname)
-	}
-	slices.Sort(names)
-	if len(names) > maxHosts {
-		names = append(names[:maxHosts], fmt.Sprintf("%d more", len(names)-maxHosts))
-	}
-	if n := len(names); n > 1 {
-		return "nodes " + strings.Join(names[:n-1], ", ") + " and " + names[n-1]
-	}
-	return "node " + strings.Join(names, "")
 }
 
 // shell quotes a path for a command that a person is to copy.

@@ -30,6 +30,9 @@ func (c *Catalog) Report(r *volumepb.ReportRequest) (_ *volumepb.Answer, done bo
 		listed[f.Name] = true
 		cp := c.observe(r.NodeId, f)
 		c.bindRunning(cp, f.Tasks)
+		if cp.Restore == RestoreWaiting {
+			c.useRestored(cp.Name)
+		}
 		answer.Stamps = appendStamp(answer.Stamps, cp, f)
 		if len(c.Users(cp)) > 0 || c.mayStandIn(cp) {
 			answer.InUse = append(answer.InUse, f.Name)
@@ -84,6 +87,8 @@ func (c *Catalog) bindRunning(cp *Copy, tasks []string) {
 		}
 		if svc := c.tx.Service(t.ServiceID); svc != nil {
 			c.bind(cp, svc, t.Slot)
+			cp.PresumedSince = 0
+			c.put(cp)
 		}
 	}
 }
@@ -108,29 +113,31 @@ func (c *Catalog) observe(node string, f *volumepb.Found) *Copy {
 		cp = &Copy{Name: f.Name, Node: node, State: volume.Ready, Stamp: found, Size: -1}
 		c.introduce(cp)
 	case cp.State == volume.New || cp.is(found):
-		cp.Before, cp.Unchecked, cp.Other = nil, false, false
-		if cp.State == volume.New || cp.State == volume.Missing {
-			cp.State = volume.Ready
-		}
-		if cp.Stamp.ID == "" {
-			cp.Stamp = Stamp{found.ID, max(1, found.Generation)}
-		}
-		if found != cp.Stamp {
-			cp.Before = &found
-		}
-		if was := c.twin(cp); was != nil && c.rejoined(was, cp) {
-			cp.State = volume.Ready
-			c.succeed(cp, was)
-		}
-	case found.ID == cp.Stamp.ID && found.Generation > cp.Stamp.Generation: // it was replaced here after the backup that this state is from
-		cp.State, cp.Stamp, cp.Before, cp.Other = volume.Ready, found, nil, false
+		c.confirm(cp, found)
+	case found.ID == cp.Stamp.ID && found.Generation > cp.Stamp.Generation:
+		// It was replaced here after the backup that this state is from.
+		lastKnown := cp.Stamp.Generation
+		cp.State = volume.Ready
+		cp.Stamp = found
+		cp.Before = nil
+		cp.Other = false
+		c.presume(cp, lastKnown)
 	default:
-		cp.State, cp.Other = volume.Missing, true
+		cp.State = volume.Missing
+		cp.Other = true
 		c.put(cp)
 		c.settleRivals(cp)
 		return cp
 	}
-	cp.Kind, cp.Stack, cp.Empty = volume.Kind(f.Kind), cmp.Or(f.Stack, cp.Stack), f.Empty && len(cp.Users) == 0
+	if cp.State == volume.Spare {
+		c.dispute(cp, found)
+	}
+	if f.Restored && cp.Restore == "" && len(cp.Users) == 0 {
+		cp.Restore = RestoreWaiting
+	}
+	cp.Kind = volume.Kind(f.Kind)
+	cp.Stack = cmp.Or(f.Stack, cp.Stack)
+	cp.Empty = f.Empty && len(cp.Users) == 0
 	if f.Size >= 0 {
 		cp.Size = f.Size
 	}
@@ -138,36 +145,75 @@ func (c *Catalog) observe(node string, f *volumepb.Found) *Copy {
 	return cp
 }
 
+// confirm notes that a node has the data that its record describes.
+func (c *Catalog) confirm(cp *Copy, found Stamp) {
+	cp.Before = nil
+	cp.Unchecked = false
+	cp.Other = false
+	if cp.State == volume.New || cp.State == volume.Missing {
+		cp.State = volume.Ready
+	}
+	if cp.Stamp.ID == "" {
+		cp.Stamp = Stamp{found.ID, max(1, found.Generation)}
+	}
+	if found != cp.Stamp {
+		cp.Before = &found
+	}
+	if was := c.twin(cp); was != nil && c.rejoined(was, cp) {
+		cp.State = volume.Ready
+		c.succeed(cp, was)
+	}
+}
+
 // introduce decides what data is that its node has not had before: a volume of its own, or one that has come from another node.
 func (c *Catalog) introduce(cp *Copy) {
 	data := c.Data(cp.Name)
-	if cp.Stamp.Generation == 0 { // spare, or left by a move that did not end
+	if cp.Stamp.Generation == 0 {
+		// It is a spare, or was left by a move that did not end. It becomes the volume only if there is nothing else.
 		if len(data) > 0 {
 			cp.State = volume.Spare
 		} else {
-			cp.Before, cp.Stamp.Generation = new(cp.Stamp), 1
+			cp.Before = new(cp.Stamp)
+			cp.Stamp.Generation = 1
 		}
 		return
 	}
+	var lastKnown uint64
 	for _, known := range data {
-		if known.Stamp.ID != cp.Stamp.ID {
-			continue
+		if known.Stamp.ID == cp.Stamp.ID {
+			lastKnown = cmp.Or(known.PresumedSince, known.Stamp.Generation)
+			c.rank(cp, known)
 		}
-		gone := known.State == volume.Missing || c.tx.Node(known.Node) == nil
-		switch {
-		case cp.Stamp.Generation < known.Stamp.Generation && !known.awaits(cp.Stamp):
-			cp.State = volume.Spare
-		case cp.Stamp.Generation > known.Stamp.Generation && !gone && !c.isBehind(known.Node): // tasks may have written to the older one since
-			cp.State, known.State = volume.Conflict, volume.Conflict
-			c.put(known)
-		case cp.Stamp.Generation > known.Stamp.Generation || gone || c.rejoined(known, cp):
-			if known.awaits(cp.Stamp) { // before it is retired, which gives it the stamp of a spare
-				cp.Stamp, cp.Before = known.Stamp, known.Before
-			}
-			c.succeed(cp, known)
-		default: // copied by hand, or with the whole machine
-			cp.State = volume.Spare
+	}
+	if cp.State == volume.Ready {
+		c.presume(cp, lastKnown)
+	}
+}
+
+// rank decides between a copy that is new to the cluster and a known one of the same data.
+func (c *Catalog) rank(cp, known *Copy) {
+	older := cp.Stamp.Generation < known.Stamp.Generation && !known.awaits(cp.Stamp)
+	newer := cp.Stamp.Generation > known.Stamp.Generation
+	knownIsGone := known.State == volume.Missing || c.tx.Node(known.Node) == nil
+	switch {
+	case older:
+		cp.State = volume.Spare
+	case newer && !knownIsGone && !c.isBehind(known.Node):
+		// Tasks may have written to the older one since its node reported.
+		cp.State = volume.Conflict
+		known.State = volume.Conflict
+		known.PresumedSince = 0
+		c.put(known)
+	case newer || knownIsGone || c.rejoined(known, cp):
+		// This comes first, because succeed gives the known copy the stamp of a spare.
+		if known.awaits(cp.Stamp) {
+			cp.Stamp = known.Stamp
+			cp.Before = known.Before
 		}
+		c.succeed(cp, known)
+	default:
+		// It was copied by hand, or with the whole machine.
+		cp.State = volume.Spare
 	}
 }
 
@@ -202,7 +248,8 @@ func (c *Catalog) observeAbsent(cp *Copy) {
 	case !cp.counts():
 		c.drop(cp)
 	default:
-		cp.State, cp.Other = volume.Missing, false
+		cp.State = volume.Missing
+		cp.Other = false
 		c.put(cp)
 		c.settleRivals(cp)
 	}
@@ -232,6 +279,10 @@ func (c *Catalog) succeed(next, old *Copy) {
 		}
 	}
 	next.Stack = cmp.Or(next.Stack, old.Stack)
+	// The data keeps its identity. A reset that came after the successor's generation did not empty that one.
+	if next.Stamp.ID == old.Stamp.ID && old.Origin <= next.Stamp.Generation {
+		next.Origin = max(next.Origin, old.Origin)
+	}
 	if c.On(old.Name, old.Node) != nil {
 		c.retire(old)
 	}
@@ -256,7 +307,12 @@ func (c *Catalog) retire(cp *Copy) {
 	if cp.Before == nil && cp.Stamp.ID != "" {
 		cp.Before = new(cp.Stamp)
 	}
-	cp.Standby, cp.Leaving = "", ""
-	cp.State, cp.Users, cp.Stamp.Generation = volume.Spare, nil, 0 // so a state from a backup does not take it for the real one
+	cp.State = volume.Spare
+	cp.Users = nil
+	cp.Standby = ""
+	cp.Leaving = ""
+	cp.PresumedSince = 0
+	// With generation 0 on its disk, no state from a backup takes it for the real one.
+	cp.Stamp.Generation = 0
 	c.put(cp)
 }

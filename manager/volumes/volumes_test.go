@@ -3,6 +3,7 @@ package volumes_test
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -15,6 +16,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/volume"
 	"skein/manager/api/volumepb"
+	"skein/manager/loop"
 	"skein/manager/store"
 	"skein/manager/store/storetest"
 	"skein/manager/volumes"
@@ -25,6 +27,7 @@ type cluster struct {
 	*testing.T
 	store *store.Store
 	now   time.Time
+	tasks uint32 // how many were placed
 }
 
 func emptyCluster(t *testing.T) *cluster {
@@ -40,8 +43,10 @@ func emptyCluster(t *testing.T) *cluster {
 
 // place gives a slot of db a task on a node, and with that a home.
 func (c *cluster) place(slot uint64, node string) (task string) {
-	task = api.TaskID("db", slot, "", 1)
-	c.commit(&api.Change{Kind: &api.Change_CreateTasks{CreateTasks: &api.TaskCreate{ServiceId: "db", Revision: 1, Items: []*api.TaskCreate_Item{{Slot: slot, Generation: 1}}}}})
+	c.tasks++
+	task = api.TaskID("db", slot, "", c.tasks)
+	items := []*api.TaskCreate_Item{{Slot: slot, Generation: c.tasks}}
+	c.commit(&api.Change{Kind: &api.Change_CreateTasks{CreateTasks: &api.TaskCreate{ServiceId: "db", Revision: 1, Items: items}}})
 	c.commit(&api.Change{Kind: &api.Change_PlaceTasks{PlaceTasks: &api.TaskPlacement{TaskIds: []string{task}, NodeIds: []string{node}}}})
 	return task
 }
@@ -49,15 +54,26 @@ func (c *cluster) place(slot uint64, node string) (task string) {
 func newCluster(t *testing.T) *cluster {
 	c := emptyCluster(t)
 	c.play("has a; has b; service db")
-	task := c.place(1, "a")
+	c.start("a", found("x", "1"))
+	return c
+}
+
+// start has a task of db start on what a node has, and end.
+func (c *cluster) start(node string, data []*volumepb.Found) {
+	c.Helper()
+	var home string
+	c.store.View(func(tx store.ReadTx) { home = tx.VolumeHome("db", 1, "data") })
+	if home != "" && home != node {
+		c.commit(&api.Change{Kind: &api.Change_MoveVolumes{MoveVolumes: &api.VolumeMove{Volumes: []string{"data"}, FromNode: home, ToNode: node}}})
+	}
+	task := c.place(1, node)
 	c.change(func(k *volumes.Catalog) error {
-		if wait := k.Claim(&volumepb.ClaimRequest{NodeId: "a", TaskId: task, Start: true, Found: found("x", "1")}).Wait; wait != "" {
-			t.Fatal(wait)
+		if wait := k.Claim(&volumepb.ClaimRequest{NodeId: node, TaskId: task, Start: true, Found: data}).Wait; wait != "" {
+			c.Fatal(wait)
 		}
 		return nil
 	})
-	c.commit(&api.Change{Kind: &api.Change_ReportTask{ReportTask: &api.TaskReport{TaskId: task, NodeId: "a", State: uint32(api.TaskFailed)}}})
-	return c
+	c.commit(&api.Change{Kind: &api.Change_ReportTask{ReportTask: &api.TaskReport{TaskId: task, NodeId: node, State: uint32(api.TaskFailed)}}})
 }
 
 func (c *cluster) commit(changes ...*api.Change) {
@@ -109,6 +125,20 @@ func (c *cluster) play(script string) {
 			c.commit(&api.Change{Kind: &api.Change_NodeStatus{NodeStatus: &api.NodeStatus{NodeId: w[1], State: "down"}}})
 		case "node-rm":
 			c.commit(&api.Change{Kind: &api.Change_DeleteNode{DeleteNode: w[1]}})
+			var changes loop.Changes
+			c.store.View(func(tx store.ReadTx) {
+				changes, _ = new(volumes.Adopter).Step(tx, loop.Keys{Keys: []store.Key{{Kind: store.KindNode, ID: w[1]}}}, c.now)
+			})
+			for _, change := range changes {
+				c.commit(change.Txn.Changes...)
+			}
+		case "starts": // NODE ID GENERATION
+			c.start(w[1], found(w[2:]...))
+		case "standby": // NODE, of the copy on a
+			c.change(func(k *volumes.Catalog) error {
+				k.NoteStandby(k.On("data", "a"), w[1])
+				return nil
+			})
 		case "later":
 			c.now = c.now.Add(time.Hour)
 		case "service":
@@ -121,8 +151,11 @@ func (c *cluster) play(script string) {
 			c.store.View(func(tx store.ReadTx) { record = proto.CloneOf(tx.Cluster()) })
 			record.Generation++
 			c.commit(&api.Change{Kind: &api.Change_PutCluster{PutCluster: record}})
-		case "has", "deletes": // NODE [ID GENERATION]
+		case "has", "restored", "deletes": // NODE [ID GENERATION]
 			r := &volumepb.ReportRequest{NodeId: w[1], Found: found(w[2:]...)}
+			if w[0] == "restored" {
+				r.Found[0].Restored = true
+			}
 			if w[0] == "deletes" {
 				r.Found, r.Removed = nil, []*volumepb.Stamp{{Name: "data", Id: w[2], Generation: r.Found[0].Generation}}
 			}
@@ -167,6 +200,26 @@ func TestWhereATaskGoes(t *testing.T) {
 		"the conflict is settled":     {"recover; has a x 1; has b x 2; adopt a", "a ready, b spare", "to a"},
 		"made after the backup":       {"deletes a x 1; recover; has a", "", "may be on node b"},
 		"all have reported":           {"deletes a x 1; recover; has a; has b", "", "anywhere"},
+
+		"both are seen, the newer first":  {"recover; has b x 2; has a x 1", "a conflict, b conflict", "name the right copy"},
+		"moved twice after the backup":    {"join c c; recover; has a; has c x 3; has b x 2", "b conflict, c conflict", "name the right copy"},
+		"the older one is chosen":         {"recover; has b x 2; has a x 1; adopt a", "a ready, b spare", "to a"},
+		"the older one is seen too late":  {"recover; has b x 2; starts b x 2; has a x 1", "a spare, b ready", "to b"},
+		"the older one is marked a spare": {"recover; has b x 2; has a x 0", "a spare, b ready", "to b"},
+		"outdated before the backup":      {"join c c; has a x 2; recover; has c x 3; has b x 1", "a spare, b spare, c ready", "to c"},
+
+		"restored, then node rm":      {"recover; restored b y 1; node-rm a", "b ready", "to b"},
+		"node rm, then restored":      {"node-rm a; restored b y 1", "b ready", "to b"},
+		"restored, and no node rm":    {"down a; restored b y 1", "a away, b ready", "to a"},
+		"a stranger, then node rm":    {"has b y 1; node-rm a", "a lost, b ready", "which was removed"},
+		"restored twice":              {"join c c; restored b y 1; restored c z 1; node-rm a", "a lost, b ready, c ready", "which was removed"},
+		"started after the restore":   {"restored b y 1; starts a x 1; restored b y 1; node-rm a", "a lost, b ready", "which was removed"},
+		"restored beside a standby":   {"join c c; standby c; restored b y 1; node-rm a", "a lost, b ready", "volume failover"},
+		"the standby is removed too":  {"join c c; standby c; restored b y 1; node-rm a; node-rm c", "b ready", "to b"},
+		"the removed machine is back": {"restored b y 1; node-rm a; join c a; has c x 1", "c spare, b ready", "to b"},
+
+		"a new machine has its name":   {"node-rm a; join c a", "a lost", "was on node a (id a), which"},
+		"a conflict between namesakes": {"join c a; recover; has a x 1; has c x 2", "a conflict, c conflict", "nodes a (id a) and a (id c)"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t)
@@ -190,6 +243,32 @@ func TestWhereATaskGoes(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+func TestIdentitySurvivesASuccession(t *testing.T) {
+	for name, script := range map[string]string{
+		"a rejoin":                    "down b; join c b; has c x 2",
+		"a rejoin that is not missed": "join c b; has c x 2; down b; has c x 2",
+		"moved after the backup":      "recover; has a x 3",
+		"a conflict that ends":        "recover; has b x 2; has a x 3; deletes b x 2",
+		"restored, then node rm":      "restored a y 1; node-rm b",
+	} {
+		c := newCluster(t)
+		identities := func() (list []string) {
+			c.store.View(func(tx store.ReadTx) {
+				for _, cp := range volumes.Open(tx, nil).Data("data") {
+					list = append(list, cp.Identity())
+				}
+			})
+			return list
+		}
+		c.play("has a; reset b; starts b n 1; has b x 2")
+		before := identities()
+		c.play(script)
+		if after := identities(); !slices.Equal(after, before) {
+			t.Errorf("%s: %v has become %v", name, before, after)
+		}
 	}
 }
 

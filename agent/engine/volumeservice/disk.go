@@ -125,6 +125,7 @@ func (d *disk) lookAtVolume(name string) (*volumepb.Found, error) {
 		f.Kind = string(volume.Unnamed)
 	}
 	f.Id, f.Generation, f.Stack = v.ID, v.Generation, v.Labels[api.StackLabel]
+	f.Restored = v.Restored
 	return f, err
 }
 

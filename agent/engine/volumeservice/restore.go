@@ -39,7 +39,7 @@ func (vs *Service) RestoreVolume(ctx context.Context, name string, o endpoint.Re
 }
 
 func (vs *Service) restoreNew(name, stack string, unpack func(dir string) error) (err error) {
-	want := volumes.Volume{Name: name}
+	want := volumes.Volume{Name: name, Restored: true}
 	if stack != "" {
 		want.Labels = map[string]string{api.StackLabel: stack}
 	}

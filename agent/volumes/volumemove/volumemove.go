@@ -31,6 +31,8 @@ func (m Manager) Move(ctx context.Context, r endpoint.VolumeMove) (endpoint.Volu
 	if err != nil {
 		return r, fmt.Errorf("move volumes: %w", err)
 	}
+	r.Volumes = slices.Concat(r.Volumes, plan.Anonymous)
+	req.Volumes = r.Volumes
 	req.From, req.To = plan.FromNode, plan.ToNode
 	r.From, r.To = plan.FromHostname, plan.ToHostname
 	source, err := m.DialNode(plan.FromNode, plan.FromAddr)

@@ -130,10 +130,19 @@ func (r *restorer) Restore(cmd *cobra.Command, name string, archive io.Reader) e
 // noteUnused keeps a person from taking a second copy for a service's restored data.
 func (r *restorer) noteUnused(cmd *cobra.Command, to volume.Outcome) {
 	v, _ := find(r.Client, cmd, r.request.Name, false) // the restore has succeeded all the same
-	if i := slices.IndexFunc(v.Copies, func(cp volume.Copy) bool { return cp.NodeID != to.NodeID && len(cp.Users) > 0 }); i >= 0 {
-		fmt.Fprintln(cmd.ErrOrStderr(), printable.Line(fmt.Sprintf("This is a second copy, on %s. Service %s goes on with the one on %s. To start it on this one: skein volume adopt %s %[1]s",
-			to.Node, v.Copies[i].Users[0], v.Copies[i].Node, v.Name)))
+	i := slices.IndexFunc(v.Copies, func(cp volume.Copy) bool { return cp.NodeID != to.NodeID && len(cp.Users) > 0 })
+	if i < 0 {
+		return
 	}
+	used, restored := v.Copies[i], volume.Copy{Node: to.Node, NodeID: to.NodeID}
+	both := []volume.Copy{used, restored}
+	argument := restored.Node
+	if used.Node == restored.Node {
+		argument = restored.NodeID
+	}
+	note := fmt.Sprintf("This is a second copy, on %s. Service %s goes on with the one on %s. To start it on this one: skein volume adopt %s %s",
+		nodeName(restored, both), used.Users[0], nodeName(used, both), v.Name, argument)
+	fmt.Fprintln(cmd.ErrOrStderr(), printable.Line(note))
 }
 
 // target asks a manager where the volume goes. Any other node restores it where it is.

@@ -160,9 +160,17 @@ func withHint(c daemon.Client, cmd *cobra.Command, names []string, failed error,
 func hosts(copies []volume.Copy) string {
 	var names []string
 	for _, cp := range copies {
-		names = append(names, cp.Node)
+		names = append(names, nodeName(cp, copies))
 	}
 	return strings.Join(names, ", ")
+}
+
+// nodeName names the node of a copy, with its id if the node of another copy has the same host name.
+func nodeName(cp volume.Copy, all []volume.Copy) string {
+	if slices.ContainsFunc(all, func(other volume.Copy) bool { return other.Node == cp.Node && other.NodeID != cp.NodeID }) {
+		return fmt.Sprintf("%s (id %s)", cp.Node, cp.NodeID)
+	}
+	return cp.Node
 }
 
 // describe names a copy for a person who is about to strand or delete it.

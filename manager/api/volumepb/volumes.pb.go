@@ -34,7 +34,8 @@ type Found struct {
 	Empty         bool                   `protobuf:"varint,6,opt,name=empty,proto3" json:"empty,omitempty"`
 	Size          int64                  `protobuf:"varint,7,opt,name=size,proto3" json:"size,omitempty"` // bytes; -1: not measured
 	Stack         string                 `protobuf:"bytes,8,opt,name=stack,proto3" json:"stack,omitempty"`
-	Tasks         []string               `protobuf:"bytes,9,rep,name=tasks,proto3" json:"tasks,omitempty"` // that run with it; only in a report
+	Tasks         []string               `protobuf:"bytes,9,rep,name=tasks,proto3" json:"tasks,omitempty"`         // that run with it; only in a report
+	Restored      bool                   `protobuf:"varint,10,opt,name=restored,proto3" json:"restored,omitempty"` // a person has made it of an archive, and the cluster has given it no stamp since
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -130,6 +131,13 @@ func (x *Found) GetTasks() []string {
 		return x.Tasks
 	}
 	return nil
+}
+
+func (x *Found) GetRestored() bool {
+	if x != nil {
+		return x.Restored
+	}
+	return false
 }
 
 // Stamp is the identity of a copy.
@@ -549,7 +557,7 @@ var File_volumes_proto protoreflect.FileDescriptor
 
 const file_volumes_proto_rawDesc = "" +
 	"\n" +
-	"\rvolumes.proto\x12\x10skein.volumes.v1\"\xcd\x01\n" +
+	"\rvolumes.proto\x12\x10skein.volumes.v1\"\xe9\x01\n" +
 	"\x05Found\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x16\n" +
@@ -561,7 +569,9 @@ const file_volumes_proto_rawDesc = "" +
 	"\x05empty\x18\x06 \x01(\bR\x05empty\x12\x12\n" +
 	"\x04size\x18\a \x01(\x03R\x04size\x12\x14\n" +
 	"\x05stack\x18\b \x01(\tR\x05stack\x12\x14\n" +
-	"\x05tasks\x18\t \x03(\tR\x05tasks\"K\n" +
+	"\x05tasks\x18\t \x03(\tR\x05tasks\x12\x1a\n" +
+	"\brestored\x18\n" +
+	" \x01(\bR\brestored\"K\n" +
 	"\x05Stamp\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x1e\n" +
