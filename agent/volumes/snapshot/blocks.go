@@ -35,42 +35,6 @@ func sumOf(block []byte) uint64 { return xxhash.Sum64(block) ^ zeroSum() }
 // sumsOf is the length of the hashes of so many bytes.
 func sumsOf(size int64) int64 { return (size + blockBytes - 1) / blockBytes * sumBytes }
 
-// copyBlocks writes the blocks that differ from the copy. It reads the source once, and the copy never: its hashes are on disk.
-func (t *tree) copyBlocks(ctx context.Context, f *file, to, from *os.File, st *unix.Stat_t) error {
-	var had unix.Stat_t
-	if err := unix.Fstat(fd(to), &had); err != nil {
-		return err
-	}
-	if more := (st.Blocks - had.Blocks) * 512; more > 0 {
-		if err := CheckRoom(t.Spool, more, t.Reserve); err != nil {
-			return err
-		}
-	}
-	if !f.summed {
-		if err := empty(to); err != nil {
-			return err
-		}
-	}
-	if err := to.Truncate(st.Size); err != nil {
-		return err
-	}
-	if !f.summed && st.Size <= readBytes { // hashes would cost more than they save
-		return copySpan(to, from, 0, st.Size, make([]byte, readBytes/blockBytes*sumBytes))
-	}
-	sums, err := openAt(t.pool, f.name+".sums", unix.O_RDWR|unix.O_CREAT)
-	if err != nil {
-		return err
-	}
-	defer sums.Close()
-	if f.summed && st.Size < had.Size {
-		if err := cutSums(sums, st.Size); err != nil {
-			return err
-		}
-	}
-	f.summed = true
-	return syncBlocks(ctx, to, from, sums, st.Size)
-}
-
 // sumFile has the hashes of one file's blocks.
 type sumFile interface {
 	io.ReaderAt
@@ -88,16 +52,6 @@ func syncBlocks(ctx context.Context, to io.WriterAt, from *os.File, sums sumFile
 		g.Go(func() error { return syncSpan(to, from, sums, at, min(at+spanBytes, size)) })
 	}
 	return errors.Join(g.Wait(), context.Cause(ctx))
-}
-
-// cutSums follows a copy that was cut to a size.
-func cutSums(sums *os.File, size int64) error {
-	whole := size / blockBytes * sumBytes
-	if err := sums.Truncate(whole); err != nil || size%blockBytes == 0 {
-		return err
-	}
-	_, err := sums.WriteAt([]byte{noSum}, whole)
-	return err
 }
 
 func syncSpan(to io.WriterAt, from *os.File, sums sumFile, start, end int64) error {

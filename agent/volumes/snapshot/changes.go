@@ -14,7 +14,7 @@ import (
 // maxChange bounds one change: a path of maxDepth names, or a file's extended attributes.
 const maxChange = 1 << 20
 
-// place names a file of a sender's trees.
+// place names a file of a walker's trees.
 type place struct {
 	tree uint32
 	path string // empty: the root
@@ -27,6 +27,13 @@ func (p place) child(name string) place {
 	return place{p.tree, name}
 }
 
+// set makes a change one of this place, and returns it.
+func (p place) set(c *volumepb.Change) *volumepb.Change {
+	c.Tree = p.tree
+	c.Path = []byte(p.path)
+	return c
+}
+
 // emitter writes changes. It is safe for concurrent use.
 type emitter struct {
 	mu sync.Mutex
@@ -36,7 +43,7 @@ type emitter struct {
 func newEmitter(w io.Writer) *emitter { return &emitter{w: bufio.NewWriterSize(w, readBytes)} }
 
 func (e *emitter) emit(at place, c *volumepb.Change) error {
-	c.Tree, c.Path = at.tree, []byte(at.path)
+	at.set(c)
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	_, err := protodelim.MarshalTo(e.w, c)

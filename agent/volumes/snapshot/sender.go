@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 
 	"github.com/containerd/errdefs"
@@ -16,83 +17,51 @@ import (
 )
 
 // Sender knows what a copy of some directories on another machine has, and writes the changes that make it a newer snapshot. After an error
-// it knows nothing that can be relied on.
+// it knows nothing that can be relied on, unless Rewind succeeds.
 type Sender struct {
-	dirs    []string
-	spool   string
+	*walker
 	reserve int64
-	roots   []*known
-	sums    sumTable
-	round   int
-	clones  bool // the file system has reflinks, as far as is known
-}
-
-// known is a name in the copy.
-type known struct {
-	kind     uint32
-	inode    inode
-	version  version
-	round    int               // in which the source had it last
-	children map[string]*known // of a directory
-	size     int64             // of a regular file
-	sums     extent
-	linked   *known // it is another name of this file
 }
 
 // NewSender returns a sender for an empty copy. spool is an empty directory on the file system of dirs, which Close removes.
 func NewSender(dirs []string, spool string, reserve int64) (*Sender, error) {
-	table, err := os.Create(filepath.Join(spool, "sums"))
+	w, err := newWalker(dirs, spool)
 	if err != nil {
-		return nil, errors.Join(err, os.RemoveAll(spool))
+		return nil, err
 	}
-	s := &Sender{dirs: dirs, spool: spool, reserve: reserve, sums: sumTable{file: table}, clones: true}
-	for range dirs {
-		s.roots = append(s.roots, newKnown(unix.S_IFDIR))
-	}
-	return s, nil
-}
-
-func newKnown(kind uint32) *known {
-	k := &known{kind: kind}
-	if kind == unix.S_IFDIR {
-		k.children = map[string]*known{}
-	}
-	return k
+	return &Sender{walker: w, reserve: reserve}, nil
 }
 
 // Close removes the spool.
-func (s *Sender) Close() error { return errors.Join(s.sums.file.Close(), os.RemoveAll(s.spool)) }
+func (s *Sender) Close() error { return s.close() }
 
 // Send writes the changes up to a snapshot, and never while the writers stand still. still is as in Options. Without it the copy is only
 // brought close to the directories, or all the way if nothing writes to them.
-func (s *Sender) Send(ctx context.Context, to io.Writer, still func(context.Context, func(context.Context) error) error) error {
-	out := newEmitter(to)
-	for try := 1; ; try++ {
-		last := &walk{Sender: s, out: out}
-		err := last.run(ctx)
-		if err == nil && still != nil {
-			last = &walk{Sender: s, still: true}
-			err = s.capture(ctx, last, out, still)
-		}
-		if err == nil {
-			return errors.Join(last.sendLinks(out), out.w.Flush())
-		}
-		if !errdefs.IsConflict(err) || try == tries {
-			return err
-		}
+func (s *Sender) Send(ctx context.Context, to io.Writer, still func(context.Context, func(context.Context) error) error) (err error) {
+	out := &changeStream{walker: s.walker, emitter: newEmitter(to)}
+	if still == nil {
+		err = s.newWalk(out).runAndLink(ctx)
+	} else {
+		err = s.snapshot(ctx, out, func(paused *walk) error { return s.capture(ctx, paused, out, still) })
 	}
+	if err != nil {
+		return err
+	}
+	s.setUndo(nil)
+	return out.w.Flush()
 }
 
 // capture walks while the writers stand still, and sends what it has found when they run again. So it does for a walk that was cut short:
 // the hashes count on it.
-func (s *Sender) capture(ctx context.Context, w *walk, out *emitter, still func(context.Context, func(context.Context) error) error) error {
+func (s *Sender) capture(ctx context.Context, w *walk, out *changeStream, still func(context.Context, func(context.Context) error) error) error {
 	spooled, err := os.Create(filepath.Join(s.spool, "changes"))
 	if err != nil {
 		return err
 	}
 	defer os.Remove(spooled.Name())
 	defer spooled.Close()
-	w.out = newEmitter(io.MultiWriter(RoomGuard(s.spool, s.reserve), spooled))
+	captured := &changeStream{walker: s.walker, emitter: newEmitter(io.MultiWriter(RoomGuard(s.spool, s.reserve), spooled))}
+	w.out = captured
 	var walked error
 	stood := still(ctx, func(ctx context.Context) error {
 		walked = w.run(ctx)
@@ -101,19 +70,63 @@ func (s *Sender) capture(ctx context.Context, w *walk, out *emitter, still func(
 	if walked != nil && !errdefs.IsConflict(walked) {
 		return walked
 	}
-	if err := w.out.w.Flush(); err != nil {
+	if err := captured.w.Flush(); err != nil {
 		return err
 	}
 	if _, err := io.Copy(out.w, io.NewSectionReader(spooled, 0, 1<<62)); err != nil {
 		return err
 	}
-	w.out = out
-	for _, c := range w.cloned {
-		if err := w.sendClone(ctx, c); err != nil {
+	for _, c := range captured.clones {
+		if err := out.sendClone(ctx, c); err != nil {
 			return err
 		}
 	}
 	return stood
+}
+
+// changeStream is the destination of a walk whose copy is on another machine.
+type changeStream struct {
+	*walker
+	*emitter
+	clones []clone
+}
+
+// clone is a large file as it was in the pause. It is compared afterwards.
+type clone struct {
+	changedFile
+	path string
+}
+
+func (s *changeStream) putFile(ctx context.Context, f changedFile) error {
+	if f.inPause && f.tree.clones && f.now.size > readBytes {
+		if cloned, err := s.keepClone(f); cloned || err != nil {
+			return err
+		}
+	}
+	return s.syncFile(ctx, s, writesTo{s.emitter, f.at}, f)
+}
+
+// keepClone shares the blocks of a file with one in the spool, and reports whether the file system can.
+func (s *changeStream) keepClone(f changedFile) (bool, error) {
+	to, err := os.Create(filepath.Join(s.spool, strconv.Itoa(len(s.clones))))
+	if err != nil {
+		return false, err
+	}
+	defer to.Close()
+	cloned, err := f.tree.noteClone(unix.IoctlFileClone(fd(to), fd(f.from)))
+	if !cloned {
+		return false, errors.Join(err, os.Remove(to.Name()))
+	}
+	s.clones = append(s.clones, clone{f, to.Name()})
+	return true, nil
+}
+
+func (s *changeStream) sendClone(ctx context.Context, c clone) (err error) {
+	if c.from, err = os.Open(c.path); err != nil {
+		return err
+	}
+	err = s.syncFile(ctx, s, writesTo{s.emitter, c.at}, c.changedFile)
+	return errors.Join(err, c.from.Close(), os.Remove(c.path))
 }
 
 // errChanged ends the walk of Unchanged.
@@ -146,15 +159,47 @@ func isOpened(kind uint32) bool { return kind == unix.S_IFREG || kind == unix.S_
 
 // Describe writes what a copy has, for Learn. It reads all of it.
 func Describe(ctx context.Context, dirs []string, spool string, to io.Writer) error {
-	s, err := NewSender(dirs, spool, 0)
+	w, err := newWalker(dirs, spool)
 	if err != nil {
 		return err
 	}
-	w := &walk{Sender: s, out: newEmitter(to), describes: true}
-	if err = w.run(ctx); err == nil {
-		err = errors.Join(w.sendLinks(w.out), w.out.w.Flush())
+	out := &description{walker: w, emitter: newEmitter(to)}
+	describing := w.newWalk(out)
+	describing.describes = true
+	if err = describing.runAndLink(ctx); err == nil {
+		err = out.w.Flush()
 	}
-	return errors.Join(err, s.Close())
+	return errors.Join(err, w.close())
+}
+
+// description is the destination of a walk that writes hashes in place of contents.
+type description struct {
+	*walker
+	*emitter
+}
+
+type nowhere struct{}
+
+func (nowhere) WriteAt(p []byte, _ int64) (int, error) { return len(p), nil }
+
+func (d *description) putFile(ctx context.Context, f changedFile) error {
+	if err := d.resize(d, f); err != nil {
+		return err
+	}
+	sums := d.sums.of(f.sums)
+	if err := syncBlocks(ctx, nowhere{}, f.from, sums, f.size); err != nil {
+		return err
+	}
+	for at := int64(0); at < sumsOf(f.size); at += blockBytes {
+		data := make([]byte, min(blockBytes, sumsOf(f.size)-at))
+		if _, err := sums.ReadAt(data, at); err != nil && err != io.EOF {
+			return err
+		}
+		if err := d.emit(f.at, &volumepb.Change{Op: volumepb.Change_SUMS, Number: at, Data: data}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Bounds of what a hostile copy makes a sender keep.
@@ -198,10 +243,10 @@ func (s *Sender) Learn(description io.Reader) error {
 // find returns the directory of a path, nil if there is none.
 func (s *Sender) find(tree uint32, path []byte) (dir *known, name string) {
 	names, err := split(path)
-	if err != nil || int64(tree) >= int64(len(s.roots)) {
+	if err != nil || int64(tree) >= int64(len(s.trees)) {
 		return nil, ""
 	}
-	dir = s.roots[tree]
+	dir = s.trees[tree].root
 	for _, name := range names[:len(names)-1] {
 		if dir = dir.children[name]; dir == nil || dir.children == nil {
 			return nil, ""

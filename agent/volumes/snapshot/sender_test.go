@@ -62,6 +62,32 @@ func (r *remote) send(t *testing.T, before func() error) (changes []byte, want [
 	return out.Bytes(), want
 }
 
+// failAndRewind makes a round all of whose pauses reach their limit. The copy gets nothing of it.
+func (r *remote) failAndRewind(t *testing.T, change func()) {
+	r.sender.Checkpoint()
+	err := r.sender.Send(t.Context(), io.Discard, func(ctx context.Context, read func(context.Context) error) error {
+		change()
+		r.frozen.Lock()
+		defer r.frozen.Unlock()
+		return errors.Join(read(ctx), errkind.Conflict("too slow"))
+	})
+	if err == nil || !r.sender.Rewind() {
+		t.Fatalf("no rewind after %v", err)
+	}
+}
+
+func TestRewindNeedsAWholeLog(t *testing.T) {
+	r := newRemote(t, t.TempDir())
+	if r.sender.Rewind() {
+		t.Error("it has no checkpoint")
+	}
+	r.sender.Checkpoint()
+	must(r.sender.sums.WriteAt(make([]byte, maxUndoBytes), 0))
+	if r.sender.Rewind() {
+		t.Error("its log is too large")
+	}
+}
+
 func (r *remote) check(t *testing.T, want []string) {
 	t.Helper()
 	if got := describe(r.copied); !slices.Equal(got, want) {
@@ -92,6 +118,9 @@ func TestRemoteCopyIsOfOneMoment(t *testing.T) {
 			for range 6 {
 				if changeSome(); luck.IntN(3) == 0 {
 					r.restart(t)
+				}
+				if luck.IntN(3) == 0 {
+					r.failAndRewind(t, changeSome)
 				}
 				refusals := luck.IntN(tries)
 				changes, want := r.send(t, func() error {

@@ -10,7 +10,6 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/containerd/errdefs"
 	"github.com/docker/go-units"
 	"golang.org/x/sys/unix"
 
@@ -35,44 +34,32 @@ type Options struct {
 }
 
 // Take copies the sources. After an error the caller removes the copies and the spool.
-func Take(ctx context.Context, sources []Source, o Options) error {
-	var trees []*tree
+func Take(ctx context.Context, sources []Source, o Options) (err error) {
+	var from, to []string
 	for _, s := range sources {
-		t, err := openTree(s, o)
-		if err != nil {
+		if err := os.Mkdir(s.To, 0o700); err != nil {
 			return err
 		}
-		defer t.close()
-		trees = append(trees, t)
+		from = append(from, s.From)
+		to = append(to, s.To)
 	}
-	pass := func(ctx context.Context, still bool) error {
-		for _, t := range trees {
-			if err := t.pass(ctx, still); err != nil {
-				return err
-			}
-		}
-		return nil
-	}
-	if err := pass(ctx, false); err != nil {
+	spool, err := os.MkdirTemp(o.Spool, "sums-")
+	if err != nil {
 		return err
 	}
-	for try := 1; ; try++ {
-		if err := pass(ctx, false); err != nil { // what has changed during the pass before is not left for the pause
-			return err
-		}
-		err := o.Still(ctx, func(ctx context.Context) error { return pass(ctx, true) })
-		if err == nil {
-			break
-		}
-		if !errdefs.IsConflict(err) || try == tries {
-			return err
-		}
+	w, err := newWalker(from, spool)
+	if err != nil {
+		return err
 	}
-	var errs []error
-	for _, t := range trees {
-		errs = append(errs, os.RemoveAll(t.pool.Name())) // its links would count as the files' own
+	defer func() { err = errors.Join(err, w.close()) }()
+	local := &localCopy{walker: w, applier: applier{dirs: to}, spool: o.Spool, reserve: o.Reserve}
+	defer local.applier.forget()
+
+	// This pass copies nearly everything. The next one takes what has changed meanwhile, so that it is not left for the pause.
+	if err := w.newWalk(local).run(ctx); err != nil {
+		return err
 	}
-	return errors.Join(errs...)
+	return w.snapshot(ctx, local, func(paused *walk) error { return o.Still(ctx, paused.run) })
 }
 
 // maxMargin bounds what CheckRoom leaves to running programs: a twentieth of the disk.

@@ -210,6 +210,25 @@ func TestQuietWritesToOldFiles(t *testing.T) {
 	})
 }
 
+// A file that is old when a failed pause reads it still has a dirty page, so later writes through mmap do not move its time.
+func TestQuietWriteAfterAFailedPause(t *testing.T) {
+	t.Parallel()
+	a := newApp(t.TempDir())
+	f := must(os.Create(a.source + "/mapped"))
+	defer f.Close()
+	must(0, f.Truncate(8))
+	mapped := must(unix.Mmap(fd(f), 0, 8, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED))
+	defer func() { must(0, unix.Munmap(mapped)) }()
+	a.snapshot(t, func() error {
+		mapped[0]++
+		if mapped[0] > 1 {
+			return nil
+		}
+		time.Sleep(settleTime + 100*time.Millisecond) // the kernel's clock dates files
+		return errkind.Conflict("too slow")
+	})
+}
+
 func TestHolesStay(t *testing.T) {
 	onFileSystems(t, func(t *testing.T, dir string) {
 		a := newApp(dir)

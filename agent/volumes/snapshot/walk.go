@@ -4,11 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
-	"path/filepath"
 	"slices"
-	"strconv"
 
 	"golang.org/x/sys/unix"
 
@@ -16,17 +13,16 @@ import (
 	"skein/runtime/errkind"
 )
 
-// walk is one pass of a sender. One that is cut short has written the changes for all that it has noted.
+// walk is one pass over the directories. One that is cut short has given its destination the changes for all that it has noted.
 type walk struct {
-	*Sender
-	out       *emitter
-	still     bool // nothing writes meanwhile
-	describes bool // it writes hashes in place of contents, and no attributes
+	*walker
+	out       destination
+	inPause   bool // nothing writes meanwhile
+	describes bool // the directories are a copy that is only described, so times and attributes do not matter
 
-	timed  bool
+	timed  bool            // see isTimed; of the tree that is being walked
 	firsts map[inode]named // the first name of each file that has several
 	links  []link          // that the copy lacks
-	cloned []clone
 }
 
 type named struct {
@@ -36,30 +32,30 @@ type named struct {
 
 type link struct{ name, first named }
 
-// clone is a file as it was in the pause. It is compared afterwards.
-type clone struct {
-	named
-	path       string
-	attributes *volumepb.Change
-	version    version
-}
-
 func (w *walk) run(ctx context.Context) error {
 	w.round++
-	for i, path := range w.dirs {
-		root, err := os.OpenFile(path, unix.O_DIRECTORY|unix.O_NOFOLLOW, 0)
+	for i, t := range w.trees {
+		root, err := os.OpenFile(t.dir, unix.O_DIRECTORY|unix.O_NOFOLLOW, 0)
 		if err != nil {
 			return err
 		}
 		w.firsts = map[inode]named{}
 		if w.timed, err = isTimed(root); err == nil {
-			err = w.directory(ctx, root, named{w.roots[i], place{tree: uint32(i)}}, 0)
+			err = w.directory(ctx, root, named{t.root, place{tree: uint32(i)}}, 0)
 		}
 		if err := errors.Join(err, root.Close()); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// runAndLink is run for a walk that is the last of its round.
+func (w *walk) runAndLink(ctx context.Context) error {
+	if err := w.run(ctx); err != nil {
+		return err
+	}
+	return w.makeLinks(w.out)
 }
 
 func (w *walk) directory(ctx context.Context, from *os.File, dir named, depth int) error {
@@ -80,7 +76,7 @@ func (w *walk) directory(ctx context.Context, from *os.File, dir named, depth in
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		if err := w.entry(ctx, from, dir, name, depth); err != nil && (w.still || !vanished(err)) {
+		if err := w.entry(ctx, from, dir, name, depth); err != nil && (w.inPause || !vanished(err)) {
 			return fmt.Errorf("%.100q: %w", name, err)
 		}
 	}
@@ -98,7 +94,9 @@ func (w *walk) directory(ctx context.Context, from *os.File, dir named, depth in
 	if err != nil {
 		return err
 	}
-	dir.inode, dir.version = inodeOf(&st), now
+	w.undo.saveEntry(dir.known)
+	dir.inode = inodeOf(&st)
+	dir.version = now
 	return w.out.emit(dir.at, attributes) // last: making its entries has moved its time
 }
 
@@ -108,12 +106,19 @@ func attributesOf(f *os.File, st *unix.Stat_t) (c *volumepb.Change, err error) {
 	return c, err
 }
 
+// setName notes what a name in the copy is; nil frees it. That moves the time of its directory, which has to be set again.
+func (w *walk) setName(dir named, name string, k *known) {
+	w.undo.saveEntry(dir.known)
+	w.undo.saveName(dir.known, name)
+	dir.version = version{}
+	dir.setChild(name, k)
+}
+
 func (w *walk) remove(dir named, name string) error {
 	if dir.children[name] == nil {
 		return nil
 	}
-	dir.version = version{}
-	delete(dir.children, name)
+	w.setName(dir, name, nil)
 	return w.out.emit(dir.at.child(name), &volumepb.Change{Op: volumepb.Change_REMOVE})
 }
 
@@ -145,7 +150,8 @@ func (w *walk) entry(ctx context.Context, from *os.File, dir named, name string,
 	if err != nil {
 		return err
 	}
-	if k.round = w.round; kind == unix.S_IFREG && st.Nlink > 1 {
+	k.round = w.round
+	if kind == unix.S_IFREG && st.Nlink > 1 {
 		w.firsts[inodeOf(&st)] = k
 	}
 	return nil
@@ -161,7 +167,7 @@ func (w *walk) make(from *os.File, dir named, name string, st *unix.Stat_t) (_ *
 			return nil, err
 		}
 	}
-	dir.version, dir.children[name] = version{}, k
+	w.setName(dir, name, k)
 	return k, w.out.emit(dir.at.child(name), c)
 }
 
@@ -182,14 +188,15 @@ func (w *walk) link(dir named, name string, first named) error {
 			return err
 		}
 		k = newKnown(0)
-		dir.children[name] = k
+		w.undo.saveName(dir.known, name)
+		dir.setChild(name, k)
 		w.links = append(w.links, link{named{k, dir.at.child(name)}, first})
 	}
 	k.round = w.round
 	return nil
 }
 
-func (w *walk) sendLinks(out *emitter) error {
+func (w *walk) makeLinks(out destination) error {
 	for _, l := range w.links {
 		if l.name.round != w.round || l.first.round != w.round {
 			continue
@@ -208,90 +215,21 @@ func (w *walk) file(ctx context.Context, dir *os.File, name string, k named, st 
 		return err
 	}
 	defer from.Close()
-	now := versionOf(st, w.timed)
-	k.inode, k.version = inodeOf(st), version{}
-	if !w.still && !w.describes && (now.settled || w.clones) {
+	w.undo.saveEntry(k.known)
+	k.inode = inodeOf(st)
+	k.version = version{} // until the destination has all of it
+	f := changedFile{named: k, tree: w.trees[k.at.tree], from: from, now: versionOf(st, w.timed), blocks: st.Blocks, inPause: w.inPause}
+	switch {
+	case w.inPause || w.describes:
+		// Its pages are not cleaned, so a program could write through mmap and leave its time as it is. The next walk must read it again.
+		f.now.settled = false
+	case f.now.settled || f.tree.clones:
 		if err := writeOut(from); err != nil {
 			return err
 		}
 	}
-	attributes, err := attributesOf(from, st)
-	if err != nil {
+	if f.attributes, err = attributesOf(from, st); err != nil {
 		return err
 	}
-	now.settled = now.settled && !w.still // or nothing has cleaned its pages
-	if path, err := w.clone(from, st.Size); path != "" || err != nil {
-		w.cloned = append(w.cloned, clone{k, path, attributes, now})
-		return err
-	}
-	return w.content(ctx, from, k, attributes, now)
-}
-
-// clone returns the path of a file that shares the blocks of another, "" if there is no need or no way.
-func (w *walk) clone(from *os.File, size int64) (string, error) {
-	if !w.still || !w.clones || size <= readBytes {
-		return "", nil
-	}
-	to, err := os.Create(filepath.Join(w.spool, strconv.Itoa(len(w.cloned))))
-	if err != nil {
-		return "", err
-	}
-	defer to.Close()
-	err = unix.IoctlFileClone(fd(to), fd(from))
-	switch {
-	case lacksReflinks(err):
-		w.clones = false
-	case !errors.Is(err, unix.EINVAL): // this file cannot
-		return to.Name(), err
-	}
-	return "", os.Remove(to.Name())
-}
-
-func (w *walk) sendClone(ctx context.Context, c clone) error {
-	from, err := os.Open(c.path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(w.content(ctx, from, c.named, c.attributes, c.version), from.Close(), os.Remove(c.path))
-}
-
-func (w *walk) content(ctx context.Context, from *os.File, k named, attributes *volumepb.Change, now version) error {
-	if now.size != k.size {
-		if err := w.sums.resize(&k.sums, k.size, now.size); err != nil {
-			return err
-		}
-		k.size = now.size
-		if err := w.out.emit(k.at, &volumepb.Change{Op: volumepb.Change_RESIZE, Number: k.size}); err != nil {
-			return err
-		}
-	}
-	if w.describes {
-		return w.describe(ctx, from, k)
-	}
-	if err := syncBlocks(ctx, writesTo{w.out, k.at}, from, w.sums.of(k.sums), k.size); err != nil {
-		return err
-	}
-	k.version = now
-	return w.out.emit(k.at, attributes)
-}
-
-type nowhere struct{}
-
-func (nowhere) WriteAt(p []byte, _ int64) (int, error) { return len(p), nil }
-
-func (w *walk) describe(ctx context.Context, from *os.File, k named) error {
-	sums := w.sums.of(k.sums)
-	if err := syncBlocks(ctx, nowhere{}, from, sums, k.size); err != nil {
-		return err
-	}
-	for at := int64(0); at < sumsOf(k.size); at += blockBytes {
-		data := make([]byte, min(blockBytes, sumsOf(k.size)-at))
-		if _, err := sums.ReadAt(data, at); err != nil && err != io.EOF {
-			return err
-		}
-		if err := w.out.emit(k.at, &volumepb.Change{Op: volumepb.Change_SUMS, Number: at, Data: data}); err != nil {
-			return err
-		}
-	}
-	return nil
+	return w.out.putFile(ctx, f)
 }

@@ -14,6 +14,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/volumepb"
 	"skein/runtime/errkind"
+	"skein/runtime/reason"
 )
 
 // compareEvery is how long a sender goes by times and by the hashes that it has kept. Then both nodes read all files.
@@ -84,7 +85,13 @@ func (s *Server) settings(r *volumepb.Round) (list []*volumepb.Settings, _ error
 func (s *Server) Send(ctx context.Context, r *volumepb.Round) (*volumepb.Sent, error) {
 	t := &transfer{Server: s, round: r, asked: time.Now(), sender: s.takeSender(r), sent: &volumepb.Sent{Time: r.Time}}
 	if err := t.run(ctx); err != nil {
-		s.discard(t.sender)
+		// The other node applies nothing of an unfinished round to a snapshot. If it had none, it no longer names the sender's last round,
+		// and the next round begins afresh.
+		if t.sender != nil && reason.Is(err, reason.PauseLimit) && t.sender.Rewind() {
+			s.keepSender(t.sender)
+		} else {
+			s.discard(t.sender)
+		}
 		return nil, api.ToGRPC(err)
 	}
 	t.sender.round = r
@@ -146,6 +153,7 @@ func (t *transfer) agree(ctx context.Context, to stream, settings []*volumepb.Se
 		return fmt.Errorf("the other node: %w", err)
 	}
 	if hello.Known != "" && answer.Known == hello.Known {
+		t.sender.Checkpoint()
 		return nil
 	}
 	t.discard(t.sender)
