@@ -162,6 +162,8 @@ func (r *rig) boot(name, address string) *machine {
 		"etc/hostname": name, "etc/hosts": names, "etc/machine-id": "", "etc/resolv.conf": "nameserver 127.0.0.53\n", "etc/ssl/certs/ca-certificates.crt": r.trust,
 		"etc/systemd/network/eth0.network": fmt.Sprintf("[Match]\nName=eth0\n[Network]\nAddress=%s/24\nGateway=%s\nLinkLocalAddressing=no\n", address, gateway),
 		"root/.ssh/authorized_keys":        r.read(filepath.Join(r.release, "key.pub")),
+		// The rig has no mirror, so the attempt to install restic fails at once.
+		"etc/apt/sources.list": "",
 	} {
 		file = filepath.Join(m.dir, "seed", file)
 		r.check(os.MkdirAll(filepath.Dir(file), 0o755))

@@ -192,6 +192,10 @@ func (a *adding) install(ctx context.Context, h *host) error {
 		if _, err := h.run(ctx, f, "install", h.facts.get("format"), u.sum); err != nil {
 			return h.failed("install the package", err)
 		}
+		// A machine may have no package source, or one without restic. It is a good node all the same.
+		if _, err := h.run(ctx, nil, "install_restic"); err != nil && ctx.Err() == nil {
+			a.say(h.String(), "restic could not be installed: install it yourself before you back up to a restic repository")
+		}
 	}
 	if err := h.do(ctx, "start its daemon", "start"); err != nil {
 		return err

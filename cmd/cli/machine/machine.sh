@@ -74,6 +74,19 @@ install() {
 	esac
 }
 
+# install_restic installs what the package recommends for incremental backups. A new machine may have no package lists yet.
+install_restic() {
+	if has restic; then
+		return 0
+	elif has apt-get; then
+		set -- -o Acquire::Retries=0 -o Acquire::http::Timeout=15
+		apt "$@" install --no-install-recommends --no-remove restic ||
+			{ apt "$@" update && apt "$@" install --no-install-recommends --no-remove restic; }
+	else
+		quietly dnf -y --setopt=timeout=15 --setopt=retries=1 install restic
+	fi
+}
+
 start() {
 	timeout 120 systemctl -q enable --now skein || { journalctl -qu skein -n 10 -o cat >&2; exit 1; }
 }
@@ -147,7 +160,7 @@ reboot() { systemd-run -q --on-active=1 --timer-property=AccuracySec=100ms syste
 verb() { skein -H unix:///run/skein/skein.sock "$@"; }
 
 case $1 in
-install | firewall | uninstall) # not beside one that was cut off, and goes on
+install | install_restic | firewall | uninstall) # not beside one that was cut off, and goes on
 	exec 9>/run/skein-machine.lock
 	flock 9
 	;;
