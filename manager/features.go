@@ -50,6 +50,8 @@ func addFeatures(m *Manager, controlConfig control.Config) {
 	saved := backups.New(backups.Config{Env: env, NodeID: m.cfg.NodeID, ResticDir: m.cfg.ResticDir, Adopt: volumes.Adopt})
 	m.ReadBackup = saved.Read
 	writers := leases.New(env)
+	copies := standbys.New(env, writers)
+	volumes.BeforeRemove = copies.BeforeRemove
 	volumes.Describe = append(volumes.Describe, standbys.Describe, csi.Describe)
 	m.features = []feature.Feature{
 		proxies.Feature(),
@@ -62,7 +64,7 @@ func addFeatures(m *Manager, controlConfig control.Config) {
 		volumes.Feature(),
 		saved.Feature(),
 		writers.Feature(),
-		standbys.New(env, writers).Feature(),
+		copies.Feature(),
 		csi.New(env, writers).Feature(),
 		logsearch.New(env),
 		cron.New(env),

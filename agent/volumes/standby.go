@@ -53,8 +53,15 @@ func (s *Store) RemoveStandby(name string) error {
 }
 
 // PromoteStandby makes a standby copy the volume v, whose name must be free.
-func (s *Store) PromoteStandby(v Volume) error {
-	dir := filepath.Join(s.Standbys(), v.Name)
+func (s *Store) PromoteStandby(v Volume) error { return s.publishStandby(v.Name, v) }
+
+// KeepStandby makes the standby copy of a name the volume spare, with an identity of its own.
+func (s *Store) KeepStandby(name string, spare Volume) error {
+	return s.publishStandby(name, spare.identified())
+}
+
+func (s *Store) publishStandby(name string, v Volume) error {
+	dir := filepath.Join(s.Standbys(), name)
 	v.Created = time.Now().UTC()
 	if err := writeRecord(dir, v); err != nil {
 		return fmt.Errorf("create volume %s: %w", v.Name, err)

@@ -44,6 +44,11 @@ func (d *daemon) retire(ctx context.Context) {
 	d.monitor.serving.Store(false)
 	d.proxy.Retire(ctx)
 	d.member.Retire(ctx)
+	if cluster, isMember := d.member.Standbys(); isMember {
+		if err := d.standbys.Flush(ctx, cluster); err != nil {
+			d.log.Warn("the last writes were not sent to the standby copies of this node's volumes, if there are any", "err", err)
+		}
+	}
 }
 
 // stopContainers ends what a daemon has left running, and lets go of the volumes' file systems.

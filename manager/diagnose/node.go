@@ -104,7 +104,12 @@ func (c *cluster) unavailable(n swarm.Node) Finding {
 	default:
 		f.Cause += ": the machine takes connections, but its daemon hangs"
 	}
-	f.Fix = f.Fix.WithNote("If it is lost for good: skein node rm --force %s. Services with volumes there then wait for \"skein volume restore\".", quote(c.ref(n)))
+	waiting := "Services with volumes there"
+	for _, name := range c.volumesToFailOver(n.ID) {
+		f.Fix = f.Fix.WithNote("If it does not come back soon, start the tasks on their standby copy: skein volume failover %s.", quote(name))
+		waiting = "Services with volumes there that have no standby copy"
+	}
+	f.Fix = f.Fix.WithNote("If it is lost for good: skein node rm --force %s. %s then wait for \"skein volume restore\".", quote(c.ref(n)), waiting)
 	return f.With(r.err.Error())
 }
 

@@ -27,7 +27,7 @@ func (c *cluster) checkVolumes() (found []Finding) {
 			found = append(found, about("volume "+v.Name, advice("volume-split", fix, "its data is split: each of %d nodes has a copy of its own", len(nodes)).With(nodes...))...)
 		}
 	}
-	return found
+	return append(found, c.checkStandbys()...)
 }
 
 func replaceVolume(v volume.Volume) Fix {
@@ -36,6 +36,9 @@ func replaceVolume(v volume.Volume) Fix {
 	}
 	if v.Kind == volume.Bind || slices.ContainsFunc(v.Copies, func(cp volume.Copy) bool { return cp.State == volume.Conflict }) {
 		return run("skein volume adopt {} {}", v.Name, need("NODE"))
+	}
+	if hasStandby(v) {
+		return run("skein volume failover {}", v.Name)
 	}
 	return run("skein volume restore {} {}", v.Name, need("BACKUP"))
 }

@@ -47,6 +47,8 @@ type Copy struct {
 	Stamp    Stamp
 	// Origin is the generation in which a person last let the volume start empty; 0: nobody has. See Identity.
 	Origin uint64 `json:",omitempty"`
+	// Moved says which earlier generations the copy continues, after a move or a failover. See ContinuesFrom.
+	Moved Moved `json:",omitzero"`
 	// Before is the stamp that the data has until its node has stored the new one.
 	Before *Stamp `json:",omitempty"`
 	// Unchecked: whatever the node has of this name is the copy. So it is after a move, and on a node of an older version.

@@ -10,6 +10,26 @@ import (
 
 // What standby copies and moves of running volumes need of the records.
 
+// Moved links the stamp that a move or a failover has given a copy to the generations before it.
+type Moved struct {
+	From uint64
+	To   Stamp
+}
+
+// ContinuesFrom returns the oldest generation of which this copy is a later state. Moves and failovers keep it. Whatever else gives a copy a
+// new stamp, such as a restore, a reset or an adoption, makes it the copy's own generation.
+func (c *Copy) ContinuesFrom() uint64 {
+	if c.Moved.To == c.Stamp {
+		return c.Moved.From
+	}
+	return c.Stamp.Generation
+}
+
+// Continues reports whether this copy is the data that had a stamp, with nothing but the app's writes since.
+func (c *Copy) Continues(earlier Stamp) bool {
+	return earlier.ID == c.Stamp.ID && c.ContinuesFrom() <= earlier.Generation && earlier.Generation <= c.Stamp.Generation
+}
+
 // heldBack returns why no task starts on a copy that may be in order, "" if one may.
 func (c *Catalog) heldBack(cp *Copy) string {
 	if cp.Leaving != "" {
@@ -43,10 +63,13 @@ func (c *Catalog) Vacate(cp *Copy, to *store.Node) bool {
 // generation that the node's files have. Tasks wait until the node has data of this very identity.
 func (c *Catalog) HandOver(old *Copy, to *store.Node, generation uint64) Stamp {
 	size := old.Size
+	continuesFrom := old.ContinuesFrom()
 	c.replace(old.Name, []*Copy{old}, to, volume.Ready)
 	next := c.On(old.Name, to.Id)
 	next.Stamp.Generation = max(next.Stamp.Generation, generation+1)
-	next.Unchecked, next.Size = false, size
+	next.Moved = Moved{From: continuesFrom, To: next.Stamp}
+	next.Unchecked = false
+	next.Size = size
 	c.put(next)
 	return next.Stamp
 }

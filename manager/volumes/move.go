@@ -130,8 +130,10 @@ func (c *Catalog) Move(m *api.VolumeMove) error {
 		if there := c.On(name, m.ToNode); there != nil && !there.counts() {
 			c.drop(there)
 		}
+		continuesFrom := cp.ContinuesFrom()
 		c.replace(name, []*Copy{cp}, c.tx.Node(m.ToNode), volume.Ready)
 		moved := c.On(name, m.ToNode)
+		moved.Moved = Moved{From: continuesFrom, To: moved.Stamp}
 		moved.Size = cp.Size
 		moved.Empty = cp.Empty
 		c.put(moved)

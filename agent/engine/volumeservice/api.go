@@ -7,6 +7,7 @@ import (
 	"time"
 
 	cerrdefs "github.com/containerd/errdefs"
+	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/events"
 	"github.com/moby/moby/api/types/volume"
 
@@ -149,10 +150,17 @@ func (vs *Service) takeAway(name string) (deleteData func() error, err error) {
 	return deleteData, err
 }
 
-// unused refuses the removal of a volume that a container has.
+// unused refuses the removal of a volume that a container has. The containers of ended tasks never start again, so they do not hold a spare
+// copy. They do hold the copy in use, which guards it while its service is scaled to 0 or between two tasks.
 func (vs *Service) unused(name string) error {
+	v, _ := vs.cfg.Store.Get(name) // The removal reports a volume that does not exist.
+	isSpare := v.ID != "" && v.Generation == 0
 	var ids []string
 	for _, r := range vs.Users(name) {
+		isEndedTask := r.Task != "" && r.State.Status == container.StateExited
+		if isSpare && isEndedTask {
+			continue
+		}
 		ids = append(ids, r.ID)
 	}
 	if len(ids) > 0 {

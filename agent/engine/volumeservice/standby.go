@@ -2,6 +2,7 @@ package volumeservice
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/moby/moby/api/types/events"
 
@@ -31,6 +32,39 @@ func (vs *Service) Promote(v volumes.Volume) error {
 	}
 	vs.cfg.Events.EmitVolume(v.Name, volumes.Local, events.ActionCreate)
 	return nil
+}
+
+// Announce implements standby.Engine.
+func (vs *Service) Announce(name string) {
+	vs.cfg.Events.EmitVolume(name, volumes.Local, events.ActionCreate)
+	vs.Sync.Changed()
+}
+
+// LeftBehind implements standby.Engine. It looks at the containers that run and at the one that started last, which a move has just stopped.
+func (vs *Service) LeftBehind(names []string) (paths []string) {
+	users := vs.Users(names...)
+	slices.SortFunc(users, func(a, b record.Container) int { return b.State.StartedAt.Compare(a.State.StartedAt) })
+	for i, r := range users {
+		if i > 0 && !r.State.Active() {
+			continue
+		}
+		for _, v := range r.Volumes {
+			if !v.ReadOnly && !slices.Contains(names, v.Name) && vs.hasLocalData(v.Name) {
+				paths = append(paths, v.Target)
+			}
+		}
+	}
+	slices.Sort(paths)
+	return slices.Compact(paths)
+}
+
+func (vs *Service) hasLocalData(name string) bool {
+	v, err := vs.cfg.Store.Get(name)
+	if err != nil || ownData(v) != nil {
+		return false
+	}
+	empty, err := vs.cfg.Store.Empty(name)
+	return err != nil || !empty
 }
 
 // RemoveMoved implements standby.Engine.

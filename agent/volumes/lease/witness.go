@@ -74,3 +74,19 @@ func (s *Server) Fence(_ context.Context, r *volumepb.LeaseList) (*volumepb.Fenc
 	}
 	return &volumepb.Fenced{Silence: int64(s.keeper.machine.Uptime() - last)}, nil
 }
+
+// Silence implements volumepb.NodeLeasesServer.
+func (s *Server) Silence(_ context.Context, r *volumepb.LeaseList) (*volumepb.Fenced, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	last := s.started
+	for _, l := range r.Leases {
+		if has(s.fences, l.Id) {
+			last = max(last, s.fencedAt[l.Id])
+		} else {
+			last = max(last, s.renewed[r.NodeId])
+		}
+	}
+	now := s.keeper.machine.Uptime()
+	return &volumepb.Fenced{Silence: int64(now - last), Running: int64(now - s.started)}, nil
+}

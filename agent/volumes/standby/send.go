@@ -94,6 +94,7 @@ func (s *Server) Send(ctx context.Context, r *volumepb.Round) (*volumepb.Sent, e
 		}
 		return nil, api.ToGRPC(err)
 	}
+	t.sent.LeftBehind = s.Engine.LeftBehind(namesOf(r))
 	t.sender.round = r
 	s.keepSender(t.sender)
 	return t.sent, nil

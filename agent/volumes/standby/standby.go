@@ -26,6 +26,10 @@ type Engine interface {
 	Movable(names ...string) error
 	// Promote makes a standby copy the volume v. One that is in the way gets another name.
 	Promote(v volumes.Volume) error
+	// Announce tells clients and the cluster of a volume that was added to the store.
+	Announce(name string)
+	// LeftBehind returns the paths at which the containers of some volumes have data in other volumes.
+	LeftBehind(names []string) []string
 	// RemoveMoved deletes movable volumes if check, during which no container starts with them, has no objection.
 	RemoveMoved(names []string, check func() error) error
 }
@@ -153,6 +157,12 @@ func (s *Server) Expect(ctx context.Context, r *volumepb.Round) (*volumepb.Done,
 					return errkind.Conflict("it has volume %s in generation %d, and was to get generation %d: the older one is not let overwrite it",
 						v.Name, here.Generation, v.Generation)
 				}
+			}
+		}
+		// The leader has a copy of replaced data kept before it sends a round. But a leader with a restored state may not know of the copy.
+		if overwritesReplacedData(r, had) {
+			if _, err := s.keep(had); err != nil {
+				return err
 			}
 		}
 		s.mu.Lock()

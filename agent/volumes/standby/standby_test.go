@@ -196,3 +196,7 @@ func TestReleaseKeepsLaterWrites(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func (engine) Announce(string) {}
+
+func (engine) LeftBehind([]string) []string { return nil }

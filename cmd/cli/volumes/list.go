@@ -110,7 +110,8 @@ func warn(w io.Writer, v volume.Volume) {
 		problems = nil
 	}
 	if v.Standby != nil {
-		problems = append(problems, v.Standby.Problem, v.Standby.FailedOver)
+		problems = append(problems, v.Standby.Problem, v.Standby.NoQuorum, v.Standby.PendingSpare, v.Standby.FailedOver)
+		problems = append(problems, v.Standby.FailedOverBefore...)
 	}
 	for _, text := range problems {
 		if text != "" {

@@ -79,22 +79,32 @@ is lost. The old copy is kept as a spare.`,
 			return nil
 		},
 	}
-	cmd.Flags().BoolVarP(&r.Force, "force", "f", false, "Take the standby copy as it is, even if it is old or the volume's node may still be writing")
+	cmd.Flags().BoolVarP(&r.Force, "force", "f", false, "Fail over even if the last writes cannot be sent, the standby copy is old, or the volume's node may still be writing")
 	return cmd
 }
 
 func printHandover(w io.Writer, h volume.Handover) {
 	lines := []string{fmt.Sprintf("%s: from %s to %s", strings.Join(h.Volumes, ", "), h.From, h.To)}
-	if h.Time.IsZero() {
-		lines = append(lines, fmt.Sprintf("Nothing is lost. No task could run for %v.", h.Stopped.Round(10*time.Millisecond)))
-	} else {
-		lines = append(lines, fmt.Sprintf("The data is as of %s: about %v of writes are lost.", h.Time.Format(time.RFC3339Nano), h.Lost.Round(time.Second)))
+	stopped := h.Stopped.Round(10 * time.Millisecond)
+	switch {
+	case !h.Time.IsZero():
+		lines = append(lines, fmt.Sprintf("The data is as of %s: up to %v of writes are lost.", h.Time.Format(time.RFC3339Nano), volume.RoundLoss(h.Lost)))
+	case h.LeftBehind != "":
+		lines = append(lines, fmt.Sprintf("These volumes have all their writes. No task could run for %v.", stopped))
+	default:
+		lines = append(lines, fmt.Sprintf("Nothing is lost. No task could run for %v.", stopped))
+	}
+	if h.LeftBehind != "" {
+		lines = append(lines, fmt.Sprintf("WARNING: %s.", h.LeftBehind))
 	}
 	if len(h.Users) > 0 {
 		lines = append(lines, fmt.Sprintf("Tasks of %s start there.", strings.Join(h.Users, ", ")))
 	}
 	if h.Kept != "" {
 		lines = append(lines, fmt.Sprintf("The copy on %s is kept as a spare: %s.", h.From, h.Kept))
+	}
+	if len(h.Previous) > 0 {
+		lines = append(lines, fmt.Sprintf("The previous snapshot is kept on %s as %s.", h.To, strings.Join(h.Previous, ", ")))
 	}
 	for _, line := range lines {
 		fmt.Fprintln(w, printable.Line(line))

@@ -22,8 +22,10 @@ import (
 
 	"skein/agent/cluster/identity"
 	"skein/agent/statefile"
+	"skein/agent/volumes/standby"
 	"skein/manager"
 	"skein/manager/api"
+	"skein/manager/api/volumepb"
 	"skein/manager/consensus/keyring"
 	"skein/runtime/errkind"
 )
@@ -227,6 +229,15 @@ func (m *Member) Retire(ctx context.Context) {
 	if n := m.current(); n != nil {
 		n.agent.Retire(ctx)
 	}
+}
+
+// Standbys returns how this node asks the leader about standby copies, and false if it is in no cluster.
+func (m *Member) Standbys() (standby.Cluster, bool) {
+	n := m.current()
+	if n == nil {
+		return standby.Cluster{}, false
+	}
+	return standby.Cluster{NodeID: n.id.NodeID(), Leader: leaderOf(n, volumepb.NewStandbysClient)}, true
 }
 
 // SwarmInit makes a new cluster with this node as its only manager.

@@ -20,9 +20,12 @@ type StandbyPolicy struct {
 	Freeze time.Duration
 	// Failover is the duration of the writer's lease; 0: only a person fails over.
 	Failover time.Duration
-	// MaxLoss is how much older than its node's end a copy may be for a failover without asking.
+	// MaxLoss is the longest span of writes that a failover may lose without asking.
 	MaxLoss time.Duration
 }
+
+// AutomaticFailover reports whether the cluster may fail over without a person.
+func (p StandbyPolicy) AutomaticFailover() bool { return p.Failover > 0 }
 
 // DefaultStandby has the defaults of what labels may leave out.
 func DefaultStandby(volume string) StandbyPolicy {
@@ -41,7 +44,8 @@ func StandbyPolicies(labels map[string]string) ([]StandbyPolicy, error) {
 	list, err := Policies(labels, LabelStandby, DefaultStandby, (*StandbyPolicy).set)
 	for i, p := range list {
 		if p.MaxLoss == 0 {
-			list[i].MaxLoss = max(roundsOfLoss*p.Every, time.Minute)
+			// A node that is cut off writes on for up to two leases: one that its witness renews, and one after the witness is told to stop.
+			list[i].MaxLoss = max(roundsOfLoss*p.Every, time.Minute) + 2*p.Failover
 		}
 	}
 	return list, err
@@ -102,6 +106,12 @@ type Standby struct {
 	Problem  string        `json:",omitempty"`
 	// FailedOver says what the last failover has left in a spare copy, for as long as that exists.
 	FailedOver string `json:",omitempty"`
+	// FailedOverBefore says the same of earlier failovers, the oldest first.
+	FailedOverBefore []string `json:",omitempty"`
+	// NoQuorum says why no failover can work although the copy is in order.
+	NoQuorum string `json:",omitempty"`
+	// PendingSpare says where a standby copy of removed or replaced data waits to become a spare volume.
+	PendingSpare string `json:",omitempty"`
 }
 
 // Handover says where some volumes are after a failover or a move.
@@ -109,11 +119,20 @@ type Handover struct {
 	Volumes  []string
 	From, To string   // host names
 	Users    []string `json:",omitempty"`
-	// Time is that of the standby copy, and Lost for how long the old node may have written after it. Both are zero if nothing is lost.
+	// Time is that of the standby copy, and Lost for how long at most the old node may have written after it. Both are zero if nothing is lost.
 	Time time.Time     `json:",omitzero"`
 	Lost time.Duration `json:",omitempty"`
 	// Stopped is how long a move has kept tasks from running.
 	Stopped time.Duration `json:",omitempty"`
 	// Kept says why the old copies are still there, as spares.
 	Kept string `json:",omitempty"`
+	// Previous lists the spare volumes on the new node that have the standby copy as it was before a forced failover sent the last writes.
+	Previous []string `json:",omitempty"`
+	// LeftBehind says which data of the tasks has not gone along.
+	LeftBehind string `json:",omitempty"`
+}
+
+// RoundLoss rounds a loss up to whole seconds, so that a message never understates it.
+func RoundLoss(loss time.Duration) time.Duration {
+	return (loss + time.Second - 1).Truncate(time.Second)
 }

@@ -62,6 +62,8 @@ type Volume struct {
 	Waiting string   `json:",omitempty"`
 	Waiters []string `json:",omitempty"` // services
 	Standby *Standby `json:",omitempty"`
+	// SpareOf names the volume whose standby copy this one was. It is kept until a person removes it.
+	SpareOf string `json:",omitempty"`
 	// Driver and Problem are those of a cluster volume.
 	Driver  string `json:",omitempty"`
 	Problem string `json:",omitempty"`

@@ -84,27 +84,126 @@ func (x Change_Op) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Change_Op.Descriptor instead.
 func (Change_Op) EnumDescriptor() ([]byte, []int) {
-	return file_standby_proto_rawDescGZIP(), []int{5, 0}
+	return file_standby_proto_rawDescGZIP(), []int{7, 0}
+}
+
+type FlushRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	NodeId        string                 `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FlushRequest) Reset() {
+	*x = FlushRequest{}
+	mi := &file_standby_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FlushRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FlushRequest) ProtoMessage() {}
+
+func (x *FlushRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_standby_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FlushRequest.ProtoReflect.Descriptor instead.
+func (*FlushRequest) Descriptor() ([]byte, []int) {
+	return file_standby_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *FlushRequest) GetNodeId() string {
+	if x != nil {
+		return x.NodeId
+	}
+	return ""
+}
+
+type KeepRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Names []string               `protobuf:"bytes,1,rep,name=names,proto3" json:"names,omitempty"`
+	// The spares are duplicates, and the standby copies stay. Otherwise no standby copy of these names is left, whole or not.
+	Duplicate     bool `protobuf:"varint,2,opt,name=duplicate,proto3" json:"duplicate,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeepRequest) Reset() {
+	*x = KeepRequest{}
+	mi := &file_standby_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeepRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeepRequest) ProtoMessage() {}
+
+func (x *KeepRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_standby_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeepRequest.ProtoReflect.Descriptor instead.
+func (*KeepRequest) Descriptor() ([]byte, []int) {
+	return file_standby_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *KeepRequest) GetNames() []string {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
+func (x *KeepRequest) GetDuplicate() bool {
+	if x != nil {
+		return x.Duplicate
+	}
+	return false
 }
 
 // Round brings the copies of volumes to one snapshot.
 type Round struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Volumes       []*Stamp               `protobuf:"bytes,2,rep,name=volumes,proto3" json:"volumes,omitempty"`
-	ToNode        string                 `protobuf:"bytes,3,opt,name=to_node,json=toNode,proto3" json:"to_node,omitempty"`
-	ToAddr        string                 `protobuf:"bytes,4,opt,name=to_addr,json=toAddr,proto3" json:"to_addr,omitempty"`
-	Time          int64                  `protobuf:"varint,5,opt,name=time,proto3" json:"time,omitempty"`       // unix nanoseconds by the leader's clock: of the request, or of the snapshot in the answer of Seal
-	Freeze        int64                  `protobuf:"varint,6,opt,name=freeze,proto3" json:"freeze,omitempty"`   // nanoseconds for which the writers may stand still
-	Rough         bool                   `protobuf:"varint,7,opt,name=rough,proto3" json:"rough,omitempty"`     // they do not, and the copies are no snapshot afterwards
-	Stopped       bool                   `protobuf:"varint,8,opt,name=stopped,proto3" json:"stopped,omitempty"` // fail if a container runs with a volume, or a standalone one has it
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Id      string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Volumes []*Stamp               `protobuf:"bytes,2,rep,name=volumes,proto3" json:"volumes,omitempty"`
+	ToNode  string                 `protobuf:"bytes,3,opt,name=to_node,json=toNode,proto3" json:"to_node,omitempty"`
+	ToAddr  string                 `protobuf:"bytes,4,opt,name=to_addr,json=toAddr,proto3" json:"to_addr,omitempty"`
+	Time    int64                  `protobuf:"varint,5,opt,name=time,proto3" json:"time,omitempty"`       // unix nanoseconds by the leader's clock: of the request, or of the snapshot in the answer of Seal
+	Freeze  int64                  `protobuf:"varint,6,opt,name=freeze,proto3" json:"freeze,omitempty"`   // nanoseconds for which the writers may stand still
+	Rough   bool                   `protobuf:"varint,7,opt,name=rough,proto3" json:"rough,omitempty"`     // they do not, and the copies are no snapshot afterwards
+	Stopped bool                   `protobuf:"varint,8,opt,name=stopped,proto3" json:"stopped,omitempty"` // fail if a container runs with a volume, or a standalone one has it
+	// For each volume, the oldest generation whose data it continues. A copy of an older one is of data that a person has replaced.
+	ContinuesFrom []uint64 `protobuf:"varint,9,rep,packed,name=continues_from,json=continuesFrom,proto3" json:"continues_from,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Round) Reset() {
 	*x = Round{}
-	mi := &file_standby_proto_msgTypes[0]
+	mi := &file_standby_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -116,7 +215,7 @@ func (x *Round) String() string {
 func (*Round) ProtoMessage() {}
 
 func (x *Round) ProtoReflect() protoreflect.Message {
-	mi := &file_standby_proto_msgTypes[0]
+	mi := &file_standby_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -129,7 +228,7 @@ func (x *Round) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Round.ProtoReflect.Descriptor instead.
 func (*Round) Descriptor() ([]byte, []int) {
-	return file_standby_proto_rawDescGZIP(), []int{0}
+	return file_standby_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Round) GetId() string {
@@ -188,18 +287,26 @@ func (x *Round) GetStopped() bool {
 	return false
 }
 
+func (x *Round) GetContinuesFrom() []uint64 {
+	if x != nil {
+		return x.ContinuesFrom
+	}
+	return nil
+}
+
 type Sent struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Time          int64                  `protobuf:"varint,1,opt,name=time,proto3" json:"time,omitempty"` // of the snapshot
 	Bytes         int64                  `protobuf:"varint,2,opt,name=bytes,proto3" json:"bytes,omitempty"`
-	Paused        int64                  `protobuf:"varint,3,opt,name=paused,proto3" json:"paused,omitempty"` // nanoseconds
+	Paused        int64                  `protobuf:"varint,3,opt,name=paused,proto3" json:"paused,omitempty"`                          // nanoseconds
+	LeftBehind    []string               `protobuf:"bytes,4,rep,name=left_behind,json=leftBehind,proto3" json:"left_behind,omitempty"` // paths at which the containers of the volumes have data in other volumes
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Sent) Reset() {
 	*x = Sent{}
-	mi := &file_standby_proto_msgTypes[1]
+	mi := &file_standby_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -211,7 +318,7 @@ func (x *Sent) String() string {
 func (*Sent) ProtoMessage() {}
 
 func (x *Sent) ProtoReflect() protoreflect.Message {
-	mi := &file_standby_proto_msgTypes[1]
+	mi := &file_standby_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -224,7 +331,7 @@ func (x *Sent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sent.ProtoReflect.Descriptor instead.
 func (*Sent) Descriptor() ([]byte, []int) {
-	return file_standby_proto_rawDescGZIP(), []int{1}
+	return file_standby_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Sent) GetTime() int64 {
@@ -248,6 +355,13 @@ func (x *Sent) GetPaused() int64 {
 	return 0
 }
 
+func (x *Sent) GetLeftBehind() []string {
+	if x != nil {
+		return x.LeftBehind
+	}
+	return nil
+}
+
 type Names struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Names         []string               `protobuf:"bytes,1,rep,name=names,proto3" json:"names,omitempty"`
@@ -257,7 +371,7 @@ type Names struct {
 
 func (x *Names) Reset() {
 	*x = Names{}
-	mi := &file_standby_proto_msgTypes[2]
+	mi := &file_standby_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -269,7 +383,7 @@ func (x *Names) String() string {
 func (*Names) ProtoMessage() {}
 
 func (x *Names) ProtoReflect() protoreflect.Message {
-	mi := &file_standby_proto_msgTypes[2]
+	mi := &file_standby_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -282,7 +396,7 @@ func (x *Names) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Names.ProtoReflect.Descriptor instead.
 func (*Names) Descriptor() ([]byte, []int) {
-	return file_standby_proto_rawDescGZIP(), []int{2}
+	return file_standby_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Names) GetNames() []string {
@@ -307,7 +421,7 @@ type Part struct {
 
 func (x *Part) Reset() {
 	*x = Part{}
-	mi := &file_standby_proto_msgTypes[3]
+	mi := &file_standby_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -319,7 +433,7 @@ func (x *Part) String() string {
 func (*Part) ProtoMessage() {}
 
 func (x *Part) ProtoReflect() protoreflect.Message {
-	mi := &file_standby_proto_msgTypes[3]
+	mi := &file_standby_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -332,7 +446,7 @@ func (x *Part) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Part.ProtoReflect.Descriptor instead.
 func (*Part) Descriptor() ([]byte, []int) {
-	return file_standby_proto_rawDescGZIP(), []int{3}
+	return file_standby_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Part) GetData() []byte {
@@ -387,7 +501,7 @@ type Settings struct {
 
 func (x *Settings) Reset() {
 	*x = Settings{}
-	mi := &file_standby_proto_msgTypes[4]
+	mi := &file_standby_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -399,7 +513,7 @@ func (x *Settings) String() string {
 func (*Settings) ProtoMessage() {}
 
 func (x *Settings) ProtoReflect() protoreflect.Message {
-	mi := &file_standby_proto_msgTypes[4]
+	mi := &file_standby_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -412,7 +526,7 @@ func (x *Settings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Settings.ProtoReflect.Descriptor instead.
 func (*Settings) Descriptor() ([]byte, []int) {
-	return file_standby_proto_rawDescGZIP(), []int{4}
+	return file_standby_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Settings) GetLabels() map[string]string {
@@ -449,7 +563,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_standby_proto_msgTypes[5]
+	mi := &file_standby_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -461,7 +575,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_standby_proto_msgTypes[5]
+	mi := &file_standby_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -474,7 +588,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_standby_proto_rawDescGZIP(), []int{5}
+	return file_standby_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Change) GetOp() Change_Op {
@@ -564,7 +678,7 @@ type Xattr struct {
 
 func (x *Xattr) Reset() {
 	*x = Xattr{}
-	mi := &file_standby_proto_msgTypes[6]
+	mi := &file_standby_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -576,7 +690,7 @@ func (x *Xattr) String() string {
 func (*Xattr) ProtoMessage() {}
 
 func (x *Xattr) ProtoReflect() protoreflect.Message {
-	mi := &file_standby_proto_msgTypes[6]
+	mi := &file_standby_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -589,7 +703,7 @@ func (x *Xattr) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Xattr.ProtoReflect.Descriptor instead.
 func (*Xattr) Descriptor() ([]byte, []int) {
-	return file_standby_proto_rawDescGZIP(), []int{6}
+	return file_standby_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Xattr) GetName() []byte {
@@ -621,7 +735,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_standby_proto_msgTypes[7]
+	mi := &file_standby_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -633,7 +747,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_standby_proto_msgTypes[7]
+	mi := &file_standby_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -646,7 +760,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_standby_proto_rawDescGZIP(), []int{7}
+	return file_standby_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Lease) GetId() string {
@@ -701,7 +815,7 @@ type LeaseList struct {
 
 func (x *LeaseList) Reset() {
 	*x = LeaseList{}
-	mi := &file_standby_proto_msgTypes[8]
+	mi := &file_standby_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -713,7 +827,7 @@ func (x *LeaseList) String() string {
 func (*LeaseList) ProtoMessage() {}
 
 func (x *LeaseList) ProtoReflect() protoreflect.Message {
-	mi := &file_standby_proto_msgTypes[8]
+	mi := &file_standby_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -726,7 +840,7 @@ func (x *LeaseList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseList.ProtoReflect.Descriptor instead.
 func (*LeaseList) Descriptor() ([]byte, []int) {
-	return file_standby_proto_rawDescGZIP(), []int{8}
+	return file_standby_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *LeaseList) GetNodeId() string {
@@ -746,13 +860,14 @@ func (x *LeaseList) GetLeases() []*Lease {
 type Fenced struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Silence       int64                  `protobuf:"varint,1,opt,name=silence,proto3" json:"silence,omitempty"` // nanoseconds for which the witness has certainly renewed none of them
+	Running       int64                  `protobuf:"varint,2,opt,name=running,proto3" json:"running,omitempty"` // nanoseconds since its daemon started; only from Silence
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Fenced) Reset() {
 	*x = Fenced{}
-	mi := &file_standby_proto_msgTypes[9]
+	mi := &file_standby_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -764,7 +879,7 @@ func (x *Fenced) String() string {
 func (*Fenced) ProtoMessage() {}
 
 func (x *Fenced) ProtoReflect() protoreflect.Message {
-	mi := &file_standby_proto_msgTypes[9]
+	mi := &file_standby_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -777,7 +892,7 @@ func (x *Fenced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fenced.ProtoReflect.Descriptor instead.
 func (*Fenced) Descriptor() ([]byte, []int) {
-	return file_standby_proto_rawDescGZIP(), []int{9}
+	return file_standby_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Fenced) GetSilence() int64 {
@@ -787,11 +902,23 @@ func (x *Fenced) GetSilence() int64 {
 	return 0
 }
 
+func (x *Fenced) GetRunning() int64 {
+	if x != nil {
+		return x.Running
+	}
+	return 0
+}
+
 var File_standby_proto protoreflect.FileDescriptor
 
 const file_standby_proto_rawDesc = "" +
 	"\n" +
-	"\rstandby.proto\x12\x10skein.volumes.v1\x1a\rvolumes.proto\"\xd8\x01\n" +
+	"\rstandby.proto\x12\x10skein.volumes.v1\x1a\rvolumes.proto\"'\n" +
+	"\fFlushRequest\x12\x17\n" +
+	"\anode_id\x18\x01 \x01(\tR\x06nodeId\"A\n" +
+	"\vKeepRequest\x12\x14\n" +
+	"\x05names\x18\x01 \x03(\tR\x05names\x12\x1c\n" +
+	"\tduplicate\x18\x02 \x01(\bR\tduplicate\"\xff\x01\n" +
 	"\x05Round\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x121\n" +
 	"\avolumes\x18\x02 \x03(\v2\x17.skein.volumes.v1.StampR\avolumes\x12\x17\n" +
@@ -800,11 +927,14 @@ const file_standby_proto_rawDesc = "" +
 	"\x04time\x18\x05 \x01(\x03R\x04time\x12\x16\n" +
 	"\x06freeze\x18\x06 \x01(\x03R\x06freeze\x12\x14\n" +
 	"\x05rough\x18\a \x01(\bR\x05rough\x12\x18\n" +
-	"\astopped\x18\b \x01(\bR\astopped\"H\n" +
+	"\astopped\x18\b \x01(\bR\astopped\x12%\n" +
+	"\x0econtinues_from\x18\t \x03(\x04R\rcontinuesFrom\"i\n" +
 	"\x04Sent\x12\x12\n" +
 	"\x04time\x18\x01 \x01(\x03R\x04time\x12\x14\n" +
 	"\x05bytes\x18\x02 \x01(\x03R\x05bytes\x12\x16\n" +
-	"\x06paused\x18\x03 \x01(\x03R\x06paused\"\x1d\n" +
+	"\x06paused\x18\x03 \x01(\x03R\x06paused\x12\x1f\n" +
+	"\vleft_behind\x18\x04 \x03(\tR\n" +
+	"leftBehind\"\x1d\n" +
 	"\x05Names\x12\x14\n" +
 	"\x05names\x18\x01 \x03(\tR\x05names\"\xa2\x01\n" +
 	"\x04Part\x12\x12\n" +
@@ -860,24 +990,29 @@ const file_standby_proto_rawDesc = "" +
 	"\arevoked\x18\x06 \x01(\bR\arevoked\"U\n" +
 	"\tLeaseList\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12/\n" +
-	"\x06leases\x18\x02 \x03(\v2\x17.skein.volumes.v1.LeaseR\x06leases\"\"\n" +
+	"\x06leases\x18\x02 \x03(\v2\x17.skein.volumes.v1.LeaseR\x06leases\"<\n" +
 	"\x06Fenced\x12\x18\n" +
-	"\asilence\x18\x01 \x01(\x03R\asilence2\xac\x03\n" +
+	"\asilence\x18\x01 \x01(\x03R\asilence\x12\x18\n" +
+	"\arunning\x18\x02 \x01(\x03R\arunning2\xec\x03\n" +
 	"\fNodeStandbys\x129\n" +
 	"\x06Expect\x12\x17.skein.volumes.v1.Round\x1a\x16.skein.volumes.v1.Done\x127\n" +
 	"\x04Send\x12\x17.skein.volumes.v1.Round\x1a\x16.skein.volumes.v1.Sent\x12=\n" +
 	"\aReceive\x12\x16.skein.volumes.v1.Part\x1a\x16.skein.volumes.v1.Part(\x010\x01\x128\n" +
 	"\x04Seal\x12\x17.skein.volumes.v1.Names\x1a\x17.skein.volumes.v1.Round\x12:\n" +
 	"\aPromote\x12\x17.skein.volumes.v1.Round\x1a\x16.skein.volumes.v1.Done\x127\n" +
-	"\x04Drop\x12\x17.skein.volumes.v1.Names\x1a\x16.skein.volumes.v1.Done\x12:\n" +
+	"\x04Drop\x12\x17.skein.volumes.v1.Names\x1a\x16.skein.volumes.v1.Done\x12>\n" +
+	"\x04Keep\x12\x1d.skein.volumes.v1.KeepRequest\x1a\x17.skein.volumes.v1.Names\x12:\n" +
 	"\aRelease\x12\x17.skein.volumes.v1.Round\x1a\x16.skein.volumes.v1.Done2K\n" +
+	"\bStandbys\x12?\n" +
+	"\x05Flush\x12\x1e.skein.volumes.v1.FlushRequest\x1a\x16.skein.volumes.v1.Done2K\n" +
 	"\x06Leases\x12A\n" +
-	"\x05Renew\x12\x1b.skein.volumes.v1.LeaseList\x1a\x1b.skein.volumes.v1.LeaseList2\xcb\x01\n" +
+	"\x05Renew\x12\x1b.skein.volumes.v1.LeaseList\x1a\x1b.skein.volumes.v1.LeaseList2\x8d\x02\n" +
 	"\n" +
 	"NodeLeases\x128\n" +
 	"\x06Notify\x12\x16.skein.volumes.v1.Done\x1a\x16.skein.volumes.v1.Done\x12C\n" +
 	"\aWitness\x12\x1b.skein.volumes.v1.LeaseList\x1a\x1b.skein.volumes.v1.LeaseList\x12>\n" +
-	"\x05Fence\x12\x1b.skein.volumes.v1.LeaseList\x1a\x18.skein.volumes.v1.FencedB\x1cZ\x1askein/manager/api/volumepbb\x06proto3"
+	"\x05Fence\x12\x1b.skein.volumes.v1.LeaseList\x1a\x18.skein.volumes.v1.Fenced\x12@\n" +
+	"\aSilence\x12\x1b.skein.volumes.v1.LeaseList\x1a\x18.skein.volumes.v1.FencedB\x1cZ\x1askein/manager/api/volumepbb\x06proto3"
 
 var (
 	file_standby_proto_rawDescOnce sync.Once
@@ -892,56 +1027,64 @@ func file_standby_proto_rawDescGZIP() []byte {
 }
 
 var file_standby_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_standby_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_standby_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_standby_proto_goTypes = []any{
-	(Change_Op)(0),    // 0: skein.volumes.v1.Change.Op
-	(*Round)(nil),     // 1: skein.volumes.v1.Round
-	(*Sent)(nil),      // 2: skein.volumes.v1.Sent
-	(*Names)(nil),     // 3: skein.volumes.v1.Names
-	(*Part)(nil),      // 4: skein.volumes.v1.Part
-	(*Settings)(nil),  // 5: skein.volumes.v1.Settings
-	(*Change)(nil),    // 6: skein.volumes.v1.Change
-	(*Xattr)(nil),     // 7: skein.volumes.v1.Xattr
-	(*Lease)(nil),     // 8: skein.volumes.v1.Lease
-	(*LeaseList)(nil), // 9: skein.volumes.v1.LeaseList
-	(*Fenced)(nil),    // 10: skein.volumes.v1.Fenced
-	nil,               // 11: skein.volumes.v1.Settings.LabelsEntry
-	nil,               // 12: skein.volumes.v1.Settings.OptionsEntry
-	(*Stamp)(nil),     // 13: skein.volumes.v1.Stamp
-	(*Done)(nil),      // 14: skein.volumes.v1.Done
+	(Change_Op)(0),       // 0: skein.volumes.v1.Change.Op
+	(*FlushRequest)(nil), // 1: skein.volumes.v1.FlushRequest
+	(*KeepRequest)(nil),  // 2: skein.volumes.v1.KeepRequest
+	(*Round)(nil),        // 3: skein.volumes.v1.Round
+	(*Sent)(nil),         // 4: skein.volumes.v1.Sent
+	(*Names)(nil),        // 5: skein.volumes.v1.Names
+	(*Part)(nil),         // 6: skein.volumes.v1.Part
+	(*Settings)(nil),     // 7: skein.volumes.v1.Settings
+	(*Change)(nil),       // 8: skein.volumes.v1.Change
+	(*Xattr)(nil),        // 9: skein.volumes.v1.Xattr
+	(*Lease)(nil),        // 10: skein.volumes.v1.Lease
+	(*LeaseList)(nil),    // 11: skein.volumes.v1.LeaseList
+	(*Fenced)(nil),       // 12: skein.volumes.v1.Fenced
+	nil,                  // 13: skein.volumes.v1.Settings.LabelsEntry
+	nil,                  // 14: skein.volumes.v1.Settings.OptionsEntry
+	(*Stamp)(nil),        // 15: skein.volumes.v1.Stamp
+	(*Done)(nil),         // 16: skein.volumes.v1.Done
 }
 var file_standby_proto_depIdxs = []int32{
-	13, // 0: skein.volumes.v1.Round.volumes:type_name -> skein.volumes.v1.Stamp
-	5,  // 1: skein.volumes.v1.Part.volumes:type_name -> skein.volumes.v1.Settings
-	11, // 2: skein.volumes.v1.Settings.labels:type_name -> skein.volumes.v1.Settings.LabelsEntry
-	12, // 3: skein.volumes.v1.Settings.options:type_name -> skein.volumes.v1.Settings.OptionsEntry
+	15, // 0: skein.volumes.v1.Round.volumes:type_name -> skein.volumes.v1.Stamp
+	7,  // 1: skein.volumes.v1.Part.volumes:type_name -> skein.volumes.v1.Settings
+	13, // 2: skein.volumes.v1.Settings.labels:type_name -> skein.volumes.v1.Settings.LabelsEntry
+	14, // 3: skein.volumes.v1.Settings.options:type_name -> skein.volumes.v1.Settings.OptionsEntry
 	0,  // 4: skein.volumes.v1.Change.op:type_name -> skein.volumes.v1.Change.Op
-	7,  // 5: skein.volumes.v1.Change.xattrs:type_name -> skein.volumes.v1.Xattr
-	8,  // 6: skein.volumes.v1.LeaseList.leases:type_name -> skein.volumes.v1.Lease
-	1,  // 7: skein.volumes.v1.NodeStandbys.Expect:input_type -> skein.volumes.v1.Round
-	1,  // 8: skein.volumes.v1.NodeStandbys.Send:input_type -> skein.volumes.v1.Round
-	4,  // 9: skein.volumes.v1.NodeStandbys.Receive:input_type -> skein.volumes.v1.Part
-	3,  // 10: skein.volumes.v1.NodeStandbys.Seal:input_type -> skein.volumes.v1.Names
-	1,  // 11: skein.volumes.v1.NodeStandbys.Promote:input_type -> skein.volumes.v1.Round
-	3,  // 12: skein.volumes.v1.NodeStandbys.Drop:input_type -> skein.volumes.v1.Names
-	1,  // 13: skein.volumes.v1.NodeStandbys.Release:input_type -> skein.volumes.v1.Round
-	9,  // 14: skein.volumes.v1.Leases.Renew:input_type -> skein.volumes.v1.LeaseList
-	14, // 15: skein.volumes.v1.NodeLeases.Notify:input_type -> skein.volumes.v1.Done
-	9,  // 16: skein.volumes.v1.NodeLeases.Witness:input_type -> skein.volumes.v1.LeaseList
-	9,  // 17: skein.volumes.v1.NodeLeases.Fence:input_type -> skein.volumes.v1.LeaseList
-	14, // 18: skein.volumes.v1.NodeStandbys.Expect:output_type -> skein.volumes.v1.Done
-	2,  // 19: skein.volumes.v1.NodeStandbys.Send:output_type -> skein.volumes.v1.Sent
-	4,  // 20: skein.volumes.v1.NodeStandbys.Receive:output_type -> skein.volumes.v1.Part
-	1,  // 21: skein.volumes.v1.NodeStandbys.Seal:output_type -> skein.volumes.v1.Round
-	14, // 22: skein.volumes.v1.NodeStandbys.Promote:output_type -> skein.volumes.v1.Done
-	14, // 23: skein.volumes.v1.NodeStandbys.Drop:output_type -> skein.volumes.v1.Done
-	14, // 24: skein.volumes.v1.NodeStandbys.Release:output_type -> skein.volumes.v1.Done
-	9,  // 25: skein.volumes.v1.Leases.Renew:output_type -> skein.volumes.v1.LeaseList
-	14, // 26: skein.volumes.v1.NodeLeases.Notify:output_type -> skein.volumes.v1.Done
-	9,  // 27: skein.volumes.v1.NodeLeases.Witness:output_type -> skein.volumes.v1.LeaseList
-	10, // 28: skein.volumes.v1.NodeLeases.Fence:output_type -> skein.volumes.v1.Fenced
-	18, // [18:29] is the sub-list for method output_type
-	7,  // [7:18] is the sub-list for method input_type
+	9,  // 5: skein.volumes.v1.Change.xattrs:type_name -> skein.volumes.v1.Xattr
+	10, // 6: skein.volumes.v1.LeaseList.leases:type_name -> skein.volumes.v1.Lease
+	3,  // 7: skein.volumes.v1.NodeStandbys.Expect:input_type -> skein.volumes.v1.Round
+	3,  // 8: skein.volumes.v1.NodeStandbys.Send:input_type -> skein.volumes.v1.Round
+	6,  // 9: skein.volumes.v1.NodeStandbys.Receive:input_type -> skein.volumes.v1.Part
+	5,  // 10: skein.volumes.v1.NodeStandbys.Seal:input_type -> skein.volumes.v1.Names
+	3,  // 11: skein.volumes.v1.NodeStandbys.Promote:input_type -> skein.volumes.v1.Round
+	5,  // 12: skein.volumes.v1.NodeStandbys.Drop:input_type -> skein.volumes.v1.Names
+	2,  // 13: skein.volumes.v1.NodeStandbys.Keep:input_type -> skein.volumes.v1.KeepRequest
+	3,  // 14: skein.volumes.v1.NodeStandbys.Release:input_type -> skein.volumes.v1.Round
+	1,  // 15: skein.volumes.v1.Standbys.Flush:input_type -> skein.volumes.v1.FlushRequest
+	11, // 16: skein.volumes.v1.Leases.Renew:input_type -> skein.volumes.v1.LeaseList
+	16, // 17: skein.volumes.v1.NodeLeases.Notify:input_type -> skein.volumes.v1.Done
+	11, // 18: skein.volumes.v1.NodeLeases.Witness:input_type -> skein.volumes.v1.LeaseList
+	11, // 19: skein.volumes.v1.NodeLeases.Fence:input_type -> skein.volumes.v1.LeaseList
+	11, // 20: skein.volumes.v1.NodeLeases.Silence:input_type -> skein.volumes.v1.LeaseList
+	16, // 21: skein.volumes.v1.NodeStandbys.Expect:output_type -> skein.volumes.v1.Done
+	4,  // 22: skein.volumes.v1.NodeStandbys.Send:output_type -> skein.volumes.v1.Sent
+	6,  // 23: skein.volumes.v1.NodeStandbys.Receive:output_type -> skein.volumes.v1.Part
+	3,  // 24: skein.volumes.v1.NodeStandbys.Seal:output_type -> skein.volumes.v1.Round
+	16, // 25: skein.volumes.v1.NodeStandbys.Promote:output_type -> skein.volumes.v1.Done
+	16, // 26: skein.volumes.v1.NodeStandbys.Drop:output_type -> skein.volumes.v1.Done
+	5,  // 27: skein.volumes.v1.NodeStandbys.Keep:output_type -> skein.volumes.v1.Names
+	16, // 28: skein.volumes.v1.NodeStandbys.Release:output_type -> skein.volumes.v1.Done
+	16, // 29: skein.volumes.v1.Standbys.Flush:output_type -> skein.volumes.v1.Done
+	11, // 30: skein.volumes.v1.Leases.Renew:output_type -> skein.volumes.v1.LeaseList
+	16, // 31: skein.volumes.v1.NodeLeases.Notify:output_type -> skein.volumes.v1.Done
+	11, // 32: skein.volumes.v1.NodeLeases.Witness:output_type -> skein.volumes.v1.LeaseList
+	12, // 33: skein.volumes.v1.NodeLeases.Fence:output_type -> skein.volumes.v1.Fenced
+	12, // 34: skein.volumes.v1.NodeLeases.Silence:output_type -> skein.volumes.v1.Fenced
+	21, // [21:35] is the sub-list for method output_type
+	7,  // [7:21] is the sub-list for method input_type
 	7,  // [7:7] is the sub-list for extension type_name
 	7,  // [7:7] is the sub-list for extension extendee
 	0,  // [0:7] is the sub-list for field type_name
@@ -959,9 +1102,9 @@ func file_standby_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_standby_proto_rawDesc), len(file_standby_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   12,
+			NumMessages:   14,
 			NumExtensions: 0,
-			NumServices:   3,
+			NumServices:   4,
 		},
 		GoTypes:           file_standby_proto_goTypes,
 		DependencyIndexes: file_standby_proto_depIdxs,

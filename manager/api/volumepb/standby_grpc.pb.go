@@ -27,6 +27,7 @@ const (
 	NodeStandbys_Seal_FullMethodName    = "/skein.volumes.v1.NodeStandbys/Seal"
 	NodeStandbys_Promote_FullMethodName = "/skein.volumes.v1.NodeStandbys/Promote"
 	NodeStandbys_Drop_FullMethodName    = "/skein.volumes.v1.NodeStandbys/Drop"
+	NodeStandbys_Keep_FullMethodName    = "/skein.volumes.v1.NodeStandbys/Keep"
 	NodeStandbys_Release_FullMethodName = "/skein.volumes.v1.NodeStandbys/Release"
 )
 
@@ -49,6 +50,8 @@ type NodeStandbysClient interface {
 	Promote(ctx context.Context, in *Round, opts ...grpc.CallOption) (*Done, error)
 	// Drop deletes copies.
 	Drop(ctx context.Context, in *Names, opts ...grpc.CallOption) (*Done, error)
+	// Keep makes spare volumes of the copies that are whole, and returns their names. From feature level 9.
+	Keep(ctx context.Context, in *KeepRequest, opts ...grpc.CallOption) (*Names, error)
 	// Release deletes the volumes that have moved, unless they have changed since the round.
 	Release(ctx context.Context, in *Round, opts ...grpc.CallOption) (*Done, error)
 }
@@ -124,6 +127,16 @@ func (c *nodeStandbysClient) Drop(ctx context.Context, in *Names, opts ...grpc.C
 	return out, nil
 }
 
+func (c *nodeStandbysClient) Keep(ctx context.Context, in *KeepRequest, opts ...grpc.CallOption) (*Names, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(Names)
+	err := c.cc.Invoke(ctx, NodeStandbys_Keep_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *nodeStandbysClient) Release(ctx context.Context, in *Round, opts ...grpc.CallOption) (*Done, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(Done)
@@ -153,6 +166,8 @@ type NodeStandbysServer interface {
 	Promote(context.Context, *Round) (*Done, error)
 	// Drop deletes copies.
 	Drop(context.Context, *Names) (*Done, error)
+	// Keep makes spare volumes of the copies that are whole, and returns their names. From feature level 9.
+	Keep(context.Context, *KeepRequest) (*Names, error)
 	// Release deletes the volumes that have moved, unless they have changed since the round.
 	Release(context.Context, *Round) (*Done, error)
 	mustEmbedUnimplementedNodeStandbysServer()
@@ -182,6 +197,9 @@ func (UnimplementedNodeStandbysServer) Promote(context.Context, *Round) (*Done, 
 }
 func (UnimplementedNodeStandbysServer) Drop(context.Context, *Names) (*Done, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method Drop not implemented")
+}
+func (UnimplementedNodeStandbysServer) Keep(context.Context, *KeepRequest) (*Names, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method Keep not implemented")
 }
 func (UnimplementedNodeStandbysServer) Release(context.Context, *Round) (*Done, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method Release not implemented")
@@ -304,6 +322,24 @@ func _NodeStandbys_Drop_Handler(srv interface{}, ctx context.Context, dec func(i
 	return interceptor(ctx, in, info, handler)
 }
 
+func _NodeStandbys_Keep_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(KeepRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(NodeStandbysServer).Keep(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: NodeStandbys_Keep_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(NodeStandbysServer).Keep(ctx, req.(*KeepRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _NodeStandbys_Release_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(Round)
 	if err := dec(in); err != nil {
@@ -350,6 +386,10 @@ var NodeStandbys_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _NodeStandbys_Drop_Handler,
 		},
 		{
+			MethodName: "Keep",
+			Handler:    _NodeStandbys_Keep_Handler,
+		},
+		{
 			MethodName: "Release",
 			Handler:    _NodeStandbys_Release_Handler,
 		},
@@ -362,6 +402,114 @@ var NodeStandbys_ServiceDesc = grpc.ServiceDesc{
 			ClientStreams: true,
 		},
 	},
+	Metadata: "standby.proto",
+}
+
+const (
+	Standbys_Flush_FullMethodName = "/skein.volumes.v1.Standbys/Flush"
+)
+
+// StandbysClient is the client API for Standbys service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// Standbys is offered by the leader to nodes.
+type StandbysClient interface {
+	// Flush brings the standby copies of a node's volumes up to date at once. A node calls it when it has stopped its tasks for a shutdown.
+	Flush(ctx context.Context, in *FlushRequest, opts ...grpc.CallOption) (*Done, error)
+}
+
+type standbysClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewStandbysClient(cc grpc.ClientConnInterface) StandbysClient {
+	return &standbysClient{cc}
+}
+
+func (c *standbysClient) Flush(ctx context.Context, in *FlushRequest, opts ...grpc.CallOption) (*Done, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(Done)
+	err := c.cc.Invoke(ctx, Standbys_Flush_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// StandbysServer is the server API for Standbys service.
+// All implementations must embed UnimplementedStandbysServer
+// for forward compatibility.
+//
+// Standbys is offered by the leader to nodes.
+type StandbysServer interface {
+	// Flush brings the standby copies of a node's volumes up to date at once. A node calls it when it has stopped its tasks for a shutdown.
+	Flush(context.Context, *FlushRequest) (*Done, error)
+	mustEmbedUnimplementedStandbysServer()
+}
+
+// UnimplementedStandbysServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedStandbysServer struct{}
+
+func (UnimplementedStandbysServer) Flush(context.Context, *FlushRequest) (*Done, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method Flush not implemented")
+}
+func (UnimplementedStandbysServer) mustEmbedUnimplementedStandbysServer() {}
+func (UnimplementedStandbysServer) testEmbeddedByValue()                  {}
+
+// UnsafeStandbysServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to StandbysServer will
+// result in compilation errors.
+type UnsafeStandbysServer interface {
+	mustEmbedUnimplementedStandbysServer()
+}
+
+func RegisterStandbysServer(s grpc.ServiceRegistrar, srv StandbysServer) {
+	// If the following call pancis, it indicates UnimplementedStandbysServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&Standbys_ServiceDesc, srv)
+}
+
+func _Standbys_Flush_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(FlushRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(StandbysServer).Flush(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Standbys_Flush_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(StandbysServer).Flush(ctx, req.(*FlushRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// Standbys_ServiceDesc is the grpc.ServiceDesc for Standbys service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var Standbys_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "skein.volumes.v1.Standbys",
+	HandlerType: (*StandbysServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "Flush",
+			Handler:    _Standbys_Flush_Handler,
+		},
+	},
+	Streams:  []grpc.StreamDesc{},
 	Metadata: "standby.proto",
 }
 
@@ -477,6 +625,7 @@ const (
 	NodeLeases_Notify_FullMethodName  = "/skein.volumes.v1.NodeLeases/Notify"
 	NodeLeases_Witness_FullMethodName = "/skein.volumes.v1.NodeLeases/Witness"
 	NodeLeases_Fence_FullMethodName   = "/skein.volumes.v1.NodeLeases/Fence"
+	NodeLeases_Silence_FullMethodName = "/skein.volumes.v1.NodeLeases/Silence"
 )
 
 // NodeLeasesClient is the client API for NodeLeases service.
@@ -491,6 +640,8 @@ type NodeLeasesClient interface {
 	Witness(ctx context.Context, in *LeaseList, opts ...grpc.CallOption) (*LeaseList, error)
 	// Fence has the node never again be a witness for these leases of a node.
 	Fence(ctx context.Context, in *LeaseList, opts ...grpc.CallOption) (*Fenced, error)
+	// Silence answers as Fence would, but ends no lease. From feature level 9.
+	Silence(ctx context.Context, in *LeaseList, opts ...grpc.CallOption) (*Fenced, error)
 }
 
 type nodeLeasesClient struct {
@@ -531,6 +682,16 @@ func (c *nodeLeasesClient) Fence(ctx context.Context, in *LeaseList, opts ...grp
 	return out, nil
 }
 
+func (c *nodeLeasesClient) Silence(ctx context.Context, in *LeaseList, opts ...grpc.CallOption) (*Fenced, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(Fenced)
+	err := c.cc.Invoke(ctx, NodeLeases_Silence_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // NodeLeasesServer is the server API for NodeLeases service.
 // All implementations must embed UnimplementedNodeLeasesServer
 // for forward compatibility.
@@ -543,6 +704,8 @@ type NodeLeasesServer interface {
 	Witness(context.Context, *LeaseList) (*LeaseList, error)
 	// Fence has the node never again be a witness for these leases of a node.
 	Fence(context.Context, *LeaseList) (*Fenced, error)
+	// Silence answers as Fence would, but ends no lease. From feature level 9.
+	Silence(context.Context, *LeaseList) (*Fenced, error)
 	mustEmbedUnimplementedNodeLeasesServer()
 }
 
@@ -561,6 +724,9 @@ func (UnimplementedNodeLeasesServer) Witness(context.Context, *LeaseList) (*Leas
 }
 func (UnimplementedNodeLeasesServer) Fence(context.Context, *LeaseList) (*Fenced, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method Fence not implemented")
+}
+func (UnimplementedNodeLeasesServer) Silence(context.Context, *LeaseList) (*Fenced, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method Silence not implemented")
 }
 func (UnimplementedNodeLeasesServer) mustEmbedUnimplementedNodeLeasesServer() {}
 func (UnimplementedNodeLeasesServer) testEmbeddedByValue()                    {}
@@ -637,6 +803,24 @@ func _NodeLeases_Fence_Handler(srv interface{}, ctx context.Context, dec func(in
 	return interceptor(ctx, in, info, handler)
 }
 
+func _NodeLeases_Silence_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(LeaseList)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(NodeLeasesServer).Silence(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: NodeLeases_Silence_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(NodeLeasesServer).Silence(ctx, req.(*LeaseList))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // NodeLeases_ServiceDesc is the grpc.ServiceDesc for NodeLeases service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -655,6 +839,10 @@ var NodeLeases_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Fence",
 			Handler:    _NodeLeases_Fence_Handler,
+		},
+		{
+			MethodName: "Silence",
+			Handler:    _NodeLeases_Silence_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

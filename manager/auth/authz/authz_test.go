@@ -28,7 +28,7 @@ import (
 // services are all that any node registers. A new service belongs here and into the table.
 var services = []*grpc.ServiceDesc{
 	&api.CA_ServiceDesc, &api.Control_ServiceDesc, &api.Membership_ServiceDesc, &api.Dispatcher_ServiceDesc, &api.Agent_ServiceDesc, &usagepb.Usage_ServiceDesc,
-	&logspb.Logs_ServiceDesc, &volumepb.Volumes_ServiceDesc, &volumepb.NodeVolumes_ServiceDesc, &volumepb.Leases_ServiceDesc,
+	&logspb.Logs_ServiceDesc, &volumepb.Volumes_ServiceDesc, &volumepb.NodeVolumes_ServiceDesc, &volumepb.Leases_ServiceDesc, &volumepb.Standbys_ServiceDesc,
 	&volumepb.ClusterVolumes_ServiceDesc, &volumepb.NodeDrivers_ServiceDesc, &volumepb.NodeLeases_ServiceDesc, &volumepb.NodeStandbys_ServiceDesc, &recoverypb.Node_ServiceDesc, &recoverypb.Leader_ServiceDesc,
 	&api.Images_ServiceDesc, &api.Users_ServiceDesc, &api.Features_ServiceDesc, &api.Routes_ServiceDesc, &backuppb.NodeBackups_ServiceDesc,
 }

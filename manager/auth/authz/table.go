@@ -74,6 +74,7 @@ func rules() map[string]rule {
 		volumepb.NodeLeases_Witness_FullMethodName: {who: nodes, speaksFor: nodeOf},
 		volumepb.NodeLeases_Notify_FullMethodName:  {who: managers},
 		volumepb.NodeLeases_Fence_FullMethodName:   {who: managers},
+		volumepb.NodeLeases_Silence_FullMethodName: {who: managers},
 
 		volumepb.NodeStandbys_Receive_FullMethodName: {who: nodes}, // the handler wants the id of a round that a manager has announced
 		volumepb.NodeStandbys_Expect_FullMethodName:  {who: managers},
@@ -82,6 +83,8 @@ func rules() map[string]rule {
 		volumepb.NodeStandbys_Promote_FullMethodName: {who: managers},
 		volumepb.NodeStandbys_Drop_FullMethodName:    {who: managers},
 		volumepb.NodeStandbys_Release_FullMethodName: {who: managers},
+		volumepb.NodeStandbys_Keep_FullMethodName:    {who: managers},
+		volumepb.Standbys_Flush_FullMethodName:       {who: nodes, speaksFor: nodeOf},
 
 		// A node that answers for routes gets all their certificates; whether it does is the handler's business.
 		api.Routes_FollowCertificates_FullMethodName: {who: nodes, speaksFor: nodeOf},

@@ -70,6 +70,7 @@ func methods() map[string]method {
 		volumepb.Volumes_Report_FullMethodName:     idempotent[volumepb.Answer](),
 		volumepb.Volumes_Claim_FullMethodName:      idempotent[volumepb.Answer](),
 		volumepb.ClusterVolumes_Use_FullMethodName: idempotent[volumepb.UseAnswer](),
+		volumepb.Standbys_Flush_FullMethodName:     idempotent[volumepb.Done](),
 		volumepb.Leases_Renew_FullMethodName:       idempotent[volumepb.LeaseList](),
 
 		api.Control_CreateJoinToken_FullMethodName: write[api.TokenInfo](),

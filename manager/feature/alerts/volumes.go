@@ -36,9 +36,12 @@ func (f *findings) standbys(list []standbys.Status) {
 
 func (f *findings) failovers(list []standbys.Status) {
 	for _, s := range list {
-		if s.FailedOver != "" { // each is an alert of its own
-			id := api.TaskID(s.Volume, 0, s.FailedOver, 0)
-			f.raise(alert.Alert{Kind: alert.Failover, ObjectType: "volume", ObjectID: id, Object: s.Volume, Stack: s.Stack}, "volume %s: %s", s.Volume, s.FailedOver)
+		for _, text := range append(s.FailedOverBefore, s.FailedOver) { // each is an alert of its own
+			if text == "" {
+				continue
+			}
+			id := api.TaskID(s.Volume, 0, text, 0)
+			f.raise(alert.Alert{Kind: alert.Failover, ObjectType: "volume", ObjectID: id, Object: s.Volume, Stack: s.Stack}, "volume %s: %s", s.Volume, text)
 		}
 	}
 }

@@ -72,6 +72,8 @@ type Server struct {
 	volumepb.UnimplementedLeasesServer
 	Nodes feature.Nodes[volumepb.NodeLeasesClient]
 	env   feature.Env
+	// started is when this manager's daemon started.
+	started time.Time
 
 	mu      sync.Mutex // held from a look at a node's leases until their renewal is noted
 	elected time.Time  // zero while this manager does not lead. Another leader may have renewed any lease until then
@@ -80,7 +82,7 @@ type Server struct {
 
 // New returns the feature of a manager.
 func New(env feature.Env) *Server {
-	return &Server{env: env, Nodes: feature.NodesOf(env, volumepb.NewNodeLeasesClient), renewed: map[string]time.Time{}}
+	return &Server{env: env, started: time.Now(), Nodes: feature.NodesOf(env, volumepb.NewNodeLeasesClient), renewed: map[string]time.Time{}}
 }
 
 // Feature is how it joins its manager.

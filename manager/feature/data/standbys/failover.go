@@ -1,114 +1,32 @@
 package standbys
 
 import (
-	"cmp"
 	"context"
-	"fmt"
-	"slices"
 	"time"
 
 	"skein/manager/api"
 	"skein/manager/api/volume"
 	"skein/manager/api/volumepb"
 	"skein/manager/feature"
-	"skein/manager/feature/data/leases"
 	"skein/manager/store"
-	"skein/manager/volumes"
-	"skein/runtime/backoff"
 	"skein/runtime/errkind"
 )
 
-// lost is for how long the node of some copies may have written after a snapshot, as far as the managers have heard from it.
-func (s *set) lost(list []*volumes.Copy, taken, now time.Time) time.Duration {
-	if n := s.tx.Node(list[0].Node); n != nil && !feature.IsReady(n) {
-		now = sinceOf(n)
+// failoverCheck returns an error unless a failover may go on.
+type failoverCheck func(set *volumeSet, source primary, writesUntil time.Time) error
+
+func allowAlways(*volumeSet, primary, time.Time) error { return nil }
+
+func allowUnlessRisky(set *volumeSet, source primary, writesUntil time.Time) error {
+	if why := set.manualFailoverReason(source, writesUntil); why != "" {
+		return errkind.Precondition("%s. To fail over all the same, add --force", why)
 	}
-	return max(0, now.Sub(taken))
+	return nil
 }
 
-// leased reports whether the node of some copies keeps a lease for each.
-func (s *set) leased(list []*volumes.Copy) bool {
-	return !slices.ContainsFunc(list, func(cp *volumes.Copy) bool { return leases.InForce(s.tx, cp.Node, cp.Name) == 0 })
-}
-
-// asks returns why a person must decide on a failover, "" if nobody needs to.
-func (s *set) asks(list []*volumes.Copy, now time.Time) string {
-	last, of := s.newest(list)
-	standby := s.tx.Node(last.Node)
-	switch {
-	case standby == nil:
-		return "it has no standby copy"
-	case s.held():
-		return feature.HeldAdvice
-	case slices.ContainsFunc(list, func(cp *volumes.Copy) bool { return cp.State == volume.Conflict }):
-		return "it is not known which copy is the newest"
-	case len(of) < len(list):
-		return fmt.Sprintf("volume %s, which its services need too, has no standby copy yet", list[slices.IndexFunc(list, func(cp *volumes.Copy) bool { return !slices.Contains(of, cp) })].Name)
-	case !s.isCurrent(list):
-		return "the standby copy is of data that was replaced since"
-	case s.boundBind() != "":
-		return bindAdvice(s.boundBind())
-	case s.unfit(standby, list[0].Node) != "":
-		return fmt.Sprintf("node %s, which has the standby copy, %s", standby.Hostname, s.unfit(standby, list[0].Node))
-	case s.tx.Node(list[0].Node).GetAvailability() == "drain":
-		return fmt.Sprintf("node %s is drained, so it is expected back with all writes", list[0].Hostname)
-	case !s.leased(list):
-		return fmt.Sprintf("node %s has no lease for it, and may still be writing: switch that machine off first", list[0].Hostname)
-	case s.policy != nil && s.lost(list, last.Time, now) > s.policy.MaxLoss:
-		return fmt.Sprintf("the standby copy is from %s, so %v of writes would be lost, and max-loss is %v", stamp(last.Time), s.lost(list, last.Time, now).Round(time.Second), s.policy.MaxLoss)
-	}
-	return ""
-}
-
-// failOverInTime fails over when a node that is down has not renewed its leases for their duration, unless it is back before.
-func (s *Server) failOverInTime(ctx context.Context, list []*volumes.Copy) error {
-	node, name := list[0].Node, list[0].Name
-	waiting, cancel := context.WithDeadline(ctx, s.leases.Unrenewed(node, namesOf(list)))
-	defer cancel()
-	if feature.Await(waiting, s.env.Store, func(tx store.ReadTx) bool { return feature.IsReady(tx.Node(node)) }, store.KindNode) == nil || ctx.Err() != nil {
-		return ctx.Err()
-	}
-	if again := time.Until(s.leases.Unrenewed(node, namesOf(list))); again > 0 { // it has asked meanwhile
-		return backoff.Sleep(ctx, min(again, time.Second))
-	}
-	_, err := s.failOver(ctx, name, func(set *set, list []*volumes.Copy) error {
-		if list[0].Node != node || feature.IsReady(set.tx.Node(node)) || set.policy == nil || set.policy.Failover == 0 {
-			return errkind.Precondition("its node is back, or its settings have changed")
-		}
-		if why := set.asks(list, time.Now()); why != "" {
-			return errkind.Precondition("%s", why)
-		}
-		return nil
-	})
-	return s.noting(ctx, name, err)
-}
-
-// failOverNow moves the volumes, and loses nothing, if their node still has them.
-func (s *Server) failOverNow(ctx context.Context, _ feature.Request, r volume.Request) (out volume.Handover, err error) {
-	err = s.do(ctx, r.Name, func(ctx context.Context) error {
-		var standby string
-		err := s.look(r.Name, func(set *set, list []*volumes.Copy) error {
-			last, _ := set.newest(list)
-			if last.Node == "" {
-				return errkind.NotFound(`it has no standby copy: see "skein volume inspect --cluster %s"`, r.Name)
-			}
-			if set.inOrder(list) && !r.Force {
-				standby = last.Node
-			}
-			return nil
-		})
-		switch {
-		case err != nil:
-		case standby != "":
-			out, err = s.move(ctx, r.Name, standby)
-		default:
-			out, err = s.failOver(ctx, r.Name, func(set *set, list []*volumes.Copy) error {
-				if why := set.asks(list, time.Now()); why != "" && !r.Force {
-					return errkind.Precondition("%s. To fail over all the same, add --force", why)
-				}
-				return nil
-			})
-		}
+func (s *Server) handleFailover(ctx context.Context, _ feature.Request, r volume.Request) (out volume.Handover, err error) {
+	err = s.runExclusively(ctx, r.Name, func(ctx context.Context) (err error) {
+		out, err = s.failOverOnRequest(ctx, r)
 		return err
 	})
 	if err != nil {
@@ -117,98 +35,149 @@ func (s *Server) failOverNow(ctx context.Context, _ feature.Request, r volume.Re
 	return out, nil
 }
 
-// do runs what a person has asked for, in the turn of a volume's set.
-func (s *Server) do(ctx context.Context, name string, run func(context.Context) error) error {
-	if name == "" || name[0] == '/' || name[0] == ' ' {
-		return errkind.Invalid("name a volume: binds are not copied")
-	}
-	job, level := feature.Job{Run: run}, uint32(0)
-	err := s.env.Store.View(func(tx store.ReadTx) {
-		job.Names, level = readTies(tx).setOf(tx, name).names, tx.Cluster().GetFeatureLevel()
-	})
-	if err == nil && level < api.LevelGates {
-		err = api.LevelTooLow("this needs feature level %d, the cluster has %d", api.LevelGates, level)
-	}
-	if err != nil {
-		return err
-	}
-	return s.jobs.Do(ctx, job)
-}
-
-// look calls f with the set of a volume that exists, and the copies that its tasks start on.
-func (s *Server) look(name string, f func(*set, []*volumes.Copy) error) (err error) {
-	undecodable := s.env.Store.View(func(tx store.ReadTx) {
-		set := readTies(tx).setOf(tx, name)
-		var list []*volumes.Copy
-		switch list, err = set.primary(); {
-		case err != nil:
-		case !slices.Contains(namesOf(list), name):
-			err = errkind.NotFound(`no node of the cluster has it: see "skein volume ls --cluster"`)
-		case set.handsOver():
-			err = errkind.Conflict("it is being handed over to node %s", list[0].Hostname)
-		default:
-			err = f(set, list)
+// failOverOnRequest takes the way that loses the least.
+func (s *Server) failOverOnRequest(ctx context.Context, r volume.Request) (volume.Handover, error) {
+	var standby string
+	var nodeIsUp, inOrder bool
+	err := s.withVolumeSet(r.Name, func(set *volumeSet, source primary) error {
+		last, _ := set.newestSnapshot(source)
+		if last.Node == "" {
+			return errkind.NotFound(`it has no standby copy: see "skein volume inspect --cluster %s". One of data that was replaced is a spare in "skein volume ls --cluster"`, r.Name)
 		}
+		standby = last.Node
+		nodeIsUp = set.isUp(source.nodeID())
+		inOrder = set.inOrder(source)
+		return nil
 	})
-	return cmp.Or(undecodable, err)
+	switch {
+	case err != nil:
+		return volume.Handover{}, err
+	case r.Force && nodeIsUp:
+		return s.forceFromLiveNode(ctx, r.Name)
+	case r.Force:
+		return s.failOver(ctx, r.Name, allowAlways)
+	case inOrder:
+		return s.move(ctx, r.Name, standby)
+	}
+	return s.failOver(ctx, r.Name, allowUnlessRisky)
 }
 
-// failOver makes the standby copies the volumes, when the leases of their writer have ended. allowed is asked before and after that wait.
-func (s *Server) failOver(ctx context.Context, name string, allowed func(*set, []*volumes.Copy) error) (out volume.Handover, _ error) {
-	var all, list []*volumes.Copy
-	var last snapshot
-	var leased bool
-	err := s.look(name, func(set *set, primary []*volumes.Copy) error {
-		all = primary
-		last, list = set.newest(all)
-		if leased = set.leased(list); list == nil {
+// failoverPlan is what one view says about a failover.
+type failoverPlan struct {
+	source primary
+	// covered are the copies of the source that the standby's node has.
+	covered   primary
+	standbyID string
+	isLeased  bool
+	// writesUntil is the latest time at which the source takes a write, as far as is known before its leases are ended.
+	writesUntil time.Time
+}
+
+// planFailover changes nothing. So a failover that is refused leaves a writer alone that is only cut off from the managers.
+func (s *Server) planFailover(ctx context.Context, name string, check failoverCheck) (plan failoverPlan, _ error) {
+	asksWitness := false
+	err := s.withVolumeSet(name, func(set *volumeSet, source primary) error {
+		last, covered := set.newestSnapshot(source)
+		if covered == nil {
 			return errkind.NotFound("it has no standby copy")
 		}
-		return allowed(set, all)
+		plan = failoverPlan{
+			source:      source,
+			covered:     covered,
+			standbyID:   last.Node,
+			isLeased:    set.leaseOf(covered) > 0,
+			writesUntil: set.writesUntil(source, time.Now()),
+		}
+		asksWitness = set.leaseOf(source) > 0 && !set.isUp(source.nodeID()) && set.outageOf(source).WritesEnded.IsZero()
+		return nil
 	})
 	if err != nil {
-		return out, err
+		return plan, err
 	}
-	sealed, err := s.seal(ctx, last.Node, list)
-	if err != nil {
-		return out, err
-	}
-	var ended []*api.Change
-	if leased {
-		if ended, err = s.leases.End(ctx, list[0].Node, namesOf(list)); err != nil {
-			return out, err
+	if asksWitness {
+		// Without an answer, the figure from the store holds, which is no smaller.
+		if expiry, err := s.leases.Expiry(ctx, plan.source.nodeID(), plan.source.names()); err == nil {
+			plan.writesUntil = expiry.At
 		}
 	}
-	taken := time.Unix(0, min(sealed.Time, time.Now().UnixNano())).UTC()
-	err = s.update(ctx, name, func(set *set, tx store.WriteTx) error {
-		now, err := set.same(all)
-		if err == nil {
-			err = allowed(set, now)
-		}
+	return plan, s.withVolumeSet(name, func(set *volumeSet, _ primary) error {
+		current, err := set.verifyUnchanged(plan.source)
 		if err != nil {
 			return err
 		}
-		tx.Add(ended...)
-		lost := set.lost(now, taken, time.Now())
-		for _, cp := range list {
-			set.records[cp.Name].Failover = &failover{From: cp.Node, At: time.Now().UTC(), Time: taken}
+		return check(set, current, plan.writesUntil)
+	})
+}
+
+// failOver makes the standby copies the volumes, when the leases of their writer have ended. check is asked before and after that wait.
+func (s *Server) failOver(ctx context.Context, name string, check failoverCheck) (out volume.Handover, _ error) {
+	plan, err := s.planFailover(ctx, name, check)
+	if err != nil {
+		return out, err
+	}
+	sealed, err := s.seal(ctx, plan.standbyID, plan.covered)
+	if err != nil {
+		return out, err
+	}
+	var endedLeases []*api.Change
+	if plan.isLeased {
+		endedLeases, err = s.leases.End(ctx, plan.source.nodeID(), plan.covered.names())
+		if err != nil {
+			return out, err
 		}
-		out, err = set.handOver(list, last.Node, sealed)
-		out.Time, out.Lost, out.Kept = taken, lost, "it may have writes that the standby copy lacks"
+	}
+	err = s.updateSet(ctx, name, func(set *volumeSet, tx store.WriteTx) (err error) {
+		current, err := set.verifyUnchanged(plan.source)
+		if err != nil {
+			return err
+		}
+		// The check gets the earlier forecast again. The writer is stopped by now, and to refuse for the time that took would help nobody.
+		if err := check(set, current, plan.writesUntil); err != nil {
+			return err
+		}
+		tx.Add(endedLeases...)
+		out, err = set.commitFailover(plan, current, sealed, time.Now())
 		return err
 	})
 	if err != nil {
 		return out, err
 	}
-	s.env.Log.Warn("volumes have failed over", "volumes", out.Volumes, "from", out.From, "to", out.To, "snapshot", out.Time, "lost", out.Lost, "author", api.AuthorFrom(ctx).String())
+	s.env.Log.Warn("volumes have failed over", "volumes", out.Volumes, "from", out.From, "to", out.To, "snapshot", out.Time, "lost", out.Lost,
+		"author", api.AuthorFrom(ctx).String())
 	return out, s.promote(ctx, name)
 }
 
+// commitFailover hands the volumes over to a sealed snapshot, and says what is lost. The leases of the source, if it had any, have ended.
+func (s *volumeSet) commitFailover(plan failoverPlan, source primary, sealed *volumepb.Round, now time.Time) (volume.Handover, error) {
+	taken := earlier(time.Unix(0, sealed.Time), now).UTC()
+	writesUntil := earlier(now, s.writesUntil(source, now))
+	mayStillWrite := !plan.isLeased && !s.isUp(source.nodeID())
+
+	out, err := s.handOver(plan.covered, plan.standbyID, sealed)
+	if err != nil {
+		return out, err
+	}
+	for _, cp := range plan.covered {
+		s.records[cp.Name].addFailover(failover{From: cp.Node, At: now.UTC(), Time: taken})
+	}
+	out.Time = taken
+	out.Lost = lossBetween(taken, writesUntil)
+	out.Kept = "it may have writes that the standby copy lacks"
+	if mayStillWrite {
+		out.Kept += ", and takes more for as long as that machine runs"
+	}
+	if missing := firstUncovered(plan.source, plan.covered); missing != "" {
+		out.LeftBehind = "volume " + missing + " had no standby copy"
+	}
+	return out, nil
+}
+
 // seal returns the snapshot that a node has of some copies. No round changes it afterwards.
-func (s *Server) seal(ctx context.Context, node string, list []*volumes.Copy) (sealed *volumepb.Round, _ error) {
-	err := s.Nodes.Call(ctx, node, func(ctx context.Context, c volumepb.NodeStandbysClient) (err error) {
-		if sealed, err = c.Seal(ctx, &volumepb.Names{Names: namesOf(list)}); err == nil && len(sealed.Volumes) != len(list) {
-			err = errkind.Invalid("it names %d volumes for %d", len(sealed.Volumes), len(list))
+func (s *Server) seal(ctx context.Context, nodeID string, copies primary) (sealed *volumepb.Round, _ error) {
+	err := s.Nodes.Call(ctx, nodeID, func(ctx context.Context, c volumepb.NodeStandbysClient) (err error) {
+		sealed, err = c.Seal(ctx, &volumepb.Names{Names: copies.names()})
+		if err == nil && len(sealed.Volumes) != len(copies) {
+			return errkind.Invalid("it names %d volumes for %d", len(sealed.Volumes), len(copies))
 		}
 		return err
 	})

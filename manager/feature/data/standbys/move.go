@@ -3,7 +3,9 @@ package standbys
 import (
 	"context"
 	"crypto/rand"
+	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"skein/manager/api"
@@ -21,8 +23,8 @@ const (
 	shortRound     = time.Second
 )
 
-func (s *Server) moveNow(ctx context.Context, _ feature.Request, r volume.Request) (out volume.Handover, err error) {
-	err = s.do(ctx, r.Name, func(ctx context.Context) (err error) {
+func (s *Server) handleMove(ctx context.Context, _ feature.Request, r volume.Request) (out volume.Handover, err error) {
+	err = s.runExclusively(ctx, r.Name, func(ctx context.Context) (err error) {
 		out, err = s.move(ctx, r.Name, r.Node)
 		return err
 	})
@@ -32,36 +34,68 @@ func (s *Server) moveNow(ctx context.Context, _ feature.Request, r volume.Reques
 	return out, nil
 }
 
-// moving is a move that is under way.
-type moving struct {
+// move is one that is under way.
+type move struct {
 	id     string
-	list   []*volumes.Copy
+	source primary
 	to     *store.Node
-	freeze time.Duration // not 0: the node has the standby copy, which must stay a snapshot
+	// freeze is not 0 if that node has the standby copy, which must stay a snapshot.
+	freeze time.Duration
+	// otherData has the paths at which the source's node has seen data of the tasks in volumes outside the set.
+	otherData []string
 }
 
-// destination returns the move to a node, or with "" to the one that suits best.
-func (s *set) destination(list []*volumes.Copy, node string) (m moving, err error) {
-	m = moving{id: rand.Text(), list: list}
-	if i := slices.IndexFunc(list, func(cp *volumes.Copy) bool { return !s.inOrder([]*volumes.Copy{cp}) }); i >= 0 {
-		return m, errkind.Precondition("volume %s on node %s is %s, or that node has not confirmed it yet", list[i].Name, list[i].Hostname, s.catalog.State(list[i]))
+func newMove(source primary, to *store.Node) *move {
+	return &move{id: rand.Text(), source: source, to: to}
+}
+
+func (m *move) noteOtherData(sent *volumepb.Sent) {
+	m.otherData = append(m.otherData, sent.GetLeftBehind()...)
+	slices.Sort(m.otherData)
+	m.otherData = slices.Compact(m.otherData)
+}
+
+func (s *volumeSet) checkInOrder(source primary) error {
+	for _, cp := range source {
+		if !s.inOrder(primary{cp}) {
+			return errkind.Precondition("volume %s on node %s is %s, or that node has not confirmed it yet", cp.Name, cp.Hostname, s.catalog.State(cp))
+		}
 	}
-	if path := s.boundBind(); path != "" {
-		return m, errkind.Precondition("%s", bindAdvice(path))
+	return nil
+}
+
+// planMove returns the move to a node, or with "" to the one that suits best.
+func (s *volumeSet) planMove(source primary, node string, now time.Time) (*move, error) {
+	if err := s.checkInOrder(source); err != nil {
+		return nil, err
 	}
+	if path := s.bindWithData(); path != "" {
+		return nil, errkind.Precondition("%s", bindAdvice(path))
+	}
+	// The store moves the homes of one template on a node together, so the moved task could not be placed while the other one runs.
+	if other := s.otherSlotOn(source.nodeID()); other != nil {
+		return nil, errkind.Precondition(`replica %d of service %s has its volume on node %s too, and the two cannot part while they run: scale the service to 0, and name both to "skein volume mv"`,
+			other.number, other.service.Name, source.hostname())
+	}
+	var to *store.Node
+	var err error
 	if node == "" {
-		m.to, err = s.choose(list, time.Now().Add(patience))
+		to, err = s.chooseNode(source, now.Add(patience)) // A move does not wait for a standby's node that is down.
 	} else {
-		m.to, err = s.tx.FindNode(node)
+		to, err = s.tx.FindNode(node)
 	}
 	if err != nil {
-		return m, err
+		return nil, err
 	}
-	if why := s.unfit(m.to, list[0].Node); why != "" {
-		return m, errkind.Precondition("node %s %s", m.to.Hostname, why)
+	if why := s.unfitReason(to, source); why != "" {
+		return nil, errkind.Precondition("node %s %s", to.Hostname, why)
 	}
-	if slices.ContainsFunc(list, func(cp *volumes.Copy) bool { return s.records[cp.Name].Node == m.to.Id }) {
-		m.freeze = merge(s.policy, volume.DefaultStandby("")).Freeze
+	m := newMove(source, to)
+	if slices.ContainsFunc(source, func(cp *volumes.Copy) bool { return s.records[cp.Name].Node == to.Id }) {
+		m.freeze = volume.DefaultStandby("").Freeze
+		if s.policy != nil {
+			m.freeze = max(m.freeze, s.policy.Freeze)
+		}
 	}
 	return m, nil
 }
@@ -69,41 +103,32 @@ func (s *set) destination(list []*volumes.Copy, node string) (m moving, err erro
 // move copies, stops the tasks, sends the rest, and hands over. Until then a failure changes nothing: the next job of the set lets the tasks
 // start again where they were.
 func (s *Server) move(ctx context.Context, name, node string) (out volume.Handover, _ error) {
-	var m moving
-	err := s.look(name, func(set *set, list []*volumes.Copy) (err error) {
-		m, err = set.destination(list, node)
+	var m *move
+	err := s.withVolumeSet(name, func(set *volumeSet, source primary) (err error) {
+		m, err = set.planMove(source, node, time.Now())
 		return err
 	})
-	if err == nil {
-		err = s.copyAhead(ctx, m)
-	}
 	if err != nil {
 		return out, err
 	}
+	if err := s.copyAhead(ctx, m); err != nil {
+		return out, err
+	}
 	stopped := time.Now()
-	if err := s.vacate(ctx, m); err != nil {
+	if err := s.stopTasks(ctx, m); err != nil {
 		return out, err
 	}
-	last := &volumepb.Round{Stopped: true}
-	if _, err := s.round(ctx, m.list, m.to, last); err != nil {
+	last, err := s.sendRest(ctx, m)
+	if err != nil {
 		return out, err
 	}
-	err = s.update(ctx, name, func(set *set, _ store.WriteTx) (err error) {
-		if err := m.check(set); err != nil {
-			return err
-		}
-		out, err = set.handOver(m.list, m.to.Id, last)
-		return err
-	})
-	if err == nil {
-		err = s.promote(ctx, name)
-	}
+	out, err = s.finishMove(ctx, m, last)
 	if err != nil {
 		return out, err
 	}
 	out.Stopped = time.Since(stopped)
 	s.env.Log.Info("volumes moved", "volumes", out.Volumes, "from", out.From, "to", out.To, "author", api.AuthorFrom(ctx).String())
-	err = s.Nodes.Call(ctx, m.list[0].Node, func(ctx context.Context, c volumepb.NodeStandbysClient) error {
+	err = s.Nodes.Call(ctx, m.source.nodeID(), func(ctx context.Context, c volumepb.NodeStandbysClient) error {
 		_, err := c.Release(ctx, last)
 		return err
 	})
@@ -113,55 +138,106 @@ func (s *Server) move(ctx context.Context, name, node string) (out volume.Handov
 	return out, nil
 }
 
-func (s *Server) copyAhead(ctx context.Context, m moving) (err error) {
+func (s *Server) copyAhead(ctx context.Context, m *move) error {
 	var before time.Duration
 	for i := range maxRoundsAhead {
 		began := time.Now()
+		var sent *volumepb.Sent
+		var err error
 		if m.freeze != 0 {
-			err = s.refresh(ctx, m.list, m.to, m.freeze)
+			sent, err = s.refresh(ctx, m.source, m.to, m.freeze)
 		} else {
-			_, err = s.round(ctx, m.list, m.to, &volumepb.Round{Rough: true})
+			sent, err = s.runRound(ctx, m.source, m.to, &volumepb.Round{Rough: true})
 		}
+		if err != nil {
+			return err
+		}
+		m.noteOtherData(sent)
 		took := time.Since(began)
-		if err != nil || took < shortRound || i > 0 && took > before*3/4 {
+		hasStalled := i > 0 && took > before*3/4
+		if took < shortRound || hasStalled {
 			break
 		}
 		before = took
 	}
-	return err
+	return nil
 }
 
-// check fails if another leader has let the tasks start again.
-func (m moving) check(set *set) error {
-	now, err := set.same(m.list)
-	if err == nil && slices.ContainsFunc(now, func(cp *volumes.Copy) bool { return set.records[cp.Name].Move != m.id || cp.Leaving == "" }) {
-		return errkind.Unavailable("the leader has changed meanwhile: try again")
-	}
-	return err
-}
-
-// vacate returns when the tasks have ended. It looks again after each change: one that was being placed meanwhile is stopped then.
-func (s *Server) vacate(ctx context.Context, m moving) error {
-	w := s.env.Store.Watch(store.KindTask, store.KindNode)
-	defer w.Close()
+// stopTasks returns when the tasks have ended. It looks again after each change, so one that was being placed meanwhile is stopped too.
+func (s *Server) stopTasks(ctx context.Context, m *move) error {
+	watcher := s.env.Store.Watch(store.KindTask, store.KindNode)
+	defer watcher.Close()
 	for {
-		w.Take()
-		vacant, up := true, true
-		err := s.change(ctx, m.list, func(set *set, cp *volumes.Copy, r *record) {
-			r.Move = m.id
-			vacant = set.catalog.Vacate(cp, m.to) && vacant
-			up = feature.IsReady(set.tx.Node(cp.Node)) && feature.IsReady(set.tx.Node(m.to.Id))
+		watcher.Take()
+		var allEnded bool
+		err := s.updateSource(ctx, m.source, func(set *volumeSet, current primary) error {
+			if !set.isUp(current.nodeID()) || !set.isUp(m.to.Id) {
+				return errkind.Unavailable("node %s or node %s has gone down", current.hostname(), m.to.Hostname)
+			}
+			allEnded = true
+			for _, cp := range current {
+				set.records[cp.Name].Move = m.id
+				if !set.catalog.Vacate(cp, m.to) {
+					allEnded = false
+				}
+			}
+			return nil
 		})
-		if err == nil && !up {
-			err = errkind.Unavailable("node %s or node %s has gone down", m.list[0].Hostname, m.to.Hostname)
-		}
-		if err != nil || vacant {
+		if err != nil || allEnded {
 			return err
 		}
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-w.C():
+		case <-watcher.C():
 		}
 	}
+}
+
+// sendRest runs the round after the tasks have stopped. The source's node checks that nothing writes, and that it has the very data which
+// the managers know. If it cannot read a file, the standby's node discards the round.
+func (s *Server) sendRest(ctx context.Context, m *move) (*volumepb.Round, error) {
+	last := &volumepb.Round{Stopped: true}
+	sent, err := s.runRound(ctx, m.source, m.to, last)
+	m.noteOtherData(sent)
+	return last, err
+}
+
+// finishMove makes the copies of the last round the volumes.
+func (s *Server) finishMove(ctx context.Context, m *move, last *volumepb.Round) (out volume.Handover, _ error) {
+	err := s.updateSource(ctx, m.source, func(set *volumeSet, current primary) (err error) {
+		for _, cp := range current {
+			// Another leader may have let the tasks start again.
+			if set.records[cp.Name].Move != m.id || cp.Leaving == "" {
+				return errkind.Unavailable("the leader has changed meanwhile: try again")
+			}
+		}
+		leftBehind := set.leftBehind(m)
+		out, err = set.handOver(current, m.to.Id, last)
+		out.LeftBehind = leftBehind
+		return err
+	})
+	if err != nil {
+		return out, err
+	}
+	return out, s.promote(ctx, m.source[0].Name)
+}
+
+// leftBehind says which data of the tasks a move does not take along, "" if it takes all.
+func (s *volumeSet) leftBehind(m *move) string {
+	if path := s.bindWithData(); path != "" {
+		return "the bind " + path + " is not copied"
+	}
+	if len(m.otherData) > 0 {
+		return fmt.Sprintf("the tasks had data at %s in a volume that no other task gets, and start empty there. Give that volume a name", strings.Join(m.otherData, ", "))
+	}
+	if s.tx.Node(m.source.nodeID()).GetFeatureLevel() >= api.LevelRollouts {
+		return ""
+	}
+	for _, svc := range s.services {
+		if !volumes.KeepsUnnamed(svc.Spec) {
+			return fmt.Sprintf("node %s is of an older version, and cannot tell whether service %s had anonymous volumes. Those start empty", m.source.hostname(), svc.Name)
+		}
+	}
+	return ""
 }

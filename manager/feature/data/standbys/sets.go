@@ -2,14 +2,14 @@ package standbys
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
-	"time"
+	"strings"
+
+	"github.com/moby/moby/api/types/mount"
 
 	"skein/manager/api"
 	"skein/manager/api/volume"
-	"skein/manager/api/volumepb"
 	"skein/manager/feature"
 	"skein/manager/placement"
 	"skein/manager/store"
@@ -17,265 +17,334 @@ import (
 	"skein/runtime/errkind"
 )
 
-// set is the volumes that have to be on one node, because services tie them together, with all that one view knows of them.
-type set struct {
-	tx       store.ReadTx
-	catalog  *volumes.Catalog
+// volumeSet is the volumes that have to be on one node because tasks use them together, with all that one view of the store knows of them.
+type volumeSet struct {
+	tx      store.ReadTx
+	catalog *volumes.Catalog
+	// names are those of the volumes, named and anonymous, in alphabetical order.
 	names    []string
 	binds    []string
+	slots    []*slot
 	services []*store.Service
 	policy   *volume.StandbyPolicy // nil: no label asks for a standby copy
-	records  map[string]*record
+	records  map[string]*record    // by the name of a volume
 }
 
-// ties says which services mount a volume or a bind, and which are in a volume group.
-type ties map[string][]*store.Service
-
-// tiesOf returns the data and the volume group of a service. A group's key is no name of a volume or a bind.
-func tiesOf(svc *store.Service) (keys []string) {
-	for _, n := range volumes.Needs(svc.Spec, svc.Id, 1) {
-		keys = append(keys, n.Name)
-	}
-	if group := svc.Spec.Labels[store.LabelVolumeGroup]; group != "" {
-		keys = append(keys, " "+svc.Spec.Labels[api.StackLabel]+" "+group)
-	}
-	return keys
+// slot is one replica of a service, with what ties it to a node.
+type slot struct {
+	service *store.Service
+	number  uint64
+	ties    []tie
 }
 
-func readTies(tx store.ReadTx) ties {
-	t := ties{}
+// tie is something that keeps all slots which have it on one node.
+type tie struct {
+	kind tieKind
+	name string
+}
+
+type tieKind int
+
+const (
+	volumeTie tieKind = iota
+	bindTie
+	groupTie
+)
+
+// slotIndex finds the slots that have a tie.
+type slotIndex struct {
+	tx    store.ReadTx
+	byTie map[tie][]*slot
+	all   []*slot
+}
+
+func indexSlots(tx store.ReadTx) slotIndex {
+	index := slotIndex{tx: tx, byTie: map[tie][]*slot{}}
+	catalog := volumes.Open(tx, placement.Fits)
 	for _, svc := range tx.Services() {
-		for _, key := range tiesOf(svc) {
-			t[key] = append(t[key], svc)
+		for _, s := range slotsOf(tx, catalog, svc) {
+			index.all = append(index.all, s)
+			for _, t := range s.ties {
+				index.byTie[t] = append(index.byTie[t], s)
+			}
 		}
 	}
-	return t
+	return index
 }
 
-func (t ties) setOf(tx store.ReadTx, name string) *set {
-	s := &set{tx: tx, catalog: volumes.Open(tx, placement.Fits), records: map[string]*record{}}
-	seen, services := map[string]bool{name: true}, map[*store.Service]bool{}
-	for queue := []string{name}; len(queue) > 0; queue = queue[1:] {
-		for _, svc := range t[queue[0]] {
-			if services[svc] {
+// slotsOf returns the first slot of a service, which stands for all that mount the same names, and each slot that has a volume of its own.
+func slotsOf(tx store.ReadTx, catalog *volumes.Catalog, svc *store.Service) (slots []*slot) {
+	anonymous := catalog.Unnamed(svc.Spec)
+	ownVolumes := anonymous
+	if mountsTemplate(svc) {
+		ownVolumes = catalog.All()
+	}
+	numbers := map[uint64]bool{1: true}
+	for _, cp := range ownVolumes {
+		for _, number := range cp.Users[svc.Name] {
+			numbers[number] = true
+		}
+	}
+	for _, number := range slices.Sorted(maps.Keys(numbers)) {
+		s := &slot{service: svc, number: number, ties: declaredTies(svc, number)}
+		if volumes.KeepsUnnamed(svc.Spec) {
+			// An anonymous volume that was removed stays in its set for as long as it has a standby copy.
+			prefix := volume.UnnamedPrefix(svc.Name, number)
+			for _, name := range records.Names(tx, prefix) {
+				s.ties = append(s.ties, tie{volumeTie, name})
+			}
+		}
+		for _, cp := range anonymous {
+			if slices.Contains(cp.Users[svc.Name], number) {
+				s.ties = append(s.ties, tie{volumeTie, cp.Name})
+			}
+		}
+		slots = append(slots, s)
+	}
+	return slots
+}
+
+func mountsTemplate(svc *store.Service) bool {
+	container := svc.Spec.TaskTemplate.ContainerSpec
+	return container != nil && slices.ContainsFunc(container.Mounts, func(m mount.Mount) bool { return volume.IsTemplate(m.Source) })
+}
+
+// declaredTies returns the ties that the spec of a service gives one of its slots.
+func declaredTies(svc *store.Service, number uint64) (ties []tie) {
+	for _, need := range volumes.Needs(svc.Spec, svc.Id, number) {
+		if need.Kind == volume.Bind {
+			ties = append(ties, tie{bindTie, need.Name})
+		} else {
+			ties = append(ties, tie{volumeTie, need.Name})
+		}
+	}
+	if group := svc.Spec.Labels[store.LabelVolumeGroup]; group != "" {
+		ties = append(ties, tie{groupTie, svc.Spec.Labels[api.StackLabel] + " " + group})
+	}
+	return ties
+}
+
+// setOf returns the set that a volume is in.
+func (index slotIndex) setOf(name string) *volumeSet {
+	set := &volumeSet{tx: index.tx, catalog: volumes.Open(index.tx, placement.Fits), records: map[string]*record{}}
+	queue := []tie{{volumeTie, name}}
+	seenTies := map[tie]bool{queue[0]: true}
+	seenSlots := map[*slot]bool{}
+	for ; len(queue) > 0; queue = queue[1:] {
+		set.addTie(queue[0])
+		for _, s := range index.byTie[queue[0]] {
+			if seenSlots[s] {
 				continue
 			}
-			services[svc], s.services = true, append(s.services, svc)
-			for _, key := range tiesOf(svc) {
-				if !seen[key] {
-					seen[key], queue = true, append(queue, key)
+			seenSlots[s] = true
+			set.addSlot(s)
+			for _, t := range s.ties {
+				if !seenTies[t] {
+					seenTies[t] = true
+					queue = append(queue, t)
 				}
 			}
 		}
 	}
-	for _, key := range slices.Sorted(maps.Keys(seen)) {
-		if key[0] == '/' {
-			s.binds = append(s.binds, key)
-		} else if key[0] != ' ' {
-			s.names, s.records[key] = append(s.names, key), new(records.Get(tx, key).Value)
-		}
-	}
-	slices.SortFunc(s.services, func(a, b *store.Service) int { return cmp.Compare(a.Name, b.Name) })
-	for _, svc := range s.services {
-		policies, _ := volume.StandbyPolicies(svc.Spec.Labels) // checked when they were set
-		for _, p := range policies {
-			s.policy = merge(s.policy, p)
-		}
-	}
-	return s
+	slices.Sort(set.names)
+	slices.Sort(set.binds)
+	slices.SortFunc(set.services, func(a, b *store.Service) int { return cmp.Compare(a.Name, b.Name) })
+	set.policy = policyOf(set.services)
+	return set
 }
 
-// merge takes the most careful of each.
-func merge(a *volume.StandbyPolicy, b volume.StandbyPolicy) *volume.StandbyPolicy {
-	if a != nil {
-		b.Every, b.MaxLoss, b.Freeze, b.Failover = min(a.Every, b.Every), min(a.MaxLoss, b.MaxLoss), max(a.Freeze, b.Freeze), max(a.Failover, b.Failover)
+func (s *volumeSet) addTie(t tie) {
+	switch t.kind {
+	case volumeTie:
+		s.names = append(s.names, t.name)
+		s.records[t.name] = new(records.Get(s.tx, t.name).Value)
+	case bindTie:
+		s.binds = append(s.binds, t.name)
 	}
-	return &b
 }
 
-// eachSet calls f for those that have a policy or a record. One whose records do not decode does not stop the others.
-func eachSet(tx store.ReadTx, f func(*set), failed func(name string, err error)) {
+func (s *volumeSet) addSlot(added *slot) {
+	s.slots = append(s.slots, added)
+	if !slices.Contains(s.services, added.service) {
+		s.services = append(s.services, added.service)
+	}
+}
+
+func policiesOf(svc *store.Service) []volume.StandbyPolicy {
+	if !volume.HasSettings(svc.Spec.Labels, volume.LabelStandby) {
+		return nil
+	}
+	policies, _ := volume.StandbyPolicies(svc.Spec.Labels) // The labels were checked when they were set.
+	return policies
+}
+
+// policyOf returns the one policy for all volumes of some services, nil if none of them has a standby setting.
+func policyOf(services []*store.Service) *volume.StandbyPolicy {
+	var combined *volume.StandbyPolicy
+	for _, svc := range services {
+		for _, policy := range policiesOf(svc) {
+			if combined != nil {
+				policy = combinePolicies(*combined, policy)
+			}
+			combined = &policy
+		}
+	}
+	return combined
+}
+
+// combinePolicies returns one policy for two volumes that must fail over together.
+func combinePolicies(a, b volume.StandbyPolicy) volume.StandbyPolicy {
+	combined := volume.StandbyPolicy{
+		Every:   min(a.Every, b.Every),
+		MaxLoss: min(a.MaxLoss, b.MaxLoss),
+		Freeze:  max(a.Freeze, b.Freeze),
+	}
+	// Automatic failover can drop recent writes, so both volumes must ask for it.
+	if a.AutomaticFailover() && b.AutomaticFailover() {
+		combined.Failover = max(a.Failover, b.Failover)
+	}
+	return combined
+}
+
+// forEachSet calls visit for each volume set that has a standby policy or a record. A set whose records do not decode is passed to
+// undecodable, and does not stop the others.
+func forEachSet(tx store.ReadTx, visit func(*volumeSet), undecodable func(name string, err error)) {
 	names := records.Names(tx, "")
-	for _, svc := range tx.Services() {
-		if volume.HasSettings(svc.Spec.Labels, volume.LabelStandby) {
-			policies, _ := volume.StandbyPolicies(svc.Spec.Labels) // checked when they were set
-			for _, p := range policies {
-				names = append(names, p.Volume)
+	hasPolicy := func(svc *store.Service) bool { return len(policiesOf(svc)) > 0 }
+	if len(names) == 0 && !slices.ContainsFunc(tx.Services(), hasPolicy) {
+		return
+	}
+	index := indexSlots(tx)
+	for _, s := range index.all {
+		if !hasPolicy(s.service) {
+			continue
+		}
+		for _, t := range s.ties {
+			if t.kind == volumeTie {
+				names = append(names, t.name)
 			}
 		}
 	}
-	if names == nil {
-		return
-	}
 	slices.Sort(names)
-	t, done := readTies(tx), map[string]bool{}
+	visited := map[string]bool{}
 	for _, name := range slices.Compact(names) {
-		if done[name] {
+		if visited[name] {
 			continue
 		}
 		err := store.Try(func() {
-			s := t.setOf(tx, name)
-			for _, name := range s.names {
-				done[name] = true
+			set := index.setOf(name)
+			for _, member := range set.names {
+				visited[member] = true
 			}
-			f(s)
+			visit(set)
 		})
 		if err != nil {
-			failed(name, err)
+			undecodable(name, err)
 		}
 	}
 }
 
-// primary returns the copies that tasks start on, which are on one node. It returns none while no volume exists.
-func (s *set) primary() (list []*volumes.Copy, _ error) {
-	if i := slices.IndexFunc(s.services, func(svc *store.Service) bool { return volumes.KeepsOwnCopies(svc.Spec) }); i >= 0 {
-		return nil, errkind.Precondition("service %s has a copy of its own on each node", s.services[i].Name)
+// primary is the copies that the tasks of a set start on. They are on one node, and the named volumes come first.
+type primary []*volumes.Copy
+
+func (p primary) nodeID() string   { return p[0].Node }
+func (p primary) hostname() string { return p[0].Hostname }
+
+func (p primary) names() (names []string) {
+	for _, cp := range p {
+		names = append(names, cp.Name)
 	}
+	return names
+}
+
+// primary returns none while no volume of the set exists.
+func (s *volumeSet) primary() (primary, error) {
+	for _, svc := range s.services {
+		if volumes.KeepsOwnCopies(svc.Spec) {
+			return nil, errkind.Precondition("service %s has a copy of its own on each node", svc.Name)
+		}
+	}
+	var found primary
+	var anonymous []*volumes.Copy
 	for _, name := range s.names {
 		data := s.catalog.Shared(name)
-		if len(data) > 1 {
+		switch {
+		case len(data) == 0:
+		case data[0].Kind == volume.Unnamed:
+			anonymous = append(anonymous, data...)
+		case len(data) > 1:
 			return nil, errkind.Precondition(`volume %s is on the nodes %s and %s: name the right copy with "skein volume adopt"`, name, data[0].Hostname, data[1].Hostname)
-		}
-		if len(data) == 0 || data[0].State == volume.New {
-			continue
-		}
-		if list = append(list, data[0]); data[0].Node != list[0].Node {
-			return nil, errkind.Precondition("volume %s is on node %s, and %s, which its services need too, on %s", name, data[0].Hostname, list[0].Name, list[0].Hostname)
+		case data[0].State == volume.New:
+		case len(found) > 0 && data[0].Node != found.nodeID():
+			return nil, errkind.Precondition("volume %s is on node %s, and %s, which its services need too, on %s", name, data[0].Hostname, found[0].Name, found.hostname())
+		default:
+			found = append(found, data[0])
 		}
 	}
-	return list, nil
+	// Tasks follow their named volumes. An anonymous volume on another node is left over from an earlier task, and none starts on it.
+	for _, cp := range anonymous {
+		if cp.State != volume.New && (len(found) == 0 || cp.Node == found.nodeID()) {
+			found = append(found, cp)
+		}
+	}
+	return found, nil
 }
+
+func (s *volumeSet) isUp(nodeID string) bool { return feature.IsReady(s.tx.Node(nodeID)) }
 
 // inOrder reports whether the node of some copies is up, and has them as their records say.
-func (s *set) inOrder(list []*volumes.Copy) bool {
-	return !slices.ContainsFunc(list, func(cp *volumes.Copy) bool {
-		return cp.State != volume.Ready || cp.Before != nil || cp.Unchecked || !feature.IsReady(s.tx.Node(cp.Node))
-	})
+func (s *volumeSet) inOrder(copies primary) bool {
+	for _, cp := range copies {
+		isConfirmed := cp.Before == nil && !cp.Unchecked
+		if cp.State != volume.Ready || !isConfirmed || !s.isUp(cp.Node) {
+			return false
+		}
+	}
+	return true
 }
 
-// boundBind returns a bind with data that keeps the services on their node, "" if there is none.
-func (s *set) boundBind() string {
-	if i := slices.IndexFunc(s.binds, func(path string) bool { return len(s.catalog.Data(path)) > 0 }); i >= 0 {
-		return s.binds[i]
+// bindWithData returns a bind that keeps the services on their node, "" if there is none.
+func (s *volumeSet) bindWithData() string {
+	for _, path := range s.binds {
+		if len(s.catalog.Data(path)) > 0 {
+			return path
+		}
 	}
 	return ""
 }
 
-func (s *set) held() bool {
+func bindAdvice(path string) string {
+	return "its services also have data in the bind " + path + ", which is not copied: make a volume of that"
+}
+
+// isHeld reports whether the records are from a restored state that no admin has confirmed yet.
+func (s *volumeSet) isHeld() bool {
 	return slices.ContainsFunc(s.names, func(name string) bool {
 		return s.tx.Document(records.ID(name)) != nil && feature.Held(s.tx, s.records[name].Generation)
 	})
 }
 
-// newest returns the last snapshot that a node of the cluster has, and the copies that it is of.
-func (s *set) newest(list []*volumes.Copy) (last snapshot, of []*volumes.Copy) {
-	for _, cp := range list {
-		if r := s.records[cp.Name]; s.tx.Node(r.Node) != nil && r.Node != cp.Node && r.Time.After(last.Time) {
-			last = r.snapshot
-		}
-	}
-	for _, cp := range list {
-		if r := s.records[cp.Name]; last.Node != "" && r.Node == last.Node && r.Time.Equal(last.Time) {
-			of = append(of, cp)
-		}
-	}
-	return last, of
+func (s *volumeSet) failsOverAutomatically() bool {
+	return s.policy != nil && s.policy.AutomaticFailover()
 }
 
-// unfit returns why a node cannot take the volumes and their tasks, "" if it can.
-func (s *set) unfit(n *store.Node, from string) string {
-	switch {
-	case n.Id == from:
-		return "has them already"
-	case !feature.IsReady(n):
-		return "is not up"
-	case n.Availability != "active":
-		return "takes no tasks"
-	case n.FeatureLevel < api.LevelGates:
-		return "is of an older version"
-	}
-	for _, svc := range s.services {
-		if !placement.Fits(svc.Spec, n) {
-			return "does not meet the constraints of service " + svc.Name
-		}
-	}
-	for _, name := range s.names {
-		if cp := s.catalog.On(name, n.Id); cp != nil && slices.Contains(s.catalog.Data(name), cp) {
-			return "has other data under the name " + name
-		}
-	}
-	return ""
-}
-
-// patience is how long the node of a standby copy may be down before another gets one.
-const patience = 10 * time.Minute
-
-// choose returns the node for the standby copy: the one that has it, else one that has a part of it, else the one with the fewest copies.
-func (s *set) choose(list []*volumes.Copy, now time.Time) (*store.Node, error) {
-	last, _ := s.newest(list)
-	current, from := s.tx.Node(last.Node), list[0].Node
-	if current != nil && (s.unfit(current, from) == "" || !feature.IsReady(current) && now.Before(sinceOf(current).Add(patience))) {
-		return current, nil
-	}
-	load := map[string]int{}
-	for _, doc := range records.List(s.tx, "") {
-		for _, id := range doc.Value.Holders {
-			load[id]++
-		}
-	}
-	for _, id := range s.records[list[0].Name].Holders {
-		load[id] = -1
-	}
-	fit := slices.DeleteFunc(slices.Clone(s.tx.Nodes()), func(n *store.Node) bool { return s.unfit(n, from) != "" })
-	if len(fit) == 0 {
-		return current, errkind.Precondition("no other node is up that its services may run on: add one, or widen their constraints")
-	}
-	return slices.MinFunc(fit, func(a, b *store.Node) int {
-		return cmp.Or(cmp.Compare(load[a.Id], load[b.Id]), cmp.Compare(a.Hostname, b.Hostname))
-	}), nil
-}
-
-func sinceOf(n *store.Node) time.Time { return time.Unix(0, n.GetStatus().GetSince()) }
-
-func (s *set) users() (names []string) {
+func (s *volumeSet) serviceNames() (names []string) {
 	for _, svc := range s.services {
 		names = append(names, svc.Name)
 	}
 	return names
 }
 
-func namesOf(list []*volumes.Copy) (names []string) {
-	for _, cp := range list {
-		names = append(names, cp.Name)
-	}
-	return names
-}
-
-func stampsOf(list []*volumes.Copy) (stamps []*volumepb.Stamp) {
-	for _, cp := range list {
-		stamps = append(stamps, wire(cp.Name, cp.Stamp))
-	}
-	return stamps
-}
-
-func wire(name string, s volumes.Stamp) *volumepb.Stamp {
-	return &volumepb.Stamp{Name: name, Id: s.ID, Generation: s.Generation}
-}
-
-// same returns the records that this view has of some copies, and fails unless they are the same data still.
-func (s *set) same(list []*volumes.Copy) (now []*volumes.Copy, _ error) {
-	for _, was := range list {
+// verifyUnchanged returns this view's records of some copies, and fails unless they are still the same data.
+func (s *volumeSet) verifyUnchanged(earlier primary) (current primary, _ error) {
+	for _, was := range earlier {
 		cp := s.catalog.On(was.Name, was.Node)
 		if cp == nil || cp.Stamp != was.Stamp || cp.State != was.State || s.records[was.Name] == nil {
 			return nil, errkind.Precondition("volume %s or its services have changed meanwhile: try again", was.Name)
 		}
-		now = append(now, cp)
+		current = append(current, cp)
 	}
-	return now, nil
+	return current, nil
 }
 
-func stamp(t time.Time) string { return t.UTC().Format(time.RFC3339) }
-
-func bindAdvice(path string) string {
-	return fmt.Sprintf("its services also have data in the bind %s, which is not copied: make a volume of that", path)
-}
+func isBindPath(name string) bool { return strings.HasPrefix(name, "/") }

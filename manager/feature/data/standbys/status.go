@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"strings"
 	"time"
 
 	"skein/manager/api/metric"
@@ -22,91 +23,166 @@ type Status struct {
 
 // Statuses has one for each volume that has a standby copy, is to have one, or has failed over.
 func Statuses(tx store.ReadTx, now time.Time) (all []Status) {
-	eachSet(tx, func(s *set) {
-		list, err := s.primary()
-		if err != nil && s.policy != nil {
-			all = append(all, Status{Volume: s.policy.Volume, Standby: volume.Standby{Problem: "it gets no standby copy: " + err.Error()}})
-		}
-		if len(list) == 0 {
-			return
-		}
-		problem := s.problem(list, now)
-		for _, cp := range list {
-			status := s.status(cp, problem)
-			if s.policy == nil && reflect.ValueOf(status.Standby).IsZero() {
-				continue
-			}
-			if status.Node != "" && !s.inOrder(list) {
-				status.Loss = max(0, now.Sub(status.Time))
-			}
-			for _, other := range list {
-				if other != cp {
-					status.With = append(status.With, other.Name)
-				}
-			}
-			all = append(all, status)
-		}
+	forEachSet(tx, func(set *volumeSet) {
+		all = append(all, set.statuses(now)...)
 	}, func(name string, err error) {
 		all = append(all, Status{Volume: name, Standby: volume.Standby{Problem: err.Error()}})
 	})
 	return all
 }
 
-func (s *set) status(cp *volumes.Copy, problem string) Status {
-	r := s.records[cp.Name]
-	status := Status{Volume: cp.Name, Stack: cp.Stack, Standby: volume.Standby{Problem: problem, Failover: leases.InForce(s.tx, cp.Node, cp.Name)}}
-	if n := s.tx.Node(r.Node); n != nil && r.Handover == nil {
-		status.Node, status.NodeID, status.Time, status.Sent, status.Paused = n.Hostname, n.Id, r.Time, r.Sent, r.Paused
+func (s *volumeSet) statuses(now time.Time) (all []Status) {
+	source, err := s.primary()
+	var problem string
+	if len(source) > 0 {
+		problem = s.problem(source, now)
+	} else if err != nil && s.policy != nil {
+		problem = "it gets no standby copy: " + err.Error()
 	}
-	if f := r.Failover; f != nil {
-		if old := s.catalog.On(cp.Name, f.From); old != nil && old.State == volume.Spare {
-			status.FailedOver = fmt.Sprintf(`it has failed over at %s. What was written after %s is only in the spare copy on node %s. When you miss nothing, run "skein volume rm --force --node %[3]s %s"`,
-				stamp(f.At), stamp(f.Time), old.Hostname, cp.Name)
+	for _, name := range s.names {
+		status := Status{Volume: name}
+		status.PendingSpare = s.pendingSpare(name)
+		s.addFailovers(&status)
+		i := slices.Index(source.names(), name)
+		if i >= 0 {
+			s.addCopy(&status, source[i], source, now)
 		}
+		if i >= 0 || err != nil {
+			status.Problem = problem
+		}
+		isToHaveCopy := i >= 0 && s.policy != nil
+		if !isToHaveCopy && reflect.ValueOf(status.Standby).IsZero() {
+			continue
+		}
+		if i >= 0 && len(source) > 1 {
+			status.With = slices.Delete(source.names(), i, i+1)
+		}
+		all = append(all, status)
 	}
-	return status
+	return all
 }
 
-func (s *set) problem(list []*volumes.Copy, now time.Time) string {
-	failed := s.records[list[0].Name].Error
-	last, _ := s.newest(list)
+func (s *volumeSet) addFailovers(status *Status) {
+	r := s.records[status.Volume]
+	if r.Failover != nil {
+		status.FailedOver = s.describeFailover(status.Volume, *r.Failover)
+	}
+	for _, f := range r.Earlier {
+		if text := s.describeFailover(status.Volume, f); text != "" {
+			status.FailedOverBefore = append(status.FailedOverBefore, text)
+		}
+	}
+}
+
+func (s *volumeSet) addCopy(status *Status, cp *volumes.Copy, source primary, now time.Time) {
+	status.Stack = cp.Stack
+	status.Failover = leases.InForce(s.tx, cp.Node, cp.Name)
+	if s.policy != nil && cp == source[0] && carriesQuorum(s.tx, cp.Node) {
+		status.NoQuorum = fmt.Sprintf("it cannot fail over if node %s dies, because the managers lose their quorum with that node: move it to a worker, or have three managers", cp.Hostname)
+	}
+	r := s.records[cp.Name]
+	standby := s.tx.Node(r.Node)
+	if standby == nil || r.Handover != nil {
+		return
+	}
+	status.Node = standby.Hostname
+	status.NodeID = standby.Id
+	status.Time = r.Time
+	status.Sent = r.Sent
+	status.Paused = r.Paused
+	if !s.inOrder(source) {
+		status.Loss = lossBetween(r.Time, s.writesUntil(source, now))
+	}
+}
+
+// problem returns what a person should look at, "" if there is nothing.
+func (s *volumeSet) problem(source primary, now time.Time) string {
 	switch {
-	case s.handsOver():
-		return failed
+	case s.isHandingOver():
+		return s.records[source[0].Name].Error
 	case s.policy == nil:
 		return ""
-	case !feature.IsReady(s.tx.Node(list[0].Node)):
-		if why := s.asks(list, now); why != "" {
-			return fmt.Sprintf("node %s is gone, and the cluster does not fail over by itself: %s", list[0].Hostname, why)
-		}
-		return failed
-	case s.held():
+	case !s.isUp(source.nodeID()):
+		return s.outageProblem(source, "node "+source.hostname()+" is gone", now)
+	case s.hasVanished(source):
+		return s.outageProblem(source, "it is missing on node "+source.hostname(), now)
+	case s.isHeld():
 		return feature.HeldAdvice
 	}
-	next, err := s.choose(list, now)
+	return s.copyProblem(source, now)
+}
+
+func (s *volumeSet) outageProblem(source primary, what string, now time.Time) string {
+	if why := s.manualFailoverReason(source, s.writesUntil(source, now)); why != "" {
+		return fmt.Sprintf("%s, and the cluster does not fail over by itself: %s", what, why)
+	}
+	if !s.failsOverAutomatically() {
+		return fmt.Sprintf(`%s, and automatic failover is off: run "skein volume failover %s"`, what, source[0].Name)
+	}
+	if until := s.outageOf(source).WaitUntil; until.After(now) {
+		return fmt.Sprintf(`%s. The whole cluster has just started, so it waits for that node until %s. To fail over now, run "skein volume failover %s"`,
+			what, formatTime(until), source[0].Name)
+	}
+	return s.records[source[0].Name].Error
+}
+
+func (s *volumeSet) copyProblem(source primary, now time.Time) string {
+	r := s.records[source[0].Name]
+	last, _ := s.newestSnapshot(source)
+	next, err := s.chooseNode(source, now)
+	retryAt := r.Timeouts.retryAt(*s.policy)
 	switch {
+	case err != nil && r.ToKeep != nil:
+		return "it has no new standby copy yet: " + s.pendingSpare(source[0].Name)
 	case err != nil:
 		return "its standby copy has no place: " + err.Error()
-	case !feature.IsReady(next):
+	case !s.isUp(next.Id):
 		return fmt.Sprintf("node %s, which has its standby copy, is down", next.Hostname)
-	case failed != "":
-		return "its standby copy was not brought up to date: " + failed
-	case s.boundBind() != "":
-		return "it cannot fail over: " + bindAdvice(s.boundBind())
+	case r.Timeouts.Count > 1 && !retryAt.IsZero():
+		return fmt.Sprintf("its standby copy was not brought up to date %d times in a row, and the next try waits until %s to spare the app: %s",
+			r.Timeouts.Count, formatTime(retryAt), r.Error)
+	case r.Error != "":
+		return "its standby copy was not brought up to date: " + r.Error
+	case s.bindWithData() != "":
+		return "it cannot fail over: " + bindAdvice(s.bindWithData())
 	case last.Node != "" && now.Sub(last.Time) > s.policy.MaxLoss:
-		return fmt.Sprintf("its standby copy is from %s, and max-loss is %v: the rounds take too long, or hang", stamp(last.Time), s.policy.MaxLoss)
+		return fmt.Sprintf("its standby copy is from %s, and max-loss is %v: the rounds take too long, or hang", formatTime(last.Time), s.policy.MaxLoss)
+	case s.failsOverAutomatically() && s.policy.MaxLoss <= s.policy.Failover:
+		return fmt.Sprintf("it can never fail over by itself: a silent node may write for the %v of its lease, and max-loss is %v. Raise max-loss", s.policy.Failover, s.policy.MaxLoss)
 	}
 	return ""
 }
 
-// Describe adds their standby copies to a list of volumes.
+// Describe adds their standby copies to a list of volumes that is sorted by name, and marks the spares that were standby copies.
 func Describe(tx store.ReadTx, list []volume.Volume) []volume.Volume {
 	for _, s := range Statuses(tx, time.Now()) {
-		if i := slices.IndexFunc(list, func(v volume.Volume) bool { return v.Name == s.Volume }); i >= 0 {
-			list[i].Standby = &s.Standby
+		i, found := slices.BinarySearchFunc(list, s.Volume, func(v volume.Volume, name string) int { return strings.Compare(v.Name, name) })
+		if !found && s.PendingSpare == "" {
+			continue
 		}
+		if !found {
+			list = slices.Insert(list, i, volume.Volume{Name: s.Volume, Kind: volume.Named, Copies: []volume.Copy{}})
+		}
+		list[i].Standby = &s.Standby
+	}
+	for i := range list {
+		markSpare(&list[i])
 	}
 	return list
+}
+
+func markSpare(v *volume.Volume) {
+	of, _, isSpare := volume.ParseSpareName(v.Name)
+	isUsed := slices.ContainsFunc(v.Copies, func(cp volume.Copy) bool { return len(cp.Users) > 0 })
+	if !isSpare || isUsed {
+		return
+	}
+	v.SpareOf = of
+	for i, cp := range v.Copies {
+		if cp.State == volume.Ready {
+			v.Copies[i].State = volume.Spare
+		}
+	}
 }
 
 // Collect adds the metrics of standby copies.

@@ -199,6 +199,11 @@ func (s *Server) reset(ctx context.Context, r volume.Request) (out volume.Outcom
 
 // Remove has the node delete its copy, or forgets one that no node can be asked for.
 func (s *Server) Remove(ctx context.Context, r volume.Request) (out volume.Outcome, err error) {
+	if s.BeforeRemove != nil {
+		if err := s.BeforeRemove(ctx, r.Name); err != nil {
+			return out, err
+		}
+	}
 	var node *store.Node
 	err = s.decide(ctx, func(c *volumes.Catalog) error {
 		cp, err := c.Find(r.Name, r.Node)

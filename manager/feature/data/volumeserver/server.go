@@ -26,6 +26,8 @@ type Server struct {
 	Node func(n *store.Node) (_ volumepb.NodeVolumesClient, done func(), _ error)
 	// Describe adds to a list what other features know.
 	Describe []func(store.ReadTx, []volume.Volume) []volume.Volume
+	// BeforeRemove, if it is set, lets another feature take note of a volume as it is before a person removes a copy.
+	BeforeRemove func(ctx context.Context, name string) error
 	// turn has one decision follow the other: two nodes must not both be the first to create a volume, and a record that is not there has no
 	// version to expect.
 	turn chan struct{}

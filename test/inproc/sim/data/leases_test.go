@@ -8,6 +8,7 @@ import (
 
 	"skein/agent/volumes/lease"
 	"skein/manager/api/volumepb"
+	"skein/manager/feature/data/leases"
 	"skein/manager/feature/data/standbys"
 )
 
@@ -116,6 +117,10 @@ func (n toNode) Fence(ctx context.Context, r *volumepb.LeaseList, _ ...grpc.Call
 	return onNode(ctx, n, 20*time.Millisecond, func(_ *machine, d *daemon) (*volumepb.Fenced, error) { return d.witness.Fence(ctx, r) })
 }
 
+func (n toNode) Silence(ctx context.Context, r *volumepb.LeaseList, _ ...grpc.CallOption) (*volumepb.Fenced, error) {
+	return onNode(ctx, n, 20*time.Millisecond, func(_ *machine, d *daemon) (*volumepb.Fenced, error) { return d.witness.Silence(ctx, r) })
+}
+
 func (toNode) Witness(context.Context, *volumepb.LeaseList, ...grpc.CallOption) (*volumepb.LeaseList, error) {
 	panic("a manager asks no witness")
 }
@@ -144,10 +149,29 @@ func (p toPeer) Witness(ctx context.Context, r *volumepb.LeaseList, _ ...grpc.Ca
 }
 
 func (d defect) leases(real standbys.Leases) standbys.Leases {
-	if d == sleepy {
+	switch d {
+	case sleepy:
 		return endless{real}
+	case rosy, impatient:
+		return misinformed{real, d}
 	}
 	return real
+}
+
+// misinformed gets one fact about a silent node wrong.
+type misinformed struct {
+	standbys.Leases
+	defect defect
+}
+
+func (m misinformed) Expiry(ctx context.Context, node string, volumes []string) (leases.Expiry, error) {
+	expiry, err := m.Leases.Expiry(ctx, node, volumes)
+	if m.defect == rosy {
+		expiry.At = time.Now().Add(silence - leaseTime)
+	} else {
+		expiry.ClusterStarted = time.Time{}
+	}
+	return expiry, err
 }
 
 type endless struct{ standbys.Leases }

@@ -17,9 +17,10 @@ type standby struct {
 	round   string
 	time    int64 // 0: it is no snapshot
 	of      *files
-	starts  int  // of those files by then
-	written bool // meanwhile
-	stopped bool // it is the last round of a move
+	taken   time.Time // when the files were really read
+	starts  int       // of those files by then
+	written bool      // meanwhile
+	stopped bool      // it is the last round of a move
 }
 
 // acts fails for a restored cluster, whose original may still be there. The caller has the lock.
@@ -56,7 +57,7 @@ func (n toNode) Send(ctx context.Context, r *volumepb.Round, _ ...grpc.CallOptio
 		if own == nil || own.id != want.Id || own.generation != want.Generation {
 			return errors.New("it has other data")
 		}
-		next = standby{stamp: want, round: r.Id, time: r.Time, of: own.files, starts: own.files.starts, written: m.runsWith(want.Name), stopped: r.Stopped}
+		next = standby{stamp: want, round: r.Id, time: r.Time, of: own.files, taken: time.Now(), starts: own.files.starts, written: m.runsWith(want.Name), stopped: r.Stopped}
 		if r.Stopped && next.written {
 			return errors.New("a container runs with it")
 		}
@@ -81,6 +82,7 @@ func (n toNode) Send(ctx context.Context, r *volumepb.Round, _ ...grpc.CallOptio
 		case !r.Stopped:
 			n.w.acts("overwrites a standby copy")
 		}
+		n.w.judgeOverwrite(to, &next)
 		to.standby, to.expected = &next, ""
 		return nil
 	})
@@ -125,6 +127,7 @@ func (n toNode) Promote(ctx context.Context, r *volumepb.Round, _ ...grpc.CallOp
 		}
 		made := m.put(want.Name, want.Generation, true)
 		made.id, m.standby, n.w.truth.real[want.Name] = want.Id, nil, made.files
+		n.w.writes.continues(made.files, s)
 		n.w.note("%s: its copy of #%d is %s #%d, generation %d", m.host, s.of.serial, want.Name, made.files.serial, want.Generation)
 		n.w.counts["handovers"]++
 		m.daemon.syncer.Changed()
@@ -135,9 +138,31 @@ func (n toNode) Promote(ctx context.Context, r *volumepb.Round, _ ...grpc.CallOp
 func (n toNode) Drop(ctx context.Context, _ *volumepb.Names, _ ...grpc.CallOption) (*volumepb.Done, error) {
 	return n.locked(ctx, func(m *machine) error {
 		n.w.acts("deletes a standby copy")
+		n.w.judgeDeletion(m)
 		m.standby = nil
 		return nil
 	})
+}
+
+func (n toNode) Keep(ctx context.Context, r *volumepb.KeepRequest, _ ...grpc.CallOption) (*volumepb.Names, error) {
+	_, err := n.locked(ctx, func(m *machine) error {
+		m.expected = ""
+		isWhole := m.standby != nil && m.standby.time != 0
+		if r.Duplicate && (!isWhole || n.w.defect == abrupt) {
+			return errors.New("it cannot duplicate its copy")
+		}
+		if isWhole && n.w.defect != wasteful {
+			n.w.note("%s: its copy of #%d is kept as a spare", m.host, m.standby.of.serial)
+			n.w.writes.spares = append(n.w.writes.spares, m.standby)
+			n.w.counts["spares"]++
+		}
+		if !r.Duplicate {
+			n.w.judgeDeletion(m)
+			m.standby = nil
+		}
+		return nil
+	})
+	return &volumepb.Names{}, err
 }
 
 func (n toNode) Release(ctx context.Context, r *volumepb.Round, _ ...grpc.CallOption) (*volumepb.Done, error) {

@@ -33,7 +33,9 @@ func survive(p *people, seed uint64) {
 	spec := p.spec("solo", soloVolume, 1)
 	c := spec.TaskTemplate.ContainerSpec
 	c.Image, p.survives = "v1", true
+	var standbyActs []act
 	if seed%3 == 0 {
+		standbyActs = p.standbyActs()
 		spec.Labels[volume.LabelStandby+".solo.every"], spec.Labels[volume.LabelStandby+".solo.failover"] = "10s", leaseTime.String()
 	} else {
 		p.locked(func() { p.storage = storageOf(seed) })
@@ -45,11 +47,11 @@ func survive(p *people, seed uint64) {
 	time.Sleep(20 * time.Second)
 	for range acts {
 		time.Sleep(pick(p, p.upTo(time.Second), p.upTo(8*time.Second), p.upTo(time.Minute)))
-		p.draw([]act{
+		p.draw(append([]act{
 			{"isolation", 5, p.isolate}, {"partition", 3, p.partition}, {"daemon restart", 2, p.restart}, {"daemon away", 2, p.stopDaemon}, {"dead machine", 1, p.die},
 			{"leader change", 4, p.changeLeader}, {"no managers", 1, p.loseManagers}, {"backup", 1, p.backUp}, {"restore", 1, p.restoreDrill}, {"resume", 3, p.resume},
 			{"drain", 1, p.drain}, {"new version", 2, p.newVersion}, {"live move", 3, p.moveLive}, {"failover", 2, p.failOver}, {"way out", 3, p.adoptReal},
-		})
+		}, standbyActs...))
 	}
 	for range 20 {
 		if p.calmDown() != nil {
@@ -231,7 +233,7 @@ func (p *people) adoptReal() error {
 // has the lock.
 func (w *world) checkSurvivor(m *machine, c *container) {
 	unknown := func(other *machine) bool {
-		return !c.onDisk && w.counts["restore"] > 0 && !slices.Contains(c.told, other.id)
+		return w.writes.overruled || !c.onDisk && w.counts["restore"] > 0 && !slices.Contains(c.told, other.id)
 	}
 	for _, other := range w.machines {
 		if other != m && other.runsWith(c.names[0]) && (!c.onDisk || w.storage.writes(other) && w.storage.writes(m)) && !unknown(other) {
@@ -245,13 +247,14 @@ func (w *world) checkSurvivor(m *machine, c *container) {
 	if holder := w.holder(soloVolume, real); holder != nil && f != real && !unknown(holder) {
 		w.violate(neverEmpty, "solo starts on #%d, and its data is #%d on %s", f.serial, real.serial, holder.host)
 	}
+	w.writes.startsOn(f, c)
 	w.truth.real[soloVolume], f.written, f.starts = f, true, f.starts+1
 }
 
 func TestSurvivalHistories(t *testing.T) {
 	counts, failed := map[string]int{}, 0
 	unseen := func() []string {
-		return slices.DeleteFunc([]string{"handovers", "live move", "failover", "dead machine", "no managers", "restore", "resume"}, func(name string) bool {
+		return slices.DeleteFunc([]string{"handovers", "live move", "failover", "dead machine", "no managers", "restore", "resume", "spares", "losses judged"}, func(name string) bool {
 			return *seeds < 60 || counts[name] > 0
 		})
 	}
@@ -276,6 +279,11 @@ const (
 	hurried  defect = "a move does not send the rest"
 	sleepy   defect = "the leader never fails over"
 	cocky    defect = "a restored cluster takes itself for the original"
+
+	wasteful  defect = "the standby copy of replaced data is deleted"
+	rosy      defect = "writes are taken to end when a node is marked down"
+	abrupt    defect = "a forced failover tries no last round"
+	impatient defect = "the leader does not wait for a machine that boots"
 )
 
 func TestPlantedDefectsOfSurvival(t *testing.T) {
@@ -287,6 +295,7 @@ func TestPlantedDefectsOfSurvival(t *testing.T) {
 	}{
 		{immortal, standby, oneWriter}, {immortal, shared, oneWriter}, {unfenced, standby, oneWriter}, {mute, standby, runsOn}, {hurried, standby, movesAll},
 		{sleepy, standby, failsOver}, {cocky, standby, drillsRest}, {cocky, 1, drillsRest},
+		{wasteful, standby, keepsNewest}, {rosy, standby, statesLoss}, {abrupt, standby, savesWrites}, {impatient, standby, savesWrites},
 	} {
 		t.Run(fmt.Sprint(c.planted, " ", c.kind), func(t *testing.T) {
 			const most = 100

@@ -62,6 +62,7 @@ type world struct {
 	drilling bool            // restored states are held
 	drill    bool            // this one is
 	moving   bool
+	writes   writes
 	storage  storage
 	trace    []string
 	broken   []string // violations
@@ -70,15 +71,16 @@ type world struct {
 
 // term is what a leader runs.
 type term struct {
-	ctx     context.Context
-	end     func()
-	store   *store.Store
-	control *control.Server
-	volumes *volumeserver.Server
-	leases  *leases.Server
-	disks   *csi.Server
-	proxies *routes.Proxies
-	routes  map[string]feature.Handler
+	ctx      context.Context
+	end      func()
+	store    *store.Store
+	control  *control.Server
+	volumes  *volumeserver.Server
+	leases   *leases.Server
+	standbys *standbys.Server
+	disks    *csi.Server
+	proxies  *routes.Proxies
+	routes   map[string]feature.Handler
 }
 
 // note adds to the trace. The caller has the lock.
@@ -166,7 +168,9 @@ func (w *world) elect() {
 	}
 	t.leases = leases.New(env)
 	t.disks = csi.New(env, t.leases)
-	copies := standbys.New(env, w.defect.leases(t.leases))
+	copies := standbys.New(w.judgingLosses(env), w.defect.leases(t.leases))
+	t.standbys = copies
+	t.volumes.BeforeRemove = copies.BeforeRemove
 	t.leases.Nodes.Connect = func(n *store.Node) (volumepb.NodeLeasesClient, func(), error) { return toNode{w, n.Id}, func() {}, nil }
 	t.disks.Nodes.Connect = func(n *store.Node) (volumepb.NodeDriversClient, func(), error) {
 		return toNode{w, n.Id}, func() {}, nil

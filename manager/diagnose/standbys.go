@@ -1,0 +1,70 @@
+package diagnose
+
+import (
+	"net/url"
+	"slices"
+
+	"skein/manager/api/printable"
+	"skein/manager/api/volume"
+)
+
+// checkStandbys finds standby copies that cannot do their job, and lists the former ones that are kept until a person removes them.
+func (c *cluster) checkStandbys() (found []Finding) {
+	for _, v := range c.volumes() {
+		what := "volume " + v.Name
+		if v.SpareOf != "" {
+			found = append(found, about(what, c.keptSpares(v)...)...)
+		}
+		if v.Standby == nil {
+			continue
+		}
+		if v.Standby.PendingSpare != "" {
+			found = append(found, about(what, advice("standby-kept", Fix{}.WithNote("It may have the newest writes, so do not remove that node."), "%s", v.Standby.PendingSpare))...)
+		}
+		if v.Standby.NoQuorum != "" {
+			report := advice
+			if v.Standby.Failover > 0 { // Somebody relies on it.
+				report = problem
+			}
+			found = append(found, about(what, report("standby-quorum", run("skein volume mv --live {} {}", v.Name, need("WORKER")), "%s", v.Standby.NoQuorum))...)
+		}
+	}
+	return found
+}
+
+func (c *cluster) keptSpares(v volume.Volume) (found []Finding) {
+	// Measuring walks all files, so only this volume is asked for.
+	query := url.Values{"name": {v.Name}}
+	if slices.ContainsFunc(v.Copies, func(cp volume.Copy) bool { return cp.Size < 0 }) {
+		query.Set("measure", "1")
+		if measured := list[volume.Volume](c, volume.Path+"?"+query.Encode()); len(measured) == 1 {
+			v.Copies = measured[0].Copies
+		}
+	}
+	for _, cp := range v.Copies {
+		size := "size unknown"
+		if cp.Size >= 0 {
+			size = printable.Bytes(cp.Size)
+		}
+		fix := Fix{}.WithNote("To use it: skein volume backup %s - | skein volume restore --replace %s -", quote(v.Name), quote(v.SpareOf))
+		fix = fix.WithNote("When you miss nothing: skein volume rm --node %s %s", quote(cp.Node), quote(v.Name))
+		found = append(found, advice("standby-kept", fix, "this former standby copy of %s (%s) is kept on node %s, because it may have writes that no other copy has", v.SpareOf, size, cp.Node))
+	}
+	return found
+}
+
+// hasStandby reports whether a volume can fail over.
+func hasStandby(v volume.Volume) bool { return v.Standby != nil && v.Standby.Node != "" }
+
+// volumesToFailOver returns one volume of each set that services use on a node, and that has a standby copy.
+func (c *cluster) volumesToFailOver(nodeID string) (names []string) {
+	var covered []string
+	for _, v := range c.volumes() {
+		isUsedThere := slices.ContainsFunc(v.Copies, func(cp volume.Copy) bool { return cp.NodeID == nodeID && len(cp.Users) > 0 })
+		if hasStandby(v) && isUsedThere && v.Kind == volume.Named && !slices.Contains(covered, v.Name) {
+			names = append(names, v.Name)
+			covered = append(covered, v.Standby.With...)
+		}
+	}
+	return names
+}
