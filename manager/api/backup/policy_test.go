@@ -39,11 +39,14 @@ func TestPolicies(t *testing.T) {
 
 // Names are stored: these must be read for ever.
 var storedNames = map[string]Name{
-	"skein-20260501T140000.250Z.backup":                             {Kind: Cluster, Time: may},
-	"skein-20260501T140000.250Z-c1.backup":                          {Kind: Cluster, Time: may, Cluster: "c1"},
-	"volume-shop_pg-2@db-1.lan-20260501T140000.250Z-c1.tar.zst.age": {Volume, "shop_pg-2", "db-1.lan", may, "c1"},
-	"dump-pg@a-20260501T140000.250Z-c1.zst.age":                     {Dump, "pg", "a", may, "c1"},
-	"image-" + strings.Repeat("a", 64) + "-c1.tar.age":              {Kind: Image, Subject: strings.Repeat("a", 64), Cluster: "c1"},
+	"skein-20260501T140000.250Z.backup":                                  {Kind: Cluster, Time: may},
+	"skein-20260501T140000.250Z-c1.backup":                               {Kind: Cluster, Time: may, Cluster: "c1"},
+	"volume-shop_pg-2@db-1.lan-20260501T140000.250Z-c1.tar.zst.age":      {Kind: Volume, Subject: "shop_pg-2", Host: "db-1.lan", Time: may, Cluster: "c1"},
+	"dump-pg@a-20260501T140000.250Z-c1.zst.age":                          {Kind: Dump, Subject: "pg", Host: "a", Time: may, Cluster: "c1"},
+	"volume-pg@a-20260501T140000.250Z-c1_0a1b2c3d_40960_2_7.tar.zst.age": {Kind: Volume, Subject: "pg", Host: "a", Time: may, Cluster: "c1", Facts: Facts{"0a1b2c3d", 40960, 2, 7}},
+	"dump-pg@a-20260501T140000.250Z-c1_0a1b2c3d_x_1_7.zst.age":           {Kind: Dump, Subject: "pg", Host: "a", Time: may, Cluster: "c1", Facts: Facts{"0a1b2c3d", -1, 1, 7}},
+	"verified-pg@a-20260501T140000.250Z-c1_healthy.age":                  {Kind: Verified, Subject: "pg", Host: "a", Time: may, Cluster: "c1", Proof: "healthy"},
+	"image-" + strings.Repeat("a", 64) + "-c1.tar.age":                   {Kind: Image, Subject: strings.Repeat("a", 64), Cluster: "c1"},
 }
 
 var may = time.Date(2026, 5, 1, 14, 0, 0, 250e6, time.UTC)

@@ -42,6 +42,13 @@ type Status struct {
 	Verified       time.Time `json:",omitzero"` // when one last proved itself
 	Problem        string    `json:",omitempty"`
 	Runs           []Run     `json:",omitempty"` // the newest first
+	Spared         Spared    `json:",omitzero"`
+}
+
+// Spared sums up the backups of a volume that stay in spite of its setting "keep": its last verified one, and those of its former data.
+type Spared struct {
+	Count int
+	Size  int64 // bytes in the target; unpacked bytes where the target does not say
 }
 
 // Run is one attempt to make a backup, or to verify one.
@@ -88,6 +95,11 @@ type Restore struct {
 	As string `json:",omitempty"`
 	// Check is run by a verification in place of the policy's.
 	Check []string `json:",omitempty"`
+	// Together also restores the volumes that were saved with a named one, and Only leaves them as they are. Without either, naming some of
+	// them is refused.
+	Together, Only bool `json:",omitempty"`
+	// Confirmed lists the files of the plans that a person has agreed to. No other backup is taken then, such as one that was made meanwhile.
+	Confirmed []string `json:",omitempty"`
 }
 
 // Get asks for the backup of one volume as a tar archive, for one file in it, or for a dump.

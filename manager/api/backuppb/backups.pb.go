@@ -110,8 +110,9 @@ func (x *Piece) GetFile() *File {
 
 type Moment struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Time          int64                  `protobuf:"varint,1,opt,name=time,proto3" json:"time,omitempty"`     // unix nanoseconds, by the clock of the request
-	Paused        int64                  `protobuf:"varint,2,opt,name=paused,proto3" json:"paused,omitempty"` // nanoseconds
+	Time          int64                  `protobuf:"varint,1,opt,name=time,proto3" json:"time,omitempty"`          // unix nanoseconds, by the clock of the request
+	Paused        int64                  `protobuf:"varint,2,opt,name=paused,proto3" json:"paused,omitempty"`      // nanoseconds
+	Sizes         []int64                `protobuf:"varint,3,rep,packed,name=sizes,proto3" json:"sizes,omitempty"` // unpacked bytes of each volume, if the request has identities
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -158,6 +159,13 @@ func (x *Moment) GetPaused() int64 {
 		return x.Paused
 	}
 	return 0
+}
+
+func (x *Moment) GetSizes() []int64 {
+	if x != nil {
+		return x.Sizes
+	}
+	return nil
 }
 
 type Repository struct {
@@ -228,6 +236,8 @@ type SaveRequest struct {
 	Repository    *Repository            `protobuf:"bytes,4,opt,name=repository,proto3" json:"repository,omitempty"`
 	Cluster       string                 `protobuf:"bytes,5,opt,name=cluster,proto3" json:"cluster,omitempty"` // for names in the repository
 	Host          string                 `protobuf:"bytes,6,opt,name=host,proto3" json:"host,omitempty"`
+	Identities    []string               `protobuf:"bytes,7,rep,name=identities,proto3" json:"identities,omitempty"` // of each volume; none below feature level LevelRollouts, whose names carry no facts
+	Revision      uint64                 `protobuf:"varint,8,opt,name=revision,proto3" json:"revision,omitempty"`    // of the service
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -302,6 +312,20 @@ func (x *SaveRequest) GetHost() string {
 		return x.Host
 	}
 	return ""
+}
+
+func (x *SaveRequest) GetIdentities() []string {
+	if x != nil {
+		return x.Identities
+	}
+	return nil
+}
+
+func (x *SaveRequest) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
 }
 
 type DumpRequest struct {
@@ -406,6 +430,7 @@ type RestoreRequest struct {
 	Replace       bool                   `protobuf:"varint,2,opt,name=replace,proto3" json:"replace,omitempty"`
 	Repository    *Repository            `protobuf:"bytes,3,opt,name=repository,proto3" json:"repository,omitempty"`
 	Rehearsal     *Rehearsal             `protobuf:"bytes,4,opt,name=rehearsal,proto3" json:"rehearsal,omitempty"` // set: the volumes are scratch, and go when the service has been tried on them
+	Size          int64                  `protobuf:"varint,5,opt,name=size,proto3" json:"size,omitempty"`          // unpacked bytes of all volumes; 0: not known
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -466,6 +491,13 @@ func (x *RestoreRequest) GetRehearsal() *Rehearsal {
 		return x.Rehearsal
 	}
 	return nil
+}
+
+func (x *RestoreRequest) GetSize() int64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
 }
 
 type RestoredVolume struct {
@@ -600,6 +632,7 @@ type Restored struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Aside         []string               `protobuf:"bytes,1,rep,name=aside,proto3" json:"aside,omitempty"` // the names of the volumes that were in the way
 	Proof         string                 `protobuf:"bytes,2,opt,name=proof,proto3" json:"proof,omitempty"` // of a rehearsal: what has passed
+	How           string                 `protobuf:"bytes,3,opt,name=how,proto3" json:"how,omitempty"`     // the same as a volume.Proof
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -644,6 +677,13 @@ func (x *Restored) GetAside() []string {
 func (x *Restored) GetProof() string {
 	if x != nil {
 		return x.Proof
+	}
+	return ""
+}
+
+func (x *Restored) GetHow() string {
+	if x != nil {
+		return x.How
 	}
 	return ""
 }
@@ -799,15 +839,16 @@ const file_backups_proto_rawDesc = "" +
 	"\x05added\x18\x03 \x01(\x03R\x05added\x120\n" +
 	"\x06moment\x18\x04 \x01(\v2\x18.skein.backups.v1.MomentR\x06moment\x12:\n" +
 	"\arestore\x18\x05 \x01(\v2 .skein.backups.v1.RestoreRequestR\arestore\x12*\n" +
-	"\x04file\x18\x06 \x01(\v2\x16.skein.backups.v1.FileR\x04file\"4\n" +
+	"\x04file\x18\x06 \x01(\v2\x16.skein.backups.v1.FileR\x04file\"J\n" +
 	"\x06Moment\x12\x12\n" +
 	"\x04time\x18\x01 \x01(\x03R\x04time\x12\x16\n" +
-	"\x06paused\x18\x02 \x01(\x03R\x06paused\"F\n" +
+	"\x06paused\x18\x02 \x01(\x03R\x06paused\x12\x14\n" +
+	"\x05sizes\x18\x03 \x03(\x03R\x05sizes\"F\n" +
 	"\n" +
 	"Repository\x12\x10\n" +
 	"\x03url\x18\x01 \x01(\tR\x03url\x12\x10\n" +
 	"\x03env\x18\x02 \x03(\tR\x03env\x12\x14\n" +
-	"\x05limit\x18\x03 \x01(\x03R\x05limit\"\xbf\x01\n" +
+	"\x05limit\x18\x03 \x01(\x03R\x05limit\"\xfb\x01\n" +
 	"\vSaveRequest\x12\x18\n" +
 	"\avolumes\x18\x01 \x03(\tR\avolumes\x12\x16\n" +
 	"\x06freeze\x18\x02 \x01(\x03R\x06freeze\x12\x12\n" +
@@ -816,19 +857,24 @@ const file_backups_proto_rawDesc = "" +
 	"repository\x18\x04 \x01(\v2\x1c.skein.backups.v1.RepositoryR\n" +
 	"repository\x12\x18\n" +
 	"\acluster\x18\x05 \x01(\tR\acluster\x12\x12\n" +
-	"\x04host\x18\x06 \x01(\tR\x04host\"@\n" +
+	"\x04host\x18\x06 \x01(\tR\x04host\x12\x1e\n" +
+	"\n" +
+	"identities\x18\a \x03(\tR\n" +
+	"identities\x12\x1a\n" +
+	"\brevision\x18\b \x01(\x04R\brevision\"@\n" +
 	"\vDumpRequest\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x18\n" +
 	"\acommand\x18\x02 \x03(\tR\acommand\"$\n" +
 	"\fImageRequest\x12\x14\n" +
-	"\x05image\x18\x01 \x01(\tR\x05image\"\xdf\x01\n" +
+	"\x05image\x18\x01 \x01(\tR\x05image\"\xf3\x01\n" +
 	"\x0eRestoreRequest\x12:\n" +
 	"\avolumes\x18\x01 \x03(\v2 .skein.backups.v1.RestoredVolumeR\avolumes\x12\x18\n" +
 	"\areplace\x18\x02 \x01(\bR\areplace\x12<\n" +
 	"\n" +
 	"repository\x18\x03 \x01(\v2\x1c.skein.backups.v1.RepositoryR\n" +
 	"repository\x129\n" +
-	"\trehearsal\x18\x04 \x01(\v2\x1b.skein.backups.v1.RehearsalR\trehearsal\"V\n" +
+	"\trehearsal\x18\x04 \x01(\v2\x1b.skein.backups.v1.RehearsalR\trehearsal\x12\x12\n" +
+	"\x04size\x18\x05 \x01(\x03R\x04size\"V\n" +
 	"\x0eRestoredVolume\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05stack\x18\x02 \x01(\tR\x05stack\x12\x1a\n" +
@@ -839,10 +885,11 @@ const file_backups_proto_rawDesc = "" +
 	"assignment\x12\"\n" +
 	"\fdependencies\x18\x02 \x03(\fR\fdependencies\x12\x14\n" +
 	"\x05check\x18\x03 \x03(\tR\x05check\x12\x18\n" +
-	"\atimeout\x18\x04 \x01(\x03R\atimeout\"6\n" +
+	"\atimeout\x18\x04 \x01(\x03R\atimeout\"H\n" +
 	"\bRestored\x12\x14\n" +
 	"\x05aside\x18\x01 \x03(\tR\x05aside\x12\x14\n" +
-	"\x05proof\x18\x02 \x01(\tR\x05proof\"L\n" +
+	"\x05proof\x18\x02 \x01(\tR\x05proof\x12\x10\n" +
+	"\x03how\x18\x03 \x01(\tR\x03how\"L\n" +
 	"\x04File\x12\x1c\n" +
 	"\tdirectory\x18\x01 \x01(\tR\tdirectory\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +

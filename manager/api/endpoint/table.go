@@ -162,6 +162,10 @@ var (
 		Doc: "Starts the volume's tasks on its standby copy. `Force` does so where the cluster would ask."})
 	MoveRunningVolume = add[volume.Request, volume.Handover]("POST "+volume.Path+"/move", Row{By: Leader,
 		Doc: "Moves a volume, and those that its tasks have beside it, to `Node` or any that fits. The tasks stop only for the last changes."})
+	GetVolumeHistory = add[None, volume.History]("GET "+volume.Path+"/history", Row{By: Leader,
+		Query: "name", Doc: "Lists the recovery points of a volume, the newest first: live copies, spares, standby copies and backups."})
+	PlanVolume = add[volume.PlanRequest, volume.Plan]("POST "+volume.Path+"/plan", Row{By: Leader,
+		Doc: "Tells what a failover, a move or the removal of a copy would lose. It changes nothing."})
 	MoveVolumes = add[VolumeMove, VolumeMove]("POST /skein/volumes/move", Row{By: Manager,
 		Doc: "Moves volumes to another node."})
 	BackUpVolume = add[None, Bytes]("GET /skein/volumes/{id}/backup", Row{By: NodeInQuery, Audit: Always,
@@ -206,6 +210,8 @@ var (
 		Doc: "Tries services on their restored volumes."})
 	RestoreBackups = add[backup.Restore, []backup.Outcome]("POST /skein/backups/restore", Row{By: Leader,
 		Doc: "Restores volumes, and with `All` images."})
+	PlanRestore = add[backup.Restore, []volume.Plan]("POST /skein/backups/plan", Row{By: Leader,
+		Doc: "Tells what a restore would do: what it would lose, the room that it needs, and the newer recovery points. It changes nothing."})
 	ReadBackup = add[backup.Get, Bytes]("POST /skein/backups/get", Row{By: Manager,
 		Doc: "Streams the backup of a volume as a tar archive, one file of it, or a dump."})
 	ResumeBackups = add[None, struct{}]("POST /skein/backups/resume", Row{By: Leader,

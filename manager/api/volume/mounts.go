@@ -39,7 +39,7 @@ func IsLocal(m mount.Mount) bool {
 	return m.Type == mount.TypeVolume && (driver.Name == "" || driver.Name == "local") && !stackvolume.ReachesHost(driver.Options)
 }
 
-// LabelUnnamed marks a volume that is Unnamed. Its value is the path in the container.
+// LabelUnnamed marks a volume that is Unnamed. Its value is the path in the container, or UnknownPath.
 const LabelUnnamed = "skein.volume.unnamed"
 
 // maxTargetInName keeps the name of an unnamed volume within the 128 characters of any volume's.
@@ -56,4 +56,33 @@ func UnnamedName(service string, slot uint64, target string) string {
 	readable := notInName.ReplaceAllString(strings.TrimPrefix(target, "/"), "-")
 	readable = readable[max(0, len(readable)-maxTargetInName):]
 	return fmt.Sprintf("%s%s-%.3x", UnnamedPrefix(service, slot), readable, sha256.Sum256([]byte(target)))
+}
+
+// UnknownPath stands for the path of an unnamed volume that was restored. A backup has its name only.
+const UnknownPath = "unknown"
+
+var (
+	unnamedNames = regexp.MustCompile(`^[\w-]+\.\d+\.([\w-]*-[0-9a-f]{6})$`)
+	asideNames   = regexp.MustCompile(`^(.+)\.before-\d{8}-\d{6}(?:-\d+)?$`)
+)
+
+// IsUnnamedName reports whether UnnamedName may have made a name.
+func IsUnnamedName(name string) bool {
+	_, isAside := AsideOf(name)
+	return !isAside && unnamedNames.MatchString(name)
+}
+
+// IsUnnamedAt reports whether a name is that of some slot's unnamed volume at a path in its containers.
+func IsUnnamedAt(name, target string) bool {
+	m := unnamedNames.FindStringSubmatch(name)
+	return m != nil && UnnamedPrefix("", 0)+m[1] == UnnamedName("", 0, target)
+}
+
+// AsideOf returns the name that a volume had before a restore put it aside.
+func AsideOf(name string) (original string, ok bool) {
+	m := asideNames.FindStringSubmatch(name)
+	if m == nil {
+		return "", false
+	}
+	return m[1], true
 }
