@@ -9,6 +9,7 @@ import (
 	"skein/manager/api/backup"
 	"skein/manager/api/backup/destination"
 	"skein/manager/api/endpoint"
+	"skein/manager/api/printable"
 	"skein/manager/api/volume"
 )
 
@@ -27,6 +28,11 @@ func (c *cluster) checkBackups() (found []Finding) {
 		}
 		if s.Problem != "" {
 			found = append(found, about(what, problem("backup", fix.WithNote("Remove the cause first."), "%s", s.Problem))...)
+		}
+		if s.Spared.Count > 0 {
+			fix := run("skein volume history {}", s.Name).WithNote("Delete the files that you no longer need from the target.")
+			found = append(found, about(what, advice("backup-kept", fix, `backups stay in %s beyond "keep", as the last verified ones or as those of former data: %d, with %s`,
+				s.Target, s.Spared.Count, printable.Bytes(s.Spared.Size)))...)
 		}
 	}
 	var bare []string

@@ -121,14 +121,25 @@ type Own struct {
 	Name   string // REPOSITORY@DIGEST
 	Digest digest.Digest
 	Node   string // where it was made
+	// ForRollback is set if only a rollback would start tasks from it.
+	ForRollback bool
 }
 
-// OwnInUse lists those that tasks may be started from at any time.
+// OwnInUse lists those that tasks may be started from at any time, or after a rollback.
 func OwnInUse(tx store.ReadTx) (list []Own) {
 	c := readCatalog(tx, &memo[[]need]{}, &memo[record]{})
+	previous := map[string]bool{} // digests
+	for _, svc := range tx.Services() {
+		if svc.Previous != nil {
+			for _, n := range needsOf(svc.Previous, "", false) {
+				previous[n.digest] = true
+			}
+		}
+	}
 	for _, n := range c.toCopy {
-		if d := digest.Digest(n.digest); n.current && d.Validate() == nil && d.Algorithm() == digest.SHA256 {
-			list = append(list, Own{n.repository + "@" + n.digest, d, c.own[n.digest].Node})
+		d := digest.Digest(n.digest)
+		if (n.current || previous[n.digest]) && d.Validate() == nil && d.Algorithm() == digest.SHA256 {
+			list = append(list, Own{Name: n.repository + "@" + n.digest, Digest: d, Node: c.own[n.digest].Node, ForRollback: !n.current})
 		}
 	}
 	return list

@@ -17,8 +17,6 @@ import (
 	"skein/agent/api/dockerapi"
 	"skein/agent/engine/secretfiles"
 	"skein/agent/engine/volumeservice"
-	"skein/agent/volumes"
-	"skein/agent/volumes/snapshot"
 	"skein/manager/api"
 	"skein/manager/api/backup"
 	"skein/manager/api/backup/destination"
@@ -83,14 +81,24 @@ func (s *Server) saveVolumes(ctx context.Context, r *backuppb.SaveRequest, to pi
 		}
 	}()
 	moment := time.Unix(0, r.Time).Add(snapshot.Taken.Sub(asked)) // one clock orders all backups
-	if err := to.Send(&backuppb.Piece{Moment: &backuppb.Moment{Time: moment.UnixNano(), Paused: int64(snapshot.Paused)}}); err != nil {
+	taken := &backuppb.Moment{Time: moment.UnixNano(), Paused: int64(snapshot.Paused)}
+	if len(r.Identities) > 0 {
+		for _, volume := range r.Volumes {
+			size, err := unpackedSize(snapshot.Dir(volume))
+			if err != nil {
+				return fmt.Errorf("volume %s: %w", volume, err)
+			}
+			taken.Sizes = append(taken.Sizes, size)
+		}
+	}
+	if err := to.Send(&backuppb.Piece{Moment: taken}); err != nil {
 		return err
 	}
-	for _, volume := range r.Volumes {
+	for i, volume := range r.Volumes {
 		if r.Repository == nil {
 			err = backuppb.Send(to, func(w io.Writer) error { return snapshot.Save(ctx, volume, w) })
 		} else {
-			name := backup.Name{Kind: backup.Volume, Subject: volume, Host: r.Host, Time: moment, Cluster: r.Cluster}
+			name := r.NameOf(i, taken)
 			end := &backuppb.Piece{End: true}
 			if end.Added, err = s.repository(r.Repository).SaveTree(ctx, name.String(), snapshot.Dir(volume), backup.DataDir); err == nil {
 				err = to.Send(end)
@@ -170,45 +178,4 @@ func (s *Server) LoadImage(from upload) error {
 		return api.ToGRPC(err)
 	}
 	return from.SendAndClose(&backuppb.Done{})
-}
-
-// Restore implements backuppb.NodeBackupsServer.
-func (s *Server) Restore(from grpc.ClientStreamingServer[backuppb.Piece, backuppb.Restored]) error {
-	first, err := from.Recv()
-	if err != nil {
-		return err
-	}
-	ctx, r := from.Context(), first.GetRestore()
-	var list []volumeservice.Restoring
-	for _, v := range r.GetVolumes() {
-		want := volumes.Volume{Name: v.Name}
-		if v.Stack != "" {
-			want.Labels = map[string]string{api.StackLabel: v.Stack}
-		}
-		list = append(list, volumeservice.Restoring{Volume: want, Unpack: func(dir string) error {
-			if r.Repository != nil {
-				return s.repository(r.Repository).RestoreTree(ctx, v.Snapshot, dir)
-			}
-			return s.unpack(ctx, backuppb.Content(from), dir)
-		}})
-	}
-	answer := &backuppb.Restored{}
-	if r.GetRehearsal() != nil {
-		answer.Proof, err = s.rehearse(ctx, list, r.Rehearsal)
-	} else {
-		answer.Aside, err = s.Volumes.RestoreTogether(list, r.GetReplace())
-	}
-	if err != nil {
-		return api.ToGRPC(err)
-	}
-	return from.SendAndClose(answer)
-}
-
-// unpack reads an archive to its very end: only there does the sender vouch for it.
-func (s *Server) unpack(ctx context.Context, archive io.Reader, dir string) error {
-	if err := volumeservice.Extract(ctx, dir, io.TeeReader(archive, snapshot.RoomGuard(dir, s.Reserve))); err != nil {
-		return err
-	}
-	_, err := io.Copy(io.Discard, archive)
-	return err
 }

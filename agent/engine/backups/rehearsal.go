@@ -5,7 +5,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
+	"path"
 	"slices"
 	"time"
 
@@ -22,6 +24,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/backup/destination"
 	"skein/manager/api/backuppb"
+	"skein/manager/api/volume"
 	"skein/runtime/backoff"
 	"skein/runtime/errkind"
 )
@@ -36,25 +39,40 @@ const (
 )
 
 // rehearse restores volumes as scratch ones, runs a service on them that can reach nothing, and says what it has passed.
-func (s *Server) rehearse(ctx context.Context, list []volumeservice.Restoring, r *backuppb.Rehearsal) (proof string, err error) {
+func (s *Server) rehearse(ctx context.Context, list []volumeservice.Restoring, r *backuppb.Rehearsal) (proof volume.Proof, err error) {
 	id := api.NewID()
 	defer func() {
 		ctx := context.WithoutCancel(ctx)
 		err = errors.Join(err, s.removeScratch(ctx, scratchLabel+"="+id), s.Secrets.Remove(id))
 	}()
 	scratch := map[string]string{}
+	var restored int64
 	for i, v := range list {
+		list[i].Unpack = func(dir string) error {
+			if err := v.Unpack(dir); err != nil {
+				return err
+			}
+			size, err := unpackedSize(dir)
+			restored += size
+			return err
+		}
 		scratch[v.Volume.Name] = record.NewID()
 		list[i].Volume = volumes.Volume{Name: scratch[v.Volume.Name], Anonymous: true, Labels: map[string]string{scratchLabel: id}}
 	}
 	if _, err := s.Volumes.RestoreTogether(list, false); err != nil {
 		return "", err
 	}
+	if restored == 0 { // A database would set itself up anew, and pass every check.
+		return "", errkind.Precondition("it is empty: check that the volume is mounted where the app keeps its data")
+	}
 	req, err := s.request(ctx, id, r, scratch)
 	if err != nil {
 		return "", err
 	}
 	if err := s.Pull(ctx, &api.PullImageRequest{Image: req.Config.Image}); err != nil {
+		return "", err
+	}
+	if err := s.mountAnonymous(ctx, req, scratch); err != nil {
 		return "", err
 	}
 	made, err := s.Containers.ContainerCreate(ctx, "skein-verify-"+id, req, "")
@@ -113,6 +131,34 @@ func (s *Server) request(ctx context.Context, id string, r *backuppb.Rehearsal, 
 	return req, err
 }
 
+// mountAnonymous mounts restored anonymous volumes at the paths for which the container would get empty ones.
+func (s *Server) mountAnonymous(ctx context.Context, req container.CreateRequest, scratch map[string]string) error {
+	img, err := s.Images.ImageInspect(ctx, req.Config.Image)
+	if err != nil {
+		return err
+	}
+	mounts := req.HostConfig.Mounts
+	if img.Config != nil {
+		for _, target := range slices.Sorted(maps.Keys(img.Config.Volumes)) {
+			_, isTmpfs := req.HostConfig.Tmpfs[target]
+			isMounted := slices.ContainsFunc(mounts, func(m mount.Mount) bool { return path.Clean(m.Target) == path.Clean(target) })
+			if !isTmpfs && !isMounted {
+				mounts = append(mounts, mount.Mount{Type: mount.TypeVolume, Target: target})
+			}
+		}
+	}
+	names := slices.Sorted(maps.Keys(scratch))
+	for i, m := range mounts {
+		saved := slices.IndexFunc(names, func(name string) bool { return volume.IsUnnamedAt(name, m.Target) })
+		if m.Type == mount.TypeVolume && m.Source == "" && saved >= 0 {
+			mounts[i].Source = scratch[names[saved]]
+			mounts[i].VolumeOptions = &mount.VolumeOptions{NoCopy: true}
+		}
+	}
+	req.HostConfig.Mounts = mounts
+	return nil
+}
+
 // harmless puts a restored volume, or an empty one, in place of a mount through which data could be changed.
 func (s *Server) harmless(ctx context.Context, m mount.Mount, scratch map[string]string) mount.Mount {
 	empty := mount.Mount{Type: mount.TypeVolume, Target: m.Target}
@@ -143,7 +189,7 @@ func (s *Server) harmless(ctx context.Context, m mount.Mount, scratch map[string
 }
 
 // prove waits for the health check, and then runs check once. Without a health check, check is repeated until it passes.
-func (s *Server) prove(ctx context.Context, id string, check []string) (string, error) {
+func (s *Server) prove(ctx context.Context, id string, check []string) (volume.Proof, error) {
 	c, err := s.Containers.ContainerInspect(ctx, id, false)
 	if err != nil {
 		return "", err
@@ -154,14 +200,22 @@ func (s *Server) prove(ctx context.Context, id string, check []string) (string, 
 		if err := backoff.Sleep(ctx, stayUp); err != nil {
 			return "", context.Cause(ctx)
 		}
-		return fmt.Sprintf("the service has run for %v; it has no health check, and no check was given", stayUp), s.alive(ctx, id)
+		return volume.ProofStarted, s.alive(ctx, id)
 	case health == nil:
-		return "the check has passed", s.await(ctx, id, check)
+		return volume.ProofChecked, s.await(ctx, id, check)
 	}
 	if err := s.await(ctx, id, health); err != nil || check == nil {
-		return "the health check has passed", err
+		return volume.ProofHealthy, err
 	}
-	return "the health check and the check have passed", s.exec(ctx, id, check, nil)
+	return volume.ProofHealthyAndChecked, s.exec(ctx, id, check, nil)
+}
+
+// proofInWords is what a person reads of each proof.
+var proofInWords = map[volume.Proof]string{
+	volume.ProofStarted:           fmt.Sprintf("the service has run for %v; it has no health check, and no check was given", stayUp),
+	volume.ProofHealthy:           "the health check has passed",
+	volume.ProofChecked:           "the check has passed",
+	volume.ProofHealthyAndChecked: "the health check and the check have passed",
 }
 
 func healthCommand(c *container.Config) []string {

@@ -58,6 +58,9 @@ func (b *Backups) Feature() feature.Feature {
 			endpoint.BindBody(endpoint.RunBackups, b.runNow),
 			endpoint.BindBody(endpoint.VerifyBackups, b.verifyNow),
 			endpoint.BindBody(endpoint.RestoreBackups, b.restore),
+			endpoint.BindBody(endpoint.PlanRestore, b.answerPlan),
+			endpoint.Bind(endpoint.GetVolumeHistory, b.volumeHistory),
+			endpoint.BindBody(endpoint.PlanVolume, b.planVolume),
 		),
 	}
 }

@@ -3,6 +3,7 @@ package backups
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -37,33 +38,33 @@ import (
 // changes the policy, "=" compares the times of the backups, and "?" looks for a text in the volume's problem, or for none.
 func TestScripts(t *testing.T) {
 	for name, script := range map[string]string{
-		"each time once":         "4m = 1m =00:05 2h =00:05,01:00,02:00 ?",
-		"another leader":         "61m stop lead 1m =00:05,01:00",
-		"missed times get one":   "6m stop 3h lead =00:05,03:06 1h =00:05,03:06,04:00",
-		"the leader dies before": "6m stall 55m stop sound lead 1m =00:05,01:01 ?",
-		"the leader dies after":  "6m mute 55m stop sound lead 2m =00:05,01:00 ?",
-		"keep a number":          "keep=2 3h =02:00,03:00",
-		"keep an age":            "keep=150m 4h =02:00,03:00,04:00",
-		"failures remove none":   "keep=1h 1h cut 48h =00:05,01:00 ?broken sound 1h =02:00 ?",
-		"a retry comes sooner":   "6m cut 54m ?broken sound 1m =00:05,01:01 ?",
-		"a target that stalls":   "6m stall 65m ?nothing sound 1h =00:05,01:20,02:00 ?",
-		"a target that lies":     "keep=1 6m lie 1h =00:05 ?does",
-		"a node that lies":       "keep=1 6m ahead 1h =00:05 ?cannot",
-		"a node that is down":    "6m down 54m ?away ready 1m =00:05,01:01",
-		"overdue":                "6m stop 1h ? 1h ?due",
-		"a drill":                "keep=1 6m restored 5h =00:05 ?drill resume 1s =05:06 ?",
-		"the proven one stays":   "keep=1 verify=@daily 3h =00:05,03:00 ?",
-		"a backup that rots":     "verify=@daily 23h schedule=off rot 2h ?verification",
-		"an unknown target":      "to=elsewhere 2h = ?elsewhere",
-		"off":                    "schedule=off 48h = ?",
+		"each time once":               "4m = 1m =00:05 2h =00:05,01:00,02:00 ?",
+		"another leader":               "61m stop lead 1m =00:05,01:00",
+		"missed times get one":         "6m stop 3h lead =00:05,03:06 1h =00:05,03:06,04:00",
+		"the leader dies before":       "6m stall 55m stop sound lead 1m =00:05,01:01 ?",
+		"the leader dies after":        "6m mute 55m stop sound lead 2m =00:05,01:00 ?",
+		"keep a number":                "keep=2 3h =02:00,03:00",
+		"keep an age":                  "keep=150m 4h =02:00,03:00,04:00",
+		"failures remove none":         "keep=1h 1h cut 48h =00:05,01:00 ?broken sound 1h =02:00 ?",
+		"a retry comes sooner":         "6m cut 54m ?broken sound 1m =00:05,01:01 ?",
+		"a target that stalls":         "6m stall 65m ?nothing sound 1h =00:05,01:20,02:00 ?",
+		"a target that lies":           "keep=1 6m lie 1h =00:05 ?does",
+		"a node that lies":             "keep=1 6m ahead 1h =00:05 ?cannot",
+		"a node that is down":          "6m down 54m ?away ready 1m =00:05,01:01",
+		"overdue":                      "6m stop 1h ? 1h ?due",
+		"a drill":                      "keep=1 6m restored 5h =00:05 ?drill resume 1s =05:06 ?",
+		"the proven one stays":         "keep=1 verify=@daily 3h =00:05,03:00 ?",
+		"a backup that rots":           "verify=@daily 23h schedule=off rot 2h ?verification",
+		"new data pushes out none":     "keep=2 verify=@daily 2h =00:05,01:00,02:00 recreate 4h =00:05,01:00,02:00,05:00,06:00 ?",
+		"former data keeps its newest": "keep=90m 2h recreate 4h =02:00,05:00,06:00 ?",
+		"a shrunken backup":            "verify=@hourly 90m shrink 3h ?shrunk",
+		"a removal that fails":         "keep=1 6m locked 1h =00:05,01:00 ?removed sound 1h =02:00 ?",
+		"an unknown target":            "to=elsewhere 2h = ?elsewhere",
+		"off":                          "schedule=off 48h = ?",
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w := newWorld(t)
-				for word := range strings.FieldsSeq("lead " + script + " stop") {
-					w.do(word)
-					synctest.Wait()
-				}
+				newWorld(t).play("lead " + script + " stop")
 			})
 		})
 	}
@@ -99,6 +100,53 @@ func TestWhatIsRestored(t *testing.T) {
 		expect(restore(backup.Selection{Key: w.key}), "got data of 02:00")
 		w.do("rot")
 		expect(restore(backup.Selection{Key: w.key, At: start.Add(time.Hour)}), "true}] <nil> got data of 02:00")
+	})
+}
+
+func TestAProofSurvivesTheService(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.play("lead keep=1 verify=@daily 10m stop")
+		_, err := w.Store.Update(t.Context(), func(tx store.WriteTx) error {
+			forgetStates(tx, "nas", nil)
+			return nil
+		})
+		w.must(err)
+		w.play("verify=off lead 3h =00:05,03:00 stop")
+		statuses, err := w.status(t.Context(), feature.Request{})
+		w.must(err)
+		if spared := statuses[0].Spared; spared.Count != 1 || spared.Size == 0 {
+			t.Errorf("the status has %+v as spared, want the verified backup with its size", spared)
+		}
+	})
+}
+
+func TestTheStateIsSavedSoonAfterADeploy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		_, err := w.setTarget(t.Context(), feature.Request{Ref: "nas"}, backup.Target{URL: "/nas", Nodes: []string{"n"}, RecoveryKey: w.key, Schedule: "@daily"})
+		w.must(err)
+		w.play("lead 20m keep=3 1m 20m keep=4 15s keep=5 1h stop")
+		var times []string
+		for _, file := range slices.Sorted(maps.Keys(w.node.files)) {
+			if name, _ := backup.ParseName(file); name.Kind == backup.Cluster && name.Time.Minute() >= 20 {
+				times = append(times, name.Time.Format(time.TimeOnly))
+			}
+		}
+		if want := []string{"00:20:10", "00:41:10", "00:42:10"}; !slices.Equal(times, want) {
+			t.Errorf("the state was saved at %v, want %v", times, want)
+		}
+	})
+}
+
+func TestRestoringAllTwiceDoesNoHarm(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.play("lead 10m stop")
+		outcomes, err := w.restore(t.Context(), feature.Request{}, backup.Restore{Selection: backup.Selection{All: true}})
+		if err != nil || len(outcomes) != 1 || outcomes[0].Failed || w.node.restored != "" {
+			t.Errorf("%v, %v, and the node got %q: want a volume that is in order left alone", outcomes, err, w.node.restored)
+		}
 	})
 }
 
@@ -141,17 +189,27 @@ func newWorld(t *testing.T) *world {
 	w.Store.View(func(tx store.ReadTx) { revision = tx.Service("db").Revision })
 	w.commit(&api.Change{Kind: &api.Change_CreateTasks{CreateTasks: &api.TaskCreate{ServiceId: "db", Revision: revision, Items: []*api.TaskCreate_Item{{Slot: 1, Generation: 1}}}}})
 	w.commit(&api.Change{Kind: &api.Change_PlaceTasks{PlaceTasks: &api.TaskPlacement{TaskIds: []string{task}, NodeIds: []string{"n"}}}})
-	_, err := w.Store.Update(t.Context(), func(tx store.WriteTx) error {
-		c := volumes.Open(tx, nil)
-		c.Claim(&volumepb.ClaimRequest{NodeId: "n", TaskId: task, Start: true, Found: []*volumepb.Found{{Name: "data", Kind: string(volume.Named), Id: "x", Generation: 1}}})
-		tx.Add(c.Changes()...)
-		return nil
-	})
-	w.must(err)
+	w.createVolume("x")
+	var err error
 	w.key, _, err = backup.NewKey()
 	w.must(err)
 	w.setUp(false)
 	return w
+}
+
+// createVolume gives the task a volume with new data, in place of any that it had.
+func (w *world) createVolume(id string) {
+	_, err := w.Store.Update(w.t.Context(), func(tx store.WriteTx) error {
+		c := volumes.Open(tx, nil)
+		if former := c.On("data", "n"); former != nil {
+			w.must(c.Forget(former, true))
+		}
+		found := []*volumepb.Found{{Name: "data", Kind: string(volume.Named), Id: id, Generation: 1}}
+		c.Claim(&volumepb.ClaimRequest{NodeId: "n", TaskId: api.TaskID("db", 1, "", 1), Start: true, Found: found})
+		tx.Add(c.Changes()...)
+		return nil
+	})
+	w.must(err)
 }
 
 func (w *world) must(err error) {
@@ -167,6 +225,14 @@ func (w *world) setUp(noClusterKey bool) {
 	_, err := w.setTarget(w.t.Context(), feature.Request{Ref: "nas"},
 		backup.Target{URL: "/nas", Nodes: []string{"n"}, RecoveryKey: w.key, Schedule: backup.Off, NoClusterKey: noClusterKey})
 	w.must(err)
+}
+
+func (w *world) play(script string) {
+	w.t.Helper()
+	for word := range strings.FieldsSeq(script) {
+		w.do(word)
+		synctest.Wait()
+	}
 }
 
 func (w *world) do(word string) {
@@ -211,6 +277,8 @@ func (w *world) do(word string) {
 		w.Store.View(func(tx store.ReadTx) { c = proto.CloneOf(tx.Cluster()) })
 		c.Generation++
 		w.commit(&api.Change{Kind: &api.Change_PutCluster{PutCluster: c}})
+	case word == "recreate":
+		w.createVolume("y")
 	case word == "resume":
 		_, err := w.resume(w.t.Context(), feature.Request{})
 		w.must(err)
@@ -249,8 +317,9 @@ func (n *node) times() string {
 	defer n.mu.Unlock()
 	var times []string
 	for _, file := range slices.Sorted(maps.Keys(n.files)) {
-		name, _ := backup.ParseName(file)
-		times = append(times, clock(name.Time))
+		if name, _ := backup.ParseName(file); name.Kind == backup.Volume {
+			times = append(times, clock(name.Time))
+		}
 	}
 	return strings.Join(times, ",")
 }
@@ -259,7 +328,11 @@ func (n *node) SaveVolumes(r *backuppb.SaveRequest, to grpc.ServerStreamingServe
 	if n.has("ahead") {
 		r.Time += int64(time.Hour)
 	}
-	if err := to.Send(&backuppb.Piece{Moment: &backuppb.Moment{Time: r.Time}}); err != nil {
+	size := int64(1 << 30)
+	if n.has("shrink") {
+		size = 1 << 20
+	}
+	if err := to.Send(&backuppb.Piece{Moment: &backuppb.Moment{Time: r.Time, Sizes: []int64{size}}}); err != nil {
 		return err
 	}
 	if err := to.Send(&backuppb.Piece{Data: []byte("data of " + clock(time.Now()))}); err != nil || n.has("cut") {
@@ -328,6 +401,9 @@ func (n *node) ListFiles(_ context.Context, f *backuppb.File) (*backuppb.Files, 
 }
 
 func (n *node) RemoveFile(_ context.Context, f *backuppb.File) (*backuppb.Done, error) {
+	if n.has("locked") {
+		return nil, errors.New("access denied")
+	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	delete(n.files, f.Name)

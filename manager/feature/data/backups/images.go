@@ -16,6 +16,7 @@ import (
 	"skein/manager/feature"
 	"skein/manager/images"
 	"skein/manager/store"
+	"skein/manager/store/decision"
 )
 
 // saveState saves the images that the state needs and the target lacks, and then the state, also if an image cannot be had.
@@ -46,9 +47,15 @@ func (s *saver) saveImages(ctx context.Context) (failed error) {
 	nodes = slices.DeleteFunc(nodes, func(n *store.Node) bool { return !feature.IsReady(n) })
 	for _, img := range needed {
 		name := imageName(img, s.cluster)
-		if !slices.ContainsFunc(saved, func(b backup.Backup) bool { return b.Name == name }) {
-			failed = errors.Join(failed, s.saveImage(ctx, img, name, nodes))
+		if slices.ContainsFunc(saved, func(b backup.Backup) bool { return b.Name == name }) {
+			continue
 		}
+		err := s.saveImage(ctx, img, name, nodes)
+		if err != nil && img.ForRollback { // No node may have it any more, and the services run without it.
+			s.run.Note = decision.OneLine("a rollback would lack its "+err.Error(), maxError)
+			continue
+		}
+		failed = errors.Join(failed, err)
 	}
 	now := time.Now().UTC()
 	return errors.Join(failed, s.update(ctx, s.job, func(st *state) {
@@ -114,7 +121,11 @@ func (b *Backups) restoreImages(ctx context.Context, sel backup.Selection) (outc
 				break
 			}
 		}
-		outcomes = append(outcomes, outcome([]string{img.Name}, "restored", err))
+		done := "restored"
+		if err != nil && img.ForRollback {
+			done, err = "not restored, so a rollback would lack it: "+err.Error(), nil
+		}
+		outcomes = append(outcomes, outcome([]string{img.Name}, done, err))
 	}
 	return outcomes, nil
 }

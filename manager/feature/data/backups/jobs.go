@@ -2,12 +2,14 @@ package backups
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"skein/manager/api"
 	"skein/manager/api/backup"
 	"skein/manager/api/volume"
 	"skein/manager/store"
+	"skein/manager/volumes"
 )
 
 // job is what is saved in one run: volumes of a service that have the same target and times, one dump, or the cluster's state.
@@ -15,6 +17,7 @@ type job struct {
 	backup.Policy                 // of the first volume
 	policies      []backup.Policy // of all
 	service       *store.Service  // nil for the state
+	slot          uint64          // for which the names of the volumes were filled in; 0: they are no templates
 }
 
 // stateSubject stands for the cluster's state where volumes are named.
@@ -66,26 +69,64 @@ func jobs(tx store.ReadTx) (list []*job) {
 		policies, _ := backup.Policies(svc.Spec.Labels) // checked when they were set
 		first := len(list)
 		for _, p := range policies {
-			if taken[p.Volume] {
-				continue
-			}
-			taken[p.Volume] = true
-			i := slices.IndexFunc(list[first:], func(j *job) bool {
-				return j.Dump == nil && p.Dump == nil && j.To == p.To && j.Schedule == p.Schedule && j.Timezone == p.Timezone
-			})
-			if i < 0 {
-				list = append(list, &job{p, []backup.Policy{p}, svc})
-			} else {
-				list[first+i].add(p)
+			for _, own := range jobsOfPolicy(tx, svc, p) {
+				if taken[own.Volume] {
+					continue
+				}
+				taken[own.Volume] = true
+				if i := slices.IndexFunc(list[first:], own.isSavedWith); i >= 0 {
+					list[first+i].add(own.Policy)
+				} else {
+					list = append(list, own)
+				}
 			}
 		}
 	}
 	for _, t := range targets.List(tx, "") {
 		keep, _ := backup.ParseKeep(t.Value.Keep)
 		p := backup.Policy{Volume: stateSubject, To: t.Name, Schedule: t.Value.Schedule, Keep: keep}
-		list = append(list, &job{p, []backup.Policy{p}, nil})
+		list = append(list, &job{Policy: p, policies: []backup.Policy{p}})
 	}
 	return list
+}
+
+// jobsOfPolicy returns the job for the volume of a policy, or one for each slot if its name is a template.
+func jobsOfPolicy(tx store.ReadTx, svc *store.Service, p backup.Policy) []*job {
+	if !volume.IsTemplate(p.Volume) {
+		return []*job{{Policy: p, policies: []backup.Policy{p}, service: svc}}
+	}
+	nameFor := func(slot uint64) string {
+		task := api.TemplateTask{Slot: slot, ServiceID: svc.Id, ServiceName: svc.Name, ServiceLabels: svc.Spec.Labels}
+		name, _ := api.ExpandTemplate(p.Volume, task.Values(), nil) // The node reports a bad template.
+		return name
+	}
+	slots := map[uint64]bool{}
+	tx.EachTaskOfService(svc.Id, func(t store.TaskRef) bool {
+		slots[t.Slot()] = true
+		return true
+	})
+	// A slot that was scaled away still has its data. A name that repeats ends the search, which a template could make endless.
+	catalog := volumes.Open(tx, nil)
+	seen := map[string]bool{}
+	for slot := uint64(1); !seen[nameFor(slot)] && len(catalog.Data(nameFor(slot))) > 0; slot++ {
+		seen[nameFor(slot)] = true
+		slots[slot] = true
+	}
+	var list []*job
+	for _, slot := range slices.Sorted(maps.Keys(slots)) {
+		own := p
+		own.Volume = nameFor(slot)
+		if own.Volume != "" {
+			list = append(list, &job{Policy: own, policies: []backup.Policy{own}, service: svc, slot: slot})
+		}
+	}
+	return list
+}
+
+// isSavedWith reports whether two jobs of one service make one snapshot.
+func (j *job) isSavedWith(other *job) bool {
+	sameTimes := j.Schedule == other.Schedule && j.Timezone == other.Timezone
+	return j.Dump == nil && other.Dump == nil && j.To == other.To && j.slot == other.slot && sameTimes
 }
 
 // add takes a further volume. The volumes are paused and verified together, so any may say how.

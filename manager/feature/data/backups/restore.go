@@ -1,15 +1,15 @@
 package backups
 
 import (
-	"archive/tar"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
-	"path"
 	"slices"
 	"strings"
 
+	"skein/manager/api"
 	"skein/manager/api/backup"
 	"skein/manager/api/backuppb"
 	"skein/manager/api/volume"
@@ -21,46 +21,49 @@ import (
 )
 
 // restore goes on after a failure: what can be brought back is.
-func (b *Backups) restore(ctx context.Context, _ feature.Request, r backup.Restore) (outcomes []backup.Outcome, err error) {
-	if r.As != "" && len(r.Volumes) != 1 || r.Check != nil {
-		return nil, errkind.Invalid("another name is for one volume, and a check for verify")
-	}
-	list, err := b.selected(r.Selection, false)
+func (b *Backups) restore(ctx context.Context, _ feature.Request, request backup.Restore) (outcomes []backup.Outcome, _ error) {
+	r, err := b.planRestore(ctx, request)
 	if err == nil && r.All {
 		outcomes, err = b.restoreImages(ctx, r.Selection)
 	}
 	if err != nil {
 		return nil, err
 	}
-	for _, j := range slices.DeleteFunc(list, (*job).isState) {
-		done, err := b.restoreJob(ctx, j, r)
-		outcomes = append(outcomes, outcome(j.volumes(), done, err))
+	for _, plan := range r.plans {
+		done, err := b.carryOut(ctx, r, plan)
+		outcomes = append(outcomes, outcome(plan.Volumes, done, err))
 	}
 	return outcomes, nil
 }
 
-func (b *Backups) restoreJob(ctx context.Context, j *job, r backup.Restore) (string, error) {
-	to, adoptions, err := b.destination(j, r)
+func (b *Backups) carryOut(ctx context.Context, r restoration, plan volume.Plan) (string, error) {
+	if plan.Refusal != "" {
+		return "", errors.New(plan.Refusal)
+	}
+	if plan.Skipped != "" {
+		return "left as it is: " + plan.Skipped, nil
+	}
+	to, adoptions, err := b.destination(r, plan.Volumes)
 	if err != nil {
 		return "", err
 	}
-	c, err := b.chooseFiles(ctx, j, r.Selection)
-	if err != nil {
-		return "", err
+	stack := r.Stack
+	if svc := r.serviceOf(plan.Volumes); svc != nil {
+		stack = svc.Spec.Labels[api.StackLabel]
 	}
-	req := &backuppb.RestoreRequest{Replace: r.As == ""}
-	for _, name := range j.volumes() {
-		v := &backuppb.RestoredVolume{Name: name, Stack: j.stack()}
+	request := &backuppb.RestoreRequest{Replace: r.As == ""}
+	for _, name := range plan.Volumes {
+		restored := &backuppb.RestoredVolume{Name: name, Stack: stack}
 		if r.As != "" {
-			v = &backuppb.RestoredVolume{Name: r.As}
+			restored = &backuppb.RestoredVolume{Name: r.As}
 		}
-		req.Volumes = append(req.Volumes, v)
+		request.Volumes = append(request.Volumes, restored)
 	}
-	answer, err := b.send(ctx, to.NodeID, c, req, r.Key)
+	answer, err := b.send(ctx, to.NodeID, r.found, *plan.Point, request, r.Key)
 	if err != nil {
 		return "", err
 	}
-	done := fmt.Sprintf("restored on node %s from %s", to.Node, c)
+	done := fmt.Sprintf("restored on node %s from %s", to.Node, plan.Point)
 	if r.As != "" {
 		done += ", as " + r.As
 	}
@@ -77,75 +80,107 @@ func (b *Backups) restoreJob(ctx context.Context, j *job, r backup.Restore) (str
 	return done, nil
 }
 
-func (b *Backups) chooseFiles(ctx context.Context, j *job, sel backup.Selection) (chosen, error) {
-	c, err := b.choose(ctx, j, sel)
-	if err == nil && c.backups[0].Kind == backup.Dump {
-		err = errkind.Invalid(`its backup is a dump, which only its program reads: pass it what "skein backup get %s" prints`, j.Volume)
-	}
-	return c, err
-}
-
 // RestoreFor makes the new volume r.As for another stack, and says how. The cluster knows the volume when it returns.
-func (b *Backups) RestoreFor(ctx context.Context, stack string, r backup.Restore) (string, error) {
-	list, err := b.selected(r.Selection, false)
+func (b *Backups) RestoreFor(ctx context.Context, stack string, request backup.Restore) (string, error) {
+	r, err := b.planRestore(ctx, request)
 	if err != nil {
 		return "", err
 	}
-	to, _, err := b.destination(list[0], r)
+	plan := r.plans[0]
+	if plan.Point == nil {
+		return "", cmp.Or(r.unlistedFor(request.Volumes[0]), errkind.NotFound("%s", plan.Refusal))
+	}
+	if plan.Refusal != "" {
+		return "", errkind.Invalid("%s", plan.Refusal)
+	}
+	to, _, err := b.destination(r, plan.Volumes)
 	if err != nil {
 		return "", err
 	}
-	c, err := b.chooseFiles(ctx, list[0], r.Selection)
-	if err != nil {
-		return "", err
-	}
-	if _, err := b.send(ctx, to.NodeID, c, &backuppb.RestoreRequest{Volumes: []*backuppb.RestoredVolume{{Name: r.As, Stack: stack}}}, r.Key); err != nil {
+	restored := &backuppb.RestoreRequest{Volumes: []*backuppb.RestoredVolume{{Name: r.As, Stack: stack}}}
+	if _, err := b.send(ctx, to.NodeID, r.found, *plan.Point, restored, r.Key); err != nil {
 		return "", err
 	}
 	_, err = b.Adopt(context.WithoutCancel(ctx), volume.Request{Name: r.As, Node: to.NodeID})
-	return fmt.Sprintf("restored on node %s from %s", to.Node, c), err
+	return fmt.Sprintf("restored on node %s from %s", to.Node, plan.Point), err
 }
 
-// destination returns the node that gets a job's volumes, and what makes them the services' data afterwards.
-func (b *Backups) destination(j *job, r backup.Restore) (to volume.Outcome, adoptions []volume.Request, err error) {
+// destination returns the node that gets some volumes, and what makes them the services' data afterwards.
+func (b *Backups) destination(r restoration, names []string) (to volume.Outcome, adoptions []volume.Request, err error) {
 	undecodable := b.Store.View(func(tx store.ReadTx) {
-		c := volumes.Open(tx, placement.Fits)
-		if slices.ContainsFunc(targets.List(tx, ""), func(t store.Document[target]) bool { return t.Value.held(tx) }) {
-			r.Node = cmp.Or(r.Node, b.NodeID) // the nodes that a restored state knows are gone, or in a drill the original's
-		}
-		if r.As != "" {
-			if len(c.Copies(r.As)) > 0 {
-				err = errkind.Conflict("there is a volume %.200s already: choose another name", r.As)
+		catalog := volumes.Open(tx, placement.Fits)
+		node := r.Node
+		isHeld := slices.ContainsFunc(targets.List(tx, ""), func(t store.Document[target]) bool { return t.Value.held(tx) })
+		if isHeld && node == "" {
+			if node, err = b.survivor(tx, catalog, r, names); err != nil {
 				return
 			}
-			to, err = c.Target(volume.Request{Name: r.As, Node: r.Node, Near: b.NodeID}, false)
+		}
+		if r.As == "" {
+			to, adoptions, err = b.replacements(catalog, names, node, r.From)
 			return
 		}
-		for _, name := range j.volumes() {
-			req := volume.Request{Name: name, Node: cmp.Or(to.NodeID, r.Node), Near: b.NodeID, Force: true}
-			if len(copies(c, name)) > 1 {
-				req.From = r.From
-				if r.From == "" {
-					err = errkind.Invalid("volume %s has a copy on several nodes: restore each with --from NODE", name)
-					return
-				}
-			}
-			if to, err = c.Target(req, false); err != nil {
-				return
-			}
-			if req.Node = to.NodeID; to.Replaces {
-				adoptions = append(adoptions, req)
-			}
+		if len(catalog.Copies(r.As)) > 0 {
+			err = errkind.Conflict("there is a volume %.200s already: choose another name", r.As)
+			return
 		}
+		to, err = catalog.Target(volume.Request{Name: r.As, Node: node, Near: b.NodeID}, false)
 	})
 	return to, adoptions, cmp.Or(undecodable, err)
 }
 
-// send has a node make volumes of backups.
-func (b *Backups) send(ctx context.Context, node string, c chosen, req *backuppb.RestoreRequest, key string) (answer *backuppb.Restored, err error) {
-	req.Repository = c.repository()
-	for i, v := range req.Volumes {
-		v.Snapshot = c.backups[i].File
+// survivor returns a node of a recovered cluster on which the service of some volumes may run, this one if it can. The other nodes that a
+// restored state knows are gone, or in a drill the original's, unless they have reported since.
+func (b *Backups) survivor(tx store.ReadTx, catalog *volumes.Catalog, r restoration, names []string) (string, error) {
+	svc := r.serviceOf(names)
+	if svc == nil || r.As != "" {
+		return b.NodeID, nil
+	}
+	if here := tx.Node(b.NodeID); here != nil && placement.Fits(svc.Spec, here) {
+		return here.Id, nil
+	}
+	for _, n := range tx.Nodes() {
+		if takesTasks(n) && catalog.HasReported(n.Id) && placement.Fits(svc.Spec, n) {
+			return n.Id, nil
+		}
+	}
+	return "", errkind.Conflict("service %s may run on no node that has joined since the cluster was recovered: join or label one that meets its constraints, "+
+		"and run this again; or name a node with --node", svc.Name)
+}
+
+// replacements returns the one node for volumes that belong together, and the adoptions that replace their copies. node may be "".
+func (b *Backups) replacements(catalog *volumes.Catalog, names []string, node, from string) (to volume.Outcome, adoptions []volume.Request, err error) {
+	// The first volume chooses the node, and an anonymous one says least about where the service can run.
+	named := slices.DeleteFunc(slices.Clone(names), volume.IsUnnamedName)
+	anonymous := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !volume.IsUnnamedName(name) })
+	for _, name := range slices.Concat(named, anonymous) {
+		request := volume.Request{Name: name, Node: cmp.Or(to.NodeID, node), Near: b.NodeID, Force: true}
+		if len(copies(catalog, name)) > 1 {
+			if from == "" {
+				return to, nil, errkind.Invalid("volume %s has a copy on several nodes: restore each with --from NODE", name)
+			}
+			request.From = from
+		}
+		if to, err = catalog.Target(request, false); err != nil {
+			return to, nil, err
+		}
+		if to.Replaces {
+			request.Node = to.NodeID
+			adoptions = append(adoptions, request)
+		}
+	}
+	return to, adoptions, nil
+}
+
+func takesTasks(n *store.Node) bool { return feature.IsReady(n) && n.Availability == "active" }
+
+// send has a node make volumes of a backup. The request has one volume for each member, in their order.
+func (b *Backups) send(ctx context.Context, node string, found survey, from volume.Point, request *backuppb.RestoreRequest, key string) (answer *backuppb.Restored, err error) {
+	s := found.shelves[from.Target]
+	request.Repository = s.repository()
+	request.Size = max(0, from.Size())
+	for i, v := range request.Volumes {
+		v.Snapshot = from.Members[i].File
 	}
 	err = b.nodes.Call(ctx, node, func(ctx context.Context, client backuppb.NodeBackupsClient) error {
 		stream, err := client.Restore(ctx)
@@ -153,65 +188,18 @@ func (b *Backups) send(ctx context.Context, node string, c chosen, req *backuppb
 			return err
 		}
 		answer, err = upload(stream, func() error {
-			err := stream.Send(&backuppb.Piece{Restore: req})
-			for i := 0; i < len(c.backups) && err == nil && c.restic == nil; i++ {
-				err = c.get(ctx, c.backups[i].Name, key, func(content io.Reader) error { return backuppb.Send(stream, copyFrom(content)) })
+			if err := stream.Send(&backuppb.Piece{Restore: request}); err != nil || request.Repository != nil {
+				return err
 			}
-			return err
+			for _, m := range from.Members {
+				err := s.get(ctx, nameOf(m), key, func(content io.Reader) error { return backuppb.Send(stream, copyFrom(content)) })
+				if err != nil {
+					return err
+				}
+			}
+			return nil
 		})
 		return err
 	})
 	return answer, err
-}
-
-// Read writes the backup of a volume as a tar archive, one file of it, or a dump. Any manager can, also without a leader.
-func (b *Backups) Read(ctx context.Context, r backup.Get, w io.Writer) error {
-	if len(r.Volumes) != 1 {
-		return errkind.Invalid("name one volume")
-	}
-	list, err := b.selected(r.Selection, false)
-	if err != nil {
-		return err
-	}
-	c, err := b.choose(ctx, list[0], r.Selection)
-	if err != nil {
-		return err
-	}
-	name, inside := c.backups[0].Name, path.Join(backup.DataDir, path.Clean("/"+r.Path))
-	switch {
-	case name.Kind == backup.Dump && r.Path != "":
-		return errkind.Invalid("the backup of %s is a dump, and has no files", name.Subject)
-	case name.Kind == backup.Dump:
-		return c.get(ctx, name, r.Key, func(dump io.Reader) error { return copyFrom(dump)(w) })
-	case c.restic != nil:
-		return c.restic.Dump(ctx, name.String(), inside, w)
-	}
-	return c.get(ctx, name, r.Key, func(archive io.Reader) error {
-		return decompress(archive, func(plain io.Reader) error {
-			if inside == backup.DataDir {
-				return copyFrom(plain)(w)
-			}
-			return copyFile(w, tar.NewReader(plain), inside)
-		})
-	})
-}
-
-func copyFile(w io.Writer, archive *tar.Reader, name string) error {
-	shown := func(name string) string { return strings.TrimPrefix(name, backup.DataDir+"/") }
-	for {
-		h, err := archive.Next()
-		switch {
-		case err == io.EOF:
-			return errkind.NotFound("it has no file %.200q", shown(name))
-		case err != nil:
-			return err
-		case path.Clean(h.Name) != name:
-		case h.Typeflag == tar.TypeReg:
-			return copyFrom(archive)(w)
-		case h.Linkname != "":
-			return errkind.Invalid("%.200q is a link to %.200q: ask for that", shown(name), shown(h.Linkname))
-		default:
-			return errkind.Invalid("%.200q is no regular file: leave the path out, and unpack the archive", shown(name))
-		}
-	}
 }

@@ -7,46 +7,25 @@ import (
 
 	"skein/manager/api/backup"
 	"skein/manager/store"
+	"skein/manager/volumes/history"
 )
 
 // pruneEvery is how often a repository of restic is made to free space, which reads all of its index.
 const pruneEvery = 24 * time.Hour
 
-// expired returns the backups that keep does not cover; list has those of one volume, the oldest first. The newest of each node always
-// stays, and so do those that were last proven.
-func expired(list []backup.Backup, keep backup.Keep, proven []string, now time.Time) (files []string) {
-	newer := map[string]int{}
-	for _, b := range slices.Backward(list) {
-		covered := newer[b.Host] < max(1, keep.Count) || now.Sub(b.Time) < keep.Age
-		if !covered && !slices.Contains(proven, b.File) {
-			files = append(files, b.File)
-		}
-		newer[b.Host]++
-	}
-	return files
-}
-
-// expire is called after a good backup only. It leaves alone what other clusters have put there.
-func (s *saver) expire(ctx context.Context) error {
+// expire is called after a good run only, which began at since. It leaves alone what other clusters have put there.
+func (s *saver) expire(ctx context.Context, since time.Time) (spared backup.Spared, err error) {
 	var old []string
-	for i, p := range s.job.policies {
-		var st state
-		if err := s.Store.View(func(tx store.ReadTx) { st = states.Get(tx, s.job.keys()[i]).Value }); err != nil {
-			return err
-		}
-		list, err := s.list(ctx, backup.Name{Kind: s.job.kind(), Subject: p.Volume}.Prefix())
-		if err != nil {
-			return err
-		}
-		list = slices.DeleteFunc(list, func(b backup.Backup) bool { return b.Cluster != s.cluster })
-		gone := expired(list, p.Keep, st.Proven, time.Now())
-		old = append(old, gone...)
-		if oldest := slices.IndexFunc(list, func(b backup.Backup) bool { return !slices.Contains(gone, b.File) }); oldest >= 0 {
-			old = append(old, s.unneededImages(st, list[oldest].Time)...)
-		}
+	if s.job.isState() {
+		old, err = s.expiredStates(ctx)
+	} else {
+		old, spared, err = s.expiredBackups(ctx, since)
+	}
+	if err != nil {
+		return spared, err
 	}
 	if err := s.remove(ctx, old); err != nil || len(old) == 0 || s.restic == nil {
-		return err
+		return spared, err
 	}
 	s.mu.Lock()
 	due := time.Since(s.pruned[s.Name]) >= pruneEvery
@@ -55,17 +34,66 @@ func (s *saver) expire(ctx context.Context) error {
 	}
 	s.mu.Unlock()
 	if !due {
-		return nil
+		return spared, nil
 	}
-	return s.restic.Prune(ctx)
+	return spared, s.restic.Prune(ctx)
 }
 
-// unneededImages returns those that no state from a time on needs. An image is noted in the run of a state, shortly before that is saved.
-func (s *saver) unneededImages(st state, oldest time.Time) (files []string) {
-	for digest, needed := range st.Images {
-		if needed.Before(oldest.Add(-runLimit)) {
-			files = append(files, s.file(backup.Name{Kind: backup.Image, Subject: digest, Cluster: s.cluster}))
+func (s *saver) expiredBackups(ctx context.Context, since time.Time) (old []string, spared backup.Spared, _ error) {
+	files, err := s.list(ctx, "")
+	if err != nil {
+		return nil, spared, err
+	}
+	var proven map[string]bool
+	if err := s.Store.View(func(tx store.ReadTx) { proven = provenFiles(tx) }); err != nil {
+		return nil, spared, err
+	}
+	keep := map[string]backup.Keep{}
+	for _, p := range s.job.policies {
+		keep[p.Volume] = p.Keep
+	}
+	plan := pointsInTarget(files, s.cluster, proven).PlanRetention(history.Keeping{Keep: keep, LastRun: since.Truncate(time.Millisecond), Now: time.Now()})
+	// The marks go first. If the run ends in between, a mark without its backup would stay for ever.
+	old = marksOf(plan.Remove, files, s.cluster)
+	for _, p := range plan.Remove {
+		old = append(old, p.Files()...)
+	}
+	for _, p := range plan.Spared {
+		spared.Count++
+		if p.Stored() >= 0 {
+			spared.Size += p.Stored()
+		} else {
+			spared.Size += max(0, p.Size())
 		}
 	}
-	return files
+	return old, spared, nil
+}
+
+// expiredStates returns the backups of the cluster's state that its setting does not cover, and the images that only they need.
+func (s *saver) expiredStates(ctx context.Context) (old []string, _ error) {
+	list, err := s.list(ctx, backup.Name{Kind: backup.Cluster}.Prefix())
+	if err != nil {
+		return nil, err
+	}
+	list = slices.DeleteFunc(list, func(b backup.Backup) bool { return b.Cluster != s.cluster })
+	var oldestKept time.Time
+	for i, b := range slices.Backward(list) {
+		newer := len(list) - 1 - i
+		if newer < max(1, s.job.Keep.Count) || time.Since(b.Time) < s.job.Keep.Age {
+			oldestKept = b.Time
+		} else {
+			old = append(old, b.File)
+		}
+	}
+	var st state
+	if err := s.Store.View(func(tx store.ReadTx) { st = states.Get(tx, s.job.keys()[0]).Value }); err != nil {
+		return nil, err
+	}
+	// An image is noted in the run of a state, shortly before that is saved.
+	for digest, needed := range st.Images {
+		if needed.Before(oldestKept.Add(-runLimit)) {
+			old = append(old, s.file(backup.Name{Kind: backup.Image, Subject: digest, Cluster: s.cluster}))
+		}
+	}
+	return old, nil
 }

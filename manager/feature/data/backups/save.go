@@ -52,10 +52,14 @@ func (b *Backups) record(ctx context.Context, j *job, verify bool, f func(contex
 type saver struct {
 	*Backups
 	shelf
-	job     *job
-	run     *backup.Run
-	cluster string
+	job       *job
+	run       *backup.Run
+	cluster   string
+	withFacts bool
 }
+
+// recordsFacts reports whether the names of backups carry facts. An older manager would not find such backups.
+func recordsFacts(tx store.ReadTx) bool { return tx.Cluster().GetFeatureLevel() >= api.LevelRollouts }
 
 // save makes a job's backups, and removes those that are too old. The caller has the target's turn.
 func (b *Backups) save(ctx context.Context, j *job, scheduled bool) (backup.Run, error) {
@@ -70,15 +74,18 @@ func (b *Backups) save(ctx context.Context, j *job, scheduled bool) (backup.Run,
 			s.shelf = b.open(t)
 		}
 		s.cluster, before = tx.Cluster().GetId(), states.Get(tx, j.keys()[0]).Value
+		s.withFacts = recordsFacts(tx)
 	})
 	if err := cmp.Or(err, refused); err != nil {
 		return backup.Run{}, err
 	}
 	return b.record(ctx, j, false, func(ctx context.Context, run *backup.Run) (err error) {
 		s.run = run
+		since := run.Started
 		switch {
 		case scheduled && before.interrupted() && s.madeSince(ctx, before.Save.Tried):
 			run.Note = "the run before had made it"
+			since = before.Save.Tried
 		case j.service == nil:
 			err = s.saveState(ctx)
 		default:
@@ -87,10 +94,13 @@ func (b *Backups) save(ctx context.Context, j *job, scheduled bool) (backup.Run,
 		if err != nil {
 			return err
 		}
-		if err := s.expire(ctx); err != nil { // the backup is good all the same
-			run.Note = decision.OneLine("old backups were not removed: "+err.Error(), maxError)
+		spared, err := s.expire(ctx, since)
+		unremoved := ""
+		if err != nil { // the backup is good all the same
+			unremoved = decision.OneLine("old backups were not removed: "+err.Error(), maxError)
+			run.Note = unremoved
 		}
-		return nil
+		return b.update(ctx, j, func(st *state) { st.Spared, st.Unremoved = spared, unremoved })
 	})
 }
 
@@ -116,9 +126,15 @@ func (s *saver) madeSince(ctx context.Context, since time.Time) bool {
 
 // place is the job's volumes on one node.
 type place struct {
-	host    string
-	volumes []string
-	task    string // of the service, that runs there
+	host       string
+	volumes    []string
+	identities []string // of the volumes
+	task       string   // of the service, that runs there
+}
+
+func (p *place) add(cp *volumes.Copy) {
+	p.volumes = append(p.volumes, cp.Name)
+	p.identities = append(p.identities, cp.Identity())
 }
 
 // places returns where the job's data is, by node. The error names the data that cannot be reached.
@@ -137,16 +153,35 @@ func (s *saver) places() (byNode map[string]*place, err error) {
 					continue
 				}
 				byNode[cp.Node] = cmp.Or(byNode[cp.Node], &place{host: cp.Hostname})
-				byNode[cp.Node].volumes = append(byNode[cp.Node].volumes, name)
+				byNode[cp.Node].add(cp)
+			}
+		}
+		for _, cp := range s.anonymousVolumes(c) {
+			if p := byNode[cp.Node]; p != nil {
+				p.add(cp)
 			}
 		}
 		for _, t := range tx.TasksByService(s.job.service.Id) {
-			if p := byNode[t.NodeID]; p != nil && t.State == api.TaskRunning && t.Desired == api.TaskRunning {
+			runs := t.State == api.TaskRunning && t.Desired == api.TaskRunning
+			if p := byNode[t.NodeID]; p != nil && runs && (s.job.slot == 0 || t.Slot == s.job.slot) {
 				p.task = t.ID
 			}
 		}
 	})
 	return byNode, cmp.Or(undecodable, err)
+}
+
+// anonymousVolumes returns those that the job's tasks have. Where a named volume is mounted just above a VOLUME of the image, the data is
+// in one of these.
+func (s *saver) anonymousVolumes(c *volumes.Catalog) []*volumes.Copy {
+	if !s.withFacts || s.job.Dump != nil {
+		return nil
+	}
+	svc := s.job.service
+	return slices.DeleteFunc(c.Unnamed(svc.Spec), func(cp *volumes.Copy) bool {
+		ofOtherSlot := s.job.slot != 0 && !slices.Contains(cp.Users[svc.Name], s.job.slot)
+		return ofOtherSlot || c.State(cp) != volume.Ready
+	})
 }
 
 // saveVolumes saves what it can, also if a copy is out of reach.
@@ -173,9 +208,13 @@ func (s *saver) saveVolumes(ctx context.Context) error {
 
 func (s *saver) saveSnapshot(ctx context.Context, c backuppb.NodeBackupsClient, p *place) error {
 	asked := time.Now()
-	stream, err := c.SaveVolumes(ctx, &backuppb.SaveRequest{
+	request := &backuppb.SaveRequest{
 		Volumes: p.volumes, Freeze: int64(s.job.Freeze), Time: asked.UnixNano(), Repository: s.repository(), Cluster: s.cluster, Host: p.host,
-	})
+	}
+	if s.withFacts {
+		request.Identities, request.Revision = p.identities, s.job.service.Revision
+	}
+	stream, err := c.SaveVolumes(ctx, request)
 	if err != nil {
 		return err
 	}
@@ -188,8 +227,8 @@ func (s *saver) saveSnapshot(ctx context.Context, c backuppb.NodeBackupsClient, 
 		return errkind.Invalid("it dates its snapshot %s, which cannot be", moment.UTC().Format(time.RFC3339))
 	}
 	s.run.Paused = max(s.run.Paused, time.Duration(first.Moment.GetPaused()))
-	for _, volume := range p.volumes {
-		name := backup.Name{Kind: backup.Volume, Subject: volume, Host: p.host, Time: moment, Cluster: s.cluster}
+	for i := range p.volumes {
+		name := request.NameOf(i, first.Moment)
 		if s.restic == nil {
 			err = s.keep(ctx, name, copyFrom(backuppb.Content(stream)))
 		} else {
@@ -210,6 +249,9 @@ func (s *saver) saveDump(ctx context.Context, c backuppb.NodeBackupsClient, p *p
 		return errkind.Conflict(`no task of service %s runs, so nothing can dump volume %s: see "skein why %[1]s"`, s.job.service.Name, s.job.Volume)
 	}
 	name := backup.Name{Kind: backup.Dump, Subject: s.job.Volume, Host: p.host, Time: time.Now(), Cluster: s.cluster}
+	if s.withFacts {
+		name.Facts = backup.Facts{Identity: p.identities[0], Unpacked: -1, Members: 1, Revision: s.job.service.Revision}
+	}
 	stream, err := c.SaveDump(ctx, &backuppb.DumpRequest{TaskId: p.task, Command: s.job.Dump})
 	if err != nil {
 		return err

@@ -5,8 +5,10 @@ import (
 	"slices"
 	"time"
 
+	"skein/manager/api"
 	"skein/manager/api/backup"
 	"skein/manager/api/schedule"
+	"skein/manager/orchestrator"
 	"skein/manager/store"
 	"skein/manager/volumes"
 	"skein/runtime/backoff"
@@ -17,6 +19,9 @@ const (
 	firstAfter = 5 * time.Minute
 	// lookPause bounds how often a busy store makes a target look at its jobs.
 	lookPause = time.Second
+	// The state is saved stateDelay after a deploy or a rotation, whose writes come one by one, but no sooner than stateSpacing after the last.
+	stateDelay   = 10 * time.Second
+	stateSpacing = time.Minute
 )
 
 var retries = backoff.Doubling{First: time.Minute, Max: time.Hour}
@@ -55,8 +60,37 @@ func (j *job) due(tx store.ReadTx, s state) time.Time {
 				due = earliest(due, doc.Value.Since)
 			}
 		}
+		if changed := lastDeploy(tx); changed.After(s.Save.Good) {
+			due = earliest(due, slices.MaxFunc([]time.Time{changed.Add(stateDelay), s.Save.Good.Add(stateSpacing)}, time.Time.Compare))
+		}
 	}
 	return due
+}
+
+// lastDeploy returns when a service, a secret or a config last changed. Scaling does not count: an autoscaler never stops.
+func lastDeploy(tx store.ReadTx) time.Time {
+	var last int64
+	for _, svc := range tx.Services() {
+		if !svc.Job() { // A cron job has a revision for each run.
+			last = max(last, versionCreated(tx, svc))
+		}
+	}
+	for _, d := range slices.Concat(tx.Dependencies(store.KindSecret), tx.Dependencies(store.KindConfig)) {
+		last = max(last, d.Meta.GetUpdated())
+	}
+	return time.Unix(0, last)
+}
+
+// versionCreated returns when a service got its newest revision that did more than scale, in unix nanoseconds; 0 if that is long ago.
+func versionCreated(tx store.ReadTx, svc *store.Service) (created int64) {
+	version := orchestrator.UpdateRevision(svc)
+	tx.Revisions(svc.Id, func(r *api.Revision) bool {
+		if r.Number == version {
+			created = r.Created
+		}
+		return r.Number > version
+	})
+	return created
 }
 
 // nextSave is due with the pause after a failure.
@@ -128,7 +162,7 @@ func nextStep(tx store.ReadTx, all []*job, target string) (next step) {
 
 // serve does what is due in a target, one thing at a time, until the target is removed.
 func (b *Backups) serve(ctx context.Context, name string) error {
-	w := b.Store.Watch(store.KindService, store.KindDocument, store.KindCluster)
+	w := b.Store.Watch(store.KindService, store.KindDocument, store.KindCluster, store.KindDependency)
 	defer w.Close()
 	for {
 		w.Take()

@@ -22,6 +22,9 @@ type state struct {
 	Save, Verify track
 	Proven       []string     `json:",omitempty"` // the files that were last verified
 	Runs         []backup.Run `json:",omitempty"` // the newest first
+	// Spared and Unremoved are what retention has left after the last good run: on purpose, and for an error.
+	Spared    backup.Spared `json:",omitzero"`
+	Unremoved string        `json:",omitempty"`
 	// Images has when the state last needed each image in the target, by the hex digits of its digest.
 	Images map[string]time.Time `json:",omitempty"`
 }

@@ -36,6 +36,9 @@ func Statuses(tx store.ReadTx, now time.Time) []backup.Status {
 
 func (j *job) describe(tx store.ReadTx, s *backup.Status, st state, now time.Time) {
 	s.Last, s.Verified, s.Runs = st.Save.Good, st.Verify.Good, st.Runs
+	if s.Name == j.Volume { // The sum is that of all volumes of the job.
+		s.Spared = st.Spared
+	}
 	t, err := findTarget(tx, j.To)
 	if err != nil {
 		s.Problem = err.Error()
@@ -54,6 +57,8 @@ func (j *job) describe(tx store.ReadTx, s *backup.Status, st state, now time.Tim
 		s.Problem = fmt.Sprintf("the backup that was due at %s is not made yet: runs in %s take too long, or hang", due.UTC().Format(time.RFC3339), j.To)
 	case st.Verify.Error != "":
 		s.Problem = "the last verification has failed: " + st.Verify.Error
+	case st.Unremoved != "":
+		s.Problem = st.Unremoved
 	}
 }
 

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
+	"time"
 
 	"github.com/docker/go-units"
 	"google.golang.org/protobuf/proto"
@@ -17,12 +19,16 @@ import (
 	"skein/manager/api/backuppb"
 	"skein/manager/api/printable"
 	"skein/manager/api/rotation"
+	"skein/manager/api/volume"
 	"skein/manager/feature"
+	"skein/manager/placement"
 	"skein/manager/store"
 	"skein/manager/store/decision"
 	"skein/manager/store/versions"
 	"skein/manager/volumes"
+	"skein/manager/volumes/history"
 	"skein/runtime/errkind"
+	"skein/runtime/reason"
 )
 
 func errNoPolicy(j *job) error {
@@ -31,7 +37,7 @@ func errNoPolicy(j *job) error {
 
 // runNow makes backups outside their schedules.
 func (b *Backups) runNow(ctx context.Context, _ feature.Request, sel backup.Selection) (outcomes []backup.Outcome, _ error) {
-	list, err := b.selected(sel, true)
+	list, err := b.selectedJobs(sel)
 	for _, j := range list {
 		run, err := b.runInTurn(ctx, j)
 		done := fmt.Sprintf("saved in %s: %s", j.To, units.HumanSize(float64(run.Size)))
@@ -69,7 +75,7 @@ func (b *Backups) verifyNow(ctx context.Context, _ feature.Request, r backup.Res
 	if r.As != "" {
 		return nil, errkind.Invalid("a verification keeps no volume: restore it under another name")
 	}
-	list, err := b.selected(r.Selection, true)
+	list, err := b.selectedJobs(r.Selection)
 	for _, j := range slices.DeleteFunc(list, (*job).isState) {
 		run, err := b.verify(ctx, j, r)
 		outcomes = append(outcomes, runOutcome(j, run, "verified", err))
@@ -83,15 +89,19 @@ func (b *Backups) verify(ctx context.Context, j *job, r backup.Restore) (run bac
 		return run, errNoPolicy(j)
 	}
 	prove := func(ctx context.Context, run *backup.Run) error {
-		c, err := b.choose(ctx, j, r.Selection)
+		found, point, err := b.newestBackup(ctx, j, j.volumes(), r.Selection, true)
 		if err != nil {
 			return err
 		}
-		proof, err := b.prove(ctx, j, c, r)
+		proof, err := b.prove(ctx, j, found, point, r)
 		if err != nil {
-			return fmt.Errorf("%s: %w", c, err)
+			return fmt.Errorf("%s: %w", point, err)
 		}
-		run.Files, run.Note = c.files(), fmt.Sprintf("%s: %s", c, proof)
+		run.Files = point.Files()
+		run.Note = fmt.Sprintf("%s: %s", point, proof.words)
+		if err := b.markVerified(ctx, found, point, proof.how); err != nil {
+			run.Note += decision.OneLine("; the target could not be told: "+err.Error(), maxError)
+		}
 		return nil
 	}
 	if r.At.IsZero() && r.Check == nil && r.Target+r.Cluster == "" {
@@ -101,51 +111,109 @@ func (b *Backups) verify(ctx context.Context, j *job, r backup.Restore) (run bac
 	return run, err
 }
 
-func (b *Backups) prove(ctx context.Context, j *job, c chosen, r backup.Restore) (string, error) {
-	if name := c.backups[0].Name; name.Kind == backup.Dump {
-		if r.Check != nil {
-			return "", errkind.Invalid("it is a dump, which is not started, so no check can run")
-		}
-		err := c.get(ctx, name, r.Key, func(dump io.Reader) error { return copyFrom(dump)(io.Discard) })
-		return "the dump opens and is whole; it was not loaded", err
-	}
-	req := &backuppb.RestoreRequest{}
-	for _, name := range j.volumes() {
-		req.Volumes = append(req.Volumes, &backuppb.RestoredVolume{Name: name})
-	}
-	var node *store.Node
-	var err error
-	undecodable := b.Store.View(func(tx store.ReadTx) {
-		if node, err = b.stage(tx, j, r.Node); err == nil {
-			req.Rehearsal, err = rehearsal(tx, j, node)
-		}
-	})
-	if err := cmp.Or(undecodable, err); err != nil {
-		return "", err
-	}
-	if r.Check != nil {
-		req.Rehearsal.Check = r.Check
-	}
-	answer, err := b.send(ctx, node.Id, c, req, r.Key)
-	return decision.OneLine(answer.GetProof(), maxError), err
+// proof is what a backup has passed.
+type proof struct {
+	how   volume.Proof
+	words string
 }
 
-// stage returns the node for a rehearsal: the one that is named, else one that has the data and so the image and its secrets, else this one.
-func (b *Backups) stage(tx store.ReadTx, j *job, named string) (*store.Node, error) {
-	if named != "" {
-		return tx.FindNode(named)
+func (b *Backups) prove(ctx context.Context, j *job, found survey, point volume.Point, r backup.Restore) (proof, error) {
+	if shrinkage := found.Shrinkage(point); shrinkage != "" && !r.At.Equal(point.Time) {
+		return proof{}, errkind.Conflict(`it has shrunk sharply: %s. If that is right, run "skein backup verify --at %s %s"`, shrinkage, history.ExactTime(point), j.Volume)
 	}
-	for _, cp := range copies(volumes.Open(tx, nil), j.Volume) {
-		if n := tx.Node(cp.Node); feature.IsReady(n) {
-			return n, nil
+	if point.Kind == volume.DumpPoint {
+		if r.Check != nil {
+			return proof{}, errkind.Invalid("it is a dump, which is not started, so no check can run")
+		}
+		err := found.shelves[point.Target].get(ctx, nameOf(point.Members[0]), r.Key, func(dump io.Reader) error { return copyFrom(dump)(io.Discard) })
+		return proof{volume.ProofOpened, "the dump opens and is whole; it was not loaded"}, err
+	}
+	var nodes []*store.Node
+	var err error
+	undecodable := b.Store.View(func(tx store.ReadTx) { nodes, err = b.stages(tx, j, r.Node) })
+	if err := cmp.Or(undecodable, err); err != nil {
+		return proof{}, err
+	}
+	var tooFull error
+	for _, node := range nodes {
+		passed, err := b.rehearseOn(ctx, node, j, found, point, r)
+		if api.ReasonOf(err).Code != reason.DiskFull {
+			return passed, err
+		}
+		tooFull = errors.Join(tooFull, err)
+	}
+	return proof{}, tooFull
+}
+
+func (b *Backups) rehearseOn(ctx context.Context, node *store.Node, j *job, found survey, point volume.Point, r backup.Restore) (proof, error) {
+	request := &backuppb.RestoreRequest{}
+	for _, name := range point.Names() {
+		request.Volumes = append(request.Volumes, &backuppb.RestoredVolume{Name: name})
+	}
+	var err error
+	undecodable := b.Store.View(func(tx store.ReadTx) { request.Rehearsal, err = rehearsal(tx, j, node) })
+	if err := cmp.Or(undecodable, err); err != nil {
+		return proof{}, err
+	}
+	if r.Check != nil {
+		request.Rehearsal.Check = r.Check
+	}
+	answer, err := b.send(ctx, node.Id, found, point, request, r.Key)
+	how := volume.StrongerProof(volume.ProofStarted, volume.Proof(answer.GetHow())) // An older node does not say how.
+	return proof{how, decision.OneLine(answer.GetProof(), maxError)}, err
+}
+
+// maxStages bounds the nodes that are asked for room.
+const maxStages = 5
+
+// stages returns the nodes for a rehearsal, each for the case that those before it have no room. First comes one that has the data, and so
+// the image and its secrets, else this one. The others are nodes that could get the service's tasks anyway.
+func (b *Backups) stages(tx store.ReadTx, j *job, named string) ([]*store.Node, error) {
+	if named != "" {
+		node, err := tx.FindNode(named)
+		return []*store.Node{node}, err
+	}
+	catalog := volumes.Open(tx, nil)
+	firstID := b.NodeID
+	sources := copies(catalog, j.Volume)
+	if i := slices.IndexFunc(sources, func(cp *volumes.Copy) bool { return feature.IsReady(tx.Node(cp.Node)) }); i >= 0 {
+		firstID = sources[i].Node
+	}
+	first, err := tx.FindNode(firstID)
+	nodes := []*store.Node{first}
+	for _, n := range tx.Nodes() {
+		fits := takesTasks(n) && catalog.HasReported(n.Id) && placement.Fits(j.service.Spec, n)
+		if fits && n.Id != firstID && len(nodes) < maxStages {
+			nodes = append(nodes, n)
 		}
 	}
-	return tx.FindNode(b.NodeID)
+	return nodes, err
+}
+
+// markVerified notes a proof in the target, where it survives the service and the cluster. A drill writes nothing to the original's target.
+func (b *Backups) markVerified(ctx context.Context, found survey, point volume.Point, how volume.Proof) error {
+	s := found.shelves[point.Target]
+	mayWrite := false
+	err := b.Store.View(func(tx store.ReadTx) {
+		mayWrite = recordsFacts(tx) && !s.held(tx) && found.cluster == tx.Cluster().GetId()
+	})
+	if err != nil || !mayWrite {
+		return err
+	}
+	mark := backup.Name{Kind: backup.Verified, Subject: point.Members[0].Name, Host: point.Node, Time: point.Time, Cluster: found.cluster, Proof: how}
+	if there, err := s.list(ctx, s.file(mark)); err != nil || len(there) > 0 {
+		return err
+	}
+	_, err = s.put(ctx, mark, func(w io.Writer) error {
+		_, err := fmt.Fprintf(w, "Verified at %s: %s\n", time.Now().UTC().Format(time.RFC3339), strings.Join(point.Files(), " "))
+		return err
+	})
+	return err
 }
 
 func rehearsal(tx store.ReadTx, j *job, node *store.Node) (_ *backuppb.Rehearsal, err error) {
 	spec := j.service.Spec
-	a := &api.Assignment{ServiceId: j.service.Id, ServiceName: spec.Name, Slot: 1, NodeId: node.Id}
+	a := &api.Assignment{ServiceId: j.service.Id, ServiceName: spec.Name, Slot: max(1, j.slot), NodeId: node.Id}
 	a.SpecJson, _ = json.Marshal(spec.TaskTemplate) // it was JSON before
 	a.ServiceLabelsJson, _ = json.Marshal(spec.Labels)
 	r := &backuppb.Rehearsal{Check: j.Check, Timeout: int64(j.CheckTimeout)}

@@ -1,0 +1,108 @@
+package backups
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"time"
+
+	"github.com/klauspost/compress/zstd"
+	"google.golang.org/grpc"
+
+	"skein/agent/engine/volumeservice"
+	"skein/agent/volumes"
+	"skein/agent/volumes/snapshot"
+	"skein/manager/api"
+	"skein/manager/api/backuppb"
+	"skein/manager/api/volume"
+)
+
+// Restore implements backuppb.NodeBackupsServer.
+func (s *Server) Restore(from grpc.ClientStreamingServer[backuppb.Piece, backuppb.Restored]) error {
+	first, err := from.Recv()
+	if err != nil {
+		return err
+	}
+	ctx, r := from.Context(), first.GetRestore()
+	var list []volumeservice.Restoring
+	for i, v := range r.GetVolumes() {
+		unpack := func(dir string) error {
+			if i == 0 { // The size is that of all volumes.
+				if err := snapshot.CheckRoom(dir, r.Size, s.Reserve); err != nil {
+					return err
+				}
+			}
+			if r.Repository == nil {
+				return s.unpack(ctx, backuppb.Content(from), dir)
+			}
+			return s.whileRoomLasts(ctx, dir, func(ctx context.Context) error { return s.repository(r.Repository).RestoreTree(ctx, v.Snapshot, dir) })
+		}
+		list = append(list, volumeservice.Restoring{Volume: volumes.Volume{Name: v.Name, Labels: labelsOf(v)}, Unpack: unpack})
+	}
+	answer := &backuppb.Restored{}
+	if r.GetRehearsal() != nil {
+		var proof volume.Proof
+		proof, err = s.rehearse(ctx, list, r.Rehearsal)
+		answer.How, answer.Proof = string(proof), proofInWords[proof]
+	} else {
+		answer.Aside, err = s.Volumes.RestoreTogether(list, r.GetReplace())
+	}
+	if err != nil {
+		return api.ToGRPC(err)
+	}
+	return from.SendAndClose(answer)
+}
+
+func labelsOf(v *backuppb.RestoredVolume) map[string]string {
+	labels := map[string]string{}
+	if v.Stack != "" {
+		labels[api.StackLabel] = v.Stack
+	}
+	if volume.IsUnnamedName(v.Name) {
+		labels[volume.LabelUnnamed] = volume.UnknownPath
+	}
+	if len(labels) == 0 {
+		return nil
+	}
+	return labels
+}
+
+// unpack reads an archive to its very end: only there does the sender vouch for it. The guard counts unpacked bytes, since a megabyte of
+// an archive may be a gigabyte of files.
+func (s *Server) unpack(ctx context.Context, archive io.Reader, dir string) error {
+	plain, err := zstd.NewReader(archive, zstd.WithDecoderConcurrency(1))
+	if err != nil {
+		return err
+	}
+	defer plain.Close()
+	if err := volumeservice.Extract(ctx, dir, io.TeeReader(plain, snapshot.RoomGuard(dir, s.Reserve))); err != nil {
+		return err
+	}
+	_, err = io.Copy(io.Discard, plain)
+	return err
+}
+
+// roomPoll is short because a fast disk takes ten megabytes in this time.
+const roomPoll = 10 * time.Millisecond
+
+// whileRoomLasts cancels write when the apps are about to run out of disk space. It is for another program, whose bytes cannot be counted.
+func (s *Server) whileRoomLasts(ctx context.Context, dir string, write func(context.Context) error) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	ended := make(chan error, 1)
+	go func() { ended <- write(ctx) }()
+	poll := time.NewTicker(roomPoll)
+	defer poll.Stop()
+	var full error
+	for {
+		select {
+		case err := <-ended:
+			return cmp.Or(full, err)
+		case <-poll.C:
+			if full = snapshot.CheckRoom(dir, 0, s.Reserve); full != nil {
+				poll.Stop()
+				cancel()
+			}
+		}
+	}
+}

@@ -1,0 +1,232 @@
+package backups
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/backup"
+	"skein/manager/api/rotation"
+	"skein/manager/api/volume"
+	"skein/manager/feature"
+	"skein/manager/store"
+	"skein/manager/volumes"
+	"skein/manager/volumes/history"
+	"skein/runtime/errkind"
+)
+
+// restoration is a request to restore, with what is to be done for it.
+type restoration struct {
+	backup.Restore
+	found survey
+	jobOf map[string]*job // by volume, for those that have a policy today
+	plans []volume.Plan
+}
+
+func (b *Backups) answerPlan(ctx context.Context, _ feature.Request, r backup.Restore) ([]volume.Plan, error) {
+	planned, err := b.planRestore(ctx, r)
+	return planned.plans, err
+}
+
+// planRestore changes nothing. Today's policies say which volumes are meant and where to look first. All else is the backups' to say.
+func (b *Backups) planRestore(ctx context.Context, request backup.Restore) (r restoration, err error) {
+	switch {
+	case request.As != "" && len(request.Volumes) != 1 || request.Check != nil:
+		return r, errkind.Invalid("another name is for one volume, and a check for verify")
+	case request.Together && (request.Only || request.As != ""):
+		return r, errkind.Invalid("--together restores all volumes of a backup: leave out --only and --as")
+	}
+	if err := checkSelection(request.Selection); err != nil {
+		return r, err
+	}
+	r = restoration{Restore: request, jobOf: map[string]*job{}}
+	names := slices.Clone(r.Volumes)
+	err = b.Store.View(func(tx store.ReadTx) {
+		for _, j := range slices.DeleteFunc(jobs(tx), (*job).isState) {
+			for _, name := range j.volumes() {
+				r.jobOf[name] = j
+			}
+			if r.All || r.Stack != "" && j.stack() == r.Stack {
+				names = append(names, j.volumes()...)
+			}
+		}
+	})
+	if err != nil {
+		return r, err
+	}
+	needed := func(target string) bool {
+		return len(names) == 0 || slices.ContainsFunc(names, func(name string) bool { return r.needs(name, target) })
+	}
+	if r.found, err = b.survey(ctx, r.Selection, needed); err != nil {
+		return r, err
+	}
+	if r.Stack != "" && len(names) == 0 {
+		if err := b.Store.View(func(tx store.ReadTx) { names = r.savedOfStack(tx) }); err != nil {
+			return r, err
+		}
+	}
+	if len(names) == 0 && !r.All {
+		return r, cmp.Or(r.found.failure(), errNothingSelected)
+	}
+	r.plan(names)
+	return r, b.Store.View(func(tx store.ReadTx) {
+		for i := range r.plans {
+			r.review(tx, &r.plans[i])
+		}
+	})
+}
+
+// homeOf returns the target in which the backups of a volume are looked for first, or "" if all are alike.
+func (r *restoration) homeOf(name string) string {
+	if j := r.jobOf[name]; j != nil && r.Target == "" {
+		return j.To
+	}
+	return r.Target
+}
+
+// needs reports whether a volume cannot be restored without the list of a target, which may have its newest backup.
+func (r *restoration) needs(name, target string) bool {
+	return r.homeOf(name) == "" || r.homeOf(name) == target
+}
+
+// savedOfStack returns the volumes of a stack that has no policy any more, as after it was removed with its volumes.
+func (r *restoration) savedOfStack(tx store.ReadTx) []string {
+	catalog := volumes.Open(tx, nil)
+	var names []string
+	for _, p := range r.found.History {
+		if p.IsBackup() {
+			names = append(names, p.Names()...)
+		}
+	}
+	slices.Sort(names)
+	return slices.DeleteFunc(slices.Compact(names), func(name string) bool {
+		if volume.IsUnnamedName(name) {
+			return true
+		}
+		if known := catalog.Copies(name); len(known) > 0 {
+			return known[0].Stack != r.Stack
+		}
+		// The name is all that is left to go by, and no data is replaced if it misleads.
+		return !strings.HasPrefix(name, r.Stack+"_")
+	})
+}
+
+func (r *restoration) plan(names []string) {
+	hasAtHome := map[string]bool{}
+	var listed []string
+	for _, name := range names {
+		if err := r.unlistedFor(name); err != nil {
+			r.plans = append(r.plans, volume.Plan{Action: volume.Restore, Volumes: []string{name}, Refusal: err.Error()})
+			continue
+		}
+		listed = append(listed, name)
+		hasAtHome[name] = slices.ContainsFunc(r.found.Of(name), func(p volume.Point) bool { return p.IsBackup() && p.Target == r.homeOf(name) })
+	}
+	goesBack := !r.At.IsZero() || r.Target != "" || r.Cluster != ""
+	request := history.Restore{
+		Volumes:  listed,
+		Together: r.Together || r.Volumes == nil && !r.Only,
+		Only:     r.Only,
+		As:       r.As != "",
+		Gathered: r.Volumes == nil,
+		Missing:  r.All && !goesBack,
+		Chosen:   !r.At.IsZero() || r.Confirmed != nil,
+		Allows: func(p volume.Point) bool {
+			isAway := slices.ContainsFunc(p.Names(), func(name string) bool { return hasAtHome[name] && p.Target != r.homeOf(name) })
+			isConfirmed := r.Confirmed == nil || slices.ContainsFunc(p.Files(), func(file string) bool { return slices.Contains(r.Confirmed, file) })
+			return allows(r.Selection, p) && !isAway && isConfirmed
+		},
+	}
+	r.plans = append(r.plans, r.found.PlanRestore(request)...)
+}
+
+func (r *restoration) unlistedFor(name string) error {
+	if home := r.homeOf(name); home != "" {
+		return r.found.unlisted[home]
+	}
+	return r.found.failure()
+}
+
+// serviceOf returns the service that has a policy for any of some volumes, or nil.
+func (r *restoration) serviceOf(names []string) *store.Service {
+	for _, name := range names {
+		if j := r.jobOf[name]; j != nil {
+			return j.service
+		}
+	}
+	return nil
+}
+
+// review adds to a plan what the planner cannot know: what the cluster's state says of the service.
+func (r *restoration) review(tx store.ReadTx, plan *volume.Plan) {
+	if plan.Point == nil || plan.Refusal != "" {
+		return
+	}
+	svc := r.serviceOf(plan.Volumes)
+	if plan.Point.Kind == volume.DumpPoint {
+		plan.Refusal = loadSteps(*plan.Point, svc, r.found.InOrder(plan.Volumes[0]))
+		return
+	}
+	if svc != nil && r.As == "" {
+		if mismatch := stateMismatch(tx, svc, *plan.Point); mismatch != "" {
+			plan.Notes = append(plan.Notes, mismatch)
+		}
+	}
+	plan.Notes = append(plan.Notes, r.found.gaps()...)
+}
+
+// loadSteps says how a dump is loaded. It names the dump by its time, since one of the empty database may be newer by then.
+func loadSteps(dump volume.Point, svc *store.Service, inOrder bool) string {
+	name, service := dump.Members[0].Name, "SERVICE"
+	if svc != nil {
+		service = svc.Name
+	}
+	load := fmt.Sprintf(`"skein backup get --at %s %s | skein exec -i %s -- PROGRAM"`, history.ExactTime(dump), name, service)
+	if inOrder {
+		return "its backup is a dump, which only its program reads: load it with " + load
+	}
+	return fmt.Sprintf(`its backup is a dump, which only its program reads: let the service start empty with "skein volume reset %s", and then load the dump with %s`,
+		name, load)
+}
+
+// stateMismatch says how a service differs from what it was when a backup was made, or returns "".
+func stateMismatch(tx store.ReadTx, svc *store.Service, from volume.Point) string {
+	createdSince := svc.Meta.GetCreated() > from.Time.UnixNano() // Its revisions count from 1 again.
+	switch {
+	case from.Revision == 0, from.Revision == svc.Revision, createdSince:
+		return ""
+	case from.Revision > svc.Revision:
+		return fmt.Sprintf("the data is newer than the cluster's state: it was saved under revision %d of service %s, which has revision %d; deploy it again, and check its secrets",
+			from.Revision, svc.Name, svc.Revision)
+	}
+	var then *swarm.ServiceSpec
+	tx.Revisions(svc.Id, func(revision *api.Revision) bool {
+		if revision.Number == from.Revision {
+			_ = json.Unmarshal(revision.SpecJson, &then) // The store has decoded it before.
+		}
+		return revision.Number > from.Revision
+	})
+	if then == nil {
+		return fmt.Sprintf("it was saved under revision %d of service %s, which has revision %d now", from.Revision, svc.Name, svc.Revision)
+	}
+	var differences []string
+	if was, is := api.ImagesOf(then), api.ImagesOf(svc.Spec); !slices.Equal(was, is) {
+		differences = append(differences, "the image "+strings.Join(was, ", "))
+	}
+	current := rotation.References(svc.Spec)
+	for _, was := range rotation.References(then) {
+		if !slices.ContainsFunc(current, func(is rotation.Reference) bool { return is.ID == was.ID }) {
+			differences = append(differences, fmt.Sprintf("another version of the %s %s", was.Kind, was.Name))
+		}
+	}
+	if differences == nil {
+		return ""
+	}
+	return fmt.Sprintf("when it was saved, service %s had %s", svc.Name, strings.Join(differences, " and "))
+}

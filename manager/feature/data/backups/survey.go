@@ -1,0 +1,155 @@
+package backups
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"skein/manager/api/backup"
+	"skein/manager/api/volume"
+	"skein/manager/feature"
+	"skein/manager/store"
+	"skein/manager/volumes/history"
+	"skein/runtime/errkind"
+)
+
+// glanceLimit is how long a request waits for a target whose backups it would only mention.
+const glanceLimit = 5 * time.Second
+
+// survey is all recovery points that could be found for one request.
+type survey struct {
+	history.History
+	cluster  string
+	shelves  map[string]shelf
+	unlisted map[string]error // by target
+}
+
+// shelves returns the targets that a request looks in, and the cluster whose backups count.
+func (b *Backups) shelves(sel backup.Selection) (list []shelf, cluster string, err error) {
+	undecodable := b.Store.View(func(tx store.ReadTx) {
+		cluster = cmp.Or(sel.Cluster, tx.Cluster().GetId())
+		names := []string{sel.Target}
+		if sel.Target == "" {
+			names = targets.Names(tx, "")
+		}
+		for _, name := range names {
+			var t *target
+			if t, err = findTarget(tx, name); err != nil {
+				return
+			}
+			list = append(list, b.open(t))
+		}
+	})
+	return list, cluster, cmp.Or(undecodable, err)
+}
+
+// survey lists the targets of a request side by side. It waits only briefly for those that are not needed.
+func (b *Backups) survey(ctx context.Context, sel backup.Selection, needed func(target string) bool) (survey, error) {
+	shelves, cluster, err := b.shelves(sel)
+	if err != nil {
+		return survey{}, err
+	}
+	files := make([][]backup.Backup, len(shelves))
+	failures := make([]error, len(shelves))
+	var listings sync.WaitGroup
+	for i, s := range shelves {
+		limit := glanceLimit
+		if needed(s.Name) {
+			limit = stallLimit
+		}
+		listings.Go(func() {
+			ctx, cancel := context.WithTimeout(ctx, limit)
+			defer cancel()
+			files[i], failures[i] = s.list(ctx, "")
+		})
+	}
+	listings.Wait()
+
+	found := survey{cluster: cluster, shelves: map[string]shelf{}, unlisted: map[string]error{}}
+	var proven map[string]bool
+	err = b.Store.View(func(tx store.ReadTx) {
+		found.History = pointsOnNodes(tx, time.Now())
+		proven = provenFiles(tx)
+	})
+	for i, s := range shelves {
+		found.shelves[s.Name] = s
+		found.History = append(found.History, pointsInTarget(files[i], cluster, proven)...)
+		if failures[i] != nil {
+			found.unlisted[s.Name] = failures[i]
+		}
+	}
+	return found, err
+}
+
+func everyTarget(string) bool { return true }
+
+// gaps returns a sentence for each target whose backups the survey lacks.
+func (s survey) gaps() (notes []string) {
+	for _, name := range slices.Sorted(maps.Keys(s.unlisted)) {
+		notes = append(notes, fmt.Sprintf("the backups in %s are not known: %v", name, s.unlisted[name]))
+	}
+	return notes
+}
+
+// failure returns why targets could not be listed, or nil if all could.
+func (s survey) failure() (err error) {
+	for _, name := range slices.Sorted(maps.Keys(s.unlisted)) {
+		err = errors.Join(err, s.unlisted[name])
+	}
+	return err
+}
+
+// volumeHistory answers with the recovery points of a volume, the newest first.
+func (b *Backups) volumeHistory(ctx context.Context, r feature.Request) (volume.History, error) {
+	name := r.Query.Get("name")
+	found, err := b.survey(ctx, backup.Selection{}, everyTarget)
+	if err != nil {
+		return volume.History{}, err
+	}
+	answer := volume.History{Points: found.Of(name), Gaps: found.gaps()}
+	if len(answer.Points)+len(answer.Gaps) == 0 {
+		return answer, errkind.NotFound(`no node and no target has a volume %.200q: see "skein volume ls --cluster" and "skein backup ls"`, name)
+	}
+	return answer, nil
+}
+
+// planVolume answers what a failover, a move or a removal would do. A target that hangs must not hold up a failover.
+func (b *Backups) planVolume(ctx context.Context, _ feature.Request, r volume.PlanRequest) (volume.Plan, error) {
+	found, err := b.survey(ctx, backup.Selection{}, func(string) bool { return false })
+	if err != nil {
+		return volume.Plan{}, err
+	}
+	plan := found.Plan(r)
+	if plan.Loss != "" {
+		plan.Notes = append(plan.Notes, found.gaps()...)
+	}
+	return plan, nil
+}
+
+// listBackups answers with what the targets have.
+func (b *Backups) listBackups(ctx context.Context, r feature.Request) ([]backup.Backup, error) {
+	prefixes := []string{""}
+	if name := r.Query.Get("volume"); name != "" {
+		prefixes = []string{backup.Name{Kind: backup.Volume, Subject: name}.Prefix(), backup.Name{Kind: backup.Dump, Subject: name}.Prefix()}
+	}
+	shelves, _, err := b.shelves(backup.Selection{Target: r.Query.Get("target")})
+	all := []backup.Backup{}
+	for _, s := range shelves {
+		for _, prefix := range prefixes {
+			list, failed := s.list(ctx, prefix)
+			if failed != nil {
+				err = errors.Join(err, failed)
+				break
+			}
+			all = append(all, list...)
+		}
+	}
+	all = slices.DeleteFunc(all, func(b backup.Backup) bool { return b.Kind == backup.Verified })
+	slices.SortFunc(all, func(a, b backup.Backup) int { return backup.Compare(b.Name, a.Name) })
+	return all, err
+}
