@@ -191,12 +191,18 @@ func restoreBackups(d daemon.Client) *cobra.Command {
 		Use: "restore [OPTIONS] [VOLUME...]", Short: "Bring volumes back, and start their services on them", ValidArgsFunction: completeBackedUp(d),
 		Long: "Bring volumes back from their newest backup, or from that of a time. What was there is kept aside, and the tasks start again.",
 	}
-	s.addSubjects(cmd, "All volumes that have backups, and the images that exist only in the cluster")
+	s.addSubjects(cmd, "All volumes that have backups and no usable copy, and the images that exist only in the cluster")
 	s.addChoice(cmd)
 	cmd.Flags().StringVar(&r.As, "as", "", "Make a new volume of this name, and change nothing else")
 	cmd.Flags().StringVar(&r.Node, "node", "", "Node to restore on (default: the volume's, else one that fits its services)")
+	cmd.Flags().BoolVar(&r.Together, "together", false, "Also restore the volumes that were saved together with a named one")
+	cmd.Flags().BoolVar(&r.Only, "only", false, "Restore only the named volumes, although others were saved with them")
+	yes := cmd.Flags().BoolP("yes", "y", false, "Do not ask")
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		if r.Selection, err = s.selection(args); err != nil {
+			return err
+		}
+		if r.Confirmed, err = reviewRestore(d, cmd, r, *yes); err != nil {
 			return err
 		}
 		return act(d, cmd, endpoint.RestoreBackups.Path, r)

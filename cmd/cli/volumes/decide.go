@@ -42,7 +42,7 @@ end and start again on this one. The other copy is kept as a spare; nothing is d
 	for _, cmd := range []*cobra.Command{adopt, reset} {
 		cmd.Flags().StringVar(&r.From, "from", "", fromUsage)
 	}
-	return []*cobra.Command{backupCommand(c), restoreCommand(c), moveCommand(c), failoverCommand(c), growCommand(c), adopt, reset}
+	return []*cobra.Command{backupCommand(c), restoreCommand(c), moveCommand(c), failoverCommand(c), historyCommand(c), growCommand(c), adopt, reset}
 }
 
 const fromUsage = "Node of the copy that is replaced, where there are several"

@@ -36,6 +36,9 @@ func ExtendRemove(c daemon.Client, cmd *cobra.Command) {
 		force, _ := cmd.Flags().GetBool("force")
 		var errs []error
 		for _, name := range args {
+			if err := review(c, cmd, volume.PlanRequest{Action: volume.Remove, Name: name, Node: *node}, force); err != nil {
+				return errors.Join(append(errs, err)...)
+			}
 			err := c.Ask(cmd, http.MethodPost, volume.Path+"/remove", volume.Request{Name: name, Node: *node, Force: force}, nil)
 			if err == nil {
 				fmt.Fprintln(cmd.OutOrStdout(), name)

@@ -1,0 +1,115 @@
+package volumes
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/containerd/errdefs"
+	"github.com/spf13/cobra"
+
+	"skein/cmd/cli/daemon"
+	"skein/cmd/cli/output"
+	"skein/manager/api/backup"
+	"skein/manager/api/endpoint"
+	"skein/manager/api/printable"
+	"skein/manager/api/volume"
+)
+
+// review prints what a failover, a move or a removal would do. On a terminal it asks before anything is lost, unless the person has decided.
+func review(d daemon.Client, cmd *cobra.Command, request volume.PlanRequest, decided bool) error {
+	var plan volume.Plan
+	if err := d.Ask(cmd, http.MethodPost, endpoint.PlanVolume.Path, request, &plan); err != nil {
+		// An older daemon makes no plan, and a missing plan must not stand in the way of a failover. The action reports what else is wrong.
+		return cmd.Context().Err()
+	}
+	printPlan(cmd.ErrOrStderr(), plan)
+	if !plan.Risky() || decided {
+		return nil
+	}
+	_, err := askOnTerminal(d, cmd)
+	return err
+}
+
+// reviewRestore prints what a restore would do, and asks on a terminal. It returns the files of the backups that a person has agreed to.
+func reviewRestore(d daemon.Client, cmd *cobra.Command, request backup.Restore, decided bool) (confirmed []string, _ error) {
+	var plans []volume.Plan
+	err := d.Ask(cmd, http.MethodPost, endpoint.PlanRestore.Path, request, &plans)
+	if errdefs.IsNotFound(err) || errdefs.IsNotImplemented(err) { // The daemon is older, or the restore will say what is not there.
+		if request.Together {
+			return nil, fmt.Errorf("plan the restore: %w", err)
+		}
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, plan := range plans {
+		printPlan(cmd.ErrOrStderr(), plan)
+		if plan.Point != nil {
+			confirmed = append(confirmed, plan.Point.Files()...)
+		}
+	}
+	if decided || !slices.ContainsFunc(plans, volume.Plan.Risky) {
+		return nil, nil
+	}
+	if asked, err := askOnTerminal(d, cmd); !asked || err != nil {
+		return nil, err
+	}
+	return confirmed, nil
+}
+
+// askOnTerminal fails if a person says no. A script is not asked.
+func askOnTerminal(d daemon.Client, cmd *cobra.Command) (asked bool, _ error) {
+	docker, err := d.Docker(cmd)
+	if err != nil || !docker.In().IsTerminal() {
+		return false, err
+	}
+	yes, err := output.Confirm(cmd, "Go on?")
+	if err == nil && !yes {
+		err = errors.New("nothing was changed")
+	}
+	return true, err
+}
+
+var planVerbs = map[volume.Action]string{volume.Restore: "Restore from", volume.FailOver: "Fail over to", volume.Move: "Move", volume.Remove: "Remove"}
+
+// printPlan prints nothing of an action that is refused or skipped, whose outcome says why.
+func printPlan(w io.Writer, plan volume.Plan) {
+	if plan.Point == nil || plan.Refusal != "" || plan.Skipped != "" {
+		return
+	}
+	var lines []string
+	if plan.Room > 0 {
+		lines = append(lines, "room:    "+printable.Bytes(plan.Room))
+	}
+	if plan.Loss != "" {
+		lines = append(lines, "loss:    "+plan.Loss)
+	}
+	for _, p := range plan.Newer {
+		lines = append(lines, "newer:   "+p.String()+wayTo(p))
+	}
+	for _, p := range plan.Diverged {
+		lines = append(lines, "differs: "+p.String())
+	}
+	for _, note := range plan.Notes {
+		lines = append(lines, "note:    "+note)
+	}
+	if lines == nil {
+		return
+	}
+	fmt.Fprintln(w, printable.Line(fmt.Sprintf("%s %s (%s):", planVerbs[plan.Action], plan.Point, strings.Join(plan.Volumes, ", "))))
+	for _, line := range lines {
+		fmt.Fprintln(w, "  "+printable.Line(line))
+	}
+}
+
+func wayTo(p volume.Point) string {
+	if p.Kind != volume.StandbyPoint {
+		return ""
+	}
+	return fmt.Sprintf(`; "skein volume failover %s" starts on it`, p.Members[0].Name)
+}
