@@ -33,9 +33,8 @@ func (s *server) notice(ctx context.Context, r feature.Request) (any, error) {
 			if !n.Pending {
 				return nil
 			}
-			policies := foundPolicies(tx, r.Ref, rec)
 			rec = &record{Deploy: project.Deploy{Stack: r.Ref, Source: project.FromDocker, Author: r.Author.String()}, Options: options}
-			rec.Policies = policies
+			rec.Policies = foundPolicies(tx, r.Ref)
 			if err := begin(tx, rec, nil, n.Confined); err != nil {
 				return err
 			}

@@ -2,6 +2,7 @@ package deploy
 
 import (
 	"iter"
+	"maps"
 	"slices"
 
 	"github.com/moby/moby/api/types/swarm"
@@ -36,6 +37,11 @@ func (p *planner) keepProtection(services []project.Service) []project.Service {
 	}
 	var decision protection.Decision
 	p.view(func(tx store.ReadTx) {
+		p.rec.Policies = foundPolicies(tx, p.stack)
+		stranded := strandedPolicies(tx, p.stack)
+		for _, name := range keys(stranded) {
+			change.Before = append(change.Before, protection.Orphaned(name, stranded[name], nil))
+		}
 		if p.earlier != nil {
 			decision = protection.RollBack(change, specHistory(tx, p.stack))
 		} else if keepsUnmentionedPolicies(tx) {
@@ -90,22 +96,35 @@ func policyLabels(r revision) map[string]map[string]string {
 	return byService
 }
 
-// foundPolicies returns the value of record.Policies. last is the deploy before, or nil. If that was cut short, it may have removed a
-// service and not yet created the one that takes its volume over.
-func foundPolicies(tx store.ReadTx, stack string, last *record) map[string]map[string]string {
+// foundPolicies returns the value of record.Policies for the next deploy.
+func foundPolicies(tx store.ReadTx, stack string) map[string]map[string]string {
 	if !keepsUnmentionedPolicies(tx) {
 		return nil
 	}
 	found := policyLabels(capture(tx, stack))
+	maps.Copy(found, strandedPolicies(tx, stack))
+	return found
+}
+
+// strandedPolicies returns the labels of services that the last deploy has removed before it was cut short. It may not have got to
+// create the services that take their volumes over.
+func strandedPolicies(tx store.ReadTx, stack string) map[string]map[string]string {
+	last := loadLatest(tx, stack)
 	if last == nil {
-		return found
+		return nil
 	}
+	stranded := map[string]map[string]string{}
 	for name, labels := range last.Policies {
-		if tx.ServiceByName(name) == nil {
-			found[name] = labels
+		st := last.step(name)
+		removed := st != nil && st.Action == project.Remove && tx.ServiceByName(name) == nil
+		handedOver := slices.ContainsFunc(servicesOf(tx, stack), func(svc *store.Service) bool {
+			return len(protection.Orphaned(name, labels, svc.Spec).Labels) == 0
+		})
+		if removed && !handedOver {
+			stranded[name] = labels
 		}
 	}
-	return found
+	return stranded
 }
 
 // protectAfterSending does for docker stack deploy what keepProtection does in a plan. Package control has kept each policy on its

@@ -26,6 +26,8 @@ func TestProtectionBelongsToTheVolume(t *testing.T) {
 		{"deploy web:a standby.failover=30s; deploy web:a; unchanged web:a", "web:a standby.failover=off"},
 		{"deploy web:a backup.to=t; deploy db:a", "db:a backup.to=t"},
 		{"deploy web:a backup.to=t; update web:a", "web:a"},
+		{"deploy web:a backup.to=t; deploy-for-good cache:sick unmounted + db:a after=cache; deploy db:a", "db:a backup.to=t"},
+		{"deploy web:a backup.to=t; deploy-for-good db:sick; update db:a; deploy db:a", "db:a"},
 
 		// The stock docker stack deploy.
 		{"docker web:a backup.to=t standby.failover=30s; docker web:b", "web:b backup.to=t standby.failover=off"},
@@ -128,7 +130,7 @@ func fileWithPolicies(text string) project.Project {
 		words := strings.Fields(service)
 		options := scriptedOptions(words)
 		if !slices.Contains(words, "unmounted") {
-			options = append(options, with(`"TaskTemplate":{"ContainerSpec":{"Mounts":[{"Type":"volume","Source":"pg","Target":"/pg","ReadOnly":true}]}}`))
+			options = append(options, with(`"TaskTemplate":{"ContainerSpec":{"Mounts":[{"Type":"volume","Source":"pg","Target":"/pg"}]}}`))
 		}
 		for _, word := range words {
 			if label, value, _ := strings.Cut(word, "="); strings.Contains(label, ".") {
@@ -158,6 +160,10 @@ func (c *cluster) playWithPolicies(script string) {
 		switch verb {
 		case "deploy":
 			c.apply(fileWithPolicies(argument))
+		case "deploy-for-good":
+			file := fileWithPolicies(argument)
+			file.NoRollback = true
+			c.apply(file)
 		case "unchanged":
 			plan := c.plan(fileWithPolicies(argument))
 			if len(plan.Changes) > 0 || !strings.Contains(fmt.Sprint(plan.Warnings), "volume pg keeps its") {

@@ -54,7 +54,7 @@ type record struct {
 	Seen   map[string]uint64 `json:",omitempty"`
 	// Abandons has, by the name of the service, the version that a rollback of that service has left.
 	Abandons map[string]string `json:",omitempty"`
-	// Policies has the backup and standby labels that docker stack deploy found, by the name of the service, until it has sent everything.
+	// Policies has the backup and standby labels that the deploy found, by the name of the service, until it has handed them all over.
 	Policies map[string]map[string]string `json:",omitempty"`
 }
 

@@ -117,6 +117,9 @@ func (r *record) end(tx store.WriteTx, state project.State, cause *project.Cause
 			tx.Add(revisions.Put(r.ID, target))
 		}
 	}
+	if state != project.Failed {
+		r.Policies = nil
+	}
 	r.dropPlan(tx)
 	tx.Add(active.Delete(r.ID))
 	r.notify(tx, stacks.Get(tx, r.Stack).Value.Notify)
