@@ -46,8 +46,8 @@ func (c *cluster) keptSpares(v volume.Volume) (found []Finding) {
 		if cp.Size >= 0 {
 			size = printable.Bytes(cp.Size)
 		}
-		fix := Fix{}.WithNote("To use it: skein volume backup %s - | skein volume restore --replace %s -", quote(v.Name), quote(v.SpareOf))
-		fix = fix.WithNote("When you miss nothing: skein volume rm --node %s %s", quote(cp.Node), quote(v.Name))
+		fix := Fix{}.WithNote(`To use it, run "skein volume backup %s - | skein volume restore --replace %s -".`, quote(v.Name), quote(v.SpareOf))
+		fix = fix.WithNote(`When you miss nothing, run "skein volume rm --node %s %s".`, quote(cp.Node), quote(v.Name))
 		found = append(found, advice("standby-kept", fix, "this former standby copy of %s (%s) is kept on node %s, because it may have writes that no other copy has", v.SpareOf, size, cp.Node))
 	}
 	return found

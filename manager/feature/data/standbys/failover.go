@@ -151,7 +151,6 @@ func (s *Server) failOver(ctx context.Context, name string, check failoverCheck)
 func (s *volumeSet) commitFailover(plan failoverPlan, source primary, sealed *volumepb.Round, now time.Time) (volume.Handover, error) {
 	taken := earlier(time.Unix(0, sealed.Time), now).UTC()
 	writesUntil := earlier(now, s.writesUntil(source, now))
-	mayStillWrite := !plan.isLeased && !s.isUp(source.nodeID())
 
 	out, err := s.handOver(plan.covered, plan.standbyID, sealed)
 	if err != nil {
@@ -163,8 +162,8 @@ func (s *volumeSet) commitFailover(plan failoverPlan, source primary, sealed *vo
 	out.Time = taken
 	out.Lost = lossBetween(taken, writesUntil)
 	out.Kept = "it may have writes that the standby copy lacks"
-	if mayStillWrite {
-		out.Kept += ", and takes more for as long as that machine runs"
+	if !plan.isLeased {
+		out.Kept += ", and takes more if a task still runs there"
 	}
 	if missing := firstUncovered(plan.source, plan.covered); missing != "" {
 		out.LeftBehind = "volume " + missing + " had no standby copy"

@@ -235,7 +235,7 @@ func (s *volumeSet) leftBehind(m *move) string {
 		return ""
 	}
 	for _, svc := range s.services {
-		if !volumes.KeepsUnnamed(svc.Spec) {
+		if !svc.Job() && !volumes.KeepsUnnamed(svc.Spec) {
 			return fmt.Sprintf("node %s is of an older version, and cannot tell whether service %s had anonymous volumes. Those start empty", m.source.hostname(), svc.Name)
 		}
 	}

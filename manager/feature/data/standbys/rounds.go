@@ -225,9 +225,9 @@ func (s *volumeSet) outdatedCopies(source primary, now time.Time) (nodeID string
 		next, _ := s.chooseNode(source, now)
 		needed = []string{last.Node, next.GetId()}
 	}
-	// An anonymous volume that the tasks have left on a dead node is no part of the source, and its standby copy may be all that is left.
 	holders := func(r *record) []string { return r.Holders }
 	nodeID, names = s.copiesOnOneNode(holders, func(id string) bool { return s.isUp(id) && !slices.Contains(needed, id) })
+	// An anonymous volume that the tasks have left on a dead node is no part of the source, and its standby copy may be all that is left.
 	names = slices.DeleteFunc(names, func(name string) bool { return !s.inOrder(s.catalog.Shared(name)) })
 	if len(names) == 0 {
 		return "", nil

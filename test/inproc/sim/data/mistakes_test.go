@@ -127,7 +127,7 @@ func (p *people) resetSource(source *machine) error {
 
 // restoreOlderData puts other files on a machine that has none of the name. That may be the standby's.
 func (p *people) restoreOlderData(source *machine) error {
-	to := pick(p, p.machines...)
+	to := pick(p, slices.DeleteFunc(slices.Clone(p.machines), func(m *machine) bool { return m == source })...)
 	isFree := false
 	p.locked(func() {
 		isFree = to.reaches() && to.disk[soloVolume] == nil
@@ -235,6 +235,7 @@ func (p *people) removeSetting() error {
 	err = p.changeService(p.services()[0], func(s *swarm.ServiceSpec, _ *api.UpdateRequest) {
 		labels = maps.Clone(s.Labels)
 		maps.DeleteFunc(s.Labels, func(key, _ string) bool { return strings.HasPrefix(key, volume.LabelStandby) })
+		s.Labels[volume.LabelStandby+".solo."+volume.KeyEnabled] = "off"
 	})
 	time.Sleep(leaseTime)
 	p.locked(func() {

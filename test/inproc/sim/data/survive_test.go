@@ -254,7 +254,8 @@ func (w *world) checkSurvivor(m *machine, c *container) {
 func TestSurvivalHistories(t *testing.T) {
 	counts, failed := map[string]int{}, 0
 	unseen := func() []string {
-		return slices.DeleteFunc([]string{"handovers", "live move", "failover", "dead machine", "no managers", "restore", "resume", "spares", "losses judged"}, func(name string) bool {
+		return slices.DeleteFunc([]string{"handovers", "live move", "failover", "dead machine", "no managers", "restore", "resume", "spares", "losses judged",
+			"volume rm --force", "restore of older data", "reset", "failover --force", "setting removed", "shutdown", "power cut"}, func(name string) bool {
 			return *seeds < 60 || counts[name] > 0
 		})
 	}
