@@ -109,6 +109,8 @@ type Exit struct {
 	Expired bool `json:",omitempty"`
 	// Unwatched says that it ended while no supervisor ran, and that the kernel still had its exit code.
 	Unwatched bool `json:",omitempty"`
+	// OutputLost says that a client which had attached before the start, as docker run does, was dropped because it did not read.
+	OutputLost bool `json:",omitempty"`
 }
 
 // UnknownExit is the code of a process whose end was not seen by anyone.

@@ -141,3 +141,28 @@ func TestAPauseOfTheDaemonFailsNoHealthCheck(t *testing.T) {
 		t.Errorf("got %+v", got)
 	}
 }
+
+func TestRunLearnsOfLostOutput(t *testing.T) {
+	b := newBench(t)
+	for _, c := range []struct {
+		condition container.WaitCondition
+		exit      runtime.Exit
+		fails     bool
+	}{
+		{container.WaitConditionNextExit, runtime.Exit{}, false},
+		{container.WaitConditionNextExit, runtime.Exit{OutputLost: true}, true},
+		{container.WaitConditionRemoved, runtime.Exit{OutputLost: true}, true},
+		{container.WaitConditionNextExit, runtime.Exit{OutputLost: true, Code: 3}, false},
+		{container.WaitConditionNotRunning, runtime.Exit{OutputLost: true}, false},
+	} {
+		id := b.run("", container.HostConfig{AutoRemove: c.condition == container.WaitConditionRemoved})
+		waited, err := b.e.ContainerWait(t.Context(), id, c.condition)
+		if err != nil {
+			t.Fatal(err)
+		}
+		b.sup.exit(id, c.exit)
+		if got := <-waited; (got.Error != nil) != c.fails || got.StatusCode != int64(c.exit.Code) {
+			t.Errorf("%+v: got %+v", c, got)
+		}
+	}
+}

@@ -116,6 +116,7 @@ func (e *Engine) markEnded(c *containers.Entry, exit runtime.Exit) bool {
 		r.State.Status, r.State.Pid, r.State.ExitCode = container.StateExited, 0, code
 		r.State.OOMKilled, r.State.Error, r.State.FinishedAt = exit.OOMKilled, text, at
 		r.State.EndedBy = endCause(r.State, exit)
+		r.State.OutputLost = exit.OutputLost
 		if wantsRestart(*r) && !r.HostConfig.AutoRemove {
 			r.State.Status = container.StateRestarting // at once: who waits for the end does not take this for it
 		}
@@ -261,6 +262,9 @@ func (e *Engine) ContainerWait(ctx context.Context, ref string, condition contai
 				if end.Error != "" && condition != container.WaitConditionRemoved {
 					resp.Error = &container.WaitExitError{Message: end.Error}
 				}
+				if end.OutputLost && end.ExitCode == 0 && awaitsOwnRun(condition) {
+					resp.Error = &container.WaitExitError{Message: outputLostMessage}
+				}
 				out <- resp
 				return
 			}
@@ -272,4 +276,13 @@ func (e *Engine) ContainerWait(ctx context.Context, ref string, condition contai
 		}
 	}()
 	return out, nil
+}
+
+const outputLostMessage = "the container exited with 0, but its output is incomplete, because the attached client stopped reading: " +
+	"read it with \"docker logs\", or use exec, which waits for its reader"
+
+// awaitsOwnRun reports whether a condition is one that docker run uses. It takes its exit code from this wait alone, and ignores how its
+// stream has ended. docker wait uses neither.
+func awaitsOwnRun(condition container.WaitCondition) bool {
+	return condition == container.WaitConditionNextExit || condition == container.WaitConditionRemoved
 }

@@ -287,6 +287,7 @@ func (c *container) ended(p *process, exit runtime.Exit) {
 	}
 	exit.OOMKilled = exit.Err == "" && c.group.OOMKills() > 0
 	p.drain()
+	exit.OutputLost = p.out.droppedStarter()
 	if c.log != nil && !c.log.Flush(time.Now().Add(drainLimit)) {
 		c.srv.log.Error("container exited before its log was fully written: the disk is slow", "container", c.id)
 	}

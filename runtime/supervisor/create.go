@@ -501,6 +501,7 @@ func (c *container) start(_ context.Context) (int, error) {
 	c.rec.State.Status, c.rec.State.StartedAt, c.rec.Starting = runtime.Running, time.Now().UTC(), true
 	err := c.save()
 	c.mu.Unlock()
+	p.out.markStart()
 	if err == nil {
 		err = openGate(start)
 	}

@@ -37,6 +37,7 @@ type subscriber struct {
 	late           []chunk       // while the reading is interrupted: what comes after chunks
 	gone           chan struct{} // closed by the client's side
 	cut            func()        // ends the client's connection
+	beforeStart    bool          // it has attached before the container was started
 	missedStart    bool          // it came too late for the beginning of held output
 
 	// rest is what did not fit into chunks after the process had ended. The client reads it once chunks is closed.
@@ -68,17 +69,18 @@ type output struct {
 	// patient is set for an exec. Its output has no log, so a client that is dropped could never get it.
 	patient bool
 
-	mu      sync.Mutex
-	subs    map[*subscriber]bool
-	ended   bool
-	stopped bool
-	start   chan struct{} // closed when reading may begin
-	begun   bool
-	awaited bool          // it was held for a first client, who has not come yet
-	missed  bool          // output was discarded before that client came
-	hurry   chan struct{} // closed when clients are not waited for any more: what they have no room for is set aside
-	done    chan struct{} // closed when all streams ended
-	streams []*stream
+	mu             sync.Mutex
+	subs           map[*subscriber]bool
+	ended          bool
+	stopped        bool
+	start          chan struct{} // closed when reading may begin
+	begun          bool
+	starterDropped bool          // a client that had attached before the start was dropped
+	awaited        bool          // it was held for a first client, who has not come yet
+	missed         bool          // output was discarded before that client came
+	hurry          chan struct{} // closed when clients are not waited for any more: what they have no room for is set aside
+	done           chan struct{} // closed when all streams ended
+	streams        []*stream
 }
 
 // newOutput returns the output of the process with this exec id, which is empty for a container's first process.
@@ -362,7 +364,23 @@ func (o *output) drop(s *subscriber) {
 	if o.subs[s] {
 		delete(o.subs, s)
 		s.cut()
+		o.starterDropped = o.starterDropped || s.beforeStart
 	}
+}
+
+// markStart notes which clients have attached before the container starts.
+func (o *output) markStart() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for s := range o.subs {
+		s.beforeStart = true
+	}
+}
+
+func (o *output) droppedStarter() bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.starterDropped
 }
 
 // subscribe adds a client; its channel is closed at the end of the output.

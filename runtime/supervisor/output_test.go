@@ -27,6 +27,7 @@ func TestWhoWaitsForASlowClient(t *testing.T) {
 			o := newServer(Config{}).newOutput(c.execID, false)
 			cut := make(chan struct{})
 			client := o.subscribe(true, true, func() { close(cut) })
+			o.markStart()
 			if c.ended {
 				close(o.hurry)
 			}
@@ -38,7 +39,7 @@ func TestWhoWaitsForASlowClient(t *testing.T) {
 				}
 			}()
 			time.Sleep(24 * time.Hour) // the clock is the test's own
-			if isClosed(cut) != c.dropped || isClosed(written) == c.waits {
+			if isClosed(cut) != c.dropped || o.droppedStarter() != c.dropped || isClosed(written) == c.waits {
 				t.Errorf("%s: dropped %v, written %v", c.name, isClosed(cut), isClosed(written))
 			}
 			o.unsubscribe(client) // a client that is gone holds nothing up

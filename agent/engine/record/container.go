@@ -55,6 +55,8 @@ type State struct {
 	Held          bool `json:",omitempty"` // its pause is the daemon's own, and ends with the daemon
 	// EndedBy says who ended the last run. It is empty if that ended by itself.
 	EndedBy reason.Cause `json:",omitempty"`
+	// OutputLost is that of runtime.Exit, for the last run. It is not stored: the client's connection ends with the daemon.
+	OutputLost bool `json:"-"`
 }
 
 // Published lists the ports that are reached by addresses of this node.
