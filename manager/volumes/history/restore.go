@@ -168,12 +168,12 @@ func (h History) lossOfRestore(from volume.Point) string {
 	if len(live) == 0 {
 		return ""
 	}
-	since := "what was written after " + from.Time.UTC().Format(time.RFC3339)
+	missed := "what was written after " + from.Time.UTC().Format(time.RFC3339)
 	if diverged(live[0], from) {
-		since = "the data that the volume has now"
+		missed = "the current data, which began anew,"
 	}
 	if live[0].State == volume.Ready {
-		return since + " leaves the volume, and is kept as a spare"
+		return missed + " is not in the backup; it is kept as a spare"
 	}
-	return fmt.Sprintf("%s is not in the backup, and %s is %s", since, live[0], live[0].State)
+	return fmt.Sprintf("%s is not in the backup, and %s is %s", missed, live[0], live[0].State)
 }

@@ -30,15 +30,16 @@ type Backups struct {
 	Config
 	nodes feature.Nodes[backuppb.NodeBackupsClient]
 
-	mu     sync.Mutex
-	turns  map[string]chan struct{} // by target, capacity 1
-	pruned map[string]time.Time     // by target
+	mu       sync.Mutex
+	turns    map[string]chan struct{} // by target, capacity 1
+	pruned   map[string]time.Time     // by target
+	restores map[string]int           // under way, by target
 }
 
 // New returns the feature of a manager.
 func New(cfg Config) *Backups {
 	nodes := feature.NodesOf(cfg.Env, backuppb.NewNodeBackupsClient)
-	return &Backups{Config: cfg, nodes: nodes, turns: map[string]chan struct{}{}, pruned: map[string]time.Time{}}
+	return &Backups{Config: cfg, nodes: nodes, turns: map[string]chan struct{}{}, pruned: map[string]time.Time{}, restores: map[string]int{}}
 }
 
 // Feature is how it joins its manager.

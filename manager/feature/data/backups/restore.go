@@ -177,6 +177,8 @@ func takesTasks(n *store.Node) bool { return feature.IsReady(n) && n.Availabilit
 // send has a node make volumes of a backup. The request has one volume for each member, in their order.
 func (b *Backups) send(ctx context.Context, node string, found survey, from volume.Point, request *backuppb.RestoreRequest, key string) (answer *backuppb.Restored, err error) {
 	s := found.shelves[from.Target]
+	b.countRestores(s.Name, 1)
+	defer b.countRestores(s.Name, -1)
 	request.Repository = s.repository()
 	request.Size = max(0, from.Size())
 	for i, v := range request.Volumes {
@@ -202,4 +204,10 @@ func (b *Backups) send(ctx context.Context, node string, found survey, from volu
 		return err
 	})
 	return answer, err
+}
+
+func (b *Backups) countRestores(target string, change int) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.restores[target] += change
 }

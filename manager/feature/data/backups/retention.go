@@ -28,7 +28,8 @@ func (s *saver) expire(ctx context.Context, since time.Time) (spared backup.Spar
 		return spared, err
 	}
 	s.mu.Lock()
-	due := time.Since(s.pruned[s.Name]) >= pruneEvery
+	// A restore takes no lock in the repository, and would fail where a prune has moved its data.
+	due := time.Since(s.pruned[s.Name]) >= pruneEvery && s.restores[s.Name] == 0
 	if due {
 		s.pruned[s.Name] = time.Now()
 	}
