@@ -51,6 +51,9 @@ func moveRunning(d daemon.Client, cmd *cobra.Command, names []string, node strin
 		if slices.Contains(moved, name) {
 			continue
 		}
+		if err := review(d, cmd, volume.PlanRequest{Action: volume.Move, Name: name}, true); err != nil {
+			return err
+		}
 		var out volume.Handover
 		if err := d.Ask(cmd, http.MethodPost, endpoint.MoveRunningVolume.Path, volume.Request{Name: name, Node: node}, &out); err != nil {
 			return err
@@ -71,6 +74,9 @@ this is a move, and nothing is lost. If it is gone, the command waits until that
 is lost. The old copy is kept as a spare.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			r.Name = args[0]
+			if err := review(d, cmd, volume.PlanRequest{Action: volume.FailOver, Name: r.Name}, r.Force); err != nil {
+				return err
+			}
 			var out volume.Handover
 			if err := d.Ask(cmd, http.MethodPost, endpoint.FailOverVolume.Path, r, &out); err != nil {
 				return err

@@ -23,6 +23,14 @@ said verified
 restored() { await '^42$' sql 'table orders'; }
 sql 'delete from orders'
 @run backup restore shop_pg
+aside=$(skein volume ls -q --filter name=shop_pg.before)
+restored
+@run volume history
+said 'backup .* offsite +shop_pg .* full'
+fill shop_pg.before-TIME "$aside"
+@run --replace
+await '^0$' sql 'select count(*) from orders'
+skein backup restore shop_pg
 restored
 sql 'delete from orders'
 refused 'no such backup' skein backup restore --at 2h shop_pg

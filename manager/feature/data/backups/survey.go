@@ -119,15 +119,17 @@ func (b *Backups) volumeHistory(ctx context.Context, r feature.Request) (volume.
 }
 
 // planVolume answers what a failover, a move or a removal would do. A target that hangs must not hold up a failover.
-func (b *Backups) planVolume(ctx context.Context, _ feature.Request, r volume.PlanRequest) (volume.Plan, error) {
+func (b *Backups) planVolume(ctx context.Context, _ feature.Request, r volume.PlanRequest) (plan volume.Plan, _ error) {
+	err := b.Store.View(func(tx store.ReadTx) { plan = pointsOnNodes(tx, time.Now()).Plan(r) })
+	if err != nil || plan.Loss == "" { // Backups matter only where something is lost.
+		return plan, err
+	}
 	found, err := b.survey(ctx, backup.Selection{}, func(string) bool { return false })
 	if err != nil {
-		return volume.Plan{}, err
+		return plan, err
 	}
-	plan := found.Plan(r)
-	if plan.Loss != "" {
-		plan.Notes = append(plan.Notes, found.gaps()...)
-	}
+	plan = found.Plan(r)
+	plan.Notes = append(plan.Notes, found.gaps()...)
 	return plan, nil
 }
 
