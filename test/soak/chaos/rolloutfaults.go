@@ -27,6 +27,20 @@ var nodeFaults = []event{
 		run:      forceFailover,
 		excludes: "drain", // The cluster fails over neither from nor to a drained node.
 	},
+	{
+		name:     "failover-force",
+		about:    "a person forces the healthy database to fail over, which must lose no row",
+		victim:   nodeOf(databaseService),
+		run:      forceHealthyFailover,
+		excludes: "drain",
+	},
+	{
+		name:     "restore-older",
+		about:    "a person restores older data by mistake, and goes back to the former standby copy",
+		victim:   nodeOf(databaseService),
+		run:      restoreOlderData,
+		excludes: "drain",
+	},
 }
 
 func anyNode(_ context.Context, r *rolloutRound) (*dev.Node, error) {

@@ -1,0 +1,86 @@
+package chaos
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"skein/manager/api/volume"
+	"skein/test/soak/chaos/rules"
+)
+
+func forceHealthyFailover(ctx context.Context, r *rolloutRound) error {
+	r.record(func(seen *rules.Round) { seen.Emptied[r.victim.Name] = true })
+	output, err := r.insist(ctx, "volume", "failover", "--force", databaseVolume)
+	if err == nil && !strings.Contains(output, "Nothing is lost") {
+		return fmt.Errorf("the last writes of a healthy node were not sent: %s", output)
+	}
+	return err
+}
+
+// restoreOlderData may lose only the rows from after the moment that the spare's name states.
+func restoreOlderData(ctx context.Context, r *rolloutRound) error {
+	older := r.newName("older") + ".tar.zst"
+	newest := r.newName("newest") + ".tar.zst"
+	r.record(func(seen *rules.Round) { seen.Emptied[r.victim.Name] = true })
+	if _, err := r.insist(ctx, "volume", "backup", databaseVolume, older); err != nil {
+		return err
+	}
+	saved := time.Now()
+	err := eventually(ctx, patience, func() error {
+		standby, err := r.inspectStandby(ctx)
+		if err == nil && !standby.Time.After(saved.Add(time.Second)) {
+			return fmt.Errorf("the standby copy is no newer than the archive: %+v", standby)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if _, err := r.insist(ctx, "volume", "restore", "--replace", databaseVolume, older); err != nil {
+		return err
+	}
+
+	var spare string
+	var copiedAt time.Time
+	err = eventually(ctx, patience, func() (err error) {
+		spare, copiedAt, err = r.findSpareSince(ctx, saved)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if _, err := r.insist(ctx, "volume", "backup", spare, newest); err != nil {
+		return err
+	}
+	if _, err := r.insist(ctx, "volume", "restore", "--replace", databaseVolume, newest); err != nil {
+		return err
+	}
+	// The task on the older data is told to stop by now, but takes rows until it has.
+	err = eventually(ctx, patience, func() error {
+		standby, err := r.inspectStandby(ctx)
+		if err == nil && standby.Failover == 0 {
+			return fmt.Errorf("the restored data has no standby copy: %+v", standby)
+		}
+		return err
+	})
+	r.record(func(seen *rules.Round) {
+		seen.Failovers = append(seen.Failovers, rules.Failover{CopiedAt: copiedAt, At: time.Now()})
+	})
+	return err
+}
+
+// findSpareSince returns a former standby copy of the database that is newer than a time.
+func (r *rolloutRound) findSpareSince(ctx context.Context, since time.Time) (name string, copiedAt time.Time, _ error) {
+	names, err := r.query(ctx, "volume", "ls", "--cluster", "-q")
+	if err != nil {
+		return "", time.Time{}, err
+	}
+	for name := range strings.FieldsSeq(names) {
+		if of, at, isSpare := volume.ParseSpareName(name); isSpare && of == databaseVolume && at.After(since) {
+			return name, at, nil
+		}
+	}
+	return "", time.Time{}, fmt.Errorf("the standby copy from after %s was not kept", since.Format(time.TimeOnly))
+}
