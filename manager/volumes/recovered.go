@@ -23,14 +23,18 @@ func (c *Catalog) presume(cp *Copy, lastKnown uint64) {
 // dispute puts a copy that was about to count as a spare in conflict with the one that is presumed to be newer.
 //
 // A higher generation does not prove newer data. The same backup may have been restored before, and that state, which knew no better, may
-// have let tasks write to the older copy. Nothing on the disks tells, so the order in which the two nodes report must not decide.
+// have let tasks write to the older copy, or have given the same generation to other data. Nothing on the disks tells, so the order in
+// which the two nodes report must not decide.
 func (c *Catalog) dispute(older *Copy, found Stamp) {
+	if twin := c.twin(older); twin != nil && twin.PresumedSince != 0 {
+		return // It may be the very same disk, on a machine that has joined again.
+	}
 	for _, newer := range c.Data(older.Name) {
 		if newer.PresumedSince == 0 || newer.Stamp.ID != found.ID || newer.State != volume.Ready {
 			continue
 		}
 		// A copy from before the last known generation was outdated when the backup was made, and no restored state has used it.
-		if found.Generation < newer.PresumedSince || found.Generation >= newer.Stamp.Generation {
+		if found.Generation < newer.PresumedSince || found.Generation > newer.Stamp.Generation {
 			continue
 		}
 		older.State = volume.Conflict

@@ -110,7 +110,7 @@ func (c *Catalog) observe(node string, f *volumepb.Found) *Copy {
 	}
 	switch {
 	case cp == nil:
-		cp = &Copy{Name: f.Name, Node: node, State: volume.Ready, Stamp: found, Size: -1}
+		cp = &Copy{Name: f.Name, Node: node, Hostname: c.tx.Node(node).GetHostname(), State: volume.Ready, Stamp: found, Size: -1}
 		c.introduce(cp)
 	case cp.State == volume.New || cp.is(found):
 		c.confirm(cp, found)
@@ -262,8 +262,8 @@ func (c *Catalog) settleRivals(gone *Copy) {
 		return
 	}
 	last := rivals[0]
-	if c.On(gone.Name, gone.Node) != nil && last.Stamp.Generation < gone.Stamp.Generation {
-		return // the newer one has vanished, and no person has said that the older one will do
+	if c.On(gone.Name, gone.Node) != nil && last.Stamp.Generation <= gone.Stamp.Generation {
+		return // The one that may be newer has vanished, and no person has said that the other will do.
 	}
 	last.State = volume.Ready
 	c.succeed(last, gone)

@@ -203,6 +203,10 @@ func TestWhereATaskGoes(t *testing.T) {
 
 		"both are seen, the newer first":  {"recover; has b x 2; has a x 1", "a conflict, b conflict", "name the right copy"},
 		"moved twice after the backup":    {"join c c; recover; has a; has c x 3; has b x 2", "b conflict, c conflict", "name the right copy"},
+		"two states gave one generation":  {"join c c; recover; has a; has b x 2; has c x 2", "b conflict, c conflict", "name the right copy"},
+		"replaced in place, and moved":    {"recover; has b x 2; has a x 2", "a conflict, b conflict", "name the right copy"},
+		"one of two equals vanishes":      {"recover; has a x 2; has b x 2; has b", "a conflict, b missing", "name the right copy"},
+		"a rejoin after a recovery":       {"recover; has a; has b x 2; join c b; has c x 2; down b; has c x 2", "b spare, c ready", "to c"},
 		"the older one is chosen":         {"recover; has b x 2; has a x 1; adopt a", "a ready, b spare", "to a"},
 		"the older one is seen too late":  {"recover; has b x 2; starts b x 2; has a x 1", "a spare, b ready", "to b"},
 		"the older one is marked a spare": {"recover; has b x 2; has a x 0", "a spare, b ready", "to b"},

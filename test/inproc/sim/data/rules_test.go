@@ -35,11 +35,18 @@ type truth struct {
 	startedOn map[string]*files
 	// given are the tasks that a node was told of before a person chose other data. It may start them before it hears of that.
 	given map[string]bool
+	// overlooked are files beside which the present state, restored and unaware of them, has begun an unrelated volume of their name.
+	overlooked []*files
+	// rightful are those that earlier states have overlooked. A state that knows them may go on with them: to it the unrelated volume
+	// looks exactly like one that somebody made by hand, which must not hold a service up.
+	rightful []*files
 }
 
 func (t *truth) restored() {
 	clear(t.own)
 	clear(t.startedOn)
+	t.rightful = append(t.rightful, t.overlooked...)
+	t.overlooked = nil
 }
 
 func (t *truth) deleted(name string, f *files) {
@@ -124,6 +131,11 @@ func (w *world) checkData(c *container, name string, f *files) {
 	case want == nil || want == f:
 	case w.excused(c, name, holder, f):
 		w.counts["starts that a restored state could not know to be wrong"]++
+		if !f.written {
+			w.truth.overlooked = append(w.truth.overlooked, want)
+		}
+	case slices.Contains(w.truth.rightful, f):
+		w.counts["starts on data that an earlier state had overlooked"]++
 	default:
 		w.violate(rule, "%s.%d starts on %s #%d, and its data is #%d", c.service, c.slot, name, f.serial, want.serial)
 	}
