@@ -46,7 +46,7 @@ type Point struct {
 	Members []Member
 	// Missing counts the volumes that were saved with these, and whose backup is gone or was never finished.
 	Missing int `json:",omitempty"`
-	// Time is the moment of the data. It is zero where nobody knows it, as for a spare.
+	// Time is the moment of the data. It is zero where nobody knows it, as on a node that is down.
 	Time time.Time `json:",omitzero"`
 	// Node is the host name of the node that has the data, or that had it when the backup was made.
 	Node     string

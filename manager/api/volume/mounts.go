@@ -61,28 +61,16 @@ func UnnamedName(service string, slot uint64, target string) string {
 // UnknownPath stands for the path of an unnamed volume that was restored. A backup has its name only.
 const UnknownPath = "unknown"
 
-var (
-	unnamedNames = regexp.MustCompile(`^[\w-]+\.\d+\.([\w-]*-[0-9a-f]{6})$`)
-	asideNames   = regexp.MustCompile(`^(.+)\.before-\d{8}-\d{6}(?:-\d+)?$`)
-)
+var unnamedNames = regexp.MustCompile(`^[\w-]+\.\d+\.([\w-]*-[0-9a-f]{6})$`)
 
 // IsUnnamedName reports whether UnnamedName may have made a name.
 func IsUnnamedName(name string) bool {
-	_, isAside := AsideOf(name)
-	return !isAside && unnamedNames.MatchString(name)
+	_, _, isKept := ParseKeptName(name)
+	return !isKept && unnamedNames.MatchString(name)
 }
 
 // IsUnnamedAt reports whether a name is that of some slot's unnamed volume at a path in its containers.
 func IsUnnamedAt(name, target string) bool {
 	m := unnamedNames.FindStringSubmatch(name)
 	return m != nil && UnnamedPrefix("", 0)+m[1] == UnnamedName("", 0, target)
-}
-
-// AsideOf returns the name that a volume had before a restore put it aside.
-func AsideOf(name string) (original string, ok bool) {
-	m := asideNames.FindStringSubmatch(name)
-	if m == nil {
-		return "", false
-	}
-	return m[1], true
 }

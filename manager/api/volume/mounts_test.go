@@ -9,7 +9,7 @@ func TestNamesOfUnnamedVolumesAreRecognised(t *testing.T) {
 			t.Errorf("%s is not taken for the volume at %s alone", name, target)
 		}
 		aside := name + ".before-20260501-140000"
-		if original, _ := AsideOf(aside); original != name || IsUnnamedName(aside) {
+		if original, _, _ := ParseKeptName(aside); original != name || IsUnnamedName(aside) {
 			t.Errorf("%s is not taken for what was put aside", aside)
 		}
 	}

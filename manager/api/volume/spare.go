@@ -37,6 +37,14 @@ func ParseAsideName(name string) (of string, renamed time.Time, ok bool) {
 	return parseKeptName(asideName, name)
 }
 
+// ParseKeptName is ParseSpareName or ParseAsideName, whichever fits.
+func ParseKeptName(name string) (of string, at time.Time, ok bool) {
+	if of, at, ok = ParseSpareName(name); ok {
+		return of, at, true
+	}
+	return ParseAsideName(name)
+}
+
 func parseKeptName(pattern *regexp.Regexp, name string) (string, time.Time, bool) {
 	match := pattern.FindStringSubmatch(name)
 	if match == nil {

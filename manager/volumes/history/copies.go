@@ -39,7 +39,7 @@ func (h History) planFailover(standby volume.Point) volume.Plan {
 	plan := h.newPlan(volume.FailOver, standby)
 	plan.Loss = "what was written after " + standby.Time.UTC().Format(time.RFC3339)
 	if standby.Loss > 0 {
-		plan.Loss += fmt.Sprintf(", up to %v of writes,", standby.Loss.Round(time.Second))
+		plan.Loss += fmt.Sprintf(", up to %v of writes,", volume.RoundLoss(standby.Loss))
 	}
 	plan.Loss += " is not in the standby copy"
 	return plan

@@ -25,7 +25,7 @@ func isSpareOf(p volume.Point, names []string) bool {
 	if p.Kind != volume.SparePoint {
 		return false
 	}
-	original, _ := volume.AsideOf(p.Members[0].Name)
+	original, _, _ := volume.ParseKeptName(p.Members[0].Name)
 	return slices.Contains(names, original)
 }
 

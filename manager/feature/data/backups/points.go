@@ -46,8 +46,11 @@ func pointsOnNodes(tx store.ReadTx, now time.Time) history.History {
 		}
 		p := volume.Point{Kind: volume.LivePoint, Node: cp.Hostname, NodeID: cp.Node, State: catalog.State(cp)}
 		member := volume.Member{Name: cp.Name, Identity: cp.Identity(), Size: cp.Size}
-		if _, isAside := volume.AsideOf(cp.Name); p.State == volume.Spare || isAside && len(cp.Users) == 0 {
-			p.Kind, p.State = volume.SparePoint, ""
+		_, keptAt, isKept := volume.ParseKeptName(cp.Name)
+		if p.State == volume.Spare || isKept && len(cp.Users) == 0 {
+			p.Kind = volume.SparePoint
+			p.State = ""
+			p.Time = keptAt
 			member.Identity = ""
 		} else if !slices.Contains(catalog.Data(cp.Name), cp) {
 			continue // It is empty, and no task has had it.
