@@ -107,19 +107,22 @@ func (s *volumeSet) newestSnapshot(source primary) (last snapshot, covered prima
 	return last, covered
 }
 
-// changes returns what makes the store's records those of the set. A record that says nothing is removed.
+// changes returns what makes the store's records those of the set.
 func (s *volumeSet) changes() (changes []*api.Change) {
 	for _, name := range s.names {
 		stored := records.Get(s.tx, name)
 		wanted := *s.records[name]
+		// An empty record stays between two standby copies. By its generation a restored state knows that it must not make the next one.
+		isEmpty := reflect.DeepEqual(wanted, record{Generation: wanted.Generation})
+		isToGetCopy := s.policy != nil && len(s.catalog.Data(name)) > 0
+		if isEmpty && !isToGetCopy && stored.Version != 0 {
+			changes = append(changes, records.Expect(name, stored.Version), records.Delete(name))
+			continue
+		}
 		if reflect.DeepEqual(wanted, stored.Value) {
 			continue
 		}
 		changes = append(changes, records.Expect(name, stored.Version))
-		if reflect.DeepEqual(wanted, record{Generation: wanted.Generation}) {
-			changes = append(changes, records.Delete(name))
-			continue
-		}
 		if stored.Version == 0 {
 			wanted.Generation = s.tx.Cluster().GetGeneration()
 		}

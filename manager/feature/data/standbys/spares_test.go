@@ -5,9 +5,13 @@ import (
 	"strings"
 	"testing"
 
+	"google.golang.org/protobuf/proto"
+
 	"skein/manager/api"
 	"skein/manager/api/volume"
 	"skein/manager/api/volumepb"
+	"skein/manager/feature"
+	"skein/manager/store"
 	"skein/manager/volumes"
 )
 
@@ -148,4 +152,28 @@ func TestCopyWaitsForItsNode(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestStateFromBetweenTwoCopiesIsHeld(t *testing.T) {
+	c := newProtectedCluster(t)
+	c.change("data", func(set *volumeSet, _ primary) {
+		for _, r := range set.records {
+			r.forgetHolder("b")
+		}
+	})
+	var restored *api.ClusterRecord
+	c.store.View(func(tx store.ReadTx) { restored = proto.CloneOf(tx.Cluster()) })
+	restored.Generation++
+	c.commit(&api.Change{Kind: &api.Change_PutCluster{PutCluster: restored}})
+	if got := c.status("data").Problem; got != feature.HeldAdvice {
+		t.Errorf("got %q", got)
+	}
+
+	c.removeService()
+	c.tidy()
+	c.store.View(func(tx store.ReadTx) {
+		if left := records.Names(tx, ""); len(left) > 0 {
+			t.Errorf("records outlive their setting: %q", left)
+		}
+	})
 }
