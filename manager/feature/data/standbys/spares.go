@@ -14,6 +14,22 @@ import (
 
 // A standby copy whose source a person has removed or replaced may have the only copy of the newest writes. It becomes a spare volume.
 
+// unknownData is continued by no copy, so a standby copy of it is kept.
+var unknownData = volumes.Stamp{ID: "unknown"}
+
+// adoptOlderRecord says of which data a standby copy is that an older version has recorded. The next round would say so too, but there is
+// none while the source's node is dead, when the copy matters most.
+func (s *volumeSet) adoptOlderRecord(name string) {
+	r := s.records[name]
+	if r.Node == "" || r.Of != (volumes.Stamp{}) {
+		return
+	}
+	r.Of = unknownData
+	if sources := s.catalog.Shared(name); len(sources) > 0 {
+		r.Of = sources[0].Stamp
+	}
+}
+
 // replacedVolumes returns those whose standby copy is of data that tasks no longer start on. A source that is only missing or out of reach
 // is not replaced: its standby copy stays ready for a failover.
 func (s *volumeSet) replacedVolumes() (names []string) {

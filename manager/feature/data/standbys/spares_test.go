@@ -19,6 +19,14 @@ func (c *cluster) forgetData() {
 	c.decide(func(k *volumes.Catalog) error { return k.Forget(k.On("data", "a"), true) })
 }
 
+func (c *cluster) recordAsOlderVersion() {
+	c.change("data", func(set *volumeSet, _ primary) {
+		for _, r := range set.records {
+			r.Of = volumes.Stamp{}
+		}
+	})
+}
+
 func (c *cluster) deleteOnNode(name string) {
 	c.takeAway("a", name)
 	c.report("a", &volumepb.Stamp{Name: name, Id: name, Generation: 1})
@@ -72,6 +80,12 @@ func TestFateOfStandbyCopy(t *testing.T) {
 		}, "standby"},
 		{"the dead copy is removed", func(c *cluster) {
 			c.mark("a", "down")
+			c.forgetData()
+		}, "spare"},
+		{"an older version has recorded it", (*cluster).recordAsOlderVersion, "standby"},
+		{"an older version has recorded it, and the dead copy is removed", func(c *cluster) {
+			c.mark("a", "down")
+			c.recordAsOlderVersion()
 			c.forgetData()
 		}, "spare"},
 		{"the source is deleted on its node", func(c *cluster) { c.deleteOnNode("data") }, "spare"},
