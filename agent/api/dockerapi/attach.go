@@ -188,11 +188,14 @@ const lastWordsWait = time.Second
 
 // writeExecError tells the client why an exec has failed. The exit code is in the exec's record.
 func writeExecError(conn io.Writer, tty bool, err error) {
-	if tty && errors.Is(err, ErrOutputLost) {
-		return // a terminal has only one stream, where the text would pass for output of the command
-	}
+	out := streams(nil, conn, tty, false, true, true)
 	_, text := statusOf(err)
-	_, _ = io.WriteString(streams(nil, conn, tty, false, false, true).Stderr, text+"\r\n")
+	switch {
+	case !errors.Is(err, ErrOutputLost):
+		_, _ = io.WriteString(out.Stdout, text+"\r\n") // The command has not run, and Docker says so there.
+	case !tty: // A terminal has only one stream, where the text would pass for output of the command.
+		_, _ = io.WriteString(out.Stderr, text+"\r\n")
+	}
 }
 
 func (h *handlers) execInspect(w http.ResponseWriter, r *http.Request) error {

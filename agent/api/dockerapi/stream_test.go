@@ -110,7 +110,7 @@ func TestAttachHalfClose(t *testing.T) {
 func TestExec(t *testing.T) {
 	n, _, h := newHandler()
 	sock := serve(t, h)
-	for cmd, want := range map[string]string{"date": "date\n|", "missing": "|exec: \"missing\": executable file not found in $PATH\r\n"} {
+	for cmd, want := range map[string]string{"date": "date\n|", "missing": "exec: \"missing\": executable file not found in $PATH\r\n|"} {
 		w := do(h, "POST", "/containers/web/exec", `{"Cmd":["`+cmd+`"],"AttachStdout":true,"AttachStderr":true}`)
 		if w.Code != 201 {
 			t.Fatalf("%d %s", w.Code, w.Body)
