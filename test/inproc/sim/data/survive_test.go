@@ -35,7 +35,9 @@ func survive(p *people, seed uint64) {
 	c.Image, p.survives = "v1", true
 	var standbyActs []act
 	if seed%3 == 0 {
-		standbyActs = p.standbyActs()
+		if p.defect != cocky { // It shows only after a restore, which more acts would make rare.
+			standbyActs = p.standbyActs()
+		}
 		spec.Labels[volume.LabelStandby+".solo.every"], spec.Labels[volume.LabelStandby+".solo.failover"] = "10s", leaseTime.String()
 	} else {
 		p.locked(func() { p.storage = storageOf(seed) })
