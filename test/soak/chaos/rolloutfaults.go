@@ -41,6 +41,13 @@ var nodeFaults = []event{
 		run:      restoreOlderData,
 		excludes: "drain",
 	},
+	{
+		name:     "restore-backup",
+		about:    "a person restores a backup, which may lose only the rows after the time that it states",
+		victim:   nodeOf(databaseService),
+		run:      restoreBackup,
+		excludes: "drain",
+	},
 }
 
 func anyNode(_ context.Context, r *rolloutRound) (*dev.Node, error) {

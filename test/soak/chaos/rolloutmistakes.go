@@ -71,6 +71,36 @@ func restoreOlderData(ctx context.Context, r *rolloutRound) error {
 	return err
 }
 
+func restoreBackup(ctx context.Context, r *rolloutRound) error {
+	r.record(func(seen *rules.Round) { seen.Emptied[r.victim.Name] = true })
+	if _, err := r.insist(ctx, "backup", "run", databaseVolume); err != nil {
+		return err
+	}
+	began := time.Now()
+	// With --at, a repeated command takes the same backup.
+	output, err := r.insist(ctx, "backup", "restore", "--at", began.UTC().Format(time.RFC3339Nano), databaseVolume)
+	if err != nil {
+		return err
+	}
+	savedAt, err := time.Parse(time.RFC3339, timestamp.FindString(output))
+	if err != nil {
+		return fmt.Errorf("the restore does not state the time of its backup: %s", output)
+	}
+	// The task on the former data is told to stop by now, but takes rows until it has.
+	former := r.settled[databaseService].Tasks[0].ID
+	err = eventually(ctx, patience, func() error {
+		state, err := r.query(ctx, "inspect", "--type", "task", "--format", "{{.Status.State}}", former)
+		if strings.TrimSpace(state) == "running" {
+			return fmt.Errorf("task %s still runs on the former data", former)
+		}
+		return err
+	})
+	r.record(func(seen *rules.Round) {
+		seen.Failovers = append(seen.Failovers, rules.Failover{CopiedAt: savedAt, At: time.Now()})
+	})
+	return err
+}
+
 // findSpareSince returns a former standby copy of the database that is newer than a time.
 func (r *rolloutRound) findSpareSince(ctx context.Context, since time.Time) (name string, copiedAt time.Time, _ error) {
 	names, err := r.query(ctx, "volume", "ls", "--cluster", "-q")
