@@ -364,12 +364,17 @@ components:
         Cluster:
           description: its id; the oldest backups of clusters have none
           type: string
+        Facts:
+          $ref: '#/components/schemas/backup.Facts'
         File:
           type: string
         Host:
           description: that had the volume
           type: string
         Kind:
+          type: string
+        Proof:
+          description: of the kind Verified
           type: string
         Size:
           description: '-1: unknown'
@@ -383,6 +388,22 @@ components:
           description: zero for an image
           format: date-time
           type: string
+      type: object
+    backup.Facts:
+      description: Facts are what a backup of a volume says about its data, so that they survive the cluster. Backups from before feature level 9 have none.
+      properties:
+        Identity:
+          description: of the data
+          type: string
+        Members:
+          description: how many volumes were saved at this moment, this one included
+          type: integer
+        Revision:
+          description: of the service
+          type: integer
+        Unpacked:
+          description: bytes; -1 for a dump, whose name is needed before its size is known
+          type: integer
       type: object
     backup.Get:
       description: Get asks for the backup of one volume as a tar archive, for one file in it, or for a dump.
@@ -452,6 +473,13 @@ components:
         Cluster:
           description: id
           type: string
+        Confirmed:
+          description: Confirmed lists the files of the plans that a person has agreed to. No other backup is taken then, such as one that was made meanwhile.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
         From:
           description: host name
           type: string
@@ -460,10 +488,16 @@ components:
           type: string
         Node:
           type: string
+        Only:
+          description: Together also restores the volumes that were saved with a named one, and Only leaves them as they are. Without either, naming some of them is refused.
+          type: boolean
         Stack:
           type: string
         Target:
           type: string
+        Together:
+          description: Together also restores the volumes that were saved with a named one, and Only leaves them as they are. Without either, naming some of them is refused.
+          type: boolean
         Volumes:
           description: One of these three. All includes the cluster's state, or in a restore its images.
           items:
@@ -532,6 +566,15 @@ components:
             - array
             - "null"
       type: object
+    backup.Spared:
+      description: 'Spared sums up the backups of a volume that stay in spite of its setting "keep": its last verified one, and those of its former data.'
+      properties:
+        Count:
+          type: integer
+        Size:
+          description: bytes in the target; unpacked bytes where the target does not say
+          type: integer
+      type: object
     backup.Status:
       description: Status is how the backups of a volume, or those of the cluster's state in one target, are doing.
       properties:
@@ -562,6 +605,8 @@ components:
           type: string
         Service:
           type: string
+        Spared:
+          $ref: '#/components/schemas/backup.Spared'
         Stack:
           type: string
         Target:
@@ -610,6 +655,9 @@ components:
           type: string
         URL:
           description: URL is s3://BUCKET/PREFIX/, an absolute path on Nodes, or restic:REPOSITORY. Lists hide a password in it.
+          type: string
+        Warning:
+          description: 'Warning is only shown: why removing old backups may free no space in the bucket, and the fix.'
           type: string
       type: object
     certificate.ACME:
@@ -1028,6 +1076,9 @@ components:
         NoRestic:
           description: that program is not installed
           type: boolean
+        OutdatedRestic:
+          description: its version, if that is too old
+          type: string
         Warnings:
           items:
             type: string
@@ -3895,15 +3946,25 @@ components:
         Kept:
           description: Kept says why the old copies are still there, as spares.
           type: string
+        LeftBehind:
+          description: LeftBehind says which data of the tasks has not gone along.
+          type: string
         Lost:
           format: nanoseconds
           type: integer
+        Previous:
+          description: Previous lists the spare volumes on the new node that have the standby copy as it was before a forced failover sent the last writes.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
         Stopped:
           description: Stopped is how long a move has kept tasks from running.
           format: nanoseconds
           type: integer
         Time:
-          description: Time is that of the standby copy, and Lost for how long the old node may have written after it. Both are zero if nothing is lost.
+          description: Time is that of the standby copy, and Lost for how long at most the old node may have written after it. Both are zero if nothing is lost.
           format: date-time
           type: string
         To:
@@ -3921,6 +3982,41 @@ components:
           type:
             - array
             - "null"
+      type: object
+    volume.History:
+      description: History is the recovery points of a volume, the newest first.
+      properties:
+        Gaps:
+          description: Gaps says for each target that could not be listed why its backups are missing here.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Points:
+          items:
+            $ref: '#/components/schemas/volume.Point'
+          type:
+            - array
+            - "null"
+      type: object
+    volume.Member:
+      description: Member is one volume of a recovery point.
+      properties:
+        File:
+          description: of a backup
+          type: string
+        Identity:
+          description: 'Identity is the same for all points of the same data, and another after the volume was created again or reset. Empty: not known.'
+          type: string
+        Name:
+          type: string
+        Size:
+          description: 'unpacked bytes; -1: not known'
+          type: integer
+        Stored:
+          description: 'bytes of that file; -1: not known'
+          type: integer
       type: object
     volume.Outcome:
       description: Outcome says where a volume is after a request.
@@ -3946,6 +4042,64 @@ components:
             - array
             - "null"
       type: object
+    volume.Plan:
+      description: Plan says what an action would do to some volumes.
+      properties:
+        Action:
+          type: string
+        Diverged:
+          description: Newer points have later data than Point. Diverged ones have other data, of which their time does not say whether it is better.
+          items:
+            $ref: '#/components/schemas/volume.Point'
+          type:
+            - array
+            - "null"
+        Loss:
+          description: Loss says what would be lost, or would no longer be in the volumes. It is empty if nothing would.
+          type: string
+        Newer:
+          description: Newer points have later data than Point. Diverged ones have other data, of which their time does not say whether it is better.
+          items:
+            $ref: '#/components/schemas/volume.Point'
+          type:
+            - array
+            - "null"
+        Notes:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Point:
+          $ref: '#/components/schemas/volume.Point'
+          description: Point is what tasks would start on, or what would be removed. It is nil if there is none.
+        Refusal:
+          description: Refusal says why the action is not carried out, and Skipped why it need not be.
+          type: string
+        Room:
+          description: Room is the bytes that the node needs free. It is 0 if none are needed, or if that is not known.
+          type: integer
+        Skipped:
+          description: Refusal says why the action is not carried out, and Skipped why it need not be.
+          type: string
+        Volumes:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+      type: object
+    volume.PlanRequest:
+      description: PlanRequest asks what a failover, a move or a removal would do.
+      properties:
+        Action:
+          type: string
+        Name:
+          type: string
+        Node:
+          description: of the copy that is to be removed
+          type: string
+      type: object
     volume.Planned:
       description: Planned is what a deploy or a drain means for one volume.
       properties:
@@ -3963,6 +4117,45 @@ components:
             - array
             - "null"
         Note:
+          type: string
+      type: object
+    volume.Point:
+      description: 'Point is a recovery point: the data of some volumes as of one moment.'
+      properties:
+        Kind:
+          type: string
+        Loss:
+          description: Loss is, for a standby copy, the most that a failover to it would lose now.
+          format: nanoseconds
+          type: integer
+        Members:
+          items:
+            $ref: '#/components/schemas/volume.Member'
+          type:
+            - array
+            - "null"
+        Missing:
+          description: Missing counts the volumes that were saved with these, and whose backup is gone or was never finished.
+          type: integer
+        Node:
+          description: Node is the host name of the node that has the data, or that had it when the backup was made.
+          type: string
+        NodeID:
+          type: string
+        Revision:
+          description: 'of the service; 0: not known'
+          type: integer
+        State:
+          description: of a live copy
+          type: string
+        Target:
+          description: of a backup
+          type: string
+        Time:
+          description: Time is the moment of the data. It is zero where nobody knows it, as on a node that is down.
+          format: date-time
+          type: string
+        Verified:
           type: string
       type: object
     volume.Request:
@@ -3988,10 +4181,24 @@ components:
         FailedOver:
           description: FailedOver says what the last failover has left in a spare copy, for as long as that exists.
           type: string
+        FailedOverBefore:
+          description: FailedOverBefore says the same of earlier failovers, the oldest first.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
         Failover:
           description: 'Failover is after how long the cluster fails over by itself; 0: it does not, or not yet.'
           format: nanoseconds
           type: integer
+        Loss:
+          description: Loss is the most that a failover to the standby copy would lose now. It is 0 while the source is in order, because the rest is sent first.
+          format: nanoseconds
+          type: integer
+        NoQuorum:
+          description: NoQuorum says why no failover can work although the copy is in order.
+          type: string
         Node:
           description: 'host name; empty: there is no whole copy'
           type: string
@@ -4000,6 +4207,9 @@ components:
         Paused:
           format: nanoseconds
           type: integer
+        PendingSpare:
+          description: PendingSpare says where a standby copy of removed or replaced data waits to become a spare volume.
+          type: string
         Problem:
           type: string
         Sent:
@@ -4009,6 +4219,13 @@ components:
           description: it has all that was written until then
           format: date-time
           type: string
+        With:
+          description: With lists the other volumes that are copied and fail over together with this one.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
       type: object
     volume.Volume:
       description: Volume is all data of one name.
@@ -4027,6 +4244,9 @@ components:
         Name:
           type: string
         Problem:
+          type: string
+        SpareOf:
+          description: SpareOf names the volume whose standby copy this one was. It is kept until a person removes it.
           type: string
         Split:
           description: 'Split: replicas or services that write to it have different copies.'
@@ -4251,8 +4471,13 @@ paths:
       x-right: admin
   /skein/backup-targets:
     get:
-      description: Lists the places for backups, without their credentials.
+      description: Lists the places for backups, without their credentials. With `check` it asks each bucket again for its versioning and lifecycle rules.
       operationId: ListBackupTargets
+      parameters:
+        - in: query
+          name: check
+          schema:
+            type: string
       responses:
         "200":
           content:
@@ -4378,6 +4603,34 @@ paths:
       tags:
         - Backups
       x-answered-by: the node, if it is a manager
+      x-audited: true
+      x-right: admin
+  /skein/backups/plan:
+    post:
+      description: 'Tells what a restore would do: what it would lose, the room that it needs, and the newer recovery points. It changes nothing.'
+      operationId: PlanRestore
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/backup.Restore'
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: '#/components/schemas/volume.Plan'
+                type:
+                  - array
+                  - "null"
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Backups
+      x-answered-by: the leader
       x-audited: true
       x-right: admin
   /skein/backups/restore:
@@ -4917,6 +5170,29 @@ paths:
       x-answered-by: the leader
       x-audited: true
       x-right: admin
+  /skein/clustervolumes/history:
+    get:
+      description: 'Lists the recovery points of a volume, the newest first: live copies, spares, standby copies and backups.'
+      operationId: GetVolumeHistory
+      parameters:
+        - in: query
+          name: name
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/volume.History'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Volumes
+      x-answered-by: the leader
+      x-audited: false
+      x-right: admin
   /skein/clustervolumes/move:
     post:
       description: Moves a volume, and those that its tasks have beside it, to `Node` or any that fits. The tasks stop only for the last changes.
@@ -4957,6 +5233,30 @@ paths:
             application/json:
               schema:
                 $ref: '#/components/schemas/volume.Outcome'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Volumes
+      x-answered-by: the leader
+      x-audited: true
+      x-right: admin
+  /skein/clustervolumes/plan:
+    post:
+      description: Tells what a failover, a move or the removal of a copy would lose. It changes nothing.
+      operationId: PlanVolume
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/volume.PlanRequest'
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/volume.Plan'
           description: Done.
         default:
           $ref: '#/components/responses/Error'

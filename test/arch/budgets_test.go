@@ -34,21 +34,21 @@ var (
 		"manager/dispatcher.Dispatcher": 92,  // sessions, leases and endpoint tables change together, in one round
 		"manager/orchestrator.pass":     128, // one pass over a service: short steps that share what they found
 		"manager/store.state":           102, // one for each kind of entry
-		"manager/volumes.Catalog":       82,  // one view with its changes: each rule reads what the ones before it have changed
+		"manager/volumes.Catalog":       100, // one view with its changes: each rule reads what the ones before it have changed
 		"overlay.Driver":                62,  // the one door to a node's networks: most only take its lock and call a part
 		"runtime/image.store":           78,  // the steps of pull, unpack and removal share the leases of one database
 		"runtime/supervisor.container":  67,  // one process from creation to removal, under one lock
 	}
 	lineExceptions = map[string]int{
-		"agent/api/dockerapi":    5269, // the routes
-		"manager/control":        5598, // checks each field of Docker's specs
-		"manager/feature/deploy": 5922, // plan, verdict and history of a stack share one record
+		"agent/api/dockerapi":    5309, // the routes
+		"manager/control":        5635, // checks each field of Docker's specs
+		"manager/feature/deploy": 6190, // plan, verdict and history of a stack share one record
 		"runtime/image":          5241, // one store: pull, unpack and removal share its leases
-		"runtime/supervisor":     6716, // one protocol, both sides
+		"runtime/supervisor":     6829, // one protocol, both sides
 	}
 	folderExceptions = map[string]int{
 		"agent/engine":    32, // Docker's engine has that many parts, and none imports the engine
-		"manager/api":     35, // the wire types of each feature, which the client links one by one
+		"manager/api":     36, // the wire types of each feature, which the client links one by one
 		"manager/feature": 18, // one for each feature
 		"runtime":         19, // six are leaves for all parts, since the top level is fixed
 	}
