@@ -25,6 +25,8 @@ const leases store.Collection[lease] = "volume-leases"
 type lease struct {
 	ID string
 	Terms
+	// Given is the generation of the cluster that has made up the id.
+	Given uint64 `json:",omitempty"`
 	// Kept is the generation of the cluster in which the node has said that it keeps the lease; nil: it has not.
 	Kept    *uint64 `json:",omitempty"`
 	Revoked bool    `json:",omitempty"`
@@ -45,13 +47,16 @@ func (l lease) isKept(tx store.ReadTx) bool {
 // Set returns the changes that give a node a lease, none if it has that one. Zero terms take it away, and the node writes without a bound.
 func Set(tx store.ReadTx, node, volume string, terms Terms) []*api.Change {
 	doc := leases.Get(tx, key(node, volume))
+	generation := tx.Cluster().GetGeneration()
+	// A restored state may have a lease that was fenced after its backup. The witness would never renew that id again.
+	mayBeFenced := doc.Value.Revoked || doc.Version != 0 && doc.Value.Given != generation
 	switch {
-	case doc.Value.Terms == terms && !doc.Value.Revoked:
+	case doc.Value.Terms == terms && !mayBeFenced:
 		return nil
 	case terms == Terms{}:
 		return []*api.Change{leases.Delete(doc.Name)}
 	}
-	return []*api.Change{leases.Expect(doc.Name, doc.Version), leases.Put(doc.Name, lease{ID: rand.Text(), Terms: terms})}
+	return []*api.Change{leases.Expect(doc.Name, doc.Version), leases.Put(doc.Name, lease{ID: rand.Text(), Terms: terms, Given: generation})}
 }
 
 // InForce returns the duration of a lease that the node is known to keep, 0 if there is none.
