@@ -4048,7 +4048,7 @@ components:
         Action:
           type: string
         Diverged:
-          description: Newer points have later data than Point. Diverged ones have other data, of which their time does not say whether it is better.
+          description: Newer points have later data than Point. Diverged ones have other data, which may be better or worse whatever its time.
           items:
             $ref: '#/components/schemas/volume.Point'
           type:
@@ -4057,8 +4057,11 @@ components:
         Loss:
           description: Loss says what would be lost, or would no longer be in the volumes. It is empty if nothing would.
           type: string
+        NeedsForce:
+          description: NeedsForce is set if the action is refused without --force, whatever a person answers.
+          type: boolean
         Newer:
-          description: Newer points have later data than Point. Diverged ones have other data, of which their time does not say whether it is better.
+          description: Newer points have later data than Point. Diverged ones have other data, which may be better or worse whatever its time.
           items:
             $ref: '#/components/schemas/volume.Point'
           type:
@@ -4145,6 +4148,9 @@ components:
         Revision:
           description: 'of the service; 0: not known'
           type: integer
+        Risk:
+          description: Risk says why that failover needs --force.
+          type: string
         State:
           description: of a live copy
           type: string

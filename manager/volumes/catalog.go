@@ -47,6 +47,8 @@ type Copy struct {
 	Stamp    Stamp
 	// Origin is the generation in which a person last let the volume start empty; 0: nobody has. See Identity.
 	Origin uint64 `json:",omitempty"`
+	// Inherited is set if the data came from a backup. See Identity.
+	Inherited Inherited `json:",omitzero"`
 	// Moved says which earlier generations the copy continues, after a move or a failover. See ContinuesFrom.
 	Moved Moved `json:",omitzero"`
 	// Before is the stamp that the data has until its node has stored the new one.

@@ -87,6 +87,12 @@ func (c *Catalog) Target(r volume.Request, empty bool) (volume.Outcome, error) {
 	}
 	if to == nil && len(old) == 0 && !empty {
 		to = c.tx.Node(r.Near)
+		// If the volume's last copy was given up, this one will be the data of its services, so it goes where they can run.
+		if len(c.Data(r.Name)) == 0 && len(c.servicesOf(r.Name, nil)) > 0 {
+			if best := c.bestNode(r, nil, false); best != nil && !c.isBehind(best.Id) {
+				to = best
+			}
+		}
 	}
 	if to == nil {
 		to = c.bestNode(r, old, empty)
@@ -97,18 +103,20 @@ func (c *Catalog) Target(r volume.Request, empty bool) (volume.Outcome, error) {
 	return volume.Outcome{Node: to.Hostname, NodeID: to.Id, Replaces: len(old) > 0}, nil
 }
 
+// servicesOf returns the services that mount a volume by its name, or have started on one of some copies.
+func (c *Catalog) servicesOf(name string, used []*Copy) []*store.Service {
+	return slices.DeleteFunc(slices.Clone(c.tx.Services()), func(svc *store.Service) bool {
+		hasStarted := slices.ContainsFunc(used, func(cp *Copy) bool { return len(cp.Users[svc.Name]) > 0 && c.mounts(svc, cp) })
+		return !hasStarted && !slices.ContainsFunc(Needs(svc.Spec, svc.Id, 1), func(n Need) bool { return n.Name == name })
+	})
+}
+
 // bestNode returns a node that takes the tasks of a volume: where their other volumes are, else where this one was, else the one that is near.
 func (c *Catalog) bestNode(r volume.Request, old []*Copy, empty bool) *store.Node {
-	var services []*store.Service
+	services := c.servicesOf(r.Name, old)
 	var wished []string
-	for _, svc := range c.tx.Services() {
-		needs := Needs(svc.Spec, svc.Id, 1)
-		uses := slices.ContainsFunc(old, func(cp *Copy) bool { return len(cp.Users[svc.Name]) > 0 && c.mounts(svc, cp) })
-		if !uses && !slices.ContainsFunc(needs, func(n Need) bool { return n.Name == r.Name }) {
-			continue
-		}
-		services = append(services, svc)
-		for _, n := range needs {
+	for _, svc := range services {
+		for _, n := range Needs(svc.Spec, svc.Id, 1) {
 			if other := c.Data(n.Name); n.Name != r.Name && len(other) == 1 && c.State(other[0]).Usable() {
 				wished = append(wished, other[0].Node)
 			}
@@ -145,7 +153,13 @@ func (c *Catalog) Adopt(r volume.Request) (volume.Outcome, error) {
 	if len(old) == 0 && here == nil {
 		return volume.Outcome{}, errkind.NotFound("the cluster misses no volume %.200s", r.Name)
 	}
-	return c.replace(r.Name, old, to, volume.Ready), nil
+	out := c.replace(r.Name, old, to, volume.Ready)
+	if r.Identity != "" {
+		adopted := c.On(r.Name, to.Id)
+		adopted.Inherited = Inherited{Identity: r.Identity, InPlaceOf: adopted.ownIdentity()}
+		c.put(adopted)
+	}
+	return out, nil
 }
 
 // Reset lets the tasks of a volume start with an empty one. What a node still has of it is kept as a spare copy.

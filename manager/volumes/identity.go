@@ -7,9 +7,21 @@ import (
 	"skein/manager/api/volume"
 )
 
-// Identity names the data of a copy. It stays the same through moves, failovers and restores. A volume that is created again or reset has
-// another one, so its backups are never taken for newer ones of the former data.
+// Inherited is the identity that a restored backup has brought along. It holds for as long as the copy's own one is InPlaceOf, so a reset
+// ends it.
+type Inherited struct{ Identity, InPlaceOf string }
+
+// Identity names the data of a copy. It stays the same through moves and failovers, and a restored backup brings its own. A volume that is
+// created again or reset has another one, so its backups are never taken for newer ones of the former data.
 func (c *Copy) Identity() string {
+	own := c.ownIdentity()
+	if c.Inherited.InPlaceOf == own {
+		return c.Inherited.Identity
+	}
+	return own
+}
+
+func (c *Copy) ownIdentity() string {
 	const bytes = 4 // Only the identities of one volume's name are ever compared.
 	sum := sha256.Sum256(fmt.Appendf(nil, "%s %d", c.Stamp.ID, c.Origin))
 	return fmt.Sprintf("%x", sum[:bytes])

@@ -119,6 +119,9 @@ func (o *Outlook) AddUnused(stack string, former []*swarm.ServiceSpec) {
 		if !cp.counts() || !had && (stack == "" || cp.Stack != stack) || len(o.c.Users(cp)) > 0 {
 			continue
 		}
+		if cp.Kind == volume.Unnamed && len(cp.Users) == 0 {
+			continue // It was restored, and waits for the replica whose name it has.
+		}
 		p := o.of(cp.Name, cp.Kind)
 		if kept, anywhere := p.nodes[volume.Kept]; p.wait == "" && !slices.Contains(kept, cp.Hostname) && (!anywhere || len(kept) > 0) {
 			p.add(volume.LeftUnused, cp.Hostname)

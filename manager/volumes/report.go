@@ -283,6 +283,9 @@ func (c *Catalog) succeed(next, old *Copy) {
 	if next.Stamp.ID == old.Stamp.ID && old.Origin <= next.Stamp.Generation {
 		next.Origin = max(next.Origin, old.Origin)
 	}
+	if old.Inherited.InPlaceOf == next.ownIdentity() {
+		next.Inherited = old.Inherited
+	}
 	if c.On(old.Name, old.Node) != nil {
 		c.retire(old)
 	}

@@ -34,7 +34,7 @@ var (
 		"manager/dispatcher.Dispatcher": 92,  // sessions, leases and endpoint tables change together, in one round
 		"manager/orchestrator.pass":     128, // one pass over a service: short steps that share what they found
 		"manager/store.state":           102, // one for each kind of entry
-		"manager/volumes.Catalog":       100, // one view with its changes: each rule reads what the ones before it have changed
+		"manager/volumes.Catalog":       101, // one view with its changes: each rule reads what the ones before it have changed
 		"overlay.Driver":                62,  // the one door to a node's networks: most only take its lock and call a part
 		"runtime/image.store":           78,  // the steps of pull, unpack and removal share the leases of one database
 		"runtime/supervisor.container":  67,  // one process from creation to removal, under one lock

@@ -134,6 +134,10 @@ func recreateByMistake(s *shop) {
 	}
 	s.do(manager, "restored on node", "backup", "restore", "--together", "--at", strings.Trim(lastGood, `"`), "shop_pg")
 	s.until(manager, "second", psql("table orders")...)
+	identities := strings.Fields(s.do(manager, "", "volume", "history", "--format", "{{(index .Members 0).Identity}}", "shop_pg"))
+	if live, former := identities[0], identities[len(identities)-1]; live != former {
+		s.t.Errorf("the restored data has the identity %s, and its backup %s", live, former)
+	}
 }
 
 func recoverFiveServices(s *shop) {

@@ -75,6 +75,9 @@ func askOnTerminal(d daemon.Client, cmd *cobra.Command) (asked bool, _ error) {
 	return true, err
 }
 
+// maxDiverged bounds the lines of a plan, since each restore leaves spares.
+const maxDiverged = 3
+
 var planVerbs = map[volume.Action]string{volume.Restore: "Restore from", volume.FailOver: "Fail over to", volume.Move: "Move", volume.Remove: "Remove"}
 
 // printPlan prints nothing of an action that is refused or skipped, whose outcome says why.
@@ -92,8 +95,11 @@ func printPlan(w io.Writer, plan volume.Plan) {
 	for _, p := range plan.Newer {
 		lines = append(lines, "newer:   "+p.String()+wayTo(p))
 	}
-	for _, p := range plan.Diverged {
+	for _, p := range plan.Diverged[:min(len(plan.Diverged), maxDiverged)] {
 		lines = append(lines, "differs: "+p.String())
+	}
+	if more := len(plan.Diverged) - maxDiverged; more > 0 {
+		lines = append(lines, fmt.Sprintf(`differs: %d more, see "skein volume history"`, more))
 	}
 	for _, note := range plan.Notes {
 		lines = append(lines, "note:    "+note)

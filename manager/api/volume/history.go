@@ -57,6 +57,8 @@ type Point struct {
 	Verified Proof  `json:",omitempty"`
 	// Loss is, for a standby copy, the most that a failover to it would lose now.
 	Loss time.Duration `json:",omitempty"`
+	// Risk says why that failover needs --force.
+	Risk string `json:",omitempty"`
 }
 
 // History is the recovery points of a volume, the newest first.
@@ -161,14 +163,16 @@ type Plan struct {
 	Refusal, Skipped string `json:",omitempty"`
 	// Loss says what would be lost, or would no longer be in the volumes. It is empty if nothing would.
 	Loss string `json:",omitempty"`
+	// NeedsForce is set if the action is refused without --force, whatever a person answers.
+	NeedsForce bool `json:",omitempty"`
 	// Room is the bytes that the node needs free. It is 0 if none are needed, or if that is not known.
 	Room int64 `json:",omitempty"`
-	// Newer points have later data than Point. Diverged ones have other data, of which their time does not say whether it is better.
+	// Newer points have later data than Point. Diverged ones have other data, which may be better or worse whatever its time.
 	Newer, Diverged []Point  `json:",omitempty"`
 	Notes           []string `json:",omitempty"`
 }
 
 // Risky reports whether a person should be asked first.
 func (p Plan) Risky() bool {
-	return p.Refusal == "" && p.Skipped == "" && (p.Loss != "" || len(p.Newer) > 0)
+	return p.Refusal == "" && p.Skipped == "" && !p.NeedsForce && (p.Loss != "" || len(p.Newer) > 0)
 }

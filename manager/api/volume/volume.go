@@ -92,6 +92,8 @@ type Request struct {
 	Near string `json:",omitempty"`
 	// Force lets place and adopt replace a copy that is usable, and remove forget one that cannot be reached or that a service waits for.
 	Force bool `json:",omitempty"`
+	// Identity is that of the backup of which the adopted copy was made. Only the leader itself knows it.
+	Identity string `json:"-"`
 }
 
 // Outcome says where a volume is after a request.

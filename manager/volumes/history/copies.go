@@ -3,6 +3,7 @@ package history
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"skein/manager/api/volume"
@@ -42,6 +43,10 @@ func (h History) planFailover(standby volume.Point) volume.Plan {
 		plan.Loss += fmt.Sprintf(", up to %v of writes,", volume.RoundLoss(standby.Loss))
 	}
 	plan.Loss += " is not in the standby copy"
+	if standby.Risk != "" {
+		plan.NeedsForce = true
+		plan.Notes = append(plan.Notes, standby.Risk)
+	}
 	return plan
 }
 
@@ -55,16 +60,18 @@ func (h History) planRemoval(name string, doomed volume.Point) volume.Plan {
 	if doomed.State == volume.New {
 		return plan
 	}
+	plan.NeedsForce = doomed.State == volume.Away
 	rest := h.Of(name).where(func(p volume.Point) bool { return p.Kind != volume.LivePoint && p.Missing == 0 && !diverged(p, doomed) })
-	if doomed.State == volume.Ready {
-		// The standby copy of a volume that is in order goes with it.
-		rest = rest.where(volume.Point.IsBackup)
-	}
 	if len(rest) == 0 {
-		plan.Loss = "no other copy or backup has this data"
+		plan.Loss = "no standby copy or backup has this data"
+		plan.Diverged = h.Of(name).ofKind(volume.SparePoint)
 		return plan
 	}
-	plan.Loss = "what was written after " + rest[0].Time.UTC().Format(time.RFC3339) + " is in no other copy or backup"
-	plan.Notes = append(plan.Notes, rest[0].String()+" is kept")
+	plan.Loss = "what was written after " + rest[0].Time.UTC().Format(time.RFC3339) + " is in no standby copy or backup"
+	if standbys := rest.ofKind(volume.StandbyPoint); len(standbys) > 0 && doomed.State != volume.Ready {
+		plan.Notes = append(plan.Notes, fmt.Sprintf("%s becomes a spare, so %s can no longer fail over", standbys[0], strings.Join(standbys[0].Names(), ", ")))
+	} else {
+		plan.Notes = append(plan.Notes, "the newest other point is "+rest[0].String())
+	}
 	return plan
 }

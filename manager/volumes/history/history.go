@@ -85,7 +85,9 @@ func (h History) newPlan(action volume.Action, to volume.Point) volume.Plan {
 			continue
 		}
 		named[lineOf(other)] = true
-		if diverged(other, to) {
+		// A spare knows its moment only if it was a standby copy. It is not ranked, but a person must hear that it is later.
+		isLaterSpare := other.Kind == volume.SparePoint && other.Time.After(to.Time)
+		if diverged(other, to) && !isLaterSpare {
 			plan.Diverged = append(plan.Diverged, other)
 		} else if other.Time.After(to.Time) {
 			plan.Newer = append(plan.Newer, other)

@@ -74,7 +74,7 @@ func summary(p volume.Plan) string {
 	if p.Newer != nil {
 		text += " newer " + hours(p.Newer)
 	}
-	if p.Diverged != nil {
+	if len(p.Diverged) > 0 {
 		text += " diverged " + hours(p.Diverged)
 	}
 	return text
@@ -96,7 +96,8 @@ func TestPlanRestore(t *testing.T) {
 		"nothing is lost of a reset":        {History{live(volume.New, "pg:b"), saved(1, "pg")}, Restore{Volumes: pg}, "pg from 1"},
 		"a newer standby is named":          {History{live(volume.Away, "pg"), as(volume.StandbyPoint, saved(5, "pg")), saved(1, "pg")}, Restore{Volumes: pg}, "pg from 1 loses newer 5"},
 		"the newest newer backup is named":  {History{saved(1, "pg"), saved(2, "pg"), saved(3, "pg")}, Restore{Volumes: pg, Allows: until(1)}, "pg from 1 newer 3"},
-		"a spare is not ranked":             {History{as(volume.SparePoint, saved(5, "pg.before-20260501-050000")), saved(1, "pg")}, Restore{Volumes: pg}, "pg from 1 diverged 5"},
+		"a later former standby is named":   {History{as(volume.SparePoint, saved(5, "pg.standby-20260501-050000")), saved(1, "pg")}, Restore{Volumes: pg}, "pg from 1 newer 5"},
+		"a spare is not ranked":             {History{as(volume.SparePoint, saved(0, "pg.before-20260501-050000")), saved(1, "pg")}, Restore{Volumes: pg}, "pg from 1 diverged 0"},
 		"one of two is refused":             {History{saved(1, "pg", "wal")}, Restore{Volumes: pg}, "pg refused"},
 		"both are named":                    {History{saved(1, "pg", "wal")}, Restore{Volumes: both}, "pg+wal from 1"},
 		"together":                          {History{saved(1, "pg", "wal")}, Restore{Volumes: pg, Together: true}, "pg+wal from 1"},
@@ -141,13 +142,23 @@ func TestPlan(t *testing.T) {
 		"a backup newer than the standby": {History{live(volume.Away, "pg", "wal"), standby, saved(7, "pg")}, volume.FailOver, "pg+wal from 5 loses newer 7", ""},
 		"no standby":                      {History{live(volume.Away, "pg")}, volume.FailOver, "pg", ""},
 		"a move":                          {History{live(volume.Ready, "pg", "wal")}, volume.Move, "pg+wal from 23", ""},
-		"removing a lost copy":            {History{live(volume.Lost, "pg", "wal"), standby, saved(1, "pg")}, volume.Remove, "pg from 23 loses", standby.String() + " is kept"},
+		"removing a lost copy":            {History{live(volume.Lost, "pg", "wal"), standby, saved(1, "pg")}, volume.Remove, "pg from 23 loses", standby.String() + " becomes a spare, so pg, wal can no longer fail over"},
 		"backups of other data":           {History{live(volume.Ready, "pg:b"), saved(1, "pg")}, volume.Remove, "pg from 23 loses", ""},
 		"removing what was never made":    {History{live(volume.New, "pg")}, volume.Remove, "pg from 23", ""},
 	} {
 		plan := c.history.Plan(volume.PlanRequest{Action: c.action, Name: "pg", Node: "n1"})
 		if got, note := summary(plan), strings.Join(plan.Notes, ""); got != c.want || note != c.note {
 			t.Errorf("%s: %q with the note %q, want %q and %q", name, got, note, c.want, c.note)
+		}
+	}
+}
+
+func TestNobodyIsAskedWhatOnlyForceDecides(t *testing.T) {
+	for risk, asks := range map[string]bool{"": true, "its node may still be writing": false} {
+		standby := with(as(volume.StandbyPoint, saved(5, "pg")), func(p *volume.Point) { p.Risk = risk })
+		plan := History{live(volume.Away, "pg"), standby}.Plan(volume.PlanRequest{Action: volume.FailOver, Name: "pg"})
+		if plan.Risky() != asks {
+			t.Errorf("with the risk %q, a person is asked: %v", risk, plan.Risky())
 		}
 	}
 }

@@ -77,11 +77,15 @@ func (h History) planOneRestore(from volume.Point, r Restore, planned []string) 
 			others = append(others, name)
 		}
 	}
+	shrinkage := h.Shrinkage(from)
 	if r.Only || r.As {
 		from.Members = slices.DeleteFunc(slices.Clone(from.Members), func(m volume.Member) bool { return !slices.Contains(named, m.Name) })
 	}
 	plan := h.newPlan(volume.Restore, from)
 	plan.Room = max(0, from.Size())
+	if shrinkage != "" && from.Verified == "" {
+		plan.Notes = append(plan.Notes, "the backup has shrunk sharply: "+shrinkage)
+	}
 	if r.As {
 		plan.Newer, plan.Diverged = nil, nil
 		return plan

@@ -139,6 +139,19 @@ func TestTheStateIsSavedSoonAfterADeploy(t *testing.T) {
 	})
 }
 
+func TestARestoreNamesWhatHasChangedInTheService(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.play("lead 10m stop")
+		w.image = "db:2"
+		w.play("keep=7")
+		plans, err := w.answerPlan(t.Context(), feature.Request{}, backup.Restore{Selection: backup.Selection{Volumes: []string{"data"}}})
+		if err != nil || !slices.Contains(plans[0].Notes, "when it was saved, service db had the image db") {
+			t.Errorf("%+v, %v: want a note of the former image", plans, err)
+		}
+	})
+}
+
 func TestRestoringAllTwiceDoesNoHarm(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
@@ -157,11 +170,12 @@ type world struct {
 	log    *storetest.Loopback
 	key    string
 	labels map[string]string
+	image  string
 	stop   func()
 }
 
 func newWorld(t *testing.T) *world {
-	w := &world{t: t, node: &node{files: map[string][]byte{}}, labels: map[string]string{}, stop: func() {}}
+	w := &world{t: t, node: &node{files: map[string][]byte{}}, labels: map[string]string{}, image: "db", stop: func() {}}
 	ln, server := bufconn.Listen(1<<20), grpc.NewServer()
 	backuppb.RegisterNodeBackupsServer(server, w.node)
 	go func() { _ = server.Serve(ln) }()
@@ -254,7 +268,7 @@ func (w *world) do(word string) {
 		w.labels[backup.Label+".data."+key] = value
 		spec, _ := json.Marshal(swarm.ServiceSpec{
 			Annotations: swarm.Annotations{Name: "db", Labels: w.labels}, Mode: swarm.ServiceMode{Replicated: &swarm.ReplicatedService{Replicas: new(uint64(1))}},
-			TaskTemplate: swarm.TaskSpec{ContainerSpec: &swarm.ContainerSpec{Image: "db", Mounts: []mount.Mount{{Type: mount.TypeVolume, Source: "data", Target: "/d"}}}},
+			TaskTemplate: swarm.TaskSpec{ContainerSpec: &swarm.ContainerSpec{Image: w.image, Mounts: []mount.Mount{{Type: mount.TypeVolume, Source: "data", Target: "/d"}}}},
 		})
 		w.commit(&api.Change{Kind: &api.Change_PutService{PutService: &api.ServiceRecord{Id: "db", Name: "db", SpecJson: spec}}})
 	case word == "lead":

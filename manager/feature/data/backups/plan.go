@@ -173,10 +173,13 @@ func (r *restoration) review(tx store.ReadTx, plan *volume.Plan) {
 		plan.Refusal = loadSteps(*plan.Point, svc, r.found.InOrder(plan.Volumes[0]))
 		return
 	}
-	if svc != nil && r.As == "" {
-		if mismatch := stateMismatch(tx, svc, *plan.Point); mismatch != "" {
-			plan.Notes = append(plan.Notes, mismatch)
-		}
+	isGone := !slices.ContainsFunc(r.found.Of(plan.Volumes...), func(p volume.Point) bool { return p.Kind == volume.LivePoint })
+	switch {
+	case r.As != "":
+	case svc != nil:
+		plan.Notes = append(plan.Notes, stateMismatches(tx, svc, *plan.Point)...)
+	case isGone && r.Node == "":
+		plan.Notes = append(plan.Notes, "no service has settings for it now; if one will have constraints, choose its node with --node")
 	}
 	plan.Notes = append(plan.Notes, r.found.gaps()...)
 }
@@ -195,38 +198,42 @@ func loadSteps(dump volume.Point, svc *store.Service, inOrder bool) string {
 		name, load)
 }
 
-// stateMismatch says how a service differs from what it was when a backup was made, or returns "".
-func stateMismatch(tx store.ReadTx, svc *store.Service, from volume.Point) string {
-	createdSince := svc.Meta.GetCreated() > from.Time.UnixNano() // Its revisions count from 1 again.
-	switch {
-	case from.Revision == 0, from.Revision == svc.Revision, createdSince:
-		return ""
-	case from.Revision > svc.Revision:
-		return fmt.Sprintf("the data is newer than the cluster's state: it was saved under revision %d of service %s, which has revision %d; deploy it again, and check its secrets",
-			from.Revision, svc.Name, svc.Revision)
+// stateMismatches says how a service differs from what it was when a backup was made.
+func stateMismatches(tx store.ReadTx, svc *store.Service, from volume.Point) (notes []string) {
+	if svc.Meta.GetCreated() > from.Time.UnixNano() { // It was created again, and its revisions count from 1.
+		return nil
 	}
-	var then *swarm.ServiceSpec
+	if from.Revision > svc.Revision {
+		return []string{fmt.Sprintf("the data is newer than the cluster's state: it was saved under revision %d of service %s, which has revision %d; "+
+			"deploy it again, and check its secrets", from.Revision, svc.Name, svc.Revision)}
+	}
+	then := specOf(tx, svc, from.Revision)
+	if then == nil && from.Revision != 0 {
+		notes = append(notes, fmt.Sprintf("it was saved under revision %d of service %s, which has revision %d now", from.Revision, svc.Name, svc.Revision))
+	}
+	if then != nil && !slices.Equal(api.ImagesOf(then), api.ImagesOf(svc.Spec)) {
+		notes = append(notes, fmt.Sprintf("when it was saved, service %s had the image %s", svc.Name, strings.Join(api.ImagesOf(then), ", ")))
+	}
+	for _, is := range rotation.References(svc.Spec) {
+		isSame := func(was rotation.Reference) bool { return was.Key() == is.Key() }
+		wasOther := then != nil && !slices.ContainsFunc(rotation.References(then), isSame)
+		// A file that changes in running containers needs no new revision.
+		d := tx.Dependency(is.ID)
+		changedInPlace := is.Version == 0 && d != nil && d.Meta.GetUpdated() > from.Time.UnixNano()
+		if wasOther || changedInPlace {
+			notes = append(notes, fmt.Sprintf("the %s %s of service %s has changed since it was saved", is.Kind, is.Name, svc.Name))
+		}
+	}
+	return notes
+}
+
+// specOf returns a revision of a service, or nil if that is not kept.
+func specOf(tx store.ReadTx, svc *store.Service, number uint64) (spec *swarm.ServiceSpec) {
 	tx.Revisions(svc.Id, func(revision *api.Revision) bool {
-		if revision.Number == from.Revision {
-			_ = json.Unmarshal(revision.SpecJson, &then) // The store has decoded it before.
+		if revision.Number == number {
+			_ = json.Unmarshal(revision.SpecJson, &spec) // The store has decoded it before.
 		}
-		return revision.Number > from.Revision
+		return revision.Number > number
 	})
-	if then == nil {
-		return fmt.Sprintf("it was saved under revision %d of service %s, which has revision %d now", from.Revision, svc.Name, svc.Revision)
-	}
-	var differences []string
-	if was, is := api.ImagesOf(then), api.ImagesOf(svc.Spec); !slices.Equal(was, is) {
-		differences = append(differences, "the image "+strings.Join(was, ", "))
-	}
-	current := rotation.References(svc.Spec)
-	for _, was := range rotation.References(then) {
-		if !slices.ContainsFunc(current, func(is rotation.Reference) bool { return is.ID == was.ID }) {
-			differences = append(differences, fmt.Sprintf("another version of the %s %s", was.Kind, was.Name))
-		}
-	}
-	if differences == nil {
-		return ""
-	}
-	return fmt.Sprintf("when it was saved, service %s had %s", svc.Name, strings.Join(differences, " and "))
+	return spec
 }

@@ -46,11 +46,11 @@ func pointsOnNodes(tx store.ReadTx, now time.Time) history.History {
 		}
 		p := volume.Point{Kind: volume.LivePoint, Node: cp.Hostname, NodeID: cp.Node, State: catalog.State(cp)}
 		member := volume.Member{Name: cp.Name, Identity: cp.Identity(), Size: cp.Size}
-		_, keptAt, isKept := volume.ParseKeptName(cp.Name)
+		_, _, isKept := volume.ParseKeptName(cp.Name)
 		if p.State == volume.Spare || isKept && len(cp.Users) == 0 {
 			p.Kind = volume.SparePoint
 			p.State = ""
-			p.Time = keptAt
+			_, p.Time, _ = volume.ParseSpareName(cp.Name) // The name of any other spare says only when it was put aside.
 			member.Identity = ""
 		} else if !slices.Contains(catalog.Data(cp.Name), cp) {
 			continue // It is empty, and no task has had it.
@@ -76,7 +76,7 @@ func pointsOnNodes(tx store.ReadTx, now time.Time) history.History {
 		if sources := copies(catalog, s.Volume); len(sources) == 1 {
 			member.Identity, member.Size = sources[0].Identity(), sources[0].Size
 		}
-		p := volume.Point{Kind: volume.StandbyPoint, Node: s.Node, NodeID: s.NodeID, Time: s.Time, Loss: s.Loss}
+		p := volume.Point{Kind: volume.StandbyPoint, Node: s.Node, NodeID: s.NodeID, Time: s.Time.Truncate(time.Millisecond), Loss: s.Loss, Risk: s.Risk}
 		list.add("standby "+slices.Min(append([]string{s.Volume}, s.With...)), p, member)
 	}
 	return list.points

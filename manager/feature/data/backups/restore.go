@@ -43,7 +43,7 @@ func (b *Backups) carryOut(ctx context.Context, r restoration, plan volume.Plan)
 	if plan.Skipped != "" {
 		return "left as it is: " + plan.Skipped, nil
 	}
-	to, adoptions, err := b.destination(r, plan.Volumes)
+	to, adoptions, err := b.destination(r, *plan.Point)
 	if err != nil {
 		return "", err
 	}
@@ -93,7 +93,7 @@ func (b *Backups) RestoreFor(ctx context.Context, stack string, request backup.R
 	if plan.Refusal != "" {
 		return "", errkind.Invalid("%s", plan.Refusal)
 	}
-	to, _, err := b.destination(r, plan.Volumes)
+	to, _, err := b.destination(r, *plan.Point)
 	if err != nil {
 		return "", err
 	}
@@ -105,19 +105,19 @@ func (b *Backups) RestoreFor(ctx context.Context, stack string, request backup.R
 	return fmt.Sprintf("restored on node %s from %s", to.Node, plan.Point), err
 }
 
-// destination returns the node that gets some volumes, and what makes them the services' data afterwards.
-func (b *Backups) destination(r restoration, names []string) (to volume.Outcome, adoptions []volume.Request, err error) {
+// destination returns the node that gets the volumes of a backup, and what makes them the services' data afterwards.
+func (b *Backups) destination(r restoration, from volume.Point) (to volume.Outcome, adoptions []volume.Request, err error) {
 	undecodable := b.Store.View(func(tx store.ReadTx) {
 		catalog := volumes.Open(tx, placement.Fits)
 		node := r.Node
 		isHeld := slices.ContainsFunc(targets.List(tx, ""), func(t store.Document[target]) bool { return t.Value.held(tx) })
 		if isHeld && node == "" {
-			if node, err = b.survivor(tx, catalog, r, names); err != nil {
+			if node, err = b.survivor(tx, catalog, r, from.Names()); err != nil {
 				return
 			}
 		}
 		if r.As == "" {
-			to, adoptions, err = b.replacements(catalog, names, node, r.From)
+			to, adoptions, err = b.replacements(catalog, from, node, r.From)
 			return
 		}
 		if len(catalog.Copies(r.As)) > 0 {
@@ -149,12 +149,14 @@ func (b *Backups) survivor(tx store.ReadTx, catalog *volumes.Catalog, r restorat
 }
 
 // replacements returns the one node for volumes that belong together, and the adoptions that replace their copies. node may be "".
-func (b *Backups) replacements(catalog *volumes.Catalog, names []string, node, from string) (to volume.Outcome, adoptions []volume.Request, err error) {
+func (b *Backups) replacements(catalog *volumes.Catalog, saved volume.Point, node, from string) (to volume.Outcome, adoptions []volume.Request, err error) {
 	// The first volume chooses the node, and an anonymous one says least about where the service can run.
-	named := slices.DeleteFunc(slices.Clone(names), volume.IsUnnamedName)
-	anonymous := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !volume.IsUnnamedName(name) })
-	for _, name := range slices.Concat(named, anonymous) {
-		request := volume.Request{Name: name, Node: cmp.Or(to.NodeID, node), Near: b.NodeID, Force: true}
+	isAnonymous := func(m volume.Member) bool { return volume.IsUnnamedName(m.Name) }
+	named := slices.DeleteFunc(slices.Clone(saved.Members), isAnonymous)
+	anonymous := slices.DeleteFunc(slices.Clone(saved.Members), func(m volume.Member) bool { return !isAnonymous(m) })
+	for _, m := range slices.Concat(named, anonymous) {
+		name := m.Name
+		request := volume.Request{Name: name, Node: cmp.Or(to.NodeID, node), Near: b.NodeID, Force: true, Identity: m.Identity}
 		if len(copies(catalog, name)) > 1 {
 			if from == "" {
 				return to, nil, errkind.Invalid("volume %s has a copy on several nodes: restore each with --from NODE", name)
@@ -164,7 +166,7 @@ func (b *Backups) replacements(catalog *volumes.Catalog, names []string, node, f
 		if to, err = catalog.Target(request, false); err != nil {
 			return to, nil, err
 		}
-		if to.Replaces {
+		if to.Replaces || m.Identity != "" {
 			request.Node = to.NodeID
 			adoptions = append(adoptions, request)
 		}

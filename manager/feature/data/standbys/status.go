@@ -19,6 +19,8 @@ import (
 type Status struct {
 	Volume, Stack string
 	volume.Standby
+	// Risk says why a failover needs --force now; "" if it does not.
+	Risk string
 }
 
 // Statuses has one for each volume that has a standby copy, is to have one, or has failed over.
@@ -92,6 +94,7 @@ func (s *volumeSet) addCopy(status *Status, cp *volumes.Copy, source primary, no
 	status.Paused = r.Paused
 	if !s.inOrder(source) {
 		status.Loss = lossBetween(r.Time, s.writesUntil(source, now))
+		status.Risk = s.manualFailoverReason(source, s.writesUntil(source, now))
 	}
 }
 
