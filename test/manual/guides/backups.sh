@@ -28,7 +28,7 @@ restored
 @run volume history
 said 'backup .* offsite +shop_pg .* full'
 fill shop_pg.before-TIME "$aside"
-@run --replace
+@run shop_db=1
 await '^0$' sql 'select count(*) from orders'
 skein backup restore shop_pg
 restored

@@ -17,6 +17,21 @@ runs_on() {
 @run volume failover
 runs_on "$second"
 fill worker2 "$first"
+
+# A restore replaces the data, so its standby copy becomes a spare.
+await 'shop_pg .* standby' skein volume ls --cluster
+skein volume backup shop_pg pg.tar.zst
+skein volume restore --replace shop_pg pg.tar.zst
+await 'shop_pg\.standby-' skein volume ls --cluster -q
+spare=$(skein volume ls --cluster -q | grep 'shop_pg\.standby-')
+runs_on "$second"
+sql 'delete from orders'
+fill shop_pg.standby-20300101-120000 "$spare"
+@run --replace
+runs_on "$second"
+@run volume rm
+said "$spare"
+
 @run mv --live
 runs_on "$first"
 fill worker1 "$first"
