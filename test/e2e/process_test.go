@@ -131,7 +131,11 @@ func exitCodes() []step {
 		{"run --name oom -m 32m inside:1 inside eat=200", 137, ""},
 		{"inspect -f {{.State.OOMKilled}}{{.State.ExitCode}} oom", 0, "true137"},
 		{"rm oom", 0, "oom"},
-		{"run --rm --init inside:1 inside who first exit=7", 7, "pid=2&first=docker-init"},
+		{"run --rm --init inside:1 inside who exit=7", 7, "pid=2"},
+		// The first process forks the command before it becomes the init program, so the command may start before that has its name.
+		{"run -d --name inited --init inside:1", 0, ""},
+		{"soon exec inited inside first", 0, "first=docker-init"},
+		{"rm -f inited", 0, "inited"},
 		{"run --rm --init inside:1 nosuch", 127, "executable file not found in $PATH"},
 		{"run --rm -w /made/here inside:1 inside who", 0, "cwd=/made/here"},
 	}
