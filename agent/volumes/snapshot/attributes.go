@@ -12,15 +12,6 @@ import (
 	"skein/manager/api/volumepb"
 )
 
-// setAttributes gives to from's owner, mode, extended attributes and times.
-func setAttributes(to, from *os.File, st *unix.Stat_t) error {
-	xattrs, err := xattrsOf(from)
-	if err != nil {
-		return err
-	}
-	return putAttributes(to, st, xattrs)
-}
-
 // putAttributes goes in the order in which none undoes another.
 func putAttributes(to *os.File, st *unix.Stat_t, xattrs []*volumepb.Xattr) error {
 	if err := unix.Fchown(fd(to), int(st.Uid), int(st.Gid)); err != nil {
