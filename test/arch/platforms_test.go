@@ -26,10 +26,25 @@ func (i importer) Import(path string) (*types.Package, error) {
 	return i.known[path], nil
 }
 
-// TestArm64 checks the types of the whole program for linux/arm64, from source. To compile its libraries would take CI five minutes.
-func TestArm64(t *testing.T) {
+// TestOtherPlatforms checks the types of the whole program from source. To compile its libraries would take CI minutes for each platform.
+func TestOtherPlatforms(t *testing.T) {
+	for _, platform := range []struct{ system, arch, mustHave string }{
+		{"linux", "arm64", "skein/cmd/daemon"},
+		{"darwin", "arm64", "skein/cmd/cli"},
+		{"windows", "amd64", "skein/cmd/cli"},
+	} {
+		t.Run(platform.system+"-"+platform.arch, func(t *testing.T) {
+			if checked := checkTypes(t, platform.system, platform.arch); checked[platform.mustHave] == nil {
+				t.Errorf("%s was not checked", platform.mustHave)
+			}
+		})
+	}
+}
+
+// checkTypes returns the packages of the program by their paths.
+func checkTypes(t *testing.T, system, arch string) map[string]*types.Package {
 	list := exec.CommandContext(t.Context(), "go", "list", "-deps", "-json=ImportPath,Dir,GoFiles,ImportMap", "skein/cmd/skein")
-	list.Env = append(os.Environ(), "GOOS=linux", "GOARCH=arm64", "CGO_ENABLED=0")
+	list.Env = append(os.Environ(), "GOOS="+system, "GOARCH="+arch, "CGO_ENABLED=0")
 	out, err := list.Output()
 	if err != nil {
 		t.Fatal(err)
@@ -55,12 +70,12 @@ func TestArm64(t *testing.T) {
 		if p.ImportPath == "unsafe" {
 			continue
 		}
-		conf := types.Config{Importer: importer{known, p.ImportMap}, Sizes: types.SizesFor("gc", "arm64"), IgnoreFuncBodies: !strings.HasPrefix(p.ImportPath, "skein/")}
+		// A library may be written for Linux alone, which only its function bodies show.
+		isTrusted := system == "linux" && !strings.HasPrefix(p.ImportPath, "skein/")
+		conf := types.Config{Importer: importer{known, p.ImportMap}, Sizes: types.SizesFor("gc", arch), IgnoreFuncBodies: isTrusted}
 		if known[p.ImportPath], err = conf.Check(p.ImportPath, files, parsed, nil); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if known["skein/cmd/daemon"] == nil {
-		t.Error("the daemon was not checked")
-	}
+	return known
 }
