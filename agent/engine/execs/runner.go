@@ -107,13 +107,19 @@ func (xs *Runner) HandleExit(ev runtime.Event) {
 	}
 }
 
-// ExecCheck returns an error if the exec's container is not running, or a person has paused it.
-func (xs *Runner) ExecCheck(_ context.Context, id string) error {
+// findExec returns an exec and its container.
+func (xs *Runner) findExec(id string) (*execEntry, *containers.Entry, error) {
 	x, err := xs.table.get(id)
 	if err != nil {
-		return err
+		return nil, nil, err
 	}
 	c, err := xs.cfg.Containers.Find(x.container)
+	return x, c, err
+}
+
+// ExecCheck returns an error if the exec's container is not running, or a person has paused it.
+func (xs *Runner) ExecCheck(_ context.Context, id string) error {
+	x, c, err := xs.findExec(id)
 	if err != nil {
 		return err
 	}
@@ -130,11 +136,7 @@ func (xs *Runner) ExecCheck(_ context.Context, id string) error {
 // ExecStart runs an exec. With streams it returns when the process has ended and its output is drained, or the client has detached.
 // If the client has not got all output, the error has dockerapi.ErrOutputLost, and the exec's exit code is not 0.
 func (xs *Runner) ExecStart(ctx context.Context, id string, req container.ExecStartRequest, s dockerapi.Streams) error {
-	x, err := xs.table.get(id)
-	if err != nil {
-		return err
-	}
-	c, err := xs.cfg.Containers.Find(x.container)
+	x, c, err := xs.findExec(id)
 	if err != nil {
 		return err
 	}
