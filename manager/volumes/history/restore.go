@@ -56,8 +56,10 @@ func (h History) PlanRestore(r Restore) []volume.Plan {
 
 // Newest returns the newest backup of any of some volumes that a request allows.
 func (h History) Newest(names []string, r Restore) (_ volume.Point, found bool) {
+	needsAllMembers := !r.Only && !r.As
 	for _, p := range h.Of(names...) {
-		if p.IsBackup() && r.Allows(p) && (p.Missing == 0 || r.Only || r.As) {
+		isWholeEnough := p.Missing == 0 || !needsAllMembers
+		if p.IsBackup() && r.Allows(p) && isWholeEnough {
 			return p, true
 		}
 	}
