@@ -26,6 +26,7 @@ func (p *people) standbyActs() []act {
 		{"setting removed", 1, p.removeSetting},
 		{"shutdown", 1, p.shutDown},
 		{"power cut", 1, p.cutPower},
+		{"pauses time out", 1, p.overloadDatabase},
 	}
 }
 

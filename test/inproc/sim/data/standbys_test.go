@@ -63,6 +63,9 @@ func (n toNode) Send(ctx context.Context, r *volumepb.Round, _ ...grpc.CallOptio
 		}
 		return nil
 	})
+	if err == nil && next.written {
+		err = n.w.pauseForSnapshot(r)
+	}
 	if err == nil {
 		err = n.w.takes(ctx, 2*time.Second)
 	}
@@ -138,6 +141,7 @@ func (n toNode) Promote(ctx context.Context, r *volumepb.Round, _ ...grpc.CallOp
 func (n toNode) Drop(ctx context.Context, _ *volumepb.Names, _ ...grpc.CallOption) (*volumepb.Done, error) {
 	return n.locked(ctx, func(m *machine) error {
 		n.w.acts("deletes a standby copy")
+		n.w.counts["standby copies deleted"]++
 		n.w.judgeDeletion(m)
 		m.standby = nil
 		return nil

@@ -63,6 +63,7 @@ type world struct {
 	drill    bool            // this one is
 	moving   bool
 	writes   writes
+	overload overload
 	storage  storage
 	trace    []string
 	broken   []string // violations
