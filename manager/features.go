@@ -50,7 +50,7 @@ func addFeatures(m *Manager, controlConfig control.Config) {
 	saved := backups.New(backups.Config{Env: env, NodeID: m.cfg.NodeID, ResticDir: m.cfg.ResticDir, Adopt: volumes.Adopt})
 	m.ReadBackup = saved.Read
 	writers := leases.New(env)
-	copies := standbys.New(env, writers)
+	copies := standbys.New(env, writers, deploy.StandbysInTransit)
 	volumes.BeforeRemove = copies.BeforeRemove
 	volumes.Describe = append(volumes.Describe, standbys.Describe, csi.Describe)
 	m.features = []feature.Feature{

@@ -42,7 +42,7 @@ var (
 	lineExceptions = map[string]int{
 		"agent/api/dockerapi":    5309, // the routes
 		"manager/control":        5635, // checks each field of Docker's specs
-		"manager/feature/deploy": 6190, // plan, verdict and history of a stack share one record
+		"manager/feature/deploy": 6220, // plan, verdict and history of a stack share one record
 		"runtime/image":          5241, // one store: pull, unpack and removal share its leases
 		"runtime/supervisor":     6829, // one protocol, both sides
 	}

@@ -235,6 +235,19 @@ func (s *volumeSet) outdatedCopies(source primary, now time.Time) (nodeID string
 	return nodeID, names
 }
 
+// policyMayReturn reports whether a deploy may be moving the set's policy between services, as it does when a service is renamed.
+func (s *volumeSet) policyMayReturn(source primary, inTransit InTransit) bool {
+	for service, stack := range inTransit(s.tx) {
+		// Without its service a set falls apart, and the labels need not name all its volumes. So any volume of the stack counts, and an
+		// external one that the service has used.
+		isAffected := func(cp *volumes.Copy) bool { return cp.Stack == stack || len(cp.Users[service]) > 0 }
+		if slices.ContainsFunc(source, isAffected) {
+			return true
+		}
+	}
+	return false
+}
+
 func (s *Server) drop(ctx context.Context, nodeID string, names []string) error {
 	if err := s.env.Linearize(ctx); err != nil {
 		return err

@@ -29,22 +29,27 @@ type Leases interface {
 	End(ctx context.Context, node string, volumes []string) ([]*api.Change, error)
 }
 
+// InTransit returns the services whose standby settings a deploy may yet hand to another service, each with its stack.
+type InTransit func(store.ReadTx) (stackByService map[string]string)
+
 // Server is the feature of one manager.
 type Server struct {
 	volumepb.UnimplementedStandbysServer
-	Nodes  feature.Nodes[volumepb.NodeStandbysClient]
-	env    feature.Env
-	leases Leases
-	jobs   *feature.Jobs
+	Nodes     feature.Nodes[volumepb.NodeStandbysClient]
+	env       feature.Env
+	leases    Leases
+	inTransit InTransit
+	jobs      *feature.Jobs
 }
 
 // New returns the feature of a manager.
-func New(env feature.Env, l Leases) *Server {
+func New(env feature.Env, l Leases, inTransit InTransit) *Server {
 	return &Server{
-		Nodes:  feature.NodesOf(env, volumepb.NewNodeStandbysClient),
-		env:    env,
-		leases: l,
-		jobs:   feature.NewJobs(backoff.Doubling{First: time.Second, Max: time.Minute}),
+		Nodes:     feature.NodesOf(env, volumepb.NewNodeStandbysClient),
+		env:       env,
+		leases:    l,
+		inTransit: inTransit,
+		jobs:      feature.NewJobs(backoff.Doubling{First: time.Second, Max: time.Minute}),
 	}
 }
 
@@ -102,6 +107,9 @@ func (s *Server) standbyJob(set *volumeSet, now time.Time) feature.Job {
 	}
 	if !set.inOrder(source) {
 		return s.failoverJob(set, source, now)
+	}
+	if set.policy == nil && set.policyMayReturn(source, s.inTransit) {
+		return feature.Job{}
 	}
 	if nodeID, names := set.outdatedCopies(source, now); nodeID != "" {
 		return feature.Job{Kind: "drop", Nodes: []string{nodeID}, Run: func(ctx context.Context) error { return s.drop(ctx, nodeID, names) }}

@@ -169,7 +169,7 @@ func (w *world) elect() {
 	}
 	t.leases = leases.New(env)
 	t.disks = csi.New(env, t.leases)
-	copies := standbys.New(w.judgingLosses(env), w.defect.leases(t.leases))
+	copies := standbys.New(w.judgingLosses(env), w.defect.leases(t.leases), w.defect.inTransit)
 	t.standbys = copies
 	t.volumes.BeforeRemove = copies.BeforeRemove
 	t.leases.Nodes.Connect = func(n *store.Node) (volumepb.NodeLeasesClient, func(), error) { return toNode{w, n.Id}, func() {}, nil }
