@@ -38,8 +38,7 @@ func (t *Tunnel) follow(d *device, p *peer, have wg.State, now time.Time) (chang
 		t.log.Info("new path to a node", "node", p.Name, "address", p.status.Path.Addr, "relayed", p.status.Path.Relay != 0)
 	}
 	newest := p.Keys[len(p.Keys)-1]
-	crossed := !p.up && p.signer().theirs == newest                                       // both have changed their keys, and each greets the other's old one
-	if p.active != newest && (crossed || !have.Peers[newest.Public].Handshake.IsZero()) { // any earlier, and both would begin a session
+	if p.successorTakesOver(have) {
 		p.active, p.session = newest, session{after: p.after, since: now}
 		if t.cfg.Self > p.Index {
 			p.due = now.Add(settleEvery)
@@ -77,6 +76,22 @@ func (t *Tunnel) follow(d *device, p *peer, have wg.State, now time.Time) (chang
 		changes = append(changes, wg.Change{Key: p.active.Public, Endpoint: at, Greet: up && moved}) // which moves the peer's end too
 	}
 	return changes, nil
+}
+
+// successorTakesOver reports whether this node should send to the peer's newest key from now on. The peer begins that session. If this
+// node switched any earlier, both would begin one, and WireGuard can then leave them with keys that do not match.
+func (p *peer) successorTakesOver(have wg.State) bool {
+	newest := p.Keys[len(p.Keys)-1]
+	if p.active == newest {
+		return false
+	}
+	if !have.Peers[newest.Public].Handshake.IsZero() {
+		return true
+	}
+	// If both have changed their keys at once, each greets the other's old one, and no handshake will come. Only the device can say
+	// whether this node's greeting was answered: p.up is as old as the last look at it.
+	answered := have.Peers[p.active.Public].Handshake.After(p.after)
+	return !answered && p.signer().theirs == newest
 }
 
 // Missing are the nodes that there is no session with, and those that do not answer any more.
