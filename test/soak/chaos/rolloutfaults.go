@@ -48,6 +48,20 @@ var nodeFaults = []event{
 		run:      restoreBackup,
 		excludes: "drain",
 	},
+	{
+		name:     "volume-rm-force",
+		about:    "a person removes the volume of the database's dead node, and goes back to the former standby copy",
+		victim:   nodeOf(databaseService),
+		run:      removeDeadVolume,
+		excludes: "drain",
+	},
+	{
+		name:     "volume-reset",
+		about:    "a person resets the volume of the database's dead node, and goes back to the former standby copy",
+		victim:   nodeOf(databaseService),
+		run:      resetDeadVolume,
+		excludes: "drain",
+	},
 }
 
 func anyNode(_ context.Context, r *rolloutRound) (*dev.Node, error) {

@@ -22,19 +22,12 @@ func forceHealthyFailover(ctx context.Context, r *rolloutRound) error {
 // restoreOlderData may lose only the rows from after the moment that the spare's name states.
 func restoreOlderData(ctx context.Context, r *rolloutRound) error {
 	older := r.newName("older") + ".tar.zst"
-	newest := r.newName("newest") + ".tar.zst"
 	r.record(func(seen *rules.Round) { seen.Emptied[r.victim.Name] = true })
 	if _, err := r.insist(ctx, "volume", "backup", databaseVolume, older); err != nil {
 		return err
 	}
 	saved := time.Now()
-	err := eventually(ctx, patience, func() error {
-		standby, err := r.inspectStandby(ctx)
-		if err == nil && !standby.Time.After(saved.Add(time.Second)) {
-			return fmt.Errorf("the standby copy is no newer than the archive: %+v", standby)
-		}
-		return err
-	})
+	_, err := r.awaitStandbyAfter(ctx, saved)
 	if err != nil {
 		return err
 	}
@@ -51,10 +44,7 @@ func restoreOlderData(ctx context.Context, r *rolloutRound) error {
 	if err != nil {
 		return err
 	}
-	if _, err := r.insist(ctx, "volume", "backup", spare, newest); err != nil {
-		return err
-	}
-	if _, err := r.insist(ctx, "volume", "restore", "--replace", databaseVolume, newest); err != nil {
+	if err := r.restoreSpare(ctx, spare); err != nil {
 		return err
 	}
 	// The task on the older data is told to stop by now, but takes rows until it has.
@@ -98,6 +88,29 @@ func restoreBackup(ctx context.Context, r *rolloutRound) error {
 	r.record(func(seen *rules.Round) {
 		seen.Failovers = append(seen.Failovers, rules.Failover{CopiedAt: savedAt, At: time.Now()})
 	})
+	return err
+}
+
+// awaitStandbyAfter waits for a standby copy that is newer than a time, also when the name of a spare rounds its moment down to seconds.
+func (r *rolloutRound) awaitStandbyAfter(ctx context.Context, since time.Time) (copiedAt time.Time, err error) {
+	err = eventually(ctx, patience, func() error {
+		standby, err := r.inspectStandby(ctx)
+		copiedAt = standby.Time
+		if err == nil && !copiedAt.After(since.Add(time.Second)) {
+			return fmt.Errorf("the standby copy is no newer than %s: %+v", since.Format(time.TimeOnly), standby)
+		}
+		return err
+	})
+	return copiedAt, err
+}
+
+// restoreSpare makes a spare volume the data of the database.
+func (r *rolloutRound) restoreSpare(ctx context.Context, spare string) error {
+	archive := r.newName("spare") + ".tar.zst"
+	if _, err := r.insist(ctx, "volume", "backup", spare, archive); err != nil {
+		return err
+	}
+	_, err := r.insist(ctx, "volume", "restore", "--replace", databaseVolume, archive)
 	return err
 }
 

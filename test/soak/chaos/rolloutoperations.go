@@ -26,6 +26,12 @@ var operations = []event{
 	{name: "rollback-twice", about: "two good deploys, then two rollbacks", run: undoing(deployWeb, deployWeb)},
 	{name: "rollback-slow-stop", about: "a rollback while long requests keep tasks from stopping", run: rollBackUnderLongRequests},
 	{name: "scale-to-zero", about: "the worker, which is slow to stop, is scaled to zero and back", run: scaleWorkerToZero},
+	{
+		name:         "deploy-unprotected",
+		about:        "a file without the database's backup and standby settings, which must both go on",
+		run:          deployWithoutProtection,
+		withoutFault: true, // It turns automatic failover off, on which the faults count.
+	},
 }
 
 // sideOperations are what a second person does meanwhile.

@@ -24,6 +24,8 @@ type event struct {
 	victim func(context.Context, *rolloutRound) (*dev.Node, error)
 	// excludes names a side operation that would keep a fault from having its effect.
 	excludes string
+	// withoutFault is set for an operation whose round must have no fault.
+	withoutFault bool
 }
 
 var noEvent = event{name: "none", run: func(context.Context, *rolloutRound) error { return nil }}
@@ -74,6 +76,9 @@ func planRounds(o rolloutOptions) (iter.Seq[roundPlan], error) {
 	return func(yield func(roundPlan) bool) {
 		for begun := time.Now(); time.Since(begun).Minutes() < o.minutes; {
 			plan := newPlan(random, nextOperation(), nextSide(), nextFault())
+			if plan.operation.withoutFault {
+				plan.fault = noEvent
+			}
 			if plan.fault.excludes == plan.side.name {
 				plan.side = noEvent
 			}
@@ -115,6 +120,9 @@ func parseScript(random *rand.Rand, script string) ([]roundPlan, error) {
 			chosen = append(chosen, choices[found])
 		}
 		plan := newPlan(random, chosen[0], chosen[1], chosen[2])
+		if plan.operation.withoutFault && plan.fault.name != noEvent.name {
+			return nil, fmt.Errorf("round %q: %s cannot overlap with a fault: give each a round", round, plan.operation.name)
+		}
 		if plan.fault.excludes == plan.side.name {
 			return nil, fmt.Errorf("round %q: %s cannot overlap with %s: give each a round", round, plan.fault.name, plan.side.name)
 		}

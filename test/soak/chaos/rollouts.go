@@ -38,6 +38,9 @@ type rolloutRun struct {
 	settled      map[string]rules.Service // the services at the end of the last round
 	lastFailover string                   // what the newest failover stated
 	totals       map[string]int           // for the summary
+
+	// omitsProtection leaves the backup and standby settings out of the file. Only a round's operation uses it.
+	omitsProtection bool
 }
 
 // rollouts overlaps operations on real stacks with faults, and judges each round from outside.

@@ -50,7 +50,7 @@ func TestSeedRepeatsRounds(t *testing.T) {
 }
 
 func TestBadScripts(t *testing.T) {
-	for _, script := range []string{"deploy", "deploy+none+typo", "reboot+none+deploy", "deploy+drain+failover"} {
+	for _, script := range []string{"deploy", "deploy+none+typo", "reboot+none+deploy", "deploy+drain+failover", "deploy-unprotected+none+reboot"} {
 		if _, err := parseScript(newRand(1), script); err == nil {
 			t.Errorf("%q was accepted", script)
 		}

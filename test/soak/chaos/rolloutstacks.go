@@ -53,6 +53,7 @@ func (run *rolloutRun) writeStack(service string, behavior rules.Behavior, versi
 		"PinnedHost": run.hostname(run.pinnedNode()),
 		"Version":    versions,
 		"Behavior":   behaviors,
+		"Protected":  !run.omitsProtection,
 	})
 	if err != nil {
 		return nil, err

@@ -58,6 +58,8 @@ secrets:
 
 volumes:
   rows:
+    {{- if .Protected}}
     x-skein:
       standby: {every: 3s, failover: 15s, max-loss: 10m, freeze: 10s}
       backup: {to: nas, schedule: "* * * * *", keep: 3, freeze: 10s}
+    {{- end}}
