@@ -39,6 +39,7 @@ func (d *daemon) newMember() *member.Member {
 		Host:       d.network,
 		Proxy:      d.proxy,
 		Services:   d,
+		Conditions: d.conditions,
 	})
 }
 

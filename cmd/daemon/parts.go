@@ -13,6 +13,7 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"skein/agent/api/gateway"
+	"skein/agent/conditions"
 	"skein/agent/engine"
 	"skein/agent/engine/backups"
 	"skein/agent/engine/files"
@@ -40,6 +41,7 @@ type daemon struct {
 	version    string
 	log        *slog.Logger
 	supervisor runtime.Supervisor
+	conditions *conditions.Monitor
 	cluster    *member.Cluster
 	share      *share.Share
 	store      image.Store
@@ -64,6 +66,7 @@ type daemon struct {
 
 // run makes the parts, serves, and closes them in the opposite order.
 func (d *daemon) run(ctx context.Context) (err error) {
+	d.conditions = d.newConditions()
 	if d.store, err = d.openStore(); err != nil {
 		return fmt.Errorf("image store: %w", err)
 	}

@@ -78,6 +78,7 @@ func (d *daemon) serve(told context.Context) error {
 	g.Go(func() error { return ended("network", d.network.Driver.Run(ctx)) })
 	g.Go(func() error { return ended("engine", d.engine.Run(ctx)) })
 	g.Go(func() error { d.logs.Run(ctx); return nil })
+	g.Go(func() error { d.conditions.Run(ctx); return nil })
 	g.Go(func() error { return ended("registry", d.registry.Run(ctx)) })
 	g.Go(func() error {
 		select {

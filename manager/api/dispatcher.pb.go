@@ -89,6 +89,7 @@ type AgentMessage struct {
 	//	*AgentMessage_Facts
 	//	*AgentMessage_Crypt
 	//	*AgentMessage_Addrs
+	//	*AgentMessage_Conditions
 	Kind          isAgentMessage_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -212,6 +213,15 @@ func (x *AgentMessage) GetAddrs() *NodeAddrs {
 	return nil
 }
 
+func (x *AgentMessage) GetConditions() *NodeConditions {
+	if x != nil {
+		if x, ok := x.Kind.(*AgentMessage_Conditions); ok {
+			return x.Conditions
+		}
+	}
+	return nil
+}
+
 type isAgentMessage_Kind interface {
 	isAgentMessage_Kind()
 }
@@ -252,6 +262,10 @@ type AgentMessage_Addrs struct {
 	Addrs *NodeAddrs `protobuf:"bytes,9,opt,name=addrs,proto3,oneof"` // when they have changed
 }
 
+type AgentMessage_Conditions struct {
+	Conditions *NodeConditions `protobuf:"bytes,10,opt,name=conditions,proto3,oneof"` // when they have changed, before the reports of tasks that they explain
+}
+
 func (*AgentMessage_Hello) isAgentMessage_Kind() {}
 
 func (*AgentMessage_Heartbeat) isAgentMessage_Kind() {}
@@ -269,6 +283,53 @@ func (*AgentMessage_Facts) isAgentMessage_Kind() {}
 func (*AgentMessage_Crypt) isAgentMessage_Kind() {}
 
 func (*AgentMessage_Addrs) isAgentMessage_Kind() {}
+
+func (*AgentMessage_Conditions) isAgentMessage_Kind() {}
+
+// NodeConditions are all the conditions that a node finds on itself.
+type NodeConditions struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	List          []*NodeCondition       `protobuf:"bytes,1,rep,name=list,proto3" json:"list,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeConditions) Reset() {
+	*x = NodeConditions{}
+	mi := &file_dispatcher_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeConditions) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeConditions) ProtoMessage() {}
+
+func (x *NodeConditions) ProtoReflect() protoreflect.Message {
+	mi := &file_dispatcher_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeConditions.ProtoReflect.Descriptor instead.
+func (*NodeConditions) Descriptor() ([]byte, []int) {
+	return file_dispatcher_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *NodeConditions) GetList() []*NodeCondition {
+	if x != nil {
+		return x.List
+	}
+	return nil
+}
 
 // NodeFacts are what a node sees of its surroundings. The leader keeps the newest of each node that has a session; they are in no log.
 type NodeFacts struct {
@@ -291,7 +352,7 @@ type NodeFacts struct {
 
 func (x *NodeFacts) Reset() {
 	*x = NodeFacts{}
-	mi := &file_dispatcher_proto_msgTypes[1]
+	mi := &file_dispatcher_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -303,7 +364,7 @@ func (x *NodeFacts) String() string {
 func (*NodeFacts) ProtoMessage() {}
 
 func (x *NodeFacts) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[1]
+	mi := &file_dispatcher_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -316,7 +377,7 @@ func (x *NodeFacts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeFacts.ProtoReflect.Descriptor instead.
 func (*NodeFacts) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{1}
+	return file_dispatcher_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *NodeFacts) GetRoutes() []*FactRoute {
@@ -413,7 +474,7 @@ type FactRoute struct {
 
 func (x *FactRoute) Reset() {
 	*x = FactRoute{}
-	mi := &file_dispatcher_proto_msgTypes[2]
+	mi := &file_dispatcher_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -425,7 +486,7 @@ func (x *FactRoute) String() string {
 func (*FactRoute) ProtoMessage() {}
 
 func (x *FactRoute) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[2]
+	mi := &file_dispatcher_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -438,7 +499,7 @@ func (x *FactRoute) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FactRoute.ProtoReflect.Descriptor instead.
 func (*FactRoute) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{2}
+	return file_dispatcher_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *FactRoute) GetPrefix() string {
@@ -467,7 +528,7 @@ type FactPort struct {
 
 func (x *FactPort) Reset() {
 	*x = FactPort{}
-	mi := &file_dispatcher_proto_msgTypes[3]
+	mi := &file_dispatcher_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -479,7 +540,7 @@ func (x *FactPort) String() string {
 func (*FactPort) ProtoMessage() {}
 
 func (x *FactPort) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[3]
+	mi := &file_dispatcher_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -492,7 +553,7 @@ func (x *FactPort) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FactPort.ProtoReflect.Descriptor instead.
 func (*FactPort) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{3}
+	return file_dispatcher_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *FactPort) GetProtocol() string {
@@ -533,7 +594,7 @@ type FactsRequest struct {
 
 func (x *FactsRequest) Reset() {
 	*x = FactsRequest{}
-	mi := &file_dispatcher_proto_msgTypes[4]
+	mi := &file_dispatcher_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -545,7 +606,7 @@ func (x *FactsRequest) String() string {
 func (*FactsRequest) ProtoMessage() {}
 
 func (x *FactsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[4]
+	mi := &file_dispatcher_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -558,7 +619,7 @@ func (x *FactsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FactsRequest.ProtoReflect.Descriptor instead.
 func (*FactsRequest) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{4}
+	return file_dispatcher_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *FactsRequest) GetSequence() uint64 {
@@ -578,7 +639,7 @@ type Goodbye struct {
 
 func (x *Goodbye) Reset() {
 	*x = Goodbye{}
-	mi := &file_dispatcher_proto_msgTypes[5]
+	mi := &file_dispatcher_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -590,7 +651,7 @@ func (x *Goodbye) String() string {
 func (*Goodbye) ProtoMessage() {}
 
 func (x *Goodbye) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[5]
+	mi := &file_dispatcher_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -603,7 +664,7 @@ func (x *Goodbye) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Goodbye.ProtoReflect.Descriptor instead.
 func (*Goodbye) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{5}
+	return file_dispatcher_proto_rawDescGZIP(), []int{6}
 }
 
 type Hello struct {
@@ -620,14 +681,15 @@ type Hello struct {
 	Crypt           *NodeCrypt             `protobuf:"bytes,10,opt,name=crypt,proto3" json:"crypt,omitempty"`
 	Addrs           *NodeAddrs             `protobuf:"bytes,11,opt,name=addrs,proto3" json:"addrs,omitempty"`
 	Delay           *NodeDelay             `protobuf:"bytes,12,opt,name=delay,proto3" json:"delay,omitempty"` // not sent: the leader carries that of a heartbeat to the store in it
-	Role            string                 `protobuf:"bytes,20,opt,name=role,proto3" json:"role,omitempty"`   // in which the node's part runs; its certificate may be newer. Empty: not said, by older versions
+	Conditions      []*NodeCondition       `protobuf:"bytes,13,rep,name=conditions,proto3" json:"conditions,omitempty"`
+	Role            string                 `protobuf:"bytes,20,opt,name=role,proto3" json:"role,omitempty"` // in which the node's part runs; its certificate may be newer. Empty: not said, by older versions
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Hello) Reset() {
 	*x = Hello{}
-	mi := &file_dispatcher_proto_msgTypes[6]
+	mi := &file_dispatcher_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -639,7 +701,7 @@ func (x *Hello) String() string {
 func (*Hello) ProtoMessage() {}
 
 func (x *Hello) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[6]
+	mi := &file_dispatcher_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -652,7 +714,7 @@ func (x *Hello) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hello.ProtoReflect.Descriptor instead.
 func (*Hello) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{6}
+	return file_dispatcher_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Hello) GetHostname() string {
@@ -739,6 +801,13 @@ func (x *Hello) GetDelay() *NodeDelay {
 	return nil
 }
 
+func (x *Hello) GetConditions() []*NodeCondition {
+	if x != nil {
+		return x.Conditions
+	}
+	return nil
+}
+
 func (x *Hello) GetRole() string {
 	if x != nil {
 		return x.Role
@@ -757,7 +826,7 @@ type TableDigest struct {
 
 func (x *TableDigest) Reset() {
 	*x = TableDigest{}
-	mi := &file_dispatcher_proto_msgTypes[7]
+	mi := &file_dispatcher_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -769,7 +838,7 @@ func (x *TableDigest) String() string {
 func (*TableDigest) ProtoMessage() {}
 
 func (x *TableDigest) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[7]
+	mi := &file_dispatcher_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -782,7 +851,7 @@ func (x *TableDigest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableDigest.ProtoReflect.Descriptor instead.
 func (*TableDigest) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{7}
+	return file_dispatcher_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *TableDigest) GetTable() string {
@@ -809,7 +878,7 @@ type NodeAddrs struct {
 
 func (x *NodeAddrs) Reset() {
 	*x = NodeAddrs{}
-	mi := &file_dispatcher_proto_msgTypes[8]
+	mi := &file_dispatcher_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -821,7 +890,7 @@ func (x *NodeAddrs) String() string {
 func (*NodeAddrs) ProtoMessage() {}
 
 func (x *NodeAddrs) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[8]
+	mi := &file_dispatcher_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -834,7 +903,7 @@ func (x *NodeAddrs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeAddrs.ProtoReflect.Descriptor instead.
 func (*NodeAddrs) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{8}
+	return file_dispatcher_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *NodeAddrs) GetAddrs() []string {
@@ -854,7 +923,7 @@ type Heartbeat struct {
 
 func (x *Heartbeat) Reset() {
 	*x = Heartbeat{}
-	mi := &file_dispatcher_proto_msgTypes[9]
+	mi := &file_dispatcher_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -866,7 +935,7 @@ func (x *Heartbeat) String() string {
 func (*Heartbeat) ProtoMessage() {}
 
 func (x *Heartbeat) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[9]
+	mi := &file_dispatcher_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -879,7 +948,7 @@ func (x *Heartbeat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Heartbeat.ProtoReflect.Descriptor instead.
 func (*Heartbeat) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{9}
+	return file_dispatcher_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Heartbeat) GetSequence() uint64 {
@@ -905,7 +974,7 @@ type StatusBatch struct {
 
 func (x *StatusBatch) Reset() {
 	*x = StatusBatch{}
-	mi := &file_dispatcher_proto_msgTypes[10]
+	mi := &file_dispatcher_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -917,7 +986,7 @@ func (x *StatusBatch) String() string {
 func (*StatusBatch) ProtoMessage() {}
 
 func (x *StatusBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[10]
+	mi := &file_dispatcher_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -930,7 +999,7 @@ func (x *StatusBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusBatch.ProtoReflect.Descriptor instead.
 func (*StatusBatch) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{10}
+	return file_dispatcher_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *StatusBatch) GetReports() []*TaskReport {
@@ -952,7 +1021,7 @@ type TableAck struct {
 
 func (x *TableAck) Reset() {
 	*x = TableAck{}
-	mi := &file_dispatcher_proto_msgTypes[11]
+	mi := &file_dispatcher_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -964,7 +1033,7 @@ func (x *TableAck) String() string {
 func (*TableAck) ProtoMessage() {}
 
 func (x *TableAck) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[11]
+	mi := &file_dispatcher_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -977,7 +1046,7 @@ func (x *TableAck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableAck.ProtoReflect.Descriptor instead.
 func (*TableAck) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{11}
+	return file_dispatcher_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *TableAck) GetTable() string {
@@ -1020,7 +1089,7 @@ type ManagerMessage struct {
 
 func (x *ManagerMessage) Reset() {
 	*x = ManagerMessage{}
-	mi := &file_dispatcher_proto_msgTypes[12]
+	mi := &file_dispatcher_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1032,7 +1101,7 @@ func (x *ManagerMessage) String() string {
 func (*ManagerMessage) ProtoMessage() {}
 
 func (x *ManagerMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[12]
+	mi := &file_dispatcher_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1045,7 +1114,7 @@ func (x *ManagerMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ManagerMessage.ProtoReflect.Descriptor instead.
 func (*ManagerMessage) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{12}
+	return file_dispatcher_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ManagerMessage) GetKind() isManagerMessage_Kind {
@@ -1192,7 +1261,7 @@ type Credentials struct {
 
 func (x *Credentials) Reset() {
 	*x = Credentials{}
-	mi := &file_dispatcher_proto_msgTypes[13]
+	mi := &file_dispatcher_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1204,7 +1273,7 @@ func (x *Credentials) String() string {
 func (*Credentials) ProtoMessage() {}
 
 func (x *Credentials) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[13]
+	mi := &file_dispatcher_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1217,7 +1286,7 @@ func (x *Credentials) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Credentials.ProtoReflect.Descriptor instead.
 func (*Credentials) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{13}
+	return file_dispatcher_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Credentials) GetTrustPem() []byte {
@@ -1259,7 +1328,7 @@ type DependencyUpdate struct {
 
 func (x *DependencyUpdate) Reset() {
 	*x = DependencyUpdate{}
-	mi := &file_dispatcher_proto_msgTypes[14]
+	mi := &file_dispatcher_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1271,7 +1340,7 @@ func (x *DependencyUpdate) String() string {
 func (*DependencyUpdate) ProtoMessage() {}
 
 func (x *DependencyUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[14]
+	mi := &file_dispatcher_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1284,7 +1353,7 @@ func (x *DependencyUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DependencyUpdate.ProtoReflect.Descriptor instead.
 func (*DependencyUpdate) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{14}
+	return file_dispatcher_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *DependencyUpdate) GetSet() []*DependencyRecord {
@@ -1313,7 +1382,7 @@ type Welcome struct {
 
 func (x *Welcome) Reset() {
 	*x = Welcome{}
-	mi := &file_dispatcher_proto_msgTypes[15]
+	mi := &file_dispatcher_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1325,7 +1394,7 @@ func (x *Welcome) String() string {
 func (*Welcome) ProtoMessage() {}
 
 func (x *Welcome) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[15]
+	mi := &file_dispatcher_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1338,7 +1407,7 @@ func (x *Welcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Welcome.ProtoReflect.Descriptor instead.
 func (*Welcome) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{15}
+	return file_dispatcher_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Welcome) GetSessionId() string {
@@ -1427,7 +1496,7 @@ type HeartbeatReply struct {
 
 func (x *HeartbeatReply) Reset() {
 	*x = HeartbeatReply{}
-	mi := &file_dispatcher_proto_msgTypes[16]
+	mi := &file_dispatcher_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1439,7 +1508,7 @@ func (x *HeartbeatReply) String() string {
 func (*HeartbeatReply) ProtoMessage() {}
 
 func (x *HeartbeatReply) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[16]
+	mi := &file_dispatcher_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1452,7 +1521,7 @@ func (x *HeartbeatReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatReply.ProtoReflect.Descriptor instead.
 func (*HeartbeatReply) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{16}
+	return file_dispatcher_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *HeartbeatReply) GetSequence() uint64 {
@@ -1471,7 +1540,7 @@ type ManagerList struct {
 
 func (x *ManagerList) Reset() {
 	*x = ManagerList{}
-	mi := &file_dispatcher_proto_msgTypes[17]
+	mi := &file_dispatcher_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1483,7 +1552,7 @@ func (x *ManagerList) String() string {
 func (*ManagerList) ProtoMessage() {}
 
 func (x *ManagerList) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[17]
+	mi := &file_dispatcher_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1496,7 +1565,7 @@ func (x *ManagerList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ManagerList.ProtoReflect.Descriptor instead.
 func (*ManagerList) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{17}
+	return file_dispatcher_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ManagerList) GetManagers() []*ManagerPeer {
@@ -1517,7 +1586,7 @@ type ManagerPeer struct {
 
 func (x *ManagerPeer) Reset() {
 	*x = ManagerPeer{}
-	mi := &file_dispatcher_proto_msgTypes[18]
+	mi := &file_dispatcher_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1529,7 +1598,7 @@ func (x *ManagerPeer) String() string {
 func (*ManagerPeer) ProtoMessage() {}
 
 func (x *ManagerPeer) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[18]
+	mi := &file_dispatcher_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1542,7 +1611,7 @@ func (x *ManagerPeer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ManagerPeer.ProtoReflect.Descriptor instead.
 func (*ManagerPeer) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{18}
+	return file_dispatcher_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ManagerPeer) GetNodeId() string {
@@ -1584,7 +1653,7 @@ type AssignmentUpdate struct {
 
 func (x *AssignmentUpdate) Reset() {
 	*x = AssignmentUpdate{}
-	mi := &file_dispatcher_proto_msgTypes[19]
+	mi := &file_dispatcher_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1596,7 +1665,7 @@ func (x *AssignmentUpdate) String() string {
 func (*AssignmentUpdate) ProtoMessage() {}
 
 func (x *AssignmentUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[19]
+	mi := &file_dispatcher_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1609,7 +1678,7 @@ func (x *AssignmentUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignmentUpdate.ProtoReflect.Descriptor instead.
 func (*AssignmentUpdate) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{19}
+	return file_dispatcher_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *AssignmentUpdate) GetSequence() uint64 {
@@ -1686,7 +1755,7 @@ type Template struct {
 
 func (x *Template) Reset() {
 	*x = Template{}
-	mi := &file_dispatcher_proto_msgTypes[20]
+	mi := &file_dispatcher_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1698,7 +1767,7 @@ func (x *Template) String() string {
 func (*Template) ProtoMessage() {}
 
 func (x *Template) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[20]
+	mi := &file_dispatcher_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1711,7 +1780,7 @@ func (x *Template) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Template.ProtoReflect.Descriptor instead.
 func (*Template) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{20}
+	return file_dispatcher_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Template) GetServiceId() string {
@@ -1804,7 +1873,7 @@ type Assignment struct {
 
 func (x *Assignment) Reset() {
 	*x = Assignment{}
-	mi := &file_dispatcher_proto_msgTypes[21]
+	mi := &file_dispatcher_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1816,7 +1885,7 @@ func (x *Assignment) String() string {
 func (*Assignment) ProtoMessage() {}
 
 func (x *Assignment) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[21]
+	mi := &file_dispatcher_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1829,7 +1898,7 @@ func (x *Assignment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assignment.ProtoReflect.Descriptor instead.
 func (*Assignment) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{21}
+	return file_dispatcher_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Assignment) GetTaskId() string {
@@ -2027,7 +2096,7 @@ type TableUpdate struct {
 
 func (x *TableUpdate) Reset() {
 	*x = TableUpdate{}
-	mi := &file_dispatcher_proto_msgTypes[22]
+	mi := &file_dispatcher_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2039,7 +2108,7 @@ func (x *TableUpdate) String() string {
 func (*TableUpdate) ProtoMessage() {}
 
 func (x *TableUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[22]
+	mi := &file_dispatcher_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2052,7 +2121,7 @@ func (x *TableUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableUpdate.ProtoReflect.Descriptor instead.
 func (*TableUpdate) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{22}
+	return file_dispatcher_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *TableUpdate) GetTable() string {
@@ -2178,7 +2247,7 @@ type Underlay struct {
 
 func (x *Underlay) Reset() {
 	*x = Underlay{}
-	mi := &file_dispatcher_proto_msgTypes[23]
+	mi := &file_dispatcher_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2190,7 +2259,7 @@ func (x *Underlay) String() string {
 func (*Underlay) ProtoMessage() {}
 
 func (x *Underlay) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[23]
+	mi := &file_dispatcher_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2203,7 +2272,7 @@ func (x *Underlay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Underlay.ProtoReflect.Descriptor instead.
 func (*Underlay) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{23}
+	return file_dispatcher_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Underlay) GetEncryption() Encryption {
@@ -2237,7 +2306,7 @@ type NodeEndpoint struct {
 
 func (x *NodeEndpoint) Reset() {
 	*x = NodeEndpoint{}
-	mi := &file_dispatcher_proto_msgTypes[24]
+	mi := &file_dispatcher_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2249,7 +2318,7 @@ func (x *NodeEndpoint) String() string {
 func (*NodeEndpoint) ProtoMessage() {}
 
 func (x *NodeEndpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[24]
+	mi := &file_dispatcher_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2262,7 +2331,7 @@ func (x *NodeEndpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeEndpoint.ProtoReflect.Descriptor instead.
 func (*NodeEndpoint) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{24}
+	return file_dispatcher_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *NodeEndpoint) GetIndex() uint32 {
@@ -2346,7 +2415,7 @@ type ServiceEndpoint struct {
 
 func (x *ServiceEndpoint) Reset() {
 	*x = ServiceEndpoint{}
-	mi := &file_dispatcher_proto_msgTypes[25]
+	mi := &file_dispatcher_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2358,7 +2427,7 @@ func (x *ServiceEndpoint) String() string {
 func (*ServiceEndpoint) ProtoMessage() {}
 
 func (x *ServiceEndpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[25]
+	mi := &file_dispatcher_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2371,7 +2440,7 @@ func (x *ServiceEndpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceEndpoint.ProtoReflect.Descriptor instead.
 func (*ServiceEndpoint) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{25}
+	return file_dispatcher_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ServiceEndpoint) GetServiceId() string {
@@ -2448,7 +2517,7 @@ type BoundPort struct {
 
 func (x *BoundPort) Reset() {
 	*x = BoundPort{}
-	mi := &file_dispatcher_proto_msgTypes[26]
+	mi := &file_dispatcher_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2460,7 +2529,7 @@ func (x *BoundPort) String() string {
 func (*BoundPort) ProtoMessage() {}
 
 func (x *BoundPort) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[26]
+	mi := &file_dispatcher_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2473,7 +2542,7 @@ func (x *BoundPort) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BoundPort.ProtoReflect.Descriptor instead.
 func (*BoundPort) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{26}
+	return file_dispatcher_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *BoundPort) GetPort() *PortConfig {
@@ -2510,7 +2579,7 @@ type TaskEndpoint struct {
 
 func (x *TaskEndpoint) Reset() {
 	*x = TaskEndpoint{}
-	mi := &file_dispatcher_proto_msgTypes[27]
+	mi := &file_dispatcher_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2522,7 +2591,7 @@ func (x *TaskEndpoint) String() string {
 func (*TaskEndpoint) ProtoMessage() {}
 
 func (x *TaskEndpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_dispatcher_proto_msgTypes[27]
+	mi := &file_dispatcher_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2535,7 +2604,7 @@ func (x *TaskEndpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskEndpoint.ProtoReflect.Descriptor instead.
 func (*TaskEndpoint) Descriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{27}
+	return file_dispatcher_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *TaskEndpoint) GetTaskId() string {
@@ -2626,7 +2695,7 @@ var File_dispatcher_proto protoreflect.FileDescriptor
 
 const file_dispatcher_proto_rawDesc = "" +
 	"\n" +
-	"\x10dispatcher.proto\x12\fskein.api.v1\x1a\tlog.proto\"\xd2\x03\n" +
+	"\x10dispatcher.proto\x12\fskein.api.v1\x1a\tlog.proto\"\x92\x04\n" +
 	"\fAgentMessage\x12+\n" +
 	"\x05hello\x18\x01 \x01(\v2\x13.skein.api.v1.HelloH\x00R\x05hello\x127\n" +
 	"\theartbeat\x18\x02 \x01(\v2\x17.skein.api.v1.HeartbeatH\x00R\theartbeat\x127\n" +
@@ -2636,8 +2705,14 @@ const file_dispatcher_proto_rawDesc = "" +
 	"\agoodbye\x18\x06 \x01(\v2\x15.skein.api.v1.GoodbyeH\x00R\agoodbye\x12/\n" +
 	"\x05facts\x18\a \x01(\v2\x17.skein.api.v1.NodeFactsH\x00R\x05facts\x12/\n" +
 	"\x05crypt\x18\b \x01(\v2\x17.skein.api.v1.NodeCryptH\x00R\x05crypt\x12/\n" +
-	"\x05addrs\x18\t \x01(\v2\x17.skein.api.v1.NodeAddrsH\x00R\x05addrsB\x06\n" +
-	"\x04kind\"\xaf\x03\n" +
+	"\x05addrs\x18\t \x01(\v2\x17.skein.api.v1.NodeAddrsH\x00R\x05addrs\x12>\n" +
+	"\n" +
+	"conditions\x18\n" +
+	" \x01(\v2\x1c.skein.api.v1.NodeConditionsH\x00R\n" +
+	"conditionsB\x06\n" +
+	"\x04kind\"A\n" +
+	"\x0eNodeConditions\x12/\n" +
+	"\x04list\x18\x01 \x03(\v2\x1b.skein.api.v1.NodeConditionR\x04list\"\xaf\x03\n" +
 	"\tNodeFacts\x12/\n" +
 	"\x06routes\x18\x01 \x03(\v2\x17.skein.api.v1.FactRouteR\x06routes\x12,\n" +
 	"\x05ports\x18\x02 \x03(\v2\x16.skein.api.v1.FactPortR\x05ports\x12!\n" +
@@ -2668,7 +2743,7 @@ const file_dispatcher_proto_rawDesc = "" +
 	"\x03pid\x18\x04 \x01(\x03R\x03pid\"*\n" +
 	"\fFactsRequest\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\"\t\n" +
-	"\aGoodbye\"\x92\x04\n" +
+	"\aGoodbye\"\xcf\x04\n" +
 	"\x05Hello\x12\x1a\n" +
 	"\bhostname\x18\x01 \x01(\tR\bhostname\x12)\n" +
 	"\x10description_json\x18\x02 \x01(\fR\x0fdescriptionJson\x12#\n" +
@@ -2682,7 +2757,10 @@ const file_dispatcher_proto_rawDesc = "" +
 	"\x05crypt\x18\n" +
 	" \x01(\v2\x17.skein.api.v1.NodeCryptR\x05crypt\x12-\n" +
 	"\x05addrs\x18\v \x01(\v2\x17.skein.api.v1.NodeAddrsR\x05addrs\x12-\n" +
-	"\x05delay\x18\f \x01(\v2\x17.skein.api.v1.NodeDelayR\x05delay\x12\x12\n" +
+	"\x05delay\x18\f \x01(\v2\x17.skein.api.v1.NodeDelayR\x05delay\x12;\n" +
+	"\n" +
+	"conditions\x18\r \x03(\v2\x1b.skein.api.v1.NodeConditionR\n" +
+	"conditions\x12\x12\n" +
 	"\x04role\x18\x14 \x01(\tR\x04role\";\n" +
 	"\vTableDigest\x12\x14\n" +
 	"\x05table\x18\x01 \x01(\tR\x05table\x12\x16\n" +
@@ -2883,110 +2961,115 @@ func file_dispatcher_proto_rawDescGZIP() []byte {
 }
 
 var file_dispatcher_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_dispatcher_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
+var file_dispatcher_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
 var file_dispatcher_proto_goTypes = []any{
 	(Encryption)(0),          // 0: skein.api.v1.Encryption
 	(*AgentMessage)(nil),     // 1: skein.api.v1.AgentMessage
-	(*NodeFacts)(nil),        // 2: skein.api.v1.NodeFacts
-	(*FactRoute)(nil),        // 3: skein.api.v1.FactRoute
-	(*FactPort)(nil),         // 4: skein.api.v1.FactPort
-	(*FactsRequest)(nil),     // 5: skein.api.v1.FactsRequest
-	(*Goodbye)(nil),          // 6: skein.api.v1.Goodbye
-	(*Hello)(nil),            // 7: skein.api.v1.Hello
-	(*TableDigest)(nil),      // 8: skein.api.v1.TableDigest
-	(*NodeAddrs)(nil),        // 9: skein.api.v1.NodeAddrs
-	(*Heartbeat)(nil),        // 10: skein.api.v1.Heartbeat
-	(*StatusBatch)(nil),      // 11: skein.api.v1.StatusBatch
-	(*TableAck)(nil),         // 12: skein.api.v1.TableAck
-	(*ManagerMessage)(nil),   // 13: skein.api.v1.ManagerMessage
-	(*Credentials)(nil),      // 14: skein.api.v1.Credentials
-	(*DependencyUpdate)(nil), // 15: skein.api.v1.DependencyUpdate
-	(*Welcome)(nil),          // 16: skein.api.v1.Welcome
-	(*HeartbeatReply)(nil),   // 17: skein.api.v1.HeartbeatReply
-	(*ManagerList)(nil),      // 18: skein.api.v1.ManagerList
-	(*ManagerPeer)(nil),      // 19: skein.api.v1.ManagerPeer
-	(*AssignmentUpdate)(nil), // 20: skein.api.v1.AssignmentUpdate
-	(*Template)(nil),         // 21: skein.api.v1.Template
-	(*Assignment)(nil),       // 22: skein.api.v1.Assignment
-	(*TableUpdate)(nil),      // 23: skein.api.v1.TableUpdate
-	(*Underlay)(nil),         // 24: skein.api.v1.Underlay
-	(*NodeEndpoint)(nil),     // 25: skein.api.v1.NodeEndpoint
-	(*ServiceEndpoint)(nil),  // 26: skein.api.v1.ServiceEndpoint
-	(*BoundPort)(nil),        // 27: skein.api.v1.BoundPort
-	(*TaskEndpoint)(nil),     // 28: skein.api.v1.TaskEndpoint
-	(*NodeTLS)(nil),          // 29: skein.api.v1.NodeTLS
-	(*NodeCrypt)(nil),        // 30: skein.api.v1.NodeCrypt
-	(*TaskReport)(nil),       // 31: skein.api.v1.TaskReport
-	(*NodeDelay)(nil),        // 32: skein.api.v1.NodeDelay
-	(*RegistryToken)(nil),    // 33: skein.api.v1.RegistryToken
-	(*DependencyRecord)(nil), // 34: skein.api.v1.DependencyRecord
-	(*NodeRecord)(nil),       // 35: skein.api.v1.NodeRecord
-	(*NetworkRecord)(nil),    // 36: skein.api.v1.NetworkRecord
-	(*PortConfig)(nil),       // 37: skein.api.v1.PortConfig
-	(*Attachment)(nil),       // 38: skein.api.v1.Attachment
-	(*GenericResource)(nil),  // 39: skein.api.v1.GenericResource
-	(*CryptKey)(nil),         // 40: skein.api.v1.CryptKey
+	(*NodeConditions)(nil),   // 2: skein.api.v1.NodeConditions
+	(*NodeFacts)(nil),        // 3: skein.api.v1.NodeFacts
+	(*FactRoute)(nil),        // 4: skein.api.v1.FactRoute
+	(*FactPort)(nil),         // 5: skein.api.v1.FactPort
+	(*FactsRequest)(nil),     // 6: skein.api.v1.FactsRequest
+	(*Goodbye)(nil),          // 7: skein.api.v1.Goodbye
+	(*Hello)(nil),            // 8: skein.api.v1.Hello
+	(*TableDigest)(nil),      // 9: skein.api.v1.TableDigest
+	(*NodeAddrs)(nil),        // 10: skein.api.v1.NodeAddrs
+	(*Heartbeat)(nil),        // 11: skein.api.v1.Heartbeat
+	(*StatusBatch)(nil),      // 12: skein.api.v1.StatusBatch
+	(*TableAck)(nil),         // 13: skein.api.v1.TableAck
+	(*ManagerMessage)(nil),   // 14: skein.api.v1.ManagerMessage
+	(*Credentials)(nil),      // 15: skein.api.v1.Credentials
+	(*DependencyUpdate)(nil), // 16: skein.api.v1.DependencyUpdate
+	(*Welcome)(nil),          // 17: skein.api.v1.Welcome
+	(*HeartbeatReply)(nil),   // 18: skein.api.v1.HeartbeatReply
+	(*ManagerList)(nil),      // 19: skein.api.v1.ManagerList
+	(*ManagerPeer)(nil),      // 20: skein.api.v1.ManagerPeer
+	(*AssignmentUpdate)(nil), // 21: skein.api.v1.AssignmentUpdate
+	(*Template)(nil),         // 22: skein.api.v1.Template
+	(*Assignment)(nil),       // 23: skein.api.v1.Assignment
+	(*TableUpdate)(nil),      // 24: skein.api.v1.TableUpdate
+	(*Underlay)(nil),         // 25: skein.api.v1.Underlay
+	(*NodeEndpoint)(nil),     // 26: skein.api.v1.NodeEndpoint
+	(*ServiceEndpoint)(nil),  // 27: skein.api.v1.ServiceEndpoint
+	(*BoundPort)(nil),        // 28: skein.api.v1.BoundPort
+	(*TaskEndpoint)(nil),     // 29: skein.api.v1.TaskEndpoint
+	(*NodeTLS)(nil),          // 30: skein.api.v1.NodeTLS
+	(*NodeCrypt)(nil),        // 31: skein.api.v1.NodeCrypt
+	(*NodeCondition)(nil),    // 32: skein.api.v1.NodeCondition
+	(*TaskReport)(nil),       // 33: skein.api.v1.TaskReport
+	(*NodeDelay)(nil),        // 34: skein.api.v1.NodeDelay
+	(*RegistryToken)(nil),    // 35: skein.api.v1.RegistryToken
+	(*DependencyRecord)(nil), // 36: skein.api.v1.DependencyRecord
+	(*NodeRecord)(nil),       // 37: skein.api.v1.NodeRecord
+	(*NetworkRecord)(nil),    // 38: skein.api.v1.NetworkRecord
+	(*PortConfig)(nil),       // 39: skein.api.v1.PortConfig
+	(*Attachment)(nil),       // 40: skein.api.v1.Attachment
+	(*GenericResource)(nil),  // 41: skein.api.v1.GenericResource
+	(*CryptKey)(nil),         // 42: skein.api.v1.CryptKey
 }
 var file_dispatcher_proto_depIdxs = []int32{
-	7,  // 0: skein.api.v1.AgentMessage.hello:type_name -> skein.api.v1.Hello
-	10, // 1: skein.api.v1.AgentMessage.heartbeat:type_name -> skein.api.v1.Heartbeat
-	11, // 2: skein.api.v1.AgentMessage.statuses:type_name -> skein.api.v1.StatusBatch
-	12, // 3: skein.api.v1.AgentMessage.ack:type_name -> skein.api.v1.TableAck
-	29, // 4: skein.api.v1.AgentMessage.tls:type_name -> skein.api.v1.NodeTLS
-	6,  // 5: skein.api.v1.AgentMessage.goodbye:type_name -> skein.api.v1.Goodbye
-	2,  // 6: skein.api.v1.AgentMessage.facts:type_name -> skein.api.v1.NodeFacts
-	30, // 7: skein.api.v1.AgentMessage.crypt:type_name -> skein.api.v1.NodeCrypt
-	9,  // 8: skein.api.v1.AgentMessage.addrs:type_name -> skein.api.v1.NodeAddrs
-	3,  // 9: skein.api.v1.NodeFacts.routes:type_name -> skein.api.v1.FactRoute
-	4,  // 10: skein.api.v1.NodeFacts.ports:type_name -> skein.api.v1.FactPort
-	0,  // 11: skein.api.v1.NodeFacts.encryption:type_name -> skein.api.v1.Encryption
-	31, // 12: skein.api.v1.Hello.statuses:type_name -> skein.api.v1.TaskReport
-	12, // 13: skein.api.v1.Hello.acks:type_name -> skein.api.v1.TableAck
-	29, // 14: skein.api.v1.Hello.tls:type_name -> skein.api.v1.NodeTLS
-	8,  // 15: skein.api.v1.Hello.tables:type_name -> skein.api.v1.TableDigest
-	30, // 16: skein.api.v1.Hello.crypt:type_name -> skein.api.v1.NodeCrypt
-	9,  // 17: skein.api.v1.Hello.addrs:type_name -> skein.api.v1.NodeAddrs
-	32, // 18: skein.api.v1.Hello.delay:type_name -> skein.api.v1.NodeDelay
-	32, // 19: skein.api.v1.Heartbeat.delay:type_name -> skein.api.v1.NodeDelay
-	31, // 20: skein.api.v1.StatusBatch.reports:type_name -> skein.api.v1.TaskReport
-	16, // 21: skein.api.v1.ManagerMessage.welcome:type_name -> skein.api.v1.Welcome
-	20, // 22: skein.api.v1.ManagerMessage.assignments:type_name -> skein.api.v1.AssignmentUpdate
-	23, // 23: skein.api.v1.ManagerMessage.table:type_name -> skein.api.v1.TableUpdate
-	18, // 24: skein.api.v1.ManagerMessage.managers:type_name -> skein.api.v1.ManagerList
-	17, // 25: skein.api.v1.ManagerMessage.heartbeat:type_name -> skein.api.v1.HeartbeatReply
-	15, // 26: skein.api.v1.ManagerMessage.dependencies:type_name -> skein.api.v1.DependencyUpdate
-	14, // 27: skein.api.v1.ManagerMessage.credentials:type_name -> skein.api.v1.Credentials
-	5,  // 28: skein.api.v1.ManagerMessage.facts:type_name -> skein.api.v1.FactsRequest
-	33, // 29: skein.api.v1.Credentials.registry_tokens:type_name -> skein.api.v1.RegistryToken
-	34, // 30: skein.api.v1.DependencyUpdate.set:type_name -> skein.api.v1.DependencyRecord
-	35, // 31: skein.api.v1.Welcome.node:type_name -> skein.api.v1.NodeRecord
-	19, // 32: skein.api.v1.ManagerList.managers:type_name -> skein.api.v1.ManagerPeer
-	22, // 33: skein.api.v1.AssignmentUpdate.set:type_name -> skein.api.v1.Assignment
-	36, // 34: skein.api.v1.AssignmentUpdate.networks:type_name -> skein.api.v1.NetworkRecord
-	21, // 35: skein.api.v1.AssignmentUpdate.templates:type_name -> skein.api.v1.Template
-	37, // 36: skein.api.v1.Template.ports:type_name -> skein.api.v1.PortConfig
-	38, // 37: skein.api.v1.Assignment.attachments:type_name -> skein.api.v1.Attachment
-	37, // 38: skein.api.v1.Assignment.ports:type_name -> skein.api.v1.PortConfig
-	39, // 39: skein.api.v1.Assignment.generic:type_name -> skein.api.v1.GenericResource
-	36, // 40: skein.api.v1.TableUpdate.network:type_name -> skein.api.v1.NetworkRecord
-	25, // 41: skein.api.v1.TableUpdate.nodes:type_name -> skein.api.v1.NodeEndpoint
-	26, // 42: skein.api.v1.TableUpdate.services:type_name -> skein.api.v1.ServiceEndpoint
-	28, // 43: skein.api.v1.TableUpdate.endpoints:type_name -> skein.api.v1.TaskEndpoint
-	24, // 44: skein.api.v1.TableUpdate.underlay:type_name -> skein.api.v1.Underlay
-	0,  // 45: skein.api.v1.Underlay.encryption:type_name -> skein.api.v1.Encryption
-	40, // 46: skein.api.v1.NodeEndpoint.keys:type_name -> skein.api.v1.CryptKey
-	37, // 47: skein.api.v1.ServiceEndpoint.ports:type_name -> skein.api.v1.PortConfig
-	27, // 48: skein.api.v1.ServiceEndpoint.bound_ports:type_name -> skein.api.v1.BoundPort
-	37, // 49: skein.api.v1.BoundPort.port:type_name -> skein.api.v1.PortConfig
-	37, // 50: skein.api.v1.TaskEndpoint.host_ports:type_name -> skein.api.v1.PortConfig
-	27, // 51: skein.api.v1.TaskEndpoint.bound_host_ports:type_name -> skein.api.v1.BoundPort
-	1,  // 52: skein.api.v1.Dispatcher.Session:input_type -> skein.api.v1.AgentMessage
-	13, // 53: skein.api.v1.Dispatcher.Session:output_type -> skein.api.v1.ManagerMessage
-	53, // [53:54] is the sub-list for method output_type
-	52, // [52:53] is the sub-list for method input_type
-	52, // [52:52] is the sub-list for extension type_name
-	52, // [52:52] is the sub-list for extension extendee
-	0,  // [0:52] is the sub-list for field type_name
+	8,  // 0: skein.api.v1.AgentMessage.hello:type_name -> skein.api.v1.Hello
+	11, // 1: skein.api.v1.AgentMessage.heartbeat:type_name -> skein.api.v1.Heartbeat
+	12, // 2: skein.api.v1.AgentMessage.statuses:type_name -> skein.api.v1.StatusBatch
+	13, // 3: skein.api.v1.AgentMessage.ack:type_name -> skein.api.v1.TableAck
+	30, // 4: skein.api.v1.AgentMessage.tls:type_name -> skein.api.v1.NodeTLS
+	7,  // 5: skein.api.v1.AgentMessage.goodbye:type_name -> skein.api.v1.Goodbye
+	3,  // 6: skein.api.v1.AgentMessage.facts:type_name -> skein.api.v1.NodeFacts
+	31, // 7: skein.api.v1.AgentMessage.crypt:type_name -> skein.api.v1.NodeCrypt
+	10, // 8: skein.api.v1.AgentMessage.addrs:type_name -> skein.api.v1.NodeAddrs
+	2,  // 9: skein.api.v1.AgentMessage.conditions:type_name -> skein.api.v1.NodeConditions
+	32, // 10: skein.api.v1.NodeConditions.list:type_name -> skein.api.v1.NodeCondition
+	4,  // 11: skein.api.v1.NodeFacts.routes:type_name -> skein.api.v1.FactRoute
+	5,  // 12: skein.api.v1.NodeFacts.ports:type_name -> skein.api.v1.FactPort
+	0,  // 13: skein.api.v1.NodeFacts.encryption:type_name -> skein.api.v1.Encryption
+	33, // 14: skein.api.v1.Hello.statuses:type_name -> skein.api.v1.TaskReport
+	13, // 15: skein.api.v1.Hello.acks:type_name -> skein.api.v1.TableAck
+	30, // 16: skein.api.v1.Hello.tls:type_name -> skein.api.v1.NodeTLS
+	9,  // 17: skein.api.v1.Hello.tables:type_name -> skein.api.v1.TableDigest
+	31, // 18: skein.api.v1.Hello.crypt:type_name -> skein.api.v1.NodeCrypt
+	10, // 19: skein.api.v1.Hello.addrs:type_name -> skein.api.v1.NodeAddrs
+	34, // 20: skein.api.v1.Hello.delay:type_name -> skein.api.v1.NodeDelay
+	32, // 21: skein.api.v1.Hello.conditions:type_name -> skein.api.v1.NodeCondition
+	34, // 22: skein.api.v1.Heartbeat.delay:type_name -> skein.api.v1.NodeDelay
+	33, // 23: skein.api.v1.StatusBatch.reports:type_name -> skein.api.v1.TaskReport
+	17, // 24: skein.api.v1.ManagerMessage.welcome:type_name -> skein.api.v1.Welcome
+	21, // 25: skein.api.v1.ManagerMessage.assignments:type_name -> skein.api.v1.AssignmentUpdate
+	24, // 26: skein.api.v1.ManagerMessage.table:type_name -> skein.api.v1.TableUpdate
+	19, // 27: skein.api.v1.ManagerMessage.managers:type_name -> skein.api.v1.ManagerList
+	18, // 28: skein.api.v1.ManagerMessage.heartbeat:type_name -> skein.api.v1.HeartbeatReply
+	16, // 29: skein.api.v1.ManagerMessage.dependencies:type_name -> skein.api.v1.DependencyUpdate
+	15, // 30: skein.api.v1.ManagerMessage.credentials:type_name -> skein.api.v1.Credentials
+	6,  // 31: skein.api.v1.ManagerMessage.facts:type_name -> skein.api.v1.FactsRequest
+	35, // 32: skein.api.v1.Credentials.registry_tokens:type_name -> skein.api.v1.RegistryToken
+	36, // 33: skein.api.v1.DependencyUpdate.set:type_name -> skein.api.v1.DependencyRecord
+	37, // 34: skein.api.v1.Welcome.node:type_name -> skein.api.v1.NodeRecord
+	20, // 35: skein.api.v1.ManagerList.managers:type_name -> skein.api.v1.ManagerPeer
+	23, // 36: skein.api.v1.AssignmentUpdate.set:type_name -> skein.api.v1.Assignment
+	38, // 37: skein.api.v1.AssignmentUpdate.networks:type_name -> skein.api.v1.NetworkRecord
+	22, // 38: skein.api.v1.AssignmentUpdate.templates:type_name -> skein.api.v1.Template
+	39, // 39: skein.api.v1.Template.ports:type_name -> skein.api.v1.PortConfig
+	40, // 40: skein.api.v1.Assignment.attachments:type_name -> skein.api.v1.Attachment
+	39, // 41: skein.api.v1.Assignment.ports:type_name -> skein.api.v1.PortConfig
+	41, // 42: skein.api.v1.Assignment.generic:type_name -> skein.api.v1.GenericResource
+	38, // 43: skein.api.v1.TableUpdate.network:type_name -> skein.api.v1.NetworkRecord
+	26, // 44: skein.api.v1.TableUpdate.nodes:type_name -> skein.api.v1.NodeEndpoint
+	27, // 45: skein.api.v1.TableUpdate.services:type_name -> skein.api.v1.ServiceEndpoint
+	29, // 46: skein.api.v1.TableUpdate.endpoints:type_name -> skein.api.v1.TaskEndpoint
+	25, // 47: skein.api.v1.TableUpdate.underlay:type_name -> skein.api.v1.Underlay
+	0,  // 48: skein.api.v1.Underlay.encryption:type_name -> skein.api.v1.Encryption
+	42, // 49: skein.api.v1.NodeEndpoint.keys:type_name -> skein.api.v1.CryptKey
+	39, // 50: skein.api.v1.ServiceEndpoint.ports:type_name -> skein.api.v1.PortConfig
+	28, // 51: skein.api.v1.ServiceEndpoint.bound_ports:type_name -> skein.api.v1.BoundPort
+	39, // 52: skein.api.v1.BoundPort.port:type_name -> skein.api.v1.PortConfig
+	39, // 53: skein.api.v1.TaskEndpoint.host_ports:type_name -> skein.api.v1.PortConfig
+	28, // 54: skein.api.v1.TaskEndpoint.bound_host_ports:type_name -> skein.api.v1.BoundPort
+	1,  // 55: skein.api.v1.Dispatcher.Session:input_type -> skein.api.v1.AgentMessage
+	14, // 56: skein.api.v1.Dispatcher.Session:output_type -> skein.api.v1.ManagerMessage
+	56, // [56:57] is the sub-list for method output_type
+	55, // [55:56] is the sub-list for method input_type
+	55, // [55:55] is the sub-list for extension type_name
+	55, // [55:55] is the sub-list for extension extendee
+	0,  // [0:55] is the sub-list for field type_name
 }
 
 func init() { file_dispatcher_proto_init() }
@@ -3005,8 +3088,9 @@ func file_dispatcher_proto_init() {
 		(*AgentMessage_Facts)(nil),
 		(*AgentMessage_Crypt)(nil),
 		(*AgentMessage_Addrs)(nil),
+		(*AgentMessage_Conditions)(nil),
 	}
-	file_dispatcher_proto_msgTypes[12].OneofWrappers = []any{
+	file_dispatcher_proto_msgTypes[13].OneofWrappers = []any{
 		(*ManagerMessage_Welcome)(nil),
 		(*ManagerMessage_Assignments)(nil),
 		(*ManagerMessage_Table)(nil),
@@ -3022,7 +3106,7 @@ func file_dispatcher_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_dispatcher_proto_rawDesc), len(file_dispatcher_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   28,
+			NumMessages:   29,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

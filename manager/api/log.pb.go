@@ -74,6 +74,67 @@ func (Predecessor) EnumDescriptor() ([]byte, []int) {
 	return file_log_proto_rawDescGZIP(), []int{0}
 }
 
+type NodeCondition_Kind int32
+
+const (
+	NodeCondition_UNKNOWN            NodeCondition_Kind = 0
+	NodeCondition_DISK_FULL          NodeCondition_Kind = 1 // the disk of the state directory has no room
+	NodeCondition_DISK_STALLED       NodeCondition_Kind = 2 // it completes no write
+	NodeCondition_DISK_FAILED        NodeCondition_Kind = 3 // it refuses writes with an I/O error, or has become read-only
+	NodeCondition_SUPERVISOR_STALLED NodeCondition_Kind = 4 // the supervisor does not answer
+	NodeCondition_OVERLAY_BLOCKED    NodeCondition_Kind = 5 // tunnel packets do not pass between it and the other nodes; the leader judges this
+	NodeCondition_MEMORY_LOW         NodeCondition_Kind = 6
+)
+
+// Enum value maps for NodeCondition_Kind.
+var (
+	NodeCondition_Kind_name = map[int32]string{
+		0: "UNKNOWN",
+		1: "DISK_FULL",
+		2: "DISK_STALLED",
+		3: "DISK_FAILED",
+		4: "SUPERVISOR_STALLED",
+		5: "OVERLAY_BLOCKED",
+		6: "MEMORY_LOW",
+	}
+	NodeCondition_Kind_value = map[string]int32{
+		"UNKNOWN":            0,
+		"DISK_FULL":          1,
+		"DISK_STALLED":       2,
+		"DISK_FAILED":        3,
+		"SUPERVISOR_STALLED": 4,
+		"OVERLAY_BLOCKED":    5,
+		"MEMORY_LOW":         6,
+	}
+)
+
+func (x NodeCondition_Kind) Enum() *NodeCondition_Kind {
+	p := new(NodeCondition_Kind)
+	*p = x
+	return p
+}
+
+func (x NodeCondition_Kind) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (NodeCondition_Kind) Descriptor() protoreflect.EnumDescriptor {
+	return file_log_proto_enumTypes[1].Descriptor()
+}
+
+func (NodeCondition_Kind) Type() protoreflect.EnumType {
+	return &file_log_proto_enumTypes[1]
+}
+
+func (x NodeCondition_Kind) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use NodeCondition_Kind.Descriptor instead.
+func (NodeCondition_Kind) EnumDescriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{26, 0}
+}
+
 // Entry is the payload of one Raft log entry: a list of small transactions, each applied atomically or refused alone.
 type Entry struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2646,7 +2707,8 @@ type NodeStatus struct {
 	NodeId        string                 `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
 	State         string                 `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"` // "unknown" | "down" | "ready" | "disconnected"
 	Message       string                 `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
-	Since         int64                  `protobuf:"varint,4,opt,name=since,proto3" json:"since,omitempty"` // entry time at which the state became this; set by Apply
+	Since         int64                  `protobuf:"varint,4,opt,name=since,proto3" json:"since,omitempty"`          // entry time at which the state became this; set by Apply
+	Conditions    []*NodeCondition       `protobuf:"bytes,5,rep,name=conditions,proto3" json:"conditions,omitempty"` // of a ready node, at most one of each kind; from level LevelConditions
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2709,6 +2771,74 @@ func (x *NodeStatus) GetSince() int64 {
 	return 0
 }
 
+func (x *NodeStatus) GetConditions() []*NodeCondition {
+	if x != nil {
+		return x.Conditions
+	}
+	return nil
+}
+
+// NodeCondition is something that is wrong with a node whose daemon still answers.
+type NodeCondition struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Kind          NodeCondition_Kind     `protobuf:"varint,1,opt,name=kind,proto3,enum=skein.api.v1.NodeCondition_Kind" json:"kind,omitempty"`
+	Detail        string                 `protobuf:"bytes,2,opt,name=detail,proto3" json:"detail,omitempty"`          // for people
+	Widespread    bool                   `protobuf:"varint,3,opt,name=widespread,proto3" json:"widespread,omitempty"` // most ready nodes are unfit, so no work is moved because of it; set by the leader
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeCondition) Reset() {
+	*x = NodeCondition{}
+	mi := &file_log_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeCondition) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeCondition) ProtoMessage() {}
+
+func (x *NodeCondition) ProtoReflect() protoreflect.Message {
+	mi := &file_log_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeCondition.ProtoReflect.Descriptor instead.
+func (*NodeCondition) Descriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *NodeCondition) GetKind() NodeCondition_Kind {
+	if x != nil {
+		return x.Kind
+	}
+	return NodeCondition_UNKNOWN
+}
+
+func (x *NodeCondition) GetDetail() string {
+	if x != nil {
+		return x.Detail
+	}
+	return ""
+}
+
+func (x *NodeCondition) GetWidespread() bool {
+	if x != nil {
+		return x.Widespread
+	}
+	return false
+}
+
 type ServiceRecord struct {
 	state            protoimpl.MessageState `protogen:"open.v1"`
 	Id               string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -2738,7 +2868,7 @@ type ServiceRecord struct {
 
 func (x *ServiceRecord) Reset() {
 	*x = ServiceRecord{}
-	mi := &file_log_proto_msgTypes[26]
+	mi := &file_log_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2750,7 +2880,7 @@ func (x *ServiceRecord) String() string {
 func (*ServiceRecord) ProtoMessage() {}
 
 func (x *ServiceRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[26]
+	mi := &file_log_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2763,7 +2893,7 @@ func (x *ServiceRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceRecord.ProtoReflect.Descriptor instead.
 func (*ServiceRecord) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{26}
+	return file_log_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ServiceRecord) GetId() string {
@@ -2912,7 +3042,7 @@ type Lineage struct {
 
 func (x *Lineage) Reset() {
 	*x = Lineage{}
-	mi := &file_log_proto_msgTypes[27]
+	mi := &file_log_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2924,7 +3054,7 @@ func (x *Lineage) String() string {
 func (*Lineage) ProtoMessage() {}
 
 func (x *Lineage) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[27]
+	mi := &file_log_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2937,7 +3067,7 @@ func (x *Lineage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lineage.ProtoReflect.Descriptor instead.
 func (*Lineage) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{27}
+	return file_log_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Lineage) GetRevision() uint64 {
@@ -2980,7 +3110,7 @@ type SpecChange struct {
 
 func (x *SpecChange) Reset() {
 	*x = SpecChange{}
-	mi := &file_log_proto_msgTypes[28]
+	mi := &file_log_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2992,7 +3122,7 @@ func (x *SpecChange) String() string {
 func (*SpecChange) ProtoMessage() {}
 
 func (x *SpecChange) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[28]
+	mi := &file_log_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3005,7 +3135,7 @@ func (x *SpecChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpecChange.ProtoReflect.Descriptor instead.
 func (*SpecChange) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{28}
+	return file_log_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *SpecChange) GetRevision() uint64 {
@@ -3043,7 +3173,7 @@ type Revision struct {
 
 func (x *Revision) Reset() {
 	*x = Revision{}
-	mi := &file_log_proto_msgTypes[29]
+	mi := &file_log_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3055,7 +3185,7 @@ func (x *Revision) String() string {
 func (*Revision) ProtoMessage() {}
 
 func (x *Revision) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[29]
+	mi := &file_log_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3068,7 +3198,7 @@ func (x *Revision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revision.ProtoReflect.Descriptor instead.
 func (*Revision) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{29}
+	return file_log_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Revision) GetNumber() uint64 {
@@ -3132,7 +3262,7 @@ type PastRevision struct {
 
 func (x *PastRevision) Reset() {
 	*x = PastRevision{}
-	mi := &file_log_proto_msgTypes[30]
+	mi := &file_log_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3144,7 +3274,7 @@ func (x *PastRevision) String() string {
 func (*PastRevision) ProtoMessage() {}
 
 func (x *PastRevision) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[30]
+	mi := &file_log_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3157,7 +3287,7 @@ func (x *PastRevision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PastRevision.ProtoReflect.Descriptor instead.
 func (*PastRevision) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{30}
+	return file_log_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *PastRevision) GetServiceId() string {
@@ -3234,7 +3364,7 @@ type VIP struct {
 
 func (x *VIP) Reset() {
 	*x = VIP{}
-	mi := &file_log_proto_msgTypes[31]
+	mi := &file_log_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3246,7 +3376,7 @@ func (x *VIP) String() string {
 func (*VIP) ProtoMessage() {}
 
 func (x *VIP) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[31]
+	mi := &file_log_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3259,7 +3389,7 @@ func (x *VIP) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VIP.ProtoReflect.Descriptor instead.
 func (*VIP) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{31}
+	return file_log_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *VIP) GetNetworkId() string {
@@ -3296,7 +3426,7 @@ type PortConfig struct {
 
 func (x *PortConfig) Reset() {
 	*x = PortConfig{}
-	mi := &file_log_proto_msgTypes[32]
+	mi := &file_log_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3308,7 +3438,7 @@ func (x *PortConfig) String() string {
 func (*PortConfig) ProtoMessage() {}
 
 func (x *PortConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[32]
+	mi := &file_log_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3321,7 +3451,7 @@ func (x *PortConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PortConfig.ProtoReflect.Descriptor instead.
 func (*PortConfig) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{32}
+	return file_log_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *PortConfig) GetProtocol() string {
@@ -3373,7 +3503,7 @@ type UpdateStatus struct {
 
 func (x *UpdateStatus) Reset() {
 	*x = UpdateStatus{}
-	mi := &file_log_proto_msgTypes[33]
+	mi := &file_log_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3385,7 +3515,7 @@ func (x *UpdateStatus) String() string {
 func (*UpdateStatus) ProtoMessage() {}
 
 func (x *UpdateStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[33]
+	mi := &file_log_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3398,7 +3528,7 @@ func (x *UpdateStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateStatus.ProtoReflect.Descriptor instead.
 func (*UpdateStatus) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{33}
+	return file_log_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *UpdateStatus) GetServiceId() string {
@@ -3471,7 +3601,7 @@ type NetworkRecord struct {
 
 func (x *NetworkRecord) Reset() {
 	*x = NetworkRecord{}
-	mi := &file_log_proto_msgTypes[34]
+	mi := &file_log_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3483,7 +3613,7 @@ func (x *NetworkRecord) String() string {
 func (*NetworkRecord) ProtoMessage() {}
 
 func (x *NetworkRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[34]
+	mi := &file_log_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3496,7 +3626,7 @@ func (x *NetworkRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkRecord.ProtoReflect.Descriptor instead.
 func (*NetworkRecord) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{34}
+	return file_log_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *NetworkRecord) GetId() string {
@@ -3651,7 +3781,7 @@ type NetworkRange struct {
 
 func (x *NetworkRange) Reset() {
 	*x = NetworkRange{}
-	mi := &file_log_proto_msgTypes[35]
+	mi := &file_log_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3663,7 +3793,7 @@ func (x *NetworkRange) String() string {
 func (*NetworkRange) ProtoMessage() {}
 
 func (x *NetworkRange) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[35]
+	mi := &file_log_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3676,7 +3806,7 @@ func (x *NetworkRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkRange.ProtoReflect.Descriptor instead.
 func (*NetworkRange) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{35}
+	return file_log_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *NetworkRange) GetSubnet4() string {
@@ -3763,7 +3893,7 @@ type TaskCreate struct {
 
 func (x *TaskCreate) Reset() {
 	*x = TaskCreate{}
-	mi := &file_log_proto_msgTypes[36]
+	mi := &file_log_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3775,7 +3905,7 @@ func (x *TaskCreate) String() string {
 func (*TaskCreate) ProtoMessage() {}
 
 func (x *TaskCreate) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[36]
+	mi := &file_log_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3788,7 +3918,7 @@ func (x *TaskCreate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskCreate.ProtoReflect.Descriptor instead.
 func (*TaskCreate) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{36}
+	return file_log_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *TaskCreate) GetServiceId() string {
@@ -3833,7 +3963,7 @@ type TaskPlacement struct {
 
 func (x *TaskPlacement) Reset() {
 	*x = TaskPlacement{}
-	mi := &file_log_proto_msgTypes[37]
+	mi := &file_log_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3845,7 +3975,7 @@ func (x *TaskPlacement) String() string {
 func (*TaskPlacement) ProtoMessage() {}
 
 func (x *TaskPlacement) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[37]
+	mi := &file_log_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3858,7 +3988,7 @@ func (x *TaskPlacement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskPlacement.ProtoReflect.Descriptor instead.
 func (*TaskPlacement) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{37}
+	return file_log_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *TaskPlacement) GetTaskIds() []string {
@@ -3912,7 +4042,7 @@ type TaskReport struct {
 
 func (x *TaskReport) Reset() {
 	*x = TaskReport{}
-	mi := &file_log_proto_msgTypes[38]
+	mi := &file_log_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3924,7 +4054,7 @@ func (x *TaskReport) String() string {
 func (*TaskReport) ProtoMessage() {}
 
 func (x *TaskReport) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[38]
+	mi := &file_log_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3937,7 +4067,7 @@ func (x *TaskReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskReport.ProtoReflect.Descriptor instead.
 func (*TaskReport) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{38}
+	return file_log_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *TaskReport) GetTaskId() string {
@@ -4041,7 +4171,7 @@ type Restarts struct {
 
 func (x *Restarts) Reset() {
 	*x = Restarts{}
-	mi := &file_log_proto_msgTypes[39]
+	mi := &file_log_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4053,7 +4183,7 @@ func (x *Restarts) String() string {
 func (*Restarts) ProtoMessage() {}
 
 func (x *Restarts) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[39]
+	mi := &file_log_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4066,7 +4196,7 @@ func (x *Restarts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Restarts.ProtoReflect.Descriptor instead.
 func (*Restarts) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{39}
+	return file_log_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Restarts) GetAttempts() uint64 {
@@ -4136,7 +4266,7 @@ type TaskDesire struct {
 
 func (x *TaskDesire) Reset() {
 	*x = TaskDesire{}
-	mi := &file_log_proto_msgTypes[40]
+	mi := &file_log_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4148,7 +4278,7 @@ func (x *TaskDesire) String() string {
 func (*TaskDesire) ProtoMessage() {}
 
 func (x *TaskDesire) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[40]
+	mi := &file_log_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4161,7 +4291,7 @@ func (x *TaskDesire) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskDesire.ProtoReflect.Descriptor instead.
 func (*TaskDesire) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{40}
+	return file_log_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *TaskDesire) GetTaskIds() []string {
@@ -4196,7 +4326,7 @@ type TaskMove struct {
 
 func (x *TaskMove) Reset() {
 	*x = TaskMove{}
-	mi := &file_log_proto_msgTypes[41]
+	mi := &file_log_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4208,7 +4338,7 @@ func (x *TaskMove) String() string {
 func (*TaskMove) ProtoMessage() {}
 
 func (x *TaskMove) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[41]
+	mi := &file_log_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4221,7 +4351,7 @@ func (x *TaskMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskMove.ProtoReflect.Descriptor instead.
 func (*TaskMove) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{41}
+	return file_log_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *TaskMove) GetTaskIds() []string {
@@ -4247,7 +4377,7 @@ type TaskDelete struct {
 
 func (x *TaskDelete) Reset() {
 	*x = TaskDelete{}
-	mi := &file_log_proto_msgTypes[42]
+	mi := &file_log_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4259,7 +4389,7 @@ func (x *TaskDelete) String() string {
 func (*TaskDelete) ProtoMessage() {}
 
 func (x *TaskDelete) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[42]
+	mi := &file_log_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4272,7 +4402,7 @@ func (x *TaskDelete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskDelete.ProtoReflect.Descriptor instead.
 func (*TaskDelete) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{42}
+	return file_log_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *TaskDelete) GetTaskIds() []string {
@@ -4310,7 +4440,7 @@ type TaskRecord struct {
 
 func (x *TaskRecord) Reset() {
 	*x = TaskRecord{}
-	mi := &file_log_proto_msgTypes[43]
+	mi := &file_log_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4322,7 +4452,7 @@ func (x *TaskRecord) String() string {
 func (*TaskRecord) ProtoMessage() {}
 
 func (x *TaskRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[43]
+	mi := &file_log_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4335,7 +4465,7 @@ func (x *TaskRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskRecord.ProtoReflect.Descriptor instead.
 func (*TaskRecord) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{43}
+	return file_log_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *TaskRecord) GetId() string {
@@ -4484,7 +4614,7 @@ type TaskExtra struct {
 
 func (x *TaskExtra) Reset() {
 	*x = TaskExtra{}
-	mi := &file_log_proto_msgTypes[44]
+	mi := &file_log_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4496,7 +4626,7 @@ func (x *TaskExtra) String() string {
 func (*TaskExtra) ProtoMessage() {}
 
 func (x *TaskExtra) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[44]
+	mi := &file_log_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4509,7 +4639,7 @@ func (x *TaskExtra) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskExtra.ProtoReflect.Descriptor instead.
 func (*TaskExtra) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{44}
+	return file_log_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *TaskExtra) GetTaskId() string {
@@ -4552,7 +4682,7 @@ type GenericResource struct {
 
 func (x *GenericResource) Reset() {
 	*x = GenericResource{}
-	mi := &file_log_proto_msgTypes[45]
+	mi := &file_log_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4564,7 +4694,7 @@ func (x *GenericResource) String() string {
 func (*GenericResource) ProtoMessage() {}
 
 func (x *GenericResource) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[45]
+	mi := &file_log_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4577,7 +4707,7 @@ func (x *GenericResource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GenericResource.ProtoReflect.Descriptor instead.
 func (*GenericResource) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{45}
+	return file_log_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *GenericResource) GetKind() string {
@@ -4613,7 +4743,7 @@ type VolumeMove struct {
 
 func (x *VolumeMove) Reset() {
 	*x = VolumeMove{}
-	mi := &file_log_proto_msgTypes[46]
+	mi := &file_log_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4625,7 +4755,7 @@ func (x *VolumeMove) String() string {
 func (*VolumeMove) ProtoMessage() {}
 
 func (x *VolumeMove) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[46]
+	mi := &file_log_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4638,7 +4768,7 @@ func (x *VolumeMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeMove.ProtoReflect.Descriptor instead.
 func (*VolumeMove) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{46}
+	return file_log_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *VolumeMove) GetVolumes() []string {
@@ -4676,7 +4806,7 @@ type VolumeHome struct {
 
 func (x *VolumeHome) Reset() {
 	*x = VolumeHome{}
-	mi := &file_log_proto_msgTypes[47]
+	mi := &file_log_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4688,7 +4818,7 @@ func (x *VolumeHome) String() string {
 func (*VolumeHome) ProtoMessage() {}
 
 func (x *VolumeHome) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[47]
+	mi := &file_log_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4701,7 +4831,7 @@ func (x *VolumeHome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeHome.ProtoReflect.Descriptor instead.
 func (*VolumeHome) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{47}
+	return file_log_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *VolumeHome) GetServiceId() string {
@@ -4745,7 +4875,7 @@ type Attachment struct {
 
 func (x *Attachment) Reset() {
 	*x = Attachment{}
-	mi := &file_log_proto_msgTypes[48]
+	mi := &file_log_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4757,7 +4887,7 @@ func (x *Attachment) String() string {
 func (*Attachment) ProtoMessage() {}
 
 func (x *Attachment) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[48]
+	mi := &file_log_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4770,7 +4900,7 @@ func (x *Attachment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attachment.ProtoReflect.Descriptor instead.
 func (*Attachment) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{48}
+	return file_log_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Attachment) GetNetworkId() string {
@@ -4831,7 +4961,7 @@ type SnapshotChunk struct {
 
 func (x *SnapshotChunk) Reset() {
 	*x = SnapshotChunk{}
-	mi := &file_log_proto_msgTypes[49]
+	mi := &file_log_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4843,7 +4973,7 @@ func (x *SnapshotChunk) String() string {
 func (*SnapshotChunk) ProtoMessage() {}
 
 func (x *SnapshotChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[49]
+	mi := &file_log_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4856,7 +4986,7 @@ func (x *SnapshotChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotChunk.ProtoReflect.Descriptor instead.
 func (*SnapshotChunk) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{49}
+	return file_log_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *SnapshotChunk) GetKind() isSnapshotChunk_Kind {
@@ -5153,7 +5283,7 @@ type SnapshotHeader struct {
 
 func (x *SnapshotHeader) Reset() {
 	*x = SnapshotHeader{}
-	mi := &file_log_proto_msgTypes[50]
+	mi := &file_log_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5165,7 +5295,7 @@ func (x *SnapshotHeader) String() string {
 func (*SnapshotHeader) ProtoMessage() {}
 
 func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[50]
+	mi := &file_log_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5178,7 +5308,7 @@ func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotHeader.ProtoReflect.Descriptor instead.
 func (*SnapshotHeader) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{50}
+	return file_log_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *SnapshotHeader) GetFormat() uint32 {
@@ -5228,7 +5358,7 @@ type Quarantine struct {
 
 func (x *Quarantine) Reset() {
 	*x = Quarantine{}
-	mi := &file_log_proto_msgTypes[51]
+	mi := &file_log_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5240,7 +5370,7 @@ func (x *Quarantine) String() string {
 func (*Quarantine) ProtoMessage() {}
 
 func (x *Quarantine) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[51]
+	mi := &file_log_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5253,7 +5383,7 @@ func (x *Quarantine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Quarantine.ProtoReflect.Descriptor instead.
 func (*Quarantine) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{51}
+	return file_log_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Quarantine) GetPool() string {
@@ -5287,7 +5417,7 @@ type SnapshotEnd struct {
 
 func (x *SnapshotEnd) Reset() {
 	*x = SnapshotEnd{}
-	mi := &file_log_proto_msgTypes[52]
+	mi := &file_log_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5299,7 +5429,7 @@ func (x *SnapshotEnd) String() string {
 func (*SnapshotEnd) ProtoMessage() {}
 
 func (x *SnapshotEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[52]
+	mi := &file_log_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5312,7 +5442,7 @@ func (x *SnapshotEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotEnd.ProtoReflect.Descriptor instead.
 func (*SnapshotEnd) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{52}
+	return file_log_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *SnapshotEnd) GetChunks() uint64 {
@@ -5343,7 +5473,7 @@ type TaskRuns struct {
 
 func (x *TaskRuns) Reset() {
 	*x = TaskRuns{}
-	mi := &file_log_proto_msgTypes[53]
+	mi := &file_log_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5355,7 +5485,7 @@ func (x *TaskRuns) String() string {
 func (*TaskRuns) ProtoMessage() {}
 
 func (x *TaskRuns) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[53]
+	mi := &file_log_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5368,7 +5498,7 @@ func (x *TaskRuns) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskRuns.ProtoReflect.Descriptor instead.
 func (*TaskRuns) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{53}
+	return file_log_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *TaskRuns) GetServiceId() string {
@@ -5404,7 +5534,7 @@ type PackedCreate struct {
 
 func (x *PackedCreate) Reset() {
 	*x = PackedCreate{}
-	mi := &file_log_proto_msgTypes[54]
+	mi := &file_log_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5416,7 +5546,7 @@ func (x *PackedCreate) String() string {
 func (*PackedCreate) ProtoMessage() {}
 
 func (x *PackedCreate) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[54]
+	mi := &file_log_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5429,7 +5559,7 @@ func (x *PackedCreate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PackedCreate.ProtoReflect.Descriptor instead.
 func (*PackedCreate) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{54}
+	return file_log_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *PackedCreate) GetTasks() *TaskRuns {
@@ -5467,7 +5597,7 @@ type PackedPlacement struct {
 
 func (x *PackedPlacement) Reset() {
 	*x = PackedPlacement{}
-	mi := &file_log_proto_msgTypes[55]
+	mi := &file_log_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5479,7 +5609,7 @@ func (x *PackedPlacement) String() string {
 func (*PackedPlacement) ProtoMessage() {}
 
 func (x *PackedPlacement) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[55]
+	mi := &file_log_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5492,7 +5622,7 @@ func (x *PackedPlacement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PackedPlacement.ProtoReflect.Descriptor instead.
 func (*PackedPlacement) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{55}
+	return file_log_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *PackedPlacement) GetTasks() *TaskRuns {
@@ -5551,7 +5681,7 @@ type PackedReports struct {
 
 func (x *PackedReports) Reset() {
 	*x = PackedReports{}
-	mi := &file_log_proto_msgTypes[56]
+	mi := &file_log_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5563,7 +5693,7 @@ func (x *PackedReports) String() string {
 func (*PackedReports) ProtoMessage() {}
 
 func (x *PackedReports) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[56]
+	mi := &file_log_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5576,7 +5706,7 @@ func (x *PackedReports) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PackedReports.ProtoReflect.Descriptor instead.
 func (*PackedReports) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{56}
+	return file_log_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *PackedReports) GetIds() []byte {
@@ -5673,7 +5803,7 @@ type PackedDelete struct {
 
 func (x *PackedDelete) Reset() {
 	*x = PackedDelete{}
-	mi := &file_log_proto_msgTypes[57]
+	mi := &file_log_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5685,7 +5815,7 @@ func (x *PackedDelete) String() string {
 func (*PackedDelete) ProtoMessage() {}
 
 func (x *PackedDelete) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[57]
+	mi := &file_log_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5698,7 +5828,7 @@ func (x *PackedDelete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PackedDelete.ProtoReflect.Descriptor instead.
 func (*PackedDelete) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{57}
+	return file_log_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *PackedDelete) GetTasks() []*TaskRuns {
@@ -5719,7 +5849,7 @@ type PackedDesire struct {
 
 func (x *PackedDesire) Reset() {
 	*x = PackedDesire{}
-	mi := &file_log_proto_msgTypes[58]
+	mi := &file_log_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5731,7 +5861,7 @@ func (x *PackedDesire) String() string {
 func (*PackedDesire) ProtoMessage() {}
 
 func (x *PackedDesire) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[58]
+	mi := &file_log_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5744,7 +5874,7 @@ func (x *PackedDesire) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PackedDesire.ProtoReflect.Descriptor instead.
 func (*PackedDesire) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{58}
+	return file_log_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *PackedDesire) GetTasks() []*TaskRuns {
@@ -5773,7 +5903,7 @@ type TaskNames struct {
 
 func (x *TaskNames) Reset() {
 	*x = TaskNames{}
-	mi := &file_log_proto_msgTypes[59]
+	mi := &file_log_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5785,7 +5915,7 @@ func (x *TaskNames) String() string {
 func (*TaskNames) ProtoMessage() {}
 
 func (x *TaskNames) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[59]
+	mi := &file_log_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5798,7 +5928,7 @@ func (x *TaskNames) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskNames.ProtoReflect.Descriptor instead.
 func (*TaskNames) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{59}
+	return file_log_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *TaskNames) GetServices() []string {
@@ -5839,7 +5969,7 @@ type AddressForm struct {
 
 func (x *AddressForm) Reset() {
 	*x = AddressForm{}
-	mi := &file_log_proto_msgTypes[60]
+	mi := &file_log_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5851,7 +5981,7 @@ func (x *AddressForm) String() string {
 func (*AddressForm) ProtoMessage() {}
 
 func (x *AddressForm) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[60]
+	mi := &file_log_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5864,7 +5994,7 @@ func (x *AddressForm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressForm.ProtoReflect.Descriptor instead.
 func (*AddressForm) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{60}
+	return file_log_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *AddressForm) GetNetworkId() string {
@@ -5954,7 +6084,7 @@ type TaskColumns struct {
 
 func (x *TaskColumns) Reset() {
 	*x = TaskColumns{}
-	mi := &file_log_proto_msgTypes[61]
+	mi := &file_log_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5966,7 +6096,7 @@ func (x *TaskColumns) String() string {
 func (*TaskColumns) ProtoMessage() {}
 
 func (x *TaskColumns) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[61]
+	mi := &file_log_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5979,7 +6109,7 @@ func (x *TaskColumns) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskColumns.ProtoReflect.Descriptor instead.
 func (*TaskColumns) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{61}
+	return file_log_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *TaskColumns) GetCount() uint32 {
@@ -6187,7 +6317,7 @@ type AttachmentWish struct {
 
 func (x *AttachmentWish) Reset() {
 	*x = AttachmentWish{}
-	mi := &file_log_proto_msgTypes[62]
+	mi := &file_log_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6199,7 +6329,7 @@ func (x *AttachmentWish) String() string {
 func (*AttachmentWish) ProtoMessage() {}
 
 func (x *AttachmentWish) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[62]
+	mi := &file_log_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6212,7 +6342,7 @@ func (x *AttachmentWish) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachmentWish.ProtoReflect.Descriptor instead.
 func (*AttachmentWish) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{62}
+	return file_log_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *AttachmentWish) GetId() string {
@@ -6272,7 +6402,7 @@ type AttachedNetwork struct {
 
 func (x *AttachedNetwork) Reset() {
 	*x = AttachedNetwork{}
-	mi := &file_log_proto_msgTypes[63]
+	mi := &file_log_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6284,7 +6414,7 @@ func (x *AttachedNetwork) String() string {
 func (*AttachedNetwork) ProtoMessage() {}
 
 func (x *AttachedNetwork) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[63]
+	mi := &file_log_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6297,7 +6427,7 @@ func (x *AttachedNetwork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachedNetwork.ProtoReflect.Descriptor instead.
 func (*AttachedNetwork) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{63}
+	return file_log_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *AttachedNetwork) GetNetworkId() string {
@@ -6359,7 +6489,7 @@ type AttachmentRecord struct {
 
 func (x *AttachmentRecord) Reset() {
 	*x = AttachmentRecord{}
-	mi := &file_log_proto_msgTypes[64]
+	mi := &file_log_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6371,7 +6501,7 @@ func (x *AttachmentRecord) String() string {
 func (*AttachmentRecord) ProtoMessage() {}
 
 func (x *AttachmentRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[64]
+	mi := &file_log_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6384,7 +6514,7 @@ func (x *AttachmentRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachmentRecord.ProtoReflect.Descriptor instead.
 func (*AttachmentRecord) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{64}
+	return file_log_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *AttachmentRecord) GetId() string {
@@ -6453,7 +6583,7 @@ type AttachmentRef struct {
 
 func (x *AttachmentRef) Reset() {
 	*x = AttachmentRef{}
-	mi := &file_log_proto_msgTypes[65]
+	mi := &file_log_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6465,7 +6595,7 @@ func (x *AttachmentRef) String() string {
 func (*AttachmentRef) ProtoMessage() {}
 
 func (x *AttachmentRef) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[65]
+	mi := &file_log_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6478,7 +6608,7 @@ func (x *AttachmentRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachmentRef.ProtoReflect.Descriptor instead.
 func (*AttachmentRef) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{65}
+	return file_log_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *AttachmentRef) GetId() string {
@@ -6507,7 +6637,7 @@ type Document struct {
 
 func (x *Document) Reset() {
 	*x = Document{}
-	mi := &file_log_proto_msgTypes[66]
+	mi := &file_log_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6519,7 +6649,7 @@ func (x *Document) String() string {
 func (*Document) ProtoMessage() {}
 
 func (x *Document) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[66]
+	mi := &file_log_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6532,7 +6662,7 @@ func (x *Document) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Document.ProtoReflect.Descriptor instead.
 func (*Document) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{66}
+	return file_log_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Document) GetId() string {
@@ -6570,7 +6700,7 @@ type TaskCreate_Item struct {
 
 func (x *TaskCreate_Item) Reset() {
 	*x = TaskCreate_Item{}
-	mi := &file_log_proto_msgTypes[71]
+	mi := &file_log_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6582,7 +6712,7 @@ func (x *TaskCreate_Item) String() string {
 func (*TaskCreate_Item) ProtoMessage() {}
 
 func (x *TaskCreate_Item) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[71]
+	mi := &file_log_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6595,7 +6725,7 @@ func (x *TaskCreate_Item) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskCreate_Item.ProtoReflect.Descriptor instead.
 func (*TaskCreate_Item) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{36, 0}
+	return file_log_proto_rawDescGZIP(), []int{37, 0}
 }
 
 func (x *TaskCreate_Item) GetSlot() uint64 {
@@ -6871,13 +7001,31 @@ const file_log_proto_rawDesc = "" +
 	"\x04slot\x18\x01 \x01(\rR\x04slot\x12\x1d\n" +
 	"\n" +
 	"public_key\x18\x02 \x01(\fR\tpublicKey\x12\x12\n" +
-	"\x04port\x18\x03 \x01(\rR\x04port\"k\n" +
+	"\x04port\x18\x03 \x01(\rR\x04port\"\xa8\x01\n" +
 	"\n" +
 	"NodeStatus\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x18\n" +
 	"\amessage\x18\x03 \x01(\tR\amessage\x12\x14\n" +
-	"\x05since\x18\x04 \x01(\x03R\x05since\"\xd5\x05\n" +
+	"\x05since\x18\x04 \x01(\x03R\x05since\x12;\n" +
+	"\n" +
+	"conditions\x18\x05 \x03(\v2\x1b.skein.api.v1.NodeConditionR\n" +
+	"conditions\"\x82\x02\n" +
+	"\rNodeCondition\x124\n" +
+	"\x04kind\x18\x01 \x01(\x0e2 .skein.api.v1.NodeCondition.KindR\x04kind\x12\x16\n" +
+	"\x06detail\x18\x02 \x01(\tR\x06detail\x12\x1e\n" +
+	"\n" +
+	"widespread\x18\x03 \x01(\bR\n" +
+	"widespread\"\x82\x01\n" +
+	"\x04Kind\x12\v\n" +
+	"\aUNKNOWN\x10\x00\x12\r\n" +
+	"\tDISK_FULL\x10\x01\x12\x10\n" +
+	"\fDISK_STALLED\x10\x02\x12\x0f\n" +
+	"\vDISK_FAILED\x10\x03\x12\x16\n" +
+	"\x12SUPERVISOR_STALLED\x10\x04\x12\x13\n" +
+	"\x0fOVERLAY_BLOCKED\x10\x05\x12\x0e\n" +
+	"\n" +
+	"MEMORY_LOW\x10\x06\"\xd5\x05\n" +
 	"\rServiceRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12&\n" +
 	"\x04meta\x18\x02 \x01(\v2\x12.skein.api.v1.MetaR\x04meta\x12\x12\n" +
@@ -7278,188 +7426,192 @@ func file_log_proto_rawDescGZIP() []byte {
 	return file_log_proto_rawDescData
 }
 
-var file_log_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_log_proto_msgTypes = make([]protoimpl.MessageInfo, 72)
+var file_log_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_log_proto_msgTypes = make([]protoimpl.MessageInfo, 73)
 var file_log_proto_goTypes = []any{
 	(Predecessor)(0),         // 0: skein.api.v1.Predecessor
-	(*Entry)(nil),            // 1: skein.api.v1.Entry
-	(*Txn)(nil),              // 2: skein.api.v1.Txn
-	(*Expect)(nil),           // 3: skein.api.v1.Expect
-	(*Change)(nil),           // 4: skein.api.v1.Change
-	(*ImageNameRecord)(nil),  // 5: skein.api.v1.ImageNameRecord
-	(*RegistryRecord)(nil),   // 6: skein.api.v1.RegistryRecord
-	(*DependencyRecord)(nil), // 7: skein.api.v1.DependencyRecord
-	(*DependencyRef)(nil),    // 8: skein.api.v1.DependencyRef
-	(*Meta)(nil),             // 9: skein.api.v1.Meta
-	(*ClusterRecord)(nil),    // 10: skein.api.v1.ClusterRecord
-	(*AccessRecord)(nil),     // 11: skein.api.v1.AccessRecord
-	(*User)(nil),             // 12: skein.api.v1.User
-	(*UserToken)(nil),        // 13: skein.api.v1.UserToken
-	(*Proof)(nil),            // 14: skein.api.v1.Proof
-	(*LevelHold)(nil),        // 15: skein.api.v1.LevelHold
-	(*RootRotation)(nil),     // 16: skein.api.v1.RootRotation
-	(*LimitedToken)(nil),     // 17: skein.api.v1.LimitedToken
-	(*RegistryToken)(nil),    // 18: skein.api.v1.RegistryToken
-	(*GossipRotation)(nil),   // 19: skein.api.v1.GossipRotation
-	(*NodeTLS)(nil),          // 20: skein.api.v1.NodeTLS
-	(*RemovedNode)(nil),      // 21: skein.api.v1.RemovedNode
-	(*NodeRecord)(nil),       // 22: skein.api.v1.NodeRecord
-	(*NodeCrypt)(nil),        // 23: skein.api.v1.NodeCrypt
-	(*NodeDelay)(nil),        // 24: skein.api.v1.NodeDelay
-	(*CryptKey)(nil),         // 25: skein.api.v1.CryptKey
-	(*NodeStatus)(nil),       // 26: skein.api.v1.NodeStatus
-	(*ServiceRecord)(nil),    // 27: skein.api.v1.ServiceRecord
-	(*Lineage)(nil),          // 28: skein.api.v1.Lineage
-	(*SpecChange)(nil),       // 29: skein.api.v1.SpecChange
-	(*Revision)(nil),         // 30: skein.api.v1.Revision
-	(*PastRevision)(nil),     // 31: skein.api.v1.PastRevision
-	(*VIP)(nil),              // 32: skein.api.v1.VIP
-	(*PortConfig)(nil),       // 33: skein.api.v1.PortConfig
-	(*UpdateStatus)(nil),     // 34: skein.api.v1.UpdateStatus
-	(*NetworkRecord)(nil),    // 35: skein.api.v1.NetworkRecord
-	(*NetworkRange)(nil),     // 36: skein.api.v1.NetworkRange
-	(*TaskCreate)(nil),       // 37: skein.api.v1.TaskCreate
-	(*TaskPlacement)(nil),    // 38: skein.api.v1.TaskPlacement
-	(*TaskReport)(nil),       // 39: skein.api.v1.TaskReport
-	(*Restarts)(nil),         // 40: skein.api.v1.Restarts
-	(*TaskDesire)(nil),       // 41: skein.api.v1.TaskDesire
-	(*TaskMove)(nil),         // 42: skein.api.v1.TaskMove
-	(*TaskDelete)(nil),       // 43: skein.api.v1.TaskDelete
-	(*TaskRecord)(nil),       // 44: skein.api.v1.TaskRecord
-	(*TaskExtra)(nil),        // 45: skein.api.v1.TaskExtra
-	(*GenericResource)(nil),  // 46: skein.api.v1.GenericResource
-	(*VolumeMove)(nil),       // 47: skein.api.v1.VolumeMove
-	(*VolumeHome)(nil),       // 48: skein.api.v1.VolumeHome
-	(*Attachment)(nil),       // 49: skein.api.v1.Attachment
-	(*SnapshotChunk)(nil),    // 50: skein.api.v1.SnapshotChunk
-	(*SnapshotHeader)(nil),   // 51: skein.api.v1.SnapshotHeader
-	(*Quarantine)(nil),       // 52: skein.api.v1.Quarantine
-	(*SnapshotEnd)(nil),      // 53: skein.api.v1.SnapshotEnd
-	(*TaskRuns)(nil),         // 54: skein.api.v1.TaskRuns
-	(*PackedCreate)(nil),     // 55: skein.api.v1.PackedCreate
-	(*PackedPlacement)(nil),  // 56: skein.api.v1.PackedPlacement
-	(*PackedReports)(nil),    // 57: skein.api.v1.PackedReports
-	(*PackedDelete)(nil),     // 58: skein.api.v1.PackedDelete
-	(*PackedDesire)(nil),     // 59: skein.api.v1.PackedDesire
-	(*TaskNames)(nil),        // 60: skein.api.v1.TaskNames
-	(*AddressForm)(nil),      // 61: skein.api.v1.AddressForm
-	(*TaskColumns)(nil),      // 62: skein.api.v1.TaskColumns
-	(*AttachmentWish)(nil),   // 63: skein.api.v1.AttachmentWish
-	(*AttachedNetwork)(nil),  // 64: skein.api.v1.AttachedNetwork
-	(*AttachmentRecord)(nil), // 65: skein.api.v1.AttachmentRecord
-	(*AttachmentRef)(nil),    // 66: skein.api.v1.AttachmentRef
-	(*Document)(nil),         // 67: skein.api.v1.Document
-	nil,                      // 68: skein.api.v1.NodeRecord.LabelsEntry
-	nil,                      // 69: skein.api.v1.NetworkRecord.LabelsEntry
-	nil,                      // 70: skein.api.v1.NetworkRange.Aux4Entry
-	nil,                      // 71: skein.api.v1.NetworkRange.Aux6Entry
-	(*TaskCreate_Item)(nil),  // 72: skein.api.v1.TaskCreate.Item
+	(NodeCondition_Kind)(0),  // 1: skein.api.v1.NodeCondition.Kind
+	(*Entry)(nil),            // 2: skein.api.v1.Entry
+	(*Txn)(nil),              // 3: skein.api.v1.Txn
+	(*Expect)(nil),           // 4: skein.api.v1.Expect
+	(*Change)(nil),           // 5: skein.api.v1.Change
+	(*ImageNameRecord)(nil),  // 6: skein.api.v1.ImageNameRecord
+	(*RegistryRecord)(nil),   // 7: skein.api.v1.RegistryRecord
+	(*DependencyRecord)(nil), // 8: skein.api.v1.DependencyRecord
+	(*DependencyRef)(nil),    // 9: skein.api.v1.DependencyRef
+	(*Meta)(nil),             // 10: skein.api.v1.Meta
+	(*ClusterRecord)(nil),    // 11: skein.api.v1.ClusterRecord
+	(*AccessRecord)(nil),     // 12: skein.api.v1.AccessRecord
+	(*User)(nil),             // 13: skein.api.v1.User
+	(*UserToken)(nil),        // 14: skein.api.v1.UserToken
+	(*Proof)(nil),            // 15: skein.api.v1.Proof
+	(*LevelHold)(nil),        // 16: skein.api.v1.LevelHold
+	(*RootRotation)(nil),     // 17: skein.api.v1.RootRotation
+	(*LimitedToken)(nil),     // 18: skein.api.v1.LimitedToken
+	(*RegistryToken)(nil),    // 19: skein.api.v1.RegistryToken
+	(*GossipRotation)(nil),   // 20: skein.api.v1.GossipRotation
+	(*NodeTLS)(nil),          // 21: skein.api.v1.NodeTLS
+	(*RemovedNode)(nil),      // 22: skein.api.v1.RemovedNode
+	(*NodeRecord)(nil),       // 23: skein.api.v1.NodeRecord
+	(*NodeCrypt)(nil),        // 24: skein.api.v1.NodeCrypt
+	(*NodeDelay)(nil),        // 25: skein.api.v1.NodeDelay
+	(*CryptKey)(nil),         // 26: skein.api.v1.CryptKey
+	(*NodeStatus)(nil),       // 27: skein.api.v1.NodeStatus
+	(*NodeCondition)(nil),    // 28: skein.api.v1.NodeCondition
+	(*ServiceRecord)(nil),    // 29: skein.api.v1.ServiceRecord
+	(*Lineage)(nil),          // 30: skein.api.v1.Lineage
+	(*SpecChange)(nil),       // 31: skein.api.v1.SpecChange
+	(*Revision)(nil),         // 32: skein.api.v1.Revision
+	(*PastRevision)(nil),     // 33: skein.api.v1.PastRevision
+	(*VIP)(nil),              // 34: skein.api.v1.VIP
+	(*PortConfig)(nil),       // 35: skein.api.v1.PortConfig
+	(*UpdateStatus)(nil),     // 36: skein.api.v1.UpdateStatus
+	(*NetworkRecord)(nil),    // 37: skein.api.v1.NetworkRecord
+	(*NetworkRange)(nil),     // 38: skein.api.v1.NetworkRange
+	(*TaskCreate)(nil),       // 39: skein.api.v1.TaskCreate
+	(*TaskPlacement)(nil),    // 40: skein.api.v1.TaskPlacement
+	(*TaskReport)(nil),       // 41: skein.api.v1.TaskReport
+	(*Restarts)(nil),         // 42: skein.api.v1.Restarts
+	(*TaskDesire)(nil),       // 43: skein.api.v1.TaskDesire
+	(*TaskMove)(nil),         // 44: skein.api.v1.TaskMove
+	(*TaskDelete)(nil),       // 45: skein.api.v1.TaskDelete
+	(*TaskRecord)(nil),       // 46: skein.api.v1.TaskRecord
+	(*TaskExtra)(nil),        // 47: skein.api.v1.TaskExtra
+	(*GenericResource)(nil),  // 48: skein.api.v1.GenericResource
+	(*VolumeMove)(nil),       // 49: skein.api.v1.VolumeMove
+	(*VolumeHome)(nil),       // 50: skein.api.v1.VolumeHome
+	(*Attachment)(nil),       // 51: skein.api.v1.Attachment
+	(*SnapshotChunk)(nil),    // 52: skein.api.v1.SnapshotChunk
+	(*SnapshotHeader)(nil),   // 53: skein.api.v1.SnapshotHeader
+	(*Quarantine)(nil),       // 54: skein.api.v1.Quarantine
+	(*SnapshotEnd)(nil),      // 55: skein.api.v1.SnapshotEnd
+	(*TaskRuns)(nil),         // 56: skein.api.v1.TaskRuns
+	(*PackedCreate)(nil),     // 57: skein.api.v1.PackedCreate
+	(*PackedPlacement)(nil),  // 58: skein.api.v1.PackedPlacement
+	(*PackedReports)(nil),    // 59: skein.api.v1.PackedReports
+	(*PackedDelete)(nil),     // 60: skein.api.v1.PackedDelete
+	(*PackedDesire)(nil),     // 61: skein.api.v1.PackedDesire
+	(*TaskNames)(nil),        // 62: skein.api.v1.TaskNames
+	(*AddressForm)(nil),      // 63: skein.api.v1.AddressForm
+	(*TaskColumns)(nil),      // 64: skein.api.v1.TaskColumns
+	(*AttachmentWish)(nil),   // 65: skein.api.v1.AttachmentWish
+	(*AttachedNetwork)(nil),  // 66: skein.api.v1.AttachedNetwork
+	(*AttachmentRecord)(nil), // 67: skein.api.v1.AttachmentRecord
+	(*AttachmentRef)(nil),    // 68: skein.api.v1.AttachmentRef
+	(*Document)(nil),         // 69: skein.api.v1.Document
+	nil,                      // 70: skein.api.v1.NodeRecord.LabelsEntry
+	nil,                      // 71: skein.api.v1.NetworkRecord.LabelsEntry
+	nil,                      // 72: skein.api.v1.NetworkRange.Aux4Entry
+	nil,                      // 73: skein.api.v1.NetworkRange.Aux6Entry
+	(*TaskCreate_Item)(nil),  // 74: skein.api.v1.TaskCreate.Item
 }
 var file_log_proto_depIdxs = []int32{
-	2,  // 0: skein.api.v1.Entry.txns:type_name -> skein.api.v1.Txn
-	4,  // 1: skein.api.v1.Txn.changes:type_name -> skein.api.v1.Change
-	3,  // 2: skein.api.v1.Change.expect:type_name -> skein.api.v1.Expect
-	10, // 3: skein.api.v1.Change.put_cluster:type_name -> skein.api.v1.ClusterRecord
-	22, // 4: skein.api.v1.Change.put_node:type_name -> skein.api.v1.NodeRecord
-	26, // 5: skein.api.v1.Change.node_status:type_name -> skein.api.v1.NodeStatus
-	27, // 6: skein.api.v1.Change.put_service:type_name -> skein.api.v1.ServiceRecord
-	34, // 7: skein.api.v1.Change.update_status:type_name -> skein.api.v1.UpdateStatus
-	35, // 8: skein.api.v1.Change.put_network:type_name -> skein.api.v1.NetworkRecord
-	37, // 9: skein.api.v1.Change.create_tasks:type_name -> skein.api.v1.TaskCreate
-	38, // 10: skein.api.v1.Change.place_tasks:type_name -> skein.api.v1.TaskPlacement
-	39, // 11: skein.api.v1.Change.report_task:type_name -> skein.api.v1.TaskReport
-	41, // 12: skein.api.v1.Change.desire_tasks:type_name -> skein.api.v1.TaskDesire
-	43, // 13: skein.api.v1.Change.delete_tasks:type_name -> skein.api.v1.TaskDelete
-	7,  // 14: skein.api.v1.Change.put_dependency:type_name -> skein.api.v1.DependencyRecord
-	8,  // 15: skein.api.v1.Change.delete_dependency:type_name -> skein.api.v1.DependencyRef
-	42, // 16: skein.api.v1.Change.move_tasks:type_name -> skein.api.v1.TaskMove
-	55, // 17: skein.api.v1.Change.packed_create:type_name -> skein.api.v1.PackedCreate
-	56, // 18: skein.api.v1.Change.packed_placement:type_name -> skein.api.v1.PackedPlacement
-	57, // 19: skein.api.v1.Change.packed_reports:type_name -> skein.api.v1.PackedReports
-	58, // 20: skein.api.v1.Change.packed_delete:type_name -> skein.api.v1.PackedDelete
-	59, // 21: skein.api.v1.Change.packed_desire:type_name -> skein.api.v1.PackedDesire
-	63, // 22: skein.api.v1.Change.put_attachment:type_name -> skein.api.v1.AttachmentWish
-	66, // 23: skein.api.v1.Change.delete_attachment:type_name -> skein.api.v1.AttachmentRef
-	5,  // 24: skein.api.v1.Change.put_image_name:type_name -> skein.api.v1.ImageNameRecord
-	6,  // 25: skein.api.v1.Change.put_registry:type_name -> skein.api.v1.RegistryRecord
-	47, // 26: skein.api.v1.Change.move_volumes:type_name -> skein.api.v1.VolumeMove
-	67, // 27: skein.api.v1.Change.put_document:type_name -> skein.api.v1.Document
-	9,  // 28: skein.api.v1.ImageNameRecord.meta:type_name -> skein.api.v1.Meta
-	9,  // 29: skein.api.v1.RegistryRecord.meta:type_name -> skein.api.v1.Meta
-	9,  // 30: skein.api.v1.DependencyRecord.meta:type_name -> skein.api.v1.Meta
-	9,  // 31: skein.api.v1.ClusterRecord.meta:type_name -> skein.api.v1.Meta
-	21, // 32: skein.api.v1.ClusterRecord.removed:type_name -> skein.api.v1.RemovedNode
-	16, // 33: skein.api.v1.ClusterRecord.rotation:type_name -> skein.api.v1.RootRotation
-	17, // 34: skein.api.v1.ClusterRecord.limited_tokens:type_name -> skein.api.v1.LimitedToken
-	19, // 35: skein.api.v1.ClusterRecord.gossip_rotation:type_name -> skein.api.v1.GossipRotation
-	18, // 36: skein.api.v1.ClusterRecord.registry_tokens:type_name -> skein.api.v1.RegistryToken
-	11, // 37: skein.api.v1.ClusterRecord.access:type_name -> skein.api.v1.AccessRecord
-	15, // 38: skein.api.v1.ClusterRecord.level_hold:type_name -> skein.api.v1.LevelHold
-	12, // 39: skein.api.v1.AccessRecord.users:type_name -> skein.api.v1.User
-	13, // 40: skein.api.v1.AccessRecord.tokens:type_name -> skein.api.v1.UserToken
-	14, // 41: skein.api.v1.UserToken.proof:type_name -> skein.api.v1.Proof
-	9,  // 42: skein.api.v1.NodeRecord.meta:type_name -> skein.api.v1.Meta
-	68, // 43: skein.api.v1.NodeRecord.labels:type_name -> skein.api.v1.NodeRecord.LabelsEntry
-	26, // 44: skein.api.v1.NodeRecord.status:type_name -> skein.api.v1.NodeStatus
-	20, // 45: skein.api.v1.NodeRecord.tls:type_name -> skein.api.v1.NodeTLS
-	23, // 46: skein.api.v1.NodeRecord.crypt:type_name -> skein.api.v1.NodeCrypt
-	24, // 47: skein.api.v1.NodeRecord.delay:type_name -> skein.api.v1.NodeDelay
-	25, // 48: skein.api.v1.NodeCrypt.keys:type_name -> skein.api.v1.CryptKey
-	9,  // 49: skein.api.v1.ServiceRecord.meta:type_name -> skein.api.v1.Meta
-	32, // 50: skein.api.v1.ServiceRecord.vips:type_name -> skein.api.v1.VIP
-	33, // 51: skein.api.v1.ServiceRecord.ports:type_name -> skein.api.v1.PortConfig
-	34, // 52: skein.api.v1.ServiceRecord.update_status:type_name -> skein.api.v1.UpdateStatus
-	30, // 53: skein.api.v1.ServiceRecord.revisions:type_name -> skein.api.v1.Revision
-	33, // 54: skein.api.v1.ServiceRecord.avoid:type_name -> skein.api.v1.PortConfig
-	28, // 55: skein.api.v1.ServiceRecord.lineage:type_name -> skein.api.v1.Lineage
-	29, // 56: skein.api.v1.Lineage.changes:type_name -> skein.api.v1.SpecChange
-	9,  // 57: skein.api.v1.NetworkRecord.meta:type_name -> skein.api.v1.Meta
-	69, // 58: skein.api.v1.NetworkRecord.labels:type_name -> skein.api.v1.NetworkRecord.LabelsEntry
-	36, // 59: skein.api.v1.NetworkRecord.ranges:type_name -> skein.api.v1.NetworkRange
-	70, // 60: skein.api.v1.NetworkRange.aux4:type_name -> skein.api.v1.NetworkRange.Aux4Entry
-	71, // 61: skein.api.v1.NetworkRange.aux6:type_name -> skein.api.v1.NetworkRange.Aux6Entry
-	72, // 62: skein.api.v1.TaskCreate.items:type_name -> skein.api.v1.TaskCreate.Item
-	33, // 63: skein.api.v1.TaskReport.ports:type_name -> skein.api.v1.PortConfig
-	0,  // 64: skein.api.v1.Restarts.predecessor:type_name -> skein.api.v1.Predecessor
-	39, // 65: skein.api.v1.TaskRecord.status:type_name -> skein.api.v1.TaskReport
-	49, // 66: skein.api.v1.TaskRecord.attachments:type_name -> skein.api.v1.Attachment
-	33, // 67: skein.api.v1.TaskRecord.host_ports:type_name -> skein.api.v1.PortConfig
-	40, // 68: skein.api.v1.TaskRecord.restarts:type_name -> skein.api.v1.Restarts
-	46, // 69: skein.api.v1.TaskExtra.generic:type_name -> skein.api.v1.GenericResource
-	51, // 70: skein.api.v1.SnapshotChunk.header:type_name -> skein.api.v1.SnapshotHeader
-	10, // 71: skein.api.v1.SnapshotChunk.cluster:type_name -> skein.api.v1.ClusterRecord
-	22, // 72: skein.api.v1.SnapshotChunk.node:type_name -> skein.api.v1.NodeRecord
-	27, // 73: skein.api.v1.SnapshotChunk.service:type_name -> skein.api.v1.ServiceRecord
-	35, // 74: skein.api.v1.SnapshotChunk.network:type_name -> skein.api.v1.NetworkRecord
-	44, // 75: skein.api.v1.SnapshotChunk.task:type_name -> skein.api.v1.TaskRecord
-	52, // 76: skein.api.v1.SnapshotChunk.quarantine:type_name -> skein.api.v1.Quarantine
-	53, // 77: skein.api.v1.SnapshotChunk.end:type_name -> skein.api.v1.SnapshotEnd
-	7,  // 78: skein.api.v1.SnapshotChunk.dependency:type_name -> skein.api.v1.DependencyRecord
-	31, // 79: skein.api.v1.SnapshotChunk.revision:type_name -> skein.api.v1.PastRevision
-	48, // 80: skein.api.v1.SnapshotChunk.volume_home:type_name -> skein.api.v1.VolumeHome
-	60, // 81: skein.api.v1.SnapshotChunk.task_names:type_name -> skein.api.v1.TaskNames
-	62, // 82: skein.api.v1.SnapshotChunk.task_columns:type_name -> skein.api.v1.TaskColumns
-	45, // 83: skein.api.v1.SnapshotChunk.task_extra:type_name -> skein.api.v1.TaskExtra
-	65, // 84: skein.api.v1.SnapshotChunk.attachment:type_name -> skein.api.v1.AttachmentRecord
-	5,  // 85: skein.api.v1.SnapshotChunk.image_name:type_name -> skein.api.v1.ImageNameRecord
-	6,  // 86: skein.api.v1.SnapshotChunk.registry:type_name -> skein.api.v1.RegistryRecord
-	67, // 87: skein.api.v1.SnapshotChunk.document:type_name -> skein.api.v1.Document
-	54, // 88: skein.api.v1.PackedCreate.tasks:type_name -> skein.api.v1.TaskRuns
-	54, // 89: skein.api.v1.PackedPlacement.tasks:type_name -> skein.api.v1.TaskRuns
-	54, // 90: skein.api.v1.PackedDelete.tasks:type_name -> skein.api.v1.TaskRuns
-	54, // 91: skein.api.v1.PackedDesire.tasks:type_name -> skein.api.v1.TaskRuns
-	61, // 92: skein.api.v1.TaskNames.forms:type_name -> skein.api.v1.AddressForm
-	33, // 93: skein.api.v1.AddressForm.ports:type_name -> skein.api.v1.PortConfig
-	64, // 94: skein.api.v1.AttachmentWish.networks:type_name -> skein.api.v1.AttachedNetwork
-	9,  // 95: skein.api.v1.AttachmentRecord.meta:type_name -> skein.api.v1.Meta
-	64, // 96: skein.api.v1.AttachmentRecord.networks:type_name -> skein.api.v1.AttachedNetwork
-	9,  // 97: skein.api.v1.Document.meta:type_name -> skein.api.v1.Meta
-	40, // 98: skein.api.v1.TaskCreate.Item.restarts:type_name -> skein.api.v1.Restarts
-	99, // [99:99] is the sub-list for method output_type
-	99, // [99:99] is the sub-list for method input_type
-	99, // [99:99] is the sub-list for extension type_name
-	99, // [99:99] is the sub-list for extension extendee
-	0,  // [0:99] is the sub-list for field type_name
+	3,   // 0: skein.api.v1.Entry.txns:type_name -> skein.api.v1.Txn
+	5,   // 1: skein.api.v1.Txn.changes:type_name -> skein.api.v1.Change
+	4,   // 2: skein.api.v1.Change.expect:type_name -> skein.api.v1.Expect
+	11,  // 3: skein.api.v1.Change.put_cluster:type_name -> skein.api.v1.ClusterRecord
+	23,  // 4: skein.api.v1.Change.put_node:type_name -> skein.api.v1.NodeRecord
+	27,  // 5: skein.api.v1.Change.node_status:type_name -> skein.api.v1.NodeStatus
+	29,  // 6: skein.api.v1.Change.put_service:type_name -> skein.api.v1.ServiceRecord
+	36,  // 7: skein.api.v1.Change.update_status:type_name -> skein.api.v1.UpdateStatus
+	37,  // 8: skein.api.v1.Change.put_network:type_name -> skein.api.v1.NetworkRecord
+	39,  // 9: skein.api.v1.Change.create_tasks:type_name -> skein.api.v1.TaskCreate
+	40,  // 10: skein.api.v1.Change.place_tasks:type_name -> skein.api.v1.TaskPlacement
+	41,  // 11: skein.api.v1.Change.report_task:type_name -> skein.api.v1.TaskReport
+	43,  // 12: skein.api.v1.Change.desire_tasks:type_name -> skein.api.v1.TaskDesire
+	45,  // 13: skein.api.v1.Change.delete_tasks:type_name -> skein.api.v1.TaskDelete
+	8,   // 14: skein.api.v1.Change.put_dependency:type_name -> skein.api.v1.DependencyRecord
+	9,   // 15: skein.api.v1.Change.delete_dependency:type_name -> skein.api.v1.DependencyRef
+	44,  // 16: skein.api.v1.Change.move_tasks:type_name -> skein.api.v1.TaskMove
+	57,  // 17: skein.api.v1.Change.packed_create:type_name -> skein.api.v1.PackedCreate
+	58,  // 18: skein.api.v1.Change.packed_placement:type_name -> skein.api.v1.PackedPlacement
+	59,  // 19: skein.api.v1.Change.packed_reports:type_name -> skein.api.v1.PackedReports
+	60,  // 20: skein.api.v1.Change.packed_delete:type_name -> skein.api.v1.PackedDelete
+	61,  // 21: skein.api.v1.Change.packed_desire:type_name -> skein.api.v1.PackedDesire
+	65,  // 22: skein.api.v1.Change.put_attachment:type_name -> skein.api.v1.AttachmentWish
+	68,  // 23: skein.api.v1.Change.delete_attachment:type_name -> skein.api.v1.AttachmentRef
+	6,   // 24: skein.api.v1.Change.put_image_name:type_name -> skein.api.v1.ImageNameRecord
+	7,   // 25: skein.api.v1.Change.put_registry:type_name -> skein.api.v1.RegistryRecord
+	49,  // 26: skein.api.v1.Change.move_volumes:type_name -> skein.api.v1.VolumeMove
+	69,  // 27: skein.api.v1.Change.put_document:type_name -> skein.api.v1.Document
+	10,  // 28: skein.api.v1.ImageNameRecord.meta:type_name -> skein.api.v1.Meta
+	10,  // 29: skein.api.v1.RegistryRecord.meta:type_name -> skein.api.v1.Meta
+	10,  // 30: skein.api.v1.DependencyRecord.meta:type_name -> skein.api.v1.Meta
+	10,  // 31: skein.api.v1.ClusterRecord.meta:type_name -> skein.api.v1.Meta
+	22,  // 32: skein.api.v1.ClusterRecord.removed:type_name -> skein.api.v1.RemovedNode
+	17,  // 33: skein.api.v1.ClusterRecord.rotation:type_name -> skein.api.v1.RootRotation
+	18,  // 34: skein.api.v1.ClusterRecord.limited_tokens:type_name -> skein.api.v1.LimitedToken
+	20,  // 35: skein.api.v1.ClusterRecord.gossip_rotation:type_name -> skein.api.v1.GossipRotation
+	19,  // 36: skein.api.v1.ClusterRecord.registry_tokens:type_name -> skein.api.v1.RegistryToken
+	12,  // 37: skein.api.v1.ClusterRecord.access:type_name -> skein.api.v1.AccessRecord
+	16,  // 38: skein.api.v1.ClusterRecord.level_hold:type_name -> skein.api.v1.LevelHold
+	13,  // 39: skein.api.v1.AccessRecord.users:type_name -> skein.api.v1.User
+	14,  // 40: skein.api.v1.AccessRecord.tokens:type_name -> skein.api.v1.UserToken
+	15,  // 41: skein.api.v1.UserToken.proof:type_name -> skein.api.v1.Proof
+	10,  // 42: skein.api.v1.NodeRecord.meta:type_name -> skein.api.v1.Meta
+	70,  // 43: skein.api.v1.NodeRecord.labels:type_name -> skein.api.v1.NodeRecord.LabelsEntry
+	27,  // 44: skein.api.v1.NodeRecord.status:type_name -> skein.api.v1.NodeStatus
+	21,  // 45: skein.api.v1.NodeRecord.tls:type_name -> skein.api.v1.NodeTLS
+	24,  // 46: skein.api.v1.NodeRecord.crypt:type_name -> skein.api.v1.NodeCrypt
+	25,  // 47: skein.api.v1.NodeRecord.delay:type_name -> skein.api.v1.NodeDelay
+	26,  // 48: skein.api.v1.NodeCrypt.keys:type_name -> skein.api.v1.CryptKey
+	28,  // 49: skein.api.v1.NodeStatus.conditions:type_name -> skein.api.v1.NodeCondition
+	1,   // 50: skein.api.v1.NodeCondition.kind:type_name -> skein.api.v1.NodeCondition.Kind
+	10,  // 51: skein.api.v1.ServiceRecord.meta:type_name -> skein.api.v1.Meta
+	34,  // 52: skein.api.v1.ServiceRecord.vips:type_name -> skein.api.v1.VIP
+	35,  // 53: skein.api.v1.ServiceRecord.ports:type_name -> skein.api.v1.PortConfig
+	36,  // 54: skein.api.v1.ServiceRecord.update_status:type_name -> skein.api.v1.UpdateStatus
+	32,  // 55: skein.api.v1.ServiceRecord.revisions:type_name -> skein.api.v1.Revision
+	35,  // 56: skein.api.v1.ServiceRecord.avoid:type_name -> skein.api.v1.PortConfig
+	30,  // 57: skein.api.v1.ServiceRecord.lineage:type_name -> skein.api.v1.Lineage
+	31,  // 58: skein.api.v1.Lineage.changes:type_name -> skein.api.v1.SpecChange
+	10,  // 59: skein.api.v1.NetworkRecord.meta:type_name -> skein.api.v1.Meta
+	71,  // 60: skein.api.v1.NetworkRecord.labels:type_name -> skein.api.v1.NetworkRecord.LabelsEntry
+	38,  // 61: skein.api.v1.NetworkRecord.ranges:type_name -> skein.api.v1.NetworkRange
+	72,  // 62: skein.api.v1.NetworkRange.aux4:type_name -> skein.api.v1.NetworkRange.Aux4Entry
+	73,  // 63: skein.api.v1.NetworkRange.aux6:type_name -> skein.api.v1.NetworkRange.Aux6Entry
+	74,  // 64: skein.api.v1.TaskCreate.items:type_name -> skein.api.v1.TaskCreate.Item
+	35,  // 65: skein.api.v1.TaskReport.ports:type_name -> skein.api.v1.PortConfig
+	0,   // 66: skein.api.v1.Restarts.predecessor:type_name -> skein.api.v1.Predecessor
+	41,  // 67: skein.api.v1.TaskRecord.status:type_name -> skein.api.v1.TaskReport
+	51,  // 68: skein.api.v1.TaskRecord.attachments:type_name -> skein.api.v1.Attachment
+	35,  // 69: skein.api.v1.TaskRecord.host_ports:type_name -> skein.api.v1.PortConfig
+	42,  // 70: skein.api.v1.TaskRecord.restarts:type_name -> skein.api.v1.Restarts
+	48,  // 71: skein.api.v1.TaskExtra.generic:type_name -> skein.api.v1.GenericResource
+	53,  // 72: skein.api.v1.SnapshotChunk.header:type_name -> skein.api.v1.SnapshotHeader
+	11,  // 73: skein.api.v1.SnapshotChunk.cluster:type_name -> skein.api.v1.ClusterRecord
+	23,  // 74: skein.api.v1.SnapshotChunk.node:type_name -> skein.api.v1.NodeRecord
+	29,  // 75: skein.api.v1.SnapshotChunk.service:type_name -> skein.api.v1.ServiceRecord
+	37,  // 76: skein.api.v1.SnapshotChunk.network:type_name -> skein.api.v1.NetworkRecord
+	46,  // 77: skein.api.v1.SnapshotChunk.task:type_name -> skein.api.v1.TaskRecord
+	54,  // 78: skein.api.v1.SnapshotChunk.quarantine:type_name -> skein.api.v1.Quarantine
+	55,  // 79: skein.api.v1.SnapshotChunk.end:type_name -> skein.api.v1.SnapshotEnd
+	8,   // 80: skein.api.v1.SnapshotChunk.dependency:type_name -> skein.api.v1.DependencyRecord
+	33,  // 81: skein.api.v1.SnapshotChunk.revision:type_name -> skein.api.v1.PastRevision
+	50,  // 82: skein.api.v1.SnapshotChunk.volume_home:type_name -> skein.api.v1.VolumeHome
+	62,  // 83: skein.api.v1.SnapshotChunk.task_names:type_name -> skein.api.v1.TaskNames
+	64,  // 84: skein.api.v1.SnapshotChunk.task_columns:type_name -> skein.api.v1.TaskColumns
+	47,  // 85: skein.api.v1.SnapshotChunk.task_extra:type_name -> skein.api.v1.TaskExtra
+	67,  // 86: skein.api.v1.SnapshotChunk.attachment:type_name -> skein.api.v1.AttachmentRecord
+	6,   // 87: skein.api.v1.SnapshotChunk.image_name:type_name -> skein.api.v1.ImageNameRecord
+	7,   // 88: skein.api.v1.SnapshotChunk.registry:type_name -> skein.api.v1.RegistryRecord
+	69,  // 89: skein.api.v1.SnapshotChunk.document:type_name -> skein.api.v1.Document
+	56,  // 90: skein.api.v1.PackedCreate.tasks:type_name -> skein.api.v1.TaskRuns
+	56,  // 91: skein.api.v1.PackedPlacement.tasks:type_name -> skein.api.v1.TaskRuns
+	56,  // 92: skein.api.v1.PackedDelete.tasks:type_name -> skein.api.v1.TaskRuns
+	56,  // 93: skein.api.v1.PackedDesire.tasks:type_name -> skein.api.v1.TaskRuns
+	63,  // 94: skein.api.v1.TaskNames.forms:type_name -> skein.api.v1.AddressForm
+	35,  // 95: skein.api.v1.AddressForm.ports:type_name -> skein.api.v1.PortConfig
+	66,  // 96: skein.api.v1.AttachmentWish.networks:type_name -> skein.api.v1.AttachedNetwork
+	10,  // 97: skein.api.v1.AttachmentRecord.meta:type_name -> skein.api.v1.Meta
+	66,  // 98: skein.api.v1.AttachmentRecord.networks:type_name -> skein.api.v1.AttachedNetwork
+	10,  // 99: skein.api.v1.Document.meta:type_name -> skein.api.v1.Meta
+	42,  // 100: skein.api.v1.TaskCreate.Item.restarts:type_name -> skein.api.v1.Restarts
+	101, // [101:101] is the sub-list for method output_type
+	101, // [101:101] is the sub-list for method input_type
+	101, // [101:101] is the sub-list for extension type_name
+	101, // [101:101] is the sub-list for extension extendee
+	0,   // [0:101] is the sub-list for field type_name
 }
 
 func init() { file_log_proto_init() }
@@ -7501,7 +7653,7 @@ func file_log_proto_init() {
 		(*Change_PutDocument)(nil),
 		(*Change_DeleteDocument)(nil),
 	}
-	file_log_proto_msgTypes[49].OneofWrappers = []any{
+	file_log_proto_msgTypes[50].OneofWrappers = []any{
 		(*SnapshotChunk_Header)(nil),
 		(*SnapshotChunk_Cluster)(nil),
 		(*SnapshotChunk_Node)(nil),
@@ -7526,8 +7678,8 @@ func file_log_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_log_proto_rawDesc), len(file_log_proto_rawDesc)),
-			NumEnums:      1,
-			NumMessages:   72,
+			NumEnums:      2,
+			NumMessages:   73,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -79,6 +79,8 @@ const (
 	// LevelRollouts is the level of managers that keep what a true verdict and a safe rollback need, and of nodes that say why a task ended
 	// and confirm that one still runs.
 	LevelRollouts = 9
+	// LevelConditions is the level of managers that keep and heed the conditions of nodes.
+	LevelConditions = 9
 )
 
 // LevelAdvice ends the errors of what needs a higher feature level than the cluster has.

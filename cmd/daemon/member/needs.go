@@ -10,6 +10,7 @@ import (
 
 	"skein/agent"
 	"skein/agent/cluster/underlay"
+	"skein/agent/conditions"
 	"skein/agent/images/registry"
 	"skein/agent/task"
 	"skein/agent/volumes/csinode"
@@ -26,6 +27,7 @@ type Node struct {
 	Host       Host
 	Proxy      Proxy
 	Services   Services
+	Conditions *conditions.Monitor
 }
 
 // Containers is for ending tasks when the daemon stays away, see unattended.Config.
