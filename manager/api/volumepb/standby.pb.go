@@ -806,9 +806,11 @@ func (x *Lease) GetRevoked() bool {
 }
 
 type LeaseList struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	NodeId        string                 `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
-	Leases        []*Lease               `protobuf:"bytes,2,rep,name=leases,proto3" json:"leases,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	NodeId string                 `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	Leases []*Lease               `protobuf:"bytes,2,rep,name=leases,proto3" json:"leases,omitempty"`
+	// In a request of Renew: the leased volumes whose disk has failed. From feature level 9.
+	OnFailedDisk  []string `protobuf:"bytes,3,rep,name=on_failed_disk,json=onFailedDisk,proto3" json:"on_failed_disk,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -853,6 +855,13 @@ func (x *LeaseList) GetNodeId() string {
 func (x *LeaseList) GetLeases() []*Lease {
 	if x != nil {
 		return x.Leases
+	}
+	return nil
+}
+
+func (x *LeaseList) GetOnFailedDisk() []string {
+	if x != nil {
+		return x.OnFailedDisk
 	}
 	return nil
 }
@@ -987,10 +996,11 @@ const file_standby_proto_rawDesc = "" +
 	"\bduration\x18\x03 \x01(\x03R\bduration\x12\x18\n" +
 	"\awitness\x18\x04 \x01(\tR\awitness\x12!\n" +
 	"\fwitness_addr\x18\x05 \x01(\tR\vwitnessAddr\x12\x18\n" +
-	"\arevoked\x18\x06 \x01(\bR\arevoked\"U\n" +
+	"\arevoked\x18\x06 \x01(\bR\arevoked\"{\n" +
 	"\tLeaseList\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12/\n" +
-	"\x06leases\x18\x02 \x03(\v2\x17.skein.volumes.v1.LeaseR\x06leases\"<\n" +
+	"\x06leases\x18\x02 \x03(\v2\x17.skein.volumes.v1.LeaseR\x06leases\x12$\n" +
+	"\x0eon_failed_disk\x18\x03 \x03(\tR\fonFailedDisk\"<\n" +
 	"\x06Fenced\x12\x18\n" +
 	"\asilence\x18\x01 \x01(\x03R\asilence\x12\x18\n" +
 	"\arunning\x18\x02 \x01(\x03R\arunning2\xec\x03\n" +
