@@ -180,11 +180,72 @@ func (x *ProxyReport) GetJson() []byte {
 	return nil
 }
 
+// ProxyAdvice is what a node needs to know of the cluster to answer its health path.
+type ProxyAdvice struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Given         bool                   `protobuf:"varint,1,opt,name=given,proto3" json:"given,omitempty"`                                // false: the leader is of an older release, and answers with an empty message
+	OthersServe   bool                   `protobuf:"varint,2,opt,name=others_serve,json=othersServe,proto3" json:"others_serve,omitempty"` // another node answers routes, and has no reason to fail its own health path
+	Rebooting     bool                   `protobuf:"varint,3,opt,name=rebooting,proto3" json:"rebooting,omitempty"`                        // "skein machine reboot" has drained this node
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ProxyAdvice) Reset() {
+	*x = ProxyAdvice{}
+	mi := &file_routes_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ProxyAdvice) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ProxyAdvice) ProtoMessage() {}
+
+func (x *ProxyAdvice) ProtoReflect() protoreflect.Message {
+	mi := &file_routes_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ProxyAdvice.ProtoReflect.Descriptor instead.
+func (*ProxyAdvice) Descriptor() ([]byte, []int) {
+	return file_routes_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *ProxyAdvice) GetGiven() bool {
+	if x != nil {
+		return x.Given
+	}
+	return false
+}
+
+func (x *ProxyAdvice) GetOthersServe() bool {
+	if x != nil {
+		return x.OthersServe
+	}
+	return false
+}
+
+func (x *ProxyAdvice) GetRebooting() bool {
+	if x != nil {
+		return x.Rebooting
+	}
+	return false
+}
+
 var File_routes_proto protoreflect.FileDescriptor
 
 const file_routes_proto_rawDesc = "" +
 	"\n" +
-	"\froutes.proto\x12\fskein.api.v1\x1a\rcontrol.proto\x1a\tlog.proto\"\xb8\x01\n" +
+	"\froutes.proto\x12\fskein.api.v1\x1a\tlog.proto\"\xb8\x01\n" +
 	"\x13CertificateVersions\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12K\n" +
 	"\bversions\x18\x02 \x03(\v2/.skein.api.v1.CertificateVersions.VersionsEntryR\bversions\x1a;\n" +
@@ -196,10 +257,14 @@ const file_routes_proto_rawDesc = "" +
 	"\aremoved\x18\x02 \x03(\tR\aremoved\":\n" +
 	"\vProxyReport\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x12\n" +
-	"\x04json\x18\x02 \x01(\fR\x04json2\xa2\x01\n" +
+	"\x04json\x18\x02 \x01(\fR\x04json\"d\n" +
+	"\vProxyAdvice\x12\x14\n" +
+	"\x05given\x18\x01 \x01(\bR\x05given\x12!\n" +
+	"\fothers_serve\x18\x02 \x01(\bR\vothersServe\x12\x1c\n" +
+	"\trebooting\x18\x03 \x01(\bR\trebooting2\xa8\x01\n" +
 	"\x06Routes\x12Y\n" +
-	"\x12FollowCertificates\x12!.skein.api.v1.CertificateVersions\x1a .skein.api.v1.CertificateChanges\x12=\n" +
-	"\vReportProxy\x12\x19.skein.api.v1.ProxyReport\x1a\x13.skein.api.v1.EmptyB\x13Z\x11skein/manager/apib\x06proto3"
+	"\x12FollowCertificates\x12!.skein.api.v1.CertificateVersions\x1a .skein.api.v1.CertificateChanges\x12C\n" +
+	"\vReportProxy\x12\x19.skein.api.v1.ProxyReport\x1a\x19.skein.api.v1.ProxyAdviceB\x13Z\x11skein/manager/apib\x06proto3"
 
 var (
 	file_routes_proto_rawDescOnce sync.Once
@@ -213,22 +278,22 @@ func file_routes_proto_rawDescGZIP() []byte {
 	return file_routes_proto_rawDescData
 }
 
-var file_routes_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_routes_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
 var file_routes_proto_goTypes = []any{
 	(*CertificateVersions)(nil), // 0: skein.api.v1.CertificateVersions
 	(*CertificateChanges)(nil),  // 1: skein.api.v1.CertificateChanges
 	(*ProxyReport)(nil),         // 2: skein.api.v1.ProxyReport
-	nil,                         // 3: skein.api.v1.CertificateVersions.VersionsEntry
-	(*Document)(nil),            // 4: skein.api.v1.Document
-	(*Empty)(nil),               // 5: skein.api.v1.Empty
+	(*ProxyAdvice)(nil),         // 3: skein.api.v1.ProxyAdvice
+	nil,                         // 4: skein.api.v1.CertificateVersions.VersionsEntry
+	(*Document)(nil),            // 5: skein.api.v1.Document
 }
 var file_routes_proto_depIdxs = []int32{
-	3, // 0: skein.api.v1.CertificateVersions.versions:type_name -> skein.api.v1.CertificateVersions.VersionsEntry
-	4, // 1: skein.api.v1.CertificateChanges.set:type_name -> skein.api.v1.Document
+	4, // 0: skein.api.v1.CertificateVersions.versions:type_name -> skein.api.v1.CertificateVersions.VersionsEntry
+	5, // 1: skein.api.v1.CertificateChanges.set:type_name -> skein.api.v1.Document
 	0, // 2: skein.api.v1.Routes.FollowCertificates:input_type -> skein.api.v1.CertificateVersions
 	2, // 3: skein.api.v1.Routes.ReportProxy:input_type -> skein.api.v1.ProxyReport
 	1, // 4: skein.api.v1.Routes.FollowCertificates:output_type -> skein.api.v1.CertificateChanges
-	5, // 5: skein.api.v1.Routes.ReportProxy:output_type -> skein.api.v1.Empty
+	3, // 5: skein.api.v1.Routes.ReportProxy:output_type -> skein.api.v1.ProxyAdvice
 	4, // [4:6] is the sub-list for method output_type
 	2, // [2:4] is the sub-list for method input_type
 	2, // [2:2] is the sub-list for extension type_name
@@ -241,7 +306,6 @@ func file_routes_proto_init() {
 	if File_routes_proto != nil {
 		return
 	}
-	file_control_proto_init()
 	file_log_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -249,7 +313,7 @@ func file_routes_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_routes_proto_rawDesc), len(file_routes_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   4,
+			NumMessages:   5,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

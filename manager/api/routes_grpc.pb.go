@@ -33,7 +33,7 @@ const (
 type RoutesClient interface {
 	// FollowCertificates answers when the store differs from what the node has, or after a while with nothing.
 	FollowCertificates(ctx context.Context, in *CertificateVersions, opts ...grpc.CallOption) (*CertificateChanges, error)
-	ReportProxy(ctx context.Context, in *ProxyReport, opts ...grpc.CallOption) (*Empty, error)
+	ReportProxy(ctx context.Context, in *ProxyReport, opts ...grpc.CallOption) (*ProxyAdvice, error)
 }
 
 type routesClient struct {
@@ -54,9 +54,9 @@ func (c *routesClient) FollowCertificates(ctx context.Context, in *CertificateVe
 	return out, nil
 }
 
-func (c *routesClient) ReportProxy(ctx context.Context, in *ProxyReport, opts ...grpc.CallOption) (*Empty, error) {
+func (c *routesClient) ReportProxy(ctx context.Context, in *ProxyReport, opts ...grpc.CallOption) (*ProxyAdvice, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(Empty)
+	out := new(ProxyAdvice)
 	err := c.cc.Invoke(ctx, Routes_ReportProxy_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
@@ -72,7 +72,7 @@ func (c *routesClient) ReportProxy(ctx context.Context, in *ProxyReport, opts ..
 type RoutesServer interface {
 	// FollowCertificates answers when the store differs from what the node has, or after a while with nothing.
 	FollowCertificates(context.Context, *CertificateVersions) (*CertificateChanges, error)
-	ReportProxy(context.Context, *ProxyReport) (*Empty, error)
+	ReportProxy(context.Context, *ProxyReport) (*ProxyAdvice, error)
 	mustEmbedUnimplementedRoutesServer()
 }
 
@@ -86,7 +86,7 @@ type UnimplementedRoutesServer struct{}
 func (UnimplementedRoutesServer) FollowCertificates(context.Context, *CertificateVersions) (*CertificateChanges, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method FollowCertificates not implemented")
 }
-func (UnimplementedRoutesServer) ReportProxy(context.Context, *ProxyReport) (*Empty, error) {
+func (UnimplementedRoutesServer) ReportProxy(context.Context, *ProxyReport) (*ProxyAdvice, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method ReportProxy not implemented")
 }
 func (UnimplementedRoutesServer) mustEmbedUnimplementedRoutesServer() {}

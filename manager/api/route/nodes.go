@@ -10,3 +10,6 @@ const LabelNodes = "skein.node.routes"
 func Excluded(node, cluster map[string]string) bool {
 	return cmp.Or(node[LabelNodes], cluster[LabelNodes]) == "off"
 }
+
+// LabelRebooting is a label of a node that "skein machine reboot" works on. Its value is the availability that the node had before.
+const LabelRebooting = "machine.rebooting"

@@ -125,6 +125,7 @@ type Status struct {
 	// Codes has the code of each of the problems that has one.
 	Codes   map[string]reason.Code `json:",omitempty"`
 	Traffic *Traffic               `json:",omitempty"` // of the whole service; not in lists
+	Ejected []Ejection             `json:",omitempty"` // of the whole service
 }
 
 // AddProblem adds one with a code. Copies of the status keep theirs.

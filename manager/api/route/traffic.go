@@ -97,10 +97,13 @@ type Report struct {
 	Services map[string]ServiceReport `json:",omitempty"` // by id; idle ones are left out
 	Problems []string                 `json:",omitempty"` // ports that it cannot have
 	Domains  []string                 `json:",omitempty"` // that the app of AnyHost wants, and that have no certificate
+	CutOff   bool                     `json:",omitempty"` // it reaches no other node, and a route has all its tasks there
+	Retiring bool                     `json:",omitempty"` // its machine shuts down
 }
 
 // ServiceReport has the counts since the last report, and the requests that are open.
 type ServiceReport struct {
 	Revisions      map[uint64]Counters
 	InFlight, Held int
+	Ejected        []Ejection `json:",omitempty"`
 }

@@ -28,7 +28,7 @@ type report struct {
 func (r report) fresh() bool { return time.Since(r.at) < reportLife }
 
 // ReportProxy takes a node's report.
-func (p *Proxies) ReportProxy(_ context.Context, r *api.ProxyReport) (*api.Empty, error) {
+func (p *Proxies) ReportProxy(_ context.Context, r *api.ProxyReport) (*api.ProxyAdvice, error) {
 	t := p.term.Load()
 	if t == nil {
 		return nil, errNotLeading()
@@ -54,7 +54,7 @@ func (p *Proxies) ReportProxy(_ context.Context, r *api.ProxyReport) (*api.Empty
 	if held {
 		close(*p.held.Swap(new(make(chan struct{}))))
 	}
-	return &api.Empty{}, nil
+	return &api.ProxyAdvice{}, nil
 }
 
 // tally is the traffic of a service, with the reading that will be its next Earlier.
