@@ -23,6 +23,59 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// UnhealthyOrder says what a node does with a running task that its health check has given up. The leader may change it at any time.
+type UnhealthyOrder int32
+
+const (
+	UnhealthyOrder_END_AT_ONCE     UnhealthyOrder = 0 // the only one below feature level LevelConditions
+	UnhealthyOrder_ASK_LEADER      UnhealthyOrder = 1 // report how the check goes, and wait for one of the others
+	UnhealthyOrder_KEEP_SERVING    UnhealthyOrder = 2 // most replicas fail their check
+	UnhealthyOrder_END_UNLESS_WELL UnhealthyOrder = 3 // end it, once its siblings have had the time to fail too, and it has had the time to recover
+)
+
+// Enum value maps for UnhealthyOrder.
+var (
+	UnhealthyOrder_name = map[int32]string{
+		0: "END_AT_ONCE",
+		1: "ASK_LEADER",
+		2: "KEEP_SERVING",
+		3: "END_UNLESS_WELL",
+	}
+	UnhealthyOrder_value = map[string]int32{
+		"END_AT_ONCE":     0,
+		"ASK_LEADER":      1,
+		"KEEP_SERVING":    2,
+		"END_UNLESS_WELL": 3,
+	}
+)
+
+func (x UnhealthyOrder) Enum() *UnhealthyOrder {
+	p := new(UnhealthyOrder)
+	*p = x
+	return p
+}
+
+func (x UnhealthyOrder) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (UnhealthyOrder) Descriptor() protoreflect.EnumDescriptor {
+	return file_dispatcher_proto_enumTypes[0].Descriptor()
+}
+
+func (UnhealthyOrder) Type() protoreflect.EnumType {
+	return &file_dispatcher_proto_enumTypes[0]
+}
+
+func (x UnhealthyOrder) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use UnhealthyOrder.Descriptor instead.
+func (UnhealthyOrder) EnumDescriptor() ([]byte, []int) {
+	return file_dispatcher_proto_rawDescGZIP(), []int{0}
+}
+
 // Encryption of all traffic between nodes. While it starts or stops, nodes take packets both ways.
 type Encryption int32
 
@@ -60,11 +113,11 @@ func (x Encryption) String() string {
 }
 
 func (Encryption) Descriptor() protoreflect.EnumDescriptor {
-	return file_dispatcher_proto_enumTypes[0].Descriptor()
+	return file_dispatcher_proto_enumTypes[1].Descriptor()
 }
 
 func (Encryption) Type() protoreflect.EnumType {
-	return &file_dispatcher_proto_enumTypes[0]
+	return &file_dispatcher_proto_enumTypes[1]
 }
 
 func (x Encryption) Number() protoreflect.EnumNumber {
@@ -73,7 +126,7 @@ func (x Encryption) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Encryption.Descriptor instead.
 func (Encryption) EnumDescriptor() ([]byte, []int) {
-	return file_dispatcher_proto_rawDescGZIP(), []int{0}
+	return file_dispatcher_proto_rawDescGZIP(), []int{1}
 }
 
 type AgentMessage struct {
@@ -1867,6 +1920,7 @@ type Assignment struct {
 	EndAfter          int64                  `protobuf:"varint,22,opt,name=end_after,json=endAfter,proto3" json:"end_after,omitempty"`             // nanoseconds: without a daemon for so long, the node ends the task, which is replaced on another node; 0: it runs on
 	Routed            bool                   `protobuf:"varint,30,opt,name=routed,proto3" json:"routed,omitempty"`                                 // the proxies send it requests
 	Monitors          []int64                `protobuf:"varint,31,rep,packed,name=monitors,proto3" json:"monitors,omitempty"`                      // nanoseconds, ascending: when the task has run for each of them, its node reports that in TaskReport.ran
+	IfUnhealthy       UnhealthyOrder         `protobuf:"varint,35,opt,name=if_unhealthy,json=ifUnhealthy,proto3,enum=skein.api.v1.UnhealthyOrder" json:"if_unhealthy,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -2067,6 +2121,13 @@ func (x *Assignment) GetMonitors() []int64 {
 		return x.Monitors
 	}
 	return nil
+}
+
+func (x *Assignment) GetIfUnhealthy() UnhealthyOrder {
+	if x != nil {
+		return x.IfUnhealthy
+	}
+	return UnhealthyOrder_END_AT_ONCE
 }
 
 // TableUpdate carries the endpoint table of one network, or with table "mesh" the nodes and everything published.
@@ -2407,8 +2468,9 @@ type ServiceEndpoint struct {
 	Vip6          string                 `protobuf:"bytes,5,opt,name=vip6,proto3" json:"vip6,omitempty"`
 	Dnsrr         bool                   `protobuf:"varint,6,opt,name=dnsrr,proto3" json:"dnsrr,omitempty"`
 	Ports         []*PortConfig          `protobuf:"bytes,7,rep,name=ports,proto3" json:"ports,omitempty"`
-	RoutesJson    []byte                 `protobuf:"bytes,8,opt,name=routes_json,json=routesJson,proto3" json:"routes_json,omitempty"` // route.Service, mesh table only
-	BoundPorts    []*BoundPort           `protobuf:"bytes,9,rep,name=bound_ports,json=boundPorts,proto3" json:"bound_ports,omitempty"` // mesh table only
+	RoutesJson    []byte                 `protobuf:"bytes,8,opt,name=routes_json,json=routesJson,proto3" json:"routes_json,omitempty"`            // route.Service, mesh table only
+	BoundPorts    []*BoundPort           `protobuf:"bytes,9,rep,name=bound_ports,json=boundPorts,proto3" json:"bound_ports,omitempty"`            // mesh table only
+	SingleReplica bool                   `protobuf:"varint,12,opt,name=single_replica,json=singleReplica,proto3" json:"single_replica,omitempty"` // network tables only: its names lead to its task before that is ready
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2504,6 +2566,13 @@ func (x *ServiceEndpoint) GetBoundPorts() []*BoundPort {
 		return x.BoundPorts
 	}
 	return nil
+}
+
+func (x *ServiceEndpoint) GetSingleReplica() bool {
+	if x != nil {
+		return x.SingleReplica
+	}
+	return false
 }
 
 // BoundPort is a published port that answers on some host addresses only. It is in no list of plain ports, so an older node keeps it closed.
@@ -2837,7 +2906,7 @@ const file_dispatcher_proto_rawDesc = "" +
 	"\x13service_labels_json\x18\x05 \x01(\fR\x11serviceLabelsJson\x12.\n" +
 	"\x05ports\x18\x06 \x03(\v2\x18.skein.api.v1.PortConfigR\x05ports\x12\"\n" +
 	"\fdependencies\x18\a \x03(\tR\fdependencies\x12#\n" +
-	"\rregistry_auth\x18\b \x01(\fR\fregistryAuth\"\xa2\x06\n" +
+	"\rregistry_auth\x18\b \x01(\fR\fregistryAuth\"\xe3\x06\n" +
 	"\n" +
 	"Assignment\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x1d\n" +
@@ -2866,7 +2935,8 @@ const file_dispatcher_proto_rawDesc = "" +
 	"\rdrain_timeout\x18\x15 \x01(\x03R\fdrainTimeout\x12\x1b\n" +
 	"\tend_after\x18\x16 \x01(\x03R\bendAfter\x12\x16\n" +
 	"\x06routed\x18\x1e \x01(\bR\x06routed\x12\x1a\n" +
-	"\bmonitors\x18\x1f \x03(\x03R\bmonitors\"\xc8\x04\n" +
+	"\bmonitors\x18\x1f \x03(\x03R\bmonitors\x12?\n" +
+	"\fif_unhealthy\x18# \x01(\x0e2\x1c.skein.api.v1.UnhealthyOrderR\vifUnhealthy\"\xc8\x04\n" +
 	"\vTableUpdate\x12\x14\n" +
 	"\x05table\x18\x01 \x01(\tR\x05table\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x12\n" +
@@ -2903,7 +2973,7 @@ const file_dispatcher_proto_rawDesc = "" +
 	"relay_addr\x18\t \x01(\tR\trelayAddr\x12\x1f\n" +
 	"\vinside_port\x18\n" +
 	" \x01(\rR\n" +
-	"insidePortJ\x04\b\a\x10\b\"\xa7\x02\n" +
+	"insidePortJ\x04\b\a\x10\b\"\xce\x02\n" +
 	"\x0fServiceEndpoint\x12\x1d\n" +
 	"\n" +
 	"service_id\x18\x01 \x01(\tR\tserviceId\x12\x12\n" +
@@ -2916,7 +2986,8 @@ const file_dispatcher_proto_rawDesc = "" +
 	"\vroutes_json\x18\b \x01(\fR\n" +
 	"routesJson\x128\n" +
 	"\vbound_ports\x18\t \x03(\v2\x17.skein.api.v1.BoundPortR\n" +
-	"boundPorts\"O\n" +
+	"boundPorts\x12%\n" +
+	"\x0esingle_replica\x18\f \x01(\bR\rsingleReplica\"O\n" +
 	"\tBoundPort\x12,\n" +
 	"\x04port\x18\x01 \x01(\v2\x18.skein.api.v1.PortConfigR\x04port\x12\x14\n" +
 	"\x05addrs\x18\x02 \x03(\tR\x05addrs\"\x9c\x03\n" +
@@ -2937,7 +3008,13 @@ const file_dispatcher_proto_rawDesc = "" +
 	"\brevision\x18\n" +
 	" \x01(\x04R\brevision\x12A\n" +
 	"\x10bound_host_ports\x18\v \x03(\v2\x17.skein.api.v1.BoundPortR\x0eboundHostPorts\x12$\n" +
-	"\x0eno_bound_ports\x18\f \x01(\bR\fnoBoundPorts*9\n" +
+	"\x0eno_bound_ports\x18\f \x01(\bR\fnoBoundPorts*X\n" +
+	"\x0eUnhealthyOrder\x12\x0f\n" +
+	"\vEND_AT_ONCE\x10\x00\x12\x0e\n" +
+	"\n" +
+	"ASK_LEADER\x10\x01\x12\x10\n" +
+	"\fKEEP_SERVING\x10\x02\x12\x13\n" +
+	"\x0fEND_UNLESS_WELL\x10\x03*9\n" +
 	"\n" +
 	"Encryption\x12\a\n" +
 	"\x03OFF\x10\x00\x12\f\n" +
@@ -2960,116 +3037,118 @@ func file_dispatcher_proto_rawDescGZIP() []byte {
 	return file_dispatcher_proto_rawDescData
 }
 
-var file_dispatcher_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_dispatcher_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
 var file_dispatcher_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
 var file_dispatcher_proto_goTypes = []any{
-	(Encryption)(0),          // 0: skein.api.v1.Encryption
-	(*AgentMessage)(nil),     // 1: skein.api.v1.AgentMessage
-	(*NodeConditions)(nil),   // 2: skein.api.v1.NodeConditions
-	(*NodeFacts)(nil),        // 3: skein.api.v1.NodeFacts
-	(*FactRoute)(nil),        // 4: skein.api.v1.FactRoute
-	(*FactPort)(nil),         // 5: skein.api.v1.FactPort
-	(*FactsRequest)(nil),     // 6: skein.api.v1.FactsRequest
-	(*Goodbye)(nil),          // 7: skein.api.v1.Goodbye
-	(*Hello)(nil),            // 8: skein.api.v1.Hello
-	(*TableDigest)(nil),      // 9: skein.api.v1.TableDigest
-	(*NodeAddrs)(nil),        // 10: skein.api.v1.NodeAddrs
-	(*Heartbeat)(nil),        // 11: skein.api.v1.Heartbeat
-	(*StatusBatch)(nil),      // 12: skein.api.v1.StatusBatch
-	(*TableAck)(nil),         // 13: skein.api.v1.TableAck
-	(*ManagerMessage)(nil),   // 14: skein.api.v1.ManagerMessage
-	(*Credentials)(nil),      // 15: skein.api.v1.Credentials
-	(*DependencyUpdate)(nil), // 16: skein.api.v1.DependencyUpdate
-	(*Welcome)(nil),          // 17: skein.api.v1.Welcome
-	(*HeartbeatReply)(nil),   // 18: skein.api.v1.HeartbeatReply
-	(*ManagerList)(nil),      // 19: skein.api.v1.ManagerList
-	(*ManagerPeer)(nil),      // 20: skein.api.v1.ManagerPeer
-	(*AssignmentUpdate)(nil), // 21: skein.api.v1.AssignmentUpdate
-	(*Template)(nil),         // 22: skein.api.v1.Template
-	(*Assignment)(nil),       // 23: skein.api.v1.Assignment
-	(*TableUpdate)(nil),      // 24: skein.api.v1.TableUpdate
-	(*Underlay)(nil),         // 25: skein.api.v1.Underlay
-	(*NodeEndpoint)(nil),     // 26: skein.api.v1.NodeEndpoint
-	(*ServiceEndpoint)(nil),  // 27: skein.api.v1.ServiceEndpoint
-	(*BoundPort)(nil),        // 28: skein.api.v1.BoundPort
-	(*TaskEndpoint)(nil),     // 29: skein.api.v1.TaskEndpoint
-	(*NodeTLS)(nil),          // 30: skein.api.v1.NodeTLS
-	(*NodeCrypt)(nil),        // 31: skein.api.v1.NodeCrypt
-	(*NodeCondition)(nil),    // 32: skein.api.v1.NodeCondition
-	(*TaskReport)(nil),       // 33: skein.api.v1.TaskReport
-	(*NodeDelay)(nil),        // 34: skein.api.v1.NodeDelay
-	(*RegistryToken)(nil),    // 35: skein.api.v1.RegistryToken
-	(*DependencyRecord)(nil), // 36: skein.api.v1.DependencyRecord
-	(*NodeRecord)(nil),       // 37: skein.api.v1.NodeRecord
-	(*NetworkRecord)(nil),    // 38: skein.api.v1.NetworkRecord
-	(*PortConfig)(nil),       // 39: skein.api.v1.PortConfig
-	(*Attachment)(nil),       // 40: skein.api.v1.Attachment
-	(*GenericResource)(nil),  // 41: skein.api.v1.GenericResource
-	(*CryptKey)(nil),         // 42: skein.api.v1.CryptKey
+	(UnhealthyOrder)(0),      // 0: skein.api.v1.UnhealthyOrder
+	(Encryption)(0),          // 1: skein.api.v1.Encryption
+	(*AgentMessage)(nil),     // 2: skein.api.v1.AgentMessage
+	(*NodeConditions)(nil),   // 3: skein.api.v1.NodeConditions
+	(*NodeFacts)(nil),        // 4: skein.api.v1.NodeFacts
+	(*FactRoute)(nil),        // 5: skein.api.v1.FactRoute
+	(*FactPort)(nil),         // 6: skein.api.v1.FactPort
+	(*FactsRequest)(nil),     // 7: skein.api.v1.FactsRequest
+	(*Goodbye)(nil),          // 8: skein.api.v1.Goodbye
+	(*Hello)(nil),            // 9: skein.api.v1.Hello
+	(*TableDigest)(nil),      // 10: skein.api.v1.TableDigest
+	(*NodeAddrs)(nil),        // 11: skein.api.v1.NodeAddrs
+	(*Heartbeat)(nil),        // 12: skein.api.v1.Heartbeat
+	(*StatusBatch)(nil),      // 13: skein.api.v1.StatusBatch
+	(*TableAck)(nil),         // 14: skein.api.v1.TableAck
+	(*ManagerMessage)(nil),   // 15: skein.api.v1.ManagerMessage
+	(*Credentials)(nil),      // 16: skein.api.v1.Credentials
+	(*DependencyUpdate)(nil), // 17: skein.api.v1.DependencyUpdate
+	(*Welcome)(nil),          // 18: skein.api.v1.Welcome
+	(*HeartbeatReply)(nil),   // 19: skein.api.v1.HeartbeatReply
+	(*ManagerList)(nil),      // 20: skein.api.v1.ManagerList
+	(*ManagerPeer)(nil),      // 21: skein.api.v1.ManagerPeer
+	(*AssignmentUpdate)(nil), // 22: skein.api.v1.AssignmentUpdate
+	(*Template)(nil),         // 23: skein.api.v1.Template
+	(*Assignment)(nil),       // 24: skein.api.v1.Assignment
+	(*TableUpdate)(nil),      // 25: skein.api.v1.TableUpdate
+	(*Underlay)(nil),         // 26: skein.api.v1.Underlay
+	(*NodeEndpoint)(nil),     // 27: skein.api.v1.NodeEndpoint
+	(*ServiceEndpoint)(nil),  // 28: skein.api.v1.ServiceEndpoint
+	(*BoundPort)(nil),        // 29: skein.api.v1.BoundPort
+	(*TaskEndpoint)(nil),     // 30: skein.api.v1.TaskEndpoint
+	(*NodeTLS)(nil),          // 31: skein.api.v1.NodeTLS
+	(*NodeCrypt)(nil),        // 32: skein.api.v1.NodeCrypt
+	(*NodeCondition)(nil),    // 33: skein.api.v1.NodeCondition
+	(*TaskReport)(nil),       // 34: skein.api.v1.TaskReport
+	(*NodeDelay)(nil),        // 35: skein.api.v1.NodeDelay
+	(*RegistryToken)(nil),    // 36: skein.api.v1.RegistryToken
+	(*DependencyRecord)(nil), // 37: skein.api.v1.DependencyRecord
+	(*NodeRecord)(nil),       // 38: skein.api.v1.NodeRecord
+	(*NetworkRecord)(nil),    // 39: skein.api.v1.NetworkRecord
+	(*PortConfig)(nil),       // 40: skein.api.v1.PortConfig
+	(*Attachment)(nil),       // 41: skein.api.v1.Attachment
+	(*GenericResource)(nil),  // 42: skein.api.v1.GenericResource
+	(*CryptKey)(nil),         // 43: skein.api.v1.CryptKey
 }
 var file_dispatcher_proto_depIdxs = []int32{
-	8,  // 0: skein.api.v1.AgentMessage.hello:type_name -> skein.api.v1.Hello
-	11, // 1: skein.api.v1.AgentMessage.heartbeat:type_name -> skein.api.v1.Heartbeat
-	12, // 2: skein.api.v1.AgentMessage.statuses:type_name -> skein.api.v1.StatusBatch
-	13, // 3: skein.api.v1.AgentMessage.ack:type_name -> skein.api.v1.TableAck
-	30, // 4: skein.api.v1.AgentMessage.tls:type_name -> skein.api.v1.NodeTLS
-	7,  // 5: skein.api.v1.AgentMessage.goodbye:type_name -> skein.api.v1.Goodbye
-	3,  // 6: skein.api.v1.AgentMessage.facts:type_name -> skein.api.v1.NodeFacts
-	31, // 7: skein.api.v1.AgentMessage.crypt:type_name -> skein.api.v1.NodeCrypt
-	10, // 8: skein.api.v1.AgentMessage.addrs:type_name -> skein.api.v1.NodeAddrs
-	2,  // 9: skein.api.v1.AgentMessage.conditions:type_name -> skein.api.v1.NodeConditions
-	32, // 10: skein.api.v1.NodeConditions.list:type_name -> skein.api.v1.NodeCondition
-	4,  // 11: skein.api.v1.NodeFacts.routes:type_name -> skein.api.v1.FactRoute
-	5,  // 12: skein.api.v1.NodeFacts.ports:type_name -> skein.api.v1.FactPort
-	0,  // 13: skein.api.v1.NodeFacts.encryption:type_name -> skein.api.v1.Encryption
-	33, // 14: skein.api.v1.Hello.statuses:type_name -> skein.api.v1.TaskReport
-	13, // 15: skein.api.v1.Hello.acks:type_name -> skein.api.v1.TableAck
-	30, // 16: skein.api.v1.Hello.tls:type_name -> skein.api.v1.NodeTLS
-	9,  // 17: skein.api.v1.Hello.tables:type_name -> skein.api.v1.TableDigest
-	31, // 18: skein.api.v1.Hello.crypt:type_name -> skein.api.v1.NodeCrypt
-	10, // 19: skein.api.v1.Hello.addrs:type_name -> skein.api.v1.NodeAddrs
-	34, // 20: skein.api.v1.Hello.delay:type_name -> skein.api.v1.NodeDelay
-	32, // 21: skein.api.v1.Hello.conditions:type_name -> skein.api.v1.NodeCondition
-	34, // 22: skein.api.v1.Heartbeat.delay:type_name -> skein.api.v1.NodeDelay
-	33, // 23: skein.api.v1.StatusBatch.reports:type_name -> skein.api.v1.TaskReport
-	17, // 24: skein.api.v1.ManagerMessage.welcome:type_name -> skein.api.v1.Welcome
-	21, // 25: skein.api.v1.ManagerMessage.assignments:type_name -> skein.api.v1.AssignmentUpdate
-	24, // 26: skein.api.v1.ManagerMessage.table:type_name -> skein.api.v1.TableUpdate
-	19, // 27: skein.api.v1.ManagerMessage.managers:type_name -> skein.api.v1.ManagerList
-	18, // 28: skein.api.v1.ManagerMessage.heartbeat:type_name -> skein.api.v1.HeartbeatReply
-	16, // 29: skein.api.v1.ManagerMessage.dependencies:type_name -> skein.api.v1.DependencyUpdate
-	15, // 30: skein.api.v1.ManagerMessage.credentials:type_name -> skein.api.v1.Credentials
-	6,  // 31: skein.api.v1.ManagerMessage.facts:type_name -> skein.api.v1.FactsRequest
-	35, // 32: skein.api.v1.Credentials.registry_tokens:type_name -> skein.api.v1.RegistryToken
-	36, // 33: skein.api.v1.DependencyUpdate.set:type_name -> skein.api.v1.DependencyRecord
-	37, // 34: skein.api.v1.Welcome.node:type_name -> skein.api.v1.NodeRecord
-	20, // 35: skein.api.v1.ManagerList.managers:type_name -> skein.api.v1.ManagerPeer
-	23, // 36: skein.api.v1.AssignmentUpdate.set:type_name -> skein.api.v1.Assignment
-	38, // 37: skein.api.v1.AssignmentUpdate.networks:type_name -> skein.api.v1.NetworkRecord
-	22, // 38: skein.api.v1.AssignmentUpdate.templates:type_name -> skein.api.v1.Template
-	39, // 39: skein.api.v1.Template.ports:type_name -> skein.api.v1.PortConfig
-	40, // 40: skein.api.v1.Assignment.attachments:type_name -> skein.api.v1.Attachment
-	39, // 41: skein.api.v1.Assignment.ports:type_name -> skein.api.v1.PortConfig
-	41, // 42: skein.api.v1.Assignment.generic:type_name -> skein.api.v1.GenericResource
-	38, // 43: skein.api.v1.TableUpdate.network:type_name -> skein.api.v1.NetworkRecord
-	26, // 44: skein.api.v1.TableUpdate.nodes:type_name -> skein.api.v1.NodeEndpoint
-	27, // 45: skein.api.v1.TableUpdate.services:type_name -> skein.api.v1.ServiceEndpoint
-	29, // 46: skein.api.v1.TableUpdate.endpoints:type_name -> skein.api.v1.TaskEndpoint
-	25, // 47: skein.api.v1.TableUpdate.underlay:type_name -> skein.api.v1.Underlay
-	0,  // 48: skein.api.v1.Underlay.encryption:type_name -> skein.api.v1.Encryption
-	42, // 49: skein.api.v1.NodeEndpoint.keys:type_name -> skein.api.v1.CryptKey
-	39, // 50: skein.api.v1.ServiceEndpoint.ports:type_name -> skein.api.v1.PortConfig
-	28, // 51: skein.api.v1.ServiceEndpoint.bound_ports:type_name -> skein.api.v1.BoundPort
-	39, // 52: skein.api.v1.BoundPort.port:type_name -> skein.api.v1.PortConfig
-	39, // 53: skein.api.v1.TaskEndpoint.host_ports:type_name -> skein.api.v1.PortConfig
-	28, // 54: skein.api.v1.TaskEndpoint.bound_host_ports:type_name -> skein.api.v1.BoundPort
-	1,  // 55: skein.api.v1.Dispatcher.Session:input_type -> skein.api.v1.AgentMessage
-	14, // 56: skein.api.v1.Dispatcher.Session:output_type -> skein.api.v1.ManagerMessage
-	56, // [56:57] is the sub-list for method output_type
-	55, // [55:56] is the sub-list for method input_type
-	55, // [55:55] is the sub-list for extension type_name
-	55, // [55:55] is the sub-list for extension extendee
-	0,  // [0:55] is the sub-list for field type_name
+	9,  // 0: skein.api.v1.AgentMessage.hello:type_name -> skein.api.v1.Hello
+	12, // 1: skein.api.v1.AgentMessage.heartbeat:type_name -> skein.api.v1.Heartbeat
+	13, // 2: skein.api.v1.AgentMessage.statuses:type_name -> skein.api.v1.StatusBatch
+	14, // 3: skein.api.v1.AgentMessage.ack:type_name -> skein.api.v1.TableAck
+	31, // 4: skein.api.v1.AgentMessage.tls:type_name -> skein.api.v1.NodeTLS
+	8,  // 5: skein.api.v1.AgentMessage.goodbye:type_name -> skein.api.v1.Goodbye
+	4,  // 6: skein.api.v1.AgentMessage.facts:type_name -> skein.api.v1.NodeFacts
+	32, // 7: skein.api.v1.AgentMessage.crypt:type_name -> skein.api.v1.NodeCrypt
+	11, // 8: skein.api.v1.AgentMessage.addrs:type_name -> skein.api.v1.NodeAddrs
+	3,  // 9: skein.api.v1.AgentMessage.conditions:type_name -> skein.api.v1.NodeConditions
+	33, // 10: skein.api.v1.NodeConditions.list:type_name -> skein.api.v1.NodeCondition
+	5,  // 11: skein.api.v1.NodeFacts.routes:type_name -> skein.api.v1.FactRoute
+	6,  // 12: skein.api.v1.NodeFacts.ports:type_name -> skein.api.v1.FactPort
+	1,  // 13: skein.api.v1.NodeFacts.encryption:type_name -> skein.api.v1.Encryption
+	34, // 14: skein.api.v1.Hello.statuses:type_name -> skein.api.v1.TaskReport
+	14, // 15: skein.api.v1.Hello.acks:type_name -> skein.api.v1.TableAck
+	31, // 16: skein.api.v1.Hello.tls:type_name -> skein.api.v1.NodeTLS
+	10, // 17: skein.api.v1.Hello.tables:type_name -> skein.api.v1.TableDigest
+	32, // 18: skein.api.v1.Hello.crypt:type_name -> skein.api.v1.NodeCrypt
+	11, // 19: skein.api.v1.Hello.addrs:type_name -> skein.api.v1.NodeAddrs
+	35, // 20: skein.api.v1.Hello.delay:type_name -> skein.api.v1.NodeDelay
+	33, // 21: skein.api.v1.Hello.conditions:type_name -> skein.api.v1.NodeCondition
+	35, // 22: skein.api.v1.Heartbeat.delay:type_name -> skein.api.v1.NodeDelay
+	34, // 23: skein.api.v1.StatusBatch.reports:type_name -> skein.api.v1.TaskReport
+	18, // 24: skein.api.v1.ManagerMessage.welcome:type_name -> skein.api.v1.Welcome
+	22, // 25: skein.api.v1.ManagerMessage.assignments:type_name -> skein.api.v1.AssignmentUpdate
+	25, // 26: skein.api.v1.ManagerMessage.table:type_name -> skein.api.v1.TableUpdate
+	20, // 27: skein.api.v1.ManagerMessage.managers:type_name -> skein.api.v1.ManagerList
+	19, // 28: skein.api.v1.ManagerMessage.heartbeat:type_name -> skein.api.v1.HeartbeatReply
+	17, // 29: skein.api.v1.ManagerMessage.dependencies:type_name -> skein.api.v1.DependencyUpdate
+	16, // 30: skein.api.v1.ManagerMessage.credentials:type_name -> skein.api.v1.Credentials
+	7,  // 31: skein.api.v1.ManagerMessage.facts:type_name -> skein.api.v1.FactsRequest
+	36, // 32: skein.api.v1.Credentials.registry_tokens:type_name -> skein.api.v1.RegistryToken
+	37, // 33: skein.api.v1.DependencyUpdate.set:type_name -> skein.api.v1.DependencyRecord
+	38, // 34: skein.api.v1.Welcome.node:type_name -> skein.api.v1.NodeRecord
+	21, // 35: skein.api.v1.ManagerList.managers:type_name -> skein.api.v1.ManagerPeer
+	24, // 36: skein.api.v1.AssignmentUpdate.set:type_name -> skein.api.v1.Assignment
+	39, // 37: skein.api.v1.AssignmentUpdate.networks:type_name -> skein.api.v1.NetworkRecord
+	23, // 38: skein.api.v1.AssignmentUpdate.templates:type_name -> skein.api.v1.Template
+	40, // 39: skein.api.v1.Template.ports:type_name -> skein.api.v1.PortConfig
+	41, // 40: skein.api.v1.Assignment.attachments:type_name -> skein.api.v1.Attachment
+	40, // 41: skein.api.v1.Assignment.ports:type_name -> skein.api.v1.PortConfig
+	42, // 42: skein.api.v1.Assignment.generic:type_name -> skein.api.v1.GenericResource
+	0,  // 43: skein.api.v1.Assignment.if_unhealthy:type_name -> skein.api.v1.UnhealthyOrder
+	39, // 44: skein.api.v1.TableUpdate.network:type_name -> skein.api.v1.NetworkRecord
+	27, // 45: skein.api.v1.TableUpdate.nodes:type_name -> skein.api.v1.NodeEndpoint
+	28, // 46: skein.api.v1.TableUpdate.services:type_name -> skein.api.v1.ServiceEndpoint
+	30, // 47: skein.api.v1.TableUpdate.endpoints:type_name -> skein.api.v1.TaskEndpoint
+	26, // 48: skein.api.v1.TableUpdate.underlay:type_name -> skein.api.v1.Underlay
+	1,  // 49: skein.api.v1.Underlay.encryption:type_name -> skein.api.v1.Encryption
+	43, // 50: skein.api.v1.NodeEndpoint.keys:type_name -> skein.api.v1.CryptKey
+	40, // 51: skein.api.v1.ServiceEndpoint.ports:type_name -> skein.api.v1.PortConfig
+	29, // 52: skein.api.v1.ServiceEndpoint.bound_ports:type_name -> skein.api.v1.BoundPort
+	40, // 53: skein.api.v1.BoundPort.port:type_name -> skein.api.v1.PortConfig
+	40, // 54: skein.api.v1.TaskEndpoint.host_ports:type_name -> skein.api.v1.PortConfig
+	29, // 55: skein.api.v1.TaskEndpoint.bound_host_ports:type_name -> skein.api.v1.BoundPort
+	2,  // 56: skein.api.v1.Dispatcher.Session:input_type -> skein.api.v1.AgentMessage
+	15, // 57: skein.api.v1.Dispatcher.Session:output_type -> skein.api.v1.ManagerMessage
+	57, // [57:58] is the sub-list for method output_type
+	56, // [56:57] is the sub-list for method input_type
+	56, // [56:56] is the sub-list for extension type_name
+	56, // [56:56] is the sub-list for extension extendee
+	0,  // [0:56] is the sub-list for field type_name
 }
 
 func init() { file_dispatcher_proto_init() }
@@ -3105,7 +3184,7 @@ func file_dispatcher_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_dispatcher_proto_rawDesc), len(file_dispatcher_proto_rawDesc)),
-			NumEnums:      1,
+			NumEnums:      2,
 			NumMessages:   29,
 			NumExtensions: 0,
 			NumServices:   1,

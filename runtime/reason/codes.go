@@ -53,6 +53,7 @@ const (
 	NotListening     Code = "not-listening"     // on the target of a published port
 	RouteUnreachable Code = "route-unreachable" // it does not listen where a route leads
 	Leaving          Code = "leaving"           // it is unhealthy, gets no new clients, and is about to be ended
+	CheckFails       Code = "check-fails"       // it fails its health check and still gets clients; see Reason.Check
 	Exited           Code = "exited"
 	OutOfMemory      Code = "out-of-memory"
 	Unhealthy        Code = "unhealthy"

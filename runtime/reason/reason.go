@@ -21,7 +21,19 @@ type Reason struct {
 	Other  string `json:",omitempty"` // a second host name
 	// Cause is set for a task that its node or an operator has ended. Read it with the Cause method of the task or its report.
 	Cause Cause `json:",omitempty"`
+	// Check is set for a running task that fails its health check, whatever else Code says of it.
+	Check Check `json:",omitempty"`
 }
+
+// Check says how the health check of a running task goes. Its values are stored and sent to other versions.
+type Check string
+
+// The states of a health check.
+const (
+	CheckPassing   Check = ""
+	CheckFailing   Check = "failing"   // the last probe failed, and retries are left
+	CheckUnhealthy Check = "unhealthy" // no retry is left
+)
 
 // Cause says who ended a task. Its values are stored and sent to other versions.
 type Cause string

@@ -28,6 +28,7 @@ const (
 	Cron         = "cron"
 	Memory       = "memory"
 	VolumeSplit  = "volume-split"
+	Unhealthy    = "unhealthy"
 )
 
 // Kinds lists the kinds of alerts.
@@ -36,7 +37,9 @@ func Kinds() []string {
 }
 
 // NewerKinds are those that managers know from api.LevelGates on.
-func NewerKinds() []string { return []string{ServiceDown, Requests, Cron, Memory, VolumeSplit} }
+func NewerKinds() []string {
+	return []string{ServiceDown, Requests, Cron, Memory, VolumeSplit, Unhealthy}
+}
 
 // The states of an alert, which are also the actions of its events.
 const (

@@ -27,6 +27,7 @@ const (
 	NoTask    Code = "no-task"
 	FewTasks  Code = "few-tasks"
 	CrashLoop Code = "crash-loop"
+	Unhealthy Code = "unhealthy" // most replicas fail their health check, and are kept in service
 	Memory    Code = "memory"
 	Requests  Code = "requests"
 	Slow      Code = "slow"
