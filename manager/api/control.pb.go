@@ -24,6 +24,59 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// A greater value is better.
+type LogHealth_State int32
+
+const (
+	LogHealth_UNWRITABLE LogHealth_State = 0 // the write failed, or did not end in time
+	LogHealth_NO_ROOM    LogHealth_State = 1 // it can vote and follow, but as the leader it would refuse writes
+	LogHealth_SUSPECT    LogHealth_State = 2 // it can write, but its node reports a condition of the disk
+	LogHealth_SOUND      LogHealth_State = 3
+)
+
+// Enum value maps for LogHealth_State.
+var (
+	LogHealth_State_name = map[int32]string{
+		0: "UNWRITABLE",
+		1: "NO_ROOM",
+		2: "SUSPECT",
+		3: "SOUND",
+	}
+	LogHealth_State_value = map[string]int32{
+		"UNWRITABLE": 0,
+		"NO_ROOM":    1,
+		"SUSPECT":    2,
+		"SOUND":      3,
+	}
+)
+
+func (x LogHealth_State) Enum() *LogHealth_State {
+	p := new(LogHealth_State)
+	*p = x
+	return p
+}
+
+func (x LogHealth_State) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (LogHealth_State) Descriptor() protoreflect.EnumDescriptor {
+	return file_control_proto_enumTypes[0].Descriptor()
+}
+
+func (LogHealth_State) Type() protoreflect.EnumType {
+	return &file_control_proto_enumTypes[0]
+}
+
+func (x LogHealth_State) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use LogHealth_State.Descriptor instead.
+func (LogHealth_State) EnumDescriptor() ([]byte, []int) {
+	return file_control_proto_rawDescGZIP(), []int{44, 0}
+}
+
 // NodeNetworksRequest asks for the networks that concern a node: attachable ones, and those that something on it is on.
 // With ref (id, unique id prefix, or name) it is that network alone, also one that does not concern the node: who names it knows of it.
 type NodeNetworksRequest struct {
@@ -3026,6 +3079,51 @@ func (x *IssueReply) GetChainPem() []byte {
 	return nil
 }
 
+// LogHealth is how well a manager can write its Raft log at this moment. Each manager answers for itself, after a trial write.
+type LogHealth struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	State         LogHealth_State        `protobuf:"varint,1,opt,name=state,proto3,enum=skein.api.v1.LogHealth_State" json:"state,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LogHealth) Reset() {
+	*x = LogHealth{}
+	mi := &file_control_proto_msgTypes[44]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LogHealth) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LogHealth) ProtoMessage() {}
+
+func (x *LogHealth) ProtoReflect() protoreflect.Message {
+	mi := &file_control_proto_msgTypes[44]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LogHealth.ProtoReflect.Descriptor instead.
+func (*LogHealth) Descriptor() ([]byte, []int) {
+	return file_control_proto_rawDescGZIP(), []int{44}
+}
+
+func (x *LogHealth) GetState() LogHealth_State {
+	if x != nil {
+		return x.State
+	}
+	return LogHealth_UNWRITABLE
+}
+
 type MemberRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	NodeId        string                 `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
@@ -3037,7 +3135,7 @@ type MemberRequest struct {
 
 func (x *MemberRequest) Reset() {
 	*x = MemberRequest{}
-	mi := &file_control_proto_msgTypes[44]
+	mi := &file_control_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3049,7 +3147,7 @@ func (x *MemberRequest) String() string {
 func (*MemberRequest) ProtoMessage() {}
 
 func (x *MemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_control_proto_msgTypes[44]
+	mi := &file_control_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3062,7 +3160,7 @@ func (x *MemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberRequest.ProtoReflect.Descriptor instead.
 func (*MemberRequest) Descriptor() ([]byte, []int) {
-	return file_control_proto_rawDescGZIP(), []int{44}
+	return file_control_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *MemberRequest) GetNodeId() string {
@@ -3095,7 +3193,7 @@ type MemberReply struct {
 
 func (x *MemberReply) Reset() {
 	*x = MemberReply{}
-	mi := &file_control_proto_msgTypes[45]
+	mi := &file_control_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3107,7 +3205,7 @@ func (x *MemberReply) String() string {
 func (*MemberReply) ProtoMessage() {}
 
 func (x *MemberReply) ProtoReflect() protoreflect.Message {
-	mi := &file_control_proto_msgTypes[45]
+	mi := &file_control_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3120,7 +3218,7 @@ func (x *MemberReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberReply.ProtoReflect.Descriptor instead.
 func (*MemberReply) Descriptor() ([]byte, []int) {
-	return file_control_proto_rawDescGZIP(), []int{45}
+	return file_control_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *MemberReply) GetManagers() []*ManagerPeer {
@@ -3144,7 +3242,7 @@ type VolumePart struct {
 
 func (x *VolumePart) Reset() {
 	*x = VolumePart{}
-	mi := &file_control_proto_msgTypes[46]
+	mi := &file_control_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3156,7 +3254,7 @@ func (x *VolumePart) String() string {
 func (*VolumePart) ProtoMessage() {}
 
 func (x *VolumePart) ProtoReflect() protoreflect.Message {
-	mi := &file_control_proto_msgTypes[46]
+	mi := &file_control_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3169,7 +3267,7 @@ func (x *VolumePart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumePart.ProtoReflect.Descriptor instead.
 func (*VolumePart) Descriptor() ([]byte, []int) {
-	return file_control_proto_rawDescGZIP(), []int{46}
+	return file_control_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *VolumePart) GetName() string {
@@ -3218,7 +3316,7 @@ type ManagersCall struct {
 
 func (x *ManagersCall) Reset() {
 	*x = ManagersCall{}
-	mi := &file_control_proto_msgTypes[47]
+	mi := &file_control_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3230,7 +3328,7 @@ func (x *ManagersCall) String() string {
 func (*ManagersCall) ProtoMessage() {}
 
 func (x *ManagersCall) ProtoReflect() protoreflect.Message {
-	mi := &file_control_proto_msgTypes[47]
+	mi := &file_control_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3243,7 +3341,7 @@ func (x *ManagersCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ManagersCall.ProtoReflect.Descriptor instead.
 func (*ManagersCall) Descriptor() ([]byte, []int) {
-	return file_control_proto_rawDescGZIP(), []int{47}
+	return file_control_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ManagersCall) GetGeneration() uint64 {
@@ -3277,7 +3375,7 @@ type PullImageRequest struct {
 
 func (x *PullImageRequest) Reset() {
 	*x = PullImageRequest{}
-	mi := &file_control_proto_msgTypes[48]
+	mi := &file_control_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3289,7 +3387,7 @@ func (x *PullImageRequest) String() string {
 func (*PullImageRequest) ProtoMessage() {}
 
 func (x *PullImageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_control_proto_msgTypes[48]
+	mi := &file_control_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3302,7 +3400,7 @@ func (x *PullImageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PullImageRequest.ProtoReflect.Descriptor instead.
 func (*PullImageRequest) Descriptor() ([]byte, []int) {
-	return file_control_proto_rawDescGZIP(), []int{48}
+	return file_control_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *PullImageRequest) GetImage() string {
@@ -3334,7 +3432,7 @@ type TaskLogsRequest struct {
 
 func (x *TaskLogsRequest) Reset() {
 	*x = TaskLogsRequest{}
-	mi := &file_control_proto_msgTypes[49]
+	mi := &file_control_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3346,7 +3444,7 @@ func (x *TaskLogsRequest) String() string {
 func (*TaskLogsRequest) ProtoMessage() {}
 
 func (x *TaskLogsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_control_proto_msgTypes[49]
+	mi := &file_control_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3359,7 +3457,7 @@ func (x *TaskLogsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskLogsRequest.ProtoReflect.Descriptor instead.
 func (*TaskLogsRequest) Descriptor() ([]byte, []int) {
-	return file_control_proto_rawDescGZIP(), []int{49}
+	return file_control_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *TaskLogsRequest) GetTaskId() string {
@@ -3422,7 +3520,7 @@ type LogChunk struct {
 
 func (x *LogChunk) Reset() {
 	*x = LogChunk{}
-	mi := &file_control_proto_msgTypes[50]
+	mi := &file_control_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3434,7 +3532,7 @@ func (x *LogChunk) String() string {
 func (*LogChunk) ProtoMessage() {}
 
 func (x *LogChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_control_proto_msgTypes[50]
+	mi := &file_control_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3447,7 +3545,7 @@ func (x *LogChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogChunk.ProtoReflect.Descriptor instead.
 func (*LogChunk) Descriptor() ([]byte, []int) {
-	return file_control_proto_rawDescGZIP(), []int{50}
+	return file_control_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *LogChunk) GetTime() int64 {
@@ -3728,7 +3826,15 @@ const file_control_proto_rawDesc = "" +
 	"\n" +
 	"gossip_key\x18\x05 \x01(\fR\tgossipKey\x12\x1b\n" +
 	"\ttrust_pem\x18\x06 \x01(\fR\btrustPem\x12\x1b\n" +
-	"\tchain_pem\x18\a \x01(\fR\bchainPem\"j\n" +
+	"\tchain_pem\x18\a \x01(\fR\bchainPem\"~\n" +
+	"\tLogHealth\x123\n" +
+	"\x05state\x18\x01 \x01(\x0e2\x1d.skein.api.v1.LogHealth.StateR\x05state\"<\n" +
+	"\x05State\x12\x0e\n" +
+	"\n" +
+	"UNWRITABLE\x10\x00\x12\v\n" +
+	"\aNO_ROOM\x10\x01\x12\v\n" +
+	"\aSUSPECT\x10\x02\x12\t\n" +
+	"\x05SOUND\x10\x03\"j\n" +
 	"\rMemberRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x1b\n" +
 	"\traft_addr\x18\x02 \x01(\tR\braftAddr\x12#\n" +
@@ -3816,11 +3922,12 @@ const file_control_proto_rawDesc = "" +
 	"\x02CA\x126\n" +
 	"\tGetRootCA\x12\x13.skein.api.v1.Empty\x1a\x14.skein.api.v1.RootCA\x12H\n" +
 	"\x10IssueCertificate\x12\x1a.skein.api.v1.IssueRequest\x1a\x18.skein.api.v1.IssueReply\x12H\n" +
-	"\x10RenewCertificate\x12\x1a.skein.api.v1.IssueRequest\x1a\x18.skein.api.v1.IssueReply2\x87\x01\n" +
+	"\x10RenewCertificate\x12\x1a.skein.api.v1.IssueRequest\x1a\x18.skein.api.v1.IssueReply2\xc1\x01\n" +
 	"\n" +
 	"Membership\x12>\n" +
 	"\x04Join\x12\x1b.skein.api.v1.MemberRequest\x1a\x19.skein.api.v1.MemberReply\x129\n" +
-	"\x05Leave\x12\x1b.skein.api.v1.MemberRequest\x1a\x13.skein.api.v1.Empty2\xde\x03\n" +
+	"\x05Leave\x12\x1b.skein.api.v1.MemberRequest\x1a\x13.skein.api.v1.Empty\x128\n" +
+	"\bCheckLog\x12\x13.skein.api.v1.Empty\x1a\x17.skein.api.v1.LogHealth2\xde\x03\n" +
 	"\x05Agent\x12C\n" +
 	"\bTaskLogs\x12\x1d.skein.api.v1.TaskLogsRequest\x1a\x16.skein.api.v1.LogChunk0\x01\x120\n" +
 	"\x04Ping\x12\x13.skein.api.v1.Empty\x1a\x13.skein.api.v1.Empty\x12J\n" +
@@ -3843,198 +3950,204 @@ func file_control_proto_rawDescGZIP() []byte {
 	return file_control_proto_rawDescData
 }
 
-var file_control_proto_msgTypes = make([]protoimpl.MessageInfo, 54)
+var file_control_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_control_proto_msgTypes = make([]protoimpl.MessageInfo, 55)
 var file_control_proto_goTypes = []any{
-	(*NodeNetworksRequest)(nil),   // 0: skein.api.v1.NodeNetworksRequest
-	(*AttachRequest)(nil),         // 1: skein.api.v1.AttachRequest
-	(*AttachReply)(nil),           // 2: skein.api.v1.AttachReply
-	(*RegistryTokens)(nil),        // 3: skein.api.v1.RegistryTokens
-	(*JoinTokenRequest)(nil),      // 4: skein.api.v1.JoinTokenRequest
-	(*TokenInfos)(nil),            // 5: skein.api.v1.TokenInfos
-	(*TokenInfo)(nil),             // 6: skein.api.v1.TokenInfo
-	(*Empty)(nil),                 // 7: skein.api.v1.Empty
-	(*DependencyRequest)(nil),     // 8: skein.api.v1.DependencyRequest
-	(*DependencyListRequest)(nil), // 9: skein.api.v1.DependencyListRequest
-	(*Object)(nil),                // 10: skein.api.v1.Object
-	(*Objects)(nil),               // 11: skein.api.v1.Objects
-	(*GetRequest)(nil),            // 12: skein.api.v1.GetRequest
-	(*ListRequest)(nil),           // 13: skein.api.v1.ListRequest
-	(*StringList)(nil),            // 14: skein.api.v1.StringList
-	(*Registries)(nil),            // 15: skein.api.v1.Registries
-	(*RegistryAuthRequest)(nil),   // 16: skein.api.v1.RegistryAuthRequest
-	(*RegistryAuth)(nil),          // 17: skein.api.v1.RegistryAuth
-	(*CreateRequest)(nil),         // 18: skein.api.v1.CreateRequest
-	(*Created)(nil),               // 19: skein.api.v1.Created
-	(*UpdateRequest)(nil),         // 20: skein.api.v1.UpdateRequest
-	(*RevisionsRequest)(nil),      // 21: skein.api.v1.RevisionsRequest
-	(*UnlockKey)(nil),             // 22: skein.api.v1.UnlockKey
-	(*Updated)(nil),               // 23: skein.api.v1.Updated
-	(*RemoveRequest)(nil),         // 24: skein.api.v1.RemoveRequest
-	(*UpgradeRequest)(nil),        // 25: skein.api.v1.UpgradeRequest
-	(*UpgradeStatus)(nil),         // 26: skein.api.v1.UpgradeStatus
-	(*NodeBuild)(nil),             // 27: skein.api.v1.NodeBuild
-	(*RebalanceRequest)(nil),      // 28: skein.api.v1.RebalanceRequest
-	(*VolumeMoveRequest)(nil),     // 29: skein.api.v1.VolumeMoveRequest
-	(*VolumeMovePlan)(nil),        // 30: skein.api.v1.VolumeMovePlan
-	(*RebalanceReply)(nil),        // 31: skein.api.v1.RebalanceReply
-	(*TaskMovePlan)(nil),          // 32: skein.api.v1.TaskMovePlan
-	(*NetStatusReply)(nil),        // 33: skein.api.v1.NetStatusReply
-	(*NetStatusRow)(nil),          // 34: skein.api.v1.NetStatusRow
-	(*NetStatusNode)(nil),         // 35: skein.api.v1.NetStatusNode
-	(*NetCheckRequest)(nil),       // 36: skein.api.v1.NetCheckRequest
-	(*NetCheckReply)(nil),         // 37: skein.api.v1.NetCheckReply
-	(*NetPath)(nil),               // 38: skein.api.v1.NetPath
-	(*NetCheckNode)(nil),          // 39: skein.api.v1.NetCheckNode
-	(*NetDifference)(nil),         // 40: skein.api.v1.NetDifference
-	(*RootCA)(nil),                // 41: skein.api.v1.RootCA
-	(*IssueRequest)(nil),          // 42: skein.api.v1.IssueRequest
-	(*IssueReply)(nil),            // 43: skein.api.v1.IssueReply
-	(*MemberRequest)(nil),         // 44: skein.api.v1.MemberRequest
-	(*MemberReply)(nil),           // 45: skein.api.v1.MemberReply
-	(*VolumePart)(nil),            // 46: skein.api.v1.VolumePart
-	(*ManagersCall)(nil),          // 47: skein.api.v1.ManagersCall
-	(*PullImageRequest)(nil),      // 48: skein.api.v1.PullImageRequest
-	(*TaskLogsRequest)(nil),       // 49: skein.api.v1.TaskLogsRequest
-	(*LogChunk)(nil),              // 50: skein.api.v1.LogChunk
-	nil,                           // 51: skein.api.v1.DependencyListRequest.FiltersEntry
-	nil,                           // 52: skein.api.v1.ListRequest.FiltersEntry
-	nil,                           // 53: skein.api.v1.VolumePart.LabelsEntry
-	(*AttachmentWish)(nil),        // 54: skein.api.v1.AttachmentWish
-	(*AttachmentRecord)(nil),      // 55: skein.api.v1.AttachmentRecord
-	(*RegistryToken)(nil),         // 56: skein.api.v1.RegistryToken
-	(*RegistryRecord)(nil),        // 57: skein.api.v1.RegistryRecord
-	(*ManagerPeer)(nil),           // 58: skein.api.v1.ManagerPeer
+	(LogHealth_State)(0),          // 0: skein.api.v1.LogHealth.State
+	(*NodeNetworksRequest)(nil),   // 1: skein.api.v1.NodeNetworksRequest
+	(*AttachRequest)(nil),         // 2: skein.api.v1.AttachRequest
+	(*AttachReply)(nil),           // 3: skein.api.v1.AttachReply
+	(*RegistryTokens)(nil),        // 4: skein.api.v1.RegistryTokens
+	(*JoinTokenRequest)(nil),      // 5: skein.api.v1.JoinTokenRequest
+	(*TokenInfos)(nil),            // 6: skein.api.v1.TokenInfos
+	(*TokenInfo)(nil),             // 7: skein.api.v1.TokenInfo
+	(*Empty)(nil),                 // 8: skein.api.v1.Empty
+	(*DependencyRequest)(nil),     // 9: skein.api.v1.DependencyRequest
+	(*DependencyListRequest)(nil), // 10: skein.api.v1.DependencyListRequest
+	(*Object)(nil),                // 11: skein.api.v1.Object
+	(*Objects)(nil),               // 12: skein.api.v1.Objects
+	(*GetRequest)(nil),            // 13: skein.api.v1.GetRequest
+	(*ListRequest)(nil),           // 14: skein.api.v1.ListRequest
+	(*StringList)(nil),            // 15: skein.api.v1.StringList
+	(*Registries)(nil),            // 16: skein.api.v1.Registries
+	(*RegistryAuthRequest)(nil),   // 17: skein.api.v1.RegistryAuthRequest
+	(*RegistryAuth)(nil),          // 18: skein.api.v1.RegistryAuth
+	(*CreateRequest)(nil),         // 19: skein.api.v1.CreateRequest
+	(*Created)(nil),               // 20: skein.api.v1.Created
+	(*UpdateRequest)(nil),         // 21: skein.api.v1.UpdateRequest
+	(*RevisionsRequest)(nil),      // 22: skein.api.v1.RevisionsRequest
+	(*UnlockKey)(nil),             // 23: skein.api.v1.UnlockKey
+	(*Updated)(nil),               // 24: skein.api.v1.Updated
+	(*RemoveRequest)(nil),         // 25: skein.api.v1.RemoveRequest
+	(*UpgradeRequest)(nil),        // 26: skein.api.v1.UpgradeRequest
+	(*UpgradeStatus)(nil),         // 27: skein.api.v1.UpgradeStatus
+	(*NodeBuild)(nil),             // 28: skein.api.v1.NodeBuild
+	(*RebalanceRequest)(nil),      // 29: skein.api.v1.RebalanceRequest
+	(*VolumeMoveRequest)(nil),     // 30: skein.api.v1.VolumeMoveRequest
+	(*VolumeMovePlan)(nil),        // 31: skein.api.v1.VolumeMovePlan
+	(*RebalanceReply)(nil),        // 32: skein.api.v1.RebalanceReply
+	(*TaskMovePlan)(nil),          // 33: skein.api.v1.TaskMovePlan
+	(*NetStatusReply)(nil),        // 34: skein.api.v1.NetStatusReply
+	(*NetStatusRow)(nil),          // 35: skein.api.v1.NetStatusRow
+	(*NetStatusNode)(nil),         // 36: skein.api.v1.NetStatusNode
+	(*NetCheckRequest)(nil),       // 37: skein.api.v1.NetCheckRequest
+	(*NetCheckReply)(nil),         // 38: skein.api.v1.NetCheckReply
+	(*NetPath)(nil),               // 39: skein.api.v1.NetPath
+	(*NetCheckNode)(nil),          // 40: skein.api.v1.NetCheckNode
+	(*NetDifference)(nil),         // 41: skein.api.v1.NetDifference
+	(*RootCA)(nil),                // 42: skein.api.v1.RootCA
+	(*IssueRequest)(nil),          // 43: skein.api.v1.IssueRequest
+	(*IssueReply)(nil),            // 44: skein.api.v1.IssueReply
+	(*LogHealth)(nil),             // 45: skein.api.v1.LogHealth
+	(*MemberRequest)(nil),         // 46: skein.api.v1.MemberRequest
+	(*MemberReply)(nil),           // 47: skein.api.v1.MemberReply
+	(*VolumePart)(nil),            // 48: skein.api.v1.VolumePart
+	(*ManagersCall)(nil),          // 49: skein.api.v1.ManagersCall
+	(*PullImageRequest)(nil),      // 50: skein.api.v1.PullImageRequest
+	(*TaskLogsRequest)(nil),       // 51: skein.api.v1.TaskLogsRequest
+	(*LogChunk)(nil),              // 52: skein.api.v1.LogChunk
+	nil,                           // 53: skein.api.v1.DependencyListRequest.FiltersEntry
+	nil,                           // 54: skein.api.v1.ListRequest.FiltersEntry
+	nil,                           // 55: skein.api.v1.VolumePart.LabelsEntry
+	(*AttachmentWish)(nil),        // 56: skein.api.v1.AttachmentWish
+	(*AttachmentRecord)(nil),      // 57: skein.api.v1.AttachmentRecord
+	(*RegistryToken)(nil),         // 58: skein.api.v1.RegistryToken
+	(*RegistryRecord)(nil),        // 59: skein.api.v1.RegistryRecord
+	(*ManagerPeer)(nil),           // 60: skein.api.v1.ManagerPeer
 }
 var file_control_proto_depIdxs = []int32{
-	54, // 0: skein.api.v1.AttachRequest.set:type_name -> skein.api.v1.AttachmentWish
-	55, // 1: skein.api.v1.AttachReply.attachments:type_name -> skein.api.v1.AttachmentRecord
-	56, // 2: skein.api.v1.RegistryTokens.tokens:type_name -> skein.api.v1.RegistryToken
-	6,  // 3: skein.api.v1.TokenInfos.tokens:type_name -> skein.api.v1.TokenInfo
-	51, // 4: skein.api.v1.DependencyListRequest.filters:type_name -> skein.api.v1.DependencyListRequest.FiltersEntry
-	52, // 5: skein.api.v1.ListRequest.filters:type_name -> skein.api.v1.ListRequest.FiltersEntry
-	57, // 6: skein.api.v1.Registries.registries:type_name -> skein.api.v1.RegistryRecord
-	27, // 7: skein.api.v1.UpgradeStatus.nodes:type_name -> skein.api.v1.NodeBuild
-	32, // 8: skein.api.v1.RebalanceReply.moves:type_name -> skein.api.v1.TaskMovePlan
-	34, // 9: skein.api.v1.NetStatusReply.rows:type_name -> skein.api.v1.NetStatusRow
-	35, // 10: skein.api.v1.NetStatusReply.nodes:type_name -> skein.api.v1.NetStatusNode
-	39, // 11: skein.api.v1.NetCheckReply.nodes:type_name -> skein.api.v1.NetCheckNode
-	40, // 12: skein.api.v1.NetCheckNode.differences:type_name -> skein.api.v1.NetDifference
-	38, // 13: skein.api.v1.NetCheckNode.paths:type_name -> skein.api.v1.NetPath
-	58, // 14: skein.api.v1.MemberReply.managers:type_name -> skein.api.v1.ManagerPeer
-	53, // 15: skein.api.v1.VolumePart.labels:type_name -> skein.api.v1.VolumePart.LabelsEntry
-	14, // 16: skein.api.v1.DependencyListRequest.FiltersEntry.value:type_name -> skein.api.v1.StringList
-	14, // 17: skein.api.v1.ListRequest.FiltersEntry.value:type_name -> skein.api.v1.StringList
-	12, // 18: skein.api.v1.Control.GetCluster:input_type -> skein.api.v1.GetRequest
-	20, // 19: skein.api.v1.Control.UpdateCluster:input_type -> skein.api.v1.UpdateRequest
-	7,  // 20: skein.api.v1.Control.GetUnlockKey:input_type -> skein.api.v1.Empty
-	13, // 21: skein.api.v1.Control.ListNodes:input_type -> skein.api.v1.ListRequest
-	12, // 22: skein.api.v1.Control.GetNode:input_type -> skein.api.v1.GetRequest
-	20, // 23: skein.api.v1.Control.UpdateNode:input_type -> skein.api.v1.UpdateRequest
-	24, // 24: skein.api.v1.Control.RemoveNode:input_type -> skein.api.v1.RemoveRequest
-	13, // 25: skein.api.v1.Control.ListServices:input_type -> skein.api.v1.ListRequest
-	12, // 26: skein.api.v1.Control.GetService:input_type -> skein.api.v1.GetRequest
-	18, // 27: skein.api.v1.Control.CreateService:input_type -> skein.api.v1.CreateRequest
-	20, // 28: skein.api.v1.Control.UpdateService:input_type -> skein.api.v1.UpdateRequest
-	24, // 29: skein.api.v1.Control.RemoveService:input_type -> skein.api.v1.RemoveRequest
-	13, // 30: skein.api.v1.Control.ListTasks:input_type -> skein.api.v1.ListRequest
-	12, // 31: skein.api.v1.Control.GetTask:input_type -> skein.api.v1.GetRequest
-	13, // 32: skein.api.v1.Control.ListNetworks:input_type -> skein.api.v1.ListRequest
-	12, // 33: skein.api.v1.Control.GetNetwork:input_type -> skein.api.v1.GetRequest
-	18, // 34: skein.api.v1.Control.CreateNetwork:input_type -> skein.api.v1.CreateRequest
-	24, // 35: skein.api.v1.Control.RemoveNetwork:input_type -> skein.api.v1.RemoveRequest
-	9,  // 36: skein.api.v1.Control.ListDependencies:input_type -> skein.api.v1.DependencyListRequest
-	8,  // 37: skein.api.v1.Control.GetDependency:input_type -> skein.api.v1.DependencyRequest
-	57, // 38: skein.api.v1.Control.SetRegistry:input_type -> skein.api.v1.RegistryRecord
-	7,  // 39: skein.api.v1.Control.ListRegistries:input_type -> skein.api.v1.Empty
-	12, // 40: skein.api.v1.Control.RemoveRegistry:input_type -> skein.api.v1.GetRequest
-	16, // 41: skein.api.v1.Control.GetRegistryAuth:input_type -> skein.api.v1.RegistryAuthRequest
-	8,  // 42: skein.api.v1.Control.CreateDependency:input_type -> skein.api.v1.DependencyRequest
-	8,  // 43: skein.api.v1.Control.UpdateDependency:input_type -> skein.api.v1.DependencyRequest
-	8,  // 44: skein.api.v1.Control.RemoveDependency:input_type -> skein.api.v1.DependencyRequest
-	13, // 45: skein.api.v1.Control.NetStatus:input_type -> skein.api.v1.ListRequest
-	36, // 46: skein.api.v1.Control.NetCheck:input_type -> skein.api.v1.NetCheckRequest
-	21, // 47: skein.api.v1.Control.ListRevisions:input_type -> skein.api.v1.RevisionsRequest
-	4,  // 48: skein.api.v1.Control.CreateJoinToken:input_type -> skein.api.v1.JoinTokenRequest
-	7,  // 49: skein.api.v1.Control.ListJoinTokens:input_type -> skein.api.v1.Empty
-	12, // 50: skein.api.v1.Control.RemoveJoinToken:input_type -> skein.api.v1.GetRequest
-	56, // 51: skein.api.v1.Control.AddRegistryToken:input_type -> skein.api.v1.RegistryToken
-	7,  // 52: skein.api.v1.Control.ListRegistryTokens:input_type -> skein.api.v1.Empty
-	12, // 53: skein.api.v1.Control.RemoveRegistryToken:input_type -> skein.api.v1.GetRequest
-	28, // 54: skein.api.v1.Control.Rebalance:input_type -> skein.api.v1.RebalanceRequest
-	25, // 55: skein.api.v1.Control.Upgrade:input_type -> skein.api.v1.UpgradeRequest
-	29, // 56: skein.api.v1.Control.MoveVolumes:input_type -> skein.api.v1.VolumeMoveRequest
-	0,  // 57: skein.api.v1.Control.ListNodeNetworks:input_type -> skein.api.v1.NodeNetworksRequest
-	1,  // 58: skein.api.v1.Control.Attach:input_type -> skein.api.v1.AttachRequest
-	7,  // 59: skein.api.v1.CA.GetRootCA:input_type -> skein.api.v1.Empty
-	42, // 60: skein.api.v1.CA.IssueCertificate:input_type -> skein.api.v1.IssueRequest
-	42, // 61: skein.api.v1.CA.RenewCertificate:input_type -> skein.api.v1.IssueRequest
-	44, // 62: skein.api.v1.Membership.Join:input_type -> skein.api.v1.MemberRequest
-	44, // 63: skein.api.v1.Membership.Leave:input_type -> skein.api.v1.MemberRequest
-	49, // 64: skein.api.v1.Agent.TaskLogs:input_type -> skein.api.v1.TaskLogsRequest
-	7,  // 65: skein.api.v1.Agent.Ping:input_type -> skein.api.v1.Empty
-	36, // 66: skein.api.v1.Agent.CheckNetworks:input_type -> skein.api.v1.NetCheckRequest
-	47, // 67: skein.api.v1.Agent.FollowManagers:input_type -> skein.api.v1.ManagersCall
-	46, // 68: skein.api.v1.Agent.SendVolume:input_type -> skein.api.v1.VolumePart
-	46, // 69: skein.api.v1.Agent.ReceiveVolume:input_type -> skein.api.v1.VolumePart
-	48, // 70: skein.api.v1.Agent.PullImage:input_type -> skein.api.v1.PullImageRequest
-	10, // 71: skein.api.v1.Control.GetCluster:output_type -> skein.api.v1.Object
-	7,  // 72: skein.api.v1.Control.UpdateCluster:output_type -> skein.api.v1.Empty
-	22, // 73: skein.api.v1.Control.GetUnlockKey:output_type -> skein.api.v1.UnlockKey
-	11, // 74: skein.api.v1.Control.ListNodes:output_type -> skein.api.v1.Objects
-	10, // 75: skein.api.v1.Control.GetNode:output_type -> skein.api.v1.Object
-	7,  // 76: skein.api.v1.Control.UpdateNode:output_type -> skein.api.v1.Empty
-	7,  // 77: skein.api.v1.Control.RemoveNode:output_type -> skein.api.v1.Empty
-	11, // 78: skein.api.v1.Control.ListServices:output_type -> skein.api.v1.Objects
-	10, // 79: skein.api.v1.Control.GetService:output_type -> skein.api.v1.Object
-	19, // 80: skein.api.v1.Control.CreateService:output_type -> skein.api.v1.Created
-	23, // 81: skein.api.v1.Control.UpdateService:output_type -> skein.api.v1.Updated
-	7,  // 82: skein.api.v1.Control.RemoveService:output_type -> skein.api.v1.Empty
-	11, // 83: skein.api.v1.Control.ListTasks:output_type -> skein.api.v1.Objects
-	10, // 84: skein.api.v1.Control.GetTask:output_type -> skein.api.v1.Object
-	11, // 85: skein.api.v1.Control.ListNetworks:output_type -> skein.api.v1.Objects
-	10, // 86: skein.api.v1.Control.GetNetwork:output_type -> skein.api.v1.Object
-	19, // 87: skein.api.v1.Control.CreateNetwork:output_type -> skein.api.v1.Created
-	7,  // 88: skein.api.v1.Control.RemoveNetwork:output_type -> skein.api.v1.Empty
-	11, // 89: skein.api.v1.Control.ListDependencies:output_type -> skein.api.v1.Objects
-	10, // 90: skein.api.v1.Control.GetDependency:output_type -> skein.api.v1.Object
-	7,  // 91: skein.api.v1.Control.SetRegistry:output_type -> skein.api.v1.Empty
-	15, // 92: skein.api.v1.Control.ListRegistries:output_type -> skein.api.v1.Registries
-	7,  // 93: skein.api.v1.Control.RemoveRegistry:output_type -> skein.api.v1.Empty
-	17, // 94: skein.api.v1.Control.GetRegistryAuth:output_type -> skein.api.v1.RegistryAuth
-	19, // 95: skein.api.v1.Control.CreateDependency:output_type -> skein.api.v1.Created
-	7,  // 96: skein.api.v1.Control.UpdateDependency:output_type -> skein.api.v1.Empty
-	7,  // 97: skein.api.v1.Control.RemoveDependency:output_type -> skein.api.v1.Empty
-	33, // 98: skein.api.v1.Control.NetStatus:output_type -> skein.api.v1.NetStatusReply
-	37, // 99: skein.api.v1.Control.NetCheck:output_type -> skein.api.v1.NetCheckReply
-	11, // 100: skein.api.v1.Control.ListRevisions:output_type -> skein.api.v1.Objects
-	6,  // 101: skein.api.v1.Control.CreateJoinToken:output_type -> skein.api.v1.TokenInfo
-	5,  // 102: skein.api.v1.Control.ListJoinTokens:output_type -> skein.api.v1.TokenInfos
-	7,  // 103: skein.api.v1.Control.RemoveJoinToken:output_type -> skein.api.v1.Empty
-	7,  // 104: skein.api.v1.Control.AddRegistryToken:output_type -> skein.api.v1.Empty
-	3,  // 105: skein.api.v1.Control.ListRegistryTokens:output_type -> skein.api.v1.RegistryTokens
-	7,  // 106: skein.api.v1.Control.RemoveRegistryToken:output_type -> skein.api.v1.Empty
-	31, // 107: skein.api.v1.Control.Rebalance:output_type -> skein.api.v1.RebalanceReply
-	26, // 108: skein.api.v1.Control.Upgrade:output_type -> skein.api.v1.UpgradeStatus
-	30, // 109: skein.api.v1.Control.MoveVolumes:output_type -> skein.api.v1.VolumeMovePlan
-	11, // 110: skein.api.v1.Control.ListNodeNetworks:output_type -> skein.api.v1.Objects
-	2,  // 111: skein.api.v1.Control.Attach:output_type -> skein.api.v1.AttachReply
-	41, // 112: skein.api.v1.CA.GetRootCA:output_type -> skein.api.v1.RootCA
-	43, // 113: skein.api.v1.CA.IssueCertificate:output_type -> skein.api.v1.IssueReply
-	43, // 114: skein.api.v1.CA.RenewCertificate:output_type -> skein.api.v1.IssueReply
-	45, // 115: skein.api.v1.Membership.Join:output_type -> skein.api.v1.MemberReply
-	7,  // 116: skein.api.v1.Membership.Leave:output_type -> skein.api.v1.Empty
-	50, // 117: skein.api.v1.Agent.TaskLogs:output_type -> skein.api.v1.LogChunk
-	7,  // 118: skein.api.v1.Agent.Ping:output_type -> skein.api.v1.Empty
-	39, // 119: skein.api.v1.Agent.CheckNetworks:output_type -> skein.api.v1.NetCheckNode
-	7,  // 120: skein.api.v1.Agent.FollowManagers:output_type -> skein.api.v1.Empty
-	46, // 121: skein.api.v1.Agent.SendVolume:output_type -> skein.api.v1.VolumePart
-	46, // 122: skein.api.v1.Agent.ReceiveVolume:output_type -> skein.api.v1.VolumePart
-	7,  // 123: skein.api.v1.Agent.PullImage:output_type -> skein.api.v1.Empty
-	71, // [71:124] is the sub-list for method output_type
-	18, // [18:71] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	56, // 0: skein.api.v1.AttachRequest.set:type_name -> skein.api.v1.AttachmentWish
+	57, // 1: skein.api.v1.AttachReply.attachments:type_name -> skein.api.v1.AttachmentRecord
+	58, // 2: skein.api.v1.RegistryTokens.tokens:type_name -> skein.api.v1.RegistryToken
+	7,  // 3: skein.api.v1.TokenInfos.tokens:type_name -> skein.api.v1.TokenInfo
+	53, // 4: skein.api.v1.DependencyListRequest.filters:type_name -> skein.api.v1.DependencyListRequest.FiltersEntry
+	54, // 5: skein.api.v1.ListRequest.filters:type_name -> skein.api.v1.ListRequest.FiltersEntry
+	59, // 6: skein.api.v1.Registries.registries:type_name -> skein.api.v1.RegistryRecord
+	28, // 7: skein.api.v1.UpgradeStatus.nodes:type_name -> skein.api.v1.NodeBuild
+	33, // 8: skein.api.v1.RebalanceReply.moves:type_name -> skein.api.v1.TaskMovePlan
+	35, // 9: skein.api.v1.NetStatusReply.rows:type_name -> skein.api.v1.NetStatusRow
+	36, // 10: skein.api.v1.NetStatusReply.nodes:type_name -> skein.api.v1.NetStatusNode
+	40, // 11: skein.api.v1.NetCheckReply.nodes:type_name -> skein.api.v1.NetCheckNode
+	41, // 12: skein.api.v1.NetCheckNode.differences:type_name -> skein.api.v1.NetDifference
+	39, // 13: skein.api.v1.NetCheckNode.paths:type_name -> skein.api.v1.NetPath
+	0,  // 14: skein.api.v1.LogHealth.state:type_name -> skein.api.v1.LogHealth.State
+	60, // 15: skein.api.v1.MemberReply.managers:type_name -> skein.api.v1.ManagerPeer
+	55, // 16: skein.api.v1.VolumePart.labels:type_name -> skein.api.v1.VolumePart.LabelsEntry
+	15, // 17: skein.api.v1.DependencyListRequest.FiltersEntry.value:type_name -> skein.api.v1.StringList
+	15, // 18: skein.api.v1.ListRequest.FiltersEntry.value:type_name -> skein.api.v1.StringList
+	13, // 19: skein.api.v1.Control.GetCluster:input_type -> skein.api.v1.GetRequest
+	21, // 20: skein.api.v1.Control.UpdateCluster:input_type -> skein.api.v1.UpdateRequest
+	8,  // 21: skein.api.v1.Control.GetUnlockKey:input_type -> skein.api.v1.Empty
+	14, // 22: skein.api.v1.Control.ListNodes:input_type -> skein.api.v1.ListRequest
+	13, // 23: skein.api.v1.Control.GetNode:input_type -> skein.api.v1.GetRequest
+	21, // 24: skein.api.v1.Control.UpdateNode:input_type -> skein.api.v1.UpdateRequest
+	25, // 25: skein.api.v1.Control.RemoveNode:input_type -> skein.api.v1.RemoveRequest
+	14, // 26: skein.api.v1.Control.ListServices:input_type -> skein.api.v1.ListRequest
+	13, // 27: skein.api.v1.Control.GetService:input_type -> skein.api.v1.GetRequest
+	19, // 28: skein.api.v1.Control.CreateService:input_type -> skein.api.v1.CreateRequest
+	21, // 29: skein.api.v1.Control.UpdateService:input_type -> skein.api.v1.UpdateRequest
+	25, // 30: skein.api.v1.Control.RemoveService:input_type -> skein.api.v1.RemoveRequest
+	14, // 31: skein.api.v1.Control.ListTasks:input_type -> skein.api.v1.ListRequest
+	13, // 32: skein.api.v1.Control.GetTask:input_type -> skein.api.v1.GetRequest
+	14, // 33: skein.api.v1.Control.ListNetworks:input_type -> skein.api.v1.ListRequest
+	13, // 34: skein.api.v1.Control.GetNetwork:input_type -> skein.api.v1.GetRequest
+	19, // 35: skein.api.v1.Control.CreateNetwork:input_type -> skein.api.v1.CreateRequest
+	25, // 36: skein.api.v1.Control.RemoveNetwork:input_type -> skein.api.v1.RemoveRequest
+	10, // 37: skein.api.v1.Control.ListDependencies:input_type -> skein.api.v1.DependencyListRequest
+	9,  // 38: skein.api.v1.Control.GetDependency:input_type -> skein.api.v1.DependencyRequest
+	59, // 39: skein.api.v1.Control.SetRegistry:input_type -> skein.api.v1.RegistryRecord
+	8,  // 40: skein.api.v1.Control.ListRegistries:input_type -> skein.api.v1.Empty
+	13, // 41: skein.api.v1.Control.RemoveRegistry:input_type -> skein.api.v1.GetRequest
+	17, // 42: skein.api.v1.Control.GetRegistryAuth:input_type -> skein.api.v1.RegistryAuthRequest
+	9,  // 43: skein.api.v1.Control.CreateDependency:input_type -> skein.api.v1.DependencyRequest
+	9,  // 44: skein.api.v1.Control.UpdateDependency:input_type -> skein.api.v1.DependencyRequest
+	9,  // 45: skein.api.v1.Control.RemoveDependency:input_type -> skein.api.v1.DependencyRequest
+	14, // 46: skein.api.v1.Control.NetStatus:input_type -> skein.api.v1.ListRequest
+	37, // 47: skein.api.v1.Control.NetCheck:input_type -> skein.api.v1.NetCheckRequest
+	22, // 48: skein.api.v1.Control.ListRevisions:input_type -> skein.api.v1.RevisionsRequest
+	5,  // 49: skein.api.v1.Control.CreateJoinToken:input_type -> skein.api.v1.JoinTokenRequest
+	8,  // 50: skein.api.v1.Control.ListJoinTokens:input_type -> skein.api.v1.Empty
+	13, // 51: skein.api.v1.Control.RemoveJoinToken:input_type -> skein.api.v1.GetRequest
+	58, // 52: skein.api.v1.Control.AddRegistryToken:input_type -> skein.api.v1.RegistryToken
+	8,  // 53: skein.api.v1.Control.ListRegistryTokens:input_type -> skein.api.v1.Empty
+	13, // 54: skein.api.v1.Control.RemoveRegistryToken:input_type -> skein.api.v1.GetRequest
+	29, // 55: skein.api.v1.Control.Rebalance:input_type -> skein.api.v1.RebalanceRequest
+	26, // 56: skein.api.v1.Control.Upgrade:input_type -> skein.api.v1.UpgradeRequest
+	30, // 57: skein.api.v1.Control.MoveVolumes:input_type -> skein.api.v1.VolumeMoveRequest
+	1,  // 58: skein.api.v1.Control.ListNodeNetworks:input_type -> skein.api.v1.NodeNetworksRequest
+	2,  // 59: skein.api.v1.Control.Attach:input_type -> skein.api.v1.AttachRequest
+	8,  // 60: skein.api.v1.CA.GetRootCA:input_type -> skein.api.v1.Empty
+	43, // 61: skein.api.v1.CA.IssueCertificate:input_type -> skein.api.v1.IssueRequest
+	43, // 62: skein.api.v1.CA.RenewCertificate:input_type -> skein.api.v1.IssueRequest
+	46, // 63: skein.api.v1.Membership.Join:input_type -> skein.api.v1.MemberRequest
+	46, // 64: skein.api.v1.Membership.Leave:input_type -> skein.api.v1.MemberRequest
+	8,  // 65: skein.api.v1.Membership.CheckLog:input_type -> skein.api.v1.Empty
+	51, // 66: skein.api.v1.Agent.TaskLogs:input_type -> skein.api.v1.TaskLogsRequest
+	8,  // 67: skein.api.v1.Agent.Ping:input_type -> skein.api.v1.Empty
+	37, // 68: skein.api.v1.Agent.CheckNetworks:input_type -> skein.api.v1.NetCheckRequest
+	49, // 69: skein.api.v1.Agent.FollowManagers:input_type -> skein.api.v1.ManagersCall
+	48, // 70: skein.api.v1.Agent.SendVolume:input_type -> skein.api.v1.VolumePart
+	48, // 71: skein.api.v1.Agent.ReceiveVolume:input_type -> skein.api.v1.VolumePart
+	50, // 72: skein.api.v1.Agent.PullImage:input_type -> skein.api.v1.PullImageRequest
+	11, // 73: skein.api.v1.Control.GetCluster:output_type -> skein.api.v1.Object
+	8,  // 74: skein.api.v1.Control.UpdateCluster:output_type -> skein.api.v1.Empty
+	23, // 75: skein.api.v1.Control.GetUnlockKey:output_type -> skein.api.v1.UnlockKey
+	12, // 76: skein.api.v1.Control.ListNodes:output_type -> skein.api.v1.Objects
+	11, // 77: skein.api.v1.Control.GetNode:output_type -> skein.api.v1.Object
+	8,  // 78: skein.api.v1.Control.UpdateNode:output_type -> skein.api.v1.Empty
+	8,  // 79: skein.api.v1.Control.RemoveNode:output_type -> skein.api.v1.Empty
+	12, // 80: skein.api.v1.Control.ListServices:output_type -> skein.api.v1.Objects
+	11, // 81: skein.api.v1.Control.GetService:output_type -> skein.api.v1.Object
+	20, // 82: skein.api.v1.Control.CreateService:output_type -> skein.api.v1.Created
+	24, // 83: skein.api.v1.Control.UpdateService:output_type -> skein.api.v1.Updated
+	8,  // 84: skein.api.v1.Control.RemoveService:output_type -> skein.api.v1.Empty
+	12, // 85: skein.api.v1.Control.ListTasks:output_type -> skein.api.v1.Objects
+	11, // 86: skein.api.v1.Control.GetTask:output_type -> skein.api.v1.Object
+	12, // 87: skein.api.v1.Control.ListNetworks:output_type -> skein.api.v1.Objects
+	11, // 88: skein.api.v1.Control.GetNetwork:output_type -> skein.api.v1.Object
+	20, // 89: skein.api.v1.Control.CreateNetwork:output_type -> skein.api.v1.Created
+	8,  // 90: skein.api.v1.Control.RemoveNetwork:output_type -> skein.api.v1.Empty
+	12, // 91: skein.api.v1.Control.ListDependencies:output_type -> skein.api.v1.Objects
+	11, // 92: skein.api.v1.Control.GetDependency:output_type -> skein.api.v1.Object
+	8,  // 93: skein.api.v1.Control.SetRegistry:output_type -> skein.api.v1.Empty
+	16, // 94: skein.api.v1.Control.ListRegistries:output_type -> skein.api.v1.Registries
+	8,  // 95: skein.api.v1.Control.RemoveRegistry:output_type -> skein.api.v1.Empty
+	18, // 96: skein.api.v1.Control.GetRegistryAuth:output_type -> skein.api.v1.RegistryAuth
+	20, // 97: skein.api.v1.Control.CreateDependency:output_type -> skein.api.v1.Created
+	8,  // 98: skein.api.v1.Control.UpdateDependency:output_type -> skein.api.v1.Empty
+	8,  // 99: skein.api.v1.Control.RemoveDependency:output_type -> skein.api.v1.Empty
+	34, // 100: skein.api.v1.Control.NetStatus:output_type -> skein.api.v1.NetStatusReply
+	38, // 101: skein.api.v1.Control.NetCheck:output_type -> skein.api.v1.NetCheckReply
+	12, // 102: skein.api.v1.Control.ListRevisions:output_type -> skein.api.v1.Objects
+	7,  // 103: skein.api.v1.Control.CreateJoinToken:output_type -> skein.api.v1.TokenInfo
+	6,  // 104: skein.api.v1.Control.ListJoinTokens:output_type -> skein.api.v1.TokenInfos
+	8,  // 105: skein.api.v1.Control.RemoveJoinToken:output_type -> skein.api.v1.Empty
+	8,  // 106: skein.api.v1.Control.AddRegistryToken:output_type -> skein.api.v1.Empty
+	4,  // 107: skein.api.v1.Control.ListRegistryTokens:output_type -> skein.api.v1.RegistryTokens
+	8,  // 108: skein.api.v1.Control.RemoveRegistryToken:output_type -> skein.api.v1.Empty
+	32, // 109: skein.api.v1.Control.Rebalance:output_type -> skein.api.v1.RebalanceReply
+	27, // 110: skein.api.v1.Control.Upgrade:output_type -> skein.api.v1.UpgradeStatus
+	31, // 111: skein.api.v1.Control.MoveVolumes:output_type -> skein.api.v1.VolumeMovePlan
+	12, // 112: skein.api.v1.Control.ListNodeNetworks:output_type -> skein.api.v1.Objects
+	3,  // 113: skein.api.v1.Control.Attach:output_type -> skein.api.v1.AttachReply
+	42, // 114: skein.api.v1.CA.GetRootCA:output_type -> skein.api.v1.RootCA
+	44, // 115: skein.api.v1.CA.IssueCertificate:output_type -> skein.api.v1.IssueReply
+	44, // 116: skein.api.v1.CA.RenewCertificate:output_type -> skein.api.v1.IssueReply
+	47, // 117: skein.api.v1.Membership.Join:output_type -> skein.api.v1.MemberReply
+	8,  // 118: skein.api.v1.Membership.Leave:output_type -> skein.api.v1.Empty
+	45, // 119: skein.api.v1.Membership.CheckLog:output_type -> skein.api.v1.LogHealth
+	52, // 120: skein.api.v1.Agent.TaskLogs:output_type -> skein.api.v1.LogChunk
+	8,  // 121: skein.api.v1.Agent.Ping:output_type -> skein.api.v1.Empty
+	40, // 122: skein.api.v1.Agent.CheckNetworks:output_type -> skein.api.v1.NetCheckNode
+	8,  // 123: skein.api.v1.Agent.FollowManagers:output_type -> skein.api.v1.Empty
+	48, // 124: skein.api.v1.Agent.SendVolume:output_type -> skein.api.v1.VolumePart
+	48, // 125: skein.api.v1.Agent.ReceiveVolume:output_type -> skein.api.v1.VolumePart
+	8,  // 126: skein.api.v1.Agent.PullImage:output_type -> skein.api.v1.Empty
+	73, // [73:127] is the sub-list for method output_type
+	19, // [19:73] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_control_proto_init() }
@@ -4049,13 +4162,14 @@ func file_control_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_control_proto_rawDesc), len(file_control_proto_rawDesc)),
-			NumEnums:      0,
-			NumMessages:   54,
+			NumEnums:      1,
+			NumMessages:   55,
 			NumExtensions: 0,
 			NumServices:   4,
 		},
 		GoTypes:           file_control_proto_goTypes,
 		DependencyIndexes: file_control_proto_depIdxs,
+		EnumInfos:         file_control_proto_enumTypes,
 		MessageInfos:      file_control_proto_msgTypes,
 	}.Build()
 	File_control_proto = out.File

@@ -1830,8 +1830,9 @@ var CA_ServiceDesc = grpc.ServiceDesc{
 }
 
 const (
-	Membership_Join_FullMethodName  = "/skein.api.v1.Membership/Join"
-	Membership_Leave_FullMethodName = "/skein.api.v1.Membership/Leave"
+	Membership_Join_FullMethodName     = "/skein.api.v1.Membership/Join"
+	Membership_Leave_FullMethodName    = "/skein.api.v1.Membership/Leave"
+	Membership_CheckLog_FullMethodName = "/skein.api.v1.Membership/CheckLog"
 )
 
 // MembershipClient is the client API for Membership service.
@@ -1842,6 +1843,7 @@ const (
 type MembershipClient interface {
 	Join(ctx context.Context, in *MemberRequest, opts ...grpc.CallOption) (*MemberReply, error)
 	Leave(ctx context.Context, in *MemberRequest, opts ...grpc.CallOption) (*Empty, error)
+	CheckLog(ctx context.Context, in *Empty, opts ...grpc.CallOption) (*LogHealth, error)
 }
 
 type membershipClient struct {
@@ -1872,6 +1874,16 @@ func (c *membershipClient) Leave(ctx context.Context, in *MemberRequest, opts ..
 	return out, nil
 }
 
+func (c *membershipClient) CheckLog(ctx context.Context, in *Empty, opts ...grpc.CallOption) (*LogHealth, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(LogHealth)
+	err := c.cc.Invoke(ctx, Membership_CheckLog_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // MembershipServer is the server API for Membership service.
 // All implementations must embed UnimplementedMembershipServer
 // for forward compatibility.
@@ -1880,6 +1892,7 @@ func (c *membershipClient) Leave(ctx context.Context, in *MemberRequest, opts ..
 type MembershipServer interface {
 	Join(context.Context, *MemberRequest) (*MemberReply, error)
 	Leave(context.Context, *MemberRequest) (*Empty, error)
+	CheckLog(context.Context, *Empty) (*LogHealth, error)
 	mustEmbedUnimplementedMembershipServer()
 }
 
@@ -1895,6 +1908,9 @@ func (UnimplementedMembershipServer) Join(context.Context, *MemberRequest) (*Mem
 }
 func (UnimplementedMembershipServer) Leave(context.Context, *MemberRequest) (*Empty, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method Leave not implemented")
+}
+func (UnimplementedMembershipServer) CheckLog(context.Context, *Empty) (*LogHealth, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method CheckLog not implemented")
 }
 func (UnimplementedMembershipServer) mustEmbedUnimplementedMembershipServer() {}
 func (UnimplementedMembershipServer) testEmbeddedByValue()                    {}
@@ -1953,6 +1969,24 @@ func _Membership_Leave_Handler(srv interface{}, ctx context.Context, dec func(in
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Membership_CheckLog_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(Empty)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(MembershipServer).CheckLog(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Membership_CheckLog_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(MembershipServer).CheckLog(ctx, req.(*Empty))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Membership_ServiceDesc is the grpc.ServiceDesc for Membership service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -1967,6 +2001,10 @@ var Membership_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Leave",
 			Handler:    _Membership_Leave_Handler,
+		},
+		{
+			MethodName: "CheckLog",
+			Handler:    _Membership_CheckLog_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

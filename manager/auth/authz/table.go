@@ -36,6 +36,7 @@ func rules() map[string]rule {
 		api.CA_RenewCertificate_FullMethodName: {who: nodes},
 		api.Dispatcher_Session_FullMethodName:  {who: nodes},
 		api.Membership_Join_FullMethodName:     {who: managers, speaksFor: nodeOf},
+		api.Membership_CheckLog_FullMethodName: {who: managers},
 		api.Membership_Leave_FullMethodName:    {who: managers, speaksFor: nodeOf},
 		api.Agent_TaskLogs_FullMethodName:      {who: managers},
 		api.Agent_Ping_FullMethodName:          {who: managers},

@@ -234,11 +234,11 @@ func TestDeadLeader(t *testing.T) {
 }
 
 func TestMethodsOfTheLeader(t *testing.T) {
-	// Each unary method of these services is the leader's, but for the one every manager answers.
+	// Each unary method of these services is the leader's, but for those that every manager answers.
 	for _, d := range []*grpc.ServiceDesc{&api.CA_ServiceDesc, &api.Control_ServiceDesc, &api.Membership_ServiceDesc, &api.Users_ServiceDesc, &api.Features_ServiceDesc, &api.Routes_ServiceDesc, &volumepb.Volumes_ServiceDesc, &volumepb.Leases_ServiceDesc, &volumepb.Standbys_ServiceDesc, &volumepb.ClusterVolumes_ServiceDesc} {
 		for _, m := range d.Methods {
 			full := "/" + d.ServiceName + "/" + m.MethodName
-			if got, want := forward.Forwards(full), full != api.CA_GetRootCA_FullMethodName; got != want {
+			if got, want := forward.Forwards(full), full != api.CA_GetRootCA_FullMethodName && full != api.Membership_CheckLog_FullMethodName; got != want {
 				t.Errorf("%s: forwarded %v, want %v", full, got, want)
 			}
 		}

@@ -32,7 +32,7 @@ func write[T any, P message[T]]() method {
 	return method{reply: func() proto.Message { return P(new(T)) }}
 }
 
-// methods lists them all. Not here: CA.GetRootCA, which each manager answers; the dispatcher's stream, which agents take to the leader
+// methods lists them all. Not here: CA.GetRootCA and Membership.CheckLog, which each manager answers; the dispatcher's stream, which agents take to the leader
 // themselves; Agent, which is about one node.
 func methods() map[string]method {
 	return map[string]method{
