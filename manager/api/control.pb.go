@@ -3569,6 +3569,51 @@ func (x *LogChunk) GetLine() []byte {
 	return nil
 }
 
+// EndedTasks are tasks of the calling node that have ended, although the endpoint tables list them as ready.
+type EndedTasks struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	TaskIds       []string               `protobuf:"bytes,1,rep,name=task_ids,json=taskIds,proto3" json:"task_ids,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EndedTasks) Reset() {
+	*x = EndedTasks{}
+	mi := &file_control_proto_msgTypes[52]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EndedTasks) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EndedTasks) ProtoMessage() {}
+
+func (x *EndedTasks) ProtoReflect() protoreflect.Message {
+	mi := &file_control_proto_msgTypes[52]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EndedTasks.ProtoReflect.Descriptor instead.
+func (*EndedTasks) Descriptor() ([]byte, []int) {
+	return file_control_proto_rawDescGZIP(), []int{52}
+}
+
+func (x *EndedTasks) GetTaskIds() []string {
+	if x != nil {
+		return x.TaskIds
+	}
+	return nil
+}
+
 var File_control_proto protoreflect.FileDescriptor
 
 const file_control_proto_rawDesc = "" +
@@ -3871,7 +3916,10 @@ const file_control_proto_rawDesc = "" +
 	"\bLogChunk\x12\x12\n" +
 	"\x04time\x18\x01 \x01(\x03R\x04time\x12\x16\n" +
 	"\x06stream\x18\x02 \x01(\rR\x06stream\x12\x12\n" +
-	"\x04line\x18\x03 \x01(\fR\x04line2\x88\x16\n" +
+	"\x04line\x18\x03 \x01(\fR\x04line\"'\n" +
+	"\n" +
+	"EndedTasks\x12\x19\n" +
+	"\btask_ids\x18\x01 \x03(\tR\ataskIds2\x88\x16\n" +
 	"\aControl\x12<\n" +
 	"\n" +
 	"GetCluster\x12\x18.skein.api.v1.GetRequest\x1a\x14.skein.api.v1.Object\x12A\n" +
@@ -3927,7 +3975,7 @@ const file_control_proto_rawDesc = "" +
 	"Membership\x12>\n" +
 	"\x04Join\x12\x1b.skein.api.v1.MemberRequest\x1a\x19.skein.api.v1.MemberReply\x129\n" +
 	"\x05Leave\x12\x1b.skein.api.v1.MemberRequest\x1a\x13.skein.api.v1.Empty\x128\n" +
-	"\bCheckLog\x12\x13.skein.api.v1.Empty\x1a\x17.skein.api.v1.LogHealth2\xde\x03\n" +
+	"\bCheckLog\x12\x13.skein.api.v1.Empty\x1a\x17.skein.api.v1.LogHealth2\x9b\x04\n" +
 	"\x05Agent\x12C\n" +
 	"\bTaskLogs\x12\x1d.skein.api.v1.TaskLogsRequest\x1a\x16.skein.api.v1.LogChunk0\x01\x120\n" +
 	"\x04Ping\x12\x13.skein.api.v1.Empty\x1a\x13.skein.api.v1.Empty\x12J\n" +
@@ -3936,7 +3984,9 @@ const file_control_proto_rawDesc = "" +
 	"\n" +
 	"SendVolume\x12\x18.skein.api.v1.VolumePart\x1a\x18.skein.api.v1.VolumePart(\x010\x01\x12G\n" +
 	"\rReceiveVolume\x12\x18.skein.api.v1.VolumePart\x1a\x18.skein.api.v1.VolumePart(\x010\x01\x12@\n" +
-	"\tPullImage\x12\x1e.skein.api.v1.PullImageRequest\x1a\x13.skein.api.v1.EmptyB\x13Z\x11skein/manager/apib\x06proto3"
+	"\tPullImage\x12\x1e.skein.api.v1.PullImageRequest\x1a\x13.skein.api.v1.Empty\x12;\n" +
+	"\n" +
+	"TasksEnded\x12\x18.skein.api.v1.EndedTasks\x1a\x13.skein.api.v1.EmptyB\x13Z\x11skein/manager/apib\x06proto3"
 
 var (
 	file_control_proto_rawDescOnce sync.Once
@@ -3951,7 +4001,7 @@ func file_control_proto_rawDescGZIP() []byte {
 }
 
 var file_control_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_control_proto_msgTypes = make([]protoimpl.MessageInfo, 55)
+var file_control_proto_msgTypes = make([]protoimpl.MessageInfo, 56)
 var file_control_proto_goTypes = []any{
 	(LogHealth_State)(0),          // 0: skein.api.v1.LogHealth.State
 	(*NodeNetworksRequest)(nil),   // 1: skein.api.v1.NodeNetworksRequest
@@ -4006,23 +4056,24 @@ var file_control_proto_goTypes = []any{
 	(*PullImageRequest)(nil),      // 50: skein.api.v1.PullImageRequest
 	(*TaskLogsRequest)(nil),       // 51: skein.api.v1.TaskLogsRequest
 	(*LogChunk)(nil),              // 52: skein.api.v1.LogChunk
-	nil,                           // 53: skein.api.v1.DependencyListRequest.FiltersEntry
-	nil,                           // 54: skein.api.v1.ListRequest.FiltersEntry
-	nil,                           // 55: skein.api.v1.VolumePart.LabelsEntry
-	(*AttachmentWish)(nil),        // 56: skein.api.v1.AttachmentWish
-	(*AttachmentRecord)(nil),      // 57: skein.api.v1.AttachmentRecord
-	(*RegistryToken)(nil),         // 58: skein.api.v1.RegistryToken
-	(*RegistryRecord)(nil),        // 59: skein.api.v1.RegistryRecord
-	(*ManagerPeer)(nil),           // 60: skein.api.v1.ManagerPeer
+	(*EndedTasks)(nil),            // 53: skein.api.v1.EndedTasks
+	nil,                           // 54: skein.api.v1.DependencyListRequest.FiltersEntry
+	nil,                           // 55: skein.api.v1.ListRequest.FiltersEntry
+	nil,                           // 56: skein.api.v1.VolumePart.LabelsEntry
+	(*AttachmentWish)(nil),        // 57: skein.api.v1.AttachmentWish
+	(*AttachmentRecord)(nil),      // 58: skein.api.v1.AttachmentRecord
+	(*RegistryToken)(nil),         // 59: skein.api.v1.RegistryToken
+	(*RegistryRecord)(nil),        // 60: skein.api.v1.RegistryRecord
+	(*ManagerPeer)(nil),           // 61: skein.api.v1.ManagerPeer
 }
 var file_control_proto_depIdxs = []int32{
-	56, // 0: skein.api.v1.AttachRequest.set:type_name -> skein.api.v1.AttachmentWish
-	57, // 1: skein.api.v1.AttachReply.attachments:type_name -> skein.api.v1.AttachmentRecord
-	58, // 2: skein.api.v1.RegistryTokens.tokens:type_name -> skein.api.v1.RegistryToken
+	57, // 0: skein.api.v1.AttachRequest.set:type_name -> skein.api.v1.AttachmentWish
+	58, // 1: skein.api.v1.AttachReply.attachments:type_name -> skein.api.v1.AttachmentRecord
+	59, // 2: skein.api.v1.RegistryTokens.tokens:type_name -> skein.api.v1.RegistryToken
 	7,  // 3: skein.api.v1.TokenInfos.tokens:type_name -> skein.api.v1.TokenInfo
-	53, // 4: skein.api.v1.DependencyListRequest.filters:type_name -> skein.api.v1.DependencyListRequest.FiltersEntry
-	54, // 5: skein.api.v1.ListRequest.filters:type_name -> skein.api.v1.ListRequest.FiltersEntry
-	59, // 6: skein.api.v1.Registries.registries:type_name -> skein.api.v1.RegistryRecord
+	54, // 4: skein.api.v1.DependencyListRequest.filters:type_name -> skein.api.v1.DependencyListRequest.FiltersEntry
+	55, // 5: skein.api.v1.ListRequest.filters:type_name -> skein.api.v1.ListRequest.FiltersEntry
+	60, // 6: skein.api.v1.Registries.registries:type_name -> skein.api.v1.RegistryRecord
 	28, // 7: skein.api.v1.UpgradeStatus.nodes:type_name -> skein.api.v1.NodeBuild
 	33, // 8: skein.api.v1.RebalanceReply.moves:type_name -> skein.api.v1.TaskMovePlan
 	35, // 9: skein.api.v1.NetStatusReply.rows:type_name -> skein.api.v1.NetStatusRow
@@ -4031,8 +4082,8 @@ var file_control_proto_depIdxs = []int32{
 	41, // 12: skein.api.v1.NetCheckNode.differences:type_name -> skein.api.v1.NetDifference
 	39, // 13: skein.api.v1.NetCheckNode.paths:type_name -> skein.api.v1.NetPath
 	0,  // 14: skein.api.v1.LogHealth.state:type_name -> skein.api.v1.LogHealth.State
-	60, // 15: skein.api.v1.MemberReply.managers:type_name -> skein.api.v1.ManagerPeer
-	55, // 16: skein.api.v1.VolumePart.labels:type_name -> skein.api.v1.VolumePart.LabelsEntry
+	61, // 15: skein.api.v1.MemberReply.managers:type_name -> skein.api.v1.ManagerPeer
+	56, // 16: skein.api.v1.VolumePart.labels:type_name -> skein.api.v1.VolumePart.LabelsEntry
 	15, // 17: skein.api.v1.DependencyListRequest.FiltersEntry.value:type_name -> skein.api.v1.StringList
 	15, // 18: skein.api.v1.ListRequest.FiltersEntry.value:type_name -> skein.api.v1.StringList
 	13, // 19: skein.api.v1.Control.GetCluster:input_type -> skein.api.v1.GetRequest
@@ -4055,7 +4106,7 @@ var file_control_proto_depIdxs = []int32{
 	25, // 36: skein.api.v1.Control.RemoveNetwork:input_type -> skein.api.v1.RemoveRequest
 	10, // 37: skein.api.v1.Control.ListDependencies:input_type -> skein.api.v1.DependencyListRequest
 	9,  // 38: skein.api.v1.Control.GetDependency:input_type -> skein.api.v1.DependencyRequest
-	59, // 39: skein.api.v1.Control.SetRegistry:input_type -> skein.api.v1.RegistryRecord
+	60, // 39: skein.api.v1.Control.SetRegistry:input_type -> skein.api.v1.RegistryRecord
 	8,  // 40: skein.api.v1.Control.ListRegistries:input_type -> skein.api.v1.Empty
 	13, // 41: skein.api.v1.Control.RemoveRegistry:input_type -> skein.api.v1.GetRequest
 	17, // 42: skein.api.v1.Control.GetRegistryAuth:input_type -> skein.api.v1.RegistryAuthRequest
@@ -4068,7 +4119,7 @@ var file_control_proto_depIdxs = []int32{
 	5,  // 49: skein.api.v1.Control.CreateJoinToken:input_type -> skein.api.v1.JoinTokenRequest
 	8,  // 50: skein.api.v1.Control.ListJoinTokens:input_type -> skein.api.v1.Empty
 	13, // 51: skein.api.v1.Control.RemoveJoinToken:input_type -> skein.api.v1.GetRequest
-	58, // 52: skein.api.v1.Control.AddRegistryToken:input_type -> skein.api.v1.RegistryToken
+	59, // 52: skein.api.v1.Control.AddRegistryToken:input_type -> skein.api.v1.RegistryToken
 	8,  // 53: skein.api.v1.Control.ListRegistryTokens:input_type -> skein.api.v1.Empty
 	13, // 54: skein.api.v1.Control.RemoveRegistryToken:input_type -> skein.api.v1.GetRequest
 	29, // 55: skein.api.v1.Control.Rebalance:input_type -> skein.api.v1.RebalanceRequest
@@ -4089,62 +4140,64 @@ var file_control_proto_depIdxs = []int32{
 	48, // 70: skein.api.v1.Agent.SendVolume:input_type -> skein.api.v1.VolumePart
 	48, // 71: skein.api.v1.Agent.ReceiveVolume:input_type -> skein.api.v1.VolumePart
 	50, // 72: skein.api.v1.Agent.PullImage:input_type -> skein.api.v1.PullImageRequest
-	11, // 73: skein.api.v1.Control.GetCluster:output_type -> skein.api.v1.Object
-	8,  // 74: skein.api.v1.Control.UpdateCluster:output_type -> skein.api.v1.Empty
-	23, // 75: skein.api.v1.Control.GetUnlockKey:output_type -> skein.api.v1.UnlockKey
-	12, // 76: skein.api.v1.Control.ListNodes:output_type -> skein.api.v1.Objects
-	11, // 77: skein.api.v1.Control.GetNode:output_type -> skein.api.v1.Object
-	8,  // 78: skein.api.v1.Control.UpdateNode:output_type -> skein.api.v1.Empty
-	8,  // 79: skein.api.v1.Control.RemoveNode:output_type -> skein.api.v1.Empty
-	12, // 80: skein.api.v1.Control.ListServices:output_type -> skein.api.v1.Objects
-	11, // 81: skein.api.v1.Control.GetService:output_type -> skein.api.v1.Object
-	20, // 82: skein.api.v1.Control.CreateService:output_type -> skein.api.v1.Created
-	24, // 83: skein.api.v1.Control.UpdateService:output_type -> skein.api.v1.Updated
-	8,  // 84: skein.api.v1.Control.RemoveService:output_type -> skein.api.v1.Empty
-	12, // 85: skein.api.v1.Control.ListTasks:output_type -> skein.api.v1.Objects
-	11, // 86: skein.api.v1.Control.GetTask:output_type -> skein.api.v1.Object
-	12, // 87: skein.api.v1.Control.ListNetworks:output_type -> skein.api.v1.Objects
-	11, // 88: skein.api.v1.Control.GetNetwork:output_type -> skein.api.v1.Object
-	20, // 89: skein.api.v1.Control.CreateNetwork:output_type -> skein.api.v1.Created
-	8,  // 90: skein.api.v1.Control.RemoveNetwork:output_type -> skein.api.v1.Empty
-	12, // 91: skein.api.v1.Control.ListDependencies:output_type -> skein.api.v1.Objects
-	11, // 92: skein.api.v1.Control.GetDependency:output_type -> skein.api.v1.Object
-	8,  // 93: skein.api.v1.Control.SetRegistry:output_type -> skein.api.v1.Empty
-	16, // 94: skein.api.v1.Control.ListRegistries:output_type -> skein.api.v1.Registries
-	8,  // 95: skein.api.v1.Control.RemoveRegistry:output_type -> skein.api.v1.Empty
-	18, // 96: skein.api.v1.Control.GetRegistryAuth:output_type -> skein.api.v1.RegistryAuth
-	20, // 97: skein.api.v1.Control.CreateDependency:output_type -> skein.api.v1.Created
-	8,  // 98: skein.api.v1.Control.UpdateDependency:output_type -> skein.api.v1.Empty
-	8,  // 99: skein.api.v1.Control.RemoveDependency:output_type -> skein.api.v1.Empty
-	34, // 100: skein.api.v1.Control.NetStatus:output_type -> skein.api.v1.NetStatusReply
-	38, // 101: skein.api.v1.Control.NetCheck:output_type -> skein.api.v1.NetCheckReply
-	12, // 102: skein.api.v1.Control.ListRevisions:output_type -> skein.api.v1.Objects
-	7,  // 103: skein.api.v1.Control.CreateJoinToken:output_type -> skein.api.v1.TokenInfo
-	6,  // 104: skein.api.v1.Control.ListJoinTokens:output_type -> skein.api.v1.TokenInfos
-	8,  // 105: skein.api.v1.Control.RemoveJoinToken:output_type -> skein.api.v1.Empty
-	8,  // 106: skein.api.v1.Control.AddRegistryToken:output_type -> skein.api.v1.Empty
-	4,  // 107: skein.api.v1.Control.ListRegistryTokens:output_type -> skein.api.v1.RegistryTokens
-	8,  // 108: skein.api.v1.Control.RemoveRegistryToken:output_type -> skein.api.v1.Empty
-	32, // 109: skein.api.v1.Control.Rebalance:output_type -> skein.api.v1.RebalanceReply
-	27, // 110: skein.api.v1.Control.Upgrade:output_type -> skein.api.v1.UpgradeStatus
-	31, // 111: skein.api.v1.Control.MoveVolumes:output_type -> skein.api.v1.VolumeMovePlan
-	12, // 112: skein.api.v1.Control.ListNodeNetworks:output_type -> skein.api.v1.Objects
-	3,  // 113: skein.api.v1.Control.Attach:output_type -> skein.api.v1.AttachReply
-	42, // 114: skein.api.v1.CA.GetRootCA:output_type -> skein.api.v1.RootCA
-	44, // 115: skein.api.v1.CA.IssueCertificate:output_type -> skein.api.v1.IssueReply
-	44, // 116: skein.api.v1.CA.RenewCertificate:output_type -> skein.api.v1.IssueReply
-	47, // 117: skein.api.v1.Membership.Join:output_type -> skein.api.v1.MemberReply
-	8,  // 118: skein.api.v1.Membership.Leave:output_type -> skein.api.v1.Empty
-	45, // 119: skein.api.v1.Membership.CheckLog:output_type -> skein.api.v1.LogHealth
-	52, // 120: skein.api.v1.Agent.TaskLogs:output_type -> skein.api.v1.LogChunk
-	8,  // 121: skein.api.v1.Agent.Ping:output_type -> skein.api.v1.Empty
-	40, // 122: skein.api.v1.Agent.CheckNetworks:output_type -> skein.api.v1.NetCheckNode
-	8,  // 123: skein.api.v1.Agent.FollowManagers:output_type -> skein.api.v1.Empty
-	48, // 124: skein.api.v1.Agent.SendVolume:output_type -> skein.api.v1.VolumePart
-	48, // 125: skein.api.v1.Agent.ReceiveVolume:output_type -> skein.api.v1.VolumePart
-	8,  // 126: skein.api.v1.Agent.PullImage:output_type -> skein.api.v1.Empty
-	73, // [73:127] is the sub-list for method output_type
-	19, // [19:73] is the sub-list for method input_type
+	53, // 73: skein.api.v1.Agent.TasksEnded:input_type -> skein.api.v1.EndedTasks
+	11, // 74: skein.api.v1.Control.GetCluster:output_type -> skein.api.v1.Object
+	8,  // 75: skein.api.v1.Control.UpdateCluster:output_type -> skein.api.v1.Empty
+	23, // 76: skein.api.v1.Control.GetUnlockKey:output_type -> skein.api.v1.UnlockKey
+	12, // 77: skein.api.v1.Control.ListNodes:output_type -> skein.api.v1.Objects
+	11, // 78: skein.api.v1.Control.GetNode:output_type -> skein.api.v1.Object
+	8,  // 79: skein.api.v1.Control.UpdateNode:output_type -> skein.api.v1.Empty
+	8,  // 80: skein.api.v1.Control.RemoveNode:output_type -> skein.api.v1.Empty
+	12, // 81: skein.api.v1.Control.ListServices:output_type -> skein.api.v1.Objects
+	11, // 82: skein.api.v1.Control.GetService:output_type -> skein.api.v1.Object
+	20, // 83: skein.api.v1.Control.CreateService:output_type -> skein.api.v1.Created
+	24, // 84: skein.api.v1.Control.UpdateService:output_type -> skein.api.v1.Updated
+	8,  // 85: skein.api.v1.Control.RemoveService:output_type -> skein.api.v1.Empty
+	12, // 86: skein.api.v1.Control.ListTasks:output_type -> skein.api.v1.Objects
+	11, // 87: skein.api.v1.Control.GetTask:output_type -> skein.api.v1.Object
+	12, // 88: skein.api.v1.Control.ListNetworks:output_type -> skein.api.v1.Objects
+	11, // 89: skein.api.v1.Control.GetNetwork:output_type -> skein.api.v1.Object
+	20, // 90: skein.api.v1.Control.CreateNetwork:output_type -> skein.api.v1.Created
+	8,  // 91: skein.api.v1.Control.RemoveNetwork:output_type -> skein.api.v1.Empty
+	12, // 92: skein.api.v1.Control.ListDependencies:output_type -> skein.api.v1.Objects
+	11, // 93: skein.api.v1.Control.GetDependency:output_type -> skein.api.v1.Object
+	8,  // 94: skein.api.v1.Control.SetRegistry:output_type -> skein.api.v1.Empty
+	16, // 95: skein.api.v1.Control.ListRegistries:output_type -> skein.api.v1.Registries
+	8,  // 96: skein.api.v1.Control.RemoveRegistry:output_type -> skein.api.v1.Empty
+	18, // 97: skein.api.v1.Control.GetRegistryAuth:output_type -> skein.api.v1.RegistryAuth
+	20, // 98: skein.api.v1.Control.CreateDependency:output_type -> skein.api.v1.Created
+	8,  // 99: skein.api.v1.Control.UpdateDependency:output_type -> skein.api.v1.Empty
+	8,  // 100: skein.api.v1.Control.RemoveDependency:output_type -> skein.api.v1.Empty
+	34, // 101: skein.api.v1.Control.NetStatus:output_type -> skein.api.v1.NetStatusReply
+	38, // 102: skein.api.v1.Control.NetCheck:output_type -> skein.api.v1.NetCheckReply
+	12, // 103: skein.api.v1.Control.ListRevisions:output_type -> skein.api.v1.Objects
+	7,  // 104: skein.api.v1.Control.CreateJoinToken:output_type -> skein.api.v1.TokenInfo
+	6,  // 105: skein.api.v1.Control.ListJoinTokens:output_type -> skein.api.v1.TokenInfos
+	8,  // 106: skein.api.v1.Control.RemoveJoinToken:output_type -> skein.api.v1.Empty
+	8,  // 107: skein.api.v1.Control.AddRegistryToken:output_type -> skein.api.v1.Empty
+	4,  // 108: skein.api.v1.Control.ListRegistryTokens:output_type -> skein.api.v1.RegistryTokens
+	8,  // 109: skein.api.v1.Control.RemoveRegistryToken:output_type -> skein.api.v1.Empty
+	32, // 110: skein.api.v1.Control.Rebalance:output_type -> skein.api.v1.RebalanceReply
+	27, // 111: skein.api.v1.Control.Upgrade:output_type -> skein.api.v1.UpgradeStatus
+	31, // 112: skein.api.v1.Control.MoveVolumes:output_type -> skein.api.v1.VolumeMovePlan
+	12, // 113: skein.api.v1.Control.ListNodeNetworks:output_type -> skein.api.v1.Objects
+	3,  // 114: skein.api.v1.Control.Attach:output_type -> skein.api.v1.AttachReply
+	42, // 115: skein.api.v1.CA.GetRootCA:output_type -> skein.api.v1.RootCA
+	44, // 116: skein.api.v1.CA.IssueCertificate:output_type -> skein.api.v1.IssueReply
+	44, // 117: skein.api.v1.CA.RenewCertificate:output_type -> skein.api.v1.IssueReply
+	47, // 118: skein.api.v1.Membership.Join:output_type -> skein.api.v1.MemberReply
+	8,  // 119: skein.api.v1.Membership.Leave:output_type -> skein.api.v1.Empty
+	45, // 120: skein.api.v1.Membership.CheckLog:output_type -> skein.api.v1.LogHealth
+	52, // 121: skein.api.v1.Agent.TaskLogs:output_type -> skein.api.v1.LogChunk
+	8,  // 122: skein.api.v1.Agent.Ping:output_type -> skein.api.v1.Empty
+	40, // 123: skein.api.v1.Agent.CheckNetworks:output_type -> skein.api.v1.NetCheckNode
+	8,  // 124: skein.api.v1.Agent.FollowManagers:output_type -> skein.api.v1.Empty
+	48, // 125: skein.api.v1.Agent.SendVolume:output_type -> skein.api.v1.VolumePart
+	48, // 126: skein.api.v1.Agent.ReceiveVolume:output_type -> skein.api.v1.VolumePart
+	8,  // 127: skein.api.v1.Agent.PullImage:output_type -> skein.api.v1.Empty
+	8,  // 128: skein.api.v1.Agent.TasksEnded:output_type -> skein.api.v1.Empty
+	74, // [74:129] is the sub-list for method output_type
+	19, // [19:74] is the sub-list for method input_type
 	19, // [19:19] is the sub-list for extension type_name
 	19, // [19:19] is the sub-list for extension extendee
 	0,  // [0:19] is the sub-list for field type_name
@@ -4163,7 +4216,7 @@ func file_control_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_control_proto_rawDesc), len(file_control_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   55,
+			NumMessages:   56,
 			NumExtensions: 0,
 			NumServices:   4,
 		},

@@ -2019,6 +2019,7 @@ const (
 	Agent_SendVolume_FullMethodName     = "/skein.api.v1.Agent/SendVolume"
 	Agent_ReceiveVolume_FullMethodName  = "/skein.api.v1.Agent/ReceiveVolume"
 	Agent_PullImage_FullMethodName      = "/skein.api.v1.Agent/PullImage"
+	Agent_TasksEnded_FullMethodName     = "/skein.api.v1.Agent/TasksEnded"
 )
 
 // AgentClient is the client API for Agent service.
@@ -2034,6 +2035,7 @@ type AgentClient interface {
 	SendVolume(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[VolumePart, VolumePart], error)
 	ReceiveVolume(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[VolumePart, VolumePart], error)
 	PullImage(ctx context.Context, in *PullImageRequest, opts ...grpc.CallOption) (*Empty, error)
+	TasksEnded(ctx context.Context, in *EndedTasks, opts ...grpc.CallOption) (*Empty, error)
 }
 
 type agentClient struct {
@@ -2129,6 +2131,16 @@ func (c *agentClient) PullImage(ctx context.Context, in *PullImageRequest, opts 
 	return out, nil
 }
 
+func (c *agentClient) TasksEnded(ctx context.Context, in *EndedTasks, opts ...grpc.CallOption) (*Empty, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(Empty)
+	err := c.cc.Invoke(ctx, Agent_TasksEnded_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // AgentServer is the server API for Agent service.
 // All implementations must embed UnimplementedAgentServer
 // for forward compatibility.
@@ -2142,6 +2154,7 @@ type AgentServer interface {
 	SendVolume(grpc.BidiStreamingServer[VolumePart, VolumePart]) error
 	ReceiveVolume(grpc.BidiStreamingServer[VolumePart, VolumePart]) error
 	PullImage(context.Context, *PullImageRequest) (*Empty, error)
+	TasksEnded(context.Context, *EndedTasks) (*Empty, error)
 	mustEmbedUnimplementedAgentServer()
 }
 
@@ -2172,6 +2185,9 @@ func (UnimplementedAgentServer) ReceiveVolume(grpc.BidiStreamingServer[VolumePar
 }
 func (UnimplementedAgentServer) PullImage(context.Context, *PullImageRequest) (*Empty, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method PullImage not implemented")
+}
+func (UnimplementedAgentServer) TasksEnded(context.Context, *EndedTasks) (*Empty, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method TasksEnded not implemented")
 }
 func (UnimplementedAgentServer) mustEmbedUnimplementedAgentServer() {}
 func (UnimplementedAgentServer) testEmbeddedByValue()               {}
@@ -2291,6 +2307,24 @@ func _Agent_PullImage_Handler(srv interface{}, ctx context.Context, dec func(int
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Agent_TasksEnded_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(EndedTasks)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AgentServer).TasksEnded(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Agent_TasksEnded_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AgentServer).TasksEnded(ctx, req.(*EndedTasks))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Agent_ServiceDesc is the grpc.ServiceDesc for Agent service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -2313,6 +2347,10 @@ var Agent_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "PullImage",
 			Handler:    _Agent_PullImage_Handler,
+		},
+		{
+			MethodName: "TasksEnded",
+			Handler:    _Agent_TasksEnded_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{

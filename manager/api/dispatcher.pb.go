@@ -2361,6 +2361,7 @@ type NodeEndpoint struct {
 	Site          string                 `protobuf:"bytes,8,opt,name=site,proto3" json:"site,omitempty"`
 	RelayAddr     string                 `protobuf:"bytes,9,opt,name=relay_addr,json=relayAddr,proto3" json:"relay_addr,omitempty"`      // the rpc_addr of a manager
 	InsidePort    uint32                 `protobuf:"varint,10,opt,name=inside_port,json=insidePort,proto3" json:"inside_port,omitempty"` // see NodeCrypt
+	RpcAddr       string                 `protobuf:"bytes,11,opt,name=rpc_addr,json=rpcAddr,proto3" json:"rpc_addr,omitempty"`           // where other nodes call it while there is no leader
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2456,6 +2457,13 @@ func (x *NodeEndpoint) GetInsidePort() uint32 {
 		return x.InsidePort
 	}
 	return 0
+}
+
+func (x *NodeEndpoint) GetRpcAddr() string {
+	if x != nil {
+		return x.RpcAddr
+	}
+	return ""
 }
 
 // ServiceEndpoint: in a network table the VIP and names of a service on that network; in the mesh table its published ports.
@@ -2642,6 +2650,7 @@ type TaskEndpoint struct {
 	Revision       uint64                 `protobuf:"varint,10,opt,name=revision,proto3" json:"revision,omitempty"`                                    // with route_ports
 	BoundHostPorts []*BoundPort           `protobuf:"bytes,11,rep,name=bound_host_ports,json=boundHostPorts,proto3" json:"bound_host_ports,omitempty"` // mode host, mesh table only
 	NoBoundPorts   bool                   `protobuf:"varint,12,opt,name=no_bound_ports,json=noBoundPorts,proto3" json:"no_bound_ports,omitempty"`      // its node is older, and drops what other nodes send to its service's bound_ports
+	CutOff         bool                   `protobuf:"varint,20,opt,name=cut_off,json=cutOff,proto3" json:"cut_off,omitempty"`                          // its node has the condition OVERLAY_BLOCKED
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -2756,6 +2765,13 @@ func (x *TaskEndpoint) GetBoundHostPorts() []*BoundPort {
 func (x *TaskEndpoint) GetNoBoundPorts() bool {
 	if x != nil {
 		return x.NoBoundPorts
+	}
+	return false
+}
+
+func (x *TaskEndpoint) GetCutOff() bool {
+	if x != nil {
+		return x.CutOff
 	}
 	return false
 }
@@ -2960,7 +2976,7 @@ const file_dispatcher_proto_rawDesc = "" +
 	"encryption\x18\x01 \x01(\x0e2\x18.skein.api.v1.EncryptionR\n" +
 	"encryption\x12\x1f\n" +
 	"\vplain_sites\x18\x02 \x03(\tR\n" +
-	"plainSites\"\x9a\x02\n" +
+	"plainSites\"\xb5\x02\n" +
 	"\fNodeEndpoint\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\rR\x05index\x12\x17\n" +
 	"\anode_id\x18\x02 \x01(\tR\x06nodeId\x12#\n" +
@@ -2973,7 +2989,8 @@ const file_dispatcher_proto_rawDesc = "" +
 	"relay_addr\x18\t \x01(\tR\trelayAddr\x12\x1f\n" +
 	"\vinside_port\x18\n" +
 	" \x01(\rR\n" +
-	"insidePortJ\x04\b\a\x10\b\"\xce\x02\n" +
+	"insidePort\x12\x19\n" +
+	"\brpc_addr\x18\v \x01(\tR\arpcAddrJ\x04\b\a\x10\b\"\xce\x02\n" +
 	"\x0fServiceEndpoint\x12\x1d\n" +
 	"\n" +
 	"service_id\x18\x01 \x01(\tR\tserviceId\x12\x12\n" +
@@ -2990,7 +3007,7 @@ const file_dispatcher_proto_rawDesc = "" +
 	"\x0esingle_replica\x18\f \x01(\bR\rsingleReplica\"O\n" +
 	"\tBoundPort\x12,\n" +
 	"\x04port\x18\x01 \x01(\v2\x18.skein.api.v1.PortConfigR\x04port\x12\x14\n" +
-	"\x05addrs\x18\x02 \x03(\tR\x05addrs\"\x9c\x03\n" +
+	"\x05addrs\x18\x02 \x03(\tR\x05addrs\"\xb5\x03\n" +
 	"\fTaskEndpoint\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x1d\n" +
 	"\n" +
@@ -3008,7 +3025,8 @@ const file_dispatcher_proto_rawDesc = "" +
 	"\brevision\x18\n" +
 	" \x01(\x04R\brevision\x12A\n" +
 	"\x10bound_host_ports\x18\v \x03(\v2\x17.skein.api.v1.BoundPortR\x0eboundHostPorts\x12$\n" +
-	"\x0eno_bound_ports\x18\f \x01(\bR\fnoBoundPorts*X\n" +
+	"\x0eno_bound_ports\x18\f \x01(\bR\fnoBoundPorts\x12\x17\n" +
+	"\acut_off\x18\x14 \x01(\bR\x06cutOff*X\n" +
 	"\x0eUnhealthyOrder\x12\x0f\n" +
 	"\vEND_AT_ONCE\x10\x00\x12\x0e\n" +
 	"\n" +

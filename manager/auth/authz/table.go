@@ -35,6 +35,7 @@ func rules() map[string]rule {
 		// The node is taken from the caller, the request does not name one.
 		api.CA_RenewCertificate_FullMethodName: {who: nodes},
 		api.Dispatcher_Session_FullMethodName:  {who: nodes},
+		api.Agent_TasksEnded_FullMethodName:    {who: nodes},
 		api.Membership_Join_FullMethodName:     {who: managers, speaksFor: nodeOf},
 		api.Membership_CheckLog_FullMethodName: {who: managers},
 		api.Membership_Leave_FullMethodName:    {who: managers, speaksFor: nodeOf},
