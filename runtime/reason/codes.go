@@ -16,6 +16,7 @@ const (
 	NoPlugin      Code = "no-plugin" // Name
 	NodesTooOld   Code = "nodes-too-old"
 	VolumesApart  Code = "volumes-apart" // its volume group has Volume on Node, and another one on Other
+	MembersApart  Code = "members-apart" // Name: its set, of which each suitable node has another member
 	NetworkIsFull Code = "network-full"
 )
 

@@ -17,6 +17,7 @@ import (
 	"skein/manager/api/health"
 	"skein/manager/api/load"
 	"skein/manager/api/logspb"
+	"skein/manager/api/memberset"
 	"skein/manager/api/portforward"
 	"skein/manager/api/preview"
 	"skein/manager/api/project"
@@ -77,6 +78,8 @@ var (
 		Query: "before limit number show-credentials", Doc: "Lists revisions, the newest first. Those in `number` come with their spec."})
 	RollBackService = add[RollbackRequest, swarm.ServiceUpdateResponse]("POST /skein/services/{id}/rollback", Row{By: AnyManager,
 		Right: MayRollBackService, Doc: "Makes a revision the current one again."})
+	ListMemberSets = add[None, []memberset.Set]("GET /skein/member-sets", Row{By: Leader, Right: AnyUser, Shows: ByStack,
+		Doc: "Lists the sets that the label `skein.member-of` declares, with the state of each member."})
 	ListCanaries = add[None, []rollout.Status]("GET /skein/canaries", Row{By: Leader, Right: AnyUser, Shows: ByStack,
 		Doc: "Lists the canary and blue/green updates in progress."})
 	PromoteCanary = add[None, rollout.Status]("POST /skein/canaries/{id}/promote", Row{By: Leader, Right: MayRunService,

@@ -21,6 +21,8 @@ type Plan struct {
 	Warnings []string `json:",omitempty"`
 	// Volumes has those of the services that change, those that are left unused, and those whose data is split.
 	Volumes []volume.Planned `json:",omitempty"`
+	// Held says, in the plan of a drain, why members of sets would stay on the node unless it is forced. Warnings has these too.
+	Held []string `json:",omitempty"`
 }
 
 // Change is what happens to one object.

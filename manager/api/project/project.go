@@ -63,6 +63,8 @@ type Options struct {
 	Timeout time.Duration `json:",omitempty"`
 	// NoRollback leaves a failed deploy as it is.
 	NoRollback bool `json:",omitempty"`
+	// Force replaces healthy members of a set although others are missing: see package memberset.
+	Force bool `json:",omitempty"`
 	// Supersede ends a deploy in progress instead of being refused.
 	Supersede bool `json:",omitempty"`
 	// Key is a random word that makes the request safe to repeat: it returns the deploy that the key has started.

@@ -12,6 +12,10 @@ const KeepsFallback store.Collection[bool] = "update-keeps-fallback"
 // room for an extra task, they are updated stop-first. It outlasts the deploy, because rollbacks and rotations need the same room.
 const DefaultOrder store.Collection[bool] = "update-default-order"
 
+// Forced lists, by service id and for the length of a deploy with --force and of its rollback, the services whose members do not wait for
+// missing ones.
+const Forced store.Collection[bool] = "update-forced"
+
 // Has reports whether one of these collections lists a service.
 func Has(tx store.ReadTx, list store.Collection[bool], serviceID string) bool {
 	return tx.Document(list.ID(serviceID)) != nil
