@@ -180,12 +180,13 @@ func (x *ProxyReport) GetJson() []byte {
 	return nil
 }
 
-// ProxyAdvice is what a node needs to know of the cluster to answer its health path.
+// ProxyAdvice is what a node needs to know of the cluster to answer its health path, and to eject tasks.
 type ProxyAdvice struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Given         bool                   `protobuf:"varint,1,opt,name=given,proto3" json:"given,omitempty"`                                // false: the leader is of an older release, and answers with an empty message
-	OthersServe   bool                   `protobuf:"varint,2,opt,name=others_serve,json=othersServe,proto3" json:"others_serve,omitempty"` // another node answers routes, and has no reason to fail its own health path
-	Rebooting     bool                   `protobuf:"varint,3,opt,name=rebooting,proto3" json:"rebooting,omitempty"`                        // "skein machine reboot" has drained this node
+	Given         bool                   `protobuf:"varint,1,opt,name=given,proto3" json:"given,omitempty"`                                                                                      // false: the leader is of an older release, and answers with an empty message
+	OthersServe   bool                   `protobuf:"varint,2,opt,name=others_serve,json=othersServe,proto3" json:"others_serve,omitempty"`                                                       // another node answers routes, and has no reason to fail its own health path
+	Rebooting     bool                   `protobuf:"varint,3,opt,name=rebooting,proto3" json:"rebooting,omitempty"`                                                                              // "skein machine reboot" has drained this node
+	Comparisons   map[string]*Comparison `protobuf:"bytes,4,rep,name=comparisons,proto3" json:"comparisons,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by the id of the service
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -241,6 +242,58 @@ func (x *ProxyAdvice) GetRebooting() bool {
 	return false
 }
 
+func (x *ProxyAdvice) GetComparisons() map[string]*Comparison {
+	if x != nil {
+		return x.Comparisons
+	}
+	return nil
+}
+
+// Comparison says that a deploy judges the answers of a service's new version.
+type Comparison struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	OldRevisions  []uint64               `protobuf:"varint,1,rep,packed,name=old_revisions,json=oldRevisions,proto3" json:"old_revisions,omitempty"` // all others are of the new version
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Comparison) Reset() {
+	*x = Comparison{}
+	mi := &file_routes_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Comparison) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Comparison) ProtoMessage() {}
+
+func (x *Comparison) ProtoReflect() protoreflect.Message {
+	mi := &file_routes_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Comparison.ProtoReflect.Descriptor instead.
+func (*Comparison) Descriptor() ([]byte, []int) {
+	return file_routes_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *Comparison) GetOldRevisions() []uint64 {
+	if x != nil {
+		return x.OldRevisions
+	}
+	return nil
+}
+
 var File_routes_proto protoreflect.FileDescriptor
 
 const file_routes_proto_rawDesc = "" +
@@ -257,11 +310,18 @@ const file_routes_proto_rawDesc = "" +
 	"\aremoved\x18\x02 \x03(\tR\aremoved\":\n" +
 	"\vProxyReport\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x12\n" +
-	"\x04json\x18\x02 \x01(\fR\x04json\"d\n" +
+	"\x04json\x18\x02 \x01(\fR\x04json\"\x8c\x02\n" +
 	"\vProxyAdvice\x12\x14\n" +
 	"\x05given\x18\x01 \x01(\bR\x05given\x12!\n" +
 	"\fothers_serve\x18\x02 \x01(\bR\vothersServe\x12\x1c\n" +
-	"\trebooting\x18\x03 \x01(\bR\trebooting2\xa8\x01\n" +
+	"\trebooting\x18\x03 \x01(\bR\trebooting\x12L\n" +
+	"\vcomparisons\x18\x04 \x03(\v2*.skein.api.v1.ProxyAdvice.ComparisonsEntryR\vcomparisons\x1aX\n" +
+	"\x10ComparisonsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12.\n" +
+	"\x05value\x18\x02 \x01(\v2\x18.skein.api.v1.ComparisonR\x05value:\x028\x01\"1\n" +
+	"\n" +
+	"Comparison\x12#\n" +
+	"\rold_revisions\x18\x01 \x03(\x04R\foldRevisions2\xa8\x01\n" +
 	"\x06Routes\x12Y\n" +
 	"\x12FollowCertificates\x12!.skein.api.v1.CertificateVersions\x1a .skein.api.v1.CertificateChanges\x12C\n" +
 	"\vReportProxy\x12\x19.skein.api.v1.ProxyReport\x1a\x19.skein.api.v1.ProxyAdviceB\x13Z\x11skein/manager/apib\x06proto3"
@@ -278,27 +338,31 @@ func file_routes_proto_rawDescGZIP() []byte {
 	return file_routes_proto_rawDescData
 }
 
-var file_routes_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_routes_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_routes_proto_goTypes = []any{
 	(*CertificateVersions)(nil), // 0: skein.api.v1.CertificateVersions
 	(*CertificateChanges)(nil),  // 1: skein.api.v1.CertificateChanges
 	(*ProxyReport)(nil),         // 2: skein.api.v1.ProxyReport
 	(*ProxyAdvice)(nil),         // 3: skein.api.v1.ProxyAdvice
-	nil,                         // 4: skein.api.v1.CertificateVersions.VersionsEntry
-	(*Document)(nil),            // 5: skein.api.v1.Document
+	(*Comparison)(nil),          // 4: skein.api.v1.Comparison
+	nil,                         // 5: skein.api.v1.CertificateVersions.VersionsEntry
+	nil,                         // 6: skein.api.v1.ProxyAdvice.ComparisonsEntry
+	(*Document)(nil),            // 7: skein.api.v1.Document
 }
 var file_routes_proto_depIdxs = []int32{
-	4, // 0: skein.api.v1.CertificateVersions.versions:type_name -> skein.api.v1.CertificateVersions.VersionsEntry
-	5, // 1: skein.api.v1.CertificateChanges.set:type_name -> skein.api.v1.Document
-	0, // 2: skein.api.v1.Routes.FollowCertificates:input_type -> skein.api.v1.CertificateVersions
-	2, // 3: skein.api.v1.Routes.ReportProxy:input_type -> skein.api.v1.ProxyReport
-	1, // 4: skein.api.v1.Routes.FollowCertificates:output_type -> skein.api.v1.CertificateChanges
-	3, // 5: skein.api.v1.Routes.ReportProxy:output_type -> skein.api.v1.ProxyAdvice
-	4, // [4:6] is the sub-list for method output_type
-	2, // [2:4] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	5, // 0: skein.api.v1.CertificateVersions.versions:type_name -> skein.api.v1.CertificateVersions.VersionsEntry
+	7, // 1: skein.api.v1.CertificateChanges.set:type_name -> skein.api.v1.Document
+	6, // 2: skein.api.v1.ProxyAdvice.comparisons:type_name -> skein.api.v1.ProxyAdvice.ComparisonsEntry
+	4, // 3: skein.api.v1.ProxyAdvice.ComparisonsEntry.value:type_name -> skein.api.v1.Comparison
+	0, // 4: skein.api.v1.Routes.FollowCertificates:input_type -> skein.api.v1.CertificateVersions
+	2, // 5: skein.api.v1.Routes.ReportProxy:input_type -> skein.api.v1.ProxyReport
+	1, // 6: skein.api.v1.Routes.FollowCertificates:output_type -> skein.api.v1.CertificateChanges
+	3, // 7: skein.api.v1.Routes.ReportProxy:output_type -> skein.api.v1.ProxyAdvice
+	6, // [6:8] is the sub-list for method output_type
+	4, // [4:6] is the sub-list for method input_type
+	4, // [4:4] is the sub-list for extension type_name
+	4, // [4:4] is the sub-list for extension extendee
+	0, // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_routes_proto_init() }
@@ -313,7 +377,7 @@ func file_routes_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_routes_proto_rawDesc), len(file_routes_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   5,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -105,7 +105,7 @@ func methods() map[string]method {
 		api.Features_Write_FullMethodName: write[api.FeatureReply](),
 
 		api.Routes_FollowCertificates_FullMethodName: read[api.CertificateChanges](),
-		api.Routes_ReportProxy_FullMethodName:        write[api.Empty](),
+		api.Routes_ReportProxy_FullMethodName:        write[api.ProxyAdvice](),
 
 		api.Images_SetImageName_FullMethodName:    idempotent[api.SetImageNameReply](),
 		api.Images_GetImageName_FullMethodName:    read[api.ImageNameReply](),
