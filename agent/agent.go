@@ -56,6 +56,8 @@ type Config struct {
 	Crypt func() *api.NodeCrypt
 	// Facts, where set, looks at what the managers are to know of this node's surroundings.
 	Facts func(ctx context.Context) (*api.NodeFacts, error)
+	// Conditions, where set, are reported to the leader.
+	Conditions ConditionSource
 	// OnRefused, where set, is told each time a manager says that this node is not part of the cluster. It must not block.
 	OnRefused func(error)
 	Log       *slog.Logger
@@ -226,6 +228,7 @@ func (a *Agent) Stopping(task string) (stopping, assigned bool) {
 
 // report takes a task's report: to the managers at once, to the journal where a restart must not forget it.
 func (a *Agent) report(r *api.TaskReport) {
+	a.checkAfterFailure(r)
 	if api.TaskState(r.State) >= api.TaskRunning {
 		a.file.write(func() ([]frame, bool) {
 			a.mu.Lock()

@@ -215,7 +215,7 @@ func (a *Agent) session(ctx context.Context, addr string) (had bool, leader stri
 	go a.watchDescription(ctx, hello.DescriptionJson, cancel)
 	addrs := make(chan *api.NodeAddrs)
 	go a.tellAddrs(ctx, hello.Addrs, addrs)
-	sendErr := a.send(ctx, stream, every, delay, addrs)
+	sendErr := a.send(ctx, stream, every, delay, addrs, hello.Conditions)
 	cancel(nil)
 	recvErr := <-received
 	if c := context.Cause(ctx); errors.Is(c, errSilent) {
@@ -253,10 +253,11 @@ func (a *Agent) hello(ctx context.Context) (*api.Hello, error) {
 	a.mu.Lock()
 	digests := a.known.digests()
 	a.mu.Unlock()
+	conditions, _ := a.watchConditions()
 	return &api.Hello{
 		Hostname: a.cfg.Hostname, DescriptionJson: desc, UnderlayAddr: a.cfg.UnderlayAddr, RpcAddr: a.cfg.RPCAddr,
 		Statuses: reports[:min(len(reports), api.MaxStatusReports)], Acks: a.tables.acks(true), Tables: digests, Tls: a.nodeTLS(), Crypt: a.nodeCrypt(),
-		FeatureLevel: api.FeatureLevel, Addrs: a.nodeAddrs(), Role: a.cfg.Role,
+		FeatureLevel: api.FeatureLevel, Addrs: a.nodeAddrs(), Role: a.cfg.Role, Conditions: conditions,
 	}, nil
 }
 
@@ -282,7 +283,11 @@ func (a *Agent) receiveAll(stream sessionStream, delay *delayMeter, alive func()
 }
 
 // send says what there is to say until the session ends.
-func (a *Agent) send(ctx context.Context, stream sessionStream, every time.Duration, delay *delayMeter, addrs <-chan *api.NodeAddrs) error {
+func (a *Agent) send(ctx context.Context, stream sessionStream, every time.Duration, delay *delayMeter, addrs <-chan *api.NodeAddrs, inHello api.Conditions) error {
+	conditions := conditionSender{agent: a, sent: inHello}
+	if err := conditions.sendIfChanged(stream); err != nil {
+		return err
+	}
 	beat := time.NewTicker(every)
 	defer beat.Stop()
 	var last time.Time
@@ -308,6 +313,11 @@ func (a *Agent) send(ctx context.Context, stream sessionStream, every time.Durat
 				}
 			}
 			continue
+		case <-conditions.changed:
+			if err := conditions.sendIfChanged(stream); err != nil {
+				return err
+			}
+			continue
 		case <-leaving:
 			leaving = nil
 			a.mu.Lock()
@@ -330,6 +340,10 @@ func (a *Agent) send(ctx context.Context, stream sessionStream, every time.Durat
 			}
 			if len(reports) == 0 {
 				continue
+			}
+			// The leader must know a condition before the failures that it explains.
+			if err := conditions.sendIfChanged(stream); err != nil {
+				return err
 			}
 			last = time.Now()
 			m = &api.AgentMessage{Kind: &api.AgentMessage_Statuses{Statuses: &api.StatusBatch{Reports: reports}}}

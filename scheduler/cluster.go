@@ -23,6 +23,7 @@ type Scheduler struct {
 	generic map[genericKey]int64
 	tasks   []int32 // tasks that are meant to run there
 	ready   bitset  // nodes that take tasks
+	unfit   bitset  // nodes that take tasks only as a last resort; they are not in ready
 	buckets buckets
 	epoch   uint64 // grows when nodes become ready or stop to be, or move between classes
 
@@ -114,7 +115,8 @@ func (s *Scheduler) SetNode(n Node) {
 	s.changeGeneric(i, old.Generic, -1)
 	s.changeGeneric(i, n.Generic, 1)
 	s.nodes[i] = n
-	s.setReady(i, n.State == Ready)
+	s.setReady(i, n.State == Ready && !n.Unfit)
+	s.unfit.set(i, n.State == Ready && n.Unfit)
 	for _, c := range s.classes {
 		s.setClass(c, i, c.req.MatchesAll(&s.nodes[i]))
 	}
@@ -163,6 +165,7 @@ func (s *Scheduler) RemoveNode(id string) {
 	delete(s.index, id)
 	s.nodes[i], s.room[i], s.tasks[i] = Node{}, Resources{}, 0
 	s.setReady(i, false)
+	s.unfit.set(i, false)
 	for _, c := range s.classes {
 		s.setClass(c, i, false)
 	}

@@ -28,6 +28,7 @@ type Node struct {
 	Plugins      []Plugin // drivers it has
 	State        State
 	Version      uint32 // of what it can do for tasks; grows with new versions of its agent
+	Unfit        bool   // although Ready, it gets only tasks that no other node can take
 }
 
 // Count is a number of things of one kind, as in "two GPUs".

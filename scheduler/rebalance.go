@@ -46,7 +46,7 @@ func (s *Scheduler) levelOne(g *Group, sv *service, movable map[string]int) (Mov
 		if len(nodes) == 1 {
 			to := s.index[nodes[0]]
 			s.hold(to, sv, g.Req, true, -1)
-			if slices.Compare(s.loads(to, g, sv), before) < 0 {
+			if !s.nodes[to].Unfit && slices.Compare(s.loads(to, g, sv), before) < 0 {
 				s.hold(to, sv, g.Req, true, 1)
 				return Move{From: s.nodes[i].ID, To: nodes[0]}, true
 			}

@@ -53,7 +53,26 @@ func (s *Scheduler) Place(g *Group) []string {
 		p.class = s.class(g.Req)
 		p.fill(g.Count)
 	}
+	if g.Node == "" && len(p.out) < g.Count {
+		p.fillUnfit()
+	}
 	return p.out
+}
+
+// fillUnfit places the tasks that no fit node could take. A node that may fail is better than none.
+func (p *placer) fillUnfit() {
+	var unfit []int32
+	p.class.nodes.each(p.s.unfit, func(i int32) { unfit = append(unfit, i) })
+	if len(unfit) == 0 {
+		return
+	}
+	for _, i := range unfit {
+		p.s.setReady(i, true)
+	}
+	p.fillFrom(unfit, p.g.Count-len(p.out))
+	for _, i := range unfit {
+		p.s.setReady(i, false)
+	}
 }
 
 // placer places one group.

@@ -32,7 +32,7 @@ const (
 // Config of a Manager.
 type Config struct {
 	Executor Executor
-	// Report is told each new report of a task. It must not block and must not call the manager. Reports are immutable.
+	// Report is told each new report of a task. It holds that task up until it returns, and must not call the manager. Reports are immutable.
 	Report func(*api.TaskReport)
 	// Dependency is handed to the executor; nil: there are none.
 	Dependency Dependency

@@ -39,7 +39,7 @@ func (d *daemon) newGateway() *gateway.Gateway {
 		Builder:         d.builder,
 		RegistryProblem: d.registry.Problem,
 		Swarm:           verifying,
-		Warnings:        func() []string { return append(images.DamagedStores(d.cfg.imagesDir()), d.monitor.warnings()...) },
+		Warnings:        d.warnings,
 		Version:         d.version,
 		Logger:          log,
 	})
@@ -97,4 +97,13 @@ func (d *daemon) serveAPI(ctx context.Context, socket net.Listener) error {
 		})
 	}
 	return g.Wait()
+}
+
+// warnings are what "docker info" says is wrong with the node.
+func (d *daemon) warnings() []string {
+	list := append(images.DamagedStores(d.cfg.imagesDir()), d.monitor.warnings()...)
+	for _, c := range d.conditions.Current() {
+		list = append(list, "WARNING: this node is unfit: "+c.Detail)
+	}
+	return list
 }

@@ -54,7 +54,10 @@ func (list Conditions) String() string {
 	return strings.Join(details, "; ")
 }
 
-// Code is the name of a kind in alerts, findings and metrics, such as "disk-full".
-func (k NodeCondition_Kind) Code() string {
-	return strings.ReplaceAll(strings.ToLower(k.String()), "_", "-")
+// Verdict describes at least one condition, and what Skein does about it.
+func (list Conditions) Verdict() string {
+	if list.Unfit() {
+		return "unfit, so new tasks go to other nodes: " + list.String()
+	}
+	return "unfit, but kept in service because too few nodes are fit: " + list.String()
 }

@@ -195,7 +195,7 @@ func (s *Server) nodeObject(c *store.Cluster, n *store.Node) swarm.Node {
 	o.Spec.Role, o.Spec.Availability = swarm.NodeRole(n.Role), swarm.NodeAvailability(n.Availability)
 	o.Description = description(n)
 	o.Description.TLSInfo = nodeTLS(c, n.Tls)
-	o.Status = swarm.NodeStatus{State: swarm.NodeState(n.Status.GetState()), Message: n.Status.GetMessage()}
+	o.Status = swarm.NodeStatus{State: swarm.NodeState(n.Status.GetState()), Message: statusMessage(n)}
 	if o.Status.State == "" {
 		o.Status.State = swarm.NodeStateUnknown
 	}
@@ -212,6 +212,18 @@ func (s *Server) nodeObject(c *store.Cluster, n *store.Node) swarm.Node {
 		}
 	}
 	return o
+}
+
+// statusMessage puts a node's conditions where Docker's clients show them.
+func statusMessage(n *store.Node) string {
+	conditions, paths := n.Conditions(), n.Status.GetMessage()
+	switch {
+	case len(conditions) == 0:
+		return paths
+	case paths == "":
+		return conditions.Verdict()
+	}
+	return paths + "; " + conditions.Verdict()
 }
 
 // description is what the agent said of the node; before it did, the host name is all we know.

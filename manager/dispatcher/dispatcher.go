@@ -119,6 +119,7 @@ type Dispatcher struct {
 	drainTimeout int64         // of services that say nothing; see drainTimeoutOf
 	level        uint32        // the cluster's feature level
 	routesOff    bool          // on nodes that say nothing
+	mostAreUnfit bool          // see Widespread
 	inRotation   struct {      // which services have a task in rotation, as far as it was asked for at a version of the store
 		version  uint64
 		services map[string]bool

@@ -34,6 +34,7 @@ type node struct {
 	since     time.Time // of being fenced
 	lost      time.Time // when this leader declared it down
 	starts    allowance // of sessions
+	fitness   fitness
 	acked     map[string]*api.TableAck
 	facts     *api.NodeFacts // nil: not said in this session
 	nets      map[string]int // live tasks here per network: the tables it needs
@@ -64,7 +65,7 @@ func (a *allowance) take(now time.Time) bool {
 }
 
 func newNode(rec *store.Node) *node {
-	n := &node{id: rec.Id, rec: rec, acked: map[string]*api.TableAck{}, nets: map[string]int{}}
+	n := &node{id: rec.Id, rec: rec, fitness: recordedFitness(rec), acked: map[string]*api.TableAck{}, nets: map[string]int{}}
 	n.fenced = rec.Status.GetState() == nodeDown
 	if n.fenced {
 		n.since = time.Unix(0, rec.Meta.GetUpdated())
@@ -118,6 +119,10 @@ func (d *Dispatcher) register(s *session, h *api.Hello) (*node, error) {
 		s.holds[t.Table] = t.Digest
 	}
 	d.writer.node(n.id, h)
+	n.fitness.reported = ownConditions(h.Conditions)
+	if !d.conditionsOf(n).Equal(n.rec.Conditions()) {
+		d.recordConditions()
+	}
 	d.intake(n, h.Statuses)
 	d.greets = append(d.greets, n)
 	d.schedule()
@@ -210,6 +215,7 @@ func (d *Dispatcher) expire() {
 // fence takes a node's say: its tasks count as gone for traffic until it returns.
 func (d *Dispatcher) fence(n *node, why string) {
 	n.fenced, n.since = true, time.Now()
+	n.fitness = fitness{}
 	if n.session != nil {
 		n.session.end(errkind.Unavailable("node %s: %s", n.id, why))
 		n.session = nil

@@ -33,9 +33,7 @@ func (d *Dispatcher) notePaths(now time.Time) {
 		if n.session == nil || n.facts == nil || n.rec.Status.GetState() != nodeReady {
 			continue
 		}
-		if text := d.blocked(n, port); text != n.rec.Status.GetMessage() {
-			d.writer.status(&api.NodeStatus{NodeId: n.id, State: nodeReady, Message: text})
-		}
+		d.notePath(n, nil, d.blocked(n, port))
 	}
 }
 

@@ -139,6 +139,7 @@ func (d *Dispatcher) round(tx store.ReadTx, x *dirty) {
 	if x.all || len(x.keys[store.KindCluster]) > 0 || len(x.keys[store.KindNode]) > 0 {
 		d.spreadCredentials(tx)
 		d.refreshUnderlay(tx)
+		d.recordConditions()
 	}
 	d.sendTables(tx.Version())
 	d.settleDrains()

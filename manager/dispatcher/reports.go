@@ -8,6 +8,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/printable"
 	"skein/manager/api/redact"
+	"skein/manager/orchestrator"
 	"skein/manager/store"
 	"skein/runtime/reason"
 )
@@ -77,6 +78,7 @@ func (d *Dispatcher) intake(n *node, reports []*api.TaskReport) {
 			case soft(r):
 				d.soft.set(r)
 			case !told(t, r):
+				orchestrator.ExcuseByNode(tx, t, r, d.conditionsOf(n))
 				d.writer.report(r)
 			}
 		}

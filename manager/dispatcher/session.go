@@ -252,6 +252,8 @@ func (d *Dispatcher) take(ctx context.Context, s *session, n *node, m *api.Agent
 			return err
 		}
 		return do(func() { d.noteFacts(n, k.Facts) })
+	case *api.AgentMessage_Conditions:
+		return do(func() { d.noteConditions(n, k.Conditions.GetList()) })
 	case *api.AgentMessage_Goodbye:
 		return do(func() { d.goodbye(n) })
 	case *api.AgentMessage_Hello:

@@ -185,6 +185,7 @@ func describe(rec *store.Node, h *api.Hello, level uint32) []*api.Change {
 	ready := &api.NodeStatus{NodeId: rec.Id, State: nodeReady}
 	if rec.Status.GetState() == nodeReady {
 		ready.Message = rec.Status.GetMessage() // of its paths: its facts decide
+		ready.Conditions = rec.Conditions()
 	}
 	next := proto.Clone(rec).(*api.NodeRecord)
 	next.Hostname = cmp.Or(h.Hostname, next.Hostname) // what an agent does not say stays as it was registered

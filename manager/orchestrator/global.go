@@ -38,9 +38,10 @@ func (p *pass) admit(s *slot) {
 		return
 	}
 	req := p.o.facts(p.svc.Spec).req
+	s.suspended = n.node.State == scheduler.Ready && SuspendsGlobalTasks(n.rec.Conditions())
 	switch {
-	case req == nil || n.node.State == scheduler.Paused || n.node.State == scheduler.Unknown:
-		if req != nil && s.pulling && s.newest().State >= api.TaskAssigned {
+	case req == nil || n.node.State == scheduler.Paused || n.node.State == scheduler.Unknown || s.suspended:
+		if req != nil && !s.suspended && s.pulling && s.newest().State >= api.TaskAssigned {
 			return // the node has the next task already, and ends the one before it for that
 		}
 		s.skip, s.paused = true, req != nil

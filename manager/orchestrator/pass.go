@@ -53,6 +53,7 @@ type slot struct {
 	wake    int64
 
 	unreachable *store.Task // ran on a node that is down, and may go on if that comes back
+	suspended   bool        // it is paused because its node cannot start tasks, so no update waits for it
 	blocked     bool        // it waits for something in other slots, so every pass looks at it
 }
 
@@ -187,7 +188,7 @@ func (p *pass) isLost(s *slot, t *store.Task) bool {
 	case scheduler.Drained:
 		return !p.movesGently(t, n)
 	}
-	return !p.fits(t, n)
+	return !p.fits(t, n) || p.stuckOnUnfitNode(t, n)
 }
 
 // fits reports whether a task may stay on its node: labels, roles and resources of nodes change under running tasks. What a later

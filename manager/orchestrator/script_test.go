@@ -27,7 +27,7 @@ var rewrite = flag.Bool("rewrite", false, "write the observed output into testda
 // TestScripts runs testdata/*.txt: blocks of commands, "----", expected output, an empty line. All controllers run, with a store and a
 // virtual clock. Commands:
 //
-//	node NAME [ready|down|active|pause|drain|cpu=2|mem=1G|level=4|label.zone=x|remove]...
+//	node NAME [ready|down|active|pause|drain|cpu=2|mem=1G|level=4|unfit=DISK_FULL|label.zone=x|remove]...
 //	service NAME [image=|secret=|volume=|replicas=|global|job=CONCURRENT/TOTAL|globaljob|restart=|delay=|attempts=|window=|constraint=|mem=|hostport=|logsize=|u.NAME=|r.NAME=|force=|label=|priority=]...  create or change
 //	rollback NAME        as control does it by hand
 //	remove NAME
@@ -187,6 +187,9 @@ func (sc *script) node(name string, args []string) {
 				n.ActiveSince = sc.now.UnixNano()
 			}
 			n.Availability = key
+		case key == "unfit":
+			kind := api.NodeCondition_Kind(api.NodeCondition_Kind_value[value])
+			n.Status = &api.NodeStatus{NodeId: name, State: "ready", Conditions: api.Conditions{{Kind: kind}}}
 		case key == "level":
 			level, _ := strconv.ParseUint(value, 10, 32)
 			n.FeatureLevel = uint32(level)

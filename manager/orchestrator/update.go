@@ -125,7 +125,7 @@ func (p *pass) shareOf(s *slot) share {
 		sh.busy, sh.coming = sh.up == 0, sh.up == 0
 		p.noteEvidence(s, fresh, &sh)
 	}
-	if s.paused && !slices.ContainsFunc(s.wanted, func(t *store.Task) bool { return t.State >= api.TaskAssigned }) {
+	if s.suspended || s.paused && !slices.ContainsFunc(s.wanted, func(t *store.Task) bool { return t.State >= api.TaskAssigned }) {
 		sh.busy, sh.coming = false, false // nothing comes up there
 		sh.watched = false
 	}

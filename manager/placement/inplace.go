@@ -56,19 +56,40 @@ func (r *InPlace) Fits(old *store.Task) bool {
 		return false
 	}
 	return slices.ContainsFunc(nodes, func(node *store.Node) bool {
-		return node != nil && r.fitsOn(node, &scheduler.Group{Service: r.svc.Id, Node: local.node, Req: need.Requirements}, old)
+		if node == nil || node.Conditions().Actionable().PreventStarts() {
+			return false
+		}
+		return r.fitsOn(node, &scheduler.Group{Service: r.svc.Id, Node: local.node, Req: need.Requirements}, old)
 	})
 }
 
 // FitsBeside reports whether the successor of old has room on some node while old still runs.
 func (r *InPlace) FitsBeside(old *store.Task) bool {
+	group, _ := r.successorOf(old)
+	return slices.ContainsFunc(r.view.Nodes(), func(node *store.Node) bool { return r.fitsOn(node, group, nil) })
+}
+
+// FitsElsewhere reports whether a fit node other than that of a replica's task can take its successor.
+func (r *InPlace) FitsElsewhere(old *store.Task) (fits bool) {
+	// The dispatcher asks too, and a volume's record that cannot be read must not end its loop.
+	unreadable := store.Try(func() {
+		group, bound := r.successorOf(old)
+		fits = bound.wait == "" && slices.ContainsFunc(r.view.Nodes(), func(node *store.Node) bool {
+			return node.Id != old.NodeID && !node.Conditions().Unfit() && r.fitsOn(node, group, nil)
+		})
+	})
+	return fits && unreadable == nil
+}
+
+// successorOf returns what the successor of a task that still exists would ask for.
+func (r *InPlace) successorOf(old *store.Task) (*scheduler.Group, binding) {
 	next := &store.Task{ServiceID: old.ServiceID, Slot: old.Slot, Revision: r.svc.Revision}
 	bound := bindingOf(r.view, r.catalog, next)
 	group := &scheduler.Group{Service: r.svc.Id, Node: bound.node, Req: bound.narrow(r.requirements(r.svc.Id, r.svc.Revision))}
 	if bound.shares.name != "" {
 		group.Node = old.NodeID
 	}
-	return slices.ContainsFunc(r.view.Nodes(), func(node *store.Node) bool { return r.fitsOn(node, group, nil) })
+	return group, bound
 }
 
 // ByLimitOrPort reports whether old keeps its successor off its node by the limit of replicas or by a host port.

@@ -26,7 +26,7 @@ func (p *Placement) followPlan(view store.ReadTx, g *group, choices []*choice) {
 		one := g.Group
 		one.Node = planned[c.task.Slot]
 		one.Count = 1
-		if one.Node == "" || c.task.Restarts.GetAttempts() > 0 {
+		if one.Node == "" || c.task.Restarts.GetAttempts() > 0 || p.isUnfit(one.Node) {
 			continue
 		}
 		p.countOld(c, one.Node)

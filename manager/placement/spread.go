@@ -167,7 +167,15 @@ func branch(path []string, depth int) string { return strings.Join(path[:depth],
 
 // lessCrowded reports whether node a is strictly better than node b for the spread of one more task.
 func (p *Placement) lessCrowded(g *group, a, b string) bool {
+	if p.isUnfit(a) != p.isUnfit(b) {
+		return p.isUnfit(b)
+	}
 	return slices.Compare(p.sched.Crowding(&g.Group, a), p.sched.Crowding(&g.Group, b)) < 0
+}
+
+func (p *Placement) isUnfit(id string) bool {
+	node, _ := p.sched.Node(id)
+	return node.Unfit
 }
 
 // waitForOwnRoom takes back the nodes of stop-first tasks that got a more crowded one only because the old task still has its reservation

@@ -140,7 +140,7 @@ func (n *clusterNode) build(m *Member, packets net.PacketConn) (err error) {
 		StateDir: dir, Seeds: n.seeds(), Executor: m.node.Tasks, Network: n.guard, Log: log,
 		Dial:   func(_ context.Context, addr string) (*grpc.ClientConn, error) { return n.dialManager(addr) },
 		OnNode: n.noteRecord, OnRefused: n.noteRefusal, OnCredentials: n.noteCredentials,
-		TLS: n.id.TLS, ProvesGeneration: n.id.ProvesGeneration, OwnManager: n.ownManager,
+		TLS: n.id.TLS, ProvesGeneration: n.id.ProvesGeneration, OwnManager: n.ownManager, Conditions: m.node.Conditions,
 		Addrs: m.node.Host.Addrs, Crypt: func() *api.NodeCrypt { return n.withInsidePort(m.node.Host.CryptKeys()) }, Facts: m.node.Host.Facts,
 	})
 	if err != nil {

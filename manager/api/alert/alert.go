@@ -29,11 +29,12 @@ const (
 	Memory       = "memory"
 	VolumeSplit  = "volume-split"
 	Unhealthy    = "unhealthy"
+	NodeUnfit    = "node-unfit"
 )
 
 // Kinds lists the kinds of alerts.
 func Kinds() []string {
-	return append([]string{NodeDown, CrashLoop, Disk, Certificate, QuorumMargin, FailedDeploy, Volume, Backup, Standby, Failover, Recovery, ClonedNode}, NewerKinds()...)
+	return append([]string{NodeDown, CrashLoop, Disk, Certificate, QuorumMargin, FailedDeploy, Volume, Backup, Standby, Failover, Recovery, ClonedNode, NodeUnfit}, NewerKinds()...)
 }
 
 // NewerKinds are those that managers know from api.LevelGates on.

@@ -139,6 +139,13 @@ func TestFiresAndResolvesOnceAcrossLeaders(t *testing.T) {
 		"disk near the limit": func(w *world, phase int) { w.diskPercent.Store([]int64{90, 88, 86}[phase]) },
 		"disk not measured":   func(w *world, phase int) { w.diskPercent.Store([]int64{99, 0, 50}[phase]) },
 		"quorum-margin":       func(w *world, phase int) { w.fewer.Store([]int64{1, 1, 0}[phase]) },
+		"node-unfit": func(w *world, phase int) {
+			w.node("other", []string{"ready", "unknown", "ready"}[phase])
+			if phase == begin {
+				status := &api.NodeStatus{NodeId: "other", State: "ready", Conditions: api.Conditions{{Kind: api.NodeCondition_DISK_FAILED}}}
+				w.commit(&api.Change{Kind: &api.Change_NodeStatus{NodeStatus: status}})
+			}
+		},
 		"volume-split": func(w *world, phase int) {
 			w.twoCopies([]volume.State{volume.Ready, volume.Ready, volume.Spare}[phase])
 		},

@@ -89,6 +89,7 @@ func (s server) find(q metrics.Quorum, now time.Time) *findings {
 		threshold, _ := alert.DiskPercent(store.ClusterLabels(tx)[alert.LabelDisk]) // checked when it was set
 		for _, n := range tx.Nodes() {
 			f.nodeDown(n)
+			f.nodeUnfit(n)
 			used, size := s.Disk(n.Id)
 			f.disk(n, used, size, int64(threshold))
 		}
@@ -121,6 +122,16 @@ func (f *findings) nodeDown(n *store.Node) {
 		f.raise(a, "node %s is down: %s. See: skein why %[1]s", n.Hostname, cmp.Or(n.Status.Message, "no heartbeat"))
 	default:
 		f.keep(a)
+	}
+}
+
+func (f *findings) nodeUnfit(n *store.Node) {
+	switch a := ofNode(alert.NodeUnfit, n); {
+	case n.Availability == "drain":
+	case n.Status.GetState() != "ready":
+		f.keep(a) // a node that falls silent has not recovered
+	case len(n.Conditions()) > 0:
+		f.raise(a, "node %s is %s. See: skein why %[1]s", n.Hostname, n.Conditions().Verdict())
 	}
 }
 

@@ -130,6 +130,8 @@ func (r *reading) countWanted() (nodes map[string]bool) {
 		for _, rec := range r.tx.Nodes() {
 			switch n := placement.NodeOf(rec); {
 			case err != nil || !req.MatchesAll(&n):
+			case orchestrator.SuspendsGlobalTasks(rec.Conditions()):
+				down++
 			case n.State == scheduler.Ready:
 				nodes[rec.Id] = true
 			case n.State == scheduler.Down:
@@ -140,7 +142,7 @@ func (r *reading) countWanted() (nodes map[string]bool) {
 		if r.Wanted == 0 && down > 0 && !r.svc.Job() { // it should run, so it does not succeed without a task
 			r.Wanted = down
 			r.NoNode = down
-			r.Detail = "all nodes that may run it are down"
+			r.Detail = "all nodes that may run it are down or unfit"
 		}
 	}
 	return nodes
