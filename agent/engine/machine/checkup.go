@@ -7,6 +7,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/system"
 
+	"skein/manager/api"
 	"skein/manager/api/checkup"
 	"skein/overlay"
 )
@@ -30,6 +31,7 @@ type Checkup struct {
 	Engine           Engine
 	Network          *overlay.Driver
 	Cluster          Cluster
+	Conditions       func() api.Conditions
 }
 
 // Answer returns the node's report, or the listeners of a container if one is named.
@@ -42,6 +44,12 @@ func (c Checkup) Answer(ctx context.Context, container string) (any, error) {
 		return Listeners(found.State.Pid)
 	}
 	r := Read(c.StateDir, c.RunDir)
+	for _, condition := range c.Conditions() {
+		// The figures of the disks already give a full one a finding, with a better fix.
+		if condition.Kind != api.NodeCondition_DISK_FULL {
+			r.Warnings = append(r.Warnings, "the node is unfit: "+condition.Detail)
+		}
+	}
 	info, err := c.Engine.Info(ctx)
 	r.Warnings = append(r.Warnings, info.Warnings...)
 	if err != nil {
