@@ -116,7 +116,7 @@ type Exit struct {
 // UnknownExit is the code of a process whose end was not seen by anyone.
 const UnknownExit = -1
 
-// Event is one record of the supervisor's exit journal. Sequence numbers are consecutive per supervisor state directory.
+// Event is one record of the supervisor's exit journal. Sequence numbers only grow per supervisor state directory.
 type Event struct {
 	Seq         uint64
 	ContainerID string
