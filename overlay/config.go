@@ -82,9 +82,12 @@ type Service struct {
 	VIP4, VIP6 netip.Addr // invalid with DNSRR
 	DNSRR      bool
 	Ports      []dns.Port // with names, for SRV queries
+	// SingleReplica lets its names lead to its task before that is ready.
+	SingleReplica bool
 }
 
 // EndpointState decides what an endpoint takes part in: all states have routes; only Ready ones are in VIPs, the mesh and DNS.
+// The exceptions are names that stand for one task: see unready.go.
 type EndpointState string
 
 // States of an endpoint.

@@ -80,7 +80,8 @@ func sameNetwork(a, b *Network) bool {
 	return a.ID == b.ID && a.Name == b.Name && a.VNI == b.VNI && a.Subnet4 == b.Subnet4 && a.Subnet6 == b.Subnet6 && a.MTU == b.MTU && a.Encrypted == b.Encrypted &&
 		slices.Equal(a.More, b.More) && a.Router4 == b.Router4 && a.Router6 == b.Router6 &&
 		slices.EqualFunc(a.Services, b.Services, func(a, b Service) bool {
-			return a.ID == b.ID && a.VIP4 == b.VIP4 && a.VIP6 == b.VIP6 && a.DNSRR == b.DNSRR && slices.Equal(a.Names, b.Names) && slices.Equal(a.Ports, b.Ports)
+			return a.ID == b.ID && a.VIP4 == b.VIP4 && a.VIP6 == b.VIP6 && a.DNSRR == b.DNSRR && a.SingleReplica == b.SingleReplica &&
+				slices.Equal(a.Names, b.Names) && slices.Equal(a.Ports, b.Ports)
 		}) &&
 		slices.EqualFunc(a.Endpoints, b.Endpoints, func(a, b Endpoint) bool {
 			return a.ID == b.ID && a.ServiceID == b.ServiceID && a.Node == b.Node && a.Addr4 == b.Addr4 && a.Addr6 == b.Addr6 &&
@@ -227,6 +228,7 @@ func (n *networks) applyVIPs(r *router, nw *Network, full bool) error {
 
 func (n *networks) fillVIPs(t *vipTable, nw *Network, v6 bool) {
 	ready, near := make(map[string]candidates, len(nw.Services)), n.cfg.neighbours()
+	unready := unreadyReplicas(nw)
 	self := map[string]string{}
 	for i := range nw.Endpoints {
 		e := &nw.Endpoints[i]
@@ -234,7 +236,7 @@ func (n *networks) fillVIPs(t *vipTable, nw *Network, v6 bool) {
 		if !a.IsValid() {
 			continue
 		}
-		if e.State == Ready && e.ServiceID != "" {
+		if e.State == Ready && e.ServiceID != "" || unready[e.ServiceID] == e {
 			ready[e.ServiceID] = ready[e.ServiceID].with(nft.AddrKey(a), near[e.Node])
 		}
 		if e.Node == n.cfg.Self.Index {

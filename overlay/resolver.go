@@ -228,6 +228,11 @@ func (r *resolver) view(s Sandbox, resolvers []netip.AddrPort) *dns.View {
 			v.Zones = append(v.Zones, z)
 		}
 	}
+	for _, l := range s.Legs {
+		if z := r.zones[l.NetworkID].unready; z != nil {
+			v.Zones = append(v.Zones, z)
+		}
+	}
 	return v
 }
 
@@ -274,9 +279,10 @@ func (r *resolver) internal(s Sandbox) bool {
 
 // cachedZone spares building the names of a network that did not change.
 type cachedZone struct {
-	of   *Network
-	zone *dns.Zone
-	own  map[netip.Addr]*dns.Zone // see ownZones
+	of      *Network
+	zone    *dns.Zone
+	own     map[netip.Addr]*dns.Zone // see ownZones
+	unready *dns.Zone                // see unreadyZone
 }
 
 // updateZones builds the names of the overlay networks that changed.
@@ -289,8 +295,10 @@ func (r *resolver) updateZones() {
 		if c.zone == nil || c.of != nw && !sameNetwork(c.of, nw) {
 			c.zone = networkZone(nw)
 			c.own = ownZones(nw, c.zone, r.cfg.Self.Index)
+			c.unready = unreadyZone(nw)
 		}
-		r.zones[nw.ID] = cachedZone{of: nw, zone: c.zone, own: c.own}
+		c.of = nw
+		r.zones[nw.ID] = c
 	}
 }
 
@@ -298,13 +306,14 @@ func networkZone(nw *Network) *dns.Zone {
 	z := dns.NewZone(nw.Name, nw.subnets()...)
 	z.Expect(3*len(nw.Services)+2*len(nw.Endpoints), 2*(len(nw.Services)+len(nw.Endpoints)))
 	services := make(map[string]*Service, len(nw.Services))
+	unready := unreadyReplicas(nw)
 	for i := range nw.Services {
 		s := &nw.Services[i]
 		services[s.ID] = s
 		for _, n := range dns.Unique(s.Names) {
 			z.Add("tasks."+n, false)
-			if s.DNSRR {
-				z.Add(n, false)
+			if s.DNSRR || unready[s.ID] != nil { // its addresses follow below
+				z.Add(n, !s.DNSRR)
 			} else {
 				z.Add(n, true, s.VIP4, s.VIP6)
 			}
@@ -339,5 +348,6 @@ func networkZone(nw *Network) *dns.Zone {
 			}
 		}
 	}
+	addUnreadyReplicas(z, nw, unready)
 	return z
 }

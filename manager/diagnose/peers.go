@@ -14,7 +14,6 @@ import (
 
 	"skein/manager/api/checkup"
 	"skein/manager/api/health"
-	"skein/manager/api/spelling"
 )
 
 // namesOf are those that a service has on its networks.
@@ -74,14 +73,10 @@ func (q *inquiry) checkLookups() []Finding {
 		}
 	}
 	f := problem("lookup", Fix{}, "%s cannot resolve %s", q.taskName(q.task), cmp.Or(strings.Join(checkup.Few(q.Lookups), ", "), "a name"))
-	var known []string
-	for _, o := range where(q.allServices(), q.sharesNetwork) {
-		known = append(known, namesOf(o)...)
-	}
 	networks, first := q.Spec.TaskTemplate.Networks, append(q.Lookups, "")[0]
 	switch servers := orZero(q.spec.DNSConfig).Nameservers; {
 	case first != "" && !strings.Contains(first, "."):
-		f.Cause += ": no service on its networks has that name" + spelling.Hint(first, known)
+		f.Cause += ": " + q.explainLocalName(first)
 	case len(networks) > 0 && !slices.ContainsFunc(networks, func(a swarm.NetworkAttachmentConfig) bool { return !q.network(a).Internal }):
 		f.Cause += ": all its networks are internal, so it has no way out"
 	case len(servers) > 0:

@@ -222,6 +222,11 @@ func serviceRecords(svc *store.Service, routes []byte) map[string]*api.ServiceEn
 		}
 		e.Vip4, e.Vip6 = v.Addr4, v.Addr6
 	}
+	if mode := svc.Spec.Mode.Replicated; mode != nil && (mode.Replicas == nil || *mode.Replicas == 1) {
+		for _, e := range out {
+			e.SingleReplica = true
+		}
+	}
 	if len(svc.Ports)+len(routes) > 0 {
 		open, bound := servicePorts(svc)
 		out[api.MeshTable] = &api.ServiceEndpoint{ServiceId: svc.Id, Name: svc.Name, Ports: open, BoundPorts: bound, RoutesJson: routes}

@@ -1,0 +1,73 @@
+package overlay
+
+import (
+	"fmt"
+	"net/netip"
+	"testing"
+)
+
+func TestNamesOfUnreadyTasks(t *testing.T) {
+	type states = []EndpointState
+	vip := netip.MustParseAddr("10.0.0.100")
+	several := Service{VIP4: vip}
+	single := Service{VIP4: vip, SingleReplica: true}
+	roundRobin := Service{DNSRR: true}
+	singleRoundRobin := Service{DNSRR: true, SingleReplica: true}
+	for _, tt := range []struct {
+		name    string
+		service Service
+		tasks   states // their addresses end in 1, 2, …; all have the host name "member"
+		lookup  string
+		want    string // the ends of the addresses
+		leadsTo byte   // the unready task behind the service's names; 0: none
+	}{
+		{"host name while starting", several, states{Starting}, "member", "[1]", 0},
+		{"host name while draining", several, states{Draining}, "member.net", "[1]", 0},
+		{"host name on a node that is down", several, states{Lost}, "member", "[1]", 0},
+		{"a ready task wins", several, states{Draining, Ready, Starting}, "member", "[2]", 0},
+		{"the old task keeps it to its end", several, states{Starting, Draining}, "member", "[2]", 0},
+		{"the successor of a lost task gets it", several, states{Lost, Starting}, "member", "[2]", 0},
+		{"tasks.NAME follows readiness", single, states{Starting}, "tasks.db", "[]", 1},
+		{"round robin follows readiness", roundRobin, states{Starting}, "db", "[]", 0},
+		{"a single replica keeps its VIP", single, states{Starting}, "db", "[100]", 1},
+		{"not beside a ready task", single, states{Ready, Starting}, "db", "[100]", 0},
+		{"a VIP lets a task drain", single, states{Draining, Starting}, "db", "[100]", 0},
+		{"a VIP avoids a node that is down", single, states{Lost}, "db", "[100]", 0},
+		{"autoscaled", single, states{Starting, Starting}, "db", "[100]", 0},
+		{"a single replica without a VIP", singleRoundRobin, states{Starting}, "db", "[1]", 1},
+		{"the same while draining", singleRoundRobin, states{Draining, Starting}, "db", "[1]", 1},
+		{"an alias that a ready service has too", single, states{Starting}, "shared", "[200]", 1},
+		{"the same without a VIP", singleRoundRobin, states{Starting}, "shared", "[200]", 1},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			tt.service.ID = "db"
+			tt.service.Names = []string{"db", "shared"}
+			nw := Network{ID: "net", Name: "net",
+				Services:  []Service{tt.service, {ID: "other", Names: []string{"shared"}, VIP4: netip.MustParseAddr("10.0.0.200")}},
+				Endpoints: []Endpoint{{ServiceID: "other", State: Ready, Addr4: netip.MustParseAddr("10.0.0.201")}}}
+			for i, state := range tt.tasks {
+				address := netip.AddrFrom4([4]byte{10, 0, 0, byte(i + 1)})
+				nw.Endpoints = append(nw.Endpoints, Endpoint{ServiceID: "db", State: state, Addr4: address, Names: []string{"member"}})
+			}
+			r := resolver{cfg: &Config{Networks: []Network{nw}}}
+			r.updateZones()
+			client := Sandbox{Legs: []Leg{{NetworkID: "net"}}, Gateway4: netip.MustParseAddr("10.192.0.2"), Gateway6: netip.MustParseAddr("fd00::2")}
+
+			record, _ := r.view(client, nil).Lookup(tt.lookup)
+			var got []byte
+			for _, address := range record.Addrs {
+				got = append(got, address.As4()[3])
+			}
+			if fmt.Sprint(got) != tt.want {
+				t.Errorf("%s resolves to %v, want %s", tt.lookup, got, tt.want)
+			}
+			var leadsTo byte
+			if task := unreadyReplicas(&nw)["db"]; task != nil {
+				leadsTo = task.Addr4.As4()[3]
+			}
+			if leadsTo != tt.leadsTo {
+				t.Errorf("the service leads to the unready task %d, want %d", leadsTo, tt.leadsTo)
+			}
+		})
+	}
+}
