@@ -72,6 +72,10 @@ type Config struct {
 	Keys *keyring.Keyring
 	// Reserve is the free space in bytes below which no writes are taken; 0: the default.
 	Reserve int64
+	// Conditions are those of this node. A manager whose disk is unfit leaves the leadership to others. May be nil.
+	Conditions consensus.Conditions
+	// DiskFault is consensus.Config.DiskFault; nil outside of tests.
+	DiskFault func() error
 	// Level is the highest feature level that this manager knows; 0: all that its binary does. With less it is as one of an older version.
 	Level uint32
 	// Timing of elections; zero: the defaults, which suit managers that have a machine each.
@@ -239,6 +243,7 @@ func (m *Manager) open() (*consensus.Node, error) {
 	conf := consensus.Config{
 		NodeID: m.cfg.NodeID, Dir: filepath.Join(m.cfg.StateDir, "raft"), Stream: m.streams, Advertise: m.cfg.RPCAddr,
 		Logger: m.cfg.Logger, Store: m.store, Fatal: m.cfg.Fatal, Reserve: m.cfg.Reserve, Timing: m.cfg.Timing,
+		Conditions: m.cfg.Conditions, AskLogHealth: m.askLogHealth, DiskFault: m.cfg.DiskFault,
 	}
 	if m.cfg.Keys != nil {
 		conf.Cipher = m.cfg.Keys

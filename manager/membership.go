@@ -141,7 +141,7 @@ func (g group) Linearize(ctx context.Context) error {
 // ManagerStatus tells what a leader knows of a member that has a vote.
 func (g group) ManagerStatus(nodeID string) (member, leader, reachable bool) {
 	g.m.mu.Lock()
-	node, seen := g.m.raft, g.m.seen
+	node := g.m.raft
 	g.m.mu.Unlock()
 	if node == nil {
 		return false, false, false
@@ -153,7 +153,7 @@ func (g group) ManagerStatus(nodeID string) (member, leader, reachable bool) {
 	for _, p := range peers {
 		if p.ID == nodeID && p.Voter {
 			leader = node.LeaderID() == nodeID
-			return true, leader, leader || nodeID == g.m.cfg.NodeID || seen.Reachable(nodeID)
+			return true, leader, leader || nodeID == g.m.cfg.NodeID || node.Reachable(nodeID)
 		}
 	}
 	return false, false, false

@@ -19,6 +19,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"skein/manager/api"
 	"skein/manager/api/metric"
 	"skein/manager/store"
 	"skein/runtime/errkind"
@@ -50,6 +51,13 @@ type Config struct {
 	// Cipher encrypts entries and snapshots on the disk; nil: they are plain. What is there is read in either case.
 	Cipher Cipher
 
+	// Conditions are those of this node; nil: it never has any.
+	Conditions Conditions
+	// AskLogHealth returns the LogHealth of another manager; nil: this one never steps down for its disk.
+	AskLogHealth func(context.Context, Peer) api.LogHealth_State
+	// DiskFault lets tests play a bad disk. It is called before each write of the log, and may block or fail it.
+	DiskFault func() error
+
 	// The rest has defaults.
 	Reserve           int64                 // bytes; below zero: none
 	FreeSpace         func() (int64, error) // bytes free on the log's disk; the default asks the file system
@@ -80,6 +88,9 @@ func (c *Config) fill() error {
 		return errors.New("consensus: NodeID, Dir, Stream, Advertise, Store and Fatal are required")
 	case c.Logger == nil:
 		c.Logger = slog.Default()
+	}
+	if c.Conditions == nil {
+		c.Conditions = noConditions{}
 	}
 	c.Reserve = cmp.Or(c.Reserve, DefaultReserve)
 	if c.FreeSpace == nil {
@@ -113,8 +124,14 @@ type Node struct {
 	writes    metric.Histogram
 	stalls    stalls
 	pulseNow  chan struct{} // ends the rest of pulseLoop
-	handed    time.Time     // when the leadership was last handed over for want of room; proposeLoop's alone, as is handing
-	handing   raft.Future
+	contacts  contacts
+
+	withdrawal    *withdrawal
+	received      chan raft.RPC      // what receiveLoop lets through
+	trialSlot     chan struct{}      // full while a trial write is under way
+	noSuccessorAt time.Time          // when handOver last found no manager with room
+	endReviews    context.CancelFunc // ends stepDownLoop
+	started       chan struct{}      // closed when the field raft is set; Raft uses the transport before that
 
 	notify chan bool     // from raft
 	closed chan struct{} // closed first of all by Close
@@ -139,12 +156,20 @@ func Open(cfg Config) (*Node, error) {
 	}
 	n := &Node{cfg: cfg, log: cfg.Logger, notify: make(chan bool, 16), closed: make(chan struct{}), ended: make(chan struct{})}
 	n.stalls.due = make(chan struct{}, 1)
+	n.contacts.byManager = map[string]contact{}
+	n.withdrawal = newWithdrawal()
+	n.received = make(chan raft.RPC)
+	n.trialSlot = make(chan struct{}, 1)
+	n.started = make(chan struct{})
 	n.progress = newProgress()
 	n.growth = newGrowth(cfg.SnapshotBytes)
 	n.reserve = newReserve(cfg, n.log)
 	var err error
 	if n.logs, err = openLogStore(filepath.Join(cfg.Dir, "raft.db"), n.progress, n.reserve, cfg.Cipher, n.die); err != nil {
 		return nil, err
+	}
+	if cfg.DiskFault != nil {
+		n.logs.fault.Store(&cfg.DiskFault)
 	}
 	if err := n.start(); err != nil {
 		return nil, errors.Join(err, n.logs.Close())
@@ -182,6 +207,7 @@ func (n *Node) start() error {
 	if err != nil {
 		return errors.Join(fmt.Errorf("start raft in %s: %w", n.cfg.Dir, err), n.transport.Close())
 	}
+	close(n.started)
 	n.queue = newQueue()
 	n.leaders = newLeadership()
 	n.stalls.look(time.Now())
@@ -191,6 +217,10 @@ func (n *Node) start() error {
 	n.wg.Go(n.proposeLoop)
 	n.wg.Go(n.leaderLoop)
 	n.wg.Go(n.pulseLoop)
+	n.wg.Go(n.receiveLoop)
+	ctx, cancel := context.WithCancel(context.Background())
+	n.endReviews = cancel
+	n.wg.Go(func() { n.stepDownLoop(ctx) })
 	return nil
 }
 
@@ -199,6 +229,7 @@ func (n *Node) Close() error {
 	var err error
 	n.once.Do(func() {
 		close(n.closed)
+		n.endReviews()
 		n.cfg.Store.SetProposer(nil)
 		n.beats.close()
 		err = n.raft.Shutdown().Error()
@@ -236,8 +267,8 @@ func (n *Node) mapError(doing string, err error) error {
 }
 
 func (n *Node) notLeader(doing string) error {
-	if addr, id := n.raft.LeaderWithID(); addr != "" && string(id) != n.cfg.NodeID {
-		return errkind.Unavailable("%s: this manager is not the leader; the leader is %s at %s", doing, id, addr)
+	if leader := n.leader(); leader.Addr != "" && leader.ID != n.cfg.NodeID {
+		return errkind.Unavailable("%s: this manager is not the leader; the leader is %s at %s", doing, leader.ID, leader.Addr)
 	}
 	return reason.NoLeader.Mark(errkind.Unavailable("%s: the cluster has no leader: a majority of its managers must be up and reach each other", doing))
 }

@@ -34,7 +34,8 @@ type hub struct {
 	deaf  map[string]bool // what is said to it is taken and never heard
 	conns map[net.Conn][2]string
 
-	virtual bool // it is in a bubble
+	nodes   sync.Map // *Node by id
+	virtual bool     // it is in a bubble
 }
 
 func newHub() *hub {
@@ -162,6 +163,10 @@ func (h *hub) open(t *testing.T, id, dir string, options ...func(*Config)) *mana
 	m := &manager{store: store.New(nil), dir: dir, id: id, hub: h}
 	cfg := Config{NodeID: id, Dir: dir, Stream: h.listen(id), Advertise: id, Store: m.store, Timing: quick, Reserve: -1,
 		Logger: slog.New(slog.NewTextHandler(io.Discard, nil)), Fatal: func(code int, err error) { m.fatal.Store(int32(code)) }}
+	cfg.AskLogHealth = func(ctx context.Context, other Peer) api.LogHealth_State {
+		n, _ := h.nodes.Load(other.ID)
+		return n.(*Node).LogHealth(ctx)
+	}
 	for _, o := range options {
 		o(&cfg)
 	}
@@ -170,6 +175,7 @@ func (h *hub) open(t *testing.T, id, dir string, options ...func(*Config)) *mana
 		t.Fatal(err)
 	}
 	m.Node = n
+	h.nodes.Store(id, n)
 	t.Cleanup(func() { _ = m.Close() })
 	return m
 }
@@ -633,15 +639,16 @@ func testFullLeaderHandsOver(t *testing.T, h *hub) {
 	for _, f := range free {
 		f.Store(1 << 19)
 	}
-	var last error
+	lead = leader(t, all)
+	term := lead.Term()
 	for range 4 {
-		lead = leader(t, all)
-		if last = write(lead, "n4"); errdefs.IsResourceExhausted(last) {
-			break
+		if err := write(lead, "n4"); !errdefs.IsResourceExhausted(err) {
+			t.Errorf("a write while all disks are full: %v, want resource exhausted", err)
 		}
+		time.Sleep(10 * time.Second)
 	}
-	if !errdefs.IsResourceExhausted(last) {
-		t.Errorf("a write while all disks are full: %v, want resource exhausted", last)
+	if lead.Term() != term {
+		t.Error("the leadership moved although all disks are full")
 	}
 }
 

@@ -9,7 +9,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"skein/manager/api"
 	"skein/runtime/errkind"
 )
 
@@ -102,37 +101,44 @@ func (n *Node) leaderLoop() {
 	defer n.logs.rest.lead(false)
 	told := false
 	for {
+		var withdrawn <-chan struct{}
+		if told {
+			withdrawn = n.withdrawal.whenActive()
+		}
+		leads := false
 		select {
 		case <-n.closed:
 			return
-		case leads := <-n.notify:
-			n.logs.rest.lead(leads)
-			if told {
-				n.leaders.push(false)
-				told = false
-			}
-			if !leads {
-				n.leaders.setReady(nil)
-				continue
-			}
-			ready := make(chan struct{})
-			n.leaders.setReady(ready)
-			if err := n.termBarrier(); err != nil {
-				n.log.Info("leadership was lost before it began", "err", err)
-				n.leaders.setReady(nil)
-				continue
-			}
-			close(ready)
-			n.leaders.push(true)
-			told = true
+		case leads = <-n.notify:
+		case <-withdrawn: // Raft's own notice comes only when the disk is back.
 		}
+		n.logs.rest.lead(leads)
+		if told {
+			n.leaders.push(false)
+			told = false
+		}
+		if !leads {
+			n.leaders.setReady(nil)
+			continue
+		}
+		n.contacts.beginTerm()
+		ready := make(chan struct{})
+		n.leaders.setReady(ready)
+		if err := n.termBarrier(); err != nil {
+			n.log.Info("leadership was lost before it began", "err", err)
+			n.leaders.setReady(nil)
+			continue
+		}
+		close(ready)
+		n.leaders.push(true)
+		told = true
 	}
 }
 
 // termBarrier waits until the store shows everything of earlier terms.
 func (n *Node) termBarrier() error {
 	for {
-		err := n.outcome(n.raft.Barrier(0))
+		err := n.askRaft(context.Background(), func() raft.Future { return n.raft.Barrier(0) })
 		if !errors.Is(err, raft.ErrLeadershipTransferInProgress) {
 			return err
 		}
@@ -156,38 +162,15 @@ func (n *Node) Linearizable(ctx context.Context) error {
 	}
 	commit := n.raft.CommitIndex()
 	if !n.stalled() {
-		if err := wait(ctx, n.raft.VerifyLeader()); err != nil {
+		if err := n.askRaft(ctx, n.raft.VerifyLeader); err != nil {
 			return n.mapError(doing, err)
 		}
 	}
 	if n.stalled() {
-		return n.mapError(doing, wait(ctx, n.raft.Barrier(timeLeft(ctx))))
+		barrier := func() raft.Future { return n.raft.Barrier(timeLeft(ctx)) }
+		return n.mapError(doing, n.askRaft(ctx, barrier))
 	}
 	return n.progress.wait(ctx, commit)
-}
-
-// handOverPause is how long a leader whose disk is full waits before it hands the leadership on again: when all disks are full it goes
-// around once.
-const handOverPause = 30 * time.Second
-
-// handOver gives the leadership to another manager because this one cannot take writes. The answer says whether the write may be sent
-// again, or is full where there is nobody to hand it to. Called by proposeLoop alone.
-func (n *Node) handOver(full error) error {
-	peers, err := n.Peers()
-	if err != nil || len(peers) < 2 {
-		return full
-	}
-	if now := time.Now(); n.handed.IsZero() || now.Sub(n.handed) >= handOverPause {
-		n.handed, n.handing = now, n.raft.LeadershipTransfer()
-		n.log.Warn("handing leadership to another manager: this one's disk is full", "err", full)
-	}
-	const most = 2 * time.Second // raft gives up after an election timeout
-	ctx, cancel := context.WithTimeout(context.Background(), most)
-	defer cancel()
-	if err := wait(ctx, n.handing); err != nil || n.IsLeader() {
-		return full
-	}
-	return api.NotDone(errkind.Unavailable("write to the cluster: this manager has no room for writes (%v) and handed the leadership to another: try again", full))
 }
 
 // awaitTerm waits until the barrier of a term just begun is applied.

@@ -21,7 +21,7 @@ func newLogger(log *slog.Logger) hclog.Logger {
 
 type sink struct{ log *slog.Logger }
 
-// retries are raft's words for each failed attempt to reach a manager that is away, several a second. The Observer has one line when it
+// retries are raft's words for each failed attempt to reach a manager that is away, several a second. recordContact logs one line when it
 // goes and one when it is back.
 var retries = []string{
 	"failed to start pipeline replication to", "failed to appendEntries to", "failed to heartbeat to", "failed to pipeline appendEntries",

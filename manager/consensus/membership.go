@@ -153,21 +153,23 @@ func (n *Node) Peers() ([]Peer, error) {
 }
 
 // IsLeader reports whether this node believes to lead. Only Linearizable makes sure.
-func (n *Node) IsLeader() bool { return n.raft.State() == raft.Leader }
+func (n *Node) IsLeader() bool { return n.raft.State() == raft.Leader && !n.withdrawal.active() }
 
 // Term is the newest term this node knows: on the leader, its own.
 func (n *Node) Term() uint64 { return n.raft.CurrentTerm() }
 
 // LeaderID is the leader this node knows, or empty.
-func (n *Node) LeaderID() string {
-	_, id := n.raft.LeaderWithID()
-	return string(id)
-}
+func (n *Node) LeaderID() string { return n.leader().ID }
 
 // LeaderAddr is the address the leader advertises, or empty.
-func (n *Node) LeaderAddr() string {
-	addr, _ := n.raft.LeaderWithID()
-	return string(addr)
+func (n *Node) LeaderAddr() string { return n.leader().Addr }
+
+func (n *Node) leader() Peer {
+	if n.withdrawal.active() {
+		return n.withdrawal.overheardLeader(n.cfg.Timing.RPC)
+	}
+	addr, id := n.raft.LeaderWithID()
+	return Peer{ID: string(id), Addr: string(addr)}
 }
 
 // TransferLeadership hands the leadership to the most up-to-date other manager.

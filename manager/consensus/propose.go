@@ -120,6 +120,8 @@ func (n *Node) Propose(ctx context.Context, txns []*api.Txn) (uint64, []error, e
 	select {
 	case <-r.done:
 		return r.version, r.results, r.err
+	case <-n.withdrawal.whenActive():
+		return 0, nil, n.mapError(doing, raft.ErrLeadershipLost)
 	case <-n.closed:
 		return 0, nil, errkind.Unavailable("%s: this manager is stopping; whether it was done is unknown", doing)
 	case <-ctx.Done():
@@ -175,7 +177,7 @@ func (n *Node) answer(f raft.ApplyFuture) (results []error, index uint64, err er
 	return results, f.Index(), nil
 }
 
-// outcome waits for an entry or a barrier. Raft forgets those that it took while it was shut down.
+// outcome waits for an entry. Raft forgets those that it took while it was shut down.
 func (n *Node) outcome(f raft.Future) error {
 	answered := make(chan error, 1)
 	go func() { answered <- f.Error() }()
@@ -191,7 +193,6 @@ func (n *Node) apply(batch []item) (raft.ApplyFuture, error) {
 	if err := n.reserve.check(); err != nil {
 		return nil, n.handOver(err)
 	}
-	n.handed = time.Time{} // there was room: should it end again, that is another time
 	txns := make([]*api.Txn, len(batch))
 	for i, it := range batch {
 		txns[i] = it.txn

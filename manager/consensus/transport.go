@@ -31,6 +31,11 @@ func (t quietTransport) SetHeartbeatHandler(handle func(raft.RPC)) {
 				rpc.Respond(nil, errForeign)
 				return
 			}
+			if t.node.withdrawal.active() {
+				t.node.withdrawal.overhear(rpc)
+				refuse(rpc)
+				return
+			}
 			handle(rpc)
 		})
 	})
@@ -56,7 +61,12 @@ func (g *heartbeatGate) foreign(rpc raft.RPC, logs raft.StableStore) bool {
 // AppendEntries implements raft.Transport. Heartbeats take this way.
 func (t quietTransport) AppendEntries(id raft.ServerID, target raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	t.node.stalls.heard()
+	if t.node.withdrawal.active() {
+		return errUnfit
+	}
+	sent := time.Now()
 	err := t.NetworkTransport.AppendEntries(id, target, req, resp)
+	t.node.recordContact(string(id), sent, err)
 	if err != nil { // a follower that has restarted needs the commit index again
 		t.node.logs.rest.interrupt()
 	}
@@ -92,7 +102,7 @@ func (t quietTransport) AppendEntriesPipeline(id raft.ServerID, target raft.Serv
 	if err != nil {
 		return nil, err
 	}
-	return &quietPipeline{AppendPipeline: p, rest: &t.node.logs.rest}, nil
+	return &quietPipeline{AppendPipeline: withdrawablePipeline{p, t.node.withdrawal}, rest: &t.node.logs.rest}, nil
 }
 
 type quietPipeline struct {

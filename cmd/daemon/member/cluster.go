@@ -95,10 +95,10 @@ func (c *Cluster) Connected() bool {
 	return n != nil && n.led()
 }
 
-// ManagerReady reports whether the node is a manager that knows a leader.
+// ManagerReady reports whether the node is a manager that knows a leader, and whose disk works.
 func (c *Cluster) ManagerReady() bool {
 	n := c.current()
-	return n != nil && n.manages() && n.manager.LeaderAddr() != ""
+	return n != nil && n.manages() && n.manager.TakesRequests()
 }
 
 // Collect adds the metrics of agent and manager.

@@ -171,6 +171,7 @@ type member struct {
 	mgr  *manager.Manager
 	stop func()
 	up   bool
+	disk disk
 
 	level uint32 // the highest that its version of Skein knows; 0: this one's
 }
@@ -303,7 +304,8 @@ func (m *member) start(join ...string) {
 		DialRaft:    func(ctx context.Context, to string) (net.Conn, error) { return f.dialRaft(ctx, m.name, to, self) },
 		DialManager: func(to string) (*grpc.ClientConn, error) { return dial(to, api.RoleManager) },
 		DialNode:    func(_, to string) (*grpc.ClientConn, error) { return dial(to, "") },
-		Fatal:       func(code int, err error) { t.Errorf("%s: fatal %d: %v", m.name, code, err) },
+		Conditions:  &m.disk, DiskFault: m.disk.write,
+		Fatal: func(code int, err error) { t.Errorf("%s: fatal %d: %v", m.name, code, err) },
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -339,6 +341,7 @@ func (m *member) kill() {
 		return
 	}
 	m.up = false
+	m.disk.thaw()
 	m.g.f.setCut(m.name, true)
 	synctest.Wait() // raft never answers what it takes while it shuts down, and no goroutine may be left waiting in a bubble
 	m.stop()

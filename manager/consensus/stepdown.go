@@ -1,0 +1,112 @@
+package consensus
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"skein/manager/api"
+	"skein/runtime/errkind"
+)
+
+const (
+	// reviewEvery is how often a manager with an unfit disk compares itself with the others.
+	reviewEvery = 2 * time.Second
+	// transferWait bounds a transfer of the leadership. Raft itself gives up after an election timeout.
+	transferWait = 2 * time.Second
+	// abstainedElections is for how many election timeouts a manager with an unfit disk leaves the candidacy to the others.
+	abstainedElections = 5
+)
+
+// stepDownLoop keeps a manager with an unfit disk out of the others' way. It does nothing while the node has no such condition.
+func (n *Node) stepDownLoop(ctx context.Context) {
+	for {
+		conditions, changed := n.cfg.Conditions.Watch()
+		n.reviewRole(ctx, conditions)
+		var again <-chan time.Time
+		if diskUnfit(conditions) || n.withdrawal.active() {
+			again = time.After(reviewEvery)
+		}
+		select {
+		case <-changed:
+		case <-again:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (n *Node) reviewRole(ctx context.Context, conditions api.Conditions) {
+	if n.withdrawal.active() {
+		// A condition outlasts its cause. The vote of this manager may be needed before then.
+		if !diskUnfit(conditions) || n.LogHealth(ctx) != api.LogHealth_UNWRITABLE {
+			n.rejoin()
+		}
+		return
+	}
+	// A follower whose disk is only full still does its part, thanks to the reserve.
+	concerned := diskBroken(conditions) || (diskUnfit(conditions) && n.IsLeader())
+	if !concerned || n.alone() {
+		return
+	}
+	switch own := n.LogHealth(ctx); {
+	case own == api.LogHealth_UNWRITABLE:
+		if n.surveyOthers(ctx).canGoOnAlone() {
+			n.withdrawal.begin()
+			n.log.Warn("this manager cannot write its log: the others go on without it until it can", "why", conditions.String())
+		}
+	case n.IsLeader():
+		n.transferToBetter(ctx, own, conditions.String())
+	}
+}
+
+func (n *Node) rejoin() {
+	// A term that was given up is never resumed, because the leader's parts number their messages within a term. Raft steps down by
+	// itself as soon as its main goroutine runs again.
+	steppedDown := func() bool { return n.raft.State() != raft.Leader }
+	if n.withdrawal.endIf(steppedDown) {
+		n.log.Info("this manager can write its log again, and rejoins the others")
+	}
+}
+
+// transferToBetter hands the leadership to a manager that is strictly better off, so it never goes around among equals. It reports
+// whether the leadership has gone, or is on its way.
+func (n *Node) transferToBetter(ctx context.Context, own api.LogHealth_State, why string) bool {
+	successor := n.surveyOthers(ctx).best()
+	if successor.health <= own {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, transferWait)
+	defer cancel()
+	err := wait(ctx, n.raft.LeadershipTransferToServer(raft.ServerID(successor.ID), raft.ServerAddress(successor.Addr)))
+	if err == nil {
+		n.log.Warn("handed the leadership to a manager with a better disk", "manager", successor.ID, "why", why)
+	}
+	return !n.IsLeader() || errors.Is(err, raft.ErrLeadershipTransferInProgress)
+}
+
+// handOver answers a write that the reserve refused with the error full. That happens before the node counts as full. If another manager
+// takes over, the answer says that the write may be sent again. Only proposeLoop calls it.
+func (n *Node) handOver(full error) error {
+	if time.Since(n.noSuccessorAt) < reviewEvery {
+		return full
+	}
+	if !n.transferToBetter(context.Background(), api.LogHealth_NO_ROOM, full.Error()) {
+		n.noSuccessorAt = time.Now()
+		return full
+	}
+	return api.NotDone(errkind.Unavailable("write to the cluster: this manager has no room for writes (%v) and handed the leadership to another: try again", full))
+}
+
+// abstains reports whether this manager should not stand for election now. It does stand once the others have had their chance: all may
+// be unfit, or it may be the only one that has every committed entry.
+func (n *Node) abstains() bool {
+	conditions, _ := n.cfg.Conditions.Watch()
+	if !diskUnfit(conditions) {
+		return false
+	}
+	<-n.started
+	return time.Since(n.raft.LastContact()) < abstainedElections*n.raft.ReloadableConfig().ElectionTimeout
+}
