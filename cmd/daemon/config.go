@@ -5,6 +5,7 @@ package daemon
 import (
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net/netip"
 	"os"
@@ -276,13 +277,20 @@ func (c *Config) logs() logopts.Defaults {
 }
 
 func (c *Config) logger() *slog.Logger {
+	direct := c.loggerTo(os.Stderr)
+	return c.loggerTo(newLogWriter(os.Stderr, func(lines int64) {
+		direct.Warn("lines of this log were dropped while it took no writes", "lines", lines)
+	}))
+}
+
+func (c *Config) loggerTo(out io.Writer) *slog.Logger {
 	var level slog.Level
 	_ = level.UnmarshalText([]byte(c.LogLevel)) // validated
 	options := &slog.HandlerOptions{Level: level}
 	if c.Monitoring.LogFormat == "json" {
-		return slog.New(slog.NewJSONHandler(os.Stderr, options))
+		return slog.New(slog.NewJSONHandler(out, options))
 	}
-	return slog.New(slog.NewTextHandler(os.Stderr, options))
+	return slog.New(slog.NewTextHandler(out, options))
 }
 
 // Command is `skein daemon`.
