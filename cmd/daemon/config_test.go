@@ -140,7 +140,7 @@ func TestUnit(t *testing.T) {
 	if err := cmd.Execute(); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"Delegate=yes", "KillMode=process", "OOMPolicy=continue", "StartLimitIntervalSec=0\n", "OOMScoreAdjust=-500\n", " daemon\n", "WantedBy=multi-user.target"} {
+	for _, want := range []string{"Delegate=yes", "KillMode=process", "OOMPolicy=continue", "StartLimitIntervalSec=0\n", "OOMScoreAdjust=-500\n", "CPUWeight=1000\n", "MemorySwapMax=0\n", " daemon\n", "WantedBy=multi-user.target"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("the unit lacks %q:\n%s", want, out.String())
 		}

@@ -19,6 +19,7 @@ import (
 	"skein/manager/api/backup/destination"
 	"skein/runtime"
 	"skein/runtime/mountns"
+	"skein/runtime/protect"
 	"skein/runtime/supervisor"
 )
 
@@ -44,6 +45,9 @@ func Run(ctx context.Context, cfg Config, version string) error {
 	// Not dumpable: nothing of this node may read keys from our memory through /proc.
 	if err := unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0); err != nil {
 		return fmt.Errorf("become non-dumpable: %w", err)
+	}
+	if err := errors.Join(protect.Memory(), protect.Processor(cfg.CgroupParent)); err != nil {
+		log.Info("this host does not allow every protection of the daemon from greedy containers", "err", err)
 	}
 	sup, err := ensureSupervisor(ctx, cfg, host, log)
 	if err != nil {

@@ -100,7 +100,6 @@ func (c *Cluster) mountRun(n *Node) error {
 const (
 	clustersShares = 16 << 10 // all development clusters against everything else on this machine
 	managerShares  = 16 << 10 // a manager against a worker: with an equal share among dozens of busy nodes the leader loses its lease
-	daemonShares   = 10 << 10 // a node's daemon and supervisor against each of its containers
 )
 
 // weigh keeps the node from being starved: its group would count as one process of this machine, as many as there are, and with it the
@@ -108,7 +107,6 @@ const (
 // A host that cannot weigh has nothing better.
 func (c *Cluster) weigh(n *Node) {
 	_ = cgroup.Weigh(cgroupRoot, clustersShares)
-	_ = cgroup.Weigh(c.Group(n)+"/daemon", daemonShares)
 	if n.Role == "manager" {
 		_ = cgroup.Weigh(c.Group(n), managerShares)
 	}

@@ -10,6 +10,7 @@ import (
 	"skein/cmd/demo"
 	"skein/cmd/dev"
 	"skein/cmd/migratehelper"
+	"skein/runtime/protect"
 	"skein/runtime/supervisor"
 )
 
@@ -18,6 +19,7 @@ func superviseIfAsked() {
 	if len(os.Args) < 2 || os.Args[1] != "supervisor" {
 		return
 	}
+	_ = protect.Memory() // The daemon has the same rights, and logs what the host refuses.
 	if err := supervisor.Main(os.Args[2:]); err != nil {
 		fmt.Fprintln(os.Stderr, "skein supervisor:", err)
 		os.Exit(1)
