@@ -468,6 +468,7 @@ func (e *Engine) startHealth(c *containers.Entry) {
 			e.Bus.EmitContainer(r, events.Action("health_status: "+string(status)), nil)
 			_ = c.Update(func(*record.Container) {}) // wakes the watchers
 		},
+		StreakChanged: func() { c.Note(func(*record.Container) {}) },
 	})
 	c.SetHealth(m)
 	e.work.Go(run)

@@ -52,7 +52,7 @@ type Controller interface {
 	// would be refused before. Without target ports it returns at once. The wait is bounded; an elapsed bound is no error, note then says so.
 	// It also waits until the task's routes reach it: see Unreachable.
 	Ready(ctx context.Context) (note string, err error)
-	// Wait returns when the container's process ended, or when its health check gave it up though it runs (Exit.Sick).
+	// Wait returns when the container's process ended, or with news of one that runs: Notice, Unreachable or CheckChange.
 	Wait(ctx context.Context) (Exit, error)
 	// Alive reports whether the container's process exists right now: Wait learns of an exit late if the daemon or the supervisor was
 	// stalled. Unlike the other methods, it is called from a second goroutine while Wait runs.
@@ -83,7 +83,7 @@ type Exit struct {
 	OOM  bool
 	At   time.Time
 	Err  string
-	// Sick, if set, is how its health check has failed; Err has the details. From Wait it means that it has not ended yet, and is to be.
+	// Sick, if set, is how its health check has failed; Err has the details.
 	Sick reason.Code
 	// Cause is set if the node or an operator ended it.
 	Cause reason.Cause

@@ -25,6 +25,9 @@ type intent struct {
 	wake     chan struct{}
 	cancel   context.CancelFunc // of the step that runs
 	timer    *time.Timer        // next moment at which stopping may become due
+
+	sessionAt time.Time // when the session began
+	failure   checkFailure
 }
 
 func (i *intent) init(a *api.Assignment, known *api.TaskReport) {
@@ -44,6 +47,7 @@ func (i *intent) update(a *api.Assignment) {
 		return
 	}
 	i.a = a
+	i.failure.noteOrder(a.IfUnhealthy)
 	i.noteLocked()
 	i.pokeLocked()
 }
@@ -64,6 +68,9 @@ func (i *intent) remove() {
 func (i *intent) setSession(connected bool, lostAt time.Time) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
+	if connected && !i.session {
+		i.sessionAt = time.Now()
+	}
 	i.session, i.lostAt = connected, lostAt
 	i.pokeLocked()
 }
@@ -94,10 +101,14 @@ func (i *intent) armLocked() {
 		i.timer.Stop()
 		i.timer = nil
 	}
-	if i.cancel == nil || !i.stopWantedLocked() {
+	due := i.giveUpAtLocked()
+	if i.stopWantedLocked() && (due.IsZero() || i.dueAtLocked().Before(due)) {
+		due = i.dueAtLocked()
+	}
+	if i.cancel == nil || due.IsZero() {
 		return
 	}
-	left := i.dueAtLocked().Sub(time.Now())
+	left := time.Until(due)
 	if left <= 0 {
 		i.cancel()
 		return
@@ -191,7 +202,7 @@ func (i *intent) stopDue() bool {
 	return i.stopWantedLocked() && !time.Now().Before(i.dueAtLocked())
 }
 
-// step runs f with a context that also ends when stopping is due.
+// step runs f with a context that also ends when stopping is due, by order or for the health check.
 func (i *intent) step(ctx context.Context, f func(context.Context) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -28,6 +28,7 @@ type worker struct {
 	runningSince   time.Time  // when it became RUNNING; zero before
 	unhealthySince time.Time  // when its health check gave it up; zero before
 	publishing     sync.Mutex // keeps the reports of several goroutines in order
+	status         runningStatus
 }
 
 // errLost ends a task that ran before the daemon or the machine was restarted.
@@ -43,6 +44,7 @@ func newWorker(cfg Config, a *api.Assignment, networks map[string]*api.NetworkRe
 	w := &worker{cfg: cfg, id: a.TaskId, networks: networks, over: make(chan struct{}), log: cfg.Log.With("task", a.TaskId, "service", a.ServiceName)}
 	w.intent.init(a, known)
 	w.runningSince = runningSince(known)
+	w.status = runningStatus{check: reason.Decode(known.GetReason()).Check, checkText: known.GetErr()}
 	return w
 }
 
@@ -206,15 +208,24 @@ func (w *worker) observe(ctx context.Context) stage {
 			exit, err = w.waitAndConfirm(ctx)
 			return err
 		})
+		change, checkChanged := errors.AsType[CheckChange](err)
+		if checkChanged {
+			w.checkChanged(change)
+		}
+		cause, givenUp := w.giveUpDue()
 		switch {
 		case ctx.Err() != nil:
 			return nil
-		case err == nil && exit.Sick != "":
-			return w.sick(exit)
 		case err == nil:
 			return w.ended(exit)
+		case givenUp:
+			return w.sick(cause)
 		case w.stopDue():
 			return (*worker).drain
+		case checkChanged:
+			continue
+		case errors.Is(err, context.Canceled): // the order to end it was taken back at the last moment
+			continue
 		}
 		if n, ok := errors.AsType[Notice](err); ok {
 			w.report(api.TaskRunning, "started", n.Code.Mark(err))
@@ -396,6 +407,8 @@ func (w *worker) removeContainer(ctx context.Context) error {
 
 // report publishes a state, unless a later one was reached before (after a restart of the daemon).
 func (w *worker) report(state api.TaskState, message string, err error) {
+	w.status.message = message
+	w.status.notice = err
 	w.publish(w.newReport(state, message, err))
 }
 
@@ -423,6 +436,7 @@ func (w *worker) newReport(state api.TaskState, message string, err error) *api.
 		r.Err = err.Error()
 		r.Reason = cmp.Or(reason.Of(err), reason.Reason{Code: reason.Other}).Encode() // without any, the managers would read the text
 	}
+	w.status.addCheck(r)
 	if w.ctl != nil {
 		info := w.ctl.Info()
 		r.ContainerId, r.Pid, r.Ports = info.ContainerID, int32(info.Pid), info.Ports

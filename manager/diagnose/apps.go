@@ -56,6 +56,17 @@ func (s *service) checkHealth(known []Finding) (found []Finding) {
 	return found
 }
 
+// checkUnhealthy explains replicas that fail their health check together.
+func (s *service) checkUnhealthy() (found []Finding) {
+	for _, r := range s.health().Reasons {
+		if r.Code == health.Unhealthy {
+			fix := Fix{}.WithNote("Look at what the check depends on, such as a database or a cache. At most one replica is replaced until a new one is healthy. To replace all: skein restart %s", quote(s.Spec.Name))
+			found = append(found, problem("replicas-unhealthy", fix, "%s", r.Text))
+		}
+	}
+	return found
+}
+
 // otherReasons keeps "why" from finding nothing in a service that is not healthy. Doctor reports volumes and backups by themselves.
 func (s *service) otherReasons(known []Finding) (found []Finding) {
 	for _, r := range s.health().Reasons {

@@ -199,7 +199,7 @@ func (q *inquiry) checkPeer(o swarm.Service, refused bool) []Finding {
 	}
 	name, h := o.Spec.Name, peer.health()
 	switch {
-	case h.Has(health.NoTask, health.Starting, health.CrashLoop, health.Memory):
+	case h.Has(health.NoTask, health.Starting, health.CrashLoop, health.Memory, health.Unhealthy):
 		return []Finding{problem("peer", run("skein why {}", name), "it calls service %s, which is %s: %s", name, h.State, h.Reasons[0].Text)}
 	case len(peer.running) == 0:
 		return []Finding{problem("peer", run("skein why {}", name), "it calls service %s, which has no running task", name)}

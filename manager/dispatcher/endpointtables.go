@@ -34,13 +34,14 @@ type spread struct {
 	ingress     string              // id of the ingress network, whose record goes with the mesh
 
 	keepsFallback map[string]bool // services whose old tasks stand by, out of rotation
+	unhealthy     unhealthyOrders
 }
 
 func newSpread() *spread {
 	s := &spread{
 		tables: map[string]*table{}, nodes: map[uint32]*api.NodeEndpoint{}, services: map[string]map[string]*api.ServiceEndpoint{},
 		stopping: map[string]struct{}{}, resubscribe: map[*node]struct{}{}, routes: map[string]routed{},
-		keepsFallback: map[string]bool{},
+		keepsFallback: map[string]bool{}, unhealthy: unhealthyOrders{},
 	}
 	s.tables[api.MeshTable] = newTable(api.MeshTable)
 	return s

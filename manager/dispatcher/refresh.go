@@ -86,13 +86,14 @@ type taskEntry struct {
 	nets     []string  // tables of networks it is in; with mesh, the mesh table too
 
 	// What its agent was sent, and in which session.
-	sent       *session
-	startAfter int64
-	desired    api.TaskState
-	endAfter   uint32 // seconds
-	templated  bool   // its template counts there
-	saidDrain  bool
-	monitors   bool // its node could be asked to confirm monitor times
+	sent        *session
+	startAfter  int64
+	desired     api.TaskState
+	endAfter    uint32 // seconds
+	templated   bool   // its template counts there
+	saidDrain   bool
+	monitors    bool // its node could be asked to confirm monitor times
+	ifUnhealthy api.UnhealthyOrder
 
 	mesh     bool
 	routed   bool // proxies send it requests, or did
@@ -186,6 +187,9 @@ func (d *Dispatcher) refresh(tx store.ReadTx, x *dirty) (managers bool) {
 	for _, id := range x.keys[store.KindTask] {
 		d.refreshTask(tx, id)
 	}
+	if x.count > 0 {
+		d.refreshUnhealthy(tx)
+	}
 	for _, id := range x.keys[store.KindAttachment] {
 		d.refreshAttachment(tx, id)
 	}
@@ -262,6 +266,7 @@ func tellsMore(old, rec *store.Node) bool {
 func (d *Dispatcher) refreshTask(tx store.ReadTx, id string) {
 	t := tx.Task(id)
 	d.soft.settled(id, t)
+	d.spread.unhealthy.note(t)
 	e := d.tasks[id]
 	var before []string
 	var former *template

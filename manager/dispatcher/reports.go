@@ -97,7 +97,7 @@ func told(t *store.Task, r *api.TaskReport) bool {
 // cleanReason bounds what a node has sent, and keeps it text.
 func cleanReason(encoded string) string {
 	r := reason.Decode(encoded)
-	for _, field := range []*string{(*string)(&r.Code), (*string)(&r.Cause), &r.Name, &r.Volume, &r.Node, &r.Other} {
+	for _, field := range []*string{(*string)(&r.Code), (*string)(&r.Cause), (*string)(&r.Check), &r.Name, &r.Volume, &r.Node, &r.Other} {
 		*field = fmt.Sprintf("%.300s", printable.Line(*field))
 	}
 	return r.Encode()

@@ -36,6 +36,7 @@ type pass struct {
 	rolling           bool               // an update or a rollback is in progress
 	failedUpdate      bool               // an update, not a rollback, is paused
 	inPlace           *placement.InPlace // nil until it is needed
+	triaged           *Triage            // the same
 }
 
 // slot is the place of one replica, or of a global service's task on one node.
@@ -144,7 +145,7 @@ func (p *pass) classify(at place, tasks []*store.Task) *slot {
 			s.done = true
 		case p.isLost(s, t):
 			s.lost = join(s.lost, one)
-		case p.shallLeave(t):
+		case p.shallLeave(t) || p.leavesUnhealthy(s, t):
 			s.leave = join(s.leave, one)
 		default:
 			s.wanted = join(s.wanted, one)

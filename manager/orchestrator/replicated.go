@@ -11,7 +11,7 @@ func (p *pass) fill() {
 		return
 	}
 	for _, s := range p.slots {
-		if s.skip || len(s.wanted) > 0 || len(s.lost) > 0 || p.finished(s) {
+		if s.skip || len(s.wanted) > 0 || len(s.leave) > 0 || len(s.lost) > 0 || p.finished(s) {
 			continue
 		}
 		if p.full() {

@@ -44,7 +44,7 @@ func TestEarlyProbes(t *testing.T) {
 			r.Config.ExposedPorts = network.PortSet{network.MustParsePort("5432"): {}}
 			_, run := New(t.Context(), Config{
 				Container: r, Prober: passesFrom(begun.Add(c.passes)), Paused: func() bool { return false },
-				Listens: func() bool { return time.Since(begun) >= c.listens }, Changed: func(s container.HealthStatus) { changed <- s },
+				Listens: func() bool { return time.Since(begun) >= c.listens }, Changed: func(s container.HealthStatus) { changed <- s }, StreakChanged: func() {},
 			})
 			go run()
 			if got, after := <-changed, time.Since(begun); got != c.want || after < c.from || after > c.to {

@@ -32,6 +32,8 @@ type Config struct {
 	Paused    func() bool
 	Listens   func() bool // on a port that others can reach
 	Changed   func(container.HealthStatus)
+	// StreakChanged is called at the first failed probe and at the first that passes again, if the status stays the same.
+	StreakChanged func()
 }
 
 // Monitor checks one run of a container.
@@ -65,7 +67,7 @@ func (h *Monitor) Report() *container.Health {
 func (h *Monitor) run(ctx context.Context) {
 	r := h.cfg.Container
 	cfg := r.HealthCheck()
-	interval, timeout := cmp.Or(cfg.Interval, defaultProbe), Timeout(cfg)
+	interval, timeout := Interval(cfg), Timeout(cfg)
 	retries := cmp.Or(cfg.Retries, defaultProbeRetries)
 	begun, early := time.Now(), probedEarly(r)
 	for {
@@ -88,10 +90,19 @@ func (h *Monitor) run(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
+		wasFailing := h.failing()
 		if h.record(res, retries, time.Since(begun) < cfg.StartPeriod) {
 			h.cfg.Changed(h.status())
+		} else if h.failing() != wasFailing {
+			h.cfg.StreakChanged()
 		}
 	}
+}
+
+func (h *Monitor) failing() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.report.FailingStreak > 0
 }
 
 func (h *Monitor) status() container.HealthStatus {
@@ -139,4 +150,9 @@ func Timeout(cfg *container.HealthConfig) time.Duration {
 		return defaultProbe
 	}
 	return cmp.Or(cfg.Timeout, defaultProbe)
+}
+
+// Interval is the pause between two probes of a check.
+func Interval(cfg *container.HealthConfig) time.Duration {
+	return cmp.Or(cfg.Interval, defaultProbe)
 }

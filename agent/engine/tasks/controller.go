@@ -30,6 +30,7 @@ type controller struct {
 	dependency task.Dependency // returns the secrets and configs that the managers have sent
 	rotator    *rotator        // nil for most tasks
 	paused     bool            // as last reported
+	check      *reason.Check   // the same; nil before the first result
 	reach      *reach
 }
 
@@ -162,11 +163,11 @@ func (t *controller) Start(ctx context.Context) error {
 	return err
 }
 
-// Wait returns when the container's process ended, or when its health check gave it up. Its secrets are gone then, though the container stays
+// Wait returns when the container's process ended, or with news of it. After its end its secrets are gone, though the container stays
 // as long as the task's history is kept.
 func (t *controller) Wait(ctx context.Context) (task.Exit, error) {
 	x, err := t.ended(ctx)
-	if err == nil && x.Sick == "" {
+	if err == nil {
 		t.dropFiles()
 	}
 	return x, err
@@ -189,9 +190,8 @@ func (t *controller) ended(ctx context.Context) (task.Exit, error) {
 		if removed || !r.State.Active() {
 			return exitOf(r), nil
 		}
-		if h := c.Health(); h != nil && h.Status == container.Unhealthy {
-			// As swarm does: an unhealthy task is stopped and counts as failed.
-			return task.Exit{Sick: sickness(r, h), Err: "unhealthy container: " + lastProbe(h)}, nil
+		if change := t.checkChange(r, c.Health()); change != nil {
+			return task.Exit{}, change
 		}
 		sent, retry := t.rotator.wakeups()
 		rerouted := t.reach.table.changed.next()

@@ -49,8 +49,8 @@ type Container struct {
 	Starts  int
 	running bool
 	ended   bool
-	sick    string // why its health check gave it up
-	change  chan struct{}
+	check   task.CheckChange
+	change  chan struct{} // closed and replaced when check changes
 	exit    task.Exit
 	gone    chan struct{} // closed at the end of the process
 	pid     int
@@ -109,14 +109,20 @@ func (e *Executor) Kill(id string, exit task.Exit) error {
 
 // Sicken has a container's health check give it up.
 func (e *Executor) Sicken(id, why string) error {
+	return e.SetCheck(id, task.CheckChange{State: reason.CheckUnhealthy, Code: reason.Unhealthy, Text: why})
+}
+
+// SetCheck changes the state of a container's health check.
+func (e *Executor) SetCheck(id string, check task.CheckChange) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	c := e.containers[id]
-	if c == nil || !c.running || c.sick != "" {
-		return fmt.Errorf("sicken %s: it does not run, or is sick", id)
+	if c == nil || !c.running {
+		return fmt.Errorf("set the health check of %s: it does not run", id)
 	}
-	c.sick = why
+	c.check = check
 	close(c.change)
+	c.change = make(chan struct{})
 	return nil
 }
 
@@ -201,6 +207,7 @@ type controller struct {
 	id     string
 	script Script
 	info   task.Info
+	check  task.CheckChange // as Wait last returned it
 }
 
 func (c *controller) container() *Container {
@@ -285,11 +292,18 @@ func (c *controller) Wait(ctx context.Context) (task.Exit, error) {
 	if x == nil {
 		return task.Exit{Code: -1, Err: "no container"}, nil
 	}
+	c.e.mu.Lock()
+	check, changed := x.check, x.change
+	c.e.mu.Unlock()
+	if check != c.check {
+		c.check = check
+		return task.Exit{}, check
+	}
 	select {
 	case <-ctx.Done():
 		return task.Exit{}, ctx.Err()
-	case <-x.change:
-		return task.Exit{Sick: reason.Unhealthy, Err: x.sick}, nil
+	case <-changed:
+		return c.Wait(ctx)
 	case <-x.gone:
 		c.e.mu.Lock()
 		defer c.e.mu.Unlock()

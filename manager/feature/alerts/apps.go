@@ -10,6 +10,7 @@ var kindOf = map[health.Code]string{
 	health.CrashLoop: alert.CrashLoop,
 	health.NoTask:    alert.ServiceDown,
 	health.Requests:  alert.Requests,
+	health.Unhealthy: alert.Unhealthy,
 	health.Memory:    alert.Memory,
 	health.JobFailed: alert.Cron,
 	health.JobHangs:  alert.Cron,

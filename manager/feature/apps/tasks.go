@@ -35,7 +35,9 @@ func (v *verdict) tasks(tx store.ReadTx) {
 	var done, fleeting int
 	var obstacle string
 	var abandoned bool // a slot has had no task for a while
+	var unhealthy *api.TaskReport
 	metrics.EachSlot(tx, v.ID, func(slot []store.TaskRef) {
+		unhealthy = cmp.Or(unhealthy, unhealthyStatus(tx, slot))
 		v.crashLoop(tx, slot)
 		v.killed(slot)
 		v.givenUp(tx, slot[len(slot)-1])
@@ -60,6 +62,9 @@ func (v *verdict) tasks(tx store.ReadTx) {
 			abandoned = abandoned || lost(tx, newest) || newest.State().Terminal() && v.age(newest.Updated()) > time.Minute
 		}
 	})
+	if unhealthy != nil {
+		v.unhealthy(tx, unhealthy)
+	}
 	switch {
 	case cronjob.Is(v.svc.Spec):
 		v.Wanted = 0

@@ -186,6 +186,8 @@ func (r *reading) readSlot(tasks []*store.Task) {
 		r.Passed++
 	case r.runs(t) && r.svc.Job():
 		r.Patient = true
+	case r.runs(t) && orchestrator.Unhealthy(t.Status): // kept in service, but not ready
+		r.Detail = t.Status.Err
 	case r.runs(t) && t.Status.Why().Code != reason.Leaving:
 		r.monitor(t)
 	case r.isAbandoned(t):

@@ -2,7 +2,7 @@
 //
 //	app              serves HTTP on $PORT, or 8080
 //	app health       asks its own /health
-//	app get URL      prints the answer
+//	app get URL...   prints the answers
 //	app write FILE   makes a file, and app read FILE fails without it
 //	app exit N TEXT  prints the text and exits with N
 //
@@ -30,8 +30,10 @@ func main() {
 	switch args := os.Args[1:]; {
 	case len(args) == 1 && args[0] == "health":
 		get("http://127.0.0.1:" + port + "/health")
-	case len(args) == 2 && args[0] == "get":
-		get(args[1])
+	case len(args) >= 2 && args[0] == "get":
+		for _, url := range args[1:] {
+			get(url)
+		}
 	case len(args) == 2 && args[0] == "write":
 		must(os.WriteFile(args[1], nil, 0o644))
 	case len(args) == 2 && args[0] == "read":
