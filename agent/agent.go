@@ -56,6 +56,10 @@ type Config struct {
 	Crypt func() *api.NodeCrypt
 	// Facts, where set, looks at what the managers are to know of this node's surroundings.
 	Facts func(ctx context.Context) (*api.NodeFacts, error)
+	// FactsChanged, where set, receives when Facts has news that cannot wait.
+	FactsChanged <-chan struct{}
+	// NewlySilent, where set, pings nodes through the tunnel. It reports whether none answers, and none has been silent for longer than age.
+	NewlySilent func(ctx context.Context, nodes []uint32, age time.Duration) bool
 	// Conditions, where set, are reported to the leader.
 	Conditions ConditionSource
 	// OnRefused, where set, is told each time a manager says that this node is not part of the cluster. It must not block.
@@ -136,7 +140,7 @@ func New(cfg Config) (*Agent, error) {
 		return nil, fmt.Errorf("agent: %w", err)
 	}
 	a.gate.Refused, a.news = a.kept.current().Refused, make(chan struct{}, 1)
-	a.tasks = task.New(task.Config{Executor: gatedExecutor{&a.kept, a.tables}, Report: a.report, Dependency: a.dependency, Log: cfg.Log})
+	a.tasks = task.New(task.Config{Executor: gatedExecutor{&a.kept, a.tables, cfg.NewlySilent}, Report: a.report, Dependency: a.dependency, Log: cfg.Log})
 	file, err := openJournal(filepath.Join(cfg.StateDir, "agent.journal"), a.replay)
 	if err != nil {
 		return nil, fmt.Errorf("agent: %w", err)

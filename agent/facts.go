@@ -43,6 +43,7 @@ func (a *Agent) tellFacts(ctx context.Context, out chan<- *api.NodeFacts) {
 		}
 		select {
 		case <-a.ask:
+		case <-a.cfg.FactsChanged:
 		case <-aligned.After(factsEvery):
 		case <-ctx.Done():
 			return

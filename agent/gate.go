@@ -16,7 +16,8 @@ const gateBound = 15 * time.Second
 // network here, and its neighbours a route to it.
 type gatedExecutor struct {
 	task.Executor
-	tables *applier
+	tables      *applier
+	newlySilent func(ctx context.Context, nodes []uint32, age time.Duration) bool
 }
 
 func (g gatedExecutor) Controller(a *api.Assignment, networks map[string]*api.NetworkRecord, dependency task.Dependency) (task.Controller, error) {
@@ -24,13 +25,14 @@ func (g gatedExecutor) Controller(a *api.Assignment, networks map[string]*api.Ne
 	if err != nil {
 		return nil, err
 	}
-	return &gatedController{Controller: c, tables: g.tables, a: a}, nil
+	return &gatedController{Controller: c, tables: g.tables, a: a, newlySilent: g.newlySilent}, nil
 }
 
 type gatedController struct {
 	task.Controller
-	tables *applier
-	a      *api.Assignment
+	tables      *applier
+	a           *api.Assignment
+	newlySilent func(ctx context.Context, nodes []uint32, age time.Duration) bool
 }
 
 // Start waits for the task's networks, then starts its container.

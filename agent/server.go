@@ -34,6 +34,8 @@ type Server struct {
 	Volumes VolumeMover
 	// Pull, if set, fetches an image that tasks will need.
 	Pull func(context.Context, *api.PullImageRequest) error
+	// Ended, if set, takes the tasks that the calling node reports as ended.
+	Ended func(ctx context.Context, tasks []string) error
 }
 
 // NewServer returns the node's api.AgentServer. Without net, networks are not compared.
@@ -62,6 +64,14 @@ func (s *Server) PullImage(ctx context.Context, r *api.PullImageRequest) (*api.E
 		return s.UnimplementedAgentServer.PullImage(ctx, r)
 	}
 	return &api.Empty{}, api.ToGRPC(s.Pull(ctx, r))
+}
+
+// TasksEnded has this node send no new connections to tasks of the calling node.
+func (s *Server) TasksEnded(ctx context.Context, r *api.EndedTasks) (*api.Empty, error) {
+	if s.Ended == nil {
+		return s.UnimplementedAgentServer.TasksEnded(ctx, r)
+	}
+	return &api.Empty{}, api.ToGRPC(s.Ended(ctx, r.TaskIds))
 }
 
 // Ping shows that this node's daemon runs.

@@ -6,18 +6,22 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
 
-// rounds has all hosts measure their paths at the same time, n times.
+// rounds has all hosts ping their peers at the same time, n times.
 func (l *lab) rounds(n int) {
 	l.t.Helper()
 	for range n {
 		var all sync.WaitGroup
 		for _, h := range l.hosts {
 			all.Go(func() {
-				if _, err := h.pathRound(context.Background()); err != nil {
+				h.Driver.mu.Lock()
+				tunnels := h.tunnels()
+				h.Driver.mu.Unlock()
+				if _, err := h.watcher.Round(context.Background(), tunnels); err != nil {
 					l.t.Error(err)
 				}
 			})
@@ -26,7 +30,7 @@ func (l *lab) rounds(n int) {
 	}
 }
 
-// TestBlockedInFacts: the facts name peers that were silent in two rounds, and in which direction packets are lost, until they answer.
+// TestBlockedInFacts: the facts name peers that were silent in four rounds, and in which direction packets are lost, until they answer.
 func TestBlockedInFacts(t *testing.T) {
 	l := newLab(t, 3)
 	l.setAll(nil, webMesh(1, 2, 3))
@@ -43,13 +47,27 @@ func TestBlockedInFacts(t *testing.T) {
 	l.rounds(2)
 	expect("all is well", none, none)
 	l.foreignAt(l.hosts[2].ns, unix.NFPROTO_IPV4, unix.NF_INET_LOCAL_IN, true, false)
-	l.rounds(1)
-	expect("after one round", none, none)
+	l.rounds(3)
+	expect("after three rounds", none, none)
 	l.rounds(1)
 	expect("a closed firewall", [3][]uint32{2: {1, 2}}, [3][]uint32{{3}, {3}})
+	for _, c := range []struct {
+		nodes []uint32
+		age   time.Duration
+		want  bool
+	}{{[]uint32{3}, time.Hour, true}, {[]uint32{2, 3}, time.Hour, false}, {[]uint32{3}, time.Millisecond, false}} {
+		if got, err := l.hosts[0].NewlySilent(t.Context(), c.nodes, c.age); got != c.want || err != nil {
+			t.Errorf("nodes %v silent for less than %v: %v, %v", c.nodes, c.age, got, err)
+		}
+	}
 	l.foreignAt(l.hosts[2].ns, unix.NFPROTO_IPV4, unix.NF_INET_LOCAL_IN, false, false)
 	l.rounds(1)
 	expect("an open firewall", none, none)
+	for _, h := range l.hosts {
+		l.must(h.ns.Sysctl(map[string]string{"ipv4/icmp_echo_ignore_all": "1"}))
+	}
+	l.rounds(4)
+	expect("hosts that answer no ping hear each other", none, [3][]uint32{{2, 3}, {1, 3}, {1, 2}})
 }
 
 // TestBlockedPaths: a firewall that lets no tunnel packets into one node is named by that node and by the others.

@@ -60,6 +60,9 @@ type Driver struct {
 	reaper *netns.Reaper
 	paths  *probe.Paths
 
+	watcher   *probe.Watcher
+	watchWake chan struct{} // there may be peers to watch
+
 	lostWake            chan struct{} // something may have been lost
 	waysWake, pathsWake chan struct{} // there may be new ones to probe
 	leaving             atomic.Int32  // sandboxes that wait to be removed
@@ -116,6 +119,8 @@ func assemble(opts Options, h *host.Host) *Driver {
 		sandboxes: map[string]*sandbox{}, waiting: map[string]Sandbox{}}
 	cfg, flows := &d.cfg, host.NewPortFlows(h)
 	d.paths = probe.NewPaths(h.NS, log)
+	d.watcher = probe.NewWatcher(h.NS, log)
+	d.watchWake = make(chan struct{}, 1)
 	d.settings = host.NewSettings(h, filepath.Join(opts.RunDir, "kernel-settings"), log)
 	d.firewall = host.NewFirewall(h, log)
 	d.bridges = bridge.New(h, d.settings, flows, dir)
@@ -152,7 +157,7 @@ func (d *Driver) open() error {
 // Close ends DNS serving and releases descriptors. The kernel keeps all networks as they are.
 func (d *Driver) Close() error {
 	d.reaper.Close()
-	d.paths.Close()
+	d.watcher.Close()
 	d.pool.Close()
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -190,6 +195,7 @@ func (d *Driver) Set(ctx context.Context, cfg Config) (Applied, error) {
 		cfg.MeshPool6 != d.cfg.MeshPool6 || cfg.Encryption != d.cfg.Encryption || !slices.Equal(cfg.Peers, d.cfg.Peers))
 	if full || peersChanged || !slices.Equal(cfg.PlainSites, d.cfg.PlainSites) {
 		poke(d.waysWake)
+		poke(d.watchWake)
 	}
 	d.cfg, d.have = cfg, true
 	if full || peersChanged {
@@ -264,6 +270,7 @@ func (d *Driver) Run(ctx context.Context) error {
 	tunnel.Go(func() { d.proveWays(ctx) })
 	tunnel.Go(func() { d.watchLost(ctx) })
 	tunnel.Go(func() { d.measurePaths(ctx) })
+	tunnel.Go(func() { d.watchTunnels(ctx) })
 	damage := make(chan struct{}, 1)
 	tunnel.Go(func() {
 		err := d.host.WatchDamage(ctx, func() { poke(damage) })

@@ -46,7 +46,7 @@ func (d *Driver) Facts() (Facts, error) {
 		return f, fmt.Errorf("list this node's routes: %w", err)
 	}
 	f.PathMTU, f.PathPeer = d.paths.MTU()
-	f.Unheard, f.Unreached = d.paths.Silent()
+	f.Unheard, f.Unreached = d.watcher.Silent()
 	if f.Ports, err = d.usedPorts(); err != nil {
 		return f, fmt.Errorf("list this node's ports: %w", err)
 	}

@@ -74,7 +74,7 @@ func BlockedPaths(ctx context.Context, d *Driver, only ...uint32) ([]BlockedPath
 // tunnels describes the mesh for probes. It has no peers until the mesh device exists.
 func (d *Driver) tunnels() probe.Tunnels {
 	t := probe.Tunnels{Self: d.cfg.Self.Index, Local: d.underlay.source(false), Port: d.cfg.DataPort, Pool: d.cfg.MeshPool,
-		Inner: map[uint32]netip.Addr{}, WireGuard: d.encryption.tunnel}
+		Device: d.mesh.device, Inner: map[uint32]netip.Addr{}, WireGuard: d.encryption.tunnel}
 	if d.mesh.device != 0 {
 		t.Peers = d.cfg.Peers
 	}

@@ -86,9 +86,10 @@ func (n clusterNetworks) Remove(ctx context.Context) error {
 }
 
 // Register implements member.Services.
-func (d *daemon) Register(s grpc.ServiceRegistrar, called func(*api.ManagersCall) error) {
+func (d *daemon) Register(s grpc.ServiceRegistrar, called func(*api.ManagersCall) error, ended func(context.Context, []string) error) {
 	srv := agent.NewServer(logSource{d.tasks}, d.network)
 	srv.Called, srv.Volumes, srv.Pull = called, d.engine.Volumes, d.images.PullAhead
+	srv.Ended = ended
 	api.RegisterAgentServer(s, srv)
 	volumepb.RegisterNodeVolumesServer(s, d.engine.Volumes.Sync)
 	backuppb.RegisterNodeBackupsServer(s, d.backups)

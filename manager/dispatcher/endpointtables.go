@@ -12,6 +12,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/site"
+	"skein/manager/orchestrator"
 	"skein/manager/store"
 	"skein/runtime/errkind"
 	"skein/runtime/reason"
@@ -144,7 +145,7 @@ func (s *spread) setNetwork(id string, rec *store.Network) {
 
 func (s *spread) setNode(rec *store.Node) {
 	e := &api.NodeEndpoint{Index: rec.Index, NodeId: rec.Id, UnderlayAddr: rec.UnderlayAddr, Hostname: rec.Hostname, Addrs: rec.Addrs, Keys: rec.Crypt.GetKeys(),
-		Site: rec.Labels[site.Label], InsidePort: rec.Crypt.GetInsidePort()}
+		Site: rec.Labels[site.Label], InsidePort: rec.Crypt.GetInsidePort(), RpcAddr: rec.RpcAddr}
 	if rec.Role == api.RoleManager && !hasLeft(rec) {
 		e.RelayAddr = rec.RpcAddr
 	}
@@ -286,7 +287,7 @@ func leaving(t *store.Task) bool {
 // endpoint is a task as a table shows it.
 func (d *Dispatcher) endpoint(tx store.ReadTx, t *store.Task, table string) *api.TaskEndpoint {
 	n := d.nodes[t.NodeID]
-	e := &api.TaskEndpoint{TaskId: t.ID, ServiceId: t.ServiceID, NodeIndex: n.rec.Index, State: stateStarting}
+	e := &api.TaskEndpoint{TaskId: t.ID, ServiceId: t.ServiceID, NodeIndex: n.rec.Index, State: stateStarting, CutOff: orchestrator.NodeCutOff(n.rec)}
 	switch {
 	case n.rec.Status.GetState() == nodeDown:
 		e.State = stateLost

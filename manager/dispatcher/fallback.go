@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"skein/manager/api"
+	"skein/manager/orchestrator"
 	"skein/manager/store"
 	"skein/manager/store/updatestate"
 )
@@ -61,6 +62,7 @@ func (d *Dispatcher) standsBy(tx store.ReadTx, t *store.Task) bool {
 	}
 	return slices.ContainsFunc(tx.TasksBySlot(t.ServiceID, t.Slot, t.NodeID), func(next *store.Task) bool {
 		runs := next.State == api.TaskRunning && next.Desired == api.TaskRunning && !leaving(next)
-		return runs && next.Generation > t.Generation && tx.Node(next.NodeID).GetStatus().GetState() != nodeDown
+		inReach := next.NodeID == t.NodeID || !orchestrator.NodeCutOff(tx.Node(next.NodeID))
+		return runs && inReach && next.Generation > t.Generation && tx.Node(next.NodeID).GetStatus().GetState() != nodeDown
 	})
 }

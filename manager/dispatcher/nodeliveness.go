@@ -41,6 +41,9 @@ type node struct {
 	changed   []string       // tasks whose assignment may have changed
 	removed   []string       // tasks that it was sent and that are not its any more
 	listed    bool           // among those that are to be told
+
+	pathVerdict pathVerdict
+	pathTextAt  time.Time // when the text about its paths last changed
 }
 
 // allowance lets sessions of a node begin in a burst, then one in a while: an agent that loses each at once, or two machines with one

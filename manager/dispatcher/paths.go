@@ -2,7 +2,6 @@ package dispatcher
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -11,14 +10,16 @@ import (
 )
 
 const (
-	// pathsEvery bounds how often the records of nodes say something new of their paths.
-	pathsEvery = 10 * time.Second
+	// pathsEvery is how often the paths are judged.
+	pathsEvery = 500 * time.Millisecond
+	// pathTextEvery bounds how often a record is written only because it names other nodes.
+	pathTextEvery = 10 * time.Second
 	// pathsNamed is how many nodes one record names.
 	pathsNamed = 3
 )
 
 // notePaths has the record of each ready node name the living ones that it has no path to: a firewall drops the tunnel's packets. The record changes
-// when the paths do.
+// when the paths do. A node that is to blame also gets the condition OVERLAY_BLOCKED.
 func (d *Dispatcher) notePaths(now time.Time) {
 	if now.Sub(d.pathsAt) < pathsEvery {
 		return
@@ -29,23 +30,53 @@ func (d *Dispatcher) notePaths(now time.Time) {
 	if d.encryption() == api.Encryption_ON {
 		port = api.CryptPort
 	}
+	blamed := blame(tunnelEnds(d.nodes))
 	for _, n := range d.nodes {
 		if n.session == nil || n.facts == nil || n.rec.Status.GetState() != nodeReady {
+			n.pathVerdict = pathVerdict{}
 			continue
 		}
-		d.notePath(n, nil, d.blocked(n, port))
+		wasBlocked := n.fitness.path != nil
+		isBlocked := n.pathVerdict.next(wasBlocked, blamed[n.rec.Index], d.encryption(), now)
+		if isBlocked == wasBlocked && now.Sub(n.pathTextAt) < pathTextEvery {
+			continue
+		}
+		text := d.blocked(n, port)
+		if text != n.fitness.pathMessage {
+			n.pathTextAt = now
+		}
+		var condition *api.NodeCondition
+		if isBlocked {
+			detail := "its tunnel to other nodes is blocked"
+			if text == "" {
+				detail = "its tunnel was blocked until a moment ago"
+			}
+			condition = &api.NodeCondition{Kind: api.NodeCondition_OVERLAY_BLOCKED, Detail: detail}
+		}
+		d.notePath(n, condition, text)
 	}
 }
 
-// misses reports whether a node has a session and says that another one is silent. No packet gets an answer when one direction is closed, so that both
-// nodes say it; one alone says it of a node that was down until a moment ago.
-func (n *node) misses(index uint32) bool {
-	if n == nil || n.session == nil {
-		return false
+// tunnelEnds returns the connected nodes by index, or none if no node misses a peer.
+func tunnelEnds(nodes map[string]*node) map[uint32]tunnelEnd {
+	missed := 0
+	for _, n := range nodes {
+		missed += len(n.facts.GetUnheard())
 	}
-	_, unheard := slices.BinarySearch(n.facts.GetUnheard(), index)
-	_, unreached := slices.BinarySearch(n.facts.GetUnreached(), index)
-	return unheard || unreached
+	if missed == 0 {
+		return nil
+	}
+	ends := make(map[uint32]tunnelEnd, len(nodes))
+	for _, n := range nodes {
+		if n.session != nil {
+			ends[n.rec.Index] = n.tunnelEnd()
+		}
+	}
+	return ends
+}
+
+func (n *node) tunnelEnd() tunnelEnd {
+	return tunnelEnd{index: n.rec.Index, facts: n.facts, manager: n.rec.Role == api.RoleManager, blocked: n.fitness.path != nil}
 }
 
 // blocked says which living nodes a node has no path to, and in which direction; empty: there is none.
@@ -65,7 +96,7 @@ func (d *Dispatcher) blocked(n *node, port uint32) string {
 			if other != nil && other.session != nil && other.facts == nil {
 				return n.rec.Status.GetMessage() // it is about to say them
 			}
-			if !other.misses(n.rec.Index) {
+			if other == nil || other.session == nil || !broken(n.tunnelEnd(), other.tunnelEnd()) {
 				continue
 			}
 			if len(names) == pathsNamed {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"skein/manager/api"
+	"skein/manager/orchestrator"
 	"skein/manager/store"
 	"skein/manager/store/routestate"
 	"skein/manager/store/updatestate"
@@ -221,7 +222,9 @@ func (d *Dispatcher) refreshNode(tx store.ReadTx, id string, x *dirty) (managers
 	old := n.rec
 	n.rec = rec
 	d.spread.setNode(rec)
-	if (old.Status.GetState() == nodeDown) != (rec.Status.GetState() == nodeDown) || old.FeatureLevel != rec.FeatureLevel {
+	downChanged := (old.Status.GetState() == nodeDown) != (rec.Status.GetState() == nodeDown)
+	cutOffChanged := orchestrator.NodeCutOff(old) != orchestrator.NodeCutOff(rec)
+	if downChanged || cutOffChanged || old.FeatureLevel != rec.FeatureLevel {
 		d.markTasks(tx, id, x)
 	}
 	if n.session != nil {

@@ -33,10 +33,13 @@ func (p *pass) shallLeave(t *store.Task) bool {
 	return n != nil && ((n.node.State == scheduler.Drained && p.movesGently(t, n)) || (n.node.State == scheduler.Ready && p.asked(t)))
 }
 
-// asked reports whether the task is to be replaced elsewhere to level the nodes. Such a task runs until its successor does, however long
-// that takes.
+// asked reports whether the task is to be replaced elsewhere to level the nodes, or because nobody reaches it. Such a task runs until
+// its successor does, however long that takes.
 func (p *pass) asked(t *store.Task) bool {
-	return t.Slot != 0 && !p.svc.Job() && p.view.TaskExtra(t.ID).GetMoving() && p.conditionAllows(p.policy(t), t)
+	if t.Slot == 0 || p.svc.Job() {
+		return false
+	}
+	return (p.view.TaskExtra(t.ID).GetMoving() || p.leavesBlockedNode(t)) && p.conditionAllows(p.policy(t), t)
 }
 
 // movesGently: what runs on a drained node is replaced before it ends, unless nothing could replace it or all shall go at once.
@@ -120,6 +123,9 @@ func (p *pass) mayMove(s *slot) bool {
 		n := p.o.node(p.view, t.NodeID)
 		if n == nil {
 			continue
+		}
+		if p.leavesBlockedNode(t) {
+			return true // it serves no other node, so its move takes nothing from the service
 		}
 		busy := p.sum.moving
 		if until := n.rec.Meta.GetUpdated() + int64(movePatience); p.updating() && until > p.now {

@@ -189,7 +189,7 @@ func (p *pass) isLost(s *slot, t *store.Task) bool {
 	case scheduler.Drained:
 		return !p.movesGently(t, n)
 	}
-	return !p.fits(t, n) || p.stuckOnUnfitNode(t, n)
+	return !p.fits(t, n) || p.retriesBeyondTunnel(s, t) || p.stuckOnUnfitNode(t, n)
 }
 
 // fits reports whether a task may stay on its node: labels, roles and resources of nodes change under running tasks. What a later

@@ -14,6 +14,7 @@ import (
 // What a slot is worth to its service. A scale-down removes the lowest first.
 const (
 	worthNothing  = iota // it has no task on a node that is up
+	worthCutOff          // its task is behind a blocked tunnel
 	worthStarting        // its task has a node, and does not serve yet
 	worthLeaving         // its task serves, but has to leave its node
 	worthServing
@@ -97,7 +98,10 @@ func (p *pass) replicaOf(s *slot) placement.Replica {
 			replica.Worth = worthStarting
 		}
 	}
-	switch {
+	inReach := func(t *store.Task) bool { return p.serves(t) && !p.cutOff(t) }
+	switch live := slices.Concat(s.leave, s.wanted); {
+	case slices.ContainsFunc(live, p.cutOff) && !slices.ContainsFunc(live, inReach):
+		replica.Worth = worthCutOff
 	case slices.ContainsFunc(s.wanted, p.serves):
 		replica.Worth = worthServing
 	case slices.ContainsFunc(s.leave, p.serves):

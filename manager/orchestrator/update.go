@@ -124,6 +124,9 @@ func (p *pass) shareOf(s *slot) share {
 		}
 		sh.busy, sh.coming = sh.up == 0, sh.up == 0
 		p.noteEvidence(s, fresh, &sh)
+		if slices.ContainsFunc(s.wanted, p.uselessSuccessor) { // it may run, but the old version still does the work
+			sh.busy, sh.coming, sh.passed = true, true, false
+		}
 	}
 	if s.suspended || s.paused && !slices.ContainsFunc(s.wanted, func(t *store.Task) bool { return t.State >= api.TaskAssigned }) {
 		sh.busy, sh.coming = false, false // nothing comes up there

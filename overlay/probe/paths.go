@@ -6,9 +6,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
-	"maps"
 	"net/netip"
-	"slices"
 	"sync"
 	"time"
 
@@ -37,7 +35,9 @@ type Tunnels struct {
 	Local netip.Addr   // its tunnel address
 	Port  uint16       // UDP
 	Pool  netip.Prefix // of mesh addresses
-	Peers []ident.Node
+	Peers []ident.Node // sorted by index
+	// Device is the index of the mesh device.
+	Device int
 	// Inner are the addresses of the peers whose packets travel in WireGuard.
 	Inner map[uint32]netip.Addr
 	// WireGuard's packets may be fragmented, so it measures its own paths.
@@ -60,8 +60,7 @@ func (t Tunnels) portTo(peer ident.Node) uint16 {
 	return t.Port
 }
 
-// Paths measures the paths to other nodes and remembers the results. Safe for concurrent use, except that calls of Measure and Close
-// must not overlap.
+// Paths measures the paths to other nodes and remembers the results. Safe for concurrent use.
 type Paths struct {
 	ns  *link.NS
 	log *slog.Logger
@@ -71,16 +70,10 @@ type Paths struct {
 	least int            // of all; 0: not known
 	peer  uint32         // whose that is
 	next  int            // peer that the next round begins with
-
-	silent   map[uint32]silence
-	listener *prober // hears peers between two rounds, while one is silent; belongs to the rounds
 }
 
 // NewPaths returns Paths that send their probes from ns.
 func NewPaths(ns *link.NS, log *slog.Logger) *Paths { return &Paths{ns: ns, log: log} }
-
-// Close releases the sockets that stay open between rounds.
-func (p *Paths) Close() { p.keepListening(nil) }
 
 // TunnelHeaders is what a tunnel adds to a packet.
 func TunnelHeaders(local netip.Addr) int {
@@ -99,7 +92,7 @@ func (p *Paths) Measure(ctx context.Context, t Tunnels, full int) (changed bool,
 	if err != nil {
 		return false, err
 	}
-	defer p.keepListening(pr)
+	defer pr.close()
 	var wg sync.WaitGroup
 	tokens := make(chan struct{}, pathAtOnce)
 	for _, peer := range p.some(t.Peers) {
@@ -110,8 +103,6 @@ func (p *Paths) Measure(ctx context.Context, t Tunnels, full int) (changed bool,
 			if size > 0 {
 				p.note(peer.Index, size)
 			}
-			b := BlockedPath{Peer: peer, Port: t.portTo(peer), Heard: pr.hears(peer) || p.listener.hears(peer)}
-			p.noteBlocked(b, size > 0 && !t.Inner[peer.Index].IsValid() || ctx.Err() != nil || pr.carries(ctx, peer, minPathMTU))
 		})
 	}
 	wg.Wait()
@@ -165,9 +156,6 @@ func (p *Paths) settle(peers []ident.Node) (least, was int, hostname string) {
 		}
 	}
 	p.sizes = sizes
-	maps.DeleteFunc(p.silent, func(node uint32, _ silence) bool {
-		return !slices.ContainsFunc(peers, func(n ident.Node) bool { return n.Index == node })
-	})
 	return p.least, was, hostname
 }
 

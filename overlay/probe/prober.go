@@ -118,9 +118,6 @@ func (p *prober) listen() {
 
 // hears reports whether a request of the peer has come through the tunnel.
 func (p *prober) hears(peer ident.Node) bool {
-	if p == nil {
-		return false
-	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.asked[ident.NodeAddr(p.Pool, peer.Index)]

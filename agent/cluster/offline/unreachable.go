@@ -3,7 +3,8 @@
 // when the tunnel carries packets again, or when a leader calls the node's endpoints lost, too: the next leader learns late who died before it.
 // Exceptions outlive the daemon.
 
-// Package offline is what a node does when no leader, or no daemon, is there to decide.
+// Package offline is what a node does when no leader, or no daemon, is there to decide. Its Guard makes all of a node's exceptions from
+// the recorded endpoint tables, also those for a blocked tunnel.
 package offline
 
 import (
@@ -29,8 +30,15 @@ const every = 2 * time.Second
 // patience is how long a suspect is kept while somebody leads: a leader whose managers died believes in itself for a moment.
 const patience = 10 * time.Second
 
-// lost is the state of endpoints on a node that is down, as managers say it.
-const lost = "lost"
+// trustAfter is how many looks in a row a dead node must answer while nobody leads. If it has rebooted, it needs that time to say
+// that its tasks have ended.
+const trustAfter = 3
+
+// States of endpoints, as managers say them.
+const (
+	ready = "ready"
+	lost  = "lost" // on a node that is down
+)
 
 // Config of a Guard. All members are required.
 type Config struct {
@@ -38,9 +46,10 @@ type Config struct {
 	// Led reports whether this node hears from a leader.
 	Led func() bool
 	// Silent returns those of the nodes, by index, whose tunnel carries nothing.
-	Silent func(ctx context.Context, nodes []uint32) ([]uint32, error)
-	File   string // keeps the exceptions
-	Logger *slog.Logger
+	Silent    func(ctx context.Context, nodes []uint32) ([]uint32, error)
+	File      string // keeps the exceptions
+	EndedFile string // keeps the tasks that have ended
+	Logger    *slog.Logger
 }
 
 // Guard is an agent.Network before another. Methods are safe for concurrent use.
@@ -54,31 +63,42 @@ type Guard struct {
 	tables   agent.Tables         // as recorded
 	suspects map[string]time.Time // by node id: since when
 	dead     map[string]bool      // the exceptions, by node id
+	answered map[string]int       // looks in a row, of those
+	ended    map[string]bool      // tasks that the tables wrongly list as ready
 }
 
 // New returns a Guard with the exceptions of the one before.
 func New(cfg Config) *Guard {
-	g := &Guard{cfg: cfg, wake: make(chan struct{}, 1), suspects: map[string]time.Time{}, dead: map[string]bool{}}
-	damage, err := statefile.Read(cfg.File, func(b []byte) error { return json.Unmarshal(b, &g.dead) })
+	return &Guard{
+		cfg: cfg, wake: make(chan struct{}, 1), suspects: map[string]time.Time{}, answered: map[string]int{},
+		dead: readSet(cfg.File, cfg.Logger), ended: readSet(cfg.EndedFile, cfg.Logger),
+	}
+}
+
+func readSet(file string, log *slog.Logger) map[string]bool {
+	var set map[string]bool
+	damage, err := statefile.Read(file, func(b []byte) error { return json.Unmarshal(b, &set) })
 	if err = errors.Join(damage, err); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		cfg.Logger.Warn("cannot read the list of unreachable nodes; probing them again", "err", err)
+		log.Warn("cannot read which nodes or tasks were out of rotation", "file", file, "err", err)
 	}
-	if g.dead == nil { // the file says null
-		g.dead = map[string]bool{}
+	if set == nil {
+		return map[string]bool{}
 	}
-	return g
+	return set
 }
 
 // keep writes the exceptions down. It is called with apply held.
 func (g *Guard) keep() {
-	g.mu.Lock()
-	b, err := json.Marshal(g.dead)
-	g.mu.Unlock()
-	if err == nil {
-		err = statefile.Update(g.cfg.File, b)
-	}
-	if err != nil {
-		g.cfg.Logger.Warn("cannot save the list of unreachable nodes; a restarted daemon probes them again", "err", err)
+	for file, set := range map[string]map[string]bool{g.cfg.File: g.dead, g.cfg.EndedFile: g.ended} {
+		g.mu.Lock()
+		b, err := json.Marshal(set)
+		g.mu.Unlock()
+		if err == nil {
+			err = statefile.Update(file, b)
+		}
+		if err != nil {
+			g.cfg.Logger.Warn("cannot save which nodes or tasks are out of rotation; a restarted daemon may send them connections", "file", file, "err", err)
+		}
 	}
 }
 
@@ -89,11 +109,15 @@ func (g *Guard) SetTables(ctx context.Context, t agent.Tables) map[string]error 
 	led := g.cfg.Led()
 	g.mu.Lock()
 	g.tables = t
-	before := len(g.dead)
+	before := len(g.dead) + len(g.ended)
+	maps.DeleteFunc(g.ended, func(task string, _ bool) bool {
+		_, listed := readyOn(all(t), task)
+		return !listed
+	})
 	if led {
 		maps.DeleteFunc(g.dead, func(id string, _ bool) bool { return !g.inUse(id) })
 	}
-	left := len(g.dead)
+	left := len(g.dead) + len(g.ended)
 	g.mu.Unlock()
 	if left != before {
 		g.keep()
@@ -178,7 +202,7 @@ func (g *Guard) look(ctx context.Context) error {
 	}
 	g.apply.Lock()
 	defer g.apply.Unlock()
-	if !g.note(ids, silent) {
+	if !g.note(ids, silent, led) {
 		return nil
 	}
 	g.keep()
@@ -187,15 +211,21 @@ func (g *Guard) look(ctx context.Context) error {
 }
 
 // note reports whether the exceptions are others now.
-func (g *Guard) note(ids map[uint32]string, silent []uint32) (changed bool) {
+func (g *Guard) note(ids map[uint32]string, silent []uint32, led bool) (changed bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for index, id := range ids {
-		switch dead := slices.Contains(silent, index); {
+		dead := slices.Contains(silent, index)
+		if dead || !g.dead[id] {
+			delete(g.answered, id)
+		} else {
+			g.answered[id]++
+		}
+		switch {
 		case dead && !g.dead[id]:
 			g.cfg.Logger.Warn("node is unreachable and there is no leader; sending it no new connections", "node", id)
 			g.dead[id], changed = true, true
-		case !dead && g.dead[id]:
+		case !dead && g.dead[id] && (led || g.answered[id] >= trustAfter):
 			g.cfg.Logger.Info("a node answers again", "node", id)
 			delete(g.dead, id)
 			changed = true
@@ -215,21 +245,23 @@ func (g *Guard) current() agent.Tables {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	out := g.tables
-	if len(g.dead) == 0 {
-		return out
-	}
-	out.Mesh = g.without(out.Mesh)
+	out.Mesh = avoidCutOff(g.without(out.Mesh), out.NodeIndex)
 	out.Networks = maps.Clone(out.Networks)
 	for id, t := range out.Networks {
-		out.Networks[id] = g.without(t)
+		out.Networks[id] = avoidCutOff(g.without(t), out.NodeIndex)
 	}
 	return out
 }
 
 func (g *Guard) without(t agent.Table) agent.Table {
+	if len(g.dead)+len(g.ended) == 0 {
+		return t
+	}
 	t.Endpoints = maps.Clone(t.Endpoints)
 	for id, ep := range t.Endpoints {
-		if g.dead[t.Nodes[ep.NodeIndex].GetNodeId()] {
+		if g.ended[id] {
+			delete(t.Endpoints, id)
+		} else if g.dead[t.Nodes[ep.NodeIndex].GetNodeId()] {
 			gone := proto.CloneOf(ep)
 			gone.State = lost
 			t.Endpoints[id] = gone

@@ -25,6 +25,7 @@ func TestGuard(t *testing.T) {
 			}
 			return out, nil
 		}}
+	cfg.EndedFile = filepath.Join(t.TempDir(), "ended")
 	g := New(cfg)
 	table := agent.Table{Nodes: map[uint32]*api.NodeEndpoint{}, Endpoints: map[string]*api.TaskEndpoint{}}
 	for i, id := range []string{"a", "b", "c"} {
@@ -59,6 +60,9 @@ func TestGuard(t *testing.T) {
 	g.SetTables(ctx, tables) // after an error, say
 	expect("the old tables once more", "ready", "lost", "ready")
 	silent = nil
+	for range trustAfter - 1 {
+		expect("b answers, and may have rebooted", "ready", "lost", "ready")
+	}
 	expect("b answers again", "ready", "ready", "ready")
 	silent = []uint32{2}
 	g.Suspect("b")

@@ -67,6 +67,18 @@ func (n Network) Silent(ctx context.Context, nodes []uint32) (out []uint32, err 
 	return out, err
 }
 
+// NewlySilent is agent.Config.NewlySilent. A ping that cannot be sent holds no task up.
+func (n Network) NewlySilent(ctx context.Context, nodes []uint32, age time.Duration) bool {
+	silent, err := n.Driver.NewlySilent(ctx, nodes, age)
+	if err != nil && ctx.Err() == nil {
+		n.Log.Warn("cannot check the tunnels for a new task", "err", err)
+	}
+	return silent
+}
+
+// FactsChanged receives when Facts has news that cannot wait.
+func (n Network) FactsChanged() <-chan struct{} { return n.Driver.SilenceChanged() }
+
 // CheckNetworks compares this node's networks in the kernel with the record (agent.NetChecker).
 func (n Network) CheckNetworks(ctx context.Context, r *api.NetCheckRequest) (*api.NetCheckNode, error) {
 	if r.Paths {

@@ -266,9 +266,10 @@ const (
 // fakeNode is all of Node but the tasks.
 type fakeNode struct{ m *machine }
 
-func (f fakeNode) Register(s grpc.ServiceRegistrar, called func(*api.ManagersCall) error) {
+func (f fakeNode) Register(s grpc.ServiceRegistrar, called func(*api.ManagersCall) error, ended func(context.Context, []string) error) {
 	srv := agent.NewServer(nil, f)
 	srv.Called = called
+	srv.Ended = ended
 	api.RegisterAgentServer(s, srv)
 	_ = f.m.step(stepStart)
 }
@@ -276,6 +277,9 @@ func (f fakeNode) Register(s grpc.ServiceRegistrar, called func(*api.ManagersCal
 func (f fakeNode) Leave(context.Context)        { _ = f.m.step(stepRoutes) }
 func (f fakeNode) Detach(context.Context) error { return f.m.step(stepDetach) }
 func (f fakeNode) Remove(context.Context) error { return f.m.step(stepRemove) }
+
+func (fakeNode) NewlySilent(context.Context, []uint32, time.Duration) bool { return false }
+func (fakeNode) FactsChanged() <-chan struct{}                             { return nil }
 
 func (fakeNode) Started(string) bool                                   { return true }
 func (fakeNode) HasVolume(context.Context, string) (bool, error)       { return false, nil }

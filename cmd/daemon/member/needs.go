@@ -45,6 +45,8 @@ type Network interface {
 	Tables() agent.Network
 	// Silent returns those of the nodes, by index, whose tunnel carries nothing.
 	Silent(ctx context.Context, nodes []uint32) ([]uint32, error)
+	// NewlySilent is for agent.Config.
+	NewlySilent(ctx context.Context, nodes []uint32, age time.Duration) bool
 	// Detach takes the node's own containers off the networks, and Remove removes these. Both may be repeated.
 	Detach(context.Context) error
 	Remove(context.Context) error
@@ -54,6 +56,7 @@ type Network interface {
 type Host interface {
 	Addrs() []string
 	Facts(context.Context) (*api.NodeFacts, error)
+	FactsChanged() <-chan struct{}
 	CryptKeys() *api.NodeCrypt
 	// CryptKeysChanged receives when CryptKeys has another answer.
 	CryptKeysChanged() <-chan struct{}
@@ -71,8 +74,8 @@ type Proxy interface {
 // Services is what else the node does in a cluster. Register and Parts are called each time that it begins to take part, also in
 // another role.
 type Services interface {
-	// Register offers the node's gRPC services. called is for agent.Server.Called.
-	Register(s grpc.ServiceRegistrar, called func(*api.ManagersCall) error)
+	// Register offers the node's gRPC services. called and ended are for agent.Server.
+	Register(s grpc.ServiceRegistrar, called func(*api.ManagersCall) error, ended func(context.Context, []string) error)
 	// Parts returns what is to run until its context ends, by the name that it has in the log.
 	Parts(Links) map[string]func(context.Context) error
 	// Connected says that a session with the leader has begun. It must not block.

@@ -134,6 +134,7 @@ func (n *clusterNode) build(m *Member, packets net.PacketConn) (err error) {
 	n.underlay = underlay.New(underlay.Config{Network: m.node.Network.Tables(), Tunnel: m.node.Network, Callers: n.mux.Relay(), DialRelay: n.dialRelay, Log: log})
 	n.guard = offline.New(offline.Config{
 		Network: n.underlay, Silent: m.node.Network.Silent, Led: n.led, File: filepath.Join(dir, "unreachable.json"), Logger: log,
+		EndedFile: filepath.Join(dir, "ended.json"),
 	})
 	n.agent, err = agent.New(agent.Config{
 		NodeID: n.id.NodeID(), Hostname: m.cfg.Hostname, UnderlayAddr: n.settings.Underlay, RPCAddr: n.settings.RPCAddr, Role: n.role,
@@ -142,12 +143,13 @@ func (n *clusterNode) build(m *Member, packets net.PacketConn) (err error) {
 		OnNode: n.noteRecord, OnRefused: n.noteRefusal, OnCredentials: n.noteCredentials,
 		TLS: n.id.TLS, ProvesGeneration: n.id.ProvesGeneration, OwnManager: n.ownManager, Conditions: m.node.Conditions,
 		Addrs: m.node.Host.Addrs, Crypt: func() *api.NodeCrypt { return n.withInsidePort(m.node.Host.CryptKeys()) }, Facts: m.node.Host.Facts,
+		FactsChanged: m.node.Host.FactsChanged(), NewlySilent: m.node.Network.NewlySilent,
 	})
 	if err != nil {
 		return err
 	}
 	recoverypb.RegisterNodeServer(n.server, agent.RecoveryServer{Agent: n.agent})
-	n.services.Register(n.server, n.agent.FollowManagers)
+	n.services.Register(n.server, n.agent.FollowManagers, n.noteTasksEnded)
 	n.gossip, err = n.liveness(packets)
 	return err
 }
@@ -269,6 +271,8 @@ func (n *clusterNode) run(node Node) {
 	part("gossip", n.gossip.Run)
 	part("agent", n.agent.Run)
 	part("dead nodes without a leader", n.guard.Run)
+	announcer := &offline.Announcer{Guard: n.guard, NodeID: n.id.NodeID(), Reports: n.agent.Reports, Tell: n.tellTasksEnded}
+	part("ended tasks without a leader", announcer.Run)
 	part("tasks without a daemon", offline.NewTeller(offline.TellerConfig{
 		Assignments: n.agent.Assignments, Reports: n.agent.Reports, Led: n.led, Logger: n.log.With("component", "agent"),
 		Started: node.Containers.Started, HasVolume: node.Containers.HasVolume, EndAfter: node.Containers.EndAfter,

@@ -108,7 +108,7 @@ func call(ctx context.Context, method string, req any) (Caller, error) {
 // allowed lists what each kind of caller may call; everything else must be denied to it.
 func TestEvilCallers(t *testing.T) {
 	joining := []string{api.CA_GetRootCA_FullMethodName, api.CA_IssueCertificate_FullMethodName}
-	node := append([]string{api.CA_RenewCertificate_FullMethodName, api.Dispatcher_Session_FullMethodName,
+	node := append([]string{api.CA_RenewCertificate_FullMethodName, api.Dispatcher_Session_FullMethodName, api.Agent_TasksEnded_FullMethodName,
 		api.Control_NetStatus_FullMethodName, api.Control_NetCheck_FullMethodName, api.Images_MayHaveImage_FullMethodName, recoverypb.Leader_Report_FullMethodName,
 		volumepb.NodeStandbys_Receive_FullMethodName}, joining...)
 	former := []string{api.Agent_FollowManagers_FullMethodName, recoverypb.Node_Announce_FullMethodName} // the signature in the request decides

@@ -1,0 +1,98 @@
+package orchestrator
+
+import (
+	"slices"
+
+	"github.com/moby/moby/api/types/mount"
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/route"
+	"skein/manager/store"
+	"skein/manager/volumes"
+)
+
+// This file says what a blocked tunnel means for the tasks behind it. They run, but other nodes cannot reach them. So they replace no
+// task that can be reached, and they move if that costs no data.
+
+// NodeCutOff reports whether work and traffic should avoid a node because of its tunnel. The record may be nil.
+func NodeCutOff(node *store.Node) bool {
+	return node.Conditions().Actionable().Has(api.NodeCondition_OVERLAY_BLOCKED)
+}
+
+// cutOff reports whether a task needs the tunnel, and its node's is blocked.
+func (p *pass) cutOff(t *store.Task) bool {
+	if n := p.o.node(p.view, t.NodeID); n == nil || !NodeCutOff(n.rec) {
+		return false
+	}
+	onMesh := func(port *api.PortConfig) bool { return !onHost(port) }
+	return len(t.Attachments) > 0 || slices.ContainsFunc(p.svc.Ports, onMesh) || len(route.Of(p.svc.Spec.Labels)) > 0
+}
+
+func onHost(port *api.PortConfig) bool { return port.Mode == string(swarm.PortConfigPublishModeHost) }
+
+// uselessSuccessor reports whether a task is cut off while an older one of its slot serves and is not.
+func (p *pass) uselessSuccessor(t *store.Task) bool {
+	if t.Slot == 0 || !p.cutOff(t) {
+		return false
+	}
+	return slices.ContainsFunc(p.view.TasksBySlot(t.ServiceID, t.Slot, ""), func(old *store.Task) bool {
+		return old.Generation < t.Generation && p.serves(old) && !p.cutOff(old)
+	})
+}
+
+// retriesBeyondTunnel reports whether such a successor is given up for one on another node.
+func (p *pass) retriesBeyondTunnel(s *slot, t *store.Task) bool {
+	if t.Slot == 0 || p.svc.Job() || !p.cutOff(t) {
+		return false
+	}
+	s.wakeAt(p.now + int64(roomPoll)) // also for leavesBlockedNode: room that becomes free elsewhere does not touch this slot
+	return p.uselessSuccessor(t) && p.room().FitsElsewhere(t)
+}
+
+// leavesBlockedNode reports whether a running replica is to be replaced, start-first, on a node that can be reached.
+func (p *pass) leavesBlockedNode(t *store.Task) bool {
+	// Clients of a host port come to this very node, without the tunnel.
+	if !p.cutOff(t) || slices.ContainsFunc(p.svc.Ports, onHost) {
+		return false
+	}
+	if p.data.soleWriter() != "" || holdsData(p.view, t) || sharesNetworkWithData(p.view, t) {
+		return false
+	}
+	// A successor may have taken the last room itself, and that must not call the move off.
+	hasSuccessor := slices.ContainsFunc(p.view.TasksBySlot(t.ServiceID, t.Slot, ""), func(next *store.Task) bool {
+		return next.Generation > t.Generation && next.Desired <= api.TaskRunning && !p.cutOff(next)
+	})
+	return hasSuccessor || p.room().FitsElsewhere(t)
+}
+
+// holdsData reports whether a replica may have written something on its node that a successor elsewhere would lack.
+func holdsData(view store.ReadTx, t *store.Task) bool {
+	svc := view.Service(t.ServiceID)
+	if t.Slot == 0 || svc == nil || svc.Revs[t.Revision] == nil {
+		return false
+	}
+	writable := func(m mount.Mount) bool { return !m.ReadOnly && m.Type != mount.TypeTmpfs && m.Type != mount.TypeImage }
+	if container := svc.Revs[t.Revision].TaskTemplate.ContainerSpec; container != nil && slices.ContainsFunc(container.Mounts, writable) {
+		return true
+	}
+	catalog := volumes.Open(view, nil)
+	return catalog.Stays(svc, t) || catalog.HasData(svc)
+}
+
+// sharesNetworkWithData reports whether a task may depend on one that has to stay on its node. An app beside its database still answers
+// the clients of that node, and would answer nobody after a move.
+func sharesNetworkWithData(view store.ReadTx, t *store.Task) bool {
+	shared := func(theirs *api.Attachment) bool {
+		return slices.ContainsFunc(t.Attachments, func(own *api.Attachment) bool { return own.NetworkId == theirs.NetworkId })
+	}
+	found := false
+	view.EachTaskOfNode(t.NodeID, func(ref store.TaskRef) bool {
+		if ref.ServiceID() != t.ServiceID && ref.Desired() <= api.TaskRunning {
+			other := ref.Task()
+			found = slices.ContainsFunc(other.Attachments, shared) && holdsData(view, other)
+		}
+		return !found
+	})
+	return found
+}
