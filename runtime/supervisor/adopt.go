@@ -49,6 +49,12 @@ func (s *server) adopt(events []runtime.Event, given *state) {
 			continue
 		}
 		s.containers[c.id] = c
+		ev, found := last[c.id+"/"]
+		isJournaled := found && !ev.Exit.At.Before(c.rec.State.CreatedAt)
+		if c.rec.State.Status == runtime.Stopped && !isJournaled {
+			// A full disk takes the record, which is overwritten in place, when the journal cannot grow.
+			s.journal.append(runtime.Event{ContainerID: c.id, Exit: c.rec.State.Exit})
+		}
 		if cs := handed[c.id]; cs != nil && given.sameProcess() {
 			if err := c.takeOver(cs); err == nil {
 				continue
@@ -56,8 +62,7 @@ func (s *server) adopt(events []runtime.Event, given *state) {
 				s.log.Error("container handover failed; adopting it instead", "container", c.id, "err", err)
 			}
 		}
-		ev, ended := last[c.id+"/"]
-		c.readopt(last, handed[c.id], ended && !ev.Exit.At.Before(c.rec.State.CreatedAt))
+		c.readopt(last, handed[c.id], isJournaled)
 	}
 }
 

@@ -30,6 +30,8 @@ type client struct {
 	build  string        // of the supervisor's program
 	closed bool          // or shut down: the supervisor is not started again
 	done   chan struct{} // closed with it
+
+	backstops map[string]*time.Timer // by container
 }
 
 // Dial connects to a running supervisor; an error of kind unavailable says that none answers.
@@ -38,7 +40,7 @@ func Dial(ctx context.Context, socketPath string) (runtime.Supervisor, error) {
 }
 
 func dial(ctx context.Context, socketPath string) (*client, error) {
-	c := &client{socket: socketPath, kept: newKeeping(), done: make(chan struct{})}
+	c := &client{socket: socketPath, kept: newKeeping(), done: make(chan struct{}), backstops: map[string]*time.Timer{}}
 	if err := c.hello(ctx); err != nil {
 		return nil, err
 	}
@@ -199,6 +201,9 @@ func (c *client) Create(ctx context.Context, cfg runtime.Config) error {
 		cfg.Spec = sandbox.OmitDefaultSeccomp(cfg.Spec)
 	}
 	_, err := c.call(ctx, &request{Op: "create", Config: &cfg}, cfg.Trees...)
+	if err == nil {
+		c.setBackstop(cfg.ID, 0) // The deadline of an earlier run is not for this one.
+	}
 	return err
 }
 
@@ -246,6 +251,7 @@ func (c *client) EndAfter(ctx context.Context, id string, after time.Duration) e
 }
 
 func (c *client) EndAt(ctx context.Context, id string, uptime time.Duration) error {
+	c.setBackstop(id, uptime)
 	_, err := c.call(ctx, &request{Op: "endat", ID: id, EndAt: uptime})
 	return err
 }

@@ -19,6 +19,7 @@ import (
 	"skein/runtime"
 	"skein/runtime/atomicfile"
 	"skein/runtime/cgroup"
+	"skein/runtime/diskfault"
 	"skein/runtime/errkind"
 	"skein/runtime/logs"
 	"skein/runtime/sandbox"
@@ -256,7 +257,7 @@ func (p *process) close() {
 	}
 }
 
-// ended records the end of the container's first process: everything else in it dies first, the log is complete, the journal durable,
+// ended records the end of the container's first process: everything else in it dies first, the log is complete, the journal has it,
 // and only then anybody is told.
 func (c *container) ended(p *process, exit runtime.Exit) {
 	if c.group.Populated() {
@@ -299,9 +300,7 @@ func (c *container) ended(p *process, exit runtime.Exit) {
 		s.Status, s.Pid, s.Exit, s.FinishedAt = runtime.Stopped, 0, exit, exit.At
 		c.rec.Execs = nil
 	}
-	if err := c.srv.journal.appendThen(runtime.Event{ContainerID: c.id, Exit: exit}, stopped); err != nil {
-		c.srv.log.Error("cannot record an exit", "container", c.id, "err", err)
-	}
+	c.srv.journal.appendThen(runtime.Event{ContainerID: c.id, Exit: exit}, stopped)
 	c.reap(p)
 	c.mu.Lock()
 	err := c.save()
@@ -373,6 +372,11 @@ func (c *container) remove() error {
 	if c.group != nil {
 		errs = append(errs, c.group.Remove())
 	}
-	errs = append(errs, os.RemoveAll(c.dir))
+	// What a failed disk keeps is adopted by the next supervisor as a container that has ended, and deleted then.
+	if err := os.RemoveAll(c.dir); diskfault.Unwritable(err) {
+		c.srv.undeleted.Store(c.id, true)
+	} else {
+		errs = append(errs, err)
+	}
 	return errors.Join(errs...)
 }

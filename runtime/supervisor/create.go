@@ -71,6 +71,9 @@ func (s *server) create(cfg *runtime.Config, trees []int) (err error) {
 	}()
 	root := c.mountRoot()
 	defer root.close()
+	if _, isLeft := c.srv.undeleted.Load(c.id); isLeft && os.RemoveAll(c.dir) == nil {
+		c.srv.undeleted.Delete(c.id)
+	}
 	if err := os.Mkdir(c.dir, 0o700); err != nil {
 		return c.wrap("create", err)
 	}

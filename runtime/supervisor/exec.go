@@ -292,9 +292,7 @@ func (c *container) execEnded(p *process, exit runtime.Exit) {
 	if attached {
 		p.drain()
 	}
-	if err := c.srv.journal.append(runtime.Event{ContainerID: c.id, ExecID: p.id, Exit: exit}); err != nil {
-		c.srv.log.Error("cannot record an exit", "container", c.id, "exec", p.id, "err", err)
-	}
+	c.srv.journal.append(runtime.Event{ContainerID: c.id, ExecID: p.id, Exit: exit})
 	c.reap(p)
 	close(p.done)
 	if !attached {

@@ -14,14 +14,13 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"skein/runtime"
 	"skein/runtime/atomicfile"
+	"skein/runtime/diskfault"
 )
 
-// journal is the durable list of exits: one line {checksum event} each, consecutive numbers. An exit is told only after its record is
-// on disk. Records that a reader has passed may be dropped when the file is large.
+// journal is the durable list of exits: one line {checksum event} each, with growing numbers. An exit is told after its record is on
+// disk, or after the disk has refused it. Records that a reader has passed may be dropped when the file is large.
 type journal struct {
 	path string
 	log  *slog.Logger
@@ -35,19 +34,21 @@ type journal struct {
 	epoch   int           // counts replacements of the file
 	queue   []*pending
 	busy    bool
+	closed  bool
+	recent  []runtime.Event // the last records
+	unsaved int             // how many of those, at their end, the file lacks
 }
 
 type pending struct {
 	ev   runtime.Event
 	kept func()
-	done chan error
+	done chan struct{}
 }
 
 // compactAt is when passed records are dropped; maxRecord bounds one line.
 const (
-	compactAt  = 4 << 20
-	maxRecord  = 64 << 10
-	spaceRetry = time.Second
+	compactAt = 4 << 20
+	maxRecord = 64 << 10
 )
 
 func openJournal(path string, log *slog.Logger) (*journal, []runtime.Event, error) {
@@ -125,17 +126,18 @@ func decodeEvent(line []byte) (runtime.Event, error) {
 	return ev, json.Unmarshal(body, &ev)
 }
 
-// append makes the exit durable; exits that come together share one fsync.
-func (j *journal) append(ev runtime.Event) error { return j.appendThen(ev, func() {}) }
+// append records an exit and tells it; exits that come together share one fsync.
+func (j *journal) append(ev runtime.Event) { j.appendThen(ev, func() {}) }
 
-// appendThen is append with something to do once the record is on disk and before anybody is told. It must not wait.
-func (j *journal) appendThen(ev runtime.Event, kept func()) error {
-	p := &pending{ev: ev, kept: kept, done: make(chan error, 1)}
+// appendThen is append with something to do once the exit is recorded and before anybody is told. It must not wait.
+func (j *journal) appendThen(ev runtime.Event, kept func()) {
+	p := &pending{ev: ev, kept: kept, done: make(chan struct{})}
 	j.mu.Lock()
 	j.queue = append(j.queue, p)
 	if j.busy {
 		j.mu.Unlock()
-		return <-p.done
+		<-p.done
+		return
 	}
 	j.busy = true
 	for len(j.queue) > 0 {
@@ -145,58 +147,70 @@ func (j *journal) appendThen(ev runtime.Event, kept func()) error {
 	}
 	j.busy = false
 	j.mu.Unlock()
-	return <-p.done
 }
 
 // flush writes a batch; it is called locked and unlocks for the disk.
 func (j *journal) flush(batch []*pending) {
-	var buf []byte
-	seq := j.next
-	for _, p := range batch {
-		p.ev.Seq = seq
+	var events []runtime.Event
+	for i, p := range batch {
+		p.ev.Seq = j.next + uint64(i)
 		if len(p.ev.Exit.Err) > maxRecord/4 {
 			p.ev.Exit.Err = p.ev.Exit.Err[:maxRecord/4]
 		}
-		b, err := encodeEvent(p.ev)
-		if err != nil {
-			panic(fmt.Sprintf("encode exit: %v", err)) // plain data
-		}
-		buf = append(buf, b...)
-		seq++
+		events = append(events, p.ev)
 	}
-	f, size := j.f, j.size
-	j.mu.Unlock()
-	err := writeSync(f, buf)
-	for errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) {
-		// Nobody tells when space returns, and an exit may neither be lost nor told before it is kept.
-		j.log.Error("exit journal: no space, trying again", "path", j.path, "err", err)
-		time.Sleep(spaceRetry)
-		if err = f.Truncate(size); err == nil {
-			err = writeSync(f, buf)
+	saved := false
+	// Records are saved in their order, so these wait if earlier ones do.
+	if j.unsaved == 0 {
+		f, size := j.f, j.size
+		j.mu.Unlock()
+		written, err := appendRecords(f, size, events)
+		j.mu.Lock()
+		j.size += written
+		saved = err == nil
+		if !saved {
+			j.log.Error("exit journal: exits are kept in memory until the disk takes writes again", "path", j.path, "err", err)
+			j.saveLater()
 		}
 	}
-	j.mu.Lock()
-	if err != nil {
-		// What is on disk is unknown now; a restart reads it again. Nothing of this batch was told.
-		panic(fmt.Sprintf("exit journal %s: %v: the disk does not keep what is written to it", j.path, err))
-	}
-	j.size += int64(len(buf))
-	j.next = seq
+	j.remember(events, saved)
+	j.next += uint64(len(events))
 	for _, p := range batch {
 		p.kept()
 	}
 	close(j.changed)
 	j.changed = make(chan struct{})
 	for _, p := range batch {
-		p.done <- nil
+		close(p.done)
 	}
 }
 
-func writeSync(f *os.File, b []byte) error {
-	if _, err := f.Write(b); err != nil {
-		return err
+// appendRecords adds records to a file of a size, durably, and returns by how much it has grown.
+func appendRecords(f *os.File, size int64, events []runtime.Event) (int64, error) {
+	buf, err := encodeEvents(events)
+	if err != nil {
+		return 0, err
 	}
-	return f.Sync()
+	_, err = f.Write(buf)
+	if err == nil {
+		err = f.Sync()
+	}
+	if err != nil {
+		// The next supervisor would need free space to get rid of a torn record.
+		return 0, errors.Join(err, f.Truncate(size))
+	}
+	return int64(len(buf)), nil
+}
+
+func encodeEvents(events []runtime.Event) (buf []byte, _ error) {
+	for _, ev := range events {
+		b, err := encodeEvent(ev)
+		if err != nil {
+			return nil, err
+		}
+		buf = append(buf, b...)
+	}
+	return buf, nil
 }
 
 // passed drops records up to seq when the file has grown large.
@@ -222,13 +236,9 @@ func (j *journal) passed(seq uint64) error {
 
 // replace has the file hold these records alone. The caller holds j.mu, or is alone.
 func (j *journal) replace(events []runtime.Event) error {
-	var buf []byte
-	for _, ev := range events {
-		b, err := encodeEvent(ev)
-		if err != nil {
-			return err
-		}
-		buf = append(buf, b...)
+	buf, err := encodeEvents(events)
+	if err != nil {
+		return err
 	}
 	if err := atomicfile.Write(j.path, buf); err != nil {
 		return err
@@ -270,6 +280,13 @@ func (j *journal) follow(ctx context.Context, seq uint64, each func(runtime.Even
 	}()
 	epoch, read := -1, int64(0)
 	lines := bufio.NewReaderSize(nil, maxRecord)
+	tellIfNew := func(ev runtime.Event) error {
+		if ev.Seq <= seq {
+			return nil
+		}
+		seq = ev.Seq
+		return each(ev)
+	}
 	for {
 		j.mu.Lock()
 		changed, size := j.changed, j.size // what is beyond may not be on the disk yet
@@ -277,35 +294,37 @@ func (j *journal) follow(ctx context.Context, seq uint64, each func(runtime.Even
 			j.log.Warn("exit journal is behind its reader; replaying all of it", "path", j.path, "reader", seq, "next", j.next)
 			seq = 0
 		}
-		if j.epoch != epoch {
+		if j.epoch != epoch || f == nil {
 			if f != nil {
 				f.Close()
 			}
 			var err error
-			if f, err = os.Open(j.path); err != nil {
+			if f, err = os.Open(j.path); err != nil && !diskfault.Failed(err) {
 				j.mu.Unlock()
 				return fmt.Errorf("read exit journal: %w", err)
 			}
 			epoch, read = j.epoch, 0
 		}
+		recent := j.recentAfter(seq)
 		j.mu.Unlock()
-		part := io.NewSectionReader(f, read, size-read)
-		lines.Reset(part)
-		_, damaged, err := readLines(lines, func(ev runtime.Event) error {
-			if ev.Seq <= seq {
-				return nil
+		if f != nil {
+			part := io.NewSectionReader(f, read, size-read)
+			lines.Reset(part)
+			_, damaged, err := readLines(lines, tellIfNew)
+			if err != nil && !diskfault.Failed(err) {
+				return fmt.Errorf("read exit journal: %w", err)
 			}
-			seq = ev.Seq
-			return each(ev)
-		})
-		if err != nil {
-			return fmt.Errorf("read exit journal: %w", err)
+			if damaged > 0 {
+				j.log.Error("exit journal: skipping damaged records", "path", j.path, "records", damaged)
+			}
+			if n, err := part.Seek(0, io.SeekCurrent); err == nil {
+				read += n
+			}
 		}
-		if damaged > 0 {
-			j.log.Error("exit journal: skipping damaged records", "path", j.path, "records", damaged)
-		}
-		if n, err := part.Seek(0, io.SeekCurrent); err == nil {
-			read += n
+		for _, ev := range recent {
+			if err := tellIfNew(ev); err != nil {
+				return err
+			}
 		}
 		select {
 		case <-ctx.Done():
@@ -315,4 +334,9 @@ func (j *journal) follow(ctx context.Context, seq uint64, each func(runtime.Even
 	}
 }
 
-func (j *journal) close() error { return j.f.Close() }
+func (j *journal) close() error {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.closed = true
+	return j.f.Close()
+}

@@ -35,9 +35,7 @@ func TestJournalDamaged(t *testing.T) {
 	j, _ := openTestJournal(t, path)
 	end := func(name string) {
 		t.Helper()
-		if err := j.append(runtime.Event{ContainerID: name}); err != nil {
-			t.Fatal(err)
-		}
+		j.append(runtime.Event{ContainerID: name})
 	}
 	told := func(after uint64, want ...string) (last uint64) {
 		t.Helper()
@@ -92,9 +90,7 @@ func TestJournal(t *testing.T) {
 	var wg sync.WaitGroup
 	for i := range 50 {
 		wg.Go(func() {
-			if err := j.append(runtime.Event{ContainerID: fmt.Sprint(i), Exit: runtime.Exit{Code: i, At: time.Now()}}); err != nil {
-				t.Error(err)
-			}
+			j.append(runtime.Event{ContainerID: fmt.Sprint(i), Exit: runtime.Exit{Code: i, At: time.Now()}})
 		})
 	}
 	wg.Wait()
@@ -112,9 +108,7 @@ func TestJournal(t *testing.T) {
 		if len(events) != 49 || k.next != 50 {
 			t.Fatalf("cut at %d: %d records, next %d", cut, len(events), k.next)
 		}
-		if err := k.append(runtime.Event{ContainerID: "new"}); err != nil {
-			t.Fatal(err)
-		}
+		k.append(runtime.Event{ContainerID: "new"})
 		if again, err := readEvents(torn, 49); err != nil || len(again) != 1 || again[0].ContainerID != "new" || again[0].Seq != 50 {
 			t.Fatalf("cut at %d: %v %v", cut, again, err)
 		}
@@ -142,9 +136,7 @@ func TestJournalFollow(t *testing.T) {
 	}()
 	var last uint64
 	for i := range n {
-		if err := j.append(runtime.Event{ContainerID: "c", Exit: runtime.Exit{Code: i}}); err != nil {
-			t.Fatal(err)
-		}
+		j.append(runtime.Event{ContainerID: "c", Exit: runtime.Exit{Code: i}})
 		if i%10 == 9 {
 			select {
 			case last = <-seen:
@@ -187,16 +179,13 @@ func TestJournalTellsLast(t *testing.T) {
 	go func() {
 		_ = j.follow(ctx, 0, func(runtime.Event) error { close(told); return nil })
 	}()
-	err = j.appendThen(runtime.Event{ContainerID: "c"}, func() {
+	j.appendThen(runtime.Event{ContainerID: "c"}, func() {
 		select {
 		case <-told:
 			t.Error("told before all was done")
 		case <-time.After(50 * time.Millisecond):
 		}
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
 	<-told
 	cancel()
 }

@@ -51,8 +51,9 @@ func (c *container) setStatus(from, to runtime.Status) error {
 		return c.errf(errdefs.ErrFailedPrecondition, "it is %s", c.rec.State.Status)
 	}
 	c.rec.State.Status = to
+	// The kernel has made the change. A caller that was told otherwise would never resume the container, or could not stop it.
 	if err := c.save(); err != nil {
-		return c.wrap("save state", err)
+		c.srv.log.Error("cannot save a container's state", "container", c.id, "err", err)
 	}
 	return nil
 }

@@ -183,15 +183,20 @@ func (s *server) serve(ctx context.Context, w *wire) (keepAlive bool) {
 	return resp.KeepAlive && err == nil
 }
 
-// checkPeer lets in nobody but the user this process runs as.
-func checkPeer(c *net.UnixConn) error {
+// peerOf returns who is at the other end of a connection.
+func peerOf(c *net.UnixConn) (cred *unix.Ucred, _ error) {
 	rc, err := c.SyscallConn()
 	if err != nil {
-		return err
+		return nil, err
 	}
-	var cred *unix.Ucred
 	cerr := rc.Control(func(fd uintptr) { cred, err = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED) })
-	if err = errors.Join(cerr, err); err != nil {
+	return cred, errors.Join(cerr, err)
+}
+
+// checkPeer lets in nobody but the user this process runs as.
+func checkPeer(c *net.UnixConn) error {
+	cred, err := peerOf(c)
+	if err != nil {
 		return err
 	}
 	if int(cred.Uid) != os.Geteuid() {

@@ -101,6 +101,7 @@ type server struct {
 	keeper    keeper
 	presence  *presence
 	deadlines chan struct{} // capacity 1: a container has an earlier one
+	undeleted sync.Map      // the ids of deleted containers whose directory a failed disk has kept
 
 	mu         sync.Mutex
 	attached   map[*session]bool
@@ -204,6 +205,7 @@ func (s *server) run(st *state) error {
 		return err
 	}
 	defer s.journal.close()
+	s.journal.skipToldNumbers()
 	if s.listener, err = s.listen(st); err != nil {
 		return err
 	}

@@ -666,7 +666,7 @@ func TestEventsReplay(t *testing.T) {
 	e.must(unix.Kill(victim, unix.SIGKILL))
 	e.until(func() bool { return !processAlive(victim) })
 	e.run(e.config("c5", "exit", "5")) // starts a new supervisor; the stream goes on by itself
-	if ev := <-ch; ev.Seq != first+5 || ev.Exit.Code != 5 {
+	if ev := <-ch; ev.Seq < first+5 || ev.Exit.Code != 5 {
 		t.Errorf("event after the restart: %+v", ev)
 	}
 }

@@ -236,7 +236,7 @@ func (e *env) shortLived() (stop func()) {
 		for ev := range events {
 			key := ev.ContainerID + "/" + ev.ExecID
 			want, ok := codes[key]
-			if next != 0 && ev.Seq != next {
+			if ev.Seq < next {
 				e.t.Errorf("event %d follows %d", ev.Seq, next-1)
 			}
 			next = ev.Seq + 1
