@@ -97,6 +97,7 @@ type Engine struct {
 	volumes    *volumes.Store
 	logWatcher *logs.Watcher
 	logShipper *logship.Shipper
+	backlog    *backlog
 	lastEvent  uint64 // position in the supervisor's journal
 
 	background context.Context // ends with Run
@@ -117,7 +118,7 @@ func New(cfg Config) (*Engine, error) {
 			cfg.MountPoints = ""
 		}
 	}
-	e := &Engine{cfg: cfg, log: cfg.Logger, Bus: eventbus.New(), ready: make(chan struct{})}
+	e := &Engine{cfg: cfg, log: cfg.Logger, Bus: eventbus.New(), backlog: newBacklog(), ready: make(chan struct{})}
 	var err error
 	if e.logWatcher, err = logs.NewWatcher(); err != nil {
 		return nil, fmt.Errorf("watch log files: %w", err)
@@ -163,6 +164,8 @@ func (e *Engine) Run(ctx context.Context) error {
 	close(e.ready)
 	e.work.Go(func() { _ = e.Attachments.Run(e.background, e.Networks.Readdress) })
 	e.work.Go(func() { e.volumes.DeleteLeft(e.background) })
+	e.work.Go(func() { e.backlog.run(e.background) })
+	go e.Leases.WatchDisks(e.background, e.volumes.DiskFailed)
 	e.resume()
 	for ev := range ch {
 		e.handleExit(ev)

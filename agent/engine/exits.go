@@ -17,6 +17,7 @@ import (
 	"skein/agent/engine/record"
 	"skein/runtime"
 	"skein/runtime/backoff"
+	"skein/runtime/diskfault"
 	"skein/runtime/errkind"
 )
 
@@ -31,7 +32,7 @@ func (e *Engine) handleExit(ev runtime.Event) {
 	}
 	e.lastEvent = ev.Seq
 	// Losing this write, or a part of it, is harmless: records older than a container's run are ignored when they are replayed.
-	if err := savePosition(filepath.Join(e.cfg.StateDir, positionFile), ev.Seq); err != nil {
+	if err := savePosition(filepath.Join(e.cfg.StateDir, positionFile), ev.Seq); err != nil && !diskfault.Unwritable(err) {
 		e.log.Warn("save the journal position", "err", err)
 	}
 }
@@ -212,12 +213,9 @@ func (e *Engine) scheduleRestart(ctx context.Context, c *containers.Entry, r rec
 	}
 	delay := backoff.Doubling{First: restartDelayFirst, Max: restartDelayMax}.At(shortRuns)
 	count := r.State.RestartCount + 1
-	if err := c.Update(func(r *record.Container) {
+	e.updateAnyway(c, func(r *record.Container) {
 		r.State.Status, r.State.RestartCount, r.State.Backoff = container.StateRestarting, count, shortRuns+1
-	}); err != nil {
-		e.log.Error("record a restart", "container", r.Name, "err", err)
-		return
-	}
+	})
 	e.work.Go(func() {
 		if backoff.Sleep(ctx, delay) != nil {
 			return

@@ -2,7 +2,6 @@ package engine
 
 import (
 	"context"
-	"errors"
 
 	cerrdefs "github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/container"
@@ -22,9 +21,7 @@ func (e *Engine) ContainerHold(ctx context.Context, ref string) (release func() 
 	}
 	hold := func(ctx context.Context, id string) error {
 		// An older supervisor makes a plain pause of it, which the next daemon ends by this note.
-		if err := c.Update(func(r *record.Container) { r.State.Held = true }); err != nil {
-			return err
-		}
+		e.updateAnyway(c, func(r *record.Container) { r.State.Held = true })
 		return e.cfg.Supervisor.Hold(ctx, id)
 	}
 	if err := e.freeze(ctx, c.Record().ID, container.StateRunning, container.StatePaused, hold, events.ActionPause); err != nil {
@@ -47,12 +44,12 @@ func releaseHold(ctx context.Context, e *Engine, c *containers.Entry) error {
 	} else if resumed != nil {
 		return resumed
 	}
-	err := c.Update(func(r *record.Container) {
+	e.updateAnyway(c, func(r *record.Container) {
 		r.State.Held = false
 		if r.State.Status == container.StatePaused {
 			r.State.Status = container.StateRunning
 		}
 	})
 	e.Bus.EmitContainer(r, events.ActionUnPause, nil)
-	return errors.Join(resumed, err)
+	return resumed
 }

@@ -233,12 +233,10 @@ func (e *Engine) ContainerStop(ctx context.Context, ref string, o dockerapi.Stop
 	ctx, done := e.untilShutdown(ctx)
 	defer done()
 	r := c.Record()
-	if err := c.Update(func(r *record.Container) { r.State.StoppedByUser = true }); err != nil {
-		return err
-	}
+	e.markStopped(c)
 	if !r.State.Active() {
 		if r.State.Status == container.StateRestarting {
-			return c.Update(func(r *record.Container) { r.State.Status = container.StateExited })
+			return nil
 		}
 		return dockerapi.ErrNotModified
 	}
@@ -308,11 +306,12 @@ func (e *Engine) thaw(ctx context.Context, c *containers.Entry) error {
 	if err := e.cfg.Supervisor.Resume(ctx, r.ID); err != nil && !cerrdefs.IsNotFound(err) && !cerrdefs.IsFailedPrecondition(err) {
 		return fmt.Errorf("unpause container %s: %w", r.Name, err)
 	}
-	return c.Update(func(r *record.Container) {
+	e.updateAnyway(c, func(r *record.Container) {
 		if r.State.Status == container.StatePaused {
 			r.State.Status = container.StateRunning
 		}
 	})
+	return nil
 }
 
 // signal sends n; a process that is already gone is no error.
@@ -338,13 +337,14 @@ func (e *Engine) ContainerRestart(ctx context.Context, ref string, o dockerapi.S
 		if !r.State.Active() {
 			return errTaskEnded(r)
 		}
-		if err := c.Update(func(r *record.Container) { r.State.StoppedByUser = true }); err != nil {
-			return err
-		}
+		e.markStopped(c)
 		return e.stop(ctx, c, o)
 	}
-	if c.Record().State.Active() {
-		if err := c.Update(func(r *record.Container) { r.State.StoppedByUser = true }); err != nil {
+	if before := c.Record().State; before.Active() {
+		// Without a disk that takes writes it could not start again, so it is left running.
+		stopped := func(r *record.Container) { r.State.StoppedByUser = true }
+		undo := func(r *record.Container) { r.State.StoppedByUser = before.StoppedByUser }
+		if err := c.Commit(stopped, undo); err != nil {
 			return err
 		}
 		if err := e.stop(ctx, c, o); err != nil {
@@ -373,15 +373,14 @@ func (e *Engine) ContainerKill(ctx context.Context, ref, signal string) error {
 	}
 	r := c.Record()
 	if r.State.Status == container.StateRestarting {
-		return cancelRestart(c)
+		e.markStopped(c)
+		return nil
 	}
 	if !r.State.Active() {
 		return errkind.Conflict("cannot kill container: %s: container %s is not running", ref, r.ID)
 	}
 	if stop, _ := spec.ParseSignal(r.Config.StopSignal); n == unix.SIGKILL || n == stop || stop == 0 && n == unix.SIGTERM {
-		if err := c.Update(func(r *record.Container) { r.State.StoppedByUser = true }); err != nil {
-			return err
-		}
+		e.markStopped(c)
 	}
 	if err := e.signal(ctx, c, n); err != nil {
 		return err
@@ -396,16 +395,6 @@ func (e *Engine) ContainerKill(ctx context.Context, ref, signal string) error {
 		return fmt.Errorf("container %s did not end within %v of SIGKILL", r.Name, killWait)
 	}
 	return nil
-}
-
-// cancelRestart is what a signal means to a container that waits for its restart.
-func cancelRestart(c *containers.Entry) error {
-	return c.Update(func(r *record.Container) {
-		r.State.StoppedByUser = true
-		if r.State.Status == container.StateRestarting {
-			r.State.Status = container.StateExited
-		}
-	})
 }
 
 // ContainerPause freezes the container's processes.

@@ -15,7 +15,6 @@ import (
 	"skein/agent/engine/containers"
 	"skein/agent/engine/networking"
 	"skein/agent/engine/record"
-	"skein/agent/engine/snapshots"
 	"skein/runtime/errkind"
 )
 
@@ -43,9 +42,7 @@ func (e *Engine) killNow(ctx context.Context, c *containers.Entry) error {
 	if removed || !r.State.Active() {
 		return nil
 	}
-	if err := c.Update(func(r *record.Container) { r.State.StoppedByUser = true }); err != nil {
-		return err
-	}
+	e.markStopped(c)
 	if err := e.signal(ctx, c, unix.SIGKILL); err != nil {
 		return err
 	}
@@ -74,9 +71,7 @@ func (e *Engine) remove(ctx context.Context, c *containers.Entry, o removal) err
 		if !o.force {
 			return errkind.Conflict("cannot remove container %q: container is %s: stop the container before removing or force remove", "/"+r.Name, r.State.Status)
 		}
-		if err := c.Update(func(r *record.Container) { r.State.StoppedByUser = true }); err != nil {
-			return err
-		}
+		e.markStopped(c)
 		if err := e.stop(ctx, c, dockerapi.StopOptions{Timeout: new(0)}); err != nil {
 			return err
 		}
@@ -85,13 +80,10 @@ func (e *Engine) remove(ctx context.Context, c *containers.Entry, o removal) err
 	if err := e.release(ctx, c); err != nil {
 		return err
 	}
-	if err := snapshots.Remove(ctx, e.cfg.Images, r); err != nil {
-		return fmt.Errorf("remove container %s: root filesystem: %w", r.Name, err)
-	}
 	if err := e.cfg.Secrets.Remove(r.Task); err != nil {
 		return fmt.Errorf("remove container %s: secrets: %w", r.Name, err)
 	}
-	if err := c.DeleteRecord(); err != nil {
+	if err := e.deleteStored(ctx, c); err != nil {
 		return fmt.Errorf("remove container %s: %w", r.Name, err)
 	}
 	e.work.Go(func() { // without its record the directory is nobody's; what a crash leaves of it goes at the next start
@@ -126,10 +118,11 @@ func (e *Engine) clean(ctx context.Context, c *containers.Entry) error {
 	if r.Attached {
 		defer e.Attachments.Changed()
 	}
-	return c.Update(func(r *record.Container) {
+	e.updateAnyway(c, func(r *record.Container) {
 		r.State.Clean = true
 		networking.ClearAddresses(r)
 	})
+	return nil
 }
 
 // release is clean without its record, for a container whose record goes next.

@@ -18,6 +18,7 @@ import (
 	"skein/agent/engine/record"
 	"skein/agent/statefile"
 	"skein/runtime/atomicfile"
+	"skein/runtime/diskfault"
 	"skein/runtime/errkind"
 	"skein/runtime/reason"
 )
@@ -32,6 +33,7 @@ type Entry struct {
 	mu       sync.Mutex // guards the rest; never held across I/O other than the record's file
 	rec      record.Container
 	saved    [sha256.Size]byte // of the record's file as written last
+	refused  bool              // the last write has failed, so the file may have a mark of record.MarkStopped
 	changed  chan struct{}     // closed and replaced at each change of state
 	exits    int               // ends of runs seen since the daemon started
 	lastEnd  record.State      // how the last of them ended
@@ -118,7 +120,7 @@ func (c *Entry) update(f, undo func(*record.Container), write bool) error {
 func (c *Entry) save() error {
 	b, err := c.rec.Marshal()
 	sum := sha256.Sum256(b)
-	if err != nil || sum == c.saved {
+	if err != nil || sum == c.saved && !c.refused {
 		return err
 	}
 	dir := c.table.Dir(c.rec.ID)
@@ -131,6 +133,7 @@ func (c *Entry) save() error {
 	if err == nil {
 		c.saved = sum
 	}
+	c.refused = err != nil
 	return err
 }
 
@@ -243,7 +246,7 @@ func (c *Entry) FailStart(f func(*record.Container)) error {
 	})
 }
 
-// DeleteRecord deletes the record's file. Later updates do nothing.
+// DeleteRecord deletes the record's file. Later updates do nothing, also if the disk has refused the deletion.
 func (c *Entry) DeleteRecord() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -255,7 +258,7 @@ func (c *Entry) DeleteRecord() error {
 	if errors.Is(err, fs.ErrNotExist) {
 		err = nil
 	}
-	c.gone = err == nil
+	c.gone = c.gone || err == nil || diskfault.Unwritable(err)
 	return err
 }
 

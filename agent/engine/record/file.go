@@ -42,6 +42,9 @@ func Read(dir string) (r Container, damage, err error) {
 	if err != nil {
 		r = salvage(newest)
 	}
+	if hasStopMark(dir) {
+		r.State.StoppedByUser = true
+	}
 	return r, damage, err
 }
 

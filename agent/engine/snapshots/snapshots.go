@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -76,6 +77,23 @@ func Remove(ctx context.Context, s image.Store, r record.Container) error {
 	err := s.RemoveSnapshot(ctx, r.ID)
 	for i := range spec.ImageMounts(r.HostConfig) {
 		err = errors.Join(err, s.RemoveSnapshot(ctx, mountKey(r.ID, i)))
+	}
+	return err
+}
+
+// Empty deletes the files that a container has written to its root filesystem. Unlike Remove it needs no free space.
+func Empty(ctx context.Context, s image.Store, r record.Container) error {
+	mounts, err := s.Mounts(ctx, r.ID)
+	if cerrdefs.IsNotFound(err) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	dir := writableDir(mounts[0])
+	entries, err := os.ReadDir(dir)
+	for _, entry := range entries {
+		err = errors.Join(err, os.RemoveAll(filepath.Join(dir, entry.Name())))
 	}
 	return err
 }

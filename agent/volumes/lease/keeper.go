@@ -67,12 +67,14 @@ type Keeper struct {
 	leases  []*volumepb.Lease
 	until   map[string]time.Duration // uptimes, by volume; none: not renewed since the daemon started
 	lifted  map[string]bool          // volumes whose containers may still have an end
+	disks   map[string]*disk         // by volume
 	settled bool                     // the file has the leases, and the supervisor their ends
 }
 
 // NewKeeper returns a keeper with the leases that its file has.
 func NewKeeper(m Machine, file File, log *slog.Logger) *Keeper {
 	k := &Keeper{machine: m, file: file, log: log, turn: make(chan struct{}, 1), changed: make(chan struct{}, 1), until: map[string]time.Duration{}, lifted: map[string]bool{}}
+	k.disks = map[string]*disk{}
 	list, err := file.Load()
 	if err != nil {
 		log.Error("read the leases of volumes; the leader sends them again", "err", err)
@@ -151,7 +153,7 @@ func (k *Keeper) renew(ctx context.Context) error {
 		return errkind.Unavailable("this node is in no cluster yet")
 	}
 	asked, timeout := k.machine.Uptime(), cmp.Or(k.shortest()/timeoutShare, notifiedTimeout)
-	kept := &volumepb.LeaseList{NodeId: cluster.NodeID}
+	kept := &volumepb.LeaseList{NodeId: cluster.NodeID, OnFailedDisk: k.onFailedDisk()}
 	if settled { // the leader relies on those that are named
 		kept.Leases = leases
 	}
