@@ -30,6 +30,8 @@ type lease struct {
 	// Kept is the generation of the cluster in which the node has said that it keeps the lease; nil: it has not.
 	Kept    *uint64 `json:",omitempty"`
 	Revoked bool    `json:",omitempty"`
+	// DiskFailed is since when the node says that the volume's disk has failed.
+	DiskFailed time.Time `json:",omitzero"`
 }
 
 // Terms say for how long a node may write after it has last reached the leader or the witness, which is another node.
@@ -56,7 +58,12 @@ func Set(tx store.ReadTx, node, volume string, terms Terms) []*api.Change {
 	case terms == Terms{}:
 		return []*api.Change{leases.Delete(doc.Name)}
 	}
-	return []*api.Change{leases.Expect(doc.Name, doc.Version), leases.Put(doc.Name, lease{ID: rand.Text(), Terms: terms, Given: generation})}
+	next := lease{ID: rand.Text(), Terms: terms, Given: generation}
+	// The disk may have been repaired, and have failed again, since the backup that a restored state is from.
+	if doc.Value.Given == generation {
+		next.DiskFailed = doc.Value.DiskFailed
+	}
+	return []*api.Change{leases.Expect(doc.Name, doc.Version), leases.Put(doc.Name, next)}
 }
 
 // InForce returns the duration of a lease that the node is known to keep, 0 if there is none.
@@ -70,6 +77,11 @@ func InForce(tx store.ReadTx, node, volume string) time.Duration {
 // WitnessOf returns the witness of a lease, "" if there is no lease.
 func WitnessOf(tx store.ReadTx, node, volume string) string {
 	return leases.Get(tx, key(node, volume)).Value.Witness
+}
+
+// DiskFailedAt returns since when a node says that the disk of a leased volume has failed, the zero time if it does not.
+func DiskFailedAt(tx store.ReadTx, node, volume string) time.Time {
+	return leases.Get(tx, key(node, volume)).Value.DiskFailed
 }
 
 // Server is the feature of one manager.
@@ -149,7 +161,7 @@ func (s *Server) Renew(ctx context.Context, r *volumepb.LeaseList) (*volumepb.Le
 	return answer, err
 }
 
-// renew returns the answer, and the changes that note which leases the node keeps.
+// renew returns the answer, and the changes that note which leases the node keeps and whose disks have failed.
 func (s *Server) renew(r *volumepb.LeaseList) (answer *volumepb.LeaseList, changes []*api.Change, _ error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -157,13 +169,21 @@ func (s *Server) renew(r *volumepb.LeaseList) (answer *volumepb.LeaseList, chang
 	err := s.env.Store.View(func(tx store.ReadTx) {
 		for _, doc := range leases.List(tx, key(r.NodeId, "")) {
 			l := doc.Value
-			answer.Leases = append(answer.Leases, &volumepb.Lease{Id: l.ID, Volume: doc.Name[len(r.NodeId)+1:], Duration: int64(l.Duration),
+			volume := doc.Name[len(r.NodeId)+1:]
+			answer.Leases = append(answer.Leases, &volumepb.Lease{Id: l.ID, Volume: volume, Duration: int64(l.Duration),
 				Witness: l.Witness, WitnessAddr: tx.Node(l.Witness).GetRpcAddr(), Revoked: l.Revoked})
 			if !l.Revoked {
 				s.renewed[l.ID] = time.Now()
 			}
 			if !l.isKept(tx) && slices.ContainsFunc(r.Leases, func(kept *volumepb.Lease) bool { return kept.Id == l.ID }) {
 				l.Kept = new(tx.Cluster().GetGeneration())
+			}
+			if !slices.Contains(r.OnFailedDisk, volume) {
+				l.DiskFailed = time.Time{}
+			} else if l.DiskFailed.IsZero() {
+				l.DiskFailed = time.Now().UTC()
+			}
+			if l != doc.Value {
 				changes = append(changes, leases.Expect(doc.Name, doc.Version), leases.Put(doc.Name, l))
 			}
 		}

@@ -30,6 +30,10 @@ func (s *Server) failoverJob(set *volumeSet, source primary, now time.Time) feat
 	job := feature.Job{Kind: "failover"}
 	outage := set.outageOf(source)
 	switch {
+	case set.hasFailedDisk(source):
+		if mayFailOver {
+			job.Run = func(ctx context.Context) error { return s.failOverUnlessRepaired(ctx, source) }
+		}
 	case set.isUp(source.nodeID()):
 		if mayFailOver && set.hasVanished(source) {
 			job.Run = func(ctx context.Context) error { return s.failOverUnlessFound(ctx, source, lease) }
@@ -101,7 +105,7 @@ func (s *Server) failOverUnlessFound(ctx context.Context, source primary, wait t
 	hasChanged := func(tx store.ReadTx) bool {
 		set := indexSlots(tx).setOf(source[0].Name)
 		current, err := set.verifyUnchanged(source)
-		return err != nil || !set.hasVanished(current)
+		return err != nil || !set.hasVanished(current) || set.hasFailedDisk(current)
 	}
 	if feature.Await(waiting, s.env.Store, hasChanged, store.KindDocument, store.KindNode) == nil || ctx.Err() != nil {
 		return ctx.Err()
@@ -112,7 +116,7 @@ func (s *Server) failOverUnlessFound(ctx context.Context, source primary, wait t
 func (s *Server) failOverAutomatically(ctx context.Context, failed primary) error {
 	name := failed[0].Name
 	_, err := s.failOver(ctx, name, func(set *volumeSet, source primary, writesUntil time.Time) error {
-		isGone := !set.isUp(source.nodeID()) || set.hasVanished(source)
+		isGone := !set.isUp(source.nodeID()) || set.hasVanished(source) || set.hasFailedDisk(source)
 		if source.nodeID() != failed.nodeID() || !isGone || !set.failsOverAutomatically() {
 			return errkind.Precondition("its node is back, or its settings have changed")
 		}

@@ -2,6 +2,7 @@ package standbys
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"skein/manager/api"
@@ -46,7 +47,7 @@ func (s *Server) failOverOnRequest(ctx context.Context, r volume.Request) (volum
 		}
 		standby = last.Node
 		nodeIsUp = set.isUp(source.nodeID())
-		inOrder = set.inOrder(source)
+		inOrder = set.inOrder(source) && !set.hasFailedDisk(source)
 		return nil
 	})
 	switch {
@@ -57,7 +58,11 @@ func (s *Server) failOverOnRequest(ctx context.Context, r volume.Request) (volum
 	case r.Force:
 		return s.failOver(ctx, r.Name, allowAlways)
 	case inOrder:
-		return s.move(ctx, r.Name, standby)
+		out, err := s.move(ctx, r.Name, standby)
+		if isHandedOver := out.To != ""; err != nil && !isHandedOver {
+			err = errkind.Reword(err, "%v. To fail over even if the last writes cannot be sent, add --force", err)
+		}
+		return out, err
 	}
 	return s.failOver(ctx, r.Name, allowUnlessRisky)
 }
@@ -151,13 +156,14 @@ func (s *Server) failOver(ctx context.Context, name string, check failoverCheck)
 func (s *volumeSet) commitFailover(plan failoverPlan, source primary, sealed *volumepb.Round, now time.Time) (volume.Handover, error) {
 	taken := earlier(time.Unix(0, sealed.Time), now).UTC()
 	writesUntil := earlier(now, s.writesUntil(source, now))
+	isUnreadable := slices.ContainsFunc(source, s.isUnreadable)
 
 	out, err := s.handOver(plan.covered, plan.standbyID, sealed)
 	if err != nil {
 		return out, err
 	}
 	for _, cp := range plan.covered {
-		s.records[cp.Name].addFailover(failover{From: cp.Node, At: now.UTC(), Time: taken})
+		s.records[cp.Name].addFailover(failover{From: cp.Node, At: now.UTC(), Time: taken, Unreadable: isUnreadable})
 	}
 	out.Time = taken
 	out.Lost = lossBetween(taken, writesUntil)

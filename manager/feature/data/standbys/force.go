@@ -3,11 +3,13 @@ package standbys
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"skein/manager/api"
 	"skein/manager/api/volume"
 	"skein/manager/api/volumepb"
+	"skein/manager/store"
 	"skein/runtime/errkind"
 )
 
@@ -47,7 +49,8 @@ func (s *Server) forceFromLiveNode(ctx context.Context, name string) (volume.Han
 	}
 	stopped := time.Now()
 	err = withLimit(ctx, stopLimit, func(ctx context.Context) error { return s.stopTasks(ctx, m) })
-	if err != nil && cannotSend == nil {
+	tasksEnded := err == nil
+	if !tasksEnded && cannotSend == nil {
 		cannotSend = fmt.Errorf("its tasks did not stop: %w", err)
 	}
 	var last *volumepb.Round
@@ -63,6 +66,12 @@ func (s *Server) forceFromLiveNode(ctx context.Context, name string) (volume.Han
 		s.env.Log.Warn("a forced failover goes on without a last round", "volume", name, "err", cannotSend)
 		out, err = s.failOver(ctx, name, allowAlways)
 		out.Kept += ". The last writes could not be sent: " + cannotSend.Error()
+		if err == nil && !tasksEnded {
+			err = s.updateSet(ctx, name, func(set *volumeSet, tx store.WriteTx) error {
+				tx.Add(set.orphanStuckTasks(m.source.nodeID())...)
+				return nil
+			})
+		}
 	} else {
 		out, err = s.finishMove(ctx, m, last)
 		out.Stopped = time.Since(stopped)
@@ -73,6 +82,23 @@ func (s *Server) forceFromLiveNode(ctx context.Context, name string) (volume.Han
 		s.env.Log.Info("volumes have failed over with their last writes", "volumes", out.Volumes, "from", out.From, "to", out.To, "author", api.AuthorFrom(ctx).String())
 	}
 	return out, err
+}
+
+// orphanStuckTasks returns the changes that give up the tasks which a node has not stopped when it was told to. Their successors would wait
+// for them for ever.
+func (s *volumeSet) orphanStuckTasks(nodeID string) (changes []*api.Change) {
+	for _, t := range s.tx.TasksByNode(nodeID) {
+		isOfSet := slices.ContainsFunc(s.services, func(svc *store.Service) bool { return svc.Id == t.ServiceID })
+		if !isOfSet || !t.Live() || t.Desired <= api.TaskRunning {
+			continue
+		}
+		report := &api.TaskReport{
+			TaskId: t.ID, NodeId: nodeID, State: uint32(api.TaskOrphaned), Message: "orphaned",
+			Err: "its node did not stop it, and its volume was forced to fail over",
+		}
+		changes = append(changes, &api.Change{Kind: &api.Change_ReportTask{ReportTask: report}})
+	}
+	return changes
 }
 
 // keepPreviousSnapshot has the standby's node duplicate its copies. A failing disk may send garbage without any read error, and the last round

@@ -67,6 +67,9 @@ func (s *volumeSet) leaseOf(source primary) (longest time.Duration) {
 // may only be cut off from the managers. Without a lease it may be writing now. With one it may write until that runs out, and its witness
 // may have renewed it just now.
 func (s *volumeSet) writesUntil(source primary, now time.Time) time.Time {
+	if s.hasFailedDisk(source) {
+		return s.failedDiskWritesUntil(source, now)
+	}
 	if s.isUp(source.nodeID()) {
 		return now
 	}
@@ -103,7 +106,10 @@ func (s *volumeSet) manualFailoverReason(source primary, writesUntil time.Time) 
 	if why := s.unfitReason(standby, source); why != "" {
 		return fmt.Sprintf("node %s, which has the standby copy, %s", standby.Hostname, why)
 	}
-	if s.tx.Node(source.nodeID()).GetAvailability() == "drain" {
+	if s.hasFailedDisk(source) && standby.Conditions().PreventStarts() {
+		return fmt.Sprintf("node %s, which has the standby copy, cannot start tasks: %s", standby.Hostname, standby.Conditions())
+	}
+	if s.tx.Node(source.nodeID()).GetAvailability() == "drain" && !s.hasFailedDisk(source) {
 		return fmt.Sprintf("node %s is drained, so it is expected back with all writes", source.hostname())
 	}
 	if s.leaseOf(source) == 0 {
@@ -126,7 +132,7 @@ func firstUncovered(source, covered primary) string {
 	return ""
 }
 
-// hasVanished reports whether a node that is up has lost all volumes of the source, as with a dead data disk. Other data under one of the
+// hasVanished reports whether a node that is up has lost all volumes of the source, as with an unmounted disk. Other data under one of the
 // names means that a person is restoring it.
 func (s *volumeSet) hasVanished(source primary) bool {
 	for _, cp := range source {

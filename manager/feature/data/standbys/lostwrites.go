@@ -16,7 +16,12 @@ type failover struct {
 	Displaced time.Time `json:",omitzero"`
 	// Aside is that name, once the node has reported it.
 	Aside string `json:",omitempty"`
+	// Unreadable says that the old copy's disk could not be read, so that the cluster knows of no spare.
+	Unreadable bool `json:",omitempty"`
 }
+
+// unreadableReport is for how long a failover is reported that has left no spare for a person to remove.
+const unreadableReport = 24 * time.Hour
 
 // asideWait is how long a node may take to report the new name of a spare copy. Without such a report, a person has adopted the spare.
 const asideWait = 10 * time.Minute
@@ -51,8 +56,9 @@ func (s *volumeSet) followSpare(name string, f *failover, now time.Time) bool {
 	if f.Displaced.IsZero() {
 		old := s.catalog.On(name, f.From)
 		if old == nil {
-			return false
+			return f.Unreadable && now.Before(f.At.Add(unreadableReport))
 		}
+		f.Unreadable = false
 		if old.State == volume.Spare {
 			return true
 		}
@@ -80,6 +86,9 @@ func (s *volumeSet) describeFailover(name string, f failover) string {
 		spare = s.catalog.On(f.Aside, f.From)
 	} else if !f.Displaced.IsZero() || spare != nil && spare.State != volume.Spare {
 		return ""
+	}
+	if spare == nil && f.Unreadable {
+		return fmt.Sprintf("it has failed over at %s. What was written after %s is only on the disk that has failed", formatTime(f.At), formatTime(f.Time))
 	}
 	if spare == nil {
 		return ""

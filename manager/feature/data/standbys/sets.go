@@ -340,7 +340,8 @@ func (s *volumeSet) serviceNames() (names []string) {
 func (s *volumeSet) verifyUnchanged(earlier primary) (current primary, _ error) {
 	for _, was := range earlier {
 		cp := s.catalog.On(was.Name, was.Node)
-		if cp == nil || cp.Stamp != was.Stamp || cp.State != was.State || s.records[was.Name] == nil {
+		isSame := cp != nil && cp.Stamp == was.Stamp && (cp.State == was.State || s.isUnreadable(cp))
+		if !isSame || s.records[was.Name] == nil {
 			return nil, errkind.Precondition("volume %s or its services have changed meanwhile: try again", was.Name)
 		}
 		current = append(current, cp)

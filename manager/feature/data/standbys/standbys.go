@@ -105,7 +105,8 @@ func (s *Server) standbyJob(set *volumeSet, now time.Time) feature.Job {
 	if err != nil || set.isHeld() {
 		return feature.Job{}
 	}
-	if !set.inOrder(source) {
+	// No round is taken from a failed disk, which may send garbage over the only good copy.
+	if !set.inOrder(source) || set.hasFailedDisk(source) {
 		return s.failoverJob(set, source, now)
 	}
 	if set.policy == nil && set.policyMayReturn(source, s.inTransit) {

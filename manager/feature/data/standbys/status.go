@@ -1,6 +1,7 @@
 package standbys
 
 import (
+	"cmp"
 	"fmt"
 	"reflect"
 	"slices"
@@ -92,7 +93,7 @@ func (s *volumeSet) addCopy(status *Status, cp *volumes.Copy, source primary, no
 	status.Time = r.Time
 	status.Sent = r.Sent
 	status.Paused = r.Paused
-	if !s.inOrder(source) {
+	if !s.inOrder(source) || s.hasFailedDisk(source) {
 		status.Loss = lossBetween(r.Time, s.writesUntil(source, now))
 		status.Risk = s.manualFailoverReason(source, s.writesUntil(source, now))
 	}
@@ -107,6 +108,9 @@ func (s *volumeSet) problem(source primary, now time.Time) string {
 		return ""
 	case !s.isUp(source.nodeID()):
 		return s.outageProblem(source, "node "+source.hostname()+" is gone", now)
+	case s.hasFailedDisk(source):
+		what := "its disk on node " + source.hostname() + " has failed"
+		return cmp.Or(s.outageProblem(source, what, now), what)
 	case s.hasVanished(source):
 		return s.outageProblem(source, "it is missing on node "+source.hostname(), now)
 	case s.isHeld():
