@@ -6,5 +6,6 @@ func (d *daemon) newConditions() *conditions.Monitor {
 	return conditions.New(d.log.With("component", "conditions"),
 		conditions.Disk(d.cfg.StateDir),
 		conditions.Memory(d.cfg.CgroupParent),
+		d.supervisorCheck(),
 	)
 }

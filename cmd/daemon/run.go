@@ -166,7 +166,7 @@ func ensureSupervisor(ctx context.Context, cfg Config, host *mountns.Host, log *
 	ctx, cancel := context.WithTimeout(ctx, supervisorWait)
 	defer cancel()
 	sup, err := supervisor.Ensure(ctx, exe, supervisor.Config{
-		StateDir: filepath.Join(cfg.StateDir, "supervisor"), SocketPath: filepath.Join(cfg.RunDir, "supervisor.sock"), Cgroup: cfg.CgroupParent, Logger: log.With("component", "supervisor"),
+		StateDir: filepath.Join(cfg.StateDir, "supervisor"), SocketPath: cfg.supervisorSocket(), Cgroup: cfg.CgroupParent, Logger: log.With("component", "supervisor"),
 		AdoptOrphans: true, Host: host,
 	})
 	if err != nil {

@@ -32,7 +32,7 @@ type rule struct {
 // leaves import nothing of ours and decide nothing: every part but the scheduler may use them.
 var leaves = []string{
 	"skein/runtime/aligned", "skein/runtime/atomicfile", "skein/runtime/backoff", "skein/runtime/errkind", "skein/runtime/reason",
-	"skein/runtime/reason/older",
+	"skein/runtime/reason/older", "skein/runtime/diskfault",
 }
 
 var rules = []rule{
@@ -42,6 +42,7 @@ var rules = []rule{
 	{pkg: "runtime/aligned", deny: []string{"ours"}, why: "every part may import it"},
 	{pkg: "runtime/atomicfile", deny: []string{"ours"}, why: "every part may import it"},
 	{pkg: "runtime/backoff", deny: []string{"ours"}, why: "every part may import it"},
+	{pkg: "runtime/diskfault", deny: []string{"ours"}, why: "every part may import it"},
 	{pkg: "runtime/errkind", deny: []string{"ours"}, why: "every part may import it"},
 	{pkg: "runtime/reason/...", deny: []string{"ours"}, why: "every part may import it"},
 	{pkg: "overlay/...", deny: []string{"ours"}, allow: []string{"skein/overlay/..."}, why: "one node's networks, no orchestration"},

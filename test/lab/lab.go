@@ -106,6 +106,12 @@ func Binary(t testing.TB) string {
 // New starts a cluster; flags are further ones of every daemon.
 func New(t testing.TB, name string, managers, workers int, flags ...string) *Lab {
 	t.Helper()
+	return NewOnDisks(t, name, managers, workers, 0, flags...)
+}
+
+// NewOnDisks is New for nodes whose state is on a disk of their own, which a test may fill or break. With 0 it is on the machine's.
+func NewOnDisks(t testing.TB, name string, managers, workers, diskMiB int, flags ...string) *Lab {
+	t.Helper()
 	NeedRoot(t)
 	dir, err := build()
 	if err != nil {
@@ -131,7 +137,7 @@ func New(t testing.TB, name string, managers, workers int, flags ...string) *Lab
 	})
 	ctx, cancel := context.WithTimeout(context.Background(), Patience)
 	defer cancel()
-	if l.Cluster, err = dev.Up(ctx, dev.Options{Name: name, Managers: managers, Workers: workers, Binary: l.Binary, Flags: flags}); err != nil {
+	if l.Cluster, err = dev.Up(ctx, dev.Options{Name: name, Managers: managers, Workers: workers, DiskMiB: diskMiB, Binary: l.Binary, Flags: flags}); err != nil {
 		t.Fatal(err)
 	}
 	l.serve(dir)

@@ -1,0 +1,21 @@
+package daemon
+
+import (
+	"path/filepath"
+
+	"skein/agent/conditions"
+	"skein/manager/api"
+	"skein/runtime/supervisor"
+)
+
+func (c Config) supervisorSocket() string { return filepath.Join(c.RunDir, "supervisor.sock") }
+
+// supervisorCheck reports a supervisor that does not answer, and gets it going again where that is safe.
+func (d *daemon) supervisorCheck() conditions.Check {
+	anotherCanStart := func() bool {
+		return !d.conditions.Current().Has(
+			api.NodeCondition_DISK_FULL, api.NodeCondition_DISK_STALLED, api.NodeCondition_DISK_FAILED, api.NodeCondition_MEMORY_LOW)
+	}
+	watchdog := supervisor.NewWatchdog(d.cfg.supervisorSocket(), anotherCanStart, d.log.With("component", "supervisor"))
+	return conditions.Supervisor(watchdog.Ping)
+}
