@@ -70,7 +70,7 @@ func addFeatures(m *Manager, controlConfig control.Config) {
 		cron.New(env),
 		autoscale.New(env, proxies),
 		decisions.New(env),
-		deploy.New(env, controlConfig, answers.Source{Traffic: proxies.Traffic, Probe: answers.ProbeHTTP, NodeID: m.cfg.NodeID}),
+		deploy.New(env, controlConfig, answers.Source{Traffic: proxies.Traffic, Comparing: proxies.Comparing, Probe: answers.ProbeHTTP, NodeID: m.cfg.NodeID}),
 		previews.Previews{Env: env, Traffic: proxies.Traffic, Held: proxies.Held, Restore: saved.RestoreFor, RemoveVolume: volumes.Remove}.Feature(),
 		webhook.New(env),
 		page.New(env, outbound.ProxyClient(m.store, outbound.Options{ReadInternal: true})),

@@ -56,6 +56,8 @@ type backend struct {
 	failedAt atomic.Pointer[time.Time] // nil: it took the last one
 	retired  atomic.Bool               // it is out of rotation
 	conns    sync.Map                  // *net.TCPConn
+	open     atomic.Int32              // requests of this node, without streams
+	record   record
 
 	// A task's node cannot tell a slow request from a WebSocket, and waits for both. So the proxy ends the streams.
 	streams    context.Context

@@ -64,6 +64,7 @@ type exchange struct {
 	grpc     bool
 	body     *requestBody   // nil: there is none
 	backend  *backend       // tried last
+	occupies bool           // it counts as an open request of backend
 	answer   *http.Response // of backend
 	err      error          // why there is none
 	cancel   func()         // ends the request to the task
@@ -154,7 +155,7 @@ func (x *exchange) RoundTrip(out *http.Request) (*http.Response, error) {
 		}
 		x.to = to
 		session := x.session()
-		b := to.pick(session, tried)
+		b := to.pick(session, tried, x.proxy.trialOf(to.service))
 		if b == nil {
 			if len(tried) > 0 && !slices.ContainsFunc(tried, func(b *backend) bool { return b.starting(to.Hold) || b.retired.Load() }) {
 				return nil, err
@@ -173,6 +174,7 @@ func (x *exchange) RoundTrip(out *http.Request) (*http.Response, error) {
 				compress(x.in, x.answer)
 			}
 			if x.endless() {
+				x.vacate() // a stream is mostly idle, and says nothing of how busy its task is
 				x.unstream = context.AfterFunc(b.streams, x.cancel)
 			}
 			return x.answer, nil
@@ -200,10 +202,14 @@ func (x *exchange) attempt(out *http.Request, b *backend, held bool) (err error)
 	}
 	x.backend, out.URL.Host, out.Trailer = b, b.host, x.in.Trailer // a clone of the trailer would stay empty
 	began, traffic := time.Now(), x.to.service.traffic
-	if x.answer, err = transport.RoundTrip(out); err != nil {
+	x.occupy()
+	x.answer, err = transport.RoundTrip(out)
+	x.judgeTask(began, err)
+	if err != nil {
+		x.vacate()
 		if !errors.Is(err, errConnect) || !held && !b.starting(startGrace) && !errors.Is(err, errSlow) {
 			status := x.refusal(err).status
-			if x.grpc && !x.to.H2C && !traffic.grpc.Load() { // anybody can send gRPC to a web server
+			if x.unwantedGRPC() {
 				status = http.StatusBadRequest
 			}
 			x.count(b.revision, began, status)
@@ -217,9 +223,27 @@ func (x *exchange) attempt(out *http.Request, b *backend, held bool) (err error)
 	return nil
 }
 
+func (x *exchange) occupy() {
+	x.occupies = true
+	x.backend.open.Add(1)
+	if !x.isTest() {
+		x.backend.record.useTry()
+	}
+}
+
+func (x *exchange) vacate() {
+	if x.occupies {
+		x.occupies = false
+		x.backend.open.Add(-1)
+	}
+}
+
+// isTest reports whether the request comes from "skein why" or from a deploy.
+func (x *exchange) isTest() bool { return !x.grpc && x.in.UserAgent() == checkup.ProbeAgent }
+
 // count leaves out the requests of "skein why": asking must not change the answer, nor end a canary.
 func (x *exchange) count(revision uint64, began time.Time, status int) {
-	if x.grpc || x.in.UserAgent() != checkup.ProbeAgent {
+	if !x.isTest() {
 		x.to.service.traffic.count(revision, time.Since(began), status)
 	}
 }
@@ -293,6 +317,7 @@ func (x *exchange) fail(w http.ResponseWriter, _ *http.Request, err error) {
 }
 
 func (x *exchange) finish() {
+	x.vacate()
 	if x.body != nil {
 		x.body.detach()
 	}
@@ -303,8 +328,7 @@ func (x *exchange) finish() {
 		x.backend.release()
 	}
 	if a := x.answer; x.grpc && a != nil && a.StatusCode == http.StatusOK {
-		switch cmp.Or(a.Trailer.Get("Grpc-Status"), a.Header.Get("Grpc-Status")) {
-		case "2", "13", "14", "15": // unknown, internal, unavailable, data loss
+		if blamesServer(cmp.Or(a.Trailer.Get("Grpc-Status"), a.Header.Get("Grpc-Status"))) {
 			x.to.service.traffic.countLateError(x.backend.revision)
 		}
 	}

@@ -146,7 +146,8 @@ func TestSplitAndStickySessions(t *testing.T) {
 	split(10)
 	picks := map[string]int{}
 	for range 20000 {
-		picks[r.table.Load().find("shop.test", "/").pick(session{}, nil).task]++
+		to := r.table.Load().find("shop.test", "/")
+		picks[to.pick(session{}, nil, r.trialOf(to.service)).task]++
 	}
 	if picks["green"] < 1500 || picks["green"] > 2500 || picks["blue1"] < 8000 || picks["blue2"] < 8000 { // 11 standard deviations
 		t.Errorf("at 10%%: %v", picks)

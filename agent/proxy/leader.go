@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"math/rand/v2"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -27,6 +28,9 @@ var (
 
 // Follow gets certificates from the leader and reports to it while routes exist, until ctx is done. dial connects to any manager.
 func (p *Proxy) Follow(ctx context.Context, nodeID string, dial func(context.Context) (*grpc.ClientConn, error)) error {
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	watching.Go(func() { p.watchTunnel(ctx) })
 	for ctx.Err() == nil {
 		t := p.table.Load()
 		if !t.active() {
@@ -75,15 +79,21 @@ func (p *Proxy) report(ctx context.Context, leader api.RoutesClient, nodeID stri
 	var sent time.Time
 	for due := true; ; {
 		r := route.Report{Services: map[string]route.ServiceReport{}, Problems: p.ports.problems(), Domains: p.certs.domains.agreed()}
+		r.CutOff = p.cutOff()
+		r.Retiring = p.health.retiring.Load()
 		for id, s := range p.table.Load().services {
 			// The leader blames an update for failed requests only once it has heard that all nodes are alive.
 			due = due || s.Updating
-			if counts, busy := s.traffic.take(); busy {
+			counts, busy := s.traffic.take()
+			counts.Ejected = p.ejections(s)
+			if busy || len(counts.Ejected) > 0 {
 				r.Services[id] = counts
 			}
 		}
+		// The health path follows the advice, which has to be recent while a load balancer acts on it.
+		due = due || r.CutOff || p.health.checked()
 		if due || len(r.Services)+len(r.Domains) > 0 || time.Since(sent) >= route.ReportIdle {
-			if err := send(ctx, leader, nodeID, r); err != nil {
+			if err := p.send(ctx, leader, nodeID, r); err != nil {
 				return err
 			}
 			sent = time.Now()
@@ -100,13 +110,18 @@ func (p *Proxy) report(ctx context.Context, leader api.RoutesClient, nodeID stri
 	}
 }
 
-func send(ctx context.Context, leader api.RoutesClient, nodeID string, r route.Report) error {
+// send delivers a report, and keeps the advice that it is answered with.
+func (p *Proxy) send(ctx context.Context, leader api.RoutesClient, nodeID string, r route.Report) error {
 	b, err := json.Marshal(r)
 	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, reportWait)
 	defer cancel()
-	_, err = leader.ReportProxy(ctx, &api.ProxyReport{NodeId: nodeID, Json: b})
-	return err
+	answer, err := leader.ReportProxy(ctx, &api.ProxyReport{NodeId: nodeID, Json: b})
+	if err != nil {
+		return err
+	}
+	p.advice.Store(&advice{ProxyAdvice: answer, at: time.Now(), knowsCutOff: r.CutOff})
+	return nil
 }

@@ -32,12 +32,16 @@ type Config struct {
 	HostInfo func(context.Context) (*api.NodeFacts, error) // says who has which port
 	DialPage func(context.Context) (net.Conn, error)       // connects to the API of a manager
 	Logger   *slog.Logger
+	// Silent returns those of the nodes, by index, whose tunnel carries nothing.
+	Silent func(ctx context.Context, nodes []uint32) ([]uint32, error)
 }
 
 // Proxy is a node's reverse proxy. It lives as long as the daemon, whatever the node's role.
 type Proxy struct {
 	cfg       Config
 	table     atomic.Pointer[table]
+	advice    atomic.Pointer[advice]
+	health    healthState
 	certs     *certificates
 	ports     *ports
 	passwords *password.Checker
@@ -53,6 +57,7 @@ func New(cfg Config) *Proxy {
 	p.page = newPageTransport(cfg.DialPage)
 	p.certs.domains = newDomains(p)
 	p.table.Store(&table{replaced: make(chan struct{})})
+	p.advice.Store(&advice{})
 	p.ports = newPorts(cfg, p, withoutName(p.certs.tlsConfig()), p.reportSoon)
 	p.ports.trusted = func(a netip.Addr) bool { return p.ports.balancer(a) || p.table.Load().trusts(a) }
 	p.ports.balancer = func(a netip.Addr) bool { return contains(p.table.Load().clusterProxies(), a) }
@@ -72,8 +77,10 @@ func (p *Proxy) Leave(ctx context.Context) { p.set(ctx, agent.Tables{}, false) }
 // Close lets open requests end, for a few seconds. New connections wait for the next daemon.
 func (p *Proxy) Close() { p.ports.close() }
 
-// Retire is Close for a machine that shuts down. No daemon follows, so connections are refused instead of kept waiting.
+// Retire is Close for a machine that shuts down. It first gives load balancers notice. No daemon follows, so
+// connections are refused instead of kept waiting.
 func (p *Proxy) Retire(ctx context.Context) {
+	p.announceShutdown(ctx)
 	defer p.ports.close()
 	p.ports.mu.Lock()
 	defer p.ports.mu.Unlock()
@@ -89,6 +96,9 @@ func (p *Proxy) set(ctx context.Context, tables agent.Tables, listen bool) {
 	defer p.mu.Unlock()
 	old := p.table.Load()
 	t := old.next(mesh, mesh.Nodes[tables.NodeIndex].GetSite(), p.cfg.Logger)
+	if listen {
+		t.whereabouts = whereaboutsOf(tables, t.services)
+	}
 	if t.emptied = old.emptied; !old.active() {
 		t.emptied = make(chan struct{})
 	} else if !t.active() {

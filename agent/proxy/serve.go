@@ -19,7 +19,7 @@ const (
 
 // ServeHTTP answers a request from the outside.
 func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if p.ports.closing.Load() {
+	if p.leaving() {
 		w.Header().Set("Connection", "close")
 	}
 	if r.ContentLength != 0 && r.ProtoMajor == 1 { // the server reads what is left of a body before it answers
@@ -29,7 +29,7 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		c.gathers.Store(true)
 	}
 	if r.URL.Path == healthPath {
-		serveHealth(w)
+		p.serveHealth(w, r)
 		return
 	}
 	host, _, _ := strings.Cut(r.Host, ":")

@@ -8,7 +8,6 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"skein/agent"
@@ -24,6 +23,8 @@ type table struct {
 	nodes    map[uint32]*peer
 	replaced chan struct{} // closed when there is a newer one
 	emptied  chan struct{} // closed when a later one has no route
+
+	whereabouts whereabouts
 }
 
 // service is a decoded record of the mesh table.
@@ -33,6 +34,9 @@ type service struct {
 	traffic *traffic // passed on from table to table
 	targets []*target
 	drains  bool // a task is ending its requests, and its successor may be waiting for that
+
+	ejector       *ejector
+	updatingSince time.Time // when this node first saw the update in progress
 }
 
 // target is a route with its ready tasks.
@@ -42,13 +46,6 @@ type target struct {
 	totals       *totals // passed on from table to table
 	rest, canary pool    // canary: those that the service's split names
 	sticky       map[string]*backend
-}
-
-// pool hands out backends in turn.
-type pool struct {
-	backends []*backend
-	near     []*backend // those of them in this node's site
-	turn     atomic.Uint32
 }
 
 func (t *table) active() bool { return len(t.services) > 0 }
@@ -82,6 +79,11 @@ func (t *table) next(mesh agent.Table, site string, log *slog.Logger) *table {
 	for _, e := range mesh.Endpoints {
 		n.addEndpoint(e, site != "" && mesh.Nodes[e.NodeIndex].GetSite() == site, t)
 	}
+	for _, s := range n.services {
+		for _, to := range s.targets {
+			s.ejector.keepHalf(to.rest.backends)
+		}
+	}
 	n.reservePage()
 	for _, targets := range n.hosts {
 		slices.SortFunc(targets, func(a, b *target) int {
@@ -93,13 +95,16 @@ func (t *table) next(mesh agent.Table, site string, log *slog.Logger) *table {
 
 func (t *table) addService(rec *api.ServiceEndpoint, old *service) error {
 	if old == nil {
-		old = &service{traffic: &traffic{}}
+		old = &service{traffic: &traffic{}, ejector: &ejector{}}
 	}
-	s := &service{record: rec, traffic: old.traffic}
+	s := &service{record: rec, traffic: old.traffic, ejector: old.ejector, updatingSince: old.updatingSince}
 	if bytes.Equal(old.record.GetRoutesJson(), rec.RoutesJson) {
 		s.Service = old.Service
 	} else if err := json.Unmarshal(rec.RoutesJson, &s.Service); err != nil {
 		return err
+	}
+	if s.Updating && !old.Updating {
+		s.updatingSince = time.Now()
 	}
 	for _, r := range s.Routes {
 		to := &target{Route: r, service: s, totals: old.totalsOf(r), sticky: map[string]*backend{}}
@@ -186,7 +191,7 @@ func (to *target) poolOf(b *backend) *pool {
 }
 
 // pick chooses a task that was not tried; nil if there is none.
-func (to *target) pick(s session, tried []*backend) *backend {
+func (to *target) pick(s session, tried []*backend, trial trial) *backend {
 	first, second, strict := &to.rest, &to.canary, false
 	split := to.service.Split
 	if split != nil {
@@ -196,35 +201,20 @@ func (to *target) pick(s session, tried []*backend) *backend {
 		strict = !divides(split) && len(first.backends) > 0
 	}
 	if b := to.sticky[s.task]; b != nil && !slices.Contains(tried, b) && (!strict || to.poolOf(b) == first) {
-		return b
+		if !b.record.ejection.Load().endsSessions() || trial.covers(b) {
+			return b
+		}
+		if divides(split) { // the client changes its task, and keeps its version
+			first, second = &to.rest, &to.canary
+		}
 	}
 	if split == nil && s.version.isNew { // the rolling update after a promotion takes nobody back
-		if b := first.pick(tried, s.version.canary); b != nil {
+		if b := first.pick(choice{tried: tried, trial: trial, oldest: s.version.canary}); b != nil {
 			return b
 		}
 	}
-	if b := first.pick(tried, 0); b != nil || strict {
+	if b := first.pick(choice{tried: tried, trial: trial}); b != nil || strict {
 		return b
 	}
-	return second.pick(tried, 0)
-}
-
-// pick prefers a backend that has not failed lately and whose node answers, and then one in this node's site. It passes over those of revisions below the oldest.
-func (p *pool) pick(tried []*backend, oldest uint64) *backend {
-	var slow, failing *backend
-	turn := p.turn.Add(1)
-	for _, list := range [...][]*backend{p.near, p.backends} {
-		for i := range uint32(len(list)) {
-			switch b := list[(turn+i)%uint32(len(list))]; {
-			case b.revision < oldest, slices.Contains(tried, b):
-			case b.failing():
-				failing = b
-			case b.node.slow():
-				slow = cmp.Or(slow, b)
-			default:
-				return b
-			}
-		}
-	}
-	return cmp.Or(slow, failing)
+	return second.pick(choice{tried: tried, trial: trial})
 }

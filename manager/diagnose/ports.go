@@ -134,7 +134,7 @@ func (s *service) checkRoutes() (found []Finding) {
 			found = append(found, problem("route", fix, "route %s: %s", r.Name, text))
 		}
 	}
-	return found
+	return append(found, s.checkEjected()...)
 }
 
 // serves reports whether a certificate is for one of the service's routes.

@@ -21,7 +21,7 @@ import (
 var long = flag.Bool("long", false, "also the slow pages")
 
 // slow are the pages that run only with -long.
-var slow = []string{"start/one-machine", "guides/backups", "guides/cluster-volumes", "guides/previews", "guides/standby", "guides/volumes"}
+var slow = []string{"start/one-machine", "guides/backups", "guides/cluster-volumes", "guides/high-availability", "guides/previews", "guides/standby", "guides/volumes"}
 
 // pageEnv names the page in the process that runs it.
 const pageEnv = "MANUAL_PAGE"

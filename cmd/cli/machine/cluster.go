@@ -16,12 +16,13 @@ import (
 	"skein/cmd/cli/remote"
 	"skein/manager/api/endpoint"
 	"skein/manager/api/printable"
+	"skein/manager/api/route"
 )
 
 // Labels of nodes.
 const (
-	labelSSH       = "machine.ssh"       // where ssh logs in
-	labelRebooting = "machine.rebooting" // its availability before a reboot that is under way
+	labelSSH       = "machine.ssh"        // where ssh logs in
+	labelRebooting = route.LabelRebooting // its availability before a reboot that is under way
 )
 
 func nameOf(n swarm.Node) string { return printable.Line(cmp.Or(n.Description.Hostname, n.ID)) }

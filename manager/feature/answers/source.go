@@ -34,6 +34,8 @@ const (
 type Source struct {
 	// Traffic must not be called inside a view of the store.
 	Traffic func(serviceID string) route.Traffic
+	// Comparing tells the proxies to eject no task of the new version for the next seconds. It may be nil.
+	Comparing func(serviceID string, oldRevisions []uint64)
 	// Probe sends one test request through the proxy of a node.
 	Probe func(context.Context, *store.Node, route.Route) Outcome
 	// NodeID is the manager's own node. It is tried first, because no firewall lies in between.

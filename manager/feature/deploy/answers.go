@@ -117,6 +117,9 @@ func (p *pass) listen() {
 		if c == nil || c.Closed || c.Failure != nil || len(c.Old) == 0 || svc == nil {
 			continue
 		}
+		if p.listener.Comparing != nil {
+			p.listener.Comparing(svc.Id, c.Old)
+		}
 		w := p.listener.watch(svc.Id)
 		if w.oldTests.ended() {
 			c.Tests = w.oldTests.counts

@@ -25,6 +25,7 @@ func (p *Proxies) list(_ context.Context, r feature.Request) ([]route.Status, er
 	err := p.view(t, func(tx store.ReadTx) {
 		nodes, ofNodes := servedOn(tx)
 		ofNodes, first := append(ofNodes, t.nodeProblems(tx)...), map[string]string{}
+		ejected := t.ejected()
 		for _, svc := range slices.SortedFunc(slices.Values(tx.Services()), routestate.OlderFirst) {
 			for _, s := range statuses(tx, svc) {
 				if first[s.Name] = cmp.Or(first[s.Name], svc.Name); first[s.Name] != svc.Name {
@@ -34,6 +35,7 @@ func (p *Proxies) list(_ context.Context, r feature.Request) ([]route.Status, er
 					s.Problems = append(s.Problems, "nodes of an older version do not answer it")
 				}
 				s.ServedOn, s.Problems = nodes, append(s.Problems, ofNodes...)
+				s.Ejected = ejected[svc.Id]
 				list = append(list, s)
 			}
 		}

@@ -26,6 +26,8 @@ type Proxies struct {
 	held   atomic.Pointer[chan struct{}]
 	agreed chan string          // capacity route.MaxReportedDomains
 	term   atomic.Pointer[term] // nil while another manager leads
+
+	comparisons comparisons
 }
 
 // term is what a leader knows of the proxies. None of it is stored.

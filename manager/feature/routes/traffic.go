@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"maps"
+	"slices"
 	"time"
 
 	"skein/manager/api"
@@ -22,12 +23,13 @@ const (
 // report is what stays of a node's report once its counts are added up.
 type report struct {
 	route.Report
-	at time.Time
+	at          time.Time
+	cutOffSince time.Time // of the first report in a row that said so; zero if this one does not
 }
 
 func (r report) fresh() bool { return time.Since(r.at) < reportLife }
 
-// ReportProxy takes a node's report.
+// ReportProxy takes a node's report, and answers with advice.
 func (p *Proxies) ReportProxy(_ context.Context, r *api.ProxyReport) (*api.ProxyAdvice, error) {
 	t := p.term.Load()
 	if t == nil {
@@ -39,22 +41,32 @@ func (p *Proxies) ReportProxy(_ context.Context, r *api.ProxyReport) (*api.Proxy
 	}
 	p.passOn(rep.Domains)
 	held := false
+	advice := &api.ProxyAdvice{Given: true, Comparisons: p.comparisons.current()}
 	p.view(t, func(tx store.ReadTx) {
 		open := map[string]route.ServiceReport{}
 		for id, s := range rep.Services {
 			if svc := tx.Service(id); svc != nil {
 				t.count(svc, s.Revisions)
-				open[id] = route.ServiceReport{InFlight: min(max(s.InFlight, 0), maxOpen), Held: min(max(s.Held, 0), maxOpen)}
+				open[id] = route.ServiceReport{
+					InFlight: min(max(s.InFlight, 0), maxOpen),
+					Held:     min(max(s.Held, 0), maxOpen),
+					Ejected:  slices.Clone(s.Ejected[:min(len(s.Ejected), maxEjected)]),
+				}
 				held = held || s.Held > 0
 			}
 		}
 		rep.Services, rep.Domains = open, nil
+		if rep.CutOff {
+			rep.cutOffSince = cmp.Or(t.reports[r.NodeId].cutOffSince, rep.at)
+		}
 		t.reports[r.NodeId] = rep
+		advice.OthersServe = t.othersServe(tx, r.NodeId)
+		advice.Rebooting = rebooting(tx.Node(r.NodeId))
 	})
 	if held {
 		close(*p.held.Swap(new(make(chan struct{}))))
 	}
-	return &api.ProxyAdvice{}, nil
+	return advice, nil
 }
 
 // tally is the traffic of a service, with the reading that will be its next Earlier.
