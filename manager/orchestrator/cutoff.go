@@ -47,16 +47,31 @@ func (p *pass) retriesBeyondTunnel(s *slot, t *store.Task) bool {
 		return false
 	}
 	s.wakeAt(p.now + int64(roomPoll)) // also for leavesBlockedNode: room that becomes free elsewhere does not touch this slot
-	return p.uselessSuccessor(t) && p.room().FitsElsewhere(t)
+	aboutToStart := t.Desired == api.TaskReady && t.StartAfter <= p.now && t.Restarts.GetPredecessor() == api.Predecessor_SERVING &&
+		!slices.ContainsFunc(s.tasks, func(other *store.Task) bool { return other != t && other.Live() })
+	return (aboutToStart || p.uselessSuccessor(t)) && p.room().FitsElsewhere(t)
+}
+
+// yieldsRoom reports whether old is stopped although next is cut off, for lack of room on a better node. That helps only if next
+// will then give way to a task in that room: before it starts, or by a move.
+func (p *pass) yieldsRoom(s *slot, old, next *store.Task, order swarm.UpdateOrder) bool {
+	if next.Desired != api.TaskReady && !p.isMovable(next) {
+		return false
+	}
+	return (order == swarm.UpdateOrderStopFirst || p.mayGiveWay(s, old)) && p.takeRoomOf(s, old)
+}
+
+// isMovable reports whether nothing ties a task to its node. Clients of a host port come to that very node, without the tunnel.
+func (p *pass) isMovable(t *store.Task) bool {
+	if slices.ContainsFunc(p.svc.Ports, onHost) || !p.conditionAllows(p.policy(t), t) {
+		return false
+	}
+	return p.data.soleWriter() == "" && !holdsData(p.view, t) && !sharesNetworkWithData(p.view, t)
 }
 
 // leavesBlockedNode reports whether a running replica is to be replaced, start-first, on a node that can be reached.
 func (p *pass) leavesBlockedNode(t *store.Task) bool {
-	// Clients of a host port come to this very node, without the tunnel.
-	if !p.cutOff(t) || slices.ContainsFunc(p.svc.Ports, onHost) {
-		return false
-	}
-	if p.data.soleWriter() != "" || holdsData(p.view, t) || sharesNetworkWithData(p.view, t) {
+	if !p.cutOff(t) || !p.isMovable(t) {
 		return false
 	}
 	// A successor may have taken the last room itself, and that must not call the move off.

@@ -35,6 +35,8 @@ func TestBlockedTunnel(t *testing.T) {
 		{"start-first waits", "u.order=start-first", "block b; service web image=v2 constraint=node.id==b; " + settle + "want v1@a v2@b; open b; " + settle + "want v2@b"},
 		{"stop-first waits", "", "block b; service web image=v2 constraint=node.id==b; " + settle + "want v1@a v2@b; open b; " + settle + "want v2@b"},
 		{"takes the old task's room", "u.order=start-first maxpernode=1", "block b; service web image=v2; " + settle + "want v2@a"},
+		{"takes the old task's host port", "hostport=81", "block b; service web image=v2; " + settle + "want v2@a"},
+		{"no room is given up in vain", "u.order=start-first hostport=81", "block b; service web image=v2; " + settle + "want v1@a v2@b"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			sc := &script{world: newWorld(t), specs: map[string]*swarm.ServiceSpec{}, nodes: map[string]*api.NodeRecord{}, seen: map[string]string{}}

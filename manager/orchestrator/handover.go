@@ -26,8 +26,7 @@ func (p *pass) mayStop(s *slot, old, next *store.Task, order swarm.UpdateOrder) 
 	case next == nil:
 		return order == swarm.UpdateOrderStopFirst && p.takeRoomOf(s, old)
 	case p.cutOff(next) && !p.cutOff(old) && p.serves(old):
-		// No better node had room. That is like having no node at all: old goes only if its room lets a successor be reached.
-		return (order == swarm.UpdateOrderStopFirst || p.mayGiveWay(s, old)) && p.takeRoomOf(s, old)
+		return p.yieldsRoom(s, old, next, order)
 	case p.serves(next):
 		return !p.isFallback(s, old)
 	case order == swarm.UpdateOrderStartFirst:

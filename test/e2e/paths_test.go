@@ -69,7 +69,7 @@ func updateAroundBlockedNode(t *testing.T, l *lab.Lab) {
 	began := time.Now()
 	l.Must(0, "service", "update", "-d", "--constraint-rm", "node.hostname==ef-n1", "--image", l.Image("v2"), "shop")
 	l.Eventually(lab.Patience, "the new version answers", func() (bool, string) {
-		body, err := lab.Get(fmt.Sprintf("http://%s:8082/", l.Nodes[1].Addr), 20*time.Second)
+		body, err := lab.Get(fmt.Sprintf("http://%s:8082/", l.Nodes[1].Address), 20*time.Second)
 		if err != nil {
 			t.Fatalf("a request during the update: %v", err)
 		}
@@ -80,7 +80,7 @@ func updateAroundBlockedNode(t *testing.T, l *lab.Lab) {
 
 // alwaysAnswers waits until so many connections in a row to a published port are answered that none of its tasks can be out of reach.
 func alwaysAnswers(l *lab.Lab, node, port int) {
-	url := fmt.Sprintf("http://%s:%d/", l.Nodes[node].Addr, port)
+	url := fmt.Sprintf("http://%s:%d/", l.Nodes[node].Address, port)
 	l.Eventually(lab.Patience, url+" answers every request", func() (bool, string) {
 		for range 40 {
 			if _, err := lab.Get(url, 2*time.Second); err != nil {
@@ -98,7 +98,7 @@ func TestRebootWithoutLeader(t *testing.T) {
 	const untouched, rebooted = 1, 2
 	l.Must(0, "service", "create", "-d", "--name", "web", "--mode", "global", "-p", "8080:8080", l.Image("v1"))
 	for _, node := range []int{untouched, rebooted} {
-		answers(t, l, fmt.Sprint(l.Nodes[node].Addr), 3, lab.Patience)
+		answers(t, l, l.Nodes[node].Address, 3, lab.Patience)
 	}
 	noError(t, l.Kill(l.Nodes[0]))
 	noError(t, l.Kill(l.Nodes[rebooted]))
@@ -107,7 +107,7 @@ func TestRebootWithoutLeader(t *testing.T) {
 	alwaysAnswers(l, untouched, 8080)
 
 	start(t, l, 0)
-	answers(t, l, fmt.Sprint(l.Nodes[untouched].Addr), 3, lab.Patience)
+	answers(t, l, l.Nodes[untouched].Address, 3, lab.Patience)
 }
 
 // dropTunnels has a node's firewall drop the packets of tunnels that come in.
