@@ -40,7 +40,7 @@ var (
 		"runtime/supervisor.container":  67,  // one process from creation to removal, under one lock
 	}
 	lineExceptions = map[string]int{
-		"agent/api/dockerapi":    5309, // the routes
+		"agent/api/dockerapi":    5311, // the routes
 		"manager/control":        5635, // checks each field of Docker's specs
 		"manager/feature/deploy": 6220, // plan, verdict and history of a stack share one record
 		"runtime/image":          5241, // one store: pull, unpack and removal share its leases

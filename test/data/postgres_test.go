@@ -134,7 +134,11 @@ func replace(s *shop, node int) {
 		left := s.do(node, "", "ps", "--all", "-q", "--filter", "name=shop_")
 		return left == "", left
 	})
-	s.do(node, volume+".before-", "volume", "prune", "--force", "--all")
+	s.do(node, "", "volume", "prune", "--force", "--all")
+	spares := s.do(node, volume+".before-", "volume", "ls", "-q", "--filter", "name="+volume+".before-")
+	for _, spare := range strings.Fields(spares) {
+		s.do(node, "", "volume", "rm", spare)
+	}
 	s.do(manager, "", "service", "scale", "shop_"+s.service+"=1")
 }
 

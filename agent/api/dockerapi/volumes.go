@@ -5,6 +5,8 @@ import (
 	"net/http"
 
 	"github.com/moby/moby/api/types/volume"
+
+	clustervolume "skein/manager/api/volume"
 )
 
 // Volumes is this node's volumes.
@@ -102,7 +104,7 @@ func (h volumeHandlers) volumeRemove(w http.ResponseWriter, r *http.Request) err
 }
 
 func (h volumeHandlers) volumesPrune(w http.ResponseWriter, r *http.Request) error {
-	f, err := filtersQuery(r.URL.Query(), "all", "label", "label!")
+	f, err := filtersQuery(r.URL.Query(), "all", "label", "label!", clustervolume.FilterDryRun)
 	if err != nil {
 		return err
 	}

@@ -154,11 +154,10 @@ func (vs *Service) takeAway(name string) (deleteData func() error, err error) {
 // copy. They do hold the copy in use, which guards it while its service is scaled to 0 or between two tasks.
 func (vs *Service) unused(name string) error {
 	v, _ := vs.cfg.Store.Get(name) // The removal reports a volume that does not exist.
-	isSpare := v.ID != "" && v.Generation == 0
 	var ids []string
 	for _, r := range vs.Users(name) {
 		isEndedTask := r.Task != "" && r.State.Status == container.StateExited
-		if isSpare && isEndedTask {
+		if isSpareCopy(v) && isEndedTask {
 			continue
 		}
 		ids = append(ids, r.ID)
@@ -169,8 +168,17 @@ func (vs *Service) unused(name string) error {
 	return nil
 }
 
+// isSpareCopy reports whether the copy that tasks start on is on another node, as after a failover.
+func isSpareCopy(v volumes.Volume) bool { return v.ID != "" && v.Generation == 0 }
+
+// isRecoveryPoint reports whether a restore or a failover has left a volume behind. It may have the only copy of some writes.
+func isRecoveryPoint(v volumes.Volume) bool {
+	_, _, wasRenamed := clustervolume.ParseKeptName(v.Name)
+	return wasRenamed || isSpareCopy(v)
+}
+
 // VolumesPrune removes unused anonymous volumes, with the filter all also named ones. Those of plugins stay: other nodes may use them.
-// So do those of services, also while these have no task.
+// So do those of services, also while these have no task, and spares, which go only when a person names them.
 func (vs *Service) VolumesPrune(ctx context.Context, f dockerapi.Filters) (volume.PruneReport, error) {
 	all, dryRun := false, false
 	for key, values := range f {
@@ -201,6 +209,9 @@ func (vs *Service) VolumesPrune(ctx context.Context, f dockerapi.Filters) (volum
 	}
 	for _, v := range vs.cfg.Store.List() {
 		if used[v.Name] > 0 || v.Driver != "" || !all && !v.Anonymous || p.Keeps(vs.apiVolume(v).Labels, time.Time{}) {
+			continue
+		}
+		if isRecoveryPoint(v) {
 			continue
 		}
 		size := vs.cfg.Store.Size(v.Name)

@@ -61,9 +61,11 @@ func ExtendPrune(c daemon.Client, cmd *cobra.Command) {
 		maps.Copy(filters, cmd.Flags().Lookup("filter").Value.(*opts.FilterOpt).Value())
 		all, _ := cmd.Flags().GetBool("all")
 		// An older daemon refuses the filter, and so deletes nothing.
-		would, _ := docker.Client().VolumePrune(cmd.Context(), client.VolumePruneOptions{All: all, Filters: filters.Add(volume.FilterDryRun, "true")})
+		would, err := docker.Client().VolumePrune(cmd.Context(), client.VolumePruneOptions{All: all, Filters: filters.Add(volume.FilterDryRun, "true")})
 		if names := would.Report.VolumesDeleted; len(names) > 0 {
 			fmt.Fprintf(cmd.ErrOrStderr(), "This deletes %s in:\n  %s\n", printable.Bytes(int64(would.Report.SpaceReclaimed)), printable.Text(strings.Join(names, "\n  ")))
+		} else if err == nil && all {
+			fmt.Fprintln(cmd.ErrOrStderr(), `There is nothing to delete. Spares and the volumes of services go only when you name them to "skein volume rm".`)
 		}
 		return prune(cmd, args)
 	}
