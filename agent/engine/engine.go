@@ -73,6 +73,8 @@ type Config struct {
 
 	// MountPoints is a directory on the file system of the images, for files.WithMountPoints.
 	MountPoints string
+	// Reserve is the free space in bytes that restoring or receiving a volume leaves alone.
+	Reserve int64
 }
 
 // Engine is a node's engine. Methods are safe for concurrent use.

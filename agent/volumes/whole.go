@@ -99,5 +99,8 @@ func (s *Store) AsideName(name string, now time.Time) string {
 	}
 }
 
+// Dir returns the directory of all volumes. Free space is measured there: in a volume with a size, the kernel reports what is left of that.
+func (s *Store) Dir() string { return s.dir }
+
 // Scratch makes a directory on the file system of the volumes. The caller removes it; if the daemon dies, it goes at the next start.
 func (s *Store) Scratch() (string, error) { return os.MkdirTemp(s.dir, mark+"scratch-") }

@@ -24,18 +24,19 @@ func (s *Server) Restore(from grpc.ClientStreamingServer[backuppb.Piece, backupp
 		return err
 	}
 	ctx, r := from.Context(), first.GetRestore()
+	disk := s.Volumes.Store().Dir()
 	var list []volumeservice.Restoring
 	for i, v := range r.GetVolumes() {
 		unpack := func(dir string) error {
 			if i == 0 { // The size is that of all volumes.
-				if err := snapshot.CheckRoom(dir, r.Size, s.Reserve); err != nil {
+				if err := snapshot.CheckRoom(disk, r.Size, s.Reserve); err != nil {
 					return err
 				}
 			}
 			if r.Repository == nil {
 				return s.unpack(ctx, backuppb.Content(from), dir)
 			}
-			return s.whileRoomLasts(ctx, dir, func(ctx context.Context) error { return s.repository(r.Repository).RestoreTree(ctx, v.Snapshot, dir) })
+			return s.whileRoomLasts(ctx, disk, func(ctx context.Context) error { return s.repository(r.Repository).RestoreTree(ctx, v.Snapshot, dir) })
 		}
 		list = append(list, volumeservice.Restoring{Volume: volumes.Volume{Name: v.Name, Labels: labelsOf(v)}, Unpack: unpack})
 	}
@@ -67,15 +68,14 @@ func labelsOf(v *backuppb.RestoredVolume) map[string]string {
 	return labels
 }
 
-// unpack reads an archive to its very end: only there does the sender vouch for it. The guard counts unpacked bytes, since a megabyte of
-// an archive may be a gigabyte of files.
+// unpack reads an archive to its very end: only there does the sender vouch for it.
 func (s *Server) unpack(ctx context.Context, archive io.Reader, dir string) error {
 	plain, err := zstd.NewReader(archive, zstd.WithDecoderConcurrency(1))
 	if err != nil {
 		return err
 	}
 	defer plain.Close()
-	if err := volumeservice.Extract(ctx, dir, io.TeeReader(plain, snapshot.RoomGuard(dir, s.Reserve))); err != nil {
+	if err := s.Volumes.Extract(ctx, dir, plain); err != nil {
 		return err
 	}
 	_, err = io.Copy(io.Discard, plain)

@@ -19,6 +19,7 @@ import (
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
 
+	"skein/agent/volumes/snapshot"
 	"skein/runtime/errkind"
 	"skein/runtime/layer"
 )
@@ -28,6 +29,8 @@ const (
 	unpacked = "archive"
 	// toolRoot is the first entry of docker-volume-backup's archives, which have a directory for each volume below it. Tar drops the slash.
 	toolRoot = "/backup"
+	// diskBlock is the unit in which the usual file systems give out space.
+	diskBlock = 4096
 )
 
 // Extract unpacks the archive of a volume, so that its files are in the directory volumeData below the empty directory dir.
@@ -35,7 +38,13 @@ const (
 // It takes tar, plain or in gzip, zstd or bzip2. An archive that begins with a directory and has nothing outside of it was made of that
 // directory, which becomes the volume: volumeData in ours, "." of "tar -C /data .", "dbdata" of "tar /dbdata". Any other is the volume as it is.
 // Input that is empty, cut short or no such archive is an error of the kind "invalid". After an error the caller removes what is in dir.
-func Extract(ctx context.Context, dir string, r io.Reader) error {
+// It stops with reason.DiskFull before it takes the node's reserve, or the space that running programs need.
+func (vs *Service) Extract(ctx context.Context, dir string, r io.Reader) error {
+	return extract(ctx, dir, r, snapshot.RoomGuard(vs.cfg.Store.Dir(), vs.cfg.Reserve))
+}
+
+// extract tells guard of all that it is about to write, and stops when that fails.
+func extract(ctx context.Context, dir string, r io.Reader, guard io.Writer) error {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
 		return err
@@ -48,7 +57,7 @@ func Extract(ctx context.Context, dir string, r io.Reader) error {
 		return err
 	}
 	var found layout
-	err = unpack(ctx, filepath.Join(dir, unpacked), r, found.add)
+	err = unpack(ctx, filepath.Join(dir, unpacked), r, guard, found.add)
 	if errors.Is(err, io.ErrUnexpectedEOF) {
 		return errkind.Invalid("the archive is cut short: copy or make it again")
 	}
@@ -65,13 +74,20 @@ func Extract(ctx context.Context, dir string, r io.Reader) error {
 	return root.RemoveAll(unpacked) // the directories that led to it
 }
 
-func unpack(ctx context.Context, dir string, r io.Reader, each func(name string, h *tar.Header)) error {
+func unpack(ctx context.Context, dir string, r io.Reader, guard io.Writer, each func(name string, h *tar.Header)) error {
 	plain, err := decompress(bufio.NewReaderSize(r, 64<<10))
 	if err != nil {
 		return err
 	}
 	defer plain.Close()
-	_, err = layer.Apply(ctx, dir, plain, layer.Options{MaxEntries: math.MaxInt64, MaxBytes: math.MaxInt64, Holes: true, Files: true, Each: each})
+	// A directory or a tiny file takes a whole block, which is much more than it takes of the archive.
+	block := make([]byte, diskBlock)
+	beforeEntry := func(name string, h *tar.Header) {
+		_, _ = guard.Write(block) // If there is no room, the next read fails too.
+		each(name, h)
+	}
+	// The guard counts unpacked bytes, since a megabyte of an archive may be a gigabyte of files.
+	_, err = layer.Apply(ctx, dir, io.TeeReader(plain, guard), layer.Options{MaxEntries: math.MaxInt64, MaxBytes: math.MaxInt64, Holes: true, Files: true, Each: beforeEntry})
 	if errors.Is(err, tar.ErrHeader) {
 		return errkind.Invalid("the input is not a volume backup or another tar archive, or it is damaged")
 	}

@@ -4,6 +4,7 @@ import (
 	"archive/tar"
 	"bytes"
 	"errors"
+	"io"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -34,7 +35,7 @@ func archive(t *testing.T, command string) []byte {
 // restored returns the mode of the volume and its files.
 func restored(t *testing.T, archive []byte) (string, error) {
 	dir := t.TempDir()
-	if err := Extract(t.Context(), dir, bytes.NewReader(archive)); err != nil {
+	if err := extract(t.Context(), dir, bytes.NewReader(archive), io.Discard); err != nil {
 		return "", err
 	}
 	left, err := os.ReadDir(dir)
@@ -134,7 +135,7 @@ func TestExtractRefuses(t *testing.T) {
 func TestNamesOfWhiteoutsAreBackedUp(t *testing.T) {
 	dir := t.TempDir()
 	var again bytes.Buffer
-	if err := errors.Join(Extract(t.Context(), dir, bytes.NewReader(archive(t, "tar c data"))), layer.PackFiles(t.Context(), &again, dir, nil)); err != nil {
+	if err := errors.Join(extract(t.Context(), dir, bytes.NewReader(archive(t, "tar c data")), io.Discard), layer.PackFiles(t.Context(), &again, dir, nil)); err != nil {
 		t.Fatal(err)
 	}
 	got, err := restored(t, again.Bytes())
@@ -153,7 +154,7 @@ func TestMarkersOfOlderBackups(t *testing.T) {
 	}
 	var backup bytes.Buffer
 	to := t.TempDir()
-	if err := errors.Join(layer.Pack(t.Context(), &backup, dir, nil), Extract(t.Context(), to, &backup)); err != nil {
+	if err := errors.Join(layer.Pack(t.Context(), &backup, dir, nil), extract(t.Context(), to, &backup, io.Discard)); err != nil {
 		t.Fatal(err)
 	}
 	if got, _ := filepath.Glob(filepath.Join(to, volumeData, ".wh.*")); len(got) > 0 {

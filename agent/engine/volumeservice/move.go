@@ -86,7 +86,7 @@ func (vs *Service) ReceiveVolume(ctx context.Context, name string, labels map[st
 	if _, err := vs.cfg.Store.Get(name); err == nil {
 		return errkind.Conflict("there is a volume %s on this node already: remove it, if it is not needed, with \"docker volume rm %s\"", name, name)
 	}
-	staged, err := vs.cfg.Store.Stage(want, func(dir string) error { return Extract(ctx, dir, content) })
+	staged, err := vs.cfg.Store.Stage(want, func(dir string) error { return vs.Extract(ctx, dir, content) })
 	if err != nil {
 		return err
 	}

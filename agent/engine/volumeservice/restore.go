@@ -3,6 +3,7 @@ package volumeservice
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"slices"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/endpoint"
 	"skein/runtime/errkind"
+	"skein/runtime/reason"
 )
 
 // RestoreVolume makes a volume of an archive, or fills an empty one that no container runs with. A failure changes nothing. With o.Replace a
@@ -24,7 +26,13 @@ func (vs *Service) RestoreVolume(ctx context.Context, name string, o endpoint.Re
 	if err := vs.cfg.Store.Reload(name); err != nil {
 		return "", err
 	}
-	unpack := func(dir string) error { return Extract(ctx, dir, r) }
+	unpack := func(dir string) error {
+		err := vs.Extract(ctx, dir, r)
+		if reason.Is(err, reason.DiskFull) {
+			return fmt.Errorf("%w, or name another node with --node", err)
+		}
+		return err
+	}
 	old, err := vs.cfg.Store.Get(name)
 	if err != nil {
 		return "", vs.restoreNew(name, o.Stack, unpack)

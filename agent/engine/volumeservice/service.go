@@ -38,6 +38,8 @@ type Config struct {
 	Store      *volumes.Store
 	Binds      *binds.Table
 	Leases     *lease.Keeper
+	// Reserve is the free space in bytes that a manager on this node needs.
+	Reserve int64
 }
 
 // Service manages this node's volumes. Methods are safe for concurrent use.

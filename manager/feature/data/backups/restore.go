@@ -18,6 +18,7 @@ import (
 	"skein/manager/store"
 	"skein/manager/volumes"
 	"skein/runtime/errkind"
+	"skein/runtime/reason"
 )
 
 // restore goes on after a failure: what can be brought back is.
@@ -61,7 +62,7 @@ func (b *Backups) carryOut(ctx context.Context, r restoration, plan volume.Plan)
 	}
 	answer, err := b.send(ctx, to.NodeID, r.found, *plan.Point, request, r.Key)
 	if err != nil {
-		return "", err
+		return "", suggestOtherNode(err)
 	}
 	done := fmt.Sprintf("restored on node %s from %s", to.Node, plan.Point)
 	if r.As != "" {
@@ -78,6 +79,14 @@ func (b *Backups) carryOut(ctx context.Context, r restoration, plan volume.Plan)
 		done += "; the copy on " + strings.Join(adopted[0].Kept, ", ") + " is kept as a spare"
 	}
 	return done, nil
+}
+
+// suggestOtherNode adds the second way out to a node's refusal for lack of room.
+func suggestOtherNode(err error) error {
+	if api.ReasonOf(err).Code != reason.DiskFull {
+		return err
+	}
+	return fmt.Errorf("%w, or name another node with --node", err)
 }
 
 // RestoreFor makes the new volume r.As for another stack, and says how. The cluster knows the volume when it returns.

@@ -142,7 +142,7 @@ func (b *Backups) prove(ctx context.Context, j *job, found survey, point volume.
 		}
 		tooFull = errors.Join(tooFull, err)
 	}
-	return proof{}, tooFull
+	return proof{}, suggestOtherNode(tooFull)
 }
 
 func (b *Backups) rehearseOn(ctx context.Context, node *store.Node, j *job, found survey, point volume.Point, r backup.Restore) (proof, error) {
