@@ -70,7 +70,11 @@ func (s server) list(_ context.Context, r feature.Request) ([]alert.Alert, error
 	err := s.Store.View(func(tx store.ReadTx) {
 		all, _ := strconv.ParseBool(r.Query.Get("all"))
 		quiet := inForce(tx, time.Now())
+		current := currentDataAlerts(tx, time.Now())
 		for _, d := range firing.List(tx, "") {
+			if a, holds := current[nameOf(d.Value)]; holds {
+				d.Value.Message = a.Message
+			}
 			if d.Value.Silenced = silenced(d.Value, quiet); all || !d.Value.Silenced {
 				list = append(list, d.Value)
 			}

@@ -1,8 +1,11 @@
 package alerts
 
 import (
+	"time"
+
 	"skein/manager/api"
 	"skein/manager/api/alert"
+	"skein/manager/feature/data/backups"
 	"skein/manager/feature/data/csi"
 	"skein/manager/feature/data/standbys"
 	"skein/manager/placement"
@@ -32,6 +35,19 @@ func (f *findings) standbys(list []standbys.Status) {
 			f.raise(alert.Alert{Kind: alert.Standby, ObjectType: "volume", ObjectID: s.Volume, Object: s.Volume, Stack: s.Stack}, "volume %s: %.500s", s.Volume, s.Problem)
 		}
 	}
+}
+
+// currentDataAlerts returns the alerts of backups and standby copies as they would fire now, by name. Their cause and the time of the next
+// try change while they fire. The stored alert stays as it was sent, since each write of it would be an event.
+func currentDataAlerts(tx store.ReadTx, now time.Time) map[string]alert.Alert {
+	f := &findings{now: now, raised: map[string]alert.Alert{}, kept: map[string]bool{}}
+	if len(firing.Names(tx, alert.Backup+"/")) > 0 {
+		f.try(tx, alert.Backup, func() { f.backups(backups.Statuses(tx, now)) })
+	}
+	if len(firing.Names(tx, alert.Standby+"/")) > 0 {
+		f.try(tx, alert.Standby, func() { f.standbys(standbys.Statuses(tx, now)) })
+	}
+	return f.raised
 }
 
 func (f *findings) failovers(list []standbys.Status) {
