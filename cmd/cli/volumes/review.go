@@ -93,7 +93,10 @@ func printPlan(w io.Writer, plan volume.Plan) {
 		lines = append(lines, "loss:    "+plan.Loss)
 	}
 	for _, p := range plan.Newer {
-		lines = append(lines, "newer:   "+p.String()+wayTo(p))
+		lines = append(lines, "newer:   "+p.String())
+		for _, way := range waysTo(p, plan.Action) {
+			lines = append(lines, "         "+way)
+		}
 	}
 	for _, p := range plan.Diverged[:min(len(plan.Diverged), maxDiverged)] {
 		lines = append(lines, "differs: "+p.String())
@@ -113,9 +116,16 @@ func printPlan(w io.Writer, plan volume.Plan) {
 	}
 }
 
-func wayTo(p volume.Point) string {
+// waysTo says how to get at a newer standby copy instead of an action, and after it.
+func waysTo(p volume.Point, action volume.Action) []string {
 	if p.Kind != volume.StandbyPoint {
-		return ""
+		return nil
 	}
-	return fmt.Sprintf(`; "skein volume failover %s" starts on it`, p.Members[0].Name)
+	name := p.Members[0].Name
+	ways := []string{fmt.Sprintf(`to start on it, run "skein volume failover %s" instead of this command`, name)}
+	if action == volume.Restore {
+		// Another round may come first, so the time in the name is not known yet.
+		ways = append(ways, fmt.Sprintf("after the restore no failover reaches it: it stays on that node as the spare %s.standby-TIME", name))
+	}
+	return ways
 }
