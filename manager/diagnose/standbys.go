@@ -1,8 +1,10 @@
 package diagnose
 
 import (
+	"fmt"
 	"net/url"
 	"slices"
+	"strings"
 
 	"skein/manager/api/printable"
 	"skein/manager/api/volume"
@@ -46,11 +48,46 @@ func (c *cluster) keptSpares(v volume.Volume) (found []Finding) {
 		if cp.Size >= 0 {
 			size = printable.Bytes(cp.Size)
 		}
-		fix := Fix{}.WithNote(`To use it, run "skein volume backup %s - | skein volume restore --replace %s -".`, quote(v.Name), quote(v.SpareOf))
+		fix := howToUse(sparesKeptWith(v, cp.NodeID, c.volumes()))
 		fix = fix.WithNote(`When you miss nothing, run "skein volume rm --node %s %s".`, quote(cp.Node), quote(v.Name))
 		found = append(found, advice("standby-kept", fix, "this former standby copy of %s (%s) is kept on node %s, because it may have writes that no other copy has", v.SpareOf, size, cp.Node))
 	}
 	return found
+}
+
+// sparesKeptWith returns the spares on a node that are of one snapshot with a spare, itself included.
+func sparesKeptWith(spare volume.Volume, nodeID string, all []volume.Volume) (together []volume.Volume) {
+	standbys := map[string]*volume.Standby{}
+	for _, v := range all {
+		if v.Standby != nil && len(v.Copies) > 0 {
+			standbys[v.Name] = v.Standby
+		}
+	}
+	own := standbys[spare.SpareOf]
+	suffix := strings.TrimPrefix(spare.Name, spare.SpareOf)
+	for _, v := range all {
+		isOnNode := slices.ContainsFunc(v.Copies, func(cp volume.Copy) bool { return cp.NodeID == nodeID })
+		isOfSameMoment := v.Name == v.SpareOf+suffix
+		// The volumes of another service may have been copied in the same second.
+		isOfOtherSet := own != nil && standbys[v.SpareOf] != nil && !slices.Contains(own.With, v.SpareOf)
+		isPartner := isOnNode && isOfSameMoment && !isOfOtherSet
+		if v.Name == spare.Name || isPartner {
+			together = append(together, v)
+		}
+	}
+	return together
+}
+
+// howToUse says how to go back to the spares of one snapshot.
+func howToUse(spares []volume.Volume) Fix {
+	var commands []string
+	for _, v := range spares {
+		commands = append(commands, fmt.Sprintf(`"skein volume backup %s - | skein volume restore --replace %s -"`, quote(v.Name), quote(v.SpareOf)))
+	}
+	if len(commands) == 1 {
+		return Fix{}.WithNote("To use it, run %s.", commands[0])
+	}
+	return Fix{}.WithNote("To use it, restore all volumes of that moment: scale their services to 0, run %s, and scale them up again.", strings.Join(commands, " and "))
 }
 
 // hasStandby reports whether a volume can fail over.

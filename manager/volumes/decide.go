@@ -154,11 +154,12 @@ func (c *Catalog) Adopt(r volume.Request) (volume.Outcome, error) {
 		return volume.Outcome{}, errkind.NotFound("the cluster misses no volume %.200s", r.Name)
 	}
 	out := c.replace(r.Name, old, to, volume.Ready)
+	adopted := c.On(r.Name, to.Id)
+	adopted.Unstarted = out.Replaces
 	if r.Identity != "" {
-		adopted := c.On(r.Name, to.Id)
 		adopted.Inherited = Inherited{Identity: r.Identity, InPlaceOf: adopted.ownIdentity()}
-		c.put(adopted)
 	}
+	c.put(adopted)
 	return out, nil
 }
 
@@ -209,6 +210,7 @@ func (c *Catalog) replace(name string, old []*Copy, to *store.Node, state volume
 	next.Empty = false
 	// This is a decision, so nothing about the copy is open any more.
 	next.PresumedSince = 0
+	next.Unstarted = false
 	if next.Restore == RestoreWaiting {
 		next.Restore = RestorePassedOver
 	}

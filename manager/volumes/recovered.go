@@ -61,6 +61,7 @@ const (
 // noteStart records that a task starts or runs on a copy, which settles what was open about the volume's copies.
 func (c *Catalog) noteStart(cp *Copy) {
 	cp.PresumedSince = 0
+	cp.Unstarted = false
 	for _, other := range c.Copies(cp.Name) {
 		if other.Restore == RestoreWaiting {
 			other.Restore = RestorePassedOver

@@ -88,6 +88,7 @@ func (c *Catalog) bindRunning(cp *Copy, tasks []string) {
 		if svc := c.tx.Service(t.ServiceID); svc != nil {
 			c.bind(cp, svc, t.Slot)
 			cp.PresumedSince = 0
+			cp.Unstarted = false
 			c.put(cp)
 		}
 	}

@@ -64,6 +64,10 @@ func (s *volumeSet) nextRoundAt(source primary, nodeID string) time.Time {
 }
 
 func (s *Server) roundJob(set *volumeSet, source primary, now time.Time) feature.Job {
+	if set.mayBeHalfReplaced(source) {
+		// Tasks are not watched, and one that starts on the other volumes changes no record. So the set is looked at again.
+		return feature.Job{At: now.Add(set.policy.Every), Run: func(context.Context) error { return nil }}
+	}
 	to, _ := set.chooseNode(source, now) // The status says why there is no better one.
 	if to == nil {
 		return feature.Job{}

@@ -145,6 +145,9 @@ func (s *volumeSet) copyProblem(source primary, now time.Time) string {
 		return "its standby copy has no place: " + err.Error()
 	case !s.isUp(next.Id):
 		return fmt.Sprintf("node %s, which has its standby copy, is down", next.Hostname)
+	case s.mayBeHalfReplaced(source):
+		return fmt.Sprintf("after a restore it gets no standby copy until its service runs: start that when %s are of the same moment",
+			strings.Join(source.names(), " and "))
 	case r.Timeouts.Count > 1 && !retryAt.IsZero():
 		return fmt.Sprintf("its standby copy was not brought up to date %d times in a row, and the next try waits until %s to spare the app: %s",
 			r.Timeouts.Count, formatTime(retryAt), r.Error)
