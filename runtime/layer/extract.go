@@ -262,6 +262,13 @@ func (x *extractor) fill(fd int, tr *tar.Reader, h *tar.Header, st *unix.Stat_t)
 
 // content writes whole buffers, so that the kernel fills each page once.
 func (x *extractor) content(fd int, r io.Reader, size int64) error {
+	// The file may end in a hole. Its size is set first, because XFS takes up to twice the space for a file that grows, and a caller
+	// that watches the disk would see it fill in leaps.
+	if x.holes {
+		if err := unix.Ftruncate(fd, size); err != nil {
+			return err
+		}
+	}
 	for at := int64(0); at < size; at += int64(len(x.buf)) {
 		p := x.buf[:min(int64(len(x.buf)), size-at)]
 		if err := readFull(r, p); err != nil {
@@ -277,9 +284,6 @@ func (x *extractor) content(fd int, r io.Reader, size int64) error {
 		if err := writeAt(fd, p, at); err != nil {
 			return err
 		}
-	}
-	if x.holes {
-		return unix.Ftruncate(fd, size) // it may end in one
 	}
 	return nil
 }
