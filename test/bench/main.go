@@ -31,7 +31,7 @@
 // Files: growth.go with workloads.go, growdata.go, floors.go and plaintasks.go, build.go, pull.go with layers.go,
 // runtime.go (supervisor, crowd), oci.go (commands), cluster.go (cluster, images, CPU and memory counters), container.go (one node),
 // service.go (services) with swarm.go, deploy.go, rollouts.go, route.go with proxies.go, nodes.go and bystander.go with site.go and visitor.go,
-// snapshot.go and move.go (volumes), store.go (the managers' store), table.go.
+// routecost.go, slowreplica.go, snapshot.go and move.go (volumes), store.go (the managers' store), table.go.
 package main
 
 import (
@@ -108,6 +108,7 @@ func steps() []step {
 		{"snapshot", "the pause of a volume that gets 1,000 pages a second", noCluster, (*bench).snapshots},
 		{"growth", "costs at the usual size and at ten times that", ownClusters, (*bench).growth},
 		{"rollouts", "scaling, rolling updates, and from an edit to the new version, beside -old", ownClusters, (*bench).rollouts},
+		{"route-cost", "the CPU of a request to a route with four tasks, beside -old", ownClusters, (*bench).routeCost},
 		{"nodes", "a routed service on clusters of real daemons", ownClusters, (*bench).nodes},
 		{"swarm", "memory, scale, update and failover, on Docker Swarm", ownClusters, (*bench).dockerSwarm},
 		{"memory", "idle memory and CPU of daemons and supervisors", sharedCluster, (*bench).idle},
@@ -121,6 +122,7 @@ func steps() []step {
 		{"build", "a Dockerfile of five instructions: cold, unchanged, one file changed", sharedCluster, (*bench).builds},
 		pullStep(),
 		{"route", "32 requests at once, for 1 KiB: a route beside Traefik, Caddy, HAProxy and nginx", sharedCluster, (*bench).routes},
+		{"slow-replica", "one slow gunicorn task of four: a route beside HAProxy with leastconn", sharedCluster, (*bench).slowReplica},
 		{"move", "a volume of 1 and of 10 GiB moves while its task runs; a standby copy", sharedCluster, (*bench).moves},
 		{"failover", "a killed node's tasks run elsewhere", sharedCluster, (*bench).failover},
 	}
@@ -162,7 +164,7 @@ func byFlags() error {
 	flag.StringVar(&o.dockerd, "dockerd", "dockerd", "docker engine of the steps build, deploy and swarm, where it is installed")
 	flag.StringVar(&o.containerd, "containerd", "containerd", "containerd whose pull is compared with, where it is installed; its ctr is beside it")
 	flag.IntVar(&o.million, "million", 1_000_000, "tasks of task-memory, task-snapshot and commit, a multiple of 1,000")
-	flag.StringVar(&o.old, "old", "", "an older skein executable that growth, rollouts and pull measure too")
+	flag.StringVar(&o.old, "old", "", "an older skein executable that growth, rollouts, route-cost and pull measure too")
 	flag.StringVar(&o.workloads, "workloads", "", "workloads of growth, separated by commas (default: all)")
 	flag.IntVar(&o.passes, "passes", 0, "clusters on which growth measures each workload; 0: up to five for the short ones. Also those of rollouts; 0: two")
 	flag.StringVar(&o.nodes, "nodes", "4,40", "sizes of the clusters of the nodes measurement")

@@ -88,6 +88,7 @@ func serve(port string) {
 			http.Error(w, "sick", http.StatusServiceUnavailable)
 		}
 	})
+	http.HandleFunc("/slot", serveSlot)
 	http.HandleFunc("/headers", func(w http.ResponseWriter, r *http.Request) { _ = r.Header.Write(w) })
 	http.HandleFunc("/hangups", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, hangups.Load()) })
 	http.HandleFunc("/env/{name}", func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, os.Getenv(r.PathValue("name"))) })

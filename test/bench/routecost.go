@@ -1,0 +1,62 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api/route"
+)
+
+// routeCost compares the daemon's processor time for a plain request with that of the build that -old names. Both clusters are up at
+// once and take short turns, so that whatever else the machine does slows both alike.
+func (b *bench) routeCost(ctx context.Context) (err error) {
+	if b.opts.old == "" {
+		fmt.Println("  left out: -old names no build to compare with")
+		return nil
+	}
+	if !installed("h2load") {
+		return nil
+	}
+	var builds [2]*bench
+	for i, binary := range []string{b.opts.binary, b.opts.old} {
+		builds[i] = &bench{opts: b.opts, dir: b.dir}
+		builds[i].opts.binary = binary
+		builds[i].opts.name += fmt.Sprint(i)
+		defer func() { err = errors.Join(err, builds[i].down()) }()
+		if err := builds[i].upWithFourPages(ctx); err != nil {
+			return fmt.Errorf("with %s: %w", binary, err)
+		}
+	}
+	var costs [2][]float64 // in microseconds
+	var ratios []float64
+	for round := range max(b.opts.rounds, 1) {
+		for turn := range builds {
+			i := (round + turn) % len(builds) // neither always goes first
+			run := &proxyRun{"skein", map[string]int{"http": route.HTTPPort}, builds[i].Nodes[0].PID}
+			_, cost, err := builds[i].proxyRound(ctx, run, loads[0])
+			if err != nil {
+				return err
+			}
+			costs[i] = append(costs[i], cost.Seconds()*1e6)
+		}
+		ratios = append(ratios, costs[0][round]/costs[1][round])
+	}
+	slices.Sort(ratios)
+	fmt.Printf("  CPU a request: %.0f µs, and %.0f µs with the old build; ratio within a round: median %.3f, quartiles %.3f and %.3f\n",
+		middle(costs[0]), middle(costs[1]), middle(ratios), ratios[len(ratios)/4], ratios[3*len(ratios)/4])
+	return nil
+}
+
+// upWithFourPages gives the proxy tasks to choose from and to compare. The second node only lends its cgroup to h2load.
+func (b *bench) upWithFourPages(ctx context.Context) error {
+	if err := b.up(ctx, 1, 1); err != nil {
+		return err
+	}
+	return b.createSite(ctx, 4, func(s *swarm.ServiceSpec) {
+		s.TaskTemplate.Placement = &swarm.Placement{Constraints: []string{"node.hostname==" + b.hostname(b.Nodes[0])}}
+	})
+}
