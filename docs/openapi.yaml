@@ -2186,6 +2186,45 @@ components:
             - array
             - "null"
       type: object
+    memberset.Member:
+      description: Member is one slot of a service.
+      properties:
+        Due:
+          description: Due is set if an update or a drain is to stop it, and Forced if that was asked for with --force.
+          type: boolean
+        Forced:
+          description: Due is set if an update or a drain is to stop it, and Forced if that was asked for with --force.
+          type: boolean
+        Name:
+          description: such as db_etcd.2
+          type: string
+        Node:
+          description: NodeID and Node, a host name, say where it runs or last ran.
+          type: string
+        NodeID:
+          description: NodeID and Node, a host name, say where it runs or last ran.
+          type: string
+        ServiceID:
+          type: string
+        Slot:
+          type: integer
+        State:
+          type: string
+      type: object
+    memberset.Set:
+      description: Set is the members that keep copies of the same data.
+      properties:
+        Members:
+          items:
+            $ref: '#/components/schemas/memberset.Member'
+          type:
+            - array
+            - "null"
+        Name:
+          type: string
+        Stack:
+          type: string
+      type: object
     mount.BindOptions:
       properties:
         CreateMountpoint:
@@ -2634,6 +2673,13 @@ components:
         Digest:
           description: 'Digest stands for the project and the plan: see Options.Plan.'
           type: string
+        Held:
+          description: Held says, in the plan of a drain, why members of sets would stay on the node unless it is forced. Warnings has these too.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
         Stack:
           type: string
         Volumes:
@@ -2689,6 +2735,9 @@ components:
           type:
             - array
             - "null"
+        Force:
+          description: 'Force replaces healthy members of a set although others are missing: see package memberset.'
+          type: boolean
         Key:
           description: 'Key is a random word that makes the request safe to repeat: it returns the deploy that the key has started.'
           type: string
@@ -2768,6 +2817,9 @@ components:
         Checked:
           description: Checked is the Digest of the Stored specs against which a user's rights were checked. Clients leave it out.
           type: string
+        Force:
+          description: 'Force replaces healthy members of a set although others are missing: see package memberset.'
+          type: boolean
         Key:
           description: 'Key is a random word that makes the request safe to repeat: it returns the deploy that the key has started.'
           type: string
@@ -2881,6 +2933,9 @@ components:
       properties:
         Cause:
           description: Cause is set for a task that its node or an operator has ended. Read it with the Cause method of the task or its report.
+          type: string
+        Check:
+          description: Check is set for a running task that fails its health check, whatever else Code says of it.
           type: string
         Code:
           type: string
@@ -3074,6 +3129,14 @@ components:
             - array
             - "null"
       type: object
+    route.Ejection:
+      description: Ejection says that a proxy avoids a task, and has had no good answer from it since.
+      properties:
+        Symptom:
+          type: string
+        Task:
+          type: string
+      type: object
     route.Split:
       description: Split gives the tasks of some revisions together a share of the requests, and all other tasks the rest. A side without a ready task gets nothing. 0 and 100 overrule sticky sessions.
       properties:
@@ -3119,6 +3182,13 @@ components:
             - "null"
         Compress:
           type: boolean
+        Ejected:
+          description: of the whole service
+          items:
+            $ref: '#/components/schemas/route.Ejection'
+          type:
+            - array
+            - "null"
         H2C:
           description: tasks get all requests by HTTP/2, not only those of gRPC
           type: boolean
@@ -6104,6 +6174,28 @@ paths:
       x-answered-by: the leader
       x-audited: false
       x-right: read, for the stacks that are searched
+  /skein/member-sets:
+    get:
+      description: Lists the sets that the label `skein.member-of` declares, with the state of each member.
+      operationId: ListMemberSets
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: '#/components/schemas/memberset.Set'
+                type:
+                  - array
+                  - "null"
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Services
+      x-answered-by: the leader
+      x-audited: false
+      x-right: any; users see what is in their stacks
   /skein/net/check:
     get:
       description: Has nodes, by default all, compare their kernel's networks with the record.

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
+	"skein/manager/api/memberset"
 	"skein/manager/api/site"
 	"skein/manager/auth/ca"
 	"skein/manager/store"
@@ -107,6 +108,10 @@ func (s *Server) UpdateNode(ctx context.Context, r *api.UpdateRequest) (*api.Emp
 		}
 		n := proto.Clone(old).(*api.NodeRecord)
 		n.Name, n.Labels, n.Availability, n.Role = spec.Name, spec.Labels, string(spec.Availability), role
+		// Force is meant for one drain. Below that level there is nothing to force, and an older manager would refuse the label later.
+		if spec.Availability != swarm.NodeAvailabilityDrain || tx.Cluster().GetFeatureLevel() < api.LevelRollouts {
+			delete(n.Labels, memberset.LabelForceDrain)
+		}
 		if n.Availability != old.Availability && spec.Availability == swarm.NodeAvailabilityActive {
 			n.ActiveSince = s.cfg.Now().UnixNano()
 		}

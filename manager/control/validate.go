@@ -11,6 +11,7 @@ import (
 
 	"skein/manager/api/cronjob"
 	"skein/manager/api/rollout"
+	"skein/manager/control/check"
 	"skein/manager/store"
 	"skein/scheduler"
 )
@@ -72,7 +73,7 @@ func validateMode(root at, spec *swarm.ServiceSpec) error {
 	if n == 0 {
 		m.Replicated = &swarm.ReplicatedService{}
 	}
-	if err := cmp.Or(cronjob.CheckMode(spec), rollout.CheckMode(spec)); err != nil {
+	if err := cmp.Or(cronjob.CheckMode(spec), rollout.CheckMode(spec), check.Members(spec)); err != nil {
 		return a.bad(spec.Mode, "%s", err)
 	}
 	if m.ReplicatedJob != nil || m.GlobalJob != nil {

@@ -24,6 +24,7 @@ import (
 	"skein/manager/api/cronjob"
 	"skein/manager/api/endpoint"
 	"skein/manager/api/health"
+	"skein/manager/api/memberset"
 	"skein/manager/api/route"
 	"skein/manager/api/volume"
 	"skein/runtime/reason"
@@ -76,6 +77,7 @@ type cluster struct {
 	judged       func() map[string]health.Service // by id
 	decisions    func() []api.Decision
 	labels       func() map[string]string
+	memberSets   func() []memberset.Set
 	allServices  func() []swarm.Service
 
 	mu      sync.Mutex
@@ -89,6 +91,7 @@ func newCluster(ctx context.Context, src Source) *cluster {
 	c.apps, c.allServices = lazy[health.App](c, endpoint.ListApps.Path), lazy[swarm.Service](c, "/services")
 	c.judged = sync.OnceValue(func() map[string]health.Service { return byService(c.apps()) })
 	c.decisions, c.labels = lazy[api.Decision](c, "/skein/decisions"), sync.OnceValue(c.readLabels)
+	c.memberSets = lazy[memberset.Set](c, endpoint.ListMemberSets.Path)
 	c.volumes = lazy[volume.Volume](c, volume.Path)
 	c.certificates, c.jobs = lazy[certificate.Status](c, "/skein/certificates"), lazy[cronjob.Job](c, "/skein/cron")
 	return c

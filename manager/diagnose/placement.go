@@ -38,7 +38,7 @@ func (s *service) unplaced(t api.Task, count int) Finding {
 		fix := s.update("--replicas {}", max(0, len(s.slots)-count)).WithNote("Or move the service to a network with a larger subnet.")
 		return problem("network-full", fix, "a network has no address left for %d of %d tasks", count, len(s.slots))
 	}
-	if len(usable) == 0 || len(usable) < len(nodes) && (why.Code == reason.MaxReplicas || why.Code == reason.NoHostPort) {
+	if len(usable) == 0 || len(usable) < len(nodes) && (why.Code == reason.MaxReplicas || why.Code == reason.NoHostPort || why.Code == reason.MembersApart) {
 		return s.noNode(nodes)
 	}
 	switch why.Code {
@@ -57,6 +57,8 @@ func (s *service) unplaced(t api.Task, count int) Finding {
 		limit := int(orZero(t.Spec.Placement).MaxReplicas)
 		fix := s.update("--replicas-max-per-node {}", max((len(s.slots)+len(usable)-1)/len(usable), limit+1))
 		return problem("max-replicas", fix, "%d replicas do not fit with at most %d on each suitable node (%d)", len(s.slots), limit, len(usable))
+	case reason.MembersApart:
+		return s.noNodeApart(why.Name, len(usable))
 	case reason.NoPlatform:
 		var have []string
 		for _, p := range orZero(t.Spec.Placement).Platforms {

@@ -129,7 +129,7 @@ func (s *service) check() []Finding {
 		found, current = s.checkCron()
 	}
 	if data := s.checkData(); data != nil { // what its tasks say follows from that
-		return about("service "+s.Spec.Name, data...)
+		return about("service "+s.Spec.Name, append(s.checkMembers(), data...)...)
 	}
 	found = append(found, s.checkUnhealthy()...)
 	found = append(found, s.checkSlots(current)...)
@@ -144,7 +144,7 @@ func (s *service) check() []Finding {
 	case u.State == swarm.UpdateStateRollbackCompleted:
 		found = append(found, advice("rolled-back", Fix{}.WithNote("What was changed: skein service history %s", quote(s.Spec.Name)), "the last update was taken back: %s", u.Message))
 	}
-	return about("service "+s.Spec.Name, slices.Concat(found, s.checkListeners(), s.checkRoutes(), s.checkHealth(found))...)
+	return about("service "+s.Spec.Name, slices.Concat(s.checkMembers(), found, s.checkListeners(), s.checkRoutes(), s.checkHealth(found))...)
 }
 
 // wanted reports whether a slot is more than history.

@@ -6,6 +6,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/store"
+	"skein/manager/store/memberstate"
 	"skein/manager/volumes"
 )
 
@@ -36,9 +37,10 @@ func (d *dataRules) soleWriter() string {
 	return *d.sole
 }
 
-// order is the one in which a slot's tasks are replaced, given the one that is asked for.
+// order is the one in which a slot's tasks are replaced, given the one that is asked for. Two tasks must not write to one volume,
+// nor claim to be the same member of a set.
 func (d *dataRules) order(asked swarm.UpdateOrder) swarm.UpdateOrder {
-	if asked == swarm.UpdateOrderStartFirst && d.soleWriter() != "" {
+	if asked == swarm.UpdateOrderStartFirst && (memberstate.IsMember(d.svc) || d.soleWriter() != "") {
 		return swarm.UpdateOrderStopFirst
 	}
 	return asked

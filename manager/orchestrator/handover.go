@@ -23,6 +23,8 @@ const roomPoll = 5 * time.Second
 // mayStop reports whether old may be stopped now for next, its successor. next is nil if it is about to be created.
 func (p *pass) mayStop(s *slot, old, next *store.Task, order swarm.UpdateOrder) bool {
 	switch {
+	case (next == nil || !p.serves(next)) && p.heldBySet(old):
+		return false
 	case next == nil:
 		return order == swarm.UpdateOrderStopFirst && p.takeRoomOf(s, old)
 	case p.cutOff(next) && !p.cutOff(old) && p.serves(old):

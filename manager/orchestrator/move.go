@@ -56,6 +56,9 @@ func (p *pass) drained(t *store.Task) bool {
 
 // movesAtOnce is how many slots of the service may be on their way off the node; 0 is all of them.
 func (p *pass) movesAtOnce(n *knownNode) int {
+	if p.isMember {
+		return max(1, p.replicas()) // all successors are prepared, and the set decides when a member stops
+	}
 	if set := cmp.Or(n.opts.drainParallelism, p.opts.drainParallelism, p.o.cluster.drainParallelism); set != nil {
 		return *set
 	}
@@ -148,7 +151,7 @@ func (p *pass) move(s *slot) (waits, moving bool) {
 	}
 	p.leaveOne(s)
 	if p.cannotMove(s) {
-		if p.drained(s.leave[0]) {
+		if p.drained(s.leave[0]) && !p.heldBySet(s.leave[0]) {
 			p.shutdown(s, s.leave...) // a drained node ends with no tasks
 			p.out.cut()
 		}
@@ -174,7 +177,7 @@ func (p *pass) move(s *slot) (waits, moving bool) {
 // mayLeave reports whether a task that goes on until its successor can take over is stopped now.
 func (p *pass) mayLeave(s *slot, old, next *store.Task) bool {
 	if p.drained(old) && (p.serves(next) || !p.onItsWay(s, next)) {
-		return true // a drain is an order
+		return p.serves(next) || !p.heldBySet(old) // a drain is an order, which only a member set delays
 	}
 	if !p.mustWait(s) {
 		return p.mayStop(s, old, next, swarm.UpdateOrderStartFirst)

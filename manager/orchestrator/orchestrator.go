@@ -24,6 +24,7 @@ import (
 	"skein/manager/store"
 	"skein/manager/store/adjusted"
 	"skein/manager/store/canarystate"
+	"skein/manager/store/memberstate"
 	"skein/manager/store/updatestate"
 	"skein/manager/volumes"
 	"skein/scheduler"
@@ -48,6 +49,7 @@ type Orchestrator struct {
 	unfit    map[string][]string // node → tasks for which it has no room any more
 	cluster  clusterOptions
 	ration   ration
+	members  memberTurns
 	room     int   // tasks that this step may still create
 	step     int64 // counts steps: nodes are read once in each
 }
@@ -151,6 +153,9 @@ func (o *Orchestrator) gather(view store.ReadTx, dirty loop.Keys, now time.Time)
 			if id, ok := updatestate.KeepsFallback.Name(k); ok {
 				g.of(id).whole = true
 			}
+			if id, ok := updatestate.Forced.Name(k); ok {
+				g.of(id).whole = true
+			}
 			if id, ok := adjusted.Sleepers.Name(k); ok {
 				g.of(id).whole = true
 			}
@@ -163,6 +168,7 @@ func (o *Orchestrator) gather(view store.ReadTx, dirty loop.Keys, now time.Time)
 			o.nodeChanged(view, k.ID, &g)
 		}
 	}
+	o.members.beginStep(&g)
 	return g.sorted()
 }
 
@@ -244,7 +250,7 @@ func (o *Orchestrator) reconcile(view store.ReadTx, w *work, now int64) loop.Cha
 		sum.blocked = nil
 	}
 	p := o.newPass(view, svc, sum, now)
-	if w.whole || hasCanary(view, svc.Id) || !p.loadSlots(w.slots) {
+	if w.whole || memberstate.IsMember(svc) || hasCanary(view, svc.Id) || !p.loadSlots(w.slots) {
 		*sum = *newSummary(svc, sum)
 		p = o.newPass(view, svc, sum, now)
 		p.loadAll()

@@ -8,6 +8,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/placement"
 	"skein/manager/store"
+	"skein/manager/store/memberstate"
 	"skein/runtime/reason"
 	"skein/scheduler"
 )
@@ -33,6 +34,7 @@ type pass struct {
 	wake    int64 // for the service as such
 
 	marksPredecessors bool               // all managers know Restarts.Predecessor
+	isMember          bool               // the service belongs to a member set
 	rolling           bool               // an update or a rollback is in progress
 	failedUpdate      bool               // an update, not a rollback, is paused
 	inPlace           *placement.InPlace // nil until it is needed
@@ -63,6 +65,7 @@ func (o *Orchestrator) newPass(view store.ReadTx, svc *store.Service, sum *summa
 	p.data = dataRules{view: view, svc: svc}
 	p.counts = view.Cluster().GetFeatureLevel() >= api.LevelHistory
 	p.marksPredecessors = view.Cluster().GetFeatureLevel() >= api.LevelRollouts
+	p.isMember = memberstate.IsMember(svc)
 	p.out.expect = &api.Expect{Kind: "service", Id: svc.Id, Version: svc.Meta.Version}
 	return p
 }
@@ -330,6 +333,9 @@ func (p *pass) shutdown(s *slot, tasks ...*store.Task) {
 			s.ending = map[*store.Task]bool{}
 		}
 		s.ending[t] = true
+		if p.isMember {
+			p.o.members.noteStop(t)
+		}
 		p.out.shutdown = append(p.out.shutdown, t.ID)
 	}
 	if sh := p.sum.shares[s.place]; sh.serving { // later slots of this pass must not count on these tasks

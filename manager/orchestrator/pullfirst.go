@@ -81,6 +81,9 @@ func noRoom(next *store.Task) bool {
 // othersDown reports whether a slot's task must go on because as many others as may be down at once are: they failed while its successor was
 // prepared. It does not wait for those that do not come up.
 func (p *pass) othersDown(s *slot, next *store.Task) bool {
+	if p.isMember {
+		return false // heldBySet decides
+	}
 	others := p.sum.coming
 	if p.sum.shares[s.place].coming {
 		others--

@@ -46,6 +46,7 @@ func (p *pass) rollout() bool {
 	}
 	p.rolling = true
 	cfg.Parallelism = p.parallelism(&cfg, state)
+	p.repairMembers()
 	p.startSlots(&cfg)
 	p.complete(&cfg, st, state)
 	return false
@@ -265,13 +266,17 @@ func (p *pass) startSlots(cfg *swarm.UpdateConfig) {
 		if !ok {
 			return
 		}
-		s := p.at(at)
-		p.startSlot(s, p.order())
-		sh := share{made: true, busy: true, coming: true}
-		p.noteServing(s, &sh)
-		p.sum.set(at, sh)
+		p.beginSlot(p.at(at))
 		busy++
 	}
+}
+
+// beginSlot starts a dirty slot, and counts it as busy.
+func (p *pass) beginSlot(s *slot) {
+	p.startSlot(s, p.order())
+	sh := share{made: true, busy: true, coming: true}
+	p.noteServing(s, &sh)
+	p.sum.set(s.place, sh)
 }
 
 // startSlot makes the slot's new task. Stop-first ends the old ones now, or when the new one is prepared; it runs when they ended.

@@ -19,6 +19,7 @@ import (
 	"skein/manager/store"
 	"skein/manager/store/adjusted"
 	"skein/manager/store/decision"
+	"skein/manager/store/memberstate"
 	"skein/manager/volumes"
 	"skein/manager/volumes/disks"
 	"skein/runtime/backoff"
@@ -62,6 +63,7 @@ type Placement struct {
 	changed  bool // all pending tasks must be looked at
 	forData  bool // one of them has data, so it matters to them what becomes of volumes and of other services
 	forDisks bool // one of them has a cluster volume
+	forPeers bool // one of them is kept off the nodes of other members of its set
 	waits    waits
 	joins    joins
 
@@ -212,6 +214,7 @@ func (p *Placement) update(view store.ReadTx, keys []store.Key) {
 			}
 		}
 	}
+	p.changed = p.changed || p.forPeers && slices.ContainsFunc(keys, func(k store.Key) bool { return concernsMembers(view, k) })
 	for _, id := range p.decided {
 		p.sync(view, id, view.Task(id))
 	}
@@ -348,6 +351,8 @@ type group struct {
 	home     string // volume that the node is the home of
 	shares   volumeGroup
 	bound    binding
+	memberOf string // the set that keeps it off the avoided nodes
+	avoided  []string
 	priority int
 	err      error
 }
@@ -360,8 +365,10 @@ func (p *Placement) schedule(view store.ReadTx, now time.Time) (loop.Changes, ti
 	blocked := map[string]explanation{} // need → why nothing of it found room
 	room := preemption{now: now, frozen: map[string]bool{}, p: p, view: view, w: &w}
 	homes := groupHomes{view: view, catalog: catalog}
+	apart := p.newSeparation(view, groups)
 	for _, g := range groups {
 		homes.pin(g)
+		apart.narrow(g)
 		if w.moveHomes(view, g) {
 			continue
 		}
@@ -370,13 +377,14 @@ func (p *Placement) schedule(view store.ReadTx, now time.Time) (loop.Changes, ti
 		if !full && g.err == nil {
 			p.rankFailures(view, g.tasks[0], now)
 			if nodes = p.placeTogether(&homes, g); len(nodes) < g.Count {
-				refused = g.bound.explain(&g.Group, p.sched.Refusals(&g.Group))
+				refused = g.explain(p.sched.Refusals(&g.Group))
 				// A later group may still fit: into room that waiting tasks gave back, or into its own slots' places within the limit.
 				if len(g.waiting) == 0 && g.Req.MaxPerNode == 0 {
 					blocked[g.need] = refused
 				}
 			}
 		}
+		apart.note(g, nodes)
 		why := g.why(view, refused)
 		if len(nodes) < g.Count && g.err == nil {
 			why = suggestStopFirst(view, g.tasks[len(nodes)], why)
@@ -444,6 +452,7 @@ func (p *Placement) groups(view store.ReadTx, catalog *volumes.Catalog, now time
 	type key struct {
 		revision
 		binding
+		member string // the task, since each member of a set has other nodes to avoid
 	}
 	p.forData, p.forDisks = p.forData && !p.changed, p.forDisks && !p.changed
 	byKey := map[key]*group{}
@@ -452,6 +461,7 @@ func (p *Placement) groups(view store.ReadTx, catalog *volumes.Catalog, now time
 		if _, open := p.waits.open[service]; !open && !p.changed {
 			continue
 		}
+		isMember := memberstate.IsMember(view.Service(service))
 		for _, t := range p.due(view, ids, now) {
 			var b binding
 			if err := store.Try(func() { b = bindingOf(view, catalog, t) }); err != nil {
@@ -459,7 +469,10 @@ func (p *Placement) groups(view store.ReadTx, catalog *volumes.Catalog, now time
 			}
 			p.forData = p.forData || b.wait != "" || b.volume != "" || b.shares.name != "" || b.csi
 			p.forDisks = p.forDisks || b.csi
-			k := key{revision{t.ServiceID, t.Revision}, b}
+			k := key{revision: revision{t.ServiceID, t.Revision}, binding: b}
+			if isMember {
+				k.member = t.ID
+			}
 			g := byKey[k]
 			if g == nil {
 				r := p.requirements(view, t)

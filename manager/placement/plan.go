@@ -6,6 +6,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/load"
 	"skein/manager/store"
+	"skein/manager/store/memberstate"
 	"skein/manager/volumes"
 	"skein/scheduler"
 )
@@ -43,6 +44,9 @@ func Plan(view store.ReadTx, service string) []Move {
 
 // mayMove: a service with one replica might not bear two side by side, so it moves only if it says so.
 func mayMove(svc *store.Service) bool {
+	if memberstate.IsMember(svc) {
+		return false // a move would run the member twice
+	}
 	label := svc.Spec.Labels[LabelRebalance]
 	strategy, _ := wishes(svc)
 	r := svc.Spec.Mode.Replicated

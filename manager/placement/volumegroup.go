@@ -51,11 +51,8 @@ type groupHomes struct {
 
 func (h *groupHomes) of(g volumeGroup) groupHome {
 	if h.known == nil {
-		h.stacks, h.known = map[string][]*store.Service{}, map[volumeGroup]groupHome{}
-		for _, svc := range h.view.Services() {
-			stack := svc.Spec.Labels[api.StackLabel]
-			h.stacks[stack] = append(h.stacks[stack], svc)
-		}
+		h.stacks = servicesByStack(h.view)
+		h.known = map[volumeGroup]groupHome{}
 	}
 	home, ok := h.known[g]
 	if !ok {
@@ -70,6 +67,15 @@ func (h *groupHomes) of(g volumeGroup) groupHome {
 		h.known[g] = home
 	}
 	return home
+}
+
+func servicesByStack(view store.ReadTx) map[string][]*store.Service {
+	stacks := map[string][]*store.Service{}
+	for _, svc := range view.Services() {
+		stack := svc.Spec.Labels[api.StackLabel]
+		stacks[stack] = append(stacks[stack], svc)
+	}
+	return stacks
 }
 
 // byVolumes looks for the members' volumes, and for the homes of those that have no record yet in their whole stack: a deploy may write the

@@ -13,6 +13,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/backup"
+	"skein/manager/api/memberset"
 	"skein/manager/api/runflags"
 	"skein/manager/api/stackvolume"
 	"skein/manager/api/volume"
@@ -161,6 +162,7 @@ var harmlessOptions = []string{
 	"skein.comment", "skein.hook", "skein.drain.order", "skein.drain.parallelism", "skein.drain.timeout", "skein.network.grow", "skein.node.down-grace",
 	"skein.node.end-after", "skein.placement.strategy", "skein.rebalance", "skein.replace.rate", "skein.volume.group", "skein.volume.home",
 	stackvolume.Label,
+	memberset.Label, // a set ends at its stack, and an admin can force a drain
 }
 
 // harmlessGroups are such labels too, with all that begin with their name and a dot.

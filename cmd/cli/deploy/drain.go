@@ -12,20 +12,25 @@ import (
 
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
+	"skein/manager/api/memberset"
 	"skein/manager/api/printable"
 	"skein/manager/api/project"
 	"skein/runtime/backoff"
 )
 
-// ExtendNodeUpdate has a drain first name the services that will lose their last replica, and gives it --yes and --wait.
+// ExtendNodeUpdate has a drain first name the services that will lose their last replica, and gives it --yes, --wait and --force.
 func ExtendNodeUpdate(c daemon.Client, cmd *cobra.Command) {
 	update := cmd.RunE
 	yes := cmd.Flags().BoolP("yes", "y", false, "Do not ask before a drain stops the last replica of a service")
 	wait := cmd.Flags().Bool("wait", false, "With --availability drain: wait until the node's tasks have ended")
+	force := cmd.Flags().Bool("force", false, "With --availability drain: stop the members of a set although another is missing")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if availability, _ := cmd.Flags().GetString("availability"); availability != string(swarm.NodeAvailabilityDrain) {
 			if *wait {
 				return errors.New("--wait needs --availability drain")
+			}
+			if *force {
+				return errors.New("--force needs --availability drain")
 			}
 			return update(cmd, args)
 		}
@@ -34,6 +39,12 @@ func ExtendNodeUpdate(c daemon.Client, cmd *cobra.Command) {
 			return err
 		}
 		r := newRun(c, cmd)
+		r.options.Force = *force
+		if *force {
+			if err := cmd.Flags().Set("label-add", memberset.LabelForceDrain+"=on"); err != nil {
+				return err
+			}
+		}
 		var node swarm.Node
 		if err := r.Get(cmd, "/nodes/"+url.PathEscape(args[0]), &node); err != nil {
 			return err
@@ -50,7 +61,7 @@ func ExtendNodeUpdate(c daemon.Client, cmd *cobra.Command) {
 
 // announceDrain warns of the services that a drain takes down. A drain is an order: only the user's own answer holds it back.
 func (r *run) announceDrain(nodeID string, ask bool) error {
-	warnings, err := r.lastReplicas(nodeID)
+	warnings, err := r.drainWarnings(nodeID)
 	if err != nil {
 		warnings = append(warnings, "warning: cannot tell which services the drain will stop: "+err.Error())
 	}
@@ -65,11 +76,16 @@ func (r *run) announceDrain(nodeID string, ask bool) error {
 	return errors.New("the node was not drained")
 }
 
-// lastReplicas returns a warning for each service that runs only on the node, and whose tasks would find no other.
-func (r *run) lastReplicas(nodeID string) (warnings []string, _ error) {
+// drainWarnings names the members of sets that will stay, and each service that runs only on the node and would find no other.
+func (r *run) drainWarnings(nodeID string) (warnings []string, _ error) {
 	var plan project.Plan
 	if err := r.read(http.MethodPost, "/skein/drains/"+nodeID+"/plan", nil, &plan); err != nil {
 		return nil, err
+	}
+	if !r.options.Force {
+		for _, held := range plan.Held {
+			warnings = append(warnings, "warning: the drain will wait: "+held+"; --force stops it anyway")
+		}
 	}
 	for _, change := range plan.Changes {
 		if slices.ContainsFunc(change.Tasks, func(t project.TaskChange) bool { return t.To != "" }) {

@@ -28,6 +28,7 @@ func TestDrainNamesLastReplicas(t *testing.T) {
 		"one task moves":    {plan: planOf(unfit, project.TaskChange{To: "b"}), answer: "n"},
 		"another one runs":  {plan: planOf(unfit), other: taskOn("b", "running", "running"), answer: "n"},
 		"the other is lost": {plan: planOf(unfit), other: taskOn("b", "running", "shutdown"), named: true},
+		"a member is held":  {plan: project.Plan{Held: []string{"shop_web.1"}}, answer: "n", named: true, refused: true},
 		"without a plan":    {plan: errdefs.ErrNotFound},
 	} {
 		r, printed := script{"/skein/drains/a/plan": {tc.plan}, "/tasks": {[]swarm.Task{taskOn("a", "running", "running"), tc.other}}}.run(t)

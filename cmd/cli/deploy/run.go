@@ -74,6 +74,7 @@ func (r *run) withOptionFlags() *run {
 func (r *run) withStartFlags() *run {
 	r.cmd.Flags().BoolVarP(&r.detach, "detach", "d", false, "Do not wait for the verdict")
 	r.cmd.Flags().BoolVar(&r.options.Supersede, "supersede", false, "End a deploy of the stack that is in progress")
+	r.cmd.Flags().BoolVar(&r.options.Force, "force", false, "Replace the healthy members of a set although another is missing")
 	r.cmd.Flags().DurationVar(&r.waitTurn, "wait-turn", 0, "Wait up to this long for other deploys of the stack, instead of failing")
 	return r.withOptionFlags().withWatchFlags()
 }

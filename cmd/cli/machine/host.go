@@ -84,7 +84,11 @@ func (h *host) api() *client.Client {
 
 // get reads one of Skein's own routes.
 func (h *host) get(ctx context.Context, path string, into any) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://skein"+path, nil)
+	return h.ask(ctx, http.MethodGet, path, into)
+}
+
+func (h *host) ask(ctx context.Context, method, path string, into any) error {
+	req, err := http.NewRequestWithContext(ctx, method, "http://skein"+path, nil)
 	if err != nil {
 		return err
 	}

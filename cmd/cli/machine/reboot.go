@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
+	"skein/manager/api/memberset"
 )
 
 // rebooting is one run of "machine reboot".
@@ -21,6 +22,7 @@ type rebooting struct {
 	progress
 	nodes   []swarm.Node
 	timeout time.Duration
+	force   bool
 }
 
 func rebootCommand(d daemon.Client) *cobra.Command {
@@ -32,6 +34,7 @@ func rebootCommand(d daemon.Client) *cobra.Command {
 	}
 	agreed := consentFlags(cmd)
 	cmd.Flags().DurationVar(&r.timeout, "timeout", 15*time.Minute, "Time for a machine to come back, and for the services to recover")
+	cmd.Flags().BoolVar(&r.force, "force", false, "Stop the members of a set although another is missing")
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		r.out = cmd.OutOrStdout()
 		if r.nodes, err = listNodes(d, cmd); err != nil {
@@ -106,13 +109,17 @@ func (r *rebooting) reboot(ctx context.Context, n swarm.Node) error {
 		}
 	}
 	before, listErr := running(ctx, c)
-	if err = errors.Join(err, listErr); err != nil {
+	forceDrain, membersErr := r.checkMembers(ctx, c, n.ID)
+	if err = errors.Join(err, listErr, membersErr); err != nil {
 		return h.failed("it is not rebooted", err)
 	}
 	r.say(nameOf(n), "draining")
 	err = c.update(ctx, n.ID, func(s *swarm.NodeSpec) {
 		s.Labels[labelRebooting] = cmp.Or(s.Labels[labelRebooting], string(s.Availability))
 		s.Availability = swarm.NodeAvailabilityDrain
+		if forceDrain {
+			s.Labels[memberset.LabelForceDrain] = "on"
+		}
 	})
 	if err == nil {
 		err = c.awaitEmpty(ctx, n.ID, drainLimit)

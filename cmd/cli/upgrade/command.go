@@ -62,6 +62,7 @@ func Command(c daemon.Client) *cobra.Command {
 	f.BoolVar(&o.plan, "plan", false, "Show the steps and change nothing")
 	f.StringSliceVar(&o.only, "node", nil, "Only these nodes, even if they are down")
 	f.StringSliceVar(&o.skip, "skip", nil, "Leave these nodes out")
+	f.BoolVar(&o.force, "force", false, "Upgrade the node of a member of a set although another member is missing")
 	f.StringVar(&o.ssh, "ssh", "ssh", "Command that logs in at a node's address, as root or as a user of sudo")
 	f.StringVar(&o.exec, "exec", "", "Shell command that installs on one node and restarts its daemon")
 	f.DurationVar(&o.timeout, "timeout", 5*time.Minute, "Time for one node to install and become healthy")

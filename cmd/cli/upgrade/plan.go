@@ -5,10 +5,16 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+
+	"skein/manager/api/memberset"
+	"skein/manager/api/printable"
 )
 
-// selection is --node and --skip: names or IDs.
-type selection struct{ only, skip []string }
+// selection is --node and --skip, with names or IDs, and --force.
+type selection struct {
+	only, skip []string
+	force      bool
+}
 
 func (n node) in(names []string) bool {
 	return slices.Contains(names, n.Name) || slices.Contains(names, n.ID)
@@ -45,6 +51,12 @@ func plan(s state, r *Release, sel selection) ([]node, error) {
 		// One or two managers never have one to spare; warnings says so.
 		if all, healthy := s.managers(); healthy < all && healthy-1 <= all/2 {
 			return nil, fmt.Errorf("only %d of %d managers are healthy: a restart of %s would lose the quorum; mend or remove the others first", healthy, all, steps[0].Name)
+		}
+	}
+	if len(steps) > 0 && !sel.force {
+		// Containers outlive the restart of their daemon, but not every upgrade that fails.
+		if holds := memberset.LastingHolds(s.sets, steps[0].ID); len(holds) > 0 {
+			return nil, fmt.Errorf("%s, and node %s runs another: bring it back first, or use --force", printable.Line(holds[0].Cause()), steps[0].Name)
 		}
 	}
 	return steps, nil

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net"
+	"slices"
 	"time"
 
 	"github.com/containerd/errdefs"
@@ -11,6 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
+	"skein/manager/api/endpoint"
+	"skein/manager/api/memberset"
 	"skein/manager/api/printable"
 )
 
@@ -22,6 +25,7 @@ type state struct {
 	nodes    []node
 	services map[string]swarm.ServiceStatus // by name, without jobs
 	level    uint32                         // 0: the managers are too old to say
+	sets     []memberset.Set
 	risesAt  time.Time
 	autolock bool
 }
@@ -70,6 +74,11 @@ func readState(c daemon.Client, cmd *cobra.Command) (state, error) {
 	for _, v := range services {
 		if v.ServiceStatus != nil && v.Spec.Mode.ReplicatedJob == nil && v.Spec.Mode.GlobalJob == nil {
 			s.services[v.Spec.Name] = *v.ServiceStatus
+		}
+	}
+	if slices.ContainsFunc(services, func(v swarm.Service) bool { return v.Spec.Labels[memberset.Label] != "" }) {
+		if err := c.Get(cmd, endpoint.ListMemberSets.Path, &s.sets); err != nil {
+			return state{}, err
 		}
 	}
 	return s, nil

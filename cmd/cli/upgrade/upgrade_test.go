@@ -15,11 +15,19 @@ import (
 	"time"
 
 	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api/memberset"
 )
 
 // TestRollout has the managers a (which leads), b and c, and the worker d.
 func TestRollout(t *testing.T) {
 	cDown := func(s *state) { s.nodes[2].Problem = "down" }
+	memberMissing := func(s *state) {
+		s.sets = []memberset.Set{{Members: []memberset.Member{
+			{Name: "db.1", NodeID: "b", State: memberset.Missing},
+			{Name: "db.2", NodeID: "d", State: memberset.Healthy},
+		}}}
+	}
 	for _, c := range []struct {
 		name        string
 		selection   selection
@@ -36,6 +44,8 @@ func TestRollout(t *testing.T) {
 		{name: "no manager to spare", before: cDown, selection: selection{skip: []string{"c"}}, cause: "lose the quorum"},
 		{name: "repair", before: func(s *state) { cDown(s); s.nodes[2].Version = "2" }, selection: selection{only: []string{"b", "c"}}, want: "cb"},
 		{name: "worker left out", before: func(s *state) { s.nodes[3].Problem = "down" }, selection: selection{skip: []string{"d"}}, want: "bca"},
+		{name: "member missing", before: memberMissing, want: "bca", cause: "db.1"},
+		{name: "member missing, forced", before: memberMissing, selection: selection{force: true}, want: "bcad"},
 		{name: "unknown name", selection: selection{skip: []string{"x"}}, cause: `no node "x"`},
 		{name: "level has risen", before: func(s *state) { s.level = 7 }, cause: "feature level 7"},
 		{name: "other architecture", before: func(s *state) { s.nodes[3].Arch = "arm64" }, cause: `for "arm64"`},
@@ -70,7 +80,7 @@ func TestRollout(t *testing.T) {
 					if c.later != nil && time.Since(start) >= 5*time.Second {
 						c.later(&s)
 					}
-					return state{level: s.level, nodes: slices.Clone(s.nodes), services: maps.Clone(s.services)}, nil
+					return state{level: s.level, sets: s.sets, nodes: slices.Clone(s.nodes), services: maps.Clone(s.services)}, nil
 				}
 				_, err := r.run(t.Context())
 				if got != c.want || (err == nil) != (c.cause == "") || !strings.Contains(fmt.Sprint(err), c.cause) {

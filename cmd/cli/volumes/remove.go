@@ -128,6 +128,11 @@ func moveAway(c daemon.Client, cmd *cobra.Command, node string) error {
 			names = append(names, v.Name)
 		}
 	}
+	if len(names) > 0 {
+		if err := checkMembers(c, cmd, all[0].Copies[0].NodeID); err != nil {
+			return err
+		}
+	}
 	return moveRunning(c, cmd, names, "")
 }
 

@@ -17,6 +17,7 @@ import (
 	"skein/manager/api/cronjob"
 	"skein/manager/api/hostaddr"
 	"skein/manager/api/load"
+	"skein/manager/api/memberset"
 	"skein/manager/api/preview"
 	"skein/manager/api/project"
 	"skein/manager/api/rollout"
@@ -54,6 +55,8 @@ var groups = []group{
 	{rollout.LabelCompareAnswers, "service", single(rollout.LabelCompareAnswers, onOrOff)},
 	{api.LabelFreeze, "service", single(api.LabelFreeze, onOrOff)},
 	{api.LabelFreeze, "cluster", single(api.LabelFreeze, onOrOff)},
+	{memberset.Label, "service", single(memberset.Label, setName)},
+	{memberset.LabelForceDrain, "node", single(memberset.LabelForceDrain, onOrOff)},
 	{project.LabelHook, "service", single(project.LabelHook, project.CheckHook)},
 	{preview.LabelDomain, "cluster", single(preview.LabelDomain, preview.CheckDomain)},
 	{preview.LabelAllow, "cluster", single(preview.LabelAllow, func(v string) error { _, err := preview.ParseAllow(v); return err })},
@@ -124,6 +127,9 @@ func LabelLevel(kind string, labels map[string]string, level uint32) error {
 		}
 		// An older manager would take a template for the name of a volume. After a key that it does not know, it would read no policy at all.
 		if protectsVolume && (volume.IsTemplate(key) || strings.HasSuffix(key, "."+volume.KeyEnabled)) {
+			needed = api.LevelRollouts
+		}
+		if key == memberset.Label {
 			needed = api.LevelRollouts
 		}
 		if level < needed && Has(kind, key) {

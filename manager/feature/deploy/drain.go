@@ -10,10 +10,12 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
+	"skein/manager/api/memberset"
 	"skein/manager/api/project"
 	"skein/manager/api/volume"
 	"skein/manager/feature"
 	"skein/manager/feature/deploy/forecast"
+	"skein/manager/orchestrator"
 	"skein/manager/store"
 	"skein/manager/volumes"
 )
@@ -32,6 +34,8 @@ func (s *server) planDrain(ctx context.Context, r feature.Request) (project.Plan
 	}
 	ids, before := map[string]string{}, map[string]forecast.Tasks{} // by name; by id
 	var staying []volume.Planned
+	var sets []memberset.Set
+	var nodeID string
 	_, err = cluster.Update(ctx, func(tx store.WriteTx) error {
 		node, err := tx.FindNode(r.Ref)
 		if err != nil {
@@ -43,6 +47,8 @@ func (s *server) planDrain(ctx context.Context, r feature.Request) (project.Plan
 			}
 		}
 		staying = volumes.Open(tx, nil).Drained(node)
+		sets = orchestrator.MemberSets(tx, time.Now())
+		nodeID = node.Id
 		node = proto.CloneOf(node)
 		node.Availability = string(swarm.NodeAvailabilityDrain)
 		tx.Add(&api.Change{Kind: &api.Change_PutNode{PutNode: node}})
@@ -58,6 +64,8 @@ func (s *server) planDrain(ctx context.Context, r feature.Request) (project.Plan
 		return project.Plan{}, err
 	}
 	err = cluster.View(func(tx store.ReadTx) {
+		plan.Held = heldOnNode(sets, orchestrator.MemberSets(tx, time.Now()), nodeID)
+		plan.Warnings = append(plan.Warnings, plan.Held...)
 		for _, name := range keys(ids) {
 			if tasks, _ := forecast.Compare(tx, before[ids[name]], forecast.TasksOf(tx, ids[name])); tasks != nil {
 				plan.Changes = append(plan.Changes, project.Change{Kind: kindService, Name: name, Action: project.Update, Tasks: tasks})

@@ -80,6 +80,7 @@ func forgetStack(tx store.WriteTx, d store.Document[stack]) {
 func Forget(tx store.WriteTx, name string) {
 	if last := loadLatest(tx, name); last != nil {
 		last.dropPlan(tx)
+		last.endForce(tx)
 		tx.Add(active.Delete(last.ID))
 	}
 	if d := stacks.Get(tx, name); d.Version != 0 {

@@ -180,8 +180,9 @@ func (p *pass) judgeStep(st *step) *failure {
 func (p *pass) observe(st *step, svc *store.Service, since time.Time) updateStatus {
 	status := readStatus(p.tx, svc, since, p.now)
 	if p.excusesShortage(st, svc, status) {
-		status.excuse(st.changes() && p.State != project.RollingBack)
+		status.excuse(st.changes() && p.State != project.RollingBack && !p.givesUpOn(svc))
 	}
+	p.explainHold(svc, &status)
 	p.judgeAnswers(st, svc, &status)
 	p.status[st.Name] = status
 	p.wakeAt(status.Wake)
@@ -204,6 +205,9 @@ func (p *pass) startSteps() {
 		st.State, st.Written, p.Progress = project.Running, p.now, p.now
 		p.wakeAt(p.now)
 		p.wakeService(st)
+		if p.Options.Force {
+			force(p.tx, p.target.Services[st.Name])
+		}
 		if svc := p.target.Services[st.Name]; st.Action != "" {
 			p.write(p.tx, st, svc)
 			p.logStep(st, svc.ID)
@@ -224,6 +228,8 @@ func (p *pass) awaited(st *step) string {
 			continue
 		case condition == written:
 			met = !other.Written.IsZero()
+		case condition != project.Completed && p.repairsMember(st):
+			continue
 		case !observed || other.State == project.Failed:
 		case condition == project.Completed:
 			met = status.Completed >= status.Wanted || status.Excused > 0 && status.Done && !st.changes()

@@ -119,7 +119,11 @@ func (p *planner) run(ctx context.Context) error {
 	if req.earlier != nil {
 		p.rec.Source = project.FromRollback
 	}
-	for _, part := range []func(context.Context) error{p.planPreview, p.planNetworks, p.planData, p.planBinds, p.planServices, p.planFiles, p.planTasks, p.planVolumes} {
+	parts := []func(context.Context) error{
+		p.planPreview, p.planNetworks, p.planData, p.planBinds, p.planServices, p.planFiles,
+		p.warnOfMissingMembers, p.planTasks, p.warnOfSharedNodes, p.planVolumes,
+	}
+	for _, part := range parts {
 		if err := part(ctx); err != nil {
 			return err
 		}
@@ -210,7 +214,12 @@ func (p *planner) simulate(ctx context.Context, wave []*step, ids map[string]str
 		if svc.Spec != nil {
 			svc.Spec = p.withoutCanary(svc)
 		}
-		if _, err := p.cluster.Update(ctx, func(tx store.WriteTx) error { p.rec.write(tx, st, svc); return nil }); err != nil {
+		_, err := p.cluster.Update(ctx, func(tx store.WriteTx) error {
+			force(tx, svc) // the plan lists all that will happen in the end, and is the same with --force
+			p.rec.write(tx, st, svc)
+			return nil
+		})
+		if err != nil {
 			return about(kindService, st.Name, err)
 		}
 		changed = append(changed, ids[st.Name])

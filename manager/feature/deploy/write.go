@@ -121,6 +121,7 @@ func (r *record) end(tx store.WriteTx, state project.State, cause *project.Cause
 		r.Policies = nil
 	}
 	r.dropPlan(tx)
+	r.endForce(tx)
 	tx.Add(active.Delete(r.ID))
 	r.notify(tx, stacks.Get(tx, r.Stack).Value.Notify)
 }

@@ -9,6 +9,7 @@ import (
 	"skein/manager/api/volume"
 	"skein/manager/placement"
 	"skein/manager/store"
+	"skein/manager/store/memberstate"
 	"skein/runtime/errkind"
 )
 
@@ -58,7 +59,7 @@ type candidate struct {
 	hasPart bool
 	// carriesQuorum: without it there is no leader. As it is the witness too, nobody would renew the lease of the healthy primary.
 	carriesQuorum bool
-	// hasOtherSlot: a failover to it would put two replicas on one machine.
+	// hasOtherSlot: a failover to it would put two replicas, or two members of a set, on one machine.
 	hasOtherSlot bool
 	copies       int
 }
@@ -106,11 +107,12 @@ func (s *volumeSet) chooseNode(source primary, now time.Time) (*store.Node, erro
 		if s.unfitReason(n, source) != "" {
 			continue
 		}
+		hasMember := func(svc *store.Service) bool { return memberstate.HasMemberOn(s.tx, svc, n.Id) }
 		candidates = append(candidates, candidate{
 			node:          n,
 			hasPart:       slices.Contains(s.records[source[0].Name].Holders, n.Id),
 			carriesQuorum: carriesQuorum(s.tx, n.Id),
-			hasOtherSlot:  s.otherSlotOn(n.Id) != nil,
+			hasOtherSlot:  s.otherSlotOn(n.Id) != nil || slices.ContainsFunc(s.services, hasMember),
 			copies:        copies[n.Id],
 		})
 	}

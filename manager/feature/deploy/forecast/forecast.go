@@ -18,6 +18,7 @@ import (
 	"skein/manager/orchestrator"
 	"skein/manager/placement"
 	"skein/manager/store"
+	"skein/manager/store/memberstate"
 )
 
 const (
@@ -117,6 +118,9 @@ func (c *Cluster) longestPause(serviceIDs []string) (pause time.Duration) {
 	c.View(func(tx store.ReadTx) {
 		for _, id := range serviceIDs {
 			svc := tx.Service(id)
+			if memberstate.IsMember(svc) { // a drain waits for other members to settle
+				pause = max(pause, horizon)
+			}
 			if svc == nil || svc.UpdateStatus == nil || svc.UpdateStatus.Completed != 0 {
 				continue
 			}

@@ -1,0 +1,142 @@
+// This file is what plans and deploys say and do about member sets. The orchestrator enforces their rule.
+
+package deploy
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"skein/manager/api/memberset"
+	"skein/manager/feature"
+	"skein/manager/orchestrator"
+	"skein/manager/store"
+	"skein/manager/store/memberstate"
+	"skein/manager/store/updatestate"
+)
+
+func (s *server) listMemberSets(context.Context, feature.Request) (sets []memberset.Set, _ error) {
+	err := s.Store.View(func(tx store.ReadTx) { sets = orchestrator.MemberSets(tx, time.Now()) })
+	return sets, err
+}
+
+// warnOfMissingMembers runs before the forecast, in which every task that has a node becomes healthy.
+func (p *planner) warnOfMissingMembers(context.Context) error {
+	if p.Force {
+		return nil
+	}
+	p.view(func(tx store.ReadTx) {
+		for _, st := range p.rec.Steps {
+			have, want := tx.ServiceByName(st.Name), p.target.Services[st.Name].Spec
+			if have == nil || want == nil || want.Labels[memberset.Label] == "" || !orchestrator.ReplacesTasks(have.Spec, want) {
+				continue
+			}
+			set, _ := orchestrator.MemberSetOf(tx, have, time.Now())
+			for _, m := range set.Members {
+				if hold := set.Holds(m); m.ServiceID == have.Id && hold != nil && hold.Lasts() {
+					p.warn(hold.Cause() + ": the healthy members are replaced only once it is back, unless you deploy with --force")
+				}
+			}
+		}
+	})
+	return nil
+}
+
+// warnOfSharedNodes names the members that are on one node after the forecast.
+func (p *planner) warnOfSharedNodes(context.Context) error {
+	p.view(func(tx store.ReadTx) {
+		planned := func(m memberset.Member) bool { return p.rec.step(tx.Service(m.ServiceID).Name) != nil }
+		for _, set := range orchestrator.MemberSets(tx, time.Now()) {
+			if !slices.ContainsFunc(set.Members, planned) {
+				continue
+			}
+			for _, m := range set.Members {
+				if names := namesOn(set, m.NodeID); m.NodeID != "" && len(names) > 1 {
+					p.warn(fmt.Sprintf(`members %s of set %s share node %s, and would fail together: move a member's volume to a free node with "skein volume mv --live"; `+
+						"a member without a volume moves at its next update", strings.Join(names, " and "), set.Name, m.Node))
+				}
+			}
+		}
+	})
+	return nil
+}
+
+func namesOn(set memberset.Set, nodeID string) (names []string) {
+	for _, m := range set.Members {
+		if m.NodeID == nodeID {
+			names = append(names, m.Name)
+		}
+	}
+	return names
+}
+
+// heldOnNode says why members would stay on a drained node, given the sets before and after the forecast of the drain.
+func heldOnNode(before, after []memberset.Set, nodeID string) (held []string) {
+	for _, hold := range memberset.LastingHolds(before, nodeID) {
+		held = append(held, hold.String())
+	}
+	if held != nil {
+		return held
+	}
+	for _, hold := range memberset.LastingHolds(after, nodeID) {
+		held = append(held, fmt.Sprintf("%s keeps running, because the drain takes down %s, another member of set %s", hold.Member.Name, hold.For.Name, hold.Set))
+	}
+	return held
+}
+
+// force lets the members of a service go although others are missing, until endForce.
+func force(tx store.WriteTx, want service) {
+	if want.Spec != nil && (want.Spec.Labels[memberset.Label] != "" || memberstate.IsMember(tx.Service(want.ID))) {
+		tx.Add(updatestate.Forced.Put(want.ID, true))
+	}
+}
+
+// endForce is for the verdict. A rollback before it is forced too, or it would wait for the same missing member.
+func (r *record) endForce(tx store.WriteTx) {
+	if !r.Options.Force {
+		return
+	}
+	for _, svc := range revisions.Get(tx, r.ID).Value.Services {
+		if updatestate.Has(tx, updatestate.Forced, svc.ID) {
+			tx.Add(updatestate.Forced.Delete(svc.ID))
+		}
+	}
+}
+
+func (p *pass) memberSetOf(svc *store.Service) memberset.Set {
+	set, lookAgain := orchestrator.MemberSetOf(p.tx, svc, p.now)
+	if lookAgain != 0 {
+		p.wakeAt(time.Unix(0, lookAgain))
+	}
+	return set
+}
+
+// explainHold says which member the update of a service waits for.
+func (p *pass) explainHold(svc *store.Service, status *updateStatus) {
+	for _, hold := range p.memberSetOf(svc).Waits() {
+		if hold.Member.ServiceID != svc.Id || status.Done {
+			continue
+		}
+		status.Detail = "waits: " + hold.Cause()
+		if hold.Lasts() {
+			status.Detail += "; bring it back, or deploy with --force"
+		}
+	}
+}
+
+// givesUpOn reports whether a forced deploy may succeed without a task of the service, because other members of its set run.
+func (p *pass) givesUpOn(svc *store.Service) bool {
+	serves := func(m memberset.Member) bool { return m.ServiceID != svc.Id && m.State.Serves() }
+	return p.Options.Force && slices.ContainsFunc(p.memberSetOf(svc).Members, serves)
+}
+
+// repairsMember reports whether a step has a missing member for which another step of the deploy is held. It must then not wait for the
+// services that it depends on, or the two would wait for each other.
+func (p *pass) repairsMember(st *step) bool {
+	svc := p.service(st.Name)
+	set := p.memberSetOf(svc)
+	missing := func(m memberset.Member) bool { return m.ServiceID == svc.Id && m.State == memberset.Missing }
+	return slices.ContainsFunc(set.Members, missing) && len(set.Waits()) > 0
+}

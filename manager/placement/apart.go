@@ -1,0 +1,205 @@
+package placement
+
+import (
+	"slices"
+	"strings"
+
+	"skein/manager/api"
+	"skein/manager/store"
+	"skein/manager/store/adjusted"
+	"skein/manager/store/memberstate"
+	"skein/runtime/reason"
+	"skein/scheduler"
+)
+
+// This file keeps the members of a set on different nodes, and lets services that look like members prefer that. It only narrows the choice
+// for a task that has one: data comes first, and no running task is moved.
+
+// separation finds the nodes that tasks have to avoid, during one pass.
+type separation struct {
+	p       *Placement
+	view    store.ReadTx
+	stacks  map[string][]*store.Service // nil until it is needed
+	decided map[slotID]string           // the nodes of this pass, which the view does not show
+}
+
+func (p *Placement) newSeparation(view store.ReadTx, groups []*group) *separation {
+	s := &separation{p: p, view: view, decided: map[slotID]string{}}
+	p.forPeers = p.forPeers && !p.changed
+	for _, g := range groups {
+		// A task that can only go to its data has its node before any other chooses.
+		if g.Node != "" {
+			s.note(g, []string{g.Node})
+		}
+	}
+	return s
+}
+
+// concernsMembers reports whether a change may have freed the node of a member.
+func concernsMembers(view store.ReadTx, k store.Key) bool {
+	return k.Kind == store.KindService || k.Kind == store.KindTask && memberstate.IsMember(view.Service(k.ServiceID))
+}
+
+// note records the node of a group's first task. The tasks that are kept apart have a group each.
+func (s *separation) note(g *group, nodes []string) {
+	if len(nodes) > 0 {
+		s.decided[slotID{g.Service, g.tasks[0].Slot}] = nodes[0]
+	}
+}
+
+// narrow keeps a group off the nodes of its peers.
+func (s *separation) narrow(g *group) {
+	svc := s.view.Service(g.Service)
+	if svc == nil || g.Node != "" || g.err != nil {
+		return
+	}
+	g.err = store.Try(func() {
+		if memberstate.IsMember(svc) {
+			s.separateMember(g, svc)
+		} else if g.Strategy == scheduler.Spread && s.isSingleWithVolume(svc) {
+			s.preferFewestPeers(g, s.countPeers(g, func(other *store.Service) bool { return looksAlike(svc, other) }))
+		}
+	})
+}
+
+func (s *separation) separateMember(g *group, svc *store.Service) {
+	key, t := memberstate.SetOf(svc), g.tasks[0]
+	peers := s.countPeers(g, func(other *store.Service) bool { return memberstate.SetOf(other) == key })
+	own := memberstate.NodeOf(s.view.TasksBySlot(svc.Id, t.Slot, ""))
+	hadNode := t.Restarts.GetAttempts() > 0 || t.Restarts.GetPredecessor() == api.Predecessor_SERVING
+	if own == "" && hadNode {
+		// The cluster keeps no ended tasks, so any of these nodes may have been its own.
+		s.preferFewestPeers(g, peers)
+		return
+	}
+	if fewest, fits := s.fewestPeers(g, peers); !fits || fewest > 0 {
+		// It may have shared its node since before the set was declared. To stay there is better than not to run.
+		delete(peers, own)
+	}
+	g.avoid(peers, 0)
+	g.memberOf = key.Name
+	s.p.forPeers = true
+}
+
+// preferFewestPeers narrows a group only to nodes that are known to take it.
+func (s *separation) preferFewestPeers(g *group, peers map[string]int) {
+	if len(peers) == 0 {
+		return
+	}
+	if fewest, fits := s.fewestPeers(g, peers); fits {
+		g.avoid(peers, fewest)
+	}
+}
+
+// fewestPeers returns the lowest count among the fit nodes that have room for a task of the group.
+func (s *separation) fewestPeers(g *group, peers map[string]int) (fewest int, fits bool) {
+	for _, n := range s.view.Nodes() {
+		better := !fits || peers[n.Id] < fewest
+		if better && !n.Conditions().Unfit() && s.p.sched.Fits(&g.Group, s.p.sched.Number(n.Id)) {
+			fewest = peers[n.Id]
+			fits = true
+		}
+	}
+	return fewest, fits
+}
+
+// countPeers counts by node the other slots of the stack's services for which isPeer holds.
+func (s *separation) countPeers(g *group, isPeer func(*store.Service) bool) map[string]int {
+	peers := map[string]int{}
+	for _, other := range s.stackOf(s.view.Service(g.Service)) {
+		if !isPeer(other) {
+			continue
+		}
+		for _, tasks := range memberstate.Slots(s.view, other.Id) {
+			if other.Id == g.Service && tasks[0].Slot == g.tasks[0].Slot {
+				continue
+			}
+			for node := range s.nodesOf(other, tasks) {
+				peers[node]++
+			}
+		}
+	}
+	return peers
+}
+
+// nodesOf returns the nodes that a slot occupies. One without a node keeps its claim to the last, or the first node to return from a
+// power cut would be given to another member, and then to its own as well.
+func (s *separation) nodesOf(svc *store.Service, tasks []*store.Task) map[string]bool {
+	nodes := map[string]bool{}
+	if node := s.decided[slotID{svc.Id, tasks[0].Slot}]; node != "" {
+		nodes[node] = true
+	}
+	for _, t := range tasks {
+		if t.Live() && t.Desired <= api.TaskRunning {
+			nodes[t.NodeID] = true
+		}
+	}
+	if last := s.view.Node(memberstate.NodeOf(tasks)); len(nodes) == 0 && last != nil && Fits(svc.Spec, last) {
+		nodes[last.Id] = true
+	}
+	return nodes
+}
+
+func (s *separation) stackOf(svc *store.Service) []*store.Service {
+	if s.stacks == nil {
+		s.stacks = servicesByStack(s.view)
+	}
+	return s.stacks[svc.Spec.Labels[api.StackLabel]]
+}
+
+// isSingleWithVolume reports whether a service has the form of one member in a stack. Several replicas are spread among themselves.
+func (s *separation) isSingleWithVolume(svc *store.Service) bool {
+	inStack := svc.Spec.Labels[api.StackLabel] != ""
+	return inStack && len(store.HomeVolumes(svc, svc.Revision)) > 0 && adjusted.Replicas(s.view, svc) == 1
+}
+
+// looksAlike reports whether two services have the same image, and each has a volume that the other has not.
+func looksAlike(a, b *store.Service) bool {
+	return hasOwnVolume(a, b) && hasOwnVolume(b, a) && imageIdentity(a) == imageIdentity(b)
+}
+
+func hasOwnVolume(svc, other *store.Service) bool {
+	others := store.LocalVolumes(other.Spec)
+	return slices.ContainsFunc(store.HomeVolumes(svc, svc.Revision), func(name string) bool {
+		return !slices.Contains(others, name) || strings.Contains(name, ".Service.")
+	})
+}
+
+// imageIdentity is the digest where there is one, because a build gives the image of each service a name of its own.
+func imageIdentity(svc *store.Service) string {
+	image := svc.Spec.TaskTemplate.ContainerSpec.Image
+	return image[strings.IndexByte(image, '@')+1:]
+}
+
+// avoid keeps the group off the nodes that have more than so many peers.
+func (g *group) avoid(peers map[string]int, most int) {
+	for node, count := range peers {
+		if count > most {
+			g.avoided = append(g.avoided, node)
+		}
+	}
+	slices.Sort(g.avoided)
+	nodes := strings.Join(g.avoided, " ")
+	g.Req = binding{avoids: nodes}.narrow(g.Req)
+	g.need += "\x00" + g.Service + nodes
+}
+
+// explain says why a group found no node. It names the member set in place of the constraints that avoid has added.
+func (g *group) explain(list []scheduler.Refusal) explanation {
+	others := slices.DeleteFunc(slices.Clone(list), func(r scheduler.Refusal) bool {
+		return r.Rule == scheduler.Violates && slices.ContainsFunc(g.avoided, func(id string) bool { return avoiding(id).String() == r.Name })
+	})
+	why := g.bound.explain(&g.Group, others)
+	if len(others) == len(list) || g.memberOf == "" {
+		return why
+	}
+	if len(others) == 0 {
+		why.text = "no suitable node (each node has a member of set " + g.memberOf + " already)"
+	} else {
+		why.text = strings.TrimSuffix(why.text, ")") + "; each other node has a member of set " + g.memberOf + " already)"
+	}
+	if reason.Decode(why.code).Code == reason.NoNode {
+		why.code = reason.MembersApart.About(g.memberOf).Encode()
+	}
+	return why
+}
