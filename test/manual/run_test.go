@@ -21,7 +21,10 @@ import (
 var long = flag.Bool("long", false, "also the slow pages")
 
 // slow are the pages that run only with -long.
-var slow = []string{"start/one-machine", "guides/backups", "guides/cluster-volumes", "guides/high-availability", "guides/previews", "guides/standby", "guides/volumes"}
+var slow = []string{"start/one-machine", "guides/backups", "guides/cluster-volumes", "guides/high-availability", "guides/previews", "guides/standby", "guides/volumes", databasesPage}
+
+// databasesPage needs images that only "test/run -long" makes, and restarts its cluster several times.
+const databasesPage = "guides/replicated-databases"
 
 // pageEnv names the page in the process that runs it.
 const pageEnv = "MANUAL_PAGE"
@@ -78,16 +81,24 @@ func makeTools(t *testing.T) string {
 
 // runApart runs this test again for one page, in a network without a way out, with its own mounts and none of the user's settings.
 func runApart(t *testing.T, name, tools string) {
+	limit := 5 * lab.Patience
+	replicatedImages := os.Getenv("SKEIN_REPLICATED_PACKAGES")
+	if name == databasesPage {
+		if replicatedImages == "" {
+			t.Skip("needs SKEIN_REPLICATED_PACKAGES, which test/run -long sets")
+		}
+		limit *= 3
+	}
 	page, err := filepath.Abs("../../docs/" + name + ".md")
 	check(t, err)
 	cluster := fmt.Sprintf("m%05x", crc32.ChecksumIEEE([]byte(page))>>12) // checkouts can test at once
 	check(t, dev.Down(cluster))                                           // of a run that was killed
 	home := t.TempDir()
-	ctx, cancel := context.WithTimeout(t.Context(), 5*lab.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, os.Args[0], "-test.run=^TestPages$")
 	cmd.Env = []string{pageEnv + "=" + name, "PAGE=" + page, "CLUSTER=" + cluster, "TOOLS=" + tools, "HOME=" + home, "TMPDIR=" + home,
-		"PATH=" + tools + ":" + os.Getenv("PATH"), "SKEIN_DEV_DIR=" + dev.Root(), "GORACE=" + os.Getenv("GORACE"),
+		"PATH=" + tools + ":" + os.Getenv("PATH"), "SKEIN_DEV_DIR=" + dev.Root(), "GORACE=" + os.Getenv("GORACE"), "REPLICATED_IMAGES=" + replicatedImages,
 		"DOCKER_HOST=unix://" + home + "/no-cluster-yet", "PLUGINS=" + os.Getenv("DOCKER_CONFIG"), fmt.Sprint("PATIENCE=", lab.Patience.Seconds())}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWNS, Setsid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM) }
