@@ -62,8 +62,9 @@ func (p *pass) yieldsRoom(s *slot, old, next *store.Task, order swarm.UpdateOrde
 }
 
 // isMovable reports whether nothing ties a task to its node. Clients of a host port come to that very node, without the tunnel.
+// A member of a set stays too, because a move would run it twice.
 func (p *pass) isMovable(t *store.Task) bool {
-	if slices.ContainsFunc(p.svc.Ports, onHost) || !p.conditionAllows(p.policy(t), t) {
+	if p.isMember || slices.ContainsFunc(p.svc.Ports, onHost) || !p.conditionAllows(p.policy(t), t) {
 		return false
 	}
 	return p.data.soleWriter() == "" && !holdsData(p.view, t) && !sharesNetworkWithData(p.view, t)

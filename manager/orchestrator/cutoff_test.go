@@ -11,7 +11,7 @@ import (
 	"skein/manager/store"
 )
 
-// TestBlockedTunnel starts with the nodes a and b. Steps are commands of TestScripts, or "block NODE", "open NODE" and "want TASKS".
+// TestBlockedTunnel starts with the nodes a and b. Steps are commands of TestScripts, or "block NODE", "open NODE", "label KEY" and "want TASKS".
 func TestBlockedTunnel(t *testing.T) {
 	const (
 		web    = "service web option=skein.routes=shop.test:80 "
@@ -27,6 +27,7 @@ func TestBlockedTunnel(t *testing.T) {
 		{"stays with its volume", "volume=data", "block a; " + settle + "want v1@a"},
 		{"stays at its host port", "hostport=81", "block a; " + settle + "want v1@a"},
 		{"stays without a network", "label=only", "block a; " + settle + "want v1@a"},
+		{"a member stays", "", "label skein.member-of; block a; " + settle + "want v1@a"},
 		{"is updated where it must stay", "constraint=node.id==a", "block a; service web image=v2; " + settle + "want v2@a"},
 		{"a global service is updated", "global", "agents; block a; service web image=v2; " + settle + "want v2@a v2@b"},
 		{"scale-down", "maxpernode=1 replicas=2", "agents; block a; service web replicas=1; want v1@b"},
@@ -48,6 +49,9 @@ func TestBlockedTunnel(t *testing.T) {
 						status.Conditions = api.Conditions{{Kind: api.NodeCondition_OVERLAY_BLOCKED}}
 					}
 					sc.do(&api.Change{Kind: &api.Change_NodeStatus{NodeStatus: status}})
+				case "label":
+					sc.specs["web"].Labels[rest] = "web"
+					sc.command("service web")
 				case "want":
 					got, update := wantedImages(sc)
 					completedEarly := update == swarm.UpdateStateCompleted && strings.Contains(got, "v1")
