@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -42,6 +43,9 @@ type healthState struct {
 	isolated  atomic.Bool // no other node answers through the tunnel
 	retiring  atomic.Bool
 	checkedAt atomic.Pointer[time.Time] // nil: never
+
+	probed     chan struct{} // closed when isolated has first been measured
+	probedOnce sync.Once
 }
 
 // checked reports whether a load balancer seems to watch this node.
@@ -93,6 +97,10 @@ func (p *Proxy) standing(https bool) standing {
 // serveHealth tells a load balancer whether to send clients to this node. An app that is down is down on all nodes, and changes nothing.
 func (p *Proxy) serveHealth(w http.ResponseWriter, r *http.Request) {
 	p.health.checkedAt.Store(new(time.Now()))
+	if where := p.table.Load().whereabouts; where.needsOthers && !where.readyHere {
+		// A node that has just booted must not draw clients before it knows that it reaches their tasks.
+		await(r.Context(), p.health.probed)
+	}
 	w.Header().Set("Cache-Control", "no-store")
 	if err := p.standing(r.TLS != nil).fault(); err != nil {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)

@@ -79,6 +79,20 @@ func TestHealthPath(t *testing.T) {
 	}
 }
 
+func TestFirstCheckWaitsForTheProbe(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := New(Config{Silent: func(ctx context.Context, asked []uint32) ([]uint32, error) {
+			await(ctx, time.After(2*time.Second))
+			return asked, nil
+		}})
+		p.table.Store(&table{whereabouts: whereabouts{needsOthers: true, hosts: []uint32{2}}})
+		go p.watchTunnel(t.Context())
+		if got := checkHealth(p, false); got != http.StatusServiceUnavailable {
+			t.Errorf("got %d", got)
+		}
+	})
+}
+
 func TestShutdownIsAnnounced(t *testing.T) {
 	for name, tc := range map[string]struct {
 		checked, othersServe bool

@@ -88,6 +88,7 @@ func (p *Proxy) watchTunnel(ctx context.Context) {
 		if p.health.isolated.Swap(isolated) != isolated {
 			p.reportSoon()
 		}
+		p.health.probedOnce.Do(func() { close(p.health.probed) })
 		pause := probeUnchecked
 		if isolated || p.health.checked() {
 			pause = probeChecked

@@ -58,6 +58,7 @@ func New(cfg Config) *Proxy {
 	p.certs.domains = newDomains(p)
 	p.table.Store(&table{replaced: make(chan struct{})})
 	p.advice.Store(&advice{})
+	p.health.probed = make(chan struct{})
 	p.ports = newPorts(cfg, p, withoutName(p.certs.tlsConfig()), p.reportSoon)
 	p.ports.trusted = func(a netip.Addr) bool { return p.ports.balancer(a) || p.table.Load().trusts(a) }
 	p.ports.balancer = func(a netip.Addr) bool { return contains(p.table.Load().clusterProxies(), a) }
