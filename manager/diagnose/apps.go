@@ -56,12 +56,14 @@ func (s *service) checkHealth(known []Finding) (found []Finding) {
 	return found
 }
 
-// checkUnhealthy explains replicas that fail their health check together.
-func (s *service) checkUnhealthy() (found []Finding) {
+// withSharedCause puts first that replicas fail their health check together, if they do. A replacement that fails the check as well
+// then needs no finding of its own, which would advise a more lenient check.
+func (s *service) withSharedCause(found []Finding) []Finding {
 	for _, r := range s.health().Reasons {
 		if r.Code == health.Unhealthy {
 			fix := Fix{}.WithNote("Look at what the check depends on, such as a database or a cache. At most one replica is replaced until a new one is healthy. To replace all: skein restart %s", quote(s.Spec.Name))
-			found = append(found, problem("replicas-unhealthy", fix, "%s", r.Text))
+			others := where(found, func(f Finding) bool { return f.Check != "unhealthy" })
+			return append([]Finding{problem("replicas-unhealthy", fix, "%s", r.Text)}, others...)
 		}
 	}
 	return found

@@ -131,8 +131,7 @@ func (s *service) check() []Finding {
 	if data := s.checkData(); data != nil { // what its tasks say follows from that
 		return about("service "+s.Spec.Name, append(s.checkMembers(), data...)...)
 	}
-	found = append(found, s.checkUnhealthy()...)
-	found = append(found, s.checkSlots(current)...)
+	found = append(found, s.withSharedCause(s.checkSlots(current))...)
 	if s.Spec.Mode.Global != nil && len(s.running) == 0 && len(found) == 0 && !slices.ContainsFunc(s.eligible(), available) {
 		found = append(found, s.noNode(s.eligible()))
 	}
