@@ -92,6 +92,8 @@ type EndpointState string
 
 // States of an endpoint.
 const (
+	// Waiting endpoints were not told to start yet. No name leads to them: a connection would hang instead of being refused.
+	Waiting  EndpointState = "waiting"
 	Starting EndpointState = "starting"
 	Ready    EndpointState = "ready"
 	Draining EndpointState = "draining"

@@ -13,7 +13,7 @@ func ownZones(nw *Network, shared *dns.Zone, node uint32) map[netip.Addr]*dns.Zo
 	zones, others := map[netip.Addr]*dns.Zone{}, dns.View{Zones: []*dns.Zone{shared}}
 	for i := range nw.Endpoints {
 		e := &nw.Endpoints[i]
-		if e.Node != node || e.State != Starting {
+		if e.Node != node || e.State != Starting && e.State != Waiting {
 			continue
 		}
 		at := slices.IndexFunc(nw.Services, func(s Service) bool { return s.ID == e.ServiceID })

@@ -11,7 +11,7 @@ import (
 )
 
 // namePrecedence ranks the states of tasks that have the same name; the lowest gets it. A draining task comes before a starting one,
-// because in a stop-first update its successor has an address but no process yet. A lost task may well be alive.
+// because it is known to work. A lost task may well be alive.
 var namePrecedence = map[EndpointState]int{Ready: 0, Draining: 1, Starting: 2, Lost: 3}
 
 // nameHolders returns those of the endpoints with one name that the name leads to. The list must not be empty.
@@ -26,7 +26,7 @@ func unreadyZone(nw *Network) *dns.Zone {
 	byName := map[string][]*Endpoint{}
 	for i := range nw.Endpoints {
 		e := &nw.Endpoints[i]
-		if e.State == Ready || e.ServiceID == "" {
+		if e.State == Ready || e.State == Waiting || e.ServiceID == "" {
 			continue
 		}
 		for _, name := range dns.Unique(e.Names) {
@@ -55,7 +55,7 @@ func unreadyReplicas(nw *Network) map[string]*Endpoint {
 	}
 	for i := range nw.Endpoints {
 		e := &nw.Endpoints[i]
-		if list, single := tasks[e.ServiceID]; single {
+		if list, single := tasks[e.ServiceID]; single && e.State != Waiting {
 			tasks[e.ServiceID] = append(list, e)
 		}
 	}

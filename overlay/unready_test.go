@@ -24,6 +24,8 @@ func TestNamesOfUnreadyTasks(t *testing.T) {
 		{"host name while starting", several, states{Starting}, "member", "[1]", 0},
 		{"host name while draining", several, states{Draining}, "member.net", "[1]", 0},
 		{"host name on a node that is down", several, states{Lost}, "member", "[1]", 0},
+		{"no host name before its start", several, states{Waiting}, "member", "[]", 0},
+		{"a VIP refuses during the restart delay", single, states{Waiting}, "db", "[100]", 0},
 		{"a ready task wins", several, states{Draining, Ready, Starting}, "member", "[2]", 0},
 		{"the old task keeps it to its end", several, states{Starting, Draining}, "member", "[2]", 0},
 		{"the successor of a lost task gets it", several, states{Lost, Starting}, "member", "[2]", 0},

@@ -273,6 +273,7 @@ func (s *spread) removeEndpoint(id, task string) {
 
 // States of an endpoint in a table.
 const (
+	stateWaiting  = "waiting" // not told to start yet; only in tables of networks
 	stateStarting = "starting"
 	stateReady    = "ready"
 	stateDraining = "draining"
@@ -295,6 +296,8 @@ func (d *Dispatcher) endpoint(tx store.ReadTx, t *store.Task, table string) *api
 		e.State = stateDraining
 	case t.State == api.TaskRunning:
 		e.State = stateReady
+	case t.Desired < api.TaskRunning && table != api.MeshTable && n.rec.FeatureLevel >= api.LevelConditions:
+		e.State = stateWaiting // an older node would not prepare the names that the task resolves to itself
 	}
 	svc := tx.Service(t.ServiceID)
 	if table == api.MeshTable {
