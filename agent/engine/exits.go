@@ -107,7 +107,7 @@ func (e *Engine) markEnded(c *containers.Entry, exit runtime.Exit) bool {
 		text = "ended by its node, whose daemon was gone for too long"
 	}
 	if exit.Expired {
-		text = "ended by its node, which could not renew the lease of its volume: neither the managers nor the standby's node answered in time"
+		text = "ended by its node, which could not renew the lease of its volume: the volume is failing over, or neither the managers nor the standby's node answered in time"
 	}
 	at := exit.At.UTC()
 	if exit.At.IsZero() {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"skein/manager/api"
 	"skein/manager/api/volume"
 	"skein/manager/feature"
 	"skein/manager/feature/data/leases"
@@ -12,7 +13,7 @@ import (
 	"skein/manager/volumes"
 )
 
-// The node's condition DISK_FAILED decides nothing here. It is about the state directory, and a volume may lie on another disk.
+// The node's condition DISK_FAILED causes no failover. It is about the state directory, and a volume may lie on another disk.
 
 func (s *volumeSet) isOnFailedDisk(cp *volumes.Copy) bool {
 	return !leases.DiskFailedAt(s.tx, cp.Node, cp.Name).IsZero()
@@ -26,6 +27,17 @@ func (s *volumeSet) hasFailedDisk(source primary) bool {
 // isUnreadable reports whether a copy is missing because its failed disk cannot even be read.
 func (s *volumeSet) isUnreadable(cp *volumes.Copy) bool {
 	return cp.State == volume.Missing && !cp.Other && s.isOnFailedDisk(cp)
+}
+
+func hasDiskCondition(n *store.Node) bool {
+	return n.Conditions().Has(api.NodeCondition_DISK_FULL, api.NodeCondition_DISK_STALLED, api.NodeCondition_DISK_FAILED)
+}
+
+// hasBadDisk reports whether a node should get the standby copy only if no other can.
+func (s *volumeSet) hasBadDisk(n *store.Node, source primary) bool {
+	last := s.records[source[0].Name].Failover
+	hasLostVolume := last != nil && last.DiskFailed && last.From == n.Id
+	return hasLostVolume || hasDiskCondition(n)
 }
 
 // failedDiskWritesUntil is writesUntil for a source with a failed disk. That has taken no write since it was reported. A volume on another

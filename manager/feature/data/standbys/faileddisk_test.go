@@ -126,3 +126,32 @@ func TestForceGivesUpOnlyTasksThatWereToldToStop(t *testing.T) {
 		t.Error("the next task still waits for the old one")
 	}
 }
+
+func TestStandbyAvoidsABadDisk(t *testing.T) {
+	for name, test := range map[string]struct {
+		full       []string
+		roundError string
+		failsOver  bool
+		want       string
+	}{
+		"rounds still succeed":              {full: []string{"b"}, want: "b"},
+		"rounds fail":                       {full: []string{"b"}, roundError: "no space", want: "c"},
+		"no node is better":                 {full: []string{"b", "c"}, roundError: "no space", want: "b"},
+		"the volume has left a's dead disk": {failsOver: true, want: "c"},
+	} {
+		c := newLeasedCluster(t)
+		for _, node := range test.full {
+			c.setCondition(node, api.NodeCondition_DISK_FULL)
+		}
+		if test.failsOver {
+			c.renewAfter(0, "data", "log")
+			c.failOverTo("b")
+		}
+		c.change("data", func(set *volumeSet, source primary) {
+			set.records["data"].Error = test.roundError
+			if got, err := set.chooseNode(source, c.now); got.GetId() != test.want {
+				t.Errorf("%s: got %q (%v), want %q", name, got.GetId(), err, test.want)
+			}
+		})
+	}
+}

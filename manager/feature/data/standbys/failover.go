@@ -156,6 +156,7 @@ func (s *Server) failOver(ctx context.Context, name string, check failoverCheck)
 func (s *volumeSet) commitFailover(plan failoverPlan, source primary, sealed *volumepb.Round, now time.Time) (volume.Handover, error) {
 	taken := earlier(time.Unix(0, sealed.Time), now).UTC()
 	writesUntil := earlier(now, s.writesUntil(source, now))
+	diskFailed := s.hasFailedDisk(source)
 	isUnreadable := slices.ContainsFunc(source, s.isUnreadable)
 
 	out, err := s.handOver(plan.covered, plan.standbyID, sealed)
@@ -163,7 +164,7 @@ func (s *volumeSet) commitFailover(plan failoverPlan, source primary, sealed *vo
 		return out, err
 	}
 	for _, cp := range plan.covered {
-		s.records[cp.Name].addFailover(failover{From: cp.Node, At: now.UTC(), Time: taken, Unreadable: isUnreadable})
+		s.records[cp.Name].addFailover(failover{From: cp.Node, At: now.UTC(), Time: taken, DiskFailed: diskFailed, Unreadable: isUnreadable})
 	}
 	out.Time = taken
 	out.Lost = lossBetween(taken, writesUntil)

@@ -16,6 +16,8 @@ type failover struct {
 	Displaced time.Time `json:",omitzero"`
 	// Aside is that name, once the node has reported it.
 	Aside string `json:",omitempty"`
+	// DiskFailed says that the disk of the old copy had failed.
+	DiskFailed bool `json:",omitempty"`
 	// Unreadable says that the old copy's disk could not be read, so that the cluster knows of no spare.
 	Unreadable bool `json:",omitempty"`
 }

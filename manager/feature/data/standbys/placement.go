@@ -55,6 +55,8 @@ func (s *volumeSet) hasOtherData(nodeID, name string) bool {
 // candidate is a node that could have the standby copy.
 type candidate struct {
 	node *store.Node
+	// hasBadDisk: a round to it is likely to fail.
+	hasBadDisk bool
 	// hasPart: it has files from an earlier round, so less has to be sent.
 	hasPart bool
 	// carriesQuorum: without it there is no leader. As it is the witness too, nobody would renew the lease of the healthy primary.
@@ -67,6 +69,7 @@ type candidate struct {
 // compareCandidates orders nodes from the best to the worst.
 func compareCandidates(a, b candidate) int {
 	return cmp.Or(
+		falseFirst(a.hasBadDisk, b.hasBadDisk),
 		falseFirst(!a.hasPart, !b.hasPart),
 		falseFirst(a.carriesQuorum, b.carriesQuorum),
 		falseFirst(a.hasOtherSlot, b.hasOtherSlot),
@@ -92,7 +95,10 @@ func (s *volumeSet) chooseNode(source primary, now time.Time) (*store.Node, erro
 	current := s.tx.Node(last.Node)
 	if current != nil {
 		isExpectedBack := !s.isUp(current.Id) && now.Before(statusSince(current).Add(patience))
-		if isExpectedBack || s.unfitReason(current, source) == "" {
+		// Its volumes may be on another disk than the bad one, so it keeps the copy for as long as the rounds succeed.
+		refusesRounds := hasDiskCondition(current) && s.records[source[0].Name].Error != ""
+		isUsable := s.unfitReason(current, source) == "" && !refusesRounds
+		if isExpectedBack || isUsable {
 			return current, nil
 		}
 	}
@@ -110,6 +116,7 @@ func (s *volumeSet) chooseNode(source primary, now time.Time) (*store.Node, erro
 		hasMember := func(svc *store.Service) bool { return memberstate.HasMemberOn(s.tx, svc, n.Id) }
 		candidates = append(candidates, candidate{
 			node:          n,
+			hasBadDisk:    s.hasBadDisk(n, source),
 			hasPart:       slices.Contains(s.records[source[0].Name].Holders, n.Id),
 			carriesQuorum: carriesQuorum(s.tx, n.Id),
 			hasOtherSlot:  s.otherSlotOn(n.Id) != nil || slices.ContainsFunc(s.services, hasMember),
