@@ -55,6 +55,31 @@ func TestFullDisk(t *testing.T) {
 	running(t, l, 0, "web", 1, lab.Patience)
 }
 
+// A worker's containers can be stopped and removed while its disk is full, and a good version goes to the other node.
+func TestFullDiskOfAWorker(t *testing.T) {
+	const manager, worker = 0, 1
+	l := lab.NewOnDisks(t, "efd", 1, 1, 256)
+	l.Must(manager, "service", "create", "-d", "--name", "web", "--replicas", "2", "--update-monitor", "1s", l.Image("v1"))
+	running(t, l, manager, "web", 2, lab.Patience)
+	for _, name := range []string{"stopped", "killed", "removed"} {
+		l.Must(worker, "run", "-d", "--name", name, "--restart", "always", l.Image("v1"))
+	}
+	fill(t, filepath.Join(l.Nodes[worker].StateDir, "ballast"))
+
+	l.Must(worker, "stop", "stopped")
+	l.Must(worker, "kill", "killed")
+	l.Must(worker, "rm", "-f", "removed")
+	l.Must(manager, "service", "update", "-d", "--image", l.Image("v2"), "web")
+	l.Eventually(lab.Patience, "the update is complete", func() (bool, string) {
+		out := l.Must(manager, "service", "inspect", "--format", "{{json .UpdateStatus}}", "web")
+		return strings.Contains(out, `"State":"completed"`), out
+	})
+	l.Eventually(lab.Patience, "nothing runs on the worker", func() (bool, string) {
+		out := l.Must(worker, "ps", "-q")
+		return out == "", out
+	})
+}
+
 // fill writes until the disk is full.
 func fill(t *testing.T, path string) {
 	t.Helper()
