@@ -1,8 +1,6 @@
 package diagnose
 
 import (
-	"strings"
-
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/memberset"
@@ -31,7 +29,7 @@ func (s *service) explainHold(hold memberset.Hold) Finding {
 	if node := s.byID[hold.Member.NodeID]; node.Spec.Availability == swarm.NodeAvailabilityDrain {
 		force = "skein node update --availability drain --force " + quote(s.ref(node))
 	} else if s.Spec.Labels[stackLabel] == "" {
-		force = strings.Join([]string{"skein service update --label-rm", memberset.Label, quote(s.Spec.Name)}, " ")
+		force = "skein service update --label-rm " + memberset.Label + " " + quote(s.Spec.Name)
 	}
 	return problem("member-waits", run("skein why {}", hold.For.Name).WithNote("To go on without that member: %s", force), "%s", hold)
 }

@@ -88,7 +88,7 @@ func (r *memberReader) member(svc *store.Service, tasks []*store.Task) memberset
 func (r *memberReader) state(svc *store.Service, tasks []*store.Task) memberset.State {
 	monitor := int64((&pass{svc: svc}).config().Monitor)
 	for _, t := range tasks {
-		if !runsWell(t) || r.stopped[t.ID] || OnDownNode(r.view, t) {
+		if !runsWell(t) || r.stopped[t.ID] || r.isOutOfReach(t) {
 			continue
 		}
 		if r.hasSettled(svc, t, monitor) {
@@ -100,6 +100,11 @@ func (r *memberReader) state(svc *store.Service, tasks []*store.Task) memberset.
 		return memberset.Restarting
 	}
 	return memberset.Missing
+}
+
+// isOutOfReach reports whether the other members cannot talk to a task, whatever its own health check says.
+func (r *memberReader) isOutOfReach(t *store.Task) bool {
+	return OnDownNode(r.view, t) || len(t.Attachments) > 0 && NodeCutOff(r.view.Node(t.NodeID))
 }
 
 // runsWell reports whether a task is meant to run, and ran and was not unhealthy when its node was last heard.
@@ -131,7 +136,7 @@ func (r *memberReader) restarts(tasks []*store.Task, monitor int64) bool {
 	var lastChange int64
 	for _, t := range tasks {
 		lastChange = max(lastChange, t.Updated)
-		if OnDownNode(r.view, t) {
+		if r.isOutOfReach(t) {
 			continue
 		}
 		stops := t.State == api.TaskRunning && (t.Desired > api.TaskRunning || r.stopped[t.ID])

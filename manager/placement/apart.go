@@ -57,14 +57,14 @@ func (s *separation) narrow(g *group) {
 		if memberstate.IsMember(svc) {
 			s.separateMember(g, svc)
 		} else if g.Strategy == scheduler.Spread && s.isSingleWithVolume(svc) {
-			s.preferFewestPeers(g, s.countPeers(g, func(other *store.Service) bool { return looksAlike(svc, other) }))
+			s.preferFewestPeers(g, s.countPeers(svc, g.tasks[0].Slot, func(other *store.Service) bool { return looksAlike(svc, other) }))
 		}
 	})
 }
 
 func (s *separation) separateMember(g *group, svc *store.Service) {
-	key, t := memberstate.SetOf(svc), g.tasks[0]
-	peers := s.countPeers(g, func(other *store.Service) bool { return memberstate.SetOf(other) == key })
+	t := g.tasks[0]
+	peers := s.otherMembers(svc, t.Slot)
 	own := memberstate.NodeOf(s.view.TasksBySlot(svc.Id, t.Slot, ""))
 	hadNode := t.Restarts.GetAttempts() > 0 || t.Restarts.GetPredecessor() == api.Predecessor_SERVING
 	if own == "" && hadNode {
@@ -77,7 +77,7 @@ func (s *separation) separateMember(g *group, svc *store.Service) {
 		delete(peers, own)
 	}
 	g.avoid(peers, 0)
-	g.memberOf = key.Name
+	g.memberOf = memberstate.SetOf(svc).Name
 	s.p.forPeers = true
 }
 
@@ -103,15 +103,24 @@ func (s *separation) fewestPeers(g *group, peers map[string]int) (fewest int, fi
 	return fewest, fits
 }
 
+// otherMembers counts by node the other members of a slot's set, if it is in one.
+func (s *separation) otherMembers(svc *store.Service, slot uint64) map[string]int {
+	key := memberstate.SetOf(svc)
+	if key.Name == "" {
+		return nil
+	}
+	return s.countPeers(svc, slot, func(other *store.Service) bool { return memberstate.SetOf(other) == key })
+}
+
 // countPeers counts by node the other slots of the stack's services for which isPeer holds.
-func (s *separation) countPeers(g *group, isPeer func(*store.Service) bool) map[string]int {
+func (s *separation) countPeers(svc *store.Service, slot uint64, isPeer func(*store.Service) bool) map[string]int {
 	peers := map[string]int{}
-	for _, other := range s.stackOf(s.view.Service(g.Service)) {
+	for _, other := range s.stackOf(svc) {
 		if !isPeer(other) {
 			continue
 		}
 		for _, tasks := range memberstate.Slots(s.view, other.Id) {
-			if other.Id == g.Service && tasks[0].Slot == g.tasks[0].Slot {
+			if other.Id == svc.Id && tasks[0].Slot == slot {
 				continue
 			}
 			for node := range s.nodesOf(other, tasks) {

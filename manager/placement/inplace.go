@@ -74,8 +74,10 @@ func (r *InPlace) FitsElsewhere(old *store.Task) (fits bool) {
 	// The dispatcher asks too, and a volume's record that cannot be read must not end its loop.
 	unreadable := store.Try(func() {
 		group, bound := r.successorOf(old)
+		members := (&separation{view: r.view}).otherMembers(r.svc, old.Slot)
 		fits = bound.wait == "" && slices.ContainsFunc(r.view.Nodes(), func(node *store.Node) bool {
-			return node.Id != old.NodeID && !node.Conditions().Unfit() && r.fitsOn(node, group, nil)
+			isFree := node.Id != old.NodeID && members[node.Id] == 0
+			return isFree && !node.Conditions().Unfit() && r.fitsOn(node, group, nil)
 		})
 	})
 	return fits && unreadable == nil

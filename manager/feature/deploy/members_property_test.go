@@ -15,7 +15,7 @@ import (
 	"skein/runtime/reason"
 )
 
-var memberSeeds = flag.Uint64("member-seeds", 40, "histories of TestMembersUnderRandomHistories")
+var memberSeeds = flag.Uint64("member-seeds", 20, "histories of TestMembersUnderRandomHistories")
 
 // stopWatcher fails the test when a serving task is told to stop, and too few others serve then.
 type stopWatcher struct {

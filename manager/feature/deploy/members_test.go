@@ -13,6 +13,8 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/memberset"
 	"skein/manager/api/project"
+	"skein/manager/control/check"
+	"skein/manager/placement"
 	"skein/manager/store"
 	"skein/manager/store/storetest"
 	"skein/manager/store/updatestate"
@@ -262,7 +264,26 @@ func TestSetsEndAtTheirStack(t *testing.T) {
 	})
 }
 
+// The orchestrator gives up a task on an unfit node for a better one. It would do so without end if placement then refused that node.
+func TestNodeOfAnotherMemberIsNoBetterNode(t *testing.T) {
+	forEachTrio(t, func(c *cluster, form trio) {
+		c.deploy(form.project("v1", memberOfDB), project.Succeeded)
+		for _, want := range []bool{false, !form.volumes} {
+			task := c.newestTask("a")
+			c.store.View(func(tx store.ReadTx) {
+				if got := placement.NewInPlace(tx, tx.Service(task.ServiceID)).FitsElsewhere(task); got != want {
+					c.Errorf("with n3 set to %s, the member fits elsewhere: %v", tx.Node("n3").Availability, got)
+				}
+			})
+			c.activateNode("n3")
+		}
+	})
+}
+
 func TestSettingsThatMembersCannotHave(t *testing.T) {
+	if err := check.LabelLevel("service", map[string]string{memberset.Label: "db"}, api.LevelGates); err == nil {
+		t.Error("a set is accepted while a manager may lead that ignores it")
+	}
 	inCluster(t, func(c *cluster) {
 		for _, setting := range []option{
 			with(`"Mode":{"Global":{}}`),
