@@ -15,6 +15,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 	"github.com/moby/moby/client"
 
+	"skein/cmd/dev"
 	"skein/runtime/backoff"
 )
 
@@ -116,13 +117,14 @@ func (f *figures) tasks(ctx context.Context) (map[string]bool, error) {
 }
 
 // elections counts how often a manager began to lead, by the daemons' logs.
-func (f *figures) elections() int {
-	n := 0
-	for _, m := range f.Managers() {
-		b, err := os.ReadFile(filepath.Join(filepath.Dir(m.StateDir), "daemon.log"))
+func (f *figures) elections() int { return countInLogs(f.Managers(), electionLog) }
+
+func countInLogs(nodes []*dev.Node, message string) (count int) {
+	for _, n := range nodes {
+		log, err := os.ReadFile(filepath.Join(filepath.Dir(n.StateDir), "daemon.log"))
 		if err == nil {
-			n += strings.Count(string(b), "msg=leading ") + strings.Count(string(b), `msg="leading"`)
+			count += strings.Count(string(log), message)
 		}
 	}
-	return n
+	return count
 }

@@ -7,6 +7,8 @@
 //	go run ./test/soak chaos rollouts -minutes 60
 //	go run ./test/soak chaos measure -n 200 -parts leader-kill
 //	go run ./test/soak chaos measure -parts load -minutes 10
+//	go run ./test/soak chaos measure -parts partial
+//	go run ./test/soak chaos measure -parts strain -minutes 20
 //	go run ./test/soak chaos damage -seeds 300
 //	go run ./test/soak chaos quorum
 //	go run ./test/soak chaos restore
@@ -20,6 +22,7 @@
 // (changes without a fault: no request may fail), check.go (what must hold), leaks.go (what a node holds of kernel objects), measure.go
 // (figures: how long failures last), damage.go (one damaged file of a node's state), disaster.go (managers and their disks are gone for good), back.go (the former release after a crash), burden.go (what must not happen on a busy machine).
 // The files rollout*.go overlap operations on real stacks with faults, and package rules judges those rounds.
+// The files partial*.go and recovery.go compare half-broken nodes and tasks with dead ones, and strain.go looks for false alarms.
 package chaos
 
 import (
@@ -41,6 +44,7 @@ type options struct {
 	binary   string
 	managers int
 	workers  int
+	diskMiB  int // of each node's own disk; 0: none
 	minutes  float64
 	rounds   int
 	seed     uint64

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -38,6 +39,19 @@ type measureOptions struct {
 	rounds   int
 	minutes  float64
 	percent  int
+	rows     string
+	parallel int
+	out      string
+}
+
+func (o measureOptions) asks(part string) bool {
+	return o.parts == "" || slices.Contains(strings.Split(o.parts, ","), part)
+}
+
+// stackParts are the parts that make their own clusters, with the stacks of "chaos rollouts".
+var stackParts = map[string]func(context.Context, measureOptions, programs) (broken int, err error){
+	"partial": measurePartialFaults,
+	"strain":  measureStrain,
 }
 
 // measurement is one part: what it measures and what is promised.
@@ -73,11 +87,44 @@ func measure(ctx context.Context, args []string) (int, error) {
 	fs := program.Flags("chaos measure", &o.name, "chm", &o.binary)
 	fs.IntVar(&o.managers, "managers", 3, "number of managers")
 	fs.IntVar(&o.workers, "workers", 3, "number of workers")
-	fs.StringVar(&o.parts, "parts", "", "what to measure, separated by commas, \"load\" for the run under load (default: all)")
+	fs.StringVar(&o.parts, "parts", "", "what to measure, separated by commas, \"load\" for the run under load, \"partial\" for the table of partial faults, \"strain\" for false alarms (default: all)")
 	fs.IntVar(&o.rounds, "n", 20, "rounds of each part")
-	fs.Float64Var(&o.minutes, "minutes", 10, "length of the run under load")
+	fs.Float64Var(&o.minutes, "minutes", 10, "length of the parts load and strain")
 	fs.IntVar(&o.percent, "load", 80, "share of the processors that the run under load keeps busy")
+	fs.StringVar(&o.rows, "rows", "leader/*,worker/*,replica/*", "rows of the table of partial faults, as in follower/*,*/disk-hung")
+	fs.IntVar(&o.parallel, "parallel", 3, "how many rows of that table are measured at a time")
+	fs.StringVar(&o.out, "out", os.TempDir(), "directory in which the parts partial and strain keep logs")
 	_ = fs.Parse(args) // exits
+
+	broken, err := measureStacks(ctx, o)
+	needsRig := slices.ContainsFunc(strings.Split(o.parts, ","), func(part string) bool { return stackParts[part] == nil })
+	if err != nil || !needsRig {
+		return broken, err
+	}
+	missed, err := measureRig(ctx, o)
+	return broken + missed, err
+}
+
+func measureStacks(ctx context.Context, o measureOptions) (broken int, err error) {
+	for _, part := range slices.Sorted(maps.Keys(stackParts)) {
+		if !o.asks(part) {
+			continue
+		}
+		built, err := buildPrograms(ctx, o.binary)
+		if err != nil {
+			return broken, err
+		}
+		missed, err := stackParts[part](ctx, o, built)
+		broken += missed
+		if err := errors.Join(err, os.RemoveAll(built.dir)); err != nil {
+			return broken, err
+		}
+	}
+	return broken, nil
+}
+
+// measureRig runs the parts that share one cluster with plain services.
+func measureRig(ctx context.Context, o measureOptions) (int, error) {
 	disk := 0
 	if o.parts == "" || strings.Contains(o.parts, "disk") {
 		disk = smallDisk
@@ -95,16 +142,15 @@ func (f *figures) all(ctx context.Context, o measureOptions) error {
 	if err := f.deploy(ctx, o.workers > 0); err != nil {
 		return err
 	}
-	asked := func(name string) bool { return o.parts == "" || slices.Contains(strings.Split(o.parts, ","), name) }
 	for _, m := range append(slices.Clone(measurements), diskMeasurements...) {
-		if !asked(m.name) || (o.workers == 0 && strings.HasPrefix(m.name, "worker")) {
+		if !o.asks(m.name) || (o.workers == 0 && strings.HasPrefix(m.name, "worker")) {
 			continue
 		}
 		if err := f.part(ctx, m, o.rounds); err != nil {
 			return err
 		}
 	}
-	if asked("load") {
+	if o.asks("load") {
 		return f.underLoad(ctx, o)
 	}
 	return nil

@@ -83,6 +83,10 @@ func (r *rolloutRound) noteRequests() {
 // keepEvidence prints the account, and saves it with the cluster's state and the daemons' logs.
 func (r *rolloutRound) keepEvidence(ctx context.Context) error {
 	fmt.Print(r.accountText())
+	return r.saveEvidence(ctx)
+}
+
+func (r *rolloutRound) saveEvidence(ctx context.Context) error {
 	for _, command := range []string{"node ls", "stack ps --no-trunc shop", "stack ps --no-trunc blog", "deploy ls", "decision ls", "volume ls --cluster"} {
 		r.skein(ctx, strings.Fields(command)...)
 	}

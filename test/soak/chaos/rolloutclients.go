@@ -31,7 +31,8 @@ type entrance struct {
 
 var (
 	shopRoute = entrance{webService, "http://shop.test/"}
-	entrances = []entrance{shopRoute, {webService, "http://shop.test:8080/"}, {canaryService, "http://blog.test/"}}
+	shopPort  = entrance{webService, "http://shop.test:8080/"}
+	entrances = []entrance{shopRoute, shopPort, {canaryService, "http://blog.test/"}}
 )
 
 // send makes a request over a new connection to a node, whatever host the URL names.

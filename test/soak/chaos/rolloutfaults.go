@@ -11,7 +11,7 @@ import (
 )
 
 // nodeFaults hit one node during a round's operations. Each undoes what it did before it returns.
-var nodeFaults = []event{
+var nodeFaults = append([]event{
 	{name: "reboot", about: "a node loses power for 1 to 16 s", victim: anyNode, run: reboot},
 	{name: "reboot-leader", about: "the leader loses power for 1 to 16 s", victim: leadingNode, run: reboot},
 	{name: "dead-node", about: "the pinned service's node is dead until the operation has ended", victim: nodeOf(pinnedService), run: stayDead},
@@ -62,7 +62,7 @@ var nodeFaults = []event{
 		run:      resetDeadVolume,
 		excludes: "drain",
 	},
-}
+}, partialFaultEvents()...)
 
 func anyNode(_ context.Context, r *rolloutRound) (*dev.Node, error) {
 	return r.Nodes[r.plan.faultPick%len(r.Nodes)], nil

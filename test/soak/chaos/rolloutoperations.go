@@ -163,7 +163,10 @@ func scaleWorkerToZero(ctx context.Context, r *rolloutRound) error {
 }
 
 func scaleWeb(ctx context.Context, r *rolloutRound) error {
-	replicas := 3 + r.plan.sidePick%5
+	return r.scaleWebTo(ctx, 3+r.plan.sidePick%5)
+}
+
+func (r *rolloutRound) scaleWebTo(ctx context.Context, replicas int) error {
 	r.record(func(seen *rules.Round) { seen.Adjusted[webService] = true })
 	r.expect(webService, func(e *rules.Expectation) { e.Replicas = replicas })
 	// A command that waited could fail with the deploy beside it. Repeating it then would hide a rollback that had undone the scaling.

@@ -26,6 +26,10 @@ type event struct {
 	excludes string
 	// withoutFault is set for an operation whose round must have no fault.
 	withoutFault bool
+	// needsDisk is set for a fault that needs nodes with disks of their own.
+	needsDisk bool
+	// immediate is set for a fault that hits a task, which it has to do before the operation replaces that.
+	immediate bool
 }
 
 var noEvent = event{name: "none", run: func(context.Context, *rolloutRound) error { return nil }}
@@ -50,7 +54,7 @@ func (p roundPlan) String() string {
 
 func newPlan(random *rand.Rand, operation, side, fault event) roundPlan {
 	upTo := func(limit time.Duration) time.Duration { return time.Duration(random.Int64N(int64(limit))) }
-	return roundPlan{
+	plan := roundPlan{
 		operation:  operation,
 		side:       side,
 		fault:      fault,
@@ -60,6 +64,10 @@ func newPlan(random *rand.Rand, operation, side, fault event) roundPlan {
 		sidePick:   random.IntN(1000),
 		faultPick:  random.IntN(1000),
 	}
+	if fault.immediate {
+		plan.faultDelay = 0
+	}
+	return plan
 }
 
 // planRounds returns the rounds of the script, or else random ones until the time is over.
@@ -72,7 +80,7 @@ func planRounds(o rolloutOptions) (iter.Seq[roundPlan], error) {
 	// Some rules can only be judged strictly when nothing else happens, so a share of the rounds has no side operation or no fault.
 	nextOperation := shuffled(random, operations, 0)
 	nextSide := shuffled(random, sideOperations, 2)
-	nextFault := shuffled(random, nodeFaults, 4)
+	nextFault := shuffled(random, nodeFaults, 8)
 	return func(yield func(roundPlan) bool) {
 		for begun := time.Now(); time.Since(begun).Minutes() < o.minutes; {
 			plan := newPlan(random, nextOperation(), nextSide(), nextFault())

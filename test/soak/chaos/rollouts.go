@@ -68,16 +68,17 @@ func runRollouts(ctx context.Context, o rolloutOptions) (broken int, err error) 
 	if err != nil {
 		return 0, err
 	}
-	o.managers = 3
-	o.workers = 2
-	o.shared = true
-	run := &rolloutRun{
-		world:    emptyWorld(o.options),
-		out:      o.out,
-		expected: map[string]rules.Expectation{},
-		serials:  map[string]int{},
-		totals:   map[string]int{},
+	needsDisk := func(plan roundPlan) bool { return plan.fault.needsDisk }
+	if o.script == "" || slices.ContainsFunc(slices.Collect(plans), needsDisk) {
+		o.diskMiB = nodeDiskMiB
 	}
+	built, err := buildPrograms(ctx, o.binary)
+	if err != nil {
+		return 0, err
+	}
+	defer os.RemoveAll(built.dir)
+	run := newRolloutRun(o.options, o.out)
+	run.say("seed %d", o.seed)
 	defer func() {
 		for _, name := range slices.Sorted(maps.Keys(run.totals)) {
 			run.say("%7d %s", run.totals[name], name)
@@ -85,7 +86,7 @@ func runRollouts(ctx context.Context, o rolloutOptions) (broken int, err error) 
 		run.finish()
 		broken = run.broken
 	}()
-	if err := run.startCluster(ctx); err != nil {
+	if err := run.startCluster(ctx, built); err != nil {
 		return 0, err
 	}
 	if err := run.prepare(ctx, "setup", installStacks); err != nil {
@@ -115,23 +116,49 @@ func runRollouts(ctx context.Context, o rolloutOptions) (broken int, err error) 
 	return run.broken, nil
 }
 
-func (run *rolloutRun) startCluster(ctx context.Context) (err error) {
+func newRolloutRun(o options, out string) *rolloutRun {
+	o.managers = 3
+	o.workers = 2
+	o.shared = true
+	return &rolloutRun{
+		world:    emptyWorld(o),
+		out:      out,
+		expected: map[string]rules.Expectation{},
+		serials:  map[string]int{},
+		totals:   map[string]int{},
+	}
+}
+
+// programs are the executables of a run.
+type programs struct {
+	dir   string // has the app, and is removed by who built it
+	skein string
+}
+
+func buildPrograms(ctx context.Context, binary string) (programs, error) {
+	dir, err := os.MkdirTemp("", "skein-chaos-")
+	if err != nil {
+		return programs{}, err
+	}
+	binary, err = images.BuildAll(ctx, dir, binary, map[string]string{"app": "skein/test/soak/chaos/app"})
+	if err == nil {
+		binary, err = filepath.Abs(binary)
+	}
+	if err != nil {
+		return programs{}, errors.Join(err, os.RemoveAll(dir))
+	}
+	return programs{dir: dir, skein: binary}, nil
+}
+
+func (run *rolloutRun) startCluster(ctx context.Context, built programs) (err error) {
 	run.dir, err = os.MkdirTemp("", "skein-chaos-")
 	if err != nil {
 		return err
 	}
-	binary, err := images.BuildAll(ctx, run.dir, run.opts.binary, map[string]string{"app": "skein/test/soak/chaos/app"})
-	if err != nil {
+	if err := run.up(ctx, built.skein); err != nil {
 		return err
 	}
-	binary, err = filepath.Abs(binary)
-	if err != nil {
-		return err
-	}
-	if err := run.up(ctx, binary); err != nil {
-		return err
-	}
-	app := images.Program{Ref: "app:1", Path: "/app", File: filepath.Join(run.dir, "app")}
+	app := images.Program{Ref: "app:1", Path: "/app", File: filepath.Join(built.dir, "app")}
 	run.images, run.repo, err = images.Serve(run.HostAddr(), app)
 	return err
 }

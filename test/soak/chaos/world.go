@@ -69,10 +69,8 @@ type world struct {
 
 // emptyWorld returns a world that has no cluster yet.
 func emptyWorld(o options) *world {
-	w := &world{opts: o, rand: newRand(o.seed), begun: time.Now(), services: map[string]*service{}, down_: map[string]bool{}, version: map[string]string{},
+	return &world{opts: o, rand: newRand(o.seed), begun: time.Now(), services: map[string]*service{}, down_: map[string]bool{}, version: map[string]string{},
 		heals: map[string][]time.Duration{}, writes: map[string][]time.Duration{}}
-	w.say("seed %d", o.seed)
-	return w
 }
 
 // up starts the cluster's nodes.
@@ -83,12 +81,13 @@ func (w *world) up(ctx context.Context, binary string) (err error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()
-	w.Cluster, err = dev.Up(ctx, dev.Options{Name: o.name, Managers: o.managers, Workers: o.workers, Binary: binary})
+	w.Cluster, err = dev.Up(ctx, dev.Options{Name: o.name, Managers: o.managers, Workers: o.workers, DiskMiB: o.diskMiB, Binary: binary})
 	return err
 }
 
 func newWorld(ctx context.Context, o options) (*world, error) {
 	w := emptyWorld(o)
+	w.say("seed %d", o.seed)
 	if err := w.build(ctx); err != nil {
 		return nil, err
 	}
@@ -354,8 +353,15 @@ func (w *world) down() {
 	if err := dev.Down(w.opts.name); err != nil {
 		w.violate("take the cluster down: %v", err)
 	}
-	for _, x := range dev.Leftovers(w.opts.name) {
-		w.violate("left behind: %s", x)
+	// Loop devices free themselves a little later.
+	_, err := within(context.Background(), 5*time.Second, func() error {
+		if left := dev.Leftovers(w.opts.name); len(left) > 0 {
+			return fmt.Errorf("left behind: %v", left)
+		}
+		return nil
+	})
+	if err != nil {
+		w.violate("%v", err)
 	}
 	_ = os.RemoveAll(w.dir)
 }

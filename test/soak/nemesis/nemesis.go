@@ -133,7 +133,7 @@ func (x *Nemesis) Break(ctx context.Context, n *dev.Node, s Step) (undo func() e
 	case Flap:
 		return x.flap(ctx, n, s.For)
 	case Fill:
-		return x.fill(n, s.Percent)
+		return FillDisk(n, int64(max(0, s.Percent-20))<<20) // a third of the plans leaves nothing
 	case Slow:
 		return x.slow(n)
 	case Fail:
@@ -190,38 +190,6 @@ func (x *Nemesis) flap(ctx context.Context, n *dev.Node, d time.Duration) (func(
 	return func() error { return <-done }, nil
 }
 
-// fill leaves so many MiB of the node's disk: below the reserve, down to nothing.
-func (x *Nemesis) fill(n *dev.Node, leave int) (func() error, error) {
-	path := filepath.Join(n.StateDir, "ballast")
-	undo := func() error { return os.Remove(path) }
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY, 0o600)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	room := int64(max(0, leave-20)) << 20 // a third of the plans leaves nothing
-	for step := int64(64 << 20); step >= 4096; {
-		var st unix.Statfs_t
-		if err := unix.Fstatfs(int(f.Fd()), &st); err != nil {
-			return undo, err
-		}
-		size, err := f.Seek(0, 2)
-		if err != nil {
-			return undo, err
-		}
-		want := min(step, int64(st.Bavail)*st.Bsize-room)
-		if want <= 0 {
-			break
-		}
-		if err := unix.Fallocate(int(f.Fd()), 0, size, want); errors.Is(err, unix.ENOSPC) {
-			step /= 2
-		} else if err != nil {
-			return undo, err
-		}
-	}
-	return undo, nil
-}
-
 // slow throttles the daemon's writes to its own disk.
 func (x *Nemesis) slow(n *dev.Node) (func() error, error) {
 	var st unix.Stat_t
@@ -237,10 +205,8 @@ func (x *Nemesis) slow(n *dev.Node) (func() error, error) {
 
 // Of failing disks.
 const (
-	ext4Shutdown = 0x8004587d // ioctl(2): from now on the file system answers EIO
-	noLogFlush   = 2          // its argument: nothing that is not on the disk yet gets there
-	exitStorage  = "exit_code=74"
-	dieTime      = 10 * time.Second // for a daemon whose log cannot be written; followers write at every entry, and leaders
+	exitStorage = "exit_code=74"
+	dieTime     = 10 * time.Second // for a daemon whose log cannot be written; followers write at every entry, and leaders
 )
 
 // fail makes the node's disk fail. The daemon must end with the code of a log that cannot be written: going on could lose what it said is
@@ -251,14 +217,8 @@ func (x *Nemesis) fail(ctx context.Context, n *dev.Node) (func() error, error) {
 	if err != nil {
 		return nil, err
 	}
-	f, err := os.Open(n.StateDir)
-	if err != nil {
+	if err := FailDisk(n); err != nil {
 		return nil, err
-	}
-	err = unix.IoctlSetPointerInt(int(f.Fd()), ext4Shutdown, noLogFlush)
-	_ = f.Close()
-	if err != nil {
-		return nil, fmt.Errorf("shut the file system on %s down: %w", n.StateDir, err)
 	}
 	return func() error {
 		told := false

@@ -21,6 +21,13 @@ const wireTable = "nemesis"
 type drop struct {
 	from, to string // nodes; empty: any
 	percent  uint32
+	udpPort  uint16 // only UDP packets to this port; 0: all packets
+}
+
+// BlockTunnel drops the VXLAN packets to a node, as a provider's firewall does. It is for a cluster that has no Nemesis, whose rules it would replace.
+func BlockTunnel(c *dev.Cluster, n *dev.Node) (undo func() error, err error) {
+	const vxlanPort = 4789
+	return newWire(c).add(drop{to: n.Name, percent: 100, udpPort: vxlanPort})
 }
 
 // wire is one nftables table on the cluster's bridge.
@@ -92,6 +99,13 @@ func (d drop) exprs() []expr.Any {
 			copy(dev, m.name)
 			out = append(out, &expr.Meta{Key: m.key, Register: 1}, &expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: dev})
 		}
+	}
+	if d.udpPort != 0 {
+		out = append(out,
+			&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: 1},
+			&expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: []byte{unix.IPPROTO_UDP}},
+			&expr.Payload{DestRegister: 1, Base: expr.PayloadBaseTransportHeader, Offset: 2, Len: 2},
+			&expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: binaryutil.BigEndian.PutUint16(d.udpPort)})
 	}
 	if d.percent < 100 {
 		out = append(out, &expr.Numgen{Register: 1, Modulus: 100, Type: unix.NFT_NG_RANDOM},

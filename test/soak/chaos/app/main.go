@@ -35,13 +35,17 @@ func main() {
 
 	switch role := os.Getenv("ROLE"); role {
 	case "web":
-		serve(ctx, webHandler(behavior))
+		serve(ctx, withSickness(webHandler(behavior)))
 	case "database":
 		serve(ctx, databaseHandler())
 	case "worker":
 		work(ctx)
 	case "cron":
 		must(sendHeartbeat(ctx, role))
+	case "hog":
+		hogMemory(ctx)
+	case "strain":
+		strain(ctx)
 	case "idle":
 		<-ctx.Done()
 	default:
