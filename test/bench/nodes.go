@@ -47,10 +47,12 @@ func (b *bench) nodes(ctx context.Context) error {
 	return nil
 }
 
-func (c sized) run(ctx context.Context, n uint64) error {
+func (c sized) run(ctx context.Context, n uint64) (err error) {
 	tasks := min(10*n, maxSiteTasks)
 	living, doomed := c.Nodes[:n-max(1, n/10)], c.Nodes[n-max(1, n/10):]
 	defer c.countDown(ctx, living)
+	reportUnfit := c.watchFitness(ctx)
+	defer func() { err = errors.Join(err, reportUnfit()) }()
 	visited := func(f func() error) func() error {
 		return func() error {
 			requests, err := underTraffic(living, f)
