@@ -11,13 +11,19 @@ import (
 
 const mebibyte = 1 << 20
 
-// hogMemory leaks up to 100 MiB a second. Its ceiling is above the cap of its node, and protects the machine should that cap be missing.
+// hogMemory takes much at once and then leaks 10 MiB a second, so its node is short of memory for a while before it has none. Its ceiling is
+// above the cap of that node, and protects the machine should the cap be missing.
 func hogMemory(ctx context.Context) {
-	const ceilingMiB = 1024
+	const (
+		atOnceMiB  = 320
+		ceilingMiB = 1024
+	)
 	for taken := 0; taken < ceilingMiB && ctx.Err() == nil; taken++ {
 		_, err := syscall.Mmap(-1, 0, mebibyte, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_PRIVATE|syscall.MAP_ANON|syscall.MAP_POPULATE)
 		must(err)
-		time.Sleep(10 * time.Millisecond)
+		if taken > atOnceMiB {
+			time.Sleep(100 * time.Millisecond)
+		}
 	}
 	<-ctx.Done()
 }
