@@ -52,6 +52,7 @@ type process struct {
 	secret   string
 	readyAt  time.Time
 	stopAt   time.Time // when it will have obeyed its signal
+	sick     sickness
 	crashed  bool
 	slow     bool // it has a long request open
 	unwanted bool // the leader has ordered it to stop
@@ -120,6 +121,9 @@ func (c appController) Prepare(ctx context.Context) error {
 	if err := c.w.takes(ctx, time.Second); err != nil {
 		return err
 	}
+	if err := c.writeRecord(ctx); err != nil {
+		return err
+	}
 	p := &process{
 		container: &container{service: strings.TrimPrefix(c.spec.Name, "shop_"), slot: c.a.Slot, exit: make(chan struct{})},
 		machine:   c.machine,
@@ -134,10 +138,13 @@ func (c appController) Prepare(ctx context.Context) error {
 		c.containers[p.taskID] = p.container
 		c.w.rollouts.processes = append(c.w.rollouts.processes, p)
 	})
-	return nil
+	return c.awaitPath(ctx)
 }
 
-func (c appController) Start(context.Context) error {
+func (c appController) Start(ctx context.Context) error {
+	if err := c.writeRecord(ctx); err != nil {
+		return err
+	}
 	c.withProcess(func(p *process) { p.running = !p.ended })
 	return nil
 }
@@ -150,13 +157,17 @@ func (c appController) Ready(ctx context.Context) (string, error) {
 		if !p.running || !p.readyAt.IsZero() {
 			return
 		}
+		if c.suffers(api.NodeCondition_MEMORY_LOW) && c.isDetected() {
+			c.crash(p) // The kernel kills it.
+			return
+		}
 		p.readyAt = time.Now()
 		c.w.note("%v is ready %s", p, p.secret)
 		if after := crashAfter[behaviour(p.image)]; after > 0 {
 			time.AfterFunc(after, func() { c.withProcess(c.crash) })
 		}
 	})
-	return "", nil
+	return "", c.awaitPath(ctx)
 }
 
 func (c appController) crash(p *process) {
@@ -180,6 +191,9 @@ func (c appController) Wait(ctx context.Context) (task.Exit, error) {
 }
 
 func (c appController) Shutdown(ctx context.Context) error {
+	if err := c.awaitEngine(ctx); err != nil {
+		return err
+	}
 	var left time.Duration
 	c.withProcess(func(p *process) {
 		if !p.running {
@@ -218,11 +232,10 @@ func (r *rollouts) sendTraffic() {
 		}
 		counted := map[uint64]route.Counters{}
 		for range r.rate {
-			r.requests++
-			p := targets[r.requests%len(targets)]
+			p := r.nextTarget(targets)
 			answer := route.Counters{Requests: 1}
 			// Every version fails about 2% of its requests. The period is prime, so that all targets get their share of those.
-			if behaviour(p.image) == answersErrors || r.requests%53 == 0 {
+			if p.failsRequests() || r.requests%53 == 0 {
 				answer.Errors = 1
 			}
 			revision := tx.Task(p.taskID).Revision
@@ -245,11 +258,10 @@ func (r *rollouts) probe(ctx context.Context, node *store.Node, _ route.Route) (
 	}
 	r.inspect(func(tx store.ReadTx) {
 		targets := r.inRotation(tx)
-		r.requests++
 		switch {
 		case !r.machine(node.Id).reaches():
 			outcome = answers.Unreached
-		case len(targets) == 0 || behaviour(targets[r.requests%len(targets)].image) == answersErrors:
+		case len(targets) == 0 || r.nextTarget(targets).failsRequests():
 			outcome = answers.Failed
 		default:
 			outcome = answers.Answered
@@ -261,7 +273,7 @@ func (r *rollouts) probe(ctx context.Context, node *store.Node, _ route.Route) (
 // inRotation returns the processes that get requests: the newest of each slot, or all in a canary. The caller has the lock.
 func (r *rollouts) inRotation(tx store.ReadTx) (list []*process) {
 	for _, p := range r.serving(web) {
-		if !p.machine.reaches() || !believedRunning(tx, p) {
+		if !p.machine.reaches() || p.machine.suffers(api.NodeCondition_OVERLAY_BLOCKED) || !believedRunning(tx, p) {
 			continue
 		}
 		if r.variant != "canary" {

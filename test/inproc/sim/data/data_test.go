@@ -149,8 +149,11 @@ func (d defect) answer(a *volumepb.Answer) *volumepb.Answer {
 }
 
 func (d defect) controller(c loop.Controller) loop.Controller {
-	if c.Name() == "orchestrator" && d == givesUp {
-		return givingUpController{c}
+	if c.Name() == "orchestrator" && (d == givesUp || d == evicts) {
+		return givingUpController{c, d}
+	}
+	if c.Name() == "placement" && d == heedless {
+		return heedlessController{c}
 	}
 	if c.Name() == "placement" && d == crowds {
 		return crowdingController{c}

@@ -163,6 +163,7 @@ func (r *rollouts) judgeStops(tx store.ReadTx) {
 			continue
 		}
 		r.counts["stops judged"]++
+		r.judgeEviction(tx, p)
 		if fault := r.faultOfStop(tx, p); fault != "" {
 			r.violate(keepsServing, "%v is stopped, but %s", p, fault)
 		}
@@ -187,7 +188,8 @@ func (r *rollouts) faultOfStop(tx store.ReadTx, stopped *process) string {
 			continue
 		}
 		runs := believedRunning(tx, p)
-		replaced = replaced || runs && p.slot == stopped.slot
+		isWorse := r.isKnownUnreachable(tx, p) && stopped.machine.reaches() && !stopped.machine.isImpaired()
+		replaced = replaced || runs && p.slot == stopped.slot && !isWorse
 		prepared = prepared || !p.unwanted && p.readyAt.IsZero() && p.slot == stopped.slot
 		othersServe = othersServe || runs
 		oldRemains = oldRemains || runs && p.image == stopped.image
@@ -243,7 +245,7 @@ func (r *rollouts) judge() {
 
 func (r *rollouts) followChange(tx store.ReadTx, c *change, deploy project.Deploy) {
 	svc := stackService(tx, c.service)
-	c.starved = c.starved || r.usableNodes() == 0 || r.lacksRoom(tx)
+	c.starved = c.starved || r.usableNodes() == 0 || r.mostAreImpaired() || r.lacksRoom(tx)
 	if imageOf(svc) == c.image {
 		c.written = true
 	} else if c.written && c.undoneAt.IsZero() {
@@ -288,6 +290,9 @@ func (r *rollouts) judgeRollbackPace(c *change) {
 }
 
 func (r *rollouts) judgeSuccess(c *change, at time.Time) {
+	if slices.ContainsFunc(r.machines, (*machine).isDetected) {
+		r.counts["succeeded beside an unfit node"]++
+	}
 	if !slices.ContainsFunc(r.processes, func(p *process) bool { return p.image == c.image && p.passedBy(at) }) {
 		r.violate(hasEvidence, "%s succeeded, and none of its tasks had outlived the monitor time", c.image)
 	}

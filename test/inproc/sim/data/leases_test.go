@@ -49,13 +49,19 @@ func (s supervisor) EndAt(_ context.Context, id string, at time.Duration) error 
 }
 
 // leaseFile is lease.File. A daemon has ended before the next one reads it.
-type leaseFile struct{ list *volumepb.LeaseList }
+type leaseFile struct {
+	on   *machine
+	list *volumepb.LeaseList
+}
 
 func (f *leaseFile) Load() (*volumepb.LeaseList, error) { return f.list, nil }
 
-func (f *leaseFile) Save(list *volumepb.LeaseList) error {
-	f.list = list
-	return nil
+func (f *leaseFile) Save(list *volumepb.LeaseList) (err error) {
+	f.on.w.locked(func() { err = f.on.diskError() })
+	if err == nil {
+		f.list = list
+	}
+	return err
 }
 
 func (m *machine) leaseCluster(id string) lease.Cluster {

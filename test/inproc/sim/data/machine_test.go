@@ -41,6 +41,7 @@ type machine struct {
 	cutUntil   time.Time
 	aloneUntil time.Time // it reaches no other node either
 	unheard    bool      // since the state was restored
+	fault      partialFault
 
 	leases, fences leaseFile
 	standby        *standby
@@ -94,6 +95,8 @@ func (m *machine) start() {
 	ctx, cancel := context.WithCancel(m.w.ctx)
 	var parts sync.WaitGroup
 	news := make(chan struct{}, 1)
+	m.leases.on = m
+	m.fences.on = m
 	keeper := lease.NewKeeper(supervisor{m}, &m.leases, quiet)
 	d := &daemon{syncer: volumesync.New(disk{m}, keeper, quiet), keeper: keeper, witness: lease.NewServer(keeper, &m.fences), stop: func() { cancel(); parts.Wait() }}
 	d.tasks = task.New(task.Config{Executor: executor{m, d.syncer, keeper}, Report: func(r *api.TaskReport) {
@@ -113,6 +116,7 @@ func (m *machine) start() {
 	parts.Go(func() { _ = d.tasks.Run(ctx) })
 	if m.w.rollouts == nil { // those histories have no volumes
 		parts.Go(func() { _ = keeper.Run(ctx, m.leaseCluster(id)) })
+		parts.Go(func() { keeper.WatchDisks(ctx, m.diskHasFailed) })
 		parts.Go(func() {
 			_ = d.syncer.Run(ctx, volumesync.Cluster{NodeID: id, Stopping: m.w.defect.stopping(d.tasks.Stopping), Leader: func() (volumepb.VolumesClient, func(), error) {
 				return toLeader{m}, func() {}, nil
@@ -212,7 +216,7 @@ func (m *machine) exchange(s *store.Store, id string) (set []*api.Assignment, ch
 			r := reports[t.ID]
 			if state := api.TaskState(r.GetState()); r != nil && t.Live() && state >= t.State && (state != t.State || r.Err != t.Status.GetErr() || r.Ran > t.Status.GetRan()) &&
 				(r.Err != "" || state == api.TaskReady || state >= api.TaskRunning) {
-				changes = append(changes, &api.Change{Kind: &api.Change_ReportTask{ReportTask: r}})
+				changes = append(changes, &api.Change{Kind: &api.Change_ReportTask{ReportTask: m.w.asRecorded(tx, t, r)}})
 			}
 		}
 	})
@@ -467,6 +471,9 @@ func (c *controller) Prepare(ctx context.Context) error {
 		return nil
 	}
 	if err := c.w.takes(ctx, time.Second); err != nil { // the pull
+		return err
+	}
+	if err := c.writeRecord(ctx); err != nil {
 		return err
 	}
 	if c.onDisk {

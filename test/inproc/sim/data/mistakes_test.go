@@ -27,6 +27,8 @@ func (p *people) standbyActs() []act {
 		{"shutdown", 1, p.shutDown},
 		{"power cut", 1, p.cutPower},
 		{"pauses time out", 1, p.overloadDatabase},
+		{"dead disk", 1, p.killDisk},
+		{"full disk", 1, p.fillDisk},
 	}
 }
 

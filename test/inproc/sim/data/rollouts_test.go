@@ -19,6 +19,7 @@ import (
 
 var (
 	scripts = flag.String("scripts", "testdata/*.script", "the files that TestRolloutScripts plays")
+	partial = flag.Bool("partial", false, "play only the rollout histories that have partial faults")
 	shrinks = flag.Int("shrinks", 1, "how many failing rollout histories to shrink for each rule")
 )
 
@@ -58,12 +59,15 @@ func TestRollouts(t *testing.T) {
 	failures := map[string]int{}
 	for seed := *from; seed < *from+*seeds; seed++ {
 		s := generateScript(seed)
+		if *partial && !s.hasPartialFaults() {
+			continue
+		}
 		broken, trace := s.play(t, "", counts)
 		if broken == nil {
 			continue
 		}
 		rule, _, _ := strings.Cut(broken[0], ":")
-		for _, each := range []string{keepsServing, lastGood, ownFaults, hasEvidence, keepsSpread, staysProtected, comesBack} {
+		for _, each := range []string{keepsServing, lastGood, ownFaults, hasEvidence, keepsSpread, staysProtected, avoidsUnfit, staysOnUnfit, comesBack} {
 			if hasRule(broken, each) {
 				failures[each]++
 			}
@@ -80,7 +84,7 @@ func TestRollouts(t *testing.T) {
 	t.Logf("took place: %v\nfailed histories by rule: %v", counts, failures)
 	for _, name := range []string{
 		"deploy", "update", "scale", "stack-rollback", "service-rollback", "rotated", "autoscaled", "drain", "reboot", "cut", "leader",
-		"stops judged", "good succeeded", "crashes rolled back", "policies kept",
+		"stops judged", "good succeeded", "crashes rolled back", "policies kept", "succeeded beside an unfit node",
 	} {
 		if *seeds >= 60 && counts[name] == 0 {
 			t.Errorf("no history has %q", name)
@@ -164,13 +168,21 @@ func (d defect) report(r *api.TaskReport) *api.TaskReport {
 	return r
 }
 
-// givingUpController plants givesUp in the orchestrator.
-type givingUpController struct{ loop.Controller }
+// givingUpController plants givesUp or evicts in the orchestrator.
+type givingUpController struct {
+	loop.Controller
+	defect defect
+}
 
 func (c givingUpController) Step(view store.ReadTx, dirty loop.Keys, now time.Time) (loop.Changes, time.Time) {
 	changes, wake := c.Controller.Step(view, dirty, now)
 	for _, t := range view.Tasks() {
-		if t.Desired == api.TaskRunning && view.Node(t.NodeID).GetStatus().GetState() == "down" {
+		status := view.Node(t.NodeID).GetStatus()
+		isGivenUp := status.GetState() == "down"
+		if c.defect == evicts {
+			isGivenUp = len(status.GetConditions()) > 0 && t.State == api.TaskRunning
+		}
+		if t.Desired == api.TaskRunning && isGivenUp {
 			stop := &api.Change_DesireTasks{DesireTasks: &api.TaskDesire{TaskIds: []string{t.ID}, Desired: uint32(api.TaskShutdown)}}
 			changes = append(changes, loop.Change{Txn: &api.Txn{Changes: []*api.Change{{Kind: stop}}}})
 		}

@@ -81,7 +81,7 @@ func generateScript(seed uint64) script {
 			s.steps = append(s.steps, s.randomDisturbance(random))
 		}
 	}
-	return s.withPolicies()
+	return s.withPartialFaults().withPolicies()
 }
 
 // randomChange returns a step that starts a rollout. Most come late enough for the one before to be over.

@@ -53,6 +53,9 @@ func (n toNode) Send(ctx context.Context, r *volumepb.Round, _ ...grpc.CallOptio
 	var next standby
 	want := r.Volumes[0]
 	_, err := n.locked(ctx, func(m *machine) error {
+		if err := m.diskError(); err != nil {
+			return err
+		}
 		own := m.disk[want.Name]
 		if own == nil || own.id != want.Id || own.generation != want.Generation {
 			return errors.New("it has other data")

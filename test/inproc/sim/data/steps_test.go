@@ -32,6 +32,7 @@ type rollouts struct {
 	*people
 	script
 	expectations
+	fitnessJudge
 
 	policies  policies
 	processes []*process
@@ -49,6 +50,7 @@ func newRollouts(s script) *rollouts {
 	return &rollouts{
 		script:       s,
 		expectations: expectations{scaled: map[string]int{web: s.replicas, worker: 1}, balance: map[string]balance{}},
+		fitnessJudge: fitnessJudge{placed: map[string]bool{}, records: map[*machine]*store.Node{}, lastAway: map[*machine]time.Time{}},
 		rate:         20,
 		answered:     map[string]int{},
 		bootAt:       map[*machine]time.Time{},
@@ -143,6 +145,7 @@ func (r *rollouts) finish() {
 		r.note("all faults end")
 		for _, m := range r.machines {
 			m.cutFor(0)
+			m.fault.until = time.Time{}
 		}
 	})
 	for _, service := range shopServices {
@@ -187,8 +190,10 @@ func (r *rollouts) perform(s step) error {
 		return r.scaleTo(s.target, number)
 	case "rotate":
 		return r.rotate()
-	case "drain", "reboot", "restart", "cut":
+	case "drain", "reboot", "restart", "cut", "disk-full", "disk-hung", "disk-dead", "supervisor", "tunnel", "memory":
 		return r.disturbNodes(s, time.Duration(number)*time.Second)
+	case "slow", "hanging", "failing":
+		return r.sicken(s.verb, time.Duration(number)*time.Second)
 	case "policy":
 		r.policies.file = s
 	case "traffic":
@@ -223,9 +228,11 @@ func (r *rollouts) disturbNodes(s step, length time.Duration) error {
 		case "drain":
 			r.activeAt[m] = time.Now().Add(length)
 			return r.makeAvailable(m, swarm.NodeAvailabilityDrain)
-		default:
+		case "reboot", "restart":
 			m.stop(s.verb == "reboot")
 			r.bootAt[m] = time.Now().Add(length)
+		default:
+			r.locked(func() { m.breakFor(s.verb, length) })
 		}
 	}
 	return nil
@@ -375,5 +382,5 @@ func (r *rollouts) rotate() error {
 
 // usableNodes counts the nodes that can take a task. The caller has the lock.
 func (r *rollouts) usableNodes() int {
-	return len(slices.DeleteFunc(slices.Clone(r.machines), func(m *machine) bool { return !m.reaches() || !r.activeAt[m].IsZero() }))
+	return len(slices.DeleteFunc(slices.Clone(r.machines), func(m *machine) bool { return !m.reaches() || m.isImpaired() || !r.activeAt[m].IsZero() }))
 }

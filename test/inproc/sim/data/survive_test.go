@@ -257,7 +257,7 @@ func TestSurvivalHistories(t *testing.T) {
 	counts, failed := map[string]int{}, 0
 	unseen := func() []string {
 		return slices.DeleteFunc([]string{"handovers", "live move", "failover", "dead machine", "no managers", "restore", "resume", "spares", "losses judged",
-			"volume rm --force", "restore of older data", "reset", "failover --force", "setting removed", "shutdown", "power cut", "pauses time out"}, func(name string) bool {
+			"volume rm --force", "restore of older data", "reset", "failover --force", "setting removed", "shutdown", "power cut", "pauses time out", "dead disk", "full disk"}, func(name string) bool {
 			return *seeds < 60 || counts[name] > 0
 		})
 	}
@@ -299,7 +299,7 @@ func TestPlantedDefectsOfSurvival(t *testing.T) {
 		{immortal, standby, oneWriter}, {immortal, shared, oneWriter}, {unfenced, standby, oneWriter}, {mute, standby, runsOn}, {hurried, standby, movesAll},
 		{sleepy, standby, failsOver}, {cocky, standby, drillsRest}, {cocky, 1, drillsRest},
 		{wasteful, standby, keepsNewest}, {rosy, standby, statesLoss}, {abrupt, standby, savesWrites}, {impatient, standby, savesWrites},
-		{insistent, standby, sparesApp},
+		{insistent, standby, sparesApp}, {deaf, standby, failsOver}, {jumpy, standby, keepsLease},
 	} {
 		t.Run(fmt.Sprint(c.planted, " ", c.kind), func(t *testing.T) {
 			const most = 100

@@ -132,6 +132,7 @@ func (p *proposer) Propose(ctx context.Context, txns []*api.Txn) (uint64, []erro
 	p.w.index++
 	results := p.store.Apply(p.w.index, entry)
 	if r := p.w.rollouts; r != nil {
+		r.inspect(r.judgePlacement)
 		r.inspect(r.judgeStops)
 		r.inspect(r.judgeProtection)
 	}
@@ -226,15 +227,18 @@ func (w *world) watchNodes(t *term) {
 		})
 		var changes []*api.Change
 		t.store.View(func(tx store.ReadTx) {
+			conditions := w.conditions(tx)
 			for _, n := range tx.Nodes() {
-				state := n.Status.GetState()
+				status := &api.NodeStatus{NodeId: n.Id, State: n.Status.GetState(), Conditions: n.Conditions()}
 				if here[n.Id] != "" {
-					state = "ready"
+					status.State = "ready"
+					status.Conditions = conditions[n.Id]
 				} else if time.Since(began) > silence && time.Since(heard[n.Id]) > silence {
-					state = "down"
+					status.State = "down"
+					status.Conditions = nil
 				}
-				if state != n.Status.GetState() {
-					changes = append(changes, &api.Change{Kind: &api.Change_NodeStatus{NodeStatus: &api.NodeStatus{NodeId: n.Id, State: state}}})
+				if status.State != n.Status.GetState() || !n.Conditions().Equal(status.Conditions) {
+					changes = append(changes, &api.Change{Kind: &api.Change_NodeStatus{NodeStatus: status}})
 				}
 				delete(here, n.Id)
 			}

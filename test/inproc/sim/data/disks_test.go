@@ -1,0 +1,77 @@
+// This file breaks the disk under a database with a standby copy, while its machine stays up.
+
+package data
+
+import (
+	"time"
+
+	"skein/manager/api"
+)
+
+const keepsLease = "a full disk drops no writes"
+
+const (
+	deaf  defect = "nodes do not notice a dead disk"
+	jumpy defect = "nodes take a full disk for a dead one"
+)
+
+// diskHasFailed is the probe of a leased volume's disk.
+func (m *machine) diskHasFailed(string) (failed bool) {
+	m.w.locked(func() {
+		failed = m.suffers(api.NodeCondition_DISK_FAILED) && m.w.defect != deaf
+		if m.w.defect == jumpy {
+			failed = m.diskError() != nil
+		}
+	})
+	return failed
+}
+
+// breakDisk lets a fault of the database's disk last for a time, in which the leader may change.
+func (p *people) breakDisk(source *machine, verb string, length time.Duration, databaseExits bool) {
+	end := time.Now().Add(length)
+	p.locked(func() {
+		source.breakFor(verb, length)
+		for _, c := range source.containers {
+			if databaseExits {
+				c.end()
+			}
+		}
+	})
+	if p.users.IntN(3) == 0 {
+		time.Sleep(p.upTo(10 * time.Second))
+		_ = p.changeLeader() // It cannot fail.
+	}
+	time.Sleep(time.Until(end))
+}
+
+// killDisk allows the failover as much time as that of a dead machine.
+func (p *people) killDisk() error {
+	source, _, err := p.protected()
+	if err != nil {
+		return err
+	}
+	p.breakDisk(source, "disk-dead", 2*leaseTime, true)
+	if writer, _ := p.writer(); writer == nil || writer == source {
+		p.locked(func() { p.violate(failsOver, "the disk of %s is dead, and solo runs on no other node", source.host) })
+	}
+	return nil
+}
+
+func (p *people) fillDisk() error {
+	source, _, err := p.protected()
+	if err != nil {
+		return err
+	}
+	_, before := p.writer()
+	databaseExits := p.users.IntN(2) == 0
+	p.breakDisk(source, "disk-full", 4*leaseTime, databaseExits)
+	writer := p.calmDown()
+	p.locked(func() {
+		if writer != source {
+			p.violate(keepsLease, "solo does not run on %s, whose disk was only full", source.host)
+		} else if before.ended && !databaseExits {
+			p.violate(keepsLease, "solo was stopped while the disk of %s was full", source.host)
+		}
+	})
+	return nil
+}
