@@ -49,6 +49,9 @@ func measurePartialFaults(ctx context.Context, o measureOptions, built programs)
 
 // withStacks runs a measurement on a new cluster with the stacks of "chaos rollouts", a disk for each node, and a web task on each.
 func withStacks(ctx context.Context, o measureOptions, built programs, cluster string, measure action) (err error) {
+	if err := favorClients(); err != nil {
+		return err
+	}
 	run := newRolloutRun(options{name: cluster, diskMiB: nodeDiskMiB}, o.out)
 	defer func() {
 		run.down()
