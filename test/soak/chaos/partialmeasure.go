@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"skein/runtime/backoff"
 	"skein/test/soak/chaos/rules"
 )
 
@@ -97,16 +98,23 @@ func (row *tableRow) observe(ctx context.Context, r *rolloutRound) error {
 	oldVersion := r.versions()[webService]
 	begun := time.Now()
 	deployErr := deployWeb(ctx, r)
-	row.deployTime = time.Since(begun)
-	if r.versions()[webService] != oldVersion {
-		deployErr = eventually(ctx, recoveryMargin, func() error { return r.checkOutOfRotation(ctx, oldVersion) })
-		row.deployed = deployErr == nil
-	}
+	ended := time.Now()
+	backoff.Sleep(ctx, 2*time.Second) // The probes sample which version answers now.
 	row.results = probes.stop()
+	row.deployTime = ended.Sub(begun)
+	newVersion := r.versions()[webService]
+	row.deployed = newVersion != oldVersion && r.hasAnswered(newVersion, ended) && !r.hasAnswered(oldVersion, ended)
 
 	standby, standbyErr := r.inspectStandby(ctx)
 	row.failedOver = standby.FailedOver != ""
 	// The row to compare with may still be running, so it is not known yet whether this one's evidence will be needed.
 	r.noteRequests()
 	return errors.Join(deployErr, standbyErr, r.saveEvidence(ctx))
+}
+
+// hasAnswered reports whether a version has answered a request that was sent after a time. The clients must have stopped.
+func (r *rolloutRound) hasAnswered(version string, after time.Time) bool {
+	return slices.ContainsFunc(r.seen.Requests, func(request rules.Request) bool {
+		return request.Sent.After(after) && request.Answer.Version == version
+	})
 }
