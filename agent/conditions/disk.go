@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"skein/manager/api"
+	"skein/runtime/diskfault"
 )
 
 // A busy disk can take long for one write, but it completes others meanwhile. A hung disk completes none.
@@ -46,11 +47,11 @@ func (d *diskCheck) run(ctx context.Context) *api.NodeCondition {
 	}
 	d.lastProgress = 0
 	errno, _ := errors.AsType[syscall.Errno](err)
-	switch errno {
-	case syscall.ENOSPC, syscall.EDQUOT:
-		return d.condition(api.NodeCondition_DISK_FULL, "is full")
-	case syscall.EIO, syscall.EROFS, syscall.EUCLEAN:
+	switch {
+	case diskfault.Failed(err):
 		return d.condition(api.NodeCondition_DISK_FAILED, fmt.Sprintf("has failed (%v)", errno))
+	case diskfault.Unwritable(err):
+		return d.condition(api.NodeCondition_DISK_FULL, "is full")
 	}
 	// Any other error, such as a lack of file descriptors, says nothing about the disk.
 	return nil
