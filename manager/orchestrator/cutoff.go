@@ -22,11 +22,13 @@ func NodeCutOff(node *store.Node) bool {
 
 // cutOff reports whether a task needs the tunnel, and its node's is blocked.
 func (p *pass) cutOff(t *store.Task) bool {
-	if n := p.o.node(p.view, t.NodeID); n == nil || !NodeCutOff(n.rec) {
-		return false
-	}
+	n := p.o.node(p.view, t.NodeID)
+	return n != nil && NodeCutOff(n.rec) && needsTunnel(p.svc, t)
+}
+
+func needsTunnel(svc *store.Service, t *store.Task) bool {
 	onMesh := func(port *api.PortConfig) bool { return !onHost(port) }
-	return len(t.Attachments) > 0 || slices.ContainsFunc(p.svc.Ports, onMesh) || len(route.Of(p.svc.Spec.Labels)) > 0
+	return len(t.Attachments) > 0 || slices.ContainsFunc(svc.Ports, onMesh) || len(route.Of(svc.Spec.Labels)) > 0
 }
 
 func onHost(port *api.PortConfig) bool { return port.Mode == string(swarm.PortConfigPublishModeHost) }
@@ -49,7 +51,7 @@ func (p *pass) retriesBeyondTunnel(s *slot, t *store.Task) bool {
 	s.wakeAt(p.now + int64(roomPoll)) // also for leavesBlockedNode: room that becomes free elsewhere does not touch this slot
 	aboutToStart := t.Desired == api.TaskReady && t.StartAfter <= p.now && t.Restarts.GetPredecessor() == api.Predecessor_SERVING &&
 		!slices.ContainsFunc(s.tasks, func(other *store.Task) bool { return other != t && other.Live() })
-	return (aboutToStart || p.uselessSuccessor(t)) && p.room().FitsElsewhere(t)
+	return (aboutToStart || p.uselessSuccessor(t)) && !alreadyRetried(p.view, t) && p.room().FitsElsewhere(t)
 }
 
 // yieldsRoom reports whether old is stopped although next is cut off, for lack of room on a better node. That helps only if next

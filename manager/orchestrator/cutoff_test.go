@@ -28,6 +28,7 @@ func TestBlockedTunnel(t *testing.T) {
 		{"stays at its host port", "hostport=81", "block a; " + settle + "want v1@a"},
 		{"stays without a network", "label=only", "block a; " + settle + "want v1@a"},
 		{"a member stays", "", "label skein.member-of; block a; " + settle + "want v1@a"},
+		{"a member counts as missing", "maxpernode=1 replicas=2", "label skein.member-of; " + settle + "block b; service web image=v2; " + settle + "want v1@a v2@a v1@b"},
 		{"is updated where it must stay", "constraint=node.id==a", "block a; service web image=v2; " + settle + "want v2@a"},
 		{"a global service is updated", "global", "agents; block a; service web image=v2; " + settle + "want v2@a v2@b"},
 		{"scale-down", "maxpernode=1 replicas=2", "agents; block a; service web replicas=1; want v1@b"},

@@ -88,7 +88,7 @@ func (r *memberReader) member(svc *store.Service, tasks []*store.Task) memberset
 func (r *memberReader) state(svc *store.Service, tasks []*store.Task) memberset.State {
 	monitor := int64((&pass{svc: svc}).config().Monitor)
 	for _, t := range tasks {
-		if !runsWell(t) || r.stopped[t.ID] || r.isOutOfReach(t) {
+		if !runsWell(t) || r.stopped[t.ID] || r.isOutOfReach(svc, t) {
 			continue
 		}
 		if r.hasSettled(svc, t, monitor) {
@@ -96,15 +96,15 @@ func (r *memberReader) state(svc *store.Service, tasks []*store.Task) memberset.
 		}
 		return memberset.Settling
 	}
-	if r.restarts(tasks, monitor) {
+	if r.restarts(svc, tasks, monitor) {
 		return memberset.Restarting
 	}
 	return memberset.Missing
 }
 
 // isOutOfReach reports whether the other members cannot talk to a task, whatever its own health check says.
-func (r *memberReader) isOutOfReach(t *store.Task) bool {
-	return OnDownNode(r.view, t) || len(t.Attachments) > 0 && NodeCutOff(r.view.Node(t.NodeID))
+func (r *memberReader) isOutOfReach(svc *store.Service, t *store.Task) bool {
+	return OnDownNode(r.view, t) || NodeCutOff(r.view.Node(t.NodeID)) && needsTunnel(svc, t)
 }
 
 // runsWell reports whether a task is meant to run, and ran and was not unhealthy when its node was last heard.
@@ -132,11 +132,11 @@ func (r *memberReader) hasSettled(svc *store.Service, t *store.Task, monitor int
 }
 
 // restarts reports whether a slot that does not serve was taken down on purpose, and is expected back.
-func (r *memberReader) restarts(tasks []*store.Task, monitor int64) bool {
+func (r *memberReader) restarts(svc *store.Service, tasks []*store.Task, monitor int64) bool {
 	var lastChange int64
 	for _, t := range tasks {
 		lastChange = max(lastChange, t.Updated)
-		if r.isOutOfReach(t) {
+		if r.isOutOfReach(svc, t) {
 			continue
 		}
 		stops := t.State == api.TaskRunning && (t.Desired > api.TaskRunning || r.stopped[t.ID])

@@ -63,17 +63,20 @@ func (p *pass) stuckOnUnfitNode(t *store.Task, n *knownNode) bool {
 	return !alreadyRetried(p.view, t) && p.room().FitsElsewhere(t)
 }
 
-// alreadyRetried reports whether a task replaces one that was given up on the same node. Placement has then found no better node, and
-// trying again without a delay would be an endless loop.
+// alreadyRetried reports whether the last two tasks before this one were given up on the same node. Placement then finds no better node,
+// and trying again without a delay would be an endless loop. One is not enough: it may have been replaced before the condition was known.
 func alreadyRetried(view store.ReadTx, t *store.Task) bool {
-	var previous *store.Task
-	for _, other := range view.TasksBySlot(t.ServiceID, t.Slot, "") {
-		if other.Generation < t.Generation {
-			previous = other
+	inARow := 0
+	for _, earlier := range view.TasksBySlot(t.ServiceID, t.Slot, "") {
+		if earlier.Generation >= t.Generation {
+			break
+		}
+		givenUp := earlier.Started == 0 || EndCause(earlier) == reason.ByNode
+		if givenUp && earlier.NodeID == t.NodeID && earlier.Revision == t.Revision {
+			inARow++
+		} else {
+			inARow = 0
 		}
 	}
-	if previous == nil || previous.NodeID != t.NodeID || previous.Revision != t.Revision {
-		return false
-	}
-	return previous.Started == 0 || EndCause(previous) == reason.ByNode
+	return inARow >= 2
 }
