@@ -201,7 +201,7 @@ func (s *Server) refreshNow(ctx context.Context, name string) error {
 	var to *store.Node
 	var freeze time.Duration
 	err := s.withVolumeSet(name, func(set *volumeSet, current primary) error {
-		if set.policy == nil || set.isHeld() || !set.inOrder(current) {
+		if set.policy == nil || set.isHeld() || !set.inOrder(current) || set.hasFailedDisk(current) {
 			return nil
 		}
 		last, _ := set.newestSnapshot(current)
