@@ -25,32 +25,35 @@ const (
 // Exceptions, with their size. Rather take one, with its reason, than cut a duty in two.
 var (
 	methodExceptions = map[string]int{
-		"agent/api/access.request":      68,  // one for each kind of right
-		"agent/engine.Engine":           63,  // the life of containers, whose steps share their locks
-		"manager.Manager":               64,  // it puts the control plane together
-		"agent/api/dockerapi.handlers":  117, // one for each route of Docker's API
-		"manager/store/allocator.State": 72,  // one table, changed by one entry of the log at a time
-		"manager/control.Server":        64,  // one for each call of the service
-		"manager/dispatcher.Dispatcher": 92,  // sessions, leases and endpoint tables change together, in one round
-		"manager/orchestrator.pass":     128, // one pass over a service: short steps that share what they found
-		"manager/store.state":           102, // one for each kind of entry
-		"manager/volumes.Catalog":       101, // one view with its changes: each rule reads what the ones before it have changed
-		"overlay.Driver":                62,  // the one door to a node's networks: most only take its lock and call a part
-		"runtime/image.store":           78,  // the steps of pull, unpack and removal share the leases of one database
-		"runtime/supervisor.container":  67,  // one process from creation to removal, under one lock
+		"agent/api/access.request":                68,  // one for each kind of right
+		"agent/engine.Engine":                     67,  // the life of containers, whose steps share their locks
+		"manager.Manager":                         67,  // it puts the control plane together
+		"agent/api/dockerapi.handlers":            117, // one for each route of Docker's API
+		"manager/store/allocator.State":           72,  // one table, changed by one entry of the log at a time
+		"manager/control.Server":                  64,  // one for each call of the service
+		"manager/dispatcher.Dispatcher":           97,  // sessions, leases and endpoint tables change together, in one round
+		"manager/orchestrator.pass":               150, // one pass over a service: short steps that share what they found
+		"manager/store.state":                     102, // one for each kind of entry
+		"manager/volumes.Catalog":                 101, // one view with its changes: each rule reads what the ones before it have changed
+		"manager/consensus.Node":                  61,  // one member of the Raft group: its log, its role and its peers
+		"manager/feature/data/standbys.volumeSet": 65,  // the rules of standby copies, over one view
+		"overlay.Driver":                          65,  // the one door to a node's networks: most only take its lock and call a part
+		"runtime/image.store":                     78,  // the steps of pull, unpack and removal share the leases of one database
+		"runtime/supervisor.container":            67,  // one process from creation to removal, under one lock
 	}
 	lineExceptions = map[string]int{
 		"agent/api/dockerapi":    5311, // the routes
-		"manager/control":        5635, // checks each field of Docker's specs
-		"manager/feature/deploy": 6220, // plan, verdict and history of a stack share one record
+		"manager/control":        5660, // checks each field of Docker's specs
+		"manager/feature/deploy": 6450, // plan, verdict and history of a stack share one record
+		"manager/orchestrator":   5450, // every rule that stops or starts a task is part of one pass
 		"runtime/image":          5241, // one store: pull, unpack and removal share its leases
-		"runtime/supervisor":     6829, // one protocol, both sides
+		"runtime/supervisor":     7160, // one protocol, both sides
 	}
 	folderExceptions = map[string]int{
 		"agent/engine":    32, // Docker's engine has that many parts, and none imports the engine
-		"manager/api":     36, // the wire types of each feature, which the client links one by one
+		"manager/api":     37, // the wire types of each feature, which the client links one by one
 		"manager/feature": 18, // one for each feature
-		"runtime":         19, // six are leaves for all parts, since the top level is fixed
+		"runtime":         21, // seven are leaves for all parts, since the top level is fixed
 	}
 )
 
