@@ -31,6 +31,8 @@ var labelPages = map[string]string{
 	"skein.csi.socket":             "[Cluster volumes](../guides/cluster-volumes.md#run-a-driver)",
 	"skein.freeze":                 "[Decisions and freeze](../concepts/freeze.md)",
 	"skein.hook":                   "[Plans and rollbacks](../concepts/rollbacks.md)",
+	"skein.member-of":              "[Member sets](#member-sets)",
+	"skein.drain.force":            "[Member sets](#member-sets)",
 	"skein.node.routes":            "[Nodes that serve](../guides/certificates.md#nodes-that-serve)",
 	"skein.outbound.allow":         "[Decisions and freeze](../concepts/freeze.md)",
 	"skein.ports.*":                "[Host addresses](../concepts/networking.md#host-addresses)",
