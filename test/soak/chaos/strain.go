@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"skein/runtime/backoff"
+	"skein/runtime/cgroup"
 )
 
 // What daemons log when they raise an alarm. The logs also have those that are over before anybody asks.
@@ -37,6 +38,13 @@ func measureStrain(ctx context.Context, o measureOptions, built programs) (broke
 }
 
 func (r *rolloutRound) strainNodes(ctx context.Context, length time.Duration) (alarms []string, err error) {
+	// A development cluster gives a manager 16 times the processor share of a worker. The managers' load would then take the workers'
+	// processors away, which it cannot do to real machines.
+	for _, node := range r.Nodes {
+		if err := cgroup.Weigh(r.Group(node), 1024); err != nil {
+			return nil, err
+		}
+	}
 	logged := map[string]int{}
 	for _, message := range []string{electionLog, nodeDownLog, unfitLog} {
 		logged[message] = countInLogs(r.Nodes, message)
