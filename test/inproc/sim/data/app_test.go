@@ -153,12 +153,13 @@ func (c appController) Ready(ctx context.Context) (string, error) {
 	if err := c.w.takes(ctx, 500*time.Millisecond); err != nil {
 		return "", err
 	}
+	isKilled := c.killsNewProcesses()
 	c.withProcess(func(p *process) {
 		if !p.running || !p.readyAt.IsZero() {
 			return
 		}
-		if c.suffers(api.NodeCondition_MEMORY_LOW) && c.isDetected() {
-			c.crash(p) // The kernel kills it.
+		if isKilled {
+			c.crash(p)
 			return
 		}
 		p.readyAt = time.Now()

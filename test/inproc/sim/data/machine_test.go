@@ -216,7 +216,7 @@ func (m *machine) exchange(s *store.Store, id string) (set []*api.Assignment, ch
 			r := reports[t.ID]
 			if state := api.TaskState(r.GetState()); r != nil && t.Live() && state >= t.State && (state != t.State || r.Err != t.Status.GetErr() || r.Ran > t.Status.GetRan()) &&
 				(r.Err != "" || state == api.TaskReady || state >= api.TaskRunning) {
-				changes = append(changes, &api.Change{Kind: &api.Change_ReportTask{ReportTask: m.w.asRecorded(tx, t, r)}})
+				changes = append(changes, &api.Change{Kind: &api.Change_ReportTask{ReportTask: asRecorded(tx, t, r)}})
 			}
 		}
 	})

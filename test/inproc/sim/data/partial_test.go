@@ -151,9 +151,9 @@ func (w *world) conditions(tx store.ReadTx) map[string]api.Conditions {
 }
 
 // asRecorded returns a report as the dispatcher would record it.
-func (w *world) asRecorded(tx store.ReadTx, t *store.Task, report *api.TaskReport) *api.TaskReport {
+func asRecorded(tx store.ReadTx, t *store.Task, report *api.TaskReport) *api.TaskReport {
 	report = proto.CloneOf(report)
-	orchestrator.ExcuseByNode(tx, t, report, w.conditions(tx)[t.NodeID])
+	orchestrator.ExcuseByNode(tx, t, report, tx.Node(t.NodeID).Conditions())
 	return report
 }
 
@@ -201,6 +201,15 @@ func (m *machine) awaitPath(ctx context.Context) error {
 			return err
 		}
 	}
+}
+
+// killsNewProcesses reports whether the machine is out of memory. That begins only when its condition is recorded, because a real node
+// sends a condition before the failures that it explains.
+func (m *machine) killsNewProcesses() (kills bool) {
+	m.w.rollouts.inspect(func(tx store.ReadTx) {
+		kills = m.suffers(api.NodeCondition_MEMORY_LOW) && tx.Node(m.id).Conditions().Has(api.NodeCondition_MEMORY_LOW)
+	})
+	return kills
 }
 
 // writeRecord is the write with which the engine creates or starts a container.
