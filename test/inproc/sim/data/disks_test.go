@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"skein/manager/api"
+	"skein/manager/feature/data/standbys"
+	"skein/manager/store"
 )
 
 const keepsLease = "a full disk drops no writes"
@@ -52,7 +54,11 @@ func (p *people) killDisk() error {
 	}
 	p.breakDisk(source, "disk-dead", 2*leaseTime, true)
 	if writer, _ := p.writer(); writer == nil || writer == source {
-		p.locked(func() { p.violate(failsOver, "the disk of %s is dead, and solo runs on no other node", source.host) })
+		var statuses []standbys.Status
+		p.state.View(func(tx store.ReadTx) { statuses = standbys.Statuses(tx, time.Now()) })
+		p.locked(func() {
+			p.violate(failsOver, "the disk of %s is dead, and solo runs on no other node: %s", source.host, encode(statuses))
+		})
 	}
 	return nil
 }

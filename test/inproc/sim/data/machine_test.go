@@ -214,6 +214,9 @@ func (m *machine) exchange(s *store.Store, id string) (set []*api.Assignment, ch
 			a.Monitors = orchestrator.MonitorPeriods(tx, t)
 			set = append(set, a)
 			r := reports[t.ID]
+			if m.awaitsCondition(tx, r) {
+				continue
+			}
 			if state := api.TaskState(r.GetState()); r != nil && t.Live() && state >= t.State && (state != t.State || r.Err != t.Status.GetErr() || r.Ran > t.Status.GetRan()) &&
 				(r.Err != "" || state == api.TaskReady || state >= api.TaskRunning) {
 				changes = append(changes, &api.Change{Kind: &api.Change_ReportTask{ReportTask: asRecorded(tx, t, r)}})

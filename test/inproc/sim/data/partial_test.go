@@ -157,6 +157,16 @@ func asRecorded(tx store.ReadTx, t *store.Task, report *api.TaskReport) *api.Tas
 	return report
 }
 
+// awaitsCondition reports whether a failure has to wait until the leader knows of the node's bad disk. A real node checks itself when a
+// task fails, and sends the result first.
+func (m *machine) awaitsCondition(tx store.ReadTx, report *api.TaskReport) (waits bool) {
+	if api.TaskState(report.GetState()) != api.TaskFailed || m.w.defect == unaware {
+		return false
+	}
+	m.w.locked(func() { waits = m.diskError() != nil && len(tx.Node(m.id).Conditions()) == 0 })
+	return waits
+}
+
 // diskError returns the error of a write. The caller has the lock.
 func (m *machine) diskError() error {
 	switch {
