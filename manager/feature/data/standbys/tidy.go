@@ -64,6 +64,10 @@ func (s *volumeSet) tidyLease(name string, source primary) []*api.Change {
 	if !s.failsOverAutomatically() || !hasStandby {
 		return s.removeLease(name)
 	}
+	// A node may be unable to save a new lease on its failed disk. The next attempt to fail over needs the one that it is known to keep.
+	if s.hasFailedDisk(source) && s.leaseOf(source) > 0 {
+		return nil
+	}
 	r.Leased = source.nodeID()
 	return leases.Set(s.tx, r.Leased, name, leases.Terms{Duration: s.policy.Failover, Witness: r.Node})
 }

@@ -3,9 +3,11 @@
 package data
 
 import (
+	"testing"
 	"time"
 
 	"skein/manager/api"
+	"skein/manager/api/volume"
 	"skein/manager/feature/data/standbys"
 	"skein/manager/store"
 )
@@ -33,10 +35,8 @@ func (p *people) breakDisk(source *machine, verb string, length time.Duration, d
 	end := time.Now().Add(length)
 	p.locked(func() {
 		source.breakFor(verb, length)
-		for _, c := range source.containers {
-			if databaseExits {
-				c.end()
-			}
+		if databaseExits {
+			source.endContainers()
 		}
 	})
 	if p.users.IntN(3) == 0 {
@@ -53,6 +53,11 @@ func (p *people) killDisk() error {
 		return err
 	}
 	p.breakDisk(source, "disk-dead", 2*leaseTime, true)
+	p.expectFailoverFrom(source)
+	return nil
+}
+
+func (p *people) expectFailoverFrom(source *machine) {
 	if writer, _ := p.writer(); writer == nil || writer == source {
 		var statuses []standbys.Status
 		p.state.View(func(tx store.ReadTx) { statuses = standbys.Statuses(tx, time.Now()) })
@@ -60,7 +65,6 @@ func (p *people) killDisk() error {
 			p.violate(failsOver, "the disk of %s is dead, and solo runs on no other node: %s", source.host, encode(statuses))
 		})
 	}
-	return nil
 }
 
 func (p *people) fillDisk() error {
@@ -80,4 +84,33 @@ func (p *people) fillDisk() error {
 		}
 	})
 	return nil
+}
+
+// In this history the leader changes while it waits for the end of a dead disk's lease.
+func TestDeadDiskFailsOverUnderNewLeader(t *testing.T) {
+	story := func(p *people, _ uint64) {
+		p.survives = true
+		spec := p.spec("solo", soloVolume, 1)
+		spec.TaskTemplate.ContainerSpec.Image = "v1"
+		spec.Labels[volume.LabelStandby+".solo.every"] = "10s"
+		spec.Labels[volume.LabelStandby+".solo.failover"] = leaseTime.String()
+		p.must(spec)
+		source := p.calmDown()
+		p.locked(func() { source.breakFor("disk-dead", time.Hour) })
+		p.locked(source.endContainers)
+		time.Sleep(leaseTime / 2)
+		_ = p.changeLeader() // It cannot fail.
+		time.Sleep(2 * leaseTime)
+		p.expectFailoverFrom(source)
+	}
+	if broken, trace := play(t, 1, "", map[string]int{}, story); broken != nil {
+		t.Errorf("%s\n%s", trace, broken[0])
+	}
+}
+
+// endContainers is the exit of the database at an error of its disk. The caller has the lock.
+func (m *machine) endContainers() {
+	for _, c := range m.containers {
+		c.end()
+	}
 }
