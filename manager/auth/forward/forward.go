@@ -109,8 +109,7 @@ func (f *Forwarder) route(ctx context.Context, m method, req any, name string, h
 	if caller.Forwarded {
 		_ = grpc.SetTrailer(ctx, metadata.Pairs(answered, "1"))
 	}
-	wait, cancel := context.WithTimeout(ctx, f.cfg.Wait)
-	defer cancel()
+	var deadline time.Time
 	var last error // why the leader could not be asked; nil while there is none
 	for {
 		changed := f.cfg.Leadership.Changed() // before Leader, so that no change is missed
@@ -142,14 +141,20 @@ func (f *Forwarder) route(ctx context.Context, m method, req any, name string, h
 		default:
 			last = nil
 		}
-		if err := pause(wait, changed, addr != ""); err != nil {
+		// The wait begins after the first attempt. A leader with a hung disk holds that for long, and only then does the election begin.
+		if deadline.IsZero() {
+			deadline = time.Now().Add(f.cfg.Wait)
+		}
+		if err := pause(ctx, deadline, changed, addr != ""); err != nil {
 			return nil, f.noLeader(ctx, name, last)
 		}
 	}
 }
 
 // pause waits for a change of leadership, or a moment if there is a leader that could be asked again.
-func pause(ctx context.Context, changed <-chan struct{}, haveLeader bool) error {
+func pause(ctx context.Context, deadline time.Time, changed <-chan struct{}, haveLeader bool) error {
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
 	var tick <-chan time.Time
 	if haveLeader {
 		tick = time.After(retryPause)

@@ -262,3 +262,15 @@ func TestLeaderThatHangs(t *testing.T) {
 		t.Errorf("write: %v, want that its outcome is unknown", err)
 	}
 }
+
+// A leader with a hung disk holds a read for longer than a request waits for an election.
+func TestReadOutlastsAHungLeader(t *testing.T) {
+	const wait = 2 * time.Second
+	c := start(t, wait, "a", "b", "c")
+	c.e.set(all("b"))
+	c.controls["b"].hang = func() { time.AfterFunc(wait, func() { c.e.set(all("c")) }) }
+	reply, err := c.clients["a"].ListServices(t.Context(), &api.ListRequest{})
+	if err != nil || string(reply.Json[0]) != "c" {
+		t.Errorf("got %v, %v; want the answer of the next leader", reply, err)
+	}
+}
