@@ -65,6 +65,11 @@ func TestReplicasOutliveTheirCache(t *testing.T) {
 	})
 	u.run(listTasks, 0, before...)
 
+	// A deploy that cures nothing must get its verdict, or it would keep the next one out.
+	u.write("vain.yaml", "services: {cache: {deploy: {replicas: 0}}, web: {environment: [TRY=2]}}")
+	u.run("skein deploy -f compose.yaml -f vain.yaml --timeout 3s "+name, 1, "rolled back")
+	u.run(listTasks, 0, before...)
+
 	u.run("skein service scale -d "+name+"_cache=1", 0)
 	u.eventually("four tasks run, and are healthy", func() (bool, string) {
 		out, _ := u.try("skein service ps -f desired-state=running --format '[{{.Error}}]' " + name + "_web")

@@ -169,7 +169,8 @@ func (p *pass) watchRollback() {
 		}
 		if svc := p.service(st.Name); svc == nil {
 			st.State, st.Ready, st.Wanted, st.Detail = project.RolledBack, 0, 0, ""
-		} else if status := p.observe(st, svc, st.Written); status.Done {
+		} else if status := p.observe(st, svc, st.Written); status.Done || status.OnlyUnhealthy {
+			// A rollback cannot cure what the old tasks depend on, and to wait for that would keep out the deploy that does.
 			st.State = project.RolledBack
 		} else if status.Failure != nil {
 			st.State, cause = project.Failed, status.Failure

@@ -39,6 +39,10 @@ type updateStatus struct {
 	NoNode, Abandoned, Excused int
 	// Settled is Done, but for the slots of those two kinds.
 	Settled bool
+	// Unhealthy slots have a task that is kept in service although it fails its health check. OnlyUnhealthy says that they alone keep the
+	// status from being Settled.
+	Unhealthy     int
+	OnlyUnhealthy bool
 	// Done: the tasks have run for the monitor period, and no update is in progress.
 	Done bool
 	// Patient: it may rightly take any time, as a job that runs or a canary that waits to be promoted.
@@ -91,6 +95,7 @@ func readStatus(tx store.ReadTx, svc *store.Service, since, now time.Time) updat
 	}
 	lacking := r.NoNode + r.Abandoned
 	r.Settled = r.Passed+len(r.broken)+lacking == r.Wanted && r.Ready <= r.Wanted
+	r.OnlyUnhealthy = r.Unhealthy > 0 && r.Passed+len(r.broken)+lacking+r.Unhealthy == r.Wanted
 	r.Done = r.Settled && lacking == 0
 	if r.Done {
 		r.Detail = ""
@@ -187,6 +192,7 @@ func (r *reading) readSlot(tasks []*store.Task) {
 	case r.runs(t) && r.svc.Job():
 		r.Patient = true
 	case r.runs(t) && orchestrator.Unhealthy(t.Status): // kept in service, but not ready
+		r.Unhealthy++
 		r.Detail = t.Status.Err
 	case r.runs(t) && t.Status.Why().Code != reason.Leaving:
 		r.monitor(t)
