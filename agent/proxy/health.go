@@ -28,6 +28,7 @@ const (
 var (
 	errShutsDown      = errors.New("this node is about to shut down or reboot")
 	errCutOff         = errors.New("this node cannot reach the other nodes")
+	errStale          = errors.New("this node cannot follow changes of its routes")
 	errNoCertificates = errors.New("this node has not got its certificates yet")
 )
 
@@ -61,6 +62,7 @@ type standing struct {
 	cutOff            bool // it is isolated, and a route has all its tasks on other nodes
 	hasTask           bool // of any route
 	lacksCertificates bool
+	stale             bool
 }
 
 // fault returns why clients are better off at another node, or nil.
@@ -75,6 +77,8 @@ func (s standing) fault() error {
 	case s.cutOff && s.advice == nil && !s.hasTask:
 		// Without a leader the node cannot tell its own fault from the death of all others. So it stays while it can answer anything.
 		return errCutOff
+	case s.stale && s.advice.GetOthersServe():
+		return errStale
 	case s.lacksCertificates:
 		return errNoCertificates
 	}
@@ -83,7 +87,7 @@ func (s standing) fault() error {
 
 func (p *Proxy) standing(https bool) standing {
 	where, last := p.table.Load().whereabouts, p.advice.Load()
-	s := standing{retiring: p.health.retiring.Load(), cutOff: p.cutOff(), hasTask: where.readyHere}
+	s := standing{retiring: p.health.retiring.Load(), cutOff: p.cutOff(), hasTask: where.readyHere, stale: p.stale()}
 	if time.Since(last.at) < adviceLife {
 		s.advice = last.ProxyAdvice
 		// Advice from before the fault may count on a node whose death is the fault.
@@ -92,6 +96,12 @@ func (p *Proxy) standing(https bool) standing {
 	// Keys do not survive a reboot. A node on which a task still runs has not rebooted, and so has them.
 	s.lacksCertificates = https && last.at.IsZero() && len(p.certs.index.Load().names) == 0 && where.readyElsewhere
 	return s
+}
+
+// stale reports whether the node's disk hangs. The agent records each table before it applies it, so the routes may lead to tasks that
+// are gone.
+func (p *Proxy) stale() bool {
+	return p.cfg.Conditions != nil && p.cfg.Conditions().Has(api.NodeCondition_DISK_STALLED)
 }
 
 // serveHealth tells a load balancer whether to send clients to this node. An app that is down is down on all nodes, and changes nothing.

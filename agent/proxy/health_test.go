@@ -79,6 +79,24 @@ func TestHealthPath(t *testing.T) {
 	}
 }
 
+func TestHungDiskFailsTheHealthPath(t *testing.T) {
+	for _, tc := range []struct {
+		kind        api.NodeCondition_Kind
+		othersServe bool
+		want        int
+	}{
+		{api.NodeCondition_DISK_STALLED, true, 503},
+		{api.NodeCondition_DISK_STALLED, false, 200},
+		{api.NodeCondition_DISK_FULL, true, 200},
+	} {
+		p := New(Config{Conditions: func() api.Conditions { return api.Conditions{{Kind: tc.kind}} }})
+		p.advice.Store(&advice{ProxyAdvice: &api.ProxyAdvice{Given: true, OthersServe: tc.othersServe}, at: time.Now()})
+		if got := checkHealth(p, false); got != tc.want {
+			t.Errorf("%v, others serve: %v: got %d, want %d", tc.kind, tc.othersServe, got, tc.want)
+		}
+	}
+}
+
 func TestFirstCheckWaitsForTheProbe(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := New(Config{Silent: func(ctx context.Context, asked []uint32) ([]uint32, error) {

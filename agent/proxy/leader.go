@@ -80,7 +80,7 @@ func (p *Proxy) report(ctx context.Context, leader api.RoutesClient, nodeID stri
 	for due := true; ; {
 		r := route.Report{Services: map[string]route.ServiceReport{}, Problems: p.ports.problems(), Domains: p.certs.domains.agreed()}
 		r.CutOff = p.cutOff()
-		r.Retiring = p.health.retiring.Load()
+		r.Retiring = p.health.retiring.Load() || p.stale()
 		for id, s := range p.table.Load().services {
 			// The leader blames an update for failed requests only once it has heard that all nodes are alive.
 			due = due || s.Updating

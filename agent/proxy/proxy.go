@@ -32,6 +32,8 @@ type Config struct {
 	HostInfo func(context.Context) (*api.NodeFacts, error) // says who has which port
 	DialPage func(context.Context) (net.Conn, error)       // connects to the API of a manager
 	Logger   *slog.Logger
+	// Conditions returns those of the node. It may be nil.
+	Conditions func() api.Conditions
 	// Silent returns those of the nodes, by index, whose tunnel carries nothing.
 	Silent func(ctx context.Context, nodes []uint32) ([]uint32, error)
 }

@@ -104,7 +104,7 @@ func (d *daemon) run(ctx context.Context) (err error) {
 	defer d.builder.Close()
 	d.proxy = proxy.New(proxy.Config{
 		Network: d.engine.Networks, Store: d.supervisor, HostInfo: d.network.Facts, DialPage: d.cluster.DialPage, Logger: d.log.With("component", "proxy"),
-		Silent: d.network.Silent,
+		Silent: d.network.Silent, Conditions: d.conditions.Current,
 	})
 	d.monitor = d.newMonitor()
 	d.registry.Share(d.monitor)

@@ -98,7 +98,7 @@ type Report struct {
 	Problems []string                 `json:",omitempty"` // ports that it cannot have
 	Domains  []string                 `json:",omitempty"` // that the app of AnyHost wants, and that have no certificate
 	CutOff   bool                     `json:",omitempty"` // it reaches no other node, and a route has all its tasks there
-	Retiring bool                     `json:",omitempty"` // its machine shuts down
+	Retiring bool                     `json:",omitempty"` // its machine shuts down, or its disk hangs
 }
 
 // ServiceReport has the counts since the last report, and the requests that are open.
