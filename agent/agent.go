@@ -60,6 +60,8 @@ type Config struct {
 	FactsChanged <-chan struct{}
 	// NewlySilent, where set, pings nodes through the tunnel. It reports whether none answers, and none has been silent for longer than age.
 	NewlySilent func(ctx context.Context, nodes []uint32, age time.Duration) bool
+	// LeaseStuck, where set, reports whether the lease of a volume has ended while its renewal waits for this machine.
+	LeaseStuck func() bool
 	// Conditions, where set, are reported to the leader.
 	Conditions ConditionSource
 	// OnRefused, where set, is told each time a manager says that this node is not part of the cluster. It must not block.

@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"skein/manager/api"
@@ -35,6 +36,15 @@ func (a *Agent) checkAfterFailure(r *api.TaskReport) {
 	ctx, cancel := context.WithTimeout(context.Background(), explainBound)
 	defer cancel()
 	a.cfg.Conditions.Refresh(ctx)
+}
+
+var errHungDisk = errors.New("this node's disk hangs, and the lease of a volume has ended because of that")
+
+// mustFallSilent reports whether the node has to let itself be marked down. Its hung disk has cost a volume its writer, and it can
+// neither report that nor start another. As long as it seemed ready, the volume would not fail over.
+func (a *Agent) mustFallSilent() bool {
+	conditions, _ := a.watchConditions()
+	return conditions.Has(api.NodeCondition_DISK_STALLED) && a.cfg.LeaseStuck != nil && a.cfg.LeaseStuck()
 }
 
 // conditionSender keeps the leader of one session up to date.

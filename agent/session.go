@@ -241,6 +241,9 @@ func (a *Agent) follow(term uint64) error {
 }
 
 func (a *Agent) hello(ctx context.Context) (*api.Hello, error) {
+	if a.mustFallSilent() {
+		return nil, errHungDisk
+	}
 	desc, err := a.cfg.Executor.Describe(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("describe this node: %w", err)
@@ -303,6 +306,9 @@ func (a *Agent) send(ctx context.Context, stream sessionStream, every time.Durat
 		case <-ctx.Done():
 			return cause(ctx, ctx.Err())
 		case <-beat.C:
+			if a.mustFallSilent() {
+				return errHungDisk
+			}
 			m = &api.AgentMessage{Kind: &api.AgentMessage_Heartbeat{Heartbeat: delay.beat(time.Now())}}
 		case now := <-addrs:
 			m = &api.AgentMessage{Kind: &api.AgentMessage_Addrs{Addrs: now}}

@@ -40,6 +40,7 @@ func (d *daemon) newMember() *member.Member {
 		Proxy:      d.proxy,
 		Services:   d,
 		Conditions: d.conditions,
+		LeaseStuck: d.engine.Leases.Stuck,
 	})
 }
 

@@ -22,6 +22,7 @@ func TestDeadDisk(t *testing.T) {
 	t.Run("automatic", failOverFromDeadDisk)
 	if *allFaults {
 		t.Run("forced", forceFromDeadDisk)
+		t.Run("hung", failOverFromHungDisk)
 	}
 }
 
@@ -33,6 +34,18 @@ func failOverFromDeadDisk(t *testing.T) {
 	staysDead := func(int) error { return nil }
 	s.failOver(fault{begin: s.killDisk, end: staysDead}, node, container)
 	s.check()
+}
+
+// Nothing else happens in the cluster, so no order makes the node notice that it cannot record any.
+func failOverFromHungDisk(t *testing.T) {
+	const freeze, thaw = 0xc0045877, 0xc0045878 // FIFREEZE, FITHAW
+	s, stop := newShopOnDisks(t, standbyStack)
+	defer stop()
+	node, _ := s.check()
+	s.awaitStandby(node)
+	s.must(s.controlDisk(node, freeze, 0))
+	defer func() { s.must(s.controlDisk(node, thaw, 0)) }()
+	s.started(otherWorker(node))
 }
 
 func forceFromDeadDisk(t *testing.T) {
@@ -71,6 +84,11 @@ func newShopOnDisks(t *testing.T, stack string) (_ *shop, stop func()) {
 // killDisk shuts the file system of a node down, so that every access fails with EIO.
 func (s *shop) killDisk(node int) error {
 	const shutdown, flushLogOnly = 0x8004587d, 1 // EXT4_IOC_SHUTDOWN
+	return s.controlDisk(node, shutdown, flushLogOnly)
+}
+
+// controlDisk sends an ioctl to the file system of a node, but never to one that the node shares with this machine.
+func (s *shop) controlDisk(node int, request uint, value int) error {
 	path := s.Nodes[node].StateDir
 	if own, err := mountinfo.Mounted(path); err != nil || !own {
 		s.t.Fatalf("%s is no disk of the node's own: %v", path, err)
@@ -80,5 +98,5 @@ func (s *shop) killDisk(node int) error {
 		return err
 	}
 	defer dir.Close()
-	return unix.IoctlSetPointerInt(int(dir.Fd()), shutdown, flushLogOnly)
+	return unix.IoctlSetPointerInt(int(dir.Fd()), request, value)
 }

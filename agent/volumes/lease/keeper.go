@@ -12,6 +12,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -69,6 +70,8 @@ type Keeper struct {
 	lifted  map[string]bool          // volumes whose containers may still have an end
 	disks   map[string]*disk         // by volume
 	settled bool                     // the file has the leases, and the supervisor their ends
+
+	stuckAt atomic.Int64 // the uptime at which the renewal under way has outlasted a lease; 0: there is none
 }
 
 // NewKeeper returns a keeper with the leases that its file has.
@@ -153,6 +156,10 @@ func (k *Keeper) renew(ctx context.Context) error {
 		return errkind.Unavailable("this node is in no cluster yet")
 	}
 	asked, timeout := k.machine.Uptime(), cmp.Or(k.shortest()/timeoutShare, notifiedTimeout)
+	if duration := k.shortest(); duration > 0 {
+		k.stuckAt.Store(int64(asked + duration - duration/marginShare))
+		defer k.stuckAt.Store(0)
+	}
 	kept := &volumepb.LeaseList{NodeId: cluster.NodeID, OnFailedDisk: k.onFailedDisk()}
 	if settled { // the leader relies on those that are named
 		kept.Leases = leases
@@ -165,6 +172,13 @@ func (k *Keeper) renew(ctx context.Context) error {
 	defer k.mu.Unlock()
 	k.extend(answer.Leases, asked)
 	return k.keep(ctx, answer.Leases)
+}
+
+// Stuck reports whether a lease has ended while its renewal waits for this machine, so that its writers have been killed. It takes no lock,
+// because that renewal has it.
+func (k *Keeper) Stuck() bool {
+	at := time.Duration(k.stuckAt.Load())
+	return at != 0 && k.machine.Uptime() > at
 }
 
 func askLeader(ctx context.Context, c *Cluster, kept *volumepb.LeaseList, timeout time.Duration) (*volumepb.LeaseList, error) {

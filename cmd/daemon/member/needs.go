@@ -28,6 +28,7 @@ type Node struct {
 	Proxy      Proxy
 	Services   Services
 	Conditions *conditions.Monitor
+	LeaseStuck func() bool // see agent.Config
 }
 
 // Containers is for ending tasks when the daemon stays away, see unattended.Config.

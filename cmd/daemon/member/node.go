@@ -143,7 +143,7 @@ func (n *clusterNode) build(m *Member, packets net.PacketConn) (err error) {
 		OnNode: n.noteRecord, OnRefused: n.noteRefusal, OnCredentials: n.noteCredentials,
 		TLS: n.id.TLS, ProvesGeneration: n.id.ProvesGeneration, OwnManager: n.ownManager, Conditions: m.node.Conditions,
 		Addrs: m.node.Host.Addrs, Crypt: func() *api.NodeCrypt { return n.withInsidePort(m.node.Host.CryptKeys()) }, Facts: m.node.Host.Facts,
-		FactsChanged: m.node.Host.FactsChanged(), NewlySilent: m.node.Network.NewlySilent,
+		FactsChanged: m.node.Host.FactsChanged(), NewlySilent: m.node.Network.NewlySilent, LeaseStuck: m.node.LeaseStuck,
 	})
 	if err != nil {
 		return err
