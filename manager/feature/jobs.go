@@ -29,6 +29,7 @@ type Jobs struct {
 
 	mu       sync.Mutex
 	running  map[string]*running
+	awaited  map[string]int // names that calls of Do have asked for
 	failures map[string]failure
 	ended    chan struct{} // capacity 1
 }
@@ -50,7 +51,7 @@ const lookPause = 50 * time.Millisecond
 
 // NewJobs returns Jobs of which none runs.
 func NewJobs(retries backoff.Doubling) *Jobs {
-	return &Jobs{retries: retries, running: map[string]*running{}, failures: map[string]failure{}, ended: make(chan struct{}, 1)}
+	return &Jobs{retries: retries, running: map[string]*running{}, awaited: map[string]int{}, failures: map[string]failure{}, ended: make(chan struct{}, 1)}
 }
 
 // Run asks plan after each change of an object of the kinds, and starts the jobs that are due, until ctx is done.
@@ -107,7 +108,7 @@ func (j *Jobs) look(ctx context.Context, env Env, plan func(store.ReadTx) []Job,
 			}
 		}
 		switch {
-		case j.inTheWay(job.Names) != nil:
+		case j.inTheWay(job.Names) != nil, j.isAwaited(job.Names):
 		case job.At.After(time.Now()):
 			if next.IsZero() || job.At.Before(next) {
 				next = job.At
@@ -156,15 +157,46 @@ func (j *Jobs) begin(ctx context.Context, job Job, yields bool) (_ context.Conte
 			delete(j.failures, job.key())
 		}
 		close(r.done)
-		select {
-		case j.ended <- struct{}{}:
-		default:
+		j.lookAgain()
+	}
+}
+
+func (j *Jobs) lookAgain() {
+	select {
+	case j.ended <- struct{}{}:
+	default:
+	}
+}
+
+func (j *Jobs) isAwaited(names []string) bool {
+	return slices.ContainsFunc(names, func(name string) bool { return j.awaited[name] > 0 })
+}
+
+// reserve keeps planned jobs off some names until release. A cancelled job is planned again at once, and would otherwise take its names
+// back before the person's job gets them, on one processor every time.
+func (j *Jobs) reserve(names []string) (release func()) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	for _, name := range names {
+		j.awaited[name]++
+	}
+	return func() {
+		j.mu.Lock()
+		defer j.mu.Unlock()
+		for _, name := range names {
+			j.awaited[name]--
+			if j.awaited[name] == 0 {
+				delete(j.awaited, name)
+			}
 		}
+		j.lookAgain()
 	}
 }
 
 // Do runs a job that a person has asked for. It cancels planned ones that are in its way, and waits for other people's.
 func (j *Jobs) Do(ctx context.Context, job Job) error {
+	release := j.reserve(job.Names)
+	defer release()
 	for {
 		j.mu.Lock()
 		other := j.inTheWay(job.Names)
