@@ -205,9 +205,11 @@ func (p *pass) compare(st *step, svc *store.Service, status *updateStatus) {
 func (p *pass) closeComparison(st *step, found result) {
 	c := st.Answers
 	c.Closed = true
+	// The old version failed too just before it left. That may be a cause that both share, or one sick task.
+	failsSinceDeploy := 2*found.New.Failed > found.New.Requests && 2*c.Baseline.Failed < c.Baseline.Requests
 	switch {
-	case found.Finding == answers.NoWorse:
-	case found.Finding == answers.Suspect:
+	case found.Finding == answers.NoWorse && !failsSinceDeploy:
+	case found.Finding == answers.Suspect, found.Finding == answers.NoWorse:
 		p.log("Could not tell whether %s answers worse than before: %s. Check it with: skein why %s", st.Name, found, st.Name)
 	case found.Old.Requests == 0 && len(c.Tests) == 0:
 		p.log("Did not compare the answers of %s: there are none of an earlier version", st.Name)
