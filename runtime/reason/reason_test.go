@@ -18,7 +18,7 @@ func TestMarkKeepsTheError(t *testing.T) {
 }
 
 func TestDecode(t *testing.T) {
-	whole := Reason{VolumesApart, `"`, "v", "a", "b", ByNode}
+	whole := Reason{VolumesApart, `"`, "v", "a", "b", ByNode, CheckFailing}
 	for encoded, want := range map[string]Reason{
 		"": {}, whole.Encode(): whole, `{"Code":"new","Later":1}`: {Code: "new"}, "{}": {Code: Other}, "x": {Code: Other},
 	} {

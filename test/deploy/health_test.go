@@ -67,7 +67,7 @@ func TestReplicasOutliveTheirCache(t *testing.T) {
 
 	// A deploy that cures nothing must get its verdict, or it would keep the next one out.
 	u.write("vain.yaml", "services: {cache: {deploy: {replicas: 0}}, web: {environment: [TRY=2]}}")
-	u.run("skein deploy -f compose.yaml -f vain.yaml --timeout 3s "+name, 1, "rolled back")
+	u.run("skein deploy -f compose.yaml -f vain.yaml --timeout 3s "+name, 2, "rolled back")
 	u.run(listTasks, 0, before...)
 
 	u.run("skein service scale -d "+name+"_cache=1", 0)
