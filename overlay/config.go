@@ -84,6 +84,8 @@ type Service struct {
 	Ports      []dns.Port // with names, for SRV queries
 	// SingleReplica lets its names lead to its task before that is ready.
 	SingleReplica bool
+	// Stack is the stack whose names its tasks resolve first. It is empty for a service outside any stack.
+	Stack string
 }
 
 // EndpointState decides what an endpoint takes part in: all states have routes; only Ready ones are in VIPs, the mesh and DNS.

@@ -79,14 +79,18 @@ func (n *networks) apply(nw *Network, full, peersChanged bool) error {
 func sameNetwork(a, b *Network) bool {
 	return a.ID == b.ID && a.Name == b.Name && a.VNI == b.VNI && a.Subnet4 == b.Subnet4 && a.Subnet6 == b.Subnet6 && a.MTU == b.MTU && a.Encrypted == b.Encrypted &&
 		slices.Equal(a.More, b.More) && a.Router4 == b.Router4 && a.Router6 == b.Router6 &&
-		slices.EqualFunc(a.Services, b.Services, func(a, b Service) bool {
-			return a.ID == b.ID && a.VIP4 == b.VIP4 && a.VIP6 == b.VIP6 && a.DNSRR == b.DNSRR && a.SingleReplica == b.SingleReplica &&
-				slices.Equal(a.Names, b.Names) && slices.Equal(a.Ports, b.Ports)
-		}) &&
+		slices.EqualFunc(a.Services, b.Services, sameService) &&
 		slices.EqualFunc(a.Endpoints, b.Endpoints, func(a, b Endpoint) bool {
 			return a.ID == b.ID && a.ServiceID == b.ServiceID && a.Node == b.Node && a.Addr4 == b.Addr4 && a.Addr6 == b.Addr6 &&
 				a.State == b.State && slices.Equal(a.Names, b.Names)
 		})
+}
+
+func sameService(a, b Service) bool {
+	sameIdentity := a.ID == b.ID && a.Stack == b.Stack && slices.Equal(a.Names, b.Names)
+	sameAddresses := a.VIP4 == b.VIP4 && a.VIP6 == b.VIP6 && slices.Equal(a.Ports, b.Ports)
+	sameBalancing := a.DNSRR == b.DNSRR && a.SingleReplica == b.SingleReplica
+	return sameIdentity && sameAddresses && sameBalancing
 }
 
 // setUpRouter makes what does not change with endpoints: settings, the VXLAN device, the router's own address.

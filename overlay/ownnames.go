@@ -9,8 +9,8 @@ import (
 
 // ownZones has the names that the starting tasks of a node resolve to themselves, by their IPv4 addresses. A health check may ask the
 // service's name, which leads to its ready siblings otherwise. A name without a VIP keeps its ready tasks too: peers find each other by it.
-func ownZones(nw *Network, shared *dns.Zone, node uint32) map[netip.Addr]*dns.Zone {
-	zones, others := map[netip.Addr]*dns.Zone{}, dns.View{Zones: []*dns.Zone{shared}}
+func ownZones(nw *Network, shared cachedZone, node uint32) map[netip.Addr]*dns.Zone {
+	zones := map[netip.Addr]*dns.Zone{}
 	for i := range nw.Endpoints {
 		e := &nw.Endpoints[i]
 		if e.Node != node || e.State != Starting && e.State != Waiting {
@@ -19,6 +19,10 @@ func ownZones(nw *Network, shared *dns.Zone, node uint32) map[netip.Addr]*dns.Zo
 		at := slices.IndexFunc(nw.Services, func(s Service) bool { return s.ID == e.ServiceID })
 		if at < 0 {
 			continue
+		}
+		others := dns.View{Zones: []*dns.Zone{shared.zone}}
+		if stack := shared.stacks[e.Addr4]; stack != nil {
+			others.Zones[0] = stack.ready
 		}
 		s, z := nw.Services[at], dns.NewZone(nw.Name)
 		for _, name := range dns.Unique(s.Names) {

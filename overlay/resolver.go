@@ -212,10 +212,8 @@ func (r *resolver) hostChanged() bool {
 // view is what a sandbox resolves.
 func (r *resolver) view(s Sandbox, resolvers []netip.AddrPort) *dns.View {
 	v := &dns.View{Bare: slices.ContainsFunc(s.SearchDNS, func(n string) bool { return n != "." }) || len(s.Upstreams) > 0, Upstreams: r.upstreams(s, resolvers)}
+	v.Zones = r.preferredZones(s)
 	for _, l := range s.Legs {
-		if z := r.zones[l.NetworkID].own[l.Addr4.Addr()]; z != nil {
-			v.Zones = append(v.Zones, z)
-		}
 		if z := r.zones[l.NetworkID].zone; z != nil {
 			v.Zones = append(v.Zones, z)
 		}
@@ -281,8 +279,9 @@ func (r *resolver) internal(s Sandbox) bool {
 type cachedZone struct {
 	of      *Network
 	zone    *dns.Zone
-	own     map[netip.Addr]*dns.Zone // see ownZones
-	unready *dns.Zone                // see unreadyZone
+	own     map[netip.Addr]*dns.Zone  // see ownZones
+	unready *dns.Zone                 // see unreadyZone
+	stacks  map[netip.Addr]*stackZone // see stackZones
 }
 
 // updateZones builds the names of the overlay networks that changed.
@@ -294,8 +293,9 @@ func (r *resolver) updateZones() {
 		c := old[nw.ID]
 		if c.zone == nil || c.of != nw && !sameNetwork(c.of, nw) {
 			c.zone = networkZone(nw)
-			c.own = ownZones(nw, c.zone, r.cfg.Self.Index)
 			c.unready = unreadyZone(nw)
+			c.stacks = stackZones(nw, c.zone, r.cfg.Self.Index)
+			c.own = ownZones(nw, c, r.cfg.Self.Index)
 		}
 		c.of = nw
 		r.zones[nw.ID] = c

@@ -2479,6 +2479,7 @@ type ServiceEndpoint struct {
 	RoutesJson    []byte                 `protobuf:"bytes,8,opt,name=routes_json,json=routesJson,proto3" json:"routes_json,omitempty"`            // route.Service, mesh table only
 	BoundPorts    []*BoundPort           `protobuf:"bytes,9,rep,name=bound_ports,json=boundPorts,proto3" json:"bound_ports,omitempty"`            // mesh table only
 	SingleReplica bool                   `protobuf:"varint,12,opt,name=single_replica,json=singleReplica,proto3" json:"single_replica,omitempty"` // network tables only: its names lead to its task before that is ready
+	Stack         string                 `protobuf:"bytes,13,opt,name=stack,proto3" json:"stack,omitempty"`                                       // network tables only: its tasks resolve the names of this stack first
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2581,6 +2582,13 @@ func (x *ServiceEndpoint) GetSingleReplica() bool {
 		return x.SingleReplica
 	}
 	return false
+}
+
+func (x *ServiceEndpoint) GetStack() string {
+	if x != nil {
+		return x.Stack
+	}
+	return ""
 }
 
 // BoundPort is a published port that answers on some host addresses only. It is in no list of plain ports, so an older node keeps it closed.
@@ -2990,7 +2998,7 @@ const file_dispatcher_proto_rawDesc = "" +
 	"\vinside_port\x18\n" +
 	" \x01(\rR\n" +
 	"insidePort\x12\x19\n" +
-	"\brpc_addr\x18\v \x01(\tR\arpcAddrJ\x04\b\a\x10\b\"\xce\x02\n" +
+	"\brpc_addr\x18\v \x01(\tR\arpcAddrJ\x04\b\a\x10\b\"\xe4\x02\n" +
 	"\x0fServiceEndpoint\x12\x1d\n" +
 	"\n" +
 	"service_id\x18\x01 \x01(\tR\tserviceId\x12\x12\n" +
@@ -3004,7 +3012,8 @@ const file_dispatcher_proto_rawDesc = "" +
 	"routesJson\x128\n" +
 	"\vbound_ports\x18\t \x03(\v2\x17.skein.api.v1.BoundPortR\n" +
 	"boundPorts\x12%\n" +
-	"\x0esingle_replica\x18\f \x01(\bR\rsingleReplica\"O\n" +
+	"\x0esingle_replica\x18\f \x01(\bR\rsingleReplica\x12\x14\n" +
+	"\x05stack\x18\r \x01(\tR\x05stack\"O\n" +
 	"\tBoundPort\x12,\n" +
 	"\x04port\x18\x01 \x01(\v2\x18.skein.api.v1.PortConfigR\x04port\x12\x14\n" +
 	"\x05addrs\x18\x02 \x03(\tR\x05addrs\"\xb5\x03\n" +

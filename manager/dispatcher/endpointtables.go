@@ -229,6 +229,9 @@ func serviceRecords(svc *store.Service, routes []byte) map[string]*api.ServiceEn
 			e.SingleReplica = true
 		}
 	}
+	for _, e := range out {
+		e.Stack = svc.Spec.Labels[api.StackLabel]
+	}
 	if len(svc.Ports)+len(routes) > 0 {
 		open, bound := servicePorts(svc)
 		out[api.MeshTable] = &api.ServiceEndpoint{ServiceId: svc.Id, Name: svc.Name, Ports: open, BoundPorts: bound, RoutesJson: routes}

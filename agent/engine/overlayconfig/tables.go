@@ -176,7 +176,7 @@ func networkConfig(t agent.Table) (overlay.Network, error) {
 		s := t.Services[id]
 		n.Services = append(n.Services, overlay.Service{
 			ID: id, Names: append([]string{s.Name}, s.Aliases...), VIP4: Addr(s.Vip4), VIP6: Addr(s.Vip6), DNSRR: s.Dnsrr,
-			Ports: namedPorts(s.Ports), SingleReplica: s.SingleReplica,
+			Ports: namedPorts(s.Ports), SingleReplica: s.SingleReplica, Stack: s.Stack,
 		})
 	}
 	n.Endpoints = slices.Grow(n.Endpoints, len(t.Endpoints))
