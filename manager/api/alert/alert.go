@@ -71,6 +71,7 @@ type Silence struct {
 	ID     string
 	Object string `json:",omitempty"` // the name of an alert's object or stack; empty: all
 	Kind   string `json:",omitempty"` // empty: all
+	Stack  string `json:",omitempty"` // only alerts of this stack; a deployer's silence always has one
 	Until  time.Time
 	Author string
 }
@@ -79,6 +80,8 @@ type Silence struct {
 type SilenceRequest struct {
 	Object, Kind string `json:",omitempty"`
 	For          time.Duration
+	// Stack limits the silence to the alerts of one stack. For a deployer it is filled in from Object.
+	Stack string `json:",omitempty"`
 }
 
 // LabelDisk of the cluster is the percentage of a node's disk from which it has an alert.

@@ -39,6 +39,9 @@ const (
 	MayChangeConfig    Right = "deploy, also for all services with the config"
 	MaySearchLogs      Right = "read, for the stacks that are searched"
 	MayEnterContainer  Right = "deploy; the container's grants"
+	MayBackUp          Right = "deploy, for the volumes' stacks"
+	MaySilence         Right = "deploy, for the object's stack"
+	MayEndSilence      Right = "deploy, for the silence's stack"
 )
 
 // Shows is what of an answer a user who is no admin sees. The zero value is all of it.
@@ -49,6 +52,7 @@ const (
 	ByStack   Shows = "what is in their stacks"           // Stack
 	ByService Shows = "what is of their stacks' services" // ServiceID
 	ByUsedBy  Shows = "only their stacks in `UsedBy`"
+	ByPreview Shows = "their previews, and those of stacks that they deploy"
 )
 
 // Audit says which requests get into the audit log, besides those that are refused.

@@ -51,13 +51,16 @@ var (
 		Doc: "Has deploys of the stack refused. Of the body only `Message` counts."})
 	UnlockStack = add[None, project.Stack]("POST /skein/stacks/{id}/unlock", Row{By: Leader, Right: MayDeployStack,
 		Doc: "Removes a stack's lock."})
+	RemoveStack = add[None, StackRemoval]("DELETE /skein/stacks/{id}", Row{By: Leader, Right: MayDeployStack,
+		Doc: "Removes a stack's services, secrets, configs and networks, and ends its deploy in progress. Volumes, variables and history stay. " +
+			"It is safe to repeat. 409 if the stack is locked."})
 	ListDeploys = add[None, []project.Deploy]("GET /skein/deploys", Row{By: Leader, Right: AnyUser, Shows: ByStack,
 		Query: "stack", Doc: "Lists deploys, the newest first, without services, events and logs."})
 	GetDeploy = add[None, project.Deploy]("GET /skein/deploys/{id}", Row{By: Leader, Right: MayReadDeploy,
 		Query: "after", Doc: "Shows a deploy. Waits up to 20 s for a later `Version` than `after`."})
 	CancelDeploy = add[None, project.Deploy]("POST /skein/deploys/{id}/cancel", Row{By: Leader, Right: MayCancelDeploy,
 		Doc: "Cancels a deploy."})
-	ListPreviews = add[None, []preview.Preview]("GET /skein/previews", Row{By: Leader, Right: AnyUser, Shows: ByStack,
+	ListPreviews = add[None, []preview.Preview]("GET /skein/previews", Row{By: Leader, Right: AnyUser, Shows: ByPreview,
 		Doc: "Lists previews."})
 	OpenPreview = add[preview.Request, preview.Preview]("POST /skein/previews/{id}/open", Row{By: Leader, Right: MayPreview,
 		Doc: "Makes the stack `STACK--NAME` a preview before its first deploy, or moves its end."})
@@ -207,7 +210,7 @@ var (
 		Doc: "Tells how the backups of each volume and of the state are doing, with their last runs."})
 	ListBackups = add[None, []backup.Backup]("GET /skein/backups", Row{By: Leader,
 		Query: "volume target", Doc: "Lists what the targets have, the newest first."})
-	RunBackups = add[backup.Selection, []backup.Outcome]("POST /skein/backups/run", Row{By: Leader,
+	RunBackups = add[backup.Selection, []backup.Outcome]("POST /skein/backups/run", Row{By: Leader, Right: MayBackUp,
 		Doc: "Makes backups, and answers when they are made."})
 	VerifyBackups = add[backup.Restore, []backup.Outcome]("POST /skein/backups/verify", Row{By: Leader,
 		Doc: "Tries services on their restored volumes."})
@@ -263,11 +266,11 @@ var (
 		Doc: "Tells whether each stack and service is healthy, degraded or down, and why."})
 	ListAlerts = add[None, []alert.Alert]("GET /skein/alerts", Row{By: Leader, Right: AnyUser, Shows: ByStack,
 		Query: "all", Doc: "Lists the alerts that fire; with `all=true` also silenced and resolved ones."})
-	ListSilences = add[None, []alert.Silence]("GET /skein/silences", Row{By: Leader,
+	ListSilences = add[None, []alert.Silence]("GET /skein/silences", Row{By: Leader, Right: AnyUser, Shows: ByStack,
 		Doc: "Lists the silences that have not ended."})
-	AddSilence = add[alert.SilenceRequest, alert.Silence]("POST /skein/silences", Row{By: Leader,
+	AddSilence = add[alert.SilenceRequest, alert.Silence]("POST /skein/silences", Row{By: Leader, Right: MaySilence,
 		Doc: "Keeps alerts from firing for a time."})
-	RemoveSilence = add[None, struct{}]("DELETE /skein/silences/{id}", Row{By: Leader,
+	RemoveSilence = add[None, struct{}]("DELETE /skein/silences/{id}", Row{By: Leader, Right: MayEndSilence,
 		Doc: "Ends a silence."})
 	ListReceivers = add[None, []alert.Receiver]("GET /skein/receivers", Row{By: Leader,
 		Doc: "Lists the receivers of alerts."})
