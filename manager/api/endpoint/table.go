@@ -66,6 +66,10 @@ var (
 		Doc: "Makes the stack `STACK--NAME` a preview before its first deploy, or moves its end."})
 	SeedPreview = add[preview.Seed, backup.Outcome]("POST /skein/previews/{id}/seed", Row{By: Leader, Right: MayPreview,
 		Doc: "Makes a volume of a preview from a backup, unless it exists."})
+	ListPreviewCredentials = add[None, []preview.SharedCredential]("GET /skein/stacks/{id}/preview-credentials", Row{By: Leader, Right: MayReadStack,
+		Doc: "Lists the names of the stack's credentials that its previews may have."})
+	AllowPreviewCredentials = add[preview.CredentialChange, []preview.SharedCredential]("POST /skein/stacks/{id}/preview-credentials", Row{
+		By: Leader, Right: MayDeployStack, Doc: "Allows the stack's previews to have some of its credentials, or revokes that."})
 	RemovePreview = add[None, struct{}]("DELETE /skein/previews/{id}", Row{By: Leader, Right: MayPreview,
 		Doc: "Removes a preview with all that it made. 409 if that takes more than two minutes; it goes on."})
 )

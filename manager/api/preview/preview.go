@@ -80,6 +80,20 @@ type Seed struct {
 	At           time.Time `json:",omitzero"` // the newest backup that is not later
 }
 
+// CredentialChange changes which credentials of a stack its previews may have. A credential is named by where production has it:
+// a variable's name, secret:NAME, config:NAME, file:PATH or command:SERVICE.
+type CredentialChange struct {
+	Allow  []string `json:",omitempty"`
+	Revoke []string `json:",omitempty"`
+}
+
+// SharedCredential is a credential of a stack that its previews may have, with who allowed that and when.
+type SharedCredential struct {
+	Name   string
+	Author string
+	Time   time.Time
+}
+
 // Name makes the name of a preview of any text, such as a branch. Two texts get two names.
 func Name(text string) string {
 	words := strings.FieldsFunc(strings.ToLower(text), func(r rune) bool { return (r < 'a' || r > 'z') && (r < '0' || r > '9') })

@@ -26,6 +26,7 @@ func ReadAsCompose(labels map[string]string) bool { return labels[LabelReader] =
 const (
 	HookBefore = "before" // after the services that it depends on, before all others
 	HookAfter  = "after"  // when all others are ready
+	HookMask   = "mask"   // like HookBefore, but managers refuse it outside previews
 )
 
 // Conditions of Service.DependsOn, as in a Compose file. A task with a health check counts as running once it is healthy.
@@ -47,6 +48,9 @@ type Project struct {
 	StrictBinds bool `json:",omitempty"`
 	// Notify lists URLs to which the start and the verdict of the stack's deploys are posted. They are never shown.
 	Notify []string `json:",omitempty"`
+	// MaskingHooks has the keys of the files' services that may run only in previews, whether or not they are among Services.
+	// It is nil if the client does not say, and only for managers that take it (Stack.TakesMaskingHooks).
+	MaskingHooks []string `json:",omitzero"`
 	// Prune removes the stack's services that are not listed.
 	Prune bool `json:",omitempty"`
 	// RunJobs runs unchanged jobs again, as docker stack deploy does.
@@ -103,6 +107,8 @@ type Stack struct {
 	TakesBinds bool `json:",omitempty"`
 	// TakesAddresses: published ports may have host addresses.
 	TakesAddresses bool `json:",omitempty"`
+	// TakesMaskingHooks: all nodes know Project.MaskingHooks.
+	TakesMaskingHooks bool `json:",omitempty"`
 	// TakesBatches: all managers know Service.Batches.
 	TakesBatches bool `json:",omitempty"`
 	// TakesDefaultOrder: all managers know Service.DefaultOrder.
@@ -162,8 +168,8 @@ const QueryVerified = "verified"
 
 // CheckHook refuses a wrong value of LabelHook.
 func CheckHook(value string) error {
-	if value != HookBefore && value != HookAfter {
-		return errors.New("want before or after")
+	if value != HookBefore && value != HookAfter && value != HookMask {
+		return errors.New("want before, after or mask")
 	}
 	return nil
 }
