@@ -13,6 +13,12 @@ import (
 	"skein/cmd/cli/stackfile"
 )
 
+// ErrNoFile is the error of Find outside a project's folder.
+var ErrNoFile = errors.New("there is no compose.yaml in this directory or above it: name a file with -f")
+
+// Dir returns the folder of the first file.
+func (s *Source) Dir() string { return s.dir }
+
 // Find is Open, but without Files it takes those that docker compose would: of COMPOSE_FILE, or else the nearest compose.yaml and its override.
 func Find(in Input) (*Source, error) {
 	if len(in.Files) > 0 {
@@ -32,7 +38,7 @@ func Find(in Input) (*Source, error) {
 		return nil, err
 	}
 	if len(o.ConfigPaths) == 0 {
-		return nil, errors.New("there is no compose.yaml in this directory or above it: name a file with -f")
+		return nil, ErrNoFile
 	}
 	for _, path := range o.ConfigPaths {
 		if short, err := filepath.Rel(here, path); err == nil {
