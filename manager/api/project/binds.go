@@ -51,6 +51,11 @@ type Bind struct {
 	Files []File `json:",omitempty"`
 	Why   string `json:",omitempty"`
 	Data  bool   `json:",omitempty"`
+	// Seeds are the files that git tracks in a writable folder, for managers that take them (Stack.TakesSeeds). The folder stays a path of
+	// the node, which copies them there.
+	Seeds []File `json:",omitempty"`
+	// Untracked names some of the other files in that folder.
+	Untracked []string `json:",omitempty"`
 }
 
 // File is one file of a Bind.

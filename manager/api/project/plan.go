@@ -19,6 +19,8 @@ type Plan struct {
 	// Digest stands for the project and the plan: see Options.Plan.
 	Digest   string
 	Warnings []string `json:",omitempty"`
+	// Notices has the texts of Warnings with their severities, the gravest first.
+	Notices []PlanNotice `json:",omitempty"`
 	// Volumes has those of the services that change, those that are left unused, and those whose data is split.
 	Volumes []volume.Planned `json:",omitempty"`
 	// Held says, in the plan of a drain, why members of sets would stay on the node unless it is forced. Warnings has these too.
@@ -32,6 +34,10 @@ type Change struct {
 	Action string
 	Fields []Field      `json:",omitempty"` // of an update
 	Tasks  []TaskChange `json:",omitempty"`
+	// Image is that of a new service.
+	Image string `json:",omitempty"`
+	// Ports and Routes say, in words, how a new service is reached from outside the cluster.
+	Ports, Routes []string `json:",omitempty"`
 	// Batch is how many tasks are replaced at once at most, if that number grows.
 	Batch uint64 `json:",omitempty"`
 	// StopFirst: the order is start-first, but tasks stop before their successors start, since there is no room for an extra one.
@@ -44,6 +50,8 @@ type Change struct {
 type Field struct {
 	Path     string
 	Old, New string `json:",omitempty"`
+	// Title names the field for people, where Path is a label that holds a setting.
+	Title string `json:",omitempty"`
 }
 
 // TaskChange is what happens to Count tasks of a service.

@@ -105,6 +105,8 @@ type Stack struct {
 	Lock   *Lock  `json:",omitempty"`
 	// TakesBinds: the leader knows Project.Binds. Older ones refuse a project that has them.
 	TakesBinds bool `json:",omitempty"`
+	// TakesSeeds: all managers know Bind.Seeds.
+	TakesSeeds bool `json:",omitempty"`
 	// TakesAddresses: published ports may have host addresses.
 	TakesAddresses bool `json:",omitempty"`
 	// TakesMaskingHooks: all nodes know Project.MaskingHooks.

@@ -65,7 +65,7 @@ func fields(from, to any) (list []project.Field) {
 		return nil
 	}
 	for _, c := range jsondiff.Changes(flat(before, after)) {
-		list = append(list, project.Field(c))
+		list = append(list, project.Field{Path: c.Path, Old: c.Old, New: c.New})
 	}
 	return list
 }

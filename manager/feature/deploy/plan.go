@@ -45,6 +45,7 @@ type planner struct {
 	control *control.Server
 
 	plan           project.Plan
+	shared         []sharedNotice
 	rec            *record
 	before, target revision
 	prepare        []*api.Change // of networks, secrets and configs
@@ -128,6 +129,7 @@ func (p *planner) run(ctx context.Context) error {
 			return err
 		}
 	}
+	p.rankNotices()
 	p.view(func(tx store.ReadTx) { p.plan.Digest = p.digest(tx) })
 	return nil
 }
@@ -140,14 +142,6 @@ func errChanged(stack string) error {
 // build does not help to guess a secret.
 func (p *planner) digest(tx store.ReadTx) string {
 	return digest(tx.Cluster().GetCaKeyPem(), p.plan.Changes, createdEmpty(p.plan.Volumes), p.target.objects(), p.Networks, p.Secrets, p.Configs)
-}
-
-func (p *planner) warn(warnings ...string) {
-	for _, w := range warnings {
-		if !slices.Contains(p.plan.Warnings, w) {
-			p.plan.Warnings = append(p.plan.Warnings, w)
-		}
-	}
 }
 
 // planTasks writes the services to the copy in the order of the deploy, and notes what becomes of their tasks.

@@ -1,0 +1,42 @@
+package project
+
+import "slices"
+
+// Severity says how much a PlanNotice matters.
+type Severity string
+
+// The severities, the gravest first.
+const (
+	Breaks  Severity = "breaks"  // the app will probably not work as its files mean it to
+	Exposes Severity = "exposes" // somebody can reach or read what they could not before
+	Warns   Severity = "warning" // the user should check or decide something
+	Informs Severity = "note"    // what Skein does by itself, and the user might not expect
+)
+
+// PlanNotice is something that a person should read before a plan is applied.
+type PlanNotice struct {
+	Severity Severity
+	Text     string
+}
+
+// rank orders severities. One that a later version has added comes first, since it may be grave.
+func (s Severity) rank() int {
+	return slices.Index([]Severity{Breaks, Exposes, Warns, Informs}, s)
+}
+
+// RankedNotices returns all that a plan has to say, each text once and the gravest first. Older managers send only Warnings.
+func (p Plan) RankedNotices() (ranked []PlanNotice) {
+	ranked = slices.Clone(p.Notices)
+	for _, text := range p.Warnings {
+		if !slices.ContainsFunc(ranked, func(n PlanNotice) bool { return n.Text == text }) {
+			ranked = append(ranked, PlanNotice{Warns, text})
+		}
+	}
+	slices.SortStableFunc(ranked, func(a, b PlanNotice) int { return a.Severity.rank() - b.Severity.rank() })
+	seen := map[string]bool{}
+	return slices.DeleteFunc(ranked, func(n PlanNotice) bool {
+		repeated := seen[n.Text]
+		seen[n.Text] = true
+		return repeated
+	})
+}

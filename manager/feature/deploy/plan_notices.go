@@ -1,0 +1,49 @@
+package deploy
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"skein/manager/api/project"
+)
+
+// sharedNotice is one sentence that holds for several objects.
+type sharedNotice struct {
+	project.PlanNotice
+	subjects []string
+}
+
+// notice adds something for the user to read. A plan shows the gravest first, and each text once.
+func (p *planner) notice(severity project.Severity, format string, args ...any) {
+	p.plan.Notices = append(p.plan.Notices, project.PlanNotice{Severity: severity, Text: fmt.Sprintf(format, args...)})
+}
+
+// noticeAbout adds "SUBJECT: TEXT". Subjects with the same text share a line.
+func (p *planner) noticeAbout(severity project.Severity, subject, text string) {
+	notice := project.PlanNotice{Severity: severity, Text: text}
+	i := slices.IndexFunc(p.shared, func(s sharedNotice) bool { return s.PlanNotice == notice })
+	if i < 0 {
+		p.shared = append(p.shared, sharedNotice{notice, []string{subject}})
+	} else if !slices.Contains(p.shared[i].subjects, subject) {
+		p.shared[i].subjects = append(p.shared[i].subjects, subject)
+	}
+}
+
+func (p *planner) warn(warnings ...string) {
+	for _, text := range warnings {
+		p.notice(project.Warns, "%s", text)
+	}
+}
+
+// rankNotices completes the plan's notices, and repeats them in Warnings for older clients and for the deploy's record.
+func (p *planner) rankNotices() {
+	for _, s := range p.shared {
+		p.notice(s.Severity, "%s: %s", strings.Join(s.subjects, ", "), s.Text)
+	}
+	p.plan.Notices = p.plan.RankedNotices()
+	p.plan.Warnings = nil
+	for _, n := range p.plan.Notices {
+		p.plan.Warnings = append(p.plan.Warnings, n.Text)
+	}
+}
