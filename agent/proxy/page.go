@@ -49,6 +49,7 @@ func (x *exchange) forwardToPage() {
 	rewrite := func(r *httputil.ProxyRequest) {
 		u := r.Out.URL
 		u.Scheme, u.Host, u.Path, u.RawPath = "http", "manager", route.PagePrefix+u.Path, route.PagePrefix+u.EscapedPath()
+		r.Out.Header.Set("X-Forwarded-For", x.client.addr.String()) // for the rate limit of logins
 		if r.Out.Body != nil {
 			x.takeBody(r)
 		}

@@ -76,7 +76,11 @@ func (g *Gateway) askForPage(ctx context.Context, pattern string, l account.Logi
 		return dockerapi.ErrNotManager
 	}
 	body, _ := json.Marshal(l) // plain data
-	reply, err := c.Manager.Features.Write(ctx, &api.FeatureRequest{Route: pattern, Body: body})
+	request := &api.FeatureRequest{Route: pattern, Body: body}
+	if l.Client.IsValid() {
+		request.Ref = l.Client.String()
+	}
+	reply, err := c.Manager.Features.Write(ctx, request)
 	if err != nil {
 		return err
 	}

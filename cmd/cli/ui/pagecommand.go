@@ -45,6 +45,7 @@ func enableCommand(c daemon.Client) *cobra.Command {
 	f.DurationVar(&p.SessionLife, "session-ttl", account.DefaultSessionLife, "How long a new session lasts")
 	f.StringVar(&p.Issuer, "oidc-issuer", "", "URL of an OpenID provider; a verified mail address logs in as the user of that name")
 	f.StringVar(&p.ClientID, "oidc-client", "", "Id of the page at the provider")
+	f.BoolVar(&p.TrustUnverified, "oidc-trust-unverified", false, "Accept unverified mail addresses; only if nobody can choose their own at the provider")
 	withSecret := f.Bool("oidc-secret-stdin", false, "Read the client's secret from standard input")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if p.Host = args[0]; *withSecret {
@@ -96,6 +97,9 @@ func statusCommand(c daemon.Client) *cobra.Command {
 		return output.Table[account.Page]{
 			Header: []string{"HOST", "SESSION TTL", "ISSUER", "CLIENT"},
 			Row: func(p account.Page) []string {
+				if p.TrustUnverified {
+					p.Issuer += " (unverified addresses are trusted)"
+				}
 				return []string{cmp.Or(p.Host, "(off)"), p.SessionLife.String(), p.Issuer, p.ClientID}
 			},
 		}.Print(cmd.OutOrStdout(), o, []account.Page{p})

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"net/http"
+	"net/netip"
 	"net/url"
 	"strings"
 	"time"
@@ -94,7 +95,7 @@ func (t *team) ways(w http.ResponseWriter, _ *http.Request) error {
 
 func (t *team) begin(w http.ResponseWriter, r *http.Request) error {
 	seed := rand.Text()
-	at, err := t.logins.BeginLogin(r.Context(), account.Login{Seed: seed})
+	at, err := t.logins.BeginLogin(r.Context(), account.Login{Seed: seed, Client: clientAddress(r)})
 	if err != nil {
 		return forStrangers(err)
 	}
@@ -110,6 +111,7 @@ func (t *team) login(w http.ResponseWriter, r *http.Request) error {
 	}
 	cookie, key := rand.Text(), rand.Text()
 	l := account.Login{Session: cookie + "." + key, Link: req.Token, Seed: cookieOf(r, seedCookie), Code: req.Code, State: req.State}
+	l.Client = clientAddress(r)
 	session, err := t.logins.LogIn(r.Context(), l)
 	if err != nil {
 		return forStrangers(err)
@@ -180,6 +182,13 @@ func forStrangers(err error) error {
 		return errkind.Unavailable("the cluster cannot check logins now: try again later")
 	}
 	return err
+}
+
+// clientAddress returns the browser's address. Only the proxies of nodes reach the page, and those of every release drop the header that
+// the browser has sent.
+func clientAddress(r *http.Request) netip.Addr {
+	address, _ := netip.ParseAddr(r.Header.Get("X-Forwarded-For")) // older nodes send none
+	return address
 }
 
 func cookieOf(r *http.Request, name string) string {

@@ -1,6 +1,9 @@
 package account
 
-import "time"
+import (
+	"net/netip"
+	"time"
+)
 
 // Page is how the managers serve the web page. It is stored: add fields, change none.
 type Page struct {
@@ -9,6 +12,8 @@ type Page struct {
 
 	// These are for logins by OpenID Connect. The secret is never shown.
 	Issuer, ClientID, ClientSecret string `json:",omitempty"`
+	// TrustUnverified accepts mail addresses that the provider does not mark as verified.
+	TrustUnverified bool `json:",omitempty"`
 }
 
 // DefaultSessionLife covers a working day.
@@ -57,6 +62,10 @@ type Login struct {
 
 	// Seed is the secret of the browser that has begun a login at the provider. It has come back with Code and State.
 	Seed, Code, State string
+
+	// Client is the browser's address. It is missing if the request has passed an older node.
+	// It is sent as the request's Ref, because an older leader refuses a body with an unknown field.
+	Client netip.Addr `json:"-"`
 }
 
 // Standing is what a manager knows of its cluster without asking the leader.

@@ -2,28 +2,55 @@ package page
 
 import (
 	"context"
+	"net/netip"
 	"time"
-
-	"github.com/containerd/errdefs"
 
 	"skein/manager/api"
 	"skein/manager/api/account"
+	"skein/manager/auth/users"
 	"skein/manager/feature"
 	"skein/runtime/errkind"
 )
 
-func (s *server) withLogin(handle func(context.Context, account.Page, account.Login) (any, error)) feature.Handler {
+type loginHandler func(context.Context, account.Page, account.Login) (any, error)
+
+func (s *server) withLogin(handle loginHandler) feature.Handler {
 	return func(ctx context.Context, r feature.Request) (any, error) {
 		var l account.Login
 		if err := r.Decode(&l); err != nil {
 			return nil, err
 		}
+		l.Client, _ = netip.ParseAddr(r.Ref) // older nodes send none
 		p, err := s.settings()
 		if err != nil {
 			return nil, err
 		}
 		return handle(ctx, p, l)
 	}
+}
+
+// rateLimited refuses a client that has failed too often, before its request costs a round to the other managers or to the provider.
+func (s *server) rateLimited(handle loginHandler) loginHandler {
+	return func(ctx context.Context, p account.Page, l account.Login) (any, error) {
+		// Older nodes do not name the client, and one shared limit would let a stranger lock out all their clients.
+		// A link is too long to be guessed, so it also works from an address that is shared with a stranger.
+		if !l.Client.IsValid() || s.usesValidLink(l) {
+			return handle(ctx, p, l)
+		}
+		if !s.limiter.take(l.Client) {
+			return nil, errkind.Exhausted("too many failed logins from %s: try again in %s, or ask an admin for a link", l.Client, retryInterval)
+		}
+		answer, err := handle(ctx, p, l)
+		if err == nil {
+			s.limiter.refund(l.Client)
+		}
+		return answer, err
+	}
+}
+
+func (s *server) usesValidLink(l account.Login) bool {
+	index := users.Index{Store: s.store}
+	return l.Code == "" && index.Holder(api.NewProof(api.ProofLink, []byte(l.Link))) != nil
 }
 
 func (s *server) logIn(ctx context.Context, p account.Page, l account.Login) (any, error) {
@@ -35,11 +62,11 @@ func (s *server) logIn(ctx context.Context, p account.Page, l account.Login) (an
 	if err != nil {
 		return nil, err
 	}
-	t, err := s.users.Issue(ctx, address, session, p.SessionLife)
-	if errdefs.IsNotFound(err) {
-		err = errkind.Denied("the cluster has no user %.100q: ask an admin to create one of that name", address)
+	user, err := s.userWithAddress(ctx, address)
+	if err != nil {
+		return nil, err
 	}
-	return describe(t, err)
+	return describe(s.users.Issue(ctx, user, session, p.SessionLife))
 }
 
 func (s *server) logOut(ctx context.Context, _ account.Page, l account.Login) (any, error) {

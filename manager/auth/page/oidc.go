@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"net"
 	"net/url"
-	"strings"
 	"time"
 
 	"github.com/coreos/go-oidc/v3/oidc"
@@ -82,12 +81,6 @@ func (s *server) beginLogin(ctx context.Context, p account.Page, l account.Login
 	return account.Link{URL: d.config(p).AuthCodeURL(derive(l.Seed, "state"), oidc.Nonce(derive(l.Seed, "nonce")), challenge)}, nil
 }
 
-// claims are those of an ID token or of the user's info.
-type claims struct {
-	Email    string `json:"email"`
-	Verified any    `json:"email_verified"` // some providers send a string
-}
-
 // identify returns the mail address that the provider vouches for.
 func (s *server) identify(ctx context.Context, p account.Page, l account.Login) (string, error) {
 	if l.Seed == "" || l.State != derive(l.Seed, "state") {
@@ -101,10 +94,7 @@ func (s *server) identify(ctx context.Context, p account.Page, l account.Login) 
 	if err != nil {
 		return "", errkind.Unauthenticated("the OpenID provider has not confirmed the login: %.300v", err)
 	}
-	if c.Verified != true && c.Verified != "true" || !strings.Contains(c.Email, "@") { // without an @ it could be a user like "admin"
-		return "", errkind.Denied("the OpenID provider has not verified the mail address %.100q: verify it there, or ask an admin for a link", c.Email)
-	}
-	return c.Email, nil
+	return c.address(p.TrustUnverified)
 }
 
 func (d *discovery) exchange(ctx context.Context, p account.Page, l account.Login) (c claims, _ error) {
@@ -122,9 +112,13 @@ func (d *discovery) exchange(ctx context.Context, p account.Page, l account.Logi
 	if id.Nonce != derive(l.Seed, "nonce") {
 		return c, errors.New("its token is for another login")
 	}
-	if err := id.Claims(&c); err != nil || c.Email != "" && c.Verified != nil {
+	if err := id.Claims(&c); err != nil {
 		return c, err
 	}
+	if _, stated := c.verification(); c.Email != "" && (stated || p.TrustUnverified) {
+		return c, nil
+	}
+	// The user's info replaces all claims: the token's verification may be about another address.
 	info, err := d.UserInfo(ctx, oauth2.StaticTokenSource(token))
 	if err != nil {
 		return c, err
@@ -132,5 +126,5 @@ func (d *discovery) exchange(ctx context.Context, p account.Page, l account.Logi
 	if info.Subject != id.Subject {
 		return c, errors.New("it describes another person than its token")
 	}
-	return claims{info.Email, info.EmailVerified}, nil
+	return claims{Email: info.Email, EmailVerified: info.EmailVerified}, nil
 }

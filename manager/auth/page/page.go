@@ -34,6 +34,7 @@ type server struct {
 	users      *users.Server
 	client     *http.Client
 	discovered atomic.Pointer[discovery]
+	limiter    loginLimiter
 }
 
 // New returns the feature. client reaches the OpenID provider.
@@ -47,8 +48,8 @@ func New(env feature.Env, client *http.Client) feature.Feature {
 		endpoint.Bind(endpoint.GetStackFile, s.file),
 		endpoint.BindBody(endpoint.SaveStackFile, s.saveFile),
 	)
-	routes[account.RouteBeginLogin] = s.withLogin(s.beginLogin)
-	routes[account.RouteLogIn] = s.withLogin(s.logIn)
+	routes[account.RouteBeginLogin] = s.withLogin(s.rateLimited(s.beginLogin))
+	routes[account.RouteLogIn] = s.withLogin(s.rateLimited(s.logIn))
 	routes[account.RouteLogOut] = s.withLogin(s.logOut)
 	return feature.Feature{Name: "page", Routes: routes}
 }
@@ -94,7 +95,7 @@ func (s *server) validate(ctx context.Context, p account.Page) error {
 		return errkind.Invalid("%v", err)
 	case p.SessionLife < time.Minute || p.SessionLife > maxSessionLife:
 		return errkind.Invalid("invalid lifetime %s of sessions: want a minute to 30 days", p.SessionLife)
-	case p.Issuer+p.ClientID+p.ClientSecret == "":
+	case p.Issuer+p.ClientID+p.ClientSecret == "" && !p.TrustUnverified:
 		return nil
 	case p.Issuer == "" || p.ClientID == "" || len(p.Issuer+p.ClientID+p.ClientSecret) > maxSettings:
 		return errkind.Invalid("a login by OpenID Connect needs an issuer and a client id, with the secret at most %d bytes", maxSettings)

@@ -144,7 +144,7 @@ func TestSettings(t *testing.T) {
 	w := newWorld(t)
 	for _, p := range []account.Page{
 		{}, {Host: "*.a.test"}, {Host: "https://a.test"}, {Host: "a.test:443"}, {Host: "127.0.0.1"}, {Host: host, SessionLife: -time.Hour},
-		{Host: host, ClientID: "skein"}, {Host: host, ClientID: "skein", Issuer: "http://id.test"},
+		{Host: host, TrustUnverified: true}, {Host: host, ClientID: "skein"}, {Host: host, ClientID: "skein", Issuer: "http://id.test"},
 	} {
 		w.enable(errdefs.ErrInvalidArgument, p)
 	}
