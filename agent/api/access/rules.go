@@ -37,6 +37,7 @@ var (
 		endpoint.MayPreview:         onPreview,
 		endpoint.MayApplyProject:    deployProject,
 		endpoint.MayRollBackStack:   rollBackStack,
+		endpoint.MayChangeVariables: changeVariables,
 		endpoint.MayReadDeploy:      onDeploy(api.UserRead),
 		endpoint.MayCancelDeploy:    cancelDeploy,
 		endpoint.MayReadService:     reads("service"),

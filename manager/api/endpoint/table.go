@@ -54,8 +54,13 @@ var (
 	RemoveStack = add[None, StackRemoval]("DELETE /skein/stacks/{id}", Row{By: Leader, Right: MayDeployStack,
 		Doc: "Removes a stack's services, secrets, configs and networks, and ends its deploy in progress. Volumes, variables and history stay. " +
 			"It is safe to repeat. 409 if the stack is locked."})
+	GetRecord = add[None, project.Record]("GET /skein/stacks/{id}/record", Row{By: Leader, Right: MayDeployStack,
+		Query: "credentials", Doc: "Shows a stack's Compose files as deployed, and its variables. `credentials` adds their values."})
+	ChangeVariables = add[project.VariableChange, project.VariableOutcome]("POST /skein/stacks/{id}/variables", Row{By: Leader, Right: MayChangeVariables,
+		Doc: "Sets and removes variables, and starts the deploy that rolls them out. 409 if the stack is locked or busy."})
 	ListDeploys = add[None, []project.Deploy]("GET /skein/deploys", Row{By: Leader, Right: AnyUser, Shows: ByStack,
-		Query: "stack", Doc: "Lists deploys, the newest first, without services, events and logs."})
+		Query: "stack variables", Doc: "Lists deploys, the newest first, without services, events and logs. " +
+			"`variables` adds the changes of variables that needed no deploy, which have no id and no revision."})
 	GetDeploy = add[None, project.Deploy]("GET /skein/deploys/{id}", Row{By: Leader, Right: MayReadDeploy,
 		Query: "after", Doc: "Shows a deploy. Waits up to 20 s for a later `Version` than `after`."})
 	CancelDeploy = add[None, project.Deploy]("POST /skein/deploys/{id}/cancel", Row{By: Leader, Right: MayCancelDeploy,
@@ -367,7 +372,7 @@ var (
 	CreateLink = add[account.LinkRequest, account.Link]("POST /skein/users/{id}/link", Row{By: Leader,
 		Doc: "Makes an address that logs a user in once."})
 	GetStackFile = add[None, account.StackFile]("GET /skein/stacks/{id}/file", Row{By: Leader, Right: MayDeployStack,
-		Doc: "Shows the Compose file that was last sent from the page."})
+		Doc: "Shows the Compose file of a stack that has just one. The stack's record has more."})
 	SaveStackFile = add[account.StackFile, struct{}]("POST /skein/stacks/{id}/file", Row{By: Leader, Right: MayDeployStack,
 		Doc: "Keeps a file for the next edit, or without `Text` forgets it. It deploys nothing."})
 )

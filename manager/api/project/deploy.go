@@ -54,6 +54,7 @@ const (
 	FromRollback = "rollback"
 	FromDocker   = "docker stack deploy"
 	FromUpdate   = "service update"
+	FromEnv      = "env"      // a VariableChange
 	FromCluster  = "existing" // the stack as it ran before its first recorded deploy
 )
 

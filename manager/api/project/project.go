@@ -55,6 +55,10 @@ type Project struct {
 	Prune bool `json:",omitempty"`
 	// RunJobs runs unchanged jobs again, as docker stack deploy does.
 	RunJobs bool `json:",omitempty"`
+	// Source becomes part of the stack's Record, for managers that take it (Stack.TakesSource).
+	Source *Source `json:",omitempty"`
+	// RestoreSecrets names the secrets that may get a content again which "secret update" has replaced.
+	RestoreSecrets []string `json:",omitempty"`
 	Options
 }
 
@@ -115,6 +119,8 @@ type Stack struct {
 	TakesBatches bool `json:",omitempty"`
 	// TakesDefaultOrder: all managers know Service.DefaultOrder.
 	TakesDefaultOrder bool `json:",omitempty"`
+	// TakesSource: all managers know Project.Source, and keep variables.
+	TakesSource bool `json:",omitempty"`
 }
 
 // Lock refuses deploys of a stack until somebody removes it.

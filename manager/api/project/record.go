@@ -1,0 +1,117 @@
+package project
+
+import "time"
+
+// Record is what the cluster keeps of an app beside its deploys. Only those who may deploy the stack get it.
+type Record struct {
+	Stack string
+	// Source is that of the revision in force; nil if no client has sent one.
+	Source *Source `json:",omitempty"`
+	// Variables are those that were set for the stack and those that its last deploy took from a folder, by name.
+	// A preview has those that were set for previews here, and never production's.
+	Variables []Variable
+	// Previews are the variables that were set for the stack's previews.
+	Previews []Variable
+	// Version grows with each change of the variables that were set for the stack: see Source.Basis.
+	Version uint64
+}
+
+// Origins of a Variable.
+const (
+	OriginSet      = "env set"
+	OriginPreviews = "previews" // it was set for all previews of the stack that this one copies
+	OriginFolder   = "folder"   // the shell or an env file of whoever deployed
+)
+
+// Variable is one variable of an app.
+type Variable struct {
+	Name    string
+	Value   string `json:",omitempty"` // only if the request asks for credentials
+	Origin  string
+	Author  string    `json:",omitempty"`
+	Changed time.Time `json:",omitzero"`
+	// UsedBy names the services, secrets and configs that it feeds. Pending names those that do not have this value yet.
+	UsedBy, Pending []string `json:",omitempty"`
+	// ByOtherDeployer: it was set by somebody else than the caller, who is no admin and may have fewer grants.
+	ByOtherDeployer bool `json:",omitempty"`
+}
+
+// MaxSource bounds a Source as JSON, in bytes.
+const MaxSource = 1 << 20
+
+// Source is what a project was made from. It is stored with the deploy: add fields, change none.
+type Source struct {
+	// Files are the Compose files that the user named, as they were written. Those that they include or extend are not among them.
+	Files    []SourceFile `json:",omitempty"`
+	Profiles []string     `json:",omitempty"`
+	// Values has the variables that Uses refer to, unless they were unset. A Record has them only if the request asks for credentials.
+	Values map[string]string `json:",omitempty"`
+	Uses   []Use             `json:",omitempty"`
+	// Built names the services whose images the files build. ReadsDotEnv names those that have .env as an env_file.
+	Built, ReadsDotEnv []string `json:",omitempty"`
+
+	// Basis is the Record.Version that the files were read with. The leader refuses a project that has missed a change.
+	Basis uint64 `json:",omitempty"`
+	// Kept names the Values that were taken from the Record because the folder lacks them.
+	// Overridden names those for which the folder has another value than the one that was set.
+	Kept, Overridden []string `json:",omitempty"`
+
+	// The leader sets the rest: the deploy that sent the files, with its author and time.
+	Deploy, Author string    `json:",omitempty"`
+	Time           time.Time `json:",omitzero"`
+	// Outdated: a client that sends no files has deployed since, such as docker stack deploy.
+	Outdated bool `json:",omitempty"`
+}
+
+// SourceFile is a Compose file, before its variables are replaced.
+type SourceFile struct{ Name, Text string }
+
+// UseKind is the kind of place that a Use describes.
+type UseKind string
+
+// Managers can give all but the last two a new value without the project's folder.
+const (
+	UseEnv         UseKind = "environment" // Key is the name in the environment. Those without variables are listed too.
+	UseEnvFile     UseKind = "env_file"    // the same, from File. It has no Text.
+	UseCommand     UseKind = "command"
+	UseEntrypoint  UseKind = "entrypoint"
+	UseHealthcheck UseKind = "healthcheck"
+	UseSecret      UseKind = "secret"
+	UseConfig      UseKind = "config"
+	UseBuild       UseKind = "build" // Key is the path in the Compose file, such as services.web.build.args.API
+	UseOther       UseKind = "other" // the same
+)
+
+// Use is a place in the Compose files that a variable can feed.
+type Use struct {
+	Kind   UseKind
+	Object string `json:",omitempty"` // the full name of the service, secret or config
+	Key    string `json:",omitempty"`
+	File   string `json:",omitempty"`
+	// Text is as in the file, such as postgres://app:${PASSWORD}@db. Only a command has several words.
+	Text []string `json:",omitempty"`
+	// Split: the command is one string, which is split into words after its variables are replaced.
+	Split bool `json:",omitempty"`
+	// Bare: the key has no value in the file, so it has none in the environment while its variable is unset.
+	Bare bool `json:",omitempty"`
+}
+
+// VariableChange sets and removes variables of a stack in one step.
+type VariableChange struct {
+	Set   map[string]string `json:",omitempty"`
+	Unset []string          `json:",omitempty"`
+	// Previews changes the variables for the stack's previews, which get them with their next deploy.
+	Previews bool `json:",omitempty"`
+	Options
+}
+
+// VariableOutcome answers a VariableChange.
+type VariableOutcome struct {
+	// Deploy rolls the change out. If it is rolled back, so are the variables. It is nil if nothing that runs has to change.
+	Deploy *Deploy `json:",omitempty"`
+	// Warnings say where the change has no effect yet, and why.
+	Warnings []string `json:",omitempty"`
+}
+
+// RouteExposed is a route of the leader for agent/api/access. It answers with the values of variables that stand in a stack's commands and labels.
+const RouteExposed = "values in the specs of a stack"
