@@ -244,7 +244,8 @@ func (x *exchange) isTest() bool { return !x.grpc && x.in.UserAgent() == checkup
 // count leaves out the requests of "skein why": asking must not change the answer, nor end a canary.
 func (x *exchange) count(revision uint64, began time.Time, status int) {
 	if !x.isTest() {
-		x.to.service.traffic.count(revision, time.Since(began), status)
+		frontPage := x.in.URL.Path == x.to.Path || strings.TrimSuffix(x.in.URL.Path, "/") == x.to.Path
+		x.to.service.traffic.count(revision, time.Since(began), status, frontPage)
 	}
 }
 

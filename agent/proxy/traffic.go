@@ -1,7 +1,6 @@
 package proxy
 
 import (
-	"net/http"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,16 +17,10 @@ type traffic struct {
 	revisions map[uint64]*route.Counters
 }
 
-func (t *traffic) count(revision uint64, latency time.Duration, status int) {
+func (t *traffic) count(revision uint64, latency time.Duration, status int, frontPage bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	c := t.of(revision)
-	c.Requests++
-	c.Latency.Observe(latency)
-	if status >= http.StatusInternalServerError {
-		c.Errors++
-	}
-	c.Statuses.Observe(status)
+	t.of(revision).Observe(status, latency, frontPage)
 }
 
 // countLateError is for a request that was counted as a success when its header came.

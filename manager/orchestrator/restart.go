@@ -54,21 +54,21 @@ func (p *pass) replaceLost() {
 	}
 }
 
-// A slot whose tasks end by themselves within shortLife, again and again, is slowed down even if the policy's delay is shorter: after
-// freeCrashes of them pauses double from firstCrashPause.
+// A slot whose tasks end by themselves within ShortLife, again and again, is slowed down even if the policy's delay is shorter: after
+// CrashLoopLength of them pauses double from firstCrashPause. Deploys and the judge of health call that a crash loop too.
 const (
-	shortLife       = 10 * time.Second
-	freeCrashes     = 3
+	ShortLife       = 10 * time.Second
+	CrashLoopLength = 3
 	firstCrashPause = 250 * time.Millisecond
 	maxCrashPause   = time.Minute
 )
 
 func crashPause(r *api.Restarts) time.Duration {
 	crashes := int(min(r.GetCrashes(), 100))
-	if crashes <= freeCrashes {
+	if crashes <= CrashLoopLength {
 		return 0
 	}
-	return backoff.Doubling{First: firstCrashPause, Max: maxCrashPause}.At(crashes - freeCrashes - 1)
+	return backoff.Doubling{First: firstCrashPause, Max: maxCrashPause}.At(crashes - CrashLoopLength - 1)
 }
 
 // maxTimes bounds the restarts whose times a task carries. Of more attempts than that only every n-th is noted, and counts for n.
@@ -112,7 +112,7 @@ func (p *pass) inheritUpdate(r *api.Restarts, t *store.Task) {
 
 func (p *pass) countRestart(r *api.Restarts, t *store.Task) {
 	r.Attempts++
-	if FailedWithin(t, int64(shortLife)) {
+	if FailedWithin(t, int64(ShortLife)) {
 		r.Crashes++
 	} else {
 		r.Crashes = 0

@@ -30,11 +30,12 @@ const (
 	VolumeSplit  = "volume-split"
 	Unhealthy    = "unhealthy"
 	NodeUnfit    = "node-unfit"
+	Dependency   = "dependency" // from api.LevelConditions on
 )
 
 // Kinds lists the kinds of alerts.
 func Kinds() []string {
-	return append([]string{NodeDown, CrashLoop, Disk, Certificate, QuorumMargin, FailedDeploy, Volume, Backup, Standby, Failover, Recovery, ClonedNode, NodeUnfit}, NewerKinds()...)
+	return append([]string{NodeDown, CrashLoop, Disk, Certificate, QuorumMargin, FailedDeploy, Volume, Backup, Standby, Failover, Recovery, ClonedNode, NodeUnfit, Dependency}, NewerKinds()...)
 }
 
 // NewerKinds are those that managers know from api.LevelGates on.
@@ -60,11 +61,21 @@ type Alert struct {
 	ObjectID   string
 	Object     string // its name
 	Stack      string `json:",omitempty"`
-	Message    string // the cause and figures when it fired
+	Message    string // the cause and figures as they were last seen, with a line of the log
 	FiredAt    time.Time
 	ResolvedAt time.Time `json:",omitzero"`
 	Silenced   bool      `json:",omitempty"` // in lists
+
+	Code string `json:",omitempty"` // of the health.Condition with which it fired
+	// Cause names the object at the root of the trouble, such as "service shop_db". Outage is set if a service was down when it fired.
+	Cause  string `json:",omitempty"`
+	Outage bool   `json:",omitempty"`
+	// PartOf is an earlier alert with the same cause. Whoever is told of that one is not told of this one.
+	PartOf Ref `json:",omitzero"`
 }
+
+// Ref points to an alert.
+type Ref struct{ ID, Kind string }
 
 // Silence keeps alerts from firing for a time.
 type Silence struct {
@@ -104,6 +115,8 @@ type Receiver struct {
 	From  string   `json:",omitempty"` // of mail
 	To    []string `json:",omitempty"`
 	Kinds []string `json:",omitempty"` // empty: all
+	// Stacks limits it to the alerts of these stacks. A name may have the wildcard *. Empty: all alerts, also those of nodes.
+	Stacks []string `json:",omitempty"`
 	// Heartbeat, if set, is how often the receiver is told that the cluster has a leader. It then gets no alerts.
 	Heartbeat time.Duration `json:",omitempty"`
 	// Root has certificates in PEM to trust for a mail server instead of the system's. With Insecure any certificate is taken.

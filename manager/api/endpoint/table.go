@@ -273,6 +273,8 @@ var (
 		Query: "pattern since until limit", Doc: "Searches the audit logs. A node in no cluster searches its own."})
 	ListApps = add[None, []health.App]("GET /skein/apps", Row{By: Leader, Right: AnyUser, Shows: ByStack,
 		Doc: "Tells whether each stack and service is healthy, degraded or down, and why."})
+	ListConditions = add[None, []health.Condition]("GET /skein/conditions", Row{By: Leader, Right: AnyUser, Shows: ByStack,
+		Doc: "Lists all that is wrong with services, volumes, certificates, nodes and the cluster, the worst first."})
 	ListAlerts = add[None, []alert.Alert]("GET /skein/alerts", Row{By: Leader, Right: AnyUser, Shows: ByStack,
 		Query: "all", Doc: "Lists the alerts that fire; with `all=true` also silenced and resolved ones."})
 	ListSilences = add[None, []alert.Silence]("GET /skein/silences", Row{By: Leader, Right: AnyUser, Shows: ByStack,

@@ -1,4 +1,5 @@
-// Package health has the cluster's judgement of services and stacks, by what their users get. Lists, metrics, alerts and "skein why" all show it.
+// Package health has the cluster's one list of conditions, and the states of services and stacks that follow from it. Status, metrics,
+// alerts, "skein doctor", "skein why" and the web UI all show it.
 package health
 
 import (
@@ -17,31 +18,6 @@ const (
 	Degraded State = "degraded"
 	Down     State = "down"
 )
-
-// Code names a kind of reason.
-type Code string
-
-// The codes.
-const (
-	Starting  Code = "starting" // no task runs yet, and none has failed
-	NoTask    Code = "no-task"
-	FewTasks  Code = "few-tasks"
-	CrashLoop Code = "crash-loop"
-	Unhealthy Code = "unhealthy" // most replicas fail their health check, and are kept in service
-	Memory    Code = "memory"
-	Requests  Code = "requests"
-	Slow      Code = "slow"
-	JobFailed Code = "job-failed"
-	JobHangs  Code = "job-hangs"
-	Volume    Code = "volume"
-	Backup    Code = "backup"
-)
-
-// Reason is one thing that keeps a service from being healthy.
-type Reason struct {
-	Code Code
-	Text string // may quote a container: escape it for display
-}
 
 // Traffic is what the routes of a service have counted lately.
 type Traffic struct {
@@ -75,7 +51,9 @@ type App struct {
 	Stack    string `json:",omitempty"`
 	State    State
 	Services []Service
-	Deploy   Deploy `json:",omitzero"` // the latest
+	// Conditions are those of its services, volumes, certificates and deploys, the worst first.
+	Conditions []Condition `json:",omitempty"`
+	Deploy     Deploy      `json:",omitzero"` // the latest
 	// LastBackup is that of Service, over all its volumes that should have backups.
 	LastBackup time.Time `json:",omitzero"`
 }

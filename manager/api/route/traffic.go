@@ -2,6 +2,7 @@ package route
 
 import (
 	"math"
+	"net/http"
 	"time"
 )
 
@@ -43,12 +44,36 @@ type Counters struct {
 	Errors   uint64    // status 500 or above, a gRPC status that blames the server, or no answer
 	Statuses Statuses  `json:",omitzero"`
 	Latency  Histogram // until the header of the response, without the wait for a task
+
+	Redirects uint64 `json:",omitempty"`
+	// The front page is the route's own path. These count its answers with a status below 300, and with 404.
+	FrontServed, FrontMissing uint64 `json:",omitempty"`
+}
+
+// Observe counts one attempt.
+func (c *Counters) Observe(status int, latency time.Duration, frontPage bool) {
+	c.Requests++
+	c.Latency.Observe(latency)
+	c.Statuses.Observe(status)
+	switch {
+	case status >= http.StatusInternalServerError:
+		c.Errors++
+	case status/100 == 3 && status != http.StatusNotModified:
+		c.Redirects++
+	case frontPage && status < http.StatusMultipleChoices:
+		c.FrontServed++
+	case frontPage && status == http.StatusNotFound:
+		c.FrontMissing++
+	}
 }
 
 // Add returns the sum.
 func (c Counters) Add(d Counters) Counters {
 	c.Requests += d.Requests
 	c.Errors += d.Errors
+	c.Redirects += d.Redirects
+	c.FrontServed += d.FrontServed
+	c.FrontMissing += d.FrontMissing
 	for i, n := range d.Statuses {
 		c.Statuses[i] += n
 	}
@@ -62,6 +87,9 @@ func (c Counters) Add(d Counters) Counters {
 func (c Counters) Sub(earlier Counters) Counters {
 	c.Requests -= min(c.Requests, earlier.Requests)
 	c.Errors -= min(c.Errors, earlier.Errors)
+	c.Redirects -= min(c.Redirects, earlier.Redirects)
+	c.FrontServed -= min(c.FrontServed, earlier.FrontServed)
+	c.FrontMissing -= min(c.FrontMissing, earlier.FrontMissing)
 	for i, n := range earlier.Statuses {
 		c.Statuses[i] -= min(c.Statuses[i], n)
 	}

@@ -251,11 +251,12 @@ func (x *SampleReply) GetTotalDiskBytes() int64 {
 type TaskSample struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	ClockNanos    int64                  `protobuf:"varint,2,opt,name=clock_nanos,json=clockNanos,proto3" json:"clock_nanos,omitempty"`    // a monotonic clock of the node's daemon
-	CpuNanos      int64                  `protobuf:"varint,3,opt,name=cpu_nanos,json=cpuNanos,proto3" json:"cpu_nanos,omitempty"`          // since the task started
-	MemoryBytes   int64                  `protobuf:"varint,4,opt,name=memory_bytes,json=memoryBytes,proto3" json:"memory_bytes,omitempty"` // without cached files
-	LimitsError   string                 `protobuf:"bytes,5,opt,name=limits_error,json=limitsError,proto3" json:"limits_error,omitempty"`  // why it does not have the limits of the request
-	KillNanos     int64                  `protobuf:"varint,6,opt,name=kill_nanos,json=killNanos,proto3" json:"kill_nanos,omitempty"`       // on that clock: when the node last found that the kernel had killed one of its processes; 0: never
+	ClockNanos    int64                  `protobuf:"varint,2,opt,name=clock_nanos,json=clockNanos,proto3" json:"clock_nanos,omitempty"`         // a monotonic clock of the node's daemon
+	CpuNanos      int64                  `protobuf:"varint,3,opt,name=cpu_nanos,json=cpuNanos,proto3" json:"cpu_nanos,omitempty"`               // since the task started
+	MemoryBytes   int64                  `protobuf:"varint,4,opt,name=memory_bytes,json=memoryBytes,proto3" json:"memory_bytes,omitempty"`      // without cached files
+	LimitsError   string                 `protobuf:"bytes,5,opt,name=limits_error,json=limitsError,proto3" json:"limits_error,omitempty"`       // why it does not have the limits of the request
+	KillNanos     int64                  `protobuf:"varint,6,opt,name=kill_nanos,json=killNanos,proto3" json:"kill_nanos,omitempty"`            // on that clock: when the node last found that the kernel had killed one of its processes; 0: never
+	FailedLookups []string               `protobuf:"bytes,7,rep,name=failed_lookups,json=failedLookups,proto3" json:"failed_lookups,omitempty"` // names without a dot that it could not resolve lately
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -332,6 +333,13 @@ func (x *TaskSample) GetKillNanos() int64 {
 	return 0
 }
 
+func (x *TaskSample) GetFailedLookups() []string {
+	if x != nil {
+		return x.FailedLookups
+	}
+	return nil
+}
+
 var File_usage_proto protoreflect.FileDescriptor
 
 const file_usage_proto_rawDesc = "" +
@@ -352,7 +360,7 @@ const file_usage_proto_rawDesc = "" +
 	"\x05tasks\x18\x01 \x03(\v2\x1a.skein.usage.v1.TaskSampleR\x05tasks\x12\x1d\n" +
 	"\n" +
 	"disk_bytes\x18\x02 \x01(\x03R\tdiskBytes\x12(\n" +
-	"\x10total_disk_bytes\x18\x03 \x01(\x03R\x0etotalDiskBytes\"\xbf\x01\n" +
+	"\x10total_disk_bytes\x18\x03 \x01(\x03R\x0etotalDiskBytes\"\xe6\x01\n" +
 	"\n" +
 	"TaskSample\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1f\n" +
@@ -362,7 +370,8 @@ const file_usage_proto_rawDesc = "" +
 	"\fmemory_bytes\x18\x04 \x01(\x03R\vmemoryBytes\x12!\n" +
 	"\flimits_error\x18\x05 \x01(\tR\vlimitsError\x12\x1d\n" +
 	"\n" +
-	"kill_nanos\x18\x06 \x01(\x03R\tkillNanos2M\n" +
+	"kill_nanos\x18\x06 \x01(\x03R\tkillNanos\x12%\n" +
+	"\x0efailed_lookups\x18\a \x03(\tR\rfailedLookups2M\n" +
 	"\x05Usage\x12D\n" +
 	"\x06Sample\x12\x1d.skein.usage.v1.SampleRequest\x1a\x1b.skein.usage.v1.SampleReplyB\x1bZ\x19skein/manager/api/usagepbb\x06proto3"
 

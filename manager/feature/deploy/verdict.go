@@ -25,7 +25,7 @@ import (
 const (
 	defaultMonitor = 5 * time.Second
 	// maxCrashes in a row fail a slot that no rolling update watches. Many programs exit until their database answers.
-	maxCrashes = 3
+	maxCrashes = orchestrator.CrashLoopLength
 )
 
 // updateStatus is how far a service is with its current spec.

@@ -1,0 +1,143 @@
+package health
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"skein/manager/api/alert"
+)
+
+// Code names a kind of condition. This is the one list of what can be wrong.
+type Code string
+
+// The conditions of services.
+const (
+	Starting     Code = "starting" // no task runs yet, and none has failed
+	NoTask       Code = "no-task"
+	FewTasks     Code = "few-tasks"
+	CrashLoop    Code = "crash-loop"
+	Unhealthy    Code = "unhealthy" // most replicas fail their health check, and are kept in service
+	Memory       Code = "memory"
+	Requests     Code = "requests" // they get server errors
+	Hangs        Code = "hangs"
+	RedirectLoop Code = "redirect-loop"
+	Refuses      Code = "refuses" // nearly all requests get a status from 400 to 498
+	Slow         Code = "slow"
+	JobFailed    Code = "job-failed"
+	JobHangs     Code = "job-hangs"
+	NoNetwork    Code = "no-shared-network" // it looks up a service of its stack that it cannot reach
+	NoMetric     Code = "no-metric"         // the metric by which it is scaled cannot be read
+	Outdated     Code = "outdated"          // an unfit node keeps an old version of a global service
+	MemberWaits  Code = "member-waits"      // an update or a drain waits for a missing member of its set
+	UpdatePaused Code = "update-paused"
+	BadDisk      Code = "bad-disk" // a task has its volume on a disk that takes no writes
+)
+
+// The conditions of other objects. A service that one of them affects has Volume, Backup or Certificate too, with a Cause.
+const (
+	Volume       Code = "volume"
+	VolumeSplit  Code = "volume-split"
+	Backup       Code = "backup"
+	Standby      Code = "standby"
+	Failover     Code = "failover"
+	Certificate  Code = "certificate"
+	FailedDeploy Code = "failed-deploy"
+	NodeDown     Code = "node-down"
+	NodeUnfit    Code = "node-unfit" // it has node conditions, such as a hung disk
+	Disk         Code = "disk"
+	ClonedNode   Code = "cloned-node"
+	QuorumMargin Code = "quorum-margin"
+	Recovery     Code = "recovery"
+)
+
+// alertKinds has every code, with the kind of alert that it raises. The empty kind is for what users do not notice, or what another
+// condition alerts for.
+var alertKinds = map[Code]string{
+	Starting:     "",
+	NoTask:       alert.ServiceDown,
+	FewTasks:     "",
+	CrashLoop:    alert.CrashLoop,
+	Unhealthy:    alert.Unhealthy,
+	Memory:       alert.Memory,
+	Requests:     alert.Requests,
+	Hangs:        alert.Requests,
+	RedirectLoop: alert.Requests,
+	Refuses:      alert.Requests,
+	Slow:         "",
+	JobFailed:    alert.Cron,
+	JobHangs:     alert.Cron,
+	NoNetwork:    alert.Dependency,
+	NoMetric:     alert.Dependency,
+	Outdated:     "",
+	MemberWaits:  "",
+	UpdatePaused: "",
+	BadDisk:      "",
+	Volume:       alert.Volume,
+	VolumeSplit:  alert.VolumeSplit,
+	Backup:       alert.Backup,
+	Standby:      alert.Standby,
+	Failover:     alert.Failover,
+	Certificate:  alert.Certificate,
+	FailedDeploy: alert.FailedDeploy,
+	NodeDown:     alert.NodeDown,
+	NodeUnfit:    alert.NodeUnfit,
+	Disk:         alert.Disk,
+	ClonedNode:   alert.ClonedNode,
+	QuorumMargin: alert.QuorumMargin,
+	Recovery:     alert.Recovery,
+}
+
+// Codes lists all codes in the order of their names.
+func Codes() []Code { return slices.Sorted(maps.Keys(alertKinds)) }
+
+// AlertKind returns the kind of alert that a condition raises if it lasts, or "".
+func (c Code) AlertKind() string { return alertKinds[c] }
+
+// Reason is one thing that is wrong. Its texts may quote a container: escape them for display.
+type Reason struct {
+	Code Code
+	Text string
+	// State is how bad it is. Healthy marks a notice, such as a deploy that was rolled back.
+	State State `json:",omitempty"`
+	// Log is the line of the service's log that tells most, with its credentials hidden.
+	Log string `json:",omitempty"`
+	// Cause names another object whose condition explains this one, as Condition.Subject does.
+	Cause string `json:",omitempty"`
+	// Alert is the kind of alert that fires if it lasts.
+	Alert string `json:",omitempty"`
+}
+
+// Condition is a Reason with its object.
+type Condition struct {
+	Reason
+	ObjectType string // node, service, stack, volume, certificate or cluster
+	ObjectID   string
+	Object     string // its name
+	Stack      string `json:",omitempty"`
+}
+
+// Subject names the object with its type, as in "service shop_db".
+func (c Condition) Subject() string {
+	if c.ObjectType == "cluster" {
+		return c.ObjectType
+	}
+	return c.ObjectType + " " + c.Object
+}
+
+// The rules below are shared with "skein doctor", which also applies them to a node that has no leader.
+
+// DiskIsFull reports whether a disk has reached the percentage of alert.LabelDisk.
+func DiskIsFull(used, size int64, percent int) bool {
+	return size > 0 && 100*used >= int64(percent)*size
+}
+
+// RenewalIsOverdue reports whether a node should have renewed its certificate by now. Nodes do so before a fifth of the lifetime is left.
+func RenewalIsOverdue(left, lifetime time.Duration) bool {
+	return left < min(7*24*time.Hour, lifetime/10)
+}
+
+// LacksQuorumMargin reports whether the loss of one more of several managers would stop all writes.
+func LacksQuorumMargin(managers, reachable int) bool {
+	return managers > 1 && reachable <= managers/2+1
+}
