@@ -122,7 +122,7 @@ func (p *planner) run(ctx context.Context) error {
 	}
 	parts := []func(context.Context) error{
 		p.planPreview, p.planNetworks, p.planData, p.planBinds, p.planServices, p.planFiles,
-		p.warnOfMissingMembers, p.planTasks, p.warnOfSharedNodes, p.planVolumes,
+		p.warnOfMissingMembers, p.planTasks, p.warnOfSharedNodes, p.warnOfNameClashes, p.planVolumes,
 	}
 	for _, part := range parts {
 		if err := part(ctx); err != nil {
