@@ -87,6 +87,8 @@ type Progress struct {
 type Event struct {
 	Time    time.Time
 	Message string
+	// Routine marks a line that only says that an object is being written, which the plan and Deploy.Services show too.
+	Routine bool `json:",omitempty"`
 }
 
 // Turn is where a client stands among those that wait to deploy a stack.

@@ -3,6 +3,7 @@ package project
 
 import (
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/moby/moby/api/types/network"
@@ -123,11 +124,17 @@ type Stack struct {
 	TakesSource bool `json:",omitempty"`
 }
 
-// Lock refuses deploys of a stack until somebody removes it.
+// Lock refuses deploys and the removal of a stack, until somebody unlocks it.
 type Lock struct {
 	Message string
 	Author  string    `json:",omitempty"`
 	Time    time.Time `json:",omitzero"`
+}
+
+// AgainstRemoval is the message with which the removal of the locked stack is refused.
+func (l Lock) AgainstRemoval(stack string) string {
+	return fmt.Sprintf(`stack %s is locked by %s since %s: %q: to remove it, first run "skein stack unlock %[1]s"`,
+		stack, l.Author, l.Time.Format(time.RFC3339), l.Message)
 }
 
 // Stored is what agent/api/access needs of the leader to check a deploy.
@@ -142,6 +149,8 @@ type Stored struct {
 	To     uint64   `json:",omitempty"`
 	// Return is filled if a cancel or an abort was asked about.
 	Return Return `json:",omitzero"`
+	// KeepsPolicies says that deploys and rollbacks carry backup policies over, by the rules of package protection.
+	KeepsPolicies bool `json:",omitempty"`
 }
 
 // Return is what comes back when a deploy is cancelled or a canary is aborted.
