@@ -1,0 +1,27 @@
+package setting
+
+// Subject names the setting for a person, such as "backup schedule of volume shop_db".
+func (m Match) Subject() string {
+	if m.Item == "" {
+		return m.Title
+	}
+	return m.Title + " of " + m.Section.ItemNoun + " " + m.Item
+}
+
+// Show returns a value as a plan prints it. An empty one stands for a label that is absent.
+func (s *Setting) Show(value string) string {
+	switch {
+	case value == "" && s.Default != "":
+		return s.Default + " (default)"
+	case value == "":
+		return "(none)"
+	case s.Secret && value != off:
+		return "(hidden)"
+	}
+	return value
+}
+
+// Describe words a change of the label for a plan.
+func (m Match) Describe(before, after string) string {
+	return m.Subject() + ": " + m.Show(before) + " → " + m.Show(after)
+}
