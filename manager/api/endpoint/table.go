@@ -55,7 +55,7 @@ var (
 		Doc: "Removes a stack's services, secrets, configs and networks, and ends its deploy in progress. Volumes, variables and history stay. " +
 			"It is safe to repeat. 409 if the stack is locked."})
 	GetRecord = add[None, project.Record]("GET /skein/stacks/{id}/record", Row{By: Leader, Right: MayDeployStack,
-		Query: "credentials", Doc: "Shows a stack's Compose files as deployed, and its variables. `credentials` adds their values."})
+		Query: "show-credentials", Doc: "Shows a stack's Compose files as deployed, and its variables. `show-credentials` adds their values."})
 	ChangeVariables = add[project.VariableChange, project.VariableOutcome]("POST /skein/stacks/{id}/variables", Row{By: Leader, Right: MayChangeVariables,
 		Doc: "Sets and removes variables, and starts the deploy that rolls them out. 409 if the stack is locked or busy."})
 	ListDeploys = add[None, []project.Deploy]("GET /skein/deploys", Row{By: Leader, Right: AnyUser, Shows: ByStack,

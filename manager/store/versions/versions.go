@@ -29,12 +29,16 @@ const (
 type history struct {
 	Current, Previous uint64
 	Versions          []version // the oldest first
+	// Retired has digests of the contents that were replaced by hand and are no longer kept, the oldest first.
+	Retired []string `json:",omitempty"`
 }
 
 type version struct {
 	Number  uint64
 	Created time.Time
 	Author  string `json:",omitempty"`
+	// FromFiles: a deploy has read it from a project. Older managers did not note that, so their versions count as made by hand.
+	FromFiles bool `json:",omitempty"`
 }
 
 func contentName(id string, number uint64) string { return fmt.Sprintf("%s/%d", id, number) }
@@ -74,6 +78,15 @@ func checkKept(tx store.ReadTx, d *store.Dependency, number uint64) error {
 
 // Put makes data the current version, unless it is that already, and returns its number. It writes no service: see Restart.
 func Put(tx store.WriteTx, id string, data []byte, author string, now time.Time) (uint64, error) {
+	return put(tx, id, data, version{Created: now.UTC(), Author: author})
+}
+
+// PutFromFiles is Put for a deploy, which does not retire the earlier contents: see Retired.
+func PutFromFiles(tx store.WriteTx, id string, data []byte, author string, now time.Time) (uint64, error) {
+	return put(tx, id, data, version{Created: now.UTC(), Author: author, FromFiles: true})
+}
+
+func put(tx store.WriteTx, id string, data []byte, v version) (uint64, error) {
 	d, err := find(tx, id)
 	if err != nil {
 		return 0, err
@@ -89,7 +102,8 @@ func Put(tx store.WriteTx, id string, data []byte, author string, now time.Time)
 	if bytes.Equal(data, d.Data) {
 		return h.Current, nil
 	}
-	h.Versions = append(h.Versions, version{number, now.UTC(), author})
+	v.Number = number
+	h.Versions = append(h.Versions, v)
 	makeCurrent(tx, d, h, number, data)
 	return number, nil
 }
@@ -114,9 +128,13 @@ func makeCurrent(tx store.WriteTx, d *store.Dependency, h history, number uint64
 	tx.Add(contents.Put(contentName(d.Id, h.Current), d.Data))
 	h.Previous, h.Current = h.Current, number
 	used := versionsInUse(tx, d.Id)
+	rotated := h.newestByHand()
 	oldest := h.Versions[max(0, len(h.Versions)-kept)].Number
 	h.Versions = slices.DeleteFunc(h.Versions, func(v version) bool {
 		goes := v.Number < oldest && !used[v.Number] && v.Number != h.Current && v.Number != h.Previous
+		if goes && v.Number < rotated {
+			h.retire(d.Id, contents.Get(tx, contentName(d.Id, v.Number)).Value)
+		}
 		if goes {
 			tx.Add(contents.Delete(contentName(d.Id, v.Number)))
 		}

@@ -1,0 +1,45 @@
+package versions
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+
+	"skein/manager/store"
+)
+
+// maxRetired lets a secret be rotated daily for years before the file in a forgotten checkout counts as new.
+const maxRetired = 2000
+
+// Retired reports whether a secret has had this content before somebody replaced it by hand, perhaps because it had leaked.
+func Retired(tx store.ReadTx, d *store.Dependency, content []byte) bool {
+	if len(content) == 0 || bytes.Equal(content, d.Data) {
+		return false
+	}
+	h := historyOf(tx, d.Id)
+	for _, v := range slices.Backward(h.Versions) {
+		if bytes.Equal(content, contents.Get(tx, contentName(d.Id, v.Number)).Value) {
+			return v.Number < h.newestByHand()
+		}
+	}
+	return slices.Contains(h.Retired, contentDigest(d.Id, content))
+}
+
+func (h *history) newestByHand() uint64 {
+	for _, v := range slices.Backward(h.Versions) {
+		if !v.FromFiles {
+			return v.Number
+		}
+	}
+	return 0
+}
+
+func (h *history) retire(id string, content []byte) {
+	h.Retired = append(h.Retired, contentDigest(id, content))
+	h.Retired = h.Retired[max(0, len(h.Retired)-maxRetired):]
+}
+
+func contentDigest(id string, content []byte) string {
+	return fmt.Sprintf("%.16x", sha256.Sum256(append([]byte(id), content...)))
+}
