@@ -44,7 +44,11 @@ func (w *stopWatcher) Step(tx store.ReadTx, _ loop.Keys, now time.Time) (loop.Ch
 
 // Whatever happens, no serving member is stopped unless both others serve. Once the faults are over, a deploy gets all three to run apart.
 func TestMembersUnderRandomHistories(t *testing.T) {
-	for seed := range *memberSeeds {
+	seeds := *memberSeeds
+	if testing.Short() {
+		seeds = min(seeds, 2)
+	}
+	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			inCluster(t, func(c *cluster) { runMemberHistory(c, rand.New(rand.NewPCG(seed, 0))) })
 		})
