@@ -10,8 +10,8 @@ import (
 	"skein/scheduler"
 )
 
-// fit finds out which tasks a node has no room for any more, because it has less than it had: the newest ones, as few as make the others
-// fit. They are replaced elsewhere. Tasks of global services are left alone: there is no elsewhere for them.
+// fit finds out which tasks a node has no room for any more, because it has less than it had: those of previews, then the newest ones, as few
+// as make the others fit. They are replaced elsewhere. Tasks of global services are left alone: there is no elsewhere for them.
 func (o *Orchestrator) fit(view store.ReadTx, id string) {
 	before := o.nodes[id]
 	var total scheduler.Resources
@@ -40,7 +40,15 @@ func (o *Orchestrator) fit(view store.ReadTx, id string) {
 			used.MemoryBytes += r.MemoryBytes
 		}
 	}
-	slices.SortFunc(tasks, func(a, b *store.Task) int { return cmp.Or(cmp.Compare(b.Created, a.Created), cmp.Compare(b.ID, a.ID)) })
+	slices.SortFunc(tasks, func(a, b *store.Task) int {
+		switch ofA, ofB := view.Service(a.ServiceID), view.Service(b.ServiceID); {
+		case placement.YieldsTo(view, ofA, ofB):
+			return -1
+		case placement.YieldsTo(view, ofB, ofA):
+			return 1
+		}
+		return cmp.Or(cmp.Compare(b.Created, a.Created), cmp.Compare(b.ID, a.ID))
+	})
 	for _, t := range tasks {
 		overCPU, overMemory := used.NanoCPUs > n.node.Total.NanoCPUs, used.MemoryBytes > n.node.Total.MemoryBytes
 		if !overCPU && !overMemory {

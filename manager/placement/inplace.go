@@ -128,7 +128,7 @@ func competes(need *scheduler.Requirements) bool {
 func (r *InPlace) willHold(t store.TaskRef) *scheduler.Requirements {
 	svc := r.view.Service(t.ServiceID())
 	switch {
-	case svc == nil:
+	case svc == nil, YieldsTo(r.view, svc, r.svc):
 		return nil
 	case r.promised[t.ID()], t.Desired() > api.TaskRunning && successorIsPending(r.view, t):
 		return r.requirements(svc.Id, svc.Revision)

@@ -480,7 +480,7 @@ func (p *Placement) groups(view store.ReadTx, catalog *volumes.Catalog, now time
 				if b.wait != "" {
 					g.err = cmp.Or(g.err, b.reason.Mark(errors.New(b.wait)))
 				}
-				g.Strategy, g.priority = wishes(view.Service(t.ServiceID))
+				g.Strategy, g.priority = wishes(view, view.Service(t.ServiceID))
 				byKey[k] = g
 				out = append(out, g)
 			}

@@ -48,7 +48,7 @@ func mayMove(svc *store.Service) bool {
 		return false // a move would run the member twice
 	}
 	label := svc.Spec.Labels[LabelRebalance]
-	strategy, _ := wishes(svc)
+	strategy, _ := ParseStrategy(svc.Spec.Labels[LabelStrategy])
 	r := svc.Spec.Mode.Replicated
 	_, most := load.Bounds(svc.Spec)
 	return label != "off" && strategy == scheduler.Spread && r != nil && r.Replicas != nil && (*r.Replicas > 1 || label != "" || load.Autoscaled(svc.Spec) && most > 1) &&

@@ -30,13 +30,17 @@ type preemption struct {
 // makeRoom tells as few and as unimportant tasks as possible to end, for up to missing tasks of a group. It reports whether any of the group
 // waits for room now.
 func (m *preemption) makeRoom(g *group, missing int) (waits bool) {
+	priority := g.priority
+	if priority > m.p.leastPriority(m.view) && m.isFrozen(g.Service) {
+		priority = -MaxPriority // a frozen service takes only the room of previews
+	}
 	for range missing {
-		if m.waits >= maxWaits || g.priority <= m.p.leastPriority(m.view) || m.isFrozen(g.Service) {
+		if m.waits >= maxWaits || priority <= m.p.leastPriority(m.view) {
 			break
 		}
 		one := g.Group
 		one.Count = 1
-		found, ok := m.p.sched.Preempt(&one, g.priority, m.running)
+		found, ok := m.p.sched.Preempt(&one, priority, m.running)
 		if !ok {
 			break
 		}
@@ -79,8 +83,8 @@ func (m *preemption) running(node string) []scheduler.Running {
 		}
 		id := r.ID()
 		if h, known := m.p.held[id]; known {
-			_, priority := wishes(m.view.Service(r.ServiceID()))
-			if m.isFrozen(r.ServiceID()) {
+			_, priority := wishes(m.view, m.view.Service(r.ServiceID()))
+			if priority != previewPriority && m.isFrozen(r.ServiceID()) {
 				priority = MaxPriority
 			}
 			out = append(out, scheduler.Running{ID: id, Priority: priority, Req: h.Req, Meant: h.Meant || h.limitOnly})
@@ -115,9 +119,9 @@ func (m *preemption) name(service string) string {
 func (p *Placement) leastPriority(view store.ReadTx) int {
 	if !p.leastKnown {
 		p.least, p.leastKnown = MaxPriority, true
-		most := -MaxPriority
+		most := previewPriority
 		for _, svc := range view.Services() {
-			_, priority := wishes(svc)
+			_, priority := wishes(view, svc)
 			p.least, most = min(p.least, priority), max(most, priority)
 		}
 		p.mixed = p.least < most

@@ -4,6 +4,7 @@ import (
 	"strconv"
 
 	"skein/manager/store"
+	"skein/manager/store/previewstate"
 	"skein/scheduler"
 )
 
@@ -15,6 +16,8 @@ const (
 	LabelPriority = "skein.priority"
 	// MaxPriority bounds priorities, both ways.
 	MaxPriority = 1000
+	// previewPriority is below all that a label can ask for.
+	previewPriority = -MaxPriority - 1
 )
 
 // ParseStrategy reads the value of LabelStrategy.
@@ -38,11 +41,19 @@ func ParsePriority(text string) (n int, ok bool) {
 }
 
 // wishes are a service's; control has refused what cannot be read.
-func wishes(svc *store.Service) (scheduler.Strategy, int) {
+func wishes(view store.ReadTx, svc *store.Service) (scheduler.Strategy, int) {
 	if svc == nil {
 		return scheduler.Spread, 0
 	}
 	strategy, _ := ParseStrategy(svc.Spec.Labels[LabelStrategy])
+	if previewstate.Includes(view, svc.Spec) {
+		return strategy, previewPriority
+	}
 	priority, _ := ParsePriority(svc.Spec.Labels[LabelPriority])
 	return strategy, priority
+}
+
+// YieldsTo reports whether the room of a service's tasks is free for another service, as that of a preview is for production.
+func YieldsTo(view store.ReadTx, holder, claimant *store.Service) bool {
+	return previewstate.Includes(view, holder.Spec) && !previewstate.Includes(view, claimant.Spec)
 }

@@ -37,6 +37,12 @@ services:
     command: [write, /data/$BRANCH]
     volumes: ["data:/data"]
     x-skein: {hook: before}
+  mask:
+    image: pv-app
+    command: [write, /data/masked]
+    volumes: ["data:/data"]
+    profiles: [preview]
+    x-skein: {hook: before}
   report:
     image: pv-app
     x-skein: {cron: {schedule: "@yearly"}}
@@ -44,10 +50,22 @@ secrets: {key: {file: key, name: pv-key}}
 volumes: {data: {name: pv-data}}
 `, u.port()))
 	u.run("skein cluster set preview.domain=previews.test", 0)
-	u.run("BRANCH=main skein deploy", 0)
+	u.run("BRANCH=main skein deploy --profile '*'", 0)
+	u.run("docker service create -d --name pv_mask --mode replicated-job --label com.docker.stack.namespace=pv pv-app", 1, "runs only in previews")
 	u.run("BRANCH=x skein deploy --preview ''", 1, "empty name")
 	const host = "pv-test--one.previews.test"
-	u.run("BRANCH=one skein deploy --preview one --sleep-after 5s", 0, "http://"+host, "values of stack pv in MAIL:", "has the content of pv-key", "no schedule")
+	u.run("skein user create pv-ci --role preview:pv", 0)
+	ci := "SKEIN_TOKEN=" + u.run("skein token create pv-ci 2>/dev/null", 0) + " BRANCH=two skein "
+	u.run(ci+"deploy --preview one", 1, "skein preview allow pv secret:pv-key")
+	u.run(ci+"preview allow pv secret:pv-key", 1, "pv-ci may not")
+	u.run(ci+"preview allow pv--one secret:pv-key", 1, "is a preview")
+	u.run("skein preview allow pv KEY=value", 1, "not that of a credential")
+	u.run("skein preview allow pv secret:pv-key OTHER && skein preview allow --revoke pv OTHER", 0)
+	if allowed := u.run("skein preview allow -q pv", 0); allowed != "secret:pv-key" {
+		t.Errorf("allowed: %q", allowed)
+	}
+	u.run("BRANCH=main skein deploy --profile preview", 1, "runs only in previews")
+	u.run("BRANCH=one skein deploy --preview one --sleep-after 5s", 0, "http://"+host, "no schedule")
 	u.await(u.visit(host, "/env/URL"), "https://"+host+"/x")
 	u.run("BRANCH=main skein plan --no-build --format '{{len .Changes}} changes'", 0, "0 changes")
 
@@ -59,12 +77,11 @@ volumes: {data: {name: pv-data}}
 		u.run("docker service update -d "+flags+" pv--one_web", 1, why)
 	}
 	u.await("skein preview ls | grep pv--one", "asleep")
-	if files := u.run(u.visit(host, "/file/data/"), 0, ">one<"); strings.Contains(files, "main") {
+	if files := u.run(u.visit(host, "/file/data/"), 0, ">one<", ">masked<"); strings.Contains(files, "main") {
 		t.Errorf("the preview has production's data: %s", files)
 	}
 
-	u.run("skein user create pv-ci --role preview:pv && skein network create -d overlay --label com.docker.stack.namespace=pv--plain pv--plain_net", 0)
-	ci := "SKEIN_TOKEN=" + u.run("skein token create pv-ci 2>/dev/null", 0) + " BRANCH=two skein "
+	u.run("skein network create -d overlay --label com.docker.stack.namespace=pv--plain pv--plain_net", 0)
 	u.run(ci+"deploy --no-build", 1, "pv-ci may not")
 	u.run(ci+"deploy --preview plain", 1, "is not of a preview")
 	u.run(ci+"network rm pv--plain_net", 1, "pv-ci may not")
@@ -73,7 +90,7 @@ volumes: {data: {name: pv-data}}
 	u.await(u.visit(host, "/env/BRANCH"), "two")
 	u.run(ci+"preview rm pv one", 0)
 	u.run(everything+"! grep pv--one all", 0)
-	if files := u.run(u.visit("pv.test", "/file/data/"), 0, ">main<"); strings.Contains(files, ">one<") {
+	if files := u.run(u.visit("pv.test", "/file/data/"), 0, ">main<"); strings.Contains(files, ">one<") || strings.Contains(files, ">masked<") {
 		t.Errorf("production has the preview's data: %s", files)
 	}
 	u.run("skein stack rm pv", 0)

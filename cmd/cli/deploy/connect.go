@@ -37,6 +37,10 @@ func (r *run) connect(o *stack.Options) {
 		answer, err := leader()
 		return answer.TakesDefaultOrder, err
 	}
+	o.TakesMaskingHooks = func() (bool, error) {
+		answer, err := leader()
+		return answer.TakesMaskingHooks, err
+	}
 	o.TakesAddresses = func() (bool, error) {
 		answer, err := leader()
 		return answer.TakesAddresses, err

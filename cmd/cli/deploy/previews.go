@@ -116,6 +116,41 @@ func previewCommand(c daemon.Client) *cobra.Command {
 		},
 	}
 	cmd := &cobra.Command{Use: "preview", Short: "Manage the copies that deploy --preview makes"}
-	cmd.AddCommand(daemon.ListCommand(c, "List previews", previewsPath, table), remove)
+	cmd.AddCommand(daemon.ListCommand(c, "List previews", previewsPath, table), remove, previewAllowCommand(c))
+	return cmd
+}
+
+func previewAllowCommand(c daemon.Client) *cobra.Command {
+	table := output.Table[preview.SharedCredential]{
+		Header: []string{"CREDENTIAL", "ALLOWED BY", "SINCE"},
+		Row:    func(s preview.SharedCredential) []string { return []string{s.Name, s.Author, printable.Time(s.Time)} },
+	}
+	cmd := &cobra.Command{
+		Use:               "allow [OPTIONS] STACK [CREDENTIAL...]",
+		Short:             "Let a stack's previews have some of its credentials, and list those",
+		Example:           "  skein preview allow shop SENTRY_DSN secret:maps_key\n  skein preview allow --revoke shop SENTRY_DSN",
+		Args:              cobra.MinimumNArgs(1),
+		ValidArgsFunction: completeStacks(c),
+	}
+	format := output.ListFlags(cmd)
+	revoke := cmd.Flags().Bool("revoke", false, "Refuse these credentials again in later deploys of previews")
+	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+		path, names := stackPath(args[0], "preview-credentials"), args[1:]
+		var shared []preview.SharedCredential
+		switch {
+		case *revoke && len(names) == 0:
+			err = errors.New("--revoke needs the names of credentials after the stack")
+		case *revoke:
+			err = c.Ask(cmd, http.MethodPost, path, preview.CredentialChange{Revoke: names}, &shared)
+		case len(names) > 0:
+			err = c.Ask(cmd, http.MethodPost, path, preview.CredentialChange{Allow: names}, &shared)
+		default:
+			err = c.Get(cmd, path, &shared)
+		}
+		if err != nil {
+			return err
+		}
+		return table.Print(cmd.OutOrStdout(), format, shared)
+	}
 	return cmd
 }

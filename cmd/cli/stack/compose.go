@@ -93,10 +93,15 @@ func (s *Source) ReadCompose(ctx context.Context, name string) (*Stack, error) {
 	if err != nil {
 		return nil, stackfile.Locate(s.located, err)
 	}
+	maskingHooks, err := s.confineMaskingHooks(p)
+	if err != nil {
+		return nil, err
+	}
 	if s.preview != nil {
 		s.preview.rename(p)
 	}
 	stack := s.convert(name, p)
+	stack.maskingHooks = maskingHooks
 	if stack.bound = bound; s.preview != nil {
 		s.preview.confine(stack)
 	}

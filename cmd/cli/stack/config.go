@@ -57,7 +57,11 @@ func (s *Source) composeConfig(ctx context.Context, raw bool) ([]byte, error) {
 	}
 	p.Name = ""
 	for key, service := range p.Services {
-		service.Profiles, service.LabelFiles = nil, nil // they are applied
+		// Profiles and label files are applied. A masking hook keeps its profile, or a deploy of this output would run it in production.
+		service.LabelFiles = nil
+		if !isMaskingHook(service, p.Profiles) {
+			service.Profiles = nil
+		}
 		renameKey(service.Extensions, routesExtension, "routes")
 		p.Services[key] = service
 	}

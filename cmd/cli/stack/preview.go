@@ -32,6 +32,7 @@ type previewer struct {
 	preview.Preview
 	builds bool
 	images map[string]string // the preview's, by the names that they have in production
+	hosts  map[string]string // likewise
 }
 
 // VolumeNames returns what the volumes of the files are called in a stack, by their keys.
@@ -160,6 +161,7 @@ func (v *previewer) replaceBinds(s *Stack) {
 	for i := range s.binds {
 		s.binds[i].Decided = project.BindFiles
 	}
+	v.moveHostsInProjectFiles(s)
 	data := map[string]bool{}
 	for _, spec := range s.Services {
 		for _, m := range spec.TaskTemplate.ContainerSpec.Mounts {

@@ -1,11 +1,15 @@
 package stack
 
 import (
+	"bytes"
 	"cmp"
+	"fmt"
+	"path"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/moby/moby/api/types/swarm"
 
@@ -16,7 +20,7 @@ import (
 // previewHold lets a request wait until a database and the app behind it have woken.
 const previewHold = "2m"
 
-// moveAddresses gives the routes hosts of the preview, also where variables and redirects name them, and takes the fixed ports away.
+// moveAddresses gives the routes hosts of the preview, also where the files name them otherwise, and takes the fixed ports away.
 func (v *previewer) moveAddresses(s *Stack) {
 	hosts := map[string]string{}
 	for key, spec := range s.Services {
@@ -24,26 +28,15 @@ func (v *previewer) moveAddresses(s *Stack) {
 			v.moveRoutes(s, key, hosts)
 		}
 	}
-	words := regexp.MustCompile(`@?\w[\w.-]*`) // with the @, since an address for mail stays as it is
-	move := func(text string) string {
-		return words.ReplaceAllStringFunc(text, func(word string) string {
-			if !strings.Contains(word, ".") { // such as localhost, which means much else
-				return word
-			}
-			return cmp.Or(hosts[word], word)
-		})
-	}
+	v.hosts = hosts
+	v.moveHostsInInputs(s)
 	for _, spec := range s.Services {
 		for label, value := range spec.Labels {
 			if _, option := route.SplitLabel(label); route.IsLabel(label) && option == "redirect" {
-				spec.Labels[label] = move(value)
+				spec.Labels[label] = v.moveHosts(value)
 			}
 		}
-		for i, variable := range spec.TaskTemplate.ContainerSpec.Env {
-			if name, value, set := strings.Cut(variable, "="); set {
-				spec.TaskTemplate.ContainerSpec.Env[i] = name + "=" + move(value)
-			}
-		}
+		v.moveHostsInContainer(spec.TaskTemplate.ContainerSpec)
 		// Only an app without routes needs ports. One that is for some addresses must not open on all.
 		e := spec.EndpointSpec
 		e.Ports = slices.DeleteFunc(e.Ports, func(p swarm.PortConfig) bool { return len(hosts) > 0 || hostaddr.Of(spec.Labels, p) != nil })
@@ -79,4 +72,82 @@ func (v *previewer) moveRoutes(s *Stack, key string, hosts map[string]string) {
 		}
 	}
 	spec.Labels = labels
+}
+
+// hostWord takes in an @ before a host, since an address for mail stays as it is. It leaves out the full stop of a sentence.
+var hostWord = regexp.MustCompile(`(://[^\s/@"',]*@|@)?(\w[\w.-]*\w)`)
+
+// moveHosts replaces production's hosts in a text with the preview's.
+func (v *previewer) moveHosts(text string) string {
+	var moved strings.Builder
+	done := 0
+	for _, m := range hostWord.FindAllStringSubmatchIndex(text, -1) {
+		start, end := m[4], m[5]
+		host, before := text[start:end], text[:start]
+		isMail := text[m[0]:start] == "@"
+		// A folder such as /var/www/example.com keeps its name in the image.
+		isFolder := strings.HasSuffix(before, "/") && !strings.HasSuffix(before, "//") && !strings.HasSuffix(before, `\/\/`)
+		if isMail || isFolder || !strings.Contains(host, ".") { // a host such as localhost means much else
+			continue
+		}
+		moved.WriteString(text[done:start] + cmp.Or(v.hosts[host], host))
+		done = end
+	}
+	return moved.String() + text[done:]
+}
+
+func (v *previewer) moveHostsInContainer(c *swarm.ContainerSpec) {
+	for i, variable := range c.Env {
+		if name, value, set := strings.Cut(variable, "="); set {
+			c.Env[i] = name + "=" + v.moveHosts(value)
+		}
+	}
+	for _, words := range [][]string{c.Command, c.Args, orZero(c.Healthcheck).Test} {
+		for i, word := range words {
+			words[i] = v.moveHosts(word)
+		}
+	}
+}
+
+// moveHostsInInputs covers the arguments of builds, and configs. Secrets are only named, because a changed one may no longer be valid.
+func (v *previewer) moveHostsInInputs(s *Stack) {
+	for _, b := range s.builds {
+		for name, value := range b.Args {
+			b.Args[name] = v.moveHosts(value)
+		}
+	}
+	for key, config := range sorted(s.Configs) {
+		config.Data = v.moveHostsInFile(s, "it", config.Data, "configs", key)
+		s.Configs[key] = config
+	}
+	for key, secret := range sorted(s.Secrets) {
+		v.warnOfHosts(s, "it", secret.Data, "secrets", key)
+	}
+}
+
+// moveHostsInProjectFiles covers the files that are uploaded in place of binds.
+func (v *previewer) moveHostsInProjectFiles(s *Stack) {
+	for _, bind := range s.binds {
+		for i, file := range bind.Files {
+			bind.Files[i].Content = v.moveHostsInFile(s, path.Join(bind.Path, file.Name), file.Content, "services")
+		}
+	}
+}
+
+// moveHostsInFile leaves a binary file as it is: a host of another length would break it.
+func (v *previewer) moveHostsInFile(s *Stack, name string, content []byte, place ...string) []byte {
+	if len(content) > 0 && utf8.Valid(content) && bytes.IndexByte(content, 0) < 0 {
+		return []byte(v.moveHosts(string(content)))
+	}
+	v.warnOfHosts(s, name, content, place...)
+	return content
+}
+
+func (v *previewer) warnOfHosts(s *Stack, name string, content []byte, place ...string) {
+	moved := v.moveHosts(string(content))
+	for host, own := range sorted(v.hosts) {
+		if strings.Count(moved, own) > bytes.Count(content, []byte(own)) {
+			s.warn(fmt.Sprintf("%s names production's host %s, which is not replaced there: take the host from a variable", name, host), place...)
+		}
+	}
 }

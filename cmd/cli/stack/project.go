@@ -30,6 +30,9 @@ func (d *Deployment) Project(ctx context.Context) (p project.Project, err error)
 			p.Networks = append(p.Networks, n.request())
 		}
 	}
+	if err := d.declareMaskingHooks(&p); err != nil {
+		return p, err
+	}
 	var notes []stackfile.Note
 	defer func() { fmt.Fprint(d.cli.Err(), stackfile.Format(notes)) }()
 	for key, spec := range sorted(s.Services) {

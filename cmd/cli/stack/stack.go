@@ -36,6 +36,8 @@ type Stack struct {
 	unpaced   []string // start-first services for which the files name neither parallelism nor delay
 	unordered []string // start-first services for which the files name no order
 
+	maskingHooks []string // also those that are not enabled
+
 	binding
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/moby/moby/api/types/container"
@@ -13,6 +14,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/preview"
+	"skein/manager/api/project"
 	"skein/manager/api/route"
 	"skein/manager/api/runflags"
 	"skein/manager/api/volume"
@@ -22,12 +24,16 @@ import (
 )
 
 // Preview keeps a service of a preview to what is the preview's own or was allowed, whoever writes it and by whatever client.
+// It also keeps masking hooks out of all other stacks.
 func Preview(tx store.ReadTx, rec *api.ServiceRecord) error {
 	var spec *swarm.ServiceSpec
 	if err := json.Unmarshal(rec.SpecJson, &spec); err != nil {
 		return err
 	}
 	p, ok := previewstate.Get(tx, stackOf(spec))
+	if err := maskingHook(tx, spec, ok); err != nil {
+		return err
+	}
 	if !ok || spec.TaskTemplate.ContainerSpec == nil {
 		return nil
 	}
@@ -105,6 +111,24 @@ func previewHost(p preview.Preview, spec *swarm.ServiceSpec) error {
 	}
 	if hc.Privileged || hc.PidMode != "" || hc.VolumeDriver != "" || len(hc.VolumesFrom)+len(hc.Devices)+len(hc.DeviceCgroupRules) > 0 {
 		return p.Need(preview.Host, strings.TrimPrefix(spec.Name, p.Stack+"_"))
+	}
+	return nil
+}
+
+// maskingHook refuses a masking hook outside a preview. The spec may say that it is one, or the stack's Compose file has said so.
+func maskingHook(tx store.ReadTx, spec *swarm.ServiceSpec, inPreview bool) error {
+	stack, hook := stackOf(spec), spec.Labels[project.LabelHook]
+	if inPreview {
+		// An older manager would start the app without waiting for the hook.
+		if level := tx.Cluster().GetFeatureLevel(); hook == project.HookMask && level < api.LevelRollouts {
+			return api.LevelTooLow("service %s: \"hook: mask\" needs feature level %d, the cluster has %d", spec.Name, api.LevelRollouts, level)
+		}
+		return nil
+	}
+	isJob := hook != "" || spec.Mode.ReplicatedJob != nil || spec.Mode.GlobalJob != nil
+	key := strings.TrimPrefix(spec.Name, stack+"_")
+	if hook == project.HookMask || isJob && slices.Contains(previewstate.MaskingHooks.Get(tx, stack).Value, key) {
+		return errkind.Invalid("service %s is a masking hook, which runs only in previews: deploy with --preview NAME, or without the profile \"preview\"", spec.Name)
 	}
 	return nil
 }

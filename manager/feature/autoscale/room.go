@@ -30,7 +30,7 @@ func (r room) claim(tx store.ReadTx, svc *store.Service, have, want load.Size) (
 		cpu, memory = min(cpu, 0), min(memory, 0)
 	}
 	for _, id := range slices.Sorted(maps.Keys(tasks)) {
-		free := r.of(tx, id)
+		free := withYielded(tx, id, svc, *r.of(tx, id))
 		if c, m := max(0, free.NanoCPUs/tasks[id]), max(0, free.MemoryBytes/tasks[id]); c < cpu || m < memory {
 			cpu, memory, full = min(cpu, c), min(memory, m), tx.Node(id).Hostname
 		}
@@ -41,6 +41,21 @@ func (r room) claim(tx store.ReadTx, svc *store.Service, have, want load.Size) (
 	}
 	want.CPU.Reservation, want.Memory.Reservation = have.CPU.Reservation+cpu, have.Memory.Reservation+memory
 	return want, full
+}
+
+// withYielded adds what previews have reserved on a node to its free room, since they must not keep production from growing.
+func withYielded(tx store.ReadTx, node string, claimant *store.Service, free scheduler.Resources) scheduler.Resources {
+	tx.EachTaskOfNode(node, func(t store.TaskRef) bool {
+		svc := tx.Service(t.ServiceID())
+		holdsRoom := t.Live() && svc != nil && svc.Revs[t.Revision()] != nil
+		if holdsRoom && placement.YieldsTo(tx, svc, claimant) {
+			held := placement.Reserved(tx, svc, svc.Revs[t.Revision()])
+			free.NanoCPUs += held.NanoCPUs
+			free.MemoryBytes += held.MemoryBytes
+		}
+		return true
+	})
+	return free
 }
 
 func (r room) of(tx store.ReadTx, node string) *scheduler.Resources {

@@ -102,7 +102,7 @@ func takesOverData(takerBefore, taker, giverBefore, giver *swarm.ServiceSpec) bo
 func setPhases(rec *record, target revision) {
 	for _, st := range rec.Steps {
 		switch hook := hookOf(target.Services[st.Name].Spec); {
-		case hook == project.HookBefore:
+		case hook == project.HookBefore, hook == project.HookMask:
 			st.Phase = phaseBefore
 		case hook == project.HookAfter:
 			st.Phase = phaseAfter

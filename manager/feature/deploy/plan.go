@@ -121,7 +121,7 @@ func (p *planner) run(ctx context.Context) error {
 		p.rec.Source = project.FromRollback
 	}
 	parts := []func(context.Context) error{
-		p.planPreview, p.planNetworks, p.planData, p.planBinds, p.planServices, p.planFiles,
+		p.planPreview, p.planMaskingHooks, p.planNetworks, p.planData, p.planBinds, p.planServices, p.planFiles, p.checkPreviewCredentials,
 		p.warnOfMissingMembers, p.planTasks, p.warnOfSharedNodes, p.warnOfNameClashes, p.planVolumes,
 	}
 	for _, part := range parts {

@@ -150,6 +150,7 @@ func (p *planner) complete(spec *swarm.ServiceSpec, have *store.Service) (err er
 	if hookOf(spec) != "" {
 		asHook(spec)
 	}
+	p.view(func(tx store.ReadTx) { yieldToProduction(tx, spec, have) })
 	awaited := func(s project.Service) bool { return s.DependsOn[spec.Name] == project.Completed }
 	if task.RestartPolicy == nil && slices.ContainsFunc(p.Services, awaited) { // by default it would be restarted for ever
 		task.RestartPolicy = &swarm.RestartPolicy{Condition: swarm.RestartPolicyConditionOnFailure}

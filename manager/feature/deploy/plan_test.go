@@ -235,7 +235,7 @@ func TestRefusedProjectsChangeNothing(t *testing.T) {
 			"service shop_taken alrea": shop(app("taken", "v1")),
 			"in use":                   withSecret(shop(app("a", "v1"), app("b", "v1", port(80))), "x"),
 			"secret not found":         shop(app("a", "v1", usesKey)),
-			"want before or after":     shop(app("a", "v1", hook("during"))),
+			"after or mask":            shop(app("a", "v1", hook("during"))),
 			"no ContainerSpec":         shop(app("a", "v1", with(`"TaskTemplate":{"ContainerSpec":null}`))),
 			"webhook 1":                {Notify: []string{"example.com"}},
 			"more than 1000":           {Services: make([]project.Service, 1001)},

@@ -2,10 +2,10 @@ package deploy
 
 import (
 	"context"
-	"fmt"
 	"slices"
-	"strings"
 	"time"
+
+	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
 	"skein/manager/api/project"
@@ -15,7 +15,7 @@ import (
 	"skein/runtime/errkind"
 )
 
-// planPreview keeps a preview from taking names of other stacks, and warns of what may lead it to production's databases and accounts.
+// planPreview keeps a preview from taking names of other stacks.
 func (p *planner) planPreview(context.Context) (err error) {
 	p.view(func(tx store.ReadTx) {
 		pre, ok := previewstate.Get(tx, p.stack)
@@ -31,45 +31,34 @@ func (p *planner) planPreview(context.Context) (err error) {
 		}
 		if i := slices.IndexFunc(names, func(name string) bool { return !pre.Owns(name) }); i >= 0 {
 			err = errkind.Invalid("%.200s is no name of preview %s: deploy it with --preview", names[i], p.stack)
-			return
 		}
-		p.warnOfCopies(tx, pre.Of)
 	})
 	return err
 }
 
-func (p *planner) warnOfCopies(tx store.ReadTx, of string) {
-	production, variables, secrets := capture(tx, of), map[string]bool{}, map[string]string{}
-	for _, svc := range production.Services {
-		if c := svc.Spec.TaskTemplate.ContainerSpec; c != nil {
-			for _, variable := range c.Env {
-				variables[variable] = true
-			}
+const (
+	// previewOOMScore has the kernel kill a preview's processes first when a node runs out of memory. Most tasks reserve none, so
+	// preemption alone would not protect production.
+	previewOOMScore = 1000
+	// maxPreviewGrace bounds how long production waits for the room of a preempted task.
+	maxPreviewGrace = 30 * time.Second
+)
+
+// yieldToProduction changes the spec of a preview's service. One that an earlier release deployed stays as it is until its image changes,
+// so that an unchanged file restarts nothing.
+func yieldToProduction(tx store.ReadTx, spec *swarm.ServiceSpec, have *store.Service) {
+	if !previewstate.Includes(tx, spec) {
+		return
+	}
+	c := spec.TaskTemplate.ContainerSpec
+	if have != nil {
+		if old := have.Spec.TaskTemplate.ContainerSpec; old.OomScoreAdj != previewOOMScore && old.Image == c.Image {
+			return
 		}
 	}
-	for id, d := range production.Data {
-		if d.Kind == store.KindSecret {
-			secrets[string(tx.Dependency(id).Data)] = d.Name
-		}
-	}
-	for _, s := range p.Services {
-		var same []string
-		if c := s.Spec.TaskTemplate.ContainerSpec; c != nil {
-			for _, variable := range c.Env {
-				if name, value, _ := strings.Cut(variable, "="); value != "" && variables[variable] {
-					same = append(same, name)
-				}
-			}
-		}
-		if same != nil {
-			p.warn(fmt.Sprintf("service %s has the values of stack %s in %.500s: give it others where they lead to real data or accounts", s.Spec.Name, of, strings.Join(same, ", ")))
-		}
-	}
-	for _, s := range p.Secrets {
-		// A user with fewer rights than an admin could try passwords this way.
-		if name := secrets[string(s.Data)]; name != "" && p.Checked == "" {
-			p.warn(fmt.Sprintf("secret %s has the content of %s: give it another if that opens real data or accounts", s.Name, name))
-		}
+	c.OomScoreAdj = previewOOMScore
+	if c.StopGracePeriod != nil {
+		c.StopGracePeriod = new(min(*c.StopGracePeriod, maxPreviewGrace))
 	}
 }
 

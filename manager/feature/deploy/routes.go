@@ -90,6 +90,7 @@ func (s *server) getStack(_ context.Context, r feature.Request) (project.Stack, 
 	out := project.Stack{Stack: r.Ref, TakesBinds: true}
 	err := s.Store.View(func(tx store.ReadTx) {
 		out.TakesAddresses = tx.Cluster().GetFeatureLevel() >= api.LevelGates
+		out.TakesMaskingHooks = takesMaskingHooks(tx)
 		out.TakesBatches = out.TakesAddresses
 		out.TakesDefaultOrder = tx.Cluster().GetFeatureLevel() >= api.LevelRollouts
 		st := stacks.Get(tx, r.Ref).Value

@@ -56,6 +56,8 @@ func (s Previews) Feature() feature.Feature {
 			endpoint.BindBody(endpoint.OpenPreview, s.open),
 			endpoint.BindBody(endpoint.SeedPreview, s.seed),
 			endpoint.Bind(endpoint.RemovePreview, s.end),
+			endpoint.Bind(endpoint.ListPreviewCredentials, s.listCredentials),
+			endpoint.BindBody(endpoint.AllowPreviewCredentials, s.allowCredentials),
 		),
 	}
 }

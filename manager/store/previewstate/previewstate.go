@@ -4,12 +4,23 @@ package previewstate
 import (
 	"time"
 
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
 	"skein/manager/api/preview"
 	"skein/manager/store"
 )
 
 // Records has one for each preview, by the name of its stack.
 const Records store.Collection[Record] = "previews"
+
+// These are kept by the name of the production stack, and outlive its previews.
+const (
+	// MaskingHooks has the keys of the services that may run only in the stack's previews.
+	MaskingHooks store.Collection[[]string] = "masking-hooks"
+	// SharedCredentials has the credentials that the stack's previews may have, sorted by name.
+	SharedCredentials store.Collection[[]preview.SharedCredential] = "preview-credentials"
+)
 
 // Record is there before the first object of a preview, and until the last is gone.
 type Record struct {
@@ -35,4 +46,10 @@ func Get(tx store.ReadTx, stack string) (p preview.Preview, ok bool) {
 	allowed, _ := preview.ParseAllow(labels[preview.LabelAllow]) // it was checked when it was set
 	p.Allowed = allowed[p.Of]
 	return p, true
+}
+
+// Includes reports whether a service is part of a preview. It decodes no record, since placement asks for each task that it looks at.
+func Includes(tx store.ReadTx, spec *swarm.ServiceSpec) bool {
+	stack := spec.Labels[api.StackLabel]
+	return stack != "" && tx.Document(Records.ID(stack)) != nil
 }
