@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
+	"skein/manager/api/setting"
 	"skein/manager/auth/ca"
 	"skein/manager/consensus/keyring"
 	"skein/manager/control/check"
@@ -105,7 +106,7 @@ func validateCluster(want, have swarm.Spec) error {
 	if h := want.Orchestration.TaskHistoryRetentionLimit; h != nil && *h > maxHistory {
 		return a.field("Orchestration.TaskHistoryRetentionLimit").bad(*h, "must be at most %d; less than 0 keeps all", maxHistory)
 	}
-	return validateOptions(a.field("Labels"), onCluster, want.Labels)
+	return validateOptions(a.field("Labels"), setting.Cluster, want.Labels)
 }
 
 // validateRaft bounds what managers keep on disk, and the times of elections.
@@ -190,12 +191,13 @@ func (s *Server) UpdateCluster(ctx context.Context, r *api.UpdateRequest) (*api.
 
 // planUpdate completes and checks a spec, and works out what it means for the certificate authority, which may have to ask others.
 func (s *Server) planUpdate(ctx context.Context, want *swarm.Spec, r *api.UpdateRequest) (*ca.Plan, error) {
+	setting.Normalize(setting.Cluster, want.Labels) // The checks below look for "on" and "off".
 	var old *store.Cluster
 	err := s.read(ctx, func(tx store.ReadTx) error {
 		if old = tx.Cluster(); old == nil {
 			return errkind.Unavailable("the cluster's state is not there yet; try again")
 		}
-		if err := cmp.Or(check.LabelLevel(onCluster, want.Labels, old.FeatureLevel), routestate.CheckClusterLabels(tx, want.Labels), encryption.CheckClusterLabels(tx, want.Labels)); err != nil {
+		if err := cmp.Or(check.LabelLevel(setting.Cluster, want.Labels, old.FeatureLevel), routestate.CheckClusterLabels(tx, want.Labels), encryption.CheckClusterLabels(tx, want.Labels)); err != nil {
 			return err
 		}
 		return checkVersion("the cluster", r.Version, old.Meta.GetVersion())

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skein/manager/api"
+	"skein/manager/api/setting"
 	"skein/manager/store"
 	"skein/manager/store/versions"
 	"skein/runtime/errkind"
@@ -79,7 +80,7 @@ func decodeDependency(kind string, raw []byte) (*dependencySpec, error) {
 	case spec.Templating != nil && len(spec.Templating.Options) > 0:
 		return nil, a.field("Templating.Options").bad(spec.Templating.Options, "templating has no options")
 	}
-	return spec, validateOptions(a.field("Labels"), kind, spec.Labels)
+	return spec, validateOptions(a.field("Labels"), setting.Content, spec.Labels)
 }
 
 // CreateDependency stores a new secret or config.

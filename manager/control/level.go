@@ -9,6 +9,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/runflags"
+	"skein/manager/api/setting"
 	"skein/manager/control/check"
 	"skein/manager/store"
 )
@@ -20,12 +21,8 @@ func checkLevel(tx store.ReadTx, spec *swarm.ServiceSpec) error {
 	if err := cmp.Or(checkTextLevel(spec, level), check.ClusterVolumeLevel(spec, level)); err != nil {
 		return err
 	}
-	if level < api.LevelVolumeGroups && spec.Labels[store.LabelVolumeGroup] != "" {
-		return api.LevelTooLow("service %s: the label %s needs feature level %d, the cluster has %d",
-			spec.Name, store.LabelVolumeGroup, api.LevelVolumeGroups, level)
-	}
 	if level >= api.LevelTasks || c == nil || c.Labels[runflags.Label] == "" && !slices.ContainsFunc(c.Mounts, hasSize) {
-		return check.LabelLevel(onService, spec.Labels, level)
+		return check.LabelLevel(setting.Service, spec.Labels, level)
 	}
 	return api.LevelTooLow("service %s: the label %s and volumes with a size need feature level %d, the cluster has %d",
 		spec.Name, runflags.Label, api.LevelTasks, level)

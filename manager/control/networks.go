@@ -9,6 +9,7 @@ import (
 	"github.com/moby/moby/api/types/network"
 
 	"skein/manager/api"
+	"skein/manager/api/setting"
 	"skein/manager/control/check"
 	"skein/manager/dispatcher"
 	"skein/manager/store"
@@ -93,7 +94,7 @@ func networkRecord(req *network.CreateRequest) (*api.NetworkRecord, error) {
 	if err := checkIngress(a, req); err != nil {
 		return nil, err
 	}
-	if err := validateOptions(a.field("Labels"), onNetwork, req.Labels); err != nil {
+	if err := validateOptions(a.field("Labels"), setting.Network, req.Labels); err != nil {
 		return nil, err
 	}
 	rec := &api.NetworkRecord{Name: name, Driver: driverOverlay, Internal: req.Internal, Attachable: req.Attachable, Ingress: req.Ingress, Labels: req.Labels}

@@ -13,6 +13,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/memberset"
+	"skein/manager/api/setting"
 	"skein/manager/api/site"
 	"skein/manager/auth/ca"
 	"skein/manager/store"
@@ -182,7 +183,7 @@ func validateNode(spec *swarm.NodeSpec) error {
 	if spec.Name != "" && (len(spec.Name) > maxNameLength || !networkName.MatchString(spec.Name)) {
 		return a.field("Name").bad(spec.Name, "want at most %d letters, digits, _ . - and a letter or digit first", maxNameLength)
 	}
-	return validateOptions(a.field("Labels"), onNode, spec.Labels)
+	return validateOptions(a.field("Labels"), setting.Node, spec.Labels)
 }
 
 func validateLabels(a at, labels map[string]string) error {

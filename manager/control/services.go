@@ -109,6 +109,13 @@ func (s *Server) decodeService(specJSON []byte) (*swarm.ServiceSpec, error) {
 	if spec.Labels == nil { // as it is shown: what is shown and sent back must be no other spec
 		spec.Labels = map[string]string{}
 	}
+	var level uint32
+	if err := s.cfg.Store.View(func(tx store.ReadTx) { level = tx.Cluster().GetFeatureLevel() }); err != nil {
+		return nil, err
+	}
+	if err := check.RouteSpelling(spec.Labels, level); err != nil {
+		return nil, err
+	}
 	if err := validateService(spec); err != nil {
 		return nil, err
 	}

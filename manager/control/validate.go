@@ -11,6 +11,7 @@ import (
 
 	"skein/manager/api/cronjob"
 	"skein/manager/api/rollout"
+	"skein/manager/api/setting"
 	"skein/manager/control/check"
 	"skein/manager/store"
 	"skein/scheduler"
@@ -53,12 +54,13 @@ func validateName(root at, spec *swarm.ServiceSpec) error {
 	case !serviceName.MatchString(name):
 		return a.bad(name, "name must be valid as a DNS name component: letters, digits, - and _ between them")
 	}
-	return validateOptions(root.field("Labels"), onService, spec.Labels)
+	return validateOptions(root.field("Labels"), setting.Service, spec.Labels)
 }
 
 func validateMode(root at, spec *swarm.ServiceSpec) error {
 	if group := spec.Labels[store.LabelVolumeGroup]; group != "" && (spec.Mode.Global != nil || spec.Mode.GlobalJob != nil || spec.Labels[store.LabelVolumeHome] == "off") {
-		return root.field("Labels").key(store.LabelVolumeGroup).bad(group, "a service that is global or has %s=off cannot stay on one node: remove the label", store.LabelVolumeHome)
+		err := root.field("Labels").key(store.LabelVolumeGroup).bad(group, "a service that is global or has %s=off cannot stay on one node: remove the label", store.LabelVolumeHome)
+		return &setting.Error{Label: store.LabelVolumeGroup, Err: err}
 	}
 	m, n := &spec.Mode, 0
 	for _, set := range []bool{m.Replicated != nil, m.Global != nil, m.ReplicatedJob != nil, m.GlobalJob != nil} {

@@ -2,9 +2,9 @@ package dispatcher
 
 import (
 	"encoding/json"
-	"time"
 
 	"skein/manager/api"
+	"skein/manager/api/setting"
 	"skein/manager/store"
 )
 
@@ -13,9 +13,9 @@ const LabelDrainTimeout = "skein.drain.timeout"
 
 // drainTimeoutOf is the label as an assignment carries it: nanoseconds; 0: it says nothing, below 0: no wait.
 func drainTimeoutOf(labels map[string]string) int64 {
-	d, err := time.ParseDuration(labels[LabelDrainTimeout])
+	d, err := setting.DrainTimeout.Parse(labels[LabelDrainTimeout])
 	switch {
-	case err != nil || d < 0:
+	case err != nil:
 		return 0
 	case d == 0:
 		return -1

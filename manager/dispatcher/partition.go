@@ -1,16 +1,17 @@
 package dispatcher
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"reflect"
-	"strconv"
 	"time"
 
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
 	"skein/manager/api/route"
+	"skein/manager/api/setting"
 	"skein/manager/store"
 )
 
@@ -30,9 +31,6 @@ const (
 	// after which those that are held back count as down all the same.
 	LabelDownShare = "skein.node.down-share"
 	LabelDownHold  = "skein.node.down-hold"
-
-	defaultDownShare = 33 // percent
-	defaultDownHold  = 10 * time.Minute
 )
 
 // caution is what the cluster's spec says of nodes that fall silent together.
@@ -43,14 +41,7 @@ type caution struct {
 
 // cautionOf reads the labels; control has checked them.
 func cautionOf(labels map[string]string) caution {
-	c := caution{share: defaultDownShare, hold: defaultDownHold}
-	if v, err := strconv.Atoi(labels[LabelDownShare]); err == nil && v >= 0 && v <= 100 {
-		c.share = v
-	}
-	if v, err := time.ParseDuration(labels[LabelDownHold]); err == nil && v > 0 {
-		c.hold = v
-	}
-	return c
+	return caution{share: setting.DownShare.Get(labels), hold: cmp.Or(setting.DownHold.Get(labels), setting.DownHold.DefaultValue())}
 }
 
 // silence is since when nothing was heard of a node: of one that this leader never heard, since the term began.

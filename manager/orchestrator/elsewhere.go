@@ -15,6 +15,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/load"
+	"skein/manager/api/setting"
 	"skein/manager/placement"
 	"skein/manager/store"
 	"skein/scheduler"
@@ -27,24 +28,13 @@ const (
 )
 
 // defaultEndAfter leaves people a day to see that all daemons of a cluster are gone, with a bad setting say: then nobody replaces what ends.
-const defaultEndAfter = 24 * time.Hour
-
-// ValidEndAfter reports whether the label can have a value.
-func ValidEndAfter(value string) bool {
-	d, err := time.ParseDuration(value)
-	return value == EndAfterOff || err == nil && d >= time.Second
-}
+var defaultEndAfter = setting.EndAfter.DefaultValue()
 
 // options are what the labels of a service, a node or the cluster say; nil: nothing.
 type options struct{ endAfter, downGrace *time.Duration }
 
-func optionsOf(labels map[string]string) (o options) {
-	if v := labels[LabelEndAfter]; ValidEndAfter(v) {
-		d, _ := time.ParseDuration(v) // 0 for Off
-		o.endAfter = &d
-	}
-	o.downGrace = duration(labels, LabelDownGrace)
-	return o
+func optionsOf(labels map[string]string) options {
+	return options{endAfter: setting.EndAfter.Lookup(labels), downGrace: setting.DownGrace.Lookup(labels)}
 }
 
 func (o options) equal(p options) bool {

@@ -3,11 +3,11 @@ package orchestrator
 import (
 	"cmp"
 	"encoding/json"
-	"strconv"
 	"time"
 
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/manager/api/setting"
 	"skein/manager/store"
 )
 
@@ -21,8 +21,6 @@ const (
 )
 
 const (
-	// defaultOrphanAfter is how long what ran on a node that is down may still run there.
-	defaultOrphanAfter = 24 * time.Hour
 	// leastRate is how many tasks of a service may be replaced in a second, at least.
 	leastRate = 500
 	// rateShare is the share of its slots, one in so many, that may be replaced in a second.
@@ -39,8 +37,8 @@ type serviceOptions struct {
 
 func serviceOptionsOf(labels map[string]string) serviceOptions {
 	return serviceOptions{
-		drainParallelism: number(labels, LabelDrainParallelism), drainOrder: swarm.UpdateOrder(labels[LabelDrainOrder]),
-		downGrace: duration(labels, LabelDownGrace), replaceRate: number(labels, LabelReplaceRate),
+		drainParallelism: setting.DrainParallelism.Lookup(labels), drainOrder: swarm.UpdateOrder(setting.DrainOrder.Get(labels)),
+		downGrace: setting.DownGrace.Lookup(labels), replaceRate: setting.ReplaceRate.Lookup(labels),
 	}
 }
 
@@ -51,8 +49,8 @@ type nodeOptions struct {
 }
 
 func nodeOptionsOf(n *store.Node) nodeOptions {
-	return nodeOptions{drainParallelism: number(n.Labels, LabelDrainParallelism), downGrace: duration(n.Labels, LabelDownGrace),
-		orphanAfter: duration(n.Labels, LabelOrphanAfter)}
+	return nodeOptions{drainParallelism: setting.DrainParallelism.Lookup(n.Labels), downGrace: setting.DownGrace.Lookup(n.Labels),
+		orphanAfter: setting.OrphanAfter.Lookup(n.Labels)}
 }
 
 // clusterOptions are those of all that say nothing of their own.
@@ -72,7 +70,7 @@ func (c *clusterOptions) read(rec *store.Cluster) bool {
 	if rec == nil || json.Unmarshal(rec.SpecJson, &spec) != nil {
 		spec = swarm.Spec{}
 	}
-	next := clusterOptions{rec: rec, history: defaultHistory, replaceRate: number(spec.Labels, LabelReplaceRate)}
+	next := clusterOptions{rec: rec, history: defaultHistory, replaceRate: setting.ReplaceRate.Lookup(spec.Labels)}
 	next.nodeOptions = nodeOptionsOf(&store.Node{Labels: spec.Labels})
 	if n := spec.Orchestration.TaskHistoryRetentionLimit; n != nil {
 		next.history = int(*n)
@@ -84,20 +82,6 @@ func (c *clusterOptions) read(rec *store.Cluster) bool {
 }
 
 func equal[T comparable](a, b *T) bool { return a == b || (a != nil && b != nil && *a == *b) }
-
-func number(labels map[string]string, name string) *int {
-	if n, err := strconv.Atoi(labels[name]); err == nil && n >= 0 {
-		return &n
-	}
-	return nil
-}
-
-func duration(labels map[string]string, name string) *time.Duration {
-	if d, err := time.ParseDuration(labels[name]); err == nil && d >= 0 {
-		return &d
-	}
-	return nil
-}
 
 // downSince is 0 for a node that is not down.
 func (n *knownNode) downSince() int64 { return downSince(n.rec) }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"skein/manager/api"
+	"skein/manager/api/setting"
 	"skein/manager/loop"
 	"skein/manager/store"
 )
@@ -89,7 +90,7 @@ func (r *Reaper) giveUp(view store.ReadTx, id string, now time.Time) loop.Change
 		r.down.SetNano(id, 0)
 		return nil
 	}
-	after := *cmp.Or(nodeOptionsOf(rec).orphanAfter, r.cluster.orphanAfter, new(defaultOrphanAfter))
+	after := *cmp.Or(nodeOptionsOf(rec).orphanAfter, r.cluster.orphanAfter, new(setting.OrphanAfter.DefaultValue()))
 	if at := since + int64(after); at > now.UnixNano() {
 		r.down.SetNano(id, at)
 		return nil

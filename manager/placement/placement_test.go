@@ -298,11 +298,7 @@ func TestWishes(t *testing.T) {
 	w.settle()
 	w.want("high", "b")
 	w.want("low", "no suitable node (insufficient resources on 2 nodes: 600 MiB memory)")
-	for text, want := range map[string]bool{"": true, "0": true, "1000": true, "-1000": true, "1001": false, "x": false} {
-		if _, ok := ParsePriority(text); ok != want {
-			t.Errorf("priority %q: %v, want %v", text, ok, want)
-		}
-	}
+
 }
 
 // TestVolumeHome: a slot whose volume lives on a node waits for it with the reason, and goes elsewhere only when it is told to.

@@ -15,9 +15,6 @@ import (
 // replica, "join" also by itself when nodes join. On the cluster it speaks for services that say nothing.
 const LabelRebalance = "skein.rebalance"
 
-// ValidRebalance reports whether LabelRebalance can have the value.
-func ValidRebalance(v string) bool { return v == "on" || v == "join" || v == "off" }
-
 // maxMoves bounds the moves of one service in one plan.
 const maxMoves = 1000
 
@@ -48,7 +45,7 @@ func mayMove(svc *store.Service) bool {
 		return false // a move would run the member twice
 	}
 	label := svc.Spec.Labels[LabelRebalance]
-	strategy, _ := ParseStrategy(svc.Spec.Labels[LabelStrategy])
+	strategy := strategyOf(svc)
 	r := svc.Spec.Mode.Replicated
 	_, most := load.Bounds(svc.Spec)
 	return label != "off" && strategy == scheduler.Spread && r != nil && r.Replicas != nil && (*r.Replicas > 1 || label != "" || load.Autoscaled(svc.Spec) && most > 1) &&

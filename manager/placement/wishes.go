@@ -1,8 +1,7 @@
 package placement
 
 import (
-	"strconv"
-
+	"skein/manager/api/setting"
 	"skein/manager/store"
 	"skein/manager/store/previewstate"
 	"skein/scheduler"
@@ -15,29 +14,16 @@ const (
 	// LabelPriority is a number; tasks of a higher one are placed first.
 	LabelPriority = "skein.priority"
 	// MaxPriority bounds priorities, both ways.
-	MaxPriority = 1000
+	MaxPriority = setting.MaxPriority
 	// previewPriority is below all that a label can ask for.
 	previewPriority = -MaxPriority - 1
 )
 
-// ParseStrategy reads the value of LabelStrategy.
-func ParseStrategy(text string) (s scheduler.Strategy, ok bool) {
-	switch text {
-	case "", "spread":
-		return scheduler.Spread, true
-	case "binpack":
-		return scheduler.Binpack, true
+func strategyOf(svc *store.Service) scheduler.Strategy {
+	if setting.Strategy.Get(svc.Spec.Labels) == "binpack" {
+		return scheduler.Binpack
 	}
-	return scheduler.Spread, false
-}
-
-// ParsePriority reads the value of LabelPriority.
-func ParsePriority(text string) (n int, ok bool) {
-	if text == "" {
-		return 0, true
-	}
-	n, err := strconv.Atoi(text)
-	return n, err == nil && n >= -MaxPriority && n <= MaxPriority
+	return scheduler.Spread
 }
 
 // wishes are a service's; control has refused what cannot be read.
@@ -45,12 +31,10 @@ func wishes(view store.ReadTx, svc *store.Service) (scheduler.Strategy, int) {
 	if svc == nil {
 		return scheduler.Spread, 0
 	}
-	strategy, _ := ParseStrategy(svc.Spec.Labels[LabelStrategy])
 	if previewstate.Includes(view, svc.Spec) {
-		return strategy, previewPriority
+		return strategyOf(svc), previewPriority
 	}
-	priority, _ := ParsePriority(svc.Spec.Labels[LabelPriority])
-	return strategy, priority
+	return strategyOf(svc), setting.Priority.Get(svc.Spec.Labels)
 }
 
 // YieldsTo reports whether the room of a service's tasks is free for another service, as that of a preview is for production.

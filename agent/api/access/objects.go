@@ -5,18 +5,14 @@ import (
 	"encoding/json"
 	"maps"
 	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
-	"skein/manager/api/backup"
-	"skein/manager/api/memberset"
 	"skein/manager/api/runflags"
-	"skein/manager/api/stackvolume"
-	"skein/manager/api/volume"
+	"skein/manager/api/setting"
 )
 
 // owned is a service, task, network, secret or config, with its stack.
@@ -157,39 +153,13 @@ func (q *request) checkSameStack(o owned, labels map[string]string) error {
 	return nil
 }
 
-// harmlessOptions are the labels of Skein that affect only the object that has them.
-var harmlessOptions = []string{
-	"skein.comment", "skein.hook", "skein.drain.order", "skein.drain.parallelism", "skein.drain.timeout", "skein.network.grow", "skein.node.down-grace",
-	"skein.node.end-after", "skein.placement.strategy", "skein.rebalance", "skein.replace.rate", "skein.volume.group", "skein.volume.home",
-	stackvolume.Label,
-	memberset.Label, // a set ends at its stack, and an admin can force a drain
-}
-
-// harmlessGroups are such labels too, with all that begin with their name and a dot.
-var harmlessGroups = []string{
-	"skein.cron", api.LabelFreeze,
-	"skein.autoscale", "skein.resources",
-	"skein.routes", // but see specCheck.routes
-	"skein.ports",  // they only close addresses of a port
-	"skein.secrets", "skein.configs", "skein.canary", "skein.blue-green", "skein.compare-answers",
-	volume.LabelStandby, // only for volumes that the service mounts
-}
-
-func harmless(key string) bool {
-	// Ending backups takes the grants for the labels that go, which checkStored asks for.
-	if _, setting, ok := volume.SplitLabel(key, backup.Label); ok && setting == volume.KeyEnabled {
-		return true
-	}
-	return slices.Contains(harmlessOptions, key) || slices.ContainsFunc(harmlessGroups, func(g string) bool { return strings.HasPrefix(key+".", g+".") })
-}
-
 // harmlessFlags are the options of docker run that stay within the container. Many Compose files have them.
 var harmlessFlags = regexp.MustCompile(`^(--(domainname|expose|shm-size)[= ]\w[\w./-]*( |$))+$`)
 
 // maxHarmlessFlags bounds their text: each range of exposed ports is work for the managers.
 const maxHarmlessFlags = 1024
 
-// checkLabels wants a grant for every other label of Skein, so that a new one is refused until somebody decides.
+// checkLabels wants a grant for each label of Skein that reaches beyond the stack.
 func (q *request) checkLabels(stack string, labels map[string]string) error {
 	for key, value := range labels {
 		if key == api.StackLabel && value != stack {
@@ -198,7 +168,7 @@ func (q *request) checkLabels(stack string, labels map[string]string) error {
 		if key == runflags.Label && len(value) <= maxHarmlessFlags && harmlessFlags.MatchString(value) {
 			continue
 		}
-		if strings.HasPrefix(key, "skein.") && !harmless(key) {
+		if setting.NeedsGrant(key) {
 			if err := q.needGrant("label", key+"="+value); err != nil {
 				return err
 			}

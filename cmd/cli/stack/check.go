@@ -47,6 +47,7 @@ func (c *cluster) deployed(stack string) map[string]swarm.Service {
 
 // check returns all that would stop the deploy half way, as far as a client can know.
 func (c *cluster) check(ctx context.Context, s *Stack) error {
+	s.reviewLabels()
 	if c.managed {
 		c.makeJobs(s)
 	} else {
@@ -122,7 +123,7 @@ func (c *cluster) askManagers(s *Stack) error {
 			return err
 		}
 		for key, why := range refused.Services {
-			s.Refused = append(s.Refused, s.refusal(key, errors.New(why)))
+			s.Refused = append(s.Refused, s.refusal(key, why, refused.Labels[key]))
 		}
 		for key, why := range refused.Networks {
 			s.refuse(why, "networks", key)

@@ -107,9 +107,12 @@ func (s *Source) ReadCompose(ctx context.Context, name string) (*Stack, error) {
 	}
 	stack.addBindSettings(object(p.Extensions[extension])[bindsKey])
 	for _, k := range keys {
-		if _, off := p.DisabledServices[k.path[1]]; !off {
-			stack.ignore(k.advice, k.path...)
+		if k.path[0] == "services" {
+			if _, off := p.DisabledServices[k.path[1]]; off {
+				continue
+			}
 		}
+		stack.ignore(k.advice, k.path...)
 	}
 	return stack, nil
 }

@@ -61,7 +61,7 @@ func (s *Source) ReadDocker(name string) (*Stack, error) {
 				stack.refuse(useCompose, path...) // without it a hook would run for ever
 			}
 		}
-		for _, k := range findKeys(f.Config, table) {
+		for _, k := range append(findKeys(f.Config, table), strayExtensions(f.Config)...) {
 			stack.ignore(k.advice, k.path...)
 		}
 	}

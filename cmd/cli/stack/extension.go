@@ -2,8 +2,8 @@ package stack
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,11 +16,14 @@ import (
 	"skein/cmd/cli/stackfile"
 	"skein/manager/api/cronjob"
 	"skein/manager/api/route"
+	"skein/manager/api/setting"
 )
 
 const (
 	// extension is the key of Skein's own settings. Under a service they become labels: {autoscale: {min: 1}} is skein.autoscale.min=1.
 	extension = "x-skein"
+	// settingsRoot is what that key stands for in the names of labels.
+	settingsRoot = "skein"
 	// routesExtension carries a service's routes through compose-go's types.
 	routesExtension = "x-skein-routes"
 )
@@ -59,8 +62,9 @@ func (c *converter) addSettings(spec *swarm.ServiceSpec) {
 	case routes != nil && object(settings)["routes"] != nil:
 		c.refuse("the service has routes under x-skein too: keep one list", "routes")
 	default:
-		c.addLabels(spec.Labels, "skein", settings, extension)
-		c.addLabels(spec.Labels, "skein.routes", routes, "routes")
+		setting.Normalize(setting.Service, spec.Labels) // An alias under deploy.labels must not hide that a setting is given twice.
+		c.addLabels(spec.Labels, settingsRoot, settings, extension)
+		c.addLabels(spec.Labels, route.Label, routes, "routes")
 	}
 	if c.Deploy.Mode == "" && cronjob.Is(spec) {
 		c.Deploy.Mode = "replicated-job"
@@ -73,8 +77,13 @@ func (c *converter) addSettings(spec *swarm.ServiceSpec) {
 
 func (c *converter) addLabels(labels map[string]string, label string, value any, path ...string) {
 	list, isList := value.([]any)
+	noValue := value == nil || isList && len(list) == 0
+	noKeys := object(value) != nil && len(object(value)) == 0
 	switch {
-	case (value == nil || isList && len(list) == 0) && !route.IsGate(label): // an empty gate is refused, not left open
+	case noKeys, noValue && !route.IsGate(label): // An empty password or allowlist is refused, so that the route is not left open.
+		if advice := emptyKeyAdvice(label, value); advice != "" {
+			c.ignore(advice, path...)
+		}
 	case object(value) != nil:
 		for key, member := range sorted(object(value)) {
 			c.addLabels(labels, label+"."+key, member, append(slices.Clip(path), key)...)
@@ -84,11 +93,20 @@ func (c *converter) addLabels(labels map[string]string, label string, value any,
 			c.addLabels(labels, label+"."+strconv.Itoa(i), item, append(slices.Clip(path), strconv.Itoa(i))...)
 		}
 	default:
+		c.stack.setLabel(c.Name, labels, label, labelValue(value), append([]string{"services", c.Name}, path...))
+	}
+}
+
+// setLabel gives a service a label in its stored form, and remembers the key that it comes from.
+func (s *Stack) setLabel(service string, labels map[string]string, label, value string, path []string) {
+	stored := map[string]string{label: value}
+	setting.Normalize(setting.Service, stored)
+	for label, value := range stored {
 		if _, twice := labels[label]; twice {
-			c.refuse("the label "+label+" is set twice: keep one", path...)
+			s.refuse("the label "+label+" is set twice: keep one", path...)
 		}
-		labels[label] = labelValue(value)
-		c.stack.settings[c.Name] = append(c.stack.settings[c.Name], setting{label, append([]string{"services", c.Name}, path...)})
+		labels[label] = value
+		s.settings[service] = append(s.settings[service], labelOrigin{label, path})
 	}
 }
 
@@ -124,36 +142,42 @@ func preferStartFirst(spec *swarm.ServiceSpec) {
 	}
 }
 
-// setting is a label and the key that it comes from.
-type setting struct {
+// labelOrigin is a label and the key that it comes from.
+type labelOrigin struct {
 	label string
 	path  []string
 }
 
-// refusal places an error about a service's spec at the setting that is nearest to the label that it names, if there is one.
-func (s *Stack) refusal(service string, err error) stackfile.Note {
-	text := strings.TrimPrefix(err.Error(), "invalid service spec: ")
-	for label := regexp.MustCompile(`\bskein(\.[\w-]+)+`).FindString(text); strings.Contains(label, "."); label = label[:strings.LastIndexByte(label, '.')] {
-		for _, set := range s.settings[service] {
-			if strings.HasPrefix(set.label+".", label+".") {
-				return stackfile.At(s.files, text, set.path...)
+// refusal places what the managers have refused of a service. label is the setting or group at fault, if there is one. One that is
+// missing is placed at the nearest of its group.
+func (s *Stack) refusal(service, why, label string) stackfile.Note {
+	text := strings.TrimPrefix(why, "invalid service spec: ")
+	for group := label; strings.Contains(group, "."); group = group[:strings.LastIndexByte(group, '.')] {
+		for _, origin := range s.settings[service] {
+			if setting.InGroup(origin.label, group) {
+				return stackfile.At(s.files, text, origin.path...)
+			}
+		}
+		for written := range sorted(orZero(s.Services[service]).Labels) {
+			if setting.InGroup(written, group) {
+				return stackfile.At(s.files, text, "services", service, "deploy", "labels", written)
 			}
 		}
 	}
-	return stackfile.Refusal(s.files, service, err)
+	return stackfile.Refusal(s.files, service, errors.New(why))
 }
 
 // addStackSettings reads the x-skein at the top of the files.
 func (s *Stack) addStackSettings(settings any) {
 	if settings != nil && object(settings) == nil {
-		s.refuse("want the key notify or binds", extension)
+		s.refuse("want one of the keys "+strings.Join(setting.Keys(setting.File, settingsRoot), ", "), extension)
 	}
 	for key, value := range object(settings) {
 		if key == bindsKey {
 			continue
 		}
 		if key != "notify" {
-			s.refuse("unknown key: a stack has notify and binds, and all others belong under a service", extension, key)
+			s.refuse(setting.Explain(setting.File, setting.Prefix+key), extension, key)
 			continue
 		}
 		urls, isList := value.([]any)
@@ -168,21 +192,4 @@ func (s *Stack) addStackSettings(settings any) {
 			}
 		}
 	}
-}
-
-// strayExtensions lists where x-skein stands and means nothing.
-func strayExtensions(value any, path ...string) (found []ignoredKey) {
-	list, _ := value.([]any)
-	for _, item := range list {
-		found = append(found, strayExtensions(item, path...)...)
-	}
-	for key, member := range object(value) {
-		below := append(slices.Clip(path), key)
-		if key == extension && len(path) > 0 && (len(path) != 2 || path[0] != "services" && path[0] != "volumes") {
-			found = append(found, ignoredKey{below, "it belongs directly under a service or a volume, or at the top of the file"})
-		} else if !strings.HasPrefix(key, "x-") {
-			found = append(found, strayExtensions(member, below...)...)
-		}
-	}
-	return found
 }

@@ -31,7 +31,7 @@ type Stack struct {
 	dependsOn map[string]map[string]string // conditions
 	builds    map[string]build
 	notBuilt  map[string]string // by image: services with a build that no profile enables
-	settings  map[string][]setting
+	settings  map[string][]labelOrigin
 	notify    []string
 	unpaced   []string // start-first services for which the files name neither parallelism nor delay
 	unordered []string // start-first services for which the files name no order
@@ -65,7 +65,7 @@ type Data struct {
 func (s *Source) newStack(name string) *Stack {
 	return &Stack{
 		Name: name, files: s.located, Services: map[string]*swarm.ServiceSpec{}, Networks: map[string]Network{}, Secrets: map[string]Data{}, Configs: map[string]Data{},
-		dependsOn: map[string]map[string]string{}, builds: map[string]build{}, notBuilt: map[string]string{}, settings: map[string][]setting{},
+		dependsOn: map[string]map[string]string{}, builds: map[string]build{}, notBuilt: map[string]string{}, settings: map[string][]labelOrigin{},
 		binding: binding{dir: s.dir, decided: map[string]string{}},
 	}
 }

@@ -8,15 +8,14 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/moby/moby/api/types/mount"
 
-	"skein/manager/api/backup"
 	"skein/manager/api/project"
+	"skein/manager/api/setting"
+	"skein/manager/api/spelling"
 	"skein/manager/api/volume"
 )
 
-var volumeSettings = map[string]struct{ label, example string }{
-	"backup":  {backup.Label, "to: offsite"},
-	"standby": {volume.LabelStandby, "every: 1m"},
-}
+// volumeKeys lists the keys of a volume's x-skein.
+func volumeKeys() []string { return setting.Keys(setting.VolumeInFile, settingsRoot) }
 
 // addVolumeSettings turns x-skein under volumes into labels of one service each: a volume is no object of the cluster until a task has it.
 func (s *Stack) addVolumeSettings(p *types.Project) {
@@ -24,20 +23,24 @@ func (s *Stack) addVolumeSettings(p *types.Project) {
 		if isClusterVolume(v) && !bool(v.External) {
 			s.declareClusterVolume(p, key, v)
 		}
+		for label := range v.Labels {
+			s.ignoreForeignLabel(setting.Volume, label, "volumes", key, "labels", label)
+		}
 		settings, path := v.Extensions[extension], []string{"volumes", key, extension}
 		if settings != nil && object(settings) == nil {
-			s.refuse("want the key backup or standby", path...)
+			s.refuse("want the key "+strings.Join(volumeKeys(), " or "), path...)
 		}
 		for name, value := range sorted(object(settings)) {
+			group := setting.Prefix + name
 			switch path := append(slices.Clip(path), name); {
-			case volumeSettings[name].label == "":
-				s.refuse("unknown key: a volume has backup and standby", path...)
-			case volume.IsOff(labelValue(value)):
-				s.endPolicy(volumeSettings[name].label+"."+v.Name+"."+volume.KeyEnabled, v.Name, path)
+			case !slices.Contains(volumeKeys(), name):
+				s.refuse("unknown key"+spelling.Hint(name, volumeKeys())+": a volume has "+strings.Join(volumeKeys(), " and "), path...)
+			case setting.IsOff(labelValue(value)):
+				s.endPolicy(group+"."+v.Name+"."+volume.KeyEnabled, v.Name, path)
 			case len(object(value)) == 0:
-				s.refuse(`want off, or keys with values, such as "`+volumeSettings[name].example+`"`, path...)
+				s.refuse("want off, or keys with values: "+strings.Join(setting.Keys(setting.Service, group+".VOLUME"), ", "), path...)
 			default:
-				s.addVolumeLabels(volumeSettings[name].label+"."+v.Name+".", v.Name, object(value), path)
+				s.addVolumeLabels(group+"."+v.Name+".", v.Name, object(value), path)
 			}
 		}
 	}
@@ -51,7 +54,7 @@ func (s *Stack) endPolicy(label, name string, path []string) {
 		return
 	}
 	s.Services[users[0]].Labels[label] = "off"
-	s.settings[users[0]] = append(s.settings[users[0]], setting{label, path})
+	s.settings[users[0]] = append(s.settings[users[0]], labelOrigin{label, path})
 }
 
 func (s *Stack) addVolumeLabels(prefix, name string, policy map[string]any, path []string) {
@@ -82,19 +85,16 @@ func (s *Stack) addVolumeLabels(prefix, name string, policy map[string]any, path
 		if key == "service" {
 			continue
 		}
-		if _, twice := labels[label]; twice {
-			s.refuse("the label "+label+" is set twice: keep one", path...)
-		}
-		labels[label] = labelValue(value)
+		text := labelValue(value)
 		if list, ok := value.([]any); ok { // a command
 			words := []string{}
 			for _, word := range list {
 				words = append(words, labelValue(word))
 			}
-			text, _ := json.Marshal(words) // strings always encode
-			labels[label] = string(text)
+			encoded, _ := json.Marshal(words) // strings always encode
+			text = string(encoded)
 		}
-		s.settings[users[0]] = append(s.settings[users[0]], setting{label, path})
+		s.setLabel(users[0], labels, label, text, path)
 	}
 }
 

@@ -56,6 +56,10 @@ func (f File) find(path []string) (line, depth int) {
 		if i, err := strconv.Atoi(key); err == nil && n.Kind == yaml.SequenceNode && i >= 0 && i < len(n.Content) {
 			next, ok = *n.Content[i], true
 		}
+		isEntry := func(item *yaml.Node) bool { return strings.HasPrefix(item.Value, key+"=") } // as in a list of labels
+		if i := slices.IndexFunc(n.Content, isEntry); i >= 0 && n.Kind == yaml.SequenceNode {
+			next, ok = *n.Content[i], true
+		}
 		if !ok {
 			if base, extends := members(n)["extends"]; extends {
 				line, depth = base.Line, depth+1

@@ -15,6 +15,7 @@ import (
 
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
+	"skein/manager/api/setting"
 	"skein/manager/api/site"
 	"skein/runtime/reason"
 )
@@ -55,7 +56,7 @@ func listClusterOptions(d daemon.Client) *cobra.Command {
 func fullOptionName(name string) string { return optionPrefix + strings.TrimPrefix(name, optionPrefix) }
 
 func completeOptions(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
-	return slices.Concat(labelOptions, fieldOptions), cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveNoSpace
+	return clusterOptionNames(), cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveNoSpace
 }
 
 func setClusterOptions(d daemon.Client) *cobra.Command {
@@ -73,6 +74,7 @@ func setClusterOptions(d daemon.Client) *cobra.Command {
 			}
 			set[fullOptionName(name)] = value
 		}
+		setting.Normalize(setting.Cluster, set)
 		change := func(labels map[string]string) error { maps.Copy(labels, set); return nil }
 		want := set[site.LabelEncryption]
 		if want != "on" && want != "off" {

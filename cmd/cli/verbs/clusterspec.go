@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api/setting"
 )
 
 // Options that are fields of the cluster's spec, for which `swarm update` has no flag. All others are its labels.
@@ -19,16 +21,13 @@ const (
 	keptEntries   = optionPrefix + "raft.entries-for-slow-followers"
 )
 
-// The names that the shell offers, also without a daemon. The managers decide which labels there are; a test compares the two lists.
-var (
-	fieldOptions = []string{logDriver, logOpt, heartbeatTick, electionTick, keptEntries}
-	labelOptions = []string{
-		"skein.drain.parallelism", "skein.node.down-grace", "skein.node.end-after", "skein.replace.rate", "skein.node.orphan-after",
-		"skein.rebalance", "skein.drain.timeout", "skein.node.down-share", "skein.node.down-hold", "skein.encryption", "skein.encryption.plain-sites",
-		"skein.alerts.disk",
-		"skein.node.routes", "skein.routes.trusted-proxies", "skein.freeze", "skein.preview.domain", "skein.preview.allow", "skein.outbound.allow",
+// clusterOptionNames lists the names that the shell offers, also without a daemon.
+func clusterOptionNames() (names []string) {
+	for _, s := range setting.All(setting.Cluster) {
+		names = append(names, s.Name)
 	}
-)
+	return append(names, logDriver, logOpt, heartbeatTick, electionTick, keptEntries)
+}
 
 // optionsOf returns the labels of a spec, with its fields among them.
 func optionsOf(spec swarm.Spec) map[string]string {

@@ -2,19 +2,10 @@ package verbs
 
 import (
 	"maps"
-	"slices"
 	"testing"
 
 	"github.com/moby/moby/api/types/swarm"
-
-	"skein/manager/control"
 )
-
-func TestOfferedOptionsAreTheManagers(t *testing.T) {
-	if want := control.ClusterOptions(); !slices.Equal(labelOptions, want) {
-		t.Errorf("labelOptions is %q, the managers know %q", labelOptions, want)
-	}
-}
 
 func TestFieldsAsOptions(t *testing.T) {
 	spec := swarm.Spec{Annotations: swarm.Annotations{Labels: map[string]string{"team": "a"}}, Raft: swarm.RaftConfig{HeartbeatTick: 1, ElectionTick: 10}}

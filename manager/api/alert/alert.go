@@ -2,11 +2,9 @@
 package alert
 
 import (
-	"cmp"
-	"errors"
-	"strconv"
-	"strings"
 	"time"
+
+	"skein/manager/api/setting"
 )
 
 // The kinds of alerts.
@@ -99,13 +97,7 @@ type SilenceRequest struct {
 const LabelDisk = "skein.alerts.disk"
 
 // DiskPercent reads the value of LabelDisk; nothing is the default.
-func DiskPercent(value string) (int, error) {
-	n, err := strconv.Atoi(strings.TrimSuffix(cmp.Or(value, "90"), "%"))
-	if err != nil || n < 5 || n > 100 {
-		return 0, errors.New("want a percentage from 5 to 100")
-	}
-	return n, nil
-}
+func DiskPercent(value string) (int, error) { return setting.AlertsDisk.Parse(value) }
 
 // Receiver is a webhook or a mail server that gets alerts.
 type Receiver struct {

@@ -1,16 +1,13 @@
 package backup
 
 import (
-	"encoding/json"
 	"fmt"
-	"regexp"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/moby/moby/api/types/swarm"
 
-	"skein/manager/api/schedule"
+	"skein/manager/api/setting"
 	"skein/manager/api/volume"
 	"skein/runtime/errkind"
 )
@@ -18,14 +15,12 @@ import (
 // Label of a service, followed by .VOLUME.KEY, says how one of its volumes is backed up.
 const Label = "skein.backup"
 
-// Defaults of a policy, and of the backups of a cluster's state.
-const (
-	DefaultSchedule        = "@daily"
-	DefaultClusterSchedule = "@hourly"
-	DefaultKeep            = "30d"
-	defaultFreeze          = 2 * time.Second
-	defaultCheckTimeout    = 5 * time.Minute
+// DefaultKeep also holds for the backups of a cluster's state.
+var DefaultKeep = setting.BackupKeep.Default
 
+const (
+	// DefaultClusterSchedule is that of the backups of a cluster's state.
+	DefaultClusterSchedule = "@hourly"
 	// Off is a schedule without times.
 	Off = "off"
 )
@@ -54,33 +49,35 @@ func (p Policy) Kind() Kind {
 }
 
 // DefaultPolicy has the defaults of all that a volume's labels may leave out.
-func DefaultPolicy(volume string) Policy {
-	keep, _ := ParseKeep(DefaultKeep)
-	return Policy{Volume: volume, Schedule: DefaultSchedule, Keep: keep, Freeze: defaultFreeze, CheckTimeout: defaultCheckTimeout}
+func DefaultPolicy(volume string) Policy { return policyOf(nil, volume) }
+
+func policyOf(labels map[string]string, volume string) Policy {
+	return Policy{
+		Volume:       volume,
+		To:           setting.BackupTo.GetFor(labels, volume),
+		Schedule:     setting.BackupSchedule.GetFor(labels, volume),
+		Timezone:     setting.BackupZone.GetFor(labels, volume),
+		Keep:         Keep(setting.BackupKeep.GetFor(labels, volume)),
+		Freeze:       setting.BackupFreeze.GetFor(labels, volume),
+		Dump:         setting.BackupDump.GetFor(labels, volume),
+		Verify:       setting.BackupVerify.GetFor(labels, volume),
+		Check:        setting.BackupCheck.GetFor(labels, volume),
+		CheckTimeout: setting.BackupCheckTimeout.GetFor(labels, volume),
+	}
 }
 
 // Keep says which backups stay: those of an age, or a number of the newest.
-type Keep struct {
-	Age   time.Duration
-	Count int
-}
+type Keep setting.Retention
 
 const day = 24 * time.Hour
 
 // ParseKeep reads "30d", "36h" or "14".
-func ParseKeep(text string) (k Keep, err error) {
-	if days, ok := strings.CutSuffix(text, "d"); ok {
-		var n uint64
-		n, err = strconv.ParseUint(days, 10, 16)
-		k.Age = time.Duration(n) * day
-	} else if k.Count, err = strconv.Atoi(text); err != nil {
-		k.Count = 0
-		k.Age, err = time.ParseDuration(text)
+func ParseKeep(text string) (Keep, error) {
+	keep, err := setting.BackupKeep.Parse(text)
+	if err != nil {
+		return Keep{}, fmt.Errorf("%.100q: %w", text, err)
 	}
-	if err != nil || k.Age <= 0 && k.Count <= 0 {
-		return k, fmt.Errorf("%.100q: want an age such as 30d or 36h, or a number of backups", text)
-	}
-	return k, nil
+	return Keep(keep), nil
 }
 
 func (k Keep) String() string {
@@ -93,85 +90,41 @@ func (k Keep) String() string {
 	return k.Age.String()
 }
 
-var targetNames = regexp.MustCompile(`^[a-zA-Z0-9][\w.-]{0,62}$`)
-
 // CheckTargetName refuses what cannot name a target.
 func CheckTargetName(name string) error {
-	if !targetNames.MatchString(name) {
-		return errkind.Invalid("invalid name of a target %.100q: want at most 63 letters, digits, dots, dashes and underscores", name)
+	if _, err := setting.BackupTo.Parse(name); err != nil {
+		return errkind.Invalid("invalid name of a target %.100q: %v", name, err)
 	}
 	return nil
 }
 
 // Policies reads the labels of a service, by volume.
-func Policies(labels map[string]string) ([]Policy, error) {
-	list, err := volume.Policies(labels, Label, DefaultPolicy, (*Policy).set)
-	for _, p := range list {
-		if err := p.check(); err != nil {
-			return nil, fmt.Errorf("label %s.%.200s: %w", Label, p.Volume, err)
+func Policies(labels map[string]string) (list []Policy, _ error) {
+	names, err := volume.WithPolicy(labels, Label)
+	for _, name := range names {
+		p := policyOf(labels, name)
+		if err := p.check(labels); err != nil {
+			return nil, err
 		}
+		list = append(list, p)
 	}
 	return list, err
 }
 
-func (p *Policy) set(key, value string) (err error) {
-	switch key {
-	case "to":
-		p.To, err = value, CheckTargetName(value)
-	case "schedule":
-		p.Schedule = value
-	case "timezone":
-		p.Timezone = value
-	case "keep":
-		p.Keep, err = ParseKeep(value)
-	case "freeze":
-		p.Freeze, err = positive(value)
-	case "dump":
-		p.Dump, err = command(value)
-	case "verify":
-		p.Verify = value
-	case "check":
-		p.Check, err = command(value)
-	case "check-timeout":
-		p.CheckTimeout, err = positive(value)
-	default:
-		err = fmt.Errorf("unknown key: want to, schedule, timezone, keep, freeze, dump, verify, check or check-timeout")
-	}
-	return err
-}
-
-func positive(text string) (time.Duration, error) {
-	d, err := time.ParseDuration(text)
-	if err != nil || d <= 0 {
-		return 0, fmt.Errorf("%.100q: want a duration above zero, such as 2s", text)
-	}
-	return d, nil
-}
-
-// command reads a list in JSON, or a line for the shell.
-func command(text string) (words []string, _ error) {
-	if json.Unmarshal([]byte(text), &words) != nil && strings.TrimSpace(text) != "" {
-		words = []string{"/bin/sh", "-c", text}
-	}
-	if len(words) == 0 {
-		return nil, fmt.Errorf("the command is empty")
-	}
-	return words, nil
-}
-
-func (p *Policy) check() error {
+func (p Policy) check(labels map[string]string) (err error) {
 	switch {
 	case p.To == "":
-		return fmt.Errorf(`it names no target: add "to" with one of skein backup target ls`)
+		return setting.Errorf(Label+"."+p.Volume, `it names no target: add "to" with one of skein backup target ls`)
 	case p.Dump != nil && p.Check != nil:
-		return fmt.Errorf(`a dump is not started, so "check" would never run: take one of the two out`)
+		return setting.Errorf(Label+"."+p.Volume, `a dump is not started, so "check" would never run: take one of the two out`)
 	}
-	for _, times := range []string{p.Schedule, p.Verify} {
-		if _, err := schedule.Parse(times, p.Timezone); err != nil && times != Off && (times != "" || times == p.Schedule) {
-			return err
-		}
+	if p.Schedule != Off {
+		_, err = setting.Times(labels, p.Volume, setting.BackupSchedule, setting.BackupZone)
 	}
-	return nil
+	if err == nil && p.Verify != Off && p.Verify != "" {
+		_, err = setting.Times(labels, p.Volume, setting.BackupVerify, setting.BackupZone)
+	}
+	return err
 }
 
 // CheckSpec refuses a policy for what is no local volume of the service.

@@ -4,16 +4,12 @@ package cronjob
 import (
 	"cmp"
 	"errors"
-	"fmt"
-	"maps"
-	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/schedule"
+	"skein/manager/api/setting"
 )
 
 // Label begins the labels of a cron job; LabelSchedule is the one that each has.
@@ -37,11 +33,6 @@ const (
 	Succeeded = "succeeded"
 	Failed    = "failed"
 	Skipped   = "skipped"
-)
-
-const (
-	maxRetries = 10
-	maxHistory = 100
 )
 
 // Settings are what the labels say.
@@ -102,64 +93,27 @@ func Of(spec *swarm.ServiceSpec) (Settings, error) {
 	if p.Delay != nil {
 		s.RetryDelay = *p.Delay
 	}
-	if p.MaxAttempts != nil && p.Condition != swarm.RestartPolicyConditionNone && spec.Labels[Label+".retries"] == "" {
-		s.Retries = int(min(*p.MaxAttempts, maxRetries))
+	if p.MaxAttempts != nil && p.Condition != swarm.RestartPolicyConditionNone && setting.CronRetries.Lookup(spec.Labels) == nil {
+		s.Retries = int(min(*p.MaxAttempts, setting.MaxCronRetries))
 	}
 	return s, err
 }
 
 // Parse reads the labels of a cron job.
 func Parse(labels map[string]string) (s Settings, err error) {
-	s = Settings{Zone: "UTC", Overlap: OverlapSkip, RetryDelay: 5 * time.Second, History: 10}
-	for _, key := range slices.Sorted(maps.Keys(labels)) {
-		if name, ok := strings.CutPrefix(key, Label); ok {
-			if err := s.set(name, labels[key]); err != nil {
-				return s, fmt.Errorf("label %.100s=%.100q: %w", key, labels[key], err)
-			}
-		}
+	s = Settings{
+		Schedule:      setting.CronSchedule.Get(labels),
+		Zone:          setting.CronZone.Get(labels),
+		Overlap:       setting.CronOverlap.Get(labels),
+		Deadline:      setting.CronDeadline.Get(labels),
+		StartDeadline: setting.CronStartDeadline.Get(labels),
+		Retries:       setting.CronRetries.Get(labels),
+		RetryDelay:    5 * time.Second,
+		History:       setting.CronHistory.Get(labels),
 	}
-	if s.Times, err = schedule.Parse(s.Schedule, s.Zone); err != nil {
-		return s, fmt.Errorf("label %s: %w", LabelSchedule, err)
+	if err := setting.CheckGroup(setting.Service, labels, Label); err != nil {
+		return s, err
 	}
-	return s, nil
-}
-
-func (s *Settings) set(name, value string) (err error) {
-	switch name {
-	case ".schedule":
-		s.Schedule = value
-	case ".zone":
-		s.Zone = value
-	case ".overlap":
-		if s.Overlap = value; !slices.Contains([]string{OverlapSkip, OverlapQueue, OverlapReplace, OverlapAllow}, value) {
-			err = errors.New("want skip, queue, replace or allow")
-		}
-	case ".deadline":
-		s.Deadline, err = duration(value)
-	case ".start-deadline":
-		s.StartDeadline, err = duration(value)
-	case ".retries":
-		s.Retries, err = number(value, 0, maxRetries)
-	case ".history":
-		s.History, err = number(value, 1, maxHistory)
-	default:
-		err = errors.New("unknown: " + Label + " has schedule, zone, overlap, deadline, start-deadline, retries and history")
-	}
-	return err
-}
-
-func duration(value string) (time.Duration, error) {
-	d, err := time.ParseDuration(value)
-	if err != nil || d < time.Second || d > 365*24*time.Hour {
-		return 0, errors.New("want a duration from a second to a year, such as 30m")
-	}
-	return d, nil
-}
-
-func number(value string, least, most int) (int, error) {
-	n, err := strconv.Atoi(value)
-	if err != nil || n < least || n > most {
-		return 0, fmt.Errorf("want a whole number from %d to %d", least, most)
-	}
-	return n, nil
+	s.Times, err = setting.Times(labels, "", setting.CronSchedule, setting.CronZone)
+	return s, err
 }

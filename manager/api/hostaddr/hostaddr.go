@@ -7,6 +7,7 @@ package hostaddr
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -15,6 +16,8 @@ import (
 
 	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api/setting"
 )
 
 // Label is the group of labels.
@@ -114,11 +117,11 @@ func Check(labels map[string]string) error {
 	for _, key := range Keys(labels) {
 		list := strings.Split(labels[key], ",")
 		if len(list) > maxAddrs {
-			return fmt.Errorf("label %.100q has %d addresses, at most %d are possible", key, len(list), maxAddrs)
+			return setting.Errorf(key, "it has %d addresses, at most %d are possible", len(list), maxAddrs)
 		}
 		for _, text := range list {
 			if a, _ := Parse(text); !a.IsValid() || a.String() != text {
-				return fmt.Errorf("label %.100q=%.100q: want addresses such as 127.0.0.1,::1 in their shortest form, or no label for all addresses", key, labels[key])
+				return setting.BadValue(key, labels[key], errors.New("want addresses such as 127.0.0.1,::1 in their shortest form, or no label for all addresses"))
 			}
 		}
 	}

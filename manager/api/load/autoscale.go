@@ -1,29 +1,24 @@
+// Package load reads the labels that let a service's replicas and resources follow its load, and has the types of GET /skein/load.
 package load
 
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"net/url"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/route"
 	"skein/manager/api/schedule"
+	"skein/manager/api/setting"
 )
 
 // LabelAutoscale is the group of labels that ParseAutoscale reads.
 const LabelAutoscale = "skein.autoscale"
 
-const (
-	maxReplicas = 10_000
-	maxWindows  = 32
-	day         = 24 * time.Hour
-)
+const maxWindows = 32
 
 // Autoscale says how a service's replicas follow its load. A target of 0 is not set.
 type Autoscale struct {
@@ -39,10 +34,7 @@ type Autoscale struct {
 }
 
 // Target is an amount of a resource, or a share of what the spec gives a task.
-type Target struct {
-	Value   float64
-	Percent bool
-}
+type Target setting.Amount
 
 // Of returns the amount, given what a share refers to.
 func (t Target) Of(whole float64) float64 {
@@ -68,54 +60,90 @@ type Window struct {
 }
 
 // ParseAutoscale reads a service's labels. Its error names the label at fault.
-func ParseAutoscale(labels map[string]string) (Autoscale, error) {
-	r := newReader(LabelAutoscale, labels)
-	a := Autoscale{
-		Min: r.count("min", 1, 0, maxReplicas), Max: r.count("max", 0, 1, maxReplicas),
-		CPU: r.target("cpu", cpus), Memory: r.target("memory", bytes),
-		Requests: r.amount("requests", plain), Concurrency: r.amount("concurrency", plain), Latency: r.duration("latency", 0, time.Millisecond, time.Hour),
-		Metric:   Metric{URL: r.text("metric.url"), Field: r.text("metric.field"), Target: r.amount("metric.target", plain)},
-		Cooldown: r.duration("cooldown", 5*time.Minute, 5*time.Second, day), Warmup: r.duration("warmup", 10*time.Second, 0, time.Hour),
+func ParseAutoscale(labels map[string]string) (a Autoscale, err error) {
+	a = Autoscale{
+		Min:         setting.AutoscaleMin.Get(labels),
+		Max:         setting.AutoscaleMax.Get(labels),
+		CPU:         Target(setting.AutoscaleCPU.Get(labels)),
+		Memory:      Target(setting.AutoscaleMemory.Get(labels)),
+		Requests:    setting.AutoscaleRequests.Get(labels),
+		Concurrency: setting.AutoscaleConcurrency.Get(labels),
+		Latency:     setting.AutoscaleLatency.Get(labels),
+		Metric:      Metric{URL: setting.MetricURL.Get(labels), Field: setting.MetricField.Get(labels), Target: setting.MetricTarget.Get(labels)},
+		Cooldown:    setting.AutoscaleCooldown.Get(labels),
+		Warmup:      setting.AutoscaleWarmup.Get(labels),
 	}
-	a.Schedule = r.windows(a.Min, cmp.Or(a.Max, maxReplicas))
-	r.refuseRest()
-	r.require(a.Max > 0, "label %s.max is missing: say how many replicas there may be", r.group)
-	r.require(a.Min <= a.Max, "label %s.min=%d is above max=%d", r.group, a.Min, a.Max)
+	if err := setting.CheckGroup(setting.Service, labels, LabelAutoscale); err != nil {
+		return a, err
+	}
+	switch {
+	case a.Max == 0:
+		return a, setting.Errorf(setting.AutoscaleMax.Name, "it is missing: say how many replicas there may be")
+	case a.Min > a.Max:
+		return a, setting.Errorf(setting.AutoscaleMin.Name, "%d is above max=%d", a.Min, a.Max)
+	}
+	if a.Schedule, err = a.windows(labels); err != nil {
+		return a, err
+	}
 	if a.Metric != (Metric{}) {
-		u, err := url.Parse(a.Metric.URL)
-		r.require(err == nil && u.Host != "" && (u.Scheme == "http" || u.Scheme == "https"), "label %s.metric.url: want an address that begins with http:// or https://", r.group)
-		r.require(err != nil || u.User == nil, "label %s.metric.url holds a login, which everyone who may read the service would see: remove it", r.group)
-		r.require(a.Metric.Target > 0, "label %s.metric.target is missing: say how much of the metric one replica handles", r.group)
+		return a, a.Metric.check()
 	}
-	r.require(a.Min == 0 || a.Min == a.Max || a.ByUsage() || a.ByTraffic() || a.Metric.URL != "" || len(a.Schedule) > 0,
-		"%s has nothing to scale by: set cpu, memory, requests, concurrency, latency, metric or schedule", r.group)
-	return a, r.err
+	needsSignal := a.Min > 0 && a.Min < a.Max
+	hasSignal := a.ByUsage() || a.ByTraffic() || len(a.Schedule) > 0
+	if needsSignal && !hasSignal {
+		return a, setting.Errorf(LabelAutoscale, "it has nothing to scale by: set cpu, memory, requests, concurrency, latency, metric or schedule")
+	}
+	return a, nil
 }
 
-func (r *reader) windows(least, most int) (list []Window) {
-	zone, names := r.text("timezone"), map[string]bool{}
-	for key := range r.left {
-		if parts := strings.SplitN(key, ".", 3); len(parts) == 3 && parts[0] == "schedule" {
-			names["schedule."+parts[1]] = true
+func (m Metric) check() error {
+	u, err := url.Parse(m.URL)
+	switch {
+	case err != nil, u.Host == "", u.Scheme != "http" && u.Scheme != "https":
+		return setting.Errorf(setting.MetricURL.Name, "want an address that begins with http:// or https://")
+	case u.User != nil:
+		return setting.Errorf(setting.MetricURL.Name, "it holds a login, which everyone who may read the service would see: remove it")
+	case m.Target == 0:
+		return setting.Errorf(setting.MetricTarget.Name, "it is missing: say how much of the metric one replica handles")
+	}
+	return nil
+}
+
+func (a Autoscale) windows(labels map[string]string) (list []Window, _ error) {
+	names := setting.Items(labels, LabelAutoscale)
+	switch {
+	case len(names) == 0 && setting.AutoscaleZone.Lookup(labels) != nil:
+		return nil, setting.Errorf(setting.AutoscaleZone.Name, "it has no effect without a schedule")
+	case len(names) > maxWindows:
+		return nil, setting.Errorf(LabelAutoscale+".schedule", "it has %d entries: at most %d are allowed", len(names), maxWindows)
+	}
+	for _, name := range names {
+		w, err := a.window(labels, name)
+		if err != nil {
+			return nil, err
 		}
-	}
-	if len(names) == 0 {
-		r.known = append(r.known, "schedule.NAME.cron")
-		r.require(zone == "", "label %s.timezone has no effect without a schedule", r.group)
-	}
-	if r.require(len(names) <= maxWindows, "%s.schedule has %d entries: at most %d are allowed", r.group, len(names), maxWindows); r.err != nil {
-		return nil
-	}
-	for _, name := range slices.Sorted(maps.Keys(names)) {
-		w := Window{Cron: r.text(name + ".cron"), For: r.duration(name+".for", 0, time.Minute, 31*day), Min: r.count(name+".min", least, least, most)}
-		w.Max = r.count(name+".max", most, max(w.Min, 1), most)
-		r.require(w.Cron != "" && w.For > 0, "%.100q needs cron, for when it begins, and for, for how long it lasts", r.group+"."+name)
-		var err error
-		w.Start, err = schedule.Parse(w.Cron, zone)
-		r.require(err == nil, "label %.100q: %v", r.group+"."+name+".cron", err)
 		list = append(list, w)
 	}
-	return list
+	return list, nil
+}
+
+func (a Autoscale) window(labels map[string]string, name string) (w Window, err error) {
+	w = Window{
+		Cron: setting.WindowCron.GetFor(labels, name),
+		For:  setting.WindowFor.GetFor(labels, name),
+		Min:  *cmp.Or(setting.WindowMin.LookupFor(labels, name), &a.Min),
+		Max:  *cmp.Or(setting.WindowMax.LookupFor(labels, name), &a.Max),
+	}
+	switch {
+	case w.Min < a.Min || w.Min > a.Max:
+		return w, setting.Errorf(setting.WindowMin.Label(name), "want a whole number from %d to %d", a.Min, a.Max)
+	case w.Max < w.Min || w.Max > a.Max:
+		return w, setting.Errorf(setting.WindowMax.Label(name), "want a whole number from %d to %d", max(w.Min, 1), a.Max)
+	case w.Cron == "" || w.For == 0:
+		return w, setting.Errorf(LabelAutoscale+".schedule."+name, "it needs cron, for when it begins, and for, for how long it lasts")
+	}
+	w.Start, err = setting.Times(labels, name, setting.WindowCron, setting.AutoscaleZone)
+	return w, err
 }
 
 // ByUsage reports whether tasks must be measured.
@@ -142,9 +170,7 @@ func Autoscaled(spec *swarm.ServiceSpec) bool {
 
 // Bounds returns min and max of an autoscaled service whose labels were checked.
 func Bounds(spec *swarm.ServiceSpec) (least, most int) {
-	least, _ = strconv.Atoi(cmp.Or(spec.Labels[LabelAutoscale+".min"], "1"))
-	most, _ = strconv.Atoi(spec.Labels[LabelAutoscale+".max"])
-	return least, most
+	return setting.AutoscaleMin.Get(spec.Labels), setting.AutoscaleMax.Get(spec.Labels)
 }
 
 // KeepReplicas gives a new spec the replicas of the old one if both are autoscaled: the number only says how the service began.

@@ -8,6 +8,8 @@ import (
 
 	"github.com/docker/go-units"
 	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api/setting"
 )
 
 // LabelResources is the group of labels that ParseResources reads.
@@ -52,22 +54,31 @@ func ResourceMode(spec *swarm.ServiceSpec) string { return spec.Labels[LabelReso
 
 // ParseResources reads a service's labels. Its error names the label at fault.
 func ParseResources(labels map[string]string) (Resources, error) {
-	r := newReader(LabelResources, labels)
-	var p Resources
-	r.read("mode", "recommend or auto", func(v string) bool { p.Mode = v; return v == ModeRecommend || v == ModeAuto })
-	p.CPU, p.Memory = r.bounds("cpu", cpus, 1e9, 0.05), r.bounds("memory", bytes, 1, 32<<20)
-	p.Window = r.duration("window", day, 10*time.Second, 31*day)
-	r.refuseRest()
-	r.require(p.Mode != "", "label %s.mode is missing: want recommend or auto", r.group)
-	r.require(p.Mode != ModeAuto || p.CPU.Max > 0 || p.Memory.Max > 0, "label %s.mode=auto needs a bound: set %[1]s.cpu.max, %[1]s.memory.max or both", r.group)
-	return p, r.err
+	cpu, cpuErr := readRange(labels, setting.ResourcesMinCPU, setting.ResourcesMaxCPU, 1e9)
+	memory, memoryErr := readRange(labels, setting.ResourcesMinMemory, setting.ResourcesMaxMemory, 1)
+	p := Resources{Mode: setting.ResourcesMode.Get(labels), CPU: cpu, Memory: memory, Window: setting.ResourcesWindow.Get(labels)}
+	if err := cmp.Or(setting.CheckGroup(setting.Service, labels, LabelResources), cpuErr, memoryErr); err != nil {
+		return p, err
+	}
+	switch {
+	case p.Mode == "":
+		return p, setting.Errorf(setting.ResourcesMode.Name, "it is missing: want %s", setting.ResourcesMode.Want)
+	case p.Mode == ModeAuto && cpu.Max == 0 && memory.Max == 0:
+		return p, setting.Errorf(setting.ResourcesMode.Name, "auto needs a bound: set %s, %s or both", setting.ResourcesMaxCPU.Name, setting.ResourcesMaxMemory.Name)
+	}
+	return p, nil
 }
 
-func (r *reader) bounds(name string, u unit, scale, defaultMin float64) Range {
-	least, most := r.amount(name+".min", u), r.amount(name+".max", u)
-	r.require(most == 0 || least <= most, "label %s.%s.min is above %[2]s.max", r.group, name)
-	least = cmp.Or(least, min(defaultMin, cmp.Or(most, defaultMin)))
-	return Range{int64(math.Round(least * scale)), int64(math.Round(most * scale))}
+// readRange multiplies both bounds by scale. The default of the lower bound gives way to an upper bound below it.
+func readRange[T int64 | float64](labels map[string]string, lower, upper setting.Of[T], scale float64) (Range, error) {
+	least, most := lower.Get(labels), upper.Get(labels)
+	if most > 0 && least > most {
+		if lower.Lookup(labels) != nil {
+			return Range{}, setting.Errorf(lower.Name, "it is above %s", upper.Name)
+		}
+		least = most
+	}
+	return Range{int64(math.Round(float64(least) * scale)), int64(math.Round(float64(most) * scale))}, nil
 }
 
 // FormatCPU writes billionths of a CPU as CPUs.

@@ -2,7 +2,6 @@
 package project
 
 import (
-	"errors"
 	"fmt"
 	"time"
 
@@ -182,14 +181,6 @@ const (
 
 // QueryVerified lists the images of a request that its gateway has verified against the cluster's image policy.
 const QueryVerified = "verified"
-
-// CheckHook refuses a wrong value of LabelHook.
-func CheckHook(value string) error {
-	if value != HookBefore && value != HookAfter && value != HookMask {
-		return errors.New("want before, after or mask")
-	}
-	return nil
-}
 
 // MaxObjects bounds the services, networks, secrets and configs of a project together.
 const MaxObjects = 1000

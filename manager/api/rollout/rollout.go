@@ -2,17 +2,14 @@
 package rollout
 
 import (
-	"errors"
 	"fmt"
-	"maps"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/route"
+	"skein/manager/api/setting"
 )
 
 // The groups of labels of a service.
@@ -25,7 +22,7 @@ const (
 const LabelCompareAnswers = "skein.compare-answers"
 
 // ComparesAnswers reports whether a service leaves that comparison on.
-func ComparesAnswers(labels map[string]string) bool { return labels[LabelCompareAnswers] != "off" }
+func ComparesAnswers(labels map[string]string) bool { return setting.CompareAnswers.Get(labels) }
 
 // HasMaxErrors reports whether the MaxErrors of the settings comes from the labels, and is not the default.
 func HasMaxErrors(labels map[string]string, s *Settings) bool {
@@ -67,11 +64,11 @@ type Status struct {
 
 // Parse returns nil for a service with rolling updates.
 func Parse(labels map[string]string) (*Settings, error) {
-	canary, err := parseGroup(labels, LabelCanary, Settings{Steps: []int{10, 50}, Interval: time.Minute})
+	canary, err := parseGroup(labels, setting.Canary, Settings{Steps: slices.Clone(setting.CanarySteps.Get(labels)), Interval: setting.CanaryInterval.Get(labels)})
 	if err != nil {
 		return nil, err
 	}
-	blueGreen, err := parseGroup(labels, LabelBlueGreen, Settings{BlueGreen: true, Steps: []int{100}, Interval: 2 * time.Minute})
+	blueGreen, err := parseGroup(labels, setting.BlueGreen, Settings{BlueGreen: true, Steps: []int{100}, Interval: setting.BlueGreenKeep.Get(labels)})
 	switch {
 	case err != nil || canary == nil:
 		return blueGreen, err
@@ -98,69 +95,19 @@ func CheckMode(spec *swarm.ServiceSpec) error {
 	return nil
 }
 
-func parseGroup(labels map[string]string, group string, s Settings) (*Settings, error) {
-	s.MaxErrors, s.Timeout = 2, 5*time.Minute
-	found := false
-	for _, key := range slices.Sorted(maps.Keys(labels)) {
-		if name, ok := strings.CutPrefix(key, group); ok && (name == "" || name[0] == '.') {
-			found = true
-			if err := s.set(name, labels[key]); err != nil {
-				return nil, fmt.Errorf("label %.100q=%.100q: %w", key, labels[key], err)
-			}
-		}
+// parseGroup adds to s what both kinds of update have. It returns nil if the group is absent or turned off.
+func parseGroup(labels map[string]string, group setting.Rollout, s Settings) (*Settings, error) {
+	name := group.Enabled.Name
+	if err := setting.CheckGroup(setting.Service, labels, name); err != nil {
+		return nil, err
 	}
-	if !found || labels[group] == "off" || labels[group] == "false" {
+	if !setting.HasGroup(labels, name) || setting.IsOff(labels[name]) {
 		return nil, nil
 	}
+	s.Manual = group.Promote.Get(labels) == "manual"
+	s.MaxErrors = group.MaxErrors.Get(labels)
+	s.MaxLatency = group.MaxLatency.Get(labels)
+	s.MinRequests = group.MinRequests.Get(labels)
+	s.Timeout = group.Timeout.Get(labels)
 	return &s, nil
-}
-
-func (s *Settings) set(name, value string) (err error) {
-	switch {
-	case name == "":
-		return want(slices.Contains([]string{"on", "off", "true", "false"}, value), "on or off")
-	case name == ".steps" && !s.BlueGreen:
-		return s.setSteps(value)
-	case name == ".interval" && !s.BlueGreen, name == ".keep" && s.BlueGreen:
-		return setDuration(&s.Interval, value)
-	case name == ".timeout":
-		return setDuration(&s.Timeout, value)
-	case name == ".max-latency":
-		return setDuration(&s.MaxLatency, value)
-	case name == ".promote":
-		s.Manual = value == "manual"
-		return want(s.Manual || value == "auto", "auto or manual")
-	case name == ".max-errors":
-		s.MaxErrors, err = strconv.ParseFloat(strings.TrimSuffix(value, "%"), 64)
-		return want(err == nil && s.MaxErrors >= 0 && s.MaxErrors <= 100, "0% to 100%")
-	case name == ".min-requests":
-		s.MinRequests, err = strconv.ParseUint(value, 10, 32)
-		return want(err == nil, "a whole number")
-	}
-	return errors.New("unknown: known are promote, max-errors, max-latency, min-requests and timeout; steps and interval for a canary; keep for blue-green")
-}
-
-func (s *Settings) setSteps(value string) error {
-	s.Steps = nil
-	last := 0
-	for text := range strings.SplitSeq(value, ",") {
-		n, err := strconv.Atoi(strings.Trim(text, " %"))
-		if err != nil || n <= last || n > 100 {
-			return errors.New("want rising percentages from 1 to 100, such as 10,50")
-		}
-		s.Steps, last = append(s.Steps, n), n
-	}
-	return nil
-}
-
-func setDuration(d *time.Duration, value string) (err error) {
-	*d, err = time.ParseDuration(value)
-	return want(err == nil && *d > 0 && *d <= 720*time.Hour, "a duration such as 500ms or 5m, up to 720h")
-}
-
-func want(ok bool, what string) error {
-	if ok {
-		return nil
-	}
-	return errors.New("want " + what)
 }

@@ -5,14 +5,13 @@
 package rotation
 
 import (
-	"cmp"
-	"fmt"
 	"maps"
-	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api/setting"
 )
 
 // The groups of labels of a service.
@@ -29,57 +28,35 @@ const (
 	NextRun = "next-run"
 )
 
-var signals = []string{"HUP", "USR1", "USR2", "WINCH", "ALRM", "INT", "QUIT"}
+func settingsOf(kind string) *setting.Rotation {
+	if kind == "config" {
+		return &setting.Configs
+	}
+	return &setting.Secrets
+}
 
-func label(kind, key string) string { return "skein." + kind + "s." + key }
-
-func versionLabel(kind, name string) string { return label(kind, "version."+name) }
+func versionLabel(kind, name string) string { return settingsOf(kind).Version.Label(name) }
 
 // Check refuses labels of the two groups that are unknown or wrong.
 func Check(labels map[string]string) error {
-	for _, key := range slices.Sorted(maps.Keys(labels)) {
-		for _, kind := range []string{"secret", "config"} {
-			if !strings.HasPrefix(key+".", label(kind, "")) {
-				continue
-			}
-			if problem := check(labels, kind, key); problem != "" {
-				return fmt.Errorf("label %.100q=%.100q: %s", key, labels[key], problem)
-			}
+	for _, s := range []setting.Rotation{setting.Configs, setting.Secrets} {
+		if err := setting.CheckGroup(setting.Service, labels, s.OnChange.Section.Group); err != nil {
+			return err
+		}
+		if s.Signal.Lookup(labels) != nil && s.OnChange.Get(labels) != Signal {
+			return setting.Errorf(s.Signal.Name, "it needs %s=signal", s.OnChange.Name)
 		}
 	}
 	return nil
 }
 
-func check(labels map[string]string, kind, key string) (problem string) {
-	switch value, onChange := labels[key], label(kind, "on-change"); {
-	case key == onChange:
-		if value != Restart && value != File && value != Signal {
-			return "want restart, signal or file"
-		}
-	case key == label(kind, "signal"):
-		if !slices.Contains(signals, strings.TrimPrefix(value, "SIG")) {
-			return "want one of " + strings.Join(signals, ", ")
-		}
-		if labels[onChange] != Signal {
-			return "it needs " + onChange + "=signal"
-		}
-	case strings.HasPrefix(key, versionLabel(kind, "")):
-		if n, err := strconv.ParseUint(value, 10, 64); err != nil || n == 0 {
-			return "want a number that `skein " + kind + " history` lists"
-		}
-	default:
-		return fmt.Sprintf("unknown: use %s, %s or %s", onChange, label(kind, "signal"), versionLabel(kind, "NAME"))
-	}
-	return ""
-}
-
 // OnChange returns what a new version of a kind, "secret" or "config", does to a service: Restart, NextRun, File, or a signal such as SIGHUP.
 func OnChange(spec *swarm.ServiceSpec, kind string) string {
-	switch value := spec.Labels[label(kind, "on-change")]; {
+	switch value := settingsOf(kind).OnChange.Get(spec.Labels); {
 	case value == File:
 		return File
 	case value == Signal:
-		return "SIG" + cmp.Or(strings.TrimPrefix(spec.Labels[label(kind, "signal")], "SIG"), "HUP")
+		return "SIG" + settingsOf(kind).Signal.Get(spec.Labels)
 	case spec.Mode.ReplicatedJob != nil || spec.Mode.GlobalJob != nil:
 		return NextRun
 	}
@@ -91,8 +68,7 @@ func Version(spec *swarm.ServiceSpec, kind, name string) uint64 {
 	if OnChange(spec, kind) != Restart {
 		return 0
 	}
-	n, _ := strconv.ParseUint(spec.Labels[versionLabel(kind, name)], 10, 64)
-	return max(n, 1)
+	return settingsOf(kind).Version.GetFor(spec.Labels, name)
 }
 
 // NamesVersion reports whether a spec has a label for the version.

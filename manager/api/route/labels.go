@@ -10,10 +10,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
-	"github.com/docker/go-units"
 	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api/setting"
 )
 
 // Label lists addresses (HOST[:PORT][/PATH]) with commas. Label.N is one address, Label.N.OPTION an option of that route, and
@@ -29,20 +29,7 @@ const (
 	maxNetworks  = 64 // of allow, and of the cluster's trusted proxies
 	maxUsers     = 32
 	maxHeaders   = 16
-	maxRetries   = 10
 )
-
-const options = "host, path, port, https, protocol, strip-path, sticky, compress, max-body, timeout, hold, retries, trusted-proxies, identity-headers, " +
-	"redirect, password, allow, ask, log, maintenance or maintenance-page"
-
-// gateOptions are unknown below api.LevelGates.
-var gateOptions = []string{"identity-headers", "redirect", "password", "allow", "compress"}
-
-// NeedsGates reports whether a label of a service needs api.LevelGates.
-func NeedsGates(key string) bool {
-	_, option := SplitLabel(key)
-	return IsLabel(key) && slices.Contains(gateOptions, option)
-}
 
 // IsLabel reports whether a label belongs to routes.
 func IsLabel(key string) bool { return key == Label || strings.HasPrefix(key, Label+".") }
@@ -79,13 +66,19 @@ func Parse(labels map[string]string) ([]Route, error) {
 		}
 	}
 	slices.Sort(keys)
-	common := Route{Path: "/", HTTPS: HTTPSAuto, Timeout: time.Minute, Hold: 30 * time.Second, Retries: 2}
+	common := Route{
+		Path:    setting.RoutePath.DefaultValue(),
+		HTTPS:   setting.RouteHTTPS.DefaultValue(),
+		Timeout: setting.RouteTimeout.DefaultValue(),
+		Hold:    setting.RouteHold.DefaultValue(),
+		Retries: setting.RouteRetries.DefaultValue(),
+	}
 	numbered := map[int][]string{}
 	for _, key := range keys {
-		if n, option := SplitLabel(key); n >= 0 {
+		if n, _ := SplitLabel(key); n >= 0 {
 			numbered[n] = append(numbered[n], key)
-		} else if err := common.set(option, labels[key]); err != nil {
-			return nil, labelError(labels, key, err)
+		} else if err := common.set(key, labels[key]); err != nil {
+			return nil, err
 		}
 	}
 	list := strings.FieldsFunc(labels[Label]+","+labels[Label+".host"], func(r rune) bool { return r == ',' })
@@ -96,20 +89,19 @@ func Parse(labels map[string]string) ([]Route, error) {
 	for _, address := range list {
 		r := common
 		if err := r.setAddress(address); err != nil {
-			return nil, fmt.Errorf("label %s=%.100q: %w", Label, address, err)
+			return nil, setting.BadValue(Label, address, err)
 		}
 		routes = append(routes, r)
 	}
 	for _, n := range slices.Sorted(maps.Keys(numbered)) {
 		r := common
 		for _, key := range numbered[n] {
-			_, option := SplitLabel(key)
-			if err := r.set(option, labels[key]); err != nil {
-				return nil, labelError(labels, key, err)
+			if err := r.set(key, labels[key]); err != nil {
+				return nil, err
 			}
 		}
 		if r.Host == "" {
-			return nil, fmt.Errorf("label %s: the route has no host: add %s.%d.host", numbered[n][0], Label, n)
+			return nil, setting.Errorf(numbered[n][0], "the route has no host: add %s.%d.host", Label, n)
 		}
 		routes = append(routes, r)
 	}
@@ -133,13 +125,6 @@ func SplitLabel(key string) (number int, option string) {
 	return int(n), option
 }
 
-func labelError(labels map[string]string, key string, err error) error {
-	if _, option := SplitLabel(key); strings.HasPrefix(option, "pass") { // it may be the password itself, or the option misspelt
-		return fmt.Errorf("label %s: %w", strings.Trim(fmt.Sprintf("%.100q", key), `"`), err)
-	}
-	return fmt.Errorf("label %s=%.100q: %w", strings.Trim(fmt.Sprintf("%.100q", key), `"`), labels[key], err)
-}
-
 func checkTogether(routes []Route) error {
 	pages := 0
 	for i, r := range routes {
@@ -160,58 +145,62 @@ func checkTogether(routes []Route) error {
 	return checkAnyHost(routes)
 }
 
-func (r *Route) set(option, v string) (err error) {
+func (r *Route) set(label, value string) error {
+	option, known := setting.Find(setting.Service, label)
+	if !known {
+		return setting.Errorf(label, "%s", setting.Explain(setting.Service, label))
+	}
+	if err := r.setOption(option.Setting, value); err != nil {
+		return setting.BadValue(label, value, err)
+	}
+	return nil
+}
+
+func (r *Route) setOption(option *setting.Setting, v string) (err error) {
 	switch option {
-	case "host":
+	case setting.RouteHost.Setting:
 		return r.setAddress(v)
-	case "path":
+	case setting.RoutePath.Setting:
 		return r.setPath(v)
-	case "ask":
+	case setting.RouteAsk.Setting:
 		return r.setAsk(v)
-	case "port":
+	case setting.RoutePort.Setting:
 		return r.setPort(v)
-	case "https":
-		r.HTTPS = v
-		return oneOf(v, HTTPSAuto, HTTPSAlways, HTTPSOptional, HTTPSOff)
-	case "protocol":
-		r.H2C = v == "h2c"
-		return oneOf(v, "http", "h2c")
-	case "strip-path":
-		r.StripPath, err = parseSwitch(v)
-	case "sticky":
-		r.Sticky, err = parseSwitch(v)
-	case "compress":
-		r.Compress, err = parseSwitch(v)
-	case "log":
-		r.Log, err = parseSwitch(v)
-	case "maintenance":
-		r.Maintenance, err = parseSwitch(v)
-	case "maintenance-page":
-		r.MaintenancePage = v
-	case "timeout":
-		r.Timeout, err = parseDuration(v)
-	case "hold":
-		r.Hold, err = parseDuration(v)
-	case "trusted-proxies":
-		r.TrustedProxies, err = parsePrefixes(v, maxProxies)
-	case "identity-headers":
-		r.IdentityHeaders, err = parseIdentityHeaders(v)
-	case "redirect":
+	case setting.RouteRedirect.Setting:
 		return r.setRedirect(v)
-	case "password":
+	case setting.RoutePassword.Setting:
 		return r.setPassword(v)
-	case "allow":
+	case setting.RouteAllow.Setting:
 		return r.setAllow(v)
-	case "max-body":
-		if r.MaxBody, err = units.RAMInBytes(v); err != nil || r.MaxBody < 0 {
-			return errors.New("want a size such as 10M, or 0 for no limit")
-		}
-	case "retries":
-		if r.Retries, err = strconv.Atoi(v); err != nil || r.Retries < 0 || r.Retries > maxRetries {
-			return fmt.Errorf("want a number from 0 to %d", maxRetries)
-		}
-	default:
-		return errors.New("unknown option: use " + options)
+	case setting.RouteProtocol.Setting:
+		r.H2C = v == "h2c"
+		_, err = setting.RouteProtocol.Parse(v)
+	case setting.RouteHTTPS.Setting:
+		r.HTTPS, err = setting.RouteHTTPS.Parse(v)
+	case setting.RouteStripPath.Setting:
+		r.StripPath, err = setting.RouteStripPath.Parse(v)
+	case setting.RouteSticky.Setting:
+		r.Sticky, err = setting.RouteSticky.Parse(v)
+	case setting.RouteCompress.Setting:
+		r.Compress, err = setting.RouteCompress.Parse(v)
+	case setting.RouteLog.Setting:
+		r.Log, err = setting.RouteLog.Parse(v)
+	case setting.RouteMaintenance.Setting:
+		r.Maintenance, err = setting.RouteMaintenance.Parse(v)
+	case setting.RouteMaintenancePage.Setting:
+		r.MaintenancePage, err = setting.RouteMaintenancePage.Parse(v)
+	case setting.RouteTimeout.Setting:
+		r.Timeout, err = setting.RouteTimeout.Parse(v)
+	case setting.RouteHold.Setting:
+		r.Hold, err = setting.RouteHold.Parse(v)
+	case setting.RouteMaxBody.Setting:
+		r.MaxBody, err = setting.RouteMaxBody.Parse(v)
+	case setting.RouteRetries.Setting:
+		r.Retries, err = setting.RouteRetries.Parse(v)
+	case setting.RouteProxies.Setting:
+		r.TrustedProxies, err = parsePrefixes(v, maxProxies)
+	case setting.RouteIdentityHeaders.Setting:
+		r.IdentityHeaders, err = parseIdentityHeaders(v)
 	}
 	return err
 }
@@ -247,12 +236,9 @@ func checkHost(host string) error {
 }
 
 func (r *Route) setPort(v string) error {
-	n, err := strconv.ParseUint(v, 10, 16)
-	if err != nil || n == 0 {
-		return errors.New("want the port of the container, from 1 to 65535")
-	}
-	r.Port = uint16(n)
-	return nil
+	port, err := setting.RoutePort.Parse(v)
+	r.Port = uint16(port)
+	return err
 }
 
 func (r *Route) setPath(v string) error {
@@ -262,25 +248,6 @@ func (r *Route) setPath(v string) error {
 		return fmt.Errorf("want a plain path like /api of at most %d bytes; it covers everything below it", maxPath)
 	}
 	return nil
-}
-
-func oneOf(v string, allowed ...string) error {
-	if !slices.Contains(allowed, v) {
-		return errors.New("want one of " + strings.Join(allowed, ", "))
-	}
-	return nil
-}
-
-func parseSwitch(v string) (bool, error) {
-	return v == "on" || v == "true", oneOf(v, "on", "off", "true", "false")
-}
-
-func parseDuration(v string) (time.Duration, error) {
-	d, err := time.ParseDuration(v)
-	if err != nil || d < 0 {
-		return 0, errors.New("want a duration such as 30s")
-	}
-	return d, nil
 }
 
 // items splits a list at commas, spaces and line ends.

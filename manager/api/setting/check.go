@@ -68,8 +68,8 @@ func check(on Object, labels map[string]string, selected func(label string) bool
 
 // Explain says what to write in place of a label that these kinds of objects do not have.
 func Explain(on Object, label string) string {
-	if m, ok := Find(^on, label); ok {
-		return fmt.Sprintf("unknown option for a %s: it belongs %s", on, m.Place())
+	if s := elsewhere(on, label); s != nil {
+		return "unknown option here: it belongs " + s.place()
 	}
 	if keys := Keys(on, label); len(keys) > 0 {
 		return "unknown option: it takes no value, but the keys " + strings.Join(keys, ", ")
@@ -86,20 +86,33 @@ func Explain(on Object, label string) string {
 	return `unknown option: labels that begin with "` + Prefix + `" are Skein's own`
 }
 
+// elsewhere returns the setting that a label would be on another kind of object, or one of its group if only other objects have that.
+func elsewhere(on Object, label string) *Setting {
+	if m, ok := Find(^on, label); ok {
+		return m.Setting
+	}
+	for _, s := range table {
+		if group := s.Section.Group; group != "" && InGroup(label, group) && len(Keys(on, group)) == 0 {
+			return s
+		}
+	}
+	return nil
+}
+
 // hint suggests one of the keys that a word is close to, or else the only setting that ends with the word.
 func hint(on Object, word string, keys []string) string {
 	if near := spelling.Hint(word, keys); near != "" {
 		return near
 	}
-	elsewhere := slices.DeleteFunc(All(on), func(s *Setting) bool { return lastPart(s.Name) != word })
-	if len(elsewhere) != 1 {
+	sameEnd := slices.DeleteFunc(All(on), func(s *Setting) bool { return lastPart(s.Name) != word })
+	if len(sameEnd) != 1 {
 		return ""
 	}
-	return fmt.Sprintf(" (did you mean %q?)", elsewhere[0].Name)
+	return fmt.Sprintf(" (did you mean %q?)", sameEnd[0].Name)
 }
 
-// Place says where a setting is written. It completes "it belongs".
-func (s *Setting) Place() string {
+// place says where a setting is written. It completes "it belongs".
+func (s *Setting) place() string {
 	switch {
 	case s.Section.Owner == Data:
 		return "under the x-skein of a volume"
@@ -133,4 +146,24 @@ func Keys(on Object, beginning string) []string {
 	}
 	slices.Sort(keys)
 	return slices.Compact(keys)
+}
+
+// NeedsGrant reports whether a deployer needs a grant for a label of a service, or of one of its containers, networks or volumes.
+func NeedsGrant(label string) bool {
+	if m, ok := Find(Service|Network|Container|Volume, label); ok {
+		return m.NeedsGrant
+	}
+	// Newer managers may know a label that this node does not, so an unknown one needs a grant. In a group that never reaches beyond its
+	// stack it is a typing error, which the managers explain better.
+	inHarmlessGroup := false
+	for _, s := range table {
+		if s.Section.Group == "" || !InGroup(label, s.Section.Group) {
+			continue
+		}
+		if s.NeedsGrant {
+			return true
+		}
+		inHarmlessGroup = true
+	}
+	return strings.HasPrefix(label, Prefix) && !inHarmlessGroup
 }

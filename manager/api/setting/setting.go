@@ -18,7 +18,7 @@ import (
 const Prefix = "skein."
 
 // Object is a set of the kinds of things that have settings.
-type Object uint8
+type Object uint16
 
 // The kinds of objects.
 const (
@@ -28,13 +28,19 @@ const (
 	Cluster
 	Container
 	Volume
-	// File has the keys of x-skein that do not become labels.
+	// Content is secrets and configs, which have no settings.
+	Content
+	// File and VolumeInFile have the keys of x-skein that do not become labels: at the top of a Compose file, and under a volume.
 	File
+	VolumeInFile
+
+	// Any is all of them.
+	Any = ^Object(0)
 )
 
 func (o Object) String() string {
 	var names []string
-	for i, name := range []string{"service", "node", "network", "cluster", "container", "volume", "file"} {
+	for i, name := range []string{"service", "node", "network", "cluster", "container", "volume", "secret or config", "top of a file", "volume in a file"} {
 		if o&(1<<i) != 0 {
 			names = append(names, name)
 		}

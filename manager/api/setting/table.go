@@ -4,13 +4,16 @@ package setting
 
 import "time"
 
+// MaxPriority bounds priorities, both ways.
+const MaxPriority = 1000
+
 var deploys = &Section{Title: "Deploys", Page: "concepts/rollbacks.md", On: Service}
 
 // Deploys.
 var (
-	_ = add(deploys, "hook", oneOf("before", "after"), Setting{
+	_ = add(deploys, "hook", oneOf("before", "after", "mask"), Setting{
 		Title: "hook", Level: 6,
-		Help: "Runs the service once in each deploy that changes something."})
+		Help: "Runs the service once in each deploy that changes something. `mask` is like `before`, but runs only in previews, and needs feature level 9."})
 	CompareAnswers = add(deploys, "compare-answers", boolean(), Setting{
 		Title: "comparison of answers", Default: "on", Level: 6,
 		Help: "Fails a deploy whose new version answers requests worse than the old one."})
@@ -18,7 +21,7 @@ var (
 		Title: "comment",
 		Help:  "Why the service was changed. `skein service history` shows it."})
 	_ = add(deploys, "freeze", boolean(), Setting{
-		Title: "freeze", Default: "off", On: Service | Cluster, Owner: Operator, Level: 6,
+		Title: "freeze", Default: "off", On: Service | Cluster, Level: 6,
 		Help: "Stops automatic changes, such as scaling and cron runs."})
 )
 
@@ -41,7 +44,7 @@ var (
 	Strategy = add(placement, "placement.strategy", oneOf("spread", "binpack"), Setting{
 		Title: "placement strategy", Default: "spread",
 		Help: "Spreads tasks over the nodes, or fills one node after the other."})
-	Priority = add(placement, "priority", integer(-1000, 1000), Setting{
+	Priority = add(placement, "priority", integer(-MaxPriority, MaxPriority), Setting{
 		Title: "priority", Default: "0", NeedsGrant: true,
 		Help: "Tasks with a higher priority are placed first. One that fits nowhere preempts the fewest, least important tasks of a lower priority."})
 	_ = add(placement, "volume.group", textUpTo(255).except(""), Setting{
@@ -164,7 +167,7 @@ var (
 	_ = add(previews, "preview.domain", text("a domain in lower case"), Setting{
 		Title: "domain of previews",
 		Help:  "The domain under which previews get their host names."})
-	_ = add(previews, "preview.allow", list("a list of KIND:NAME"), Setting{
+	_ = add(previews, "preview.allow", list("a list of STACK:KIND:NAME"), Setting{
 		Title: "what previews may use",
 		Help:  "What previews may use outside their own stack."})
 )

@@ -16,7 +16,7 @@ var routes = &Section{Title: "Routes", Page: "guides/routes.md#labels", Group: r
 
 // Routes.
 var (
-	Routes = add(routes, "", list("addresses of the form HOST[:PORT][/PATH]"), Setting{
+	_ = add(routes, "", list("addresses of the form HOST[:PORT][/PATH]"), Setting{
 		Title: "routes",
 		Help:  "The addresses whose HTTP requests go to the service. Each option holds for all routes, or as `skein.routes.N.OPTION` for route number N."})
 	RouteHost = add(routes, "host", list("HOST[:PORT][/PATH]"), Setting{
@@ -227,7 +227,7 @@ var (
 		Title: "backups", Level: 9,
 		Help: "Ends the backups. A deploy makes it of `backup: off`."})
 	_ = add(backups, "VOLUME.service", text("the name of a service"), Setting{
-		Title: "service for backups", On: File,
+		Title: "service for backups", On: VolumeInFile,
 		Help: "Whose container runs `dump` and is verified. The default is the first that keeps running and writes to the volume."})
 )
 
@@ -251,7 +251,7 @@ var (
 		Title: "standby copy", Level: 9,
 		Help: "Ends the standby copy. A deploy makes it of `standby: off`."})
 	_ = add(standbys, "VOLUME.service", text("the name of a service"), Setting{
-		Title: "service for the standby copy", On: File,
+		Title: "service for the standby copy", On: VolumeInFile,
 		Help: "Which of the services that mount the volume gets the labels."})
 )
 

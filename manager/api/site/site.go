@@ -2,11 +2,12 @@
 package site
 
 import (
+	"errors"
 	"net/netip"
-	"regexp"
-	"slices"
 	"strings"
 	"time"
+
+	"skein/manager/api/setting"
 )
 
 const (
@@ -18,20 +19,23 @@ const (
 	LabelPlain = "skein.encryption.plain-sites"
 )
 
-var name = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
-
-// ValidName reports whether a site may have that name.
-func ValidName(s string) bool { return name.MatchString(s) }
-
 // List reads the value of LabelPlain.
 func List(value string) []string {
 	return strings.FieldsFunc(value, func(r rune) bool { return r == ',' || r == ' ' })
 }
 
-// ValidList reports whether that value names sites.
-func ValidList(value string) bool {
-	list := List(value)
-	return len(list) > 0 && !slices.ContainsFunc(list, func(s string) bool { return !ValidName(s) })
+// CheckList refuses a value of LabelPlain that does not name sites.
+func CheckList(value string) error {
+	sites := List(value)
+	if len(sites) == 0 {
+		return errors.New("want names of sites, with commas")
+	}
+	for _, name := range sites {
+		if _, err := setting.Site.Parse(name); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 var (

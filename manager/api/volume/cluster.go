@@ -14,6 +14,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 	docker "github.com/moby/moby/api/types/volume"
 
+	"skein/manager/api/setting"
 	"skein/runtime/errkind"
 )
 
@@ -47,13 +48,13 @@ func DriverOf(c *swarm.ContainerSpec) Driver {
 	if c == nil || c.Labels[LabelDriver] == "" {
 		return Driver{}
 	}
-	role := c.Labels[LabelDriverRole]
+	role := setting.DriverRole.Get(c.Labels)
 	return Driver{
 		Name:       c.Labels[LabelDriver],
 		Node:       role != "controller",
 		Controller: role != "node",
-		Socket:     cmp.Or(c.Labels[LabelDriverSocket], "/csi/csi.sock"),
-		Fence:      Fence(c.Labels[LabelDriverFence]),
+		Socket:     cmp.Or(c.Labels[LabelDriverSocket], setting.DriverSocket.Default),
+		Fence:      Fence(setting.DriverFence.Get(c.Labels)),
 	}
 }
 
@@ -91,19 +92,23 @@ const OptionExisting = "skein.volume-id"
 const LabelDeclared = "skein.cluster-volume"
 
 // Declared returns the cluster volumes that the labels of a service ask for.
-func Declared(labels map[string]string) ([]docker.CreateRequest, error) {
-	named := func(name string) docker.CreateRequest { return docker.CreateRequest{Name: name} }
-	return Settings(labels, LabelDeclared, named, func(r *docker.CreateRequest, key, value string) error {
-		if key != "spec" {
-			return errors.New("unknown key: want spec")
-		}
-		name := r.Name
-		if err := json.Unmarshal([]byte(value), r); err != nil {
-			return err
+func Declared(labels map[string]string) (list []docker.CreateRequest, _ error) {
+	if err := setting.CheckGroup(setting.Service, labels, LabelDeclared); err != nil {
+		return nil, err
+	}
+	for _, name := range setting.Items(labels, LabelDeclared) {
+		label := setting.ClusterVolume.Label(name)
+		var r docker.CreateRequest
+		if err := json.Unmarshal([]byte(labels[label]), &r); err != nil {
+			return nil, setting.Errorf(label, "%v", err)
 		}
 		r.Name = name
-		return Complete(r)
-	})
+		if err := Complete(&r); err != nil {
+			return nil, setting.Errorf(label, "%v", err)
+		}
+		list = append(list, r)
+	}
+	return list, nil
 }
 
 var plainName = regexp.MustCompile(`^[a-zA-Z0-9][\w.-]{0,127}$`)
@@ -155,6 +160,12 @@ func CheckCluster(spec *swarm.ServiceSpec) error {
 			return errkind.Invalid("label %.100s=%.100q: %v", key, value, err)
 		}
 	}
+	if DriverOf(c).Name == "" {
+		return nil
+	}
+	if err := setting.CheckGroup(setting.Container, c.Labels, "skein.csi"); err != nil {
+		return errkind.Invalid("%w", err)
+	}
 	return nil
 }
 
@@ -164,18 +175,10 @@ func checkDriverLabel(key, value string, driver Driver) error {
 		return nil
 	case driver.Name == "":
 		return fmt.Errorf("it needs the label %s", LabelDriver)
-	case key == LabelDriver && (!plainName.MatchString(value) || value == "local"):
-		return errors.New("want a name of letters, digits, _ . -")
-	case key == LabelDriverRole && !slices.Contains([]string{"node", "controller", "both"}, value):
-		return errors.New("want node, controller or both")
 	case key == LabelDriverSocket && (!path.IsAbs(value) || path.Clean(value) != value || path.Dir(value) == "/"):
 		return errors.New("want an absolute path in a directory of its own, such as /csi/csi.sock")
-	case key == LabelDriverFence && driver.Fence != FenceDetach && driver.Fence != FenceLease:
-		return errors.New("want detach or lease")
 	case key == LabelDriverFence && !driver.Controller:
 		return errors.New("it belongs to the driver's controller, which detaches volumes")
-	case !slices.Contains([]string{LabelDriver, LabelDriverRole, LabelDriverSocket, LabelDriverFence}, key):
-		return errors.New("it is unknown: there are driver, role, socket and fence")
 	}
 	return nil
 }

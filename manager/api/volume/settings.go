@@ -1,7 +1,6 @@
 package volume
 
 import (
-	"fmt"
 	"maps"
 	"regexp"
 	"slices"
@@ -9,31 +8,9 @@ import (
 
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/swarm"
-)
 
-// Settings reads the labels GROUP.VOLUME.KEY of a service, by volume.
-func Settings[T any](labels map[string]string, group string, defaults func(volume string) T, set func(to *T, key, value string) error) (list []T, _ error) {
-	byVolume := map[string]*T{}
-	for _, label := range slices.Sorted(maps.Keys(labels)) {
-		if !strings.HasPrefix(label+".", group+".") {
-			continue
-		}
-		name, key, ok := SplitLabel(label, group)
-		if !ok {
-			return nil, fmt.Errorf("label %.100q is unknown: want %s.VOLUME.KEY", label, group)
-		}
-		if byVolume[name] == nil {
-			byVolume[name] = new(defaults(name))
-		}
-		if err := set(byVolume[name], key, labels[label]); err != nil {
-			return nil, fmt.Errorf("label %.200s: %w", label, err)
-		}
-	}
-	for _, name := range slices.Sorted(maps.Keys(byVolume)) {
-		list = append(list, *byVolume[name])
-	}
-	return list, nil
-}
+	"skein/manager/api/setting"
+)
 
 // SplitLabel reads GROUP.VOLUME.KEY.
 func SplitLabel(label, group string) (volume, key string, ok bool) {
@@ -48,40 +25,19 @@ func SplitLabel(label, group string) (volume, key string, ok bool) {
 // KeyEnabled with the value "off" is how a file ends the backups or the standby copy of a volume.
 const KeyEnabled = "enabled"
 
-// IsOff reports whether a value turns a policy off. YAML has two words for that.
-func IsOff(value string) bool { return value == "off" || value == "false" }
-
-// Policies is Settings for backups and standby copies. It leaves out the volumes for which they are turned off.
-func Policies[T any](labels map[string]string, group string, defaults func(volume string) T, set func(to *T, key, value string) error) ([]T, error) {
-	settings := maps.Clone(labels)
+// WithPolicy checks a service's labels for backups or for standby copies, and lists the volumes for which they are not turned off.
+func WithPolicy(labels map[string]string, group string) ([]string, error) {
+	if err := setting.CheckGroup(setting.Service, labels, group); err != nil {
+		return nil, err
+	}
+	offLabel := func(name string) string { return group + "." + name + "." + KeyEnabled }
+	isOff := func(name string) bool { return setting.IsOff(labels[offLabel(name)]) }
 	for _, label := range slices.Sorted(maps.Keys(labels)) {
-		name, key, ok := SplitLabel(label, group)
-		if !ok {
-			continue
-		}
-		off := group + "." + name + "." + KeyEnabled
-		if _, turnedOff := labels[off]; !turnedOff {
-			continue
-		}
-		if !IsOff(labels[off]) {
-			return nil, fmt.Errorf("label %.200s: want off, or remove the label", off)
-		}
-		if key != KeyEnabled {
-			return nil, fmt.Errorf("label %.200s contradicts %.200s=off: remove one of them", label, off)
-		}
-		delete(settings, label)
-	}
-	return Settings(settings, group, defaults, set)
-}
-
-// HasSettings reports whether there are labels of a group. It costs less than Settings.
-func HasSettings(labels map[string]string, group string) bool {
-	for label := range labels {
-		if strings.HasPrefix(label, group) && strings.HasPrefix(label[len(group):], ".") {
-			return true
+		if name, key, ok := SplitLabel(label, group); ok && key != KeyEnabled && isOff(name) {
+			return nil, setting.Errorf(label, "it contradicts %.200s=off: remove one of them", offLabel(name))
 		}
 	}
-	return false
+	return slices.DeleteFunc(setting.Items(labels, group), isOff), nil
 }
 
 // HasLocal reports whether a service mounts a local volume by this very name. The name may be a template that gives each slot a volume of

@@ -1,12 +1,11 @@
 package volume
 
 import (
-	"errors"
-	"fmt"
 	"time"
 
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/manager/api/setting"
 	"skein/runtime/errkind"
 )
 
@@ -28,54 +27,33 @@ type StandbyPolicy struct {
 func (p StandbyPolicy) AutomaticFailover() bool { return p.Failover > 0 }
 
 // DefaultStandby has the defaults of what labels may leave out.
-func DefaultStandby(volume string) StandbyPolicy {
-	return StandbyPolicy{Volume: volume, Every: time.Minute, Freeze: 2 * time.Second}
+func DefaultStandby(volume string) StandbyPolicy { return standbyOf(nil, volume) }
+
+func standbyOf(labels map[string]string, volume string) StandbyPolicy {
+	return StandbyPolicy{
+		Volume:   volume,
+		Every:    setting.StandbyEvery.GetFor(labels, volume),
+		Freeze:   setting.StandbyFreeze.GetFor(labels, volume),
+		Failover: setting.StandbyFailover.GetFor(labels, volume),
+		MaxLoss:  setting.StandbyMaxLoss.GetFor(labels, volume),
+	}
 }
 
-const (
-	// minFailover leaves a daemon the time to restart.
-	minFailover = 10 * time.Second
-	// roundsOfLoss make the default of MaxLoss.
-	roundsOfLoss = 10
-)
+// roundsOfLoss make the default of MaxLoss.
+const roundsOfLoss = 10
 
 // StandbyPolicies reads the labels of a service, by volume.
-func StandbyPolicies(labels map[string]string) ([]StandbyPolicy, error) {
-	list, err := Policies(labels, LabelStandby, DefaultStandby, (*StandbyPolicy).set)
-	for i, p := range list {
+func StandbyPolicies(labels map[string]string) (list []StandbyPolicy, _ error) {
+	names, err := WithPolicy(labels, LabelStandby)
+	for _, name := range names {
+		p := standbyOf(labels, name)
 		if p.MaxLoss == 0 {
 			// A node that is cut off writes on for up to two leases: one that its witness renews, and one after the witness is told to stop.
-			list[i].MaxLoss = max(roundsOfLoss*p.Every, time.Minute) + 2*p.Failover
+			p.MaxLoss = max(roundsOfLoss*p.Every, time.Minute) + 2*p.Failover
 		}
+		list = append(list, p)
 	}
 	return list, err
-}
-
-func (p *StandbyPolicy) set(key, value string) (err error) {
-	switch key {
-	case "every":
-		p.Every, err = between(value, time.Second)
-	case "freeze":
-		p.Freeze, err = between(value, time.Millisecond)
-	case "failover":
-		if value != "off" {
-			p.Failover, err = between(value, minFailover)
-		}
-	case "max-loss":
-		p.MaxLoss, err = between(value, time.Second)
-	default:
-		err = errors.New("unknown key: want every, freeze, failover or max-loss")
-	}
-	return err
-}
-
-func between(text string, least time.Duration) (time.Duration, error) {
-	const most = 720 * time.Hour
-	d, err := time.ParseDuration(text)
-	if err != nil || d < least || d > most {
-		return 0, fmt.Errorf("%.100q: want a duration from %v to 720h, such as 30s", text, least)
-	}
-	return d, nil
 }
 
 // CheckStandbys refuses a standby copy of what is no local volume of the service.

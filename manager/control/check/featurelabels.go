@@ -4,136 +4,132 @@
 package check
 
 import (
-	"fmt"
+	"errors"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
-	"skein/manager/api/alert"
 	"skein/manager/api/backup"
 	"skein/manager/api/cronjob"
 	"skein/manager/api/hostaddr"
 	"skein/manager/api/load"
-	"skein/manager/api/memberset"
 	"skein/manager/api/preview"
-	"skein/manager/api/project"
 	"skein/manager/api/rollout"
 	"skein/manager/api/rotation"
 	"skein/manager/api/route"
+	"skein/manager/api/setting"
+	"skein/manager/api/site"
 	"skein/manager/api/volume"
 	"skein/runtime/errkind"
 )
 
-// group is a label, and all that begin with its name and a dot.
-type group struct {
-	name string
-	on   string // the kind of object
-	// check gets all labels of an object that has one of the group. It refuses those of the group that it does not know.
+// serviceRules have what the table of settings cannot say: rules between the labels of a group, and grammars of one feature. Each gets all
+// labels of a service that has one of its group.
+var serviceRules = []struct {
+	group string
 	check func(labels map[string]string) error
+}{
+	{load.LabelAutoscale, errorOf(load.ParseAutoscale)},
+	{load.LabelResources, errorOf(load.ParseResources)},
+	{route.Label, errorOf(route.Parse)},
+	{backup.Label, errorOf(backup.Policies)},
+	{volume.LabelStandby, errorOf(volume.StandbyPolicies)},
+	{volume.LabelDeclared, errorOf(volume.Declared)},
+	{hostaddr.Label, hostaddr.Check},
+	{cronjob.Label, errorOf(cronjob.Parse)},
+	{rotation.LabelSecrets, rotation.Check},
+	{rotation.LabelConfigs, rotation.Check},
+	{rollout.LabelCanary, rollout.Check},
+	{rollout.LabelBlueGreen, rollout.Check},
 }
 
-var groups = []group{
-	{alert.LabelDisk, "cluster", single(alert.LabelDisk, func(v string) error { _, err := alert.DiskPercent(v); return err })},
-	{load.LabelAutoscale, "service", func(l map[string]string) error { _, err := load.ParseAutoscale(l); return err }},
-	{load.LabelResources, "service", func(l map[string]string) error { _, err := load.ParseResources(l); return err }},
-	{route.Label, "service", func(l map[string]string) error { _, err := route.Parse(l); return err }},
-	{route.LabelNodes, "node", single(route.LabelNodes, onOrOff)},
-	{route.LabelNodes, "cluster", single(route.LabelNodes, onOrOff)},
-	{route.LabelProxies, "cluster", single(route.LabelProxies, func(v string) error { _, err := route.ParseProxies(v); return err })},
-	{backup.Label, "service", func(l map[string]string) error { _, err := backup.Policies(l); return err }},
-	{volume.LabelStandby, "service", func(l map[string]string) error { _, err := volume.StandbyPolicies(l); return err }},
-	{volume.LabelDeclared, "service", func(l map[string]string) error { _, err := volume.Declared(l); return err }},
-	{hostaddr.Label, "service", hostaddr.Check},
-	{cronjob.Label, "service", func(labels map[string]string) error { _, err := cronjob.Parse(labels); return err }},
-	{rotation.LabelSecrets, "service", rotation.Check},
-	{rotation.LabelConfigs, "service", rotation.Check},
-	{rollout.LabelCanary, "service", rollout.Check},
-	{rollout.LabelBlueGreen, "service", rollout.Check},
-	{rollout.LabelCompareAnswers, "service", single(rollout.LabelCompareAnswers, onOrOff)},
-	{api.LabelFreeze, "service", single(api.LabelFreeze, onOrOff)},
-	{api.LabelFreeze, "cluster", single(api.LabelFreeze, onOrOff)},
-	{memberset.Label, "service", single(memberset.Label, setName)},
-	{memberset.LabelForceDrain, "node", single(memberset.LabelForceDrain, onOrOff)},
-	{project.LabelHook, "service", single(project.LabelHook, project.CheckHook)},
-	{preview.LabelDomain, "cluster", single(preview.LabelDomain, preview.CheckDomain)},
-	{preview.LabelAllow, "cluster", single(preview.LabelAllow, func(v string) error { _, err := preview.ParseAllow(v); return err })},
-	{api.LabelOutboundAllow, "cluster", single(api.LabelOutboundAllow, func(v string) error { _, err := api.ParseOutboundAllow(v); return err })},
+// clusterGrammars check the values of the cluster's labels that are plain text to the table.
+var clusterGrammars = map[string]func(value string) error{
+	route.LabelProxies:     errorOf(route.ParseProxies),
+	site.LabelPlain:        site.CheckList,
+	preview.LabelDomain:    preview.CheckDomain,
+	preview.LabelAllow:     errorOf(preview.ParseAllow),
+	api.LabelOutboundAllow: errorOf(api.ParseOutboundAllow),
 }
 
-func (g group) has(key string) bool { return key == g.name || strings.HasPrefix(key, g.name+".") }
-
-// single checks a group of one label.
-func single(name string, check func(value string) error) func(map[string]string) error {
-	return func(labels map[string]string) error {
-		for key := range labels {
-			if strings.HasPrefix(key, name+".") {
-				return fmt.Errorf("label %.100q is unknown: use %s", key, name)
-			}
-		}
-		if err := check(labels[name]); err != nil {
-			return fmt.Errorf("label %s=%.100q: %w", name, labels[name], err)
-		}
-		return nil
+func errorOf[In, Out any](parse func(In) (Out, error)) func(In) error {
+	return func(in In) error {
+		_, err := parse(in)
+		return err
 	}
 }
 
-func onOrOff(v string) error {
-	if v != "on" && v != "off" {
-		return errkind.Invalid("want on or off")
+// Labels returns a *setting.Error for the first of Skein's labels on an object that is unknown or wrong.
+func Labels(on setting.Object, labels map[string]string) error {
+	if err := setting.Check(on, labels); err != nil {
+		return err
+	}
+	switch on {
+	case setting.Service:
+		return serviceLabels(labels)
+	case setting.Cluster:
+		return clusterLabels(labels)
 	}
 	return nil
 }
 
-// Has reports whether Check decides about a label of a kind of object.
-func Has(kind, key string) bool {
-	return slices.ContainsFunc(groups, func(g group) bool { return g.on == kind && g.has(key) })
-}
-
-// Names lists the groups of labels of a kind of object.
-func Names(kind string) (names []string) {
-	for _, g := range groups {
-		if g.on == kind {
-			names = append(names, g.name)
-		}
-	}
-	return names
-}
-
-// Check returns an error of the kind "invalid" for a label that is wrong.
-func Check(kind string, labels map[string]string) error {
-	keys := slices.Collect(maps.Keys(labels))
-	for _, g := range groups {
-		if g.on != kind || !slices.ContainsFunc(keys, g.has) {
+func serviceLabels(labels map[string]string) error {
+	for _, rule := range serviceRules {
+		if !setting.HasGroup(labels, rule.group) {
 			continue
 		}
-		if err := g.check(labels); err != nil {
-			return errkind.Invalid("%v", err)
+		err := rule.check(labels)
+		if _, namesLabel := errors.AsType[*setting.Error](err); namesLabel {
+			return err
+		}
+		if err != nil {
+			return &setting.Error{Label: rule.group, Err: err}
 		}
 	}
 	return nil
 }
 
-// LabelLevel refuses these labels while an older manager may lead, which would ignore them.
-func LabelLevel(kind string, labels map[string]string, level uint32) error {
-	for key := range labels {
-		needed := uint32(api.LevelDeploys)
-		protectsVolume := strings.HasPrefix(key, backup.Label+".") || strings.HasPrefix(key, volume.LabelStandby+".")
-		if route.NeedsGates(key) || protectsVolume ||
-			kind == "cluster" && slices.Contains([]string{route.LabelProxies, preview.LabelDomain, preview.LabelAllow}, key) {
-			needed = api.LevelGates
+func clusterLabels(labels map[string]string) error {
+	for _, label := range slices.Sorted(maps.Keys(labels)) {
+		if check := clusterGrammars[label]; check != nil {
+			if err := check(labels[label]); err != nil {
+				return setting.BadValue(label, labels[label], err)
+			}
 		}
-		// An older manager would take a template for the name of a volume. After a key that it does not know, it would read no policy at all.
-		if protectsVolume && (volume.IsTemplate(key) || strings.HasSuffix(key, "."+volume.KeyEnabled)) {
+	}
+	return nil
+}
+
+// LabelLevel refuses labels while an older manager may lead, which would ignore them.
+func LabelLevel(on setting.Object, labels map[string]string, level uint32) error {
+	for label := range labels {
+		m, known := setting.Find(on, label)
+		if !known {
+			continue
+		}
+		needed := m.Level
+		// An older manager would take a template for the name of a volume.
+		if m.Owner == setting.Data && volume.IsTemplate(m.Item) {
 			needed = api.LevelRollouts
 		}
-		if key == memberset.Label {
-			needed = api.LevelRollouts
+		if level < needed {
+			return api.LevelTooLow("label %.100q needs feature level %d, the cluster has %d", label, needed, level)
 		}
-		if level < needed && Has(kind, key) {
-			return api.LevelTooLow("label %.100q needs feature level %d, the cluster has %d", key, needed, level)
+	}
+	return nil
+}
+
+// RouteSpelling refuses the options of routes that are not in their stored form while an older manager may have passed the request on.
+// That manager finds no route in labels that it cannot read, so it has not checked whether the user may have their hosts.
+func RouteSpelling(labels map[string]string, level uint32) error {
+	if level >= api.LevelRollouts {
+		return nil
+	}
+	for label, value := range labels {
+		if m, known := setting.Find(setting.Service, label); known && route.IsLabel(label) && m.Stored(value) != value {
+			return errkind.Invalid("label %.100s=%.100q: write %q until the cluster has feature level %d", label, value, m.Stored(value), api.LevelRollouts)
 		}
 	}
 	return nil

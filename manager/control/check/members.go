@@ -1,22 +1,12 @@
 package check
 
 import (
-	"errors"
-	"regexp"
-
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/memberset"
 	"skein/manager/api/rollout"
 	"skein/runtime/errkind"
 )
-
-func setName(value string) error {
-	if valid, _ := regexp.MatchString(`^\w[\w.-]{0,62}$`, value); !valid { // the pattern is well formed
-		return errors.New("want the name of a set: at most 63 letters, digits, dots, dashes and underscores")
-	}
-	return nil
-}
 
 // Members refuses the settings under which the members of a set could not be replaced one at a time.
 func Members(spec *swarm.ServiceSpec) error {

@@ -13,6 +13,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/memberset"
 	"skein/manager/api/project"
+	"skein/manager/api/setting"
 	"skein/manager/control/check"
 	"skein/manager/placement"
 	"skein/manager/store"
@@ -281,7 +282,7 @@ func TestNodeOfAnotherMemberIsNoBetterNode(t *testing.T) {
 }
 
 func TestSettingsThatMembersCannotHave(t *testing.T) {
-	if err := check.LabelLevel("service", map[string]string{memberset.Label: "db"}, api.LevelGates); err == nil {
+	if err := check.LabelLevel(setting.Service, map[string]string{memberset.Label: "db"}, api.LevelGates); err == nil {
 		t.Error("a set is accepted while a manager may lead that ignores it")
 	}
 	inCluster(t, func(c *cluster) {

@@ -7,6 +7,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/backup"
+	"skein/manager/api/setting"
 	"skein/manager/api/volume"
 	"skein/manager/store"
 	"skein/manager/volumes"
@@ -60,7 +61,7 @@ func (j *job) keys() (keys []string) {
 
 // jobs lists those of volumes, and then those of the state. Where services disagree about a volume, the oldest counts.
 func jobs(tx store.ReadTx) (list []*job) {
-	services := slices.DeleteFunc(slices.Clone(tx.Services()), func(s *store.Service) bool { return !volume.HasSettings(s.Spec.Labels, backup.Label) })
+	services := slices.DeleteFunc(slices.Clone(tx.Services()), func(s *store.Service) bool { return !setting.HasGroup(s.Spec.Labels, backup.Label) })
 	slices.SortFunc(services, func(a, b *store.Service) int {
 		return cmp.Or(cmp.Compare(a.Meta.GetCreated(), b.Meta.GetCreated()), cmp.Compare(a.Id, b.Id))
 	})

@@ -15,6 +15,7 @@ import (
 	"skein/manager/api/backup/destination"
 	"skein/manager/api/backuppb"
 	"skein/manager/api/schedule"
+	"skein/manager/api/setting"
 	"skein/manager/feature"
 	"skein/manager/store"
 	"skein/runtime/errkind"
@@ -74,6 +75,8 @@ func (b *Backups) listTargets(ctx context.Context, r feature.Request) ([]backup.
 
 func checkTarget(t *backup.Target) (err error) {
 	t.Schedule, t.Keep, t.Held = cmp.Or(t.Schedule, backup.DefaultClusterSchedule), cmp.Or(t.Keep, backup.DefaultKeep), false
+	t.Schedule = setting.BackupSchedule.Stored(t.Schedule)
+	t.Keep = setting.BackupKeep.Stored(t.Keep)
 	if t.RecoveryKey, err = backup.PublicKey(t.RecoveryKey); err != nil {
 		return err
 	}

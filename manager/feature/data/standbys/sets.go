@@ -9,6 +9,7 @@ import (
 	"github.com/moby/moby/api/types/mount"
 
 	"skein/manager/api"
+	"skein/manager/api/setting"
 	"skein/manager/api/volume"
 	"skein/manager/feature"
 	"skein/manager/placement"
@@ -172,7 +173,7 @@ func (s *volumeSet) addSlot(added *slot) {
 }
 
 func policiesOf(svc *store.Service) []volume.StandbyPolicy {
-	if !volume.HasSettings(svc.Spec.Labels, volume.LabelStandby) {
+	if !setting.HasGroup(svc.Spec.Labels, volume.LabelStandby) {
 		return nil
 	}
 	policies, _ := volume.StandbyPolicies(svc.Spec.Labels) // The labels were checked when they were set.
