@@ -54,6 +54,8 @@ type Bind struct {
 	// Seeds are the files that git tracks in a writable folder, for managers that take them (Stack.TakesSeeds). The folder stays a path of
 	// the node, which copies them there.
 	Seeds []File `json:",omitempty"`
+	// Empty: it is a folder that is missing or empty here too, so tasks miss nothing. It is for the same managers.
+	Empty bool `json:",omitempty"`
 	// Untracked names some of the other files in that folder.
 	Untracked []string `json:",omitempty"`
 }

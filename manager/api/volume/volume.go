@@ -113,7 +113,12 @@ type Planned struct {
 	Effect Effect
 	Nodes  []string `json:",omitempty"` // host names
 	Note   string   `json:",omitempty"`
+	// NoBackup: nothing backs it up. Note says so too, where it has nothing else to say.
+	NoBackup bool `json:",omitempty"`
 }
+
+// NoteNoBackup is that Note.
+const NoteNoBackup = "it has no backup"
 
 // Effect is what happens to a volume.
 type Effect string
