@@ -15,6 +15,7 @@ import (
 	"github.com/moby/moby/api/types/mount"
 
 	"skein/manager/api"
+	"skein/manager/api/endpoint"
 	"skein/manager/api/stackvolume"
 	"skein/runtime/errkind"
 )
@@ -44,6 +45,8 @@ type request struct {
 	container *api.TaskContainer
 	stacks    map[string]string   // see stackOf
 	known     map[[2]string]owned // of a project only: what it declares or was looked up for it, by kind and reference
+	// backupsChecked is set by checkBackups. Until then each backup setting of a new spec needs its grant.
+	backupsChecked bool
 }
 
 // Check returns an error unless the user may make the request. It rewrites the request and its route to what it checked. container is
@@ -93,6 +96,16 @@ func (q *request) needGrant(kind, name string) error {
 		return nil
 	}
 	return q.denied("use %s %q: an admin allows it with: skein user update %s --grant-add %q", kind, name, q.user.Name, kind+":"+name)
+}
+
+// readFromLeader returns the whole answer of a route without {id}, whatever the user may see of it.
+func readFromLeader[Out any](ctx context.Context, features api.FeaturesClient, row *endpoint.Of[endpoint.None, Out], query string) (Out, error) {
+	var answer Out
+	reply, err := features.Read(ctx, &api.FeatureRequest{Route: (*endpoint.Row)(row).Pattern(), Query: query})
+	if err == nil {
+		err = json.Unmarshal(reply.Json, &answer)
+	}
+	return answer, err
 }
 
 // withBody decodes the request's body, checks it, and replaces it with what was checked.

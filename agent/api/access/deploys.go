@@ -54,6 +54,9 @@ func (q *request) checkReturn(stack, query string) error {
 	if err != nil {
 		return err
 	}
+	if err := q.checkBackupsOfReturn(stored, stored.Return.Specs); err != nil {
+		return err
+	}
 	for _, spec := range stored.Return.Specs {
 		err := q.checkSpec(&spec, stack)
 		if err != nil {
@@ -70,11 +73,11 @@ func (q *request) checkReturn(stack, query string) error {
 }
 
 func planService(q *request) error {
-	o, _, err := q.serviceToChange()
+	o, svc, err := q.serviceToChange()
 	if err != nil {
 		return err
 	}
-	return withSpec(q, func(s *swarm.ServiceSpec) error { return q.checkNextSpec(o, s) })
+	return withSpec(q, func(s *swarm.ServiceSpec) error { return q.checkUpdatedSpec(o, &svc.Spec, s) })
 }
 
 func deployProject(q *request) error {
@@ -132,6 +135,10 @@ func (q *request) checkProject(p *project.Project, o *project.Options, stored pr
 	stack, deployed := q.route.Ref, map[string]*swarm.ServiceSpec{}
 	o.Checked, q.known = stored.Digest, map[[2]string]owned{}
 	o.Protected = strings.Join(slices.Sorted(maps.Keys(q.protected(stored))), " ") // only the leader can compare contents
+	if err := q.checkBackupsOfProject(stored, p); err != nil {
+		return err
+	}
+	o.NoRollback = o.NoRollback || q.checkBackupsOfReturn(stored, stored.Fallback) != nil
 	for _, spec := range stored.Fallback {
 		o.NoRollback = o.NoRollback || q.checkStored(&spec, stack) != nil
 	}

@@ -18,6 +18,9 @@ import (
 type leader struct{ api.FeaturesClient }
 
 func (leader) Read(_ context.Context, r *api.FeatureRequest, _ ...grpc.CallOption) (*api.FeatureReply, error) {
+	if list, ok := leaderLists[r.Route]; ok {
+		return &api.FeatureReply{Json: []byte(list)}, nil
+	}
 	switch r.Query {
 	case "cancel=shop.8", "abort=id-shop_canary":
 		return &api.FeatureReply{Json: fmt.Appendf(nil, `{"Return":{"Specs":[%s]}}`, spec("shop_web", hostMount))}, nil

@@ -2,7 +2,6 @@ package access
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
 	"strings"
 
@@ -18,12 +17,8 @@ func withPreviews(ctx context.Context, features api.FeaturesClient, user *api.Us
 	if !slices.ContainsFunc(user.Roles, func(role string) bool { return strings.HasPrefix(role, api.UserPreview) }) {
 		return user, nil
 	}
-	reply, err := features.Read(ctx, &api.FeatureRequest{Route: (*endpoint.Row)(endpoint.ListPreviews).Pattern()})
+	previews, err := readFromLeader(ctx, features, endpoint.ListPreviews, "")
 	if err != nil {
-		return nil, err
-	}
-	var previews []preview.Preview
-	if err := json.Unmarshal(reply.Json, &previews); err != nil {
 		return nil, err
 	}
 	more := proto.CloneOf(user)
@@ -33,6 +28,11 @@ func withPreviews(ctx context.Context, features api.FeaturesClient, user *api.Us
 		}
 	}
 	return more, nil
+}
+
+// showPreview lets a stack's deployers see which previews it has. That gives them no role in those.
+func showPreview(q *request, o Object) bool {
+	return showByStack(q, o) || q.user.MayDeploy(text(o, "Of"))
 }
 
 // onPreview goes by the stack that is copied, since a preview gets what an admin allowed for that one.

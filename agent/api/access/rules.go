@@ -52,12 +52,16 @@ var (
 		endpoint.MayChangeConfig:    changeContent("config"),
 		endpoint.MaySearchLogs:      searchLogs,
 		endpoint.MayEnterContainer:  enterContainer,
+		endpoint.MayBackUp:          runBackups,
+		endpoint.MaySilence:         addSilence,
+		endpoint.MayEndSilence:      endSilence,
 	}
 	filters = map[endpoint.Shows]func(*request, Object) bool{
 		"":                 nil,
 		endpoint.ByStack:   showByStack,
 		endpoint.ByService: showTask,
 		endpoint.ByUsedBy:  showVersion,
+		endpoint.ByPreview: showPreview,
 	}
 )
 
@@ -139,11 +143,14 @@ func followEvents(q *request) error {
 	return nil
 }
 
-func anyDeployer(q *request) error {
+func anyDeployer(q *request) error { return q.needDeployer("ask registries") }
+
+// needDeployer returns an error unless the user may deploy some stack.
+func (q *request) needDeployer(action string) error {
 	if slices.ContainsFunc(q.user.Roles, func(role string) bool { return strings.HasPrefix(role, api.UserDeploy) }) {
 		return nil
 	}
-	return q.denied("ask registries: that needs the role deploy")
+	return q.denied("%s: that needs the role deploy", action)
 }
 
 // hidden refuses with "not found": docker inspect tries all kinds of objects, and stops at any other error.

@@ -11,6 +11,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/endpoint"
+	"skein/manager/api/protection"
 	"skein/runtime/errkind"
 )
 
@@ -67,6 +68,22 @@ func (q *request) checkNextSpec(o owned, s *swarm.ServiceSpec) error {
 	return q.checkSpec(s, o.stack)
 }
 
+// checkUpdatedSpec allows a spec that replaces the current one as it is sent.
+func (q *request) checkUpdatedSpec(o owned, current, next *swarm.ServiceSpec) error {
+	if err := q.checkBackups(replacement(current, next), protection.Decision{}); err != nil {
+		return err
+	}
+	return q.checkNextSpec(o, next)
+}
+
+// checkEarlierSpec allows a spec that a service rolls back to.
+func (q *request) checkEarlierSpec(o owned, current, earlier *swarm.ServiceSpec) error {
+	if err := q.checkBackupsOfServiceRollback(o.stack, current, earlier); err != nil {
+		return err
+	}
+	return q.checkNextSpec(o, earlier)
+}
+
 func updateService(q *request) error {
 	o, svc, err := q.serviceToChange()
 	if err != nil {
@@ -80,7 +97,7 @@ func updateService(q *request) error {
 		if svc.PreviousSpec == nil {
 			return errkind.Invalid("service %s does not have a previous spec", o.name)
 		}
-		return q.checkNextSpec(o, svc.PreviousSpec)
+		return q.checkEarlierSpec(o, &svc.Spec, svc.PreviousSpec)
 	}
 	authFrom := &svc.Spec
 	if query.Get("registryAuthFrom") == string(swarm.RegistryAuthFromPreviousSpec) {
@@ -91,7 +108,7 @@ func updateService(q *request) error {
 		if q.http.Header.Get(registry.AuthHeader) == "" && registryOf(s) != registryOf(authFrom) {
 			q.http.Header.Set(registry.AuthHeader, base64.URLEncoding.EncodeToString([]byte("{}")))
 		}
-		return q.checkNextSpec(o, s)
+		return q.checkUpdatedSpec(o, &svc.Spec, s)
 	})
 }
 
@@ -113,7 +130,7 @@ func rollBackService(q *request) error {
 		if len(list.Json) != 1 || json.Unmarshal(list.Json[0], &revision) != nil {
 			return errkind.NotFound("service %s has no revision %d", o.name, b.To)
 		}
-		return q.checkNextSpec(o, &revision.Spec)
+		return q.checkEarlierSpec(o, &svc.Spec, &revision.Spec)
 	})
 }
 

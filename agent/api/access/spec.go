@@ -12,6 +12,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/project"
+	"skein/manager/api/protection"
 	"skein/manager/api/stackvolume"
 	"skein/runtime/errkind"
 )
@@ -41,7 +42,11 @@ func (q *request) checkSpec(spec *swarm.ServiceSpec, stack string) error {
 		return errkind.Invalid("service %s has more than %d networks, secrets and configs", spec.Name, maxReferences)
 	}
 	c := &specCheck{request: q, spec: spec, stack: stack, driverVolumes: sync.OnceValue(q.DriverVolumes)}
-	c.add(q.checkLabels(stack, spec.Labels))
+	labels := spec.Labels
+	if q.backupsChecked {
+		labels = protection.Without(spec).Labels
+	}
+	c.add(q.checkLabels(stack, labels))
 	c.add(q.checkLabels(stack, cs.Labels))
 	c.networks(task.Networks)
 	c.routes()
@@ -56,7 +61,7 @@ func (q *request) checkSpec(spec *swarm.ServiceSpec, stack string) error {
 
 // checkStored is checkSpec for a spec that is deployed already, and must not be written to.
 func (q *request) checkStored(stored *swarm.ServiceSpec, stack string) error {
-	spec := *stored
+	spec := *protection.Without(stored) // Backups give whoever controls the service nothing more.
 	spec.TaskTemplate.Networks = slices.Clone(spec.TaskTemplate.Networks)
 	if err := q.checkSpec(&spec, stack); err != nil {
 		return fmt.Errorf("service %s as it is deployed: %w", spec.Name, err)

@@ -20,7 +20,7 @@ import (
 var silenceTable = output.Table[alert.Silence]{
 	Header: []string{"ID", "OBJECT", "KIND", "ENDS", "AUTHOR"},
 	Row: func(s alert.Silence) []string {
-		return []string{s.ID, cmp.Or(s.Object, "all"), cmp.Or(s.Kind, "all"), printable.Time(s.Until), s.Author}
+		return []string{s.ID, cmp.Or(s.Object, s.Stack, "all"), cmp.Or(s.Kind, "all"), printable.Time(s.Until), s.Author}
 	},
 }
 

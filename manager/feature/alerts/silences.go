@@ -17,8 +17,10 @@ import (
 const (
 	silences store.Collection[alert.Silence] = "alert-silences" // by ID
 
-	maxSilences = 200
-	maxSilence  = 366 * day
+	// Admins and each stack have a limit of their own, so that no deployer uses up that of others.
+	maxSilences        = 200
+	maxSilencesOfStack = 20
+	maxSilence         = 366 * day
 )
 
 // inForce skips a silence that does not decode: alerts then fire.
@@ -35,6 +37,9 @@ func inForce(tx store.ReadTx, now time.Time) []alert.Silence {
 
 func silenced(a alert.Alert, by []alert.Silence) bool {
 	return slices.ContainsFunc(by, func(s alert.Silence) bool {
+		if s.Stack != "" && s.Stack != a.Stack {
+			return false
+		}
 		return (s.Kind == "" || s.Kind == a.Kind) && slices.Contains([]string{"", a.Object, a.Stack}, s.Object)
 	})
 }
@@ -44,12 +49,21 @@ func (s server) listSilences(context.Context, feature.Request) (list []alert.Sil
 	return list, err
 }
 
-// addSilence replaces one for the same object and kind, and deletes those that have ended.
+// silenceID differs by stack, so a deployer's silence never replaces an admin's.
+func silenceID(r alert.SilenceRequest) string {
+	subject := r.Kind + "/" + r.Object
+	if r.Stack != "" {
+		subject = fmt.Sprintf("%q/%s", r.Stack, subject)
+	}
+	return fmt.Sprintf("%.6x", sha256.Sum256([]byte(subject)))
+}
+
+// addSilence replaces one for the same object, kind and stack, and deletes those that have ended.
 func (s server) addSilence(ctx context.Context, req feature.Request, r alert.SilenceRequest) (alert.Silence, error) {
 	switch {
 	case r.For <= 0 || r.For > maxSilence:
 		return alert.Silence{}, errkind.Invalid("a silence of %v: want more than none, and at most a year", r.For)
-	case len(r.Object) > maxMessage:
+	case len(r.Object)+len(r.Stack) > maxMessage:
 		return alert.Silence{}, errkind.Invalid("object %.100q: want at most %d bytes", r.Object, maxMessage)
 	case r.Kind != "":
 		if err := checkKind(r.Kind); err != nil {
@@ -57,16 +71,27 @@ func (s server) addSilence(ctx context.Context, req feature.Request, r alert.Sil
 		}
 	}
 	now := time.Now().UTC()
-	added := alert.Silence{ID: fmt.Sprintf("%.6x", sha256.Sum256([]byte(r.Kind+"/"+r.Object))), Object: r.Object, Kind: r.Kind, Until: now.Add(r.For), Author: req.Author.String()}
+	added := alert.Silence{ID: silenceID(r), Object: r.Object, Kind: r.Kind, Stack: r.Stack, Until: now.Add(r.For), Author: req.Author.String()}
 	_, err := s.Store.Update(ctx, func(tx store.WriteTx) error {
 		if level := tx.Cluster().GetFeatureLevel(); level < api.LevelGates {
 			return api.LevelTooLow("a silence needs feature level %d, the cluster has %d", api.LevelGates, level)
 		}
+		// An older leader would apply the silence beyond its stack.
+		if level := tx.Cluster().GetFeatureLevel(); r.Stack != "" && level < api.LevelRollouts {
+			return api.LevelTooLow("a deployer's silence needs feature level %d, the cluster has %d", api.LevelRollouts, level)
+		}
 		kept := map[string]bool{added.ID: true}
+		others := 0
 		for _, other := range inForce(tx, now) {
 			kept[other.ID] = true
+			if other.Stack == r.Stack && other.ID != added.ID {
+				others++
+			}
 		}
-		if len(kept) > maxSilences {
+		if r.Stack != "" && others >= maxSilencesOfStack {
+			return errkind.Conflict("stack %s has %d silences, which is the limit: remove one", r.Stack, maxSilencesOfStack)
+		}
+		if others >= maxSilences {
 			return errkind.Conflict("the cluster has %d silences, which is the limit: remove one", maxSilences)
 		}
 		for _, id := range silences.Names(tx, "") {

@@ -242,6 +242,7 @@ func (s *server) stored(_ context.Context, r feature.Request) (any, error) {
 			out.Return = returnOfAbort(tx, r.Query.Get("abort"))
 		}
 		out.Digest = checked(current, req)
+		out.KeepsPolicies = keepsUnmentionedPolicies(tx)
 	})
 	if req != nil {
 		out.Target = &req.Project

@@ -1,0 +1,193 @@
+package access
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/backup"
+	"skein/manager/api/endpoint"
+	"skein/manager/api/project"
+	"skein/manager/api/protection"
+	"skein/manager/api/volume"
+)
+
+// runBackups allows a deployer to start the backups that the stack's services already have.
+func runBackups(q *request) error {
+	if err := q.needDeployer("start a backup"); err != nil {
+		return err
+	}
+	return withBody(q, func(sel *backup.Selection) error {
+		if sel.All {
+			return q.denied("back up the whole cluster: that needs the role admin. Name a volume, or use --stack")
+		}
+		if sel.Stack != "" {
+			if err := q.needRole(api.UserDeploy, sel.Stack, "stack "+sel.Stack); err != nil {
+				return err
+			}
+		}
+		statuses, err := readFromLeader(q.ctx, q.Features, endpoint.GetBackupStatus, "")
+		if err != nil {
+			return err
+		}
+		for _, name := range sel.Volumes {
+			own := func(s backup.Status) bool { return s.Name == name && q.user.MayDeploy(s.Stack) }
+			if !slices.ContainsFunc(statuses, own) {
+				return q.denied(`back up volume %.200q: no stack that the user deploys has backups of it. See "skein backup status"`, name)
+			}
+		}
+		return nil
+	})
+}
+
+// checkBackups wants a grant for each backup setting that a change adds, and for each that it takes away. decision is what the leader
+// will make of the new specs; the zero value leaves them as they are. Standby settings never need a grant.
+func (q *request) checkBackups(change protection.Change, decision protection.Decision) error {
+	before := backupPolicies(change.Before)
+	remaining := slices.Clone(change.Untouched)
+	for _, spec := range change.After {
+		remaining = append(remaining, decision.ApplyTo(spec))
+	}
+	after := backupPolicies(remaining)
+
+	var refusals []error
+	for _, setting := range before.lacks(after) {
+		if err := q.needGrant("label", setting); err != nil {
+			refusals = append(refusals, fmt.Errorf("this would add a backup setting: %w", err))
+		}
+	}
+	for _, setting := range after.lacks(before) {
+		if err := q.needGrant("label", setting); err != nil {
+			refusals = append(refusals, fmt.Errorf("this would remove a backup setting: %w", err))
+		}
+	}
+	if refusals != nil {
+		return errors.Join(refusals[:min(len(refusals), maxRefusals)]...)
+	}
+	q.backupsChecked = true
+	return nil
+}
+
+// policiesByVolume has the labels of backup policies by volume, and then by the service that carries them.
+type policiesByVolume map[string]map[string]map[string]string
+
+func backupPolicies(specs []*swarm.ServiceSpec) policiesByVolume {
+	policies := policiesByVolume{}
+	for _, spec := range specs {
+		for label, value := range spec.Labels {
+			name, key, ok := volume.SplitLabel(label, backup.Label)
+			if !ok || key == volume.KeyEnabled {
+				continue
+			}
+			if policies[name] == nil {
+				policies[name] = map[string]map[string]string{}
+			}
+			if policies[name][spec.Name] == nil {
+				policies[name][spec.Name] = map[string]string{}
+			}
+			policies[name][spec.Name][label] = value
+		}
+	}
+	return policies
+}
+
+// lacks returns the settings of other policies that these do not have, as LABEL=VALUE.
+func (p policiesByVolume) lacks(other policiesByVolume) []string {
+	var settings []string
+	for name, carriers := range other {
+		for service, labels := range carriers {
+			own, sameCarrier := p[name][service]
+			// A policy may go to another service only as a whole: without its "keep", it would delete backups sooner.
+			if !sameCarrier && p.hasExactly(name, labels) {
+				continue
+			}
+			for label, value := range labels {
+				if have, ok := own[label]; !ok || have != value {
+					settings = append(settings, label+"="+value)
+				}
+			}
+		}
+	}
+	slices.Sort(settings)
+	return slices.Compact(settings)
+}
+
+func (p policiesByVolume) hasExactly(volumeName string, policy map[string]string) bool {
+	for _, labels := range p[volumeName] {
+		if maps.Equal(labels, policy) {
+			return true
+		}
+	}
+	return false
+}
+
+func (q *request) checkBackupsOfProject(stored project.Stored, p *project.Project) error {
+	var specs []swarm.ServiceSpec
+	for _, s := range p.Services {
+		specs = append(specs, s.Spec)
+	}
+	change := changeOfStack(stored, specs)
+	if p.Prune {
+		change.Untouched = nil
+	}
+	switch {
+	case p == stored.Target:
+		return q.checkBackups(change, decideRollback(stored, change))
+	case stored.KeepsPolicies:
+		return q.checkBackups(change, protection.Deploy(change))
+	}
+	return q.checkBackups(change, protection.Decision{})
+}
+
+// checkBackupsOfReturn is for the specs that come back when a deploy fails or is cancelled, or a canary is aborted.
+func (q *request) checkBackupsOfReturn(stored project.Stored, specs []swarm.ServiceSpec) error {
+	change := changeOfStack(stored, specs)
+	return q.checkBackups(change, decideRollback(stored, change))
+}
+
+func (q *request) checkBackupsOfServiceRollback(stack string, current, earlier *swarm.ServiceSpec) error {
+	change := replacement(current, earlier)
+	// The leader is asked only if its rules matter. A cluster without deploys could not answer.
+	if q.checkBackups(change, protection.Decision{}) == nil {
+		return nil
+	}
+	stored, err := q.storedStack(stack, "")
+	if err != nil {
+		return err
+	}
+	return q.checkBackups(change, decideRollback(stored, change))
+}
+
+func decideRollback(stored project.Stored, change protection.Change) protection.Decision {
+	if !stored.KeepsPolicies {
+		return protection.Decision{}
+	}
+	// The history only lengthens the retention of backups that come back, and those need their grants anyway.
+	noHistory := func(func(*swarm.ServiceSpec) bool) {}
+	return protection.RollBack(change, noHistory)
+}
+
+func replacement(current, next *swarm.ServiceSpec) protection.Change {
+	return protection.Change{Before: []*swarm.ServiceSpec{current}, After: []*swarm.ServiceSpec{next}}
+}
+
+// changeOfStack describes the writing of some specs, which leaves the stack's other services as they are.
+func changeOfStack(stored project.Stored, specs []swarm.ServiceSpec) protection.Change {
+	var change protection.Change
+	written := map[string]bool{}
+	for _, spec := range specs {
+		change.After = append(change.After, &spec)
+		written[spec.Name] = true
+	}
+	for _, spec := range stored.Specs {
+		change.Before = append(change.Before, &spec)
+		if !written[spec.Name] {
+			change.Untouched = append(change.Untouched, &spec)
+		}
+	}
+	return change
+}
