@@ -16,7 +16,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
-	"skein/manager/api"
 	"skein/manager/api/endpoint"
 	"skein/manager/api/printable"
 	"skein/manager/api/project"
@@ -139,56 +138,8 @@ func moveAway(c daemon.Client, cmd *cobra.Command, node string) error {
 // containersGone bounds the wait for nodes to remove the containers of tasks that have ended.
 const containersGone = time.Minute
 
-// ExtendStackRemove has Docker's stack rm name the volumes that stay, and gives it --volumes.
-func ExtendStackRemove(c daemon.Client, cmd *cobra.Command) {
-	remove := cmd.RunE
-	deletes := cmd.Flags().BoolP("volumes", "v", false, "Delete the stack's volumes too, on all nodes")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		docker, err := c.Docker(cmd)
-		if err != nil {
-			return err
-		}
-		var doomed []volume.Request
-		var running []string // stacks
-		for _, stack := range args {
-			services, err := docker.Client().ServiceList(cmd.Context(), client.ServiceListOptions{Filters: client.Filters{}.Add("label", api.StackLabel+"="+stack)})
-			if err != nil {
-				return err
-			}
-			var own []string
-			for _, s := range services.Items {
-				own = append(own, s.Spec.Name)
-			}
-			more, err := announce(c, cmd, stack, own, *deletes)
-			if err != nil && *deletes {
-				return err
-			}
-			doomed = append(doomed, more...)
-			if own != nil || more == nil {
-				running = append(running, stack)
-			}
-		}
-		if *deletes {
-			_ = cmd.Flags().Set("detach", "false") // it has the flag
-		}
-		if running != nil {
-			if err := remove(cmd, running); err != nil {
-				return err
-			}
-		}
-		var errs []error
-		for _, r := range doomed {
-			errs = append(errs, removeWhenFree(c, cmd, r))
-		}
-		return errors.Join(errs...)
-	}
-}
-
 // announce says what becomes of the data of a stack, and returns the copies to delete.
 func announce(c daemon.Client, cmd *cobra.Command, stack string, services []string, deletes bool) (doomed []volume.Request, _ error) {
-	if stack == "" {
-		return nil, nil
-	}
 	query := url.Values{"stack": {stack}}
 	if deletes {
 		query.Set("measure", "1")

@@ -42,6 +42,7 @@ func New(env feature.Env, cfg control.Config, source answers.Source) feature.Fea
 			endpoint.Bind(endpoint.TakeTurn, s.turn),
 			endpoint.BindBody(endpoint.LockStack, s.lock),
 			endpoint.Bind(endpoint.UnlockStack, s.unlock),
+			endpoint.Bind(endpoint.RemoveStack, s.removeStack),
 			endpoint.Bind(endpoint.ListDeploys, s.list),
 			endpoint.Bind(endpoint.GetDeploy, s.get),
 			endpoint.Bind(endpoint.CancelDeploy, s.cancel),

@@ -48,7 +48,7 @@ func (p *planner) setContent(ctx context.Context, id string, f func(store.WriteT
 
 func (p *planner) note(kind, name, action string, fields []project.Field) {
 	p.plan.Changes = append(p.plan.Changes, project.Change{Kind: kind, Name: name, Action: action, Fields: fields})
-	p.rec.log("%s %s %s", verbs[action], kind, name)
+	p.rec.logRoutine("%s %s %s", verbs[action], kind, name)
 }
 
 func (p *planner) foreign(kind, name string) error {

@@ -155,7 +155,7 @@ func (p *pass) undo(st *step, was service) {
 		if have != nil {
 			orchestrator.NoteRollback(p.tx, have, rec, 0)
 		}
-		p.log("Rolling back service %s", st.Name)
+		p.logRoutine("Rolling back service %s", st.Name)
 	}
 	st.State, st.Written, st.Most = project.RollingBack, p.now, 0
 }

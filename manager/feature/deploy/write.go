@@ -23,10 +23,15 @@ var verbs = map[string]string{project.Create: "Creating", project.Update: "Updat
 
 func (r *record) logStep(st *step, serviceID string) {
 	if st.Action == project.Update {
-		r.log("Updating service %s (id: %s)", st.Name, serviceID)
+		r.logRoutine("Updating service %s (id: %s)", st.Name, serviceID)
 	} else {
-		r.log("%s service %s", verbs[st.Action], st.Name)
+		r.logRoutine("%s service %s", verbs[st.Action], st.Name)
 	}
+}
+
+func (r *record) logRoutine(format string, args ...any) {
+	r.log(format, args...)
+	r.Events[len(r.Events)-1].Routine = true
 }
 
 // write carries a step out, in the cluster or in its copy.

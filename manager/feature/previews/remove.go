@@ -3,14 +3,12 @@ package previews
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/containerd/errdefs"
-	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api"
 	"skein/manager/api/preview"
@@ -27,39 +25,30 @@ import (
 // maxWait is how long a client waits for a removal.
 const maxWait = 2 * time.Minute
 
-const (
-	kindService = "service"
-	kindImage   = "image"
-)
+const kindImage = "image"
 
 // object is something that a preview has made.
 type object struct {
 	kind, name string
-	id         string // of a volume: its node
+	node       string // of a volume
 	keptFor    string // a service that mounts the volume. Its node sees only those that run
 }
 
-// objectsOf lists what would go with a preview, in the order of removal. Data must have both its name and its label.
+// stackRemoval takes only data that has both the preview's name and its label.
+func stackRemoval(stack string) deploy.Removal {
+	return deploy.Removal{Stack: stack, Author: "skein", Owns: preview.Preview{Stack: stack}.Owns}
+}
+
+// objectsOf lists what would go with a preview: all that goes with any stack, and then its volumes and images.
 func objectsOf(tx store.ReadTx, stack string) (list []object) {
 	p := preview.Preview{Stack: stack}
-	for _, svc := range servicesByStack(tx)[stack] {
-		list = append(list, object{kind: kindService, name: svc.Name, id: svc.Id})
-	}
-	for _, n := range tx.Networks() {
-		if p.Owns(n.Name) && n.Labels[api.StackLabel] == stack {
-			list = append(list, object{kind: preview.Network, name: n.Name, id: n.Id})
-		}
-	}
-	for _, d := range slices.Concat(tx.Dependencies(store.KindSecret), tx.Dependencies(store.KindConfig)) {
-		var has swarm.Annotations
-		if p.Owns(d.Name) && json.Unmarshal(d.SpecJson, &has) == nil && has.Labels[api.StackLabel] == stack {
-			list = append(list, object{kind: d.Kind, name: d.Name, id: d.Id})
-		}
+	for _, o := range stackRemoval(stack).Objects(tx) {
+		list = append(list, object{kind: o.Kind, name: o.Name})
 	}
 	catalog := volumes.Open(tx, nil)
 	for _, cp := range catalog.All() {
 		if p.Owns(cp.Name) && cp.Stack == stack {
-			o := object{kind: preview.Volume, name: cp.Name, id: cp.Node}
+			o := object{kind: preview.Volume, name: cp.Name, node: cp.Node}
 			if users := catalog.Users(cp); len(users) > 0 {
 				o.keptFor = users[0].Name
 			}
@@ -119,12 +108,7 @@ func (s Previews) remove(ctx context.Context, stack string) error {
 		if _, err := s.Store.Update(ctx, func(tx store.WriteTx) error { left = closeRecord(tx, stack); return nil }); err != nil || left == nil {
 			return err
 		}
-		var problem string
-		for _, o := range left {
-			if err := s.removeObject(ctx, o); err != nil && !errdefs.IsNotFound(err) {
-				problem = cmp.Or(problem, fmt.Sprintf("%s %s: %.500v", o.kind, o.name, err))
-			}
-		}
+		problem := s.removeOnce(ctx, stack, left)
 		_, err := s.Store.Update(ctx, func(tx store.WriteTx) error {
 			if rec := records.Get(tx, stack).Value; rec.Problem != problem {
 				rec.Problem = problem
@@ -151,24 +135,35 @@ func closeRecord(tx store.WriteTx, stack string) []object {
 	return left
 }
 
-func (s Previews) removeObject(ctx context.Context, o object) (err error) {
+// removeOnce tries to remove what is left of a preview, and returns the first problem.
+func (s Previews) removeOnce(ctx context.Context, stack string, left []object) (problem string) {
+	outcome, err := stackRemoval(stack).Run(ctx, s.Env)
+	if err != nil {
+		return fmt.Sprintf("%.500v", err)
+	}
+	for _, o := range outcome.Left {
+		problem = cmp.Or(problem, fmt.Sprintf("%s %s: %.500s", o.Kind, o.Name, o.Problem))
+	}
+	for _, o := range left {
+		if err := s.removeVolumeOrImage(ctx, o); err != nil && !errdefs.IsNotFound(err) {
+			problem = cmp.Or(problem, fmt.Sprintf("%s %s: %.500v", o.kind, o.name, err))
+		}
+	}
+	return problem
+}
+
+func (s Previews) removeVolumeOrImage(ctx context.Context, o object) (err error) {
 	if o.keptFor != "" {
 		return errkind.Conflict("service %s mounts it", o.keptFor)
 	}
 	switch o.kind {
-	case kindService:
-		_, err = s.Control.RemoveService(ctx, &api.RemoveRequest{Ref: o.id})
-	case preview.Network:
-		_, err = s.Control.RemoveNetwork(ctx, &api.RemoveRequest{Ref: o.id})
 	case preview.Volume:
-		_, err = s.RemoveVolume(ctx, volume.Request{Name: o.name, Node: o.id})
+		_, err = s.RemoveVolume(ctx, volume.Request{Name: o.name, Node: o.node})
 	case kindImage:
 		_, err = s.Store.Update(ctx, func(tx store.WriteTx) error {
 			tx.Add(&api.Change{Kind: &api.Change_DeleteImageName{DeleteImageName: o.name}})
 			return nil
 		})
-	default:
-		_, err = s.Control.RemoveDependency(ctx, &api.DependencyRequest{Kind: o.kind, Ref: o.id})
 	}
 	return err
 }

@@ -1,0 +1,195 @@
+package volumes
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/containerd/errdefs"
+	"github.com/moby/moby/api/types/network"
+	"github.com/moby/moby/api/types/swarm"
+	"github.com/spf13/cobra"
+
+	"skein/cmd/cli/daemon"
+	"skein/manager/api"
+	"skein/manager/api/endpoint"
+	"skein/manager/api/printable"
+	"skein/manager/api/project"
+	"skein/manager/api/volume"
+	"skein/runtime/backoff"
+)
+
+// ExtendStackRemove has the managers carry out Docker's stack rm, names the volumes that stay, and adds --volumes.
+func ExtendStackRemove(c daemon.Client, cmd *cobra.Command) {
+	oneByOne := cmd.RunE
+	withVolumes := cmd.Flags().BoolP("volumes", "v", false, "Delete the stack's volumes too, on all nodes")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		for _, name := range args {
+			if strings.Trim(name, " \t\r\n\"'") == "" {
+				return fmt.Errorf("invalid stack name: %q", name)
+			}
+		}
+		if *withVolumes {
+			_ = cmd.Flags().Set("detach", "false") // it has the flag
+		}
+		// All stacks are looked at first. A volume that two of them share then stays, whatever their order.
+		var removals []*stackRemoval
+		for _, name := range args {
+			removal := &stackRemoval{Client: c, cmd: cmd, stack: name, oneByOne: oneByOne}
+			if err := removal.checkLock(); err != nil {
+				return err
+			}
+			removals = append(removals, removal)
+		}
+		for _, removal := range removals {
+			if err := removal.announceVolumes(*withVolumes); err != nil {
+				return err
+			}
+		}
+		var errs []error
+		for _, removal := range removals {
+			errs = append(errs, removal.removeObjects())
+		}
+		if err := errors.Join(errs...); err != nil {
+			return err
+		}
+		for _, removal := range removals {
+			for _, r := range removal.doomed {
+				errs = append(errs, removeWhenFree(c, cmd, r))
+			}
+		}
+		return errors.Join(errs...)
+	}
+}
+
+type stackRemoval struct {
+	daemon.Client
+	cmd   *cobra.Command
+	stack string
+	// oneByOne is Docker's stack rm, for managers that lack the route.
+	oneByOne func(*cobra.Command, []string) error
+	doomed   []volume.Request
+}
+
+func (r *stackRemoval) path() string { return "/skein/stacks/" + url.PathEscape(r.stack) }
+
+// listOwn reads the objects at a path that have the stack's label.
+func (r *stackRemoval) listOwn(path string, into any) error {
+	filters, _ := json.Marshal(map[string]map[string]bool{"label": {api.StackLabel + "=" + r.stack: true}}) // It has only texts and flags.
+	return r.Get(r.cmd, path+"?filters="+url.QueryEscape(string(filters)), into)
+}
+
+// lacksRoute reports whether an error may be that of an older daemon or leader. Those keep unknown routes to admins.
+func lacksRoute(err error) bool {
+	return errdefs.IsNotFound(err) || errdefs.IsNotImplemented(err) || errdefs.IsFailedPrecondition(err) ||
+		errdefs.IsInvalidArgument(err) || errdefs.IsPermissionDenied(err)
+}
+
+// checkLock refuses before a volume is announced as deleted. With older managers it is the only check.
+func (r *stackRemoval) checkLock() error {
+	var state project.Stack
+	if err := r.Get(r.cmd, r.path(), &state); err != nil && !lacksRoute(err) {
+		return err
+	}
+	if state.Lock != nil {
+		return errors.New(state.Lock.AgainstRemoval(r.stack))
+	}
+	return nil
+}
+
+func (r *stackRemoval) announceVolumes(deletes bool) error {
+	var services []swarm.Service
+	err := r.listOwn("/services", &services)
+	if err != nil {
+		return err
+	}
+	var names []string
+	for _, s := range services {
+		names = append(names, s.Spec.Name)
+	}
+	r.doomed, err = announce(r.Client, r.cmd, r.stack, names, deletes)
+	if !deletes {
+		return nil // The volumes stay, whether or not they could be listed.
+	}
+	return err
+}
+
+// removeObjects prints the lines of Docker's stack rm.
+func (r *stackRemoval) removeObjects() error {
+	var outcome endpoint.StackRemoval
+	err := r.Ask(r.cmd, http.MethodDelete, r.path(), nil, &outcome)
+	if lacksRoute(err) {
+		return r.oneByOne(r.cmd, []string{r.stack})
+	}
+	if err != nil {
+		return err
+	}
+	err = r.removeLocalNetworks(&outcome)
+	for _, o := range outcome.Removed {
+		fmt.Fprintln(r.cmd.OutOrStdout(), printable.Line("Removing "+o.Kind+" "+o.Name))
+	}
+	for _, o := range outcome.Left {
+		fmt.Fprintln(r.cmd.ErrOrStderr(), printable.Line("Failed to remove "+o.Kind+" "+o.Name+": "+o.Problem))
+	}
+	switch detach, _ := r.cmd.Flags().GetBool("detach"); {
+	case err != nil:
+		return err
+	case len(outcome.Left) > 0:
+		return errors.New("failed to remove some resources from stack: " + r.stack)
+	case len(outcome.Removed) == 0 && len(r.doomed) == 0:
+		fmt.Fprintln(r.cmd.ErrOrStderr(), "Nothing found in stack:", r.stack)
+	case !detach:
+		return r.awaitTasks(outcome.Removed)
+	}
+	return nil
+}
+
+// removeLocalNetworks takes the stack's networks that only the asked node has, as Docker does. The managers do not know them.
+func (r *stackRemoval) removeLocalNetworks(outcome *endpoint.StackRemoval) error {
+	var networks []network.Summary
+	if err := r.listOwn("/networks", &networks); err != nil {
+		return err
+	}
+	for _, n := range networks {
+		if n.Scope == "swarm" {
+			continue
+		}
+		o := endpoint.StackObject{Kind: "network", Name: n.Name, ID: n.ID}
+		if err := r.Ask(r.cmd, http.MethodDelete, "/networks/"+n.ID, nil, nil); err != nil {
+			o.Problem = err.Error()
+			outcome.Left = append(outcome.Left, o)
+		} else {
+			outcome.Removed = append(outcome.Removed, o)
+		}
+	}
+	return nil
+}
+
+// awaitTasks returns when the tasks of the removed services have ended. It does not wait for nodes that are down.
+func (r *stackRemoval) awaitTasks(removed []endpoint.StackObject) error {
+	const poll = 250 * time.Millisecond // Docker's API has no events of tasks.
+	for {
+		var tasks []swarm.Task
+		var nodes []swarm.Node
+		beingRemoved := "/tasks?filters=" + url.QueryEscape(`{"desired-state":{"remove":true}}`)
+		if err := errors.Join(r.Get(r.cmd, beingRemoved, &tasks), r.Get(r.cmd, "/nodes", &nodes)); err != nil {
+			return fmt.Errorf("failed to wait on tasks of stack: %s: %w", r.stack, err)
+		}
+		stillRuns := func(t swarm.Task) bool {
+			own := slices.ContainsFunc(removed, func(o endpoint.StackObject) bool { return o.ID == t.ServiceID })
+			nodeIsUp := slices.ContainsFunc(nodes, func(n swarm.Node) bool { return n.ID == t.NodeID && n.Status.State == swarm.NodeStateReady })
+			return own && nodeIsUp && (t.Status.State == swarm.TaskStateRunning || t.Status.State == swarm.TaskStateStarting)
+		}
+		if !slices.ContainsFunc(tasks, stillRuns) {
+			return nil
+		}
+		if err := backoff.Sleep(r.cmd.Context(), poll); err != nil {
+			return err
+		}
+	}
+}

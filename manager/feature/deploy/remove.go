@@ -1,0 +1,157 @@
+package deploy
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"slices"
+
+	"github.com/containerd/errdefs"
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/endpoint"
+	"skein/manager/api/project"
+	"skein/manager/feature"
+	"skein/manager/store"
+	"skein/manager/store/versions"
+	"skein/runtime/errkind"
+)
+
+// Removal removes the services, secrets, configs and networks of a stack. Its volumes and its record stay, so the next deploy finds the
+// data together with the variables that open it.
+type Removal struct {
+	Stack  string
+	Author string
+	// Owns, if set, must also accept the name of a secret, config or network. Otherwise the stack's label is enough.
+	Owns func(name string) bool
+}
+
+func (s *server) removeStack(ctx context.Context, r feature.Request) (endpoint.StackRemoval, error) {
+	return Removal{Stack: r.Ref, Author: r.Author.String()}.Run(ctx, s.Env)
+}
+
+// Objects lists what the stack has, in the order of removal.
+func (r Removal) Objects(tx store.ReadTx) []endpoint.StackObject {
+	if r.Stack == "" {
+		return nil // Everything that is in no stack would match.
+	}
+	var list []endpoint.StackObject
+	for _, svc := range servicesOf(tx, r.Stack) {
+		list = append(list, endpoint.StackObject{Kind: kindService, Name: svc.Name, ID: svc.Id})
+	}
+	slices.SortFunc(list, func(a, b endpoint.StackObject) int { return cmp.Compare(a.Name, b.Name) })
+	belongs := func(name string, labels map[string]string) bool {
+		return labels[api.StackLabel] == r.Stack && (r.Owns == nil || r.Owns(name))
+	}
+	for _, d := range slices.Concat(tx.Dependencies(store.KindSecret), tx.Dependencies(store.KindConfig)) {
+		var spec swarm.Annotations
+		if json.Unmarshal(d.SpecJson, &spec) == nil && belongs(d.Name, spec.Labels) {
+			list = append(list, endpoint.StackObject{Kind: d.Kind, Name: d.Name, ID: d.Id})
+		}
+	}
+	for _, n := range tx.Networks() {
+		if belongs(n.Name, n.Labels) {
+			list = append(list, endpoint.StackObject{Kind: kindNetwork, Name: n.Name, ID: n.Id})
+		}
+	}
+	return list
+}
+
+// Run removes all that can be removed, unless the stack is locked. It keeps no state, so it can be repeated at any time.
+func (r Removal) Run(ctx context.Context, env feature.Env) (endpoint.StackRemoval, error) {
+	var outcome endpoint.StackRemoval
+	for range maxAttempts {
+		var steps []removalStep
+		var locked error
+		undecodable := env.Store.View(func(tx store.ReadTx) {
+			locked = lockAgainstRemoval(tx, r.Stack)
+			steps = r.steps(tx)
+		})
+		if err := cmp.Or(undecodable, locked); err != nil {
+			return outcome, err
+		}
+		var txns []*api.Txn
+		for _, step := range steps {
+			txns = append(txns, &api.Txn{Changes: step.changes})
+		}
+		_, refusals, err := env.Store.Batch(ctx, txns)
+		if err != nil {
+			return outcome, err
+		}
+		outcome.Left = nil
+		for i, step := range steps {
+			for _, o := range step.objects {
+				if refusals[i] == nil {
+					env.Log.Info(o.Kind+" removed", "name", o.Name, "stack", r.Stack, "author", r.Author)
+					outcome.Removed = append(outcome.Removed, o)
+				} else if !errdefs.IsNotFound(refusals[i]) {
+					o.Problem = refusals[i].Error()
+					outcome.Left = append(outcome.Left, o)
+				}
+			}
+		}
+		// The first step is refused if a deploy, a lock or another removal has come in between.
+		if !errdefs.IsConflict(refusals[0]) && !errdefs.IsNotFound(refusals[0]) {
+			return outcome, refusals[0]
+		}
+	}
+	return outcome, errkind.Conflict("stack %s kept changing while it was being removed: try again", r.Stack)
+}
+
+func lockAgainstRemoval(tx store.ReadTx, name string) error {
+	if lock := stacks.Get(tx, name).Value.Lock; lock != nil {
+		return errkind.Conflict("%s", lock.AgainstRemoval(name))
+	}
+	return nil
+}
+
+// removalStep is one transaction of a removal.
+type removalStep struct {
+	objects []endpoint.StackObject
+	changes []*api.Change
+}
+
+// steps begins with one for all services. Each other object has its own, so that one which others use keeps no other from going.
+func (r Removal) steps(tx store.ReadTx) []removalStep {
+	unchanged := ExpectNone(tx, r.Stack)
+	steps := []removalStep{{changes: append(r.endDeploy(tx), unchanged)}}
+	for _, o := range r.Objects(tx) {
+		if o.Kind != kindService {
+			steps = append(steps, removalStep{changes: []*api.Change{unchanged}})
+		}
+		last := &steps[len(steps)-1]
+		last.objects = append(last.objects, o)
+		last.changes = append(last.changes, deletionOf(tx, o)...)
+	}
+	return steps
+}
+
+// endDeploy ends a deploy in progress, whose next step or rollback would create services again.
+func (r Removal) endDeploy(tx store.ReadTx) []*api.Change {
+	writes := &collector{ReadTx: tx}
+	undecodable := store.Try(func() {
+		if last := loadLatest(tx, r.Stack); last != nil && !last.State.Done() {
+			last.end(writes, project.Failed, &project.Cause{Message: "the stack was removed by " + r.Author})
+			last.save(writes)
+		}
+	})
+	if undecodable != nil {
+		return nil // Such a deploy takes no further step either.
+	}
+	return writes.changes
+}
+
+func deletionOf(tx store.ReadTx, o endpoint.StackObject) []*api.Change {
+	writes := &collector{ReadTx: tx}
+	switch o.Kind {
+	case kindService:
+		writes.Add(&api.Change{Kind: &api.Change_DeleteService{DeleteService: o.ID}})
+	case kindNetwork:
+		writes.Add(&api.Change{Kind: &api.Change_DeleteNetwork{DeleteNetwork: o.ID}})
+	default:
+		versions.Forget(writes, tx.Dependency(o.ID))
+		writes.Add(&api.Change{Kind: &api.Change_DeleteDependency{DeleteDependency: &api.DependencyRef{Kind: o.Kind, Id: o.ID}}})
+	}
+	return writes.changes
+}
