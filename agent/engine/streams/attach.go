@@ -115,8 +115,11 @@ func (ss *Service) awaitCreated(ctx context.Context, c *containers.Entry, st *ru
 	a := &attacher{created: make(chan struct{}), attached: make(chan struct{})}
 	st.Attached = sync.OnceFunc(func() { close(a.attached) })
 	_, _, removed, _ := c.Watch()
+	before := c.Attempts()
 	ss.mu.Lock()
 	ss.waiting[c] = append(ss.waiting[c], a)
+	close(ss.arrived)
+	ss.arrived = make(chan struct{})
 	ss.mu.Unlock()
 	defer func() {
 		ss.mu.Lock()
@@ -129,7 +132,6 @@ func (ss *Service) awaitCreated(ctx context.Context, c *containers.Entry, st *ru
 	if removed {
 		return false, errGone
 	}
-	before := c.Attempts()
 	registered()
 	for {
 		r, _, removed, changed := c.Watch()
@@ -155,6 +157,27 @@ func (ss *Service) awaitCreated(ctx context.Context, c *containers.Entry, st *ru
 // attacher waits for a container to be created, and start waits for it to be attached.
 type attacher struct {
 	created, attached chan struct{}
+}
+
+// AwaitAttach returns when a client waits for the container's next start.
+func (ss *Service) AwaitAttach(ctx context.Context, ref string) error {
+	c, err := ss.cfg.Containers.Find(ref)
+	if err != nil {
+		return err
+	}
+	for {
+		ss.mu.Lock()
+		clients, arrived := len(ss.waiting[c]), ss.arrived
+		ss.mu.Unlock()
+		if clients > 0 {
+			return nil
+		}
+		select {
+		case <-arrived:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
 }
 
 // attachWait bounds how long a start waits for a client that asked to attach first.

@@ -24,9 +24,10 @@ type Service struct {
 
 	mu      sync.Mutex
 	waiting map[*containers.Entry][]*attacher // clients that wait for a container's next start
+	arrived chan struct{}                     // closed and replaced when a client begins to wait
 }
 
 // New returns the Service of one engine.
 func New(cfg Config) *Service {
-	return &Service{cfg: cfg, waiting: map[*containers.Entry][]*attacher{}}
+	return &Service{cfg: cfg, waiting: map[*containers.Entry][]*attacher{}, arrived: make(chan struct{})}
 }

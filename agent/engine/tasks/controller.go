@@ -141,6 +141,9 @@ func (t *controller) Start(ctx context.Context) error {
 		if err := t.awaitClusterVolumes(ctx, r.HostConfig); err != nil {
 			return err
 		}
+		if err := t.awaitConsole(ctx, r.ID); err != nil {
+			return err
+		}
 	}
 	if !r.State.Active() && !t.onHost() {
 		if err := t.Engine.HostPortsFree(t.hostPorts()); err != nil {

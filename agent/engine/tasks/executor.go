@@ -37,6 +37,8 @@ type Engine interface {
 	CreateTask(name string, req container.CreateRequest, img image.Image, given Given) error
 	// HostPortsFree returns an error that names who has one of the ports in mode host.
 	HostPortsFree(ports []overlay.HostPort) error
+	// AwaitAttach returns when a client waits for the container's start.
+	AwaitAttach(ctx context.Context, id string) error
 	ContainerStart(ctx context.Context, id string) error
 	ContainerKill(ctx context.Context, id, signal string) error
 	ContainerStop(ctx context.Context, id string, o dockerapi.StopOptions) error

@@ -16,6 +16,7 @@ import (
 	"skein/agent/engine/generic"
 	"skein/agent/engine/spec"
 	"skein/manager/api"
+	"skein/manager/api/console"
 	"skein/manager/api/runflags"
 	"skein/overlay"
 	"skein/runtime/errkind"
@@ -48,6 +49,10 @@ func (t *controller) request() (container.CreateRequest, error) {
 	}
 	if t.onHost() {
 		hc.NetworkMode = "host"
+	}
+	if size := cs.Labels[console.Label]; size != "" {
+		cfg.StdinOnce = true
+		hc.ConsoleSize = console.Size(size)
 	}
 	hc.Ulimits = cs.Ulimits
 	for _, m := range cs.Mounts {

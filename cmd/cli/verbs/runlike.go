@@ -5,8 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os/signal"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/containerd/errdefs"
@@ -55,12 +57,22 @@ func AddRunLike(d daemon.Client, c *cobra.Command) {
 }
 
 func runLike(d daemon.Client, cmd *cobra.Command, service string, command []string) (int, error) {
-	if err := onlyFlags(cmd, "like", "env", "entrypoint", "user", "workdir", "rm"); err != nil {
+	if err := onlyFlags(cmd, "like", "env", "entrypoint", "user", "workdir", "rm", "interactive", "tty"); err != nil {
 		return 0, err
 	}
 	cli, err := d.Docker(cmd)
 	if err != nil {
 		return 0, err
+	}
+	console, err := newJobConsole(d, cmd, cli)
+	if err != nil {
+		return 0, err
+	}
+	if console.interactive && console.tty {
+		// A shell whose window was closed would wait for input for ever, so its job is removed then too.
+		untilHangup, stop := signal.NotifyContext(cmd.Context(), syscall.SIGHUP)
+		defer stop()
+		cmd.SetContext(untilHangup)
 	}
 	ctx, docker := cmd.Context(), cli.Client()
 	model, err := docker.ServiceInspect(ctx, service, client.ServiceInspectOptions{})
@@ -70,6 +82,9 @@ func runLike(d daemon.Client, cmd *cobra.Command, service string, command []stri
 	removeOrphanedJobs(ctx, docker)
 	spec := jobLike(model.Service.Spec, command)
 	override(spec.TaskTemplate.ContainerSpec, cmd.Flags())
+	if console.wanted() {
+		console.prepare(&spec.TaskTemplate)
+	}
 	job, err := docker.ServiceCreate(context.WithoutCancel(ctx), client.ServiceCreateOptions{Spec: spec}) // only its answer says what to remove
 	if err != nil {
 		return 0, err
@@ -81,16 +96,16 @@ func runLike(d daemon.Client, cmd *cobra.Command, service string, command []stri
 			fmt.Fprintf(cli.Err(), "WARNING: remove the job with \"skein service rm %s\": %v\n", spec.Name, err)
 		}
 	}()
-	task, err := awaitTask(ctx, cli, job.ID, func(t swarm.Task) bool { return t.Status.State == swarm.TaskStateRunning || taskEnded(t) })
+	if console.wanted() {
+		err = console.attach(job.ID)
+	} else {
+		err = showOutput(d, cmd, cli, job.ID)
+	}
 	if err != nil {
 		return 0, err
 	}
-	if s := task.Status.ContainerStatus; s != nil && s.ContainerID != "" {
-		if err := followJob(d, cmd, cli, job.ID); err != nil && ctx.Err() == nil { // no reason to stop a migration half way
-			fmt.Fprintf(cli.Err(), "WARNING: the output is incomplete: %v\n", err)
-		}
-	}
-	if task, err = awaitTask(ctx, cli, job.ID, taskEnded); err != nil || task.Status.State == swarm.TaskStateComplete {
+	task, err := awaitTask(ctx, cli, job.ID, taskEnded)
+	if err != nil || task.Status.State == swarm.TaskStateComplete {
 		return 0, err
 	}
 	if s := task.Status.ContainerStatus; s != nil && s.ExitCode > 0 {
@@ -149,6 +164,8 @@ func override(cs *swarm.ContainerSpec, flags *pflag.FlagSet) {
 	})
 }
 
+func taskStarted(t swarm.Task) bool { return t.Status.State == swarm.TaskStateRunning || taskEnded(t) }
+
 func taskEnded(t swarm.Task) bool {
 	return slices.Contains([]swarm.TaskState{
 		swarm.TaskStateComplete, swarm.TaskStateFailed, swarm.TaskStateRejected, swarm.TaskStateShutdown, swarm.TaskStateOrphaned,
@@ -192,6 +209,18 @@ func awaitTask(ctx context.Context, cli command.Cli, job string, reached func(sw
 			return swarm.Task{}, err
 		}
 	}
+}
+
+// showOutput prints the log of a job that has no input.
+func showOutput(d daemon.Client, cmd *cobra.Command, cli command.Cli, job string) error {
+	task, err := awaitTask(cmd.Context(), cli, job, taskStarted)
+	if s := task.Status.ContainerStatus; err != nil || s == nil || s.ContainerID == "" {
+		return err
+	}
+	if err := followJob(d, cmd, cli, job); err != nil && cmd.Context().Err() == nil { // no reason to stop a migration half way
+		fmt.Fprintf(cli.Err(), "WARNING: the output is incomplete: %v\n", err)
+	}
+	return nil
 }
 
 // followJob prints the output of a job's container until it ends. It asks by name: the id may not have reached this manager yet.

@@ -4,6 +4,7 @@
 //	app health       asks its own /health
 //	app get URL...   prints the answers
 //	app write FILE   makes a file, and app read FILE fails without it
+//	app shout        prints a prompt, and then all its input in capitals
 //	app exit N TEXT  prints the text and exits with N
 //
 // CRASH=N has the server exit with N at its start, SICK=1 fails /health, and STATUS=N is the status of /. LISTEN is its address, and may name variables.
@@ -39,6 +40,11 @@ func main() {
 	case len(args) == 2 && args[0] == "read":
 		_, err := os.Stat(args[1])
 		must(err)
+	case len(args) == 1 && args[0] == "shout":
+		fmt.Print("> ")
+		input, err := io.ReadAll(os.Stdin)
+		must(err)
+		fmt.Print(strings.ToUpper(string(input)))
 	case len(args) >= 2 && args[0] == "exit":
 		fmt.Println(strings.Join(args[2:], " "))
 		os.Exit(number(args[1]))
