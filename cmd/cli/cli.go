@@ -87,6 +87,7 @@ func New(ver string, extra ...*cobra.Command) *cobra.Command {
 	extendVolumes(root, d)
 	own := slices.Concat(ownCommands(d), appCommands(root, d, docker), extra)
 	root.AddCommand(own...)
+	addFolderNames(root, d)
 	addGuards(root, d, docker)
 	setHelp(root)
 	// Docker's verbs expect their client to be set up. Ours ask for it when they need it.

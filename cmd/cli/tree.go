@@ -95,7 +95,7 @@ func extendContainers(root *cobra.Command, d daemon.Client) {
 
 // appCommands lets logs and restart take apps, and returns the verbs that take nothing else.
 func appCommands(root *cobra.Command, d daemon.Client, docker *command.DockerCli) []*cobra.Command {
-	apps.ExtendLogs(d, child(root, "logs"), func() *cobra.Command {
+	apps.ExtendLogs(d, child(root, "logs"), func(docker command.Cli) *cobra.Command {
 		other := &cobra.Command{}
 		commands.AddCommands(other, docker) // docker/cli makes no single command
 		return child(child(other, "service"), "logs")

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 
 	"github.com/containerd/errdefs"
 	"github.com/docker/cli/cli/command"
@@ -21,6 +20,7 @@ import (
 
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/deploy"
+	"skein/cmd/cli/folder"
 	"skein/manager/api"
 	"skein/manager/api/printable"
 	"skein/manager/api/route"
@@ -122,27 +122,6 @@ func orApp(d daemon.Client, c *cobra.Command, do func(*cobra.Command, target) er
 	}
 }
 
-// ExtendLogs needs a "service logs" for each service, since one keeps its argument while it follows.
-func ExtendLogs(d daemon.Client, logs *cobra.Command, serviceLogs func() *cobra.Command) {
-	logs.Short = "Fetch the logs of a container, service or stack"
-	orApp(d, logs, func(cmd *cobra.Command, t target) error {
-		follow, _ := cmd.Flags().GetBool("follow")
-		errs := make([]error, len(t.services))
-		var all sync.WaitGroup
-		for i, s := range t.services {
-			one := serviceLogs()
-			if err := copyFlags(cmd, one); err != nil {
-				return err
-			}
-			if all.Go(func() { errs[i] = one.RunE(one, []string{s.ID}) }); !follow {
-				all.Wait()
-			}
-		}
-		all.Wait()
-		return errors.Join(errs...)
-	})
-}
-
 // ExtendRestart replaces tasks as an update would, one service after the other. The jobs of a stack do not run again.
 func ExtendRestart(d daemon.Client, restart *cobra.Command) {
 	restart.Short = "Restart containers, services or stacks"
@@ -223,6 +202,7 @@ func RollbackCommand(d daemon.Client, docker *command.DockerCli, serviceRollback
 		}
 		return delegate(cmd, serviceRollback, args...)
 	}
+	folder.DefaultToApp(d, cmd, func(cmd *cobra.Command, app string) error { return ofStack(cmd, []string{app}) })
 	return cmd
 }
 

@@ -73,6 +73,9 @@ func (f *files) openToDeploy(r *run, args []string) (*stack.Source, error) {
 	if err == nil {
 		f.Preview, err = f.preview.open(r, f.Name)
 	}
+	if err == nil && f.Preview == nil {
+		r.started = func() { r.rememberName(source, f.Name) }
+	}
 	return source, err
 }
 

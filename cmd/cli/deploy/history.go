@@ -20,7 +20,7 @@ import (
 func StackCommands(c daemon.Client) []*cobra.Command {
 	all := []*cobra.Command{
 		historyCommand(c), diffCommand(c), RollbackCommand(c),
-		lockCommand(c, "lock", "Refuse deploys of a stack until it is unlocked"), lockCommand(c, "unlock", "Allow deploys of a locked stack again"),
+		lockCommand(c, "lock", "Refuse deploys and the removal of a stack until it is unlocked"), lockCommand(c, "unlock", "Allow deploys of a locked stack again"),
 	}
 	for _, cmd := range all {
 		cmd.ValidArgsFunction = completeStacks(c)

@@ -92,6 +92,7 @@ func (r *run) stackDeploy(source *stack.Source, o stack.Options) error {
 	if err != nil {
 		return err
 	}
+	r.rememberName(source, o.Name)
 	if !o.Managed {
 		return d.Apply(ctx)
 	}

@@ -53,6 +53,9 @@ func (r *run) startInTurn(stack, verb string, prepare func() (request any, _ err
 	if err != nil {
 		return err
 	}
+	if r.started != nil {
+		r.started()
+	}
 	return r.attach(d)
 }
 

@@ -16,7 +16,7 @@ import (
 
 // attach shows a deploy from its beginning, and returns its verdict unless the flags say to detach.
 func (r *run) attach(d project.Deploy) error {
-	v := &view{events: r.log(), progress: r.log(), warn: r.warn}
+	v, finish := r.newDisplay()
 	troubled := false // a task whose wait for its port is over counts as ready, until its node repeats the complaint
 	d, err := r.follow(d, v, func(d project.Deploy) bool {
 		troubled = troubled || slices.ContainsFunc(d.Services, func(p project.Progress) bool { return p.State == project.Running && p.Detail != "" })
@@ -31,6 +31,7 @@ func (r *run) attach(d project.Deploy) error {
 		r.showAddresses(d)
 		d, err = r.follow(d, v, func(project.Deploy) bool { return false })
 	}
+	finish()
 	if err != nil {
 		goesOn(r.cmd.ErrOrStderr(), d)
 		return err
@@ -61,7 +62,7 @@ func serves(d project.Deploy) bool {
 }
 
 // follow shows a deploy until it ends or has come far enough. It returns the last that it has seen, also with an error.
-func (r *run) follow(d project.Deploy, v *view, enough func(project.Deploy) bool) (project.Deploy, error) {
+func (r *run) follow(d project.Deploy, v display, enough func(project.Deploy) bool) (project.Deploy, error) {
 	for v.show(d); !d.State.Done() && !enough(d); v.show(d) {
 		var next project.Deploy
 		if err := r.persist(http.MethodGet, fmt.Sprintf("%s?after=%d", deployPath(d.ID), d.Version), nil, &next); err != nil {
@@ -110,7 +111,10 @@ func failure(headline string, v project.Verdict) error {
 	return dockercli.StatusError{Status: b.String(), StatusCode: v.State.ExitCode()}
 }
 
-// view prints what is new in a deploy, as lines that read the same on a terminal and in the log of a CI job.
+// display shows each new state of a deploy.
+type display interface{ show(project.Deploy) }
+
+// view prints what is new in a deploy as plain lines, as for the log of a CI job.
 type view struct {
 	events, progress io.Writer
 	warn             func([]string)

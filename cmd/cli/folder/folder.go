@@ -42,32 +42,6 @@ func App(d daemon.Client, cmd *cobra.Command) (string, error) {
 	return choose(d, cmd, deployed, "name the app")
 }
 
-// Service returns the full name for a service of the folder's app, such as shop_web for web, or "" if the word is no such service.
-// services are those of the cluster.
-func Service(d daemon.Client, cmd *cobra.Command, services []swarm.Service, short string) (string, error) {
-	var owners []string
-	for _, s := range services {
-		if app := s.Spec.Labels[api.StackLabel]; s.Spec.Name == app+"_"+short {
-			owners = append(owners, app)
-		}
-	}
-	if len(owners) == 0 {
-		return "", nil
-	}
-	// Outside a project there are no names, and the word keeps the meaning that it has everywhere.
-	names, _ := namesHere(cmd.Context())
-	owner := slices.IndexFunc(names, func(name string) bool { return slices.Contains(owners, name) })
-	if owner < 0 {
-		return "", nil
-	}
-	// The question is asked even if only one of the apps has the service: that one may be production.
-	app, err := choose(d, cmd, deployedAmong(names, services), "use the service's full name, such as "+names[owner]+"_"+short)
-	if err != nil {
-		return "", err
-	}
-	return app + "_" + short, nil
-}
-
 // namesHere returns the names that the current folder may be deployed under, the one from its Compose files first.
 func namesHere(ctx context.Context) ([]string, error) {
 	here, err := os.Getwd()

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
+	"skein/cmd/cli/folder"
 	"skein/cmd/cli/output"
 	"skein/manager/api/backup"
 	"skein/manager/api/endpoint"
@@ -155,8 +156,14 @@ func runBackups(d daemon.Client) *cobra.Command {
 	var s selector
 	cmd := &cobra.Command{Use: "run [OPTIONS] [VOLUME...]", Short: "Make backups now, and wait for them", ValidArgsFunction: completeBackedUp(d)}
 	s.addSubjects(cmd, "All volumes that have backups, and the cluster's state and images")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		s.Volumes = args
+		if len(args) == 0 && !s.All && !cmd.Flags().Changed("stack") {
+			s.Stack, err = folder.App(d, cmd)
+			if err != nil {
+				return fmt.Errorf("%w\nName volumes, or use --stack or --all", err)
+			}
+		}
 		return act(d, cmd, endpoint.RunBackups.Path, s.Selection)
 	}
 	return cmd

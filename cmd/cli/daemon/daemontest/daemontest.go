@@ -16,6 +16,7 @@ import (
 	"github.com/containerd/errdefs/pkg/errhttp"
 	"github.com/docker/cli/cli/command"
 	"github.com/docker/cli/cli/config/configfile"
+	"github.com/docker/cli/cli/streams"
 	"github.com/moby/moby/api/types/common"
 	"github.com/moby/moby/client"
 	"github.com/spf13/cobra"
@@ -43,6 +44,8 @@ type docker struct {
 }
 
 func (d docker) Client() client.APIClient { return d.api }
+
+func (docker) In() *streams.In { return streams.NewIn(http.NoBody) }
 
 func (docker) ConfigFile() *configfile.ConfigFile { return &configfile.ConfigFile{} }
 
