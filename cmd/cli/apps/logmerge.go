@@ -48,6 +48,9 @@ func mergeLogs(ctx context.Context, readers []logReader, follow bool, emit func(
 	if follow {
 		printNew(ctx, logs, emit)
 	}
+	if ctx.Err() != nil {
+		return ctx.Err() // Ctrl-C is no failure of each service.
+	}
 	var errs []error
 	for _, log := range logs {
 		errs = append(errs, log.err)

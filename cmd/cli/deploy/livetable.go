@@ -149,8 +149,8 @@ func tableLines(services []project.Progress, stack string, width int) []string {
 
 func tableStatus(p project.Progress) string {
 	// Tasks that are not counted yet must not read as ready.
-	if p.Wanted == 0 && p.Detail == "" {
-		return string(p.State)
+	if p.State == project.Running && p.Wanted == 0 && p.Detail == "" {
+		return "in progress"
 	}
 	return describe(p)
 }

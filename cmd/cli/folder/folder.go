@@ -29,7 +29,7 @@ func App(d daemon.Client, cmd *cobra.Command) (string, error) {
 	}
 	names, err := namesHere(cmd.Context())
 	if err != nil {
-		return "", fmt.Errorf("no app is named, and %w", err)
+		return "", fmt.Errorf("name the app, because %w", err)
 	}
 	var services []swarm.Service
 	if err := d.Get(cmd, "/services", &services); err != nil {
@@ -54,7 +54,7 @@ func namesHere(ctx context.Context) ([]string, error) {
 	case errors.Is(err, stack.ErrNoFile) && len(names) > 0:
 		return names, nil
 	case errors.Is(err, stack.ErrNoFile):
-		return nil, errors.New("there is no compose.yaml in this directory or above it: name the app")
+		return nil, errors.New("there is no compose.yaml in this directory or above it")
 	case err != nil:
 		return nil, fmt.Errorf("this folder's files cannot be read: %w", err)
 	}
