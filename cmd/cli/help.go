@@ -38,7 +38,7 @@ var groups = []struct {
 }{
 	{"Run apps", []string{"status", "deploy", "plan", "logs", "exec", "restart", "scale", "rollback", "ui"}},
 	{"Find out what is wrong", []string{"why", "doctor", "alert", "top", "grep", "audit"}},
-	{"Parts of apps", []string{"stack", "preview", "service", "route", "certificate", "secret", "config", "cron", "autoscale", "network"}},
+	{"Parts of apps", []string{"stack", "env", "preview", "service", "route", "certificate", "secret", "config", "cron", "autoscale", "network"}},
 	{"Keep data", []string{"volume", "backup"}},
 	{"Cluster", []string{"machine", "node", "swarm", "cluster", "net", "upgrade", "user", "token", "page", "migrate", "daemon", "dev", "demo"}},
 	{"Containers of one node", []string{"run", "ps", "stop", "start", "rm", "inspect", "container"}},

@@ -47,6 +47,8 @@ type request struct {
 	known     map[[2]string]owned // of a project only: what it declares or was looked up for it, by kind and reference
 	// backupsChecked is set by checkBackups. Until then each backup setting of a new spec needs its grant.
 	backupsChecked bool
+
+	hiders map[string]func(string) string // see hiderOf
 }
 
 // Check returns an error unless the user may make the request. It rewrites the request and its route to what it checked. container is

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc"
 
 	"skein/manager/api"
+	"skein/manager/api/project"
 	"skein/manager/api/stackvolume"
 )
 
@@ -20,6 +21,9 @@ type leader struct{ api.FeaturesClient }
 func (leader) Read(_ context.Context, r *api.FeatureRequest, _ ...grpc.CallOption) (*api.FeatureReply, error) {
 	if list, ok := leaderLists[r.Route]; ok {
 		return &api.FeatureReply{Json: []byte(list)}, nil
+	}
+	if r.Route == project.RouteExposed {
+		return exposedValues(r.Ref)
 	}
 	switch r.Query {
 	case "cancel=shop.8", "abort=id-shop_canary":

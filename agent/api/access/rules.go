@@ -117,7 +117,7 @@ var rules = map[string]rule{
 	"GET /containers/{id}/json":      {readContainer, showContainer},
 	"GET /containers/{id}/logs":      {allow: readLogs},
 	"GET /containers/{id}/stats":     {allow: readContainer},
-	"GET /containers/{id}/top":       {allow: listProcesses},
+	"GET /containers/{id}/top":       {listProcesses, showContainer},
 	"POST /containers/{id}/wait":     {allow: readContainer},
 	"POST /containers/{id}/stop":     {allow: controlContainer},
 	"POST /containers/{id}/restart":  {allow: controlContainer},

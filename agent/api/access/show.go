@@ -19,6 +19,9 @@ func (q *request) show(stack string, o Object) bool {
 	if !q.user.MayDeploy(stack) {
 		redact(o)
 	}
+	if q.user.MayRead(stack) && !q.user.MayDeploy(stack) {
+		q.hideVariables(stack, o, false)
+	}
 	return q.user.MayRead(stack)
 }
 
@@ -85,7 +88,10 @@ func showEvent(q *request, o Object) bool {
 				o[key] = action
 			}
 		}
-		return service != "" && q.user.MayRead(stack)
+		if text(o, "Action") == "create" { // It may have values that are newer than this stream.
+			delete(q.hiders, stack)
+		}
+		return service != "" && q.show(stack, o)
 	}
 	return false
 }

@@ -9,6 +9,7 @@ import (
 
 	"skein/cmd/cli/stack"
 	"skein/manager/api/project"
+	"skein/manager/api/redact"
 )
 
 // connect gives a deploy what it asks of the daemon beyond Docker's API.
@@ -18,6 +19,21 @@ func (r *run) connect(o *stack.Options) {
 		return answer, err
 	})
 	o.Builder = r.build
+	o.Record = func() (record *project.Record, _ error) {
+		if !o.Managed {
+			return nil, nil
+		}
+		answer, err := leader()
+		if err != nil || !answer.TakesSource {
+			return nil, err
+		}
+		err = r.read(http.MethodGet, stackPath(o.Name, "record?"+redact.Query), nil, &record)
+		// An older daemon in between does not know the route. The leader then applies the variables.
+		if tooOld(err) || errdefs.IsPermissionDenied(err) {
+			return nil, nil
+		}
+		return record, err
+	}
 	o.Check = func(c project.Check) (refused project.Refusals, _ error) {
 		err := r.read(http.MethodPost, stackPath(o.Name, "check"), c, &refused)
 		if tooOld(err) || errdefs.IsPermissionDenied(err) { // an older daemon keeps routes that it does not know to admins

@@ -17,9 +17,9 @@ import (
 
 const exitCodes = "\n\nExit code: 0 succeeded, 1 failed, 2 rolled back. Ctrl-C detaches; the deploy goes on."
 
-// Commands returns deploy, plan, apply and preview.
+// Commands returns deploy, plan, apply, preview and env.
 func Commands(c daemon.Client) []*cobra.Command {
-	return []*cobra.Command{deployCommand(c), planCommand(c), applyCommand(c), previewCommand(c)}
+	return []*cobra.Command{deployCommand(c), planCommand(c), applyCommand(c), previewCommand(c), envCommand(c)}
 }
 
 func deployCommand(c daemon.Client) *cobra.Command {

@@ -42,8 +42,12 @@ func completeStacks(c daemon.Client) cobra.CompletionFunc {
 }
 
 // history returns a stack's deploys, the newest first. There is at least one.
-func (r *run) history(stack string) (list []project.Deploy, err error) {
-	if err = r.Get(r.cmd, deploysPath+"?stack="+url.QueryEscape(stack), &list); err == nil && (len(list) == 0 || stack == "") {
+func (r *run) history(stack string, withVariables bool) (list []project.Deploy, err error) {
+	path := deploysPath + "?stack=" + url.QueryEscape(stack)
+	if withVariables {
+		path += "&variables"
+	}
+	if err = r.Get(r.cmd, path, &list); err == nil && (len(list) == 0 || stack == "") {
 		err = fmt.Errorf("there is no deploy of %q: \"skein deploy ls\" lists them", stack)
 	}
 	return list, err
@@ -56,7 +60,7 @@ func (r *run) find(ref string) (d project.Deploy, err error) {
 			return d, err
 		}
 	}
-	list, err := r.history(ref)
+	list, err := r.history(ref, false)
 	if err == nil {
 		err = r.Get(r.cmd, deployPath(list[0].ID), &d)
 	}

@@ -19,6 +19,8 @@ import (
 
 const strictUsage = "Refuse files with keys that would be ignored, and what looks like a mistake"
 
+const restoreUsage = `Give this secret the project's content, although "secret update" has replaced that`
+
 // files are the flags that say what is deployed.
 type files struct {
 	stack.Options
@@ -43,6 +45,7 @@ func fileFlags(cmd *cobra.Command) *files {
 	fs.BoolVar(&f.Prune, "prune", true, "Remove the stack's services that are not in the files")
 	fs.BoolVar(&f.RegistryAuth, "with-registry-auth", false, "Send your logins to registries to the nodes")
 	fs.StringVar(&f.ResolveImage, "resolve-image", "always", "Ask what the tags of images mean: always, changed or never")
+	fs.StringArrayVar(&f.RestoreSecrets, "restore-secret", nil, restoreUsage)
 	f.preview.add(fs)
 	return f
 }

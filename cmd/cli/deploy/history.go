@@ -33,10 +33,15 @@ func historyCommand(c daemon.Client) *cobra.Command {
 	o := output.ListFlags(cmd)
 	table := output.Table[project.Deploy]{
 		Header: append([]string{"REVISION"}, deployTable.Header[2:]...),
-		Row:    func(d project.Deploy) []string { return append([]string{fmt.Sprint(d.Revision)}, cells(d)...) },
+		Row: func(d project.Deploy) []string {
+			if d.Revision == 0 { // a change of variables that needed no deploy
+				return append([]string{"-"}, cells(d)...)
+			}
+			return append([]string{fmt.Sprint(d.Revision)}, cells(d)...)
+		},
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		list, err := newRun(c, cmd).history(args[0])
+		list, err := newRun(c, cmd).history(args[0], o.IsTable()) // Programs expect a revision in each entry.
 		if err != nil {
 			return err
 		}

@@ -72,7 +72,7 @@ func deployRollbackCommand(deploy *cobra.Command, f *files, r *run) *cobra.Comma
 		Use: "rollback [OPTIONS] [STACK]", Short: rollbackShort, Args: cobra.MaximumNArgs(1), ValidArgsFunction: deploy.ValidArgsFunction, PreRunE: deploy.PreRunE,
 		Long: rollbackLong + " By default the stack is the one that the Compose files name." + exitCodes,
 	}
-	forFiles := []string{"strict", "no-build", "prune", "with-registry-auth", "resolve-image", "profile", "reader", "preview", "sleep-after", "remove-after", "from-backup"}
+	forFiles := []string{"strict", "no-build", "prune", "with-registry-auth", "resolve-image", "profile", "reader", "preview", "sleep-after", "remove-after", "from-backup", "restore-secret"}
 	deploy.Flags().VisitAll(func(flag *pflag.Flag) {
 		shared := *flag // with the same value
 		shared.Hidden = slices.Contains(forFiles, flag.Name)

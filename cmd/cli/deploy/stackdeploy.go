@@ -48,6 +48,7 @@ func ReplaceStackConfig(cmd *cobra.Command) {
 func ReplaceStackDeploy(c daemon.Client, cmd *cobra.Command) {
 	f, r, fs := readerFlags(cmd), newRun(c, cmd).withOptionFlags(), cmd.Flags()
 	fs.BoolVar(&f.Strict, "strict", false, strictUsage)
+	fs.StringArrayVar(&f.RestoreSecrets, "restore-secret", nil, restoreUsage)
 	build := fs.Bool("build", false, "Build the images of all services with the key build")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		f.in.Files, _ = fs.GetStringSlice("compose-file")

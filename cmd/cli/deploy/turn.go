@@ -41,22 +41,24 @@ func (r *run) startInTurn(stack, verb string, prepare func() (request any, _ err
 		}
 		return r.post(stackPath(stack, verb), request, &d)
 	}
-	var err error
-	switch {
-	case r.waitTurn == 0:
-		err = start()
-	case r.waitTurn < 0 || r.options.Supersede:
-		err = errors.New("--wait-turn wants a time above 0, and does not go with --supersede")
-	default:
-		err = place{r, stack, rand.Text(), time.Now()}.inTurn(start)
-	}
-	if err != nil {
+	if err := r.whenInTurn(stack, start); err != nil {
 		return err
 	}
 	if r.started != nil {
 		r.started()
 	}
 	return r.attach(d)
+}
+
+// whenInTurn calls start at once, or with --wait-turn when the deploys before are over.
+func (r *run) whenInTurn(stack string, start func() error) error {
+	switch {
+	case r.waitTurn == 0:
+		return start()
+	case r.waitTurn < 0 || r.options.Supersede:
+		return errors.New("--wait-turn wants a time above 0, and does not go with --supersede")
+	}
+	return place{r, stack, rand.Text(), time.Now()}.inTurn(start)
 }
 
 // inTurn calls start at the command's turn, and again if a deploy that did not wait has got in between.

@@ -20,6 +20,8 @@ type model struct {
 	tree    map[string]any
 	details types.ConfigDetails
 	options *loader.Options
+	// beforeEnvFiles may change the project before its env files are read. It may be nil.
+	beforeEnvFiles func(*types.Project)
 }
 
 func (s *Source) loadModel(ctx context.Context, name string, raw bool, more ...func(*loader.Options)) (m model, err error) {
@@ -65,6 +67,9 @@ func (m model) project() (*types.Project, error) {
 			service.EnvFiles[i].Format = cmp.Or(f.Format, anyEncoding)
 		}
 	}
+	if m.beforeEnvFiles != nil {
+		m.beforeEnvFiles(p)
+	}
 	return p.WithServicesEnvironmentResolved(true)
 }
 
@@ -79,12 +84,17 @@ func (s *Source) loadProject(ctx context.Context, name string) (*types.Project, 
 	if m.tree, err = loader.Normalize(m.tree, m.details.Environment); err != nil {
 		return nil, nil, err
 	}
+	s.reading.profiles = m.options.Profiles
+	m.beforeEnvFiles = s.noteEnvFiles
 	p, err := m.project()
 	return p, keys, err
 }
 
 // ReadCompose makes a stack of the files as docker compose understands them.
 func (s *Source) ReadCompose(ctx context.Context, name string) (*Stack, error) {
+	if err := s.beginReading(ctx, name, true); err != nil {
+		return nil, err
+	}
 	p, keys, err := s.loadProject(ctx, name)
 	if err != nil {
 		return nil, stackfile.Locate(s.located, err)
@@ -101,6 +111,7 @@ func (s *Source) ReadCompose(ctx context.Context, name string) (*Stack, error) {
 		s.preview.rename(p)
 	}
 	stack := s.convert(name, p)
+	s.finishReading(stack)
 	stack.maskingHooks = maskingHooks
 	if stack.bound = bound; s.preview != nil {
 		s.preview.confine(stack)

@@ -1,6 +1,7 @@
 package stack
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"os"
@@ -9,6 +10,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/cli"
 	"github.com/compose-spec/compose-go/v2/consts"
 	"github.com/compose-spec/compose-go/v2/loader"
+	"go.yaml.in/yaml/v3"
 
 	"skein/cmd/cli/stackfile"
 )
@@ -58,7 +60,19 @@ func (s *Source) Name(ctx context.Context) (string, error) {
 	if env, err := s.environment(true); err != nil || env[consts.ComposeProjectName] != "" {
 		return env[consts.ComposeProjectName], err
 	}
-	m, err := s.loadModel(ctx, "", false)
+	// The rest of the files may need variables that only the cluster has, and it is asked by this name.
+	head := map[string]any{"services": map[string]any{}}
+	for _, f := range s.files {
+		var named struct{ Name string }
+		for documents := yaml.NewDecoder(bytes.NewReader(f.Text)); documents.Decode(&named) == nil; {
+			if named.Name != "" {
+				head["name"] = named.Name
+			}
+		}
+	}
+	text, _ := yaml.Marshal(head) // plain data
+	onlyName := Source{in: s.in, dir: s.dir, vars: s.vars, files: []stackfile.File{{Name: s.files[0].Name, Text: text}}}
+	m, err := onlyName.loadModel(ctx, "", false)
 	if err != nil {
 		return "", stackfile.Locate(s.located, err)
 	}

@@ -39,6 +39,10 @@ type Options struct {
 	TakesDefaultOrder func() (bool, error)
 	// Check asks what the managers would refuse. Those of an older version name nothing.
 	Check func(project.Check) (project.Refusals, error)
+	// Record returns the stack's, with its values, or nil if the cluster keeps none. It may be nil.
+	Record func() (*project.Record, error)
+	// RestoreSecrets is that of project.Project.
+	RestoreSecrets []string
 	// Preview is the one whose stack Name is, if any.
 	Preview *preview.Preview
 	// Builder builds one image.
@@ -83,6 +87,9 @@ func Prepare(ctx context.Context, cli command.Cli, source *Source, o Options) (*
 }
 
 func (d *Deployment) prepare(ctx context.Context, source *Source) (err error) {
+	if err := d.fetchRecord(ctx, source); err != nil {
+		return err
+	}
 	if d.stack, err = d.read(ctx, source, d.Name, d.cli.Err()); err == nil {
 		d.chooseBuilds(ctx)
 		err = cmp.Or(d.addBinds(ctx), d.checkAddresses())

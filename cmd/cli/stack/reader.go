@@ -24,7 +24,7 @@ func (c *cluster) read(ctx context.Context, source *Source, name string, log io.
 	case readerCompose:
 		return checked(source.ReadCompose(ctx, name))
 	case readerDocker:
-		s, err := source.ReadDocker(name)
+		s, err := source.readDockerWithRecord(ctx, name)
 		if err == nil && len(source.envFiles()) > len(source.in.EnvFiles) {
 			fmt.Fprintln(log, ".env: ignored: "+useCompose)
 		}
@@ -43,13 +43,24 @@ func (c *cluster) read(ctx context.Context, source *Source, name string, log io.
 	if errors.As(refusal, new(unanswered)) {
 		return s, refusal
 	}
-	other, err := checked(source.ReadDocker(name))
+	other, err := checked(source.readDockerWithRecord(ctx, name))
 	if err != nil {
 		return s, refusal
 	}
 	fmt.Fprintf(log, "%v\nBecause of that, the files are read as by docker stack deploy.\n", refusal)
 	fmt.Fprintln(log, "Later deploys of the stack keep that reader; --reader compose refuses such files instead.")
 	return other, nil
+}
+
+func (s *Source) readDockerWithRecord(ctx context.Context, name string) (*Stack, error) {
+	if err := s.beginReading(ctx, name, false); err != nil {
+		return nil, err
+	}
+	stack, err := s.ReadDocker(name)
+	if err == nil {
+		s.finishReading(stack)
+	}
+	return stack, err
 }
 
 // readerOf returns the reader that a stack was deployed with, "" for a new stack.

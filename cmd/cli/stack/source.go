@@ -42,6 +42,8 @@ type Source struct {
 	located []stackfile.File // with those that they include
 	vars    types.Mapping    // of the env files, once they are read
 	preview *previewer       // nil: the files are taken as they are
+	app     appRecord
+	reading reading
 }
 
 // Open reads the files.
@@ -87,8 +89,8 @@ func (s *Source) envFiles() []string {
 	return s.in.EnvFiles
 }
 
-// environment is the variables of the process over those of the env files. dotEnv allows .env where the user named none.
-func (s *Source) environment(dotEnv bool) (types.Mapping, error) {
+// folderEnvironment is the variables of the process over those of the env files. dotEnv allows .env where the user named none.
+func (s *Source) folderEnvironment(dotEnv bool) (types.Mapping, error) {
 	env := types.NewMapping(s.in.Env)
 	if !dotEnv && len(s.in.EnvFiles) == 0 {
 		return env, nil

@@ -27,6 +27,7 @@ type Stack struct {
 	Ignored, Refused []stackfile.Note
 	warnings         []stackfile.Note
 	files            []stackfile.File
+	source           *project.Source // for the cluster's record, if it keeps one
 
 	dependsOn map[string]map[string]string // conditions
 	builds    map[string]build

@@ -15,6 +15,7 @@ var actions = map[string]string{
 	"POST decisions/*/freeze": "freeze service", "POST decisions/*/unfreeze": "unfreeze service", "PUT images/policy": "set image policy",
 	"PUT containers/*/archive": "copy into container", "GET containers/*/archive": "copy from container",
 	"POST login": "log in", "POST logout": "log out", "POST users/*/link": "make link for user", "POST stacks/*/file": "keep file of stack",
+	"POST stacks/*/variables": "change variables of stack",
 }
 
 // action puts a request of the audit log into words, and returns the object as its path names it.

@@ -45,8 +45,6 @@ func New(env feature.Env, client *http.Client) feature.Feature {
 		endpoint.BindBody(endpoint.EnablePage, s.enable),
 		endpoint.Bind(endpoint.DisablePage, s.disable),
 		endpoint.BindBody(endpoint.CreateLink, s.link),
-		endpoint.Bind(endpoint.GetStackFile, s.file),
-		endpoint.BindBody(endpoint.SaveStackFile, s.saveFile),
 	)
 	routes[account.RouteBeginLogin] = s.withLogin(s.rateLimited(s.beginLogin))
 	routes[account.RouteLogIn] = s.withLogin(s.rateLimited(s.logIn))

@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"net/http"
 	"strings"
 	"testing"
@@ -158,26 +157,4 @@ func TestSettings(t *testing.T) {
 			}
 		})
 	}
-}
-
-func TestFilesAreBounded(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		const save = "POST /skein/stacks/{id}/file"
-		w, file := newWorld(t), account.StackFile{Text: "services:"}
-		w.addShop()
-		w.ask(errdefs.ErrInvalidArgument, save, "shop", account.StackFile{Text: strings.Repeat("#", 2*account.MaxStackFile)})
-		w.ask(nil, save, "shop", file)
-		for i := range maxFiles - 1 {
-			w.ask(nil, save, fmt.Sprint("gone", i), file)
-		}
-		w.ask(errdefs.ErrResourceExhausted, save, "new", file)
-		w.ask(nil, save, "shop", file)
-		time.Sleep(orphanLife + time.Second)
-		w.ask(nil, save, "new", file)
-		w.store.View(func(tx store.ReadTx) {
-			if got := fmt.Sprint(files.Names(tx, "")); got != "[new shop]" {
-				t.Errorf("files: %s", got)
-			}
-		})
-	})
 }

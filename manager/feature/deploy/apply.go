@@ -50,6 +50,7 @@ func (s *server) showPlan(ctx context.Context, r feature.Request, req *request) 
 		return project.Plan{}, err
 	}
 	hideCredentials(r, p.plan.Changes, p.before, p.target)
+	p.view(func(tx store.ReadTx) { hideVariables(tx, r, req.stack, p.plan.Changes) })
 	return p.plan, nil
 }
 
@@ -69,7 +70,7 @@ func newRequest(r feature.Request, p project.Project) (*request, error) {
 			return nil, errkind.Invalid("webhook %d: %v", i+1, err)
 		}
 	}
-	return req, req.checkObjects()
+	return req, cmp.Or(req.checkObjects(), req.checkRestored())
 }
 
 func checkOptions(stack string, o project.Options) error {
@@ -177,7 +178,7 @@ func (s *server) start(ctx context.Context, req *request) (rec *record, _ error)
 		tx.Add(p.prepare...)
 		tx.Add(revisions.Put(rec.ID, p.target))
 		rec.save(tx)
-		return nil
+		return p.storeSource(tx, rec)
 	})
 	return rec, err
 }

@@ -43,6 +43,10 @@ func New(env feature.Env, cfg control.Config, source answers.Source) feature.Fea
 			endpoint.BindBody(endpoint.LockStack, s.lock),
 			endpoint.Bind(endpoint.UnlockStack, s.unlock),
 			endpoint.Bind(endpoint.RemoveStack, s.removeStack),
+			endpoint.Bind(endpoint.GetRecord, s.getRecord),
+			endpoint.BindBody(endpoint.ChangeVariables, s.changeVariables),
+			endpoint.Bind(endpoint.GetStackFile, s.file),
+			endpoint.BindBody(endpoint.SaveStackFile, s.saveFile),
 			endpoint.Bind(endpoint.ListDeploys, s.list),
 			endpoint.Bind(endpoint.GetDeploy, s.get),
 			endpoint.Bind(endpoint.CancelDeploy, s.cancel),
@@ -54,6 +58,7 @@ func New(env feature.Env, cfg control.Config, source answers.Source) feature.Fea
 	}
 	f.Routes[project.RouteNotice] = s.notice
 	f.Routes[project.RouteStored] = s.stored
+	f.Routes[project.RouteExposed] = s.exposedValues
 	for pattern, handler := range f.Routes {
 		f.Routes[pattern] = func(ctx context.Context, r feature.Request) (any, error) {
 			if level := s.Store.Level(); level < api.LevelDeploys { // clients then deploy as they did without

@@ -91,6 +91,7 @@ func (p *pass) closeSending() {
 		target.Services[name] = svc
 	}
 	p.Policies = nil
+	p.warnOfLostVariables(target)
 	p.tx.Add(revisions.Put(p.ID, target))
 	p.Sending, p.Progress = time.Time{}, p.now
 	p.wakeAt(p.now)

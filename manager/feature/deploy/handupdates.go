@@ -86,6 +86,12 @@ func (r revision) withUpdate(tx store.ReadTx, updated service, deployed revision
 	r.Services = maps.Clone(r.Services)
 	r.Networks = maps.Clone(r.Networks)
 	r.add(tx, updated)
+	r.completeFrom(deployed)
+	return r
+}
+
+// completeFrom gives the services of a captured stack what only the last deploy's file knew.
+func (r revision) completeFrom(deployed revision) {
 	for name, svc := range r.Services {
 		ofFile := deployed.Services[name]
 		svc.NamesReplicas = ofFile.NamesReplicas
@@ -95,7 +101,6 @@ func (r revision) withUpdate(tx store.ReadTx, updated service, deployed revision
 		}
 		r.Services[name] = svc
 	}
-	return r
 }
 
 func (u handUpdate) record(tx store.ReadTx, stack string, number uint64) *record {

@@ -13,6 +13,7 @@ import (
 	"skein/manager/api/project"
 	"skein/manager/feature"
 	"skein/manager/store"
+	"skein/manager/store/appvars"
 	"skein/runtime/errkind"
 )
 
@@ -32,14 +33,17 @@ func history(tx store.ReadTx, name string) (list []*record) {
 func forget(tx store.WriteTx, id string) {
 	tx.Add(records.Delete(id))
 	tx.Add(revisions.Delete(id))
+	tx.Add(sources.Delete(id))
 }
 
 // trimHistory makes room for one more revision, and returns those that stay.
 func trimHistory(tx store.WriteTx, name string) (kept []uint64) {
 	list := history(tx, name)
 	good := slices.IndexFunc(list, func(r *record) bool { return r.State == project.Succeeded })
+	// Changes of variables and updates by hand go by the files of an earlier deploy.
+	withFiles, _ := findSource(tx, name, afterAllRevisions)
 	for i, rec := range slices.Backward(list) {
-		if i < keptRevisions-1 || i == good {
+		if i < keptRevisions-1 || i == good || rec.ID == withFiles {
 			kept = append(kept, rec.Revision)
 		} else {
 			forget(tx, rec.ID)
@@ -58,7 +62,9 @@ func forgetRemoved(tx store.WriteTx) {
 	for _, name := range stacks.Names(tx, "") {
 		_ = store.Try(func() { // one that does not decode stays, and is no matter of this deploy
 			d := stacks.Get(tx, name)
-			if !inUse[name] && d.Value.Lock == nil && active.Get(tx, project.ID(name, d.Value.latest())).Version == 0 {
+			// A variable may be the only copy of the password of a database whose volume is still there.
+			hasVariables := len(appvars.Stacks.Get(tx, name).Value.Own.Values()) > 0
+			if !inUse[name] && !hasVariables && d.Value.Lock == nil && active.Get(tx, project.ID(name, d.Value.latest())).Version == 0 {
 				gone = append(gone, d)
 			}
 		})
@@ -66,6 +72,21 @@ func forgetRemoved(tx store.WriteTx) {
 	slices.SortFunc(gone, func(a, b store.Document[stack]) int { return cmp.Compare(b.Version, a.Version) })
 	for _, d := range gone[min(len(gone), keptRemoved):] {
 		forgetStack(tx, d)
+		forgetUnset(tx, d.Name)
+	}
+}
+
+// forgetUnset drops the notes of a stack's unset variables with its history, since they count in its revisions.
+func forgetUnset(tx store.WriteTx, name string) {
+	doc := appvars.Stacks.Get(tx, name)
+	if doc.Version == 0 {
+		return
+	}
+	tx.Add(appvars.Stacks.Expect(name, doc.Version))
+	if previews := doc.Value.Previews; len(previews.Values()) > 0 {
+		tx.Add(appvars.Stacks.Put(name, appvars.Stack{Previews: previews}))
+	} else {
+		tx.Add(appvars.Stacks.Delete(name))
 	}
 }
 
@@ -73,11 +94,14 @@ func forgetStack(tx store.WriteTx, d store.Document[stack]) {
 	for _, n := range d.Value.Revisions {
 		forget(tx, project.ID(d.Name, n))
 	}
-	tx.Add(stacks.Expect(d.Name, d.Version), stacks.Delete(d.Name), fallbacks.Delete(d.Name))
+	tx.Add(stacks.Expect(d.Name, d.Version), stacks.Delete(d.Name), fallbacks.Delete(d.Name), exposed.Delete(d.Name))
 }
 
-// Forget deletes the history of a stack. A deploy in progress ends where it is.
+// Forget deletes the history and the variables of a stack. A deploy in progress ends where it is.
 func Forget(tx store.WriteTx, name string) {
+	if tx.Document(appvars.Stacks.ID(name)) != nil {
+		tx.Add(appvars.Stacks.Delete(name))
+	}
 	if last := loadLatest(tx, name); last != nil {
 		last.dropPlan(tx)
 		last.endForce(tx)
@@ -149,7 +173,8 @@ func (s *server) diff(_ context.Context, r feature.Request) ([]project.Change, e
 	}
 	changes := compare(a, b)
 	hideCredentials(r, changes, a, b)
-	return changes, cmp.Or(errFrom, errTo)
+	err = s.Store.View(func(tx store.ReadTx) { hideVariables(tx, r, r.Ref, changes) })
+	return changes, cmp.Or(err, errFrom, errTo)
 }
 
 func (s *server) rollBack(ctx context.Context, r feature.Request, body project.Rollback) (_ any, err error) {
@@ -182,7 +207,7 @@ func earlier(tx store.ReadTx, name string, n uint64) (*request, uint64, error) {
 		return nil, 0, noRevision(name, n)
 	}
 	rev := points[i].content
-	req := &request{Project: project.Project{Prune: true}, stack: name, earlier: &rev, settings: points[i].settings}
+	req := &request{Project: project.Project{Prune: true}, stack: name, earlier: &rev, settings: points[i].settings, returnsTo: points[i]}
 	for _, service := range keys(rev.Services) {
 		if svc := rev.Services[service]; !runsWhenWritten(svc.Spec) {
 			auth := base64.URLEncoding.EncodeToString([]byte(cmp.Or(string(svc.Auth), noAuth)))

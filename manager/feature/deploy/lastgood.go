@@ -5,8 +5,10 @@ import (
 	"slices"
 
 	"skein/manager/api/project"
+	"skein/manager/api/variables"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
+	"skein/manager/store/appvars"
 )
 
 // This file says what a rollback of a stack returns to.
@@ -15,6 +17,9 @@ import (
 type returnPoint struct {
 	entry
 	settings stackSettings
+	// variables says what the later changes of variables have made of it.
+	variables        []variables.Effect
+	variablesVersion uint64
 }
 
 // returnPoints returns all revisions of a stack, the newest first.
@@ -28,6 +33,7 @@ func returnPoints(tx store.ReadTx, name string) (points []returnPoint) {
 	for service := range settings.Services {
 		settings.Services[service] = orchestrator.WorkingSettings(tx, tx.ServiceByName(service))
 	}
+	variablesVersion := appvars.InForce(tx, name).Version
 	for i, e := range entries {
 		// Older managers did not note what a deploy found. The fallback tells for the newest one, and the revision before for the others.
 		var before stackSettings
@@ -45,7 +51,11 @@ func returnPoints(tx store.ReadTx, name string) (points []returnPoint) {
 		if !e.tookEffect() {
 			own = settings.undo(after, before) // Whoever asks for it by number wants its changes made again.
 		}
-		points = append(points, returnPoint{entry{e.record, e.content.with(own)}, own})
+		content, effects := withLaterVariables(tx, entry{e.record, e.content.with(own)})
+		points = append(points, returnPoint{entry{e.record, content}, own, effects, variablesVersion})
+		if e.Source == project.FromEnv {
+			continue // The secrets that it has rotated stay, as after "secret update".
+		}
 		// The rollback of an update may be an entry too. Undoing that has made the update's changes again.
 		if e.tookEffect() || e.Source == project.FromUpdate {
 			settings = settings.undo(before, after)

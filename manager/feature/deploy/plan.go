@@ -34,7 +34,10 @@ type request struct {
 	verified []string      // images
 	earlier  *revision     // of a rollback
 	settings stackSettings // that the rollback leaves
-	single   bool          // one service, as "service update" would write it
+	single   bool          // stored specs, as "service update" would write them
+
+	returnsTo returnPoint     // of a rollback
+	change    *variableChange // that the deploy rolls out
 }
 
 // planner makes one plan, on a copy of the cluster.
@@ -51,6 +54,8 @@ type planner struct {
 	prepare        []*api.Change // of networks, secrets and configs
 	fields         map[string][]project.Field
 	ofProject      map[string]bool // paths of the nodes that the files bind by a relative path
+
+	variablesVersion uint64 // of the variables in force, as the plan saw them
 }
 
 // recorder is a store for package control that keeps changes instead of committing them.
@@ -121,7 +126,8 @@ func (p *planner) run(ctx context.Context) error {
 		p.rec.Source = project.FromRollback
 	}
 	parts := []func(context.Context) error{
-		p.planPreview, p.planMaskingHooks, p.planNetworks, p.planData, p.planBinds, p.planServices, p.planFiles, p.checkPreviewCredentials,
+		p.planVariables, p.planPreview, p.planMaskingHooks, p.planNetworks, p.planData, p.pinChangedData,
+		p.planBinds, p.planServices, p.keepWhatFilesSaid, p.planFiles, p.checkPreviewCredentials,
 		p.warnOfMissingMembers, p.planTasks, p.warnOfSharedNodes, p.warnOfNameClashes, p.planVolumes,
 	}
 	for _, part := range parts {

@@ -94,7 +94,7 @@ func (p *planner) planData(ctx context.Context) error {
 	for i, list := range [][]swarm.SecretSpec{p.Secrets, p.Configs} {
 		kind := []string{store.KindSecret, store.KindConfig}[i]
 		for _, want := range list {
-			if err := p.planContent(ctx, kind, want); err != nil {
+			if err := p.planContent(ctx, kind, p.withoutRetired(kind, want)); err != nil {
 				return about(kind, want.Name, err)
 			}
 		}
@@ -138,7 +138,11 @@ func (p *planner) planContent(ctx context.Context, kind string, want swarm.Secre
 	}
 	if !same {
 		err := p.setContent(ctx, have.Id, func(tx store.WriteTx) error {
-			version, err := versions.Put(tx, have.Id, content, p.rec.Author, time.Now())
+			putVersion := versions.PutFromFiles
+			if p.change != nil {
+				putVersion = versions.Put
+			}
+			version, err := putVersion(tx, have.Id, content, p.rec.Author, time.Now())
 			changed = append(changed, fields(own, data{kind, own.Name, version})...)
 			return err
 		})

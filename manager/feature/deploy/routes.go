@@ -32,6 +32,9 @@ func (s *server) list(_ context.Context, r feature.Request) ([]project.Deploy, e
 			for _, rec := range history(tx, name) {
 				list = append(list, rec.summary())
 			}
+			if r.Query.Has("variables") {
+				list = withVariableLog(tx, name, list)
+			}
 		})
 		if err != nil {
 			return nil, err
@@ -93,6 +96,7 @@ func (s *server) getStack(_ context.Context, r feature.Request) (project.Stack, 
 		out.TakesMaskingHooks = takesMaskingHooks(tx)
 		out.TakesBatches = out.TakesAddresses
 		out.TakesDefaultOrder = tx.Cluster().GetFeatureLevel() >= api.LevelRollouts
+		out.TakesSource = out.TakesDefaultOrder
 		st := stacks.Get(tx, r.Ref).Value
 		if out.Lock = st.Lock; st.latest() != 0 {
 			out.Latest = project.ID(r.Ref, st.latest())

@@ -104,7 +104,7 @@ func (p *planner) keepReplicas(spec *swarm.ServiceSpec, have *store.Service) (na
 func (p *planner) fileNamedReplicas(name string) (named bool) {
 	p.view(func(tx store.ReadTx) {
 		for _, rec := range history(tx, p.stack) {
-			if rec.State == project.RolledBack || rec.step(name) == nil {
+			if rec.State == project.RolledBack || rec.Source == project.FromEnv || rec.step(name) == nil {
 				continue
 			}
 			svc := revisions.Get(tx, rec.ID).Value.Services[name]

@@ -24,7 +24,7 @@ func (p *planner) planUpdateRules(tx store.ReadTx, want project.Service, spec *s
 	}
 	// A canary keeps all old tasks by itself. Only "stack deploy" sets RunJobs, and that command keeps Docker's pace.
 	canary, _ := rollout.Parse(spec.Labels) // control has checked them
-	return updateRules{KeepsFallback: canary == nil && !p.RunJobs && !p.single, DefaultOrder: want.DefaultOrder}
+	return updateRules{KeepsFallback: canary == nil && !p.RunJobs && (!p.single || p.change != nil), DefaultOrder: want.DefaultOrder}
 }
 
 // writeUpdateRules stores the rules together with the service. A rollback has no file that could change them.

@@ -16,7 +16,7 @@ const Stacks store.Collection[Stack] = "stack-variables"
 // Stack has the variables of one stack.
 type Stack struct {
 	Own, Previews Set
-	// Undo is Own as it was before the deploy UndoOf, until that has its verdict.
+	// Undo is Own as it was before the deploy UndoOf, for its rollback.
 	Undo   Set    `json:",omitzero"`
 	UndoOf string `json:",omitempty"`
 	// Log has the latest changes that needed no deploy, the oldest first. It names variables, and has no values.

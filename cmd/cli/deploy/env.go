@@ -1,0 +1,198 @@
+package deploy
+
+import (
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"os"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+
+	"skein/cmd/cli/daemon"
+	"skein/cmd/cli/folder"
+	"skein/cmd/cli/output"
+	"skein/cmd/cli/stack"
+	"skein/manager/api"
+	"skein/manager/api/printable"
+	"skein/manager/api/project"
+	"skein/manager/api/redact"
+)
+
+const rollsOut = " The services that use them are updated as in a deploy. If that is rolled back, so are the variables."
+
+func envCommand(c daemon.Client) *cobra.Command {
+	cmd := &cobra.Command{Use: "env", Short: "Manage the variables of an app"}
+	cmd.AddCommand(envSetCommand(c), envUnsetCommand(c), envListCommand(c), envImportCommand(c))
+	return cmd
+}
+
+// envTarget are the flags that say whose variables are meant.
+type envTarget struct {
+	*run
+	stack    string
+	previews bool
+}
+
+func envFlags(r *run) *envTarget {
+	t := &envTarget{run: r}
+	r.cmd.Flags().StringVarP(&t.stack, "stack", "s", "", "Name of the app's stack (default: that of this folder)")
+	r.cmd.Flags().BoolVar(&t.previews, "previews", false, "Use the variables for the app's previews, not production's")
+	_ = r.cmd.RegisterFlagCompletionFunc("stack", completeStacks(r.Client)) // The flag exists.
+	return t
+}
+
+// find settles the name of the stack, and makes sure that its cluster keeps variables.
+func (t *envTarget) find() (err error) {
+	if !t.cmd.Flags().Changed("stack") {
+		if t.stack, err = folder.App(t.Client, t.cmd); err != nil {
+			return fmt.Errorf("%w\nname the app with --stack", err)
+		}
+	}
+	if t.stack == "" || strings.Contains(t.stack, "/") {
+		return fmt.Errorf("invalid stack name: %q", t.stack)
+	}
+	var leader project.Stack
+	err = t.read(http.MethodGet, "/skein/stacks/"+url.PathEscape(t.stack), nil, &leader)
+	if err == nil && !leader.TakesSource {
+		return api.LevelTooLow("variables need feature level %d", api.LevelRollouts)
+	}
+	return err
+}
+
+func (t *envTarget) change(change project.VariableChange) error {
+	if err := t.find(); err != nil {
+		return err
+	}
+	change.Previews, change.Options = t.previews, t.startOptions()
+	var outcome project.VariableOutcome
+	err := t.whenInTurn(t.stack, func() error { return t.post(stackPath(t.stack, "variables"), change, &outcome) })
+	if err != nil {
+		return err
+	}
+	for _, text := range outcome.Warnings {
+		t.warn([]string{"warning: " + text})
+	}
+	switch {
+	case outcome.Deploy != nil:
+		return t.attach(*outcome.Deploy)
+	case t.previews:
+		fmt.Fprintf(t.log(), "Saved. Each preview of %s gets the change with its next deploy.\n", t.stack)
+	default:
+		fmt.Fprintln(t.log(), "Saved. No service was restarted.")
+	}
+	return t.result(project.Deploy{Stack: t.stack, Source: project.FromEnv, Verdict: project.Verdict{State: project.Succeeded}}, "")
+}
+
+func envSetCommand(c daemon.Client) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "set [OPTIONS] NAME=VALUE...", Short: "Set variables, and roll them out", Args: cobra.MinimumNArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
+		Long:    "Store variables in the cluster, where they win over those of any folder." + rollsOut + exitCodes,
+		Example: "  skein env set LOG_LEVEL=debug\n  skein env set --stack shop --previews STRIPE_KEY=sk_test_1",
+	}
+	target := envFlags(newRun(c, cmd).withStartFlags())
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		values := map[string]string{}
+		for i, arg := range args {
+			name, value, hasValue := strings.Cut(arg, "=")
+			if !hasValue { // It may be a password, so it is not quoted.
+				return fmt.Errorf("argument %d is not NAME=VALUE; the name of an app goes after --stack", i+1)
+			}
+			values[name] = value
+		}
+		return target.set(values)
+	}
+	return cmd
+}
+
+func (t *envTarget) set(values map[string]string) error {
+	for name, value := range values {
+		if !utf8.ValidString(value) { // JSON would change it.
+			return fmt.Errorf("the value of %s is not UTF-8: convert it, or make it a secret", name)
+		}
+	}
+	return t.change(project.VariableChange{Set: values})
+}
+
+func envUnsetCommand(c daemon.Client) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "unset [OPTIONS] NAME...", Short: "Remove variables, and roll that out", Args: cobra.MinimumNArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
+		Long: "Remove variables from the cluster." + rollsOut + exitCodes,
+	}
+	target := envFlags(newRun(c, cmd).withStartFlags())
+	cmd.RunE = func(_ *cobra.Command, args []string) error { return target.change(project.VariableChange{Unset: args}) }
+	return cmd
+}
+
+func envImportCommand(c daemon.Client) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "import [OPTIONS] [FILE|-]", Short: "Set the variables of a .env file, and roll them out", Args: cobra.MaximumNArgs(1),
+		Long:    "Set all variables of a file in the format of .env, by default of standard input. Others stay." + rollsOut + exitCodes,
+		Example: "  skein env import .env\n  skein env import --previews < preview.env",
+	}
+	target := envFlags(newRun(c, cmd).withStartFlags())
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		name, input := "standard input", cmd.InOrStdin()
+		if len(args) > 0 && args[0] != "-" {
+			file, err := os.Open(args[0])
+			if err != nil {
+				return err
+			}
+			defer file.Close()
+			name, input = args[0], file
+		}
+		values, err := stack.ReadVariables(name, input)
+		if err != nil {
+			return err
+		}
+		for _, key := range slices.Sorted(maps.Keys(values)) {
+			if strings.HasPrefix(key, "COMPOSE_") {
+				target.warn([]string{"warning: " + key + " is left out: it decides how Compose files are read, so keep it in .env"})
+				delete(values, key)
+			}
+		}
+		if len(values) == 0 {
+			return fmt.Errorf("%s has no variables: want lines of NAME=VALUE", name)
+		}
+		return target.set(values)
+	}
+	return cmd
+}
+
+func envListCommand(c daemon.Client) *cobra.Command {
+	cmd := &cobra.Command{Use: "ls [OPTIONS]", Aliases: []string{"list"}, Short: "List the variables of an app", Args: cobra.NoArgs}
+	target, options := envFlags(newRun(c, cmd)), output.ListFlags(cmd)
+	cmd.Flags().BoolVar(&target.credentials, redact.Query, false, "Show the values")
+	table := output.Table[project.Variable]{
+		Header: []string{"NAME", "VALUE", "FROM", "CHANGED", "AUTHOR", "USED BY"},
+		Row: func(v project.Variable) []string {
+			if !target.credentials {
+				v.Value = redact.Hidden
+			}
+			users := slices.Clone(v.UsedBy)
+			for i, name := range users {
+				if slices.Contains(v.Pending, name) {
+					users[i] += " (needs a deploy)"
+				}
+			}
+			return []string{v.Name, v.Value, v.Origin, printable.Time(v.Changed), v.Author, strings.Join(users, ", ")}
+		},
+	}
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		if err := target.find(); err != nil {
+			return err
+		}
+		var record project.Record
+		if err := c.Get(cmd, target.shown(stackPath(target.stack, "record")), &record); err != nil {
+			return err
+		}
+		if target.previews {
+			return table.Print(cmd.OutOrStdout(), options, record.Previews)
+		}
+		return table.Print(cmd.OutOrStdout(), options, record.Variables)
+	}
+	return cmd
+}

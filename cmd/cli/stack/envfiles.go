@@ -1,0 +1,190 @@
+package stack
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/dotenv"
+	"github.com/compose-spec/compose-go/v2/types"
+
+	"skein/manager/api/project"
+	"skein/manager/api/variables"
+)
+
+// This file notes which keys services have from env files, and keeps those of a file that a checkout lacks.
+
+const dotEnvName = ".env"
+
+// serviceEnvFile is one entry of a service's env_file.
+type serviceEnvFile struct {
+	service string // its key in the Compose file
+	name    string // from the project's folder
+	keys    []string
+	missing bool
+}
+
+// ReadVariables reads a file in the format of .env. It refuses a reference to a variable that the file does not define, which is more
+// likely a $ in a password.
+func ReadVariables(name string, r io.Reader) (map[string]string, error) {
+	const undefined = "\x00" // No text file has this byte.
+	values := map[string]string{}
+	lookup := func(key string) (string, bool) {
+		_, defined := values[key]
+		return undefined, !defined
+	}
+	if err := parseEnv(r, name, values, lookup); err != nil {
+		return nil, err
+	}
+	for key, value := range sorted(values) {
+		if strings.Contains(value, undefined) {
+			return nil, fmt.Errorf("%s: %s has no value, or refers to a variable that is not defined above it: put a value with $ in single quotes", name, key)
+		}
+	}
+	return values, nil
+}
+
+// noteEnvFiles takes the env files out of a project that are missing and whose values the cluster has.
+func (s *Source) noteEnvFiles(p *types.Project) {
+	s.reading.envFiles = nil
+	for key, service := range sorted(p.Services) {
+		var toRead []types.EnvFile
+		for _, f := range service.EnvFiles {
+			name, _ := filepath.Rel(s.dir, f.Path) // It is empty for another drive.
+			file := serviceEnvFile{service: key, name: filepath.ToSlash(cmp.Or(name, f.Path)), missing: true}
+			if !s.isText() {
+				file.keys, file.missing = keysOfEnvFile(f)
+			}
+			if !s.isText() && (!file.missing || !s.app.standsInFor(file.name)) {
+				toRead = append(toRead, f)
+			}
+			s.reading.envFiles = append(s.reading.envFiles, file)
+		}
+		service.EnvFiles = toRead
+		p.Services[key] = service
+	}
+}
+
+// keysOfEnvFile leaves errors to the loader, and pipes too, which can be read only once.
+func keysOfEnvFile(f types.EnvFile) (keys []string, missing bool) {
+	info, err := os.Stat(f.Path)
+	if err != nil || !info.Mode().IsRegular() {
+		return nil, errors.Is(err, fs.ErrNotExist)
+	}
+	file, err := os.Open(f.Path)
+	if err != nil {
+		return nil, false
+	}
+	defer file.Close()
+	values := map[string]string{}
+	_ = dotenv.ParseWithFormat(file, f.Path, values, func(string) (string, bool) { return "any", true }, f.Format)
+	return slices.Sorted(maps.Keys(values)), false
+}
+
+// standsInFor reports whether the cluster has values in place of an env file. For a name that it has never seen, the loader's error stays.
+func (a *appRecord) standsInFor(file string) bool {
+	if file == dotEnvName && len(a.set) > 0 {
+		return true
+	}
+	wasRead := slices.ContainsFunc(a.deployedFrom.Uses, func(use project.Use) bool { return use.File == file }) ||
+		file == dotEnvName && len(a.deployedFrom.ReadsDotEnv) > 0
+	for _, service := range a.services {
+		mayHaveRead := !a.knowsFiles() && len(orZero(service.Spec.TaskTemplate.ContainerSpec).Env) > 0
+		if wasRead || mayHaveRead {
+			return true
+		}
+	}
+	return false
+}
+
+// declares reports whether the key environment of a service has a name, which then wins over its env files.
+func (s *Source) declares(service, key string) bool {
+	return slices.ContainsFunc(s.reading.uses, func(use fileUse) bool {
+		return use.Kind == project.UseEnv && use.Object == service && use.Key == key
+	})
+}
+
+func (s *Source) keepMissingEnvFiles(stack *Stack) {
+	for i := range s.reading.envFiles {
+		file := &s.reading.envFiles[i]
+		spec := stack.Services[file.service]
+		if !file.missing || spec == nil {
+			continue
+		}
+		if s.isText() && !s.app.standsInFor(file.name) {
+			stack.refuse("the cluster has no values of "+file.name+": use environment, with variables", "services", file.service, "env_file")
+		}
+		var kept []string
+		for key, value := range sorted(s.app.valuesOfEnvFile(spec.Name, file.name)) {
+			use := project.Use{Kind: project.UseEnvFile, Key: key}
+			// Without a record, a value that another env file still gives is taken to be that file's.
+			fromOtherFile := !s.app.knowsFiles() && slices.Equal(variables.Read(spec, use), []string{value})
+			if fromOtherFile || s.declares(spec.Name, key) || s.inLaterEnvFile(i, key) {
+				continue
+			}
+			file.keys = append(file.keys, key)
+			variables.Write(spec, use, []string{value})
+			if _, isSet := s.app.set[key]; !isSet {
+				kept = append(kept, key)
+			}
+		}
+		if len(kept) > 0 && !s.isText() {
+			stack.warn(fmt.Sprintf("%s is missing, so these keep their deployed values: %.500s", file.name, strings.Join(kept, ", ")), "services", file.service, "env_file")
+		}
+	}
+}
+
+// inLaterEnvFile reports whether an env file that wins over the one with an index has a key.
+func (s *Source) inLaterEnvFile(index int, key string) bool {
+	files := s.reading.envFiles
+	return slices.ContainsFunc(files[index+1:], func(later serviceEnvFile) bool {
+		return later.service == files[index].service && slices.Contains(later.keys, key)
+	})
+}
+
+// valuesOfEnvFile returns what a running service has from an env file. A service that is new to the file gets what others have from it.
+func (a *appRecord) valuesOfEnvFile(service, file string) map[string]string {
+	if !a.knowsFiles() { // Any key may be from there.
+		own := orZero(a.services[service].Spec.TaskTemplate.ContainerSpec).Env
+		return types.NewMappingWithEquals(own).ToMapping()
+	}
+	own, ofOthers := map[string]string{}, map[string]string{}
+	for _, use := range a.deployedFrom.Uses {
+		have := variables.Read(new(a.services[use.Object].Spec), use)
+		switch {
+		case use.File != file || have == nil:
+		case use.Object == service:
+			own[use.Key] = have[0]
+		default:
+			ofOthers[use.Key] = have[0]
+		}
+	}
+	if len(own) > 0 {
+		return own
+	}
+	return ofOthers
+}
+
+func (s *Source) describeEnvFiles(stack *Stack, source *project.Source) {
+	for i, file := range s.reading.envFiles {
+		spec := stack.Services[file.service]
+		if spec == nil {
+			continue
+		}
+		if file.name == dotEnvName {
+			source.ReadsDotEnv = append(source.ReadsDotEnv, spec.Name)
+		}
+		for _, key := range file.keys {
+			if !s.declares(spec.Name, key) && !s.inLaterEnvFile(i, key) {
+				source.Uses = append(source.Uses, project.Use{Kind: project.UseEnvFile, Object: spec.Name, Key: key, File: file.name})
+			}
+		}
+	}
+}

@@ -1,0 +1,259 @@
+package deploy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/project"
+	"skein/manager/api/rotation"
+	"skein/manager/api/variables"
+	"skein/manager/store"
+	"skein/manager/store/appvars"
+	"skein/manager/store/updatestate"
+	"skein/manager/store/versions"
+	"skein/runtime/errkind"
+)
+
+// This file has what plans and deploys do about variables.
+
+// request returns the deploy of a change. It has the services as they run, so it undoes nothing that was done by hand.
+func (c *variableChange) request(tx store.ReadTx, app variables.App, effects []variables.Effect) *request {
+	req := &request{Project: project.Project{Options: c.Options}, stack: c.stack, author: c.author, change: c, single: true}
+	deployed := lastDeployed(tx, c.stack)
+	for _, name := range keys(app.Services) {
+		spec, ofFile := app.Services[name], deployed.Services[name]
+		if runsWhenWritten(spec) {
+			continue
+		}
+		req.Services = append(req.Services, project.Service{
+			Spec: *spec, DependsOn: ofFile.DependsOn, Batches: ofFile.Batch > 0,
+			DefaultOrder: updatestate.Has(tx, updatestate.DefaultOrder, tx.ServiceByName(name).Id),
+		})
+		req.verified = append(req.verified, api.ImagesOf(spec)...) // when it was deployed
+	}
+	changed := func(kind project.UseKind, all map[string]*swarm.SecretSpec) (list []swarm.SecretSpec) {
+		for _, name := range keys(all) {
+			if slices.ContainsFunc(effects, func(e variables.Effect) bool { return e.Kind == kind && e.Object == name && e.Changed }) {
+				list = append(list, *all[name])
+			}
+		}
+		return list
+	}
+	req.Secrets = changed(project.UseSecret, app.Secrets)
+	req.Configs = changed(project.UseConfig, app.Configs)
+	return req
+}
+
+// lastDeployed returns the newest stored revision that was not rolled back.
+func lastDeployed(tx store.ReadTx, stack string) revision {
+	for _, rec := range history(tx, stack) {
+		if rec.State != project.RolledBack {
+			return revisions.Get(tx, rec.ID).Value
+		}
+	}
+	return revision{}
+}
+
+func errVariablesChanged(stack string) error {
+	return errkind.Conflict("the variables of stack %s have changed since this deploy read them: nothing was changed; run it again", stack)
+}
+
+// planVariables makes sure that a request has the variables that are set, and has the plan say so.
+func (p *planner) planVariables(context.Context) (err error) {
+	p.view(func(tx store.ReadTx) {
+		set := appvars.InForce(tx, p.stack)
+		p.variablesVersion = set.Version
+		switch {
+		case p.change != nil:
+			p.rec.Source = project.FromEnv
+			if p.change.version != set.Version || p.change.stackWas != digest(p.before) {
+				err = errChanged(p.stack)
+			}
+		case p.earlier != nil:
+			p.explainRollback()
+			if p.returnsTo.variablesVersion != set.Version {
+				err = errVariablesChanged(p.stack)
+			}
+		case p.Source != nil:
+			err = p.checkSource(tx, set)
+		case !p.single && len(set.Variables) > 0:
+			p.imposeVariables(tx, set)
+		}
+	})
+	return err
+}
+
+// checkSource refuses a project whose client has read the record before its last change. Its images may be built with the earlier values.
+func (p *planner) checkSource(tx store.ReadTx, set appvars.Set) error {
+	if err := needRecords(tx.Cluster().GetFeatureLevel()); err != nil {
+		return err
+	}
+	if len(encode(p.Source)) > project.MaxSource {
+		return errkind.Invalid("the Compose files and variables of stack %s have more than %d bytes: split it", p.stack, project.MaxSource)
+	}
+	deployed := sourceAt(tx, p.stack, afterAllRevisions)
+	replacedSince := func(name string) bool {
+		value, known := deployed.Values[name]
+		return known && !deployed.Outdated && value != p.Source.Values[name]
+	}
+	if p.Source.Basis != set.Version || slices.ContainsFunc(p.Source.Kept, replacedSince) {
+		return errVariablesChanged(p.stack)
+	}
+	p.noteOverridden(p.Source.Overridden)
+	return nil
+}
+
+func (p *planner) noteOverridden(names []string) {
+	if len(names) > 0 {
+		p.notice(project.Informs, "%.1000s: the value from \"skein env set\" wins over this folder's", strings.Join(names, ", "))
+	}
+}
+
+// imposeVariables applies the variables to the project of an older client, as far as the stored files tell where they go.
+func (p *planner) imposeVariables(tx store.ReadTx, set appvars.Set) {
+	p.Services, p.Secrets, p.Configs = clone(p.Services), clone(p.Secrets), clone(p.Configs)
+	app := emptyApp(sourceInForce(tx, p.stack))
+	for i, s := range p.Services {
+		app.Services[s.Spec.Name] = &p.Services[i].Spec
+	}
+	for i, secret := range p.Secrets {
+		app.Secrets[secret.Name] = &p.Secrets[i]
+	}
+	for i, config := range p.Configs {
+		app.Configs[config.Name] = &p.Configs[i]
+	}
+	var overridden []string
+	for _, e := range app.Apply(set.Values(), keys(set.Values())) {
+		if e.Err != nil {
+			p.warn(fmt.Sprintf("%s may lack the value that was set for %s: this client does not read the stack's variables, so upgrade it", variables.Place(e.Use), e.Variable))
+		} else if e.Changed {
+			overridden = withName(overridden, e.Variable)
+		}
+	}
+	p.noteOverridden(overridden)
+}
+
+func (p *planner) explainRollback() {
+	var kept []string
+	for _, e := range p.returnsTo.variables {
+		if e.Changed {
+			kept = withName(kept, e.Variable)
+		} else if e.Err != nil && !errors.Is(e.Err, variables.ErrNeedsFiles) {
+			p.warn(fmt.Sprintf("%s returns as it was, without the later change of %s: %v", variables.Place(e.Use), e.Variable, e.Err))
+		}
+	}
+	if len(kept) > 0 {
+		p.notice(project.Informs, "%.1000s: a rollback does not undo \"skein env\"; set the earlier value if you want it back", strings.Join(kept, ", "))
+	}
+}
+
+// pinChangedData gives services the new versions of the secrets and configs that a change of variables feeds, and of no others.
+func (p *planner) pinChangedData(context.Context) error {
+	if p.change == nil {
+		return nil
+	}
+	p.view(func(tx store.ReadTx) {
+		for i := range p.Services {
+			spec := &p.Services[i].Spec
+			for _, ref := range rotation.References(spec) {
+				was, ours := p.before.Data[ref.ID]
+				if now := versions.Current(tx, ref.ID); ours && now != was.Version {
+					rotation.SetVersion(spec, ref.Kind, ref.Name, now)
+				}
+			}
+		}
+	})
+	return nil
+}
+
+// keepWhatFilesSaid completes the revision of a change of variables with what only the stack's files knew.
+func (p *planner) keepWhatFilesSaid(context.Context) error {
+	if p.change == nil {
+		return nil
+	}
+	p.view(func(tx store.ReadTx) {
+		p.target.completeFrom(lastDeployed(tx, p.stack))
+		past := history(tx, p.stack)
+		for _, st := range p.rec.Steps {
+			st.FailureAction = sentFailureAction(past, st.Name)
+		}
+	})
+	return nil
+}
+
+func sentFailureAction(history []*record, service string) string {
+	for _, rec := range history {
+		if st := rec.step(service); st != nil && rec.State != project.RolledBack && rec.Source != project.FromRollback {
+			return st.FailureAction
+		}
+	}
+	return ""
+}
+
+// returnVariables takes back the change that a failed deploy was to roll out. Otherwise each later deploy would fail of it too.
+func (p *pass) returnVariables() {
+	if p.Source != project.FromEnv {
+		return
+	}
+	doc := appvars.Stacks.Get(p.tx, p.Stack)
+	stored := doc.Value
+	if stored.UndoOf != p.ID {
+		return
+	}
+	stored.Own = appvars.Set{Version: stored.Own.Version + 1, Variables: stored.Undo.Variables}
+	stored.Undo, stored.UndoOf = appvars.Set{}, ""
+	p.tx.Add(appvars.Stacks.Expect(p.Stack, doc.Version), appvars.Stacks.Put(p.Stack, stored))
+	p.log("Returning the variables to their earlier values")
+}
+
+// warnOfLostVariables is for docker stack deploy, which writes the services by itself.
+func (p *pass) warnOfLostVariables(target revision) {
+	values := appvars.InForce(p.tx, p.Stack).Values()
+	if len(values) == 0 {
+		return
+	}
+	var lost []string
+	for _, e := range appOf(p.tx, target, sourceInForce(p.tx, p.Stack)).Apply(values, keys(values)) {
+		if e.Changed {
+			lost = withName(lost, e.Variable)
+		}
+	}
+	if len(lost) > 0 {
+		p.Warnings = append(p.Warnings, fmt.Sprintf("docker stack deploy has replaced what was set for %.1000s: \"skein deploy\" brings it back", strings.Join(lost, ", ")))
+	}
+}
+
+// withoutRetired leaves a secret as it is if the project has a content that was rotated away, unless the user has asked for that one.
+func (p *planner) withoutRetired(kind string, want swarm.SecretSpec) swarm.SecretSpec {
+	have := p.findData(kind, want.Name)
+	consent := p.change != nil || slices.ContainsFunc(p.RestoreSecrets, func(name string) bool { return p.namesSecret(name, want) })
+	if kind != store.KindSecret || consent || p.before.Data[have.GetId()].Name == "" {
+		return want
+	}
+	p.view(func(tx store.ReadTx) {
+		if versions.Retired(tx, have, want.Data) {
+			want.Data = nil
+			p.warn(fmt.Sprintf("secret %s keeps its content: this project has one that was replaced since. To bring that back, deploy with --restore-secret %[1]s", want.Name))
+		}
+	})
+	return want
+}
+
+func (r *request) namesSecret(name string, secret swarm.SecretSpec) bool {
+	return secret.Name == name || secret.Name == r.stack+"_"+name
+}
+
+func (r *request) checkRestored() error {
+	for _, name := range r.RestoreSecrets {
+		if !slices.ContainsFunc(r.Secrets, func(secret swarm.SecretSpec) bool { return r.namesSecret(name, secret) }) {
+			return errkind.Invalid("--restore-secret: the files of stack %s have no secret %.200q", r.stack, name)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,142 @@
+package deploy
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"skein/manager/api/project"
+	"skein/manager/api/redact"
+	"skein/manager/api/variables"
+	"skein/manager/feature"
+	"skein/manager/store"
+	"skein/manager/store/appvars"
+)
+
+func (s *server) getRecord(_ context.Context, r feature.Request) (project.Record, error) {
+	out := project.Record{Stack: r.Ref}
+	err := s.Store.View(func(tx store.ReadTx) {
+		set := appvars.InForce(tx, r.Ref)
+		source := withoutUnset(sourceAt(tx, r.Ref, afterAllRevisions), set)
+		out.Version = set.Version
+		out.Variables = slices.Concat(variablesInForce(tx, r, source), folderVariables(source, capture(tx, r.Ref), set))
+		out.Previews = listVariables(appvars.Stacks.Get(tx, r.Ref).Value.Previews, r)
+		out.Source = &source
+		if source.Deploy == "" {
+			out.Source = pageSource(tx, r.Ref)
+		}
+	})
+	out.Variables = append([]project.Variable{}, out.Variables...)
+	slices.SortStableFunc(out.Variables, func(a, b project.Variable) int { return cmp.Compare(a.Name, b.Name) })
+	if !r.Query.Has(redact.Query) {
+		removeValues(&out)
+	}
+	return out, err
+}
+
+func removeValues(record *project.Record) {
+	for _, list := range [][]project.Variable{record.Variables, record.Previews} {
+		for i := range list {
+			list[i].Value = ""
+		}
+	}
+	if record.Source != nil {
+		record.Source.Values = nil
+	}
+}
+
+// withoutUnset removes what was unset since a deploy, so that no client keeps it as a deployed value.
+func withoutUnset(source project.Source, set appvars.Set) project.Source {
+	for name, v := range set.Variables {
+		if v.Value == nil && changedSince(source, v) {
+			delete(source.Values, name)
+			source.Uses = slices.DeleteFunc(source.Uses, func(use project.Use) bool { return use.Kind == project.UseEnvFile && use.Key == name })
+		}
+	}
+	return source
+}
+
+func listVariables(set appvars.Set, r feature.Request) []project.Variable {
+	list := []project.Variable{}
+	for _, name := range keys(set.Values()) {
+		v := set.Variables[name]
+		list = append(list, project.Variable{
+			Name: name, Value: *v.Value, Origin: project.OriginSet, Author: v.Author, Changed: v.Changed,
+			ByOtherDeployer: v.Confined && v.Author != r.Author.String(),
+		})
+	}
+	return list
+}
+
+// variablesInForce lists those that were set. It finds out where they are missing by applying them to a copy of what runs.
+func variablesInForce(tx store.ReadTx, r feature.Request, source project.Source) []project.Variable {
+	set, own := appvars.InForce(tx, r.Ref), appvars.Stacks.Get(tx, r.Ref).Value.Own
+	effects := appOf(tx, capture(tx, r.Ref), withChanges(source, own)).Apply(set.Values(), keys(set.Values()))
+	list := listVariables(set, r)
+	for i := range list {
+		v := &list[i]
+		if own.Variables[v.Name].Value == nil {
+			v.Origin = project.OriginPreviews
+		}
+		for _, effect := range effects {
+			if effect.Variable != v.Name {
+				continue
+			}
+			pending := effect.Changed || effect.Err != nil
+			if variables.NeedsFiles(effect.Use) {
+				pending = changedSince(source, set.Variables[v.Name]) && source.Values[v.Name] != v.Value
+			}
+			v.UsedBy = withName(v.UsedBy, cmp.Or(effect.Object, effect.Key))
+			if pending {
+				v.Pending = withName(v.Pending, cmp.Or(effect.Object, effect.Key))
+			}
+		}
+	}
+	return list
+}
+
+// folderVariables lists what the last deploy took from its shell and its env files, unless it was set since.
+func folderVariables(source project.Source, current revision, set appvars.Set) (list []project.Variable) {
+	users := map[[2]string][]string{} // by name and value, since two env files may disagree
+	for _, use := range source.Uses {
+		values := map[string]string{}
+		for _, name := range variables.NamesIn(use) {
+			if value, ok := source.Values[name]; ok {
+				values[name] = value
+			}
+		}
+		if have := variables.Read(current.Services[use.Object].Spec, use); have != nil && use.Kind == project.UseEnvFile {
+			values[use.Key] = have[0]
+		}
+		for name, value := range values {
+			users[[2]string{name, value}] = withName(users[[2]string{name, value}], cmp.Or(use.Object, use.Key))
+		}
+	}
+	for pair, usedBy := range users {
+		if set.Variables[pair[0]].Value == nil && len(current.Services) > 0 {
+			list = append(list, project.Variable{Name: pair[0], Value: pair[1], Origin: project.OriginFolder, Author: source.Author, Changed: source.Time, UsedBy: usedBy})
+		}
+	}
+	slices.SortFunc(list, func(a, b project.Variable) int { return slices.Compare(a.UsedBy, b.UsedBy) })
+	return list
+}
+
+// withName adds a name to a sorted list that lacks it.
+func withName(list []string, name string) []string {
+	if i, found := slices.BinarySearch(list, name); !found {
+		return slices.Insert(list, i, name)
+	}
+	return list
+}
+
+// withVariableLog merges the changes of variables that needed no deploy into a history, which has the newest first.
+func withVariableLog(tx store.ReadTx, stack string, list []project.Deploy) []project.Deploy {
+	for _, change := range appvars.Stacks.Get(tx, stack).Value.Log {
+		i := slices.IndexFunc(list, func(d project.Deploy) bool { return !d.Started.After(change.Started) })
+		if i < 0 {
+			i = len(list)
+		}
+		list = slices.Insert(list, i, change.Deploy)
+	}
+	return list
+}
