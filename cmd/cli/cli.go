@@ -107,6 +107,7 @@ func New(ver string, extra ...*cobra.Command) *cobra.Command {
 func Run(ctx context.Context, root *cobra.Command, args []string, stderr io.Writer) int {
 	root.InitDefaultCompletionCmd() // a group too
 	verbs.Guard(root)
+	allowDays(root)
 	root.SetArgs(args)
 	err := root.ExecuteContext(ctx)
 	if err == nil {

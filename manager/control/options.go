@@ -1,9 +1,11 @@
 package control
 
 import (
+	"errors"
 	"maps"
 	"slices"
 
+	"skein/manager/api/route"
 	"skein/manager/api/setting"
 	"skein/manager/control/check"
 	"skein/runtime/errkind"
@@ -16,6 +18,11 @@ func validateOptions(a at, on setting.Object, labels map[string]string) error {
 		return err
 	}
 	setting.Normalize(on, labels)
+	// A label that is wrong by itself is refused like any other field, with its value. That of a route may be a password, so it is not.
+	if wrong, ok := errors.AsType[*setting.Error](setting.Check(on, labels)); ok && !route.IsLabel(wrong.Label) {
+		cause := errors.Unwrap(wrong.Err)
+		return &setting.Error{Label: wrong.Label, Err: a.key(wrong.Label).bad(labels[wrong.Label], "%v", cause)}
+	}
 	if err := check.Labels(on, labels); err != nil {
 		return errkind.Invalid("invalid %s: %w", a.object, err)
 	}

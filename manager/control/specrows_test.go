@@ -31,7 +31,7 @@ func labelRows(options bool) []row {
 		bad(`app:="`+strings.Repeat("x", 4096)+`"`, "at most 4096 bytes"),
 	}
 	if options {
-		rows = append(rows, bad(`skein.colour:="x"`, "unknown option: labels that begin with \"skein.\" are Skein's own"))
+		rows = append(rows, bad(`skein.colour:="x"`, "unknown option"))
 	} else {
 		rows = append(rows, kept(`skein.colour:="x"`))
 	}

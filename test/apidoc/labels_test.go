@@ -3,65 +3,16 @@ package apidoc
 import (
 	"fmt"
 	"io/fs"
-	"maps"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
-	"skein/manager/control"
+	"skein/manager/api/setting"
 )
 
-// labelPages links the labels that have no row in labels.md. A name that ends in .* stands for a group, whose keys that page has.
-var labelPages = map[string]string{
-	"skein.alerts.disk":            "[Alerts](../operate/monitoring.md#alerts)",
-	"skein.autoscale.*":            "[Scaling](../guides/scaling.md#replicas)",
-	"skein.backup.*":               "[Backups](../guides/backups.md#settings-of-a-volume)",
-	"skein.blue-green.*":           "[Canary and blue/green](../guides/canary.md#labels)",
-	"skein.canary.*":               "[Canary and blue/green](../guides/canary.md#labels)",
-	"skein.cloud.metadata":         "[Machines](../operate/machines.md)",
-	"skein.cluster-volume.*":       "[Cluster volumes](../guides/cluster-volumes.md#use-a-volume); a deploy makes it of `x-cluster-spec`",
-	"skein.compare-answers":        "[How a deploy compares answers](../concepts/answers.md#turn-the-comparison-off)",
-	"skein.configs.*":              "[Secrets and configs](../guides/secrets.md)",
-	"skein.cron.*":                 "[Cron jobs](../guides/cron.md)",
-	"skein.csi.driver":             "[Cluster volumes](../guides/cluster-volumes.md#run-a-driver)",
-	"skein.csi.fence":              "[Cluster volumes](../guides/cluster-volumes.md#a-dead-machine)",
-	"skein.csi.role":               "[Cluster volumes](../guides/cluster-volumes.md#run-a-driver)",
-	"skein.csi.socket":             "[Cluster volumes](../guides/cluster-volumes.md#run-a-driver)",
-	"skein.freeze":                 "[Decisions and freeze](../concepts/freeze.md)",
-	"skein.hook":                   "[Plans and rollbacks](../concepts/rollbacks.md)",
-	"skein.member-of":              "[Member sets](#member-sets)",
-	"skein.drain.force":            "[Member sets](#member-sets)",
-	"skein.node.routes":            "[Nodes that serve](../guides/certificates.md#nodes-that-serve)",
-	"skein.outbound.allow":         "[Decisions and freeze](../concepts/freeze.md)",
-	"skein.ports.*":                "[Host addresses](../concepts/networking.md#host-addresses)",
-	"skein.preview.allow":          "[Previews](../guides/previews.md#what-is-different)",
-	"skein.preview.domain":         "[Previews](../guides/previews.md)",
-	"skein.resources.*":            "[Scaling](../guides/scaling.md#limits-and-reservations)",
-	"skein.routes.*":               "[Routes](../guides/routes.md#labels)",
-	"skein.routes.trusted-proxies": "[Proxies and load balancers](../guides/routes.md#proxies-and-load-balancers)",
-	"skein.run":                    "[Options of `docker run`](#options-of-docker-run-in-a-service)",
-	"skein.secrets.*":              "[Secrets and configs](../guides/secrets.md)",
-	"skein.standby.*":              "[Standby copies](../guides/standby.md)",
-	"skein.volume.stack":           "[Access](../operate/access.md); Skein sets it",
-	"skein.volume.unnamed":         "[Unnamed volumes](../guides/volumes.md#binds-and-unnamed-volumes); Skein sets it",
-}
-
-// otherLabels has the kind of object for labels that are not in the managers' tables.
-var otherLabels = map[string]string{
-	"skein.cloud.metadata": "container", "skein.csi.driver": "container", "skein.csi.fence": "container", "skein.csi.role": "container", "skein.csi.socket": "container",
-	"skein.run": "container", "skein.volume.stack": "volume", "skein.volume.unnamed": "volume",
-}
-
-// labelsInCode returns the kinds of objects of each label that managers accept, or that the source declares as a constant Label….
-func labelsInCode(t *testing.T) map[string][]string {
-	kinds := map[string][]string{}
-	for _, kind := range []string{"service", "node", "network", "cluster"} {
-		for _, name := range control.Options(kind) {
-			kinds[name] = append(kinds[name], kind)
-		}
-	}
+func TestLabelsInCodeAreInTheTable(t *testing.T) {
 	constant := regexp.MustCompile(`\bLabel\w* += "(skein\.[a-z.-]+)"`)
 	for _, folder := range []string{"agent", "manager", "overlay", "runtime"} {
 		err := filepath.WalkDir("../../"+folder, func(file string, _ fs.DirEntry, err error) error {
@@ -69,10 +20,8 @@ func labelsInCode(t *testing.T) map[string][]string {
 				return err
 			}
 			for _, m := range constant.FindAllStringSubmatch(read(t, file), -1) {
-				if kind, ok := otherLabels[m[1]]; ok {
-					kinds[m[1]] = []string{kind}
-				} else if kinds[m[1]] == nil {
-					t.Errorf("%s declares the label %s: add its kind of object to otherLabels", file, m[1])
+				if _, known := setting.Find(setting.Any, m[1]); !known && len(setting.Keys(setting.Any, m[1])) == 0 {
+					t.Errorf("%s declares the label %s: give it a row in manager/api/setting", file, m[1])
 				}
 			}
 			return nil
@@ -81,36 +30,45 @@ func labelsInCode(t *testing.T) map[string][]string {
 			t.Fatal(err)
 		}
 	}
-	return kinds
 }
 
-func TestLabelsPage(t *testing.T) {
-	const file = "docs/reference/labels.md"
+func TestSettingsPage(t *testing.T) {
+	const file = "docs/reference/settings.md"
 	written, _, _ := strings.Cut(read(t, "../../"+file), generated)
-	links := maps.Clone(labelPages)
-	row := regexp.MustCompile("(?m)^\\| `(skein\\.[a-z.-]+)")
-	for section := range strings.SplitSeq(written, "\n## ") {
-		title, _, _ := strings.Cut(section, "\n")
-		for _, m := range row.FindAllStringSubmatch(section, -1) {
-			links[m[1]] = fmt.Sprintf("[%s](#%s)", title, strings.ReplaceAll(strings.ToLower(title), " ", "-"))
-		}
-	}
+	all := setting.All(setting.Any)
+	slices.SortStableFunc(all, func(a, b *setting.Setting) int { return strings.Compare(a.Section.Title, b.Section.Title) })
 	var b strings.Builder
-	b.WriteString(written + generated + "## All labels\n\n| label | on | see |\n|---|---|---|\n")
-	kinds := labelsInCode(t)
-	for _, name := range slices.Sorted(maps.Keys(kinds)) {
-		on := strings.Join(kinds[name], ", ")
-		if links[name+".*"] != "" {
-			name += ".*"
+	b.WriteString(written + generated)
+	for i, s := range all {
+		if i == 0 || s.Section != all[i-1].Section {
+			page, _, _ := strings.Cut(s.Section.Page, "#")
+			title, _, _ := strings.Cut(strings.TrimPrefix(read(t, "../../docs/"+page), "# "), "\n")
+			fmt.Fprintf(&b, "\n## %s\n\nSee [%s](../%s).\n\n", s.Section.Title, title, s.Section.Page)
+			b.WriteString("| setting | on | values | default | owner | level | what it does |\n|---|---|---|---|---|---|---|\n")
 		}
-		if links[name] == "" {
-			t.Errorf("the label %s is not described: give it a row in %s, or add its page to labelPages", name, file)
-		}
-		fmt.Fprintf(&b, "| `%s` | %s | %s |\n", name, on, links[name])
-		delete(links, name)
-	}
-	for name := range links {
-		t.Errorf("the code has no label %s: remove it from %s or from labelPages", name, file)
+		b.WriteString(settingRow(s))
 	}
 	current(t, file, b.String())
+}
+
+func settingRow(s *setting.Setting) string {
+	name := s.Name
+	if s.On == setting.File || s.On == setting.VolumeInFile {
+		name = "x-" + strings.Replace(name, ".VOLUME", "", 1)
+	}
+	var defaultValue, level string
+	if s.Default != "" {
+		defaultValue = "`" + s.Default + "`"
+	}
+	if s.Level > 0 {
+		level = fmt.Sprint(s.Level)
+	}
+	help := s.Help
+	for _, alias := range s.Aliases {
+		help += " Alias: `" + alias + "`."
+	}
+	if s.NeedsGrant {
+		help += " Needs a grant."
+	}
+	return fmt.Sprintf("| `%s` | %s | %s | %s | %s | %s | %s |\n", name, s.On, s.Want, defaultValue, s.Owner, level, help)
 }

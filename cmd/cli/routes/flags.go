@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"skein/manager/api/route"
+	"skein/manager/api/setting"
 )
 
 // AddFlags gives "service create" and "service update" --route, and the latter --route-rm.
@@ -107,6 +108,7 @@ func set(l route.Numbered, flag string) error {
 	for option, value := range options {
 		l[route.Key(n, option)] = value
 	}
+	setting.Normalize(setting.Service, l)
 	return nil
 }
 

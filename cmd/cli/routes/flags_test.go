@@ -17,7 +17,7 @@ func TestEdits(t *testing.T) {
 		{"", "b.test", `--route-rm "b.test": the service has no such route: see "skein route ls"`},
 		{"a.test,trusted-proxies=::1 a.test,identity-headers=Remote-User", "", "[b.test/x 0 true][a.test 81 false]"},
 		{"a.test,password=:$2y$10$" + strings.Repeat("x", 53), "", `--route "a.test,...": password: want a user's name of 1 to 64 bytes, without spaces, colons and commas`},
-		{"a.test,hold=1", "", `--route "a.test,hold=1": hold="1": want a duration such as 30s`},
+		{"a.test,hold=1", "", `--route "a.test,hold=1": hold="1": want a duration such as 30s or 2h`},
 	} {
 		labels, err := edits{strings.Fields(c.set), strings.Fields(c.remove)}.apply(old)
 		got := ""

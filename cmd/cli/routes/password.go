@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"strings"
 	"unicode/utf8"
@@ -13,6 +12,7 @@ import (
 	"golang.org/x/crypto/bcrypt"
 	"golang.org/x/term"
 
+	"skein/cmd/cli/stackfile"
 	"skein/manager/api/route"
 )
 
@@ -55,8 +55,8 @@ func passwordCommand() *cobra.Command {
 // readPassword asks a terminal twice, and else reads the input.
 func readPassword(cmd *cobra.Command) ([]byte, error) {
 	if !term.IsTerminal(int(os.Stdin.Fd())) {
-		b, err := io.ReadAll(io.LimitReader(cmd.InOrStdin(), 2*maxPassword))
-		return bytes.TrimRight(bytes.TrimPrefix(b, []byte("\ufeff")), "\r\n"), err
+		b, err := stackfile.Text("the password", cmd.InOrStdin())
+		return bytes.TrimRight(b, "\r\n"), err
 	}
 	var typed [2][]byte
 	for i, prompt := range []string{"Password: ", "Once more: "} {

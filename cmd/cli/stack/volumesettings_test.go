@@ -27,7 +27,7 @@ volumes:
 		"a typo":             {pg + "backup:\n        to: t\n        kep: 7", "", []string{"refused: a.yml:12: volumes.pg.x-skein.backup.kep"}},
 		"another setting":    {pg + "mirror: {every: 1m}", "", []string{"refused: a.yml:10: ", "unknown key"}},
 		"a standby":          {pg + "standby: {every: 1m, failover: 30s}", "db", []string{`"skein.standby.new_pg.failover":"30s"`}},
-		"a short lease":      {pg + "standby: {failover: 1s}", "", []string{"refused: a.yml:10: ", "from 10s"}},
+		"a short lease":      {pg + "standby: {failover: 1s}", "", []string{"refused: a.yml:10: ", "10s or more"}},
 		"a cluster volume":   {csi + "{capacity_range: {required_bytes: 1G}, access_mode: {mount_volume: {fs_type: xfs}}}}", "db", []string{`"Type":"cluster","Source":"new_pg"`, `RequiredBytes\":1073741824`, `FsType\":\"xfs`}},
 		"a typo in its spec": {csi + "{capacity: 1G}}", "", []string{"refused: a.yml:8: volumes.pg.x-cluster-spec", "capacity"}},
 		"a block device":     {csi + "{access_mode: {block_volume: {}}}}", "", []string{"refused: ", "block devices"}},

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"time"
@@ -13,6 +12,7 @@ import (
 
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
+	"skein/cmd/cli/stackfile"
 	"skein/manager/api/account"
 )
 
@@ -49,7 +49,7 @@ func enableCommand(c daemon.Client) *cobra.Command {
 	withSecret := f.Bool("oidc-secret-stdin", false, "Read the client's secret from standard input")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if p.Host = args[0]; *withSecret {
-			secret, err := io.ReadAll(io.LimitReader(cmd.InOrStdin(), maxJSON))
+			secret, err := stackfile.Text("the secret", cmd.InOrStdin())
 			if err != nil {
 				return err
 			}

@@ -19,6 +19,7 @@ import (
 
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
+	"skein/cmd/cli/stackfile"
 	"skein/manager/api/endpoint"
 )
 
@@ -138,15 +139,11 @@ func PolicyCommand(d daemon.Client) *cobra.Command {
 	cmd.AddCommand(&cobra.Command{
 		Use: "set FILE", Short: "Replace the policy (\"-\" reads it from the standard input)", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			b, err := readInput(cmd, args[0], math.MaxInt64)
+			policy, err := readPolicy(cmd, args[0])
 			if err != nil {
 				return err
 			}
-			b = bytes.TrimPrefix(b, []byte("\ufeff")) // that some editors write
-			if !json.Valid(b) {
-				return fmt.Errorf("%s is not JSON: see \"Allow only images that you trust\" in docs/concepts/images.md", args[0])
-			}
-			return d.Ask(cmd, http.MethodPut, "/skein/images/policy", json.RawMessage(b), nil)
+			return d.Ask(cmd, http.MethodPut, "/skein/images/policy", policy, nil)
 		},
 	}, &cobra.Command{
 		Use: "rm", Short: "Remove the policy: services may run any image", Args: cobra.NoArgs,
@@ -155,4 +152,20 @@ func PolicyCommand(d daemon.Client) *cobra.Command {
 		},
 	})
 	return cmd
+}
+
+// readPolicy reads a file of JSON, however an editor has saved it.
+func readPolicy(cmd *cobra.Command, file string) (json.RawMessage, error) {
+	saved, err := readInput(cmd, file, math.MaxInt64)
+	if err != nil {
+		return nil, err
+	}
+	text, err := stackfile.Text(file, bytes.NewReader(saved))
+	if err != nil {
+		return nil, err
+	}
+	if !json.Valid(text) {
+		return nil, fmt.Errorf("%s is not JSON: see \"Allow only images that you trust\" in docs/concepts/images.md", file)
+	}
+	return text, nil
 }

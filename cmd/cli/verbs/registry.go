@@ -3,7 +3,6 @@ package verbs
 import (
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"os"
@@ -15,6 +14,7 @@ import (
 
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
+	"skein/cmd/cli/stackfile"
 	"skein/manager/api/endpoint"
 )
 
@@ -70,7 +70,7 @@ func readPassword(cmd *cobra.Command, stdin bool) (string, error) {
 	var err error
 	switch {
 	case stdin:
-		b, err = io.ReadAll(io.LimitReader(cmd.InOrStdin(), maxPassword+1))
+		b, err = stackfile.Text("the password", cmd.InOrStdin())
 	case term.IsTerminal(int(os.Stdin.Fd())):
 		fmt.Fprint(cmd.ErrOrStderr(), "Password: ")
 		b, err = term.ReadPassword(int(os.Stdin.Fd()))

@@ -18,7 +18,7 @@ func TestParse(t *testing.T) {
 		"canary=10":                                 "on or off",
 		"canary.steps=50,10":                        "rising",
 		"canary.steps=":                             "rising",
-		"canary.max-errors=NaN":                     "0% to 100%",
+		"canary.max-errors=NaN":                     "0 to 100",
 		"canary.interval=30":                        "a duration",
 		"canary.keep=1m":                            "unknown",
 		"blue-green.steps=10":                       "unknown",

@@ -11,9 +11,9 @@ func TestCheck(t *testing.T) {
 		"secrets.on-change=signal secrets.signal=SIGUSR1 configs.on-change=file secrets.version.a.b=3": "<nil>",
 
 		"secrets=file":                                 "unknown",
-		"configs.onchange=file":                        "skein.configs.on-change",
+		"configs.onchange=file":                        `"on-change"?`,
 		"secrets.on-change=reload":                     "want restart",
-		"secrets.on-change=signal secrets.signal=KILL": "want one of",
+		"secrets.on-change=signal secrets.signal=KILL": "want HUP",
 		"secrets.on-change=signal configs.signal=HUP":  "needs skein.configs.on-change=signal",
 		"secrets.version.pw=0":                         "want a number",
 	} {

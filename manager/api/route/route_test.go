@@ -29,7 +29,7 @@ var parseCases = map[string]string{
 	"=a.test/a/../b":                                    "plain path",
 	"=a.test/api/*":                                     "covers everything below",
 	".0.port=80":                                        "add skein.routes.0.host",
-	".0=a.test|.0.stiky\x1b=on":                         `label skein.routes.0.stiky\x1b="on": unknown option`,
+	".0=a.test|.0.stiky\x1b=on":                         `label skein.routes.0.stiky\x1b: unknown option`,
 	"=a.test|.timeout=30":                               "such as 30s",
 	"=a.test|.max-body=big":                             "such as 10M",
 	"=a.test|.trusted-proxies=10.0.0/8":                 "networks like",

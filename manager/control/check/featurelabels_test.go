@@ -1,0 +1,78 @@
+package check
+
+import (
+	"errors"
+	"reflect"
+	"strings"
+	"testing"
+
+	"skein/manager/api"
+	"skein/manager/api/backup"
+	"skein/manager/api/cronjob"
+	"skein/manager/api/load"
+	"skein/manager/api/rollout"
+	"skein/manager/api/route"
+	"skein/manager/api/setting"
+	"skein/manager/api/volume"
+)
+
+func TestLevelsOfLabels(t *testing.T) {
+	for label, level := range map[string]uint32{
+		"skein.routes.0":                     api.LevelDeploys,
+		"skein.routes.trusted-proxies":       api.LevelDeploys,
+		"skein.volume.group":                 api.LevelVolumeGroups,
+		"skein.routes.0.password":            api.LevelGates,
+		"skein.backup.db.to":                 api.LevelGates,
+		"skein.backup.db.enabled":            api.LevelRollouts,
+		"skein.standby.{{.Task.Slot}}.every": api.LevelRollouts,
+	} {
+		labels := map[string]string{label: ""}
+		if LabelLevel(setting.Service, labels, level) != nil || LabelLevel(setting.Service, labels, level-1) == nil {
+			t.Errorf("%s should need exactly level %d", label, level)
+		}
+	}
+}
+
+func TestRoutesThatAnOlderManagerCannotHaveChecked(t *testing.T) {
+	for _, c := range []struct {
+		timeout string
+		level   uint32
+		refused bool
+	}{{"1d", api.LevelGates, true}, {"24h", api.LevelGates, false}, {"1d", api.LevelRollouts, false}} {
+		if err := RouteSpelling(map[string]string{"skein.routes.0.timeout": c.timeout}, c.level); (err != nil) != c.refused {
+			t.Errorf("%+v: got %v", c, err)
+		}
+	}
+}
+
+// Rights are checked on labels as they were written, and nodes read them as they are stored. Both must mean the same.
+func FuzzServiceLabels(f *testing.F) {
+	f.Add("routes=a.test\nroutes.1=b.test/x\nroutes.1.timeout=1d\nroutes.https=no\ncanary=yes\ncanary.steps=5,50")
+	f.Add("cron.schedule=@every 1d\ncron.timezone=Asia/Tokyo\nsecrets.on-change=signal\nsecrets.signal=HUP")
+	f.Add("autoscale.max=3\nautoscale.schedule.0.cron=0 8 * * *\nautoscale.schedule.0.for=1d\nresources.mode=auto\nresources.cpu.max=1")
+	f.Add("backup.db.to=t\nbackup.db.keep=1.5d\nbackup.db.dump=[\"a\"]\nstandby.db.failover=false\nstandby.b.enabled=no")
+	f.Fuzz(func(t *testing.T, lines string) {
+		labels := map[string]string{}
+		for line := range strings.SplitSeq(lines, "\n") {
+			key, value, _ := strings.Cut(line, "=")
+			labels[setting.Prefix+key] = value
+		}
+		written := meaningOf(labels)
+		setting.Normalize(setting.Service, labels)
+		err := Labels(setting.Service, labels)
+		if _, namesLabel := errors.AsType[*setting.Error](err); err != nil && !namesLabel {
+			t.Errorf("%v has no label", err)
+		}
+		if stored := meaningOf(labels); err == nil && !reflect.DeepEqual(written, stored) {
+			t.Errorf("written: %+v\nstored: %+v", written, stored)
+		}
+	})
+}
+
+func meaningOf(labels map[string]string) []any {
+	value := func(parsed any, _ error) any { return parsed }
+	return []any{
+		route.Of(labels), value(rollout.Parse(labels)), value(cronjob.Parse(labels)), value(load.ParseAutoscale(labels)),
+		value(load.ParseResources(labels)), value(backup.Policies(labels)), value(volume.StandbyPolicies(labels)),
+	}
+}
