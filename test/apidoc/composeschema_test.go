@@ -151,10 +151,11 @@ func TestComposeSchema(t *testing.T) {
 
 	pages, _ := filepath.Glob("../../docs/*/*.md") // The pattern is well formed.
 	yamlBlock := regexp.MustCompile("(?s)```yaml[^\n]*\n(.*?)```")
+	topLevelKey := regexp.MustCompile(`(?m)^(services|volumes):`)
 	examples := 0
 	for _, page := range pages {
 		for _, block := range yamlBlock.FindAllStringSubmatch(read(t, page), -1) {
-			isFragment := strings.HasPrefix(block[1], " ")
+			isFragment := !topLevelKey.MatchString(block[1])
 			if isFragment || !strings.Contains(block[1], "x-skein") {
 				continue
 			}

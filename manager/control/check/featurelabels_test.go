@@ -6,10 +6,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/moby/moby/api/types/swarm"
+
 	"skein/manager/api"
 	"skein/manager/api/backup"
 	"skein/manager/api/cronjob"
 	"skein/manager/api/load"
+	"skein/manager/api/protection"
 	"skein/manager/api/rollout"
 	"skein/manager/api/route"
 	"skein/manager/api/setting"
@@ -29,6 +32,23 @@ func TestLevelsOfLabels(t *testing.T) {
 		labels := map[string]string{label: ""}
 		if LabelLevel(setting.Service, labels, level) != nil || LabelLevel(setting.Service, labels, level-1) == nil {
 			t.Errorf("%s should need exactly level %d", label, level)
+		}
+	}
+}
+
+// The table's owners must be those by which deploys and rollbacks keep labels.
+func TestOwnersAreThoseThatDeploysRespect(t *testing.T) {
+	for _, s := range setting.All(setting.Service) {
+		spec := &swarm.ServiceSpec{Annotations: swarm.Annotations{Labels: map[string]string{s.Name: "x"}}}
+		want := setting.Revision
+		switch {
+		case len(protection.Labels(spec)) > 0:
+			want = setting.Data
+		case route.IsGate(s.Name), s == setting.RouteMaintenance.Setting:
+			want = setting.Operator
+		}
+		if s.Owner != want {
+			t.Errorf("%s has the owner %s, but is treated as one of %s", s.Name, s.Owner, want)
 		}
 	}
 }
