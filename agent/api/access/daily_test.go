@@ -126,6 +126,7 @@ func (s oneService) check(kind string, grants []string) map[string]error {
 		"update": {"/services/db/update?version=0": s.next, "/skein/updates/db/plan": s.next},
 		"create": {"/services/create": s.next},
 		"exec":   {"/containers/db/exec": nil},
+		"env":    {"/skein/stacks/shop/variables": nil},
 		"rollback": {"/skein/stacks/shop/rollback": nil, "/skein/services/db/rollback": nil, "/services/db/update?version=0&rollback=previous": nil,
 			"/skein/deploys/shop.2/cancel": nil, "/skein/canaries/db/abort": nil},
 	}
@@ -154,8 +155,8 @@ func TestGrantsForBackupSettings(t *testing.T) {
 		allowed, refused string // kinds of requests
 		grants           string // the settings whose grants allow the refused ones
 	}{
-		"unchanged":             {next: usual, allowed: "deploy update rollback exec"},
-		"unchanged, at level 8": {next: usual, olderLevel: true, allowed: "deploy update rollback exec"},
+		"unchanged":             {next: usual, allowed: "deploy update rollback exec env"},
+		"unchanged, at level 8": {next: usual, olderLevel: true, allowed: "deploy update rollback exec env"},
 		"left out":              {allowed: "deploy rollback", refused: "update", grants: usual},
 		"left out, at level 8":  {olderLevel: true, refused: "deploy update rollback", grants: usual},
 		"turned off":            {next: "enabled=off", allowed: "rollback", refused: "deploy update", grants: usual},

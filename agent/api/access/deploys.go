@@ -94,7 +94,7 @@ func deployProject(q *request) error {
 			return p.Objects() <= project.MaxObjects && q.checkNetwork(&n) != nil && q.inStack("network", n.Name)
 		})
 		q.onlyAsFiles(p)
-		return q.checkProject(p, &p.Options, stored)
+		return q.checkReplacement(p, &p.Options, stored)
 	})
 }
 
@@ -108,7 +108,7 @@ func rollBackStack(q *request) error {
 			return err
 		}
 		b.To = stored.To
-		return q.checkProject(stored.Target, &b.Options, stored)
+		return q.checkReplacement(stored.Target, &b.Options, stored)
 	})
 }
 
@@ -126,18 +126,23 @@ func (q *request) inStack(kind, name string) bool {
 	return err == nil && o.name == name && o.stack == q.route.Ref
 }
 
-// checkProject makes the checks of the routes that would write the project's objects one by one. The leader refuses the deploy if the stack is
-// not as it was checked, or if another stack has one of the project's names.
-func (q *request) checkProject(p *project.Project, o *project.Options, stored project.Stored) error {
+// checkReplacement allows a project or an earlier revision whose specs replace those of the stack.
+func (q *request) checkReplacement(p *project.Project, o *project.Options, stored project.Stored) error {
 	if p.Objects() > project.MaxObjects {
 		return errkind.Invalid("the stack has more than %d objects: split it", project.MaxObjects)
 	}
-	stack, deployed := q.route.Ref, map[string]*swarm.ServiceSpec{}
-	o.Checked, q.known = stored.Digest, map[[2]string]owned{}
-	o.Protected = strings.Join(slices.Sorted(maps.Keys(q.protected(stored))), " ") // only the leader can compare contents
 	if err := q.checkBackupsOfProject(stored, p); err != nil {
 		return err
 	}
+	return q.checkProject(p, o, stored)
+}
+
+// checkProject makes the checks of the routes that would write the project's objects one by one. The leader refuses the deploy if the stack is
+// not as it was checked, or if another stack has one of the project's names.
+func (q *request) checkProject(p *project.Project, o *project.Options, stored project.Stored) error {
+	stack, deployed := q.route.Ref, map[string]*swarm.ServiceSpec{}
+	o.Checked, q.known = stored.Digest, map[[2]string]owned{}
+	o.Protected = strings.Join(slices.Sorted(maps.Keys(q.protected(stored))), " ") // only the leader can compare contents
 	o.NoRollback = o.NoRollback || q.checkBackupsOfReturn(stored, stored.Fallback) != nil
 	for _, spec := range stored.Fallback {
 		o.NoRollback = o.NoRollback || q.checkStored(&spec, stack) != nil
