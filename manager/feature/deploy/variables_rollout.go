@@ -47,6 +47,12 @@ func (c *variableChange) request(tx store.ReadTx, app variables.App, effects []v
 	}
 	req.Secrets = changed(project.UseSecret, app.Secrets)
 	req.Configs = changed(project.UseConfig, app.Configs)
+	for _, e := range effects {
+		// To change a variable back is consent. To import an unchanged .env after "secret update" is not.
+		if e.Kind == project.UseSecret && c.Set[e.Variable] != app.Source.Values[e.Variable] {
+			req.RestoreSecrets = append(req.RestoreSecrets, e.Object)
+		}
+	}
 	return req
 }
 
@@ -232,7 +238,7 @@ func (p *pass) warnOfLostVariables(target revision) {
 // withoutRetired leaves a secret as it is if the project has a content that was rotated away, unless the user has asked for that one.
 func (p *planner) withoutRetired(kind string, want swarm.SecretSpec) swarm.SecretSpec {
 	have := p.findData(kind, want.Name)
-	consent := p.change != nil || slices.ContainsFunc(p.RestoreSecrets, func(name string) bool { return p.namesSecret(name, want) })
+	consent := slices.ContainsFunc(p.RestoreSecrets, func(name string) bool { return p.namesSecret(name, want) })
 	if kind != store.KindSecret || consent || p.before.Data[have.GetId()].Name == "" {
 		return want
 	}

@@ -67,7 +67,7 @@ func TestAVariableChangesOnlyWhatItFeeds(t *testing.T) {
 		c.deploy(c.fromFiles("a", "old"), project.Succeeded)
 		c.play("scale 2; update b; rotate")
 		c.takeRuns()
-		c.changeVariables(settingOf("FLAG", "on"))
+		c.changeVariables(project.VariableChange{Set: map[string]string{"FLAG": "on", "PASS": "old"}})
 		c.webHas("b x2 [FLAG=on URL=pg://old@db] rotated")
 		if runs := c.takeRuns(); runs != "web running, web running" {
 			c.Errorf("these ran: %s", runs)
@@ -77,6 +77,8 @@ func TestAVariableChangesOnlyWhatItFeeds(t *testing.T) {
 		c.webHas("b x2 [URL=pg://new@db] new")
 		c.deploy(c.fromFiles("c", "new"), project.Succeeded)
 		c.webHas("c x2 [URL=pg://new@db] new")
+		c.changeVariables(settingOf("PASS", "old"))
+		c.webHas("c x2 [URL=pg://old@db] old")
 	})
 }
 
