@@ -62,7 +62,7 @@ func TestNamesInAFolder(t *testing.T) {
 		dir := t.TempDir()
 		t.Chdir(dir)
 		if tc.project != "" {
-			text := "name: " + tc.project + "\nservices: {web: {image: app}}"
+			text := "name: " + tc.project + "\nservices: {web: {image: app, environment: ['KEY=${ONLY_IN_THE_CLUSTER:?}']}}"
 			if err := os.WriteFile(filepath.Join(dir, "compose.yaml"), []byte(text), 0o600); err != nil {
 				t.Fatal(err)
 			}
