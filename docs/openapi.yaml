@@ -62,6 +62,9 @@ components:
           description: 'nanoseconds; 0: DefaultSessionLife'
           format: nanoseconds
           type: integer
+        TrustUnverified:
+          description: TrustUnverified accepts mail addresses that the provider does not mark as verified.
+          type: boolean
       type: object
     account.StackFile:
       description: 'StackFile is the Compose file that was last sent from the page. It is stored: add fields, change none.'
@@ -181,6 +184,12 @@ components:
     alert.Alert:
       description: Alert is one period in which a condition held.
       properties:
+        Cause:
+          description: Cause names the object at the root of the trouble, such as "service shop_db". Outage is set if a service was down when it fired.
+          type: string
+        Code:
+          description: of the health.Condition with which it fired
+          type: string
         FiredAt:
           format: date-time
           type: string
@@ -190,7 +199,7 @@ components:
         Kind:
           type: string
         Message:
-          description: the cause and figures when it fired
+          description: the cause and figures as they were last seen, with a line of the log
           type: string
         Object:
           description: its name
@@ -200,6 +209,11 @@ components:
         ObjectType:
           description: node, service, stack, volume, certificate or cluster
           type: string
+        Outage:
+          type: boolean
+        PartOf:
+          $ref: '#/components/schemas/alert.Ref'
+          description: PartOf is an earlier alert with the same cause. Whoever is told of that one is not told of this one.
         ResolvedAt:
           format: date-time
           type: string
@@ -235,6 +249,13 @@ components:
         Root:
           description: Root has certificates in PEM to trust for a mail server instead of the system's. With Insecure any certificate is taken.
           type: string
+        Stacks:
+          description: 'Stacks limits it to the alerts of these stacks. A name may have the wildcard *. Empty: all alerts, also those of nodes.'
+          items:
+            type: string
+          type:
+            - array
+            - "null"
         To:
           items:
             type: string
@@ -243,6 +264,14 @@ components:
             - "null"
         URL:
           description: 'URL is http(s)://HOST/PATH or smtp(s)://[USER:PASSWORD@]HOST[:PORT]. Answers have only its scheme and host, and a webhook''s #format=NAME.'
+          type: string
+      type: object
+    alert.Ref:
+      description: Ref points to an alert.
+      properties:
+        ID:
+          type: string
+        Kind:
           type: string
       type: object
     alert.Silence:
@@ -258,6 +287,9 @@ components:
         Object:
           description: 'the name of an alert''s object or stack; empty: all'
           type: string
+        Stack:
+          description: only alerts of this stack; a deployer's silence always has one
+          type: string
         Until:
           format: date-time
           type: string
@@ -271,6 +303,9 @@ components:
         Kind:
           type: string
         Object:
+          type: string
+        Stack:
+          description: Stack limits the silence to the alerts of one stack. For a deployer it is filled in from Object.
           type: string
       type: object
     api.Decision:
@@ -1779,6 +1814,37 @@ components:
           description: 'of the service it is based on; 0: whatever it is now'
           type: integer
       type: object
+    endpoint.StackObject:
+      description: StackObject is a service, secret, config or network of a stack.
+      properties:
+        ID:
+          type: string
+        Kind:
+          type: string
+        Name:
+          type: string
+        Problem:
+          description: Problem says why the object is left.
+          type: string
+      type: object
+    endpoint.StackRemoval:
+      description: StackRemoval is what one request to remove a stack has done. Both lists are empty if the stack had nothing left.
+      properties:
+        Left:
+          description: Left has the objects that could not be removed, such as a network that another stack uses.
+          items:
+            $ref: '#/components/schemas/endpoint.StackObject'
+          type:
+            - array
+            - "null"
+        Removed:
+          description: Removed has the services first, then secrets, configs and networks.
+          items:
+            $ref: '#/components/schemas/endpoint.StackObject'
+          type:
+            - array
+            - "null"
+      type: object
     endpoint.StateVersion:
       description: StateVersion grows with each change of the cluster's state.
       properties:
@@ -1866,6 +1932,13 @@ components:
     health.App:
       description: App is a stack, or a service that belongs to none.
       properties:
+        Conditions:
+          description: Conditions are those of its services, volumes, certificates and deploys, the worst first.
+          items:
+            $ref: '#/components/schemas/health.Condition'
+          type:
+            - array
+            - "null"
         Deploy:
           $ref: '#/components/schemas/health.Deploy'
           description: the latest
@@ -1886,6 +1959,36 @@ components:
         State:
           type: string
       type: object
+    health.Condition:
+      description: Condition is a Reason with its object.
+      properties:
+        Alert:
+          description: Alert is the kind of alert that fires if it lasts.
+          type: string
+        Cause:
+          description: Cause names another object whose condition explains this one, as Condition.Subject does.
+          type: string
+        Code:
+          type: string
+        Log:
+          description: Log is the line of the service's log that tells most, with its credentials hidden.
+          type: string
+        Object:
+          description: its name
+          type: string
+        ObjectID:
+          type: string
+        ObjectType:
+          description: node, service, stack, volume, certificate or cluster
+          type: string
+        Stack:
+          type: string
+        State:
+          description: State is how bad it is. Healthy marks a notice, such as a deploy that was rolled back.
+          type: string
+        Text:
+          type: string
+      type: object
     health.Deploy:
       description: Deploy is the short form of a project.Deploy.
       properties:
@@ -1900,12 +2003,23 @@ components:
           type: string
       type: object
     health.Reason:
-      description: Reason is one thing that keeps a service from being healthy.
+      description: 'Reason is one thing that is wrong. Its texts may quote a container: escape them for display.'
       properties:
+        Alert:
+          description: Alert is the kind of alert that fires if it lasts.
+          type: string
+        Cause:
+          description: Cause names another object whose condition explains this one, as Condition.Subject does.
+          type: string
         Code:
           type: string
+        Log:
+          description: Log is the line of the service's log that tells most, with its credentials hidden.
+          type: string
+        State:
+          description: State is how bad it is. Healthy marks a notice, such as a deploy that was rolled back.
+          type: string
         Text:
-          description: 'may quote a container: escape it for display'
           type: string
       type: object
     health.Service:
@@ -2390,6 +2504,22 @@ components:
         Subnet:
           type: string
       type: object
+    preview.CredentialChange:
+      description: 'CredentialChange changes which credentials of a stack its previews may have. A credential is named by where production has it: a variable''s name, secret:NAME, config:NAME, file:PATH or command:SERVICE.'
+      properties:
+        Allow:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Revoke:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+      type: object
     preview.Preview:
       description: Preview is one as the API shows it.
       properties:
@@ -2458,6 +2588,17 @@ components:
         Volume:
           type: string
       type: object
+    preview.SharedCredential:
+      description: SharedCredential is a credential of a stack that its previews may have, with who allowed that and when.
+      properties:
+        Author:
+          type: string
+        Name:
+          type: string
+        Time:
+          format: date-time
+          type: string
+      type: object
     project.Bind:
       description: Bind is what a client has found at a path of the project that services bind. Their specs have the bind; the leader, which knows what the stack has bound and written, decides whether the files take its place.
       properties:
@@ -2466,6 +2607,9 @@ components:
         Decided:
           description: Decided is what the Compose file says, if anything.
           type: string
+        Empty:
+          description: 'Empty: it is a folder that is missing or empty here too, so tasks miss nothing. It is for the same managers.'
+          type: boolean
         Files:
           description: Files are those that may travel. Without any, Why says why not, and Data that this is no doubt.
           items:
@@ -2479,9 +2623,23 @@ components:
         Relative:
           description: 'Relative: the Compose file has Path, so Source depends on where the project is checked out.'
           type: boolean
+        Seeds:
+          description: Seeds are the files that git tracks in a writable folder, for managers that take them (Stack.TakesSeeds). The folder stays a path of the node, which copies them there.
+          items:
+            $ref: '#/components/schemas/project.File'
+          type:
+            - array
+            - "null"
         Source:
           description: as in the specs
           type: string
+        Untracked:
+          description: Untracked names some of the other files in that folder.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
         Why:
           type: string
       type: object
@@ -2532,11 +2690,28 @@ components:
           type:
             - array
             - "null"
+        Image:
+          description: Image is that of a new service.
+          type: string
         Kind:
           description: network, secret, config, file or service
           type: string
         Name:
           type: string
+        Ports:
+          description: Ports and Routes say, in words, how a new service is reached from outside the cluster.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Routes:
+          description: Ports and Routes say, in words, how a new service is reached from outside the cluster.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
         StopFirst:
           description: 'StopFirst: the order is start-first, but tasks stop before their successors start, since there is no room for an extra one.'
           type: boolean
@@ -2618,6 +2793,9 @@ components:
       properties:
         Message:
           type: string
+        Routine:
+          description: Routine marks a line that only says that an object is being written, which the plan and Deploy.Services show too.
+          type: boolean
         Time:
           format: date-time
           type: string
@@ -2630,6 +2808,9 @@ components:
         Old:
           type: string
         Path:
+          type: string
+        Title:
+          description: Title names the field for people, where Path is a label that holds a setting.
           type: string
       type: object
     project.File:
@@ -2651,7 +2832,7 @@ components:
           type: integer
       type: object
     project.Lock:
-      description: Lock refuses deploys of a stack until somebody removes it.
+      description: Lock refuses deploys and the removal of a stack, until somebody unlocks it.
       properties:
         Author:
           type: string
@@ -2680,6 +2861,13 @@ components:
           type:
             - array
             - "null"
+        Notices:
+          description: Notices has the texts of Warnings with their severities, the gravest first.
+          items:
+            $ref: '#/components/schemas/project.PlanNotice'
+          type:
+            - array
+            - "null"
         Stack:
           type: string
         Volumes:
@@ -2695,6 +2883,14 @@ components:
           type:
             - array
             - "null"
+      type: object
+    project.PlanNotice:
+      description: PlanNotice is something that a person should read before a plan is applied.
+      properties:
+        Severity:
+          type: string
+        Text:
+          type: string
       type: object
     project.Progress:
       description: Progress is how far one service of a deploy is.
@@ -2741,6 +2937,13 @@ components:
         Key:
           description: 'Key is a random word that makes the request safe to repeat: it returns the deploy that the key has started.'
           type: string
+        MaskingHooks:
+          description: MaskingHooks has the keys of the files' services that may run only in previews, whether or not they are among Services. It is nil if the client does not say, and only for managers that take it (Stack.TakesMaskingHooks).
+          items:
+            type: string
+          type:
+            - array
+            - "null"
         Message:
           type: string
         Networks:
@@ -2769,6 +2972,13 @@ components:
         Prune:
           description: Prune removes the stack's services that are not listed.
           type: boolean
+        RestoreSecrets:
+          description: RestoreSecrets names the secrets that may get a content again which "secret update" has replaced.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
         RunJobs:
           description: RunJobs runs unchanged jobs again, as docker stack deploy does.
           type: boolean
@@ -2784,6 +2994,9 @@ components:
           type:
             - array
             - "null"
+        Source:
+          $ref: '#/components/schemas/project.Source'
+          description: Source becomes part of the stack's Record, for managers that take it (Stack.TakesSource).
         StrictBinds:
           description: StrictBinds refuses a new bind that may be files or data, instead of warning.
           type: boolean
@@ -2795,9 +3008,42 @@ components:
           format: nanoseconds
           type: integer
       type: object
+    project.Record:
+      description: Record is what the cluster keeps of an app beside its deploys. Only those who may deploy the stack get it.
+      properties:
+        Previews:
+          description: Previews are the variables that were set for the stack's previews.
+          items:
+            $ref: '#/components/schemas/project.Variable'
+          type:
+            - array
+            - "null"
+        Source:
+          $ref: '#/components/schemas/project.Source'
+          description: Source is that of the revision in force; nil if no client has sent one.
+        Stack:
+          type: string
+        Variables:
+          description: Variables are those that were set for the stack and those that its last deploy took from a folder, by name. A preview has those that were set for previews here, and never production's.
+          items:
+            $ref: '#/components/schemas/project.Variable'
+          type:
+            - array
+            - "null"
+        Version:
+          description: 'Version grows with each change of the variables that were set for the stack: see Source.Basis.'
+          type: integer
+      type: object
     project.Refusals:
       description: 'Refusals answers a Check: the reason, by the key of each object that would be refused.'
       properties:
+        Labels:
+          additionalProperties:
+            type: string
+          description: Labels has, for each service that is refused because of a setting, its label or group. Older managers leave it out.
+          type:
+            - object
+            - "null"
         Networks:
           additionalProperties:
             type: string
@@ -2867,6 +3113,87 @@ components:
         Spec:
           $ref: '#/components/schemas/swarm.ServiceSpec'
       type: object
+    project.Source:
+      description: 'Source is what a project was made from. It is stored with the deploy: add fields, change none.'
+      properties:
+        Author:
+          description: 'The leader sets the rest: the deploy that sent the files, with its author and time.'
+          type: string
+        Basis:
+          description: Basis is the Record.Version that the files were read with. The leader refuses a project that has missed a change.
+          type: integer
+        Built:
+          description: Built names the services whose images the files build. ReadsDotEnv names those that have .env as an env_file.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Deploy:
+          description: 'The leader sets the rest: the deploy that sent the files, with its author and time.'
+          type: string
+        Files:
+          description: Files are the Compose files that the user named, as they were written. Those that they include or extend are not among them.
+          items:
+            $ref: '#/components/schemas/project.SourceFile'
+          type:
+            - array
+            - "null"
+        Kept:
+          description: Kept names the Values that were taken from the Record because the folder lacks them. Overridden names those for which the folder has another value than the one that was set.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Outdated:
+          description: 'Outdated: a client that sends no files has deployed since, such as docker stack deploy.'
+          type: boolean
+        Overridden:
+          description: Kept names the Values that were taken from the Record because the folder lacks them. Overridden names those for which the folder has another value than the one that was set.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Profiles:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        ReadsDotEnv:
+          description: Built names the services whose images the files build. ReadsDotEnv names those that have .env as an env_file.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Time:
+          format: date-time
+          type: string
+        Uses:
+          items:
+            $ref: '#/components/schemas/project.Use'
+          type:
+            - array
+            - "null"
+        Values:
+          additionalProperties:
+            type: string
+          description: Values has the variables that Uses refer to, unless they were unset. A Record has them only if the request asks for credentials.
+          type:
+            - object
+            - "null"
+      type: object
+    project.SourceFile:
+      description: SourceFile is a Compose file, before its variables are replaced.
+      properties:
+        Name:
+          type: string
+        Text:
+          type: string
+      type: object
     project.Stack:
       description: Stack is what managers keep of a stack beside its deploys.
       properties:
@@ -2888,6 +3215,15 @@ components:
           type: boolean
         TakesDefaultOrder:
           description: 'TakesDefaultOrder: all managers know Service.DefaultOrder.'
+          type: boolean
+        TakesMaskingHooks:
+          description: 'TakesMaskingHooks: all nodes know Project.MaskingHooks.'
+          type: boolean
+        TakesSeeds:
+          description: 'TakesSeeds: all managers know Bind.Seeds.'
+          type: boolean
+        TakesSource:
+          description: 'TakesSource: all managers know Project.Source, and keep variables.'
           type: boolean
       type: object
     project.TaskChange:
@@ -2919,6 +3255,125 @@ components:
         Latest:
           description: id of the stack's newest deploy, if any
           type: string
+      type: object
+    project.Use:
+      description: Use is a place in the Compose files that a variable can feed.
+      properties:
+        Bare:
+          description: 'Bare: the key has no value in the file, so it has none in the environment while its variable is unset.'
+          type: boolean
+        File:
+          type: string
+        Key:
+          type: string
+        Kind:
+          type: string
+        Object:
+          description: the full name of the service, secret or config
+          type: string
+        Split:
+          description: 'Split: the command is one string, which is split into words after its variables are replaced.'
+          type: boolean
+        Text:
+          description: Text is as in the file, such as postgres://app:${PASSWORD}@db. Only a command has several words.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+      type: object
+    project.Variable:
+      description: Variable is one variable of an app.
+      properties:
+        Author:
+          type: string
+        ByOtherDeployer:
+          description: 'ByOtherDeployer: it was set by somebody else than the caller, who is no admin and may have fewer grants.'
+          type: boolean
+        Changed:
+          format: date-time
+          type: string
+        Name:
+          type: string
+        Origin:
+          type: string
+        Pending:
+          description: UsedBy names the services, secrets and configs that it feeds. Pending names those that do not have this value yet.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        UsedBy:
+          description: UsedBy names the services, secrets and configs that it feeds. Pending names those that do not have this value yet.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+        Value:
+          description: only if the request asks for credentials
+          type: string
+      type: object
+    project.VariableChange:
+      description: VariableChange sets and removes variables of a stack in one step.
+      properties:
+        Checked:
+          description: Checked is the Digest of the Stored specs against which a user's rights were checked. Clients leave it out.
+          type: string
+        Force:
+          description: 'Force replaces healthy members of a set although others are missing: see package memberset.'
+          type: boolean
+        Key:
+          description: 'Key is a random word that makes the request safe to repeat: it returns the deploy that the key has started.'
+          type: string
+        Message:
+          type: string
+        NoRollback:
+          description: NoRollback leaves a failed deploy as it is.
+          type: boolean
+        Plan:
+          description: 'Plan is the Digest of the plan that was agreed to; empty: whatever is needed.'
+          type: string
+        Previews:
+          description: Previews changes the variables for the stack's previews, which get them with their next deploy.
+          type: boolean
+        Protected:
+          description: Protected lists the ids of secrets and configs whose content that user may not change, separated by spaces.
+          type: string
+        Set:
+          additionalProperties:
+            type: string
+          type:
+            - object
+            - "null"
+        Supersede:
+          description: Supersede ends a deploy in progress instead of being refused.
+          type: boolean
+        Timeout:
+          description: Timeout bounds the deploy. Without one it fails after ten minutes without progress.
+          format: nanoseconds
+          type: integer
+        Unset:
+          items:
+            type: string
+          type:
+            - array
+            - "null"
+      type: object
+    project.VariableOutcome:
+      description: VariableOutcome answers a VariableChange.
+      properties:
+        Deploy:
+          $ref: '#/components/schemas/project.Deploy'
+          description: Deploy rolls the change out. If it is rolled back, so are the variables. It is nil if nothing that runs has to change.
+        Warnings:
+          description: Warnings say where the change has no effect yet, and why.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
       type: object
     project.Verdict:
       description: Verdict is how a deploy or the update of one service stands.
@@ -3113,6 +3568,12 @@ components:
         Errors:
           description: status 500 or above, a gRPC status that blames the server, or no answer
           type: integer
+        FrontMissing:
+          description: The front page is the route's own path. These count its answers with a status below 300, and with 404.
+          type: integer
+        FrontServed:
+          description: The front page is the route's own path. These count its answers with a status below 300, and with 404.
+          type: integer
         Latency:
           description: until the header of the response, without the wait for a task
           items:
@@ -3120,6 +3581,8 @@ components:
           type:
             - array
             - "null"
+        Redirects:
+          type: integer
         Requests:
           type: integer
         Statuses:
@@ -4182,6 +4645,9 @@ components:
           type: string
         Name:
           type: string
+        NoBackup:
+          description: 'NoBackup: nothing backs it up. Note says so too, where it has nothing else to say.'
+          type: boolean
         Nodes:
           description: host names
           items:
@@ -4783,7 +5249,7 @@ paths:
         - Backups
       x-answered-by: the leader
       x-audited: true
-      x-right: admin
+      x-right: deploy, for the volumes' stacks
   /skein/backups/status:
     get:
       description: Tells how the backups of each volume and of the state are doing, with their last runs.
@@ -5389,6 +5855,28 @@ paths:
       x-answered-by: the leader
       x-audited: true
       x-right: admin
+  /skein/conditions:
+    get:
+      description: Lists all that is wrong with services, volumes, certificates, nodes and the cluster, the worst first.
+      operationId: ListConditions
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: '#/components/schemas/health.Condition'
+                type:
+                  - array
+                  - "null"
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Monitoring
+      x-answered-by: the leader
+      x-audited: false
+      x-right: any; users see what is in their stacks
   /skein/configs/{id}/rollback:
     post:
       description: Returns to a version, by default the previous one.
@@ -5785,11 +6273,15 @@ paths:
       x-right: deploy, for the service's stack
   /skein/deploys:
     get:
-      description: Lists deploys, the newest first, without services, events and logs.
+      description: Lists deploys, the newest first, without services, events and logs. `variables` adds the changes of variables that needed no deploy, which have no id and no revision.
       operationId: ListDeploys
       parameters:
         - in: query
           name: stack
+          schema:
+            type: string
+        - in: query
+          name: variables
           schema:
             type: string
       responses:
@@ -6380,7 +6872,7 @@ paths:
         - Stacks and deploys
       x-answered-by: the leader
       x-audited: false
-      x-right: any; users see what is in their stacks
+      x-right: any; users see their previews, and those of stacks that they deploy
   /skein/previews/{id}:
     delete:
       description: Removes a preview with all that it made. 409 if that takes more than two minutes; it goes on.
@@ -7125,7 +7617,7 @@ paths:
         - Monitoring
       x-answered-by: the leader
       x-audited: false
-      x-right: admin
+      x-right: any; users see what is in their stacks
     post:
       description: Keeps alerts from firing for a time.
       operationId: AddSilence
@@ -7148,7 +7640,7 @@ paths:
         - Monitoring
       x-answered-by: the leader
       x-audited: true
-      x-right: admin
+      x-right: deploy, for the object's stack
   /skein/silences/{id}:
     delete:
       description: Ends a silence.
@@ -7173,8 +7665,31 @@ paths:
         - Monitoring
       x-answered-by: the leader
       x-audited: true
-      x-right: admin
+      x-right: deploy, for the silence's stack
   /skein/stacks/{id}:
+    delete:
+      description: Removes a stack's services, secrets, configs and networks, and ends its deploy in progress. Volumes, variables and history stay. It is safe to repeat. 409 if the stack is locked.
+      operationId: RemoveStack
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/endpoint.StackRemoval'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Stacks and deploys
+      x-answered-by: the leader
+      x-audited: true
+      x-right: deploy
     get:
       description: Shows a stack's lock and latest deploy.
       operationId: GetStack
@@ -7300,7 +7815,7 @@ paths:
       x-right: deploy
   /skein/stacks/{id}/file:
     get:
-      description: Shows the Compose file that was last sent from the page.
+      description: Shows the Compose file of a stack that has just one. The stack's record has more.
       operationId: GetStackFile
       parameters:
         - in: path
@@ -7416,6 +7931,95 @@ paths:
       x-answered-by: the leader
       x-audited: false
       x-right: deploy; the project's grants
+  /skein/stacks/{id}/preview-credentials:
+    get:
+      description: Lists the names of the stack's credentials that its previews may have.
+      operationId: ListPreviewCredentials
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: '#/components/schemas/preview.SharedCredential'
+                type:
+                  - array
+                  - "null"
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Stacks and deploys
+      x-answered-by: the leader
+      x-audited: false
+      x-right: read
+    post:
+      description: Allows the stack's previews to have some of its credentials, or revokes that.
+      operationId: AllowPreviewCredentials
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/preview.CredentialChange'
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: '#/components/schemas/preview.SharedCredential'
+                type:
+                  - array
+                  - "null"
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Stacks and deploys
+      x-answered-by: the leader
+      x-audited: true
+      x-right: deploy
+  /skein/stacks/{id}/record:
+    get:
+      description: Shows a stack's Compose files as deployed, and its variables. `show-credentials` adds their values.
+      operationId: GetRecord
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+        - in: query
+          name: show-credentials
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/project.Record'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Stacks and deploys
+      x-answered-by: the leader
+      x-audited: false
+      x-right: deploy
   /skein/stacks/{id}/rollback:
     post:
       description: Deploys an earlier revision, or with `plan` tells what that would change.
@@ -7520,6 +8124,36 @@ paths:
       x-answered-by: the leader
       x-audited: true
       x-right: deploy
+  /skein/stacks/{id}/variables:
+    post:
+      description: Sets and removes variables, and starts the deploy that rolls them out. 409 if the stack is locked or busy.
+      operationId: ChangeVariables
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/project.VariableChange'
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/project.VariableOutcome'
+          description: Done.
+        default:
+          $ref: '#/components/responses/Error'
+      tags:
+        - Stacks and deploys
+      x-answered-by: the leader
+      x-audited: true
+      x-right: deploy; the grants of the stack's services
   /skein/tokens:
     get:
       description: Lists the users' tokens.
