@@ -1,4 +1,4 @@
-// Package page is the leader's part of the team's web page: its settings, who logs in, and the Compose files that were typed there.
+// Package page is the leader's part of the team's web page: its settings, and who logs in.
 // Links and sessions are tokens of package users. cmd/cli/ui serves the page, and has its DESIGN.md.
 package page
 
