@@ -43,7 +43,20 @@ func addFeatures(m *Manager, controlConfig control.Config) {
 	env := feature.Env{Store: m.store, Control: m.Control(), Linearize: group{m}.Linearize, DialNode: m.cfg.DialNode, Log: m.cfg.Logger.With("component", "manager")}
 	proxies := routes.New(env)
 	history := metrics.NewHistory(env, proxies.Traffic)
-	judge := &apps.Judge{Store: m.store, Counted: proxies.Totals, LastKill: history.LastKill}
+	autoscaler := autoscale.New(env, proxies)
+	judge := &apps.Judge{
+		Store:         m.store,
+		Counted:       proxies.Totals,
+		Test:          answers.Source{Probe: answers.ProbeHTTP, NodeID: m.cfg.NodeID}.FrontPages(m.store),
+		LastKill:      history.LastKill,
+		FailedLookups: history.FailedLookups,
+		MetricError:   autoscaler.MetricError,
+		Log:           logsearch.Tail(env),
+		Disk:          history.Disk,
+		View: func() apps.LeaderView {
+			return apps.LeaderView{Quorum: group{m}.quorum(), Recovery: m.recall.Status(), Clones: m.clones.List()}
+		},
+	}
 	m.collectHealth, m.followHistory = judge.Collect, history.Follow
 	m.recall = recall.New(recall.Config{Env: env, RPCAddr: m.cfg.RPCAddr, DialManager: m.cfg.DialManager, Prove: m.prover.prove, Later: m.later})
 	volumes := volumeserver.New(env)
@@ -57,7 +70,7 @@ func addFeatures(m *Manager, controlConfig control.Config) {
 		proxies.Feature(),
 		history.Feature(),
 		judge.Feature(),
-		alerts.New(env, alerts.Sources{Quorum: group{m}.quorum, Disk: history.Disk, Apps: judge.Apps, Recovery: m.recall.Status, Clones: m.clones.List}),
+		alerts.New(env, judge),
 		m.recall.Feature(),
 		certificates.New(env, m.cfg.ACME, proxies),
 		feature.Changes(env),
@@ -68,7 +81,7 @@ func addFeatures(m *Manager, controlConfig control.Config) {
 		csi.New(env, writers).Feature(),
 		logsearch.New(env),
 		cron.New(env),
-		autoscale.New(env, proxies),
+		autoscaler.Feature,
 		decisions.New(env),
 		deploy.New(env, controlConfig, answers.Source{Traffic: proxies.Traffic, Comparing: proxies.Comparing, Probe: answers.ProbeHTTP, NodeID: m.cfg.NodeID}),
 		previews.Previews{Env: env, Traffic: proxies.Traffic, Held: proxies.Held, Restore: saved.RestoreFor, RemoveVolume: volumes.Remove}.Feature(),

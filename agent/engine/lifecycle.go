@@ -18,6 +18,7 @@ import (
 	"skein/agent/api/dockerapi"
 	"skein/agent/engine/containers"
 	"skein/agent/engine/execs"
+	"skein/agent/engine/files"
 	"skein/agent/engine/health"
 	"skein/agent/engine/record"
 	"skein/agent/engine/spec"
@@ -184,6 +185,7 @@ func (e *Engine) launch(ctx context.Context, c *containers.Entry, r record.Conta
 		if st, serr := e.cfg.Supervisor.State(ctx, r.ID); serr == nil && st.Status == runtime.Stopped && st.Exit.Code > 0 {
 			code = st.Exit.Code
 		}
+		err = files.ExplainMissingCommand(cfg, err)
 		return errkind.NotExecuted{Code: code, Text: execs.Reason(err, r.ID, ""), Err: err}
 	}
 	if err := e.markStarted(ctx, c, pid, begun); err != nil {

@@ -98,7 +98,7 @@ func (d *daemon) Register(s grpc.ServiceRegistrar, called func(*api.ManagersCall
 	volumepb.RegisterNodeLeasesServer(s, d.leases)
 	volumepb.RegisterNodeDriversServer(s, d.csi)
 	logspb.RegisterLogsServer(s, d.logs)
-	usagepb.RegisterUsageServer(s, taskusage.New(d.engine, d.cfg.StateDir))
+	usagepb.RegisterUsageServer(s, taskusage.New(d.engine, d.cfg.StateDir, d.network.Driver.FailedLookups))
 }
 
 // Parts implements member.Services.

@@ -41,7 +41,7 @@ func (s *service) checkHealth(known []Finding) (found []Finding) {
 	}
 	for _, r := range s.health().Reasons {
 		switch r.Code {
-		case health.Requests, health.Slow:
+		case health.Requests, health.Slow, health.Hangs, health.Refuses:
 			add(string(r.Code), Fix{}, r)
 		case health.Memory:
 			add("memory-kill", s.moreMemory(s.Spec.TaskTemplate), r, "out-of-memory")
@@ -64,18 +64,6 @@ func (s *service) withSharedCause(found []Finding) []Finding {
 			fix := Fix{}.WithNote("Look at what the check depends on, such as a database or a cache. At most one replica is replaced until a new one is healthy. To replace all: skein restart %s", quote(s.Spec.Name))
 			others := where(found, func(f Finding) bool { return f.Check != "unhealthy" })
 			return append([]Finding{problem("replicas-unhealthy", fix, "%s", r.Text)}, others...)
-		}
-	}
-	return found
-}
-
-// otherReasons keeps "why" from finding nothing in a service that is not healthy. Doctor reports volumes and backups by themselves.
-func (s *service) otherReasons(known []Finding) (found []Finding) {
-	for _, r := range s.health().Reasons {
-		if r.Code == health.Volume || r.Code == health.Backup {
-			found = append(found, problem(string(r.Code), Fix{}.WithNote(`"skein doctor" has the ways out.`), "%s", r.Text))
-		} else if r.Code != health.Starting && !checkup.HasProblem(known) {
-			found = append(found, problem(string(r.Code), Fix{}, "%s", r.Text))
 		}
 	}
 	return found
@@ -118,6 +106,13 @@ func (c *cluster) whyStack(name string) (checkup.Answer, error) {
 		return one.Findings
 	})
 	slices.Sort(a.Checked)
+	a.Findings = withConditions(a.Findings, where(app.Conditions, func(c health.Condition) bool {
+		// The others have come with their services.
+		return c.State == health.Healthy || c.ObjectType != "service" && !slices.ContainsFunc(app.Conditions, func(o health.Condition) bool { return o.Cause == c.Subject() })
+	}))
+	if app.State == health.Healthy && checkup.HasProblem(a.Findings) {
+		a.State = "its tasks run, but a closer look has found problems"
+	}
 	return a, nil
 }
 

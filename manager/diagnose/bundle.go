@@ -34,6 +34,9 @@ func (e *examination) bundle(found []Finding) any {
 		if slices.Contains([]string{"deploy", "rolled-back", "update-paused", "cron"}, f.Check) { // they may quote a spec that is gone, whose values are unknown here
 			f.Cause, _, _ = strings.Cut(f.Cause, ":")
 		}
+		if slices.Contains(f.Conditions, f.Check) && strings.HasPrefix(f.Object, "service ") { // the leader may quote part of a task's error
+			f.Cause, _, _ = strings.Cut(f.Cause, ":")
+		}
 		findings = append(findings, object{"Check": f.Check, "Severity": f.Severity, "Object": f.Object, "Cause": redact(f.Cause), "Details": details})
 	}
 	for _, n := range e.nodes {

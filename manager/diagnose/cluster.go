@@ -130,6 +130,11 @@ func lazy[T any](c *cluster, path string) func() []T {
 	return sync.OnceValue(func() []T { return list[T](c, path) })
 }
 
+// conditions returns the leader's list, as far as the caller may see it.
+func (c *cluster) conditions() []health.Condition {
+	return list[health.Condition](c, endpoint.ListConditions.Path)
+}
+
 func (c *cluster) readNodes() error {
 	err := c.get("/nodes", &c.nodes)
 	slices.SortFunc(c.nodes, func(a, b swarm.Node) int { return strings.Compare(hostname(a), hostname(b)) })

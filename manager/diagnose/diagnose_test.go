@@ -143,6 +143,9 @@ func TestDoctor(t *testing.T) {
 			w.task("failed", "task: non-zero exit (3)", ago+20*time.Second)
 			w.task("failed", "task: non-zero exit (3)", ago+10*time.Second)
 			w.task("running", "", ago)
+			if ago < time.Minute {
+				w.paths["/skein/apps"] = `[{"Services":[{"ID":"web","Reasons":[{"Code":"crash-loop"}]}]}]`
+			}
 		}
 	}
 	reboots := func(w *world) {
@@ -159,7 +162,7 @@ func TestDoctor(t *testing.T) {
 		"healthy":            {func(*world) {}, ""},
 		"damaged":            {reports(`{"Warnings":["WARNING: container x: damaged"]}`), "problem warning c$ journalctl -u skein -n 50"},
 		"disk full":          {reports(`{"Disks":[{"Bytes":{"Free":2,"Total":100}}]}`), "problem disk c$ skein system prune --all"},
-		"disk low":           {reports(`{"Disks":[{"Bytes":{"Free":9,"Total":100}}]}`), "advice disk c$ skein system prune --all"},
+		"disk low":           {reports(`{"Disks":[{"Bytes":{"Free":12,"Total":100}}]}`), "advice disk c$ skein system prune --all"},
 		"inodes":             {reports(`{"Disks":[{"Inodes":{"Total":100}}]}`), "problem inodes c$ skein system prune --all"},
 		"read-only":          {reports(`{"Disks":[{"Path":"/my disk","ReadOnly":true}]}`), `problem disk-read-only c$ mount -o remount,rw "$(findmnt -no TARGET -T '/my disk')"`},
 		"kernel":             {reports(`{"Kernel":"5.4.0-1"}`), "advice kernel $"},

@@ -19,6 +19,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/certificate"
 	"skein/manager/api/checkup"
+	"skein/manager/api/health"
 	"skein/manager/api/printable"
 	"skein/manager/api/project"
 	"skein/runtime/reason"
@@ -49,7 +50,9 @@ func (e *examination) examine(offline bool) []Finding {
 		}
 		return []Finding{checkup.NoDaemon(err)}
 	}
-	alone := func() []Finding { return about("node "+e.info.Name, e.report("").check(e.info.Name)...) }
+	alone := func() []Finding {
+		return about("node "+e.info.Name, e.report("").check(e.info.Name, e.diskPercent())...)
+	}
 	switch s := e.info.Swarm; {
 	case s.LocalNodeState != swarm.LocalNodeStateActive:
 		return append(e.checkLocal(""), alone()...)
@@ -73,7 +76,8 @@ func (e *examination) examine(offline bool) []Finding {
 	if !offline {
 		checks = append(checks, e.checkImages)
 	}
-	return together(checks...)
+	conditions := slices.DeleteFunc(e.conditions(), repeatsItsCause)
+	return withConditions(together(checks...), conditions)
 }
 
 // refused explains why the cluster answers no request, or returns nil.
@@ -138,7 +142,7 @@ func (c *cluster) checkQuorum() []Finding {
 	switch {
 	case len(managers) == 1 && len(workers) >= 2:
 		return about("cluster", advice("quorum-margin", run("skein node promote {} {}", c.ref(workers[0]), c.ref(workers[1])), "1 of %d nodes is a manager: when it fails, the cluster takes no changes", len(c.nodes)))
-	case len(managers) <= 1 || up > len(managers)/2+1:
+	case !health.LacksQuorumMargin(len(managers), up):
 		return nil
 	case len(away) > 0:
 		fix = restart(hostname(away[0]))

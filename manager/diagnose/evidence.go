@@ -64,7 +64,7 @@ func (q *inquiry) causes() []Finding {
 func (s *service) investigate(known []Finding) (found []Finding, checked []string) {
 	var probed []Finding
 	var sent int
-	answered, stalls := make(chan struct{}), s.health().Has(health.Slow)
+	answered, stalls := make(chan struct{}), s.health().Has(health.Slow, health.Hangs)
 	go func() {
 		defer close(answered)
 		probed, sent = s.probeRoutes()
@@ -83,16 +83,19 @@ func (s *service) investigate(known []Finding) (found []Finding, checked []strin
 	all.Wait()
 	<-answered
 	known = slices.Concat(known, s.checkStatuses(), probed)
-	ailing := checkup.HasProblem(known)
+	ailing := checkup.HasProblem(known) || s.health().Has(health.NoNetwork) || s.health().Has(ofTasks...)
 	causes := firstOfEachCheck(each(inquiries, func(q *inquiry) []Finding {
 		q.ailing, q.stalls, q.log = ailing, stalls && ailing, s.recentLog(q.task)
+		if !ailing {
+			q.log = withoutClientErrors(q.log)
+		}
 		causes := q.causes()
 		return append(causes, q.checkLog(slices.Concat(known, causes))...)
 	}))
 	// What the tasks' states show comes first. Counts and probes only show the effect.
 	var effects []Finding
 	for _, f := range known {
-		if !slices.Contains([]string{"requests", "slow", "memory-kill", "cron-hangs", "status", "probe"}, f.Check) {
+		if !slices.Contains([]string{"requests", "slow", "hangs", "refuses", "memory-kill", "cron-hangs", "status", "probe"}, f.Check) {
 			found = append(found, f)
 		} else if !hasCheck(causes, f.Check) {
 			effects = append(effects, f)

@@ -38,6 +38,9 @@ func TestEvidence(t *testing.T) {
 		"other network":   {"{}", `{"Lookups":["db"]}`, "getaddrinfo ENOTFOUND", "problem no-shared-network $ skein service update --network-add back web"},
 		"no look-up":      {"{}", "{}", "FileNotFoundError", "advice log $"},
 		"access log":      {"{}", "{}", `"GET /error HTTP/1.1" 200 5`, ""},
+		"scanned Django":  {"{}", "{}", "Not Found: /wp-login.php", ""},
+		"scanned nginx":   {volume, "{}", `[error] 7#7: *1 open() "/data/x" failed (2: No such file or directory), client: 10.0.0.2`, ""},
+		"capitals":        {"{}", "{}", "queue is EMPTY", ""},
 		"unknown name":    {"{}", `{"Lookups":["cache"]}`, "getaddrinfo ENOTFOUND", "problem lookup $"},
 		"localhost":       {"{}", "{}", "connect ECONNREFUSED 127.0.0.1:5432", "problem localhost $"},
 	} {

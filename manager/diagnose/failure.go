@@ -88,6 +88,9 @@ func (s *service) startFailure(t api.Task) Finding {
 		fix := s.update("--constraint-add node.hostname=={}", need("NODE")).WithNote("Name a node that has it.")
 		return problem("device", fix, "node %s lacks a device that the task needs", host)
 	case reason.CommandNotFound, reason.CommandNotRun, reason.NoCommand:
+		if why.Name != "" {
+			return missingInterpreter(why.Name)
+		}
 		const script = "If it is a script that is there, its first line names a missing interpreter, or ends in CRLF."
 		if len(spec.Command) > 0 {
 			fix := s.update("--entrypoint {}", "").WithNote("That runs the image's own entrypoint. " + script)
@@ -96,6 +99,16 @@ func (s *service) startFailure(t api.Task) Finding {
 		return problem("command", s.update("--entrypoint {}", need("PROGRAM")).WithNote(script), "the command is missing in the image, or cannot be executed")
 	}
 	return problem("start", s.update("--force").WithNote("It tries again: remove the cause first."), "node %s cannot run the task", host)
+}
+
+// missingInterpreter explains a script that is there, and whose first line names a program that is not.
+func missingInterpreter(name string) Finding {
+	if strings.HasSuffix(name, "\r") {
+		fix := Fix{}.WithNote(`Save it with LF line endings, and deploy again. "*.sh text eol=lf" in .gitattributes keeps git from converting it.`)
+		return problem("command", fix, "the entrypoint has Windows line endings (CRLF)")
+	}
+	fix := Fix{}.WithNote("Install it in the image, or change the script's first line.")
+	return problem("command", fix, "the entrypoint is a script for %.100q, which the image lacks", name)
 }
 
 // Cause says in a sentence why a task has failed on its node, as Why would if it had no logs.

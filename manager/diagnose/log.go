@@ -6,14 +6,16 @@ import (
 	"strings"
 	"sync"
 
-	"skein/manager/api/checkup"
+	"skein/manager/api/health"
 )
 
-// constantly is how many errors in the last lines make a problem of a service that seems to work.
-const constantly = 10
-
 var (
-	complaint = pattern(`(?i)error\b|exception|fatal|panic|critical|\bcrit\b|emerg|failed|denied|refused|forbidden|timed out|invalid|cannot|can't|could not|unable to|too (many|large|long)|no such|not (found|allowed|permitted)|(?-i:\bE[A-Z]{4,}\b)`)
+	complaint = pattern(`(?i)error\b|exception|fatal|panic|critical|\bcrit\b|emerg|failed|denied|refused|forbidden|timed out|invalid|cannot|can't|could not|unable to|too (many|large|long)|no such|not (found|allowed|permitted)|(?-i:\bE(CONN[A-Z]+|ADDR[A-Z]+|[A-Z]+UNREACH|NO(ENT|MEM|SPC|TFOUND|TDIR)|ACCES|PERM|PIPE|ROFS|[MN]FILE|TIMEDOUT|AI_AGAIN|ISDIR)\b)`)
+	// exception takes the line in which a runtime names the error. Servers often add vaguer ones after it, as "Worker failed to boot".
+	exception = pattern(`^([\w.$]*(Error|Exception|ImproperlyConfigured)|panic|Caused by): `)
+	// clientError takes what Django, nginx, Apache and Rails log when anybody asks for something that is not there or not theirs.
+	clientError = pattern(`\b(Not Found|Forbidden|Unauthorized|Bad Request|Method Not Allowed)( \(.*\))?: /|Invalid HTTP_HOST|` +
+		`(\(2: No such file or directory\)|is forbidden|forbidden by rule), client: |File does not exist: |not found or unable to stat|No route matches`)
 	// stackFrame also takes lines of an access log, in which clients choose the words.
 	stackFrame = pattern(`^(\s|\d+: 0x|#\d+ |During handling|The above exception)|HTTP/[\d.]+" \d`)
 	digits     = pattern(`\d+`)
@@ -58,10 +60,31 @@ func (q *inquiry) checkLog(known []Finding) []Finding {
 		return nil
 	}
 	f := advice("log", Fix{}.WithNote("All of it: skein logs %s", quote(q.Spec.Name)), "%s reports errors, in %d of its last %d lines", q.taskName(q.task), count, len(q.log))
-	if f.Logs = lines; count >= constantly {
-		f.Severity = checkup.Problem
-	}
+	f.Logs = lines
 	return []Finding{f}
+}
+
+// withoutClientErrors leaves out the lines that scanners and Skein's own test requests cause in a healthy app.
+func withoutClientErrors(log []string) []string {
+	return where(log, func(line string) bool { return !clientError().MatchString(line) })
+}
+
+// TellingLine returns the line of a log that best explains why a service is not healthy, or "".
+func TellingLine(log []string, s health.Service) string {
+	if !s.Has(health.Refuses) {
+		log = withoutClientErrors(log)
+	}
+	candidates := where(log, exception().MatchString)
+	if len(candidates) == 0 {
+		_, candidates = complaints(log)
+	}
+	if len(candidates) == 0 && s.Has(health.CrashLoop, health.JobFailed) { // A program's last words need not sound like an error.
+		candidates = where(log, func(line string) bool { return line != "" && !stackFrame().MatchString(line) })
+	}
+	if len(candidates) == 0 {
+		return ""
+	}
+	return candidates[len(candidates)-1]
 }
 
 func tail(lines []string, n int) []string { return lines[max(0, len(lines)-n):] }

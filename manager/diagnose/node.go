@@ -12,14 +12,16 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/manager/api/alert"
 	"skein/manager/api/checkup"
+	"skein/manager/api/health"
 	"skein/manager/api/printable"
 	"skein/runtime/reason"
 	"skein/runtime/reason/older"
 )
 
 const (
-	fullPercent = 5 // free; below it pulls, logs and databases are about to fail
+	fullPercent = 5 // free, of inodes, memory and the kernel's tables
 	lowPercent  = 15
 	maxSkew     = 2 * time.Second
 	reportWait  = 30 * time.Second
@@ -123,7 +125,7 @@ func (c *cluster) checkNodes() []Finding {
 			found = append(found, problem("manager", readLog(host), "manager %s at %s is %s", host, m.Addr, m.Reachability))
 		}
 		if ready || r.err == nil {
-			found = append(found, r.check(host)...)
+			found = append(found, r.check(host, c.diskPercent())...)
 		}
 		return about("node "+host, found...)
 	})
@@ -132,7 +134,7 @@ func (c *cluster) checkNodes() []Finding {
 }
 
 // check finds what needs no comparison with other nodes.
-func (r report) check(host string) (found []Finding) {
+func (r report) check(host string, diskPercent int) (found []Finding) {
 	if r.err != nil {
 		return []Finding{unanswered(host, r.err)}
 	}
@@ -140,14 +142,14 @@ func (r report) check(host string) (found []Finding) {
 		found = append(found, warning(host, w))
 	}
 	for _, d := range r.Disks {
-		found = append(found, checkDisk(host, d)...)
+		found = append(found, checkDisk(host, d, diskPercent)...)
 	}
 	found = append(found, r.checkKernel(host)...)
 	if m := r.Member; m != nil {
 		if m.SessionError != "" {
 			found = append(found, problem("session", sessionFix(host, cmp.Or(m.SessionReason, older.FromErrorText(m.SessionError)).Code), "no session with the leader: %s", m.SessionError))
 		}
-		if m.NotAfter.Sub(r.Ended) < m.NotAfter.Sub(m.NotBefore)/20 {
+		if health.RenewalIsOverdue(m.NotAfter.Sub(r.Ended), m.NotAfter.Sub(m.NotBefore)) {
 			fix := restart(host).WithNote("Once the certificate has expired, the node must leave and join again.")
 			found = append(found, problem("node-certificate", fix, "its certificate was not renewed in time, and is valid until %s", m.NotAfter.Format(time.RFC3339)))
 		}
@@ -172,7 +174,13 @@ func unanswered(host string, err error) Finding {
 	return problem("unchecked", sessionFix(host, why.Code), "the node does not answer: %s", text)
 }
 
-func checkDisk(host string, d checkup.Disk) []Finding {
+// diskPercent is the cluster's setting, or the default where that cannot be read.
+func (c *cluster) diskPercent() int {
+	percent, _ := alert.DiskPercent(c.labels()[alert.LabelDisk]) // checked when it was set
+	return percent
+}
+
+func checkDisk(host string, d checkup.Disk, fullAt int) []Finding {
 	f := problem("disk", freeDisk(host), "the disk of %s has %s of %s free", d.Path, printable.Bytes(d.Bytes.Free), printable.Bytes(d.Bytes.Total))
 	switch {
 	case d.ReadOnly:
@@ -180,7 +188,7 @@ func checkDisk(host string, d checkup.Disk) []Finding {
 		f = problem("disk-read-only", fix, "the disk of %s is read-only", d.Path)
 	case d.Bytes.Total > 0 && d.Bytes.Free < d.Reserve:
 		f.Cause += ": a manager takes no writes below " + printable.Bytes(d.Reserve)
-	case d.Bytes.Below(fullPercent):
+	case health.DiskIsFull(int64(d.Bytes.Total-d.Bytes.Free), int64(d.Bytes.Total), fullAt):
 	case d.Inodes.Below(fullPercent):
 		f = problem("inodes", f.Fix, "the disk of %s has %d of %d inodes free", d.Path, d.Inodes.Free, d.Inodes.Total)
 	case d.Bytes.Below(lowPercent):

@@ -72,7 +72,7 @@ func (s *service) checkListeners() (found []Finding) {
 	open := where(sockets, func(a netip.AddrPort) bool { return !a.Addr().IsLoopback() })
 	check := func(what string, target uint16, retarget func(uint16) Fix) {
 		isTarget, configure := func(a netip.AddrPort) bool { return a.Port() == target }, s.update("--env-add {}", need("SETTING"))
-		configure = configure.WithNote("SETTING is the NAME=VALUE with which the program listens on 0.0.0.0:%d.", target)
+		configure = configure.WithNote("Bind the server to 0.0.0.0:%d, in its command or with a variable (SETTING is NAME=VALUE).", target)
 		switch i := slices.IndexFunc(sockets, isTarget); {
 		case slices.ContainsFunc(open, isTarget):
 		case i >= 0:
@@ -137,9 +137,9 @@ func (s *service) checkRoutes() (found []Finding) {
 	return append(found, s.checkEjected()...)
 }
 
-// serves reports whether a certificate is for one of the service's routes.
-func (s *service) serves(c certificate.Status) bool {
-	return slices.ContainsFunc(route.OfSpec(&s.Spec), func(r route.Route) bool {
+// UsesCertificate reports whether a certificate is for one of a service's routes.
+func UsesCertificate(spec *swarm.ServiceSpec, c certificate.Status) bool {
+	return slices.ContainsFunc(route.OfSpec(spec), func(r route.Route) bool {
 		return c.Name == r.Host || slices.Contains(c.Hosts, r.Host) || slices.Contains(c.Hosts, route.Wildcard(r.Host))
 	})
 }

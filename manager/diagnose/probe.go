@@ -23,6 +23,7 @@ import (
 	"golang.org/x/net/html"
 
 	"skein/manager/api/checkup"
+	"skein/manager/api/health"
 	"skein/manager/api/route"
 )
 
@@ -98,16 +99,37 @@ func (c *cluster) request(n swarm.Node, r route.Route, to url.URL) (o outcome) {
 	return o
 }
 
-// SendTestRequest asks for a route through the node with the given address. The status is 0 if there was no answer in time.
-// reached is false if the node took no connection, or has no HTTPS to follow a redirect with.
-func SendTestRequest(ctx context.Context, dial Dial, address string, r route.Route) (status int, reached bool) {
+// TestAnswer is how a test request has ended.
+type TestAnswer struct {
+	// Reached is false if the node took no connection, or has no HTTPS to follow a redirect with.
+	Reached bool
+	Status  int // 0: no answer in time
+	// Loops is set if the redirects never lead to a page.
+	Loops bool
+	Took  time.Duration
+}
+
+// SendTestRequest asks for a route through the node with the given address.
+func SendTestRequest(ctx context.Context, dial Dial, address string, r route.Route) TestAnswer {
 	c := &cluster{ctx: ctx, dial: dial}
+	began := time.Now()
 	o := c.request(swarm.Node{Status: swarm.NodeStatus{Addr: address}}, r, url.URL{Scheme: "http", Host: r.Host, Path: r.Path})
 	if failed, ok := errors.AsType[*net.OpError](o.err); ok && failed.Op == "dial" {
-		return 0, false
+		return TestAnswer{}
 	}
-	// A proxy answers for a task that breaks the connection, so any error but a timeout is the node's.
-	return o.status, o.err == nil || os.IsTimeout(o.err)
+	return TestAnswer{
+		// A proxy answers for a task that breaks the connection, so any error but a timeout is the node's.
+		Reached: o.err == nil || os.IsTimeout(o.err),
+		Status:  o.status,
+		// Without a trusted proxy in front, the app never learns that a client came by HTTPS.
+		Loops: o.redirects >= maxRedirects || o.lacksHTTPS() && len(r.TrustedProxies) == 0,
+		Took:  time.Since(began),
+	}
+}
+
+// lacksHTTPS reports whether the request was redirected to HTTPS, which the node does not serve for the host.
+func (o outcome) lacksHTTPS() bool {
+	return o.status == 0 && o.last != nil && o.last.Scheme == "https" && !os.IsTimeout(o.err)
 }
 
 func assetsOf(page *http.Response) (list []*url.URL) {
@@ -196,7 +218,7 @@ func (s *service) judgeProbes(r route.Route, outcomes []outcome) (found []Findin
 		f = problem("redirect", fix, "%s is a redirect loop: it leads to %s again and again", r, bare(worst.location))
 	case worst.location != nil && internal(worst.location, r):
 		f = problem("redirect", Fix{}.WithNote("Tell the app its public address."), "%s redirects to %s, which clients cannot reach", r, bare(worst.location))
-	case worst.status == 0 && worst.last != nil && worst.last.Scheme == "https" && !os.IsTimeout(worst.err):
+	case worst.lacksHTTPS():
 		fix := Fix{}.WithNote("If a proxy in front takes HTTPS, the route needs trusted-proxies and the app must trust X-Forwarded-Proto, or clients are sent in a loop.")
 		if f = problem("redirect", fix, "%s redirects to HTTPS, which the nodes do not serve for it: %v", r, errors.Unwrap(worst.err)); len(r.TrustedProxies) > 0 {
 			f.Severity = checkup.Advice
@@ -208,14 +230,25 @@ func (s *service) judgeProbes(r route.Route, outcomes []outcome) (found []Findin
 	case alike < len(reached) && worst.status != http.StatusTooManyRequests: // the tasks differ
 	case worst.status == http.StatusBadGateway && seen.Errors+seen.Statuses[http.StatusBadRequest] == 0 && s.speaksGRPC(r, worst): // a proxy counts a vain call as 400
 		return found
-	case seen.Requests > 2*(seen.Errors+seen.Statuses[worst.status]), worst.status < 500 && seen.Statuses[worst.status] < often: // many apps serve nothing at the route's own path
+	case worst.status < http.StatusInternalServerError:
+		f.Fix = refusalHint(r, worst.status)
+		if !s.health().Has(health.Refuses) { // many apps serve nothing at the route's own path
+			f.Severity = checkup.Advice
+		}
+	case seen.Requests > 2*seen.Errors:
 		f.Severity = checkup.Advice
-	case worst.status == http.StatusBadRequest, worst.status == http.StatusMisdirectedRequest:
-		f.Fix = Fix{}.WithNote("Apps refuse a plain GET when %s is not among their allowed hosts, or when port %d expects TLS.", r.Host, r.Port)
-	case worst.status == http.StatusNotFound && r.Path != "/" && !r.StripPath:
-		f.Fix = Fix{}.WithNote("The app gets the path with its prefix %s. If it expects none, give the route strip-path.", r.Path)
 	}
 	return append(found, f)
+}
+
+func refusalHint(r route.Route, status int) Fix {
+	switch {
+	case status == http.StatusBadRequest, status == http.StatusMisdirectedRequest:
+		return Fix{}.WithNote("Apps refuse a plain GET when %s is not among their allowed hosts, or when port %d expects TLS.", r.Host, r.Port)
+	case status == http.StatusNotFound && r.Path != "/" && !r.StripPath:
+		return Fix{}.WithNote("The app gets the path with its prefix %s. If it expects none, give the route strip-path.", r.Path)
+	}
+	return Fix{}
 }
 
 // bare leaves out the query, which may hold a token.

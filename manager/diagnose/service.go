@@ -21,8 +21,6 @@ import (
 
 const (
 	stackLabel = "com.docker.stack.namespace"
-	// loopWindow: two ends of a slot's tasks within it are a crash loop.
-	loopWindow = 10 * time.Minute
 	// slowStart is when a task without an error is worth a remark.
 	slowStart = 30 * time.Second
 	// maxCauses bounds how many distinct errors of one service are explained.
@@ -173,11 +171,10 @@ func (s *service) witness(slot []api.Task) (api.Task, bool) {
 		if t.Why().Code == reason.Paused {
 			return t, true
 		}
-		if len(slot) < 3 || s.isJob() || !exited(slot[1]) || !exited(slot[2]) || !sameSpec(t, slot[2]) {
-			return t, false
+		if len(slot) > 1 && exited(slot[1]) && s.health().Has(health.CrashLoop) {
+			return slot[1], sameSpec(t, slot[1])
 		}
-		period := slot[1].Status.Timestamp.Sub(slot[2].Status.Timestamp)
-		return slot[1], period < loopWindow && s.now.Sub(t.Status.Timestamp) < 2*period
+		return t, false
 	case t.Status.Err != "":
 		return t, true
 	case len(slot) > 1 && sameSpec(t, slot[1]) && !interrupted(slot[1]) && (failed(slot[1]) || exited(slot[1]) && !s.isJob()):

@@ -7,11 +7,12 @@ import (
 	"slices"
 
 	"skein/manager/api/checkup"
+	"skein/manager/api/health"
 	"skein/manager/api/printable"
 	"skein/manager/api/route"
 )
 
-// checkStatuses explains the statuses that a fifth of the clients have got lately.
+// checkStatuses explains the statuses that a fifth of the clients have got lately. Whether they are a problem is for the leader to say.
 func (s *service) checkStatuses() (found []Finding) {
 	seen, routes := s.health().Traffic, route.OfSpec(&s.Spec)
 	for _, status := range slices.Sorted(maps.Keys(seen.Statuses)) {
@@ -29,6 +30,9 @@ func (s *service) checkStatuses() (found []Finding) {
 			}
 		case route.ClientGone:
 			f.Cause = fmt.Sprintf("%d of the last %d clients gave up before the answer came", n, seen.Requests)
+			if s.health().Has(health.Requests, health.Slow) {
+				f.Fix = f.Fix.WithNote("Long polls end in the same way.")
+			}
 		case http.StatusRequestEntityTooLarge:
 			for _, r := range where(routes, func(r route.Route) bool { return r.MaxBody > 0 }) {
 				f = f.With(fmt.Sprintf("route %s has a max-body of %s", r, printable.Bytes(r.MaxBody)))
@@ -40,7 +44,14 @@ func (s *service) checkStatuses() (found []Finding) {
 		case http.StatusBadGateway:
 			f.Fix = f.Fix.WithNote("A route answers so when the task closes the connection, or speaks no plain HTTP on that port.")
 		}
-		found = append(found, f)
+		if !s.health().Has(health.Requests, health.Slow, health.Hangs, health.Refuses) {
+			f.Severity = checkup.Advice
+		}
+		// Scanners and long polls give these to any site, so they are worth a word only with a hint.
+		everyday := slices.Contains([]int{http.StatusUnauthorized, http.StatusNotFound, route.ClientGone}, status)
+		if !everyday || f.Fix.Note != "" {
+			found = append(found, f)
+		}
 	}
 	return found
 }

@@ -13,6 +13,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/checkup"
+	"skein/manager/api/health"
 	"skein/manager/api/printable"
 	"skein/manager/api/spelling"
 	"skein/runtime/errkind"
@@ -72,12 +73,13 @@ func (c *cluster) whyService(ref string) (checkup.Answer, error) {
 		return checkup.Answer{}, err
 	}
 	a := checkup.Answer{Name: s.Spec.Name, State: s.state(), Findings: s.check()}
-	a.Findings, a.Checked = s.investigate(append(a.Findings, s.otherReasons(a.Findings)...))
+	a.Findings, a.Checked = s.investigate(a.Findings)
 	for _, cert := range c.certificates() {
-		if s.serves(cert) {
+		if UsesCertificate(&s.Spec, cert) {
 			a.Findings = append(a.Findings, checkCertificate(cert)...)
 		}
 	}
+	a.Findings = withConditions(a.Findings, conditionsOfService(s.health()))
 	decisions := where(c.decisions(), func(d api.Decision) bool { return d.ServiceID == s.ID })
 	slices.SortStableFunc(decisions, func(a, b api.Decision) int { return b.Time.Compare(a.Time) })
 	a.Decisions = decisions[:min(len(decisions), 3)]
@@ -147,6 +149,8 @@ func (c *cluster) whyNode(ref string) (checkup.Answer, error) {
 		cpus(taken.NanoCPUs), cpus(has.NanoCPUs), printable.Bytes(taken.MemoryBytes), printable.Bytes(has.MemoryBytes))
 	// Paths and clocks are judged by comparison with the other nodes.
 	a.Findings = where(together(c.checkNodes, c.checkNetworks), func(f Finding) bool { return f.Object == "node "+a.Name || f.Object == "cluster" })
+	own := where(c.conditions(), func(c health.Condition) bool { return c.ObjectType == "node" && c.ObjectID == n.ID })
+	a.Findings = withConditions(a.Findings, own)
 	if n.Spec.Availability == swarm.NodeAvailabilityDrain && len(running) > 0 {
 		if s, err := c.readService(running[0].ServiceID); err == nil { // whose successor the drain waits for
 			a.Findings = append(a.Findings, s.check()...)

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"maps"
 	"runtime"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -33,13 +35,15 @@ type Server struct {
 	stateDir string
 	start    time.Time
 
+	failedLookups func(containerID string) []string
+
 	mu     sync.Mutex
 	meters map[string]meter // by task: each runs once
 }
 
 // New returns a server for the tasks of an engine, and the disk of a directory.
-func New(e Engine, stateDir string) *Server {
-	return &Server{engine: e, stateDir: stateDir, start: time.Now(), meters: map[string]meter{}}
+func New(e Engine, stateDir string, failedLookups func(containerID string) []string) *Server {
+	return &Server{engine: e, stateDir: stateDir, failedLookups: failedLookups, start: time.Now(), meters: map[string]meter{}}
 }
 
 // Sample measures the tasks that run. Those that wait for their start get their limits too.
@@ -59,6 +63,8 @@ func (s *Server) Sample(ctx context.Context, req *usagepb.SampleRequest) (*usage
 		sample := &usagepb.TaskSample{Id: t.Id, ClockNanos: s.start.UnixNano() + int64(time.Since(s.start))}
 		if r.State.Active() {
 			s.measure(sample, r)
+			// Only a name without a dot can be that of a service.
+			sample.FailedLookups = slices.DeleteFunc(s.failedLookups(r.ID), func(name string) bool { return strings.Contains(name, ".") })
 		}
 		if err := s.resize(ctx, r, t.Limits, sample.MemoryBytes); err != nil {
 			sample.LimitsError = err.Error()

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"time"
@@ -97,16 +98,55 @@ func StatusCommand(d daemon.Client) *cobra.Command {
 			return err
 		}
 		for _, s := range shown {
-			for _, r := range s.Reasons {
-				fmt.Fprint(cmd.OutOrStdout(), "\n", printable.Line(s.Name+": "+r.Text))
-			}
-			if s.Reasons != nil {
-				fmt.Fprintf(cmd.OutOrStdout(), "\n  See: skein why %s\n", printable.Line(s.Name))
-			}
+			printReasons(cmd.OutOrStdout(), s.Service)
+		}
+		if len(args) == 0 {
+			return warnOfOtherConditions(d, cmd)
 		}
 		return nil
 	}
 	return cmd
+}
+
+func printReasons(w io.Writer, s health.Service) {
+	if len(s.Reasons) == 0 {
+		return
+	}
+	var log, cause string
+	fmt.Fprintln(w)
+	for _, r := range s.Reasons {
+		fmt.Fprintln(w, printable.Line(s.Name+": "+r.Text))
+		log = cmp.Or(log, r.Log)
+		cause = cmp.Or(cause, r.Cause)
+	}
+	if log != "" {
+		fmt.Fprintln(w, "  Log:", printable.Line(log))
+	}
+	if cause != "" {
+		fmt.Fprintln(w, "  Cause:", printable.Line(cause))
+	}
+	fmt.Fprintln(w, "  See: skein why", printable.Line(s.Name))
+}
+
+// warnOfOtherConditions prints the conditions that no service shows, such as those of nodes.
+func warnOfOtherConditions(d daemon.Client, cmd *cobra.Command) error {
+	var conditions []health.Condition
+	err := d.Get(cmd, endpoint.ListConditions.Path, &conditions)
+	if errdefs.IsNotFound(err) || errdefs.IsNotImplemented(err) { // Older managers have no such list.
+		return nil
+	}
+	shown := map[string]bool{}
+	for _, c := range conditions {
+		if c.ObjectType == "service" {
+			shown[c.Text] = true
+		}
+	}
+	for _, c := range conditions {
+		if !shown[c.Text] && c.State != health.Healthy {
+			fmt.Fprintln(cmd.ErrOrStderr(), "warning:", printable.Line(c.Text))
+		}
+	}
+	return err
 }
 
 func showAll(cmd *cobra.Command, o *output.Options, apps []app) (shown []service, _ error) {

@@ -3,18 +3,21 @@ package verbs
 import (
 	"cmp"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
 	"os"
 	"strings"
 
+	"github.com/containerd/errdefs"
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/output"
 	"skein/cmd/cli/stackfile"
 	"skein/manager/api/alert"
+	"skein/manager/api/endpoint"
 	"skein/manager/api/printable"
 )
 
@@ -25,18 +28,20 @@ var alertTable = output.Table[alert.Alert]{
 	Row: func(a alert.Alert) []string {
 		if a.Silenced {
 			a.State = "silenced"
+		} else if a.PartOf.ID != "" {
+			a.State += ", part of " + a.PartOf.ID
 		}
 		return []string{a.ID, a.Kind, a.Object, a.State, printable.Time(a.FiredAt), a.Message}
 	},
 }
 
 var receiverTable = output.Table[alert.Receiver]{
-	Header: []string{"NAME", "SERVER", "TO", "KINDS"},
+	Header: []string{"NAME", "SERVER", "TO", "KINDS", "STACKS"},
 	Row: func(r alert.Receiver) []string {
 		if r.Heartbeat != 0 {
 			r.Kinds = []string{"a heartbeat every " + r.Heartbeat.String()}
 		}
-		return []string{r.Name, r.URL, strings.Join(r.To, ","), cmp.Or(strings.Join(r.Kinds, ","), "all")}
+		return []string{r.Name, r.URL, strings.Join(r.To, ","), cmp.Or(strings.Join(r.Kinds, ","), "all"), cmp.Or(strings.Join(r.Stacks, ","), "all")}
 	},
 }
 
@@ -54,7 +59,7 @@ func AlertCommand(d daemon.Client) *cobra.Command {
 
 func listAlerts(d daemon.Client) *cobra.Command {
 	cmd := &cobra.Command{Use: "ls", Aliases: []string{"list"}, Short: "List the alerts that fire", Args: cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions}
-	o, all := output.ListFlags(cmd), cmd.Flags().BoolP("all", "a", false, "Also show silenced and resolved alerts")
+	o, all := output.ListFlags(cmd), cmd.Flags().BoolP("all", "a", false, "Also show silenced and resolved alerts, and those that are part of another")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		var list []alert.Alert
 		if err := d.Get(cmd, fmt.Sprint("/skein/alerts?all=", *all), &list); err != nil {
@@ -80,6 +85,7 @@ func setReceiver(d daemon.Client) *cobra.Command {
 	cmd.Flags().BoolVar(&r.Insecure, "insecure", false, "Do not check the mail server's certificate, even with a password")
 	cmd.Flags().DurationVar(&r.Heartbeat, "heartbeat", 0, "Send no alerts, but a sign of life so often, to a service that tells you when it stops")
 	cmd.Flags().StringSliceVar(&r.Kinds, "kind", nil, "Send only these: "+strings.Join(alert.Kinds(), ", "))
+	cmd.Flags().StringSliceVar(&r.Stacks, "stack", nil, "Send only the alerts of these stacks; 'shop--*' are the previews of shop")
 	_ = cmd.RegisterFlagCompletionFunc("kind", cobra.FixedCompletions(alert.Kinds(), cobra.ShellCompDirectiveNoFileComp))
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if r.URL = args[1]; r.URL == "-" {
@@ -93,6 +99,12 @@ func setReceiver(d daemon.Client) *cobra.Command {
 			var err error
 			if r.Root, err = readCertificates(*root); err != nil {
 				return fmt.Errorf("--ca-root: %w", err)
+			}
+		}
+		if len(r.Stacks) > 0 {
+			// A leader that lacks this route would ignore the field, and send the receiver the alerts of all stacks.
+			if err := d.Get(cmd, endpoint.ListConditions.Path, new(any)); errdefs.IsNotFound(err) || errdefs.IsNotImplemented(err) {
+				return errors.New(`the managers are too old for --stack: run "skein upgrade"`)
 			}
 		}
 		if err := d.Ask(cmd, http.MethodPost, receiversPath+"/"+url.PathEscape(args[0])+"/set", r, nil); err != nil {

@@ -41,6 +41,8 @@ type Finding struct {
 	Details  []string `json:",omitempty"`
 	Logs     []string `json:",omitempty"` // the last lines of a task
 	Fix      Fix      `json:",omitzero"`
+	// Conditions are the codes of GET /skein/conditions that it explains. Without any, it comes from a test that only this question ran.
+	Conditions []string `json:",omitempty"`
 }
 
 // Fix is what to do about a finding.

@@ -1,4 +1,4 @@
-// Package alerts notices what needs a person, and says so once when it begins and once when it ends.
+// Package alerts tells people of the conditions that package apps finds: once when one begins, and once when it ends.
 //
 // An alert is a document, written in one transaction with its notifications, so a new leader neither repeats nor loses one. Only the time
 // for which a condition has held is in memory: a new leader starts it again.
@@ -8,6 +8,7 @@ import (
 	"context"
 	"slices"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/moby/moby/api/types/events"
@@ -15,17 +16,14 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/alert"
 	"skein/manager/api/endpoint"
-	"skein/manager/api/health"
 	"skein/manager/api/metric"
-	"skein/manager/api/recoverypb"
-	"skein/manager/dispatcher/clones"
 	"skein/manager/feature"
-	"skein/manager/feature/metrics"
+	"skein/manager/feature/apps"
 	"skein/manager/feature/webhook"
 	"skein/manager/store"
 )
 
-// Documents of alerts never change, so each change that a watcher sees is one event.
+// Each write of an alert is one event, so a document changes only when the alert stops being part of another.
 const (
 	firing   store.Collection[alert.Alert] = "alerts"          // by nameOf
 	resolved store.Collection[alert.Alert] = "alerts-resolved" // by time
@@ -33,25 +31,17 @@ const (
 
 func nameOf(a alert.Alert) string { return a.Kind + "/" + a.ObjectType + "/" + a.ObjectID }
 
-// Sources are what the leader knows beyond the store.
-type Sources struct {
-	Quorum func() metrics.Quorum
-	Disk   func(nodeID string) (usedBytes, sizeBytes int64) // 0: unknown
-	Apps   func(now time.Time) ([]health.App, error)
-	// Both may be nil.
-	Recovery func() recoverypb.Status
-	Clones   func() []clones.Clone
-}
-
 type server struct {
 	feature.Env
-	Sources
-	post func(context.Context, *store.Store, webhook.Message) error
+	judge *apps.Judge
+	post  func(context.Context, *store.Store, webhook.Message) error
+	// latestText has the latest text of each alert that fires, by its ID. The stored one stays as it was sent, since each write is an event.
+	latestText *sync.Map
 }
 
-// New returns the feature that evaluates alerts and keeps their receivers.
-func New(env feature.Env, sources Sources) feature.Feature {
-	s := server{env, sources, webhook.Try}
+// New returns the feature that turns the judge's conditions into alerts, and keeps their receivers.
+func New(env feature.Env, judge *apps.Judge) feature.Feature {
+	s := server{Env: env, judge: judge, post: webhook.Try, latestText: new(sync.Map)}
 	return feature.Feature{Name: "alerts", Lead: s.lead, Routes: feature.Routes(
 		endpoint.Bind(endpoint.ListAlerts, s.list),
 		endpoint.Bind(endpoint.ListSilences, s.listSilences),
@@ -70,14 +60,15 @@ func (s server) list(_ context.Context, r feature.Request) ([]alert.Alert, error
 	err := s.Store.View(func(tx store.ReadTx) {
 		all, _ := strconv.ParseBool(r.Query.Get("all"))
 		quiet := inForce(tx, time.Now())
-		current := currentDataAlerts(tx, time.Now())
 		for _, d := range firing.List(tx, "") {
-			if a, holds := current[nameOf(d.Value)]; holds {
-				d.Value.Message = a.Message
+			a := s.withLatestText(d.Value)
+			a.Silenced = silenced(a, quiet)
+			if all || !a.Silenced {
+				list = append(list, a)
 			}
-			if d.Value.Silenced = silenced(d.Value, quiet); all || !d.Value.Silenced {
-				list = append(list, d.Value)
-			}
+		}
+		if !all {
+			list = withoutParts(list)
 		}
 		slices.SortStableFunc(list, func(a, b alert.Alert) int { return b.FiredAt.Compare(a.FiredAt) })
 		if all {
@@ -87,6 +78,13 @@ func (s server) list(_ context.Context, r feature.Request) ([]alert.Alert, error
 		}
 	})
 	return list, err
+}
+
+func (s server) withLatestText(a alert.Alert) alert.Alert {
+	if text, ok := s.latestText.Load(a.ID); ok {
+		a.Message = text.(string)
+	}
+	return a
 }
 
 // Collect adds the number of alerts that fire.
@@ -112,6 +110,9 @@ func event(a alert.Alert) events.Message {
 		at = a.ResolvedAt
 	}
 	actor := events.Actor{ID: a.ID, Attributes: map[string]string{"kind": a.Kind, "name": a.Object, "message": a.Message}}
+	if a.PartOf.ID != "" {
+		actor.Attributes["part-of"] = a.PartOf.ID
+	}
 	if a.Stack != "" {
 		actor.Attributes[api.StackLabel] = a.Stack
 	}

@@ -32,6 +32,7 @@ import (
 	"skein/manager/orchestrator"
 	"skein/manager/store"
 	"skein/manager/store/storetest"
+	"skein/runtime/reason"
 )
 
 // world is a cluster with node n, service web and a receiver, under virtual time.
@@ -39,12 +40,14 @@ type world struct {
 	server
 	t                         *testing.T
 	events                    chan string
-	diskPercent, fewer        atomic.Int64  // 0 percent is unknown; fewer managers than three
-	life                      time.Duration // of tasks; 0: for ever
-	succeeds                  bool          // a task, at the end of its life
-	judge                     apps.Judge
-	failing, requests, failed atomic.Uint64 // of ten requests a second; both counts in this term
-	killed                    atomic.Int64  // Unix time; negative: not measured
+	diskPercent, fewer        atomic.Int64             // 0 percent is unknown; fewer managers than three
+	life                      time.Duration            // of tasks; 0: for ever
+	succeeds                  bool                     // a task, at the end of its life
+	view                      apps.LeaderView          // without the quorum
+	eachSecond                func()                   // may be nil
+	failures                  map[string]reason.Reason // why each task of a service fails as soon as it runs
+	failing, requests, failed atomic.Uint64            // of ten requests a second; both counts in this term
+	killed                    atomic.Int64             // Unix time; negative: not measured
 }
 
 func simulate(t *testing.T, test func(*world)) {
@@ -53,9 +56,19 @@ func simulate(t *testing.T, test func(*world)) {
 		proposer.SetClock(time.Now)
 		w := &world{t: t, events: make(chan string, 1000)}
 		w.Env = feature.Env{Store: s, Log: slog.Default()}
-		w.Quorum = func() metrics.Quorum { return metrics.Quorum{Voters: 3, Reachable: 3 - int(w.fewer.Load())} }
-		w.Disk = func(string) (int64, int64) { return w.diskPercent.Load(), 100 * min(w.diskPercent.Load(), 1) }
-		w.Apps, w.judge.Store = w.judge.Apps, s
+		w.latestText = new(sync.Map)
+		w.judge = &apps.Judge{
+			Store:         s,
+			FailedLookups: func(string) []string { return nil },
+			MetricError:   func(string) error { return nil },
+			Log:           func(context.Context, string, string, time.Time) []string { return nil },
+		}
+		w.judge.View = func() apps.LeaderView {
+			view := w.view
+			view.Quorum = metrics.Quorum{Voters: 3, Reachable: 3 - int(w.fewer.Load())}
+			return view
+		}
+		w.judge.Disk = func(string) (int64, int64) { return w.diskPercent.Load(), 100 * min(w.diskPercent.Load(), 1) }
 		w.judge.Counted = func() map[string]route.Counters {
 			return map[string]route.Counters{"web": {Requests: w.requests.Load(), Errors: w.failed.Load()}}
 		}
@@ -81,6 +94,13 @@ func (w *world) node(id, state string) {
 // term lets a new leader work for a time, and checks the events.
 func (w *world) term(length time.Duration, want ...string) {
 	w.t.Helper()
+	if got := w.work(length); !slices.Equal(got, want) {
+		w.t.Fatalf("events %q, want %q", got, want)
+	}
+}
+
+// work lets a new leader work for a time, and returns the events.
+func (w *world) work(length time.Duration) []string {
 	ctx, cancel := context.WithCancel(w.t.Context())
 	var all sync.WaitGroup
 	for _, c := range orchestrator.Controllers() {
@@ -93,6 +113,9 @@ func (w *world) term(length time.Duration, want ...string) {
 	all.Go(func() { _ = w.lead(ctx) })
 	for range length / time.Second {
 		w.runTasks()
+		if w.eachSecond != nil {
+			w.eachSecond()
+		}
 		w.requests.Add(10)
 		w.failed.Add(w.failing.Load())
 		time.Sleep(time.Second)
@@ -104,9 +127,7 @@ func (w *world) term(length time.Duration, want ...string) {
 	for len(w.events) > 0 {
 		got = append(got, <-w.events)
 	}
-	if !slices.Equal(got, want) {
-		w.t.Fatalf("events %q, want %q", got, want)
-	}
+	return got
 }
 
 func (w *world) runTasks() {
@@ -114,8 +135,10 @@ func (w *world) runTasks() {
 	var tasks []*store.Task
 	w.Store.View(func(tx store.ReadTx) { tasks = tx.Tasks() })
 	for _, t := range tasks {
-		report := &api.TaskReport{TaskId: t.ID, NodeId: "n", State: uint32(api.TaskRunning)}
-		switch {
+		report := &api.TaskReport{TaskId: t.ID, NodeId: t.NodeID, State: uint32(api.TaskRunning)}
+		switch why, fails := w.failures[t.ServiceID]; {
+		case t.State == api.TaskRunning && fails:
+			report.State, report.Err, report.Reason = uint32(api.TaskFailed), "it failed", why.Encode()
 		case t.State == api.TaskRunning && w.life > 0 && time.Since(time.Unix(0, t.Started)) >= w.life:
 			if report.State = uint32(api.TaskComplete); !w.succeeds {
 				report.State, report.Err = uint32(api.TaskFailed), "exit 1"
@@ -186,7 +209,7 @@ func TestFiresAndResolvesOnceAcrossLeaders(t *testing.T) {
 
 func TestBriefTroubleIsNoNews(t *testing.T) {
 	simulate(t, func(w *world) {
-		w.Quorum = func() metrics.Quorum { return metrics.Quorum{Voters: 3, Reachable: 2 + time.Now().Second()/10%2} }
+		w.eachSecond = func() { w.fewer.Store(int64(1 - time.Now().Second()/10%2)) }
 		w.term(5 * time.Minute)
 	})
 }

@@ -1,6 +1,7 @@
 package alerts
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -11,7 +12,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/alert"
-	"skein/manager/feature/metrics"
+	"skein/manager/feature/apps"
 	"skein/manager/store"
 	"skein/runtime/aligned"
 )
@@ -36,14 +37,15 @@ const (
 type evaluator struct {
 	server
 	found   *findings
-	version uint64 // of the store at the time of found
-	quorum  metrics.Quorum
+	version uint64               // of the store at the time of found
+	view    apps.LeaderView      // likewise
 	since   map[string]time.Time // by name: since when findings and documents disagree
 }
 
 func (s server) lead(ctx context.Context) error {
 	e, beats := evaluator{server: s, found: &findings{}}, heartbeats{server: s}
 	defer beats.posts.Wait()
+	s.latestText.Clear() // Another leader may have seen more since.
 	for {
 		select {
 		case <-ctx.Done():
@@ -58,13 +60,18 @@ func (s server) lead(ctx context.Context) error {
 }
 
 func (e *evaluator) step(ctx context.Context, now time.Time) error {
-	if version, q := e.Store.Version(), e.Quorum(); version != e.version || q != e.quorum || !reflect.DeepEqual(e.doubles(), e.found.doubles) || now.Sub(e.found.now) >= recheck {
-		e.found, e.version, e.quorum = e.find(q, now), version, q
+	version, view := e.Store.Version(), e.judge.View()
+	if version != e.version || !reflect.DeepEqual(view, e.view) || now.Sub(e.found.now) >= recheck {
+		e.found = e.find(ctx, now)
+		e.version = version
+		e.view = view
 	}
+	var changed []alert.Alert
 	_, err := e.Store.Update(ctx, func(tx store.WriteTx) error {
-		var changed []alert.Alert
-		for _, name := range e.due(tx, now) {
-			if err := store.Try(func() { changed = append(changed, e.toggle(tx, name, now.UTC())) }); err != nil {
+		changed = nil
+		active := e.readFiring(tx)
+		for _, name := range e.due(tx, active, now) {
+			if err := store.Try(func() { changed = append(changed, e.change(tx, name, active, now.UTC())) }); err != nil {
 				e.Log.Error("an alert is not resolved", "err", err)
 			}
 		}
@@ -78,11 +85,32 @@ func (e *evaluator) step(ctx context.Context, now time.Time) error {
 		}
 		return nil
 	})
+	for _, a := range changed {
+		if err == nil && a.State == alert.Resolved {
+			e.latestText.Delete(a.ID)
+		}
+	}
 	return err
 }
 
-// due returns the names of the alerts to fire or resolve now.
-func (e *evaluator) due(tx store.ReadTx, now time.Time) (names []string) {
+// readFiring returns the alerts that fire by name, and notes their latest texts. One that does not decode has only its kind.
+func (e *evaluator) readFiring(tx store.ReadTx) map[string]alert.Alert {
+	active := map[string]alert.Alert{}
+	for _, kind := range alert.Kinds() {
+		for _, name := range firing.Names(tx, kind+"/") {
+			a := alert.Alert{Kind: kind}
+			_ = store.Try(func() { a = firing.Get(tx, name).Value }) // It is logged when the alert is due.
+			active[name] = a
+			if current, holds := e.found.raised[name]; holds {
+				e.latestText.Store(a.ID, current.Message)
+			}
+		}
+	}
+	return active
+}
+
+// due returns the names of the alerts to change now.
+func (e *evaluator) due(tx store.ReadTx, active map[string]alert.Alert, now time.Time) (names []string) {
 	before := e.since
 	e.since = map[string]time.Time{}
 	disagree := func(name string, patience time.Duration) {
@@ -97,45 +125,73 @@ func (e *evaluator) due(tx store.ReadTx, now time.Time) (names []string) {
 		}
 	}
 	count := map[string]int{}
-	for _, kind := range alert.Kinds() {
-		for _, name := range firing.Names(tx, kind+"/") {
-			if count[kind]++; !e.found.kept[name] {
-				disagree(name, resolveAfter)
-			}
+	activeIDs := map[string]bool{}
+	for _, name := range slices.Sorted(maps.Keys(active)) {
+		a := active[name]
+		count[a.Kind]++
+		activeIDs[a.ID] = true
+		if e.found.isOver(name, a) {
+			disagree(name, resolveAfter)
 		}
 	}
-	quiet, mixed := inForce(tx, now), tx.Cluster().GetFeatureLevel() < api.LevelGates // an older leader would never resolve a kind that it does not know
+	quiet := inForce(tx, now)
 	for _, name := range slices.Sorted(maps.Keys(e.found.raised)) {
-		kind := e.found.raised[name].Kind
-		if tx.Document(firing.ID(name)) != nil || count[kind] >= maxOfKind || silenced(e.found.raised[name], quiet) || mixed && slices.Contains(alert.NewerKinds(), kind) {
-			continue
-		}
-		switch count[kind]++; kind {
-		case alert.FailedDeploy, alert.Recovery, alert.ClonedNode:
-			disagree(name, 0) // it does not pass by itself
-		case alert.ServiceDown:
-			disagree(name, downAfter)
-		case alert.Requests:
-			disagree(name, failingAfter)
-		default:
-			disagree(name, fireAfter)
+		a := e.found.raised[name]
+		fired, fires := active[name]
+		switch {
+		case silenced(a, quiet) || tx.Cluster().GetFeatureLevel() < levelOf(a.Kind):
+		case fires && fired.PartOf.ID != "" && !activeIDs[fired.PartOf.ID]:
+			// It outlasts what was taken for its cause, and people have been told that all is well.
+			disagree(name, patienceFor(a.Kind))
+		case !fires && count[a.Kind] < maxOfKind:
+			count[a.Kind]++
+			disagree(name, patienceFor(a.Kind))
 		}
 	}
 	return names
 }
 
-// toggle resolves an alert that fires, and fires any other.
-func (e *evaluator) toggle(tx store.WriteTx, name string, now time.Time) alert.Alert {
+// levelOf returns the feature level from which a kind fires. An older leader would never resolve a kind that it does not know.
+func levelOf(kind string) uint32 {
+	switch {
+	case kind == alert.Dependency:
+		return api.LevelConditions
+	case slices.Contains(alert.NewerKinds(), kind):
+		return api.LevelGates
+	}
+	return 0
+}
+
+// patienceFor returns how long a condition must hold before its alert fires.
+func patienceFor(kind string) time.Duration {
+	switch kind {
+	case alert.FailedDeploy, alert.Recovery, alert.ClonedNode:
+		return 0 // it does not pass by itself
+	case alert.ServiceDown, alert.Dependency:
+		return downAfter
+	case alert.Requests:
+		return failingAfter
+	}
+	return fireAfter
+}
+
+// change fires an alert whose condition holds, and resolves any other. It keeps active up to date.
+func (e *evaluator) change(tx store.WriteTx, name string, active map[string]alert.Alert, now time.Time) alert.Alert {
 	doc := firing.Get(tx, name)
 	tx.Add(firing.Expect(name, doc.Version))
-	if a := doc.Value; doc.Version != 0 {
+	delete(active, name)
+	a, holds := e.found.raised[name]
+	if !holds {
+		a = e.withLatestText(doc.Value)
 		a.State, a.ResolvedAt = alert.Resolved, now
 		tx.Add(firing.Delete(name))
 		tx.Add(resolved.Put(fmt.Sprintf("%019d-%s", now.UnixNano(), a.ID), a))
 		return a
 	}
-	a := e.found.raised[name]
-	a.ID, a.State, a.FiredAt = fmt.Sprintf("%.6x", sha256.Sum256(fmt.Append(nil, name, now))), alert.Firing, now
+	a.ID = cmp.Or(doc.Value.ID, fmt.Sprintf("%.6x", sha256.Sum256(fmt.Append(nil, name, now))))
+	a.State, a.FiredAt = alert.Firing, now
+	a.PartOf = earlierWithSameCause(a, active)
+	active[name] = a
 	tx.Add(firing.Put(name, a))
 	return a
 }

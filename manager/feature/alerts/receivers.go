@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net/mail"
 	"net/url"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -60,6 +61,9 @@ func (s server) setReceiver(ctx context.Context, req feature.Request, r alert.Re
 		if level := tx.Cluster().GetFeatureLevel(); level < api.LevelGates && (format != "" || r.Root != "" || r.Insecure || r.Heartbeat != 0) {
 			return api.LevelTooLow("receiver %s: #format=, --heartbeat, --ca-root and --insecure need feature level %d, the cluster has %d", r.Name, api.LevelGates, level)
 		}
+		if level := tx.Cluster().GetFeatureLevel(); level < api.LevelConditions && len(r.Stacks) > 0 {
+			return api.LevelTooLow("receiver %s: --stack needs feature level %d, the cluster has %d", r.Name, api.LevelConditions, level)
+		}
 		if names := receivers.Names(tx, ""); len(names) >= maxReceivers && !slices.Contains(names, r.Name) {
 			return errkind.Conflict("the cluster has %d receivers, which is the limit: remove one", len(names))
 		}
@@ -79,13 +83,18 @@ func check(r alert.Receiver) error {
 			return err
 		}
 	}
+	for _, stack := range r.Stacks {
+		if stack == "" || strings.Trim(strings.ToLower(stack), "abcdefghijklmnopqrstuvwxyz0123456789-_.*") != "" {
+			return errkind.Invalid("--stack %.100q: want the name of a stack, in which * stands for any characters", stack)
+		}
+	}
 	u, err := url.Parse(r.URL)
 	if err != nil || u.Hostname() == "" || !slices.Contains([]string{"http", "https", "smtp", "smtps"}, u.Scheme) {
 		return errkind.Invalid("invalid URL: want https://HOST/PATH or smtp://USER:PASSWORD@HOST:PORT, with special characters percent-encoded")
 	}
 	switch isMail := strings.HasPrefix(u.Scheme, "smtp"); {
-	case r.Heartbeat != 0 && (isMail || len(r.Kinds) > 0 || r.Heartbeat < minHeartbeat):
-		return errkind.Invalid("--heartbeat: want %v or more, the URL of a webhook, and no --kind", minHeartbeat)
+	case r.Heartbeat != 0 && (isMail || len(r.Kinds)+len(r.Stacks) > 0 || r.Heartbeat < minHeartbeat):
+		return errkind.Invalid("--heartbeat: want %v or more, the URL of a webhook, and no --kind or --stack", minHeartbeat)
 	case isMail != (r.From != "") || isMail != (len(r.To) > 0):
 		return errkind.Invalid("a mail server needs --from and --to, and a webhook takes neither")
 	case !isMail && (r.Root != "" || r.Insecure), r.Root != "" && r.Insecure:
@@ -130,7 +139,7 @@ func (s server) removeReceiver(ctx context.Context, req feature.Request) (struct
 }
 
 func (s server) testReceiver(ctx context.Context, req feature.Request) (_ struct{}, err error) {
-	a := ofCluster("test")
+	a := alert.Alert{Kind: "test", ObjectType: "cluster", Object: "cluster"}
 	a.ID, a.State, a.FiredAt, a.Message = "test", alert.Firing, time.Now().UTC(), "a test of receiver "+req.Ref
 	var m webhook.Message
 	undecodable := s.Store.View(func(tx store.ReadTx) {
@@ -155,11 +164,22 @@ func notify(tx store.WriteTx, changed []alert.Alert, now time.Time) {
 			slog.Error("a receiver is not told of alerts", "err", err)
 			continue
 		}
-		unwanted := func(a alert.Alert) bool { return len(d.Value.Kinds) > 0 && !slices.Contains(d.Value.Kinds, a.Kind) }
+		unwanted := func(a alert.Alert) bool { return !wants(d.Value, a) }
 		if list := slices.DeleteFunc(slices.Clone(changed), unwanted); len(list) > 0 && d.Value.Heartbeat == 0 {
 			tx.Add(webhook.Enqueue(message(tx, d.Value, list, now.Add(time.Duration(i))))) // the time tells mails through one server apart
 		}
 	}
+}
+
+// wants reports whether a receiver is to be told of an alert.
+func wants(r alert.Receiver, a alert.Alert) bool {
+	wantsKind := func(kind string) bool { return len(r.Kinds) == 0 || slices.Contains(r.Kinds, kind) }
+	wantsStack := len(r.Stacks) == 0 || a.Stack != "" && slices.ContainsFunc(r.Stacks, func(pattern string) bool {
+		matches, _ := path.Match(pattern, a.Stack) // checked when it was set
+		return matches
+	})
+	knowsCause := a.PartOf.ID != "" && wantsKind(a.PartOf.Kind)
+	return wantsKind(a.Kind) && wantsStack && !knowsCause
 }
 
 func message(tx store.ReadTx, r alert.Receiver, list []alert.Alert, now time.Time) webhook.Message {

@@ -6,27 +6,26 @@ import (
 
 	"skein/manager/api/recoverypb"
 	"skein/manager/dispatcher/clones"
+	"skein/manager/feature/apps"
 )
 
 func TestRecoveriesAndClones(t *testing.T) {
 	for _, c := range []struct {
 		kind string
-		doubles
+		view apps.LeaderView
 	}{
-		{"recovery", doubles{recovery: recoverypb.Status{Rival: &recoverypb.Rival{Manager: "10.0.0.9:2377"}}}},
-		{"recovery", doubles{recovery: recoverypb.Status{Living: []string{"n"}}}},
-		{"recovery", doubles{recovery: recoverypb.Status{Kept: []recoverypb.Kept{{Node: "n", Service: "db"}}}}},
-		{"cloned-node", doubles{clones: []clones.Clone{{NodeID: "n"}}}},
+		{"recovery", apps.LeaderView{Recovery: recoverypb.Status{Rival: &recoverypb.Rival{Manager: "10.0.0.9:2377"}}}},
+		{"recovery", apps.LeaderView{Recovery: recoverypb.Status{Living: []string{"n"}}}},
+		{"recovery", apps.LeaderView{Recovery: recoverypb.Status{Kept: []recoverypb.Kept{{Node: "n", Service: "db"}}}}},
+		{"cloned-node", apps.LeaderView{Clones: []clones.Clone{{NodeID: "n"}}}},
 	} {
 		simulate(t, func(w *world) {
-			calm := doubles{recovery: recoverypb.Status{Waiting: []string{"n"}}}
-			now := calm
-			w.Recovery = func() recoverypb.Status { return now.recovery }
-			w.Clones = func() []clones.Clone { return now.clones }
+			calm := apps.LeaderView{Recovery: recoverypb.Status{Waiting: []string{"n"}}}
+			w.view = calm
 			w.term(time.Minute)
-			now = c.doubles
+			w.view = c.view
 			w.term(2*tick, "firing "+c.kind)
-			now = calm
+			w.view = calm
 			w.term(time.Minute, "resolved "+c.kind)
 		})
 	}

@@ -2,13 +2,11 @@ package answers
 
 import (
 	"context"
-	"net"
 	"net/http"
 	"slices"
 	"sync"
 
 	"skein/manager/api/route"
-	"skein/manager/diagnose"
 	"skein/manager/feature/routes"
 	"skein/manager/store"
 )
@@ -44,15 +42,10 @@ type Source struct {
 
 // ProbeHTTP is the Probe of a real cluster. It sends the request that "skein why" sends.
 func ProbeHTTP(ctx context.Context, n *store.Node, r route.Route) Outcome {
-	address, _, err := net.SplitHostPort(n.RpcAddr)
-	if err != nil {
+	switch a := askThrough(ctx, n, r); {
+	case !a.Reached:
 		return Unreached
-	}
-	status, reached := diagnose.SendTestRequest(ctx, new(net.Dialer).DialContext, address, r)
-	switch {
-	case !reached:
-		return Unreached
-	case status == 0 || status >= http.StatusInternalServerError:
+	case a.Status == 0 || a.Status >= http.StatusInternalServerError:
 		return Failed
 	}
 	return Answered

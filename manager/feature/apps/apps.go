@@ -1,11 +1,10 @@
-// Package apps judges services and stacks: by their tasks, requests, runs, volumes and backups. It stores nothing, and keeps only a few
-// minutes of the routes' counters in the leader's memory.
+// Package apps is the one judge of health. It finds the conditions of services, volumes, certificates, nodes and the cluster, and from
+// them the states of apps. It stores nothing. See DESIGN.md.
 package apps
 
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -15,52 +14,107 @@ import (
 	"skein/manager/api/health"
 	"skein/manager/api/metric"
 	"skein/manager/api/project"
+	"skein/manager/api/recoverypb"
 	"skein/manager/api/route"
+	"skein/manager/diagnose"
+	"skein/manager/dispatcher/clones"
 	"skein/manager/feature"
 	"skein/manager/feature/deploy"
+	"skein/manager/feature/metrics"
 	"skein/manager/store"
 	"skein/manager/store/decision"
 )
 
-const maxText = 360 // characters of a reason
+const maxText = 400 // characters of a condition
 
-// Judge is safe for concurrent use.
+// Judge is safe for concurrent use. Its functions give what the leader knows beyond the store.
 type Judge struct {
 	Store *store.Store
 	// Counted returns what the proxies have counted in this term, by the service's id.
 	Counted func() map[string]route.Counters
+	// Test asks for the front page of each route of a service that can be tested.
+	Test func(ctx context.Context, serviceID string) []diagnose.TestAnswer
 	// LastKill says when the kernel last killed a process in one of a service's running tasks, and whether all were measured.
 	LastKill func(serviceID string) (at time.Time, measured bool)
+	// FailedLookups returns the names without a dot that a service's running tasks could not resolve lately.
+	FailedLookups func(serviceID string) []string
+	// MetricError says why the metric by which a service is scaled cannot be read.
+	MetricError func(serviceID string) error
+	// Log returns the last lines that the tasks of a service have written on a node since a time.
+	Log func(ctx context.Context, nodeID, service string, since time.Time) []string
+	// Disk returns zeros for a node that was not measured.
+	Disk func(nodeID string) (usedBytes, sizeBytes int64)
+	View func() LeaderView
 
-	traffic readings
+	sites    sites
+	logLines logLines
 }
 
-// Feature answers GET /skein/apps.
+// LeaderView is what the leader knows of the other managers, of a second cluster and of second machines.
+type LeaderView struct {
+	Quorum   metrics.Quorum
+	Recovery recoverypb.Status
+	Clones   []clones.Clone
+}
+
+// Report is the judgement at one time.
+type Report struct {
+	Apps       []health.App       // by name
+	Conditions []health.Condition // the worst first
+	// Unsure are conditions that do not hold, and are not known to be over either. They have no text.
+	Unsure []health.Condition
+	// Unchecked are the codes whose rules could not run, because a document does not decode.
+	Unchecked []health.Code
+}
+
+// Feature answers GET /skein/apps and /skein/conditions.
 func (j *Judge) Feature() feature.Feature {
-	list := func(context.Context, feature.Request) ([]health.App, error) { return j.Apps(time.Now()) }
-	return feature.Feature{Name: "apps", Lead: j.readTraffic, Routes: feature.Routes(endpoint.Bind(endpoint.ListApps, list))}
+	listApps := func(ctx context.Context, _ feature.Request) ([]health.App, error) {
+		report, err := j.Report(ctx, time.Now())
+		return report.Apps, err
+	}
+	listConditions := func(ctx context.Context, _ feature.Request) ([]health.Condition, error) {
+		report, err := j.Report(ctx, time.Now())
+		return report.Conditions, err
+	}
+	return feature.Feature{Name: "apps", Lead: j.watchSites, Routes: feature.Routes(
+		endpoint.Bind(endpoint.ListApps, listApps),
+		endpoint.Bind(endpoint.ListConditions, listConditions),
+	)}
 }
 
 // verdict is a judgement in the making.
 type verdict struct {
 	health.Service
-	svc     *store.Service
-	now     time.Time
-	backups []time.Time // the last good one of each volume that should have any; zero: none
+	svc       *store.Service
+	now       time.Time
+	backups   []time.Time // the last good one of each volume that should have any; zero: none
+	witnesses []string    // ids of a few nodes that have its logs, those with a failed task first
 }
 
 func (v *verdict) add(state health.State, code health.Code, format string, args ...any) {
-	if v.Has(code) {
+	v.addReason(health.Reason{Code: code, State: state, Text: fmt.Sprintf(format, args...), Alert: code.AlertKind()})
+}
+
+// addReason keeps the first reason of each code.
+func (v *verdict) addReason(r health.Reason) {
+	if v.Has(r.Code) {
 		return
 	}
-	at := len(v.Reasons)
-	if v.State != health.Down {
-		if v.State = state; state == health.Down {
-			at = 0
-		}
-	}
-	v.Reasons = slices.Insert(v.Reasons, at, health.Reason{Code: code, Text: decision.OneLine(fmt.Sprintf(format, args...), maxText)})
+	r.Text = decision.OneLine(r.Text, maxText)
+	v.Reasons = append(v.Reasons, r)
+	slices.SortStableFunc(v.Reasons, worstFirst)
+	v.State = v.Reasons[0].State
 }
+
+func worstFirst(a, b health.Reason) int {
+	order := []health.State{health.Down, health.Degraded, health.Healthy}
+	return slices.Index(order, a.State) - slices.Index(order, b.State)
+}
+
+func (v *verdict) stack() string { return v.svc.Spec.Labels[api.StackLabel] }
+
+func (v *verdict) subject() string { return ofService("", v.svc).Subject() }
 
 func (v *verdict) doubt(code health.Code) {
 	if !slices.Contains(v.Unsure, code) {
@@ -70,35 +124,53 @@ func (v *verdict) doubt(code health.Code) {
 
 func (v *verdict) age(nanos int64) time.Duration { return v.now.Sub(time.Unix(0, nanos)) }
 
-// Apps judges all, and sorts them by name. If a document does not decode there is an error, beside what can be said without it.
-func (j *Judge) Apps(now time.Time) ([]health.App, error) {
-	var services []*store.Service
-	var deploys map[string]project.Deploy
-	err := j.Store.View(func(tx store.ReadTx) {
-		services = tx.Services()
-		deploys = deploy.Latest(tx)
-	})
-	counted, byName := j.Counted(), map[string]*verdict{}
-	for _, svc := range services {
-		v := &verdict{Service: health.Service{Name: svc.Name, ID: svc.Id, State: health.Healthy}, svc: svc, now: now}
-		byName[svc.Name] = v
-		err = cmp.Or(err, j.Store.View(v.tasks)) // a view each: writes wait for views
-		v.requests(j.traffic.lately(svc, counted[svc.Id], now))
-		v.kills(j.LastKill(svc.Id))
-	}
-	err = errors.Join(err, j.Store.View(func(tx store.ReadTx) {
-		judgeVolumes(tx, byName)
-		judgeBackups(tx, byName, now)
-	}))
-	return group(byName, deploys), err
+// Report judges everything. If a document does not decode there is an error, beside what can be said without it.
+func (j *Judge) Report(ctx context.Context, now time.Time) (Report, error) {
+	f := j.find(now)
+	j.quoteLogs(ctx, f.services, now)
+	return f.report(), f.err
 }
 
+func (j *Judge) find(now time.Time) *findings {
+	f := &findings{now: now, services: map[string]*verdict{}}
+	var services []*store.Service
+	var unfit map[string]*store.Node
+	j.Store.View(func(tx store.ReadTx) {
+		services = tx.Services()
+		unfit = unfitNodes(tx)
+		f.try(func() { f.latestDeploys = deploy.Latest(tx) }, health.FailedDeploy)
+	})
+	counted := j.Counted()
+	for _, svc := range services {
+		v := &verdict{Service: health.Service{Name: svc.Name, ID: svc.Id, State: health.Healthy}, svc: svc, now: now}
+		f.services[svc.Name] = v
+		j.Store.View(func(tx store.ReadTx) { // a view each: writes wait for views
+			f.try(func() { v.tasks(tx, unfit) }, health.NoTask, health.CrashLoop, health.Unhealthy, health.Memory, health.JobFailed)
+		})
+		j.sites.judge(v, counted[svc.Id])
+		lastKill, measured := j.LastKill(svc.Id)
+		v.kills(lastKill, measured)
+		v.lookups(j.FailedLookups(svc.Id), measured, services)
+		v.metric(j.MetricError(svc.Id))
+		v.pausedUpdate()
+	}
+	blameDependencies(f.services)
+	view := j.View()
+	j.Store.View(func(tx store.ReadTx) {
+		f.try(func() { f.memberSets(tx) }, health.MemberWaits)
+		f.cluster(tx, view, j.Disk)
+	})
+	return f
+}
+
+// appKey tells a stack from a service of the same name that belongs to none.
+type appKey struct{ name, stack string }
+
 func group(verdicts map[string]*verdict, deploys map[string]project.Deploy) []health.App {
-	type key struct{ name, stack string }
-	members := map[key][]*verdict{}
+	members := map[appKey][]*verdict{}
 	for _, v := range verdicts {
 		stack := v.svc.Spec.Labels[api.StackLabel]
-		k := key{cmp.Or(stack, v.Name), stack}
+		k := appKey{cmp.Or(stack, v.Name), stack}
 		members[k] = append(members[k], v)
 	}
 	list := []health.App{}
@@ -141,13 +213,13 @@ func stateOf(services []*verdict) health.State {
 
 // Collect adds the states as metrics.
 func (j *Judge) Collect(set *metric.Set) {
-	list, err := j.Apps(time.Now())
-	if err != nil { // no sample is better than a wrong one; package alerts logs the error
+	f := j.find(time.Now())
+	if f.err != nil { // no sample is better than a wrong one; package alerts logs the error
 		return
 	}
 	value := map[health.State]float64{health.Healthy: 1, health.Degraded: 0.5}
 	const help = "1 if healthy, 0.5 if degraded, 0 if down."
-	for _, app := range list {
+	for _, app := range f.report().Apps {
 		if app.Stack != "" {
 			set.Add("skein_stack_health", help, value[app.State], "stack", app.Stack)
 		}

@@ -26,10 +26,10 @@ func TestRequests(t *testing.T) {
 		requests, errors uint64
 		took             time.Duration
 		want             string
-	}{{0, 0, 0, ""}, {4, 4, time.Minute, ""}, {1000, 49, 0, ""}, {1000, 50, 0, "degraded requests"}, {10, 9, 0, "down requests"}, {5, 0, 4 * time.Second, "degraded slow"}} {
+	}{{0, 0, 0, ""}, {4, 4, time.Minute, ""}, {1000, 49, 0, ""}, {1000, 50, 0, "degraded requests"}, {10, 9, 0, "down requests"}} {
 		v, counted := &verdict{}, route.Counters{Requests: c.requests, Errors: c.errors}
 		counted.Latency.Observe(c.took)
-		if v.requests(counted); v.summary() != c.want {
+		if v.requests(history{{Counters: counted}}); v.summary() != c.want {
 			t.Errorf("%+v: %q", c, v.summary())
 		}
 	}
@@ -102,7 +102,7 @@ func TestRefusalsAreHealthy(t *testing.T) {
 		for range counted.Requests {
 			counted.Statuses.Observe(status)
 		}
-		if v.requests(counted); v.summary() != "" || v.Traffic.Statuses[status] != 100 {
+		if v.requests(history{{Counters: counted}}); v.summary() != "" || v.Traffic.Statuses[status] != 100 {
 			t.Errorf("%d: %q, %v", status, v.summary(), v.Traffic)
 		}
 	}

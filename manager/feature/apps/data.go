@@ -4,44 +4,92 @@ import (
 	"slices"
 	"time"
 
+	"skein/manager/api"
+	"skein/manager/api/backup"
 	"skein/manager/api/health"
 	"skein/manager/feature/data/backups"
+	"skein/manager/feature/data/csi"
 	"skein/manager/feature/data/standbys"
 	"skein/manager/placement"
 	"skein/manager/store"
 	"skein/manager/volumes"
 )
 
-// judgeVolumes finds data that is split or lacks its standby. A volume that is out of reach shows in the tasks that wait for it.
-func judgeVolumes(tx store.ReadTx, byName map[string]*verdict) {
-	problems := map[string]string{}
-	for _, s := range standbys.Statuses(tx, time.Now()) {
-		problems[s.Volume] = s.Problem
+// data finds the conditions of volumes and backups. Their ids name stored alerts, so they must stay as they are.
+func (f *findings) data(tx store.ReadTx) {
+	var users map[string][]string
+	f.try(func() { f.waitingVolumes(tx) }, health.Volume)
+	f.try(func() { users = f.copies(tx) }, health.VolumeSplit)
+	f.try(func() { f.standbys(standbys.Statuses(tx, f.now), users) }, health.Standby, health.Failover)
+	f.try(func() { f.backups(backups.Statuses(tx, f.now)) }, health.Backup)
+}
+
+// waitingVolumes finds those that keep a task from running. The service's own condition is that it lacks the task.
+func (f *findings) waitingVolumes(tx store.ReadTx) {
+	for _, w := range volumes.Open(tx, placement.Fits).Waiting() {
+		c := condition(health.Volume, "volume", api.TaskID(w.Volume, 0, "", 0), w.Volume, w.Service.Spec.Labels[api.StackLabel])
+		c.Cause = ofService("", w.Service).Subject()
+		f.raise(c, "%s", w)
 	}
-	for _, vol := range volumes.Open(tx, placement.Fits).List() {
-		if vol.Split {
-			problems[vol.Name] = "its data is split: tasks on different nodes write to copies of their own"
-		}
-		for _, cp := range vol.Copies {
-			for _, user := range cp.Users {
-				if v := byName[user]; v != nil && problems[vol.Name] != "" {
-					v.add(health.Degraded, health.Volume, "volume %s: %s", vol.Name, problems[vol.Name])
-				}
-			}
+	for _, v := range csi.Volumes(tx) {
+		c := condition(health.Volume, "volume", api.TaskID(v.Name, 1, "", 0), v.Name, v.Stack)
+		if v.Waiting != "" {
+			f.raise(c, "%s", v.Waiting)
+		} else if v.Problem != "" {
+			f.raise(c, "cluster volume %s: %s", v.Name, v.Problem)
 		}
 	}
 }
 
-func judgeBackups(tx store.ReadTx, byName map[string]*verdict, now time.Time) {
-	for _, s := range backups.Statuses(tx, now) {
-		v := byName[s.Service]
-		if v == nil {
+// copies finds data that is split. It returns the names of the services that use each volume.
+func (f *findings) copies(tx store.ReadTx) map[string][]string {
+	users := map[string][]string{}
+	for _, v := range volumes.Open(tx, placement.Fits).List() {
+		for _, cp := range v.Copies {
+			users[v.Name] = append(users[v.Name], cp.Users...)
+		}
+		if v.Split {
+			c := condition(health.VolumeSplit, "volume", api.TaskID(v.Name, 0, "", 0), v.Name, v.Stack)
+			c = f.raise(c, "the data of volume %s is split: tasks on different nodes write to copies of their own. See: skein doctor", v.Name)
+			f.affect(users[v.Name], health.Volume, c)
+		}
+	}
+	return users
+}
+
+func (f *findings) standbys(list []standbys.Status, users map[string][]string) {
+	for _, s := range list {
+		if s.Problem != "" {
+			c := f.raise(condition(health.Standby, "volume", s.Volume, s.Volume, s.Stack), "volume %s: %s", s.Volume, s.Problem)
+			f.affect(users[s.Volume], health.Volume, c)
+		}
+		for _, text := range append(s.FailedOverBefore, s.FailedOver) { // each is an alert of its own
+			if text == "" {
+				continue
+			}
+			c := condition(health.Failover, "volume", api.TaskID(s.Volume, 0, text, 0), s.Volume, s.Stack)
+			c.State = health.Healthy // The app works again.
+			f.raise(c, "volume %s: %s", s.Volume, text)
+		}
+	}
+}
+
+func (f *findings) backups(list []backup.Status) {
+	for _, s := range list {
+		if v := f.services[s.Service]; v != nil {
+			v.backups = append(v.backups, s.Last)
+		}
+		if s.Problem == "" {
 			continue
 		}
-		v.backups = append(v.backups, s.Last)
-		if s.Problem != "" {
-			v.add(health.Degraded, health.Backup, "backup of volume %s: %s", s.Name, s.Problem)
+		c := condition(health.Backup, "volume", s.Name, s.Name, s.Stack)
+		what := "volume " + s.Name
+		if s.Kind == backup.Cluster {
+			c.ObjectType, c.ObjectID = "cluster", s.Target
+			what = "the cluster's state in " + s.Target
 		}
+		c = f.raise(c, "backup of %s: %.300s. See: skein backup status", what, s.Problem)
+		f.affect([]string{s.Service}, health.Backup, c)
 	}
 }
 

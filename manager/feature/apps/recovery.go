@@ -1,4 +1,4 @@
-package alerts
+package apps
 
 import (
 	"cmp"
@@ -6,30 +6,14 @@ import (
 	"strings"
 	"time"
 
-	"skein/manager/api/alert"
+	"skein/manager/api/health"
 	"skein/manager/api/recoverypb"
 	"skein/manager/dispatcher/clones"
 	"skein/manager/store"
 )
 
-// doubles is what the leader knows of a second cluster, or of second machines.
-type doubles struct {
-	recovery recoverypb.Status
-	clones   []clones.Clone
-}
-
-func (s server) doubles() (d doubles) {
-	if s.Recovery != nil {
-		d.recovery = s.Recovery()
-	}
-	if s.Clones != nil {
-		d.clones = s.Clones()
-	}
-	return d
-}
-
-func ofRecovery(what string) alert.Alert {
-	a := ofCluster(alert.Recovery)
+func ofRecovery(what string) health.Condition {
+	a := ofCluster(health.Recovery)
 	a.ObjectID = what
 	return a
 }
@@ -56,7 +40,7 @@ func (f *findings) recovery(s recoverypb.Status) {
 func (f *findings) clones(tx store.ReadTx, list []clones.Clone) {
 	for _, c := range list {
 		if n := tx.Node(c.NodeID); n != nil {
-			f.raise(ofNode(alert.ClonedNode, n), "the machine at %s has the identity of node %s, which runs at %s: it is refused. See \"A cloned machine\" in docs/operate/recovery.md", c.Copy, n.Hostname, c.Original)
+			f.raise(ofNode(health.ClonedNode, n), "the machine at %s has the identity of node %s, which runs at %s: it is refused. See \"A cloned machine\" in docs/operate/recovery.md", c.Copy, n.Hostname, c.Original)
 		}
 	}
 }

@@ -24,14 +24,13 @@ const (
 	startPatience = 10 * time.Minute
 	killNotice    = 15 * time.Minute
 
-	crashes     = 3
+	crashes     = orchestrator.CrashLoopLength
 	crashWindow = 15 * time.Minute // for tasks that live too long for the orchestrator to count them as crashes
 	crashCalm   = 5 * time.Minute  // a task that runs so long ends the loop
-	shortLife   = 10 * time.Second // up to which the orchestrator counts the end of a task as a crash
 )
 
 // tasks counts the slots that serve, and names what keeps one of the others from it.
-func (v *verdict) tasks(tx store.ReadTx) {
+func (v *verdict) tasks(tx store.ReadTx, unfit map[string]*store.Node) {
 	var done, fleeting int
 	var obstacle string
 	var abandoned bool // a slot has had no task for a while
@@ -40,6 +39,8 @@ func (v *verdict) tasks(tx store.ReadTx) {
 		unhealthy = cmp.Or(unhealthy, unhealthyStatus(tx, slot))
 		v.crashLoop(tx, slot)
 		v.killed(slot)
+		v.noteWitness(slot)
+		v.onUnfitNode(slot, unfit)
 		v.givenUp(tx, slot[len(slot)-1])
 		switch newest := slot[len(slot)-1]; {
 		case serves(tx, slot):
@@ -148,6 +149,9 @@ func (v *verdict) obstacle(tx store.ReadTx, slot []store.TaskRef) string {
 }
 
 func (v *verdict) cause(tx store.ReadTx, t store.TaskRef) string {
+	if why := t.Status().Why(); why.Code == reason.Exited {
+		return control.Cause(tx, v.svc, t.Task()) // The task's error would only repeat the exit code.
+	}
 	return strings.TrimSuffix(control.Cause(tx, v.svc, t.Task())+": "+t.Status().GetErr(), ": ")
 }
 
@@ -176,7 +180,7 @@ func (v *verdict) crashLoop(tx store.ReadTx, slot []store.TaskRef) {
 
 // betweenCrashes reports whether a slot that serves has yet to outlive the tasks before it, which ended at once.
 func (v *verdict) betweenCrashes(slot []store.TaskRef) bool {
-	return v.Has(health.CrashLoop) && metrics.Restarts(slot).GetCrashes() >= crashes && v.age(slot[len(slot)-1].Started()) <= shortLife &&
+	return v.Has(health.CrashLoop) && metrics.Restarts(slot).GetCrashes() >= crashes && v.age(slot[len(slot)-1].Started()) <= orchestrator.ShortLife &&
 		!slices.ContainsFunc(slot[:len(slot)-1], func(t store.TaskRef) bool { return t.State() == api.TaskRunning && !stopped(t) }) // start-first
 }
 

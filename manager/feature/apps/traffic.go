@@ -1,15 +1,11 @@
 package apps
 
 import (
-	"context"
-	"slices"
-	"sync/atomic"
+	"math"
 	"time"
 
 	"skein/manager/api/health"
 	"skein/manager/api/route"
-	"skein/manager/store"
-	"skein/runtime/aligned"
 )
 
 const (
@@ -18,11 +14,12 @@ const (
 	shortWindow = time.Minute
 	longWindow  = 10 * time.Minute
 	enough      = 20
+	// enoughForRate requests measure a low rate of errors well enough for the judgement not to flap.
+	enoughForRate = 300
 
 	fewest          = 5 // errors or slow requests that mean something
 	degradedPercent = 5
 	downPercent     = 90
-	slow            = 2 * time.Second
 )
 
 type reading struct {
@@ -30,52 +27,96 @@ type reading struct {
 	counted map[string]route.Counters
 }
 
-// readings are those of longWindow, the newest first.
-type readings struct{ list atomic.Pointer[[]reading] }
-
-func (j *Judge) readTraffic(ctx context.Context) error {
-	defer j.traffic.list.Store(nil)
-	list := []reading{{at: time.Now()}} // a term counts from zero
-	for {
-		j.traffic.list.Store(new(list))
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-aligned.After(readEvery):
-		}
-		list = slices.Concat([]reading{{time.Now(), j.Counted()}}, list[:min(len(list), int(longWindow/readEvery))])
-	}
+// period is what a service has answered between two readings.
+type period struct {
+	route.Counters
+	began time.Time
 }
 
-// lately leaves out what was counted before the end of the last update, which may have been the fix.
-func (r *readings) lately(svc *store.Service, total route.Counters, now time.Time) (c route.Counters) {
-	list := r.list.Load()
-	if list == nil || total.Requests == 0 {
-		return c
+// history is the periods of longWindow, the newest first.
+type history []period
+
+// historyOf takes the readings, the newest first, and what has been counted until now.
+func historyOf(readings []reading, serviceID string, total route.Counters) history {
+	if total.Requests == 0 {
+		return nil
 	}
-	for _, earlier := range *list {
-		if earlier.at.UnixNano() < svc.UpdateStatus.GetCompleted() {
-			break
+	h := make(history, 0, len(readings))
+	for _, r := range readings {
+		earlier := r.counted[serviceID]
+		h = append(h, period{total.Sub(earlier), r.at})
+		total = earlier
+	}
+	return h
+}
+
+// since leaves out the periods that began before a time.
+func (h history) since(t time.Time) history {
+	for i, p := range h {
+		if p.began.Before(t) {
+			return h[:i]
 		}
-		if c = total.Sub(earlier.counted[svc.Id]); c.Requests >= enough && now.Sub(earlier.at) >= shortWindow {
-			break
+	}
+	return h
+}
+
+// latest returns at least shortWindow, and as much more as it takes to have a number of requests.
+func (h history) latest(requests uint64, now time.Time) history {
+	var seen uint64
+	for i, p := range h {
+		seen += p.Requests
+		if seen >= requests && now.Sub(p.began) >= shortWindow {
+			return h[:i+1]
 		}
+	}
+	return h
+}
+
+func (h history) sum() (c route.Counters) {
+	for _, p := range h {
+		c = c.Add(p.Counters)
 	}
 	return c
 }
 
-func (v *verdict) requests(c route.Counters) {
-	v.Traffic = health.Traffic{Requests: c.Requests, Errors: c.Errors, Statuses: c.Statuses.Map(), Median: c.Latency.Quantile(0.5)}
-	if c.Errors >= fewest && 100*c.Errors >= degradedPercent*c.Requests {
-		state := health.Degraded
-		if 100*c.Errors >= downPercent*c.Requests {
-			state = health.Down
+// keepsFailing reports whether errors have come again and again, and the good answers since the last one are too few to show an end.
+// A single burst does not count, nor does an outage that is over.
+func (h history) keepsFailing() bool {
+	const leastPeriods, unlikely = 3, 1e-4
+	var failing []int
+	for i, p := range h {
+		if p.Errors > 0 {
+			failing = append(failing, i)
 		}
-		v.add(state, health.Requests, "%d of the last %d requests failed", c.Errors, c.Requests)
-	} else if c.Errors > 0 && 200*c.Errors >= degradedPercent*c.Requests {
-		v.doubt(health.Requests)
 	}
-	if c.Requests >= fewest && v.Traffic.Median >= slow {
-		v.add(health.Degraded, health.Slow, "requests are slow: half of the last %d took about %v or more", c.Requests, v.Traffic.Median.Round(100*time.Millisecond))
+	if len(failing) < leastPeriods {
+		return false
+	}
+	newest, oldest := failing[0], failing[len(failing)-1]
+	during := h[newest : oldest+1].sum()
+	rate := min(1, float64(during.Errors)/float64(during.Requests))
+	chanceOfCalm := math.Pow(1-rate, float64(h[:newest].sum().Requests))
+	return tooManyErrors(during) && chanceOfCalm > unlikely
+}
+
+func tooManyErrors(c route.Counters) bool {
+	return c.Errors >= fewest && 100*c.Errors >= degradedPercent*c.Requests
+}
+
+// requests judges the server errors of the periods since the last update.
+func (v *verdict) requests(h history) {
+	const text = "%d of the last %d requests failed"
+	c := h.latest(enough, v.now).sum()
+	v.Traffic = health.Traffic{Requests: c.Requests, Errors: c.Errors, Statuses: c.Statuses.Map(), Median: c.Latency.Quantile(0.5)}
+	longer := h.latest(enoughForRate, v.now)
+	switch {
+	case tooManyErrors(c) && 100*c.Errors >= downPercent*c.Requests:
+		v.add(health.Down, health.Requests, text, c.Errors, c.Requests)
+	case tooManyErrors(c):
+		v.add(health.Degraded, health.Requests, text, c.Errors, c.Requests)
+	case longer.keepsFailing() && tooManyErrors(longer.sum()):
+		v.add(health.Degraded, health.Requests, text, longer.sum().Errors, longer.sum().Requests)
+	case longer.keepsFailing(), c.Errors > 0 && 200*c.Errors >= degradedPercent*c.Requests:
+		v.doubt(health.Requests)
 	}
 }

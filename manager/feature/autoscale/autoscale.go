@@ -41,20 +41,29 @@ type sampler interface {
 
 type autoscaler struct {
 	feature.Env
-	proxies    Proxies
-	client     *http.Client
-	newSampler func() sampler
-	statuses   atomic.Pointer[map[string]load.Status] // of the last round, by service
+	proxies      Proxies
+	client       *http.Client
+	newSampler   func() sampler
+	statuses     atomic.Pointer[map[string]load.Status] // of the last round, by service
+	metricErrors atomic.Pointer[map[string]error]       // likewise
+}
+
+// Autoscaler is the feature, and what it tells the judge of health.
+type Autoscaler struct {
+	feature.Feature
+	// MetricError says why the last request for a service's metric has failed.
+	MetricError func(serviceID string) error
 }
 
 // New returns the feature.
-func New(env feature.Env, proxies Proxies) feature.Feature {
+func New(env feature.Env, proxies Proxies) Autoscaler {
 	a := &autoscaler{Env: env, proxies: proxies, client: outbound.Client(env.Store)}
 	a.newSampler = func() sampler { return usage.NewSampler(env.Store, env.DialNode) }
-	return feature.Feature{Name: "autoscale", Lead: a.lead, Routes: feature.Routes(
+	f := feature.Feature{Name: "autoscale", Lead: a.lead, Routes: feature.Routes(
 		endpoint.Bind(endpoint.ListLoad, a.list),
 		endpoint.Bind(endpoint.GetLoad, a.inspect),
 	)}
+	return Autoscaler{Feature: f, MetricError: a.metricError}
 }
 
 // term is the autoscaler while this manager leads.
@@ -68,6 +77,7 @@ type term struct {
 func (a *autoscaler) lead(ctx context.Context) error {
 	t := &term{autoscaler: a, sampler: a.newSampler(), services: map[string]*service{}}
 	defer a.statuses.Store(nil)
+	defer a.metricErrors.Store(nil)
 	defer t.sampler.Close()
 	defer t.background.Wait()
 	t.background.Go(func() { a.wakeOnRequests(ctx) })
@@ -131,10 +141,12 @@ func (t *term) round(ctx context.Context) {
 	used := t.sampler.Sample(ctx, tasks)
 	now, free, statuses := time.Now(), room{}, map[string]load.Status{}
 	var txns []*api.Txn
+	metricErrors := map[string]error{}
 	for _, id := range slices.Sorted(maps.Keys(t.services)) {
 		s := t.services[id]
 		if s.scaler != nil {
 			t.pollMetric(ctx, s.scaler, now)
+			metricErrors[id] = s.scaler.metric.err
 			if s.scaler.routed {
 				s.scaler.traffic = t.proxies.Traffic(id)
 			}
@@ -153,6 +165,7 @@ func (t *term) round(ctx context.Context) {
 	}
 	t.commit(ctx, txns)
 	t.statuses.Store(&statuses)
+	t.metricErrors.Store(&metricErrors)
 }
 
 // unlessChanged is a transaction that is refused if somebody has written the service since. The service may be nil.

@@ -33,6 +33,16 @@ type metricPoll struct {
 	pending chan metricResult
 }
 
+var errNotAnsweredYet = errors.New("the metric's URL has not answered yet")
+
+func (a *autoscaler) metricError(serviceID string) error {
+	all := a.metricErrors.Load()
+	if all == nil || errors.Is((*all)[serviceID], errNotAnsweredYet) {
+		return nil
+	}
+	return (*all)[serviceID]
+}
+
 func (t *term) pollMetric(ctx context.Context, s *scaler, now time.Time) {
 	p := &s.metric
 	select {
@@ -44,7 +54,7 @@ func (t *term) pollMetric(ctx context.Context, s *scaler, now time.Time) {
 		return
 	}
 	if p.asked.IsZero() {
-		p.err = errors.New("the metric's URL has not answered yet")
+		p.err = errNotAnsweredYet
 	}
 	result := make(chan metricResult, 1)
 	p.asked, p.pending = now, result

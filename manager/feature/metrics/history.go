@@ -67,6 +67,14 @@ func (h *History) LastKill(serviceID string) (at time.Time, measured bool) {
 	return at, false
 }
 
+// FailedLookups returns the names without a dot that the running tasks of a service could not resolve at the last round.
+func (h *History) FailedLookups(serviceID string) []string {
+	if o := h.latest.Load().objects[key{series.Service, serviceID}]; o != nil {
+		return o.failedLookups
+	}
+	return nil
+}
+
 func (h *History) lead(ctx context.Context) error {
 	defer h.disconnect()
 	defer func() {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"slices"
 	"strconv"
 	"time"
 
@@ -48,6 +49,7 @@ type object struct {
 	service       *object         // of a task
 	requests      *route.Counters // of a service with routes, in this term
 	lastKill      time.Time       // of a service
+	failedLookups []string        // of a service
 }
 
 func newRound() *round {
@@ -190,6 +192,11 @@ func (r *round) addReport(cluster, node *object, tasks []string, report usage.Re
 		}
 		if use.LastKill.After(task.service.lastKill) {
 			task.service.lastKill = use.LastKill
+		}
+		for _, name := range use.FailedLookups {
+			if known := task.service.failedLookups; len(known) < usage.MaxLookups && !slices.Contains(known, name) {
+				task.service.failedLookups = append(known, name)
+			}
 		}
 		for _, sum := range []*object{task, task.service, node, cluster} {
 			sum.now.CPUs += use.CPUs

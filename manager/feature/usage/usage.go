@@ -28,6 +28,9 @@ const (
 	maxDiskBytes   = 1 << 49
 )
 
+// MaxLookups bounds the failed look-ups that are kept of a task or a service.
+const MaxLookups = 16
+
 // ErrOldNode says that a node can neither measure tasks nor change their limits.
 var ErrOldNode = errors.New("it runs an older version of skein, which does not measure tasks: upgrade it")
 
@@ -39,10 +42,11 @@ type Task struct {
 
 // Use is what a task uses.
 type Use struct {
-	CPUs        float64   // the mean since the round before
-	MemoryBytes int64     // without cached files
-	LimitsError string    // why it does not have the limits that were sent
-	LastKill    time.Time // of one of its processes, for lack of memory
+	CPUs          float64   // the mean since the round before
+	MemoryBytes   int64     // without cached files
+	LimitsError   string    // why it does not have the limits that were sent
+	LastKill      time.Time // of one of its processes, for lack of memory
+	FailedLookups []string  // names without a dot that it could not resolve lately
 }
 
 // Round is the result of asking all nodes once.
@@ -148,6 +152,9 @@ func (n *node) take(asked []*usagepb.Task, reply *usagepb.SampleReply, into map[
 			use := Use{CPUs: min(cpus, maxCPUs), MemoryBytes: min(now.MemoryBytes, maxMemoryBytes), LimitsError: fmt.Sprintf("%.200s", now.LimitsError)}
 			if now.KillNanos > 0 {
 				use.LastKill = time.Now().Add(-time.Duration(max(0, now.ClockNanos-now.KillNanos)))
+			}
+			for _, name := range now.FailedLookups[:min(len(now.FailedLookups), MaxLookups)] {
+				use.FailedLookups = append(use.FailedLookups, fmt.Sprintf("%.63s", name))
 			}
 			into[now.Id] = use
 		}

@@ -4,7 +4,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
-	"maps"
+	"reflect"
 	"testing"
 
 	"google.golang.org/grpc/credentials"
@@ -32,7 +32,7 @@ func TestCountersBecomeRatesOfOwnTasks(t *testing.T) {
 		for _, id := range []string{"own", "of another node"} {
 			reply.Tasks = append(reply.Tasks, &usagepb.TaskSample{Id: id, ClockNanos: c.clock, CpuNanos: c.cpu, MemoryBytes: c.memory})
 		}
-		if n.take([]*usagepb.Task{{Id: "own"}}, reply, got); !maps.Equal(got, c.want) {
+		if n.take([]*usagepb.Task{{Id: "own"}}, reply, got); len(got)+len(c.want) > 0 && !reflect.DeepEqual(got, c.want) {
 			t.Errorf("%+v: got %v", c, got)
 		}
 	}

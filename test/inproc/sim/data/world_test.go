@@ -187,7 +187,7 @@ func (w *world) elect() {
 	}
 	features := []feature.Feature{deploy.New(env, cfg, source), canary.New(env, t.proxies.Traffic)}
 	if w.rollouts != nil {
-		features = append(features, t.proxies.Feature(), autoscale.New(env, t.proxies), secrets.New(env))
+		features = append(features, t.proxies.Feature(), autoscale.New(env, t.proxies).Feature, secrets.New(env))
 	} else {
 		features = append(features, cron.New(env), t.volumes.Feature(), t.leases.Feature(), t.disks.Feature(), copies.Feature())
 	}

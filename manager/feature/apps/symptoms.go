@@ -1,0 +1,151 @@
+package apps
+
+import (
+	"maps"
+	"net/http"
+	"slices"
+	"time"
+
+	"skein/manager/api/health"
+	"skein/manager/api/route"
+	"skein/manager/diagnose"
+	"skein/manager/feature/answers"
+)
+
+// A symptom is a pattern in the counts that dead sites share with healthy ones: long polls look like a hang, scanners like a site that
+// refuses everybody, a link shortener like a redirect loop. It becomes a condition only with further evidence.
+
+const (
+	slow = 2 * time.Second
+	// fewestAnswers of one kind, such as redirects, are a symptom.
+	fewestAnswers = 10
+)
+
+// symptomOf returns the condition that the counts point to, or "".
+func symptomOf(c route.Counters) health.Code {
+	switch {
+	case abandoned(c) >= fewest && 2*abandoned(c) >= c.Requests:
+		return health.Hangs
+	case refused(c) >= fewestAnswers && 100*refused(c) >= downPercent*c.Requests:
+		return health.Refuses
+	case c.Redirects >= fewestAnswers && 2*c.Redirects >= c.Requests:
+		return health.RedirectLoop
+	case c.Requests >= fewest && c.Latency.Quantile(0.5) >= slow:
+		return health.Slow
+	}
+	return ""
+}
+
+// abandoned counts the clients that waited and left without an answer, as deploys count them.
+func abandoned(c route.Counters) uint64 { return answers.CountOf(c).Failed - c.Errors }
+
+func refusals(c route.Counters) map[int]uint64 {
+	counts := c.Statuses.Map()
+	maps.DeleteFunc(counts, func(status int, _ uint64) bool { return status >= route.ClientGone })
+	return counts
+}
+
+func refused(c route.Counters) (sum uint64) {
+	for _, n := range refusals(c) {
+		sum += n
+	}
+	return sum
+}
+
+func commonestRefusal(c route.Counters) (commonest int) {
+	counts := refusals(c)
+	for _, status := range slices.Sorted(maps.Keys(counts)) {
+		if counts[status] > counts[commonest] {
+			commonest = status
+		}
+	}
+	return commonest
+}
+
+func good(c route.Counters) uint64 {
+	return c.Requests - min(c.Requests, c.Errors+refused(c)+c.Statuses.Map()[route.ClientGone])
+}
+
+// cameSuddenly reports whether a symptom has taken the place of steady, good traffic that did not have it.
+func cameSuddenly(symptom health.Code, h history, now time.Time) bool {
+	// A symptom takes up to two minutes to fill the window, so the three minutes before those are the ones to compare with.
+	const firstMinute, minutes = 2, 3
+	lastMinutes := func(n int) route.Counters { return h.since(now.Add(-time.Duration(n)*time.Minute - readEvery/2)).sum() }
+	var before route.Counters
+	for n := firstMinute; n < firstMinute+minutes; n++ {
+		minute := lastMinutes(n + 1).Sub(lastMinutes(n))
+		if good(minute) < fewest {
+			return false
+		}
+		before = before.Add(minute)
+	}
+	switch symptom {
+	case health.Hangs:
+		return 50*abandoned(before) < before.Requests
+	case health.Slow:
+		return before.Latency.Quantile(0.98) < slow
+	case health.Refuses:
+		// The refused clients must be about as many as those who were served, and those must be gone. A scanner comes on top of them.
+		usual, latest := good(before)/minutes, lastMinutes(1)
+		moreRefused := refused(latest) - min(refused(latest), refused(before)/minutes)
+		return 2*moreRefused >= usual && 4*good(latest) <= usual
+	}
+	return false
+}
+
+// confirms reports whether the answers to test requests show the symptom too.
+func confirms(tests []diagnose.TestAnswer, symptom health.Code, c route.Counters) bool {
+	matching := 0
+	for _, a := range tests {
+		switch {
+		case symptom == health.Hangs && a.Status == 0 && !a.Loops,
+			symptom == health.Slow && a.Took >= slow,
+			symptom == health.RedirectLoop && a.Loops,
+			symptom == health.Refuses && a.Status == commonestRefusal(c):
+			matching++
+		}
+	}
+	if symptom == health.Refuses && matching < len(tests) { // A route such as /static has no front page.
+		return false
+	}
+	return matching > 0
+}
+
+// refusesEverybody tells a site that turns its users away from one that only scanners and strangers are calling.
+func (s site) refusesEverybody(c route.Counters) bool {
+	switch commonestRefusal(c) {
+	case http.StatusBadRequest, http.StatusMisdirectedRequest:
+		return s.sudden || s.confirmed() && (s.frontServed || !s.served)
+	case http.StatusNotFound:
+		// An API has no front page either, but then its clients do not ask for one.
+		frontWanted := !s.served && 4*c.FrontMissing >= c.Requests
+		return s.confirmed() && (s.sudden || s.frontServed || frontWanted)
+	}
+	return s.sudden // A test request has no login, so its refusal shows nothing.
+}
+
+// symptom makes a condition of a site's symptom, if the evidence is there.
+func (v *verdict) symptom(s site, c route.Counters) {
+	symptom := symptomOf(c)
+	if symptom == "" {
+		return
+	}
+	if symptom != s.symptom { // It has come since the last reading.
+		v.doubt(symptom)
+		return
+	}
+	nearlyAllLeft := 100*abandoned(c) >= downPercent*c.Requests
+	switch {
+	case symptom == health.Hangs && (s.confirmed() || s.sudden && nearlyAllLeft):
+		v.add(health.Down, symptom, "requests hang: %d of the last %d clients gave up waiting", abandoned(c), c.Requests)
+	case symptom == health.RedirectLoop && s.confirmed():
+		v.add(health.Down, symptom, "redirect loop: %d of the last %d requests were redirected, and a test request never reaches a page", c.Redirects, c.Requests)
+	case symptom == health.Refuses && s.refusesEverybody(c):
+		status := commonestRefusal(c)
+		v.add(health.Down, symptom, "requests are refused: %d of the last %d got %d %s", refusals(c)[status], c.Requests, status, http.StatusText(status))
+	case symptom == health.Slow && (s.confirmed() || s.sudden):
+		v.add(health.Degraded, symptom, "requests are slow: half of the last %d took about %v or more", c.Requests, c.Latency.Quantile(0.5).Round(100*time.Millisecond))
+	case !s.served:
+		v.doubt(symptom) // A new leader has not seen how it began.
+	}
+}
