@@ -70,7 +70,7 @@ func newShop(w *world, seed uint64) *shop {
 	w.web(0, 1, "")
 	for _, network := range []string{"back", "other"} {
 		spec := fmt.Appendf(nil, `{"Name":%q,"Driver":"overlay"}`, network)
-		w.commit(&api.Change{Kind: &api.Change_PutNetwork{PutNetwork: &api.NetworkRecord{Id: network, Name: network, SpecJson: spec}}})
+		w.commit(&api.Change{Kind: &api.Change_PutNetwork{PutNetwork: &api.NetworkRecord{Id: network, Name: network, Driver: "overlay", SpecJson: spec}}})
 	}
 	for name, network := range map[string]string{"web": "back", "db": "back", "worker": "other"} {
 		w.putService("shop_"+name, fmt.Sprintf(`{"Name":"shop_%s","Labels":{%q:"shop"},"Mode":{"Replicated":{"Replicas":1}},"TaskTemplate":{

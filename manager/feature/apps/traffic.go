@@ -79,6 +79,14 @@ func (h history) sum() (c route.Counters) {
 	return c
 }
 
+// sinceFirstError leaves out the good time before it, which would dilute a fault that has only just begun.
+func (h history) sinceFirstError() history {
+	for len(h) > 0 && h[len(h)-1].Errors == 0 {
+		h = h[:len(h)-1]
+	}
+	return h
+}
+
 // keepsFailing reports whether errors have come again and again, and the good answers since the last one are too few to show an end.
 // A single burst does not count, nor does an outage that is over.
 func (h history) keepsFailing() bool {
@@ -108,7 +116,7 @@ func (v *verdict) requests(h history) {
 	const text = "%d of the last %d requests failed"
 	c := h.latest(enough, v.now).sum()
 	v.Traffic = health.Traffic{Requests: c.Requests, Errors: c.Errors, Statuses: c.Statuses.Map(), Median: c.Latency.Quantile(0.5)}
-	longer := h.latest(enoughForRate, v.now)
+	longer := h.latest(enoughForRate, v.now).sinceFirstError()
 	switch {
 	case tooManyErrors(c) && 100*c.Errors >= downPercent*c.Requests:
 		v.add(health.Down, health.Requests, text, c.Errors, c.Requests)
