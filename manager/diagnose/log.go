@@ -14,7 +14,7 @@ var (
 	// exception takes the line in which a runtime names the error. Servers often add vaguer ones after it, as "Worker failed to boot".
 	exception = pattern(`^([\w.$]*(Error|Exception|ImproperlyConfigured)|panic|Caused by): `)
 	// clientError takes what Django, nginx, Apache and Rails log when anybody asks for something that is not there or not theirs.
-	clientError = pattern(`\b(Not Found|Forbidden|Unauthorized|Bad Request|Method Not Allowed)( \(.*\))?: /|Invalid HTTP_HOST|` +
+	clientError = pattern(`\b(Not Found|Forbidden|Unauthorized|Bad Request|Method Not Allowed)( \(.*\))?: /|` +
 		`(\(2: No such file or directory\)|is forbidden|forbidden by rule), client: |File does not exist: |not found or unable to stat|No route matches`)
 	// stackFrame also takes lines of an access log, in which clients choose the words.
 	stackFrame = pattern(`^(\s|\d+: 0x|#\d+ |During handling|The above exception)|HTTP/[\d.]+" \d`)

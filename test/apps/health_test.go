@@ -1,3 +1,7 @@
+//go:build health
+
+// These tests wait for real alerts, so they run only with -tags health. manager/feature/alerts has their short forms, in virtual time.
+
 package apps
 
 import (
@@ -21,10 +25,7 @@ import (
 	"skein/test/lab"
 )
 
-var (
-	withFaults = flag.Bool("faults", false, "plant fifteen faults: each must show in status, why and doctor, and raise one alert")
-	healthyFor = flag.Duration("healthy", 0, "watch five healthy apps with scanners and long polls for so long; the long form has 30m")
-)
+var healthyFor = flag.Duration("healthy", 30*time.Minute, "how long to watch five healthy apps with scanners and long polls")
 
 // The arguments of "skein service create" for the programs of testdata/health.
 const (
@@ -159,9 +160,6 @@ func listOf[T any](s *sites, line string) (list []T) {
 }
 
 func TestFifteenFaults(t *testing.T) {
-	if !*withFaults {
-		t.Skip("a long test: run it with -faults")
-	}
 	s := newSites(t, "faulty")
 	s.create("queue_broker", redis)
 	s.create("cache_redis", redis+" --maxmemory 1")
@@ -214,9 +212,6 @@ func (s *sites) missedFaults() (missed []string) {
 }
 
 func TestHealthyAppsGiveNoFinding(t *testing.T) {
-	if *healthyFor == 0 {
-		t.Skip("a long test: run it with -healthy 30m")
-	}
 	s := newSites(t, "healthy")
 	apps := map[string]string{"shop": django, "chat": django, "feed": django, "api": "-e LOGIN=on" + django, "docs": nginx + "/app/www"}
 	s.create("shop_worker", worker+"data_redis")

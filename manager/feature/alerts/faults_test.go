@@ -79,7 +79,7 @@ func TestFaults(t *testing.T) {
 			t.Run(fmt.Sprintf("%s after %d minutes", c.name, healthyMinutes), func(t *testing.T) {
 				simulate(t, func(w *world) {
 					s := newShop(w, 1)
-					s.live(phase{well, healthyMinutes, w.isHealthy}, phase{c.behaviour, 3, nil}, phase{c.behaviour, 4, w.has(c.code)})
+					s.live(phase{well, healthyMinutes, w.isHealthy}, phase{c.behaviour, 4, nil}, phase{c.behaviour, 3, w.has(c.code)})
 					listed := w.listed()
 					if len(listed) != 1 || !strings.Contains(listed[0].Message, c.says) {
 						w.t.Fatalf("alerts %+v, want one that says %q", listed, c.says)

@@ -160,7 +160,7 @@ func (w *world) sentTo(receiver string) (sent []alert.Alert) {
 			if err := json.Unmarshal(d.Value.Body, &n); err != nil {
 				w.t.Error(err)
 			}
-			if d.Value.Object == "receiver "+receiver {
+			if d.Value.URL == "https://"+receiver+".test" {
 				sent = append(sent, n.Alerts...)
 			}
 		}
