@@ -65,7 +65,10 @@ func TestUpgrade(t *testing.T) {
 
 	s.switchTo(current)
 	if splitCopies > 1 {
-		s.until(manager, "each of 3 nodes has a copy", "doctor", "--offline")
+		s.Eventually(lab.Patience, "doctor finds the split volume", func() (bool, string) {
+			out, err := s.try(manager, "doctor", "--offline")
+			return err != nil && strings.Contains(out, "each of 3 nodes has a copy"), out
+		})
 	}
 	const otherCopies = 10 // two named volumes, a bind, and seven anonymous volumes
 	s.until(manager, strings.Repeat("ready\n", otherCopies+splitCopies), "volume", "ls", "--cluster", "--format", "{{.State}}")

@@ -195,7 +195,7 @@ func TestAnEarlierAlertHidesNoNews(t *testing.T) {
 	killedAndDown.killed = true
 	for want, phases := range map[string][]phase{
 		"firing memory, firing requests":                  {{killed, 1, nil}, {killedAndDown, 4, nil}},
-		"firing memory, resolved memory, firing requests": {{killedAndDown, 4, nil}, {answering(500, ""), 4, nil}},
+		"firing memory, resolved memory, firing requests": {{answering(500, ""), 1, nil}, {killedAndDown, 3, nil}, {answering(500, ""), 4, nil}},
 	} {
 		simulate(t, func(w *world) {
 			newShop(w, 1).live(phases...)
