@@ -20,6 +20,7 @@ import (
 	"skein/agent/engine/keptlogs"
 	"skein/agent/engine/machine"
 	"skein/agent/engine/secretfiles"
+	"skein/agent/engine/seeds"
 	"skein/agent/engine/tasks"
 	"skein/agent/images"
 	"skein/agent/images/share"
@@ -175,6 +176,7 @@ func (d *daemon) newTasks(secrets *secretfiles.Store) *tasks.Executor {
 	return tasks.New(tasks.Config{
 		Hostname: d.cfg.Hostname, Engine: d.engine.API(), Images: d.store, Network: d.network.Driver, Secrets: secrets,
 		Data: d.engine.Volumes.Sync, ClusterVolumes: d.csi, Auth: images.TaskAuth(d.cluster.RegistryAuth), Logger: d.log.With("component", "engine"),
+		Seeds: seeds.New(filepath.Join(d.cfg.StateDir, "engine", "seeds")), VolumePath: d.engine.VolumePath,
 		KeepLog: func(task string) { d.logs.Keep(d.engine.API().TaskLog(task)) },
 	})
 }

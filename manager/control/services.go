@@ -66,8 +66,10 @@ func (s *Server) CreateService(ctx context.Context, r *api.CreateRequest) (*api.
 		}
 		notices, _ := volumes.Open(tx, nil).CheckWriters(spec, nil) // only an update is refused
 		warnings = append(append(warnings, idle...), notices...)
+		complete, inherited := inheritGates(tx, spec)
+		warnings = append(warnings, inherited...)
 		rec.Name, rec.ForceUpdate = spec.Name, spec.TaskTemplate.ForceUpdate
-		if rec.SpecJson, err = json.Marshal(spec); err != nil {
+		if rec.SpecJson, err = json.Marshal(complete); err != nil {
 			return err
 		}
 		if err := check.Preview(tx, rec); err != nil {
@@ -185,7 +187,7 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateRequest) (*api.
 			warnings = append(warnings, adjusted.Warnings(tx, old, spec)...)
 			complete := spec
 			if r.FromFile {
-				complete, notices = keepUnmentionedPolicies(tx, old, spec)
+				complete, notices = keepUnmentioned(tx, old, spec)
 				warnings = append(warnings, notices...)
 			}
 			rec, err = s.updated(tx, old, complete)

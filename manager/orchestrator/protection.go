@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"iter"
+	"maps"
 
 	"github.com/moby/moby/api/types/swarm"
 	"google.golang.org/protobuf/proto"
@@ -13,7 +14,7 @@ import (
 	"skein/manager/store"
 )
 
-// This file carries the backup and standby policies of volumes through the rollback of one service. Package protection has the rules.
+// This file carries the policies of volumes and the gates of routes through the rollback of one service. Package protection has the rules.
 
 // PolicyWrite is the write of a service that changes in nothing but its policies.
 type PolicyWrite struct {
@@ -25,7 +26,8 @@ type PolicyWrite struct {
 // service of the stack may take the policy over: those writes belong into the same transaction.
 func KeepProtection(tx store.ReadTx, old *store.Service, rec *api.ServiceRecord) (writes []PolicyWrite, warnings []string) {
 	earlier := decodeSpec(rec.SpecJson)
-	if len(protection.Labels(old.Spec)) == 0 && len(protection.Labels(earlier)) == 0 {
+	routesChange := !maps.Equal(protection.RouteLabels(old.Spec), protection.RouteLabels(earlier))
+	if !routesChange && len(protection.Labels(old.Spec)) == 0 && len(protection.Labels(earlier)) == 0 {
 		return nil, nil
 	}
 	change := protection.Change{Before: []*swarm.ServiceSpec{old.Spec}, After: []*swarm.ServiceSpec{earlier}}
@@ -38,6 +40,9 @@ func KeepProtection(tx store.ReadTx, old *store.Service, rec *api.ServiceRecord)
 			change.After = append(change.After, other.Spec)
 		}
 	}
+	neighbours := routesOutsideStacks(tx, old)
+	change.Before = append(change.Before, neighbours...)
+	change.Untouched = append(change.Untouched, neighbours...)
 	decision := protection.RollBack(change, SpecHistory(tx, append([]*store.Service{old}, others...)))
 	if spec := decision.ApplyTo(earlier); spec != earlier {
 		replaceEarlierSpec(tx, old, rec, spec)
@@ -48,6 +53,19 @@ func KeepProtection(tx store.ReadTx, old *store.Service, rec *api.ServiceRecord)
 		}
 	}
 	return writes, decision.Warnings()
+}
+
+// routesOutsideStacks returns, for a service in no stack, the others that are in none, with nothing but their routes. They may share a host.
+func routesOutsideStacks(tx store.ReadTx, svc *store.Service) (specs []*swarm.ServiceSpec) {
+	if svc.Spec.Labels[api.StackLabel] != "" {
+		return nil
+	}
+	for _, other := range tx.Services() {
+		if other.Id != svc.Id && other.Spec.Labels[api.StackLabel] == "" {
+			specs = append(specs, &swarm.ServiceSpec{Annotations: swarm.Annotations{Name: other.Name, Labels: protection.RouteLabels(other.Spec)}})
+		}
+	}
+	return specs
 }
 
 func replaceEarlierSpec(tx store.ReadTx, old *store.Service, rec *api.ServiceRecord, spec *swarm.ServiceSpec) {
@@ -72,7 +90,7 @@ func WritePolicies(tx store.ReadTx, svc *store.Service, spec *swarm.ServiceSpec,
 	rec := proto.CloneOf(svc.ServiceRecord)
 	rec.SpecJson = mustJSON(*spec)
 	rec.Author = AuthorSkein
-	rec.Note = "backup and standby settings after " + cause
+	rec.Note = "protection of volumes and routes after " + cause
 	NoteUpdate(tx, svc, rec)
 	return PolicyWrite{
 		Expect: api.Expecting("service", svc.Id, svc.Meta.GetVersion()),

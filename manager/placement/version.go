@@ -12,6 +12,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/envtext"
 	"skein/manager/api/remotelog"
+	"skein/manager/api/project"
 	"skein/manager/api/rotation"
 	"skein/manager/api/route"
 	"skein/manager/api/runflags"
@@ -23,6 +24,9 @@ import (
 // needing is the version that a revision's tasks ask of a node. What agents learn to do for tasks belongs here: one of an older version ignores a
 // part of a spec that it does not know, a limit as well as a secret, or refuses the task.
 func (p *Placement) needing(view store.ReadTx, spec *swarm.ServiceSpec) uint32 {
+	if c := spec.TaskTemplate.ContainerSpec; c != nil && slices.ContainsFunc(c.Secrets, isSeed) {
+		return api.LevelRollouts
+	}
 	if envtext.In(spec) || volume.NeedsCSI(spec.TaskTemplate.ContainerSpec) {
 		return api.LevelGates
 	}
@@ -84,4 +88,13 @@ func onlyHere(view store.ReadTx, image string) bool {
 	tagged, ok := n.(reference.Tagged)
 	digested, pinned := n.(reference.Digested)
 	return ok && pinned && view.ImageName(n.Name()+":"+tagged.Tag()).GetDigest() == digested.Digest().String()
+}
+
+// isSeed reports whether a secret is a file that the node has to copy into a writable folder.
+func isSeed(ref *swarm.SecretReference) bool {
+	if ref == nil || ref.File == nil {
+		return false
+	}
+	_, _, is := project.ParseSeedTarget(ref.File.Name)
+	return is
 }

@@ -144,6 +144,9 @@ func (t *controller) Start(ctx context.Context) error {
 		if err := t.awaitConsole(ctx, r.ID); err != nil {
 			return err
 		}
+		if err := t.copySeeds(r.HostConfig.Mounts); err != nil {
+			return err
+		}
 	}
 	if !r.State.Active() && !t.onHost() {
 		if err := t.Engine.HostPortsFree(t.hostPorts()); err != nil {

@@ -17,6 +17,7 @@ import (
 	"skein/agent/api/dockerapi"
 	"skein/agent/engine/record"
 	"skein/agent/engine/secretfiles"
+	"skein/agent/engine/seeds"
 	"skein/agent/task"
 	"skein/manager/api"
 	"skein/overlay"
@@ -71,6 +72,8 @@ type Config struct {
 	// Network says whether this node can encrypt: its keys, or why it has none.
 	Network        interface{ CryptKeys() ([]crypt.Key, error) }
 	Secrets        *secretfiles.Store
+	Seeds          *seeds.Store
+	VolumePath     func(name string) string // the folder of a local volume
 	Data           Data
 	ClusterVolumes ClusterVolumes
 	// Auth asks the cluster for its credential for the registry of a task's image; nil: there is none. May be nil itself.

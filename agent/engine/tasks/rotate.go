@@ -47,7 +47,7 @@ func (x *Executor) SecretsChanged() { x.secrets.wake() }
 
 // rotator keeps the files of a task up to date.
 type rotator struct {
-	refs    []rotation.Reference // in the order of controller.files
+	refs    []rotation.Reference // in the order of controller.referencedFiles
 	changed *broadcast
 	applied []*api.DependencyRecord // what the files were last made of
 	problem string                  // as last reported
@@ -97,10 +97,16 @@ func (t *controller) rotate(ctx context.Context, c record.Container) error {
 		return nil
 	}
 	r, problem := t.rotator, ""
+	var mounted []rotation.Reference
+	for i, f := range t.referencedFiles() {
+		if !isSeed(f) {
+			mounted = append(mounted, r.refs[i])
+		}
+	}
 	err := t.Secrets.Replace(t.a.TaskId, c.State.Pid, t.files(), func(changed []int) error {
 		signalled := map[string]bool{}
 		for _, i := range changed {
-			if ref := r.refs[i]; ref.InPlace() && ref.OnChange != rotation.File && !signalled[ref.OnChange] {
+			if ref := mounted[i]; ref.InPlace() && ref.OnChange != rotation.File && !signalled[ref.OnChange] {
 				signalled[ref.OnChange] = true
 				if err := t.Engine.ContainerKill(ctx, c.ID, ref.OnChange); err != nil {
 					return err

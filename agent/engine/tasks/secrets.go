@@ -4,20 +4,32 @@ import (
 	"encoding/json"
 	"fmt"
 	"path"
+	"slices"
 
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/agent/engine/secretfiles"
 	"skein/manager/api"
+	"skein/manager/api/project"
 	"skein/runtime/reason"
 )
 
 // secretsDir is where secrets are that name no directory.
 const secretsDir = "/run/secrets"
 
-// files lists the secrets and configs that the spec asks for. What the managers have not sent yet is an ordinary error when a file is written, to
-// be tried again.
+// files lists the secrets and configs that are mounted.
 func (t *controller) files() []secretfiles.File {
+	return slices.DeleteFunc(t.referencedFiles(), isSeed)
+}
+
+func isSeed(f secretfiles.File) bool {
+	_, _, is := project.ParseSeedTarget(f.Target)
+	return is
+}
+
+// referencedFiles lists the secrets and configs that the spec asks for. What the managers have not sent yet is an ordinary error when a file is written, to
+// be tried again.
+func (t *controller) referencedFiles() []secretfiles.File {
 	var out []secretfiles.File
 	add := func(kind, id, name, dir string, f secretfiles.File) {
 		if !path.IsAbs(f.Target) {

@@ -5,17 +5,25 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"slices"
 	"strings"
 
 	"skein/cmd/cli/volumes"
 	"skein/manager/api/printable"
 	"skein/manager/api/project"
+	"skein/manager/api/setting"
 )
 
 func (r *run) printPlan(w io.Writer, p project.Plan) {
-	r.warn(p.Warnings)
-	printChanges(w, p.Changes)
+	notices := p.RankedNotices()
+	notes := slices.IndexFunc(notices, func(n project.PlanNotice) bool { return n.Severity == project.Informs })
+	if notes < 0 {
+		notes = len(notices)
+	}
+	r.printNotices(notices[:notes])
+	printChanges(w, misfitsFirst(p.Changes))
 	volumes.PrintPlanned(w, p.Volumes)
+	r.printNotices(notices[notes:])
 	if len(p.Changes) == 0 {
 		fmt.Fprintln(w, "No changes.")
 		return
@@ -33,18 +41,81 @@ func (r *run) printPlan(w io.Writer, p project.Plan) {
 	fmt.Fprintf(w, "\nPlan: %s.\n", strings.Join(sums, ", "))
 }
 
+// printNotices notes what it has said, since the deploy's record repeats it.
+func (r *run) printNotices(notices []project.PlanNotice) {
+	headings := map[project.Severity]string{project.Breaks: "WILL BREAK", project.Exposes: "EXPOSED"}
+	for _, n := range notices {
+		if !r.warned[n.Text] {
+			r.warn([]string{cmp.Or(headings[n.Severity], string(n.Severity)) + ": " + n.Text})
+			r.warned[n.Text] = true
+		}
+	}
+}
+
+func misfitsFirst(changes []project.Change) []project.Change {
+	var unfit, others []project.Change
+	for _, c := range changes {
+		if slices.ContainsFunc(c.Tasks, func(t project.TaskChange) bool { return t.Unfit != "" }) {
+			unfit = append(unfit, c)
+		} else {
+			others = append(others, c)
+		}
+	}
+	return append(unfit, others...)
+}
+
+// foldNewFiles puts one change in the place of many new files of one folder.
+func foldNewFiles(changes []project.Change) (folded []project.Change) {
+	const mostListed = 3
+	folderOf := func(c project.Change) string {
+		if c.Kind != project.KindFile || c.Action != project.Create {
+			return ""
+		}
+		return c.Name[:strings.LastIndex(c.Name, "/")+1]
+	}
+	count, said := map[string]int{}, map[string]bool{}
+	for _, c := range changes {
+		count[folderOf(c)]++
+	}
+	for _, c := range changes {
+		switch folder := folderOf(c); {
+		case folder == "" || folder == "./" || count[folder] <= mostListed:
+			folded = append(folded, c)
+		case !said[folder]:
+			said[folder] = true
+			c.Name = fmt.Sprintf("%s* (%d files)", folder, count[folder])
+			folded = append(folded, c)
+		}
+	}
+	return folded
+}
+
 func printChanges(w io.Writer, changes []project.Change) {
 	signs := map[string]string{project.Create: "+", project.Remove: "-", project.Run: ">"}
 	digest := regexp.MustCompile(`(@sha256:[0-9a-f]{12})[0-9a-f]{52}`)
 	value := func(s string) string { return cmp.Or(digest.ReplaceAllString(s, "$1"), "(none)") }
-	for _, c := range changes {
+	for _, c := range foldNewFiles(changes) {
 		fmt.Fprintln(w, cmp.Or(signs[c.Action], "~"), c.Kind, printable.Line(c.Name))
+		if c.Image != "" {
+			fmt.Fprintln(w, "    image:", printable.Line(value(c.Image)))
+			c.Fields = nil // Ports says the same in words.
+		}
+		for _, ports := range c.Ports {
+			fmt.Fprintln(w, "    ports:", printable.Line(ports))
+		}
+		if len(c.Routes) > 0 {
+			fmt.Fprintln(w, "    routes:", printable.Line(strings.Join(c.Routes, ", ")))
+		}
 		for _, f := range c.Fields {
+			if match, known := setting.Find(setting.Service, strings.TrimPrefix(f.Path, "Labels.")); known && f.Title != "" {
+				f.Old = cmp.Or(f.Old, match.Show(""))
+				f.New = cmp.Or(f.New, match.Show(""))
+			}
 			path := strings.TrimPrefix(f.Path, "TaskTemplate.")
 			if !strings.HasPrefix(path, "ContainerSpec.Labels") { // the service has labels too
 				path = strings.TrimPrefix(path, "ContainerSpec.")
 			}
-			fmt.Fprintln(w, printable.Line(fmt.Sprintf("    %s: %s → %s", path, value(f.Old), value(f.New))))
+			fmt.Fprintln(w, printable.Line(fmt.Sprintf("    %s: %s → %s", cmp.Or(f.Title, path), value(f.Old), value(f.New))))
 		}
 		for _, t := range c.Tasks {
 			fmt.Fprintln(w, printable.Line(taskLine(t)))

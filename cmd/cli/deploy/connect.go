@@ -45,6 +45,10 @@ func (r *run) connect(o *stack.Options) {
 		answer, err := leader()
 		return answer.TakesBinds, err
 	}
+	o.TakesSeeds = func() (bool, error) {
+		answer, err := leader()
+		return answer.TakesSeeds, err
+	}
 	o.TakesBatches = func() (bool, error) {
 		answer, err := leader()
 		return answer.TakesBatches, err

@@ -52,14 +52,7 @@ func (b *budget) read(source string) (files []project.File, err error) {
 		if err != nil || entry.IsDir() {
 			return err
 		}
-		real, err := filepath.EvalSymlinks(name)
-		if err != nil || !project.Within(filepath.ToSlash(real), filepath.ToSlash(source)) {
-			return fmt.Errorf("the link %s leads out of it, or to nothing", name)
-		}
-		f, err := b.readFile(real)
-		if name != source {
-			f.Name = filepath.ToSlash(name[len(source)+1:])
-		}
+		f, err := b.readWithin(source, name)
 		files = append(files, f)
 		return err
 	})
@@ -67,6 +60,19 @@ func (b *budget) read(source string) (files []project.File, err error) {
 		err = errors.New("it has only empty folders here")
 	}
 	return files, err
+}
+
+// readWithin reads source, or a file below it.
+func (b *budget) readWithin(source, name string) (project.File, error) {
+	real, err := filepath.EvalSymlinks(name)
+	if err != nil || !project.Within(filepath.ToSlash(real), filepath.ToSlash(source)) {
+		return project.File{}, fmt.Errorf("the link %s leads out of it, or to nothing", name)
+	}
+	f, err := b.readFile(real)
+	if name != source {
+		f.Name = filepath.ToSlash(name[len(source)+1:])
+	}
+	return f, err
 }
 
 func (b *budget) readFile(name string) (f project.File, err error) {

@@ -211,6 +211,15 @@ func (d *Deployment) addBinds(ctx context.Context) error {
 	if len(s.Refused) > 0 {
 		return errors.New(strings.TrimSpace(stackfile.Format(s.Refused)))
 	}
+	if len(binds) > 0 && d.Managed && d.TakesSeeds != nil {
+		takes, err := d.TakesSeeds()
+		if err != nil {
+			return err
+		}
+		if takes {
+			s.addSeeds(ctx, binds)
+		}
+	}
 	s.warnOfOwners(binds, d.deployed(d.Name))
 	if len(binds) > 0 && d.Managed && d.TakesBinds != nil {
 		takes, err := d.TakesBinds()

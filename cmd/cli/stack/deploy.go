@@ -30,14 +30,18 @@ func (d *Deployment) Apply(ctx context.Context) error {
 	return nil
 }
 
-// keepProtection adds the backup and standby policies that the files leave out, as managers do for a Project.
+// keepProtection adds the policies of volumes and the gates of routes that the files leave out, as managers do for a Project.
 func (d *Deployment) keepProtection(context.Context) error {
-	if !d.Managed || d.TakesDefaultOrder == nil {
-		return nil
-	}
-	// Managers answer yes from the feature level on that also lets a file end a policy.
-	if canEnd, err := d.TakesDefaultOrder(); !canEnd {
-		return err
+	decide := protection.DeployGates
+	if d.Managed && d.TakesDefaultOrder != nil {
+		// Managers answer yes from the feature level on that also lets a file end a policy.
+		canEnd, err := d.TakesDefaultOrder()
+		if err != nil {
+			return err
+		}
+		if canEnd {
+			decide = protection.Deploy
+		}
 	}
 	change := protection.Change{After: slices.Collect(maps.Values(d.stack.Services))}
 	for name, s := range d.deployed(d.Name) {
@@ -46,7 +50,7 @@ func (d *Deployment) keepProtection(context.Context) error {
 			change.Untouched = append(change.Untouched, &s.Spec)
 		}
 	}
-	decision := protection.Deploy(change)
+	decision := decide(change)
 	for _, spec := range d.stack.Services {
 		spec.Labels = decision.ApplyTo(spec).Labels
 	}

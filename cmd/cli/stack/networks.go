@@ -67,6 +67,9 @@ func (s *Stack) addNetwork(key string, from types.NetworkConfig) Network {
 		s.ignore("a bridge ends at its node; the network is an overlay", "networks", key, "driver")
 		o.Driver = ""
 	}
+	if o.Driver == "" && !from.External {
+		s.dropBridgeOptions(key, &o)
+	}
 	var err error
 	if o.IPAM, err = ipam(from.Ipam); err != nil {
 		s.refuse(err.Error(), "networks", key, "ipam")

@@ -31,6 +31,8 @@ type Options struct {
 	ComposeFirst bool
 	// TakesBinds asks whether the leader takes the files of binds, and TakesAddresses whether it takes the host addresses of ports.
 	TakesBinds, TakesAddresses func() (bool, error)
+	// TakesSeeds asks whether managers take the files that git tracks in writable folders. It may be nil.
+	TakesSeeds func() (bool, error)
 	// TakesMaskingHooks asks whether managers can be told which hooks are only for previews. It may be nil.
 	TakesMaskingHooks func() (bool, error)
 	// TakesBatches asks whether updates can grow. It may be nil.

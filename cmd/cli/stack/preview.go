@@ -157,6 +157,7 @@ func (s *Stack) leaveOut(key string) {
 
 // replaceBinds has all files travel that can, and puts an empty volume in the place of each path with data.
 func (v *previewer) replaceBinds(s *Stack) {
+	seeded := slices.DeleteFunc(slices.Clone(s.binds), func(b project.Bind) bool { return len(b.Seeds) == 0 })
 	s.binds = slices.DeleteFunc(s.binds, func(b project.Bind) bool { return len(b.Files) == 0 })
 	for i := range s.binds {
 		s.binds[i].Decided = project.BindFiles
@@ -185,6 +186,12 @@ func (v *previewer) replaceBinds(s *Stack) {
 			mounts[i] = mount.Mount{Type: mount.TypeVolume, Source: v.Stack + "_" + preview.Name(source), Target: m.Target, ReadOnly: m.ReadOnly,
 				VolumeOptions: &mount.VolumeOptions{Labels: s.labels(nil)}}
 			s.warn("the preview has the volume "+mounts[i].Source+" in place of "+source, "services", key, "volumes")
+		}
+	}
+	for _, b := range seeded {
+		if data[b.Source] { // The project's files go into the volume.
+			b.Source = v.Stack + "_" + preview.Name(b.Path)
+			s.binds = append(s.binds, b)
 		}
 	}
 }

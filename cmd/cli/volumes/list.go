@@ -196,14 +196,43 @@ func describe(v volume.Volume, cp volume.Copy) string {
 // PrintPlanned prints the volumes of a plan.
 func PrintPlanned(w io.Writer, planned []volume.Planned) {
 	signs := map[volume.Effect]string{volume.CreatedEmpty: "+", volume.Kept: "=", volume.Bound: "="}
+	var notes, unsaved []string
+	volumesByNote := map[string][]string{}
+	for _, v := range planned {
+		volumesByNote[v.Note] = append(volumesByNote[v.Note], v.Name)
+	}
 	for _, v := range planned {
 		line := fmt.Sprintf("%s volume %s: %s", cmp.Or(signs[v.Effect], "!"), v.Name, v.Effect)
 		if len(v.Nodes) > 0 {
 			line += " on " + strings.Join(v.Nodes, ", ")
 		}
 		fmt.Fprintln(w, printable.Line(line))
-		if v.Note != "" {
+		if v.NoBackup && !slices.Contains(unsaved, v.Name) {
+			unsaved = append(unsaved, v.Name)
+		}
+		switch sharers := volumesByNote[v.Note]; {
+		case v.Note == "" || v.NoBackup && v.Note == volume.NoteNoBackup:
+		case len(sharers) == 1:
 			fmt.Fprintln(w, "    "+printable.Line(v.Note))
+		case v.Name == sharers[0]:
+			notes = append(notes, someOf(sharers)+": "+v.Note)
 		}
 	}
+	if len(unsaved) == len(planned) && len(unsaved) > 1 {
+		notes = append(notes, "no backup: all of these volumes")
+	} else if len(unsaved) > 0 {
+		notes = append(notes, "no backup: "+strings.Join(unsaved, ", "))
+	}
+	for _, note := range notes {
+		fmt.Fprintln(w, "  "+printable.Line(note))
+	}
+}
+
+// someOf names the first few of a list.
+func someOf(names []string) string {
+	const most = 3
+	if len(names) <= most {
+		return strings.Join(names, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:most-1], ", "), len(names)-most+1)
 }

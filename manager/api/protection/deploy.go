@@ -11,6 +11,7 @@ import (
 // counts. If it says nothing, they go on, but without automatic failover.
 func Deploy(c Change) Decision {
 	d := newDecision(c)
+	d.keepGates(c, false)
 	current := carriersOf(c.Before)
 	untouched := carriersOf(c.Untouched)
 	for _, s := range sortedSubjects(current) {

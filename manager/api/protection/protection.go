@@ -1,5 +1,6 @@
 // Package protection decides what becomes of the backup and standby policies of volumes when services change. A policy is stored as
 // labels of one service, but it belongs to the volume: no rollback lowers it, and a deploy ends it only if the file says so.
+// The passwords and allowlists of routes are kept likewise: see gates.go.
 //
 // Deploy and RollBack are pure functions. Everything that replaces specs by those of a file or of an earlier revision calls one of them.
 package protection
@@ -26,19 +27,27 @@ type Change struct {
 	After []*swarm.ServiceSpec
 	// Untouched are the other services that remain.
 	Untouched []*swarm.ServiceSpec
+	// FormerRoutes count as routes of Before, where that has none for their address. An unfinished deploy may have removed them.
+	FormerRoutes Routes
 }
 
 // Decision says which policies the services of Change.After get.
 type Decision struct {
-	byService map[string]policies
+	byService   map[string]policies
+	routeLabels map[string]map[string]string // by service
+	// Opened tells a person which routes lose a password or an allowlist.
+	Opened []string
 	// Kept tells a person which policies differ from what was asked for, and Lost which ones end although nobody has asked for that.
 	Kept, Lost []string
 }
 
-// ApplyTo returns a spec with the policies that were decided for its service. If it has them already, the result is spec itself.
+// ApplyTo returns a spec with the policies and gates that were decided for its service. If it has them already, the result is spec itself.
 func (d Decision) ApplyTo(spec *swarm.ServiceSpec) *swarm.ServiceSpec {
 	if spec == nil {
 		return nil
+	}
+	if labels, decided := d.routeLabels[spec.Name]; decided {
+		spec = WithRouteLabels(spec, labels)
 	}
 	decided, ok := d.byService[spec.Name]
 	if !ok || maps.Equal(decided.labels(), Labels(spec)) {
@@ -50,7 +59,7 @@ func (d Decision) ApplyTo(spec *swarm.ServiceSpec) *swarm.ServiceSpec {
 }
 
 // Warnings returns all that a person should be told.
-func (d Decision) Warnings() []string { return slices.Concat(d.Kept, d.Lost) }
+func (d Decision) Warnings() []string { return slices.Concat(d.Opened, d.Kept, d.Lost) }
 
 func newDecision(c Change) Decision {
 	d := Decision{byService: map[string]policies{}}

@@ -21,6 +21,7 @@ const (
 // since comes back. history has the specs that the services have had, the newest first. It is read only for backups that come back.
 func RollBack(c Change, history iter.Seq[*swarm.ServiceSpec]) Decision {
 	d := newDecision(c)
+	d.keepGates(c, true)
 	current := carriersOf(c.Before)
 	earlier := carriersOf(c.After)
 	untouched := carriersOf(c.Untouched)

@@ -10,8 +10,8 @@ import (
 	"skein/manager/api/route"
 )
 
-// waysAround warns of a service's own ports and routes that lead behind one of its gates.
-func waysAround(spec *swarm.ServiceSpec) (warnings []string) {
+// WaysAround warns of a service's own ports and routes that lead behind one of its gates.
+func WaysAround(spec *swarm.ServiceSpec) (warnings []string) {
 	routes := route.OfSpec(spec)
 	for _, gate := range routes {
 		if !gate.Gated() || gate.Redirect != "" {

@@ -55,7 +55,7 @@ func Routes(tx store.WriteTx, rec *api.ServiceRecord, old *store.Service, hosts 
 	if err := checkReach(tx, &spec); err != nil {
 		return nil, err
 	}
-	open := waysAround(&spec)
+	open := WaysAround(&spec)
 	if old != nil && stackOf(old.Spec) == stackOf(&spec) {
 		had := route.Of(old.Spec.Labels)
 		if added = slices.DeleteFunc(added, func(r route.Route) bool { return slices.ContainsFunc(had, r.Same) }); len(added) == 0 {

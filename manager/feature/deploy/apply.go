@@ -230,6 +230,7 @@ func begin(tx store.WriteTx, rec *record, webhooks []string, confined bool) erro
 	tx.Add(stacks.Expect(rec.Stack, doc.Version))
 	tx.Add(stacks.Put(rec.Stack, *st))
 	tx.Add(fallbacks.Put(rec.Stack, fallback))
+	rec.beginTransit(tx, current)
 	tx.Add(active.Put(rec.ID, struct{}{}))
 	rec.notify(tx, st.Notify)
 	return nil

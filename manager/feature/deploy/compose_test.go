@@ -61,7 +61,7 @@ func TestThePlanSaysWhatBecomesReadOnly(t *testing.T) {
 		file, decided := found("/app/conf", "", "text"), found("/app/conf", "", "text")
 		decided.Decided = project.BindFiles
 		says := func(bind string, b project.Bind) bool {
-			return strings.Contains(strings.Join(c.plan(bound(app("web", "v1", binds(bind)), b)).Warnings, ""), "./conf travels, so tasks get it read-only")
+			return strings.Contains(strings.Join(c.plan(bound(app("web", "v1", binds(bind)), b)).Warnings, ""), "./conf: uploaded, and so read-only")
 		}
 		if !says("/app/conf:/c", file) || says("/app/conf:/c:ro", file) || says("/app/conf:/c", decided) {
 			c.Error("want the line for a bind without :ro that the files have not decided, and for no other")

@@ -242,7 +242,7 @@ func TestHistory(t *testing.T) {
 			c.deploy(p, project.Succeeded)
 		}
 		diff := fmt.Sprint(ask[[]project.Change](c, "GET /skein/stacks/{id}/diff", "shop?to=3", nil))
-		for _, want := range []string{"shop_key update [{Version 1 2}]", "shop_db remove", "Image v2 v3"} {
+		for _, want := range []string{"shop_key update [{Version 1 2 }]", "shop_db remove", "Image v2 v3"} {
 			if !strings.Contains(diff, want) {
 				c.Errorf("%s lacks %q", diff, want)
 			}

@@ -34,6 +34,7 @@ func compare(from, to revision) []project.Change {
 	for _, kind := range keys(a, b) {
 		add(kind, a[kind], b[kind])
 	}
+	titleFields(changes, from, to)
 	return changes
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/control"
 	"skein/manager/feature"
 	"skein/manager/store"
 	"skein/manager/store/appvars"
@@ -95,6 +96,7 @@ func forgetStack(tx store.WriteTx, d store.Document[stack]) {
 		forget(tx, project.ID(d.Name, n))
 	}
 	tx.Add(stacks.Expect(d.Name, d.Version), stacks.Delete(d.Name), fallbacks.Delete(d.Name), exposed.Delete(d.Name))
+	tx.Add(control.RoutesInTransit.Delete(d.Name))
 }
 
 // Forget deletes the history and the variables of a stack. A deploy in progress ends where it is.

@@ -86,7 +86,7 @@ func previousGood(points []returnPoint, current revision) uint64 {
 		}
 		// A deploy that has only changed the policies of volumes is a step too. Skipping it would bring back an older version unasked.
 		differs := !alike(point.content, *inForce) || fields(policyLabels(point.content), policyLabels(*inForce)) != nil
-		if point.State == project.Succeeded && differs && !abandoned.has(point.content) {
+		if point.State == project.Succeeded && differs && !abandoned.has(point.content) && !abandoned.has(point.content.withGatesOf(current)) {
 			return point.Revision
 		}
 		leftByRollback = point.Source == project.FromRollback

@@ -24,9 +24,13 @@ const (
 )
 
 // order gives the steps their phases and conditions, and sorts them. It returns them in waves, of which each waits only for earlier ones.
-func order(rec *record, before, target revision) (waves [][]*step, _ error) {
+// exposes is told where the order leaves a route open for a while.
+func order(rec *record, before, target revision, exposes func(text string)) (waves [][]*step, _ error) {
 	setConditions(rec, before, target)
 	setPhases(rec, target)
+	for _, gap := range handOverGates(rec, before, target) {
+		exposes(gap)
+	}
 	left := slices.SortedFunc(slices.Values(rec.Steps), func(a, b *step) int { return cmp.Or(a.Phase-b.Phase, cmp.Compare(a.Name, b.Name)) })
 	placed := map[string]bool{}
 	for len(left) > 0 {

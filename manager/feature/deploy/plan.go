@@ -129,12 +129,14 @@ func (p *planner) run(ctx context.Context) error {
 		p.planVariables, p.planPreview, p.planMaskingHooks, p.planNetworks, p.planData, p.pinChangedData,
 		p.planBinds, p.planServices, p.keepWhatFilesSaid, p.planFiles, p.checkPreviewCredentials,
 		p.warnOfMissingMembers, p.planTasks, p.warnOfSharedNodes, p.warnOfNameClashes, p.planVolumes,
+		p.warnOfSockets, p.describeExposure,
 	}
 	for _, part := range parts {
 		if err := part(ctx); err != nil {
 			return err
 		}
 	}
+	titleFields(p.plan.Changes, p.before, p.target)
 	p.rankNotices()
 	p.view(func(tx store.ReadTx) { p.plan.Digest = p.digest(tx) })
 	return nil
@@ -152,7 +154,7 @@ func (p *planner) digest(tx store.ReadTx) string {
 
 // planTasks writes the services to the copy in the order of the deploy, and notes what becomes of their tasks.
 func (p *planner) planTasks(ctx context.Context) error {
-	waves, err := order(p.rec, p.before, p.target)
+	waves, err := order(p.rec, p.before, p.target, func(text string) { p.notice(project.Exposes, "%s", text) })
 	if err != nil {
 		return err
 	}

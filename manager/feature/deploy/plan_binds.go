@@ -26,14 +26,16 @@ func (p *planner) planBinds(ctx context.Context) error {
 		return err
 	}
 	p.Services, p.ofProject = clone(p.Services), map[string]bool{}
-	carried, past := p.filesOf(p.before), p.pastRevisions()
+	carried, seeded := p.deployedFiles()
+	past := p.pastRevisions()
 	for _, b := range p.Binds {
 		p.ofProject[b.Source] = b.Relative
-		if err := p.planBind(ctx, b, carried, p.formerBind(b, past)); err != nil {
+		if err := p.planBind(ctx, b, carried, seeded[b.Path], p.formerBind(b, past)); err != nil {
 			return err
 		}
 	}
 	for _, s := range p.Services {
+		p.completeSeeds(&s.Spec)
 		if err := p.checkRemainingBinds(&s.Spec, carried); err != nil {
 			return err
 		}
@@ -44,9 +46,10 @@ func (p *planner) planBinds(ctx context.Context) error {
 func checkBinds(binds []project.Bind) error {
 	files := 0
 	for _, b := range binds {
-		files += len(b.Files)
-		for _, f := range b.Files {
-			if f.Name == "" && len(b.Files) > 1 || f.Name != "" && path.Clean("/"+f.Name) != "/"+f.Name {
+		files += len(b.Files) + len(b.Seeds)
+		isFolder := len(b.Files) > 1 || len(b.Seeds) > 0
+		for _, f := range slices.Concat(b.Files, b.Seeds) {
+			if f.Name == "" && isFolder || f.Name != "" && path.Clean("/"+f.Name) != "/"+f.Name {
 				return errkind.Invalid("bind %.200q: %.200q is no name of a file in it", b.Path, f.Name)
 			}
 		}
@@ -58,20 +61,26 @@ func checkBinds(binds []project.Bind) error {
 }
 
 // planBind decides about one path, and has the plan say why one does not travel. former is what formerBind has found.
-func (p *planner) planBind(ctx context.Context, b project.Bind, carried map[string]file, former mount.Mount) error {
+func (p *planner) planBind(ctx context.Context, b project.Bind, carried map[string]file, seeded bool, former mount.Mount) error {
 	if b.Decided != project.BindNode && slices.ContainsFunc(keys(carried), func(name string) bool { return carried[name].bind == b.Path }) {
 		if len(b.Files) == 0 {
 			return errkind.Invalid("%s has travelled with stack %s so far, and now cannot: %s. Fix that, or set %s for a path of the nodes, empty where it is missing",
-				b.Path, p.stack, b.Why, setting(b, project.BindNode))
+				b.Path, p.stack, b.Why, bindSetting(b, project.BindNode))
 		}
 		return p.carry(ctx, b)
+	}
+	if b.Decided == "" && (seeded || p.mayBeginSeeds(b)) {
+		return p.planSeeds(ctx, b, former)
+	}
+	if !isPath(b.Source) {
+		return nil // It is the volume of a preview that has had no seeds so far.
 	}
 	taken := former.Source != ""
 	p.view(func(tx store.ReadTx) { taken = taken || boundBefore(tx, b.Source) })
 	switch {
 	case len(b.Files) > 0 && !taken:
 		if b.Decided == "" && p.mayWrite(b) {
-			p.warn(fmt.Sprintf("%s travels, so tasks get it read-only although its bind has no :ro. If they write to it, set %s", b.Path, setting(b, project.BindNode)))
+			p.noticeAbout(project.Warns, b.Path, `uploaded, and so read-only although the bind has no :ro. If tasks write there, set "x-skein: {binds: {PATH: node}}"`)
 		}
 		return p.carry(ctx, b)
 	case len(b.Files) > 0 && b.Decided == project.BindFiles:
@@ -82,21 +91,26 @@ func (p *planner) planBind(ctx context.Context, b project.Bind, carried map[stri
 	case b.Decided == project.BindNode, b.Data && taken:
 		return nil
 	case b.Data:
-		p.warn(fmt.Sprintf("%s is taken for data, since %s: it is the path %s of the node, which starts empty if it is missing", b.Path, b.Why, b.Source))
+		p.noticeAbout(project.Informs, b.Path, "taken for data: a path of the node, which starts empty if it is missing")
+		p.warnOfUntracked(b)
 		return nil
-	case len(b.Files) > 0:
+	case len(b.Files) > 0, len(b.Seeds) > 0 && taken:
 		b.Why = "a service binds that, or has bound it"
 	}
-	text := fmt.Sprintf("%s does not travel: %s. It is the path %s of the nodes, an empty folder where it is missing. Decide with %s or %q",
-		b.Path, b.Why, b.Source, setting(b, project.BindFiles), project.BindNode)
+	text := "not uploaded, since " + b.Why + ". Tasks get the path of their node, an empty folder where it is missing. " + howToDecide
 	for _, svc := range p.before.Services {
 		if slices.ContainsFunc(bindsOf(svc.Spec), sourceIs(b.Source)) { // it is not new, so StrictBinds has nothing to prevent
-			p.warn(text)
+			p.noticeAbout(project.Warns, b.Path, text)
 			return nil
 		}
 	}
-	return p.doubt(text)
+	if b.Empty || !b.Relative {
+		return p.doubt(project.Warns, b, text)
+	}
+	return p.doubt(project.Breaks, b, text)
 }
+
+const howToDecide = `Decide with "x-skein: {binds: {PATH: files}}" or "node"`
 
 // mayWrite reports whether a service of the project binds a path without :ro.
 func (p *planner) mayWrite(b project.Bind) bool {
@@ -109,8 +123,8 @@ func (p *planner) planMovedBind(b project.Bind, former mount.Mount) error {
 	var written bool
 	p.view(func(tx store.ReadTx) { written = writtenBefore(tx, former.Source) })
 	if !b.Relative || !written || !endsAlike(b, former) {
-		return p.doubt(fmt.Sprintf("%s was the path %s of the nodes, and becomes %s, which is EMPTY where it is missing: write the former path to keep what is there, or set %s to send the project's files",
-			b.Path, former.Source, b.Source, setting(b, project.BindFiles)))
+		return p.doubt(project.Breaks, b, fmt.Sprintf("it was the path %s of the nodes, and becomes %s, which is EMPTY where it is missing: write the former path to keep what is there, or set %s to send the project's files",
+			former.Source, b.Source, bindSetting(b, project.BindFiles)))
 	}
 	if p.Checked != "" { // the user's grants were checked for the other path
 		return errkind.Invalid("%s is the path %s of the nodes so far: write that to keep its data, or %s to leave it behind", b.Path, former.Source, b.Source)
@@ -128,17 +142,17 @@ func (p *planner) planMovedBind(b project.Bind, former mount.Mount) error {
 	return nil
 }
 
-// setting is the key of a Compose file that decides about a bind.
-func setting(b project.Bind, value string) string {
+// bindSetting is the key of a Compose file that decides about a bind.
+func bindSetting(b project.Bind, value string) string {
 	return fmt.Sprintf(`"x-skein: {binds: {%s: %s}}"`, b.Path, value)
 }
 
-// doubt is a warning, or an error if the project is strict.
-func (p *planner) doubt(text string) error {
+// doubt is a notice about a bind, or an error if the project is strict.
+func (p *planner) doubt(severity project.Severity, b project.Bind, text string) error {
 	if p.StrictBinds {
-		return errkind.Invalid("--strict: %s", text)
+		return errkind.Invalid("--strict: %s: %s", b.Path, text)
 	}
-	p.warn(text)
+	p.noticeAbout(severity, b.Path, text)
 	return nil
 }
 
@@ -257,8 +271,8 @@ func (p *planner) checkRemainingBinds(spec *swarm.ServiceSpec, carried map[strin
 		}
 		for _, ref := range old.TaskTemplate.ContainerSpec.Secrets {
 			if carried[ref.SecretName].id != "" && project.Within(ref.File.Name, m.Target) {
-				p.warn(fmt.Sprintf("service %s: the path %s of the nodes, an empty folder where it is missing, takes the place of the project's files at %s",
-					spec.Name, m.Source, m.Target))
+				p.notice(project.Breaks, "service %s: the path %s of the nodes, an empty folder where it is missing, takes the place of the project's files at %s",
+					spec.Name, m.Source, m.Target)
 			}
 		}
 	}

@@ -115,7 +115,7 @@ func TestFilesTravel(t *testing.T) {
 }
 
 func TestFilesNeverHideAPathOfTheNodes(t *testing.T) {
-	const stays, decides = "/data<bind/ci/data", "x-skein: {binds: {./data: files}}"
+	const stays, decides = "/data<bind/ci/data", "x-skein: {binds: {PATH: files}}"
 	laptop := func(service, source string) project.Project {
 		return bound(app(service, "db", binds(source+":/data:ro")), found(source, "rows", "test"))
 	}
@@ -159,11 +159,11 @@ func TestBindsInDoubt(t *testing.T) {
 	inCluster(t, func(c *cluster) {
 		p := bound(app("web", "web", binds("/p/www:/www", "/p/data:/data")), project.Bind{Path: "./www", Source: "/p/www", Why: "it may be data"}, found("/p/data"))
 		p.StrictBinds = true
-		c.refuses("plan", p, "--strict: ./www does not travel: it may be data")
+		c.refuses("plan", p, "--strict: ./www: not uploaded, since it may be data")
 		p.Binds[0].Decided = project.BindNode
-		c.deploy(p, project.Succeeded, "./data is taken for data")
+		c.deploy(p, project.Succeeded, "./data: taken for data")
 		p.Binds[0].Decided = ""
-		c.deploy(p, project.Succeeded, "./www does not travel")
+		c.deploy(p, project.Succeeded, "./www: not uploaded")
 
 		ungranted := bound(app("web", "web", binds("/p/www:/www:ro")), found("/p/www", "a", "1"))
 		ungranted.Services[0].Spec.TaskTemplate.ContainerSpec.Mounts[0].Type = project.MountFiles

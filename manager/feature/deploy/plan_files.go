@@ -62,14 +62,9 @@ func (r revision) markData(used map[string]bool) {
 
 // carry makes secrets of the files of a bind, and gives them to the services in its place.
 func (p *planner) carry(ctx context.Context, b project.Bind) error {
-	have := p.files()
-	var names []string
-	for _, f := range b.Files {
-		name, err := p.storeFile(ctx, have, file{bind: b.Path, path: strings.TrimSuffix(b.Path+"/"+f.Name, "/"), content: f.Content})
-		if err != nil {
-			return about(project.KindFile, path.Join(b.Path, f.Name), err)
-		}
-		names = append(names, name)
+	names, err := p.storeFiles(ctx, b.Path, b.Files)
+	if err != nil {
+		return err
 	}
 	for _, s := range p.Services {
 		c := s.Spec.TaskTemplate.ContainerSpec
@@ -80,6 +75,19 @@ func (p *planner) carry(ctx context.Context, b project.Bind) error {
 		}
 	}
 	return nil
+}
+
+// storeFiles returns the names of the secrets for the files of a bound path.
+func (p *planner) storeFiles(ctx context.Context, bind string, files []project.File) (names []string, _ error) {
+	have := p.files()
+	for _, f := range files {
+		name, err := p.storeFile(ctx, have, file{bind: bind, path: strings.TrimSuffix(bind+"/"+f.Name, "/"), content: f.Content})
+		if err != nil {
+			return nil, about(project.KindFile, path.Join(bind, f.Name), err)
+		}
+		names = append(names, name)
+	}
+	return names, nil
 }
 
 // storeFile returns the name of the secret with a content of a file. A name never stands for two contents, so a spec says which its tasks get.
@@ -184,7 +192,11 @@ func (p *planner) showFiles(name string, before, after map[string]file) {
 	byTarget := func(r revision, files map[string]file) map[string]string {
 		shown := map[string]string{}
 		for _, ref := range r.Services[name].Spec.TaskTemplate.ContainerSpec.Secrets {
-			shown[list+"["+ref.File.Name+"]"] = fmt.Sprintf("%s %s:%s %04o", ref.SecretName, ref.File.UID, ref.File.GID, uint32(ref.File.Mode))
+			target := ref.File.Name
+			if folder, name, isSeed := project.ParseSeedTarget(target); isSeed {
+				target = "copy of " + path.Join(folder, name)
+			}
+			shown[list+"["+target+"]"] = fmt.Sprintf("%s %s:%s %04o", ref.SecretName, ref.File.UID, ref.File.GID, uint32(ref.File.Mode))
 			hasFiles = hasFiles || files[ref.SecretName].id != ""
 		}
 		return shown

@@ -1,11 +1,28 @@
 package deploy
 
 import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/moby/moby/api/types/swarm"
+
 	"skein/manager/api/hostaddr"
 	"skein/manager/api/project"
+	"skein/manager/api/route"
+	"skein/manager/control/check"
+	"skein/manager/store"
 )
 
-// shownFields are the changed fields of a service. Of a new one they are the host addresses of its ports, which say who can reach it.
+// databasePorts are published by many files that were written for a laptop.
+var databasePorts = map[uint32]string{
+	1433: "SQL Server", 3306: "MySQL", 5432: "PostgreSQL", 6379: "Redis", 9200: "Elasticsearch", 11211: "Memcached", 27017: "MongoDB",
+}
+
+// shownFields are the changed fields of a service. Of a new one they are the host addresses of its ports, for clients that do not know
+// Change.Ports.
 func (p *planner) shownFields(name, action string) []project.Field {
 	if action != project.Create {
 		return p.fields[name]
@@ -15,4 +32,89 @@ func (p *planner) shownFields(name, action string) []project.Field {
 		addrs[key] = labels[key]
 	}
 	return fields(map[string]any{"Labels": map[string]string{}}, map[string]any{"Labels": addrs})
+}
+
+// describeExposure says what new services run and how they are reached, and what the deploy opens to the world.
+func (p *planner) describeExposure(context.Context) error {
+	for i := range p.plan.Changes {
+		c := &p.plan.Changes[i]
+		spec := p.target.Services[c.Name].Spec
+		if c.Kind != kindService || spec == nil {
+			continue
+		}
+		if c.Action == project.Create {
+			c.Image = spec.TaskTemplate.ContainerSpec.Image
+			c.Ports = describePorts(spec)
+			for _, r := range route.Of(spec.Labels) {
+				c.Routes = append(c.Routes, r.String())
+			}
+		}
+		p.warnOfOpenedPorts(p.before.Services[c.Name].Spec, spec)
+		for _, text := range check.WaysAround(spec) {
+			p.notice(project.Exposes, "%s", text)
+		}
+	}
+	return nil
+}
+
+func publishedPorts(spec *swarm.ServiceSpec) []swarm.PortConfig {
+	if spec == nil || spec.EndpointSpec == nil {
+		return nil
+	}
+	return spec.EndpointSpec.Ports
+}
+
+// describePorts has one text for each group of ports that the same clients reach.
+func describePorts(spec *swarm.ServiceSpec) (texts []string) {
+	byReach := map[string][]string{}
+	for _, port := range publishedPorts(spec) {
+		reach := "public on every node"
+		if addresses := hostaddr.Of(spec.Labels, port); addresses != nil {
+			reach = "only on " + strings.Join(addresses, ", ")
+		} else if port.PublishMode == swarm.PortConfigPublishModeHost {
+			reach = "public on its node"
+		}
+		byReach[reach] = append(byReach[reach], portName(port))
+	}
+	const mostNamed = 12 // a range may have thousands
+	for _, reach := range keys(byReach) {
+		names := byReach[reach]
+		if len(names) > mostNamed {
+			names = append(names[:mostNamed], fmt.Sprintf("and %d more", len(names)-mostNamed))
+		}
+		texts = append(texts, strings.Join(names, ", ")+" ("+reach+")")
+	}
+	if slices.ContainsFunc(spec.TaskTemplate.Networks, func(n swarm.NetworkAttachmentConfig) bool { return n.Target == store.NetworkHost }) {
+		texts = append(texts, "all that it listens on (host network)")
+	}
+	return texts
+}
+
+func portName(port swarm.PortConfig) string {
+	published := "any"
+	if port.PublishedPort != 0 {
+		published = fmt.Sprint(port.PublishedPort)
+	}
+	return fmt.Sprintf("%s:%d/%s", published, port.TargetPort, cmp.Or(port.Protocol, "tcp"))
+}
+
+// warnOfOpenedPorts names the ports that become public and are seldom meant to. old is nil for a new service.
+func (p *planner) warnOfOpenedPorts(old, spec *swarm.ServiceSpec) {
+	wasPublished, wasPublic := map[uint32]bool{}, map[uint32]bool{}
+	for _, port := range publishedPorts(old) {
+		wasPublished[port.TargetPort] = true
+		if hostaddr.Of(old.Labels, port) == nil {
+			wasPublic[port.TargetPort] = true
+		}
+	}
+	for _, port := range publishedPorts(spec) {
+		subject := "port " + portName(port) + " of " + spec.Name
+		switch database := databasePorts[port.TargetPort]; {
+		case wasPublic[port.TargetPort] || hostaddr.Of(spec.Labels, port) != nil:
+		case wasPublished[port.TargetPort]:
+			p.noticeAbout(project.Exposes, subject, "no longer limited to an address, so whoever reaches a node can connect")
+		case database != "":
+			p.noticeAbout(project.Exposes, subject+" ("+database+")", `whoever reaches a node can connect. Other services need no published port: remove it, or put "127.0.0.1:" before it`)
+		}
+	}
 }

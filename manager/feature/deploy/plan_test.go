@@ -107,7 +107,7 @@ func happened(a, b observation) map[string]int {
 		case a.objects[name] != b.objects[name]:
 			got["update "+name]++
 			for _, f := range fields(a.specs[name], b.specs[name]) {
-				got[fmt.Sprint(name, f)]++
+				got[fmt.Sprint(name, f.Path, f.Old, "→", f.New)]++
 			}
 		}
 	}
@@ -148,7 +148,7 @@ func TestPlanIsWhatHappens(t *testing.T) {
 					said[ch.Action+" "+ch.Kind+" "+ch.Name]++
 					for _, f := range ch.Fields {
 						if ch.Kind == kindService {
-							said[fmt.Sprint("service "+ch.Name, f)]++
+							said[fmt.Sprint("service "+ch.Name, f.Path, f.Old, "→", f.New)]++
 						}
 					}
 					for _, t := range ch.Tasks {

@@ -10,6 +10,7 @@ import (
 	"skein/manager/api"
 	"skein/manager/api/project"
 	"skein/manager/api/protection"
+	"skein/manager/control"
 	"skein/manager/orchestrator"
 	"skein/manager/store"
 )
@@ -42,12 +43,18 @@ func (p *planner) keepProtection(services []project.Service) []project.Service {
 		for _, name := range keys(stranded) {
 			change.Before = append(change.Before, protection.Orphaned(name, stranded[name], nil))
 		}
+		change.FormerRoutes = formerRoutes(tx, p.stack)
 		if p.earlier != nil {
 			decision = protection.RollBack(change, specHistory(tx, p.stack))
 		} else if keepsUnmentionedPolicies(tx) {
 			decision = protection.Deploy(change)
+		} else {
+			decision = protection.DeployGates(change)
 		}
 	})
+	for _, text := range decision.Opened {
+		p.notice(project.Exposes, "%s", text)
+	}
 	p.warn(decision.Warnings()...)
 	services = slices.Clone(services)
 	for i := range services {
@@ -130,10 +137,12 @@ func strandedPolicies(tx store.ReadTx, stack string) map[string]map[string]strin
 // protectAfterSending does for docker stack deploy what keepProtection does in a plan. Package control has kept each policy on its
 // service meanwhile, but could not know whether a later request moves it, ends it, or creates the service that should take it over.
 func (p *pass) protectAfterSending() protection.Decision {
-	if len(p.Policies) == 0 {
+	transit := control.RoutesInTransit.Get(p.tx, p.Stack).Value
+	if len(p.Policies) == 0 && transit.Found == nil {
 		return protection.Decision{}
 	}
-	var change protection.Change
+	p.settleTransit(p.tx)
+	change := protection.Change{FormerRoutes: transit.Found}
 	for name, labels := range p.Policies {
 		var now *swarm.ServiceSpec
 		if svc := p.service(name); svc != nil {
@@ -146,7 +155,7 @@ func (p *pass) protectAfterSending() protection.Decision {
 		change.Before = append(change.Before, svc.Spec)
 		st := p.step(svc.Name)
 		if st != nil && !st.Written.IsZero() && !runsWhenWritten(svc.Spec) {
-			change.After = append(change.After, protection.AsSent(svc.Spec, st.Mentions))
+			change.After = append(change.After, protection.AsSent(withRoutesAsSent(transit, svc.Spec), st.Mentions))
 			written = append(written, svc)
 		} else {
 			change.Untouched = append(change.Untouched, svc.Spec)
@@ -161,7 +170,7 @@ func (p *pass) protectAfterSending() protection.Decision {
 // protectAfterUndo decides on the policies for the rollback of a failed deploy. returning has the specs that services return to, and nil
 // for those that are removed.
 func (p *pass) protectAfterUndo(returning map[string]*swarm.ServiceSpec) protection.Decision {
-	var change protection.Change
+	change := protection.Change{FormerRoutes: formerRoutes(p.tx, p.Stack)}
 	var staying []*store.Service
 	for _, spec := range returning {
 		if spec != nil {

@@ -133,7 +133,9 @@ func fileWithPolicies(text string) project.Project {
 			options = append(options, with(`"TaskTemplate":{"ContainerSpec":{"Mounts":[{"Type":"volume","Source":"pg","Target":"/pg"}]}}`))
 		}
 		for _, word := range words {
-			if label, value, _ := strings.Cut(word, "="); strings.Contains(label, ".") {
+			if label, value, _ := strings.Cut(word, "="); strings.HasPrefix(label, "routes.") {
+				options = append(options, with(`"Labels":{"skein.%s":%q}`, label, value))
+			} else if strings.Contains(label, ".") {
 				options = append(options, with(`"Labels":{"skein.%s":%q}`, strings.Replace(label, ".", ".pg.", 1), value))
 			}
 		}

@@ -95,6 +95,7 @@ func (s *server) getStack(_ context.Context, r feature.Request) (project.Stack, 
 		out.TakesAddresses = tx.Cluster().GetFeatureLevel() >= api.LevelGates
 		out.TakesMaskingHooks = takesMaskingHooks(tx)
 		out.TakesBatches = out.TakesAddresses
+		out.TakesSeeds = tx.Cluster().GetFeatureLevel() >= api.LevelRollouts
 		out.TakesDefaultOrder = tx.Cluster().GetFeatureLevel() >= api.LevelRollouts
 		out.TakesSource = out.TakesDefaultOrder
 		st := stacks.Get(tx, r.Ref).Value

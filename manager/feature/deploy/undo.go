@@ -134,9 +134,10 @@ func (p *pass) returnOf(st *step, was service, data orchestrator.Settings) (_ *s
 	return was.Spec, true
 }
 
-// hasReturned reports whether a service has rolled back by itself, apart from the policies of its volumes.
+// hasReturned reports whether a service has rolled back by itself, apart from the policies of its volumes and the gates of its routes.
 func (p *pass) hasReturned(have *store.Service, was service) bool {
-	sameSpec := fields(protection.Without(have.Spec), protection.Without(was.Spec)) == nil
+	gates := protection.RollBackGates(protection.Change{Before: []*swarm.ServiceSpec{have.Spec}, After: []*swarm.ServiceSpec{was.Spec}})
+	sameSpec := fields(protection.Without(have.Spec), protection.Without(gates.ApplyTo(was.Spec))) == nil
 	return sameSpec && (p.status[have.Name].Returned != nil || slices.Equal(have.RegistryAuth(have.Revision), was.Auth))
 }
 
@@ -147,7 +148,7 @@ func (p *pass) undo(st *step, was service) {
 	case was.Spec == nil:
 		remove(p.tx, have)
 		p.log("Removing service %s", st.Name)
-	case have != nil && p.hasReturned(have, was) && maps.Equal(protection.Labels(have.Spec), protection.Labels(was.Spec)):
+	case have != nil && p.hasReturned(have, was) && maps.Equal(have.Spec.Labels, was.Spec.Labels):
 		// Nothing is left to write.
 	default:
 		was.ID = api.NewID() // if it is made again: tasks with the old one may still be stopping

@@ -37,6 +37,7 @@ func assignVolumeGroups(tx store.ReadTx, specs []*swarm.ServiceSpec, ofProject m
 			delete(binds, path)
 		}
 	}
+	shareSocket(tx, specs, shared)
 	for _, g := range find(shared) {
 		why := g.wantedApart()
 		if tx.Cluster().GetFeatureLevel() < api.LevelVolumeGroups {

@@ -127,6 +127,7 @@ func (r *record) end(tx store.WriteTx, state project.State, cause *project.Cause
 	}
 	r.dropPlan(tx)
 	r.endForce(tx)
+	r.settleTransit(tx)
 	tx.Add(active.Delete(r.ID))
 	r.notify(tx, stacks.Get(tx, r.Stack).Value.Notify)
 }

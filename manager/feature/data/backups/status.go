@@ -79,8 +79,10 @@ func Annotate(tx store.ReadTx, stack string, planned []volume.Planned) (warnings
 		}
 	}
 	for i, v := range planned {
-		if v.Kind == volume.Named && !saved[v.Name] && v.Note == "" && (v.Effect == volume.Kept || v.Effect == volume.CreatedEmpty) {
-			planned[i].Note = "it has no backup"
+		inUse := v.Effect == volume.Kept || v.Effect == volume.CreatedEmpty || v.Effect == volume.Bound
+		planned[i].NoBackup = inUse && !saved[v.Name] && (v.Kind == volume.Named || v.Kind == volume.Bind)
+		if planned[i].NoBackup && v.Kind == volume.Named && v.Note == "" {
+			planned[i].Note = volume.NoteNoBackup
 		}
 	}
 	return warnings

@@ -204,6 +204,11 @@ func givesWay(tx store.ReadTx, t store.TaskRef) bool {
 	if t.State() != api.TaskRunning || t.Desired() != api.TaskShutdown {
 		return false
 	}
+	// The slot of an unhealthy task may have a replacement on trial. An update stops one of the two, and the other serves on.
+	serves := func(other *store.Task) bool { return other.State == api.TaskRunning && other.Desired == api.TaskRunning }
+	if slices.ContainsFunc(tx.TasksBySlot(t.ServiceID(), t.Slot(), t.NodeID()), serves) {
+		return false
+	}
 	next, _ := tx.NewestTask(t.ServiceID(), t.Slot(), t.NodeID())
 	waits := next.Desired() == api.TaskRunning && next.State() < api.TaskRunning
 	return waits && next.Task().Restarts.GetPredecessor() == api.Predecessor_SERVING

@@ -1,0 +1,69 @@
+package tasks
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"path"
+	"strconv"
+
+	"github.com/moby/moby/api/types/mount"
+
+	"skein/agent/engine/seeds"
+	"skein/manager/api/project"
+	"skein/manager/api/volume"
+)
+
+// copySeeds copies the project's files into the task's writable mounts. It runs just before the start: while the task is prepared, its
+// predecessor still reads the old ones.
+func (t *controller) copySeeds(mounts []mount.Mount) error {
+	for _, m := range mounts {
+		files, err := t.seedsOf(m)
+		if err != nil {
+			return err
+		}
+		if len(files) == 0 {
+			continue
+		}
+		folder := t.writableFolder(m)
+		if folder == "" {
+			continue
+		}
+		withheld, err := t.Seeds.Sync(folder, files)
+		if err != nil {
+			return fmt.Errorf("copy the project's files to %s: %w", folder, err)
+		}
+		if len(withheld) > 0 {
+			t.Logger.Warn("files that were changed on this node are not replaced by the project's: to get those, delete them and restart the service",
+				"service", t.a.ServiceName, "folder", folder, "files", withheld)
+		}
+	}
+	return nil
+}
+
+// writableFolder is empty for a mount that the task could not write to itself. Its user may have no right to.
+func (t *controller) writableFolder(m mount.Mount) string {
+	wholeVolume := volume.IsLocal(m) && m.Source != "" && (m.VolumeOptions == nil || m.VolumeOptions.Subpath == "")
+	if wholeVolume && !m.ReadOnly {
+		return t.VolumePath(m.Source)
+	}
+	return volume.DataBind(m)
+}
+
+func (t *controller) seedsOf(m mount.Mount) (map[string]seeds.File, error) {
+	files := map[string]seeds.File{}
+	for _, f := range t.referencedFiles() {
+		folder, name, isSeed := project.ParseSeedTarget(f.Target)
+		if !isSeed || folder != path.Clean(m.Target) {
+			continue
+		}
+		content, err := f.Content()
+		uid, badUID := strconv.Atoi(cmp.Or(f.UID, "0"))
+		gid, badGID := strconv.Atoi(cmp.Or(f.GID, "0"))
+		if err := errors.Join(err, badUID, badGID); err != nil {
+			return nil, err
+		}
+		files[name] = seeds.File{Mode: f.Mode, UID: uid, GID: gid, Content: content}
+	}
+	return files, nil
+}

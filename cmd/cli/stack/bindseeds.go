@@ -1,0 +1,119 @@
+package stack
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/moby/moby/api/types/mount"
+
+	"skein/manager/api/project"
+	"skein/manager/api/volume"
+)
+
+// maxUntracked is how many files that stay behind are named.
+const maxUntracked = 8
+
+// isPlaceholder reports whether a file is only there to have git keep its folder.
+func isPlaceholder(name string) bool {
+	return slices.Contains([]string{".gitkeep", ".keep", ".gitignore", ".placeholder", ".empty"}, path.Base(name))
+}
+
+// addSeeds looks again at the binds without files, for managers that take seeds. Seeds get the room that those with files have left, so
+// that they push out nothing that a stack has uploaded so far.
+func (s *Stack) addSeeds(ctx context.Context, binds []project.Bind) {
+	room := budget{files: project.MaxFiles, bytes: project.MaxFilesBytes}
+	for _, b := range binds {
+		room.files -= len(b.Files)
+		for _, f := range b.Files {
+			room.bytes -= len(f.Content)
+		}
+	}
+	for i := range binds {
+		b := &binds[i]
+		if len(b.Files) > 0 || b.Decided != "" || b.Data {
+			continue
+		}
+		folder, lacks := lookAt(b.Source)
+		holdsData := volume.DataBind(mount.Mount{Type: mount.TypeBind, Source: nodePath(b.Source)}) != ""
+		switch {
+		case lacks != "":
+			b.Empty = folder || path.Ext(b.Path) == ""
+		case folder && b.Relative && holdsData && len(s.bound[b.Source].writable) > 0:
+			readSeeds(ctx, b, &room)
+		}
+	}
+}
+
+// readSeeds fills in the files that git tracks in a writable folder. The others may be the data of a run on this machine.
+func readSeeds(ctx context.Context, b *project.Bind, room *budget) {
+	tracked, err := gitFiles(ctx, b.Source, "--cached")
+	if err != nil {
+		b.Why = "it has no :ro, and without a git checkout its files cannot be told from data"
+		return
+	}
+	untracked, err := gitFiles(ctx, b.Source, "--others", "--directory", "--no-empty-directory")
+	if err != nil {
+		b.Why = "git cannot list it: " + err.Error()
+		return
+	}
+	untracked = slices.DeleteFunc(untracked, isPlaceholder)
+	if len(untracked) > maxUntracked {
+		untracked = append(untracked[:maxUntracked], "...")
+	}
+	if !slices.ContainsFunc(tracked, func(name string) bool { return !isPlaceholder(name) }) {
+		b.Why = "it has no :ro, and git tracks no files in it"
+		// Without even a placeholder, it may be configuration that nobody has added yet.
+		b.Data = len(tracked) > 0 || len(untracked) == 0
+		b.Untracked = untracked
+		return
+	}
+	left := *room
+	seeds, err := left.readListed(b.Source, tracked)
+	if err != nil {
+		b.Why = err.Error()
+		return
+	}
+	*room = left
+	b.Seeds = seeds
+	b.Untracked = untracked
+}
+
+// gitFiles lists files below a folder.
+func gitFiles(ctx context.Context, folder string, which ...string) ([]string, error) {
+	// The monitor is a program that the repository's own settings name.
+	cmd := exec.CommandContext(ctx, "git", append([]string{"-C", folder, "-c", "core.fsmonitor=", "ls-files", "-z"}, which...)...)
+	// In a hook of git these would have it take the folder for the top of the checkout.
+	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool {
+		name, _, _ := strings.Cut(v, "=")
+		return name == "GIT_DIR" || name == "GIT_WORK_TREE" || name == "GIT_INDEX_FILE"
+	})
+	out, err := cmd.Output()
+	return slices.Compact(strings.FieldsFunc(string(out), func(r rune) bool { return r == 0 })), err
+}
+
+// readListed returns those of some files below a folder that exist.
+func (b *budget) readListed(source string, names []string) (files []project.File, err error) {
+	source, err = filepath.EvalSymlinks(source)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range names {
+		full := filepath.Join(source, name)
+		if _, err := os.Lstat(full); errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		f, err := b.readWithin(source, full)
+		if err != nil {
+			return nil, err
+		}
+		files = append(files, f)
+	}
+	return files, nil
+}

@@ -1,0 +1,103 @@
+package deploy
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/moby/moby/api/types/network"
+
+	"skein/manager/api"
+	"skein/manager/api/project"
+	"skein/manager/store"
+	"skein/runtime/reason"
+)
+
+func severities(plan project.Plan) (list []project.Severity) {
+	for _, n := range plan.Notices {
+		list = append(list, n.Severity)
+	}
+	return list
+}
+
+func TestAPlanLeadsWithWhatMatters(t *testing.T) {
+	inCluster(t, func(c *cluster) {
+		db := app("db", "postgres", binds("/p/a:/a", "/p/b:/b", "/p/www:/www"), with(`"EndpointSpec":{"Ports":[{"PublishedPort":5433,"TargetPort":5432}]}`))
+		plan := c.plan(bound(db, found("/p/a"), found("/p/b"), project.Bind{Path: "./www", Source: "/p/www", Relative: true, Why: "it is too large"}))
+		if !slices.Equal(severities(plan), []project.Severity{project.Breaks, project.Exposes, project.Informs}) || len(plan.Warnings) != 3 {
+			c.Errorf("notices: %v", plan.Notices)
+		}
+		created := plan.Changes[len(plan.Changes)-1]
+		if created.Image != "postgres" || !slices.Equal(created.Ports, []string{"5433:5432/tcp (public on every node)"}) || !plan.Volumes[0].NoBackup {
+			c.Errorf("plan: %s", encode(plan))
+		}
+	})
+}
+
+func TestAPlanNamesTheRouteThatItOpens(t *testing.T) {
+	inCluster(t, func(c *cluster) {
+		c.deploy(fileWithPolicies("web:a routes.3=a.test routes.3.allow=::1"), project.Succeeded)
+		c.is(fileWithPolicies("web:a routes.0.host=a.test"))
+		plan := c.plan(fileWithPolicies("web:a routes.3=a.test routes.3.allow=off"))
+		if !slices.Equal(severities(plan), []project.Severity{project.Exposes}) || !strings.HasSuffix(plan.Changes[0].Fields[0].Title, " of route a.test") {
+			c.Errorf("plan: %s", encode(plan))
+		}
+	})
+}
+
+func TestAProxyRunsWithItsApps(t *testing.T) {
+	socket, announced := binds(dockerSocket+":/s:ro"), with(`"TaskTemplate":{"ContainerSpec":{"Env":["VIRTUAL_HOST=a.test"]}}`)
+	joined := with(`"TaskTemplate":{"Networks":[{"Target":"shop_default"}]}`)
+	file := func(image string, more ...option) project.Project {
+		p := shop(app("proxy", "v1", mounts(), joined, socket), app("web", image, append(more, mounts(), joined)...))
+		p.Networks = []network.CreateRequest{{Name: "shop_default", Driver: "overlay", Labels: named("default").Labels}}
+		return p
+	}
+	inCluster(t, func(c *cluster) {
+		c.deploy(file("v1", announced), project.Succeeded)
+		c.is(file("v1", announced))
+		if nodes := c.nodes(); len(nodes) != 1 {
+			c.Errorf("the tasks are on %v", nodes)
+		}
+	})
+	inCluster(t, func(c *cluster) { // They run apart already, as an earlier release has left them.
+		c.deploy(file("v1", replicas(2)), project.Succeeded)
+		if plan := c.plan(file("v2", announced, replicas(2))); !slices.Contains(severities(plan), project.Breaks) {
+			c.Errorf("notices: %v", plan.Notices)
+		}
+		c.deploy(file("v2", announced, replicas(2)), project.Succeeded)
+		c.is(file("v2", announced, replicas(2)))
+	})
+}
+
+func TestUnhealthyReplicasAreNoLackOfRoom(t *testing.T) {
+	for _, slots := range [][]uint64{{1, 2}, {2, 1}, {1, 2, 3}, {2, 3, 1}, {3, 1, 2}} {
+		inCluster(t, func(c *cluster) {
+			web := func(image string) project.Project {
+				return shop(app("web", image, replicas(len(slots)), onFailure("rollback")))
+			}
+			c.deploy(web("v1"), project.Succeeded)
+			c.mu.Lock()
+			c.silent = map[string]bool{"n0": true, "n1": true, "n2": true, "n3": true} // So the replacement on trial never starts.
+			c.mu.Unlock()
+			for _, slot := range slots {
+				c.turnUnhealthy(c.service("web").Id, slot)
+			}
+			time.Sleep(time.Second)
+			if plan := c.plan(web("v2")); plan.Changes[0].StopFirst || !plan.Fits() {
+				c.Errorf("unhealthy in the order %v: %s", slots, encode(plan))
+			}
+		})
+	}
+}
+
+func (c *cluster) turnUnhealthy(serviceID string, slot uint64) {
+	c.must(c.store.Update(c.Context(), func(tx store.WriteTx) error {
+		task := tx.TasksBySlot(serviceID, slot, "")[0]
+		why := reason.Reason{Code: reason.Other, Check: reason.CheckUnhealthy}
+		report := &api.TaskReport{TaskId: task.ID, NodeId: task.NodeID, State: uint32(api.TaskRunning), Err: "unhealthy", Reason: why.Encode()}
+		tx.Add(&api.Change{Kind: &api.Change_ReportTask{ReportTask: report}})
+		return nil
+	}))
+}

@@ -1,0 +1,165 @@
+package deploy
+
+import (
+	"context"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/moby/moby/api/types/mount"
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/project"
+	"skein/manager/store"
+)
+
+// This file plans the writable folders that nodes copy the project's files into. Such a folder is data like any other bind, and
+// agent/engine/seeds never replaces what a task has written there.
+
+// seedFolder returns the folder of the container that a secret is copied into, "" if it is mounted.
+func seedFolder(ref *swarm.SecretReference) string {
+	if ref.File == nil {
+		return ""
+	}
+	folder, _, _ := project.ParseSeedTarget(ref.File.Name)
+	return folder
+}
+
+func seedsAt(c *swarm.ContainerSpec, m mount.Mount) []*swarm.SecretReference {
+	return slices.DeleteFunc(slices.Clone(c.Secrets), func(ref *swarm.SecretReference) bool { return seedFolder(ref) != path.Clean(m.Target) })
+}
+
+// deployedFiles returns the files that the stack has in the place of binds, and the paths of the project that it has as seeds.
+func (p *planner) deployedFiles() (carried map[string]file, seeded map[string]bool) {
+	all := p.filesOf(p.before)
+	carried, seeded = map[string]file{}, map[string]bool{}
+	for _, svc := range p.before.Services {
+		for _, ref := range svc.Spec.TaskTemplate.ContainerSpec.Secrets {
+			f, ofProject := all[ref.SecretName]
+			if ofProject && seedFolder(ref) != "" {
+				seeded[f.bind] = true
+			} else if ofProject {
+				carried[ref.SecretName] = f
+			}
+		}
+	}
+	return carried, seeded
+}
+
+// mayBeginSeeds reports whether a folder is new, and is not where another stack has its files or data.
+func (p *planner) mayBeginSeeds(b project.Bind) bool {
+	// A preview has a volume in the place of the folder.
+	written := !isPath(b.Source) || p.mayWrite(b)
+	if len(b.Seeds) == 0 || !written || p.formerBind(b, []revision{p.before}).Source != "" {
+		return false
+	}
+	free := true
+	p.view(func(tx store.ReadTx) {
+		for _, svc := range tx.Services() {
+			foreign := svc.Spec.Labels[api.StackLabel] != p.stack
+			for _, m := range svc.Spec.TaskTemplate.ContainerSpec.Mounts {
+				writesWithin := isBind(m) && !m.ReadOnly && project.Within(m.Source, b.Source)
+				if path.Clean(m.Source) == b.Source || foreign && writesWithin {
+					free = false
+				}
+			}
+		}
+	})
+	return free
+}
+
+// planSeeds gives the files of a folder to the services that mount it. Those that only read it get them too, so that an edit restarts them.
+func (p *planner) planSeeds(ctx context.Context, b project.Bind, former mount.Mount) error {
+	names, err := p.storeFiles(ctx, b.Path, b.Seeds)
+	if err != nil {
+		return err
+	}
+	for _, s := range p.Services {
+		c := s.Spec.TaskTemplate.ContainerSpec
+		for _, m := range c.Mounts {
+			if path.Clean(m.Source) != b.Source {
+				continue
+			}
+			for i, f := range b.Seeds {
+				to := &swarm.SecretReferenceFileTarget{Name: project.SeedTarget(m.Target, f.Name), UID: strconv.Itoa(f.UID), GID: strconv.Itoa(f.GID), Mode: f.Mode}
+				c.Secrets = append(c.Secrets, &swarm.SecretReference{SecretName: names[i], File: to})
+			}
+		}
+	}
+	p.describeSeeds(b, names)
+	if former.Source != "" && former.Source != b.Source {
+		return p.planMovedBind(b, former)
+	}
+	return nil
+}
+
+func (p *planner) describeSeeds(b project.Bind, secrets []string) {
+	deployed := p.filesOf(p.before)
+	if len(secrets) == 0 {
+		why := b.Why
+		if len(b.Files) > 0 {
+			why = "it was a writable folder, which may hold data"
+		}
+		p.noticeAbout(project.Warns, b.Path, "not uploaded, so the node keeps the files of the last deploy: "+why+". "+howToDecide)
+	}
+	if !slices.ContainsFunc(secrets, func(name string) bool { return deployed[name].id == "" }) {
+		return
+	}
+	p.noticeAbout(project.Informs, b.Path, "the files that git tracks are copied to the node, but never over one that was changed there. Add :ro if no task writes there")
+	p.warnOfUntracked(b)
+}
+
+func (p *planner) warnOfUntracked(b project.Bind) {
+	if len(b.Untracked) > 0 {
+		p.noticeAbout(project.Warns, b.Path+" ("+strings.Join(b.Untracked, " ")+")", "git does not track these files, so tasks do not get them. If they need them, add :ro or commit them")
+	}
+}
+
+// completeSeeds keeps the seeds of the folders that a client has sent none for, as from a copy of the project without git.
+func (p *planner) completeSeeds(spec *swarm.ServiceSpec) {
+	c := spec.TaskTemplate.ContainerSpec
+	var seeds []*swarm.SecretReference
+	for i, m := range c.Mounts {
+		refs := seedsAt(c, m)
+		if len(refs) == 0 {
+			refs = p.deployedSeeds(spec.Name, m)
+		}
+		if len(refs) > 0 {
+			seeds = append(seeds, refs...)
+			prepareForSeeds(&c.Mounts[i])
+		}
+	}
+	if len(seeds) > 0 {
+		mounted := slices.DeleteFunc(c.Secrets, func(ref *swarm.SecretReference) bool { return seedFolder(ref) != "" })
+		c.Secrets = append(mounted, seeds...)
+	}
+}
+
+func (p *planner) deployedSeeds(service string, m mount.Mount) []*swarm.SecretReference {
+	old := p.before.Services[service].Spec
+	ended := slices.ContainsFunc(p.Binds, func(b project.Bind) bool { return b.Decided == project.BindNode && endsAlike(b, m) })
+	if old == nil || ended {
+		return nil
+	}
+	c := old.TaskTemplate.ContainerSpec
+	if !slices.ContainsFunc(c.Mounts, func(was mount.Mount) bool { return was.Source == m.Source && was.Target == m.Target }) {
+		return nil
+	}
+	return clone(seedsAt(c, m))
+}
+
+// prepareForSeeds has the node make the folder, which hides what the image has there.
+func prepareForSeeds(m *mount.Mount) {
+	if m.VolumeOptions != nil {
+		m.VolumeOptions.NoCopy = true
+	}
+	if m.Type != mount.TypeBind || m.ReadOnly {
+		return
+	}
+	if m.BindOptions == nil {
+		m.BindOptions = &mount.BindOptions{}
+	}
+	m.BindOptions.CreateMountpoint = true
+}
