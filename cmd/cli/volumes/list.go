@@ -197,6 +197,16 @@ func describe(v volume.Volume, cp volume.Copy) string {
 func PrintPlanned(w io.Writer, planned []volume.Planned) {
 	signs := map[volume.Effect]string{volume.CreatedEmpty: "+", volume.Kept: "=", volume.Bound: "="}
 	var notes, unsaved []string
+	advised := map[string]bool{}
+	// Notes that differ often end in the same advice.
+	shorten := func(note string) string {
+		fact, advice, _ := strings.Cut(note, ". ")
+		if advised[advice] {
+			return fact
+		}
+		advised[advice] = true
+		return note
+	}
 	volumesByNote := map[string][]string{}
 	for _, v := range planned {
 		volumesByNote[v.Note] = append(volumesByNote[v.Note], v.Name)
@@ -213,9 +223,9 @@ func PrintPlanned(w io.Writer, planned []volume.Planned) {
 		switch sharers := volumesByNote[v.Note]; {
 		case v.Note == "" || v.NoBackup && v.Note == volume.NoteNoBackup:
 		case len(sharers) == 1:
-			fmt.Fprintln(w, "    "+printable.Line(v.Note))
+			fmt.Fprintln(w, "    "+printable.Line(shorten(v.Note)))
 		case v.Name == sharers[0]:
-			notes = append(notes, someOf(sharers)+": "+v.Note)
+			notes = append(notes, someOf(sharers)+": "+shorten(v.Note))
 		}
 	}
 	if len(unsaved) == len(planned) && len(unsaved) > 1 {

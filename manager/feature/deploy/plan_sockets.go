@@ -75,11 +75,12 @@ func (p *planner) warnOfSockets(context.Context) error {
 		hasApps := slices.ContainsFunc(own, func(svc *store.Service) bool { return announcesItself(svc.Spec) })
 		for _, svc := range own {
 			isNew := p.before.Services[svc.Name].Spec == nil
+			watches := readsSocket(svc.Spec) || slices.ContainsFunc(bindsOf(svc.Spec), sourceIs(path.Dir(dockerSocket)))
 			switch {
 			case !project.ReadAsCompose(svc.Spec.Labels):
 			case announcesItself(svc.Spec) && !readsSocket(svc.Spec):
 				p.warnIfHidden(tx, svc, isNew)
-			case readsSocket(svc.Spec) && svc.Spec.Mode.Global == nil && isNew && !hasApps:
+			case watches && svc.Spec.Mode.Global == nil && isNew && !hasApps:
 				p.noticeAbout(project.Warns, svc.Name, `docker.sock lists only the containers of one node, named SERVICE.SLOT.TASK. To watch all nodes, set "deploy: {mode: global}"`)
 			}
 		}
