@@ -1,4 +1,4 @@
-// Package browser has Chromium use the web page on a real cluster. The steps are in page.mjs and team.mjs.
+// Package browser has Chromium use the web page on a real cluster. The steps are in page.mjs, team.mjs and day.mjs.
 package browser
 
 import (
@@ -55,7 +55,7 @@ func walk(t *testing.T, script string, env ...string) {
 		t.Skipf(`needs Node.js, Debian's chromium and busybox-static, and "npm ci" in test/browser: %v`, err)
 	}
 	scripts, _ := filepath.Glob("*.mjs")
-	for _, name := range append(scripts, "testdata/compose.yaml", "testdata/team.yaml") {
+	for _, name := range append(scripts, "testdata/compose.yaml", "testdata/team.yaml", "testdata/notes.yaml") {
 		_, _ = os.Stat(name) // go test drops a cached result when a file that the test has looked at changes
 	}
 	here, _ := os.Getwd()

@@ -5,7 +5,7 @@ import {createInterface} from 'node:readline';
 import {chromium} from 'playwright-core';
 
 const patience = Number(process.env.PATIENCE ?? 180_000); // ms
-export const desk = {width: 1360, height: 860};
+export const desk = {width: 1440, height: 900};
 
 const args = ['--disable-gpu', '--disable-quic', '--no-proxy-server', '--host-resolver-rules=MAP *.test 127.0.0.1', '--ignore-certificate-errors'];
 export const browser = await chromium.launch({executablePath: process.env.CHROMIUM, timeout: 2 * patience, args});

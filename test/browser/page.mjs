@@ -100,18 +100,18 @@ const steps = {
     await row('shop', 'healthy').waitFor();
     await check('apps');
     await follow('shop');
-    await row('shop_web', '5/5').waitFor();
+    await row('web', '5/5').waitFor();
     await check('app');
     await press('Why?');
     await see('shop: healthy', 'dialog');
     await finish('Close');
     await press('Edit file');
-    await see('Paste the file of the stack');
+    await see('Deployed', 'dialog');
     await fill('text', 'services: {other: {image: "box:1", command: [echo, $HOME]}}');
     await answer('Show plan');
     await see('"HOME" variable is not set', 'dialog');
     await finish('Cancel');
-    await follow('shop_web');
+    await follow('web');
   },
 
   async 'search the logs of all replicas'() {
@@ -197,7 +197,7 @@ const steps = {
   async 'open the other views'() {
     for (const [place, text] of Object.entries({
       overview: 'Memory of tasks', map: 'shop_web.', jobs: '30 2 29 2 *', nodes: 'leader', routes: 'shop.test', secrets: 'shop_password',
-      'networks/shop_default': '↔', events: 'volume create', containers: 'writer',
+      'networks/shop_default': 'Paths between its nodes', events: 'volume create', containers: 'writer',
     })) {
       await go(place);
       await see(text, 'main');

@@ -4,10 +4,10 @@ import assert from 'node:assert/strict';
 import {execFile, spawn} from 'node:child_process';
 import {once} from 'node:events';
 import fs from 'node:fs/promises';
-import {setTimeout as sleep} from 'node:timers/promises';
 import {promisify} from 'node:util';
+import {teamDay} from './day.mjs';
 import {startProvider} from './provider.mjs';
-import {markup, person, skein, walk} from './walk.mjs';
+import {eventually, markup, person, skein, walk} from './walk.mjs';
 
 const {env} = process;
 const site = 'https://skein.test';
@@ -25,15 +25,6 @@ function relay(from, to, node) {
 
 // The links of nodes are in the namespace of the Go test.
 const powerOff = node => promisify(execFile)('nsenter', [`--net=/proc/${process.ppid}/ns/net`, env.SKEIN, 'dev', 'kill', '--name', env.CLUSTER, node]);
-
-async function eventually(attempt) {
-  for (const end = Date.now() + 120_000; Date.now() < end; await sleep(250)) if (await attempt().then(() => true, () => false)) return;
-  await attempt();
-}
-
-// The status of a request that the page offers no button for.
-const statusOf = ({page}, method, path, body) => page.evaluate(async ([path, options]) =>
-  (await fetch(path, {...options, headers: {'Skein-Key': localStorage.getItem('Skein-Key')}})).status, [path, {method, body: JSON.stringify(body)}]);
 
 const audited = line => eventually(async () => assert.match(await skein('audit'), line));
 
@@ -72,7 +63,9 @@ await walk({
     await fs.writeFile(`${env.SCRATCH}/box/Dockerfile`, 'FROM scratch\nCOPY bin /bin\nRUN ["/bin/busybox", "--install", "-s", "/bin"]');
     await fs.mkdir(`${env.SCRATCH}/shelf`);
     for (const line of [
-      'build -q -t box:1 "$SCRATCH/box"', 'user create ann@example.test --role deploy:shop', 'user create bob --role read:shop', 'user create root --role admin',
+      'build -q -t box:1 "$SCRATCH/box"', 'user create root --role admin', 'cluster set preview.domain=preview.test',
+      'user create ann@example.test --role deploy:shop --role deploy:notes',
+      'user create bob --role read:shop --role read:notes',
       'certificate add "$CERTIFICATE"', 'cluster set skein.outbound.allow=127.0.0.1', 'service create -d --name bank --replicas 0 --route bank.test:80 box:1',
       'user update ann@example.test --grant-add label:skein.backup.shop_data.to=shelf --grant-add "label:skein.backup.shop_data.schedule=30 2 29 2 *"',
       'node update --label-add apps=here $CLUSTER-n3',
@@ -126,7 +119,7 @@ await walk({
     await ann.follow('shop');
     await ann.press('Edit file');
     assert.equal(await ann.page.locator('[name=text]').inputValue(), file);
-    assert.equal(await ann.page.locator('[name=variables]').inputValue(), 'GREETING\nCOMPOSE_PROFILES=data');
+    assert.equal(await ann.page.locator('[name=variables]').inputValue(), 'COMPOSE_PROFILES=data');
     await refused('keep it with the variable COMPOSE_PROFILES=data', file, 'GREETING=hello');
     await ann.page.getByLabel('Roll back by itself').uncheck();
     await plan(file.replace(/command: \[sh.*/, () => `command: [sh, -c, 'echo "no $$GREETING"; exit 3']\n    healthcheck: {test: [CMD, "false"]}`));
@@ -144,13 +137,28 @@ await walk({
     await bob.see(`no ${markup}`, '.cause pre');
     assert.deepEqual(await bob.page.locator('.heading button').allInnerTexts(), []);
     for (const request of [
-      ['POST', '/compose', {Stack: 'shop', Text: file}], ['POST', '/api/skein/stacks/shop/apply', {}], ['POST', '/api/skein/stacks/shop/rollback', {}],
-      ['GET', '/api/skein/stacks/shop/file'], ['DELETE', '/api/services/shop_web'], ['GET', '/api/skein/tokens'], ['GET', '/api/skein/volumes/shop_data/backup'],
-    ]) assert.equal(await statusOf(bob, ...request), 403, request[1]);
+      ['POST', '/compose', {Stack: 'shop', Files: []}], ['POST', '/api/skein/stacks/shop/apply', {}], ['POST', '/api/skein/stacks/shop/rollback', {}],
+      ['GET', '/api/skein/stacks/shop/file'], ['DELETE', '/api/skein/stacks/shop'], ['GET', '/api/skein/tokens'], ['GET', '/api/skein/volumes/shop_data/backup'],
+    ]) assert.equal((await bob.ask(...request)).status, 403, request[1]);
     await audited(/user bob +rollback stack +shop +forbidden/);
   },
 
+  async 'read the health of the app, and silence its alert'() {
+    await ann.follow('shop');
+    await ann.see('shop.2', '.condition');
+    await ann.press('Silence', ann.row('failed-deploy'));
+    await ann.finish('Silence');
+    await ann.row('failed-deploy', 'silenced').waitFor();
+    const silences = async () => JSON.parse((await root.ask('GET', '/api/skein/silences')).text) ?? [];
+    assert.deepEqual((await silences()).map(s => [s.Object, s.Kind]), [['shop', 'failed-deploy']]);
+    await ann.check('app-health');
+    await ann.press('End silence');
+    await ann.row('failed-deploy', 'firing').waitFor();
+    assert.deepEqual(await silences(), []);
+  },
+
   async 'roll back, add a route, and open a terminal'() {
+    await ann.go('deploys/shop.2');
     await ann.press('Roll back');
     await ann.finish('Roll back');
     await deployEnds('shop.3', 'succeeded');
@@ -189,6 +197,8 @@ await walk({
       await holds(text);
     }
   },
+
+  ...teamDay({admin: root, deployer: ann, reader: bob}),
 
   async 'revoke a session, and log out'() {
     await root.follow('Sessions', root.page);

@@ -2,6 +2,7 @@
 // With SHOTS=DIR they save each view at desk and phone size, light and dark, and have axe check all four.
 
 import {execFile} from 'node:child_process';
+import {setTimeout as sleep} from 'node:timers/promises';
 import {promisify} from 'node:util';
 import axe from 'axe-core';
 import {browser, desk, newPage} from './driver.mjs';
@@ -25,6 +26,11 @@ export async function skein(line, more, tries = 4) {
   });
 }
 
+export async function eventually(attempt) {
+  for (const end = Date.now() + 120_000; Date.now() < end; await sleep(250)) if (await attempt().then(() => true, () => false)) return;
+  await attempt();
+}
+
 // Somebody with a browser of their own, which may ask only these hosts.
 export async function person(...hosts) {
   const page = await newPage();
@@ -41,7 +47,12 @@ export async function person(...hosts) {
   const answer = name => press(name, page.locator('dialog'));
   const finish = name => answer(name).then(() => page.locator('dialog').waitFor({state: 'detached'}));
   const fill = (name, text) => page.locator(`[name=${name}]`).fill(text);
-  return {page, go, see, row, press, follow, answer, finish, fill, check: name => check(page, name)};
+  // Sends a request that the page offers no button for.
+  const ask = (method, path, body) => page.evaluate(async ([address, options]) => {
+    const response = await fetch(address, {...options, headers: {'Skein-Key': localStorage.getItem('Skein-Key')}});
+    return {status: response.status, text: await response.text()};
+  }, [path, {method, body: JSON.stringify(body)}]);
+  return {page, go, see, row, press, follow, answer, finish, fill, ask, check: name => check(page, name)};
 }
 
 // Checks the present view. Without SHOTS, views take turns in the four looks.

@@ -47,6 +47,9 @@ func (s *Source) loadModel(ctx context.Context, name string, raw bool, more ...f
 		for _, f := range more {
 			f(o)
 		}
+		if s.edited != nil {
+			withoutFolder(o)
+		}
 		m.options = o
 	})
 	return m, err
@@ -110,13 +113,20 @@ func (s *Source) ReadCompose(ctx context.Context, name string) (*Stack, error) {
 	if s.preview != nil {
 		s.preview.rename(p)
 	}
+	if s.edited != nil {
+		dropDataFiles(p)
+	}
 	stack := s.convert(name, p)
 	s.finishReading(stack)
 	stack.maskingHooks = maskingHooks
 	if stack.bound = bound; s.preview != nil {
 		s.preview.confine(stack)
 	}
-	stack.addBindSettings(object(p.Extensions[extension])[bindsKey])
+	if s.edited != nil {
+		s.edited.keepIn(stack)
+	} else {
+		stack.addBindSettings(object(p.Extensions[extension])[bindsKey])
+	}
 	for _, k := range keys {
 		if k.path[0] == "services" {
 			if _, off := p.DisabledServices[k.path[1]]; off {

@@ -58,7 +58,7 @@ func (s *Source) noteEnvFiles(p *types.Project) {
 		var toRead []types.EnvFile
 		for _, f := range service.EnvFiles {
 			name, _ := filepath.Rel(s.dir, f.Path) // It is empty for another drive.
-			file := serviceEnvFile{service: key, name: filepath.ToSlash(cmp.Or(name, f.Path)), missing: true}
+			file := serviceEnvFile{service: key, name: filepath.ToSlash(cmp.Or(name, filepath.Clean(f.Path))), missing: true}
 			if !s.isText() {
 				file.keys, file.missing = keysOfEnvFile(f)
 			}

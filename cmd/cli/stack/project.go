@@ -61,7 +61,11 @@ func (d *Deployment) Project(ctx context.Context) (p project.Project, err error)
 		task.ContainerSpec.Image = tagged(image)
 		built := d.built[tagged(image)]
 		keep := have.Labels[convert.LabelImage] == image
-		if built != "" || d.ResolveImage == "always" || d.ResolveImage == "changed" && !keep {
+		if kept, isKept := s.keptImages[key]; isKept {
+			keep = false
+			task.ContainerSpec.Image = kept.ContainerSpec.Image
+			task.Placement.Platforms = orZero(kept.Placement).Platforms
+		} else if built != "" || d.ResolveImage == "always" || d.ResolveImage == "changed" && !keep {
 			err, failedBefore := unresolved[tagged(image)] // a registry that is away costs its timeout once
 			if !failedBefore {
 				err = images.Pin(ctx, d, task, cmp.Or(built, tagged(image)), service.RegistryAuth)

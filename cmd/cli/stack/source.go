@@ -42,6 +42,7 @@ type Source struct {
 	located []stackfile.File // with those that they include
 	vars    types.Mapping    // of the env files, once they are read
 	preview *previewer       // nil: the files are taken as they are
+	edited  *deployedApp     // set if the files are a Text
 	app     appRecord
 	reading reading
 }

@@ -39,6 +39,9 @@ type Stack struct {
 
 	maskingHooks []string // also those that are not enabled
 
+	// keptImages has, for the services of a Text whose image is built, a deployed task with that image.
+	keptImages map[string]swarm.TaskSpec
+
 	binding
 }
 

@@ -28,6 +28,7 @@ var (
 		"/skein/secrets/{id}/versions", "/skein/series", "/skein/services/{id}/revisions", "/skein/stacks/{id}/diff", "/skein/updates/{id}",
 		"/skein/volumes/{id}/files", "/skein/volumes/{id}/file", "/skein/whoami", "/skein/logs", "/skein/why", "/skein/doctor", "/skein/clustervolumes",
 		"/skein/stacks/{id}", "/skein/stacks/{id}/file", "/skein/tokens", "/skein/volumes/{id}/backup", "/skein/backups", "/skein/backups/status",
+		"/skein/stacks/{id}/record", "/skein/previews", "/skein/silences", "/skein/conditions",
 	}
 	writes = []string{
 		"/services/{id}/update", "/nodes/{id}/update", "/containers/{id}/start", "/containers/{id}/stop", "/containers/{id}/restart",
@@ -35,8 +36,9 @@ var (
 		"/skein/drains/{id}/plan", "/skein/services/{id}/rollback", "/skein/stacks/{id}/rollback", "/skein/updates/{id}/plan",
 		"/skein/stacks/{id}/plan", "/skein/stacks/{id}/apply", "/skein/stacks/{id}/file", "/secrets/create",
 		"/skein/clustervolumes/place", "/skein/clustervolumes/adopt", "/skein/volumes/{id}/restore", "/skein/backups/run", "/skein/backups/restore",
+		"/skein/stacks/{id}/variables", "/skein/silences", "/skein/secrets/{id}/update",
 	}
-	removals     = []string{"/services/{id}", "/secrets/{id}", "/configs/{id}", "/networks/{id}", "/skein/tokens/{id}"}
+	removals     = []string{"/skein/stacks/{id}", "/skein/previews/{id}", "/skein/silences/{id}", "/skein/tokens/{id}"}
 	nodeRemovals = []string{"/containers/{id}", "/images/{id...}", "/volumes/{id}"}
 	streams      = []string{"/events", "/services/{id}/logs", "/tasks/{id}/logs", "/containers/{id}/logs"}
 )

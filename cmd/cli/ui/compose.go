@@ -18,13 +18,14 @@ import (
 	"skein/cmd/cli/stack"
 	"skein/manager/api/account"
 	"skein/manager/api/project"
+	"skein/manager/api/redact"
 	"skein/runtime/errkind"
 )
 
-// typedFile is a Compose file from the page.
+// typedFile is what the page's editor sends.
 type typedFile struct {
-	Stack, Text string
-	Variables   []string // NAME=VALUE
+	Stack string
+	stack.Text
 }
 
 // composed is what the browser then plans and applies, as any client does.
@@ -54,8 +55,12 @@ func (bareMessage) Format(e *logrus.Entry) ([]byte, error) { return []byte(e.Mes
 
 // read changes nothing in the cluster.
 func (s *server) read(ctx context.Context, f typedFile) (c composed, _ error) {
-	if len(f.Text) > account.MaxStackFile {
-		return c, fmt.Errorf("the file has more than %d bytes: deploy it from the command line", account.MaxStackFile)
+	size := 0
+	for _, file := range f.Files {
+		size += len(file.Text)
+	}
+	if size > account.MaxStackFile {
+		return c, fmt.Errorf("the files have more than %d bytes: deploy them from the command line", account.MaxStackFile)
 	}
 	var notes bytes.Buffer
 	loaderLog.Lock()
@@ -71,7 +76,7 @@ func (s *server) read(ctx context.Context, f typedFile) (c composed, _ error) {
 	if err != nil {
 		return c, err
 	}
-	d, err := stack.PrepareText(ctx, connected{cli, s.docker}, stack.Text{Content: f.Text, Variables: f.Variables}, options)
+	d, err := stack.PrepareText(ctx, connected{cli, s.docker}, f.Text, options)
 	if err != nil {
 		return c, err
 	}
@@ -94,7 +99,16 @@ func (s *server) deployOptions(ctx context.Context, name string) (stack.Options,
 	path := "/skein/stacks/" + url.PathEscape(name)
 	err := s.get(ctx, path, &leader)
 	return stack.Options{
-		Name: name, ResolveImage: "always", Prune: true, RunFlags: true, Managed: true, Build: stack.BuildNone,
+		Name: name, ResolveImage: "always", Prune: true, RunFlags: true, Managed: true, ComposeFirst: true,
+		Record: sync.OnceValues(func() (record *project.Record, _ error) {
+			if !leader.TakesSource {
+				return nil, nil
+			}
+			err := s.get(ctx, path+"/record?"+redact.Query+"=true", &record)
+			return record, err
+		}),
+		TakesBatches:      func() (bool, error) { return leader.TakesBatches, nil },
+		TakesMaskingHooks: func() (bool, error) { return leader.TakesMaskingHooks, nil },
 		TakesBinds:        func() (bool, error) { return leader.TakesBinds, nil },
 		TakesDefaultOrder: func() (bool, error) { return leader.TakesDefaultOrder, nil },
 		TakesAddresses:    func() (bool, error) { return leader.TakesAddresses, nil },

@@ -15,10 +15,10 @@ import (
 
 	"github.com/containerd/errdefs/pkg/errhttp"
 	"github.com/docker/cli/cli/config/configfile"
-	"github.com/moby/moby/api/types/common"
 	"github.com/moby/moby/client"
 
 	"skein/runtime/errkind"
+	"skein/runtime/reason"
 )
 
 // static has the page, and in static/lib the libraries if they were installed before the build.
@@ -150,8 +150,14 @@ func (h handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err := h(w, r); err != nil {
 		w.Header().Set("Content-Type", "application/json")
 		w.WriteHeader(errhttp.ToHTTP(err))
-		_ = writeJSON(w, common.ErrorResponse{Message: err.Error()})
+		_ = writeJSON(w, failure{Message: err.Error(), Code: reason.Of(err).Code})
 	}
+}
+
+// failure is the body of an error. The browser shows the message, and decides by the code.
+type failure struct {
+	Message string      `json:"message"`
+	Code    reason.Code `json:"code,omitempty"`
 }
 
 func readJSON(w http.ResponseWriter, r *http.Request, into any) error {

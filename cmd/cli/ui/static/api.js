@@ -12,7 +12,7 @@ export const url = (parts, ...values) => String.raw({raw: parts}, ...values.map(
 // For links and WebSockets, which have no headers.
 export const withKey = path => `${path}${path.includes('?') ? '&' : '?'}${keyName}=${localStorage.getItem(keyName)}`;
 
-// Throws an error with the daemon's message and status.
+// Throws an error with the daemon's message, its status, and as its code one of package runtime/reason.
 export async function request(method, path, body, signal) {
   if (body && !(body instanceof FormData || body instanceof Blob)) body = JSON.stringify(body);
   const login = logins;
@@ -22,11 +22,18 @@ export async function request(method, path, body, signal) {
     throw new Error(error.name === 'TimeoutError' ? 'the daemon does not answer' : session.Team ? 'the cluster does not answer' : 'skein ui does not answer: is it still running?');
   });
   if (answer.ok) return answer;
-  const {message} = await answer.json().catch(() => ({message: answer.status === 502 ? 'no manager answers' : answer.statusText || `status ${answer.status}`}));
+  const {message, code} = await answer.json().catch(() => ({message: answer.status === 502 ? 'no manager answers' : answer.statusText || `status ${answer.status}`}));
   if (answer.status === 401 && login === logins) session.ended ||= message; // a late answer says nothing of the next session
-  if (message === 'page not found') throw Object.assign(new Error('the daemon is of an older version, which does not have this'), {status: 501});
-  throw Object.assign(new Error(message.replace(/^\/skein\.api\S+: /, '')), {status: answer.status}); // without the name of a gRPC method
+  const text = code === 'no-route' ? 'the daemon is of an older version, which does not have this' : message;
+  throw Object.assign(new Error(text), {status: answer.status, code});
 }
+
+/**
+ * Whether a request has failed because the daemon or the cluster is of an older version.
+ * @param {Error & {status?: number, code?: string}} error
+ */
+export const isTooOld = error =>
+  error.status === 501 || ['no-route', 'old-leader', 'feature-level'].includes(error.code);
 
 export const get = async (path, signal) => (await request('GET', path, null, signal)).json();
 export const post = async (path, body) => JSON.parse((await (await request('POST', path, body)).text()) || 'null');

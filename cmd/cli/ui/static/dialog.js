@@ -44,7 +44,7 @@ export function dialog(title, first) {
       button(step.verb ? 'Cancel' : 'Close', () => element.close()),
       step.verb && h('button', {class: step.danger ? 'danger' : 'primary', 'aria-disabled': busy && 'true'}, step.verb)));
   const draw = () => patch(element, h('h2', {id: 'dialog-title', tabindex: -1}, title), (steps.length ? steps : [{body: busy && h('p.empty', 'Loading…')}]).map(form));
-  const focus = () => (element.querySelector('form:not([hidden]) input') ?? element.firstChild).focus();
+  const focus = () => (element.querySelector('form:not([hidden]) :is(input, textarea)') ?? element.firstChild).focus();
 
   async function advance(next) {
     if (busy) return;
@@ -81,7 +81,7 @@ export function field(label, name, {hint, rows, options, ...props} = {}) {
   const common = {name, spellcheck: 'false', autocapitalize: 'off', autocomplete: 'off'};
   return h('label.field', h('span', label),
     options ? h('select', {name}, options.map(([value, text]) => h('option', {value}, text))) :
-    rows ? h('textarea', {...common, rows, placeholder: props.placeholder}, props.value) : h('input', {...common, ...props}),
+    rows ? h('textarea', {...common, rows, placeholder: props.placeholder, required: props.required}, props.value) : h('input', {...common, ...props}),
     hint && h('small.muted', hint));
 }
 

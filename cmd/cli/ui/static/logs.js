@@ -1,4 +1,4 @@
-// Follows and searches the log of a container, a task or all tasks of a service.
+// Follows and searches the log of a container, a task or all tasks of some services.
 
 import {byLine, connect} from './api.js';
 import {batched, h, patch} from './dom.js';
@@ -42,8 +42,14 @@ function marked(text, wanted) {
   return at < 0 ? text : [text.slice(0, at), h('mark', text.slice(at, at + wanted.length)), text.slice(at + wanted.length)];
 }
 
-// tasks maps the ids of a service's tasks to their names. A new run follows the log anew.
-export function logs(path, {tasks, run} = {}) {
+/**
+ * @param {string | string[]} path several logs are merged in order of time
+ * @param {object} [options]
+ * @param {Map<string, string>} [options.tasks] the names of the services' tasks, by id
+ * @param {string} [options.run] a new run follows the log anew
+ * @param {object} [options.tools] more controls
+ */
+export function logs(path, {tasks, run, tools} = {}) {
   const view = state('logs', {wanted: '', follow: true, attempt: 0, tail: tasks?.size > 100 ? '10' : '200'});
   const change = to => (Object.assign(view, to), redraw());
   view.tasks = tasks;
@@ -52,6 +58,7 @@ export function logs(path, {tasks, run} = {}) {
   return [
     h('div.tools',
       search('Search logs', view.wanted, wanted => change({wanted})),
+      tools,
       select('Lines', tails, view.tail, tail => change({tail})),
       checkbox('Follow', view.follow, follow => change({follow, until: view.received})),
       button('Reload', () => change({attempt: view.attempt + 1}))),
@@ -79,12 +86,19 @@ async function follow(element, signal, path, view) {
   });
   Object.assign(view, {draw, received: 0, until: Infinity});
   draw();
-  const error = await connect(`${path}?stdout=1&stderr=1&timestamps=1&follow=1&details=${Boolean(view.tasks)}&tail=${view.tail}`, signal, byLogLine(text => {
+  const query = `stdout=1&stderr=1&timestamps=1&follow=1&details=${Boolean(view.tasks)}&tail=${view.tail}`;
+  const addLine = text => {
     const [prefix = '', stamp, task] = text.match(/^(\d{4}-\S+) (?:\S*com\.docker\.swarm\.task\.id=(\w+)\S* )?/) ?? [];
     lines.push({key: ++view.received, stamp, time: Date.parse(stamp) || Date.now(), task: view.tasks && task, text: plain(text.substr(prefix.length, maxLength))});
     if (lines.length > maxKept * 1.1) lines.splice(0, lines.length - maxKept);
     if (view.follow || view.until === Infinity) draw();
-  })).ended;
-  ending = sentence(error || 'the log has ended.');
+  };
+  await Promise.all([path].flat().map(async one => {
+    // The failure of one log is shown at once, while the others go on.
+    const error = await connect(`${one}?${query}`, signal, byLogLine(addLine)).ended;
+    ending ||= sentence(error);
+    draw();
+  }));
+  ending ||= 'The log has ended.';
   draw();
 }

@@ -82,6 +82,7 @@ export function me() {
     name: who.data?.Name,
     cluster: Boolean(info?.Swarm?.ControlAvailable || who.data),
     deploysAny: admin || roles.some(role => role.startsWith('deploy')),
+    mayPreview: stack => admin || roles.includes('preview') || roles.includes(`preview:${stack}`),
     mayDeploy: stack => admin || roles.includes('deploy') || roles.includes(`deploy:${stack}`),
   };
 }

@@ -17,7 +17,7 @@ async function write(planned, send) {
     try {
       return await send(now.Version.Index);
     } catch (error) {
-      if (tries === maxTries || !error.message.includes('update out of sequence')) throw error;
+      if (tries === maxTries || error.code !== 'out-of-sequence') throw error;
     }
   }
 }

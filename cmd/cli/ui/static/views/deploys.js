@@ -6,11 +6,11 @@ import {badge, button, card, code, empty, heading, link, load, meter, note, opti
 import {go} from '../route.js';
 import {me} from '../store.js';
 import {table} from '../table.js';
+import {editFile} from './app/editor.js';
 import {cause, changes, planStep} from './plan.js';
-import {editFile} from './stack.js';
 import {withHostnames} from './tasks.js';
 
-const stateBadge = ({State}) => badge(State === 'running' ? 'deploying' : State);
+export const stateBadge = ({State}) => badge(State === 'running' ? 'deploying' : State);
 const isLatest = d => optional(url`/api/skein/stacks/${d.Stack}`).Latest === d.ID;
 const took = d => d.Ended && duration(new Date(d.Ended) - new Date(d.Started));
 
@@ -26,7 +26,7 @@ export const deployTable = (list, {brief} = {}) => table('deploys', list, {
 export const deploys = (id, tab) => (id ? load(url`/api/skein/deploys/${id}`, d => deploy(d, tab)) : [heading('Deploys'), load('/api/skein/deploys', deployTable)]);
 
 // Without a revision it is to the last good one.
-function rollBack({Stack, Revision: To}) {
+export function rollBack({Stack, Revision: To}) {
   const path = url`/api/skein/stacks/${Stack}/rollback`;
   dialog(`Roll ${Stack} back${To ? ` to revision ${To}` : ''}`, () =>
     planStep(post(`${path}?plan=1`, {To}), 'Roll back', async plan => go('deploys', (await post(path, {To, Plan: plan.Digest})).ID)));

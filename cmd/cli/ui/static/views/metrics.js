@@ -15,11 +15,30 @@ const spans = [['15m', 'Last 15 minutes'], ['1h', 'Last hour'], ['6h', 'Last 6 h
 const chosen = () => state('charts', {span: '1h'});
 
 // Nothing, where the daemon is too old or the user may not see them.
-export const clusterCharts = () => chartsOf(optional(url`/api/skein/series?since=${chosen().span}`, {slow: true})[0]);
+export function clusterCharts() {
+  const [series] = optional(url`/api/skein/series?since=${chosen().span}`, {slow: true});
+  return [series?.Points?.length > 0 && toolbar(), chartsOf(series)];
+}
 
-// limits are those of one task.
-export const charts = (kind, id, limits) => load(url`/api/skein/series?kind=${kind}&ref=${id}&since=${chosen().span}`,
-  ([series]) => [chartsOf(series, limits), !series?.Points?.length && empty('Nothing is measured yet.')], {slow: true});
+/**
+ * @param {'node' | 'service'} kind
+ * @param {string} id
+ * @param {{NanoCPUs?: number, MemoryBytes?: number}} [limits] those of one task
+ * @param {object} [tools] more controls, beside the choice of the time
+ */
+export function charts(kind, id, limits, tools) {
+  const path = url`/api/skein/series?kind=${kind}&ref=${id}&since=${chosen().span}`;
+  const draw = ([series]) => [chartsOf(series, limits), !series?.Points?.length && empty('Nothing is measured yet.')];
+  return [toolbar(tools), load(path, draw, {slow: true})];
+}
+
+function toolbar(tools) {
+  const chooser = select('Time', spans, chosen().span, span => {
+    chosen().span = span;
+    redraw();
+  });
+  return h('div.tools', {key: 'span'}, tools, chooser, muted('Dashed lines mark the limit, and deploys.'));
+}
 
 function chartsOf(series, limits = {}) {
   const points = series?.Points ?? [];
@@ -32,7 +51,6 @@ function chartsOf(series, limits = {}) {
   const draw = (title, field, format, total, steps) => chart(title, [times, points.map(p => p[field] ?? 0)], format, {total: total || undefined, steps, marks});
   return [
     problem,
-    h('div.tools', {key: 'span'}, select('Time', spans, chosen().span, span => ((chosen().span = span), redraw())), muted('Dashed lines mark the limit, and deploys.')),
     h('div.charts', {key: 'charts'},
       draw('CPU of tasks', 'CPUs', n => `${number(n * 100)} %`, last.TotalCPUs || (last.Tasks * limits.NanoCPUs) / 1e9),
       draw('Memory of tasks', 'MemoryBytes', bytes, last.TotalMemoryBytes || last.Tasks * limits.MemoryBytes, byteSteps),
@@ -45,13 +63,10 @@ function chartsOf(series, limits = {}) {
   ];
 }
 
-// A message is written for mail too, so it may end with the command that shows its object. Here the link does that.
-const withoutPointer = text => text.replace(/ See: (skein|docker) [\w -]+$/, '');
-
 export const alertTable = list => table('alerts', list, {
   Alert: a => a.Kind.replace('-', '\u00a0'),
   State: a => (a.Silenced ? badge('silenced', 'warn') : badge(a.State, a.State === 'firing' ? 'bad' : 'good')),
   Object: a => linkTo(a.ObjectType, a.ObjectType === 'node' ? a.ObjectID : a.Object, a.Object || a.ObjectType),
   Since: a => time(a.ResolvedAt ?? a.FiredAt),
-  Message: a => withoutPointer(plain(a.Message)),
+  Message: a => plain(a.Message),
 });

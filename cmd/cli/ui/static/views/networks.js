@@ -1,11 +1,10 @@
 import {url} from '../api.js';
-import {sortBy} from '../format.js';
+import {plain, sortBy} from '../format.js';
 import {badge, card, code, facts, heading, lines, link, load, optional, pairs, time} from '../parts.js';
 import {me} from '../store.js';
 import {table} from '../table.js';
 import {hostname, servicesPath} from './tasks.js';
 
-const maxPairedNodes = 15; // with more, only the paths that fail are listed
 const subnets = n => lines(n.IPAM?.Config?.map(c => code(c.Subnet)));
 
 export const networks = id => (id ? load(url`/api/networks/${id}`, network) : [
@@ -19,23 +18,17 @@ export const networks = id => (id ? load(url`/api/networks/${id}`, network) : [
   me().cluster && card('Paths between nodes', load('/api/nodes', paths)),
 ]);
 
-// Nodes try their paths every minute. The leader words the result as "UDP port 4789: nothing arrives from a, b; nothing reaches c".
-function paths(list) {
-  const nodes = sortBy(list, hostname).map(n => ({
-    name: hostname(n),
-    ...n.Status,
-    misses: [...(n.Status.Message ?? '').matchAll(/nothing (?:arrives from|reaches) ([^;]+)/g)].flatMap(match => match[1].split(', ')),
-  }));
-  const rows = nodes.flatMap((a, i) => nodes.slice(i + 1).flatMap(b => {
-    const away = [a, b].find(n => n.State !== 'ready');
-    const witness = a.misses.includes(b.name) ? a : b.misses.includes(a.name) && b;
-    const Name = `${a.name} ↔ ${b.name}`;
-    if (away) return {Name, state: 'down', reason: `${away.name} is ${away.State}`};
-    if (witness) return {Name, state: 'blocked', reason: `${witness.name}: ${witness.Message}`};
-    if (a.misses.includes('others') && b.misses.includes('others')) return {Name, state: 'unknown', reason: 'both miss more nodes than they name'};
-    return nodes.length > maxPairedNodes ? [] : {Name, state: 'ok'};
-  }));
-  return table('paths', rows, {Path: p => p.Name, State: p => badge(p.state), Reason: p => p.reason}, {none: 'No node reports a path that fails.'});
+/**
+ * Nodes try their paths every minute. The status of each names the peers that it misses, and what else is wrong there.
+ * @param {{ID: string, Status: {State: string, Message?: string}}[]} nodes
+ */
+function paths(nodes) {
+  const troubled = sortBy(nodes, hostname).filter(({Status}) => Status.State !== 'ready' || Status.Message);
+  return table('paths', troubled, {
+    Node: n => link(hostname(n), 'nodes', n.ID),
+    State: ({Status}) => badge(Status.State === 'ready' ? 'warning' : Status.State),
+    Report: ({Status}) => plain(Status.Message ?? ''),
+  }, {none: 'No node reports a path that fails.'});
 }
 
 function network(n) {

@@ -2,7 +2,9 @@ import {h} from '../dom.js';
 import {count, number, sortBy, sum} from '../format.js';
 import {card, heading, link, load, optional} from '../parts.js';
 import {href} from '../route.js';
-import {appsPath, appTable, worstFirst} from './apps.js';
+import {conditionsCard} from './app/health.js';
+import {appsPath} from './app/model.js';
+import {appTable, worstFirst} from './apps.js';
 import {deployTable} from './deploys.js';
 import {alertTable, clusterCharts} from './metrics.js';
 import {nodeTable} from './nodes.js';
@@ -17,6 +19,7 @@ const tile = (title, to, tone, figure, text) => h('a.tile', {href: href(to)}, h(
 const share = (part, whole) => [number(part), h('small', ` of ${number(whole)}`)];
 const more = (list, name) => list.length > maxRows && link(`All ${number(list.length)} ${name}`, name);
 const isWell = s => ['running', 'stopped'].includes(health(s));
+const isOutsideApps = condition => !condition.Stack && condition.ObjectType !== 'service';
 const isReady = n => n.Status.State === 'ready';
 
 function quorum(nodes) {
@@ -49,6 +52,7 @@ export const overview = () => [
     const apps = optional(appsPath);
     return [
       apps.length > 0 && card('Apps', appTable(worstFirst(apps).slice(0, maxRows)), more(apps, 'apps')),
+      conditionsCard('Cluster health', optional('/api/skein/conditions').filter(isOutsideApps)),
       alerts.length > 0 && card('Alerts', alertTable(alerts)),
       tiles(nodes, services),
       clusterCharts(),

@@ -1,13 +1,14 @@
 // The managers' plan for a change, and the cause of a failed one.
 
+import {isTooOld} from '../api.js';
 import {h} from '../dom.js';
 import {count, plain, sentence} from '../format.js';
-import {badge, facts, link, note, output} from '../parts.js';
+import {badge, code, facts, lines, link, note, output} from '../parts.js';
 
 const shortDigest = text => text.replace(/(@sha256:\w{12})\w{52}/, '$1…');
 
 export const fieldChanges = fields => (fields ?? []).map(f =>
-  h('div.diff', h('span.muted', {title: f.Path}, f.Path.replace(/^TaskTemplate\.(ContainerSpec\.)?/, '')),
+  h('div.diff', h('span.muted', {title: f.Path}, f.Title ?? f.Path.replace(/^TaskTemplate\.(ContainerSpec\.)?/, '')),
     f.Old && h('del', '− ', shortDigest(f.Old)), f.New && h('ins', '+ ', shortDigest(f.New))));
 
 function taskChange(t) {
@@ -15,23 +16,53 @@ function taskChange(t) {
   return t.Unfit ? note('bad', `No node takes ${count(t.Count, 'task')}: ${t.Unfit}`) : h('div', `${sentence(t.Action)} ${count(t.Count, 'task')} ${where}`);
 }
 
-export const changes = list => list.map(c =>
-  h('div.change', h('div.title', h('b', `${sentence(c.Kind)} ${c.Name}`), badge(c.Action, c.Action === 'remove' && 'bad')), fieldChanges(c.Fields), (c.Tasks ?? []).map(taskChange)));
+export const changes = list => list.map(c => h('div.change',
+  h('div.title', h('b', `${sentence(c.Kind)} ${c.Name}`), badge(c.Action, c.Action === 'remove' && 'bad')),
+  c.Image && facts({Image: code(shortDigest(c.Image)), 'Public ports': lines(c.Ports), Routes: lines(c.Routes)}),
+  fieldChanges(c.Fields),
+  (c.Tasks ?? []).map(taskChange)));
+
+// The gravest comes first. A severity that a later version has added is shown before them all.
+const severities = {
+  breaks: {tone: 'bad', label: 'Will break: '},
+  exposes: {tone: 'bad', label: 'Exposed: '},
+  warning: {tone: 'warn'},
+  note: {tone: 'busy'},
+};
+
+/**
+ * Returns all that there is to read before a plan is applied, each text once and the gravest first.
+ * @param {{Notices?: {Severity: string, Text: string}[], Warnings?: string[], Volumes?: object[]}} plan
+ * @param {string[]} warnings those of the client
+ * @returns {{text: string, tone: string, label?: string}[]}
+ */
+function rankedNotices({Notices = [], Warnings = [], Volumes = []}, warnings) {
+  const ofVolumes = Volumes.filter(v => v.Effect !== 'kept' || v.Note).map(plannedVolume);
+  const texts = new Set([...warnings, ...Notices.map(notice => notice.Text), ...Warnings, ...ofVolumes]);
+  const severityOf = text => Notices.find(notice => notice.Text === text)?.Severity ?? 'warning';
+  const rank = text => Object.keys(severities).indexOf(severityOf(text));
+  const ranked = [...texts].sort((a, b) => rank(a) - rank(b));
+  return ranked.map(text => ({text, tone: 'bad', ...severities[severityOf(text)]}));
+}
+
+const drawNotice = ({text, tone, label}) => note(tone, label ? [h('b', label), plain(text)] : sentence(plain(text)));
 
 const plannedVolume = v => `volume ${v.Name}: ${v.Effect}${v.Nodes ? ` on ${v.Nodes.join(', ')}` : ''}${v.Note ? `; ${v.Note}` : ''}`;
 
 // The step of a dialog that shows a plan, which is a promise. An older cluster makes none, and the change is still possible.
 export async function planStep(planning, verb, submit, {warnings = [], none = 'Nothing would change.'} = {}) {
   const plan = await planning.catch(error => {
-    if (error.status === 501 || error.message.includes('feature level')) return {Warnings: [`There is no plan: ${error.message}`]};
+    if (isTooOld(error)) return {Warnings: [`There is no plan: ${error.message}`]};
     throw error;
   });
-  const danger = plan.Changes?.some(c => c.Tasks?.some(t => t.Unfit));
+  const notices = rankedNotices(plan, warnings);
+  const breaks = plan.Notices?.some(n => n.Severity === 'breaks');
+  const danger = breaks || plan.Changes?.some(c => c.Tasks?.some(t => t.Unfit));
   return {
     body: [
       plan.Changes && h('p.muted', 'The plan of the managers. Nothing has changed yet.'),
+      notices.map(drawNotice),
       plan.Changes && (plan.Changes.length ? changes(plan.Changes) : h('p', none)),
-      [...warnings, ...(plan.Warnings ?? []), ...(plan.Volumes ?? []).filter(v => v.Effect !== 'kept' || v.Note).map(plannedVolume)].map(text => note('warn', sentence(text))),
     ],
     verb: danger ? `${verb} anyway` : verb,
     danger: danger || plan.Changes?.some(c => c.Kind === 'service' && c.Action === 'remove'),

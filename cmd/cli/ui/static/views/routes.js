@@ -1,14 +1,32 @@
 import {post, url} from '../api.js';
 import {action} from '../dialog.js';
-import {badge, card, heading, lines, link, load, time} from '../parts.js';
+import {h} from '../dom.js';
+import {badge, card, heading, lines, link, load, optional, time} from '../parts.js';
 import {me} from '../store.js';
 import {table} from '../table.js';
+
+export const routesPath = '/api/skein/routes';
+
+/**
+ * A route that has a certificate redirects to HTTPS by itself.
+ * @param {string} address HOST or HOST/PATH
+ */
+export function siteLink(address) {
+  if (address.includes('*')) return address;
+  return h('a', {href: `http://${address}`, target: '_blank', rel: 'noreferrer'}, address);
+}
+
+/** @param {{ID: string}[]} services */
+export function addresses(services) {
+  const own = optional(routesPath).filter(route => services.some(s => s.ID === route.ServiceID));
+  return lines(own.map(route => siteLink(route.Name)));
+}
 
 const condition = r => (r.Maintenance ? 'maintenance' : r.Problems ? 'degraded' : r.Tasks || r.Redirect ? 'ok' : 'no tasks');
 
 export const routes = () => [
   heading('Routes and certificates'),
-  card('Routes', load('/api/skein/routes', list => table('routes', list, {
+  card('Routes', load(routesPath, list => table('routes', list, {
     Route: r => r.Name,
     State: r => badge(condition(r)),
     Service: r => [link(r.Service, 'services', r.Service), r.Port && `:${r.Port}`, r.Redirect && `, redirects to ${r.Redirect}`],

@@ -3,10 +3,10 @@
 import {post, url} from '../api.js';
 import {dialog, field, notify} from '../dialog.js';
 import {count, sortBy} from '../format.js';
-import {badge, button, card, heading, lines, link, load, time} from '../parts.js';
+import {badge, button, card, heading, lines, link, load, optional, time} from '../parts.js';
 import {me} from '../store.js';
 import {table} from '../table.js';
-import {servicesPath, stackLabel, withHostnames} from './tasks.js';
+import {servicesPath, stackLabel, stackOf, withHostnames} from './tasks.js';
 
 export const secrets = (kind, name) => (name ? versions(kind, name) : [
   heading('Secrets and configs', {about: 'Values are never shown.', actions: me().deploysAny && button('Add a secret', add, 'primary')}),
@@ -38,8 +38,25 @@ const list = (kind, usedIDs) => load([`/api/${kind}`, servicesPath], (all, servi
   Changed: o => time(o.UpdatedAt),
 }));
 
+/** @param {string} name of a secret */
+const rotate = name => dialog(`Rotate ${name}`, () => ({
+  body: field('New value', 'value', {rows: 4, required: true, hint: 'Its services get it at once, exactly as typed.'}),
+  verb: 'Rotate',
+  async submit({value}) {
+    const {Version, Paused} = await post(url`/api/skein/secrets/${name}/update`, {Data: base64(value.value)});
+    if (Paused) notify(`The old value stays in services whose update is paused: ${Paused.join(', ')}.`, 'warn');
+    else notify(`${name} is at version ${Version}.`);
+  },
+}));
+
+/** @param {string} name of a secret */
+function rotateButton(name) {
+  const secret = optional('/api/secrets').find(s => s.Spec.Name === name);
+  return secret && me().mayDeploy(stackOf(secret)) && button('Rotate', () => rotate(name), 'primary');
+}
+
 const versions = (kind, name) => [
-  heading(name),
+  heading(name, {actions: kind === 'secrets' && rotateButton(name)}),
   load(url`/api/skein/${kind}/${name}/versions`, all => table('versions', all, {
     Version: v => [v.Version, ' ', v.Current && badge('current')],
     Created: v => time(v.CreatedAt),

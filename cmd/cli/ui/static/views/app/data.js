@@ -1,0 +1,97 @@
+// How the data of an app is protected: for each volume its backups and its standby copy.
+
+import {post, url} from '../../api.js';
+import {action, notify} from '../../dialog.js';
+import {h} from '../../dom.js';
+import {bytes, duration, plain, sentence} from '../../format.js';
+import {badge, button, code, empty, facts, lines, link, load, note, time} from '../../parts.js';
+import {me} from '../../store.js';
+import {restore} from '../backups.js';
+import {shortName} from './model.js';
+
+/**
+ * @typedef {{Node?: string, Time?: string, Failover?: number, Problem?: string, NoQuorum?: string}} Standby
+ * @typedef {{Node: string, State: string, Size: number, Users?: string[]}} Copy
+ * @typedef {{
+ *   Name: string, Kind: string, Copies: Copy[], Standby?: Standby, Waiting?: string, Problem?: string,
+ * }} Volume
+ * @typedef {{
+ *   Target: string, Schedule: string, Last?: string, Next?: string, Verified?: string, Problem?: string,
+ * }} Backups
+ */
+
+/** @param {string} stack */
+export function dataTab(stack) {
+  return load([url`/api/skein/clustervolumes?stack=${stack}`, '/api/skein/backups/status'], (volumes, statuses) => {
+    if (!volumes.length) return empty('This app has no volumes.');
+    const backupsOf = volume => statuses.find(status => status.Service && status.Name === volume.Name);
+    return h('div.columns', volumes.map(volume => volumeCard(stack, volume, backupsOf(volume))));
+  });
+}
+
+/**
+ * @param {string} stack
+ * @param {Volume} volume
+ * @param {Backups} [backups]
+ */
+function volumeCard(stack, volume, backups) {
+  const standby = volume.Standby;
+  const services = [...new Set(volume.Copies.flatMap(copy => copy.Users ?? []))];
+  const problems = [volume.Waiting, volume.Problem, backups?.Problem, standby?.Problem, standby?.NoQuorum];
+  const inUse = services.length > 0;
+  return h('section.card', {key: volume.Name},
+    h('div.title', h('h2', plain(volume.Name)), inUse || backups ? backupBadge(backups) : badge('unused')),
+    problems.filter(Boolean).map(text => note('warn', sentence(plain(text)))),
+    facts({
+      'Used by': lines(services.map(name => link(shortName(stack, name), 'services', name))),
+      'Stored on': lines(volume.Copies.map(describeCopy)),
+      ...(backups && {
+        'Last backup': backups.Last ? [time(backups.Last), ` to ${backups.Target}`] : 'never',
+        'Next backup': [time(backups.Next), ' ', code(backups.Schedule)],
+        'Restore tested': time(backups.Verified) || 'never',
+      }),
+      'Standby copy': describeStandby(standby),
+    }),
+    inUse && !backups && h('p.muted', adviceWithoutBackup(volume)),
+    h('div.actions',
+      backups && me().mayDeploy(stack) && action('Back up now', () => backUpNow(volume)),
+      me().admin && volume.Kind === 'volume' && button('Restore', () => restore(volume))));
+}
+
+/**
+ * A schedule protects nothing until a backup has been made.
+ * @param {Backups} [backups]
+ */
+function backupBadge(backups) {
+  if (!backups) return badge('no backup', 'warn');
+  if (backups.Problem) return badge('backup problem', 'bad');
+  return backups.Last ? badge('backed up', 'good') : badge('no backup yet', 'warn');
+}
+
+/** @param {Volume} volume */
+function adviceWithoutBackup({Kind}) {
+  if (Kind === 'cluster') return 'Its storage driver holds the data. Skein makes no backup of it.';
+  const where = Kind === 'volume' ? 'to the volume' : 'to a named volume in its place';
+  return ['To back it up, add ', code('x-skein: {backup: {to: TARGET}}'), ` ${where}.`];
+}
+
+/** @param {Copy} copy */
+function describeCopy({Node, Size, State}) {
+  return [plain(Node), Size >= 0 && `, ${bytes(Size)}`, State !== 'ready' && [' ', badge(State)]];
+}
+
+/** @param {Standby} [standby] */
+function describeStandby(standby) {
+  if (!standby) return 'none';
+  if (!standby.Node) return 'not complete yet';
+  const failover = standby.Failover ? `fails over after ${duration(standby.Failover / 1e6)}` : 'manual failover';
+  return [`on ${plain(standby.Node)}, as of `, time(standby.Time), `; ${failover}`];
+}
+
+/** @param {Volume} volume */
+async function backUpNow(volume) {
+  notify(`Backing up ${volume.Name}…`, 'busy');
+  const outcomes = await post('/api/skein/backups/run', {Volumes: [volume.Name]});
+  const text = outcomes.map(outcome => `${outcome.Subjects.join(', ')}: ${plain(outcome.Message)}`).join(' ');
+  notify(text, outcomes.some(outcome => outcome.Failed) ? 'bad' : 'good');
+}

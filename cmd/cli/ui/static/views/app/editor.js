@@ -1,0 +1,105 @@
+// Deploying a stack from Compose files that are edited or pasted in the browser.
+
+import {exact, get, post, request} from '../../api.js';
+import {dialog, field, notify} from '../../dialog.js';
+import {plain} from '../../format.js';
+import {muted, note} from '../../parts.js';
+import {go} from '../../route.js';
+import {planStep} from '../plan.js';
+import {parseVariables} from './dotenv.js';
+import {origin} from './file.js';
+import {recordPath, stackPath} from './model.js';
+
+const profilesVariable = 'COMPOSE_PROFILES';
+const defaultName = 'compose.yaml';
+const variablesHint = 'NAME=VALUE, one a line, as in .env. Those that are set in the Variables tab win.';
+
+/**
+ * Before the cluster kept records, it kept the last file from the web UI, with only the names of its variables.
+ * @param {string} stack
+ * @returns {Promise<(import('./model.js').Source & {Variables?: string[]}) | undefined>}
+ */
+async function deployedSource(stack) {
+  const {TakesSource, Latest} = await get(stackPath(stack));
+  const source = TakesSource && (await get(recordPath(stack))).Source;
+  if (source?.Files) return source;
+  const {Text, Profiles, Deploy, Author, Saved, Variables} = await get(`${stackPath(stack)}/file`);
+  if (!Text) return undefined;
+  return {
+    Files: [{Name: defaultName, Text}],
+    Profiles: Profiles ? [Profiles] : [],
+    Time: Saved,
+    Outdated: Deploy !== Latest,
+    Deploy, Author, Variables,
+  };
+}
+
+/** @param {string} [stack] missing for a new one */
+export function editFile(stack) {
+  dialog(stack ? `Edit the file of ${stack}` : 'Deploy a Compose file', async () => {
+    const source = stack && await deployedSource(stack);
+    const files = source?.Files ?? [{Name: defaultName, Text: ''}];
+    const variables = [...source?.Variables ?? []];
+    if (source?.Profiles?.length) variables.push(`${profilesVariable}=${source.Profiles.join()}`);
+    const fieldName = index => (index ? `text${index}` : 'text');
+    return {
+      body: [
+        !stack && field('Stack', 'stack', {required: true, placeholder: 'shop'}),
+        stack && (source ? origin(source) : note('warn', 'No file is recorded yet. Paste the file of the stack.')),
+        files.map((file, i) => field(plain(file.Name), fieldName(i), {rows: i ? 8 : 16, value: file.Text})),
+        source && muted('Built images, project files and secrets stay as deployed. ',
+          'Make the same change in your repository, or its next deploy takes it back.'),
+        field('Variables', 'variables', {rows: 2, value: variables.join('\n'), hint: variablesHint}),
+        field('Roll back by itself if the deploy fails', 'rollback', {type: 'checkbox', checked: true}),
+      ],
+      verb: 'Show plan',
+      submit: fields => propose({
+        stack: stack ?? fields.stack.value.trim(),
+        files: files.map(({Name}, i) => ({Name, Text: fields[fieldName(i)].value})),
+        variables: parseVariables(fields.variables.value),
+        rollback: fields.rollback.checked,
+        basis: source?.Deploy,
+      }),
+    };
+  });
+}
+
+/**
+ * @typedef {object} Edit
+ * @property {string} stack
+ * @property {{Name: string, Text: string}[]} files
+ * @property {Record<string, string>} variables
+ * @property {boolean} rollback whether a failed deploy is rolled back
+ * @property {string} [basis] the deploy whose files the editor was opened with
+ */
+
+/** @param {Edit} edit */
+async function propose(edit) {
+  const path = stackPath(edit.stack);
+  const Variables = Object.entries(edit.variables).map(pair => pair.join('='));
+  const answer = await request('POST', '/compose', {Stack: edit.stack, Files: edit.files, Variables});
+  const {Project, Notes} = await exact(answer);
+  const warnings = Notes ? plain(Notes).split('\n') : [];
+  const current = edit.basis && await deployedSource(edit.stack);
+  if (current && current.Deploy !== edit.basis) {
+    warnings.unshift(`${current.Author} has deployed ${current.Deploy} meanwhile. This edit may take it back.`);
+  }
+  const Key = crypto.randomUUID(); // a second click after a lost answer finds the same deploy
+  return planStep(post(`${path}/plan`, Project), 'Deploy', async plan => {
+    const options = {Plan: plan.Digest, NoRollback: !edit.rollback, Key, Message: 'file from the web UI'};
+    const {ID} = await post(`${path}/apply`, {...Project, ...options});
+    if (!Project.Source) await saveWithoutRecord(edit, ID);
+    go('deploys', ID);
+  }, {warnings});
+}
+
+/**
+ * For a cluster that keeps no records until its upgrade is finished.
+ * @param {Edit} edit
+ * @param {string} Deploy
+ */
+function saveWithoutRecord({stack, files: [{Text}], variables}, Deploy) {
+  const {[profilesVariable]: Profiles, ...others} = variables;
+  return post(`${stackPath(stack)}/file`, {Text, Deploy, Profiles, Variables: Object.keys(others)})
+    .catch(error => notify(`The deploy has begun, but its file was not kept: ${error.message}`, 'warn'));
+}

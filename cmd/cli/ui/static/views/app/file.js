@@ -1,0 +1,32 @@
+// The Compose files of an app, as they were deployed.
+
+import {h} from '../../dom.js';
+import {plain} from '../../format.js';
+import {card, code, empty, link, load, note, output, time} from '../../parts.js';
+import {withHostnames} from '../tasks.js';
+import {recordPath} from './model.js';
+
+/** @param {string} stack */
+export function fileTab(stack) {
+  return load(recordPath(stack), ({Source: source}) => {
+    if (!source?.Files) return empty('No file is recorded yet. The next ', code('skein deploy'), ' stores it.');
+    const draw = ({Name, Text}) => card(plain(Name), output(plain(Name), numberedLines(Text)));
+    return [origin(source), source.Files.map(draw)];
+  });
+}
+
+/** @param {string} text */
+const numberedLines = text => plain(text).trimEnd().split('\n').map(line => h('span.line', `${line}\n`));
+
+/**
+ * Says who has sent the files, and whether they still describe the stack.
+ * @param {import('./model.js').Source} source
+ */
+export function origin({Deploy, Author, Time, Profiles, Outdated}) {
+  const sent = [
+    'Deployed ', time(Time), ` by ${withHostnames(Author)}, as `, link(Deploy, 'deploys', Deploy), '.',
+    Profiles?.length > 0 && ` Profiles: ${Profiles.join(', ')}.`,
+  ];
+  if (!Outdated) return h('p.muted', sent);
+  return note('warn', sent, ' A later deploy has sent no file, so this one may take its changes back.');
+}

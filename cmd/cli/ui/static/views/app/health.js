@@ -1,0 +1,66 @@
+// The leader's conditions. The web UI judges nothing itself, so it cannot disagree with skein status or the alerts.
+
+import {h} from '../../dom.js';
+import {count, plain, sentence} from '../../format.js';
+import {badge, card, linkTo, muted, output} from '../../parts.js';
+import {shortName} from './model.js';
+
+/** @import {App, Condition} from './model.js' */
+
+/**
+ * An older leader sends only the reasons of each service.
+ * @param {App} app
+ * @returns {Condition[]}
+ */
+function conditionsOf(app) {
+  const ofService = ({Name, State, Reasons = []}) =>
+    Reasons.map(reason => ({State, ...reason, ObjectType: 'service', Object: Name}));
+  return app.Conditions ?? app.Services.flatMap(ofService);
+}
+
+/**
+ * Sets apart the conditions that another one of the list explains.
+ * @param {Condition[]} conditions
+ * @returns {{causes: Condition[], effects: Condition[]}}
+ */
+function separateCauses(conditions) {
+  const subjects = new Set(conditions.filter(c => !c.Cause).map(c => `${c.ObjectType} ${c.Object}`));
+  return {
+    causes: conditions.filter(c => !subjects.has(c.Cause)),
+    effects: conditions.filter(c => subjects.has(c.Cause)),
+  };
+}
+
+/** @param {App} app */
+export const healthCard = app => conditionsCard('Health', conditionsOf(app), app.Stack);
+
+/**
+ * @param {string} title
+ * @param {Condition[]} conditions
+ * @param {string} [stack] whose objects go by their short names
+ */
+export function conditionsCard(title, conditions, stack) {
+  if (!conditions.length) return null;
+  const {causes, effects} = separateCauses(conditions);
+  const draw = ({State, ObjectType, Object: name, Text, Log}) => h('div.condition',
+    h('div.title',
+      linkTo(ObjectType, name, h('b', plain(shortName(stack, name || ObjectType)))),
+      badge(State === 'healthy' ? 'notice' : State)),
+    h('p', sentence(plain(Text))),
+    Log && output('Line of the log', plain(Log)));
+  return card(title,
+    causes.map(draw),
+    effects.length > 0 && h('details', h('summary', count(effects.length, 'consequence')), effects.map(draw)));
+}
+
+/**
+ * One line for a list of apps.
+ * @param {App} app
+ */
+export function firstCause(app) {
+  const [first, ...others] = separateCauses(conditionsOf(app).filter(c => c.State !== 'healthy')).causes;
+  return first && [
+    h('div.brief', plain(`${shortName(app.Stack, first.Object)}: ${first.Text}`)),
+    others.length > 0 && muted(`and ${others.length} more`),
+  ];
+}

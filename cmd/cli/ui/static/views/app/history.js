@@ -1,0 +1,45 @@
+// Every change of an app with its author, and the way back.
+
+import {url} from '../../api.js';
+import {h} from '../../dom.js';
+import {plain, sentence} from '../../format.js';
+import {button, link, load, muted, time} from '../../parts.js';
+import {me} from '../../store.js';
+import {table} from '../../table.js';
+import {rollBack, stateBadge} from '../deploys.js';
+import {withHostnames} from '../tasks.js';
+
+/**
+ * @typedef {object} Revision
+ * @property {number} Revision
+ * @property {string} Source what made the change, such as "deploy" or "service update"
+ * @property {string} [Message]
+ * @property {{Message: string}} [Cause] why it failed
+ */
+
+/** @param {string} stack */
+export function historyTab(stack) {
+  return load(url`/api/skein/deploys?stack=${stack}&variables=true`, changes => {
+    // A change of variables that needed no deploy is no revision.
+    const revisions = changes.filter(change => change.Revision);
+    const mayRollBack = me().mayDeploy(stack) && revisions.length > 1;
+    const isTarget = ({State, Revision}) => State === 'succeeded' && Revision > 0 && Revision < revisions[0].Revision;
+    const tools = mayRollBack && [
+      button('Roll back', () => rollBack({Stack: stack})),
+      muted('You see the plan first. Variables that were set, and rotated secrets, stay.'),
+    ];
+    return table('changes', changes.map(change => ({...change, ID: change.ID || change.Started})), {
+      Revision: r => (r.Revision ? link(r.ID, 'deploys', r.ID) : muted('no deploy')),
+      State: stateBadge,
+      Change: describe,
+      Author: r => withHostnames(r.Author),
+      Started: r => time(r.Started),
+      Actions: mayRollBack && (r => isTarget(r) && button(`Roll back to ${r.Revision}`, () => rollBack(r))),
+    }, {tools, none: 'No change is recorded yet.'});
+  });
+}
+
+/** @param {Revision} revision */
+function describe({Source, Message, Cause}) {
+  return [sentence(plain(Message || Source)), Cause && h('div.muted', plain(Cause.Message))];
+}

@@ -1,0 +1,70 @@
+// The page of one app: its heading, and a tab for each kind of work.
+
+import {plain} from '../../format.js';
+import {badge, button, heading, link, note, optional, tabs, time} from '../../parts.js';
+import {me} from '../../store.js';
+import {withHostnames} from '../tasks.js';
+import {why} from '../why.js';
+import {dataTab} from './data.js';
+import {editFile} from './editor.js';
+import {fileTab} from './file.js';
+import {historyTab} from './history.js';
+import {logsTab} from './logs.js';
+import {stackPath} from './model.js';
+import {overviewTab} from './overview.js';
+import {previewsPath, previewsTab, removePreviewButton} from './previews.js';
+import {removeStack} from './removal.js';
+import {variablesTab} from './variables.js';
+
+/** @import {App, Preview} from './model.js' */
+
+/**
+ * @param {App} app
+ * @param {string} [tab]
+ */
+export function appPage(app, tab) {
+  const mayDeploy = me().mayDeploy(app.Name);
+  const preview = optional(previewsPath).find(p => p.Stack === app.Name);
+  const productionActions = mayDeploy && [
+    button('Remove', () => removeStack(app.Name)),
+    button('Edit file', () => editFile(app.Name), 'primary'),
+  ];
+  return [
+    heading(app.Name, {
+      status: badge(app.State),
+      about: summary(app, preview),
+      actions: [why('stack', app.Name), preview ? removePreviewButton(preview) : productionActions],
+    }),
+    lockNote(app.Name),
+    tabs(['apps', app.Name], tab, {
+      Overview: () => overviewTab(app),
+      Logs: () => logsTab(app),
+      Variables: !preview && (() => variablesTab(app.Name)),
+      File: mayDeploy && (() => fileTab(app.Name)),
+      History: () => historyTab(app.Name),
+      Previews: !preview && (() => previewsTab(app.Name)),
+      Data: !preview && (() => dataTab(app.Name)),
+    }),
+  ];
+}
+
+/**
+ * @param {App} app
+ * @param {Preview} [preview] set if the app is one
+ */
+function summary({Name, Deploy: latest}, preview) {
+  return [
+    preview && ['Preview of ', link(preview.Of, 'apps', preview.Of, 'previews'), ' · '],
+    latest && [
+      link(`Revision ${latest.Revision}`, 'deploys', `${Name}.${latest.Revision}`),
+      ` ${latest.State === 'running' ? 'started' : latest.State} `, time(latest.Started),
+      latest.Author && ` · ${withHostnames(latest.Author)}`,
+    ],
+  ];
+}
+
+/** @param {string} stack */
+function lockNote(stack) {
+  const lock = optional(stackPath(stack)).Lock;
+  return lock && note('warn', `Locked by ${withHostnames(lock.Author)} `, time(lock.Time), `: ${plain(lock.Message)}`);
+}

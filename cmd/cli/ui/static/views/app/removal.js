@@ -1,0 +1,47 @@
+// Removing a stack.
+
+import {get, request, url} from '../../api.js';
+import {dialog, field, notify} from '../../dialog.js';
+import {h} from '../../dom.js';
+import {plain} from '../../format.js';
+import {facts, lines} from '../../parts.js';
+import {go} from '../../route.js';
+import {stackLabel} from '../tasks.js';
+import {stackPath} from './model.js';
+
+/** @param {string} stack */
+export function removeStack(stack) {
+  const filters = JSON.stringify({label: {[`${stackLabel}=${stack}`]: true}});
+  dialog(`Remove ${stack}?`, async () => {
+    const parts = await Promise.all(['Services', 'Secrets', 'Configs', 'Networks'].map(async kind => {
+      const objects = await get(url`/api/${kind.toLowerCase()}?filters=${filters}`);
+      return [kind, lines(objects.map(object => (object.Spec ?? object).Name))];
+    }));
+    return {
+      body: [
+        facts(Object.fromEntries(parts)),
+        h('p', 'These are deleted. Volumes, variables, the file and the history stay.'),
+        field('Name of the stack', 'again', {required: true}),
+      ],
+      verb: 'Remove',
+      danger: true,
+      async submit({again}) {
+        if (again.value.trim() !== stack) throw new Error(`type ${stack} to remove it`);
+        await remove(stack);
+        notify(`Removed ${stack}.`);
+        go('apps');
+      },
+    };
+  });
+}
+
+/**
+ * Throws unless all of the stack is gone.
+ * @param {string} stack
+ */
+async function remove(stack) {
+  const answer = await request('DELETE', stackPath(stack));
+  /** @type {{Left?: {Kind: string, Name: string, Problem: string}[]}} */
+  const {Left} = await answer.json();
+  if (Left?.length) throw new Error(Left.map(o => `${o.Kind} ${o.Name} is left: ${plain(o.Problem)}`).join('\n'));
+}

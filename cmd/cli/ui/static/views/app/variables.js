@@ -1,0 +1,113 @@
+// The variables of an app, for production and for its previews. Values reach the browser only at a click on "Show".
+
+import {get, post} from '../../api.js';
+import {dialog, field, notify} from '../../dialog.js';
+import {h} from '../../dom.js';
+import {plain, sentence} from '../../format.js';
+import {badge, button, code, empty, load, muted, output, time} from '../../parts.js';
+import {go} from '../../route.js';
+import {me} from '../../store.js';
+import {table} from '../../table.js';
+import {withHostnames} from '../tasks.js';
+import {parseVariables} from './dotenv.js';
+import {recordPath, shortName, stackPath} from './model.js';
+
+/**
+ * @import {Variable} from './model.js'
+ *
+ * @typedef {object} Scope one of an app's two sets of variables
+ * @property {string} stack
+ * @property {'production' | 'previews'} name
+ * @property {'Variables' | 'Previews'} list the field of the record that has them
+ * @property {string} effect what a change does
+ */
+
+const scopes = [
+  {name: 'production', list: 'Variables', effect: 'A change is rolled out at once, and taken back if that fails.'},
+  {name: 'previews', list: 'Previews', effect: 'Each preview gets a change with its next deploy.'},
+];
+
+/** @param {string} stack */
+export function variablesTab(stack) {
+  if (!me().mayDeploy(stack)) return empty('Variables need the role ', code(`deploy:${stack}`), '.');
+  const draw = record => scopes.map(scope => scopeCard({...scope, stack}, record[scope.list] ?? []));
+  return load(recordPath(stack), draw);
+}
+
+/**
+ * @param {Scope} scope
+ * @param {Variable[]} variables
+ */
+function scopeCard(scope, variables) {
+  const isFromFolder = variable => variable.Origin === 'folder';
+  return h('section.card', {'aria-label': sentence(scope.name)},
+    h('div.heading',
+      h('div', h('h2', sentence(scope.name)), h('p.muted', scope.effect)),
+      button('Add variables', () => askToAdd(scope))),
+    table(`variables for ${scope.name}`, variables, {
+      Name: v => code(v.Name),
+      'Used by': scope.name === 'production' && (v => usedBy(scope.stack, v)),
+      From: v => (isFromFolder(v) ? muted('the last deploy') : withHostnames(v.Author)),
+      Changed: v => time(v.Changed),
+      Actions: v => [
+        !isFromFolder(v) && button('Unset', () => askToUnset(scope, v.Name)),
+        button('Show', () => showValue(scope, v.Name)),
+        button('Change', () => askToChange(scope, v.Name)),
+      ],
+    }));
+}
+
+/**
+ * @param {string} stack
+ * @param {Variable} variable
+ */
+function usedBy(stack, {UsedBy = [], Pending = []}) {
+  const list = names => names.map(name => shortName(stack, name)).join(', ');
+  return [list(UsedBy), Pending.length > 0 && h('div', badge('needs a deploy', 'warn'), ` ${list(Pending)}`)];
+}
+
+/** @type {(scope: Scope, name: string) => void} */
+const showValue = (scope, name) => dialog(`${name} for ${scope.name}`, async () => {
+  const record = await get(`${recordPath(scope.stack)}?show-credentials=true`);
+  const variable = record[scope.list]?.find(v => v.Name === name);
+  if (!variable) throw new Error(`${name} has been unset meanwhile`);
+  return {body: variable.Value ? output('Value', variable.Value) : empty('The value is empty.')};
+});
+
+/** @type {(scope: Scope) => void} */
+const askToAdd = scope => dialog(`Add variables for ${scope.name}`, () => changeStep(scope, {
+  body: field('Variables', 'variables', {rows: 5, required: true, hint: 'NAME=VALUE, one a line.'}),
+  verb: 'Save',
+  changeOf: ({variables}) => ({Set: parseVariables(variables.value)}),
+}));
+
+/** @type {(scope: Scope, name: string) => void} */
+const askToChange = (scope, name) => dialog(`Change ${name} for ${scope.name}`, () => changeStep(scope, {
+  body: field('New value', 'value', {rows: 3, required: true, hint: 'Exactly as typed, with any line breaks.'}),
+  verb: 'Save',
+  changeOf: ({value}) => ({Set: {[name]: value.value}}),
+}));
+
+/** @type {(scope: Scope, name: string) => void} */
+const askToUnset = (scope, name) => dialog(`Unset ${name} for ${scope.name}?`, () => changeStep(scope, {
+  body: h('p', 'Its value is deleted.'),
+  verb: 'Unset',
+  danger: true,
+  changeOf: () => ({Unset: [name]}),
+}));
+
+/**
+ * The step of a dialog that sends a change, and leads to its verdict.
+ * @param {Scope} scope
+ * @param {{body: object, verb: string, danger?: boolean, changeOf: (fields: object) => object}} step
+ */
+function changeStep(scope, {body, verb, danger, changeOf}) {
+  async function submit(fields) {
+    const change = {...changeOf(fields), Previews: scope.name === 'previews'};
+    const {Deploy, Warnings} = await post(`${stackPath(scope.stack)}/variables`, change);
+    if (Warnings) notify(Warnings.map(text => sentence(plain(text))).join('. '), 'warn');
+    else if (!Deploy) notify('Saved. Nothing that runs has changed.');
+    if (Deploy) go('deploys', Deploy.ID);
+  }
+  return {body: [body, muted(scope.effect)], verb, danger, submit};
+}
