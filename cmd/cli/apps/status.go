@@ -132,7 +132,8 @@ func printReasons(w io.Writer, s health.Service) {
 func warnOfOtherConditions(d daemon.Client, cmd *cobra.Command) error {
 	var conditions []health.Condition
 	err := d.Get(cmd, endpoint.ListConditions.Path, &conditions)
-	if errdefs.IsNotFound(err) || errdefs.IsNotImplemented(err) { // Older managers have no such list.
+	// Older managers have no such list, and they keep the routes that they do not know to admins.
+	if errdefs.IsNotFound(err) || errdefs.IsNotImplemented(err) || errdefs.IsPermissionDenied(err) {
 		return nil
 	}
 	shown := map[string]bool{}
