@@ -17,6 +17,7 @@ import (
 	"skein/runtime"
 	"skein/runtime/atomicfile"
 	"skein/runtime/initproc"
+	"skein/runtime/reason"
 	"skein/runtime/rootfs"
 	"skein/runtime/sandbox"
 	"skein/runtime/zygote"
@@ -532,7 +533,7 @@ func (c *container) start(_ context.Context) (int, error) {
 	close(settled)
 	if err != nil {
 		<-p.done
-		return 0, c.errf(errdefs.ErrInvalidArgument, "start: %v", err)
+		return 0, reason.Of(err).Mark(c.errf(errdefs.ErrInvalidArgument, "start: %v", err))
 	}
 	return p.pid, nil
 }
