@@ -44,6 +44,9 @@ func (s *service) checkStatuses() (found []Finding) {
 		case http.StatusBadGateway:
 			f.Fix = f.Fix.WithNote("A route answers so when the task closes the connection, or speaks no plain HTTP on that port.")
 		}
+		if s.health().Has(health.Refuses) && len(f.Details) == 0 && f.Fix.Note == "" {
+			continue // That condition says the same.
+		}
 		if !s.health().Has(health.Requests, health.Slow, health.Hangs, health.Refuses) {
 			f.Severity = checkup.Advice
 		}

@@ -53,7 +53,7 @@ var plantedFaults = []struct {
 	{"cache_web", "-e CACHE=cache_redis" + django, health.Requests, "maxmemory"},
 	{"variable_web", "--restart-delay 20s health", health.NoTask, "KeyError: 'SECRET_KEY'"},
 	{"localhost_web", "-e DB_HOST=localhost" + django, health.Requests, `"localhost"`},
-	{"loopback_web", django + " gunicorn --bind=127.0.0.1:8000 shop", health.NoTask, "127.0.0.1"},
+	{"loopback_web", django + " gunicorn --bind=127.0.0.1:8000 shop", health.Requests, "127.0.0.1"},
 	{"memory_web", "-e HUNGRY=on --limit-memory 96M" + django, health.Memory, "memory"},
 	{"crlf_web", "--entrypoint /app/entry.sh" + django, health.NoTask, "Windows line endings"},
 }
@@ -101,7 +101,7 @@ func (s *sites) run(line string) string { return skein(s.t, s.lab, 0, strings.Fi
 func (s *sites) create(service, args string) {
 	stack, name, _ := strings.Cut(service, "_")
 	if name == "web" {
-		args = "--route " + stack + ".test:8000 " + args
+		args = "--route " + stack + ".test:8000,https=off " + args
 	}
 	if name != "broker" {
 		args = "--network back " + args
@@ -212,7 +212,7 @@ func (s *sites) missedFaults() (missed []string) {
 }
 
 func TestHealthyAppsGiveNoFinding(t *testing.T) {
-	s := newSites(t, "healthy")
+	s := newSites(t, "well")
 	apps := map[string]string{"shop": django, "chat": django, "feed": django, "api": "-e LOGIN=on" + django, "docs": nginx + "/app/www"}
 	s.create("shop_worker", worker+"data_redis")
 	for name, args := range apps {

@@ -137,6 +137,9 @@ func (w *world) runTasks() {
 	for _, t := range tasks {
 		report := &api.TaskReport{TaskId: t.ID, NodeId: t.NodeID, State: uint32(api.TaskRunning)}
 		switch why, fails := w.failures[t.ServiceID]; {
+		case t.State == api.TaskRunning && why.Code == reason.RouteUnreachable: // Such a task keeps running.
+			report.Err, report.Reason = "it listens on 127.0.0.1 only", why.Encode()
+		case t.State == api.TaskRunning && t.Status.GetErr() != "": // It has opened its port.
 		case t.State == api.TaskRunning && fails:
 			report.State, report.Err, report.Reason = uint32(api.TaskFailed), "it failed", why.Encode()
 		case t.State == api.TaskRunning && w.life > 0 && time.Since(time.Unix(0, t.Started)) >= w.life:

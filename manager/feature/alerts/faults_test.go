@@ -69,7 +69,7 @@ func TestFaults(t *testing.T) {
 		{"Redis is full", health.Requests, "maxmemory", answering(500, "redis.exceptions.ResponseError: OOM command not allowed when used memory > 'maxmemory'")},
 		{"variable missing", health.CrashLoop, "SECRET_KEY", crashing("shop_web", exited, "KeyError: 'SECRET_KEY'\n[ERROR] Worker failed to boot.")},
 		{"database at localhost", health.Requests, "localhost", answering(500, "OperationalError: postgres://app:"+dbPassword+"@localhost: Connection refused")},
-		{"listens on 127.0.0.1", health.CrashLoop, "does not listen", crashing("shop_web", reason.Reason{Code: reason.RouteUnreachable}, "")},
+		{"listens on 127.0.0.1", health.Requests, "127.0.0.1", crashing("shop_web", reason.Reason{Code: reason.RouteUnreachable}, "")},
 		{"workers killed", health.Memory, "memory", behaviour{clients: []clients{{every: 2, status: 200, failRate: 0.3}}, killed: true}},
 		{"CRLF", health.CrashLoop, "CRLF", crashing("shop_web", reason.CommandNotFound.About("/bin/sh\r"), "")},
 		{"dead metric", health.NoMetric, "refused", behaviour{clients: well.clients, metricErr: errors.New("connection refused")}},

@@ -86,10 +86,11 @@ func (j *Judge) Feature() feature.Feature {
 // verdict is a judgement in the making.
 type verdict struct {
 	health.Service
-	svc       *store.Service
-	now       time.Time
-	backups   []time.Time // the last good one of each volume that should have any; zero: none
-	witnesses []string    // ids of a few nodes that have its logs, those with a failed task first
+	svc        *store.Service
+	now        time.Time
+	backups    []time.Time // the last good one of each volume that should have any; zero: none
+	witnesses  []string    // ids of a few nodes that have its logs, those with a failed task first
+	closedPort string      // why a route cannot reach a task that runs
 }
 
 func (v *verdict) add(state health.State, code health.Code, format string, args ...any) {
@@ -148,6 +149,7 @@ func (j *Judge) find(now time.Time) *findings {
 			f.try(func() { v.tasks(tx, unfit) }, health.NoTask, health.CrashLoop, health.Unhealthy, health.Memory, health.JobFailed)
 		})
 		j.sites.judge(v, counted[svc.Id])
+		v.explainClosedPort()
 		lastKill, measured := j.LastKill(svc.Id)
 		v.kills(lastKill, measured)
 		v.lookups(j.FailedLookups(svc.Id), measured, services)

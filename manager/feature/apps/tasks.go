@@ -16,6 +16,7 @@ import (
 	"skein/manager/orchestrator"
 	"skein/manager/store"
 	"skein/manager/store/adjusted"
+	"skein/manager/store/decision"
 	"skein/runtime/reason"
 )
 
@@ -40,6 +41,7 @@ func (v *verdict) tasks(tx store.ReadTx, unfit map[string]*store.Node) {
 		v.crashLoop(tx, slot)
 		v.killed(slot)
 		v.noteWitness(slot)
+		v.noteClosedPort(slot[len(slot)-1])
 		v.onUnfitNode(slot, unfit)
 		v.givenUp(tx, slot[len(slot)-1])
 		switch newest := slot[len(slot)-1]; {
@@ -92,6 +94,25 @@ func (v *verdict) tasks(tx store.ReadTx, unfit map[string]*store.Node) {
 	case obstacle != "":
 		v.add(health.Degraded, health.FewTasks, "%d of %d tasks run: %s", v.Running, v.Wanted, obstacle)
 	}
+}
+
+func (v *verdict) noteClosedPort(t store.TaskRef) {
+	complains := t.State() == api.TaskRunning && !stopped(t) && t.Status().GetErr() != ""
+	if complains && t.Status().Why().Code == reason.RouteUnreachable {
+		v.closedPort = t.Status().Err
+	}
+}
+
+// explainClosedPort gives failed requests their cause. Without any, it is a reason by itself.
+func (v *verdict) explainClosedPort() {
+	if v.closedPort == "" {
+		return
+	}
+	if i := slices.IndexFunc(v.Reasons, func(r health.Reason) bool { return r.Code == health.Requests }); i >= 0 {
+		v.Reasons[i].Text = decision.OneLine(v.Reasons[i].Text+": "+v.closedPort, maxText)
+		return
+	}
+	v.add(health.Degraded, health.FewTasks, "a task cannot get requests: %s", v.closedPort)
 }
 
 func (v *verdict) routed() bool { return len(route.OfSpec(v.svc.Spec)) > 0 }
@@ -149,8 +170,8 @@ func (v *verdict) obstacle(tx store.ReadTx, slot []store.TaskRef) string {
 }
 
 func (v *verdict) cause(tx store.ReadTx, t store.TaskRef) string {
-	if why := t.Status().Why(); why.Code == reason.Exited {
-		return control.Cause(tx, v.svc, t.Task()) // The task's error would only repeat the exit code.
+	if why := t.Status().Why(); why.Code == reason.Exited || why.Code == reason.CommandNotFound && why.Name != "" {
+		return control.Cause(tx, v.svc, t.Task()) // The task's error would only repeat it.
 	}
 	return strings.TrimSuffix(control.Cause(tx, v.svc, t.Task())+": "+t.Status().GetErr(), ": ")
 }
