@@ -78,3 +78,18 @@ func TestAServiceThatEndsIsToldTheRule(t *testing.T) {
 		}
 	})
 }
+
+func TestADataOnlyContainerMayEnd(t *testing.T) {
+	inCluster(t, func(c *cluster) {
+		working := with(`"TaskTemplate":{"ContainerSpec":{"Args":["httpd"]}}`)
+		file := shop(app("data", "busybox:1", mounts("v")), app("web", "busybox:1", mounts("v"), working), app("db", "postgres", mounts("v")))
+		c.deploy(file, project.Succeeded)
+		c.is(file)
+		for name, want := range map[string]bool{"data": true, "web": false, "db": false} {
+			policy := c.service(name).Spec.TaskTemplate.RestartPolicy
+			if mayEnd := policy != nil && policy.Condition == "none"; mayEnd != want {
+				c.Errorf("service %s has the restart policy %+v", name, policy)
+			}
+		}
+	})
+}

@@ -158,6 +158,7 @@ func (p *planner) complete(spec *swarm.ServiceSpec, have *store.Service) (err er
 	if slices.ContainsFunc(p.Services, awaited) {
 		ignoreImageCheck(spec, have)
 	}
+	p.letDataOnlyEnd(spec, have)
 	eachData(spec, func(kind, name string, id *string) {
 		if *id = cmp.Or(*id, p.findData(kind, name).GetId()); *id == "" {
 			err = errkind.NotFound("%s not found: %.100s: create it first", kind, name)
