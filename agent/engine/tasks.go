@@ -38,7 +38,7 @@ func (e *Engine) CreateTask(name string, req container.CreateRequest, img image.
 }
 
 // VolumePath returns the folder of a local volume.
-func (e *Engine) VolumePath(name string) string { return e.volumes.Path(name) }
+func (a API) VolumePath(name string) string { return a.volumes.Path(name) }
 
 // HostPortsFree returns an error that names who has one of the ports in mode host.
 func (e *Engine) HostPortsFree(ports []overlay.HostPort) error { return e.nets.CheckHostMode(ports) }

@@ -20,8 +20,8 @@ import (
 	"skein/agent/engine/keptlogs"
 	"skein/agent/engine/machine"
 	"skein/agent/engine/secretfiles"
-	"skein/agent/engine/seeds"
 	"skein/agent/engine/tasks"
+	"skein/agent/engine/tasks/seeds"
 	"skein/agent/images"
 	"skein/agent/images/share"
 	"skein/agent/proxy"
@@ -176,7 +176,7 @@ func (d *daemon) newTasks(secrets *secretfiles.Store) *tasks.Executor {
 	return tasks.New(tasks.Config{
 		Hostname: d.cfg.Hostname, Engine: d.engine.API(), Images: d.store, Network: d.network.Driver, Secrets: secrets,
 		Data: d.engine.Volumes.Sync, ClusterVolumes: d.csi, Auth: images.TaskAuth(d.cluster.RegistryAuth), Logger: d.log.With("component", "engine"),
-		Seeds: seeds.New(filepath.Join(d.cfg.StateDir, "engine", "seeds")), VolumePath: d.engine.VolumePath,
+		Seeds: seeds.New(filepath.Join(d.cfg.StateDir, "engine", "seeds")), VolumePath: d.engine.API().VolumePath,
 		KeepLog: func(task string) { d.logs.Keep(d.engine.API().TaskLog(task)) },
 	})
 }

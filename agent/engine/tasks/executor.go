@@ -17,7 +17,7 @@ import (
 	"skein/agent/api/dockerapi"
 	"skein/agent/engine/record"
 	"skein/agent/engine/secretfiles"
-	"skein/agent/engine/seeds"
+	"skein/agent/engine/tasks/seeds"
 	"skein/agent/task"
 	"skein/manager/api"
 	"skein/overlay"

@@ -9,7 +9,7 @@ import (
 
 	"github.com/moby/moby/api/types/mount"
 
-	"skein/agent/engine/seeds"
+	"skein/agent/engine/tasks/seeds"
 	"skein/manager/api/project"
 	"skein/manager/api/volume"
 )

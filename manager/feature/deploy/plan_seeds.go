@@ -16,7 +16,7 @@ import (
 )
 
 // This file plans the writable folders that nodes copy the project's files into. Such a folder is data like any other bind, and
-// agent/engine/seeds never replaces what a task has written there.
+// agent/engine/tasks/seeds never replaces what a task has written there.
 
 // seedFolder returns the folder of the container that a secret is copied into, "" if it is mounted.
 func seedFolder(ref *swarm.SecretReference) string {
