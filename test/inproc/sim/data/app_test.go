@@ -46,20 +46,29 @@ func behaviour(image string) string {
 // process is what really became of a task. It is kept after the task and its container are gone.
 type process struct {
 	*container
-	machine  *machine
-	taskID   string
-	image    string
-	secret   string
-	readyAt  time.Time
-	stopAt   time.Time // when it will have obeyed its signal
-	sick     sickness
-	crashed  bool
-	slow     bool // it has a long request open
-	unwanted bool // the leader has ordered it to stop
+	machine     *machine
+	taskID      string
+	image       string
+	secret      string
+	environment []string
+	readyAt     time.Time
+	stopAt      time.Time // when it will have obeyed its signal
+	sick        sickness
+	crashed     bool
+	slow        bool // it has a long request open
+	unwanted    bool // the leader has ordered it to stop
 }
 
 func (p *process) String() string {
 	return fmt.Sprintf("%s.%d (%s, task %.5s on %s)", p.service, p.slot, p.image, p.taskID, p.machine.host)
+}
+
+// crashesAfter returns 0 for a process that keeps running. The value of a variable can make it crash, as its image can.
+func (p *process) crashesAfter() time.Duration {
+	if slices.ContainsFunc(p.environment, func(entry string) bool { return strings.Contains(entry, "="+crashes) }) {
+		return crashAfter[crashes]
+	}
+	return crashAfter[behaviour(p.image)]
 }
 
 func (p *process) serves() bool { return p.running && !p.readyAt.IsZero() && !p.unwanted }
@@ -125,10 +134,11 @@ func (c appController) Prepare(ctx context.Context) error {
 		return err
 	}
 	p := &process{
-		container: &container{service: strings.TrimPrefix(c.spec.Name, "shop_"), slot: c.a.Slot, exit: make(chan struct{})},
-		machine:   c.machine,
-		taskID:    c.a.TaskId,
-		image:     c.spec.TaskTemplate.ContainerSpec.Image,
+		container:   &container{service: strings.TrimPrefix(c.spec.Name, "shop_"), slot: c.a.Slot, exit: make(chan struct{})},
+		machine:     c.machine,
+		taskID:      c.a.TaskId,
+		image:       c.spec.TaskTemplate.ContainerSpec.Image,
+		environment: c.spec.TaskTemplate.ContainerSpec.Env,
 	}
 	c.w.rollouts.inspect(func(tx store.ReadTx) {
 		p.secret = secretOf(tx, &c.spec)
@@ -164,7 +174,7 @@ func (c appController) Ready(ctx context.Context) (string, error) {
 		}
 		p.readyAt = time.Now()
 		c.w.note("%v is ready %s", p, p.secret)
-		if after := crashAfter[behaviour(p.image)]; after > 0 {
+		if after := p.crashesAfter(); after > 0 {
 			time.AfterFunc(after, func() { c.withProcess(c.crash) })
 		}
 	})
@@ -228,7 +238,7 @@ func (r *rollouts) sendTraffic() {
 			}
 		}
 		targets := r.inRotation(tx)
-		if len(targets) == 0 {
+		if len(targets) == 0 || stackService(tx, web) == nil {
 			return
 		}
 		counted := map[uint64]route.Counters{}

@@ -28,6 +28,10 @@ const replays = 3
 
 func (s script) play(t *testing.T, planted defect, counts map[string]int) (broken []string, trace string) {
 	r := newRollouts(s)
+	if s.variant == teamVariant {
+		r.team = newTeam(r)
+		return playWorld(t, s.seed, planted, counts, r, r.team.run)
+	}
 	return playWorld(t, s.seed, planted, counts, r, r.run)
 }
 

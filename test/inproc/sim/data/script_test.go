@@ -16,7 +16,7 @@ type script struct {
 	nodes    int
 	replicas int
 	order    string // start-first, stop-first, or default: start-first by Skein's choice
-	variant  string // of the service web: plain, tight, zones, canary or autoscale
+	variant  string // of the service web: plain, tight, zones, canary or autoscale; or team
 	steps    []step
 }
 

@@ -34,6 +34,7 @@ type rollouts struct {
 	expectations
 	fitnessJudge
 
+	team      *team // nil unless the script is a team's, which has a judge of its own
 	policies  policies
 	processes []*process
 	serial    int // numbers images and secrets
@@ -120,7 +121,11 @@ func (r *rollouts) wait(d time.Duration) {
 		time.Sleep(time.Until(r.nextTick))
 		r.nextTick = time.Now().Add(time.Second)
 		r.endFaults(time.Now())
-		r.judge()
+		if r.team != nil {
+			r.team.judgeAtRest()
+		} else {
+			r.judge()
+		}
 		r.sendTraffic()
 	}
 	time.Sleep(time.Until(end))
