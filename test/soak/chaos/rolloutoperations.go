@@ -26,6 +26,11 @@ var operations = []event{
 	{name: "rollback-twice", about: "two good deploys, then two rollbacks", run: undoing(deployWeb, deployWeb)},
 	{name: "rollback-slow-stop", about: "a rollback while long requests keep tasks from stopping", run: rollBackUnderLongRequests},
 	{name: "scale-to-zero", about: "the worker, which is slow to stop, is scaled to zero and back", run: scaleWorkerToZero},
+	{name: "env-set", about: "a deploy without variables, env set, then stack rollback", run: onTeamApp(deployStaleCheckout, setVariable, rollBackTeamApp)},
+	{name: "env-unset", about: "env set, env unset, then a deploy without variables", run: onTeamApp(setVariable, unsetVariable, deployStaleCheckout)},
+	{name: "stale-checkout", about: "a rotation and a route password, then a deploy that knows neither", run: onTeamApp(rotateTeamSecret, setRoutePassword, deployStaleCheckout)},
+	{name: "preview", about: "a preview with variables of its own is deployed and removed", run: onTeamApp(previewTeamApp)},
+	{name: "stack-rm", about: "env set, stack rm, then a deploy, which must get the variable", run: onTeamApp(setVariable, removeTeamApp, installTeamApp)},
 	{
 		name:         "deploy-unprotected",
 		about:        "a file without the database's backup and standby settings, which must both go on",

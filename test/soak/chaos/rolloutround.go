@@ -74,6 +74,7 @@ func (r *rolloutRound) play(ctx context.Context) (passed bool, err error) {
 	r.require(rules.Settles, err)
 	if err == nil {
 		r.require(rules.KeepsRows, r.findMissingRows(ctx))
+		r.require(rules.OnlyAsked, eventually(ctx, requestTimeout, func() error { return r.checkTeamApp(ctx) }))
 	}
 	if ctx.Err() != nil {
 		return false, ctx.Err()

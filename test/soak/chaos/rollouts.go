@@ -41,6 +41,8 @@ type rolloutRun struct {
 
 	// omitsProtection leaves the backup and standby settings out of the file. Only a round's operation uses it.
 	omitsProtection bool
+	// team is changed only by a round's operation.
+	team teamApp
 }
 
 // rollouts overlaps operations on real stacks with faults, and judges each round from outside.

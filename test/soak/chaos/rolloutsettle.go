@@ -85,6 +85,9 @@ func (r *rolloutRound) steadyServices(ctx context.Context, nodes map[string]*dev
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
+		if name == teamService {
+			continue // checkTeamApp judges it.
+		}
 		steady[name] = rules.Service{Tasks: running, Pinned: name == pinnedService}
 	}
 	return steady, nil

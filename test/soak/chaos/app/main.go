@@ -78,7 +78,7 @@ func webHandler(behavior rules.Behavior) http.Handler {
 		secret, err = os.ReadFile(file)
 		must(err)
 	}
-	answer := rules.Answer{Version: os.Getenv("VERSION"), Secret: string(secret)}
+	answer := rules.Answer{Version: os.Getenv("VERSION"), Secret: string(secret), Variables: os.Getenv("VARIABLES")}
 
 	mux := http.NewServeMux()
 	mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {

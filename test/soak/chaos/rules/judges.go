@@ -18,6 +18,7 @@ const (
 	Evidence     Rule = "rule 4 (success needs evidence)"
 	KeepsSpread  Rule = "rule 5 (spread)"
 	KeepsRows    Rule = "acknowledged rows stay"
+	OnlyAsked    Rule = "settings change only when asked"
 	Settles      Rule = "the cluster settles"
 	Works        Rule = "operations work"
 )

@@ -18,8 +18,9 @@ const (
 
 // Answer is the body with which the app answers a request.
 type Answer struct {
-	Version string
-	Secret  string
+	Version   string
+	Secret    string
+	Variables string
 }
 
 // Request is what one client received.
