@@ -41,6 +41,7 @@ type shop struct {
 }
 
 func TestVerdictsOnAnswers(t *testing.T) {
+	t.Parallel()
 	lab.NeedRoot(t)
 	packages := os.Getenv("SKEIN_APPS_PACKAGES")
 	if packages == "" {

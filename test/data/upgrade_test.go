@@ -53,6 +53,10 @@ func TestUpgrade(t *testing.T) {
 	s.must(err)
 	s.Binary = *former
 	s.do(manager, "sha256:", "import", "-c", "ENV PATH=/bin", image(t, s.programs), "base:1")
+	if *adopt {
+		s.adoptStacks(current)
+		return
+	}
 	s.must(os.WriteFile(filepath.Join(s.dir, "Dockerfile"), []byte("FROM base:1\nVOLUME /own\n"), 0o600))
 	s.must(os.WriteFile(filepath.Join(s.dir, "compose.yaml"), fmt.Appendf(nil, formerStack, t.TempDir()), 0o600))
 	s.do(manager, "", "build", "-q", "-t", "app:built", ".")

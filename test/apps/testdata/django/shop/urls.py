@@ -1,5 +1,6 @@
 import os
 import random
+from pathlib import Path
 
 from django.http import HttpResponse, JsonResponse
 from django.urls import path
@@ -23,4 +24,20 @@ def front_page(request):
     return HttpResponse(os.environ["VERSION"])
 
 
-urlpatterns = [path("", front_page), path("orders", orders), path("health", lambda request: HttpResponse(Order.objects.exists()))]
+def state(request):
+    """Shows what this process was given, and the rows of the database that it reaches."""
+    return JsonResponse({
+        "Version": os.environ["VERSION"],
+        "StripeKey": os.environ.get("STRIPE_KEY"),
+        "Banner": os.environ.get("BANNER"),
+        "MailToken": Path("/run/secrets/mail_token").read_text(),
+        "Orders": [bytes(order.content).decode() for order in Order.objects.order_by("id")],
+    })
+
+
+urlpatterns = [
+    path("", front_page),
+    path("orders", orders),
+    path("state", state),
+    path("health", lambda request: HttpResponse(Order.objects.exists())),
+]
