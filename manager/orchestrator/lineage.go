@@ -68,7 +68,10 @@ func NoteDeploy(tx store.ReadTx, old *store.Service, rec *api.ServiceRecord, aft
 		return
 	}
 	addChange(tx, old, rec, false)
-	if changes := rec.Lineage.Changes; afterFailure && len(changes) > 1 {
+	// A rollback that is superseded has not failed: its version was good. To skip it would lead further back than anybody has asked, and
+	// past later changes of variables.
+	oldHasFailed := afterFailure && stateOf(old) != swarm.UpdateStateRollbackStarted
+	if changes := rec.Lineage.Changes; oldHasFailed && len(changes) > 1 {
 		changes[len(changes)-1].FromGood = false
 	}
 }
