@@ -5,7 +5,12 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
 	"skein/manager/api/project"
+	"skein/manager/images"
+	"skein/manager/store"
 )
 
 // sharedNotice is one sentence that holds for several objects.
@@ -46,4 +51,15 @@ func (p *planner) rankNotices() {
 	for _, n := range p.plan.Notices {
 		p.plan.Warnings = append(p.plan.Warnings, n.Text)
 	}
+}
+
+// withoutOwnOrigin drops the warning on where an image is from if it is named as a deploy names its builds. Nobody expects those from a registry.
+func withoutOwnOrigin(tx store.ReadTx, spec *swarm.ServiceSpec, warnings []string) []string {
+	image, stack := spec.TaskTemplate.ContainerSpec.Image, spec.Labels[api.StackLabel]
+	built := stack + "-" + strings.TrimPrefix(spec.Name, stack+"_")
+	if name, _, _ := strings.Cut(image, ":"); name != built && name != spec.Name {
+		return warnings
+	}
+	_, origin := images.Pin(tx, image)
+	return slices.DeleteFunc(warnings, func(text string) bool { return text == origin })
 }

@@ -14,6 +14,7 @@ import (
 	"skein/manager/feature/data/csi"
 	"skein/manager/placement"
 	"skein/manager/store"
+	"skein/manager/store/previewstate"
 	"skein/manager/volumes"
 )
 
@@ -66,7 +67,8 @@ func (p *planner) planVolumes(context.Context) error {
 			outlook.AddUnused(p.stack, former)
 		}
 		p.plan.Volumes = append(outlook.Planned(), csi.Planned(tx, services)...)
-		if !p.single && tx.Cluster().GetFeatureLevel() >= api.LevelGates {
+		_, isPreview := previewstate.Get(tx, p.stack) // Its data is meant to be thrown away.
+		if !p.single && !isPreview && tx.Cluster().GetFeatureLevel() >= api.LevelGates {
 			p.warn(backups.Annotate(tx, p.stack, p.plan.Volumes)...)
 		}
 	})
