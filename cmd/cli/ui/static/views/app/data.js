@@ -47,7 +47,8 @@ function volumeCard(stack, volume, backups) {
       'Stored on': lines(volume.Copies.map(describeCopy)),
       ...(backups && {
         'Last backup': backups.Last ? [time(backups.Last), ` to ${backups.Target}`] : 'never',
-        'Next backup': [time(backups.Next), ' ', code(backups.Schedule)],
+        'Next backup': time(backups.Next),
+        Schedule: code(backups.Schedule),
         'Restore tested': time(backups.Verified) || 'never',
       }),
       'Standby copy': describeStandby(standby),

@@ -20,8 +20,8 @@ import {withHostnames} from '../tasks.js';
 /** @param {string} stack */
 export function historyTab(stack) {
   return load(url`/api/skein/deploys?stack=${stack}&variables=true`, changes => {
-    // A change of variables that needed no deploy is no revision.
-    const revisions = changes.filter(change => change.Revision);
+    // A rollback steps over changes of variables, so these alone give it nothing to do.
+    const revisions = changes.filter(change => change.Revision && change.Source !== 'env');
     const mayRollBack = me().mayDeploy(stack) && revisions.length > 1;
     const isTarget = ({State, Revision}) => State === 'succeeded' && Revision > 0 && Revision < revisions[0].Revision;
     const tools = mayRollBack && [
