@@ -145,7 +145,7 @@ await walk({
 
   async 'read the health of the app, and silence its alert'() {
     await ann.follow('shop');
-    await ann.see('shop.2', '.condition');
+    await ann.page.locator('.condition', {hasText: 'shop.2'}).waitFor({state: 'attached'}); // folded under its cause
     await ann.press('Silence', ann.row('failed-deploy'));
     await ann.finish('Silence');
     await ann.row('failed-deploy', 'silenced').waitFor();
