@@ -97,6 +97,9 @@ export function teamDay({admin, deployer, reader}) {
       await admin.fill('value', production.salt);
       await admin.finish('Rotate');
       await assertTaskHas('notes', production);
+      // A rollback keeps only a rotation that has rolled out.
+      const updateState = () => skein('service inspect -f {{.UpdateStatus.State}} notes_web');
+      await eventually(async () => assert.equal(await updateState(), 'completed'));
     },
 
     async 'edit the file, and keep what came from the folder'() {
