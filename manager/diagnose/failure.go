@@ -103,7 +103,7 @@ func (s *service) startFailure(t api.Task) Finding {
 
 // missingInterpreter explains a script that is there, and whose first line names a program that is not.
 func missingInterpreter(name string) Finding {
-	if strings.HasSuffix(name, "\r") {
+	if strings.HasSuffix(printable.Line(name), `\r`) { // Managers store what a node reports with its control characters escaped.
 		fix := Fix{}.WithNote(`Save it with LF line endings, and deploy again. "*.sh text eol=lf" in .gitattributes keeps git from converting it.`)
 		return problem("command", fix, "the entrypoint has Windows line endings (CRLF)")
 	}

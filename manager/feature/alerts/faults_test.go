@@ -71,7 +71,7 @@ func TestFaults(t *testing.T) {
 		{"database at localhost", health.Requests, "localhost", answering(500, "OperationalError: postgres://app:"+dbPassword+"@localhost: Connection refused")},
 		{"listens on 127.0.0.1", health.Requests, "127.0.0.1", crashing("shop_web", reason.Reason{Code: reason.RouteUnreachable}, "")},
 		{"workers killed", health.Memory, "memory", behaviour{clients: []clients{{every: 2, status: 200, failRate: 0.3}}, killed: true}},
-		{"CRLF", health.CrashLoop, "CRLF", crashing("shop_web", reason.CommandNotFound.About("/bin/sh\r"), "")},
+		{"CRLF", health.CrashLoop, "CRLF", crashing("shop_web", reason.CommandNotFound.About(`/bin/sh\r`), "")},
 		{"dead metric", health.NoMetric, "refused", behaviour{clients: well.clients, metricErr: errors.New("connection refused")}},
 		{"database crashes", health.CrashLoop, "shop_db", crashing("shop_db", exited, "")},
 	} {
