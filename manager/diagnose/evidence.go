@@ -84,6 +84,9 @@ func (s *service) investigate(known []Finding) (found []Finding, checked []strin
 	<-answered
 	known = slices.Concat(known, s.checkStatuses(), probed)
 	ailing := checkup.HasProblem(known) || s.health().Has(health.NoNetwork) || s.health().Has(ofTasks...)
+	// A test request and the clients fare equally badly. That may be as the app wants it, but it is worth a search for a cause.
+	refused := hasCheck(known, "probe") && hasCheck(known, "status")
+	ailing = ailing || refused
 	causes := firstOfEachCheck(each(inquiries, func(q *inquiry) []Finding {
 		q.ailing, q.stalls, q.log = ailing, stalls && ailing, s.recentLog(q.task)
 		if !ailing {

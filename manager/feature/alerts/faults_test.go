@@ -144,6 +144,16 @@ func TestHealthyAppsGiveNoFinding(t *testing.T) {
 	}
 }
 
+func TestRequestsBeyondALimitDegradeWithoutAnAlert(t *testing.T) {
+	simulate(t, func(w *world) {
+		tooLarge := behaviour{clients: []clients{users, {every: 4, status: 413}}}
+		newShop(w, 1).live(phase{tooLarge, 1, nil}, phase{tooLarge, 4, w.has(health.Refuses)})
+		if sent := w.sentTo("chat"); len(sent) > 0 {
+			w.t.Errorf("sent %+v", sent)
+		}
+	})
+}
+
 func TestALowRateOfErrorsDoesNotFlap(t *testing.T) {
 	for seed := range uint64(10) {
 		simulate(t, func(w *world) {

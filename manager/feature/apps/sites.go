@@ -156,7 +156,9 @@ func (all *sites) judge(v *verdict, total route.Counters) {
 
 	h := historyOf(readings, v.ID, total).since(lastUpdate(v.svc))
 	v.requests(h)
-	v.symptom(s, h.latest(enough, v.now).sum())
+	counted := h.latest(enough, v.now).sum()
+	v.symptom(s, counted)
+	v.limits(counted)
 	if v.now.Sub(began) < newLeaderDoubt && total.Requests < enough && v.routed() {
 		for _, code := range []health.Code{health.Requests, health.Hangs, health.RedirectLoop, health.Refuses} {
 			v.doubt(code)

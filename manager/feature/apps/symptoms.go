@@ -1,6 +1,7 @@
 package apps
 
 import (
+	"fmt"
 	"maps"
 	"net/http"
 	"slices"
@@ -122,6 +123,18 @@ func (s site) refusesEverybody(c route.Counters) bool {
 		return s.confirmed() && (s.sudden || s.frontServed || frontWanted)
 	}
 	return s.sudden // A test request has no login, so its refusal shows nothing.
+}
+
+// limits finds requests that are too large, or too slow in coming, for the app or its route. Scanners and strangers do not cause these
+// statuses, but one client can, so they raise no alert.
+func (v *verdict) limits(c route.Counters) {
+	counts := c.Statuses.Map()
+	for _, status := range []int{http.StatusRequestTimeout, http.StatusRequestEntityTooLarge, http.StatusRequestURITooLong, http.StatusRequestHeaderFieldsTooLarge} {
+		if n := counts[status]; n >= fewest && 5*n >= c.Requests {
+			text := fmt.Sprintf("requests exceed a limit: %d of the last %d got %d %s", n, c.Requests, status, http.StatusText(status))
+			v.addReason(health.Reason{Code: health.Refuses, State: health.Degraded, Text: text})
+		}
+	}
 }
 
 // symptom makes a condition of a site's symptom, if the evidence is there.

@@ -34,8 +34,9 @@ END
 traffic() { curl -s -m 5 -o /dev/null -w '%{http_code} ' -H "Host: $S.test" http://$N1/; }
 `
 
+// keepCalling lasts until the leader has had time for two test requests.
 const keepCalling = `
-end=$(($(date +%s) + 20)); echo; while [ $(date +%s) -lt $end ]; do traffic || :; sleep 0.5; done; sleep 2`
+end=$(($(date +%s) + 50)); echo; while [ $(date +%s) -lt $end ]; do traffic || :; sleep 0.5; done; sleep 2`
 
 var reportedFault = regexp.MustCompile(`(?s)^(\S+)\nfrom: [^\n]*\ncause: ([^\n]*)\nnames: ([^\n]*)\n(.*)`)
 
