@@ -133,8 +133,21 @@ func (t *team) judgeSetting(setting, value string) {
 		delete(t.metCrash, setting)
 	case hasNoVerdict && t.metCrash[setting] && t.findWish(setting, value) >= 0:
 		// A value that was rolled out together with a crashing version may be the cause. It goes back with that, until the next deploy.
+		if setting == secretContent {
+			t.revertedSecret = value
+		}
 	default:
 		t.violate(onlyWhenAsked, "web runs with %s %q, and %q was asked for", setting, value, last.value)
+	}
+}
+
+// allowRevertedSecret is called before a rollback. If a rotation went back and a later deploy rolled it out, that deploy has changed the
+// secret, and its rollback undoes that.
+func (t *team) allowRevertedSecret() {
+	if t.revertedSecret != "" {
+		t.wishes[secretContent] = slices.Insert(t.wishes[secretContent], 0, &wish{value: t.revertedSecret})
+		t.metCrash[secretContent] = true
+		t.counts["rollbacks that may undo a rotation"]++
 	}
 }
 
