@@ -958,6 +958,13 @@ components:
         Check:
           description: such as "out-of-memory"
           type: string
+        Conditions:
+          description: Conditions are the codes of GET /skein/conditions that it explains. Without any, it comes from a test that only this question ran.
+          items:
+            type: string
+          type:
+            - array
+            - "null"
         Details:
           items:
             type: string
