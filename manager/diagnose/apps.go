@@ -16,6 +16,7 @@ import (
 	"skein/manager/api/endpoint"
 	"skein/manager/api/health"
 	"skein/manager/api/printable"
+	"skein/manager/api/project"
 	"skein/manager/api/route"
 )
 
@@ -84,6 +85,12 @@ func (s *service) lastChange() []Finding {
 		changes = append(changes, c.Path) // no values: people pass findings on
 	}
 	fix := Fix{}.WithNote("The values: skein service history %s. If it worked before: skein rollback %s", quote(s.Spec.Name), quote(cmp.Or(s.Spec.Labels[stackLabel], s.Spec.Name)))
+	var deploys []project.Deploy
+	if stack := s.Spec.Labels[stackLabel]; stack != "" && s.get("/skein/deploys?stack="+url.QueryEscape(stack), &deploys) == nil {
+		if change := variableChangeAt(deploys, r.CreatedAt); change != nil {
+			fix = fixVariables(*change)
+		}
+	}
 	return []Finding{advice("last-change", fix, "revision %d of %s changed %s", r.Number, strings.ToLower(printable.Time(r.CreatedAt)), strings.Join(checkup.Few(changes), ", "))}
 }
 

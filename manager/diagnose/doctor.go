@@ -238,7 +238,7 @@ func (e *examination) checkDeploys() (found []Finding) {
 	}
 	for _, d := range list[project.Deploy](e.cluster, "/skein/deploys") {
 		if stacks[d.Stack] && d.State.Done() && d.Cause != nil {
-			f := advice("deploy", Fix{}.WithNote("Correct the file and deploy again. The logs: skein deploy inspect %s", quote(d.ID)), "its last deploy ended as %s: %s", d.State, d.Cause.Message)
+			f := advice("deploy", fixFailedDeploy(d), "its last deploy ended as %s: %s", d.State, d.Cause.Message)
 			found = append(found, about("stack "+d.Stack, f)...)
 		}
 		delete(stacks, d.Stack)

@@ -62,13 +62,13 @@ func (f *files) planned(r *run, source *stack.Source, yes bool) (p project.Proje
 	}
 	options := r.startOptions()
 	removes := slices.ContainsFunc(plan.Changes, removesService)
-	asks := !yes && docker.In().IsTerminal() && (removes || len(misfits(plan)) > 0)
+	asks := !yes && docker.In().IsTerminal() && (removes || len(misfits(plan)) > 0 || needsConsent(plan) != "")
 	if asks {
 		r.printPlan(r.cmd.ErrOrStderr(), plan)
 	} else {
 		r.printPlan(r.log(), plan)
 	}
-	if err := r.checkFits(f.Strict, plan); err != nil {
+	if err := r.checkPlan(f.Strict, plan); err != nil {
 		return p, err
 	}
 	if asks {

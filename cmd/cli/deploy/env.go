@@ -10,6 +10,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/containerd/errdefs"
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
@@ -57,6 +58,9 @@ func (t *envTarget) find() (err error) {
 	}
 	var leader project.Stack
 	err = t.read(http.MethodGet, "/skein/stacks/"+url.PathEscape(t.stack), nil, &leader)
+	if errdefs.IsPermissionDenied(err) {
+		return nil // This refusal names the role read. That of the next request names the role which variables need.
+	}
 	if err == nil && !leader.TakesSource {
 		return api.LevelTooLow("variables need feature level %d", api.LevelRollouts)
 	}
@@ -103,18 +107,18 @@ func envSetCommand(c daemon.Client) *cobra.Command {
 			}
 			values[name] = value
 		}
-		return target.set(values)
+		return target.set(project.VariableChange{Set: values, Explicit: true})
 	}
 	return cmd
 }
 
-func (t *envTarget) set(values map[string]string) error {
-	for name, value := range values {
+func (t *envTarget) set(change project.VariableChange) error {
+	for name, value := range change.Set {
 		if !utf8.ValidString(value) { // JSON would change it.
 			return fmt.Errorf("the value of %s is not UTF-8: convert it, or make it a secret", name)
 		}
 	}
-	return t.change(project.VariableChange{Set: values})
+	return t.change(change)
 }
 
 func envUnsetCommand(c daemon.Client) *cobra.Command {
@@ -157,7 +161,7 @@ func envImportCommand(c daemon.Client) *cobra.Command {
 		if len(values) == 0 {
 			return fmt.Errorf("%s has no variables: want lines of NAME=VALUE", name)
 		}
-		return target.set(values)
+		return target.set(project.VariableChange{Set: values})
 	}
 	return cmd
 }

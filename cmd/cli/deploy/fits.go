@@ -35,7 +35,7 @@ func (r *run) checkFits(strict bool, plan project.Plan) error {
 	return r.doubt(strict, "%s\nChange the reservations, replicas or placement, or add a node.", strings.Join(problems, "\n"))
 }
 
-// checkFitsIfStrict is checkFits for the commands that show no plan.
+// checkFitsIfStrict is checkPlan for the commands that show no plan.
 func (r *run) checkFitsIfStrict(o stack.Options, p project.Project) error {
 	if !o.Strict {
 		return nil
@@ -44,5 +44,5 @@ func (r *run) checkFitsIfStrict(o stack.Options, p project.Project) error {
 	if err != nil {
 		return err
 	}
-	return r.checkFits(true, plan)
+	return r.checkPlan(true, plan)
 }

@@ -51,8 +51,7 @@ func (b *rollback) do(stack string) error {
 	return b.startInTurn(stack, "rollback", func() (any, error) {
 		plan, err := makePlan()
 		if err == nil {
-			b.printPlan(b.log(), plan)
-			fmt.Fprintln(b.log())
+			err = b.review(plan)
 		}
 		return request, err
 	})

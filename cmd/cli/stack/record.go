@@ -158,7 +158,7 @@ func (s *Source) finishReading(stack *Stack) {
 		return
 	}
 	source := s.describe(stack)
-	app := variables.App{Source: source, Services: map[string]*swarm.ServiceSpec{}}
+	app := variables.App{Source: source, Scopes: s.app.Scopes, Services: map[string]*swarm.ServiceSpec{}}
 	for _, spec := range stack.Services {
 		app.Services[spec.Name] = spec
 	}

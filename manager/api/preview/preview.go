@@ -52,6 +52,7 @@ const (
 	Awake    = "awake"
 	Asleep   = "asleep"
 	Removing = "removing"
+	Empty    = "empty" // it has no services, as when its first deploy was refused
 )
 
 // Request makes a preview, or renews one. A zero keeps what it has, or gives a new one the default.

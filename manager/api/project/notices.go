@@ -17,6 +17,8 @@ const (
 type PlanNotice struct {
 	Severity Severity
 	Text     string
+	// NeedsConsent has a client ask before it goes on, if a person is there to answer.
+	NeedsConsent bool `json:",omitempty"`
 }
 
 // rank orders severities. One that a later version has added comes first, since it may be grave.
@@ -29,7 +31,7 @@ func (p Plan) RankedNotices() (ranked []PlanNotice) {
 	ranked = slices.Clone(p.Notices)
 	for _, text := range p.Warnings {
 		if !slices.ContainsFunc(ranked, func(n PlanNotice) bool { return n.Text == text }) {
-			ranked = append(ranked, PlanNotice{Warns, text})
+			ranked = append(ranked, PlanNotice{Severity: Warns, Text: text})
 		}
 	}
 	slices.SortStableFunc(ranked, func(a, b PlanNotice) int { return a.Severity.rank() - b.Severity.rank() })

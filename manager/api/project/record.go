@@ -14,7 +14,18 @@ type Record struct {
 	Previews []Variable
 	// Version grows with each change of the variables that were set for the stack: see Source.Basis.
 	Version uint64
+	// Scopes has the variables that Compose files of the stack have named since they were set.
+	Scopes map[string]Scope `json:",omitempty"`
 }
+
+// Scope limits where a variable goes. It outlasts the line of the file that it comes from, or deleting that line would hand the value to other services.
+type Scope string
+
+// A variable without a Scope is added to the services that run the app's code.
+const (
+	ScopeKeys       Scope = "keys"       // only to references, and to keys of its name
+	ScopeReferences Scope = "references" // only to references such as ${NAME}
+)
 
 // Origins of a Variable.
 const (
@@ -102,6 +113,8 @@ type VariableChange struct {
 	Unset []string          `json:",omitempty"`
 	// Previews changes the variables for the stack's previews, which get them with their next deploy.
 	Previews bool `json:",omitempty"`
+	// Explicit: the user has named each variable, and not imported a file. An unchanged value then counts as set anew.
+	Explicit bool `json:",omitempty"`
 	Options
 }
 

@@ -22,6 +22,8 @@ type App struct {
 	Source           project.Source
 	Services         map[string]*swarm.ServiceSpec
 	Secrets, Configs map[string]*swarm.SecretSpec
+	// Scopes is what other versions of the files have made of the variables.
+	Scopes map[string]project.Scope
 }
 
 // Effect is what one variable does at one place.
@@ -62,7 +64,7 @@ func (a App) Apply(set map[string]string, names []string) (effects []Effect) {
 	referenced := a.referenced()
 	for _, use := range a.Source.Uses {
 		_, keyIsSet := set[use.Key]
-		overridden := use.Kind == project.UseEnv && keyIsSet && !referenced[use.Key]
+		overridden := use.Kind == project.UseEnv && keyIsSet && !referenced[use.Key] && !a.keepsOwnValue(use)
 		feeding := slices.DeleteFunc(NamesIn(use), func(name string) bool { return !slices.Contains(names, name) })
 		if overridden || len(feeding) == 0 || !a.has(use) {
 			continue
@@ -92,6 +94,36 @@ func (a App) referenced() map[string]bool {
 		}
 	}
 	return referenced
+}
+
+// ScopesOf returns the scopes of the variables that are set: the narrower of the earlier one and that which the files give.
+// The keys of an env_file give none, so that "skein env import" can take its place.
+func (a App) ScopesOf(set map[string]string) map[string]project.Scope {
+	all := map[string]project.Scope{}
+	for _, use := range a.Source.Uses {
+		if use.Kind == project.UseEnv {
+			all[use.Key] = project.ScopeKeys
+		}
+	}
+	maps.Copy(all, a.Scopes)
+	for name := range a.referenced() {
+		all[name] = project.ScopeReferences
+	}
+	maps.DeleteFunc(all, func(name string, _ project.Scope) bool {
+		_, isSet := set[name]
+		return !isSet
+	})
+	return all
+}
+
+// keepsOwnValue reports whether a key of the files is outside the scope of the variable that has its name.
+func (a App) keepsOwnValue(use project.Use) bool {
+	if a.Scopes[use.Key] != project.ScopeReferences {
+		return false
+	}
+	// In a revision from before the first reference, the key may hold an earlier value of the variable. No rollback may bring that back.
+	asWritten, _ := patternOf(use).match(Read(a.Services[use.Object], use), nil, anyPart)
+	return asWritten != nil
 }
 
 // has reports whether the object of a use is deployed. A profile may have left it out.
@@ -166,8 +198,9 @@ func (a App) ApplyByName(values map[string]string, names []string) (effects []Ef
 			inFile := use.Kind == project.UseEnv
 			use.Kind, use.Object, use.Key = cmp.Or(use.Kind, project.UseEnv), service, name
 			have := Read(spec, use)
-			takesNewKey := slices.Contains(a.Source.ReadsDotEnv, service) || ownCode[service] && !known[name]
-			if inFile && referenced[name] || !inFile && have == nil && use.File == "" && !takesNewKey {
+			takesNewKey := slices.Contains(a.Source.ReadsDotEnv, service) || ownCode[service] && !known[name] && a.Scopes[name] == ""
+			leftToFile := inFile && (referenced[name] || a.keepsOwnValue(use))
+			if leftToFile || !inFile && have == nil && use.File == "" && !takesNewKey {
 				continue
 			}
 			var want []string

@@ -22,26 +22,32 @@ func (r revision) allSpecs() (specs []*swarm.ServiceSpec) {
 	return specs
 }
 
-// formerRoutes returns the routes that the running deploy has found, or the last one if that has failed.
+// formerRoutes returns the routes that the running deploy has found, or the last one if that has failed, or the stack's removal.
 func formerRoutes(tx store.ReadTx, stack string) protection.Routes {
 	return control.RoutesInTransit.Get(tx, stack).Value.Found
 }
 
-// beginTransit notes the routes of the stack. An older leader would never remove the note.
 func (r *record) beginTransit(tx store.WriteTx, current revision) {
-	former := formerRoutes(tx, r.Stack)
+	noteRoutes(tx, r.Stack, current, r.Source == project.FromDocker)
+}
+
+// noteRoutes stores the routes of a stack for formerRoutes. An older leader would never remove the note.
+func noteRoutes(tx store.WriteTx, stack string, current revision, sending bool) {
+	former := formerRoutes(tx, stack)
 	found := protection.RoutesOf(current.allSpecs()...).With(former)
 	if (found.Gated() || former != nil) && tx.Cluster().GetFeatureLevel() >= api.LevelRollouts {
-		tx.Add(control.RoutesInTransit.Put(r.Stack, control.Transit{Found: found, Sending: r.Source == project.FromDocker}))
+		tx.Add(control.RoutesInTransit.Put(stack, control.Transit{Found: found, Sending: sending}))
 	}
 }
 
 // settleTransit is called when nothing more is sent, and at the verdict. A failed deploy leaves its note to the next one.
 func (r *record) settleTransit(tx store.WriteTx) {
 	found := formerRoutes(tx, r.Stack)
+	hadServices := slices.ContainsFunc(r.Steps, func(st *step) bool { return st.Action != project.Create && st.Action != project.Run })
 	switch {
 	case found == nil:
-	case r.State == project.Succeeded || r.State == project.RolledBack:
+	// The rollback of the first deploy after a removal leaves no service that could hold the routes.
+	case r.State == project.Succeeded || r.State == project.RolledBack && hadServices:
 		tx.Add(control.RoutesInTransit.Delete(r.Stack))
 	default:
 		tx.Add(control.RoutesInTransit.Put(r.Stack, control.Transit{Found: found}))

@@ -15,6 +15,7 @@ import (
 	"skein/manager/feature"
 	"skein/manager/store"
 	"skein/manager/store/appvars"
+	"skein/manager/store/versions"
 	"skein/runtime/errkind"
 )
 
@@ -97,6 +98,7 @@ func forgetStack(tx store.WriteTx, d store.Document[stack]) {
 	}
 	tx.Add(stacks.Expect(d.Name, d.Version), stacks.Delete(d.Name), fallbacks.Delete(d.Name), exposed.Delete(d.Name))
 	tx.Add(control.RoutesInTransit.Delete(d.Name))
+	versions.ForgetStack(tx, d.Name)
 }
 
 // Forget deletes the history and the variables of a stack. A deploy in progress ends where it is.

@@ -129,7 +129,7 @@ func (p *planner) run(ctx context.Context) error {
 		p.planVariables, p.planPreview, p.planMaskingHooks, p.planNetworks, p.planData, p.pinChangedData,
 		p.planBinds, p.planServices, p.keepWhatFilesSaid, p.planFiles, p.checkPreviewCredentials,
 		p.warnOfMissingMembers, p.planTasks, p.warnOfSharedNodes, p.warnOfNameClashes, p.planVolumes,
-		p.warnOfSockets, p.describeExposure,
+		p.warnOfSockets, p.warnOfOpenRoutes, p.describeExposure,
 	}
 	for _, part := range parts {
 		if err := part(ctx); err != nil {

@@ -115,7 +115,7 @@ type removalStep struct {
 // steps begins with one for all services. Each other object has its own, so that one which others use keeps no other from going.
 func (r Removal) steps(tx store.ReadTx) []removalStep {
 	unchanged := ExpectNone(tx, r.Stack)
-	steps := []removalStep{{changes: append(r.endDeploy(tx), unchanged)}}
+	steps := []removalStep{{changes: slices.Concat(r.endDeploy(tx), r.keepGates(tx), []*api.Change{unchanged})}}
 	for _, o := range r.Objects(tx) {
 		if o.Kind != kindService {
 			steps = append(steps, removalStep{changes: []*api.Change{unchanged}})
@@ -139,6 +139,18 @@ func (r Removal) endDeploy(tx store.ReadTx) []*api.Change {
 	if undecodable != nil {
 		return nil // Such a deploy takes no further step either.
 	}
+	return writes.changes
+}
+
+// keepGates leaves the passwords and allowlists of routes to the next deploy, which will serve the same data again.
+func (r Removal) keepGates(tx store.ReadTx) []*api.Change {
+	writes := &collector{ReadTx: tx}
+	// A document that does not decode must not keep a stack from being removed.
+	_ = store.Try(func() {
+		if current := capture(tx, r.Stack); r.Stack != "" && len(current.Services) > 0 {
+			noteRoutes(writes, r.Stack, current, false)
+		}
+	})
 	return writes.changes
 }
 

@@ -51,6 +51,12 @@ func sourceInForce(tx store.ReadTx, stack string) project.Source {
 	return withChanges(sourceAt(tx, stack, afterAllRevisions), appvars.Stacks.Get(tx, stack).Value.Own)
 }
 
+// scopesOf returns the scopes that the files in force and earlier ones give to the variables of a stack.
+func scopesOf(tx store.ReadTx, stack string) map[string]project.Scope {
+	app := variables.App{Source: sourceAt(tx, stack, afterAllRevisions), Scopes: appvars.Stacks.Get(tx, stack).Value.Own.Scopes}
+	return app.ScopesOf(appvars.InForce(tx, stack).Values())
+}
+
 // withChanges updates the values of a source with what was set and unset after its deploy.
 func withChanges(source project.Source, set appvars.Set) project.Source {
 	values := map[string]string{}
@@ -126,6 +132,7 @@ func withLaterVariables(tx store.ReadTx, e entry) (revision, []variables.Effect)
 		delete(earlier.Variables, name)
 	}
 	app := appOf(tx, e.content, withChanges(source, earlier))
+	app.Scopes = scopesOf(tx, e.Stack)
 	effects := app.Apply(set.Values(), later)
 	content := e.content
 	content.Services = maps.Clone(content.Services)
@@ -147,6 +154,11 @@ func (p *planner) storeSource(tx store.WriteTx, rec *record) error {
 	}
 	doc := appvars.Stacks.Get(tx, p.stack)
 	tx.Add(appvars.Stacks.Expect(p.stack, doc.Version))
+	// The files in force are about to be replaced, and what they say of the variables must outlast them.
+	if scopes := scopesOf(tx, p.stack); p.change == nil && !maps.Equal(scopes, doc.Value.Own.Scopes) {
+		doc.Value.Own.Scopes = scopes
+		tx.Add(appvars.Stacks.Put(p.stack, doc.Value))
+	}
 	switch {
 	case p.change != nil:
 		stored := doc.Value

@@ -109,7 +109,7 @@ func (c *variableChange) describe() string {
 
 // applyTo returns a set as it is after the change.
 func (c *variableChange) applyTo(before appvars.Set, revision uint64) appvars.Set {
-	after := appvars.Set{Version: before.Version + 1, Variables: map[string]appvars.Variable{}}
+	after := appvars.Set{Version: before.Version + 1, Variables: map[string]appvars.Variable{}, Scopes: maps.Clone(before.Scopes)}
 	maps.Copy(after.Variables, before.Variables)
 	for _, name := range c.names() {
 		v := appvars.Variable{Author: c.author.String(), Changed: time.Now().UTC(), Confined: c.Checked != "", Revision: revision}
@@ -117,6 +117,11 @@ func (c *variableChange) applyTo(before appvars.Set, revision uint64) appvars.Se
 			v.Value = &value
 		}
 		after.Variables[name] = v
+		was := before.Variables[name].Value
+		unchanged := was != nil && v.Value != nil && *was == *v.Value
+		if c.Explicit || !unchanged {
+			delete(after.Scopes, name)
+		}
 	}
 	// The notes of what was unset make room, the oldest first.
 	unset := slices.DeleteFunc(keys(after.Variables), func(name string) bool { return after.Variables[name].Value != nil })
@@ -213,6 +218,7 @@ func (c *variableChange) rollout(tx store.ReadTx, own appvars.Set) (*request, er
 	values := appvars.Inherited(tx, c.stack).Values()
 	maps.Copy(values, own.Values())
 	app := appOf(tx, current, sourceInForce(tx, c.stack))
+	app.Scopes = own.Scopes
 	effects := app.Apply(values, c.names())
 	changes, err := c.explain(effects, current, sourceAt(tx, c.stack, afterAllRevisions))
 	if err != nil {

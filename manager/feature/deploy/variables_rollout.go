@@ -48,8 +48,8 @@ func (c *variableChange) request(tx store.ReadTx, app variables.App, effects []v
 	req.Secrets = changed(project.UseSecret, app.Secrets)
 	req.Configs = changed(project.UseConfig, app.Configs)
 	for _, e := range effects {
-		// To change a variable back is consent. To import an unchanged .env after "secret update" is not.
-		if e.Kind == project.UseSecret && c.Set[e.Variable] != app.Source.Values[e.Variable] {
+		// To name a variable, or to change it back, is consent. To import an unchanged .env after "secret update" is not.
+		if e.Kind == project.UseSecret && (c.Explicit || c.Set[e.Variable] != app.Source.Values[e.Variable]) && e.Changed {
 			req.RestoreSecrets = append(req.RestoreSecrets, e.Object)
 		}
 	}
@@ -82,6 +82,7 @@ func (p *planner) planVariables(context.Context) (err error) {
 				err = errChanged(p.stack)
 			}
 		case p.earlier != nil:
+			p.warnOfLastChange(tx)
 			p.explainRollback()
 			if p.returnsTo.variablesVersion != set.Version {
 				err = errVariablesChanged(p.stack)
@@ -125,6 +126,7 @@ func (p *planner) noteOverridden(names []string) {
 func (p *planner) imposeVariables(tx store.ReadTx, set appvars.Set) {
 	p.Services, p.Secrets, p.Configs = clone(p.Services), clone(p.Secrets), clone(p.Configs)
 	app := emptyApp(sourceInForce(tx, p.stack))
+	app.Scopes = scopesOf(tx, p.stack)
 	for i, s := range p.Services {
 		app.Services[s.Spec.Name] = &p.Services[i].Spec
 	}
@@ -143,6 +145,18 @@ func (p *planner) imposeVariables(tx store.ReadTx, set appvars.Set) {
 		}
 	}
 	p.noteOverridden(overridden)
+}
+
+// warnOfLastChange is for whoever expects a rollback to undo "skein env", and would get older code instead.
+func (p *planner) warnOfLastChange(tx store.ReadTx) {
+	past := history(tx, p.stack)
+	i := slices.IndexFunc(past, func(rec *record) bool { return rec.State != project.RolledBack })
+	if i < 0 || past[i].Source != project.FromEnv || past[i].Revision <= p.returnsTo.Revision {
+		return
+	}
+	p.askConsent(`the last deploy changed variables (%[1]s), and a rollback does not undo that: it returns to the code of revision %[2]d. `+
+		`See the earlier values with "skein stack diff --show-credentials %[3]s %[4]d", and set them with "skein env set --stack %[3]s NAME=VALUE"`,
+		past[i].Message, p.returnsTo.Revision, p.stack, past[i].Revision)
 }
 
 func (p *planner) explainRollback() {
@@ -212,7 +226,7 @@ func (p *pass) returnVariables() {
 	if stored.UndoOf != p.ID {
 		return
 	}
-	stored.Own = appvars.Set{Version: stored.Own.Version + 1, Variables: stored.Undo.Variables}
+	stored.Own = appvars.Set{Version: stored.Own.Version + 1, Variables: stored.Undo.Variables, Scopes: stored.Undo.Scopes}
 	stored.Undo, stored.UndoOf = appvars.Set{}, ""
 	p.tx.Add(appvars.Stacks.Expect(p.Stack, doc.Version), appvars.Stacks.Put(p.Stack, stored))
 	p.log("Returning the variables to their earlier values")
@@ -225,7 +239,9 @@ func (p *pass) warnOfLostVariables(target revision) {
 		return
 	}
 	var lost []string
-	for _, e := range appOf(p.tx, target, sourceInForce(p.tx, p.Stack)).Apply(values, keys(values)) {
+	app := appOf(p.tx, target, sourceInForce(p.tx, p.Stack))
+	app.Scopes = scopesOf(p.tx, p.Stack)
+	for _, e := range app.Apply(values, keys(values)) {
 		if e.Changed {
 			lost = withName(lost, e.Variable)
 		}
@@ -239,11 +255,16 @@ func (p *pass) warnOfLostVariables(target revision) {
 func (p *planner) withoutRetired(kind string, want swarm.SecretSpec) swarm.SecretSpec {
 	have := p.findData(kind, want.Name)
 	consent := slices.ContainsFunc(p.RestoreSecrets, func(name string) bool { return p.namesSecret(name, want) })
-	if kind != store.KindSecret || consent || p.before.Data[have.GetId()].Name == "" {
+	if kind != store.KindSecret || consent {
 		return want
 	}
 	p.view(func(tx store.ReadTx) {
-		if versions.Retired(tx, have, want.Data) {
+		// The newer content went with the secret, so there is none to keep, and a refusal would leave the app down.
+		if have == nil && versions.RetiredBeforeRemoval(tx, p.stack, want.Name, want.Data) {
+			p.askConsent("secret %s gets a content back that was replaced before the secret was removed: "+
+				"give the project the newer one, or confirm this one with --restore-secret %[1]s", want.Name)
+		}
+		if p.before.Data[have.GetId()].Name != "" && versions.Retired(tx, have, want.Data) {
 			want.Data = nil
 			p.warn(fmt.Sprintf("secret %s keeps its content: this project has one that was replaced since. To bring that back, deploy with --restore-secret %[1]s", want.Name))
 		}

@@ -19,6 +19,7 @@ func (s *server) getRecord(_ context.Context, r feature.Request) (project.Record
 		set := appvars.InForce(tx, r.Ref)
 		source := withoutUnset(sourceAt(tx, r.Ref, afterAllRevisions), set)
 		out.Version = set.Version
+		out.Scopes = scopesOf(tx, r.Ref)
 		out.Variables = slices.Concat(variablesInForce(tx, r, source), folderVariables(source, capture(tx, r.Ref), set))
 		out.Previews = listVariables(appvars.Stacks.Get(tx, r.Ref).Value.Previews, r)
 		out.Source = &source
@@ -71,7 +72,9 @@ func listVariables(set appvars.Set, r feature.Request) []project.Variable {
 // variablesInForce lists those that were set. It finds out where they are missing by applying them to a copy of what runs.
 func variablesInForce(tx store.ReadTx, r feature.Request, source project.Source) []project.Variable {
 	set, own := appvars.InForce(tx, r.Ref), appvars.Stacks.Get(tx, r.Ref).Value.Own
-	effects := appOf(tx, capture(tx, r.Ref), withChanges(source, own)).Apply(set.Values(), keys(set.Values()))
+	app := appOf(tx, capture(tx, r.Ref), withChanges(source, own))
+	app.Scopes = own.Scopes
+	effects := app.Apply(set.Values(), keys(set.Values()))
 	list := listVariables(set, r)
 	for i := range list {
 		v := &list[i]

@@ -245,3 +245,67 @@ func TestFilesOfOlderPages(t *testing.T) {
 		}
 	})
 }
+
+func TestAVariableKeepsItsScope(t *testing.T) {
+	inCluster(t, func(c *cluster) {
+		withoutReference := func(image string) project.Project {
+			p := c.fromFiles(image, "old")
+			p.Source.Uses = p.Source.Uses[:3]
+			return p
+		}
+		c.deploy(withoutReference("a"), project.Succeeded)
+		c.deploy(c.fromFiles("b", "old"), project.Succeeded)
+		change := settingOf("API", "x")
+		c.changeVariables(change)
+		c.play("rollback")
+		c.webHas("a x1 [URL=pg://old@db] old")
+		c.deploy(withoutReference("c"), project.Succeeded)
+		c.changeVariables(change)
+		c.webHas("c x1 [URL=pg://old@db] old")
+		if got := c.appRecord(); got.Scopes["API"] != project.ScopeReferences || got.Variables[0].Pending != nil {
+			c.Errorf("the record has %+v", got)
+		}
+		change.Explicit = true
+		c.changeVariables(change)
+		c.webHas("c x1 [API=x URL=pg://old@db] old")
+	})
+}
+
+func (c *cluster) wantQuestion(plan project.Plan, want bool) {
+	c.Helper()
+	if slices.ContainsFunc(plan.Notices, func(n project.PlanNotice) bool { return n.NeedsConsent }) != want {
+		c.Errorf("want a question: %t, got %v", want, plan.Notices)
+	}
+}
+
+func TestConsentAroundAVariable(t *testing.T) {
+	inCluster(t, func(c *cluster) {
+		c.deploy(c.fromFiles("a", "old"), project.Succeeded)
+		c.deploy(c.fromFiles("b", "old"), project.Succeeded)
+		c.wantQuestion(ask[project.Plan](c, post+"rollback", "shop?plan=1", project.Rollback{}), false)
+		change := settingOf("PASS", "new")
+		change.Explicit = true
+		c.changeVariables(change)
+		c.wantQuestion(ask[project.Plan](c, post+"rollback", "shop?plan=1", project.Rollback{}), true)
+		c.play("rotate")
+		c.changeVariables(change)
+		c.webHas("b x1 [URL=pg://new@db] new")
+	})
+}
+
+func TestConsentAfterRemoval(t *testing.T) {
+	inCluster(t, func(c *cluster) {
+		file := func(content string) project.Project { return withSecret(shop(app("web", "a", usesKey)), content) }
+		c.deploy(file("leaked"), project.Succeeded)
+		c.play("rotate")
+		c.removeShop(2, 0)
+		c.wantQuestion(c.plan(file("leaked")), true)
+		c.wantQuestion(c.plan(file("rotated")), false)
+		agreed := file("leaked")
+		agreed.RestoreSecrets = []string{"key"}
+		c.wantQuestion(c.plan(agreed), false)
+		c.deploy(file("rotated"), project.Succeeded)
+		c.deploy(file("leaked"), project.Succeeded)
+		c.webHas("a x1 [] rotated")
+	})
+}

@@ -77,6 +77,9 @@ func (s Previews) list(context.Context, feature.Request) ([]preview.Preview, err
 		services := servicesByStack(tx)
 		for _, stack := range records.Names(tx, "") {
 			p, _ := previewstate.Get(tx, stack)
+			if p.State == preview.Awake && len(services[stack]) == 0 {
+				p.State = preview.Empty
+			}
 			for _, svc := range services[stack] {
 				if p.State == preview.Awake && adjusted.Asleep(tx, svc) {
 					p.State = preview.Asleep

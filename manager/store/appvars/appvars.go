@@ -33,6 +33,8 @@ type Entry struct {
 type Set struct {
 	Version   uint64              `json:",omitempty"`
 	Variables map[string]Variable `json:",omitempty"`
+	// Scopes is what earlier files of the stack have made of its variables, also of inherited ones. Only Own and Undo have it.
+	Scopes map[string]project.Scope `json:",omitempty"`
 }
 
 // Variable is the last change of one variable.

@@ -23,7 +23,7 @@ func Retired(tx store.ReadTx, d *store.Dependency, content []byte) bool {
 			return v.Number < h.newestByHand()
 		}
 	}
-	return slices.Contains(h.Retired, contentDigest(d.Id, content))
+	return slices.Contains(h.Retired, contentDigest(d.Id, content)) || RetiredBeforeRemoval(tx, stackOf(d), d.Name, content)
 }
 
 func (h *history) newestByHand() uint64 {

@@ -152,6 +152,7 @@ func Forget(tx store.WriteTx, d *store.Dependency) {
 		return
 	}
 	tx.Add(histories.Expect(d.Id, histories.Get(tx, d.Id).Version))
+	rememberRetired(tx, d)
 	tx.Add(histories.Delete(d.Id))
 	for _, name := range contents.Names(tx, d.Id+"/") {
 		tx.Add(contents.Delete(name))

@@ -1,0 +1,57 @@
+package deploy
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"skein/manager/api/project"
+	"skein/manager/api/protection"
+	"skein/manager/store"
+	"skein/manager/store/previewstate"
+)
+
+// warnOfOpenRoutes names the routes that may show protected pages to everybody, where no rule can carry the protection over.
+func (p *planner) warnOfOpenRoutes(context.Context) error {
+	after := protection.RoutesOf(p.target.allSpecs()...)
+	p.view(func(tx store.ReadTx) {
+		p.warnOfOpenSuccessors(protection.RoutesOf(p.before.allSpecs()...).With(formerRoutes(tx, p.stack)), after)
+		if preview, ok := previewstate.Get(tx, p.stack); ok {
+			p.warnOfOpenPreview(preview.Of, protection.RoutesOf(capture(tx, preview.Of).allSpecs()...), after)
+		}
+	})
+	return nil
+}
+
+// warnOfOpenSuccessors is for a service that is renamed together with its host. It may as well be another site.
+func (p *planner) warnOfOpenSuccessors(before, after protection.Routes) {
+	for _, was := range before {
+		hasSuccessor := slices.ContainsFunc(after, func(r *protection.Route) bool {
+			return was.Overlaps(r.Address) || r.Gated() && r.Path == was.Path && len(before.At(r.Address)) == 0
+		})
+		if !was.Gated() || hasSuccessor {
+			continue
+		}
+		for _, open := range after.Unguarded() {
+			if len(before.At(open.Address)) == 0 {
+				p.notice(project.Exposes, `the new route %s is open to everybody, and the protected route %s goes away: if it is the same site, give it "password" or "allow"`, open, was)
+			}
+		}
+	}
+}
+
+// warnOfOpenPreview does not copy production's password, since whoever deploys previews could read its hash.
+func (p *planner) warnOfOpenPreview(of string, production, preview protection.Routes) {
+	for _, original := range production {
+		service := p.stack + strings.TrimPrefix(original.Service, of)
+		hasOwnGate := slices.ContainsFunc(preview, func(r *protection.Route) bool { return r.Service == service && r.Path == original.Path && r.Gated() })
+		if !original.Gated() || hasOwnGate {
+			continue
+		}
+		for _, open := range preview.Unguarded() {
+			if open.Service == service && open.Overlaps(protection.Address{Host: open.Host, Path: original.Path}) {
+				p.notice(project.Exposes, `route %s is open to everybody, although production protects that service: add "password" or "allow" to the file`, open)
+			}
+		}
+	}
+}
