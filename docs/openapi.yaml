@@ -2894,6 +2894,9 @@ components:
     project.PlanNotice:
       description: PlanNotice is something that a person should read before a plan is applied.
       properties:
+        NeedsConsent:
+          description: NeedsConsent has a client ask before it goes on, if a person is there to answer.
+          type: boolean
         Severity:
           type: string
         Text:
@@ -3024,6 +3027,13 @@ components:
             $ref: '#/components/schemas/project.Variable'
           type:
             - array
+            - "null"
+        Scopes:
+          additionalProperties:
+            type: string
+          description: Scopes has the variables that Compose files of the stack have named since they were set.
+          type:
+            - object
             - "null"
         Source:
           $ref: '#/components/schemas/project.Source'
@@ -3328,6 +3338,9 @@ components:
         Checked:
           description: Checked is the Digest of the Stored specs against which a user's rights were checked. Clients leave it out.
           type: string
+        Explicit:
+          description: 'Explicit: the user has named each variable, and not imported a file. An unchanged value then counts as set anew.'
+          type: boolean
         Force:
           description: 'Force replaces healthy members of a set although others are missing: see package memberset.'
           type: boolean
