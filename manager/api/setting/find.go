@@ -104,14 +104,6 @@ func Items(labels map[string]string, group string) []string {
 	return slices.Sorted(maps.Keys(items))
 }
 
-// OwnerOf returns the owner of a service's label. Labels that are no settings belong to the revision.
-func OwnerOf(label string) Owner {
-	if m, ok := Find(Service, label); ok {
-		return m.Owner
-	}
-	return Revision
-}
-
 // Normalize rewrites aliases and values in the form that nodes of every release read. It leaves wrong labels as they are, for Check.
 //
 // An alias replaces the label that it stands for. Stored labels have no aliases, so the alias is the one that a client has just added.

@@ -108,24 +108,23 @@ func TestRefusalsNameTheLabelAndTheFix(t *testing.T) {
 	}
 }
 
-func TestOwnersAndGrants(t *testing.T) {
+func TestGrants(t *testing.T) {
 	for _, c := range []struct {
 		label string
-		owner Owner
 		grant bool
 	}{
-		{"team", Revision, false},
-		{"skein.routes.1.password", Operator, false},
-		{"skein.routes.misspelled", Revision, false},
-		{"skein.backup.db.to", Data, true},
-		{"skein.backup.db.enabled", Data, false},
-		{"skein.backup.db.newer", Revision, true},
-		{"skein.priority", Revision, true},
-		{"skein.run", Revision, true},
-		{"skein.newer", Revision, true},
+		{"team", false},
+		{"skein.routes.1.password", false},
+		{"skein.routes.misspelled", false},
+		{"skein.backup.db.to", true},
+		{"skein.backup.db.enabled", false},
+		{"skein.backup.db.newer", true},
+		{"skein.priority", true},
+		{"skein.run", true},
+		{"skein.newer", true},
 	} {
-		if owner, grant := OwnerOf(c.label), NeedsGrant(c.label); owner != c.owner || grant != c.grant {
-			t.Errorf("got %s, %v, want %+v", owner, grant, c)
+		if grant := NeedsGrant(c.label); grant != c.grant {
+			t.Errorf("got %v, want %+v", grant, c)
 		}
 	}
 }

@@ -21,7 +21,4 @@ func (s *Setting) Show(value string) string {
 	return value
 }
 
-// Describe words a change of the label for a plan.
-func (m Match) Describe(before, after string) string {
-	return m.Subject() + ": " + m.Show(before) + " → " + m.Show(after)
-}
+
