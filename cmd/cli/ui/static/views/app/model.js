@@ -38,7 +38,7 @@ import {url} from '../../api.js';
  * @property {string[]} [UsedBy]
  * @property {string[]} [Pending] those of UsedBy that do not have this value yet
  *
- * @typedef {{Stack: string, Of: string, Name: string, State: 'awake' | 'asleep' | 'removing'}} Preview
+ * @typedef {{Stack: string, Of: string, Name: string, State: 'awake' | 'asleep' | 'empty' | 'removing'}} Preview
  */
 
 export const appsPath = '/api/skein/apps';

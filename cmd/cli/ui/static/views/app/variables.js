@@ -85,7 +85,7 @@ const askToAdd = scope => dialog(`Add variables for ${scope.name}`, () => change
 const askToChange = (scope, name) => dialog(`Change ${name} for ${scope.name}`, () => changeStep(scope, {
   body: field('New value', 'value', {rows: 3, required: true, hint: 'Exactly as typed, with any line breaks.'}),
   verb: 'Save',
-  changeOf: ({value}) => ({Set: {[name]: value.value}}),
+  changeOf: ({value}) => ({Set: {[name]: value.value}, Explicit: true}),
 }));
 
 /** @type {(scope: Scope, name: string) => void} */
