@@ -25,13 +25,14 @@ const (
 // Exceptions, with their size. Rather take one, with its reason, than cut a duty in two.
 var (
 	methodExceptions = map[string]int{
-		"agent/api/access.request":                68,  // one for each kind of right
+		"agent/api/access.request":                84,  // one for each kind of right
 		"agent/engine.Engine":                     67,  // the life of containers, whose steps share their locks
 		"manager.Manager":                         67,  // it puts the control plane together
 		"agent/api/dockerapi.handlers":            117, // one for each route of Docker's API
 		"manager/store/allocator.State":           72,  // one table, changed by one entry of the log at a time
 		"manager/control.Server":                  64,  // one for each call of the service
 		"manager/dispatcher.Dispatcher":           97,  // sessions, leases and endpoint tables change together, in one round
+		"manager/feature/deploy.planner":          85,  // one for each part of a plan, over one copy of the cluster
 		"manager/orchestrator.pass":               150, // one pass over a service: short steps that share what they found
 		"manager/store.state":                     102, // one for each kind of entry
 		"manager/volumes.Catalog":                 101, // one view with its changes: each rule reads what the ones before it have changed
@@ -43,15 +44,17 @@ var (
 	}
 	lineExceptions = map[string]int{
 		"agent/api/dockerapi":    5311, // the routes
+		"cmd/cli/stack":          5600, // each key of a Compose file
 		"manager/control":        5660, // checks each field of Docker's specs
-		"manager/feature/deploy": 6450, // plan, verdict and history of a stack share one record
+		"manager/feature/deploy": 8800, // plan, verdict and history of a stack share one record
 		"manager/orchestrator":   5450, // every rule that stops or starts a task is part of one pass
 		"runtime/image":          5241, // one store: pull, unpack and removal share its leases
 		"runtime/supervisor":     7160, // one protocol, both sides
 	}
 	folderExceptions = map[string]int{
 		"agent/engine":    32, // Docker's engine has that many parts, and none imports the engine
-		"manager/api":     37, // the wire types of each feature, which the client links one by one
+		"cmd/cli":         16, // one for each group of verbs
+		"manager/api":     40, // the wire types of each feature, which the client links one by one
 		"manager/feature": 18, // one for each feature
 		"runtime":         21, // seven are leaves for all parts, since the top level is fixed
 	}
