@@ -34,7 +34,7 @@ func historyCommand(c daemon.Client) *cobra.Command {
 	table := output.Table[project.Deploy]{
 		Header: append([]string{"REVISION"}, deployTable.Header[2:]...),
 		Row: func(d project.Deploy) []string {
-			if d.Revision == 0 { // a change of variables that needed no deploy
+			if d.Revision == 0 { // a rotation, or a change of variables that needed no deploy
 				return append([]string{"-"}, cells(d)...)
 			}
 			return append([]string{fmt.Sprint(d.Revision)}, cells(d)...)

@@ -33,7 +33,7 @@ func (s *server) list(_ context.Context, r feature.Request) ([]project.Deploy, e
 				list = append(list, rec.summary())
 			}
 			if r.Query.Has("variables") {
-				list = withVariableLog(tx, name, list)
+				list = withOtherChanges(tx, name, list)
 			}
 		})
 		if err != nil {

@@ -131,15 +131,3 @@ func withName(list []string, name string) []string {
 	}
 	return list
 }
-
-// withVariableLog merges the changes of variables that needed no deploy into a history, which has the newest first.
-func withVariableLog(tx store.ReadTx, stack string, list []project.Deploy) []project.Deploy {
-	for _, change := range appvars.Stacks.Get(tx, stack).Value.Log {
-		i := slices.IndexFunc(list, func(d project.Deploy) bool { return !d.Started.After(change.Started) })
-		if i < 0 {
-			i = len(list)
-		}
-		list = slices.Insert(list, i, change.Deploy)
-	}
-	return list
-}

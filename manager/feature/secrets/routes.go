@@ -51,7 +51,7 @@ func (s routes) history(_ context.Context, r feature.Request) (list []rotation.E
 
 func (s routes) update(ctx context.Context, r feature.Request, body rotation.Update) (rotation.Result, error) {
 	return s.change(ctx, r, func(tx store.WriteTx, d *store.Dependency) (uint64, error) {
-		return versions.Put(tx, d.Id, body.Data, r.Author.String(), time.Now())
+		return versions.Rotate(tx, d.Id, body.Data, r.Author.String(), time.Now())
 	})
 }
 

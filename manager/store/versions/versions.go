@@ -39,6 +39,8 @@ type version struct {
 	Author  string `json:",omitempty"`
 	// FromFiles: a deploy has read it from a project. Older managers did not note that, so their versions count as made by hand.
 	FromFiles bool `json:",omitempty"`
+	// Rotation: no deploy has made it, so the stack's history lists it by itself.
+	Rotation bool `json:",omitempty"`
 }
 
 func contentName(id string, number uint64) string { return fmt.Sprintf("%s/%d", id, number) }

@@ -205,7 +205,9 @@ func givesWay(tx store.ReadTx, t store.TaskRef) bool {
 		return false
 	}
 	// The slot of an unhealthy task may have a replacement on trial. An update stops one of the two, and the other serves on.
-	serves := func(other *store.Task) bool { return other.State == api.TaskRunning && other.Desired == api.TaskRunning }
+	serves := func(other *store.Task) bool {
+		return other.State == api.TaskRunning && other.Desired == api.TaskRunning
+	}
 	if slices.ContainsFunc(tx.TasksBySlot(t.ServiceID(), t.Slot(), t.NodeID()), serves) {
 		return false
 	}
