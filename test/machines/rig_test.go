@@ -30,6 +30,9 @@ const (
 	// c has 10.1.0.3, behind 1:1 NAT that does not lead back to it.
 	wiring = `ip link set lo up
 		for net in public:203.0.113.254/24 private:10.1.0.254/24; do ip link add ${net%:*} up type bridge; ip addr add ${net#*:} dev ${net%:*}; done
+		# Without an address of its own, a bridge takes that of a port, and changes it when that machine is switched off.
+		ip link set public address 02:00:00:00:00:01
+		ip link set private address 02:00:00:00:00:02
 		ip addr add 203.0.113.3/32 dev public
 		ip addr add 169.254.169.254/32 dev lo
 		echo 1 >/proc/sys/net/ipv4/ip_forward
@@ -144,47 +147,6 @@ func (r *rig) eventually(what string, ok func() (string, bool)) {
 			r.Fatalf("%s: %s", what, why)
 		}
 	}
-}
-
-type machine struct {
-	*rig
-	name, dir string
-}
-
-// boot starts a machine. An address in 10.1.0.0/24 is behind the NAT.
-func (r *rig) boot(name, address string) *machine {
-	m := &machine{r, name, r.TempDir()}
-	bridge, gateway := "public", internet
-	if strings.HasPrefix(address, "10.") {
-		bridge, gateway = "private", "10.1.0.254"
-	}
-	for file, text := range map[string]string{
-		"etc/hostname": name, "etc/hosts": names, "etc/machine-id": "", "etc/resolv.conf": "nameserver 127.0.0.53\n", "etc/ssl/certs/ca-certificates.crt": r.trust,
-		"etc/systemd/network/eth0.network": fmt.Sprintf("[Match]\nName=eth0\n[Network]\nAddress=%s/24\nGateway=%s\nLinkLocalAddressing=no\n", address, gateway),
-		"root/.ssh/authorized_keys":        r.read(filepath.Join(r.release, "key.pub")),
-		// The rig has no mirror, so the attempt to install restic fails at once.
-		"etc/apt/sources.list": "",
-	} {
-		file = filepath.Join(m.dir, "seed", file)
-		r.check(os.MkdirAll(filepath.Dir(file), 0o755))
-		r.check(os.WriteFile(file, []byte(text), 0o644))
-	}
-	script, err := filepath.Abs("boot")
-	r.check(err)
-	cmd := exec.Command(script, os.Getenv("SKEIN_MACHINE_TREE"), m.dir, name)
-	cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), "switch="+bridge), r.Output(), r.Output()
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
-	r.check(cmd.Start())
-	r.Cleanup(func() {
-		if r.Failed() && name != "laptop" {
-			out, _ := m.try("journalctl -qu skein -o cat | grep -v level=INFO | tail -n 30")
-			r.Logf("log of %s:\n%s", name, out)
-		}
-		r.check(cmd.Process.Signal(syscall.SIGTERM))
-		_ = cmd.Wait() // it was told to end
-	})
-	m.await("systemctl enable --now systemd-networkd && systemctl is-active ssh && ip route | grep default")
-	return m
 }
 
 // command runs a script on the machine as root. It is not in the machine's cgroup, so it must start no container.
