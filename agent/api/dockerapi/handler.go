@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"skein/manager/api/whois"
 	"skein/runtime/errkind"
 
 	"github.com/containerd/errdefs"
@@ -48,6 +49,8 @@ type Config struct {
 	Logger         *slog.Logger   // nil: discard
 	Version        string         // of this program, for the Server header
 
+	// WhoIs names the node and its cluster in answers to /_ping; may be nil.
+	WhoIs func() whois.Node
 	// RegistryProblem says why clients cannot reach the node's registry where they should; may be nil.
 	RegistryProblem func() error
 	Warnings        func() []string // what is wrong with the node beside what the parts here tell, each beginning with "WARNING: "; may be nil

@@ -40,6 +40,9 @@ func (h *handlers) ping(w http.ResponseWriter, r *http.Request) error {
 	hd.Set("Pragma", "no-cache")
 	hd.Set("Builder-Version", string(h.builderVersion()))
 	hd.Set("Swarm", swarmHeader(h.Swarm.SwarmInfo(r.Context())))
+	if h.WhoIs != nil {
+		h.WhoIs().Set(hd)
+	}
 	hd.Set("Content-Type", "text/plain; charset=utf-8")
 	if r.Method == http.MethodHead {
 		hd.Set("Content-Length", "0")
