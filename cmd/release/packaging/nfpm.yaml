@@ -25,7 +25,8 @@ contents:
   - {dst: /usr/share/doc/skein/concepts, type: dir}
   - {dst: /usr/share/doc/skein/reference, type: dir}
   - {dst: /usr/share/doc/skein/contributing, type: dir}
-  - {src: "${TREE}/share/doc/skein/*", dst: /usr/share/doc/skein/, expand: true}
+  # With a slash at the end of dst, nfpm would put the pages of all folders into one.
+  - {src: "${TREE}/share/doc/skein/*", dst: /usr/share/doc/skein, expand: true}
   - {src: "${TREE}/share/bash-completion/completions/skein", dst: /usr/share/bash-completion/completions/skein, expand: true}
   - {src: "${TREE}/share/fish/vendor_completions.d/skein.fish", dst: /usr/share/fish/vendor_completions.d/skein.fish, expand: true}
   - {src: "${TREE}/share/zsh/site-functions/_skein", dst: /usr/share/zsh/vendor-completions/_skein, packager: deb, expand: true}
