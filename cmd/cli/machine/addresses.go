@@ -3,11 +3,14 @@ package machine
 import (
 	"context"
 	"fmt"
-	"net"
 	"net/netip"
 	"slices"
+	"strconv"
 	"strings"
 
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api/endpoint"
 	"skein/manager/api/site"
 )
 
@@ -32,10 +35,8 @@ func (h *host) login() (netip.Addr, string) {
 
 // outside is the address under which this computer knows the machine. Behind NAT it is on none of its devices.
 func (h *host) outside(ctx context.Context) netip.Addr {
-	found, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", h.HostName(ctx)) // a jump host may know names that we do not
-	slices.SortStableFunc(found, func(a, b netip.Addr) int { return a.Unmap().BitLen() - b.Unmap().BitLen() })
-	if len(found) > 0 && found[0].IsGlobalUnicast() {
-		return found[0].Unmap()
+	if found := h.shell.resolve(ctx); found.IsGlobalUnicast() {
+		return found
 	}
 	a, _ := h.login()
 	return a
@@ -52,7 +53,7 @@ func neighbours(ctx context.Context, anchor *host, at netip.Addr, hosts []*host)
 			return nil
 		}
 		_, port := h.login()
-		if closed, err := anchor.closed(ctx, port, own[i].String()); err != nil || len(closed) > 0 {
+		if closed, err := anchor.shell.closed(ctx, port, own[i].String()); err != nil || len(closed) > 0 {
 			return nil
 		}
 		found = append(found, own[i])
@@ -88,3 +89,47 @@ func chooseAddresses(ctx context.Context, anchor *host, hosts []*host) error {
 	}
 	return nil
 }
+
+// mixed reports whether some addresses are public and some are not.
+func mixed(all []netip.Addr) bool {
+	return slices.ContainsFunc(all, site.Public) && slices.ContainsFunc(all, func(a netip.Addr) bool { return a.IsValid() && !site.Public(a) })
+}
+
+// behindNAT reports whether the nodes at these addresses cannot call a machine, as one at home.
+func (p *planner) behindNAT(h *host, addresses []netip.Addr) bool {
+	if mixed(addresses) && !site.Public(h.address) {
+		return true
+	}
+	return slices.ContainsFunc(p.network, func(row endpoint.NetStatusRow) bool { return row.NodeID == h.nodeID && row.BehindNAT })
+}
+
+// addressesOf returns the addresses of nodes and machines, each once.
+func addressesOf(nodes []swarm.Node, hosts []*host) (all []netip.Addr) {
+	for _, n := range nodes {
+		all = append(all, addressOf(n))
+	}
+	for _, h := range hosts {
+		all = append(all, h.address)
+	}
+	slices.SortFunc(all, netip.Addr.Compare)
+	return slices.Compact(all)
+}
+
+// checkPrivateRoute refuses a machine outside the private network on which a manager listens.
+// The manager's firewall is not open to the machine yet, so an answer of its sshd counts too.
+func checkPrivateRoute(ctx context.Context, h, manager *host) error {
+	network, _ := manager.address.Prefix(16) // 16 bits fit both families
+	if site.Public(manager.address) || network.Contains(h.address) {
+		return nil
+	}
+	_, sshPort := manager.login()
+	for _, port := range []string{sshPort, strconv.Itoa(clusterPort)} {
+		if closed, err := h.shell.closed(ctx, port, manager.address.String()); len(closed) == 0 {
+			return h.failed("try its paths", err)
+		}
+	}
+	return fmt.Errorf("machine %s does not reach the private address %s of the manager %s. Attach it to that network and pass --address %[1]s=ADDRESS, "+
+		"or give the managers public addresses first (%[4]s)", h, manager.address, manager, addressAdvice)
+}
+
+const addressAdvice = `see "A machine gets another address" in docs/operate/nodes.md`

@@ -3,170 +3,174 @@ package machine
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
-	"net/netip"
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/moby/moby/api/types/swarm"
-	"github.com/moby/moby/client"
-	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/remote"
-	"skein/manager/api/endpoint"
-	"skein/manager/api/printable"
-	"skein/manager/api/route"
 )
 
-// Labels of nodes.
-const (
-	labelSSH       = "machine.ssh"        // where ssh logs in
-	labelRebooting = route.LabelRebooting // its availability before a reboot that is under way
-)
+// electionLimit is how long a request is repeated while the managers may be electing a leader.
+const electionLimit = 20 * time.Second
 
-func nameOf(n swarm.Node) string { return printable.Line(cmp.Or(n.Description.Hostname, n.ID)) }
+var errNoManager = errors.New("no manager of the cluster answers")
 
-func isManager(n swarm.Node) bool { return n.Spec.Role == swarm.NodeRoleManager }
+func (p *planner) cluster() daemonAPI { return p.via.daemon }
 
-func addressOf(n swarm.Node) netip.Addr {
-	if n.ManagerStatus != nil {
-		if at, err := netip.ParseAddrPort(n.ManagerStatus.Addr); err == nil {
-			return at.Addr()
+// connect finds a manager of the selected cluster, and reads the cluster through it.
+// It tries the context's managers, then the machines that the user has named, then all other logins.
+func (p *planner) connect(ctx context.Context, named ...*host) error {
+	candidates := slices.Clone(p.context.managers)
+	for _, h := range named {
+		if h.manages {
+			candidates = append(candidates, h.Machine)
 		}
 	}
-	a, _ := netip.ParseAddr(n.Status.Addr) // invalid, then
-	return a
-}
-
-// hostOf returns the machine of a node that was added by SSH.
-func hostOf(n swarm.Node) (*host, error) {
-	m, err := remote.Parse(n.Spec.Labels[labelSSH])
-	if err != nil {
-		return nil, fmt.Errorf(`it is not known how to log in at node %s: run "skein machine add USER@HOST" for it`, nameOf(n))
+	for _, id := range slices.Sorted(maps.Keys(p.context.logins)) {
+		candidates = append(candidates, p.context.logins[id])
 	}
-	return &host{Machine: m, nodeID: n.ID, manages: isManager(n), address: addressOf(n)}, nil
+	var causes []error
+	for i, login := range candidates {
+		if slices.Contains(candidates[:i], login) {
+			continue
+		}
+		err := p.connectAt(ctx, login)
+		if err == nil {
+			return nil
+		}
+		p.via = nil
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		causes = append(causes, err)
+	}
+	if len(causes) == 0 {
+		return fmt.Errorf(`%w: choose one with "skein context use"`, errNoManager)
+	}
+	return fmt.Errorf("%w:\n%w\n"+`If half of its managers are lost for good, run "skein swarm init --force-new-cluster" on one that is left. `+
+		`If all are, use "skein machine restore"`, errNoManager, errors.Join(causes...))
 }
 
-// trouble says why a node does not do its part, or is nil.
-func trouble(n swarm.Node) error {
-	switch {
-	case n.Status.State != swarm.NodeStateReady:
-		return fmt.Errorf("node %s is %s", nameOf(n), n.Status.State)
-	case isManager(n) != (n.ManagerStatus != nil), isManager(n) && n.ManagerStatus.Reachability != swarm.ReachabilityReachable:
-		return fmt.Errorf("node %s is not a working %s yet", nameOf(n), n.Spec.Role)
+func (p *planner) connectAt(ctx context.Context, login remote.Machine) (err error) {
+	h := p.hostAt(login)
+	if h.identity, err = h.daemon.identify(ctx); err != nil {
+		return h.failed("ask the daemon", err)
+	}
+	if !h.manages {
+		return h.failed("ask the daemon", errors.New("it is no manager"))
+	}
+	if err := p.checkCluster(h.clusterID); h.clusterID != "" && err != nil {
+		return h.failed("ask the daemon", err)
+	}
+	if p.isOtherCopy(h) {
+		return fmt.Errorf(`machine %s: %w. If that copy is the one to keep, run "skein context accept %s %[1]s"`, h, daemon.ErrOtherCopy, p.context.name)
+	}
+	p.via = h
+	if err := p.refresh(ctx); err != nil {
+		return err
+	}
+	if h.hasLogin() {
+		p.context.logins[h.nodeID] = login
 	}
 	return nil
 }
 
-// cluster is reached through one of its managers.
-type cluster struct {
-	*client.Client
-	via *host
+// isOtherCopy reports whether a manager has the cluster's ID, but is on the other side of a recovery.
+func (p *planner) isOtherCopy(h *host) bool {
+	return h.recovered != "" && p.context.recovered != "" && h.recovered != p.context.recovered
 }
 
-func through(manager *host) cluster { return cluster{manager.api(), manager} }
-
-func (c cluster) nodes(ctx context.Context) (nodes []swarm.Node, _ error) {
-	err := await(ctx, 20*time.Second, func(ctx context.Context) error { // an election may be under way
-		r, err := c.NodeList(ctx, client.NodeListOptions{})
-		nodes = r.Items
-		return err
-	})
-	slices.SortFunc(nodes, func(a, b swarm.Node) int { return cmp.Compare(nameOf(a), nameOf(b)) })
-	return nodes, c.via.failed("list the cluster's nodes", err)
+func (p *planner) checkCluster(id string) error {
+	if p.context.clusterID != "" && id != p.context.clusterID {
+		return fmt.Errorf("it manages the cluster %s, not %s", id, p.context.clusterID)
+	}
+	return nil
 }
 
-// awaitNode waits until a node passes a check.
-func (c cluster) awaitNode(ctx context.Context, id string, limit time.Duration, check func(swarm.Node) error) error {
-	return await(ctx, limit, func(ctx context.Context) error {
-		r, err := c.NodeInspect(ctx, id, client.NodeInspectOptions{})
-		if err != nil {
-			return err
-		}
-		return check(r.Node)
-	})
+// refresh reads the cluster again.
+func (p *planner) refresh(ctx context.Context) error {
+	return p.via.failed("read the cluster", await(ctx, electionLimit, p.readCluster))
 }
 
-// update changes a node, also one that changes meanwhile.
-func (c cluster) update(ctx context.Context, id string, change func(*swarm.NodeSpec)) error {
-	return c.awaitNode(ctx, id, 20*time.Second, func(n swarm.Node) error {
-		if n.Spec.Labels == nil {
-			n.Spec.Labels = map[string]string{}
-		}
-		change(&n.Spec)
-		_, err := c.NodeUpdate(ctx, id, client.NodeUpdateOptions{Version: n.Version, Spec: n.Spec})
-		return err
-	})
-}
-
-func (c cluster) setRole(ctx context.Context, id string, role swarm.NodeRole) error {
-	if err := c.update(ctx, id, func(s *swarm.NodeSpec) { s.Role = role }); err != nil {
+func (p *planner) readCluster(ctx context.Context) error {
+	cluster, err := p.cluster().inspect(ctx)
+	if err != nil {
 		return err
 	}
-	return c.awaitNode(ctx, id, 2*time.Minute, trouble)
-}
-
-// awaitEmpty waits until no task runs on a node.
-func (c cluster) awaitEmpty(ctx context.Context, id string, limit time.Duration) error {
-	return await(ctx, limit, func(ctx context.Context) error {
-		r, err := c.TaskList(ctx, client.TaskListOptions{Filters: client.Filters{}.Add("node", id)})
-		for _, t := range r.Items {
-			if t.Status.State == swarm.TaskStateRunning {
-				return fmt.Errorf(`task %s still runs: see "skein node ps %s"`, t.ID, id)
-			}
-		}
+	if err := p.checkCluster(cluster.ID); err != nil {
 		return err
-	})
-}
-
-// encrypts asks a manager whether its cluster encrypts all traffic.
-func (h *host) encrypts(ctx context.Context) (bool, error) {
-	var rows []endpoint.NetStatusRow
-	err := h.get(ctx, endpoint.GetNetStatus.Path, &rows)
-	return slices.ContainsFunc(rows, func(r endpoint.NetStatusRow) bool { return r.Encryption == "on" }), err
-}
-
-// openFirewalls opens the cluster's ports on the hosts to the nodes at the addresses, and to no others unless one calls out.
-func openFirewalls(ctx context.Context, hosts []*host, addresses []netip.Addr, encrypted bool) error {
-	return each(hosts, func(h *host) error {
-		args := []string{"firewall"}
-		if encrypted && mixed(addresses) {
-			args = append(args, "any")
-		}
-		for _, a := range addresses {
-			if a.IsValid() {
-				args = append(args, a.WithZone("").String())
-			}
-		}
-		return h.do(ctx, "change its firewall", args...)
-	})
-}
-
-// listNodes asks the daemon that the command line names.
-func listNodes(d daemon.Client, cmd *cobra.Command) (nodes []swarm.Node, _ error) {
-	err := d.Get(cmd, "/nodes", &nodes)
-	slices.SortFunc(nodes, func(a, b swarm.Node) int { return cmp.Compare(nameOf(a), nameOf(b)) })
-	return nodes, err
-}
-
-// find returns the one node with a name, an id or a login.
-func find(nodes []swarm.Node, name string) (swarm.Node, error) {
-	found := slices.DeleteFunc(slices.Clone(nodes), func(n swarm.Node) bool {
-		return name != n.ID && name != n.Description.Hostname && name != n.Spec.Labels[labelSSH]
-	})
-	if len(found) != 1 {
-		return swarm.Node{}, fmt.Errorf(`%d machines are called %.100q: take a name from "skein machine ls", or an id from "skein node ls"`, len(found), name)
 	}
-	return found[0], nil
+	nodes, err := p.cluster().nodes(ctx)
+	if err != nil {
+		return err
+	}
+	network, err := p.cluster().network(ctx)
+	if err != nil {
+		return err
+	}
+	slices.SortStableFunc(nodes, func(a, b swarm.Node) int { return cmp.Compare(nameOf(a), nameOf(b)) })
+	p.context.clusterID = cluster.ID
+	p.context.recovered = cmp.Or(p.via.recovered, p.context.recovered)
+	p.swarm, p.nodes, p.network = cluster, nodes, network
+	return nil
 }
 
-// managerBesides returns a working manager other than a node, if there is one that ssh reaches.
-func managerBesides(nodes []swarm.Node, id string) *host {
-	for _, n := range nodes {
-		if h, err := hostOf(n); err == nil && n.ID != id && isManager(n) && trouble(n) == nil {
-			return h
+// avoid reaches the cluster through another manager than this node, if SSH leads to one.
+func (p *planner) avoid(ctx context.Context, nodeID string) {
+	if p.via.nodeID != nodeID && p.via.hasLogin() {
+		return
+	}
+	for _, n := range p.nodes {
+		if n.ID == nodeID || !isManager(n) || trouble(n) != nil {
+			continue
 		}
+		if h, err := p.hostOf(ctx, n); err == nil && !p.isOtherCopy(h) {
+			p.via = h
+			return
+		}
+	}
+}
+
+func (p *planner) setClusterLabel(ctx context.Context, key, value string) error {
+	err := await(ctx, electionLimit, func(ctx context.Context) error { return p.cluster().setLabel(ctx, key, value) })
+	return p.via.failed("set the cluster's label "+key, err)
+}
+
+// saveContext makes the context lead to the managers that the cluster has now.
+func (p *planner) saveContext(ctx context.Context) error {
+	if err := p.refresh(ctx); err != nil {
+		return err
+	}
+	for id, h := range p.hosts {
+		p.context.logins[id] = h.Machine
+	}
+	maps.DeleteFunc(p.context.logins, func(id string, _ remote.Machine) bool {
+		_, listed := p.node(id)
+		return !listed
+	})
+	p.context.nodes = p.nodes
+	p.context.managers = nil
+	for _, n := range p.nodes {
+		login, known := p.loginOf(n)
+		if !known || !isManager(n) {
+			continue
+		}
+		if n.ID == p.via.nodeID {
+			p.context.managers = slices.Insert(p.context.managers, 0, login)
+		} else {
+			p.context.managers = append(p.context.managers, login)
+		}
+	}
+	if p.context.name == "" {
+		return nil
+	}
+	if err := p.world.saveContext(p.context); err != nil {
+		return fmt.Errorf("save the context %s: %w", p.context.name, err)
 	}
 	return nil
 }

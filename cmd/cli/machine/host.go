@@ -2,169 +2,155 @@ package machine
 
 import (
 	"context"
-	_ "embed" // machine.sh
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"net/http"
-	"net/netip"
-	"strconv"
-	"strings"
 	"time"
 
-	"github.com/moby/moby/client"
+	"github.com/moby/moby/api/types/swarm"
 	"golang.org/x/sync/errgroup"
 
-	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/remote"
-	"skein/manager/api/endpoint"
 	"skein/runtime/backoff"
 )
 
-//go:embed machine.sh
-var script string
-
-// facts are the lines KEY=VALUE of the script, among whatever a login prints.
-type facts map[string][]string
-
-func (f facts) get(key string) string {
-	if len(f[key]) == 0 {
-		return ""
-	}
-	return f[key][len(f[key])-1]
-}
-
-func (f facts) is(key string) bool { return f.get(key) == "yes" }
-
-func parseFacts(text string) facts {
-	f := facts{}
-	for line := range strings.Lines(text) {
-		if key, value, ok := strings.Cut(strings.TrimSpace(line), "="); ok {
-			f[key] = append(f[key], value)
-		}
-	}
-	return f
-}
+// errOtherMachine means that a login works, but does not lead to the machine that was meant.
+var errOtherMachine = errors.New("the login leads to another machine, or to a reinstalled one")
 
 // host is a machine, and what is known of it.
 type host struct {
 	remote.Machine
-	facts   facts
-	nodeID  string     // empty: it is in no cluster
-	manages bool       // it is a manager
-	address netip.Addr // under which the other nodes reach it
+	identity
+	// facts is nil unless the machine was surveyed.
+	facts  facts
+	shell  shell
+	daemon daemonAPI
+	// toInstall is set if the machine needs the package.
+	toInstall *packageFile
 }
 
-func (h *host) run(ctx context.Context, stdin io.Reader, args ...string) (string, error) {
-	return h.Run(ctx, stdin, append([]string{"sh", "-c", strings.ReplaceAll(script, "\r", ""), "skein-machine"}, args...)...) // a checkout on Windows may have CRLF
+func (p *planner) hostAt(login remote.Machine) *host {
+	return &host{Machine: login, shell: p.world.shell(login), daemon: p.world.daemon(login)}
 }
 
-// do runs a verb of the script for its effect.
-func (h *host) do(ctx context.Context, what string, args ...string) error {
-	_, err := h.run(ctx, nil, args...)
-	return h.failed(what, err)
-}
+// hasLogin is false for a daemon that the command line names without SSH.
+func (h *host) hasLogin() bool { return h.Host != "" }
 
 func (h *host) failed(what string, err error) error {
 	if err == nil {
 		return nil
 	}
+	if !h.hasLogin() {
+		return fmt.Errorf("%s: %w", what, err)
+	}
 	return fmt.Errorf("machine %s: %s: %w", h, what, err)
 }
 
-// api returns a client of its daemon.
-func (h *host) api() *client.Client {
-	c, err := client.New(client.WithHost("http://skein"), client.WithDialContext(h.Dial))
-	if err != nil {
-		panic(err) // options that cannot fail
+// survey looks at whichever machine answers at a login.
+func (p *planner) survey(ctx context.Context, login remote.Machine) (*host, error) {
+	h := p.hostAt(login)
+	if err := h.readFacts(ctx); err != nil {
+		return nil, err
 	}
-	return c
+	return h, h.readIdentity(ctx)
 }
 
-// get reads one of Skein's own routes.
-func (h *host) get(ctx context.Context, path string, into any) error {
-	return h.ask(ctx, http.MethodGet, path, into)
-}
-
-func (h *host) ask(ctx context.Context, method, path string, into any) error {
-	req, err := http.NewRequestWithContext(ctx, method, "http://skein"+path, nil)
-	if err != nil {
-		return err
-	}
-	resp, err := (&http.Transport{DisableKeepAlives: true, DialContext: h.Dial}).RoundTrip(req)
-	if err != nil {
-		return h.failed("ask its daemon", err)
-	}
-	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK {
-		return h.failed("ask its daemon", endpoint.ReadFailure(resp))
-	}
-	return h.failed("read its daemon's answer", json.NewDecoder(io.LimitReader(resp.Body, daemon.MaxAnswer)).Decode(into))
-}
-
-func (h *host) readFacts(ctx context.Context) error {
-	out, err := h.run(ctx, nil, "facts")
-	h.facts = parseFacts(out)
+func (h *host) readFacts(ctx context.Context) (err error) {
+	h.facts, err = h.shell.facts(ctx)
 	return h.failed("look at it", err)
 }
 
-// readMembership waits for a join that an earlier run has left under way.
-func (h *host) readMembership(ctx context.Context) error {
-	api := h.api()
-	defer api.Close()
-	return h.failed("ask its daemon", await(ctx, time.Minute, func(ctx context.Context) error {
-		r, err := api.Info(ctx, client.InfoOptions{})
-		s := r.Info.Swarm
-		if err == nil && s.LocalNodeState != "inactive" && s.LocalNodeState != "active" {
-			err = fmt.Errorf(`its part in a cluster is %s: see "skein info" there`, s.LocalNodeState)
-		}
-		if h.nodeID, h.manages = s.NodeID, s.ControlAvailable; s.NodeAddr != "" {
-			h.address, _ = netip.ParseAddr(s.NodeAddr) // checked where it is needed
-		}
-		return err
-	}))
+// readIdentity learns which node the machine is, as after a join. It must still be the same machine.
+func (h *host) readIdentity(ctx context.Context) error {
+	found, err := h.shell.identify(ctx)
+	if err != nil {
+		return h.failed("look at it", err)
+	}
+	if h.machineID != "" && found.machineID != h.machineID {
+		return h.failed("look at it", errOtherMachine)
+	}
+	if !found.address.IsValid() {
+		found.address = h.address
+	}
+	h.identity = found
+	return nil
 }
 
-// closed returns the addresses that take no TCP connection from the machine.
-func (h *host) closed(ctx context.Context, port string, addresses ...string) ([]string, error) {
-	out, err := h.run(ctx, nil, append([]string{"reach", port}, addresses...)...)
-	return parseFacts(out)["closed"], h.failed("try its paths", err)
+// act changes a machine, if its login still leads to the machine and the node that the plan was made for.
+func (h *host) act(ctx context.Context, what string, action func(context.Context) error) error {
+	found, err := h.shell.identify(ctx)
+	if err != nil {
+		return h.failed(what, err)
+	}
+	if found.machineID != h.machineID {
+		return h.failed(what, errOtherMachine)
+	}
+	if found.nodeID != h.nodeID {
+		return h.failed(what, errors.New("it has joined or left a cluster since the plan was made"))
+	}
+	return h.failed(what, action(ctx))
 }
 
-const (
-	minKernelMajor, minKernelMinor = 5, 15
-	minFreeKiB                     = 1 << 20
-)
-
-func (f facts) arch() string {
-	return map[string]string{"x86_64": "amd64", "aarch64": "arm64"}[f.get("arch")]
-}
-
-// lacks says what keeps a machine that is in no cluster from becoming a node.
-func (f facts) lacks() (problems []string) {
-	note := func(wrong bool, format string, args ...any) {
-		if wrong {
-			problems = append(problems, fmt.Sprintf(format, args...))
+// loginOf prefers this person's own login to the one in the node's label.
+func (p *planner) loginOf(n swarm.Node) (remote.Machine, bool) {
+	if login, ok := p.context.logins[n.ID]; ok {
+		return login, true
+	}
+	login, err := remote.Parse(n.Spec.Labels[labelSSH])
+	if err != nil {
+		return login, false
+	}
+	// Whoever reaches the manager under another account than its label has is a colleague, with that account everywhere.
+	if p.via != nil && p.via.hasLogin() {
+		manager, _ := p.node(p.via.nodeID)
+		if labelled, err := remote.Parse(manager.Spec.Labels[labelSSH]); err == nil && labelled.User != p.via.User {
+			login.User = p.via.User
 		}
 	}
-	if f.get("system") != "Linux" {
-		return []string{fmt.Sprintf("it runs %q, and a node needs Linux", f.get("system"))}
+	return login, true
+}
+
+// hostOf logs in at a node's machine, and checks that it is that node.
+func (p *planner) hostOf(ctx context.Context, n swarm.Node) (*host, error) {
+	if h := p.hosts[n.ID]; h != nil {
+		return h, nil
 	}
-	var major, minor int
-	_, _ = fmt.Sscanf(f.get("kernel"), "%d.%d", &major, &minor) // what cannot be read is too old
-	// The kernel of Red Hat's family 9 is called 5.14, and has had years of later changes.
-	old := major < minKernelMajor || major == minKernelMajor && minor < minKernelMinor && !strings.Contains(f.get("kernel"), ".el9")
-	note(old, "its kernel %s is too old: install Linux %d.%d or newer, and reboot", f.get("kernel"), minKernelMajor, minKernelMinor)
-	note(f.arch() == "", "its processor is %s: Skein runs on amd64 and arm64", f.get("arch"))
-	note(!f.is("systemd"), "it does not run systemd: install Skein there by hand, and join it with \"skein swarm join\"")
-	note(f.get("format") == "" && !f.is("installed"), "it has neither dpkg nor rpm: install Skein there from the archive, and add it again")
-	free, dir, _ := strings.Cut(f.get("free"), " ")
-	kib, _ := strconv.Atoi(free)
-	note(kib < minFreeKiB, "the disk of %s is full: it has %d MiB free, and needs %d; delete something, or enlarge it", dir, kib>>10, minFreeKiB>>10)
-	note(f.is("member"), "it has the state of a cluster's node, and its daemon does not run: start it with \"systemctl start skein\", or move /var/lib/skein away")
-	note(f.is("port2377") && !f.is("member"), "another program has its port 2377, as Docker's Swarm does: have Docker leave that first")
-	return problems
+	login, ok := p.loginOf(n)
+	if !ok {
+		return nil, fmt.Errorf(`it is not known how to log in at node %s: run "skein machine add USER@HOST" for it`, nameOf(n))
+	}
+	h := p.hostAt(login)
+	h.address = addressOf(n)
+	if err := h.readIdentity(ctx); err != nil {
+		return nil, err
+	}
+	if h.nodeID != n.ID {
+		return nil, fmt.Errorf(`machine %s is not node %s (%s): %w. Give the right login with "skein machine add USER@HOST"`, h, nameOf(n), n.ID, errOtherMachine)
+	}
+	p.hosts[n.ID] = h
+	return h, nil
+}
+
+// reachNodes logs in at each ready node, one after the other: ssh may have a question for each.
+// A node that cannot be reached gets a warning, so that one bad login does not block every command.
+func (p *planner) reachNodes(ctx context.Context) {
+	for _, n := range p.nodes {
+		if !isReady(n) {
+			continue
+		}
+		if _, err := p.hostOf(ctx, n); err != nil && ctx.Err() == nil {
+			p.warn("the firewall of node %s is not brought up to date: %v", nameOf(n), err)
+		}
+	}
+}
+
+// reachedHosts returns the machines in p.hosts, in the order of their nodes' names.
+func (p *planner) reachedHosts() (hosts []*host) {
+	for _, n := range p.nodes {
+		if h := p.hosts[n.ID]; h != nil {
+			hosts = append(hosts, h)
+		}
+	}
+	return hosts
 }
 
 // each works on all hosts side by side, and returns all errors.

@@ -3,6 +3,7 @@ set -eu
 export PATH=$PATH:/usr/local/bin:/usr/sbin:/sbin LC_ALL=C
 has() { command -v "$1" >/dev/null; }
 opened=/etc/skein/firewall # what we have added to the firewall, one rule a line
+node_file=/var/lib/skein/cluster/certificates/node.pem
 
 firewall_kind() {
 	if has firewall-cmd && firewall-cmd -q --state 2>/dev/null; then
@@ -16,6 +17,27 @@ free_kib() {
 	dir=$1
 	while [ ! -d "$dir" ]; do dir=$(dirname "$dir"); done
 	df -Pk "$dir" | awk 'NR == 2 { print $4 }'
+}
+
+# identity says which machine and which node this is. Clones of one image may share a machine ID, but not a name.
+identity() {
+	echo "machine=$({ cat /etc/machine-id 2>/dev/null || true; uname -n; } | sha256sum | cut -c 1-32)"
+	! systemctl -q is-active skein 2>/dev/null || echo running=yes
+	# The file also has the node's private key, which stays here.
+	[ ! -e $node_file ] || echo "certificate=$(awk '/END CERTIFICATE/ { exit } inside { printf "%s", $0 } /BEGIN CERTIFICATE/ { inside = 1 }' $node_file)"
+}
+
+can_encrypt() {
+	(: </dev/net/tun) 2>/dev/null || [ -d /sys/module/wireguard ] || modprobe -qn wireguard 2>/dev/null
+}
+
+has_memory_controller() {
+	grep -qsw memory /sys/fs/cgroup/cgroup.controllers || [ -e /sys/fs/cgroup/memory/memory.limit_in_bytes ]
+}
+
+# web_server prints the name of another program that listens on port 80 or 443.
+web_server() {
+	! has ss || ss -Hltnp '( sport = :80 or sport = :443 )' | awk -F '"' '!/"skein/ { print ($2 == "" ? "a program" : $2); exit }'
 }
 
 facts() {
@@ -33,7 +55,10 @@ facts() {
 	installed | '' | not-installed | config-files) ! has skein || echo installed=yes ;;
 	esac
 	! systemctl -q is-active skein 2>/dev/null || echo running=yes
-	[ ! -e /var/lib/skein/cluster/certificates/node.pem ] || echo member=yes
+	[ ! -e $node_file ] || echo member=yes
+	! can_encrypt || echo encrypts=yes
+	has_memory_controller || echo nomemory=yes
+	echo "webserver=$(web_server)"
 	! grep -qs ':0949 0*:0000 0A' /proc/net/tcp /proc/net/tcp6 || echo port2377=yes
 	! has ip || ip -o -4 addr show scope global | awk '$2 !~ /^(docker|br-|skein|skgw|virbr|cni|podman|lxc|lxd)/ { sub("/.*", "", $4); print "address=" $4 }'
 }

@@ -2,11 +2,14 @@ package machine
 
 import (
 	"fmt"
+	"io"
+	"net/netip"
 	"strings"
 	"testing"
 
 	"github.com/moby/moby/api/types/swarm"
 
+	"skein/cmd/cli/daemon"
 	"skein/cmd/cli/remote"
 )
 
@@ -42,46 +45,123 @@ func nodesOf(names string) (nodes []swarm.Node) {
 	return nodes
 }
 
-func TestManagers(t *testing.T) {
-	for _, c := range []struct {
-		have, added string
-		flag        int
-		want        string
-	}{
-		{"", "a b", 0, "[]"}, {"", "a b c d", 0, "[b c]"}, {"A b", "c", 0, "[c b]"}, {"A B C", "d", 0, "[]"}, {"A -b", "c", 0, "[]"}, {"", "a b c", 1, "[]"}, {"A B C", "d e f", 5, "[d e]"},
-	} {
-		p := &plan{nodes: nodesOf(c.have)}
-		for _, name := range strings.Fields(c.added) {
-			p.hosts = append(p.hosts, &host{Machine: remote.Machine{Host: name}, facts: facts{"hostname": {name}}})
-		}
-		if p.entry = p.hosts[0]; c.have != "" {
-			p.entry, _ = hostOf(p.nodes[0])
-		}
-		if err := p.checkMembers(); err != nil {
-			t.Fatal(err)
-		}
-		if p.chooseManagers(c.flag); fmt.Sprint(p.promoted) != c.want {
-			t.Errorf("%q and %q: promoted %v, want %s", c.have, c.added, p.promoted, c.want)
+func TestDrawbacks(t *testing.T) {
+	for text, want := range map[string]string{"webserver=": "", "webserver=nginx": "nginx", "nomemory=yes": "cgroup_enable=memory"} {
+		got := parseFacts(text).drawbacks()
+		if len(got) != min(len(want), 1) || !strings.Contains(fmt.Sprint(got), want) {
+			t.Errorf("%q: %q, want %q", text, got, want)
 		}
 	}
 }
 
-func TestRemovalKeepsAManager(t *testing.T) {
-	for have, want := range map[string]string{"A B C d": "b d", "A B C": "b <nil>", "A b": "b b", "a B": "b <nil>", "A B c": "b <nil>", "A": "", "A -b": ""} {
-		got := ""
-		if r, err := planRemoval(nodesOf(have), "a"); err == nil {
-			got = fmt.Sprint(r.entry, r.heir)
+// hostCalled has a public address, unless it is called "home".
+func hostCalled(name string) *host {
+	h := &host{Machine: remote.Machine{Host: name}}
+	h.address = netip.AddrFrom4([4]byte{203, 0, 113, name[0]})
+	if name == "home" {
+		h.address = netip.MustParseAddr("192.168.1.5")
+	}
+	return h
+}
+
+// plannerOf has looked at these nodes, and reached the ready ones.
+func plannerOf(names string) *planner {
+	p := newPlanner(nil, io.Discard, consent{})
+	p.nodes = nodesOf(names)
+	for i, n := range p.nodes {
+		h := hostCalled(n.ID)
+		h.nodeID = n.ID
+		p.nodes[i].Status.Addr = h.address.String()
+		if isReady(n) {
+			p.hosts[n.ID] = h
 		}
-		if got != want {
-			t.Errorf("%q: the manager and the heir are %q, want %q", have, got, want)
+		if isLeader(n) {
+			p.via = h
+		}
+	}
+	return p
+}
+
+func TestPlanRoles(t *testing.T) {
+	for _, c := range []struct {
+		have, added, removed, remembered string
+		requested                        int
+		promoted, demoted                string
+	}{
+		{added: "a b", promoted: "a"},
+		{added: "a b c d", promoted: "a b c"},
+		{added: "a b c", requested: 1, promoted: "a"},
+		{added: "home a", promoted: "a"},
+		{have: "A b", added: "c", promoted: "c b"},
+		{have: "A b", added: "c", remembered: "1"},
+		{have: "A -b", added: "c"},
+		{have: "A B C", added: "d"},
+		{have: "A B C", added: "d e f", requested: 5, promoted: "d e"},
+		{have: "A B C", requested: 1, demoted: "b c"},
+		{have: "A B -C"},
+		{have: "A B -C", added: "d", promoted: "d"},
+		{have: "A B C D -E", added: "f", removed: "e", promoted: "f"},
+		{have: "A B C d", removed: "a", promoted: "d"},
+		{have: "A B C home", removed: "c", demoted: "b"},
+		{have: "A B C", removed: "c", remembered: "3"},
+		{have: "A b", removed: "a", promoted: "b"},
+		{have: "A home", removed: "a"},
+	} {
+		p := plannerOf(c.have)
+		p.swarm.Spec.Labels = map[string]string{labelManagers: c.remembered}
+		var named []*host
+		for name := range strings.FieldsSeq(c.added) {
+			named = append(named, hostCalled(name))
+		}
+		changes := p.planRoles(without(p.nodes, c.removed), named, c.requested)
+		var promoted, demoted []string
+		for _, h := range changes.promote {
+			promoted = append(promoted, h.Host)
+		}
+		for _, n := range changes.demote {
+			demoted = append(demoted, n.ID)
+		}
+		if strings.Join(promoted, " ") != c.promoted || strings.Join(demoted, " ") != c.demoted {
+			t.Errorf("%+v: promotes %v and demotes %v", c, promoted, demoted)
+		}
+	}
+}
+
+func TestLoginOf(t *testing.T) {
+	for _, c := range []struct{ user, own, want string }{
+		{user: "root", want: "admin@b"},
+		{user: "bob", want: "bob@b"},
+		{user: "bob", own: "alias", want: "alias"},
+	} {
+		p := plannerOf("A b")
+		p.nodes[0].Spec.Labels[labelSSH] = "root@a"
+		p.nodes[1].Spec.Labels[labelSSH] = "admin@b"
+		p.via.User = c.user
+		if c.own != "" {
+			p.context.logins = map[string]remote.Machine{"b": {Host: c.own}}
+		}
+		if got, _ := p.loginOf(p.nodes[1]); got.String() != c.want {
+			t.Errorf("%+v: logs in at %s", c, got)
+		}
+	}
+}
+
+func TestContextKeepsItsHomeWhileThatManages(t *testing.T) {
+	for nodes, want := range map[string]string{"A B": "a", "-A B": "a", "a B": "b", "B": "b"} {
+		stored := daemon.Context{Host: "ssh://a", NodeID: "a", Cluster: daemon.Cluster{ID: "one"}}
+		b := remote.Machine{Host: "b"}
+		record := contextRecord{clusterID: "one", managers: []remote.Machine{b}, logins: map[string]remote.Machine{"b": b}, nodes: nodesOf(nodes)}
+		record.copyTo(&stored)
+		if stored.NodeID != want || stored.Machines()[0].Host != want || stored.Cluster.ID != "one" {
+			t.Errorf("%q: the context is %+v, want its home at %s", nodes, stored, want)
 		}
 	}
 }
 
 func TestRebootOrder(t *testing.T) {
-	nodes := nodesOf("A B c d")
-	nodes[3].Spec.Labels[labelRebooting] = "active"
-	order, err := rebootOrder(nodes, nil)
+	p := plannerOf("A B c d")
+	p.nodes[3].Spec.Labels[labelRebooting] = "active"
+	order, err := p.rebootOrder(nil)
 	got := ""
 	for _, n := range order {
 		got += n.ID
@@ -89,7 +169,7 @@ func TestRebootOrder(t *testing.T) {
 	if err != nil || got != "dbca" {
 		t.Errorf("order %q, %v", got, err)
 	}
-	if _, err := rebootOrder(nodes, []string{"a", "typo"}); err == nil {
+	if _, err := p.rebootOrder([]string{"a", "typo"}); err == nil {
 		t.Error("an unknown name is taken")
 	}
 }

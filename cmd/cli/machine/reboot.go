@@ -3,87 +3,84 @@ package machine
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/moby/moby/api/types/swarm"
-	"github.com/moby/moby/client"
-	"github.com/spf13/cobra"
 
-	"skein/cmd/cli/daemon"
 	"skein/manager/api/memberset"
+	"skein/manager/api/printable"
 )
 
-// rebooting is one run of "machine reboot".
-type rebooting struct {
-	progress
-	nodes   []swarm.Node
+// rebootVerb is "machine reboot".
+type rebootVerb struct {
+	names   []string
 	timeout time.Duration
 	force   bool
 }
 
-func rebootCommand(d daemon.Client) *cobra.Command {
-	r := &rebooting{}
-	cmd := &cobra.Command{
-		Use: "reboot [OPTIONS] [NAME...]", Short: "Reboot machines, one at a time", ValidArgsFunction: completeNodes(d),
-		Long: "Reboot the named machines, or all. Each is drained first, and the next waits until it is back and all services run as many tasks as before.\n" +
-			"A task whose volume is on the machine stops until then.",
+func (v *rebootVerb) plan(ctx context.Context, p *planner) (*plan, error) {
+	if err := p.connect(ctx); err != nil {
+		return nil, err
 	}
-	agreed := consentFlags(cmd)
-	cmd.Flags().DurationVar(&r.timeout, "timeout", 15*time.Minute, "Time for a machine to come back, and for the services to recover")
-	cmd.Flags().BoolVar(&r.force, "force", false, "Stop the members of a set although another is missing")
-	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
-		r.out = cmd.OutOrStdout()
-		if r.nodes, err = listNodes(d, cmd); err != nil {
-			return err
-		}
-		order, err := rebootOrder(r.nodes, args)
+	order, err := p.rebootOrder(v.names)
+	if err != nil {
+		return nil, err
+	}
+	pl := &plan{}
+	var names []string
+	for i, n := range order {
+		h, err := p.hostOf(ctx, n)
 		if err != nil {
-			return err
+			return nil, err
 		}
-		var names []string
-		for _, n := range order {
-			names = append(names, nameOf(n))
-		}
-		fmt.Fprintf(r.out, "These machines are drained and rebooted, one at a time: %s\n", strings.Join(names, ", "))
-		if yes, err := agreed.given(cmd); !yes {
-			return err
-		}
-		for i, n := range order {
-			if err := r.reboot(cmd.Context(), n); err != nil {
-				return fmt.Errorf("%w\nTo go on: skein machine reboot %s", err, strings.Join(names[i:], " "))
+		names = append(names, nameOf(n))
+		pl.then(func(ctx context.Context) error {
+			r := &rebooting{planner: p, options: v, host: h, name: nameOf(n)}
+			if err := r.reboot(ctx); err != nil {
+				return fmt.Errorf("%w\nTo skip the machines that are done: skein machine reboot %s", err, strings.Join(names[i:], " "))
 			}
-		}
-		fmt.Fprintln(r.out, `All are back. "skein rebalance" levels their tasks.`)
-		return nil
+			return nil
+		})
+		pl.expect(func() error {
+			now, _ := p.node(n.ID)
+			return trouble(now)
+		})
 	}
-	return cmd
+	if len(p.nodes) == 1 {
+		pl.describe("Machine %s is rebooted.\nWARNING: it is the only machine, so all apps are down until it is back.", names[0])
+		return pl, nil
+	}
+	pl.describe("These machines are drained and rebooted, one at a time: %s", strings.Join(names, ", "))
+	pl.describe(`Tasks do not move back: "skein rebalance" levels them afterwards.`)
+	if slices.ContainsFunc(order, isManager) && p.workingManagers() < usualManagers {
+		pl.describe("WARNING: with fewer than three managers there is no quorum while one reboots. Apps keep running, but nothing is deployed or rescheduled.")
+	}
+	return pl, nil
 }
 
 // rebootOrder puts a machine first whose reboot was cut off, and the leader last.
-func rebootOrder(nodes []swarm.Node, names []string) (order []swarm.Node, _ error) {
+func (p *planner) rebootOrder(names []string) (order []swarm.Node, _ error) {
+	chosen := map[string]bool{}
 	for _, name := range names {
-		if _, err := find(nodes, name); err != nil {
+		n, err := p.find(name)
+		if err != nil {
 			return nil, err
 		}
+		chosen[n.ID] = true
 	}
-	for _, n := range nodes {
-		if len(names) > 0 && !slices.ContainsFunc(names, func(name string) bool { found, _ := find(nodes, name); return found.ID == n.ID }) {
-			continue
+	for _, n := range p.nodes {
+		if len(names) == 0 || chosen[n.ID] {
+			order = append(order, n)
 		}
-		if _, err := hostOf(n); err != nil {
-			return nil, err
-		}
-		order = append(order, n)
 	}
 	rank := func(n swarm.Node) int {
 		switch {
 		case n.Spec.Labels[labelRebooting] != "":
 			return 0
-		case n.ManagerStatus != nil && n.ManagerStatus.Leader:
+		case isLeader(n):
 			return 2
 		}
 		return 1
@@ -92,73 +89,99 @@ func rebootOrder(nodes []swarm.Node, names []string) (order []swarm.Node, _ erro
 	return order, nil
 }
 
-func (r *rebooting) reboot(ctx context.Context, n swarm.Node) error {
-	h, err := hostOf(n)
-	if err != nil {
+// rebooting is the reboot of one machine.
+type rebooting struct {
+	*planner
+	options *rebootVerb
+	host    *host
+	name    string
+}
+
+func (r *rebooting) reboot(ctx context.Context) error {
+	h := r.host
+	if err := r.refresh(ctx); err != nil {
 		return err
 	}
-	c := through(cmp.Or(managerBesides(r.nodes, n.ID), h))
-	defer c.Close()
+	r.avoid(ctx, h.nodeID)
 	if err := h.readFacts(ctx); err != nil {
 		return err
 	}
-	nodes, err := c.nodes(ctx)
-	for _, other := range nodes {
-		if other.ID != n.ID && (isManager(other) || other.Spec.Labels[labelRebooting] != "") {
-			err = errors.Join(err, trouble(other))
-		}
-	}
-	before, listErr := running(ctx, c)
-	forceDrain, membersErr := r.checkMembers(ctx, c, n.ID)
-	if err = errors.Join(err, listErr, membersErr); err != nil {
-		return h.failed("it is not rebooted", err)
-	}
-	r.say(nameOf(n), "draining")
-	err = c.update(ctx, n.ID, func(s *swarm.NodeSpec) {
-		s.Labels[labelRebooting] = cmp.Or(s.Labels[labelRebooting], string(s.Availability))
-		s.Availability = swarm.NodeAvailabilityDrain
-		if forceDrain {
-			s.Labels[memberset.LabelForceDrain] = "on"
-		}
-	})
-	if err == nil {
-		err = c.awaitEmpty(ctx, n.ID, drainLimit)
-	}
+	before, err := r.cluster().services(ctx)
 	if err != nil {
-		return h.failed("drain it", err)
+		return r.via.failed("list the services", err)
 	}
-	r.say(nameOf(n), "rebooting")
-	if err := r.restart(ctx, h); err != nil {
-		return err
+	n, _ := r.node(h.nodeID)
+	if boot := n.Spec.Labels[labelBoot]; boot != "" && boot != h.facts.get("boot") {
+		r.say(r.name, "it has rebooted since the command was interrupted")
+	} else {
+		if err := r.drain(ctx, before); err != nil {
+			return h.failed("it is not rebooted", err)
+		}
+		if err := r.restart(ctx); err != nil {
+			return err
+		}
 	}
-	if err := c.awaitNode(ctx, n.ID, r.timeout, trouble); err != nil {
+	if err := r.awaitNode(ctx, h.nodeID, r.options.timeout, trouble); err != nil {
 		return h.failed(`wait for its node (a locked manager needs "skein swarm unlock")`, err)
 	}
-	err = c.update(ctx, n.ID, func(s *swarm.NodeSpec) {
+	err = r.updateNode(ctx, h.nodeID, func(s *swarm.NodeSpec) {
 		s.Availability = cmp.Or(swarm.NodeAvailability(s.Labels[labelRebooting]), s.Availability)
 		delete(s.Labels, labelRebooting)
+		delete(s.Labels, labelBoot)
 	})
 	if err != nil {
 		return h.failed("end its drain", err)
 	}
-	r.say(nameOf(n), "back; waiting for the services")
-	return await(ctx, r.timeout, func(ctx context.Context) error {
-		now, err := running(ctx, c)
-		for name, s := range now {
-			if s.RunningTasks < min(before[name].RunningTasks, s.DesiredTasks) {
-				return fmt.Errorf(`service %s runs %d tasks, and ran %d: see "skein why %[1]s"`, name, s.RunningTasks, before[name].RunningTasks)
-			}
-		}
-		return err
-	})
+	r.say(r.name, "back; waiting for the services")
+	return r.awaitServices(ctx, before)
 }
 
-func (r *rebooting) restart(ctx context.Context, h *host) error {
-	boot := h.facts.get("boot")
-	if err := h.do(ctx, "reboot", "reboot"); err != nil {
+func (r *rebooting) drain(ctx context.Context, services []swarm.Service) error {
+	id := r.host.nodeID
+	// The tasks of the only machine have nowhere to go, and its shutdown stops them in order.
+	// Undrained, it starts them again even if this command does not live to see it.
+	if len(r.nodes) == 1 {
+		return nil
+	}
+	for _, other := range without(r.nodes, id) {
+		if err := trouble(other); err != nil && (isManager(other) || other.Spec.Labels[labelRebooting] != "") {
+			return err
+		}
+	}
+	// A cluster without member sets may be too old to be asked about them.
+	hasSets := slices.ContainsFunc(services, func(s swarm.Service) bool { return s.Spec.Labels[memberset.Label] != "" })
+	if hasSets && !r.options.force {
+		obstacles, err := r.cluster().drainObstacles(ctx, id)
+		if err != nil {
+			return err
+		}
+		if len(obstacles) > 0 {
+			return fmt.Errorf("%s: repair the set first, or use --force", printable.Line(strings.Join(obstacles, "; ")))
+		}
+	}
+	r.say(r.name, "draining")
+	err := r.updateNode(ctx, id, func(s *swarm.NodeSpec) {
+		s.Labels[labelRebooting] = cmp.Or(s.Labels[labelRebooting], string(s.Availability))
+		s.Labels[labelBoot] = r.host.facts.get("boot")
+		s.Availability = swarm.NodeAvailabilityDrain
+		if hasSets && r.options.force {
+			s.Labels[memberset.LabelForceDrain] = "on"
+		}
+	})
+	if err != nil {
 		return err
 	}
-	return await(ctx, r.timeout, func(ctx context.Context) error {
+	return r.awaitEmpty(ctx, id)
+}
+
+func (r *rebooting) restart(ctx context.Context) error {
+	h := r.host
+	boot := h.facts.get("boot")
+	r.say(r.name, "rebooting")
+	if err := h.act(ctx, "reboot", h.shell.reboot); err != nil {
+		return err
+	}
+	return await(ctx, r.options.timeout, func(ctx context.Context) error {
 		if err := h.readFacts(ctx); err != nil || h.facts.get("boot") != boot {
 			return err
 		}
@@ -166,14 +189,22 @@ func (r *rebooting) restart(ctx context.Context, h *host) error {
 	})
 }
 
-// running returns the tasks of each service that is no job.
-func running(ctx context.Context, c cluster) (map[string]swarm.ServiceStatus, error) {
-	r, err := c.ServiceList(ctx, client.ServiceListOptions{Status: true})
-	all := map[string]swarm.ServiceStatus{}
-	for _, s := range r.Items {
+// awaitServices waits until each service that is no job runs as many tasks as before.
+func (r *rebooting) awaitServices(ctx context.Context, before []swarm.Service) error {
+	ran := map[string]uint64{}
+	for _, s := range before {
 		if s.ServiceStatus != nil && s.Spec.Mode.ReplicatedJob == nil && s.Spec.Mode.GlobalJob == nil {
-			all[s.Spec.Name] = *s.ServiceStatus
+			ran[s.Spec.Name] = s.ServiceStatus.RunningTasks
 		}
 	}
-	return all, err
+	return await(ctx, r.options.timeout, func(ctx context.Context) error {
+		now, err := r.cluster().services(ctx)
+		for _, s := range now {
+			name, status := s.Spec.Name, s.ServiceStatus
+			if status != nil && status.RunningTasks < min(ran[name], status.DesiredTasks) {
+				return fmt.Errorf(`service %s runs %d tasks, and ran %d: see "skein why %[1]s"`, name, status.RunningTasks, ran[name])
+			}
+		}
+		return err
+	})
 }

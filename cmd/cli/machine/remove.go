@@ -4,205 +4,225 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/netip"
-	"slices"
+	"strings"
 	"time"
 
-	"github.com/docker/cli/cli/command"
 	"github.com/moby/moby/api/types/swarm"
-	"github.com/moby/moby/client"
-	"github.com/spf13/cobra"
 
-	"skein/cmd/cli/daemon"
 	"skein/manager/api/volume"
 )
 
-// drainLimit is for the tasks of a node to move or stop.
-const drainLimit = 10 * time.Minute
-
-// removal is one run of "machine rm".
-type removal struct {
-	progress
-	node  swarm.Node
-	host  *host
-	rest  []swarm.Node
-	entry *host // a manager that stays, or the heir
-	heir  *host // a worker that becomes a manager in its place
+// removeVerb is "machine rm".
+type removeVerb struct {
+	name  string
 	force bool
 }
 
-func removeCommand(d daemon.Client) *cobra.Command {
-	cmd := &cobra.Command{
-		Use: "rm [OPTIONS] NAME", Aliases: []string{"remove"}, Short: "Take a machine out of the cluster, and uninstall Skein", Args: cobra.ExactArgs(1), ValidArgsFunction: completeNodes(d),
-		Long: "Move the machine's volumes and tasks to other nodes, take it out of the cluster, and remove the package. What is left in /var/lib/skein stays.",
-	}
-	agreed := consentFlags(cmd)
-	force := cmd.Flags().Bool("force", false, "Leave data behind that cannot be moved; tasks that need it wait")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		nodes, err := listNodes(d, cmd)
-		if err != nil {
-			return err
-		}
-		r, err := planRemoval(nodes, args[0])
-		if err != nil {
-			return err
-		}
-		if err := r.host.readFacts(cmd.Context()); err != nil {
-			return fmt.Errorf("%w\nIf it is gone for good: skein node rm --force %s", err, nameOf(r.node))
-		}
-		r.out, r.force = cmd.OutOrStdout(), *force
-		fmt.Fprintf(r.out, "Machine %s (%s) hands over its volumes and tasks, leaves the cluster, and loses the package. Its own containers stop.\n", nameOf(r.node), r.host)
-		if r.heir != nil {
-			fmt.Fprintf(r.out, "Machine %s becomes a manager in its place.\n", r.heir)
-		}
-		if yes, err := agreed.given(cmd); !yes {
-			return err
-		}
-		docker, err := d.Docker(cmd)
-		if err != nil {
-			return err
-		}
-		return again(r.carryOut(cmd.Context(), docker))
-	}
-	return cmd
+// removal is the plan for a node that leaves.
+type removal struct {
+	*planner
+	force   bool
+	leaving swarm.Node
+	// host is nil if the machine is dead.
+	host  *host
+	roles roleChanges
 }
 
-func planRemoval(nodes []swarm.Node, name string) (r *removal, err error) {
-	r = &removal{}
-	if r.node, err = find(nodes, name); err != nil {
+// plan removes the node's record last: it is what the next run goes on from.
+func (v *removeVerb) plan(ctx context.Context, p *planner) (*plan, error) {
+	if err := p.connect(ctx); err != nil {
 		return nil, err
 	}
-	if r.host, err = hostOf(r.node); err != nil {
+	n, err := p.find(v.name)
+	if err != nil {
 		return nil, err
 	}
-	r.rest = slices.DeleteFunc(slices.Clone(nodes), func(n swarm.Node) bool { return n.ID == r.node.ID })
-	managers := 0
-	for _, n := range r.rest {
-		if isManager(n) {
-			managers++
-		} else if h, err := hostOf(n); err == nil && trouble(n) == nil && r.heir == nil {
-			r.heir = h
+	r := &removal{planner: p, force: v.force, leaving: n}
+	pl := &plan{}
+	if r.host, err = r.findMachine(ctx); err == nil {
+		pl.describe("Machine %s (%s) hands over its volumes and tasks, leaves the cluster, and loses the package. Its own containers stop.", nameOf(n), r.host)
+	} else if err := r.planForDead(ctx, pl, err); err != nil {
+		return nil, err
+	}
+	p.reachNodes(ctx)
+	r.roles = p.planRoles(without(p.nodes, n.ID), nil, 0)
+	if r.roles.living == 0 {
+		return nil, fmt.Errorf(`no other working machine that SSH and all nodes reach can manage the cluster: add one first. To end the cluster, run "skein swarm leave --force" on %s`, nameOf(n))
+	}
+	if r.roles.living <= r.roles.dead {
+		return nil, fmt.Errorf(`without %s the managers would lose their quorum: first replace or remove those that "skein machine ls" shows as down`, nameOf(n))
+	}
+	for _, heir := range r.roles.promote {
+		pl.describe("Machine %s becomes a manager.", heir)
+	}
+	r.roles.describeDemotions(pl)
+
+	pl.then(r.promoteHeirs)
+	if r.host != nil {
+		if r.host.nodeID != "" {
+			pl.then(r.handOver, r.leave)
 		}
+		pl.then(r.uninstall)
 	}
-	if !isManager(r.node) || managers%2 == 1 {
-		r.heir = nil
-	}
-	if r.entry = managerBesides(nodes, r.node.ID); r.entry == nil {
-		r.entry = r.heir
-	}
-	if r.entry == nil {
-		return nil, fmt.Errorf(`no other working machine that was added by SSH can manage the cluster: add one first. To end the cluster, run "skein swarm leave --force" on %s`, r.host)
-	}
-	return r, nil
+	pl.then(r.closeFirewalls, r.demoteSurplus, r.removeRecord)
+	pl.expect(p.isGone(n), p.hasManagers(r.roles.living))
+	return pl, nil
 }
 
-// carryOut removes the node last: its record is what the next run goes on from.
-func (r *removal) carryOut(ctx context.Context, docker command.Cli) error {
-	name := nameOf(r.node)
-	if r.heir != nil {
-		r.say(r.heir.String(), "becoming a manager")
-		own := through(r.host)
-		defer own.Close()
-		if err := own.setRole(ctx, r.heir.nodeID, swarm.NodeRoleManager); err != nil {
-			return r.heir.failed("make it a manager", err)
-		}
+// findMachine also recognizes a machine that has left the cluster in an earlier run.
+func (r *removal) findMachine(ctx context.Context) (*host, error) {
+	h, err := r.hostOf(ctx, r.leaving)
+	machineID := r.leaving.Spec.Labels[labelLeaving]
+	if !errors.Is(err, errOtherMachine) || machineID == "" {
+		return h, err
 	}
-	if m, ok := daemon.MachineOf(docker, docker.CurrentContext()); ok && m.String() == r.host.String() && docker.CurrentContext() != command.DefaultContextName {
-		fmt.Fprintf(r.out, "The context %s leads to %s from here on.\n", docker.CurrentContext(), r.entry)
-		if err := daemon.SetContext(docker, docker.CurrentContext(), r.entry.Machine); err != nil {
-			return err
-		}
+	login, _ := r.loginOf(r.leaving)
+	h = r.hostAt(login)
+	if h.readIdentity(ctx) != nil || h.machineID != machineID || h.nodeID != "" {
+		return nil, err
 	}
-	c := through(r.entry)
-	defer c.Close()
-	if r.host.facts.is("member") {
-		if err := r.leave(ctx, c); err != nil {
-			return err
-		}
+	return h, nil
+}
+
+func (r *removal) planForDead(ctx context.Context, pl *plan, loginErr error) error {
+	name := nameOf(r.leaving)
+	if err := r.awaitDown(ctx, r.leaving); err != nil {
+		return errors.Join(loginErr, err)
 	}
-	r.say(name, "uninstalling")
-	if err := r.host.do(ctx, "uninstall", "uninstall"); err != nil {
-		return err
-	}
-	var hosts []*host
-	var addresses []netip.Addr
-	for _, n := range r.rest {
-		if h, err := hostOf(n); err == nil && trouble(n) == nil {
-			hosts = append(hosts, h)
-		}
-		addresses = append(addresses, addressOf(n))
-	}
-	encrypted, err := r.entry.encrypts(ctx)
-	if err == nil {
-		err = openFirewalls(ctx, hosts, addresses, encrypted)
-	}
+	data, err := r.dataOn(ctx, r.leaving)
 	if err != nil {
 		return err
 	}
-	err = await(ctx, 15*time.Second, func(ctx context.Context) error { // until it counts as down
-		_, err := c.NodeRemove(ctx, r.node.ID, client.NodeRemoveOptions{Force: r.force})
-		return err
-	})
-	if err == nil {
-		r.say(name, "removed; what was not moved is in its /var/lib/skein")
+	pl.describe("%v\nNode %s is down. It is taken out of the cluster and the firewalls, and nothing is uninstalled.", loginErr, name)
+	var losses []string
+	for _, lost := range data {
+		losses = append(losses, lost.Name)
+		pl.describe("WARNING: %s", describeLoss(lost, name))
 	}
-	return r.host.failed("remove its node", err)
+	if len(losses) > 0 && !r.force {
+		return fmt.Errorf("machine %s is down, and has data that cannot be moved: %s. Bring it back, or give the data up with --force", name, strings.Join(losses, ", "))
+	}
+	pl.mustBeOff = []string{name}
+	return nil
 }
 
-func (r *removal) leave(ctx context.Context, c cluster) error {
-	name, id := nameOf(r.node), r.node.ID
-	if err := r.host.do(ctx, "start its daemon", "start"); err != nil {
+func (r *removal) promoteHeirs(ctx context.Context) error {
+	if err := r.rememberManagers(ctx, r.roles); err != nil {
 		return err
 	}
-	if err := c.awaitNode(ctx, id, time.Minute, trouble); err != nil {
-		return r.host.failed("wait for its node", err)
-	}
-	r.say(name, "moving its volumes and tasks")
-	if _, err := r.entry.run(ctx, nil, "verb", "node", "update", "--availability", "drain", "--move-volumes", id); err != nil {
-		return r.host.failed("drain it", err)
-	}
-	if err := c.awaitEmpty(ctx, id, drainLimit); err != nil {
-		return r.host.failed("drain it", err)
-	}
-	if err := r.moveRest(ctx); err != nil {
-		return r.host.failed("it stays in the cluster, drained", err)
-	}
-	r.say(name, "leaving the cluster")
-	if err := c.setRole(ctx, id, swarm.NodeRoleWorker); err != nil {
-		return r.host.failed("make it a worker", err)
-	}
-	api := r.host.api()
-	defer api.Close()
-	return r.host.failed("leave", await(ctx, 30*time.Second, func(ctx context.Context) error { // until it knows that it is no manager
-		_, err := api.SwarmLeave(ctx, client.SwarmLeaveOptions{})
+	if err := r.promote(ctx, r.roles.promote); err != nil {
 		return err
-	}))
+	}
+	// An earlier run may have promoted the heir, which then still needs a moment.
+	return await(ctx, time.Minute, func(ctx context.Context) error {
+		if err := r.readCluster(ctx); err != nil {
+			return err
+		}
+		r.avoid(ctx, r.leaving.ID)
+		if r.via.nodeID == r.leaving.ID || r.host != nil && !r.via.hasLogin() {
+			return errors.New(`SSH reaches no manager that stays: name one with "skein machine add USER@HOST"`)
+		}
+		return nil
+	})
+}
+
+func (r *removal) handOver(ctx context.Context) error {
+	h, id := r.host, r.leaving.ID
+	if err := h.act(ctx, "start its daemon", h.shell.start); err != nil {
+		return err
+	}
+	if err := r.awaitNode(ctx, id, time.Minute, trouble); err != nil {
+		return h.failed("wait for its node", err)
+	}
+	r.say(nameOf(r.leaving), "moving its volumes and tasks")
+	if err := r.cluster().evacuate(ctx, id); err != nil {
+		return h.failed("drain it", err)
+	}
+	if err := r.awaitEmpty(ctx, id); err != nil {
+		return h.failed("drain it", err)
+	}
+	return h.failed("it stays in the cluster, drained", r.moveRest(ctx))
 }
 
 // moveRest moves the volumes that no service has taken along. Without --force it refuses to leave data behind, such as a bind.
 func (r *removal) moveRest(ctx context.Context) error {
-	var all []volume.Volume
-	if err := r.entry.get(ctx, volume.Path+"?node="+r.node.ID, &all); err != nil {
+	data, err := r.dataOn(ctx, r.leaving)
+	if err != nil {
 		return err
 	}
-	var errs []error
-	for _, v := range all {
-		i := slices.IndexFunc(v.Copies, func(cp volume.Copy) bool {
-			return cp.NodeID == r.node.ID && (!cp.Empty || len(cp.Users) > 0) && !slices.Contains([]volume.State{volume.New, volume.Spare, volume.StandingBy}, cp.State)
-		})
-		if i < 0 || v.Kind == volume.Cluster {
-			continue
-		}
+	var refusals []error
+	for _, v := range data {
 		err := errors.New("only named volumes are moved")
 		if v.Kind == volume.Named {
-			r.say(nameOf(r.node), "moving volume %s", v.Name)
-			_, err = r.entry.run(ctx, nil, "verb", "volume", "mv", "--from", r.node.ID, "--", v.Name, r.entry.nodeID)
+			r.say(nameOf(r.leaving), "moving volume %s", v.Name)
+			err = r.cluster().moveVolume(ctx, v.Name, r.leaving.ID, r.via.nodeID)
 		}
 		if err != nil && r.force {
-			r.say(nameOf(r.node), "%s stays behind: %v", v.Name, err)
+			r.say(nameOf(r.leaving), "%s stays behind: %v", v.Name, err)
 		} else if err != nil {
-			errs = append(errs, fmt.Errorf("its data %q would stay behind: %w. Copy it yourself, and add --force", v.Name, err))
+			refusals = append(refusals, fmt.Errorf("its data %q would stay behind: %w. Copy it yourself, and add --force", v.Name, err))
 		}
 	}
-	return errors.Join(errs...)
+	return errors.Join(refusals...)
+}
+
+func (r *removal) leave(ctx context.Context) error {
+	h := r.host
+	if isManager(r.leaving) {
+		if err := r.demote(ctx, r.leaving); err != nil {
+			return err
+		}
+	}
+	r.say(nameOf(r.leaving), "leaving the cluster")
+	// Once it has left, the machine has no node ID by which the next run could know it.
+	if err := r.updateNode(ctx, r.leaving.ID, func(s *swarm.NodeSpec) { s.Labels[labelLeaving] = h.machineID }); err != nil {
+		return h.failed("label its node", err)
+	}
+	// The daemon refuses until it has heard that it is no manager.
+	if err := await(ctx, 30*time.Second, func(ctx context.Context) error { return h.act(ctx, "leave", h.daemon.leave) }); err != nil {
+		return err
+	}
+	h.nodeID = ""
+	return nil
+}
+
+func (r *removal) uninstall(ctx context.Context) error {
+	r.say(nameOf(r.leaving), "uninstalling; what was not moved stays in its /var/lib/skein")
+	return r.host.act(ctx, "uninstall", r.host.shell.uninstall)
+}
+
+func (r *removal) closeFirewalls(ctx context.Context) error {
+	// A machine that was taken for dead may have come back, and must not be locked out.
+	if err := r.awaitDown(ctx, r.leaving); err != nil {
+		return err
+	}
+	delete(r.hosts, r.leaving.ID)
+	return openFirewalls(ctx, r.reachedHosts(), addressesOf(without(r.nodes, r.leaving.ID), nil), r.encrypts())
+}
+
+func (r *removal) demoteSurplus(ctx context.Context) error {
+	// A dead manager gives up its vote first, so that those who stay keep their quorum.
+	if n, _ := r.node(r.leaving.ID); len(r.roles.demote) > 0 && (isManager(n) || n.ManagerStatus != nil) {
+		if err := r.updateNode(ctx, n.ID, func(s *swarm.NodeSpec) { s.Role = swarm.NodeRoleWorker }); err != nil {
+			return fmt.Errorf("make node %s a worker: %w", nameOf(n), err)
+		}
+		err := r.awaitNode(ctx, n.ID, time.Minute, func(n swarm.Node) error {
+			if n.ManagerStatus != nil {
+				return fmt.Errorf("node %s is still a manager", nameOf(n))
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return r.demote(ctx, r.roles.demote...)
+}
+
+func (r *removal) removeRecord(ctx context.Context) error {
+	if err := r.removeNode(ctx, r.leaving, r.force || r.host == nil); err != nil {
+		return err
+	}
+	r.say(nameOf(r.leaving), "removed")
+	return nil
 }

@@ -1,0 +1,153 @@
+package machine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/cmd/cli/remote"
+	"skein/manager/api/endpoint"
+	"skein/manager/api/printable"
+)
+
+// A verb looks at the machines and returns what is left to do. It changes nothing itself.
+type verb interface {
+	plan(ctx context.Context, p *planner) (*plan, error)
+}
+
+// plan is what a verb is about to do.
+type plan struct {
+	// summary has the lines that the user agrees to.
+	summary []string
+	// mustBeOff names the machines that the plan takes for dead.
+	mustBeOff []string
+	steps     []step
+	// checks compare the cluster, as it is read back after the steps, with what the plan promised.
+	checks []func() error
+}
+
+// A step can be cut off anywhere: the next run plans anew from what it finds.
+type step func(ctx context.Context) error
+
+func (pl *plan) describe(format string, args ...any) {
+	pl.summary = append(pl.summary, fmt.Sprintf(format, args...))
+}
+
+func (pl *plan) then(steps ...step) { pl.steps = append(pl.steps, steps...) }
+
+func (pl *plan) expect(checks ...func() error) { pl.checks = append(pl.checks, checks...) }
+
+// consent is what the user has agreed to on the command line.
+type consent struct {
+	yes, planOnly bool
+	// off names the machines that the user knows to be switched off or wiped.
+	off []string
+}
+
+// planner runs one verb: it looks, plans, asks, acts, and reads the result back.
+type planner struct {
+	world   world
+	consent consent
+
+	outMu sync.Mutex
+	out   io.Writer
+
+	context contextRecord
+	// via is the manager through which the cluster is reached. It is nil until one is found.
+	via *host
+	// hosts are the machines that have proved to be the cluster's nodes, by node ID.
+	hosts map[string]*host
+
+	// The cluster as refresh has last read it.
+	swarm   swarm.Swarm
+	nodes   []swarm.Node
+	network []endpoint.NetStatusRow
+}
+
+func newPlanner(w world, out io.Writer, agreed consent) *planner {
+	return &planner{world: w, out: out, consent: agreed, hosts: map[string]*host{}}
+}
+
+func (p *planner) run(ctx context.Context, v verb) (err error) {
+	if p.context, err = p.world.loadContext(); err != nil {
+		return err
+	}
+	if p.context.logins == nil {
+		p.context.logins = map[string]remote.Machine{}
+	}
+	pl, err := v.plan(ctx, p)
+	if err != nil {
+		return fmt.Errorf("%w\nNothing was changed", err)
+	}
+	for _, line := range pl.summary {
+		p.print("%s", line)
+	}
+	if p.consent.planOnly {
+		return nil
+	}
+	if err := p.askConsent(pl); err != nil {
+		return err
+	}
+	p.print("")
+	if err := p.carryOut(ctx, pl); err != nil {
+		return fmt.Errorf("%w\nWhat is done stays. Run the command again to go on", err)
+	}
+	return nil
+}
+
+func (p *planner) askConsent(pl *plan) error {
+	// A machine that nobody reaches may still serve clients and write to its volumes.
+	// Only its owner can know, so --yes does not answer this question.
+	for _, name := range pl.mustBeOff {
+		if slices.Contains(p.consent.off, name) {
+			continue
+		}
+		answer, err := p.world.ask(fmt.Sprintf("\nThe old machine %s is unreachable, but may still run. If it is switched off or wiped, type its name: ", name))
+		if err != nil {
+			return err
+		}
+		if answer != name {
+			return fmt.Errorf("nothing was changed: make sure that the old machine %s is off, and confirm it with --confirm-off %s", name, strings.Join(pl.mustBeOff, ","))
+		}
+	}
+	if p.consent.yes || len(pl.steps) == 0 {
+		return nil
+	}
+	answer, err := p.world.ask("\nGo on? [y/N] ")
+	if err != nil {
+		return err
+	}
+	if !strings.EqualFold(answer, "y") && !strings.EqualFold(answer, "yes") {
+		return errors.New("nothing was changed; --yes goes on without asking")
+	}
+	return nil
+}
+
+func (p *planner) carryOut(ctx context.Context, pl *plan) error {
+	for _, step := range pl.steps {
+		if err := step(ctx); err != nil {
+			return err
+		}
+	}
+	return p.readBack(ctx, pl.checks)
+}
+
+// print writes one line. Machines are worked on side by side, and their names come from outside.
+func (p *planner) print(format string, args ...any) {
+	p.outMu.Lock()
+	defer p.outMu.Unlock()
+	fmt.Fprintln(p.out, printable.Text(fmt.Sprintf(format, args...)))
+}
+
+// say reports progress on one machine.
+func (p *planner) say(machine, format string, args ...any) {
+	p.print("%s: %s", machine, fmt.Sprintf(format, args...))
+}
+
+func (p *planner) warn(format string, args ...any) { p.print("WARNING: "+format, args...) }

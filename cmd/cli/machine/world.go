@@ -1,0 +1,122 @@
+package machine
+
+import (
+	"context"
+	"net/netip"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/cmd/cli/remote"
+	"skein/manager/api/endpoint"
+	"skein/manager/api/volume"
+)
+
+// world is everything outside the planner: the machines, their daemons, the context and the user.
+// It decides nothing and checks no identity, so tests can put a simulation in its place.
+// Methods may be called side by side.
+type world interface {
+	// shell returns whichever machine answers at a login.
+	shell(login remote.Machine) shell
+	// daemon returns whichever daemon answers at a login. The zero login stands for the daemon
+	// that the command line names without SSH, such as a local socket.
+	daemon(login remote.Machine) daemonAPI
+
+	loadContext() (contextRecord, error)
+	saveContext(contextRecord) error
+
+	// findPackage returns the package of the release that new machines get.
+	findPackage(ctx context.Context, arch, format string) (packageFile, error)
+	// ask returns the line that the user types after a prompt.
+	ask(prompt string) (string, error)
+}
+
+// contextRecord is what this computer knows of the cluster that the command line selects.
+type contextRecord struct {
+	// name is empty if -H or the environment names a daemon. Such a record is not saved.
+	name string
+	// clusterID is empty in a new context, and in an older one before its first use.
+	clusterID string
+	// recovered tells a restored or forced copy of that cluster from the original. Empty matches any.
+	recovered string
+	// managers are tried in turn. A context that does not exist yet has none.
+	managers []remote.Machine
+	// logins are this person's own, by node ID. They win over the label machine.ssh.
+	logins map[string]remote.Machine
+	// nodes are set for saving: the stored context has the managers' names and IDs too.
+	nodes []swarm.Node
+}
+
+// packageFile is a package on this computer.
+type packageFile struct{ path, sum, format, version string }
+
+// identity says who answers at a login.
+type identity struct {
+	// machineID tells installed systems apart, also outside any cluster. Only a shell knows it.
+	machineID string
+	// nodeID is empty if the machine is in no cluster.
+	nodeID string
+
+	// Only a running daemon knows the rest, and only a manager knows the cluster's ID.
+	clusterID string
+	recovered string
+	manages   bool
+	address   netip.Addr
+}
+
+// shell is root's access to a machine. Each action can be repeated.
+type shell interface {
+	// identify also finds the node's ID while its daemon is stopped.
+	identify(ctx context.Context) (identity, error)
+	facts(ctx context.Context) (facts, error)
+	// resolve returns the address under which this computer knows the machine, if there is one.
+	resolve(ctx context.Context) netip.Addr
+	// closed returns the addresses that take no TCP connection from the machine.
+	closed(ctx context.Context, port string, addresses ...string) ([]string, error)
+	// silentWebPorts returns those of the ports 80 and 443 that drop this computer's packets.
+	silentWebPorts(ctx context.Context, at netip.Addr) []string
+
+	install(ctx context.Context, file packageFile) error
+	installRestic(ctx context.Context) error
+	start(ctx context.Context) error
+	// setFirewall opens the cluster's ports to exactly these sources: addresses, or "any".
+	setFirewall(ctx context.Context, sources []string) error
+	// reboot returns before the machine goes down.
+	reboot(ctx context.Context) error
+	uninstall(ctx context.Context) error
+}
+
+// daemonAPI is a machine's daemon. All but the first four methods need a manager with a quorum.
+type daemonAPI interface {
+	identify(ctx context.Context) (identity, error)
+	// found begins a cluster with these labels.
+	found(ctx context.Context, address netip.Addr, labels map[string]string) error
+	// join makes the machine a worker with the availability "pause".
+	join(ctx context.Context, address, manager netip.Addr, token string) error
+	leave(ctx context.Context) error
+
+	// inspect returns the cluster's ID, labels and join tokens.
+	inspect(ctx context.Context) (swarm.Swarm, error)
+	// setLabel sets a label of the cluster. An empty value removes it.
+	setLabel(ctx context.Context, key, value string) error
+	nodes(ctx context.Context) ([]swarm.Node, error)
+	// updateNode stores the node's Spec, unless its Version is outdated.
+	updateNode(ctx context.Context, node swarm.Node) error
+	removeNode(ctx context.Context, nodeID string, force bool) error
+
+	// network returns the mesh's row of each node, which says how it encrypts.
+	network(ctx context.Context) ([]endpoint.NetStatusRow, error)
+	// tryTunnels has these nodes probe their tunnels, and fails unless all pass.
+	tryTunnels(ctx context.Context, nodeIDs []string) error
+	paths(ctx context.Context, nodeID string) ([]endpoint.NetPath, error)
+
+	// services returns each service with its ServiceStatus.
+	services(ctx context.Context) ([]swarm.Service, error)
+	runningTasks(ctx context.Context, nodeID string) (int, error)
+	// drainObstacles says which missing members of sets a drain would wait for.
+	drainObstacles(ctx context.Context, nodeID string) ([]string, error)
+	// volumes returns the volumes that have a copy on a node.
+	volumes(ctx context.Context, nodeID string) ([]volume.Volume, error)
+	// evacuate drains a node, and moves the volumes of its tasks along.
+	evacuate(ctx context.Context, nodeID string) error
+	moveVolume(ctx context.Context, name, fromNodeID, toNodeID string) error
+}

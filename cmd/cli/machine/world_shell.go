@@ -1,0 +1,115 @@
+package machine
+
+import (
+	"context"
+	"crypto/x509"
+	_ "embed" // machine.sh
+	"encoding/base64"
+	"errors"
+	"io"
+	"net"
+	"net/netip"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"skein/cmd/cli/remote"
+)
+
+//go:embed machine.sh
+var script string
+
+// sshShell runs the verbs of machine.sh on a machine.
+type sshShell struct{ remote.Machine }
+
+func (s sshShell) run(ctx context.Context, stdin io.Reader, args ...string) (string, error) {
+	return s.Run(ctx, stdin, append([]string{"sh", "-c", strings.ReplaceAll(script, "\r", ""), "skein-machine"}, args...)...) // a checkout on Windows may have CRLF
+}
+
+// do runs a verb for its effect.
+func (s sshShell) do(ctx context.Context, args ...string) error {
+	_, err := s.run(ctx, nil, args...)
+	return err
+}
+
+func (s sshShell) read(ctx context.Context, args ...string) (facts, error) {
+	out, err := s.run(ctx, nil, args...)
+	return parseFacts(out), err
+}
+
+func (s sshShell) identify(ctx context.Context) (found identity, _ error) {
+	f, err := s.read(ctx, "identity")
+	if err != nil {
+		return found, err
+	}
+	if f.is("running") {
+		found, err = daemonAt(s.Machine).identify(ctx)
+	}
+	// A daemon that is stopped or locked does not say which node it is, but its certificate does.
+	if certified := certifiedNodeID(f.get("certificate")); certified != "" && (err != nil || !f.is("running")) {
+		found, err = identity{nodeID: certified}, ctx.Err()
+	}
+	found.machineID = f.get("machine")
+	return found, err
+}
+
+// certifiedNodeID reads a node's certificate in base64. It returns "" for anything else.
+func certifiedNodeID(encoded string) string {
+	der, err := base64.StdEncoding.DecodeString(encoded)
+	if err != nil {
+		return ""
+	}
+	certificate, err := x509.ParseCertificate(der)
+	if err != nil {
+		return ""
+	}
+	return certificate.Subject.CommonName
+}
+
+func (s sshShell) facts(ctx context.Context) (facts, error) { return s.read(ctx, "facts") }
+
+func (s sshShell) resolve(ctx context.Context) netip.Addr {
+	found, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", s.HostName(ctx)) // a jump host may know names that we do not
+	if len(found) == 0 {
+		return netip.Addr{}
+	}
+	return slices.MinFunc(found, func(a, b netip.Addr) int { return a.Unmap().BitLen() - b.Unmap().BitLen() }).Unmap()
+}
+
+func (s sshShell) closed(ctx context.Context, port string, addresses ...string) ([]string, error) {
+	f, err := s.read(ctx, append([]string{"reach", port}, addresses...)...)
+	return f["closed"], err
+}
+
+// Nothing listens before the first route, so a refusal is good, and silence is a firewall.
+func (sshShell) silentWebPorts(ctx context.Context, at netip.Addr) (silent []string) {
+	for _, port := range []string{"80", "443"} {
+		conn, err := (&net.Dialer{Timeout: 3 * time.Second}).DialContext(ctx, "tcp", net.JoinHostPort(at.String(), port))
+		if err == nil {
+			conn.Close()
+		} else if e, ok := errors.AsType[net.Error](err); ok && e.Timeout() {
+			silent = append(silent, port)
+		}
+	}
+	return silent
+}
+
+func (s sshShell) install(ctx context.Context, file packageFile) error {
+	content, err := os.Open(file.path)
+	if err != nil {
+		return err
+	}
+	defer content.Close()
+	_, err = s.run(ctx, content, "install", file.format, file.sum)
+	return err
+}
+
+func (s sshShell) setFirewall(ctx context.Context, sources []string) error {
+	return s.do(ctx, append([]string{"firewall"}, sources...)...)
+}
+
+func (s sshShell) installRestic(ctx context.Context) error { return s.do(ctx, "install_restic") }
+func (s sshShell) start(ctx context.Context) error         { return s.do(ctx, "start") }
+func (s sshShell) reboot(ctx context.Context) error        { return s.do(ctx, "reboot") }
+func (s sshShell) uninstall(ctx context.Context) error     { return s.do(ctx, "uninstall") }
