@@ -28,6 +28,7 @@ type release struct {
 	key                 string   // of SSH, which signs the checksums
 	binary              string   // for Linux, that was built before
 	clients             []string // systems other than Linux
+	gzipLevel           int      // of packages and archives
 	time                time.Time
 	out                 string // gets the results
 	tree                string // what is installed below /usr
@@ -41,6 +42,7 @@ func main() {
 	clients := flag.String("clients", "darwin,windows", "other systems that get the client")
 	flag.StringVar(&r.key, "sign", "", "SSH key that signs the checksums")
 	flag.StringVar(&r.binary, "binary", "", "package this skein instead of building one; name its -version and -arch")
+	flag.IntVar(&r.gzipLevel, "gzip", 6, "compression of packages and archives, from 1 (quickest) to 9 (smallest)")
 	dir := flag.String("o", "dist", "directory of the release; an earlier release in it is replaced")
 	flag.Parse()
 	r.clients = strings.FieldsFunc(*clients, func(c rune) bool { return c == ',' })
@@ -60,6 +62,9 @@ func (r *release) run(dir string, archs []string) error {
 		if arch != "amd64" && arch != "arm64" {
 			return fmt.Errorf("-arch %q: want amd64 or arm64", arch)
 		}
+	}
+	if r.gzipLevel < 1 || r.gzipLevel > 9 {
+		return fmt.Errorf("-gzip %d: want 1 to 9", r.gzipLevel)
 	}
 	if err := r.identify(); err != nil {
 		return err

@@ -2,6 +2,7 @@ package main
 
 import (
 	"archive/tar"
+	"bytes"
 	"compress/gzip"
 	"errors"
 	"fmt"
@@ -28,7 +29,16 @@ func (r *release) writeHostFiles() error {
 // writePackage writes the tree as a .deb or an .rpm, as the file's name says.
 func (r *release) writePackage(file, arch string) error {
 	env := []string{"ARCH=" + arch, "VERSION=" + r.version, "MAINTAINER=" + r.maintainer, "TREE=" + r.tree, fmt.Sprint("SOURCE_DATE_EPOCH=", r.time.Unix())}
-	_, err := command(env, "go", "run", nfpm, "package", "--config", "cmd/release/packaging/nfpm.yaml", "--target", file)
+	template, err := os.ReadFile("cmd/release/packaging/nfpm.yaml")
+	if err != nil {
+		return err
+	}
+	// nfpm expands no variable in the field "compression".
+	config := filepath.Join(filepath.Dir(r.tree), "nfpm.yaml")
+	if err := writeFile(config, bytes.ReplaceAll(template, []byte("${GZIP_LEVEL}"), fmt.Append(nil, r.gzipLevel))); err != nil {
+		return err
+	}
+	_, err = command(env, "go", "run", nfpm, "package", "--config", config, "--target", file)
 	return err
 }
 
@@ -38,7 +48,10 @@ func (r *release) writeArchive(file, top string) error {
 	if err != nil {
 		return err
 	}
-	z := gzip.NewWriter(f)
+	z, err := gzip.NewWriterLevel(f, r.gzipLevel)
+	if err != nil {
+		return errors.Join(err, f.Close())
+	}
 	w := tar.NewWriter(z)
 	tree := os.DirFS(r.tree)
 	err = fs.WalkDir(tree, ".", func(name string, e fs.DirEntry, err error) error {

@@ -56,6 +56,10 @@ func (r *rig) healthy() {
 
 // TestMachines runs its rigs in turn: they have the same addresses.
 func TestMachines(t *testing.T) {
+	if *byHand != "" {
+		lendMachines(t, *byHand)
+		return
+	}
 	t.Run("cluster", cluster)
 	t.Run("bad", badMachines)
 	if *long {

@@ -73,6 +73,9 @@ func (m *machine) installSystem() {
 
 // powerOn boots the machine from its disk, and waits until it takes logins.
 func (m *machine) powerOn() {
+	if m.isOn() {
+		return
+	}
 	script, err := filepath.Abs("boot")
 	m.check(err)
 	bridge, _ := m.network()

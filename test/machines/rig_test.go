@@ -22,7 +22,7 @@ import (
 	_ "skein/test/programs"
 )
 
-var long = flag.Bool("long", false, "also reboots, reloads, upgrades, kills, bad machines and a move from Swarm; takes ten minutes")
+var long = flag.Bool("long", false, "also reboots, reloads, upgrades, kills, bad machines, a move from Swarm and random histories; takes half an hour")
 
 const (
 	releaseEnv = "SKEIN_MACHINES_RELEASE" // set inside the namespace
@@ -70,23 +70,33 @@ func runApart() error {
 	if err := images.Build(context.Background(), filepath.Join(dir, "skein"), "skein/cmd/skein"); err != nil {
 		return err
 	}
-	release := exec.Command("sh", "-ec", `cd ../..; ssh-keygen -qt ed25519 -N '' -f "$0/key"
-		go run ./cmd/release -binary "$0/skein" -version "$("$0/skein" --version | cut -d' ' -f3)" -arch "$(go env GOARCH)" -clients '' -sign "$0/key" -o "$0/dist"`, dir)
-	release.Env = append(os.Environ(), "SOURCE_DATE_EPOCH=1700000000")
-	if out, err := release.CombinedOutput(); err != nil {
-		return fmt.Errorf("make a release: %w\n%s", err, out)
+	if err := exec.Command("ssh-keygen", "-qt", "ed25519", "-N", "", "-f", filepath.Join(dir, "key")).Run(); err != nil {
+		return fmt.Errorf("make a key: %w", err)
+	}
+	if err := makeRelease(dir, "skein", "dist"); err != nil {
+		return err
 	}
 	if *long {
+		if err := makeNextRelease(dir); err != nil {
+			return err
+		}
 		docker := exec.Command("apt-get", "-qq", "-o", "APT::Sandbox::User=root", "download", "docker.io", "containerd", "runc", "tini")
 		docker.Dir, docker.Stderr = dir, os.Stderr
 		if err := docker.Run(); err != nil {
 			return fmt.Errorf("download Docker: %w", err)
 		}
 	}
-	tests := exec.Command("sh", append([]string{"-ec", wiring + "\nexec \"$@\"", "sh"}, os.Args...)...)
-	tests.Env, tests.Stdout, tests.Stderr = append(os.Environ(), releaseEnv+"="+dir), os.Stdout, os.Stderr
-	tests.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Pdeathsig: syscall.SIGKILL}
+	tests := testsApart(dir, os.Args[1:]...)
+	tests.Stdout, tests.Stderr = os.Stdout, os.Stderr
 	return tests.Run()
+}
+
+// testsApart returns a command that runs this program again, with a network of its own.
+func testsApart(release string, args ...string) *exec.Cmd {
+	tests := exec.Command("sh", append([]string{"-ec", wiring + "\nexec \"$@\"", "sh", os.Args[0]}, args...)...)
+	tests.Env = append(os.Environ(), releaseEnv+"="+release)
+	tests.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Pdeathsig: syscall.SIGKILL}
+	return tests
 }
 
 // rig has a laptop, a server with the release, and a CA in the place of Let's Encrypt.
@@ -151,7 +161,7 @@ func (r *rig) eventually(what string, ok func() (string, bool)) {
 
 // command runs a script on the machine as root. It is not in the machine's cgroup, so it must start no container.
 func (m *machine) command(script string) *exec.Cmd {
-	const enter = `init=$(pgrep -P "$(cat "$0/pid")" -x systemd) && exec nsenter -t "$init" -m -u -i -n -p env -i HOME=/root PATH=/usr/local/bin:/usr/sbin:/usr/bin bash -ec "$1"`
+	const enter = `init=$(pgrep -P "$(cat "$0/pid")" -x systemd) && exec nsenter -t "$init" -m -u -i -n -p env -i HOME=/root PATH=/usr/local/bin:/usr/sbin:/usr/bin bash -ec "$@"`
 	cmd := exec.Command("sh", "-c", enter, m.dir, script)
 	cmd.WaitDelay = time.Second // ssh keeps a login
 	return cmd

@@ -42,5 +42,7 @@ scripts:
 deb:
   scripts:
     templates: cmd/release/packaging/templates
+  compression: gzip:${GZIP_LEVEL}
 rpm:
+  compression: gzip:${GZIP_LEVEL}
   buildhost: localhost
