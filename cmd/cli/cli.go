@@ -23,6 +23,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
+	"skein/cmd/cli/remote"
 	"skein/cmd/cli/verbs"
 	"skein/manager/api/printable"
 )
@@ -30,8 +31,12 @@ import (
 // Main runs the command line of this process and returns its exit code. Extra are the verbs of the composition root; they get a context
 // that ends with SIGINT or SIGTERM.
 func Main(version string, extra ...*cobra.Command) int {
+	if remote.IsAskpass() {
+		return remote.Askpass()
+	}
 	ctx, stop := withSignals(context.Background())
 	defer stop()
+	defer remote.CloseAll()
 	return Run(ctx, rootFor(os.Args[1:], version, extra), os.Args[1:], os.Stderr)
 }
 
@@ -146,6 +151,7 @@ func withSignals(parent context.Context) (context.Context, func()) {
 			case s := <-ch:
 				cancel(signalError(s.(syscall.Signal)))
 				if n == 3 {
+					remote.CloseAll()
 					os.Exit(1)
 				}
 			}

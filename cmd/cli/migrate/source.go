@@ -10,13 +10,13 @@ import (
 	"strings"
 
 	"github.com/containerd/errdefs"
-	"github.com/docker/cli/cli/connhelper"
 	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/api/types/swarm"
 	"github.com/moby/moby/api/types/system"
 	dockervolume "github.com/moby/moby/api/types/volume"
 	"github.com/moby/moby/client"
 
+	"skein/cmd/cli/remote"
 	"skein/manager/api"
 )
 
@@ -30,12 +30,13 @@ type host struct {
 // connect reaches a Docker daemon as docker does, also by DOCKER_CERT_PATH.
 func connect(ctx context.Context, address string) (*host, error) {
 	options := []client.Opt{client.WithHost(address)}
-	helper, err := connhelper.GetConnectionHelper(address)
 	switch {
-	case err != nil:
-		return nil, err
-	case helper != nil:
-		options = []client.Opt{client.WithHost(helper.Host), client.WithDialContext(helper.Dialer)}
+	case strings.HasPrefix(address, "ssh://"):
+		machine, err := remote.Parse(address)
+		if err != nil {
+			return nil, err
+		}
+		options = []client.Opt{client.WithHost("http://docker"), client.WithDialContext(machine.DialDocker)}
 	case strings.HasPrefix(address, "tcp://"):
 		options = append([]client.Opt{client.WithTLSClientConfigFromEnv()}, options...)
 	}

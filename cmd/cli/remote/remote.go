@@ -2,30 +2,22 @@
 package remote
 
 import (
-	"bytes"
 	"cmp"
 	"context"
+	_ "embed" // dial.sh
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/url"
-	"os"
-	"os/exec"
-	"path/filepath"
-	"runtime"
 	"strings"
-	"time"
-
-	"github.com/docker/cli/cli/connhelper/commandconn"
-
-	"skein/manager/api/printable"
 )
 
 // Machine is where ssh logs in.
 type Machine struct {
 	User, Host, Port string
 	Socket           string // of its daemon; empty: the usual one
+	Command          string // a shell command that takes the place of ssh; empty: ssh
 }
 
 // Parse reads [ssh://][USER@]HOST[:PORT][/SOCKET].
@@ -49,83 +41,109 @@ func (m Machine) String() string {
 	return text
 }
 
-func (m Machine) args(options ...string) []string {
-	args := append([]string{"-T", "-o", "ConnectTimeout=20", "-o", "ServerAliveInterval=5"}, options...)
-	if m.User != "" {
-		args = append(args, "-l", m.User)
-	}
-	if m.Port != "" {
-		args = append(args, "-p", m.Port)
-	}
-	return append(args, "--", m.Host)
-}
-
-// maxControlPath is what macOS takes, less the suffix under which ssh makes the socket.
-const maxControlPath = 103 - 17
-
-// line returns the arguments of ssh for a command. All commands share one login: each would cost a touch of the key, and ufw may limit them.
-func (m Machine) line(command ...string) []string {
-	var share []string
-	home, _ := os.UserHomeDir()
-	dir := filepath.Join(home, ".ssh")
-	if _, err := os.Stat(dir); err == nil && runtime.GOOS != "windows" && len(dir)+len("/skein-")+40 <= maxControlPath {
-		share = []string{"-o", "ControlMaster=auto", "-o", `ControlPath="` + dir + `/skein-%C"`, "-o", "ControlPersist=30"}
-	}
-	var words []string
-	for _, word := range command {
-		words = append(words, "'"+strings.ReplaceAll(word, "'", `'\''`)+"'")
-	}
-	return append(m.args(share...), strings.Join(words, " "))
-}
-
-// dialScript names the socket, since the account may have a context of its own. A machine without skein may run Docker.
-const dialScript = `command -v skein >/dev/null || exec docker ${1:+--host=unix://$1} system dial-stdio; ` +
-	`host=${1:+unix://$1}; host=${host:-${SKEIN_HOST:-${DOCKER_HOST:-unix:///run/skein/skein.sock}}}; socket=${host#unix://}; ` +
-	`if [ -S "$socket" ] && [ ! -w "$socket" ] && sudo -n true 2>/dev/null; then exec sudo -n "$(command -v skein)" -H "$host" system dial-stdio; fi; ` +
-	`exec skein -H "$host" system dial-stdio`
-
-// Dial connects to the machine's daemon.
-func (m Machine) Dial(ctx context.Context, _, _ string) (net.Conn, error) {
-	return commandconn.New(ctx, "ssh", m.line("sh", "-c", dialScript, "sh", m.Socket)...)
-}
-
 // HostName is what ssh makes of the machine's name, by the user's configuration.
 func (m Machine) HostName(ctx context.Context) string {
-	out, _ := exec.CommandContext(ctx, "ssh", m.args("-G")...).Output() // else it is the name itself
-	for line := range strings.Lines(string(out)) {
-		if name, ok := strings.CutPrefix(line, "hostname "); ok {
-			return strings.TrimSpace(name)
-		}
-	}
-	return m.Host
+	return cmp.Or(m.settings(ctx)["hostname"], m.Host)
 }
 
-// Exit codes of ssh itself, and of asRoot.
-const (
-	exitSSH    = 255
-	exitNoRoot = 77
-)
+// Login logs in, unless this process has a login there already. Dial and Run do so by themselves.
+func (m Machine) Login(ctx context.Context) error {
+	_, err := m.login(ctx)
+	return err
+}
+
+//go:embed dial.sh
+var dialScript string
+
+// Dial connects to the machine's daemon: Skein's, or else Docker's. If that does not run, the first Read says so.
+// The connection has CloseWrite, and outlives the context.
+func (m Machine) Dial(ctx context.Context, _, _ string) (net.Conn, error) {
+	return m.dial(ctx, "skein")
+}
+
+// DialDocker is like Dial, but reaches Docker also where Skein is installed.
+func (m Machine) DialDocker(ctx context.Context, _, _ string) (net.Conn, error) {
+	return m.dial(ctx, "docker")
+}
+
+func (m Machine) dial(ctx context.Context, program string) (net.Conn, error) {
+	command := []string{"sh", "-c", unixLines(dialScript), "sh", program, m.Socket}
+	c, err := m.dialOnce(ctx, command)
+	if errors.Is(err, ErrConnectionLost) {
+		// The login had died unnoticed, as in a reboot. No request has been sent yet, so trying again is safe.
+		return m.dialOnce(ctx, command)
+	}
+	return c, err
+}
+
+func (m Machine) dialOnce(ctx context.Context, command []string) (net.Conn, error) {
+	for {
+		l, err := m.login(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if l.relay != nil {
+			c, err := l.relay.open(ctx, command)
+			if err != nil {
+				return nil, err
+			}
+			return c, nil
+		}
+		// The login of a restricted key serves one caller. The others make their own.
+		if l.retire() {
+			return l.direct, nil
+		}
+	}
+}
+
+// exitNoRoot is the exit code of asRoot for an account without sudo.
+const exitNoRoot = 77
 
 const asRoot = `set -- env "SSH_CONNECTION=$SSH_CONNECTION" "$@"; [ "$(id -u)" != 0 ] || exec "$@"; sudo -n true || exit 77; exec sudo -n "$@"`
 
-// Run runs a command as root, and returns its output.
+// Run runs a command as root, and returns its output. It never starts the command twice.
+// When the context ends, the command loses its input and output but is not killed: it may be a package manager.
 func (m Machine) Run(ctx context.Context, stdin io.Reader, command ...string) (string, error) {
-	var stdout, stderr bytes.Buffer
-	cmd := exec.CommandContext(ctx, "ssh", m.line(append([]string{"sh", "-c", asRoot, "sh"}, command...)...)...)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = stdin, &stdout, &stderr, time.Second
-	err := cmd.Run()
-	said := printable.Text(strings.TrimSpace(strings.ReplaceAll(stderr.String()[max(0, stderr.Len()-2000):], "\r", "")))
-	switch {
-	case err == nil, errors.Is(err, exec.ErrWaitDelay): // the shared login lives on
-		return stdout.String(), nil
-	case ctx.Err() != nil:
-		return "", ctx.Err()
-	case errors.Is(err, exec.ErrNotFound):
-		return "", errors.New("there is no ssh on this computer: install OpenSSH's client")
-	case cmd.ProcessState.ExitCode() == exitSSH:
-		return "", fmt.Errorf("ssh failed: %s\n  Make \"ssh ssh://%s\" work first: check the address, and add your key there with ssh-copy-id", said, m)
-	case cmd.ProcessState.ExitCode() == exitNoRoot:
-		return "", fmt.Errorf("the account cannot become root: %s\n  Log in as root, or allow it sudo without a password: USER ALL=(ALL) NOPASSWD:ALL in /etc/sudoers.d/skein", said)
+	l, err := m.liveLogin(ctx)
+	if err != nil {
+		return "", err
 	}
-	return "", errors.New(cmp.Or(said, err.Error()))
+	if l.relay == nil {
+		return "", fmt.Errorf("your key for %s may only reach the daemon: use one without command= in authorized_keys", m)
+	}
+	c, err := l.relay.open(ctx, append([]string{"sh", "-c", asRoot, "sh"}, command...))
+	if err != nil {
+		return "", err
+	}
+	output, err := exchange(ctx, c, stdin)
+	if exit, ok := errors.AsType[*exitError](err); ok && exit.code == exitNoRoot {
+		return "", fmt.Errorf("the account cannot become root: %w\n  Log in as root, or allow it sudo without a password: USER ALL=(ALL) NOPASSWD:ALL in /etc/sudoers.d/skein", err)
+	}
+	return output, err
+}
+
+// exchange sends a command its input, if any, reads all its output, and closes the connection.
+func exchange(ctx context.Context, c *conn, stdin io.Reader) (string, error) {
+	defer c.Close()
+	stop := context.AfterFunc(ctx, func() { _ = c.Close() })
+	defer stop()
+	inputFailure := make(chan error, 1)
+	go func() {
+		defer c.CloseWrite()
+		if stdin == nil {
+			return
+		}
+		// A closed pipe means that the command has ended without reading everything, which it may.
+		if _, err := io.Copy(c, stdin); err != nil && !errors.Is(err, io.ErrClosedPipe) {
+			inputFailure <- err
+		}
+	}()
+	output, err := io.ReadAll(c)
+	if len(inputFailure) > 0 {
+		err = <-inputFailure
+	}
+	if err != nil {
+		return "", cmp.Or(ctx.Err(), err)
+	}
+	return string(output), nil
 }

@@ -25,7 +25,7 @@ import (
 const (
 	topInterval = 2 * time.Second
 	topTimeout  = 10 * time.Second // for one container's statistics
-	topParallel = 8                // over ssh each is a login, and sshd drops some beyond ten at once
+	topParallel = 8                // over ssh each is a process on the manager
 )
 
 // usage is one line of skein top.

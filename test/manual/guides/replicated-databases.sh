@@ -61,15 +61,22 @@ tasks >~/before
 survived 'a deploy'
 [ -z "$(tasks | comm -12 ~/before -)" ] || fail 'the deploy has not replaced every member'
 
-# This ssh plays the machines, and runs none of the scripts that it is sent. test/machines has real reboots.
-mkdir ~/bin
+# This ssh runs the relay with an sh that plays the machines, and runs none of the scripts that it is sent. test/machines has real reboots.
+mkdir ~/bin ~/machine
 cat >~/bin/ssh <<-'END'
 	#!/bin/bash -e
 	while [[ $1 != n[123] ]]; do shift; done
-	node=$1
+	[[ ${2-} == 'sh -c '* ]]
+	export node=$1 PATH=~/machine:$PATH
+	eval "exec /bin/$2"
+END
+cat >~/machine/sh <<-'END'
+	#!/bin/bash -e
+	PATH=${PATH#*:}
 	case ${*: -1} in
-	*"'facts'") echo "boot=$(wc -l <~/boots)" ;;
-	*"'reboot'")
+	facts) echo "boot=$(wc -l <~/boots)" ;;
+	identity) echo running=yes ;;
+	reboot)
 		skein dev --name "$CLUSTER" kill "$node"
 		skein dev --name "$CLUSTER" start "$node"
 		echo "$node" >>~/boots
@@ -80,7 +87,7 @@ cat >~/bin/ssh <<-'END'
 		;;
 	esac
 END
-chmod +x ~/bin/ssh
+chmod +x ~/bin/ssh ~/machine/sh
 PATH=~/bin:$PATH
 touch ~/boots
 for n in n1 n2 n3; do skein node update --label-add "machine.ssh=$n" "$CLUSTER-$n"; done
