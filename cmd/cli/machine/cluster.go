@@ -52,6 +52,9 @@ func (p *planner) connect(ctx context.Context, named ...*host) error {
 	if len(causes) == 0 {
 		return fmt.Errorf(`%w: choose one with "skein context use"`, errNoManager)
 	}
+	if p.context.clusterID == "" {
+		return fmt.Errorf("%w:\n%w", errNoManager, errors.Join(causes...))
+	}
 	return fmt.Errorf("%w:\n%w\n"+`If half of its managers are lost for good, run "skein swarm init --force-new-cluster" on one that is left. `+
 		`If all are, use "skein machine restore"`, errNoManager, errors.Join(causes...))
 }

@@ -32,13 +32,10 @@ type httpDaemon struct {
 }
 
 func daemonAt(login remote.Machine) httpDaemon {
-	// Machines reboot between requests, so no connection is kept.
-	transport := &http.Transport{DisableKeepAlives: true}
-	api, err := client.New(client.WithHTTPClient(&http.Client{Transport: transport}), client.WithHost("http://skein"), client.WithDialContext(login.Dial))
+	api, err := client.New(client.WithHost("http://skein"), client.WithDialContext(login.Dial))
 	if err != nil {
 		panic(err) // options that cannot fail
 	}
-	transport.Proxy = nil
 	ask := func(ctx context.Context, method, path string, into any) error {
 		req, err := http.NewRequestWithContext(ctx, method, "http://skein"+path, nil)
 		if err != nil {
