@@ -15,7 +15,6 @@ import (
 	"skein/cmd/cli/migrate"
 	"skein/cmd/cli/routes"
 	"skein/cmd/cli/ui"
-	"skein/cmd/cli/upgrade"
 	"skein/cmd/cli/verbs"
 	"skein/cmd/cli/volumes"
 )
@@ -41,7 +40,7 @@ func ownCommands(d daemon.Client) []*cobra.Command {
 		ui.Command(d),
 		ui.PageCommand(d),
 		ui.ReaderCommand(),
-		upgrade.Command(d),
+		machine.UpgradeCommand(d),
 		verbs.UserCommand(d),
 		doctor.WhyCommand(d),
 	})

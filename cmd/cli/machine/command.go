@@ -26,7 +26,7 @@ func Command(d daemon.Client) *cobra.Command {
 				n.Spec.Labels[labelSSH], n.Description.Engine.EngineVersion}
 		},
 	})
-	cmd.AddCommand(addCommand(d), list, replaceCommand(d), removeCommand(d), rebootCommand(d))
+	cmd.AddCommand(addCommand(d), list, replaceCommand(d), removeCommand(d), rebootCommand(d), restoreCommand(d))
 	return cmd
 }
 

@@ -167,6 +167,15 @@ firewall() {
 	[ $# != 0 ] || rm $opened
 }
 
+# admit ADDRESS opens the cluster's ports to one more node, and closes nothing.
+admit() {
+	kind=$(firewall_kind)
+	[ -n "$kind" ] || return 0
+	mkdir -p /etc/skein
+	rules "$1" >>$opened
+	rules "$1" | change add
+}
+
 uninstall() {
 	firewall
 	if dpkg -s skein >/dev/null 2>&1; then
@@ -185,7 +194,7 @@ reboot() { systemd-run -q --on-active=1 --timer-property=AccuracySec=100ms syste
 verb() { skein -H unix:///run/skein/skein.sock "$@"; }
 
 case $1 in
-install | install_restic | firewall | uninstall) # not beside one that was cut off, and goes on
+install | install_restic | firewall | admit | uninstall) # not beside one that was cut off, and goes on
 	exec 9>/run/skein-machine.lock
 	flock 9
 	;;

@@ -24,11 +24,24 @@ func (r *Release) Package(ctx context.Context, arch, format string) (path, sum s
 	if place, _ := os.ReadFile(filepath.Join(r.dir, placeFile)); err != nil && len(place) > 0 {
 		from := strings.TrimSpace(string(place)) + "/" + f.Name
 		if err := fetch(ctx, from, r.path(f)); err != nil {
-			return "", "", fmt.Errorf("get %s: %w: run install.sh again, or name the release's directory with --release", from, err)
+			return "", "", fmt.Errorf("get %s: %w: run install.sh again, or name the release's directory", from, err)
 		}
 		err = r.verify(f)
 	}
 	return r.path(f), f.SHA256, err
+}
+
+func isURL(place string) bool {
+	return strings.HasPrefix(place, "https://") || strings.HasPrefix(place, "http://")
+}
+
+// fetchManifest makes a directory stand for the release at a URL, as install.sh does.
+func fetchManifest(ctx context.Context, url, dir string) error {
+	url = strings.TrimSuffix(url, "/")
+	if err := fetch(ctx, url+"/"+ManifestFile, filepath.Join(dir, ManifestFile)); err != nil {
+		return fmt.Errorf("get %s/%s: %w: name the URL that install.sh takes", url, ManifestFile, err)
+	}
+	return os.WriteFile(filepath.Join(dir, placeFile), []byte(url), 0o600)
 }
 
 // fetch may leave a part of the file, which its checksum gives away.
@@ -47,7 +60,7 @@ func fetch(ctx context.Context, from, to string) error {
 }
 
 func open(ctx context.Context, place string) (io.ReadCloser, error) {
-	if !strings.HasPrefix(place, "https://") && !strings.HasPrefix(place, "http://") {
+	if !isURL(place) {
 		return os.Open(place)
 	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, place, nil)

@@ -5,6 +5,7 @@ import (
 	"context"
 	_ "embed" // node.sh
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"os/exec"
@@ -18,69 +19,102 @@ import (
 //go:embed node.sh
 var nodeScript string
 
-// installer puts a release on nodes, by SSH or by the administrator's command.
-type installer struct {
-	release   *Release
-	ssh, exec string
-	verified  map[File]bool
+// A Target is the machine of one node.
+type Target interface {
+	// Format returns how Skein is installed there: "binary", "deb" or "rpm".
+	Format(ctx context.Context) (string, error)
+	// Install puts a file of that format in the place of Skein, and restarts the daemon.
+	Install(ctx context.Context, file Package) error
 }
 
-// choose returns the file that a node needs. It changes nothing.
-func (i *installer) choose(ctx context.Context, n node) (File, error) {
-	if net.ParseIP(n.Address) == nil {
-		return File{}, fmt.Errorf("its address %q is not an IP address: leave it out with --skip %s", n.Address, n.ID)
-	}
-	format := "binary"
-	if i.exec == "" {
-		out, err := run(ctx, i.remote(ctx, n))
-		if err != nil {
-			return File{}, fmt.Errorf("%s %s: %w\nLog in as root or as a user of sudo with --ssh 'ssh -l USER', or install another way with --exec", i.ssh, n.Address, err)
-		}
-		format = out[strings.LastIndexByte(out, '\n')+1:] // after what a login prints
-	} else if !regexp.MustCompile(`^\w[\w.-]*$`).MatchString(n.Name) { // a node chooses its name, and the command may pass it to another shell
-		return File{}, fmt.Errorf("its name is not a host name: leave it out with --skip %s", n.ID)
-	}
-	f, err := i.release.file(n.Arch, format)
-	if err == nil && !i.verified[f] {
-		err = i.release.verify(f)
-		i.verified[f] = err == nil
-	}
-	return f, err
+// Package is a file of a release on this computer.
+type Package struct{ Path, SHA256, Version string }
+
+// Shell is a Target that runs a command as root, and returns its output.
+type Shell func(ctx context.Context, stdin io.Reader, command ...string) (string, error)
+
+// Format implements Target.
+func (s Shell) Format(ctx context.Context) (string, error) {
+	out, err := s.runScript(ctx, nil)
+	out = strings.TrimSpace(out)
+	return out[strings.LastIndexByte(out, '\n')+1:], err // after what a login prints
 }
 
-func (i *installer) install(ctx context.Context, n node) error {
-	f, err := i.choose(ctx, n)
+// Install implements Target.
+func (s Shell) Install(ctx context.Context, file Package) error {
+	content, err := os.Open(file.Path)
 	if err != nil {
 		return err
 	}
-	var cmd *exec.Cmd
-	if i.exec != "" {
-		cmd = exec.CommandContext(ctx, "sh", "-c", i.exec)
-		// Not SKEIN_*, which are a daemon's settings.
-		cmd.Env = append(os.Environ(), "NODE_ID="+n.ID, "NODE_NAME="+n.Name, "NODE_ADDRESS="+n.Address, "NODE_ARCH="+n.Arch, "NODE_ROLE="+n.role(),
-			"RELEASE_VERSION="+i.release.Version, "RELEASE_BINARY="+i.release.path(f))
-	} else {
-		in, err := os.Open(i.release.path(f))
-		if err != nil {
-			return err
-		}
-		defer in.Close()
-		cmd = i.remote(ctx, n, f.SHA256)
-		cmd.Stdin = in
+	defer content.Close()
+	_, err = s.runScript(ctx, content, file.SHA256)
+	return err
+}
+
+func (s Shell) runScript(ctx context.Context, stdin io.Reader, args ...string) (string, error) {
+	script := strings.ReplaceAll(nodeScript, "\r", "") // a checkout on Windows may have CRLF
+	return s(ctx, stdin, append([]string{"sh", "-c", script, "skein-upgrade"}, args...)...)
+}
+
+// ownCommand is the Target of --exec.
+type ownCommand struct {
+	command string
+	node    node
+}
+
+func (ownCommand) Format(context.Context) (string, error) { return "binary", nil }
+
+func (c ownCommand) Install(ctx context.Context, file Package) error {
+	n := c.node
+	cmd := exec.CommandContext(ctx, "sh", "-c", c.command)
+	// Not SKEIN_*, which are a daemon's settings.
+	cmd.Env = append(os.Environ(), "NODE_ID="+n.ID, "NODE_NAME="+n.Name, "NODE_ADDRESS="+n.Address, "NODE_ARCH="+n.Arch, "NODE_ROLE="+n.role(),
+		"RELEASE_VERSION="+file.Version, "RELEASE_BINARY="+file.Path)
+	_, err := run(ctx, cmd)
+	return err
+}
+
+func (u *Upgrade) hasOwnCommand() bool { return u.ssh != "" || u.exec != "" }
+
+func (u *Upgrade) targetOf(ctx context.Context, cluster Cluster, n node) (Target, error) {
+	switch {
+	case !u.hasOwnCommand():
+		return cluster.Target(ctx, n.ID, "")
+	case net.ParseIP(n.Address) == nil:
+		return nil, fmt.Errorf("its address %q is not an IP address: leave it out with --skip %s", n.Address, n.ID)
+	case u.ssh != "":
+		return cluster.Target(ctx, n.ID, u.ssh)
+	case !regexp.MustCompile(`^\w[\w.-]*$`).MatchString(n.Name): // a node chooses its name, and the command may pass it to another shell
+		return nil, fmt.Errorf("its name is not a host name: leave it out with --skip %s", n.ID)
 	}
-	if _, err := run(ctx, cmd); err != nil {
+	return ownCommand{command: u.exec, node: n}, nil
+}
+
+// prepare returns the machine of a node and the file that it needs. It changes nothing there.
+func (u *Upgrade) prepare(ctx context.Context, cluster Cluster, n node) (Target, Package, error) {
+	limited, cancel := context.WithTimeout(ctx, u.Timeout)
+	defer cancel()
+	target, err := u.targetOf(limited, cluster, n)
+	if err != nil {
+		return nil, Package{}, err
+	}
+	format, err := target.Format(limited)
+	if err != nil {
+		return nil, Package{}, err
+	}
+	path, sum, err := u.Release.Package(ctx, n.Arch, format)
+	return target, Package{Path: path, SHA256: sum, Version: u.Release.Version}, err
+}
+
+func (u *Upgrade) install(ctx context.Context, cluster Cluster, n node) error {
+	target, file, err := u.prepare(ctx, cluster, n)
+	if err != nil {
+		return err
+	}
+	if err := target.Install(ctx, file); err != nil {
 		return fmt.Errorf("install: %w", err)
 	}
 	return nil
-}
-
-// remote runs node.sh on a node, as root.
-func (i *installer) remote(ctx context.Context, n node, args ...string) *exec.Cmd {
-	line := `$([ "$(id -u)" = 0 ] || echo sudo -n) sh -c`
-	for _, word := range append([]string{nodeScript, "skein-upgrade"}, args...) {
-		line += " '" + strings.ReplaceAll(word, "'", `'\''`) + "'"
-	}
-	return exec.CommandContext(ctx, "sh", "-c", "exec "+i.ssh+` "$@"`, "sh", n.Address, line)
 }
 
 // run returns the end of a command's output; an error has the end of its complaints.

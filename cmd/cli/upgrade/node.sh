@@ -23,6 +23,13 @@ trap 'rm -rf "$dir"' EXIT
 file=$dir/skein.$format
 cat >"$file"
 echo "$1  $file" | sha256sum -c >/dev/null
+
+# The install goes on if the login ends, so it writes to a file. The next run waits for it.
+exec 9>/run/skein-machine.lock
+flock 9
+trap '' HUP
+exec 3>&2 >"$dir/log" 2>&1
+trap '[ $? = 0 ] || tail -n 15 "$dir/log" >&3 || true; rm -rf "$dir"' EXIT
 case $format in
 deb) DEBIAN_FRONTEND=noninteractive dpkg -i "$file" ;;
 rpm) rpm -U --oldpackage --replacepkgs "$file" ;;

@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 
+	"golang.org/x/mod/semver"
+
 	"skein/manager/api/memberset"
 	"skein/manager/api/printable"
 )
@@ -14,6 +16,8 @@ import (
 type selection struct {
 	only, skip []string
 	force      bool
+	// forwardOnly is set if the user has named no release. A laptop that is behind must not take the cluster back.
+	forwardOnly bool
 }
 
 func (n node) in(names []string) bool {
@@ -36,6 +40,8 @@ func plan(s state, r *Release, sel selection) ([]node, error) {
 			return nil, fmt.Errorf("node %s is %s: mend it, leave it out with --skip %[3]s, or install on it alone with --node %[3]s", n.Name, n.Problem, n.ID)
 		case n.Problem == "" && n.Version == r.Version: // of a node that is down, only the version that last ran is known
 			continue
+		case sel.forwardOnly && semver.Compare("v"+n.Version, "v"+r.Version) > 0:
+			return nil, fmt.Errorf("node %s runs version %s, and this computer has the older %s: run install.sh of the newer release, or name a release to go back to", n.Name, n.Version, r.Version)
 		case n.Manager && r.FeatureLevel < s.level:
 			return nil, fmt.Errorf("the cluster uses feature level %d, which version %s does not know: its managers would not start; only a backup from before the upgrade leads back", s.level, r.Version)
 		}

@@ -41,7 +41,7 @@ func (r *rollout) run(ctx context.Context) (state, error) {
 		}
 		fmt.Fprintf(r.out, "%s: installing %s (%d of %d)\n", n.Name, r.release.Version, len(done)+1, len(done)+len(steps))
 		if s, err = r.step(ctx, s, n); err != nil {
-			return s, fmt.Errorf("stopped at node %s: %w\nSee \"journalctl -u skein\" there. Run this command again to go on, or take the node back: skein upgrade --node %s FORMER-RELEASE", n.Name, err, n.ID)
+			return s, fmt.Errorf("stopped at node %s: %w\nSee \"journalctl -u skein\" there. To take the node back: skein upgrade --node %s FORMER-RELEASE", n.Name, err, n.ID)
 		}
 		done[n.ID] = true
 		fmt.Fprintf(r.out, "%s: healthy after %s\n", n.Name, printable.Duration(time.Since(start)))

@@ -4,21 +4,13 @@ import (
 	"cmp"
 	"context"
 	"net"
-	"slices"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/swarm"
-	"github.com/spf13/cobra"
 
-	"skein/cmd/cli/daemon"
-	"skein/manager/api/endpoint"
 	"skein/manager/api/memberset"
 	"skein/manager/api/printable"
 )
-
-// readTimeout is needed since the socket of a daemon that restarts stays open, and nobody answers there.
-const readTimeout = 20 * time.Second
 
 // state is the cluster at one moment.
 type state struct {
@@ -44,41 +36,39 @@ func (n node) role() string {
 	return "worker"
 }
 
-func readState(c daemon.Client, cmd *cobra.Command) (state, error) {
-	defer cmd.SetContext(cmd.Context())
-	ctx, cancel := context.WithTimeout(cmd.Context(), readTimeout)
-	defer cancel()
-	cmd.SetContext(ctx)
+// Snapshot is what a manager tells about its cluster.
+type Snapshot struct {
+	Swarm    swarm.Swarm
+	Nodes    []swarm.Node
+	Services []swarm.Service // with their status
+	Levels   Levels
+	Sets     []memberset.Set
+}
 
-	var (
-		nodes    []swarm.Node
-		services []swarm.Service
-		cluster  swarm.Swarm
-		levels   struct {
-			Level   uint32
-			RisesAt time.Time
-		}
-	)
-	for path, into := range map[string]any{"/nodes": &nodes, "/services?status=true": &services, "/swarm": &cluster} {
-		if err := c.Get(cmd, path, into); err != nil {
-			return state{}, err
-		}
-	}
-	if err := c.Get(cmd, "/skein/upgrade", &levels); err != nil && !errdefs.IsNotFound(err) && !errdefs.IsNotImplemented(err) {
+// Levels has the cluster's feature level, and when it rises. It is empty if the managers are too old to say.
+type Levels struct {
+	Level   uint32
+	RisesAt time.Time
+}
+
+func readState(ctx context.Context, cluster Cluster) (state, error) {
+	snapshot, err := cluster.Read(ctx)
+	if err != nil {
 		return state{}, err
 	}
-	s := state{services: map[string]swarm.ServiceStatus{}, level: levels.Level, risesAt: levels.RisesAt, autolock: cluster.Spec.EncryptionConfig.AutoLockManagers}
-	for _, n := range nodes {
+	s := state{
+		services: map[string]swarm.ServiceStatus{},
+		level:    snapshot.Levels.Level,
+		risesAt:  snapshot.Levels.RisesAt,
+		sets:     snapshot.Sets,
+		autolock: snapshot.Swarm.Spec.EncryptionConfig.AutoLockManagers,
+	}
+	for _, n := range snapshot.Nodes {
 		s.nodes = append(s.nodes, nodeOf(n))
 	}
-	for _, v := range services {
+	for _, v := range snapshot.Services {
 		if v.ServiceStatus != nil && v.Spec.Mode.ReplicatedJob == nil && v.Spec.Mode.GlobalJob == nil {
 			s.services[v.Spec.Name] = *v.ServiceStatus
-		}
-	}
-	if slices.ContainsFunc(services, func(v swarm.Service) bool { return v.Spec.Labels[memberset.Label] != "" }) {
-		if err := c.Get(cmd, endpoint.ListMemberSets.Path, &s.sets); err != nil {
-			return state{}, err
 		}
 	}
 	return s, nil

@@ -46,6 +46,9 @@ func TestRollout(t *testing.T) {
 		{name: "worker left out", before: func(s *state) { s.nodes[3].Problem = "down" }, selection: selection{skip: []string{"d"}}, want: "bca"},
 		{name: "member missing", before: memberMissing, want: "bca", cause: "db.1"},
 		{name: "member missing, forced", before: memberMissing, selection: selection{force: true}, want: "bcad"},
+		{name: "laptop is ahead", selection: selection{forwardOnly: true}, want: "bcad"},
+		{name: "laptop is behind", before: func(s *state) { s.nodes[3].Version = "10" }, selection: selection{forwardOnly: true}, cause: "older 2"},
+		{name: "former release is named", before: func(s *state) { s.nodes[3].Version = "10" }, want: "bcad"},
 		{name: "unknown name", selection: selection{skip: []string{"x"}}, cause: `no node "x"`},
 		{name: "level has risen", before: func(s *state) { s.level = 7 }, cause: "feature level 7"},
 		{name: "other architecture", before: func(s *state) { s.nodes[3].Arch = "arm64" }, cause: `for "arm64"`},
@@ -106,9 +109,9 @@ func TestInstallByCommand(t *testing.T) {
 		{"a", "-v", sum, "not an IP address"},
 		{"a", "127.0.0.1", "00", "wrong checksum"},
 	} {
-		i := installer{exec: `printf '%s \033' "$NODE_NAME"; cat "$RELEASE_BINARY"; exit 3`, verified: map[File]bool{},
-			release: &Release{dir: dir, Files: []File{{Name: "skein", Arch: "amd64", Format: "binary", SHA256: c.sum}}}}
-		if err := i.install(t.Context(), node{Name: c.name, Address: c.address, Arch: "amd64"}); !strings.Contains(fmt.Sprint(err), c.want) {
+		u := Upgrade{exec: `printf '%s \033' "$NODE_NAME"; cat "$RELEASE_BINARY"; exit 3`, Timeout: time.Minute,
+			Release: &Release{dir: dir, Files: []File{{Name: "skein", Arch: "amd64", Format: "binary", SHA256: c.sum}}}}
+		if err := u.install(t.Context(), nil, node{Name: c.name, Address: c.address, Arch: "amd64"}); !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%+v: %v", c, err)
 		}
 	}

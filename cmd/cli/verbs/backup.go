@@ -152,36 +152,11 @@ func restoreCommand(d daemon.Client) *cobra.Command {
 		Use: "restore --recovery-key FILE BACKUP", Short: "Restore a lost cluster on this node from a backup", Args: cobra.ExactArgs(1),
 		Long: "Restore a lost cluster on this node from a backup: a file, s3://BUCKET/KEY, or the newest one in a directory, below s3://BUCKET/PREFIX/\nor in restic:REPOSITORY, whose password is that of RESTIC_PASSWORD.\n" + destination.BucketHelp,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if key == "" {
-				return errors.New("name the file of the recovery key that the backup was made for with --recovery-key")
-			}
-			secret, err := volumes.ReadRecoveryKey(key)
+			content, err := OpenBackup(cmd, args[0], key)
 			if err != nil {
 				return err
 			}
-			in, name, err := destination.Locate(args[0])
-			if err != nil {
-				return err
-			}
-			if name == "" {
-				names, err := destination.Names(cmd.Context(), in)
-				if err == nil {
-					name, err = newest(names)
-				}
-				if err != nil {
-					return fmt.Errorf("%s: %w", args[0], err)
-				}
-				fmt.Fprintf(cmd.ErrOrStderr(), "The newest backup is %s\n", in.Path(name))
-			}
-			f, err := in.Open(cmd.Context(), name)
-			if err != nil {
-				return err
-			}
-			defer f.Close()
-			content, err := backup.Open(f, secret)
-			if err != nil {
-				return err
-			}
+			defer content.Close()
 			if check {
 				return checkBackup(cmd.OutOrStdout(), content)
 			}
@@ -209,4 +184,42 @@ func restoreCommand(d daemon.Client) *cobra.Command {
 	f.StringVar(&listen, "listen-addr", "", "Address to listen on for other nodes")
 	f.StringVar(&dataPath, "data-path-addr", "", "Address or device for the overlay networks' packets")
 	return cmd
+}
+
+// OpenBackup decrypts the backup of a cluster on this computer: the one that is named, or the newest in a folder.
+func OpenBackup(cmd *cobra.Command, place, keyFile string) (io.ReadCloser, error) {
+	if keyFile == "" {
+		return nil, errors.New("name the file of the recovery key that the backup was made for with --recovery-key")
+	}
+	secret, err := volumes.ReadRecoveryKey(keyFile)
+	if err != nil {
+		return nil, err
+	}
+	in, name, err := destination.Locate(place)
+	if err != nil {
+		return nil, err
+	}
+	if name == "" {
+		names, err := destination.Names(cmd.Context(), in)
+		if err == nil {
+			name, err = newest(names)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", place, err)
+		}
+		fmt.Fprintf(cmd.ErrOrStderr(), "The newest backup is %s\n", in.Path(name))
+	}
+	f, err := in.Open(cmd.Context(), name)
+	if err != nil {
+		return nil, err
+	}
+	content, err := backup.Open(f, secret)
+	if err != nil {
+		f.Close()
+		return nil, err
+	}
+	return struct {
+		io.Reader
+		io.Closer
+	}{content, f}, nil
 }

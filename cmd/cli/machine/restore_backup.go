@@ -1,0 +1,63 @@
+package machine
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"time"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"skein/manager/api"
+	"skein/manager/api/backup"
+	"skein/manager/api/recoverypb"
+	"skein/manager/api/snapshot"
+)
+
+// savedCluster is a backup of a cluster's state.
+type savedCluster struct {
+	id string
+	// newest is the time of its last change, and recovered that of its last recovery.
+	newest, recovered time.Time
+	encrypted         bool
+	nodes             []swarm.Node
+	// content is decrypted and has the cluster's secrets, so it is never written to a file.
+	content []byte
+}
+
+// readSavedCluster reads a decrypted backup to its end, so that a damaged one is refused before any machine is changed.
+func readSavedCluster(decrypted io.Reader) (*savedCluster, error) {
+	content, err := io.ReadAll(decrypted)
+	if err != nil {
+		return nil, fmt.Errorf("read the backup: %w", err)
+	}
+	listed, err := backup.List(bytes.NewReader(content))
+	if err != nil {
+		return nil, err
+	}
+	if !listed.Restorable {
+		return nil, errors.New("the backup cannot be restored: it lacks the key of the root certificate, which an external authority has")
+	}
+	saved := &savedCluster{id: listed.ClusterID, newest: listed.Newest, content: content}
+	return saved, snapshot.Read(bytes.NewReader(content), func(_ uint64, chunk *api.SnapshotChunk) error {
+		if cluster := chunk.GetCluster(); cluster != nil {
+			saved.encrypted = cluster.Encrypted
+			saved.recovered = recoverypb.TimeOf(cluster.Generation)
+		}
+		if record := chunk.GetNode(); record != nil {
+			saved.nodes = append(saved.nodes, savedNode(record))
+		}
+		return nil
+	})
+}
+
+func savedNode(record *api.NodeRecord) swarm.Node {
+	n := swarm.Node{ID: record.Id}
+	n.Description.Hostname = record.Hostname
+	n.Spec.Role = swarm.NodeRole(record.Role)
+	n.Spec.Labels = record.Labels
+	n.Status.Addr, _, _ = net.SplitHostPort(record.RpcAddr) // a node that never connected has none
+	return n
+}
