@@ -43,6 +43,9 @@ func (e *Error) Error() string {
 // exitSSH is the exit code of ssh for all failures of its own.
 const exitSSH = 255
 
+// noMethodLeft is what ssh says when the server has refused all keys and passwords.
+const noMethodLeft = "Permission denied ("
+
 // loginError has to go by OpenSSH's words, which are never translated, because it has only one exit code.
 func loginError(m Machine, exitCode int, output string) *Error {
 	says := func(phrases ...string) bool {
@@ -52,7 +55,7 @@ func loginError(m Machine, exitCode int, output string) *Error {
 	switch {
 	case says("REMOTE HOST IDENTIFICATION HAS CHANGED"):
 		e.Kind = ErrHostKeyChanged
-	case says("Permission denied (", "Host key verification failed", "Too many authentication failures", "Unable to negotiate"):
+	case says(noMethodLeft, "Host key verification failed", "Too many authentication failures", "Unable to negotiate"):
 		e.Kind = ErrLoginRefused
 	case exitCode >= 0 && exitCode != exitSSH: // The account's shell has ended, as nologin does.
 		e.Kind = ErrLoginRefused
@@ -65,6 +68,9 @@ func lastWords(output string, exitCode int) string {
 	var lines []string
 	for line := range strings.Lines(readable(output)) {
 		line = strings.TrimSpace(line)
+		if strings.Contains(line, noMethodLeft) {
+			lines = nil // What came before is the server's banner, and single attempts.
+		}
 		if line != "" && !strings.HasPrefix(line, "Warning: Permanently added") {
 			lines = append(lines, fmt.Sprintf("%.200s", line))
 		}

@@ -87,3 +87,15 @@ func TestBadFrames(t *testing.T) {
 		}
 	}
 }
+
+func TestLastWords(t *testing.T) {
+	for output, want := range map[string]string{
+		"": "ssh ended with exit code 255",
+		"Warning: Permanently added 'a'\r\nConnection reset\r\n": "Connection reset",
+		"Staff only\nann@a: Permission denied (publickey).\r\n":  "ann@a: Permission denied (publickey).",
+	} {
+		if got := lastWords(output, exitSSH); got != want {
+			t.Errorf("%q: got %q, want %q", output, got, want)
+		}
+	}
+}
