@@ -2,6 +2,7 @@ package anywhere
 
 import (
 	"fmt"
+	"maps"
 	"strings"
 	"testing"
 	"time"
@@ -75,12 +76,25 @@ func (r *rig) changesKeys() {
 	}
 	r.allConnect()
 	r.underLoad("new keys", func() {
-		keys := func(node int) int { return strings.Count(r.log(node), "replaced the node's WireGuard key") }
-		before := []int{keys(0), keys(1), keys(2), keys(3)}
-		for node := range r.Nodes {
-			r.Eventually(lab.Patience, "a new key", func() (bool, string) { return keys(node) > before[node], r.name(node) })
-		}
+		r.awaitNewKeys(0, 1, 2, 3)
 		r.allConnect()
+	})
+}
+
+// awaitNewKeys waits until each node sends with another WireGuard key. The kernel's routes show that: a key and its successor have different
+// addresses inside the tunnel, and peers accept an address only from its key.
+func (r *rig) awaitNewKeys(nodes ...int) {
+	r.t.Helper()
+	source := func(node int) string {
+		return r.sh(r.Nodes[node].Namespace, "ip route show dev skein-wg | grep -o 'src [^ ]*' | sort -u")
+	}
+	unchanged := map[int]string{}
+	for _, node := range nodes {
+		unchanged[node] = source(node)
+	}
+	r.Eventually(lab.Patience, "new keys", func() (bool, string) {
+		maps.DeleteFunc(unchanged, func(node int, before string) bool { return source(node) != before })
+		return len(unchanged) == 0, fmt.Sprint(unchanged)
 	})
 }
 

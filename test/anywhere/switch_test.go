@@ -34,7 +34,7 @@ func TestSwitch(t *testing.T) {
 	install(1, former)
 	install(1, r.Binary, "--wireguard-key-life", "8s")
 	r.underLoad("a new key beside older nodes", func() {
-		r.Eventually(lab.Patience, "a new key", func() (bool, string) { return strings.Contains(r.log(1), "replaced the node's WireGuard key"), "" })
+		r.awaitNewKeys(1)
 		r.allConnect()
 	})
 	install(0, r.Binary)
@@ -42,15 +42,16 @@ func TestSwitch(t *testing.T) {
 	r.refused(0, "skein cluster set encryption=on", "node as-n3: its version of Skein is too old")
 	install(2, r.Binary)
 	r.says("skein cluster set --dry-run encryption=on", "Nothing was changed")
-	if c := r.capture(r.allConnect); c.marked == 0 || c.vxlan == 0 {
-		t.Fatalf("the capture does not see plain text: %+v", c)
-	}
+	r.readable(r.allConnect)
 	for _, to := range []string{"on", "off", "on"} {
 		r.underLoad("encryption="+to, func() {
 			t.Log(r.run(0, "skein cluster set encryption=%s", to))
 			r.pathsAre(all(map[string]string{"on": "direct", "off": "plain"}[to]))
 		})
 		r.says("skein net check", "3 of 3 nodes agree")
+		if to == "off" {
+			r.readable(r.allConnect)
+		}
 	}
 	r.unreadable(func() {
 		r.restart(1)
@@ -96,9 +97,11 @@ func TestSites(t *testing.T) {
 		}
 		r.run(0, "skein cluster set encryption.plain-sites=east")
 		r.pathsAre(func(_, b int) string { return map[bool]string{true: "plain", false: "direct"}[b == 1] })
+		r.readable(func() { r.reaches(0, 2) })
 		r.run(0, "skein cluster unset encryption.plain-sites")
 		r.pathsAre(all("direct"))
 	})
+	r.unreadable(func() { r.reaches(0, 2) }) // inside the site that was exempted
 	r.reaches(3, 2)
 	for i, ns := 0, r.open(r.Nodes[3].Namespace); i < 60; i++ {
 		if host, err := get(ns, ways[i%len(ways)], lab.Patience); host != r.name(2) && host != r.name(3) {

@@ -66,6 +66,14 @@ func (r *rig) unreadable(f func()) {
 	}
 }
 
+// readable fails unless a marker crosses a link in plain VXLAN while f runs.
+func (r *rig) readable(f func()) {
+	r.t.Helper()
+	if c := r.capture(f); c.marked == 0 || c.vxlan == 0 {
+		r.t.Fatalf("the capture does not see plain text: %+v", c)
+	}
+}
+
 func public(node int) string { return fmt.Sprint("203.0.113.", node+1) }
 
 // rent gives a node a public address, and a firewall that lets in two ports.

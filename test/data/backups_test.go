@@ -163,6 +163,7 @@ func inDirectory(s *shop) {
 	s.shell("_data/pg/PG_VERSION", `age -d -i recovery.key "$(ls "$1"/volume-* | tail -1)" | tar --zstd -t`, dir)
 	s.do(manager, "host all all all trust", "backup", "get", volume, "pg/pg_hba.conf")
 	s.do(manager, "restored on node", "backup", "restore", "--as", "trial", volume)
+	s.shell("host all all all trust", `"$1" -H "$2" volume backup trial - | tar --zstd -xO --wildcards '*/pg/pg_hba.conf'`, s.Binary, "unix://"+s.Nodes[manager].Socket)
 	s.fails("there is no such backup", "backup", "restore", "--at", "1d", volume)
 
 	s.must(os.Rename(dir+"/.skein-target", dir+"/away")) // as if its disk were not mounted

@@ -48,6 +48,7 @@ services:
 	}
 	u.run("skein rollback kiosk", 0)
 	u.run("skein status kiosk", 0, "Stack kiosk is healthy")
+	u.awaitByRoute("kiosk.test", "status 200: v1")
 
 	u.run("skein scale -d kiosk=0 && skein status kiosk --format {{.Name}}={{.Wanted}}", 0, "kiosk_store=1", "kiosk_web=0")
 	u.run("skein scale -d kiosk=2", 0)

@@ -45,5 +45,6 @@ func TestDeployerBuildsOnlyForItsStack(t *testing.T) {
 	file("FROM "+other+"-web", "build: .")
 	u.run(fmt.Sprintf("skein user update %s --grant-add image-ro:%s-web", name, other), 0)
 	u.run(deploy, 0, "succeeded")
+	u.run("skein history --no-trunc "+name+"-web", 0, "/cache/password") // a step of the other stack's image
 	u.run("skein stack rm "+name, 0)
 }

@@ -81,6 +81,7 @@ services:
 `, port))
 	page := u.url(2, port) + "/file/page"
 	u.run("skein deploy --strict", 1, "compose.yaml:5: services.web.container_name: ignored", "nothing was changed")
+	u.run("skein service inspect ${NAME}_init || skein network inspect ${NAME}_default", 1)
 	u.run("skein stack deploy -c compose.yaml --detach=false $NAME", 0, "Creating network "+name+"_default", "Creating service "+name+"_web", "3/3")
 	u.awaitPage(page, "first")
 

@@ -28,9 +28,11 @@ secrets: {key: {file: key}}
 	u.run("V=v2 CRASH=3 "+deploy+" && skein deploy attach stock", 2, "stock_web", "cannot open the database")
 	u.run("docker service inspect -f '{{.UpdateStatus.Message}} {{.Spec.TaskTemplate.ContainerSpec.Image}}' stock_api", 0, "rollback completed", "exit (3)", ":v1")
 
-	u.run("skein stack lock stock -m stocktaking && "+deploy, 1, "locked by user stock", "stocktaking")
+	u.run("skein stack lock stock -m stocktaking && V=v2 "+deploy, 1, "locked by user stock", "stocktaking")
+	u.run("docker service inspect -f {{.Spec.TaskTemplate.ContainerSpec.Image}} stock_api", 0, ":v1")
 	u.write("key", "two")
 	u.run("skein stack unlock stock && skein deploy stock && skein stack rollback stock", 0)
+	u.await("skein exec stock_api -- /app get http://127.0.0.1:8080/file/run/secrets/key", "one")
 	u.write("more.yaml", "services: {web: {cap_add: [NET_ADMIN]}}")
 	u.run("skein deploy -f compose.yaml -f more.yaml stock", 1, "cap:NET_ADMIN")
 	u.run("skein stack history stock", 0, "rolled back", "user stock")

@@ -33,7 +33,10 @@ services:
 	u.run("skein stack lock", 1, "booth, booth-next")
 	u.run("echo booth | script -qec 'skein stack lock' /dev/null", 0)
 	u.run("skein stack rm booth", 1, "locked")
+	u.run("skein service inspect booth_counter booth_till", 0)
 	u.run("skein stack rm booth-next", 0, "Removing network booth-next_default")
+	u.await("! skein network inspect booth-next_default")
 	u.run("skein stack unlock && skein stack rm --detach=false booth", 0, "Removing service booth_counter\nRemoving service booth_till")
+	u.run("skein service inspect booth_counter || skein service inspect booth_till", 1)
 	u.run("skein stack rm booth", 0, "Nothing found")
 }

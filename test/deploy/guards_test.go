@@ -39,6 +39,7 @@ func TestRemovalByPrefix(t *testing.T) {
 		}
 		if kind == "service" {
 			u.run(onTerminal("y", "skein service rm "+id[:3]), 0)
+			u.run("skein service inspect "+id, 1)
 			u.await("skein audit --format '{{.Object}}|{{.Request}}' "+name, name+"|DELETE /services/"+id[:3])
 			continue
 		}
@@ -47,6 +48,7 @@ func TestRemovalByPrefix(t *testing.T) {
 			t.Errorf("%s: the output is not what was typed", kind)
 		}
 		if !strings.HasSuffix(kind, "token") {
+			u.await("! skein " + kind + " inspect " + id)
 			u.await("skein audit --format '{{.Request}} {{.Object}}' "+name, "/"+id[:10]+" "+name)
 		}
 	}
@@ -76,6 +78,7 @@ func TestTrapsOfDeploy(t *testing.T) {
 	u.run("skein stack history rollback", 1, "there is no deploy")
 
 	u.run("skein deploy --strict -f other.yaml", 1, "no service of stack "+name+" would stay", "nothing was changed")
+	u.run("skein service inspect ${NAME}_web && ! skein service inspect ${NAME}_blog", 0)
 	u.run("skein plan -f other.yaml", 0, "warning: no service of stack")
 	u.run("skein deploy --strict status", 1, "name of a new stack")
 	u.run("skein plan web", 0, "name of a new stack")

@@ -68,6 +68,9 @@ func TestReplicasOutliveTheirCache(t *testing.T) {
 	// A deploy that cures nothing must get its verdict, or it would keep the next one out.
 	u.write("vain.yaml", "services: {cache: {deploy: {replicas: 0}}, web: {environment: [TRY=2]}}")
 	u.run("skein deploy -f compose.yaml -f vain.yaml --timeout 3s "+name, 2, "rolled back")
+	if env := u.run("skein service inspect -f {{.Spec.TaskTemplate.ContainerSpec.Env}} "+name+"_web", 0); strings.Contains(env, "TRY=2") {
+		t.Errorf("the service keeps the environment of the deploy that was rolled back: %s", env)
+	}
 	u.run(listTasks, 0, before...)
 
 	u.run("skein service scale -d "+name+"_cache=1", 0)

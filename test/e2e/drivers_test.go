@@ -73,6 +73,7 @@ func TestDrivers(t *testing.T) {
 	killDaemon(t, l, 0)
 	start(t, l, 0)
 	try(t, l, step{"soon start -a mounter", 0, "file <nil>"}, step{"rm mounter", 0, ""}, step{"rmi " + l.Image("v1"), 0, "Deleted"})
+	try(t, l, step{"image inspect " + l.Image("v1"), 1, "No such image"})
 }
 
 func deviceSteps() []step {

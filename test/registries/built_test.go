@@ -62,8 +62,16 @@ func TestBuiltImagesAreKept(t *testing.T) {
 		}
 	}
 	importOn(builder, pushed)
+	resolve := func(service string) string {
+		l.Must(builder, "service", "create", "-d", "--replicas", "0", "--name", service, pushed)
+		return l.Must(builder, "service", "inspect", "-f", "{{.Spec.TaskTemplate.ContainerSpec.Image}}", service)
+	}
+	before := resolve("before")
 	if out := l.Must(worker, "push", pushed); !strings.Contains(out, "WARNING: the name "+pushed+" has not moved") {
 		t.Errorf("a worker's push of a manager's name does not say that it has no effect:\n%s", out)
+	}
+	if after := resolve("after"); after != before {
+		t.Errorf("a worker's push has moved a manager's name from %s to %s", before, after)
 	}
 
 	// A worker gets a mounted image from its peers, if the policy allows it.
