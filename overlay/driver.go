@@ -234,6 +234,14 @@ func (d *Driver) apply(ctx context.Context, full, peersChanged bool) Applied {
 	return out
 }
 
+// OpenPort keeps one TCP port of the node open in foreign firewalls, in place of the one before. 0 is none.
+func (d *Driver) OpenPort(port uint16) error {
+	return d.step(func() error {
+		d.firewall.SetPort(port)
+		return d.passFirewalls(true)
+	})
+}
+
 // passFirewalls lets the traffic of the mesh and the bridges through foreign firewalls.
 func (d *Driver) passFirewalls(full bool) error {
 	devices, meshed := d.bridges.Devices(), d.have

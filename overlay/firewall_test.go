@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skein/overlay/link"
+	"skein/overlay/nft"
 	"skein/test/skip"
 )
 
@@ -102,7 +103,7 @@ func TestForeignFirewalls(t *testing.T) {
 			l.must(h.SetBridges(ctx, nil)) // as a daemon does before it has the cluster's tables
 			l.spread(l.cl, "tcp4", "192.0.2.1:8082", 2, clientAddr)
 			l.must(h.Leave(ctx))
-			if changed, err := h.host.NFT.PassForward(nil); err != nil || changed {
+			if changed, err := h.host.NFT.Pass(nft.Passage{}); err != nil || changed {
 				t.Errorf("rules were left in the foreign chain after leaving (%v), %v", changed, err)
 			}
 		})

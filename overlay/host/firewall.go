@@ -8,12 +8,14 @@ import (
 	"strings"
 
 	"skein/overlay/ident"
+	"skein/overlay/nft"
 )
 
 // Firewall gets container traffic through foreign firewalls that drop forwarded packets by default. Not safe for concurrent use.
 type Firewall struct {
 	host        *Host
 	log         *slog.Logger
+	port        uint16   // see SetPort
 	passed      []string // devices that have accept rules; nil: unknown
 	trusted     []string // devices that firewalld was told of
 	legacyDrops []string // legacy firewalls that were logged already
@@ -21,6 +23,9 @@ type Firewall struct {
 
 // NewFirewall returns a Firewall that has not read the kernel yet.
 func NewFirewall(h *Host, log *slog.Logger) *Firewall { return &Firewall{host: h, log: log} }
+
+// SetPort names the TCP port that the next full Pass opens to everybody. 0 is none.
+func (w *Firewall) SetPort(port uint16) { w.port = port }
 
 // Pass makes the firewalls accept exactly these devices, those in local for the node's own packets. Without full it does nothing if they are the same, in the same order.
 // Legacy firewalls (ip_tables without nftables) are reported, not changed.
@@ -30,7 +35,7 @@ func (w *Firewall) Pass(forwarded, local []string, full bool) error {
 		return nil
 	}
 	first := len(w.passed) == 0
-	changed, err := w.host.NFT.PassForward(forwarded, local...)
+	changed, err := w.host.NFT.Pass(nft.Passage{Forwarded: forwarded, Local: local, Port: w.port})
 	if err = errors.Join(err, w.passFirewalld(devices)); err != nil {
 		w.passed = nil
 		return err
@@ -38,7 +43,7 @@ func (w *Firewall) Pass(forwarded, local []string, full bool) error {
 	w.passed = devices
 	switch {
 	case changed && len(devices) > 0:
-		w.log.Warn("host firewall drops packets by default; added rules that accept container traffic", "devices", devices)
+		w.log.Warn("host firewall drops packets; updated the rules that accept Skein's traffic", "devices", devices, "port", w.port)
 	case changed:
 		w.log.Info("removed the rules for container traffic from the host firewall")
 	}
@@ -54,11 +59,14 @@ func (w *Firewall) passFirewalld(devices []string) error {
 		return err
 	}
 	gone := slices.DeleteFunc(slices.Clone(w.trusted), func(d string) bool { return slices.Contains(devices, d) })
-	if err := w.host.trust(devices, gone); err != nil {
+	if err := withFirewalld(func(call firewalldCall) error { return w.host.trust(call, devices, gone) }); err != nil {
 		return fmt.Errorf(`firewalld: %w: add the devices %s to its zone %s`, err, strings.Join(devices, ", "), firewalldZone)
 	}
 	if !w.host.dryRun() {
 		w.trusted = devices
+	}
+	if err := withFirewalld(func(call firewalldCall) error { return w.host.openPort(call, w.port) }); err != nil {
+		return fmt.Errorf("firewalld: update the rule for the API's port: %w", err)
 	}
 	return nil
 }

@@ -10,11 +10,12 @@ import (
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
 
+	"skein/overlay/ident"
 	"skein/overlay/link"
 )
 
 // An accept in one table does not keep another table from dropping the packet. So where somebody's firewall drops by default what is forwarded
-// (ufw, Docker, a chain written by hand), containers would be cut off. PassForward puts rules that accept our devices at the end of such a
+// (ufw, Docker, a chain written by hand), containers would be cut off. Pass puts rules that accept our devices at the end of such a
 // chain: what the firewall refuses by a rule of its own stays refused, only its default does not hold for containers, whose own tables say
 // what may reach them. The rules carry a comment by which they are found again and taken out.
 
@@ -34,7 +35,20 @@ type foreignRule struct {
 	handle   uint64
 	ours     string // what of ours it does, empty: not ours
 	terminal bool   // it drops or rejects whatever gets so far
+	refuses  bool   // it drops or rejects some packets, or leads to a chain that may
 }
+
+// Passage is what foreign firewalls must let through. Devices may be patterns ("skgw-*").
+type Passage struct {
+	Forwarded []string // devices from and to which the node forwards
+	Local     []string // devices that carry the node's own packets
+	Port      uint16   // a TCP port of the node that everybody may reach; 0: none
+}
+
+// tunnelOutput is the one rule of ours that goes before a firewall's own. The tunnel's inner addresses are link-local, and Oracle Cloud's
+// images reject what is sent to that range, to protect the boot disk. What enters the tunnel cannot reach that disk, and the firewall still
+// judges the encrypted packet.
+const tunnelOutput = "oifname " + ident.TunnelDevice
 
 func (c *foreignChain) String() string {
 	return familyName(c.family) + " " + c.table + " " + c.name
@@ -60,10 +74,8 @@ func (s *Syncer) HasFirewalld() (found bool, _ error) {
 // Port is the netlink port of the syncer's own changes.
 func (s *Syncer) Port() uint32 { return s.sock.Port() }
 
-// PassForward makes every foreign chain that drops forwarded packets by default accept what comes from or goes to the devices, which may be
-// patterns ("skgw-*"), and takes our rules out of chains that do not. For the devices in local it does the same with the
-// node's own packets. It tells whether anything changed.
-func (s *Syncer) PassForward(devices []string, local ...string) (changed bool, err error) {
+// Pass adds our rules to the foreign chains that need them, and takes them out of the others. It tells whether anything changed.
+func (s *Syncer) Pass(p Passage) (changed bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	chains, err := s.foreignChains()
@@ -74,13 +86,16 @@ func (s *Syncer) PassForward(devices []string, local ...string) (changed bool, e
 		return false, nil
 	}
 	want := map[uint32]map[string]Rule{unix.NF_INET_FORWARD: {}, unix.NF_INET_LOCAL_IN: {}, unix.NF_INET_LOCAL_OUT: {}}
-	for _, d := range devices {
+	for _, d := range p.Forwarded {
 		want[unix.NF_INET_FORWARD]["iifname "+d] = passRule(expr.MetaKeyIIFNAME, d)
 		want[unix.NF_INET_FORWARD]["oifname "+d] = passRule(expr.MetaKeyOIFNAME, d)
 	}
-	for _, d := range local {
+	for _, d := range p.Local {
 		want[unix.NF_INET_LOCAL_IN]["iifname "+d] = passRule(expr.MetaKeyIIFNAME, d)
 		want[unix.NF_INET_LOCAL_OUT]["oifname "+d] = passRule(expr.MetaKeyOIFNAME, d)
+	}
+	if p.Port != 0 {
+		want[unix.NF_INET_LOCAL_IN][fmt.Sprintf("tcp dport %d", p.Port)] = portRule(p.Port)
 	}
 	var errs []string
 	for _, c := range chains {
@@ -107,18 +122,31 @@ func passRule(key expr.MetaKey, device string) Rule {
 	return v4.rule(exprs(&expr.Meta{Key: key, Register: 1}, cmp(expr.CmpOpEq, 1, ifnameData(device))), accept)
 }
 
+// portRule keeps to register 1 for the same reason as passRule.
+func portRule(port uint16) Rule {
+	isTCP := exprs(&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: 1}, cmp(expr.CmpOpEq, 1, []byte{unix.IPPROTO_TCP}))
+	toPort := exprs(&expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: 2, Len: 2, DestRegister: 1}, cmp(expr.CmpOpEq, 1, be16(port)))
+	return v4.rule(isTCP, toPort, accept)
+}
+
+// place returns the index of the rule before which one of ours must stand, or -1 if the chain's end will do. It also tells whether the
+// chain needs our rule at all.
+func (c *foreignChain) place(what string) (before int, needed bool) {
+	before = slices.IndexFunc(c.rules, func(r foreignRule) bool { return r.terminal || r.refuses && what == tunnelOutput })
+	return before, before >= 0 || c.policyDrop
+}
+
 // pass lists what makes a chain as it should be.
 func (c *foreignChain) pass(want map[string]Rule, a *link.Audit) (msgs []link.Message) {
-	end := slices.IndexFunc(c.rules, func(r foreignRule) bool { return r.terminal })
-	if !c.policyDrop && end < 0 {
-		want = nil
-	}
 	there := map[string]bool{}
 	for i, r := range c.rules {
 		if r.ours == "" {
 			continue
 		}
-		if _, ok := want[r.ours]; ok && !there[r.ours] && (end < 0 || i < end) {
+		_, wanted := want[r.ours]
+		before, needed := c.place(r.ours)
+		inPlace := needed && (before < 0 || i < before)
+		if wanted && inPlace && !there[r.ours] {
 			there[r.ours] = true
 			continue
 		}
@@ -132,13 +160,14 @@ func (c *foreignChain) pass(want map[string]Rule, a *link.Audit) (msgs []link.Me
 		}))
 	}
 	for _, what := range slices.Sorted(maps.Keys(want)) {
-		if there[what] {
+		before, needed := c.place(what)
+		if there[what] || !needed {
 			continue
 		}
 		if a != nil {
 			a.Add("firewall rule", c.String()+" "+what, "missing")
 		}
-		msgs = append(msgs, c.newRule(what, want[what], end))
+		msgs = append(msgs, c.newRule(what, want[what], before))
 	}
 	return msgs
 }
@@ -193,7 +222,7 @@ func (s *Syncer) foreignRules(c *foreignChain) error {
 	})
 	return s.sock.Dump(req, func(_ uint16, b []byte) error {
 		r := foreignRule{}
-		table, chain := "", ""
+		var table, chain, comment string
 		for typ, v := range link.Parse(b[4:]) {
 			switch typ {
 			case unix.NFTA_RULE_TABLE:
@@ -206,14 +235,18 @@ func (s *Syncer) foreignRules(c *foreignChain) error {
 				}
 			case unix.NFTA_RULE_USERDATA:
 				if len(v) > 2 && v[0] == udataComment {
-					r.ours, _ = strings.CutPrefix(cString(v[2:]), passComment)
-					if r.ours == cString(v[2:]) {
-						r.ours = ""
-					}
+					comment = cString(v[2:])
 				}
 			case unix.NFTA_RULE_EXPRESSIONS:
 				r.terminal = terminal(v)
+				r.refuses = refuses(v)
+				if text := iptablesComment(v); text != "" {
+					comment = text
+				}
 			}
+		}
+		if what, ours := strings.CutPrefix(comment, passComment); ours {
+			r.ours = what
 		}
 		if table == c.table && chain == c.name {
 			c.rules = append(c.rules, r)
@@ -232,7 +265,7 @@ func terminal(list []byte) bool {
 		case "reject":
 			ends = true
 		case "immediate":
-			ends = ends || drops(data)
+			ends = ends || hasVerdict(data, expr.VerdictDrop)
 		case "target": // of iptables
 			ends = ends || cString(link.Attribute(data, unix.NFTA_TARGET_NAME)) == "REJECT"
 		default:
@@ -242,9 +275,38 @@ func terminal(list []byte) bool {
 	return ends
 }
 
-// drops tells that an immediate value is the verdict to drop.
-func drops(data []byte) bool {
+// refuses tells that a rule drops or rejects what it matches, or hands it to another chain.
+func refuses(list []byte) bool {
+	for _, e := range link.Parse(list) {
+		data := link.Attribute(e, unix.NFTA_EXPR_DATA)
+		switch cString(link.Attribute(e, unix.NFTA_EXPR_NAME)) {
+		case "reject":
+			return true
+		case "immediate":
+			if hasVerdict(data, expr.VerdictDrop, expr.VerdictJump, expr.VerdictGoto) {
+				return true
+			}
+		case "target":
+			return cString(link.Attribute(data, unix.NFTA_TARGET_NAME)) == "REJECT"
+		}
+	}
+	return false
+}
+
+// iptablesComment returns a rule's "-m comment". Our comments come back in that form from iptables-save and iptables-restore.
+func iptablesComment(list []byte) string {
+	for _, e := range link.Parse(list) {
+		data := link.Attribute(e, unix.NFTA_EXPR_DATA)
+		if cString(link.Attribute(e, unix.NFTA_EXPR_NAME)) == "match" && cString(link.Attribute(data, unix.NFTA_MATCH_NAME)) == "comment" {
+			return unix.ByteSliceToString(link.Attribute(data, unix.NFTA_MATCH_INFO))
+		}
+	}
+	return ""
+}
+
+// hasVerdict tells that an immediate value is one of these verdicts.
+func hasVerdict(data []byte, kinds ...expr.VerdictKind) bool {
 	verdict := link.Attribute(link.Attribute(data, unix.NFTA_IMMEDIATE_DATA), unix.NFTA_DATA_VERDICT)
 	code := link.Attribute(verdict, unix.NFTA_VERDICT_CODE)
-	return code != nil && be32(code) == 0
+	return code != nil && slices.Contains(kinds, expr.VerdictKind(int32(be32(code))))
 }
