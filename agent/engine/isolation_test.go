@@ -156,6 +156,24 @@ func (b *bench) started(id string) *specs.Spec {
 	return b.sup.configs[id].Spec
 }
 
+func TestAppArmorSpec(t *testing.T) {
+	b := newBench(t)
+	for _, c := range []struct {
+		host container.HostConfig
+		want string
+	}{
+		{container.HostConfig{}, ""},
+		{container.HostConfig{SecurityOpt: []string{"seccomp=unconfined", "apparmor="}}, ""},
+		{container.HostConfig{SecurityOpt: []string{"apparmor=unconfined"}}, "unconfined"},
+		{container.HostConfig{SecurityOpt: []string{"apparmor:unconfined"}}, "unconfined"},
+		{container.HostConfig{Privileged: true}, "unconfined"},
+	} {
+		if got := b.specOf(t, c.host).Process.ApparmorProfile; got != c.want {
+			t.Errorf("privileged %v, options %q: profile %q, want %q", c.host.Privileged, c.host.SecurityOpt, got, c.want)
+		}
+	}
+}
+
 func TestSecuritySpec(t *testing.T) {
 	b := newBench(t)
 	s := b.specOf(t, container.HostConfig{})

@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"strings"
 
+	"github.com/opencontainers/runtime-spec/specs-go"
 	"golang.org/x/sys/unix"
 
 	"skein/runtime/zygote"
@@ -13,10 +14,13 @@ import (
 
 const profileName = "skein-default"
 
+// Unconfined is the AppArmor profile of a process that takes none.
+const Unconfined = "unconfined"
+
 // profile forbids nothing, and "file" makes each program inherit it. A process without a profile would get the one that the host has for the
-// path that it executes, whatever program the image has there.
+// path that it executes, whatever program the image has there. Ubuntu's system bus refuses every client whose profile has no rule for D-Bus.
 const profile = `profile ` + profileName + ` flags=(attach_disconnected,mediate_deleted) {
-  file, network, capability, signal, ptrace, unix, mount, remount, umount, pivot_root, change_profile,
+  file, network, capability, signal, ptrace, unix, dbus, mount, remount, umount, pivot_root, change_profile,
 }
 `
 
@@ -40,8 +44,8 @@ func (h *Host) LoadAppArmor() error {
 
 // takeProfile asks for the profile at execve. It must come while the process sees the host's /proc. A profile that somebody has unloaded is no
 // reason not to start: it protects nothing.
-func takeProfile(p *zygote.Program, h Host) {
-	if !h.AppArmor {
+func takeProfile(p *zygote.Program, h Host, process *specs.Process) {
+	if !h.AppArmor || process.ApparmorProfile == Unconfined {
 		return
 	}
 	defer p.Scope()()

@@ -386,7 +386,7 @@ func CompileExec(p *zygote.Program, in ExecInput) (ExecOutput, error) {
 	mark := binary.LittleEndian.Uint64(secret[:]) | 1
 	out.PID, out.Console = p.KeptSlot(), p.KeptSlot()
 	p.EnterToPart()
-	takeProfile(p, in.Host)
+	takeProfile(p, in.Host, in.Process)
 	end := ending{filter: in.Filter.admitting(mark)}
 	if in.Filter.Notify {
 		out.Listener = p.KeptSlot()

@@ -174,7 +174,7 @@ func Check(s *specs.Spec) error {
 		return invalid("linux.uidMappings, linux.gidMappings: a user namespace of the container's own needs both, and they need one")
 	case s.Linux.RootfsPropagation != "" && s.Linux.RootfsPropagation != "private" && s.Linux.RootfsPropagation != "rprivate":
 		return refuse("root propagation " + s.Linux.RootfsPropagation)
-	case s.Process.ApparmorProfile != "" && s.Process.ApparmorProfile != "unconfined":
+	case s.Process.ApparmorProfile != "" && s.Process.ApparmorProfile != Unconfined:
 		return refuse("AppArmor profile " + s.Process.ApparmorProfile)
 	case s.Process.SelinuxLabel != "" || s.Linux.MountLabel != "":
 		return refuse("SELinux labels")
@@ -203,7 +203,7 @@ func Compile(p *zygote.Program, in Input) (Output, error) {
 	}
 	gate := zygote.FileFD(3)
 	p.Enter()
-	takeProfile(p, in.Host)
+	takeProfile(p, in.Host, s.Process)
 	fd := gate + 1
 	fd = joinGroups(p, fd, in.Tasks, in.HasCgroup)
 	at, err := out.place(p, s, join, flags, fd)

@@ -122,7 +122,7 @@ func (c *container) trim(f sandbox.Filter) {
 	c.filter = f
 	c.cfg.Rootfs, c.cfg.Trees = nil, nil
 	c.cfg.Spec = &specs.Spec{Process: &specs.Process{Terminal: old.Process.Terminal, User: old.Process.User, Capabilities: old.Process.Capabilities,
-		Rlimits: old.Process.Rlimits, NoNewPrivileges: old.Process.NoNewPrivileges, OOMScoreAdj: old.Process.OOMScoreAdj},
+		Rlimits: old.Process.Rlimits, NoNewPrivileges: old.Process.NoNewPrivileges, OOMScoreAdj: old.Process.OOMScoreAdj, ApparmorProfile: old.Process.ApparmorProfile},
 		Linux: &specs.Linux{Namespaces: old.Linux.Namespaces, UIDMappings: old.Linux.UIDMappings, GIDMappings: old.Linux.GIDMappings}}
 }
 

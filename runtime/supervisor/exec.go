@@ -54,7 +54,7 @@ func (c *container) exec(p *runtime.Process) (int, error) {
 func (c *container) execProcess(p *runtime.Process) (*specs.Process, sandbox.Filter) {
 	own := c.cfg.Spec.Process
 	out := &specs.Process{Args: p.Args, Env: p.Env, Cwd: p.Cwd, User: p.User, Terminal: p.Terminal, ConsoleSize: p.ConsoleSize, Capabilities: own.Capabilities,
-		Rlimits: own.Rlimits, NoNewPrivileges: own.NoNewPrivileges}
+		Rlimits: own.Rlimits, NoNewPrivileges: own.NoNewPrivileges, ApparmorProfile: own.ApparmorProfile}
 	if out.Cwd == "" {
 		out.Cwd = "/"
 	}

@@ -32,7 +32,7 @@ func checks() []check {
 
 // nodeChecks use one node.
 func nodeChecks(prefix string) []check {
-	list := []check{{"info", info}, {"exit code", exitCode}, {"init and seccomp", initAndSeccomp}, {"AppArmor", appArmor}, {"limits", limits}, {"limits changed", limitsChanged}, {"OOM kill", oom}, {"OOM kill of a child", oomChild},
+	list := []check{{"info", info}, {"exit code", exitCode}, {"init and seccomp", initAndSeccomp}, {"AppArmor", appArmor}, {"AppArmor unconfined", noAppArmor}, {"limits", limits}, {"limits changed", limitsChanged}, {"OOM kill", oom}, {"OOM kill of a child", oomChild},
 		{"process count", pidsLimit}, {"cgroup view", cgroupView}, {"devices", devices}, {"pause", pauseCheck}, {"exec", execCheck}, {"stats", stats}, {"stop and rm", stopRemove},
 		{"bridge network", bridgeNetwork}, {"daemon killed", daemonKilled}, {"supervisor killed", supervisorKilled}}
 	for i := range list {
@@ -83,11 +83,20 @@ func appArmor(g *guest) error {
 	if exec.Command("cat", "/etc/passwd").Run() == nil {
 		return errors.New("control: the profile does not attach on the host")
 	}
-	const want = "skein-default (enforce)"
-	return g.with([]string{"--security-opt", "no-new-privileges", "bb", "sh", "-c", "sleep 1000; true"}, func(id string, pid int, _ string) error {
+	return g.hasProfile("--security-opt=no-new-privileges", "skein-default (enforce)")
+}
+
+// hasProfile checks the AppArmor profile of a container with this flag, and of an exec in it.
+func (g *guest) hasProfile(flag, want string) error {
+	return g.with([]string{flag, "bb", "sh", "-c", "sleep 1000; true"}, func(id string, pid int, _ string) error {
 		out, err := g.sk(0, "exec", id, "cat", "/proc/self/attr/current")
 		return errors.Join(err, expect("profile of an exec", out, want), expect("profile", read("/proc", strconv.Itoa(pid), "attr/current"), want))
 	})
+}
+
+// noAppArmor runs the two kinds of container that take no profile.
+func noAppArmor(g *guest) error {
+	return errors.Join(g.hasProfile("--privileged", "unconfined"), g.hasProfile("--security-opt=apparmor=unconfined", "unconfined"))
 }
 
 // running starts a container and returns its id, its process and its group.

@@ -18,6 +18,7 @@ import (
 type securityOptions struct {
 	noNewPrivileges bool
 	writableCgroups bool
+	noAppArmor      bool
 	seccomp         string // empty: the default; "unconfined"; or a profile
 }
 
@@ -60,6 +61,7 @@ func (s *securityOptions) set(key, value, whole string) error {
 		if value != "unconfined" && value != "" {
 			return errkind.Invalid("invalid --security-opt: %q: this node's engine loads no AppArmor profiles: omit the option or use apparmor=unconfined", whole)
 		}
+		s.noAppArmor = value == sandbox.Unconfined
 	case "seccomp":
 		s.seccomp = value
 	case "no-new-privileges":
@@ -194,6 +196,9 @@ func setSecurity(spec *specs.Spec, hc *container.HostConfig) error {
 		return err
 	}
 	p.NoNewPrivileges = so.noNewPrivileges
+	if hc.Privileged || so.noAppArmor {
+		p.ApparmorProfile = sandbox.Unconfined
+	}
 	if spec.Linux.Seccomp, err = seccompFilter(so.seccomp, hc.Privileged, caps); err != nil {
 		return err
 	}
