@@ -71,7 +71,8 @@ type InitSpec struct {
 	Hostname     string
 	UnderlayAddr string
 	Availability string
-	// CanEncrypt says that this node has WireGuard. The cluster then encrypts as soon as a node has a public address.
+	// CanEncrypt says that this node has WireGuard. Without it, a cluster on a public address begins in plain text, and encrypts as soon as
+	// all its nodes can.
 	CanEncrypt bool
 }
 
@@ -171,7 +172,7 @@ func (s *InitSpec) cluster() (*api.ClusterRecord, error) {
 	if spec.EncryptionConfig.AutoLockManagers {
 		c.UnlockKey = keyring.NewUnlockKey()
 	}
-	c.EncryptIfPublic = s.CanEncrypt
+	c.EncryptIfPublic = true
 	label := spec.Labels[site.LabelEncryption]
 	c.Encrypted = label == "on" || label == "" && s.CanEncrypt && site.PublicText(s.UnderlayAddr)
 	var ula [6]byte

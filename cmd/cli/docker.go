@@ -44,6 +44,7 @@ func adaptDocker(root *cobra.Command, docker *command.DockerCli) {
 	if c := child(child(root, "node"), "ls"); c != nil {
 		addNodeWarnings(c, docker)
 	}
+	warnOfPlainText(child(child(root, "swarm"), "init"), docker)
 	resolveImageOnUpdate(child(child(root, "service"), "update"), docker)
 	if c := child(root, "version"); c != nil {
 		addClientOnly(c)
