@@ -21,13 +21,14 @@ import (
 	"skein/agent/engine/logopts"
 	"skein/agent/engine/spec"
 	"skein/agent/volumes/plugin"
+	"skein/manager/api/checkup"
 )
 
 // Info describes node and engine; the Swarm part is the router's.
 func (e *Engine) Info(ctx context.Context) (system.Info, error) {
 	in := system.Info{
 		ID: e.id, Name: e.cfg.Hostname, ServerVersion: e.cfg.Version, Driver: "overlayfs", LoggingDriver: e.cfg.Log.Fill(container.LogConfig{}).Type, CgroupDriver: "cgroupfs",
-		CgroupVersion: kernel.CgroupVersion(), MemoryLimit: true, SwapLimit: kernel.SwapLimit(), CPUCfsPeriod: true, CPUCfsQuota: true, CPUShares: true, CPUSet: true, PidsLimit: true,
+		CgroupVersion: kernel.CgroupVersion(), MemoryLimit: kernel.MemoryLimit(), SwapLimit: kernel.MemoryLimit() && kernel.SwapLimit(), CPUCfsPeriod: true, CPUCfsQuota: true, CPUShares: true, CPUSet: true, PidsLimit: true,
 		IPv4Forwarding: true, OomKillDisable: kernel.CgroupVersion() == "1", NGoroutines: runtime.NumGoroutine(), NFd: openFiles(), SystemTime: time.Now().Format(time.RFC3339Nano), NEventsListener: e.Bus.Listeners(),
 		KernelVersion: kernelVersion(), OperatingSystem: osRelease("PRETTY_NAME"), OSVersion: osRelease("VERSION_ID"), OSType: "linux", Architecture: kernel.Machine(),
 		IndexServerAddress: "https://index.docker.io/v1/", NCPU: runtime.NumCPU(), MemTotal: kernel.Memory(), DockerRootDir: e.cfg.StateDir, Labels: orEmpty(e.cfg.Labels),
@@ -119,6 +120,9 @@ func describePlugins(p system.PluginsInfo) []swarm.PluginDescription {
 	add("Volume", p.Volume...)
 	add("Network", "overlay", "bridge")
 	add("Log", p.Log...)
+	if !kernel.MemoryLimit() {
+		add(checkup.CgroupPluginType, checkup.NoMemoryController)
+	}
 	return out
 }
 

@@ -228,6 +228,7 @@ func TestWhy(t *testing.T) {
 		{`{"Placement":{"MaxReplicas":1}}`, "pending", "no suitable node (max replicas per node limit exceed on 3 nodes: 1)", "--replicas-max-per-node 2 web"},
 		{`{}`, "pending", "no suitable node (1 node not available for new tasks: down; unsupported platform on 2 nodes)", "problem platform"},
 		{`{}`, "pending", "no suitable node (missing plugin on 3 nodes: nfs)", "problem plugin a$"},
+		{`{}`, "pending", "no suitable node (missing plugin on 3 nodes: Cgroup memory)", "problem cgroups $ skein service update --limit-memory 0 web"},
 		{`{}`, "pending", "no suitable node (needs a newer Skein on 3 nodes: upgrade them)", "problem version"},
 		{`{}`, "pending", "network n is full: all addresses of 10.0.0.0/29 are taken", "problem network-full"},
 		{`{"Placement":{"Constraints":["node.hostname==b"]}}`, "pending",

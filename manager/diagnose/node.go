@@ -206,6 +206,9 @@ func (r report) checkKernel(host string) (found []Finding) {
 	}
 	for _, name := range r.MissingCgroups {
 		fix := Fix{}.WithNote("Boot with cgroup_enable=%s and without cgroup_disable; in a container, have its host delegate the controller.", name)
+		if name == checkup.MemoryController {
+			fix = Fix{}.WithNote("To run tasks with a memory limit here, %s. In a container, have its host delegate the controller.", checkup.EnableMemoryController)
+		}
 		if dir := "/sys/fs/cgroup/" + name; r.CgroupVersion == "1" {
 			fix = run("mkdir -p {} && mount -t cgroup -o {} cgroup {}", dir, name, dir).On(host).WithNote("If it was missing when the daemon started, restart that.")
 		}

@@ -66,6 +66,10 @@ func (s *service) unplaced(t api.Task, count int) Finding {
 		}
 		return s.wrongPlatform(usable[0], strings.Join(have, ", "))
 	case reason.NoPlugin:
+		if why.Name == checkup.MemoryPlugin {
+			fix := s.update("--limit-memory 0").WithNote("To keep the limit, on %s %s.", hostname(usable[0]), checkup.EnableMemoryController)
+			return problem("cgroups", fix, "it has a memory limit, and no suitable node has the memory cgroup controller")
+		}
 		return problem("plugin", restart(hostname(usable[0])).WithNote("Install the plugin there first."), "no suitable node has the plugin %s", why.Name)
 	case reason.NodesTooOld:
 		return problem("version", Fix{}.WithNote("Upgrade Skein on %s.", hostname(usable[0])), "the service needs a newer version than the suitable nodes (%d) have", len(usable))

@@ -284,9 +284,14 @@ func (s *service) unfreeze() Fix {
 	return run("skein unfreeze {}", s.Spec.Name)
 }
 
+// canLimitMemory reports whether the service's tasks could stay where they run if they had a memory limit.
+func (s *service) canLimitMemory() bool {
+	return !slices.ContainsFunc(slices.Concat(s.slots...), func(t api.Task) bool { return runs(t) && !checkup.LimitsMemory(s.byID[t.NodeID]) })
+}
+
 // checkSpec gives advice on a service that may well work.
 func (s *service) checkSpec() (found []Finding) {
-	if limits(s.Spec.TaskTemplate).MemoryBytes == 0 {
+	if limits(s.Spec.TaskTemplate).MemoryBytes == 0 && s.canLimitMemory() {
 		found = append(found, advice("no-limit", s.update("--limit-memory {}", need("SIZE")), "no memory limit: one task can take all of its node's memory"))
 	}
 	var c container.InspectResponse // the image may have a check

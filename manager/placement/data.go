@@ -21,7 +21,7 @@ func Fits(spec *swarm.ServiceSpec, node *store.Node) bool {
 	if spec == nil {
 		return true
 	}
-	req, err := RequirementsOf(spec)
+	req, err := requirementsToStart(spec)
 	return err != nil || req.MatchesAll(new(NodeOf(node)))
 }
 

@@ -2,8 +2,10 @@ package placement
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
+	"skein/manager/api/checkup"
 	"skein/manager/store"
 	"skein/manager/volumes"
 	"skein/runtime/reason"
@@ -34,7 +36,13 @@ func explain(g *scheduler.Group, list []scheduler.Refusal) explanation {
 			break
 		}
 	}
-	return explanation{scheduler.Describe(g, list), why.Encode()}
+	text := scheduler.Describe(g, list)
+	if slices.ContainsFunc(list, func(r scheduler.Refusal) bool {
+		return r.Rule == scheduler.LacksPlugin && r.Name == checkup.MemoryPlugin
+	}) {
+		text = strings.TrimSuffix(text, ")") + "; a memory limit needs the memory cgroup controller: " + checkup.EnableMemoryController + ", or remove the limit)"
+	}
+	return explanation{text, why.Encode()}
 }
 
 // why adds to the scheduler's refusal what binds the group to a node.

@@ -313,7 +313,7 @@ func (p *Placement) requirements(view store.ReadTx, t *store.Task) *requirements
 	if svc == nil || svc.Revs[t.Revision] == nil {
 		return r
 	}
-	if req, err := RequirementsOf(svc.Revs[t.Revision]); err != nil {
+	if req, err := requirementsToStart(svc.Revs[t.Revision]); err != nil {
 		r.err = err
 	} else {
 		req.Reserve, r.err = reserved(view, svc, svc.Revs[t.Revision])

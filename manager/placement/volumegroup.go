@@ -131,7 +131,7 @@ func dataBinds(spec *swarm.ServiceSpec) (paths []string) {
 func (h *groupHomes) byTasks(members []*store.Service) (node string) {
 	var newest int64
 	for _, svc := range members {
-		req, err := RequirementsOf(svc.Spec)
+		req, err := requirementsToStart(svc.Spec)
 		if err == nil {
 			req, err = withGroupConstraints(req, svc)
 		}

@@ -23,7 +23,7 @@ import (
 // Read begins a report, with a Disk for each directory.
 func Read(dirs ...string) checkup.Report {
 	r := checkup.Report{Began: time.Now(), Kernel: read("/proc/sys/kernel/osrelease"), CgroupVersion: kernel.CgroupVersion()}
-	r.MissingCgroups, r.NoRestic = missingCgroups(read), destination.NeedRestic() != nil
+	r.MissingCgroups, r.NoRestic = kernel.MissingCgroups(), destination.NeedRestic() != nil
 	r.OutdatedRestic = destination.OutdatedRestic(context.Background())
 	for _, dir := range dirs {
 		var s unix.Statfs_t
@@ -60,21 +60,6 @@ func read(path string) string {
 func number(text string) (n uint64) {
 	_, _ = fmt.Sscan(text, &n)
 	return n
-}
-
-// missingCgroups returns the controllers that limits need and no mounted hierarchy has.
-func missingCgroups(read func(path string) string) []string {
-	var have []string
-	for line := range strings.Lines(read("/proc/self/mounts")) {
-		switch f := strings.Fields(line); {
-		case len(f) < 4:
-		case f[2] == "cgroup":
-			have = append(have, strings.Split(f[3], ",")...)
-		case f[2] == "cgroup2":
-			have = append(have, strings.Fields(read(f[1]+"/cgroup.controllers"))...)
-		}
-	}
-	return slices.DeleteFunc([]string{"cpu", "memory", "pids"}, func(c string) bool { return slices.Contains(have, c) })
 }
 
 // Device returns the name of the network device that has an address, or "".

@@ -14,6 +14,7 @@ import (
 
 	"skein/agent/engine/cdi"
 	"skein/agent/engine/generic"
+	"skein/agent/engine/kernel"
 	"skein/agent/engine/spec"
 	"skein/manager/api"
 	"skein/manager/api/console"
@@ -99,7 +100,8 @@ func setResources(hc *container.HostConfig, r *swarm.ResourceRequirements) {
 			hc.PidsLimit = &l.Pids
 		}
 	}
-	if r.Reservations != nil && r.Reservations.MemoryBytes >= spec.MinMemory { // managers accept less
+	// Managers accept less than the engine does. Without the memory controller a reservation still counts for the scheduler.
+	if r.Reservations != nil && r.Reservations.MemoryBytes >= spec.MinMemory && kernel.MemoryLimit() {
 		hc.MemoryReservation = r.Reservations.MemoryBytes
 	}
 	if s := r.SwapBytes; s != nil {
