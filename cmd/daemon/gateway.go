@@ -2,9 +2,8 @@ package daemon
 
 import (
 	"context"
-	"crypto/tls"
-	"fmt"
 	"net"
+	"slices"
 
 	"golang.org/x/sync/errgroup"
 
@@ -58,7 +57,7 @@ func (d *daemon) newGateway() *gateway.Gateway {
 	}, endpoint.Bind(endpoint.Why, why), endpoint.Bind(endpoint.Doctor, doctor))
 	self := machine.Checkup{
 		StateDir: d.cfg.StateDir, RunDir: d.cfg.RunDir, Reserve: d.cfg.reserve, Engine: d.engine.API(), Network: d.network.Driver, Cluster: d.cluster,
-		Conditions: d.conditions.Current,
+		Conditions: d.conditions.Current, Warnings: d.apiPortWarnings,
 	}
 	return gateway.New(gateway.Config{
 		API: docker, Handlers: own, Audit: d.logs, NameOf: d.objectName,
@@ -66,6 +65,7 @@ func (d *daemon) newGateway() *gateway.Gateway {
 		CheckVolumes: d.engine.Volumes.CheckStack, VerifyImage: verifying.Verify, Checkup: self.Answer, Examine: self.Examine,
 		DialContainer: machine.Inspect(d.engine.API().ContainerInspect).Dial,
 		Cluster:       d.cluster.ForGateway,
+		APIAddr:       d.apiAddr,
 	})
 }
 
@@ -77,7 +77,7 @@ func doctor(ctx context.Context, r skeinapi.Request) (checkup.Examination, error
 	return diagnose.Doctor(ctx, diagnose.Through(r.Caller), r.Query.Get("offline") == "true", r.Query.Get("bundle") == "true")
 }
 
-// serveAPI serves the sockets, and --api-addr if there is one.
+// serveAPI serves the sockets, and TCP if an admin has asked for it.
 func (d *daemon) serveAPI(ctx context.Context, socket net.Listener) error {
 	log := d.log.With("component", "api")
 	g, ctx := errgroup.WithContext(ctx)
@@ -86,24 +86,13 @@ func (d *daemon) serveAPI(ctx context.Context, socket net.Listener) error {
 	})
 	g.Go(func() error { d.monitor.run(ctx); return nil })
 	g.Go(func() error { return d.serveSessions(ctx) })
-	if d.cfg.APIAddr != "" {
-		g.Go(func() error {
-			l, err := net.Listen("tcp", d.cfg.APIAddr)
-			if err != nil {
-				return fmt.Errorf("--api-addr: %w", err)
-			}
-			l, handler := d.gateway.Remote(l, func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
-				return d.cluster.APICertificate(d.cfg.Hostname, hello.Conn.LocalAddr(), d.cfg.APINames)
-			})
-			return dockerapi.Serve(ctx, l, d.monitor.observe(handler), log)
-		})
-	}
+	g.Go(func() error { return d.serveTCP(ctx) })
 	return g.Wait()
 }
 
 // warnings are what "docker info" says is wrong with the node.
 func (d *daemon) warnings() []string {
-	list := append(images.DamagedStores(d.cfg.imagesDir()), d.monitor.warnings()...)
+	list := slices.Concat(images.DamagedStores(d.cfg.imagesDir()), d.monitor.warnings(), d.apiPortWarnings())
 	for _, c := range d.conditions.Current() {
 		list = append(list, "WARNING: this node is unfit: "+c.Detail)
 	}

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 
 	"github.com/opencontainers/go-digest"
 
@@ -61,6 +62,8 @@ type daemon struct {
 	monitor    *monitor
 	member     *member.Member
 	gateway    *gateway.Gateway
+
+	apiPortWarning atomic.Pointer[string] // why api.port is not served
 
 	shutsDown bool // the machine does
 }

@@ -44,6 +44,8 @@ type Config struct {
 	// Checkup returns this node's report, or the listeners of a container: see package checkup.
 	Checkup func(ctx context.Context, container string) (any, error)
 	Examine func(ctx context.Context, container string) (checkup.Evidence, error)
+	// APIAddr returns where this node takes users' certificates, or "". It may be nil.
+	APIAddr func() string
 	// Cluster returns nil while this node is in none.
 	Cluster func() *Cluster
 	Emit    func(events.Message)

@@ -100,7 +100,11 @@ func createToken(ctx context.Context, c *call, req account.TokenRequest) (out ac
 		return out, err
 	}
 	c.emit("token_create", req.User)
-	return account.NewToken{ID: reply.Id, Secret: secret, Authority: reply.AuthorityCert}, nil
+	out = account.NewToken{ID: reply.Id, Secret: secret, Authority: reply.AuthorityCert}
+	if req.Certificate != nil && c.APIAddr != nil {
+		out.APIAddr = new(c.APIAddr())
+	}
+	return out, nil
 }
 
 func removeToken(ctx context.Context, c *call) (struct{}, error) {

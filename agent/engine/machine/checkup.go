@@ -32,6 +32,7 @@ type Checkup struct {
 	Network          *overlay.Driver
 	Cluster          Cluster
 	Conditions       func() api.Conditions
+	Warnings         func() []string // of the daemon's other parts
 }
 
 // Answer returns the node's report, or the listeners of a container if one is named.
@@ -50,6 +51,7 @@ func (c Checkup) Answer(ctx context.Context, container string) (any, error) {
 			r.Warnings = append(r.Warnings, "the node is unfit: "+condition.Detail)
 		}
 	}
+	r.Warnings = append(r.Warnings, c.Warnings()...)
 	info, err := c.Engine.Info(ctx)
 	r.Warnings = append(r.Warnings, info.Warnings...)
 	if err != nil {

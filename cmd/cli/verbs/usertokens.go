@@ -88,6 +88,7 @@ func createCertificate(d daemon.Client, cmd *cobra.Command, req account.TokenReq
 			return t, fmt.Errorf(`%w: revoke the certificate with "skein token rm %s"`, err, t.ID)
 		}
 	}
+	fmt.Fprintln(cmd.ErrOrStderr(), tryCertificate(d, cmd, dir, t.APIAddr))
 	return t, nil
 }
 

@@ -28,8 +28,9 @@ type Cluster struct {
 	dir    string
 	images imagesConn
 
-	mu    sync.RWMutex
-	state state
+	mu           sync.RWMutex
+	state        state
+	stateChanged chan struct{} // closed and replaced with each new state
 }
 
 // state is what the node is.
@@ -40,12 +41,14 @@ type state struct {
 }
 
 // NewCluster returns that of a node which keeps its membership in dir.
-func NewCluster(dir string) *Cluster { return &Cluster{dir: dir} }
+func NewCluster(dir string) *Cluster { return &Cluster{dir: dir, stateChanged: make(chan struct{})} }
 
 func (c *Cluster) set(n *clusterNode, err error, note string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.state = state{n, err, note}
+	close(c.stateChanged)
+	c.stateChanged = make(chan struct{})
 }
 
 func (c *Cluster) get() state {

@@ -121,6 +121,13 @@ var (
 		Help: "The only addresses on which a published port answers. PORT is `PUBLISHED:TARGET/PROTOCOL`. A deploy makes it of `ports`."})
 )
 
+var remoteAccess = &Section{Title: "Access over TCP", Page: "operate/access.md", On: Cluster, Level: 9}
+
+// APIPort is 0 while it is off.
+var APIPort = add(remoteAccess, "api.port", apiPort(), Setting{
+	Title: "port of the API", Default: off,
+	Help: "The TCP port on which every manager serves users who have a client certificate. Managers open it in their own firewalls."})
+
 var encryption = &Section{Title: "Encryption", Page: "operate/encryption.md", On: Cluster}
 
 // Encryption.

@@ -162,6 +162,15 @@ func integer(least, most int) valueType[int] {
 	}}
 }
 
+// apiPort leaves out the ports that a starting daemon needs for the cluster, its registry and its routes.
+func apiPort() valueType[int] {
+	form := Form{Kind: KindInteger, Want: "a port from 1024 to 65535 other than 2377 and 2378"}
+	return valueType[int]{form, func(stored string) (int, bool) {
+		port, ok := integer(1024, 65535).parse(stored)
+		return port, ok && port != 2377 && port != 2378
+	}}.orOff(0)
+}
+
 // unsigned reads a number without a sign that fits into so many bits.
 func unsigned(least uint64, bits int, want string) valueType[uint64] {
 	return valueType[uint64]{Form{Kind: KindInteger, Want: want}, func(stored string) (uint64, bool) {
