@@ -77,7 +77,8 @@ func (p *planner) connectAt(ctx context.Context, login remote.Machine) (err erro
 	if err := p.refresh(ctx); err != nil {
 		return err
 	}
-	if h.hasLogin() {
+	// A known login stays: this one may be another machine's name, which leads here by accident.
+	if _, known := p.context.logins[h.nodeID]; !known && h.hasLogin() {
 		p.context.logins[h.nodeID] = login
 	}
 	return nil
@@ -140,7 +141,13 @@ func (p *planner) avoid(ctx context.Context, nodeID string) {
 }
 
 func (p *planner) setClusterLabel(ctx context.Context, key, value string) error {
-	err := await(ctx, electionLimit, func(ctx context.Context) error { return p.cluster().setLabel(ctx, key, value) })
+	err := await(ctx, electionLimit, func(ctx context.Context) error {
+		// A login that was made again may lead to another cluster, and this request names no node.
+		if err := p.readCluster(ctx); err != nil {
+			return err
+		}
+		return p.cluster().setLabel(ctx, key, value)
+	})
 	return p.via.failed("set the cluster's label "+key, err)
 }
 

@@ -24,7 +24,15 @@ func holdsData(v volume.Volume, nodeID string) bool {
 
 // dataOn returns the volumes and binds whose current data is on a node.
 func (p *planner) dataOn(ctx context.Context, n swarm.Node) ([]volume.Volume, error) {
-	all, err := p.cluster().volumes(ctx, n.ID)
+	var all []volume.Volume
+	err := await(ctx, electionLimit, func(ctx context.Context) (err error) {
+		// Another cluster would answer that the node has no data.
+		if err := p.readCluster(ctx); err != nil {
+			return err
+		}
+		all, err = p.cluster().volumes(ctx, n.ID)
+		return err
+	})
 	if err != nil {
 		return nil, fmt.Errorf("list the volumes of node %s: %w", nameOf(n), err)
 	}

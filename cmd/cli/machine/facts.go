@@ -58,8 +58,7 @@ func (f facts) lacks() (problems []string) {
 	free, dir, _ := strings.Cut(f.get("free"), " ")
 	kib, _ := strconv.Atoi(free)
 	note(kib < minFreeKiB, "the disk of %s is full: it has %d MiB free, and needs %d; delete something, or enlarge it", dir, kib>>10, minFreeKiB>>10)
-	note(f.is("member"), "it has the state of a cluster's node, and its daemon does not run: start it with \"systemctl start skein\", or move /var/lib/skein away")
-	note(f.is("port2377") && !f.is("member"), "another program has its port 2377, as Docker's Swarm does: have Docker leave that first")
+	note(f.is("port2377"), "another program has its port 2377, as Docker's Swarm does: have Docker leave that first")
 	return problems
 }
 

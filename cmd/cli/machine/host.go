@@ -16,6 +16,9 @@ import (
 // errOtherMachine means that a login works, but does not lead to the machine that was meant.
 var errOtherMachine = errors.New("the login leads to another machine, or to a reinstalled one")
 
+// errDaemonSilent means that a machine is on and may be the node that was meant, so it must not be taken for dead.
+var errDaemonSilent = errors.New(`it has the state of a cluster's node, but its daemon does not say which: start it with "systemctl start skein", or move /var/lib/skein away`)
+
 // host is a machine, and what is known of it.
 type host struct {
 	remote.Machine

@@ -55,7 +55,6 @@ facts() {
 	installed | '' | not-installed | config-files) ! has skein || echo installed=yes ;;
 	esac
 	! systemctl -q is-active skein 2>/dev/null || echo running=yes
-	[ ! -e $node_file ] || echo member=yes
 	! can_encrypt || echo encrypts=yes
 	has_memory_controller || echo nomemory=yes
 	echo "webserver=$(web_server)"

@@ -53,6 +53,9 @@ func (a *addition) tryPaths(ctx context.Context) error {
 		}
 		return tryTCP(ctx, from, targets)
 	})
+	if err == nil {
+		err = a.refresh(ctx)
+	}
 	if err == nil && len(a.nodes) > 1 {
 		err = a.cluster().tryTunnels(ctx, nodeIDs(a.named))
 	}

@@ -106,7 +106,11 @@ func (r *rebooting) reboot(ctx context.Context) error {
 	if err := h.readFacts(ctx); err != nil {
 		return err
 	}
-	before, err := r.cluster().services(ctx)
+	var before []swarm.Service
+	err := await(ctx, electionLimit, func(ctx context.Context) (err error) {
+		before, err = r.cluster().services(ctx)
+		return err
+	})
 	if err != nil {
 		return r.via.failed("list the services", err)
 	}

@@ -86,6 +86,9 @@ func (r *removal) findMachine(ctx context.Context) (*host, error) {
 
 func (r *removal) planForDead(ctx context.Context, pl *plan, loginErr error) error {
 	name := nameOf(r.leaving)
+	if errors.Is(loginErr, errDaemonSilent) {
+		return loginErr
+	}
 	if err := r.awaitDown(ctx, r.leaving); err != nil {
 		return errors.Join(loginErr, err)
 	}
@@ -135,7 +138,8 @@ func (r *removal) handOver(ctx context.Context) error {
 		return h.failed("wait for its node", err)
 	}
 	r.say(nameOf(r.leaving), "moving its volumes and tasks")
-	if err := r.cluster().evacuate(ctx, id); err != nil {
+	// An election may interrupt it. Moving takes as long as it takes, so the attempts have no deadline.
+	if err := await(ctx, electionLimit, func(context.Context) error { return r.cluster().evacuate(ctx, id) }); err != nil {
 		return h.failed("drain it", err)
 	}
 	if err := r.awaitEmpty(ctx, id); err != nil {

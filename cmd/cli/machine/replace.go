@@ -94,10 +94,11 @@ func (v *replaceVerb) plan(ctx context.Context, p *planner) (*plan, error) {
 // findVacancy looks for a dead node of that name, and then for a replacement that is under way or done.
 func (v *replaceVerb) findVacancy(ctx context.Context, p *planner) (vacancy, error) {
 	dead := slices.DeleteFunc(p.nodesCalled(v.name), isReady)
-	noted, underWay := p.notedVacancy(v.name)
-	// A join that was cut off leaves a record with the same name, which the addition removes.
-	if underWay && !slices.ContainsFunc(dead, func(n swarm.Node) bool { return !isJoining(n) || n.ID == noted.NodeID }) {
-		if _, listed := p.node(noted.NodeID); !listed {
+	if noted, underWay := p.notedVacancy(v.name); underWay {
+		_, oldIsListed := p.node(noted.NodeID)
+		// A node of that name that is still joining comes from the interrupted run.
+		nameInUse := slices.ContainsFunc(p.nodesCalled(v.name), func(n swarm.Node) bool { return !isJoining(n) })
+		if !oldIsListed && !nameInUse {
 			return noted, nil
 		}
 	}
@@ -154,6 +155,9 @@ func (p *planner) vacancyOf(ctx context.Context, n swarm.Node) (vacancy, error) 
 	if loginErr == nil {
 		return vacancy{}, stillAlive(nameOf(n), h)
 	}
+	if errors.Is(loginErr, errDaemonSilent) {
+		return vacancy{}, loginErr
+	}
 	if err := p.awaitDown(ctx, n); err != nil {
 		return vacancy{}, errors.Join(loginErr, err)
 	}
@@ -162,7 +166,7 @@ func (p *planner) vacancyOf(ctx context.Context, n swarm.Node) (vacancy, error) 
 }
 
 func stillAlive(name string, h *host) error {
-	return fmt.Errorf(`machine %s is not lost: it answers at %s. "skein machine add %[2]s" starts its daemon. `+
+	return fmt.Errorf(`machine %s is not lost: it answers at %s. `+
 		`To exchange it and keep its data, add the new machine and run "skein machine rm %[1]s"`, name, h)
 }
 

@@ -65,7 +65,7 @@ type identity struct {
 
 // shell is root's access to a machine. Each action can be repeated.
 type shell interface {
-	// identify also finds the node's ID while its daemon is stopped.
+	// identify finds the node's ID also while its daemon is stopped, or else fails with errDaemonSilent.
 	identify(ctx context.Context) (identity, error)
 	facts(ctx context.Context) (facts, error)
 	// resolve returns the address under which this computer knows the machine, if there is one.

@@ -46,9 +46,14 @@ func (s sshShell) identify(ctx context.Context) (found identity, _ error) {
 	if f.is("running") {
 		found, err = daemonAt(s.Machine).identify(ctx)
 	}
-	// A daemon that is stopped or locked does not say which node it is, but its certificate does.
-	if certified := certifiedNodeID(f.get("certificate")); certified != "" && (err != nil || !f.is("running")) {
-		found, err = identity{nodeID: certified}, ctx.Err()
+	// A stopped daemon does not say which node it is. A worker's certificate does, but a manager's is encrypted.
+	_, hasState := f["certificate"]
+	if silent := err != nil || !f.is("running"); hasState && silent {
+		found = identity{nodeID: certifiedNodeID(f.get("certificate"))}
+		if found.nodeID == "" {
+			return found, errors.Join(err, errDaemonSilent)
+		}
+		err = ctx.Err()
 	}
 	found.machineID = f.get("machine")
 	return found, err
