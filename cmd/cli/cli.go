@@ -94,9 +94,12 @@ func New(ver string, extra ...*cobra.Command) *cobra.Command {
 	root.AddCommand(own...)
 	addFolderNames(root, d)
 	addGuards(root, d, docker)
+	extendContexts(root, d, docker)
 	setHelp(root)
 	// Docker's verbs expect their client to be set up. Ours ask for it when they need it.
 	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
+		d.SetScope(scopeOf(cmd))
+		afterRun(cmd, func(_ *cobra.Command, _ []string, err error) error { return d.Explain(err) })
 		for c := cmd; c != nil; c = c.Parent() {
 			if slices.Contains(own, c) {
 				return nil

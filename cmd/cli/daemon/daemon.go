@@ -20,7 +20,6 @@ import (
 	"github.com/docker/cli/cli/config"
 	"github.com/docker/cli/cli/flags"
 	"github.com/docker/cli/cli/version"
-	"github.com/moby/moby/client"
 	"github.com/spf13/cobra"
 
 	"skein/manager/api/account"
@@ -36,6 +35,24 @@ const MaxAnswer = 64 << 20
 type Client struct {
 	// Docker has the client for Docker's routes, the terminal and the user's configuration.
 	Docker func(cmd *cobra.Command) (command.Cli, error)
+
+	session *session
+}
+
+// session is what the copies of a Client share.
+type session struct {
+	scope     Scope
+	connector *connector // nil before the first use, and for a daemon that is dialled directly
+}
+
+// SetScope limits which daemons of a context are used. It must come before the client's first use.
+func (c Client) SetScope(scope Scope) { c.session.scope = scope }
+
+func (c Client) connector() *connector {
+	if c.session == nil {
+		return nil
+	}
+	return c.session.connector
 }
 
 // New returns the client of the daemon that the root's flags will name. It reads no file before its first use, so verbs that need no
@@ -43,13 +60,14 @@ type Client struct {
 func New(docker *command.DockerCli, options *flags.ClientOptions) Client {
 	var once sync.Once
 	var err error
-	return Client{Docker: func(cmd *cobra.Command) (command.Cli, error) {
-		once.Do(func() { err = initialize(cmd, docker, options) })
+	s := &session{}
+	return Client{session: s, Docker: func(cmd *cobra.Command) (command.Cli, error) {
+		once.Do(func() { err = s.initialize(cmd, docker, options) })
 		return docker, err
 	}}
 }
 
-func initialize(cmd *cobra.Command, docker *command.DockerCli, options *flags.ClientOptions) error {
+func (s *session) initialize(cmd *cobra.Command, docker *command.DockerCli, options *flags.ClientOptions) error {
 	if err := passToken(); err != nil {
 		return err
 	}
@@ -71,10 +89,9 @@ func initialize(cmd *cobra.Command, docker *command.DockerCli, options *flags.Cl
 	if err := docker.Initialize(options, command.WithBaseContext(cmd.Context()), command.WithUserAgent(agent)); err != nil {
 		return err
 	}
-	if machine, ok := MachineOf(docker, docker.CurrentContext()); ok {
-		return command.WithAPIClientOptions(client.WithDialContext(machine.Dial))(docker)
-	}
-	return nil
+	// The verb's own context may have the deadline of one request.
+	s.connector, err = connect(cmd.Root().Context(), docker, s.scope)
+	return err
 }
 
 // Get reads the JSON at a path.
@@ -118,17 +135,27 @@ func (c Client) Request(cmd *cobra.Command, method, path string, header http.Hea
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) { return api.Dialer()(ctx) }
 	resp, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: dial}}).Do(req)
 	var unread inputError
+	var notSent *connectError
 	switch {
 	case errors.As(err, &unread):
 		return nil, unread.error
 	case err != nil && cmd.Context().Err() != nil:
 		return nil, cmd.Context().Err() // by a signal
+	case errors.As(err, &notSent) && notSent.refusal != nil:
+		return nil, notSent
+	case notSent != nil:
+		return nil, reason.NoDaemon.Mark(notSent)
+	case err != nil && c.connector() != nil:
+		return nil, reason.NoDaemon.Mark(lostConnection(method, errors.Unwrap(err)))
 	case err != nil:
 		return nil, reason.NoDaemon.Mark(errors.New(CannotConnect(docker.DockerEndpoint().Host, err.Error())))
 	case resp.StatusCode/100 == 2 || resp.StatusCode == http.StatusSwitchingProtocols:
 		return resp.Body, nil
 	}
 	err = endpoint.ReadFailure(resp)
+	if reason.Is(err, reason.NoLeader) && c.connector() != nil {
+		c.connector().searchAgain()
+	}
 	return nil, errkind.Reword(err, "Error response from daemon: %v", err)
 }
 

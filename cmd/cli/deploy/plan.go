@@ -91,8 +91,12 @@ func (r *run) planFile(stack string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	host := docker.DockerEndpoint().Host
+	if record, err := daemon.LoadContext(docker, docker.CurrentContext()); err == nil {
+		host = record.Host // The endpoint may move to another manager between plan and apply.
+	}
 	dir, err := os.UserCacheDir()
-	return filepath.Join(dir, "skein", "plans", fmt.Sprintf("%x", sha256.Sum256([]byte(docker.DockerEndpoint().Host+" "+stack)))), err
+	return filepath.Join(dir, "skein", "plans", fmt.Sprintf("%x", sha256.Sum256([]byte(host+" "+stack)))), err
 }
 
 func (r *run) rememberPlan(stack, digest string) error {

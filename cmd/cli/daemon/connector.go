@@ -1,0 +1,241 @@
+package daemon
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/docker/cli/cli/command"
+	endpoints "github.com/docker/cli/cli/context/docker"
+	"github.com/moby/moby/client"
+
+	"skein/manager/api/printable"
+)
+
+// failureMemory keeps Docker's client, which pings up to four times before a request, from searching five times.
+const failureMemory = time.Second
+
+// connector makes all connections of one command, and hands out only those whose daemon it has checked. It changes the manager between
+// connections and never within one, so it sends no request twice.
+type connector struct {
+	ctx   context.Context // the command's: a search outlives the request that began it
+	notes io.Writer
+	save  func(change func(*Context)) error
+
+	mu       sync.Mutex // held during a search
+	search   search
+	current  *attempt // the daemon that the command talks to
+	lastNote string
+
+	failure atomic.Pointer[connectError] // of the last search, if it failed
+}
+
+// connect has Docker's client use a connector. It returns nil for a daemon that is dialled directly.
+func connect(ctx context.Context, docker *command.DockerCli, scope Scope) (*connector, error) {
+	name := docker.CurrentContext()
+	stored, err := readStored(docker, name)
+	if err != nil {
+		return nil, nil // Docker's client reports that at its first use. Verbs that need no daemon go on.
+	}
+	host := stored.endpoint.Host
+	_, bySSH := machineAt(host)
+	address, byTCP := strings.CutPrefix(host, "tcp://")
+	behindProxyPath := byTCP && strings.Contains(strings.TrimSuffix(address, "/"), "/")
+	if behindProxyPath || name == command.DefaultContextName && !bySSH {
+		return nil, nil
+	}
+	c := &connector{ctx: ctx, notes: docker.Err()}
+	c.save = func(change func(*Context)) error { return UpdateContext(docker, name, change) }
+	load := sync.OnceValue(func() (err error) {
+		c.search, err = newSearch(docker, name, scope)
+		return err
+	})
+	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
+		if err := load(); err != nil {
+			return nil, c.fail(&connectError{text: err.Error()})
+		}
+		return c.dial(ctx)
+	}
+	// The transport has no TLS, because the connections have it already.
+	transport := &http.Transport{DialContext: dial, IdleConnTimeout: 30 * time.Second}
+	return c, command.WithAPIClientOptions(client.WithHTTPClient(&http.Client{Transport: transport, CheckRedirect: client.CheckRedirect}))(docker)
+}
+
+func newSearch(docker command.Cli, name string, scope Scope) (search, error) {
+	stored, err := readStored(docker, name)
+	if err != nil {
+		return search{}, err
+	}
+	record, err := stored.record()
+	if err != nil {
+		return search{}, err
+	}
+	endpoint, err := endpoints.WithTLSData(docker.ContextStore(), name, stored.endpoint)
+	if err != nil {
+		return search{}, err
+	}
+	token, _ := Token(docker)
+	dial := func(ctx context.Context, host string) (net.Conn, error) {
+		if machine, ok := machineAt(host); ok {
+			return machine.Dial(ctx, "", "")
+		}
+		return dialEndpoint(ctx, endpoint, host)
+	}
+	unverified := strings.HasPrefix(record.Host, "tcp://") && (endpoint.TLSData == nil || endpoint.SkipTLSVerify)
+	return search{record: record, scope: scope, token: token, dial: dial, unverified: unverified}, nil
+}
+
+// dialEndpoint connects to a host with the certificates of a context.
+func dialEndpoint(ctx context.Context, endpoint endpoints.Endpoint, host string) (net.Conn, error) {
+	endpoint.Host = host
+	options, err := endpoint.ClientOpts()
+	if err != nil {
+		return nil, err
+	}
+	api, err := client.New(options...)
+	if err != nil {
+		return nil, err
+	}
+	// Docker's dialer ignores its context when it uses TLS.
+	dialled := make(chan attempt)
+	go func() {
+		conn, err := api.Dialer()(ctx)
+		result := attempt{err: err}
+		if err == nil {
+			result.conn = conn
+		}
+		select {
+		case dialled <- result:
+		case <-ctx.Done():
+			result.close()
+		}
+	}()
+	select {
+	case result := <-dialled:
+		return result.conn, result.err
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// dial stays with one daemon for as long as it answers, because a build or an exec spans several connections.
+func (c *connector) dial(ctx context.Context) (net.Conn, error) {
+	var lost *attempt
+	for {
+		s, current, conn, err := c.choose(lost)
+		if conn != nil || err != nil {
+			return conn, err
+		}
+		again := s.open(ctx, current.host)
+		unchanged := again.identity.NodeID == current.identity.NodeID && again.identity.Manager == current.identity.Manager
+		if again.conn != nil && unchanged {
+			c.failure.Store(nil)
+			return again.conn, nil
+		}
+		again.close()
+		if ctx.Err() != nil {
+			return nil, ctx.Err()
+		}
+		if lost != nil {
+			return nil, c.fail(s.failure([]attempt{{host: current.host, err: errNoAnswer}}))
+		}
+		lost = current
+	}
+}
+
+// choose returns the current daemon. If there is none or it is the lost one, it searches, and may have a connection left from that.
+func (c *connector) choose(lost *attempt) (search, *attempt, net.Conn, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.current != nil && c.current != lost {
+		return c.search, c.current, nil, nil
+	}
+	c.current = nil
+	if failure := c.failure.Load(); failure != nil && time.Since(failure.when) < failureMemory {
+		return search{}, nil, nil, failure
+	}
+	// After a signal a command may still have to clean up, as by removing its container.
+	ctx := c.ctx
+	if ctx.Err() != nil {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), leaderLimit)
+		defer cancel()
+	}
+	chosen, all := c.search.run(ctx)
+	if chosen == nil && c.ctx.Err() != nil {
+		return search{}, nil, nil, c.ctx.Err()
+	}
+	if chosen == nil {
+		return search{}, nil, nil, c.fail(c.search.failure(all))
+	}
+	c.failure.Store(nil)
+	c.current = chosen
+	if note := c.search.note(*chosen, all[0]); note != "" && note != c.lastNote {
+		c.lastNote = note
+		fmt.Fprintln(c.notes, printable.Text(note))
+	}
+	c.remember(*chosen)
+	return c.search, chosen, chosen.conn, nil
+}
+
+// searchAgain has the next connection look for a better manager, after the current one has lost its leader.
+func (c *connector) searchAgain() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(c.search.hosts()) > 1 {
+		c.current = nil
+	}
+}
+
+func (c *connector) connected() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.current != nil
+}
+
+func (c *connector) fail(failure *connectError) error {
+	failure.when = time.Now()
+	c.failure.Store(failure)
+	return failure
+}
+
+func (c *connector) remember(chosen attempt) {
+	before := c.search.record
+	if before.Name == command.DefaultContextName { // -H means that one daemon, whoever it is.
+		return
+	}
+	after := before
+	after.Logins = maps.Clone(before.Logins) // Attempts that are still ending read the former map.
+	after.absorb(chosen)
+	c.search.record = after
+	if bytes.Equal(before.encode(), after.encode()) {
+		return
+	}
+	// A read-only configuration must not fail the command, which goes on with what it has learned.
+	_ = c.save(func(stored *Context) {
+		// Another command may have removed the context since, or given it another home or cluster.
+		if stored.Host == before.Host && stored.Check(chosen.identity) == nil {
+			stored.absorb(chosen)
+		}
+	})
+}
+
+// absorb records what a search has found.
+func (c *Context) absorb(found attempt) {
+	c.learn(found.host, found.identity)
+	if len(found.nodes) == 0 {
+		return
+	}
+	c.SetNodes(found.nodes)
+	if c.EndpointFollows {
+		c.Endpoint = found.host
+	}
+}
