@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -65,6 +66,9 @@ func extendContexts(root *cobra.Command, d daemon.Client, docker command.Cli) {
 			return err
 		}
 		return daemon.ResetHome(docker, args[0])
+	})
+	afterRun(descendant(root, "context rm"), func(_ *cobra.Command, _ []string, err error) error {
+		return errors.Join(err, daemon.ForgetRemovedContext(docker))
 	})
 	for _, verb := range membershipVerbs {
 		afterRun(descendant(root, verb), func(cmd *cobra.Command, _ []string, err error) error {

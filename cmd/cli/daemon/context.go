@@ -27,6 +27,15 @@ func CurrentContext() string {
 	return strings.TrimSpace(string(name))
 }
 
+// ForgetRemovedContext leaves skein without a current context if that has been removed.
+func ForgetRemovedContext(docker command.Cli) error {
+	name := CurrentContext()
+	if _, err := docker.ContextStore().GetMetadata(name); name == "" || !errdefs.IsNotFound(err) {
+		return nil
+	}
+	return os.Remove(currentFile())
+}
+
 // UseContext makes a context the current one of skein.
 func UseContext(docker command.Cli, name string) error {
 	if _, err := docker.ContextStore().GetMetadata(name); errdefs.IsNotFound(err) {

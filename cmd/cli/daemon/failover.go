@@ -1,11 +1,13 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
 	"net/url"
+	"slices"
 	"time"
 
 	"github.com/docker/cli/cli/command"
@@ -60,6 +62,7 @@ type search struct {
 type attempt struct {
 	host     string
 	identity Identity
+	openedIn time.Duration
 	nodes    []swarm.Node // as the leader lists them, if it was asked
 	conn     net.Conn     // open if err is nil
 	err      error
@@ -128,7 +131,9 @@ func (s search) hosts() []string {
 
 // try is open, and asks a manager for the current managers. Only one that reaches a leader can answer that.
 func (s search) try(ctx context.Context, host string) attempt {
+	start := time.Now()
 	found := s.open(ctx, host)
+	found.openedIn = time.Since(start)
 	firstUse := len(s.record.Managers) == 0
 	wantsManagers := s.record.Name != command.DefaultContextName && (s.scope == AnyManager || firstUse)
 	if found.err == nil && found.identity.Manager && wantsManagers {
@@ -186,7 +191,9 @@ func (s search) run(ctx context.Context) (chosen *attempt, all []attempt) {
 		started++
 	}
 
+	defer func() { closeOthers(all, chosen) }()
 	startNext(homeHeadStart)
+	homePending := true
 	for pending := len(hosts); pending > 0; {
 		select {
 		case <-ctx.Done():
@@ -194,11 +201,20 @@ func (s search) run(ctx context.Context) (chosen *attempt, all []attempt) {
 		case <-turnOver:
 			startNext(headStart)
 		case <-giveUp:
-			return lastResortOf(all), all
+			return cmp.Or(chosen, lastResortOf(all)), all
 		case r := <-results:
 			pending--
 			all[r.index] = r.attempt
-			if r.err == nil {
+			homePending = homePending && r.index != 0
+			if r.err == nil && chosen == nil && homePending && r.seesAlive(s.record.NodeID) {
+				// On a busy computer or a bad link all logins are slow, and chance decides which ends first. The home node gets
+				// as long again as this one took.
+				chosen = &all[r.index]
+				turnOver = nil
+				giveUp = time.After(r.openedIn)
+				continue
+			}
+			if r.err == nil && (chosen == nil || r.index == 0) {
 				return &all[r.index], all
 			}
 			if r.err == errNoLeader && giveUp == nil {
@@ -206,7 +222,23 @@ func (s search) run(ctx context.Context) (chosen *attempt, all []attempt) {
 			}
 		}
 	}
-	return lastResortOf(all), all
+	return cmp.Or(chosen, lastResortOf(all)), all
+}
+
+// seesAlive reports whether the leader behind this attempt is in touch with a manager.
+func (a attempt) seesAlive(nodeID string) bool {
+	return slices.ContainsFunc(a.nodes, func(n swarm.Node) bool {
+		reachable := n.ManagerStatus != nil && n.ManagerStatus.Reachability == swarm.ReachabilityReachable
+		return n.ID == nodeID && n.Status.State == swarm.NodeStateReady && reachable
+	})
+}
+
+func closeOthers(all []attempt, chosen *attempt) {
+	for i := range all {
+		if &all[i] != chosen {
+			all[i].close()
+		}
+	}
 }
 
 // lastResortOf prefers a manager, which may yet get a leader, to a home node that is none.

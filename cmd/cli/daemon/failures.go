@@ -93,13 +93,17 @@ func (s search) fix(all []attempt) string {
 	if s.scope != AnyManager && len(s.record.hosts()) > 1 {
 		return "Name the machine with -H, or choose the home node anew: " + s.acceptCommand(placeholder)
 	}
-	// A manager of a rebuilt cluster is a better home than one of its workers.
-	stranger := slices.IndexFunc(all, func(a attempt) bool { return a.isStranger() && a.identity.Manager })
+	// A recovered copy is likelier to be meant than another cluster, and a manager is a better home than a worker.
+	stranger := slices.IndexFunc(all, func(a attempt) bool { return errors.Is(a.err, ErrOtherCopy) })
+	if stranger < 0 {
+		stranger = slices.IndexFunc(all, func(a attempt) bool { return a.isStranger() && a.identity.Manager })
+	}
 	if stranger < 0 && !slices.ContainsFunc(all, func(a attempt) bool { return !a.isStranger() }) {
 		stranger = 0
 	}
 	if stranger >= 0 {
-		return "If it was rebuilt or recovered on purpose, run: " + s.acceptCommand(all[stranger].host)
+		host := all[stranger].host
+		return fmt.Sprintf("If %s was rebuilt or recovered on purpose, run: %s", shortHost(host), s.acceptCommand(host))
 	}
 	for _, found := range all {
 		if errors.Is(found.err, remote.ErrLoginRefused) || errors.Is(found.err, remote.ErrHostKeyChanged) {

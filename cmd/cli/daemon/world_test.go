@@ -85,6 +85,9 @@ func (w *fakeWorld) managers(cluster string) (managers []swarm.Node) {
 		if n.cluster == cluster && !n.worker {
 			manager := labelled(n.name, "root@"+n.name)
 			manager.ID = n.id
+			// The leader has not noticed any fault yet, which is the worst case.
+			manager.Status.State = swarm.NodeStateReady
+			manager.ManagerStatus = &swarm.ManagerStatus{Reachability: swarm.ReachabilityReachable}
 			managers = append(managers, manager)
 		}
 	}
@@ -206,16 +209,17 @@ func (w *fakeWorld) usedContext(t *testing.T) *Context {
 	return record
 }
 
-func switchOff(n *fakeNode)   { n.off = true }
-func stopDaemon(n *fakeNode)  { n.stopped = true }
-func demote(n *fakeNode)      { n.worker = true }
-func lock(n *fakeNode)        { n.locked = true }
-func cutOff(n *fakeNode)      { n.noLeader = true }
-func reinstall(n *fakeNode)   { n.cluster = "" }
-func rejoin(n *fakeNode)      { n.id = "again-" + n.name }
-func recoverCopy(n *fakeNode) { n.generation = 1_700_000_000 }
-func slowDown(n *fakeNode)    { n.delay = 8 * time.Second }
-func loseAnswers(n *fakeNode) { n.losesAnswers = true }
+func switchOff(n *fakeNode)    { n.off = true }
+func stopDaemon(n *fakeNode)   { n.stopped = true }
+func demote(n *fakeNode)       { n.worker = true }
+func lock(n *fakeNode)         { n.locked = true }
+func cutOff(n *fakeNode)       { n.noLeader = true }
+func reinstall(n *fakeNode)    { n.cluster = "" }
+func rejoin(n *fakeNode)       { n.id = "again-" + n.name }
+func recoverCopy(n *fakeNode)  { n.generation = 1_700_000_000 }
+func slowDown(n *fakeNode)     { n.delay = 8 * time.Second }
+func slowDownMore(n *fakeNode) { n.delay = 12 * time.Second }
+func loseAnswers(n *fakeNode)  { n.losesAnswers = true }
 
 func rebuild(n *fakeNode) {
 	n.cluster = "theirs"
