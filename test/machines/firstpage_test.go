@@ -65,6 +65,8 @@ func TestMachines(t *testing.T) {
 	if *long {
 		t.Run("private", privateNetwork)
 		t.Run("migration", migration)
+		t.Run("upgrade", upgradeFromFormer)
+		t.Run("restore", restoreFromLaptop)
 	}
 }
 

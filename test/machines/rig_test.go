@@ -80,6 +80,9 @@ func runApart() error {
 		if err := makeNextRelease(dir); err != nil {
 			return err
 		}
+		if err := packageFormer(dir); err != nil {
+			return err
+		}
 		docker := exec.Command("apt-get", "-qq", "-o", "APT::Sandbox::User=root", "download", "docker.io", "containerd", "runc", "tini")
 		docker.Dir, docker.Stderr = dir, os.Stderr
 		if err := docker.Run(); err != nil {

@@ -1,0 +1,87 @@
+package machines
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"path/filepath"
+	"sync/atomic"
+	"testing"
+)
+
+const (
+	formerURL     = releaseURL + "/former"
+	formerVersion = "0.0.9-dev"
+)
+
+// packageFormer makes a release of the binary of commit 76719064. An upgrade passes over nodes of its own version,
+// so the binary gets a lower number of the same length.
+func packageFormer(dir string) error {
+	program, err := os.ReadFile(filepath.Join(os.Getenv("SKEIN_RELEASE_TO_UPGRADE"), "skein"))
+	if err != nil {
+		return fmt.Errorf("needs SKEIN_RELEASE_TO_UPGRADE, which test/run makes with -long: %w", err)
+	}
+	binary := filepath.Join(dir, "skein-former")
+	if err := os.WriteFile(binary, bytes.ReplaceAll(program, []byte("0.1.0-dev"), []byte(formerVersion)), 0o755); err != nil {
+		return err
+	}
+	return makeRelease(dir, "skein-former", "dist/former")
+}
+
+// upgradeFromFormer has the former release make an encrypted cluster and its context, and upgrades both under traffic.
+func upgradeFromFormer(t *testing.T) {
+	r := newRig(t)
+	a, b, c := r.three()
+	r.writeApp()
+	r.ann("curl -fsS "+formerURL+"/install.sh | sh -s "+formerURL+"; skein --version", true, formerVersion)
+	r.ann("skein machine add -y root@a root@b root@c", true)
+	r.ann("cd shop; echo y | script -qec 'skein deploy' /dev/null; skein service update -q --publish-add 8080:8080 shop_web", true)
+	r.healthy()
+	r.requireEncryptedRequests("a")
+	const listContainers = "skein ps -q | sort"
+	containers := map[*machine]string{a: a.must(listContainers), b: b.must(listContainers), c: c.must(listContainers)}
+	stopTraffic := r.traffic(new(atomic.Int32))
+	r.install()
+
+	// The name b leads to another node, so nothing may be installed anywhere.
+	r.ann(`printf 'Host b\nHostName 203.0.113.1\n' >.ssh/config; skein upgrade`, false, "node b")
+	r.ann(`rm .ssh/config; skein upgrade --ssh 'ssh -l root -o HostName=203.0.113.1'`, false, "node b")
+	for m := range containers {
+		m.must("skein --version | grep " + formerVersion)
+	}
+
+	r.interrupt("skein upgrade", "2 of 3")
+	r.ann("skein upgrade", true)
+	stopTraffic()
+	version := r.ann("skein --version | cut -d' ' -f3", true)
+	for m, before := range containers {
+		if runs := m.must("skein info --format '{{.ServerVersion}}'"); runs != version {
+			t.Errorf("%s runs version %s, want %s", m.name, runs, version)
+		}
+		if now := m.must(listContainers); now != before {
+			t.Errorf("%s had the containers %q, and has %q", m.name, before, now)
+		}
+	}
+	r.requireEncryptedRequests("a")
+
+	r.ann("skein upgrade --monitor 2s --node b "+formerURL, true)
+	b.must("skein info --format '{{.ServerVersion}}' | grep " + formerVersion)
+}
+
+// interrupt kills a command on the laptop as soon as it has printed a text.
+func (r *rig) interrupt(command, text string) {
+	r.Helper()
+	r.ann(": >said; "+command+" >said 2>&1 & until grep -qF "+quote(text)+" said || ! kill -0 $!; do sleep 0.05; done; cat said; kill -KILL $!", true)
+}
+
+// requireEncryptedRequests has a machine call its own published port, which spreads the requests over the nodes.
+func (r *rig) requireEncryptedRequests(from string) {
+	r.Helper()
+	const marker = "readable-on-the-wire"
+	seen := r.capture(marker, func() {
+		r.ann("ssh root@"+from+" 'for i in $(seq 20); do curl -fsSo /dev/null -m 20 http://"+from+":8080/?"+marker+" || exit; done'", true)
+	})
+	if seen.readable > 0 || seen.wireGuard == 0 {
+		r.Errorf("the traffic between the nodes is not encrypted: %+v", seen)
+	}
+}
