@@ -150,6 +150,9 @@ func (r *restoration) surveyFormerNodes(ctx context.Context, pl *plan) error {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
+		if errors.Is(err, errDaemonSilent) {
+			return fmt.Errorf("%w: a manager may be left, with a newer state than the backup: %w", errOldClusterLives, err)
+		}
 		if !errors.Is(err, errOtherMachine) {
 			unvisited = slices.DeleteFunc(unvisited, func(other remote.Machine) bool { return other == login })
 		}
@@ -182,13 +185,16 @@ func (r *restoration) surveyFormerNodes(ctx context.Context, pl *plan) error {
 	return nil
 }
 
-// refuseOldManager fails if a machine manages another cluster than the recovered one, or would when its daemon is started.
+// refuseOldManager fails if a machine manages the old cluster, or would when its daemon is started.
+// A context that has no cluster ID yet stands for whichever cluster answers there.
 func (r *restoration) refuseOldManager(ctx context.Context, h *host, wasManager bool) error {
 	found, err := h.daemon.identify(ctx)
 	if err != nil && wasManager {
 		return fmt.Errorf("%w: its manager %s is on, and its state is newer than the backup. Start or unlock its daemon, or wipe the machine", errOldClusterLives, h)
 	}
-	if current, _ := r.node(found.nodeID); err != nil || !found.manages || isManager(current) {
+	current, _ := r.node(found.nodeID)
+	unrelated := found.clusterID != "" && found.clusterID != r.saved.id && r.context.clusterID != ""
+	if err != nil || !found.manages || unrelated || isManager(current) {
 		return nil
 	}
 	return fmt.Errorf(`%w: its manager %s still answers. Replace dead machines with "skein machine replace". `+

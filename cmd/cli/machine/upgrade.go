@@ -2,6 +2,7 @@ package machine
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -87,39 +88,53 @@ func (c upgradingCluster) Read(ctx context.Context) (s upgrade.Snapshot, err err
 	return s, err
 }
 
+// Target looks at the machine anew each time, because its login may have been made again since the plan.
 func (c upgradingCluster) Target(ctx context.Context, nodeID, sshCommand string) (upgrade.Target, error) {
 	n, _ := c.node(nodeID)
-	h, err := c.logIn(ctx, n, sshCommand)
-	if err != nil {
-		return nil, fmt.Errorf("%w\nTo log in another way, use --ssh 'ssh -l USER' or --exec", err)
+	login, known := c.loginOf(n)
+	if !known || sshCommand != "" {
+		if !addressOf(n).IsValid() {
+			return nil, fmt.Errorf("it has no address: leave it out with --skip %s", n.ID)
+		}
+		login = remote.Machine{Host: addressOf(n).String(), Command: sshCommand}
 	}
-	return checkedTarget{Target: c.outside.target(h.Machine), host: h}, nil
+	h := c.hostAt(login)
+	if err := h.checkIsNode(ctx, n); err != nil {
+		return nil, fmt.Errorf("%w\nGive the right login with \"skein machine add USER@HOST\", or use --ssh 'ssh -l USER' or --exec", err)
+	}
+	return checkedTarget{Target: c.outside.target(login), host: h, node: n}, nil
 }
 
-// logIn goes to the node's address if the user gives a command for that, or if the node has joined by hand.
-// The context does not keep such a login.
-func (c upgradingCluster) logIn(ctx context.Context, n swarm.Node, sshCommand string) (*host, error) {
-	_, hasLogin := c.loginOf(n)
-	byAddress := sshCommand != "" || !hasLogin
-	if !byAddress || !addressOf(n).IsValid() {
-		return c.hostOf(ctx, n)
+// checkIsNode compares node IDs. A manager whose daemon does not run cannot tell its own, and installing
+// another version is how it is repaired. So its host name and its address must match instead.
+func (h *host) checkIsNode(ctx context.Context, n swarm.Node) error {
+	err := h.readIdentity(ctx)
+	if err == nil && h.nodeID != n.ID {
+		return h.failed("look at it", errOtherMachine)
 	}
-	h := c.hostAt(remote.Machine{Host: addressOf(n).String(), Command: sshCommand})
-	if err := h.readIdentity(ctx); err != nil {
-		return nil, err
+	if !errors.Is(err, errDaemonSilent) {
+		return err
 	}
-	if h.nodeID != n.ID {
-		return nil, h.failed("look at it", errOtherMachine)
+	if err := h.readFacts(ctx); err != nil {
+		return err
 	}
-	return h, nil
+	hasAddress := slices.Contains(h.ownAddresses(), addressOf(n)) || h.outside(ctx) == addressOf(n)
+	if hasAddress && h.facts.get("hostname") == n.Description.Hostname {
+		return nil
+	}
+	return err
 }
 
-// checkedTarget checks the node's ID again before it installs: the login may have been renewed since the plan.
+// checkedTarget checks the machine once more right before it installs.
 type checkedTarget struct {
 	upgrade.Target
 	host *host
+	node swarm.Node
 }
 
 func (t checkedTarget) Install(ctx context.Context, file upgrade.Package) error {
-	return t.host.act(ctx, "version "+file.Version, func(ctx context.Context) error { return t.Target.Install(ctx, file) })
+	if err := t.host.checkIsNode(ctx, t.node); err != nil {
+		return err
+	}
+	return t.Target.Install(ctx, file)
 }
