@@ -25,7 +25,9 @@ func restoreFromLaptop(t *testing.T) {
 	const unconfirmed = "skein machine restore -y --recovery-key recovery.key backups root@d </dev/null"
 	const restore = unconfirmed + " --confirm-off a"
 	r.ann(restore, false, "still answers")
-	a.must("systemctl stop ssh")
+	a.must("systemctl stop skein")
+	r.ann(restore, false, "is not gone")
+	a.must("systemctl start skein; systemctl stop ssh")
 	r.ann(restore, false, "still reaches")
 	a.powerOff()
 	r.ann(unconfirmed, false, "--confirm-off a")

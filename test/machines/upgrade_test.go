@@ -64,6 +64,8 @@ func upgradeFromFormer(t *testing.T) {
 	}
 	r.requireEncryptedRequests("a")
 
+	// The way back also works for a manager whose daemon does not run.
+	b.must("systemctl stop skein")
 	r.ann("skein upgrade --monitor 2s --node b "+formerURL, true)
 	b.must("skein info --format '{{.ServerVersion}}' | grep " + formerVersion)
 }
