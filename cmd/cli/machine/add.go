@@ -55,6 +55,11 @@ func (v *addVerb) plan(ctx context.Context, p *planner) (*plan, error) {
 	if err != nil {
 		return nil, err
 	}
+	// Managers that were promoted by hand stay, unless the owner has asked for a number.
+	if a.roles.requested == 0 {
+		a.roles.living += len(a.roles.demote)
+		a.roles.demote = nil
+	}
 	pl := &plan{}
 	pl.then(a.installAll)
 	a.extend(pl)
