@@ -68,7 +68,7 @@ func (s *service) unplaced(t api.Task, count int) Finding {
 	case reason.NoPlugin:
 		if why.Name == checkup.MemoryPlugin {
 			fix := s.update("--limit-memory 0").WithNote("To keep the limit, on %s %s.", hostname(usable[0]), checkup.EnableMemoryController)
-			return problem("cgroups", fix, "it has a memory limit, and no suitable node has the memory cgroup controller")
+			return problem("cgroups", fix, "it has a memory limit, and node %s has no memory cgroup controller", hostname(usable[0]))
 		}
 		return problem("plugin", restart(hostname(usable[0])).WithNote("Install the plugin there first."), "no suitable node has the plugin %s", why.Name)
 	case reason.NodesTooOld:

@@ -309,6 +309,9 @@ func (p *pass) create(s *slot, startAfter int64, inherited *api.Restarts) {
 	if req := p.o.facts(spec).req; s.node != "" && req != nil {
 		n := p.o.node(p.view, s.node)
 		p.out.later = p.out.later || placement.Reserved(p.view, p.svc, spec) != (scheduler.Resources{}) || len(req.Generic) > 0 || n != nil && n.node.Version < api.FeatureLevel
+		if n != nil && placement.LacksMemoryController(&n.node) {
+			p.out.later = true // Only the placement controller knows which tasks such a node can start.
+		}
 	}
 	p.out.createTask(revision, item)
 	p.o.room--

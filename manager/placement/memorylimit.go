@@ -1,11 +1,18 @@
 package placement
 
 import (
+	"slices"
+
 	"github.com/moby/moby/api/types/swarm"
 
 	"skein/manager/api/checkup"
 	"skein/scheduler"
 )
+
+// LacksMemoryController reports whether a node cannot start tasks that have a memory limit.
+func LacksMemoryController(n *scheduler.Node) bool {
+	return slices.Contains(n.Plugins, scheduler.Plugin{Type: checkup.CgroupPluginType, Name: checkup.NoMemoryController})
+}
 
 // requirementsToStart is RequirementsOf, and the memory controller for tasks that have a memory limit.
 //
