@@ -31,6 +31,9 @@ components:
     account.NewToken:
       description: NewToken is the answer to a TokenRequest.
       properties:
+        APIAddr:
+          description: APIAddr is the ADDRESS:PORT at which the manager that answered takes certificates. It is empty if it takes none, and nil from older versions.
+          type: string
         Authority:
           contentEncoding: base64
           description: DER; what a client with a certificate trusts
