@@ -28,6 +28,7 @@ const failureMemory = time.Second
 type connector struct {
 	ctx   context.Context // the command's: a search outlives the request that began it
 	notes io.Writer
+	reads *http.Transport
 	save  func(change func(*Context)) error
 
 	mu       sync.Mutex // held during a search
@@ -66,6 +67,7 @@ func connect(ctx context.Context, docker *command.DockerCli, scope Scope) (*conn
 	}
 	// The transport has no TLS, because the connections have it already.
 	transport := &http.Transport{DialContext: dial, IdleConnTimeout: 30 * time.Second}
+	c.reads = transport.Clone()
 	return c, command.WithAPIClientOptions(client.WithHTTPClient(&http.Client{Transport: transport, CheckRedirect: client.CheckRedirect}))(docker)
 }
 
@@ -192,6 +194,7 @@ func (c *connector) searchAgain() {
 	defer c.mu.Unlock()
 	if len(c.search.hosts()) > 1 {
 		c.current = nil
+		c.reads.CloseIdleConnections()
 	}
 }
 

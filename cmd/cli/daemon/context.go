@@ -9,11 +9,7 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/docker/cli/cli/command"
 	"github.com/docker/cli/cli/config"
-	endpoints "github.com/docker/cli/cli/context/docker"
-	"github.com/docker/cli/cli/context/store"
 	"github.com/moby/sys/atomicwriter"
-
-	"skein/cmd/cli/remote"
 )
 
 // ConfigDir has what skein keeps for its user, beside the contexts that it shares with docker.
@@ -47,26 +43,4 @@ func UseContext(docker command.Cli, name string) error {
 		return err
 	}
 	return atomicwriter.WriteFile(currentFile(), []byte(name+"\n"), 0o600)
-}
-
-// MachineOf returns the machine of a context that goes by SSH.
-func MachineOf(docker command.Cli, context string) (remote.Machine, bool) {
-	meta, err := docker.ContextStore().GetMetadata(context)
-	if err != nil {
-		return remote.Machine{}, false
-	}
-	endpoint, err := endpoints.EndpointFromContext(meta)
-	if err != nil || !strings.HasPrefix(endpoint.Host, "ssh://") {
-		return remote.Machine{}, false
-	}
-	m, err := remote.Parse(endpoint.Host)
-	return m, err == nil
-}
-
-// SetContext makes a context that leads to a machine, or changes it.
-func SetContext(docker command.Cli, name string, m remote.Machine) error {
-	return docker.ContextStore().CreateOrUpdate(store.Metadata{
-		Name: name, Metadata: command.DockerContext{Description: "Skein cluster"},
-		Endpoints: map[string]any{endpoints.DockerEndpoint: endpoints.EndpointMeta{Host: "ssh://" + m.String() + strings.TrimPrefix(DefaultHost, "unix://")}},
-	})
 }

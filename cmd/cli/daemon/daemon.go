@@ -131,9 +131,7 @@ func (c Client) Request(cmd *cobra.Command, method, path string, header http.Hea
 	if token, ok := Token(docker); ok {
 		req.Header.Set(account.TokenHeader, token)
 	}
-	api := docker.Client()
-	dial := func(ctx context.Context, _, _ string) (net.Conn, error) { return api.Dialer()(ctx) }
-	resp, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: dial}}).Do(req)
+	resp, err := (&http.Client{Transport: c.transport(docker, method)}).Do(req)
 	var unread inputError
 	var notSent *connectError
 	switch {
@@ -157,6 +155,17 @@ func (c Client) Request(cmd *cobra.Command, method, path string, header http.Hea
 		c.connector().searchAgain()
 	}
 	return nil, errkind.Reword(err, "Error response from daemon: %v", err)
+}
+
+// transport lets reads share connections, each of which costs a check and, over SSH, a process on the machine. A write gets a new one:
+// on a connection that has died while idle, its outcome would be unknown.
+func (c Client) transport(docker command.Cli, method string) *http.Transport {
+	if connector := c.connector(); connector != nil && method == http.MethodGet {
+		return connector.reads
+	}
+	api := docker.Client()
+	dial := func(ctx context.Context, _, _ string) (net.Conn, error) { return api.Dialer()(ctx) }
+	return &http.Transport{DisableKeepAlives: true, DialContext: dial}
 }
 
 func encode(body any) (content io.Reader, contentType string, err error) {
