@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/docker/cli/cli/command"
+	"github.com/docker/cli/cli/context/store"
 	"github.com/spf13/cobra"
 
 	"skein/cmd/cli/daemon"
@@ -60,7 +61,7 @@ func afterRun(c *cobra.Command, then func(cmd *cobra.Command, args []string, err
 
 // extendContexts keeps the record of a context in step with the verbs that change what it leads to.
 func extendContexts(root *cobra.Command, d daemon.Client, docker command.Cli) {
-	child(root, "context").AddCommand(acceptCommand(docker))
+	child(root, "context").AddCommand(acceptCommand(d, docker))
 	afterRun(descendant(root, "context update"), func(cmd *cobra.Command, args []string, err error) error {
 		if err != nil || !cmd.Flags().Changed("docker") {
 			return err
@@ -84,7 +85,7 @@ func extendContexts(root *cobra.Command, d daemon.Client, docker command.Cli) {
 	}
 }
 
-func acceptCommand(docker command.Cli) *cobra.Command {
+func acceptCommand(d daemon.Client, docker command.Cli) *cobra.Command {
 	return &cobra.Command{
 		Use:   "accept CONTEXT [USER@HOST]",
 		Short: "Accept a rebuilt or recovered cluster, or choose another home node",
@@ -92,6 +93,12 @@ func acceptCommand(docker command.Cli) *cobra.Command {
 For a context that uses TCP, name the machine as tcp://HOST:PORT.`,
 		Example: "  skein context accept staging\n  skein context accept prod root@b",
 		Args:    cobra.RangeArgs(1, 2),
+		ValidArgsFunction: func(cmd *cobra.Command, args []string, _ string) (names []string, _ cobra.ShellCompDirective) {
+			if _, err := d.Docker(cmd); err == nil && len(args) == 0 {
+				names, _ = store.Names(docker.ContextStore()) // A completion has nowhere to report an error.
+			}
+			return names, cobra.ShellCompDirectiveNoFileComp
+		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			target := ""
 			if len(args) == 2 {
