@@ -106,26 +106,7 @@ func dialEndpoint(ctx context.Context, endpoint endpoints.Endpoint, host string)
 	if err != nil {
 		return nil, err
 	}
-	// Docker's dialer ignores its context when it uses TLS.
-	dialled := make(chan attempt)
-	go func() {
-		conn, err := api.Dialer()(ctx)
-		result := attempt{err: err}
-		if err == nil {
-			result.conn = conn
-		}
-		select {
-		case dialled <- result:
-		case <-ctx.Done():
-			result.close()
-		}
-	}()
-	select {
-	case result := <-dialled:
-		return result.conn, result.err
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
+	return dialUntilDone(ctx, api.Dialer())
 }
 
 // dial stays with one daemon for as long as it answers, because a build or an exec spans several connections.

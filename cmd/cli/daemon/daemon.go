@@ -14,6 +14,7 @@ import (
 	"net/http"
 	"os"
 	"runtime"
+	"strings"
 	"sync"
 
 	"github.com/docker/cli/cli/command"
@@ -164,7 +165,12 @@ func (c Client) transport(docker command.Cli, method string) *http.Transport {
 		return connector.reads
 	}
 	api := docker.Client()
-	dial := func(ctx context.Context, _, _ string) (net.Conn, error) { return api.Dialer()(ctx) }
+	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
+		if c.connector() == nil && strings.HasPrefix(api.DaemonHost(), "tcp://") {
+			return dialTCP(ctx, api.Dialer())
+		}
+		return api.Dialer()(ctx)
+	}
 	return &http.Transport{DisableKeepAlives: true, DialContext: dial}
 }
 

@@ -43,5 +43,8 @@ func CannotConnect(host, cause string) string {
 	if runtime.GOOS != "linux" {
 		advice = "A daemon runs on Linux: set one up with \"skein machine add USER@HOST\", or name one with -H or SKEIN_HOST, as ssh://USER@HOST"
 	}
+	if strings.HasPrefix(host, "tcp://") {
+		advice = `Managers take TCP only after "skein cluster set api.port=PORT", and your provider's firewall must allow that port`
+	}
 	return "cannot connect to the Skein daemon at " + host + ": is it running? " + advice
 }
