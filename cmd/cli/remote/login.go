@@ -144,6 +144,7 @@ func (l *login) connect(ctx context.Context) (p *process, restricted bool, err e
 		exitCode, output := p.wait()
 		return nil, false, loginError(l.machine, exitCode, output)
 	}
+	p.loggedIn.Store(true)
 	return p, restricted, nil
 }
 

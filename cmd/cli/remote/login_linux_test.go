@@ -69,6 +69,18 @@ func TestMachinesWithOneAddressStayApart(t *testing.T) {
 	s.wantConnections(2)
 }
 
+func TestTheUsersSharedLoginPersists(t *testing.T) {
+	s := newSite(t)
+	t.Chdir(s.dir) // The whole path can be too long for a socket.
+	s.shell(`printf 'ControlMaster auto\nControlPath shared\nControlPersist 300\n' >>config`)
+	for range 2 {
+		s.dial(prod)
+		CloseAll()
+	}
+	s.shell("ssh -O exit prod")
+	s.wantConnections(1)
+}
+
 func TestRun(t *testing.T) {
 	s := newSite(t)
 	ann := Machine{User: "ann", Host: "prod"}

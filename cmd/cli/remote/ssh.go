@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -28,6 +29,8 @@ type process struct {
 	stdin  io.WriteCloser
 	stdout *bufio.Reader
 	stderr tail
+
+	loggedIn atomic.Bool
 }
 
 func (m Machine) args(options ...string) []string {
@@ -95,6 +98,7 @@ func startSSH(ctx context.Context, m Machine, env []string) (*process, error) {
 	p := &process{cmd: uninterruptible(ctx, line)}
 	p.cmd.Env = append(os.Environ(), env...)
 	p.cmd.Stderr = &p.stderr
+	p.cmd.Cancel = p.terminate
 	p.cmd.WaitDelay = 250 * time.Millisecond // A ControlMaster of the user's can keep the pipes open.
 	if p.stdin, err = p.cmd.StdinPipe(); err != nil {
 		return nil, err

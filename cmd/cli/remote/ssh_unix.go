@@ -16,19 +16,23 @@ const terminalInput, terminalOutput = "/dev/tty", "/dev/tty"
 
 // uninterruptible returns a command that can use the terminal but outlives Ctrl-C: ssh keeps ignoring a signal that it inherits as ignored.
 func uninterruptible(ctx context.Context, line []string) *exec.Cmd {
-	cmd := exec.CommandContext(ctx, "/bin/sh", append([]string{"-c", `trap '' INT; exec "$@"`, "sh"}, line...)...)
-	cmd.Cancel = func() error {
-		// An ssh that is still connecting would leave its ProxyCommand behind.
-		proxies := childrenOf(cmd.Process.Pid)
-		if err := cmd.Process.Signal(syscall.SIGTERM); err != nil {
-			return err
-		}
-		for _, pid := range proxies {
-			_ = syscall.Kill(pid, syscall.SIGTERM) // It may have ended by itself.
-		}
-		return nil
+	return exec.CommandContext(ctx, "/bin/sh", append([]string{"-c", `trap '' INT; exec "$@"`, "sh"}, line...)...)
+}
+
+// terminate ends ssh. While that is connecting, it would leave its ProxyCommand behind.
+// Later the proxy ends with the connection, which the user's ControlPersist may keep.
+func (p *process) terminate() error {
+	var proxies []int
+	if !p.loggedIn.Load() {
+		proxies = childrenOf(p.cmd.Process.Pid)
 	}
-	return cmd
+	if err := p.cmd.Process.Signal(syscall.SIGTERM); err != nil {
+		return err
+	}
+	for _, pid := range proxies {
+		_ = syscall.Kill(pid, syscall.SIGTERM) // It may have ended by itself.
+	}
+	return nil
 }
 
 func childrenOf(parent int) []int {

@@ -14,3 +14,5 @@ func uninterruptible(ctx context.Context, line []string) *exec.Cmd {
 	cmd.SysProcAttr = &syscall.SysProcAttr{CreationFlags: syscall.CREATE_NEW_PROCESS_GROUP}
 	return cmd
 }
+
+func (p *process) terminate() error { return p.cmd.Process.Kill() }
