@@ -2,7 +2,9 @@ package machines
 
 import (
 	"bufio"
+	"fmt"
 	"os/exec"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -38,6 +40,13 @@ func badMachines(t *testing.T) {
 	r.ann("skein machine add -y bob@d", false, "machine bob@d: its kernel 4.19.0 is too old: install Linux 5.15", "is full", "enlarge")
 	d.must("rm /usr/local/bin/uname /var/filler")
 	r.ann("skein machine add bob@d </dev/null", false, "found the cluster", "nothing was changed")
+	if _, hasWireGuard := d.try("ip link add probe type wireguard && ip link del probe"); hasWireGuard {
+		t.Log("this kernel has WireGuard, so the rig has no machine that cannot encrypt")
+	} else {
+		d.must("mv /dev/net/tun /dev/net/hidden")
+		r.ann("skein machine add -y bob@d", false, "--plain-text")
+		d.must("mv /dev/net/hidden /dev/net/tun")
+	}
 	d.must("! command -v skein")
 	if !*long {
 		return
@@ -61,7 +70,7 @@ func (r *rig) killed() {
 	b.must("systemctl enable --now firewalld")
 	const add = "skein machine add -y --name second --managers 2 root@b root@c"
 	for _, at := range []struct{ line, then string }{
-		{"MACHINE", "0"}, {"installing", "0.2"}, {"installing", "1.5"}, {"is encrypted", "3"}, {"is encrypted", "5"}, {"is encrypted", "1.5"},
+		{"MACHINE", "0"}, {"installing", "0.2"}, {"installing", "1.5"}, {"WireGuard", "3"}, {"WireGuard", "5"}, {"WireGuard", "1.5"},
 		{"founding", "0.1"}, {"joining", "0.2"}, {"joining", "0.6"}, {"Trying", "0.1"}, {"becoming", "0.1"},
 	} {
 		cmd := r.laptop.command(asAnn(add))
@@ -75,7 +84,7 @@ func (r *rig) killed() {
 		_, hit := r.laptop.try("sleep " + at.then + "; pkill -KILL -u ann -x skein; pkill -KILL -u ann -x ssh || true")
 		r.Logf("%s s after %q: killed %v (%v)", at.then, last, hit, cmd.Wait())
 	}
-	r.ann(add, true, "skein context use second")
+	r.ann(add, true)
 	r.ann("skein --context second machine ls --format '{{.Spec.Role}} {{.Status.State}}' | uniq -c | xargs; skein --context second net check", true, "2 manager ready\n")
 }
 
@@ -84,12 +93,12 @@ func privateNetwork(t *testing.T) {
 	r := newRig(t)
 	r.install()
 	r.boot("a", "203.0.113.1")
-	one, _ := r.boot("one", "10.1.0.4"), r.boot("two", "10.1.0.5")
+	one, two := r.boot("one", "10.1.0.4"), r.boot("two", "10.1.0.5")
 	r.ann(`printf 'Host first\nHostName 10.1.0.4\nHost second\nHostName 10.1.0.5\nHost first second\nUser root\nProxyJump root@a\n' >.ssh/config`, true)
-	if out := r.ann("skein machine add -y first second", true, "10.1.0.4", "10.1.0.5"); strings.Contains(out, "WARNING") {
+	if out := r.ann("skein machine add -y first second", true, "10.1.0.4", "10.1.0.5"); regexp.MustCompile("WARNING.*(plain|encrypt|UDP|TCP)").MatchString(out) {
 		t.Error("a private network gets a warning")
 	}
-	r.ann("skein machine reboot -y", true, "one at a time: two, one", "All are back")
+	r.rebootByCommand("", one, two)
 
 	r.writeApp()
 	r.ann(`skein build -q -t app shop; skein service create -q --name files --mount type=bind,src=/srv,dst=/srv --constraint node.hostname==one app
@@ -98,8 +107,29 @@ func privateNetwork(t *testing.T) {
 	r.annAwaits("skein volume ls --cluster | grep idle")
 	r.ann("skein machine rm -y one", false, "second becomes a manager", `moving volume idle`, `its data "/srv" would stay behind`)
 	r.ann("skein service rm files; skein machine rm -y --force one | { grep -m 1 uninstalling; sleep 0.3; pkill -KILL -u ann -x skein; }", true)
-	r.ann("skein machine rm -y --force one", true, "removed")
+	r.ann("skein machine rm -y --force one", true)
 	one.must("! command -v skein")
 	r.ann("skein machine ls --format '{{.Description.Hostname}} {{.Spec.Role}}'; skein service create -q --name again --mount src=idle,dst=/v app; skein exec again -- cat /v/f", true, "two manager", "kept")
 	r.ann("skein machine rm -y two", false, "add one first")
+}
+
+// sameAddressInTwoClusters has production and staging at one private address, each behind its own jump host.
+func sameAddressInTwoClusters(t *testing.T) {
+	r := newRig(t)
+	r.install()
+	production, staging := r.boot("a", "203.0.113.1"), r.boot("b", "203.0.113.2")
+	for name, m := range map[string]*machine{"production": production, "staging": staging} {
+		m.must("ip addr add 192.168.0.2/32 dev lo scope host")
+		config := fmt.Sprintf("Host %s\nHostName 192.168.0.2\nHostKeyAlias %[1]s\nProxyCommand ssh -W %%h:%%p root@%s", name, m.name)
+		r.ann("echo "+quote(config)+" >>.ssh/config", true)
+		r.ann(fmt.Sprintf("skein machine add -y --name %s --address root@%[1]s=%s root@%[1]s", name, m.address), true)
+		m.must("skein service create -d --no-resolve-image --replicas 0 --name shop app")
+	}
+	r.ann("skein --context production service ls; skein --context staging service rm shop", true)
+	production.must("skein service inspect shop")
+	staging.must("! skein service inspect shop")
+
+	r.ann("sed -i 's/root@b/root@a/; s/Alias staging/Alias production/' .ssh/config", true)
+	r.ann("skein --context staging service rm shop", false)
+	production.must("skein service inspect shop")
 }

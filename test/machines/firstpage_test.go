@@ -26,7 +26,8 @@ func (r *rig) writeApp() {
 }
 
 // firstPage types the page's commands at a terminal, and answers each question with yes.
-func (r *rig) firstPage() {
+// It returns what they have printed.
+func (r *rig) firstPage() string {
 	r.writeApp()
 	commands, dir := strings.Split(strings.TrimSpace(r.block("sh")), "\n"), "."
 	if len(commands) > 5 {
@@ -38,13 +39,18 @@ func (r *rig) firstPage() {
 			dir = to
 			continue
 		}
-		said += r.ann("cd "+dir+"; echo y | script -qec "+quote(line)+" /dev/null", true) + "\n"
-	}
-	for _, want := range []string{"open ufw", "open firewalld", "203.0.113.3 (NAT)", "is encrypted", "Do you accept its terms", "https://shop.example.com", "\nHello"} {
-		if !strings.Contains(said, want) {
-			r.Fatalf("the commands have not said %q", want)
+		if strings.HasPrefix(line, "skein ") {
+			line = "echo y | script -qec " + quote(line) + " /dev/null"
 		}
+		said += r.ann("cd "+dir+"; "+line, true) + "\n"
 	}
+	if !strings.Contains(said, "https://letsencrypt.org/repository/") {
+		r.Error("the CA's terms were not shown")
+	}
+	if !strings.HasSuffix(said, "\nHello\n") {
+		r.Fatal("the last command has not fetched the app's page")
+	}
+	return said
 }
 
 // healthy waits until doctor is quiet and each node serves the app from all tasks.
@@ -60,10 +66,16 @@ func TestMachines(t *testing.T) {
 		lendMachines(t, *byHand)
 		return
 	}
+	if *historySeed != 0 {
+		runHistory(t, *historySeed)
+		return
+	}
 	t.Run("cluster", cluster)
 	t.Run("bad", badMachines)
 	if *long {
 		t.Run("private", privateNetwork)
+		t.Run("twins", sameAddressInTwoClusters)
+		t.Run("histories", histories)
 		t.Run("migration", migration)
 		t.Run("upgrade", upgradeFromFormer)
 		t.Run("restore", restoreFromLaptop)
@@ -73,9 +85,13 @@ func TestMachines(t *testing.T) {
 func cluster(t *testing.T) {
 	r := newRig(t)
 	a, b, c := r.three()
-	r.firstPage()
-	r.ann("skein machine ls --format '{{.Spec.Role}} {{.Status.State}}' | uniq -c", true, "3 manager ready")
+	said := r.firstPage()
+	id := a.standing().cluster
+	r.requireManagers(r.requireOneCluster(id, a, b, c), 3)
 	r.healthy()
+	r.requireTraffic(encrypted, said, a, "shop_web", 3)
+	a.must("ufw status | grep -x 'Status: active'")
+	b.must("firewall-cmd --state")
 	r.ann(`timeout 2 bash -c ": >/dev/tcp/a/2377" || timeout 2 bash -c ": >/dev/tcp/b/2377"`, false) // the laptop is no node
 	r.metadata()
 	r.shutdown(b)
@@ -83,6 +99,20 @@ func cluster(t *testing.T) {
 		r.underTraffic(a, b, c)
 		r.removal(a, b, c)
 	}
+	r.lossOfFirstManager(id, a, b, c)
+}
+
+// lossOfFirstManager switches off the machine that has founded the cluster, and brings it back with an empty disk.
+func (r *rig) lossOfFirstManager(id string, a, b, c *machine) {
+	a.powerOff()
+	r.timeStatus()
+	a.reinstall()
+	r.ann("skein machine add -y root@a.example.com", false, "machine replace")
+	r.ann("skein machine replace -y a </dev/null", false, "--confirm-off")
+	a.must("! command -v skein")
+	r.ann("skein machine replace -y --confirm-off a a", true)
+	r.requireManagers(r.requireOneCluster(id, a, b, c), 3)
+	r.annAwaits("curl -fsS -m 5 https://shop.example.com | grep -x Hello")
 }
 
 func (r *rig) metadata() {

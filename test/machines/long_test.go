@@ -104,7 +104,7 @@ func (r *rig) underTraffic(a, b, c *machine) {
 	r.healthy()
 	for i, m := range []*machine{a, b, c} {
 		down.Store(int32(i + 1))
-		r.ann("skein machine reboot -y "+m.name, true, "All are back")
+		r.rebootByCommand(m.name, m)
 		r.healthy()
 		down.Store(0)
 	}
@@ -136,7 +136,7 @@ func (r *rig) resolved(m *machine) {
 
 // removal takes out the machine that has the database and the context.
 func (r *rig) removal(a, b, _ *machine) {
-	r.ann("skein service update -q --constraint-rm node.hostname==a db && skein machine rm -y a", true, "removed")
+	r.ann("skein service update -q --constraint-rm node.hostname==a db && skein machine rm -y a", true)
 	r.annAwaits(psql + "'table t' | grep 42")
 	r.ann("skein machine ls --format '{{.Description.Hostname}}' | sort | xargs", true, "b c")
 	a.must("! command -v skein && ! ufw status | grep skein && ufw status | grep 22/tcp && ! ip -br link | grep skein")

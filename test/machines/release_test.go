@@ -9,6 +9,9 @@ import (
 	"strings"
 )
 
+// nextReleaseURL has the same program as releaseURL, under a higher version.
+const nextReleaseURL = releaseURL + "/next"
+
 func versionOfBinary(path string) (string, error) {
 	out, err := exec.Command(path, "--version").Output()
 	return strings.TrimPrefix(strings.TrimSpace(string(out)), "Skein version "), err

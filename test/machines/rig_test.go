@@ -110,12 +110,18 @@ type rig struct {
 	laptop  *machine
 }
 
-func newRig(t *testing.T) *rig {
+// needRelease returns the directory that TestMain has filled.
+func needRelease(t *testing.T) string {
 	lab.NeedRoot(t)
-	r := &rig{T: t, release: os.Getenv(releaseEnv)}
-	if r.release == "" {
+	release := os.Getenv(releaseEnv)
+	if release == "" {
 		t.Skip("needs SKEIN_MACHINE_TREE, which test/run makes")
 	}
+	return release
+}
+
+func newRig(t *testing.T) *rig {
+	r := &rig{T: t, release: needRelease(t)}
 	r.serveInternet()
 	r.laptop = r.boot("laptop", "203.0.113.100")
 	r.laptop.must(`useradd -m ann; install -d -o ann -m 700 /home/ann/.ssh; install -o ann -m 600 /dev/stdin /home/ann/.ssh/id_ed25519 <<END
