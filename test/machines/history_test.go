@@ -58,18 +58,26 @@ type history struct {
 func runHistory(t *testing.T, seed uint64) {
 	h := &history{rig: newRig(t), random: rand.New(rand.NewPCG(seed, 0)), secrecy: encrypted}
 	h.ann("curl -fsS "+releaseURL+"/install.sh | sh -s "+releaseURL, true)
-	h.machines = []*machine{h.boot("a", "203.0.113.1"), h.boot("b", "203.0.113.2"), h.boot("c", "10.1.0.3"), h.boot("d", "203.0.113.4")}
-	for _, m := range h.machines {
-		if h.oneIn(3) {
-			h.Logf("%s has ufw limit", m.name)
-			m.must("ufw limit ssh; ufw --force enable")
-		}
-	}
+	h.machines = []*machine{h.rent("a", "203.0.113.1"), h.rent("b", "203.0.113.2"), h.rent("c", "10.1.0.3"), h.rent("d", "203.0.113.4")}
 	h.found()
 	for range eventsPerHistory {
 		events := h.possibleEvents()
 		events[h.random.IntN(len(events))]()
 	}
+}
+
+// rent boots a machine. Packages and ufw cost much processor time, so only some machines have them.
+func (h *history) rent(name, address string) *machine {
+	layer := h.release + "/unpacked"
+	if h.oneIn(5) {
+		layer = ""
+	}
+	m := h.bootWith(layer, name, address)
+	if h.oneIn(5) {
+		h.Logf("%s has ufw limit", name)
+		m.must("ufw limit ssh; ufw --force enable")
+	}
+	return m
 }
 
 func (h *history) oneIn(n int) bool { return h.random.IntN(n) == 0 }
@@ -152,7 +160,7 @@ func (h *history) remove() {
 		h.ann("rm .ssh/config", true)
 	}
 	printed := h.carryOut(command, m)
-	m.must("! command -v skein")
+	m.must("! systemctl is-active skein && ! dpkg -S /usr/bin/skein")
 	h.members = without(h.members, m)
 	h.verify(printed)
 }
@@ -276,9 +284,6 @@ func (h *history) requireUntouched(before map[*machine]standing) {
 // The command may be quicker than that, and finish.
 func (h *history) interrupt(command string) (printed string, finished bool) {
 	linesLeft := 1 + h.random.IntN(4)
-	if h.clusterID == "" {
-		linesLeft += h.random.IntN(8) // Founding has more steps.
-	}
 	delay := time.Duration(h.random.IntN(500)) * time.Millisecond
 	signal := []string{"INT", "KILL"}[h.random.IntN(2)]
 
@@ -289,7 +294,8 @@ func (h *history) interrupt(command string) (printed string, finished bool) {
 	h.check(cmd.Start())
 	for lines := bufio.NewScanner(out); lines.Scan(); {
 		printed += lines.Text() + "\n"
-		if !strings.Contains(lines.Text(), ": ") {
+		isProgress := strings.Contains(lines.Text(), ": ") && !strings.HasPrefix(lines.Text(), "WARNING")
+		if !isProgress {
 			continue
 		}
 		linesLeft--

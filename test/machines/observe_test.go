@@ -19,7 +19,7 @@ type standing struct {
 func (m *machine) standing() standing {
 	m.Helper()
 	fields := strings.Split(m.must(`printf '%s|%s|' "$(</proc/sys/kernel/random/boot_id)" "$(readlink /run/systemd/units/invocation:skein.service)"
-		[ -e /usr/bin/skein ] || exec echo '||'
+		[ -L /run/systemd/units/invocation:skein.service ] || exec echo '||'
 		skein info --format '{{.ServerVersion}}|{{.Swarm.NodeID}}|{{with .Swarm.Cluster}}{{.ID}}{{end}}'`), "|")
 	return standing{boot: fields[0], daemon: fields[1], version: fields[2], node: fields[3], cluster: fields[4]}
 }

@@ -15,13 +15,18 @@ type machine struct {
 	*rig
 	name    string
 	address string
+	layer   string    // a directory of files that come with its system
 	dir     string    // holds its disk
 	power   *exec.Cmd // the script "boot"; nil while the machine is off
 }
 
 // boot starts a newly installed machine. An address in 10.1.0.0/24 is behind the NAT.
 func (r *rig) boot(name, address string) *machine {
-	m := &machine{rig: r, name: name, address: address, dir: r.TempDir()}
+	return r.bootWith("", name, address)
+}
+
+func (r *rig) bootWith(layer, name, address string) *machine {
+	m := &machine{rig: r, name: name, address: address, layer: layer, dir: r.TempDir()}
 	r.Cleanup(func() {
 		if r.Failed() && m.isOn() && m != r.laptop {
 			out, _ := m.try("journalctl -qu skein -o cat | grep -v level=INFO | tail -n 30")
@@ -80,7 +85,7 @@ func (m *machine) powerOn() {
 	m.check(err)
 	bridge, _ := m.network()
 	cmd := exec.Command(script, os.Getenv("SKEIN_MACHINE_TREE"), m.dir, m.name)
-	cmd.Env = append(os.Environ(), "switch="+bridge)
+	cmd.Env = append(os.Environ(), "switch="+bridge, "layer="+m.layer)
 	cmd.Stdout, cmd.Stderr = m.Output(), m.Output()
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
 	m.check(cmd.Start())

@@ -32,6 +32,14 @@ func makeRelease(dir, binary, to string) error {
 	return nil
 }
 
+// unpackRelease makes a layer for machines that have Skein's files from the start, as if they were installed by hand.
+func unpackRelease(dir string) error {
+	if out, err := exec.Command("sh", "-c", `dpkg-deb -x "$0"/dist/*.deb "$0/unpacked"`, dir).CombinedOutput(); err != nil {
+		return fmt.Errorf("unpack the release: %w\n%s", err, out)
+	}
+	return nil
+}
+
 // makeNextRelease changes the first digit of the version inside the binary, which is much cheaper than linking it again.
 func makeNextRelease(dir string) error {
 	version, err := versionOfBinary(filepath.Join(dir, "skein"))

@@ -77,6 +77,9 @@ func runApart() error {
 		return err
 	}
 	if *long {
+		if err := unpackRelease(dir); err != nil {
+			return err
+		}
 		if err := makeNextRelease(dir); err != nil {
 			return err
 		}
