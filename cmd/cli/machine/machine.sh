@@ -132,8 +132,12 @@ rules() {
 change() {
 	verb=$1
 	set --
+	# ufw is slow to start, so it is not asked to add the rules that it has.
+	present=
+	[ "$kind $verb" != "ufw add" ] || present=$(ufw show added </dev/null)
 	while read -r from protocol ports; do
 		if [ "$kind" = ufw ]; then
+			case $present in *"ufw allow from $from to any port $ports proto $protocol comment 'skein'"*) continue ;; esac
 			quietly ufw $([ "$verb" = add ] || echo delete) allow proto "$protocol" from "$from" to any port "$ports" comment skein
 			continue
 		fi
