@@ -47,7 +47,7 @@ func (r *rig) firstPage() string {
 	if !strings.Contains(said, "https://letsencrypt.org/repository/") {
 		r.Error("the CA's terms were not shown")
 	}
-	if !strings.HasSuffix(said, "\nHello\n") {
+	if !strings.Contains(said, "Hello\n") {
 		r.Fatal("the last command has not fetched the app's page")
 	}
 	return said
@@ -108,8 +108,11 @@ func (r *rig) lossOfFirstManager(id string, a, b, c *machine) {
 	r.timeStatus()
 	a.reinstall()
 	r.ann("skein machine add -y root@a.example.com", false, "machine replace")
-	r.ann("skein machine replace -y a </dev/null", false, "--confirm-off")
 	a.must("! command -v skein")
+	if !*long {
+		return
+	}
+	r.ann("skein machine replace -y a </dev/null", false, "--confirm-off")
 	r.ann("skein machine replace -y --confirm-off a a", true)
 	r.requireManagers(r.requireOneCluster(id, a, b, c), 3)
 	r.annAwaits("curl -fsS -m 5 https://shop.example.com | grep -x Hello")

@@ -173,7 +173,7 @@ func (h *history) loseOne() *machine {
 	h.forgetLogins()
 	m.powerOff()
 	h.members = without(h.members, m)
-	if home == "ssh://root@"+m.name {
+	if strings.HasPrefix(home, "ssh://root@"+m.name) {
 		h.timeStatus()
 	}
 	return m
