@@ -28,6 +28,12 @@ func restoreCommand(d daemon.Client) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "restore [OPTIONS] --recovery-key FILE BACKUP USER@HOST", Short: "Restore a lost cluster on a new machine", Long: restoreHelp, Args: cobra.ExactArgs(2),
 		Example: "  skein machine restore --recovery-key recovery.key s3://backups/shop/ root@d",
+		ValidArgsFunction: func(_ *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
+			if len(args) == 0 {
+				return nil, cobra.ShellCompDirectiveDefault // the backup may be a file
+			}
+			return nil, cobra.ShellCompDirectiveNoFileComp
+		},
 	}
 	o := planFlags(cmd)
 	o.makesContext = true
