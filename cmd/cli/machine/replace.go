@@ -58,6 +58,9 @@ func (v *replaceVerb) plan(ctx context.Context, p *planner) (*plan, error) {
 	if err != nil {
 		return nil, err
 	}
+	if old, err = p.currentVacancy(ctx, old, named[0]); err != nil {
+		return nil, err
+	}
 	if named[0].nodeID == old.NodeID {
 		return nil, stillAlive(old.Name, named[0])
 	}
@@ -114,6 +117,22 @@ func (v *replaceVerb) findVacancy(ctx context.Context, p *planner) (vacancy, err
 	}
 	// The machine may have gone a moment ago.
 	return p.vacancyOf(ctx, n)
+}
+
+// currentVacancy handles an owner who gives up on a reinstalled machine halfway, and names another one.
+// The node that has begun to join is then the one to replace.
+func (p *planner) currentVacancy(ctx context.Context, old vacancy, heir *host) (vacancy, error) {
+	if _, listed := p.node(old.NodeID); listed || heir.facts.get("hostname") == old.Name {
+		return old, nil
+	}
+	for _, n := range p.nodesCalled(old.Name) {
+		if n.ID != heir.nodeID && isJoining(n) {
+			current, err := p.vacancyOf(ctx, n)
+			current.Labels = old.Labels // it may not have got them yet
+			return current, err
+		}
+	}
+	return old, nil
 }
 
 func (p *planner) notedVacancy(name string) (vacancy, bool) {

@@ -161,9 +161,11 @@ func (r *restoration) surveyFormerNodes(ctx context.Context, pl *plan) error {
 				return err
 			}
 		}
+		// The new manager may be this node's machine, reinstalled. Two nodes must not keep one name.
+		reinstalled := login == r.login || n.Description.Hostname == r.manager.facts.get("hostname")
 		switch {
 		case removedBefore:
-		case err != nil && (wasManager || login == r.login):
+		case err != nil && (wasManager || reinstalled):
 			pl.describe("The old machine %s does not answer, and is removed from the cluster.", nameOf(n))
 			r.lost = append(r.lost, n)
 		case err != nil:
