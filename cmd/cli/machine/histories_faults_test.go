@@ -107,11 +107,13 @@ func (h *history) repair() {
 	h.advance()
 }
 
-// knownOff returns the machines of which an honest owner would confirm that they are off or wiped.
+// knownOff returns the machines of which the owner confirms that they are off or wiped.
+// The owner is wrong only where the planner can see that for itself.
 func (h *history) knownOff(c *simCommand) (names []string) {
 	for _, s := range h.own {
 		wasWiped := s.cluster == nil || slices.Contains(c.wiped, s)
-		if s.off || wasWiped || h.defect == takesYesForOff {
+		visiblyAlive := h.mishap == nil && h.reaches(s) && h.context.logins[s.nodeID] == s.login()
+		if s.off || wasWiped || visiblyAlive || h.defect == takesYesForOff {
 			names = append(names, s.name)
 		}
 	}
